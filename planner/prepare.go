@@ -21,8 +21,8 @@ func (r *statementRun) prepare(ctx context.Context, p *ast.Prepare) error {
 	st := &statement{name: p.Name, text: p.Text, fromSQL: true}
 	types := bind.New(ctx, bind.Config{Catalog: s.names.snapshot(), SearchPath: s.names.path.schemas})
 	for _, n := range p.Types {
-		t, domain, err := types.TypeOrDomain(n)
-		if err = cmp.Or(err, types.Interrupted()); err != nil {
+		t, domain, err := types.Names.TypeOrDomain(n)
+		if err = cmp.Or(err, types.Budget.Interrupted()); err != nil {
 			return err
 		}
 		if domain == nil {

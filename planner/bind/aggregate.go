@@ -23,7 +23,7 @@ func errTooManyCalls(what string) error {
 
 // aggregateCollector collects the aggregate calls of one query.
 type aggregateCollector struct {
-	binder *Binder
+	binder *queryBinder
 	calls  []*expr.Aggregate
 	known  map[string]int // index into calls, keyed by the encoded call
 	// groupings holds the query's GROUPING calls. Column groupingBase+i is the placeholder for groupings[i].
@@ -31,13 +31,13 @@ type aggregateCollector struct {
 }
 
 // aggregate binds an aggregate call and returns the placeholder column for its value.
-func (b *Binder) aggregate(e *ast.Call, p *ClauseContext) (expr.Expr, error) {
+func (b *ExprBinder) aggregate(e *ast.Call, p *ClauseContext) (expr.Expr, error) {
 	if len(e.OrderBy) > maxResultColumns {
 		return nil, errTooManyColumns()
 	}
 	inner := &ClauseContext{Name: p.Name, Scope: p.Scope, inAggregate: true, aggregates: p.aggregates}
-	known, again := p.Scope.outerParamCounts(), b.cteRebinds // outer references of a rebound WITH query are not arguments
-	args, err := b.exprs(e.Args, inner)
+	known, again := p.Scope.outerParamCounts(), b.ctes.rebinds // outer references of a rebound WITH query are not arguments
+	args, err := b.list(e.Args, inner)
 	if err != nil {
 		return nil, err
 	}
@@ -64,13 +64,13 @@ func (b *Binder) aggregate(e *ast.Call, p *ClauseContext) (expr.Expr, error) {
 		}
 		inputs = append(inputs, filter)
 	}
-	if out := p.Scope.outer(); out != nil && b.cteRebinds == again && readsOnlyOuterColumns(inputs) {
+	if out := p.Scope.outer(); out != nil && b.ctes.rebinds == again && readsOnlyOuterColumns(inputs) {
 		p.Scope.truncateOuterParams(known)
 		x, err := b.aggregate(e, p.Scope.level.outer)
 		if err != nil {
 			return nil, err
 		}
-		return b.correlate(x, out, p.Scope)
+		return b.columns.correlate(x, out, p.Scope)
 	}
 	switch {
 	case p.inAggregate:
@@ -117,8 +117,8 @@ func newAggregate(e *ast.Call, args []expr.Expr, order []expr.AggregateOrder, fi
 }
 
 // missingWithinGroupError returns the error for an ordered-set aggregate that is called without WITHIN GROUP.
-func (b *Binder) missingWithinGroupError(e *ast.Call, p *ClauseContext) error {
-	args, err := b.exprs(e.Args, p)
+func (b *ExprBinder) missingWithinGroupError(e *ast.Call, p *ClauseContext) error {
+	args, err := b.list(e.Args, p)
 	if err != nil {
 		return err
 	}
@@ -152,7 +152,7 @@ func readsOnlyOuterColumns(args []expr.Expr) bool {
 
 // add registers an aggregate call and returns its placeholder column. Identical calls share a column.
 func (g *aggregateCollector) add(a *expr.Aggregate) expr.Expr {
-	key := string(expr.AppendAggregate(g.binder.Context, nil, a))
+	key := string(expr.AppendAggregate(g.binder.ctx, nil, a))
 	i, ok := g.known[key]
 	if !ok {
 		i = len(g.calls)

@@ -35,11 +35,11 @@ func (a *setClauseBinder) assignSubscript(name ast.Ident, part []ast.Index, valu
 		}
 	}
 	a.target.requirePrivilege(privilege.Update, i)
-	x, err := a.binder.Expr(value, a.clause)
+	x, err := a.binder.exprs.Expr(value, a.clause)
 	if err != nil {
 		return err
 	}
-	if x, err = a.binder.subscriptAssignment(c, name, part, whole, x, value, a.clause); err != nil {
+	if x, err = a.binder.exprs.subscriptAssignment(c, name, part, whole, x, value, a.clause); err != nil {
 		return err
 	}
 	if at >= 0 {
@@ -71,7 +71,7 @@ func subscriptType(c *catalog.Column, name ast.Ident, part []ast.Index) (datum.T
 
 // subscriptAssignment returns an expression for the column value whole with the subscripted element or slice
 // replaced by x. value is the syntax node that x was bound from.
-func (b *Binder) subscriptAssignment(c *catalog.Column, name ast.Ident, part []ast.Index, whole, x expr.Expr, value ast.Node, place *ClauseContext) (expr.Expr, error) {
+func (b *ExprBinder) subscriptAssignment(c *catalog.Column, name ast.Ident, part []ast.Index, whole, x expr.Expr, value ast.Node, place *ClauseContext) (expr.Expr, error) {
 	elem, err := subscriptType(c, name, part)
 	if err != nil {
 		return nil, err

@@ -3,7 +3,6 @@ package bind
 import (
 	"context"
 	"errors"
-	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/datum"
@@ -12,7 +11,6 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/internal/timeslice"
 	"github.com/ssmr/ssmr/planner/ast"
-	"github.com/ssmr/ssmr/planner/logical"
 	"github.com/ssmr/ssmr/planner/optimize"
 	"github.com/ssmr/ssmr/planner/plan"
 	"github.com/ssmr/ssmr/planner/statistics"
@@ -129,18 +127,63 @@ func BindsAtExecution(stmt ast.Statement) bool {
 	return true
 }
 
+// Binder binds one statement. It connects the parts below, each of which owns its state, and dispatches the
+// statement to them. The exported parts serve package define.
+type Binder struct {
+	Context context.Context // the context passed to New or Statement
+	Config  Config
+
+	Budget     Budget
+	Privileges Privileges
+	Names      Resolver
+	Exprs      ExprBinder
+
+	columns    columnBinder
+	subqueries subqueryBinder
+	queries    queryBinder
+	ctes       cteBinder
+	views      viewBinder
+	security   rowSecurityBinder
+	dml        dmlBinder
+	builder    planBuilder
+}
+
 // New returns a Binder for one statement. Use it to resolve names and bind expressions, then call Finish to
-// complete the plan.
+// complete the plan. Binders share no state, so a statement may be bound while another one is being bound or
+// executed.
 func New(ctx context.Context, c Config) *Binder {
-	b := &Binder{Config: c, params: c.paramTypes(), columnPositions: make(map[*expr.Column]int)}
+	b := &Binder{Context: ctx, Config: c}
+	config, budget, privileges, names, exprs := &b.Config, &b.Budget, &b.Privileges, &b.Names, &b.Exprs
+	columns, subqueries, queries, ctes, views := &b.columns, &b.subqueries, &b.queries, &b.ctes, &b.views
+	security, dml, builder, optimizer, folder := &b.security, &b.dml, &b.builder, &b.builder.optimizer, &b.builder.folder
+
+	*budget = Budget{ctx: ctx, reserveValue: c.Reserve, reservePlan: c.ReservePlanMemory}
+	*privileges = Privileges{config: config}
+	*names = Resolver{config: config, budget: budget, privileges: privileges}
+	*exprs = ExprBinder{ctx: ctx, config: config, budget: budget, names: names, columns: columns, subqueries: subqueries,
+		ctes: ctes, optimizer: optimizer, params: c.paramTypes()}
+	*columns = columnBinder{ctx: ctx, budget: budget, names: names, privileges: privileges, optimizer: optimizer,
+		positions: make(map[*expr.Column]int)}
+	*subqueries = subqueryBinder{ctx: ctx, exprs: exprs, queries: queries, optimizer: optimizer}
+	*queries = queryBinder{ctx: ctx, config: config, budget: budget, names: names, privileges: privileges, exprs: exprs,
+		columns: columns, ctes: ctes, views: views, security: security, optimizer: optimizer}
+	*ctes = cteBinder{budget: budget, names: names, queries: queries, dml: dml, optimizer: optimizer}
+	*views = viewBinder{ctx: ctx, config: config, budget: budget, names: names, privileges: privileges, exprs: exprs,
+		queries: queries, ctes: ctes, security: security}
+	*security = rowSecurityBinder{config: config, budget: budget, names: names, privileges: privileges, exprs: exprs,
+		views: views, folder: folder}
+	*dml = dmlBinder{ctx: ctx, config: config, budget: budget, names: names, privileges: privileges, exprs: exprs,
+		columns: columns, subqueries: subqueries, queries: queries, ctes: ctes, views: views, security: security,
+		builder: builder, optimizer: optimizer}
+	*builder = planBuilder{ctx: ctx, budget: budget, folder: expr.ConstantFolder{Interrupt: ctx}}
+	*optimizer = optimize.Planner{Folder: folder, Rows: c.Rows, Statistics: security.statistics, Peek: c.Peek,
+		Disabled: c.Disabled, Grow: budget.reserveNodes}
+
 	if c.Format != nil {
-		b.format = *c.Format
+		exprs.format = *c.Format
 	}
-	b.format.Meter, b.format.Reserve, b.Config.Format = literalMeter{b}, b.reserveConstant, &b.format
-	b.literals = expr.NewLiteralParser(&b.format)
-	b.Context, b.folder.Interrupt, b.optimizer.Folder = ctx, ctx, &b.folder
-	b.optimizer.Rows, b.optimizer.Statistics, b.optimizer.Peek, b.optimizer.Disabled = c.Rows, b.statistics, c.Peek, c.Disabled
-	b.optimizer.Grow = b.reserveNodes
+	exprs.format.Meter, exprs.format.Reserve = budget, budget.reserveConstant
+	config.Format, exprs.literals = &exprs.format, expr.NewLiteralParser(&exprs.format)
 	return b
 }
 
@@ -151,127 +194,21 @@ func (b *Binder) Env() *expr.Env {
 	return &expr.Env{Format: c.Format, Session: c.Session, Interrupt: b.Context, Reserve: c.Reserve, TimeSlices: c.TimeSlices}
 }
 
-// literalMeter interrupts the parsing of a long literal when the statement is canceled.
-type literalMeter struct{ binder *Binder }
-
-// Spend implements datum.WorkMeter.
-func (m literalMeter) Spend(int64) error { return m.binder.Interrupted() }
-
-// reserveConstant reserves memory for a literal whose value may be much larger than its text.
-func (b *Binder) reserveConstant(bytes int64) error {
-	b.constantBytes += bytes
-	if b.Config.Reserve == nil {
-		return nil
-	}
-	return b.Config.Reserve(bytes)
-}
-
-// Binder holds the state for binding one statement.
-type Binder struct {
-	Context                   context.Context // the context passed to New or Statement
-	exprCount                 int             // number of expressions bound so far
-	viewCount                 int             // number of views expanded so far
-	groupingSetMembers        int             // total size of all grouping sets; see countSet
-	folder                    expr.ConstantFolder
-	Config                    Config
-	params                    *expr.ParamTypes
-	rowTypes                  rowTypeRegistry
-	format                    datum.Format // settings used to parse literals
-	constantBytes             int64        // memory reserved by reserveConstant
-	depth, maxDepth           int          // current and deepest expression nesting; see checkNesting
-	extraBytes, reservedBytes int64        // planning memory counted and reserved; see countMemory
-	literals                  *expr.LiteralParser
-	tables                    []*catalog.Table
-	definitions               []catalog.DefinitionRef
-	requirements              []catalog.RequiredPrivilege
-	// securedTables lists the statement's tables that have row-level security enabled.
-	securedTables []*catalog.Table
-	// rowsHidden holds the tables in which row-level security hides rows from the statement.
-	rowsHidden map[object.OID]bool
-	// rowSecurityByOwner is true if row-level security was evaluated for a view's owner. The owner can change, so
-	// the plan must not be cached.
-	rowSecurityByOwner bool
-	// storedNames is set while a view query or a row security condition is being bound. policyConditions caches the
-	// row security conditions bound so far. expanding is the stack of views and tables whose stored text is
-	// currently being bound.
-	storedNames      *storedNames
-	policyConditions map[policyConditionKey]expr.Expr
-	expanding        []*catalog.Table
-	relabeler        *enumRelabeler // nil unless an enum label is being renamed
-	// fillTarget is the table that CREATE TABLE AS has just created. It is hidden from the statement's query, in
-	// which the same name may refer to another table.
-	fillTarget *catalog.Table
-	// ownerView is the view whose owner's privileges apply to the text being bound, or 0 if the current role's
-	// apply. tableOwnerViews records that view for each table that is read through one.
-	ownerView        object.OID
-	tableOwnerViews  map[*logical.Table]object.OID
-	schemas          []catalog.SchemaRef     // schemas named in qualified names
-	SearchPathMisses []catalog.QualifiedName // names not found earlier in the search path; see plan.Plan.ShadowingNames
-	hiddenParams     []plan.HiddenParam
-	hiddenParamIndex expr.PositionMap
-	// columnPositions maps column references to their positions in the statement text, for errors that are detected
-	// later.
-	columnPositions map[*expr.Column]int
-	// viewLocks holds, for each view in FROM, the privilege that FOR UPDATE requires on it.
-	viewLocks map[*logical.Subquery]catalog.RequiredPrivilege
-	// hasModifyingCTE is true if WITH contains data-modifying statements. In that case every UPDATE and DELETE
-	// finds its rows with a query.
-	hasModifyingCTE bool
-	// hasCheckOption is true if the view being written through, or a view above it, has a CHECK OPTION.
-	hasCheckOption bool
-	isMerge        bool             // the statement is a MERGE
-	mergeJoin      *mergeSourceJoin // the MERGE source, if it is a join without an alias
-	with           *withScope       // the WITH queries in scope, or nil
-	recursiveRefs  int              // counts references to rows that vary between recursive iterations
-	// cteRebinds counts the calls of rebindCTE, and rebindingCTE is true during such a call. reboundExprs counts
-	// the expressions that those calls have bound.
-	cteRebinds   int
-	rebindingCTE bool
-	reboundExprs int
-	// recursionBarredBy names the construct being bound if it may not contain a recursive self-reference, for
-	// example "an outer join". Otherwise it is empty.
-	recursionBarredBy string
-	pendingQueries    []pendingQuery
-	bindings          *QueryBindings // nil unless the caller asked for QueryBindings
-	// optimizer plans the queries once all types are known. It also collects the plan's pushed-down expressions,
-	// which are encoded last.
-	optimizer optimize.Planner
-	// IsDrop is true if the statement drops the tables that it names. It may then name temporary tables that
-	// another session left behind.
-	IsDrop bool
-}
-
-// pendingQuery is a bound query that awaits optimization, with the location at which to store its plan stage.
-type pendingQuery struct {
-	query *logical.Select
-	stage *plan.Stage
-}
-
-// deferPlanning queues q for optimization after the whole statement is bound. The result is stored in *stage.
-func (b *Binder) deferPlanning(stage *plan.Stage, q *logical.Select) {
-	b.pendingQueries = append(b.pendingQueries, pendingQuery{q, stage})
-}
-
-// registerPushdown queues a pushed-down expression to be encoded after the statement is planned.
-func (b *Binder) registerPushdown(p *plan.PushdownExpr) {
-	b.optimizer.Programs = append(b.optimizer.Programs, p)
-}
-
 // Statement binds a statement other than DDL. The caller must pass the result to Finish.
 func (b *Binder) Statement(ctx context.Context, stmt ast.Statement) (*plan.Plan, error) {
 	switch s := stmt.(type) {
 	case *ast.Select:
-		return b.selectStatement(s)
+		return b.dml.selectStatement(s)
 	case *ast.Insert:
-		return b.insert(s)
+		return b.dml.insert(s)
 	case *ast.Update:
-		return b.update(s)
+		return b.dml.update(s)
 	case *ast.Delete:
-		return b.delete(s)
+		return b.dml.delete(s)
 	case *ast.Merge:
-		return b.merge(s)
+		return b.dml.merge(s)
 	case *ast.Move:
-		return b.move(s)
+		return b.dml.move(s)
 	case *ast.Copy:
 		return b.copy(ctx, s)
 	case *ast.Explain:
@@ -290,92 +227,25 @@ func (b *Binder) Statement(ctx context.Context, stmt ast.Statement) (*plan.Plan,
 	return &plan.Plan{Root: &plan.Utility{Statement: stmt}}, nil
 }
 
-func (b *Binder) explain(ctx context.Context, s *ast.Explain) (*plan.Plan, error) {
-	if BindsAtExecution(s.Statement) {
-		return nil, pgerror.New(pgerror.FeatureNotSupported, "EXPLAIN of this statement is not supported").At(s.Statement.Position())
-	}
-	root := &plan.Explain{Analyze: s.Analyze, Verbose: s.Verbose}
-	if err := explainOptions(root, s.Options); err != nil {
-		return nil, err
-	}
-	b.optimizer.Estimates = make(map[plan.Stage]float64)
-	inner, err := b.Statement(ctx, s.Statement)
-	if err != nil {
-		return nil, err
-	}
-	inner.Tables, inner.Hidden = b.tables, b.hiddenParams
-	root.Plan = inner
-	return &plan.Plan{
-		Tag:       "EXPLAIN",
-		Columns:   ExplainColumns(s),
-		ReadOnly:  !s.Analyze || inner.ReadOnly,
-		Cacheable: inner.Cacheable,
-		Root:      root,
-	}, nil
-}
-
-// finish optimizes the pending queries, folds constants, encodes pushed-down expressions and records the plan's
-// dependencies.
+// finish fixes the parameter types, builds the plan's stages and records its dependencies.
 func (b *Binder) finish(p *plan.Plan) error {
-	if err := b.params.Finish(); err != nil {
+	params := b.Exprs.params
+	if err := params.Finish(); err != nil {
 		return err
 	}
-	for _, q := range b.pendingQueries {
-		var err error
-		if *q.stage, err = b.optimizer.Query(q.query); err != nil {
-			return err
-		}
+	if err := b.builder.build(p, len(params.Types())); err != nil {
+		return err
 	}
-	queried := p
+	p.Params, p.ParamContextTypes, p.ParamInputTypes = params.Types(), params.TypesWithModifiers(), params.Inputs()
 	if e, ok := p.Root.(*plan.Explain); ok {
-		queried = e.Plan
+		e.Plan.Params = p.Params
 	}
-	if err := b.optimizer.Finish(queried); err != nil {
-		return err
-	}
-	queried.SetReadsGlobalIndex()
-	p.LocksRows, p.ReadsGlobalIndex = p.ExecutedPlan().LocksRows, p.ExecutedPlan().ReadsGlobalIndex
-	if len(b.optimizer.Programs) > 0 && b.Context.Err() != nil { // cancellation may have cut the optimizer's search short
-		return context.Cause(b.Context)
-	}
-	if err := b.fold(queried); err != nil {
-		return err
-	}
-	p.ConstantBytes = b.constantBytes + b.folder.AllocatedBytes
-	// Iterate backward: the pushed-down expressions of subqueries follow those of their outer queries, but their
-	// hidden parameters must be computed first.
-	for _, prog := range slices.Backward(b.optimizer.Programs) {
-		if err := b.preparePushdown(prog); err != nil {
-			return err
-		}
-	}
-	b.hiddenParams = append(b.hiddenParams, b.optimizer.NumberOuterParams(queried, len(b.params.Types())+len(b.hiddenParams))...)
-	for _, prog := range b.optimizer.Programs {
-		if err := b.encodePushdown(prog); err != nil {
-			return err
-		}
-	}
-	p.Params, p.ParamContextTypes, p.ParamInputTypes = b.params.Types(), b.params.TypesWithModifiers(), b.params.Inputs()
-	p.Tables, p.RequiredPrivileges, p.Schemas, p.ShadowingNames, p.Definitions = b.tables, b.requirements, b.schemas, b.SearchPathMisses, b.definitions
-	p.Hidden, p.ExpansionBytes = b.hiddenParams, b.extraBytes/2 // about half is garbage once planning ends
-	if b.optimizer.HasJoins {
+	if b.builder.optimizer.HasJoins {
 		p.StatsVersion = b.Config.StatisticsVersion
 	}
-	if p.RowSecurityTables = b.securedTables; len(p.RowSecurityTables) > 0 {
-		p.SecurityKey = b.Config.Catalog.Actor(b.Config.Role).SecurityKey(p.RowSecurityTables)
-	}
-	p.Cacheable = p.Cacheable && !b.literals.DependsOnTimeOrCatalog() && !b.rowSecurityByOwner
-	if e, ok := p.Root.(*plan.Explain); ok {
-		e.Plan.Params, e.Plan.Hidden, e.Plan.Estimates = p.Params, p.Hidden, b.optimizer.Estimates
-		p.Subqueries, p.Shared = e.Plan.Subqueries, e.Plan.Shared // hidden parameters may refer to them
-	}
+	b.Names.addDependencies(p)
+	b.security.addDependencies(p)
+	p.RequiredPrivileges = b.Privileges.required
+	p.Cacheable = p.Cacheable && !b.Exprs.literals.DependsOnTimeOrCatalog()
 	return nil
-}
-
-// At attaches n's position to err, unless err already has a position.
-func At(err error, n ast.Node) error {
-	if e := pgerror.As(err); e != nil && n != nil {
-		e.At(n.Position())
-	}
-	return err
 }

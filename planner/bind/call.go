@@ -12,7 +12,7 @@ import (
 )
 
 // call binds a call of a function, aggregate or window function.
-func (b *Binder) call(e *ast.Call, p *ClauseContext) (expr.Expr, error) {
+func (b *ExprBinder) call(e *ast.Call, p *ClauseContext) (expr.Expr, error) {
 	if e.Variadic {
 		if same := rewriteVariadic(e); same != nil {
 			return b.Expr(same, p)
@@ -25,15 +25,15 @@ func (b *Binder) call(e *ast.Call, p *ClauseContext) (expr.Expr, error) {
 	if err != nil {
 		return nil, err
 	}
-	if expr.IsInternal(e.Name) || !b.hasFunction(e) && !setReturning(e) {
-		args, err := b.exprs(e.Args, p)
+	if expr.IsInternal(e.Name) || !b.names.hasFunction(e) && !setReturning(e) {
+		args, err := b.list(e.Args, p)
 		if err != nil {
 			return nil, err
 		}
 		return nil, undefinedFunctionError(strings.TrimPrefix(e.Schema+"."+e.Name, "."), e, args)
 	}
 	if expr.ExtensionOf(e.Name) != "" {
-		b.storedNames.noteName(e, catalog.NameReference{Function: e.Name})
+		b.names.stored.noteName(e, catalog.NameReference{Function: e.Name})
 	}
 	switch {
 	case e.Over != nil:
@@ -62,7 +62,7 @@ func (b *Binder) call(e *ast.Call, p *ClauseContext) (expr.Expr, error) {
 		return b.populateRecord(e, p)
 	}
 	if t, ok := functionStyleCastType(e); ok {
-		return b.castTo(b.literals.String(e.Args[0].(*ast.Literal).Text), t, e, e.Args[0])
+		return castTo(b.literals.String(e.Args[0].(*ast.Literal).Text), t, e, e.Args[0])
 	}
 	return b.bindWithArgs(e, p, b.withSequenceClass(e, p), func(x []expr.Expr) (expr.Expr, error) {
 		if e.Name == "pg_typeof" && len(x) == 1 {
@@ -183,7 +183,7 @@ func rejectAggregateSyntax(e *ast.Call) error {
 }
 
 // valueFunction binds an SQL value function that is written without parentheses, such as current_date.
-func (b *Binder) valueFunction(e *ast.Value) (expr.Expr, error) {
+func valueFunction(e *ast.Value) (expr.Expr, error) {
 	name := e.Name
 	switch name {
 	case "current_role", "user":
@@ -202,8 +202,8 @@ func (b *Binder) valueFunction(e *ast.Value) (expr.Expr, error) {
 }
 
 // cast binds CAST(x AS type).
-func (b *Binder) cast(e *ast.Cast, p *ClauseContext) (expr.Expr, error) {
-	t, domain, err := b.TypeOrDomain(e.Type)
+func (b *ExprBinder) cast(e *ast.Cast, p *ClauseContext) (expr.Expr, error) {
+	t, domain, err := b.names.TypeOrDomain(e.Type)
 	if err != nil {
 		return nil, err
 	}
@@ -214,7 +214,7 @@ func (b *Binder) cast(e *ast.Cast, p *ClauseContext) (expr.Expr, error) {
 	if domain != nil {
 		expr.MarkDomainParam(x)
 	}
-	if x, err = b.castTo(x, t, e, e.X); err != nil || domain == nil {
+	if x, err = castTo(x, t, e, e.X); err != nil || domain == nil {
 		return x, err
 	}
 	if p.KeepsDomains && len(domain.Checks) == 0 {
@@ -225,7 +225,7 @@ func (b *Binder) cast(e *ast.Cast, p *ClauseContext) (expr.Expr, error) {
 
 // castOperand binds the operand of a cast. As in PostgreSQL, the elements of ARRAY[...]::type[] are cast
 // individually, so literals are parsed directly as the element type.
-func (b *Binder) castOperand(e ast.Expr, t datum.Type, p *ClauseContext) (expr.Expr, error) {
+func (b *ExprBinder) castOperand(e ast.Expr, t datum.Type, p *ClauseContext) (expr.Expr, error) {
 	a, ok := e.(*ast.Array)
 	elem, isArray := t.Elem()
 	if !ok || !isArray || len(a.Elems) == 0 {
@@ -243,22 +243,68 @@ func (b *Binder) castOperand(e ast.Expr, t datum.Type, p *ClauseContext) (expr.E
 	}
 	for i, x := range list {
 		var err error
-		if list[i], err = b.castTo(x, elem, a.Elems[i], a.Elems[i]); err == nil {
-			err = b.Interrupted()
+		if list[i], err = castTo(x, elem, a.Elems[i], a.Elems[i]); err == nil {
+			err = b.budget.Interrupted()
 		}
 		if err != nil {
 			return nil, err
 		}
 	}
-	x, err := expr.NewArrayOf(b.Context, t, list...)
+	x, err := expr.NewArrayOf(b.ctx, t, list...)
 	return x, At(err, a)
 }
 
 // castTo casts x, the bound form of operand, to type t. n is the cast's syntax node, used for error positions.
-func (b *Binder) castTo(x expr.Expr, t datum.Type, n, operand ast.Expr) (expr.Expr, error) {
+func castTo(x expr.Expr, t datum.Type, n, operand ast.Expr) (expr.Expr, error) {
 	if !expr.CanCoerce(x.Type(), t, expr.Explicit) {
 		return nil, pgerror.New(pgerror.CannotCoerce, "cannot cast type %s to %s", x.Type().WithMod(-1), t.WithMod(-1)).At(n.Position())
 	}
 	x, err := expr.NewCast(x, t)
 	return x, withErrorPosition(err, n, []ast.Expr{operand})
+}
+
+// applyDomainChecks wraps x in an expression that enforces the domain's constraints.
+func (b *ExprBinder) applyDomainChecks(x expr.Expr, domain *catalog.ColumnDomain) (expr.Expr, error) {
+	if err := b.budget.reserveMemory(checksBytes(domain.Checks)); err != nil {
+		return nil, err
+	}
+	return domain.WithChecks(x)
+}
+
+// declaredDomain returns the domain of a cast or column reference, which the bound expression does not retain. It
+// returns nil if e has no domain. e must already have been bound successfully.
+func (b *ExprBinder) declaredDomain(e ast.Expr, p *ClauseContext) *catalog.ColumnDomain {
+	switch e := e.(type) {
+	case *ast.Cast:
+		_, domain, _ := b.names.TypeOrDomain(e.Type)
+		return domain
+	case *ast.ColumnRef:
+		if e.Star {
+			return nil
+		}
+		found, _, err := b.columns.findColumn(p.Scope, e)
+		if c := b.config.Catalog.ColumnOf(found.table, int(found.attr)); err == nil && c != nil {
+			return c.Domain
+		}
+	}
+	return nil
+}
+
+// withSequenceClass returns the arguments of a call. In a view or row security policy, it casts the literal in
+// nextval('s') and related functions to regclass. Otherwise the name would be resolved in the search path of
+// whichever session runs the query.
+func (b *ExprBinder) withSequenceClass(e *ast.Call, p *ClauseContext) []ast.Expr {
+	if b.names.stored == nil && p.Sequences == nil || !expr.TakesSequence(e.Name) || len(e.Args) == 0 {
+		return e.Args
+	}
+	l, ok := e.Args[0].(*ast.Literal)
+	if !ok || l.Kind != ast.String {
+		return e.Args
+	}
+	if p.Sequences != nil {
+		*p.Sequences = append(*p.Sequences, l)
+		return e.Args
+	}
+	class := &ast.Cast{Pos: l.Pos, X: l, Type: ast.TypeName{Pos: l.Pos, Schema: "pg_catalog", Name: "regclass"}}
+	return append([]ast.Expr{class}, e.Args[1:]...)
 }

@@ -15,7 +15,7 @@ const (
 
 // suggestColumns adds a hint with the closest column names to an undefined-column error. Like PostgreSQL, it adds
 // no hint if more than two names are equally close.
-func (b *Binder) suggestColumns(e *pgerror.Error, s *Scope, ref *ast.ColumnRef) {
+func suggestColumns(e *pgerror.Error, s *Scope, ref *ast.ColumnRef) {
 	name, qualifier := ref.Parts[len(ref.Parts)-1], ""
 	if len(ref.Parts) > 1 {
 		qualifier = ref.Parts[len(ref.Parts)-2]

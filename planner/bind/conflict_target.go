@@ -66,9 +66,9 @@ func (n *insertBinder) inferArbiters(p *plan.Insert, c *ast.OnConflict) error {
 			n.target.requirePrivilege(privilege.Select, i)
 			continue
 		}
-		x, err := n.binder.Expr(t.Expr, &ClauseContext{Name: "ON CONFLICT", Scope: scope, NoSubqueries: pgerror.NotSupported("a subquery in the target of ON CONFLICT")})
+		x, err := n.binder.exprs.Expr(t.Expr, &ClauseContext{Name: "ON CONFLICT", Scope: scope, NoSubqueries: pgerror.NotSupported("a subquery in the target of ON CONFLICT")})
 		if err == nil {
-			x, err = n.binder.folder.Fold(x)
+			x, err = n.binder.builder.folder.Fold(x)
 		}
 		if err != nil {
 			return err
@@ -82,9 +82,9 @@ func (n *insertBinder) inferArbiters(p *plan.Insert, c *ast.OnConflict) error {
 	var where expr.Expr
 	if c.Where != nil {
 		var err error
-		where, err = n.binder.Condition(c.Where, "WHERE", &ClauseContext{Name: "ON CONFLICT", Scope: scope, NoSubqueries: pgerror.NotSupported("a subquery in the target of ON CONFLICT")})
+		where, err = n.binder.exprs.Condition(c.Where, "WHERE", &ClauseContext{Name: "ON CONFLICT", Scope: scope, NoSubqueries: pgerror.NotSupported("a subquery in the target of ON CONFLICT")})
 		if err == nil {
-			where, err = n.binder.folder.Fold(where)
+			where, err = n.binder.builder.folder.Fold(where)
 		}
 		if err != nil {
 			return err

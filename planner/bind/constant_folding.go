@@ -6,7 +6,7 @@ import (
 )
 
 // fold performs constant folding on the part of the plan that the coordinator executes.
-func (b *Binder) fold(p *plan.Plan) error {
+func (b *planBuilder) fold(p *plan.Plan) error {
 	f := &planFolder{&b.folder}
 	for i := range p.Subqueries {
 		if err := firstError(f.one(&p.Subqueries[i].Test), f.stage(p.Subqueries[i].Stage)); err != nil {

@@ -16,21 +16,21 @@ import (
 // copy binds COPY. COPY FROM becomes an INSERT of the rows that the client sends. COPY TO becomes a query whose
 // rows are sent to the client as copy data.
 func (b *Binder) copy(ctx context.Context, s *ast.Copy) (*plan.Plan, error) {
-	o, err := readCopyOptions(s)
+	o, err := copydata.ParseOptions(s)
 	if err != nil {
 		return nil, err
 	}
-	c := &plan.Copy{From: s.From, Table: s.Table.Name, Options: o.Options}
+	c := &plan.Copy{From: s.From, Table: s.Table.Name}
 	var p *plan.Plan
 	if s.From {
-		p, err = b.copyFrom(s, c)
+		p, err = b.dml.copyFrom(s, c)
 	} else {
 		p, err = b.copyTo(ctx, s, c)
 	}
 	if err != nil {
 		return nil, err
 	}
-	if err := o.columns(c); err != nil {
+	if c.Options, err = o.Resolve(c.Columns); err != nil {
 		return nil, err
 	}
 	p.Tag, p.Copy, p.Cacheable = "COPY", c, false
@@ -41,14 +41,14 @@ func (b *Binder) copy(ctx context.Context, s *ast.Copy) (*plan.Plan, error) {
 func (b *Binder) copyTo(ctx context.Context, s *ast.Copy, c *plan.Copy) (*plan.Plan, error) {
 	query := s.Query
 	if query == nil {
-		if t, err := b.Lookup(s.Table); err == nil && t.Table != nil {
+		if t, err := b.Names.Lookup(s.Table); err == nil && t.Table != nil {
 			if t.Table.IsView() {
 				return nil, pgerror.New(pgerror.WrongObjectType, "cannot copy from view \"%s\"", s.Table.Name).WithHint("Try the COPY (SELECT ...) TO variant.")
 			}
 			c.OID = t.Table.OID
 		}
 		all := &ast.Select{Pos: s.Table.Pos, From: []ast.TableExpr{&ast.Table{Pos: s.Table.Pos, Name: s.Table}}}
-		names, err := b.copiedColumns(s)
+		names, err := b.dml.copiedColumns(s)
 		if err != nil {
 			return nil, err
 		}
@@ -81,8 +81,8 @@ func (b *Binder) copyTo(ctx context.Context, s *ast.Copy, c *plan.Copy) (*plan.P
 
 // copiedColumns returns the columns that COPY reads or writes, or nil for all columns. Generated columns are never
 // included.
-func (b *Binder) copiedColumns(s *ast.Copy) ([]ast.Ident, error) {
-	t, err := b.Lookup(s.Table)
+func (b *dmlBinder) copiedColumns(s *ast.Copy) ([]ast.Ident, error) {
+	t, err := b.names.Lookup(s.Table)
 	if err != nil || t.Table == nil || !slices.ContainsFunc(t.Table.Columns, func(c catalog.Column) bool { return c.Generated != nil }) {
 		return s.Columns, nil // a failed lookup is repeated and reported later
 	}
@@ -102,8 +102,8 @@ func (b *Binder) copiedColumns(s *ast.Copy) ([]ast.Ident, error) {
 }
 
 // copyFrom binds the INSERT of the rows that the client sends.
-func (b *Binder) copyFrom(s *ast.Copy, c *plan.Copy) (*plan.Plan, error) {
-	t, err := b.lookupWritable(s.Table)
+func (b *dmlBinder) copyFrom(s *ast.Copy, c *plan.Copy) (*plan.Plan, error) {
+	t, err := b.names.lookupWritable(s.Table)
 	if err != nil {
 		return nil, WithoutPosition(err)
 	}
@@ -134,26 +134,26 @@ func (b *Binder) copyFrom(s *ast.Copy, c *plan.Copy) (*plan.Plan, error) {
 		}
 		n.Source = &plan.Filter{Input: n.Source, Cond: cond}
 	}
-	b.RequirePrivilege(t.OID, privilege.Insert, ins.targets...)
+	b.privileges.RequireTable(t.OID, privilege.Insert, ins.targets...)
 	if err := n.DecodeRules(); err != nil {
 		return nil, err
 	}
-	if err := b.insertSecurity(n, false); err != nil {
+	if err := b.security.secureInsert(n, false); err != nil {
 		return nil, err
 	}
-	b.registerPushdown(&n.Program)
+	b.builder.registerPushdown(&n.Program)
 	return &plan.Plan{Root: n}, nil
 }
 
 // copyWhere binds the WHERE clause of COPY FROM. The clause refers to the row as it will be stored, but is
 // evaluated before that row is computed. It therefore cannot reference generated columns or columns with volatile
 // defaults.
-func (b *Binder) copyWhere(s *ast.Copy, t *catalog.Table, row []expr.Expr) (expr.Expr, error) {
-	r, err := b.tableRelation(t, &ast.Table{Pos: s.Table.Pos, Name: s.Table}, 0)
+func (b *dmlBinder) copyWhere(s *ast.Copy, t *catalog.Table, row []expr.Expr) (expr.Expr, error) {
+	r, err := b.columns.tableRelation(t, &ast.Table{Pos: s.Table.Pos, Name: s.Table}, 0)
 	if err != nil {
 		return nil, err
 	}
-	cond, err := b.Condition(s.Where, "WHERE", &ClauseContext{
+	cond, err := b.exprs.Condition(s.Where, "WHERE", &ClauseContext{
 		Name: "COPY FROM WHERE conditions", Scope: &Scope{relations: []*scopeRelation{r}},
 		NoSubqueries: pgerror.New(pgerror.FeatureNotSupported, "cannot use subquery in COPY FROM WHERE condition"),
 	})

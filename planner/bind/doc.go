@@ -12,6 +12,25 @@
 // table versions in plan.Plan.Tables and the settings in Config.Format are unchanged. The settings matter because
 // literals are parsed at bind time, as in PostgreSQL.
 //
+// # Parts
+//
+// A Binder connects the following types. Each owns its state, and its fields show which of the others it uses.
+//
+//	Budget             limits on work, nesting and memory; cancellation
+//	Privileges         the privileges that the plan requires, and the role that must have them
+//	Resolver           names of relations, types and schemas; the plan's catalog dependencies
+//	columnBinder       column references, including those to outer queries
+//	ExprBinder         expressions, parameters and literals
+//	subqueryBinder     subqueries in expressions
+//	queryBinder        the clauses of a query
+//	cteBinder          WITH
+//	viewBinder         SQL text that is stored in the catalog
+//	rowSecurityBinder  row security policies
+//	dmlBinder          SELECT and the statements that change rows
+//	planBuilder        optimization, constant folding and pushed-down expressions
+//
+// The first three never call a binder. The binders call each other recursively, as the grammar of SQL does.
+//
 // # Work done by partitions and by the node
 //
 // A query is bound to a logical.Select. Once the types of all parameters are known, planner/optimize turns it into

@@ -39,7 +39,7 @@ func (r *enumRelabeler) note(l *ast.Literal, v datum.Datum, typ datum.Type) {
 
 func newRelabelBinder(ctx context.Context, c Config, t *catalog.Table, enum *catalog.Definition) *Binder {
 	b := New(ctx, c)
-	b.relabeler = &enumRelabeler{enum, t, make(map[int][2]string)}
+	b.views.relabeler = &enumRelabeler{enum, t, make(map[int][2]string)}
 	return b
 }
 
@@ -48,8 +48,8 @@ func newRelabelBinder(ctx context.Context, c Config, t *catalog.Table, enum *cat
 // plain single-quoted string.
 func RelabelView(ctx context.Context, c Config, t *catalog.Table, enum *catalog.Definition) (*catalog.View, error) {
 	b := newRelabelBinder(ctx, c, t, enum)
-	found := b.relabeler.found
-	_, err := b.viewQuery(t)
+	found := b.views.relabeler.found
+	_, err := b.views.query(t)
 	if e := pgerror.As(err); e != nil && (e.Code == pgerror.UndefinedTable || e.Code == pgerror.InvalidSchemaName) {
 		e.WithHint("View %q references it and must be searched for the label. Replace or drop the view.", t.Name)
 	}
@@ -69,6 +69,6 @@ func RelabelView(ctx context.Context, c Config, t *catalog.Table, enum *catalog.
 // literal whose label the new enum definition renames.
 func HasOldLabel(ctx context.Context, c Config, t *catalog.Table, condition *catalog.StoredExpr, enum *catalog.Definition) (bool, error) {
 	b := newRelabelBinder(ctx, c, t, enum)
-	_, err := b.policyCondition(t, condition)
-	return len(b.relabeler.found) > 0, err
+	_, err := b.security.policyCondition(t, condition)
+	return len(b.views.relabeler.found) > 0, err
 }

@@ -101,3 +101,19 @@ func startPosition(n ast.Node) int {
 func isTypmodError(e *pgerror.Error) bool {
 	return e.Code == pgerror.StringDataRightTruncation || e.Message == "numeric field overflow"
 }
+
+// At attaches n's position to err, unless err already has a position.
+func At(err error, n ast.Node) error {
+	if e := pgerror.As(err); e != nil && n != nil {
+		e.At(n.Position())
+	}
+	return err
+}
+
+// WithoutPosition clears the position of err. PostgreSQL reports no position for errors in DDL.
+func WithoutPosition(err error) error {
+	if e := pgerror.As(err); e != nil {
+		e.Position = 0
+	}
+	return err
+}

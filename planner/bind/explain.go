@@ -1,6 +1,7 @@
 package bind
 
 import (
+	"context"
 	"strings"
 
 	"github.com/ssmr/ssmr/internal/datum"
@@ -59,4 +60,28 @@ func explainOptions(x *plan.Explain, list []ast.Option) error {
 		}
 	}
 	return nil
+}
+
+func (b *Binder) explain(ctx context.Context, s *ast.Explain) (*plan.Plan, error) {
+	if BindsAtExecution(s.Statement) {
+		return nil, pgerror.New(pgerror.FeatureNotSupported, "EXPLAIN of this statement is not supported").At(s.Statement.Position())
+	}
+	root := &plan.Explain{Analyze: s.Analyze, Verbose: s.Verbose}
+	if err := explainOptions(root, s.Options); err != nil {
+		return nil, err
+	}
+	b.builder.optimizer.Estimates = make(map[plan.Stage]float64)
+	inner, err := b.Statement(ctx, s.Statement)
+	if err != nil {
+		return nil, err
+	}
+	inner.Tables = b.Names.tables
+	root.Plan = inner
+	return &plan.Plan{
+		Tag:       "EXPLAIN",
+		Columns:   ExplainColumns(s),
+		ReadOnly:  !s.Analyze || inner.ReadOnly,
+		Cacheable: inner.Cacheable,
+		Root:      root,
+	}, nil
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/ssmr/ssmr/internal/expr"
 	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/planner/ast"
+	"github.com/ssmr/ssmr/planner/optimize"
 )
 
 // ClauseContext describes the clause in which an expression appears, and thus which names and constructs the
@@ -45,48 +46,40 @@ type ClauseContext struct {
 	hintTable *catalog.Table
 }
 
+// ExprBinder binds scalar expressions. It owns the statement's parameter types and row types, and parses its
+// literals.
+type ExprBinder struct {
+	ctx        context.Context
+	config     *Config
+	budget     *Budget
+	names      *Resolver
+	columns    *columnBinder
+	subqueries *subqueryBinder
+	ctes       *cteBinder
+	optimizer  *optimize.Planner
+	bindings   *QueryBindings // nil unless the caller asked for QueryBindings
+
+	format   datum.Format // the session's settings for parsing literals
+	rowTypes rowTypeRegistry
+	// A view query or row security condition has its own literals and params; see viewBinder.enterStoredText.
+	literals *expr.LiteralParser
+	params   *expr.ParamTypes
+}
+
 // Expr binds an expression. The result has type unknown if it is a literal or parameter whose type the context has
 // not yet determined.
-func (b *Binder) Expr(e ast.Expr, p *ClauseContext) (expr.Expr, error) {
-	if err := b.countNode(); err != nil {
+func (b *ExprBinder) Expr(e ast.Expr, p *ClauseContext) (expr.Expr, error) {
+	if err := b.budget.enterExpr(); err != nil {
 		return nil, err
 	}
-	if err := b.checkNesting(1); err != nil {
-		return nil, err
-	}
-	b.depth++
-	defer func() { b.depth-- }()
+	defer b.budget.leaveExpr()
 	if b.bindings != nil {
 		return b.bindings.expr(e, p)
 	}
 	return b.expr(e, p)
 }
 
-// maxNesting limits the nesting depth of expressions, including the expressions of the views and WITH queries that
-// they read. Evaluation is recursive, and a stack overflow would crash the process.
-const maxNesting = 10_000
-
-// checkNesting records that the construct being bound adds the given number of nesting levels. It fails if the
-// total exceeds maxNesting.
-func (b *Binder) checkNesting(levels int) error {
-	if b.maxDepth = max(b.maxDepth, b.depth+levels); b.depth+levels > maxNesting {
-		return pgerror.New("54001", "stack depth limit exceeded").
-			WithHint("Expressions can be nested at most %d levels deep, including those in views and WITH queries.", maxNesting)
-	}
-	return nil
-}
-
-// measureNesting calls bind and returns the nesting depth of the expressions that it bound.
-func (b *Binder) measureNesting(bind func() error) (int, error) {
-	around := b.maxDepth
-	b.maxDepth = b.depth
-	err := bind()
-	levels := b.maxDepth - b.depth
-	b.maxDepth = max(b.maxDepth, around)
-	return levels, err
-}
-
-func (b *Binder) expr(e ast.Expr, p *ClauseContext) (expr.Expr, error) {
+func (b *ExprBinder) expr(e ast.Expr, p *ClauseContext) (expr.Expr, error) {
 	switch e := e.(type) {
 	case *ast.Literal:
 		x, err := b.literal(e)
@@ -119,18 +112,18 @@ func (b *Binder) expr(e ast.Expr, p *ClauseContext) (expr.Expr, error) {
 		return b.like(e, p)
 	case *ast.In:
 		x, err := b.in(e, p)
-		return b.dedupeSubquery(e, p, x, err)
+		return b.subqueries.dedupe(e, p, x, err)
 	case *ast.AnyAll:
 		x, err := b.anyAll(e, p)
-		return b.dedupeSubquery(e, p, x, err)
+		return b.subqueries.dedupe(e, p, x, err)
 	case *ast.Case:
 		return b.caseExpr(e, p.withoutSetReturning("CASE"))
 	case *ast.Coalesce:
-		return b.bindWithArgs(e, p.withoutSetReturning("COALESCE"), e.Args, func(x []expr.Expr) (expr.Expr, error) { return expr.NewCoalesce(b.Context, x...) })
+		return b.bindWithArgs(e, p.withoutSetReturning("COALESCE"), e.Args, func(x []expr.Expr) (expr.Expr, error) { return expr.NewCoalesce(b.ctx, x...) })
 	case *ast.NullIf:
 		return b.bindWithArgs(e, p, []ast.Expr{e.L, e.R}, func(x []expr.Expr) (expr.Expr, error) { return expr.NewNullIf(x[0], x[1]) })
 	case *ast.MinMax:
-		return b.bindWithArgs(e, p, e.Args, func(x []expr.Expr) (expr.Expr, error) { return expr.NewMinMax(b.Context, !e.Least, x...) })
+		return b.bindWithArgs(e, p, e.Args, func(x []expr.Expr) (expr.Expr, error) { return expr.NewMinMax(b.ctx, !e.Least, x...) })
 	case *ast.Cast:
 		return b.cast(e, p)
 	case *ast.Collate:
@@ -138,57 +131,30 @@ func (b *Binder) expr(e ast.Expr, p *ClauseContext) (expr.Expr, error) {
 	case *ast.Call:
 		return b.call(e, p)
 	case *ast.Value:
-		return b.valueFunction(e)
+		return valueFunction(e)
 	case *ast.Row:
 		return b.row(e, p)
 	case *ast.Array:
-		return b.bindWithArgs(e, p, e.Elems, func(x []expr.Expr) (expr.Expr, error) { return expr.NewArray(b.Context, x...) })
+		return b.bindWithArgs(e, p, e.Elems, func(x []expr.Expr) (expr.Expr, error) { return expr.NewArray(b.ctx, x...) })
 	case *ast.Subscript:
 		return b.subscript(e, p)
 	case *ast.Subquery:
-		x, err := b.scalarQuery(e, p)
-		return b.dedupeSubquery(e, p, x, err)
+		x, err := b.subqueries.scalarQuery(e, p)
+		return b.subqueries.dedupe(e, p, x, err)
 	case *ast.Exists:
-		x, err := b.exists(e, p)
-		return b.dedupeSubquery(e, p, x, err)
+		x, err := b.subqueries.exists(e, p)
+		return b.subqueries.dedupe(e, p, x, err)
 	case *ast.ArraySubquery:
-		x, err := b.arrayQuery(e, p)
-		return b.dedupeSubquery(e, p, x, err)
+		x, err := b.subqueries.arrayQuery(e, p)
+		return b.subqueries.dedupe(e, p, x, err)
 	case *ast.Grouping:
 		return b.grouping(e, p)
 	}
-	return nil, b.unsupportedExprError(e)
-}
-
-// countNode counts one bound expression and checks for cancellation and memory limits. A statement with more than
-// expr.MaxNodes expressions is rejected, because it could not be sent to a partition.
-func (b *Binder) countNode() error {
-	if b.exprCount++; b.exprCount > expr.MaxNodes {
-		return pgerror.New("54001", "statement is too complex").WithHint("A statement can have at most %d expressions.", expr.MaxNodes)
-	}
-	if err := b.reserveCountedMemory(); err != nil {
-		return err
-	}
-	if b.rebindingCTE {
-		b.countMemory(2 * nodeBytes) // once for binding, once for planning
-		if b.reboundExprs++; b.reboundExprs > maxReboundExprs {
-			return pgerror.New("54001", "statement is too complex").
-				WithHint("A WITH query that refers to an outer query is planned again for each subquery that references it.")
-		}
-	}
-	return b.Interrupted()
-}
-
-// Interrupted returns an error if the statement has been canceled or has timed out. It costs a few nanoseconds.
-func (b *Binder) Interrupted() error {
-	if b.Context.Err() != nil {
-		return context.Cause(b.Context)
-	}
-	return nil
+	return nil, unsupportedExprError(e)
 }
 
 // unsupportedExprError returns the error for an expression that is unsupported or not allowed in its context.
-func (b *Binder) unsupportedExprError(e ast.Expr) error {
+func unsupportedExprError(e ast.Expr) error {
 	switch e := e.(type) {
 	case *ast.Default:
 		return pgerror.New(pgerror.SyntaxError, "DEFAULT is not allowed in this context").At(e.Position())
@@ -199,7 +165,7 @@ func (b *Binder) unsupportedExprError(e ast.Expr) error {
 	}
 }
 
-func (b *Binder) exprs(list []ast.Expr, p *ClauseContext) ([]expr.Expr, error) {
+func (b *ExprBinder) list(list []ast.Expr, p *ClauseContext) ([]expr.Expr, error) {
 	out := make([]expr.Expr, len(list))
 	for i, e := range list {
 		var err error
@@ -212,8 +178,8 @@ func (b *Binder) exprs(list []ast.Expr, p *ClauseContext) ([]expr.Expr, error) {
 
 // bindWithArgs binds args and passes them to make, which builds the expression for n. It attaches a position to any
 // error.
-func (b *Binder) bindWithArgs(n ast.Expr, p *ClauseContext, args []ast.Expr, make func([]expr.Expr) (expr.Expr, error)) (expr.Expr, error) {
-	bound, err := b.exprs(args, p)
+func (b *ExprBinder) bindWithArgs(n ast.Expr, p *ClauseContext, args []ast.Expr, make func([]expr.Expr) (expr.Expr, error)) (expr.Expr, error) {
+	bound, err := b.list(args, p)
 	if err != nil {
 		return nil, err
 	}
@@ -224,14 +190,14 @@ func (b *Binder) bindWithArgs(n ast.Expr, p *ClauseContext, args []ast.Expr, mak
 	return x, nil
 }
 
-func (b *Binder) literal(l *ast.Literal) (expr.Expr, error) {
+func (b *ExprBinder) literal(l *ast.Literal) (expr.Expr, error) {
 	switch l.Kind {
 	case ast.Null:
 		return expr.NewNull(), nil
 	case ast.Bool:
 		return expr.NewBool(l.Text == "true"), nil
 	case ast.String:
-		if n := b.storedNames; n != nil && n.onLiteral != nil {
+		if n := b.names.stored; n != nil && n.onLiteral != nil {
 			return b.literals.WithObserver(func(v datum.Datum, t datum.Type) { n.onLiteral(l, v, t) }).String(l.Text), nil
 		}
 		return b.literals.String(l.Text), nil
@@ -256,27 +222,27 @@ func (b *Binder) literal(l *ast.Literal) (expr.Expr, error) {
 	return expr.NewConst(d, datum.Bit), err
 }
 
-func (b *Binder) param(e *ast.Param, p *ClauseContext) (expr.Expr, error) {
+func (b *ExprBinder) param(e *ast.Param, p *ClauseContext) (expr.Expr, error) {
 	if p.NoParams != nil {
 		err := *p.NoParams
 		return nil, err.At(e.Position())
 	}
-	if e.Number < 1 || b.Config.NoParams {
+	if e.Number < 1 || b.config.NoParams {
 		return nil, pgerror.New(pgerror.UndefinedParameter, "there is no parameter $%d", e.Number).At(e.Position())
 	}
 	x, err := b.params.Param(e.Number - 1)
 	if err != nil {
 		return nil, At(err, e)
 	}
-	if e.Number <= len(b.Config.Params) {
-		if d, array := b.Config.domainOf(b.Config.Params[e.Number-1]); d != nil {
-			return b.applyDomainChecks(x, b.useDomain(d, array))
+	if e.Number <= len(b.config.Params) {
+		if d, array := b.config.domainOf(b.config.Params[e.Number-1]); d != nil {
+			return b.applyDomainChecks(x, b.names.useDomain(d, array))
 		}
 	}
 	return x, nil
 }
 
-func (b *Binder) columnRef(e *ast.ColumnRef, p *ClauseContext) (expr.Expr, error) {
+func (b *ExprBinder) columnRef(e *ast.ColumnRef, p *ClauseContext) (expr.Expr, error) {
 	if len(e.Parts) == 0 {
 		return nil, pgerror.New(pgerror.SyntaxError, "a star is not allowed here").At(e.Position())
 	}
@@ -288,10 +254,10 @@ func (b *Binder) columnRef(e *ast.ColumnRef, p *ClauseContext) (expr.Expr, error
 		if x, err := b.wholeRow(e, s); x != nil || err != nil {
 			return x, err
 		}
-		_, _, err := b.findRelation(s, e.Parts, e)
+		_, _, err := b.columns.findRelation(s, e.Parts, e)
 		return nil, err
 	}
-	c, in, err := b.findColumn(s, e)
+	c, in, err := b.columns.findColumn(s, e)
 	if isUndefinedColumn(err) && len(e.Parts) == 1 && p.NoColumns == nil {
 		if x, failed := b.wholeRow(e, s); x != nil || failed != nil {
 			return x, failed
@@ -304,7 +270,7 @@ func (b *Binder) columnRef(e *ast.ColumnRef, p *ClauseContext) (expr.Expr, error
 	if err != nil {
 		pe := pgerror.As(err)
 		if pe != nil && pe.Code == pgerror.UndefinedColumn {
-			b.suggestColumns(pe, s, e)
+			suggestColumns(pe, s, e)
 		}
 		if p.hintTable != nil && len(e.Parts) == 1 && pe != nil {
 			if _, there := ColumnByName(p.hintTable, ast.Ident{Name: e.Parts[0]}); there == nil {
@@ -313,11 +279,11 @@ func (b *Binder) columnRef(e *ast.ColumnRef, p *ClauseContext) (expr.Expr, error
 		}
 		return nil, err
 	}
-	return b.correlate(b.reference(c, e), in, s)
+	return b.columns.correlate(b.columns.reference(c, e), in, s)
 }
 
 // Condition binds a boolean expression. what names the construct in error messages.
-func (b *Binder) Condition(e ast.Expr, what string, p *ClauseContext) (expr.Expr, error) {
+func (b *ExprBinder) Condition(e ast.Expr, what string, p *ClauseContext) (expr.Expr, error) {
 	x, err := b.Expr(e, p)
 	if err != nil {
 		return nil, err

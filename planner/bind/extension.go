@@ -16,17 +16,17 @@ import (
 
 // extensionInstalled reports whether an extension was created in the given schema. If so, the plan depends on the
 // extension.
-func (b *Binder) extensionInstalled(extension string, schema object.OID) bool {
-	d := b.Config.Catalog.Definition(catalog.QualifiedName{Schema: schema, Name: extension, Space: catalog.ExtensionNames})
+func (r *Resolver) extensionInstalled(extension string, schema object.OID) bool {
+	d := r.config.Catalog.Definition(catalog.QualifiedName{Schema: schema, Name: extension, Space: catalog.ExtensionNames})
 	if d != nil {
-		b.definitions = append(b.definitions, d.Ref())
+		r.dependOnDefinition(d)
 	}
 	return d != nil
 }
 
 // extensionView looks up an extension's view in a user schema. It returns nil if there is none.
-func (b *Binder) extensionView(n catalog.QualifiedName) *plan.VirtualTable {
-	if !strings.HasPrefix(n.Name, catalog.StatementsExtension) || !b.extensionInstalled(catalog.StatementsExtension, n.Schema) {
+func (r *Resolver) extensionView(n catalog.QualifiedName) *plan.VirtualTable {
+	if !strings.HasPrefix(n.Name, catalog.StatementsExtension) || !r.extensionInstalled(catalog.StatementsExtension, n.Schema) {
 		return nil
 	}
 	return pgcatalog.Lookup("pg_catalog", n.Name)
@@ -34,21 +34,21 @@ func (b *Binder) extensionView(n catalog.QualifiedName) *plan.VirtualTable {
 
 // hasFunction reports whether the called function may be looked up under the call's schema qualifier, or without
 // one if the call is unqualified.
-func (b *Binder) hasFunction(e *ast.Call) bool {
+func (r *Resolver) hasFunction(e *ast.Call) bool {
 	if strings.HasPrefix(e.Name, "_pg_") {
 		return e.Schema == "information_schema"
 	}
 	if e.Schema == "" || e.Schema == "pg_catalog" {
 		return true
 	}
-	extension, schema := expr.ExtensionOf(e.Name), b.LookupSchema(e.Schema)
-	return extension != "" && schema != nil && b.extensionInstalled(extension, schema.ID)
+	extension, schema := expr.ExtensionOf(e.Name), r.LookupSchema(e.Schema)
+	return extension != "" && schema != nil && r.extensionInstalled(extension, schema.ID)
 }
 
 // hasOperators reports whether an extension that defines operators was created in the named schema.
-func (b *Binder) hasOperators(name string) bool {
-	schema := b.SchemaNamed(name)
-	return schema != nil && (b.extensionInstalled("citext", schema.ID) || b.extensionInstalled("pg_trgm", schema.ID))
+func (r *Resolver) hasOperators(name string) bool {
+	schema := r.SchemaNamed(name)
+	return schema != nil && (r.extensionInstalled("citext", schema.ID) || r.extensionInstalled("pg_trgm", schema.ID))
 }
 
 // statStatementsTable returns the virtual table for pg_stat_statements(showtext), or nil if showtext is not a
@@ -62,6 +62,20 @@ func statStatementsTable(call *ast.Call) *plan.VirtualTable {
 		return nil
 	case l.Text == "true":
 		return pgcatalog.Lookup("pg_catalog", call.Name)
+	}
+	return pgcatalog.Lookup("pg_catalog", call.Name+"()")
+}
+
+// catalogFunction returns the virtual system table that implements the function call e, or nil if there is none.
+func (r *Resolver) catalogFunction(e ast.Expr) *plan.VirtualTable {
+	call, ok := e.(*ast.Call)
+	switch {
+	case !ok || !r.hasFunction(call):
+		return nil
+	case call.Name == catalog.StatementsExtension:
+		return statStatementsTable(call)
+	case len(call.Args) > 0:
+		return nil
 	}
 	return pgcatalog.Lookup("pg_catalog", call.Name+"()")
 }

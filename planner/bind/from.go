@@ -24,7 +24,7 @@ type fromClause struct {
 }
 
 // from binds a FROM list.
-func (b *Binder) from(list []ast.TableExpr, l *queryLevel) (*fromClause, error) {
+func (b *queryBinder) from(list []ast.TableExpr, l *queryLevel) (*fromClause, error) {
 	f := &fromClause{scope: &Scope{level: l}}
 	if len(list) == 0 {
 		f.noFrom, f.rows = true, &logical.ComputedRows{Stage: &plan.Values{Rows: [][]expr.Expr{nil}}}
@@ -48,8 +48,8 @@ func (b *Binder) from(list []ast.TableExpr, l *queryLevel) (*fromClause, error) 
 }
 
 // fromItem binds a FROM item and adds its relations to the scope.
-func (b *Binder) fromItem(f *fromClause, e ast.TableExpr) (rows logical.Relation, err error) {
-	if err := b.countNode(); err != nil {
+func (b *queryBinder) fromItem(f *fromClause, e ast.TableExpr) (rows logical.Relation, err error) {
+	if err := b.budget.countNode(); err != nil {
 		return nil, err
 	}
 	switch e := e.(type) {
@@ -58,7 +58,7 @@ func (b *Binder) fromItem(f *fromClause, e ast.TableExpr) (rows logical.Relation
 	case *ast.TableFunc:
 		rows, err = b.fromFunction(f, e)
 	case *ast.Join:
-		if m := b.mergeJoin; m != nil && m.join == e {
+		if m := b.ctes.mergeJoin; m != nil && m.join == e {
 			return m.bind(b, f)
 		}
 		if rows, err = b.join(f, e); e.Alias == "" { // an unaliased join adds no relation of its own
@@ -74,13 +74,13 @@ func (b *Binder) fromItem(f *fromClause, e ast.TableExpr) (rows logical.Relation
 	}
 	added := f.scope.relations[len(f.scope.relations)-1]
 	b.bindings.noteItem(e, added)
-	return rows, b.reserveMemory(len(added.columns) * columnBytes)
+	return rows, b.budget.reserveMemory(len(added.columns) * columnBytes)
 }
 
 // checkDuplicateAliases fails if a relation in added has the same name as a relation in before.
-func (b *Binder) checkDuplicateAliases(before, added []*scopeRelation) error {
+func (b *queryBinder) checkDuplicateAliases(before, added []*scopeRelation) error {
 	for _, r := range added {
-		if err := b.Interrupted(); err != nil {
+		if err := b.budget.Interrupted(); err != nil {
 			return err
 		}
 		for _, other := range before {
@@ -137,61 +137,61 @@ func (f *fromClause) nonLateralLevel() *queryLevel {
 	return l
 }
 
-func (b *Binder) fromTable(f *fromClause, e *ast.Table) (logical.Relation, error) {
-	if r, err := b.fromWith(f, e); r != nil || err != nil {
+func (b *queryBinder) fromTable(f *fromClause, e *ast.Table) (logical.Relation, error) {
+	if r, err := b.ctes.fromWith(f, e); r != nil || err != nil {
 		return r, err
 	}
-	t, err := b.Lookup(e.Name)
+	t, err := b.names.Lookup(e.Name)
 	if err != nil {
 		return nil, err
 	}
 	if t.Sequence != nil {
-		b.storedNames.noteFrom(e, catalog.NameReference{Class: t.Sequence.OID, InFrom: true})
+		b.names.stored.noteFrom(e, catalog.NameReference{Class: t.Sequence.OID, InFrom: true})
 		b.bindings.noteSequence(e, t.Sequence.OID)
 	}
 	if t.Virtual != nil {
 		return b.fromVirtual(f, t.Virtual, e)
 	}
-	b.DependOnTable(t.Table)
-	b.storedNames.noteUse(e)
+	b.names.DependOnTable(t.Table)
+	b.names.stored.noteUse(e)
 	b.bindings.noteTable(e, t.Table)
 	if t.Table.IsView() {
 		return b.fromView(f, t.Table, e)
 	}
-	b.RequirePrivilege(t.Table.OID, privilege.Select)
-	if v := t.Table.View; v != nil && !v.Populated && (b.storedNames == nil || !b.storedNames.recording) && b.bindings == nil {
+	b.privileges.RequireTable(t.Table.OID, privilege.Select)
+	if v := t.Table.View; v != nil && !v.Populated && (b.names.stored == nil || !b.names.stored.recording) && b.bindings == nil {
 		return nil, pgerror.New(pgerror.ObjectNotInPrerequisiteState, "materialized view \"%s\" has not been populated", t.Table.Name).
 			WithHint("Use the REFRESH MATERIALIZED VIEW command.")
 	}
 	first := b.optimizer.NewColumnIDs(len(t.Table.Columns) + len(catalog.SystemColumns))
-	r, err := b.tableRelation(t.Table, e, first)
+	r, err := b.columns.tableRelation(t.Table, e, first)
 	if err != nil {
 		return nil, err
 	}
 	table := &logical.Table{Base: first, Table: t.Table, Alias: e.Alias}
-	if table.RowSecurityFilter, err = b.visibilityCondition(t.Table, catalog.SelectRows); err != nil {
+	if table.RowSecurityFilter, err = b.security.visibilityCondition(t.Table, catalog.SelectRows); err != nil {
 		return nil, err
 	}
 	f.tables = append(f.tables, table)
-	if b.ownerView != 0 {
+	if b.privileges.ownerView != 0 {
 		if b.tableOwnerViews == nil {
 			b.tableOwnerViews = map[*logical.Table]object.OID{}
 		}
-		b.tableOwnerViews[table] = b.ownerView
+		b.tableOwnerViews[table] = b.privileges.ownerView
 	}
 	return f.add(r, table), nil
 }
 
-func (b *Binder) fromVirtual(f *fromClause, t *plan.VirtualTable, e *ast.Table) (logical.Relation, error) {
+func (b *queryBinder) fromVirtual(f *fromClause, t *plan.VirtualTable, e *ast.Table) (logical.Relation, error) {
 	if t.MonitorOnly {
-		b.RequireRolePrivileges(catalog.Monitor)
+		b.privileges.RequireRole(catalog.Monitor)
 	}
 	if t.SuperuserOnlyKind != "" {
-		b.AddRequirement(catalog.RequiredPrivilege{Class: catalog.TableClass, System: t.SuperuserOnlyKind + " " + t.Name})
+		b.privileges.Require(catalog.RequiredPrivilege{Class: catalog.TableClass, System: t.SuperuserOnlyKind + " " + t.Name})
 	}
 	if t.Kind == plan.SequenceRelation {
-		b.AddRequirement(catalog.RequiredPrivilege{OID: t.Sequence, Class: catalog.SequenceClass, Rights: privilege.Select})
-		b.definitions = append(b.definitions, b.Config.Catalog.Definitions[t.Sequence].Ref())
+		b.privileges.Require(catalog.RequiredPrivilege{OID: t.Sequence, Class: catalog.SequenceClass, Rights: privilege.Select})
+		b.names.dependOnDefinition(b.config.Catalog.Definitions[t.Sequence])
 	}
 	r := &scopeRelation{name: t.Name, schema: t.Schema}
 	if e.Alias != "" {
@@ -208,7 +208,7 @@ func (b *Binder) fromVirtual(f *fromClause, t *plan.VirtualTable, e *ast.Table) 
 }
 
 // fromQuery binds a subquery in FROM.
-func (b *Binder) fromQuery(f *fromClause, e *ast.DerivedTable) (logical.Relation, error) {
+func (b *queryBinder) fromQuery(f *fromClause, e *ast.DerivedTable) (logical.Relation, error) {
 	l := f.nonLateralLevel()
 	if e.Lateral {
 		l = f.lateralLevel()
@@ -229,7 +229,7 @@ func (b *Binder) fromQuery(f *fromClause, e *ast.DerivedTable) (logical.Relation
 }
 
 // queryRelation returns a relation for a query's result, and the ID of its first column.
-func (b *Binder) queryRelation(name string, q *boundQuery) (*scopeRelation, logical.ColumnID) {
+func (b *queryBinder) queryRelation(name string, q *boundQuery) (*scopeRelation, logical.ColumnID) {
 	r := &scopeRelation{name: name}
 	first := b.optimizer.NewColumnIDs(len(q.columns) + 1) // the extra column is for isNullExtended
 	for i, c := range q.columns {
@@ -254,4 +254,24 @@ func undefinedFunctionError(name string, at ast.Node, args []expr.Expr) *pgerror
 	}
 	return pgerror.New(pgerror.UndefinedFunction, "function %s(%s) does not exist", name, names).
 		WithHint("No function matches the given name and argument types. You might need to add explicit type casts.").At(at.Position())
+}
+
+// fromView binds a view in FROM.
+func (b *queryBinder) fromView(f *fromClause, t *catalog.Table, e *ast.Table) (logical.Relation, error) {
+	b.privileges.RequireTable(t.OID, privilege.Select)
+	q, err := b.views.query(t)
+	if err != nil {
+		return nil, err
+	}
+	first := b.optimizer.NewColumnIDs(len(q.columns) + 1) // the extra column is for isNullExtended
+	r, err := b.columns.tableRelation(t, e, first)
+	if err != nil {
+		return nil, err
+	}
+	rows := &logical.Subquery{Base: first, Query: q.logical}
+	if b.viewLocks == nil {
+		b.viewLocks = map[*logical.Subquery]catalog.RequiredPrivilege{}
+	}
+	b.viewLocks[rows] = catalog.RequiredPrivilege{OID: t.OID, Class: catalog.TableClass, Rights: privilege.Update, View: b.privileges.ownerView}
+	return f.add(r, rows), nil
 }

@@ -13,7 +13,7 @@ import (
 
 // fromFunction binds a function in FROM, or the functions of ROWS FROM. They can reference preceding FROM items
 // whether or not LATERAL is specified.
-func (b *Binder) fromFunction(f *fromClause, e *ast.TableFunc) (logical.Relation, error) {
+func (b *queryBinder) fromFunction(f *fromClause, e *ast.TableFunc) (logical.Relation, error) {
 	functions, err := functionsOf(e)
 	if err != nil {
 		return nil, err
@@ -22,7 +22,7 @@ func (b *Binder) fromFunction(f *fromClause, e *ast.TableFunc) (logical.Relation
 	if e.Alias != "" {
 		name = e.Alias
 	}
-	if t := b.catalogFunction(e.Call); t != nil && !e.Ordinality {
+	if t := b.names.catalogFunction(e.Call); t != nil && !e.Ordinality {
 		return b.fromVirtual(f, t, &ast.Table{Pos: ast.Pos(e.Position()), Alias: name, Columns: e.Columns})
 	}
 	l := f.lateralLevel()
@@ -46,12 +46,12 @@ func (b *Binder) fromFunction(f *fromClause, e *ast.TableFunc) (logical.Relation
 			r.columns, at = append(r.columns, columns...), ends[i]
 			continue
 		}
-		fields, err := b.recordFields(fn)
+		fields, err := b.exprs.recordFields(fn)
 		if err != nil {
 			return nil, err
 		}
 		for _, field := range fields {
-			c, err := field.extract(b, expr.NewColumn(first+at, series[0].Type, "record"))
+			c, err := field.extract(b.exprs, expr.NewColumn(first+at, series[0].Type, "record"))
 			if err != nil {
 				return nil, err
 			}
@@ -91,13 +91,13 @@ func returnsComposite(fn *ast.TableFunc, series []*plan.Series) bool {
 
 // compositeColumns returns one column for each field of a function's composite result. A column definition list, if
 // present, supplies the names.
-func (b *Binder) compositeColumns(fn *ast.TableFunc, row *expr.Column) ([]scopeColumn, error) {
-	known := b.rowTypes.fields(row.Typ)
+func (b *queryBinder) compositeColumns(fn *ast.TableFunc, row *expr.Column) ([]scopeColumn, error) {
+	known := b.exprs.rowTypes.fields(row.Typ)
 	if fn.ColumnDefs != nil {
 		if !row.Typ.Is(datum.Record) {
 			return nil, errDefinitionList(fn)
 		}
-		defined, err := b.recordFields(fn)
+		defined, err := b.exprs.recordFields(fn)
 		if err != nil {
 			return nil, err
 		}
@@ -162,19 +162,19 @@ func rowsFromStage(rows *plan.RowsFrom) plan.Stage {
 
 // functionSeries binds a function in FROM. It returns one plan.Series per output column, or a single one that
 // produces records whose fields are the columns.
-func (b *Binder) functionSeries(fn *ast.TableFunc, p *ClauseContext) ([]*plan.Series, error) {
+func (b *queryBinder) functionSeries(fn *ast.TableFunc, p *ClauseContext) ([]*plan.Series, error) {
 	call, ok := fn.Call.(*ast.Call)
 	switch {
 	case ok && call.Name == "unnest" && len(call.Args) == 1 && setReturning(call):
-		return b.series(call, p)
+		return b.exprs.series(call, p)
 	case fn.ColumnDefs != nil, ok && nullTableCast(call) != nil:
-		return b.jsonRecordSeries(fn, call, p)
+		return b.exprs.jsonRecordSeries(fn, call, p)
 	case ok && setReturning(call):
-		return b.series(call, p)
-	case b.catalogFunction(fn.Call) != nil:
+		return b.exprs.series(call, p)
+	case b.names.catalogFunction(fn.Call) != nil:
 		return nil, pgerror.NotSupported("%s in ROWS FROM, or WITH ORDINALITY,", call.Name).At(fn.Position())
 	}
-	x, err := b.Expr(fn.Call, p)
+	x, err := b.exprs.Expr(fn.Call, p)
 	if err != nil {
 		return nil, err
 	}

@@ -13,7 +13,7 @@ import (
 
 // groupBy binds GROUP BY. It then rewrites the expressions that are evaluated after grouping to refer to grouping
 // keys and aggregates.
-func (b *Binder) groupBy(s *ast.Select, sel *selectBuilder) error {
+func (b *queryBinder) groupBy(s *ast.Select, sel *selectBuilder) error {
 	if len(s.GroupBy) > maxResultColumns {
 		return errTooManyColumns()
 	}
@@ -29,7 +29,7 @@ func (b *Binder) groupBy(s *ast.Select, sel *selectBuilder) error {
 }
 
 // bindGroupingKey binds a GROUP BY expression and returns its index in sel.groups.
-func (b *Binder) bindGroupingKey(e ast.Expr, sel *selectBuilder) (int, error) {
+func (b *queryBinder) bindGroupingKey(e ast.Expr, sel *selectBuilder) (int, error) {
 	x, err := b.groupKey(e, sel)
 	if err != nil {
 		return 0, err
@@ -45,16 +45,16 @@ func (b *Binder) bindGroupingKey(e ast.Expr, sel *selectBuilder) (int, error) {
 
 // groupKey resolves a GROUP BY item. A bare name refers to an input column if there is one, and otherwise to an
 // output column.
-func (b *Binder) groupKey(e ast.Expr, sel *selectBuilder) (expr.Expr, error) {
+func (b *queryBinder) groupKey(e ast.Expr, sel *selectBuilder) (expr.Expr, error) {
 	p := &ClauseContext{Name: "GROUP BY", Scope: sel.from.scope, series: sel.series}
 	switch e := e.(type) {
 	case *ast.ColumnRef:
 		if e.Star || len(e.Parts) != 1 {
 			break
 		}
-		c, _, err := b.column(sel.from.scope, e)
+		c, _, err := b.columns.column(sel.from.scope, e)
 		if err == nil {
-			return b.reference(c, e), nil
+			return b.columns.reference(c, e), nil
 		}
 		if pe := pgerror.As(err); pe == nil || pe.Code == pgerror.AmbiguousColumn {
 			return nil, err
@@ -64,18 +64,18 @@ func (b *Binder) groupKey(e ast.Expr, sel *selectBuilder) (expr.Expr, error) {
 			return nil, ambiguous
 		}
 		if i < 0 {
-			x, err := b.Expr(e, p)
+			x, err := b.exprs.Expr(e, p)
 			return x, err
 		}
-		return b.groupItem(i, e, sel)
+		return groupItem(i, e, sel)
 	case *ast.Literal:
 		i, err := sel.byNumber(e, "GROUP BY")
 		if err != nil {
 			return nil, err
 		}
-		return b.groupItem(i, e, sel)
+		return groupItem(i, e, sel)
 	}
-	x, err := b.Expr(e, p)
+	x, err := b.exprs.Expr(e, p)
 	if err != nil {
 		return nil, err
 	}
@@ -83,8 +83,8 @@ func (b *Binder) groupKey(e ast.Expr, sel *selectBuilder) (expr.Expr, error) {
 	return x, At(err, e)
 }
 
-func (b *Binder) groupItem(i int, e ast.Expr, sel *selectBuilder) (expr.Expr, error) {
-	if _, err := b.sortItem(i, e, sel); err != nil {
+func groupItem(i int, e ast.Expr, sel *selectBuilder) (expr.Expr, error) {
+	if _, err := sortItem(i, e, sel); err != nil {
 		return nil, err
 	}
 	x := sel.items[i].x
@@ -114,7 +114,7 @@ func (sel *selectBuilder) addGroup(x expr.Expr) int {
 
 // rewriteAfterGrouping rewrites the select list, HAVING and ORDER BY to refer to the aggregation's output row,
 // which holds the grouping keys followed by the aggregates.
-func (b *Binder) rewriteAfterGrouping(sel *selectBuilder) error {
+func (b *queryBinder) rewriteAfterGrouping(sel *selectBuilder) error {
 	r := groupByRewriter{binder: b, sel: sel, keyed: sel.tablesGroupedByKey()}
 	for _, a := range sel.aggregates.calls {
 		for i := 0; a.OrderedSet() && i < len(a.Args); i++ {
@@ -215,7 +215,7 @@ func (sel *selectBuilder) tableOf(column logical.ColumnID) *logical.Table {
 const groupBase = aggregateBase << 1
 
 type groupByRewriter struct {
-	binder *Binder
+	binder *queryBinder
 	sel    *selectBuilder
 	keyed  map[*logical.Table]bool
 	// inSubquery is true while the outer references of a subquery are being visited.
@@ -230,7 +230,7 @@ func (r *groupByRewriter) rewrite(x *expr.Expr) error {
 	var visit func(n expr.Expr) bool
 	visit = func(n expr.Expr) bool {
 		if refused == nil {
-			refused = r.binder.Interrupted()
+			refused = r.binder.budget.Interrupted()
 		}
 		if refused != nil {
 			return false
@@ -251,7 +251,7 @@ func (r *groupByRewriter) rewrite(x *expr.Expr) error {
 		switch {
 		case !ok || c.Index >= aggregateBase:
 		case r.keyed[r.sel.tableOf(c.Index)]:
-			r.binder.storedNames.notePrimaryKeyDependency(r.sel.tableOf(c.Index).Table)
+			r.binder.names.stored.notePrimaryKeyDependency(r.sel.tableOf(c.Index).Table)
 			i := r.sel.addGroup(c)
 			for n := range r.sel.sets {
 				r.sel.sets[n] = append(r.sel.sets[n], i)
@@ -262,10 +262,10 @@ func (r *groupByRewriter) rewrite(x *expr.Expr) error {
 		}
 		return refused == nil
 	}
-	if err := expr.WalkInterruptible(r.binder.Context, *x, visit); err != nil || refused != nil {
+	if err := expr.WalkInterruptible(r.binder.ctx, *x, visit); err != nil || refused != nil {
 		return firstError(refused, err)
 	}
-	out, err := expr.RewriteInterruptible(r.binder.Context, *x, func(n expr.Expr) (expr.Expr, error) {
+	out, err := expr.RewriteInterruptible(r.binder.ctx, *x, func(n expr.Expr) (expr.Expr, error) {
 		if g, ok := groups[n]; ok {
 			return g, nil
 		}
@@ -283,7 +283,7 @@ func (r *groupByRewriter) assignColumns(x *expr.Expr) error {
 	if err != nil {
 		return err
 	}
-	out, err = expr.MapColumnsInterruptible(r.binder.Context, out, func(i int) int {
+	out, err = expr.MapColumnsInterruptible(r.binder.ctx, out, func(i int) int {
 		switch {
 		case i >= windowBase:
 			return i
@@ -310,8 +310,8 @@ func (r *groupByRewriter) ungroupedColumnError(c *expr.Column) error {
 		}
 	}
 	if r.inSubquery {
-		return pgerror.New(pgerror.GroupingError, "subquery uses ungrouped column %q from outer query", name).At(r.binder.columnPositions[c])
+		return pgerror.New(pgerror.GroupingError, "subquery uses ungrouped column %q from outer query", name).At(r.binder.columns.positions[c])
 	}
 	return pgerror.New(pgerror.GroupingError, "column %q must appear in the GROUP BY clause or be used in an aggregate function", name).
-		At(r.binder.columnPositions[c])
+		At(r.binder.columns.positions[c])
 }

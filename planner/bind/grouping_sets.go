@@ -30,7 +30,7 @@ type groupingCall struct {
 
 // groupingSets binds the elements of GROUP BY. Each element expands to a list of grouping sets; a plain expression
 // is one set with one key. The query's grouping sets are the cross product of those lists.
-func (b *Binder) groupingSets(s *ast.Select, sel *selectBuilder) error {
+func (b *queryBinder) groupingSets(s *ast.Select, sel *selectBuilder) error {
 	sets := [][]int{nil}
 	for _, e := range s.GroupBy {
 		of, err := b.expandGroupingElement(e, sel)
@@ -44,7 +44,7 @@ func (b *Binder) groupingSets(s *ast.Select, sel *selectBuilder) error {
 		for _, set := range sets {
 			for _, more := range of {
 				both := union(set, more)
-				if err := b.countSet(both); err != nil {
+				if err := b.budget.countGroupingSet(both); err != nil {
 					return err
 				}
 				all = append(all, both)
@@ -62,14 +62,6 @@ func (b *Binder) groupingSets(s *ast.Select, sel *selectBuilder) error {
 	return nil
 }
 
-// countSet adds a grouping set to the statement's total and enforces maxGroupingMembers.
-func (b *Binder) countSet(set []int) error {
-	if b.groupingSetMembers += len(set); b.groupingSetMembers <= maxGroupingMembers {
-		return b.Interrupted()
-	}
-	return pgerror.New("54001", "the grouping sets are too large").WithHint("The grouping sets of a statement can have at most %d expressions in total.", maxGroupingMembers)
-}
-
 // union returns the union of two grouping sets, in ascending order.
 func union(a, b []int) []int {
 	all := slices.Concat(a, b)
@@ -78,8 +70,8 @@ func union(a, b []int) []int {
 }
 
 // expandGroupingElement returns the grouping sets that one element of GROUP BY expands to.
-func (b *Binder) expandGroupingElement(e ast.Expr, sel *selectBuilder) ([][]int, error) {
-	if err := b.countNode(); err != nil {
+func (b *queryBinder) expandGroupingElement(e ast.Expr, sel *selectBuilder) ([][]int, error) {
+	if err := b.budget.countNode(); err != nil {
 		return nil, err
 	}
 	g, ok := e.(*ast.GroupingSet)
@@ -113,7 +105,7 @@ func (b *Binder) expandGroupingElement(e ast.Expr, sel *selectBuilder) ([][]int,
 	if g.Kind == ast.Rollup {
 		for n := len(parts); n >= 0; n-- {
 			set := union(nil, slices.Concat(parts[:n]...))
-			if err := b.countSet(set); err != nil {
+			if err := b.budget.countGroupingSet(set); err != nil {
 				return nil, err
 			}
 			sets = append(sets, set)
@@ -130,7 +122,7 @@ func (b *Binder) expandGroupingElement(e ast.Expr, sel *selectBuilder) ([][]int,
 				set = union(set, part)
 			}
 		}
-		if err := b.countSet(set); err != nil {
+		if err := b.budget.countGroupingSet(set); err != nil {
 			return nil, err
 		}
 		sets = append(sets, set)
@@ -139,7 +131,7 @@ func (b *Binder) expandGroupingElement(e ast.Expr, sel *selectBuilder) ([][]int,
 }
 
 // groupList binds an expression, or a parenthesized list of expressions, as one grouping set.
-func (b *Binder) groupList(e ast.Expr, sel *selectBuilder) ([]int, error) {
+func (b *queryBinder) groupList(e ast.Expr, sel *selectBuilder) ([]int, error) {
 	list := []ast.Expr{e}
 	if row, ok := e.(*ast.Row); ok && !row.Explicit {
 		list = row.Args
@@ -147,7 +139,7 @@ func (b *Binder) groupList(e ast.Expr, sel *selectBuilder) ([]int, error) {
 	var set []int
 	for _, e := range list {
 		i, err := b.bindGroupingKey(e, sel)
-		if err = firstError(err, b.Interrupted()); err != nil {
+		if err = firstError(err, b.budget.Interrupted()); err != nil {
 			return nil, err
 		}
 		set = append(set, i)
@@ -166,12 +158,12 @@ func inSet(set []int, group int) bool {
 
 // grouping binds GROUPING(...). It returns a placeholder column, which is replaced once the grouping sets are
 // known.
-func (b *Binder) grouping(e *ast.Grouping, p *ClauseContext) (expr.Expr, error) {
+func (b *ExprBinder) grouping(e *ast.Grouping, p *ClauseContext) (expr.Expr, error) {
 	if len(e.Args) > maxGroupingArgs {
 		return nil, pgerror.New("54023", "GROUPING must have fewer than %d arguments", maxGroupingArgs+1).At(e.Position())
 	}
 	known := p.Scope.outerParamCounts()
-	args, err := b.exprs(e.Args, &ClauseContext{Name: "GROUPING", Scope: p.Scope})
+	args, err := b.list(e.Args, &ClauseContext{Name: "GROUPING", Scope: p.Scope})
 	if err != nil {
 		return nil, err
 	}
@@ -181,7 +173,7 @@ func (b *Binder) grouping(e *ast.Grouping, p *ClauseContext) (expr.Expr, error) 
 		if err != nil {
 			return nil, err
 		}
-		return b.correlate(x, out, p.Scope)
+		return b.columns.correlate(x, out, p.Scope)
 	}
 	if p.inAggregate {
 		return nil, pgerror.New(pgerror.GroupingError, "aggregate function calls cannot be nested").At(e.Position())
@@ -196,16 +188,16 @@ func (b *Binder) grouping(e *ast.Grouping, p *ClauseContext) (expr.Expr, error) 
 
 // resolveGroupingCalls replaces each GROUPING placeholder in x with a lookup by grouping set number. That number is
 // the column after the aggregates.
-func (b *Binder) resolveGroupingCalls(x expr.Expr, sel *selectBuilder) (expr.Expr, error) {
+func (b *queryBinder) resolveGroupingCalls(x expr.Expr, sel *selectBuilder) (expr.Expr, error) {
 	if len(sel.aggregates.groupings) == 0 {
 		return x, nil
 	}
-	return expr.RewriteInterruptible(b.Context, x, func(n expr.Expr) (expr.Expr, error) {
+	return expr.RewriteInterruptible(b.ctx, x, func(n expr.Expr) (expr.Expr, error) {
 		c, ok := n.(*expr.Column)
 		if !ok || c.Index < groupingBase || c.Index >= seriesBase {
 			return n, nil
 		}
-		if err := b.reserveMemory(len(sel.sets) * int(datum.SlotBytes)); err != nil { // one precomputed value per grouping set
+		if err := b.budget.reserveMemory(len(sel.sets) * int(datum.SlotBytes)); err != nil { // one precomputed value per grouping set
 			return nil, err
 		}
 		return sel.groupingValue(&sel.aggregates.groupings[c.Index-groupingBase])

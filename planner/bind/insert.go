@@ -16,10 +16,10 @@ import (
 )
 
 // insert binds INSERT.
-func (b *Binder) insert(s *ast.Insert) (*plan.Plan, error) {
+func (b *dmlBinder) insert(s *ast.Insert) (*plan.Plan, error) {
 	if s.With != nil {
-		defer b.restoreWith(b.with)
-		if err := b.withClause(s.With, nil); err != nil {
+		defer b.ctes.restoreScope(b.ctes.scope)
+		if err := b.ctes.withClause(s.With, nil); err != nil {
 			return nil, err
 		}
 	}
@@ -39,7 +39,7 @@ func (b *Binder) insert(s *ast.Insert) (*plan.Plan, error) {
 	n := &plan.Insert{Table: t}
 	switch {
 	case s.Fills:
-		b.fillTarget = t
+		b.names.fillTarget = t
 		err = ins.query(n)
 	case s.Source == nil:
 		ins.targets = nil
@@ -82,7 +82,7 @@ func (b *Binder) insert(s *ast.Insert) (*plan.Plan, error) {
 	if n.Program.Project, n.Returning = project, columns != nil; asks {
 		n.Program.Project = columnsIn(project)
 	}
-	if err := target.asOwner(func() error { return b.insertSecurity(n, r.read || ins.reads) }); err != nil {
+	if err := target.asOwner(func() error { return b.security.secureInsert(n, r.read || ins.reads) }); err != nil {
 		return nil, err
 	}
 	if n.Updates != nil {
@@ -101,10 +101,10 @@ func (b *Binder) insert(s *ast.Insert) (*plan.Plan, error) {
 		return nil, pgerror.NotSupported("ON CONFLICT DO NOTHING through a view whose CHECK OPTION has a subquery that depends on the row in this way").
 			WithHint("%s", errCorrelatedSubquery().Hint)
 	}
-	b.registerPushdown(&n.Program)
+	b.builder.registerPushdown(&n.Program)
 	if n.Updates != nil {
 		n.Updates.Program.Checks = n.Program.Checks
-		b.registerPushdown(&n.Updates.Program)
+		b.builder.registerPushdown(&n.Updates.Program)
 	}
 	p := &plan.Plan{Tag: "INSERT", Columns: columns, Cacheable: true, Root: n}
 	if asks {
@@ -129,14 +129,14 @@ func columnsIn(list []expr.Expr) (columns []expr.Expr) {
 // returningAsQuery plans a RETURNING list that partitions cannot evaluate, such as one with correlated subqueries.
 // The INSERT is treated as a data-modifying WITH query that returns the referenced columns, and an outer query
 // computes the list.
-func (b *Binder) returningAsQuery(n *plan.Insert, project []expr.Expr) (plan.Root, error) {
+func (b *dmlBinder) returningAsQuery(n *plan.Insert, project []expr.Expr) (plan.Root, error) {
 	with := &logical.CTE{Change: n, Columns: len(n.Program.Project), References: 1}
-	b.hasModifyingCTE = true
+	b.ctes.hasModifying = true
 	b.optimizer.AddModifyingCTE(with)
 	base := b.optimizer.NewColumnIDs(with.Columns)
 	q := &logical.Select{From: &logical.CTEReference{Base: base, With: with}}
 	for _, x := range project {
-		x, err := expr.MapColumnsInterruptible(b.Context, x, func(i int) int {
+		x, err := expr.MapColumnsInterruptible(b.ctx, x, func(i int) int {
 			return base + slices.IndexFunc(n.Program.Project, func(e expr.Expr) bool { return e.(*expr.Column).Index == i })
 		})
 		if err != nil {
@@ -145,7 +145,7 @@ func (b *Binder) returningAsQuery(n *plan.Insert, project []expr.Expr) (plan.Roo
 		q.Output = append(q.Output, logical.Column{Expr: x, Name: expr.ColumnLabel(x)})
 	}
 	root := &plan.Query{}
-	b.deferPlanning(&root.Stage, q)
+	b.builder.deferPlanning(&root.Stage, q)
 	return root, nil
 }
 
@@ -157,7 +157,7 @@ func plainValues(s *ast.Select) bool {
 
 // insertBinder binds the rows of one INSERT.
 type insertBinder struct {
-	binder  *Binder
+	binder  *dmlBinder
 	stmt    *ast.Insert
 	table   *catalog.Table
 	target  *writeTarget // the table or view that the statement names
@@ -194,13 +194,6 @@ func (n *insertBinder) defaultOf(col int) (expr.Expr, error) {
 	}
 	n.defaults[col] = x
 	return x, nil
-}
-
-// requireSequencePrivilege records the privilege needed to use a serial column's default, which calls nextval.
-func (b *Binder) requireSequencePrivilege(c *catalog.Column) {
-	if c.Serial && !c.Identity && c.Sequence != 0 {
-		b.AddRequirement(catalog.RequiredPrivilege{OID: c.Sequence, Class: catalog.SequenceClass, Rights: privilege.Usage | privilege.Update, Any: true})
-	}
 }
 
 // columns resolves the target column list into n.targets.
@@ -257,7 +250,7 @@ func (n *insertBinder) assign(target int, x expr.Expr, row []expr.Expr, value as
 	if whole == nil {
 		whole = expr.NewConst(datum.Null, c.Type)
 	}
-	return n.binder.subscriptAssignment(c, n.stmt.Columns[target], part, whole, x, value, place)
+	return n.binder.exprs.subscriptAssignment(c, n.stmt.Columns[target], part, whole, x, value, place)
 }
 
 // checkValueCount checks the number of values in a row against the target columns, and drops unused implicit
@@ -320,7 +313,7 @@ func (n *insertBinder) row(p *plan.Insert, values []ast.Expr) error {
 			}
 			continue
 		}
-		x, err := n.binder.Expr(v, pl)
+		x, err := n.binder.exprs.Expr(v, pl)
 		if err != nil {
 			return err
 		}
@@ -415,10 +408,10 @@ func (n *insertBinder) add(p *plan.Insert, row []expr.Expr, given []bool) error 
 		if row[i], err = n.defaultOf(i); err != nil {
 			return err
 		}
-		n.binder.countMemory(valueBytes + max(expr.Size(row[i])-1, 0)*nodeBytes)
+		n.binder.budget.countMemory(valueBytes + max(expr.Size(row[i])-1, 0)*nodeBytes)
 	}
 	p.Rows = append(p.Rows, row)
-	return n.binder.reserveCountedMemory()
+	return n.binder.budget.reserveCounted()
 }
 
 // query binds INSERT ... SELECT.
@@ -437,9 +430,9 @@ func (n *insertBinder) query(p *plan.Insert) error {
 	}
 	q, err := boundQuery{}, error(nil)
 	if n.stmt.Source == nil {
-		q, err = n.binder.viewQuery(n.table)
+		q, err = n.binder.views.query(n.table)
 	} else {
-		q, err = n.binder.query(n.stmt.Source, types, nil)
+		q, err = n.binder.queries.query(n.stmt.Source, types, nil)
 	}
 	if err != nil {
 		return err
@@ -462,7 +455,7 @@ func (n *insertBinder) query(p *plan.Insert) error {
 			out[col], given[col] = x, true
 		}
 	}
-	n.binder.deferPlanning(&p.Source, q.logical)
+	n.binder.builder.deferPlanning(&p.Source, q.logical)
 	return n.add(p, out, given)
 }
 
@@ -497,7 +490,7 @@ func (n *insertBinder) conflict(p *plan.Insert) error {
 	}
 	var where expr.Expr
 	if c.UpdateWhere != nil {
-		if where, err = n.binder.Condition(c.UpdateWhere, "WHERE", &ClauseContext{Name: "WHERE", Scope: sc}); err != nil {
+		if where, err = n.binder.exprs.Condition(c.UpdateWhere, "WHERE", &ClauseContext{Name: "WHERE", Scope: sc}); err != nil {
 			return err
 		}
 	}
@@ -512,7 +505,7 @@ func (n *insertBinder) conflict(p *plan.Insert) error {
 	for _, check := range n.target.conditions {
 		check.Existing = true
 		n.viewChecks = append(n.viewChecks, check)
-		n.binder.markRepeated(check.Cond) // CHECK OPTION may evaluate the same subqueries
+		n.binder.subqueries.markRepeated(check.Cond) // CHECK OPTION may evaluate the same subqueries
 		inPlace = inPlace && optimize.CanPushDown(check.Cond)
 	}
 	if inPlace && !a.needsCoordinator(where) && !n.target.correlatedChecks {

@@ -12,19 +12,19 @@ import (
 )
 
 // join binds a join of two FROM items.
-func (b *Binder) join(f *fromClause, e *ast.Join) (logical.Relation, error) {
+func (b *queryBinder) join(f *fromClause, e *ast.Join) (logical.Relation, error) {
 	first := len(f.scope.relations)
-	around := b.recursionBarredBy
-	defer func() { b.recursionBarredBy = around }()
+	around := b.ctes.recursionBarredBy
+	defer func() { b.ctes.recursionBarredBy = around }()
 	if e.Kind == ast.RightJoin || e.Kind == ast.FullJoin {
-		b.recursionBarredBy = "an outer join"
+		b.ctes.recursionBarredBy = "an outer join"
 	}
 	left, err := b.fromItem(f, e.Left)
 	if err != nil {
 		return nil, err
 	}
-	if b.recursionBarredBy = around; e.Kind == ast.LeftJoin || e.Kind == ast.FullJoin {
-		b.recursionBarredBy = "an outer join"
+	if b.ctes.recursionBarredBy = around; e.Kind == ast.LeftJoin || e.Kind == ast.FullJoin {
+		b.ctes.recursionBarredBy = "an outer join"
 	}
 	middle := len(f.scope.relations)
 	barred := f.barred
@@ -52,7 +52,7 @@ func (b *Binder) join(f *fromClause, e *ast.Join) (logical.Relation, error) {
 	switch {
 	case e.On != nil:
 		on := &Scope{relations: f.scope.relations[first:], level: f.scope.level}
-		out.On, err = b.Condition(e.On, "JOIN/ON", &ClauseContext{Name: "JOIN conditions", Scope: on})
+		out.On, err = b.exprs.Condition(e.On, "JOIN/ON", &ClauseContext{Name: "JOIN conditions", Scope: on})
 	case e.Natural || len(e.Using) > 0:
 		out.On, err = u.bind()
 	}
@@ -88,7 +88,7 @@ func (b *Binder) join(f *fromClause, e *ast.Join) (logical.Relation, error) {
 // usingBinder binds JOIN ... USING and NATURAL JOIN. Each pair of same-named columns is compared for equality and
 // merged into one output column.
 type usingBinder struct {
-	binder      *Binder
+	binder      *queryBinder
 	source      *fromClause
 	join        *ast.Join
 	left, right []*scopeRelation
@@ -106,8 +106,8 @@ func (u *usingBinder) bind() (expr.Expr, error) {
 	u.merged = &scopeRelation{name: u.join.UsingAlias}
 	equal := make([]expr.Expr, 0, len(names))
 	for i, name := range names {
-		u.binder.countMemory(2 * columnBytes)
-		if err := u.binder.countNode(); err != nil {
+		u.binder.budget.countMemory(2 * columnBytes)
+		if err := u.binder.budget.countNode(); err != nil {
 			return nil, err
 		}
 		if slices.ContainsFunc(names[:i], func(n ast.Ident) bool { return n.Name == name.Name }) {
@@ -121,7 +121,7 @@ func (u *usingBinder) bind() (expr.Expr, error) {
 		if err != nil {
 			return nil, err
 		}
-		lx, rx := u.binder.reference(*l, u.join), u.binder.reference(*r, u.join)
+		lx, rx := u.binder.columns.reference(*l, u.join), u.binder.columns.reference(*r, u.join)
 		x, err := expr.NewOperator("=", lx, rx)
 		if err != nil {
 			return nil, At(err, u.join)

@@ -14,7 +14,7 @@ func isPopulateRecord(call *ast.Call) bool {
 
 // populateRecord binds json[b]_populate_record as a scalar expression. The result is the base row with its fields
 // overridden by those of the JSON object.
-func (b *Binder) populateRecord(call *ast.Call, p *ClauseContext) (expr.Expr, error) {
+func (b *ExprBinder) populateRecord(call *ast.Call, p *ClauseContext) (expr.Expr, error) {
 	base, fields, err := b.populatedRow(call, p)
 	if err != nil {
 		return nil, err
@@ -61,7 +61,7 @@ func (b *Binder) populateRecord(call *ast.Call, p *ClauseContext) (expr.Expr, er
 }
 
 // populatedRow binds the base row argument and returns its fields. NULL::table is bound as a NULL of unknown type.
-func (b *Binder) populatedRow(call *ast.Call, p *ClauseContext) (base expr.Expr, fields []jsonRecordField, err error) {
+func (b *ExprBinder) populatedRow(call *ast.Call, p *ClauseContext) (base expr.Expr, fields []jsonRecordField, err error) {
 	if nullTableCast(call) != nil {
 		fields, err = b.recordFields(&ast.TableFunc{Call: call})
 		return expr.NewNull(), fields, err
@@ -88,7 +88,7 @@ func errNoRow(call *ast.Call) error {
 
 // extractOrBase returns an expression for field f of the JSON record. It falls back to field i of base if the
 // record has no such key.
-func (f *jsonRecordField) extractOrBase(b *Binder, base expr.Expr, i int, record expr.Expr) (expr.Expr, error) {
+func (f *jsonRecordField) extractOrBase(b *ExprBinder, base expr.Expr, i int, record expr.Expr) (expr.Expr, error) {
 	c, err := f.extract(b, record)
 	if err != nil || base.Type() == datum.Unknown {
 		return c.x, err
@@ -115,18 +115,10 @@ func ifNull(x, then, otherwise expr.Expr) (expr.Expr, error) {
 
 // prepareRepeatedArg prepares the argument x to be used in the given number of places. It rejects a volatile
 // argument, whose copies could differ, and counts every copy toward the statement's limits.
-func (b *Binder) prepareRepeatedArg(x expr.Expr, places int, call *ast.Call) error {
+func (b *ExprBinder) prepareRepeatedArg(x expr.Expr, places int, call *ast.Call) error {
 	if expr.VolatilityOf(x) == expr.Volatile {
 		return pgerror.NotSupported("a volatile argument of %s", call.Name).At(call.Position())
 	}
-	b.markRepeated(x)
-	before := b.exprCount
-	expr.Walk(x, func(expr.Expr) bool {
-		b.exprCount += places
-		return b.exprCount <= expr.MaxNodes
-	})
-	if err := b.countNode(); err != nil {
-		return err
-	}
-	return b.reserveNodes(2 * (b.exprCount - before)) // once for binding, once for planning
+	b.subqueries.markRepeated(x)
+	return b.budget.countCopies(x, places)
 }

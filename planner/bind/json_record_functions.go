@@ -13,7 +13,7 @@ import (
 
 // jsonRecordSeries binds json_to_recordset and related functions. Their output columns are fields of JSON objects,
 // and are defined by a column definition list or by a table's row type.
-func (b *Binder) jsonRecordSeries(fn *ast.TableFunc, call *ast.Call, p *ClauseContext) ([]*plan.Series, error) {
+func (b *ExprBinder) jsonRecordSeries(fn *ast.TableFunc, call *ast.Call, p *ClauseContext) ([]*plan.Series, error) {
 	args := 1
 	if nullTableCast(call) != nil {
 		if fn.ColumnDefs != nil {
@@ -73,12 +73,12 @@ type jsonRecordField struct {
 }
 
 // recordFields returns the output columns of a function that returns records, or nil for other functions.
-func (b *Binder) recordFields(fn *ast.TableFunc) ([]jsonRecordField, error) {
+func (b *ExprBinder) recordFields(fn *ast.TableFunc) ([]jsonRecordField, error) {
 	var fields []jsonRecordField
 	for i := range fn.ColumnDefs {
 		def := &fn.ColumnDefs[i]
 		f := jsonRecordField{name: def.Name, at: def}
-		t, domain, err := b.TypeOrDomain(def.Type)
+		t, domain, err := b.names.TypeOrDomain(def.Type)
 		if err != nil {
 			return nil, err
 		}
@@ -90,17 +90,17 @@ func (b *Binder) recordFields(fn *ast.TableFunc) ([]jsonRecordField, error) {
 	if row == nil {
 		return fields, nil
 	}
-	if b.storedNames != nil {
+	if b.names.stored != nil {
 		return nil, pgerror.NotSupported("%s in a view", call.Name).At(call.Position())
 	}
-	t, err := b.Lookup(ast.TableName{Pos: row.Type.Pos, Schema: row.Type.Schema, Name: row.Type.Name})
+	t, err := b.names.Lookup(ast.TableName{Pos: row.Type.Pos, Schema: row.Type.Schema, Name: row.Type.Name})
 	if err != nil || t.Table == nil {
-		if _, err = b.TypeName(row.Type); err != nil {
+		if _, err = b.names.TypeName(row.Type); err != nil {
 			return nil, err
 		}
 		return nil, errNoRow(call)
 	}
-	b.DependOnTable(t.Table)
+	b.names.DependOnTable(t.Table)
 	for i := range t.Table.Columns {
 		if c := &t.Table.Columns[i]; !c.Dropped && !c.Hidden {
 			fields = append(fields, jsonRecordField{c.Name, c.Type, c.Domain, row})
@@ -110,8 +110,8 @@ func (b *Binder) recordFields(fn *ast.TableFunc) ([]jsonRecordField, error) {
 }
 
 // extract returns a column that extracts f from record and converts it to f's type.
-func (f *jsonRecordField) extract(b *Binder, record expr.Expr) (c scopeColumn, err error) {
-	if err := b.reserveMemory(2 * columnBytes); err != nil { // the column and the function calls that compute it
+func (f *jsonRecordField) extract(b *ExprBinder, record expr.Expr) (c scopeColumn, err error) {
+	if err := b.budget.reserveMemory(2 * columnBytes); err != nil { // the column and the function calls that compute it
 		return c, err
 	}
 	c.name, c.typ = f.name, f.typ

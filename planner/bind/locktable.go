@@ -32,7 +32,7 @@ func (b *Binder) lockTable(s *ast.LockTable) (*plan.Plan, error) {
 	case ast.RowExclusive:
 		rights |= privilege.Insert
 	}
-	// lock adds t and, if it is a view, the tables and views that it reads. owner is as in Binder.
+	// lock adds t and, if it is a view, the tables and views that it reads. owner is as in Privileges.actAsOwner.
 	seen, locked := make(map[[2]object.OID]bool), make(map[*catalog.Table]bool)
 	var lock func(t *catalog.Table, owner object.OID)
 	lock = func(t *catalog.Table, owner object.OID) {
@@ -40,10 +40,10 @@ func (b *Binder) lockTable(s *ast.LockTable) (*plan.Plan, error) {
 			return
 		}
 		seen[[2]object.OID{t.OID, owner}] = true
-		b.recordRequirement(catalog.RequiredPrivilege{OID: t.OID, Class: catalog.TableClass, Rights: rights, Any: true, View: owner})
+		b.Privileges.record(catalog.RequiredPrivilege{OID: t.OID, Class: catalog.TableClass, Rights: rights, Any: true, View: owner})
 		if !locked[t] {
 			locked[t] = true
-			b.DependOnTable(t)
+			b.Names.DependOnTable(t)
 			out.Tables = append(out.Tables, t)
 		}
 		if !t.IsView() {
@@ -59,7 +59,7 @@ func (b *Binder) lockTable(s *ast.LockTable) (*plan.Plan, error) {
 		}
 	}
 	for _, ref := range s.Tables {
-		t, err := b.Lookup(ref.Name)
+		t, err := b.Names.Lookup(ref.Name)
 		switch {
 		case err != nil:
 			return nil, WithoutPosition(err)
@@ -67,7 +67,7 @@ func (b *Binder) lockTable(s *ast.LockTable) (*plan.Plan, error) {
 			lock(t.Table, 0)
 		case t.Sequence == nil && (s.Mode != ast.AccessShare || t.Virtual.SuperuserOnlyKind != ""):
 			// A system relation is never locked, but the privilege is required as in PostgreSQL.
-			b.AddRequirement(catalog.RequiredPrivilege{Class: catalog.TableClass, System: cmp.Or(t.Virtual.SuperuserOnlyKind, "table") + " " + t.Virtual.Name})
+			b.Privileges.Require(catalog.RequiredPrivilege{Class: catalog.TableClass, System: cmp.Or(t.Virtual.SuperuserOnlyKind, "table") + " " + t.Virtual.Name})
 		}
 	}
 	return &plan.Plan{Tag: "LOCK TABLE", Root: out, ReadOnly: true}, nil

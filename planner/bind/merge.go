@@ -32,7 +32,7 @@ const maxMergeClauses = 64
 // merge binds MERGE by rewriting it as a query with a WITH clause. One WITH query joins the source to the target
 // and picks the WHEN clause for each row. Each WHEN clause becomes an INSERT, UPDATE or DELETE. The main query
 // returns one row per row written.
-func (b *Binder) merge(s *ast.Merge) (*plan.Plan, error) {
+func (b *dmlBinder) merge(s *ast.Merge) (*plan.Plan, error) {
 	m := &mergeRewriter{statement: s, with: &ast.With{Pos: s.Pos}}
 	if s.With != nil {
 		if s.With.Recursive {
@@ -43,7 +43,7 @@ func (b *Binder) merge(s *ast.Merge) (*plan.Plan, error) {
 	if err := m.check(); err != nil {
 		return nil, err
 	}
-	found, err := b.Lookup(s.Table.Name)
+	found, err := b.names.Lookup(s.Table.Name)
 	if err != nil {
 		return nil, err
 	}
@@ -51,18 +51,18 @@ func (b *Binder) merge(s *ast.Merge) (*plan.Plan, error) {
 		return nil, pgerror.New(pgerror.FeatureNotSupported, "cannot execute MERGE on relation \"%s\"", found.Table.Name).
 			WithDetail("This operation is not supported for views.")
 	}
-	if m.table, err = b.lookupWritable(s.Table.Name); err != nil {
+	if m.table, err = b.names.lookupWritable(s.Table.Name); err != nil {
 		return nil, err
 	}
-	if b.Config.Catalog.Actor(b.Config.Role).RowSecurityApplies(m.table) {
+	if b.config.Catalog.Actor(b.config.Role).RowSecurityApplies(m.table) {
 		return nil, pgerror.NotSupported("MERGE into a table with row level security").At(s.Table.Position())
 	}
 	if err := m.addQueries(); err != nil {
 		return nil, err
 	}
-	b.isMerge = true
+	b.ctes.isMerge = true
 	if join, ok := s.Source.(*ast.Join); ok && join.Alias == "" {
-		b.mergeJoin = &mergeSourceJoin{join: join}
+		b.ctes.mergeJoin = &mergeSourceJoin{join: join}
 	}
 	p, err := b.selectStatement(m.result())
 	if err != nil {

@@ -13,7 +13,7 @@ type mergeSourceJoin struct {
 }
 
 // bind binds the join and adds a relation named mergeSource that has the columns of all joined relations.
-func (m *mergeSourceJoin) bind(b *Binder, f *fromClause) (logical.Relation, error) {
+func (m *mergeSourceJoin) bind(b *queryBinder, f *fromClause) (logical.Relation, error) {
 	first := len(f.scope.relations)
 	rows, err := b.join(f, m.join)
 	if err != nil {
@@ -33,7 +33,7 @@ func (m *mergeSourceJoin) bind(b *Binder, f *fromClause) (logical.Relation, erro
 		m.relations = append(m.relations, own)
 	}
 	f.scope.relations = append(f.scope.relations, all)
-	return rows, b.reserveMemory(len(all.columns) * columnBytes)
+	return rows, b.budget.reserveMemory(len(all.columns) * columnBytes)
 }
 
 // split adds the joined relations to f's scope under their own names, mapped to the leading columns of all.

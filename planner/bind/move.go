@@ -10,21 +10,21 @@ import (
 )
 
 // move binds MOVE.
-func (b *Binder) move(s *ast.Move) (*plan.Plan, error) {
+func (b *dmlBinder) move(s *ast.Move) (*plan.Plan, error) {
 	if s.Group {
 		return b.movePlacementGroups(s)
 	}
-	t, err := b.lookupWritable(s.Table.Name)
+	t, err := b.names.lookupWritable(s.Table.Name)
 	if err != nil {
 		return nil, err
 	}
-	b.RequirePrivilege(t.OID, privilege.Move)
+	b.privileges.RequireTable(t.OID, privilege.Move)
 	if t.Grouped() {
 		return nil, pgerror.New(pgerror.WrongObjectType, "cannot move individual rows of table %q", t.Name).
 			WithDetail("The rows belong to placement groups and move with them.").
 			WithHint("Use MOVE GROUP %s WHERE ... to move placement groups.", t.Placement.Group.Name)
 	}
-	r, err := b.tableRelation(t, &s.Table, 0)
+	r, err := b.columns.tableRelation(t, &s.Table, 0)
 	if err != nil {
 		return nil, err
 	}
@@ -41,7 +41,7 @@ func (b *Binder) move(s *ast.Move) (*plan.Plan, error) {
 			return nil, err
 		}
 	}
-	secure, err := b.visibilityCondition(t, catalog.SelectRows)
+	secure, err := b.security.visibilityCondition(t, catalog.SelectRows)
 	if err != nil {
 		return nil, err
 	}
@@ -51,17 +51,17 @@ func (b *Binder) move(s *ast.Move) (*plan.Plan, error) {
 	if err := b.destination(s, m); err != nil {
 		return nil, err
 	}
-	b.registerPushdown(&m.Program)
+	b.builder.registerPushdown(&m.Program)
 	return &plan.Plan{Tag: "MOVE", Cacheable: true, Root: m}, nil
 }
 
 // moveCondition binds the WHERE clause of a MOVE. Partitions evaluate the clause, so its subqueries are made
 // uncorrelated if possible and run once beforehand.
-func (b *Binder) moveCondition(where ast.Expr, sc *Scope) (expr.Expr, error) {
-	if x, err := b.Condition(where, "WHERE", &ClauseContext{Name: "WHERE", Scope: sc, uncorrelatedOnly: true}); err == nil {
+func (b *dmlBinder) moveCondition(where ast.Expr, sc *Scope) (expr.Expr, error) {
+	if x, err := b.exprs.Condition(where, "WHERE", &ClauseContext{Name: "WHERE", Scope: sc, uncorrelatedOnly: true}); err == nil {
 		return x, nil
 	}
-	return b.Condition(where, "WHERE", &ClauseContext{Name: "WHERE", Scope: sc})
+	return b.exprs.Condition(where, "WHERE", &ClauseContext{Name: "WHERE", Scope: sc})
 }
 
 // conditionAsSubquery rewrites the condition of a MOVE as "key IN (SELECT key FROM table WHERE condition)". It is
@@ -75,7 +75,7 @@ func conditionAsSubquery(s *ast.Move, t *catalog.Table) ast.Expr {
 }
 
 // destination binds the TO clause of a MOVE and projects the columns that are needed to move each row.
-func (b *Binder) destination(s *ast.Move, m *plan.Move) (err error) {
+func (b *dmlBinder) destination(s *ast.Move, m *plan.Move) (err error) {
 	if s.Pin == ast.WithoutPin {
 		m.Pin = catalog.Unpin
 	}

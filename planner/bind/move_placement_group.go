@@ -15,13 +15,13 @@ import (
 
 // movePlacementGroups binds MOVE GROUP, which searches all tables that share the named placement groups. The plan
 // is not cacheable, because another table may join them later.
-func (b *Binder) movePlacementGroups(s *ast.Move) (*plan.Plan, error) {
+func (b *dmlBinder) movePlacementGroups(s *ast.Move) (*plan.Plan, error) {
 	tables, err := b.placementGroupTables(s.Table.Name)
 	if err != nil {
 		return nil, err
 	}
 	first := tables[0]
-	r, err := b.tableRelation(first, &s.Table, 0)
+	r, err := b.columns.tableRelation(first, &s.Table, 0)
 	if err != nil {
 		return nil, err
 	}
@@ -39,8 +39,8 @@ func (b *Binder) movePlacementGroups(s *ast.Move) (*plan.Plan, error) {
 	}
 	var root *plan.Move
 	for _, t := range tables {
-		b.DependOnTable(t)
-		b.RequirePrivilege(t.OID, privilege.Move)
+		b.names.DependOnTable(t)
+		b.privileges.RequireTable(t.OID, privilege.Move)
 		m := &plan.Move{Table: t, Groups: true}
 		own := where
 		if where != nil {
@@ -49,7 +49,7 @@ func (b *Binder) movePlacementGroups(s *ast.Move) (*plan.Plan, error) {
 			}
 			b.requireConditionColumns(t, own)
 		}
-		secure, err := b.visibilityCondition(t, catalog.SelectRows) // only visible rows select a placement group, but all of its rows move
+		secure, err := b.security.visibilityCondition(t, catalog.SelectRows) // only visible rows select a placement group, but all of its rows move
 		if err != nil {
 			return nil, err
 		}
@@ -59,7 +59,7 @@ func (b *Binder) movePlacementGroups(s *ast.Move) (*plan.Plan, error) {
 		if err := b.destination(s, m); err != nil {
 			return nil, err
 		}
-		b.registerPushdown(&m.Program)
+		b.builder.registerPushdown(&m.Program)
 		if root == nil {
 			root = m
 		} else {
@@ -71,35 +71,35 @@ func (b *Binder) movePlacementGroups(s *ast.Move) (*plan.Plan, error) {
 
 // requireConditionColumns requires SELECT on the columns of t that the condition of a MOVE GROUP reads, because the
 // number of placement groups moved reveals which keys the table contains.
-func (b *Binder) requireConditionColumns(t *catalog.Table, where expr.Expr) {
+func (b *dmlBinder) requireConditionColumns(t *catalog.Table, where expr.Expr) {
 	columns := make(map[int]bool)
 	expr.Columns(where, columns)
 	for c := range columns {
 		if c >= len(t.Columns) {
 			c = catalog.WholeTable
 		}
-		b.RequirePrivilege(t.OID, privilege.Select, c)
+		b.privileges.RequireTable(t.OID, privilege.Select, c)
 	}
 }
 
 // placementGroupTables returns the tables that share the placement groups named n. It looks in n's schema or, if n
 // is unqualified, in the first schema of the search path that has such tables.
-func (b *Binder) placementGroupTables(n ast.TableName) ([]*catalog.Table, error) {
-	path := b.SearchPath()
+func (b *dmlBinder) placementGroupTables(n ast.TableName) ([]*catalog.Table, error) {
+	path := b.names.SearchPath()
 	if n.Schema != "" {
-		schema := b.LookupSchema(n.Schema)
+		schema := b.names.LookupSchema(n.Schema)
 		if schema == nil {
 			return nil, UndefinedSchemaError(n.Schema).At(n.Position())
 		}
 		path = []object.OID{schema.ID}
 	}
 	for _, schema := range path {
-		if tables := catalog.TablesByGroupName(b.Config.Catalog.Tables, schema, n.Name, 0); tables != nil {
+		if tables := catalog.TablesByGroupName(b.config.Catalog.Tables, schema, n.Name, 0); tables != nil {
 			return tables, nil
 		}
 	}
 	err := pgerror.New(pgerror.UndefinedObject, "placement group %q does not exist", QualifiedName(n)).At(n.Position())
-	if found, failed := b.Lookup(n); failed == nil && found.Table != nil && found.Table.Grouped() {
+	if found, failed := b.names.Lookup(n); failed == nil && found.Table != nil && found.Table.Grouped() {
 		return nil, err.WithHint("The placement group of table \"%s\" is named %s.", found.Table.Name, found.Table.Placement.Group.Name)
 	}
 	return nil, err.WithHint("Use the table option %q to define placement groups.", catalog.GroupOption)

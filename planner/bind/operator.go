@@ -10,21 +10,21 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-func (b *Binder) unary(e *ast.Unary, p *ClauseContext) (expr.Expr, error) {
+func (b *ExprBinder) unary(e *ast.Unary, p *ClauseContext) (expr.Expr, error) {
 	if err := b.operatorSchema(e.Op); err != nil {
 		return nil, err
 	}
 	return b.bindWithArgs(e, p, []ast.Expr{e.X}, func(x []expr.Expr) (expr.Expr, error) { return expr.NewOperator(e.Op.Name, nil, x[0]) })
 }
 
-func (b *Binder) operatorSchema(o ast.Operator) error {
-	if o.Schema != "" && o.Schema != "pg_catalog" && !b.hasOperators(o.Schema) {
+func (b *ExprBinder) operatorSchema(o ast.Operator) error {
+	if o.Schema != "" && o.Schema != "pg_catalog" && !b.names.hasOperators(o.Schema) {
 		return pgerror.New(pgerror.UndefinedFunction, "operator does not exist: %s.%s", o.Schema, o.Name).At(o.Position())
 	}
 	return nil
 }
 
-func (b *Binder) binary(e *ast.Binary, p *ClauseContext) (expr.Expr, error) {
+func (b *ExprBinder) binary(e *ast.Binary, p *ClauseContext) (expr.Expr, error) {
 	if err := b.operatorSchema(e.Op); err != nil {
 		return nil, err
 	}
@@ -34,18 +34,18 @@ func (b *Binder) binary(e *ast.Binary, p *ClauseContext) (expr.Expr, error) {
 		return b.compareRows(e, e.Op.Name, l, r, p)
 	}
 	if q, ok := e.R.(*ast.Subquery); ok && lok {
-		return b.compareQuery(e, l, q, p)
+		return b.subqueries.compareQuery(e, l, q, p)
 	}
 	return b.bindWithArgs(e, p, []ast.Expr{e.L, e.R}, func(x []expr.Expr) (expr.Expr, error) { return expr.NewOperator(e.Op.Name, x[0], x[1]) })
 }
 
 // compareRows binds a comparison of two row constructors.
-func (b *Binder) compareRows(n ast.Expr, op string, l, r *ast.Row, p *ClauseContext) (expr.Expr, error) {
-	left, err := b.exprs(l.Args, p)
+func (b *ExprBinder) compareRows(n ast.Expr, op string, l, r *ast.Row, p *ClauseContext) (expr.Expr, error) {
+	left, err := b.list(l.Args, p)
 	if err != nil {
 		return nil, err
 	}
-	right, err := b.exprs(r.Args, p)
+	right, err := b.list(r.Args, p)
 	if err != nil {
 		return nil, err
 	}
@@ -53,7 +53,7 @@ func (b *Binder) compareRows(n ast.Expr, op string, l, r *ast.Row, p *ClauseCont
 	return x, withErrorPosition(err, n, append(append([]ast.Expr(nil), l.Args...), r.Args...))
 }
 
-func (b *Binder) logic(args []ast.Expr, what string, n ast.Expr, p *ClauseContext, join func(expr.Interrupter, []expr.Expr) (expr.Expr, error)) (expr.Expr, error) {
+func (b *ExprBinder) logic(args []ast.Expr, what string, n ast.Expr, p *ClauseContext, join func(expr.Interrupter, []expr.Expr) (expr.Expr, error)) (expr.Expr, error) {
 	list := make([]expr.Expr, 0, len(args))
 	for _, a := range args {
 		x, err := b.Condition(a, what, p)
@@ -62,11 +62,11 @@ func (b *Binder) logic(args []ast.Expr, what string, n ast.Expr, p *ClauseContex
 		}
 		list = append(list, x)
 	}
-	x, err := join(b.Context, list)
+	x, err := join(b.ctx, list)
 	return x, At(err, n)
 }
 
-func (b *Binder) isNull(e *ast.IsNull, p *ClauseContext) (expr.Expr, error) {
+func (b *ExprBinder) isNull(e *ast.IsNull, p *ClauseContext) (expr.Expr, error) {
 	if r, ok := e.X.(*ast.Row); ok {
 		// A row IS NULL if all its fields are null, and IS NOT NULL if none is.
 		args, _, err := b.fieldList(r.Args, p)
@@ -88,7 +88,7 @@ func (b *Binder) isNull(e *ast.IsNull, p *ClauseContext) (expr.Expr, error) {
 	return b.bindWithArgs(e, p, []ast.Expr{e.X}, func(x []expr.Expr) (expr.Expr, error) { return expr.NewIsNull(x[0], e.Not) })
 }
 
-func (b *Binder) isBool(e *ast.IsBool, p *ClauseContext) (expr.Expr, error) {
+func (b *ExprBinder) isBool(e *ast.IsBool, p *ClauseContext) (expr.Expr, error) {
 	truth := expr.IsTrue
 	switch e.What {
 	case ast.False:
@@ -105,7 +105,7 @@ func (b *Binder) isBool(e *ast.IsBool, p *ClauseContext) (expr.Expr, error) {
 }
 
 // distinct binds IS [NOT] DISTINCT FROM. Two rows are distinct if any pair of their fields is.
-func (b *Binder) distinct(e *ast.IsDistinct, p *ClauseContext) (expr.Expr, error) {
+func (b *ExprBinder) distinct(e *ast.IsDistinct, p *ClauseContext) (expr.Expr, error) {
 	l, lok := e.L.(*ast.Row)
 	r, rok := e.R.(*ast.Row)
 	if !lok || !rok {
@@ -128,7 +128,7 @@ func (b *Binder) distinct(e *ast.IsDistinct, p *ClauseContext) (expr.Expr, error
 }
 
 // rowsBetween binds BETWEEN on row constructors by expanding it into row comparisons.
-func (b *Binder) rowsBetween(e *ast.Between, x, low, high *ast.Row, p *ClauseContext) (expr.Expr, error) {
+func (b *ExprBinder) rowsBetween(e *ast.Between, x, low, high *ast.Row, p *ClauseContext) (expr.Expr, error) {
 	within := func(low, high *ast.Row) (expr.Expr, error) {
 		above, err := b.compareRows(e, ">=", x, low, p)
 		if err != nil {
@@ -153,7 +153,7 @@ func (b *Binder) rowsBetween(e *ast.Between, x, low, high *ast.Row, p *ClauseCon
 	return cond, err
 }
 
-func (b *Binder) between(e *ast.Between, p *ClauseContext) (expr.Expr, error) {
+func (b *ExprBinder) between(e *ast.Between, p *ClauseContext) (expr.Expr, error) {
 	if row, ok := e.X.(*ast.Row); ok {
 		lo, lok := e.Lo.(*ast.Row)
 		hi, hok := e.Hi.(*ast.Row)
@@ -174,7 +174,7 @@ func (b *Binder) between(e *ast.Between, p *ClauseContext) (expr.Expr, error) {
 	})
 }
 
-func (b *Binder) like(e *ast.Like, p *ClauseContext) (expr.Expr, error) {
+func (b *ExprBinder) like(e *ast.Like, p *ClauseContext) (expr.Expr, error) {
 	args := []ast.Expr{e.X, e.Pattern}
 	if e.Escape != nil {
 		args = append(args, e.Escape)
@@ -191,9 +191,9 @@ func (b *Binder) like(e *ast.Like, p *ClauseContext) (expr.Expr, error) {
 	})
 }
 
-func (b *Binder) in(e *ast.In, p *ClauseContext) (expr.Expr, error) {
+func (b *ExprBinder) in(e *ast.In, p *ClauseContext) (expr.Expr, error) {
 	if e.Query != nil {
-		x, err := b.anyQuery(plan.AnySubquery, "=", e.X, e.Query, e, p)
+		x, err := b.subqueries.anyQuery(plan.AnySubquery, "=", e.X, e.Query, e, p)
 		if err == nil && e.Not {
 			x, err = expr.NewNot(x)
 		}
@@ -203,11 +203,11 @@ func (b *Binder) in(e *ast.In, p *ClauseContext) (expr.Expr, error) {
 		return b.inRows(e, row, p)
 	}
 	args := append([]ast.Expr{e.X}, e.List...)
-	return b.bindWithArgs(e, p, args, func(x []expr.Expr) (expr.Expr, error) { return expr.NewIn(b.Context, x[0], x[1:], e.Not) })
+	return b.bindWithArgs(e, p, args, func(x []expr.Expr) (expr.Expr, error) { return expr.NewIn(b.ctx, x[0], x[1:], e.Not) })
 }
 
-func (b *Binder) inRows(e *ast.In, row *ast.Row, p *ClauseContext) (expr.Expr, error) {
-	left, err := b.exprs(row.Args, p)
+func (b *ExprBinder) inRows(e *ast.In, row *ast.Row, p *ClauseContext) (expr.Expr, error) {
+	left, err := b.list(row.Args, p)
 	if err != nil {
 		return nil, err
 	}
@@ -218,16 +218,16 @@ func (b *Binder) inRows(e *ast.In, row *ast.Row, p *ClauseContext) (expr.Expr, e
 		if !ok {
 			return nil, pgerror.New(pgerror.DatatypeMismatch, "IN list of a row must consist of rows").At(item.Position())
 		}
-		if rows[i], err = b.exprs(r.Args, p); err != nil {
+		if rows[i], err = b.list(r.Args, p); err != nil {
 			return nil, err
 		}
 		args = append(args, r.Args...)
 	}
-	x, err := expr.NewRowIn(b.Context, left, rows, e.Not)
+	x, err := expr.NewRowIn(b.ctx, left, rows, e.Not)
 	return x, withErrorPosition(err, e, args)
 }
 
-func (b *Binder) anyAll(e *ast.AnyAll, p *ClauseContext) (expr.Expr, error) {
+func (b *ExprBinder) anyAll(e *ast.AnyAll, p *ClauseContext) (expr.Expr, error) {
 	if err := b.operatorSchema(e.Op); err != nil {
 		return nil, err
 	}
@@ -236,14 +236,14 @@ func (b *Binder) anyAll(e *ast.AnyAll, p *ClauseContext) (expr.Expr, error) {
 		if e.All {
 			kind = plan.AllSubquery
 		}
-		return b.anyQuery(kind, e.Op.Name, e.X, e.Query, e, p)
+		return b.subqueries.anyQuery(kind, e.Op.Name, e.X, e.Query, e, p)
 	}
 	return b.bindWithArgs(e, p, []ast.Expr{e.X, e.Array}, func(x []expr.Expr) (expr.Expr, error) {
 		return expr.NewAnyAll(x[0], e.Op.Name, x[1], e.All)
 	})
 }
 
-func (b *Binder) caseExpr(e *ast.Case, p *ClauseContext) (expr.Expr, error) {
+func (b *ExprBinder) caseExpr(e *ast.Case, p *ClauseContext) (expr.Expr, error) {
 	var operand, otherwise expr.Expr
 	var err error
 	if e.Operand != nil {
@@ -276,12 +276,12 @@ func (b *Binder) caseExpr(e *ast.Case, p *ClauseContext) (expr.Expr, error) {
 		parts = append(parts, e.Else)
 		results, types = append(results, e.Else), append(types, otherwise.Type())
 	}
-	x, err := expr.NewCaseInterruptible(b.Context, operand, whens, otherwise)
+	x, err := expr.NewCaseInterruptible(b.ctx, operand, whens, otherwise)
 	return x, withErrorPosition(withMismatchPosition(err, types, results), e, parts)
 }
 
 // subscript binds x[i][j], or a slice.
-func (b *Binder) subscript(e *ast.Subscript, p *ClauseContext) (expr.Expr, error) {
+func (b *ExprBinder) subscript(e *ast.Subscript, p *ClauseContext) (expr.Expr, error) {
 	x, err := b.Expr(e.X, p)
 	if err != nil {
 		return nil, err
@@ -305,7 +305,7 @@ func (b *Binder) subscript(e *ast.Subscript, p *ClauseContext) (expr.Expr, error
 
 // indexes binds array subscripts. It returns one index per dimension or, for a slice, two bounds per dimension,
 // with nil for an omitted bound. In a slice, [i] means [1:i].
-func (b *Binder) indexes(list []ast.Index, slice bool, p *ClauseContext) ([]expr.Expr, error) {
+func (b *ExprBinder) indexes(list []ast.Index, slice bool, p *ClauseContext) ([]expr.Expr, error) {
 	var parts []ast.Expr
 	for _, i := range list {
 		switch {
@@ -330,7 +330,7 @@ func (b *Binder) indexes(list []ast.Index, slice bool, p *ClauseContext) ([]expr
 	return out, nil
 }
 
-func (b *Binder) collate(e *ast.Collate, p *ClauseContext) (expr.Expr, error) {
+func (b *ExprBinder) collate(e *ast.Collate, p *ClauseContext) (expr.Expr, error) {
 	switch {
 	case e.Name.Schema != "" && e.Name.Schema != "pg_catalog":
 	case e.Name.Name == "C" || e.Name.Name == "POSIX" || e.Name.Name == "default" || e.Name.Name == "ucs_basic":

@@ -11,7 +11,7 @@ import (
 
 // orderBy binds ORDER BY. A bare name refers to the output column of that name, if there is one. An integer literal
 // is the position of an output column. Anything else is an expression over the input columns.
-func (b *Binder) orderBy(list []ast.SortItem, sel *selectBuilder) error {
+func (b *queryBinder) orderBy(list []ast.SortItem, sel *selectBuilder) error {
 	if len(list) > maxResultColumns {
 		return errTooManyColumns()
 	}
@@ -53,8 +53,8 @@ func (k *sortKey) expr(sel *selectBuilder) expr.Expr {
 }
 
 // sortKey resolves an item of ORDER BY or DISTINCT ON.
-func (b *Binder) sortKey(e ast.Expr, clause string, sel *selectBuilder) (sortKey, error) {
-	if err := b.Interrupted(); err != nil {
+func (b *queryBinder) sortKey(e ast.Expr, clause string, sel *selectBuilder) (sortKey, error) {
+	if err := b.budget.Interrupted(); err != nil {
 		return sortKey{}, err
 	}
 	if ref, ok := e.(*ast.ColumnRef); ok && !ref.Star && len(ref.Parts) == 1 {
@@ -63,7 +63,7 @@ func (b *Binder) sortKey(e ast.Expr, clause string, sel *selectBuilder) (sortKey
 			return sortKey{}, err
 		}
 		if i >= 0 {
-			return b.sortItem(i, e, sel)
+			return sortItem(i, e, sel)
 		}
 	}
 	if l, ok := e.(*ast.Literal); ok {
@@ -71,10 +71,10 @@ func (b *Binder) sortKey(e ast.Expr, clause string, sel *selectBuilder) (sortKey
 		if err != nil {
 			return sortKey{}, err
 		}
-		return b.sortItem(i, e, sel)
+		return sortItem(i, e, sel)
 	}
 	if sel.isSetOperation {
-		if _, err := b.Expr(e, &ClauseContext{Name: clause, Scope: sel.from.scope}); err != nil {
+		if _, err := b.exprs.Expr(e, &ClauseContext{Name: clause, Scope: sel.from.scope}); err != nil {
 			return sortKey{}, err
 		}
 		return sortKey{}, pgerror.New(pgerror.FeatureNotSupported, "invalid UNION/INTERSECT/EXCEPT ORDER BY clause").
@@ -83,7 +83,7 @@ func (b *Binder) sortKey(e ast.Expr, clause string, sel *selectBuilder) (sortKey
 	}
 	p := sel.clauseContext(clause)
 	p.series = sel.series
-	x, err := b.Expr(e, p)
+	x, err := b.exprs.Expr(e, p)
 	if err != nil {
 		return sortKey{}, err
 	}
@@ -96,7 +96,7 @@ func (b *Binder) sortKey(e ast.Expr, clause string, sel *selectBuilder) (sortKey
 	return sortKey{item: -1, x: x, at: e}, nil
 }
 
-func (b *Binder) sortItem(i int, e ast.Expr, sel *selectBuilder) (sortKey, error) {
+func sortItem(i int, e ast.Expr, sel *selectBuilder) (sortKey, error) {
 	x, err := expr.ResolveUnknown(sel.items[i].x)
 	if err != nil {
 		return sortKey{}, At(err, e)
@@ -162,7 +162,7 @@ func checkComparable(t datum.Type, n ast.Node) error {
 }
 
 // distinctClause binds DISTINCT and DISTINCT ON.
-func (b *Binder) distinctClause(s *ast.Select, sel *selectBuilder) error {
+func (b *queryBinder) distinctClause(s *ast.Select, sel *selectBuilder) error {
 	if !s.Distinct {
 		return nil
 	}
@@ -171,7 +171,7 @@ func (b *Binder) distinctClause(s *ast.Select, sel *selectBuilder) error {
 		return b.distinctOn(s, sel)
 	}
 	for i := range sel.items {
-		if _, err := b.sortItem(i, nil, sel); err != nil {
+		if _, err := sortItem(i, nil, sel); err != nil {
 			return err
 		}
 		if err := checkComparable(sel.items[i].x.Type(), sel.items[i].at); err != nil {
@@ -187,7 +187,7 @@ func (b *Binder) distinctClause(s *ast.Select, sel *selectBuilder) error {
 }
 
 // distinctOn binds DISTINCT ON. Its expressions must match the leading ORDER BY expressions.
-func (b *Binder) distinctOn(s *ast.Select, sel *selectBuilder) error {
+func (b *queryBinder) distinctOn(s *ast.Select, sel *selectBuilder) error {
 	if len(s.DistinctOn) > maxResultColumns {
 		return errTooManyColumns()
 	}
@@ -208,7 +208,7 @@ func (b *Binder) distinctOn(s *ast.Select, sel *selectBuilder) error {
 		if left == 0 {
 			break
 		}
-		if err := b.Interrupted(); err != nil {
+		if err := b.budget.Interrupted(); err != nil {
 			return err
 		}
 		hit := false
@@ -228,7 +228,7 @@ func (b *Binder) distinctOn(s *ast.Select, sel *selectBuilder) error {
 	}
 	// Also sort by the DISTINCT ON expressions that ORDER BY omits, so that duplicates are adjacent.
 	for i, x := range sel.distinctOn {
-		if err := b.Interrupted(); err != nil {
+		if err := b.budget.Interrupted(); err != nil {
 			return err
 		}
 		if !matched[i] {

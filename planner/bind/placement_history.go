@@ -13,7 +13,7 @@ import (
 
 // placementHistory binds SHOW PLACEMENT HISTORY.
 func (b *Binder) placementHistory(s *ast.ShowPlacementHistory) (*plan.Plan, error) {
-	found, err := b.Lookup(s.Table.Name)
+	found, err := b.Names.Lookup(s.Table.Name)
 	if err != nil {
 		return nil, err
 	}
@@ -22,23 +22,23 @@ func (b *Binder) placementHistory(s *ast.ShowPlacementHistory) (*plan.Plan, erro
 		return nil, pgerror.New(pgerror.WrongObjectType, "%q does not store rows in partitions", QualifiedName(s.Table.Name)).
 			At(s.Table.Position())
 	}
-	b.DependOnTable(t)
-	b.RequirePrivilege(t.OID, privilege.Select, catalog.WholeTable) // same privilege as reading the _partition column
-	r, err := b.tableRelation(t, &s.Table, 0)
+	b.Names.DependOnTable(t)
+	b.Privileges.RequireTable(t.OID, privilege.Select, catalog.WholeTable) // same privilege as reading the _partition column
+	r, err := b.columns.tableRelation(t, &s.Table, 0)
 	if err != nil {
 		return nil, err
 	}
-	where, err := b.Condition(s.Where, "WHERE", &ClauseContext{Name: "WHERE", Scope: &Scope{relations: []*scopeRelation{r}}})
+	where, err := b.Exprs.Condition(s.Where, "WHERE", &ClauseContext{Name: "WHERE", Scope: &Scope{relations: []*scopeRelation{r}}})
 	if err != nil {
 		return nil, err
 	}
 	// If row-level security applies, the history of a hidden row would reveal that the row exists.
-	secure, err := b.visibilityCondition(t, catalog.SelectRows)
+	secure, err := b.security.visibilityCondition(t, catalog.SelectRows)
 	if err != nil {
 		return nil, err
 	}
 	h, left := &plan.PlacementHistory{Table: t}, plan.PushdownExpr{}
-	if h.Access, err = b.optimizer.ChooseAccess(&left, t, secure, where); err != nil {
+	if h.Access, err = b.builder.optimizer.ChooseAccess(&left, t, secure, where); err != nil {
 		return nil, err
 	}
 	if left.LeaderOnly {

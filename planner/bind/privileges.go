@@ -8,10 +8,19 @@ import (
 	"github.com/ssmr/ssmr/internal/privilege"
 )
 
-// RequirePrivilege records that the role executing the plan must have the given privileges on a table, or on the
+// Privileges collects the privileges that a statement requires. They are checked each time the plan is executed.
+type Privileges struct {
+	config   *Config
+	required []catalog.RequiredPrivilege
+	// ownerView is the view whose owner's privileges apply to the text being bound, or 0 if the current role's
+	// apply.
+	ownerView object.OID
+}
+
+// RequireTable records that the role executing the plan must have the given privileges on a table, or on the
 // listed columns of it. Columns are identified by index (see catalog.Table.PrivilegeColumn).
-func (b *Binder) RequirePrivilege(table object.OID, rights privilege.Set, columns ...int) {
-	addRequiredColumns(b.AddRequirement(catalog.RequiredPrivilege{OID: table, Class: catalog.TableClass, Rights: rights}), columns)
+func (p *Privileges) RequireTable(table object.OID, rights privilege.Set, columns ...int) {
+	addRequiredColumns(p.Require(catalog.RequiredPrivilege{OID: table, Class: catalog.TableClass, Rights: rights}), columns)
 }
 
 func addRequiredColumns(n *catalog.RequiredPrivilege, columns []int) {
@@ -23,66 +32,103 @@ func addRequiredColumns(n *catalog.RequiredPrivilege, columns []int) {
 }
 
 // RequireOwnership records that the role executing the plan must own the given object.
-func (b *Binder) RequireOwnership(id object.OID, c catalog.ObjectClass) {
-	b.AddRequirement(catalog.RequiredPrivilege{OID: id, Class: c, Owner: true})
+func (p *Privileges) RequireOwnership(id object.OID, c catalog.ObjectClass) {
+	p.Require(catalog.RequiredPrivilege{OID: id, Class: c, Owner: true})
 }
 
-// RequireRoleMembership is like RequireRolePrivileges, but also accepts a member that does not inherit the role's
+// RequireRoleMembership is like RequireRole, but also accepts a member that does not inherit the role's
 // privileges.
-func (b *Binder) RequireRoleMembership(role object.RoleID) {
-	b.AddRequirement(catalog.RequiredPrivilege{OID: object.OID(role), Class: catalog.RoleClass, Owner: true, Any: true})
+func (p *Privileges) RequireRoleMembership(role object.RoleID) {
+	p.Require(catalog.RequiredPrivilege{OID: object.OID(role), Class: catalog.RoleClass, Owner: true, Any: true})
 }
 
-// RequireRolePrivileges records that the role executing the plan must have the privileges of the given role.
-func (b *Binder) RequireRolePrivileges(role object.RoleID) {
-	b.RequireOwnership(object.OID(role), catalog.RoleClass)
+// RequireRole records that the role executing the plan must have the privileges of the given role.
+func (p *Privileges) RequireRole(role object.RoleID) {
+	p.RequireOwnership(object.OID(role), catalog.RoleClass)
 }
 
-// RequireSchemaPrivilege records that the role executing the plan must have the given privileges on a schema. A
+// RequireSchema records that the role executing the plan must have the given privileges on a schema. A
 // session may use its own temporary schema under any role. Creating objects in that schema requires TEMPORARY on
 // the database.
-func (b *Binder) RequireSchemaPrivilege(schema object.OID, rights privilege.Set) {
-	switch own := b.Config.Catalog.Schema(b.Config.TempSchema); {
+func (p *Privileges) RequireSchema(schema object.OID, rights privilege.Set) {
+	switch own := p.config.Catalog.Schema(p.config.TempSchema); {
 	case own == nil || own.ID != schema:
-		b.AddRequirement(catalog.RequiredPrivilege{OID: schema, Class: catalog.SchemaClass, Rights: rights})
+		p.Require(catalog.RequiredPrivilege{OID: schema, Class: catalog.SchemaClass, Rights: rights})
 	case rights != privilege.Usage:
-		b.AddRequirement(catalog.RequiredPrivilege{OID: b.Config.Catalog.DatabaseOID(), Class: catalog.DatabaseClass, Rights: privilege.Temporary})
+		p.Require(catalog.RequiredPrivilege{OID: p.config.Catalog.DatabaseOID(), Class: catalog.DatabaseClass, Rights: privilege.Temporary})
 	}
 }
 
 // RequireCreateSchema records that the role executing the plan must be allowed to create schemas.
-func (b *Binder) RequireCreateSchema() {
-	b.AddRequirement(catalog.RequiredPrivilege{OID: b.Config.Catalog.DatabaseOID(), Class: catalog.DatabaseClass, Rights: privilege.Create})
+func (p *Privileges) RequireCreateSchema() {
+	p.Require(catalog.RequiredPrivilege{OID: p.config.Catalog.DatabaseOID(), Class: catalog.DatabaseClass, Rights: privilege.Create})
 }
 
-// PrivilegeErrorOr returns a permission error if the current role lacks a privilege recorded so far, and err
+// ErrorOr returns a permission error if the current role lacks a privilege recorded so far, and err
 // otherwise. This keeps a role that may not drop an object from learning what depends on it.
-func (b *Binder) PrivilegeErrorOr(err error) error {
-	actor := b.Config.Catalog.Actor(b.Config.Role)
-	for i := range b.requirements {
-		if refusal := actor.CheckPrivilege(&b.requirements[i]); refusal != nil {
+func (p *Privileges) ErrorOr(err error) error {
+	actor := p.config.Catalog.Actor(p.config.Role)
+	for i := range p.required {
+		if refusal := actor.CheckPrivilege(&p.required[i]); refusal != nil {
 			return refusal
 		}
 	}
 	return err
 }
 
-// AddRequirement records a required privilege and returns the stored entry. An equivalent existing entry is reused.
+// Require records a required privilege and returns the stored entry. An equivalent existing entry is reused.
 // Within a view, the requirement applies to the view's owner.
-func (b *Binder) AddRequirement(n catalog.RequiredPrivilege) *catalog.RequiredPrivilege {
-	n.View = b.ownerView
-	return b.recordRequirement(n)
+func (p *Privileges) Require(n catalog.RequiredPrivilege) *catalog.RequiredPrivilege {
+	n.View = p.ownerView
+	return p.record(n)
 }
 
-// recordRequirement is like AddRequirement, but leaves n.View as the caller set it.
-func (b *Binder) recordRequirement(n catalog.RequiredPrivilege) *catalog.RequiredPrivilege {
-	for i := range b.requirements {
-		if have := &b.requirements[i]; have.OID == n.OID && have.Rights == n.Rights && have.Owner == n.Owner && have.View == n.View &&
+// record is like Require, but leaves n.View as the caller set it.
+func (p *Privileges) record(n catalog.RequiredPrivilege) *catalog.RequiredPrivilege {
+	for i := range p.required {
+		if have := &p.required[i]; have.OID == n.OID && have.Rights == n.Rights && have.Owner == n.Owner && have.View == n.View &&
 			have.System == n.System && (n.Class != catalog.RoleClass || have.Any == n.Any) {
 			return have
 		}
 	}
 	n.Columns = slices.Clone(n.Columns)
-	b.requirements = append(b.requirements, n)
-	return &b.requirements[len(b.requirements)-1]
+	p.required = append(p.required, n)
+	return &p.required[len(p.required)-1]
+}
+
+// effectiveRole returns the role whose privileges and row security policies apply to the text being bound.
+func (p *Privileges) effectiveRole() object.RoleID {
+	if p.ownerView == 0 {
+		return p.config.Role
+	}
+	return p.config.Catalog.Entry(p.ownerView, catalog.TableClass).Owner
+}
+
+// actAsOwner applies the privileges of a view's owner until restore is called. If view is 0, it applies those of
+// the current role.
+func (p *Privileges) actAsOwner(view object.OID) (restore func()) {
+	around := p.ownerView
+	p.ownerView = view
+	return func() { p.ownerView = around }
+}
+
+// setAside starts a separate list of requirements, which does not become part of the plan. restore returns that
+// list and resumes the previous one.
+func (p *Privileges) setAside() (restore func() []catalog.RequiredPrivilege) {
+	around := p.required
+	p.required = nil
+	return func() []catalog.RequiredPrivilege {
+		aside := p.required
+		p.required = around
+		return aside
+	}
+}
+
+// requireSchemasOf adds the requirements in list that concern schemas.
+func (p *Privileges) requireSchemasOf(list []catalog.RequiredPrivilege) {
+	for _, n := range list {
+		if n.Class == catalog.SchemaClass {
+			p.required = append(p.required, n)
+		}
+	}
 }

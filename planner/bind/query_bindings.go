@@ -30,7 +30,7 @@ type QueryBindings struct {
 	Names  map[ast.TableExpr][]string
 	Merged map[*ast.Join][]string
 
-	binder     *Binder
+	binder     *ExprBinder
 	selections map[*ast.Select]*selectBuilder
 	items      map[*scopeRelation]ast.TableExpr
 	origins    map[logical.ColumnID]ColumnOrigin
@@ -47,7 +47,7 @@ type ColumnOrigin struct {
 // BindViewQuery binds a view's stored query and returns its bindings.
 func BindViewQuery(ctx context.Context, view *catalog.Table, c Config) (*QueryBindings, error) {
 	b := New(ctx, c)
-	s, _, err := b.enterView(view) // stay in the view's context, so Rebind parses literals with its settings
+	s, _, err := b.views.enter(view) // stay in the view's context, so Rebind parses literals with its settings
 	if err != nil {
 		return nil, err
 	}
@@ -57,25 +57,26 @@ func BindViewQuery(ctx context.Context, view *catalog.Table, c Config) (*QueryBi
 // BindQueryText parses and binds a query and returns its bindings.
 func BindQueryText(ctx context.Context, text string, c Config) (*QueryBindings, error) {
 	b := New(ctx, c)
-	stmt, err := b.parse(text)
+	stmt, err := b.views.parse(text)
 	if err != nil {
 		return nil, err
 	}
 	s, ok := stmt.(*ast.Select)
 	if !ok {
-		return nil, b.unsupportedExprError(nil)
+		return nil, unsupportedExprError(nil)
 	}
 	return b.recordBindings(s)
 }
 
 func (b *Binder) recordBindings(s *ast.Select) (*QueryBindings, error) {
-	b.bindings = &QueryBindings{
+	m := &QueryBindings{
 		Query: s, Bound: map[ast.Expr]expr.Expr{}, Columns: map[*ast.ColumnRef][]ColumnOrigin{}, Tables: map[*ast.Table]*catalog.Table{},
 		Names: map[ast.TableExpr][]string{}, Merged: map[*ast.Join][]string{},
-		binder: b, selections: map[*ast.Select]*selectBuilder{}, items: map[*scopeRelation]ast.TableExpr{}, origins: map[logical.ColumnID]ColumnOrigin{},
+		binder: &b.Exprs, selections: map[*ast.Select]*selectBuilder{}, items: map[*scopeRelation]ast.TableExpr{}, origins: map[logical.ColumnID]ColumnOrigin{},
 	}
-	_, err := b.query(s, nil, nil)
-	return b.bindings, err
+	b.Exprs.bindings, b.columns.bindings, b.queries.bindings = m, m, m
+	_, err := b.queries.query(s, nil, nil)
+	return m, err
 }
 
 // Output returns the names and types of the output columns of s, which is the query or one of its subqueries.
@@ -97,9 +98,9 @@ func (m *QueryBindings) Rebind(e ast.Expr, replace func(ast.Expr) (expr.Expr, er
 	return m.binder.Expr(e, &ClauseContext{})
 }
 
-// expr wraps Binder.expr and records the result.
+// expr wraps ExprBinder.expr and records the result.
 func (m *QueryBindings) expr(e ast.Expr, p *ClauseContext) (x expr.Expr, err error) {
-	if err := m.binder.reserveMemory(nodeBytes); err != nil {
+	if err := m.binder.budget.reserveMemory(nodeBytes); err != nil {
 		return nil, err
 	}
 	if m.replace != nil {
@@ -113,7 +114,7 @@ func (m *QueryBindings) expr(e ast.Expr, p *ClauseContext) (x expr.Expr, err err
 	}
 	m.Bound[e] = x
 	if ref, ok := e.(*ast.ColumnRef); ok && m.Columns[ref] == nil {
-		if r, _, err := m.binder.findRelation(p.Scope, ref.Parts, ref); err == nil && m.items[r] != nil && !r.scalar {
+		if r, _, err := m.binder.columns.findRelation(p.Scope, ref.Parts, ref); err == nil && m.items[r] != nil && !r.scalar {
 			m.Columns[ref] = []ColumnOrigin{{From: m.items[r], Type: x.Type()}}
 		}
 	}

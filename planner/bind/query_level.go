@@ -57,7 +57,7 @@ func (s *Scope) outer() *Scope {
 }
 
 // findColumn resolves a column reference in s or, failing that, in the nearest enclosing scope that has a match.
-func (b *Binder) findColumn(s *Scope, ref *ast.ColumnRef) (c scopeColumn, in *Scope, err error) {
+func (b *columnBinder) findColumn(s *Scope, ref *ast.ColumnRef) (c scopeColumn, in *Scope, err error) {
 	for in = s; in != nil; in = in.outer() {
 		if in.skipped {
 			continue
@@ -79,7 +79,7 @@ func (b *Binder) findColumn(s *Scope, ref *ast.ColumnRef) (c scopeColumn, in *Sc
 
 // correlate converts x, an expression over the columns of scope from, into one that the nested scope to can
 // evaluate.
-func (b *Binder) correlate(x expr.Expr, from, to *Scope) (expr.Expr, error) {
+func (b *columnBinder) correlate(x expr.Expr, from, to *Scope) (expr.Expr, error) {
 	if from == to {
 		return x, nil
 	}
@@ -91,8 +91,8 @@ func (b *Binder) correlate(x expr.Expr, from, to *Scope) (expr.Expr, error) {
 }
 
 // capture replaces the outer columns and outer parameters in x with parameters of the subquery that o belongs to.
-func (b *Binder) capture(o *outerRefs, x expr.Expr) (expr.Expr, error) {
-	return expr.RewriteInterruptible(b.Context, x, func(n expr.Expr) (expr.Expr, error) {
+func (b *columnBinder) capture(o *outerRefs, x expr.Expr) (expr.Expr, error) {
+	return expr.RewriteInterruptible(b.ctx, x, func(n expr.Expr) (expr.Expr, error) {
 		switch n := n.(type) {
 		case *expr.Column:
 			o.uses++
@@ -110,7 +110,7 @@ func (b *Binder) capture(o *outerRefs, x expr.Expr) (expr.Expr, error) {
 	})
 }
 
-func (b *Binder) outerParam(o *outerRefs, known *map[int]*expr.Param, index int, x expr.Expr) expr.Expr {
+func (b *columnBinder) outerParam(o *outerRefs, known *map[int]*expr.Param, index int, x expr.Expr) expr.Expr {
 	if p := (*known)[index]; p != nil {
 		return p
 	}
@@ -124,7 +124,7 @@ func (b *Binder) outerParam(o *outerRefs, known *map[int]*expr.Param, index int,
 }
 
 // findRelation resolves a table qualifier in s or in an enclosing scope.
-func (b *Binder) findRelation(s *Scope, parts []string, at ast.Node) (r *scopeRelation, in *Scope, err error) {
+func (b *columnBinder) findRelation(s *Scope, parts []string, at ast.Node) (r *scopeRelation, in *Scope, err error) {
 	for in = s; in != nil; in = in.outer() {
 		if in.skipped {
 			continue

@@ -51,7 +51,7 @@ func checkLockingAllowed(s *ast.Select, sel *selectBuilder) error {
 
 // locking binds FOR UPDATE, FOR SHARE and similar clauses by setting each table's lock mode. If several clauses
 // cover a table, the strongest mode wins, and NOWAIT takes precedence over SKIP LOCKED.
-func (b *Binder) locking(list []ast.Locking, from *fromClause) error {
+func (b *queryBinder) locking(list []ast.Locking, from *fromClause) error {
 	for i := range list {
 		l := &list[i]
 		tables, err := b.lockedTables(l, from)
@@ -74,20 +74,18 @@ func (b *Binder) locking(list []ast.Locking, from *fromClause) error {
 
 // requireLockPrivilege records the UPDATE privilege needed to lock t's rows, and applies t's row security policies
 // for UPDATE.
-func (b *Binder) requireLockPrivilege(t *logical.Table) (err error) {
+func (b *queryBinder) requireLockPrivilege(t *logical.Table) (err error) {
 	if t.Table.View != nil {
 		return pgerror.New(pgerror.WrongObjectType, "cannot lock rows in materialized view \"%s\"", t.Table.Name)
 	}
-	owner := b.ownerView
-	defer func() { b.ownerView = owner }()
-	b.ownerView = b.tableOwnerViews[t]
-	b.RequirePrivilege(t.Table.OID, privilege.Update)
-	t.RowSecurityFilter, err = b.visibilityCondition(t.Table, catalog.UpdateRows, catalog.SelectRows)
+	defer b.privileges.actAsOwner(b.tableOwnerViews[t])()
+	b.privileges.RequireTable(t.Table.OID, privilege.Update)
+	t.RowSecurityFilter, err = b.security.visibilityCondition(t.Table, catalog.UpdateRows, catalog.SelectRows)
 	return err
 }
 
 // lockedTables returns the tables that a locking clause covers: those in its OF list, or else all tables in FROM.
-func (b *Binder) lockedTables(l *ast.Locking, from *fromClause) ([]*logical.Table, error) {
+func (b *queryBinder) lockedTables(l *ast.Locking, from *fromClause) ([]*logical.Table, error) {
 	words := lockClauseNames[l.Strength]
 	if len(l.Of) == 0 {
 		tables, err := b.lockableTables(from.rows, words, false)
@@ -113,7 +111,7 @@ func (b *Binder) lockedTables(l *ast.Locking, from *fromClause) ([]*logical.Tabl
 
 // lockableTables returns the base tables that r's rows come from. If named is true, r appears in an OF list, and it
 // is an error if r cannot be locked. The required privilege is recorded for each view along the way.
-func (b *Binder) lockableTables(r logical.Relation, words string, named bool) ([]*logical.Table, error) {
+func (b *queryBinder) lockableTables(r logical.Relation, words string, named bool) ([]*logical.Table, error) {
 	what := ""
 	switch r := r.(type) {
 	case *logical.Table:
@@ -130,7 +128,7 @@ func (b *Binder) lockableTables(r logical.Relation, words string, named bool) ([
 			return nil, pgerror.New(pgerror.FeatureNotSupported, "%s is not allowed with GROUP BY or DISTINCT clause", words)
 		}
 		if need, isView := b.viewLocks[r]; isView {
-			b.recordRequirement(need)
+			b.privileges.record(need)
 		}
 		return b.lockableTables(r.Query.From, words, false)
 	case *logical.SetOperation:

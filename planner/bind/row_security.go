@@ -11,27 +11,53 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
+// rowSecurityBinder applies row security policies to a statement.
+//
 // Row-level security is applied wherever a statement references a table. visibilityCondition returns the filter on
 // existing rows, which is evaluated before any condition that the client wrote. writeChecks returns the checks on
 // the rows that the statement writes. The choice of policies follows PostgreSQL (rewrite/rowsecurity.c).
+type rowSecurityBinder struct {
+	config     *Config
+	budget     *Budget
+	names      *Resolver
+	privileges *Privileges
+	exprs      *ExprBinder
+	views      *viewBinder
+	folder     *expr.ConstantFolder
 
-// rowSecurityActor returns the effective role if row-level security on t applies to it, and nil otherwise.
-func (b *Binder) rowSecurityActor(t *catalog.Table) (*catalog.Actor, error) {
-	if !t.Security.Enabled || b.storedNames != nil && b.storedNames.recording {
+	tables     []*catalog.Table    // the statement's tables that have row-level security enabled
+	rowsHidden map[object.OID]bool // the tables in which row-level security hides rows from the statement
+	// dependsOnOwner is true if row-level security was evaluated for a view's owner. The owner can change, so the
+	// plan must not be cached.
+	dependsOnOwner bool
+	conditions     map[policyConditionKey]expr.Expr // the conditions bound so far
+}
+
+// addDependencies stores in p which roles may reuse it.
+func (b *rowSecurityBinder) addDependencies(p *plan.Plan) {
+	if p.RowSecurityTables = b.tables; len(b.tables) > 0 {
+		p.SecurityKey = b.config.Catalog.Actor(b.config.Role).SecurityKey(b.tables)
+	}
+	p.Cacheable = p.Cacheable && !b.dependsOnOwner
+}
+
+// restrictedActor returns the effective role if row-level security on t applies to it, and nil otherwise.
+func (b *rowSecurityBinder) restrictedActor(t *catalog.Table) (*catalog.Actor, error) {
+	if !t.Security.Enabled || b.names.stored != nil && b.names.stored.recording {
 		return nil, nil
 	}
-	if b.ownerView != 0 {
-		b.rowSecurityByOwner = true
-	} else if !slices.Contains(b.securedTables, t) {
-		b.securedTables = append(b.securedTables, t)
+	if b.privileges.ownerView != 0 {
+		b.dependsOnOwner = true
+	} else if !slices.Contains(b.tables, t) {
+		b.tables = append(b.tables, t)
 	}
-	actor := b.Config.Catalog.Actor(b.effectiveRole())
+	actor := b.config.Catalog.Actor(b.privileges.effectiveRole())
 	if !actor.RowSecurityApplies(t) {
 		return nil, nil
 	}
-	if b.Config.NoRowSecurity {
+	if b.config.NoRowSecurity {
 		err := pgerror.New(pgerror.InsufficientPrivilege, "query would be affected by row-level security policy for table \"%s\"", t.Name)
-		if actor.Owns(b.Config.Catalog.Entry(t.OID, catalog.TableClass)) {
+		if actor.Owns(b.config.Catalog.Entry(t.OID, catalog.TableClass)) {
 			err.WithHint("To disable the policy for the table's owner, use ALTER TABLE NO FORCE ROW LEVEL SECURITY.")
 		}
 		return nil, err
@@ -43,10 +69,10 @@ func (b *Binder) rowSecurityActor(t *catalog.Table) (*catalog.Actor, error) {
 	return actor, nil
 }
 
-// modifySecurity applies row security policies to an UPDATE or DELETE. It returns the filter on existing rows and
+// secureModify applies row security policies to an UPDATE or DELETE. It returns the filter on existing rows and
 // stores the checks on new rows in m. If reads is true, the statement reads columns, so the SELECT policies apply
 // as well.
-func (b *Binder) modifySecurity(m *plan.Modify, reads bool) (expr.Expr, error) {
+func (b *rowSecurityBinder) secureModify(m *plan.Modify, reads bool) (expr.Expr, error) {
 	commands := []catalog.RowSecurityCommand{catalog.DeleteRows}
 	if m.Kind == command.Update {
 		commands[0] = catalog.UpdateRows
@@ -65,9 +91,9 @@ func (b *Binder) modifySecurity(m *plan.Modify, reads bool) (expr.Expr, error) {
 	return b.visibilityCondition(m.Table, commands...)
 }
 
-// insertSecurity sets the row security checks for the rows that an INSERT adds, and for those that ON CONFLICT DO
+// secureInsert sets the row security checks for the rows that an INSERT adds, and for those that ON CONFLICT DO
 // UPDATE changes. If reads is true, the statement reads columns, so new rows must also pass the SELECT policies.
-func (b *Binder) insertSecurity(n *plan.Insert, reads bool) (err error) {
+func (b *rowSecurityBinder) secureInsert(n *plan.Insert, reads bool) (err error) {
 	which := []rowCheckSpec{{command: catalog.InsertRows}}
 	if reads {
 		which = append(which, rowCheckSpec{command: catalog.SelectRows, using: true})
@@ -83,8 +109,8 @@ func (b *Binder) insertSecurity(n *plan.Insert, reads bool) (err error) {
 
 // visibilityCondition returns the filter that the row security policies for the given commands impose on t's rows.
 // It returns nil if row-level security does not apply.
-func (b *Binder) visibilityCondition(t *catalog.Table, commands ...catalog.RowSecurityCommand) (expr.Expr, error) {
-	actor, err := b.rowSecurityActor(t)
+func (b *rowSecurityBinder) visibilityCondition(t *catalog.Table, commands ...catalog.RowSecurityCommand) (expr.Expr, error) {
+	actor, err := b.restrictedActor(t)
 	if actor == nil || err != nil {
 		return nil, err
 	}
@@ -133,8 +159,8 @@ type rowCheckSpec struct {
 }
 
 // writeChecks returns the row security checks for the rows that a statement writes to t.
-func (b *Binder) writeChecks(t *catalog.Table, which ...rowCheckSpec) ([]command.RowCheck, error) {
-	actor, err := b.rowSecurityActor(t)
+func (b *rowSecurityBinder) writeChecks(t *catalog.Table, which ...rowCheckSpec) ([]command.RowCheck, error) {
+	actor, err := b.restrictedActor(t)
 	if actor == nil || err != nil {
 		return nil, err
 	}
@@ -177,7 +203,7 @@ func checkOf(p *catalog.RowSecurityPolicy) *catalog.StoredExpr {
 }
 
 // combinePermissive returns the OR of the policies' conditions, or nil if no policy has one.
-func (b *Binder) combinePermissive(t *catalog.Table, policies []*catalog.RowSecurityPolicy, condition func(*catalog.RowSecurityPolicy) *catalog.StoredExpr) (expr.Expr, error) {
+func (b *rowSecurityBinder) combinePermissive(t *catalog.Table, policies []*catalog.RowSecurityPolicy, condition func(*catalog.RowSecurityPolicy) *catalog.StoredExpr) (expr.Expr, error) {
 	var all []expr.Expr
 	for _, p := range policies {
 		x, err := b.policyCondition(t, condition(p))

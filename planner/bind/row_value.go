@@ -9,7 +9,6 @@ import (
 	"github.com/ssmr/ssmr/internal/expr"
 	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/planner/ast"
-	"github.com/ssmr/ssmr/planner/logical"
 )
 
 // Composite values have type record. During binding, the type modifier is an index into rowTypeRegistry, which
@@ -64,7 +63,7 @@ func preserveRowType(result datum.Type, args []expr.Expr) datum.Type {
 }
 
 // newRow builds a composite value with the given field names.
-func (b *Binder) newRow(names []string, fields []expr.Expr, n ast.Node) (expr.Expr, error) {
+func (b *ExprBinder) newRow(names []string, fields []expr.Expr, n ast.Node) (expr.Expr, error) {
 	for i := range fields {
 		var err error
 		if fields[i], err = expr.ResolveUnknown(fields[i]); err != nil {
@@ -76,7 +75,7 @@ func (b *Binder) newRow(names []string, fields []expr.Expr, n ast.Node) (expr.Ex
 }
 
 // row binds ROW(...). As in PostgreSQL, the fields are named f1, f2 and so on.
-func (b *Binder) row(e *ast.Row, p *ClauseContext) (expr.Expr, error) {
+func (b *ExprBinder) row(e *ast.Row, p *ClauseContext) (expr.Expr, error) {
 	fields, _, err := b.fieldList(e.Args, p)
 	if err != nil {
 		return nil, err
@@ -93,7 +92,7 @@ func (b *Binder) row(e *ast.Row, p *ClauseContext) (expr.Expr, error) {
 
 // fieldList binds an expression list, expanding t.* and (x).* into their fields. at holds the syntax node that each
 // value came from.
-func (b *Binder) fieldList(list []ast.Expr, p *ClauseContext) (values []expr.Expr, at []ast.Expr, err error) {
+func (b *ExprBinder) fieldList(list []ast.Expr, p *ClauseContext) (values []expr.Expr, at []ast.Expr, err error) {
 	for _, e := range list {
 		items, expanded, err := b.expandStar(e, p)
 		if err != nil {
@@ -121,19 +120,19 @@ func isStar(e ast.Expr) bool {
 }
 
 // expandStar expands *, t.* or (x).* into its columns. expanded is false if e is any other expression.
-func (b *Binder) expandStar(e ast.Expr, p *ClauseContext) (items []outputColumn, expanded bool, err error) {
+func (b *ExprBinder) expandStar(e ast.Expr, p *ClauseContext) (items []outputColumn, expanded bool, err error) {
 	switch e := e.(type) {
 	case *ast.ColumnRef:
 		if e.Star {
-			items, err = b.star(e, p.Scope)
+			items, err = b.columns.star(e, p.Scope)
 			return items, true, err
 		}
 	case *ast.Field:
 		if e.Name != "" {
 			break
 		}
-		if ref, ok := e.X.(*ast.ColumnRef); ok && !ref.Star && b.relationNamed(ref, p) != nil {
-			items, err = b.star(&ast.ColumnRef{Pos: ref.Pos, Parts: ref.Parts, Star: true}, p.Scope)
+		if ref, ok := e.X.(*ast.ColumnRef); ok && !ref.Star && b.columns.relationNamed(ref, p) != nil {
+			items, err = b.columns.star(&ast.ColumnRef{Pos: ref.Pos, Parts: ref.Parts, Star: true}, p.Scope)
 			return items, true, err
 		}
 		x, err := b.Expr(e.X, p)
@@ -145,8 +144,8 @@ func (b *Binder) expandStar(e ast.Expr, p *ClauseContext) (items []outputColumn,
 			return nil, true, notCompositeError(x.Type()).At(e.Position())
 		}
 		for i, name := range row.Names {
-			b.countMemory(columnBytes + expr.Size(x)*nodeBytes)
-			if err := b.countNode(); err != nil {
+			b.budget.countMemory(columnBytes + expr.Size(x)*nodeBytes)
+			if err := b.budget.countNode(); err != nil {
 				return nil, true, err
 			}
 			field, err := expr.NewField(x, i, name, row.Types[i])
@@ -168,8 +167,8 @@ func notCompositeError(t datum.Type) *pgerror.Error {
 }
 
 // field binds (x).name.
-func (b *Binder) field(e *ast.Field, p *ClauseContext) (expr.Expr, error) {
-	if ref, ok := e.X.(*ast.ColumnRef); ok && !ref.Star && b.relationNamed(ref, p) != nil {
+func (b *ExprBinder) field(e *ast.Field, p *ClauseContext) (expr.Expr, error) {
+	if ref, ok := e.X.(*ast.ColumnRef); ok && !ref.Star && b.columns.relationNamed(ref, p) != nil {
 		return b.columnRef(&ast.ColumnRef{Pos: ref.Pos, Parts: append(slices.Clone(ref.Parts), e.Name)}, p)
 	}
 	x, err := b.Expr(e.X, p)
@@ -190,44 +189,28 @@ func (b *Binder) field(e *ast.Field, p *ClauseContext) (expr.Expr, error) {
 	return x, At(err, e)
 }
 
-// relationNamed returns the relation if ref is a whole-row reference. It returns nil if ref names a column or is
-// undefined.
-func (b *Binder) relationNamed(ref *ast.ColumnRef, p *ClauseContext) *scopeRelation {
-	if p.Scope == nil || len(ref.Parts) != 1 {
-		return nil
-	}
-	if _, _, err := b.findColumn(p.Scope, ref); !isUndefinedColumn(err) {
-		return nil
-	}
-	r, _, err := b.findRelation(p.Scope, ref.Parts, ref)
-	if err != nil || r.scalar {
-		return nil
-	}
-	return r
-}
-
 func isUndefinedColumn(err error) bool {
 	e := pgerror.As(err)
 	return e != nil && e.Code == pgerror.UndefinedColumn
 }
 
 // wholeRow binds a relation name as a whole-row reference. It returns nil if there is no such relation.
-func (b *Binder) wholeRow(ref *ast.ColumnRef, s *Scope) (expr.Expr, error) {
-	r, in, err := b.findRelation(s, ref.Parts, ref)
+func (b *ExprBinder) wholeRow(ref *ast.ColumnRef, s *Scope) (expr.Expr, error) {
+	r, in, err := b.columns.findRelation(s, ref.Parts, ref)
 	if err != nil {
 		return nil, nil
 	}
 	if r.scalar {
-		return b.correlate(b.reference(r.columns[0], ref), in, s)
+		return b.columns.correlate(b.columns.reference(r.columns[0], ref), in, s)
 	}
-	if err := b.reserveMemory(len(r.columns) * columnBytes); err != nil {
+	if err := b.budget.reserveMemory(len(r.columns) * columnBytes); err != nil {
 		return nil, err
 	}
 	var names []string
 	var fields []expr.Expr
 	for _, c := range r.columns {
 		if !c.hidden {
-			names, fields = append(names, c.name), append(fields, b.reference(c, ref))
+			names, fields = append(names, c.name), append(fields, b.columns.reference(c, ref))
 		}
 	}
 	x, err := b.newRow(names, fields, ref)
@@ -235,7 +218,7 @@ func (b *Binder) wholeRow(ref *ast.ColumnRef, s *Scope) (expr.Expr, error) {
 		return nil, err
 	}
 	if len(in.relations) > 1 {
-		missing, err := b.isNullExtended(r, fields, ref)
+		missing, err := b.columns.isNullExtended(r, fields, ref)
 		if err != nil {
 			return nil, At(err, ref)
 		}
@@ -243,33 +226,5 @@ func (b *Binder) wholeRow(ref *ast.ColumnRef, s *Scope) (expr.Expr, error) {
 			return nil, At(err, ref)
 		}
 	}
-	return b.correlate(x, in, s)
-}
-
-// isNullExtended returns an expression that is true if an outer join found no matching row in r.
-func (b *Binder) isNullExtended(r *scopeRelation, fields []expr.Expr, n ast.Node) (expr.Expr, error) {
-	switch rows := r.rows.(type) {
-	case *logical.Table:
-		at := slices.IndexFunc(r.columns, func(c scopeColumn) bool { return c.hidden && c.attr == 0 })
-		if at >= 0 {
-			system := r.columns[at]
-			system.derived = true // its value is not revealed, so it needs no privilege
-			return expr.NewIsNull(b.reference(system, n), false)
-		}
-	case *logical.Subquery: // add a marker column that is never NULL
-		q := rows.Query
-		if r.matchMarker == nil {
-			r.matchMarker = expr.NewColumn(rows.Base+len(q.Output), datum.Bool, "found")
-			q.Output = append(q.Output, logical.Column{Expr: expr.NewBool(true), Name: "found"})
-		}
-		return expr.NewIsNull(r.matchMarker, false)
-	}
-	all := make([]expr.Expr, len(fields))
-	for i, x := range fields {
-		var err error
-		if all[i], err = expr.NewIsNull(x, false); err != nil {
-			return nil, err
-		}
-	}
-	return expr.NewAnd(all...)
+	return b.columns.correlate(x, in, s)
 }

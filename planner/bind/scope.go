@@ -1,6 +1,7 @@
 package bind
 
 import (
+	"context"
 	"slices"
 	"strings"
 
@@ -12,6 +13,7 @@ import (
 	"github.com/ssmr/ssmr/internal/privilege"
 	"github.com/ssmr/ssmr/planner/ast"
 	"github.com/ssmr/ssmr/planner/logical"
+	"github.com/ssmr/ssmr/planner/optimize"
 )
 
 // Scope holds the relations whose columns are visible in one query.
@@ -21,7 +23,7 @@ type Scope struct {
 	// skipped temporarily hides this scope's relations from nested queries (see rebindCTE).
 	skipped bool
 	// subqueries holds the subqueries correlated with this scope, keyed by their encoded syntax trees. It is nil
-	// unless the query needs to detect identical subqueries (see dedupeSubquery).
+	// unless the query needs to detect identical subqueries (see dedupe).
 	subqueries map[string]*expr.Subquery
 }
 
@@ -60,17 +62,30 @@ type scopeColumn struct {
 	derived bool
 }
 
+// columnBinder resolves references to columns and relations in a Scope and in the scopes that enclose it.
+type columnBinder struct {
+	ctx        context.Context
+	budget     *Budget
+	names      *Resolver
+	privileges *Privileges
+	optimizer  *optimize.Planner
+	bindings   *QueryBindings // nil unless the caller asked for QueryBindings
+
+	// positions maps column references to their positions in the statement text, for errors that are detected later.
+	positions map[*expr.Column]int
+}
+
 // tableRelation returns the scope entry for a table or view whose columns are numbered from base.
-func (b *Binder) tableRelation(t *catalog.Table, ref *ast.Table, base logical.ColumnID) (*scopeRelation, error) {
-	r := &scopeRelation{name: t.Name, schema: b.SchemaName(t.Schema)}
+func (b *columnBinder) tableRelation(t *catalog.Table, ref *ast.Table, base logical.ColumnID) (*scopeRelation, error) {
+	r := &scopeRelation{name: t.Name, schema: b.names.SchemaName(t.Schema)}
 	if ref.Alias != "" {
 		r.name, r.schema, r.originalName = ref.Alias, "", t.Name
 	}
 	if r.columns = tableColumns(t, base); t.IsView() {
 		r.columns = viewColumns(t, base)
 	}
-	if b.storedNames != nil {
-		b.storedNames.restoreNames(r, t, ref.Name)
+	if b.names.stored != nil {
+		b.names.stored.restoreNames(r, t, ref.Name)
 	}
 	for i := range r.columns {
 		r.columns[i].relation = r
@@ -127,7 +142,7 @@ func (r *scopeRelation) rename(names []ast.Ident, what string) error {
 }
 
 // column resolves a column reference in s only, without searching enclosing scopes.
-func (b *Binder) column(s *Scope, ref *ast.ColumnRef) (scopeColumn, *scopeRelation, error) {
+func (b *columnBinder) column(s *Scope, ref *ast.ColumnRef) (scopeColumn, *scopeRelation, error) {
 	name := ref.Parts[len(ref.Parts)-1]
 	if len(ref.Parts) == 1 {
 		return b.bareColumn(s, name, ref)
@@ -152,9 +167,9 @@ func (b *Binder) column(s *Scope, ref *ast.ColumnRef) (scopeColumn, *scopeRelati
 	return *found, r, nil
 }
 
-func (b *Binder) bareColumn(s *Scope, name string, ref *ast.ColumnRef) (found scopeColumn, in *scopeRelation, err error) {
+func (b *columnBinder) bareColumn(s *Scope, name string, ref *ast.ColumnRef) (found scopeColumn, in *scopeRelation, err error) {
 	for _, r := range s.relations {
-		if err := b.Interrupted(); err != nil {
+		if err := b.budget.Interrupted(); err != nil {
 			return found, nil, err
 		}
 		for i := range r.columns {
@@ -175,11 +190,11 @@ func (b *Binder) bareColumn(s *Scope, name string, ref *ast.ColumnRef) (found sc
 }
 
 // qualifier returns the relation in s that [catalog.][schema.]table names.
-func (b *Binder) qualifier(s *Scope, parts []string, at ast.Node) (*scopeRelation, error) {
+func (b *columnBinder) qualifier(s *Scope, parts []string, at ast.Node) (*scopeRelation, error) {
 	schema, name := "", parts[len(parts)-1]
 	switch {
 	case len(parts) == 3:
-		if err := b.CheckDatabase(parts[0], strings.Join(parts, "."), at); err != nil {
+		if err := b.names.CheckDatabase(parts[0], strings.Join(parts, "."), at); err != nil {
 			return nil, err
 		}
 		schema = parts[1]
@@ -225,26 +240,18 @@ func missingRelation(s *Scope, name string, at ast.Node) error {
 	return pgerror.New(pgerror.UndefinedTable, "missing FROM-clause entry for table %q", name).At(at.Position())
 }
 
-// CheckDatabase fails if name, the first part of the three-part name whole, is not the current database.
-func (b *Binder) CheckDatabase(name, whole string, at ast.Node) error {
-	if b.Config.Database == "" || name == b.Config.Database {
-		return nil
-	}
-	return pgerror.New(pgerror.FeatureNotSupported, "cross-database references are not implemented: %s", whole).At(at.Position())
-}
-
 // reference returns the expression that reads c. It records the required privileges and the position of the
 // reference.
-func (b *Binder) reference(c scopeColumn, at ast.Node) expr.Expr {
+func (b *columnBinder) reference(c scopeColumn, at ast.Node) expr.Expr {
 	name := c.name
 	if c.label != "" {
 		name = c.label
 	}
 	if c.table != 0 && !c.derived {
-		b.RequirePrivilege(c.table, privilege.Select, c.privilegeColumns()...)
+		b.privileges.RequireTable(c.table, privilege.Select, c.privilegeColumns()...)
 	}
 	for _, n := range c.requirements {
-		addRequiredColumns(b.recordRequirement(n), n.Columns)
+		addRequiredColumns(b.privileges.record(n), n.Columns)
 	}
 	if c.relation != nil {
 		c.relation.read = true
@@ -256,14 +263,14 @@ func (b *Binder) reference(c scopeColumn, at ast.Node) expr.Expr {
 	if c.x != nil {
 		plain, ok := c.x.(*expr.Column)
 		if !ok {
-			b.countMemory(expr.Size(c.x) * nodeBytes)
+			b.budget.countMemory(expr.Size(c.x) * nodeBytes)
 			return c.x
 		}
 		index, name = plain.Index, plain.Name
 	}
 	e := expr.NewColumn(index, c.typ, name)
 	e.Relation = c.qualifier
-	b.columnPositions[e] = at.Position()
+	b.positions[e] = at.Position()
 	return e
 }
 
@@ -275,4 +282,84 @@ func RowScope(t *catalog.Table) *Scope {
 		r.columns[i].table = 0 // defining the expression requires no SELECT privilege
 	}
 	return &Scope{relations: []*scopeRelation{r}}
+}
+
+// star expands * and t.*.
+func (b *columnBinder) star(ref *ast.ColumnRef, s *Scope) ([]outputColumn, error) {
+	relations, in := s.relations, s
+	if len(ref.Parts) > 0 {
+		r, at, err := b.findRelation(s, ref.Parts, ref)
+		if err != nil {
+			return nil, err
+		}
+		relations, in = []*scopeRelation{r}, at
+	} else if len(relations) == 0 {
+		return nil, pgerror.New(pgerror.SyntaxError, "SELECT * with no tables specified is not valid").At(ref.Position())
+	}
+	var out []outputColumn
+	var from []*scopeRelation
+	for _, r := range relations {
+		for _, c := range r.columns {
+			if c.hidden || c.merged && len(ref.Parts) == 0 {
+				continue
+			}
+			b.budget.countMemory(columnBytes)
+			if err := b.budget.countNode(); err != nil {
+				return nil, err
+			}
+			x, err := b.correlate(b.reference(c, ref), in, s)
+			if err != nil {
+				return nil, err
+			}
+			b.bindings.noteColumn(ref, r, c, len(out))
+			out = append(out, outputColumn{x: x, name: c.name, table: c.table, attr: c.attr, at: ref})
+			from = append(from, r)
+		}
+	}
+	b.names.stored.noteStar(ref, out, from)
+	return out, nil
+}
+
+// relationNamed returns the relation if ref is a whole-row reference. It returns nil if ref names a column or is
+// undefined.
+func (b *columnBinder) relationNamed(ref *ast.ColumnRef, p *ClauseContext) *scopeRelation {
+	if p.Scope == nil || len(ref.Parts) != 1 {
+		return nil
+	}
+	if _, _, err := b.findColumn(p.Scope, ref); !isUndefinedColumn(err) {
+		return nil
+	}
+	r, _, err := b.findRelation(p.Scope, ref.Parts, ref)
+	if err != nil || r.scalar {
+		return nil
+	}
+	return r
+}
+
+// isNullExtended returns an expression that is true if an outer join found no matching row in r.
+func (b *columnBinder) isNullExtended(r *scopeRelation, fields []expr.Expr, n ast.Node) (expr.Expr, error) {
+	switch rows := r.rows.(type) {
+	case *logical.Table:
+		at := slices.IndexFunc(r.columns, func(c scopeColumn) bool { return c.hidden && c.attr == 0 })
+		if at >= 0 {
+			system := r.columns[at]
+			system.derived = true // its value is not revealed, so it needs no privilege
+			return expr.NewIsNull(b.reference(system, n), false)
+		}
+	case *logical.Subquery: // add a marker column that is never NULL
+		q := rows.Query
+		if r.matchMarker == nil {
+			r.matchMarker = expr.NewColumn(rows.Base+len(q.Output), datum.Bool, "found")
+			q.Output = append(q.Output, logical.Column{Expr: expr.NewBool(true), Name: "found"})
+		}
+		return expr.NewIsNull(r.matchMarker, false)
+	}
+	all := make([]expr.Expr, len(fields))
+	for i, x := range fields {
+		var err error
+		if all[i], err = expr.NewIsNull(x, false); err != nil {
+			return nil, err
+		}
+	}
+	return expr.NewAnd(all...)
 }

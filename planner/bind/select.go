@@ -1,9 +1,11 @@
 package bind
 
 import (
+	"context"
 	"slices"
 	"strconv"
 
+	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/expr"
 	"github.com/ssmr/ssmr/internal/object"
@@ -11,24 +13,30 @@ import (
 	"github.com/ssmr/ssmr/internal/session"
 	"github.com/ssmr/ssmr/planner/ast"
 	"github.com/ssmr/ssmr/planner/logical"
+	"github.com/ssmr/ssmr/planner/optimize"
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// selectStatement binds a top-level SELECT or VALUES statement.
-func (b *Binder) selectStatement(s *ast.Select) (*plan.Plan, error) {
-	sel, err := b.buildSelect(s, nil)
-	if err == nil {
-		err = resolveItems(sel, nil)
-	}
-	if err != nil {
-		return nil, err
-	}
-	q, root := sel.query(), &plan.Query{}
-	if b.Config.Cursor {
-		root.Positions = sel.addCursorKeys(q.logical)
-	}
-	b.deferPlanning(&root.Stage, q.logical)
-	return &plan.Plan{Tag: "SELECT", Columns: q.columns, ReadOnly: !b.hasModifyingCTE, Cacheable: true, Root: root}, nil
+// queryBinder binds a query and its clauses to a logical.Select.
+type queryBinder struct {
+	ctx        context.Context
+	config     *Config
+	budget     *Budget
+	names      *Resolver
+	privileges *Privileges
+	exprs      *ExprBinder
+	columns    *columnBinder
+	ctes       *cteBinder
+	views      *viewBinder
+	security   *rowSecurityBinder
+	optimizer  *optimize.Planner
+	bindings   *QueryBindings // nil unless the caller asked for QueryBindings
+
+	// A locking clause is bound after the views in FROM have been left. viewLocks holds, for each view, the
+	// privilege that locking requires on it. tableOwnerViews holds, for each table that is read through a view, the
+	// view whose owner's privileges apply.
+	viewLocks       map[*logical.Subquery]catalog.RequiredPrivilege
+	tableOwnerViews map[*logical.Table]object.OID
 }
 
 // boundQuery is a fully bound query and the description of its result columns.
@@ -78,7 +86,7 @@ type sortKey struct {
 
 // query binds a query at nesting level l, which is nil at the top level. targets holds the types of the columns
 // that the result will be stored in. Untyped literals and parameters take those types instead of text.
-func (b *Binder) query(s *ast.Select, targets []datum.Type, l *queryLevel) (boundQuery, error) {
+func (b *queryBinder) query(s *ast.Select, targets []datum.Type, l *queryLevel) (boundQuery, error) {
 	sel, err := b.buildSelect(s, l)
 	if err != nil {
 		return boundQuery{}, err
@@ -90,13 +98,13 @@ func (b *Binder) query(s *ast.Select, targets []datum.Type, l *queryLevel) (boun
 }
 
 // buildSelect binds a query, but leaves output columns of unknown type for resolveItems.
-func (b *Binder) buildSelect(s *ast.Select, l *queryLevel) (*selectBuilder, error) {
-	if err := b.countNode(); err != nil {
+func (b *queryBinder) buildSelect(s *ast.Select, l *queryLevel) (*selectBuilder, error) {
+	if err := b.budget.countNode(); err != nil {
 		return nil, err
 	}
 	if s.With != nil {
-		defer b.restoreWith(b.with)
-		if err := b.withClause(s.With, l); err != nil {
+		defer b.ctes.restoreScope(b.ctes.scope)
+		if err := b.ctes.withClause(s.With, l); err != nil {
 			return nil, err
 		}
 	}
@@ -165,7 +173,7 @@ func (sel *selectBuilder) toLogical() *logical.Select {
 }
 
 // selectParts binds FROM, the select list, WHERE and HAVING, in PostgreSQL's order.
-func (b *Binder) selectParts(s *ast.Select, sel *selectBuilder, l *queryLevel) error {
+func (b *queryBinder) selectParts(s *ast.Select, sel *selectBuilder, l *queryLevel) error {
 	var err error
 	if sel.from, err = b.from(s.From, l); err != nil {
 		return err
@@ -178,14 +186,14 @@ func (b *Binder) selectParts(s *ast.Select, sel *selectBuilder, l *queryLevel) e
 		return err
 	}
 	if s.Where != nil {
-		if sel.where, err = b.Condition(s.Where, "WHERE", &ClauseContext{Name: "WHERE", Scope: sel.from.scope}); err != nil {
+		if sel.where, err = b.exprs.Condition(s.Where, "WHERE", &ClauseContext{Name: "WHERE", Scope: sel.from.scope}); err != nil {
 			return err
 		}
 	}
 	if s.Having != nil {
 		sel.grouped = true
 		p := &ClauseContext{Name: "HAVING", Scope: sel.from.scope, aggregates: &sel.aggregates}
-		if sel.having, err = b.Condition(s.Having, "HAVING", p); err != nil {
+		if sel.having, err = b.exprs.Condition(s.Having, "HAVING", p); err != nil {
 			return err
 		}
 	}
@@ -198,14 +206,14 @@ func (sel *selectBuilder) clauseContext(clause string) *ClauseContext {
 }
 
 // items binds the select list.
-func (b *Binder) items(list []ast.SelectItem, sel *selectBuilder) error {
+func (b *queryBinder) items(list []ast.SelectItem, sel *selectBuilder) error {
 	if sel.series == nil {
 		sel.series = &setReturningCalls{}
 	}
 	p := sel.clauseContext("SELECT")
 	p.series = sel.series
 	for _, it := range list {
-		columns, expanded, err := b.expandStar(it.Expr, p)
+		columns, expanded, err := b.exprs.expandStar(it.Expr, p)
 		if err != nil {
 			return err
 		}
@@ -233,53 +241,17 @@ func errTooManyColumns() error {
 }
 
 // item binds one output column.
-func (b *Binder) item(it ast.SelectItem, p *ClauseContext) (outputColumn, error) {
-	x, err := b.Expr(it.Expr, p)
+func (b *queryBinder) item(it ast.SelectItem, p *ClauseContext) (outputColumn, error) {
+	x, err := b.exprs.Expr(it.Expr, p)
 	if err != nil {
 		return outputColumn{}, err
 	}
 	out := outputColumn{x: x, name: it.Name(), at: it.Expr}
 	if ref, ok := it.Expr.(*ast.ColumnRef); ok && p.Scope != nil {
-		if c, _, err := b.findColumn(p.Scope, ref); err == nil {
+		if c, _, err := b.columns.findColumn(p.Scope, ref); err == nil {
 			out.table, out.attr = c.table, c.attr
 		}
 	}
-	return out, nil
-}
-
-// star expands * and t.*.
-func (b *Binder) star(ref *ast.ColumnRef, s *Scope) ([]outputColumn, error) {
-	relations, in := s.relations, s
-	if len(ref.Parts) > 0 {
-		r, at, err := b.findRelation(s, ref.Parts, ref)
-		if err != nil {
-			return nil, err
-		}
-		relations, in = []*scopeRelation{r}, at
-	} else if len(relations) == 0 {
-		return nil, pgerror.New(pgerror.SyntaxError, "SELECT * with no tables specified is not valid").At(ref.Position())
-	}
-	var out []outputColumn
-	var from []*scopeRelation
-	for _, r := range relations {
-		for _, c := range r.columns {
-			if c.hidden || c.merged && len(ref.Parts) == 0 {
-				continue
-			}
-			b.countMemory(columnBytes)
-			if err := b.countNode(); err != nil {
-				return nil, err
-			}
-			x, err := b.correlate(b.reference(c, ref), in, s)
-			if err != nil {
-				return nil, err
-			}
-			b.bindings.noteColumn(ref, r, c, len(out))
-			out = append(out, outputColumn{x: x, name: c.name, table: c.table, attr: c.attr, at: ref})
-			from = append(from, r)
-		}
-	}
-	b.storedNames.noteStar(ref, out, from)
 	return out, nil
 }
 
@@ -309,23 +281,23 @@ func resultColumns(items []outputColumn) []session.Column {
 }
 
 // limit binds LIMIT and OFFSET. It returns nil if the query has neither.
-func (b *Binder) limit(s *ast.Select, sc *Scope) (*plan.Limit, error) {
+func (b *queryBinder) limit(s *ast.Select, sc *Scope) (*plan.Limit, error) {
 	if s.Limit == nil && s.Offset == nil {
 		return nil, nil
 	}
 	l := &plan.Limit{WithTies: s.WithTies}
 	var err error
 	// PostgreSQL binds OFFSET first.
-	if l.Offset, err = b.rowCount(s.Offset, "OFFSET", sc); err != nil {
+	if l.Offset, err = b.exprs.rowCount(s.Offset, "OFFSET", sc); err != nil {
 		return nil, err
 	}
-	if l.Count, err = b.rowCount(s.Limit, "LIMIT", sc); err != nil {
+	if l.Count, err = b.exprs.rowCount(s.Limit, "LIMIT", sc); err != nil {
 		return nil, err
 	}
 	return l, nil
 }
 
-func (b *Binder) rowCount(e ast.Expr, clause string, sc *Scope) (expr.Expr, error) {
+func (b *ExprBinder) rowCount(e ast.Expr, clause string, sc *Scope) (expr.Expr, error) {
 	if e == nil {
 		return nil, nil
 	}
@@ -342,7 +314,7 @@ func (b *Binder) rowCount(e ast.Expr, clause string, sc *Scope) (expr.Expr, erro
 }
 
 // valuesSource binds VALUES (..), (..) as a query.
-func (b *Binder) valuesSource(s *ast.Select, sel *selectBuilder, l *queryLevel) error {
+func (b *queryBinder) valuesSource(s *ast.Select, sel *selectBuilder, l *queryLevel) error {
 	rows, types, err := b.valuesRows(s.Values, l)
 	if err != nil {
 		return err
@@ -360,13 +332,13 @@ func (b *Binder) valuesSource(s *ast.Select, sel *selectBuilder, l *queryLevel) 
 
 // valuesRows binds the rows of a VALUES list, which must have equal lengths, and coerces each column to a common
 // type.
-func (b *Binder) valuesRows(list [][]ast.Expr, l *queryLevel) ([][]expr.Expr, []datum.Type, error) {
+func (b *queryBinder) valuesRows(list [][]ast.Expr, l *queryLevel) ([][]expr.Expr, []datum.Type, error) {
 	rows := make([][]expr.Expr, len(list))
 	p := &ClauseContext{Name: "VALUES", Scope: &Scope{level: l}}
 	list = slices.Clone(list)
 	for i := range list {
 		var err error
-		if rows[i], list[i], err = b.fieldList(list[i], p); err != nil {
+		if rows[i], list[i], err = b.exprs.fieldList(list[i], p); err != nil {
 			return nil, nil, err
 		}
 	}
@@ -394,7 +366,7 @@ func (b *Binder) valuesRows(list [][]ast.Expr, l *queryLevel) ([][]expr.Expr, []
 			return nil, nil, At(withMismatchPosition(err, seen, column), list[0][c])
 		}
 		for i := range rows {
-			if err := b.Interrupted(); err != nil {
+			if err := b.budget.Interrupted(); err != nil {
 				return nil, nil, err
 			}
 			if rows[i][c], err = expr.Coerce(rows[i][c], t, expr.Implicit); err != nil {

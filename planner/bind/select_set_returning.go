@@ -36,7 +36,7 @@ type setReturningLevel struct {
 
 // column binds a set-returning function call in a select list and returns the placeholder column for its values.
 // For a function with several output columns, it returns a row of placeholders.
-func (s *setReturningCalls) column(b *Binder, call *ast.Call, p *ClauseContext) (expr.Expr, error) {
+func (s *setReturningCalls) column(b *ExprBinder, call *ast.Call, p *ClauseContext) (expr.Expr, error) {
 	list, err := b.series(call, p)
 	if err != nil {
 		return nil, err
@@ -160,7 +160,7 @@ func (sel *selectBuilder) withSeries(q *logical.Select) *logical.Select {
 		if out.From = q.From; sel.from.noFrom {
 			out.From = nil
 		}
-		out.From = sel.series.join(b, out.From, number)
+		out.From = sel.series.join(b.columns, out.From, number)
 		return sel.addWindowStage(out)
 	}
 	inner, outer := splitAfterGrouping(q)
@@ -185,13 +185,13 @@ func (sel *selectBuilder) withSeries(q *logical.Select) *logical.Select {
 		return from.Base + s.columns[i]
 	}
 	s.each(outer, func(x *expr.Expr) { *x = s.renumber(*x, number) })
-	outer.From = sel.series.join(b, from, number)
+	outer.From = sel.series.join(b.columns, from, number)
 	return outer
 }
 
 // join joins the output of the functions laterally to from, which is nil if the query has no FROM clause. number
 // maps the columns in their arguments to final column numbers.
-func (s *setReturningCalls) join(b *Binder, from logical.Relation, number func(int) int) logical.Relation {
+func (s *setReturningCalls) join(b *columnBinder, from logical.Relation, number func(int) int) logical.Relation {
 	for _, step := range s.levels {
 		outer := &outerRefs{lateral: true}
 		list := make([]*plan.Series, len(step.rows))

@@ -16,18 +16,18 @@ var setOperators = map[ast.SetOp]struct {
 }{ast.Union: {plan.Union, "UNION"}, ast.Intersect: {plan.Intersect, "INTERSECT"}, ast.Except: {plan.Except, "EXCEPT"}}
 
 // setOperation binds UNION, INTERSECT or EXCEPT and makes the result the row source of sel.
-func (b *Binder) setOperation(s *ast.Select, sel *selectBuilder, l *queryLevel) error {
-	around, word := b.recursionBarredBy, setOperators[s.Op].word
-	defer func() { b.recursionBarredBy = around }()
+func (b *queryBinder) setOperation(s *ast.Select, sel *selectBuilder, l *queryLevel) error {
+	around, word := b.ctes.recursionBarredBy, setOperators[s.Op].word
+	defer func() { b.ctes.recursionBarredBy = around }()
 	if s.Op != ast.Union && s.All {
-		b.recursionBarredBy = word
+		b.ctes.recursionBarredBy = word
 	}
 	left, err := b.buildSelect(s.Left, l)
 	if err != nil {
 		return err
 	}
 	if s.Op == ast.Except {
-		b.recursionBarredBy = word
+		b.ctes.recursionBarredBy = word
 	}
 	right, err := b.buildSelect(s.Right, l)
 	if err != nil {
@@ -37,7 +37,7 @@ func (b *Binder) setOperation(s *ast.Select, sel *selectBuilder, l *queryLevel) 
 }
 
 // combineSetOperands fills in sel from the two bound operands of a set operation.
-func (b *Binder) combineSetOperands(s *ast.Select, sel, left, right *selectBuilder, l *queryLevel) (err error) {
+func (b *queryBinder) combineSetOperands(s *ast.Select, sel, left, right *selectBuilder, l *queryLevel) (err error) {
 	o := setOperators[s.Op]
 	if len(left.items) != len(right.items) {
 		e := pgerror.New(pgerror.SyntaxError, "each %s query must have the same number of columns", o.word)
@@ -81,7 +81,7 @@ func (b *Binder) combineSetOperands(s *ast.Select, sel, left, right *selectBuild
 
 // coerceOutput returns sel's query with its output columns coerced to the given types. If sel has DISTINCT, the
 // coercion happens in an outer query, so that DISTINCT still compares the original types.
-func (b *Binder) coerceOutput(sel *selectBuilder, types []datum.Type, word string) (*logical.Select, error) {
+func (b *queryBinder) coerceOutput(sel *selectBuilder, types []datum.Type, word string) (*logical.Select, error) {
 	outer := sel
 	for i := range sel.items {
 		x := sel.items[i].x

@@ -4,12 +4,10 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/expr"
 	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/planner/ast"
-	"github.com/ssmr/ssmr/planner/pgcatalog"
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
@@ -70,7 +68,7 @@ var arrayEquivalents = map[string][]string{
 }
 
 // unnestArrayEquivalents binds a call of a function listed in arrayEquivalents.
-func (b *Binder) unnestArrayEquivalents(call *ast.Call, args []expr.Expr) ([]*plan.Series, error) {
+func unnestArrayEquivalents(call *ast.Call, args []expr.Expr) ([]*plan.Series, error) {
 	var list []*plan.Series
 	for _, name := range arrayEquivalents[call.Name] {
 		array, err := expr.NewFunction(name, args...)
@@ -92,22 +90,8 @@ func (b *Binder) unnestArrayEquivalents(call *ast.Call, args []expr.Expr) ([]*pl
 	return list, nil
 }
 
-// catalogFunction returns the virtual system table that implements the function call e, or nil if there is none.
-func (b *Binder) catalogFunction(e ast.Expr) *plan.VirtualTable {
-	call, ok := e.(*ast.Call)
-	switch {
-	case !ok || !b.hasFunction(call):
-		return nil
-	case call.Name == catalog.StatementsExtension:
-		return statStatementsTable(call)
-	case len(call.Args) > 0:
-		return nil
-	}
-	return pgcatalog.Lookup("pg_catalog", call.Name+"()")
-}
-
 // series binds a set-returning function call and returns one plan.Series per output column.
-func (b *Binder) series(call *ast.Call, p *ClauseContext) ([]*plan.Series, error) {
+func (b *ExprBinder) series(call *ast.Call, p *ClauseContext) ([]*plan.Series, error) {
 	call, err := normalizeCall(call)
 	if err != nil {
 		return nil, err
@@ -115,12 +99,12 @@ func (b *Binder) series(call *ast.Call, p *ClauseContext) ([]*plan.Series, error
 	if err := rejectAggregateSyntax(call); err != nil {
 		return nil, err
 	}
-	args, err := b.exprs(call.Args, p)
+	args, err := b.list(call.Args, p)
 	if err != nil {
 		return nil, err
 	}
 	if arrayEquivalents[call.Name] != nil {
-		return b.unnestArrayEquivalents(call, args)
+		return unnestArrayEquivalents(call, args)
 	}
 	one := func(s *plan.Series, err error) ([]*plan.Series, error) { return []*plan.Series{s}, err }
 	switch call.Name {
@@ -172,7 +156,7 @@ func (b *Binder) series(call *ast.Call, p *ClauseContext) ([]*plan.Series, error
 		for i, field := range fields {
 			part, err := expr.NewFunction(call.Name+"."+field, args...)
 			if err == nil && !part.Type().IsArray() { // a scalar result yields a single row
-				part, err = expr.NewArray(b.Context, part)
+				part, err = expr.NewArray(b.ctx, part)
 			}
 			if err != nil {
 				return nil, withErrorPosition(err, call, call.Args)

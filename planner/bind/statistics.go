@@ -12,11 +12,11 @@ import (
 //
 // The optimizer evaluates the statement's conditions on sampled values, and EXPLAIN shows the resulting estimates. If
 // rows of t are hidden from the statement, a client could use that to search for their values, so the values are withheld.
-func (b *Binder) statistics(t *catalog.Table) *statistics.Table {
-	if b.Config.Statistics == nil {
+func (b *rowSecurityBinder) statistics(t *catalog.Table) *statistics.Table {
+	if b.config.Statistics == nil {
 		return nil
 	}
-	s := b.Config.Statistics(t)
+	s := b.config.Statistics(t)
 	if s != nil && (b.rowsHidden[t.OID] || b.belowBarrier(t)) {
 		return s.WithoutValues()
 	}
@@ -24,7 +24,7 @@ func (b *Binder) statistics(t *catalog.Table) *statistics.Table {
 }
 
 // belowBarrier reports whether a security_barrier view of the statement reads t, directly or through other views.
-func (b *Binder) belowBarrier(t *catalog.Table) bool {
+func (b *rowSecurityBinder) belowBarrier(t *catalog.Table) bool {
 	var seen map[object.OID]bool
 	var reads func(view *catalog.Table) bool
 	reads = func(view *catalog.Table) bool {
@@ -36,11 +36,11 @@ func (b *Binder) belowBarrier(t *catalog.Table) bool {
 		}
 		seen[view.OID] = true
 		for _, n := range view.View.Names[1:] {
-			if n.Table == t.OID || reads(b.Config.Catalog.TableByOID(n.Table)) {
+			if n.Table == t.OID || reads(b.config.Catalog.TableByOID(n.Table)) {
 				return true
 			}
 		}
 		return false
 	}
-	return slices.ContainsFunc(b.tables, func(v *catalog.Table) bool { return v.IsView() && v.View.Barrier && reads(v) })
+	return slices.ContainsFunc(b.names.tables, func(v *catalog.Table) bool { return v.IsView() && v.View.Barrier && reads(v) })
 }

@@ -1,6 +1,9 @@
 package bind
 
 import (
+	"context"
+	"slices"
+
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/expr"
 	"github.com/ssmr/ssmr/internal/pgerror"
@@ -10,19 +13,27 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// subquery binds a query that is nested in an expression. known receives its references to outer queries.
-func (b *Binder) subquery(s *ast.Select, n ast.Node, p *ClauseContext) (q boundQuery, known *outerRefs, err error) {
+// subqueryBinder binds the subqueries that occur in expressions and registers them with the optimizer.
+type subqueryBinder struct {
+	ctx       context.Context
+	exprs     *ExprBinder
+	queries   *queryBinder
+	optimizer *optimize.Planner
+}
+
+// query binds a query that is nested in an expression. known receives its references to outer queries.
+func (b *subqueryBinder) query(s *ast.Select, n ast.Node, p *ClauseContext) (q boundQuery, known *outerRefs, err error) {
 	if p.NoSubqueries != nil {
 		refused := *p.NoSubqueries
 		return q, nil, refused.At(n.Position())
 	}
 	known = &outerRefs{}
-	q, err = b.query(s, nil, &queryLevel{outer: p, refs: known})
+	q, err = b.queries.query(s, nil, &queryLevel{outer: p, refs: known})
 	return q, known, err
 }
 
 // subqueryExpr registers a bound subquery with the optimizer and returns the expression for its value.
-func (b *Binder) subqueryExpr(e logical.SubqueryExpr, t datum.Type, known, operands *outerRefs) (expr.Expr, error) {
+func (b *subqueryBinder) subqueryExpr(e logical.SubqueryExpr, t datum.Type, known, operands *outerRefs) (expr.Expr, error) {
 	e.Params = known.Params
 	args := known.Args
 	if operands != nil {
@@ -41,8 +52,8 @@ func checkSingleColumn(q *boundQuery, n ast.Node) error {
 }
 
 // scalarQuery binds a scalar subquery.
-func (b *Binder) scalarQuery(e *ast.Subquery, p *ClauseContext) (expr.Expr, error) {
-	q, known, err := b.subquery(e.Query, e, p)
+func (b *subqueryBinder) scalarQuery(e *ast.Subquery, p *ClauseContext) (expr.Expr, error) {
+	q, known, err := b.query(e.Query, e, p)
 	if err != nil {
 		return nil, err
 	}
@@ -53,8 +64,8 @@ func (b *Binder) scalarQuery(e *ast.Subquery, p *ClauseContext) (expr.Expr, erro
 	return x, At(err, e)
 }
 
-func (b *Binder) exists(e *ast.Exists, p *ClauseContext) (expr.Expr, error) {
-	q, known, err := b.subquery(e.Query, e, p)
+func (b *subqueryBinder) exists(e *ast.Exists, p *ClauseContext) (expr.Expr, error) {
+	q, known, err := b.query(e.Query, e, p)
 	if err != nil {
 		return nil, err
 	}
@@ -66,8 +77,8 @@ func (b *Binder) exists(e *ast.Exists, p *ClauseContext) (expr.Expr, error) {
 }
 
 // arrayQuery binds ARRAY(SELECT ...).
-func (b *Binder) arrayQuery(e *ast.ArraySubquery, p *ClauseContext) (expr.Expr, error) {
-	q, known, err := b.subquery(e.Query, e, p)
+func (b *subqueryBinder) arrayQuery(e *ast.ArraySubquery, p *ClauseContext) (expr.Expr, error) {
+	q, known, err := b.query(e.Query, e, p)
 	if err != nil {
 		return nil, err
 	}
@@ -99,19 +110,19 @@ func arrayOf(t datum.Type) (datum.Type, error) {
 }
 
 // anyQuery binds left op ANY|ALL (SELECT ...). IN is bound as = ANY.
-func (b *Binder) anyQuery(kind plan.SubqueryKind, op string, left ast.Expr, s *ast.Select, n ast.Expr, p *ClauseContext) (expr.Expr, error) {
+func (b *subqueryBinder) anyQuery(kind plan.SubqueryKind, op string, left ast.Expr, s *ast.Select, n ast.Expr, p *ClauseContext) (expr.Expr, error) {
 	list := []ast.Expr{left}
 	var values []expr.Expr
 	var err error
 	if row, ok := left.(*ast.Row); ok {
-		values, list, err = b.fieldList(row.Args, p)
+		values, list, err = b.exprs.fieldList(row.Args, p)
 	} else {
-		values, err = b.exprs(list, p)
+		values, err = b.exprs.list(list, p)
 	}
 	if err != nil {
 		return nil, err
 	}
-	q, known, err := b.subquery(s, n, p)
+	q, known, err := b.query(s, n, p)
 	if err != nil {
 		return nil, err
 	}
@@ -130,7 +141,7 @@ func (b *Binder) anyQuery(kind plan.SubqueryKind, op string, left ast.Expr, s *a
 
 // compareColumns builds the test that compares values with q's columns by position. The values are passed to the
 // test as parameters, which the second result lists.
-func (b *Binder) compareColumns(op string, values []expr.Expr, q *boundQuery, list []ast.Expr, n ast.Node) (expr.Expr, *outerRefs, error) {
+func (b *subqueryBinder) compareColumns(op string, values []expr.Expr, q *boundQuery, list []ast.Expr, n ast.Node) (expr.Expr, *outerRefs, error) {
 	switch {
 	case len(q.columns) > len(values):
 		return nil, nil, pgerror.New(pgerror.SyntaxError, "subquery has too many columns").At(n.Position())
@@ -179,12 +190,12 @@ func (b *Binder) compareColumns(op string, values []expr.Expr, q *boundQuery, li
 }
 
 // compareQuery binds (a, b) op (SELECT ...) as a scalar subquery that returns the result of the comparison.
-func (b *Binder) compareQuery(e *ast.Binary, row *ast.Row, s *ast.Subquery, p *ClauseContext) (expr.Expr, error) {
-	values, list, err := b.fieldList(row.Args, p)
+func (b *subqueryBinder) compareQuery(e *ast.Binary, row *ast.Row, s *ast.Subquery, p *ClauseContext) (expr.Expr, error) {
+	values, list, err := b.exprs.fieldList(row.Args, p)
 	if err != nil {
 		return nil, err
 	}
-	q, known, err := b.subquery(s.Query, s, p)
+	q, known, err := b.query(s.Query, s, p)
 	if err != nil {
 		return nil, err
 	}
@@ -208,7 +219,7 @@ func (b *Binder) compareQuery(e *ast.Binary, row *ast.Row, s *ast.Subquery, p *C
 
 // compareUncorrelated is compareQuery for an uncorrelated subquery. The subquery's row is computed once as a single
 // value, so its fields can be used for key lookups.
-func (b *Binder) compareUncorrelated(op string, values []expr.Expr, q *boundQuery, known *outerRefs) (expr.Expr, error) {
+func (b *subqueryBinder) compareUncorrelated(op string, values []expr.Expr, q *boundQuery, known *outerRefs) (expr.Expr, error) {
 	right, err := b.fieldsOfQuery(q, known)
 	if err != nil {
 		return nil, err
@@ -217,7 +228,7 @@ func (b *Binder) compareUncorrelated(op string, values []expr.Expr, q *boundQuer
 }
 
 // fieldsOfQuery evaluates a single-row query as one composite value and returns an expression for each field.
-func (b *Binder) fieldsOfQuery(q *boundQuery, known *outerRefs) ([]expr.Expr, error) {
+func (b *subqueryBinder) fieldsOfQuery(q *boundQuery, known *outerRefs) ([]expr.Expr, error) {
 	base := b.optimizer.NewColumnIDs(len(q.columns))
 	names, fields := make([]string, len(q.columns)), make([]expr.Expr, len(q.columns))
 	for i, c := range q.columns {
@@ -244,8 +255,8 @@ func (b *Binder) fieldsOfQuery(q *boundQuery, known *outerRefs) ([]expr.Expr, er
 // multiColumnSubquery binds the subquery of SET (a, b) = (SELECT ...) and returns one expression per column. Each
 // column becomes a scalar subquery of its own, which the optimizer can turn into a join. If separate evaluations
 // could return different rows, the subquery is evaluated once as a composite value instead.
-func (b *Binder) multiColumnSubquery(e *ast.Subquery, count int, p *ClauseContext, target *writeTarget) ([]expr.Expr, error) {
-	q, known, err := b.subquery(e.Query, e, p)
+func (b *subqueryBinder) multiColumnSubquery(e *ast.Subquery, count int, p *ClauseContext, target *writeTarget) ([]expr.Expr, error) {
+	q, known, err := b.query(e.Query, e, p)
 	if err != nil {
 		return nil, err
 	}
@@ -272,4 +283,79 @@ func (b *Binder) multiColumnSubquery(e *ast.Subquery, count int, p *ClauseContex
 		}
 	}
 	return values, nil
+}
+
+// anyAsArray binds left op ANY|ALL (uncorrelated subquery) as a comparison with the array of the subquery's
+// results.
+func (b *subqueryBinder) anyAsArray(kind plan.SubqueryKind, op string, left expr.Expr, q *boundQuery, n ast.Node) (expr.Expr, error) {
+	array, err := b.uncorrelatedArray(q.logical, q.columns[0].Type)
+	if err != nil {
+		return nil, At(err, n)
+	}
+	x, err := expr.NewAnyAll(left, op, array, kind == plan.AllSubquery)
+	return x, At(err, n)
+}
+
+func (b *subqueryBinder) uncorrelatedArray(q *logical.Select, element datum.Type) (expr.Expr, error) {
+	t, err := arrayOf(element)
+	if err != nil {
+		return nil, err
+	}
+	return b.subqueryExpr(logical.SubqueryExpr{Kind: plan.ArraySubquery, Query: q}, t, &outerRefs{}, nil)
+}
+
+// decorrelateExists binds EXISTS (SELECT ... WHERE x = column AND ...) as column = ANY (ARRAY(SELECT x ...)).
+func (b *subqueryBinder) decorrelateExists(q *boundQuery, known *outerRefs, n ast.Node) (expr.Expr, error) {
+	m := q.logical
+	if known.uses != 1 || m.Grouped || m.Limit != nil || m.Where == nil {
+		return nil, errCorrelatedSubquery().At(n.Position())
+	}
+	terms := []expr.Expr{m.Where}
+	if and, ok := m.Where.(*expr.And); ok {
+		terms = and.Args
+	}
+	for i, term := range terms {
+		c, ok := term.(*expr.Call)
+		if !ok || c.Op != "=" {
+			continue
+		}
+		for side, x := range c.Args {
+			if !isParamOrCast(x, known.Params[0]) {
+				continue
+			}
+			left, err := expr.RewriteInterruptible(b.ctx, x, func(x expr.Expr) (expr.Expr, error) {
+				if x == known.Params[0] {
+					return known.Args[0], nil
+				}
+				return x, nil
+			})
+			if err != nil {
+				return nil, err
+			}
+			inner := c.Args[1-side]
+			once := &logical.Select{From: m.From, Output: []logical.Column{{Expr: inner}}}
+			if rest := slices.Delete(slices.Clone(terms), i, i+1); len(rest) > 0 {
+				if once.Where, err = expr.NewAnd(rest...); err != nil {
+					return nil, err
+				}
+			}
+			array, err := b.uncorrelatedArray(once, inner.Type())
+			if err == nil {
+				array, err = expr.NewAnyAll(left, "=", array, false)
+			}
+			if err != nil {
+				return nil, At(err, n)
+			}
+			return expr.NewBoolTest(array, expr.IsTrue, false)
+		}
+	}
+	return nil, errCorrelatedSubquery().At(n.Position())
+}
+
+// isParamOrCast reports whether x is the parameter p or a cast of p.
+func isParamOrCast(x expr.Expr, p *expr.Param) bool {
+	if c, ok := x.(*expr.Cast); ok {
+		x = c.Arg
+	}
+	return x == expr.Expr(p)
 }

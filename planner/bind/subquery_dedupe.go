@@ -8,10 +8,10 @@ import (
 	"github.com/ssmr/ssmr/planner/ast"
 )
 
-// dedupeSubquery returns the same expression for syntactically identical correlated subqueries in a query with
+// dedupe returns the same expression for syntactically identical correlated subqueries in a query with
 // GROUP BY or DISTINCT. This lets a subquery in the select list match its copy in GROUP BY or ORDER BY. x and err
 // are the results of binding e.
-func (b *Binder) dedupeSubquery(e ast.Expr, p *ClauseContext, x expr.Expr, err error) (expr.Expr, error) {
+func (b *subqueryBinder) dedupe(e ast.Expr, p *ClauseContext, x expr.Expr, err error) (expr.Expr, error) {
 	q, ok := x.(*expr.Subquery)
 	if err != nil || !ok || p.Scope == nil || p.Scope.subqueries == nil || p.Name == "WHERE" || !readsOnlyInputColumns(q) {
 		return x, err
@@ -39,7 +39,7 @@ func readsOnlyInputColumns(x expr.Expr) bool {
 }
 
 // markRepeated informs the optimizer that the subqueries in x may occur in several places in the statement.
-func (b *Binder) markRepeated(x expr.Expr) {
+func (b *subqueryBinder) markRepeated(x expr.Expr) {
 	expr.Walk(x, func(x expr.Expr) bool {
 		if q, ok := x.(*expr.Subquery); ok {
 			b.optimizer.MarkSubqueryRepeated(q.Number)

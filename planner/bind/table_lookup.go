@@ -10,6 +10,33 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
+// Resolver looks up the names of relations, types and schemas in the catalog. It records which catalog objects the
+// plan depends on.
+type Resolver struct {
+	// IsDrop is true if the statement drops the tables that it names. It may then name temporary tables that
+	// another session left behind.
+	IsDrop bool
+
+	config     *Config
+	budget     *Budget
+	privileges *Privileges
+
+	stored *storedNames // set while a view query or a row security condition is being bound
+	// fillTarget is the table that CREATE TABLE AS has just created. It is hidden from the statement's query, in
+	// which the same name may refer to another table.
+	fillTarget *catalog.Table
+
+	tables           []*catalog.Table
+	definitions      []catalog.DefinitionRef
+	schemas          []catalog.SchemaRef     // schemas named in qualified names
+	searchPathMisses []catalog.QualifiedName // names not found earlier in the search path
+}
+
+// addDependencies stores in p the catalog objects that it depends on.
+func (r *Resolver) addDependencies(p *plan.Plan) {
+	p.Tables, p.Definitions, p.Schemas, p.ShadowingNames = r.tables, r.definitions, r.schemas, r.searchPathMisses
+}
+
 // ResolvedRelation is the result of looking up a relation name. Either Table or Virtual is set.
 type ResolvedRelation struct {
 	Table    *catalog.Table
@@ -18,32 +45,32 @@ type ResolvedRelation struct {
 }
 
 // Lookup resolves a relation name.
-func (b *Binder) Lookup(n ast.TableName) (ResolvedRelation, error) {
-	if err := b.Interrupted(); err != nil { // a statement may name thousands of tables
+func (r *Resolver) Lookup(n ast.TableName) (ResolvedRelation, error) {
+	if err := r.budget.Interrupted(); err != nil { // a statement may name thousands of tables
 		return ResolvedRelation{}, err
 	}
-	if b.storedNames != nil {
-		return b.storedNames.lookup(b, n)
+	if r.stored != nil {
+		return r.stored.lookup(r, n)
 	}
-	return b.search(n)
+	return r.search(n)
 }
 
 // search looks up a relation in the schema that qualifies its name or, if the name is unqualified, along the search
 // path.
-func (b *Binder) search(n ast.TableName) (ResolvedRelation, error) {
+func (r *Resolver) search(n ast.TableName) (ResolvedRelation, error) {
 	if n.Catalog != "" {
-		if err := b.CheckDatabase(n.Catalog, `"`+n.String()+`"`, n); err != nil {
+		if err := r.CheckDatabase(n.Catalog, `"`+n.String()+`"`, n); err != nil {
 			return ResolvedRelation{}, err
 		}
 	}
 	if n.Schema != "" {
-		return b.lookupIn(n)
+		return r.lookupIn(n)
 	}
 	var passed []catalog.QualifiedName
-	for _, schema := range b.SearchPath() {
+	for _, schema := range r.SearchPath() {
 		name := catalog.QualifiedName{Schema: schema, Name: n.Name}
-		if t := b.Find(name); t != (ResolvedRelation{}) {
-			b.SearchPathMisses = append(b.SearchPathMisses, passed...)
+		if t := r.Find(name); t != (ResolvedRelation{}) {
+			r.searchPathMisses = append(r.searchPathMisses, passed...)
 			return t, nil
 		}
 		passed = append(passed, name)
@@ -55,16 +82,16 @@ func (b *Binder) search(n ast.TableName) (ResolvedRelation, error) {
 }
 
 // lookupIn looks up a schema-qualified relation name.
-func (b *Binder) lookupIn(n ast.TableName) (ResolvedRelation, error) {
-	schema := b.LookupSchema(n.Schema)
+func (r *Resolver) lookupIn(n ast.TableName) (ResolvedRelation, error) {
+	schema := r.LookupSchema(n.Schema)
 	if schema == nil {
 		return ResolvedRelation{}, undefinedTableError(n)
 	}
-	if t := b.Find(catalog.QualifiedName{Schema: schema.ID, Name: n.Name}); t != (ResolvedRelation{}) {
-		if catalog.IsOtherTempSchema(schema.Name, b.Config.TempSchema) && !b.IsDrop {
+	if t := r.Find(catalog.QualifiedName{Schema: schema.ID, Name: n.Name}); t != (ResolvedRelation{}) {
+		if catalog.IsOtherTempSchema(schema.Name, r.config.TempSchema) && !r.IsDrop {
 			return ResolvedRelation{}, OtherSessionTempError()
 		}
-		b.schemas = append(b.schemas, catalog.SchemaRef{ID: schema.ID, Version: schema.Version})
+		r.schemas = append(r.schemas, catalog.SchemaRef{ID: schema.ID, Version: schema.Version})
 		return t, nil
 	}
 	if schema.ID == catalog.CatalogSchema || schema.ID == catalog.InformationSchema {
@@ -73,20 +100,21 @@ func (b *Binder) lookupIn(n ast.TableName) (ResolvedRelation, error) {
 	return ResolvedRelation{}, undefinedTableError(n)
 }
 
-func (b *Binder) Find(n catalog.QualifiedName) ResolvedRelation {
+// Find looks up a relation in one schema. It returns the zero value if there is none.
+func (r *Resolver) Find(n catalog.QualifiedName) ResolvedRelation {
 	switch n.Schema {
 	case catalog.ServerSchema:
 		return ResolvedRelation{Virtual: plan.LookupVirtual(n.Name)}
 	case catalog.CatalogSchema, catalog.InformationSchema:
-		return ResolvedRelation{Virtual: pgcatalog.Lookup(b.SchemaName(n.Schema), n.Name)}
+		return ResolvedRelation{Virtual: pgcatalog.Lookup(r.SchemaName(n.Schema), n.Name)}
 	}
-	if seq := b.Config.Catalog.Definition(n); seq != nil && seq.Sequence != nil {
+	if seq := r.config.Catalog.Definition(n); seq != nil && seq.Sequence != nil {
 		return ResolvedRelation{Virtual: plan.SequenceTable(seq), Sequence: seq}
 	}
-	if t := b.Config.Catalog.TablesByName[n]; t != nil && t != b.fillTarget {
+	if t := r.config.Catalog.TablesByName[n]; t != nil && t != r.fillTarget {
 		return ResolvedRelation{Table: t}
 	}
-	return ResolvedRelation{Virtual: b.extensionView(n)}
+	return ResolvedRelation{Virtual: r.extensionView(n)}
 }
 
 // OtherSessionTempError returns the error for access to another session's temporary table or sequence.
@@ -99,36 +127,36 @@ func undefinedTableError(n ast.TableName) *pgerror.Error {
 }
 
 // LookupForDDL is like Lookup, but reports a missing schema with its own error, as DDL statements do.
-func (b *Binder) LookupForDDL(n ast.TableName) (ResolvedRelation, error) {
-	if n.Schema != "" && b.SchemaNamed(n.Schema) == nil {
+func (r *Resolver) LookupForDDL(n ast.TableName) (ResolvedRelation, error) {
+	if n.Schema != "" && r.SchemaNamed(n.Schema) == nil {
 		return ResolvedRelation{}, UndefinedSchemaError(n.Schema)
 	}
-	return b.Lookup(n)
+	return r.Lookup(n)
 }
 
 // SearchPath returns the schemas in which unqualified names are looked up, in order.
-func (b *Binder) SearchPath() []object.OID {
-	if b.Config.SearchPath == nil {
+func (r *Resolver) SearchPath() []object.OID {
+	if r.config.SearchPath == nil {
 		return []object.OID{catalog.CatalogSchema, catalog.PublicSchema}
 	}
-	return b.Config.SearchPath
+	return r.config.SearchPath
 }
 
 // SchemaName returns the name of an existing schema.
-func (b *Binder) SchemaName(id object.OID) string { return b.Config.Catalog.SchemaName(id) }
+func (r *Resolver) SchemaName(id object.OID) string { return r.config.Catalog.SchemaName(id) }
 
 // DisplayTableName returns t's name for use in messages. The name is schema-qualified unless the search path
 // resolves the bare name to t.
-func (b *Binder) DisplayTableName(t *catalog.Table) string {
-	for _, schema := range b.SearchPath() {
-		if found := b.Find(catalog.QualifiedName{Schema: schema, Name: t.Name}); found != (ResolvedRelation{}) {
+func (r *Resolver) DisplayTableName(t *catalog.Table) string {
+	for _, schema := range r.SearchPath() {
+		if found := r.Find(catalog.QualifiedName{Schema: schema, Name: t.Name}); found != (ResolvedRelation{}) {
 			if found.Table != nil && found.Table.OID == t.OID {
 				return t.Name
 			}
 			break
 		}
 	}
-	return b.SchemaName(t.Schema) + "." + t.Name
+	return r.SchemaName(t.Schema) + "." + t.Name
 }
 
 // QualifiedName formats n as PostgreSQL's error messages do, without the database name.
@@ -142,9 +170,9 @@ func isCatalogName(name string) bool { return len(name) > 3 && name[:3] == "pg_"
 
 // lookupWritable resolves the name of a table whose rows the statement modifies. It rejects all other kinds of
 // relations.
-func (b *Binder) lookupWritable(n ast.TableName) (*catalog.Table, error) {
-	found, err := b.Lookup(n)
-	t, err := b.checkModifiable(n, found, err)
+func (r *Resolver) lookupWritable(n ast.TableName) (*catalog.Table, error) {
+	found, err := r.Lookup(n)
+	t, err := r.checkModifiable(n, found, err)
 	switch {
 	case err != nil:
 		return nil, err
@@ -162,12 +190,12 @@ func NotTableError(name string) *pgerror.Error {
 
 // LookupAlterable resolves the name of a table or view that a DDL statement alters. It rejects sequences and system
 // tables.
-func (b *Binder) LookupAlterable(n ast.TableName) (*catalog.Table, error) {
-	t, err := b.LookupForDDL(n)
-	return b.checkModifiable(n, t, err)
+func (r *Resolver) LookupAlterable(n ast.TableName) (*catalog.Table, error) {
+	t, err := r.LookupForDDL(n)
+	return r.checkModifiable(n, t, err)
 }
 
-func (b *Binder) checkModifiable(n ast.TableName, t ResolvedRelation, err error) (*catalog.Table, error) {
+func (r *Resolver) checkModifiable(n ast.TableName, t ResolvedRelation, err error) (*catalog.Table, error) {
 	if err != nil {
 		return nil, err
 	}
@@ -178,26 +206,23 @@ func (b *Binder) checkModifiable(n ast.TableName, t ResolvedRelation, err error)
 		return nil, pgerror.New(pgerror.WrongObjectType, "cannot change table %q", QualifiedName(n)).
 			WithDetail("The tables in schema %s are read-only system views.", plan.VirtualSchema).At(n.Position())
 	}
-	b.DependOnTable(t.Table)
+	r.DependOnTable(t.Table)
 	return t.Table, nil
 }
 
-// WithoutPosition clears the position of err. PostgreSQL reports no position for errors in DDL.
-func WithoutPosition(err error) error {
-	if e := pgerror.As(err); e != nil {
-		e.Position = 0
-	}
-	return err
-}
-
 // DependOnTable records that the plan depends on t's descriptor.
-func (b *Binder) DependOnTable(t *catalog.Table) {
-	for _, have := range b.tables {
+func (r *Resolver) DependOnTable(t *catalog.Table) {
+	for _, have := range r.tables {
 		if have == t {
 			return
 		}
 	}
-	b.tables = append(b.tables, t)
+	r.tables = append(r.tables, t)
+}
+
+// dependOnDefinition records that the plan depends on a type, sequence or extension.
+func (r *Resolver) dependOnDefinition(d *catalog.Definition) {
+	r.definitions = append(r.definitions, d.Ref())
 }
 
 func UndefinedSchemaError(name string) *pgerror.Error {
@@ -207,19 +232,38 @@ func UndefinedSchemaError(name string) *pgerror.Error {
 // LookupSchema finds the schema in which a qualified name is looked up, and requires the USAGE privilege on it. It
 // returns nil if there is no such schema. The names in a stored view or row security policy were checked when it
 // was created, and need no privilege.
-func (b *Binder) LookupSchema(name string) *catalog.Schema {
-	schema := b.SchemaNamed(name)
-	if schema != nil && (b.storedNames == nil || b.storedNames.recording) {
-		b.RequireSchemaPrivilege(schema.ID, privilege.Usage)
+func (r *Resolver) LookupSchema(name string) *catalog.Schema {
+	schema := r.SchemaNamed(name)
+	if schema != nil && (r.stored == nil || r.stored.recording) {
+		r.privileges.RequireSchema(schema.ID, privilege.Usage)
 	}
 	return schema
 }
 
 // SchemaNamed returns the schema with the given name, or nil if there is none. pg_temp refers to the session's
 // temporary schema.
-func (b *Binder) SchemaNamed(name string) *catalog.Schema {
+func (r *Resolver) SchemaNamed(name string) *catalog.Schema {
 	if name == "pg_temp" {
-		name = b.Config.TempSchema
+		name = r.config.TempSchema
 	}
-	return b.Config.Catalog.Schema(name)
+	return r.config.Catalog.Schema(name)
+}
+
+// lookupFillTarget finds the relation that CREATE TABLE AS or REFRESH populates. The caller has resolved the name
+// already, and the owner of a materialized view needs no USAGE privilege on its schema.
+func (r *Resolver) lookupFillTarget(n ast.TableName) (ResolvedRelation, error) {
+	if schema := r.SchemaNamed(n.Schema); schema != nil {
+		if t := r.config.Catalog.TablesByName[catalog.QualifiedName{Schema: schema.ID, Name: n.Name}]; t != nil {
+			return ResolvedRelation{Table: t}, nil
+		}
+	}
+	return ResolvedRelation{}, undefinedTableError(n)
+}
+
+// CheckDatabase fails if name, the first part of the three-part name whole, is not the current database.
+func (r *Resolver) CheckDatabase(name, whole string, at ast.Node) error {
+	if r.config.Database == "" || name == r.config.Database {
+		return nil
+	}
+	return pgerror.New(pgerror.FeatureNotSupported, "cross-database references are not implemented: %s", whole).At(at.Position())
 }

@@ -22,15 +22,15 @@ type ColumnRewrite struct {
 // condition, or all rows if the condition is nil.
 func PlanTableRewrite(ctx context.Context, c Config, t *catalog.Table, set []ColumnRewrite, where expr.Expr) (*plan.Plan, error) {
 	b := New(ctx, c)
-	b.DependOnTable(t)
-	m := &modifyBinder{binder: b, target: &writeTarget{}, kind: command.Update, table: &logical.Table{Table: t}}
-	m.table.Base = b.optimizer.NewColumnIDs(len(t.Columns) + len(catalog.SystemColumns))
+	b.Names.DependOnTable(t)
+	m := &modifyBinder{binder: &b.dml, target: &writeTarget{}, kind: command.Update, table: &logical.Table{Table: t}}
+	m.table.Base = b.builder.optimizer.NewColumnIDs(len(t.Columns) + len(catalog.SystemColumns))
 	own := func(i int) int { return m.table.Base + i }
 	var err error
 	if m.where, err = expr.MapColumns(where, own); err != nil {
 		return nil, err
 	}
-	row := &setClauseBinder{binder: b, table: t}
+	row := &setClauseBinder{binder: &b.dml, table: t}
 	for _, n := range set {
 		s := boundAssignment{Assignment: command.Assignment{Column: n.Column}, serial: n.Value == nil}
 		if s.serial {
@@ -52,10 +52,10 @@ func PlanTableRewrite(ctx context.Context, c Config, t *catalog.Table, set []Col
 // change, because rows are identified by their primary key.
 func PlanReinsert(ctx context.Context, c Config, t, old *catalog.Table, set []ColumnRewrite) (*plan.Plan, error) {
 	b := New(ctx, c)
-	b.DependOnTable(t)
-	b.DependOnTable(old)
+	b.Names.DependOnTable(t)
+	b.Names.DependOnTable(old)
 	from := &logical.Table{Table: old}
-	from.Base = b.optimizer.NewColumnIDs(len(old.Columns) + len(catalog.SystemColumns))
+	from.Base = b.builder.optimizer.NewColumnIDs(len(old.Columns) + len(catalog.SystemColumns))
 	q := &logical.Select{From: from}
 	row := make([]expr.Expr, len(t.Columns))
 	for i := range old.Columns {
@@ -67,7 +67,7 @@ func PlanReinsert(ctx context.Context, c Config, t, old *catalog.Table, set []Co
 	}
 	for i := len(old.Columns); i < len(row); i++ {
 		var err error
-		if row[i], err = b.missingValue(&t.Columns[i]); err != nil {
+		if row[i], err = b.dml.missingValue(&t.Columns[i]); err != nil {
 			return nil, err
 		}
 	}
@@ -75,18 +75,18 @@ func PlanReinsert(ctx context.Context, c Config, t, old *catalog.Table, set []Co
 		row[s.Column] = s.Value
 	}
 	n := &plan.Insert{Table: t, Rows: [][]expr.Expr{row}}
-	b.deferPlanning(&n.Source, q)
+	b.builder.deferPlanning(&n.Source, q)
 	if err := n.DecodeRules(); err != nil {
 		return nil, err
 	}
-	b.registerPushdown(&n.Program)
+	b.builder.registerPushdown(&n.Program)
 	p := &plan.Plan{Tag: "INSERT", Root: n}
 	return p, b.finish(p)
 }
 
 // missingValue returns the value of a newly added column in rows that predate it, or nil for NULL. This can differ
 // from the column's current default.
-func (b *Binder) missingValue(c *catalog.Column) (expr.Expr, error) {
+func (b *dmlBinder) missingValue(c *catalog.Column) (expr.Expr, error) {
 	switch {
 	case c.Hidden && !c.Dropped:
 		return b.defaultOf(c)

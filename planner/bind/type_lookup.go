@@ -14,8 +14,8 @@ import (
 )
 
 // TypeName resolves the name of a built-in or user-defined type. For a domain it returns the base type.
-func (b *Binder) TypeName(n ast.TypeName) (datum.Type, error) {
-	t, _, err := b.TypeOrDomain(n)
+func (r *Resolver) TypeName(n ast.TypeName) (datum.Type, error) {
+	t, _, err := r.TypeOrDomain(n)
 	return t, err
 }
 
@@ -28,7 +28,7 @@ var informationSchemaTypes = map[string]datum.Type{
 
 // TypeOrDomain is like TypeName, but also returns the domain if n names a domain or an array of one. Otherwise the
 // domain is nil.
-func (b *Binder) TypeOrDomain(n ast.TypeName) (datum.Type, *catalog.ColumnDomain, error) {
+func (r *Resolver) TypeOrDomain(n ast.TypeName) (datum.Type, *catalog.ColumnDomain, error) {
 	if t, ok := informationSchemaTypes[n.Name]; ok && n.Schema == "information_schema" {
 		if len(n.Bounds) > 0 {
 			t, _ = t.Array()
@@ -38,14 +38,14 @@ func (b *Binder) TypeOrDomain(n ast.TypeName) (datum.Type, *catalog.ColumnDomain
 	own := n.Schema != "" && n.Schema != "pg_catalog"
 	if !own {
 		t, err := BuiltinType(n)
-		b.warnReducedPrecision(n, t)
+		r.warnReducedPrecision(n, t)
 		if e := pgerror.As(err); e == nil || e.Code != pgerror.UndefinedObject || n.Schema != "" {
 			return t, nil, err
 		}
 	}
-	d := b.NamedType(n)
+	d := r.NamedType(n)
 	if d == nil {
-		if _, err := b.search(ast.TableName{Schema: n.Schema, Name: n.Name}); err == nil {
+		if _, err := r.search(ast.TableName{Schema: n.Schema, Name: n.Name}); err == nil {
 			return datum.Type{}, nil, pgerror.NotSupported("the row of table %q as a type", n.Name).At(n.Position())
 		}
 		name := n.Name
@@ -61,11 +61,11 @@ func (b *Binder) TypeOrDomain(n ast.TypeName) (datum.Type, *catalog.ColumnDomain
 		return datum.Type{}, nil, pgerror.New(pgerror.SyntaxError, "type modifier is not allowed for type %q", d.Name).At(n.Position())
 	}
 	if catalog.UserTypeOID(datum.Type{OID: uint32(d.OID)}) != 0 { // other types never change, so they need no dependency
-		b.definitions = append(b.definitions, d.Ref())
+		r.dependOnDefinition(d)
 	}
-	b.storedNames.noteName(n, catalog.NameReference{Type: d.OID})
+	r.stored.noteName(n, catalog.NameReference{Type: d.OID})
 	if d.Domain != nil {
-		domain := b.useDomain(d, len(n.Bounds) > 0)
+		domain := r.useDomain(d, len(n.Bounds) > 0)
 		if !domain.Array {
 			return d.Domain.Base, domain, nil
 		}
@@ -117,9 +117,9 @@ func BuiltinType(n ast.TypeName) (datum.Type, error) {
 
 // warnReducedPrecision notifies the client if the requested precision of a time type exceeds the maximum and is
 // reduced.
-func (b *Binder) warnReducedPrecision(n ast.TypeName, t datum.Type) {
+func (r *Resolver) warnReducedPrecision(n ast.TypeName, t datum.Type) {
 	const most = 6
-	if len(n.Mods) == 0 || b.Config.Notice == nil {
+	if len(n.Mods) == 0 || r.config.Notice == nil {
 		return
 	}
 	precision := n.Mods[len(n.Mods)-1]
@@ -143,7 +143,7 @@ func (b *Binder) warnReducedPrecision(n ast.TypeName, t datum.Type) {
 	if t.OID == datum.TimeTZ.OID || t.OID == datum.TimestampTZ.OID {
 		zone = " WITH TIME ZONE"
 	}
-	b.Config.Notice(plan.Notice{
+	r.config.Notice(plan.Notice{
 		Code:    pgerror.InvalidParameterValue,
 		Message: fmt.Sprintf("%s(%d)%s precision reduced to maximum allowed, %d", name, precision, zone, most),
 	})
@@ -176,11 +176,11 @@ func intervalFields(fields string) (int32, bool) {
 }
 
 // NamedType looks up a user-defined type. It returns nil if there is none with that name.
-func (b *Binder) NamedType(n ast.TypeName) *catalog.Definition {
-	snap := b.Config.Catalog
+func (r *Resolver) NamedType(n ast.TypeName) *catalog.Definition {
+	snap := r.config.Catalog
 	name := catalog.QualifiedName{Name: n.Name, Space: catalog.TypeNames}
 	if n.Schema != "" {
-		schema := b.LookupSchema(n.Schema)
+		schema := r.LookupSchema(n.Schema)
 		if schema == nil {
 			return nil
 		}
@@ -188,10 +188,10 @@ func (b *Binder) NamedType(n ast.TypeName) *catalog.Definition {
 		return snap.Definition(name)
 	}
 	var passed []catalog.QualifiedName
-	for _, schema := range b.SearchPath() {
+	for _, schema := range r.SearchPath() {
 		name.Schema = schema
 		if d := snap.Definition(name); d != nil {
-			b.SearchPathMisses = append(b.SearchPathMisses, passed...)
+			r.searchPathMisses = append(r.searchPathMisses, passed...)
 			return d
 		}
 		passed = append(passed, name)
@@ -201,31 +201,12 @@ func (b *Binder) NamedType(n ast.TypeName) *catalog.Definition {
 
 // useDomain makes the plan depend on a domain and on the domains that it is based on. It returns their combined
 // constraints.
-func (b *Binder) useDomain(d *catalog.Definition, array bool) *catalog.ColumnDomain {
-	chain := catalog.ChainOf(d.OID, b.Config.Catalog.Definitions)
+func (r *Resolver) useDomain(d *catalog.Definition, array bool) *catalog.ColumnDomain {
+	chain := catalog.ChainOf(d.OID, r.config.Catalog.Definitions)
 	for _, one := range chain {
-		b.definitions = append(b.definitions, one.Ref())
+		r.dependOnDefinition(one)
 	}
 	return &catalog.ColumnDomain{OID: d.OID, Checks: chain.Checks(), Array: array}
-}
-
-// declaredDomain returns the domain of a cast or column reference, which the bound expression does not retain. It
-// returns nil if e has no domain. e must already have been bound successfully.
-func (b *Binder) declaredDomain(e ast.Expr, p *ClauseContext) *catalog.ColumnDomain {
-	switch e := e.(type) {
-	case *ast.Cast:
-		_, domain, _ := b.TypeOrDomain(e.Type)
-		return domain
-	case *ast.ColumnRef:
-		if e.Star {
-			return nil
-		}
-		found, _, err := b.findColumn(p.Scope, e)
-		if c := b.Config.Catalog.ColumnOf(found.table, int(found.attr)); err == nil && c != nil {
-			return c.Domain
-		}
-	}
-	return nil
 }
 
 // domainOf returns the domain if t is a domain or an array of one, and nil otherwise.

@@ -19,8 +19,8 @@ import (
 )
 
 // update binds UPDATE.
-func (b *Binder) update(s *ast.Update) (*plan.Plan, error) {
-	defer b.restoreWith(b.with)
+func (b *dmlBinder) update(s *ast.Update) (*plan.Plan, error) {
+	defer b.ctes.restoreScope(b.ctes.scope)
 	m, err := b.newModifyBinder(command.Update, s.With, &s.Table, s.From)
 	if err != nil {
 		return nil, err
@@ -36,8 +36,8 @@ func (b *Binder) update(s *ast.Update) (*plan.Plan, error) {
 }
 
 // delete binds DELETE.
-func (b *Binder) delete(s *ast.Delete) (*plan.Plan, error) {
-	defer b.restoreWith(b.with)
+func (b *dmlBinder) delete(s *ast.Delete) (*plan.Plan, error) {
+	defer b.ctes.restoreScope(b.ctes.scope)
 	m, err := b.newModifyBinder(command.Delete, s.With, &s.Table, s.Using)
 	if err != nil {
 		return nil, err
@@ -51,7 +51,7 @@ func (b *Binder) delete(s *ast.Delete) (*plan.Plan, error) {
 
 // modifyBinder holds the state for binding an UPDATE or DELETE.
 type modifyBinder struct {
-	binder *Binder
+	binder *dmlBinder
 	kind   command.WriteKind
 	table  *logical.Table // the base table that is modified
 	target *writeTarget   // the table or view that the statement names
@@ -63,9 +63,9 @@ type modifyBinder struct {
 	project []expr.Expr
 }
 
-func (b *Binder) newModifyBinder(kind command.WriteKind, with *ast.With, ref *ast.Table, from []ast.TableExpr) (*modifyBinder, error) {
+func (b *dmlBinder) newModifyBinder(kind command.WriteKind, with *ast.With, ref *ast.Table, from []ast.TableExpr) (*modifyBinder, error) {
 	if with != nil {
-		if err := b.withClause(with, nil); err != nil {
+		if err := b.ctes.withClause(with, nil); err != nil {
 			return nil, err
 		}
 	}
@@ -81,11 +81,11 @@ func (b *Binder) newModifyBinder(kind command.WriteKind, with *ast.With, ref *as
 	if len(from) == 0 {
 		return m, nil
 	}
-	if m.from, err = b.from(from, &queryLevel{siblings: m.scope.relations}); err != nil {
+	if m.from, err = b.queries.from(from, &queryLevel{siblings: m.scope.relations}); err != nil {
 		return nil, err
 	}
 	m.scope.relations = append(m.scope.relations, m.from.scope.relations...)
-	return m, b.checkDuplicateAliases(m.scope.relations[:1], m.scope.relations[1:])
+	return m, b.queries.checkDuplicateAliases(m.scope.relations[:1], m.scope.relations[1:])
 }
 
 // bind binds WHERE and RETURNING.
@@ -95,7 +95,7 @@ func (m *modifyBinder) bind(where ast.Expr, returning []ast.SelectItem) (err err
 			return err
 		}
 	} else if where != nil {
-		if m.where, err = m.binder.Condition(where, "WHERE", &ClauseContext{Name: "WHERE", Scope: m.scope}); err != nil {
+		if m.where, err = m.binder.exprs.Condition(where, "WHERE", &ClauseContext{Name: "WHERE", Scope: m.scope}); err != nil {
 			return err
 		}
 	}
@@ -113,7 +113,7 @@ func (m *modifyBinder) plan(a *setClauseBinder) (*plan.Plan, error) {
 	out := &plan.Modify{Kind: m.kind, Table: t, Returning: m.columns != nil}
 	var secure expr.Expr
 	err := m.target.asOwner(func() (err error) {
-		secure, err = b.modifySecurity(out, m.scope.relations[0].read)
+		secure, err = b.security.secureModify(out, m.scope.relations[0].read)
 		return err
 	})
 	if err != nil {
@@ -138,7 +138,7 @@ func (m *modifyBinder) root(a *setClauseBinder, out *plan.Modify, secure expr.Ex
 	if err != nil {
 		return nil, err
 	}
-	if m.from != nil || volatile || rekeys || m.target.correlatedChecks || a.needsCoordinator(slices.Concat(m.project, []expr.Expr{m.where})...) || m.binder.hasModifyingCTE {
+	if m.from != nil || volatile || rekeys || m.target.correlatedChecks || a.needsCoordinator(slices.Concat(m.project, []expr.Expr{m.where})...) || m.binder.ctes.hasModifying {
 		m.table.RowSecurityFilter = secure
 		return m.planWithQuery(a, out.Program.Checks, rekeys)
 	}
@@ -149,7 +149,7 @@ func (m *modifyBinder) root(a *setClauseBinder, out *plan.Modify, secure expr.Ex
 	if out.Access, err = m.binder.optimizer.ChooseAccess(&out.Program, out.Table, secure, m.where); err != nil {
 		return nil, err
 	}
-	m.binder.registerPushdown(&out.Program)
+	m.binder.builder.registerPushdown(&out.Program)
 	out.Program.Set, err = plan.WithGenerated(a.table, a.nonKeyAssignments())
 	return out, err
 }
@@ -187,7 +187,7 @@ func hasUniqueRepresentation(t datum.Type) bool {
 
 // targetAccess returns the access path for the WHERE clause, which must reference only the target table.
 func (m *modifyBinder) targetAccess() (*plan.Access, error) {
-	where, err := expr.MapColumnsInterruptible(m.binder.Context, m.where, func(id logical.ColumnID) int { return id - m.table.Base })
+	where, err := expr.MapColumnsInterruptible(m.binder.ctx, m.where, func(id logical.ColumnID) int { return id - m.table.Base })
 	if err != nil {
 		return nil, err
 	}
@@ -225,7 +225,7 @@ func (m *modifyBinder) rebaseColumns(a *setClauseBinder) (err error) {
 	}
 	own := func(x *expr.Expr) {
 		if *x != nil && err == nil {
-			*x, err = expr.MapColumnsInterruptible(m.binder.Context, *x, func(id logical.ColumnID) int { return id - m.table.Base })
+			*x, err = expr.MapColumnsInterruptible(m.binder.ctx, *x, func(id logical.ColumnID) int { return id - m.table.Base })
 		}
 	}
 	own(&m.where)
@@ -238,42 +238,10 @@ func (m *modifyBinder) rebaseColumns(a *setClauseBinder) (err error) {
 	return err
 }
 
-// returning binds a RETURNING list. The returned columns are nil if the list is empty.
-func (b *Binder) returning(list []ast.SelectItem, sc *Scope) ([]session.Column, []expr.Expr, error) {
-	if len(list) == 0 {
-		return nil, nil, nil
-	}
-	p := &ClauseContext{Name: "RETURNING", Scope: sc}
-	var items []outputColumn
-	for _, it := range list {
-		columns, expanded, err := b.expandStar(it.Expr, p)
-		if err != nil {
-			return nil, nil, err
-		}
-		if expanded {
-			items = append(items, columns...)
-			continue
-		}
-		bound, err := b.item(it, p)
-		if err != nil {
-			return nil, nil, err
-		}
-		if bound.x, err = expr.ResolveUnknown(bound.x); err != nil {
-			return nil, nil, At(err, it)
-		}
-		items = append(items, bound)
-	}
-	project := make([]expr.Expr, len(items))
-	for i := range items {
-		project[i] = items[i].x
-	}
-	return resultColumns(items), project, nil
-}
-
-func (b *Binder) partitionNumber(e ast.Expr) (expr.Expr, error) {
+func (b *dmlBinder) partitionNumber(e ast.Expr) (expr.Expr, error) {
 	p := &ClauseContext{Name: "TO PARTITION",
 		NoColumns: pgerror.New(pgerror.InvalidColumnReference, "argument of TO PARTITION must not contain variables")}
-	x, err := b.Expr(e, p)
+	x, err := b.exprs.Expr(e, p)
 	if err != nil {
 		return nil, err
 	}
@@ -315,22 +283,9 @@ func assign(x expr.Expr, c *catalog.Column, n ast.Node) (expr.Expr, error) {
 	return out, err
 }
 
-// defaultOf returns the default expression of a column. It returns nil for a serial column, whose value comes from
-// a sequence.
-func (b *Binder) defaultOf(c *catalog.Column) (expr.Expr, error) {
-	value := b.Config.Catalog.DefaultOf(c)
-	switch {
-	case c.Serial:
-		return nil, nil
-	case value == nil:
-		return expr.NewConst(datum.Null, c.Type), nil
-	}
-	return expr.Decode(value.Expr)
-}
-
 // setClauseBinder binds the SET clause of an UPDATE or of ON CONFLICT DO UPDATE.
 type setClauseBinder struct {
-	binder *Binder
+	binder *dmlBinder
 	target *writeTarget // the table or view in which column names are resolved
 	table  *catalog.Table
 	clause *ClauseContext
@@ -359,7 +314,7 @@ func (a *setClauseBinder) assignments(list []ast.Assignment) error {
 			switch {
 			case ok && slices.ContainsFunc(row.Args, isStar):
 				var err error
-				if bound, values, err = a.binder.fieldList(row.Args, a.clause); err != nil {
+				if bound, values, err = a.binder.exprs.fieldList(row.Args, a.clause); err != nil {
 					return err
 				}
 			case ok:
@@ -403,7 +358,7 @@ func (a *setClauseBinder) column(name ast.Ident) (int, error) {
 
 // assignFromSubquery binds (a, b) = (SELECT x, y ...).
 func (a *setClauseBinder) assignFromSubquery(names []ast.Ident, value *ast.Subquery) error {
-	values, err := a.binder.multiColumnSubquery(value, len(names), a.clause, a.target)
+	values, err := a.binder.subqueries.multiColumnSubquery(value, len(names), a.clause, a.target)
 	if err != nil {
 		return err
 	}
@@ -449,7 +404,7 @@ func (a *setClauseBinder) assignment(name ast.Ident, value ast.Expr, x expr.Expr
 				WithDetail("Column %q is an identity column defined as GENERATED ALWAYS.", c.Name)
 		}
 		if x == nil {
-			if x, err = a.binder.Expr(value, a.clause); err != nil {
+			if x, err = a.binder.exprs.Expr(value, a.clause); err != nil {
 				return err
 			}
 		}

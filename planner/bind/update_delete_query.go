@@ -13,12 +13,12 @@ import (
 // This is needed for FROM, USING and correlated subqueries, among other cases.
 func (m *modifyBinder) planWithQuery(a *setClauseBinder, checks []command.RowCheck, rekeys bool) (*plan.ModifyRows, error) {
 	t := m.table.Table
-	out := &plan.ModifyRows{Kind: m.kind, Table: t, Once: m.binder.isMerge}
+	out := &plan.ModifyRows{Kind: m.kind, Table: t, Once: m.binder.ctes.isMerge}
 	set := a.nonKeyAssignments()
 	if rekeys {
 		set = a.allAssignments()
 	}
-	m.table.Lock = &plan.Lock{Mode: command.ForUpdate, RequiresUnchanged: m.binder.isMerge, Implied: true}
+	m.table.Lock = &plan.Lock{Mode: command.ForUpdate, RequiresUnchanged: m.binder.ctes.isMerge, Implied: true}
 	if m.kind == command.Update && !rekeys {
 		m.table.Lock.Mode = command.ForNoKeyUpdate
 	}
@@ -45,8 +45,8 @@ func (m *modifyBinder) planWithQuery(a *setClauseBinder, checks []command.RowChe
 	if out.Program.Checks = checks; m.target.correlatedChecks {
 		out.Checks = m.target.checks
 	}
-	m.binder.registerPushdown(&out.Program)
-	m.binder.deferPlanning(&out.Source, q)
+	m.binder.builder.registerPushdown(&out.Program)
+	m.binder.builder.deferPlanning(&out.Source, q)
 	return out, nil
 }
 
@@ -73,7 +73,7 @@ func (m *modifyBinder) newRow(set []command.Assignment) []logical.Column {
 func (m *modifyBinder) mapReturning(q *logical.Select, out *plan.ModifyRows) error {
 	places := map[logical.ColumnID]int{}
 	for _, x := range m.project {
-		x, err := expr.RewriteInterruptible(m.binder.Context, x, func(e expr.Expr) (expr.Expr, error) {
+		x, err := expr.RewriteInterruptible(m.binder.ctx, x, func(e expr.Expr) (expr.Expr, error) {
 			c, ok := e.(*expr.Column)
 			if !ok {
 				return e, nil

@@ -55,7 +55,7 @@ func windowError(n ast.Node, format string, args ...any) error {
 }
 
 // overWindow binds a call with an OVER clause and returns the placeholder column for its value.
-func (b *Binder) overWindow(e *ast.Call, p *ClauseContext) (expr.Expr, error) {
+func (b *ExprBinder) overWindow(e *ast.Call, p *ClauseContext) (expr.Expr, error) {
 	switch {
 	case p.inAggregate:
 		return nil, pgerror.New(pgerror.GroupingError, "aggregate function calls cannot contain window function calls").At(e.Position())
@@ -66,7 +66,7 @@ func (b *Binder) overWindow(e *ast.Call, p *ClauseContext) (expr.Expr, error) {
 	}
 	inner := *p.withoutSetReturning("window function calls")
 	inner.inWindowCall = true
-	args, err := b.exprs(e.Args, &inner)
+	args, err := b.list(e.Args, &inner)
 	if err != nil {
 		return nil, err
 	}
@@ -89,14 +89,14 @@ func (b *Binder) overWindow(e *ast.Call, p *ClauseContext) (expr.Expr, error) {
 	if err := b.window(e.Over, &call, p); err != nil {
 		return nil, err
 	}
-	i := p.windows.add(b.Context, call)
+	i := p.windows.add(b.ctx, call)
 	if i >= maxCalls {
 		return nil, errTooManyCalls("window functions")
 	}
 	return expr.NewColumn(windowBase+i, preserveRowType(value.Type(), args), e.Name), nil
 }
 
-func (b *Binder) windowAggregate(e *ast.Call, args []expr.Expr, p *ClauseContext) (*expr.Aggregate, error) {
+func (b *ExprBinder) windowAggregate(e *ast.Call, args []expr.Expr, p *ClauseContext) (*expr.Aggregate, error) {
 	switch {
 	case e.WithinGroup:
 		return nil, pgerror.New(pgerror.FeatureNotSupported, "OVER is not supported for ordered-set aggregate %s", e.Name).At(e.Position())
@@ -169,7 +169,7 @@ func (c *windowCall) append(ctx context.Context, key []byte) []byte {
 }
 
 // window binds the window of a call, and its frame.
-func (b *Binder) window(w *ast.Window, call *windowCall, p *ClauseContext) error {
+func (b *ExprBinder) window(w *ast.Window, call *windowCall, p *ClauseContext) error {
 	if len(p.windows.named) > maxWindows {
 		return errTooManyWindows()
 	}
@@ -222,10 +222,10 @@ func resolveNamedWindow(w *ast.Window, named []ast.Window) (*ast.Window, error) 
 }
 
 // windowClause binds the definitions in a WINDOW clause, so that errors are reported even for unused windows.
-func (b *Binder) windowClause(sel *selectBuilder, p *ClauseContext) error {
+func (b *queryBinder) windowClause(sel *selectBuilder, p *ClauseContext) error {
 	named := sel.windows.named
 	for i := range named {
-		if err := b.Interrupted(); err != nil {
+		if err := b.budget.Interrupted(); err != nil {
 			return err
 		}
 		for _, other := range named[:i] {
@@ -233,7 +233,7 @@ func (b *Binder) windowClause(sel *selectBuilder, p *ClauseContext) error {
 				return windowError(&named[i], "window %q is already defined", other.Name)
 			}
 		}
-		if err := b.window(&ast.Window{Pos: named[i].Pos, Name: named[i].Name}, &windowCall{}, p); err != nil {
+		if err := b.exprs.window(&ast.Window{Pos: named[i].Pos, Name: named[i].Name}, &windowCall{}, p); err != nil {
 			return err
 		}
 	}
@@ -241,7 +241,7 @@ func (b *Binder) windowClause(sel *selectBuilder, p *ClauseContext) error {
 }
 
 // defineWindow binds a window's PARTITION BY and ORDER BY, and the frame of call.
-func (b *Binder) defineWindow(w *ast.Window, call *windowCall, p *ClauseContext) error {
+func (b *ExprBinder) defineWindow(w *ast.Window, call *windowCall, p *ClauseContext) error {
 	g := p.windows
 	p = &ClauseContext{Name: "window definitions", Scope: p.Scope, aggregates: p.aggregates}
 	def := windowDef{}
@@ -301,7 +301,7 @@ func boolByte(b bool) byte {
 }
 
 // frame binds the frame of a window.
-func (b *Binder) frame(w *ast.Window, def *windowDef, call *windowCall, p *ClauseContext) error {
+func (b *ExprBinder) frame(w *ast.Window, def *windowDef, call *windowCall, p *ClauseContext) error {
 	f := &call.Frame
 	if w.Frame == ast.NoFrame {
 		*f = plan.Frame{Mode: plan.RangeFrame, Start: plan.FrameBound{Kind: plan.UnboundedPreceding}, End: plan.FrameBound{Kind: plan.CurrentRow}}
@@ -340,7 +340,7 @@ func (b *Binder) frame(w *ast.Window, def *windowDef, call *windowCall, p *Claus
 }
 
 // rangeOffset binds the offset of a RANGE frame bound, which is added to or subtracted from the window's sort key.
-func (b *Binder) rangeOffset(e ast.Expr, k *windowSortKey, bound *plan.FrameBound, last bool, p *ClauseContext) error {
+func (b *ExprBinder) rangeOffset(e ast.Expr, k *windowSortKey, bound *plan.FrameBound, last bool, p *ClauseContext) error {
 	column := k.x.Type()
 	x, err := b.Expr(e, &ClauseContext{Name: "RANGE", Scope: p.Scope,
 		NoColumns: pgerror.New(pgerror.InvalidColumnReference, "argument of RANGE must not contain variables")})
@@ -491,7 +491,7 @@ func (s *querySplitter) each(q *logical.Select, f func(*expr.Expr)) {
 
 // projectColumns adds the columns that x references to the inner query's output.
 func (s *querySplitter) projectColumns(x *expr.Expr) {
-	_ = expr.WalkInterruptible(s.sel.aggregates.binder.Context, *x, func(e expr.Expr) bool {
+	_ = expr.WalkInterruptible(s.sel.aggregates.binder.ctx, *x, func(e expr.Expr) bool {
 		if c, ok := e.(*expr.Column); ok && c.Index < s.end {
 			if _, known := s.columns[c.Index]; !known {
 				s.columns[c.Index] = s.add(c, c.Name)
@@ -517,7 +517,7 @@ func (s *querySplitter) outputIndex(x expr.Expr) int {
 }
 
 func (s *querySplitter) renumber(x expr.Expr, index func(int) int) expr.Expr {
-	out, err := expr.MapColumnsInterruptible(s.sel.aggregates.binder.Context, x, index)
+	out, err := expr.MapColumnsInterruptible(s.sel.aggregates.binder.ctx, x, index)
 	if err != nil { // only on cancellation, which the next check reports
 		return x
 	}

@@ -6,8 +6,30 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/planner/ast"
 	"github.com/ssmr/ssmr/planner/logical"
+	"github.com/ssmr/ssmr/planner/optimize"
 	"github.com/ssmr/ssmr/planner/plan"
 )
+
+// cteBinder binds WITH clauses and the references to their queries.
+type cteBinder struct {
+	budget    *Budget
+	names     *Resolver
+	queries   *queryBinder
+	dml       *dmlBinder
+	optimizer *optimize.Planner
+
+	scope *withScope // the WITH queries in scope, or nil
+	// hasModifying is true if WITH contains data-modifying statements. In that case every UPDATE and DELETE finds
+	// its rows with a query.
+	hasModifying  bool
+	recursiveRefs int // counts references to rows that vary between recursive iterations
+	rebinds       int // counts the calls of rebindCTE
+	// recursionBarredBy names the construct being bound if it may not contain a recursive self-reference, for
+	// example "an outer join". Otherwise it is empty.
+	recursionBarredBy string
+	isMerge           bool             // the WITH clause is the rewritten form of a MERGE
+	mergeJoin         *mergeSourceJoin // the MERGE source, if it is a join without an alias
+}
 
 // withQuery is a WITH query (a common table expression) that names in FROM can resolve to.
 type withQuery struct {
@@ -29,7 +51,7 @@ type withQuery struct {
 	// time the query's name denotes the working table, which holds the rows of the previous iteration.
 	inRecursiveTerm bool
 	selfReferenced  bool // the recursive term has already referenced the query
-	nestingDepth    int  // depth of its expressions; see Binder.checkNesting
+	nestingDepth    int  // depth of its expressions; see Budget.checkNesting
 }
 
 // withScope holds the visible queries of one WITH clause.
@@ -61,14 +83,14 @@ func (s *withScope) find(name string) *withQuery {
 	return nil
 }
 
-// restoreWith leaves the scope of a WITH clause by restoring the enclosing one.
-func (b *Binder) restoreWith(around *withScope) { b.with = around }
+// restoreScope leaves the scope of a WITH clause by restoring the enclosing one.
+func (b *cteBinder) restoreScope(around *withScope) { b.scope = around }
 
 // withClause binds a WITH clause. Its queries have the same nesting level as the statement that the clause belongs
 // to.
-func (b *Binder) withClause(w *ast.With, l *queryLevel) error {
-	scope := &withScope{queries: make(map[string]*withQuery, len(w.Tables)), parent: b.with, recursive: w.Recursive}
-	b.with = scope
+func (b *cteBinder) withClause(w *ast.With, l *queryLevel) error {
+	scope := &withScope{queries: make(map[string]*withQuery, len(w.Tables)), parent: b.scope, recursive: w.Recursive}
+	b.scope = scope
 	list, names := make([]*withQuery, len(w.Tables)), make(map[string]bool, len(w.Tables))
 	for i := range w.Tables {
 		c := &w.Tables[i]
@@ -89,21 +111,21 @@ func (b *Binder) withClause(w *ast.With, l *queryLevel) error {
 }
 
 // bindCTE binds a WITH query, unless a forward reference has already caused it to be bound.
-func (b *Binder) bindCTE(q *withQuery) error {
+func (b *cteBinder) bindCTE(q *withQuery) error {
 	if q.started {
 		return nil
 	}
 	q.started = true
-	with, binding := b.with, q.scope.binding
-	b.with, q.scope.binding = q.scope, q
-	defer func() { b.with, q.scope.binding = with, binding }()
+	with, binding := b.scope, q.scope.binding
+	b.scope, q.scope.binding = q.scope, q
+	defer func() { b.scope, q.scope.binding = with, binding }()
 	var err error
 	if changesData(*q.clause) {
-		q.nestingDepth, err = b.measureNesting(func() error { return b.bindModifyingCTE(q) })
+		q.nestingDepth, err = b.budget.measureNesting(func() error { return b.bindModifyingCTE(q) })
 		return err
 	}
 	uses, steps := q.level.uses(), b.recursiveRefs
-	q.nestingDepth, err = b.measureNesting(func() error { return b.bindSelectCTE(q) })
+	q.nestingDepth, err = b.budget.measureNesting(func() error { return b.bindSelectCTE(q) })
 	q.Correlated = q.level.uses() != uses || b.recursiveRefs != steps
 	return err
 }
@@ -114,25 +136,25 @@ func changesData(c ast.CTE) bool {
 }
 
 // bindModifyingCTE binds an INSERT, UPDATE or DELETE in a WITH clause.
-func (b *Binder) bindModifyingCTE(q *withQuery) error {
+func (b *cteBinder) bindModifyingCTE(q *withQuery) error {
 	c := q.clause
 	q.selfReferenceErr = pgerror.New(pgerror.InvalidRecursion, "recursive query %q must not contain data-modifying statements", c.Name).At(c.Position())
 	switch {
 	case q.level != nil:
 		return pgerror.New(pgerror.FeatureNotSupported, "WITH clause containing a data-modifying statement must be at the top level").At(c.Position())
-	case b.storedNames != nil:
+	case b.names.stored != nil:
 		return pgerror.New(pgerror.FeatureNotSupported, "views must not contain data-modifying statements in WITH")
 	}
-	b.hasModifyingCTE = true
+	b.hasModifying = true
 	var p *plan.Plan
 	var err error
 	switch s := c.Query.(type) {
 	case *ast.Insert:
-		p, err = b.insert(s)
+		p, err = b.dml.insert(s)
 	case *ast.Update:
-		p, err = b.update(s)
+		p, err = b.dml.update(s)
 	case *ast.Delete:
-		p, err = b.delete(s)
+		p, err = b.dml.delete(s)
 	case *ast.Merge:
 		err = pgerror.New(pgerror.FeatureNotSupported, "MERGE not supported in WITH query").At(c.Position())
 	default:
@@ -151,7 +173,7 @@ func (b *Binder) bindModifyingCTE(q *withQuery) error {
 
 // bindSelectCTE binds a read-only WITH query in a single pass. The query is found to be recursive when a
 // self-reference is encountered.
-func (b *Binder) bindSelectCTE(q *withQuery) error {
+func (b *cteBinder) bindSelectCTE(q *withQuery) error {
 	s, l, recursive := q.clause.Query.(*ast.Select), q.level, q.scope.recursive
 	if !recursive && (q.clause.Search != nil || q.clause.Cycle != nil) {
 		return pgerror.New(pgerror.SyntaxError, "WITH query is not recursive").At(q.clause.Position())
@@ -161,7 +183,7 @@ func (b *Binder) bindSelectCTE(q *withQuery) error {
 			return b.bindRecursiveUnion(q, s, l)
 		}
 	}
-	bound, err := b.query(s, nil, l)
+	bound, err := b.queries.query(s, nil, l)
 	if err != nil {
 		return err
 	}
@@ -202,11 +224,11 @@ func (q *withQuery) setColumns(bound boundQuery) error {
 
 // bindRecursiveUnion binds "base UNION [ALL] step" under WITH RECURSIVE. If step does not reference the query, the
 // result is an ordinary union.
-func (b *Binder) bindRecursiveUnion(q *withQuery, s *ast.Select, l *queryLevel) error {
-	if err := b.countNode(); err != nil {
+func (b *cteBinder) bindRecursiveUnion(q *withQuery, s *ast.Select, l *queryLevel) error {
+	if err := b.budget.countNode(); err != nil {
 		return err
 	}
-	defer b.restoreWith(b.with)
+	defer b.restoreScope(b.scope)
 	q.selfReferenceErr = pgerror.New(pgerror.InvalidRecursion,
 		"recursive reference to query %q must not appear within its non-recursive term", q.Name).At(q.clause.Position())
 	if s.With != nil {
@@ -219,7 +241,7 @@ func (b *Binder) bindRecursiveUnion(q *withQuery, s *ast.Select, l *queryLevel) 
 	if added != nil {
 		left = marked.base(left)
 	}
-	base, err := b.buildSelect(left, l)
+	base, err := b.queries.buildSelect(left, l)
 	if err != nil {
 		return marked.translateError(err)
 	}
@@ -237,14 +259,14 @@ func (b *Binder) bindRecursiveUnion(q *withQuery, s *ast.Select, l *queryLevel) 
 	}
 	around := b.recursionBarredBy
 	q.base, b.recursionBarredBy = base, ""
-	step, err := b.buildSelect(right, l)
+	step, err := b.queries.buildSelect(right, l)
 	q.base, b.recursionBarredBy = nil, around
 	if err != nil {
 		return err
 	}
 	if !q.inRecursiveTerm {
 		whole := &selectBuilder{}
-		if err := b.combineSetOperands(s, whole, base, step, l); err != nil {
+		if err := b.queries.combineSetOperands(s, whole, base, step, l); err != nil {
 			return err
 		}
 		if err := resolveItems(whole, nil); err != nil {
@@ -260,7 +282,7 @@ func (b *Binder) bindRecursiveUnion(q *withQuery, s *ast.Select, l *queryLevel) 
 		return err
 	}
 	q.All = s.All
-	q.Step, err = b.coerceOutput(step, types, "UNION")
+	q.Step, err = b.queries.coerceOutput(step, types, "UNION")
 	return err
 }
 
@@ -301,11 +323,11 @@ func recursiveColumnTypes(c *ast.CTE, base boundQuery, step *selectBuilder) ([]d
 }
 
 // fromWith binds a name in FROM that refers to a WITH query. It returns nil if no WITH query has that name.
-func (b *Binder) fromWith(f *fromClause, e *ast.Table) (logical.Relation, error) {
+func (b *cteBinder) fromWith(f *fromClause, e *ast.Table) (logical.Relation, error) {
 	if e.Name.Schema != "" || e.Name.Catalog != "" {
 		return nil, nil
 	}
-	q := b.with.find(e.Name.Name)
+	q := b.scope.find(e.Name.Name)
 	if q == nil {
 		return nil, nil
 	}
@@ -335,14 +357,14 @@ func (b *Binder) fromWith(f *fromClause, e *ast.Table) (logical.Relation, error)
 			return nil, err
 		}
 	}
-	if err := b.checkNesting(q.nestingDepth); err != nil {
+	if err := b.budget.checkNesting(q.nestingDepth); err != nil {
 		return nil, err
 	}
 	name := q.Name
 	if e.Alias != "" {
 		name = e.Alias
 	}
-	r, first := b.queryRelation(name, q.columns)
+	r, first := b.queries.queryRelation(name, q.columns)
 	if e.Alias != "" {
 		r.originalName = q.Name
 	}

@@ -4,13 +4,9 @@ package bind
 // to. A subquery that references the WITH query needs those values as its own parameters. Otherwise it would be
 // mistaken for an uncorrelated subquery.
 
-// maxReboundExprs limits the expressions that rebindCTE binds. Their number can double with each WITH query, even
-// in a short statement.
-const maxReboundExprs = 1 << 15
-
 // rebindCTE binds a copy of the correlated WITH query q inside the subquery that references it. Names in q still
 // resolve as they do at its definition.
-func (b *Binder) rebindCTE(q *withQuery, f *fromClause) (*withQuery, error) {
+func (b *cteBinder) rebindCTE(q *withQuery, f *fromClause) (*withQuery, error) {
 	written := (&Scope{level: q.level}).outer()
 	for s := f.scope.outer(); s != nil && s != written; s = s.outer() {
 		if !s.skipped {
@@ -18,9 +14,8 @@ func (b *Binder) rebindCTE(q *withQuery, f *fromClause) (*withQuery, error) {
 			defer func() { s.skipped = false }()
 		}
 	}
-	defer func(was bool) { b.rebindingCTE = was }(b.rebindingCTE)
-	b.rebindingCTE = true
-	b.cteRebinds++
+	defer b.budget.startRebinding()()
+	b.rebinds++
 	scope := *q.scope
 	copied := newWithQuery(q.clause, &scope, q.index, f.nonLateralLevel())
 	scope.rebound = copied

@@ -17,7 +17,7 @@ import (
 // writeTarget is the table whose rows a statement writes. The statement may name the table directly or through
 // automatically updatable views, as in PostgreSQL.
 type writeTarget struct {
-	binder *Binder
+	binder *dmlBinder
 	table  *catalog.Table
 	base   logical.ColumnID // number of the table's first column
 	// relation holds the columns as the statement sees them. writeTarget.where is the AND of the WHERE conditions
@@ -47,48 +47,37 @@ const fillVerb = "fill"
 
 // resolveWriteTarget resolves the table or view that a statement writes to. begin returns the number to assign to
 // the base table's first column.
-func (b *Binder) resolveWriteTarget(ref *ast.Table, verb string, begin func(*catalog.Table) logical.ColumnID) (*writeTarget, error) {
-	lookup := b.Lookup
+func (b *dmlBinder) resolveWriteTarget(ref *ast.Table, verb string, begin func(*catalog.Table) logical.ColumnID) (*writeTarget, error) {
+	lookup := b.names.Lookup
 	if verb == fillVerb {
-		lookup = b.lookupFillTarget
+		lookup = b.names.lookupFillTarget
 	}
 	t, err := lookup(ref.Name)
 	if err == nil && t.Table != nil && t.Table.IsView() {
-		b.DependOnTable(t.Table)
+		b.names.DependOnTable(t.Table)
 		return b.resolveUpdatableView(t.Table, ref, verb, begin)
 	}
-	w := &writeTarget{binder: b, ownerView: b.ownerView, verb: verb}
+	w := &writeTarget{binder: b, ownerView: b.privileges.ownerView, verb: verb}
 	if verb == fillVerb {
-		w.table, err = b.checkModifiable(ref.Name, t, err)
+		w.table, err = b.names.checkModifiable(ref.Name, t, err)
 	} else {
-		w.table, err = b.lookupWritable(ref.Name)
+		w.table, err = b.names.lookupWritable(ref.Name)
 	}
 	if err != nil {
 		return nil, err
 	}
-	if err := b.reserveMemory(b.writeTargetBytes(w.table)); err != nil {
+	if err := b.budget.reserveMemory(b.writeTargetBytes(w.table)); err != nil {
 		return nil, err
 	}
 	w.base = begin(w.table)
-	w.relation, err = b.tableRelation(w.table, ref, w.base)
+	w.relation, err = b.columns.tableRelation(w.table, ref, w.base)
 	return w, err
 }
 
-// lookupFillTarget finds the relation that CREATE TABLE AS or REFRESH populates. The caller has resolved the name
-// already, and the owner of a materialized view needs no USAGE privilege on its schema.
-func (b *Binder) lookupFillTarget(n ast.TableName) (ResolvedRelation, error) {
-	if schema := b.SchemaNamed(n.Schema); schema != nil {
-		if t := b.Config.Catalog.TablesByName[catalog.QualifiedName{Schema: schema.ID, Name: n.Name}]; t != nil {
-			return ResolvedRelation{Table: t}, nil
-		}
-	}
-	return ResolvedRelation{}, undefinedTableError(n)
-}
-
 // resolveUpdatableView resolves a write to view v into a write to its base table.
-func (b *Binder) resolveUpdatableView(v *catalog.Table, ref *ast.Table, verb string, begin func(*catalog.Table) logical.ColumnID) (*writeTarget, error) {
-	owner := b.ownerView
-	s, back, err := b.enterView(v)
+func (b *dmlBinder) resolveUpdatableView(v *catalog.Table, ref *ast.Table, verb string, begin func(*catalog.Table) logical.ColumnID) (*writeTarget, error) {
+	owner := b.privileges.ownerView
+	s, back, err := b.views.enter(v)
 	if err != nil {
 		return nil, err
 	}
@@ -146,19 +135,19 @@ func notUpdatable(v *catalog.Table, verb, reason string) error {
 func (w *writeTarget) applyView(s *ast.Select, ref *ast.Table) error {
 	b, v := w.binder, w.views[0].view
 	sel := &selectBuilder{from: &fromClause{scope: &Scope{relations: []*scopeRelation{w.relation}}}, series: &setReturningCalls{}}
-	sel.aggregates.binder = b
+	sel.aggregates.binder = b.queries
 	var needs [][]catalog.RequiredPrivilege // the privileges needed to read each column
-	statement := b.requirements
 	for _, it := range s.Items {
-		b.requirements = nil
-		if err := b.items([]ast.SelectItem{it}, sel); err != nil {
+		restore := b.privileges.setAside()
+		err := b.queries.items([]ast.SelectItem{it}, sel)
+		required := restore()
+		if err != nil {
 			return WithoutPosition(err)
 		}
 		for len(needs) < len(sel.items) {
-			needs = append(needs, b.requirements)
+			needs = append(needs, required)
 		}
 	}
-	b.requirements = statement
 	switch {
 	case len(sel.aggregates.calls) > 0:
 		return notUpdatable(v, w.verb, "Views that return aggregate functions")
@@ -177,7 +166,7 @@ func (w *writeTarget) applyView(s *ast.Select, ref *ast.Table) error {
 func (w *writeTarget) addViewCondition(s *ast.Select) error {
 	b, v := w.binder, w.views[0].view
 	if s.Where != nil {
-		x, err := b.Condition(s.Where, "WHERE", &ClauseContext{Name: "WHERE", Scope: &Scope{relations: []*scopeRelation{w.relation}}})
+		x, err := b.exprs.Condition(s.Where, "WHERE", &ClauseContext{Name: "WHERE", Scope: &Scope{relations: []*scopeRelation{w.relation}}})
 		if err != nil {
 			return WithoutPosition(err)
 		}
@@ -204,7 +193,7 @@ func (w *writeTarget) addViewCondition(s *ast.Select) error {
 		}
 		if hasCorrelatedSubquery(c.Cond) {
 			w.correlatedChecks = true
-			b.markRepeated(c.Cond) // the statement's WHERE contains the same subqueries
+			b.subqueries.markRepeated(c.Cond) // the statement's WHERE contains the same subqueries
 		}
 		w.checks = append(w.checks, c)
 	}
@@ -222,8 +211,8 @@ func (w *writeTarget) restrictToView(cond expr.Expr) (expr.Expr, error) {
 	case !w.barrier:
 		return expr.NewAnd(w.where, cond)
 	}
-	w.binder.markRepeated(w.where)
-	if err := w.binder.reserveMemory(expr.Size(w.where) * nodeBytes); err != nil { // the condition doubles in size with each view
+	w.binder.subqueries.markRepeated(w.where)
+	if err := w.binder.budget.reserveMemory(expr.Size(w.where) * nodeBytes); err != nil { // the condition doubles in size with each view
 		return nil, err
 	}
 	return optimize.BehindBarrier(w.where, cond)
@@ -249,7 +238,7 @@ func (w *writeTarget) pushableCheck(where ast.Expr, x expr.Expr) expr.Expr {
 	if !b.hasCheckOption || w.verb == "delete from" || !expr.HasSubquery(x) {
 		return x
 	}
-	once, err := b.Condition(where, "WHERE", &ClauseContext{Name: "WHERE", Scope: &Scope{relations: []*scopeRelation{w.relation}}, uncorrelatedOnly: true})
+	once, err := b.exprs.Condition(where, "WHERE", &ClauseContext{Name: "WHERE", Scope: &Scope{relations: []*scopeRelation{w.relation}}, uncorrelatedOnly: true})
 	if err != nil {
 		return x
 	}
@@ -260,7 +249,7 @@ func (w *writeTarget) pushableCheck(where ast.Expr, x expr.Expr) expr.Expr {
 // columns to the table's.
 func (w *writeTarget) exposeViewColumns(sel *selectBuilder, needs [][]catalog.RequiredPrivilege, ref *ast.Table) error {
 	b, level := w.binder, &w.views[0]
-	r := &scopeRelation{name: level.view.Name, schema: b.SchemaName(level.view.Schema), read: w.where != nil}
+	r := &scopeRelation{name: level.view.Name, schema: b.names.SchemaName(level.view.Schema), read: w.where != nil}
 	if ref.Alias != "" {
 		r.name, r.schema, r.originalName = ref.Alias, "", level.view.Name
 	}
@@ -270,7 +259,7 @@ func (w *writeTarget) exposeViewColumns(sel *selectBuilder, needs [][]catalog.Re
 			return pgerror.New(pgerror.InternalError, "columns of view \"%s\" do not match its query", level.view.Name)
 		}
 		c.x, c.relation, c.requirements = sel.items[i].x, r, needs[i]
-		b.markRepeated(c.x) // evaluated wherever the statement references the column
+		b.subqueries.markRepeated(c.x) // evaluated wherever the statement references the column
 		level.columns[c.attr-1] = -1
 		if column, ok := c.x.(*expr.Column); ok && column.Index-w.base < len(w.table.Columns) {
 			level.columns[c.attr-1] = column.Index - w.base
@@ -301,10 +290,10 @@ func (w *writeTarget) column(name ast.Ident) (int, error) {
 
 // viewDefault finds the first of views that defines a default for the given table column, directly or through a
 // domain. It returns that view's column, or nil if there is none.
-func (b *Binder) viewDefault(views []updatableView, column int) *catalog.Column {
+func (b *dmlBinder) viewDefault(views []updatableView, column int) *catalog.Column {
 	for _, l := range views {
 		for i, c := range l.columns {
-			if own := &l.view.Columns[i]; c == column && b.Config.Catalog.DefaultOf(own) != nil && !own.Hidden {
+			if own := &l.view.Columns[i]; c == column && b.config.Catalog.DefaultOf(own) != nil && !own.Hidden {
 				return own
 			}
 		}
@@ -321,9 +310,7 @@ func (w *writeTarget) nonUpdatableColumnError(i int) error {
 
 // requirePrivilege records the privileges needed to write the given columns, on each view and on the base table.
 func (w *writeTarget) requirePrivilege(rights privilege.Set, columns ...int) {
-	b := w.binder
-	around := b.ownerView
-	defer func() { b.ownerView = around }()
+	p := w.binder.privileges
 	for _, l := range w.views {
 		named := make([]int, 0, len(columns))
 		for _, c := range columns {
@@ -331,35 +318,35 @@ func (w *writeTarget) requirePrivilege(rights privilege.Set, columns ...int) {
 				named = append(named, i)
 			}
 		}
-		b.ownerView = l.ownerView
-		b.RequirePrivilege(l.view.OID, rights, named...)
+		restore := p.actAsOwner(l.ownerView)
+		p.RequireTable(l.view.OID, rights, named...)
+		restore()
 	}
-	b.ownerView = w.ownerView
-	b.RequirePrivilege(w.table.OID, rights, columns...)
+	defer p.actAsOwner(w.ownerView)()
+	p.RequireTable(w.table.OID, rights, columns...)
 }
 
 // asOwner calls fn with the effective role set to the role that writes the base table.
 func (w *writeTarget) asOwner(fn func() error) error {
-	around := w.binder.ownerView
-	defer func() { w.binder.ownerView = around }()
-	w.binder.ownerView = w.ownerView
+	defer w.binder.privileges.actAsOwner(w.ownerView)()
 	return fn()
 }
 
-// UpdatableViewColumns returns the indexes of the updatable columns of a new view. If the view is not updatable,
-// the error explains why.
-func (b *Binder) UpdatableViewColumns(v *catalog.Table) ([]int, error) {
-	needs, nodes := b.requirements, b.optimizer.SubqueryCount()
-	defer func() { b.requirements = needs; b.optimizer.TruncateSubqueries(nodes) }()
-	w, err := b.resolveUpdatableView(v, &ast.Table{Name: ast.TableName{Name: v.Name}}, "insert into", func(t *catalog.Table) logical.ColumnID { return 0 })
-	if err != nil {
-		return nil, err
-	}
-	var list []int
-	for i, c := range w.views[0].columns {
-		if c >= 0 && !v.Columns[i].Hidden {
-			list = append(list, i)
+// writeTargetBytes estimates the planning memory for t's columns, defaults and constraints in a statement that
+// writes to t.
+func (b *dmlBinder) writeTargetBytes(t *catalog.Table) int {
+	n := len(t.Columns)*columnBytes + checksBytes(t.Checks)
+	for i := range t.Columns {
+		c := &t.Columns[i]
+		if value := b.config.Catalog.DefaultOf(c); value != nil {
+			n += len(value.Expr) * encodedBytes
+		}
+		if c.Generated != nil {
+			n += len(c.Generated.Expr) * encodedBytes
+		}
+		if c.Domain != nil {
+			n += checksBytes(c.Domain.Checks)
 		}
 	}
-	return list, nil
+	return n
 }

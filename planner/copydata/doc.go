@@ -3,6 +3,9 @@
 //	r := copydata.Reader{Options: options, Columns: columns, Format: format, More: more}
 //	row, ok, err := r.Next(ctx)
 //
+// ParseOptions validates the options of a COPY statement, and OptionList.Resolve turns them into Options once the
+// columns are known.
+//
 // A Reader runs in linear time, regardless of how the input is split into chunks. It buffers only the line that it
 // is reading.
 package copydata

@@ -19,7 +19,7 @@ import (
 // alterTable binds ALTER TABLE. The plan holds the new descriptor and the conditions that existing rows must
 // satisfy before the descriptor is published.
 func (b *binder) alterTable(ctx context.Context, s *ast.AlterTable) (*plan.Plan, error) {
-	if t, err := b.LookupForDDL(s.Table.Name); err == nil && t.Sequence != nil && len(s.Actions) == 1 {
+	if t, err := b.Names.LookupForDDL(s.Table.Name); err == nil && t.Sequence != nil && len(s.Actions) == 1 {
 		return b.alterSequenceAsTable(s)
 	}
 	if x, ok := s.Actions[0].(*ast.SetOwner); ok && len(s.Actions) == 1 {
@@ -41,7 +41,7 @@ func (b *binder) alterTable(ctx context.Context, s *ast.AlterTable) (*plan.Plan,
 		}
 		return nil, bind.WithoutPosition(err)
 	}
-	b.RequireOwnership(base.OID, catalog.TableClass)
+	b.Privileges.RequireOwnership(base.OID, catalog.TableClass)
 	a := newTableAlterer(b, base)
 	p := &plan.Plan{Tag: alterTag(s), Root: a.plan}
 	if err := a.applyActions(s.Actions); err != nil {
@@ -67,7 +67,7 @@ func (b *binder) alterTable(ctx context.Context, s *ast.AlterTable) (*plan.Plan,
 func (a *tableAlterer) applyActions(list []ast.AlterAction) error {
 	list = slices.SortedStableFunc(slices.Values(list), func(x, y ast.AlterAction) int { return actionPass(x) - actionPass(y) })
 	for i, action := range list {
-		if err := a.binder.Interrupted(); err != nil {
+		if err := a.binder.Budget.Interrupted(); err != nil {
 			return err
 		}
 		if err := a.applyAction(action); err != nil {
@@ -188,7 +188,7 @@ func (b *binder) alterTableOwner(s *ast.AlterTable, x *ast.SetOwner) (*plan.Plan
 	case err != nil:
 		return nil, bind.WithoutPosition(err)
 	}
-	b.RequireOwnership(t.OID, catalog.TableClass)
+	b.Privileges.RequireOwnership(t.OID, catalog.TableClass)
 	p.Root, err = b.changeTableOwner(t, x)
 	return p, err
 }
@@ -330,7 +330,7 @@ func (a *tableAlterer) finish(ctx context.Context) error {
 	}
 	newIndex := func(x catalog.Index) bool { return x.OID == 0 && !a.base.HasIndex(x.Name) }
 	if slices.ContainsFunc(a.table.Indexes, newIndex) || len(a.binder.newSequences) > 0 {
-		a.binder.RequireSchemaPrivilege(a.table.Schema, privilege.Create)
+		a.binder.Privileges.RequireSchema(a.table.Schema, privilege.Create)
 	}
 	a.limitIndexCost()
 	a.table.ColocateIndexEntries()
@@ -375,7 +375,7 @@ func (a *tableAlterer) existingColumn(name ast.Ident) (int, error) {
 }
 
 func (a *tableAlterer) renameTable(x *ast.RenameTable) error {
-	a.binder.RequireSchemaPrivilege(a.base.Schema, privilege.Create)
+	a.binder.Privileges.RequireSchema(a.base.Schema, privilege.Create)
 	if a.binder.relationExists(catalog.QualifiedName{Schema: a.table.Schema, Name: x.To.Name}) {
 		return pgerror.New(pgerror.DuplicateTable, "relation %q already exists", x.To.Name)
 	}
@@ -416,7 +416,7 @@ func (a *tableAlterer) setSchema(x *ast.SetSchema) error {
 			return pgerror.New(pgerror.DuplicateObject, "placement groups %q already exist in schema %q", g.Name, schema.Name)
 		}
 	}
-	a.binder.RequireSchemaPrivilege(schema.ID, privilege.Create)
+	a.binder.Privileges.RequireSchema(schema.ID, privilege.Create)
 	a.table.Schema, a.changed = schema.ID, true
 	return nil
 }

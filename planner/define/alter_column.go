@@ -108,7 +108,7 @@ func (a *tableAlterer) removeColumn(i int, cascade bool) error {
 // instead if there are any. what describes the part in the error message.
 func (a *tableAlterer) reportCascade(list []dependentObject, cascade bool, what string) error {
 	if len(list) > 0 && !cascade {
-		return a.binder.PrivilegeErrorOr(errHasDependents(what, list))
+		return a.binder.Privileges.ErrorOr(errHasDependents(what, list))
 	}
 	a.plan.Notices = append(a.plan.Notices, cascadeNotices(list)...)
 	return nil
@@ -160,7 +160,7 @@ func (a *tableAlterer) dropColumnDependents(column int) ([]dependentObject, erro
 // dropKeyDependents drops the views that depend on the primary key constraint called name, and their own
 // dependents. Without cascade it fails if there are any.
 func (a *tableAlterer) dropKeyDependents(name string, cascade bool) error {
-	what := "constraint " + name + " on table " + a.binder.DisplayTableName(a.base)
+	what := "constraint " + name + " on table " + a.binder.Names.DisplayTableName(a.base)
 	var views []dependentObject
 	for _, v := range a.binder.Config.Catalog.ViewsOf(a.base.OID) {
 		if v.View.NeedsKey(a.base.OID) {
@@ -183,7 +183,7 @@ func (a *tableAlterer) dropViewsAndPolicies(all []dependentObject) []dependentOb
 	for _, x := range all {
 		switch {
 		case x.table != nil && !slices.Contains(a.plan.Drop.Tables, tableRefOf(x.table)):
-			a.binder.DependOnTable(x.table)
+			a.binder.Names.DependOnTable(x.table)
 			a.plan.Drop.Tables, views = append(a.plan.Drop.Tables, tableRefOf(x.table)), append(views, x)
 		case x.kind == policyPart && removePolicy(a.mutableTable(x.parentTable), x.parentTable.Security.Policies[x.position].Name):
 			policies = append(policies, x)

@@ -38,7 +38,7 @@ func (a *tableAlterer) dropConstraint(x *ast.DropConstraint) error {
 	}
 	switch {
 	case unique >= 0:
-		return a.removeIndex(unique, x.Cascade, "constraint "+x.Name.Name+" on table "+a.binder.DisplayTableName(a.base))
+		return a.removeIndex(unique, x.Cascade, "constraint "+x.Name.Name+" on table "+a.binder.Names.DisplayTableName(a.base))
 	case key >= 0:
 		t.ForeignKeys = slices.Delete(t.ForeignKeys, key, key+1)
 		a.changed = true

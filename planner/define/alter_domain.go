@@ -37,7 +37,7 @@ func (b *binder) alterDomain(s *ast.AlterDomain) (*plan.Plan, error) {
 	if old.Domain == nil {
 		return nil, pgerror.New(pgerror.WrongObjectType, "%s is not a domain", old.Name)
 	}
-	b.RequireOwnership(old.OID, old.Class)
+	b.Privileges.RequireOwnership(old.OID, old.Class)
 	next, domain := *old, *old.Domain
 	domain.Checks, next.Domain = slices.Clone(domain.Checks), &domain
 	a := &domainAlterer{binder: b, old: old, next: &next}
@@ -144,7 +144,7 @@ func (a *domainAlterer) tableChanges() (changes []plan.AlteredTable, err error) 
 		}
 	}
 	for _, t := range a.Config.Catalog.Tables {
-		if err := a.Interrupted(); err != nil {
+		if err := a.Budget.Interrupted(); err != nil {
 			return nil, err
 		}
 		var next *catalog.Table
@@ -191,7 +191,7 @@ func (a *domainAlterer) tableChanges() (changes []plan.AlteredTable, err error) 
 				return nil, err
 			}
 		}
-		a.DependOnTable(t)
+		a.Names.DependOnTable(t)
 		changes = append(changes, plan.AlteredTable{TableChange: catalog.TableChange{Base: tableRefOf(t), Table: next}, Violations: violations})
 	}
 	slices.SortFunc(changes, func(a, b plan.AlteredTable) int { return cmp.Compare(a.Base.ID, b.Base.ID) })

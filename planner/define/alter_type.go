@@ -15,7 +15,7 @@ import (
 // setType handles ALTER COLUMN ... TYPE. If the stored values are already valid values of the new type (a longer
 // varchar, a wider integer), the rows are left alone. Otherwise the table is rewritten.
 func (a *tableAlterer) setType(x *ast.AlterColumn, i int) error {
-	to, domain, err := a.binder.TypeOrDomain(x.Type)
+	to, domain, err := a.binder.Names.TypeOrDomain(x.Type)
 	if err != nil {
 		return err
 	}
@@ -140,7 +140,7 @@ func sameDomain(a, b *catalog.ColumnDomain) bool {
 func (a *tableAlterer) checkNotUsedByPolicy(column int) error {
 	refuse := func(p *catalog.RowSecurityPolicy, of *catalog.Table) error {
 		return pgerror.New(pgerror.FeatureNotSupported, "cannot alter type of a column used in a policy definition").
-			WithDetail("policy %s on table %s depends on column %q", p.Name, a.binder.DisplayTableName(of), a.table.Columns[column].Name)
+			WithDetail("policy %s on table %s depends on column %q", p.Name, a.binder.Names.DisplayTableName(of), a.table.Columns[column].Name)
 	}
 	for _, of := range a.binder.Config.Catalog.Tables {
 		if p := a.currentTable(of).Security.DependentPolicy(a.base.OID, column); p != nil {
@@ -182,7 +182,7 @@ func (a *tableAlterer) conversionExpr(x *ast.AlterColumn, i int, to datum.Type) 
 	if x.Expr != nil {
 		failure = pgerror.New(pgerror.DatatypeMismatch, "result of USING clause for column %q cannot be cast automatically to type %s", old.Name, to.WithMod(-1)).
 			WithHint("You might need to add an explicit cast.")
-		value, err = b.Expr(x.Expr, &bind.ClauseContext{Name: "transform expressions", Scope: bind.RowScope(a.base),
+		value, err = b.Exprs.Expr(x.Expr, &bind.ClauseContext{Name: "transform expressions", Scope: bind.RowScope(a.base),
 			NoSubqueries: pgerror.New(pgerror.FeatureNotSupported, "cannot use subquery in transform expression"),
 			NoParams:     pgerror.New(pgerror.UndefinedParameter, "there is no parameter in a transform expression")})
 		if err != nil {
@@ -387,8 +387,8 @@ func (a *tableAlterer) rebindExpr(encoded *[]byte, column int, condition bool) e
 	}
 	written, p := stmt.(*ast.Select).Items[0].Expr, &bind.ClauseContext{Name: "constraints", Scope: bind.RowScope(a.table)}
 	if condition {
-		x, err = b.Condition(written, "CHECK", p)
-	} else if x, err = b.Expr(written, p); err == nil {
+		x, err = b.Exprs.Condition(written, "CHECK", p)
+	} else if x, err = b.Exprs.Expr(written, p); err == nil {
 		x, err = expr.ResolveUnknown(x)
 	}
 	if err == nil {
@@ -410,7 +410,7 @@ func (b *binder) bindExprText(text string, in *bind.ClauseContext) (expr.Expr, e
 	if err != nil {
 		return nil, bind.WithoutPosition(err)
 	}
-	x, err := b.Expr(stmt.(*ast.Select).Items[0].Expr, in)
+	x, err := b.Exprs.Expr(stmt.(*ast.Select).Items[0].Expr, in)
 	if err != nil {
 		return nil, bind.WithoutPosition(err)
 	}
@@ -420,7 +420,7 @@ func (b *binder) bindExprText(text string, in *bind.ClauseContext) (expr.Expr, e
 // isColumnOrCast reports whether x is the named column, or a cast of that column to the type to.
 func (a *tableAlterer) isColumnOrCast(x ast.Expr, column string, to datum.Type) bool {
 	if cast, ok := x.(*ast.Cast); ok {
-		if t, err := a.binder.TypeName(cast.Type); err != nil || t != to {
+		if t, err := a.binder.Names.TypeName(cast.Type); err != nil || t != to {
 			return false
 		}
 		x = cast.X

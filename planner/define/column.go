@@ -34,7 +34,7 @@ func (d *tableBuilder) defineColumns(list []ast.ColumnDef) error {
 		return pgerror.New(pgerror.TooManyColumns, "tables can have at most %d columns", maxColumns)
 	}
 	for i := range list {
-		if err := cmp.Or(d.defineColumn(&list[i]), d.binder.Interrupted()); err != nil {
+		if err := cmp.Or(d.defineColumn(&list[i]), d.binder.Budget.Interrupted()); err != nil {
 			return err
 		}
 	}
@@ -112,7 +112,7 @@ func (d *tableBuilder) columnType(c *catalog.Column, def *ast.ColumnDef) error {
 		c.Type, c.Serial, c.NotNull = t, true, true
 		return nil
 	}
-	t, domain, err := d.binder.TypeOrDomain(n)
+	t, domain, err := d.binder.Names.TypeOrDomain(n)
 	if err != nil {
 		return err
 	}
@@ -231,7 +231,7 @@ func (b *binder) columnDefault(c *catalog.Column, e ast.Expr, text string) (*cat
 		NoSubqueries: pgerror.New(pgerror.FeatureNotSupported, "cannot use subquery in DEFAULT expression"),
 		NoColumns:    pgerror.New(pgerror.FeatureNotSupported, "cannot use column reference in DEFAULT expression"),
 		NoParams:     pgerror.New(pgerror.UndefinedParameter, "there is no parameter in a DEFAULT expression")}
-	x, err := b.Expr(e, p)
+	x, err := b.Exprs.Expr(e, p)
 	if err == nil {
 		x, err = b.resolveSequenceOIDs(x)
 	}

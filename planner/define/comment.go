@@ -33,7 +33,7 @@ func (b *binder) comment(s *ast.Comment) (*plan.Plan, error) {
 	if err != nil {
 		return nil, bind.WithoutPosition(err)
 	}
-	b.RequireOwnership(id, class)
+	b.Privileges.RequireOwnership(id, class)
 	e := *b.Config.Catalog.Entry(id, class)
 	e.SetComment(c)
 	p.Root = &plan.ChangePrivileges{Change: catalog.EntryChange{Set: []catalog.Entry{e}}}
@@ -81,7 +81,7 @@ func (b *binder) resolveCommentTarget(s *ast.Comment, c *catalog.Comment) (objec
 		}
 		return d.OID, d.Class, nil
 	case "type", "domain":
-		d := b.NamedType(ast.TypeName{Pos: name.Pos, Schema: name.Schema, Name: name.Name})
+		d := b.Names.NamedType(ast.TypeName{Pos: name.Pos, Schema: name.Schema, Name: name.Name})
 		if d == nil {
 			return 0, 0, pgerror.New(pgerror.UndefinedObject, "type %q does not exist", bind.QualifiedName(name))
 		}
@@ -94,7 +94,7 @@ func (b *binder) resolveCommentTarget(s *ast.Comment, c *catalog.Comment) (objec
 		c.Target, c.Name = catalog.IndexComment, name.Name
 		return a.table.OID, catalog.TableClass, nil
 	}
-	t, err := b.LookupForDDL(name)
+	t, err := b.Names.LookupForDDL(name)
 	whole := s.Part.Name == ""
 	switch {
 	case err != nil:
@@ -106,7 +106,7 @@ func (b *binder) resolveCommentTarget(s *ast.Comment, c *catalog.Comment) (objec
 	case t.Virtual != nil:
 		return 0, 0, pgerror.New(pgerror.InsufficientPrivilege, "permission denied: %q is a system catalog", name.Name)
 	}
-	b.DependOnTable(t.Table)
+	b.Names.DependOnTable(t.Table)
 	return t.Table.OID, catalog.TableClass, resolveTablePart(t.Table, s, c)
 }
 

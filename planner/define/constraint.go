@@ -18,7 +18,7 @@ import (
 func (d *tableBuilder) defineConstraints(list []ast.Constraint) error {
 	for i := range list {
 		con := &list[i]
-		if err := cmp.Or(d.binder.Interrupted(), checkConstraintSupported(con)); err != nil {
+		if err := cmp.Or(d.binder.Budget.Interrupted(), checkConstraintSupported(con)); err != nil {
 			return err
 		}
 		if con.Index != "" {
@@ -201,7 +201,7 @@ func (d *tableBuilder) addPendingKeys() error {
 
 func (d *tableBuilder) addPendingUniques() error {
 	for _, u := range d.pendingUniques {
-		if err := d.binder.Interrupted(); err != nil {
+		if err := d.binder.Budget.Interrupted(); err != nil {
 			return err
 		}
 		if err := d.addUniqueConstraint(u.con, u.columns); err != nil {
@@ -230,7 +230,7 @@ func (d *tableBuilder) addCheck(con *ast.Constraint) error {
 	t := d.table
 	p := &bind.ClauseContext{Name: "check constraints", KeepsDomains: true, NoSubqueries: pgerror.New(pgerror.FeatureNotSupported, "cannot use subquery in check constraint"), Scope: bind.RowScope(t),
 		NoParams: pgerror.New(pgerror.UndefinedParameter, "there is no parameter in a check constraint")}
-	x, err := d.binder.Condition(con.Expr, "CHECK", p)
+	x, err := d.binder.Exprs.Condition(con.Expr, "CHECK", p)
 	if err != nil {
 		return err
 	}

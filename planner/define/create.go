@@ -26,7 +26,7 @@ func (b *binder) relationCreationSchema(name ast.TableName, kept ast.Persistence
 			return 0, pgerror.New(pgerror.InvalidTableDefinition, "cannot create temporary relation in non-temporary schema").At(at)
 		}
 		name.Schema = "pg_temp"
-		b.AddRequirement(catalog.RequiredPrivilege{OID: b.Config.Catalog.DatabaseOID(), Class: catalog.DatabaseClass, Rights: privilege.Temporary})
+		b.Privileges.Require(catalog.RequiredPrivilege{OID: b.Config.Catalog.DatabaseOID(), Class: catalog.DatabaseClass, Rights: privilege.Temporary})
 	}
 	return b.creationSchema(name)
 }
@@ -38,7 +38,7 @@ func (b *binder) createTable(ctx context.Context, s *ast.CreateTable) (*plan.Pla
 		return nil, err
 	}
 	p := &plan.Plan{Tag: "CREATE TABLE"}
-	b.RequireSchemaPrivilege(schema, privilege.Create)
+	b.Privileges.RequireSchema(schema, privilege.Create)
 	if b.relationExists(catalog.QualifiedName{Schema: schema, Name: s.Name.Name}) {
 		if !s.IfNotExists {
 			return nil, pgerror.New(pgerror.DuplicateTable, "relation %q already exists", s.Name.Name)
@@ -91,12 +91,12 @@ func (b *binder) createTable(ctx context.Context, s *ast.CreateTable) (*plan.Pla
 // creationSchema returns the schema in which to create the object named n.
 func (b *binder) creationSchema(n ast.TableName) (object.OID, error) {
 	if n.Catalog != "" {
-		if err := b.CheckDatabase(n.Catalog, `"`+n.String()+`"`, n); err != nil {
+		if err := b.Names.CheckDatabase(n.Catalog, `"`+n.String()+`"`, n); err != nil {
 			return 0, err
 		}
 	}
 	id := b.Config.CreationSchema
-	switch found := b.SchemaNamed(n.Schema); {
+	switch found := b.Names.SchemaNamed(n.Schema); {
 	case n.Schema == "" && b.Config.SearchPath == nil:
 		id = catalog.PublicSchema
 	case n.Schema == "" && id == 0:
@@ -110,7 +110,7 @@ func (b *binder) creationSchema(n ast.TableName) (object.OID, error) {
 		id = found.ID
 	}
 	if isSystemSchema(id) {
-		return 0, pgerror.New(pgerror.InsufficientPrivilege, "permission denied to create \"%s.%s\"", b.SchemaName(id), n.Name).
+		return 0, pgerror.New(pgerror.InsufficientPrivilege, "permission denied to create \"%s.%s\"", b.Names.SchemaName(id), n.Name).
 			WithDetail("System catalog modifications are currently disallowed.")
 	}
 	return id, nil

@@ -41,7 +41,7 @@ func (b *binder) createDatabase(s *ast.CreateDatabase) (*plan.Plan, error) {
 		if owner, err = b.ownerOrGranteeID(*s.Owner); err != nil {
 			return nil, err
 		}
-		b.RequireRoleMembership(owner)
+		b.Privileges.RequireRoleMembership(owner)
 	}
 	if err := b.checkNewDatabaseName(s.Name.Name); err != nil {
 		return nil, err
@@ -85,7 +85,7 @@ func (b *binder) alterDatabase(s *ast.AlterDatabase) (*plan.Plan, error) {
 	if err != nil {
 		return nil, err
 	}
-	b.RequireOwnership(oid, catalog.DatabaseClass)
+	b.Privileges.RequireOwnership(oid, catalog.DatabaseClass)
 	if s.Unchanged {
 		return &plan.Plan{Tag: "ALTER DATABASE", Root: &plan.ChangeDefinitions{}}, nil
 	}
@@ -151,7 +151,7 @@ func (b *binder) dropDatabase(s *ast.DropDatabase) (*plan.Plan, error) {
 	case of == nil:
 		return nil, pgerror.New(pgerror.InvalidCatalogName, "database \"%s\" does not exist", name)
 	}
-	b.RequireOwnership(of.OID, of.Class)
+	b.Privileges.RequireOwnership(of.OID, of.Class)
 	b.Config.Catalog = b.Config.Catalog.ForDatabase(of.OID)
 	d.spec.Definitions = append(d.spec.Definitions, of.Ref())
 	for i := range b.Config.Catalog.Schemas {

@@ -68,7 +68,7 @@ func (b *binder) alterDefaultPrivileges(s *ast.AlterDefaults) (*plan.Plan, error
 		if err != nil {
 			return nil, err
 		}
-		b.RequireRolePrivileges(maker.ID)
+		b.Privileges.RequireRole(maker.ID)
 		if routines {
 			continue // users cannot create routines
 		}
@@ -89,7 +89,7 @@ func (b *binder) alterDefaultPrivileges(s *ast.AlterDefaults) (*plan.Plan, error
 func (b *binder) changeDefaultPrivileges(maker *catalog.Role, l privilege.ACL, g *ast.Grant, to []object.RoleID, rights privilege.Set) (privilege.ACL, error) {
 	change := privilege.ACLEditor{Owner: maker.ID, HasPrivilegesOf: b.Config.Catalog.HasPrivileges(), Cascade: g.Cascade}
 	for _, role := range to {
-		if err := b.Interrupted(); err != nil {
+		if err := b.Budget.Interrupted(); err != nil {
 			return nil, err
 		}
 		next, err := change.Apply(l, privilege.ACLItem{Grantee: role, Grantor: maker.ID, Rights: rights}, g.Revoke, g.Option)

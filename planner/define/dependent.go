@@ -77,7 +77,7 @@ func compareDependents(a, b dependentObject) int {
 }
 
 func (b *binder) tableDependent(t *catalog.Table) dependentObject {
-	return dependentObject{dependentID: dependentID{oid: t.OID}, name: t.Kind() + " " + b.DisplayTableName(t), table: t}
+	return dependentObject{dependentID: dependentID{oid: t.OID}, name: t.Kind() + " " + b.Names.DisplayTableName(t), table: t}
 }
 
 func (b *binder) definitionDependent(d *catalog.Definition) dependentObject {
@@ -109,16 +109,16 @@ func (b *binder) describeDefinition(d *catalog.Definition) string {
 	if name.Space == catalog.ExtensionNames {
 		return d.Class.String() + " " + expr.QuoteIdent(d.Name)
 	}
-	for _, schema := range b.SearchPath() {
+	for _, schema := range b.Names.SearchPath() {
 		name.Schema = schema
-		if found := b.Config.Catalog.Definition(name); found != nil || name.Space == catalog.RelationNames && b.Find(name) != (bind.ResolvedRelation{}) {
+		if found := b.Config.Catalog.Definition(name); found != nil || name.Space == catalog.RelationNames && b.Names.Find(name) != (bind.ResolvedRelation{}) {
 			if found != nil && found.OID == d.OID {
 				return d.Class.String() + " " + expr.QuoteIdent(d.Name)
 			}
 			break
 		}
 	}
-	if schema := b.SchemaName(d.Schema); schema != "" {
+	if schema := b.Names.SchemaName(d.Schema); schema != "" {
 		return d.Class.String() + " " + expr.QuoteIdent(schema) + "." + expr.QuoteIdent(d.Name)
 	}
 	return d.Class.String() + " " + expr.QuoteIdent(d.Name)
@@ -155,7 +155,7 @@ func (w *dependencyWalk) visit(x dependentObject) error {
 	}
 	w.seen[x.dependentID] = true
 	next, err := w.directDependents(x)
-	if err = cmp.Or(err, w.Interrupted()); err != nil {
+	if err = cmp.Or(err, w.Budget.Interrupted()); err != nil {
 		return err
 	}
 	slices.SortFunc(next, compareDependents)

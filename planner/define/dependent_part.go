@@ -26,7 +26,7 @@ func (b *binder) partDependent(t *catalog.Table, id dependentID, name string, co
 
 func (b *binder) columnDependent(t *catalog.Table, column int) dependentObject {
 	name := t.Columns[column].Name
-	x := b.partDependent(t, columnID(t, column), "column "+name+" of table "+b.DisplayTableName(t))
+	x := b.partDependent(t, columnID(t, column), "column "+name+" of table "+b.Names.DisplayTableName(t))
 	x.remove = func(a *tableAlterer) error {
 		return a.dropColumn(&ast.DropColumn{Name: ast.Ident{Name: name}, Cascade: true, IfExists: true})
 	}
@@ -34,7 +34,7 @@ func (b *binder) columnDependent(t *catalog.Table, column int) dependentObject {
 }
 
 func (b *binder) defaultDependent(t *catalog.Table, column int) dependentObject {
-	name := "default value for column " + t.Columns[column].Name + " of " + t.Kind() + " " + b.DisplayTableName(t)
+	name := "default value for column " + t.Columns[column].Name + " of " + t.Kind() + " " + b.Names.DisplayTableName(t)
 	x := b.partDependent(t, dependentID{t.OID, defaultPart, column}, name, column)
 	x.remove = func(a *tableAlterer) error {
 		c := &a.table.Columns[column]
@@ -46,7 +46,7 @@ func (b *binder) defaultDependent(t *catalog.Table, column int) dependentObject 
 
 func (b *binder) checkDependent(t *catalog.Table, i int) dependentObject {
 	name := t.Checks[i].Name
-	x := b.partDependent(t, dependentID{t.OID, checkPart, i}, "constraint "+name+" on table "+b.DisplayTableName(t), expr.StoredColumns(t.Checks[i].Expr)...)
+	x := b.partDependent(t, dependentID{t.OID, checkPart, i}, "constraint "+name+" on table "+b.Names.DisplayTableName(t), expr.StoredColumns(t.Checks[i].Expr)...)
 	x.remove = func(a *tableAlterer) error {
 		a.table.Checks, a.changed = slices.DeleteFunc(a.table.Checks, func(o catalog.CheckConstraint) bool { return o.Name == name }), true
 		return nil
@@ -55,7 +55,7 @@ func (b *binder) checkDependent(t *catalog.Table, i int) dependentObject {
 }
 
 func (b *binder) indexDependent(t *catalog.Table, index *catalog.Index) dependentObject {
-	name := "index " + strings.TrimSuffix(b.DisplayTableName(t), t.Name) + index.Name
+	name := "index " + strings.TrimSuffix(b.Names.DisplayTableName(t), t.Name) + index.Name
 	x := b.partDependent(t, dependentID{oid: index.OID}, name, index.Reads...)
 	x.remove = func(a *tableAlterer) error {
 		if i := slices.IndexFunc(a.table.Indexes, func(o catalog.Index) bool { return o.OID == index.OID }); i >= 0 {
@@ -67,12 +67,12 @@ func (b *binder) indexDependent(t *catalog.Table, index *catalog.Index) dependen
 }
 
 func (b *binder) foreignKeyDependent(r catalog.ReferencingKey) dependentObject {
-	return b.partDependent(r.Table, dependentID{oid: r.Key.OID}, "constraint "+r.Key.Name+" on table "+b.DisplayTableName(r.Table), r.Key.Columns...)
+	return b.partDependent(r.Table, dependentID{oid: r.Key.OID}, "constraint "+r.Key.Name+" on table "+b.Names.DisplayTableName(r.Table), r.Key.Columns...)
 }
 
 func (b *binder) policyDependent(t *catalog.Table, i int) dependentObject {
 	name := t.Security.Policies[i].Name
-	x := b.partDependent(t, dependentID{t.OID, policyPart, i}, "policy "+name+" on table "+b.DisplayTableName(t))
+	x := b.partDependent(t, dependentID{t.OID, policyPart, i}, "policy "+name+" on table "+b.Names.DisplayTableName(t))
 	x.remove = func(a *tableAlterer) error {
 		a.changed = removePolicy(a.table, name) || a.changed
 		return nil
@@ -119,7 +119,7 @@ func (b *binder) usersOfDefinitions() (map[object.OID][]dependentObject, error) 
 		if d.Domain != nil && snap.SchemaByID(d.Schema) != nil {
 			u.addDomain(d)
 		}
-		if err := b.Interrupted(); err != nil {
+		if err := b.Budget.Interrupted(); err != nil {
 			return nil, err
 		}
 	}
@@ -127,7 +127,7 @@ func (b *binder) usersOfDefinitions() (map[object.OID][]dependentObject, error) 
 		if snap.SchemaByID(t.Schema) != nil {
 			u.addTable(t)
 		}
-		if err := b.Interrupted(); err != nil {
+		if err := b.Budget.Interrupted(); err != nil {
 			return nil, err
 		}
 	}
@@ -273,7 +273,7 @@ func (d *dropBuilder) alterTables(list []dependentObject) (changes []*plan.Alter
 		}
 		at := slices.IndexFunc(alterers, func(a *tableAlterer) bool { return a.base.OID == x.parentTable.OID })
 		if at < 0 {
-			d.DependOnTable(x.parentTable)
+			d.Names.DependOnTable(x.parentTable)
 			at, alterers = len(alterers), append(alterers, newTableAlterer(d.binder, x.parentTable))
 		}
 		if err := x.remove(alterers[at]); err != nil {

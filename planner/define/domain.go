@@ -23,8 +23,8 @@ func (b *binder) createDomain(s *ast.CreateDomain) (*plan.Plan, error) {
 	if err := b.checkNewTypeName(&d); err != nil {
 		return nil, err
 	}
-	b.RequireSchemaPrivilege(schema, privilege.Create)
-	base, below, err := b.TypeOrDomain(s.Type)
+	b.Privileges.RequireSchema(schema, privilege.Create)
+	base, below, err := b.Names.TypeOrDomain(s.Type)
 	if err != nil {
 		return nil, err
 	}
@@ -106,7 +106,7 @@ func (b *binder) domainCheck(d *catalog.Definition, c *ast.Constraint, others []
 	p := &bind.ClauseContext{Name: "check constraints", NoSubqueries: pgerror.New(pgerror.FeatureNotSupported, "cannot use subquery in check constraint"), Scope: bind.RowScope(value),
 		NoParams: pgerror.New(pgerror.UndefinedParameter, "there is no parameter in a check constraint")}
 	check := catalog.CheckConstraint{Name: c.Name, Text: strings.TrimSpace(c.Text)}
-	x, err := b.Condition(c.Expr, "CHECK", p)
+	x, err := b.Exprs.Condition(c.Expr, "CHECK", p)
 	if err != nil {
 		return check, err
 	}

@@ -15,12 +15,12 @@ import (
 // dropTable binds DROP TABLE and DROP VIEW.
 func (b *binder) dropTable(s *ast.DropTable) (*plan.Plan, error) {
 	d, kind := dropBuilder{binder: b}, s.Kind.String()
-	b.IsDrop = true
+	b.Names.IsDrop = true
 	for _, n := range s.Names {
-		if err := b.Interrupted(); err != nil {
+		if err := b.Budget.Interrupted(); err != nil {
 			return nil, err
 		}
-		t, err := b.LookupForDDL(n)
+		t, err := b.Names.LookupForDDL(n)
 		switch e := pgerror.As(err); {
 		case e != nil && e.Code == pgerror.InvalidSchemaName && s.IfExists:
 			d.notices = append(d.notices, skipNotice("schema %q does not exist", n.Schema))
@@ -40,8 +40,8 @@ func (b *binder) dropTable(s *ast.DropTable) (*plan.Plan, error) {
 		if is := t.Table.Kind(); is != kind {
 			return nil, errWrongKind(s.Kind, n.Name).WithHint("Use DROP %s to remove a %s.", strings.ToUpper(is), is)
 		}
-		b.AddRequirement(catalog.RequiredPrivilege{OID: t.Table.OID, Class: catalog.TableClass, Owner: true, OwningSchema: t.Table.Schema})
-		b.DependOnTable(t.Table)
+		b.Privileges.Require(catalog.RequiredPrivilege{OID: t.Table.OID, Class: catalog.TableClass, Owner: true, OwningSchema: t.Table.Schema})
+		b.Names.DependOnTable(t.Table)
 		d.addTable(t.Table)
 	}
 	return d.plan("DROP "+strings.ToUpper(kind), s.Cascade)
@@ -52,7 +52,7 @@ func (b *binder) truncate(s *ast.Truncate) (*plan.Plan, error) {
 	out := &plan.Truncate{}
 	out.Spec.RestartIdentity = s.RestartIdentity
 	for _, ref := range s.Tables {
-		t, err := b.LookupAlterable(ref.Name)
+		t, err := b.Names.LookupAlterable(ref.Name)
 		if err != nil {
 			return nil, bind.WithoutPosition(err)
 		}
@@ -60,12 +60,12 @@ func (b *binder) truncate(s *ast.Truncate) (*plan.Plan, error) {
 			return nil, bind.NotTableError(t.Name)
 		}
 		if s.Refresh {
-			b.RequireOwnership(t.OID, catalog.TableClass)
+			b.Privileges.RequireOwnership(t.OID, catalog.TableClass)
 		} else {
-			b.RequirePrivilege(t.OID, privilege.Truncate)
+			b.Privileges.RequireTable(t.OID, privilege.Truncate)
 		}
 		if s.RestartIdentity && slices.ContainsFunc(t.Columns, func(c catalog.Column) bool { return c.Serial && !c.Dropped }) {
-			b.RequireOwnership(t.OID, catalog.TableClass)
+			b.Privileges.RequireOwnership(t.OID, catalog.TableClass)
 		}
 		out.Spec.Tables = addRef(out.Spec.Tables, t)
 	}
@@ -93,8 +93,8 @@ func (b *binder) truncateReferrers(out *plan.Truncate) {
 				continue
 			}
 			out.Spec.Tables = addRef(out.Spec.Tables, r.Table)
-			b.DependOnTable(r.Table)
-			b.RequirePrivilege(r.Table.OID, privilege.Truncate)
+			b.Names.DependOnTable(r.Table)
+			b.Privileges.RequireTable(r.Table.OID, privilege.Truncate)
 			out.Notices = append(out.Notices, plan.Notice{Code: pgerror.SuccessfulCompletion, Message: "truncate cascades to table \"" + r.Table.Name + "\""})
 		}
 	}

@@ -48,7 +48,7 @@ func (b *binder) createEnum(s *ast.CreateEnum) (*plan.Plan, error) {
 	if err := b.checkNewTypeName(&d); err != nil {
 		return nil, err
 	}
-	b.RequireSchemaPrivilege(schema, privilege.Create)
+	b.Privileges.RequireSchema(schema, privilege.Create)
 	if err := checkLabels(s.Labels); err != nil {
 		return nil, err
 	}
@@ -71,10 +71,10 @@ func (b *binder) checkNewTypeName(d *catalog.Definition) error {
 
 // existingType looks up the type that a DDL statement names.
 func (b *binder) existingType(n ast.TableName) (*catalog.Definition, error) {
-	if n.Schema != "" && b.SchemaNamed(n.Schema) == nil {
+	if n.Schema != "" && b.Names.SchemaNamed(n.Schema) == nil {
 		return nil, bind.UndefinedSchemaError(n.Schema)
 	}
-	d := b.NamedType(ast.TypeName{Pos: n.Pos, Schema: n.Schema, Name: n.Name})
+	d := b.Names.NamedType(ast.TypeName{Pos: n.Pos, Schema: n.Schema, Name: n.Name})
 	if d == nil {
 		return nil, pgerror.New(pgerror.UndefinedObject, "type %q does not exist", bind.QualifiedName(n))
 	}
@@ -93,7 +93,7 @@ func (b *binder) alterType(s *ast.AlterType) (*plan.Plan, error) {
 	if err := rejectExtensionType(old, "ALTER TYPE"); err != nil {
 		return nil, err
 	}
-	b.RequireOwnership(old.OID, old.Class)
+	b.Privileges.RequireOwnership(old.OID, old.Class)
 	p, next := &plan.Plan{Tag: "ALTER TYPE"}, *old
 	if s.Domain {
 		p.Tag = "ALTER DOMAIN"
@@ -111,7 +111,7 @@ func (b *binder) alterType(s *ast.AlterType) (*plan.Plan, error) {
 			return nil, err
 		}
 		next.Schema = schema.ID
-		b.RequireSchemaPrivilege(schema.ID, privilege.Create)
+		b.Privileges.RequireSchema(schema.ID, privilege.Create)
 		if schema.ID != old.Schema {
 			err = b.checkNewTypeName(&next)
 		}
@@ -165,7 +165,7 @@ func addEnumValue(e *catalog.Enum, s *ast.AlterType) (*plan.Notice, error) {
 func (b *binder) dropType(s *ast.DropType) (*plan.Plan, error) {
 	d := dropBuilder{binder: b}
 	for _, n := range s.Names {
-		if err := b.Interrupted(); err != nil {
+		if err := b.Budget.Interrupted(); err != nil {
 			return nil, err
 		}
 		t, err := b.existingType(n)
@@ -183,7 +183,7 @@ func (b *binder) dropType(s *ast.DropType) (*plan.Plan, error) {
 			return nil, pgerror.New(pgerror.DependentObjectsStillExist, "cannot drop type %[1]s because extension %[1]s requires it", t.Name).
 				WithHint("You can drop extension %s instead.", t.Name)
 		}
-		b.AddRequirement(catalog.RequiredPrivilege{OID: t.OID, Class: t.Class, Owner: true, OwningSchema: t.Schema})
+		b.Privileges.Require(catalog.RequiredPrivilege{OID: t.OID, Class: t.Class, Owner: true, OwningSchema: t.Schema})
 		d.addDefinition(t)
 	}
 	if s.Domain {

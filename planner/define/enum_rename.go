@@ -63,7 +63,7 @@ func (r *enumRenamer) domain(d catalog.Definition, change *catalog.DefinitionCha
 	}
 	next := *d.Domain
 	r.found = false
-	err := cmp.Or(r.Interrupted(), r.inDefault(&next.Default), r.inChecks(&next.Checks))
+	err := cmp.Or(r.Budget.Interrupted(), r.inDefault(&next.Default), r.inChecks(&next.Checks))
 	if d.Domain = &next; r.found {
 		change.Set = append(change.Set, d)
 	}
@@ -74,7 +74,7 @@ func (r *enumRenamer) domain(d catalog.Definition, change *catalog.DefinitionCha
 func (r *enumRenamer) table(t *catalog.Table, out *plan.EnumRename) error {
 	a := newTableAlterer(r.binder, t)
 	r.found = false
-	if err := cmp.Or(r.Interrupted(), r.columns(a.table), r.inChecks(&a.table.Checks), r.indexes(a.table), r.policies(a), r.view(a), r.rewriteRows(a)); err != nil || !r.found {
+	if err := cmp.Or(r.Budget.Interrupted(), r.columns(a.table), r.inChecks(&a.table.Checks), r.indexes(a.table), r.policies(a), r.view(a), r.rewriteRows(a)); err != nil || !r.found {
 		return err
 	}
 	for _, k := range t.ForeignKeys {
@@ -82,7 +82,7 @@ func (r *enumRenamer) table(t *catalog.Table, out *plan.EnumRename) error {
 			out.Keys = append(out.Keys, k.OID)
 		}
 	}
-	r.DependOnTable(t)
+	r.Names.DependOnTable(t)
 	a.changed, out.Tables = true, append(out.Tables, a.plan)
 	return a.finish(r.Context)
 }

@@ -40,7 +40,7 @@ func (b *binder) createExtension(s *ast.CreateExtension) (*plan.Plan, error) {
 	if err != nil {
 		return nil, bind.WithoutPosition(err)
 	}
-	b.AddRequirement(catalog.RequiredPrivilege{OID: b.Config.Catalog.DatabaseOID(), Class: catalog.DatabaseClass, Rights: privilege.Create})
+	b.Privileges.Require(catalog.RequiredPrivilege{OID: b.Config.Catalog.DatabaseOID(), Class: catalog.DatabaseClass, Rights: privilege.Create})
 	out.Change = catalog.DefinitionChange{Owner: b.Config.Role, Set: []catalog.Definition{{Class: catalog.ExtensionClass, Schema: schema, Name: s.Name.Name}}}
 	return p, nil
 }
@@ -52,7 +52,7 @@ func (b *binder) updateExtension(s *ast.UpdateExtension) (*plan.Plan, error) {
 	if d == nil || i < 0 {
 		return nil, pgerror.New(pgerror.UndefinedObject, "extension %q does not exist", name)
 	}
-	b.RequireOwnership(d.OID, d.Class)
+	b.Privileges.RequireOwnership(d.OID, d.Class)
 	version := all[i].Version
 	if s.Version != nil && *s.Version != version {
 		return nil, pgerror.New(pgerror.InvalidParameterValue, "extension %q has no update path from version %q to version %q", name, version, *s.Version)
@@ -87,7 +87,7 @@ func (b *binder) dropExtension(s *ast.DropExtension) (*plan.Plan, error) {
 		case x.Schema == catalog.CatalogSchema:
 			return nil, pgerror.New(pgerror.FeatureNotSupported, "extension %q cannot be dropped", name.Name)
 		}
-		b.RequireOwnership(x.OID, x.Class)
+		b.Privileges.RequireOwnership(x.OID, x.Class)
 		d.addDefinition(x)
 	}
 	return d.plan("DROP EXTENSION", s.Cascade)

@@ -37,7 +37,7 @@ func (d *tableBuilder) addForeignKey(con *ast.Constraint, columns []int) error {
 	if len(t.ForeignKeys) >= maxForeignKeys {
 		return pgerror.New(pgerror.ProgramLimitExceeded, "tables can have at most %d foreign keys", maxForeignKeys)
 	}
-	if err := d.binder.Interrupted(); err != nil {
+	if err := d.binder.Budget.Interrupted(); err != nil {
 		return err
 	}
 	parent, err := d.referencedTable(con.References)
@@ -50,7 +50,7 @@ func (d *tableBuilder) addForeignKey(con *ast.Constraint, columns []int) error {
 		return err
 	}
 	if parent.OID != 0 {
-		d.binder.RequirePrivilege(parent.OID, privilege.References, k.ParentColumns...)
+		d.binder.Privileges.RequireTable(parent.OID, privilege.References, k.ParentColumns...)
 	}
 	names := make([]string, len(columns))
 	for i, c := range columns {
@@ -116,7 +116,7 @@ func checkReferenceTypes(key string, parent, child *catalog.Column) error {
 
 // referencedTable looks up the table that a foreign key references, which may be the table being defined.
 func (d *tableBuilder) referencedTable(n *ast.TableName) (*catalog.Table, error) {
-	found, err := d.binder.Lookup(*n)
+	found, err := d.binder.Names.Lookup(*n)
 	switch {
 	case d.namesNewTable(n), err == nil && found.Table != nil && found.Table.OID == d.table.OID:
 		return withIndexesBuilt(d.table), nil
@@ -132,7 +132,7 @@ func (d *tableBuilder) referencedTable(n *ast.TableName) (*catalog.Table, error)
 		kind := map[bool]string{true: "temporary", false: "permanent"}[snap.Temporary(d.table)]
 		return nil, pgerror.New(pgerror.InvalidTableDefinition, "constraints on %s tables may reference only %s tables", kind, kind)
 	}
-	d.binder.DependOnTable(found.Table)
+	d.binder.Names.DependOnTable(found.Table)
 	return found.Table, nil
 }
 
@@ -153,10 +153,10 @@ func (d *tableBuilder) namesNewTable(n *ast.TableName) bool {
 		return false
 	}
 	if n.Schema != "" {
-		schema := d.binder.LookupSchema(n.Schema)
+		schema := d.binder.Names.LookupSchema(n.Schema)
 		return schema != nil && schema.ID == d.table.Schema
 	}
-	for _, schema := range d.binder.SearchPath() {
+	for _, schema := range d.binder.Names.SearchPath() {
 		if schema == d.table.Schema {
 			return true
 		}

@@ -21,7 +21,7 @@ type pendingGeneratedColumn struct {
 func (d *tableBuilder) bindPendingGenerated() error {
 	for _, g := range d.pendingGenerated {
 		c := &d.table.Columns[g.column]
-		x, err := d.binder.Expr(g.con.Expr, &bind.ClauseContext{Name: "column generation expressions", Scope: bind.RowScope(d.table),
+		x, err := d.binder.Exprs.Expr(g.con.Expr, &bind.ClauseContext{Name: "column generation expressions", Scope: bind.RowScope(d.table),
 			NoSubqueries: pgerror.New(pgerror.FeatureNotSupported, "cannot use subquery in column generation expression"),
 			NoParams:     pgerror.New(pgerror.UndefinedParameter, "there is no parameter in a column generation expression")})
 		if err != nil {
@@ -113,7 +113,7 @@ func (a *tableAlterer) ownedSequenceUsers(column int) (list []dependentObject, e
 					u.add(u.usedByDefault(c), func() dependentObject { return u.defaultDependent(t, i) })
 				}
 			}
-			if err := u.Interrupted(); err != nil {
+			if err := u.Budget.Interrupted(); err != nil {
 				return nil, err
 			}
 		}
@@ -134,7 +134,7 @@ func (a *tableAlterer) dropSequenceDefaults(column int, cascade bool) ([]depende
 			c := &a.mutableTable(a.binder.Config.Catalog.TableByOID(x.oid)).Columns[x.position]
 			c.Serial, c.Sequence, c.Default = false, 0, nil
 		} else if cascade {
-			return nil, a.binder.PrivilegeErrorOr(errUsedByDomain(x))
+			return nil, a.binder.Privileges.ErrorOr(errUsedByDomain(x))
 		}
 	}
 	return list, err

@@ -50,7 +50,7 @@ func (b *binder) grant(s *ast.Grant) (*plan.Plan, error) {
 func (b *binder) grantees(names []ast.RoleName) (list []object.RoleID, err error) {
 	named := make(map[object.RoleID]bool)
 	for _, name := range names {
-		if err := b.Interrupted(); err != nil {
+		if err := b.Budget.Interrupted(); err != nil {
 			return nil, err
 		}
 		id := privilege.Public
@@ -80,7 +80,7 @@ type grantBinder struct {
 func (g *grantBinder) bindObjects() error {
 	snap := g.binder.Config.Catalog
 	for _, name := range g.stmt.Tables {
-		t, err := g.binder.LookupForDDL(name)
+		t, err := g.binder.Names.LookupForDDL(name)
 		if err != nil {
 			return bind.WithoutPosition(err)
 		}
@@ -121,7 +121,7 @@ func (g *grantBinder) bindObjects() error {
 			}
 			continue
 		}
-		g.binder.RequireSchemaPrivilege(schema.ID, privilege.Usage)
+		g.binder.Privileges.RequireSchema(schema.ID, privilege.Usage)
 		if err := g.bindAllInSchema(schema); err != nil {
 			return err
 		}
@@ -276,7 +276,7 @@ func parsePrivilege(p *ast.Privilege, valid privilege.Set, on string) (privilege
 
 // applyToEntry applies the grant or revoke to an object's catalog entry and records the result in the plan.
 func (g *grantBinder) applyToEntry(id object.OID, c catalog.ObjectClass, name string) error {
-	if err := g.binder.Interrupted(); err != nil {
+	if err := g.binder.Budget.Interrupted(); err != nil {
 		return err
 	}
 	g.Name = name

@@ -35,7 +35,7 @@ func (a *tableAlterer) alterColumnIdentity(x *ast.AlterColumn, i int) error {
 		if list, err := a.ownedSequenceUsers(i); err != nil {
 			return err
 		} else if len(list) > 0 {
-			return a.binder.PrivilegeErrorOr(errHasDependents(list[0].dependsOn, list))
+			return a.binder.Privileges.ErrorOr(errHasDependents(list[0].dependsOn, list))
 		}
 		c.Serial, c.Identity, c.Always, c.Sequence, a.changed = false, false, false, 0, true
 		return nil

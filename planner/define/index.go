@@ -21,14 +21,14 @@ import (
 
 // createIndex binds CREATE INDEX.
 func (b *binder) createIndex(ctx context.Context, s *ast.CreateIndex) (*plan.Plan, error) {
-	base, err := b.LookupAlterable(s.Table)
+	base, err := b.Names.LookupAlterable(s.Table)
 	if err != nil {
 		return nil, bind.WithoutPosition(err)
 	}
 	if base.IsView() {
 		return nil, pgerror.New(pgerror.WrongObjectType, "cannot create index on relation \"%s\"", base.Name).WithDetail("This operation is not supported for views.")
 	}
-	b.RequireOwnership(base.OID, catalog.TableClass)
+	b.Privileges.RequireOwnership(base.OID, catalog.TableClass)
 	a := newTableAlterer(b, base)
 	p := &plan.Plan{Tag: "CREATE INDEX", Root: a.plan}
 	if s.Name != "" && b.relationExists(catalog.QualifiedName{Schema: base.Schema, Name: s.Name}) {
@@ -215,8 +215,8 @@ func (a *tableAlterer) bindIndexExpr(e ast.Expr, text string, condition bool) (*
 	var x expr.Expr
 	var err error
 	if condition {
-		x, err = a.binder.Condition(e, "WHERE", p)
-	} else if x, err = a.binder.Expr(e, p); err == nil {
+		x, err = a.binder.Exprs.Condition(e, "WHERE", p)
+	} else if x, err = a.binder.Exprs.Expr(e, p); err == nil {
 		x, err = expr.ResolveUnknown(x)
 	}
 	if err != nil {
@@ -318,12 +318,12 @@ func (d *tableBuilder) addUniqueConstraint(con *ast.Constraint, columns []int) e
 
 // dropIndex binds DROP INDEX.
 func (b *binder) dropIndex(ctx context.Context, s *ast.DropIndex) (*plan.Plan, error) {
-	b.IsDrop = true
+	b.Names.IsDrop = true
 	var all []*tableAlterer
 	var notices []plan.Notice
 	for _, n := range s.Names {
 		a, x, err := b.lookupIndex(n, s.IfExists)
-		if _, missed := b.LookupForDDL(n); a.table == nil && missed == nil {
+		if _, missed := b.Names.LookupForDDL(n); a.table == nil && missed == nil {
 			return nil, pgerror.New(pgerror.WrongObjectType, "%q is not an index", n.Name)
 		}
 		switch {
@@ -333,8 +333,8 @@ func (b *binder) dropIndex(ctx context.Context, s *ast.DropIndex) (*plan.Plan, e
 			notices = append(notices, a.plan.Notices...)
 			continue
 		case x == nil || x.Constraint:
-			return nil, pgerror.New(pgerror.DependentObjectsStillExist, "cannot drop index %s because constraint %s on table %s requires it", n.Name, n.Name, b.DisplayTableName(a.base)).
-				WithHint("You can drop constraint %s on table %s instead.", n.Name, b.DisplayTableName(a.base))
+			return nil, pgerror.New(pgerror.DependentObjectsStillExist, "cannot drop index %s because constraint %s on table %s requires it", n.Name, n.Name, b.Names.DisplayTableName(a.base)).
+				WithHint("You can drop constraint %s on table %s instead.", n.Name, b.Names.DisplayTableName(a.base))
 		}
 		if at := slices.IndexFunc(all, func(o *tableAlterer) bool { return o.base == a.base }); at >= 0 {
 			a = all[at]
@@ -410,7 +410,7 @@ func (a *tableAlterer) dropKeysOnColumn(column int, cascade bool) error {
 		if x := &t.Indexes[i]; !slices.Contains(x.Reads, column) && !slices.Contains(x.Include, column) {
 			continue
 		}
-		if err := a.removeIndex(i, cascade, "column "+t.Columns[column].Name+" of table "+a.binder.DisplayTableName(a.base)); err != nil {
+		if err := a.removeIndex(i, cascade, "column "+t.Columns[column].Name+" of table "+a.binder.Names.DisplayTableName(a.base)); err != nil {
 			return err
 		}
 	}
@@ -453,7 +453,7 @@ func (b *binder) alterIndex(ctx context.Context, s *ast.AlterIndex) (*plan.Plan,
 	if s.To.Name == "" {
 		return &plan.Plan{Tag: "ALTER INDEX", Root: a.plan}, a.finish(ctx)
 	}
-	b.RequireSchemaPrivilege(a.table.Schema, privilege.Create)
+	b.Privileges.RequireSchema(a.table.Schema, privilege.Create)
 	if b.relationExists(catalog.QualifiedName{Schema: a.table.Schema, Name: s.To.Name}) {
 		return nil, pgerror.New(pgerror.DuplicateTable, "relation %q already exists", s.To.Name)
 	}
@@ -471,9 +471,9 @@ func (b *binder) alterIndex(ctx context.Context, s *ast.AlterIndex) (*plan.Plan,
 // lookupIndex finds the index named n and returns a tableAlterer for its table. x is nil if n names the storage
 // key. If the index does not exist and ifExists is true, a.table is nil.
 func (b *binder) lookupIndex(n ast.TableName, ifExists bool) (a *tableAlterer, x *catalog.Index, err error) {
-	schemas := b.SearchPath()
+	schemas := b.Names.SearchPath()
 	if n.Schema != "" {
-		schema := b.LookupSchema(n.Schema)
+		schema := b.Names.LookupSchema(n.Schema)
 		if schema == nil && ifExists {
 			return &tableAlterer{plan: &plan.AlterTable{NoOp: true, Notices: []plan.Notice{skipNotice("schema %q does not exist", n.Schema)}}}, nil, nil
 		}
@@ -485,12 +485,12 @@ func (b *binder) lookupIndex(n ast.TableName, ifExists bool) (a *tableAlterer, x
 	}
 	for _, schema := range schemas {
 		if t, _ := b.Config.Catalog.IndexNamed(catalog.QualifiedName{Schema: schema, Name: n.Name}); t != nil {
-			b.DependOnTable(t)
+			b.Names.DependOnTable(t)
 			owner := catalog.RequiredPrivilege{OID: t.OID, Class: catalog.TableClass, Owner: true}
-			if b.IsDrop {
+			if b.Names.IsDrop {
 				owner.OwningSchema = t.Schema
 			}
-			b.AddRequirement(owner)
+			b.Privileges.Require(owner)
 			a = newTableAlterer(b, t)
 			if i := slices.IndexFunc(a.table.Indexes, func(x catalog.Index) bool { return x.Name == n.Name }); i >= 0 {
 				x = &a.table.Indexes[i]

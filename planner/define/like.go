@@ -12,7 +12,7 @@ import (
 // applyLike handles a LIKE clause. It copies the columns of the source table, and the properties that INCLUDING
 // selects, into the new table.
 func (d *tableBuilder) applyLike(l *ast.LikeTable) error {
-	found, err := d.binder.LookupForDDL(l.Name)
+	found, err := d.binder.Names.LookupForDDL(l.Name)
 	if err != nil {
 		return err
 	}
@@ -20,7 +20,7 @@ func (d *tableBuilder) applyLike(l *ast.LikeTable) error {
 	if from == nil {
 		return pgerror.NotSupported("LIKE with a system relation").At(l.Position())
 	}
-	d.binder.RequirePrivilege(from.OID, privilege.Select, catalog.WholeTable)
+	d.binder.Privileges.RequireTable(from.OID, privilege.Select, catalog.WholeTable)
 	to := make(map[int]int, len(from.Columns))
 	for i := range from.Columns {
 		if c := &from.Columns[i]; !c.Dropped && !c.Hidden {

@@ -24,7 +24,7 @@ func (b *binder) existingSchema(name ast.Ident) (*catalog.Schema, error) {
 	if s == nil {
 		return nil, bind.UndefinedSchemaError(name.Name)
 	}
-	b.RequireOwnership(s.ID, catalog.SchemaClass)
+	b.Privileges.RequireOwnership(s.ID, catalog.SchemaClass)
 	return s, nil
 }
 
@@ -60,7 +60,7 @@ func (b *binder) createSchema(s *ast.CreateSchema) (*plan.Plan, error) {
 		if owner, err = b.ownerOrGranteeID(*s.Owner); err != nil {
 			return nil, err
 		}
-		b.RequireRoleMembership(owner)
+		b.Privileges.RequireRoleMembership(owner)
 		if name == "" {
 			name = b.roleName(*s.Owner)
 		}
@@ -68,7 +68,7 @@ func (b *binder) createSchema(s *ast.CreateSchema) (*plan.Plan, error) {
 	if err := checkNewSchemaName(name); err != nil {
 		return nil, err
 	}
-	b.RequireCreateSchema()
+	b.Privileges.RequireCreateSchema()
 	out := &plan.ChangeSchema{Change: catalog.SchemaChange{Schema: catalog.Schema{Name: name, Database: b.Config.Catalog.Database}, Owner: owner}}
 	if b.Config.Catalog.Schema(name) != nil {
 		if !s.IfNotExists {
@@ -92,12 +92,12 @@ func (b *binder) alterSchema(s *ast.AlterSchema) (*plan.Plan, error) {
 			return nil, err
 		}
 		if len(change.Change.Set) > 0 {
-			b.RequireCreateSchema()
+			b.Privileges.RequireCreateSchema()
 		}
 		p.Root = change
 		return p, nil
 	}
-	b.RequireCreateSchema()
+	b.Privileges.RequireCreateSchema()
 	next := *schema
 	next.Name = s.Rename.Name
 	switch {
@@ -121,7 +121,7 @@ func requiredBySystem(verb, schema string) error {
 func (b *binder) dropSchema(s *ast.DropSchema) (*plan.Plan, error) {
 	d := dropBuilder{binder: b}
 	for _, name := range s.Names {
-		if err := b.Interrupted(); err != nil {
+		if err := b.Budget.Interrupted(); err != nil {
 			return nil, err
 		}
 		schema, err := b.existingSchema(name)
@@ -132,7 +132,7 @@ func (b *binder) dropSchema(s *ast.DropSchema) (*plan.Plan, error) {
 		case err != nil:
 			return nil, err
 		case isSystemSchema(schema.ID):
-			return nil, b.PrivilegeErrorOr(requiredBySystem("drop", schema.Name))
+			return nil, b.Privileges.ErrorOr(requiredBySystem("drop", schema.Name))
 		}
 		d.addSchema(schema)
 	}
@@ -196,15 +196,15 @@ func (d *dropBuilder) plan(tag string, cascade bool) (*plan.Plan, error) {
 		if len(d.roots) > 1 {
 			err.Message = "cannot drop desired object(s) because other objects depend on them"
 		}
-		return nil, d.PrivilegeErrorOr(err)
+		return nil, d.Privileges.ErrorOr(err)
 	}
 	for _, x := range list {
 		if x.inDomain {
-			return nil, d.PrivilegeErrorOr(errUsedByDomain(x))
+			return nil, d.Privileges.ErrorOr(errUsedByDomain(x))
 		}
 		if x.table != nil {
 			d.spec.Tables = append(d.spec.Tables, tableRefOf(x.table))
-			d.DependOnTable(x.table)
+			d.Names.DependOnTable(x.table)
 		}
 		if x.definition != nil {
 			d.spec.Definitions = append(d.spec.Definitions, x.definition.Ref())

@@ -20,7 +20,7 @@ func (b *binder) changeOwner(id object.OID, c catalog.ObjectClass, name ast.Role
 	if err != nil {
 		return nil, err
 	}
-	b.RequireRoleMembership(owner)
+	b.Privileges.RequireRoleMembership(owner)
 	e := *b.Config.Catalog.Entry(id, c)
 	out := &plan.ChangePrivileges{}
 	if e.Owner != owner {
@@ -39,7 +39,7 @@ func (b *binder) changeOwnerInSchema(schema, id object.OID, c catalog.ObjectClas
 	}
 	owner := b.Config.Catalog.Actor(change.Change.Set[0].Owner)
 	if denied := owner.CheckPrivilege(&catalog.RequiredPrivilege{OID: schema, Class: catalog.SchemaClass, Rights: privilege.Create}); denied != nil {
-		return nil, b.PrivilegeErrorOr(denied)
+		return nil, b.Privileges.ErrorOr(denied)
 	}
 	return change, nil
 }
@@ -88,7 +88,7 @@ func (b *binder) databaseEntries() []*catalog.Entry {
 func (b *binder) describeEntry(e *catalog.Entry) string {
 	if e.Class == catalog.TableClass {
 		if t := b.Config.Catalog.TableByOID(e.OID); t != nil {
-			return "table " + b.DisplayTableName(t)
+			return "table " + b.Names.DisplayTableName(t)
 		}
 	}
 	if d := b.Config.Catalog.Definitions[e.OID]; d != nil {
@@ -105,7 +105,7 @@ func (b *binder) describeDefaultPrivileges(of *catalog.Role, d *catalog.DefaultP
 	on := map[catalog.ObjectClass]string{catalog.TableClass: "relations", catalog.SequenceClass: "sequences", catalog.SchemaClass: "schemas"}
 	text := "default privileges on new " + on[d.Class] + " belonging to role " + of.Name
 	if d.Schema != 0 {
-		text += " in schema " + b.SchemaName(d.Schema)
+		text += " in schema " + b.Names.SchemaName(d.Schema)
 	}
 	return text
 }
@@ -146,7 +146,7 @@ func (b *binder) checkRoleUnused(r *catalog.Role) error {
 		}
 	}
 	b.eachPolicyOf(r.ID, func(t *catalog.Table, p *catalog.RowSecurityPolicy) {
-		add(snap.DatabaseOf(t.Schema), "target of policy "+p.Name+" on table "+b.DisplayTableName(t))
+		add(snap.DatabaseOf(t.Schema), "target of policy "+p.Name+" on table "+b.Names.DisplayTableName(t))
 	})
 	for _, database := range slices.Sorted(maps.Keys(elsewhere)) {
 		what := "objects"
@@ -186,7 +186,7 @@ func (b *binder) resolveOwnerRoles(names []ast.RoleName, verb string) (roles []o
 		if id == catalog.BootstrapRole {
 			return nil, pgerror.New(pgerror.DependentObjectsStillExist, "cannot %s objects owned by role %s because they are required by the database system", verb, b.roleName(name))
 		}
-		b.RequireRolePrivileges(id)
+		b.Privileges.RequireRole(id)
 		roles = append(roles, id)
 	}
 	return roles, nil
@@ -202,7 +202,7 @@ func (b *binder) reassignOwned(s *ast.ReassignOwned) (*plan.Plan, error) {
 	if err != nil {
 		return nil, err
 	}
-	b.RequireRolePrivileges(to)
+	b.Privileges.RequireRole(to)
 	out := &plan.ChangePrivileges{}
 	for _, e := range b.databaseEntries() {
 		if slices.Contains(roles, e.Owner) && e.Owner != to {
@@ -210,7 +210,7 @@ func (b *binder) reassignOwned(s *ast.ReassignOwned) (*plan.Plan, error) {
 			next.ChangeOwner(to)
 			out.Change.Set = append(out.Change.Set, next)
 			if e.Class == catalog.SchemaClass {
-				b.RequireCreateSchema()
+				b.Privileges.RequireCreateSchema()
 			}
 		}
 	}
@@ -231,7 +231,7 @@ func (b *binder) dropOwned(s *ast.DropOwned) (*plan.Plan, error) {
 			others := slices.DeleteFunc(slices.Clone(roles), func(r object.RoleID) bool { return r == e.Owner })
 			if slices.ContainsFunc(others, e.MentionsRole) {
 				if err := d.revokeAll(actor, e, others); err != nil {
-					return nil, d.PrivilegeErrorOr(err)
+					return nil, d.Privileges.ErrorOr(err)
 				}
 			}
 			continue
@@ -239,7 +239,7 @@ func (b *binder) dropOwned(s *ast.DropOwned) (*plan.Plan, error) {
 		switch e.Class {
 		case catalog.TableClass:
 			if t := b.Config.Catalog.TableByOID(e.OID); t != nil {
-				b.DependOnTable(t)
+				b.Names.DependOnTable(t)
 				d.addTable(t)
 			}
 		case catalog.SequenceClass, catalog.TypeClass, catalog.ExtensionClass:
@@ -303,7 +303,7 @@ func (d *dropBuilder) removeRolesFromPolicies(actor *catalog.Actor, roles []obje
 		if at := slices.IndexFunc(reduced, func(a *plan.AlterTable) bool { return a.Spec.Base.ID == t.ID && !a.NoOp }); at >= 0 {
 			next = reduced[at].Spec.Table
 		} else {
-			d.DependOnTable(t)
+			d.Names.DependOnTable(t)
 			root.Altered = append(root.Altered, catalog.TableChange{Base: tableRefOf(t), Table: next})
 		}
 		for i := range next.Security.Policies {

@@ -137,7 +137,7 @@ func (b *binder) joinPlacementGroups(t *catalog.Table, g catalog.PlacementGroup,
 				WithHint("Set option %q to share these groups or to choose another name.", catalog.GroupNameOption)
 		}
 		if !actor.Owns(e) {
-			b.RequirePrivilege(member.OID, privilege.Move)
+			b.Privileges.RequireTable(member.OID, privilege.Move)
 		}
 		g.ID = member.Placement.Group.ID
 	}

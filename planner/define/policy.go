@@ -16,7 +16,7 @@ import (
 
 // createPolicy binds CREATE PLACEMENT POLICY.
 func (b *binder) createPolicy(s *ast.CreatePlacementPolicy) (*plan.Plan, error) {
-	b.RequireRolePrivileges(catalog.Admin)
+	b.Privileges.RequireRole(catalog.Admin)
 	if b.isBuiltinPolicy(s.Name.Name) {
 		return nil, pgerror.New(pgerror.DuplicateObject, "placement policy %q already exists", s.Name.Name).WithDetail("It is built in.")
 	}
@@ -35,7 +35,7 @@ func (b *binder) createPolicy(s *ast.CreatePlacementPolicy) (*plan.Plan, error) 
 
 // alterPolicy binds ALTER PLACEMENT POLICY.
 func (b *binder) alterPolicy(s *ast.AlterPlacementPolicy) (*plan.Plan, error) {
-	b.RequireRolePrivileges(catalog.Admin)
+	b.Privileges.RequireRole(catalog.Admin)
 	base, err := b.existingPolicy(s.Name)
 	if err != nil {
 		return nil, err
@@ -71,7 +71,7 @@ func (b *binder) alterPolicy(s *ast.AlterPlacementPolicy) (*plan.Plan, error) {
 
 // dropPolicy binds DROP PLACEMENT POLICY. The oracle checks whether any table still uses the policy.
 func (b *binder) dropPolicy(s *ast.DropPlacementPolicy) (*plan.Plan, error) {
-	b.RequireRolePrivileges(catalog.Admin)
+	b.Privileges.RequireRole(catalog.Admin)
 	out := &plan.ChangePlacementPolicy{Change: catalog.PlacementPolicyChange{Policy: catalog.PlacementPolicy{Name: s.Name.Name}, Drop: true}}
 	base, err := b.existingPolicy(s.Name)
 	switch e := pgerror.As(err); {
@@ -143,7 +143,7 @@ func setPolicyOptions(p *catalog.PlacementPolicy, list []ast.Option) error {
 
 // alterPartition binds ALTER PARTITION.
 func (b *binder) alterPartition(s *ast.AlterPartition) (*plan.Plan, error) {
-	b.RequireRolePrivileges(catalog.Admin)
+	b.Privileges.RequireRole(catalog.Admin)
 	n, err := strconv.ParseUint(s.Partition.Text, 10, 32)
 	p := b.Config.Catalog.Partition(object.PartitionID(n))
 	if err != nil || p == nil {

@@ -43,7 +43,7 @@ func (a *tableAlterer) needsIndex(k *catalog.ForeignKey, index object.OID) bool 
 func (a *tableAlterer) mutableTable(t *catalog.Table) *catalog.Table {
 	now := a.currentTable(t)
 	if now == t {
-		a.binder.DependOnTable(t)
+		a.binder.Names.DependOnTable(t)
 		now = cloneTable(t)
 		a.plan.Altered = append(a.plan.Altered, catalog.TableChange{Base: tableRefOf(t), Table: now})
 	}

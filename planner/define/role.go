@@ -274,7 +274,7 @@ func (b *binder) dropRole(s *ast.DropRole) (*plan.Plan, error) {
 	}
 	p := &plan.ChangeRoles{}
 	for _, name := range s.Names {
-		if err := b.Interrupted(); err != nil {
+		if err := b.Budget.Interrupted(); err != nil {
 			return nil, err
 		}
 		r := roleChanges{b: b}

@@ -21,7 +21,7 @@ const maxRowPolicies = 1000
 func (b *binder) alterRowSecurity(ctx context.Context, tag string, name ast.TableName, ifExists bool, change func(a *tableAlterer) error) (*plan.Plan, error) {
 	out := &plan.AlterTable{}
 	p := &plan.Plan{Tag: tag, Root: out}
-	base, err := b.LookupAlterable(name)
+	base, err := b.Names.LookupAlterable(name)
 	if err != nil {
 		if ifExists && isMissingRelation(err) {
 			out.NoOp = true
@@ -33,7 +33,7 @@ func (b *binder) alterRowSecurity(ctx context.Context, tag string, name ast.Tabl
 	if base.View != nil {
 		return nil, bind.NotTableError(base.Name)
 	}
-	b.RequireOwnership(base.OID, catalog.TableClass)
+	b.Privileges.RequireOwnership(base.OID, catalog.TableClass)
 	a := &tableAlterer{tableBuilder: tableBuilder{binder: b, table: cloneTable(base), hasPrimaryKey: true}, base: base, plan: out}
 	if err := change(a); err != nil {
 		return nil, err
@@ -56,12 +56,12 @@ func (b *binder) createRowPolicy(ctx context.Context, s *ast.CreateRowSecurityPo
 	}
 	return b.alterRowSecurity(ctx, "CREATE POLICY", s.Table, false, func(a *tableAlterer) error {
 		if err := a.bindPolicyClauses(&p, s.Roles, s.Using, s.Check); err != nil {
-			return b.PrivilegeErrorOr(err)
+			return b.Privileges.ErrorOr(err)
 		}
 		if p.Roles == nil {
 			p.Roles = []object.RoleID{privilege.Public}
 		}
-		return b.PrivilegeErrorOr(a.addPolicy(p))
+		return b.Privileges.ErrorOr(a.addPolicy(p))
 	})
 }
 
@@ -126,7 +126,7 @@ func (a *tableAlterer) bindPolicyClauses(p *catalog.RowSecurityPolicy, roles []a
 // alterRowPolicy binds ALTER POLICY ... ON a table.
 func (b *binder) alterRowPolicy(ctx context.Context, s *ast.AlterRowSecurityPolicy) (*plan.Plan, error) {
 	return b.alterRowSecurity(ctx, "ALTER POLICY", s.Table, false, func(a *tableAlterer) error {
-		if refusal := b.PrivilegeErrorOr(nil); refusal != nil {
+		if refusal := b.Privileges.ErrorOr(nil); refusal != nil {
 			return refusal
 		}
 		if s.Rename != nil {

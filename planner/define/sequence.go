@@ -24,7 +24,7 @@ func (b *binder) createSequence(s *ast.CreateSequence) (*plan.Plan, error) {
 	}
 	out := &plan.ChangeDefinitions{}
 	p := &plan.Plan{Tag: "CREATE SEQUENCE", Root: out}
-	b.RequireSchemaPrivilege(schema, privilege.Create)
+	b.Privileges.RequireSchema(schema, privilege.Create)
 	if b.relationExists(catalog.QualifiedName{Schema: schema, Name: s.Name.Name}) {
 		if !s.IfNotExists {
 			return nil, pgerror.New(pgerror.DuplicateTable, "relation %q already exists", s.Name.Name)
@@ -42,7 +42,7 @@ func (b *binder) createSequence(s *ast.CreateSequence) (*plan.Plan, error) {
 
 // namedSequence looks up a sequence. If it does not exist and ifExists is true, it returns a notice instead.
 func (b *binder) namedSequence(n ast.TableName, ifExists bool) (*catalog.Definition, *plan.Notice, error) {
-	t, err := b.LookupForDDL(n)
+	t, err := b.Names.LookupForDDL(n)
 	switch e := pgerror.As(err); {
 	case e != nil && ifExists && isMissingRelation(err):
 		skipped := skipNotice(`relation "%s" does not exist`, bind.QualifiedName(n))
@@ -63,7 +63,7 @@ func (b *binder) alterSequence(s *ast.AlterSequence) (*plan.Plan, error) {
 		p.Root = &plan.ChangeDefinitions{Notices: noticesOf(skipped)}
 		return p, err
 	}
-	b.RequireOwnership(old.OID, catalog.SequenceClass)
+	b.Privileges.RequireOwnership(old.OID, catalog.SequenceClass)
 	next := *old
 	switch {
 	case s.Owner != nil:
@@ -75,7 +75,7 @@ func (b *binder) alterSequence(s *ast.AlterSequence) (*plan.Plan, error) {
 		return p, err
 	case s.Rename != nil:
 		next.Name = s.Rename.Name
-		b.RequireSchemaPrivilege(old.Schema, privilege.Create)
+		b.Privileges.RequireSchema(old.Schema, privilege.Create)
 		if b.relationExists(next.FullName()) {
 			return nil, pgerror.New(pgerror.DuplicateTable, "relation %q already exists", next.Name)
 		}
@@ -90,7 +90,7 @@ func (b *binder) alterSequence(s *ast.AlterSequence) (*plan.Plan, error) {
 		if next.Schema = schema.ID; b.relationExists(next.FullName()) && next.Schema != old.Schema {
 			return nil, pgerror.New(pgerror.DuplicateTable, "relation %q already exists in schema %q", next.Name, schema.Name)
 		}
-		b.RequireSchemaPrivilege(schema.ID, privilege.Create)
+		b.Privileges.RequireSchema(schema.ID, privilege.Create)
 	default:
 		changed := *old.Sequence
 		next.Sequence = &changed
@@ -142,7 +142,7 @@ func (b *binder) setSequence(d *catalog.Definition, o *ast.SequenceOptions, fres
 	if len(o.Owner) > 2 {
 		name.Schema = o.Owner[len(o.Owner)-3].Name
 	}
-	t, err := b.LookupAlterable(name)
+	t, err := b.Names.LookupAlterable(name)
 	if err != nil {
 		return bind.WithoutPosition(err)
 	}
@@ -175,7 +175,7 @@ func (b *binder) applySequenceOptions(s *catalog.Sequence, o *ast.SequenceOption
 	}
 	freeMin, freeMax := fresh, fresh // whether the bounds default to those of the type
 	if o.Type != nil {
-		t, err := b.TypeName(*o.Type)
+		t, err := b.Names.TypeName(*o.Type)
 		if err != nil {
 			return err
 		}
@@ -320,7 +320,7 @@ func (b *binder) nextvalSequence(e ast.Expr) *catalog.Definition {
 	if len(parts) > 1 {
 		name.Schema = parts[0]
 	}
-	t, err := b.Lookup(name)
+	t, err := b.Names.Lookup(name)
 	if err != nil {
 		return nil
 	}
@@ -331,10 +331,10 @@ func (b *binder) nextvalSequence(e ast.Expr) *catalog.Definition {
 func (b *binder) dropSequence(s *ast.DropSequence) (*plan.Plan, error) {
 	d := dropBuilder{binder: b}
 	for _, n := range s.Names {
-		if err := b.Interrupted(); err != nil {
+		if err := b.Budget.Interrupted(); err != nil {
 			return nil, err
 		}
-		t, err := b.LookupForDDL(n)
+		t, err := b.Names.LookupForDDL(n)
 		switch {
 		case err != nil && s.IfExists && isMissingRelation(err):
 			d.notices = append(d.notices, skipNotice("sequence %q does not exist", n.Name))
@@ -347,9 +347,9 @@ func (b *binder) dropSequence(s *ast.DropSequence) (*plan.Plan, error) {
 			return nil, pgerror.New(pgerror.WrongObjectType, "%q is not a sequence", n.Name).WithHint("Use DROP TABLE to remove a table.")
 		}
 		seq := t.Sequence
-		b.AddRequirement(catalog.RequiredPrivilege{OID: seq.OID, Class: catalog.SequenceClass, Owner: true, OwningSchema: seq.Schema})
+		b.Privileges.Require(catalog.RequiredPrivilege{OID: seq.OID, Class: catalog.SequenceClass, Owner: true, OwningSchema: seq.Schema})
 		if of := b.Config.Catalog.TableByOID(seq.Sequence.Owner.Table); seq.Sequence.Identity && of != nil {
-			column := "column " + of.Columns[seq.Sequence.Owner.Column-1].Name + " of table " + b.DisplayTableName(of)
+			column := "column " + of.Columns[seq.Sequence.Owner.Column-1].Name + " of table " + b.Names.DisplayTableName(of)
 			return nil, pgerror.New(pgerror.DependentObjectsStillExist, "cannot drop sequence %s because %s requires it", seq.Name, column).
 				WithHint("You can drop %s instead.", column)
 		}
@@ -386,7 +386,7 @@ func (b *binder) resolveSequenceOIDs(x expr.Expr) (expr.Expr, error) {
 		}
 		class, err := expr.ReadLiteral(name.Value.Text(), datum.RegClass, b.Config.Format)
 		if err != nil {
-			return x, b.Interrupted()
+			return x, b.Budget.Interrupted()
 		}
 		return expr.NewFunction(call.Fn.Name, append([]expr.Expr{expr.NewConst(class, datum.RegClass)}, call.Args[1:]...)...)
 	})

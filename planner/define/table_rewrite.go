@@ -84,7 +84,7 @@ func (a *tableAlterer) dropPrimaryKey(cascade bool) error {
 		x, ok := a.base.UniqueKey(k.ParentColumns)
 		return ok && x == nil && withIndexesBuilt(a.table).UniqueIndex(k.ParentColumns) == nil
 	}, "index "+a.base.KeyName)
-	if err := a.reportCascade(needing, cascade, "constraint "+a.base.KeyName+" on table "+a.binder.DisplayTableName(a.base)); err != nil {
+	if err := a.reportCascade(needing, cascade, "constraint "+a.base.KeyName+" on table "+a.binder.Names.DisplayTableName(a.base)); err != nil {
 		return err
 	}
 	if err := a.changeStorageKey("dropping the primary key"); err != nil {

@@ -51,7 +51,7 @@ func (b *binder) createView(ctx context.Context, s *ast.CreateView) (*plan.Plan,
 	t.Schema = schema
 	old := b.Config.Catalog.TablesByName[t.FullName()]
 	p := &plan.Plan{Tag: "CREATE VIEW"}
-	b.RequireSchemaPrivilege(schema, privilege.Create)
+	b.Privileges.RequireSchema(schema, privilege.Create)
 	switch {
 	case old == nil && !b.relationExists(t.FullName()):
 		made, err := b.relationFromQuery(ctx, t, columns, nil)
@@ -114,7 +114,7 @@ func (b *binder) createTableAs(ctx context.Context, s *ast.CreateTableAs) (*plan
 	if t.View != nil && b.readsTemporary(t.View) {
 		return nil, pgerror.New(pgerror.FeatureNotSupported, "materialized views must not use temporary tables or views")
 	}
-	b.RequireSchemaPrivilege(t.Schema, privilege.Create)
+	b.Privileges.RequireSchema(t.Schema, privilege.Create)
 	p.Root, err = b.relationFromQuery(ctx, t, columns, s.Options)
 	return p, err
 }
@@ -122,7 +122,7 @@ func (b *binder) createTableAs(ctx context.Context, s *ast.CreateTableAs) (*plan
 // refreshView binds the descriptor change of REFRESH MATERIALIZED VIEW, which records whether the view is
 // populated.
 func (b *binder) refreshView(s *ast.RefreshView) (*plan.Plan, error) {
-	t, err := b.LookupAlterable(s.Name)
+	t, err := b.Names.LookupAlterable(s.Name)
 	switch {
 	case err != nil:
 		return nil, bind.WithoutPosition(err)
@@ -131,7 +131,7 @@ func (b *binder) refreshView(s *ast.RefreshView) (*plan.Plan, error) {
 	case !t.View.Materialized:
 		return nil, pgerror.New(pgerror.WrongObjectType, "\"%s\" is not a table or materialized view", t.Name)
 	}
-	b.RequireOwnership(t.OID, catalog.TableClass)
+	b.Privileges.RequireOwnership(t.OID, catalog.TableClass)
 	if s.Concurrently {
 		if err := b.checkConcurrentRefresh(t, s.Empty); err != nil {
 			return nil, err
@@ -152,11 +152,11 @@ func (b *binder) refreshView(s *ast.RefreshView) (*plan.Plan, error) {
 func (b *binder) checkConcurrentRefresh(t *catalog.Table, empty bool) error {
 	switch {
 	case empty:
-		return b.PrivilegeErrorOr(pgerror.New(pgerror.SyntaxError, "CONCURRENTLY and WITH NO DATA options cannot be used together"))
+		return b.Privileges.ErrorOr(pgerror.New(pgerror.SyntaxError, "CONCURRENTLY and WITH NO DATA options cannot be used together"))
 	case !t.View.Populated:
-		return b.PrivilegeErrorOr(pgerror.New(pgerror.FeatureNotSupported, "CONCURRENTLY cannot be used when the materialized view is not populated"))
+		return b.Privileges.ErrorOr(pgerror.New(pgerror.FeatureNotSupported, "CONCURRENTLY cannot be used when the materialized view is not populated"))
 	case !slices.ContainsFunc(t.Indexes, func(x catalog.Index) bool { return x.Unique && x.Where == nil && x.Columns() != nil }):
-		return b.PrivilegeErrorOr(pgerror.New(pgerror.ObjectNotInPrerequisiteState, "cannot refresh materialized view \"%s\" concurrently", b.Config.Catalog.SchemaName(t.Schema)+"."+t.Name).
+		return b.Privileges.ErrorOr(pgerror.New(pgerror.ObjectNotInPrerequisiteState, "cannot refresh materialized view \"%s\" concurrently", b.Config.Catalog.SchemaName(t.Schema)+"."+t.Name).
 			WithHint("Create a unique index with no WHERE clause on one or more columns of the materialized view."))
 	}
 	return nil
@@ -217,21 +217,21 @@ func (d *tableBuilder) inheritDomainAndCollation(i int, of session.Column) {
 
 // replaceView replaces the query of a view. The new query must keep the existing columns and may add more.
 func (b *binder) replaceView(old *catalog.Table, v *catalog.View, columns []session.Column) (*plan.AlterTable, error) {
-	b.DependOnTable(old)
-	b.RequireOwnership(old.OID, catalog.TableClass)
+	b.Names.DependOnTable(old)
+	b.Privileges.RequireOwnership(old.OID, catalog.TableClass)
 	next := cloneTable(old)
 	next.View = v
 	had := slices.DeleteFunc(slices.Clone(old.Columns), func(c catalog.Column) bool { return c.Hidden })
 	if len(columns) < len(had) {
-		return nil, b.PrivilegeErrorOr(pgerror.New(pgerror.InvalidTableDefinition, "cannot drop columns from view"))
+		return nil, b.Privileges.ErrorOr(pgerror.New(pgerror.InvalidTableDefinition, "cannot drop columns from view"))
 	}
 	for i, c := range had {
 		switch now := columns[i]; {
 		case now.Name != c.Name:
-			return nil, b.PrivilegeErrorOr(pgerror.New(pgerror.InvalidTableDefinition, "cannot change name of view column \"%s\" to \"%s\"", c.Name, now.Name).
+			return nil, b.Privileges.ErrorOr(pgerror.New(pgerror.InvalidTableDefinition, "cannot change name of view column \"%s\" to \"%s\"", c.Name, now.Name).
 				WithHint("Use ALTER VIEW ... RENAME COLUMN ... to change name of view column instead."))
 		case now.Type != c.Type:
-			return nil, b.PrivilegeErrorOr(pgerror.New(pgerror.InvalidTableDefinition, "cannot change data type of view column \"%s\" from %s to %s", c.Name, c.Type, now.Type))
+			return nil, b.Privileges.ErrorOr(pgerror.New(pgerror.InvalidTableDefinition, "cannot change data type of view column \"%s\" from %s to %s", c.Name, c.Type, now.Type))
 		}
 	}
 	d := &tableBuilder{binder: b, table: next}
@@ -265,7 +265,7 @@ func (b *binder) setWritable(t *catalog.Table) error {
 // alterTarget looks up the relation of an ALTER TABLE or ALTER VIEW, and checks that its kind supports every
 // action.
 func (b *binder) alterTarget(s *ast.AlterTable) (*catalog.Table, error) {
-	t, err := b.LookupAlterable(s.Table.Name)
+	t, err := b.Names.LookupAlterable(s.Table.Name)
 	if err != nil {
 		return nil, err
 	}

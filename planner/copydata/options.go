@@ -1,4 +1,4 @@
-package bind
+package copydata
 
 import (
 	"slices"
@@ -6,22 +6,20 @@ import (
 
 	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/planner/ast"
-	"github.com/ssmr/ssmr/planner/copydata"
-	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// copyOptions holds the options of COPY during validation. A string pointer is nil if its option was not specified.
-type copyOptions struct {
-	copydata.Options
+// OptionList holds the options of a COPY statement whose columns are not known yet.
+type OptionList struct {
+	options                        Options
 	from                           bool
-	delimiter, null, quote, escape *string
+	delimiter, null, quote, escape *string // nil if the option was not specified
 	force                          map[string]*ast.CopyOption
 }
 
-// readCopyOptions validates the options of a COPY as PostgreSQL does. Column names in the options are checked
-// later, by copyOptions.columns.
-func readCopyOptions(s *ast.Copy) (*copyOptions, error) {
-	o := &copyOptions{from: s.From, force: map[string]*ast.CopyOption{}}
+// ParseOptions validates the options of a COPY as PostgreSQL does. Column names in the options are checked
+// later, by OptionList.Resolve.
+func ParseOptions(s *ast.Copy) (*OptionList, error) {
+	o := &OptionList{from: s.From, force: map[string]*ast.CopyOption{}}
 	seen := map[string]bool{}
 	for i := range s.Options {
 		option := &s.Options[i]
@@ -39,7 +37,7 @@ func readCopyOptions(s *ast.Copy) (*copyOptions, error) {
 	return o, nil
 }
 
-func (o *copyOptions) read(option *ast.CopyOption) error {
+func (o *OptionList) read(option *ast.CopyOption) error {
 	text := func(into **string) error {
 		if !option.Given || option.All || option.Columns != nil {
 			return pgerror.New(pgerror.SyntaxError, "%s requires a parameter", option.Name)
@@ -56,9 +54,9 @@ func (o *copyOptions) read(option *ast.CopyOption) error {
 		switch *name {
 		case "text":
 		case "csv":
-			o.CSV = true
+			o.options.CSV = true
 		case "binary":
-			o.Binary = true
+			o.options.Binary = true
 		default:
 			return pgerror.New(pgerror.InvalidParameterValue, "COPY format %q not recognized", *name).At(option.Position())
 		}
@@ -71,7 +69,7 @@ func (o *copyOptions) read(option *ast.CopyOption) error {
 	case "escape":
 		return text(&o.escape)
 	case "freeze": // accepted, but has no effect
-		if _, ok := copyBoolean(option); !ok {
+		if _, ok := booleanOption(option); !ok {
 			return pgerror.New(pgerror.SyntaxError, "freeze requires a Boolean value")
 		}
 	case "header":
@@ -87,7 +85,7 @@ func (o *copyOptions) read(option *ast.CopyOption) error {
 			return err
 		}
 		var refused *pgerror.Error
-		if o.Encoding, refused = copydata.EncodingNamed(*name); refused != nil {
+		if o.options.Encoding, refused = EncodingNamed(*name); refused != nil {
 			return refused.At(option.Position())
 		}
 	default:
@@ -96,7 +94,7 @@ func (o *copyOptions) read(option *ast.CopyOption) error {
 	return nil
 }
 
-func copyBoolean(option *ast.CopyOption) (on, ok bool) {
+func booleanOption(option *ast.CopyOption) (on, ok bool) {
 	if !option.Given {
 		return true, true
 	}
@@ -109,31 +107,31 @@ func copyBoolean(option *ast.CopyOption) (on, ok bool) {
 	return false, false
 }
 
-func (o *copyOptions) readHeader(option *ast.CopyOption) error {
-	on, ok := copyBoolean(option)
+func (o *OptionList) readHeader(option *ast.CopyOption) error {
+	on, ok := booleanOption(option)
 	switch {
 	case ok && on:
-		o.Header = copydata.HasHeader
+		o.options.Header = HasHeader
 	case ok:
 	case !strings.EqualFold(option.Text, "match"):
 		return pgerror.New(pgerror.SyntaxError, "header requires a Boolean value or \"match\"")
 	case !o.from:
 		return pgerror.New(pgerror.FeatureNotSupported, "cannot use \"match\" with HEADER in COPY TO")
 	default:
-		o.Header = copydata.MatchHeader
+		o.options.Header = MatchHeader
 	}
 	return nil
 }
 
 // check rejects invalid combinations of options and fills in defaults.
-func (o *copyOptions) check() error {
+func (o *OptionList) check() error {
 	unsupported := func(message string) error { return pgerror.New(pgerror.FeatureNotSupported, "%s", message) }
 	invalid := func(message string) error { return pgerror.New(pgerror.InvalidParameterValue, "%s", message) }
 	either := func(given *string, text, csv string) string {
 		switch {
 		case given != nil:
 			return *given
-		case o.CSV:
+		case o.options.CSV:
 			return csv
 		}
 		return text
@@ -145,9 +143,9 @@ func (o *copyOptions) check() error {
 	_, forceNotNull := o.force["force_not_null"]
 	_, forceNull := o.force["force_null"]
 	switch {
-	case o.Binary && o.delimiter != nil:
+	case o.options.Binary && o.delimiter != nil:
 		return pgerror.New(pgerror.SyntaxError, "cannot specify DELIMITER in BINARY mode")
-	case o.Binary && o.null != nil:
+	case o.options.Binary && o.null != nil:
 		return pgerror.New(pgerror.SyntaxError, "cannot specify NULL in BINARY mode")
 	case len(delimiter) != 1:
 		return unsupported("COPY delimiter must be a single one-byte character")
@@ -155,61 +153,63 @@ func (o *copyOptions) check() error {
 		return invalid("COPY delimiter cannot be newline or carriage return")
 	case strings.ContainsAny(null, "\r\n"):
 		return invalid("COPY null representation cannot use newline or carriage return")
-	case !o.CSV && strings.Contains("\\.abcdefghijklmnopqrstuvwxyz0123456789", delimiter):
+	case !o.options.CSV && strings.Contains("\\.abcdefghijklmnopqrstuvwxyz0123456789", delimiter):
 		return pgerror.New(pgerror.InvalidParameterValue, "COPY delimiter cannot be \"%s\"", delimiter)
-	case o.Binary && o.Header != copydata.NoHeader:
+	case o.options.Binary && o.options.Header != NoHeader:
 		return unsupported("cannot specify HEADER in BINARY mode")
-	case !o.CSV && o.quote != nil:
+	case !o.options.CSV && o.quote != nil:
 		return unsupported("COPY quote available only in CSV mode")
 	case len(quote) != 1:
 		return unsupported("COPY quote must be a single one-byte character")
-	case o.CSV && delimiter == quote:
+	case o.options.CSV && delimiter == quote:
 		return invalid("COPY delimiter and quote must be different")
-	case !o.CSV && o.escape != nil:
+	case !o.options.CSV && o.escape != nil:
 		return unsupported("COPY escape available only in CSV mode")
 	case len(escape) != 1:
 		return unsupported("COPY escape must be a single one-byte character")
-	case !o.CSV && forceQuote:
+	case !o.options.CSV && forceQuote:
 		return unsupported("COPY force quote available only in CSV mode")
 	case forceQuote && o.from:
 		return unsupported("COPY force quote only available using COPY TO")
-	case !o.CSV && forceNotNull:
+	case !o.options.CSV && forceNotNull:
 		return unsupported("COPY force not null available only in CSV mode")
 	case forceNotNull && !o.from:
 		return unsupported("COPY force not null only available using COPY FROM")
-	case !o.CSV && forceNull:
+	case !o.options.CSV && forceNull:
 		return unsupported("COPY force null available only in CSV mode")
 	case forceNull && !o.from:
 		return unsupported("COPY force null only available using COPY FROM")
 	case strings.Contains(null, delimiter):
 		return unsupported("COPY delimiter must not appear in the NULL specification")
-	case o.CSV && strings.Contains(null, quote):
+	case o.options.CSV && strings.Contains(null, quote):
 		return unsupported("CSV quote character must not appear in the NULL specification")
 	}
-	o.Delimiter, o.Null, o.Quote, o.Escape = delimiter[0], null, quote[0], escape[0]
+	o.options.Delimiter, o.options.Null, o.options.Quote, o.options.Escape = delimiter[0], null, quote[0], escape[0]
 	return nil
 }
 
-// columns resolves the column lists of FORCE_QUOTE, FORCE_NOT_NULL and FORCE_NULL.
-func (o *copyOptions) columns(c *plan.Copy) error {
+// Resolve returns the options for copying the given columns. It resolves the column lists of FORCE_QUOTE,
+// FORCE_NOT_NULL and FORCE_NULL.
+func (o *OptionList) Resolve(columns []Column) (Options, error) {
+	out := o.options
 	for name, into := range map[string]*[]bool{
-		"force_quote": &c.Options.ForceQuote, "force_not_null": &c.Options.ForceNotNull, "force_null": &c.Options.ForceNull,
+		"force_quote": &out.ForceQuote, "force_not_null": &out.ForceNotNull, "force_null": &out.ForceNull,
 	} {
 		option := o.force[name]
 		if option == nil {
 			continue
 		}
-		*into = make([]bool, len(c.Columns))
+		*into = make([]bool, len(columns))
 		for i := range *into {
 			(*into)[i] = option.All
 		}
 		for _, column := range option.Columns {
-			i := slices.IndexFunc(c.Columns, func(c copydata.Column) bool { return c.Name == column.Name })
+			i := slices.IndexFunc(columns, func(c Column) bool { return c.Name == column.Name })
 			if i < 0 {
-				return pgerror.New(pgerror.InvalidColumnReference, "%s column %q not referenced by COPY", strings.ToUpper(name), column.Name)
+				return Options{}, pgerror.New(pgerror.InvalidColumnReference, "%s column %q not referenced by COPY", strings.ToUpper(name), column.Name)
 			}
 			(*into)[i] = true
 		}
 	}
-	return nil
+	return out, nil
 }

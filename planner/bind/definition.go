@@ -1,0 +1,146 @@
+package bind
+
+import (
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/expr"
+	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/internal/session"
+	"github.com/ssmr/ssmr/planner/ast"
+	"github.com/ssmr/ssmr/planner/logical"
+)
+
+// EncodeStoredExpr encodes an expression for storage in the catalog. It rejects an expression that cannot be
+// decoded again, because partitions do not serve a table whose descriptor they cannot read.
+func EncodeStoredExpr(x expr.Expr) ([]byte, error) {
+	encoded := expr.Append(nil, x)
+	if _, err := expr.Decode(encoded); err != nil {
+		return nil, pgerror.NotSupported("this expression in a definition").WithDetail("%v", err)
+	}
+	return encoded, nil
+}
+
+// RowSecurityCondition binds the condition of a new row security policy on t and returns the form to store in the
+// catalog.
+func (b *Binder) RowSecurityCondition(t *catalog.Table, c *ast.Condition) (*catalog.StoredExpr, error) {
+	defer b.builder.optimizer.TruncateSubqueries(b.builder.optimizer.SubqueryCount()) // the subqueries run when the policy is applied, not now
+	n := newRecordingNames(t)
+	x, err := b.security.policyExpr(c.Expr, t, n, b.Exprs.literals)
+	if err != nil {
+		return nil, WithoutPosition(err)
+	}
+	out := &catalog.StoredExpr{Text: strings.TrimSpace(c.Text)}
+	if !expr.HasSubquery(x) {
+		out.Expr, err = EncodeStoredExpr(x)
+		return out, err
+	}
+	n = newRecordingNames(t).recordRegclassLiterals(b.Config.Catalog)
+	if x, err = b.security.policyExpr(c.Expr, t, n, expr.NewLiteralParser(b.views.storedTextFormat())); err != nil {
+		return nil, WithoutPosition(err)
+	}
+	used := map[int]bool{}
+	expr.Columns(x, used)
+	n.tables[0].Used = slices.Sorted(maps.Keys(used))
+	out.Names = n.tables
+	out.Parts, out.Uses, err = n.splitText(b.Context, c.Text, c.Position()-1)
+	return out, err
+}
+
+// BindDefiningQuery binds the query of CREATE VIEW, CREATE MATERIALIZED VIEW or CREATE TABLE AS and returns its
+// columns, renamed according to names. If t is a view, it also stores the query in t.View.
+func (b *Binder) BindDefiningQuery(t *catalog.Table, s *ast.Select, text string, offset int, names []ast.Ident) ([]session.Column, error) {
+	n := newRecordingNames(t).recordRegclassLiterals(b.Config.Catalog)
+	define := b.bindViewDefinition
+	if t.View == nil && s.With != nil && slices.ContainsFunc(s.With.Tables, changesData) {
+		define = b.describeOnly
+	}
+	q, err := define(s, n)
+	if err != nil {
+		return nil, err
+	}
+	for i, name := range names[:min(len(names), len(q.columns))] {
+		q.columns[i].Name = name.Name
+	}
+	v := t.View
+	if v == nil {
+		return q.columns, nil
+	}
+	v.Names = n.tables
+	if f := b.Config.Format; f != nil {
+		v.DateOrder, v.IntervalStyle = f.DateOrder, f.IntervalStyle
+		if f.Location != nil {
+			v.Zone = f.Location.String()
+		}
+	}
+	if v.Text, v.Uses, err = n.splitText(b.Context, text, offset); err != nil {
+		return nil, err
+	}
+	if slices.ContainsFunc(n.edits, func(e textEdit) bool { return e.star != nil }) {
+		err = b.checkStars(v)
+	}
+	return q.columns, err
+}
+
+// checkStars rejects a view whose query no longer binds after each * is replaced by column names. This happens, for
+// example, if two columns have the same name.
+func (b *Binder) checkStars(v *catalog.View) error {
+	again := New(b.Context, b.Config)
+	stmt, err := again.views.parse(v.Query(b.Config.Catalog, expr.QuoteIdent))
+	if s, ok := stmt.(*ast.Select); ok && err == nil {
+		_, err = again.bindViewDefinition(s, &storedNames{tables: v.Names})
+	}
+	if e := pgerror.As(err); e != nil && (e.Code == pgerror.SyntaxError || e.Code == pgerror.AmbiguousColumn) {
+		return errStar()
+	}
+	return WithoutPosition(err)
+}
+
+// describeOnly binds a data-modifying query only to determine its result columns. It adds nothing to the plan
+// except the required schema privileges.
+func (b *Binder) describeOnly(s *ast.Select, _ *storedNames) (boundQuery, error) {
+	apart := New(b.Context, b.Config)
+	q, err := apart.queries.query(s, nil, nil)
+	b.Privileges.requireSchemasOf(apart.Privileges.required)
+	return q, err
+}
+
+// bindViewDefinition binds the query of a view that is being created. The creator needs USAGE on the schemas that
+// the query names, but no privileges on the tables that it reads.
+func (b *Binder) bindViewDefinition(s *ast.Select, n *storedNames) (boundQuery, error) {
+	defer b.builder.optimizer.TruncateSubqueries(b.builder.optimizer.SubqueryCount()) // the query runs when the view is read, not now
+	defer b.views.enterStoredText(n, b.Exprs.literals)()
+	b.Exprs.params = b.Config.paramTypes() // a prepared query may have parameters
+	restore := b.Privileges.setAside()
+	q, err := b.queries.query(s, nil, nil)
+	required := restore()
+	if err != nil {
+		return q, err
+	}
+	if len(b.Exprs.params.Types()) > len(b.Config.Params) {
+		return q, pgerror.New(pgerror.UndefinedParameter, "there is no parameter $1")
+	}
+	n.noteColumns(required)
+	b.Privileges.requireSchemasOf(required)
+	return q, nil
+}
+
+// UpdatableViewColumns returns the indexes of the updatable columns of a new view. If the view is not updatable,
+// the error explains why.
+func (b *Binder) UpdatableViewColumns(v *catalog.Table) ([]int, error) {
+	defer b.Privileges.setAside()()
+	defer b.builder.optimizer.TruncateSubqueries(b.builder.optimizer.SubqueryCount())
+	w, err := b.dml.resolveUpdatableView(v, &ast.Table{Name: ast.TableName{Name: v.Name}}, "insert into", func(t *catalog.Table) logical.ColumnID { return 0 })
+	if err != nil {
+		return nil, err
+	}
+	var list []int
+	for i, c := range w.views[0].columns {
+		if c >= 0 && !v.Columns[i].Hidden {
+			list = append(list, i)
+		}
+	}
+	return list, nil
+}

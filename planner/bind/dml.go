@@ -1,0 +1,105 @@
+package bind
+
+import (
+	"context"
+
+	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/datum"
+	"github.com/ssmr/ssmr/internal/expr"
+	"github.com/ssmr/ssmr/internal/privilege"
+	"github.com/ssmr/ssmr/internal/session"
+	"github.com/ssmr/ssmr/planner/ast"
+	"github.com/ssmr/ssmr/planner/optimize"
+	"github.com/ssmr/ssmr/planner/plan"
+)
+
+// dmlBinder binds SELECT, INSERT, UPDATE, DELETE, MERGE, MOVE and COPY FROM statements to plans. The stages of
+// those plans are filled in later, by the planBuilder.
+type dmlBinder struct {
+	ctx        context.Context
+	config     *Config
+	budget     *Budget
+	names      *Resolver
+	privileges *Privileges
+	exprs      *ExprBinder
+	columns    *columnBinder
+	subqueries *subqueryBinder
+	queries    *queryBinder
+	ctes       *cteBinder
+	views      *viewBinder
+	security   *rowSecurityBinder
+	builder    *planBuilder
+	optimizer  *optimize.Planner
+
+	// hasCheckOption is true if the view being written through, or a view above it, has a CHECK OPTION.
+	hasCheckOption bool
+}
+
+// selectStatement binds a top-level SELECT or VALUES statement.
+func (b *dmlBinder) selectStatement(s *ast.Select) (*plan.Plan, error) {
+	sel, err := b.queries.buildSelect(s, nil)
+	if err == nil {
+		err = resolveItems(sel, nil)
+	}
+	if err != nil {
+		return nil, err
+	}
+	q, root := sel.query(), &plan.Query{}
+	if b.config.Cursor {
+		root.Positions = sel.addCursorKeys(q.logical)
+	}
+	b.builder.deferPlanning(&root.Stage, q.logical)
+	return &plan.Plan{Tag: "SELECT", Columns: q.columns, ReadOnly: !b.ctes.hasModifying, Cacheable: true, Root: root}, nil
+}
+
+// returning binds a RETURNING list. The returned columns are nil if the list is empty.
+func (b *dmlBinder) returning(list []ast.SelectItem, sc *Scope) ([]session.Column, []expr.Expr, error) {
+	if len(list) == 0 {
+		return nil, nil, nil
+	}
+	p := &ClauseContext{Name: "RETURNING", Scope: sc}
+	var items []outputColumn
+	for _, it := range list {
+		columns, expanded, err := b.exprs.expandStar(it.Expr, p)
+		if err != nil {
+			return nil, nil, err
+		}
+		if expanded {
+			items = append(items, columns...)
+			continue
+		}
+		bound, err := b.queries.item(it, p)
+		if err != nil {
+			return nil, nil, err
+		}
+		if bound.x, err = expr.ResolveUnknown(bound.x); err != nil {
+			return nil, nil, At(err, it)
+		}
+		items = append(items, bound)
+	}
+	project := make([]expr.Expr, len(items))
+	for i := range items {
+		project[i] = items[i].x
+	}
+	return resultColumns(items), project, nil
+}
+
+// defaultOf returns the default expression of a column. It returns nil for a serial column, whose value comes from
+// a sequence.
+func (b *dmlBinder) defaultOf(c *catalog.Column) (expr.Expr, error) {
+	value := b.config.Catalog.DefaultOf(c)
+	switch {
+	case c.Serial:
+		return nil, nil
+	case value == nil:
+		return expr.NewConst(datum.Null, c.Type), nil
+	}
+	return expr.Decode(value.Expr)
+}
+
+// requireSequencePrivilege records the privilege needed to use a serial column's default, which calls nextval.
+func (b *dmlBinder) requireSequencePrivilege(c *catalog.Column) {
+	if c.Serial && !c.Identity && c.Sequence != 0 {
+		b.privileges.Require(catalog.RequiredPrivilege{OID: c.Sequence, Class: catalog.SequenceClass, Rights: privilege.Usage | privilege.Update, Any: true})
+	}
+}

@@ -1,0 +1,193 @@
+package bind
+
+import (
+	"context"
+	"slices"
+
+	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/expr"
+	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/planner/logical"
+	"github.com/ssmr/ssmr/planner/optimize"
+	"github.com/ssmr/ssmr/planner/plan"
+)
+
+// planBuilder holds the work that must wait until the whole statement is bound and all types are known: optimizing
+// the queries, folding constants and encoding the pushed-down expressions.
+type planBuilder struct {
+	ctx    context.Context
+	budget *Budget
+
+	// optimizer plans the queries. It also collects the plan's pushed-down expressions.
+	optimizer      optimize.Planner
+	folder         expr.ConstantFolder
+	pendingQueries []pendingQuery
+	// Hidden parameters are numbered after the client's parameters, of which there are clientParams.
+	clientParams     int
+	hiddenParams     []plan.HiddenParam
+	hiddenParamIndex expr.PositionMap
+}
+
+// pendingQuery is a bound query that awaits optimization, with the location at which to store its plan stage.
+type pendingQuery struct {
+	query *logical.Select
+	stage *plan.Stage
+}
+
+// deferPlanning queues q for optimization after the whole statement is bound. The result is stored in *stage.
+func (b *planBuilder) deferPlanning(stage *plan.Stage, q *logical.Select) {
+	b.pendingQueries = append(b.pendingQueries, pendingQuery{q, stage})
+}
+
+// registerPushdown queues a pushed-down expression to be encoded after the statement is planned.
+func (b *planBuilder) registerPushdown(p *plan.PushdownExpr) {
+	b.optimizer.Programs = append(b.optimizer.Programs, p)
+}
+
+// build completes the stages and expressions of p. clientParams is the number of the client's parameters.
+func (b *planBuilder) build(p *plan.Plan, clientParams int) error {
+	b.clientParams = clientParams
+	for _, q := range b.pendingQueries {
+		var err error
+		if *q.stage, err = b.optimizer.Query(q.query); err != nil {
+			return err
+		}
+	}
+	queried := p
+	if e, ok := p.Root.(*plan.Explain); ok {
+		queried = e.Plan
+	}
+	if err := b.optimizer.Finish(queried); err != nil {
+		return err
+	}
+	queried.SetReadsGlobalIndex()
+	p.LocksRows, p.ReadsGlobalIndex = p.ExecutedPlan().LocksRows, p.ExecutedPlan().ReadsGlobalIndex
+	if len(b.optimizer.Programs) > 0 && b.ctx.Err() != nil { // cancellation may have cut the optimizer's search short
+		return context.Cause(b.ctx)
+	}
+	if err := b.fold(queried); err != nil {
+		return err
+	}
+	p.ConstantBytes = b.budget.constantBytes + b.folder.AllocatedBytes
+	// Iterate backward: the pushed-down expressions of subqueries follow those of their outer queries, but their
+	// hidden parameters must be computed first.
+	for _, prog := range slices.Backward(b.optimizer.Programs) {
+		if err := b.preparePushdown(prog); err != nil {
+			return err
+		}
+	}
+	b.hiddenParams = append(b.hiddenParams, b.optimizer.NumberOuterParams(queried, b.clientParams+len(b.hiddenParams))...)
+	for _, prog := range b.optimizer.Programs {
+		if err := b.encodePushdown(prog); err != nil {
+			return err
+		}
+	}
+	p.Hidden, p.ExpansionBytes = b.hiddenParams, b.budget.extraBytes/2 // about half is garbage once planning ends
+	if e, ok := p.Root.(*plan.Explain); ok {
+		e.Plan.Hidden, e.Plan.Estimates = p.Hidden, b.optimizer.Estimates
+		p.Subqueries, p.Shared = e.Plan.Subqueries, e.Plan.Shared // hidden parameters may refer to them
+	}
+	return nil
+}
+
+// maxPushdownSize limits the expr.Size of a pushed-down expression. It corresponds to 128 MB of constants, twice
+// the maximum statement length. The limit is needed because a constant that is compared with every element of a
+// list is sent once per element.
+const maxPushdownSize = 2 << 20
+
+// preparePushdown makes p executable by partitions. It folds constants and replaces session-dependent
+// subexpressions with hidden parameters.
+func (b *planBuilder) preparePushdown(p *plan.PushdownExpr) error {
+	fold := func(e expr.Expr) (expr.Expr, error) {
+		if expr.Size(e) > maxPushdownSize {
+			return nil, pgerror.New("54001", "statement is too complex").WithHint("The statement repeats long constants too often.")
+		}
+		if err := b.budget.reserveNodes(expr.Size(e)); err != nil {
+			return nil, err
+		}
+		return b.folder.Fold(e)
+	}
+	if err := b.eachExpr(&p.PushdownExpr, fold); err != nil {
+		return err
+	}
+	if err := b.eachExpr(&p.PushdownExpr, b.extractHiddenParams); err != nil {
+		return err
+	}
+	return b.eachExpr(&p.PushdownExpr, func(e expr.Expr) (expr.Expr, error) {
+		p.UsesParams = p.UsesParams || expr.HasParams(e)
+		p.Volatile = p.Volatile || expr.VolatilityOf(e) == expr.Volatile
+		return e, nil
+	})
+}
+
+// encodePushdown serializes p. Its parameters must already have their final numbers.
+func (b *planBuilder) encodePushdown(p *plan.PushdownExpr) error {
+	if encoded := command.EncodePushdownExprContext(b.ctx, &p.PushdownExpr); len(encoded) > 0 {
+		p.Encoded = encoded
+	}
+	return b.budget.Interrupted()
+}
+
+func (b *planBuilder) extractHiddenParams(e expr.Expr) (expr.Expr, error) {
+	e, err := expr.ParameterizeSession(b.ctx, e, func(part expr.Expr) (expr.Expr, error) {
+		i, known := b.hiddenParamIndex.Find(part)
+		if !known {
+			i = len(b.hiddenParams)
+			b.hiddenParams = append(b.hiddenParams, plan.HiddenParam{Expr: part, Type: part.Type()})
+			b.hiddenParamIndex.Add(part, i)
+		}
+		return expr.NewParam(b.clientParams+i, part.Type()), b.budget.Interrupted()
+	})
+	if err == nil && expr.HasSubquery(e) {
+		err = pgerror.NotSupported("a subquery that depends on the row, in a statement that changes data")
+	}
+	return e, err
+}
+
+// eachExpr replaces every expression in p with the result of change. It copies the slices first, because stages on
+// the coordinator may share them.
+func (b *planBuilder) eachExpr(p *command.PushdownExpr, change func(expr.Expr) (expr.Expr, error)) error {
+	var err error
+	one := func(e *expr.Expr) {
+		if *e == nil || err != nil {
+			return
+		}
+		if err = b.budget.Interrupted(); err == nil {
+			*e, err = change(*e)
+		}
+	}
+	many := func(list *[]expr.Expr) {
+		*list = append([]expr.Expr(nil), *list...)
+		for i := range *list {
+			one(&(*list)[i])
+		}
+	}
+	one(&p.Filter)
+	p.Set = append([]command.Assignment(nil), p.Set...)
+	for i := range p.Set {
+		one(&p.Set[i].Value)
+	}
+	one(&p.ConflictFilter)
+	p.Checks = append([]command.RowCheck(nil), p.Checks...)
+	for i := range p.Checks {
+		one(&p.Checks[i].Cond)
+	}
+	p.Joins = append([]command.Join(nil), p.Joins...)
+	for i := range p.Joins {
+		j := &p.Joins[i]
+		one(&j.Filter)
+		many(&j.Left)
+		many(&j.Right)
+		one(&j.Cond)
+		one(&j.Where)
+	}
+	many(&p.Project)
+	many(&p.GroupBy)
+	p.Aggregates = append([]*expr.Aggregate(nil), p.Aggregates...)
+	for i, a := range p.Aggregates {
+		list := a.Exprs()
+		many(&list)
+		p.Aggregates[i] = a.WithExprs(list)
+	}
+	return err
+}

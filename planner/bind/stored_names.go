@@ -1,0 +1,261 @@
+package bind
+
+import (
+	"context"
+	"slices"
+	"strings"
+
+	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/datum"
+	"github.com/ssmr/ssmr/internal/expr"
+	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/internal/privilege"
+	"github.com/ssmr/ssmr/planner/ast"
+	"github.com/ssmr/ssmr/planner/dialect/lexer"
+)
+
+// storedNames pins the meaning of the names in a view query or row security condition. When the object is defined,
+// recording is true, and names are looked up in the catalog and recorded. When the stored text is bound later,
+// names resolve to the recorded tables.
+type storedNames struct {
+	recording bool
+	// withinRecording is true if the text belongs to a view or policy that is read by a definition being recorded.
+	// That definition does not depend on the columns that this text reads, so they must not count as its own
+	// requirements.
+	withinRecording bool
+	tables          []catalog.ReferencedTable // see catalog.StoredExpr.Names
+	edits           []textEdit                // changes to apply to the text before it is stored
+	// onLiteral, if not nil, is called with the value and type that each string literal is parsed as.
+	onLiteral func(*ast.Literal, datum.Datum, datum.Type)
+}
+
+// newRecordingNames returns a storedNames that records the names in a new view t, or in a new row security
+// condition on table t.
+func newRecordingNames(t *catalog.Table) *storedNames {
+	return &storedNames{recording: true, tables: []catalog.ReferencedTable{newNamedTable(t.Name, t)}}
+}
+
+func newNamedTable(name string, t *catalog.Table) catalog.ReferencedTable {
+	n := catalog.ReferencedTable{Name: name, Table: t.OID, Columns: make([]string, len(t.Columns))}
+	for i := range t.Columns {
+		n.Columns[i] = t.Columns[i].Name
+	}
+	return n
+}
+
+func (n *storedNames) lookup(r *Resolver, name ast.TableName) (ResolvedRelation, error) {
+	at := slices.IndexFunc(n.tables[1:], func(t catalog.ReferencedTable) bool { return t.Name == name.String() })
+	if at >= 0 {
+		return ResolvedRelation{Table: r.config.Catalog.TableByOID(n.tables[1+at].Table)}, nil
+	}
+	if !n.recording && name.Schema == "" {
+		return r.systemRelation(name)
+	}
+	found, err := r.search(name)
+	switch {
+	case err != nil || found.Table == nil:
+		return found, err
+	case !n.recording:
+		return ResolvedRelation{}, undefinedTableError(name)
+	}
+	n.tables = append(n.tables, newNamedTable(name.String(), found.Table))
+	return found, nil
+}
+
+// systemRelation resolves an unqualified name in a stored query that is not one of the query's recorded tables.
+// Sequences are always qualified in stored queries, so the name must be a system relation. Other objects in the
+// search path are ignored, because the role that runs the query could have created them to change its meaning.
+func (r *Resolver) systemRelation(name ast.TableName) (ResolvedRelation, error) {
+	for _, schema := range slices.Concat([]object.OID{catalog.CatalogSchema}, r.SearchPath(), []object.OID{catalog.InformationSchema, catalog.ServerSchema}) {
+		if t := r.Find(catalog.QualifiedName{Schema: schema, Name: name.Name}); t.Virtual != nil && t.Sequence == nil {
+			return t, nil
+		}
+	}
+	return ResolvedRelation{}, undefinedTableError(name)
+}
+
+// restoreNames gives r and its columns the names that they had when the text was stored. It removes columns that
+// were added since.
+func (n *storedNames) restoreNames(r *scopeRelation, t *catalog.Table, name ast.TableName) {
+	if n.recording {
+		return
+	}
+	if r.originalName == "" {
+		r.name = name.Name
+		if name.Schema != "" {
+			r.schema = name.Schema
+		}
+	}
+	at := slices.IndexFunc(n.tables, func(named catalog.ReferencedTable) bool { return named.Table == t.OID })
+	r.columns = slices.DeleteFunc(r.columns, func(c scopeColumn) bool { return int(c.attr) > len(n.tables[at].Columns) })
+	for i := range r.columns {
+		if c := &r.columns[i]; c.attr > 0 {
+			c.name = n.tables[at].Columns[c.attr-1]
+		}
+	}
+}
+
+// noteColumns records which columns the stored text reads. It derives them from the SELECT privileges that binding
+// required.
+func (n *storedNames) noteColumns(needs []catalog.RequiredPrivilege) {
+	for i := range n.tables {
+		for _, need := range needs {
+			if need.View == 0 && need.Class == catalog.TableClass && need.OID == n.tables[i].Table && need.Rights == privilege.Select {
+				n.tables[i].Used = slices.DeleteFunc(slices.Clone(need.Columns), func(c int) bool { return c < 0 }) // system columns cannot change
+			}
+		}
+	}
+}
+
+// textEdit is a place in a view's query that is not stored verbatim: an object name, which is stored as a
+// reference, or a *, which is expanded.
+type textEdit struct {
+	at   int // 1-based character position
+	use  catalog.NameReference
+	star []string // the columns that a * expands to; nil for an object name
+}
+
+// noteUse records a reference to a table in the text.
+func (n *storedNames) noteUse(e *ast.Table) {
+	if n == nil || !n.recording {
+		return
+	}
+	n.noteFrom(e, catalog.NameReference{Name: slices.IndexFunc(n.tables[1:], func(t catalog.ReferencedTable) bool { return t.Name == e.Name.String() }) + 1})
+}
+
+// noteFrom records a reference to a table or sequence in FROM.
+func (n *storedNames) noteFrom(e *ast.Table, u catalog.NameReference) {
+	if n == nil || !n.recording {
+		return
+	}
+	if e.Alias == "" {
+		u.Alias = expr.QuoteIdent(e.Name.Name)
+	}
+	n.edits = append(n.edits, textEdit{at: e.Name.Position(), use: u})
+}
+
+// noteName records a reference to a user-defined type or an extension's function.
+func (n *storedNames) noteName(at ast.Node, u catalog.NameReference) {
+	if n != nil && n.recording {
+		n.edits = append(n.edits, textEdit{at: at.Position(), use: u})
+	}
+}
+
+// recordRegclassLiterals makes n record the regclass literals that name a table, view or sequence.
+func (n *storedNames) recordRegclassLiterals(snap *catalog.Snapshot) *storedNames {
+	n.onLiteral = func(l *ast.Literal, v datum.Datum, typ datum.Type) {
+		if !typ.Is(datum.RegClass) {
+			return
+		}
+		if _, ok := snap.RelationName(object.OID(v.Int())); ok {
+			n.noteName(l, catalog.NameReference{Class: object.OID(v.Int())})
+		}
+	}
+	return n
+}
+
+// notePrimaryKeyDependency records that the query is valid only as long as t keeps its primary key.
+func (n *storedNames) notePrimaryKeyDependency(t *catalog.Table) {
+	for i := 1; n != nil && n.recording && i < len(n.tables); i++ {
+		n.tables[i].GroupedByKey = n.tables[i].GroupedByKey || n.tables[i].Table == t.OID
+	}
+}
+
+// noteStar records the columns that a * expands to.
+func (n *storedNames) noteStar(ref *ast.ColumnRef, items []outputColumn, in []*scopeRelation) {
+	if n == nil || !n.recording {
+		return
+	}
+	names := make([]string, len(items))
+	for i := range items {
+		if names[i] = expr.QuoteIdent(items[i].name); in[i].name != "" {
+			names[i] = expr.QuoteIdent(in[i].name) + "." + names[i]
+		}
+	}
+	n.edits = append(n.edits, textEdit{at: ref.Position(), star: names})
+}
+
+// splitText splits the text of a view or a policy at the names that it uses, and expands its stars. The text begins offset
+// characters into the statement.
+//
+// pg_dump copies the result into a script that a superuser runs, so no part of a comment or a literal may become SQL.
+// Therefore only whole tokens are replaced, and a replacement never touches a neighbouring word or literal.
+func (n *storedNames) splitText(ctx context.Context, text string, offset int) (parts []string, uses []catalog.NameReference, err error) {
+	tokens, err := lexer.Tokens(ctx, text)
+	if err != nil {
+		return nil, nil, WithoutPosition(err)
+	}
+	source := tokenized{text, tokens}
+	slices.SortStableFunc(n.edits, func(a, b textEdit) int { return a.at - b.at })
+	edits := n.edits
+	var part strings.Builder
+	done, separate := int32(0), false // separate: a word must not follow the previous token directly
+	for i := 0; i < len(tokens); i++ {
+		first := tokens[i]
+		part.WriteString(text[done:first.Start])
+		at := offset + int(first.Char)
+		for len(edits) > 0 && edits[0].at < at { // an expression can be bound twice
+			edits = edits[1:]
+		}
+		edited := len(edits) > 0 && edits[0].at == at
+		if i > 0 && first.Start == done && (separate && !first.IsPunctuation() || edited && !tokens[i-1].IsPunctuation()) {
+			part.WriteByte(' ')
+		}
+		switch {
+		case !edited:
+			part.WriteString(source.at(i))
+		case edits[0].star == nil:
+			use := edits[0].use
+			for first.Kind != lexer.KindString && source.at(i+1) == "." && i+2 < len(tokens) {
+				i += 2
+			}
+			use.Text = text[first.Start:tokens[i].End]
+			parts, uses = append(parts, part.String()), append(uses, use)
+			part.Reset()
+		case strings.EqualFold(source.at(i), "TABLE"):
+			part.WriteString("SELECT " + strings.Join(edits[0].star, ", ") + " FROM")
+		default:
+			closing := "" // the parentheses of (t).* stay around the first column
+			for ; i < len(tokens) && source.at(i) != "*"; i++ {
+				if source.at(i) == ")" {
+					closing += ")"
+				}
+			}
+			columns := slices.Clone(edits[0].star)
+			if i == len(tokens) || len(columns) == 0 && closing != "" {
+				return nil, nil, errStar()
+			}
+			if len(columns) > 0 {
+				columns[0] += closing
+			}
+			part.WriteString(strings.Join(columns, ", "))
+		}
+		// psql would replace :name in the slice a[1:name] with the value of its variable.
+		done, separate = tokens[i].End, edited || source.at(i) == ":" && !source.isNumber(i+1)
+	}
+	return append(parts, part.String()+text[done:]), uses, nil
+}
+
+func errStar() error {
+	return pgerror.NotSupported("this * in a view").WithHint("List the columns explicitly.")
+}
+
+// tokenized is a text with its tokens.
+type tokenized struct {
+	text   string
+	tokens []lexer.Token
+}
+
+// at returns token i as it was written, or "" if there is none.
+func (t tokenized) at(i int) string {
+	if i >= len(t.tokens) {
+		return ""
+	}
+	return t.text[t.tokens[i].Start:t.tokens[i].End]
+}
+
+func (t tokenized) isNumber(i int) bool {
+	s := t.at(i)
+	return s != "" && s[0] >= '0' && s[0] <= '9'
+}
