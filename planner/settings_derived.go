@@ -39,6 +39,9 @@ func (ss *sessionSettings) derive(names datum.CatalogNames, x *execute.Settings)
 		ByteaEscape:   get("bytea_output") == "escape",
 		Names:         names,
 	}
+	if old := ss.derived.format; old != nil {
+		f.Now = old.Now // the rest of the running statement may parse 'now'
+	}
 	if digits := number("extra_float_digits"); digits <= 0 {
 		f.RoundFloats, f.ExtraFloatDigits = true, int(digits)
 	}
