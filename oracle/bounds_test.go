@@ -3,15 +3,13 @@ package oracle
 import (
 	"encoding/binary"
 	"fmt"
-	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/datum"
-	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/oracle/state"
 )
 
 func wantLimit(t *testing.T, what string, err error) {
@@ -53,28 +51,6 @@ func TestLargeChangesAreRefused(t *testing.T) {
 	}
 }
 
-// A change to many roles copies the list of all roles only once.
-func TestManyRolesChangeInLinearWork(t *testing.T) {
-	const n = 2000
-	var change catalog.RoleChange
-	for i := range n {
-		change.Set = append(change.Set, catalog.Role{Name: fmt.Sprint("r", n-i)})
-	}
-	st := newState()
-	var answer schemaChangeResult
-	if made := testing.AllocsPerRun(1, func() {
-		st = newState()
-		answer = (&applyContext{state: &st}).changeRoles(&changeRoles{Change: change})
-	}); made > 3*n || answer.request.Err != nil {
-		t.Errorf("%v allocations, %v", made, answer.request.Err)
-	}
-	for _, r := range change.Set {
-		if st.snapshot().Role(r.Name) == nil {
-			t.Fatalf("role %s is not found", r.Name)
-		}
-	}
-}
-
 // A node with a recent catalog version receives only a delta, not the full catalog.
 func TestRefreshBringsTheDifference(t *testing.T) {
 	o := startOracle(t)
@@ -85,22 +61,8 @@ func TestRefreshBringsTheDifference(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if d, err := decodeDelta(b); err != nil || d.Full || d.Base != has.Version || len(d.Tables) != 1 || d.Tables[0].ID != made.ID {
+	if d, err := state.DecodeDelta(b); err != nil || d.Full || d.Base != has.Version || len(d.Tables) != 1 || d.Tables[0].ID != made.ID {
 		t.Errorf("%s, %v", b, err)
-	}
-}
-
-// Commands that are short but expensive to apply get a high cost estimate, so that they are not batched into one
-// log entry.
-func TestShortCommandsAreEstimated(t *testing.T) {
-	m := NewMachine(nil)
-	m.st.jobs[1] = &schemaJob{Table: &catalog.Table{OID: 1}}
-	m.st.sizes[1] = 300 << 10
-	ids := slices.Repeat([]object.ID{object.NewID(1, []byte{1})}, 512)
-	for _, c := range []logCommand{&finishBatch{outcomes: make([]moveOutcome, 512)}, &beginReleases{ids: ids}, &advanceJob{Job: 1}} {
-		if cost := m.Estimate(c.append(nil)); cost < 3*time.Millisecond {
-			t.Errorf("%T costs %v", c, cost)
-		}
 	}
 }
 
@@ -116,11 +78,11 @@ func TestManySequencesAreRefused(t *testing.T) {
 		table, _, err := o.cache.CreateTable(o.ctx(), spec)
 		return table, err
 	}
-	_, err := create("wide", maxNewSequences+1)
+	_, err := create("wide", state.MaxNewSequences+1)
 	wantLimit(t, "serial columns", err)
 	var refs []catalog.TableRef
-	for i := range maxDroppedSequences/maxNewSequences + 1 {
-		table, err := create(fmt.Sprint("t", i), maxNewSequences)
+	for i := range state.MaxDroppedSequences/state.MaxNewSequences + 1 {
+		table, err := create(fmt.Sprint("t", i), state.MaxNewSequences)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -9,11 +9,14 @@ import (
 	"time"
 
 	"github.com/ssmr/ssmr/internal/backoff"
+	"github.com/ssmr/ssmr/internal/broadcast"
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/oracle/codec"
 	"github.com/ssmr/ssmr/oracle/locationcache"
+	"github.com/ssmr/ssmr/oracle/state"
 )
 
 const (
@@ -67,12 +70,12 @@ type Cache struct {
 
 	locations      *locationcache.Cache
 	snapshot       atomic.Pointer[catalog.Snapshot]
-	snapshotMu     sync.Mutex // held while replacing the catalog snapshot
-	catalogChanged broadcast  // signalled when the catalog snapshot is replaced
+	snapshotMu     sync.Mutex       // held while replacing the catalog snapshot
+	catalogChanged broadcast.Signal // signalled when the catalog snapshot is replaced
 
 	locateBatcher  requestBatcher[object.ID, locateResult]
 	confirmBatcher requestBatcher[object.ID, locateResult]
-	assignBatcher  requestBatcher[catalog.LocationAssignment, assignResult]
+	assignBatcher  requestBatcher[catalog.LocationAssignment, state.AssignResult]
 	refreshBatcher requestBatcher[struct{}, struct{}]
 	releases       releaseQueue
 	sequences      sequenceCache
@@ -101,8 +104,7 @@ func NewCache(cfg CacheConfig, client *Client) (*Cache, error) {
 	c.ctx, c.stop = context.WithCancel(context.Background())
 	c.locations = locationcache.New(c.cfg.Bytes)
 	c.sequences.holder = newHolderID()
-	st := newState()
-	c.snapshot.Store(st.snapshot())
+	c.snapshot.Store(state.InitialCatalog())
 	c.lastContact.Store(monotonicNow())
 	c.locateBatcher = requestBatcher[object.ID, locateResult]{
 		ctx: c.ctx, maxItems: maxItemsPerCall, parallel: maxConcurrentCalls, maxQueued: maxQueuedItems,
@@ -116,7 +118,7 @@ func NewCache(cfg CacheConfig, client *Client) (*Cache, error) {
 			return c.fetchLocations(ctx, ids, true)
 		},
 	}
-	c.assignBatcher = requestBatcher[catalog.LocationAssignment, assignResult]{
+	c.assignBatcher = requestBatcher[catalog.LocationAssignment, state.AssignResult]{
 		ctx: c.ctx, maxItems: maxItemsPerCall, parallel: maxConcurrentCalls, maxQueued: maxQueuedItems, call: c.sendAssignments,
 	}
 	c.refreshBatcher = requestBatcher[struct{}, struct{}]{
@@ -215,7 +217,7 @@ func (c *Cache) fetchLocations(ctx context.Context, ids []object.ID, confirm boo
 		return nil, err
 	}
 	if len(a.locations) != len(ids) {
-		return nil, errMalformed
+		return nil, codec.ErrMalformed
 	}
 	answers := make([]locateResult, len(ids))
 	for i, l := range a.locations {
@@ -246,13 +248,13 @@ func (c *Cache) Assign(ctx context.Context, assignments []catalog.LocationAssign
 	}
 	locations := make([]object.Location, len(asked))
 	for i, a := range asked {
-		if a.disallowed {
+		if a.Disallowed {
 			return nil, pgerror.New(pgerror.SerializationFailure, "partition %d no longer accepts objects of the table", assignments[i].Partition)
 		}
-		if a.location.Partition == 0 {
+		if a.Location.Partition == 0 {
 			return nil, pgerror.New(pgerror.SerializationFailure, "could not assign a location because the table is being changed or was dropped")
 		}
-		locations[i] = a.location
+		locations[i] = a.Location
 	}
 	return expandResults(locations, of, nil)
 }
@@ -273,7 +275,7 @@ func (c *Cache) Assigned(assignments []catalog.LocationAssignment, version objec
 // largeStatement is the number of assignments above which a statement is treated as a bulk load.
 const largeStatement = 32
 
-func (c *Cache) sendAssignments(ctx context.Context, items []catalog.LocationAssignment) ([]assignResult, error) {
+func (c *Cache) sendAssignments(ctx context.Context, items []catalog.LocationAssignment) ([]state.AssignResult, error) {
 	b, err := c.client.call(ctx, methodAssign, appendAssignRequest(nil, items))
 	if err != nil {
 		return nil, err
@@ -283,11 +285,11 @@ func (c *Cache) sendAssignments(ctx context.Context, items []catalog.LocationAss
 		return nil, err
 	}
 	if len(answers) != len(items) {
-		return nil, errMalformed
+		return nil, codec.ErrMalformed
 	}
 	for i, a := range answers {
-		if a.location.Version != 0 {
-			c.locations.Learn(items[i].ID, a.location, false, locationcache.AdmitAlways)
+		if a.Location.Version != 0 {
+			c.locations.Learn(items[i].ID, a.Location, false, locationcache.AdmitAlways)
 		}
 	}
 	return answers, nil
@@ -307,7 +309,7 @@ func (c *Cache) Learn(redirects []command.Redirect) {
 // applyUpdates applies location updates from the oracle's stream. A moved object of a static table is added to the
 // cache, because it is an exception to hash placement. For other tables, only locations that are already cached are
 // updated.
-func (c *Cache) applyUpdates(updates []LocationUpdate) {
+func (c *Cache) applyUpdates(updates []state.LocationUpdate) {
 	c.updates.Add(int64(len(updates)))
 	snap := c.Catalog()
 	for _, u := range updates {
@@ -351,7 +353,7 @@ func (c *Cache) History(ctx context.Context, id object.ID) ([]catalog.PlacementE
 	if err != nil {
 		return nil, err
 	}
-	return decodePlacements(b)
+	return codec.DecodePlacements(b)
 }
 
 // Places returns the current placement for each directory id, which identifies an object or a placement group. The
@@ -360,13 +362,13 @@ func (c *Cache) Places(ctx context.Context, entries []object.ID) ([]catalog.Plac
 	if len(entries) == 0 {
 		return nil, nil
 	}
-	b, err := c.client.call(ctx, methodPlaces, appendIDs(nil, entries))
+	b, err := c.client.call(ctx, methodPlaces, codec.AppendIDs(nil, entries))
 	if err != nil {
 		return nil, err
 	}
-	places, err := decodePlacements(b)
+	places, err := codec.DecodePlacements(b)
 	if err == nil && len(places) != len(entries) {
-		err = errMalformed
+		err = codec.ErrMalformed
 	}
 	return places, err
 }

@@ -11,7 +11,9 @@ import (
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/oracle/codec"
 	"github.com/ssmr/ssmr/oracle/locationcache"
+	"github.com/ssmr/ssmr/oracle/state"
 )
 
 // Catalog returns the node's latest catalog snapshot. It never blocks and never returns nil.
@@ -19,7 +21,7 @@ func (c *Cache) Catalog() *catalog.Snapshot { return c.snapshot.Load() }
 
 // Changed returns a channel that is closed when the next catalog snapshot arrives. Callers use it to wait until a
 // table change is published.
-func (c *Cache) Changed() <-chan struct{} { return c.catalogChanged.wait() }
+func (c *Cache) Changed() <-chan struct{} { return c.catalogChanged.Wait() }
 
 // Refresh blocks until Catalog is at least as new as the oracle's catalog was at the time of the call.
 func (c *Cache) Refresh(ctx context.Context) error {
@@ -80,7 +82,7 @@ func (c *Cache) fetchCatalog(ctx context.Context, doubtful bool) error {
 	for {
 		req := binary.AppendUvarint(nil, c.Catalog().Version)
 		if doubtful {
-			req = appendBool(req, true)
+			req = codec.AppendBool(req, true)
 		}
 		b, err := c.client.call(ctx, methodCatalog, req)
 		if err != nil || len(b) == 0 {
@@ -99,7 +101,7 @@ func (c *Cache) fetchCatalog(ctx context.Context, doubtful bool) error {
 // It returns errCatalogGap if the delta is based on a different version; the next subscription then delivers the
 // full catalog.
 func (c *Cache) applyCatalogDelta(b []byte) error {
-	d, err := decodeDelta(b)
+	d, err := state.DecodeDelta(b)
 	if err != nil {
 		return err
 	}
@@ -112,19 +114,19 @@ func (c *Cache) applyCatalogDelta(b []byte) error {
 	if !d.Full && d.Base != old.Version {
 		return errCatalogGap
 	}
-	next, err := d.apply(old)
+	next, err := d.Apply(old)
 	if err != nil {
 		return err
 	}
 	c.snapshot.Store(next)
-	c.catalogChanged.wake()
+	c.catalogChanged.Wake()
 	return nil
 }
 
 // CreateTable creates a table and returns its descriptor once all partitions have it. created is false if the table
 // already existed and spec has IfNotExists set.
 func (c *Cache) CreateTable(ctx context.Context, spec catalog.TableSpec) (t *catalog.Table, created bool, err error) {
-	reply, err := c.changeCatalog(ctx, &schemaRequest{Create: &spec})
+	reply, err := c.changeCatalog(ctx, &state.SchemaRequest{Create: &spec})
 	if err != nil {
 		return nil, false, err
 	}
@@ -136,7 +138,7 @@ func (c *Cache) CreateTable(ctx context.Context, spec catalog.TableSpec) (t *cat
 
 // AlterTable replaces a table's descriptor.
 func (c *Cache) AlterTable(ctx context.Context, change catalog.TableChange) (*catalog.Table, error) {
-	reply, err := c.changeCatalog(ctx, &schemaRequest{Alter: &change})
+	reply, err := c.changeCatalog(ctx, &state.SchemaRequest{Alter: &change})
 	if err != nil {
 		return nil, err
 	}
@@ -148,55 +150,55 @@ func (c *Cache) AlterTable(ctx context.Context, change catalog.TableChange) (*ca
 
 // Drop atomically removes tables, schemas and definitions.
 func (c *Cache) Drop(ctx context.Context, drop catalog.DropRequest) error {
-	_, err := c.changeCatalog(ctx, &schemaRequest{Drop: &drop})
+	_, err := c.changeCatalog(ctx, &state.SchemaRequest{Drop: &drop})
 	return err
 }
 
 // TruncateTables atomically empties tables.
 func (c *Cache) TruncateTables(ctx context.Context, truncate catalog.TruncateRequest) error {
-	_, err := c.changeCatalog(ctx, &schemaRequest{Truncate: &truncate})
+	_, err := c.changeCatalog(ctx, &state.SchemaRequest{Truncate: &truncate})
 	return err
 }
 
 // ChangePolicy creates, replaces or drops a placement policy that is implemented by a plugin.
 func (c *Cache) ChangePolicy(ctx context.Context, change catalog.PlacementPolicyChange) error {
-	_, err := c.changeCatalog(ctx, &schemaRequest{Policy: &change})
+	_, err := c.changeCatalog(ctx, &state.SchemaRequest{Policy: &change})
 	return err
 }
 
 // ChangeRoles atomically creates, replaces and drops roles.
 func (c *Cache) ChangeRoles(ctx context.Context, change catalog.RoleChange) error {
-	_, err := c.changeCatalog(ctx, &schemaRequest{Roles: &change})
+	_, err := c.changeCatalog(ctx, &state.SchemaRequest{Roles: &change})
 	return err
 }
 
 // ChangeSchema creates a schema or replaces its descriptor.
 func (c *Cache) ChangeSchema(ctx context.Context, change catalog.SchemaChange) error {
-	_, err := c.changeCatalog(ctx, &schemaRequest{Schema: &change})
+	_, err := c.changeCatalog(ctx, &state.SchemaRequest{Schema: &change})
 	return err
 }
 
 // ChangeDefinitions atomically creates and replaces definitions, such as sequences and types.
 func (c *Cache) ChangeDefinitions(ctx context.Context, change catalog.DefinitionChange) error {
-	_, err := c.changeCatalog(ctx, &schemaRequest{Definitions: &change})
+	_, err := c.changeCatalog(ctx, &state.SchemaRequest{Definitions: &change})
 	return err
 }
 
 // ChangeEntries atomically replaces catalog entries (owners, privileges and comments).
 func (c *Cache) ChangeEntries(ctx context.Context, change catalog.EntryChange) error {
-	_, err := c.changeCatalog(ctx, &schemaRequest{Entries: &change})
+	_, err := c.changeCatalog(ctx, &state.SchemaRequest{Entries: &change})
 	return err
 }
 
 // ChangePartition replaces the limits of a partition.
 func (c *Cache) ChangePartition(ctx context.Context, change catalog.PartitionChange) error {
-	_, err := c.changeCatalog(ctx, &schemaRequest{Partition: &change})
+	_, err := c.changeCatalog(ctx, &state.SchemaRequest{Partition: &change})
 	return err
 }
 
 // changeCatalog submits a schema change and refreshes this node's catalog. It also refreshes after a rejected
 // change, which may have left new table versions in the catalog.
-func (c *Cache) changeCatalog(ctx context.Context, m *schemaRequest) (*schemaReply, error) {
+func (c *Cache) changeCatalog(ctx context.Context, m *state.SchemaRequest) (*schemaReply, error) {
 	reply, err := c.client.schema(ctx, m)
 	if err != nil {
 		if e := pgerror.As(err); e != nil && e.Code != pgerror.CannotConnectNow && e.Code != pgerror.StatementCompletionUnknown {
@@ -216,8 +218,8 @@ func (c *Cache) Move(ctx context.Context, request catalog.MoveRequest) ([]catalo
 	if c.Catalog().Partition(request.To) == nil {
 		return nil, errNoPartition(request.To)
 	}
-	if len(request.IDs) > maxRequestObjects {
-		return nil, pgerror.New(pgerror.ProgramLimitExceeded, "cannot move more than %d objects in one request (%d requested)", maxRequestObjects, len(request.IDs))
+	if len(request.IDs) > state.MaxRequestObjects {
+		return nil, pgerror.New(pgerror.ProgramLimitExceeded, "cannot move more than %d objects in one request (%d requested)", state.MaxRequestObjects, len(request.IDs))
 	}
 	for what, n := range map[string]int{"reasons": len(request.Reasons), "sizes": len(request.Bytes)} {
 		if n != 0 && n != len(request.IDs) {
@@ -225,7 +227,7 @@ func (c *Cache) Move(ctx context.Context, request catalog.MoveRequest) ([]catalo
 		}
 	}
 	results, err := c.client.move(ctx, request)
-	if err != nil && ctx.Err() != nil && !requestedByPolicy(&request.Origin) {
+	if err != nil && ctx.Err() != nil && !state.RequestedByPolicy(&request.Origin) {
 		c.cancelMoves(ctx, &request)
 	}
 	c.learnMoved(ctx, &request, results)

@@ -10,6 +10,7 @@ import (
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/oracle/state"
 )
 
 const (
@@ -33,7 +34,7 @@ type sequenceCache struct {
 }
 
 // newHolderID returns a random id that distinguishes this cache from all others.
-func newHolderID() uint64 { return 1 + rand.Uint64N(manyHolders-1) }
+func newHolderID() uint64 { return 1 + rand.Uint64N(state.ManyHolders-1) }
 
 // sequenceBlock holds the unused reserved values of one sequence. Its lock is held while the next block is fetched,
 // so that concurrent callers share one call.
@@ -87,14 +88,14 @@ func (c *Cache) withBlock(ctx context.Context, id object.OID, fn func(*catalog.D
 			return pgerror.New(pgerror.UndefinedTable, "sequence no longer exists")
 		}
 	}
-	return errDefinitionChanged()
+	return state.ErrDefinitionChanged()
 }
 
 // AllocateSequence reserves up to count values of a sequence exclusively for the caller. Unused values become gaps.
 // The node prefetches blocks of values, which grow with demand. The error is 2200H if the sequence is exhausted.
 func (c *Cache) AllocateSequence(ctx context.Context, id object.OID, count int) (values catalog.SequenceBlock, err error) {
-	if count <= 0 || count > maxSequenceBlock {
-		return values, pgerror.New(pgerror.ProgramLimitExceeded, "a statement can allocate between 1 and %d sequence values, not %d", maxSequenceBlock, count)
+	if count <= 0 || count > state.MaxSequenceBlock {
+		return values, pgerror.New(pgerror.ProgramLimitExceeded, "a statement can allocate between 1 and %d sequence values, not %d", state.MaxSequenceBlock, count)
 	}
 	err = c.withBlock(ctx, id, func(d *catalog.Definition, b *sequenceBlock) (stale bool, err error) {
 		if stale, err = c.fillBlock(ctx, d, b, int64(count)); err != nil || stale {
@@ -119,17 +120,17 @@ func (c *Cache) fillBlock(ctx context.Context, d *catalog.Definition, b *sequenc
 	}
 	asked := time.Now()
 	answer, err := c.fetchSequenceBlock(ctx, d, size)
-	if err != nil || answer.stale || answer.n > 0 && answer.step != d.Sequence.Increment {
+	if err != nil || answer.Stale || answer.N > 0 && answer.Step != d.Sequence.Increment {
 		return true, err
 	}
-	if answer.epoch != b.epoch {
+	if answer.Epoch != b.epoch {
 		b.SequenceBlock = catalog.SequenceBlock{}
 	}
-	b.epoch, b.leaseExpiry = answer.epoch, asked.Add(sequenceLease)
+	b.epoch, b.leaseExpiry = answer.Epoch, asked.Add(sequenceLease)
 	if size == 0 && b.N < n {
 		return c.fillBlock(ctx, d, b, n)
 	}
-	if more := (catalog.SequenceBlock{First: answer.first, N: answer.n, Step: d.Sequence.Increment}); !b.Extend(more) {
+	if more := (catalog.SequenceBlock{First: answer.First, N: answer.N, Step: d.Sequence.Increment}); !b.Extend(more) {
 		b.SequenceBlock = more // not contiguous: the rest of the old block becomes a gap
 	}
 	if b.N == 0 {
@@ -143,13 +144,13 @@ func (c *Cache) fillBlock(ctx context.Context, d *catalog.Definition, b *sequenc
 
 // fetchSequenceBlock reserves count values at the oracle and returns them with the sequence's current position. If
 // count is 0, it only reads the position.
-func (c *Cache) fetchSequenceBlock(ctx context.Context, d *catalog.Definition, count int64) (sequenceAllocation, error) {
+func (c *Cache) fetchSequenceBlock(ctx context.Context, d *catalog.Definition, count int64) (state.SequenceAllocation, error) {
 	req := binary.AppendUvarint(nil, uint64(d.OID))
 	req = binary.AppendUvarint(req, uint64(d.Sequence.State))
 	req = binary.AppendUvarint(req, uint64(count))
 	answer, err := c.client.call(ctx, methodSequence, binary.AppendUvarint(req, c.sequences.holder))
 	if err != nil {
-		return sequenceAllocation{}, err
+		return state.SequenceAllocation{}, err
 	}
 	return decodeSequenceAllocation(answer)
 }
@@ -158,10 +159,10 @@ func (c *Cache) fetchSequenceBlock(ctx context.Context, d *catalog.Definition, c
 func (c *Cache) SequencePosition(ctx context.Context, id object.OID) (p catalog.SequencePosition, err error) {
 	err = c.withBlock(ctx, id, func(d *catalog.Definition, b *sequenceBlock) (bool, error) {
 		answer, err := c.fetchSequenceBlock(ctx, d, 0)
-		if p = answer.SequencePosition; b.N > 0 && answer.epoch == b.epoch && answer.holder == c.sequences.holder {
+		if p = answer.SequencePosition; b.N > 0 && answer.Epoch == b.epoch && answer.Holder == c.sequences.holder {
 			p.Last = b.First - b.Step
 		}
-		return answer.stale, err
+		return answer.Stale, err
 	})
 	return p, err
 }
@@ -172,7 +173,7 @@ func (c *Cache) RestartSequence(ctx context.Context, id object.OID, to catalog.S
 	return c.withBlock(ctx, id, func(d *catalog.Definition, b *sequenceBlock) (bool, error) {
 		b.SequenceBlock = catalog.SequenceBlock{}
 		restart := catalog.SequenceRestart{Sequence: id, State: d.Sequence.State, To: to}
-		reply, err := c.client.schema(ctx, &schemaRequest{Sequence: &restart})
+		reply, err := c.client.schema(ctx, &state.SchemaRequest{Sequence: &restart})
 		if e := pgerror.As(err); e != nil && e.Code == pgerror.SerializationFailure {
 			return true, nil
 		} else if err != nil {

@@ -2,13 +2,13 @@ package oracle
 
 import (
 	"errors"
-	"fmt"
 	"slices"
 	"testing"
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/oracle/state"
 )
 
 // groups creates a table with placement groups, assigns n placement groups to partition 1, and returns their IDs.
@@ -16,8 +16,8 @@ func (w *world) groups(n int) (ids []object.ID) {
 	w.t.Helper()
 	spec := tableSpec("chat", false)
 	spec.Table.Placement.Columns, spec.Table.Placement.Group = []int{0}, catalog.PlacementGroup{Name: "rooms", Columns: 1}
-	made := CreatedTable(w.group.apply(&createTable{Request: RequestID{77}, Spec: spec})[0])
-	t := w.group.machine.table(made)
+	made := w.group.apply(&state.CreateTable{Request: state.RequestID{77}, Spec: spec})[0].(state.SchemaChangeResult).Request.Table
+	t := w.group.machine.Table(made)
 	if t == nil || !t.Grouped() {
 		w.t.Fatalf("table %d has no groups", made)
 	}
@@ -38,55 +38,55 @@ func TestCancelledGroupsStay(t *testing.T) {
 	begun := w.whole(2, 0, ids...)
 	w.allMove(begun, 0, 1, 2)
 	waits := &pendingMoveRequest{request: &catalog.MoveRequest{To: 2, IDs: ids}, results: make([]catalog.MoveResult, 3),
-		byBatch: map[object.LocationVersion][]int{begun[0].move: {0, 1, 2}}}
+		byBatch: map[object.LocationVersion][]int{begun[0].Move: {0, 1, 2}}}
 	under := func(want ...string) (moves []object.LocationVersion) {
 		t.Helper()
 		w.group.restart()
 		got := w.begun()
-		for i, b := range w.group.machine.work().batches {
-			moves, got[i] = append(moves, b.move), got[i]+[]string{"", " discard", " copy"}[b.step]
+		for i, b := range w.group.machine.Work().Batches {
+			moves, got[i] = append(moves, b.Move), got[i]+[]string{"", " discard", " copy"}[b.Step]
 		}
 		if !slices.Equal(got, want) {
 			t.Fatalf("under way: %v, not %v", got, want)
 		}
 		return moves
 	}
-	w.group.apply(&cancelMoves{to: 3, ids: ids}) // wrong destination, so it has no effect
-	w.group.apply(&cancelMoves{to: 2, ids: ids[:1]})
-	if a := w.whole(1, 0, ids[1]); !a[0].busy { // request a move back to the source
+	w.group.apply(&state.CancelMoves{To: 3, IDs: ids}) // wrong destination, so it has no effect
+	w.group.apply(&state.CancelMoves{To: 2, IDs: ids[:1]})
+	if a := w.whole(1, 0, ids[1]); !a[0].Busy { // request a move back to the source
 		t.Fatalf("%+v", a)
 	}
 	under("1>2:3")
-	w.group.apply(&finishBatch{move: begun[0].move, outcomes: []moveOutcome{outcomeCopying, outcomeNextBatch, outcomeCopying}})
-	w.group.machine.collectOutcomes(waits)
+	w.group.apply(&state.FinishBatch{Move: begun[0].Move, Outcomes: []state.MoveOutcome{state.OutcomeCopying, state.OutcomeNextBatch, state.OutcomeCopying}})
+	waits.collectOutcomes(w.group.machine)
 	moves := under("2>1:2 discard", "1>2:1 copy")
-	if a := w.whole(1, 0, ids[0]); a[0].result != catalog.AlreadyThere {
+	if a := w.whole(1, 0, ids[0]); a[0].Result != catalog.AlreadyThere {
 		t.Errorf("who wants it where it was is told %+v", a)
 	}
-	if a := w.whole(2, 0, ids[0]); !a[0].busy {
+	if a := w.whole(2, 0, ids[0]); !a[0].Busy {
 		t.Errorf("who wants it where its copy is discarded is told %+v", a)
 	}
-	w.group.apply(&cancelMoves{to: 1, ids: ids}) // no move matches
-	w.group.apply(newDiscardFinish(moves[0], 2))
-	w.group.apply(&finishBatch{move: moves[1], outcomes: []moveOutcome{outcomeNextBatch}})
-	w.group.machine.collectOutcomes(waits)
+	w.group.apply(&state.CancelMoves{To: 1, IDs: ids}) // no move matches
+	w.group.apply(state.NewFinishDiscard(moves[0], 2))
+	w.group.apply(&state.FinishBatch{Move: moves[1], Outcomes: []state.MoveOutcome{state.OutcomeNextBatch}})
+	waits.collectOutcomes(w.group.machine)
 	last := under("1>2:1")[0]
-	w.group.apply(&cancelMoves{to: 2, ids: ids}) // too late to cancel
-	w.group.apply(&finishBatch{move: last, outcomes: []moveOutcome{outcomeSwitched}})
-	w.group.machine.collectOutcomes(waits)
+	w.group.apply(&state.CancelMoves{To: 2, IDs: ids}) // too late to cancel
+	w.group.apply(&state.FinishBatch{Move: last, Outcomes: []state.MoveOutcome{state.OutcomeSwitched}})
+	waits.collectOutcomes(w.group.machine)
 	if want := []catalog.MoveResult{catalog.MoveCancelled, catalog.MoveCancelled, catalog.Moved}; !slices.Equal(waits.results, want) {
 		t.Errorf("who has waited hears %v", waits.results)
 	}
-	if a := w.whole(1, 0, ids[2]); !a[0].busy {
+	if a := w.whole(1, 0, ids[2]); !a[0].Busy {
 		t.Errorf("who wants it back where its rows are discarded is told %+v", a)
 	}
-	w.group.apply(newDiscardFinish(under("1>2:1 discard")[0], 1))
+	w.group.apply(state.NewFinishDiscard(under("1>2:1 discard")[0], 1))
 	under()
-	at, err := w.group.machine.Locate(ids)
+	at, _, err := w.group.machine.Locate(ids)
 	if err != nil || at[0].Partition != 1 || at[1].Partition != 1 || at[2] != (object.Location{Partition: 2, Version: last}) {
 		t.Errorf("they are at %v, %v", at, err)
 	}
-	if places, err := w.group.machine.history(ids[1]); err != nil || len(places) != 1 {
+	if places, err := w.group.machine.History(ids[1]); err != nil || len(places) != 1 {
 		t.Errorf("the directory has heard of %v, %v", places, err)
 	}
 }
@@ -100,11 +100,11 @@ func TestPoliciesDoNotWaitForCopies(t *testing.T) {
 	} {
 		w := newWorld(t)
 		ids := w.groups(4)
-		move := w.whole(2, 0, ids[:3]...)[0].move
+		move := w.whole(2, 0, ids[:3]...)[0].Move
 		waits := &pendingMoveRequest{request: &catalog.MoveRequest{To: 2, IDs: ids, Origin: catalog.PlacementOrigin{User: user, Policy: "rooms"}},
 			results: slices.Repeat([]catalog.MoveResult{movePending}, 4), todo: []int{3}, byBatch: map[object.LocationVersion][]int{move: {0, 1, 2}}}
-		w.group.apply(&finishBatch{move: move, outcomes: []moveOutcome{outcomeCopying, outcomeDeparted, outcomeNextBatch}})
-		w.group.machine.collectOutcomes(waits)
+		w.group.apply(&state.FinishBatch{Move: move, Outcomes: []state.MoveOutcome{state.OutcomeCopying, state.OutcomeDeparted, state.OutcomeNextBatch}})
+		waits.collectOutcomes(w.group.machine)
 		if waits.skipBusy(func(int) bool { return true }); !slices.Equal(waits.results, want) {
 			t.Errorf("user %q hears %v", user, waits.results)
 		}
@@ -122,74 +122,8 @@ func TestPoliciesMoveWhatIsNotBusy(t *testing.T) {
 		return nil
 	}
 	o.partitions.mu.Unlock()
-	o.group.apply(&beginMoves{to: 3, ids: ids[:1], allOrNothing: true})
+	o.group.apply(&state.BeginMoves{To: 3, IDs: ids[:1], AllOrNothing: true})
 	if got := o.ask(catalog.MoveRequest{To: 2, IDs: ids, Origin: byGeo}); !slices.Equal(got, []catalog.MoveResult{catalog.Locked, catalog.Moved}) {
 		t.Errorf("the policy hears %v", got)
-	}
-}
-
-// A large placement group that is copied in many steps appears as one move in the move history. Otherwise its steps
-// would evict other moves.
-func TestStepsAreOneMove(t *testing.T) {
-	w := newWorld(t)
-	move := w.whole(2, 0, w.groups(1)...)[0].move
-	for range 5 {
-		w.group.apply(&finishBatch{move: move, outcomes: []moveOutcome{outcomeCopying}})
-		move = w.group.machine.work().batches[0].move
-	}
-	w.group.apply(&finishBatch{move: move, outcomes: []moveOutcome{outcomeSwitched}})
-	w.group.apply(newDiscardFinish(w.group.machine.work().batches[0].move, 1))
-	if moves := w.group.machine.moves(); len(moves) != 1 || moves[0].Moved != 1 || moves[0].State != catalog.MoveDone {
-		t.Errorf("the moves are %+v", moves)
-	}
-}
-
-// While a placement group is being copied or its copy discarded, a node that inserts a row still gets the placement
-// group's location without waiting. The version of that location is older than the version of the switch to the
-// destination.
-func TestCopiesHoldUpNoAssignment(t *testing.T) {
-	w := newWorld(t)
-	id := w.groups(1)[0]
-	step := func(f moveOutcome) {
-		w.group.apply(&finishBatch{move: w.group.machine.work().batches[0].move, outcomes: []moveOutcome{f}})
-	}
-	w.whole(2, 0, id)
-	step(outcomeCopying)
-	w.group.apply(&raiseFloor{})
-	before := w.assign(id, 3)
-	if before.busy || before.location.Partition != 1 {
-		t.Errorf("while it is copied: %+v", before)
-	}
-	step(outcomeNextBatch)
-	if a := w.assign(id, 3); !a.busy {
-		t.Errorf("while it may be switched: %+v", a)
-	}
-	step(outcomeSwitched)
-	if a := w.assign(id, 3); a.busy || a.location.Partition != 2 || a.location.Version <= before.location.Version {
-		t.Errorf("while its old rows are discarded: %+v, after %+v", a, before)
-	}
-}
-
-// The more tables share the placement groups, the fewer placement groups a batch contains.
-func TestBatchesOfSharedGroupsAreSmall(t *testing.T) {
-	const tables = 32
-	const most = maxBatchObjects / tables
-	w := newWorld(t)
-	ids := w.groups(4 * most)
-	for i := 1; i < tables; i++ {
-		spec := tableSpec(fmt.Sprint("chat", i), false)
-		spec.Table.Placement.Columns, spec.Table.Placement.Group = []int{0}, catalog.PlacementGroup{Name: "rooms", Columns: 1}
-		w.group.apply(&createTable{Request: RequestID{78, byte(i)}, Spec: spec})
-	}
-	w.whole(2, 0, ids[:2*most]...)
-	w.group.apply(&beginReleases{ids: ids[2*most:]})
-	batches := w.group.machine.work().batches
-	for _, b := range batches {
-		if spans := w.group.machine.groupSpans(&b); len(spans) != maxBatchObjects {
-			t.Errorf("a batch of %d groups has %d spans", len(b.ids), len(spans))
-		}
-	}
-	if len(batches) != 3 {
-		t.Errorf("there are %d batches, not two moves and a release", len(batches))
 	}
 }

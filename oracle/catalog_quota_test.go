@@ -7,6 +7,7 @@ import (
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/oracle/state"
 )
 
 // newRole creates a role with a quota of one percent of the catalog's capacity.
@@ -45,7 +46,7 @@ func TestRoleHasAShare(t *testing.T) {
 		take func(role *catalog.Role, i int) error
 		most int
 	}{
-		"tables": {table, maxTables / 100}, "schemas": {schema, maxSchemas / 100}, "settings": {setting, catalog.MaxSettings/100 - 1}, // the quota itself is one setting
+		"tables": {table, state.MaxTables / 100}, "schemas": {schema, state.MaxSchemas / 100}, "settings": {setting, catalog.MaxSettings/100 - 1}, // the quota itself is one setting
 	} {
 		for i := range c.most {
 			if err := c.take(greedy, i); err != nil {
@@ -92,7 +93,7 @@ func TestIdleTransactionsLeaveRoom(t *testing.T) {
 		_, _, err := d.CreateTable(o.ctx(), tableSpec(fmt.Sprint("t", n), true))
 		return err
 	}
-	most := maxCatalogTxns / 100
+	most := state.MaxCatalogTxns / 100
 	for n := range most {
 		if err := make(n+1, greedy.ID); err != nil {
 			t.Fatal(err)
@@ -103,24 +104,5 @@ func TestIdleTransactionsLeaveRoom(t *testing.T) {
 	}
 	if err := make(most+2, catalog.BootstrapRole); err != nil {
 		t.Errorf("another role: %v", err)
-	}
-}
-
-// The descriptor sizes that are tracked in memory match those that a restart reads from storage.
-func TestSizesAreThoseStored(t *testing.T) {
-	o := startOracle(t)
-	ctx := o.ctx()
-	kept, gone := o.createTable("kept", true), o.createTable("gone", true)
-	if _, err := o.cache.AlterTable(ctx, alter(kept)); err != nil {
-		t.Fatal(err)
-	}
-	if err := o.cache.Drop(ctx, catalog.DropRequest{Tables: []catalog.TableRef{{ID: gone.ID, Version: gone.Version, Name: gone.Name}}}); err != nil {
-		t.Fatal(err)
-	}
-	o.free()
-	before := fmt.Sprint(o.group.machine.st.sizes)
-	o.group.restart()
-	if after := fmt.Sprint(o.group.machine.st.sizes); after != before || len(o.group.machine.st.sizes) != 1 {
-		t.Errorf("sizes are %s, and %s after a restart", before, after)
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/oracle/state"
 )
 
 // CatalogTxn holds the uncommitted catalog changes of one transaction. Other transactions do not see the changes
@@ -38,7 +39,7 @@ type CatalogTxn struct {
 	ownTables map[object.TableID]*catalog.Table
 	// next and end delimit the claimed OIDs and versions that later steps may use. changes counts the table changes
 	// made by steps; that many versions are kept in reserve for Undo.
-	next, end idCounters
+	next, end state.IDCounters
 	changes   int
 	bytes     int64
 
@@ -68,13 +69,8 @@ func (d *CatalogTxn) Own(id object.TableID) *catalog.Table {
 // Bytes returns the approximate memory used by the changes.
 func (d *CatalogTxn) Bytes() int64 { return d.bytes }
 
-const (
-	// maxCatalogTxnBytes limits the memory used by one transaction's catalog changes.
-	maxCatalogTxnBytes = 64 << 20
-	// maxPublishedBytes limits the size of the descriptors that a transaction changes. A single log entry publishes
-	// them, and should take no more than tens of milliseconds to apply.
-	maxPublishedBytes = 1 << 20
-)
+// maxCatalogTxnBytes limits the memory used by one transaction's catalog changes.
+const maxCatalogTxnBytes = 64 << 20
 
 // stepBytes is the approximate memory used by a step, excluding its command.
 const stepBytes = 4 << 10
@@ -94,7 +90,7 @@ func (d *CatalogTxn) Failed() error {
 func (d *CatalogTxn) current() (*catalog.Snapshot, error) {
 	now := d.Catalog()
 	if d.expired.Load() {
-		d.fail(errCatalogTxnExpired())
+		d.fail(state.ErrCatalogTxnExpired())
 	}
 	return now, d.failed
 }
@@ -104,10 +100,10 @@ func (d *CatalogTxn) rebase(public *catalog.Snapshot) {
 	next := d.unfenceHeldTables(public)
 	for i := range d.steps {
 		made, answer, _, err := d.steps[i].apply(next)
-		if err == nil && answer.request.Err != nil {
-			err = answer.request.Err
+		if err == nil && answer.Request.Err != nil {
+			err = answer.Request.Err
 		}
-		if err != nil || answer.busy {
+		if err != nil || answer.Busy {
 			d.fail(errConcurrentSchemaChange())
 			break
 		}
@@ -170,7 +166,7 @@ func (d *CatalogTxn) unfenceHeldTables(public *catalog.Snapshot) *catalog.Snapsh
 	}
 	for id := range d.ownTables {
 		if t := public.Tables[id]; t != nil && s.versions[id] == 0 {
-			d.fail(errCatalogTxnExpired())
+			d.fail(state.ErrCatalogTxnExpired())
 		}
 	}
 	if len(s.versions) == 0 {
@@ -212,8 +208,8 @@ func (d *CatalogTxn) setSnapshot(next *catalog.Snapshot) {
 
 // change applies a schema change within the transaction. It waits for tables and names that other transactions
 // hold.
-func (d *CatalogTxn) change(ctx context.Context, m *schemaRequest) (*requestRecord, error) {
-	c, err := m.command()
+func (d *CatalogTxn) change(ctx context.Context, m *state.SchemaRequest) (*state.RequestRecord, error) {
+	c, err := m.Command()
 	if err != nil {
 		return nil, err
 	}
@@ -227,20 +223,20 @@ func (d *CatalogTxn) change(ctx context.Context, m *schemaRequest) (*requestReco
 				WithHint("Split the changes into several transactions.")
 		}
 		s := catalogTxnStep{command: c, from: d.next}
-		if s.from == (idCounters{}) { // dry run with placeholder ids, to learn what to claim
-			s.from = idCounters{OID: 1 << 31, Clock: now.Version}
+		if s.from == (state.IDCounters{}) { // dry run with placeholder ids, to learn what to claim
+			s.from = state.IDCounters{OID: 1 << 31, Clock: now.Version}
 		}
 		next, answer, to, err := s.apply(now)
 		switch {
 		case err != nil:
 			return nil, err
-		case answer.busy:
+		case answer.Busy:
 			if err := d.waitForCatalogChange(ctx); err != nil {
 				return nil, err
 			}
 			continue
-		case answer.request.Err != nil:
-			return nil, answer.request.Err
+		case answer.Request.Err != nil:
+			return nil, answer.Request.Err
 		}
 		want, changed := d.requiredClaims(now, next)
 		short := to.OID > d.end.OID || to.Clock+uint64(d.changes+len(changed)) > d.end.Clock
@@ -250,15 +246,15 @@ func (d *CatalogTxn) change(ctx context.Context, m *schemaRequest) (*requestReco
 			if err := d.claim(ctx, want); err != nil {
 				return nil, err
 			}
-			m.retarget(want.Tables, d.Catalog())
-			if c, err = m.command(); err != nil {
+			retarget(m, want.Tables, d.Catalog())
+			if c, err = m.Command(); err != nil {
 				return nil, err
 			}
 			continue
 		}
 		s.versions = changed
 		d.addStep(s, next, to)
-		return &answer.request, nil
+		return &answer.Request, nil
 	}
 }
 
@@ -269,10 +265,10 @@ const (
 )
 
 // addStep appends a step to the transaction and makes next its catalog.
-func (d *CatalogTxn) addStep(s catalogTxnStep, next *catalog.Snapshot, to idCounters) {
+func (d *CatalogTxn) addStep(s catalogTxnStep, next *catalog.Snapshot, to state.IDCounters) {
 	d.steps, d.next = append(d.steps, s), to
 	d.changes += len(s.versions)
-	d.bytes += stepBytes + int64(len(s.command.append(nil)))
+	d.bytes += stepBytes + int64(len(state.EncodeCommand(s.command)))
 	for id := range s.versions {
 		d.bytes += int64(len(next.Tables[id].Columns)) * int64(unsafe.Sizeof(catalog.Column{})) // columns are much larger in memory than encoded
 		if d.published.Tables[id] == nil && d.ownTables[id] == nil {
@@ -288,7 +284,7 @@ func (d *CatalogTxn) addStep(s catalogTxnStep, next *catalog.Snapshot, to idCoun
 
 // requiredClaims returns the tables and names that a step uses and that the transaction has not claimed yet.
 // changed maps each table that the step changes to its new version.
-func (d *CatalogTxn) requiredClaims(now, next *catalog.Snapshot) (want claimRequest, changed map[object.TableID]object.SchemaVersion) {
+func (d *CatalogTxn) requiredClaims(now, next *catalog.Snapshot) (want state.ClaimRequest, changed map[object.TableID]object.SchemaVersion) {
 	want.First = !d.claimed.Load()
 	changed = make(map[object.TableID]object.SchemaVersion)
 	hold := func(t *catalog.Table) {
@@ -333,10 +329,10 @@ func (d *CatalogTxn) requiredClaims(now, next *catalog.Snapshot) (want claimRequ
 }
 
 // claim asks the oracle to reserve tables, names, OIDs and versions for the transaction.
-func (d *CatalogTxn) claim(ctx context.Context, want claimRequest) error {
+func (d *CatalogTxn) claim(ctx context.Context, want state.ClaimRequest) error {
 	want.Txn, want.Role = d.id, d.role
 	d.c.catalogTxns.register(d)
-	reply, err := d.c.client.schema(ctx, &schemaRequest{Claim: &want})
+	reply, err := d.c.client.schema(ctx, &state.SchemaRequest{Claim: &want})
 	if err == nil {
 		err = d.c.Refresh(ctx)
 	}
@@ -348,7 +344,7 @@ func (d *CatalogTxn) claim(ctx context.Context, want claimRequest) error {
 		d.names[n] = true
 	}
 	d.next = *reply.Reserved
-	d.end = idCounters{OID: d.next.OID + object.OID(want.OIDs), Clock: d.next.Clock + want.Versions}
+	d.end = state.IDCounters{OID: d.next.OID + object.OID(want.OIDs), Clock: d.next.Clock + want.Versions}
 	return nil
 }
 
@@ -364,7 +360,7 @@ func (d *CatalogTxn) waitForCatalogChange(ctx context.Context) error {
 }
 
 // retarget updates the table versions in a request after a claim, because claiming a table gives it a new version.
-func (m *schemaRequest) retarget(held []catalog.TableRef, now *catalog.Snapshot) {
+func retarget(m *state.SchemaRequest, held []catalog.TableRef, now *catalog.Snapshot) {
 	follow := func(ref catalog.TableRef) catalog.TableRef {
 		if t := now.Tables[ref.ID]; t != nil && slices.Contains(held, ref) {
 			ref.Version = t.Version

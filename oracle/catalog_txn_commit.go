@@ -14,6 +14,8 @@ import (
 	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/oracle/codec"
+	"github.com/ssmr/ssmr/oracle/state"
 )
 
 const (
@@ -36,7 +38,7 @@ const (
 // 40001 and the SQLSTATEs of schema changes mean that the transaction did not take effect and never will.
 func (d *CatalogTxn) Prepare(ctx context.Context, alone bool) (decision *catalog.Table, err error) {
 	if !alone && d.decision == 0 {
-		if err := d.claim(ctx, claimRequest{First: !d.claimed.Load(), OIDs: 1}); err != nil {
+		if err := d.claim(ctx, state.ClaimRequest{First: !d.claimed.Load(), OIDs: 1}); err != nil {
 			return nil, err
 		}
 		d.decision = object.TableID(d.next.OID)
@@ -46,7 +48,7 @@ func (d *CatalogTxn) Prepare(ctx context.Context, alone bool) (decision *catalog
 		if err != nil {
 			return nil, err
 		}
-		p := &preparedChanges{Txn: d.id, Delta: diffCatalogs(d.published, now)}
+		p := &state.PreparedChanges{Txn: d.id, Delta: state.DiffCatalogs(d.published, now)}
 		d.prepareSequences(p)
 		for _, id := range d.createdTables {
 			if now.PlacementDescriptor(id) == nil {
@@ -56,7 +58,7 @@ func (d *CatalogTxn) Prepare(ctx context.Context, alone bool) (decision *catalog
 		if !alone {
 			p.Decision, p.Discarded = d.decision, append(p.Discarded, d.decision)
 		}
-		reply, err := d.c.client.schema(ctx, &schemaRequest{Prepare: p})
+		reply, err := d.c.client.schema(ctx, &state.SchemaRequest{Prepare: p})
 		switch {
 		case err != nil:
 			return nil, err
@@ -85,7 +87,7 @@ func (d *CatalogTxn) Commit(ctx context.Context) {
 	defer cancel()
 	defer d.c.catalogTxns.removeGroupedTables(d)
 	d.c.catalogTxns.unregister(d)
-	if voided, err := d.c.finalize(ctx, &finalizeCatalogTxn{Txn: d.id, Commit: true}); err == nil {
+	if voided, err := d.c.finalize(ctx, &state.FinalizeCatalogTxn{Txn: d.id, Commit: true}); err == nil {
 		_ = d.c.Refresh(ctx)
 		_ = d.c.awaitLeases(ctx, voided)
 	}
@@ -95,7 +97,7 @@ func (d *CatalogTxn) Commit(ctx context.Context) {
 func (d *CatalogTxn) Rollback() {
 	d.c.catalogTxns.removeGroupedTables(d)
 	if d.c.catalogTxns.unregister(d) {
-		d.c.catalogTxns.finalizeAsync(&finalizeCatalogTxn{Txn: d.id, CreatedTables: d.createdTables})
+		d.c.catalogTxns.finalizeAsync(&state.FinalizeCatalogTxn{Txn: d.id, CreatedTables: d.createdTables})
 	}
 }
 
@@ -106,7 +108,7 @@ func (d *CatalogTxn) Abandon() {
 }
 
 // finalize commits or aborts a catalog transaction at the oracle. Pass voided to awaitLeases.
-func (c *Cache) finalize(ctx context.Context, m *finalizeCatalogTxn) (voided uint64, err error) {
+func (c *Cache) finalize(ctx context.Context, m *state.FinalizeCatalogTxn) (voided uint64, err error) {
 	req, err := json.Marshal(m)
 	if err != nil {
 		return 0, err
@@ -125,7 +127,7 @@ type catalogTxnRegistry struct {
 
 	mu    sync.Mutex // guards the fields below
 	live  map[*CatalogTxn]bool
-	ended []*finalizeCatalogTxn
+	ended []*state.FinalizeCatalogTxn
 }
 
 func newCatalogTxnRegistry() *catalogTxnRegistry {
@@ -182,7 +184,7 @@ func (s *catalogTxnRegistry) unregister(d *CatalogTxn) bool {
 }
 
 // finalizeAsync queues a catalog transaction to be finalized in the background.
-func (s *catalogTxnRegistry) finalizeAsync(m *finalizeCatalogTxn) {
+func (s *catalogTxnRegistry) finalizeAsync(m *state.FinalizeCatalogTxn) {
 	s.mu.Lock()
 	s.ended = append(s.ended, m)
 	s.mu.Unlock()
@@ -193,7 +195,7 @@ func (s *catalogTxnRegistry) finalizeAsync(m *finalizeCatalogTxn) {
 }
 
 // take drains the queue of transactions to finalize, and also returns the transactions that are still open.
-func (s *catalogTxnRegistry) take() (ended []*finalizeCatalogTxn, live []*CatalogTxn) {
+func (s *catalogTxnRegistry) take() (ended []*state.FinalizeCatalogTxn, live []*CatalogTxn) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	ended, s.ended = s.ended, nil
@@ -250,9 +252,9 @@ func (c *Cache) renewCatalogTxns(live []*CatalogTxn) {
 
 // handleFinalize commits or aborts a catalog transaction.
 func (s *Service) handleFinalize(ctx context.Context, req []byte) ([]byte, error) {
-	c := new(finalizeCatalogTxn)
+	c := new(state.FinalizeCatalogTxn)
 	if err := format.Unmarshal(req, c); err != nil {
-		return nil, errMalformed
+		return nil, codec.ErrMalformed
 	}
 	result, err := s.propose(ctx, c)
 	voided, _ := result.(uint64)
@@ -263,11 +265,11 @@ func (s *Service) handleFinalize(ctx context.Context, req []byte) ([]byte, error
 func (s *Service) handleRenew(ctx context.Context, req []byte) ([]byte, error) {
 	var live []object.TransactionID
 	if err := format.Unmarshal(req, &live); err != nil {
-		return nil, errMalformed
+		return nil, codec.ErrMalformed
 	}
 	known := make([]byte, len(live))
 	return known, s.group.Read(ctx, func() error {
-		drafts := s.machine.catalogTxns()
+		drafts := s.machine.CatalogTxns()
 		for i, id := range live {
 			s.txnLiveness.recordContact(id)
 			if _, ok := drafts[id]; ok {
@@ -276,30 +278,4 @@ func (s *Service) handleRenew(ctx context.Context, req []byte) ([]byte, error) {
 		}
 		return nil
 	})
-}
-
-// checkClaim rejects claims that are malformed or too large to store.
-func checkClaim(c *claimRequest) error {
-	if c.Txn.IsZero() || c.OIDs > maxClaim || c.Versions > 64*maxClaim || len(c.Names)+len(c.Tables) > maxClaim {
-		return pgerror.New(pgerror.ProgramLimitExceeded, "too many schema changes in one statement of a transaction")
-	}
-	return nil
-}
-
-// maxClaim limits the OIDs, names and tables that one statement of a catalog transaction may claim.
-const maxClaim = 1 << 16
-
-func checkPreparation(p *preparedChanges) error {
-	if p.Delta == nil || p.Txn.IsZero() || p.Delta.Version != p.Delta.Base { // the delta must be computed from its stated base catalog
-		return errMalformed
-	}
-	for _, t := range p.Delta.Tables {
-		if err := checkTable(t); err != nil {
-			return err
-		}
-	}
-	if len(p.Delta.Slots) > 0 || p.Delta.Policies != nil || slices.ContainsFunc(p.Delta.Entries, func(e *catalog.Entry) bool { return e == nil }) {
-		return errMalformed
-	}
-	return nil
 }

@@ -5,6 +5,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/oracle/state"
 )
 
 // A sequence that a catalog transaction has created or restarted is private: no other transaction takes values from
@@ -70,13 +71,13 @@ func (d *CatalogTxn) RestartSequence(ctx context.Context, id object.OID, to cata
 
 // prepareSequences adds the positions of the private sequences to p, so that they are published with the
 // transaction.
-func (d *CatalogTxn) prepareSequences(p *preparedChanges) {
+func (d *CatalogTxn) prepareSequences(p *state.PreparedChanges) {
 	for _, seq := range p.Delta.Definitions {
 		if seq.Sequence == nil {
 			continue
 		}
 		if at, given := d.sequences[seq.Sequence.State]; given {
-			p.Sequences = append(p.Sequences, sequenceStart{seq.Sequence.State, at})
+			p.Sequences = append(p.Sequences, state.SequenceStart{seq.Sequence.State, at})
 		}
 	}
 }

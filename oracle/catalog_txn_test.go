@@ -31,8 +31,8 @@ func (o *oracleUnderTest) newDraft(n uint64) *CatalogTxn {
 // free waits until no catalog transactions or schema jobs remain, and then refreshes the cache.
 func (o *oracleUnderTest) free() {
 	o.t.Helper()
-	eventually(o.t, "no draft is left", func() bool { return len(o.group.machine.catalogTxns()) == 0 })
-	eventually(o.t, "no job is left", func() bool { return len(o.group.machine.work().jobs) == 0 })
+	eventually(o.t, "no draft is left", func() bool { return len(o.group.machine.CatalogTxns()) == 0 })
+	eventually(o.t, "no job is left", func() bool { return len(o.group.machine.Work().Jobs) == 0 })
 	if err := o.cache.Refresh(o.ctx()); err != nil {
 		o.t.Fatal(err)
 	}
@@ -464,7 +464,7 @@ func TestAwaitInstalled(t *testing.T) {
 	if o.cache.installed.Load() != o.cache.Catalog().Version {
 		t.Error("it would ask again")
 	}
-	eventually(t, "nothing is left to wait for", func() bool { return len(o.group.machine.installingJobs()) == 0 })
+	eventually(t, "nothing is left to wait for", func() bool { return len(o.group.machine.InstallingJobs()) == 0 })
 	o.partitions.mu.Lock()
 	defer o.partitions.mu.Unlock()
 	if o.partitions.all[2].tables[made.ID] == nil {

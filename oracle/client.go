@@ -18,6 +18,8 @@ import (
 	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/oracle/codec"
+	"github.com/ssmr/ssmr/oracle/state"
 )
 
 const (
@@ -188,7 +190,7 @@ func (c *Client) subscribe(ctx context.Context) (net.Conn, error) {
 // Initialise registers the partitions of a new cluster and returns once they know their slots. A cluster that is
 // already initialised keeps its partitions.
 func (c *Client) Initialise(ctx context.Context, partitions []catalog.Partition) error {
-	req, err := json.Marshal(initialiseCluster{Partitions: partitions})
+	req, err := json.Marshal(state.InitialiseCluster{Partitions: partitions})
 	if err != nil {
 		return err
 	}
@@ -211,17 +213,17 @@ func (c *Client) Moves(ctx context.Context) ([]catalog.Move, error) {
 	}
 	var moves []catalog.Move
 	if err := format.Unmarshal(answer, &moves); err != nil {
-		return nil, errMalformed
+		return nil, codec.ErrMalformed
 	}
 	return moves, nil
 }
 
 // schema submits a schema change and polls until it is complete.
-func (c *Client) schema(ctx context.Context, m *schemaRequest) (*schemaReply, error) {
+func (c *Client) schema(ctx context.Context, m *state.SchemaRequest) (*schemaReply, error) {
 	_, _ = rand.Read(m.Request[:])
 	req, err := json.Marshal(m)
 	if err == nil {
-		err = m.checkSize(len(req))
+		err = m.CheckSize(len(req))
 	}
 	if err != nil {
 		return nil, err
@@ -233,7 +235,7 @@ func (c *Client) schema(ctx context.Context, m *schemaRequest) (*schemaReply, er
 		}
 		reply := new(schemaReply)
 		if err := format.Unmarshal(answer, reply); err != nil {
-			return nil, errMalformed
+			return nil, codec.ErrMalformed
 		}
 		switch {
 		case reply.Pending:
@@ -272,7 +274,7 @@ func (c *Client) move(ctx context.Context, request catalog.MoveRequest) ([]catal
 		}
 		answers := decodeMoveResults(answer)
 		if len(answers) != len(left) {
-			return results, errMalformed
+			return results, codec.ErrMalformed
 		}
 		pending := left[:0]
 		for n, r := range answers {

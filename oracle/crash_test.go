@@ -11,7 +11,8 @@ import (
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
-	"github.com/ssmr/ssmr/internal/storage"
+	"github.com/ssmr/ssmr/oracle/codec"
+	"github.com/ssmr/ssmr/oracle/state"
 )
 
 // crash makes the oracle's leader fail at its n-th step from now. A step is a command to a partition or an entry in
@@ -34,7 +35,7 @@ func crash(o *oracleUnderTest, n int, taken bool) <-chan struct{} {
 	defer o.group.mu.Unlock()
 	defer o.partitions.mu.Unlock()
 	inPartition := func(object.PartitionID, command.Body) error { return count(o.group.lose) }
-	inLog := func(logCommand) error { return count(o.group.loseLocked) }
+	inLog := func(state.Command) error { return count(o.group.loseLocked) }
 	if taken {
 		o.partitions.after, o.group.after = inPartition, inLog
 	} else {
@@ -62,8 +63,8 @@ func atEveryStep(t *testing.T, prepare func(o *oracleUnderTest), run func(o *ora
 					err = <-ended
 				case err = <-ended:
 					eventually(t, "the leader has nothing to do", func() bool {
-						w := o.group.machine.work()
-						return len(w.batches)+len(w.cleanups)+len(w.jobs) == 0 || isClosed(happened)
+						w := o.group.machine.Work()
+						return len(w.Batches)+len(w.Cleanups)+len(w.Jobs) == 0 || isClosed(happened)
 					})
 					o.calm()
 					if over = !isClosed(happened); !over {
@@ -74,8 +75,8 @@ func atEveryStep(t *testing.T, prepare func(o *oracleUnderTest), run func(o *ora
 					t.Fatal(err)
 				}
 				eventually(t, "the new leader ends what was begun", func() bool {
-					w := o.group.machine.work()
-					return len(w.batches)+len(w.cleanups)+len(w.jobs) == 0
+					w := o.group.machine.Work()
+					return len(w.Batches)+len(w.Cleanups)+len(w.Jobs) == 0
 				})
 				o.calm()
 				check(o)
@@ -178,14 +179,14 @@ func TestLeaderLostAtEveryStepOfARelease(t *testing.T) {
 		if _, err := o.cache.Move(o.ctx(), catalog.MoveRequest{To: 3, IDs: ids}); err != nil {
 			o.t.Fatal(err)
 		}
-		eventually(o.t, "moves are settled", func() bool { return len(o.group.machine.work().cleanups) == 0 })
+		eventually(o.t, "moves are settled", func() bool { return len(o.group.machine.Work().Cleanups) == 0 })
 		o.partitions.mu.Lock()
 		defer o.partitions.mu.Unlock()
 		for _, id := range ids { // simulate deleting the objects
 			delete(o.partitions.all[3].objects, id)
 		}
 	}, func(o *oracleUnderTest) error {
-		_, err := o.client.call(o.ctx(), methodRelease, appendIDs(nil, ids))
+		_, err := o.client.call(o.ctx(), methodRelease, codec.AppendIDs(nil, ids))
 		return err
 	}, func(o *oracleUnderTest) {
 		located, err := o.cache.Confirm(o.ctx(), ids)
@@ -300,7 +301,7 @@ func TestLeaderLostAtEveryStepOfTruncate(t *testing.T) {
 				o.t.Errorf("an object of the old table is in %v", got)
 			}
 		}
-		if entries, _, err := o.group.machine.scanDirectory("", 100); err != nil || len(entries) > 0 {
+		if entries, _, err := o.group.machine.ScanDirectory("", 100); err != nil || len(entries) > 0 {
 			o.t.Errorf("directory entries are left: %v, %v", entries, err)
 		}
 		if values, err := o.cache.AllocateSequence(o.ctx(), d.Columns[len(d.Columns)-1].Sequence, 1); err != nil || values.First <= 5 {
@@ -348,18 +349,14 @@ func TestLeaderTakesBackFences(t *testing.T) {
 	if _, err := d.AlterTable(o.ctx(), alter(held)); err != nil {
 		t.Fatal(err)
 	}
+	o.quiet()
 	o.group.lose()
-	o.group.machine.mu.Lock()
-	b := o.group.space.NewBatch()
-	fence := &applyContext{state: &o.group.machine.st, b: b}
-	fence.fence(table)
-	fence.Catalog = fence.tick() // as at the end of a log entry, so that catalog versions stay unique
-	b.Set([]byte{keyCounters}, fence.counters.append(nil))
-	err := b.Commit(storage.NoSync)
-	o.group.machine.mu.Unlock()
-	if b.Close(); err != nil {
-		t.Fatal(err)
+	// Begin to drop the table, which fences it, and then lose the job.
+	o.group.applySchemaChange(state.SchemaRequest{Request: state.RequestID{1}, Drop: &catalog.DropRequest{Tables: []catalog.TableRef{refOf(table)}}})
+	if !o.group.machine.Snapshot().Tables[table.ID].Fenced {
+		t.Fatal("the table is not fenced")
 	}
+	o.group.erase(jobPrefix)
 	o.changeLeader()
 	eventually(t, "the table can be used", func() bool { return !o.group.machine.Snapshot().Tables[table.ID].Fenced })
 	if now := o.group.machine.Snapshot().Tables[held.ID]; !now.Fenced || now.Holder != transaction(1) {

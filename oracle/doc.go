@@ -1,7 +1,7 @@
 // Package oracle stores the catalog and tracks which partition holds each object. It only locates objects: the
 // partition decides whether an object exists.
 //
-// The oracle is a replicated state machine (Machine, object.OracleMachine). Its state is the catalog (tables,
+// The oracle is a replicated state machine, which is in package oracle/state. Its state is the catalog (tables,
 // partitions, slots, sequences) and the directory (object id -> location). Three components surround it:
 //
 //   - Service runs on each node that holds a replica. It serves requests from other nodes (cluster methods 0x02..)
@@ -31,9 +31,6 @@
 // An object of a static table has a directory entry only if it was moved or pinned. Without an entry it is at its
 // home (catalog.Snapshot.Home). An object of any other table is assigned with Cache.Assign before it is created.
 // The first assignment wins, and later ones return the existing location.
-//
-// On disk, the entries of up to 16 adjacent ids share one key (directoryPage). If new ids arrive roughly in key
-// order, each replica knows that they have no entry and skips the lookup (emptyRanges).
 //
 // While an object is moving, the directory keeps its old location. Nodes learn the new location only after the
 // object has left the source: from the source's redirect (LocationInfo.Arriving) or, after the arrival, from the oracle.
@@ -96,8 +93,8 @@
 // strings are truncated to 200 bytes. The history is deleted with the entry, which happens when the object is
 // released or when an unpinned object of a static table returns to its home.
 //
-// An object whose id changes (catalog.LocationAssignment.PreviousID) keeps its history and its pin, unless the new id already has
-// an entry.
+// An object whose id changes (catalog.LocationAssignment.PreviousID) keeps its history and its pin, unless the new
+// id already has an entry.
 //
 // A pin is part of the directory entry. A request that pins or unpins an object (catalog.PinMode) waits for any
 // in-flight move of the object that has a different pin mode. An object of a static table that is pinned at its
@@ -118,8 +115,8 @@
 //
 // The components are created in this order:
 //
-//	machine := oracle.NewMachine(logger)
-//	group, err := host.Start(replication.RaftGroupConfig{ID: object.OracleRaftGroup, ...}) // configured with machine as the oracle
+//	machine := state.NewMachine(logger)
+//	group, err := host.Start(replication.RaftGroupConfig{ID: object.OracleRaftGroup, ...}) // with machine
 //	replica, err := group.Machine(object.OracleMachine)
 //	service, err := oracle.NewService(oracle.ServiceConfig{Transport: t, ...}, machine, replica, partitions)
 //	client, err := oracle.NewClient(oracle.ClientConfig{Transport: t, Replicas: nodes, Local: service})

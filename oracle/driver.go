@@ -1,20 +1,17 @@
 package oracle
 
 import (
-	"cmp"
 	"context"
 	"fmt"
-	"maps"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/ssmr/ssmr/internal/backoff"
-	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/crashpoint"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/oracle/state"
 )
 
 const (
@@ -50,7 +47,7 @@ func (s *Service) watchLeadership() {
 				s.logger.Debug("this node no longer leads the oracle", "leader", role.Leader)
 				resign()
 				resign = nil
-				s.machine.changed.wake() // wake waiting requests so that they return NotLeader
+				s.machine.WakeWaiters() // wake waiting requests so that they return NotLeader
 			}
 		case <-s.ctx.Done():
 			return
@@ -101,7 +98,7 @@ func (d *driver) run() {
 	sweeper := &directorySweeper{driver: d}
 	d.start('u', "unfence", 1, func() { d.retry("unfence", nil, d.unfence) })
 	for {
-		changed := d.machine.changed.wait()
+		changed := d.machine.Changed()
 		d.startTasks()
 		select {
 		case <-changed:
@@ -141,67 +138,30 @@ func (d *driver) start(kind byte, name string, limit int, task func()) {
 }
 
 func (d *driver) startTasks() {
-	w := d.machine.work()
-	for _, b := range w.batches {
+	w := d.machine.Work()
+	for _, b := range w.Batches {
 		switch {
-		case b.release:
-			d.start('r', fmt.Sprintf("m%d", b.move), d.cfg.ParallelMoves, func() { d.release(b) })
-		case b.step == discardStep:
-			d.start('d', fmt.Sprintf("m%d", b.move), d.cfg.ParallelMoves, func() { d.discard(b) })
+		case b.Release:
+			d.start('r', fmt.Sprintf("m%d", b.Move), d.cfg.ParallelMoves, func() { d.release(b) })
+		case b.Step == state.DiscardStep:
+			d.start('d', fmt.Sprintf("m%d", b.Move), d.cfg.ParallelMoves, func() { d.discard(b) })
 		default:
-			d.start('m', fmt.Sprintf("m%d", b.move), d.cfg.ParallelMoves, func() { d.move(b) })
+			d.start('m', fmt.Sprintf("m%d", b.Move), d.cfg.ParallelMoves, func() { d.move(b) })
 		}
 	}
-	for from, moves := range w.cleanups {
+	for from, moves := range w.Cleanups {
 		d.start('e', fmt.Sprintf("settle %d", from), parallelCleanups, func() { d.cleanUpSource(from, moves) })
 	}
-	for _, j := range w.jobs {
+	for _, j := range w.Jobs {
 		d.start('j', fmt.Sprintf("job %d", j.ID), parallelJobs, func() { d.runJobPhase(&j) })
 	}
 	d.resolveOrphanedTxns()
 	switch {
-	case uint64(w.floor) > d.announcedFloor.Load():
-		d.start('f', "floor", 1, func() { d.announceFloor(w.floor) })
-	case w.forgettable >= d.cfg.FloorAfter:
+	case uint64(w.Floor) > d.announcedFloor.Load():
+		d.start('f', "floor", 1, func() { d.announceFloor(w.Floor) })
+	case w.Forgettable >= d.cfg.FloorAfter:
 		d.start('f', "floor", 1, func() { d.retry("floor", nil, d.proposeRaiseFloor) })
 	}
-}
-
-// pendingWork is a snapshot of the work that the log holds for the driver.
-type pendingWork struct {
-	batches     []moveBatch // unfinished batches, oldest first
-	cleanups    map[object.PartitionID][]object.LocationVersion
-	jobs        []schemaJob
-	floor       object.LocationVersion
-	forgettable uint64
-}
-
-// maxMovesPerCleanup limits the number of moves in one command.CleanUpMove.
-const maxMovesPerCleanup = 256
-
-func (m *Machine) work() *pendingWork {
-	m.mu.RLock()
-	defer m.mu.RUnlock()
-	w := &pendingWork{floor: m.st.Floor, forgettable: m.st.Forgettable, cleanups: make(map[object.PartitionID][]object.LocationVersion)}
-	for _, b := range m.st.batches {
-		if !b.done {
-			w.batches = append(w.batches, *b)
-		} else if list := w.cleanups[b.from]; len(list) < maxMovesPerCleanup {
-			w.cleanups[b.from] = append(list, b.move)
-		}
-	}
-	slices.SortFunc(w.batches, func(a, b moveBatch) int { return cmp.Compare(a.move, b.move) })
-	for _, id := range slices.Sorted(maps.Keys(m.st.jobs)) {
-		w.jobs = append(w.jobs, *m.st.jobs[id])
-	}
-	return w
-}
-
-// table returns the current descriptor for a table id or placement group id, or nil if there is none.
-func (m *Machine) table(id object.TableID) *catalog.Table {
-	m.mu.RLock()
-	defer m.mu.RUnlock()
-	return m.st.placementDescriptor(id)
 }
 
 // retry calls fn with backoff until it succeeds. It returns false if the driver stops first, or if live reports
@@ -264,7 +224,7 @@ func (d *driver) execute(p object.PartitionID, table object.TableID, body comman
 		return outcome, nil
 	}
 	if refusal.Reason == command.SchemaNew {
-		for _, t := range d.machine.tablesOf(table) {
+		for _, t := range d.machine.TablesOf(table) {
 			if _, err := d.partitions.Execute(d.ctx, p, &command.InstallTable{Table: t}); err != nil {
 				return nil, err
 			}
@@ -274,7 +234,7 @@ func (d *driver) execute(p object.PartitionID, table object.TableID, body comman
 }
 
 // propose replicates a command through the oracle's log, with crash points for fault tests.
-func (d *driver) propose(ctx context.Context, c logCommand) (any, error) {
+func (d *driver) propose(ctx context.Context, c state.Command) (any, error) {
 	crashpoint.Before(c)
 	defer crashpoint.After(c)
 	return d.Service.propose(ctx, c)
@@ -286,7 +246,7 @@ func (d *driver) forAllPartitions(what string, live func() bool, fn func(p objec
 	var wg sync.WaitGroup
 	var failed atomic.Bool
 	slots := make(chan struct{}, parallelPartitions)
-	for _, p := range d.machine.partitionIDs() {
+	for _, p := range d.machine.PartitionIDs() {
 		slots <- struct{}{}
 		wg.Go(func() {
 			defer func() { <-slots }()
@@ -299,18 +259,8 @@ func (d *driver) forAllPartitions(what string, live func() bool, fn func(p objec
 	return !failed.Load()
 }
 
-func (m *Machine) partitionIDs() []object.PartitionID {
-	m.mu.RLock()
-	defer m.mu.RUnlock()
-	ids := make([]object.PartitionID, len(m.st.partitions))
-	for i := range m.st.partitions {
-		ids[i] = m.st.partitions[i].ID
-	}
-	return ids
-}
-
 func (d *driver) proposeRaiseFloor() error {
-	_, err := d.propose(d.ctx, &raiseFloor{})
+	_, err := d.propose(d.ctx, &state.RaiseFloor{})
 	return err
 }
 

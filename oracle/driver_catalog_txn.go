@@ -10,37 +10,21 @@ import (
 	"github.com/ssmr/ssmr/internal/expr"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/oracle/state"
 )
 
 // resolveOrphanedTxns starts a task to resolve each catalog transaction whose heartbeats have stopped.
 func (d *driver) resolveOrphanedTxns() {
-	for id, decision := range d.machine.catalogTxns() {
+	for id, decision := range d.machine.CatalogTxns() {
 		if d.txnLiveness.sinceLastContact(id, d.began) > catalogTxnTimeout {
 			d.start('x', "draft "+id.String(), parallelJobs, func() { d.resolveOrphanedTxn(id, decision) })
 		}
 	}
 }
 
-// catalogTxns maps each open catalog transaction to the decision table that records whether it committed. The table
-// id is 0 if the transaction is not prepared.
-func (m *Machine) catalogTxns() map[object.TransactionID]object.TableID {
-	m.mu.RLock()
-	defer m.mu.RUnlock()
-	if len(m.st.catalogTxns) == 0 {
-		return nil
-	}
-	all := make(map[object.TransactionID]object.TableID, len(m.st.catalogTxns))
-	for id, c := range m.st.catalogTxns {
-		if all[id] = 0; c.Prepared != nil {
-			all[id] = c.Prepared.Decision
-		}
-	}
-	return all
-}
-
 // resolveOrphanedTxn commits or aborts a catalog transaction whose node is gone.
 func (d *driver) resolveOrphanedTxn(id object.TransactionID, decision object.TableID) {
-	live := func() bool { _, known := d.machine.catalogTxns()[id]; return known }
+	live := func() bool { _, known := d.machine.CatalogTxns()[id]; return known }
 	committed := false
 	if decision != 0 && !d.retry("decide "+id.String(), live, func() (err error) {
 		committed, err = d.forceDecision(decision)
@@ -49,7 +33,7 @@ func (d *driver) resolveOrphanedTxn(id object.TransactionID, decision object.Tab
 		return
 	}
 	d.retry("finalize "+id.String(), live, func() error {
-		_, err := d.propose(d.ctx, &finalizeCatalogTxn{Txn: id, Commit: committed, Orphaned: true})
+		_, err := d.propose(d.ctx, &state.FinalizeCatalogTxn{Txn: id, Commit: committed, Orphaned: true})
 		return err
 	})
 }

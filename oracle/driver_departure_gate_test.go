@@ -7,6 +7,7 @@ import (
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/oracle/state"
 )
 
 // timers is a fake clock with timers, which the test advances.
@@ -115,8 +116,8 @@ func TestSourceHearsOfArrival(t *testing.T) {
 	}
 	o.partitions.mu.Unlock()
 	o.group.mu.Lock()
-	o.group.before = func(c logCommand) error {
-		if _, ok := c.(*finishBatch); ok {
+	o.group.before = func(c state.Command) error {
+		if _, ok := c.(*state.FinishBatch); ok {
 			tried <- struct{}{}
 			return errInjected
 		}
@@ -132,7 +133,7 @@ func TestSourceHearsOfArrival(t *testing.T) {
 		_, err := o.cache.Move(o.ctx(), catalog.MoveRequest{To: at[0].Partition%4 + 1, IDs: ids[:1]})
 		ended <- err
 	}()
-	if move, b := <-heard, o.group.machine.work().batches; len(b) != 1 || b[0].move != move {
+	if move, b := <-heard, o.group.machine.Work().Batches; len(b) != 1 || b[0].Move != move {
 		t.Errorf("the source has heard of %d, under way are %+v", move, b)
 	}
 	<-tried

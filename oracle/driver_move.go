@@ -10,20 +10,21 @@ import (
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/crashpoint"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/oracle/state"
 )
 
 // move moves a batch from its source to its destination. The departure, the arrival and the finishing log command
 // are idempotent by the batch's version, because a previous leader may already have executed some of them.
-func (d *driver) move(b moveBatch) {
-	d.setActive(b.move, true)
-	defer d.setActive(b.move, false)
-	name, began := fmt.Sprintf("move %d", b.move), time.Now()
+func (d *driver) move(b state.MoveBatch) {
+	d.setActive(b.Move, true)
+	defer d.setActive(b.Move, false)
+	name, began := fmt.Sprintf("move %d", b.Move), time.Now()
 	if departed := d.transfer(&b); departed != nil {
 		d.throttleAfter(departed, time.Since(began))
 		d.finish(name, &b, departed, missingReason(departed))
 		return
 	}
-	travels := b.step != copyStep // a copy-only step puts no object in transit
+	travels := b.Step != state.CopyStep // a copy-only step puts no object in transit
 	if travels && !d.gate.enter(d.ctx) {
 		return
 	}
@@ -36,7 +37,7 @@ func (d *driver) move(b moveBatch) {
 		told.Go(func() {
 			defer d.gate.leave()
 			if departed != nil {
-				d.notifyArrival(b.from, b.move)
+				d.notifyArrival(b.From, b.Move)
 			}
 		})
 	}
@@ -48,8 +49,8 @@ func (d *driver) move(b moveBatch) {
 
 // departAndArrive moves a batch in two steps. It returns nil if the batch is already finished or the driver has
 // stopped.
-func (d *driver) departAndArrive(name string, b *moveBatch) (departed *command.DepartResult, reason string) {
-	live := d.liveBatch(b.move)
+func (d *driver) departAndArrive(name string, b *state.MoveBatch) (departed *command.DepartResult, reason string) {
+	live := d.liveBatch(b.Move)
 	if !d.retry(name+", departure", live, func() (err error) {
 		departed, reason, err = d.depart(b)
 		return err
@@ -90,15 +91,15 @@ func (d *driver) sleep(pause time.Duration) {
 
 // discard removes the leftover copies of placement groups. It starts with the partition where the groups are live,
 // so that this partition stops tracking changes for the copy.
-func (d *driver) discard(b moveBatch) {
-	d.setActive(b.move, true)
-	defer d.setActive(b.move, false)
-	name, live := fmt.Sprintf("move %d, discard copies", b.move), d.liveBatch(b.move)
-	for _, p := range []object.PartitionID{b.to, b.from} {
+func (d *driver) discard(b state.MoveBatch) {
+	d.setActive(b.Move, true)
+	defer d.setActive(b.Move, false)
+	name, live := fmt.Sprintf("move %d, discard copies", b.Move), d.liveBatch(b.Move)
+	for _, p := range []object.PartitionID{b.To, b.From} {
 		for more := true; more; {
 			began := time.Now()
 			if !d.retry(name, live, func() error {
-				outcome, err := d.execute(p, b.table, &command.Discard{Move: b.move, Groups: b.ids})
+				outcome, err := d.execute(p, b.Table, &command.Discard{Move: b.Move, Groups: b.IDs})
 				result, _ := outcome.(*command.Result)
 				more = result != nil && len(result.Rest) > 0
 				return err
@@ -111,36 +112,32 @@ func (d *driver) discard(b moveBatch) {
 		}
 	}
 	d.retry(name, live, func() error {
-		_, err := d.propose(d.ctx, newDiscardFinish(b.move, len(b.ids)))
+		_, err := d.propose(d.ctx, state.NewFinishDiscard(b.Move, len(b.IDs)))
 		return err
 	})
 }
 
-func newDiscardFinish(move object.LocationVersion, groups int) *finishBatch {
-	return &finishBatch{move: move, outcomes: slices.Repeat([]moveOutcome{outcomeDeparted}, groups)}
-}
-
 // transfer moves placement groups in one step if the source and destination support it, and returns nil otherwise.
 // See Partitions.MoveInOneEntry.
-func (d *driver) transfer(b *moveBatch) *command.DepartResult {
+func (d *driver) transfer(b *state.MoveBatch) *command.DepartResult {
 	depart := d.departCommand(b)
-	if len(depart.Spans) == 0 || d.machine.table(b.table) == nil || !d.liveBatch(b.move)() {
+	if len(depart.Spans) == 0 || d.machine.Table(b.Table) == nil || !d.liveBatch(b.Move)() {
 		return nil
 	}
 	crashpoint.Before(depart)
-	departed, err := d.partitions.MoveInOneEntry(d.ctx, b.from, depart)
+	departed, err := d.partitions.MoveInOneEntry(d.ctx, b.From, depart)
 	crashpoint.After(depart)
-	if err != nil || departed == nil || len(departed.Objects) != len(b.ids) {
+	if err != nil || departed == nil || len(departed.Objects) != len(b.IDs) {
 		return nil
 	}
 	return departed
 }
 
 // departCommand returns the command that removes a batch from its source.
-func (d *driver) departCommand(b *moveBatch) *command.Depart {
-	depart := &command.Depart{Move: b.move, To: b.to, Objects: b.ids, Spans: d.machine.groupSpans(b)}
-	if len(depart.Spans) > 0 && b.to != 0 {
-		if depart.Rows, depart.CopyOnly = stepRows, b.step == copyStep; depart.CopyOnly {
+func (d *driver) departCommand(b *state.MoveBatch) *command.Depart {
+	depart := &command.Depart{Move: b.Move, To: b.To, Objects: b.IDs, Spans: d.machine.GroupSpans(b)}
+	if len(depart.Spans) > 0 && b.To != 0 {
+		if depart.Rows, depart.CopyOnly = stepRows, b.Step == state.CopyStep; depart.CopyOnly {
 			depart.Rows = d.copyThrottle.copyRows()
 		}
 	}
@@ -150,12 +147,7 @@ func (d *driver) departCommand(b *moveBatch) *command.Depart {
 // liveBatch returns a function that reports whether a batch is still unfinished. A task may start late, or its
 // driver may have been replaced without knowing it yet.
 func (d *driver) liveBatch(move object.LocationVersion) func() bool {
-	return func() bool {
-		d.machine.mu.RLock()
-		defer d.machine.mu.RUnlock()
-		b := d.machine.st.batches[move]
-		return b != nil && !b.done
-	}
+	return func() bool { return d.machine.BatchInFlight(move) }
 }
 
 func (s *Service) setActive(move object.LocationVersion, active bool) {
@@ -169,17 +161,17 @@ func (s *Service) setActive(move object.LocationVersion, active bool) {
 }
 
 // depart removes the objects of a batch from their source. Nothing departs if the table was dropped.
-func (d *driver) depart(b *moveBatch) (departed *command.DepartResult, reason string, err error) {
-	nothing := &command.DepartResult{Objects: make([]command.DepartedObject, len(b.ids))}
-	if d.machine.table(b.table) == nil {
+func (d *driver) depart(b *state.MoveBatch) (departed *command.DepartResult, reason string, err error) {
+	nothing := &command.DepartResult{Objects: make([]command.DepartedObject, len(b.IDs))}
+	if d.machine.Table(b.Table) == nil {
 		return nothing, "the table was dropped", nil
 	}
-	outcome, err := d.execute(b.from, b.table, d.departCommand(b))
+	outcome, err := d.execute(b.From, b.Table, d.departCommand(b))
 	if err != nil {
 		return nil, "", err
 	}
 	departed, ok := outcome.(*command.DepartResult)
-	if !ok || len(departed.Objects) != len(b.ids) {
+	if !ok || len(departed.Objects) != len(b.IDs) {
 		return nil, "", errors.New("oracle: unexpected reply to a depart command")
 	}
 	return departed, missingReason(departed), nil
@@ -196,11 +188,11 @@ func missingReason(departed *command.DepartResult) string {
 }
 
 // arrive writes the departed objects to their destination.
-func (d *driver) arrive(b *moveBatch, departed *command.DepartResult) error {
+func (d *driver) arrive(b *state.MoveBatch, departed *command.DepartResult) error {
 	arrive := d.departCommand(b).ArriveCommand(departed)
 	exist := make(map[object.TableID]bool)
-	for _, t := range d.machine.tablesOf(b.table) {
-		exist[t.ID], exist[b.table] = true, true
+	for _, t := range d.machine.TablesOf(b.Table) {
+		exist[t.ID], exist[b.Table] = true, true
 	}
 	arrive.Objects = slices.DeleteFunc(arrive.Objects, func(a command.ArrivingObject) bool { return !exist[a.ID.Table()] })
 	if len(arrive.Objects) == 0 {
@@ -212,80 +204,47 @@ func (d *driver) arrive(b *moveBatch, departed *command.DepartResult) error {
 			rows = append(rows, o.Row)
 		}
 	}
-	d.sizes.observe(b.table, rows)
-	_, err := d.execute(b.to, b.table, arrive)
+	d.sizes.observe(b.Table, rows)
+	_, err := d.execute(b.To, b.Table, arrive)
 	return err
 }
 
 // finish records the outcome of a batch in the oracle's log.
-func (d *driver) finish(name string, b *moveBatch, departed *command.DepartResult, reason string) {
-	c := newFinish(b.move, departed, reason, time.Now().UnixMicro())
-	d.retry(name+", end", d.liveBatch(b.move), func() error {
+func (d *driver) finish(name string, b *state.MoveBatch, departed *command.DepartResult, reason string) {
+	c := state.NewFinishBatch(b.Move, departed, reason, time.Now().UnixMicro())
+	d.retry(name+", end", d.liveBatch(b.Move), func() error {
 		_, err := d.propose(d.ctx, c)
 		return err
 	})
 }
 
-func newFinish(move object.LocationVersion, departed *command.DepartResult, reason string, at int64) *finishBatch {
-	c := &finishBatch{move: move, outcomes: make([]moveOutcome, len(departed.Objects)), reason: reason, at: at}
-	for i := range departed.Objects {
-		switch o := &departed.Objects[i]; {
-		case o.Copy == command.Switched:
-			c.outcomes[i] = outcomeSwitched
-		case o.Gone:
-			c.outcomes[i] = outcomeDeparted
-		case o.Copy.Incomplete():
-			c.outcomes[i] = outcomeCopying
-		case o.Deferred, o.Copy == command.CaughtUp:
-			c.outcomes[i] = outcomeNextBatch
-		case o.Locked:
-			c.outcomes[i] = outcomeLocked
-		}
-	}
-	return c
-}
-
 // release makes a partition relinquish the ids of a batch that have no object. For a static table, it then notifies
 // each id's home partition that the id may be created there again.
-func (d *driver) release(b moveBatch) {
-	name := fmt.Sprintf("release %d", b.move)
+func (d *driver) release(b state.MoveBatch) {
+	name := fmt.Sprintf("release %d", b.Move)
 	var departed *command.DepartResult
-	if !d.retry(name+", departure", d.liveBatch(b.move), func() (err error) {
+	if !d.retry(name+", departure", d.liveBatch(b.Move), func() (err error) {
 		departed, _, err = d.depart(&b)
 		return err
 	}) {
 		return
 	}
-	for home, ids := range d.machine.departedByHome(&b, departed) {
-		arrive := &command.Arrive{Move: b.move}
+	for home, ids := range d.machine.DepartedByHome(&b, departed) {
+		arrive := &command.Arrive{Move: b.Move}
 		for _, id := range ids {
 			arrive.Objects = append(arrive.Objects, command.ArrivingObject{ID: id})
 		}
-		if !d.retry(name+", return", d.liveBatch(b.move), func() error {
-			if d.machine.table(b.table) == nil {
+		if !d.retry(name+", return", d.liveBatch(b.Move), func() error {
+			if d.machine.Table(b.Table) == nil {
 				return nil
 			}
-			_, err := d.execute(home, b.table, arrive)
+			_, err := d.execute(home, b.Table, arrive)
 			return err
 		}) {
 			return
 		}
 	}
 	d.finish(name, &b, departed, "")
-}
-
-// departedByHome groups the departed ids of a batch by home partition. It omits ids that have no home or whose home
-// is the source.
-func (m *Machine) departedByHome(b *moveBatch, departed *command.DepartResult) map[object.PartitionID][]object.ID {
-	m.mu.RLock()
-	defer m.mu.RUnlock()
-	homes := make(map[object.PartitionID][]object.ID)
-	for i, id := range b.ids {
-		if home := m.st.home(id); departed.Objects[i].Gone && home != 0 && home != b.from {
-			homes[home] = append(homes[home], id)
-		}
-	}
-	return homes
 }
 
 // cleanUpSource lets a source partition clean up after finished moves, and then removes those moves from the
@@ -298,7 +257,7 @@ func (d *driver) cleanUpSource(from object.PartitionID, moves []object.LocationV
 		return
 	}
 	d.retry("settled", nil, func() error {
-		_, err := d.propose(d.ctx, &removeCleanedUpMoves{moves: moves})
+		_, err := d.propose(d.ctx, &state.RemoveCleanedUpMoves{Moves: moves})
 		return err
 	})
 }

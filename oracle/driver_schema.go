@@ -14,6 +14,7 @@ import (
 	"github.com/ssmr/ssmr/internal/expr"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/oracle/state"
 )
 
 const (
@@ -30,54 +31,49 @@ const (
 
 // runJobPhase executes the current phase of a job and advances the job to the next phase. A previous leader may
 // already have done any part of the work.
-func (d *driver) runJobPhase(j *schemaJob) {
+func (d *driver) runJobPhase(j *state.SchemaJob) {
 	var failure *pgerror.Error
 	ok := false
 	switch j.Phase {
-	case phaseFence:
+	case state.PhaseFence:
 		ok = d.fence(j)
-	case phaseBackfill:
+	case state.PhaseBackfill:
 		ok = d.backfillTable(j)
-	case phaseVerify:
+	case state.PhaseVerify:
 		failure, ok = d.verify(j)
-	case phaseInstall:
+	case state.PhaseInstall:
 		ok = d.install(j)
-	case phasePurge:
+	case state.PhasePurge:
 		ok = d.purgeDroppedTables(j)
 	}
 	if !ok {
 		return
 	}
 	d.retry(fmt.Sprintf("schema change %d", j.ID), d.liveJob(j), func() error {
-		_, err := d.propose(d.ctx, &advanceJob{Job: j.ID, From: j.Phase, Err: failure})
+		_, err := d.propose(d.ctx, &state.AdvanceJob{Job: j.ID, From: j.Phase, Err: failure})
 		return err
 	})
 }
 
 // liveJob returns a function that reports whether a job is still in the same phase. A task may start after its
 // phase has ended.
-func (d *driver) liveJob(j *schemaJob) func() bool {
-	return func() bool {
-		d.machine.mu.RLock()
-		defer d.machine.mu.RUnlock()
-		now := d.machine.st.jobs[j.ID]
-		return now != nil && now.Phase == j.Phase
-	}
+func (d *driver) liveJob(j *state.SchemaJob) func() bool {
+	return func() bool { return d.machine.JobInPhase(j.ID, j.Phase) }
 }
 
 // fence makes all partitions reject statements planned against older descriptors. If the job will backfill the
 // directory, fence also waits until no object of the table is in transit.
-func (d *driver) fence(j *schemaJob) bool {
+func (d *driver) fence(j *state.SchemaJob) bool {
 	tables := j.Tables
-	if j.Kind == jobAlter {
-		tables = []*catalog.Table{d.machine.table(j.Base.ID)}
+	if j.Kind == state.JobAlter {
+		tables = []*catalog.Table{d.machine.Table(j.Base.ID)}
 	}
 	if !d.sendDescriptors("fence", j, slices.Concat(tables, j.Parents), nil) {
 		return false
 	}
 	for j.Backfill {
-		changed := d.machine.changed.wait()
-		if !d.machine.hasMovesInFlight(j.Base.ID) {
+		changed := d.machine.Changed()
+		if !d.machine.HasMovesInFlight(j.Base.ID) {
 			break
 		}
 		select {
@@ -89,22 +85,10 @@ func (d *driver) fence(j *schemaJob) bool {
 	return true
 }
 
-// hasMovesInFlight reports whether objects of a table are being moved or released.
-func (m *Machine) hasMovesInFlight(table object.TableID) bool {
-	m.mu.RLock()
-	defer m.mu.RUnlock()
-	for _, b := range m.st.batches {
-		if b.table == table && !b.done {
-			return true
-		}
-	}
-	return false
-}
-
 // sendDescriptors installs the descriptors of tables on all partitions and drops the tables in dropped. It includes
 // the hidden tables that store index entries, because a query that has already returned rows cannot restart if a
 // partition lacks a descriptor.
-func (d *driver) sendDescriptors(what string, j *schemaJob, tables, dropped []*catalog.Table) bool {
+func (d *driver) sendDescriptors(what string, j *state.SchemaJob, tables, dropped []*catalog.Table) bool {
 	return d.forAllPartitions(what, d.liveJob(j), func(p object.PartitionID) error {
 		if err := forTablesConcurrently(tables, func(t *catalog.Table) error {
 			if t == nil || d.isSuperseded(t) {
@@ -144,26 +128,26 @@ func forTablesConcurrently(tables []*catalog.Table, each func(*catalog.Table) er
 // isSuperseded reports whether the table has a newer descriptor or was dropped. Sending t to the partitions would
 // then be unnecessary or wrong.
 func (d *driver) isSuperseded(t *catalog.Table) bool {
-	now := d.machine.table(t.ID)
+	now := d.machine.Table(t.ID)
 	return now == nil || now.Version > t.Version
 }
 
 // install sends the result of a job to all partitions.
-func (d *driver) install(j *schemaJob) bool {
+func (d *driver) install(j *state.SchemaJob) bool {
 	switch j.Kind {
-	case jobSlots:
+	case state.JobSlots:
 		return d.installSlots(j)
-	case jobDrop, jobTruncate:
+	case state.JobDrop, state.JobTruncate:
 		return d.sendDescriptors("drop", j, j.New, j.Tables)
 	}
-	if j.Kind == jobHold {
+	if j.Kind == state.JobHold {
 		return d.sendDescriptors("hold", j, j.New, nil)
 	}
 	return d.sendDescriptors("install", j, append([]*catalog.Table{j.Table}, j.Parents...), j.Tables)
 }
 
-func (d *driver) installSlots(j *schemaJob) bool {
-	slots := d.machine.slots()
+func (d *driver) installSlots(j *state.SchemaJob) bool {
+	slots := d.machine.Slots()
 	return d.forAllPartitions("slots", d.liveJob(j), func(p object.PartitionID) error {
 		c := &command.InstallSlots{}
 		for i, l := range slots {
@@ -177,17 +161,11 @@ func (d *driver) installSlots(j *schemaJob) bool {
 	})
 }
 
-func (m *Machine) slots() []object.Location {
-	m.mu.RLock()
-	defer m.mu.RUnlock()
-	return m.st.slots
-}
-
 // purgeDroppedTables deletes the directory entries of the tables that a job has dropped.
-func (d *driver) purgeDroppedTables(j *schemaJob) bool {
-	for at := 0; at != purgeDone; {
+func (d *driver) purgeDroppedTables(j *state.SchemaJob) bool {
+	for at := 0; at != state.PurgeDone; {
 		if !d.retry(fmt.Sprintf("clean up after job %d", j.ID), d.liveJob(j), func() error {
-			result, err := d.propose(d.ctx, &purgeDirectory{job: j.ID, limit: purgeBatchSize, from: at, tables: purgeBatchTables})
+			result, err := d.propose(d.ctx, &state.PurgeDirectory{Job: j.ID, Limit: purgeBatchSize, From: at, Tables: purgeBatchTables})
 			if err == nil {
 				at = result.(int)
 			}
@@ -238,8 +216,8 @@ func (d *driver) scan(ctx context.Context, p object.PartitionID, t *catalog.Tabl
 }
 
 // backfillTable creates directory entries for all objects of a table that stops being static.
-func (d *driver) backfillTable(j *schemaJob) bool {
-	t := d.machine.table(j.Base.ID)
+func (d *driver) backfillTable(j *state.SchemaJob) bool {
+	t := d.machine.Table(j.Base.ID)
 	if t == nil {
 		return false
 	}
@@ -249,13 +227,13 @@ func (d *driver) backfillTable(j *schemaJob) bool {
 		program.Project = append(program.Project, expr.NewColumn(c, types[i], t.Columns[c].Name))
 	}
 	return d.forAllPartitions("adopt", d.liveJob(j), func(p object.PartitionID) error {
-		c := &backfillDirectory{job: j.ID, partition: p}
+		c := &state.BackfillDirectory{Job: j.ID, Partition: p}
 		flush := func() error {
-			if len(c.ids) == 0 {
+			if len(c.IDs) == 0 {
 				return nil
 			}
 			_, err := d.propose(d.ctx, c)
-			c.ids = c.ids[:0]
+			c.IDs = c.IDs[:0]
 			return err
 		}
 		err := d.scan(d.ctx, p, t, program, -1, func(rows [][]byte) (bool, error) {
@@ -264,7 +242,7 @@ func (d *driver) backfillTable(j *schemaJob) bool {
 				if err != nil {
 					return false, err
 				}
-				if c.ids = append(c.ids, id); len(c.ids) >= backfillBatchSize {
+				if c.IDs = append(c.IDs, id); len(c.IDs) >= backfillBatchSize {
 					if err := flush(); err != nil {
 						return false, err
 					}
@@ -306,8 +284,8 @@ func asPostgres(err error) *pgerror.Error {
 
 // verify scans for rows that violate the new descriptor. A non-nil failure makes the schema change fail. Evaluating
 // a constraint can take arbitrarily long, so the scan is cancelled when the client stops waiting.
-func (d *driver) verify(j *schemaJob) (failure *pgerror.Error, ok bool) {
-	t := d.machine.table(j.Base.ID)
+func (d *driver) verify(j *state.SchemaJob) (failure *pgerror.Error, ok bool) {
+	t := d.machine.Table(j.Base.ID)
 	if t == nil {
 		return nil, false
 	}
@@ -319,7 +297,7 @@ func (d *driver) verify(j *schemaJob) (failure *pgerror.Error, ok bool) {
 	defer stop()
 	for _, v := range list {
 		program := &command.PushdownExpr{Filter: v.Filter}
-		for _, p := range d.machine.partitionIDs() {
+		for _, p := range d.machine.PartitionIDs() {
 			if !d.retry("verify", d.liveJob(j), func() error {
 				failure = nil
 				err := d.scan(ctx, p, t, program, 1, func(rows [][]byte) (bool, error) {
@@ -361,13 +339,11 @@ func isDataError(e *pgerror.Error) bool {
 func (d *driver) unfence() error {
 	found := false
 	err := d.group.Read(d.ctx, func() error {
-		d.machine.mu.RLock()
-		defer d.machine.mu.RUnlock()
-		found = len(d.machine.st.orphanedFences()) > 0
+		found = d.machine.HasOrphanedFences()
 		return nil
 	})
 	if err == nil && found {
-		_, err = d.propose(d.ctx, &unfenceTables{})
+		_, err = d.propose(d.ctx, &state.UnfenceTables{})
 	}
 	return err
 }

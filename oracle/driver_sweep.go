@@ -6,6 +6,7 @@ import (
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/oracle/state"
 )
 
 const (
@@ -27,35 +28,35 @@ type directorySweeper struct {
 	before object.LocationVersion // entries with this version or later are too recent to sweep
 }
 
-// directoryItem is an id and its location, as returned by a directory scan.
-type directoryItem struct {
-	id       object.ID
-	location object.Location
+// sweepSource identifies the ids that one read can check: those of one table in one partition.
+type sweepSource struct {
+	partition object.PartitionID
+	table     object.TableID
 }
 
 func (s *directorySweeper) sweep() {
 	old := s.before
-	s.before = object.LocationVersion(s.machine.clock.Load() + 1)
-	entries, next, err := s.machine.scanDirectory(s.next, sweepEntries)
+	s.before = object.LocationVersion(s.machine.Clock() + 1)
+	entries, next, err := s.machine.ScanDirectory(s.next, sweepEntries)
 	if err != nil {
 		s.logger.Warn("could not scan the oracle's directory", "error", err)
 		return
 	}
 	s.next = next
-	groups := make(map[batchSource][]directoryItem)
+	groups := make(map[sweepSource][]state.DirectoryItem)
 	for _, e := range entries {
-		if e.location.Version < old {
-			key := batchSource{e.location.Partition, e.id.Table()}
+		if e.Location.Version < old {
+			key := sweepSource{e.Location.Partition, e.ID.Table()}
 			groups[key] = append(groups[key], e)
 		}
 	}
 	for from, group := range groups {
-		t := s.machine.table(from.table)
+		t := s.machine.Table(from.table)
 		if t == nil || t.Fenced {
 			continue
 		}
 		targets, ask := sweepTargets, s.idsWithoutObjects
-		if s.machine.isGroup(from.table) {
+		if s.machine.IsGroup(from.table) {
 			targets, ask = sweepGroups, allGroupIDs
 		}
 		for part := range slices.Chunk(group, targets) {
@@ -63,7 +64,7 @@ func (s *directorySweeper) sweep() {
 			if len(ids) == 0 {
 				continue
 			}
-			if _, err := s.propose(s.ctx, &beginReleases{ids: ids}); err != nil {
+			if _, err := s.propose(s.ctx, &state.BeginReleases{IDs: ids}); err != nil {
 				return
 			}
 		}
@@ -72,28 +73,28 @@ func (s *directorySweeper) sweep() {
 
 // allGroupIDs returns the ids of all the given placement groups. The release itself checks whether a group is
 // empty, which is no more expensive than checking beforehand.
-func allGroupIDs(_ object.PartitionID, _ *catalog.Table, groups []directoryItem) []object.ID {
+func allGroupIDs(_ object.PartitionID, _ *catalog.Table, groups []state.DirectoryItem) []object.ID {
 	ids := make([]object.ID, len(groups))
 	for i := range groups {
-		ids[i] = groups[i].id
+		ids[i] = groups[i].ID
 	}
 	return ids
 }
 
 // idsWithoutObjects asks a partition which of the given ids have no object. Errors are ignored, because a later
 // sweep checks the ids again.
-func (s *directorySweeper) idsWithoutObjects(p object.PartitionID, t *catalog.Table, entries []directoryItem) []object.ID {
+func (s *directorySweeper) idsWithoutObjects(p object.PartitionID, t *catalog.Table, entries []state.DirectoryItem) []object.ID {
 	var absent []object.ID
 	for range sweepRounds {
 		read := &command.Read{Table: t.ID, Schema: t.Version, PushdownExpr: command.EncodePushdownExpr(&command.PushdownExpr{}), Limit: -1}
 		for _, e := range entries {
-			read.Targets = append(read.Targets, command.Target{ID: e.id, Version: e.location.Version})
+			read.Targets = append(read.Targets, command.Target{ID: e.ID, Version: e.Location.Version})
 		}
 		chunk, err := s.partitions.Read(s.ctx, p, read)
 		for err == nil && chunk.Rejection == nil && chunk.Err == nil {
 			for _, i := range chunk.Absent {
 				if i >= 0 && i < len(entries) {
-					absent = append(absent, entries[i].id)
+					absent = append(absent, entries[i].ID)
 				}
 			}
 			if chunk.Cursor.IsZero() {
@@ -112,40 +113,10 @@ func (s *directorySweeper) idsWithoutObjects(p object.PartitionID, t *catalog.Ta
 				absent = append(absent, r.ID)
 			}
 		}
-		entries = slices.DeleteFunc(slices.Clone(entries), func(e directoryItem) bool { return strange[e.id] })
+		entries = slices.DeleteFunc(slices.Clone(entries), func(e state.DirectoryItem) bool { return strange[e.ID] })
 		if len(entries) == 0 {
 			return absent
 		}
 	}
 	return absent
-}
-
-// scanDirectory reads directory entries starting at from. It may exceed limit by up to one page. next is the
-// starting point for the following call, or "" at the end.
-func (m *Machine) scanDirectory(from object.ID, limit int) (list []directoryItem, next object.ID, err error) {
-	space := m.space.Load()
-	if space == nil {
-		return nil, "", nil
-	}
-	it, err := space.NewIterator(append([]byte{keyDirectory}, from...), []byte{keyDirectory + 1})
-	if err != nil {
-		return nil, "", err
-	}
-	defer it.Close()
-	var p directoryPage
-	for ok := it.First(); ok; ok = it.Next() {
-		key := it.Key()[1:]
-		if len(list) >= limit {
-			return list, object.ID(key), nil
-		}
-		if err := p.decode(it.Value()); err != nil {
-			return nil, "", err
-		}
-		for at := range p.entries {
-			if !p.entries[at].IsZero() {
-				list = append(list, directoryItem{idAt(key, at), p.entries[at].Location})
-			}
-		}
-	}
-	return list, "", it.Err()
 }

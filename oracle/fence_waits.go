@@ -9,6 +9,7 @@ import (
 	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/oracle/codec"
 )
 
 // FenceWait records that the transaction Waiter is waiting for the transaction Holder, which is changing the
@@ -88,7 +89,7 @@ func (w *fenceWaitGraph) addUnlessDeadlock(wait FenceWait) *pgerror.Error {
 func (s *Service) handleFenceWait(ctx context.Context, req []byte) ([]byte, error) {
 	var wait FenceWait
 	if err := format.Unmarshal(req, &wait); err != nil {
-		return nil, errMalformed
+		return nil, codec.ErrMalformed
 	}
 	var all []FenceWait
 	if err := s.group.Read(ctx, func() error { all = s.fences.report(wait); return nil }); err != nil {
@@ -110,7 +111,7 @@ func (c *Cache) ReportFenceWait(ctx context.Context, waiter, holder object.Trans
 	}
 	var all []FenceWait
 	if err := format.Unmarshal(answer, &all); err != nil {
-		return nil, errMalformed
+		return nil, codec.ErrMalformed
 	}
 	return all, nil
 }

@@ -9,28 +9,6 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 )
 
-// FuzzApply applies every command that can be decoded. No command may cause a panic or stop the replica. The state
-// accumulates across inputs and must remain loadable.
-func FuzzApply(f *testing.F) {
-	for _, c := range sampleCommands() {
-		f.Add(c.append(nil))
-	}
-	g := newGroup(f)
-	g.apply(&initialiseCluster{Partitions: fourPartitions()})
-	applied := 0
-	f.Fuzz(func(t *testing.T, b []byte) {
-		c, err := decodeCommand(b)
-		if err != nil {
-			return
-		}
-		g.t = t
-		g.apply(c)
-		if applied++; applied%64 == 0 {
-			g.restart()
-		}
-	})
-}
-
 // FuzzCalls sends arbitrary requests to the oracle's RPC handlers.
 func FuzzCalls(f *testing.F) {
 	o := startOracle(f)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"net"
+	"slices"
 	"sync"
 	"testing"
 	"time"
@@ -14,13 +15,14 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/replication"
 	"github.com/ssmr/ssmr/internal/storage"
+	"github.com/ssmr/ssmr/oracle/state"
 )
 
 // memoryGroup is an in-memory stand-in for a Raft group with one replica. It applies proposals immediately.
 type memoryGroup struct {
 	t       testing.TB
 	space   *storage.Space
-	machine *Machine
+	machine *state.Machine
 
 	mu      sync.Mutex
 	index   uint64
@@ -29,7 +31,7 @@ type memoryGroup struct {
 	log     [][][]byte // the commands of each entry
 	// before and after are called before and after a command is applied. If one returns an error, Propose returns
 	// that error.
-	before, after func(c logCommand) error
+	before, after func(c state.Command) error
 }
 
 // newGroup returns a memoryGroup with a new state machine on an in-memory store.
@@ -54,25 +56,25 @@ func (g *memoryGroup) restart() {
 	g.t.Helper()
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.machine = NewMachine(nil)
+	g.machine = state.NewMachine(nil)
 	if err := g.machine.Open(g.space); err != nil {
 		g.t.Fatal(err)
 	}
 }
 
 // apply applies commands as one log entry and returns their results.
-func (g *memoryGroup) apply(commands ...logCommand) []any {
+func (g *memoryGroup) apply(commands ...state.Command) []any {
 	g.t.Helper()
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	return g.applyLocked(commands...)
 }
 
-func (g *memoryGroup) applyLocked(commands ...logCommand) []any {
+func (g *memoryGroup) applyLocked(commands ...state.Command) []any {
 	g.index++
 	e := replication.Entry{Index: g.index, Term: 1}
 	for _, c := range commands {
-		e.Commands = append(e.Commands, c.append(nil))
+		e.Commands = append(e.Commands, state.EncodeCommand(c))
 	}
 	g.log = append(g.log, e.Commands)
 	b := g.space.NewBatch()
@@ -89,7 +91,7 @@ func (g *memoryGroup) applyLocked(commands ...logCommand) []any {
 }
 
 func (g *memoryGroup) Propose(ctx context.Context, cmd []byte) (any, error) {
-	c, err := decodeCommand(cmd)
+	c, err := state.DecodeCommand(cmd)
 	if err != nil {
 		return nil, err
 	}
@@ -338,3 +340,50 @@ func eventually(t testing.TB, what string, holds func() bool) {
 }
 
 var errInjected = fmt.Errorf("injected failure: %w", cluster.ErrInterrupted)
+
+// Prefixes of the oracle's stored keys. TestFormatOfRecords in package state ensures that they never change.
+const (
+	batchPrefix            = 'm'
+	catalogEntryPrefix     = 'e'
+	directoryPrefix        = 'd'
+	jobPrefix              = 'j'
+	placementHistoryPrefix = 'p'
+)
+
+// scan calls fn for each stored key with the given prefix.
+func (g *memoryGroup) scan(prefix byte, fn func(key, value []byte)) {
+	g.t.Helper()
+	it, err := g.space.NewIterator([]byte{prefix}, []byte{prefix + 1})
+	if err != nil {
+		g.t.Fatal(err)
+	}
+	for ok := it.First(); ok; ok = it.Next() {
+		fn(it.Key(), it.Value())
+	}
+	if err := it.Close(); err != nil {
+		g.t.Fatal(err)
+	}
+}
+
+// erase deletes the stored keys with the given prefix. The state machine notices this when it restarts.
+func (g *memoryGroup) erase(prefix byte) {
+	g.t.Helper()
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	b := g.space.NewBatch()
+	defer b.Close()
+	g.scan(prefix, func(key, _ []byte) { b.Delete(slices.Clone(key)) })
+	if err := b.Commit(storage.NoSync); err != nil {
+		g.t.Fatal(err)
+	}
+}
+
+// applySchemaChange applies the command of a schema change request.
+func (g *memoryGroup) applySchemaChange(r state.SchemaRequest) {
+	g.t.Helper()
+	c, err := r.Command()
+	if err != nil {
+		g.t.Fatal(err)
+	}
+	g.apply(c)
+}

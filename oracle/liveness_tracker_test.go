@@ -6,18 +6,20 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/ssmr/ssmr/oracle/state"
 )
 
 // Work for a schema change continues while the requester keeps polling for the outcome, and is canceled some time
 // after the last poll.
 func TestSendersThatAreGone(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var s livenessTracker[RequestID]
-		ctx, stop := s.watch(t.Context(), RequestID{1})
+		var s livenessTracker[state.RequestID]
+		ctx, stop := s.watch(t.Context(), state.RequestID{1})
 		defer stop()
 		for range 20 {
 			time.Sleep(longPollTimeout)
-			s.recordContact(RequestID{1})
+			s.recordContact(state.RequestID{1})
 		}
 		time.Sleep(requesterTimeout - longPollTimeout)
 		if ctx.Err() != nil {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/oracle/state"
 )
 
 // moveBudgets rate-limits, per table, the moves that placement policies request (catalog.MoveBudget). It exists only in
@@ -70,11 +71,11 @@ func (b *moveBudgets) take(t *catalog.Table, bytes int64) (budgetCharge, bool) {
 }
 
 // refund returns the charges for moves that were not started to their tables' budgets.
-func (b *moveBudgets) refund(paid []budgetCharge, answers []beginMoveResult) {
+func (b *moveBudgets) refund(paid []budgetCharge, answers []state.BeginMoveResult) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	for n, p := range paid {
-		if left := b.tables[p.table]; left != nil && !answers[n].begun {
+		if left := b.tables[p.table]; left != nil && !answers[n].Begun {
 			left.moves += p.moves
 			left.bytes += p.bytes
 		}

@@ -8,6 +8,7 @@ import (
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/oracle/state"
 )
 
 // manual is a clock that the test sets.
@@ -115,46 +116,46 @@ func TestCooldown(t *testing.T) {
 	w := newWorld(t)
 	spec := tableSpec("c", false)
 	spec.Table.Rules.Budget.Cooldown = time.Minute
-	w.group.apply(&createTable{Request: RequestID{99}, Spec: spec})
+	w.group.apply(&state.CreateTable{Request: state.RequestID{99}, Spec: spec})
 	d := w.group.machine.Snapshot().Relation("public", "c")
 	w.parts.install(d)
 	id := idOf(t, d.ID, 1)
 	began := time.Now()
-	a := w.group.apply(&assignLocations{at: began.UnixMicro(), items: []catalog.LocationAssignment{{ID: id, Partition: 1, Origin: byAnn}}})[0].([]assignResult)[0]
-	w.put(id, a.location)
-	begin := func(to object.PartitionID, after time.Duration, origin catalog.PlacementOrigin) beginMoveResult {
-		c := &beginMoves{to: to, ids: []object.ID{id}, allOrNothing: true, at: began.Add(after).UnixMicro(), origin: origin}
-		return w.group.apply(c)[0].([]beginMoveResult)[0]
+	a := w.group.apply(&state.AssignLocations{At: began.UnixMicro(), Items: []catalog.LocationAssignment{{ID: id, Partition: 1, Origin: byAnn}}})[0].([]state.AssignResult)[0]
+	w.put(id, a.Location)
+	begin := func(to object.PartitionID, after time.Duration, origin catalog.PlacementOrigin) state.BeginMoveResult {
+		c := &state.BeginMoves{To: to, IDs: []object.ID{id}, AllOrNothing: true, At: began.Add(after).UnixMicro(), Origin: origin}
+		return w.group.apply(c)[0].([]state.BeginMoveResult)[0]
 	}
 	end := func(move object.LocationVersion, after time.Duration) {
 		k := w.task(move)
 		for k.stage < 2 {
 			w.advance(k)
 		}
-		w.group.apply(newFinish(move, k.departed, "", began.Add(after).UnixMicro()))
+		w.group.apply(state.NewFinishBatch(move, k.departed, "", began.Add(after).UnixMicro()))
 	}
 	first := begin(2, time.Second, byGeo)
-	if !first.begun {
+	if !first.Begun {
 		t.Fatalf("a new object: %+v", first)
 	}
-	end(first.move, 2*time.Second)
-	if got := begin(3, 50*time.Second, byGeo); got.result != catalog.Deferred {
+	end(first.Move, 2*time.Second)
+	if got := begin(3, 50*time.Second, byGeo); got.Result != catalog.Deferred {
 		t.Errorf("too early: %+v", got)
 	}
-	if got := begin(2, 50*time.Second, byGeo); got.result != catalog.AlreadyThere {
+	if got := begin(2, 50*time.Second, byGeo); got.Result != catalog.AlreadyThere {
 		t.Errorf("where it is: %+v", got)
 	}
 	w.group.restart()
 	w.newDriver()
-	if got := begin(3, 61*time.Second, byGeo); got.result != catalog.Deferred {
+	if got := begin(3, 61*time.Second, byGeo); got.Result != catalog.Deferred {
 		t.Errorf("still too early, for another leader: %+v", got)
 	}
 	byHand := begin(3, 61*time.Second, byAnn)
-	if !byHand.begun {
+	if !byHand.Begun {
 		t.Errorf("by hand: %+v", byHand)
 	}
-	end(byHand.move, 62*time.Second)
-	if got := begin(4, 122*time.Second, byGeo); !got.begun {
+	end(byHand.Move, 62*time.Second)
+	if got := begin(4, 122*time.Second, byGeo); !got.Begun {
 		t.Errorf("later: %+v", got)
 	}
 }

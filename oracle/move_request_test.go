@@ -9,16 +9,17 @@ import (
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/oracle/state"
 )
 
-func (w *world) whole(to object.PartitionID, each int, ids ...object.ID) []beginMoveResult {
-	return w.group.apply(&beginMoves{to: to, ids: ids, allOrNothing: true, batchSize: each})[0].([]beginMoveResult)
+func (w *world) whole(to object.PartitionID, each int, ids ...object.ID) []state.BeginMoveResult {
+	return w.group.apply(&state.BeginMoves{To: to, IDs: ids, AllOrNothing: true, BatchSize: each})[0].([]state.BeginMoveResult)
 }
 
 // begun returns the move batches in flight, each formatted as "from>to:number of ids".
 func (w *world) begun() (list []string) {
-	for _, b := range w.group.machine.work().batches {
-		list = append(list, fmt.Sprintf("%d>%d:%d", b.from, b.to, len(b.ids)))
+	for _, b := range w.group.machine.Work().Batches {
+		list = append(list, fmt.Sprintf("%d>%d:%d", b.From, b.To, len(b.IDs)))
 	}
 	return list
 }
@@ -27,16 +28,16 @@ func (w *world) begun() (list []string) {
 func (w *world) directory(at ...object.PartitionID) (ids []object.ID) {
 	for i, p := range at {
 		id := idOf(w.t, w.directoryID().Table(), int64(1000+i))
-		w.put(id, w.assign(id, p).location)
+		w.put(id, w.assign(id, p).Location)
 		ids = append(ids, id)
 	}
 	return ids
 }
 
-func (w *world) allMove(answers []beginMoveResult, ids ...int) {
+func (w *world) allMove(answers []state.BeginMoveResult, ids ...int) {
 	w.t.Helper()
 	for _, i := range ids {
-		if answers[i].busy || answers[i].move == 0 {
+		if answers[i].Busy || answers[i].Move == 0 {
 			w.t.Fatalf("id %d does not move: %+v", i, answers)
 		}
 	}
@@ -51,7 +52,7 @@ func TestMovesAreBegunWhole(t *testing.T) {
 	request := append(slices.Clone(ids), missing, ids[0])
 	for range 2 {
 		for i, a := range w.whole(4, 2, request...) {
-			if !a.busy {
+			if !a.Busy {
 				t.Fatalf("id %d is begun although another is busy: %+v", i, a)
 			}
 		}
@@ -61,25 +62,25 @@ func TestMovesAreBegunWhole(t *testing.T) {
 		w.group.restart()
 	}
 	w.newDriver()
-	for k := w.task(other.move); w.advance(k); {
+	for k := w.task(other.Move); w.advance(k); {
 	}
 	answers := w.whole(4, 2, request...)
 	if got := w.begun(); !slices.Equal(got, []string{"1>4:2", "1>4:2", "3>4:1", "1>4:1"}) {
 		t.Fatalf("under way: %v", got)
 	}
 	w.allMove(answers, 0, 1, 2, 3, 4, 5)
-	if answers[6].result != catalog.NotFound || answers[7].move != answers[0].move || answers[7].begun {
+	if answers[6].Result != catalog.NotFound || answers[7].Move != answers[0].Move || answers[7].Begun {
 		t.Fatalf("what is not there, and what is named twice: %+v", answers)
 	}
 	for i := range answers {
-		answers[i].begun = false
+		answers[i].Begun = false
 	}
 	if again := w.whole(4, 2, request...); !slices.Equal(again, answers) {
 		t.Fatalf("again: %+v, want %+v", again, answers)
 	}
 	released := w.directory(2)
-	w.group.apply(&beginReleases{ids: released})
-	if a := w.whole(3, 0, released[0], w.staticID()); !a[0].busy || !a[1].busy {
+	w.group.apply(&state.BeginReleases{IDs: released})
+	if a := w.whole(3, 0, released[0], w.staticID()); !a[0].Busy || !a[1].Busy {
 		t.Fatalf("one is being released: %+v", a)
 	}
 }
@@ -87,22 +88,22 @@ func TestMovesAreBegunWhole(t *testing.T) {
 // No move begins once the limit on batches is reached. A request that starts below the limit may exceed it.
 func TestMovesNeedRoom(t *testing.T) {
 	w := newWorld(t)
-	many := w.directory(slices.Repeat([]object.PartitionID{1}, maxBatches+1)...)
-	w.whole(2, 1, many[:maxBatches-1]...)
-	answers := w.whole(3, 1, many[maxBatches-1:]...)
+	many := w.directory(slices.Repeat([]object.PartitionID{1}, state.MaxBatches+1)...)
+	w.whole(2, 1, many[:state.MaxBatches-1]...)
+	answers := w.whole(3, 1, many[state.MaxBatches-1:]...)
 	w.allMove(answers, 0, 1)
 	next := w.staticID()
 	to := w.home(next).Partition%4 + 1
-	if a := w.whole(to, 1, next); !a[0].busy {
+	if a := w.whole(to, 1, next); !a[0].Busy {
 		t.Fatalf("begun without room: %+v", a)
 	}
-	if a := w.whole(2, 1, many[0], many[1]); a[0].busy || a[1].busy {
+	if a := w.whole(2, 1, many[0], many[1]); a[0].Busy || a[1].Busy {
 		t.Fatalf("what is under way needs none: %+v", a)
 	}
-	if n := len(w.begun()); n != maxBatches+1 {
+	if n := len(w.begun()); n != state.MaxBatches+1 {
 		t.Fatalf("%d batches", n)
 	}
-	for _, b := range w.group.machine.work().batches[:2] {
+	for _, b := range w.group.machine.Work().Batches[:2] {
 		for k := (&task{b: b}); w.advance(k); {
 		}
 	}
@@ -121,10 +122,10 @@ func TestDeferredFollow(t *testing.T) {
 		}
 		w.group.restart()
 		w.newDriver()
-		if a := w.move(ids[4], 3); !a.busy {
+		if a := w.move(ids[4], 3); !a.Busy {
 			t.Fatalf("an object that follows may be moved elsewhere: %+v", a)
 		}
-		k := &task{b: w.group.machine.work().batches[0]}
+		k := &task{b: w.group.machine.Work().Batches[0]}
 		for w.advance(k) {
 		}
 		w.driver.finish("", &k.b, k.departed, "") // repeated by a late driver
@@ -165,10 +166,10 @@ func TestLeaderLostAtEveryStepOfManyMoves(t *testing.T) {
 		o.partitions.mu.Unlock()
 		o.lost = func(o *oracleUnderTest) {
 			intended := 0
-			for _, b := range o.group.machine.work().batches {
-				intended += len(b.ids)
+			for _, b := range o.group.machine.Work().Batches {
+				intended += len(b.IDs)
 			}
-			at, _, err := o.group.machine.locate(ids)
+			at, _, err := o.group.machine.Locate(ids)
 			if err != nil {
 				o.t.Fatal(err)
 			}
@@ -239,8 +240,8 @@ func TestRequestWaitsForBusyIDs(t *testing.T) {
 	calls := o.transport.count(methodMove)
 	go move(second, ids)
 	eventually(t, "the request has waited once", func() bool { return o.transport.count(methodMove) > calls+1 })
-	if w := o.group.machine.work(); len(w.batches) != 1 {
-		t.Errorf("%d batches are under way", len(w.batches))
+	if w := o.group.machine.Work(); len(w.Batches) != 1 {
+		t.Errorf("%d batches are under way", len(w.Batches))
 	}
 	close(hold)
 	for range 2 {
@@ -255,11 +256,11 @@ func TestRequestWaitsForBusyIDs(t *testing.T) {
 	}
 }
 
-// A request that moves more than maxMoveObjects objects is rejected.
+// A request that moves more than state.MaxMoveObjects objects is rejected.
 func TestRequestOfTooManyMoves(t *testing.T) {
 	o := startOracle(t)
 	d := o.createTable("t", true)
-	ids := slices.Repeat([]object.ID{idOf(t, d.ID, 1)}, maxMoveObjects+1)
+	ids := slices.Repeat([]object.ID{idOf(t, d.ID, 1)}, state.MaxMoveObjects+1)
 	_, err := o.client.move(o.ctx(), catalog.MoveRequest{To: 3, IDs: ids})
 	if e := pgerror.As(err); e == nil || e.Code != pgerror.ProgramLimitExceeded {
 		t.Fatalf("got %v", err)

@@ -76,9 +76,8 @@ func TestTablesHaveOwners(t *testing.T) {
 func TestOwnersOfBefore(t *testing.T) {
 	o := startOracle(t)
 	ann, d := o.createRole("ann"), o.createTable("t", true)
-	o.group.machine.mu.Lock()
-	delete(o.group.machine.st.entries, d.OID)
-	o.group.machine.mu.Unlock()
+	o.group.erase(catalogEntryPrefix)
+	o.changeLeader()
 	e := *(&catalog.Snapshot{}).Entry(d.OID, catalog.TableClass)
 	if e.Owner != catalog.BootstrapRole || e.Version != 0 {
 		t.Fatalf("it is %+v", e)
@@ -168,7 +167,7 @@ func TestDefaultsOfBefore(t *testing.T) {
 		t.Fatal(err)
 	}
 	o.group.restart()
-	if r := (&catalog.Snapshot{Roles: o.group.machine.st.roles}).RoleByID(ann); r.DefaultsOf(catalog.TableClass, yard.Scope()) == nil {
+	if r := o.group.machine.Snapshot().RoleByID(ann); r.DefaultsOf(catalog.TableClass, yard.Scope()) == nil {
 		t.Errorf("they are %+v", r.DefaultPrivileges)
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/oracle/state"
 )
 
 // ask sends a move request through the cache and returns the results.
@@ -134,20 +135,16 @@ func TestPinAtHome(t *testing.T) {
 func (o *oracleUnderTest) quiet() {
 	o.t.Helper()
 	eventually(o.t, "the leader has nothing to do", func() bool {
-		w := o.group.machine.work()
-		return len(w.batches)+len(w.cleanups)+len(w.jobs) == 0
+		w := o.group.machine.Work()
+		return len(w.Batches)+len(w.Cleanups)+len(w.Jobs) == 0
 	})
 }
 
 // noRemains checks that no directory entries or placement histories are stored.
 func (o *oracleUnderTest) noRemains(t *testing.T) {
 	t.Helper()
-	for _, kind := range []byte{keyDirectory, keyPlacementHistory} {
-		if err := scanPrefix(o.group.space, kind, func(key, _ []byte) error {
-			return fmt.Errorf("key %c%x is left", kind, key)
-		}); err != nil {
-			t.Error(err)
-		}
+	for _, prefix := range []byte{directoryPrefix, placementHistoryPrefix} {
+		o.group.scan(prefix, func(key, _ []byte) { t.Errorf("key %q is left", key) })
 	}
 }
 
@@ -178,7 +175,7 @@ func TestPinEndsWithTheObject(t *testing.T) {
 				o.partitions.mu.Unlock()
 				o.cache.Release([]object.ID{id})
 				eventually(t, "it is released", func() bool { return len(o.history(id)) == 0 })
-				if entries, _, err := o.group.machine.scanDirectory("", 10); err != nil || slices.ContainsFunc(entries, func(e directoryItem) bool { return e.id == id }) {
+				if entries, _, err := o.group.machine.ScanDirectory("", 10); err != nil || slices.ContainsFunc(entries, func(e state.DirectoryItem) bool { return e.ID == id }) {
 					t.Errorf("entries %v, %v", entries, err)
 				}
 				if static && !o.partitions.owns(o.home(id), command.Target{ID: id}) {
@@ -209,8 +206,8 @@ func TestSweepKeepsPins(t *testing.T) {
 	lives, not := w.ids[0], w.ids[1]
 	w.put(lives, w.home(lives))
 	for _, id := range []object.ID{lives, not} {
-		c := &beginMoves{to: w.home(id).Partition, ids: []object.ID{id}, allOrNothing: true, pin: catalog.Pin, origin: byAnn}
-		if got := w.group.apply(c)[0].([]beginMoveResult)[0]; got.result != catalog.AlreadyThere || !got.entryCreated {
+		c := &state.BeginMoves{To: w.home(id).Partition, IDs: []object.ID{id}, AllOrNothing: true, Pin: catalog.Pin, Origin: byAnn}
+		if got := w.group.apply(c)[0].([]state.BeginMoveResult)[0]; got.Result != catalog.AlreadyThere || !got.EntryCreated {
 			t.Fatalf("pinned: %+v", got)
 		}
 		w.pinned[id], w.placed[id] = true, byAnn
@@ -218,16 +215,16 @@ func TestSweepKeepsPins(t *testing.T) {
 	s := &directorySweeper{driver: w.driver}
 	s.sweep()
 	s.sweep()
-	batches := w.group.machine.work().batches
-	if len(batches) != 1 || !slices.Equal(batches[0].ids, []object.ID{not}) {
+	batches := w.group.machine.Work().Batches
+	if len(batches) != 1 || !slices.Equal(batches[0].IDs, []object.ID{not}) {
 		t.Fatalf("released %+v, want %x alone", batches, not)
 	}
 	for k := (&task{b: batches[0]}); w.advance(k); {
 	}
-	if places, err := w.group.machine.history(lives); err != nil || len(places) != 1 || !places[0].Pinned {
+	if places, err := w.group.machine.History(lives); err != nil || len(places) != 1 || !places[0].Pinned {
 		t.Errorf("history of what lives: %+v, %v", places, err)
 	}
-	if places, err := w.group.machine.history(not); err != nil || len(places) != 0 {
+	if places, err := w.group.machine.History(not); err != nil || len(places) != 0 {
 		t.Errorf("history of what does not: %+v, %v", places, err)
 	}
 	w.command("create", not)
@@ -241,36 +238,36 @@ func TestSweepKeepsPins(t *testing.T) {
 func TestRacePinAndMoveOfAPolicy(t *testing.T) {
 	w := newWorld(t)
 	id := w.directoryID()
-	w.put(id, w.assign(id, 1).location)
-	begin := func(to object.PartitionID, pin catalog.PinMode, origin catalog.PlacementOrigin) beginMoveResult {
-		return w.group.apply(&beginMoves{to: to, ids: []object.ID{id}, allOrNothing: true, pin: pin, origin: origin, at: 1})[0].([]beginMoveResult)[0]
+	w.put(id, w.assign(id, 1).Location)
+	begin := func(to object.PartitionID, pin catalog.PinMode, origin catalog.PlacementOrigin) state.BeginMoveResult {
+		return w.group.apply(&state.BeginMoves{To: to, IDs: []object.ID{id}, AllOrNothing: true, Pin: pin, Origin: origin, At: 1})[0].([]state.BeginMoveResult)[0]
 	}
 	moves := begin(2, catalog.KeepPins, byGeo)
-	if got := begin(2, catalog.Pin, byAnn); !got.busy || got.move != moves.move {
+	if got := begin(2, catalog.Pin, byAnn); !got.Busy || got.Move != moves.Move {
 		t.Errorf("pinned on its way: %+v, want busy", got)
 	}
 	w.group.restart()
 	w.newDriver()
-	for k := w.task(moves.move); w.advance(k); {
+	for k := w.task(moves.Move); w.advance(k); {
 	}
-	if got := begin(2, catalog.Pin, byAnn); got.result != catalog.AlreadyThere {
+	if got := begin(2, catalog.Pin, byAnn); got.Result != catalog.AlreadyThere {
 		t.Errorf("pinned where it is: %+v", got)
 	}
-	if got := begin(3, catalog.KeepPins, byGeo); got.result != catalog.Pinned {
+	if got := begin(3, catalog.KeepPins, byGeo); got.Result != catalog.Pinned {
 		t.Errorf("the policy comes later: %+v", got)
 	}
 	away := begin(3, catalog.Pin, byAnn)
-	if got := begin(1, catalog.KeepPins, byGeo); !got.busy {
+	if got := begin(1, catalog.KeepPins, byGeo); !got.Busy {
 		t.Errorf("the policy comes on its way: %+v", got)
 	}
-	if got := begin(3, catalog.KeepPins, byGeo); got.busy || got.move != away.move {
+	if got := begin(3, catalog.KeepPins, byGeo); got.Busy || got.Move != away.Move {
 		t.Errorf("the policy wants it there too: %+v", got)
 	}
 	w.group.restart()
 	w.newDriver()
-	for k := w.task(away.move); w.advance(k); {
+	for k := w.task(away.Move); w.advance(k); {
 	}
-	if got := begin(1, catalog.KeepPins, byGeo); got.result != catalog.Pinned {
+	if got := begin(1, catalog.KeepPins, byGeo); got.Result != catalog.Pinned {
 		t.Errorf("the policy comes after it: %+v", got)
 	}
 	w.check()
@@ -310,12 +307,12 @@ func TestPinsFollow(t *testing.T) {
 	w.parts.most = 1
 	ids := w.directory(1, 1, 1)
 	reasons := []string{"one", "two", "three"}
-	w.group.apply(&beginMoves{to: 2, ids: ids, allOrNothing: true, pin: catalog.Pin, origin: byAnn, reasons: reasons})
+	w.group.apply(&state.BeginMoves{To: 2, IDs: ids, AllOrNothing: true, Pin: catalog.Pin, Origin: byAnn, Reasons: reasons})
 	rounds := 0
-	for ; len(w.group.machine.work().batches) > 0; rounds++ {
+	for ; len(w.group.machine.Work().Batches) > 0; rounds++ {
 		w.group.restart()
 		w.newDriver()
-		k := &task{b: w.group.machine.work().batches[0]}
+		k := &task{b: w.group.machine.Work().Batches[0]}
 		for k.stage < 2 {
 			w.advance(k)
 		}
@@ -325,7 +322,7 @@ func TestPinsFollow(t *testing.T) {
 		t.Errorf("moved in %d batches, want %d", rounds, len(ids))
 	}
 	for i, id := range ids {
-		places, err := w.group.machine.history(id)
+		places, err := w.group.machine.History(id)
 		want := catalog.PlacementOrigin{User: "ann", Reason: reasons[i]}
 		if err != nil || len(places) == 0 || places[len(places)-1].PlacementOrigin != want || !places[len(places)-1].Pinned {
 			t.Errorf("object %d: %+v, %v", i, places, err)

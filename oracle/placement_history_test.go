@@ -4,14 +4,13 @@ import (
 	"encoding/binary"
 	"fmt"
 	"slices"
-	"strings"
 	"testing"
-	"time"
-	"unicode/utf8"
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/oracle/codec"
+	"github.com/ssmr/ssmr/oracle/state"
 )
 
 // An object's history records each placement since its creation, and the user or placement policy that chose it.
@@ -46,20 +45,20 @@ func TestHistory(t *testing.T) {
 	o.wantHistory(id, want...)
 	// Renewing a location's version does not add an event to the history.
 	o.quiet()
-	o.group.apply(&raiseFloor{}, &raiseFloor{})
+	o.group.apply(&state.RaiseFloor{}, &state.RaiseFloor{})
 	if _, err := o.cache.Confirm(o.ctx(), []object.ID{id}); err != nil {
 		t.Fatal(err)
 	}
 	o.wantHistory(id, want...)
-	for n := range 2 * maxPastPlacements {
+	for n := range 2 * state.MaxPastPlacements {
 		o.ask(catalog.MoveRequest{To: object.PartitionID(n%2 + 1), IDs: []object.ID{id}, Origin: catalog.PlacementOrigin{Policy: "geo", Reason: fmt.Sprint(n)}})
 	}
 	places := o.history(id)
-	if len(places) != maxPastPlacements+1 {
-		t.Errorf("%d places are kept, want %d", len(places), maxPastPlacements+1)
+	if len(places) != state.MaxPastPlacements+1 {
+		t.Errorf("%d places are kept, want %d", len(places), state.MaxPastPlacements+1)
 	}
 	for i, p := range places {
-		if want := fmt.Sprint(2*maxPastPlacements - len(places) + i); p.Reason != want || i > 0 && p.From != places[i-1].To {
+		if want := fmt.Sprint(2*state.MaxPastPlacements - len(places) + i); p.Reason != want || i > 0 && p.From != places[i-1].To {
 			t.Errorf("place %d: %+v, want that of move %s", i, p, want)
 		}
 	}
@@ -88,79 +87,36 @@ func TestOriginsOfManyAssignments(t *testing.T) {
 	}
 }
 
-// An assignment stores at most one key per object. An origin that is shared with other assignments in the log entry
-// adds only a few bytes.
-func TestCostOfOrigins(t *testing.T) {
-	w := newWorld(t)
-	table := w.directoryID().Table()
-	plain, named := &assignLocations{}, &assignLocations{at: time.Now().UnixMicro()}
-	for key := range int64(1000) {
-		it := catalog.LocationAssignment{ID: idOf(t, table, 1000+key), Partition: 2}
-		plain.items = append(plain.items, it)
-		it.Origin = someone("the country is de")
-		named.items = append(named.items, it)
-	}
-	if more := len(named.append(nil)) - len(plain.append(nil)); more > 4*1000+100 {
-		t.Errorf("1000 origins take %d bytes in the log", more)
-	}
-	w.group.apply(named)
-	keys, bytes := 0, 0
-	if err := scanPrefix(w.group.space, keyDirectory, func(_, v []byte) error {
-		keys, bytes = keys+1, bytes+len(v)
-		return nil
-	}); err != nil {
-		t.Fatal(err)
-	}
-	if keys > 1000/idsPerPage+1 || bytes > 1000*6 {
-		t.Errorf("1000 objects with neighbouring keys take %d keys and %d bytes", keys, bytes)
-	}
-	if err := scanPrefix(w.group.space, keyPlacementHistory, func(key, _ []byte) error { return fmt.Errorf("key %x", key) }); err != nil {
-		t.Errorf("a new object has a past: %v", err)
-	}
-}
-
-func TestTextsOfOriginsAreBounded(t *testing.T) {
-	long := strings.Repeat("ä€", 100)
-	c, err := decodeCommand((&assignLocations{items: []catalog.LocationAssignment{{ID: "a", Partition: 1, Origin: someone(long)}}}).append(nil))
-	if err != nil {
-		t.Fatal(err)
-	}
-	got := c.(*assignLocations).items[0].Origin.Reason
-	if len(got) > maxOriginText || len(got) < maxOriginText-utf8.UTFMax || !utf8.ValidString(got) || !strings.HasPrefix(long, got) {
-		t.Errorf("a reason of %d bytes comes out as %q", len(long), got)
-	}
-}
-
 // Data that was stored before origins and pins were introduced can still be read.
 func TestEntriesOfBefore(t *testing.T) {
 	w := newWorld(t)
 	id, other := w.directoryID(), w.ids[5]
 	at := w.assign(id, 1) // without an origin, this uses the old encoding
-	w.put(id, at.location)
-	places, err := w.group.machine.history(id)
+	w.put(id, at.Location)
+	places, err := w.group.machine.History(id)
 	if err != nil || !slices.Equal(places, []catalog.PlacementEvent{{To: 1}}) {
 		t.Errorf("history %+v, %v", places, err)
 	}
 	// A move batch in the old encoding.
-	w.put(other, w.assign(other, 1).location)
-	move := w.move(other, 2).move
-	b := w.group.machine.st.batches[move]
-	old := binary.AppendUvarint(nil, uint64(b.move))
-	old = appendBool(appendBool(old, b.release), b.done)
-	old = binary.AppendUvarint(old, uint64(b.table))
-	old = binary.AppendUvarint(binary.AppendUvarint(old, uint64(b.from)), uint64(b.to))
-	old = binary.AppendVarint(appendIDs(old, b.ids), b.started)
-	if got, _, err := w.group.space.Get(nil, numberKey(keyBatch, uint64(move))); err != nil || !slices.Equal(got, old) {
+	w.put(other, w.assign(other, 1).Location)
+	move := w.move(other, 2).Move
+	b := w.task(move).b
+	old := binary.AppendUvarint(nil, uint64(b.Move))
+	old = codec.AppendBool(codec.AppendBool(old, b.Release), false) // not done
+	old = binary.AppendUvarint(old, uint64(b.Table))
+	old = binary.AppendUvarint(binary.AppendUvarint(old, uint64(b.From)), uint64(b.To))
+	old = binary.AppendVarint(codec.AppendIDs(old, b.IDs), 0) // no start time
+	if got, _, err := w.group.space.Get(nil, binary.BigEndian.AppendUint64([]byte{batchPrefix}, uint64(move))); err != nil || !slices.Equal(got, old) {
 		t.Errorf("the batch is stored as %x, want %x (%v)", got, old, err)
 	}
 	w.group.restart()
 	w.newDriver()
 	for k := w.task(move); w.advance(k); {
 	}
-	begin := &beginMoves{to: 3, ids: []object.ID{id}, allOrNothing: true, pin: catalog.Pin, origin: byAnn}
-	for k := w.task(w.group.apply(begin)[0].([]beginMoveResult)[0].move); w.advance(k); {
+	begin := &state.BeginMoves{To: 3, IDs: []object.ID{id}, AllOrNothing: true, Pin: catalog.Pin, Origin: byAnn}
+	for k := w.task(w.group.apply(begin)[0].([]state.BeginMoveResult)[0].Move); w.advance(k); {
 	}
-	places, err = w.group.machine.history(id)
+	places, err = w.group.machine.History(id)
 	if err != nil || len(places) != 1 || places[0].From != 1 || places[0].To != 3 || !places[0].Pinned {
 		t.Errorf("history after a move %+v, %v", places, err)
 	}
@@ -173,13 +129,13 @@ func TestSameLogSameBytes(t *testing.T) {
 	for range 1500 {
 		w.step()
 	}
-	want := dump(t, w.group)
+	want := dump(w.group)
 	for _, again := range []int{0, 7} {
 		g := newGroup(t)
 		for i, entry := range w.group.log {
-			var commands []logCommand
+			var commands []state.Command
 			for _, b := range entry {
-				c, err := decodeCommand(b)
+				c, err := state.DecodeCommand(b)
 				if err != nil {
 					t.Fatal(err)
 				}
@@ -190,24 +146,10 @@ func TestSameLogSameBytes(t *testing.T) {
 				g.restart()
 			}
 		}
-		if got := dump(t, g); !slices.Equal(got, want) {
+		if got := dump(g); !slices.Equal(got, want) {
 			t.Errorf("another replica (started anew every %d entries) holds other bytes: %d keys, want %d", again, len(got), len(want))
 		}
 	}
-}
-
-// dump returns all keys and values of a replica.
-func dump(t *testing.T, g *memoryGroup) (lines []string) {
-	t.Helper()
-	for kind := byte('a'); kind <= 'z'; kind++ {
-		if err := scanPrefix(g.space, kind, func(key, v []byte) error {
-			lines = append(lines, fmt.Sprintf("%c%x=%x", kind, key, v))
-			return nil
-		}); err != nil {
-			t.Fatal(err)
-		}
-	}
-	return lines
 }
 
 // A partition gets no new objects if it is closed or lacks the labels that the table requires.
@@ -260,4 +202,12 @@ func TestBarredPartitions(t *testing.T) {
 	if got := o.ask(catalog.MoveRequest{To: 2, IDs: []object.ID{id}, Pin: catalog.Unpin, Origin: byAnn}); !all(got, catalog.Moved) {
 		t.Errorf("moved to a partition that is open again: %v", got)
 	}
+}
+
+// dump returns all keys and values of a replica.
+func dump(g *memoryGroup) (lines []string) {
+	for prefix := byte('a'); prefix <= 'z'; prefix++ {
+		g.scan(prefix, func(key, v []byte) { lines = append(lines, fmt.Sprintf("%x=%x", key, v)) })
+	}
+	return lines
 }

@@ -1,7 +1,6 @@
 package oracle
 
 import (
-	"encoding/json"
 	"fmt"
 	"maps"
 	"reflect"
@@ -11,7 +10,6 @@ import (
 	"testing"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
@@ -44,7 +42,7 @@ func TestPoliciesAreMadeReplacedAndDropped(t *testing.T) {
 	}
 	made := o.cache.Catalog().Policies[0]
 	want := geoPolicy()
-	if want.Version, want.OID = made.Version, made.OID; made.Version == 0 || made.OID < firstOID || !reflect.DeepEqual(made, want) {
+	if want.Version, want.OID = made.Version, made.OID; made.Version == 0 || made.OID < catalog.FirstOID || !reflect.DeepEqual(made, want) {
 		t.Fatalf("the catalog says %+v", made)
 	}
 	if err := change(catalog.PlacementPolicyChange{Policy: geoPolicy()}); sqlState(err) != pgerror.DuplicateObject {
@@ -125,32 +123,6 @@ func TestPolicyAndItsTables(t *testing.T) {
 	}
 }
 
-// Dropping a table's previous placement policy must wait as long as the change to the table can still be rolled
-// back.
-func TestDropOfAPolicyWaitsForChanges(t *testing.T) {
-	w := newWorld(t)
-	w.group.apply(&changePolicy{Request: RequestID{50}, Change: catalog.PlacementPolicyChange{Policy: geoPolicy()}})
-	w.group.apply(&createTable{Request: RequestID{51}, Spec: placedBy("p", "geo")})
-	snap := w.group.machine.Snapshot()
-	d := snap.Relation("public", "p")
-	next := *d
-	next.Placement = catalog.Placement{Policy: "list"}
-	w.group.apply(&alterTable{Request: RequestID{52}, Change: catalog.TableChange{Base: refOf(d), Table: &next, NotNull: []int{1}}})
-	drop := &changePolicy{Request: RequestID{53}, Change: catalog.PlacementPolicyChange{Base: snap.Policies[0].Version, Policy: geoPolicy(), Drop: true}}
-	if got := w.group.apply(drop)[0].(schemaChangeResult); !got.busy {
-		t.Errorf("before the change has ended: %+v, want busy", got)
-	}
-	job := w.alterJob()
-	w.group.apply(&advanceJob{Job: job.ID, From: job.Phase, Err: pgerror.New(pgerror.NotNullViolation, "no")})
-	if got := w.group.apply(drop)[0].(schemaChangeResult); got.busy || got.request.Err == nil || got.request.Err.Code != pgerror.DependentObjectsStillExist {
-		t.Errorf("after it was taken back: %+v, want 2BP01", got)
-	}
-	w.group.restart()
-	if got := w.group.apply(drop)[0].(schemaChangeResult); got.request.Err == nil || got.request.Err.Code != pgerror.DependentObjectsStillExist {
-		t.Errorf("the same request again: %+v, want its first answer", got)
-	}
-}
-
 // If a placement policy is dropped while tables are concurrently created and altered, no table ends up with a
 // nonexistent placement policy.
 func TestRaceDropOfAPolicyAndItsTables(t *testing.T) {
@@ -182,7 +154,7 @@ func TestRaceDropOfAPolicyAndItsTables(t *testing.T) {
 		snap := o.cache.Catalog()
 		drop := catalog.DropRequest{}
 		for _, d := range snap.Tables {
-			if usesPolicy(d, "geo") && len(snap.Policies) == 0 {
+			if d.Placement.IsPlugin && d.Placement.Policy == "geo" && len(snap.Policies) == 0 {
 				t.Fatalf("table %s has a policy that was dropped: %v, %v, %v", d.Name, made, altered, dropped)
 			}
 			drop.Tables = append(drop.Tables, refOf(d))
@@ -200,17 +172,6 @@ func TestRaceDropOfAPolicyAndItsTables(t *testing.T) {
 		}
 	}
 	t.Log(ends)
-}
-
-// alterJob returns the ALTER TABLE job that is in progress.
-func (w *world) alterJob() schemaJob {
-	for _, j := range w.group.machine.work().jobs {
-		if j.Kind == jobAlter {
-			return j
-		}
-	}
-	w.t.Fatal("no table is being changed")
-	return schemaJob{}
 }
 
 func TestLimitsOfPartitions(t *testing.T) {
@@ -244,42 +205,5 @@ func TestLimitsOfPartitions(t *testing.T) {
 		if !maps.Equal(p.Labels, limits.Labels) || p.Capacity != limits.Capacity || !p.Closed || snap.Partition(2).Closed || len(p.Replicas) != 1 {
 			t.Errorf("%s: %+v", name, p)
 		}
-	}
-}
-
-// Applying a catalog delta on a node reproduces the oracle's snapshot.
-func TestDeltasOfPoliciesAndLimits(t *testing.T) {
-	g := newGroup(t)
-	g.apply(&initialiseCluster{Partitions: fourPartitions()})
-	first := g.machine.Snapshot()
-	g.apply(&changePolicy{Request: RequestID{1}, Change: catalog.PlacementPolicyChange{Policy: geoPolicy()}})
-	second := g.machine.Snapshot()
-	g.apply(&changePartition{Request: RequestID{2}, Change: catalog.PartitionChange{Partition: 2, Limits: catalog.PartitionLimits{Closed: true}}})
-	third := g.machine.Snapshot()
-	g.apply(&changePolicy{Request: RequestID{3}, Change: catalog.PlacementPolicyChange{Base: second.Policies[0].Version, Policy: geoPolicy(), Drop: true}})
-	last := g.machine.Snapshot()
-	all := []*catalog.Snapshot{first, second, third, last}
-	for i, next := range all[1:] {
-		for n, old := range append([]*catalog.Snapshot{nil}, all[:i+1]...) {
-			text, err := json.Marshal(diffCatalogs(old, next))
-			if err != nil {
-				t.Fatal(err)
-			}
-			d, err := decodeDelta(text)
-			if err != nil {
-				t.Fatal(err)
-			}
-			from := old
-			if from == nil {
-				from = all[i] // a full delta replaces any existing snapshot
-			}
-			got, err := d.apply(from)
-			if err != nil || !slices.Equal(policyNames(got), policyNames(next)) || got.Partition(2).Closed != next.Partition(2).Closed || got.Version != next.Version {
-				t.Errorf("from %d to %d: %v, %+v", n-1, i+1, err, got)
-			}
-		}
-	}
-	if id := object.PartitionID(2); first.Partition(id).Closed || len(second.Policies) != 1 || len(last.Policies) != 0 {
-		t.Errorf("snapshots: %+v, %+v", second.Policies, last.Policies)
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/oracle/locationcache"
+	"github.com/ssmr/ssmr/oracle/state"
 )
 
 // newWorld returns a world for a test that chooses each step itself. The history of steps is logged if the test
@@ -33,18 +34,18 @@ func newWorld(t *testing.T) *world {
 func (w *world) directoryID() object.ID { return w.ids[4] }
 func (w *world) staticID() object.ID    { return w.ids[0] }
 
-func (w *world) assign(id object.ID, p object.PartitionID) assignResult {
-	return w.group.apply(&assignLocations{items: []catalog.LocationAssignment{{ID: id, Partition: p}}})[0].([]assignResult)[0]
+func (w *world) assign(id object.ID, p object.PartitionID) state.AssignResult {
+	return w.group.apply(&state.AssignLocations{Items: []catalog.LocationAssignment{{ID: id, Partition: p}}})[0].([]state.AssignResult)[0]
 }
 
-func (w *world) move(id object.ID, to object.PartitionID) beginMoveResult {
-	return w.group.apply(&beginMoves{to: to, ids: []object.ID{id}})[0].([]beginMoveResult)[0]
+func (w *world) move(id object.ID, to object.PartitionID) state.BeginMoveResult {
+	return w.group.apply(&state.BeginMoves{To: to, IDs: []object.ID{id}})[0].([]state.BeginMoveResult)[0]
 }
 
 // task returns a new driver task for the batch of the given move.
 func (w *world) task(move object.LocationVersion) *task {
-	for _, b := range w.group.machine.work().batches {
-		if b.move == move {
+	for _, b := range w.group.machine.Work().Batches {
+		if b.Move == move {
 			return &task{b: b}
 		}
 	}
@@ -67,14 +68,14 @@ func TestRaceReadAndCreate(t *testing.T) {
 		t.Errorf("before the assignment: %+v, want none, asked", at)
 	}
 	first := w.assign(id, 2)
-	if second := w.assign(id, 3); second != first || first.location.Partition != 2 {
+	if second := w.assign(id, 3); second != first || first.Location.Partition != 2 {
 		t.Errorf("assigned %v, then %v: the first one wins", first, second)
 	}
-	if at := w.locate(n, id); at.Location != first.location {
+	if at := w.locate(n, id); at.Location != first.Location {
 		t.Errorf("after the assignment: %+v", at)
 	}
 	w.command("read", id) // not created yet, so there are no rows
-	w.put(id, first.location)
+	w.put(id, first.Location)
 	w.command("read", id)
 	w.check()
 }
@@ -89,13 +90,13 @@ func TestRaceReadAndMoveAtEveryStep(t *testing.T) {
 				id, at := w.staticID(), w.home(w.staticID())
 				if directory {
 					id = w.directoryID()
-					at = w.assign(id, 1).location
+					at = w.assign(id, 1).Location
 				}
 				w.put(id, at)
 				to := at.Partition%4 + 1
 				stale := w.nodes[0]
 				w.locate(stale, id)
-				k := w.task(w.move(id, to).move)
+				k := w.task(w.move(id, to).Move)
 				for range min(steps, 3) {
 					w.advance(k)
 				}
@@ -129,22 +130,22 @@ func TestRaceReadAndMoveAtEveryStep(t *testing.T) {
 func TestRaceMoveAndMove(t *testing.T) {
 	w := newWorld(t)
 	id := w.directoryID()
-	w.put(id, w.assign(id, 1).location)
+	w.put(id, w.assign(id, 1).Location)
 	first := w.move(id, 2)
-	if again := w.move(id, 2); again.move != first.move || again.busy || again.begun {
+	if again := w.move(id, 2); again.Move != first.Move || again.Busy || again.Begun {
 		t.Errorf("the same move again: %+v, want %+v", again, first)
 	}
-	if other := w.move(id, 3); !other.busy || other.move != first.move {
-		t.Errorf("another move: %+v, want busy with %d", other, first.move)
+	if other := w.move(id, 3); !other.Busy || other.Move != first.Move {
+		t.Errorf("another move: %+v, want busy with %d", other, first.Move)
 	}
-	k := w.task(first.move)
+	k := w.task(first.Move)
 	for w.advance(k) {
 	}
 	second := w.move(id, 3)
-	if second.busy || second.move <= first.move {
+	if second.Busy || second.Move <= first.Move {
 		t.Errorf("the other move after the first: %+v", second)
 	}
-	for k := w.task(second.move); w.advance(k); {
+	for k := w.task(second.Move); w.advance(k); {
 	}
 	if got := w.parts.copies(id); !slices.Equal(got, []object.PartitionID{3}) {
 		t.Errorf("the object lives in %v", got)
@@ -166,10 +167,10 @@ func TestRaceDeleteAndCreate(t *testing.T) {
 				id, at := w.staticID(), w.home(w.staticID())
 				if directory {
 					id = w.directoryID()
-					at = w.assign(id, 1).location
+					at = w.assign(id, 1).Location
 				} else { // move it away from its home, so that it has an entry
 					w.put(id, at)
-					for k := w.task(w.move(id, at.Partition%4+1).move); w.advance(k); {
+					for k := w.task(w.move(id, at.Partition%4+1).Move); w.advance(k); {
 					}
 					w.settle()
 					at = w.ask(w.nodes[0], id, true).Location
@@ -179,10 +180,10 @@ func TestRaceDeleteAndCreate(t *testing.T) {
 				w.locate(w.nodes[1], id)
 				delete(w.parts.all[at.Partition].objects, id)
 				w.exists[id] = false
-				if n := w.group.apply(&beginReleases{ids: []object.ID{id}})[0]; n != 1 {
+				if n := w.group.apply(&state.BeginReleases{IDs: []object.ID{id}})[0]; n != 1 {
 					t.Fatalf("released %v ids", n)
 				}
-				k := &task{b: w.group.machine.work().batches[0]}
+				k := &task{b: w.group.machine.Work().Batches[0]}
 				for range steps {
 					w.advance(k)
 				}
@@ -206,19 +207,19 @@ func TestRaceDeleteAndCreate(t *testing.T) {
 func TestMoveOfNothing(t *testing.T) {
 	w := newWorld(t)
 	id := w.directoryID()
-	if got := w.move(id, 2); got.result != catalog.NotFound {
+	if got := w.move(id, 2); got.Result != catalog.NotFound {
 		t.Errorf("an id without entry: %+v", got)
 	}
-	at := w.assign(id, 1).location
-	if got := w.move(id, 1); got.result != catalog.AlreadyThere {
+	at := w.assign(id, 1).Location
+	if got := w.move(id, 1); got.Result != catalog.AlreadyThere {
 		t.Errorf("to where it is: %+v", got)
 	}
-	for k := w.task(w.move(id, 2).move); w.advance(k); {
+	for k := w.task(w.move(id, 2).Move); w.advance(k); {
 	}
 	if got := w.ask(w.nodes[0], id, true); got.Location != at {
 		t.Errorf("after a move of nothing the location is %v, was %v", got.Location, at)
 	}
-	moves := w.group.machine.moves()
+	moves := w.group.machine.Moves()
 	if len(moves) != 1 || moves[0].State != catalog.MoveFailed || moves[0].Missing != 1 {
 		t.Errorf("history %+v", moves)
 	}
@@ -229,10 +230,10 @@ func TestMoveOfNothing(t *testing.T) {
 func TestFloorAndCreate(t *testing.T) {
 	w := newWorld(t)
 	n, id := w.nodes[0], w.directoryID()
-	at := w.assign(id, 2).location
+	at := w.assign(id, 2).Location
 	w.locate(n, id)
-	w.group.apply(&raiseFloor{}, &raiseFloor{})
-	floor := w.group.machine.floor()
+	w.group.apply(&state.RaiseFloor{}, &state.RaiseFloor{})
+	floor := w.group.machine.Floor()
 	if _, err := w.parts.Execute(t.Context(), 2, &command.RaiseVersionFloor{Floor: floor}); err != nil {
 		t.Fatal(err)
 	}
@@ -244,7 +245,7 @@ func TestFloorAndCreate(t *testing.T) {
 	if w.check(); !w.exists[id] {
 		t.Error("the object could not be created")
 	}
-	if again := w.assign(id, 3).location; again.Partition != 2 || again.Version < floor {
+	if again := w.assign(id, 3).Location; again.Partition != 2 || again.Version < floor {
 		t.Errorf("the location is %v", again)
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/oracle/locationcache"
+	"github.com/ssmr/ssmr/oracle/state"
 )
 
 var (
@@ -68,7 +69,7 @@ type wish struct {
 
 // task is a driver's progress through one move batch.
 type task struct {
-	b        moveBatch
+	b        state.MoveBatch
 	stage    int
 	departed *command.DepartResult
 }
@@ -108,10 +109,10 @@ func runWorld(t *testing.T, seed uint64, steps int, total map[string]int) {
 }
 
 func (w *world) prepare() {
-	w.group.apply(&initialiseCluster{Partitions: fourPartitions()})
+	w.group.apply(&state.InitialiseCluster{Partitions: fourPartitions()})
 	for i, static := range []bool{true, false} {
 		spec := tableSpec(fmt.Sprintf("t%d", i), static)
-		w.group.apply(&createTable{Request: RequestID{byte(i + 1)}, Spec: spec})
+		w.group.apply(&state.CreateTable{Request: state.RequestID{byte(i + 1)}, Spec: spec})
 	}
 	snap := w.group.machine.Snapshot()
 	for _, table := range []string{"t0", "t1"} {
@@ -161,8 +162,8 @@ func (w *world) step() {
 	case n < 50:
 		w.beginMoves()
 	case n < 56:
-		c := &beginReleases{ids: w.some()}
-		w.note("begin releases %x: %v", c.ids, w.group.apply(c)[0])
+		c := &state.BeginReleases{IDs: w.some()}
+		w.note("begin releases %x: %v", c.IDs, w.group.apply(c)[0])
 	case n < 90:
 		w.drive()
 	case n < 93:
@@ -183,46 +184,46 @@ func (w *world) step() {
 // beginMoves starts moves of random objects, on behalf of either a placement policy or a user who may pin them. The
 // placement policy must not move pinned objects.
 func (w *world) beginMoves() {
-	c := &beginMoves{to: w.target(), ids: w.some(), at: int64(1 + len(w.history))}
-	if c.allOrNothing = w.rng.IntN(3) > 0; c.allOrNothing {
-		c.ids, c.batchSize = append(c.ids, w.some()...), w.rng.IntN(3)
-		c.pin, c.origin = catalog.PinMode(w.rng.IntN(3)), byAnn
-		if c.pin == catalog.KeepPins {
-			c.origin, c.overBudget = byGeo, w.rng.IntN(2)
+	c := &state.BeginMoves{To: w.target(), IDs: w.some(), At: int64(1 + len(w.history))}
+	if c.AllOrNothing = w.rng.IntN(3) > 0; c.AllOrNothing {
+		c.IDs, c.BatchSize = append(c.IDs, w.some()...), w.rng.IntN(3)
+		c.Pin, c.Origin = catalog.PinMode(w.rng.IntN(3)), byAnn
+		if c.Pin == catalog.KeepPins {
+			c.Origin, c.OverBudget = byGeo, w.rng.IntN(2)
 		}
 		if w.rng.IntN(2) == 0 {
-			for i := range c.ids {
-				c.reasons = append(c.reasons, fmt.Sprint("reason ", i%2))
+			for i := range c.IDs {
+				c.Reasons = append(c.Reasons, fmt.Sprint("reason ", i%2))
 			}
 		}
 	}
-	answers := w.group.apply(c)[0].([]beginMoveResult)
-	w.note("begin moves %x to %d, pins %d: %+v", c.ids, c.to, c.pin, answers)
-	for i, id := range c.ids {
+	answers := w.group.apply(c)[0].([]state.BeginMoveResult)
+	w.note("begin moves %x to %d, pins %d: %+v", c.IDs, c.To, c.Pin, answers)
+	for i, id := range c.IDs {
 		a := answers[i]
-		want := wish{c.pin == catalog.Pin, c.origin}
-		if c.reasons != nil {
-			want.origin.Reason = c.reasons[i]
+		want := wish{c.Pin == catalog.Pin, c.Origin}
+		if c.Reasons != nil {
+			want.origin.Reason = c.Reasons[i]
 		}
-		if a.begun {
+		if a.Begun {
 			w.wants[id] = want
 		}
 		switch {
-		case a.begun && c.pin == catalog.KeepPins && w.pinned[id]:
+		case a.Begun && c.Pin == catalog.KeepPins && w.pinned[id]:
 			w.t.Errorf("object %x is pinned, and a policy moves it", id)
-		case a.begun && c.to == w.closed:
-			w.t.Errorf("object %x moves to partition %d, which is closed", id, c.to)
-		case a.begun && i >= len(c.ids)-c.overBudget:
+		case a.Begun && c.To == w.closed:
+			w.t.Errorf("object %x moves to partition %d, which is closed", id, c.To)
+		case a.Begun && i >= len(c.IDs)-c.OverBudget:
 			w.t.Errorf("object %x moves, and is not paid for", id)
-		case a.result == catalog.Pinned && !w.pinned[id]:
+		case a.Result == catalog.Pinned && !w.pinned[id]:
 			w.t.Errorf("object %x is not pinned", id)
-		case a.result == catalog.AlreadyThere && c.pin != catalog.KeepPins:
+		case a.Result == catalog.AlreadyThere && c.Pin != catalog.KeepPins:
 			if w.pinned[id] != want.pinned {
 				w.pinned[id], w.placed[id] = want.pinned, want.origin
 				w.counts["pinned in place"]++
 			}
-		case a.result == catalog.Pinned, a.result == catalog.Barred, a.result == catalog.Deferred:
-			w.counts[a.result.String()]++
+		case a.Result == catalog.Pinned, a.Result == catalog.Barred, a.Result == catalog.Deferred:
+			w.counts[a.Result.String()]++
 		}
 	}
 }
@@ -236,14 +237,14 @@ func (w *world) close() {
 		w.changes++
 		w.closed = p * object.PartitionID(w.rng.IntN(2))
 		change := catalog.PartitionChange{Partition: p, Limits: catalog.PartitionLimits{Closed: w.closed == p}}
-		w.group.apply(&changePartition{Request: RequestID{200, w.changes}, Change: change})
+		w.group.applySchemaChange(state.SchemaRequest{Request: state.RequestID{200, w.changes}, Partition: &change})
 		w.note("partition %d closed: %v", p, w.closed == p)
 	}
 }
 
 // drive executes one step of a batch, as either the current driver or a deposed one.
 func (w *world) drive() {
-	for _, b := range w.group.machine.work().batches {
+	for _, b := range w.group.machine.Work().Batches {
 		if w.rng.IntN(3) == 0 || len(w.tasks) == 0 {
 			w.tasks = append(w.tasks, &task{b: b})
 		}
@@ -260,30 +261,30 @@ func (w *world) drive() {
 // advance executes the task's next step. It returns false when the task is finished.
 func (w *world) advance(k *task) bool {
 	var err error
-	w.note("batch %d (%d -> %d, %x), step %d", k.b.move, k.b.from, k.b.to, k.b.ids, k.stage)
+	w.note("batch %d (%d -> %d, %x), step %d", k.b.Move, k.b.From, k.b.To, k.b.IDs, k.stage)
 	switch k.stage {
 	case 0:
 		k.departed, _, err = w.driver.depart(&k.b)
 	case 1:
-		if !k.b.release {
+		if !k.b.Release {
 			err = w.driver.arrive(&k.b, k.departed)
 			break
 		}
-		for home, ids := range w.driver.machine.departedByHome(&k.b, k.departed) {
-			arrive := &command.Arrive{Move: k.b.move}
+		for home, ids := range w.driver.machine.DepartedByHome(&k.b, k.departed) {
+			arrive := &command.Arrive{Move: k.b.Move}
 			for _, id := range ids {
 				arrive.Objects = append(arrive.Objects, command.ArrivingObject{ID: id})
 			}
-			if _, e := w.driver.execute(home, k.b.table, arrive); e != nil {
+			if _, e := w.driver.execute(home, k.b.Table, arrive); e != nil {
 				err = e
 			}
 		}
 	case 2:
-		live := w.driver.liveBatch(k.b.move)()
+		live := w.driver.liveBatch(k.b.Move)()
 		w.driver.finish("", &k.b, k.departed, "")
-		for i, id := range k.b.ids {
+		for i, id := range k.b.IDs {
 			switch gone := live && k.departed.Objects[i].Gone; {
-			case gone && k.b.release:
+			case gone && k.b.Release:
 				w.pinned[id], w.placed[id] = false, catalog.PlacementOrigin{}
 			case gone:
 				w.pinned[id], w.placed[id] = w.wants[id].pinned, w.wants[id].origin
@@ -301,7 +302,7 @@ func (w *world) advance(k *task) bool {
 }
 
 func (w *world) floor() {
-	floor := w.group.apply(&raiseFloor{})[0].(object.LocationVersion)
+	floor := w.group.apply(&state.RaiseFloor{})[0].(object.LocationVersion)
 	w.note("floor %d", floor)
 	for p := range object.PartitionID(4) {
 		if w.rng.IntN(4) > 0 {
@@ -311,9 +312,9 @@ func (w *world) floor() {
 }
 
 func (w *world) settle() {
-	for from, moves := range w.group.machine.work().cleanups {
+	for from, moves := range w.group.machine.Work().Cleanups {
 		_, _ = w.parts.Execute(context.Background(), from, &command.CleanUpMove{Moves: moves})
-		w.group.apply(&removeCleanedUpMoves{moves: moves})
+		w.group.apply(&state.RemoveCleanedUpMoves{Moves: moves})
 		w.note("settled %v", moves)
 	}
 }
@@ -340,7 +341,7 @@ func (w *world) home(id object.ID) object.Location {
 
 // ask gets an object's location from the oracle and stores it in the node's cache.
 func (w *world) ask(n *locationcache.Cache, id object.ID, confirm bool) catalog.LocationInfo {
-	locations, clock, err := w.group.machine.locate([]object.ID{id})
+	locations, clock, err := w.group.machine.Locate([]object.ID{id})
 	if err == nil && confirm {
 		err = w.driver.renewVersions(context.Background(), []object.ID{id}, locations)
 	}
@@ -366,13 +367,13 @@ func (w *world) command(kind string, id object.ID) {
 	at := w.locate(n, id)
 	for range 8 {
 		if at.IsZero() && kind == "create" {
-			answer := w.group.apply(&assignLocations{items: []catalog.LocationAssignment{{ID: id, Partition: w.target()}}})[0].([]assignResult)[0]
-			if answer.disallowed {
+			answer := w.group.apply(&state.AssignLocations{Items: []catalog.LocationAssignment{{ID: id, Partition: w.target()}}})[0].([]state.AssignResult)[0]
+			if answer.Disallowed {
 				w.counts["not assigned"]++
 			} else {
-				n.Learn(id, answer.location, false, locationcache.AdmitAlways)
+				n.Learn(id, answer.Location, false, locationcache.AdmitAlways)
 			}
-			at = catalog.LocationInfo{Location: answer.location}
+			at = catalog.LocationInfo{Location: answer.Location}
 		}
 		if at.IsZero() {
 			w.answer(kind, id, false)
@@ -411,7 +412,7 @@ func (w *world) command(kind string, id object.ID) {
 			delete(p.objects, id)
 			w.exists[id] = false
 			if w.rng.IntN(2) == 0 {
-				w.group.apply(&beginReleases{ids: []object.ID{id}})
+				w.group.apply(&state.BeginReleases{IDs: []object.ID{id}})
 			}
 		}
 		return
@@ -448,14 +449,14 @@ func (w *world) check() {
 // location, each event must continue from the previous one, and the history must exist only as long as the
 // directory entry does.
 func (w *world) checkPlaces(id object.ID) {
-	places, err := w.group.machine.history(id)
-	at, _, err2 := w.group.machine.locate([]object.ID{id})
-	_, past, err3 := w.group.space.Get(nil, append([]byte{keyPlacementHistory}, id...))
+	places, err := w.group.machine.History(id)
+	at, _, err2 := w.group.machine.Locate([]object.ID{id})
+	_, past, err3 := w.group.space.Get(nil, append([]byte{placementHistoryPrefix}, id...))
 	if err != nil || err2 != nil || err3 != nil {
 		w.t.Fatal(err, err2, err3)
 	}
 	n := len(places)
-	if (n > 0) != (at[0].Partition != 0) || past != (n > 1) || n > maxPastPlacements+1 {
+	if (n > 0) != (at[0].Partition != 0) || past != (n > 1) || n > state.MaxPastPlacements+1 {
 		w.t.Errorf("object %x at %v has %d places, older ones %v", id, at[0], n, past)
 	}
 	if pinned := n > 0 && places[n-1].Pinned; pinned != w.pinned[id] {
@@ -475,14 +476,14 @@ func (w *world) checkPlaces(id object.ID) {
 // from the stale caches.
 func (w *world) drain() {
 	for range 20 {
-		for _, b := range w.group.machine.work().batches {
+		for _, b := range w.group.machine.Work().Batches {
 			k := &task{b: b}
 			for w.advance(k) {
 			}
 		}
 	}
 	w.settle()
-	if left := w.group.machine.work(); len(left.batches) > 0 || len(left.cleanups) > 0 {
+	if left := w.group.machine.Work(); len(left.Batches) > 0 || len(left.Cleanups) > 0 {
 		w.t.Errorf("batches are left: %+v", left)
 	}
 	for _, id := range w.ids {

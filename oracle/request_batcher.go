@@ -6,6 +6,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/cluster"
 	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/oracle/codec"
 )
 
 // requestBatcher combines the items of many callers into few calls to the oracle. While the maximum number of calls
@@ -131,7 +132,7 @@ func (g *requestBatcher[Q, A]) work() {
 		}
 		answers, err := g.call(g.ctx, items)
 		if err == nil && len(answers) != len(items) {
-			err = errMalformed
+			err = codec.ErrMalformed
 		}
 		for _, t := range tickets {
 			if err == nil {

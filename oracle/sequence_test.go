@@ -9,6 +9,7 @@ import (
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/oracle/state"
 )
 
 // After a sequence has been set, no node returns a value that it had cached earlier, and no value is returned
@@ -173,7 +174,7 @@ func TestSequenceBeginsAnewEverywhere(t *testing.T) {
 				_, err = d.Prepare(o.ctx(), false)
 			}
 			if err == nil {
-				_, err = o.cache.finalize(o.ctx(), &finalizeCatalogTxn{Txn: d.id, Commit: true})
+				_, err = o.cache.finalize(o.ctx(), &state.FinalizeCatalogTxn{Txn: d.id, Commit: true})
 				d.Commit(o.ctx())
 			}
 			return err

@@ -14,6 +14,8 @@ import (
 	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/oracle/codec"
+	"github.com/ssmr/ssmr/oracle/state"
 )
 
 // longPollTimeout is how long a handler waits for an operation to finish. It then replies that the operation is
@@ -50,7 +52,7 @@ func (c ServiceConfig) withDefaults() (ServiceConfig, error) {
 	if c.ParallelMoves <= 0 {
 		c.ParallelMoves = 8
 	}
-	if c.MoveBatch <= 0 || c.MoveBatch > maxBatchObjects {
+	if c.MoveBatch <= 0 || c.MoveBatch > state.MaxBatchObjects {
 		c.MoveBatch = 512
 	}
 	if c.MoveBytes <= 0 {
@@ -73,14 +75,14 @@ func (c ServiceConfig) withDefaults() (ServiceConfig, error) {
 type Service struct {
 	cfg             ServiceConfig
 	logger          *slog.Logger
-	machine         *Machine
+	machine         *state.Machine
 	group           RaftGroup
 	partitions      Partitions
 	sizes           rowSizes
 	budgets         moveBudgets
 	copyThrottle    copyThrottle
 	unavailable     unavailablePartitions
-	requestLiveness livenessTracker[RequestID]
+	requestLiveness livenessTracker[state.RequestID]
 	txnLiveness     livenessTracker[object.TransactionID] // heartbeats of catalog transactions
 	fences          fenceWaitGraph
 
@@ -94,7 +96,7 @@ type Service struct {
 }
 
 // NewService registers the oracle's methods and starts to watch for leadership.
-func NewService(cfg ServiceConfig, machine *Machine, group RaftGroup, partitions Partitions) (*Service, error) {
+func NewService(cfg ServiceConfig, machine *state.Machine, group RaftGroup, partitions Partitions) (*Service, error) {
 	cfg, err := cfg.withDefaults()
 	if err != nil {
 		return nil, err
@@ -141,8 +143,8 @@ func (s *Service) trackStream() bool {
 }
 
 // propose replicates and applies a command, and returns its result.
-func (s *Service) propose(ctx context.Context, c logCommand) (any, error) {
-	return s.group.Propose(ctx, c.append(nil))
+func (s *Service) propose(ctx context.Context, c state.Command) (any, error) {
+	return s.group.Propose(ctx, state.EncodeCommand(c))
 }
 
 func (s *Service) handleLocate(ctx context.Context, req []byte) ([]byte, error) {
@@ -152,7 +154,7 @@ func (s *Service) handleLocate(ctx context.Context, req []byte) ([]byte, error) 
 	}
 	var a locateAnswer
 	err = s.group.Read(ctx, func() error {
-		locations, clock, err := s.machine.locate(m.ids)
+		locations, clock, err := s.machine.Locate(m.ids)
 		a = locateAnswer{clock: clock, locations: locations}
 		return err
 	})
@@ -170,12 +172,12 @@ func (s *Service) handleLocate(ctx context.Context, req []byte) ([]byte, error) 
 // renewVersions assigns new versions to locations below the version floor, because partitions reject creates that
 // carry the old versions.
 func (s *Service) renewVersions(ctx context.Context, ids []object.ID, locations []object.Location) error {
-	floor := s.machine.floor()
-	var c assignLocations
+	floor := s.machine.Floor()
+	var c state.AssignLocations
 	var at []int
 	for i, l := range locations {
 		if l.Partition != 0 && l.Version < floor {
-			c.items = append(c.items, catalog.LocationAssignment{ID: ids[i]})
+			c.Items = append(c.Items, catalog.LocationAssignment{ID: ids[i]})
 			at = append(at, i)
 		}
 	}
@@ -186,8 +188,8 @@ func (s *Service) renewVersions(ctx context.Context, ids []object.ID, locations 
 	if err != nil {
 		return err
 	}
-	for i, a := range result.([]assignResult) {
-		locations[at[i]] = a.location
+	for i, a := range result.([]state.AssignResult) {
+		locations[at[i]] = a.Location
 	}
 	return nil
 }
@@ -199,7 +201,7 @@ func (s *Service) handleAssign(ctx context.Context, req []byte) ([]byte, error) 
 	if err != nil {
 		return nil, err
 	}
-	answers := make([]assignResult, len(items))
+	answers := make([]state.AssignResult, len(items))
 	left := make([]int, len(items))
 	for i := range left {
 		left[i] = i
@@ -207,19 +209,19 @@ func (s *Service) handleAssign(ctx context.Context, req []byte) ([]byte, error) 
 	deadline := time.NewTimer(longPollTimeout)
 	defer deadline.Stop()
 	for {
-		changed := s.machine.changed.wait()
-		c := assignLocations{at: time.Now().UnixMicro()}
+		changed := s.machine.Changed()
+		c := state.AssignLocations{At: time.Now().UnixMicro()}
 		for _, i := range left {
-			c.items = append(c.items, items[i])
+			c.Items = append(c.Items, items[i])
 		}
 		result, err := s.propose(ctx, &c)
 		if err != nil {
 			return nil, err
 		}
 		busy := left[:0]
-		for n, a := range result.([]assignResult) {
+		for n, a := range result.([]state.AssignResult) {
 			answers[left[n]] = a
-			if a.busy {
+			if a.Busy {
 				busy = append(busy, left[n])
 			}
 		}
@@ -253,9 +255,9 @@ func (s *Service) await(ctx context.Context, changed <-chan struct{}, deadline <
 }
 
 func (s *Service) handleRelease(ctx context.Context, req []byte) ([]byte, error) {
-	d := decoder{b: req}
-	c := &beginReleases{ids: d.ids()}
-	if err := d.end(); err != nil {
+	d := codec.NewDecoder(req)
+	c := &state.BeginReleases{IDs: d.IDs()}
+	if err := d.Done(); err != nil {
 		return nil, err
 	}
 	_, err := s.propose(ctx, c)
@@ -263,25 +265,24 @@ func (s *Service) handleRelease(ctx context.Context, req []byte) ([]byte, error)
 }
 
 func (s *Service) handleSequence(ctx context.Context, req []byte) ([]byte, error) {
-	d := decoder{b: req}
-	c := &allocateSequence{sequence: object.OID(d.uint32()), state: object.OID(d.uint32()), count: d.uvarint(), holder: d.uvarint()}
-	if err := d.end(); err != nil {
+	d := codec.NewDecoder(req)
+	c := &state.AllocateSequence{Sequence: object.OID(d.Uvarint32()), State: object.OID(d.Uvarint32()), Count: d.Uvarint(), Holder: d.Uvarint()}
+	if err := d.Done(); err != nil {
 		return nil, err
 	}
-	if c.count == 0 { // the node only checks that its block is still valid
-		var now sequenceAllocation
+	if c.Count == 0 { // the node only checks that its block is still valid
+		var now state.SequenceAllocation
 		err := s.group.Read(ctx, func() error {
-			now = s.machine.sequenceStatus(c.sequence, c.state)
+			now = s.machine.SequenceStatus(c.Sequence, c.State)
 			return nil
 		})
-		return now.append(nil), err
+		return appendSequenceAllocation(nil, now), err
 	}
 	result, err := s.propose(ctx, c)
 	if err != nil {
 		return nil, err
 	}
-	block := result.(sequenceAllocation)
-	return block.append(nil), nil
+	return appendSequenceAllocation(nil, result.(state.SequenceAllocation)), nil
 }
 
 // askAgain is the reply to a catalog request whose long poll timed out.
@@ -290,18 +291,18 @@ var askAgain = []byte{0}
 // handleCatalog replies with a delta or the full catalog if the caller's version is out of date. It first waits for
 // any committing transaction that changes the catalog, unless the caller is itself committing and asks not to wait.
 func (s *Service) handleCatalog(ctx context.Context, req []byte) ([]byte, error) {
-	d := decoder{b: req}
-	has, doubtful := d.uvarint(), len(d.b) > 0 && d.bool()
-	if err := d.end(); err != nil {
+	d := codec.NewDecoder(req)
+	has, doubtful := d.Uvarint(), d.Len() > 0 && d.Bool()
+	if err := d.Done(); err != nil {
 		return nil, err
 	}
 	deadline := time.NewTimer(longPollTimeout)
 	defer deadline.Stop()
 	for {
-		changed, decided := s.machine.changed.wait(), doubtful
+		changed, decided := s.machine.Changed(), doubtful
 		var snap *catalog.Snapshot
 		err := s.group.Read(ctx, func() error {
-			decided = decided || !s.machine.inDoubt.Load()
+			decided = decided || !s.machine.InDoubt()
 			snap = s.machine.Snapshot()
 			return nil
 		})
@@ -309,7 +310,7 @@ func (s *Service) handleCatalog(ctx context.Context, req []byte) ([]byte, error)
 		case err != nil || decided && snap.Version == has:
 			return nil, err
 		case decided:
-			return json.Marshal(diffCatalogs(s.machine.oldSnapshot(has), snap))
+			return json.Marshal(state.DiffCatalogs(s.machine.OldSnapshot(has), snap))
 		}
 		if done, err := s.await(ctx, changed, deadline.C); err != nil || done {
 			return askAgain, err
@@ -322,25 +323,25 @@ func (s *Service) handleCatalog(ctx context.Context, req []byte) ([]byte, error)
 func (s *Service) handleInstalled(ctx context.Context, _ []byte) ([]byte, error) {
 	deadline := time.NewTimer(longPollTimeout)
 	defer deadline.Stop()
-	changed := s.machine.changed.wait()
+	changed := s.machine.Changed()
 	var jobs []uint64
 	err := s.group.Read(ctx, func() error {
-		jobs = s.machine.installingJobs()
+		jobs = s.machine.InstallingJobs()
 		return nil
 	})
 	for done := false; err == nil && !done && len(jobs) > 0; {
 		done, err = s.await(ctx, changed, deadline.C)
-		changed = s.machine.changed.wait()
-		now := s.machine.installingJobs()
+		changed = s.machine.Changed()
+		now := s.machine.InstallingJobs()
 		jobs = slices.DeleteFunc(jobs, func(id uint64) bool { return !slices.Contains(now, id) })
 	}
 	return nil, err
 }
 
 func (s *Service) handleInitialise(ctx context.Context, req []byte) ([]byte, error) {
-	c := new(initialiseCluster)
+	c := new(state.InitialiseCluster)
 	if err := format.Unmarshal(req, c); err != nil {
-		return nil, errMalformed
+		return nil, codec.ErrMalformed
 	}
 	result, err := s.propose(ctx, c)
 	if err != nil {
@@ -352,8 +353,8 @@ func (s *Service) handleInitialise(ctx context.Context, req []byte) ([]byte, err
 	deadline := time.NewTimer(longPollTimeout)
 	defer deadline.Stop()
 	for {
-		changed := s.machine.changed.wait()
-		if s.machine.slotsInstalled() {
+		changed := s.machine.Changed()
+		if s.machine.SlotsInstalled() {
 			return []byte{1}, nil
 		}
 		if done, err := s.await(ctx, changed, deadline.C); err != nil {
@@ -368,7 +369,7 @@ func (s *Service) handleInitialise(ctx context.Context, req []byte) ([]byte, err
 func (s *Service) handleMoves(ctx context.Context, _ []byte) ([]byte, error) {
 	var moves []catalog.Move
 	err := s.group.Read(ctx, func() error {
-		moves = s.machine.moves()
+		moves = s.machine.Moves()
 		return nil
 	})
 	if err != nil {
@@ -388,43 +389,42 @@ func (s *Service) handleMoves(ctx context.Context, _ []byte) ([]byte, error) {
 func (s *Service) handleHistory(ctx context.Context, req []byte) ([]byte, error) {
 	var places []catalog.PlacementEvent
 	err := s.group.Read(ctx, func() (err error) {
-		places, err = s.machine.history(object.ID(req))
+		places, err = s.machine.History(object.ID(req))
 		return err
 	})
 	if err != nil {
 		return nil, err
 	}
-	return appendPlacements(nil, places), nil
+	return codec.AppendPlacements(nil, places), nil
 }
 
 // handlePlaces returns the current placement record of each requested id.
 func (s *Service) handlePlaces(ctx context.Context, req []byte) ([]byte, error) {
-	d := decoder{b: req}
-	ids := d.ids()
-	if err := d.end(); err != nil {
+	d := codec.NewDecoder(req)
+	ids := d.IDs()
+	if err := d.Done(); err != nil {
 		return nil, err
 	}
 	places := make([]catalog.PlacementEvent, len(ids))
 	err := s.group.Read(ctx, func() (err error) {
-		space := s.machine.space.Load()
 		for i := 0; i < len(ids) && err == nil; i++ {
-			places[i], _, err = currentPlacement(space, ids[i])
+			places[i], err = s.machine.CurrentPlacement(ids[i])
 		}
 		return err
 	})
 	if err != nil {
 		return nil, err
 	}
-	return appendPlacements(nil, places), nil
+	return codec.AppendPlacements(nil, places), nil
 }
 
 // handleSchema proposes a schema change and waits up to longPollTimeout for it to complete.
 func (s *Service) handleSchema(ctx context.Context, req []byte) ([]byte, error) {
-	m := new(schemaRequest)
+	m := new(state.SchemaRequest)
 	if err := format.Unmarshal(req, m); err != nil {
-		return nil, errMalformed
+		return nil, codec.ErrMalformed
 	}
-	c, err := m.command()
+	c, err := m.Command()
 	if err != nil {
 		return nil, err
 	}
@@ -435,20 +435,20 @@ func (s *Service) handleSchema(ctx context.Context, req []byte) ([]byte, error) 
 		s.txnLiveness.recordContact(m.Claim.Txn)
 	}
 	for {
-		changed := s.machine.changed.wait()
-		r, known := s.machine.requestOf(m.Request)
+		changed := s.machine.Changed()
+		r, known := s.machine.Request(m.Request)
 		if !known {
-			if err := s.machine.checkCatalogLimits(m); err != nil {
+			if err := s.machine.CheckCatalogLimits(m); err != nil {
 				return json.Marshal(schemaReply{Err: err})
 			}
 			result, err := s.propose(ctx, c)
 			if err != nil {
 				return nil, err
 			}
-			answer := result.(schemaChangeResult)
-			r, known = answer.request, !answer.busy
-			if !answer.holder.IsZero() {
-				if circle := s.fences.addUnlessDeadlock(FenceWait{m.Claim.Txn, answer.holder}); circle != nil {
+			answer := result.(state.SchemaChangeResult)
+			r, known = answer.Request, !answer.Busy
+			if !answer.Holder.IsZero() {
+				if circle := s.fences.addUnlessDeadlock(FenceWait{m.Claim.Txn, answer.Holder}); circle != nil {
 					return json.Marshal(schemaReply{Err: circle})
 				}
 			}
@@ -459,7 +459,7 @@ func (s *Service) handleSchema(ctx context.Context, req []byte) ([]byte, error) 
 		if done, err := s.await(ctx, changed, deadline.C); err != nil {
 			return nil, err
 		} else if done {
-			if err := s.unavailable.blockedError("schema change", known, s.machine.partitionIDs()); err != nil {
+			if err := s.unavailable.blockedError("schema change", known, s.machine.PartitionIDs()); err != nil {
 				return nil, err
 			}
 			return json.Marshal(schemaReply{Pending: true})

@@ -10,6 +10,7 @@ import (
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/oracle/state"
 )
 
 // movePending is an internal result between Service and Client. It means that the object's move is still in
@@ -31,13 +32,13 @@ func (s *Service) handleMove(ctx context.Context, req []byte) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	if len(request.IDs) > maxMoveObjects {
-		return nil, pgerror.New(pgerror.ProgramLimitExceeded, "cannot move more than %d objects at once", maxMoveObjects)
+	if len(request.IDs) > state.MaxMoveObjects {
+		return nil, pgerror.New(pgerror.ProgramLimitExceeded, "cannot move more than %d objects at once", state.MaxMoveObjects)
 	}
-	if !s.machine.hasPartition(request.To) {
+	if !s.machine.HasPartition(request.To) {
 		// A node that has just started may not have applied its log yet, so check again with a linearizable read.
 		err := s.group.Read(ctx, func() error {
-			if !s.machine.hasPartition(request.To) {
+			if !s.machine.HasPartition(request.To) {
 				return errNoPartition(request.To)
 			}
 			return nil
@@ -57,18 +58,18 @@ func (s *Service) handleMove(ctx context.Context, req []byte) ([]byte, error) {
 	deadline := time.NewTimer(longPollTimeout)
 	defer deadline.Stop()
 	for {
-		changed := s.machine.changed.wait()
+		changed := s.machine.Changed()
 		if err := s.proposeMoves(ctx, w); err != nil {
 			return nil, err
 		}
-		s.machine.collectOutcomes(w)
+		w.collectOutcomes(s.machine)
 		if len(w.byBatch) == 0 && len(w.todo) == 0 {
 			return appendMoveResults(nil, w.results), nil
 		}
 		if done, err := s.await(ctx, changed, deadline.C); err != nil {
 			return nil, err
 		} else if done {
-			if err := s.unavailable.blockedError("move", len(w.byBatch) > 0, s.machine.partitionsOfMoves(w)); err != nil {
+			if err := s.unavailable.blockedError("move", len(w.byBatch) > 0, w.partitions(s.machine)); err != nil {
 				return nil, err
 			}
 			w.skipBusy(func(int) bool { return true })
@@ -77,11 +78,16 @@ func (s *Service) handleMove(ctx context.Context, req []byte) ([]byte, error) {
 	}
 }
 
+// partitions returns the source and destination partitions that the request depends on.
+func (w *pendingMoveRequest) partitions(m *state.Machine) []object.PartitionID {
+	return append([]object.PartitionID{w.request.To}, m.BatchPartitions(maps.Keys(w.byBatch))...)
+}
+
 // skipBusy reports busy ids as Locked if a placement policy made the request, so that the policy retries them
 // later. A large placement group can be busy for minutes and would delay the policy's other moves. busy is called
 // with each index into todo. The result is true if any id was skipped.
 func (w *pendingMoveRequest) skipBusy(busy func(n int) bool) bool {
-	if !requestedByPolicy(&w.request.Origin) {
+	if !state.RequestedByPolicy(&w.request.Origin) {
 		return false
 	}
 	todo := w.todo
@@ -108,41 +114,41 @@ func (s *Service) proposeMoves(ctx context.Context, w *pendingMoveRequest) error
 	}
 	todo := w.todo
 	wanted := w.request.Subset(todo)
-	c := &beginMoves{
-		to: w.request.To, ids: wanted.IDs, at: time.Now().UnixMicro(), allOrNothing: true, batchSize: s.cfg.MoveBatch,
-		pin: wanted.Pin, origin: wanted.Origin, reasons: wanted.Reasons,
+	c := &state.BeginMoves{
+		To: w.request.To, IDs: wanted.IDs, At: time.Now().UnixMicro(), AllOrNothing: true, BatchSize: s.cfg.MoveBatch,
+		Pin: wanted.Pin, Origin: wanted.Origin, Reasons: wanted.Reasons,
 	}
-	for n, id := range c.ids {
-		if n == 0 || id.Table() != c.ids[n-1].Table() {
-			c.batchSize = min(c.batchSize, s.sizes.batch(id.Table(), s.cfg.MoveBatch, s.cfg.MoveBytes))
+	for n, id := range c.IDs {
+		if n == 0 || id.Table() != c.IDs[n-1].Table() {
+			c.BatchSize = min(c.BatchSize, s.sizes.batch(id.Table(), s.cfg.MoveBatch, s.cfg.MoveBytes))
 		}
 	}
-	c.batchSize = max(c.batchSize, (len(c.ids)+maxRequestBatches-1)/maxRequestBatches)
+	c.BatchSize = max(c.BatchSize, (len(c.IDs)+maxRequestBatches-1)/maxRequestBatches)
 	paid, err := s.chargeBudgets(&wanted)
 	if err != nil {
 		return err
 	}
-	c.overBudget = len(c.ids) - len(paid)
+	c.OverBudget = len(c.IDs) - len(paid)
 	result, err := s.propose(ctx, c)
 	if err != nil {
 		return err
 	}
-	answers := result.([]beginMoveResult)
+	answers := result.([]state.BeginMoveResult)
 	s.budgets.refund(paid, answers)
-	if slices.ContainsFunc(answers, func(a beginMoveResult) bool { return a.busy }) {
-		if w.skipBusy(func(n int) bool { return answers[n].move != 0 }) {
+	if slices.ContainsFunc(answers, func(a state.BeginMoveResult) bool { return a.Busy }) {
+		if w.skipBusy(func(n int) bool { return answers[n].Move != 0 }) {
 			return s.proposeMoves(ctx, w)
 		}
 		return nil
 	}
 	w.todo = nil
-	s.verifyPinnedIDs(ctx, c.ids, answers)
+	s.verifyPinnedIDs(ctx, c.IDs, answers)
 	for n, answer := range answers {
 		i := todo[n]
-		if answer.result != catalog.MoveUnknown {
-			w.results[i] = answer.result
+		if answer.Result != catalog.MoveUnknown {
+			w.results[i] = answer.Result
 		} else {
-			w.byBatch[answer.move] = append(w.byBatch[answer.move], i)
+			w.byBatch[answer.Move] = append(w.byBatch[answer.Move], i)
 		}
 	}
 	return nil
@@ -152,25 +158,25 @@ func (s *Service) proposeMoves(ctx context.Context, w *pendingMoveRequest) error
 func (s *Service) handleCancelMoves(ctx context.Context, req []byte) ([]byte, error) {
 	request, err := decodeMoveRequest(req)
 	if err == nil {
-		_, err = s.propose(ctx, &cancelMoves{to: request.To, ids: request.IDs})
+		_, err = s.propose(ctx, &state.CancelMoves{To: request.To, IDs: request.IDs})
 	}
 	return nil, err
 }
 
 // verifyPinnedIDs starts a release for the ids whose directory entry was just created by a pin. The release removes
 // the entries of ids that have no object. If it fails, the sweeper eventually removes them.
-func (s *Service) verifyPinnedIDs(ctx context.Context, ids []object.ID, answers []beginMoveResult) {
-	var c beginReleases
+func (s *Service) verifyPinnedIDs(ctx context.Context, ids []object.ID, answers []state.BeginMoveResult) {
+	var c state.BeginReleases
 	for n := range answers {
-		if answers[n].entryCreated {
-			c.ids = append(c.ids, ids[n])
+		if answers[n].EntryCreated {
+			c.IDs = append(c.IDs, ids[n])
 		}
 	}
-	if len(c.ids) == 0 {
+	if len(c.IDs) == 0 {
 		return
 	}
 	if _, err := s.propose(ctx, &c); err != nil {
-		s.logger.Debug("could not verify that pinned objects exist", "count", len(c.ids), "error", err)
+		s.logger.Debug("could not verify that pinned objects exist", "count", len(c.IDs), "error", err)
 	}
 }
 
@@ -179,15 +185,15 @@ func (s *Service) verifyPinnedIDs(ctx context.Context, ids []object.ID, answers 
 // object is already at the destination.
 func (s *Service) chargeBudgets(m *catalog.MoveRequest) ([]budgetCharge, error) {
 	paid := make([]budgetCharge, len(m.IDs))
-	if !requestedByPolicy(&m.Origin) {
+	if !state.RequestedByPolicy(&m.Origin) {
 		return paid, nil
 	}
-	at, _, err := s.machine.locate(m.IDs)
+	at, _, err := s.machine.Locate(m.IDs)
 	if err != nil {
 		return nil, err
 	}
 	for n, id := range m.IDs {
-		t := s.machine.table(id.Table())
+		t := s.machine.Table(id.Table())
 		if t == nil || at[n].Partition == m.To {
 			continue
 		}
@@ -205,67 +211,54 @@ func (s *Service) chargeBudgets(m *catalog.MoveRequest) ([]budgetCharge, error) 
 
 // collectOutcomes copies the outcomes of finished batches into w and tracks their follow-up batches. If the outcome
 // of a batch is no longer kept, its ids return to w.todo.
-func (m *Machine) collectOutcomes(w *pendingMoveRequest) {
-	m.mu.RLock()
-	defer m.mu.RUnlock()
+func (w *pendingMoveRequest) collectOutcomes(m *state.Machine) {
 	// The loop terminates because each follow-up batch is newer than its predecessor.
 	for moves := slices.Collect(maps.Keys(w.byBatch)); len(moves) > 0; moves = moves[1:] {
 		move := moves[0]
 		indexes := w.byBatch[move]
-		if b := m.st.batches[move]; len(indexes) == 0 || b != nil && !b.done {
+		f, inFlight := m.BatchOutcome(move)
+		if len(indexes) == 0 || inFlight {
 			continue
 		}
 		delete(w.byBatch, move)
-		f := m.outcome(move)
 		if f == nil {
 			w.todo = append(w.todo, indexes...)
 			continue
 		}
 		w.recordOutcomes(f, indexes)
-		moves = append(moves, f.next)
+		moves = append(moves, f.Next)
 	}
 	slices.Sort(w.todo) // restore request order
 }
 
 // recordOutcomes records the outcomes of a finished batch for the ids at the given indexes.
-func (w *pendingMoveRequest) recordOutcomes(f *finishedMove, indexes []int) {
-	fates := make(map[object.ID]moveOutcome, len(f.ids))
-	for i, id := range f.ids {
-		fates[id] = f.outcomes[i]
+func (w *pendingMoveRequest) recordOutcomes(f *state.FinishedMove, indexes []int) {
+	fates := make(map[object.ID]state.MoveOutcome, len(f.IDs))
+	for i, id := range f.IDs {
+		fates[id] = f.Outcomes[i]
 	}
-	goesOn := requestedByPolicy(&w.request.Origin) && slices.Contains(f.outcomes, outcomeCopying) // a policy does not wait for a copy, or for ids queued behind it
+	goesOn := state.RequestedByPolicy(&w.request.Origin) && slices.Contains(f.Outcomes, state.OutcomeCopying) // a policy does not wait for a copy, or for ids queued behind it
 	for _, i := range indexes {
 		fate := fates[w.request.IDs[i]]
-		if goesOn && (fate == outcomeCopying || fate == outcomeNextBatch) {
+		if goesOn && (fate == state.OutcomeCopying || fate == state.OutcomeNextBatch) {
 			w.results[i] = catalog.MoveInProgress
 			continue
 		}
 		switch fate {
-		case outcomeDeparted, outcomeSwitched:
+		case state.OutcomeDeparted, state.OutcomeSwitched:
 			w.results[i] = catalog.Moved
-		case outcomeCancelled:
+		case state.OutcomeCancelled:
 			w.results[i] = catalog.MoveCancelled
-		case outcomeLocked:
+		case state.OutcomeLocked:
 			w.results[i] = catalog.Locked
-		case outcomeDeferred:
+		case state.OutcomeDeferred:
 			w.todo = append(w.todo, i)
-		case outcomeNextBatch, outcomeCopying:
-			w.byBatch[f.next] = append(w.byBatch[f.next], i)
+		case state.OutcomeNextBatch, state.OutcomeCopying:
+			w.byBatch[f.Next] = append(w.byBatch[f.Next], i)
 		default:
 			w.results[i] = catalog.NotFound
 		}
 	}
-}
-
-// outcome returns the per-object outcomes of a finished batch, or nil if they are no longer kept. The caller must
-// hold mu.
-func (m *Machine) outcome(move object.LocationVersion) *finishedMove {
-	for _, f := range m.finished {
-		if f.move == move {
-			return f
-		}
-	}
-	return nil
 }
 
 // rowSizes tracks the row sizes of tables, so that move batches come close to their target size.

@@ -39,16 +39,3 @@ func (a *unavailablePartitions) blockedError(what string, logged bool, list []ob
 	}
 	return nil
 }
-
-// partitionsOfMoves returns the source and destination partitions that a move request depends on.
-func (m *Machine) partitionsOfMoves(w *pendingMoveRequest) []object.PartitionID {
-	m.mu.RLock()
-	defer m.mu.RUnlock()
-	list := []object.PartitionID{w.request.To}
-	for move := range w.byBatch {
-		if b := m.st.batches[move]; b != nil {
-			list = append(list, b.from, b.to)
-		}
-	}
-	return list
-}

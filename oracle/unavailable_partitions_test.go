@@ -8,6 +8,7 @@ import (
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/oracle/state"
 )
 
 // If the oracle has no leader, calls time out with an error that shows whether they may have taken effect.
@@ -16,8 +17,8 @@ func TestOracleWithoutLeader(t *testing.T) {
 	d := o.createTable("t", false)
 	o.client.cfg.LeaderTimeout = 50 * time.Millisecond
 	o.group.mu.Lock()
-	o.group.after = func(c logCommand) error {
-		if _, ok := c.(*createTable); !ok {
+	o.group.after = func(c state.Command) error {
+		if _, ok := c.(*state.CreateTable); !ok {
 			return nil
 		}
 		o.group.loseLocked() // the command is logged, but its result is never returned

@@ -13,6 +13,8 @@ import (
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/oracle/codec"
+	"github.com/ssmr/ssmr/oracle/state"
 )
 
 // Frame kinds of the update stream. A frame consists of a four-byte length, a kind byte and the payload. The values
@@ -20,7 +22,7 @@ import (
 const (
 	frameHello     byte = iota + 1 // sent to the leader; carries the subscriber's catalog version
 	frameUpdates                   // carries location updates
-	frameCatalog                   // carries a catalogDelta
+	frameCatalog                   // carries a state.CatalogDelta
 	frameHeartbeat                 // carries the oracle's logical clock
 	frameNotLeader                 // ends the stream; carries the leader's name
 )
@@ -53,17 +55,17 @@ func readStreamFrame(r *bufio.Reader) (kind byte, payload []byte, err error) {
 	}
 	n := binary.BigEndian.Uint32(head[:])
 	if n < 1 || n > maxStreamFrame {
-		return 0, nil, fmt.Errorf("%w: invalid frame length %d", errMalformed, n)
+		return 0, nil, fmt.Errorf("%w: invalid frame length %d", codec.ErrMalformed, n)
 	}
 	payload = make([]byte, n-1)
 	_, err = io.ReadFull(r, payload)
 	return head[4], payload, err
 }
 
-func appendUpdates(dst []byte, updates []LocationUpdate) []byte {
+func appendUpdates(dst []byte, updates []state.LocationUpdate) []byte {
 	dst = binary.AppendUvarint(dst, uint64(len(updates)))
 	for _, u := range updates {
-		dst = appendLocation(appendString(dst, u.ID), u.Location)
+		dst = codec.AppendLocation(codec.AppendString(dst, u.ID), u.Location)
 		var flags byte
 		if u.Released {
 			flags |= updateReleased
@@ -76,15 +78,15 @@ func appendUpdates(dst []byte, updates []LocationUpdate) []byte {
 	return dst
 }
 
-func decodeUpdates(b []byte) ([]LocationUpdate, error) {
-	d := decoder{b: b}
-	updates := make([]LocationUpdate, d.count())
+func decodeUpdates(b []byte) ([]state.LocationUpdate, error) {
+	d := codec.NewDecoder(b)
+	updates := make([]state.LocationUpdate, d.Count())
 	for i := range updates {
-		updates[i] = LocationUpdate{ID: d.id(), Location: d.location()}
-		flags := d.byte()
+		updates[i] = state.LocationUpdate{ID: d.ID(), Location: d.Location()}
+		flags := d.Byte()
 		updates[i].Released, updates[i].PinnedAtHome = flags&updateReleased != 0, flags&updatePinnedAtHome != 0
 	}
-	return updates, d.end()
+	return updates, d.Done()
 }
 
 // subscription tracks the updates that have been sent to one subscriber.
@@ -112,7 +114,7 @@ func (s *Service) serveUpdates(ctx context.Context, from object.NodeID, conn net
 	if snap := s.machine.Snapshot(); snap.Version == binary.BigEndian.Uint64(payload) {
 		sub.sentCatalog = snap
 	}
-	sub.position = s.machine.feed.position()
+	sub.position = s.machine.Updates().Position()
 	heartbeat := time.NewTicker(s.cfg.Heartbeat)
 	defer heartbeat.Stop()
 	for {
@@ -120,14 +122,14 @@ func (s *Service) serveUpdates(ctx context.Context, from object.NodeID, conn net
 			_ = writeStreamFrame(conn, frameNotLeader, []byte(role.Leader))
 			return
 		}
-		news := s.machine.feed.news.wait()
+		news := s.machine.Updates().Changed()
 		if err := s.sendUpdates(conn, sub); err != nil {
 			return
 		}
 		select {
 		case <-news:
 		case <-heartbeat.C:
-			if err := writeStreamFrame(conn, frameHeartbeat, binary.AppendUvarint(nil, s.machine.clock.Load())); err != nil {
+			if err := writeStreamFrame(conn, frameHeartbeat, binary.AppendUvarint(nil, s.machine.Clock())); err != nil {
 				return
 			}
 		case <-ctx.Done():
@@ -143,7 +145,7 @@ func (s *Service) serveUpdates(ctx context.Context, from object.NodeID, conn net
 func (s *Service) sendUpdates(conn net.Conn, sub *subscription) error {
 	if snap := s.machine.Snapshot(); sub.sentCatalog != snap {
 		if sub.sentCatalog == nil || sub.sentCatalog.Version != snap.Version {
-			text, err := json.Marshal(diffCatalogs(sub.sentCatalog, snap))
+			text, err := json.Marshal(state.DiffCatalogs(sub.sentCatalog, snap))
 			if err != nil {
 				return err
 			}
@@ -154,7 +156,7 @@ func (s *Service) sendUpdates(conn net.Conn, sub *subscription) error {
 		sub.sentCatalog = snap
 	}
 	for {
-		updates, next, missed := s.machine.feed.since(sub.position, updatesPerFrame, nil)
+		updates, next, missed := s.machine.Updates().Since(sub.position, updatesPerFrame, nil)
 		if missed {
 			s.logger.Debug("slow subscriber missed location updates")
 		}

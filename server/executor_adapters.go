@@ -9,6 +9,7 @@ import (
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/oracle"
+	oraclestate "github.com/ssmr/ssmr/oracle/state"
 	"github.com/ssmr/ssmr/partitions"
 	"github.com/ssmr/ssmr/planner/execute"
 )
@@ -26,7 +27,7 @@ type atomicCreator struct {
 // AssignAndCreate implements execute.AtomicCreator.
 func (f atomicCreator) AssignAndCreate(ctx context.Context, assignments []catalog.LocationAssignment, t *command.Transaction) (object.LocationVersion, []*command.Vote, error) {
 	assignments = f.cache.Entries(assignments)
-	version, votes, err := f.client.AssignAndCreate(ctx, t, oracle.SingleEntryAssignment(assignments, time.Now()))
+	version, votes, err := f.client.AssignAndCreate(ctx, t, oraclestate.SingleEntryAssignment(assignments, time.Now()))
 	if err == partitions.ErrNotSingleEntry {
 		return 0, nil, execute.ErrNoSharedLog
 	}

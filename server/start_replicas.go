@@ -12,6 +12,7 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/replication"
 	"github.com/ssmr/ssmr/oracle"
+	oraclestate "github.com/ssmr/ssmr/oracle/state"
 	"github.com/ssmr/ssmr/partitions"
 	"github.com/ssmr/ssmr/partitions/state"
 )
@@ -40,7 +41,7 @@ func (n *Node) startReplicas(ctx context.Context) error {
 	n.onClose("replicas", n.host.Close)
 	n.witness.host.Store(n.host)
 	n.service, err = partitions.NewService(partitions.Config{
-		State: state.Limits{ObjectCacheBytes: n.objectCacheBytes(), ColumnCacheBytes: int(columnBytes(&n.cfg.Config)) / max(n.cfg.Partitions, 1), Memory: n.budget, TimeSlices: n.timeSlices}, DisableLeaderLocality: n.cfg.Cluster.Leadership == "stay", CheckAssign: oracle.CheckSingleEntryAssignment, Memory: n.budget,
+		State: state.Limits{ObjectCacheBytes: n.objectCacheBytes(), ColumnCacheBytes: int(columnBytes(&n.cfg.Config)) / max(n.cfg.Partitions, 1), Memory: n.budget, TimeSlices: n.timeSlices}, DisableLeaderLocality: n.cfg.Cluster.Leadership == "stay", CheckAssign: oraclestate.CheckSingleEntryAssignment, Memory: n.budget,
 		Logger: n.log.With("part", "partitions"),
 	}, n.transport)
 	if err != nil {
@@ -136,7 +137,7 @@ func (n *Node) raftGroupOf(p object.PartitionID) (object.RaftGroupID, bool) {
 
 func (n *Node) startOracle(nodes []object.NodeID) error {
 	log := n.log.With("part", "oracle")
-	machine := oracle.NewMachine(log)
+	machine := oraclestate.NewMachine(log)
 	group, err := n.host.Start(replication.RaftGroupConfig{
 		ID: object.OracleRaftGroup, Peers: nodes, Join: n.isReplacement(), Machine: func(id object.StateMachineID) (replication.StateMachine, error) {
 			if id == object.OracleMachine {

@@ -8,8 +8,8 @@ import (
 
 // The internal/crashpoint names of the steps that the oracle's leader drives.
 var (
-	moveSteps         = []string{"Depart", "Arrive", "finishBatch", "CleanUpMove", "removeCleanedUpMoves", "Discard"}
-	schemaChangeSteps = []string{"InstallTable", "advanceJob"}
+	moveSteps         = []string{"Depart", "Arrive", "FinishBatch", "CleanUpMove", "RemoveCleanedUpMoves", "Discard"}
+	schemaChangeSteps = []string{"InstallTable", "AdvanceJob"}
 )
 
 // failAtCrashPoint kills or pauses the oracle's leader right before or after a step of a move or of a schema

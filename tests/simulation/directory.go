@@ -4,7 +4,7 @@ import (
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/oracle"
+	oraclestate "github.com/ssmr/ssmr/oracle/state"
 )
 
 // locationSource records how a location was obtained. It determines whether a partition's report that an object
@@ -39,11 +39,11 @@ func (r *objectRef) target(w *world) command.Target {
 }
 
 // askOracle sends a command to the oracle's leader. Retries may execute the command more than once.
-func (n *node) askOracle(t *task, what string, entry []byte) (any, error) {
+func (n *node) askOracle(t *task, what string, c oraclestate.Command) (any, error) {
 	t.w.tracef("%s -> oracle: %s", n, what)
 	outcome, _, err := callLeader(t, n, t.w.oracleGroup(), what, commandTimeout, func(s *task, r *replica, _ bool) (any, error) {
 		answer := newFuture[any](s.w)
-		r.propose(entry, answer.resolve)
+		r.propose(oraclestate.EncodeCommand(c), answer.resolve)
 		return answer.wait(s, 1000*millisecond)
 	})
 	return outcome, err
@@ -55,7 +55,7 @@ func (n *node) lookUpLocation(t *task, k int) (object.Location, error) {
 	id := t.w.directoryID(k)
 	l, _, err := callLeader(t, n, t.w.oracleGroup(), "confirm", commandTimeout, func(s *task, r *replica, _ bool) (l object.Location, err error) {
 		err = r.read(func() error {
-			list, err := r.machine.(*oracle.Machine).Locate([]object.ID{id})
+			list, _, err := r.machine.(*oraclestate.Machine).Locate([]object.ID{id})
 			if err == nil {
 				l = list[0]
 			}
@@ -116,12 +116,12 @@ func (n *node) applyLookup(t *task, r *objectRef, l object.Location) {
 func (n *node) assign(t *task, r *objectRef, to int) error {
 	items := []catalog.LocationAssignment{{ID: t.w.directoryID(r.key), Partition: object.PartitionID(to)}}
 	for range 50 {
-		outcome, err := n.askOracle(t, "assign", oracle.AssignEntry(items))
+		outcome, err := n.askOracle(t, "assign", &oraclestate.AssignLocations{Items: items})
 		if err != nil {
 			return err
 		}
-		l, busy := oracle.AssignedLocation(outcome, 0)
-		if !busy && l.Partition != 0 {
+		answer := outcome.([]oraclestate.AssignResult)[0]
+		if l := answer.Location; !answer.Busy && l.Partition != 0 {
 			n.learn(items[0].ID, l, false)
 			r.follow(l, fromOracle, false)
 			return nil
@@ -194,4 +194,6 @@ func (n *node) confirmAbsent(t *task, r *objectRef) (final bool, err error) {
 	return r.unassigned, nil
 }
 
-func releaseEntry(id object.ID) []byte { return oracle.ReleasesEntry([]object.ID{id}) }
+func releaseCommand(id object.ID) oraclestate.Command {
+	return &oraclestate.BeginReleases{IDs: []object.ID{id}}
+}

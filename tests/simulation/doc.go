@@ -13,7 +13,7 @@
 //
 // # Real and simulated components
 //
-// The simulation uses the real state machines of the oracle and the partitions (oracle.Machine, state.Machine) on
+// The simulation uses the real state machines of the oracle and the partitions (oracle/state, partitions/state) on
 // in-memory stores, the real command encodings, and the real core of the coordinator (partitions/twophase).
 //
 // Components that depend on goroutines and clocks are reimplemented on top of the same commands. These are the

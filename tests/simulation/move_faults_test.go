@@ -7,7 +7,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/oracle"
+	oraclestate "github.com/ssmr/ssmr/oracle/state"
 )
 
 // largeGroup returns a plan in which a placement group is copied row by row from partition 1 to partition 2, while
@@ -49,10 +49,10 @@ var strikes = []struct {
 		w.inject(&fault{Kind: faultAll, For: 5000}, nil)
 	}},
 	{"the move is cancelled", func(w *world, to object.PartitionID) {
-		w.tellOracle(oracle.CancelMovesEntry(to, []object.ID{w.directoryID(0)}))
+		w.tellOracle(&oraclestate.CancelMoves{To: to, IDs: []object.ID{w.directoryID(0)}})
 	}},
 	{"the move is cancelled, and the oracle's leader crashes", func(w *world, to object.PartitionID) {
-		w.tellOracle(oracle.CancelMovesEntry(to, []object.ID{w.directoryID(0)}))
+		w.tellOracle(&oraclestate.CancelMoves{To: to, IDs: []object.ID{w.directoryID(0)}})
 		w.after(3*millisecond, func() { w.crashLeader(0) })
 	}},
 }
@@ -69,13 +69,13 @@ func (w *world) moves() bool {
 	if r == nil {
 		return false
 	}
-	work := r.machine.(*oracle.Machine).Work()
+	work := r.machine.(*oraclestate.Machine).Work()
 	return len(work.Batches)+len(work.Cleanups) > 0
 }
 
-func (w *world) tellOracle(entry []byte) {
+func (w *world) tellOracle(c oraclestate.Command) {
 	if r := w.oracleGroup().leader; r != nil {
-		r.propose(entry, func(any, error) {})
+		r.propose(oraclestate.EncodeCommand(c), func(any, error) {})
 	}
 }
 
@@ -108,7 +108,8 @@ func TestStrikesAtEveryStepOfAGroupsMove(t *testing.T) {
 					strike(w, to)
 				}
 			}
-			w.after(5*millisecond, func() { w.tellOracle(oracle.MovesEntry(to, []object.ID{w.directoryID(0)}, catalog.KeepPins)) })
+			move := &oraclestate.BeginMoves{To: to, IDs: []object.ID{w.directoryID(0)}, AllOrNothing: true}
+			w.after(5*millisecond, func() { w.tellOracle(move) })
 			o = w.simulate(nil)
 			return steps, o
 		}

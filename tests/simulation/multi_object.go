@@ -75,7 +75,7 @@ func (c *client) locateAll(t *task, refs []*objectRef, plan *transactionPlan) er
 			// must be released and assigned again.
 			if r.tries++; r.tries > 2 && r.from == fromOracle {
 				t.calls++
-				_, _ = c.node.askOracle(t, "release "+name(t.w, t.w.id(r.key)), releaseEntry(t.w.directoryID(r.key)))
+				_, _ = c.node.askOracle(t, "release "+name(t.w, t.w.id(r.key)), releaseCommand(t.w.directoryID(r.key)))
 			}
 			t.sleep(between(t.rng, 300, 3000))
 		}

@@ -2,12 +2,13 @@ package main
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/oracle"
+	oraclestate "github.com/ssmr/ssmr/oracle/state"
 )
 
 // runOracleDriver performs the oracle's pending work for as long as the replica leads: moves, releases, cleanup of
@@ -37,12 +38,13 @@ func runOracleDriver(t *task, r *replica) {
 	}
 	for leads() {
 		t.calls++
-		work := r.machine.(*oracle.Machine).Work()
+		work := r.machine.(*oraclestate.Machine).Work()
 		for _, b := range work.Batches {
 			start(fmt.Sprintf("move %d", b.Move), func(s *task) error { return driveMove(s, r, b) })
 		}
-		for _, e := range work.Cleanups {
-			start(fmt.Sprintf("settle %d", e.From), func(s *task) error { return driveCleanUp(s, r, e) })
+		for _, from := range slices.Sorted(maps.Keys(work.Cleanups)) {
+			moves := slices.Sorted(slices.Values(work.Cleanups[from]))
+			start(fmt.Sprintf("settle %d", from), func(s *task) error { return driveCleanUp(s, r, from, moves) })
 		}
 		switch {
 		case work.Floor > told:
@@ -57,7 +59,7 @@ func runOracleDriver(t *task, r *replica) {
 				return nil
 			})
 		case !t.w.faultsDisabled && t.rng.IntN(12) == 0:
-			start("floor", func(s *task) error { return drivePropose(s, r, oracle.RaiseFloorEntry()) })
+			start("floor", func(s *task) error { return drivePropose(s, r, &oraclestate.RaiseFloor{}) })
 		}
 		t.sleep(between(t.rng, 500, 3000))
 	}
@@ -84,10 +86,10 @@ func driveExecute(t *task, r *replica, p object.PartitionID, body command.Body) 
 	return outcome, nil
 }
 
-func drivePropose(t *task, r *replica, entry []byte) error {
+func drivePropose(t *task, r *replica, c oraclestate.Command) error {
 	t.atStep()
 	answer := newFuture[any](t.w)
-	r.propose(entry, answer.resolve)
+	r.propose(oraclestate.EncodeCommand(c), answer.resolve)
 	_, err := answer.wait(t, 1000*millisecond)
 	t.atStep()
 	return err
@@ -103,24 +105,17 @@ func (t *task) atStep() {
 }
 
 // driveMove moves a batch of objects from its source to its destination.
-func driveMove(t *task, r *replica, b oracle.MoveBatch) error {
-	live := func() bool {
-		for _, x := range r.machine.(*oracle.Machine).Work().Batches {
-			if x.Move == b.Move {
-				return true
-			}
-		}
-		return false
-	}
+func driveMove(t *task, r *replica, b oraclestate.MoveBatch) error {
+	live := func() bool { return r.machine.(*oraclestate.Machine).BatchInFlight(b.Move) }
 	if !live() {
 		return nil
 	}
-	if b.Discard {
+	if b.Step == oraclestate.DiscardStep {
 		return ignoreIfMoveEnded(live, driveDiscard(t, r, b))
 	}
-	depart := &command.Depart{Move: b.Move, To: b.To, Objects: b.IDs, Spans: t.w.groupSpans(b.IDs), CopyOnly: b.CopyOnly}
+	depart := &command.Depart{Move: b.Move, To: b.To, Objects: b.IDs, Spans: t.w.groupSpans(b.IDs), CopyOnly: b.Step == oraclestate.CopyStep}
 	for _, id := range b.IDs { // simulate the source's leader, which finds different locks on each attempt
-		if t.w.plan.Locked > 0 && b.To != 0 && !b.CopyOnly && t.rng.Float64() < t.w.plan.Locked {
+		if t.w.plan.Locked > 0 && b.To != 0 && !depart.CopyOnly && t.rng.Float64() < t.w.plan.Locked {
 			depart.Locked = append(depart.Locked, id)
 		}
 	}
@@ -144,7 +139,7 @@ func driveMove(t *task, r *replica, b oracle.MoveBatch) error {
 		case d.Row != nil:
 			t.w.eventCounts["moves"]++
 		}
-		if home := r.machine.(*oracle.Machine).Home(b.IDs[i]); b.To == 0 && d.Gone && home != 0 && home != b.From { // notify the home partition of a release
+		if home := r.machine.(*oraclestate.Machine).Home(b.IDs[i]); b.To == 0 && d.Gone && home != 0 && home != b.From { // notify the home partition of a release
 			if arrivals[home] == nil {
 				arrivals[home] = &command.Arrive{Move: b.Move}
 			}
@@ -165,11 +160,11 @@ func driveMove(t *task, r *replica, b oracle.MoveBatch) error {
 	if b.To != 0 && t.rng.IntN(3) > 0 { // the source is only sometimes notified of the arrival
 		_, _ = driveExecute(t, r, b.From, &command.CleanUpMove{Moves: []object.LocationVersion{b.Move}, Arrived: true})
 	}
-	return ignoreIfMoveEnded(live, drivePropose(t, r, oracle.FinishEntry(b.Move, departed)))
+	return ignoreIfMoveEnded(live, drivePropose(t, r, oraclestate.NewFinishBatch(b.Move, departed, "", 0)))
 }
 
 // driveDiscard discards the leftover copies of placement groups at the destination and the source.
-func driveDiscard(t *task, r *replica, b oracle.MoveBatch) error {
+func driveDiscard(t *task, r *replica, b oraclestate.MoveBatch) error {
 	for _, p := range []object.PartitionID{b.To, b.From} {
 		for more := true; more; {
 			outcome, err := driveExecute(t, r, p, &command.Discard{Move: b.Move, Groups: b.IDs})
@@ -180,7 +175,7 @@ func driveDiscard(t *task, r *replica, b oracle.MoveBatch) error {
 		}
 	}
 	t.w.eventCounts["discarded copies"]++
-	return drivePropose(t, r, oracle.DiscardedEntry(b.Move, len(b.IDs)))
+	return drivePropose(t, r, oraclestate.NewFinishDiscard(b.Move, len(b.IDs)))
 }
 
 // groupSpans returns the key spans of the placement groups among ids. IDs of individual objects have no span.
@@ -203,11 +198,11 @@ func ignoreIfMoveEnded(live func() bool, err error) error {
 }
 
 // driveCleanUp notifies a source partition that its moves have finished, so that it can clean up.
-func driveCleanUp(t *task, r *replica, e oracle.SourceCleanup) error {
-	if _, err := driveExecute(t, r, e.From, &command.CleanUpMove{Moves: e.Moves}); err != nil {
+func driveCleanUp(t *task, r *replica, from object.PartitionID, moves []object.LocationVersion) error {
+	if _, err := driveExecute(t, r, from, &command.CleanUpMove{Moves: moves}); err != nil {
 		return err
 	}
-	return drivePropose(t, r, oracle.CleanedUpEntry(e.Moves))
+	return drivePropose(t, r, &oraclestate.RemoveCleanedUpMoves{Moves: moves})
 }
 
 // move simulates MOVE by asking the oracle to move objects. If the plan has placement groups, it sometimes cancels
@@ -221,12 +216,13 @@ func (c *client) move(t *task, plan *transactionPlan) {
 		}
 	}
 	pin := catalog.PinMode(t.rng.IntN(int(catalog.Unpin) + 1))
-	if _, err := c.node.askOracle(t, fmt.Sprintf("move %s to p%d (pins %d)", names(t.w, ids), to, pin), oracle.MovesEntry(object.PartitionID(to), ids, pin)); err != nil {
+	begin := &oraclestate.BeginMoves{To: object.PartitionID(to), IDs: ids, AllOrNothing: true, Pin: pin}
+	if _, err := c.node.askOracle(t, fmt.Sprintf("move %s to p%d (pins %d)", names(t.w, ids), to, pin), begin); err != nil {
 		t.w.tracef("client %d: move: %v", c.n, err)
 	}
 	if t.w.plan.Group > 0 && t.rng.IntN(2) == 0 {
 		t.sleep(between(t.rng, 0, 5000))
-		_, _ = c.node.askOracle(t, fmt.Sprintf("cancel the move of %s to p%d", names(t.w, ids), to), oracle.CancelMovesEntry(object.PartitionID(to), ids))
+		_, _ = c.node.askOracle(t, fmt.Sprintf("cancel the move of %s to p%d", names(t.w, ids), to), &oraclestate.CancelMoves{To: begin.To, IDs: ids})
 	}
 }
 
@@ -237,6 +233,6 @@ func (n *node) release(t *task, k int) {
 	}
 	n.spawn(fmt.Sprintf("releases x%d for %s, %d", k, t.name, t.calls), func(s *task) {
 		s.sleep(between(s.rng, 0, 5000))
-		_, _ = n.askOracle(s, fmt.Sprintf("release x%d", k), oracle.ReleasesEntry([]object.ID{s.w.directoryID(k)}))
+		_, _ = n.askOracle(s, fmt.Sprintf("release x%d", k), releaseCommand(s.w.directoryID(k)))
 	})
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/storage"
-	"github.com/ssmr/ssmr/oracle"
+	oraclestate "github.com/ssmr/ssmr/oracle/state"
 	"github.com/ssmr/ssmr/partitions/state"
 	"github.com/ssmr/ssmr/tests/checker"
 )
@@ -133,7 +133,7 @@ func (w *world) quiesce() {
 	w.runUntilIdle()
 	// Raising the version floor removes the state that releases left behind.
 	if w.failure == nil {
-		w.oracleGroup().leader.propose(oracle.RaiseFloorEntry(), func(any, error) {})
+		w.oracleGroup().leader.propose(oraclestate.EncodeCommand(&oraclestate.RaiseFloor{}), func(any, error) {})
 		w.runUntilIdle()
 	}
 }
@@ -178,7 +178,7 @@ func (w *world) idle() bool {
 			}
 		}
 	}
-	work := w.oracleGroup().leader.machine.(*oracle.Machine).Work()
+	work := w.oracleGroup().leader.machine.(*oraclestate.Machine).Work()
 	return len(work.Batches) == 0 && len(work.Cleanups) == 0
 }
 

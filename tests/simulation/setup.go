@@ -10,7 +10,7 @@ import (
 	"github.com/ssmr/ssmr/internal/expr"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/storage"
-	"github.com/ssmr/ssmr/oracle"
+	oraclestate "github.com/ssmr/ssmr/oracle/state"
 	"github.com/ssmr/ssmr/partitions/state"
 )
 
@@ -123,7 +123,7 @@ func (w *world) addRaftGroup(id object.RaftGroupID) {
 	g := &raftGroup{w: w, id: id, rng: w.random(fmt.Sprintf("group %d", id)), term: 1}
 	g.machine = func(r *replica) stateMachine {
 		if id == object.OracleRaftGroup {
-			return oracle.NewMachine(nil)
+			return oraclestate.NewMachine(nil)
 		}
 		return state.New(object.PartitionID(id), state.Limits{PlacementGroupObjects: w.plan.Group}, state.Events{Arrived: r.wakeArrived})
 	}
@@ -176,8 +176,8 @@ func (w *world) bootstrap() {
 		partitions = append(partitions, catalog.Partition{ID: object.PartitionID(g.id), Replicas: []object.NodeID{"n1"}})
 	}
 	o := w.oracleGroup()
-	o.applyNow(oracle.InitialiseEntry(partitions))
-	machine := o.leader.machine.(*oracle.Machine)
+	o.applyNow(oraclestate.EncodeCommand(&oraclestate.InitialiseCluster{Partitions: partitions}))
+	machine := o.leader.machine.(*oraclestate.Machine)
 	make := func(name string, static bool) *catalog.Table {
 		spec := &catalog.Table{
 			Name: name, KeyName: name + "_pkey", PrimaryKey: []int{0}, Placement: catalog.Placement{Policy: name, Static: static},
@@ -188,7 +188,8 @@ func (w *world) bootstrap() {
 			spec.Columns = append(spec.Columns, catalog.Column{Name: "g", Type: datum.Int4, NotNull: true})
 			spec.PrimaryKey, spec.Placement.Columns, spec.Placement.Group = []int{2, 0}, []int{0}, catalog.PlacementGroup{Name: name, Columns: 1}
 		}
-		id := oracle.CreatedTable(o.applyNow(oracle.CreateTableEntry(oracle.RequestID{byte(len(name))}, catalog.TableSpec{Table: spec})))
+		create := &oraclestate.CreateTable{Request: oraclestate.RequestID{byte(len(name))}, Spec: catalog.TableSpec{Table: spec}}
+		id := o.applyNow(oraclestate.EncodeCommand(create)).(oraclestate.SchemaChangeResult).Request.Table
 		t := machine.Snapshot().Tables[id]
 		if t == nil {
 			panic("the oracle did not create the table")
@@ -222,7 +223,8 @@ func (w *world) create(k int) {
 	at := object.Location{Partition: w.home(k)}
 	if !w.keys[k].Static {
 		to := object.PartitionID(1 + k%w.plan.Partitions)
-		at, _ = oracle.AssignedLocation(w.oracleGroup().applyNow(oracle.AssignEntry([]catalog.LocationAssignment{{ID: w.directoryID(k), Partition: to}})), 0)
+		assign := &oraclestate.AssignLocations{Items: []catalog.LocationAssignment{{ID: w.directoryID(k), Partition: to}}}
+		at = w.oracleGroup().applyNow(oraclestate.EncodeCommand(assign)).([]oraclestate.AssignResult)[0].Location
 	}
 	t := w.table(k)
 	r := w.command(at.Partition, &command.Write{

@@ -1,0 +1,125 @@
+package state
+
+import (
+	"slices"
+
+	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/pgerror"
+)
+
+// registerConstraints assigns OIDs to the new indexes and foreign keys of a table, and table ids to global indexes
+// that need new storage. It also fences the referenced tables, so that no statement changes their rows without
+// knowing about the foreign key. The job publishes them together with d.
+func (t *applyContext) registerConstraints(j *SchemaJob, d *catalog.Table) {
+	d.Indexes, d.ForeignKeys = slices.Clone(d.Indexes), slices.Clone(d.ForeignKeys) // copy, because the command may be applied again
+	for i := range d.Indexes {
+		x := &d.Indexes[i]
+		if x.OID == 0 {
+			x.OID = t.newOID()
+		}
+		if x.Global() && x.Entries == 0 {
+			x.Entries = object.TableID(t.newOID())
+		}
+	}
+	for i := range d.ForeignKeys {
+		k := &d.ForeignKeys[i]
+		if k.OID != 0 {
+			continue
+		}
+		if k.OID = t.newOID(); k.Parent == 0 || k.Parent == d.OID {
+			k.Parent = d.OID
+			d.Referrers = withOID(d.Referrers, d.OID)
+			continue
+		}
+		if parent := t.tableByOID(k.Parent); !parent.Fenced {
+			next := *parent
+			next.Referrers = withOID(parent.Referrers, d.OID)
+			j.Parents = append(j.Parents, t.fence(&next))
+		}
+	}
+}
+
+func withOID(list []object.OID, id object.OID) []object.OID {
+	if at, there := slices.BinarySearch(list, id); !there {
+		return slices.Insert(slices.Clone(list), at, id)
+	}
+	return list
+}
+
+func (t *applyContext) tableByOID(id object.OID) *catalog.Table { return t.tables[t.tableIDsByOID[id]] }
+
+// checkConstraints rejects new indexes whose names are taken, and new foreign keys whose referenced table or unique
+// key no longer exists. It reports busy if a referenced table is being changed.
+func (t *applyContext) checkConstraints(d *catalog.Table) (err *pgerror.Error, busy bool) {
+	others := t.takenIndexNames(d)
+	for i := range d.Indexes {
+		if x := &d.Indexes[i]; x.OID == 0 {
+			if _, taken := t.names[catalog.QualifiedName{Schema: d.Schema, Name: x.Name}]; taken || others[x.Name] {
+				return pgerror.New(pgerror.DuplicateTable, "relation \"%s\" already exists", x.Name), false
+			}
+		}
+	}
+	for i := range d.ForeignKeys {
+		k := &d.ForeignKeys[i]
+		if k.OID != 0 || k.Parent == 0 || k.Parent == d.OID {
+			continue
+		}
+		parent := t.tableByOID(k.Parent)
+		if parent != nil && parent.Fenced {
+			return nil, true
+		}
+		if parent != nil {
+			if _, unique := parent.UniqueKey(k.ParentColumns); unique {
+				continue
+			}
+		}
+		return pgerror.New(pgerror.SerializationFailure, "table referenced by foreign key \"%s\" was changed by another statement", k.Name), false
+	}
+	return nil, false
+}
+
+// takenIndexNames reports, for the name of each new index of a table, whether another table in the schema has an
+// index with that name.
+func (t *applyContext) takenIndexNames(table *catalog.Table) map[string]bool {
+	taken := make(map[string]bool)
+	for i := range table.Indexes {
+		if x := &table.Indexes[i]; x.OID == 0 {
+			taken[x.Name] = false
+		}
+	}
+	if len(taken) == 0 {
+		return nil
+	}
+	for _, d := range t.tables {
+		if d.Schema != table.Schema || d.ID == table.ID {
+			continue
+		}
+		for i := range d.Indexes {
+			if _, wanted := taken[d.Indexes[i].Name]; wanted {
+				taken[d.Indexes[i].Name] = true
+			}
+		}
+	}
+	return taken
+}
+
+// publishParents unfences and publishes the tables referenced by the new foreign keys of a job's table.
+func (t *applyContext) publishParents(j *SchemaJob) {
+	for i, d := range j.Parents {
+		public := *d
+		public.Version, public.Fenced = object.SchemaVersion(t.tick()), false
+		t.setTable(&public)
+		j.Parents[i] = &public
+	}
+}
+
+// emptyIndexes assigns new, empty index entry tables to the global indexes of a truncated table.
+func (t *applyContext) emptyIndexes(d *catalog.Table) {
+	d.Indexes = slices.Clone(d.Indexes)
+	for i := range d.Indexes {
+		if x := &d.Indexes[i]; x.Entries != 0 {
+			x.Entries = object.TableID(t.newOID())
+		}
+	}
+}

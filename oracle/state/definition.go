@@ -1,0 +1,277 @@
+package state
+
+import (
+	"encoding/json"
+	"maps"
+	"slices"
+
+	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/format"
+	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/pgerror"
+)
+
+const (
+	maxDefinitions     = 40000
+	maxDefinitionBytes = 128 << 10
+)
+
+// checkDefinitions rejects definitions that are malformed or too large to store.
+func checkDefinitions(c *catalog.DefinitionChange) error {
+	for i := range c.Set {
+		d := &c.Set[i]
+		if d.Class == catalog.SequenceClass {
+			if err := checkSequenceDefinition(d.Sequence); err != nil {
+				return err
+			}
+		}
+		text, err := json.Marshal(d)
+		switch {
+		case err != nil || d.Name == "" || len(d.Name) > maxRoleName || d.Class == 0:
+			return pgerror.New(pgerror.InternalError, "the definition of a %s is malformed", d.Class)
+		case len(text) > maxDefinitionBytes:
+			return pgerror.New(pgerror.ProgramLimitExceeded, "definition of %s \"%s\" is too large: %d bytes, maximum is %d", d.Class, d.Name, len(text), maxDefinitionBytes)
+		}
+	}
+	return nil
+}
+
+func definitionKey(id object.OID) []byte { return numberKey(keyDefinition, uint64(id)) }
+
+func (s *state) loadDefinition(_, v []byte) error {
+	d := new(catalog.Definition)
+	if err := format.Unmarshal(v, d); err != nil {
+		return err
+	}
+	s.definitions[d.OID], s.definitionsByName[d.FullName()] = d, d.OID
+	s.setDescriptorSize(d.OID, len(v))
+	return nil
+}
+
+// ErrDefinitionChanged returns the error (40001) for a definition that another statement changed concurrently.
+func ErrDefinitionChanged() *pgerror.Error {
+	return pgerror.New(pgerror.SerializationFailure, "an object that the statement changes or depends on was changed by another statement")
+}
+
+func (t *applyContext) changeDefinitions(c *changeDefinitions) SchemaChangeResult {
+	return t.schemaChange(c.Request, func(r *RequestRecord) (busy bool) {
+		if r.Err = t.checkOwnerExists(c.Change.Owner); r.Err != nil {
+			return false
+		}
+		for i := range c.Change.Set {
+			d := &c.Change.Set[i]
+			if r.Err, busy = t.validateDefinition(d); r.Err != nil || busy {
+				return busy
+			}
+		}
+		if t.hasStaleDomainChecks(c.Change.Set) {
+			r.Err = ErrDefinitionChanged()
+			return false
+		}
+		for _, d := range c.Change.Set {
+			if d.OID == 0 {
+				d.OID = d.Class.OIDFor(t.newOID())
+				t.createEntry(d.OID, d.Class, t.schemaByID(d.Schema).Scope(), c.Change.Owner)
+			}
+			t.setDefinition(&d)
+		}
+		return false
+	})
+}
+
+// validateDefinition rejects a definition if its name is taken, if it is based on an outdated version, or if an
+// object that it depends on is gone.
+func (t *applyContext) validateDefinition(d *catalog.Definition) (err *pgerror.Error, busy bool) {
+	old := t.definitions[d.OID]
+	switch {
+	case d.OID != 0 && (old == nil || old.Version != d.Version || old.Name != d.Name && t.hasSettings(old)):
+		return ErrDefinitionChanged(), false
+	case d.OID == 0 && len(t.definitions) >= maxDefinitions:
+		return pgerror.New(pgerror.ProgramLimitExceeded, "cannot have more than %d sequences and types", len(t.definitions)), false
+	}
+	if d.Sequence != nil && d.Sequence.Owner.Table != 0 {
+		table, column := t.tableByOID(d.Sequence.Owner.Table), d.Sequence.Owner.Column-1
+		switch {
+		case table == nil, column >= len(table.Columns), table.Columns[column].Dropped:
+			return ErrDefinitionChanged(), false
+		case table.Fenced:
+			return nil, true
+		}
+	}
+	if old == nil && d.Domain != nil {
+		if below := catalog.UserTypeOID(d.Domain.UnderlyingType()); below != 0 && t.definitions[below] == nil {
+			return ErrDefinitionChanged(), false
+		}
+	}
+	if old != nil && old.FullName() == d.FullName() {
+		return nil, false
+	}
+	if d.Schema != 0 {
+		if err = t.checkSchemaExists(d.Schema); err != nil {
+			return err, false
+		}
+	}
+	return t.nameTaken(d.FullName())
+}
+
+func (t *applyContext) setDefinition(d *catalog.Definition) {
+	old := t.definitions[d.OID]
+	if old != nil && t.definitionsByName[old.FullName()] == d.OID {
+		delete(t.definitionsByName, old.FullName())
+	}
+	if d.Sequence != nil {
+		if old == nil || old.Sequence.Owner.Table != d.Sequence.Owner.Table {
+			t.sequencesByTable = nil
+		}
+		t.ensureSequenceState(d)
+	}
+	d.Version = t.tick()
+	t.definitions[d.OID], t.definitionsByName[d.FullName()] = d, d.OID
+	t.setDescriptorSize(d.OID, t.setJSON(definitionKey(d.OID), d))
+	t.catalogChanged = true
+}
+
+// ensureSequenceState assigns a state OID to a sequence that has none, and removes the sequence's previous state if
+// it was replaced.
+func (t *applyContext) ensureSequenceState(d *catalog.Definition) {
+	if d.Sequence.State == 0 {
+		s := *d.Sequence
+		s.State = t.newOID()
+		d.Sequence = &s
+	}
+	if old := t.definitions[d.OID]; old != nil && old.Sequence.State != d.Sequence.State {
+		t.voided = mergeHolders(t.voided, t.sequences[old.Sequence.State].Holder)
+		t.removeSequence(old.Sequence.State)
+	}
+}
+
+func (t *applyContext) removeDefinition(id object.OID) {
+	d := t.definitions[id]
+	if d == nil {
+		return
+	}
+	delete(t.definitions, id)
+	delete(t.definitionsByName, d.FullName())
+	t.delete(definitionKey(id))
+	t.setDescriptorSize(id, 0)
+	if d.Sequence != nil {
+		if d.Sequence.Owner.Table == 0 { // its name may be reused; for an owned sequence, writers notice the table change instead
+			t.voided = mergeHolders(t.voided, t.sequences[d.Sequence.State].Holder)
+		}
+		t.removeSequence(d.Sequence.State)
+	}
+	if d.Class == catalog.DatabaseClass {
+		t.removeDefaults(map[object.OID]bool{id: true})
+	}
+	t.catalogChanged = true
+	t.removeEntry(id)
+}
+
+// droppedOIDs returns the OIDs of the tables and definitions that a drop removes, including sequences owned by the
+// dropped tables.
+func (t *applyContext) droppedOIDs(c *catalog.DropRequest) map[object.OID]bool {
+	gone := make(map[object.OID]bool)
+	for _, ref := range c.Definitions {
+		gone[ref.OID] = true
+	}
+	for _, ref := range c.Tables {
+		if table := t.tables[ref.ID]; table != nil {
+			gone[table.OID] = true
+		}
+	}
+	for id, d := range t.definitions {
+		if d.Sequence != nil && gone[d.Sequence.Owner.Table] {
+			gone[id] = true
+		}
+	}
+	return gone
+}
+
+// checkDropDependencies rejects a drop if one of its definitions has changed, or if a remaining object depends on a
+// dropped one.
+func (t *applyContext) checkDropDependencies(c *catalog.DropRequest) *pgerror.Error {
+	for _, ref := range c.Definitions {
+		if d := t.definitions[ref.OID]; d == nil || d.Version != ref.Version || t.hasSettings(d) {
+			return ErrDefinitionChanged()
+		}
+	}
+	gone := t.droppedOIDs(c)
+	for _, table := range t.tables {
+		if !gone[table.OID] && slices.ContainsFunc(table.Columns, func(c catalog.Column) bool {
+			return !c.Dropped && (c.Serial && gone[c.Sequence] || gone[catalog.UserTypeOID(c.Type)])
+		}) {
+			return ErrDefinitionChanged()
+		}
+		if !gone[table.OID] && !c.DependentsRemovedLater && slices.ContainsFunc(table.Dependencies(), func(id object.OID) bool { return gone[id] }) {
+			return ErrDefinitionChanged()
+		}
+	}
+	for id, d := range t.definitions {
+		if d.Domain != nil && !gone[id] && gone[catalog.UserTypeOID(d.Domain.UnderlyingType())] {
+			return ErrDefinitionChanged()
+		}
+	}
+	return nil
+}
+
+// hasStaleDomainChecks reports whether applying set would leave a column whose check constraints differ from those
+// of its domain. A statement that alters a domain updates only the tables that it can see.
+func (t *applyContext) hasStaleDomainChecks(set []catalog.Definition) bool {
+	changed := make(map[object.OID]*catalog.Definition)
+	for i := range set {
+		if d := &set[i]; d.OID != 0 && d.Domain != nil {
+			changed[d.OID] = d
+		}
+	}
+	if len(changed) == 0 {
+		return false
+	}
+	next := maps.Clone(t.definitions)
+	maps.Copy(next, changed)
+	for _, table := range t.tables {
+		if slices.ContainsFunc(table.Columns, func(c catalog.Column) bool {
+			if c.Dropped || c.Domain == nil {
+				return false
+			}
+			chain := catalog.ChainOf(c.Domain.OID, next)
+			return slices.ContainsFunc(chain, func(d *catalog.Definition) bool { return changed[d.OID] != nil }) &&
+				!catalog.SameChecks(c.Domain.Checks, chain.Checks())
+		}) {
+			return true
+		}
+	}
+	return false
+}
+
+// checkColumnTypes rejects a table if a column uses a type or sequence that was dropped, or if a column that newly
+// uses a domain has outdated check constraints. base is the previous descriptor, or nil for a new table.
+func (t *applyContext) checkColumnTypes(table, base *catalog.Table) *pgerror.Error {
+	for i := range table.Columns {
+		c := &table.Columns[i]
+		if id := catalog.UserTypeOID(c.Type); id != 0 && !c.Dropped && t.definitions[id] == nil {
+			return ErrDefinitionChanged()
+		}
+		was := &catalog.Column{}
+		if base != nil && i < len(base.Columns) {
+			was = &base.Columns[i]
+		}
+		if c.Serial && c.Sequence != 0 && c.Sequence != was.Sequence && t.definitions[c.Sequence] == nil {
+			return ErrDefinitionChanged()
+		}
+		if c.Domain == nil || c.Dropped || domainOf(was) == domainOf(c) {
+			continue
+		}
+		if chain := catalog.ChainOf(c.Domain.OID, t.definitions); chain == nil || !catalog.SameChecks(chain.Checks(), c.Domain.Checks) {
+			return ErrDefinitionChanged()
+		}
+	}
+	return nil
+}
+
+// domainOf returns the OID of a column's domain, or 0 if it has none.
+func domainOf(c *catalog.Column) object.OID {
+	if c.Domain == nil {
+		return 0
+	}
+	return c.Domain.OID
+}

@@ -1,0 +1,198 @@
+package state
+
+import (
+	"slices"
+
+	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/format"
+	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/pgerror"
+)
+
+// MaxSchemas limits the number of schemas in all databases together.
+const MaxSchemas = 10000
+
+// checkSchema rejects a malformed schema descriptor.
+func checkSchema(c *catalog.SchemaChange) error {
+	if c.Schema.Name == "" || len(c.Schema.Name) > maxRoleName || c.Schema.Dropped {
+		return pgerror.New(pgerror.InternalError, "schema descriptor is malformed")
+	}
+	return nil
+}
+
+func schemaKey(id object.OID) []byte { return numberKey(keySchema, uint64(id)) }
+
+func (s *state) loadSchema(_, v []byte) error {
+	var c catalog.Schema
+	if err := format.Unmarshal(v, &c); err != nil {
+		return err
+	}
+	if s.schemas = catalog.WithoutSchema(s.schemas, c.ID); !c.Dropped {
+		s.schemas = catalog.WithSchema(s.schemas, c)
+	}
+	return nil
+}
+
+func (s *state) schemaByID(id object.OID) *catalog.Schema {
+	if i := slices.IndexFunc(s.schemas, func(c catalog.Schema) bool { return c.ID == id }); i >= 0 {
+		return &s.schemas[i]
+	}
+	return nil
+}
+
+func errSchemaChanged() *pgerror.Error {
+	return pgerror.New(pgerror.SerializationFailure, "a schema was changed by another statement")
+}
+
+func (t *applyContext) changeSchema(c *changeSchema) SchemaChangeResult {
+	return t.schemaChange(c.Request, func(r *RequestRecord) (busy bool) {
+		next := c.Change.Schema
+		old := t.schemaByID(next.ID)
+		taken := slices.ContainsFunc(t.schemas, func(s catalog.Schema) bool { return s.FullName() == next.FullName() && s.ID != next.ID })
+		if t.reserved(next.FullName(), object.TransactionID{}) {
+			return true
+		}
+		switch {
+		case taken, next.ID != 0 && (old == nil || old.Version != next.Version || t.isSchemaBeingDropped(next.ID)):
+			r.Err = errSchemaChanged()
+		case next.Database != 0 && t.definitions[next.Database] == nil:
+			r.Err = pgerror.New(pgerror.InvalidCatalogName, "the database of this session was dropped")
+		case next.ID == 0 && len(t.schemas) >= MaxSchemas:
+			r.Err = pgerror.New(pgerror.ProgramLimitExceeded, "cannot have more than %d schemas", len(t.schemas))
+		case next.ID == 0:
+			r.Err = t.checkOwnerExists(c.Change.Owner)
+		}
+		if r.Err != nil {
+			return false
+		}
+		if next.ID == 0 {
+			next.ID = t.newOID()
+			t.createEntry(next.ID, catalog.SchemaClass, catalog.PrivilegeScope{Database: next.Database}, c.Change.Owner)
+		}
+		next.Version = t.tick()
+		t.schemas, t.catalogChanged = catalog.WithSchema(t.schemas, next), true
+		t.setJSON(schemaKey(next.ID), &next)
+		return false
+	})
+}
+
+func (t *applyContext) isSchemaBeingDropped(id object.OID) bool {
+	for _, j := range t.jobs {
+		if j.Phase == PhaseFence && slices.Contains(j.Schemas, id) {
+			return true
+		}
+	}
+	return false
+}
+
+// liveSchemas returns the schemas that are not being dropped, by OID.
+func (t *applyContext) liveSchemas() map[object.OID]*catalog.Schema {
+	standing := schemasByID(t.schemas)
+	for _, j := range t.jobs {
+		if j.Phase == PhaseFence {
+			for _, id := range j.Schemas {
+				delete(standing, id)
+			}
+		}
+	}
+	return standing
+}
+
+func schemasByID(schemas []catalog.Schema) map[object.OID]*catalog.Schema {
+	byID := make(map[object.OID]*catalog.Schema, len(schemas))
+	for i := range schemas {
+		byID[schemas[i].ID] = &schemas[i]
+	}
+	return byID
+}
+
+// checkSchemaExists returns an error if the schema was dropped or is being dropped.
+func (t *applyContext) checkSchemaExists(id object.OID) *pgerror.Error {
+	if t.schemaByID(id) == nil || t.isSchemaBeingDropped(id) {
+		return errSchemaChanged()
+	}
+	return nil
+}
+
+// schemasToDrop returns the schemas that a drop removes. They must contain only objects that the same drop removes.
+// It reports busy if they contain a fenced table, which may be moving into or out of the schema.
+func (t *applyContext) schemasToDrop(d *catalog.DropRequest) (schemas []object.OID, err *pgerror.Error, busy bool) {
+	if t.orphansSchema(d) {
+		return nil, errSchemaChanged(), false
+	}
+	if len(d.Schemas) == 0 {
+		return nil, nil, false
+	}
+	standing, dropped, tables := t.liveSchemas(), make(map[object.OID]bool), tableSet(d.Tables)
+	for _, ref := range d.Schemas {
+		if s := standing[ref.ID]; s == nil || s.Version != ref.Version {
+			return nil, errSchemaChanged(), false
+		}
+		schemas, dropped[ref.ID] = append(schemas, ref.ID), true
+	}
+	for name, id := range t.names {
+		if !dropped[name.Schema] {
+			continue
+		}
+		if table := t.tables[id]; table != nil && table.Fenced {
+			busy = true
+		}
+		if !tables[id] {
+			err = errSchemaChanged()
+		}
+	}
+	gone := t.droppedOIDs(d)
+	for name, id := range t.definitionsByName {
+		if dropped[name.Schema] && !gone[id] {
+			err = errSchemaChanged()
+		}
+	}
+	if busy {
+		return nil, nil, true
+	}
+	return schemas, err, false
+}
+
+// orphansSchema reports whether a drop removes a database but leaves one of its schemas.
+func (t *applyContext) orphansSchema(d *catalog.DropRequest) bool {
+	for _, ref := range d.Definitions {
+		if x := t.definitions[ref.OID]; x == nil || x.Class != catalog.DatabaseClass {
+			continue
+		}
+		left := t.liveSchemas()
+		for _, goes := range d.Schemas {
+			delete(left, goes.ID)
+		}
+		for _, s := range left {
+			if s.Database == ref.OID {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+func (t *applyContext) removeSchemas(ids []object.OID) {
+	if len(ids) == 0 {
+		return
+	}
+	gone := make(map[object.OID]bool, len(ids))
+	for _, id := range ids {
+		gone[id] = true
+	}
+	t.removeDefaults(gone)
+	t.schemas, t.catalogChanged = slices.DeleteFunc(slices.Clone(t.schemas), func(s catalog.Schema) bool { return gone[s.ID] }), true
+	for _, id := range ids {
+		t.removeEntry(id)
+		t.forgetSchema(id)
+	}
+}
+
+// forgetSchema deletes a schema from storage. For a predefined schema it stores a tombstone instead.
+func (t *applyContext) forgetSchema(id object.OID) {
+	if id >= firstOID {
+		t.delete(schemaKey(id))
+		return
+	}
+	t.setJSON(schemaKey(id), &catalog.Schema{ID: id, Dropped: true})
+}

@@ -1,0 +1,128 @@
+package state
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+
+	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/pgerror"
+)
+
+// The directory has entries for placement groups just as it has for objects. Their ids start with a placement group
+// id in place of a table id. That id resolves to the first table that uses the groups (state.placementDescriptor).
+// The groups follow that table's placement policy and the placement rules of all tables that share them.
+
+// inGroup reports whether id identifies an object in a placement group. Such an object has no location of its own,
+// even if a node with a stale catalog requests one.
+func (s *state) inGroup(id object.ID) bool {
+	t := s.tables[id.Table()]
+	return t != nil && t.Grouped()
+}
+
+// invalidateGroups marks placementGroups as stale if d uses placement groups. The map is rebuilt on the next lookup
+// or at the end of the command, because one command may change thousands of tables.
+func (t *applyContext) invalidateGroups(d *catalog.Table) {
+	t.groupsStale = t.groupsStale || d.Grouped()
+}
+
+// deriveGroups rebuilds placementGroups if it is stale, which requires exclusive access to the state. Between
+// commands the map is never stale, so readers may call it.
+func (s *state) deriveGroups() {
+	if s.groupsStale {
+		s.placementGroups, s.groupsStale = catalog.GroupsOf(s.tables), false
+	}
+}
+
+// joinGroup sets the placement group id of a new table to that of the tables in its schema that use the same group
+// name. If there are none, it sets the id to 0 and the caller allocates a new one.
+//
+// The planner has checked privileges for the placement group id that d arrives with. If the name now refers to
+// different groups, the table joins them only if all their tables have the same owner as d. Otherwise the statement
+// is planned again.
+func (t *applyContext) joinGroup(d *catalog.Table, owner object.RoleID) *pgerror.Error {
+	g := &d.Placement.Group
+	checked := g.ID
+	if g.ID = 0; g.Columns == 0 {
+		return nil
+	}
+	members := catalog.TablesByGroupName(t.tables, d.Schema, g.Name, 0)
+	if members == nil {
+		return nil
+	}
+	other := members[0]
+	if other.Placement.Group.ID != checked && slices.ContainsFunc(members, func(m *catalog.Table) bool { return t.ownerOf(m.OID) != owner }) {
+		return pgerror.New(pgerror.SerializationFailure, "placement groups \"%s\" were created by a concurrent statement", g.Name)
+	}
+	if !canShareGroups(d, other) {
+		return pgerror.New(pgerror.InvalidParameterValue, "table \"%s\" cannot share placement groups \"%s\" with table \"%s\"", d.Name, g.Name, other.Name).
+			WithHint("Tables that share placement groups must have the same placement and options, and the same number and types of columns in option \"placement.group\".")
+	}
+	g.ID = other.Placement.Group.ID
+	return nil
+}
+
+// checkSharedPlacement rejects a change of placement policy for a table that shares its placement groups with other
+// tables.
+func (t *applyContext) checkSharedPlacement(base, next *catalog.Table) *pgerror.Error {
+	p, q := &base.Placement, &next.Placement
+	if !base.Grouped() || p.Policy == q.Policy && p.IsPlugin == q.IsPlugin && maps.Equal(p.Options, q.Options) {
+		return nil
+	}
+	for _, other := range t.tables {
+		if other.ID != base.ID && other.Placement.Group.ID == base.Placement.Group.ID {
+			return pgerror.NotSupported("changing the placement of a table that shares its placement groups with other tables")
+		}
+	}
+	return nil
+}
+
+// canShareGroups reports whether two tables have compatible placement and key types, so that they can share
+// placement groups.
+func canShareGroups(a, b *catalog.Table) bool {
+	p, q := &a.Placement, &b.Placement
+	n := p.Group.Columns
+	return n == q.Group.Columns && p.Policy == q.Policy && p.IsPlugin == q.IsPlugin && p.Static == q.Static && maps.Equal(p.Options, q.Options) &&
+		maps.Equal(a.Rules.Require, b.Rules.Require) && slices.Equal(a.KeyTypes()[:n], b.KeyTypes()[:n])
+}
+
+// orphanedGroups returns a groupDescriptor for each placement group id that no table uses after the given tables
+// were removed.
+func (t *applyContext) orphanedGroups(removed []*catalog.Table) []*catalog.Table {
+	var gone []*catalog.Table
+	known := make(map[object.TableID]bool)
+	for _, old := range removed {
+		if id := old.Placement.Group.ID; old.Grouped() && !known[id] {
+			known[id] = true
+			if t.placementDescriptor(id) == nil {
+				gone = append(gone, groupDescriptor(old))
+			}
+		}
+	}
+	return gone
+}
+
+// groupDescriptor returns a pseudo table descriptor that represents the placement groups of last. Listing it among
+// dropped tables removes the groups' directory entries and move markers in the same way as those of objects.
+func groupDescriptor(last *catalog.Table) *catalog.Table {
+	d := *last
+	d.ID, d.OID, d.Placement.Group = last.Placement.Group.ID, 0, catalog.PlacementGroup{}
+	return &d
+}
+
+// groupTables returns the tables that store objects in the given placement groups, including index entry tables,
+// sorted by id. An index that is being dropped is included for as long as the drop can be rolled back.
+func (s *state) groupTables(group object.TableID) []*catalog.Table {
+	list := catalog.GroupTables(s.tables, group)
+	for _, t := range list {
+		list = append(list, t.EntryTablesInGroups()...)
+	}
+	for _, j := range s.jobs {
+		if j.Kind == JobAlter && j.Phase < PhaseInstall && j.Base.Placement.Group.ID == group {
+			list = append(list, j.Base.EntryTablesInGroups()...)
+		}
+	}
+	slices.SortFunc(list, func(a, b *catalog.Table) int { return cmp.Compare(a.ID, b.ID) })
+	return slices.CompactFunc(list, func(a, b *catalog.Table) bool { return a.ID == b.ID })
+}

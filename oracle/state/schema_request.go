@@ -1,0 +1,171 @@
+package state
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/oracle/codec"
+)
+
+// SchemaRequest requests a schema change. Exactly one of its pointer fields is set.
+type SchemaRequest struct {
+	Request     RequestID                      `json:"request"`
+	Create      *catalog.TableSpec             `json:"create,omitempty"`
+	Alter       *catalog.TableChange           `json:"alter,omitempty"`
+	Drop        *catalog.DropRequest           `json:"drop,omitempty"`
+	Truncate    *catalog.TruncateRequest       `json:"truncate,omitempty"`
+	Policy      *catalog.PlacementPolicyChange `json:"policy,omitempty"`
+	Partition   *catalog.PartitionChange       `json:"partition,omitempty"`
+	Sequence    *catalog.SequenceRestart       `json:"sequence,omitempty"`
+	Roles       *catalog.RoleChange            `json:"roles,omitempty"`
+	Entries     *catalog.EntryChange           `json:"entries,omitempty"`
+	Schema      *catalog.SchemaChange          `json:"schema,omitempty"`
+	Definitions *catalog.DefinitionChange      `json:"definitions,omitempty"`
+	Claim       *ClaimRequest                  `json:"claim,omitempty"`
+	Prepare     *PreparedChanges               `json:"prepare,omitempty"`
+}
+
+// Command validates the request and returns its log command.
+func (m *SchemaRequest) Command() (Command, error) {
+	c := m.unchecked()
+	return c, checkCommand(c)
+}
+
+func (m *SchemaRequest) unchecked() Command {
+	switch {
+	case m.Create != nil:
+		return &CreateTable{Request: m.Request, Spec: *m.Create}
+	case m.Alter != nil:
+		return &alterTable{Request: m.Request, Change: *m.Alter}
+	case m.Drop != nil:
+		return &dropTables{Request: m.Request, Drop: *m.Drop}
+	case m.Truncate != nil:
+		return &truncateTables{Request: m.Request, Truncate: *m.Truncate}
+	case m.Policy != nil:
+		return &changePolicy{Request: m.Request, Change: *m.Policy}
+	case m.Partition != nil:
+		return &changePartition{Request: m.Request, Change: *m.Partition}
+	case m.Sequence != nil:
+		return &restartSequence{Request: m.Request, Restart: *m.Sequence}
+	case m.Roles != nil:
+		return &changeRoles{Request: m.Request, Change: *m.Roles}
+	case m.Entries != nil:
+		return &changeEntries{Request: m.Request, Change: *m.Entries}
+	case m.Schema != nil:
+		return &changeSchema{Request: m.Request, Change: *m.Schema}
+	case m.Definitions != nil:
+		return &changeDefinitions{Request: m.Request, Change: *m.Definitions}
+	case m.Claim != nil:
+		return &claimForCatalogTxn{Request: m.Request, Claim: *m.Claim}
+	case m.Prepare != nil:
+		return &prepareCatalogTxn{Request: m.Request, Preparation: *m.Prepare}
+	}
+	return nil
+}
+
+// checkCommand rejects schema changes that the state machine cannot apply. It runs before a command is proposed and
+// again when the command is decoded from the log.
+func checkCommand(c Command) error {
+	switch c := c.(type) {
+	case nil:
+		return codec.ErrMalformed
+	case *CreateTable:
+		return cmp.Or(checkTable(c.Spec.Table), checkComments(catalog.TableClass, c.Spec.Comments))
+	case *alterTable:
+		return checkTable(c.Change.Table)
+	case *dropTables:
+		return cmp.Or(checkEntries(&catalog.EntryChange{Set: c.Drop.Entries}), checkRoles(&catalog.RoleChange{Set: c.Drop.Roles}))
+	case *changePolicy:
+		return checkPolicy(&c.Change)
+	case *changePartition:
+		return checkLimits(&c.Change.Limits)
+	case *changeRoles:
+		return checkRoles(&c.Change)
+	case *changeEntries:
+		return checkEntries(&c.Change)
+	case *changeSchema:
+		return checkSchema(&c.Change)
+	case *changeDefinitions:
+		return checkDefinitions(&c.Change)
+	case *claimForCatalogTxn:
+		return checkClaim(&c.Claim)
+	case *prepareCatalogTxn:
+		return checkPreparation(&c.Preparation)
+	}
+	return nil
+}
+
+// maxPublishedBytes limits the size of the descriptors that a transaction changes. A single log entry publishes
+// them, and should take no more than tens of milliseconds to apply.
+const maxPublishedBytes = 1 << 20
+
+// CheckSize rejects a request whose encoded size is too large for one log entry. Requests for a single table, role
+// or catalog entry are exempt, because they have their own limits.
+func (m *SchemaRequest) CheckSize(bytes int) error {
+	switch {
+	case bytes <= maxPublishedBytes, m.Create != nil, m.Alter != nil, m.Entries != nil && len(m.Entries.Set) == 1,
+		m.Roles != nil && len(m.Roles.Set)+len(m.Roles.Drop) == 1:
+		return nil
+	case m.Prepare != nil:
+		return pgerror.New(pgerror.ProgramLimitExceeded, "too many schema changes in one transaction: %d bytes of descriptors", bytes).
+			WithDetail("A transaction can commit at most %d bytes of descriptors, which is enough for a thousand tables or more.", maxPublishedBytes).
+			WithHint("Split the changes into several transactions.")
+	}
+	return pgerror.New(pgerror.ProgramLimitExceeded, "too many schema changes in one statement: %d bytes of descriptors", bytes).
+		WithDetail("A statement can change at most %d bytes, which is enough for the privileges and comments of a few thousand tables.", maxPublishedBytes).
+		WithHint("Split the objects across several statements.")
+}
+
+// checkTable rejects table descriptors that the state machine cannot use.
+func checkTable(t *catalog.Table) error {
+	if t == nil || t.Name == "" || len(t.PrimaryKey) == 0 {
+		return pgerror.New(pgerror.InternalError, "table descriptor is incomplete")
+	}
+	for _, c := range t.PrimaryKey {
+		if c < 0 || c >= len(t.Columns) {
+			return pgerror.New(pgerror.InternalError, "primary key refers to column %d, but the table has %d columns", c, len(t.Columns))
+		}
+	}
+	for _, c := range t.Placement.Columns {
+		if c < 0 || c >= len(t.PrimaryKey) {
+			return pgerror.New(pgerror.InternalError, "placement refers to key column %d, but the primary key has %d columns", c, len(t.PrimaryKey))
+		}
+	}
+	if g := &t.Placement.Group; g.Columns < 0 || g.Columns > len(t.PrimaryKey) || g.Columns > 0 && g.Name == "" {
+		return pgerror.New(pgerror.InternalError, "invalid placement group with %d of %d primary key columns", g.Columns, len(t.PrimaryKey))
+	}
+	for i := range t.Indexes {
+		if x := &t.Indexes[i]; x.InGroup && !t.HasGroupColumns(x) {
+			return pgerror.New(pgerror.InternalError, "key of an index stored in placement groups does not determine the group")
+		}
+	}
+	return nil
+}
+
+// maxClaim limits the OIDs, names and tables that one statement of a catalog transaction may claim.
+const maxClaim = 1 << 16
+
+// checkClaim rejects claims that are malformed or too large to store.
+func checkClaim(c *ClaimRequest) error {
+	if c.Txn.IsZero() || c.OIDs > maxClaim || c.Versions > 64*maxClaim || len(c.Names)+len(c.Tables) > maxClaim {
+		return pgerror.New(pgerror.ProgramLimitExceeded, "too many schema changes in one statement of a transaction")
+	}
+	return nil
+}
+
+func checkPreparation(p *PreparedChanges) error {
+	if p.Delta == nil || p.Txn.IsZero() || p.Delta.Version != p.Delta.Base { // the delta must be computed from its stated base catalog
+		return codec.ErrMalformed
+	}
+	for _, t := range p.Delta.Tables {
+		if err := checkTable(t); err != nil {
+			return err
+		}
+	}
+	if len(p.Delta.Slots) > 0 || p.Delta.Policies != nil || slices.ContainsFunc(p.Delta.Entries, func(e *catalog.Entry) bool { return e == nil }) {
+		return codec.ErrMalformed
+	}
+	return nil
+}

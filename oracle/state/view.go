@@ -1,0 +1,121 @@
+package state
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/pgerror"
+)
+
+// checkViewDependencies rejects a view that reads a table or column that was dropped after the view was planned. It
+// reports busy if a table that the view reads is being changed.
+func (t *applyContext) checkViewDependencies(d *catalog.Table) (err *pgerror.Error, busy bool) {
+	if d.View == nil || len(d.View.Names) == 0 {
+		return nil, false
+	}
+	for _, n := range d.View.Names[1:] {
+		table := t.tableByOID(n.Table)
+		switch {
+		case table != nil && table.Fenced && table.ID != d.ID:
+			return nil, true
+		case table == nil, slices.ContainsFunc(n.Used, func(c int) bool { return c >= len(table.Columns) || table.Columns[c].Dropped }):
+			return pgerror.New(pgerror.SerializationFailure, "a table or column used by view \"%s\" was dropped by another statement", d.Name), false
+		}
+	}
+	return nil, false
+}
+
+// checkDependencies runs checkViewDependencies, and the same checks for the new dependencies of column defaults and
+// row security policies. base is the previous descriptor, or nil for a new table.
+func (t *applyContext) checkDependencies(d, base *catalog.Table) (err *pgerror.Error, busy bool) {
+	base = cmp.Or(base, &catalog.Table{})
+	had := base.Dependencies()
+	for _, id := range d.Dependencies() {
+		if slices.Contains(had, id) {
+			continue
+		}
+		if x := t.definitions[id]; x != nil {
+			if x.Sequence == nil || x.Sequence.Owner.Table == 0 {
+				continue
+			}
+			id = x.Sequence.Owner.Table
+		}
+		switch table := t.tableByOID(id); {
+		case table == nil:
+			return ErrDefinitionChanged(), false
+		case table.Fenced && table.Holder.IsZero(): // a job may be dropping it; a catalog transaction that drops it would fail
+			return nil, true
+		}
+	}
+	for i := range d.Security.Policies {
+		for _, n := range d.Security.Policies[i].Names() {
+			table := t.tableByOID(n.Table)
+			if table != nil && table.OID != d.OID && slices.ContainsFunc(n.Used, func(c int) bool {
+				return (c >= len(table.Columns) || table.Columns[c].Dropped) && base.Security.DependentPolicy(n.Table, c) == nil
+			}) {
+				return ErrDefinitionChanged(), false
+			}
+		}
+	}
+	return t.checkViewDependencies(d)
+}
+
+// checkNoDependentViews rejects dropping tables that a remaining view reads.
+func (t *applyContext) checkNoDependentViews(drop []catalog.TableRef) *pgerror.Error {
+	if len(drop) == 0 {
+		return nil
+	}
+	dropped, read := tableSet(drop), make(map[object.OID]bool)
+	for _, v := range t.tables {
+		if v.View != nil && !dropped[v.ID] {
+			for _, n := range v.View.Names[1:] {
+				read[n.Table] = true
+			}
+		}
+	}
+	for _, ref := range drop {
+		if d := t.tables[ref.ID]; d != nil && read[d.OID] {
+			return errConcurrentDependent(d)
+		}
+	}
+	return nil
+}
+
+func tableSet(refs []catalog.TableRef) map[object.TableID]bool {
+	set := make(map[object.TableID]bool, len(refs))
+	for _, ref := range refs {
+		set[ref.ID] = true
+	}
+	return set
+}
+
+// checkColumnDependents rejects dropping or changing the type of columns that a view or another table's row
+// security policy reads. It also rejects changing a primary key that a view depends on.
+func (t *applyContext) checkColumnDependents(base, next *catalog.Table) *pgerror.Error {
+	var changed []int
+	for i := range base.Columns {
+		was, c := &base.Columns[i], &next.Columns[i]
+		if retyped := was.Type != c.Type || domainOf(was) != domainOf(c); !was.Dropped && (c.Dropped || retyped && base.View == nil) {
+			changed = append(changed, i)
+		}
+	}
+	rekeyed := !slices.Equal(base.PrimaryKey, next.PrimaryKey) && !slices.Equal(base.DeclaredKey(), next.DeclaredKey())
+	if len(changed) == 0 && !rekeyed {
+		return nil
+	}
+	for _, v := range t.tables {
+		reads := func(c int) bool {
+			return v.View.Reads(base.OID, c) || v.OID != base.OID && v.Security.DependentPolicy(base.OID, c) != nil
+		}
+		if slices.ContainsFunc(changed, reads) || rekeyed && v.View.NeedsKey(base.OID) {
+			return errConcurrentDependent(base)
+		}
+	}
+	return nil
+}
+
+func errConcurrentDependent(d *catalog.Table) *pgerror.Error {
+	return pgerror.New(pgerror.SerializationFailure, "a view or policy that reads table \"%s\" was created by another statement", d.Name)
+}
