@@ -8,7 +8,7 @@ import (
 	"github.com/ssmr/ssmr/internal/backoff"
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/datum"
-	"github.com/ssmr/ssmr/internal/expr"
+	"github.com/ssmr/ssmr/internal/expr/sqlfn"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/planner/ast"
@@ -33,7 +33,7 @@ type statementPlanner struct {
 	statements *statementSet
 	portals    *portalSet
 	temporary  *temporaryObjects
-	functions  *expr.Session
+	functions  *sqlfn.Session
 
 	input datum.Format // storage for the result of inputFormat
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/expr"
+	"github.com/ssmr/ssmr/internal/expr/sqlfn"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/internal/privilege"
@@ -32,7 +33,7 @@ type nameResolver struct {
 	catalog   *catalogView
 	identity  *identity
 	values    *settings.Values
-	functions *expr.Session
+	functions *sqlfn.Session
 	newSource func(*catalog.Snapshot) *pgcatalog.Source
 
 	tempSchema string     // name of the session's temporary schema, which may not exist yet

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/ssmr/ssmr/internal/datum"
-	"github.com/ssmr/ssmr/internal/expr"
+	"github.com/ssmr/ssmr/internal/expr/sqlfn"
 	"github.com/ssmr/ssmr/internal/memory"
 	"github.com/ssmr/ssmr/internal/notify"
 	"github.com/ssmr/ssmr/internal/object"
@@ -46,7 +46,7 @@ type Session struct {
 	sequences sequences
 	temporary temporaryObjects
 	cluster   clusterAccess
-	functions expr.Session // values and callbacks for session-dependent SQL functions
+	functions sqlfn.Session // values and callbacks for session-dependent SQL functions
 }
 
 // newSession creates a session that is not logged in yet, and connects its parts.

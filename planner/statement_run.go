@@ -8,6 +8,7 @@ import (
 	"github.com/ssmr/ssmr/internal/backoff"
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/expr"
+	"github.com/ssmr/ssmr/internal/expr/sqlfn"
 	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/internal/session"
 	"github.com/ssmr/ssmr/planner/ast"
@@ -199,7 +200,7 @@ func (r *statementRun) startOnce(ctx context.Context) error {
 		s.temporary.noteStatement(p, r.st.tree)
 	}
 	if err != nil {
-		env := &expr.Env{Format: s.settings.derived.format, Interrupt: ctx, Reserve: s.frame.reserve, TimeSlices: s.backend.cfg.Turns}
+		env := &expr.Env{Env: sqlfn.Env{Format: s.settings.derived.format, Interrupt: ctx, Reserve: s.frame.reserve, TimeSlices: s.backend.cfg.Turns}}
 		return r.input.addErrorContext(env, shiftErrorPosition(err, r.st.offset))
 	}
 	r.result, r.execution, r.plan, r.columns = x, x, p, p.Columns

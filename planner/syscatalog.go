@@ -5,7 +5,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/datum"
-	"github.com/ssmr/ssmr/internal/expr"
+	"github.com/ssmr/ssmr/internal/expr/sqlfn"
 	"github.com/ssmr/ssmr/internal/memory"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/planner/bind"
@@ -109,9 +109,9 @@ func (s *Session) transactionNumber() int64 {
 }
 
 // newFunctions returns the callbacks and the constant values that session-dependent SQL functions use.
-func (s *Session) newFunctions() expr.Session {
+func (s *Session) newFunctions() sqlfn.Session {
 	b := s.backend
-	return expr.Session{
+	return sqlfn.Session{
 		Database:       s.conn.Database,
 		Version:        "PostgreSQL " + settings.ServerVersion + " (ssmr " + b.cfg.Version + ")",
 		PID:            int32(s.conn.PID),

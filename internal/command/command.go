@@ -3,7 +3,7 @@ package command
 import (
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/datum"
-	"github.com/ssmr/ssmr/internal/expr"
+	"github.com/ssmr/ssmr/internal/expr/sqlfn"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
@@ -94,8 +94,8 @@ type EvalContext struct {
 // a piece is split again. A zero seed, which means that no random values are needed, stays zero.
 func (c *EvalContext) Reseed(n uint64) {
 	if c.Seed != 0 {
-		whole := expr.NewRand(c.Seed)
-		piece := expr.NewRand(whole.Uint64() + n)
+		whole := sqlfn.NewRand(c.Seed)
+		piece := sqlfn.NewRand(whole.Uint64() + n)
 		c.Seed = piece.Uint64()
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/ssmr/ssmr/internal/datum"
+	"github.com/ssmr/ssmr/internal/expr/sqlfn"
 )
 
 // The tests in this file call every built-in function, operator and cast with the largest and most unusual
@@ -20,7 +21,7 @@ import (
 // hostileSize sets the length of the long strings and long arrays that are used as arguments.
 type hostileSize struct{ bytes, elements int }
 
-var somePieces = hostileSize{5*pieceBytes + 3, 5 * pieceBytes / 64}
+var somePieces = hostileSize{5*sqlfn.PieceBytes + 3, 5 * sqlfn.PieceBytes / 64}
 
 // testRow returns a record with the given text fields.
 func testRow(t testing.TB, texts ...string) datum.Datum {
@@ -198,7 +199,7 @@ func (h *hostileCall) String() string {
 
 func (h *hostileCall) size() (n int64) {
 	for _, a := range h.args {
-		n += int64(TextSize(a, datum.Type{}))
+		n += int64(sqlfn.TextSize(a, datum.Type{}))
 	}
 	return n
 }
@@ -210,10 +211,10 @@ func (h *hostileCall) check(t *testing.T) {
 			t.Errorf("%s: panic: %v", h, p)
 		}
 	}()
-	session := &Session{}
+	session := &sqlfn.Session{}
 	// After an interrupt, the call must stop promptly and return the interrupt's error.
 	for _, looks := range []int{1, 4} {
-		env := &Env{Params: h.args, Session: session}
+		env := &Env{Params: h.args, Env: sqlfn.Env{Session: session}}
 		stop := &stopper{looks: looks}
 		env.Interrupt = stop
 		_, err := h.e.Eval(env)
@@ -235,7 +236,7 @@ func (h *hostileCall) check(t *testing.T) {
 	var grown int64
 	var err error
 	for range 5 {
-		env := &Env{Params: h.args, Session: session, Reserve: func(int64) error { return errStopped }}
+		env := &Env{Params: h.args, Env: sqlfn.Env{Session: session, Reserve: func(int64) error { return errStopped }}}
 		env.Interrupt = &stopper{looks: 400}
 		before := allocated()
 		_, err = h.e.Eval(env)
@@ -313,7 +314,7 @@ func TestImmutableFunctionsHeedNoSettings(t *testing.T) {
 			return
 		}
 		eval := func(f *datum.Format) (datum.Datum, error) {
-			return h.e.Eval(&Env{Params: h.args, Format: f, Interrupt: &stopper{looks: 1}, Reserve: func(int64) error { return errStopped }})
+			return h.e.Eval(&Env{Params: h.args, Env: sqlfn.Env{Format: f, Interrupt: &stopper{looks: 1}, Reserve: func(int64) error { return errStopped }}})
 		}
 		one, err1 := eval(nil)
 		other, err2 := eval(&datum.Format{Location: zone, DateOrder: datum.DMY, IntervalStyle: datum.IntervalISO8601})

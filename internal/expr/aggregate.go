@@ -6,6 +6,8 @@ import (
 	"strings"
 
 	"github.com/ssmr/ssmr/internal/datum"
+	"github.com/ssmr/ssmr/internal/expr/aggfn"
+	"github.com/ssmr/ssmr/internal/expr/sqlfn"
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
@@ -37,28 +39,13 @@ type AggregateFunction struct {
 
 	partial string // types of the partial state; "" if there is no partial state
 	ordered bool   // true for an ordered-set aggregate
-	start   func(env *Env, a *Aggregate) Accumulator
-}
-
-// Accumulator computes an aggregate over the rows of one GROUP BY group. It is not safe for concurrent use.
-type Accumulator interface {
-	// Add adds one row that passed the filter. args holds the values of Aggregate.Inputs. An aggregate that has a
-	// partial state clones the values that it retains (datum.Datum.Clone).
-	Add(args []datum.Datum) error
-	// AppendPartial appends the partial state, which consists of PartialWidth values, to dst.
-	AppendPartial(dst []datum.Datum) []datum.Datum
-	// Merge adds a partial state that another accumulator's AppendPartial produced.
-	Merge(partial []datum.Datum) error
-	// Final returns the aggregate's value.
-	Final() (datum.Datum, error)
-	// Size returns the approximate memory use of the accumulator in bytes.
-	Size() int
+	start   func(env *sqlfn.Env, a aggfn.Call) aggfn.Accumulator
 }
 
 // IsAggregate reports whether name is the name of an aggregate function.
 func IsAggregate(name string) bool {
-	for i := range aggregateTable {
-		if aggregateTable[i].name == name {
+	for i := range aggfn.Aggregates {
+		if aggfn.Aggregates[i].Name == name {
 			return true
 		}
 	}
@@ -89,7 +76,7 @@ func NewAggregate(name string, star bool, args []Expr, filter Expr, distinct boo
 		if o.Expr, err = ResolveUnknown(o.Expr); err != nil {
 			return nil, err
 		}
-		if err = orderable(o.Expr.Type()); err != nil {
+		if err = sqlfn.CheckOrderable(o.Expr.Type()); err != nil {
 			return nil, err
 		}
 		for i, arg := range args {
@@ -111,7 +98,7 @@ func (a *Aggregate) check() error {
 		return pgerror.New(pgerror.SyntaxError, "DISTINCT specified, but %s is not an aggregate function of an argument", a.Fn.Name)
 	}
 	for _, e := range a.Args {
-		if orderable(e.Type()) != nil {
+		if sqlfn.CheckOrderable(e.Type()) != nil {
 			return pgerror.New(pgerror.UndefinedFunction, "could not identify an equality operator for type %s", typeName(e.Type()))
 		}
 	}
@@ -143,6 +130,12 @@ func (a *Aggregate) CountsRows() bool {
 // Type returns the type of the result.
 func (a *Aggregate) Type() datum.Type { return a.Typ }
 
+// FunctionName returns the name of the aggregate function.
+func (a *Aggregate) FunctionName() string { return a.Fn.Name }
+
+// ArgType returns the type of argument i.
+func (a *Aggregate) ArgType(i int) datum.Type { return a.Args[i].Type() }
+
 // PartialWidth returns the number of values in a partial state. It returns 0 if the aggregate cannot be merged from
 // partial states, in which case a single accumulator must see all rows.
 func (a *Aggregate) PartialWidth() int {
@@ -172,16 +165,16 @@ func (a *Aggregate) Inputs() []Expr {
 
 // New returns an empty accumulator. The accumulator charges its work to env and reserves memory from env. Size
 // includes the reserved memory from then on.
-func (a *Aggregate) New(env *Env) Accumulator {
+func (a *Aggregate) New(env *Env) aggfn.Accumulator {
 	if a.Ordered() {
 		return newOrdered(env, a)
 	}
-	return a.Fn.start(env, a)
+	return a.Fn.start(&env.Env, a)
 }
 
 // Step evaluates the filter and the inputs for the current row and adds the row to acc. buf is scratch space for
 // the values, and is returned for reuse.
-func (a *Aggregate) Step(acc Accumulator, env *Env, buf []datum.Datum) ([]datum.Datum, error) {
+func (a *Aggregate) Step(acc aggfn.Accumulator, env *Env, buf []datum.Datum) ([]datum.Datum, error) {
 	if a.Filter != nil {
 		ok, _, err := EvalBool(a.Filter, env)
 		if err != nil || !ok {
@@ -202,9 +195,9 @@ func (a *Aggregate) Step(acc Accumulator, env *Env, buf []datum.Datum) ([]datum.
 		}
 		buf = append(buf, v)
 	}
-	units := int64(callWork)
+	units := int64(sqlfn.CallWork)
 	for i := range buf {
-		units += weight(&buf[i])
+		units += sqlfn.Weight(&buf[i])
 	}
 	if err := env.Spend(units); err != nil {
 		return buf, err

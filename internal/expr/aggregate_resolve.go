@@ -4,23 +4,14 @@ import (
 	"strings"
 
 	"github.com/ssmr/ssmr/internal/datum"
+	"github.com/ssmr/ssmr/internal/expr/aggfn"
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-// aggregateDef defines one overload of an aggregate function, as a row of aggregateTable.
-type aggregateDef struct {
-	id      uint32
-	name    string
-	args    string // comma-separated argument types; "*" for count(*)
-	ret     string
-	partial string // comma-separated types of the partial state; "=" means the result type
-	start   func(env *Env, a *Aggregate) Accumulator
-}
-
-func (r *aggregateDef) candidate() overloadCandidate {
-	c := overloadCandidate{fn: &Overload{ID: r.id, Name: r.name, Result: tableType(r.ret), Supported: true}}
-	if r.args != "" && r.args != "*" {
-		for a := range strings.SplitSeq(r.args, ",") {
+func aggregateCandidate(r *aggfn.Def) overloadCandidate {
+	c := overloadCandidate{fn: &Overload{ID: r.ID, Name: r.Name, Result: tableType(r.Result), Supported: true}}
+	if r.Args != "" && r.Args != "*" {
+		for a := range strings.SplitSeq(r.Args, ",") {
 			c.args = append(c.args, tableType(a))
 		}
 	}
@@ -28,15 +19,15 @@ func (r *aggregateDef) candidate() overloadCandidate {
 	return c
 }
 
-func (r *aggregateDef) function(c overloadCandidate) *AggregateFunction {
-	return &AggregateFunction{ID: r.id, Name: r.name, Args: c.args, Result: c.fn.Result, partial: r.partial, start: r.start}
+func aggregateFunction(r *aggfn.Def, c overloadCandidate) *AggregateFunction {
+	return &AggregateFunction{ID: r.ID, Name: r.Name, Args: c.args, Result: c.fn.Result, partial: r.Partial, start: r.Start}
 }
 
 func aggregateByID(id uint32) (overloadCandidate, *AggregateFunction) {
-	for i := range aggregateTable {
-		if r := &aggregateTable[i]; r.id == id {
-			c := r.candidate()
-			return c, r.function(c)
+	for i := range aggfn.Aggregates {
+		if r := &aggfn.Aggregates[i]; r.ID == id {
+			c := aggregateCandidate(r)
+			return c, aggregateFunction(r, c)
 		}
 	}
 	return overloadCandidate{}, nil
@@ -44,22 +35,22 @@ func aggregateByID(id uint32) (overloadCandidate, *AggregateFunction) {
 
 func resolveAggregate(name string, star bool, args []datum.Type) (overloadCandidate, *AggregateFunction, error) {
 	var list []overloadCandidate
-	rows := map[uint32]*aggregateDef{}
-	for i := range aggregateTable {
-		r := &aggregateTable[i]
-		if r.name != name || (r.args == "*") != star {
+	rows := map[uint32]*aggfn.Def{}
+	for i := range aggfn.Aggregates {
+		r := &aggfn.Aggregates[i]
+		if r.Name != name || (r.Args == "*") != star {
 			continue
 		}
-		c := r.candidate()
+		c := aggregateCandidate(r)
 		if len(c.args) == len(args) {
 			list = append(list, c)
-			rows[r.id] = r
+			rows[r.ID] = r
 		}
 	}
 	c, n := chooseOverload(list, args)
 	switch {
 	case n == 1:
-		return c, rows[c.fn.ID].function(c), nil
+		return c, aggregateFunction(rows[c.fn.ID], c), nil
 	case n > 1:
 		return c, nil, pgerror.New(pgerror.AmbiguousFunction, "function %s is not unique", signature(name, args)).
 			WithHint("Could not choose a best candidate function. You might need to add explicit type casts.")

@@ -9,6 +9,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/datum"
 	. "github.com/ssmr/ssmr/internal/expr"
+	"github.com/ssmr/ssmr/internal/expr/aggfn"
 )
 
 // parseAggregate parses name([distinct] args [order by x [desc] [nulls last]]) [filter (where cond)].
@@ -67,7 +68,7 @@ func aggregateCases(t *testing.T, each func(call string, elem datum.Type, values
 	}
 }
 
-func finalText(acc Accumulator, typ datum.Type) string {
+func finalText(acc aggfn.Accumulator, typ datum.Type) string {
 	v, err := acc.Final()
 	switch {
 	case err != nil:
@@ -118,7 +119,7 @@ func TestPartialStatesMerge(t *testing.T) {
 			return
 		}
 		for range 5 {
-			parts := make([]Accumulator, 1+rnd.IntN(4))
+			parts := make([]aggfn.Accumulator, 1+rnd.IntN(4))
 			for i := range parts {
 				parts[i] = a.New(&Env{})
 			}
@@ -160,7 +161,7 @@ func TestMomentsInAnyOrder(t *testing.T) {
 			t.Fatal(err)
 		}
 		for range 1000 {
-			parts := make([]Accumulator, 4)
+			parts := make([]aggfn.Accumulator, 4)
 			for i := range parts {
 				parts[i] = a.New(&Env{})
 			}

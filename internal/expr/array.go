@@ -5,8 +5,9 @@ import (
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/datum"
+	"github.com/ssmr/ssmr/internal/expr/arrayfn"
+	"github.com/ssmr/ssmr/internal/expr/sqlfn"
 	"github.com/ssmr/ssmr/internal/pgerror"
-	"github.com/ssmr/ssmr/internal/timeslice"
 )
 
 // In is Left [NOT] IN (List). Eq compares Left with each element. All operands already have the types that Eq
@@ -56,7 +57,7 @@ func NewIn(ctx context.Context, left Expr, list []Expr, not bool) (Expr, error) 
 	}
 	types := append(make([]datum.Type, 0, 1+len(list)), left.Type())
 	for i, e := range list {
-		if err := pollInterrupt(ctx, i); err != nil {
+		if err := sqlfn.PollInterrupt(ctx, i); err != nil {
 			return nil, err
 		}
 		types = append(types, e.Type())
@@ -246,12 +247,12 @@ func (e *In) Eval(env *Env) (datum.Datum, error) {
 		}
 		return datum.NewBool(found != e.Not), nil
 	}
-	env.workUntilCheck -= int64(len(e.List))
+	env.Charge(int64(len(e.List)))
 	null := l.IsNull()
 	for i, x := range e.List {
 		r, err := env.evalAfter(e.Left, &l, x)
 		if err == nil {
-			err = env.interruptedAt(i)
+			err = env.InterruptedAt(i)
 		}
 		if err != nil {
 			return datum.Datum{}, err
@@ -321,96 +322,43 @@ func (e *ArrayExpr) Eval(env *Env) (datum.Datum, error) {
 	if err != nil {
 		return datum.Datum{}, err
 	}
-	if err := env.reserve(UnreservedBytes(e.Elems, list)); err != nil {
+	if err := env.ReserveValue(UnreservedBytes(e.Elems, list)); err != nil {
 		return datum.Datum{}, err
 	}
-	return env.array(e.Typ, list, len(list) > 0 && e.Elems[0].Type().IsArray())
-}
-
-// array builds an array of type t from list. If nested is true, list holds arrays of type t instead of elements.
-func (e *Env) array(t datum.Type, list []datum.Datum, nested bool) (datum.Datum, error) {
-	elem, _ := t.Elem()
-	var v datum.Datum
-	var err error
-	switch {
-	case nested:
-		v, err = e.stackArrays(elem, list)
-	case t.IsCatalogVector():
-		v = datum.NewCatalogVector(t, list)
-	default:
-		v = datum.NewArray(elem, list)
-	}
-	if err == nil {
-		err = e.checkArray(&v)
-	}
-	return v, err
+	return arrayfn.Build(&env.Env, e.Typ, list, len(list) > 0 && e.Elems[0].Type().IsArray())
 }
 
 // BuildArray builds an array of type t from one value per row, as ARRAY(SELECT ...) does.
 func (e *Env) BuildArray(t datum.Type, list []datum.Datum) (datum.Datum, error) {
 	nested := slices.ContainsFunc(list, func(d datum.Datum) bool { return d.Kind() == datum.KindArray })
 	for i := 0; nested && i < len(list); i++ {
-		if err := checkAccumulable(list[0], list[i]); err != nil {
+		if err := arrayfn.CheckAccumulable(list[0], list[i]); err != nil {
 			return datum.Datum{}, err
 		}
 	}
-	return e.array(t, list, nested)
+	return arrayfn.Build(&e.Env, t, list, nested)
 }
 
-// stackArrays builds a multidimensional array from arrays that all have the same dimensions.
-func (e *Env) stackArrays(elem datum.Type, list []datum.Datum) (datum.Datum, error) {
-	bad := func() error {
-		return pgerror.New(pgerror.ArraySubscriptError, "multidimensional arrays must have array expressions with matching dimensions")
-	}
-	var dims []datum.Dim
-	var elems []datum.Datum
-	empty := 0
-	for _, v := range list {
-		a := v.Array()
-		if a == nil || len(a.Dims) == 0 {
-			empty++
-			continue
-		}
-		if dims == nil {
-			dims = append([]datum.Dim{{Len: int32(len(list)), Lower: 1}}, a.Dims...)
-		} else if !slices.Equal(dims[1:], a.Dims) {
-			return datum.Datum{}, bad()
-		}
-		err := datum.CheckElements(len(elems) + len(a.Elems))
-		if err != nil {
-			return datum.Datum{}, err
-		}
-		if elems, err = timeslice.Grow(e.Interrupt, elems, len(a.Elems)); err != nil {
-			return datum.Datum{}, err
-		}
-		elems = e.appendElements(elems, a.Elems)
-	}
-	switch {
-	case empty == len(list):
-		return datum.NewArray(elem, nil), nil
-	case empty > 0:
-		return datum.Datum{}, bad()
-	case len(dims) > datum.MaxDims:
-		return datum.Datum{}, pgerror.New(pgerror.ProgramLimitExceeded,
-			"number of array dimensions (%d) exceeds the maximum allowed (%d)", len(dims), datum.MaxDims)
-	}
-	return datum.NewArrayDims(elem, dims, elems), nil
-}
+func (e *In) children() []Expr { return e.all }
 
-func (e *In) children() []Expr        { return e.all }
-func (e *AnyAll) children() []Expr    { return []Expr{e.Left, e.Array} }
+func (e *AnyAll) children() []Expr { return []Expr{e.Left, e.Array} }
+
 func (e *ArrayExpr) children() []Expr { return e.Elems }
 
-func (e *In) extent() treeExtent        { return e.ext }
-func (e *AnyAll) extent() treeExtent    { return e.ext }
+func (e *In) extent() treeExtent { return e.ext }
+
+func (e *AnyAll) extent() treeExtent { return e.ext }
+
 func (e *ArrayExpr) extent() treeExtent { return e.ext }
 
 func (e *In) withChildren(stop Interrupter, c []Expr) (Expr, error) {
 	return makeIn(stop, e.Eq, c, e.Not)
 }
+
 func (e *AnyAll) withChildren(_ Interrupter, c []Expr) (Expr, error) {
 	return makeAnyAll(e.Fn, e.Op, c[0], c[1], e.All)
 }
+
 func (e *ArrayExpr) withChildren(stop Interrupter, c []Expr) (Expr, error) {
 	return makeArray(stop, c, e.Typ)
 }

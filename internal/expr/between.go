@@ -1,8 +1,6 @@
 package expr
 
-import (
-	"github.com/ssmr/ssmr/internal/datum"
-)
+import "github.com/ssmr/ssmr/internal/datum"
 
 // Between is Arg [NOT] BETWEEN [SYMMETRIC] Low AND High, for operands that are too large to duplicate (see
 // copyable). With small operands, NewBetween builds an AND or OR of comparisons instead.
@@ -125,8 +123,10 @@ func (s *rangeComparison) holds(env *Env, x, low, high *cachedOperand) (datum.Da
 	return below, nil
 }
 
-func (e *Between) children() []Expr   { return []Expr{e.Arg, e.Low, e.High} }
+func (e *Between) children() []Expr { return []Expr{e.Arg, e.Low, e.High} }
+
 func (e *Between) extent() treeExtent { return e.ext }
+
 func (e *Between) withChildren(_ Interrupter, c []Expr) (Expr, error) {
 	return makeBetween(c[0], c[1], c[2], e.Not, e.Symmetric)
 }

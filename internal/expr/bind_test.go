@@ -8,6 +8,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/datum"
 	. "github.com/ssmr/ssmr/internal/expr"
+	"github.com/ssmr/ssmr/internal/expr/sqlfn"
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
@@ -197,7 +198,7 @@ func TestRewriteAndColumns(t *testing.T) {
 func TestSameSeedSameValues(t *testing.T) {
 	e := mustParse(t, "concat(random(), gen_random_uuid())")
 	draw := func(seed uint64) string {
-		v, err := e.Eval(&Env{Rand: NewRand(seed)})
+		v, err := e.Eval(&Env{Env: sqlfn.Env{Rand: sqlfn.NewRand(seed)}})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -207,7 +208,7 @@ func TestSameSeedSameValues(t *testing.T) {
 		t.Error("the seed does not decide")
 	}
 	u := mustParse(t, "gen_random_uuid()::text")
-	v, _ := u.Eval(&Env{Rand: NewRand(3)})
+	v, _ := u.Eval(&Env{Env: sqlfn.Env{Rand: sqlfn.NewRand(3)}})
 	if s := v.Text(); s[14] != '4' || !strings.ContainsRune("89ab", rune(s[19])) {
 		t.Error("no version 4:", s)
 	}
@@ -263,7 +264,7 @@ func TestIntegerArithmetic(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got := runExpr(e, &Env{Format: &datum.Format{}}); got != want {
+		if got := runExpr(e, &Env{Env: sqlfn.Env{Format: &datum.Format{}}}); got != want {
 			t.Fatalf("seed %d: %d %s %d (%s): %s, want %s", seed, a, op, b, w.name, got, want)
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 
 	"github.com/ssmr/ssmr/internal/datum"
+	"github.com/ssmr/ssmr/internal/expr/sqlfn"
 )
 
 // A Bloom filter is an approximate set that has false positives but no false negatives. A join builds one from the
@@ -33,8 +34,8 @@ func (b Bloom) Add(env *Env, v datum.Datum) {
 // positives. filter is a bytea that contains a Bloom. If filter is NULL, the condition is true for all values.
 func NewInBloom(value, filter Expr) (Expr, error) { return NewFunction("in_bloom", value, filter) }
 
-func bloomFunctions() []functionDef {
-	return []functionDef{{90400, "in_bloom", "anyelement,bytea", "bool", "n", opInBloom}}
+func bloomFunctions() []sqlfn.Def {
+	return []sqlfn.Def{sqlfn.Define(90400, "in_bloom", "anyelement,bytea", "bool", "n", sqlfn.OpInBloom)}
 }
 
 // bloomBits returns the byte offset of v's word in a filter of size bytes, and the bits that v sets in that word.
@@ -56,5 +57,5 @@ func (c *Call) inBloom(env *Env) (bool, error) {
 	}
 	b := filter.ByteString()
 	at, bits := bloomBits(env, *v, len(b))
-	return binary.LittleEndian.Uint64([]byte(b[at:at+8]))&bits == bits, env.Spend(callWork)
+	return binary.LittleEndian.Uint64([]byte(b[at:at+8]))&bits == bits, env.Spend(sqlfn.CallWork)
 }

@@ -6,6 +6,7 @@ import (
 	"sync"
 
 	"github.com/ssmr/ssmr/internal/datum"
+	"github.com/ssmr/ssmr/internal/expr/sqlfn"
 )
 
 // boundedOperators lists the operators whose cost and result size are bounded by the sizes of their arguments. In
@@ -228,4 +229,4 @@ func mayBeHugeNumeric(e Expr) bool {
 }
 
 // Weight returns the approximate size of a value in bytes, for use together with the estimate of BoundedCost.
-func Weight(d *datum.Datum) int { return int(weight(d)) }
+func Weight(d *datum.Datum) int { return int(sqlfn.Weight(d)) }

@@ -5,19 +5,31 @@ import (
 	"sync"
 
 	"github.com/ssmr/ssmr/internal/datum"
+	"github.com/ssmr/ssmr/internal/expr/arrayfn"
+	"github.com/ssmr/ssmr/internal/expr/bitfn"
+	"github.com/ssmr/ssmr/internal/expr/castfn"
+	"github.com/ssmr/ssmr/internal/expr/contribfn"
+	"github.com/ssmr/ssmr/internal/expr/enumfn"
+	"github.com/ssmr/ssmr/internal/expr/formatfn"
+	"github.com/ssmr/ssmr/internal/expr/jsonfn"
+	"github.com/ssmr/ssmr/internal/expr/mathfn"
+	"github.com/ssmr/ssmr/internal/expr/netfn"
+	"github.com/ssmr/ssmr/internal/expr/rowfn"
+	"github.com/ssmr/ssmr/internal/expr/sqlfn"
+	"github.com/ssmr/ssmr/internal/expr/systemfn"
+	"github.com/ssmr/ssmr/internal/expr/textfn"
+	"github.com/ssmr/ssmr/internal/expr/timefn"
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-// functionDef defines one overload of a built-in function, like a row of pg_proc.
-type functionDef struct {
-	id   uint32
-	name string
-	args string // comma-separated type names; "..." precedes a variadic type
-	ret  string
-	// flags holds one letter per property: i, s or v (immutable, stable or volatile), n (not strict), h (requires
-	// Env.Session) and o (callable only through an operator).
-	flags string
-	impl  any // nil if the function is not supported
+// functionTables returns the definitions of all built-in functions. This package imports every family, so the
+// registry is complete in any program that can decode an expression.
+func functionTables() [][]sqlfn.Def {
+	return [][]sqlfn.Def{
+		mathfn.Functions(), textfn.Functions(), timefn.Functions(), formatfn.Functions(), jsonfn.Functions(),
+		arrayfn.Functions(), systemfn.Functions(), enumfn.Functions(), rowfn.Functions(), netfn.Functions(),
+		bitfn.Functions(), contribfn.Functions(), bloomFunctions(),
+	}
 }
 
 // builtinRegistry indexes the built-in functions, operators and casts for lookup.
@@ -57,18 +69,18 @@ func buildRegistry() *builtinRegistry {
 	return t
 }
 
-func (t *builtinRegistry) addFunction(f *functionDef) {
-	o := &Overload{ID: f.id, Name: f.name, Strict: true, Supported: f.impl != nil, impl: f.impl}
-	if f.args != "" {
-		for a := range strings.SplitSeq(f.args, ",") {
+func (t *builtinRegistry) addFunction(f *sqlfn.Def) {
+	o := &Overload{ID: f.ID, Name: f.Name, Strict: true, Supported: f.Impl != nil, impl: f.Impl}
+	if f.Args != "" {
+		for a := range strings.SplitSeq(f.Args, ",") {
 			rest, variadic := strings.CutPrefix(a, "...")
 			o.Variadic = o.Variadic || variadic
 			o.Args = append(o.Args, tableType(rest))
 		}
 	}
-	o.Result = tableType(f.ret)
+	o.Result = tableType(f.Result)
 	hidden := false
-	for _, c := range f.flags {
+	for _, c := range f.Flags {
 		switch c {
 		case 's':
 			o.Volatility = Stable
@@ -82,9 +94,9 @@ func (t *builtinRegistry) addFunction(f *functionDef) {
 			hidden = true
 		}
 	}
-	t.byID[f.id] = o
+	t.byID[f.ID] = o
 	if !hidden {
-		t.byName[f.name] = append(t.byName[f.name], o)
+		t.byName[f.Name] = append(t.byName[f.Name], o)
 	}
 }
 
@@ -174,4 +186,20 @@ func functionByID(id uint32) (*Overload, error) {
 		return fn, nil
 	}
 	return nil, pgerror.New(pgerror.DataCorrupted, "unknown function %d in a stored expression", id)
+}
+
+// castFunctionOf returns the implementation of a cast. OID alias types such as regclass use the casts of oid,
+// except that a cast from a string looks up the name.
+func castFunctionOf(from, to string) sqlfn.MeteredFn1 {
+	f, t := tableType(from), tableType(to)
+	if t.IsOIDAlias() && f.IsString() {
+		return func(env *sqlfn.Env, v datum.Datum) (datum.Datum, error) { return env.Parse(v.Text(), t) }
+	}
+	if f.IsOIDAlias() {
+		from = "oid"
+	}
+	if t.IsOIDAlias() {
+		to = "oid"
+	}
+	return castfn.Casts[from+" "+to]
 }

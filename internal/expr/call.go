@@ -3,9 +3,9 @@ package expr
 import (
 	"context"
 	"slices"
-	"sync/atomic"
 
 	"github.com/ssmr/ssmr/internal/datum"
+	"github.com/ssmr/ssmr/internal/expr/sqlfn"
 	"github.com/ssmr/ssmr/internal/timeslice"
 )
 
@@ -50,23 +50,8 @@ type Overload struct {
 	// fails with "not supported" instead of "does not exist".
 	Supported bool
 
-	impl any // an fn1, fn2, fn3, meteredFn1, meteredFn2, meteredFn3, generalFn or opcode
+	impl any // an sqlfn.Implementation
 }
-
-// The signatures of function implementations. Strict functions never receive NULL arguments.
-type (
-	fn1 func(a datum.Datum) (datum.Datum, error)
-	fn2 func(a, b datum.Datum) (datum.Datum, error)
-	fn3 func(a, b, c datum.Datum) (datum.Datum, error)
-	// Metered functions charge their work to env as they do it. A function must be metered if its cost is not
-	// proportional to the size of its arguments and result, or if it iterates over large values.
-	meteredFn1 func(env *Env, a datum.Datum) (datum.Datum, error)
-	meteredFn2 func(env *Env, a, b datum.Datum) (datum.Datum, error)
-	meteredFn3 func(env *Env, a, b, c datum.Datum) (datum.Datum, error)
-	// generalFn takes any number of arguments. It receives the Call so that it can inspect the argument types. It
-	// must not retain args.
-	generalFn func(env *Env, c *Call, args []datum.Datum) (datum.Datum, error)
-)
 
 // Call is a function applied to arguments, or an operator to its operands.
 type Call struct {
@@ -76,13 +61,13 @@ type Call struct {
 	Op   string     // the operator as written; empty for a function call
 
 	ext      treeExtent
-	op       opcode
+	op       sqlfn.Opcode
 	strict   bool
-	f1       fn1
-	f2       fn2
-	f3       fn3
-	fx       generalFn
-	compiled atomic.Pointer[compiledPattern] // most recently used pattern; see cachedPattern
+	f1       sqlfn.Fn1
+	f2       sqlfn.Fn2
+	f3       sqlfn.Fn3
+	fx       sqlfn.GeneralFn
+	patterns sqlfn.PatternCache
 }
 
 // newCall builds a call whose arguments already have the right types.
@@ -93,22 +78,24 @@ func newCall(fn *Overload, args []Expr, typ datum.Type, op string) (*Call, error
 	}
 	c := &Call{Fn: fn, Args: args, Typ: typ, Op: op, ext: d, strict: fn.Strict}
 	switch f := fn.impl.(type) {
-	case opcode:
+	case sqlfn.Opcode:
 		c.op = f
-	case fn1:
-		c.op, c.f1 = opFn1, f
-	case fn2:
-		c.op, c.f2 = opFn2, f
-	case fn3:
-		c.op, c.f3 = opFn3, f
-	case meteredFn1:
-		c.op, c.fx = opFnx, func(env *Env, _ *Call, a []datum.Datum) (datum.Datum, error) { return f(env, a[0]) }
-	case meteredFn2:
-		c.op, c.fx = opFnx, func(env *Env, _ *Call, a []datum.Datum) (datum.Datum, error) { return f(env, a[0], a[1]) }
-	case meteredFn3:
-		c.op, c.fx = opFnx, func(env *Env, _ *Call, a []datum.Datum) (datum.Datum, error) { return f(env, a[0], a[1], a[2]) }
-	case generalFn:
-		c.op, c.fx = opFnx, f
+	case sqlfn.Fn1:
+		c.op, c.f1 = sqlfn.OpFn1, f
+	case sqlfn.Fn2:
+		c.op, c.f2 = sqlfn.OpFn2, f
+	case sqlfn.Fn3:
+		c.op, c.f3 = sqlfn.OpFn3, f
+	case sqlfn.MeteredFn1:
+		c.op, c.fx = sqlfn.OpFnx, func(env *sqlfn.Env, _ sqlfn.Call, a []datum.Datum) (datum.Datum, error) { return f(env, a[0]) }
+	case sqlfn.MeteredFn2:
+		c.op, c.fx = sqlfn.OpFnx, func(env *sqlfn.Env, _ sqlfn.Call, a []datum.Datum) (datum.Datum, error) { return f(env, a[0], a[1]) }
+	case sqlfn.MeteredFn3:
+		c.op, c.fx = sqlfn.OpFnx, func(env *sqlfn.Env, _ sqlfn.Call, a []datum.Datum) (datum.Datum, error) {
+			return f(env, a[0], a[1], a[2])
+		}
+	case sqlfn.GeneralFn:
+		c.op, c.fx = sqlfn.OpFnx, f
 	default:
 		return nil, notSupportedCall(fn)
 	}
@@ -118,31 +105,45 @@ func newCall(fn *Overload, args []Expr, typ datum.Type, op string) (*Call, error
 // Type returns the result's type.
 func (c *Call) Type() datum.Type { return c.Typ }
 
+// FunctionName returns the name of the called function.
+func (c *Call) FunctionName() string { return c.Fn.Name }
+
+// ArgType returns the type of argument i, or text if the call has no such argument.
+func (c *Call) ArgType(i int) datum.Type {
+	if i < len(c.Args) {
+		return c.Args[i].Type()
+	}
+	return datum.Text
+}
+
+// Patterns returns the cache in which the function keeps its compiled pattern.
+func (c *Call) Patterns() *sqlfn.PatternCache { return &c.patterns }
+
 // Eval evaluates all arguments and then calls the function.
 func (c *Call) Eval(env *Env) (datum.Datum, error) {
 	switch c.op {
-	case opFn1:
+	case sqlfn.OpFn1:
 		a, err := c.Args[0].Eval(env)
 		if err != nil || (c.strict && a.IsNull()) {
 			return datum.Datum{}, err
 		}
-		work := weight(&a)
-		if err := env.Spend(callWork + work); err != nil {
+		work := sqlfn.Weight(&a)
+		if err := env.Spend(sqlfn.CallWork + work); err != nil {
 			return datum.Datum{}, err
 		}
 		if work > backgroundWork && env.canRunInBackground(a) {
 			return c.runInBackground(env, a)
 		}
 		v, err := c.f1(a)
-		if env.workUntilCheck -= weight(&v); err == nil && env.mayShare(&v) {
+		if env.Charge(sqlfn.Weight(&v)); err == nil && env.mayShare(&v) {
 			return env.detach(v, a)
 		}
 		return v, err
-	case opFn3:
+	case sqlfn.OpFn3:
 		return c.eval3(env)
-	case opFnx:
+	case sqlfn.OpFnx:
 		return c.evalGeneral(env)
-	case opInBloom:
+	case sqlfn.OpInBloom:
 		ok, err := c.inBloom(env)
 		return datum.NewBool(ok), err
 	}
@@ -160,11 +161,11 @@ func (c *Call) Eval(env *Env) (datum.Datum, error) {
 	if err != nil || (c.strict && (a.IsNull() || b.IsNull())) {
 		return datum.Datum{}, err
 	}
-	env.workUntilCheck -= callWork
+	env.Charge(sqlfn.CallWork)
 	var v datum.Datum
 	switch op := c.op; {
-	case op == opFn2:
-		work := weight(a) + weight(b)
+	case op == sqlfn.OpFn2:
+		work := sqlfn.Weight(a) + sqlfn.Weight(b)
 		if err := env.Spend(work); err != nil {
 			return datum.Datum{}, err
 		}
@@ -172,19 +173,19 @@ func (c *Call) Eval(env *Env) (datum.Datum, error) {
 			return c.runInBackground(env, *a, *b)
 		}
 		v, err = c.f2(*a, *b)
-		if env.workUntilCheck -= weight(&v); err == nil && env.mayShare(&v) {
+		if env.Charge(sqlfn.Weight(&v)); err == nil && env.mayShare(&v) {
 			return env.detach(v, *a, *b)
 		}
 		return v, err
-	case op >= opIntEq && op <= opIntGe:
-		return datum.NewBool(compareInt(op, a.Int(), b.Int())), nil
-	case op >= opInt2Add:
+	case op >= sqlfn.OpIntEq && op <= sqlfn.OpIntGe:
+		return datum.NewBool(sqlfn.CompareInt(op, a.Int(), b.Int())), nil
+	case op >= sqlfn.OpInt2Add:
 		return apply(op, a, b)
 	default:
 		v, err = env.apply(op, a, b)
 	}
 	if err == nil {
-		err = env.Spend(weight(a) + weight(b))
+		err = env.Spend(sqlfn.Weight(a) + sqlfn.Weight(b))
 	}
 	return v, err
 }
@@ -200,8 +201,8 @@ func (c *Call) compareInts(env *Env) (isTrue, isNull bool, err error) {
 	if err != nil || a.IsNull() || b.IsNull() {
 		return false, err == nil, err
 	}
-	env.workUntilCheck -= callWork
-	return compareInt(c.op, a.Int(), b.Int()), false, nil
+	env.Charge(sqlfn.CallWork)
+	return sqlfn.CompareInt(c.op, a.Int(), b.Int()), false, nil
 }
 
 // fetch evaluates an operand. For columns, parameters and constants it returns a pointer to the existing value. It
@@ -244,17 +245,17 @@ func (c *Call) eval3(env *Env) (datum.Datum, error) {
 	if err != nil || c.strict && datum.HasNull(v) {
 		return datum.Datum{}, err
 	}
-	if err := env.Spend(callWork + weight(&v[0]) + weight(&v[1]) + weight(&v[2])); err != nil {
+	if err := env.Spend(sqlfn.CallWork + sqlfn.Weight(&v[0]) + sqlfn.Weight(&v[1]) + sqlfn.Weight(&v[2])); err != nil {
 		return datum.Datum{}, err
 	}
 	result, err := c.f3(v[0], v[1], v[2])
-	if env.workUntilCheck -= weight(&result); err == nil && env.mayShare(&result) {
+	if env.Charge(sqlfn.Weight(&result)); err == nil && env.mayShare(&result) {
 		return env.detach(result, v...)
 	}
 	return result, err
 }
 
-// evalGeneral evaluates a call of a generalFn. It keeps the arguments on env's stack, so calls do not allocate once
+// evalGeneral evaluates a call of a GeneralFn. It keeps the arguments on env's stack, so calls do not allocate once
 // the stack has grown.
 func (c *Call) evalGeneral(env *Env) (datum.Datum, error) {
 	base := len(env.stack)
@@ -273,11 +274,11 @@ func (c *Call) evalGeneral(env *Env) (datum.Datum, error) {
 	return v, err
 }
 
-// callGeneral calls a generalFn with evaluated arguments and charges the work to env.
+// callGeneral calls a GeneralFn with evaluated arguments and charges the work to env.
 func (c *Call) callGeneral(env *Env, args []datum.Datum) (datum.Datum, error) {
-	units := int64(callWork)
+	units := int64(sqlfn.CallWork)
 	for i := range args {
-		units += weight(&args[i])
+		units += sqlfn.Weight(&args[i])
 	}
 	if err := env.Spend(units); err != nil {
 		return datum.Datum{}, err
@@ -285,7 +286,7 @@ func (c *Call) callGeneral(env *Env, args []datum.Datum) (datum.Datum, error) {
 	if units > backgroundWork && c.Typ.OID == datum.Numeric.OID && env.canRunInBackground(args...) {
 		return c.runInBackground(env, args...)
 	}
-	v, err := c.fx(env, c, args)
+	v, err := c.fx(&env.Env, c, args)
 	if err != nil {
 		if ended := env.Spend(1); ended != nil { // an interrupt or the work limit may have caused err
 			err = ended
@@ -293,11 +294,11 @@ func (c *Call) callGeneral(env *Env, args []datum.Datum) (datum.Datum, error) {
 		return datum.Datum{}, err
 	}
 	if v.Kind() == datum.KindArray {
-		if err := env.checkArray(&v); err != nil {
+		if err := env.CheckArray(&v); err != nil {
 			return datum.Datum{}, err
 		}
 	}
-	return v, env.Spend(1 + weight(&v))
+	return v, env.Spend(1 + sqlfn.Weight(&v))
 }
 
 // backgroundWork is the weight of a numeric with about 27,000 digits. Above this size a single division takes
@@ -312,7 +313,7 @@ func (e *Env) canRunInBackground(args ...datum.Datum) bool {
 			return false
 		}
 	}
-	return e.Interrupt != nil && !e.limited
+	return e.Interrupt != nil && !e.WorkIsLimited()
 }
 
 // runInBackground calls a function of very large numbers through timeslice.RunDetached, because the arithmetic cannot be
@@ -320,12 +321,12 @@ func (e *Env) canRunInBackground(args ...datum.Datum) bool {
 func (c *Call) runInBackground(env *Env, numbers ...datum.Datum) (datum.Datum, error) {
 	wanted, drop := context.WithCancel(context.Background())
 	defer drop()
-	args, own := slices.Clone(numbers), &Env{Interrupt: wanted, TimeSlices: env.TimeSlices}
+	args, own := slices.Clone(numbers), &sqlfn.Env{Interrupt: wanted, TimeSlices: env.TimeSlices}
 	return timeslice.RunDetached(env.Interrupt, func() (datum.Datum, error) {
 		switch c.op {
-		case opFn1:
+		case sqlfn.OpFn1:
 			return c.f1(args[0])
-		case opFn2:
+		case sqlfn.OpFn2:
 			return c.f2(args[0], args[1])
 		}
 		return c.fx(own, c, args)
@@ -337,7 +338,7 @@ func (c *Call) runInBackground(env *Env, numbers ...datum.Datum) (datum.Datum, e
 func pairCall(fn *Overload, l, r datum.Type) *Call {
 	c, err := newCall(fn, []Expr{newCaseTest(l), newCaseTest(r)}, fn.Result, "")
 	if err != nil {
-		return &Call{Fn: fn, op: opFn2, f2: func(_, _ datum.Datum) (datum.Datum, error) { return datum.Datum{}, err }}
+		return &Call{Fn: fn, op: sqlfn.OpFn2, f2: func(_, _ datum.Datum) (datum.Datum, error) { return datum.Datum{}, err }}
 	}
 	return c
 }
@@ -347,13 +348,13 @@ func (c *Call) applyTo(env *Env, a, b datum.Datum) (datum.Datum, error) {
 	if c.strict && (a.IsNull() || b.IsNull()) {
 		return datum.Datum{}, nil
 	}
-	if err := env.Spend(callWork + (weight(&a)+weight(&b))/4); err != nil {
+	if err := env.Spend(sqlfn.CallWork + (sqlfn.Weight(&a)+sqlfn.Weight(&b))/4); err != nil {
 		return datum.Datum{}, err
 	}
 	switch c.op {
-	case opFn2:
+	case sqlfn.OpFn2:
 		return c.f2(a, b)
-	case opFnx:
+	case sqlfn.OpFnx:
 		base := len(env.stack)
 		env.stack = append(env.stack, a, b)
 		args := env.stack[base : base+2 : base+2]
@@ -361,14 +362,16 @@ func (c *Call) applyTo(env *Env, a, b datum.Datum) (datum.Datum, error) {
 		clear(args)
 		env.stack = env.stack[:base]
 		return v, err
-	case opFn1, opFn3:
+	case sqlfn.OpFn1, sqlfn.OpFn3:
 		return datum.Datum{}, notSupportedCall(c.Fn)
 	}
 	return env.apply(c.op, &a, &b)
 }
 
-func (c *Call) children() []Expr   { return c.Args }
+func (c *Call) children() []Expr { return c.Args }
+
 func (c *Call) extent() treeExtent { return c.ext }
+
 func (c *Call) withChildren(_ Interrupter, args []Expr) (Expr, error) {
 	return newCall(c.Fn, args, c.Typ, c.Op)
 }

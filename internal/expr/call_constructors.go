@@ -150,3 +150,25 @@ func NewSimilar(text, pattern, escape Expr, not bool) (Expr, error) {
 
 // NewCast builds CAST(e AS t).
 func NewCast(e Expr, t datum.Type) (Expr, error) { return Coerce(e, t, Explicit) }
+
+// completeCall rewrites a call that implicitly depends on the session into its explicit form: age(t) becomes
+// age(current_date, t).
+func completeCall(fn *Overload, args []Expr) (*Overload, []Expr, error) {
+	full, t := uint32(0), datum.Timestamp
+	switch fn.ID {
+	case 1386:
+		full, t = 1199, datum.TimestampTZ
+	case 2059:
+		full = 2058
+	default:
+		return fn, args, nil
+	}
+	today, err := NewFunction("current_date")
+	if err != nil {
+		return nil, nil, err
+	}
+	if today, err = Coerce(today, t, Explicit); err != nil {
+		return nil, nil, err
+	}
+	return builtins().byID[full], []Expr{today, args[0]}, nil
+}

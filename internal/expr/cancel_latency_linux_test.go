@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/ssmr/ssmr/internal/expr/sqlfn"
 	"github.com/ssmr/ssmr/internal/stopwatch"
 )
 
@@ -42,7 +43,7 @@ func BenchmarkLongestStep(b *testing.B) {
 					}
 					w := stopwatch.New()
 					stop := w.Start()
-					_, _ = h.e.Eval(&Env{Params: h.args, Session: &Session{}, Interrupt: impatient{w}})
+					_, _ = h.e.Eval(&Env{Params: h.args, Env: sqlfn.Env{Session: &sqlfn.Session{}, Interrupt: impatient{w}}})
 					stop()
 					least = min(least, w.Longest())
 				}

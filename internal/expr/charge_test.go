@@ -25,7 +25,7 @@ func charge(t *testing.T, id uint32, args ...datum.Datum) int64 {
 	if _, err := call.Eval(env); err != nil {
 		t.Fatalf("%s: %v", fn.Name, err)
 	}
-	return limit - env.work - env.workUntilCheck
+	return limit - env.RemainingWork()
 }
 
 // A function with quadratic running time is charged four times as much when its arguments double in size.

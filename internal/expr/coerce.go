@@ -2,6 +2,7 @@ package expr
 
 import (
 	"github.com/ssmr/ssmr/internal/datum"
+	"github.com/ssmr/ssmr/internal/expr/sqlfn"
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
@@ -80,7 +81,7 @@ func coerceUnknown(e Expr, to datum.Type, ctx CoercionContext) (Expr, error) {
 		}
 		return Coerce(p, to, ctx)
 	case *Const:
-		if elem, _ := to.Elem(); ctx == Explicit && to.Mod > pieceBytes/64 && (to.OID == datum.Bit.OID || elem.OID == datum.Bit.OID) {
+		if elem, _ := to.Elem(); ctx == Explicit && to.Mod > sqlfn.PieceBytes/64 && (to.OID == datum.Bit.OID || elem.OID == datum.Bit.OID) {
 			short, err := e.read(base(to), true) // pad at evaluation time, when memory can be reserved
 			if err != nil {
 				return nil, err
@@ -147,7 +148,7 @@ func (e *Cast) Eval(env *Env) (datum.Datum, error) {
 	}
 	out, err := e.conv.apply(env, v, e.Typ, e.Context == Explicit)
 	if err == nil {
-		err = env.Spend(callWork + weight(&v) + weight(&out))
+		err = env.Spend(sqlfn.CallWork + sqlfn.Weight(&v) + sqlfn.Weight(&out))
 	}
 	if err == nil && env.mayShare(&out) {
 		return env.detach(out, v)
@@ -155,8 +156,10 @@ func (e *Cast) Eval(env *Env) (datum.Datum, error) {
 	return out, err
 }
 
-func (e *Cast) children() []Expr   { return []Expr{e.Arg} }
+func (e *Cast) children() []Expr { return []Expr{e.Arg} }
+
 func (e *Cast) extent() treeExtent { return e.ext }
+
 func (e *Cast) withChildren(_ Interrupter, c []Expr) (Expr, error) {
 	return storedCast(c[0], e.Typ, e.Context)
 }
@@ -229,7 +232,7 @@ func findCommonType(types []datum.Type) (t, a, b datum.Type) {
 func unify(stop Interrupter, list []Expr, context string) (datum.Type, error) {
 	types := make([]datum.Type, len(list))
 	for i, e := range list {
-		if err := pollInterrupt(stop, i); err != nil {
+		if err := sqlfn.PollInterrupt(stop, i); err != nil {
 			return datum.Unknown, err
 		}
 		types[i] = e.Type()
@@ -239,7 +242,7 @@ func unify(stop Interrupter, list []Expr, context string) (datum.Type, error) {
 		return t, err
 	}
 	for i, e := range list {
-		if err := pollInterrupt(stop, i); err != nil {
+		if err := sqlfn.PollInterrupt(stop, i); err != nil {
 			return t, err
 		}
 		if !CanCoerce(e.Type(), t, Implicit) {
@@ -251,4 +254,34 @@ func unify(stop Interrupter, list []Expr, context string) (datum.Type, error) {
 		}
 	}
 	return t, nil
+}
+
+// pushdownEnumCast builds a cast from text to an enum, or from a text array to an enum array, that a partition can
+// evaluate without knowing the type. param turns the enum's values and name into parameters that the session
+// computes.
+func pushdownEnumCast(arg Expr, to datum.Type, param func(Expr) (Expr, error)) (Expr, error) {
+	labels := datum.Text
+	if to.IsArray() {
+		labels, _ = labels.Array()
+	}
+	arg, err := Coerce(arg, labels, Explicit)
+	if err != nil {
+		return nil, err
+	}
+	to = elementType(to)
+	values, err := NewFunction("enum_range", NewConst(datum.Null, to))
+	if err == nil {
+		values, err = param(values)
+	}
+	if err != nil {
+		return nil, err
+	}
+	name, err := NewFunction("format_type", NewConst(datum.NewInt(int64(to.OID)), datum.OID), NewConst(datum.Null, datum.Int4))
+	if err == nil {
+		name, err = param(name)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return NewFunction("enum_labelled", arg, values, name)
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/ssmr/ssmr/internal/datum"
+	"github.com/ssmr/ssmr/internal/expr/sqlfn"
 )
 
 // Case is CASE [Operand] WHEN ... THEN ... ELSE ... END. If there is an operand, the conditions refer to its value
@@ -152,7 +153,7 @@ func NewMinMax(stop Interrupter, greatest bool, args ...Expr) (Expr, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := orderable(t); err != nil {
+	if err := sqlfn.CheckOrderable(t); err != nil {
 		return nil, err
 	}
 	d, err := extentOverList(stop, list)
@@ -217,7 +218,7 @@ func (e *Case) choose(env *Env) (Expr, error) {
 	for i := range e.Whens {
 		c, err := e.Whens[i].Cond.Eval(env)
 		if err == nil {
-			err = env.interruptedAt(i)
+			err = env.InterruptedAt(i)
 		}
 		if err != nil {
 			return nil, err
@@ -243,7 +244,7 @@ func (e *Coalesce) Eval(env *Env) (datum.Datum, error) {
 		return datum.Datum{}, err
 	}
 	for i, a := range e.Args {
-		if err := env.interruptedAt(i); err != nil {
+		if err := env.InterruptedAt(i); err != nil {
 			return datum.Datum{}, err
 		}
 		if v, err := a.Eval(env); err != nil || !v.IsNull() {
@@ -279,7 +280,7 @@ func (e *MinMax) Eval(env *Env) (datum.Datum, error) {
 	for i, a := range e.Args {
 		v, err := env.evalAfter(e, &best, a)
 		if err == nil {
-			err = env.interruptedAt(i)
+			err = env.InterruptedAt(i)
 		}
 		if err != nil {
 			return datum.Datum{}, err
@@ -298,17 +299,25 @@ func (e *MinMax) Eval(env *Env) (datum.Datum, error) {
 	return best, nil
 }
 
-func (e *Case) children() []Expr     { return e.all }
-func (*CaseTest) children() []Expr   { return nil }
-func (e *Coalesce) children() []Expr { return e.Args }
-func (e *NullIf) children() []Expr   { return []Expr{e.Left, e.Right} }
-func (e *MinMax) children() []Expr   { return e.Args }
+func (e *Case) children() []Expr { return e.all }
 
-func (e *Case) extent() treeExtent     { return e.ext }
-func (*CaseTest) extent() treeExtent   { return leafExtent }
+func (*CaseTest) children() []Expr { return nil }
+
+func (e *Coalesce) children() []Expr { return e.Args }
+
+func (e *NullIf) children() []Expr { return []Expr{e.Left, e.Right} }
+
+func (e *MinMax) children() []Expr { return e.Args }
+
+func (e *Case) extent() treeExtent { return e.ext }
+
+func (*CaseTest) extent() treeExtent { return leafExtent }
+
 func (e *Coalesce) extent() treeExtent { return e.ext }
-func (e *NullIf) extent() treeExtent   { return e.ext }
-func (e *MinMax) extent() treeExtent   { return e.ext }
+
+func (e *NullIf) extent() treeExtent { return e.ext }
+
+func (e *MinMax) extent() treeExtent { return e.ext }
 
 func (e *Case) withChildren(stop Interrupter, c []Expr) (Expr, error) {
 	var operand Expr
@@ -321,14 +330,18 @@ func (e *Case) withChildren(stop Interrupter, c []Expr) (Expr, error) {
 	}
 	return makeCase(stop, operand, whens, c[len(c)-1], e.Typ)
 }
+
 func (e *CaseTest) withChildren(Interrupter, []Expr) (Expr, error) { return e, nil }
+
 func (e *Coalesce) withChildren(stop Interrupter, c []Expr) (Expr, error) {
 	d, err := extentOverList(stop, c)
 	return &Coalesce{Args: c, Typ: e.Typ, ext: d}, err
 }
+
 func (e *NullIf) withChildren(_ Interrupter, c []Expr) (Expr, error) {
 	return makeNullIf(e.Eq, c[0], c[1])
 }
+
 func (e *MinMax) withChildren(stop Interrupter, c []Expr) (Expr, error) {
 	d, err := extentOverList(stop, c)
 	return &MinMax{Greatest: e.Greatest, Args: c, Typ: e.Typ, ext: d}, err

@@ -2,6 +2,8 @@ package expr
 
 import (
 	"github.com/ssmr/ssmr/internal/datum"
+	"github.com/ssmr/ssmr/internal/expr/bitfn"
+	"github.com/ssmr/ssmr/internal/expr/sqlfn"
 )
 
 // castMethod is the way in which a cast computes its result.
@@ -18,20 +20,17 @@ const (
 type conversion struct {
 	method castMethod
 	from   datum.Type
-	fn     castFunction
+	fn     sqlfn.MeteredFn1
 	elem   *conversion // conversion of the elements, for byArray
 	to     datum.Type  // target element type, for byArray
 	input  bool        // true in the Input coercion context
 }
 
-// castFunction converts a value that is not NULL.
-type castFunction func(env *Env, v datum.Datum) (datum.Datum, error)
-
 // castEntry is a row of PostgreSQL's pg_cast.
 type castEntry struct {
 	context CoercionContext
 	method  castMethod
-	fn      castFunction
+	fn      sqlfn.MeteredFn1
 }
 
 type castKey struct{ from, to uint32 }
@@ -53,7 +52,7 @@ func findConversion(from, to datum.Type, ctx CoercionContext) (conversion, bool)
 			elem, _ := findConversion(fe, te, ctx)
 			c.method, c.elem, c.to = byArray, &elem, te
 		} else if needsPadding(from, to) {
-			c.method, c.fn = byFunction, func(_ *Env, v datum.Datum) (datum.Datum, error) { return v.BlankPadded(from), nil }
+			c.method, c.fn = byFunction, func(_ *sqlfn.Env, v datum.Datum) (datum.Datum, error) { return v.BlankPadded(from), nil }
 		}
 		return c, true
 	}
@@ -91,13 +90,13 @@ func (c *conversion) apply(env *Env, v datum.Datum, to datum.Type, explicit bool
 	switch c.method {
 	case byFunction:
 		if to.OID == datum.Bit.OID {
-			return bitsOfInt(env, v.Int(), int(to.Mod)) // keeps the last bits; other casts to bit keep the first
+			return bitfn.FromInt(&env.Env, v.Int(), int(to.Mod)) // keeps the last bits; other casts to bit keep the first
 		}
-		v, err = c.fn(env, v)
+		v, err = c.fn(&env.Env, v)
 	case byText:
 		if category(to) == 'S' {
 			var s string
-			if s, err = env.textOf(v, c.from); err != nil {
+			if s, err = env.TextOf(v, c.from); err != nil {
 				return datum.Datum{}, err
 			}
 			v = datum.NewText(s)
@@ -107,14 +106,14 @@ func (c *conversion) apply(env *Env, v datum.Datum, to datum.Type, explicit bool
 		} else {
 			s := v.Text()
 			if c.from.OID == datum.Char.OID {
-				if s, err = env.textOf(v, c.from); err != nil {
+				if s, err = env.TextOf(v, c.from); err != nil {
 					return datum.Datum{}, err
 				}
 			}
 			if c.input {
-				return env.parse(s, to) // for example, '3' as interval day is three days
+				return env.Parse(s, to) // for example, '3' as interval day is three days
 			}
-			v, err = env.parse(s, base(to))
+			v, err = env.Parse(s, base(to))
 		}
 	case byArray:
 		return c.applyArray(env, v, to, explicit)
@@ -123,26 +122,26 @@ func (c *conversion) apply(env *Env, v datum.Datum, to datum.Type, explicit bool
 		return v, err
 	}
 	if to.OID == datum.Bit.OID {
-		if err := env.reserve(2 * int64(to.Mod)); err != nil {
+		if err := env.ReserveValue(2 * int64(to.Mod)); err != nil {
 			return v, err
 		}
 	}
-	return applyMod(v, to, explicit)
+	return sqlfn.ApplyMod(v, to, explicit)
 }
 
 func (c *conversion) applyArray(env *Env, v datum.Datum, to datum.Type, explicit bool) (datum.Datum, error) {
 	elem, _ := to.Elem()
 	a := v.Array()
-	if n, ok := elem.MaxLen(); ok && elem.OID == datum.Char.OID && n > MaxValueBytes/max(len(a.Elems), 1) {
-		return datum.Datum{}, arrayTooLarge()
+	if n, ok := elem.MaxLen(); ok && elem.OID == datum.Char.OID && n > sqlfn.MaxValueBytes/max(len(a.Elems), 1) {
+		return datum.Datum{}, sqlfn.ErrArrayTooLarge()
 	}
-	list, err := env.allocElements(len(a.Elems))
+	list, err := env.AllocElements(len(a.Elems))
 	if err != nil {
 		return datum.Datum{}, err
 	}
 	list = list[:len(a.Elems)]
 	for i, x := range a.Elems {
-		if err := env.Spend(callWork + weight(&x)); err != nil {
+		if err := env.Spend(sqlfn.CallWork + sqlfn.Weight(&x)); err != nil {
 			return datum.Datum{}, err
 		}
 		if x.IsNull() {
@@ -154,40 +153,5 @@ func (c *conversion) applyArray(env *Env, v datum.Datum, to datum.Type, explicit
 		}
 	}
 	out := datum.NewArrayDims(elem, a.Dims, list)
-	return out, env.checkArray(&out)
-}
-
-func applyMod(v datum.Datum, to datum.Type, explicit bool) (datum.Datum, error) {
-	if v.IsNull() || to.Mod < 0 {
-		return v, nil
-	}
-	return datum.ApplyMod(v, to, explicit)
-}
-
-// parse parses s as a value of type t. For a long input it charges the work and reserves memory.
-func (e *Env) parse(s string, t datum.Type) (datum.Datum, error) {
-	if len(s) <= pieceBytes {
-		return datum.ParseText(s, t, e.Format)
-	}
-	if err := e.reserve(2 * int64(len(s))); err != nil {
-		return datum.Datum{}, err
-	}
-	f := datum.Format{}
-	if e.Format != nil {
-		f = *e.Format
-	}
-	f.Meter, f.Reserve = e, e.Reserve
-	return datum.ParseText(s, t, &f)
-}
-
-// textOf returns the text form of a value that is known to be short. Use Env.textOf for other values.
-func textOf(env *Env, v datum.Datum, t datum.Type) string {
-	if v.Kind() == datum.KindText && t.OID != datum.Char.OID {
-		return v.Text()
-	}
-	var f *datum.Format
-	if env != nil {
-		f = env.Format
-	}
-	return datum.TextOf(v, t, f)
+	return out, env.CheckArray(&out)
 }

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/datum"
+	"github.com/ssmr/ssmr/internal/expr/sqlfn"
 )
 
 // head decodes the fields of a node other than its children. It returns a function that builds the node from the
@@ -200,7 +201,7 @@ func (r *decoder) listHeads(tag byte) func([]Expr) (Expr, error) {
 		not, fn := r.byte() == 1, r.function()
 		return withSomeChildren(func(k []Expr) (Expr, error) {
 			for i, e := range k[1:] {
-				if err := pollInterrupt(r.ctx, i); err != nil {
+				if err := sqlfn.PollInterrupt(r.ctx, i); err != nil {
 					return nil, err
 				}
 				if i > 0 && e.Type() == k[i].Type() {

@@ -32,25 +32,22 @@
 // their PostgreSQL 15 OIDs. Decode never panics, and it limits the depth and size of an expression. An expression
 // that Decode accepts cannot panic in Eval either.
 //
+// # Functions
+//
+// The built-in functions are implemented in one subpackage per family, such as textfn, mathfn and timefn. Package
+// sqlfn is the API that they are written against. This package imports all families and resolves calls to them.
+//
 // # Cost
 //
-// Every expression that a client can write must be cancellable. Functions report their work as they do it by
-// calling Env.Spend, which this package calls "charging" the work. They process large values in pieces, so
-// Env.Interrupt is polled at intervals of less than a millisecond. If an evaluation cannot be cancelled, as when a
-// log entry is applied, Env.LimitWork limits the total work instead.
-//
-// Memory is reserved with Env.Reserve before it is allocated. The size of an array includes every element, even if
-// several elements share memory.
-//
-// A function whose cost is not proportional to the size of its arguments and result must be a metered function (see
-// Overload). It must call Spend in its loops. After Spend has failed, the function may return any value, because
-// the caller discards the value and returns the error.
+// Every expression that a client can write must be cancellable and must stay within the memory budget. Set
+// Env.Interrupt and Env.Reserve to enforce this. If an evaluation cannot be cancelled, as when a log entry is
+// applied, call Env.LimitWork instead. Package sqlfn describes how work and memory are charged.
 //
 // # Limits
 //
-// MaxDepth limits nesting (SQLSTATE 54001), and MaxArgs limits the number of arguments (54023). MaxValueBytes
-// limits the size of a computed value, including all elements of an array (54000). VARIADIC calls and PostgreSQL
-// functions that ssmr does not implement are rejected with 0A000.
+// MaxDepth limits nesting (SQLSTATE 54001), and MaxArgs limits the number of arguments (54023).
+// sqlfn.MaxValueBytes limits the size of a computed value, including all elements of an array (54000). VARIADIC
+// calls and PostgreSQL functions that ssmr does not implement are rejected with 0A000.
 //
 // The differences from PostgreSQL are:
 //

@@ -93,10 +93,13 @@ func (e *Domain) test(env *Env, domain datum.Type) error {
 }
 
 func (e *Domain) children() []Expr { return []Expr{e.Arg} }
+
 func (e *Domain) withChildren(_ Interrupter, c []Expr) (Expr, error) {
 	return NewDomain(c[0], e.OID, e.Checks)
 }
+
 func (e *Domain) extent() treeExtent { return e.ext }
+
 func (e *Domain) format(p *printer) {
 	p.open()
 	p.operand(e.Arg, e)

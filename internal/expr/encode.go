@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/datum"
+	"github.com/ssmr/ssmr/internal/expr/sqlfn"
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
@@ -63,8 +64,8 @@ func AppendInterruptible(ctx context.Context, dst []byte, e Expr) []byte {
 	kids := e.children()
 	dst = binary.AppendUvarint(dst, uint64(len(kids)))
 	for _, c := range kids {
-		piece := len(dst) / pieceBytes
-		if dst = AppendInterruptible(ctx, dst, c); len(dst)/pieceBytes > piece && ctx.Err() != nil {
+		piece := len(dst) / sqlfn.PieceBytes
+		if dst = AppendInterruptible(ctx, dst, c); len(dst)/sqlfn.PieceBytes > piece && ctx.Err() != nil {
 			break
 		}
 	}
@@ -237,50 +238,69 @@ func (e *Column) appendHead(dst []byte) []byte {
 	dst = binary.AppendUvarint(append(dst, tagColumn), uint64(e.Index))
 	return appendString(appendType(dst, e.Typ), e.Name)
 }
+
 func (e *Param) appendHead(dst []byte) []byte {
 	return appendType(binary.AppendUvarint(append(dst, tagParam), uint64(e.Index)), e.Typ)
 }
+
 func (c *Call) appendHead(dst []byte) []byte {
 	dst = binary.AppendUvarint(append(dst, tagCall), uint64(c.Fn.ID))
 	return appendString(appendType(dst, c.Typ), c.Op)
 }
+
 func (e *And) appendHead(dst []byte) []byte { return append(dst, tagAnd) }
-func (e *Or) appendHead(dst []byte) []byte  { return append(dst, tagOr) }
+
+func (e *Or) appendHead(dst []byte) []byte { return append(dst, tagOr) }
+
 func (e *Not) appendHead(dst []byte) []byte { return append(dst, tagNot) }
+
 func (e *Case) appendHead(dst []byte) []byte {
 	return appendType(appendBool(append(dst, tagCase), e.Operand != nil), e.Typ)
 }
+
 func (e *CaseTest) appendHead(dst []byte) []byte { return appendType(append(dst, tagCaseTest), e.Typ) }
+
 func (e *Coalesce) appendHead(dst []byte) []byte { return appendType(append(dst, tagCoalesce), e.Typ) }
+
 func (e *NullIf) appendHead(dst []byte) []byte {
 	return binary.AppendUvarint(append(dst, tagNullIf), uint64(e.Eq.ID))
 }
+
 func (e *MinMax) appendHead(dst []byte) []byte {
 	return appendType(appendBool(append(dst, tagMinMax), e.Greatest), e.Typ)
 }
+
 func (e *IsNull) appendHead(dst []byte) []byte { return appendBool(append(dst, tagIsNull), e.Not) }
+
 func (e *BoolTest) appendHead(dst []byte) []byte {
 	return appendBool(append(dst, tagBoolTest, byte(e.Truth)), e.Not)
 }
+
 func (e *IsDistinct) appendHead(dst []byte) []byte {
 	return binary.AppendUvarint(appendBool(append(dst, tagIsDistinct), e.Not), uint64(e.Eq.ID))
 }
+
 func (e *In) appendHead(dst []byte) []byte {
 	return binary.AppendUvarint(appendBool(append(dst, tagIn), e.Not), uint64(e.Eq.ID))
 }
+
 func (e *AnyAll) appendHead(dst []byte) []byte {
 	dst = appendBool(append(dst, tagAnyAll), e.All)
 	return appendString(binary.AppendUvarint(dst, uint64(e.Fn.ID)), e.Op)
 }
+
 func (e *ArrayExpr) appendHead(dst []byte) []byte { return appendType(append(dst, tagArray), e.Typ) }
-func (e *Slice) appendHead(dst []byte) []byte     { return append(dst, tagSlice) }
+
+func (e *Slice) appendHead(dst []byte) []byte { return append(dst, tagSlice) }
 
 func (e *Subscript) appendHead(dst []byte) []byte {
 	return appendType(append(dst, tagSubscript), e.Typ)
 }
+
 func (e *Cast) appendHead(dst []byte) []byte {
 	return appendType(append(dst, tagCast, byte(e.Context)), e.Typ)
 }
+
 func (e *RowCompare) appendHead(dst []byte) []byte {
 	return appendString(append(dst, tagRowCompare), e.Op)
 }

@@ -2,6 +2,7 @@ package expr
 
 import (
 	"github.com/ssmr/ssmr/internal/datum"
+	"github.com/ssmr/ssmr/internal/expr/sqlfn"
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
@@ -146,20 +147,25 @@ func (e *Param) Eval(env *Env) (datum.Datum, error) {
 	return v, nil
 }
 
-func (*Const) children() []Expr  { return nil }
-func (*Column) children() []Expr { return nil }
-func (*Param) children() []Expr  { return nil }
+func (*Const) children() []Expr { return nil }
 
-func (e *Const) withChildren(Interrupter, []Expr) (Expr, error)  { return e, nil }
+func (*Column) children() []Expr { return nil }
+
+func (*Param) children() []Expr { return nil }
+
+func (e *Const) withChildren(Interrupter, []Expr) (Expr, error) { return e, nil }
+
 func (e *Column) withChildren(Interrupter, []Expr) (Expr, error) { return e, nil }
-func (e *Param) withChildren(Interrupter, []Expr) (Expr, error)  { return e, nil }
+
+func (e *Param) withChildren(Interrupter, []Expr) (Expr, error) { return e, nil }
 
 func (e *Const) extent() treeExtent {
 	return treeExtent{depth: 1, nodes: 1, constants: e.Value.MinOutputBytes() / constantBytes}
 }
 
 func (*Column) extent() treeExtent { return leafExtent }
-func (*Param) extent() treeExtent  { return leafExtent }
+
+func (*Param) extent() treeExtent { return leafExtent }
 
 // treeExtent summarizes an expression tree: its depth, size and traits. A shared subexpression is counted once per
 // occurrence, because a walk visits it that many times.
@@ -194,7 +200,7 @@ func extentOverList(stop Interrupter, children []Expr) (treeExtent, error) {
 	depth, nodes, constants := int16(0), 1, int64(0)
 	all, foldable := traits(0), hasFoldable
 	for i, c := range children {
-		if err := pollInterrupt(stop, i); err != nil {
+		if err := sqlfn.PollInterrupt(stop, i); err != nil {
 			return treeExtent{}, err
 		}
 		if _, constant := c.(*Const); !constant {
@@ -227,7 +233,7 @@ func EvalFilter(filter Expr, env *Env) (bool, error) {
 		return false, err
 	}
 	for i, term := range and.Args {
-		if err := env.interruptedAt(i); err != nil {
+		if err := env.InterruptedAt(i); err != nil {
 			return false, err
 		}
 		if isTrue, _, err := EvalBool(term, env); err != nil || !isTrue {
@@ -246,7 +252,7 @@ func EvalBool(e Expr, env *Env) (isTrue, isNull bool, err error) {
 			return false, false, err
 		}
 		for i, arg := range e.Args {
-			if err := env.interruptedAt(i); err != nil {
+			if err := env.InterruptedAt(i); err != nil {
 				return false, false, err
 			}
 			ok, null, err := EvalBool(arg, env)
@@ -257,14 +263,14 @@ func EvalBool(e Expr, env *Env) (isTrue, isNull bool, err error) {
 		}
 		return !isNull, isNull, nil
 	case *Call:
-		if e.op >= opIntEq && e.op <= opIntGe {
+		if e.op >= sqlfn.OpIntEq && e.op <= sqlfn.OpIntGe {
 			return e.compareInts(env)
 		}
-		if e.op == opInBloom {
+		if e.op == sqlfn.OpInBloom {
 			isTrue, err = e.inBloom(env)
 			return isTrue, false, err
 		}
-		if (e.op == opLike || e.op == opNotLike) && e.Args[1].extent().depth <= shallowDepth {
+		if (e.op == sqlfn.OpLike || e.op == sqlfn.OpNotLike) && e.Args[1].extent().depth <= shallowDepth {
 			return e.matches(env)
 		}
 	}
@@ -276,4 +282,15 @@ func EvalBool(e Expr, env *Env) (isTrue, isNull bool, err error) {
 		return false, true, nil
 	}
 	return v.Bool(), false, nil
+}
+
+// manyNodes is the expression size from which the nodes themselves are charged as work.
+const manyNodes = 64
+
+// spendOn charges for a node that has any number of arguments, because the arguments may charge nothing themselves.
+func (e *Env) spendOn(x *treeExtent) error {
+	if x.nodes < manyNodes {
+		return nil
+	}
+	return e.Spend(int64(x.nodes))
 }

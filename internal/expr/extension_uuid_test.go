@@ -5,12 +5,13 @@ import (
 	"testing"
 
 	"github.com/ssmr/ssmr/internal/expr"
+	"github.com/ssmr/ssmr/internal/expr/sqlfn"
 )
 
 // Version 7 UUIDs start with a timestamp, so they sort in the order of their creation.
 func TestOrderedUUID(t *testing.T) {
 	now := int64(0)
-	env := &expr.Env{Session: &expr.Session{Clock: func() int64 { now += 250; return now }}}
+	env := &expr.Env{Env: sqlfn.Env{Session: &sqlfn.Session{Clock: func() int64 { now += 250; return now }}}}
 	e := mustParse(t, "uuid_generate_v7()::text")
 	last := ""
 	for range 100 {

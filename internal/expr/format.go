@@ -6,6 +6,8 @@ import (
 	"strings"
 
 	"github.com/ssmr/ssmr/internal/datum"
+	"github.com/ssmr/ssmr/internal/expr/sqlfn"
+	"github.com/ssmr/ssmr/internal/expr/textfn"
 )
 
 // Format returns the SQL text of an expression in the style of PostgreSQL's pg_get_expr. It is used for DEFAULT and
@@ -224,7 +226,7 @@ func (e *Const) format(p *printer) {
 		p.put(strconv.FormatBool(e.Value.Bool()))
 		return
 	case datum.Int4, datum.Numeric:
-		text := textOf(nil, e.Value, e.Typ)
+		text := sqlfn.ShortText(nil, e.Value, e.Typ)
 		dotted := strings.ContainsRune(text, '.')
 		if text[0] != '-' && text[0] != 'N' && text[0] != 'I' && (e.Typ == datum.Int4 || dotted) {
 			p.put(text)
@@ -241,7 +243,7 @@ func (e *Const) format(p *printer) {
 		p.put(p.literal(e.Value.Text()))
 		return
 	}
-	text := textOf(nil, e.Value, typ)
+	text := sqlfn.ShortText(nil, e.Value, typ)
 	if typ.IsOIDAlias() && p.names != nil {
 		text = cmp.Or(p.names.NameOf(typ, uint32(e.Value.Int())), text)
 	}
@@ -254,7 +256,7 @@ func (p *printer) literal(text string) string {
 	if p.definition {
 		return "'" + strings.ReplaceAll(text, "'", "''") + "'"
 	}
-	return QuoteLiteral(text)
+	return textfn.QuoteLiteral(text)
 }
 
 // sqlType returns the name of a type in a form that parses back to the same type.
@@ -322,7 +324,7 @@ func (c *Call) format(p *printer) {
 		p.expr(c.Args[1])
 		p.put(")")
 	case p.definition && c.Fn.Session && len(c.Args) == 1 && c.Fn.Name == "nextval" && isConst(c.Args[0]) && c.Args[0].Type().IsString():
-		p.put("nextval(", QuoteLiteral(textOf(nil, c.Args[0].(*Const).Value, datum.Text)), "::regclass)")
+		p.put("nextval(", textfn.QuoteLiteral(sqlfn.ShortText(nil, c.Args[0].(*Const).Value, datum.Text)), "::regclass)")
 	default:
 		p.put(p.functionName(c.Fn.Name), "(")
 		p.list(c.Args, ", ")

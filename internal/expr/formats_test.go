@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/ssmr/ssmr/internal/datum"
+	"github.com/ssmr/ssmr/internal/expr/aggfn"
 	"github.com/ssmr/ssmr/internal/format/formattest"
 )
 
@@ -96,8 +97,8 @@ func TestFormatOfFunctions(t *testing.T) {
 			functions = append(functions, fmt.Sprintf("%d %s%v %d", id, fn.Name, args, fn.Result.OID))
 		}
 	}
-	for _, a := range aggregateTable {
-		aggregates = append(aggregates, fmt.Sprintf("%d %s(%s) state (%s)", a.id, a.name, a.args, a.partial))
+	for _, a := range aggfn.Aggregates {
+		aggregates = append(aggregates, fmt.Sprintf("%d %s(%s) state (%s)", a.ID, a.Name, a.Args, a.Partial))
 	}
 	g.Lines("functions", functions...)
 	g.Lines("aggregates", aggregates...)

@@ -11,15 +11,13 @@ import (
 
 	"github.com/ssmr/ssmr/internal/datum"
 	. "github.com/ssmr/ssmr/internal/expr"
+	"github.com/ssmr/ssmr/internal/expr/sqlfn"
 )
 
 // goldenEnv returns an environment that matches the session in which the golden files were recorded.
 func goldenEnv() *Env {
 	now := time.Date(2026, 11, 24, 12, 0, 0, 0, time.UTC).UnixMicro() - 946684800*1e6
-	return &Env{
-		Format:  &datum.Format{Now: now},
-		Session: &Session{TransactionTime: now, StatementTime: now, User: "postgres", Database: "postgres"},
-	}
+	return &Env{Env: sqlfn.Env{Format: &datum.Format{Now: now}, Session: &sqlfn.Session{TransactionTime: now, StatementTime: now, User: "postgres", Database: "postgres"}}}
 }
 
 // golden calls each for every case in testdata/*.golden. A case is an expression, followed by an indented line with

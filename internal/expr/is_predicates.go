@@ -1,8 +1,6 @@
 package expr
 
-import (
-	"github.com/ssmr/ssmr/internal/datum"
-)
+import "github.com/ssmr/ssmr/internal/datum"
 
 // IsNull is IS [NOT] NULL.
 type IsNull struct {
@@ -141,18 +139,24 @@ func (e *IsDistinct) Eval(env *Env) (datum.Datum, error) {
 	return datum.NewBool(distinct != e.Not), nil
 }
 
-func (e *IsNull) children() []Expr     { return []Expr{e.Arg} }
-func (e *BoolTest) children() []Expr   { return []Expr{e.Arg} }
+func (e *IsNull) children() []Expr { return []Expr{e.Arg} }
+
+func (e *BoolTest) children() []Expr { return []Expr{e.Arg} }
+
 func (e *IsDistinct) children() []Expr { return []Expr{e.Left, e.Right} }
 
-func (e *IsNull) extent() treeExtent     { return e.ext }
-func (e *BoolTest) extent() treeExtent   { return e.ext }
+func (e *IsNull) extent() treeExtent { return e.ext }
+
+func (e *BoolTest) extent() treeExtent { return e.ext }
+
 func (e *IsDistinct) extent() treeExtent { return e.ext }
 
 func (e *IsNull) withChildren(_ Interrupter, c []Expr) (Expr, error) { return NewIsNull(c[0], e.Not) }
+
 func (e *BoolTest) withChildren(_ Interrupter, c []Expr) (Expr, error) {
 	return NewBoolTest(c[0], e.Truth, e.Not)
 }
+
 func (e *IsDistinct) withChildren(_ Interrupter, c []Expr) (Expr, error) {
 	return makeIsDistinct(e.Eq, c[0], c[1], e.Not)
 }

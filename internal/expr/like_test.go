@@ -5,6 +5,8 @@ import (
 	"testing"
 
 	"github.com/ssmr/ssmr/internal/datum"
+	"github.com/ssmr/ssmr/internal/expr/sqlfn"
+	"github.com/ssmr/ssmr/internal/expr/textfn"
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
@@ -59,8 +61,7 @@ func TestLikeByDefinition(t *testing.T) {
 		if i%2 == 0 {
 			p = "%" + random("ab", 3) + "%"
 		}
-		l := likeMatcher{env: &Env{}}
-		got, err := l.match(s, p)
+		got, err := textfn.MatchLike(&sqlfn.Env{}, s, p)
 		want, wantErr := matchLike([]rune(s), []rune(p))
 		if got != want || (err == nil) != (wantErr == nil) {
 			t.Fatalf("%q LIKE %q: %v %v, want %v %v", s, p, got, err, want, wantErr)

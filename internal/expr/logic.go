@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/datum"
+	"github.com/ssmr/ssmr/internal/expr/sqlfn"
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
@@ -67,7 +68,7 @@ func flattenConditions(stop Interrupter, word string, args []Expr, nested func(E
 	for i, a := range args {
 		a, err := CoerceBool(a, word)
 		if err == nil {
-			err = pollInterrupt(stop, i)
+			err = sqlfn.PollInterrupt(stop, i)
 		}
 		if err != nil {
 			return nil, treeExtent{}, err
@@ -137,7 +138,7 @@ func (e *And) Eval(env *Env) (datum.Datum, error) {
 	}
 	null := false
 	for i, a := range e.Args {
-		if err := env.interruptedAt(i); err != nil {
+		if err := env.InterruptedAt(i); err != nil {
 			return datum.Datum{}, err
 		}
 		v, err := a.Eval(env)
@@ -163,7 +164,7 @@ func (e *Or) Eval(env *Env) (datum.Datum, error) {
 	}
 	null := false
 	for i, a := range e.Args {
-		if err := env.interruptedAt(i); err != nil {
+		if err := env.InterruptedAt(i); err != nil {
 			return datum.Datum{}, err
 		}
 		v, err := a.Eval(env)
@@ -192,17 +193,23 @@ func (e *Not) Eval(env *Env) (datum.Datum, error) {
 }
 
 func (e *And) children() []Expr { return e.Args }
-func (e *Or) children() []Expr  { return e.Args }
+
+func (e *Or) children() []Expr { return e.Args }
+
 func (e *Not) children() []Expr { return []Expr{e.Arg} }
 
 func (e *And) extent() treeExtent { return e.ext }
-func (e *Or) extent() treeExtent  { return e.ext }
+
+func (e *Or) extent() treeExtent { return e.ext }
+
 func (e *Not) extent() treeExtent { return e.ext }
 
 func (e *And) withChildren(stop Interrupter, c []Expr) (Expr, error) {
 	return NewAndInterruptible(stop, c)
 }
+
 func (e *Or) withChildren(stop Interrupter, c []Expr) (Expr, error) {
 	return NewOrInterruptible(stop, c)
 }
+
 func (e *Not) withChildren(_ Interrupter, c []Expr) (Expr, error) { return NewNot(c[0]) }

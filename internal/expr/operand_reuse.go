@@ -2,6 +2,7 @@ package expr
 
 import (
 	"github.com/ssmr/ssmr/internal/datum"
+	"github.com/ssmr/ssmr/internal/expr/sqlfn"
 )
 
 // BETWEEN and row-wise IN use an operand several times. PostgreSQL duplicates the operand in the expression tree,
@@ -21,7 +22,7 @@ func copyable(e Expr) bool {
 	case *Column, *Param:
 		return true
 	case *Const:
-		return weight(&e.Value) <= maxCopyableBytes
+		return sqlfn.Weight(&e.Value) <= maxCopyableBytes
 	}
 	return false
 }
@@ -115,7 +116,7 @@ func (c *comparison) evalOperands(env *Env, l, r *cachedOperand) (datum.Datum, e
 	if b, err = evalWithCaseValue(env, c.right, b); err != nil {
 		return datum.Datum{}, err
 	}
-	if err := env.Spend(callWork + weight(&a) + weight(&b)); err != nil {
+	if err := env.Spend(sqlfn.CallWork + sqlfn.Weight(&a) + sqlfn.Weight(&b)); err != nil {
 		return datum.Datum{}, err
 	}
 	return c.call.applyTo(env, a, b)

@@ -4,6 +4,8 @@ import (
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/datum"
+	"github.com/ssmr/ssmr/internal/expr/aggfn"
+	"github.com/ssmr/ssmr/internal/expr/sqlfn"
 )
 
 // OrderedAccumulator is the accumulator for an aggregate that must sort its input: an aggregate with DISTINCT or
@@ -106,7 +108,7 @@ func (o *OrderedAccumulator) isDuplicate(args []datum.Datum) (bool, error) {
 func (o *OrderedAccumulator) AppendPartial(dst []datum.Datum) []datum.Datum { return dst }
 
 // Merge implements Accumulator.
-func (o *OrderedAccumulator) Merge([]datum.Datum) error { return noPartial() }
+func (o *OrderedAccumulator) Merge([]datum.Datum) error { return aggfn.ErrNoPartial() }
 
 // Size implements Accumulator.
 func (o *OrderedAccumulator) Size() int { return 64 + o.size }
@@ -148,7 +150,7 @@ func (o *OrderedAccumulator) Final() (datum.Datum, error) {
 // the next call.
 func (o *OrderedAccumulator) FinalOf(n int, next func() ([]datum.Datum, error)) (datum.Datum, error) {
 	read := func() ([]datum.Datum, error) {
-		if err := o.env.Spend(callWork); err != nil {
+		if err := o.env.Spend(sqlfn.CallWork); err != nil {
 			return nil, err
 		}
 		return next()
@@ -157,7 +159,7 @@ func (o *OrderedAccumulator) FinalOf(n int, next func() ([]datum.Datum, error)) 
 		return o.finalOfSet(n, read)
 	}
 	args := len(o.a.Args)
-	acc := o.a.Fn.start(o.env, o.a)
+	acc := o.a.Fn.start(&o.env.Env, o.a)
 	var last []datum.Datum
 	for i := range n {
 		row, err := read()

@@ -4,24 +4,10 @@ import (
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/datum"
+	"github.com/ssmr/ssmr/internal/expr/aggfn"
+	"github.com/ssmr/ssmr/internal/expr/sqlfn"
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
-
-// Ordered-set aggregates are called with WITHIN GROUP (ORDER BY ...). Their Args are the direct arguments, which
-// are the same for all rows of a group, and OrderBy holds the aggregated arguments. They cannot be decoded, so they
-// are never pushed down, and partitions send the rows instead.
-
-// orderedTable lists the ordered-set aggregates that take one ORDER BY column, with their PostgreSQL OIDs. The
-// argument types are those of the direct arguments, followed by that of the column.
-var orderedTable = [...]aggregateDef{
-	{3974, "percentile_cont", "float8,float8", "float8", "", nil},
-	{3976, "percentile_cont", "float8,interval", "interval", "", nil},
-	{3980, "percentile_cont", "float8[],float8", "float8[]", "", nil},
-	{3982, "percentile_cont", "float8[],interval", "interval[]", "", nil},
-	{3972, "percentile_disc", "float8,anyelement", "anyelement", "", nil},
-	{3978, "percentile_disc", "float8[],anyelement", "anyarray", "", nil},
-	{3984, "mode", "anyelement", "anyelement", "", nil},
-}
 
 // hypotheticalTable lists the hypothetical-set aggregates, which rank a row made of the direct arguments.
 var hypotheticalTable = [...]struct {
@@ -34,7 +20,7 @@ var hypotheticalTable = [...]struct {
 
 // IsOrderedSet reports whether name is an aggregate that can be called only with WITHIN GROUP.
 func IsOrderedSet(name string) bool {
-	return slices.ContainsFunc(orderedTable[:], func(r aggregateDef) bool { return r.name == name })
+	return slices.ContainsFunc(aggfn.OrderedSets[:], func(r aggfn.Def) bool { return r.Name == name })
 }
 
 // NewOrderedSet builds a call of an ordered-set aggregate. It fails with the same errors as NewFunction.
@@ -56,7 +42,7 @@ func NewOrderedSet(name string, direct []Expr, order []AggregateOrder, filter Ex
 	a.Args = args[:len(direct)]
 	for i := range a.OrderBy {
 		a.OrderBy[i].Expr = args[len(direct)+i]
-		if err := orderable(a.OrderBy[i].Expr.Type()); err != nil {
+		if err := sqlfn.CheckOrderable(a.OrderBy[i].Expr.Type()); err != nil {
 			return nil, err
 		}
 	}
@@ -72,19 +58,19 @@ func (a *Aggregate) resolveOrdered(name string, args []Expr) ([]Expr, error) {
 		types[i] = x.Type()
 	}
 	var list []overloadCandidate
-	rows := map[uint32]*aggregateDef{}
-	for i := range orderedTable {
-		r := &orderedTable[i]
-		if c := r.candidate(); r.name == name && len(c.args) == len(args) {
+	rows := map[uint32]*aggfn.Def{}
+	for i := range aggfn.OrderedSets {
+		r := &aggfn.OrderedSets[i]
+		if c := aggregateCandidate(r); r.Name == name && len(c.args) == len(args) {
 			list = append(list, c)
-			rows[r.id] = r
+			rows[r.ID] = r
 		}
 	}
 	c, n := chooseOverload(list, types)
 	if n != 1 {
 		return nil, noOrderedSet(name, types)
 	}
-	a.Fn = rows[c.fn.ID].function(c)
+	a.Fn = aggregateFunction(rows[c.fn.ID], c)
 	a.Fn.ordered = true
 	args, t, err := coerceArgs(c, args)
 	a.Typ = t

@@ -4,8 +4,10 @@ import (
 	"cmp"
 	"math"
 	"slices"
+	"strconv"
 
 	"github.com/ssmr/ssmr/internal/datum"
+	"github.com/ssmr/ssmr/internal/expr/timefn"
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
@@ -49,7 +51,7 @@ func (o *OrderedAccumulator) percentiles(fractions []datum.Datum, n int, next fu
 			continue
 		}
 		if p := f.Float(); !(p >= 0 && p <= 1) {
-			return values, pgerror.New(pgerror.NumericValueOutOfRange, "percentile value %s is not between 0 and 1", formatG(p, 6, 64))
+			return values, pgerror.New(pgerror.NumericValueOutOfRange, "percentile value %s is not between 0 and 1", strconv.FormatFloat(p, 'g', 6, 64))
 		}
 		ascending = append(ascending, i)
 	}
@@ -97,14 +99,14 @@ func interpolate(low, high datum.Datum, part float64) (datum.Datum, error) {
 	if low.Kind() == datum.KindFloat {
 		return datum.NewFloat(low.Float() + float64(part*(high.Float()-low.Float()))), nil
 	}
-	d, err := intervalSub(high, low)
+	d, err := timefn.IntervalSub(high, low)
 	if err == nil {
-		d, err = intervalMul(d, datum.NewFloat(part))
+		d, err = timefn.IntervalMul(d, datum.NewFloat(part))
 	}
 	if err != nil {
 		return datum.Datum{}, err
 	}
-	return intervalAdd(d, low)
+	return timefn.IntervalAdd(d, low)
 }
 
 // mode returns the most frequent value. In a tie it returns the first in sort order.

@@ -9,6 +9,7 @@ import (
 	"github.com/cockroachdb/apd/v3"
 
 	"github.com/ssmr/ssmr/internal/datum"
+	"github.com/ssmr/ssmr/internal/expr/aggfn"
 )
 
 // TestOrderedSets checks ordered-set aggregates over the values 1, 3, 3, 10 and NULL against PostgreSQL 15's
@@ -68,7 +69,7 @@ func TestPairsOfInfinity(t *testing.T) {
 					t.Fatal(name, at, err)
 				}
 			}
-			for _, acc := range []Accumulator{whole, merged} {
+			for _, acc := range []aggfn.Accumulator{whole, merged} {
 				if v, _ := acc.Final(); datum.TextOf(v, a.Type(), nil) != want {
 					t.Errorf("%s, row %d: %s, want %s", name, at, datum.TextOf(v, a.Type(), nil), want)
 				}
@@ -107,7 +108,7 @@ func TestPairsMerge(t *testing.T) {
 			part := a.New(env)
 			for range 20 {
 				row := []datum.Datum{datum.NewFloat(rnd.Float64() * 100), datum.NewFloat(rnd.Float64())}
-				for _, acc := range []Accumulator{whole, part} {
+				for _, acc := range []aggfn.Accumulator{whole, part} {
 					if err := acc.Add(row); err != nil {
 						t.Fatal(err)
 					}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/datum"
 	. "github.com/ssmr/ssmr/internal/expr"
+	"github.com/ssmr/ssmr/internal/expr/sqlfn"
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
@@ -543,7 +544,7 @@ func (p *parser) caseExpr() Expr {
 }
 
 // testEnv returns the default environment for tests. Its time zone is UTC.
-func testEnv() *Env { return &Env{Format: &datum.Format{}} }
+func testEnv() *Env { return &Env{Env: sqlfn.Env{Format: &datum.Format{}}} }
 
 // run evaluates an expression and returns either its type and value or the error's code and message, in the format
 // of the golden files.

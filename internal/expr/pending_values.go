@@ -1,6 +1,9 @@
 package expr
 
-import "github.com/ssmr/ssmr/internal/datum"
+import (
+	"github.com/ssmr/ssmr/internal/datum"
+	"github.com/ssmr/ssmr/internal/expr/sqlfn"
+)
 
 // Small values are allocated without calling Env.Reserve. However, any number of them can be pending at once,
 // waiting for other operands to be evaluated. Examples are the elements of a list, and one operand at each level of
@@ -15,7 +18,7 @@ const shallowDepth = 4
 // addPending accounts for v, the value of x, until releasePending is called.
 func (e *Env) addPending(x Expr, v *datum.Datum) error {
 	w := &e.pending
-	if w.bytes += unreservedSize(x, v); w.bytes-w.reserved <= smallValue || e.Reserve == nil {
+	if w.bytes += unreservedSize(x, v); w.bytes-w.reserved <= sqlfn.SmallValue || e.Reserve == nil {
 		return nil
 	}
 	err := e.Reserve(w.bytes - w.reserved)
@@ -40,10 +43,10 @@ func unreservedSize(x Expr, v *datum.Datum) int64 {
 	case *Column, *Param, *Const:
 		return 0
 	}
-	if weight(v) > smallValue && v.Kind() != datum.KindNumeric {
+	if sqlfn.Weight(v) > sqlfn.SmallValue && v.Kind() != datum.KindNumeric {
 		return 0
 	}
-	if size := v.MemoryBytes(); size <= smallValue+datum.SlotBytes {
+	if size := v.MemoryBytes(); size <= sqlfn.SmallValue+datum.SlotBytes {
 		return size
 	}
 	return 0
@@ -93,7 +96,7 @@ func (e *Env) AppendValues(values []datum.Datum, list []Expr) ([]datum.Datum, er
 		err := EvalTo(v, x, e)
 		if err == nil && i < len(list)-1 {
 			if err = e.addPending(x, v); err == nil {
-				err = e.interruptedAt(i)
+				err = e.InterruptedAt(i)
 			}
 		}
 		if err != nil {

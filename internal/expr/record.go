@@ -4,7 +4,7 @@ import (
 	"encoding/binary"
 
 	"github.com/ssmr/ssmr/internal/datum"
-	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/internal/expr/sqlfn"
 )
 
 // RowExpr is ROW(...), or the whole row of a relation.
@@ -62,10 +62,10 @@ func (e *RowExpr) Eval(env *Env) (datum.Datum, error) {
 	if err != nil {
 		return datum.Datum{}, err
 	}
-	if err := env.Spend(callWork + 16*int64(len(fields))); err != nil {
+	if err := env.Spend(sqlfn.CallWork + 16*int64(len(fields))); err != nil {
 		return datum.Datum{}, err
 	}
-	if err := env.reserve(UnreservedBytes(e.Fields, fields)); err != nil {
+	if err := env.ReserveValue(UnreservedBytes(e.Fields, fields)); err != nil {
 		return datum.Datum{}, err
 	}
 	return datum.NewRecord(e.Row, fields)
@@ -96,79 +96,18 @@ func allNull(row datum.Datum, not bool) bool {
 	return true
 }
 
-// compareRows returns a record comparison that is decided by the first field that differs. NULL fields are compared
-// like other values.
-func compareRows(op opcode) generalFn {
-	return func(env *Env, _ *Call, a []datum.Datum) (datum.Datum, error) {
-		lt, l := a[0].Record()
-		rt, r := a[1].Record()
-		for i := range min(len(l), len(r)) {
-			if lt.Types[i].OID != rt.Types[i].OID {
-				return datum.Datum{}, pgerror.New(pgerror.DatatypeMismatch, "cannot compare dissimilar column types %s and %s at record column %d",
-					typeName(lt.Types[i]), typeName(rt.Types[i]), i+1)
-			}
-			if err := orderable(lt.Types[i]); err != nil {
-				return datum.Datum{}, err
-			}
-			if c := env.Compare(l[i], r[i]); c != 0 {
-				return datum.NewBool(compareInt(op, int64(c), 0)), nil
-			}
-		}
-		if len(l) != len(r) {
-			return datum.Datum{}, pgerror.New(pgerror.DatatypeMismatch, "cannot compare record types with different numbers of columns")
-		}
-		return datum.NewBool(compareInt(op, 0, 0)), nil
-	}
-}
-
-// rowToJSON implements row_to_json. In pretty mode it writes a line break between fields.
-func rowToJSON(env *Env, _ *Call, a []datum.Datum) (datum.Datum, error) {
-	w := textWriter{env: env}
-	w.jsonRow(a[0], stringIf(len(a) > 1 && a[1].Bool(), "\n "))
-	return w.json(false)
-}
-
-func (w *textWriter) jsonRow(row datum.Datum, newline string) {
-	t, fields := row.Record()
-	w.byte('{')
-	for i, v := range fields {
-		if i > 0 {
-			w.byte(',')
-			w.write(newline)
-		}
-		w.jsonString(t.Names[i])
-		w.byte(':')
-		w.jsonValue(v, t.Types[i])
-		if w.spend(callWork); w.err != nil {
-			return
-		}
-	}
-	w.byte('}')
-}
-
-// recordFunctions returns the functions of records, with their PostgreSQL OIDs.
-func recordFunctions() []functionDef {
-	return []functionDef{
-		{2981, "record_eq", "record,record", "bool", "", compareRows(opIntEq)},
-		{2986, "record_ge", "record,record", "bool", "", compareRows(opIntGe)},
-		{2984, "record_gt", "record,record", "bool", "", compareRows(opIntGt)},
-		{2985, "record_le", "record,record", "bool", "", compareRows(opIntLe)},
-		{2983, "record_lt", "record,record", "bool", "", compareRows(opIntLt)},
-		{2982, "record_ne", "record,record", "bool", "", compareRows(opIntNe)},
-		{3155, "row_to_json", "record", "json", "s", generalFn(rowToJSON)},
-		{3156, "row_to_json", "record,bool", "json", "s", generalFn(rowToJSON)},
-	}
-}
-
 func (e *RowExpr) children() []Expr { return e.Fields }
-func (e *Field) children() []Expr   { return []Expr{e.Row} }
+
+func (e *Field) children() []Expr { return []Expr{e.Row} }
 
 func (e *RowExpr) extent() treeExtent { return e.ext }
-func (e *Field) extent() treeExtent   { return e.ext }
+
+func (e *Field) extent() treeExtent { return e.ext }
 
 func (e *RowExpr) withChildren(_ Interrupter, c []Expr) (Expr, error) {
 	return NewRow(e.Row.Names, c, e.Typ)
 }
+
 func (e *Field) withChildren(_ Interrupter, c []Expr) (Expr, error) {
 	return NewField(c[0], e.Index, e.Name, e.Typ)
 }

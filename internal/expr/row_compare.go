@@ -113,7 +113,9 @@ func (e *RowCompare) Eval(env *Env) (datum.Datum, error) {
 func (e *RowCompare) children() []Expr {
 	return append(append([]Expr(nil), e.Left...), e.Right...)
 }
+
 func (e *RowCompare) extent() treeExtent { return e.ext }
+
 func (e *RowCompare) withChildren(_ Interrupter, c []Expr) (Expr, error) {
 	n := len(c) / 2
 	return makeRowCompare(e.Op, c[:n:n], c[n:])

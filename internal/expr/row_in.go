@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 
 	"github.com/ssmr/ssmr/internal/datum"
+	"github.com/ssmr/ssmr/internal/expr/sqlfn"
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
@@ -83,7 +84,7 @@ func makeRowIn(stop Interrupter, left, items []Expr, not bool) (Expr, error) {
 	known := map[pair]*comparison{}
 	var all []*comparison
 	for i, x := range items {
-		if err := pollInterrupt(stop, i); err != nil {
+		if err := sqlfn.PollInterrupt(stop, i); err != nil {
 			return nil, err
 		}
 		p := pair{i % len(left), x.Type()}
@@ -121,7 +122,7 @@ func (e *RowIn) Eval(env *Env) (datum.Datum, error) {
 	for first := 0; first < len(e.Items); first += len(left) {
 		equal, isNull, err := e.row(env, left, first)
 		if err == nil {
-			err = env.interruptedAt(first / len(left))
+			err = env.InterruptedAt(first / len(left))
 		}
 		if err != nil {
 			return datum.Datum{}, err
@@ -153,7 +154,9 @@ func (e *RowIn) row(env *Env, left []cachedOperand, first int) (equal, null bool
 func (e *RowIn) children() []Expr {
 	return append(append(make([]Expr, 0, len(e.Left)+len(e.Items)), e.Left...), e.Items...)
 }
+
 func (e *RowIn) extent() treeExtent { return e.ext }
+
 func (e *RowIn) withChildren(stop Interrupter, c []Expr) (Expr, error) {
 	n := len(e.Left)
 	return makeRowIn(stop, c[:n:n], c[n:], e.Not)

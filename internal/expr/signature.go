@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/ssmr/ssmr/internal/datum"
+	"github.com/ssmr/ssmr/internal/expr/aggfn"
 )
 
 // Signature describes how a function, operator or aggregate is called.
@@ -51,8 +52,8 @@ func Signatures() []Signature {
 			}
 		}
 	}
-	for i := range aggregateTable {
-		c := aggregateTable[i].candidate()
+	for i := range aggfn.Aggregates {
+		c := aggregateCandidate(&aggfn.Aggregates[i])
 		list = append(list, Signature{c.fn.ID, c.fn.Name, AggregateSignature, c.args, false, c.fn.Result, Immutable, false})
 	}
 	slices.SortFunc(list, func(a, b Signature) int {

@@ -1,10 +1,10 @@
 package expr
 
 import (
-	"cmp"
 	"github.com/ssmr/ssmr/internal/datum"
+	"github.com/ssmr/ssmr/internal/expr/arrayfn"
+	"github.com/ssmr/ssmr/internal/expr/sqlfn"
 	"github.com/ssmr/ssmr/internal/pgerror"
-	"github.com/ssmr/ssmr/internal/timeslice"
 )
 
 // Subscript is Array[i][j]..., which selects one element.
@@ -116,7 +116,7 @@ func arrayIndexes(list []Expr) ([]Expr, error) {
 }
 
 func makeSubscript(array Expr, indexes []Expr, t datum.Type) (Expr, error) {
-	if err := checkDims(len(indexes)); err != nil {
+	if err := sqlfn.CheckDims(len(indexes)); err != nil {
 		return nil, err
 	}
 	d, err := extentOver(append([]Expr{array}, indexes...)...)
@@ -127,7 +127,7 @@ func makeSubscript(array Expr, indexes []Expr, t datum.Type) (Expr, error) {
 }
 
 func makeSlice(array Expr, bounds []Expr) (Expr, error) {
-	if err := checkDims(len(bounds) / 2); err != nil {
+	if err := sqlfn.CheckDims(len(bounds) / 2); err != nil {
 		return nil, err
 	}
 	d, err := extentOver(append([]Expr{array}, bounds...)...)
@@ -135,13 +135,6 @@ func makeSlice(array Expr, bounds []Expr) (Expr, error) {
 		return nil, err
 	}
 	return &Slice{Array: array, Bounds: bounds, ext: d}, nil
-}
-
-func checkDims(n int) error {
-	if n > datum.MaxDims {
-		return pgerror.New(pgerror.ProgramLimitExceeded, "number of array dimensions (%d) exceeds the maximum allowed (%d)", n, datum.MaxDims)
-	}
-	return nil
 }
 
 // Type returns the element's type.
@@ -195,73 +188,27 @@ func (e *Slice) Eval(env *Env) (datum.Datum, error) {
 			return datum.Datum{}, err
 		}
 	}
-	if err := env.Spend(callWork + weight(&a)); err != nil {
+	if err := env.Spend(sqlfn.CallWork + sqlfn.Weight(&a)); err != nil {
 		return datum.Datum{}, err
 	}
 	elem, _ := e.Type().Elem()
-	v, err := slice(env, a, elem, bounds)
+	v, err := arrayfn.Slice(&env.Env, a, elem, bounds)
 	if err == nil && env.mayShare(&v) {
 		return env.detach(v, a)
 	}
 	return v, err
 }
 
-// slice returns the part of an array within bounds, which holds a lower and an upper bound for each leading
-// dimension. A NULL bound defaults to the array's own bound.
-func slice(env *Env, a datum.Datum, elem datum.Type, bounds []datum.Datum) (datum.Datum, error) {
-	v := a.Array()
-	empty := datum.NewArray(elem, nil)
-	if len(v.Dims) < len(bounds)/2 || len(v.Dims) == 0 {
-		return empty, nil
-	}
-	from := make([]int, len(v.Dims))
-	dims := make([]datum.Dim, len(v.Dims))
-	size := 1
-	for i, d := range v.Dims {
-		lower, upper := int64(d.Lower), int64(d.Lower)+int64(d.Len)-1
-		if 2*i < len(bounds) {
-			if b := bounds[2*i]; !b.IsNull() {
-				lower = max(lower, b.Int())
-			}
-			if b := bounds[2*i+1]; !b.IsNull() {
-				upper = min(upper, b.Int())
-			}
-		}
-		if lower > upper {
-			return empty, nil
-		}
-		from[i] = int(lower - int64(d.Lower))
-		dims[i] = datum.Dim{Len: int32(upper - lower + 1), Lower: 1}
-		size *= int(dims[i].Len)
-	}
-	elems, err := timeslice.Grow(env.Interrupt, []datum.Datum{}, size)
-	if err != nil {
-		return datum.Datum{}, err
-	}
-	var take func(dim, at int)
-	take = func(dim, at int) {
-		at = at*int(v.Dims[dim].Len) + from[dim]
-		n := int(dims[dim].Len)
-		if dim == len(dims)-1 {
-			elems = env.appendElements(elems, v.Elems[at:at+n])
-			return
-		}
-		for i := range n {
-			take(dim+1, at+i)
-		}
-	}
-	take(0, 0)
-	out := datum.NewArrayDims(elem, dims, elems)
-	return out, cmp.Or(out.CacheSize((*interruptMeter)(env)), env.Spend(1))
-}
-
 func (e *Subscript) children() []Expr { return append([]Expr{e.Array}, e.Indexes...) }
-func (e *Slice) children() []Expr     { return append([]Expr{e.Array}, e.Bounds...) }
+
+func (e *Slice) children() []Expr { return append([]Expr{e.Array}, e.Bounds...) }
 
 func (e *Subscript) extent() treeExtent { return e.ext }
-func (e *Slice) extent() treeExtent     { return e.ext }
+
+func (e *Slice) extent() treeExtent { return e.ext }
 
 func (e *Subscript) withChildren(_ Interrupter, c []Expr) (Expr, error) {
 	return makeSubscript(c[0], c[1:], e.Typ)
 }
+
 func (e *Slice) withChildren(_ Interrupter, c []Expr) (Expr, error) { return makeSlice(c[0], c[1:]) }

@@ -1,12 +1,5 @@
 package expr
 
-// functionTables returns the tables of functions, one for each topic.
-func functionTables() [][]functionDef {
-	return [][]functionDef{numberFunctions(), textFunctions(), dateFunctions(), jsonFunctions(), jsonLists(), arrayFunctions(), sessionFunctions(),
-		catalogFunctions(), enumFunctions(), recordFunctions(), networkFunctions(), bitFunctions(), timeTZFunctions(), extensionFunctions(), citextFunctions(), rowFunctions(),
-		bloomFunctions()}
-}
-
 // operatorTable corresponds to PostgreSQL's pg_operator. Each line has the operator, the left operand type (- for a
 // prefix operator), the right operand type and the OID of the implementing function.
 const operatorTable = `

@@ -1,14 +1,14 @@
 package expr
 
 import (
-	"fmt"
-	"math"
 	"math/rand/v2"
 	"slices"
 	"strings"
 	"testing"
 
 	"github.com/ssmr/ssmr/internal/datum"
+	"github.com/ssmr/ssmr/internal/expr/aggfn"
+	"github.com/ssmr/ssmr/internal/expr/sqlfn"
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
@@ -145,7 +145,7 @@ func callAtRandom(t *testing.T, rnd *rand.Rand, fn *Overload, pool map[uint32][]
 	if err != nil {
 		t.Fatal(fn.Name, err)
 	}
-	env := &Env{Format: &datum.Format{}, Session: &Session{}}
+	env := &Env{Env: sqlfn.Env{Format: &datum.Format{}, Session: &sqlfn.Session{}}}
 	v, err := call.Eval(env)
 	switch {
 	case err != nil:
@@ -192,26 +192,26 @@ func TestTablesAreWhole(t *testing.T) {
 	ids := map[uint32]string{}
 	for _, list := range functionTables() {
 		for _, f := range list {
-			key := f.name + "(" + f.args + ")"
-			if seen[key] || ids[f.id] != "" {
-				t.Errorf("%s (%d) twice", key, f.id)
+			key := f.Name + "(" + f.Args + ")"
+			if seen[key] || ids[f.ID] != "" {
+				t.Errorf("%s (%d) twice", key, f.ID)
 			}
-			seen[key], ids[f.id] = true, key
-			for _, a := range append(strings.Split(strings.ReplaceAll(f.args, "...", ""), ","), f.ret) {
+			seen[key], ids[f.ID] = true, key
+			for _, a := range append(strings.Split(strings.ReplaceAll(f.Args, "...", ""), ","), f.Result) {
 				if a != "" && tableType(a).OID == 0 {
 					t.Errorf("%s: type %s", key, a)
 				}
 			}
 		}
 	}
-	for i, a := range aggregateTable {
-		for _, b := range aggregateTable[:i] {
-			if a.id == b.id {
-				t.Errorf("aggregate %d twice", a.id)
+	for i, a := range aggfn.Aggregates {
+		for _, b := range aggfn.Aggregates[:i] {
+			if a.ID == b.ID {
+				t.Errorf("aggregate %d twice", a.ID)
 			}
 		}
-		if ids[a.id] != "" {
-			t.Errorf("aggregate %d is a function too", a.id)
+		if ids[a.ID] != "" {
+			t.Errorf("aggregate %d is a function too", a.ID)
 		}
 	}
 }
@@ -224,7 +224,7 @@ func TestEveryPathwayWorks(t *testing.T) {
 		types = append(types, typeOf(oid))
 	}
 	slices.SortFunc(types, func(a, b datum.Type) int { return int(a.OID) - int(b.OID) })
-	env := &Env{Format: &datum.Format{}}
+	env := &Env{Env: sqlfn.Env{Format: &datum.Format{}}}
 	for _, from := range types {
 		for _, to := range types {
 			for _, v := range pool[from.OID] {
@@ -236,41 +236,6 @@ func TestEveryPathwayWorks(t *testing.T) {
 					t.Errorf("%v to %v: %v", from, to, err)
 				}
 			}
-		}
-	}
-}
-
-func TestNumericNeighbours(t *testing.T) {
-	const seed = 9
-	rnd := rand.New(rand.NewPCG(seed, seed))
-	draw := func() datum.Datum {
-		s := fmt.Sprintf("%d.%0*d", rnd.IntN(1000)-500, 1+rnd.IntN(6), rnd.IntN(10))
-		v, err := datum.ParseText(s, datum.Numeric, nil)
-		if err != nil {
-			t.Fatal(err)
-		}
-		return v
-	}
-	for range 5000 {
-		a, b := draw(), draw()
-		if signOf(b.Numeric()) == 0 {
-			continue
-		}
-		sum, _ := numericAdd(a, b)
-		back, _ := numericSub(sum, b)
-		if datum.Compare(back, a) != 0 {
-			t.Fatalf("seed %d: (a+b)-b: %v %v", seed, a, b)
-		}
-		q, _ := numericDivTrunc(a, b)
-		r, _ := numericMod(a, b)
-		p, _ := numericMul(q, b)
-		whole, _ := numericAdd(p, r)
-		if datum.Compare(whole, a) != 0 {
-			t.Fatalf("seed %d: div*b+mod: %v %v", seed, a, b)
-		}
-		d, _ := numericDiv(a, b)
-		if f := numericFloat(a.Numeric()) / numericFloat(b.Numeric()); math.Abs(f-numericFloat(d.Numeric())) > 1e-9*math.Abs(f)+1e-12 {
-			t.Fatalf("seed %d: division", seed)
 		}
 	}
 }

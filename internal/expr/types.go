@@ -1,8 +1,6 @@
 package expr
 
-import (
-	"github.com/ssmr/ssmr/internal/datum"
-)
+import "github.com/ssmr/ssmr/internal/datum"
 
 // The PostgreSQL OIDs of the polymorphic pseudo-types used in function declarations.
 const (

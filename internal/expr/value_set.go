@@ -8,6 +8,7 @@ import (
 	"weak"
 
 	"github.com/ssmr/ssmr/internal/datum"
+	"github.com/ssmr/ssmr/internal/expr/sqlfn"
 	"github.com/ssmr/ssmr/internal/timeslice"
 )
 
@@ -25,7 +26,7 @@ func newValueSet(env *Env, n int, value func(i int) datum.Datum) (*valueSet, err
 	}
 	s := &valueSet{values: values}
 	for i := range n {
-		if err := env.interruptedAt(i); err != nil {
+		if err := env.InterruptedAt(i); err != nil {
 			return nil, err
 		}
 		if v := value(i); v.IsNull() {
@@ -34,7 +35,7 @@ func newValueSet(env *Env, n int, value func(i int) datum.Datum) (*valueSet, err
 			s.values = append(s.values, v)
 		}
 	}
-	s.values, err = Sort(env, s.values, datum.Compare)
+	s.values, err = sqlfn.Sort(&env.Env, s.values, datum.Compare)
 	return s, err
 }
 
@@ -65,7 +66,7 @@ func newConstSet(stop Interrupter, left datum.Type, list []Expr) *constSet {
 	}
 	kind := left.Kind()
 	for i, e := range list {
-		if c, ok := e.(*Const); !ok || !c.Value.IsNull() && c.Value.Kind() != kind || pollInterrupt(stop, i) != nil {
+		if c, ok := e.(*Const); !ok || !c.Value.IsNull() && c.Value.Kind() != kind || sqlfn.PollInterrupt(stop, i) != nil {
 			return nil
 		}
 	}
@@ -105,7 +106,7 @@ const maxCachedSets = 4
 // is seen. setOf returns nil if a set does not pay off. It also returns nil if LimitWork is in effect, because the
 // work charged would then depend on earlier evaluations.
 func (e *Env) setOf(a *datum.Datum) (*valueSet, error) {
-	if len(a.Array().Elems) < setThreshold || e.limited {
+	if len(a.Array().Elems) < setThreshold || e.WorkIsLimited() {
 		return nil, nil
 	}
 	at := uintptr(unsafe.Pointer(a.Array()))
@@ -129,7 +130,7 @@ func (e *Env) setOf(a *datum.Datum) (*valueSet, error) {
 }
 
 func (e *Env) makeSet(s *arraySet, array *datum.Datum) (*valueSet, error) {
-	if err := array.CacheSize((*interruptMeter)(e)); err != nil {
+	if err := e.CacheSize(array); err != nil {
 		return nil, err
 	}
 	if e.Cache != nil {

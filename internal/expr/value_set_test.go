@@ -8,6 +8,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/datum"
 	. "github.com/ssmr/ssmr/internal/expr"
+	"github.com/ssmr/ssmr/internal/expr/sqlfn"
 )
 
 // IN finds exactly the values in a long list, even if an earlier evaluation was interrupted while it sorted the
@@ -26,7 +27,7 @@ func TestLongList(t *testing.T) {
 		}
 		ended, cancel := context.WithCancel(context.Background())
 		cancel()
-		if _, err := e.Eval(&Env{Row: []datum.Datum{datum.NewInt(1)}, Interrupt: ended}); !errors.Is(err, context.Canceled) {
+		if _, err := e.Eval(&Env{Row: []datum.Datum{datum.NewInt(1)}, Env: sqlfn.Env{Interrupt: ended}}); !errors.Is(err, context.Canceled) {
 			t.Errorf("%d values: an interrupted evaluation gives %v", n, err)
 		}
 		for range 2000 {

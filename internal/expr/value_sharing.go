@@ -17,12 +17,12 @@ func (e *Env) mayShare(v *datum.Datum) bool {
 
 // detach copies v if it is much smaller than one of the values that it was computed from.
 func (e *Env) detach(v datum.Datum, from ...datum.Datum) (datum.Datum, error) {
-	if err := v.CacheSize((*interruptMeter)(e)); err != nil {
+	if err := e.CacheSize(&v); err != nil {
 		return datum.Null, err
 	}
 	size := v.MemoryBytes()
 	for i := range from {
-		if err := from[i].CacheSize((*interruptMeter)(e)); err != nil {
+		if err := e.CacheSize(&from[i]); err != nil {
 			return datum.Null, err
 		}
 		if from[i].MemoryBytes() > size+maxShared {
@@ -30,12 +30,4 @@ func (e *Env) detach(v datum.Datum, from ...datum.Datum) (datum.Datum, error) {
 		}
 	}
 	return v, nil
-}
-
-// Clone is like datum.Datum.Clone, but reserves the memory first. It charges no work, but it can be interrupted.
-func (e *Env) Clone(v datum.Datum) (datum.Datum, error) {
-	if err := e.reserve(v.MemoryBytes()); err != nil {
-		return datum.Null, err
-	}
-	return v.Clone((*interruptMeter)(e))
 }

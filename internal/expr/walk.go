@@ -5,6 +5,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/internal/timeslice"
 )
 
 // Walk visits an expression and its descendants, parents first. If visit returns false, Walk skips the children of
@@ -220,15 +221,15 @@ func constEnv() *Env {
 // Fold is like the function Fold, but uses f's shared budget.
 func (f *ConstantFolder) Fold(e Expr) (Expr, error) {
 	env := &f.env
-	if !env.limited {
+	if !env.WorkIsLimited() {
 		env.LimitWork(foldWork)
 	}
 	env.Interrupt = f.Interrupt
-	if err := env.interrupted(); err != nil { // also poll if there are many expressions with nothing to fold
+	if err := env.Interrupted(); err != nil { // also poll if there are many expressions with nothing to fold
 		return nil, err
 	}
 	return rewrite(f.Interrupt, e, hasFoldable, func(e Expr) (Expr, error) {
-		if err := env.interrupted(); err != nil {
+		if err := env.Interrupted(); err != nil {
 			return nil, err
 		}
 		if nodeVolatility(e) != Immutable || e.Type() == datum.Unknown {
@@ -244,7 +245,7 @@ func (f *ConstantFolder) Fold(e Expr) (Expr, error) {
 			v, err = env.Clone(v)
 		}
 		if err != nil {
-			return e, env.interrupted()
+			return e, env.Interrupted()
 		}
 		f.AllocatedBytes += v.MemoryBytes()
 		return &Const{Value: v, Typ: e.Type()}, nil
@@ -323,4 +324,17 @@ func ParameterizeSession(stop Interrupter, e Expr, param func(part Expr) (Expr, 
 		return e, nil
 	}
 	return e.withChildren(stop, fresh)
+}
+
+// Interrupter cancels long-running work by returning an error from Err, as a context.Context does. A nil
+// Interrupter never cancels.
+type Interrupter = timeslice.Stopper
+
+// pollBeforeChild polls stop before a traversal visits child number i of a node. It polls before every large child,
+// and once for every 256 small children.
+func pollBeforeChild(stop Interrupter, i int, child Expr) error {
+	if _, constant := child.(*Const); stop == nil || i%256 != 255 && (constant || Size(child) < manyNodes) {
+		return nil
+	}
+	return stop.Err()
 }

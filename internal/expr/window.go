@@ -2,6 +2,7 @@ package expr
 
 import (
 	"github.com/ssmr/ssmr/internal/datum"
+	"github.com/ssmr/ssmr/internal/expr/aggfn"
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
@@ -57,8 +58,8 @@ func NewWindowCall(name string, args []Expr) (*WindowCall, error) {
 		if w.name != name {
 			continue
 		}
-		row := aggregateDef{id: w.id, name: w.name, args: w.args, ret: w.ret}
-		if c := row.candidate(); len(c.args) == len(args) {
+		row := aggfn.Def{ID: w.id, Name: w.name, Args: w.args, Result: w.ret}
+		if c := aggregateCandidate(&row); len(c.args) == len(args) {
 			list = append(list, c)
 		}
 	}

@@ -7,26 +7,28 @@ import (
 	"testing"
 
 	"github.com/ssmr/ssmr/internal/datum"
+	"github.com/ssmr/ssmr/internal/expr/sqlfn"
+	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-// Spend checks Interrupt after every workPerCheck units, regardless of the size of each charge. After an interrupt,
+// Spend checks Interrupt after every WorkPerCheck units, regardless of the size of each charge. After an interrupt,
 // all later calls of Spend fail.
 func TestSpendLooksAtInterrupt(t *testing.T) {
 	ctx, cancel := context.WithCancel(context.Background())
-	env := &Env{Interrupt: ctx}
+	env := &Env{Env: sqlfn.Env{Interrupt: ctx}}
 	for range 10 {
-		if err := env.Spend(workPerCheck / 3); err != nil {
+		if err := env.Spend(sqlfn.WorkPerCheck / 3); err != nil {
 			t.Fatal(err)
 		}
 	}
 	cancel()
 	spent := int64(0)
-	for ; spent <= 2*workPerCheck; spent += workPerCheck / 8 {
-		if err := env.Spend(workPerCheck / 8); err != nil {
+	for ; spent <= 2*sqlfn.WorkPerCheck; spent += sqlfn.WorkPerCheck / 8 {
+		if err := env.Spend(sqlfn.WorkPerCheck / 8); err != nil {
 			break
 		}
 	}
-	if spent > workPerCheck {
+	if spent > sqlfn.WorkPerCheck {
 		t.Errorf("%d units were spent after the cancel", spent)
 	}
 	for range 3 {
@@ -39,9 +41,9 @@ func TestSpendLooksAtInterrupt(t *testing.T) {
 // LimitWork allows exactly the given number of units, regardless of the size of each charge, because all replicas
 // must reach the limit at the same point.
 func TestLimitWorkIsExact(t *testing.T) {
-	for _, piece := range []int64{1, 7, workPerCheck - 1, workPerCheck, 3 * workPerCheck} {
+	for _, piece := range []int64{1, 7, sqlfn.WorkPerCheck - 1, sqlfn.WorkPerCheck, 3 * sqlfn.WorkPerCheck} {
 		env := &Env{}
-		const limit = 10*workPerCheck + 5
+		const limit = 10*sqlfn.WorkPerCheck + 5
 		env.LimitWork(limit)
 		spent := int64(0)
 		for ; spent+piece <= limit; spent += piece {
@@ -61,7 +63,7 @@ func TestLimitWorkIsExact(t *testing.T) {
 
 // These functions check Interrupt while they process a long argument, not only before and after.
 func TestLongArgumentsAreReadInPieces(t *testing.T) {
-	const n = 64 * pieceBytes
+	const n = 64 * sqlfn.PieceBytes
 	text, bits := datum.NewText(strings.Repeat("a", n)), datum.NewByteString(strings.Repeat("1", n))
 	folded := datum.NewCIText(strings.Repeat("É", n))
 	for _, c := range []struct {
@@ -83,7 +85,7 @@ func TestLongArgumentsAreReadInPieces(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if _, err := call.Eval(&Env{Params: c.args, Interrupt: &stopper{looks: 8}}); !errors.Is(err, errStopped) {
+		if _, err := call.Eval(&Env{Params: c.args, Env: sqlfn.Env{Interrupt: &stopper{looks: 8}}}); !errors.Is(err, errStopped) {
 			t.Errorf("%s was not ended: %v", c.name, err)
 		}
 	}
@@ -98,10 +100,18 @@ func TestLongNumbersAreComputedAside(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if got, err := call.Eval(&Env{Params: []datum.Datum{square}, Interrupt: t.Context()}); err != nil || !datum.Equal(got, root) {
+	if got, err := call.Eval(&Env{Params: []datum.Datum{square}, Env: sqlfn.Env{Interrupt: t.Context()}}); err != nil || !datum.Equal(got, root) {
 		t.Errorf("another root: %v", err)
 	}
-	if _, err := call.Eval(&Env{Params: []datum.Datum{square}, Interrupt: &stopper{looks: 1}}); !errors.Is(err, errStopped) {
+	if _, err := call.Eval(&Env{Params: []datum.Datum{square}, Env: sqlfn.Env{Interrupt: &stopper{looks: 1}}}); !errors.Is(err, errStopped) {
 		t.Errorf("was not ended: %v", err)
+	}
+}
+
+func wantState(t *testing.T, what string, err error, state string) {
+	t.Helper()
+	var e *pgerror.Error
+	if !errors.As(err, &e) || string(e.Code) != state {
+		t.Errorf("%s: %v, want SQLSTATE %s", what, err, state)
 	}
 }

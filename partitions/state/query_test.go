@@ -13,6 +13,7 @@ import (
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/expr"
+	"github.com/ssmr/ssmr/internal/expr/aggfn"
 	"github.com/ssmr/ssmr/internal/object"
 )
 
@@ -114,12 +115,12 @@ func TestGroupsWithinAnyMemory(t *testing.T) {
 	for _, bytes := range []int{1, 3000, 1 << 20} {
 		f.m.Config.WorkMemBytes = bytes
 		chunk := f.read(&command.Read{Table: staticTable, Spans: wholeTable(staticTable), PushdownExpr: command.EncodePushdownExpr(p), ChunkBytes: 50})
-		merged := make(map[int64][]expr.Accumulator)
+		merged := make(map[int64][]aggfn.Accumulator)
 		for _, row := range chunk.Rows {
 			v := must(datum.DecodeTuple(row, nil))
 			states := merged[v[0].Int()]
 			if states == nil {
-				states = []expr.Accumulator{count.New(&expr.Env{}), sum.New(&expr.Env{})}
+				states = []aggfn.Accumulator{count.New(&expr.Env{}), sum.New(&expr.Env{})}
 				merged[v[0].Int()] = states
 			}
 			at := 1

@@ -7,6 +7,7 @@ import (
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/expr"
+	"github.com/ssmr/ssmr/internal/expr/sqlfn"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/internal/timeslice"
@@ -31,7 +32,7 @@ type Config struct {
 	Format *datum.Format
 	// Session evaluates session-dependent defaults, such as now(), for the existing rows when a column is added. If
 	// it is nil, adding such a column fails with SQLSTATE 0A000.
-	Session *expr.Session
+	Session *sqlfn.Session
 	// Notice sends a notice to the client during planning. Notices are not repeated when a cached plan is reused.
 	// If Notice is nil, they are discarded.
 	Notice func(plan.Notice)
@@ -191,7 +192,7 @@ func New(ctx context.Context, c Config) *Binder {
 // memory limit.
 func (b *Binder) Env() *expr.Env {
 	c := &b.Config
-	return &expr.Env{Format: c.Format, Session: c.Session, Interrupt: b.Context, Reserve: c.Reserve, TimeSlices: c.TimeSlices}
+	return &expr.Env{Env: sqlfn.Env{Format: c.Format, Session: c.Session, Interrupt: b.Context, Reserve: c.Reserve, TimeSlices: c.TimeSlices}}
 }
 
 // Statement binds a statement other than DDL. The caller must pass the result to Finish.

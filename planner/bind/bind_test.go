@@ -12,6 +12,7 @@ import (
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/expr"
+	"github.com/ssmr/ssmr/internal/expr/sqlfn"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/planner/bind"
@@ -97,7 +98,7 @@ func newTestCatalog() *testCatalog {
 
 func (c *testCatalog) config(params []datum.Type) bind.Config {
 	return bind.Config{Catalog: c.snapshot, PlacementPolicies: testPolicies{c.snapshot}, Params: params, Database: "app", Parse: dialect.Parse,
-		Session: &expr.Session{TransactionTime: 86400_000_000}}
+		Session: &sqlfn.Session{TransactionTime: 86400_000_000}}
 }
 
 func (c *testCatalog) bind(sql string, params []datum.Type) (*plan.Plan, error) {

@@ -10,7 +10,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/datum"
-	"github.com/ssmr/ssmr/internal/expr"
+	"github.com/ssmr/ssmr/internal/expr/sqlfn"
 	"github.com/ssmr/ssmr/internal/memory"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/spill"
@@ -152,7 +152,7 @@ type Settings struct {
 	// TableRows returns the estimated row count of a table, if it is known. It may be nil.
 	TableRows func(context.Context, *catalog.Table) (int64, bool)
 	// Session provides the values of session functions in expressions.
-	Session *expr.Session
+	Session *sqlfn.Session
 	// MaxStaleness, if positive, lets replicas serve reads from a state that is at most this old.
 	MaxStaleness time.Duration
 	// WorkMem limits the bytes that each sort, join, DISTINCT or aggregation may use. 0 means 64 MiB.

@@ -13,7 +13,7 @@ import (
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/datum"
-	"github.com/ssmr/ssmr/internal/expr"
+	"github.com/ssmr/ssmr/internal/expr/sqlfn"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/planner/bind"
@@ -42,7 +42,7 @@ func newFixture(t *testing.T, edit ...func(*execute.Config, *execute.Dependencie
 	if err != nil {
 		t.Fatal(err)
 	}
-	f := &fixture{t: t, w: w, x: x, s: execute.Settings{Session: &expr.Session{}}}
+	f := &fixture{t: t, w: w, x: x, s: execute.Settings{Session: &sqlfn.Session{}}}
 	f.run("CREATE TABLE t (id int PRIMARY KEY, a int)")
 	f.run("CREATE TABLE d (id int PRIMARY KEY, a int) WITH (placement = 'chosen')")
 	f.run("INSERT INTO t SELECT g, g % 10 FROM generate_series(1, 200) AS g")

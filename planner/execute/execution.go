@@ -12,6 +12,7 @@ import (
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/expr"
+	"github.com/ssmr/ssmr/internal/expr/sqlfn"
 	"github.com/ssmr/ssmr/internal/memory"
 	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/planner/execute/operator"
@@ -143,7 +144,7 @@ func (e *Execution) writesInSteps() bool {
 // prepare initializes the expression environment and the operator runtime.
 func (e *Execution) prepare() {
 	e.env.Format, e.env.Session = e.settings.Format, e.settings.Session
-	e.env.Rand = expr.RandFrom(e.x.cfg.Rand)
+	e.env.Rand = sqlfn.RandFrom(e.x.cfg.Rand)
 	e.run = operator.Runtime{Env: &e.env, Sources: e, Plan: e.plan, Held: &e.held, Values: e.settings.Values, WorkMem: e.settings.workMem(), Disk: e.settings.Disk}
 	if len(e.plan.Subqueries) > 0 {
 		e.env.Subquery = e.run.Subquery

@@ -13,7 +13,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/datum"
-	"github.com/ssmr/ssmr/internal/expr"
+	"github.com/ssmr/ssmr/internal/expr/sqlfn"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/planner/execute"
 	"github.com/ssmr/ssmr/planner/execute/executetest"
@@ -38,7 +38,7 @@ func newCountry(t *testing.T, cfg execute.Config, edit ...func(*executetest.Fake
 		t.Fatal(err)
 	}
 	t.Cleanup(x.Close)
-	c := &country{bank: &bank{&fixture{t: t, w: w, x: x, s: execute.Settings{Session: &expr.Session{User: "ann"}}}}}
+	c := &country{bank: &bank{&fixture{t: t, w: w, x: x, s: execute.Settings{Session: &sqlfn.Session{User: "ann"}}}}}
 	choose := func(r execute.PlacementRequest) []object.PartitionID {
 		out := make([]object.PartitionID, len(r.Rows))
 		for i, row := range r.Rows {

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/ssmr/ssmr/internal/datum"
-	"github.com/ssmr/ssmr/internal/expr"
+	"github.com/ssmr/ssmr/internal/expr/sqlfn"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/planner/execute"
@@ -36,7 +36,7 @@ func newBank(t *testing.T, placement string) *bank {
 	if err != nil {
 		t.Fatal(err)
 	}
-	b := &bank{&fixture{t: t, w: w, x: x, s: execute.Settings{Session: &expr.Session{}}}}
+	b := &bank{&fixture{t: t, w: w, x: x, s: execute.Settings{Session: &sqlfn.Session{}}}}
 	b.w.Choose = func(r execute.PlacementRequest) ([]object.PartitionID, error) {
 		out := make([]object.PartitionID, len(r.Rows))
 		for i, row := range r.Rows {

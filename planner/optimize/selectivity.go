@@ -3,6 +3,7 @@ package optimize
 import (
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/expr"
+	"github.com/ssmr/ssmr/internal/expr/sqlfn"
 	"github.com/ssmr/ssmr/planner/logical"
 	"github.com/ssmr/ssmr/planner/plan"
 	"github.com/ssmr/ssmr/planner/statistics"
@@ -15,7 +16,7 @@ const maxSampleWork = 1 << 20
 // value frequencies. The other conditions are evaluated together on the sample rows, which accounts for correlation
 // between columns.
 func (p *Planner) sampleSelectivity(t *logical.Table, s *statistics.Table, conds []condition) float64 {
-	env := &expr.Env{Interrupt: p.Folder.Interrupt}
+	env := &expr.Env{Env: sqlfn.Env{Interrupt: p.Folder.Interrupt}}
 	env.LimitWork(maxSampleWork)
 	share := 1.0
 	var tried []expr.Expr

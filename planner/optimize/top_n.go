@@ -8,6 +8,7 @@ import (
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/expr"
+	"github.com/ssmr/ssmr/internal/expr/sqlfn"
 	"github.com/ssmr/ssmr/planner/logical"
 	"github.com/ssmr/ssmr/planner/plan"
 	"github.com/ssmr/ssmr/planner/statistics"
@@ -191,7 +192,7 @@ func (p *Planner) limitRows(l *plan.Limit) float64 {
 		if err != nil || !known {
 			return defaultLimitRows
 		}
-		env := &expr.Env{Interrupt: p.Folder.Interrupt}
+		env := &expr.Env{Env: sqlfn.Env{Interrupt: p.Folder.Interrupt}}
 		env.LimitWork(maxSampleWork)
 		v, err := x.Eval(env)
 		if err != nil || v.IsNull() {

@@ -8,6 +8,7 @@ import (
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/expr"
+	"github.com/ssmr/ssmr/internal/expr/sqlfn"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/internal/timeslice"
@@ -435,7 +436,7 @@ func (r *keyResolver) each(v *KeyValues, t datum.Type, f func(key []byte, ok boo
 
 // objects sorts the collected ids and ranges, removes duplicates and merges overlaps.
 func (r *keyResolver) objects() (o ResolvedKeys, err error) {
-	if r.ids, err = expr.Sort(r.env, r.ids, cmp.Compare[object.ID]); err != nil {
+	if r.ids, err = sqlfn.Sort(&r.env.Env, r.ids, cmp.Compare[object.ID]); err != nil {
 		return o, err
 	}
 	r.ids = slices.Compact(r.ids)
@@ -443,7 +444,7 @@ func (r *keyResolver) objects() (o ResolvedKeys, err error) {
 		return ResolvedKeys{IDs: r.ids}, nil
 	}
 	r.spans = ResolvedKeys{IDs: r.ids, Spans: r.spans}.asSpans()
-	if r.spans, err = expr.Sort(r.env, r.spans, func(a, b command.Span) int { return cmp.Compare(a.Start, b.Start) }); err != nil {
+	if r.spans, err = sqlfn.Sort(&r.env.Env, r.spans, func(a, b command.Span) int { return cmp.Compare(a.Start, b.Start) }); err != nil {
 		return o, err
 	}
 	merged := r.spans[:1]

@@ -10,6 +10,7 @@ import (
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/expr"
+	"github.com/ssmr/ssmr/internal/expr/sqlfn"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
@@ -249,7 +250,7 @@ func TestResolveHeedsCancel(t *testing.T) {
 		"keys that no object has": {Prefix: []KeyValues{{Exprs: out, Type: datum.Int8}}},
 		"pairs of values":         {Prefix: []KeyValues{{Exprs: in, Type: datum.Int4}, {Exprs: texts, Type: datum.Text}}},
 	} {
-		r := keyResolver{table: keyTable(), env: &expr.Env{Interrupt: &interrupted{Context: t.Context(), n: 100}}}
+		r := keyResolver{table: keyTable(), env: &expr.Env{Env: sqlfn.Env{Interrupt: &interrupted{Context: t.Context(), n: 100}}}}
 		if _, err := r.prefixes(&a); !errors.Is(err, context.Canceled) {
 			t.Errorf("%s: %v", what, err)
 		}

@@ -5,6 +5,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/expr"
+	"github.com/ssmr/ssmr/internal/expr/timefn"
 	"github.com/ssmr/ssmr/internal/object"
 )
 
@@ -113,7 +114,7 @@ func (b *Bound) boundary(env *expr.Env, t datum.Type, lower bool) (keyBoundary, 
 	}
 	if MixedTimeTypes(t, b.Type) {
 		var ok bool
-		if d, ok = expr.TimeBound(env, d, t, lower); !ok {
+		if d, ok = timefn.TimeBound(&env.Env, d, t, lower); !ok {
 			return keyBoundary{end: !lower}, nil
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/expr"
+	"github.com/ssmr/ssmr/internal/expr/textfn"
 )
 
 func plural(n int, what string) string {
@@ -36,7 +37,7 @@ func formatExpr(x expr.Expr) string {
 	case datum.KindBool:
 		return strconv.FormatBool(c.Value.Bool())
 	}
-	return expr.QuoteLiteral(text)
+	return textfn.QuoteLiteral(text)
 }
 
 // maxListed limits how many expressions of a list are shown.

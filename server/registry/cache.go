@@ -6,7 +6,7 @@ import (
 	"sync"
 
 	"github.com/ssmr/ssmr/internal/datum"
-	"github.com/ssmr/ssmr/internal/expr"
+	"github.com/ssmr/ssmr/internal/expr/sqlfn"
 	"github.com/ssmr/ssmr/planner/execute"
 	"github.com/ssmr/ssmr/plugins/host"
 	"github.com/ssmr/ssmr/plugins/placement"
@@ -99,7 +99,7 @@ func buildCacheKeys(r *execute.PlacementRequest, columns []int) *cacheKeys {
 				k.text = binary.AppendUvarint(k.text, 0)
 				continue
 			}
-			if typ := r.Table.Columns[c].Type; expr.TextSize(row[c], typ) > 8*maxCacheKeyBytes {
+			if typ := r.Table.Columns[c].Type; sqlfn.TextSize(row[c], typ) > 8*maxCacheKeyBytes {
 				text = append(text[:0], make([]byte, maxCacheKeyBytes)...) // makes the key too long to be cached
 			} else {
 				text = datum.AppendText(text[:0], row[c], typ, format)

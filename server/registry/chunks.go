@@ -3,7 +3,7 @@ package registry
 import (
 	"context"
 
-	"github.com/ssmr/ssmr/internal/expr"
+	"github.com/ssmr/ssmr/internal/expr/sqlfn"
 	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/internal/timeslice"
 	"github.com/ssmr/ssmr/planner/execute"
@@ -31,7 +31,7 @@ const (
 func estimateTextBytes(r *execute.PlacementRequest, i int, columns []int) (bytes int) {
 	add := func(c int) {
 		if row := r.Rows[i]; c < len(row) && !row[c].IsNull() {
-			bytes += expr.TextSize(row[c], r.Table.Columns[c].Type)
+			bytes += sqlfn.TextSize(row[c], r.Table.Columns[c].Type)
 		}
 	}
 	if columns == nil {

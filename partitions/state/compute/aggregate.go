@@ -5,6 +5,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/expr"
+	"github.com/ssmr/ssmr/internal/expr/aggfn"
 )
 
 // hashAggregator holds the GROUP BY groups of a read, indexed by their encoded keys and listed in order of first
@@ -22,7 +23,7 @@ type hashAggregator struct {
 
 type aggregateGroup struct {
 	key    []datum.Datum
-	states []expr.Accumulator
+	states []aggfn.Accumulator
 	bytes  int // size of the aggregate states that may grow
 }
 
@@ -47,7 +48,7 @@ func (g *hashAggregator) clear() {
 
 // add creates a group and retains its key. encoded is the size of the encoded key.
 func (g *hashAggregator) add(key []datum.Datum, encoded int) *aggregateGroup {
-	n := &aggregateGroup{key: key, states: make([]expr.Accumulator, len(g.prog.Aggregates))}
+	n := &aggregateGroup{key: key, states: make([]aggfn.Accumulator, len(g.prog.Aggregates))}
 	for i, a := range g.prog.Aggregates {
 		n.states[i] = a.New(g.env)
 		g.bytes += n.states[i].Size()

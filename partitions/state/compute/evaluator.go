@@ -6,6 +6,7 @@ import (
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/expr"
+	"github.com/ssmr/ssmr/internal/expr/sqlfn"
 	"github.com/ssmr/ssmr/internal/memory"
 	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/internal/timeslice"
@@ -125,7 +126,7 @@ func (w *Evaluator) Start(c *ExprCache, ctx *command.EvalContext, width int) *pg
 	if err != nil {
 		return err
 	}
-	w.Env.Params, w.Env.Format, w.Env.Rand = ctx.Params, format, expr.NewRand(ctx.Seed)
+	w.Env.Params, w.Env.Format, w.Env.Rand = ctx.Params, format, sqlfn.NewRand(ctx.Seed)
 	w.ResetRow(width)
 	return nil
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/expr"
+	"github.com/ssmr/ssmr/internal/expr/sqlfn"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
@@ -27,7 +28,7 @@ func (w *FakeCluster) newEvaluator(p *partition, t *catalog.Table, program []byt
 		return nil, err
 	}
 	m := &evaluator{w: w, p: p, t: t, prog: prog}
-	m.env = expr.Env{Params: c.Params, Rand: expr.NewRand(c.Seed)}
+	m.env = expr.Env{Params: c.Params, Env: sqlfn.Env{Rand: sqlfn.NewRand(c.Seed)}}
 	m.env.Format, err = datum.ParseFormat(c.Format)
 	return m, err
 }

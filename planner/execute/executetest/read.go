@@ -8,7 +8,7 @@ import (
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/datum"
-	"github.com/ssmr/ssmr/internal/expr"
+	"github.com/ssmr/ssmr/internal/expr/aggfn"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
@@ -237,7 +237,7 @@ type aggregator struct {
 	m      *evaluator
 	byKey  map[string]int
 	keys   [][]datum.Datum
-	states [][]expr.Accumulator
+	states [][]aggfn.Accumulator
 	buf    []datum.Datum
 }
 
@@ -257,7 +257,7 @@ func (g *aggregator) add(row []datum.Datum) error {
 		at = len(g.keys)
 		g.byKey[name] = at
 		g.keys = append(g.keys, key)
-		accs := make([]expr.Accumulator, len(g.m.prog.Aggregates))
+		accs := make([]aggfn.Accumulator, len(g.m.prog.Aggregates))
 		for i, a := range g.m.prog.Aggregates {
 			accs[i] = a.New(&g.m.env)
 		}

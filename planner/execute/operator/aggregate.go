@@ -6,6 +6,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/expr"
+	"github.com/ssmr/ssmr/internal/expr/aggfn"
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
@@ -41,7 +42,7 @@ type aggregateGroup struct {
 	hash uint64
 	next int32 // next group in the hash chain, or -1
 	key  []datum.Datum
-	accs []expr.Accumulator
+	accs []aggfn.Accumulator
 	size int64 // accumulator bytes charged so far
 }
 
@@ -247,7 +248,7 @@ func (r *aggregateRows) group(ctx context.Context, hash uint64, key []datum.Datu
 	if len(r.groups) >= len(r.heads) {
 		r.grow()
 	}
-	r.groups = append(r.groups, aggregateGroup{hash: hash, key: r.keyArena.clone(key), size: accumulatorBytes * int64(len(r.plan.Aggregates)), accs: make([]expr.Accumulator, len(r.plan.Aggregates))})
+	r.groups = append(r.groups, aggregateGroup{hash: hash, key: r.keyArena.clone(key), size: accumulatorBytes * int64(len(r.plan.Aggregates)), accs: make([]aggfn.Accumulator, len(r.plan.Aggregates))})
 	g := &r.groups[len(r.groups)-1]
 	for i, a := range r.plan.Aggregates {
 		g.accs[i] = a.New(r.run.Env)

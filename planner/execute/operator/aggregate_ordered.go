@@ -6,6 +6,7 @@ import (
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/expr"
+	"github.com/ssmr/ssmr/internal/expr/aggfn"
 	"github.com/ssmr/ssmr/internal/spill"
 )
 
@@ -93,7 +94,7 @@ func (r *aggregateRows) mergeInputs(ctx context.Context) error {
 }
 
 // final returns an aggregate's result for the current group.
-func (r *aggregateRows) final(ctx context.Context, aggregate int, acc expr.Accumulator) (datum.Datum, error) {
+func (r *aggregateRows) final(ctx context.Context, aggregate int, acc aggfn.Accumulator) (datum.Datum, error) {
 	if r.inputs == nil || r.inputs[aggregate].merged == nil {
 		return acc.Final()
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/expr"
+	"github.com/ssmr/ssmr/internal/expr/sqlfn"
 	"github.com/ssmr/ssmr/internal/memory"
 	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/planner/plan"
@@ -49,7 +50,7 @@ func operate(op string, a, b expr.Expr) expr.Expr {
 }
 
 func newRuntime(p *plan.Plan) *Runtime {
-	env := &expr.Env{Interrupt: context.Background(), Params: make([]datum.Datum, len(p.Hidden))}
+	env := &expr.Env{Params: make([]datum.Datum, len(p.Hidden)), Env: sqlfn.Env{Interrupt: context.Background()}}
 	r := &Runtime{Env: env, Plan: p, WorkMem: 1 << 20}
 	env.Subquery = r.Subquery
 	return r

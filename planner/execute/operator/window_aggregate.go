@@ -5,6 +5,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/expr"
+	"github.com/ssmr/ssmr/internal/expr/aggfn"
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
@@ -32,8 +33,8 @@ type windowAggregate struct {
 // the partial state of each of its suffixes, so rows can leave the span. New rows are added to the back part. When
 // the front part is empty, it is rebuilt from the current span.
 type slidingAggregate struct {
-	front                 [][]datum.Datum  // front[i] is the partial state of rows [middle-1-i, middle)
-	back                  expr.Accumulator // accumulates rows [middle, upto)
+	front                 [][]datum.Datum   // front[i] is the partial state of rows [middle-1-i, middle)
+	back                  aggfn.Accumulator // accumulates rows [middle, upto)
 	middle, upto          int
 	frontBytes, backBytes int64
 }
@@ -71,7 +72,7 @@ func (w *windowAggregate) recompute(spans [3]rowSpan) (datum.Datum, error) {
 	return acc.Final()
 }
 
-func (w *windowAggregate) add(acc expr.Accumulator, from, to int) (err error) {
+func (w *windowAggregate) add(acc aggfn.Accumulator, from, to int) (err error) {
 	for made := w.run.valueBytes(); from < to && err == nil; from++ {
 		w.run.releaseValuesTo(made)
 		if err = w.run.Env.Spend(rowWork); err == nil {
@@ -134,7 +135,7 @@ func (w *windowAggregate) sliding(spans [3]rowSpan) (datum.Datum, error) {
 }
 
 // slide advances p to the non-empty span s and merges the span's state into an accumulator.
-func (w *windowAggregate) slide(p *slidingAggregate, s rowSpan, into expr.Accumulator) error {
+func (w *windowAggregate) slide(p *slidingAggregate, s rowSpan, into aggfn.Accumulator) error {
 	if s.from > 0 { // a span that starts at row 0 needs no front part
 		if s.from >= p.middle {
 			if err := w.flip(p, s); err != nil {

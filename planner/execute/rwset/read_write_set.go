@@ -10,7 +10,7 @@ import (
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/datum"
-	"github.com/ssmr/ssmr/internal/expr"
+	"github.com/ssmr/ssmr/internal/expr/sqlfn"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/timeslice"
 )
@@ -363,7 +363,7 @@ const maxInsertionSort = 16
 // sort orders the list by id. Each statement appends some unsorted objects to the sorted prefix.
 func (w *writtenTable) sort(ctx context.Context) error {
 	if len(w.list)-w.sorted > maxInsertionSort {
-		list, err := expr.Sort(&expr.Env{Interrupt: ctx}, slices.Clone(w.list), func(a, b *TrackedObject) int { return cmp.Compare(a.ID, b.ID) })
+		list, err := sqlfn.Sort(&sqlfn.Env{Interrupt: ctx}, slices.Clone(w.list), func(a, b *TrackedObject) int { return cmp.Compare(a.ID, b.ID) })
 		if err != nil {
 			return context.Cause(ctx)
 		}

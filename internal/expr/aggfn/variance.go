@@ -1,0 +1,112 @@
+package aggfn
+
+import (
+	"math/big"
+
+	"github.com/cockroachdb/apd/v3"
+
+	"github.com/ssmr/ssmr/internal/datum"
+	"github.com/ssmr/ssmr/internal/expr/mathfn"
+	"github.com/ssmr/ssmr/internal/expr/sqlfn"
+)
+
+// exactVarianceAgg computes the variance and standard deviation of integers and numerics from exact sums.
+type exactVarianceAgg struct {
+	env              *sqlfn.Env
+	n                int64
+	sum, squares     mathfn.ScaledInt
+	nonFinite        bool // true if an input was NaN or infinite
+	population, root bool
+}
+
+func startExactVariance(population, root bool) func(*sqlfn.Env, Call) Accumulator {
+	return func(env *sqlfn.Env, _ Call) Accumulator {
+		return &exactVarianceAgg{env: env, sum: mathfn.ScaledInt{new(big.Int), 0}, squares: mathfn.ScaledInt{new(big.Int), 0}, population: population, root: root}
+	}
+}
+
+func (s *exactVarianceAgg) Add(args []datum.Datum) error {
+	v := args[0]
+	if v.IsNull() {
+		return nil
+	}
+	s.n++
+	x := mathfn.ScaledInt{big.NewInt(v.Int()), 0}
+	if d := v.Numeric(); d != nil {
+		if mathfn.IsNonFinite(d) {
+			s.nonFinite = true
+			return nil
+		}
+		if err := s.env.Spend(sqlfn.Weight(&v)); err != nil {
+			return err
+		}
+		x = mathfn.ScaledOf(d)
+	}
+	s.sum = plus(s.sum, x)
+	s.squares = plus(s.squares, mathfn.ScaledInt{new(big.Int).Mul(x.Coef, x.Coef), 2 * x.Scale})
+	return nil
+}
+
+func plus(a, b mathfn.ScaledInt) mathfn.ScaledInt {
+	if a.Scale != b.Scale {
+		a, b = mathfn.Align(a, b)
+	}
+	return mathfn.ScaledInt{a.Coef.Add(a.Coef, b.Coef), a.Scale}
+}
+
+func (s *exactVarianceAgg) AppendPartial(dst []datum.Datum) []datum.Datum {
+	sum, _ := s.sum.Datum() // NULL if the sum is too large for a numeric
+	squares, _ := s.squares.Datum()
+	if s.nonFinite {
+		sum = mathfn.NumericNaN()
+	}
+	return append(dst, datum.NewInt(s.n), sum, squares)
+}
+
+func (s *exactVarianceAgg) Merge(p []datum.Datum) error {
+	if len(p) < 3 || p[0].Int() == 0 {
+		return nil
+	}
+	if p[1].Numeric() == nil || p[2].Numeric() == nil {
+		return mathfn.NumericOverflow()
+	}
+	s.n += p[0].Int()
+	if mathfn.IsNonFinite(p[1].Numeric()) {
+		s.nonFinite = true
+		return nil
+	}
+	s.sum = plus(s.sum, mathfn.ScaledOf(p[1].Numeric()))
+	s.squares = plus(s.squares, mathfn.ScaledOf(p[2].Numeric()))
+	return nil
+}
+
+// Final computes (n*squares - sum^2) / (n*n or n*(n-1)) with the same result scale as PostgreSQL.
+func (s *exactVarianceAgg) Final() (datum.Datum, error) {
+	if s.n == 0 || s.n == 1 && !s.population {
+		return datum.Datum{}, nil
+	}
+	if s.nonFinite {
+		return mathfn.NumericNaN(), nil
+	}
+	n := big.NewInt(s.n)
+	scale := 2 * s.sum.Scale
+	a := mathfn.ScaledInt{new(big.Int).Mul(s.squares.Round(scale).Coef, n), scale}
+	b := new(big.Int).Mul(s.sum.Coef, s.sum.Coef)
+	a.Coef.Sub(a.Coef, b)
+	if a.Coef.Sign() <= 0 {
+		return datum.NewNumeric(apd.New(0, 0)), nil
+	}
+	m := new(big.Int).Set(n)
+	if !s.population {
+		m.Sub(m, big.NewInt(1))
+	}
+	d := mathfn.ScaledInt{m.Mul(m, n), 0}
+	digits := mathfn.DivScale(a, d)
+	v := mathfn.Quotient(a, d, digits)
+	if s.root {
+		v = mathfn.SqrtTo(v, digits)
+	}
+	return v.Datum()
+}
+
+func (s *exactVarianceAgg) Size() int { return 128 + (s.sum.Coef.BitLen()+s.squares.Coef.BitLen())/8 }

@@ -1,0 +1,59 @@
+package expr
+
+import (
+	"github.com/ssmr/ssmr/internal/datum"
+	"github.com/ssmr/ssmr/internal/expr/arrayfn"
+	"github.com/ssmr/ssmr/internal/expr/sqlfn"
+	"github.com/ssmr/ssmr/internal/pgerror"
+)
+
+// NewElementAssignment builds the value that UPDATE ... SET column[index] = value stores: the array or jsonb whole
+// with one element replaced. value must already have the element type.
+func NewElementAssignment(whole, value Expr, indexes []Expr) (Expr, error) {
+	name, of := "array_assigned", datum.Int4
+	if whole.Type() == datum.JSONB {
+		name, of = "jsonb_assigned", datum.Text
+	}
+	list := make([]Expr, len(indexes))
+	for i, x := range indexes {
+		if of == datum.Int4 && !CanCoerce(x.Type(), of, Assignment) {
+			return nil, pgerror.New(pgerror.DatatypeMismatch, "array subscript must have type integer")
+		}
+		var err error
+		if list[i], err = NewCast(x, of); err != nil {
+			return nil, err
+		}
+	}
+	path, err := NewArray(nil, list...)
+	if err != nil {
+		return nil, err
+	}
+	return NewFunction(name, whole, value, path)
+}
+
+// NewSliceAssignment builds the value that UPDATE ... SET column[from:to] = array stores: whole with the elements
+// within the bounds replaced by those of part. bounds has the same layout as Slice.Bounds.
+func NewSliceAssignment(whole, part Expr, bounds []Expr) (Expr, error) {
+	if whole.Type() == datum.JSONB {
+		return NewSlice(whole) // returns the error that jsonb does not support slices
+	}
+	bounds, err := arrayIndexes(bounds)
+	if err != nil {
+		return nil, err
+	}
+	if err := sqlfn.CheckDims(len(bounds) / 2); err != nil {
+		return nil, err
+	}
+	for i, x := range bounds {
+		if x == nil {
+			bounds[i] = NewConst(datum.NewInt(arrayfn.NoBound), datum.Int8)
+		} else if bounds[i], err = Coerce(x, datum.Int8, Implicit); err != nil {
+			return nil, err
+		}
+	}
+	list, err := NewArray(nil, bounds...)
+	if err != nil {
+		return nil, err
+	}
+	return NewFunction("slice_assigned", whole, part, list)
+}

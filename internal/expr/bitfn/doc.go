@@ -1,0 +1,3 @@
+// Package bitfn implements the functions and operators of the types bit and bit varying. Functions returns their
+// definitions.
+package bitfn

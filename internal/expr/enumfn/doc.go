@@ -1,0 +1,2 @@
+// Package enumfn implements the functions and operators of enum types. Functions returns their definitions.
+package enumfn

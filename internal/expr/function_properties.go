@@ -1,0 +1,58 @@
+package expr
+
+import (
+	"slices"
+	"strings"
+)
+
+// ExtensionOf returns the name of the extension that a function belongs to, or "" if there is none.
+func ExtensionOf(function string) string {
+	switch function {
+	case "digest", "hmac", "crypt", "gen_salt", "gen_random_bytes", "gen_random_uuid":
+		return "pgcrypto"
+	case "show_trgm", "similarity", "similarity_op", "similarity_dist":
+		return "pg_trgm"
+	case "pg_stat_statements", "pg_stat_statements_reset":
+		return "pg_stat_statements"
+	}
+	if strings.HasPrefix(function, "uuid_generate_") || strings.HasPrefix(function, "uuid_ns_") || function == "uuid_nil" {
+		return "uuid-ossp"
+	}
+	return ""
+}
+
+// GeneratesUniqueValue reports whether every evaluation of x returns a globally unique value, which is the case for
+// a random UUID.
+func GeneratesUniqueValue(x Expr) bool {
+	c, ok := x.(*Call)
+	return ok && slices.Contains([]string{"gen_random_uuid", "uuid_generate_v4", "uuid_generate_v7"}, c.Fn.Name)
+}
+
+// Set-returning JSON functions are implemented as functions that return an array, whose elements become the rows.
+// The functions in this file are called only by the binder.
+
+// IsInternal reports whether name is an internal function that clients cannot call.
+func IsInternal(name string) bool {
+	switch name {
+	case "json_elements", "json_elements_text", "json_keys", "json_names", "json_values", "json_texts",
+		"json_objects", "jsonb_objects", "json_record", "json_field", "json_array_of_texts", "json_array_of_values",
+		"jsonb_elements", "jsonb_elements_text", "jsonb_keys", "jsonb_names", "jsonb_values", "jsonb_texts", "regexp_all", "array_assigned", "slice_assigned", "jsonb_assigned",
+		"row_key", "row_value", "row_values", "row_version", "cursor_key", "in_bloom":
+		return true
+	}
+	return false
+}
+
+// oncePerStatement reports whether a volatile session function may be evaluated just once per statement.
+func oncePerStatement(id uint32) bool {
+	switch id {
+	case 2649, 274, 1575, 90011, 2559: // clock_timestamp, timeofday, currval, lastval
+		return true
+	}
+	return false
+}
+
+// TakesSequence reports whether the first argument of a function names a sequence.
+func TakesSequence(function string) bool {
+	return function == "nextval" || function == "currval" || function == "setval"
+}
