@@ -38,6 +38,7 @@ func (l *scriptedLeader) Now() time.Time {
 
 // A write whose evaluation is stale is retried until both the retry count and the time limit are used up.
 func TestReevaluationIsBounded(t *testing.T) {
+	t.Parallel()
 	stale := &command.Result{Rejection: &command.Rejection{Reason: command.EvaluationStale}}
 	done := &command.Result{Affected: 1}
 	batch := &command.Result{Affected: 1, Rest: scanRead().Spans}

@@ -2,6 +2,7 @@ package partitions
 
 import (
 	"context"
+	"flag"
 	"net"
 	"testing"
 	"time"
@@ -15,6 +16,13 @@ import (
 	"github.com/ssmr/ssmr/internal/replication"
 	"github.com/ssmr/ssmr/internal/storage"
 )
+
+// TestMain raises the default of -parallel, because the parallel tests mostly wait for elections and timeouts. Tests
+// that keep a processor busy must not call t.Parallel.
+func TestMain(m *testing.M) {
+	_ = flag.Set("test.parallel", "4")
+	m.Run()
+}
 
 const (
 	testPartition object.PartitionID = 1
@@ -120,7 +128,8 @@ func (n *node) machine(id object.StateMachineID) (replication.StateMachine, erro
 
 func startNode(t testing.TB, id object.NodeID, l net.Listener, peers map[object.NodeID]string, ids []object.NodeID, groups layout, config func(*Config)) *node {
 	t.Helper()
-	transport, err := cluster.Listen(l, cluster.Config{Node: id, Cluster: "test", Peers: peers})
+	// Each test has its own cluster name, because a parallel test may get the port of a node that has stopped.
+	transport, err := cluster.Listen(l, cluster.Config{Node: id, Cluster: t.Name(), Peers: peers})
 	if err != nil {
 		t.Fatal(err)
 	}

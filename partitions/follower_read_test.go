@@ -40,6 +40,7 @@ func serves(t *testing.T, n *node, q *command.Read) *command.ReadChunk {
 
 // A cursor lives on the node that served the read, and a client on any node can continue it.
 func TestCursorsOfFollowers(t *testing.T) {
+	t.Parallel()
 	nodes := newCluster(t, 3, nil)
 	mustWrite(t, nodes[0].client, createOf(10, rangeOf(200)...))
 	f := followerOf(t, nodes)
@@ -64,6 +65,7 @@ func TestCursorsOfFollowers(t *testing.T) {
 // A read on a follower waits there for an object that is in transit. If the object lives elsewhere, the follower
 // rejects the read as the leader would.
 func TestFollowersParkAndRefuse(t *testing.T) {
+	t.Parallel()
 	nodes := newCluster(t, 3, func(c *Config) { c.ParkedTime = 20 * time.Second })
 	mustWrite(t, nodes[0].client, createOf(10, 1))
 	f := followerOf(t, nodes)
@@ -124,6 +126,7 @@ func (l lateGroup) ReadOnFollower(ctx context.Context, pin func() error) error {
 // A follower must not return writes that it applied after the leader confirmed the read, because the leader may not
 // have published them yet. A leader may return such later writes.
 func TestFollowersShowNothingLater(t *testing.T) {
+	t.Parallel()
 	nodes := newCluster(t, 3, nil)
 	mustWrite(t, nodes[0].client, createOf(10, 1))
 	for _, n := range []*node{followerOf(t, nodes), leaderOf(t, nodes)} {

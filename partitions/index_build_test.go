@@ -10,6 +10,7 @@ import (
 
 // The leader builds an index even if no session waits for it.
 func TestLeaderBuildsIndexes(t *testing.T) {
+	t.Parallel()
 	nodes := newClusterOf(t, 1, 1, nil)
 	ctx := testContext(t)
 	ids := make([]int, 3000)

@@ -45,7 +45,11 @@ func testBlackAndWhite(t *testing.T, groups layout) {
 	nodes := newClusterIn(t, 1, 2, groups, nil)
 	c := nodes[0].client
 	fill(t, c, 2, 4)
-	for round := range 30 {
+	rounds := 30
+	if testing.Short() {
+		rounds = 5
+	}
+	for round := range rounds {
 		for p := 1; p <= 2; p++ {
 			for i := range 4 {
 				w := addTo(1000*p+i, int64(i%2)-valueOf(t, c, object.PartitionID(p), 1000*p+i))
@@ -91,6 +95,7 @@ func costly(id int) *command.Write {
 // Statements that are evaluated on the leader, over ranges and on single objects, run concurrently with ordinary
 // writes while leaders change. Each takes effect exactly once, unless its error reports that it had no effect.
 func TestEvaluatedStatementsCountOnce(t *testing.T) {
+	t.Parallel()
 	nodes := newClusterOf(t, 3, 1, nil)
 	fill(t, nodes[0].client, 1, 4)
 	var counted, unknown [4]atomic.Int64
@@ -167,6 +172,7 @@ func TestEvaluatedStatementsCountOnce(t *testing.T) {
 // A very slow statement stops when its context is canceled, reports that it had no effect, and does not block other
 // statements.
 func TestCostlyStatementIsCancelled(t *testing.T) {
+	t.Parallel()
 	nodes := newCluster(t, 3, nil)
 	mustWrite(t, nodes[0].client, createOf(10, 1, 2))
 	var hashes []expr.Expr
@@ -196,6 +202,7 @@ func TestCostlyStatementIsCancelled(t *testing.T) {
 
 // An UPDATE of large rows by key is split over several log entries, but is still atomic.
 func TestLargeRowsAreUpdatedInParts(t *testing.T) {
+	t.Parallel()
 	const rows, size = 6, 300_000
 	nodes := newCluster(t, 1, nil)
 	c, ctx := nodes[0].client, testContext(t)
@@ -245,10 +252,14 @@ func TestStagedStatementsOutlastHandOvers(t *testing.T) {
 	all := costly(0)
 	all.Targets, all.Spans = nil, scanRead().Spans
 	part := command.TransactionPart{Writes: []*command.Write{all}}
-	for i := range 100 {
+	statements := 100
+	if testing.Short() {
+		statements = 10
+	}
+	for i := range statements {
 		var handOver sync.WaitGroup
 		handOver.Go(func() {
-			time.Sleep(time.Duration(i%50) * 200 * time.Microsecond)
+			time.Sleep(time.Duration(i) * 10 * time.Millisecond / time.Duration(statements))
 			for _, n := range nodes {
 				if g := n.host.RaftGroup(apart(1)); g.IsLeader() {
 					_ = g.TransferLeadership(ctx, "")

@@ -110,6 +110,7 @@ func TestOneOfManyIsCreatedOnce(t *testing.T) {
 // names none of its objects. The new leader must not rely on having found one of those objects absent before that
 // entry.
 func TestLeaderKnowsWhoWaitedBeforeIt(t *testing.T) {
+	t.Parallel()
 	nodes := newClusterIn(t, 3, 2, apart, nil)
 	c, ctx := nodes[0].client, testContext(t)
 	fill(t, c, 2, minLeaderValidated+1)

@@ -12,6 +12,7 @@ import (
 // Without a majority, every call fails with 57P03, or with 40003 if the command may be in a log. The code 40001
 // would make the client retry forever.
 func TestMajorityLost(t *testing.T) {
+	t.Parallel()
 	nodes := newClusterOf(t, 3, 2, nil)
 	left := nodes[0]
 	mustWrite(t, left.client, createOf(10, 1))

@@ -136,6 +136,7 @@ func TestLanesLeaveBehind(t *testing.T) {
 
 // A client that is closed first sends its pending commit decisions to the participants.
 func TestLastWords(t *testing.T) {
+	t.Parallel()
 	nodes := newClusterOf(t, 3, 2, func(c *Config) { c.RecoverAfter = time.Hour })
 	fill(t, nodes[0].client, 2, 100)
 	c := nodes[2].client

@@ -27,6 +27,7 @@ func (h *hanging) Call(ctx context.Context, to object.NodeID, method uint16, req
 
 // A statement that hangs on a suspended leader continues on the next leader.
 func TestStoppedLeader(t *testing.T) {
+	t.Parallel()
 	nodes := newCluster(t, 3, nil)
 	leader := leaderOf(t, nodes)
 	var other *node

@@ -31,6 +31,7 @@ func handOver(t *testing.T, nodes []*node, p object.PartitionID) {
 // a leader change or because the session seemed to have ended. It covers a lock in a partition that the transaction
 // writes, and in one that it does not.
 func TestCommitNeedsItsLocks(t *testing.T) {
+	t.Parallel()
 	eachLayout(t, func(t *testing.T, groups layout) {
 		nodes := newClusterIn(t, 3, 2, groups, nil)
 		c := nodes[0].client
@@ -125,6 +126,7 @@ func abandonEverywhere(nodes []*node, owner object.TransactionID) {
 // partition, but not yet in the other one. A transaction that got the lock now would miss the write in the other
 // partition, such as a new child of the parent row that it deletes.
 func TestLocksStandBetweenPrepares(t *testing.T) {
+	t.Parallel()
 	nodes := newClusterOf(t, 3, 2, func(c *Config) { c.RecoverAfter = 100 * time.Millisecond })
 	c := nodes[0].client
 	fill(t, c, 2, 2)
@@ -168,6 +170,7 @@ func TestLocksStandBetweenPrepares(t *testing.T) {
 // The locks of a lock-dependent transaction survive while its first Prepare waits in the lock queue, even if the
 // sender gives up and the session seems to have ended.
 func TestLocksStandWhileQueued(t *testing.T) {
+	t.Parallel()
 	nodes := newClusterOf(t, 1, 2, func(c *Config) { c.RecoverAfter = 100 * time.Millisecond })
 	c := nodes[0].client
 	fill(t, c, 2, 2)
@@ -256,6 +259,7 @@ func TestLocksOutlastUnknownOutcome(t *testing.T) {
 // the lock stays valid after the move. A move to another Raft group waits briefly for the lock, and then skips the
 // object.
 func TestMoveOfWhatIsLocked(t *testing.T) {
+	t.Parallel()
 	eachLayout(t, func(t *testing.T, groups layout) {
 		nodes := newClusterIn(t, 3, 2, groups, nil)
 		c := nodes[0].client

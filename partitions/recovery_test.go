@@ -44,6 +44,7 @@ func (c *pausedClock) goOn() {
 // A coordinator dies at each step of a transaction over two partitions. The participants' leaders recover the
 // transaction, and it either commits in both partitions or in neither.
 func TestRecoveryAtEachStep(t *testing.T) {
+	t.Parallel()
 	clock := new(pausedClock) // delays recovery until each case is set up
 	nodes := newClusterOf(t, 3, 2, func(c *Config) { c.RecoverAfter, c.Clock = 200*time.Millisecond, clock })
 	fill(t, nodes[0].client, 2, 1)
@@ -108,6 +109,7 @@ func TestRecoveryAtEachStep(t *testing.T) {
 
 // Recovery leaves a transaction alone while its coordinator still knows it.
 func TestCoordinatorsAreAsked(t *testing.T) {
+	t.Parallel()
 	nodes := newClusterOf(t, 3, 2, func(c *Config) { c.RecoverAfter = 50 * time.Millisecond })
 	fill(t, nodes[0].client, 2, 1)
 	c := nodes[1].client
@@ -142,6 +144,7 @@ func TestCoordinatorsAreAsked(t *testing.T) {
 
 // Row locks are released when their session ends or its node fails.
 func TestLocksEnd(t *testing.T) {
+	t.Parallel()
 	nodes := newClusterOf(t, 3, 1, func(c *Config) { c.RecoverAfter = 200 * time.Millisecond })
 	fill(t, nodes[0].client, 1, 3)
 	leader := leaderOf(t, nodes)
@@ -196,6 +199,7 @@ func TestLocksEnd(t *testing.T) {
 // A NOWAIT or SKIP LOCKED request still waits for a planned leadership transfer to finish, because the transfer
 // would lose its lock.
 func TestNoWaitWaitsForHandOvers(t *testing.T) {
+	t.Parallel()
 	nodes := newClusterOf(t, 3, 1, nil)
 	fill(t, nodes[0].client, 1, 1)
 	table := must(leaderOf(t, nodes).service.replica(1)).locks
@@ -220,6 +224,7 @@ func TestNoWaitWaitsForHandOvers(t *testing.T) {
 
 // A node that dies while it coordinates transactions leaves no locks and no partly committed transactions behind.
 func TestNodesDieAsCoordinators(t *testing.T) {
+	t.Parallel()
 	nodes := newClusterOf(t, 4, 2, func(c *Config) { c.RecoverAfter = 200 * time.Millisecond })
 	fill(t, nodes[0].client, 2, 8)
 	dying := nodes[3]

@@ -30,6 +30,7 @@ func (b *breaking) Call(ctx context.Context, to object.NodeID, method uint16, re
 // A transaction that failed to reach a participant, and is known to have had no effect, is retried. Its caller sees
 // no error.
 func TestTransactAgainAfterALoss(t *testing.T) {
+	t.Parallel()
 	nodes := newClusterOf(t, 3, 2, nil)
 	fill(t, nodes[0].client, 2, 1)
 	net := &breaking{Network: nodes[1].transport, partition: 2}

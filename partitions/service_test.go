@@ -16,6 +16,7 @@ import (
 )
 
 func TestWriteAndReadFromAnyNode(t *testing.T) {
+	t.Parallel()
 	nodes := newCluster(t, 3, nil)
 	mustWrite(t, nodes[0].client, createOf(10, 1))
 	for i, n := range nodes {
@@ -43,6 +44,7 @@ func TestWriteAndReadFromAnyNode(t *testing.T) {
 }
 
 func TestCursors(t *testing.T) {
+	t.Parallel()
 	nodes := newCluster(t, 3, nil)
 	mustWrite(t, nodes[0].client, createOf(10, rangeOf(200)...))
 	for _, n := range nodes {
@@ -99,6 +101,7 @@ func TestCursors(t *testing.T) {
 }
 
 func TestCursorsAreBoundedAndExpire(t *testing.T) {
+	t.Parallel()
 	nodes := newCluster(t, 1, func(c *Config) { c.MaxCursors, c.CursorIdle = 2, 10*time.Millisecond })
 	c := nodes[0].client
 	mustWrite(t, c, createOf(10, rangeOf(200)...))
@@ -117,6 +120,7 @@ func TestCursorsAreBoundedAndExpire(t *testing.T) {
 // Commands are retried with the same id across leader changes. Each increment takes effect once, and no
 // acknowledged write is lost.
 func TestAtMostOnceThroughLeaderChanges(t *testing.T) {
+	t.Parallel()
 	nodes := newCluster(t, 3, nil)
 	mustWrite(t, nodes[0].client, createOf(10, 1))
 	const clients, each = 6, 40
@@ -172,6 +176,7 @@ func TestAtMostOnceThroughLeaderChanges(t *testing.T) {
 // Without a majority, a command that reached a leader has an unknown outcome. A command that found no leader had no
 // effect.
 func TestErrorsSayWhetherItTookEffect(t *testing.T) {
+	t.Parallel()
 	nodes := newCluster(t, 3, nil)
 	mustWrite(t, nodes[0].client, createOf(10, 1))
 	leader := leaderOf(t, nodes)

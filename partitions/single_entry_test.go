@@ -73,6 +73,7 @@ func acceptAll(c *Config) { c.CheckAssign = func([]byte) error { return nil } }
 // All nodes try to assign and create the same pairs of objects while leaders change. The two objects of a pair are
 // in different partitions. Exactly one attempt creates both, and it reports success.
 func TestFoundOnce(t *testing.T) {
+	t.Parallel()
 	nodes := newClusterIn(t, 3, 2, withOracle, acceptAll)
 	stop := make(chan struct{})
 	var beside sync.WaitGroup
@@ -124,6 +125,7 @@ func TestFoundOnce(t *testing.T) {
 
 // If the oracle or any partition rejects its part of AssignAndCreate, no part takes effect.
 func TestFoundAllOrNothing(t *testing.T) {
+	t.Parallel()
 	nodes := newClusterIn(t, 3, 2, withOracle, acceptAll)
 	found := func(n int, t2 *command.Transaction, assign []byte) (object.LocationVersion, []*command.Vote) {
 		t.Helper()
@@ -163,6 +165,7 @@ func TestFoundAllOrNothing(t *testing.T) {
 
 // A delete in several partitions uses a single-entry commit only if one log entry has time to read all the rows.
 func TestLargeRowsOfSeveralPartitions(t *testing.T) {
+	t.Parallel()
 	const rows = 600
 	c := newClusterIn(t, 1, 2, together, nil)[0].client
 	for _, bytes := range []int{10, 8000} {

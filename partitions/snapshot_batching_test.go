@@ -15,6 +15,7 @@ import (
 // A shared snapshot is started after each of the calls that it serves, even if some callers give up. Only one
 // snapshot is taken at a time, and it is released when its last user closes it.
 func TestRoundsAreShared(t *testing.T) {
+	t.Parallel()
 	var (
 		r      snapshotBatcher
 		clock  atomic.Int64

@@ -46,6 +46,7 @@ func valuesIn(t testing.TB, s *Snapshot, p object.PartitionID) map[int64]int64 {
 
 // A snapshot contains every write that was acknowledged before it was taken, and no later write.
 func TestSnapshotsAreOfOneInstant(t *testing.T) {
+	t.Parallel()
 	eachLayout(t, func(t *testing.T, groups layout) {
 		nodes := newClusterIn(t, 3, 3, groups, nil)
 		fill(t, nodes[0].client, 3, 2)
@@ -82,6 +83,7 @@ func TestSnapshotsAreOfOneInstant(t *testing.T) {
 // A prepared transaction is visible in a snapshot if and only if all its participants have prepared or committed
 // it. Participants that the caller did not request are consulted too.
 func TestSnapshotsDecidePrepared(t *testing.T) {
+	t.Parallel()
 	nodes := newClusterOf(t, 3, 3, func(c *Config) { c.RecoverAfter = time.Hour })
 	fill(t, nodes[0].client, 3, 4)
 	c := nodes[0].client
@@ -143,6 +145,7 @@ func TestSnapshotsDecidePrepared(t *testing.T) {
 
 // A moving object appears in a snapshot exactly once, at every stage of the move.
 func TestSnapshotsHaveObjectsInTransit(t *testing.T) {
+	t.Parallel()
 	nodes := newClusterOf(t, 3, 3, nil)
 	fill(t, nodes[0].client, 3, 2)
 	c := nodes[0].client
@@ -237,6 +240,7 @@ func TestSnapshotsKeepRealTimeOrder(t *testing.T) {
 }
 
 func TestPinsAreBoundedAndExpire(t *testing.T) {
+	t.Parallel()
 	n := newClusterOf(t, 1, 2, func(c *Config) { c.MaxPins, c.PinIdle = 3, 10*time.Millisecond })[0]
 	fill(t, n.client, 2, 1)
 	s := mustSnapshot(t, n.client, 1, 2)

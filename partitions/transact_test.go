@@ -82,7 +82,10 @@ func fill(t testing.TB, c *Client, partitions, n int) {
 	}
 }
 
-func TestTransactAllOrNothing(t *testing.T) { eachLayout(t, testTransactAllOrNothing) }
+func TestTransactAllOrNothing(t *testing.T) {
+	t.Parallel()
+	eachLayout(t, testTransactAllOrNothing)
+}
 
 func testTransactAllOrNothing(t *testing.T, groups layout) {
 	nodes := newClusterIn(t, 3, 3, groups, nil)
@@ -311,6 +314,7 @@ func TestLargeWrites(t *testing.T) {
 // A command that waits for a lock is canceled when its caller's context ends, and the error reports that it had no
 // effect.
 func TestWithdrawnWhileWaiting(t *testing.T) {
+	t.Parallel()
 	nodes := newClusterOf(t, 3, 2, nil)
 	fill(t, nodes[0].client, 2, 2)
 	holder, c := nodes[0].client, nodes[1].client
@@ -377,6 +381,7 @@ func mustLock(t testing.TB, c *Client, owner object.TransactionID, p object.Part
 
 // If two sessions wait for each other, one fails with a deadlock error and the other continues.
 func TestDeadlock(t *testing.T) {
+	t.Parallel()
 	nodes := newClusterOf(t, 3, 2, nil)
 	fill(t, nodes[0].client, 2, 1)
 	a, b := nodes[0].client, nodes[1].client

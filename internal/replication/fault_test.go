@@ -23,6 +23,7 @@ var errDisk = errors.New("disk is broken")
 // A leader that cannot sync its log acknowledges nothing more and stops. The other replicas continue with all
 // acknowledged writes.
 func TestDiskOfLeaderFails(t *testing.T) {
+	t.Parallel()
 	for name, op := range map[string]storagetest.Op{"sync": storagetest.Sync, "write": storagetest.Write} {
 		t.Run(name, func(t *testing.T) {
 			c := newTrio(t, 3, nil)
@@ -81,6 +82,7 @@ func TestDiskOfFollowerFails(t *testing.T) {
 
 // Writes to the state store are not synced, so a sync failure only shows when a snapshot is taken.
 func TestDiskOfStateFails(t *testing.T) {
+	t.Parallel()
 	c := newTrio(t, 3, nil)
 	c.add("x 1")
 	leader := c.leader()
@@ -130,6 +132,7 @@ func TestPartsOfDisksDoNotFit(t *testing.T) {
 // If a snapshot stream breaks at any byte, the follower keeps its old state and receives the snapshot on the next
 // attempt.
 func TestBrokenStream(t *testing.T) {
+	t.Parallel()
 	c := newLastingTrio(t, func(_ object.NodeID, cfg *Config) {
 		cfg.Limits.SnapshotBytes, cfg.Limits.TrailingBytes, cfg.Limits.TrailingEntries = 10<<10, 1, 1
 	})
@@ -279,6 +282,7 @@ func TestHostRefusesNonsense(t *testing.T) {
 // Power fails after a received snapshot has been installed in the state store, but before the log store has
 // recorded it.
 func TestCrashBetweenStateAndLog(t *testing.T) {
+	t.Parallel()
 	c := newLastingTrio(t, func(_ object.NodeID, cfg *Config) {
 		cfg.Limits.SnapshotBytes, cfg.Limits.TrailingEntries = 10<<10, 1
 	})

@@ -48,6 +48,7 @@ func TestGrants(t *testing.T) {
 
 // A new leader waits until any follower leases that the previous leader granted have expired.
 func TestGrantsOfTheLeaderBefore(t *testing.T) {
+	t.Parallel()
 	c := newTrio(t, 3, nil)
 	c.add("x 1")
 	before := c.leader()
@@ -66,6 +67,7 @@ func TestGrantsOfTheLeaderBefore(t *testing.T) {
 
 // A follower that holds a lease serves reads without asking the leader. A write waits until the lease expires.
 func TestReadFollowingUnderAGrant(t *testing.T) {
+	t.Parallel()
 	c := newTrio(t, 3, nil)
 	c.add("x 1")
 	f := c.follower()

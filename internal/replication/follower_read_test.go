@@ -52,6 +52,7 @@ func (c *trio) follows(r *replica, want int64) {
 
 // A follower read sees every write that was acknowledged before the read started.
 func TestReadFollowing(t *testing.T) {
+	t.Parallel()
 	c := newLastingTrio(t, nil)
 	for i := range int64(20) {
 		c.add("x 1")
@@ -105,6 +106,7 @@ func TestReadFollowingIsOfOneIndex(t *testing.T) {
 // A leader whose lease has expired does not report a read index, even if it does not know yet that another leader
 // was elected.
 func TestReadFollowingALeaderWithoutLease(t *testing.T) {
+	t.Parallel()
 	c := newTrio(t, 3, nil)
 	old := c.leader()
 	f := c.follower()
@@ -148,6 +150,7 @@ func TestReadFollowingInANetsplit(t *testing.T) {
 
 // A follower that restores a snapshot either serves the new state or rejects the read.
 func TestReadFollowingThroughRestore(t *testing.T) {
+	t.Parallel()
 	c := newLastingTrio(t, func(_ object.NodeID, cfg *Config) {
 		cfg.Limits.SnapshotEntries, cfg.Limits.TrailingEntries, cfg.Limits.TrailingBytes = 100, 10, 1000
 	})
@@ -173,6 +176,7 @@ func TestReadFollowingThroughRestore(t *testing.T) {
 
 // Reads that arrive while a read index request is in flight share the next request.
 func TestReadFollowingSharesQuestions(t *testing.T) {
+	t.Parallel()
 	c := newTrio(t, 3, func(_ object.NodeID, cfg *Config) { cfg.Timing.Heartbeat = 2 * time.Second })
 	c.add("x 1")
 	f := c.follower()

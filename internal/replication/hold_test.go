@@ -281,6 +281,7 @@ func TestHold(t *testing.T) {
 // The hold of a leader whose process was suspended is not valid, because a new leader may have committed writes
 // meanwhile.
 func TestHoldOfALeaderThatStoodStill(t *testing.T) {
+	t.Parallel()
 	clock, config := clocks()
 	c := newTrio(t, 3, config)
 	c.add("x 1")

@@ -217,6 +217,7 @@ func TestNoVoteAfterStart(t *testing.T) {
 // last heartbeats are still in its sockets. It must not take them as proof that it is still the leader (see "Leader
 // reads" in DESIGN.md).
 func TestStoppedLeaderReadsNothingOld(t *testing.T) {
+	t.Parallel()
 	// Long timeouts keep node a from noticing that it has lost contact with the others, as if its process had been
 	// suspended.
 	c := newTrio(t, 3, func(id object.NodeID, cfg *Config) {
@@ -273,6 +274,7 @@ func TestStoppedLeaderReadsNothingOld(t *testing.T) {
 
 // A leader on the minority side of a network partition never serves a stale read. It stops serving reads instead.
 func TestNetsplitLeader(t *testing.T) {
+	t.Parallel()
 	c := newTrio(t, 3, nil)
 	old := c.leader()
 	c.add("x 1")
@@ -294,6 +296,7 @@ func TestNetsplitLeader(t *testing.T) {
 
 // A proposal on a disconnected leader reports an unknown outcome, never a wrong one.
 func TestNetsplitProposal(t *testing.T) {
+	t.Parallel()
 	c := newTrio(t, 3, nil)
 	old := c.leader()
 	c.add("x 1")
@@ -326,6 +329,7 @@ func TestReadsWithoutLease(t *testing.T) {
 }
 
 func TestReadStale(t *testing.T) {
+	t.Parallel()
 	c := newTrio(t, 3, nil)
 	c.add("x 1")
 	for _, r := range c.replicas {
@@ -355,6 +359,7 @@ func TestReadStale(t *testing.T) {
 // If a leadership transfer fails because the target never catches up, the leader keeps its lease, because no
 // follower was told to start an election.
 func TestLeaseOutlastsFailedHandOver(t *testing.T) {
+	t.Parallel()
 	c := newLastingTrio(t, nil)
 	c.add("x 1")
 	g := c.leader().group
@@ -370,6 +375,7 @@ func TestLeaseOutlastsFailedHandOver(t *testing.T) {
 
 // Followers count as up to date under a new leader even before that leader has written any command.
 func TestReadStaleAfterAnElection(t *testing.T) {
+	t.Parallel()
 	c := newLastingTrio(t, nil)
 	c.add("x 1")
 	c.wait("another leader", func() bool {

@@ -79,6 +79,7 @@ func (c *trio) equalMachines(want map[object.StateMachineID]int64) {
 // State machines share a log, and one entry can have commands for several of them. Each state machine gets its own
 // commands and returns its own results in order, even on nodes that have not opened it before.
 func TestMachinesShareALog(t *testing.T) {
+	t.Parallel()
 	c := newLastingTrio(t, nil)
 	leader := c.leader()
 	const machines, each = 5, 200
@@ -128,6 +129,7 @@ func TestMachinesShareALog(t *testing.T) {
 // A follower that is too far behind for the log receives all state machines in one snapshot, including those that
 // it has never opened.
 func TestLaggingFollowerGetsAllMachines(t *testing.T) {
+	t.Parallel()
 	c := newLastingTrio(t, func(_ object.NodeID, cfg *Config) {
 		cfg.Limits.SnapshotBytes, cfg.Limits.TrailingBytes, cfg.Limits.TrailingEntries = 64<<10, 16<<10, 10
 	})

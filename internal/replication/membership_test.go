@@ -171,6 +171,7 @@ func TestMembersReplaced(t *testing.T) {
 
 // A responsive member is not removed if the remaining responsive members would not form a majority.
 func TestReplaceKeepsAMajority(t *testing.T) {
+	t.Parallel()
 	c := newLastingTrio(t, nil)
 	leader := c.leader()
 	var followers []object.NodeID

@@ -12,6 +12,7 @@ import (
 // A log entry that has crashed the replica twice is quarantined. It is not applied again until that is explicitly
 // requested.
 func TestQuarantine(t *testing.T) {
+	t.Parallel()
 	path := filepath.Join(t.TempDir(), "attempts")
 	open := func() *ApplyAttempts {
 		a, err := OpenApplyAttempts(path)

@@ -14,6 +14,7 @@ import (
 )
 
 func TestWritesAndReads(t *testing.T) {
+	t.Parallel()
 	for _, nodes := range []int{1, 3, 5} {
 		t.Run(fmt.Sprint(nodes), func(t *testing.T) {
 			c := newTrio(t, nodes, nil)
@@ -51,6 +52,7 @@ func TestFollowersRefuse(t *testing.T) {
 
 // Acknowledged writes survive the loss of the leader.
 func TestLeaderLost(t *testing.T) {
+	t.Parallel()
 	c := newTrio(t, 3, nil)
 	for i := range 3 {
 		c.add(fmt.Sprintf("x %d", i+1))
@@ -112,6 +114,7 @@ func TestConcurrentWritersGetTheirOwnResults(t *testing.T) {
 }
 
 func TestLogIsCompacted(t *testing.T) {
+	t.Parallel()
 	c := newLastingTrio(t, func(_ object.NodeID, cfg *Config) {
 		cfg.Limits.SnapshotBytes, cfg.Limits.TrailingBytes = 64<<10, 16<<10
 		cfg.Limits.TrailingEntries = 50
@@ -135,6 +138,7 @@ func TestLogIsCompacted(t *testing.T) {
 
 // A snapshot can be taken at the index of an entry that state machines do not see, such as a barrier.
 func TestSnapshotAtABarrier(t *testing.T) {
+	t.Parallel()
 	c := newLastingTrio(t, func(_ object.NodeID, cfg *Config) {
 		cfg.Limits.TrailingEntries, cfg.Limits.TrailingBytes = 1, 1
 	})
@@ -167,6 +171,7 @@ func TestSnapshotAtABarrier(t *testing.T) {
 
 // A follower that is too far behind for the log receives a snapshot over a stream.
 func TestLaggingFollowerCatchesUp(t *testing.T) {
+	t.Parallel()
 	c := newLastingTrio(t, func(_ object.NodeID, cfg *Config) {
 		cfg.Limits.SnapshotBytes, cfg.Limits.TrailingBytes = 64<<10, 16<<10
 		cfg.Limits.TrailingEntries = 10
@@ -211,6 +216,7 @@ func TestLaggingFollowerCatchesUp(t *testing.T) {
 }
 
 func TestTransferKeepsWritesAndReads(t *testing.T) {
+	t.Parallel()
 	c := newTrio(t, 3, nil)
 	for i := range 5 {
 		old := c.leader()

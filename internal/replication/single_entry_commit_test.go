@@ -84,6 +84,7 @@ func (l *ledger) FinishEntry() {
 // The commands of a single-entry commit take effect atomically on every replica, even if the log entry also has
 // other commands for the same state machines.
 func TestJointCommands(t *testing.T) {
+	t.Parallel()
 	c := newLastingTrio(t, nil)
 	const machines, accounts, money = 3, 4, 10
 	groups := make(map[object.NodeID]*RaftGroup)

@@ -36,6 +36,9 @@ func fileFaults(content []byte, rnd *rand.Rand) map[string][]byte {
 // TestDamageIsNeverSilent damages each file of a store in several ways. The store must report the damage or return all
 // synced keys; after a kill it may lack the final record. Salvage must return correct values and admit its gaps.
 func TestDamageIsNeverSilent(t *testing.T) {
+	if testing.Short() {
+		t.Skip("a long computation on one goroutine")
+	}
 	seed := rand.Uint64()
 	t.Log("seed", seed)
 	rnd := rand.New(rand.NewPCG(seed, 0))

@@ -116,6 +116,9 @@ func TestColumnsAreTheTable(t *testing.T) {
 // A columnar read uses no more memory than a read of the objects, however large the values that it computes. It is
 // also correct if its top-N rows do not fit in memory.
 func TestColumnsWithinMemory(t *testing.T) {
+	if testing.Short() {
+		t.Skip("a long computation on one goroutine")
+	}
 	const rows = 3000
 	f := loaded(t, rows)
 	large := must(expr.NewFunction("repeat", columnS, expr.NewConst(datum.NewInt(50_000), datum.Int4)))

@@ -81,6 +81,9 @@ func filtered(x expr.Expr) []byte {
 
 // TestIndexedReads makes random writes during index builds, and compares index lookups with table scans.
 func TestIndexedReads(t *testing.T) {
+	if testing.Short() {
+		t.Skip("a long computation on one goroutine")
+	}
 	for seed := range uint64(4) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			rnd := rand.New(rand.NewPCG(seed, 0))

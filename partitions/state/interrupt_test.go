@@ -176,6 +176,9 @@ func deleteFirst(f *fixture, n int) {
 
 // A scan checks for cancellation while it skips tombstones.
 func TestPassingTheDeletedLooksAtTheContext(t *testing.T) {
+	if testing.Short() {
+		t.Skip("a long computation on one goroutine")
+	}
 	const many = 20_000
 	f := newIndexed(t)
 	for id := 0; id < many; id += 200 {

@@ -71,6 +71,9 @@ func TestErrorsShowLargeRows(t *testing.T) {
 
 // A large row is read only if the command needs its contents, and not if it is just deleted or replaced.
 func TestLargeRowsAreReadWhenNeeded(t *testing.T) {
+	if testing.Short() {
+		t.Skip("a long computation on one goroutine")
+	}
 	large := func(id, n int) *command.Write {
 		w := create(staticTable, id, n, 0)
 		w.Schema, w.Targets[0].Row = schemaVersion, rowOf(id, n, largeText)

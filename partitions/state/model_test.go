@@ -27,6 +27,9 @@ var (
 // Every result must match that of a plain map (invariants 1 and 4 in ARCHITECTURE.md). At the end there must be
 // exactly one copy of each object, and a replica that applies the same log must store the same bytes (invariant 5).
 func TestModel(t *testing.T) {
+	if testing.Short() {
+		t.Skip("a long computation on one goroutine")
+	}
 	seeds := []uint64{1, 2, 3, 4, 5, 6}
 	if *modelSeed != 0 {
 		seeds = []uint64{*modelSeed}

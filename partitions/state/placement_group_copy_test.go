@@ -237,6 +237,9 @@ func (l *largeMoves) discard() *command.Discard {
 // step. While it is copied and written, every kind of read sees all of it in one partition and none of it in the
 // other. The same holds after the switchover, and after the move is canceled.
 func TestLargeGroupsAreCopied(t *testing.T) {
+	if testing.Short() {
+		t.Skip("a long computation on one goroutine")
+	}
 	seen := map[command.CopyState]int{}
 	for seed := range uint64(4) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {

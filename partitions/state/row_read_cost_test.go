@@ -61,6 +61,9 @@ func TestReadingUpdatedRowsCosts(t *testing.T) {
 // holds even if an index covers columns after the large values, and even if the index was built after the row was
 // written.
 func TestHeadsTellOfIndexes(t *testing.T) {
+	if testing.Short() {
+		t.Skip("a long computation on one goroutine")
+	}
 	const before, between, after = 1, 2, 3 // object ids, named for when they are written relative to the index builds
 	for _, restarted := range []bool{false, true} {
 		f := newFixture(t, 1).allSlots(1)

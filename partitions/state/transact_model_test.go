@@ -33,6 +33,9 @@ import (
 //   - replicas that apply the same log store the same bytes, even with different batches and restarts, and with no
 //     staged effects cached in memory.
 func TestTransactModel(t *testing.T) {
+	if testing.Short() {
+		t.Skip("a long computation on one goroutine")
+	}
 	seeds := []uint64{1, 2, 3, 4, 5, 6, 7, 8}
 	if *modelSeed != 0 {
 		seeds = []uint64{*modelSeed}

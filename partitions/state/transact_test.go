@@ -412,6 +412,9 @@ func TestLocksOfLargeTransactions(t *testing.T) {
 // A transaction with many locks releases them over several log entries, on commit and on abort, and also after a
 // restart. Commands that wait for the locks eventually run.
 func TestLocksAreReleasedInParts(t *testing.T) {
+	if testing.Short() {
+		t.Skip("a long computation on one goroutine")
+	}
 	const parts, each = 5, maxFinalizeLocks / 4
 	const all, first, last = parts*each + 1, 100, 99 + parts*each
 	for _, c := range []struct {
@@ -596,6 +599,9 @@ func TestPrepareOverSpans(t *testing.T) {
 // A part that exceeds the limits of one log entry continues with Result.Rest. Its commit takes several Finalize
 // commands, and all objects stay locked until the last one.
 func TestLargeTransaction(t *testing.T) {
+	if testing.Short() {
+		t.Skip("a long computation on one goroutine")
+	}
 	f := newFixture(t, 1).allSlots(5)
 	const n = writes.MaxSpanChanges + 100
 	for from := 0; from < n; from += 1000 {

@@ -25,6 +25,9 @@ var viewSeed = flag.Uint64("view.seed", 0, "seed of TestViews; 0: a few fixed on
 // prepared transactions and outgoing moves, includes a random subset of them, and adds random overlays. See "Pinned
 // states and views" in DESIGN.md.
 func TestViews(t *testing.T) {
+	if testing.Short() {
+		t.Skip("a long computation on one goroutine")
+	}
 	seeds := []uint64{1, 2, 3, 4, 5, 6, 7, 8}
 	if *viewSeed != 0 {
 		seeds = []uint64{*viewSeed}
