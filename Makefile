@@ -17,8 +17,8 @@ build:
 format:
 	@files=$$(gofmt -l $$(git ls-files '*.go')); if [ -n "$$files" ]; then echo "not formatted:"; echo "$$files"; exit 1; fi
 
+# No file is excluded by TEST_TAGS, so the first command also covers the build without tags.
 vet:
-	$(GO) vet ./...
 	$(GO) vet -tags $(TEST_TAGS) ./...
 	$(GO) vet -tags fault,planted ./internal/storage ./internal/planted ./internal/crashpoint ./oracle ./tests/simulation ./server/...
 
@@ -41,9 +41,14 @@ formats-fixture:
 test:
 	$(GO) test ./...
 
-# Runs the packages that use goroutines under the race detector. The skipped tests are exhaustive loops that would take minutes.
+# Runs the packages that start goroutines under the race detector, which makes computation about ten times slower.
+# With -short, tests use smaller counts and skip long computations on one goroutine.
+SOURCES = ./internal ./pgwire ./planner ./oracle ./partitions ./plugins ./server
+RACE = GORACE=atexit_sleep_ms=0 $(GO) test -race -vet=off -parallel 2 -tags $(TEST_TAGS)
+STARTS_GOROUTINE = ^[[:space:]]*go [[:alpha:]]|\.(Go|AfterFunc)\(
+CONCURRENT = $(sort $(dir $(shell grep -rlE --include='*.go' '$(STARTS_GOROUTINE)' $(SOURCES))))
 race:
-	$(GO) test -race -tags $(TEST_TAGS) -short -skip '^(TestEveryFunctionKeepsItsBounds|TestImmutableFunctionsHeedNoSettings|TestFunctionsNeverPanic|TestDamageIsNeverSilent)$$' ./internal/... ./pgwire/... ./planner/... ./oracle/... ./partitions/... ./plugins/... ./server/...
+	$(RACE) -short $(CONCURRENT)
 
 # Tests that need other programs or the network. The next three targets run parts of them.
 integration:
@@ -69,22 +74,27 @@ cluster-%:
 # Random queries beside PostgreSQL, and in all ways against ssmr itself: many more than "postgres" sends. SEED=0 takes a new seed.
 SEED ?= 2
 queries:
-	$(GO) test -count=1 -timeout 15m -tags integration ./tests/beside -run TestRandomQueries -v -seed $(SEED) -queries 4000 -agreeing 200
+	$(GO) test -count=1 -vet=off -timeout 15m -tags integration ./tests/beside -run TestRandomQueries -v -seed $(SEED) -queries 4000 -agreeing 200
 
 # Bugs that are planted are found by the simulation; tests/fault plants them in processes,
 # and one that the simulation has no part of (stale-read).
 planted:
 	@for bug in lost-release double-move left-entry duplicate missing-prepare no-dedup; do \
-		FAULT_PLANT=$$bug $(GO) test -count=1 -tags planted -run Planted ./tests/simulation || exit 1; done
+		FAULT_PLANT=$$bug $(GO) test -count=1 -vet=off -tags fault,planted -run Planted ./tests/simulation || exit 1; done
 
-# Not part of CI. Longer runs of the randomized tests, mostly with new seeds.
+# Under the race detector, these tests would take many minutes each or exceed their memory limits.
+UNFIT_FOR_RACE = TestEveryFunctionKeepsItsBounds|TestImmutableFunctionsHeedNoSettings|TestFunctionsNeverPanic|TestDamageIsNeverSilent|TestTooLong|TestParsingTakesLittle
+
+# Not part of CI. Longer runs of the randomized tests, mostly with new seeds, and the race detector on every package.
 nightly:
+	$(GO) test -count=1 -timeout 30m -tags cluster ./tests/cluster -run '^TestLinearizableUnderFailures$$' -duration 5m
 	$(GO) test -count=1 -timeout 90m -tags cluster ./tests/fault -run '^TestFailures$$' -duration 10m
 	$(GO) test -count=1 -timeout 30m -tags cluster ./tests/operator -run '^TestRandomStatements$$' -seed 0 -duration 10m
 	$(GO) test -count=1 -timeout 90m -tags integration ./tests/beside -run '^TestRandom|^TestGenerated' -v \
 		-seed 0 -queries 40000 -agreeing 2000 -writes 10000 -generated 15000
 	$(GO) test -count=1 -timeout 30m -tags integration ./tests/protocol -run '^TestRandomMessages$$' -seed 0 -scripts 600
 	$(GO) run ./tests/simulation -seed $$(date +%s) -schedules 0 -duration 10m
+	$(RACE) -timeout 60m -skip '^($(UNFIT_FOR_RACE))$$' $(addsuffix /...,$(SOURCES))
 
 # Not part of CI. Each fuzz target of FUZZPACKAGES whose name matches FUZZ runs for FUZZTIME, in processes that cannot get
 # more than FUZZMEMORY bytes: an input that takes more is a finding. The default is what strangers can reach, and the log.
