@@ -118,6 +118,7 @@ func typeNumber(oid uint32) uint32 {
 // TestSameAsPostgres checks that statements return the same rows, types, command tags and SQLSTATEs as in
 // PostgreSQL. Rows are compared in order, so the SQL files must use ORDER BY if the order could vary.
 func TestSameAsPostgres(t *testing.T) {
+	t.Parallel()
 	files, err := filepath.Glob("testdata/*.sql")
 	if err != nil || len(files) == 0 {
 		t.Fatalf("no statements: %v", err)
@@ -128,6 +129,7 @@ func TestSameAsPostgres(t *testing.T) {
 // TestSerializableAsPostgres reruns the transaction-related files at SERIALIZABLE. Statements take a different code
 // path at that level, because their reads are tracked.
 func TestSerializableAsPostgres(t *testing.T) {
+	t.Parallel()
 	var files []string
 	for _, name := range []string{
 		"constraints", "current_of", "cursors_and_writes", "deferrable", "deferred_savepoints", "definitions", "empty_global_indexes",
@@ -205,6 +207,7 @@ func dial(t *testing.T, dsn string) *pgconn.PgConn {
 
 // TestPsqlPrintsTheSame runs the SQL files through psql against ssmr and PostgreSQL, and compares the output.
 func TestPsqlPrintsTheSame(t *testing.T) {
+	t.Parallel()
 	psqlPrintsTheSame(t, "testdata/*.sql", psqlCommands)
 }
 

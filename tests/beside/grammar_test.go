@@ -56,6 +56,7 @@ var placeholder = regexp.MustCompile(`<[a-z0-9_]+>`)
 // types, type modifiers, settings, functions and edge-case values. The default seed is fixed, so that a failure
 // always points to a code change. Use -seed=0 to try new statements.
 func TestGeneratedExpressions(t *testing.T) {
+	t.Parallel()
 	seed := *seed
 	if seed == 0 {
 		seed = rand.Uint64()

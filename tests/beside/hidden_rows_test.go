@@ -157,6 +157,7 @@ func withHiddenRows(t *testing.T, test func(t *testing.T, p *pair, other *pgconn
 
 // TestHiddenRows checks that no statement evaluates, changes, returns or locks a hidden row.
 func TestHiddenRows(t *testing.T) {
+	t.Parallel()
 	withHiddenRows(t, func(t *testing.T, p *pair, other *pgconn.PgConn) {
 		// The node caches plans for all roles, so a superuser plans each statement first.
 		for _, sql := range probes {

@@ -13,6 +13,7 @@ import (
 // TestJoinMethods checks that joins of sufficiently large tables use merge joins, push filters down to the
 // partitions, and switch from key lookups to a hash table. Each must return the same rows as a plain hash join.
 func TestJoinMethods(t *testing.T) {
+	t.Parallel()
 	conn := dial(t, harness.Start(t, 1).Nodes[0].DSN())
 	for _, sql := range []string{
 		"CREATE TABLE head (id int PRIMARY KEY, kind int, note text)",

@@ -29,6 +29,7 @@ var joinMethods = []struct{ name, hash, merge, loop string }{
 // TestRandomQueriesAgree checks that the result of a query does not depend on the number of partitions, the join
 // method, whether it runs in a transaction, or concurrent moves of objects. It does not need PostgreSQL.
 func TestRandomQueriesAgree(t *testing.T) {
+	t.Parallel()
 	var sites []*site
 	for _, partitions := range []int{1, 4, 16} {
 		dsn := harness.Start(t, 1, "--partitions", strconv.Itoa(partitions)).Nodes[0].DSN()

@@ -90,6 +90,7 @@ func (p *pair) compare(what string, do func(*pgconn.PgConn) (outcome, error)) {
 // inside and outside transactions, with plans that other roles have cached, and as statements that were prepared
 // before a privilege was revoked or granted.
 func TestPrivileges(t *testing.T) {
+	t.Parallel()
 	cluster := harness.Start(t, 1)
 	p := &pair{t: t, ours: dial(t, cluster.Nodes[0].DSN()),
 		theirs: dial(t, fmt.Sprintf("postgres://postgres@%s/postgres?sslmode=disable", harness.StartPostgres(t, 1)))}

@@ -22,6 +22,7 @@ var queries = flag.Int("queries", 200, "the number of random queries over many t
 // subqueries, aggregates, window functions, set operations and WITH, and the data has many NULLs. Rows are compared
 // as multisets. A query whose results differ is minimized and printed with its tables.
 func TestRandomQueries(t *testing.T) {
+	t.Parallel()
 	cluster := harness.Start(t, 1)
 	ours := dial(t, cluster.Nodes[0].DSN())
 	theirs := dial(t, fmt.Sprintf("postgres://postgres@%s/postgres?sslmode=disable", harness.StartPostgres(t, 1)))

@@ -87,6 +87,7 @@ var uses = []string{
 // TestRowSecurity compares row security with PostgreSQL for each combination of statement, set of policies and
 // role. Most statements run in a transaction block, and some in autocommit mode.
 func TestRowSecurity(t *testing.T) {
+	t.Parallel()
 	cluster := harness.Start(t, 1)
 	p := &pair{t: t, ours: dial(t, cluster.Nodes[0].DSN()),
 		theirs: dial(t, fmt.Sprintf("postgres://postgres@%s/postgres?sslmode=disable", harness.StartPostgres(t, 1)))}

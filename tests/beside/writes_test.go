@@ -19,6 +19,7 @@ var writes = flag.Int("writes", 1000, "the number of random writes of tables wit
 // PostgreSQL must reject the same statements and end with the same rows. If a statement violates several
 // constraints, they may report different ones.
 func TestRandomWrites(t *testing.T) {
+	t.Parallel()
 	ours := dial(t, harness.Start(t, 1).Nodes[0].DSN())
 	theirs := dial(t, fmt.Sprintf("postgres://postgres@%s/postgres?sslmode=disable", harness.StartPostgres(t, 1)))
 	from := *seed

@@ -23,7 +23,7 @@ import (
 )
 
 var (
-	duration = flag.Duration("duration", 40*time.Second, "how long each run under failures lasts")
+	duration = flag.Duration("duration", 15*time.Second, "minimum duration of each run under failures")
 	seed     = flag.Uint64("seed", 0, "seed of the random choices; 0 picks one")
 )
 
@@ -34,8 +34,11 @@ func TestMain(m *testing.M) {
 }
 
 const (
-	objects = 24
-	clients = 8
+	objects    = 24
+	clients    = 8
+	faultKinds = 3
+	// maxOvertime is how long an inconclusive run may continue beyond its duration.
+	maxOvertime = 2 * time.Minute
 )
 
 // chaos is one test run, in which clients, a mover and a fault injector work on one cluster.
@@ -48,6 +51,7 @@ type chaos struct {
 	answers [register.NumKinds]atomic.Int64 // operations with a known outcome, by kind
 	unknown atomic.Int64
 	moves   atomic.Int64
+	faults  atomic.Int64 // faults that have been injected and undone
 }
 
 // TestLinearizableUnderFailures kills, pauses and restarts random nodes while objects move. Each object's history
@@ -70,7 +74,7 @@ func runChaos(t *testing.T, placement, groups string) {
 	conn := harness.Connect(t, cluster.Nodes[0])
 	harness.MustExec(t, conn, fmt.Sprintf("CREATE TABLE register (%s) WITH (placement = '%s')", register.Columns, placement))
 
-	stop, cancel := context.WithTimeout(ctx, *duration)
+	stop, cancel := context.WithTimeout(ctx, *duration+maxOvertime)
 	defer cancel()
 	c := &chaos{t: t, cluster: cluster, began: time.Now(), stop: stop}
 	var running sync.WaitGroup
@@ -79,6 +83,11 @@ func runChaos(t *testing.T, placement, groups string) {
 	}
 	running.Go(func() { c.mover(rand.New(rand.NewPCG(s, 1000))) })
 	running.Go(func() { c.failures(rand.New(rand.NewPCG(s, 2000))) })
+	time.Sleep(*duration)
+	for stop.Err() == nil && !c.conclusive() {
+		time.Sleep(100 * time.Millisecond)
+	}
+	cancel()
 	running.Wait()
 	for _, n := range cluster.Nodes {
 		n.WaitReady(60 * time.Second)
@@ -88,13 +97,19 @@ func runChaos(t *testing.T, placement, groups string) {
 		certain = append(certain, fmt.Sprintf("%s %d", kind, c.answers[kind].Load()))
 	}
 	t.Logf("certain answers: %s; %d unknown; %d moves", strings.Join(certain, ", "), c.unknown.Load(), c.moves.Load())
-	if c.answers[register.Read].Load() < 100 || c.answers[register.Upsert].Load() < 50 || c.moves.Load() < 10 {
+	if !c.conclusive() {
 		t.Error("too little happened for the run to say anything")
 	}
 	c.finalReads()
 	c.check()
 	c.checkCopies()
 	c.checkReplicas()
+}
+
+// conclusive reports whether the run has had enough operations, moves and faults for its checks to be meaningful.
+func (c *chaos) conclusive() bool {
+	return c.answers[register.Read].Load() >= 100 && c.answers[register.Upsert].Load() >= 50 && c.moves.Load() >= 10 &&
+		c.faults.Load() >= faultKinds
 }
 
 // client runs random operations on random nodes until the run stops.
@@ -181,8 +196,8 @@ func (c *chaos) mover(rnd *rand.Rand) {
 	}
 }
 
-// failures injects random faults until the run stops. It affects one node at a time, so that a majority stays
-// available. All nodes are running when it returns.
+// failures injects faults until the run stops. Each round has every kind of fault once, in random order. A fault
+// affects one node, so that a majority stays available. All nodes are running when failures returns.
 func (c *chaos) failures(rnd *rand.Rand) {
 	pause := func(least, most time.Duration) {
 		select {
@@ -190,9 +205,13 @@ func (c *chaos) failures(rnd *rand.Rand) {
 		case <-c.stop.Done():
 		}
 	}
+	var round []int
 	for pause(time.Second, 3*time.Second); c.stop.Err() == nil; pause(2*time.Second, 5*time.Second) {
+		if len(round) == 0 {
+			round = rnd.Perm(faultKinds)
+		}
 		node := c.cluster.Nodes[rnd.IntN(len(c.cluster.Nodes))]
-		switch rnd.IntN(3) {
+		switch round[0] {
 		case 0:
 			c.t.Logf("%s: kill -9 %s", time.Since(c.began).Round(time.Millisecond), node.Name)
 			node.Kill()
@@ -210,6 +229,8 @@ func (c *chaos) failures(rnd *rand.Rand) {
 			}
 			node.Start()
 		}
+		round = round[1:]
+		c.faults.Add(1)
 	}
 }
 

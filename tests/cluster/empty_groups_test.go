@@ -1,6 +1,6 @@
 //go:build cluster
 
-package policies
+package cluster
 
 import (
 	"context"
@@ -16,23 +16,23 @@ import (
 // TestEmptyGroupsAreForgotten checks that empty placement groups are removed from the directory. That cleanup runs
 // once a minute.
 func TestEmptyGroupsAreForgotten(t *testing.T) {
-	t.Parallel()
 	conn := harness.Connect(t, harness.Start(t, 1).Nodes[0])
 	harness.MustExec(t, conn, "CREATE TABLE message (room int, id int, PRIMARY KEY (room, id)) WITH (placement = 'least_loaded', 'placement.group' = 'room')")
 	harness.MustExec(t, conn, "INSERT INTO message SELECT g % 4, g FROM generate_series(0, 39) g")
 	harness.MustExec(t, conn, "DELETE FROM message WHERE room = 2")
-	for deadline := time.Now().Add(5 * time.Minute); len(history(t, conn, 2)) > 0; time.Sleep(time.Second) {
+	t.Parallel() // the sequential tests run while this one waits for the cleanup
+	for deadline := time.Now().Add(5 * time.Minute); len(placementHistory(t, conn, 2)) > 0; time.Sleep(time.Second) {
 		if time.Now().After(deadline) {
 			t.Fatal("a group without rows is not forgotten")
 		}
 	}
-	if len(history(t, conn, 1)) == 0 {
+	if len(placementHistory(t, conn, 1)) == 0 {
 		t.Error("a group with rows is forgotten")
 	}
 }
 
-// history returns the placement history of a room's placement group.
-func history(t *testing.T, conn *pgx.Conn, room int) [][]any {
+// placementHistory returns the placement history of a room's placement group.
+func placementHistory(t *testing.T, conn *pgx.Conn, room int) [][]any {
 	t.Helper()
 	rows, err := conn.Query(context.Background(), fmt.Sprintf("SHOW PLACEMENT HISTORY FOR message WHERE room = %d", room))
 	if err != nil {

@@ -194,6 +194,7 @@ func TestSchemaChangeWaitsForRows(t *testing.T) {
 // Those transactions must be able to write other tables and commit, and other sessions must still be able to use
 // the table.
 func TestSchemaChangeWaitsForReaders(t *testing.T) {
+	t.Parallel()
 	cluster := harness.Start(t, 3)
 	one, two, three := harness.Connect(t, cluster.Nodes[0]), harness.Connect(t, cluster.Nodes[1]), harness.Connect(t, cluster.Nodes[2])
 	harness.MustExec(t, one, "CREATE TABLE a (id int PRIMARY KEY, n int); CREATE TABLE b (n int)")

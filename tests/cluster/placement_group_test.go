@@ -390,6 +390,7 @@ func TestGroupsAsTheyAreSeen(t *testing.T) {
 // TestUniqueEntriesLiveInGroups checks that the entries of a unique index that includes the group columns are
 // stored with their rows and move with them. Entries of a dropped index or of a failed build must not block a move.
 func TestUniqueEntriesLiveInGroups(t *testing.T) {
+	t.Parallel()
 	cluster := harness.Start(t, 3, "--raft-groups", "4")
 	ctx, conn, other := context.Background(), harness.Connect(t, cluster.Nodes[0]), harness.Connect(t, cluster.Nodes[1])
 	harness.MustExec(t, conn, "CREATE TABLE member (team int, id int, email text, about text, PRIMARY KEY (team, id), UNIQUE (email, team)) WITH (placement = 'least_loaded', 'placement.group' = 'team')")

@@ -49,10 +49,10 @@ func hold(t *testing.T, v *verdict) {
 	}
 }
 
-func build(t *testing.T, tags string) string {
+func build(t *testing.T) string {
 	t.Helper()
 	program := filepath.Join(t.TempDir(), "ssmr-server")
-	if err := harness.Build(program, tags); err != nil {
+	if err := harness.Build(program, harness.FaultTags); err != nil {
 		t.Fatal(err)
 	}
 	return program
@@ -62,7 +62,7 @@ func build(t *testing.T, tags string) string {
 // category at a time. Moves, placement policy changes and schema changes run concurrently. No checker may report a
 // violation.
 func TestFailures(t *testing.T) {
-	program := build(t, "fault")
+	program := build(t)
 	for _, c := range []struct{ name, failures string }{
 		{"processes", "kill,pause,terminate,restart,oracle,step,clock"},
 		{"network", "netsplit,slow-net,pause,kill"},
@@ -78,13 +78,13 @@ func TestFailures(t *testing.T) {
 // TestReadCommitted checks that no READ COMMITTED transaction fails with 40001 when no faults are injected, even
 // while tables are altered and rows move between Raft groups.
 func TestReadCommitted(t *testing.T) {
-	hold(t, mix(t, build(t, "fault"), *duration/2, "-traffic", "bank,committed,register,set", "-clients", "3", "-raft-groups", "4", "-failure", "none", "-moves", "-policies", "-schema", "-indexes"))
+	hold(t, mix(t, build(t), *duration/2, "-traffic", "bank,committed,register,set", "-clients", "3", "-raft-groups", "4", "-failure", "none", "-moves", "-policies", "-schema", "-indexes"))
 }
 
 // TestCheckersFindPlantedBugs tests the checkers themselves. They must detect each planted bug, and must report
 // nothing if no bug is planted.
 func TestCheckersFindPlantedBugs(t *testing.T) {
-	program := build(t, "fault,planted")
+	program := build(t)
 	for _, p := range append([]plantedBug{{bug: ""}}, plantedBugs...) {
 		t.Run(string(p.bug), func(t *testing.T) {
 			if p.bug == "" {
@@ -95,20 +95,24 @@ func TestCheckersFindPlantedBugs(t *testing.T) {
 				args = append(args, "-"+p.background)
 			}
 			if p.bug == "" {
-				hold(t, mix(t, program, 10*time.Second, args...))
+				hold(t, mix(t, program, *duration/4, args...))
 				return
 			}
 			// A bug shows only if a failure occurs at the right moment, which does not happen in every ten-second
-			// run.
-			for range 8 {
-				v := mix(t, program, 10*time.Second, args...)
+			// run. A bug that needs no failure usually shows much sooner.
+			lengths := slices.Repeat([]time.Duration{10 * time.Second}, 8)
+			if p.failure == "none" {
+				lengths = slices.Insert(lengths, 0, 3*time.Second)
+			}
+			for _, length := range lengths {
+				v := mix(t, program, length, args...)
 				if v.code() == exitViolation {
 					t.Logf("found: %s: %s", v.violations[0].where, v.violations[0].what)
 					return
 				}
 				t.Logf("%s was not found: %v", p.bug, v.inconclusive)
 			}
-			t.Errorf("%s was not found in eight runs", p.bug)
+			t.Errorf("%s was not found in %d runs", p.bug, len(lengths))
 		})
 	}
 }

@@ -5,6 +5,10 @@ import (
 	"os/exec"
 )
 
+// FaultTags are the build tags that compile in the fault injection hooks and the planted bugs. Both stay inactive
+// until an environment variable enables them. Tests use the same tags so that they share Go's build cache.
+const FaultTags = "fault,planted"
+
 // Build builds ssmr-server with the comma-separated build tags and writes it to file.
 func Build(file, tags string) error {
 	cmd := exec.Command("go", "build", "-tags", tags, "-o", file, "github.com/ssmr/ssmr/server/ssmr-server")

@@ -22,8 +22,8 @@ import (
 func TestDeadlyEntry(t *testing.T) {
 	t.Parallel()
 	program := filepath.Join(t.TempDir(), "ssmr-server")
-	if out, err := exec.Command("go", "build", "-tags", "planted", "-o", program, "github.com/ssmr/ssmr/server/ssmr-server").CombinedOutput(); err != nil {
-		t.Fatalf("%v\n%s", err, out)
+	if err := harness.Build(program, harness.FaultTags); err != nil {
+		t.Fatal(err)
 	}
 	cluster := harness.Prepare(t, 3)
 	sick := cluster.Nodes[2]

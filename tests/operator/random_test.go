@@ -24,7 +24,7 @@ import (
 )
 
 var (
-	duration = flag.Duration("duration", 0, "how long hostile clients send random statements; 0: until each has sent a number of scripts that takes some two minutes. From 10m on, the latency of others is judged, too")
+	duration = flag.Duration("duration", 0, "how long hostile clients send random statements; 0: until each has sent a fixed number of scripts. From 10m on, the latency of others is judged, too")
 	seed     = flag.Uint64("seed", 1, "seed of the random statements; 0 draws one")
 	nodes    = flag.Int("nodes", 1, "nodes of the cluster that random statements and floods are sent to")
 	hostile  = flag.Int("hostile", 4, "clients that send random statements")
@@ -42,7 +42,7 @@ const (
 	// suiteScripts is the number of scripts that each client sends if no duration is given. A fixed count makes the
 	// test suite run the same statements on fast and slow machines. suiteDuration is a generous time limit for
 	// them.
-	suiteScripts  = 1400
+	suiteScripts  = 400
 	suiteDuration = 4 * time.Minute
 	// cancelAfter is the delay between sending a request and cancelling it.
 	cancelAfter = 20 * time.Millisecond

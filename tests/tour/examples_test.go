@@ -50,6 +50,7 @@ func becomes(t *testing.T, cluster *harness.Cluster, want, query string) {
 
 // TestGeo follows the README of plugins/examples/geo, in which an object moves after its country is updated.
 func TestGeo(t *testing.T) {
+	t.Parallel()
 	cluster := example(t, "geo")
 	becomes(t, cluster, "2", "SELECT min(_partition)::text FROM customer WHERE country <> 'de'")
 	becomes(t, cluster, "2", "SELECT _partition::text FROM customer WHERE id = 1")
@@ -60,6 +61,7 @@ func TestGeo(t *testing.T) {
 // TestTenant follows the README of plugins/examples/tenant, in which a tenant that has grown gets its own
 // partition.
 func TestTenant(t *testing.T) {
+	t.Parallel()
 	cluster := example(t, "tenant")
 	becomes(t, cluster, "3 3", "SELECT min(_partition)::text || ' ' || max(_partition)::text FROM invoice WHERE tenant = 'acme'")
 	becomes(t, cluster, "3", "SELECT _partition::text FROM payment WHERE id = 1")
@@ -69,6 +71,7 @@ func TestTenant(t *testing.T) {
 // TestRooms follows the README of plugins/examples/rooms, in which busy rooms that share a partition are spread
 // over several partitions.
 func TestRooms(t *testing.T) {
+	t.Parallel()
 	cluster := example(t, "rooms")
 	becomes(t, cluster, "lobby", "SELECT max(key) FROM ssmr.groups WHERE name = 'rooms'")
 	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Minute)
