@@ -55,7 +55,7 @@ integration:
 	@$(TAGGED) integration
 
 postgres:
-	@$(TAGGED) integration ./tests/beside ./tests/protocol ./tests/tour ./tests/tpch
+	@$(TAGGED) integration ./planner/bind ./tests/beside ./tests/protocol ./tests/tour ./tests/tpch
 
 drivers applications:
 	@$(TAGGED) integration ./tests/$@

@@ -6,13 +6,14 @@ import (
 	"testing"
 
 	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/planner/bind/bindtest"
 )
 
 // TestPlanningIsBounded plans statements whose plan size or planning time would be quadratic or exponential in
 // their length. Without a limit, the test would not finish.
 func TestPlanningIsBounded(t *testing.T) {
-	c := newTestCatalog()
-	if _, err := c.run("create table t (id bigint primary key, n int)", nil); err != nil {
+	c := bindtest.NewCatalog()
+	if _, err := c.Run("create table t (id bigint primary key, n int)", nil); err != nil {
 		t.Fatal(err)
 	}
 	doubled := "select id as x from t"
@@ -49,7 +50,7 @@ func TestPlanningIsBounded(t *testing.T) {
 		"columns of many stars":          {stars, "54001"},
 		"groups of many sets":            {groups, "54001"},
 	} {
-		_, err := c.bind(test.sql, nil)
+		_, err := c.Bind(test.sql, nil)
 		code := ""
 		if e := pgerror.As(err); e != nil {
 			code = e.Code
@@ -63,17 +64,17 @@ func TestPlanningIsBounded(t *testing.T) {
 // If each view reads the previous one twice, the expansion doubles at each level. Both CREATE VIEW and queries must
 // stop at a limit.
 func TestViewsAreBounded(t *testing.T) {
-	c := newTestCatalog()
-	if _, err := c.run("create table v0 (a int)", nil); err != nil {
+	c := bindtest.NewCatalog()
+	if _, err := c.Run("create table v0 (a int)", nil); err != nil {
 		t.Fatal(err)
 	}
 	for i := range 60 {
-		_, err := c.run(fmt.Sprintf("create view v%d as select x.a from v%d x, v%d y", i+1, i, i), nil)
+		_, err := c.Run(fmt.Sprintf("create view v%d as select x.a from v%d x, v%d y", i+1, i, i), nil)
 		if e := pgerror.As(err); e != nil && e.Code == "54001" {
 			if i < 8 {
 				t.Errorf("view %d is refused", i+1)
 			}
-			if _, err := c.bind(fmt.Sprintf("select 1 from v%d a, v%d b, v%d c, v%d d", i, i, i, i), nil); pgerror.As(err) == nil || pgerror.As(err).Code != "54001" {
+			if _, err := c.Bind(fmt.Sprintf("select 1 from v%d a, v%d b, v%d c, v%d d", i, i, i, i), nil); pgerror.As(err) == nil || pgerror.As(err).Code != "54001" {
 				t.Errorf("a query: %v", err)
 			}
 			return

@@ -10,6 +10,7 @@ import (
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/expr"
 	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/planner/bind/bindtest"
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
@@ -31,18 +32,18 @@ func FuzzStatement(f *testing.F) {
 			}
 		}
 	}
-	c := newTestCatalog()
+	c := bindtest.NewCatalog()
 	for _, sql := range []string{
 		"create table t (id bigint primary key, n int not null default 5, name text, price numeric(10,2), ok boolean, at timestamptz default now(), tags text[], j jsonb, v varchar(10), check (n > 0))",
 		"create table p (a int, b text, c int, x int, primary key (a, b, c))",
 		"create table s (id serial primary key, x text)",
 	} {
-		if _, err := c.run(sql, nil); err != nil {
+		if _, err := c.Run(sql, nil); err != nil {
 			f.Fatal(err)
 		}
 	}
 	f.Fuzz(func(t *testing.T, sql string) {
-		p, err := c.bind(sql, nil)
+		p, err := c.Bind(sql, nil)
 		if err != nil {
 			if pgerror.As(err) == nil {
 				t.Errorf("not a client's error: %v", err)

@@ -5,16 +5,17 @@ import (
 	"testing"
 
 	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/planner/bind/bindtest"
 )
 
 // A row and all of its index entries are written in one log entry, so the number of indexes per table is limited.
 func TestTablesHaveSoManyIndexes(t *testing.T) {
-	c := newTestCatalog()
-	if _, err := c.run("create table t (id int primary key, a int)", nil); err != nil {
+	c := bindtest.NewCatalog()
+	if _, err := c.Run("create table t (id int primary key, a int)", nil); err != nil {
 		t.Fatal(err)
 	}
 	for i := range 1000 {
-		_, err := c.run(fmt.Sprintf("create index t%d on t (a)", i), nil)
+		_, err := c.Run(fmt.Sprintf("create index t%d on t (a)", i), nil)
 		switch e := pgerror.As(err); {
 		case e != nil && e.Code == pgerror.ProgramLimitExceeded && i > 400:
 			return

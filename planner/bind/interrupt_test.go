@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/ssmr/ssmr/planner/bind/bindtest"
 	"github.com/ssmr/ssmr/planner/define"
 	"github.com/ssmr/ssmr/planner/dialect"
 )
@@ -27,8 +28,8 @@ func (c *impatient) Err() error {
 // Parsing and binding a long statement check for cancellation regularly, and stop when it is canceled.
 func TestPlanningCanBeEnded(t *testing.T) {
 	const long = 20_000
-	c := newTestCatalog()
-	if _, err := c.run("create table t (id bigint primary key, n int, name text)", nil); err != nil {
+	c := bindtest.NewCatalog()
+	if _, err := c.Run("create table t (id bigint primary key, n int, name text)", nil); err != nil {
 		t.Fatal(err)
 	}
 	tables := "select 1 from t t0"
@@ -47,7 +48,7 @@ func TestPlanningCanBeEnded(t *testing.T) {
 			ctx := &impatient{Context: context.Background(), patience: patience}
 			stmt, err := dialect.Parse(ctx, sql)
 			if err == nil {
-				_, err = define.Statement(ctx, stmt, c.config(nil))
+				_, err = define.Statement(ctx, stmt, c.Config(nil))
 			}
 			return ctx, err
 		}

@@ -12,6 +12,7 @@ import (
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/expr"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/planner/bind/bindtest"
 	"github.com/ssmr/ssmr/planner/define"
 	"github.com/ssmr/ssmr/planner/dialect"
 	"github.com/ssmr/ssmr/planner/plan"
@@ -23,12 +24,12 @@ func TestKeysAgreeWithFilter(t *testing.T) {
 	const rounds = 4000
 	const seed = 1 // fixed, so that failures are reproducible
 	rng := rand.New(rand.NewPCG(seed, 1))
-	c := newTestCatalog()
-	if _, err := c.run("create table p (a smallint, b text, c bigint, x int, primary key (a, b, c))", nil); err != nil {
+	c := bindtest.NewCatalog()
+	if _, err := c.Run("create table p (a smallint, b text, c bigint, x int, primary key (a, b, c))", nil); err != nil {
 		t.Fatal(err)
 	}
 	params := []datum.Type{datum.Int8, datum.Text, datum.Numeric, datum.Int4Array, datum.Int4}
-	table := c.snapshot.Relation("public", "p")
+	table := c.Snapshot.Relation("public", "p")
 	rows := sampleRows(table)
 	g := &conditions{rng: rng}
 	keyed := 0
@@ -90,9 +91,9 @@ func sampleRows(t *catalog.Table) []sample {
 	return out
 }
 
-func scanOf(t *testing.T, c *testCatalog, sql string, params []datum.Type) *plan.Scan {
+func scanOf(t *testing.T, c *bindtest.Catalog, sql string, params []datum.Type) *plan.Scan {
 	t.Helper()
-	p, err := c.bind(sql, params)
+	p, err := c.Bind(sql, params)
 	if err != nil {
 		t.Fatalf("%s: %v", sql, err)
 	}
@@ -236,8 +237,8 @@ func (g *conditions) atom() string {
 
 // BenchmarkBindPointRead measures the cost of binding a point read whose plan is not cached.
 func BenchmarkBindPointRead(b *testing.B) {
-	c := newTestCatalog()
-	if _, err := c.run("create table t (id bigint primary key, n int, name text)", nil); err != nil {
+	c := bindtest.NewCatalog()
+	if _, err := c.Run("create table t (id bigint primary key, n int, name text)", nil); err != nil {
 		b.Fatal(err)
 	}
 	stmt, err := dialect.Parse(context.Background(), "select n, name from t where id = $1")
@@ -246,7 +247,7 @@ func BenchmarkBindPointRead(b *testing.B) {
 	}
 	b.ReportAllocs()
 	for b.Loop() {
-		if _, err := define.Statement(b.Context(), stmt, c.config(nil)); err != nil {
+		if _, err := define.Statement(b.Context(), stmt, c.Config(nil)); err != nil {
 			b.Fatal(err)
 		}
 	}

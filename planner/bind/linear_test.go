@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/planner/bind/bindtest"
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
@@ -17,8 +18,8 @@ func TestPlansAreLinear(t *testing.T) {
 	const seed = 1               // fixed, so that failures are reproducible
 	g := &nested{rng: rand.New(rand.NewPCG(seed, 1))}
 	for i := range rounds {
-		c := newTestCatalog()
-		if _, err := c.run("create table t (id bigint primary key, n int, m int)", nil); err != nil {
+		c := bindtest.NewCatalog()
+		if _, err := c.Run("create table t (id bigint primary key, n int, m int)", nil); err != nil {
 			t.Fatal(err)
 		}
 		x := g.number(10)
@@ -27,16 +28,16 @@ func TestPlansAreLinear(t *testing.T) {
 				t.Fatalf("seed %d round %d: %d bytes of %s for %d bytes: %s", seed, i, made, what, len(x), x)
 			}
 		}
-		p, err := c.bind("select 1 from t where "+x+" = 1 group by n + 1, "+x+" order by "+x, nil)
+		p, err := c.Bind("select 1 from t where "+x+" = 1 group by n + 1, "+x+" order by "+x, nil)
 		if err != nil {
 			t.Fatalf("%s: %v", x, err)
 		}
 		scan, _ := plan.FirstScan(p.Root.(*plan.Query).Stage)
 		check("program", len(scan.Program.Encoded)/3)
-		if _, err := c.run("create table u (id bigint primary key, n int, m int, check ("+x+" > 0))", nil); err != nil {
+		if _, err := c.Run("create table u (id bigint primary key, n int, m int, check ("+x+" > 0))", nil); err != nil {
 			t.Fatalf("%s: %v", x, err)
 		}
-		check("CHECK", len(c.snapshot.Relation("public", "u").Checks[0].Expr))
+		check("CHECK", len(c.Snapshot.Relation("public", "u").Checks[0].Expr))
 	}
 }
 
@@ -76,7 +77,7 @@ func TestNestedRecursionIsBoundOnce(t *testing.T) {
 		for range 24 {
 			text = fmt.Sprintf(form, text)
 		}
-		if _, err := newTestCatalog().bind(text, nil); err != nil {
+		if _, err := bindtest.NewCatalog().Bind(text, nil); err != nil {
 			t.Errorf("%s: %v", form, err)
 		}
 	}
@@ -89,7 +90,7 @@ func TestNestingAddsUp(t *testing.T) {
 		for i := range queries {
 			text += fmt.Sprintf(", c%d as materialized (select %s (select n from c%d) as n)", i+1, strings.Repeat("- ", 1000), i)
 		}
-		_, err := newTestCatalog().bind(fmt.Sprintf("%s select n from c%d", text, queries), nil)
+		_, err := bindtest.NewCatalog().Bind(fmt.Sprintf("%s select n from c%d", text, queries), nil)
 		if e := pgerror.As(err); (err == nil) != (want == "") || e != nil && e.Code != want {
 			t.Errorf("%d queries: %v, want %q", queries, err, want)
 		}

@@ -6,14 +6,15 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/ssmr/ssmr/planner/bind/bindtest"
 	"github.com/ssmr/ssmr/planner/define"
 	"github.com/ssmr/ssmr/planner/dialect"
 )
 
 // TestBindingTakesLittle limits the memory that binding a long statement uses per byte of its text.
 func TestBindingTakesLittle(t *testing.T) {
-	c := newTestCatalog()
-	if _, err := c.run("create table t (id bigint primary key, name text, price numeric(10, 2))", nil); err != nil {
+	c := bindtest.NewCatalog()
+	if _, err := c.Run("create table t (id bigint primary key, name text, price numeric(10, 2))", nil); err != nil {
 		t.Fatal(err)
 	}
 	for name, test := range map[string]struct {
@@ -30,7 +31,7 @@ func TestBindingTakesLittle(t *testing.T) {
 		}
 		var before, after runtime.MemStats
 		runtime.ReadMemStats(&before)
-		if _, err := define.Statement(context.Background(), stmt, c.config(nil)); err != nil {
+		if _, err := define.Statement(context.Background(), stmt, c.Config(nil)); err != nil {
 			t.Fatalf("%s: %v", name, err)
 		}
 		runtime.ReadMemStats(&after)

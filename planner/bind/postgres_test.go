@@ -16,18 +16,24 @@ import (
 
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/planner/bind/bindtest"
+	"github.com/ssmr/ssmr/tests/harness"
 )
 
 // TestBesidePostgres prepares the statements in testdata on PostgreSQL 15 and compares the results with ssmr's. It
 // compares the parameter types, the names and types of result columns, and the SQLSTATE, message and position of
 // errors.
 //
-// SSMR_TEST_POSTGRES is the connection string, and the server needs a database named app. Intended differences are
-// listed in testdata/beside-postgres, one statement per line.
+// Intended differences are listed in testdata/beside-postgres, one statement per line.
 func TestBesidePostgres(t *testing.T) {
-	dsn := os.Getenv("SSMR_TEST_POSTGRES")
-	if dsn == "" {
-		t.Skip("SSMR_TEST_POSTGRES is not set")
+	server := "postgres://postgres@" + harness.StartPostgres(t, 1)
+	admin, err := pgx.Connect(t.Context(), server+"/postgres")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer admin.Close(t.Context())
+	if _, err := admin.Exec(t.Context(), "create database app"); err != nil {
+		t.Fatal(err)
 	}
 	known := map[string]bool{}
 	text, err := os.ReadFile("testdata/beside-postgres")
@@ -42,7 +48,10 @@ func TestBesidePostgres(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, name := range files {
-		t.Run(filepath.Base(name), func(t *testing.T) { besidePostgres(t, dsn, name, known) })
+		if script := filepath.Base(name); script == "groups" || script == "policies" {
+			continue // PostgreSQL has no placement
+		}
+		t.Run(filepath.Base(name), func(t *testing.T) { besidePostgres(t, server+"/app", name, known) })
 	}
 }
 
@@ -60,7 +69,7 @@ func besidePostgres(t *testing.T, dsn, file string, known map[string]bool) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	c := newTestCatalog()
+	c := bindtest.NewCatalog()
 	ddl, compared := false, 0
 	for _, line := range strings.Split(string(text), "\n") {
 		switch {
@@ -76,7 +85,7 @@ func besidePostgres(t *testing.T, dsn, file string, known map[string]bool) {
 		sql := line[2:]
 		if known[sql] || ownWord(sql) {
 			if ddl {
-				_, refused := c.run(sql, nil)
+				_, refused := c.Run(sql, nil)
 				_, err := conn.Exec(ctx, strings.Replace(sql, "with (placement", "-- with (placement", 1))
 				if refused != nil && err == nil {
 					_, _ = conn.Exec(ctx, "drop table if exists x")
@@ -88,7 +97,7 @@ func besidePostgres(t *testing.T, dsn, file string, known map[string]bool) {
 		if ddl {
 			_, err := conn.Exec(ctx, strings.Replace(sql, "with (placement", "-- with (placement", 1))
 			theirs = postgresError(err)
-			_, refused := c.run(sql, nil)
+			_, refused := c.Run(sql, nil)
 			ours = errorLine(refused)
 			if refused != nil && err == nil {
 				_, _ = conn.Exec(ctx, "drop table if exists x") // all tables that ssmr rejects are named x
@@ -139,9 +148,6 @@ func postgresError(err error) string {
 	if !errors.As(err, &e) {
 		return fmt.Sprint(err)
 	}
-	if strings.HasPrefix(e.Hint, "Perhaps you meant to reference the column") {
-		e.Hint = "" // PostgreSQL's column suggestions are ignored
-	}
 	return fmt.Sprintf("%s %s (at %d) %s|%s", e.Code, e.Message, e.Position, e.Detail, e.Hint)
 }
 
@@ -153,8 +159,8 @@ func errorLine(err error) string {
 	return fmt.Sprintf("%s %s (at %d) %s|%s", e.Code, e.Message, e.Position, e.Detail, e.Hint)
 }
 
-func describeOurs(c *testCatalog, sql string) string {
-	p, err := c.bind(sql, nil)
+func describeOurs(c *bindtest.Catalog, sql string) string {
+	p, err := c.Bind(sql, nil)
 	if err != nil {
 		return errorLine(err)
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/planner/bind/bindtest"
 	"github.com/ssmr/ssmr/planner/define"
 	"github.com/ssmr/ssmr/planner/dialect"
 	"github.com/ssmr/ssmr/planner/plan"
@@ -15,12 +16,12 @@ import (
 
 // A name that a statement repeats many times counts only once.
 func TestRepeatedNames(t *testing.T) {
-	c := newTestCatalog()
-	if _, err := c.run("create table t (id bigint primary key, n int)", nil); err != nil {
+	c := bindtest.NewCatalog()
+	if _, err := c.Run("create table t (id bigint primary key, n int)", nil); err != nil {
 		t.Fatal(err)
 	}
 	const times = 10_000
-	p, err := c.bind("lock table t"+strings.Repeat(", t", times), nil)
+	p, err := c.Bind("lock table t"+strings.Repeat(", t", times), nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -31,8 +32,8 @@ func TestRepeatedNames(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	config := c.config(nil)
-	c.snapshot.Roles, config.Role = []catalog.Role{catalog.Bootstrap()}, catalog.BootstrapRole
+	config := c.Config(nil)
+	c.Snapshot.Roles, config.Role = []catalog.Role{catalog.Bootstrap()}, catalog.BootstrapRole
 	if p, err = define.Statement(t.Context(), stmt, config); err != nil {
 		t.Fatal(err)
 	}
@@ -43,16 +44,16 @@ func TestRepeatedNames(t *testing.T) {
 
 // A table can have foreign keys up to a limit, and each gets a generated name.
 func TestManyForeignKeys(t *testing.T) {
-	c := newTestCatalog()
+	c := bindtest.NewCatalog()
 	key := ", foreign key (id) references t (id)"
-	if _, err := c.run("create table t (id bigint primary key"+strings.Repeat(key, 1000)+")", nil); err != nil {
+	if _, err := c.Run("create table t (id bigint primary key"+strings.Repeat(key, 1000)+")", nil); err != nil {
 		t.Fatal(err)
 	}
-	keys := c.snapshot.Relation("public", "t").ForeignKeys
+	keys := c.Snapshot.Relation("public", "t").ForeignKeys
 	if len(keys) != 1000 || keys[999].Name != "t_id_fkey999" {
 		t.Errorf("%d foreign keys, the last is %+v", len(keys), keys[len(keys)-1])
 	}
-	_, err := c.run("create table u (id bigint primary key"+strings.Repeat(key, 200_000)+")", nil)
+	_, err := c.Run("create table u (id bigint primary key"+strings.Repeat(key, 200_000)+")", nil)
 	if e := pgerror.As(err); e == nil || e.Code != pgerror.ProgramLimitExceeded {
 		t.Errorf("%v", err)
 	}
@@ -60,16 +61,16 @@ func TestManyForeignKeys(t *testing.T) {
 
 // The binder rejects an enum that exceeds the maximum size of a definition.
 func TestManyLabels(t *testing.T) {
-	c := newTestCatalog()
+	c := bindtest.NewCatalog()
 	labels := make([]string, 300_000)
 	for i := range labels {
 		labels[i] = fmt.Sprintf("'l%d'", i)
 	}
-	_, err := c.bind("create type e as enum ("+strings.Join(labels, ", ")+")", nil)
+	_, err := c.Bind("create type e as enum ("+strings.Join(labels, ", ")+")", nil)
 	if e := pgerror.As(err); e == nil || e.Code != pgerror.ProgramLimitExceeded {
 		t.Errorf("%v", err)
 	}
-	p, err := c.bind("create type e as enum ("+strings.Join(labels[:3], ", ")+")", nil)
+	p, err := c.Bind("create type e as enum ("+strings.Join(labels[:3], ", ")+")", nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -81,21 +82,21 @@ func TestManyLabels(t *testing.T) {
 // Comments and enums count towards the catalog's size limit, as tables do. If the catalog is full, statements that
 // shrink it still succeed.
 func TestFullCatalog(t *testing.T) {
-	c := newTestCatalog()
-	if _, err := c.run("create table t (id bigint primary key)", nil); err != nil {
+	c := bindtest.NewCatalog()
+	if _, err := c.Run("create table t (id bigint primary key)", nil); err != nil {
 		t.Fatal(err)
 	}
-	c.snapshot.Entries = map[object.OID]*catalog.Entry{}
+	c.Snapshot.Entries = map[object.OID]*catalog.Entry{}
 	comment := strings.Repeat("x", 256<<10)
 	for i := range object.OID(600) {
-		c.snapshot.Entries[1000+i] = &catalog.Entry{OID: 1000 + i, Class: catalog.SequenceClass, Comments: []catalog.Comment{{Text: comment}}}
+		c.Snapshot.Entries[1000+i] = &catalog.Entry{OID: 1000 + i, Class: catalog.SequenceClass, Comments: []catalog.Comment{{Text: comment}}}
 	}
 	for sql, refused := range map[string]bool{
 		"create table u (id bigint primary key)": true, "create type e as enum ('a')": true, "comment on table t is 'x'": true,
 		"grant select on t to public": true, "comment on table t is null": false, "revoke select on t from public": false,
 		"drop table t": false, "select 1 from t": false,
 	} {
-		_, err := c.bind(sql, nil)
+		_, err := c.Bind(sql, nil)
 		if e := pgerror.As(err); refused != (e != nil && e.Code == pgerror.ProgramLimitExceeded) {
 			t.Errorf("%s: %v", sql, err)
 		}
