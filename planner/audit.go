@@ -7,7 +7,7 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/planner/ast"
 	"github.com/ssmr/ssmr/planner/dialect/lexer"
-	"github.com/ssmr/ssmr/planner/execute"
+	"github.com/ssmr/ssmr/planner/execute/routing"
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
@@ -19,7 +19,7 @@ const maxAuditedBytes = 2000
 func (r *statementRun) audit(p *plan.Plan, err error) {
 	s, st := r.s, r.st
 	log := s.backend.cfg.Audit
-	if log == nil || errors.Is(err, execute.ErrReplan) || errors.Is(err, execute.ErrRestart) {
+	if log == nil || errors.Is(err, routing.ErrReplan) || errors.Is(err, routing.ErrRestart) {
 		return
 	}
 	message, secret := "schema change", "password"

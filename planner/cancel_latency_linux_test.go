@@ -15,6 +15,7 @@ import (
 	"github.com/ssmr/ssmr/internal/timeslice"
 	"github.com/ssmr/ssmr/planner/execute"
 	"github.com/ssmr/ssmr/planner/execute/executetest"
+	"github.com/ssmr/ssmr/planner/execute/routing"
 )
 
 // untimed pauses the stopwatch during partition calls, because the fake partitions never check for cancellation.
@@ -43,13 +44,13 @@ func (p untimed) Transact(ctx context.Context, t *command.Transaction) ([]*comma
 	return p.Partitions.Transact(ctx, t)
 }
 
-func (p untimed) Snapshot(ctx context.Context, parts []object.PartitionID) (execute.Snapshot, error) {
+func (p untimed) Snapshot(ctx context.Context, parts []object.PartitionID) (routing.Snapshot, error) {
 	s, err := p.Partitions.Snapshot(ctx, parts)
 	return untimedSnapshot{s, p.w}, err
 }
 
 type untimedSnapshot struct {
-	execute.Snapshot
+	routing.Snapshot
 	w *stopwatch.Watch
 }
 

@@ -15,6 +15,7 @@ import (
 	"github.com/ssmr/ssmr/planner/copydata"
 	"github.com/ssmr/ssmr/planner/execute"
 	"github.com/ssmr/ssmr/planner/execute/operator"
+	"github.com/ssmr/ssmr/planner/execute/routing"
 	"github.com/ssmr/ssmr/planner/pgcatalog"
 	"github.com/ssmr/ssmr/planner/plan"
 )
@@ -181,7 +182,7 @@ func (in *copyInput) buffer(ctx context.Context, b []byte) error {
 func (in *copyInput) addErrorContext(env *expr.Env, err error) error {
 	e := pgerror.As(err)
 	if in == nil || in.reader == nil || e == nil || e.Where != "" ||
-		errors.Is(err, execute.ErrReplan) || errors.Is(err, execute.ErrRestart) || isConflict(err) {
+		errors.Is(err, routing.ErrReplan) || errors.Is(err, routing.ErrRestart) || isConflict(err) {
 		return err
 	}
 	located := *e

@@ -10,6 +10,7 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/planner/execute"
 	"github.com/ssmr/ssmr/planner/execute/executetest"
+	"github.com/ssmr/ssmr/planner/execute/routing"
 )
 
 // TestLongKeys checks that every kind of write rejects keys longer than 16 kB, and that looking up such a key is
@@ -62,13 +63,13 @@ type checking struct {
 	objects *atomic.Int64
 }
 
-func (p checking) Snapshot(ctx context.Context, parts []object.PartitionID) (execute.Snapshot, error) {
+func (p checking) Snapshot(ctx context.Context, parts []object.PartitionID) (routing.Snapshot, error) {
 	s, err := p.Partitions.Snapshot(ctx, parts)
 	return checkingSnapshot{s, p.objects}, err
 }
 
 type checkingSnapshot struct {
-	execute.Snapshot
+	routing.Snapshot
 	objects *atomic.Int64
 }
 

@@ -12,7 +12,7 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/planner/ast"
-	"github.com/ssmr/ssmr/planner/execute"
+	"github.com/ssmr/ssmr/planner/execute/routing"
 )
 
 // maintenance executes ANALYZE, VACUUM, REINDEX and CLUSTER.
@@ -109,7 +109,7 @@ func (m *maintenance) analyzeTable(ctx context.Context, t *catalog.Table) error 
 		if err == nil {
 			m.backend.sizes.setRowCount(t.ID, rows)
 		}
-		if !errors.Is(err, execute.ErrReplan) {
+		if !errors.Is(err, routing.ErrReplan) {
 			return err
 		}
 		if err := m.catalog.refresh(ctx); err != nil {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/planner/execute"
+	"github.com/ssmr/ssmr/planner/execute/routing"
 	"github.com/ssmr/ssmr/planner/optimize"
 	"github.com/ssmr/ssmr/planner/plancache"
 	"github.com/ssmr/ssmr/planner/settings"
@@ -85,7 +86,7 @@ func (ss *sessionSettings) withStatementTimeout(ctx context.Context) (context.Co
 
 // withLockTimeout returns a context that expires after lock_timeout.
 func (ss *sessionSettings) withLockTimeout(ctx context.Context) (context.Context, context.CancelFunc) {
-	return withOptionalTimeout(ctx, ss.derived.execution.LockTimeout, execute.ErrLockTimeout)
+	return withOptionalTimeout(ctx, ss.derived.execution.LockTimeout, routing.ErrLockTimeout)
 }
 
 // withOptionalTimeout is like context.WithTimeoutCause, but a timeout of 0 means no limit.

@@ -13,6 +13,7 @@ import (
 	"github.com/ssmr/ssmr/internal/session"
 	"github.com/ssmr/ssmr/planner/ast"
 	"github.com/ssmr/ssmr/planner/execute"
+	"github.com/ssmr/ssmr/planner/execute/routing"
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
@@ -216,8 +217,8 @@ func (r *statementRun) prepareRestart(ctx context.Context, err error) error {
 	if r.input != nil && r.restarts == 0 {
 		r.startedAt = r.s.backend.deps.Clock.Now() // do not count the time that the client took to send rows
 	}
-	replan := errors.Is(err, execute.ErrReplan)
-	if !replan && !errors.Is(err, execute.ErrRestart) {
+	replan := errors.Is(err, routing.ErrReplan)
+	if !replan && !errors.Is(err, routing.ErrRestart) {
 		return r.replayAfterConflict(ctx, err)
 	}
 	old := r.s.backend.deps.Clock.Now().Sub(r.startedAt) > restartTime
@@ -318,10 +319,6 @@ func (r *statementRun) pull(ctx context.Context) ([]datum.Datum, bool, error) {
 }
 
 func (r *statementRun) close() {
-	if x, direct := r.result.(*execute.Execution); direct {
-		r.result, r.execution = nil, nil
-		x.Free()
-	}
 	r.stop()
 	r.input.release()
 	r.input = nil

@@ -12,6 +12,7 @@ import (
 	oraclestate "github.com/ssmr/ssmr/oracle/state"
 	"github.com/ssmr/ssmr/partitions"
 	"github.com/ssmr/ssmr/planner/execute"
+	"github.com/ssmr/ssmr/planner/execute/routing"
 )
 
 // partitionsAdapter adapts partitions.Client to the executor's interface.
@@ -38,7 +39,7 @@ func (f atomicCreator) AssignAndCreate(ctx context.Context, assignments []catalo
 }
 
 // Snapshot calls partitions.Client.Snapshot and converts the result to the executor's interface.
-func (c partitionsAdapter) Snapshot(ctx context.Context, parts []object.PartitionID) (execute.Snapshot, error) {
+func (c partitionsAdapter) Snapshot(ctx context.Context, parts []object.PartitionID) (routing.Snapshot, error) {
 	s, err := c.Client.Snapshot(ctx, parts)
 	if err != nil {
 		return nil, err

@@ -9,6 +9,7 @@ import (
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/planner/execute/interrupt"
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
@@ -37,7 +38,7 @@ func (in *insertExecution) arbitrate(ctx context.Context, c *multiRowConstraints
 	}
 	kept, changed := in.newRows[:0], make(map[object.ID]bool)
 	for i, row := range in.newRows {
-		if err := pollCancel(ctx, i); err != nil {
+		if err := interrupt.Poll(ctx, i); err != nil {
 			return 0, err
 		}
 		taken := keys[row.ID] != nil || changed[row.ID]
@@ -94,7 +95,7 @@ func (in *insertExecution) arbiters(ctx context.Context, c *multiRowConstraints)
 		}
 		var ids []object.ID
 		for i := range in.newRows {
-			if err := pollCancel(ctx, i); err != nil {
+			if err := interrupt.Poll(ctx, i); err != nil {
 				return nil, err
 			}
 			if a.ids[i], _, err = a.chargedEntry(ctx, in.e, in.newRows[i].Values); err != nil {
@@ -127,7 +128,7 @@ func (in *insertExecution) placeGroups(ctx context.Context) error {
 	if in.n.Table.Placement.Static || !slices.ContainsFunc(in.newRows, func(row plan.InsertedRow) bool { return !known(row) }) {
 		return nil
 	}
-	defer func() { in.items, in.chosen, in.groupFirstRow = nil, nil, nil }() // some rows will be skipped
+	defer func() { in.Items, in.chosen, in.groupFirstRow = nil, nil, nil }() // some rows will be skipped
 	if err := in.prepareCreate(ctx); err != nil {
 		return err
 	}

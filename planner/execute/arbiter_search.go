@@ -7,6 +7,7 @@ import (
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/expr"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/planner/execute/interrupt"
 	"github.com/ssmr/ssmr/planner/optimize"
 	"github.com/ssmr/ssmr/planner/plan"
 )
@@ -16,7 +17,7 @@ import (
 func (a *conflictArbiter) searchRows(ctx context.Context, e *Execution, made []plan.InsertedRow) error {
 	wanted := make(map[object.ID][]datum.Datum)
 	for i, id := range a.ids {
-		if err := pollCancel(ctx, i); err != nil {
+		if err := interrupt.Poll(ctx, i); err != nil {
 			return err
 		}
 		if id != "" && a.existing[id] == nil {
@@ -81,7 +82,7 @@ func (n *globalIndex) candidateFilter(ctx context.Context, wanted map[object.ID]
 func oneOf(ctx context.Context, key expr.Expr, wanted map[object.ID][]datum.Datum, i int) (expr.Expr, error) {
 	list, null := make([]expr.Expr, 0, len(wanted)), false
 	for _, values := range wanted {
-		if err := pollCancel(ctx, len(list)); err != nil {
+		if err := interrupt.Poll(ctx, len(list)); err != nil {
 			return nil, err
 		}
 		list, null = append(list, expr.NewConst(values[i], key.Type().WithMod(-1))), null || values[i].IsNull()

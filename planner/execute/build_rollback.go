@@ -9,6 +9,8 @@ import (
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/planner/execute/interrupt"
+	"github.com/ssmr/ssmr/planner/execute/routing"
 )
 
 // addedConstraints lists the indexes and foreign keys that a statement has added to a table or is validating.
@@ -33,12 +35,16 @@ func (a *addedConstraints) removeFrom(t *catalog.Table) *catalog.Table {
 	return &next
 }
 
+// maxRollbackTime limits how long a rollback is retried in the background. The build is then left orphaned, as if
+// this node had stopped.
+const maxRollbackTime = 24 * time.Hour
+
 // rollBackBuild removes the indexes and foreign keys that a failed statement added to a table, even if the table
 // has been altered since. It waits for the table's users only as long as the statement may wait. If a transaction
 // holds the table or the oracle is unreachable, the rollback continues in the background.
 func (e *Execution) rollBackBuild(ctx context.Context, a *addedConstraints, failure error) {
 	x := e.x
-	if t := e.catalog().TableByOID(a.table); t != nil && a.removeFrom(t) != nil && !errors.Is(failure, ErrLockTimeout) {
+	if t := e.catalog().TableByOID(a.table); t != nil && a.removeFrom(t) != nil && !errors.Is(failure, routing.ErrLockTimeout) {
 		if release, err := e.lockTablesExclusive(ctx, []*catalog.Table{t}); err == nil {
 			defer release()
 		}
@@ -48,14 +54,22 @@ func (e *Execution) rollBackBuild(ctx context.Context, a *addedConstraints, fail
 		if err == nil {
 			return
 		}
-		if !notExecuted(err) {
+		if !routing.NotExecuted(err) {
 			break
 		}
 	}
 	x.background.start(func(ctx context.Context) {
 		var lost error
-		defer x.recoverPanic(&lost)
-		for sleep(ctx, schemaPollInterval) == nil && x.tryRollBackBuild(ctx, a) != nil {
+		defer x.router.RecoverPanic(&lost)
+		for deadline := time.Now().Add(maxRollbackTime); interrupt.Sleep(ctx, schemaPollInterval) == nil; {
+			err := x.tryRollBackBuild(ctx, a)
+			if err == nil {
+				return
+			}
+			if time.Now().After(deadline) {
+				x.cfg.Logger.Warn("could not remove the indexes and constraints of a failed statement", "table", a.table, "error", err)
+				return
+			}
 		}
 	})
 }
@@ -63,16 +77,6 @@ func (e *Execution) rollBackBuild(ctx context.Context, a *addedConstraints, fail
 // answerGrace is how long a canceled statement keeps waiting to learn whether the oracle has added its index or
 // constraint.
 const answerGrace = time.Second
-
-// withGracePeriod returns a context that ends the given duration after ctx ends.
-func withGracePeriod(ctx context.Context, by time.Duration) (context.Context, context.CancelFunc) {
-	longer, cancel := context.WithCancel(context.WithoutCancel(ctx))
-	stop := context.AfterFunc(ctx, func() {
-		_ = sleep(longer, by)
-		cancel()
-	})
-	return longer, func() { stop(); cancel() }
-}
 
 // tryRollBackBuild is one attempt of rollBackBuild.
 func (x *Executor) tryRollBackBuild(ctx context.Context, a *addedConstraints) error {
@@ -88,7 +92,7 @@ func (x *Executor) tryRollBackBuild(ctx context.Context, a *addedConstraints) er
 	case next == nil:
 		return nil
 	case !t.Holder.IsZero():
-		return errSchemaChanged()
+		return routing.ErrSchemaChanged()
 	}
 	_, err := x.deps.Schema.AlterTable(ctx, descriptorChange(t, next))
 	return err

@@ -11,6 +11,7 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/internal/spill"
+	"github.com/ssmr/ssmr/planner/execute/routing"
 	"github.com/ssmr/ssmr/planner/execute/rwset"
 	"github.com/ssmr/ssmr/planner/execute/spilled"
 )
@@ -273,11 +274,11 @@ func (t *Transaction) awaitBulkLoads(ctx context.Context) {
 }
 
 // readFirstKey reads the first key that a partition has in the range of a bulk load. It closes the chunk's cursor.
-func (x *Executor) readFirstKey(ctx context.Context, p object.PartitionID, one *bulkLoad, f *execStats) (*command.ReadChunk, error) {
+func (x *Executor) readFirstKey(ctx context.Context, p object.PartitionID, one *bulkLoad, stats *routing.Stats) (*command.ReadChunk, error) {
 	program := projectKeyAndColumns(one.objectTable, nil)
-	chunk, err := x.read(ctx, nil, p, one.objectTable, &command.Read{
+	chunk, err := x.router.Read(ctx, nil, p, one.objectTable, &command.Read{
 		Table: one.objectTable.ID, Schema: one.objectTable.Version, Spans: []command.Span{one.rows.Span()}, PushdownExpr: command.EncodePushdownExpr(&program), Limit: 1,
-	}, f)
+	}, stats)
 	if err == nil && !chunk.Cursor.IsZero() {
 		x.deps.Partitions.CloseCursor(p, chunk.Cursor)
 	}

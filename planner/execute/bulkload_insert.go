@@ -9,6 +9,8 @@ import (
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/memory"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/planner/execute/interrupt"
+	"github.com/ssmr/ssmr/planner/execute/routing"
 	"github.com/ssmr/ssmr/planner/execute/spilled"
 	"github.com/ssmr/ssmr/planner/plan"
 )
@@ -113,7 +115,7 @@ func (l *bulkLoader) spill(ctx context.Context) error {
 			return err
 		}
 	}
-	in.items = nil
+	in.Items = nil
 	if err := l.findParents(ctx); err != nil {
 		return err
 	}
@@ -138,9 +140,9 @@ func (l *bulkLoader) spillRows(ctx context.Context) error {
 		return err
 	}
 	l.rows = l.rows[:0]
-	for i := range in.items {
-		it := &in.items[i]
-		l.rows = append(l.rows, spilled.Row{ID: it.ID, At: it.place().Location, Row: it.Row})
+	for i := range in.Items {
+		it := &in.Items[i]
+		l.rows = append(l.rows, spilled.Row{ID: it.ID, At: it.Place().Location, Row: it.Row})
 	}
 	return l.loads[0].rows.Add(ctx, l.rows)
 }
@@ -151,7 +153,7 @@ func (l *bulkLoader) spillEntries(ctx context.Context, n *globalIndex, to *bulkL
 	l.rows = l.rows[:0]
 	bytes := 0
 	for i := range l.in.newRows {
-		if err := pollCancel(ctx, i); err != nil {
+		if err := interrupt.Poll(ctx, i); err != nil {
 			return err
 		}
 		id, values, err := n.entry(&e.env, l.in.newRows[i].Values)
@@ -159,7 +161,7 @@ func (l *bulkLoader) spillEntries(ctx context.Context, n *globalIndex, to *bulkL
 			return err
 		}
 		if id != "" {
-			at := l.in.items[i].place().Location
+			at := l.in.Items[i].Place().Location
 			if !n.index.InGroup {
 				at = object.Location{Partition: snap.Home(n.entryTable, id).Partition}
 			}
@@ -216,7 +218,7 @@ func (l *bulkLoader) finish(ctx context.Context) error {
 		return e.tx.adoptBulkLoads(ctx, loads)
 	})
 	if err == nil && l.ownTxn {
-		err = restartOnDeadlock(e.tx.Commit(ctx))
+		err = routing.RestartOnDeadlock(e.tx.Commit(ctx))
 	}
 	e.affected = l.in.affected
 	return err
@@ -306,9 +308,8 @@ func (l *bulkLoader) createConflicting(ctx context.Context, i int, rows []spille
 		for n := range rows {
 			ids[n] = rows[n].ID
 		}
-		outside := objectRouter{x: e.x, f: e.stats, table: t}
 		var err error
-		if exist, err = outside.existing(ctx, ids); err != nil {
+		if exist, err = e.x.existing(ctx, e.stats, nil, t, ids); err != nil {
 			return err
 		}
 	}
@@ -331,7 +332,7 @@ func (l *bulkLoader) createConflicting(ctx context.Context, i int, rows []spille
 		return err
 	}
 	for n, row := range taken {
-		w.items[n].Row = row.Row
+		w.Items[n].Row = row.Row
 	}
 	err := w.run(ctx)
 	if first := slices.IndexFunc(taken, func(r spilled.Row) bool { _, own := e.tx.readWriteSet.OwnWrite(r.ID); return !own }); isUniqueViolation(err) && first >= 0 {

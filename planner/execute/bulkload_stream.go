@@ -167,7 +167,7 @@ func (b *bulkLoadBatch) send(stage command.StageFunc) {
 	}
 	if len(b.parts) > 0 {
 		b.staging.Go(func() {
-			defer b.t.x.recoverPanic(&b.err)
+			defer b.t.x.router.RecoverPanic(&b.err)
 			b.votes, b.err = stage(b.parts)
 		})
 	}
@@ -219,11 +219,11 @@ func (b *bulkLoadBatch) requeueRejected(ctx context.Context) error {
 // removePartition removes the objects that are located in partition p.
 func (b *txnTableRouter) removePartition(p object.PartitionID) {
 	n := 0
-	for i := range b.items {
-		if b.items[i].part != p {
-			b.items[n], b.objects[n] = b.items[i], b.objects[i]
+	for i := range b.Items {
+		if b.Items[i].Partition != p {
+			b.Items[n], b.objects[n] = b.Items[i], b.objects[i]
 			n++
 		}
 	}
-	b.items, b.objects = b.items[:n], b.objects[:n]
+	b.Items, b.objects = b.Items[:n], b.objects[:n]
 }

@@ -13,6 +13,8 @@ import (
 	"github.com/ssmr/ssmr/internal/expr"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/planner/execute/interrupt"
+	"github.com/ssmr/ssmr/planner/execute/routing"
 	"github.com/ssmr/ssmr/planner/execute/rwset"
 	"github.com/ssmr/ssmr/planner/plan"
 )
@@ -51,8 +53,8 @@ func (e *Execution) finishSchemaChange(ctx context.Context, err error) error {
 		return t.fail(failed)
 	case ctx.Err() != nil: // the change was never visible to other sessions
 		return context.Cause(ctx)
-	case notExecuted(err):
-		return ErrReplan
+	case routing.NotExecuted(err):
+		return routing.ErrReplan
 	}
 	return err
 }
@@ -111,9 +113,9 @@ func (t *Transaction) installDescriptors(ctx context.Context, tables []*catalog.
 			slots <- struct{}{}
 			wait.Go(func() {
 				defer func() { <-slots }()
-				defer t.x.recoverPanic(&errs[i])
+				defer t.x.router.RecoverPanic(&errs[i])
 				for _, one := range append(table.EntryTables(snap.Tables[table.ID]), table) {
-					if errs[i] = t.x.installDescriptor(ctx, snap.Partitions[i].ID, one); errs[i] != nil {
+					if errs[i] = t.x.router.InstallDescriptor(ctx, snap.Partitions[i].ID, one); errs[i] != nil {
 						return
 					}
 				}
@@ -200,12 +202,12 @@ func (t *Transaction) commitSchema(ctx context.Context) error {
 	alone := t.readWriteSet.Empty() && t.bulkLoads.none() && t.catalogTxn.Bytes() <= maxSingleEntryPublishBytes
 	decision, err := t.catalogTxn.Prepare(ctx, alone)
 	switch {
-	case isSerializationFailure(err): // a statement that is its own transaction is restarted
+	case routing.IsSerializationFailure(err): // a statement that is its own transaction is restarted
 		return t.fail(err)
 	case err != nil && !alone:
-		return interrupted(ctx, err)
+		return interrupt.Cause(ctx, err)
 	case err != nil && ctx.Err() != nil:
-		return errUnknownOutcome(ctx, err)
+		return routing.ErrUnknownOutcome(ctx, err)
 	case err != nil || alone:
 		return err
 	}

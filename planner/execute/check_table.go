@@ -13,7 +13,9 @@ import (
 	"github.com/ssmr/ssmr/internal/index"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/planner/execute/interrupt"
 	"github.com/ssmr/ssmr/planner/execute/operator"
+	"github.com/ssmr/ssmr/planner/execute/routing"
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
@@ -48,7 +50,7 @@ func (x *Executor) CheckTable(ctx context.Context, table object.OID, settings *S
 	e.snapshot = kept
 	c := &tableCheck{e: e, table: t}
 	if err := c.run(ctx); err != nil && err != errTooManyProblems {
-		return nil, interrupted(ctx, err)
+		return nil, interrupt.Cause(ctx, err)
 	}
 	return c.problems, nil
 }
@@ -309,7 +311,7 @@ func (c *tableCheck) compareLocal(ctx context.Context) error {
 	x, t := c.e.x, c.table
 	for _, p := range c.e.snapshot.parts {
 		read := command.Read{Table: t.ID, Schema: t.Version, Spans: []command.Span{command.TableSpan(t.ID)}, CheckIndexes: true, Limit: maxProblems}
-		chunk, err := x.read(ctx, c.e.snapshot, p, t, &read, nil)
+		chunk, err := x.router.Read(ctx, c.e.snapshot, p, t, &read, nil)
 		for ; err == nil; chunk, err = x.deps.Partitions.Next(ctx, p, chunk.Cursor) {
 			if err := c.mismatches(p, chunk); err != nil || chunk.Cursor.IsZero() {
 				if !chunk.Cursor.IsZero() {
@@ -321,11 +323,11 @@ func (c *tableCheck) compareLocal(ctx context.Context) error {
 				break
 			}
 		}
-		if err == errSnapshotTooOld {
-			return markRestartable(errRetryBudgetExhausted("it has not received the table's descriptor"))
+		if err == routing.ErrSnapshotTooOld {
+			return routing.MarkRestartable(routing.ErrRetryBudgetExhausted("it has not received the table's descriptor"))
 		}
 		if err != nil {
-			return readError(ctx, err)
+			return routing.ReadError(ctx, err)
 		}
 	}
 	return nil

@@ -5,6 +5,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/planner/execute/routing"
 )
 
 // Commit applies the transaction's writes atomically, provided that the data it read is unchanged at that instant.
@@ -48,7 +49,7 @@ func (t *Transaction) Commit(ctx context.Context) error {
 // with bulk loads the timeout applies only to acquiring their locks.
 func (t *Transaction) commitWithLockTimeout(ctx context.Context, commit func(context.Context) error) error {
 	if t.bulkLoads.none() {
-		ctx, stop := withLockTimeout(ctx, t.lockTimeout)
+		ctx, stop := routing.WithLockTimeout(ctx, t.lockTimeout)
 		defer stop()
 		return commit(ctx)
 	}
@@ -94,7 +95,7 @@ func (t *Transaction) commit(ctx context.Context) error {
 			return failed
 		}
 		if err != nil {
-			return writeError(ctx, err)
+			return routing.WriteError(ctx, err)
 		}
 		done, err := p.processVotes(ctx, whole.Parts, votes)
 		if err != nil {
@@ -112,11 +113,11 @@ func (t *Transaction) commit(ctx context.Context) error {
 func (p *txnRouter) release() {
 	var ids []object.ID
 	for _, b := range p.tables {
-		if b.table.Grouped() {
+		if b.Table.Grouped() {
 			continue
 		}
 		for i, o := range b.objects {
-			if o.Kind == command.EffectDelete && o.Revision != 0 && (b.items[i].Version != 0 || !b.table.Placement.Static) {
+			if o.Kind == command.EffectDelete && o.Revision != 0 && (b.Items[i].Version != 0 || !b.Table.Placement.Static) {
 				ids = append(ids, o.ID)
 			}
 		}

@@ -8,6 +8,7 @@ import (
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/expr"
+	"github.com/ssmr/ssmr/planner/execute/interrupt"
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
@@ -131,12 +132,12 @@ func (c *multiRowConstraints) changes(ctx context.Context, w *writeOperation) ([
 		return out
 	}
 	for i := range w.output.rows {
-		if err := pollCancel(ctx, i); err != nil {
+		if err := interrupt.Poll(ctx, i); err != nil {
 			return nil, err
 		}
 		values, err := datum.DecodeTupleCancelable(ctx, w.output.rows[i].row, nil)
 		if err != nil || len(values) < w.output.constraintColumns {
-			return nil, interrupted(ctx, internalError("invalid row from partition: %v", err))
+			return nil, interrupt.Cause(ctx, internalError("invalid row from partition: %v", err))
 		}
 		values = values[len(values)-w.output.constraintColumns:]
 		if w.cmd.Kind == command.Delete {
@@ -226,7 +227,7 @@ func (e *Execution) enforceForeignKey(ctx context.Context, rows pendingForeignKe
 		}
 	}
 	for i, change := range rows.changes {
-		if err := pollCancel(ctx, i); err != nil {
+		if err := interrupt.Poll(ctx, i); err != nil {
 			return err
 		}
 		var err error

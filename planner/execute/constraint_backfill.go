@@ -13,7 +13,9 @@ import (
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/planner/execute/interrupt"
 	"github.com/ssmr/ssmr/planner/execute/operator"
+	"github.com/ssmr/ssmr/planner/execute/routing"
 	"github.com/ssmr/ssmr/planner/execute/rwset"
 	"github.com/ssmr/ssmr/planner/plan"
 )
@@ -93,7 +95,7 @@ func (e *Execution) buildRows(ctx context.Context, c *multiRowConstraints, told 
 
 // work processes batches until the scan is exhausted.
 func (b *constraintBuilder) work(ctx context.Context, e *Execution) (err error) {
-	defer e.x.recoverPanic(&err)
+	defer e.x.router.RecoverPanic(&err)
 	for {
 		some, err := b.nextBatch(ctx)
 		if err != nil || len(some) == 0 {
@@ -168,7 +170,7 @@ func (b *constraintBuilder) commit(ctx context.Context, tx *Transaction) error {
 	defer b.committing.Unlock()
 	began := time.Now()
 	err := tx.Commit(ctx)
-	_ = sleep(ctx, time.Since(began)/2)
+	_ = interrupt.Sleep(ctx, time.Since(began)/2)
 	return err
 }
 
@@ -192,7 +194,7 @@ func (b *constraintBuilder) buildOptimistically(ctx context.Context, e *Executio
 	for i := range rows {
 		r, use := &rows[i], command.UsedColumns{Columns: used}
 		if use.Sum, room, err = command.UsedSum(ctx, r.values, room); err != nil {
-			return false, interrupted(ctx, err)
+			return false, interrupt.Cause(ctx, err)
 		}
 		print.Read(r.id, rwset.Place{Location: r.at}, r.revision, use)
 	}
@@ -223,7 +225,7 @@ func (b *constraintBuilder) buildOptimistically(ctx context.Context, e *Executio
 	if err = sub.tx.chargeMemory(ctx); err == nil {
 		err = b.commit(ctx, sub.tx)
 	}
-	if restartable(err) {
+	if routing.Restartable(err) {
 		return false, nil
 	}
 	return err == nil, err
@@ -237,7 +239,7 @@ func (b *constraintBuilder) buildByRereading(ctx context.Context, e *Execution, 
 		switch {
 		case err == nil:
 			rows, some, tries = rows[some:], 2*some, 0
-		case !restartable(err) || tries >= e.x.cfg.MaxRounds:
+		case !routing.Restartable(err) || tries >= e.x.cfg.MaxRounds:
 			return err
 		default: // a smaller batch is less likely to conflict
 			some = max(1, some/2)

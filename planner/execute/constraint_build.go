@@ -9,6 +9,8 @@ import (
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/planner/execute/interrupt"
+	"github.com/ssmr/ssmr/planner/execute/routing"
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
@@ -73,18 +75,18 @@ func (e *Execution) buildIndexesThenKeys(ctx context.Context, t *catalog.Table, 
 func (e *Execution) buildWithRetry(ctx context.Context, t *catalog.Table, own map[object.OID]bool, told *buildProgress) error {
 	for tries := 1; ; tries++ {
 		err := e.buildOnce(ctx, t, own, told)
-		if !errors.Is(err, ErrReplan) {
+		if !errors.Is(err, routing.ErrReplan) {
 			return err
 		}
 		if e.tx != nil || tries >= e.x.cfg.MaxRounds {
-			return errSchemaChanged()
+			return routing.ErrSchemaChanged()
 		}
 		if t, err = e.awaitUnfenced(ctx, t.OID); err != nil {
 			return err
 		}
 		left, gone := unfinishedConstraints(t, own)
 		if gone {
-			return errSchemaChanged()
+			return routing.ErrSchemaChanged()
 		}
 		if len(left) == 0 { // another session has finished the build
 			return nil
@@ -96,19 +98,19 @@ func (e *Execution) buildWithRetry(ctx context.Context, t *catalog.Table, own ma
 // descriptor.
 func (e *Execution) awaitUnfenced(ctx context.Context, id object.OID) (*catalog.Table, error) {
 	for since := time.Now(); ; {
-		if err := sleep(ctx, schemaPollInterval); err != nil {
+		if err := interrupt.Sleep(ctx, schemaPollInterval); err != nil {
 			return nil, err
 		}
 		if err := e.x.deps.Catalog.Refresh(ctx); err != nil {
-			return nil, e.x.oracleError(ctx, err)
+			return nil, e.x.router.OracleError(ctx, err)
 		}
 		switch t, most := e.catalog().TableByOID(id), e.settings.LockTimeout; {
 		case t == nil:
-			return nil, errSchemaChanged()
+			return nil, routing.ErrSchemaChanged()
 		case !t.Fenced:
 			return t, nil
 		case most > 0 && time.Since(since) > most:
-			return nil, ErrLockTimeout
+			return nil, routing.ErrLockTimeout
 		}
 	}
 }

@@ -11,6 +11,8 @@ import (
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/planner/execute/interrupt"
+	"github.com/ssmr/ssmr/planner/execute/routing"
 	"github.com/ssmr/ssmr/planner/execute/rwset"
 )
 
@@ -43,23 +45,23 @@ func TestCommitsEndWithTheirContext(t *testing.T) {
 	for i := range objects {
 		objects[i] = &rwset.TrackedObject{ID: object.NewID(1, []byte{byte(i)})}
 	}
-	if _, err := (&Transaction{x: &Executor{}}).newRouter(ctx, nil, objects, nil, true); !errors.Is(err, cause) {
+	if _, err := (&Transaction{x: &Executor{router: &routing.Router{}}}).newRouter(ctx, nil, objects, nil, true); !errors.Is(err, cause) {
 		t.Errorf("making a proposal: %v", err)
 	}
 	p := &txnRouter{t: &Transaction{readWriteSet: rwset.New(0)}, tables: []*txnTableRouter{{objects: objects}}}
-	p.tables[0].items = make([]targetObject, len(objects))
+	p.tables[0].Items = make([]routing.Item, len(objects))
 	if _, err := p.buildParts(ctx); !errors.Is(err, cause) {
 		t.Errorf("making the parts of partitions: %v", err)
 	}
 	if _, err := (&Transaction{}).lockIn(ctx, 1, nil); !errors.Is(err, cause) {
 		t.Errorf("locking rows: %v", err)
 	}
-	read := pointReadRows{answers: []readResponse{{group: partitionBatch{at: make([]int, len(objects))}, chunk: &command.ReadChunk{Revisions: make([]object.Revision, len(objects))}}}}
-	read.tx, read.items = &Transaction{readWriteSet: rwset.New(0)}, []targetObject{{ownWrite: true}}
+	read := pointReadRows{answers: []readResponse{{batch: routing.Batch{Items: make([]int, len(objects))}, chunk: &command.ReadChunk{Revisions: make([]object.Revision, len(objects))}}}}
+	read.tx, read.Items = &Transaction{readWriteSet: rwset.New(0)}, []routing.Item{{OwnWrite: true}}
 	if err := read.noteReads(ctx); !errors.Is(err, cause) {
 		t.Errorf("noting what was read: %v", err)
 	}
-	if _, err := sorted(ctx, slices.Values(objects), func(a, b *rwset.TrackedObject) int { return cmp.Compare(a.ID, b.ID) }); !errors.Is(err, cause) {
+	if _, err := interrupt.Sorted(ctx, slices.Values(objects), func(a, b *rwset.TrackedObject) int { return cmp.Compare(a.ID, b.ID) }); !errors.Is(err, cause) {
 		t.Errorf("sorting: %v", err)
 	}
 }

@@ -10,6 +10,8 @@ import (
 	"github.com/ssmr/ssmr/internal/expr"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/planner/execute/interrupt"
+	"github.com/ssmr/ssmr/planner/execute/routing"
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
@@ -19,10 +21,10 @@ func schemaError(ctx context.Context, err error) error {
 	switch {
 	case err == nil:
 		return nil
-	case notExecuted(err):
-		return ErrReplan
+	case routing.NotExecuted(err):
+		return routing.ErrReplan
 	case ctx.Err() != nil:
-		return errUnknownOutcome(ctx, err)
+		return routing.ErrUnknownOutcome(ctx, err)
 	}
 	return err
 }
@@ -62,7 +64,7 @@ func (e *Execution) lockWithParents(ctx context.Context, wanted, t *catalog.Tabl
 	}
 	if err := e.x.deps.Catalog.Refresh(ctx); err != nil {
 		release()
-		return nil, e.x.oracleError(ctx, err)
+		return nil, e.x.router.OracleError(ctx, err)
 	}
 	changed := func(p *catalog.Table) bool {
 		now := e.catalog().Tables[p.ID]
@@ -70,7 +72,7 @@ func (e *Execution) lockWithParents(ctx context.Context, wanted, t *catalog.Tabl
 	}
 	if slices.ContainsFunc(parents, changed) || e.x.deps.Catalog.Catalog().Relabelled(e.startCatalog) {
 		release()
-		return nil, ErrReplan
+		return nil, routing.ErrReplan
 	}
 	return release, nil
 }
@@ -93,7 +95,7 @@ func (e *Execution) alter(ctx context.Context, change catalog.TableChange) (*cat
 	asking := ctx
 	if e.tx == nil && (needsBuild(change.Table) || slices.ContainsFunc(change.Table.Indexes, func(x catalog.Index) bool { return x.OID == 0 })) {
 		var stop context.CancelFunc // wait for the answer even if canceled, so that the change can be rolled back
-		asking, stop = withGracePeriod(ctx, answerGrace)
+		asking, stop = interrupt.WithGracePeriod(ctx, answerGrace)
 		defer stop()
 	}
 	t, err := e.schema().AlterTable(asking, change)
@@ -207,7 +209,7 @@ func (e *Execution) changeDefinitions(ctx context.Context, c *plan.ChangeDefinit
 func (e *Execution) relabel(ctx context.Context, enum catalog.DefinitionChange, r *plan.EnumRename) error {
 	draft := e.schema()
 	if e.catalog().Version != r.Catalog {
-		return ErrReplan
+		return routing.ErrReplan
 	}
 	if err := e.tx.checkBeforeRewrite(ctx, r.Keys); err != nil {
 		return err
@@ -235,7 +237,7 @@ func (e *Execution) alterTable(ctx context.Context, a *plan.AlterTable) error {
 	}
 	if t := e.catalog().Tables[a.Spec.Base.ID]; a.NoOp && len(a.Validate) > 0 {
 		if t == nil { // the table was dropped or truncated after planning
-			return ErrReplan
+			return routing.ErrReplan
 		}
 		if err := e.buildConstraints(ctx, a, t); err != nil {
 			return err

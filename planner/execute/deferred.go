@@ -11,6 +11,8 @@ import (
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/planner/execute/interrupt"
+	"github.com/ssmr/ssmr/planner/execute/routing"
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
@@ -89,7 +91,7 @@ func (e *Execution) deferCheck(ctx context.Context, table *catalog.Table, constr
 func (e *Execution) deferKey(ctx context.Context, child *catalog.Table, k *catalog.ForeignKey, key foreignKeyValue) error {
 	tuple, err := datum.AppendTupleCancelable(ctx, nil, key.values)
 	if err != nil {
-		return interrupted(ctx, err)
+		return interrupt.Cause(ctx, err)
 	}
 	return e.deferCheck(ctx, child, k.OID, deferredKey{values: string(tuple), lost: key.fromParent})
 }
@@ -120,14 +122,14 @@ func (t *Transaction) SetConstraints(ctx context.Context, keys []object.OID, def
 func (t *Transaction) checkDeferred(ctx context.Context, all bool) error {
 	for round := 1; ; round++ {
 		table, err := t.checkDeferredOnce(ctx, all)
-		if !errors.Is(err, ErrReplan) {
+		if !errors.Is(err, routing.ErrReplan) {
 			return err
 		}
 		if round == t.x.cfg.MaxRounds {
 			return t.fail(errTableChanged(table.Name))
 		}
 		if err := t.x.deps.Catalog.Refresh(ctx); err != nil {
-			return t.x.oracleError(ctx, err)
+			return t.x.router.OracleError(ctx, err)
 		}
 	}
 }
@@ -247,7 +249,7 @@ func (t *Transaction) newCheckExecution(ctx context.Context, tables ...*catalog.
 
 // checkParents runs the pending checks of a foreign key, in batches.
 func (t *Transaction) checkParents(ctx context.Context, child *catalog.Table, k *catalog.ForeignKey, d *deferredConstraint) error {
-	keys, err := sorted(ctx, maps.Keys(d.keys), func(a, b deferredKey) int { return cmp.Compare(a.values, b.values) })
+	keys, err := interrupt.Sorted(ctx, maps.Keys(d.keys), func(a, b deferredKey) int { return cmp.Compare(a.values, b.values) })
 	if err != nil {
 		return err
 	}
@@ -275,7 +277,7 @@ func (t *Transaction) checkKeys(ctx context.Context, child *catalog.Table, k *ca
 	for i, key := range keys {
 		values, err := datum.DecodeTupleCancelable(ctx, []byte(key.values), nil)
 		if err != nil || len(values) != len(k.Columns) {
-			return interrupted(ctx, internalError("invalid deferred key: %v", err))
+			return interrupt.Cause(ctx, internalError("invalid deferred key: %v", err))
 		}
 		list[i] = foreignKeyValue{values, key.lost}
 	}

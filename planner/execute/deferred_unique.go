@@ -10,6 +10,7 @@ import (
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/planner/execute/interrupt"
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
@@ -24,7 +25,7 @@ func (e *Execution) deferEntries(ctx context.Context, t *catalog.Table, x *catal
 		return err
 	}
 	for i, c := range changes {
-		if err := pollCancel(ctx, i); err != nil {
+		if err := interrupt.Poll(ctx, i); err != nil {
 			return err
 		}
 		old, _, err := n.chargedEntry(ctx, e, c.old)
@@ -85,7 +86,7 @@ func (t *Transaction) checkRows(ctx context.Context, table *catalog.Table, x *ca
 	}
 	old, rows := make(map[object.ID]bool), make(map[object.ID]bool)
 	for k := range d.keys {
-		if err := pollCancel(ctx, len(rows)); err != nil {
+		if err := interrupt.Poll(ctx, len(rows)); err != nil {
 			return err
 		}
 		// Skip rows that were rolled back to a savepoint, which are no longer locked, and rows of a rewritten
@@ -97,7 +98,7 @@ func (t *Transaction) checkRows(ctx context.Context, table *catalog.Table, x *ca
 			old[k.entry] = true
 		}
 	}
-	stale, err := sorted(ctx, maps.Keys(old), cmp.Compare[object.ID])
+	stale, err := interrupt.Sorted(ctx, maps.Keys(old), cmp.Compare[object.ID])
 	if err != nil {
 		return err
 	}
@@ -106,7 +107,7 @@ func (t *Transaction) checkRows(ctx context.Context, table *catalog.Table, x *ca
 			return e.toClient(err)
 		}
 	}
-	written, err := sorted(ctx, maps.Keys(rows), cmp.Compare[object.ID])
+	written, err := interrupt.Sorted(ctx, maps.Keys(rows), cmp.Compare[object.ID])
 	if err != nil {
 		return err
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/memory"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/planner/execute/routing"
 	"github.com/ssmr/ssmr/planner/execute/tablelocks"
 	"github.com/ssmr/ssmr/planner/status"
 )
@@ -46,50 +47,18 @@ type Dependencies struct {
 
 // Catalog is the node's copy of the oracle's catalog.
 type Catalog interface {
-	// Catalog returns the node's latest catalog snapshot. It never blocks and never returns nil. The snapshot is
-	// empty until the node has heard from the oracle.
-	Catalog() *catalog.Snapshot
+	routing.Catalog
 	// Refresh waits until Catalog is at least as new as the oracle's catalog was when Refresh was called (a
 	// linearizable read).
 	Refresh(ctx context.Context) error
-	// RefreshPlaces is like Refresh, but covers only partitions and slots. It does not wait for DDL transactions
-	// that are committing, so these can call it.
-	RefreshPlaces(ctx context.Context) error
 	// Current calls Refresh only if the node has not heard from the oracle for a few seconds. That is how long a
 	// privilege revoked on another node may remain usable on this one.
 	Current(ctx context.Context) error
-	// AwaitInstalled waits, for a short time at most, until all partitions have the descriptors in Catalog. It
-	// returns immediately if the catalog has not changed.
-	AwaitInstalled(ctx context.Context)
 }
 
 // Directory maps objects to partitions, using the node's cache backed by the oracle.
 type Directory interface {
-	// Lookup consults only the cache. Every statement calls it, so it must not block or allocate. For a static
-	// table, a hit is an object that is away from its home partition, and a miss means that the object is at home
-	// as far as this node knows.
-	Lookup(id object.ID) (catalog.LocationInfo, bool)
-	// Locate returns the location of each id, in order. Cache misses are fetched from the oracle in one call, and
-	// the oracle's answers are never older than that call. A zero Location with Cached false is final: the
-	// directory had no entry at some point during the call.
-	Locate(ctx context.Context, ids []object.ID) ([]catalog.LocationInfo, error)
-	// Confirm is like Locate, but bypasses the cache and does a linearizable read on the oracle's leader. It
-	// updates the cache with the answers.
-	Confirm(ctx context.Context, ids []object.ID) ([]catalog.LocationInfo, error)
-	// Assign gives a location to each id that has none; other ids keep their location. It returns the resulting
-	// locations in the order of the assignments. It is idempotent and may be retried after an error.
-	//
-	// SQLSTATE 40001 means that the table is being altered or was dropped, or that a partition may not receive an
-	// id because of limits that this node may not know yet. The caller then chooses partitions again with the
-	// latest catalog, or replans the statement.
-	Assign(ctx context.Context, assignments []catalog.LocationAssignment) ([]object.Location, error)
-	// Learn updates the cache with a partition's redirects for objects that it does not own. Zero locations, and
-	// versions older than the cached one, are ignored.
-	Learn(redirects []command.Redirect)
-	// Release reports that a partition has deleted these objects, so that their directory entries can be dropped.
-	// It does not block. Ids that do not fit in its queue are discarded, and the oracle's sweep removes their
-	// entries eventually.
-	Release(ids []object.ID)
+	routing.Directory
 	// History returns the retained placement history of an object, oldest first. It is empty if the directory has
 	// no entry. The read is linearizable.
 	History(ctx context.Context, id object.ID) ([]catalog.PlacementEvent, error)
@@ -189,26 +158,15 @@ type Sequences interface {
 	SequencePosition(ctx context.Context, sequence object.OID) (catalog.SequencePosition, error)
 }
 
-// Partitions sends commands to partition leaders. Its methods find the leader, and retry until ctx ends while there
-// is none. A partition's rejection or failure is part of the result (Refusal, Err). A Go error means that no answer
-// was received.
+// Partitions sends commands to partition leaders. The rules of routing.Partitions apply to all of its methods.
 type Partitions interface {
-	// Write executes a command at most once per call, even if it has to be resent. An error that wraps SQLSTATE
-	// 40001, 55P03 or 57P03 means that the command was not and will not be executed. After any other error the
-	// outcome is unknown.
-	Write(ctx context.Context, p object.PartitionID, w *command.Write) (*command.Result, error)
-	// Read starts a read. If the chunk's Cursor is not zero, there are more rows, and the cursor must be read to
-	// the end or closed.
-	Read(ctx context.Context, p object.PartitionID, r *command.Read) (*command.ReadChunk, error)
+	routing.Partitions
 	// Next continues a read. It fails with SQLSTATE 40001 if the cursor was lost because its node failed or it was
 	// idle for too long. The statement must then be restarted.
 	Next(ctx context.Context, p object.PartitionID, c command.Cursor) (*command.ReadChunk, error)
 	// CloseCursor ends a read early, without waiting for an answer. Cursors that are not closed expire after an
 	// idle timeout.
 	CloseCursor(p object.PartitionID, c command.Cursor)
-	// Execute executes a *command.InstallTable or *command.BuildIndex. A nil error means that the command was
-	// executed.
-	Execute(ctx context.Context, p object.PartitionID, body command.Body) (any, error)
 
 	// Transact executes the parts of a transaction atomically, and returns one vote per part, in order. The
 	// transaction is committed if all votes are yes. Otherwise it has no effect in any partition, now or later.
@@ -220,18 +178,11 @@ type Partitions interface {
 	// Errors are the same as for Write. If ctx ends with a cause of SQLSTATE 55P03, such as ErrLockTimeout, the
 	// error is 55P03 and the transaction was not executed.
 	Transact(ctx context.Context, t *command.Transaction) ([]*command.Vote, error)
-	// Evaluate computes the effects that a Write would have on the latest state, or on the state given by its View.
-	// It waits for transactions that have staged changes to the same objects.
-	Evaluate(ctx context.Context, p object.PartitionID, e *command.EvaluateRequest) (*command.EvaluateResult, error)
-	// LeadsLocally reports whether this node is believed to serve the partition itself. If so, a short request is faster
-	// inline than on another goroutine.
+	// LeadsLocally reports whether this node is believed to serve the partition itself. If so, a short request is
+	// faster inline than on another goroutine.
 	LeadsLocally(p object.PartitionID) bool
 	// Validate compares a transaction's read set with the latest state. It neither changes nor locks anything.
 	Validate(ctx context.Context, p object.PartitionID, v *command.ValidateRequest) (*command.ValidateResult, error)
-	// Snapshot pins the state of the given partitions at one instant during the call. The state includes all writes
-	// acknowledged before the call. The snapshot must be closed. It is lost if a node that holds part of it fails,
-	// or after an idle timeout, and its methods then fail with 40001.
-	Snapshot(ctx context.Context, parts []object.PartitionID) (Snapshot, error)
 	// NewTransaction returns a new id under which a session's transaction takes locks, through Lock or through Read
 	// and Evaluate with StateView.Lock. The locks are kept in the memory of the partition leaders.
 	NewTransaction() object.TransactionID
@@ -242,20 +193,6 @@ type Partitions interface {
 	UnlockObjects(p object.PartitionID, owner object.TransactionID, ids []object.ID)
 	// Unlock releases all locks of a transaction. It does not wait.
 	Unlock(owner object.TransactionID)
-}
-
-// Snapshot is the state of several partitions at one instant. It is safe for concurrent use.
-type Snapshot interface {
-	// Read and Evaluate are like the methods of Partitions, but use the snapshot's state. They fill in the View's
-	// fields for pinned states, included transactions and outgoing moves. Use Partitions.Next to continue a chunk's
-	// cursor.
-	Read(ctx context.Context, p object.PartitionID, r *command.Read) (*command.ReadChunk, error)
-	Evaluate(ctx context.Context, p object.PartitionID, e *command.EvaluateRequest) (*command.EvaluateResult, error)
-	// KeepAlive retains the snapshot until Close even if it is idle, but no longer than the given duration. After that
-	// its methods fail with 72000.
-	KeepAlive(most time.Duration)
-	// Close releases the snapshot without waiting. Open cursors remain valid.
-	Close()
 }
 
 // PlacementPolicies calls the placement policies of tables.

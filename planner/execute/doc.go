@@ -10,9 +10,9 @@
 //	}
 //	e.Close()
 //
-// On ErrReplan, the caller must plan the statement again with a fresh catalog and restart it. On ErrRestart, the
-// caller restarts the same plan. Both errors are returned only if the statement has had no effect and has returned
-// no row. This also applies inside a transaction:
+// On routing.ErrReplan, the caller must plan the statement again with a fresh catalog and restart it. On
+// routing.ErrRestart, the caller restarts the same plan. Both errors are returned only if the statement has had no
+// effect and has returned no row. This also applies inside a transaction:
 //
 //	tx := executor.Begin(execute.TransactionOptions{})
 //	e, err := executor.Start(ctx, plan, params, settings, tx) // and so on
@@ -22,16 +22,7 @@
 //
 // # Access by primary key
 //
-// An objectRouter tracks each object that a statement addresses by key, and works in rounds. Each round locates the
-// objects, sends one batch to each partition, and processes the responses. In a table with static placement, an
-// object is in its home partition, which is computed from the key, unless the node's directory cache holds an
-// exception. For other tables the router asks the cache and then the oracle.
-//
-// A partition rejects objects that it does not own, and the next round sends them to their new location. If the
-// partition does not know that location, or reports an outdated one, the router asks the oracle's leader. If a
-// partition reports an object as absent, the answer is final only if the location was the object's home or has just
-// come from the oracle. A cached location must first be confirmed by the oracle. Config.MaxRounds and
-// Config.RetryBudget limit the retries; exceeding either gives SQLSTATE 40001.
+// Package routing locates the objects that a statement addresses by key, and follows them if they move.
 //
 // A statement sees all of its objects at one instant. Objects in a single partition are read from its latest state.
 // Objects in several partitions are read from a snapshot (Partitions.Snapshot). If one of them has moved, all are
@@ -74,10 +65,10 @@
 // every new row a round trip to the oracle. The oracle records which policy chose each location and why. If the
 // fallback policy was used (PlacementResult.Notice), the client gets one warning per statement.
 //
-// The oracle enforces which objects a partition may receive (catalog.PlacementRules, catalog.PartitionLimits). If it rejects
-// a placement, the executor refreshes the catalog and chooses again, a limited number of times. New objects of a
-// static table whose home partition is closed are rejected here (55000), based on the node's catalog. That check is
-// not atomic: an object that ON CONFLICT found there may be deleted and created again a moment later.
+// The oracle enforces which objects a partition may receive (catalog.PlacementRules, catalog.PartitionLimits). If it
+// rejects a placement, the executor refreshes the catalog and chooses again, a limited number of times. New objects
+// of a static table whose home partition is closed are rejected here (55000), based on the node's catalog. That
+// check is not atomic: an object that ON CONFLICT found there may be deleted and created again a moment later.
 //
 // # Constraints
 //

@@ -16,21 +16,13 @@ import (
 	"github.com/ssmr/ssmr/internal/spill"
 	"github.com/ssmr/ssmr/internal/timeslice"
 	"github.com/ssmr/ssmr/planner/execute/operator"
+	"github.com/ssmr/ssmr/planner/execute/routing"
 	"github.com/ssmr/ssmr/planner/execute/tablelocks"
 	"github.com/ssmr/ssmr/planner/execute/traffic"
 	"github.com/ssmr/ssmr/planner/pgcatalog"
 	"github.com/ssmr/ssmr/planner/plan"
 	"github.com/ssmr/ssmr/planner/statistics"
 )
-
-// ErrReplan is returned if a partition has a newer table descriptor than the plan was made for. The statement has
-// had no effect and has returned no row. The caller must refresh the catalog (Catalog.Refresh), plan the statement
-// again and restart it.
-var ErrReplan = errors.New("the plan is older than the schema")
-
-// ErrRestart is returned if a read was interrupted before it returned a row. The caller should restart the
-// statement.
-var ErrRestart = errors.New("the read was interrupted")
 
 // Config holds the executor's limits. Zero values select the defaults.
 type Config struct {
@@ -96,6 +88,7 @@ func setDefault[T comparable](field *T, value T) {
 type Executor struct {
 	cfg       Config
 	deps      Dependencies
+	router    *routing.Router
 	relocator *relocator
 	// statistics caches the planner's column statistics.
 	statistics *statistics.Cache
@@ -121,6 +114,8 @@ func New(cfg Config, deps Dependencies) (*Executor, error) {
 		deps.Clock = systemClock{}
 	}
 	x := &Executor{cfg: cfg, deps: deps, traffic: traffic.New(deps.Clock.Now)}
+	x.router = routing.New(routing.Config{MaxRounds: cfg.MaxRounds, RetryBudget: cfg.RetryBudget, Logger: cfg.Logger, Rand: cfg.Rand},
+		deps.Catalog, deps.Directory, deps.Partitions)
 	x.relocator = newRelocator(x)
 	x.background.ctx, x.background.stop = context.WithCancel(context.Background())
 	x.statistics = statistics.NewCache(statistics.Config{
@@ -145,7 +140,8 @@ type Settings struct {
 	FormatText string // Format in the form that is sent to partitions
 	// Actor returns the current role according to the latest catalog. If it is nil, privileges are not checked.
 	Actor func() *catalog.Actor
-	// RunAs calls fn with another role as the current role, and then restores the role. If it is nil, the role is not changed.
+	// RunAs calls fn with another role as the current role, and then restores the role. If it is nil, the role is
+	// not changed.
 	RunAs func(role object.RoleID, fn func() error) error
 	// Catalog returns the source from which pg_catalog is computed. If it is nil, pg_catalog is empty.
 	Catalog func() *pgcatalog.Source
@@ -173,11 +169,12 @@ type Settings struct {
 	LockTimeout time.Duration
 	// Restarts is the number of times that the statement or its transaction has been restarted.
 	Restarts int
-	// ReadCommitted runs a statement outside of a transaction at READ COMMITTED. It matters only if the statement writes or locks
-	// rows depending on other rows that it reads (plan.Plan.ReadsAndWrites); all other statements are linearizable at every level.
+	// ReadCommitted runs a statement outside of a transaction at READ COMMITTED. It matters only if the statement
+	// writes or locks rows depending on other rows that it reads (plan.Plan.ReadsAndWrites); all other statements
+	// are linearizable at every level.
 	ReadCommitted bool
-	// SnapshotAtStart makes a READ COMMITTED query take its snapshot when it starts, even if it has only one scan. Cursors need this,
-	// because their scan may begin long after they were declared.
+	// SnapshotAtStart makes a READ COMMITTED query take its snapshot when it starts, even if it has only one scan.
+	// Cursors need this, because their scan may begin long after they were declared.
 	SnapshotAtStart bool
 	// MoveRate limits MOVE to this many objects per second. 0 means no limit.
 	MoveRate int64

@@ -21,6 +21,7 @@ import (
 	"github.com/ssmr/ssmr/planner/dialect"
 	"github.com/ssmr/ssmr/planner/execute"
 	"github.com/ssmr/ssmr/planner/execute/executetest"
+	"github.com/ssmr/ssmr/planner/execute/routing"
 )
 
 // fixture is an executor that runs on an in-memory fake cluster.
@@ -247,11 +248,11 @@ func TestLostCursor(t *testing.T) {
 		return nil
 	})
 	_, _, err := f.rows(context.Background(), "SELECT DISTINCT a FROM t ORDER BY a")
-	if !errors.Is(err, execute.ErrRestart) {
+	if !errors.Is(err, routing.ErrRestart) {
 		t.Errorf("before the first row: %v, want ErrRestart", err)
 	}
 	_, _, err = f.rows(context.Background(), "SELECT id FROM t")
-	if errors.Is(err, execute.ErrRestart) || code(err) != pgerror.SerializationFailure {
+	if errors.Is(err, routing.ErrRestart) || code(err) != pgerror.SerializationFailure {
 		t.Errorf("after rows: %v, want 40001", err)
 	}
 }
@@ -275,7 +276,7 @@ func TestBegunEverywhere(t *testing.T) {
 		})
 		f.w.ChunkRows = 1
 		out, _, err := f.rows(context.Background(), sql)
-		if !errors.Is(err, execute.ErrRestart) || len(out) > 0 {
+		if !errors.Is(err, routing.ErrRestart) || len(out) > 0 {
 			t.Errorf("%s: %d rows, and %v, want ErrRestart", sql, len(out), err)
 		}
 		if n := f.w.Cursors(); n != 0 {
@@ -306,12 +307,12 @@ func TestDescriptorMissing(t *testing.T) {
 			}
 			return nil
 		})
-		if _, _, err := f.rows(context.Background(), sql); !errors.Is(err, execute.ErrRestart) || code(err) != pgerror.SerializationFailure {
+		if _, _, err := f.rows(context.Background(), sql); !errors.Is(err, routing.ErrRestart) || code(err) != pgerror.SerializationFailure {
 			t.Errorf("%s: %v, want ErrRestart", sql, err)
 		}
 		installs := f.count("install")
 		_, _, err := f.rows(context.Background(), sql)
-		if errors.Is(err, execute.ErrRestart) { // retry with a new snapshot
+		if errors.Is(err, routing.ErrRestart) { // retry with a new snapshot
 			_, _, err = f.rows(context.Background(), sql)
 		}
 		if err != nil || installs.Load() != 1 {

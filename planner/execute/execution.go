@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"sync"
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
@@ -16,6 +15,7 @@ import (
 	"github.com/ssmr/ssmr/internal/memory"
 	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/planner/execute/operator"
+	"github.com/ssmr/ssmr/planner/execute/routing"
 	"github.com/ssmr/ssmr/planner/pgcatalog"
 	"github.com/ssmr/ssmr/planner/plan"
 )
@@ -37,10 +37,9 @@ type Execution struct {
 	run                 operator.Runtime
 	rows                operator.Rows // nil if the statement returns no rows
 	affected            int64
-	rowsReturned        int64      // number of rows returned so far
-	stats               *execStats // points to ownStats, or to the parent's stats in a sub-execution
-	ownStats            execStats
-	point               *pointReadRows     // reusable state for the first lookup by key; nil until then
+	rowsReturned        int64          // number of rows returned so far
+	stats               *routing.Stats // points to ownStats, or to the parent's stats in a sub-execution
+	ownStats            routing.Stats
 	touches             []ObjectAccess     // accesses to report to Dependencies.Trace
 	held                memory.Reservation // memory charged by all stages, released by Close
 	inReferentialAction bool               // true while executing a foreign key's action
@@ -73,8 +72,7 @@ func (x *Executor) Start(ctx context.Context, p *plan.Plan, params []datum.Datum
 }
 
 func (x *Executor) execution(ctx context.Context, p *plan.Plan, settings *Settings, tx *Transaction) *Execution {
-	e := executionPool.Get().(*Execution)
-	e.x, e.plan, e.settings, e.tx, e.held.Account = x, p, settings, tx, settings.Memory
+	e := &Execution{x: x, plan: p, settings: settings, tx: tx, held: memory.Reservation{Account: settings.Memory}}
 	e.stats = &e.ownStats
 	e.env.Interrupt, e.env.Reserve, e.env.Cache, e.env.TimeSlices = ctx, settings.Reserve, &e.held, settings.TimeSlices
 	return e
@@ -194,7 +192,7 @@ func (e *Execution) runInOwnTxn(ctx context.Context) (err error) {
 	e.beginOwnTxn()
 	defer func() {
 		e.endOwnTxn()
-		err = restartOnDeadlock(err)
+		err = routing.RestartOnDeadlock(err)
 	}()
 	if err := e.begin(ctx); errors.Is(err, errManyEntries) {
 		e.endOwnTxn()
@@ -219,9 +217,9 @@ func (e *Execution) runInOwnReadCommittedTxn(ctx context.Context) error {
 		err = e.commitOwnTxn(ctx)
 	}
 	if e.tx.failed != nil {
-		err = markRestartable(err)
+		err = routing.MarkRestartable(err)
 	}
-	return restartOnDeadlock(err)
+	return routing.RestartOnDeadlock(err)
 }
 
 // commitOwnTxn computes the remaining rows of a statement that is its own transaction, and commits that
@@ -357,8 +355,8 @@ func (e *Execution) actor() *catalog.Actor {
 	return e.settings.Actor()
 }
 
-// warnOfFallback tells the client that t's placement policy was not followed. The notice can quote an error of the policy,
-// and that can quote any row, so only a role that may read the table gets it in full.
+// warnOfFallback tells the client that t's placement policy was not followed. The notice can quote an error of the
+// policy, and that can quote any row, so only a role that may read the table gets it in full.
 func (e *Execution) warnOfFallback(t *catalog.Table, notice string) {
 	if !e.actor().MayReadPlacement(t) {
 		notice = fmt.Sprintf("placement policy %q was not followed", t.Placement.Policy)
@@ -374,14 +372,14 @@ func (e *Execution) checkPrivileges(ctx context.Context) error {
 	}
 	if ofNode := e.plan.ReadOnly && len(e.plan.Tables) == 0; !ofNode { // ssmr.nodes must be readable while the oracle is down
 		if err := e.x.deps.Catalog.Current(ctx); err != nil {
-			return e.x.oracleError(ctx, err)
+			return e.x.router.OracleError(ctx, err)
 		}
 	}
 	if e.missingPrivilege() == nil {
 		return nil
 	}
 	if err := e.x.deps.Catalog.Refresh(ctx); err != nil {
-		return e.x.oracleError(ctx, err)
+		return e.x.router.OracleError(ctx, err)
 	}
 	if refusal := e.missingPrivilege(); refusal != nil {
 		return refusal
@@ -517,16 +515,16 @@ func (e *Execution) streamError(err error) error {
 	if e.tx != nil && e.tx.failed != nil {
 		return e.tx.failed
 	}
-	var r *restartError
+	var r *routing.RestartError
 	switch {
 	case e.rowsReturned == 0 && e.tx != nil:
 		return err // restartable errors are already marked
 	case e.rowsReturned == 0:
-		return markRestartable(err)
-	case errors.Is(err, ErrReplan):
-		return errSchemaChanged()
+		return routing.MarkRestartable(err)
+	case errors.Is(err, routing.ErrReplan):
+		return routing.ErrSchemaChanged()
 	case errors.As(err, &r):
-		return r.cause
+		return r.Cause
 	}
 	return err
 }
@@ -562,6 +560,12 @@ func (e *Execution) TookEffect() bool {
 	return e.tx == nil && e.plan.HasModifyingCTE()
 }
 
+// PartitionsAndRounds returns the number of partitions that the execution has contacted so far and the number of
+// rounds, as EXPLAIN ANALYZE counts them. It may be called after Close.
+func (e *Execution) PartitionsAndRounds() (partitions, rounds int64) {
+	return e.stats.PartitionsAndRounds()
+}
+
 // Close ends the execution. It is idempotent.
 func (e *Execution) Close() {
 	if e.rows != nil {
@@ -574,21 +578,6 @@ func (e *Execution) Close() {
 	e.held.Release()
 	if e.touches != nil {
 		e.flushTrace()
-	}
-}
-
-// executionPool holds executions that are zeroed except for their reusable point read state. An Execution accounts
-// for half of the memory that a point read allocates.
-var executionPool = sync.Pool{New: func() any { return new(Execution) }}
-
-// Free closes e and may recycle it. Do not use e or its rows afterwards.
-func (e *Execution) Free() {
-	// A point read that has returned all of its rows has no other references.
-	point := e.point
-	unused := point != nil && e.rows == operator.Rows(point) && point.complete
-	if e.Close(); unused {
-		*point, *e = pointReadRows{}, Execution{point: point}
-		executionPool.Put(e)
 	}
 }
 

@@ -11,17 +11,19 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/planner/execute/operator"
+	"github.com/ssmr/ssmr/planner/execute/routing"
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
 // explain executes EXPLAIN. With ANALYZE, it runs the statement and discards its rows. Without ANALYZE, it only
 // resolves and locates the statement's keys.
 func (e *Execution) explain(ctx context.Context, x *plan.Explain) error {
-	e.stats.explainDetails = newExplainDetails(e.x.deps.Clock, x.Analyze)
-	e.stats.f.Planning = e.settings.Planning
+	e.stats.BeginExplain(e.x.deps.Clock.Now, x.Analyze)
+	e.stats.Explained().Planning = e.settings.Planning
 	if x.Analyze {
-		facts := e.stats
-		e.run.Watch = func(s plan.Stage, r operator.Rows) operator.Rows { return &timedRows{input: r, f: facts, stage: s} }
+		e.run.Watch = func(s plan.Stage, r operator.Rows) operator.Rows {
+			return &timedRows{input: r, stats: e.stats, clock: e.x.deps.Clock, stage: s}
+		}
 	}
 	var err error
 	if x.Analyze {
@@ -32,24 +34,24 @@ func (e *Execution) explain(ctx context.Context, x *plan.Explain) error {
 	if err != nil {
 		return err
 	}
-	facts := e.stats.done()
-	if !e.mayExplainLocations(facts.Objects) {
-		facts.OmitLocations()
+	stats := e.stats.Explained()
+	if !e.mayExplainLocations(stats.Objects) {
+		stats.OmitLocations()
 	}
-	e.explainConstraints(facts, x.Plan.Root)
+	e.explainConstraints(stats, x.Plan.Root)
 	if sizes, err := e.x.TableSizes(ctx); err == nil { // without sizes the plan shows estimates
-		facts.Sizes = make(map[object.TableID]int64, len(sizes))
+		stats.Sizes = make(map[object.TableID]int64, len(sizes))
 		for id, size := range sizes {
-			facts.Sizes[id] = size.Objects
+			stats.Sizes[id] = size.Objects
 		}
 	}
-	lines, err := x.TextWithLimit(facts, func(bytes int) error {
+	lines, err := x.TextWithLimit(stats, func(bytes int) error {
 		if err := e.env.Spend(int64(bytes)); err != nil {
 			return err
 		}
 		return e.held.Add(ctx, int64(bytes))
 	})
-	if e.stats.explainDetails = nil; err != nil {
+	if e.stats.EndExplain(); err != nil {
 		return err
 	}
 	out := make([][]datum.Datum, len(lines))
@@ -140,8 +142,8 @@ func (e *Execution) analyze(ctx context.Context, p *plan.Plan) error {
 	if _, query := p.Root.(*plan.Query); !query {
 		rows = e.affected
 	}
-	e.stats.f.Rows = rows
-	e.stats.f.Executing = e.x.deps.Clock.Now().Sub(start)
+	e.stats.Explained().Rows = rows
+	e.stats.Explained().Executing = e.x.deps.Clock.Now().Sub(start)
 	return nil
 }
 
@@ -197,10 +199,10 @@ func (e *Execution) explainAccess(ctx context.Context, a *plan.Access, alone boo
 		}
 		return err
 	}
-	e.stats.resolved(len(objects.IDs), len(objects.Spans))
+	e.stats.Resolved(len(objects.IDs), len(objects.Spans))
 	if objects.Spans != nil {
 		if home := e.home(ctx, a.Table, &objects); alone && home != 0 {
-			e.stats.recordHomeOnly(home)
+			e.stats.RecordHomeOnly(home)
 			return nil
 		}
 		_, err := e.readable(a.Table)
@@ -213,15 +215,15 @@ func (e *Execution) explainAccess(ctx context.Context, a *plan.Access, alone boo
 }
 
 func (e *Execution) explainLocations(ctx context.Context, t *catalog.Table, ids []object.ID) error {
-	var j objectRouter
-	if err := j.begin(ctx, e.x, e.stats, e.tx, t, ids); err != nil {
+	var tr routing.Tracker
+	if err := tr.Begin(ctx, e.x.router, e.stats, e.tx.writes(), t, ids); err != nil {
 		return err
 	}
-	if err := j.locate(ctx); err != nil {
+	if err := tr.Locate(ctx); err != nil {
 		return err
 	}
-	groups, err := j.partitionBatches(ctx, nil, len(ids))
-	e.stats.recordRound(t, j.items, groups)
+	batches, err := tr.Batches(ctx, nil, len(ids))
+	e.stats.RecordRound(t, tr.Items, batches)
 	return err
 }
 
@@ -240,7 +242,7 @@ func (e *Execution) explainInsert(ctx context.Context, n *plan.Insert) error {
 		}
 		ids = append(ids, c.ID)
 	}
-	e.stats.resolved(len(n.Rows), 0)
+	e.stats.Resolved(len(n.Rows), 0)
 	if len(ids) == 0 {
 		return nil
 	}
@@ -265,7 +267,29 @@ func (e *Execution) dryRun(ctx context.Context, m *plan.Move) error {
 	for _, r := range slices.SortedFunc(maps.Keys(moves), func(a, b moveRoute) int {
 		return cmp.Or(cmp.Compare(a.from, b.from), cmp.Compare(a.to, b.to))
 	}) {
-		e.stats.f.Moves = append(e.stats.f.Moves, *moves[r])
+		e.stats.Explained().Moves = append(e.stats.Explained().Moves, *moves[r])
 	}
 	return nil
+}
+
+// timedRows records a stage's row count and time for EXPLAIN ANALYZE.
+type timedRows struct {
+	input operator.Rows
+	stats *routing.Stats
+	clock Clock
+	stage plan.Stage
+}
+
+func (r *timedRows) Next(ctx context.Context) ([]datum.Datum, bool, error) {
+	start := r.clock.Now()
+	row, ok, err := r.input.Next(ctx)
+	r.stats.RecordStage(r.stage, ok, r.clock.Now().Sub(start))
+	return row, ok, err
+}
+
+func (r *timedRows) Close() {
+	r.input.Close()
+	if m, ok := r.input.(operator.UsageReporter); ok {
+		r.stats.RecordUsage(r.stage, m.Used())
+	}
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/ssmr/ssmr/internal/expr"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/planner/execute/interrupt"
 	"github.com/ssmr/ssmr/planner/execute/operator"
 	"github.com/ssmr/ssmr/planner/optimize"
 	"github.com/ssmr/ssmr/planner/plan"
@@ -140,7 +141,7 @@ func (e *Execution) lockParents(ctx context.Context, t *catalog.Table, k *catalo
 	}
 	ids, wanted := make([]object.ID, n), make([]object.ID, 0, n)
 	for i := range n {
-		if err := pollCancel(ctx, i); err != nil {
+		if err := interrupt.Poll(ctx, i); err != nil {
 			return -1, err
 		}
 		r := key(i)
@@ -222,7 +223,7 @@ func (e *Execution) applyReferentialActions(ctx context.Context, rows pendingFor
 			}
 		}
 		for i, lost := range list {
-			if err := pollCancel(ctx, i); err != nil {
+			if err := interrupt.Poll(ctx, i); err != nil {
 				return err
 			}
 			action := r.Key.OnDelete
@@ -258,7 +259,7 @@ func (e *Execution) orderCascades(ctx context.Context, r catalog.ReferencingKey,
 	}
 	from, to := make(map[object.ID]int, len(list)), make([]object.ID, len(list))
 	for i, lost := range list {
-		if err := pollCancel(ctx, i); err != nil {
+		if err := interrupt.Poll(ctx, i); err != nil {
 			return nil, err
 		}
 		old, err := p.id(foreignKeyValue{lost.old, true})
@@ -277,7 +278,7 @@ func (e *Execution) orderCascades(ctx context.Context, r catalog.ReferencingKey,
 	for first := range list {
 		start := len(ordered)
 		for i, more := first, true; more && !taken[i]; {
-			if err := pollCancel(ctx, len(ordered)); err != nil {
+			if err := interrupt.Poll(ctx, len(ordered)); err != nil {
 				return nil, err
 			}
 			ordered, taken[i] = append(ordered, list[i]), true

@@ -11,7 +11,9 @@ import (
 	"github.com/ssmr/ssmr/internal/expr"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/planner/execute/interrupt"
 	"github.com/ssmr/ssmr/planner/execute/operator"
+	"github.com/ssmr/ssmr/planner/execute/routing"
 	"github.com/ssmr/ssmr/planner/execute/rwset"
 	"github.com/ssmr/ssmr/planner/plan"
 )
@@ -130,7 +132,7 @@ func (e *Execution) maintainIndexEntries(ctx context.Context, t *catalog.Table, 
 	var gone []removedIndexEntry
 	made := make(map[object.ID][]datum.Datum)
 	for i, c := range changes {
-		if err := pollCancel(ctx, i); err != nil {
+		if err := interrupt.Poll(ctx, i); err != nil {
 			return err
 		}
 		old, before, err := n.chargedEntry(ctx, e, c.old)
@@ -223,7 +225,7 @@ func (e *Execution) writeEntries(ctx context.Context, kind command.WriteKind, n 
 	w.evaluation.blocksCreates = kind == command.Delete // the index build may be about to create the old row's entry
 	for i, id := range ids {
 		if kind == command.Create {
-			w.items[i].Row = datum.AppendRow(nil, values[id])
+			w.Items[i].Row = datum.AppendRow(nil, values[id])
 		}
 	}
 	if kind == command.Create && !n.entryTable.Placement.Static {
@@ -256,15 +258,15 @@ type indexEntryPlacer struct {
 
 func (*indexEntryPlacer) tryAtomicCreate(context.Context) (bool, error) { return false, nil }
 
-func (p *indexEntryPlacer) assignPlaces(ctx context.Context, count int, which func(*targetObject) bool) error {
+func (p *indexEntryPlacer) assignPlaces(ctx context.Context, count int, which func(*routing.Item) bool) error {
 	w := p.w
-	ids, at := w.pick(count, which)
-	_, refused, err := w.assign(ctx, w.tx, func(int) ([]catalog.LocationAssignment, []int, error) {
+	ids, at := w.Pick(count, which)
+	_, refused, err := w.Assign(ctx, w.tx.ownedTable(w.Table.ID), func(int) ([]catalog.LocationAssignment, []int, error) {
 		assignments := make([]catalog.LocationAssignment, len(ids))
 		for i, id := range ids {
 			row, err := p.n.rowOf(p.values[id])
 			if err == nil {
-				assignments[i], err = reassignment(w.snap, w.table, id, cmp.Or(w.tx.readWriteSet.Object(row), &rwset.TrackedObject{}))
+				assignments[i], err = routing.Reassignment(w.Catalog, w.Table, id, cmp.Or(w.tx.readWriteSet.Object(row), &rwset.TrackedObject{}))
 			}
 			if err != nil {
 				return nil, nil, err
@@ -272,7 +274,7 @@ func (p *indexEntryPlacer) assignPlaces(ctx context.Context, count int, which fu
 		}
 		return assignments, at, nil
 	})
-	w.wait.shouldWait = w.wait.shouldWait || refused
+	w.Backoff.ShouldWait = w.Backoff.ShouldWait || refused
 	return err
 }
 
@@ -304,7 +306,7 @@ func (e *Execution) readByIDs(ctx context.Context, t *catalog.Table, columns []i
 	if err := e.tx.readBackBulkLoads(ctx, t); err != nil {
 		return nil, err
 	}
-	ids, err := sorted(ctx, slices.Values(ids), cmp.Compare[object.ID])
+	ids, err := interrupt.Sorted(ctx, slices.Values(ids), cmp.Compare[object.ID])
 	if err != nil {
 		return nil, err
 	}
@@ -343,7 +345,7 @@ func projectKeyAndColumns(t *catalog.Table, columns []int) (p command.PushdownEx
 func collectByID(ctx context.Context, t *catalog.Table, r operator.Rows) (map[object.ID][]datum.Datum, error) {
 	found := make(map[object.ID][]datum.Datum)
 	for {
-		if err := pollCancel(ctx, len(found)); err != nil {
+		if err := interrupt.Poll(ctx, len(found)); err != nil {
 			return nil, err
 		}
 		row, ok, err := r.Next(ctx)

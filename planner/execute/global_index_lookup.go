@@ -81,7 +81,7 @@ func (e *Execution) objectsBy(a *plan.Access, locks bool) (plan.ResolvedKeys, er
 	if err != nil {
 		return plan.ResolvedKeys{}, err
 	}
-	e.stats.endIndexLookup()
+	e.stats.EndIndexLookup()
 	ids := make([]object.ID, 0, len(there))
 	for _, values := range there {
 		id, err := n.rowOf(values)

@@ -6,6 +6,7 @@ import (
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/planner/execute/routing"
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
@@ -20,7 +21,7 @@ func (e *Execution) home(ctx context.Context, t *catalog.Table, o *plan.Resolved
 		return 0
 	}
 	if t.Grouped() {
-		home, _ := e.x.locatePlacementGroup(ctx, t, o.Spans[0].Start)
+		home, _ := e.x.router.LocatePlacementGroup(ctx, t, o.Spans[0].Start)
 		return home
 	}
 	return e.x.deps.Catalog.Catalog().Home(t, o.Spans[0].Start).Partition
@@ -29,29 +30,6 @@ func (e *Execution) home(ctx context.Context, t *catalog.Table, o *plan.Resolved
 // hasHome reports whether the objects share a home partition and the cluster has more than one partition.
 func (e *Execution) hasHome(o *plan.ResolvedKeys) bool {
 	return o.Home && len(e.x.deps.Catalog.Catalog().Partitions) > 1
-}
-
-// locatePlacementGroup returns the last known partition of an object's placement group. nowhere is true if the
-// group did not exist at some point during the call.
-func (x *Executor) locatePlacementGroup(ctx context.Context, t *catalog.Table, id object.ID) (at object.PartitionID, nowhere bool) {
-	if l, ok := x.deps.Directory.Lookup(id); ok {
-		return l.Partition, false
-	}
-	if t.Placement.Static {
-		return x.deps.Catalog.Catalog().Home(t, id).Partition, false
-	}
-	located, err := x.deps.Directory.Locate(ctx, []object.ID{id})
-	if err != nil || len(located) != 1 {
-		return 0, false
-	}
-	return located[0].Partition, located[0].Partition == 0 && !located[0].Cached
-}
-
-// refreshGroupLocation updates the directory cache after a placement group was not found at its cached location.
-func (x *Executor) refreshGroupLocation(ctx context.Context, t *catalog.Table, id object.ID) {
-	if t.Grouped() {
-		_, _ = x.deps.Directory.Confirm(ctx, []object.ID{id}) // on failure the next statement also asks all partitions
-	}
 }
 
 // scanHome returns a scan of the objects' home partition, if they share one. The scan falls back to all partitions
@@ -68,7 +46,7 @@ func (e *Execution) scanHome(t *catalog.Table, read command.Read, width int, ord
 	r.streams[0].read.Home = true
 	r.home = func(ctx context.Context) (object.PartitionID, bool) {
 		if t.Grouped() && e.tx == nil && e.snapshot == nil {
-			return e.x.locatePlacementGroup(ctx, t, o.Spans[0].Start)
+			return e.x.router.LocatePlacementGroup(ctx, t, o.Spans[0].Start)
 		}
 		return e.home(ctx, t, o), false
 	}
@@ -93,7 +71,7 @@ func (r *scanRows) atHome(ctx context.Context) error {
 	case part == 0:
 		return r.useAllPartitions()
 	}
-	r.f.recordHomeOnly(s.part)
+	r.stats.RecordHomeOnly(s.part)
 	if r.tx != nil {
 		var err error
 		if s.read.View, err = r.tx.rangeView(ctx, s.part, r.table, s.read.Spans, true, true); err != nil {
@@ -106,7 +84,7 @@ func (r *scanRows) atHome(ctx context.Context) error {
 	case err != nil:
 		return err
 	case chunk.Rejection != nil && chunk.Rejection.Reason == command.WrongPartition:
-		r.x.refreshGroupLocation(ctx, r.table, s.read.Spans[0].Start)
+		r.x.router.RefreshGroupLocation(ctx, r.table, s.read.Spans[0].Start)
 		return r.useAllPartitions()
 	}
 	if err := r.setChunk(ctx, s, chunk); err != nil {
@@ -126,7 +104,7 @@ func (w *writeOperation) handleHomeRejection(ctx context.Context, refusal *comma
 		return false
 	}
 	w.cmd.Home = false
-	w.x.refreshGroupLocation(ctx, w.table, w.ranges.spans[0].Start)
+	w.x.router.RefreshGroupLocation(ctx, w.Table, w.ranges.spans[0].Start)
 	return true
 }
 
@@ -134,22 +112,11 @@ func (w *writeOperation) handleHomeRejection(ctx context.Context, refusal *comma
 // in all partitions.
 func (w *writeOperation) writeRanges(ctx context.Context) error {
 	if w.cmd.Home {
-		groups := []partitionBatch{{part: w.ranges.home}}
-		if err := w.transact(ctx, groups); err != nil || w.cmd.Home {
+		batches := []routing.Batch{{Partition: w.ranges.home}}
+		if err := w.transact(ctx, batches); err != nil || w.cmd.Home {
 			return err
 		}
-		w.x.refreshGroupLocation(ctx, w.table, w.ranges.spans[0].Start)
+		w.x.router.RefreshGroupLocation(ctx, w.Table, w.ranges.spans[0].Start)
 	}
 	return w.transact(ctx, w.allPartitionBatches())
-}
-
-// recordHomeOnly records a round that addresses only the home partition.
-func (f *execStats) recordHomeOnly(home object.PartitionID) {
-	f.recordPartitions([]object.PartitionID{home})
-	if !f.explains() {
-		return
-	}
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	f.f.Prefix = true
 }

@@ -9,7 +9,9 @@ import (
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/expr"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/planner/execute/interrupt"
 	"github.com/ssmr/ssmr/planner/execute/operator"
+	"github.com/ssmr/ssmr/planner/execute/routing"
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
@@ -132,7 +134,7 @@ func (in *insertExecution) create(ctx context.Context, c *multiRowConstraints) e
 	}
 	in.output.wanted = n.Returning || c != nil
 	program := n.Program.PushdownExpr
-	if n.Returning && len(in.items) > 1 && (n.Conflict == command.ConflictSkips || program.ConflictFilter != nil) {
+	if n.Returning && len(in.Items) > 1 && (n.Conflict == command.ConflictSkips || program.ConflictFilter != nil) {
 		// Some rows may be skipped, so the keys are needed to restore the order of the returned rows.
 		program.Project, in.output.keyColumns = withKey(program.Project, n.Table), len(n.Table.PrimaryKey)
 		in.cmd.PushdownExpr = command.EncodePushdownExpr(&program)
@@ -143,7 +145,7 @@ func (in *insertExecution) create(ctx context.Context, c *multiRowConstraints) e
 	if n.Conflict == command.ConflictUpdates {
 		in.trackUpdates()
 	}
-	if len(in.items) > 0 {
+	if len(in.Items) > 0 {
 		run := in.run
 		if in.canSkipEvaluation() {
 			run = in.createNew
@@ -167,16 +169,16 @@ func (in *insertExecution) prepareCreate(ctx context.Context) error {
 		return err
 	}
 	in.cmd.Conflict = n.Conflict
-	for i := range in.items {
-		if err := pollCancel(ctx, i); err != nil {
+	for i := range in.Items {
+		if err := interrupt.Poll(ctx, i); err != nil {
 			return err
 		}
-		in.items[i].Row = in.newRows[i].Row
+		in.Items[i].Row = in.newRows[i].Row
 	}
 	if !n.Table.Placement.Static {
 		in.placer = in
 	}
-	e.stats.resolved(len(ids), 0)
+	e.stats.Resolved(len(ids), 0)
 	e.x.traffic.RecordIDs(n.Table, ids)
 	return in.findGroups(ctx, ids)
 }
@@ -184,8 +186,8 @@ func (in *insertExecution) prepareCreate(ctx context.Context) error {
 // canSkipEvaluation reports whether the rows can be buffered without being evaluated by partitions. This requires
 // that their keys are known to be new and that no output is needed.
 func (in *insertExecution) canSkipEvaluation() bool {
-	return in.tx != nil && !in.tx.opts.ReadOnly && in.n.NewKeys() && in.table.Placement.Static && !in.table.Grouped() &&
-		!in.output.wanted && in.cmd.Conflict == command.ConflictFails && in.size < maxComputeBytes && !in.tx.exceedsLockLimit(len(in.items))
+	return in.tx != nil && !in.tx.opts.ReadOnly && in.n.NewKeys() && in.Table.Placement.Static && !in.Table.Grouped() &&
+		!in.output.wanted && in.cmd.Conflict == command.ConflictFails && in.size < maxComputeBytes && !in.tx.exceedsLockLimit(len(in.Items))
 }
 
 // createNew buffers the rows in the transaction without evaluating them (see canSkipEvaluation). It still locks
@@ -194,36 +196,36 @@ func (in *insertExecution) createNew(ctx context.Context) error {
 	if err := in.place(ctx); err != nil {
 		return err
 	}
-	groups, err := in.partitionBatches(ctx, nil, maxLockTargets)
+	batches, err := in.Batches(ctx, nil, routing.MaxLockTargets)
 	if err != nil {
 		return err
 	}
-	in.f.recordRound(in.table, in.items, groups)
-	if _, err := in.lockBatches(ctx, groups, in.cmd.Kind.WriteLock(), command.LockWaits); err != nil {
+	in.Stats.RecordRound(in.Table, in.Items, batches)
+	if _, err := in.tx.lockBatches(ctx, in.Items, batches, in.cmd.Kind.WriteLock(), command.LockWaits); err != nil {
 		return err
 	}
-	if !in.tx.readWriteSet.UseTable(in.table) {
-		return in.tx.fail(errTableChanged(in.table.Name))
+	if !in.tx.readWriteSet.UseTable(in.Table) {
+		return in.tx.fail(errTableChanged(in.Table.Name))
 	}
-	for i := range in.items {
-		if err := pollCancel(ctx, i); err != nil {
+	for i := range in.Items {
+		if err := interrupt.Poll(ctx, i); err != nil {
 			return err
 		}
-		in.tx.readWriteSet.Create(in.items[i].ID, in.items[i].place(), in.items[i].Row)
+		in.tx.readWriteSet.Create(in.Items[i].ID, in.Items[i].Place(), in.Items[i].Row)
 	}
-	in.affected = int64(len(in.items))
+	in.affected = int64(len(in.Items))
 	return in.tx.chargeMemory(ctx)
 }
 
 // findGroups loads the locations of the rows' placement groups into the cache, so that the policy is asked only
 // about new groups.
 func (in *insertExecution) findGroups(ctx context.Context, ids []object.ID) error {
-	if !in.table.Grouped() || in.table.Placement.Static || len(ids) == 0 {
+	if !in.Table.Grouped() || in.Table.Placement.Static || len(ids) == 0 {
 		return nil
 	}
 	_, err := in.x.deps.Directory.Locate(ctx, ids)
 	if err != nil {
-		return in.x.oracleError(ctx, err)
+		return in.x.router.OracleError(ctx, err)
 	}
 	return nil
 }
@@ -245,17 +247,17 @@ func (in *insertExecution) trackUpdates() {
 	}
 	in.cmd.PushdownExpr = returnKeys(p, n.Table)
 	in.output.placementColumns, in.output.keyColumns = len(columns), len(n.Table.PrimaryKey)
-	items := make(map[object.ID]*targetObject, len(in.items))
-	for i := range in.items {
-		items[in.items[i].ID] = &in.items[i]
+	items := make(map[object.ID]*routing.Item, len(in.Items))
+	for i := range in.Items {
+		items[in.Items[i].ID] = &in.Items[i]
 	}
 	in.updates.asPlaced = func(id object.ID, values []datum.Datum) bool {
 		it := items[id]
-		if it == nil || in.chosen == nil || in.chosen[it.rank].part != it.part {
+		if it == nil || in.chosen == nil || in.chosen[it.Rank].part != it.Partition {
 			return false
 		}
 		for i, c := range columns {
-			if !datum.Equal(values[i], in.newRows[it.rank].Values[c]) {
+			if !datum.Equal(values[i], in.newRows[it.Rank].Values[c]) {
 				return false
 			}
 		}

@@ -11,6 +11,7 @@ import (
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/index"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/planner/execute/interrupt"
 )
 
 // buildLocalIndexes makes all partitions build the local indexes that a schema change added, and waits for them. t
@@ -39,7 +40,7 @@ func (e *Execution) buildLocalIndexes(ctx context.Context, wanted, t *catalog.Ta
 		for _, p := range parts {
 			building.Go(func() {
 				var lost error // ignored: the partition's leader continues the build
-				defer e.x.recoverPanic(&lost)
+				defer e.x.router.RecoverPanic(&lost)
 				e.buildInPartition(ctx, p, &command.BuildIndex{Table: t.ID, Index: id}, told)
 			})
 		}
@@ -63,7 +64,7 @@ func (e *Execution) buildInPartition(ctx context.Context, p object.PartitionID, 
 		if ok {
 			told.addRows(result.Affected)
 		}
-		if err != nil || !ok || len(result.Rest) == 0 || sleep(ctx, command.BuildPause*time.Since(began)) != nil {
+		if err != nil || !ok || len(result.Rest) == 0 || interrupt.Sleep(ctx, command.BuildPause*time.Since(began)) != nil {
 			return
 		}
 	}

@@ -10,6 +10,8 @@ import (
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/planner/execute/interrupt"
+	"github.com/ssmr/ssmr/planner/execute/routing"
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
@@ -81,7 +83,7 @@ func (t *Transaction) unlockExcept(ctx context.Context, since int, keep func(obj
 			byPartition[held.in] = append(byPartition[held.in], id)
 			delete(l.objects, id)
 		}
-		err = pollCancel(ctx, i)
+		err = interrupt.Poll(ctx, i)
 	}
 	l.order = append(kept, rest...)
 	return cmp.Or(t.unlockIn(ctx, byPartition), err)
@@ -118,14 +120,14 @@ func (t *Transaction) unlockIn(ctx context.Context, byPartition map[object.Parti
 			t.x.deps.Partitions.UnlockObjects(p, owner, ids)
 		}
 	}
-	if count <= maxLockTargets {
+	if count <= routing.MaxLockTargets {
 		unlock()
 		return nil
 	}
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		defer t.x.recoverPanic(new(error))
+		defer t.x.router.RecoverPanic(new(error))
 		unlock()
 	}()
 	select {
@@ -190,14 +192,14 @@ func (t *Transaction) owner() object.TransactionID {
 }
 
 // recordLocks records that a partition has locked the items of a batch.
-func (t *Transaction) recordLocks(g partitionBatch, items []targetObject, mode command.RowLockMode, grant command.LockGrant) error {
-	for _, i := range g.at {
+func (t *Transaction) recordLocks(batch routing.Batch, items []routing.Item, mode command.RowLockMode, grant command.LockGrant) error {
+	for _, i := range batch.Items {
 		if id := items[i].ID; !t.opts.ReadCommitted && !t.locks.has(id, command.ForShare) {
 			t.readWriteSet.MarkLocked(id)
 		}
-		t.locks.note(items[i].ID, mode, g.part)
+		t.locks.note(items[i].ID, mode, batch.Partition)
 	}
-	return t.recordGrant(g.part, grant)
+	return t.recordGrant(batch.Partition, grant)
 }
 
 // fullyLockedPartitions returns the partitions in which every object that the transaction read is locked under the
@@ -299,30 +301,30 @@ func (l *rowLocks) bytes() int64 { return lockBytes * int64(max(0, len(l.objects
 
 // lockBatches locks items at their presumed locations, in ascending partition order. It is called before they are
 // read from a snapshot. If wait is LockSkips, skipped lists the objects that other transactions have locked.
-func (j *objectRouter) lockBatches(ctx context.Context, groups []partitionBatch, mode command.RowLockMode, wait command.LockWaitPolicy) (skipped []object.ID, err error) {
-	groups = slices.Clone(groups)
-	slices.SortStableFunc(groups, func(a, b partitionBatch) int { return int(a.part) - int(b.part) })
-	for _, g := range groups {
-		request := j.tx.lockRequest(mode, wait)
-		for _, i := range g.at {
-			request.IDs = append(request.IDs, j.items[i].ID)
+func (t *Transaction) lockBatches(ctx context.Context, items []routing.Item, batches []routing.Batch, mode command.RowLockMode, wait command.LockWaitPolicy) (skipped []object.ID, err error) {
+	batches = slices.Clone(batches)
+	slices.SortStableFunc(batches, func(a, b routing.Batch) int { return int(a.Partition) - int(b.Partition) })
+	for _, batch := range batches {
+		request := t.lockRequest(mode, wait)
+		for _, i := range batch.Items {
+			request.IDs = append(request.IDs, items[i].ID)
 		}
-		answer, err := j.tx.lockIn(ctx, g.part, request)
+		answer, err := t.lockIn(ctx, batch.Partition, request)
 		if err != nil {
 			return nil, err
 		}
-		got := partitionBatch{part: g.part}
-		for n, i := range g.at {
+		got := routing.Batch{Partition: batch.Partition}
+		for n, i := range batch.Items {
 			if _, others := slices.BinarySearch(answer.Skipped, n); others {
 				skipped = append(skipped, request.IDs[n])
 			} else {
-				got.at = append(got.at, i)
+				got.Items = append(got.Items, i)
 			}
 		}
-		if len(got.at) == 0 { // the grant covers only locks in other partitions, and may end with them
+		if len(got.Items) == 0 { // the grant covers only locks in other partitions, and may end with them
 			continue
 		}
-		if err := j.tx.recordLocks(got, j.items, mode, answer.Grant); err != nil {
+		if err := t.recordLocks(got, items, mode, answer.Grant); err != nil {
 			return nil, err
 		}
 	}
@@ -331,13 +333,13 @@ func (j *objectRouter) lockBatches(ctx context.Context, groups []partitionBatch,
 
 func (t *Transaction) lockIn(ctx context.Context, p object.PartitionID, request *command.LockRequest) (*command.LockResponse, error) {
 	if ctx.Err() != nil { // a free lock never blocks, so check for cancellation here
-		return nil, interrupted(ctx, ctx.Err())
+		return nil, interrupt.Cause(ctx, ctx.Err())
 	}
-	ctx, stop := withLockTimeout(ctx, t.lockTimeout)
+	ctx, stop := routing.WithLockTimeout(ctx, t.lockTimeout)
 	defer stop()
 	answer, err := t.x.deps.Partitions.Lock(ctx, p, request)
 	if err != nil {
-		return nil, interrupted(ctx, err)
+		return nil, interrupt.Cause(ctx, err)
 	}
 	if answer.Err != nil {
 		return nil, answer.Err
@@ -348,12 +350,12 @@ func (t *Transaction) lockIn(ctx context.Context, p object.PartitionID, request 
 // lockInOrder is like lockIDs, but behaves as if it locked the objects one by one: while it waits for an object, it
 // holds none of the later ones. Applications rely on this to avoid deadlocks. Uncontended objects are still locked
 // in batches.
-func (t *Transaction) lockInOrder(ctx context.Context, f *execStats, table *catalog.Table, ids []object.ID, found objectPartitions, mode command.RowLockMode) error {
+func (t *Transaction) lockInOrder(ctx context.Context, stats *routing.Stats, table *catalog.Table, ids []object.ID, found objectPartitions, mode command.RowLockMode) error {
 	const afterWaiting = 64 // batch size after a wait; small, to avoid releasing many locks repeatedly
 	all, kept := ids, maps.Clone(t.locks.kept)
 	for most := len(ids); len(ids) > 0; {
 		since, tried := len(t.locks.order), ids[:min(most, len(ids))]
-		skipped, err := t.lockIDs(ctx, f, table, tried, found, mode, command.LockSkips)
+		skipped, err := t.lockIDs(ctx, stats, table, tried, found, mode, command.LockSkips)
 		if err != nil {
 			return err
 		}
@@ -378,7 +380,7 @@ func (t *Transaction) lockInOrder(ctx context.Context, f *execStats, table *cata
 			}
 			kept = nil
 		}
-		if _, err := t.lockIDs(ctx, f, table, tried[first:first+1], found, mode, command.LockWaits); err != nil {
+		if _, err := t.lockIDs(ctx, stats, table, tried[first:first+1], found, mode, command.LockWaits); err != nil {
 			return err
 		}
 		ids, most = ids[first+1:], afterWaiting
@@ -398,7 +400,7 @@ func (t *Transaction) unlockOthers(ctx context.Context, since int, ids []object.
 func idSet(ctx context.Context, ids []object.ID) (map[object.ID]bool, error) {
 	set := make(map[object.ID]bool, min(len(ids), maxPresized))
 	for i, id := range ids {
-		if err := pollCancel(ctx, i); err != nil {
+		if err := interrupt.Poll(ctx, i); err != nil {
 			return nil, err
 		}
 		set[id] = true
@@ -411,27 +413,27 @@ func idSet(ctx context.Context, ids []object.ID) (map[object.ID]bool, error) {
 type objectPartitions map[object.ID]object.PartitionID
 
 // lockIDs locks objects in the partitions given by found, or otherwise at their presumed locations.
-func (t *Transaction) lockIDs(ctx context.Context, f *execStats, table *catalog.Table, ids []object.ID, found objectPartitions, mode command.RowLockMode, wait command.LockWaitPolicy) (skipped []object.ID, err error) {
+func (t *Transaction) lockIDs(ctx context.Context, stats *routing.Stats, table *catalog.Table, ids []object.ID, found objectPartitions, mode command.RowLockMode, wait command.LockWaitPolicy) (skipped []object.ID, err error) {
 	if len(ids) == 0 {
 		return nil, nil
 	}
-	var j objectRouter
-	if err := j.begin(ctx, t.x, f, t, table, ids); err != nil {
+	var tr routing.Tracker
+	if err := tr.Begin(ctx, t.x.router, stats, t.readWriteSet, table, ids); err != nil {
 		return nil, err
 	}
 	for i, id := range ids {
 		if part, ok := found[id]; ok {
-			j.items[i].part = part
+			tr.Items[i].Partition = part
 		}
 	}
-	if err := j.locate(ctx); err != nil {
+	if err := tr.Locate(ctx); err != nil {
 		return nil, err
 	}
-	groups, err := j.partitionBatches(ctx, nil, maxLockTargets)
+	batches, err := tr.Batches(ctx, nil, routing.MaxLockTargets)
 	if err != nil {
 		return nil, err
 	}
-	return j.lockBatches(ctx, groups, mode, wait)
+	return t.lockBatches(ctx, tr.Items, batches, mode, wait)
 }
 
 func errNoWait(table string) *pgerror.Error {

@@ -10,7 +10,9 @@ import (
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/planner/execute/interrupt"
 	"github.com/ssmr/ssmr/planner/execute/operator"
+	"github.com/ssmr/ssmr/planner/execute/routing"
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
@@ -45,7 +47,7 @@ func (e *Execution) beginLocking(ctx context.Context) error {
 		if q, ok := e.plan.Root.(*plan.Query); ok && err == nil && !plan.LocksFirst(q.Stage) {
 			e.rows, err = e.run.Materialize(ctx, e.rows)
 		}
-		if again = isSerializationFailure(err) && (e.outdated || t.conflicted && e.settings.Restarts < maxOptimisticAttempts); again {
+		if again = routing.IsSerializationFailure(err) && (e.outdated || t.conflicted && e.settings.Restarts < maxOptimisticAttempts); again {
 			t.keepLocks()
 		}
 		return err
@@ -64,7 +66,7 @@ func (e *Execution) beginLocking(ctx context.Context) error {
 	if conflict := t.finishRead(ctx, e.stats, nil); conflict != nil { // a conflict in the reads of earlier statements
 		return conflict
 	}
-	return markRestartable(err)
+	return routing.MarkRestartable(err)
 }
 
 // openLockRows locks and materializes all rows of a LockRows stage.
@@ -148,7 +150,7 @@ func (r *rowLocker) Next(ctx context.Context) ([]datum.Datum, bool, error) {
 	for len(r.batch) == 0 {
 		if done := r.ended || r.needed == 0; done && r.changed != nil {
 			r.e.outdated = true
-			return nil, false, markRestartable(errConflict(r.changed, &command.Conflict{}))
+			return nil, false, routing.MarkRestartable(errConflict(r.changed, &command.Conflict{}))
 		} else if done {
 			return nil, false, nil
 		}
@@ -212,7 +214,7 @@ func (r *rowLocker) lockBatch(ctx context.Context) error {
 	}
 	returned := make(map[object.ID]bool)
 	for i, row := range r.batch {
-		if err := pollCancel(ctx, i); err != nil {
+		if err := interrupt.Poll(ctx, i); err != nil {
 			return err
 		}
 		for _, id := range row.ids {
@@ -256,7 +258,7 @@ func (r *rowLocker) lockTableRows(ctx context.Context, table int) error {
 			is, err = datum.AppendTupleCancelable(ctx, is[:0], now)
 		}
 		if err != nil {
-			return interrupted(ctx, err)
+			return interrupt.Cause(ctx, err)
 		}
 		if _, own := e.tx.readWriteSet.OwnWrite(row.ids[table]); !own && !bytes.Equal(was, is) {
 			r.changed = s.Table
@@ -276,7 +278,7 @@ type provisionalRead struct {
 // so they are added to the read set and validated before the error is returned.
 func (e *Execution) recordProvisionalReads(ctx context.Context, err error) error {
 	drafts := e.provisionalReads
-	if p := pgerror.As(err); len(drafts) == 0 || p == nil || isSerializationFailure(err) || ctx.Err() != nil {
+	if p := pgerror.As(err); len(drafts) == 0 || p == nil || routing.IsSerializationFailure(err) || ctx.Err() != nil {
 		return err
 	}
 	e.provisionalReads = nil

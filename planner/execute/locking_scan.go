@@ -12,6 +12,7 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/planner/execute/operator"
+	"github.com/ssmr/ssmr/planner/execute/routing"
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
@@ -142,7 +143,7 @@ func (r *lockingScan) fill(ctx context.Context) (err error) {
 		r.tx.singleStatement, r.tx.lockTimeout = true, r.e.settings.LockTimeout
 		defer func() {
 			r.tx.Rollback()
-			err = restartOnDeadlock(err)
+			err = routing.RestartOnDeadlock(err)
 		}()
 	}
 	if r.tx.opts.ReadOnly && !r.tx.Catalog().Temporary(r.s.Table) {
@@ -349,7 +350,7 @@ func (r *lockingScan) searchOnce(ctx context.Context, limit int64, tried map[obj
 			tried[c.id] = true
 			list = append(list, c)
 		}
-		if need := r.needed(); !ok || need > 0 && int64(len(list)) >= need || len(list) >= maxReadTargets {
+		if need := r.needed(); !ok || need > 0 && int64(len(list)) >= need || len(list) >= routing.MaxReadTargets {
 			if err := r.lockCandidates(ctx, list); err != nil {
 				return found, false, err
 			}
@@ -391,7 +392,7 @@ func (noCloseRows) Close() {}
 // searchError handles an error from a search. The error may reveal data from the searched rows, so they are first
 // added to the read set and validated.
 func (r *lockingScan) searchError(ctx context.Context, scan *scanRows, err error) error {
-	if r.e.tx == nil || pgerror.As(err) == nil || isSerializationFailure(err) {
+	if r.e.tx == nil || pgerror.As(err) == nil || routing.IsSerializationFailure(err) {
 		return err
 	}
 	if conflict := scan.addToReadSet(ctx, false); conflict != nil {
@@ -415,10 +416,10 @@ func (r *lockingScan) candidate(row []datum.Datum) (lockCandidate, error) {
 // searchUntilLocked searches the key ranges and locks the matching rows, until a search finds only rows that are
 // already locked. Under READ COMMITTED, and outside a transaction, it repeats at most maxSearches times.
 func (r *lockingScan) searchUntilLocked(ctx context.Context) error {
-	wait := retryBackoff{budget: r.e.x.cfg.RetryBudget, rand: r.e.x.cfg.Rand}
+	wait := r.e.x.router.NewBackoff()
 	for round := 0; ; round++ {
 		if round > r.e.x.cfg.MaxRounds {
-			return errRetryBudgetExhausted("the rows to lock keep changing concurrently")
+			return routing.ErrRetryBudgetExhausted("the rows to lock keep changing concurrently")
 		}
 		found := objectPartitions{}
 		missing, err := r.searchForUnlocked(ctx, found)
@@ -440,8 +441,8 @@ func (r *lockingScan) searchUntilLocked(ctx context.Context) error {
 		if err != nil {
 			return lockError(r.s, err)
 		}
-		wait.shouldWait = round > 3
-		if err := wait.pause(ctx, "the rows to lock keep changing concurrently"); err != nil {
+		wait.ShouldWait = round > 3
+		if err := wait.Pause(ctx, "the rows to lock keep changing concurrently"); err != nil {
 			return err
 		}
 	}

@@ -6,10 +6,13 @@ import (
 	"slices"
 	"time"
 
+	"github.com/ssmr/ssmr/internal/backoff"
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/planner/execute/interrupt"
+	"github.com/ssmr/ssmr/planner/execute/routing"
 	"github.com/ssmr/ssmr/planner/execute/tablelocks"
 	"github.com/ssmr/ssmr/planner/plan"
 	"github.com/ssmr/ssmr/planner/status"
@@ -99,7 +102,7 @@ func (e *Execution) lockTablesExclusive(ctx context.Context, tables []*catalog.T
 		return nil, err
 	}
 	slices.Sort(parts)
-	ctx, stop := withLockTimeout(ctx, e.settings.LockTimeout)
+	ctx, stop := routing.WithLockTimeout(ctx, e.settings.LockTimeout)
 	defer stop()
 	if e.tx != nil {
 		lock := func(ctx context.Context) error { return e.tx.lockRanges(ctx, parts, spans, command.ForUpdate) }
@@ -131,7 +134,7 @@ func (e *Execution) lockTablesWithoutTxn(ctx context.Context, ids []object.Table
 			tx.Rollback()
 			parts = append([]object.PartitionID{parts[n]}, slices.Delete(slices.Clone(parts), n, n+1)...)
 			if n == 0 || ctx.Err() != nil {
-				return interrupted(ctx, err)
+				return interrupt.Cause(ctx, err)
 			}
 		}
 	})
@@ -156,7 +159,7 @@ func (t *Transaction) lockRangesOrYield(ctx context.Context, parts []object.Part
 	if err := t.lockRangesIn(ctx, parts[0], spans, command.ForUpdate); err != nil {
 		return 0, err
 	}
-	ctx, stop := context.WithTimeoutCause(ctx, partialLockTimeout, ErrLockTimeout)
+	ctx, stop := context.WithTimeoutCause(ctx, partialLockTimeout, routing.ErrLockTimeout)
 	defer stop()
 	for n := 1; n < len(parts); n++ {
 		if err := t.lockRangesIn(ctx, parts[n], spans, command.ForUpdate); err != nil {
@@ -185,34 +188,38 @@ func (t *Transaction) useTables(ctx context.Context, tables ...*catalog.Table) e
 	snap := t.Catalog()
 	for _, table := range tables {
 		if now := snap.Tables[table.ID]; (now == nil || now.Version > table.Version) && t.ownedTable(table.ID) == nil {
-			return ErrReplan
+			return routing.ErrReplan
 		}
 	}
 	return nil
 }
 
+// deadlockCheckDelay is the polling interval from which a wait for a table also checks for deadlocks.
+const deadlockCheckDelay = 32 * time.Millisecond
+
 // useRelatedTable calls useTables for the table at the other end of a foreign key. The plan does not list that
-// table, so this also waits while another transaction holds it exclusively. t may be nil.
+// table, so this also waits while another transaction holds it exclusively, subject to lock_timeout. t may be nil.
 func (t *Transaction) useRelatedTable(ctx context.Context, table *catalog.Table) error {
 	if t == nil || t.singleStatement {
 		return nil
 	}
-	ctx, stop := withLockTimeout(ctx, t.lockTimeout)
+	ctx, stop := routing.WithLockTimeout(ctx, t.lockTimeout)
 	defer stop()
-	for n := 1; ; n++ {
+	var delay backoff.Exponential
+	for {
 		if err := t.useTables(ctx, table); err != nil || !table.Fenced {
 			return err
 		}
-		if n%8 == 0 {
+		if delay.Last() >= deadlockCheckDelay {
 			if err := t.Await(ctx, table.Holder); err != nil {
 				return err
 			}
 		}
-		if err := sleep(ctx, min(time.Duration(n)*2*time.Millisecond, maxPause)); err != nil {
+		if err := interrupt.Sleep(ctx, delay.Next(2*time.Millisecond, schemaPollInterval)); err != nil {
 			return err
 		}
 		if err := t.x.deps.Catalog.Refresh(ctx); err != nil {
-			return t.x.oracleError(ctx, err)
+			return t.x.router.OracleError(ctx, err)
 		}
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/planner/execute/interrupt"
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
@@ -45,7 +46,7 @@ func (e *Execution) modifyObjects(ctx context.Context, m *plan.Modify, objects p
 		c.requestColumns(w, m.Program.PushdownExpr)
 	}
 	w.output.wanted = m.Returning || c != nil
-	e.stats.resolved(len(objects.IDs), len(objects.Spans))
+	e.stats.Resolved(len(objects.IDs), len(objects.Spans))
 	e.x.traffic.Record(m.Table, &objects)
 	if e.traces() {
 		e.traceModify(m, &objects)
@@ -58,7 +59,7 @@ func (e *Execution) modifyObjects(ctx context.Context, m *plan.Modify, objects p
 	}
 	if w.ranges.home = e.home(ctx, m.Table, &objects); w.ranges.home != 0 {
 		w.cmd.Home = true
-		e.stats.recordHomeOnly(w.ranges.home)
+		e.stats.RecordHomeOnly(w.ranges.home)
 	}
 	if err := w.run(ctx); err != nil {
 		return err
@@ -99,7 +100,7 @@ func (e *Execution) matchInSnapshot(ctx context.Context, m *plan.Modify, o plan.
 			return found, err
 		}
 		if !ok {
-			found.IDs, err = sorted(ctx, slices.Values(found.IDs), cmp.Compare[object.ID])
+			found.IDs, err = interrupt.Sorted(ctx, slices.Values(found.IDs), cmp.Compare[object.ID])
 			return found, err
 		}
 		id, err := plan.KeyOf(m.Table, row)

@@ -8,6 +8,7 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/planner/execute/operator"
+	"github.com/ssmr/ssmr/planner/execute/routing"
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
@@ -20,7 +21,7 @@ func (e *Execution) modifyRows(ctx context.Context, m *plan.ModifyRows) error {
 	}
 	if e.outdated {
 		e.tx.keepLocks() // so that the rows cannot change again before the next attempt
-		return markRestartable(errConflict(m.Table, &command.Conflict{}))
+		return routing.MarkRestartable(errConflict(m.Table, &command.Conflict{}))
 	}
 	defer e.readLatest()()
 	return found.write(ctx)
@@ -35,15 +36,15 @@ func (found *rowsToModify) write(ctx context.Context) error {
 	if m.Kind == command.Update { // sent as an upsert: the row exists, so it is updated from the new values
 		w.cmd.Kind, w.cmd.Conflict = command.Create, command.ConflictUpdates
 		w.updates.enabled = e.x.triggersRelocation(m.Table, m.Program.Set)
-		for i := range w.items {
-			w.items[i].Row = found.rows[i]
+		for i := range w.Items {
+			w.Items[i].Row = found.rows[i]
 		}
 	}
 	c := e.constraintsOf(m.Table, m.Kind, m.Program.Set)
 	if w.output.wanted = c != nil; c != nil {
 		c.requestColumns(w, m.Program.PushdownExpr)
 	}
-	e.stats.resolved(len(found.ids)+len(found.rekeyed.made), 0)
+	e.stats.Resolved(len(found.ids)+len(found.rekeyed.made), 0)
 	if len(found.ids) > 0 {
 		if err := w.run(ctx); err != nil {
 			return err

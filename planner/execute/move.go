@@ -12,6 +12,7 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/planner/execute/operator"
+	"github.com/ssmr/ssmr/planner/execute/routing"
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
@@ -81,7 +82,7 @@ func (e *Execution) newMoveSearch(m *plan.Move) (*moveSearch, error) {
 	s := &moveSearch{e: e, m: m, snap: e.x.deps.Catalog.Catalog(), policy: e.x.deps.Policies.Place}
 	s.memory.Account = e.held.Account
 	if len(s.snap.Partitions) == 0 {
-		return nil, errNotFormed()
+		return nil, routing.ErrNotFormed()
 	}
 	if m.Partition == nil {
 		return s, nil
@@ -108,7 +109,7 @@ func (s *moveSearch) resolve(ctx context.Context) (objects plan.ResolvedKeys, al
 	if objects, err = s.m.Access.Resolve(&s.e.env); err != nil {
 		return objects, false, err
 	}
-	s.e.stats.resolved(len(objects.IDs), len(objects.Spans))
+	s.e.stats.Resolved(len(objects.IDs), len(objects.Spans))
 	if s.to == 0 || s.m.Program.Filter != nil {
 		return objects, false, nil
 	}
@@ -216,7 +217,7 @@ func (s *moveSearch) open(objects plan.ResolvedKeys) (operator.Rows, error) {
 			parts = append(parts, id)
 		}
 	}
-	s.e.stats.recordPartitions(parts)
+	s.e.stats.RecordPartitions(parts)
 	scan := s.e.scan(t, read, len(p.Project), nil, parts)
 	scan.useSnapshot(s.e.snapshot)
 	return scan, nil

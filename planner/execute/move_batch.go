@@ -9,7 +9,9 @@ import (
 	"github.com/ssmr/ssmr/internal/memory"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/planner/execute/interrupt"
 	"github.com/ssmr/ssmr/planner/execute/operator"
+	"github.com/ssmr/ssmr/planner/execute/routing"
 )
 
 // batchMover moves the objects that a moveSearch finds, in batches. Completed moves are not undone by a later
@@ -48,7 +50,7 @@ func (mv *batchMover) run(ctx context.Context, sum *moveSummary) error {
 		before := sum.moved
 		if err := mv.search(ctx, objects); err == nil {
 			break
-		} else if !notExecuted(err) || sum.moved == before && tries >= 3 {
+		} else if !routing.NotExecuted(err) || sum.moved == before && tries >= 3 {
 			return err
 		}
 		mv.pending, mv.pendingBytes = nil, 0
@@ -141,7 +143,7 @@ func (mv *batchMover) flush(ctx context.Context, to object.PartitionID) error {
 		return pgerror.New(pgerror.StatementCompletionUnknown, "it is unknown whether %d objects were moved", len(ids)).
 			WithHint("Try again. Completed moves are not undone.")
 	case err != nil:
-		return interrupted(ctx, err)
+		return interrupt.Cause(ctx, err)
 	case barred:
 		return mv.errDestinationRejected(ctx, to)
 	}
@@ -158,7 +160,7 @@ func (mv *batchMover) flush(ctx context.Context, to object.PartitionID) error {
 	if rate := mv.e.settings.MoveRate; rate > 0 {
 		due := time.Duration(len(ids)) * time.Second / time.Duration(rate)
 		if spent := mv.e.x.deps.Clock.Now().Sub(start); spent < due {
-			return sleep(ctx, due-spent)
+			return interrupt.Sleep(ctx, due-spent)
 		}
 	}
 	return nil
@@ -170,15 +172,15 @@ const lockedRetryInterval = 100 * time.Millisecond
 
 // awaitLocked retries the objects that were locked until all have been moved or lock_timeout expires.
 func (mv *batchMover) awaitLocked(ctx context.Context) error {
-	waiting, stop := withLockTimeout(ctx, mv.e.settings.LockTimeout)
+	waiting, stop := routing.WithLockTimeout(ctx, mv.e.settings.LockTimeout)
 	defer stop()
 	search := *mv.moveSearch // a copy, because mv's own search is still in progress
 	search.pending, search.pendingBytes, search.memory = nil, 0, memory.Reservation{Account: mv.memory.Account}
 	defer search.memory.Release()
 	again := newBatchMover(&search, mv.results)
 	for again.locked, mv.locked = mv.locked, nil; again.locked != nil; mv.notice = again.notice {
-		if err := sleep(waiting, lockedRetryInterval); err != nil {
-			return interrupted(ctx, err)
+		if err := interrupt.Sleep(waiting, lockedRetryInterval); err != nil {
+			return interrupt.Cause(ctx, err)
 		}
 		ids := again.locked
 		again.locked, again.groups = nil, nil
@@ -210,7 +212,7 @@ func (s *moveSearch) allowed(to object.PartitionID, bytes []int64) error {
 // had not seen yet.
 func (mv *batchMover) errDestinationRejected(ctx context.Context, to object.PartitionID) error {
 	if err := mv.e.x.deps.Catalog.Refresh(ctx); err != nil {
-		return mv.e.x.oracleError(ctx, err)
+		return mv.e.x.router.OracleError(ctx, err)
 	}
 	if err := mv.e.x.deps.Policies.Allowed(mv.m.Table, to, 0); err != nil {
 		return err

@@ -8,6 +8,7 @@ import (
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/planner/execute/routing"
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
@@ -65,8 +66,8 @@ func (s *moveSummary) finalError(err error) error {
 	if err == nil || s.moved == 0 {
 		return err
 	}
-	if errors.Is(err, ErrReplan) {
-		err = errSchemaChanged()
+	if errors.Is(err, routing.ErrReplan) {
+		err = routing.ErrSchemaChanged()
 	}
 	e := pgerror.As(err)
 	if e == nil {

@@ -7,7 +7,9 @@ import (
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/planner/execute/interrupt"
 	"github.com/ssmr/ssmr/planner/execute/operator"
+	"github.com/ssmr/ssmr/planner/execute/routing"
 	"github.com/ssmr/ssmr/planner/plan"
 	"github.com/ssmr/ssmr/planner/status"
 )
@@ -21,7 +23,7 @@ func (e *Execution) changePolicy(ctx context.Context, c *plan.ChangePlacementPol
 	}
 	if !c.Change.Drop {
 		if err := e.x.deps.Policies.Check(ctx, c.Change.Policy); err != nil {
-			return interrupted(ctx, err)
+			return interrupt.Cause(ctx, err)
 		}
 	}
 	return schemaError(ctx, e.x.deps.Schema.ChangePolicy(ctx, c.Change))
@@ -76,12 +78,12 @@ func (r *placementHistoryRows) ask(ctx context.Context, id object.ID) error {
 	x := r.e.x
 	places, err := x.deps.Directory.History(ctx, id)
 	if err != nil {
-		return x.oracleError(ctx, err)
+		return x.router.OracleError(ctx, err)
 	}
 	if len(places) == 0 && r.table.Placement.Static {
 		home := x.deps.Catalog.Catalog().Home(r.table, id).Partition
 		if home == 0 {
-			return errNotFormed()
+			return routing.ErrNotFormed()
 		}
 		places = []catalog.PlacementEvent{{To: home, PlacementOrigin: catalog.PlacementOrigin{Policy: r.table.Placement.Policy, Reason: HomeReason}}}
 	}

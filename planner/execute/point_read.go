@@ -5,9 +5,14 @@ import (
 	"errors"
 	"sync"
 
+	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/datum"
+	"github.com/ssmr/ssmr/internal/expr"
 	"github.com/ssmr/ssmr/internal/memory"
+	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/planner/execute/interrupt"
+	"github.com/ssmr/ssmr/planner/execute/routing"
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
@@ -17,7 +22,9 @@ import (
 //
 // A read of a single object starts no goroutine and allocates only for the read itself.
 type pointReadRows struct {
-	objectRouter
+	routing.Tracker
+	x     *Executor
+	tx    *Transaction // nil outside a transaction
 	read  command.Read
 	width int
 	held  *memory.Reservation // the execution's memory
@@ -25,23 +32,28 @@ type pointReadRows struct {
 
 	inPlace bool // see DecodeInPlace
 
-	begun    bool
-	complete bool // all rows have been returned
-	batches  []partitionBatch
-	answers  []readResponse // responses whose rows have not all been returned yet
+	begun   bool
+	batches []routing.Batch
+	answers []readResponse // responses whose rows have not all been returned yet
 
 	row         []datum.Datum
 	oneTarget   [1]command.Target
-	oneBatch    [1]partitionBatch
+	oneBatch    [1]routing.Batch
 	oneResponse [1]readResponse
 }
 
 // readResponse is a partition's response to one batch of a point read.
 type readResponse struct {
-	group partitionBatch
+	batch routing.Batch
 	chunk *command.ReadChunk
 	err   error
 	at    int // number of rows already returned from chunk
+}
+
+// begin sets the objects to read. The read itself starts with the first call of Next.
+func (r *pointReadRows) begin(stop expr.Interrupter, x *Executor, stats *routing.Stats, tx *Transaction, t *catalog.Table, ids []object.ID) error {
+	r.x, r.tx = x, tx
+	return r.Begin(stop, x.router, stats, tx.writes(), t, ids)
 }
 
 func (r *pointReadRows) Next(ctx context.Context) ([]datum.Datum, bool, error) {
@@ -63,17 +75,16 @@ func (r *pointReadRows) Next(ctx context.Context) ([]datum.Datum, bool, error) {
 			r.answers = r.answers[1:]
 			continue
 		}
-		chunk, err := r.x.deps.Partitions.Next(ctx, a.group.part, a.chunk.Cursor)
+		chunk, err := r.x.deps.Partitions.Next(ctx, a.batch.Partition, a.chunk.Cursor)
 		if err != nil {
-			return nil, false, readError(ctx, err)
+			return nil, false, routing.ReadError(ctx, err)
 		}
 		if chunk.Err != nil { // the reads that caused it are already recorded
 			return nil, false, chunk.Err
 		}
-		r.f.chunk(chunk)
+		r.Stats.RecordChunk(chunk)
 		a.chunk, a.at = chunk, 0
 	}
-	r.complete = true
 	return nil, false, nil
 }
 
@@ -81,11 +92,11 @@ func (r *pointReadRows) Next(ctx context.Context) ([]datum.Datum, bool, error) {
 func (r *pointReadRows) fetch(ctx context.Context) error {
 	for {
 		again, err := r.readRound(ctx)
-		if err != nil && !errors.Is(err, errSnapshotTooOld) {
+		if err != nil && !errors.Is(err, routing.ErrSnapshotTooOld) {
 			return err
 		}
-		if err == nil && !again && len(r.items) > 1 && r.read.MaxStaleness == 0 {
-			if again, err = r.recheckUnlocated(ctx); err != nil {
+		if err == nil && !again && len(r.Items) > 1 && r.read.MaxStaleness == 0 {
+			if again, err = r.RecheckUnlocated(ctx); err != nil {
 				return err
 			}
 		}
@@ -96,8 +107,8 @@ func (r *pointReadRows) fetch(ctx context.Context) error {
 			return r.note(ctx)
 		}
 		r.drop()
-		r.restart()
-		if err := r.objectRouter.nextRound(ctx); err != nil {
+		r.Restart()
+		if err := r.NextRound(ctx); err != nil {
 			return err
 		}
 	}
@@ -116,27 +127,27 @@ func (r *pointReadRows) hold(ctx context.Context) error {
 
 // readRound sends one round of reads and processes the responses. again is true if another round is needed.
 func (r *pointReadRows) readRound(ctx context.Context) (again bool, err error) {
-	if err := r.locate(ctx); err != nil {
+	if err := r.Locate(ctx); err != nil {
 		return false, err
 	}
-	if len(r.items) == 1 {
-		if r.items[0].done {
+	if len(r.Items) == 1 {
+		if r.Items[0].Done {
 			return false, nil
 		}
-		r.oneBatch[0] = partitionBatch{part: r.items[0].part, at: zeroIndex[:]}
+		r.oneBatch[0] = routing.Batch{Partition: r.Items[0].Partition, Items: zeroIndex[:]}
 		r.batches = r.oneBatch[:]
 		r.answers = r.oneResponse[:1]
 	} else {
-		most := maxReadTargets
+		most := routing.MaxReadTargets
 		if r.lock != nil {
-			most = maxLockTargets
+			most = routing.MaxLockTargets
 		}
-		if r.batches, err = r.objectRouter.partitionBatches(ctx, r.batches, most); err != nil {
+		if r.batches, err = r.Batches(ctx, r.batches, most); err != nil {
 			return false, err
 		}
 		r.answers = make([]readResponse, len(r.batches))
 	}
-	r.f.recordRound(r.table, r.items, r.batches)
+	r.Stats.RecordRound(r.Table, r.Items, r.batches)
 	if err := r.send(ctx); err != nil {
 		return false, err
 	}
@@ -150,10 +161,10 @@ func (r *pointReadRows) readRound(ctx context.Context) (again bool, err error) {
 		case a.chunk.Conflict != nil:
 			return false, r.tx.conflict(a.chunk.Conflict)
 		case a.chunk.Rejection != nil:
-			r.handleRejection(a.group, a.chunk.Rejection)
+			r.HandleRejection(a.batch, a.chunk.Rejection)
 			again = true
 		case len(a.chunk.Absent) > 0:
-			elsewhere, err := r.handleAbsent(ctx, a.group, a.chunk.Absent)
+			elsewhere, err := r.HandleAbsent(ctx, a.batch, a.chunk.Absent)
 			if err != nil {
 				return false, err
 			}
@@ -172,20 +183,20 @@ func (r *pointReadRows) send(ctx context.Context) error {
 	case 0:
 	case 1:
 		room := r.oneTarget[:0]
-		if len(r.items) > 1 {
-			room = make([]command.Target, 0, len(r.items))
+		if len(r.Items) > 1 {
+			room = make([]command.Target, 0, len(r.Items))
 		}
-		r.read.Targets = r.targets(room, r.batches[0])
-		a := readResponse{group: r.batches[0]}
+		r.read.Targets = r.Targets(room, r.batches[0])
+		a := readResponse{batch: r.batches[0]}
 		if r.tx != nil {
-			if r.read.View, a.err = r.tx.viewOf(ctx, a.group, r.read.Targets); a.err != nil {
+			if r.read.View, a.err = r.tx.viewOf(ctx, a.batch, r.read.Targets); a.err != nil {
 				return a.err
 			}
 		}
 		if r.lock != nil {
 			return r.sendLocking(ctx, a)
 		}
-		a.chunk, a.err = r.x.read(ctx, nil, a.group.part, r.table, &r.read, r.f)
+		a.chunk, a.err = r.x.router.Read(ctx, nil, a.batch.Partition, r.Table, &r.read, r.Stats)
 		r.answers[0] = a
 	default:
 		return r.sendAll(ctx)
@@ -196,9 +207,9 @@ func (r *pointReadRows) send(ctx context.Context) error {
 // sendLocking locks and reads the objects of one partition in a single call.
 func (r *pointReadRows) sendLocking(ctx context.Context, a readResponse) error {
 	r.read.View.Lock = r.tx.lockRequest(r.lock.Mode, r.lock.Wait)
-	ctx, stop := withLockTimeout(ctx, r.tx.lockTimeout)
+	ctx, stop := routing.WithLockTimeout(ctx, r.tx.lockTimeout)
 	defer stop()
-	a.chunk, a.err = r.x.read(ctx, nil, a.group.part, r.table, &r.read, r.f)
+	a.chunk, a.err = r.x.router.Read(ctx, nil, a.batch.Partition, r.Table, &r.read, r.Stats)
 	r.answers[0] = a
 	if a.err != nil {
 		return nil
@@ -206,20 +217,20 @@ func (r *pointReadRows) sendLocking(ctx context.Context, a readResponse) error {
 	if a.chunk.Err != nil && a.chunk.Grant == (command.LockGrant{}) {
 		return a.chunk.Err // nothing was locked or read
 	}
-	return r.tx.recordLocks(a.group, r.items, r.lock.Mode, a.chunk.Grant)
+	return r.tx.recordLocks(a.batch, r.Items, r.lock.Mode, a.chunk.Grant)
 }
 
 // sendAll reads several batches from one snapshot, or, with MaxStaleness, from the current state of each replica.
 func (r *pointReadRows) sendAll(ctx context.Context) error {
-	var from Snapshot
+	var from routing.Snapshot
 	if r.lock != nil {
-		if _, err := r.lockBatches(ctx, r.batches, r.lock.Mode, r.lock.Wait); err != nil {
+		if _, err := r.tx.lockBatches(ctx, r.Items, r.batches, r.lock.Mode, r.lock.Wait); err != nil {
 			return err
 		}
 	}
 	if r.read.MaxStaleness == 0 {
 		var err error
-		if from, err = r.x.snapshot(ctx, partitionsOf(r.batches)); err != nil {
+		if from, err = r.x.router.Snapshot(ctx, routing.PartitionsOf(r.batches)); err != nil {
 			return err
 		}
 		defer from.Close()
@@ -228,16 +239,16 @@ func (r *pointReadRows) sendAll(ctx context.Context) error {
 	slots := make(chan struct{}, r.x.cfg.Parallelism)
 	come := responseMemory{held: r.held}
 	defer come.release() // hold charges it again once the responses are final
-	for i, g := range r.batches {
+	for i, batch := range r.batches {
 		if ctx.Err() != nil {
 			break
 		}
 		read := r.read
-		read.Targets = r.targets(make([]command.Target, 0, len(g.at)), g)
+		read.Targets = r.Targets(make([]command.Target, 0, len(batch.Items)), batch)
 		read.Context.Reseed(uint64(i))
 		if r.tx != nil {
 			var ended error
-			if read.View, ended = r.tx.viewOf(ctx, g, read.Targets); ended != nil {
+			if read.View, ended = r.tx.viewOf(ctx, batch, read.Targets); ended != nil {
 				break
 			}
 		}
@@ -245,8 +256,8 @@ func (r *pointReadRows) sendAll(ctx context.Context) error {
 		wait.Add(1)
 		go func() {
 			defer func() { <-slots; wait.Done() }()
-			a := readResponse{group: g}
-			a.chunk, a.err = r.x.read(ctx, from, g.part, r.table, &read, r.f)
+			a := readResponse{batch: batch}
+			a.chunk, a.err = r.x.router.Read(ctx, from, batch.Partition, r.Table, &read, r.Stats)
 			if a.err == nil {
 				if a.err = come.add(ctx, chunkBytes(a.chunk)); a.err != nil {
 					a.chunk = &command.ReadChunk{Cursor: a.chunk.Cursor} // keep the cursor so that drop can close it
@@ -257,7 +268,7 @@ func (r *pointReadRows) sendAll(ctx context.Context) error {
 	}
 	wait.Wait()
 	if ctx.Err() != nil {
-		return interrupted(ctx, ctx.Err())
+		return interrupt.Cause(ctx, ctx.Err())
 	}
 	return nil
 }
@@ -286,20 +297,6 @@ func (a *responseMemory) release() {
 	_ = a.held.Add(context.Background(), -a.bytes) // releasing memory cannot fail
 }
 
-// handleRejection processes a rejection that concerns the location of objects.
-func (j *objectRouter) handleRejection(g partitionBatch, refusal *command.Rejection) {
-	if j.tx != nil {
-		j.tx.learn(refusal.Objects)
-	}
-	if refusal.Reason == command.WrongPartition {
-		j.handleRedirects(g, refusal.Objects)
-		return
-	}
-	for _, i := range g.at { // the partition has waited too long for an object to arrive
-		j.items[i].needsConfirm = !j.items[i].ownWrite
-	}
-}
-
 // note adds the reads to the transaction's read set and validates that they are consistent with earlier reads. It
 // then returns the statement's own error, if any.
 func (r *pointReadRows) note(ctx context.Context) error {
@@ -322,33 +319,33 @@ func (r *pointReadRows) noteReads(ctx context.Context) error {
 		if a.chunk.Err != nil && a.chunk.Revisions == nil { // the partition failed before reading anything
 			continue
 		}
-		if len(a.chunk.Revisions) != len(a.group.at) {
-			return internalError("partition %d returned %d revisions for %d objects", a.group.part, len(a.chunk.Revisions), len(a.group.at))
+		if len(a.chunk.Revisions) != len(a.batch.Items) {
+			return internalError("partition %d returned %d revisions for %d objects", a.batch.Partition, len(a.chunk.Revisions), len(a.batch.Items))
 		}
-		if !a.group.more {
-			r.tx.recordChanges(a.group.part, &a.chunk.Changes)
+		if !a.batch.More {
+			r.tx.recordChanges(a.batch.Partition, &a.chunk.Changes)
 		}
-		for n, k := range a.group.at {
-			if err := pollCancel(ctx, n); err != nil {
+		for n, k := range a.batch.Items {
+			if err := interrupt.Poll(ctx, n); err != nil {
 				return err
 			}
 			used := command.UsedColumns{}
 			if n < len(a.chunk.Used) {
 				used = a.chunk.Used[n]
 			}
-			if err := r.tx.noteRead(r.table, &r.items[k], a.chunk.Revisions[n], used); err != nil {
+			if err := r.tx.noteRead(r.Table, &r.Items[k], a.chunk.Revisions[n], used); err != nil {
 				return err
 			}
 		}
 	}
-	return r.tx.finishPointRead(ctx, &r.objectRouter, r.batches, command.LockGrant{})
+	return r.tx.finishPointRead(ctx, &r.Tracker, r.batches, command.LockGrant{})
 }
 
 // drop discards the responses of a round and closes their cursors.
 func (r *pointReadRows) drop() {
 	for i := range r.answers {
 		if a := &r.answers[i]; a.chunk != nil && !a.chunk.Cursor.IsZero() {
-			r.x.deps.Partitions.CloseCursor(a.group.part, a.chunk.Cursor)
+			r.x.deps.Partitions.CloseCursor(a.batch.Partition, a.chunk.Cursor)
 		}
 	}
 	r.answers = nil

@@ -81,10 +81,10 @@ func (e *Execution) rekey(ctx context.Context, t *catalog.Table, r *rekeyedRows)
 	in := &insertExecution{e: e, n: &plan.Insert{Table: t}, newRows: r.made}
 	if !t.Placement.Static && !t.Grouped() {
 		in.former = make([]previousRowLocation, len(r.made))
-		for i := range w.items {
-			it := &w.items[i]
-			heir := r.made[it.rank].ID
-			in.former[it.rank] = previousRowLocation{it.ID, it.part}
+		for i := range w.Items {
+			it := &w.Items[i]
+			heir := r.made[it.Rank].ID
+			in.former[it.Rank] = previousRowLocation{it.ID, it.Partition}
 			e.tx.rekeyedIDs, e.tx.rekeyedBytes = append(e.tx.rekeyedIDs, heir), e.tx.rekeyedBytes+rekeyedIDOverhead+int64(len(heir))
 		}
 	}

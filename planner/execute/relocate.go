@@ -9,10 +9,12 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/ssmr/ssmr/internal/backoff"
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/expr"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/planner/execute/routing"
 	"github.com/ssmr/ssmr/planner/plan"
 	"github.com/ssmr/ssmr/planner/status"
 )
@@ -44,7 +46,7 @@ type relocator struct {
 // queuedRelocation is an object that is waiting for its placement policy to be asked.
 type queuedRelocation struct {
 	id       object.ID
-	tries    int
+	delay    backoff.Exponential
 	failures int
 	due      time.Time
 }
@@ -203,7 +205,7 @@ func (r *relocator) relocate(ctx context.Context, batch []queuedRelocation) {
 	}
 	slices.Sort(ids)
 	err := r.x.relocateObjects(ctx, t, ids, results)
-	if err != nil && ctx.Err() == nil && !errors.Is(err, ErrReplan) && !errors.Is(err, ErrRestart) {
+	if err != nil && ctx.Err() == nil && !errors.Is(err, routing.ErrReplan) && !errors.Is(err, routing.ErrRestart) {
 		r.x.cfg.Logger.Warn("could not relocate objects", "table", t.Name, "error", err)
 	}
 	r.mu.Lock()
@@ -257,8 +259,7 @@ func (r *relocator) followCopies(t *catalog.Table, batch []queuedRelocation, res
 // scheduleRetry requeues an object with exponential backoff. Objects deferred by the table's move budget are spaced
 // out at the rate that the budget allows. The caller must hold mu.
 func (r *relocator) scheduleRetry(w queuedRelocation, t *catalog.Table, room time.Duration) {
-	w.due = time.Now().Add(min(firstRelocatePause<<min(w.tries, 30), max(maxRelocatePause, t.Rules.Budget.Cooldown/4)))
-	w.tries++
+	w.due = time.Now().Add(w.delay.Next(firstRelocatePause, max(maxRelocatePause, t.Rules.Budget.Cooldown/4)))
 	if room > 0 {
 		if from := r.budgetFreeAt[t.ID]; from.After(w.due) {
 			w.due = from
@@ -284,7 +285,7 @@ func budgetInterval(b *catalog.MoveBudget, bytes int64) (room time.Duration) {
 // first row of each group represents the group. The known outcome for each existing directory entry is stored in
 // results.
 func (x *Executor) relocateObjects(ctx context.Context, t *catalog.Table, ids []object.ID, results relocationResults) (err error) {
-	defer x.recoverPanic(&err)
+	defer x.router.RecoverPanic(&err)
 	e := &Execution{x: x, settings: &Settings{}}
 	m := &plan.Move{Table: t, Groups: t.Grouped()}
 	for i := range t.Columns {

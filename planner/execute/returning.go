@@ -10,6 +10,7 @@ import (
 	"github.com/ssmr/ssmr/internal/memory"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/planner/execute/operator"
+	"github.com/ssmr/ssmr/planner/execute/routing"
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
@@ -37,24 +38,24 @@ type returnedRow struct {
 // statement is known if every object returned a row or the rows include their keys. Otherwise the rows stay in the
 // partition's order. The memory limit applies only in a transaction. Outside one, the statement has already taken
 // effect, and partitions limit the size of their results.
-func (w *writeOperation) collectOutput(ctx context.Context, g partitionBatch, result *command.Result) error {
+func (w *writeOperation) collectOutput(ctx context.Context, batch routing.Batch, result *command.Result) error {
 	w.affected += result.Affected
 	o := &w.output
 	if !o.wanted {
 		return nil
 	}
-	exact := len(result.Rows) == len(g.at)
-	size, most, left := int64(0), o.maxElements, g.at
+	exact := len(result.Rows) == len(batch.Items)
+	size, most, left := int64(0), o.maxElements, batch.Items
 	for n, row := range result.Rows {
 		rank := 1 << 30
 		if exact {
-			rank = w.items[g.at[n]].rank
+			rank = w.Items[batch.Items[n]].Rank
 		} else if o.keyColumns > 0 && len(left) > 0 {
-			id, _, _ := o.idOf(w.table, row) // a decoding error is reported when the row is decoded for the client
-			for len(left) > 1 && w.items[left[0]].ID != id {
+			id, _, _ := o.idOf(w.Table, row) // a decoding error is reported when the row is decoded for the client
+			for len(left) > 1 && w.Items[left[0]].ID != id {
 				left = left[1:]
 			}
-			rank = w.items[left[0]].rank
+			rank = w.Items[left[0]].Rank
 		}
 		o.rows = append(o.rows, returnedRow{rank, row})
 		size += int64(len(row)) + 48
@@ -86,20 +87,20 @@ func (o *writeOutput) returning(columns int) operator.Rows {
 
 // release notifies the oracle of deleted objects that have directory entries. The oracle keeps an entry if its
 // object exists after all.
-func (w *writeOperation) release(g partitionBatch, result *command.Result) {
-	if w.cmd.Kind != command.Delete || result.Affected == 0 || w.table.Grouped() {
+func (w *writeOperation) release(batch routing.Batch, result *command.Result) {
+	if w.cmd.Kind != command.Delete || result.Affected == 0 || w.Table.Grouped() {
 		return
 	}
 	var ids []object.ID
 	if w.output.keyColumns > 0 {
 		for _, row := range result.Rows {
-			if id, _, err := w.output.idOf(w.table, row); err == nil {
+			if id, _, err := w.output.idOf(w.Table, row); err == nil {
 				ids = append(ids, id)
 			}
 		}
 	}
-	for n, i := range g.at {
-		if it := &w.items[i]; it.Version != 0 && !slices.Contains(result.Absent, n) {
+	for n, i := range batch.Items {
+		if it := &w.Items[i]; it.Version != 0 && !slices.Contains(result.Absent, n) {
 			ids = append(ids, it.ID)
 		}
 	}
@@ -121,21 +122,21 @@ type relocationCandidates struct {
 }
 
 // noteUpdates records the objects that a partition has updated, for relocation.
-func (w *writeOperation) noteUpdates(g partitionBatch, result *command.Result) {
+func (w *writeOperation) noteUpdates(batch routing.Batch, result *command.Result) {
 	u := &w.updates
 	switch {
 	case !u.enabled || w.tx != nil || result.Affected == 0:
 	case w.output.keyColumns > 0:
 		for _, row := range result.Rows {
-			id, values, err := w.output.idOf(w.table, row)
+			id, values, err := w.output.idOf(w.Table, row)
 			if err == nil && (u.asPlaced == nil || !u.asPlaced(id, values[len(values)-w.output.placementColumns:])) {
 				u.ids = append(u.ids, id)
 			}
 		}
 	default:
-		for n, i := range g.at {
+		for n, i := range batch.Items {
 			if !slices.Contains(result.Absent, n) {
-				u.ids = append(u.ids, w.items[i].ID)
+				u.ids = append(u.ids, w.Items[i].ID)
 			}
 		}
 	}

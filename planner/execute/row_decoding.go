@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/ssmr/ssmr/internal/datum"
+	"github.com/ssmr/ssmr/planner/execute/interrupt"
 )
 
 // encodedRows decodes a list of rows in the encoding that partitions send.
@@ -33,7 +34,7 @@ func decodeRow(ctx context.Context, b []byte, room []datum.Datum, width int, inP
 	}
 	row, err := decode(ctx, b, room[:0])
 	if err != nil {
-		return row, interrupted(ctx, internalError("invalid row from partition: %w", err))
+		return row, interrupt.Cause(ctx, internalError("invalid row from partition: %w", err))
 	}
 	if len(row) != width {
 		return row, internalError("row from partition has %d columns, expected %d", len(row), width)

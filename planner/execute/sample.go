@@ -10,6 +10,7 @@ import (
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/expr"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/planner/execute/interrupt"
 	"github.com/ssmr/ssmr/planner/plan"
 	"github.com/ssmr/ssmr/planner/statistics"
 )
@@ -30,7 +31,7 @@ const (
 // reported partition sizes may omit a large write that was just acknowledged.
 func (x *Executor) Analyze(ctx context.Context, t *catalog.Table) (rows int64, err error) {
 	if rows, err = x.countRows(ctx, t); err != nil {
-		return 0, interrupted(ctx, err)
+		return 0, interrupt.Cause(ctx, err)
 	}
 	return rows, x.statistics.Refresh(ctx, t, float64(rows), false)
 }
@@ -40,14 +41,14 @@ func (x *Executor) Statistics() *statistics.Cache { return x.statistics }
 
 // statisticsOf samples a table and computes its statistics. It is a statistics.Sampler.
 func (x *Executor) statisticsOf(ctx context.Context, t *catalog.Table, rows float64, stale bool) (_ *statistics.Table, err error) {
-	defer x.recoverPanic(&err)
+	defer x.router.RecoverPanic(&err)
 	staleness := int64(0)
 	if stale {
 		staleness = sampleStaleness
 	}
 	sample, err := x.sample(ctx, t, staleness)
 	if err != nil {
-		return nil, interrupted(ctx, err)
+		return nil, interrupt.Cause(ctx, err)
 	}
 	return statistics.Compute(sample, rows, len(t.Columns), func() error { return context.Cause(ctx) })
 }
@@ -101,7 +102,7 @@ func (x *Executor) countRows(ctx context.Context, t *catalog.Table) (rows int64,
 	read := &command.Read{Table: t.ID, Schema: t.Version, Spans: []command.Span{command.TableSpan(t.ID)},
 		PushdownExpr: command.EncodePushdownExpr(&command.PushdownExpr{Aggregates: []*expr.Aggregate{count}})}
 	for _, p := range x.deps.Catalog.Catalog().Partitions {
-		chunk, err := x.read(ctx, nil, p.ID, t, read, nil)
+		chunk, err := x.router.Read(ctx, nil, p.ID, t, read, nil)
 		for {
 			if err == nil && chunk.Err != nil {
 				err = chunk.Err
@@ -164,7 +165,7 @@ func (s *tableSampler) partition(ctx context.Context, p object.PartitionID, shar
 // run reads rows from the start of a span, or from its end if reverse is true. ended is true if the span has no
 // more rows.
 func (s *tableSampler) run(ctx context.Context, p object.PartitionID, span command.Span, most int, reverse bool) (rows [][]datum.Datum, ended bool, err error) {
-	chunk, err := s.x.read(ctx, nil, p, s.table, &command.Read{
+	chunk, err := s.x.router.Read(ctx, nil, p, s.table, &command.Read{
 		Table: s.table.ID, Schema: s.table.Version, Spans: []command.Span{span}, Reverse: reverse,
 		PushdownExpr: s.program, Limit: int64(most), MaxStaleness: s.staleness,
 	}, nil)

@@ -12,6 +12,7 @@ import (
 	"github.com/ssmr/ssmr/internal/memory"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/planner/execute/operator"
+	"github.com/ssmr/ssmr/planner/execute/routing"
 	"github.com/ssmr/ssmr/planner/execute/rwset"
 )
 
@@ -43,7 +44,7 @@ type partitionStream struct {
 type scanRows struct {
 	x       *Executor
 	run     *operator.Runtime
-	f       *execStats
+	stats   *routing.Stats
 	tx      *Transaction // nil outside a transaction
 	table   *catalog.Table
 	width   int
@@ -70,7 +71,7 @@ type scanRows struct {
 	slots           chan struct{}
 	shared          chan fetchResult // receives the chunks of all streams if order is nil
 	inFlight        int
-	pinned          Snapshot         // nil for the latest state of a single partition, and for stale reads
+	pinned          routing.Snapshot // nil for the latest state of a single partition, and for stale reads
 	txnSnapshot     bool             // true if pinned is the transaction's snapshot
 	unread          atomic.Int32     // number of streams that have not yet read from pinned
 	reads           uint64           // the transaction's read counter after this scan's latest read
@@ -86,7 +87,7 @@ type scanRows struct {
 
 // scan returns a scan of key ranges in the given partitions.
 func (e *Execution) scan(t *catalog.Table, read command.Read, width int, order []command.SortKey, parts []object.PartitionID) *scanRows {
-	r := &scanRows{x: e.x, run: &e.run, f: e.stats, tx: e.tx, table: t, width: width, order: order, held: &e.held}
+	r := &scanRows{x: e.x, run: &e.run, stats: e.stats, tx: e.tx, table: t, width: width, order: order, held: &e.held}
 	for _, p := range parts {
 		s := &partitionStream{part: p, read: read}
 		s.read.Context.Reseed(uint64(p))
@@ -122,7 +123,7 @@ func (r *scanRows) begin(ctx context.Context) error {
 	}
 	if len(parts) > 1 && r.streams[0].read.MaxStaleness == 0 && r.pinned == nil {
 		var err error
-		if r.pinned, err = r.x.snapshot(ctx, parts); err != nil {
+		if r.pinned, err = r.x.router.Snapshot(ctx, parts); err != nil {
 			return err
 		}
 		r.unread.Store(int32(len(parts)))
@@ -276,24 +277,24 @@ func (s *partitionStream) release() {
 
 // chunk asks a partition for a stream's next chunk.
 func (r *scanRows) chunk(ctx context.Context, s *partitionStream) (chunk *command.ReadChunk, err error) {
-	defer r.x.recoverPanic(&err)
+	defer r.x.router.RecoverPanic(&err)
 	if s.cursor.IsZero() {
-		chunk, err = r.x.read(ctx, r.pinned, s.part, r.table, &s.read, r.f)
+		chunk, err = r.x.router.Read(ctx, r.pinned, s.part, r.table, &s.read, r.stats)
 		if r.pinned != nil && r.unread.Add(-1) == 0 {
 			r.pinned.Close() // open cursors remain valid
 		}
 	} else {
 		if chunk, err = r.x.deps.Partitions.Next(ctx, s.part, s.cursor); err == nil {
-			r.f.chunk(chunk)
+			r.stats.RecordChunk(chunk)
 		}
 	}
 	switch {
 	case err != nil && r.txnSnapshot:
 		return nil, r.lostSnapshot(ctx, s.part, err)
-	case errors.Is(err, errSnapshotTooOld):
-		return nil, markRestartable(errRetryBudgetExhausted("it has not received the table's descriptor"))
+	case errors.Is(err, routing.ErrSnapshotTooOld):
+		return nil, routing.MarkRestartable(routing.ErrRetryBudgetExhausted("it has not received the table's descriptor"))
 	case err != nil:
-		return nil, readError(ctx, err)
+		return nil, routing.ReadError(ctx, err)
 	}
 	s.cursor = chunk.Cursor
 	r.scanned.Add(chunk.Scanned)

@@ -5,6 +5,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/planner/execute/routing"
 	"github.com/ssmr/ssmr/planner/execute/rwset"
 )
 
@@ -14,7 +15,7 @@ import (
 // finishBegin validates the transaction's reads once all partitions have sent their first chunk. Chunks that are
 // recorded later belong to the same instant.
 func (r *scanRows) finishBegin(ctx context.Context, parts []object.PartitionID) error {
-	later, err := r.tx.advanceReadView(ctx, r.f, parts)
+	later, err := r.tx.advanceReadView(ctx, r.stats, parts)
 	r.needsValidation = r.needsValidation || later
 	return err
 }
@@ -35,7 +36,7 @@ func (r *scanRows) note(ctx context.Context, s *partitionStream, chunk *command.
 		return err
 	}
 	if r.tx != nil && !r.provisional {
-		if err := r.tx.finishRead(ctx, r.f, nil); err != nil {
+		if err := r.tx.finishRead(ctx, r.stats, nil); err != nil {
 			return err
 		}
 	}
@@ -50,9 +51,9 @@ func (r *scanRows) noteChunk(ctx context.Context, s *partitionStream, chunk *com
 		return errNotColocated
 	case chunk.Rejection != nil: // the rejection concerns objects that are being validated
 		if r.tx != nil {
-			r.tx.learn(chunk.Rejection.Objects)
+			r.tx.readWriteSet.Learn(chunk.Rejection.Objects)
 		}
-		return markRestartable(errRetryBudgetExhausted("it is waiting for an object"))
+		return routing.MarkRestartable(routing.ErrRetryBudgetExhausted("it is waiting for an object"))
 	case r.tx == nil || !s.read.View.Track:
 		return nil
 	}
@@ -74,7 +75,7 @@ func (r *scanRows) noteChunk(ctx context.Context, s *partitionStream, chunk *com
 		r.tx.readWriteSet.Extend(s.readRange, readSpans(s.read.Spans, chunk.StoppedAt, s.read.Reverse), chunk.Fingerprint)
 	}
 	if r.needsValidation {
-		if err := r.tx.finishRead(ctx, r.f, nil); err != nil {
+		if err := r.tx.finishRead(ctx, r.stats, nil); err != nil {
 			return err
 		}
 	}
@@ -109,7 +110,7 @@ func (r *scanRows) addToReadSet(ctx context.Context, last bool) error {
 	if err := r.tx.chargeMemory(ctx); err != nil {
 		return err
 	}
-	return r.tx.finishRead(ctx, r.f, parts)
+	return r.tx.finishRead(ctx, r.stats, parts)
 }
 
 // readSpans returns the part of spans that a read has covered. upto is the first key that was not examined, or

@@ -24,7 +24,7 @@ func (x *Executor) RestartSequence(ctx context.Context, tx *Transaction, sequenc
 func (x *Executor) SequencePosition(ctx context.Context, tx *Transaction, sequence object.OID) (catalog.SequencePosition, error) {
 	p, err := x.sequences(tx).SequencePosition(ctx, sequence)
 	if err != nil {
-		err = x.oracleError(ctx, err)
+		err = x.router.OracleError(ctx, err)
 	}
 	return p, err
 }
@@ -59,7 +59,7 @@ func (x *Executor) sequences(tx *Transaction) Sequences {
 func (x *Executor) values(ctx context.Context, tx *Transaction, sequence object.OID, n int) (catalog.SequenceBlock, error) {
 	values, err := x.sequences(tx).AllocateSequence(ctx, sequence, n)
 	if err != nil {
-		err = x.oracleError(ctx, err)
+		err = x.router.OracleError(ctx, err)
 	}
 	return values, err
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/planner/execute/routing"
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
@@ -19,7 +20,7 @@ import (
 // SharedSnapshot is a reference-counted snapshot that is shared by the scans of a statement, or by a transaction
 // and those that import its snapshot. Closing a scan does not release it.
 type SharedSnapshot struct {
-	Snapshot
+	routing.Snapshot
 	parts        []object.PartitionID
 	users        atomic.Int32 // reference count
 	perStatement bool         // true if it belongs to one statement, which can be restarted
@@ -65,13 +66,13 @@ func (t *Transaction) takeSnapshot(ctx context.Context) error {
 func (x *Executor) newSharedSnapshot(ctx context.Context) (*SharedSnapshot, error) {
 	snap := x.deps.Catalog.Catalog()
 	if len(snap.Partitions) == 0 {
-		return nil, errNotFormed()
+		return nil, routing.ErrNotFormed()
 	}
 	kept := &SharedSnapshot{}
 	for i := range snap.Partitions {
 		kept.parts = append(kept.parts, snap.Partitions[i].ID)
 	}
-	s, err := x.snapshot(ctx, kept.parts)
+	s, err := x.router.Snapshot(ctx, kept.parts)
 	if err != nil {
 		return nil, err
 	}
@@ -160,12 +161,12 @@ func (e *Execution) idsAsRanges(t *catalog.Table, o plan.ResolvedKeys) plan.Reso
 // help. If the partition has no quorum, restarting the transaction would not help either, so that error is returned
 // instead.
 func (r *scanRows) lostSnapshot(ctx context.Context, p object.PartitionID, err error) error {
-	var again *restartError
+	var again *routing.RestartError
 	switch {
-	case errors.Is(err, errSnapshotTooOld):
+	case errors.Is(err, routing.ErrSnapshotTooOld):
 		return errTableChanged(r.table.Name)
 	case errors.As(err, &again):
-		another, err := r.x.snapshot(ctx, []object.PartitionID{p})
+		another, err := r.x.router.Snapshot(ctx, []object.PartitionID{p})
 		if err == nil {
 			another.Close()
 		} else if !errors.As(err, &again) {

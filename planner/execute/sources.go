@@ -7,6 +7,7 @@ import (
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/planner/execute/operator"
+	"github.com/ssmr/ssmr/planner/execute/routing"
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
@@ -52,7 +53,7 @@ func (e *Execution) openScan(s *plan.Scan) (operator.Rows, error) {
 	if err != nil {
 		return nil, err
 	}
-	e.stats.resolved(len(objects.IDs), len(objects.Spans))
+	e.stats.Resolved(len(objects.IDs), len(objects.Spans))
 	e.x.traffic.Record(s.Table, &objects)
 	if e.traces() {
 		e.touch(s.Table, &objects, ObjectAccess{Kind: AccessRead})
@@ -81,13 +82,7 @@ func (e *Execution) openScan(s *plan.Scan) (operator.Rows, error) {
 	}
 	switch {
 	case len(objects.IDs) > 0:
-		if e.point == nil {
-			e.point = new(pointReadRows)
-		}
-		r := e.point
-		if r.x != nil { // another scan of this statement is using e.point
-			r = new(pointReadRows)
-		}
+		r := new(pointReadRows)
 		if err := r.begin(e.env.Interrupt, e.x, e.stats, e.tx, s.Table, objects.IDs); err != nil {
 			return nil, err
 		}
@@ -123,13 +118,13 @@ func (e *Execution) openScan(s *plan.Scan) (operator.Rows, error) {
 func (e *Execution) partitions() ([]object.PartitionID, error) {
 	snap := e.x.deps.Catalog.Catalog()
 	if len(snap.Partitions) == 0 {
-		return nil, errNotFormed()
+		return nil, routing.ErrNotFormed()
 	}
 	parts := make([]object.PartitionID, len(snap.Partitions))
 	for i := range parts {
 		parts[i] = snap.Partitions[i].ID
 	}
-	e.stats.recordPartitions(parts)
+	e.stats.RecordPartitions(parts)
 	return parts, nil
 }
 
@@ -139,6 +134,6 @@ func (e *Execution) readable(t *catalog.Table) ([]object.PartitionID, error) {
 	if from == nil {
 		return e.partitions()
 	}
-	e.stats.recordPartitions(from.parts)
+	e.stats.RecordPartitions(from.parts)
 	return from.parts, nil
 }

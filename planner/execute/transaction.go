@@ -10,13 +10,11 @@ import (
 	"github.com/ssmr/ssmr/internal/notify"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/planner/execute/interrupt"
+	"github.com/ssmr/ssmr/planner/execute/routing"
 	"github.com/ssmr/ssmr/planner/execute/rwset"
 	"github.com/ssmr/ssmr/planner/plan"
 )
-
-// ErrLockTimeout (SQLSTATE 55P03) is the context cause (context.WithTimeoutCause) that signals an expired
-// lock_timeout. The executor applies Settings.LockTimeout in this way to calls that may wait for locks.
-var ErrLockTimeout = pgerror.New(pgerror.LockNotAvailable, "canceling statement due to lock timeout")
 
 // TransactionOptions configures a transaction.
 type TransactionOptions struct {
@@ -257,7 +255,7 @@ func (t *Transaction) enter(ctx context.Context, p *plan.Plan, settings *Setting
 	if len(p.Tables) == 0 || ChangesSchema(p.Root) {
 		return nil
 	}
-	ctx, stop := withLockTimeout(ctx, t.lockTimeout)
+	ctx, stop := routing.WithLockTimeout(ctx, t.lockTimeout)
 	defer stop()
 	return t.useTables(ctx, p.Tables...)
 }
@@ -267,7 +265,7 @@ func (t *Transaction) fail(err error) error {
 	if t.failed == nil {
 		t.failed = err
 		if t.singleStatement {
-			t.failed = markRestartable(err)
+			t.failed = routing.MarkRestartable(err)
 		}
 	}
 	return t.failed
@@ -316,14 +314,14 @@ func (t *Transaction) checkSize() error {
 
 // viewOf returns the View for reading a batch: the transaction's own writes and the earlier reads to validate. All
 // batches of a partition are read from one snapshot, so only the last one carries the validation.
-func (t *Transaction) viewOf(ctx context.Context, g partitionBatch, targets []command.Target) (v command.StateView, err error) {
+func (t *Transaction) viewOf(ctx context.Context, batch routing.Batch, targets []command.Target) (v command.StateView, err error) {
 	v = command.StateView{Overlay: t.readWriteSet.OverlayOf(targets), Track: !t.opts.ReadCommitted}
 	switch {
 	case !v.Track:
-	case g.more:
-		t.readWriteSet.MarkPending(g.part, targets)
+	case batch.More:
+		t.readWriteSet.MarkPending(batch.Partition, targets)
 	default:
-		v.Checks, v.Since, err = t.readWriteSet.ChecksForObjects(ctx, g.part, targets)
+		v.Checks, v.Since, err = t.readWriteSet.ChecksForObjects(ctx, batch.Partition, targets)
 	}
 	return v, err
 }
@@ -352,16 +350,16 @@ func (t *Transaction) recordChanges(p object.PartitionID, changes *command.Chang
 }
 
 // noteRead adds an object, and the columns of it that were used, to the read set.
-func (t *Transaction) noteRead(table *catalog.Table, it *targetObject, revision object.Revision, used command.UsedColumns) error {
-	if it.ownWrite {
+func (t *Transaction) noteRead(table *catalog.Table, it *routing.Item, revision object.Revision, used command.UsedColumns) error {
+	if it.OwnWrite {
 		return nil
 	}
 	if !t.readWriteSet.UseTable(table) {
 		return t.fail(errTableChanged(table.Name))
 	}
 	if t.opts.ReadCommitted {
-		t.readWriteSet.Reread(it.ID, it.place(), revision)
-	} else if !t.readWriteSet.Read(it.ID, it.place(), revision, used) {
+		t.readWriteSet.Reread(it.ID, it.Place(), revision)
+	} else if !t.readWriteSet.Read(it.ID, it.Place(), revision, used) {
 		return t.conflict(&command.Conflict{ID: it.ID, Table: table.ID})
 	}
 	return t.checkSize()
@@ -372,30 +370,23 @@ func (t *Transaction) noteRange(table *catalog.Table, r *rwset.TrackedRange, who
 	return t.opts.ReadCommitted || t.readWriteSet.UseTable(table) && t.readWriteSet.AddRange(r, whole)
 }
 
-// learn applies a partition's redirects to the objects in the read/write set.
-func (t *Transaction) learn(redirects []command.Redirect) {
-	for _, r := range redirects {
-		t.readWriteSet.UpdateLocation(r.ID, rwset.Place{Location: r.Location, Arriving: true})
-	}
-}
-
 // finishRead validates, after a read, that all reads of the transaction are from one consistent state. parts lists
 // the partitions that are up to date as of this read, because they reported their changes or are known to have
 // none.
-func (t *Transaction) finishRead(ctx context.Context, f *execStats, parts []object.PartitionID) error {
-	_, err := t.advanceReadView(ctx, f, parts)
+func (t *Transaction) finishRead(ctx context.Context, stats *routing.Stats, parts []object.PartitionID) error {
+	_, err := t.advanceReadView(ctx, stats, parts)
 	return err
 }
 
 // advanceReadView is like finishRead, for a caller that keeps reading at the same instant. later is true if the
 // reads could only be validated at a later instant, so earlier reads may have been different at the caller's
 // instant.
-func (t *Transaction) advanceReadView(ctx context.Context, f *execStats, parts []object.PartitionID) (later bool, err error) {
+func (t *Transaction) advanceReadView(ctx context.Context, stats *routing.Stats, parts []object.PartitionID) (later bool, err error) {
 	if err := t.chargeMemory(ctx); err != nil || t.opts.ReadCommitted {
 		return false, err
 	}
 	t.readWriteSet.AdvanceReadView()
-	if later, err = t.validate(ctx, f, parts); err == nil {
+	if later, err = t.validate(ctx, stats, parts); err == nil {
 		t.readWriteSet.MarkConsistent(t.catalogVersion)
 	}
 	return later, err
@@ -404,19 +395,27 @@ func (t *Transaction) advanceReadView(ctx context.Context, f *execStats, parts [
 // finishPointRead is like finishRead, for objects that were read by id. It also adds the ids without a location to
 // the read set. Other partitions are not contacted if a single partition answered and its data is no newer than the
 // transaction's read view. For standing, see fullyLockedPartitions.
-func (t *Transaction) finishPointRead(ctx context.Context, j *objectRouter, groups []partitionBatch, standing command.LockGrant) error {
-	for i := range j.items {
-		if err := pollCancel(ctx, i); err != nil {
+func (t *Transaction) finishPointRead(ctx context.Context, tr *routing.Tracker, batches []routing.Batch, standing command.LockGrant) error {
+	for i := range tr.Items {
+		if err := interrupt.Poll(ctx, i); err != nil {
 			return err
 		}
-		if it := &j.items[i]; it.noLocation {
-			if err := t.noteRead(j.table, it, 0, command.UsedColumns{}); err != nil {
+		if it := &tr.Items[i]; it.NoLocation {
+			if err := t.noteRead(tr.Table, it, 0, command.UsedColumns{}); err != nil {
 				return err
 			}
 		}
 	}
-	if len(groups) == 1 && t.readWriteSet.IsConsistent(t.x.deps.Catalog.Catalog().Version) {
+	if len(batches) == 1 && t.readWriteSet.IsConsistent(t.x.deps.Catalog.Catalog().Version) {
 		return t.chargeMemory(ctx)
 	}
-	return t.finishRead(ctx, j.f, append(partitionsOf(groups), t.fullyLockedPartitions(standing)...))
+	return t.finishRead(ctx, tr.Stats, append(routing.PartitionsOf(batches), t.fullyLockedPartitions(standing)...))
+}
+
+// writes returns the read/write set, or nil if t is nil.
+func (t *Transaction) writes() *rwset.ReadWriteSet {
+	if t == nil {
+		return nil
+	}
+	return t.readWriteSet
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/planner/execute"
 	"github.com/ssmr/ssmr/planner/execute/executetest"
+	"github.com/ssmr/ssmr/planner/execute/routing"
 )
 
 // bank is a fixture with a table of accounts spread over several partitions. Each account starts with a balance of
@@ -70,11 +71,11 @@ func (f *fixture) in(tx *execute.Transaction, sql string) (out []string, tag str
 			e.Close()
 		}
 		switch {
-		case errors.Is(err, execute.ErrReplan):
+		case errors.Is(err, routing.ErrReplan):
 			if err := f.w.Refresh(context.Background()); err != nil {
 				return nil, "", err
 			}
-		case errors.Is(err, execute.ErrRestart):
+		case errors.Is(err, routing.ErrRestart):
 		default:
 			return out, tag, err
 		}
@@ -518,7 +519,7 @@ func TestStepsAreTakenBack(t *testing.T) {
 					return nil
 				}
 				if calls.Add(1) == int32(step) {
-					return execute.ErrReplan
+					return routing.ErrReplan
 				}
 				return nil
 			})

@@ -2,27 +2,28 @@ package execute
 
 import (
 	"context"
-	"fmt"
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/planner/execute/interrupt"
+	"github.com/ssmr/ssmr/planner/execute/routing"
 	"github.com/ssmr/ssmr/planner/execute/rwset"
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
 // txnRouter routes a transaction's read set, and its writes if write is true, to the partitions that currently
-// store the objects. It works in rounds, with one objectRouter per table.
+// store the objects. It works in rounds, with one routing.Tracker per table.
 type txnRouter struct {
 	x      *Executor
-	f      *execStats
+	stats  *routing.Stats
 	t      *Transaction
 	write  bool
 	ranges []*rwset.TrackedRange
 
 	tables     []*txnTableRouter
-	wait       retryBackoff
+	wait       routing.Backoff
 	round      int
 	awaited    int
 	freeRounds int         // rounds that do not count towards Config.MaxRounds
@@ -31,17 +32,17 @@ type txnRouter struct {
 
 // txnTableRouter holds a txnRouter's objects of one table. objects[i] corresponds to items[i].
 type txnTableRouter struct {
-	objectRouter
+	routing.Tracker
 	objects []*rwset.TrackedObject
 }
 
 // newRouter returns a txnRouter for the given objects and ranges.
-func (t *Transaction) newRouter(ctx context.Context, f *execStats, objects []*rwset.TrackedObject, ranges []*rwset.TrackedRange, write bool) (*txnRouter, error) {
-	p := &txnRouter{x: t.x, f: f, t: t, write: write, ranges: ranges}
-	p.wait = retryBackoff{budget: t.x.cfg.RetryBudget, rand: t.x.cfg.Rand}
+func (t *Transaction) newRouter(ctx context.Context, stats *routing.Stats, objects []*rwset.TrackedObject, ranges []*rwset.TrackedRange, write bool) (*txnRouter, error) {
+	p := &txnRouter{x: t.x, stats: stats, t: t, write: write, ranges: ranges}
+	p.wait = t.x.router.NewBackoff()
 	byTable := make(map[object.TableID]*txnTableRouter)
 	for i, o := range objects {
-		if err := pollCancel(ctx, i); err != nil {
+		if err := interrupt.Poll(ctx, i); err != nil {
 			return nil, err
 		}
 		b := byTable[o.ID.Table()]
@@ -53,33 +54,33 @@ func (t *Transaction) newRouter(ctx context.Context, f *execStats, objects []*rw
 		b.objects = append(b.objects, o)
 	}
 	for _, b := range p.tables {
-		if err := b.begin(ctx, t.x, f, nil, t.readWriteSet.Table(b.objects[0].ID.Table()), nil); err != nil {
+		if err := b.Begin(ctx, t.x.router, stats, nil, t.readWriteSet.Table(b.objects[0].ID.Table()), nil); err != nil {
 			return nil, err
 		}
-		if err := b.makeItems(ctx, len(b.objects)); err != nil {
+		if err := b.MakeItems(ctx, len(b.objects)); err != nil {
 			return nil, err
 		}
 		for i, o := range b.objects {
-			if err := pollCancel(ctx, i); err != nil {
+			if err := interrupt.Poll(ctx, i); err != nil {
 				return nil, err
 			}
-			b.items[i] = targetObject{Target: command.Target{ID: o.ID}, rank: i}
-			b.initLocation(&b.items[i], o)
+			b.Items[i] = routing.Item{Target: command.Target{ID: o.ID}, Rank: i}
+			b.initLocation(t.x.deps.Directory, &b.Items[i], o)
 		}
 	}
 	return p, nil
 }
 
 // initLocation starts with the location at which the object was read, unless the cache has a newer one.
-func (b *txnTableRouter) initLocation(it *targetObject, o *rwset.TrackedObject) {
-	switch l, ok := b.x.deps.Directory.Lookup(it.ID); {
+func (b *txnTableRouter) initLocation(cache Directory, it *routing.Item, o *rwset.TrackedObject) {
+	switch l, ok := cache.Lookup(it.ID); {
 	case ok && l.Partition != 0 && l.Version >= o.Version:
-		it.setLocation(l.Location, plan.FromCache, l.Arriving)
+		it.SetLocation(l.Location, plan.FromCache, l.Arriving)
 	case o.Version != 0:
-		it.setLocation(o.Location, plan.FromCache, o.Arriving)
-		it.needsConfirm = o.InDoubt
-	case !b.table.Placement.Static:
-		it.needsConfirm = true // it had no location when it was read
+		it.SetLocation(o.Location, plan.FromCache, o.Arriving)
+		it.NeedsConfirm = o.InDoubt
+	case !b.Table.Placement.Static:
+		it.NeedsConfirm = true // it had no location when it was read
 	}
 }
 
@@ -88,17 +89,17 @@ func (b *txnTableRouter) initLocation(it *targetObject, o *rwset.TrackedObject) 
 // it concurrently.
 func (p *txnRouter) place(ctx context.Context) error {
 	for _, b := range p.tables {
-		if p.write && !b.table.Placement.Static {
+		if p.write && !b.Table.Placement.Static {
 			if err := p.assign(ctx, b); err != nil {
 				return err
 			}
 		}
-		if err := b.locate(ctx); err != nil {
+		if err := b.Locate(ctx); err != nil {
 			return p.failed(err)
 		}
-		for i := range b.items {
-			if o := b.objects[i]; b.items[i].noLocation && (o.Revision != 0 || p.write) {
-				return p.t.conflict(&command.Conflict{ID: o.ID, Table: b.table.ID})
+		for i := range b.Items {
+			if o := b.objects[i]; b.Items[i].NoLocation && (o.Revision != 0 || p.write) {
+				return p.t.conflict(&command.Conflict{ID: o.ID, Table: b.Table.ID})
 			}
 		}
 	}
@@ -107,11 +108,11 @@ func (p *txnRouter) place(ctx context.Context) error {
 
 // assign gives locations to objects that did not exist when they were read.
 func (p *txnRouter) assign(ctx context.Context, b *txnTableRouter) error {
-	at, refused, err := b.assign(ctx, p.t, func(int) ([]catalog.LocationAssignment, []int, error) { return b.assignments() })
-	p.wait.shouldWait = p.wait.shouldWait || refused
+	at, refused, err := b.Assign(ctx, p.t.ownedTable(b.Table.ID), func(int) ([]catalog.LocationAssignment, []int, error) { return b.assignments() })
+	p.wait.ShouldWait = p.wait.ShouldWait || refused
 	for _, i := range at {
 		if b.objects[i].Kind != command.EffectPut {
-			p.assigned = append(p.assigned, b.items[i].ID)
+			p.assigned = append(p.assigned, b.Items[i].ID)
 		}
 	}
 	return p.failed(err)
@@ -120,12 +121,12 @@ func (p *txnRouter) assign(ctx context.Context, b *txnTableRouter) error {
 // assignments returns locations for the items that did not exist when they were read and have no location, together
 // with their indexes. It keeps the policy's original choice if that partition may still receive the object.
 func (b *txnTableRouter) assignments() (out []catalog.LocationAssignment, at []int, err error) {
-	for i := range b.items {
-		it, o := &b.items[i], b.objects[i]
-		if o.Revision != 0 || it.part != 0 && !it.needsConfirm {
+	for i := range b.Items {
+		it, o := &b.Items[i], b.objects[i]
+		if o.Revision != 0 || it.Partition != 0 && !it.NeedsConfirm {
 			continue
 		}
-		a, err := reassignment(b.snap, b.table, o.ID, o)
+		a, err := routing.Reassignment(b.Catalog, b.Table, o.ID, o)
 		if err != nil {
 			return nil, nil, err
 		}
@@ -134,34 +135,11 @@ func (b *txnTableRouter) assignments() (out []catalog.LocationAssignment, at []i
 	return out, at, nil
 }
 
-// reassignment assigns id to the partition that was chosen for o, or to a substitute if that partition may no
-// longer receive it.
-func reassignment(snap *catalog.Snapshot, t *catalog.Table, id object.ID, o *rwset.TrackedObject) (catalog.LocationAssignment, error) {
-	wanted := catalog.LocationAssignment{ID: id, Partition: o.Partition}
-	if o.Origin != nil {
-		wanted.Origin = *o.Origin
-	}
-	to := snap.Partition(o.Partition)
-	if to != nil && allows(snap, t, to) {
-		return wanted, nil
-	}
-	a, err := temporaryAssignment(snap, t, id)
-	if a.Origin.User = wanted.Origin.User; to != nil && o.Kind == command.EffectPut {
-		a.Origin.Reason = fmt.Sprintf("partition %d may not get it any more", to.ID)
-	}
-	return a, err
-}
-
-func allows(snap *catalog.Snapshot, t *catalog.Table, p *catalog.Partition) bool {
-	_, ok := snap.Allows(t, p)
-	return ok
-}
-
 // failed fails the transaction if err is ErrReplan, which means that a table was altered. It returns other errors
 // unchanged.
 func (p *txnRouter) failed(err error) error {
-	if err == ErrReplan {
-		return p.t.fail(errTableChanged(p.tables[0].table.Name))
+	if err == routing.ErrReplan {
+		return p.t.fail(errTableChanged(p.tables[0].Table.Name))
 	}
 	return err
 }
@@ -170,18 +148,18 @@ func (p *txnRouter) failed(err error) error {
 func (p *txnRouter) buildParts(ctx context.Context) ([]command.ParticipantPart, error) {
 	parts := p.t.readWriteSet.Parts(p.ranges)
 	for _, b := range p.tables {
-		for i := range b.items {
-			if err := pollCancel(ctx, i); err != nil {
+		for i := range b.Items {
+			if err := interrupt.Poll(ctx, i); err != nil {
 				return nil, err
 			}
-			it, o := &b.items[i], b.objects[i]
-			if it.noLocation {
+			it, o := &b.Items[i], b.objects[i]
+			if it.NoLocation {
 				continue
 			}
 			t := it.Target
 			// A cached location must be verified by the partition, unless the transaction creates the object.
-			t.MaybeStale = it.from == plan.FromCache && !(p.write && o.Revision == 0 && o.Kind == command.EffectPut)
-			parts.Add(it.part, o.Effect(t, p.write))
+			t.MaybeStale = it.From == plan.FromCache && !(p.write && o.Revision == 0 && o.Kind == command.EffectPut)
+			parts.Add(it.Partition, o.Effect(t, p.write))
 		}
 	}
 	return parts.Build(), nil
@@ -217,19 +195,19 @@ func (p *txnRouter) processVotes(ctx context.Context, shares []command.Participa
 		p.rememberLocations()
 		return true, nil
 	}
-	p.wait.shouldWait = p.wait.shouldWait || !others
-	p.f.retried()
-	if others && waits && p.freeRounds < freeRoundsFactor*p.x.cfg.MaxRounds { // the second commit phase of a large transaction may take a minute
+	p.wait.ShouldWait = p.wait.ShouldWait || !others
+	p.stats.RecordRetry()
+	if others && waits && p.freeRounds < routing.FreeRoundsFactor*p.x.cfg.MaxRounds { // the second commit phase of a large transaction may take a minute
 		p.freeRounds++
-		return false, p.wait.pause(ctx, "it is waiting for an object")
+		return false, p.wait.Pause(ctx, "it is waiting for an object")
 	}
 	if p.round++; p.round > p.x.cfg.MaxRounds {
-		return false, p.t.fail(errCannotLocate("an object of the transaction"))
+		return false, p.t.fail(routing.ErrCannotLocate("an object of the transaction"))
 	}
 	if p.round > 3 {
-		p.wait.shouldWait = true
+		p.wait.ShouldWait = true
 	}
-	return false, p.wait.pause(ctx, "it is waiting for an object")
+	return false, p.wait.Pause(ctx, "it is waiting for an object")
 }
 
 // rememberLocations stores the objects' locations in the read/write set. An object without a location keeps its
@@ -238,16 +216,16 @@ func (p *txnRouter) processVotes(ctx context.Context, shares []command.Participa
 func (p *txnRouter) rememberLocations() {
 	for _, b := range p.tables {
 		for i, o := range b.objects {
-			if it := &b.items[i]; it.noLocation {
+			if it := &b.Items[i]; it.NoLocation {
 				p.t.readWriteSet.MarkInDoubt(o)
 			} else {
-				p.t.readWriteSet.ConfirmLocation(o, it.place())
+				p.t.readWriteSet.ConfirmLocation(o, it.Place())
 			}
 		}
 	}
 }
 
-// handleRejection handles a partition's rejection. The request has had no effect.
+// HandleRejection handles a partition's rejection. The request has had no effect.
 func (p *txnRouter) handleRejection(ctx context.Context, s *command.ParticipantPart, v *command.Vote) error {
 	switch r := v.Rejection; r.Reason {
 	case command.WrongPartition:
@@ -258,29 +236,29 @@ func (p *txnRouter) handleRejection(ctx context.Context, s *command.ParticipantP
 	case command.SchemaNew:
 		for _, tv := range s.Part.Tables {
 			if t := p.t.readWriteSet.Table(tv.Table); t != nil {
-				if err := p.x.installDescriptor(ctx, s.Partition, t); err != nil {
+				if err := p.x.router.InstallDescriptor(ctx, s.Partition, t); err != nil {
 					return err
 				}
 			}
 		}
-		p.wait.shouldWait = true
+		p.wait.ShouldWait = true
 		return nil
 	case command.Expired:
-		return errExpired()
+		return routing.ErrExpired()
 	case command.LocksLost:
 		return p.t.LocksLost()
 	case command.Locked, command.RowLocked:
-		p.wait.shouldWait = true
+		p.wait.ShouldWait = true
 		return nil
 	case command.NotArrived:
-		if p.awaited++; p.awaited > maxArrivalWaits {
+		if p.awaited++; p.awaited > routing.MaxArrivalWaits {
 			p.awaited = 0
 			p.handleRedirects(s, nil)
 		}
-		p.wait.shouldWait = true
+		p.wait.ShouldWait = true
 		return nil
 	case command.Busy, command.Cancelled, command.EvaluationStale:
-		p.wait.shouldWait = true
+		p.wait.ShouldWait = true
 		return nil
 	default:
 		return internalError("partition %d rejected the request with unexpected reason %d", s.Partition, r.Reason)
@@ -304,23 +282,23 @@ func (p *txnRouter) name(s *command.ParticipantPart) string {
 	return name
 }
 
-// handleRedirects applies a partition's redirects for objects that it does not own.
+// HandleRedirects applies a partition's redirects for objects that it does not own.
 func (p *txnRouter) handleRedirects(s *command.ParticipantPart, redirects []command.Redirect) {
-	p.t.learn(redirects)
+	p.t.readWriteSet.Learn(redirects)
 	for _, b := range p.tables {
-		g := partitionBatch{part: s.Partition}
-		for i := range b.items {
-			if !b.items[i].noLocation && b.items[i].part == s.Partition {
-				g.at = append(g.at, i)
+		batch := routing.Batch{Partition: s.Partition}
+		for i := range b.Items {
+			if !b.Items[i].NoLocation && b.Items[i].Partition == s.Partition {
+				batch.Items = append(batch.Items, i)
 			}
 		}
 		mine := redirects
 		if len(redirects) > 0 {
-			mine = slices.DeleteFunc(slices.Clone(redirects), func(r command.Redirect) bool { return r.ID.Table() != b.table.ID })
+			mine = slices.DeleteFunc(slices.Clone(redirects), func(r command.Redirect) bool { return r.ID.Table() != b.Table.ID })
 			if len(mine) == 0 {
 				continue
 			}
 		}
-		b.handleRedirects(g, mine)
+		b.HandleRedirects(batch, mine)
 	}
 }

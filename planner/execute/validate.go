@@ -7,6 +7,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/planner/execute/routing"
 	"github.com/ssmr/ssmr/planner/execute/rwset"
 )
 
@@ -21,7 +22,7 @@ const maxValidations = 5
 // comparison, and the other partitions are asked again. (An object with an unchanged revision never differed.) For
 // ids without a location, the oracle is asked before the partitions, and the time of its answer is the candidate
 // instant. later is true if the proven instant is not the one at which held was read.
-func (t *Transaction) validate(ctx context.Context, f *execStats, held []object.PartitionID) (later bool, err error) {
+func (t *Transaction) validate(ctx context.Context, stats *routing.Stats, held []object.PartitionID) (later bool, err error) {
 	doubt := t.readWriteSet.InDoubt()
 	if doubt {
 		held, later = nil, true
@@ -31,7 +32,7 @@ func (t *Transaction) validate(ctx context.Context, f *execStats, held []object.
 		if len(u.Objects)+len(u.Partitions) == 0 {
 			return later, nil
 		}
-		if err := t.compare(ctx, f, &u); err != nil {
+		if err := t.compare(ctx, stats, &u); err != nil {
 			return false, err
 		}
 		later = later || len(u.MayHaveReverted) > 0
@@ -44,12 +45,12 @@ func (t *Transaction) validate(ctx context.Context, f *execStats, held []object.
 			held, doubt = nil, doubted
 		}
 	}
-	return true, t.compareInSnapshot(ctx, f)
+	return true, t.compareInSnapshot(ctx, stats)
 }
 
 // compare asks partitions for their changes, and compares the reads that these may affect.
-func (t *Transaction) compare(ctx context.Context, f *execStats, u *rwset.PendingValidation) error {
-	p, err := t.newRouter(ctx, f, u.Objects, u.Ranges, false)
+func (t *Transaction) compare(ctx context.Context, stats *routing.Stats, u *rwset.PendingValidation) error {
+	p, err := t.newRouter(ctx, stats, u.Objects, u.Ranges, false)
 	if err != nil {
 		return err
 	}
@@ -92,8 +93,8 @@ func (t *Transaction) compare(ctx context.Context, f *execStats, u *rwset.Pendin
 }
 
 // compareInSnapshot compares the whole read set with one snapshot.
-func (t *Transaction) compareInSnapshot(ctx context.Context, f *execStats) error {
-	p, err := t.newRouter(ctx, f, t.readWriteSet.Objects(), t.readWriteSet.Ranges(), false)
+func (t *Transaction) compareInSnapshot(ctx context.Context, stats *routing.Stats) error {
+	p, err := t.newRouter(ctx, stats, t.readWriteSet.Objects(), t.readWriteSet.Ranges(), false)
 	if err != nil {
 		return err
 	}
@@ -111,7 +112,7 @@ func (t *Transaction) compareInSnapshot(ctx context.Context, f *execStats) error
 		}
 		snapshot, err := t.x.deps.Partitions.Snapshot(ctx, parts)
 		if err != nil {
-			return readError(ctx, err)
+			return routing.ReadError(ctx, err)
 		}
 		answers, err := t.validateParts(ctx, shares, func(ctx context.Context, i int) (*command.ValidateResult, error) {
 			return validateIn(ctx, snapshot, &shares[i])
@@ -133,7 +134,7 @@ func (t *Transaction) compareInSnapshot(ctx context.Context, f *execStats) error
 }
 
 // validateIn compares one partition's part of the read set with a snapshot, using a read without targets.
-func validateIn(ctx context.Context, snapshot Snapshot, s *command.ParticipantPart) (*command.ValidateResult, error) {
+func validateIn(ctx context.Context, snapshot routing.Snapshot, s *command.ParticipantPart) (*command.ValidateResult, error) {
 	if len(s.Part.Tables) == 0 {
 		return &command.ValidateResult{}, nil
 	}
@@ -164,7 +165,7 @@ const maxInlineObjects = 16
 func (t *Transaction) validateParts(ctx context.Context, shares []command.ParticipantPart, compare func(context.Context, int) (*command.ValidateResult, error)) ([]*command.ValidateResult, error) {
 	answers, errs := make([]*command.ValidateResult, len(shares)), make([]error, len(shares))
 	one := func(i int) {
-		defer t.x.recoverPanic(&errs[i])
+		defer t.x.router.RecoverPanic(&errs[i])
 		answers[i], errs[i] = compare(ctx, i)
 	}
 	var wait sync.WaitGroup
@@ -192,7 +193,7 @@ func (t *Transaction) validateParts(ctx context.Context, shares []command.Partic
 	wait.Wait()
 	for _, err := range errs {
 		if err != nil {
-			return nil, readError(ctx, err)
+			return nil, routing.ReadError(ctx, err)
 		}
 	}
 	return answers, nil

@@ -5,6 +5,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/planner/execute/interrupt"
 	"github.com/ssmr/ssmr/planner/execute/operator"
 	"github.com/ssmr/ssmr/planner/pgcatalog"
 	"github.com/ssmr/ssmr/planner/plan"
@@ -29,7 +30,7 @@ func (r *virtualRows) Next(ctx context.Context) ([]datum.Datum, bool, error) {
 			made, err = r.e.virtual(ctx, r.table)
 		}
 		if err != nil {
-			return nil, false, interrupted(ctx, err)
+			return nil, false, interrupt.Cause(ctx, err)
 		}
 		r.kept = &operator.BufferedRows{Rows: made}
 	}

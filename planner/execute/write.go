@@ -7,14 +7,18 @@ import (
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/planner/execute/interrupt"
+	"github.com/ssmr/ssmr/planner/execute/routing"
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// writeOperation is an atomic write to one table, addressed by object ids (the router's items) or by key ranges. It
+// writeOperation is an atomic write to one table, addressed by object ids (Tracker.Items) or by key ranges. It
 // is a single command if it affects one partition, and otherwise a distributed transaction (transact). Inside a
 // Transaction it is buffered until commit (evaluateInTxn).
 type writeOperation struct {
-	objectRouter
+	routing.Tracker
+	x           *Executor
+	tx          *Transaction  // nil outside a transaction
 	cmd         command.Write // the fields of the command that are the same for all partitions
 	lockTimeout time.Duration // limit for lock waits; 0 means no limit
 	ranges      keyRanges     // used instead of items for a write by key range
@@ -35,14 +39,14 @@ type keyRanges struct {
 
 // singleWriteBuffers provides backing arrays, so that a write of one object needs no allocation.
 type singleWriteBuffers struct {
-	group  [1]partitionBatch
+	batch  [1]routing.Batch
 	target [1]command.Target
 }
 
 // objectPlacer assigns locations to objects that are being created.
 type objectPlacer interface {
 	// assignPlaces assigns a location to each item that satisfies which. count is the number of such items.
-	assignPlaces(ctx context.Context, count int, which func(*targetObject) bool) error
+	assignPlaces(ctx context.Context, count int, which func(*routing.Item) bool) error
 	// tryAtomicCreate tries to place and create all items in one step. If done is false, nothing was written.
 	tryAtomicCreate(ctx context.Context) (done bool, err error)
 }
@@ -51,7 +55,8 @@ type objectPlacer interface {
 func (w *writeOperation) prepare(ctx context.Context, e *Execution, t *catalog.Table, kind command.WriteKind, p *plan.PushdownExpr, ids []object.ID) error {
 	w.lockTimeout, w.output.held = e.settings.LockTimeout, &e.held
 	w.cmd = command.Write{Kind: kind, Table: t.ID, Schema: t.Version, PushdownExpr: p.Encoded, Context: e.context(p)}
-	return w.begin(ctx, e.x, e.stats, e.tx, t, ids)
+	w.x, w.tx = e.x, e.tx
+	return w.Begin(ctx, e.x.router, e.stats, e.tx.writes(), t, ids)
 }
 
 // finish enforces constraints, sets the affected row count and queues relocations after a write. others lists rows
@@ -76,7 +81,7 @@ func (w *writeOperation) run(ctx context.Context) error {
 	if w.tx != nil {
 		return w.evaluateInTxn(ctx)
 	}
-	ctx, stop := withLockTimeout(ctx, w.lockTimeout)
+	ctx, stop := routing.WithLockTimeout(ctx, w.lockTimeout)
 	defer stop()
 	if w.ranges.spans != nil {
 		return w.writeRanges(ctx)
@@ -97,34 +102,34 @@ func (w *writeOperation) writeByIDs(ctx context.Context) error {
 			return err
 		}
 	}
-	var groups []partitionBatch
+	var batches []routing.Batch
 	for {
 		if err := w.place(ctx); err != nil {
 			return err
 		}
 		var err error
-		if pinned, err = w.assignTemporaryLocations(ctx, pinned); err != nil {
+		if pinned, err = w.AssignTemporaryLocations(ctx, w.tx.ownedTable(w.Table.ID), pinned); err != nil {
 			return err
 		}
-		if len(w.items) == 1 {
-			if w.items[0].done {
+		if len(w.Items) == 1 {
+			if w.Items[0].Done {
 				return nil
 			}
-			w.single.group[0] = partitionBatch{part: w.items[0].part, at: zeroIndex[:]}
-			groups = w.single.group[:]
-		} else if groups, err = w.partitionBatches(ctx, groups, len(w.items)); len(groups) == 0 {
+			w.single.batch[0] = routing.Batch{Partition: w.Items[0].Partition, Items: zeroIndex[:]}
+			batches = w.single.batch[:]
+		} else if batches, err = w.Batches(ctx, batches, len(w.Items)); len(batches) == 0 {
 			return err
 		}
-		w.f.recordRound(w.table, w.items, groups)
-		if len(groups) == 1 && w.singleCommandSuffices() {
-			err = w.writePart(ctx, groups[0])
+		w.Stats.RecordRound(w.Table, w.Items, batches)
+		if len(batches) == 1 && w.singleCommandSuffices() {
+			err = w.writePart(ctx, batches[0])
 		} else {
-			err = w.transact(ctx, groups)
+			err = w.transact(ctx, batches)
 		}
-		if err != nil || !w.unfinished() {
+		if err != nil || !w.Unfinished() {
 			return err
 		}
-		if err := w.nextRound(ctx); err != nil {
+		if err := w.NextRound(ctx); err != nil {
 			return err
 		}
 	}
@@ -135,11 +140,11 @@ func (w *writeOperation) writeByIDs(ctx context.Context) error {
 // Otherwise an object may have moved since the oracle located it, and a plain command would still write the others.
 // A transaction is rejected as a whole in that case.
 func (w *writeOperation) singleCommandSuffices() bool {
-	if len(w.items) == 1 || w.cmd.Kind == command.Create {
+	if len(w.Items) == 1 || w.cmd.Kind == command.Create {
 		return true
 	}
-	for i := range w.items {
-		if it := &w.items[i]; !it.done && it.from != plan.FromHome {
+	for i := range w.Items {
+		if it := &w.Items[i]; !it.Done && it.From != plan.FromHome {
 			return false
 		}
 	}
@@ -147,176 +152,88 @@ func (w *writeOperation) singleCommandSuffices() bool {
 }
 
 // allPartitionBatches returns one batch without items for each partition, for a write by key range.
-func (w *writeOperation) allPartitionBatches() []partitionBatch {
-	groups := make([]partitionBatch, 0, len(w.snap.Partitions))
-	for i := range w.snap.Partitions {
-		groups = append(groups, partitionBatch{part: w.snap.Partitions[i].ID})
+func (w *writeOperation) allPartitionBatches() []routing.Batch {
+	batches := make([]routing.Batch, 0, len(w.Catalog.Partitions))
+	for i := range w.Catalog.Partitions {
+		batches = append(batches, routing.Batch{Partition: w.Catalog.Partitions[i].ID})
 	}
-	w.f.recordRound(w.table, nil, groups)
-	return groups
+	w.Stats.RecordRound(w.Table, nil, batches)
+	return batches
 }
 
 // place determines the partition in which each item is written.
 func (w *writeOperation) place(ctx context.Context) error {
 	if w.placer == nil {
-		err := w.locate(ctx)
+		err := w.Locate(ctx)
 		if err == nil && w.cmd.Kind == command.Create {
 			err = w.rejectClosedHome(ctx)
 		}
 		return err
 	}
-	// Assign a location to each new object that has none. Items with an unconfirmed location are included, because
-	// the oracle returns the existing location if there is one.
-	missing := 0
-	var old []int
-	for i := range w.items {
-		if err := pollCancel(ctx, i); err != nil {
-			return err
-		}
-		it := &w.items[i]
-		if it.done || it.part != 0 && !it.needsConfirm {
-			continue
-		}
-		missing++
-		if it.needsConfirm {
-			continue
-		}
-		if l, ok := w.x.deps.Directory.Lookup(it.ID); ok && l.Partition != 0 {
-			if uint64(l.Version) <= uint64(w.table.Version) && !w.table.Grouped() {
-				old = append(old, i)
-				continue
-			}
-			it.setLocation(l.Location, plan.FromCache, l.Arriving)
-			missing--
-		}
+	missing, err := w.LocateExisting(ctx)
+	if missing == 0 || err != nil {
+		return err
 	}
-	if len(old) > 0 {
-		found, err := w.confirmOld(ctx, old)
-		if err != nil {
-			return err
-		}
-		missing -= found
-	}
-	if missing == 0 {
-		return nil
-	}
-	return w.placer.assignPlaces(ctx, missing, func(it *targetObject) bool { return it.part == 0 || it.needsConfirm })
-}
-
-// confirmOld asks the oracle about the items at the given indexes, whose cached location is older than the table's
-// descriptor. Such a location may date from when the table was static, so the directory may have no entry. Items
-// that do have an entry usually exist, and the policy is not asked about them. It returns the number of these
-// items.
-func (w *writeOperation) confirmOld(ctx context.Context, at []int) (found int, err error) {
-	ids := make([]object.ID, len(at))
-	for n, i := range at {
-		ids[n] = w.items[i].ID
-	}
-	located, err := w.askOracleLeader(ctx, ids)
-	if err != nil {
-		return 0, err
-	}
-	for n, i := range at {
-		if l := located[n]; l.Partition != 0 {
-			w.items[i].setLocation(l.Location, plan.FromOracle, l.Arriving)
-			found++
-		}
-	}
-	return found, nil
-}
-
-// assignTemporaryLocations assigns a location to ids that have none, if the write also addresses objects that do.
-// All objects must be seen at one instant, and only a partition can verify that an object is absent. The ids are
-// appended to pinned even on failure, and the caller must release them.
-func (w *writeOperation) assignTemporaryLocations(ctx context.Context, pinned []object.ID) ([]object.ID, error) {
-	var nowhere []int
-	live := false
-	for i := range w.items {
-		if err := pollCancel(ctx, i); err != nil {
-			return pinned, err
-		}
-		if w.items[i].noLocation {
-			nowhere = append(nowhere, i)
-		} else if !w.items[i].done {
-			live = true
-		}
-	}
-	if !live || len(nowhere) == 0 {
-		return pinned, nil
-	}
-	at, _, err := w.assign(ctx, w.tx, func(int) (assignments []catalog.LocationAssignment, _ []int, err error) {
-		assignments = make([]catalog.LocationAssignment, len(nowhere))
-		for n, i := range nowhere {
-			if assignments[n], err = temporaryAssignment(w.snap, w.table, w.items[i].ID); err != nil {
-				return nil, nil, err
-			}
-		}
-		return assignments, nowhere, nil
-	})
-	for _, i := range at {
-		w.items[i].done = false
-		pinned = append(pinned, w.items[i].ID)
-	}
-	return pinned, err
+	return w.placer.assignPlaces(ctx, missing, func(it *routing.Item) bool { return it.Partition == 0 || it.NeedsConfirm })
 }
 
 // writePart executes the write as a single command in one partition.
-func (w *writeOperation) writePart(ctx context.Context, g partitionBatch) error {
+func (w *writeOperation) writePart(ctx context.Context, batch routing.Batch) error {
 	cmd := &w.cmd
-	if len(w.items) == 1 {
-		w.single.target[0] = w.items[0].Target
+	if len(w.Items) == 1 {
+		w.single.target[0] = w.Items[0].Target
 		cmd.Targets = w.single.target[:]
 	} else {
-		part, err := w.commandFor(ctx, g)
+		part, err := w.commandFor(ctx, batch)
 		if err != nil {
 			return err
 		}
 		cmd = part
 	}
-	result, err := w.x.write(ctx, g.part, w.table, cmd, w.f)
+	result, err := w.x.router.Write(ctx, batch.Partition, w.Table, cmd, w.Stats)
 	switch {
 	case err != nil:
 		return err
 	case result.Rejection != nil:
-		w.handleRejection(g, result.Rejection)
+		w.HandleRejection(batch, result.Rejection)
 		return nil
 	}
 	if len(result.Absent) > 0 {
-		if _, err := w.handleAbsent(ctx, g, result.Absent); err != nil {
+		if _, err := w.HandleAbsent(ctx, batch, result.Absent); err != nil {
 			return err
 		}
 	}
-	return w.recordResult(ctx, g, result)
+	return w.recordResult(ctx, batch, result)
 }
 
 // commandFor builds the command for one batch.
-func (w *writeOperation) commandFor(ctx context.Context, g partitionBatch) (*command.Write, error) {
+func (w *writeOperation) commandFor(ctx context.Context, batch routing.Batch) (*command.Write, error) {
 	part := w.cmd
-	part.Context.Reseed(uint64(g.part))
+	part.Context.Reseed(uint64(batch.Partition))
 	if part.Spans = w.ranges.spans; w.ranges.spans != nil {
 		return &part, nil
 	}
-	part.Context.Reseed(uint64(g.at[0])) // a partition may receive several batches
-	part.Targets = make([]command.Target, len(g.at))
-	for n, i := range g.at {
-		if err := pollCancel(ctx, n); err != nil {
+	part.Context.Reseed(uint64(batch.Items[0])) // a partition may receive several batches
+	part.Targets = make([]command.Target, len(batch.Items))
+	for n, i := range batch.Items {
+		if err := interrupt.Poll(ctx, n); err != nil {
 			return nil, err
 		}
-		part.Targets[n] = w.items[i].Target
+		part.Targets[n] = w.Items[i].Target
 		// If one object is not at its cached location, the others must not be written.
-		part.Targets[n].MaybeStale = w.cmd.Kind != command.Create && w.items[i].from == plan.FromCache && !w.items[i].ownWrite
+		part.Targets[n].MaybeStale = w.cmd.Kind != command.Create && w.Items[i].From == plan.FromCache && !w.Items[i].OwnWrite
 	}
 	return &part, nil
 }
 
 // recordResult records the result of a write that a partition has executed.
-func (w *writeOperation) recordResult(ctx context.Context, g partitionBatch, result *command.Result) error {
-	w.f.recordWrite(g, result)
-	w.release(g, result)
-	w.noteUpdates(g, result)
-	for _, i := range g.at {
-		it := &w.items[i]
-		it.done, it.retry = !it.retry, false
+func (w *writeOperation) recordResult(ctx context.Context, batch routing.Batch, result *command.Result) error {
+	w.Stats.RecordWrite(batch, result)
+	w.release(batch, result)
+	w.noteUpdates(batch, result)
+	for _, i := range batch.Items {
+		it := &w.Items[i]
+		it.Done, it.Retry = !it.Retry, false
 	}
-	return w.collectOutput(ctx, g, result)
+	return w.collectOutput(ctx, batch, result)
 }

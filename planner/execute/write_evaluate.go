@@ -9,13 +9,15 @@ import (
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/memory"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/planner/execute/interrupt"
+	"github.com/ssmr/ssmr/planner/execute/routing"
 	"github.com/ssmr/ssmr/planner/execute/rwset"
 )
 
 // partitionEvaluation is one partition's answer to an Evaluate request: the effects that the write would have
 // there.
 type partitionEvaluation struct {
-	group partitionBatch
+	batch routing.Batch
 	spans []command.Span // the key ranges that this answer covers
 	got   *command.EvaluateResult
 	err   error
@@ -49,19 +51,19 @@ var errMoreRows = errors.New("execute: new rows keep appearing while others are 
 // evaluateInTxn asks partitions to compute the effects of the write and buffers them in the transaction. Nothing
 // takes effect before commit.
 func (w *writeOperation) evaluateInTxn(ctx context.Context) error {
-	if w.tx.opts.ReadOnly && !w.tx.Catalog().Temporary(w.table) {
+	if w.tx.opts.ReadOnly && !w.tx.Catalog().Temporary(w.Table) {
 		return errReadOnly(w.cmd.Kind.String())
 	}
 	locked := len(w.tx.locks.order)
 	w.evaluation.held.Account = w.tx.opts.Memory
 	defer w.evaluation.held.Release()
 	for {
-		groups, answers, again, err := w.evaluateOnce(ctx)
-		if err != nil && !errors.Is(err, errSnapshotTooOld) {
+		batches, answers, again, err := w.evaluateOnce(ctx)
+		if err != nil && !errors.Is(err, routing.ErrSnapshotTooOld) {
 			return err
 		}
 		if err == nil && !again && w.ranges.spans == nil && w.placer == nil {
-			if again, err = w.recheckUnlocated(ctx); err != nil {
+			if again, err = w.RecheckUnlocated(ctx); err != nil {
 				return err
 			}
 		}
@@ -69,21 +71,21 @@ func (w *writeOperation) evaluateInTxn(ctx context.Context) error {
 			if again, err = w.lockFound(ctx, answers); err != nil {
 				return err
 			}
-			if again && w.round >= maxSearches {
-				if err := w.endSearches(ctx, groups); err != nil {
+			if again && w.Round >= maxSearches {
+				if err := w.endSearches(ctx, batches); err != nil {
 					return err
 				}
 			}
 		}
 		if err == nil && !again {
-			if err := w.bufferEffects(ctx, groups, answers); err != nil {
+			if err := w.bufferEffects(ctx, batches, answers); err != nil {
 				return err
 			}
 			return w.unlockUnmodified(ctx, locked)
 		}
-		w.restart()
+		w.Restart()
 		w.evaluation.held.Release()
-		if err := w.nextRound(ctx); err != nil {
+		if err := w.NextRound(ctx); err != nil {
 			return err
 		}
 	}
@@ -91,12 +93,12 @@ func (w *writeOperation) evaluateInTxn(ctx context.Context) error {
 
 // endSearches prevents concurrent writers from starving a search. A statement that is its own transaction locks its
 // whole key ranges, as a single command would.
-func (w *writeOperation) endSearches(ctx context.Context, groups []partitionBatch) error {
+func (w *writeOperation) endSearches(ctx context.Context, batches []routing.Batch) error {
 	switch {
 	case w.evaluation.failsOnMoreRows:
 		return errMoreRows
 	case w.tx.singleStatement:
-		return w.tx.lockRanges(ctx, partitionsOf(groups), w.ranges.spans, w.cmd.Kind.WriteLock())
+		return w.tx.lockRanges(ctx, routing.PartitionsOf(batches), w.ranges.spans, w.cmd.Kind.WriteLock())
 	}
 	return nil
 }
@@ -111,22 +113,22 @@ func (w *writeOperation) unlockUnmodified(ctx context.Context, since int) error 
 }
 
 // evaluateOnce runs one round of evaluation. again is true if another round is needed.
-func (w *writeOperation) evaluateOnce(ctx context.Context) (groups []partitionBatch, answers []partitionEvaluation, again bool, err error) {
+func (w *writeOperation) evaluateOnce(ctx context.Context) (batches []routing.Batch, answers []partitionEvaluation, again bool, err error) {
 	if w.cmd.Home {
-		groups = []partitionBatch{{part: w.ranges.home}}
+		batches = []routing.Batch{{Partition: w.ranges.home}}
 	} else if w.ranges.spans != nil {
-		groups = w.allPartitionBatches()
+		batches = w.allPartitionBatches()
 	} else {
 		if err := w.place(ctx); err != nil {
 			return nil, nil, false, err
 		}
-		if groups, err = w.partitionBatches(ctx, nil, maxLockTargets); err != nil {
+		if batches, err = w.Batches(ctx, nil, routing.MaxLockTargets); err != nil {
 			return nil, nil, false, err
 		}
-		groups = w.splitOversized(groups)
-		w.f.recordRound(w.table, w.items, groups)
+		batches = w.splitOversized(batches)
+		w.Stats.RecordRound(w.Table, w.Items, batches)
 	}
-	if answers, err = w.evaluateBatches(ctx, groups); err != nil {
+	if answers, err = w.evaluateBatches(ctx, batches); err != nil {
 		return nil, nil, false, err
 	}
 	for i := range answers {
@@ -140,20 +142,20 @@ func (w *writeOperation) evaluateOnce(ctx context.Context) (groups []partitionBa
 			return nil, nil, false, w.tx.conflict(a.got.Conflict)
 		case a.got.Rejection != nil:
 			if !w.handleHomeRejection(ctx, a.got.Rejection) {
-				w.handleRejection(a.group, a.got.Rejection)
+				w.HandleRejection(a.batch, a.got.Rejection)
 			}
 			again = true
 		case a.got.Result == nil:
 			return nil, nil, false, a.got.Err // the partition failed before reading anything
 		case len(a.got.Result.Absent) > 0 && w.ranges.spans == nil:
-			elsewhere, err := w.handleAbsent(ctx, a.group, a.got.Result.Absent)
+			elsewhere, err := w.HandleAbsent(ctx, a.batch, a.got.Result.Absent)
 			if err != nil {
 				return nil, nil, false, err
 			}
 			again = again || elsewhere
 		}
 	}
-	return groups, answers, again, nil
+	return batches, answers, again, nil
 }
 
 // effectBytes is the approximate memory overhead of an effect, excluding its id and row.
@@ -163,74 +165,74 @@ const effectBytes = 100
 const maxComputeBytes = 4 << 20
 
 // splitOversized splits batches whose rows are too large for one message.
-func (w *writeOperation) splitOversized(groups []partitionBatch) []partitionBatch {
+func (w *writeOperation) splitOversized(batches []routing.Batch) []routing.Batch {
 	if w.cmd.Kind != command.Create {
-		return groups
+		return batches
 	}
-	out := groups[:0:0]
-	for _, g := range groups {
+	out := batches[:0:0]
+	for _, batch := range batches {
 		from, size := 0, 0
-		for n, i := range g.at {
-			row := len(w.items[i].Row)
+		for n, i := range batch.Items {
+			row := len(w.Items[i].Row)
 			if n > from && size+row > maxComputeBytes {
-				out = append(out, partitionBatch{part: g.part, at: g.at[from:n:n], more: true})
+				out = append(out, routing.Batch{Partition: batch.Partition, Items: batch.Items[from:n:n], More: true})
 				from, size = n, 0
 			}
 			size += row
 		}
-		out = append(out, partitionBatch{part: g.part, at: g.at[from:], more: g.more})
+		out = append(out, routing.Batch{Partition: batch.Partition, Items: batch.Items[from:], More: batch.More})
 	}
 	return out
 }
 
 // evaluateBatches evaluates the write against the latest state of a single partition, or against a snapshot.
-func (w *writeOperation) evaluateBatches(ctx context.Context, groups []partitionBatch) ([]partitionEvaluation, error) {
-	if len(groups) == 0 {
+func (w *writeOperation) evaluateBatches(ctx context.Context, batches []routing.Batch) ([]partitionEvaluation, error) {
+	if len(batches) == 0 {
 		return nil, nil
 	}
 	w.evaluation.locks = command.LockGrant{}
-	requests := make([]*command.EvaluateRequest, len(groups))
-	for i, g := range groups {
+	requests := make([]*command.EvaluateRequest, len(batches))
+	for i, batch := range batches {
 		if ctx.Err() != nil {
 			return nil, context.Cause(ctx)
 		}
 		var err error
-		if requests[i], err = w.request(ctx, g); err != nil {
+		if requests[i], err = w.request(ctx, batch); err != nil {
 			return nil, err
 		}
 	}
-	if w.ranges.spans == nil && !w.tx.exceedsLockLimit(len(w.items)) {
+	if w.ranges.spans == nil && !w.tx.exceedsLockLimit(len(w.Items)) {
 		mode := w.cmd.Kind.WriteLock()
-		if len(groups) == 1 {
-			return w.evaluateLocking(ctx, groups[0], requests[0], mode)
+		if len(batches) == 1 {
+			return w.evaluateLocking(ctx, batches[0], requests[0], mode)
 		}
-		if _, err := w.lockBatches(ctx, groups, mode, command.LockWaits); err != nil {
+		if _, err := w.tx.lockBatches(ctx, w.Items, batches, mode, command.LockWaits); err != nil {
 			return nil, err
 		}
 	}
-	if len(groups) == 1 && w.ranges.spans == nil { // several batches must all see the same snapshot
-		return w.evaluate(ctx, nil, groups[0], requests[0]), nil
+	if len(batches) == 1 && w.ranges.spans == nil { // several batches must all see the same snapshot
+		return w.evaluate(ctx, nil, batches[0], requests[0]), nil
 	}
 	if w.cmd.Home && !w.evaluation.needsSnapshot {
-		if answer, ok := w.evaluateAtHome(ctx, groups[0], requests[0]); ok {
+		if answer, ok := w.evaluateAtHome(ctx, batches[0], requests[0]); ok {
 			return []partitionEvaluation{answer}, nil
 		}
 		w.evaluation.needsSnapshot = true
 	}
-	from, err := w.x.snapshot(ctx, partitionsOf(groups))
+	from, err := w.x.router.Snapshot(ctx, routing.PartitionsOf(batches))
 	if err != nil {
 		return nil, err
 	}
 	defer from.Close()
-	answers := make([][]partitionEvaluation, len(groups))
+	answers := make([][]partitionEvaluation, len(batches))
 	var wait sync.WaitGroup
 	slots := make(chan struct{}, w.x.cfg.Parallelism)
-	for i, g := range groups {
+	for i, batch := range batches {
 		slots <- struct{}{}
 		wait.Add(1)
 		go func() {
 			defer func() { <-slots; wait.Done() }()
-			answers[i] = w.evaluate(ctx, from, g, requests[i])
+			answers[i] = w.evaluate(ctx, from, batch, requests[i])
 		}()
 	}
 	wait.Wait()
@@ -240,27 +242,27 @@ func (w *writeOperation) evaluateBatches(ctx context.Context, groups []partition
 // evaluateAtHome evaluates key ranges against the latest state of their home partition. This avoids a snapshot,
 // which would also pin the other participants of transactions prepared there. It returns false if a snapshot is
 // needed after all, because evaluation takes several calls or is blocked by a long transaction.
-func (w *writeOperation) evaluateAtHome(ctx context.Context, g partitionBatch, e *command.EvaluateRequest) (partitionEvaluation, bool) {
-	got, err := w.x.deps.Partitions.Evaluate(ctx, g.part, e)
+func (w *writeOperation) evaluateAtHome(ctx context.Context, batch routing.Batch, e *command.EvaluateRequest) (partitionEvaluation, bool) {
+	got, err := w.x.deps.Partitions.Evaluate(ctx, batch.Partition, e)
 	switch {
 	case err != nil:
-		return partitionEvaluation{group: g, err: readError(ctx, err)}, true
+		return partitionEvaluation{batch: batch, err: routing.ReadError(ctx, err)}, true
 	case got.Rejection != nil && got.Rejection.Reason == command.WrongPartition, got.Conflict != nil:
 	case got.Result == nil || len(got.Result.Rest) > 0:
 		return partitionEvaluation{}, false
 	}
 	if err := w.hold(ctx, got); err != nil {
-		return partitionEvaluation{group: g, err: err}, true
+		return partitionEvaluation{batch: batch, err: err}, true
 	}
-	return partitionEvaluation{group: g, spans: e.Write.Spans, got: got}, true
+	return partitionEvaluation{batch: batch, spans: e.Write.Spans, got: got}, true
 }
 
 // evaluateLocking locks the target objects and evaluates the write in one call.
-func (w *writeOperation) evaluateLocking(ctx context.Context, g partitionBatch, e *command.EvaluateRequest, mode command.RowLockMode) ([]partitionEvaluation, error) {
+func (w *writeOperation) evaluateLocking(ctx context.Context, batch routing.Batch, e *command.EvaluateRequest, mode command.RowLockMode) ([]partitionEvaluation, error) {
 	e.View.Lock = w.tx.lockRequest(mode, command.LockWaits)
-	ctx, stop := withLockTimeout(ctx, w.lockTimeout)
+	ctx, stop := routing.WithLockTimeout(ctx, w.lockTimeout)
 	defer stop()
-	answers := w.evaluate(ctx, nil, g, e)
+	answers := w.evaluate(ctx, nil, batch, e)
 	got := answers[0].got
 	if answers[0].err != nil {
 		return answers, nil
@@ -269,7 +271,7 @@ func (w *writeOperation) evaluateLocking(ctx context.Context, g partitionBatch, 
 		return nil, got.Err // nothing was locked or read
 	}
 	w.evaluation.locks = got.Grant
-	return answers, w.tx.recordLocks(g, w.items, mode, got.Grant)
+	return answers, w.tx.recordLocks(batch, w.Items, mode, got.Grant)
 }
 
 // lockFound locks the objects that a range search found, in the partitions that returned them, since the directory
@@ -277,54 +279,54 @@ func (w *writeOperation) evaluateLocking(ctx context.Context, g partitionBatch, 
 // changed, so the search must be repeated.
 func (w *writeOperation) lockFound(ctx context.Context, answers []partitionEvaluation) (again bool, err error) {
 	mode, locks := w.cmd.Kind.WriteLock(), &w.tx.locks
-	missing := objectRouter{tx: w.tx}
+	var missing routing.Tracker
 	for i := range answers {
-		part := answers[i].group.part
+		part := answers[i].batch.Partition
 		for n := range answers[i].got.Effects {
 			if e := &answers[i].got.Effects[n]; e.Kind != command.EffectNone && (!locks.has(e.ID, mode) || locks.objects[e.ID].in != part) {
-				missing.items = append(missing.items, targetObject{Target: command.Target{ID: e.ID}, part: part})
+				missing.Items = append(missing.Items, routing.Item{Target: command.Target{ID: e.ID}, Partition: part})
 			}
 		}
 	}
-	if len(missing.items) == 0 || w.tx.exceedsLockLimit(len(missing.items)) {
+	if len(missing.Items) == 0 || w.tx.exceedsLockLimit(len(missing.Items)) {
 		return false, nil
 	}
-	groups, err := missing.partitionBatches(ctx, nil, maxLockTargets)
+	batches, err := missing.Batches(ctx, nil, routing.MaxLockTargets)
 	if err == nil {
-		_, err = missing.lockBatches(ctx, groups, mode, command.LockWaits)
+		_, err = w.tx.lockBatches(ctx, missing.Items, batches, mode, command.LockWaits)
 	}
 	return true, err
 }
 
 // request builds the Evaluate request for one batch.
-func (w *writeOperation) request(ctx context.Context, g partitionBatch) (*command.EvaluateRequest, error) {
-	cmd, err := w.commandFor(ctx, g)
+func (w *writeOperation) request(ctx context.Context, batch routing.Batch) (*command.EvaluateRequest, error) {
+	cmd, err := w.commandFor(ctx, batch)
 	if err != nil {
 		return nil, err
 	}
 	e := &command.EvaluateRequest{Write: cmd}
 	if w.cmd.Home || w.ranges.spans != nil {
-		e.View, err = w.tx.rangeView(ctx, g.part, w.table, w.ranges.spans, w.cmd.Home, true)
+		e.View, err = w.tx.rangeView(ctx, batch.Partition, w.Table, w.ranges.spans, w.cmd.Home, true)
 		return e, err
 	}
 	for i := range cmd.Targets {
 		cmd.Targets[i].MaybeStale = false // evaluation has no effect, and reports absent objects
 	}
-	e.View, err = w.tx.viewOf(ctx, g, cmd.Targets)
+	e.View, err = w.tx.viewOf(ctx, batch, cmd.Targets)
 	return e, err
 }
 
 // evaluate sends a request to one partition. For key ranges it repeats the call until the ranges are exhausted.
-func (w *writeOperation) evaluate(ctx context.Context, from Snapshot, g partitionBatch, e *command.EvaluateRequest) []partitionEvaluation {
+func (w *writeOperation) evaluate(ctx context.Context, from routing.Snapshot, batch routing.Batch, e *command.EvaluateRequest) []partitionEvaluation {
 	var out []partitionEvaluation
 	for {
 		cmd := e.Write
-		a := partitionEvaluation{group: g, spans: cmd.Spans}
-		if a.got, a.err = w.x.evaluate(ctx, from, g.part, w.table, e, w.f); a.err == nil {
+		a := partitionEvaluation{batch: batch, spans: cmd.Spans}
+		if a.got, a.err = w.x.router.Evaluate(ctx, from, batch.Partition, w.Table, e, w.Stats); a.err == nil {
 			a.err = w.hold(ctx, a.got)
 		}
 		if a.err != nil {
-			return append(out, partitionEvaluation{group: g, err: a.err}) // drop the answer; there may be no memory for it
+			return append(out, partitionEvaluation{batch: batch, err: a.err}) // drop the answer; there may be no memory for it
 		}
 		if a.got.Result == nil || len(a.got.Result.Rest) == 0 {
 			return append(out, a)
@@ -358,20 +360,20 @@ func (w *writeOperation) hold(ctx context.Context, got *command.EvaluateResult) 
 
 // bufferEffects validates the transaction's earlier reads and then adds the write's effects to the read/write set.
 // The reads of a failed write are also recorded, because its error reveals data to the client.
-func (w *writeOperation) bufferEffects(ctx context.Context, groups []partitionBatch, answers []partitionEvaluation) error {
-	items := make(map[object.ID]*targetObject, min(len(w.items), maxPresized))
-	for i := range w.items {
-		if err := pollCancel(ctx, i); err != nil {
+func (w *writeOperation) bufferEffects(ctx context.Context, batches []routing.Batch, answers []partitionEvaluation) error {
+	items := make(map[object.ID]*routing.Item, min(len(w.Items), maxPresized))
+	for i := range w.Items {
+		if err := interrupt.Poll(ctx, i); err != nil {
 			return err
 		}
-		items[w.items[i].ID] = &w.items[i]
+		items[w.Items[i].ID] = &w.Items[i]
 	}
 	for i := range answers {
 		if err := w.noteAnswer(ctx, &answers[i], items); err != nil {
 			return err
 		}
 	}
-	if err := w.tx.finishPointRead(ctx, &w.objectRouter, groups, w.evaluation.locks); err != nil {
+	if err := w.tx.finishPointRead(ctx, &w.Tracker, batches, w.evaluation.locks); err != nil {
 		return err
 	}
 	for i := range answers {
@@ -382,7 +384,7 @@ func (w *writeOperation) bufferEffects(ctx context.Context, groups []partitionBa
 	for i := range answers {
 		a := &answers[i]
 		for n := range a.got.Effects {
-			if err := pollCancel(ctx, n); err != nil {
+			if err := interrupt.Poll(ctx, n); err != nil {
 				return err
 			}
 			e := &a.got.Effects[n]
@@ -398,64 +400,64 @@ func (w *writeOperation) bufferEffects(ctx context.Context, groups []partitionBa
 		}
 		if w.evaluation.blocksCreates {
 			for _, n := range a.got.Result.Absent {
-				w.tx.readWriteSet.Write(w.items[a.group.at[n]].ID, command.EffectDelete, nil)
+				w.tx.readWriteSet.Write(w.Items[a.batch.Items[n]].ID, command.EffectDelete, nil)
 			}
 		}
-		w.f.recordWrite(a.group, a.got.Result)
+		w.Stats.RecordWrite(a.batch, a.got.Result)
 		_ = w.evaluation.held.Add(ctx, -rowsBytes(a.got.Result.Rows)) // w.output accounts for these rows from now on
-		if err := w.collectOutput(ctx, a.group, a.got.Result); err != nil {
+		if err := w.collectOutput(ctx, a.batch, a.got.Result); err != nil {
 			return err
 		}
 	}
-	for i := range w.items {
-		w.items[i].done = true
+	for i := range w.Items {
+		w.Items[i].Done = true
 	}
 	w.tx.held.TakeOver(&w.evaluation.held)
 	return w.tx.chargeMemory(ctx)
 }
 
 // noteAnswer adds the objects and ranges that a partition read to the transaction's read set.
-func (w *writeOperation) noteAnswer(ctx context.Context, a *partitionEvaluation, items map[object.ID]*targetObject) error {
-	if !a.group.more {
-		w.tx.recordChanges(a.group.part, &a.got.Changes)
+func (w *writeOperation) noteAnswer(ctx context.Context, a *partitionEvaluation, items map[object.ID]*routing.Item) error {
+	if !a.batch.More {
+		w.tx.recordChanges(a.batch.Partition, &a.got.Changes)
 	}
 	for n := range a.got.Effects {
-		if err := pollCancel(ctx, n); err != nil {
+		if err := interrupt.Poll(ctx, n); err != nil {
 			return err
 		}
 		e := &a.got.Effects[n]
 		it := items[e.ID]
 		if it == nil { // found by a range search
-			it = &targetObject{Target: command.Target{ID: e.ID}}
+			it = &routing.Item{Target: command.Target{ID: e.ID}}
 			if _, own := w.tx.readWriteSet.OwnWrite(e.ID); own {
 				continue
 			}
-			it.setLocation(object.Location{Partition: a.group.part, Version: e.Version}, 0, false)
+			it.SetLocation(object.Location{Partition: a.batch.Partition, Version: e.Version}, 0, false)
 		}
-		if err := w.tx.noteRead(w.table, it, e.Revision, command.UsedColumns{}); err != nil {
+		if err := w.tx.noteRead(w.Table, it, e.Revision, command.UsedColumns{}); err != nil {
 			return err
 		}
 	}
 	if w.ranges.spans == nil {
 		for k, n := range a.got.Result.Absent {
-			if err := pollCancel(ctx, k); err != nil {
+			if err := interrupt.Poll(ctx, k); err != nil {
 				return err
 			}
-			if it := &w.items[a.group.at[n]]; !it.noLocation {
-				if err := w.tx.noteRead(w.table, it, 0, command.UsedColumns{}); err != nil {
+			if it := &w.Items[a.batch.Items[n]]; !it.NoLocation {
+				if err := w.tx.noteRead(w.Table, it, 0, command.UsedColumns{}); err != nil {
 					return err
 				}
 			}
 		}
 		return nil
 	}
-	r := &rwset.TrackedRange{Partition: a.group.part, ReadRange: command.ReadRange{
-		Table: w.table.ID, Spans: a.spans, PushdownExpr: w.cmd.PushdownExpr, Context: w.cmd.Context, Fingerprint: a.got.Fingerprint,
+	r := &rwset.TrackedRange{Partition: a.batch.Partition, ReadRange: command.ReadRange{
+		Table: w.Table.ID, Spans: a.spans, PushdownExpr: w.cmd.PushdownExpr, Context: w.cmd.Context, Fingerprint: a.got.Fingerprint,
 		Home: w.cmd.Home, Lookup: w.cmd.Lookup,
 	}}
-	r.Context.Reseed(uint64(a.group.part))
-	if !w.tx.noteRange(w.table, r, true) {
-		return w.tx.conflict(&command.Conflict{Table: w.table.ID})
+	r.Context.Reseed(uint64(a.batch.Partition))
+	if !w.tx.noteRange(w.Table, r, true) {
+		return w.tx.conflict(&command.Conflict{Table: w.Table.ID})
 	}
 	return nil
 }

@@ -4,48 +4,49 @@ import (
 	"context"
 
 	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/planner/execute/routing"
 )
 
 // transact executes the write atomically on several partitions. If some objects have moved, it returns nil without
 // having written anything, and the caller must run another round.
-func (w *writeOperation) transact(ctx context.Context, groups []partitionBatch) error {
-	parts, err := w.buildParts(ctx, groups)
+func (w *writeOperation) transact(ctx context.Context, batches []routing.Batch) error {
+	parts, err := w.buildParts(ctx, batches)
 	if err != nil {
 		return err
 	}
 	t := &command.Transaction{Parts: parts}
-	wait := retryBackoff{budget: w.x.cfg.RetryBudget, rand: w.x.cfg.Rand}
+	wait := w.x.router.NewBackoff()
 	for tries := 1; ; tries++ {
-		wait.pauseLimit = 0
+		wait.PauseLimit = 0
 		votes, err := w.x.deps.Partitions.Transact(ctx, t)
 		if err != nil {
-			return writeError(ctx, err)
+			return routing.WriteError(ctx, err)
 		}
-		verdict, err := w.countVotes(ctx, groups, votes, tries, &wait)
+		verdict, err := w.countVotes(ctx, batches, votes, tries, &wait)
 		switch {
 		case err != nil:
 			return err
 		case verdict == outcomeCommitted:
-			return w.recordResults(ctx, groups, votes)
+			return w.recordResults(ctx, batches, votes)
 		case verdict == outcomeRedirected:
 			return nil
 		}
-		w.f.retried()
+		w.Stats.RecordRetry()
 	}
 }
 
 // buildParts builds one transaction part for each batch.
-func (w *writeOperation) buildParts(ctx context.Context, groups []partitionBatch) ([]command.ParticipantPart, error) {
-	parts := make([]command.ParticipantPart, len(groups))
-	for i, g := range groups {
+func (w *writeOperation) buildParts(ctx context.Context, batches []routing.Batch) ([]command.ParticipantPart, error) {
+	parts := make([]command.ParticipantPart, len(batches))
+	for i, batch := range batches {
 		if ctx.Err() != nil {
 			return nil, context.Cause(ctx)
 		}
-		cmd, err := w.commandFor(ctx, g)
+		cmd, err := w.commandFor(ctx, batch)
 		if err != nil {
 			return nil, err
 		}
-		parts[i] = command.ParticipantPart{Partition: g.part, Part: command.TransactionPart{Writes: []*command.Write{cmd}}}
+		parts[i] = command.ParticipantPart{Partition: batch.Partition, Part: command.TransactionPart{Writes: []*command.Write{cmd}}}
 	}
 	return parts, nil
 }
@@ -60,9 +61,9 @@ const (
 )
 
 // countVotes combines the partitions' votes into an outcome, and handles any rejections.
-func (w *writeOperation) countVotes(ctx context.Context, groups []partitionBatch, votes []*command.Vote, tries int, wait *retryBackoff) (voteOutcome, error) {
-	if len(votes) != len(groups) {
-		return outcomeCommitted, internalError("got %d votes for %d parts", len(votes), len(groups))
+func (w *writeOperation) countVotes(ctx context.Context, batches []routing.Batch, votes []*command.Vote, tries int, wait *routing.Backoff) (voteOutcome, error) {
+	if len(votes) != len(batches) {
+		return outcomeCommitted, internalError("got %d votes for %d parts", len(votes), len(batches))
 	}
 	sum, unasked := outcomeCommitted, -1
 	for i, v := range votes {
@@ -78,16 +79,16 @@ func (w *writeOperation) countVotes(ctx context.Context, groups []partitionBatch
 			w.cmd.Home, sum = false, outcomeRedirected
 			continue
 		case v.Rejection == nil:
-			return outcomeCommitted, internalError("partition %d reported a read conflict for a write without reads", groups[i].part)
-		case w.ranges.spans == nil && isRoutingResult(v.Rejection, false, tries):
-			w.handleRejection(groups[i], v.Rejection)
+			return outcomeCommitted, internalError("partition %d reported a read conflict for a write without reads", batches[i].Partition)
+		case w.ranges.spans == nil && routing.Answered(v.Rejection, false, tries):
+			w.HandleRejection(batches[i], v.Rejection)
 			sum = outcomeRedirected
 			continue
 		}
 		if v.Rejection.Reason == command.NotArrived {
-			wait.pauseLimit = transitPause
+			wait.PauseLimit = routing.TransitPause
 		}
-		if err := w.x.handleRejection(ctx, groups[i].part, w.table, v.Rejection, wait); err != nil {
+		if err := w.x.router.HandleRejection(ctx, batches[i].Partition, w.Table, v.Rejection, wait); err != nil {
 			return outcomeCommitted, err
 		}
 		if sum == outcomeCommitted {
@@ -95,19 +96,19 @@ func (w *writeOperation) countVotes(ctx context.Context, groups []partitionBatch
 		}
 	}
 	if sum == outcomeCommitted && unasked >= 0 {
-		return outcomeRetry, w.x.handleRejection(ctx, groups[unasked].part, w.table, votes[unasked].Rejection, wait)
+		return outcomeRetry, w.x.router.HandleRejection(ctx, batches[unasked].Partition, w.Table, votes[unasked].Rejection, wait)
 	}
 	return sum, nil
 }
 
 // recordResults records the results of a committed write from all partitions. Objects reported as absent need no
 // further confirmation.
-func (w *writeOperation) recordResults(ctx context.Context, groups []partitionBatch, votes []*command.Vote) error {
-	for i, g := range groups {
+func (w *writeOperation) recordResults(ctx context.Context, batches []routing.Batch, votes []*command.Vote) error {
+	for i, batch := range batches {
 		if len(votes[i].Results) != 1 || votes[i].Results[0] == nil {
-			return internalError("partition %d returned %d results for one write", g.part, len(votes[i].Results))
+			return internalError("partition %d returned %d results for one write", batch.Partition, len(votes[i].Results))
 		}
-		if err := w.recordResult(ctx, g, votes[i].Results[0]); err != nil {
+		if err := w.recordResult(ctx, batch, votes[i].Results[0]); err != nil {
 			return err
 		}
 	}

@@ -6,7 +6,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/planner/execute"
+	"github.com/ssmr/ssmr/planner/execute/routing"
 )
 
 // snapshot is the state of some partitions at one instant.
@@ -17,7 +17,7 @@ type snapshot struct {
 }
 
 // Snapshot copies the given partitions. An object in transit appears in its source partition.
-func (w *FakeCluster) Snapshot(ctx context.Context, parts []object.PartitionID) (execute.Snapshot, error) {
+func (w *FakeCluster) Snapshot(ctx context.Context, parts []object.PartitionID) (routing.Snapshot, error) {
 	if err := w.hook("snapshot", 0); err != nil {
 		return nil, err
 	}

@@ -443,3 +443,10 @@ func (o *TrackedObject) overlaid(kind command.EffectKind, row []byte, here bool)
 	}
 	return v
 }
+
+// Learn applies a partition's redirects to the objects in the set.
+func (f *ReadWriteSet) Learn(redirects []command.Redirect) {
+	for _, redirect := range redirects {
+		f.UpdateLocation(redirect.ID, Place{Location: redirect.Location, Arriving: true})
+	}
+}

@@ -1,0 +1,234 @@
+package routing
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/planner/execute/interrupt"
+	"github.com/ssmr/ssmr/planner/execute/rwset"
+	"github.com/ssmr/ssmr/planner/plan"
+)
+
+// maxPlacementAttempts limits how often partitions are chosen again because the oracle enforced limits that this
+// node had not seen yet. After that the statement is replanned.
+const maxPlacementAttempts = 4
+
+// Assign asks the oracle to assign locations to items that have none. choose returns the proposed assignments and
+// the indexes of their items. It is called again, with the attempt number, if a partition may no longer receive
+// them. refused is true if an item got the location at which it was just rejected, which means that the release of
+// that location is still in flight.
+//
+// own is the table's uncommitted descriptor if the transaction holds the table exclusively, and nil otherwise.
+func (tr *Tracker) Assign(ctx context.Context, own *catalog.Table, choose func(tries int) ([]catalog.LocationAssignment, []int, error)) (at []int, refused bool, err error) {
+	for tries := 1; ; tries++ {
+		assignments, at, err := choose(tries)
+		if err != nil || len(at) == 0 {
+			return nil, false, err
+		}
+		locations, err := tr.router.assign(ctx, tr.Stats, assignments)
+		if err == ErrReplan {
+			if err = tr.refreshPlacement(ctx, own, tries); err == nil {
+				continue
+			}
+		}
+		if err != nil {
+			return nil, false, err
+		}
+		for n, i := range at {
+			it, l := &tr.Items[i], locations[n]
+			refused = refused || it.Partition == l.Partition && it.Version == l.Version
+			it.SetLocation(l, plan.FromOracle, false) // the object has arrived at this location, or has never moved
+		}
+		return at, refused, nil
+	}
+}
+
+// assign asks the oracle to assign locations to ids that have none. It returns ErrReplan if the table is being
+// altered or was dropped, or if a partition may no longer receive the ids (see Tracker.refreshPlacement).
+func (rt *Router) assign(ctx context.Context, stats *Stats, assignments []catalog.LocationAssignment) ([]object.Location, error) {
+	stop := stats.timeLocate()
+	locations, err := rt.directory.Assign(ctx, assignments)
+	stop()
+	switch {
+	case err != nil && NotExecuted(err) && ctx.Err() == nil:
+		return nil, ErrReplan
+	case err != nil:
+		return nil, rt.OracleError(ctx, err)
+	}
+	if len(locations) != len(assignments) {
+		return nil, internalError("Assign answered %d of %d ids", len(locations), len(assignments))
+	}
+	for _, l := range locations {
+		if l.Partition == 0 {
+			return nil, internalError("Assign returned no location")
+		}
+	}
+	return locations, nil
+}
+
+// refreshPlacement fetches the latest catalog so that partitions can be chosen again. It returns ErrReplan if the
+// table has changed or there have been too many attempts.
+func (tr *Tracker) refreshPlacement(ctx context.Context, own *catalog.Table, tries int) error {
+	if err := tr.router.catalog.RefreshPlaces(ctx); err != nil {
+		return tr.router.OracleError(ctx, err)
+	}
+	snap := tr.router.catalog.Catalog()
+	t := snap.Tables[tr.Table.ID]
+	if own != nil {
+		t = own
+	} else if tr.Table.IndexEntries { // the descriptor of an index entry table never changes
+		t = tr.Table
+	}
+	if t == nil || t.Version != tr.Table.Version || t.Fenced || tries >= maxPlacementAttempts {
+		return ErrReplan
+	}
+	tr.Catalog = snap
+	tr.Backoff.ShouldWait = tries > 1
+	return tr.Backoff.Pause(ctx, "the partitions that accept the objects keep changing")
+}
+
+// LocateExisting prepares the creation of objects whose partition a placement policy chooses. It gives the items
+// their cached locations, and returns the number of items that the oracle must assign a location to. Items with an
+// unconfirmed location are included, because the oracle returns the existing location if there is one.
+func (tr *Tracker) LocateExisting(ctx context.Context) (missing int, err error) {
+	var old []int
+	for i := range tr.Items {
+		if err := interrupt.Poll(ctx, i); err != nil {
+			return 0, err
+		}
+		it := &tr.Items[i]
+		if it.Done || it.Partition != 0 && !it.NeedsConfirm {
+			continue
+		}
+		missing++
+		if it.NeedsConfirm {
+			continue
+		}
+		if l, ok := tr.router.directory.Lookup(it.ID); ok && l.Partition != 0 {
+			if uint64(l.Version) <= uint64(tr.Table.Version) && !tr.Table.Grouped() {
+				old = append(old, i)
+				continue
+			}
+			it.SetLocation(l.Location, plan.FromCache, l.Arriving)
+			missing--
+		}
+	}
+	if len(old) > 0 {
+		found, err := tr.confirmOld(ctx, old)
+		if err != nil {
+			return 0, err
+		}
+		missing -= found
+	}
+	return missing, nil
+}
+
+// confirmOld asks the oracle about the items at the given indexes, whose cached location is older than the table's
+// descriptor. Such a location may date from when the table was static, so the directory may have no entry. Items
+// that do have an entry usually exist, and the policy is not asked about them. It returns the number of these
+// items.
+func (tr *Tracker) confirmOld(ctx context.Context, at []int) (found int, err error) {
+	ids := make([]object.ID, len(at))
+	for n, i := range at {
+		ids[n] = tr.Items[i].ID
+	}
+	located, err := tr.askOracleLeader(ctx, ids)
+	if err != nil {
+		return 0, err
+	}
+	for n, i := range at {
+		if l := located[n]; l.Partition != 0 {
+			tr.Items[i].SetLocation(l.Location, plan.FromOracle, l.Arriving)
+			found++
+		}
+	}
+	return found, nil
+}
+
+// AssignTemporaryLocations assigns a location to ids that have none, if the write also addresses objects that do.
+// All objects must be seen at one instant, and only a partition can verify that an object is absent. The ids are
+// appended to pinned even on failure, and the caller must release them. For own, see Assign.
+func (tr *Tracker) AssignTemporaryLocations(ctx context.Context, own *catalog.Table, pinned []object.ID) ([]object.ID, error) {
+	var nowhere []int
+	live := false
+	for i := range tr.Items {
+		if err := interrupt.Poll(ctx, i); err != nil {
+			return pinned, err
+		}
+		if tr.Items[i].NoLocation {
+			nowhere = append(nowhere, i)
+		} else if !tr.Items[i].Done {
+			live = true
+		}
+	}
+	if !live || len(nowhere) == 0 {
+		return pinned, nil
+	}
+	at, _, err := tr.Assign(ctx, own, func(int) (assignments []catalog.LocationAssignment, _ []int, err error) {
+		assignments = make([]catalog.LocationAssignment, len(nowhere))
+		for n, i := range nowhere {
+			if assignments[n], err = temporaryAssignment(tr.Catalog, tr.Table, tr.Items[i].ID); err != nil {
+				return nil, nil, err
+			}
+		}
+		return assignments, nowhere, nil
+	})
+	for _, i := range at {
+		tr.Items[i].Done = false
+		pinned = append(pinned, tr.Items[i].ID)
+	}
+	return pinned, err
+}
+
+// temporaryAssignment chooses a location for an id without calling a policy, so that a partition can verify that
+// the object is absent. It picks the id's home partition, or another that may receive objects of the table.
+func temporaryAssignment(snap *catalog.Snapshot, t *catalog.Table, id object.ID) (catalog.LocationAssignment, error) {
+	a := catalog.LocationAssignment{ID: id, Partition: snap.Home(t, id).Partition,
+		Origin: catalog.PlacementOrigin{Policy: "hash", Reason: "it was looked for before it was created"}}
+	home := snap.Partition(a.Partition)
+	if home == nil {
+		return a, ErrNotFormed()
+	}
+	why, ok := snap.Allows(t, home)
+	if ok {
+		return a, nil
+	}
+	var others []object.PartitionID
+	for i := range snap.Partitions {
+		if p := &snap.Partitions[i]; allows(snap, t, p) {
+			others = append(others, p.ID)
+		}
+	}
+	if len(others) == 0 {
+		return a, pgerror.New(pgerror.ObjectNotInPrerequisiteState, "no partition may get objects of table %q", t.Name).WithDetail("For example, %s.", why)
+	}
+	a.Partition = others[int(t.Slot(id))%len(others)]
+	return a, nil
+}
+
+// Reassignment assigns id to the partition that was chosen for o, or to a substitute if that partition may no
+// longer receive it.
+func Reassignment(snap *catalog.Snapshot, t *catalog.Table, id object.ID, o *rwset.TrackedObject) (catalog.LocationAssignment, error) {
+	wanted := catalog.LocationAssignment{ID: id, Partition: o.Partition}
+	if o.Origin != nil {
+		wanted.Origin = *o.Origin
+	}
+	to := snap.Partition(o.Partition)
+	if to != nil && allows(snap, t, to) {
+		return wanted, nil
+	}
+	a, err := temporaryAssignment(snap, t, id)
+	if a.Origin.User = wanted.Origin.User; to != nil && o.Kind == command.EffectPut {
+		a.Origin.Reason = fmt.Sprintf("partition %d may not get it any more", to.ID)
+	}
+	return a, err
+}
+
+func allows(snap *catalog.Snapshot, t *catalog.Table, p *catalog.Partition) bool {
+	_, ok := snap.Allows(t, p)
+	return ok
+}

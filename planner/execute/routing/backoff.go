@@ -1,0 +1,57 @@
+package routing
+
+import (
+	"cmp"
+	"context"
+	"time"
+
+	"github.com/ssmr/ssmr/internal/backoff"
+	"github.com/ssmr/ssmr/planner/execute/interrupt"
+)
+
+// Backoff implements exponential backoff with jitter. Each pause is limited to about 100 ms (or PauseLimit),
+// and their sum to budget.
+type Backoff struct {
+	budget     time.Duration
+	rand       func() uint64
+	waited     time.Duration
+	delay      backoff.Exponential
+	PauseLimit time.Duration // limit for one pause; 0 means maxPause
+	// ShouldWait is set if the next attempt should be preceded by a pause.
+	ShouldWait bool
+}
+
+const (
+	firstPause = 500 * time.Microsecond
+	maxPause   = 100 * time.Millisecond
+	// TransitPause is the longest pause for a range statement that is waiting for moves to finish. It is short
+	// because the statement has to hit a gap between two moves.
+	TransitPause = 5 * time.Millisecond
+)
+
+// Pause sleeps if ShouldWait is set. It fails if ctx ends or the retry budget is exhausted. why describes the
+// reason for waiting in the error message.
+func (b *Backoff) Pause(ctx context.Context, why string) error {
+	if !b.ShouldWait {
+		return nil
+	}
+	b.ShouldWait = false
+	mean := b.delay.Next(firstPause, cmp.Or(b.PauseLimit, maxPause))
+	d := mean/2 + time.Duration(b.rand()%uint64(mean))
+	if b.waited += d; b.waited > b.budget {
+		return ErrRetryBudgetExhausted(why)
+	}
+	return interrupt.Sleep(ctx, d)
+}
+
+// WithLockTimeout returns a context that ends with ErrLockTimeout after d, if d is positive. The caller must call
+// the returned function when the operation has finished.
+func WithLockTimeout(ctx context.Context, d time.Duration) (context.Context, func()) {
+	if d <= 0 {
+		return ctx, func() {}
+	}
+	return context.WithTimeoutCause(ctx, d, ErrLockTimeout)
+}
+
+// NewBackoff returns a Backoff with the whole retry budget.
+func (rt *Router) NewBackoff() Backoff { return Backoff{budget: rt.cfg.RetryBudget, rand: rt.cfg.Rand} }

@@ -1,0 +1,202 @@
+package routing
+
+import (
+	"context"
+	"log/slog"
+	"time"
+
+	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/pgerror"
+)
+
+// Config holds the limits of a Router. All fields are required.
+type Config struct {
+	// MaxRounds limits how often a command is resent because an object has moved.
+	MaxRounds int
+	// RetryBudget limits the total time that a command waits for a moving object or a busy partition.
+	RetryBudget time.Duration
+	Logger      *slog.Logger
+	// Rand is the source of backoff jitter. It must be safe for concurrent use.
+	Rand func() uint64
+}
+
+// Router sends requests to partitions and retries them. It is safe for concurrent use.
+type Router struct {
+	cfg        Config
+	catalog    Catalog
+	directory  Directory
+	partitions Partitions
+}
+
+// New returns a Router.
+func New(cfg Config, c Catalog, d Directory, p Partitions) *Router {
+	return &Router{cfg: cfg, catalog: c, directory: d, partitions: p}
+}
+
+// HandleRejection handles a rejection that is unrelated to the location of objects. A nil error means that the
+// request should be sent again.
+func (rt *Router) HandleRejection(ctx context.Context, p object.PartitionID, t *catalog.Table, r *command.Rejection, w *Backoff) error {
+	switch r.Reason {
+	case command.SchemaOld:
+		return ErrReplan
+	case command.SchemaNew:
+		if r.Schema == t.Version {
+			return internalError("partition %d rejected version %d of table %q as unknown although it has that version", p, t.Version, t.Name)
+		}
+		if err := rt.InstallDescriptor(ctx, p, t); err != nil {
+			return err
+		}
+		w.ShouldWait = true // the first retry needs no pause, but the loop must not spin
+		return w.Pause(ctx, "it has not received the table's descriptor")
+	case command.Expired:
+		return ErrExpired()
+	case command.Locked, command.RowLocked, command.Aborted, command.Cancelled, command.EvaluationStale:
+		w.ShouldWait = true
+		return w.Pause(ctx, "it is blocked by another transaction")
+	case command.Busy, command.NotArrived:
+		w.ShouldWait = true
+		return w.Pause(ctx, "it is busy")
+	}
+	return internalError("partition %d rejected the request with unexpected reason %d", p, r.Reason)
+}
+
+// InstallDescriptor sends a table's descriptor to a partition. Even if the outcome is unknown, the statement itself
+// has had no effect.
+func (rt *Router) InstallDescriptor(ctx context.Context, p object.PartitionID, t *catalog.Table) error {
+	_, err := rt.partitions.Execute(ctx, p, &command.InstallTable{Table: t})
+	if e := pgerror.As(err); e != nil && e.Code == pgerror.StatementCompletionUnknown && ctx.Err() == nil {
+		return MarkRestartable(ErrRetryBudgetExhausted("it has not received the table's descriptor"))
+	}
+	if err != nil {
+		return ReadError(ctx, err)
+	}
+	return nil
+}
+
+// MaxArrivalWaits is how often a partition may report that an object has not arrived yet, before the oracle is
+// asked whether the object is being moved at all.
+const MaxArrivalWaits = 6
+
+// Answered reports whether a response should be returned to the caller instead of being retried here: it is
+// either not a rejection, or one that concerns the location of objects. A pinned state never changes, so waiting
+// for an object to arrive in it is pointless.
+func Answered(r *command.Rejection, pinned bool, tries int) bool {
+	return r == nil || r.Reason == command.WrongPartition || r.Reason == command.GroupsMoving || r.Reason == command.NotArrived && (pinned || tries > MaxArrivalWaits)
+}
+
+// Read sends a read, retrying until it is answered or rejected because of an object's location. It reads the
+// snapshot from, or the latest state if from is nil. The statement's own error is returned in the chunk.
+func (rt *Router) Read(ctx context.Context, from Snapshot, p object.PartitionID, t *catalog.Table, r *command.Read, stats *Stats) (_ *command.ReadChunk, err error) {
+	defer rt.RecoverPanic(&err)
+	w := rt.NewBackoff()
+	for tries := 1; ; tries++ {
+		var chunk *command.ReadChunk
+		var err error
+		if from == nil {
+			chunk, err = rt.partitions.Read(ctx, p, r)
+		} else {
+			chunk, err = from.Read(ctx, p, r)
+		}
+		switch {
+		case err != nil:
+			return nil, ReadError(ctx, err)
+		case Answered(chunk.Rejection, from != nil, tries):
+			stats.RecordChunk(chunk)
+			return chunk, nil
+		}
+		stats.RecordRetry()
+		if err := rt.HandleRejection(ctx, p, t, chunk.Rejection, &w); err != nil {
+			return nil, err
+		}
+		if from != nil {
+			return nil, ErrSnapshotTooOld
+		}
+	}
+}
+
+// Evaluate is like Read, for an Evaluate request. The statement's own error is returned in the result.
+func (rt *Router) Evaluate(ctx context.Context, from Snapshot, p object.PartitionID, t *catalog.Table, e *command.EvaluateRequest, stats *Stats) (_ *command.EvaluateResult, err error) {
+	defer rt.RecoverPanic(&err)
+	w := rt.NewBackoff()
+	for tries := 1; ; tries++ {
+		var got *command.EvaluateResult
+		var err error
+		if from == nil {
+			got, err = rt.partitions.Evaluate(ctx, p, e)
+		} else {
+			got, err = from.Evaluate(ctx, p, e)
+		}
+		switch {
+		case err != nil:
+			return nil, ReadError(ctx, err)
+		case got.Rejection == nil && got.Result == nil && got.Err == nil && got.Conflict == nil:
+			return nil, internalError("partition %d returned an empty evaluation", p)
+		case Answered(got.Rejection, from != nil, tries):
+			return got, nil
+		}
+		stats.RecordRetry()
+		if err := rt.HandleRejection(ctx, p, t, got.Rejection, &w); err != nil {
+			return nil, err
+		}
+		if from != nil {
+			return nil, ErrSnapshotTooOld
+		}
+	}
+}
+
+// Snapshot pins the given partitions. It first waits until they have the current table descriptors, because a
+// descriptor cannot be installed in a pinned state, and a query that has returned rows cannot be restarted.
+func (rt *Router) Snapshot(ctx context.Context, parts []object.PartitionID) (Snapshot, error) {
+	rt.catalog.AwaitInstalled(ctx)
+	s, err := rt.partitions.Snapshot(ctx, parts)
+	if err != nil {
+		return nil, ReadError(ctx, err)
+	}
+	return s, nil
+}
+
+// Write sends a write, retrying until it is answered or rejected because of an object's location. The error is the
+// statement's own, or 40003 if the outcome is unknown, or ErrReplan or 40001 if the partition executed nothing.
+func (rt *Router) Write(ctx context.Context, p object.PartitionID, t *catalog.Table, w *command.Write, stats *Stats) (*command.Result, error) {
+	wait := rt.NewBackoff()
+	for tries := 1; ; tries++ {
+		result, err := rt.partitions.Write(ctx, p, w)
+		switch {
+		case err != nil:
+			return nil, WriteError(ctx, err)
+		case result.Err != nil:
+			return nil, result.Err
+		case Answered(result.Rejection, false, tries):
+			return result, nil
+		}
+		stats.RecordRetry()
+		if err := rt.HandleRejection(ctx, p, t, result.Rejection, &wait); err != nil {
+			return nil, err
+		}
+	}
+}
+
+// LocatePlacementGroup returns the last known partition of an object's placement group. nowhere is true if the
+// group did not exist at some point during the call.
+func (rt *Router) LocatePlacementGroup(ctx context.Context, t *catalog.Table, id object.ID) (at object.PartitionID, nowhere bool) {
+	if l, ok := rt.directory.Lookup(id); ok {
+		return l.Partition, false
+	}
+	if t.Placement.Static {
+		return rt.catalog.Catalog().Home(t, id).Partition, false
+	}
+	located, err := rt.directory.Locate(ctx, []object.ID{id})
+	if err != nil || len(located) != 1 {
+		return 0, false
+	}
+	return located[0].Partition, located[0].Partition == 0 && !located[0].Cached
+}
+
+// RefreshGroupLocation updates the directory cache after a placement group was not found at its cached location.
+func (rt *Router) RefreshGroupLocation(ctx context.Context, t *catalog.Table, id object.ID) {
+	if t.Grouped() {
+		_, _ = rt.directory.Confirm(ctx, []object.ID{id}) // on failure the next statement also asks all partitions
+	}
+}
