@@ -41,6 +41,7 @@ func (l *bulkLoad) duplicate(row []byte, f *datum.Format) error {
 
 // bulkLoadSet holds the bulk loads of a transaction.
 type bulkLoadSet struct {
+	tx    *Transaction
 	space *spill.TempFile // nil until the first bulk load
 	list  []*bulkLoad
 	bytes int64 // memory used by the bulk loads
@@ -82,7 +83,7 @@ func (l *bulkLoadSet) release(savepoints int) {
 
 func (l *bulkLoadSet) close() {
 	l.space.Close()
-	*l = bulkLoadSet{}
+	*l = bulkLoadSet{tx: l.tx}
 }
 
 // byTable returns the rows of the bulk loads, grouped by the table that stores them.
@@ -109,11 +110,12 @@ func (l *bulkLoadSet) spans() (spans []command.Span) {
 	return spans
 }
 
-// adoptBulkLoads takes ownership of a statement's bulk loads.
-func (t *Transaction) adoptBulkLoads(ctx context.Context, list []*bulkLoad) error {
+// adopt takes ownership of a statement's bulk loads.
+func (l *bulkLoadSet) adopt(ctx context.Context, list []*bulkLoad) error {
+	t := l.tx
 	for _, one := range list {
 		one.savepoints = t.readWriteSet.Savepoints()
-		t.bulkLoads.list, t.bulkLoads.bytes = append(t.bulkLoads.list, one), t.bulkLoads.bytes+one.rows.Memory()
+		l.list, l.bytes = append(l.list, one), l.bytes+one.rows.Memory()
 	}
 	for _, one := range list {
 		if !t.readWriteSet.UseTable(one.objectTable) {
@@ -121,7 +123,7 @@ func (t *Transaction) adoptBulkLoads(ctx context.Context, list []*bulkLoad) erro
 		}
 	}
 	if list[0].rows.Count() == 0 {
-		t.bulkLoads.drop(func(one *bulkLoad) bool { return slices.Contains(list, one) })
+		l.drop(func(one *bulkLoad) bool { return slices.Contains(list, one) })
 	}
 	return t.chargeMemory(ctx)
 }
@@ -190,7 +192,7 @@ func (t *Transaction) readBackBulkLoads(ctx context.Context, table *catalog.Tabl
 		var last object.ID
 		err := spilled.Each(ctx, []*spilled.Rows{one.rows}, func(rows []spilled.Row) error {
 			if r := repeatedRow(rows, &last); r != nil {
-				return t.errDuplicateKey(r.ID, r.Row)
+				return t.bulkLoads.errDuplicateKey(r.ID, r.Row)
 			}
 			t.readWriteSet.CreateAtSavepoint(one.savepoints, rows)
 			return nil
@@ -203,39 +205,40 @@ func (t *Transaction) readBackBulkLoads(ctx context.Context, table *catalog.Tabl
 	return nil
 }
 
-// lockBulkLoads locks the key ranges of the bulk loads, as LOCK TABLE would, and reserves the memory for sending
+// lock locks the key ranges of the bulk loads, as LOCK TABLE would, and reserves the memory for sending
 // them.
-func (t *Transaction) lockBulkLoads(ctx context.Context) error {
+func (l *bulkLoadSet) lock(ctx context.Context) error {
+	t := l.tx
 	var parts []object.PartitionID
 	for _, p := range t.x.deps.Catalog.Catalog().Partitions {
 		parts = append(parts, p.ID)
 	}
 	slices.Sort(parts)
-	if err := t.lockRanges(ctx, parts, t.bulkLoads.spans(), command.Create.WriteLock()); err != nil {
+	if err := t.locks.lockRanges(ctx, parts, l.spans(), command.Create.WriteLock()); err != nil {
 		return err
 	}
 	return t.held.Set(ctx, t.bytes()+t.locks.bytes()+batchBytes)
 }
 
-// attachBulkLoads adds the bulk loads to a commit request, which makes every partition a participant. If staging
+// attach adds the bulk loads to a commit request, which makes every partition a participant. If staging
 // fails for any reason other than an unresponsive partition, the error is stored in failed.
-func (t *Transaction) attachBulkLoads(ctx context.Context, whole *command.Transaction, failed *error) {
-	for _, p := range t.x.deps.Catalog.Catalog().Partitions {
+func (l *bulkLoadSet) attach(ctx context.Context, whole *command.Transaction, failed *error) {
+	for _, p := range l.tx.x.deps.Catalog.Catalog().Partitions {
 		if !slices.ContainsFunc(whole.Parts, func(s command.ParticipantPart) bool { return s.Partition == p.ID }) {
 			whole.Parts = append(whole.Parts, command.ParticipantPart{Partition: p.ID})
 		}
 	}
-	for table := range t.bulkLoads.byTable() { // a descriptor cannot be installed once the range is locked
-		version := command.TableVersion{Table: table, Schema: t.readWriteSet.Table(table).Version}
+	for table := range l.byTable() { // a descriptor cannot be installed once the range is locked
+		version := command.TableVersion{Table: table, Schema: l.tx.readWriteSet.Table(table).Version}
 		for i := range whole.Parts {
 			if part := &whole.Parts[i].Part; !slices.Contains(part.Tables, version) {
 				part.Tables = append(part.Tables, version)
 			}
 		}
 	}
-	whole.BulkLoad = &command.BulkLoad{Spans: t.bulkLoads.spans(), Stream: func(stage command.StageFunc) error {
+	whole.BulkLoad = &command.BulkLoad{Spans: l.spans(), Stream: func(stage command.StageFunc) error {
 		var lost error
-		err := t.streamBulkLoads(ctx, func(parts []command.ParticipantPart) (votes []*command.Vote, _ error) {
+		err := l.stream(ctx, func(parts []command.ParticipantPart) (votes []*command.Vote, _ error) {
 			votes, lost = stage(parts)
 			return votes, lost
 		})
@@ -258,15 +261,15 @@ func repeatedRow(rows []spilled.Row, last *object.ID) *spilled.Row {
 	return nil
 }
 
-// awaitBulkLoads waits until the partitions have applied the committed bulk loads, or until a probe fails. Reads by
+// await waits until the partitions have applied the committed bulk loads, or until a probe fails. Reads by
 // key block until then, and a client that has altered a table expects to be able to use it immediately.
-func (t *Transaction) awaitBulkLoads(ctx context.Context) {
-	for _, one := range t.bulkLoads.list {
+func (l *bulkLoadSet) await(ctx context.Context) {
+	for _, one := range l.list {
 		if one.rows.Count() == 0 {
 			continue
 		}
-		for _, p := range t.x.deps.Catalog.Catalog().Partitions {
-			if _, err := t.x.readFirstKey(ctx, p.ID, one, nil); err != nil {
+		for _, p := range l.tx.x.deps.Catalog.Catalog().Partitions {
+			if _, err := l.tx.x.readFirstKey(ctx, p.ID, one, nil); err != nil {
 				return
 			}
 		}
@@ -287,13 +290,13 @@ func (x *Executor) readFirstKey(ctx context.Context, p object.PartitionID, one *
 
 // errDuplicateKey returns the error for a bulk-loaded object that occurs twice or that another transaction has
 // created concurrently. The transaction's reads have already been validated at this point.
-func (t *Transaction) errDuplicateKey(id object.ID, row []byte) error {
-	one := t.bulkLoads.list[slices.IndexFunc(t.bulkLoads.list, func(one *bulkLoad) bool { return one.objectTable.ID == id.Table() })]
-	table := t.readWriteSet.Table(one.table)
+func (l *bulkLoadSet) errDuplicateKey(id object.ID, row []byte) error {
+	one := l.list[slices.IndexFunc(l.list, func(one *bulkLoad) bool { return one.objectTable.ID == id.Table() })]
+	table := l.tx.readWriteSet.Table(one.table)
 	err := one.duplicate(row, nil)
 	if failed := pgerror.As(err); failed != nil {
-		failed.Schema = t.Catalog().SchemaName(table.Schema)
-		if !mayRead(t.opts.Actor, table, shownColumns(table, failed)) {
+		failed.Schema = l.tx.Catalog().SchemaName(table.Schema)
+		if !mayRead(l.tx.opts.Actor, table, shownColumns(table, failed)) {
 			failed.Detail = ""
 		}
 	}

@@ -42,12 +42,12 @@ type bulkLoader struct {
 func (in *insertExecution) enableBulkLoad(c *multiRowConstraints) {
 	e, n := in.e, in.n
 	switch {
-	case n.Source == nil || e.settings.Disk == nil || e.traces() || e.tx != nil && (e.tx.opts.ReadOnly || e.tx.neverWrites):
+	case n.Source == nil || e.settings.Disk == nil || e.traces() || e.tx != nil && (e.tx.opts.ReadOnly || e.tx.reads.neverWrites):
 	case n.Returning || n.Conflict != command.ConflictFails || n.Updates != nil || e.plan.HasModifyingCTE():
 		in.noSpillReason = "With ON CONFLICT, RETURNING or a data-modifying WITH clause, all rows are kept in memory."
 	case c != nil && slices.ContainsFunc(c.keys, func(k *catalog.ForeignKey) bool { return k.Parent == n.Table.OID }):
 		in.noSpillReason = "All rows are kept in memory if the table has a foreign key to itself. Add the foreign key after loading."
-	case c != nil && slices.ContainsFunc(c.indexes, func(x *catalog.Index) bool { return e.tx.defers(x.OID, x.Deferrable, x.Deferred) }):
+	case c != nil && slices.ContainsFunc(c.indexes, func(x *catalog.Index) bool { return e.tx.deferred.defers(x.OID, x.Deferrable, x.Deferred) }):
 		in.noSpillReason = "All rows are kept in memory while a unique constraint of the table is deferred."
 	default:
 		in.keepsValues = in.keepsValues || hasGlobalIndex(n.Table)
@@ -187,8 +187,8 @@ func (l *bulkLoader) findParents(ctx context.Context) error {
 	for i := range changes {
 		changes[i].new = l.in.newRows[i].Values
 	}
-	sub.unchecked = []pendingForeignKeyCheck{{l.c, changes}}
-	err := sub.enforceForeignKeys(ctx)
+	sub.constraints.unchecked = []pendingForeignKeyCheck{{l.c, changes}}
+	err := sub.constraints.enforceForeignKeys(ctx)
 	if err == nil {
 		err = sub.tx.chargeMemory(ctx)
 	}
@@ -215,12 +215,12 @@ func (l *bulkLoader) finish(ctx context.Context) error {
 		l.disk.Release()
 		loads := l.loads
 		l.loads = nil
-		return e.tx.adoptBulkLoads(ctx, loads)
+		return e.tx.bulkLoads.adopt(ctx, loads)
 	})
 	if err == nil && l.ownTxn {
 		err = routing.RestartOnDeadlock(e.tx.Commit(ctx))
 	}
-	e.affected = l.in.affected
+	e.writer.affected = l.in.affected
 	return err
 }
 
@@ -280,7 +280,7 @@ func (l *bulkLoader) duplicate(i int, row *spilled.Row) error {
 // occupied reports whether objects may already exist in the key range of a bulk load.
 func (l *bulkLoader) occupied(ctx context.Context, one *bulkLoad) (bool, error) {
 	e := l.in.e
-	parts, err := e.partitions()
+	parts, err := e.scanner.partitions()
 	if err != nil {
 		return false, err
 	}

@@ -26,10 +26,10 @@ const (
 // batchBytes is the approximate memory needed to stream a bulk load to the partitions.
 const batchBytes = 8 << 20
 
-// streamBulkLoads stages all bulk loads in the partitions. It fails if an id occurs twice.
-func (t *Transaction) streamBulkLoads(ctx context.Context, stage command.StageFunc) error {
-	for table, sets := range t.bulkLoads.byTable() {
-		if err := t.streamTable(ctx, t.readWriteSet.Table(table), sets, stage); err != nil {
+// stream stages all bulk loads in the partitions. It fails if an id occurs twice.
+func (l *bulkLoadSet) stream(ctx context.Context, stage command.StageFunc) error {
+	for table, sets := range l.byTable() {
+		if err := l.streamTable(ctx, l.tx.readWriteSet.Table(table), sets, stage); err != nil {
 			return err
 		}
 	}
@@ -38,8 +38,8 @@ func (t *Transaction) streamBulkLoads(ctx context.Context, stage command.StageFu
 
 // streamTable stages the bulk loads of one table. It prepares the next batch while the previous one is being
 // staged.
-func (t *Transaction) streamTable(ctx context.Context, table *catalog.Table, sets []*spilled.Rows, stage command.StageFunc) error {
-	next, sent := &bulkLoadBatch{t: t, table: table}, &bulkLoadBatch{t: t, table: table}
+func (l *bulkLoadSet) streamTable(ctx context.Context, table *catalog.Table, sets []*spilled.Rows, stage command.StageFunc) error {
+	next, sent := &bulkLoadBatch{t: l.tx, table: table}, &bulkLoadBatch{t: l.tx, table: table}
 	defer func() { sent.staging.Wait() }()
 	inPlace := false
 	flush := func() (err error) {
@@ -52,7 +52,7 @@ func (t *Transaction) streamTable(ctx context.Context, table *catalog.Table, set
 	var last object.ID
 	err := spilled.Each(ctx, sets, func(rows []spilled.Row) error {
 		if r := repeatedRow(rows, &last); r != nil {
-			return t.errDuplicateKey(r.ID, r.Row)
+			return l.errDuplicateKey(r.ID, r.Row)
 		}
 		if err := next.add(ctx, rows); err != nil || inPlace && next.hasCapacity() {
 			return err
@@ -93,8 +93,8 @@ type partitionEffects struct {
 
 // add appends rows to the batch, skipping those that the transaction has overwritten since.
 func (b *bulkLoadBatch) add(ctx context.Context, rows []spilled.Row) error {
-	if print := b.t.readWriteSet; print.Wrote(b.table.ID) {
-		rows = slices.DeleteFunc(rows, func(r spilled.Row) bool { _, own := print.OwnWrite(r.ID); return own })
+	if set := b.t.readWriteSet; set.Wrote(b.table.ID) {
+		rows = slices.DeleteFunc(rows, func(r spilled.Row) bool { _, own := set.OwnWrite(r.ID); return own })
 	}
 	if !b.table.Placement.Static {
 		return b.route(ctx, rows)
@@ -202,7 +202,7 @@ func (b *bulkLoadBatch) requeueRejected(ctx context.Context) error {
 		}
 		for _, e := range part.Part.Effects {
 			if v.Rejection == nil && v.Conflict != nil && v.Conflict.ID == e.ID {
-				return b.t.errDuplicateKey(e.ID, e.Row)
+				return b.t.bulkLoads.errDuplicateKey(e.ID, e.Row)
 			}
 			rows = append(rows, spilled.Row{ID: e.ID, At: object.Location{Partition: part.Partition, Version: e.Version}, Row: e.Row})
 		}

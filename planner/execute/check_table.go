@@ -47,7 +47,7 @@ func (x *Executor) CheckTable(ctx context.Context, table object.OID, settings *S
 	}
 	kept.perStatement = true
 	kept.users.Add(1)
-	e.snapshot = kept
+	e.scanner.snapshot = kept
 	c := &tableCheck{e: e, table: t}
 	if err := c.run(ctx); err != nil && err != errTooManyProblems {
 		return nil, interrupt.Cause(ctx, err)
@@ -100,7 +100,7 @@ func (c *tableCheck) run(ctx context.Context) error {
 		if !k.Valid() {
 			continue
 		}
-		p, err := c.e.newParentKeyResolver(c.table, k)
+		p, err := c.e.constraints.newParentKeyResolver(c.table, k)
 		if err != nil {
 			return err
 		}
@@ -139,7 +139,7 @@ func (c *tableCheck) rows(ctx context.Context, t *catalog.Table, columns []int, 
 	scan.Program.PushdownExpr = projectKeyAndColumns(t, columns)
 	scan.Program.OrderBy, scan.Program.KeyOrder = scan.Order, true
 	scan.Columns, scan.Program.Encoded = len(scan.Program.Project), command.EncodePushdownExpr(&scan.Program.PushdownExpr)
-	rows, err := c.e.openScan(scan)
+	rows, err := c.e.scanner.openScan(scan)
 	if err != nil {
 		return err
 	}
@@ -226,7 +226,7 @@ func (c *tableCheck) compareRows(ctx context.Context, rows [][]datum.Datum) erro
 				return err
 			}
 		}
-		there, err := c.e.findInSnapshot(ctx, n.entryTable, n.rowColumns(), ids)
+		there, err := c.e.scanner.findInSnapshot(ctx, n.entryTable, n.rowColumns(), ids)
 		if err != nil {
 			return err
 		}
@@ -257,7 +257,7 @@ func (c *tableCheck) compareRows(ctx context.Context, rows [][]datum.Datum) erro
 			}
 			orphan[i] = ids[i] == ""
 		}
-		there, err := c.e.findInSnapshot(ctx, p.lookupTable, nil, ids)
+		there, err := c.e.scanner.findInSnapshot(ctx, p.lookupTable, nil, ids)
 		if err != nil {
 			return err
 		}
@@ -281,7 +281,7 @@ func (c *tableCheck) compareEntries(ctx context.Context, n *globalIndex, list []
 			return err
 		}
 	}
-	there, err := c.e.findInSnapshot(ctx, c.table, n.index.Reads, ids)
+	there, err := c.e.scanner.findInSnapshot(ctx, c.table, n.index.Reads, ids)
 	if err != nil {
 		return err
 	}
@@ -309,9 +309,9 @@ func (c *tableCheck) compareEntries(ctx context.Context, n *globalIndex, list []
 // compareLocal asks each partition to compare its local indexes with its rows.
 func (c *tableCheck) compareLocal(ctx context.Context) error {
 	x, t := c.e.x, c.table
-	for _, p := range c.e.snapshot.parts {
+	for _, p := range c.e.scanner.snapshot.parts {
 		read := command.Read{Table: t.ID, Schema: t.Version, Spans: []command.Span{command.TableSpan(t.ID)}, CheckIndexes: true, Limit: maxProblems}
-		chunk, err := x.router.Read(ctx, c.e.snapshot, p, t, &read, nil)
+		chunk, err := x.router.Read(ctx, c.e.scanner.snapshot, p, t, &read, nil)
 		for ; err == nil; chunk, err = x.deps.Partitions.Next(ctx, p, chunk.Cursor) {
 			if err := c.mismatches(p, chunk); err != nil || chunk.Cursor.IsZero() {
 				if !chunk.Cursor.IsZero() {

@@ -12,6 +12,14 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
+// constraintEnforcer maintains global indexes and enforces foreign keys after a statement's writes.
+type constraintEnforcer struct {
+	e                   *Execution
+	unchecked           []pendingForeignKeyCheck // foreign key checks queued by writes and referential actions
+	inReferentialAction bool                     // true if the statement is a foreign key's action
+	inTableRewrite      bool                     // true if the statement rewrites a table, which suspends all enforcement (see rewriteTable)
+}
+
 // multiRowConstraints lists the global indexes and foreign keys that a write to a table affects. Such a write runs
 // in a transaction. Index entries are maintained and foreign keys enforced after the rows are written, like
 // PostgreSQL's triggers.
@@ -34,28 +42,28 @@ func (c rowChange) hadValues(columns []int, values []datum.Datum) bool {
 	return had && slices.EqualFunc(before, values, datum.Equal)
 }
 
-// constrained reports whether the plan's write affects a global index or a foreign key.
-func (e *Execution) constrained() bool {
-	return e.constraintsOfRoot(e.plan.ExecutedPlan().Root) != nil
+// anyAffected reports whether the plan's write affects a global index or a foreign key.
+func (ce *constraintEnforcer) anyAffected() bool {
+	return ce.affectedByRoot(ce.e.plan.ExecutedPlan().Root) != nil
 }
 
-// constraintsOfRoot calls constraintsOf for the table that a statement writes.
-func (e *Execution) constraintsOfRoot(root plan.Root) *multiRowConstraints {
+// affectedByRoot calls affectedBy for the table that a statement writes.
+func (ce *constraintEnforcer) affectedByRoot(root plan.Root) *multiRowConstraints {
 	switch r := root.(type) {
 	case *plan.Insert:
-		return e.constraintsOf(r.Table, command.Create, r.Program.Set)
+		return ce.affectedBy(r.Table, command.Create, r.Program.Set)
 	case *plan.Modify:
-		return e.constraintsOf(r.Table, r.Kind, r.Program.Set)
+		return ce.affectedBy(r.Table, r.Kind, r.Program.Set)
 	case *plan.ModifyRows:
-		return e.constraintsOf(r.Table, r.Kind, r.Program.Set)
+		return ce.affectedBy(r.Table, r.Kind, r.Program.Set)
 	}
 	return nil
 }
 
-// constraintsOf returns the multi-row constraints that a write affects, or nil if there are none. For an update,
+// affectedBy returns the multi-row constraints that a write affects, or nil if there are none. For an update,
 // the result depends on the assigned columns.
-func (e *Execution) constraintsOf(t *catalog.Table, kind command.WriteKind, set []command.Assignment) *multiRowConstraints {
-	if len(t.ForeignKeys)+len(t.Referrers) == 0 && !hasGlobalIndex(t) || e.inTableRewrite {
+func (ce *constraintEnforcer) affectedBy(t *catalog.Table, kind command.WriteKind, set []command.Assignment) *multiRowConstraints {
+	if len(t.ForeignKeys)+len(t.Referrers) == 0 && !hasGlobalIndex(t) || ce.inTableRewrite {
 		return nil
 	}
 	// Index entries contain the row's primary key, so changing it affects every index.
@@ -74,7 +82,7 @@ func (e *Execution) constraintsOf(t *catalog.Table, kind command.WriteKind, set 
 			c.indexes = append(c.indexes, x)
 		}
 	}
-	triggers := !t.TriggersDisabled && !e.settings.NoTriggers
+	triggers := !t.TriggersDisabled && !ce.e.settings.NoTriggers
 	for i := range t.ForeignKeys {
 		// As in PostgreSQL, a row that violates MATCH FULL by mixing NULLs and values cannot be updated at all.
 		if k := &t.ForeignKeys[i]; triggers && kind != command.Delete && touches(k.Columns, k.MatchFull && !k.Valid()) {
@@ -82,7 +90,7 @@ func (e *Execution) constraintsOf(t *catalog.Table, kind command.WriteKind, set 
 		}
 	}
 	if triggers && len(t.Referrers) > 0 && (kind != command.Create || len(set) > 0) {
-		for _, r := range e.catalog().ReferencingKeys(t) {
+		for _, r := range ce.e.catalog().ReferencingKeys(t) {
 			if touches(r.Key.ParentColumns, false) {
 				c.referrers = append(c.referrers, r)
 			}
@@ -152,24 +160,24 @@ func (c *multiRowConstraints) changes(ctx context.Context, w *writeOperation) ([
 	return list, nil
 }
 
-// enforceConstraints maintains global indexes after a write and fails on a unique violation. Only the final state
+// afterWrite maintains global indexes after a write and fails on a unique violation. Only the final state
 // of the rows is checked. Foreign key checks are queued for enforceForeignKeys, because another write of the same
 // statement may still insert the parent or delete the children.
-func (e *Execution) enforceConstraints(ctx context.Context, c *multiRowConstraints, changes []rowChange) error {
+func (ce *constraintEnforcer) afterWrite(ctx context.Context, c *multiRowConstraints, changes []rowChange) error {
 	if len(changes) == 0 {
 		return nil
 	}
 	for _, x := range c.indexes {
-		keep := e.maintainIndexEntries
-		if e.tx.defers(x.OID, x.Deferrable, x.Deferred) || x.Deferrable && e.plan.HasModifyingCTE() {
-			keep = e.deferEntries
+		keep := ce.maintainIndexEntries
+		if ce.e.tx.deferred.defers(x.OID, x.Deferrable, x.Deferred) || x.Deferrable && ce.e.plan.HasModifyingCTE() {
+			keep = ce.deferEntries
 		}
 		if err := keep(ctx, c.table, x, changes); err != nil {
 			return err
 		}
 	}
 	if len(c.keys)+len(c.referrers) > 0 {
-		e.unchecked = append(e.unchecked, pendingForeignKeyCheck{c, changes})
+		ce.unchecked = append(ce.unchecked, pendingForeignKeyCheck{c, changes})
 	}
 	return nil
 }
@@ -183,46 +191,46 @@ type pendingForeignKeyCheck struct {
 // enforceForeignKeys enforces the foreign keys from and to the modified tables. It works breadth first, like
 // PostgreSQL's trigger queue. At each level, actions that modify rows run before NO ACTION and RESTRICT checks, so
 // that rows deleted by a cascade cause no violation.
-func (e *Execution) enforceForeignKeys(ctx context.Context) error {
+func (ce *constraintEnforcer) enforceForeignKeys(ctx context.Context) error {
 	changed, followed := false, false
-	for len(e.unchecked) > 0 {
-		level := e.unchecked
-		e.unchecked = nil
+	for len(ce.unchecked) > 0 {
+		level := ce.unchecked
+		ce.unchecked = nil
 		for _, refuses := range []bool{false, true} {
 			for _, rows := range level {
-				if err := e.applyReferentialActions(ctx, rows, refuses); err != nil {
+				if err := ce.applyReferentialActions(ctx, rows, refuses); err != nil {
 					return err
 				}
 			}
 		}
-		changed = changed || len(e.unchecked) > 0
+		changed = changed || len(ce.unchecked) > 0
 		for _, rows := range level {
 			for _, k := range rows.of.keys {
-				if err := e.enforceForeignKey(ctx, rows, k, changed || followed); err != nil {
+				if err := ce.enforceForeignKey(ctx, rows, k, changed || followed); err != nil {
 					return err
 				}
 			}
 			followed = followed || len(rows.of.referrers) > 0 // cascades may have deleted rows of later writes
 		}
 	}
-	if changed && e.tx.singleStatement {
-		return e.tx.checkDeferred(ctx, false)
+	if changed && ce.e.tx.singleStatement {
+		return ce.e.tx.deferred.check(ctx, false)
 	}
 	return nil
 }
 
 // defersKey reports whether the check of a foreign key is deferred. A statement that is its own transaction defers
 // it only until its cascades have finished.
-func (e *Execution) defersKey(k *catalog.ForeignKey) bool {
-	return e.tx.defers(k.OID, k.Deferrable, k.Deferred) || e.tx.singleStatement && k.Deferred && len(e.unchecked) > 0
+func (ce *constraintEnforcer) defersKey(k *catalog.ForeignKey) bool {
+	return ce.e.tx.deferred.defers(k.OID, k.Deferrable, k.Deferred) || ce.e.tx.singleStatement && k.Deferred && len(ce.unchecked) > 0
 }
 
 // enforceForeignKey checks that the rows have parent rows, or queues the check if the key is deferred. changed is
 // true if referential actions may have modified the rows since they were written.
-func (e *Execution) enforceForeignKey(ctx context.Context, rows pendingForeignKeyCheck, k *catalog.ForeignKey, changed bool) error {
-	t, defers := rows.of.table, e.defersKey(k)
+func (ce *constraintEnforcer) enforceForeignKey(ctx context.Context, rows pendingForeignKeyCheck, k *catalog.ForeignKey, changed bool) error {
+	t, defers := rows.of.table, ce.defersKey(k)
 	if !defers {
-		if err := e.findParents(ctx, t, k, rows.changes); !changed || !isForeignKeyViolation(err) {
+		if err := ce.findParents(ctx, t, k, rows.changes); !changed || !isForeignKeyViolation(err) {
 			return err
 		}
 	}
@@ -234,9 +242,9 @@ func (e *Execution) enforceForeignKey(ctx context.Context, rows pendingForeignKe
 		switch key := referenceOf(change, k); {
 		case key.values == nil:
 		case defers:
-			err = e.deferKey(ctx, t, k, key)
+			err = ce.deferKey(ctx, t, k, key)
 		default:
-			err = e.rejectOrphans(ctx, t, k, key)
+			err = ce.rejectOrphans(ctx, t, k, key)
 		}
 		if err != nil {
 			return err

@@ -31,7 +31,8 @@ func TestLoopsOverRowsEndWithTheirContext(t *testing.T) {
 		t.Errorf("reading the changes: %v", err)
 	}
 	e := &Execution{}
-	if err := e.findParents(ctx, table, &catalog.ForeignKey{Parent: 1, ParentColumns: []int{0}}, make([]rowChange, 1000)); !errors.Is(err, cause) {
+	e.constraints.e = e
+	if err := e.constraints.findParents(ctx, table, &catalog.ForeignKey{Parent: 1, ParentColumns: []int{0}}, make([]rowChange, 1000)); !errors.Is(err, cause) {
 		t.Errorf("looking for parents: %v", err)
 	}
 }
@@ -53,11 +54,12 @@ func TestCommitsEndWithTheirContext(t *testing.T) {
 	if _, err := p.buildParts(ctx); !errors.Is(err, cause) {
 		t.Errorf("making the parts of partitions: %v", err)
 	}
-	if _, err := (&Transaction{}).lockIn(ctx, 1, nil); !errors.Is(err, cause) {
+	if _, err := (&Transaction{}).locks.lockIn(ctx, 1, nil); !errors.Is(err, cause) {
 		t.Errorf("locking rows: %v", err)
 	}
 	read := pointReadRows{answers: []readResponse{{batch: routing.Batch{Items: make([]int, len(objects))}, chunk: &command.ReadChunk{Revisions: make([]object.Revision, len(objects))}}}}
 	read.tx, read.Items = &Transaction{readWriteSet: rwset.New(0)}, []routing.Item{{OwnWrite: true}}
+	read.tx.reads.tx = read.tx
 	if err := read.noteReads(ctx); !errors.Is(err, cause) {
 		t.Errorf("noting what was read: %v", err)
 	}

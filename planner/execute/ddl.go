@@ -5,15 +5,114 @@ import (
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/command"
-	"github.com/ssmr/ssmr/internal/datum"
-	"github.com/ssmr/ssmr/internal/expr"
-	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/planner/execute/interrupt"
 	"github.com/ssmr/ssmr/planner/execute/routing"
 	"github.com/ssmr/ssmr/planner/plan"
 )
+
+// ddlExecutor executes the statements that change the catalog.
+type ddlExecutor struct {
+	e            *Execution
+	startCatalog *catalog.Snapshot // the node's catalog when the statement began
+}
+
+func (dx *ddlExecutor) execute(ctx context.Context, root plan.Root) error {
+	switch r := root.(type) {
+	case *plan.CreateTable:
+		return dx.createTable(ctx, r)
+	case *plan.Drop:
+		return dx.drop(ctx, r)
+	case *plan.ChangeSchema:
+		return dx.changeSchema(ctx, r)
+	case *plan.ChangePrivileges:
+		return dx.changeEntries(ctx, r)
+	case *plan.Truncate:
+		return dx.truncate(ctx, r)
+	case *plan.AlterTable:
+		return dx.alterTable(ctx, r)
+	case *plan.ChangeDefinitions:
+		if r.CreatesDatabase() {
+			return dx.createDatabase(ctx, r)
+		}
+		return dx.changeDefinitions(ctx, r)
+	case *plan.ChangePlacementPolicy:
+		return dx.changePolicy(ctx, r)
+	case *plan.ChangePartition:
+		return dx.changePartition(ctx, r)
+	case *plan.ChangeRoles:
+		return dx.changeRoles(ctx, r)
+	case *plan.Grant:
+		return dx.grant(ctx, r)
+	}
+	return internalError("cannot execute %T", root)
+}
+
+// ChangesSchema reports whether a statement changes the schema, privileges or roles, in a way that can
+// be part of a transaction.
+func ChangesSchema(root plan.Root) bool {
+	switch root.(type) {
+	case *plan.CreateTable, *plan.Drop, *plan.ChangeSchema, *plan.ChangePrivileges, *plan.Truncate, *plan.AlterTable, *plan.ChangeDefinitions, *plan.ChangeRoles, *plan.Grant:
+		return true
+	}
+	return false
+}
+
+// isMultiStepDDL reports whether a schema change must run in a transaction because it is more than one catalog
+// change. This includes a change that first verifies all rows, so that it stays invisible until they pass and can
+// be canceled without effect. It excludes such a change if it also builds an index or foreign key, which would be
+// too much for one transaction. It also includes a change that may wait for a name while holding tables, because
+// deadlocks are detected only between transactions.
+func isMultiStepDDL(root plan.Root) bool {
+	switch r := root.(type) {
+	case *plan.CreateTable:
+		return !r.Exists && slices.ContainsFunc(r.Spec.Table.ForeignKeys, func(k catalog.ForeignKey) bool { return k.Parent != 0 })
+	case *plan.Drop:
+		return len(r.Altered)+len(r.Reduced)+len(r.Settings) > 0
+	case *plan.ChangeDefinitions:
+		return r.EnumRename != nil || r.CreatesDatabase() || len(r.Altered)+len(r.Settings) > 0
+	case *plan.AlterTable:
+		return r.Atomic || !r.Drop.IsEmpty() || len(r.Altered) > 0 || r.PlanRewrite != nil || !r.NoOp && (len(r.Definitions.Set) > 0 || r.Spec.NeedsValidation() && !needsBuild(r.Spec.Table))
+	}
+	return false
+}
+
+// schema returns the target for the statement's DDL: the catalog transaction inside a transaction, and the Schema
+// dependency otherwise.
+func (dx *ddlExecutor) schema() TransactionalDDL {
+	e := dx.e
+	if e.tx == nil {
+		return e.x.deps.Schema
+	}
+	if e.tx.schema.catalogTxn == nil {
+		role := catalog.BootstrapRole
+		if e.tx.opts.Actor != nil {
+			role = e.tx.opts.Actor().ID
+		}
+		e.tx.schema.catalogTxn = e.x.deps.BeginCatalogTxn(e.tx.locks.ownerID(), role)
+	}
+	return e.tx.schema.catalogTxn
+}
+
+// finish must be called with the result of each schema change. It updates the transaction's state and
+// returns the statement's error.
+func (dx *ddlExecutor) finish(ctx context.Context, err error) error {
+	if dx.e.tx == nil {
+		return schemaError(ctx, err)
+	}
+	t := dx.e.tx
+	t.readWriteSet.AdoptDescriptors(t.schema.catalogTxn.Own)
+	switch failed := t.schema.catalogTxn.Failed(); {
+	case err == nil:
+		return t.chargeMemory(ctx)
+	case failed != nil:
+		return t.fail(failed)
+	case ctx.Err() != nil: // the change was never visible to other sessions
+		return context.Cause(ctx)
+	case routing.NotExecuted(err):
+		return routing.ErrReplan
+	}
+	return err
+}
 
 // schemaError converts the error of a schema change. A change that was based on an outdated descriptor gives
 // ErrReplan.
@@ -29,37 +128,38 @@ func schemaError(ctx context.Context, err error) error {
 	return err
 }
 
-func (e *Execution) createTable(ctx context.Context, c *plan.CreateTable) error {
+func (dx *ddlExecutor) createTable(ctx context.Context, c *plan.CreateTable) error {
 	if c.Exists {
-		e.settings.notice(plan.ExistsNotice(c.Spec.Table.Name))
+		dx.e.settings.notice(plan.ExistsNotice(c.Spec.Table.Name))
 		return nil
 	}
-	release, err := e.lockWithParents(ctx, c.Spec.Table, nil)
+	release, err := dx.lockWithParents(ctx, c.Spec.Table, nil)
 	if err != nil {
 		return err
 	}
-	_, created, err := e.schema().CreateTable(ctx, c.Spec)
+	_, created, err := dx.schema().CreateTable(ctx, c.Spec)
 	release()
-	if err = e.finishSchemaChange(ctx, err); err != nil {
+	if err = dx.finish(ctx, err); err != nil {
 		return err
 	}
 	if !created {
-		e.settings.notice(plan.ExistsNotice(c.Spec.Table.Name))
+		dx.e.settings.notice(plan.ExistsNotice(c.Spec.Table.Name))
 	}
-	return e.sendNotices(c.Notices)
+	return dx.sendNotices(c.Notices)
 }
 
 // lockWithParents calls lockTablesExclusive for t (nil for a new table) and for the tables that new foreign keys in
 // wanted reference, because their descriptors also change. It returns ErrReplan if a referenced table has changed
 // since planning, or if an enum label that the descriptor may contain no longer exists.
-func (e *Execution) lockWithParents(ctx context.Context, wanted, t *catalog.Table) (release func(), err error) {
+func (dx *ddlExecutor) lockWithParents(ctx context.Context, wanted, t *catalog.Table) (release func(), err error) {
+	e := dx.e
 	var parents []*catalog.Table
 	for _, p := range e.plan.Tables {
 		if slices.ContainsFunc(wanted.ForeignKeys, func(k catalog.ForeignKey) bool { return k.OID == 0 && k.Parent == p.OID }) && p.OID != wanted.OID {
 			parents = append(parents, p)
 		}
 	}
-	if release, err = e.lockTablesExclusive(ctx, append(slices.Clone(parents), t)); err != nil || len(parents) == 0 && t == nil {
+	if release, err = dx.lockTablesExclusive(ctx, append(slices.Clone(parents), t)); err != nil || len(parents) == 0 && t == nil {
 		return release, err
 	}
 	if err := e.x.deps.Catalog.Refresh(ctx); err != nil {
@@ -70,302 +170,194 @@ func (e *Execution) lockWithParents(ctx context.Context, wanted, t *catalog.Tabl
 		now := e.catalog().Tables[p.ID]
 		return (now == nil || now.Version != p.Version) && e.tx.ownedTable(p.ID) == nil
 	}
-	if slices.ContainsFunc(parents, changed) || e.x.deps.Catalog.Catalog().Relabelled(e.startCatalog) {
+	if slices.ContainsFunc(parents, changed) || e.x.deps.Catalog.Catalog().Relabelled(dx.startCatalog) {
 		release()
 		return nil, routing.ErrReplan
 	}
 	return release, nil
 }
 
-func (e *Execution) tablesOf(refs []catalog.TableRef) []*catalog.Table {
+func (dx *ddlExecutor) tablesOf(refs []catalog.TableRef) []*catalog.Table {
 	list := make([]*catalog.Table, len(refs))
 	for i := range refs {
-		list[i] = e.catalog().Tables[refs[i].ID]
+		list[i] = dx.e.catalog().Tables[refs[i].ID]
 	}
 	return list
 }
 
 // alter replaces a table's descriptor.
-func (e *Execution) alter(ctx context.Context, change catalog.TableChange) (*catalog.Table, error) {
-	release, err := e.lockWithParents(ctx, change.Table, e.catalog().Tables[change.Base.ID])
+func (dx *ddlExecutor) alter(ctx context.Context, change catalog.TableChange) (*catalog.Table, error) {
+	release, err := dx.lockWithParents(ctx, change.Table, dx.e.catalog().Tables[change.Base.ID])
 	if err != nil {
 		return nil, err
 	}
 	defer release()
 	asking := ctx
-	if e.tx == nil && (needsBuild(change.Table) || slices.ContainsFunc(change.Table.Indexes, func(x catalog.Index) bool { return x.OID == 0 })) {
+	if dx.e.tx == nil && (needsBuild(change.Table) || slices.ContainsFunc(change.Table.Indexes, func(x catalog.Index) bool { return x.OID == 0 })) {
 		var stop context.CancelFunc // wait for the answer even if canceled, so that the change can be rolled back
 		asking, stop = interrupt.WithGracePeriod(ctx, answerGrace)
 		defer stop()
 	}
-	t, err := e.schema().AlterTable(asking, change)
-	return t, e.finishSchemaChange(ctx, err)
+	t, err := dx.schema().AlterTable(asking, change)
+	return t, dx.finish(ctx, err)
 }
 
-func (e *Execution) alterAll(ctx context.Context, changes []catalog.TableChange) error {
+func (dx *ddlExecutor) alterAll(ctx context.Context, changes []catalog.TableChange) error {
 	for _, change := range changes {
-		if _, err := e.alter(ctx, change); err != nil {
+		if _, err := dx.alter(ctx, change); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func (e *Execution) remove(ctx context.Context, spec catalog.DropRequest) error {
+func (dx *ddlExecutor) remove(ctx context.Context, spec catalog.DropRequest) error {
 	if spec.IsEmpty() {
 		return nil
 	}
-	release, err := e.lockTablesExclusive(ctx, e.tablesOf(spec.Tables))
+	release, err := dx.lockTablesExclusive(ctx, dx.tablesOf(spec.Tables))
 	if err != nil {
 		return err
 	}
 	defer release()
-	return e.finishSchemaChange(ctx, e.schema().Drop(ctx, spec))
+	return dx.finish(ctx, dx.schema().Drop(ctx, spec))
 }
 
-func (e *Execution) drop(ctx context.Context, d *plan.Drop) error {
-	if err := e.alterAll(ctx, d.Altered); err != nil {
+func (dx *ddlExecutor) drop(ctx context.Context, d *plan.Drop) error {
+	if err := dx.alterAll(ctx, d.Altered); err != nil {
 		return err
 	}
 	for _, a := range d.Reduced {
-		if err := e.alterTable(ctx, a); err != nil {
+		if err := dx.alterTable(ctx, a); err != nil {
 			return err
 		}
 	}
-	if err := e.changeSettings(ctx, d.Settings); err != nil {
+	if err := dx.changeSettings(ctx, d.Settings); err != nil {
 		return err
 	}
-	if err := e.remove(ctx, d.Spec); err != nil {
+	if err := dx.remove(ctx, d.Spec); err != nil {
 		return err
 	}
-	return e.sendNotices(d.Notices)
+	return dx.sendNotices(d.Notices)
 }
 
 // sendNotices sends the notices of a completed schema change to the client. It always returns nil.
-func (e *Execution) sendNotices(notices []plan.Notice) error {
+func (dx *ddlExecutor) sendNotices(notices []plan.Notice) error {
 	for _, n := range notices {
-		e.settings.notice(n)
+		dx.e.settings.notice(n)
 	}
 	return nil
 }
 
-func (e *Execution) changeSchema(ctx context.Context, c *plan.ChangeSchema) error {
+func (dx *ddlExecutor) changeSchema(ctx context.Context, c *plan.ChangeSchema) error {
 	if len(c.Notices) == 0 {
-		return e.finishSchemaChange(ctx, e.schema().ChangeSchema(ctx, c.Change))
+		return dx.finish(ctx, dx.schema().ChangeSchema(ctx, c.Change))
 	}
-	return e.sendNotices(c.Notices)
+	return dx.sendNotices(c.Notices)
 }
 
-func (e *Execution) changeEntries(ctx context.Context, c *plan.ChangePrivileges) error {
+func (dx *ddlExecutor) changeEntries(ctx context.Context, c *plan.ChangePrivileges) error {
 	if len(c.Change.Set) > 0 {
-		if err := e.finishSchemaChange(ctx, e.schema().ChangeEntries(ctx, c.Change)); err != nil {
+		if err := dx.finish(ctx, dx.schema().ChangeEntries(ctx, c.Change)); err != nil {
 			return err
 		}
 	}
-	return e.sendNotices(c.Notices)
+	return dx.sendNotices(c.Notices)
 }
 
-func (e *Execution) truncate(ctx context.Context, t *plan.Truncate) error {
-	release, err := e.lockTablesExclusive(ctx, e.tablesOf(t.Spec.Tables))
+func (dx *ddlExecutor) truncate(ctx context.Context, t *plan.Truncate) error {
+	release, err := dx.lockTablesExclusive(ctx, dx.tablesOf(t.Spec.Tables))
 	if err != nil {
 		return err
 	}
 	defer release()
-	if err := e.finishSchemaChange(ctx, e.schema().TruncateTables(ctx, t.Spec)); err != nil {
+	if err := dx.finish(ctx, dx.schema().TruncateTables(ctx, t.Spec)); err != nil {
 		return err
 	}
-	return e.sendNotices(t.Notices)
+	return dx.sendNotices(t.Notices)
 }
 
-func (e *Execution) changeDefinitions(ctx context.Context, c *plan.ChangeDefinitions) error {
+func (dx *ddlExecutor) changeDefinitions(ctx context.Context, c *plan.ChangeDefinitions) error {
 	if c.EnumRename != nil {
-		return e.relabel(ctx, c.Change, c.EnumRename)
+		return dx.relabel(ctx, c.Change, c.EnumRename)
 	}
 	for _, change := range c.Altered {
-		t, err := e.alter(ctx, change.TableChange)
+		t, err := dx.alter(ctx, change.TableChange)
 		if err != nil {
 			return err
 		}
-		if err := e.rejectViolatingRows(ctx, t, change.Violations); err != nil {
+		if err := dx.rejectViolatingRows(ctx, t, change.Violations); err != nil {
 			return err
 		}
 	}
-	if err := e.changeSettings(ctx, c.Settings); err != nil {
+	if err := dx.changeSettings(ctx, c.Settings); err != nil {
 		return err
 	}
 	if len(c.Change.Set) > 0 {
-		if err := e.sequencesFit(ctx, c.Change.Set); err != nil {
+		if err := dx.sequencesFit(ctx, c.Change.Set); err != nil {
 			return err
 		}
-		if err := e.finishSchemaChange(ctx, e.schema().ChangeDefinitions(ctx, c.Change)); err != nil {
+		if err := dx.finish(ctx, dx.schema().ChangeDefinitions(ctx, c.Change)); err != nil {
 			return err
 		}
 	}
-	return e.sendNotices(c.Notices)
+	return dx.sendNotices(c.Notices)
 }
 
 // relabel renames an enum value. The enum is changed first. From then on, the catalog transaction fails if another
 // session creates a definition that may contain the old label.
-func (e *Execution) relabel(ctx context.Context, enum catalog.DefinitionChange, r *plan.EnumRename) error {
-	draft := e.schema()
-	if e.catalog().Version != r.Catalog {
+func (dx *ddlExecutor) relabel(ctx context.Context, enum catalog.DefinitionChange, r *plan.EnumRename) error {
+	schema := dx.schema()
+	if dx.e.catalog().Version != r.Catalog {
 		return routing.ErrReplan
 	}
-	if err := e.tx.checkBeforeRewrite(ctx, r.Keys); err != nil {
+	if err := dx.e.tx.deferred.checkBeforeRewrite(ctx, r.Keys); err != nil {
 		return err
 	}
-	if err := e.finishSchemaChange(ctx, draft.ChangeDefinitions(ctx, enum)); err != nil {
+	if err := dx.finish(ctx, schema.ChangeDefinitions(ctx, enum)); err != nil {
 		return err
 	}
 	for _, a := range r.Tables {
-		if err := e.alterTable(ctx, a); err != nil {
+		if err := dx.alterTable(ctx, a); err != nil {
 			return err
 		}
 	}
-	return e.changeDefinitions(ctx, &plan.ChangeDefinitions{Change: r.Domains})
+	return dx.changeDefinitions(ctx, &plan.ChangeDefinitions{Change: r.Domains})
 }
 
-func (e *Execution) alterTable(ctx context.Context, a *plan.AlterTable) error {
-	if err := e.tx.checkBeforeRewrite(ctx, a.Recheck); err != nil {
-		return err
-	}
-	if err := e.remove(ctx, a.Drop); err != nil {
-		return err
-	}
-	if err := e.alterAll(ctx, a.Altered); err != nil {
-		return err
-	}
-	if t := e.catalog().Tables[a.Spec.Base.ID]; a.NoOp && len(a.Validate) > 0 {
-		if t == nil { // the table was dropped or truncated after planning
-			return routing.ErrReplan
-		}
-		if err := e.buildConstraints(ctx, a, t); err != nil {
-			return err
-		}
-	} else if !a.NoOp {
-		t, err := e.alter(ctx, changeDuringRewrite(a))
-		if err != nil {
-			return err
-		}
-		before := 0
-		if e.tx != nil {
-			before = e.tx.catalogTxn.Mark() - 1
-		}
-		if err := e.completeTable(ctx, a, t); err != nil {
-			if e.tx != nil {
-				e.tx.undoSchema(before)
-			}
-			return err
-		}
-		if err := e.buildLocalIndexes(ctx, a.Spec.Table, t); err != nil {
-			return err
-		}
-	}
-	return e.changeDefinitions(ctx, &plan.ChangeDefinitions{Change: a.Definitions, Notices: a.Notices})
-}
-
-// waivesChecks reports whether a table rewrite may write rows that violate a NOT VALID check constraint.
-func waivesChecks(a *plan.AlterTable) bool {
-	return a.PlanRewrite != nil && slices.ContainsFunc(a.Spec.Table.Checks, func(c catalog.CheckConstraint) bool { return c.NotValid })
-}
-
-// changeDuringRewrite returns the table change with its NOT VALID check constraints replaced by true, if the table
-// is rewritten. completeTable restores them.
-func changeDuringRewrite(a *plan.AlterTable) catalog.TableChange {
-	change := a.Spec
-	if waivesChecks(a) {
-		t := *change.Table
-		t.Checks, change.Table = slices.Clone(t.Checks), &t
-		for i := range t.Checks {
-			if t.Checks[i].NotValid {
-				t.Checks[i].Expr = expr.Append(nil, expr.NewConst(datum.NewBool(true), datum.Bool))
-			}
-		}
-	}
-	return change
-}
-
-// completeTable rewrites, validates and indexes a table's rows as its new descriptor requires.
-func (e *Execution) completeTable(ctx context.Context, a *plan.AlterTable, t *catalog.Table) error {
-	if a.PlanRewrite != nil {
-		if err := e.rewriteTable(ctx, a, t); err != nil {
-			return err
-		}
-	}
-	if e.tx != nil && !a.Spec.Rekeyed { // reinserted rows were checked on insertion
-		list, err := command.Violations(t, &a.Spec)
-		if err != nil {
-			return err
-		}
-		if err := e.rejectViolatingRows(ctx, t, list); err != nil {
-			return err
-		}
-	}
-	if err := e.buildConstraints(ctx, a, t); err != nil {
-		return err
-	}
-	if waivesChecks(a) {
-		now := e.catalog().TableByOID(t.OID)
-		next := *now
-		next.Checks = a.Spec.Table.Checks
-		if _, err := e.alter(ctx, descriptorChange(now, &next)); err != nil {
-			return err
-		}
-	}
-	if len(a.Recheck) == 0 {
-		return nil
-	}
-	return e.recheck(ctx, e.catalog().TableByOID(t.OID), a.Recheck)
-}
-
-// recheck validates all rows against the given foreign keys from or to t. The transaction must hold t exclusively.
-func (e *Execution) recheck(ctx context.Context, t *catalog.Table, keys []object.OID) error {
-	list := slices.DeleteFunc(e.catalog().ReferencingKeys(t), func(r catalog.ReferencingKey) bool { return r.Table.OID == t.OID })
-	for i := range t.ForeignKeys {
-		list = append(list, catalog.ReferencingKey{Table: t, Key: &t.ForeignKeys[i]})
-	}
-	for _, r := range list {
-		if r.Key.NotValid || !slices.Contains(keys, r.Key.OID) {
+// sequencesFit rejects new sequence limits that exclude the sequence's current position.
+func (dx *ddlExecutor) sequencesFit(ctx context.Context, set []catalog.Definition) error {
+	for i := range set {
+		s, old := set[i].Sequence, dx.e.catalog().Definitions[set[i].OID]
+		if s == nil || old == nil || s.State != old.Sequence.State || s.Min <= old.Sequence.Min && s.Max >= old.Sequence.Max {
 			continue
 		}
-		if err := e.tx.useRelatedTable(ctx, r.Table); err != nil {
+		p, err := dx.e.x.SequencePosition(ctx, dx.e.tx, old.OID)
+		if err != nil {
 			return err
 		}
-		if err := e.tx.installDescriptors(ctx, []*catalog.Table{t, r.Table}); err != nil {
-			return err
-		}
-		if err := e.buildRows(ctx, &multiRowConstraints{table: r.Table, keys: []*catalog.ForeignKey{r.Key}}, &buildProgress{}); err != nil {
+		if err := s.CheckBounds("RESTART", p.Last); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// rewriteTable computes new values of some columns for all rows. Indexes and foreign keys are not maintained here,
-// because they are built afterwards.
-func (e *Execution) rewriteTable(ctx context.Context, a *plan.AlterTable, t *catalog.Table) error {
-	p, err := a.PlanRewrite(ctx, t, e.tx.ownedTable(a.Spec.Base.ID))
-	if err != nil {
-		return err
+// changePolicy creates, alters or drops a placement policy. Before the change is sent to the oracle, the policy's
+// plugin must start on this node and accept the tables that use it.
+func (dx *ddlExecutor) changePolicy(ctx context.Context, c *plan.ChangePlacementPolicy) error {
+	if c.Missing {
+		dx.e.settings.notice(plan.MissingPolicyNotice(c.Change.Policy.Name))
+		return nil
 	}
-	sub := e.x.execution(ctx, p, e.settings, e.tx)
-	sub.stats, sub.inTableRewrite = e.stats, true
-	defer sub.Close()
-	if err := e.tx.enter(ctx, p, e.settings); err != nil {
-		return err
+	if !c.Change.Drop {
+		if err := dx.e.x.deps.Policies.Check(ctx, c.Change.Policy); err != nil {
+			return interrupt.Cause(ctx, err)
+		}
 	}
-	if err := e.tx.installDescriptors(ctx, p.Tables); err != nil {
-		return err
-	}
-	sub.prepare()
-	err = sub.begin(ctx)
-	switch refusal := pgerror.As(err); { // report these as ALTER TABLE errors, not as INSERT errors
-	case isUniqueViolation(err):
-		return errDuplicated(refusal)
-	case refusal != nil && refusal.Code == pgerror.NotNullViolation && refusal.Column != "":
-		return command.ContainsNulls(t, refusal.Column)
-	case refusal != nil && refusal.Code == pgerror.CheckViolation && refusal.Table != "":
-		return command.CheckViolated(t, refusal.Constraint)
-	}
-	return err
+	return schemaError(ctx, dx.e.x.deps.Schema.ChangePolicy(ctx, c.Change))
+}
+
+func (dx *ddlExecutor) changePartition(ctx context.Context, c *plan.ChangePartition) error {
+	return schemaError(ctx, dx.e.x.deps.Schema.ChangePartition(ctx, c.Change))
 }

@@ -20,6 +20,17 @@
 //
 // Close all executions of a transaction before ending the transaction.
 //
+// # Structure
+//
+// An Execution delegates to four components, each with its own state:
+//
+//   - scanner opens reads and holds the statement's snapshot (scanner.go, scan_*.go).
+//   - writer executes INSERT, UPDATE, DELETE and MOVE (writer.go, insert*.go, modify*.go, write*.go).
+//   - constraintEnforcer maintains global indexes and foreign keys (constraint*.go).
+//   - ddlExecutor changes the catalog and builds indexes (ddl*.go).
+//
+// A Transaction likewise consists of a readView, rowLocks, a txnSchema (txn_*.go), deferredChecks and a bulkLoadSet.
+//
 // # Access by primary key
 //
 // Package routing locates the objects that a statement addresses by key, and follows them if they move.
@@ -72,10 +83,10 @@
 //
 // # Constraints
 //
-// A write that affects a global index or a foreign key runs in a transaction, and Execution.enforceConstraints runs
-// after the write. global_index.go maintains index entries, foreignkey.go checks parent rows and applies
-// referential actions, arbiter.go resolves ON CONFLICT, and constraint_build.go validates existing rows for a new
-// constraint.
+// A write that affects a global index or a foreign key runs in a transaction, and constraintEnforcer.afterWrite runs
+// after the write. constraint_global_index.go maintains index entries, constraint_foreign_key.go checks parent rows
+// and applies referential actions, insert_arbiter.go resolves ON CONFLICT, and ddl_build.go validates existing rows
+// for a new constraint.
 //
 // # Relocating updated rows
 //

@@ -9,13 +9,6 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// routing.ErrNotFormed returns the error for a cluster that has no partitions yet.
-//
-// Like every client-visible error of this package, its SQLSTATE shows whether the statement took effect. The
-// statement had no effect after its own failure (22012, 23505, ...), after 40001 (retryable) and after 57P03 (no
-// leader is available). After 40003 the outcome is unknown. MOVE works in batches, and reports its progress in the
-// error detail.
-
 // maxPresized limits the initial capacity of maps. A map grows in small steps, but its initial allocation is one
 // uninterruptible step.
 const maxPresized = 1 << 14
@@ -68,4 +61,47 @@ func errTooLarge(what string, limit int64) *pgerror.Error {
 	return pgerror.New(pgerror.ProgramLimitExceeded, "%s is too large", what).
 		WithDetail("The data that a transaction reads and writes is limited to %d kB.", limit/1024).
 		WithHint("Split the work into smaller transactions, or raise limits.transaction in the server's configuration.")
+}
+
+// toClient completes an error for the client. Partitions do not know schema names, type names or the current role:
+// they always report schema public and include the failing row. toClient corrects the names and removes details
+// that the role may not read. Foreign key errors are created on this node and need no correction.
+func (e *Execution) toClient(err error) error {
+	err = e.catalog().ResolveTypeNames(err)
+	failed := pgerror.As(err)
+	if failed == nil || failed.Table == "" || failed.Code == pgerror.ForeignKeyViolation {
+		return err
+	}
+	copied := *failed
+	for _, t := range e.writer.failedTables(failed.Table) {
+		if schema := e.catalog().SchemaByID(t.Schema); schema != nil {
+			copied.Schema = schema.Name
+		}
+		if !mayRead(e.settings.Actor, t, shownColumns(t, failed)) {
+			copied.Detail = ""
+		}
+	}
+	if failed.Code == pgerror.WithCheckOptionViolation { // the error concerns the view, not the table
+		copied.Schema, copied.Table = "", ""
+	}
+	return &copied
+}
+
+// shownColumns returns the columns whose values an error about a row may reveal: the key columns for a unique
+// violation, and otherwise all visible columns.
+func shownColumns(t *catalog.Table, failed *pgerror.Error) (columns []int) {
+	if failed.Code == pgerror.UniqueViolation {
+		for i := range t.Indexes {
+			if t.Indexes[i].Name == failed.Constraint {
+				return t.Indexes[i].Reads
+			}
+		}
+		return t.PrimaryKey
+	}
+	for i := range t.Columns {
+		if c := &t.Columns[i]; !c.Dropped && !c.Hidden {
+			columns = append(columns, i)
+		}
+	}
+	return columns
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"log/slog"
 	"math/rand/v2"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -22,6 +23,7 @@ import (
 	"github.com/ssmr/ssmr/planner/pgcatalog"
 	"github.com/ssmr/ssmr/planner/plan"
 	"github.com/ssmr/ssmr/planner/statistics"
+	"github.com/ssmr/ssmr/planner/status"
 )
 
 // Config holds the executor's limits. Zero values select the defaults.
@@ -217,4 +219,53 @@ func (s *Settings) notice(n plan.Notice) {
 	if s.Notice != nil {
 		s.Notice(n)
 	}
+}
+
+// backgroundTasks runs work that outlives its statement, until the executor is closed.
+type backgroundTasks struct {
+	ctx     context.Context
+	stop    context.CancelFunc
+	mu      sync.Mutex // serializes start and close
+	running sync.WaitGroup
+}
+
+func (b *backgroundTasks) start(run func(context.Context)) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.ctx.Err() == nil {
+		b.running.Go(func() { run(b.ctx) })
+	}
+}
+
+func (b *backgroundTasks) close() {
+	b.mu.Lock()
+	b.stop()
+	b.mu.Unlock()
+	b.running.Wait()
+}
+
+// Counters returns the executor's counters since it was created. The caller fills in Node.
+//
+//   - replace_asked: updated objects that a placement policy was asked about again.
+//   - replace_moved: objects that were moved as a result.
+//   - replace_deferred: times that such a move was deferred by the move budget (catalog.MoveBudget).
+//   - replace_dropped: objects that stayed in place because the queue was full, the destination rejected them, or
+//     their move failed too often.
+//   - transactions_locks_lost: transactions that failed because they lost their locks, usually through a leader
+//     change.
+func (x *Executor) Counters() []status.Counter {
+	r := x.relocator
+	return []status.Counter{
+		{Name: "transactions_locks_lost", Value: x.locksLost.Load()},
+		{Name: "replace_asked", Value: r.asked.Load()}, {Name: "replace_moved", Value: r.moved.Load()},
+		{Name: "replace_deferred", Value: r.deferred.Load()}, {Name: "replace_dropped", Value: r.dropped.Load()},
+	}
+}
+
+// Close stops the executor's background work and waits for it. Objects that are queued for relocation stay in
+// place. No statement may be started afterwards. Close is idempotent.
+func (x *Executor) Close() {
+	x.statistics.Close()
+	x.relocator.close()
+	x.background.close()
 }

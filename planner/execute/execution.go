@@ -3,8 +3,6 @@ package execute
 import (
 	"context"
 	"errors"
-	"fmt"
-	"maps"
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
@@ -13,46 +11,37 @@ import (
 	"github.com/ssmr/ssmr/internal/expr"
 	"github.com/ssmr/ssmr/internal/expr/sqlfn"
 	"github.com/ssmr/ssmr/internal/memory"
-	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/planner/execute/operator"
 	"github.com/ssmr/ssmr/planner/execute/routing"
-	"github.com/ssmr/ssmr/planner/pgcatalog"
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
 // Execution is a running plan. It is not safe for concurrent use. The context passed to a method applies only to
 // that call.
+//
+// An Execution holds the state that all parts of a statement share, and delegates the work to four components. An
+// internal statement, such as a referential action, gets an Execution of its own (see subExecution).
 type Execution struct {
 	x        *Executor
 	plan     *plan.Plan
 	settings *Settings
 	tx       *Transaction // nil outside a transaction
-	// snapshot is the snapshot that all scans read. It belongs to the transaction, or to a statement with several
-	// scans. If it is nil, each scan reads the latest state.
-	snapshot            *SharedSnapshot
-	source              *pgcatalog.Source // source of pg_catalog relations; nil until one is read
-	startCatalog        *catalog.Snapshot // the node's catalog when the statement began
-	env                 expr.Env
-	seed                uint64 // chosen when a pushed-down expression first needs random values
-	run                 operator.Runtime
-	rows                operator.Rows // nil if the statement returns no rows
-	affected            int64
-	rowsReturned        int64          // number of rows returned so far
-	stats               *routing.Stats // points to ownStats, or to the parent's stats in a sub-execution
-	ownStats            routing.Stats
-	touches             []ObjectAccess     // accesses to report to Dependencies.Trace
-	held                memory.Reservation // memory charged by all stages, released by Close
-	inReferentialAction bool               // true while executing a foreign key's action
-	inTableRewrite      bool               // true while rewriting a table (see rewriteTable)
-	ended               bool
-	outdated            bool // a row read without a lock has since changed (plan.Lock, plan.LockRows)
-	// restartLocksOtherRows is true if a restart would probably lock different rows, because a LIMIT would select
-	// the first rows that remain.
-	restartLocksOtherRows bool
-	provisionalReads      []provisionalRead
-	failedIn              *catalog.Table // table of the first write that failed
+	env      expr.Env
+	seed     uint64 // chosen when a pushed-down expression first needs random values
+	run      operator.Runtime
+	held     memory.Reservation // memory charged by all stages, released by Close
+	stats    *routing.Stats     // points to ownStats, or to the parent's stats in a sub-execution
+	ownStats routing.Stats
+	touches  []ObjectAccess // accesses to report to Dependencies.Trace
 
-	unchecked []pendingForeignKeyCheck // foreign key checks queued by writes and referential actions
+	rows         operator.Rows // nil if the statement returns no rows
+	rowsReturned int64         // number of rows returned so far
+	ended        bool
+
+	scanner     scanner
+	writer      writer
+	constraints constraintEnforcer
+	ddl         ddlExecutor
 }
 
 // Start begins executing a plan. A statement that modifies data is executed before Start returns. Result rows are
@@ -62,7 +51,7 @@ type Execution struct {
 // the enclosing transaction, or nil if the statement is its own transaction.
 func (x *Executor) Start(ctx context.Context, p *plan.Plan, params []datum.Datum, settings *Settings, tx *Transaction) (*Execution, error) {
 	e := x.execution(ctx, p, settings, tx)
-	e.env.Params, e.startCatalog = params, x.deps.Catalog.Catalog()
+	e.env.Params, e.ddl.startCatalog = params, x.deps.Catalog.Catalog()
 	if err := e.start(ctx); err != nil {
 		e.touches = nil
 		e.Close()
@@ -74,6 +63,7 @@ func (x *Executor) Start(ctx context.Context, p *plan.Plan, params []datum.Datum
 func (x *Executor) execution(ctx context.Context, p *plan.Plan, settings *Settings, tx *Transaction) *Execution {
 	e := &Execution{x: x, plan: p, settings: settings, tx: tx, held: memory.Reservation{Account: settings.Memory}}
 	e.stats = &e.ownStats
+	e.scanner.e, e.writer.e, e.constraints.e, e.ddl.e = e, e, e, e
 	e.env.Interrupt, e.env.Reserve, e.env.Cache, e.env.TimeSlices = ctx, settings.Reserve, &e.held, settings.TimeSlices
 	return e
 }
@@ -103,25 +93,25 @@ func (e *Execution) dispatch(ctx context.Context) error {
 			return err
 		}
 		if len(e.plan.Tables) > 0 {
-			if err := e.tx.takeSnapshot(ctx); err != nil {
+			if err := e.tx.reads.takeSnapshot(ctx); err != nil {
 				return err
 			}
 			if !ChangesSchema(e.plan.Root) {
-				if err := e.tx.installDescriptors(ctx, e.plan.Tables); err != nil {
+				if err := e.tx.schema.installDescriptors(ctx, e.plan.Tables); err != nil {
 					return err
 				}
 			}
 		}
 	}
 	e.prepare()
-	if e.tx == nil && (isMultiStepDDL(e.plan.Root) || e.plan.ReadsAndWrites() || e.constrained() || e.plan.ByGlobalIndex() && e.settings.MaxStaleness == 0) {
+	if e.tx == nil && (isMultiStepDDL(e.plan.Root) || e.plan.ReadsAndWrites() || e.constraints.anyAffected() || e.plan.ByGlobalIndex() && e.settings.MaxStaleness == 0) {
 		return e.runInOwnTxn(ctx)
 	}
-	if err := e.takeSnapshot(ctx); err != nil {
+	if err := e.scanner.takeSnapshot(ctx); err != nil {
 		return err
 	}
 	if e.tx != nil && e.plan.LocksRows {
-		return e.beginLocking(ctx)
+		return e.scanner.beginLocking(ctx)
 	}
 	if e.tx != nil && e.writesInSteps() {
 		return e.tx.withSavepoint(func() error { return e.begin(ctx) })
@@ -136,36 +126,17 @@ func (e *Execution) writesInSteps() bool {
 	if n, inserts := root.(*plan.Insert); inserts {
 		modifies = n.Updates != nil
 	}
-	return modifies || e.plan.HasModifyingCTE() || e.constrained() || isMultiStepDDL(root)
+	return modifies || e.plan.HasModifyingCTE() || e.constraints.anyAffected() || isMultiStepDDL(root)
 }
 
 // prepare initializes the expression environment and the operator runtime.
 func (e *Execution) prepare() {
 	e.env.Format, e.env.Session = e.settings.Format, e.settings.Session
 	e.env.Rand = sqlfn.RandFrom(e.x.cfg.Rand)
-	e.run = operator.Runtime{Env: &e.env, Sources: e, Plan: e.plan, Held: &e.held, Values: e.settings.Values, WorkMem: e.settings.workMem(), Disk: e.settings.Disk}
+	e.run = operator.Runtime{Env: &e.env, Sources: &e.scanner, Plan: e.plan, Held: &e.held, Values: e.settings.Values, WorkMem: e.settings.workMem(), Disk: e.settings.Disk}
 	if len(e.plan.Subqueries) > 0 {
 		e.env.Subquery = e.run.Subquery
 	}
-}
-
-// isMultiStepDDL reports whether a schema change must run in a transaction because it is more than one catalog
-// change. This includes a change that first verifies all rows, so that it stays invisible until they pass and can
-// be canceled without effect. It excludes such a change if it also builds an index or foreign key, which would be
-// too much for one transaction. It also includes a change that may wait for a name while holding tables, because
-// deadlocks are detected only between transactions.
-func isMultiStepDDL(root plan.Root) bool {
-	switch r := root.(type) {
-	case *plan.CreateTable:
-		return !r.Exists && slices.ContainsFunc(r.Spec.Table.ForeignKeys, func(k catalog.ForeignKey) bool { return k.Parent != 0 })
-	case *plan.Drop:
-		return len(r.Altered)+len(r.Reduced)+len(r.Settings) > 0
-	case *plan.ChangeDefinitions:
-		return r.EnumRename != nil || r.CreatesDatabase() || len(r.Altered)+len(r.Settings) > 0
-	case *plan.AlterTable:
-		return r.Atomic || !r.Drop.IsEmpty() || len(r.Altered) > 0 || r.PlanRewrite != nil || !r.NoOp && (len(r.Definitions.Set) > 0 || r.Spec.NeedsValidation() && !needsBuild(r.Spec.Table))
-	}
-	return false
 }
 
 // begin computes the hidden parameters, and then executes or opens the statement.
@@ -176,7 +147,7 @@ func (e *Execution) begin(ctx context.Context) error {
 	if err := e.executePlan(ctx); err != nil {
 		return err
 	}
-	return e.enforceForeignKeys(ctx)
+	return e.constraints.enforceForeignKeys(ctx)
 }
 
 func (e *Execution) executePlan(ctx context.Context) error {
@@ -196,7 +167,7 @@ func (e *Execution) runInOwnTxn(ctx context.Context) (err error) {
 	}()
 	if err := e.begin(ctx); errors.Is(err, errManyEntries) {
 		e.endOwnTxn()
-		if err := e.takeStatementSnapshot(ctx); err != nil {
+		if err := e.scanner.takeStatementSnapshot(ctx); err != nil {
 			return err
 		}
 		return e.begin(ctx)
@@ -238,7 +209,7 @@ func (e *Execution) commitOwnTxn(ctx context.Context) error {
 // beginOwnTxn starts a transaction for this statement alone. endOwnTxn rolls it back unless it was committed.
 func (e *Execution) beginOwnTxn() {
 	e.tx = e.x.Begin(TransactionOptions{Memory: e.settings.Memory, Actor: e.settings.Actor})
-	e.tx.singleStatement, e.tx.lockTimeout = true, e.settings.LockTimeout
+	e.tx.singleStatement, e.tx.locks.timeout = true, e.settings.LockTimeout
 }
 
 func (e *Execution) endOwnTxn() {
@@ -277,128 +248,6 @@ func (e *Execution) computeHiddenParams() error {
 	return nil
 }
 
-// noteWriteError records the table of a failed write and returns err. The table is needed later, because the error
-// names it without its schema.
-func (e *Execution) noteWriteError(t *catalog.Table, err error) error {
-	if err != nil && e.failedIn == nil {
-		e.failedIn = t
-	}
-	return err
-}
-
-// toClient completes an error for the client. Partitions do not know schema names, type names or the current role:
-// they always report schema public and include the failing row. toClient corrects the names and removes details
-// that the role may not read. Foreign key errors are created on this node and need no correction.
-func (e *Execution) toClient(err error) error {
-	err = e.catalog().ResolveTypeNames(err)
-	failed := pgerror.As(err)
-	if failed == nil || failed.Table == "" || failed.Code == pgerror.ForeignKeyViolation {
-		return err
-	}
-	copied := *failed
-	for _, t := range e.failedTables(failed.Table) {
-		if schema := e.catalog().SchemaByID(t.Schema); schema != nil {
-			copied.Schema = schema.Name
-		}
-		if !mayRead(e.settings.Actor, t, shownColumns(t, failed)) {
-			copied.Detail = ""
-		}
-	}
-	if failed.Code == pgerror.WithCheckOptionViolation { // the error concerns the view, not the table
-		copied.Schema, copied.Table = "", ""
-	}
-	return &copied
-}
-
-// failedTables returns the tables that an error may refer to, given the table name without a schema.
-func (e *Execution) failedTables(name string) []*catalog.Table {
-	if t := e.failedIn; t != nil && t.Name == name {
-		return []*catalog.Table{t}
-	}
-	other := func(t *catalog.Table) bool { return t.Name != name }
-	if planned := slices.DeleteFunc(slices.Clone(e.plan.Tables), other); len(planned) > 0 {
-		return planned
-	}
-	// The plan does not list the tables that the actions of foreign keys change.
-	return slices.DeleteFunc(slices.Collect(maps.Values(e.catalog().Tables)), other)
-}
-
-// shownColumns returns the columns whose values an error about a row may reveal: the key columns for a unique
-// violation, and otherwise all visible columns.
-func shownColumns(t *catalog.Table, failed *pgerror.Error) (columns []int) {
-	if failed.Code == pgerror.UniqueViolation {
-		for i := range t.Indexes {
-			if t.Indexes[i].Name == failed.Constraint {
-				return t.Indexes[i].Reads
-			}
-		}
-		return t.PrimaryKey
-	}
-	for i := range t.Columns {
-		if c := &t.Columns[i]; !c.Dropped && !c.Hidden {
-			columns = append(columns, i)
-		}
-	}
-	return columns
-}
-
-// mayRead reports whether an actor may read columns of every row of a table.
-func mayRead(who func() *catalog.Actor, t *catalog.Table, columns []int) bool {
-	return who == nil || who().MayRead(t, columns...)
-}
-
-// actor returns the role that executes the statement, or nil if privileges are not checked.
-func (e *Execution) actor() *catalog.Actor {
-	if e.settings.Actor == nil {
-		return nil
-	}
-	return e.settings.Actor()
-}
-
-// warnOfFallback tells the client that t's placement policy was not followed. The notice can quote an error of the
-// policy, and that can quote any row, so only a role that may read the table gets it in full.
-func (e *Execution) warnOfFallback(t *catalog.Table, notice string) {
-	if !e.actor().MayReadPlacement(t) {
-		notice = fmt.Sprintf("placement policy %q was not followed", t.Placement.Policy)
-	}
-	e.settings.notice(plan.Notice{Code: pgerror.Warning, Message: notice})
-}
-
-// checkPrivileges fails if the current role lacks a privilege that the plan needs. Before failing it refreshes the
-// catalog, in case the privilege was just granted. A revoked privilege may remain usable for a few seconds.
-func (e *Execution) checkPrivileges(ctx context.Context) error {
-	if len(e.plan.RequiredPrivileges) == 0 || e.settings.Actor == nil {
-		return nil
-	}
-	if ofNode := e.plan.ReadOnly && len(e.plan.Tables) == 0; !ofNode { // ssmr.nodes must be readable while the oracle is down
-		if err := e.x.deps.Catalog.Current(ctx); err != nil {
-			return e.x.router.OracleError(ctx, err)
-		}
-	}
-	if e.missingPrivilege() == nil {
-		return nil
-	}
-	if err := e.x.deps.Catalog.Refresh(ctx); err != nil {
-		return e.x.router.OracleError(ctx, err)
-	}
-	if refusal := e.missingPrivilege(); refusal != nil {
-		return refusal
-	}
-	return nil
-}
-
-// missingPrivilege returns the error for the first required privilege that the role lacks according to the node's
-// catalog, or nil.
-func (e *Execution) missingPrivilege() *pgerror.Error {
-	actor := e.settings.Actor()
-	for i := range e.plan.RequiredPrivileges {
-		if err := actor.CheckPrivilege(&e.plan.RequiredPrivileges[i]); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
 func (e *Execution) root(ctx context.Context, root plan.Root) error {
 	if e.tx != nil {
 		switch changes := ChangesSchema(root); {
@@ -415,44 +264,19 @@ func (e *Execution) root(ctx context.Context, root plan.Root) error {
 		operator.AllowInPlaceDecoding(e.rows)
 		return err
 	case *plan.Insert:
-		return e.noteWriteError(r.Table, e.insert(ctx, r))
+		return e.writer.noteError(r.Table, e.writer.insert(ctx, r))
 	case *plan.Modify:
-		return e.noteWriteError(r.Table, e.modify(ctx, r))
+		return e.writer.noteError(r.Table, e.writer.modify(ctx, r))
 	case *plan.ModifyRows:
-		return e.noteWriteError(r.Table, e.modifyRows(ctx, r))
+		return e.writer.noteError(r.Table, e.writer.modifyRows(ctx, r))
 	case *plan.Move:
-		return e.move(ctx, r)
+		return e.writer.move(ctx, r)
 	case *plan.Explain:
 		return e.explain(ctx, r)
-	case *plan.CreateTable:
-		return e.createTable(ctx, r)
-	case *plan.Drop:
-		return e.drop(ctx, r)
-	case *plan.ChangeSchema:
-		return e.changeSchema(ctx, r)
-	case *plan.ChangePrivileges:
-		return e.changeEntries(ctx, r)
-	case *plan.Truncate:
-		return e.truncate(ctx, r)
 	case *plan.LockTable:
 		return e.lockTable(ctx, r)
-	case *plan.AlterTable:
-		return e.alterTable(ctx, r)
-	case *plan.ChangeDefinitions:
-		if r.CreatesDatabase() {
-			return e.createDatabase(ctx, r)
-		}
-		return e.changeDefinitions(ctx, r)
-	case *plan.ChangePlacementPolicy:
-		return e.changePolicy(ctx, r)
-	case *plan.ChangePartition:
-		return e.changePartition(ctx, r)
-	case *plan.ChangeRoles:
-		return e.changeRoles(ctx, r)
-	case *plan.Grant:
-		return e.grant(ctx, r)
 	}
-	return internalError("cannot execute %T", root)
+	return e.ddl.execute(ctx, root)
 }
 
 // tagOf returns the command tag of a plan, or of the explained plan for EXPLAIN.
@@ -461,16 +285,6 @@ func tagOf(p *plan.Plan) string {
 		return tagOf(x.Plan)
 	}
 	return p.Tag
-}
-
-// ChangesSchema reports whether a statement changes the schema, privileges or roles, in a way that can
-// be part of a transaction.
-func ChangesSchema(root plan.Root) bool {
-	switch root.(type) {
-	case *plan.CreateTable, *plan.Drop, *plan.ChangeSchema, *plan.ChangePrivileges, *plan.Truncate, *plan.AlterTable, *plan.ChangeDefinitions, *plan.ChangeRoles, *plan.Grant:
-		return true
-	}
-	return false
 }
 
 // allowedInTransaction reports whether a statement other than transactional DDL can run in a transaction. The
@@ -539,7 +353,7 @@ func (e *Execution) Tag(rows int64) string {
 		}
 		return e.plan.CountTag(rows)
 	case *plan.Insert, *plan.Modify, *plan.ModifyRows, *plan.Move:
-		return e.plan.CountTag(e.affected)
+		return e.plan.CountTag(e.writer.affected)
 	}
 	return e.plan.Tag
 }
@@ -573,7 +387,7 @@ func (e *Execution) Close() {
 		e.rows = nil
 	}
 	e.run.Close()
-	e.releaseSnapshot()
+	e.scanner.releaseSnapshot()
 	e.env.LimitWork(0) // drops cached values
 	e.held.Release()
 	if e.touches != nil {
@@ -596,4 +410,12 @@ func (e *Execution) context(p *plan.PushdownExpr) command.EvalContext {
 		e.seed += 2
 	}
 	return c
+}
+
+// catalog returns the catalog that the statement sees.
+func (e *Execution) catalog() *catalog.Snapshot {
+	if e.tx == nil {
+		return e.x.deps.Catalog.Catalog()
+	}
+	return e.tx.Catalog()
 }

@@ -75,7 +75,7 @@ func (e *Execution) mayExplainLocations(objects []plan.ExplainedObject) bool {
 // explainConstraints records the multi-row constraints that a write affects, and whether each one involves other
 // partitions.
 func (e *Execution) explainConstraints(f *plan.ExecStats, root plan.Root) {
-	c := e.constraintsOfRoot(root)
+	c := e.constraints.affectedByRoot(root)
 	if c == nil {
 		return
 	}
@@ -140,7 +140,7 @@ func (e *Execution) analyze(ctx context.Context, p *plan.Plan) error {
 	}
 	e.Close()
 	if _, query := p.Root.(*plan.Query); !query {
-		rows = e.affected
+		rows = e.writer.affected
 	}
 	e.stats.Explained().Rows = rows
 	e.stats.Explained().Executing = e.x.deps.Clock.Now().Sub(start)
@@ -185,14 +185,14 @@ func (e *Execution) explainStage(ctx context.Context, s plan.Stage) error {
 // explainAccess resolves and locates the keys of an access. The keys stay unresolved if a prepared EXPLAIN lacks
 // parameter values. alone is true if the statement would ask only the home partition when all objects share one.
 func (e *Execution) explainAccess(ctx context.Context, a *plan.Access, alone bool) error {
-	if a.Entries != nil && e.tx == nil && e.snapshot == nil && e.settings.MaxStaleness == 0 { // the statement would run in a transaction
+	if a.Entries != nil && e.tx == nil && e.scanner.snapshot == nil && e.settings.MaxStaleness == 0 { // the statement would run in a transaction
 		e.tx = e.x.Begin(TransactionOptions{Memory: e.settings.Memory, Actor: e.settings.Actor})
 		defer func() {
 			e.tx.Rollback()
 			e.tx = nil
 		}()
 	}
-	objects, err := e.objects(a, false)
+	objects, err := e.scanner.objects(a, false)
 	if err != nil {
 		if p := pgerror.As(err); p != nil && p.Code == pgerror.UndefinedParameter {
 			return nil
@@ -201,11 +201,11 @@ func (e *Execution) explainAccess(ctx context.Context, a *plan.Access, alone boo
 	}
 	e.stats.Resolved(len(objects.IDs), len(objects.Spans))
 	if objects.Spans != nil {
-		if home := e.home(ctx, a.Table, &objects); alone && home != 0 {
+		if home := e.scanner.home(ctx, a.Table, &objects); alone && home != 0 {
 			e.stats.RecordHomeOnly(home)
 			return nil
 		}
-		_, err := e.readable(a.Table)
+		_, err := e.scanner.readable(a.Table)
 		return err
 	}
 	if len(objects.IDs) == 0 {

@@ -16,44 +16,44 @@ import (
 //
 // If a transaction reads only from the home partition, COMMIT validates the read there, and also checks that the
 // partition is still the home.
-func (e *Execution) home(ctx context.Context, t *catalog.Table, o *plan.ResolvedKeys) object.PartitionID {
-	if !e.hasHome(o) {
+func (sc *scanner) home(ctx context.Context, t *catalog.Table, o *plan.ResolvedKeys) object.PartitionID {
+	if !sc.hasHome(o) {
 		return 0
 	}
 	if t.Grouped() {
-		home, _ := e.x.router.LocatePlacementGroup(ctx, t, o.Spans[0].Start)
+		home, _ := sc.e.x.router.LocatePlacementGroup(ctx, t, o.Spans[0].Start)
 		return home
 	}
-	return e.x.deps.Catalog.Catalog().Home(t, o.Spans[0].Start).Partition
+	return sc.e.x.deps.Catalog.Catalog().Home(t, o.Spans[0].Start).Partition
 }
 
 // hasHome reports whether the objects share a home partition and the cluster has more than one partition.
-func (e *Execution) hasHome(o *plan.ResolvedKeys) bool {
-	return o.Home && len(e.x.deps.Catalog.Catalog().Partitions) > 1
+func (sc *scanner) hasHome(o *plan.ResolvedKeys) bool {
+	return o.Home && len(sc.e.x.deps.Catalog.Catalog().Partitions) > 1
 }
 
 // scanHome returns a scan of the objects' home partition, if they share one. The scan falls back to all partitions
 // if the home does not store all the objects.
-func (e *Execution) scanHome(t *catalog.Table, read command.Read, width int, order []command.SortKey, o *plan.ResolvedKeys) (*scanRows, error) {
-	if !e.hasHome(o) {
-		parts, err := e.readable(t)
+func (sc *scanner) scanHome(t *catalog.Table, read command.Read, width int, order []command.SortKey, o *plan.ResolvedKeys) (*scanRows, error) {
+	if !sc.hasHome(o) {
+		parts, err := sc.readable(t)
 		if err != nil {
 			return nil, err
 		}
-		return e.scan(t, read, width, order, parts), nil
+		return sc.scan(t, read, width, order, parts), nil
 	}
-	r := e.scan(t, read, width, order, []object.PartitionID{0}) // atHome fills in the partition
+	r := sc.scan(t, read, width, order, []object.PartitionID{0}) // atHome fills in the partition
 	r.streams[0].read.Home = true
 	r.home = func(ctx context.Context) (object.PartitionID, bool) {
-		if t.Grouped() && e.tx == nil && e.snapshot == nil {
-			return e.x.router.LocatePlacementGroup(ctx, t, o.Spans[0].Start)
+		if t.Grouped() && sc.e.tx == nil && sc.snapshot == nil {
+			return sc.e.x.router.LocatePlacementGroup(ctx, t, o.Spans[0].Start)
 		}
-		return e.home(ctx, t, o), false
+		return sc.home(ctx, t, o), false
 	}
 	r.useAllPartitions = func() error {
-		parts, err := e.readable(t)
+		parts, err := sc.readable(t)
 		if err == nil {
-			r.streams = e.scan(t, read, width, order, parts).streams
+			r.streams = sc.scan(t, read, width, order, parts).streams
 		}
 		return err
 	}
@@ -74,7 +74,7 @@ func (r *scanRows) atHome(ctx context.Context) error {
 	r.stats.RecordHomeOnly(s.part)
 	if r.tx != nil {
 		var err error
-		if s.read.View, err = r.tx.rangeView(ctx, s.part, r.table, s.read.Spans, true, true); err != nil {
+		if s.read.View, err = r.tx.reads.rangeView(ctx, s.part, r.table, s.read.Spans, true, true); err != nil {
 			return err
 		}
 		r.reads = r.tx.readWriteSet.Reads()
@@ -99,8 +99,8 @@ func (r *scanRows) atHome(ctx context.Context) error {
 
 // handleHomeRejection reports whether a request to the home partition was rejected because objects are elsewhere.
 // If so, the next attempt goes to all partitions.
-func (w *writeOperation) handleHomeRejection(ctx context.Context, refusal *command.Rejection) bool {
-	if !w.cmd.Home || refusal.Reason != command.WrongPartition {
+func (w *writeOperation) handleHomeRejection(ctx context.Context, rejection *command.Rejection) bool {
+	if !w.cmd.Home || rejection.Reason != command.WrongPartition {
 		return false
 	}
 	w.cmd.Home = false

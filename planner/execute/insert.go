@@ -48,11 +48,11 @@ type insertExecution struct {
 }
 
 // insert executes INSERT. All rows are computed and checked before the first is sent.
-func (e *Execution) insert(ctx context.Context, n *plan.Insert) error {
-	in := &insertExecution{e: e, n: n}
+func (wr *writer) insert(ctx context.Context, n *plan.Insert) error {
+	in := &insertExecution{e: wr.e, n: n}
 	err := in.insertRows(ctx)
 	if err == nil && in.notice != "" {
-		e.warnOfFallback(n.Table, in.notice)
+		wr.e.warnOfFallback(n.Table, in.notice)
 	}
 	return err
 }
@@ -66,7 +66,7 @@ func (in *insertExecution) insertRows(ctx context.Context) error {
 		}
 		return v, err
 	}
-	c := e.constraintsOf(n.Table, command.Create, n.Program.Set)
+	c := e.constraints.affectedBy(n.Table, command.Create, n.Program.Set)
 	in.arbitrated = c != nil && slices.ContainsFunc(c.indexes, n.IsArbiter)
 	in.keepsValues = !n.Table.Placement.Static || e.traces() || c != nil || n.Updates != nil
 	if in.enableBulkLoad(c); in.loader != nil {
@@ -97,7 +97,7 @@ func (in *insertExecution) resolvesConflicts() bool { return in.arbitrated || in
 // writePass writes the rows in newRows.
 func (in *insertExecution) writePass(ctx context.Context, c *multiRowConstraints) error {
 	e, n := in.e, in.n
-	if n.Conflict == command.ConflictUpdates && e.tx != nil && slices.ContainsFunc(in.newRows, e.rewritten) {
+	if n.Conflict == command.ConflictUpdates && e.tx != nil && slices.ContainsFunc(in.newRows, e.writer.rewritten) {
 		return command.UpdatedTwice()
 	}
 	if e.traces() {
@@ -187,7 +187,7 @@ func (in *insertExecution) prepareCreate(ctx context.Context) error {
 // that their keys are known to be new and that no output is needed.
 func (in *insertExecution) canSkipEvaluation() bool {
 	return in.tx != nil && !in.tx.opts.ReadOnly && in.n.NewKeys() && in.Table.Placement.Static && !in.Table.Grouped() &&
-		!in.output.wanted && in.cmd.Conflict == command.ConflictFails && in.size < maxComputeBytes && !in.tx.exceedsLockLimit(len(in.Items))
+		!in.output.wanted && in.cmd.Conflict == command.ConflictFails && in.size < maxComputeBytes && !in.tx.locks.exceedsLimit(len(in.Items))
 }
 
 // createNew buffers the rows in the transaction without evaluating them (see canSkipEvaluation). It still locks
@@ -201,7 +201,7 @@ func (in *insertExecution) createNew(ctx context.Context) error {
 		return err
 	}
 	in.Stats.RecordRound(in.Table, in.Items, batches)
-	if _, err := in.tx.lockBatches(ctx, in.Items, batches, in.cmd.Kind.WriteLock(), command.LockWaits); err != nil {
+	if _, err := in.tx.locks.lockBatches(ctx, in.Items, batches, in.cmd.Kind.WriteLock(), command.LockWaits); err != nil {
 		return err
 	}
 	if !in.tx.readWriteSet.UseTable(in.Table) {

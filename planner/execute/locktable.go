@@ -30,7 +30,7 @@ func (e *Execution) lockTable(ctx context.Context, l *plan.LockTable) error {
 	if l.Mode == 0 {
 		return nil
 	}
-	parts, err := e.partitions()
+	parts, err := e.scanner.partitions()
 	if err != nil {
 		return err
 	}
@@ -45,7 +45,7 @@ func (e *Execution) lockTable(ctx context.Context, l *plan.LockTable) error {
 			refused := pgerror.New(pgerror.LockNotAvailable, "could not obtain lock on relation %q", table.Name)
 			ctx, stop = context.WithTimeoutCause(ctx, noWaitTimeout, refused)
 		}
-		err := e.tx.lockRanges(ctx, parts, []command.Span{command.TableSpan(table.ID)}, l.Mode)
+		err := e.tx.locks.lockRanges(ctx, parts, []command.Span{command.TableSpan(table.ID)}, l.Mode)
 		stop()
 		if err != nil {
 			return err
@@ -55,33 +55,34 @@ func (e *Execution) lockTable(ctx context.Context, l *plan.LockTable) error {
 }
 
 // lockRanges locks key ranges in each of the given partitions.
-func (t *Transaction) lockRanges(ctx context.Context, parts []object.PartitionID, spans []command.Span, mode command.RowLockMode) error {
+func (l *rowLocks) lockRanges(ctx context.Context, parts []object.PartitionID, spans []command.Span, mode command.RowLockMode) error {
 	for _, p := range parts {
-		if err := t.lockRangesIn(ctx, p, spans, mode); err != nil {
+		if err := l.lockRangesIn(ctx, p, spans, mode); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func (t *Transaction) lockRangesIn(ctx context.Context, p object.PartitionID, spans []command.Span, mode command.RowLockMode) error {
-	request := t.lockRequest(mode, command.LockWaits)
+func (l *rowLocks) lockRangesIn(ctx context.Context, p object.PartitionID, spans []command.Span, mode command.RowLockMode) error {
+	request := l.request(mode, command.LockWaits)
 	request.Spans = spans
-	answer, err := t.lockIn(ctx, p, request)
+	answer, err := l.lockIn(ctx, p, request)
 	if err != nil {
 		return err
 	}
-	if t.locks.ranges == nil {
-		t.locks.ranges = make(map[object.PartitionID]bool)
+	if l.ranges == nil {
+		l.ranges = make(map[object.PartitionID]bool)
 	}
-	t.locks.ranges[p] = true
-	return t.recordGrant(p, answer.Grant)
+	l.ranges[p] = true
+	return l.recordGrant(p, answer.Grant)
 }
 
 // lockTablesExclusive prepares a schema change. It waits for the transactions that are using the tables, which can
 // continue and commit. No other transaction can start using the tables or lock their rows until release is called.
 // If the change is part of a transaction, the rows stay locked until that transaction ends.
-func (e *Execution) lockTablesExclusive(ctx context.Context, tables []*catalog.Table) (release func(), err error) {
+func (dx *ddlExecutor) lockTablesExclusive(ctx context.Context, tables []*catalog.Table) (release func(), err error) {
+	e := dx.e
 	var ids []object.TableID
 	for _, t := range tables {
 		if t != nil && e.tx.ownedTable(t.ID) == nil {
@@ -97,7 +98,7 @@ func (e *Execution) lockTablesExclusive(ctx context.Context, tables []*catalog.T
 	for i, id := range ids {
 		spans[i] = command.TableSpan(id)
 	}
-	parts, err := e.partitions()
+	parts, err := e.scanner.partitions()
 	if err != nil {
 		return nil, err
 	}
@@ -105,15 +106,15 @@ func (e *Execution) lockTablesExclusive(ctx context.Context, tables []*catalog.T
 	ctx, stop := routing.WithLockTimeout(ctx, e.settings.LockTimeout)
 	defer stop()
 	if e.tx != nil {
-		lock := func(ctx context.Context) error { return e.tx.lockRanges(ctx, parts, spans, command.ForUpdate) }
-		if release, err = e.tx.claimTables(ctx, ids, parts, lock); err != nil {
+		lock := func(ctx context.Context) error { return e.tx.locks.lockRanges(ctx, parts, spans, command.ForUpdate) }
+		if release, err = e.tx.locks.claimTables(ctx, ids, parts, lock); err != nil {
 			return nil, err
 		}
-		e.x.tableLocks.UseNoWait(e.tx.owner(), slices.DeleteFunc(tables, func(t *catalog.Table) bool { return t == nil }))
+		e.x.tableLocks.UseNoWait(e.tx.locks.ownerID(), slices.DeleteFunc(tables, func(t *catalog.Table) bool { return t == nil }))
 		return release, nil
 	}
 	for tries := 1; ; tries++ { // on a deadlock, release and retry; no work is lost
-		release, err = e.lockTablesWithoutTxn(ctx, ids, parts, spans)
+		release, err = dx.lockTablesWithoutTxn(ctx, ids, parts, spans)
 		if failed := pgerror.As(err); failed == nil || failed.Code != pgerror.DeadlockDetected || tries >= e.x.cfg.MaxRounds {
 			return release, err
 		}
@@ -121,13 +122,13 @@ func (e *Execution) lockTablesExclusive(ctx context.Context, tables []*catalog.T
 }
 
 // lockTablesWithoutTxn is one attempt of lockTablesExclusive for a schema change outside a transaction.
-func (e *Execution) lockTablesWithoutTxn(ctx context.Context, ids []object.TableID, parts []object.PartitionID, spans []command.Span) (release func(), err error) {
-	claims := e.x.Begin(TransactionOptions{})
+func (dx *ddlExecutor) lockTablesWithoutTxn(ctx context.Context, ids []object.TableID, parts []object.PartitionID, spans []command.Span) (release func(), err error) {
+	claims := dx.e.x.Begin(TransactionOptions{})
 	var tx *Transaction
-	unclaim, err := claims.claimTables(ctx, ids, parts, func(ctx context.Context) error {
+	unclaim, err := claims.locks.claimTables(ctx, ids, parts, func(ctx context.Context) error {
 		for {
-			tx = e.x.Begin(TransactionOptions{})
-			n, err := tx.lockRangesOrYield(ctx, parts, spans)
+			tx = dx.e.x.Begin(TransactionOptions{})
+			n, err := tx.locks.lockRangesOrYield(ctx, parts, spans)
 			if err == nil {
 				return nil
 			}
@@ -155,14 +156,14 @@ const partialLockTimeout = time.Second
 // lockRangesOrYield is like lockRanges, for a transaction that holds no other locks. It waits indefinitely only for
 // the first partition, because waiting for later ones while holding locks could deadlock. If a later partition
 // times out, n is its index, and the caller should retry with that partition first.
-func (t *Transaction) lockRangesOrYield(ctx context.Context, parts []object.PartitionID, spans []command.Span) (n int, err error) {
-	if err := t.lockRangesIn(ctx, parts[0], spans, command.ForUpdate); err != nil {
+func (l *rowLocks) lockRangesOrYield(ctx context.Context, parts []object.PartitionID, spans []command.Span) (n int, err error) {
+	if err := l.lockRangesIn(ctx, parts[0], spans, command.ForUpdate); err != nil {
 		return 0, err
 	}
 	ctx, stop := context.WithTimeoutCause(ctx, partialLockTimeout, routing.ErrLockTimeout)
 	defer stop()
 	for n := 1; n < len(parts); n++ {
-		if err := t.lockRangesIn(ctx, parts[n], spans, command.ForUpdate); err != nil {
+		if err := l.lockRangesIn(ctx, parts[n], spans, command.ForUpdate); err != nil {
 			return n, err
 		}
 	}
@@ -182,7 +183,7 @@ func (x *Executor) TableLocks(node object.NodeID) []status.Lock { return x.table
 // returns ErrReplan if a table has changed since planning. A node always learns of such a change before the claim
 // is released.
 func (t *Transaction) useTables(ctx context.Context, tables ...*catalog.Table) error {
-	if err := t.x.tableLocks.Use(ctx, t.owner(), tables, t.Await); err != nil {
+	if err := t.x.tableLocks.Use(ctx, t.locks.ownerID(), tables, t.Await); err != nil {
 		return err
 	}
 	snap := t.Catalog()
@@ -203,7 +204,7 @@ func (t *Transaction) useRelatedTable(ctx context.Context, table *catalog.Table)
 	if t == nil || t.singleStatement {
 		return nil
 	}
-	ctx, stop := routing.WithLockTimeout(ctx, t.lockTimeout)
+	ctx, stop := routing.WithLockTimeout(ctx, t.locks.timeout)
 	defer stop()
 	var delay backoff.Exponential
 	for {
@@ -226,24 +227,24 @@ func (t *Transaction) useRelatedTable(ctx context.Context, table *catalog.Table)
 
 // claimTables waits until no other transaction uses the tables, and calls lock to lock their rows in parts. Other
 // transactions cannot use the tables until release is called.
-func (t *Transaction) claimTables(ctx context.Context, tables []object.TableID, parts []object.PartitionID, lock func(context.Context) error) (release func(), err error) {
-	tell := t.x.deps.ClaimTables
+func (l *rowLocks) claimTables(ctx context.Context, tables []object.TableID, parts []object.PartitionID, lock func(context.Context) error) (release func(), err error) {
+	tell := l.tx.x.deps.ClaimTables
 	if tell == nil {
-		tell = func(_ context.Context, c tablelocks.Claim) []object.TransactionID { return t.x.ClaimTables(c) }
+		tell = func(_ context.Context, c tablelocks.Claim) []object.TransactionID { return l.tx.x.ClaimTables(c) }
 	}
-	return tablelocks.Exclusive(ctx, t.owner(), tables, tell, t.Await, func(turn context.Context) error {
+	return tablelocks.Exclusive(ctx, l.ownerID(), tables, tell, l.tx.Await, func(turn context.Context) error {
 		err := lock(turn)
 		if err != nil && turn.Err() != nil { // one attempt may be too short to detect a missing leader
-			return cmp.Or(t.checkLeaders(ctx, parts), err)
+			return cmp.Or(l.checkLeaders(ctx, parts), err)
 		}
 		return err
 	})
 }
 
 // checkLeaders fails if a partition has no leader that can grant locks. It does not wait for any lock.
-func (t *Transaction) checkLeaders(ctx context.Context, parts []object.PartitionID) error {
+func (l *rowLocks) checkLeaders(ctx context.Context, parts []object.PartitionID) error {
 	for _, p := range parts {
-		if _, err := t.lockIn(ctx, p, t.lockRequest(command.ForUpdate, command.LockSkips)); err != nil {
+		if _, err := l.lockIn(ctx, p, l.request(command.ForUpdate, command.LockSkips)); err != nil {
 			return err
 		}
 	}

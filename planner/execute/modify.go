@@ -14,26 +14,27 @@ import (
 )
 
 // modify executes UPDATE and DELETE.
-func (e *Execution) modify(ctx context.Context, m *plan.Modify) error {
-	objects, err := e.objects(m.Access, true)
-	if err == nil && e.snapshotOf(m.Table) != nil {
-		objects, err = e.matchInSnapshot(ctx, m, objects)
+func (wr *writer) modify(ctx context.Context, m *plan.Modify) error {
+	objects, err := wr.e.scanner.objects(m.Access, true)
+	if err == nil && wr.e.scanner.snapshotOf(m.Table) != nil {
+		objects, err = wr.matchInSnapshot(ctx, m, objects)
 	}
 	if err != nil {
 		return err
 	}
-	if err = e.modifyObjects(ctx, m, objects); !errors.Is(err, errMoreRows) {
+	if err = wr.modifyObjects(ctx, m, objects); !errors.Is(err, errMoreRows) {
 		return err
 	}
-	if objects, err = e.matchInSnapshot(ctx, m, objects); err != nil {
+	if objects, err = wr.matchInSnapshot(ctx, m, objects); err != nil {
 		return err
 	}
-	return e.modifyObjects(ctx, m, objects)
+	return wr.modifyObjects(ctx, m, objects)
 }
 
-func (e *Execution) modifyObjects(ctx context.Context, m *plan.Modify, objects plan.ResolvedKeys) error {
+func (wr *writer) modifyObjects(ctx context.Context, m *plan.Modify, objects plan.ResolvedKeys) error {
+	e := wr.e
 	w := &writeOperation{ranges: keyRanges{spans: objects.Spans}}
-	w.evaluation.failsOnMoreRows = e.tx != nil && e.tx.opts.ReadCommitted && !e.inReferentialAction // a referential action must reach all rows
+	w.evaluation.failsOnMoreRows = e.tx != nil && e.tx.opts.ReadCommitted && !e.constraints.inReferentialAction // a referential action must reach all rows
 	if err := w.prepare(ctx, e, m.Table, m.Kind, &m.Program, objects.IDs); err != nil {
 		return err
 	}
@@ -41,7 +42,7 @@ func (e *Execution) modifyObjects(ctx context.Context, m *plan.Modify, objects p
 	if e.tx == nil && returnsKeys(m, &objects, w.updates.enabled) {
 		w.cmd.PushdownExpr, w.output.keyColumns = returnKeys(m.Program.PushdownExpr, m.Table), len(m.Table.PrimaryKey)
 	}
-	c := e.constraintsOf(m.Table, m.Kind, m.Program.Set)
+	c := e.constraints.affectedBy(m.Table, m.Kind, m.Program.Set)
 	if c != nil {
 		c.requestColumns(w, m.Program.PushdownExpr)
 	}
@@ -49,7 +50,7 @@ func (e *Execution) modifyObjects(ctx context.Context, m *plan.Modify, objects p
 	e.stats.Resolved(len(objects.IDs), len(objects.Spans))
 	e.x.traffic.Record(m.Table, &objects)
 	if e.traces() {
-		e.traceModify(m, &objects)
+		wr.traceModify(m, &objects)
 	}
 	if len(objects.IDs) == 0 && len(objects.Spans) == 0 {
 		return nil
@@ -57,7 +58,7 @@ func (e *Execution) modifyObjects(ctx context.Context, m *plan.Modify, objects p
 	if len(objects.Spans) > 0 {
 		w.cmd.Lookup = m.Access.Lookup.Resolve(&e.env)
 	}
-	if w.ranges.home = e.home(ctx, m.Table, &objects); w.ranges.home != 0 {
+	if w.ranges.home = e.scanner.home(ctx, m.Table, &objects); w.ranges.home != 0 {
 		w.cmd.Home = true
 		e.stats.RecordHomeOnly(w.ranges.home)
 	}
@@ -76,8 +77,9 @@ func (e *Execution) modifyObjects(ctx context.Context, m *plan.Modify, objects p
 // matchInSnapshot returns the ids of the objects in o that match a READ COMMITTED statement's filter. It reads the
 // snapshot that the statement's subqueries use, or the latest state if there is none. The filter is evaluated again
 // once the objects are locked.
-func (e *Execution) matchInSnapshot(ctx context.Context, m *plan.Modify, o plan.ResolvedKeys) (found plan.ResolvedKeys, err error) {
-	if o = e.idsAsRanges(m.Table, o); len(o.Spans) == 0 {
+func (wr *writer) matchInSnapshot(ctx context.Context, m *plan.Modify, o plan.ResolvedKeys) (found plan.ResolvedKeys, err error) {
+	e := wr.e
+	if o = e.scanner.idsAsRanges(m.Table, o); len(o.Spans) == 0 {
 		return found, nil
 	}
 	program := projectKeyAndColumns(m.Table, nil)
@@ -88,12 +90,12 @@ func (e *Execution) matchInSnapshot(ctx context.Context, m *plan.Modify, o plan.
 		Table: m.Table.ID, Schema: m.Table.Version, Spans: o.Spans, Lookup: m.Access.Lookup.Resolve(&e.env),
 		PushdownExpr: command.EncodePushdownExpr(&program), Context: e.context(&m.Program), Limit: -1, ChunkBytes: e.x.cfg.ChunkBytes,
 	}
-	scan, err := e.scanHome(m.Table, read, len(program.Project), nil, &o)
+	scan, err := e.scanner.scanHome(m.Table, read, len(program.Project), nil, &o)
 	if err != nil {
 		return found, err
 	}
 	defer scan.Close()
-	scan.useSnapshot(e.snapshot)
+	scan.useSnapshot(e.scanner.snapshot)
 	for {
 		row, ok, err := scan.Next(ctx)
 		if err != nil {
@@ -121,15 +123,6 @@ func returnsKeys(m *plan.Modify, objects *plan.ResolvedKeys, replaces bool) bool
 		return false
 	}
 	return m.Kind == command.Delete && objects.Spans != nil && !m.Table.Grouped() || replaces && (objects.Spans != nil || m.Program.Filter != nil)
-}
-
-func (e *Execution) traceModify(m *plan.Modify, objects *plan.ResolvedKeys) {
-	like := ObjectAccess{Kind: AccessDelete}
-	if m.Kind == command.Update {
-		like.Kind = AccessUpdate
-		like.Set, like.Values = e.constantAssignments(&m.Program)
-	}
-	e.touch(m.Table, objects, like)
 }
 
 // returnKeys encodes a write's pushed-down expression with the primary key appended to its projection.

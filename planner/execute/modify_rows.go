@@ -14,13 +14,14 @@ import (
 
 // modifyRows executes an UPDATE or DELETE of the rows that a query returns. It runs in a transaction, which detects
 // whether the query's result has changed by the time the rows are written.
-func (e *Execution) modifyRows(ctx context.Context, m *plan.ModifyRows) error {
+func (wr *writer) modifyRows(ctx context.Context, m *plan.ModifyRows) error {
+	e := wr.e
 	found := &rowsToModify{e: e, m: m, seen: map[object.ID]struct{}{}}
 	if err := found.read(ctx); err != nil {
 		return err
 	}
-	if e.outdated {
-		e.tx.keepLocks() // so that the rows cannot change again before the next attempt
+	if e.scanner.outdated {
+		e.tx.locks.keepPastSavepoint() // so that the rows cannot change again before the next attempt
 		return routing.MarkRestartable(errConflict(m.Table, &command.Conflict{}))
 	}
 	defer e.readLatest()()
@@ -40,7 +41,7 @@ func (found *rowsToModify) write(ctx context.Context) error {
 			w.Items[i].Row = found.rows[i]
 		}
 	}
-	c := e.constraintsOf(m.Table, m.Kind, m.Program.Set)
+	c := e.constraints.affectedBy(m.Table, m.Kind, m.Program.Set)
 	if w.output.wanted = c != nil; c != nil {
 		c.requestColumns(w, m.Program.PushdownExpr)
 	}
@@ -50,7 +51,7 @@ func (found *rowsToModify) write(ctx context.Context) error {
 			return err
 		}
 	}
-	if err := e.rekey(ctx, m.Table, &found.rekeyed); err != nil {
+	if err := e.writer.rekey(ctx, m.Table, &found.rekeyed); err != nil {
 		return err
 	}
 	if err := w.finish(ctx, e, c, found.rekeyed.changes); err != nil {
@@ -96,7 +97,7 @@ func (f *rowsToModify) add(ctx context.Context, row []datum.Datum) error {
 	if err != nil {
 		return err
 	}
-	if _, twice := f.seen[id]; twice || !f.e.inReferentialAction && f.e.tx.readWriteSet.WrittenByStatement(f.e.tx.readWriteSet.Object(id)) { // a referential action must reach all rows
+	if _, twice := f.seen[id]; twice || !f.e.constraints.inReferentialAction && f.e.tx.readWriteSet.WrittenByStatement(f.e.tx.readWriteSet.Object(id)) { // a referential action must reach all rows
 		if f.m.Once {
 			return pgerror.New(pgerror.CardinalityViolation, "MERGE command cannot affect row a second time").
 				WithHint("Ensure that not more than one source row matches any one target row.")

@@ -10,8 +10,8 @@ import (
 )
 
 // A data-modifying statement in WITH runs when its rows are first needed, or otherwise at the end of the main
-// statement. Reads in all parts of the statement see the state before the statement (rwset.ReadWriteSet.BeginStatementSnapshot).
-// Writes apply to the latest state, as constraint checks require.
+// statement. Reads in all parts of the statement see the state before the statement
+// (rwset.ReadWriteSet.BeginStatementSnapshot). Writes apply to the latest state, as constraint checks require.
 
 // modifyingCTERows executes a data-modifying statement in WITH and returns its RETURNING rows.
 type modifyingCTERows struct {
@@ -32,8 +32,8 @@ func (r *modifyingCTERows) Next(ctx context.Context) ([]datum.Datum, bool, error
 
 func (r *modifyingCTERows) begin(ctx context.Context) error {
 	e := r.e
-	rows, affected, outer := e.rows, e.affected, e.env.Row
-	defer func() { e.rows, e.affected, e.env.Row = rows, affected, outer }()
+	rows, affected, outer := e.rows, e.writer.affected, e.env.Row
+	defer func() { e.rows, e.writer.affected, e.env.Row = rows, affected, outer }()
 	e.rows = nil
 	if err := e.root(ctx, r.root); err != nil {
 		return err
@@ -79,13 +79,13 @@ func (e *Execution) finishCTEs(ctx context.Context) error {
 		}
 	}
 	defer e.readLatest()()
-	if err := e.enforceForeignKeys(ctx); err != nil {
+	if err := e.constraints.enforceForeignKeys(ctx); err != nil {
 		return err
 	}
 	if !e.plan.HasModifyingCTE() {
 		return nil
 	}
-	return e.tx.checkDeferred(ctx, false)
+	return e.tx.deferred.check(ctx, false)
 }
 
 // readLatest makes reads see the current statement's own writes until end is called.

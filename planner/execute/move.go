@@ -52,8 +52,8 @@ type moveCandidate struct {
 }
 
 // move executes MOVE.
-func (e *Execution) move(ctx context.Context, m *plan.Move) error {
-	search, err := e.newMoveSearch(m)
+func (wr *writer) move(ctx context.Context, m *plan.Move) error {
+	search, err := wr.e.newMoveSearch(m)
 	if err != nil {
 		return err
 	}
@@ -67,14 +67,14 @@ func (e *Execution) move(ctx context.Context, m *plan.Move) error {
 			err = mv.run(ctx, sum)
 		}
 	}
-	e.affected = sum.moved
+	wr.affected = sum.moved
 	if err := sum.finalError(err); err != nil {
 		return err
 	}
 	if search.notice != "" {
-		e.warnOfFallback(m.Table, search.notice)
+		wr.e.warnOfFallback(m.Table, search.notice)
 	}
-	sum.sendNotice(e.settings)
+	sum.sendNotice(wr.e.settings)
 	return nil
 }
 
@@ -120,7 +120,7 @@ func (s *moveSearch) resolve(ctx context.Context) (objects plan.ResolvedKeys, al
 		}
 		ids = []object.ID{objects.Spans[0].Start}
 	}
-	s.e.releaseSnapshot()
+	s.e.scanner.releaseSnapshot()
 	for _, id := range ids {
 		if s.m.Groups {
 			id = s.m.Table.DirectoryID(id)
@@ -149,7 +149,7 @@ func (s *moveSearch) gather(ctx context.Context, objects plan.ResolvedKeys) erro
 	defer input.Close()
 	for {
 		row, ok, err := input.Next(ctx)
-		s.e.releaseSnapshot() // the scan has started; a repeated search must see the completed moves
+		s.e.scanner.releaseSnapshot() // the scan has started; a repeated search must see the completed moves
 		if !ok {
 			return err
 		}
@@ -193,8 +193,8 @@ func (s *moveSearch) open(objects plan.ResolvedKeys) (operator.Rows, error) {
 		Table: t.ID, Schema: t.Version, PushdownExpr: command.EncodePushdownExpr(&p),
 		Context: s.e.context(&s.m.Program), Limit: -1, ChunkBytes: s.e.x.cfg.ChunkBytes,
 	}
-	if s.e.snapshot != nil { // read the same snapshot as the subqueries
-		objects = s.e.idsAsRanges(t, objects)
+	if s.e.scanner.snapshot != nil { // read the same snapshot as the subqueries
+		objects = s.e.scanner.idsAsRanges(t, objects)
 	}
 	if objects.Spans == nil {
 		if len(objects.IDs) == 0 {
@@ -210,7 +210,7 @@ func (s *moveSearch) open(objects plan.ResolvedKeys) (operator.Rows, error) {
 	var parts []object.PartitionID
 	for i := range s.snap.Partitions {
 		id := s.snap.Partitions[i].ID
-		if s.e.snapshot != nil && !slices.Contains(s.e.snapshot.parts, id) {
+		if s.e.scanner.snapshot != nil && !slices.Contains(s.e.scanner.snapshot.parts, id) {
 			continue
 		}
 		if id != s.to || s.changesPins() { // objects at the destination need no move
@@ -218,8 +218,8 @@ func (s *moveSearch) open(objects plan.ResolvedKeys) (operator.Rows, error) {
 		}
 	}
 	s.e.stats.RecordPartitions(parts)
-	scan := s.e.scan(t, read, len(p.Project), nil, parts)
-	scan.useSnapshot(s.e.snapshot)
+	scan := s.e.scanner.scan(t, read, len(p.Project), nil, parts)
+	scan.useSnapshot(s.e.scanner.snapshot)
 	return scan, nil
 }
 

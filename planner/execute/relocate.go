@@ -16,7 +16,6 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/planner/execute/routing"
 	"github.com/ssmr/ssmr/planner/plan"
-	"github.com/ssmr/ssmr/planner/status"
 )
 
 // relocator is a background worker that asks placement policies about updated objects, and moves those that now
@@ -286,7 +285,7 @@ func budgetInterval(b *catalog.MoveBudget, bytes int64) (room time.Duration) {
 // results.
 func (x *Executor) relocateObjects(ctx context.Context, t *catalog.Table, ids []object.ID, results relocationResults) (err error) {
 	defer x.router.RecoverPanic(&err)
-	e := &Execution{x: x, settings: &Settings{}}
+	e := x.execution(ctx, &plan.Plan{}, &Settings{}, nil)
 	m := &plan.Move{Table: t, Groups: t.Grouped()}
 	for i := range t.Columns {
 		m.Program.Project = append(m.Program.Project, expr.NewColumn(i, t.Columns[i].Type, t.Columns[i].Name))
@@ -327,30 +326,4 @@ func (x *Executor) triggersRelocation(t *catalog.Table, set []command.Assignment
 	}
 	columns := x.deps.Policies.RelocateColumns(t)
 	return len(columns) > 0 && slices.ContainsFunc(set, func(a command.Assignment) bool { return slices.Contains(columns, a.Column) })
-}
-
-// Counters returns the executor's counters since it was created. The caller fills in Node.
-//
-//   - replace_asked: updated objects that a placement policy was asked about again.
-//   - replace_moved: objects that were moved as a result.
-//   - replace_deferred: times that such a move was deferred by the move budget (catalog.MoveBudget).
-//   - replace_dropped: objects that stayed in place because the queue was full, the destination rejected them, or
-//     their move failed too often.
-//   - transactions_locks_lost: transactions that failed because they lost their locks, usually through a leader
-//     change.
-func (x *Executor) Counters() []status.Counter {
-	r := x.relocator
-	return []status.Counter{
-		{Name: "transactions_locks_lost", Value: x.locksLost.Load()},
-		{Name: "replace_asked", Value: r.asked.Load()}, {Name: "replace_moved", Value: r.moved.Load()},
-		{Name: "replace_deferred", Value: r.deferred.Load()}, {Name: "replace_dropped", Value: r.dropped.Load()},
-	}
-}
-
-// Close stops the executor's background work and waits for it. Objects that are queued for relocation stay in
-// place. No statement may be started afterwards. Close is idempotent.
-func (x *Executor) Close() {
-	x.statistics.Close()
-	x.relocator.close()
-	x.background.close()
 }

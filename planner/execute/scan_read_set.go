@@ -15,7 +15,7 @@ import (
 // finishBegin validates the transaction's reads once all partitions have sent their first chunk. Chunks that are
 // recorded later belong to the same instant.
 func (r *scanRows) finishBegin(ctx context.Context, parts []object.PartitionID) error {
-	later, err := r.tx.advanceReadView(ctx, r.stats, parts)
+	later, err := r.tx.reads.advance(ctx, r.stats, parts)
 	r.needsValidation = r.needsValidation || later
 	return err
 }
@@ -25,7 +25,7 @@ func (r *scanRows) finishBegin(ctx context.Context, parts []object.PartitionID) 
 func (r *scanRows) reportChanges(s *partitionStream, chunk *command.ReadChunk) {
 	if r.tx != nil && !s.changesReported {
 		s.changesReported = true
-		r.tx.recordChanges(s.part, &chunk.Changes)
+		r.tx.reads.recordChanges(s.part, &chunk.Changes)
 	}
 }
 
@@ -36,7 +36,7 @@ func (r *scanRows) note(ctx context.Context, s *partitionStream, chunk *command.
 		return err
 	}
 	if r.tx != nil && !r.provisional {
-		if err := r.tx.finishRead(ctx, r.stats, nil); err != nil {
+		if err := r.tx.reads.finishRead(ctx, r.stats, nil); err != nil {
 			return err
 		}
 	}
@@ -68,14 +68,14 @@ func (r *scanRows) noteChunk(ctx context.Context, s *partitionStream, chunk *com
 	r.needsValidation = r.needsValidation || r.tx.readWriteSet.Reads() != r.reads
 	if s.readRange == nil {
 		s.readRange = r.rangeOf(s, chunk)
-		if !r.tx.noteRange(r.table, s.readRange, chunk.Cursor.IsZero()) {
+		if !r.tx.reads.noteRange(r.table, s.readRange, chunk.Cursor.IsZero()) {
 			return r.tx.conflict(&command.Conflict{Table: r.table.ID})
 		}
 	} else {
 		r.tx.readWriteSet.Extend(s.readRange, readSpans(s.read.Spans, chunk.StoppedAt, s.read.Reverse), chunk.Fingerprint)
 	}
 	if r.needsValidation {
-		if err := r.tx.finishRead(ctx, r.stats, nil); err != nil {
+		if err := r.tx.reads.finishRead(ctx, r.stats, nil); err != nil {
 			return err
 		}
 	}
@@ -103,14 +103,14 @@ func (r *scanRows) addToReadSet(ctx context.Context, last bool) error {
 		if last {
 			parts = append(parts, s.part)
 		}
-		if s.readRange != nil && !r.tx.noteRange(r.table, s.readRange, true) {
+		if s.readRange != nil && !r.tx.reads.noteRange(r.table, s.readRange, true) {
 			return r.tx.conflict(&command.Conflict{Table: r.table.ID})
 		}
 	}
 	if err := r.tx.chargeMemory(ctx); err != nil {
 		return err
 	}
-	return r.tx.finishRead(ctx, r.stats, parts)
+	return r.tx.reads.finishRead(ctx, r.stats, parts)
 }
 
 // readSpans returns the part of spans that a read has covered. upto is the first key that was not examined, or

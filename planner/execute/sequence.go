@@ -29,28 +29,10 @@ func (x *Executor) SequencePosition(ctx context.Context, tx *Transaction, sequen
 	return p, err
 }
 
-// sequencesFit rejects new sequence limits that exclude the sequence's current position.
-func (e *Execution) sequencesFit(ctx context.Context, set []catalog.Definition) error {
-	for i := range set {
-		s, old := set[i].Sequence, e.catalog().Definitions[set[i].OID]
-		if s == nil || old == nil || s.State != old.Sequence.State || s.Min <= old.Sequence.Min && s.Max >= old.Sequence.Max {
-			continue
-		}
-		p, err := e.x.SequencePosition(ctx, e.tx, old.OID)
-		if err != nil {
-			return err
-		}
-		if err := s.CheckBounds("RESTART", p.Last); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
 // sequences returns the sequences that are visible to tx, which may be nil.
 func (x *Executor) sequences(tx *Transaction) Sequences {
-	if tx != nil && tx.catalogTxn != nil {
-		return tx.catalogTxn
+	if tx != nil && tx.schema.catalogTxn != nil {
+		return tx.schema.catalogTxn
 	}
 	return x.deps.Sequences
 }
@@ -72,8 +54,8 @@ func (s *Settings) generated(sequence object.OID, value int64) {
 }
 
 // sequenceRow returns the single row of SELECT ... FROM a sequence.
-func (e *Execution) sequenceRow(ctx context.Context, sequence object.OID) ([][]datum.Datum, error) {
-	p, err := e.x.SequencePosition(ctx, e.tx, sequence)
+func (sc *scanner) sequenceRow(ctx context.Context, sequence object.OID) ([][]datum.Datum, error) {
+	p, err := sc.e.x.SequencePosition(ctx, sc.e.tx, sequence)
 	if err != nil {
 		return nil, err
 	}

@@ -38,20 +38,21 @@ func (s *SharedSnapshot) unref() {
 // Export returns the transaction's snapshot, taking it first if necessary. It returns nil if the transaction does
 // not read from a snapshot. Other transactions may import the snapshot until this one ends.
 func (t *Transaction) Export(ctx context.Context) (*SharedSnapshot, error) {
-	err := t.takeSnapshot(ctx)
-	return t.snapshot, err
+	err := t.reads.takeSnapshot(ctx)
+	return t.reads.snapshot, err
 }
 
 // Import makes a READ ONLY transaction that has not read anything yet use another transaction's snapshot.
 func (t *Transaction) Import(s *SharedSnapshot) {
 	s.users.Add(1)
-	t.snapshot = s
+	t.reads.snapshot = s
 }
 
 // takeSnapshot takes the transaction's snapshot if the transaction can never write and has not read anything yet.
-func (t *Transaction) takeSnapshot(ctx context.Context) error {
-	t.readsNewest = t.readsNewest || !t.neverWrites
-	if t.readsNewest || t.opts.ReadCommitted || !t.Empty() {
+func (rv *readView) takeSnapshot(ctx context.Context) error {
+	t := rv.tx
+	rv.readsNewest = rv.readsNewest || !rv.neverWrites
+	if rv.readsNewest || t.opts.ReadCommitted || !t.Empty() {
 		return nil
 	}
 	kept, err := t.x.newSharedSnapshot(ctx)
@@ -84,21 +85,23 @@ func (x *Executor) newSharedSnapshot(ctx context.Context) (*SharedSnapshot, erro
 // takeSnapshot decides which state the statement reads. Outside a transaction and under READ COMMITTED, a statement
 // with several scans takes one snapshot for all of them. Other transactions have their own snapshot or validate
 // their reads.
-func (e *Execution) takeSnapshot(ctx context.Context) error {
-	if e.tx != nil && e.tx.snapshot != nil {
-		e.snapshot = e.tx.snapshot
+func (sc *scanner) takeSnapshot(ctx context.Context) error {
+	e := sc.e
+	if e.tx != nil && e.tx.reads.snapshot != nil {
+		sc.snapshot = e.tx.reads.snapshot
 		return nil
 	}
-	if !e.plan.HasMultipleReads() && !e.readsByIndex() && !e.settings.SnapshotAtStart {
+	if !e.plan.HasMultipleReads() && !sc.readsByIndex() && !e.settings.SnapshotAtStart {
 		return nil
 	}
-	return e.takeStatementSnapshot(ctx)
+	return sc.takeStatementSnapshot(ctx)
 }
 
 // takeStatementSnapshot makes all later scans of the statement read one consistent state. The statement must not
 // have read anything yet, unless it already has such a state.
-func (e *Execution) takeStatementSnapshot(ctx context.Context) error {
-	if e.snapshot != nil || e.tx != nil && !e.tx.opts.ReadCommitted || e.tx == nil && e.settings.MaxStaleness > 0 {
+func (sc *scanner) takeStatementSnapshot(ctx context.Context) error {
+	e := sc.e
+	if sc.snapshot != nil || e.tx != nil && !e.tx.opts.ReadCommitted || e.tx == nil && e.settings.MaxStaleness > 0 {
 		return nil
 	}
 	kept, err := e.x.newSharedSnapshot(ctx)
@@ -107,42 +110,42 @@ func (e *Execution) takeStatementSnapshot(ctx context.Context) error {
 	}
 	kept.perStatement = true
 	kept.users.Add(1)
-	e.snapshot = kept
+	sc.snapshot = kept
 	return nil
 }
 
 // releaseSnapshot makes later scans read the latest state.
-func (e *Execution) releaseSnapshot() {
-	if e.snapshot != nil && e.snapshot.perStatement {
-		e.snapshot.unref()
+func (sc *scanner) releaseSnapshot() {
+	if sc.snapshot != nil && sc.snapshot.perStatement {
+		sc.snapshot.unref()
 	}
-	e.snapshot = nil
+	sc.snapshot = nil
 }
 
 // snapshotOf returns the snapshot that scans of a table read, or nil for the latest state. Temporary tables are
 // exempt from a transaction's snapshot. No other session writes them, so a READ ONLY transaction may write them and
 // must see its own writes.
-func (e *Execution) snapshotOf(t *catalog.Table) *SharedSnapshot {
-	if e.snapshot == nil || !e.snapshot.perStatement && e.tx != nil && e.tx.Catalog().Temporary(t) {
+func (sc *scanner) snapshotOf(t *catalog.Table) *SharedSnapshot {
+	if sc.snapshot == nil || !sc.snapshot.perStatement && sc.e.tx != nil && sc.e.tx.Catalog().Temporary(t) {
 		return nil
 	}
-	return e.snapshot
+	return sc.snapshot
 }
 
 // readsByIndex reports whether the statement reads entries of a global index, and then their rows.
-func (e *Execution) readsByIndex() bool {
-	_, query := e.plan.Root.(*plan.Query)
-	return query && e.plan.ByGlobalIndex() || e.plan.ReadsGlobalIndex
+func (sc *scanner) readsByIndex() bool {
+	_, query := sc.e.plan.Root.(*plan.Query)
+	return query && sc.e.plan.ByGlobalIndex() || sc.e.plan.ReadsGlobalIndex
 }
 
 // idsAsRanges converts object ids to single-key ranges for reading a snapshot. Objects may have moved since the
 // snapshot was taken, and their earlier locations are not recorded. They are therefore searched for like ranges, in
 // their home partition or in all partitions.
-func (e *Execution) idsAsRanges(t *catalog.Table, o plan.ResolvedKeys) plan.ResolvedKeys {
+func (sc *scanner) idsAsRanges(t *catalog.Table, o plan.ResolvedKeys) plan.ResolvedKeys {
 	if len(o.IDs) == 0 {
 		return o
 	}
-	snap := e.x.deps.Catalog.Catalog()
+	snap := sc.e.x.deps.Catalog.Catalog()
 	together := func(a, b object.ID) bool {
 		if t.Grouped() {
 			return t.DirectoryID(a) == t.DirectoryID(b)

@@ -3,8 +3,6 @@ package execute
 import (
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
-	"github.com/ssmr/ssmr/internal/datum"
-	"github.com/ssmr/ssmr/internal/expr"
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
@@ -49,23 +47,4 @@ func (e *Execution) flushTrace() {
 	default:
 		e.tx.touches = append(e.tx.touches, touches[:min(len(touches), maxTouches-len(e.tx.touches))]...)
 	}
-}
-
-// constantAssignments returns the columns that an update sets to values that do not depend on the row, and those
-// values.
-func (e *Execution) constantAssignments(p *plan.PushdownExpr) (columns []int, values []datum.Datum) {
-	if p.Volatile {
-		return nil, nil
-	}
-	for _, s := range p.Set {
-		if expr.HasColumns(s.Value) {
-			continue
-		}
-		v, err := s.Value.Eval(&e.env)
-		if err != nil {
-			continue // the partition will report the error
-		}
-		columns, values = append(columns, s.Column), append(values, v)
-	}
-	return columns, values
 }

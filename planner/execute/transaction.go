@@ -2,7 +2,6 @@ package execute
 
 import (
 	"context"
-	"time"
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
@@ -10,7 +9,6 @@ import (
 	"github.com/ssmr/ssmr/internal/notify"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
-	"github.com/ssmr/ssmr/planner/execute/interrupt"
 	"github.com/ssmr/ssmr/planner/execute/routing"
 	"github.com/ssmr/ssmr/planner/execute/rwset"
 	"github.com/ssmr/ssmr/planner/plan"
@@ -47,8 +45,6 @@ type Transaction struct {
 	x            *Executor
 	opts         TransactionOptions
 	readWriteSet *rwset.ReadWriteSet
-	// catalogVersion is the version of the node's catalog when the latest statement began.
-	catalogVersion uint64
 	// failed is the error that prevents the transaction from continuing, or nil. ended is true after commit or
 	// rollback.
 	failed error
@@ -58,31 +54,14 @@ type Transaction struct {
 	// singleStatement is true if the transaction consists of one statement, so the client has not seen any of its
 	// reads.
 	singleStatement bool
-	// neverWrites is true if the transaction cannot become writable again. It then reads snapshot, starting with
-	// its first statement.
-	neverWrites bool
-	snapshot    *SharedSnapshot
-	// readsNewest is true once a statement has started without a snapshot. That statement may be a cursor that has
-	// not read anything yet.
-	readsNewest bool
 
-	locks       rowLocks
-	lockTimeout time.Duration // lock_timeout of the latest statement
-
-	catalogTxn CatalogTxn // nil until the transaction changes the schema
-	marks      []int      // position of catalogTxn at each savepoint
-	// installed holds, for each table that catalogTxn has changed, the descriptor version that all partitions have
-	// received.
-	installed map[object.TableID]object.SchemaVersion
-
-	deferred      map[object.OID]*deferredConstraint // constraint checks pending until COMMIT
-	checked       []checkedConstraint                // checks that passed after a savepoint, oldest first
-	deferredBytes int64                              // memory size of deferred and checked
-	deferredBy    *Settings                          // settings of the first statement that deferred a check
-	modes         constraintModes
-	savedModes    []constraintModes // value of modes at each savepoint
-
+	reads     readView
+	locks     rowLocks
+	schema    txnSchema
+	deferred  deferredChecks
 	bulkLoads bulkLoadSet
+	events    notify.EventBuffer
+
 	// rekeyedIDs holds the new ids of rows whose primary key changed, because these ids may have inherited pins. It
 	// includes changes that were rolled back to a savepoint.
 	rekeyedIDs   []object.ID
@@ -90,7 +69,6 @@ type Transaction struct {
 
 	touches []ObjectAccess     // accesses to report to Dependencies.Trace
 	held    memory.Reservation // memory charged for readWriteSet
-	events  notify.EventBuffer
 }
 
 // Events returns the LISTEN and NOTIFY actions that take effect when the transaction commits.
@@ -99,8 +77,11 @@ func (t *Transaction) Events() *notify.EventBuffer { return &t.events }
 // Begin starts a transaction. It sends no requests.
 func (x *Executor) Begin(opts TransactionOptions) *Transaction {
 	setDefault(&opts.MaxBytes, x.cfg.TransactionBytes)
-	return &Transaction{x: x, opts: opts, readWriteSet: rwset.New(opts.MaxBytes), neverWrites: opts.ReadOnly, catalogVersion: x.deps.Catalog.Catalog().Version,
+	t := &Transaction{x: x, opts: opts, readWriteSet: rwset.New(opts.MaxBytes),
 		held: memory.Reservation{Account: opts.Memory}, events: notify.EventBuffer{Memory: memory.Reservation{Account: opts.Memory}}}
+	t.reads = readView{tx: t, neverWrites: opts.ReadOnly, catalogVersion: x.deps.Catalog.Catalog().Version}
+	t.locks.tx, t.schema.tx, t.deferred.tx, t.bulkLoads.tx = t, t, t, t
+	return t
 }
 
 // maxSavepoints limits the number of savepoints that a transaction can have at one time.
@@ -115,27 +96,21 @@ func (t *Transaction) Rollback() {
 }
 
 // ID returns the id by which waiting transactions refer to this one.
-func (t *Transaction) ID() object.TransactionID { return t.owner() }
+func (t *Transaction) ID() object.TransactionID { return t.locks.ownerID() }
 
 // Unlock releases the locks of a transaction that cannot continue.
-func (t *Transaction) Unlock() {
-	if !t.locks.owner.IsZero() {
-		t.x.deps.Partitions.Unlock(t.locks.owner)
-		t.x.tableLocks.Release(t.locks.owner)
-		t.locks = rowLocks{savepoints: make([]int, len(t.locks.savepoints)), clientRelies: t.locks.clientRelies, foreignKeyRelies: t.locks.foreignKeyRelies, lost: true}
-	}
-}
+func (t *Transaction) Unlock() { t.locks.unlockAll() }
 
 // end releases all resources of the transaction.
 func (t *Transaction) end() {
 	t.ended = true
-	if t.catalogTxn != nil {
-		t.catalogTxn.Rollback()
-		t.catalogTxn = nil
+	if t.schema.catalogTxn != nil {
+		t.schema.catalogTxn.Rollback()
+		t.schema.catalogTxn = nil
 	}
-	if t.snapshot != nil {
-		t.snapshot.unref()
-		t.snapshot = nil
+	if t.reads.snapshot != nil {
+		t.reads.snapshot.unref()
+		t.reads.snapshot = nil
 	}
 	t.Unlock()
 	if len(t.rekeyedIDs) > 0 { // the oracle keeps the entries of objects that exist
@@ -143,7 +118,7 @@ func (t *Transaction) end() {
 		t.rekeyedIDs, t.rekeyedBytes = nil, 0
 	}
 	t.readWriteSet, t.touches = rwset.New(t.opts.MaxBytes), nil
-	t.deferred, t.checked, t.deferredBytes = nil, nil, 0
+	t.deferred.pending, t.deferred.checked, t.deferred.bytes = nil, nil, 0
 	t.bulkLoads.close()
 	t.held.Release()
 	t.events.Memory.Release()
@@ -161,9 +136,9 @@ func (t *Transaction) Savepoint(name string) error {
 
 func (t *Transaction) mark(name string) {
 	t.readWriteSet.Savepoint(name)
-	t.locks.savepoints = append(t.locks.savepoints, len(t.locks.order))
-	t.savedModes = append(t.savedModes, t.modes)
-	t.markSchema()
+	t.locks.savepoint()
+	t.deferred.savepoint()
+	t.schema.savepoint()
 	t.events.Savepoint()
 }
 
@@ -187,13 +162,12 @@ func (t *Transaction) RollbackTo(name string) error {
 	if !t.readWriteSet.RollbackTo(name) {
 		return errNoSavepoint(name)
 	}
-	t.unlockSince(t.readWriteSet.Savepoints())
-	t.bulkLoads.rollbackTo(t.readWriteSet.Savepoints())
-	t.deferAgain(t.readWriteSet.Savepoints())
-	t.savedModes = t.savedModes[:t.readWriteSet.Savepoints()]
-	t.modes = t.savedModes[len(t.savedModes)-1]
-	t.rollBackSchemaToSavepoint()
-	t.events.RollbackTo(t.readWriteSet.Savepoints())
+	savepoints := t.readWriteSet.Savepoints()
+	t.locks.rollbackTo(savepoints)
+	t.bulkLoads.rollbackTo(savepoints)
+	t.deferred.rollbackTo(savepoints)
+	t.schema.rollbackTo(savepoints)
+	t.events.RollbackTo(savepoints)
 	return nil
 }
 
@@ -203,12 +177,12 @@ func (t *Transaction) Release(name string) error {
 	if !t.readWriteSet.Release(name) {
 		return errNoSavepoint(name)
 	}
-	t.locks.savepoints = t.locks.savepoints[:t.readWriteSet.Savepoints()]
-	t.marks = t.marks[:t.readWriteSet.Savepoints()]
-	t.bulkLoads.release(t.readWriteSet.Savepoints())
-	t.releaseChecked(t.readWriteSet.Savepoints())
-	t.savedModes = t.savedModes[:t.readWriteSet.Savepoints()]
-	t.events.Release(t.readWriteSet.Savepoints())
+	savepoints := t.readWriteSet.Savepoints()
+	t.locks.release(savepoints)
+	t.bulkLoads.release(savepoints)
+	t.deferred.release(savepoints)
+	t.schema.release(savepoints)
+	t.events.Release(savepoints)
 	return nil
 }
 
@@ -219,7 +193,7 @@ func errNoSavepoint(name string) error {
 // Empty reports whether the transaction has not read, written or locked anything yet, so that SET TRANSACTION is
 // still allowed.
 func (t *Transaction) Empty() bool {
-	return t.readWriteSet.Empty() && t.bulkLoads.none() && len(t.locks.grants) == 0 && t.snapshot == nil && t.catalogTxn == nil
+	return t.readWriteSet.Empty() && t.bulkLoads.none() && len(t.locks.grants) == 0 && t.reads.snapshot == nil && t.schema.catalogTxn == nil
 }
 
 // ReadOnly reports whether the transaction is currently read-only.
@@ -230,7 +204,7 @@ func (t *Transaction) ReadOnly() bool { return t.opts.ReadOnly }
 func (t *Transaction) SetReadOnly(on bool) {
 	t.opts.ReadOnly = on
 	if t.readWriteSet.Savepoints() == 0 {
-		t.neverWrites = on
+		t.reads.neverWrites = on
 	}
 }
 
@@ -242,11 +216,11 @@ func (t *Transaction) enter(ctx context.Context, p *plan.Plan, settings *Setting
 	case t.ended:
 		return internalError("cannot execute a statement in a transaction that has ended")
 	}
-	if t.catalogTxn != nil && t.catalogTxn.Failed() != nil {
-		return t.fail(t.catalogTxn.Failed())
+	if t.schema.catalogTxn != nil && t.schema.catalogTxn.Failed() != nil {
+		return t.fail(t.schema.catalogTxn.Failed())
 	}
-	t.catalogVersion = t.x.deps.Catalog.Catalog().Version
-	t.lockTimeout, t.locks.keptFromLastAttempt, t.locks.keptForRestart = settings.LockTimeout, t.locks.keptForRestart, 0
+	t.reads.catalogVersion = t.x.deps.Catalog.Catalog().Version
+	t.locks.timeout, t.locks.keptFromLastAttempt, t.locks.keptForRestart = settings.LockTimeout, t.locks.keptForRestart, 0
 	for _, table := range p.Tables {
 		if !t.readWriteSet.CanUseTable(table) {
 			return t.fail(errTableChanged(table.Name))
@@ -255,7 +229,7 @@ func (t *Transaction) enter(ctx context.Context, p *plan.Plan, settings *Setting
 	if len(p.Tables) == 0 || ChangesSchema(p.Root) {
 		return nil
 	}
-	ctx, stop := routing.WithLockTimeout(ctx, t.lockTimeout)
+	ctx, stop := routing.WithLockTimeout(ctx, t.locks.timeout)
 	defer stop()
 	return t.useTables(ctx, p.Tables...)
 }
@@ -298,9 +272,9 @@ func (t *Transaction) chargeMemory(ctx context.Context) error {
 
 // bytes returns the approximate memory size of the transaction's state.
 func (t *Transaction) bytes() int64 {
-	bytes := t.readWriteSet.Bytes() + t.deferredBytes + t.rekeyedBytes + t.bulkLoads.bytes
-	if t.catalogTxn != nil {
-		bytes += t.catalogTxn.Bytes()
+	bytes := t.readWriteSet.Bytes() + t.deferred.bytes + t.rekeyedBytes + t.bulkLoads.bytes
+	if t.schema.catalogTxn != nil {
+		bytes += t.schema.catalogTxn.Bytes()
 	}
 	return bytes
 }
@@ -310,106 +284,6 @@ func (t *Transaction) checkSize() error {
 		return errTooLarge("the transaction", t.readWriteSet.Max())
 	}
 	return nil
-}
-
-// viewOf returns the View for reading a batch: the transaction's own writes and the earlier reads to validate. All
-// batches of a partition are read from one snapshot, so only the last one carries the validation.
-func (t *Transaction) viewOf(ctx context.Context, batch routing.Batch, targets []command.Target) (v command.StateView, err error) {
-	v = command.StateView{Overlay: t.readWriteSet.OverlayOf(targets), Track: !t.opts.ReadCommitted}
-	switch {
-	case !v.Track:
-	case batch.More:
-		t.readWriteSet.MarkPending(batch.Partition, targets)
-	default:
-		v.Checks, v.Since, err = t.readWriteSet.ChecksForObjects(ctx, batch.Partition, targets)
-	}
-	return v, err
-}
-
-// rangeView returns the View for reading key ranges in partition p: the transaction's own writes and the earlier
-// reads to validate. If home is true, the view includes all own writes in spans, regardless of their presumed
-// location. objects is true if the caller will call noteRead for the objects in the ranges.
-func (t *Transaction) rangeView(ctx context.Context, p object.PartitionID, table *catalog.Table, spans []command.Span, home, objects bool) (v command.StateView, err error) {
-	shownIn := p
-	if home {
-		shownIn = 0
-	}
-	if v.Overlay, err = t.readWriteSet.Overlay(ctx, table.ID, spans, shownIn); err == nil && !t.opts.ReadCommitted {
-		v.Track = true
-		v.Checks, v.Since, err = t.readWriteSet.ChecksForRanges(ctx, p, objects)
-	}
-	return v, err
-}
-
-// recordChanges processes a partition's report of the changes that may affect the transaction's earlier reads
-// there.
-func (t *Transaction) recordChanges(p object.PartitionID, changes *command.ChangeList) {
-	if !t.opts.ReadCommitted {
-		t.readWriteSet.RecordChanges(p, changes)
-	}
-}
-
-// noteRead adds an object, and the columns of it that were used, to the read set.
-func (t *Transaction) noteRead(table *catalog.Table, it *routing.Item, revision object.Revision, used command.UsedColumns) error {
-	if it.OwnWrite {
-		return nil
-	}
-	if !t.readWriteSet.UseTable(table) {
-		return t.fail(errTableChanged(table.Name))
-	}
-	if t.opts.ReadCommitted {
-		t.readWriteSet.Reread(it.ID, it.Place(), revision)
-	} else if !t.readWriteSet.Read(it.ID, it.Place(), revision, used) {
-		return t.conflict(&command.Conflict{ID: it.ID, Table: table.ID})
-	}
-	return t.checkSize()
-}
-
-// noteRange adds key ranges to the read set. It returns false if they were read before and have changed.
-func (t *Transaction) noteRange(table *catalog.Table, r *rwset.TrackedRange, whole bool) bool {
-	return t.opts.ReadCommitted || t.readWriteSet.UseTable(table) && t.readWriteSet.AddRange(r, whole)
-}
-
-// finishRead validates, after a read, that all reads of the transaction are from one consistent state. parts lists
-// the partitions that are up to date as of this read, because they reported their changes or are known to have
-// none.
-func (t *Transaction) finishRead(ctx context.Context, stats *routing.Stats, parts []object.PartitionID) error {
-	_, err := t.advanceReadView(ctx, stats, parts)
-	return err
-}
-
-// advanceReadView is like finishRead, for a caller that keeps reading at the same instant. later is true if the
-// reads could only be validated at a later instant, so earlier reads may have been different at the caller's
-// instant.
-func (t *Transaction) advanceReadView(ctx context.Context, stats *routing.Stats, parts []object.PartitionID) (later bool, err error) {
-	if err := t.chargeMemory(ctx); err != nil || t.opts.ReadCommitted {
-		return false, err
-	}
-	t.readWriteSet.AdvanceReadView()
-	if later, err = t.validate(ctx, stats, parts); err == nil {
-		t.readWriteSet.MarkConsistent(t.catalogVersion)
-	}
-	return later, err
-}
-
-// finishPointRead is like finishRead, for objects that were read by id. It also adds the ids without a location to
-// the read set. Other partitions are not contacted if a single partition answered and its data is no newer than the
-// transaction's read view. For standing, see fullyLockedPartitions.
-func (t *Transaction) finishPointRead(ctx context.Context, tr *routing.Tracker, batches []routing.Batch, standing command.LockGrant) error {
-	for i := range tr.Items {
-		if err := interrupt.Poll(ctx, i); err != nil {
-			return err
-		}
-		if it := &tr.Items[i]; it.NoLocation {
-			if err := t.noteRead(tr.Table, it, 0, command.UsedColumns{}); err != nil {
-				return err
-			}
-		}
-	}
-	if len(batches) == 1 && t.readWriteSet.IsConsistent(t.x.deps.Catalog.Catalog().Version) {
-		return t.chargeMemory(ctx)
-	}
-	return t.finishRead(ctx, tr.Stats, append(routing.PartitionsOf(batches), t.fullyLockedPartitions(standing)...))
 }
 
 // writes returns the read/write set, or nil if t is nil.

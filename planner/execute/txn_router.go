@@ -167,9 +167,9 @@ func (p *txnRouter) buildParts(ctx context.Context) ([]command.ParticipantPart, 
 
 // processVotes handles the partitions' votes. done is true if all are yes. If done is false and there is no error,
 // another round is needed.
-func (p *txnRouter) processVotes(ctx context.Context, shares []command.ParticipantPart, votes []*command.Vote) (done bool, err error) {
-	if len(votes) != len(shares) {
-		return false, internalError("got %d votes for %d parts", len(votes), len(shares))
+func (p *txnRouter) processVotes(ctx context.Context, parts []command.ParticipantPart, votes []*command.Vote) (done bool, err error) {
+	if len(votes) != len(parts) {
+		return false, internalError("got %d votes for %d parts", len(votes), len(parts))
 	}
 	done = true
 	others, waits := false, true // waits: every rejection is a wait for an operation in flight
@@ -187,7 +187,7 @@ func (p *txnRouter) processVotes(ctx context.Context, shares []command.Participa
 		}
 		done, others = false, true
 		waits = waits && v.Rejection.Reason == command.NotArrived
-		if err := p.handleRejection(ctx, &shares[i], v); err != nil {
+		if err := p.handleRejection(ctx, &parts[i], v); err != nil {
 			return false, err
 		}
 	}

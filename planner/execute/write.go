@@ -67,11 +67,11 @@ func (w *writeOperation) finish(ctx context.Context, e *Execution, c *multiRowCo
 		if err != nil {
 			return err
 		}
-		if err := e.enforceConstraints(ctx, c, append(changes, others...)); err != nil {
+		if err := e.constraints.afterWrite(ctx, c, append(changes, others...)); err != nil {
 			return err
 		}
 	}
-	e.affected = w.affected + int64(len(others))
+	e.writer.affected = w.affected + int64(len(others))
 	e.x.relocator.add(w.updates.ids)
 	return nil
 }

@@ -98,7 +98,7 @@ func (w *writeOperation) endSearches(ctx context.Context, batches []routing.Batc
 	case w.evaluation.failsOnMoreRows:
 		return errMoreRows
 	case w.tx.singleStatement:
-		return w.tx.lockRanges(ctx, routing.PartitionsOf(batches), w.ranges.spans, w.cmd.Kind.WriteLock())
+		return w.tx.locks.lockRanges(ctx, routing.PartitionsOf(batches), w.ranges.spans, w.cmd.Kind.WriteLock())
 	}
 	return nil
 }
@@ -109,7 +109,7 @@ func (w *writeOperation) unlockUnmodified(ctx context.Context, since int) error 
 	if w.cmd.Kind == command.Create || w.tx.singleStatement {
 		return nil
 	}
-	return w.tx.unlockExcept(ctx, since, func(id object.ID) bool { _, own := w.tx.readWriteSet.OwnWrite(id); return own })
+	return w.tx.locks.unlockExcept(ctx, since, func(id object.ID) bool { _, own := w.tx.readWriteSet.OwnWrite(id); return own })
 }
 
 // evaluateOnce runs one round of evaluation. again is true if another round is needed.
@@ -201,12 +201,12 @@ func (w *writeOperation) evaluateBatches(ctx context.Context, batches []routing.
 			return nil, err
 		}
 	}
-	if w.ranges.spans == nil && !w.tx.exceedsLockLimit(len(w.Items)) {
+	if w.ranges.spans == nil && !w.tx.locks.exceedsLimit(len(w.Items)) {
 		mode := w.cmd.Kind.WriteLock()
 		if len(batches) == 1 {
 			return w.evaluateLocking(ctx, batches[0], requests[0], mode)
 		}
-		if _, err := w.tx.lockBatches(ctx, w.Items, batches, mode, command.LockWaits); err != nil {
+		if _, err := w.tx.locks.lockBatches(ctx, w.Items, batches, mode, command.LockWaits); err != nil {
 			return nil, err
 		}
 	}
@@ -259,7 +259,7 @@ func (w *writeOperation) evaluateAtHome(ctx context.Context, batch routing.Batch
 
 // evaluateLocking locks the target objects and evaluates the write in one call.
 func (w *writeOperation) evaluateLocking(ctx context.Context, batch routing.Batch, e *command.EvaluateRequest, mode command.RowLockMode) ([]partitionEvaluation, error) {
-	e.View.Lock = w.tx.lockRequest(mode, command.LockWaits)
+	e.View.Lock = w.tx.locks.request(mode, command.LockWaits)
 	ctx, stop := routing.WithLockTimeout(ctx, w.lockTimeout)
 	defer stop()
 	answers := w.evaluate(ctx, nil, batch, e)
@@ -271,7 +271,7 @@ func (w *writeOperation) evaluateLocking(ctx context.Context, batch routing.Batc
 		return nil, got.Err // nothing was locked or read
 	}
 	w.evaluation.locks = got.Grant
-	return answers, w.tx.recordLocks(batch, w.Items, mode, got.Grant)
+	return answers, w.tx.locks.record(batch, w.Items, mode, got.Grant)
 }
 
 // lockFound locks the objects that a range search found, in the partitions that returned them, since the directory
@@ -288,12 +288,12 @@ func (w *writeOperation) lockFound(ctx context.Context, answers []partitionEvalu
 			}
 		}
 	}
-	if len(missing.Items) == 0 || w.tx.exceedsLockLimit(len(missing.Items)) {
+	if len(missing.Items) == 0 || w.tx.locks.exceedsLimit(len(missing.Items)) {
 		return false, nil
 	}
 	batches, err := missing.Batches(ctx, nil, routing.MaxLockTargets)
 	if err == nil {
-		_, err = w.tx.lockBatches(ctx, missing.Items, batches, mode, command.LockWaits)
+		_, err = w.tx.locks.lockBatches(ctx, missing.Items, batches, mode, command.LockWaits)
 	}
 	return true, err
 }
@@ -306,13 +306,13 @@ func (w *writeOperation) request(ctx context.Context, batch routing.Batch) (*com
 	}
 	e := &command.EvaluateRequest{Write: cmd}
 	if w.cmd.Home || w.ranges.spans != nil {
-		e.View, err = w.tx.rangeView(ctx, batch.Partition, w.Table, w.ranges.spans, w.cmd.Home, true)
+		e.View, err = w.tx.reads.rangeView(ctx, batch.Partition, w.Table, w.ranges.spans, w.cmd.Home, true)
 		return e, err
 	}
 	for i := range cmd.Targets {
 		cmd.Targets[i].MaybeStale = false // evaluation has no effect, and reports absent objects
 	}
-	e.View, err = w.tx.viewOf(ctx, batch, cmd.Targets)
+	e.View, err = w.tx.reads.viewOf(ctx, batch, cmd.Targets)
 	return e, err
 }
 
@@ -373,7 +373,7 @@ func (w *writeOperation) bufferEffects(ctx context.Context, batches []routing.Ba
 			return err
 		}
 	}
-	if err := w.tx.finishPointRead(ctx, &w.Tracker, batches, w.evaluation.locks); err != nil {
+	if err := w.tx.reads.finishPointRead(ctx, &w.Tracker, batches, w.evaluation.locks); err != nil {
 		return err
 	}
 	for i := range answers {
@@ -419,7 +419,7 @@ func (w *writeOperation) bufferEffects(ctx context.Context, batches []routing.Ba
 // noteAnswer adds the objects and ranges that a partition read to the transaction's read set.
 func (w *writeOperation) noteAnswer(ctx context.Context, a *partitionEvaluation, items map[object.ID]*routing.Item) error {
 	if !a.batch.More {
-		w.tx.recordChanges(a.batch.Partition, &a.got.Changes)
+		w.tx.reads.recordChanges(a.batch.Partition, &a.got.Changes)
 	}
 	for n := range a.got.Effects {
 		if err := interrupt.Poll(ctx, n); err != nil {
@@ -434,7 +434,7 @@ func (w *writeOperation) noteAnswer(ctx context.Context, a *partitionEvaluation,
 			}
 			it.SetLocation(object.Location{Partition: a.batch.Partition, Version: e.Version}, 0, false)
 		}
-		if err := w.tx.noteRead(w.Table, it, e.Revision, command.UsedColumns{}); err != nil {
+		if err := w.tx.reads.noteRead(w.Table, it, e.Revision, command.UsedColumns{}); err != nil {
 			return err
 		}
 	}
@@ -444,7 +444,7 @@ func (w *writeOperation) noteAnswer(ctx context.Context, a *partitionEvaluation,
 				return err
 			}
 			if it := &w.Items[a.batch.Items[n]]; !it.NoLocation {
-				if err := w.tx.noteRead(w.Table, it, 0, command.UsedColumns{}); err != nil {
+				if err := w.tx.reads.noteRead(w.Table, it, 0, command.UsedColumns{}); err != nil {
 					return err
 				}
 			}
@@ -456,7 +456,7 @@ func (w *writeOperation) noteAnswer(ctx context.Context, a *partitionEvaluation,
 		Home: w.cmd.Home, Lookup: w.cmd.Lookup,
 	}}
 	r.Context.Reseed(uint64(a.batch.Partition))
-	if !w.tx.noteRange(w.Table, r, true) {
+	if !w.tx.reads.noteRange(w.Table, r, true) {
 		return w.tx.conflict(&command.Conflict{Table: w.Table.ID})
 	}
 	return nil

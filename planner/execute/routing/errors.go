@@ -26,6 +26,7 @@ var ErrLockTimeout = pgerror.New(pgerror.LockNotAvailable, "canceling statement 
 // ErrSnapshotTooOld means that a pinned state cannot serve the request, but a newer one may.
 var ErrSnapshotTooOld = errors.New("the snapshot is too old")
 
+// ErrNotFormed returns the error for a cluster that has no partitions yet.
 func ErrNotFormed() *pgerror.Error {
 	return pgerror.New(pgerror.CannotConnectNow, "the cluster has not been formed yet").
 		WithHint("The cluster forms once its nodes have connected to each other. Try again.")

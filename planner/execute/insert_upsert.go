@@ -32,11 +32,11 @@ func (in *insertExecution) writeInPasses(ctx context.Context, c *multiRowConstra
 		if err := in.writePass(ctx, c); err != nil {
 			return err
 		}
-		if affected += e.affected; n.Returning {
+		if affected += e.writer.affected; n.Returning {
 			returned = append(returned, e.rows)
 			e.rows = operator.Concat(returned...)
 		}
-		if e.affected, rest = affected, rest[done:]; len(rest) == 0 {
+		if e.writer.affected, rest = affected, rest[done:]; len(rest) == 0 {
 			return nil
 		}
 		// Limit the pass, so that at most twice as many rows are examined in vain as are written.
@@ -62,9 +62,9 @@ func (in *insertExecution) nextPass(ctx context.Context, c *multiRowConstraints)
 
 // rewritten reports whether a row conflicts with one that another pass or another part of the same statement has
 // created or updated.
-func (e *Execution) rewritten(row plan.InsertedRow) bool {
-	o := e.tx.readWriteSet.Object(row.ID)
-	return e.tx.readWriteSet.WrittenByStatement(o) && o.Kind == command.EffectPut
+func (wr *writer) rewritten(row plan.InsertedRow) bool {
+	o := wr.e.tx.readWriteSet.Object(row.ID)
+	return wr.e.tx.readWriteSet.WrittenByStatement(o) && o.Kind == command.EffectPut
 }
 
 // upsert executes an INSERT ... ON CONFLICT DO UPDATE that may change primary keys, and so move rows to other
@@ -81,7 +81,7 @@ func (in *insertExecution) upsert(ctx context.Context) error {
 			columns = append(columns, i)
 		}
 	}
-	there, err := e.readByIDs(ctx, t, columns, ids, command.ForUpdate)
+	there, err := e.scanner.readByIDs(ctx, t, columns, ids, command.ForUpdate)
 	if err != nil {
 		return err
 	}
@@ -125,16 +125,16 @@ func (in *insertExecution) upsert(ctx context.Context) error {
 	if err := found.write(ctx); err != nil {
 		return err
 	}
-	updated := e.affected
+	updated := e.writer.affected
 	create := &plan.Insert{Table: t, Returning: n.Returning}
 	create.Program.Project, create.Program.UsesParams, create.Program.Volatile = n.Program.Project, n.Program.UsesParams, n.Program.Volatile
 	create.Program.Checks = n.Program.Checks
 	create.Program.Encoded = command.EncodePushdownExpr(&create.Program.PushdownExpr)
 	in.n, in.newRows, e.rows = create, missing, nil
-	if err := in.write(ctx, e.constraintsOf(t, command.Create, nil)); err != nil {
+	if err := in.write(ctx, e.constraints.affectedBy(t, command.Create, nil)); err != nil {
 		return err
 	}
-	e.affected += updated
+	e.writer.affected += updated
 	if !n.Returning {
 		return nil
 	}

@@ -59,17 +59,18 @@ type scannedRow struct {
 }
 
 // buildRows backfills the indexes and validates the foreign keys in c for all existing rows.
-func (e *Execution) buildRows(ctx context.Context, c *multiRowConstraints, told *buildProgress) error {
+func (dx *ddlExecutor) buildRows(ctx context.Context, c *multiRowConstraints, progress *buildProgress) error {
+	e := dx.e
 	if len(c.indexes)+len(c.keys) == 0 {
 		return nil
 	}
-	t, b := c.table, &constraintBuilder{multiRowConstraints: c, progress: told, columns: c.reads()}
+	t, b := c.table, &constraintBuilder{multiRowConstraints: c, progress: progress, columns: c.reads()}
 	scan := &plan.Scan{Table: t, Access: &plan.Access{Table: t, All: true}}
 	scan.Program.PushdownExpr = projectKeyAndColumns(t, append(slices.Clip(b.columns), len(t.Columns)+catalog.PartitionColumn,
 		len(t.Columns)+catalog.LocationColumn, len(t.Columns)+catalog.RevisionColumn))
 	scan.Columns, scan.Program.Encoded = len(scan.Program.Project), command.EncodePushdownExpr(&scan.Program.PushdownExpr)
 	var err error
-	if b.rows, err = e.openScan(scan); err != nil {
+	if b.rows, err = e.scanner.openScan(scan); err != nil {
 		return err
 	}
 	defer b.rows.Close()
@@ -158,7 +159,7 @@ func (b *constraintBuilder) begin(ctx context.Context, e *Execution) *Execution 
 	tx := e.tx
 	if tx == nil {
 		tx = e.x.Begin(TransactionOptions{Memory: e.settings.Memory})
-		tx.lockTimeout = e.settings.LockTimeout
+		tx.locks.timeout = e.settings.LockTimeout
 	}
 	return e.subExecution(ctx, tx)
 }
@@ -184,8 +185,8 @@ func (b *constraintBuilder) buildOptimistically(ctx context.Context, e *Executio
 	sub := b.begin(ctx, e)
 	defer sub.Close()
 	defer sub.tx.Rollback()
-	print := sub.tx.readWriteSet
-	print.UseTable(b.table)
+	set := sub.tx.readWriteSet
+	set.UseTable(b.table)
 	var used datum.ColumnSet
 	for _, column := range b.columns {
 		used = used.With(column)
@@ -196,14 +197,14 @@ func (b *constraintBuilder) buildOptimistically(ctx context.Context, e *Executio
 		if use.Sum, room, err = command.UsedSum(ctx, r.values, room); err != nil {
 			return false, interrupt.Cause(ctx, err)
 		}
-		print.Read(r.id, rwset.Place{Location: r.at}, r.revision, use)
+		set.Read(r.id, rwset.Place{Location: r.at}, r.revision, use)
 	}
 	for _, x := range b.indexes {
 		n, err := newGlobalIndex(b.table, x)
 		if err != nil {
 			return false, err
 		}
-		print.UseTable(n.entryTable)
+		set.UseTable(n.entryTable)
 		made, places := make(map[object.ID][]datum.Datum, len(rows)), make(map[object.ID]rwset.Place)
 		for i := range rows {
 			id, values, err := n.chargedEntry(ctx, sub, rows[i].values)
@@ -218,8 +219,8 @@ func (b *constraintBuilder) buildOptimistically(ctx context.Context, e *Executio
 			}
 		}
 		for _, id := range slices.Sorted(maps.Keys(made)) { // partitions look up sorted ids faster
-			print.Read(id, places[id], 0, command.UsedColumns{})
-			print.Write(id, command.EffectPut, datum.AppendRow(nil, made[id]))
+			set.Read(id, places[id], 0, command.UsedColumns{})
+			set.Write(id, command.EffectPut, datum.AppendRow(nil, made[id]))
 		}
 	}
 	if err = sub.tx.chargeMemory(ctx); err == nil {
@@ -278,7 +279,7 @@ func (b *constraintBuilder) addMissingEntries(ctx context.Context, e *Execution,
 	for i := range rows {
 		ids[i] = rows[i].id
 	}
-	found, err := e.readByIDs(ctx, b.table, b.columns, ids, 0)
+	found, err := e.scanner.readByIDs(ctx, b.table, b.columns, ids, 0)
 	if err != nil {
 		return err
 	}
@@ -289,12 +290,12 @@ func (b *constraintBuilder) addMissingEntries(ctx context.Context, e *Execution,
 		}
 	}
 	for _, x := range b.indexes {
-		missing, taken, err := e.rowsWithoutEntries(ctx, b.table, x, changes)
+		missing, taken, err := e.constraints.rowsWithoutEntries(ctx, b.table, x, changes)
 		if taken != nil {
 			return errDuplicated(taken)
 		}
 		if err == nil {
-			err = e.maintainIndexEntries(ctx, b.table, x, missing)
+			err = e.constraints.maintainIndexEntries(ctx, b.table, x, missing)
 		}
 		if err != nil {
 			return err
@@ -311,7 +312,7 @@ func (b *constraintBuilder) validateForeignKey(ctx context.Context, e *Execution
 	for i := range rows {
 		changes[i].new = rows[i].values
 	}
-	err := e.findParents(ctx, b.table, k, changes)
+	err := e.constraints.findParents(ctx, b.table, k, changes)
 	if !isForeignKeyViolation(err) {
 		return err
 	}
@@ -320,46 +321,12 @@ func (b *constraintBuilder) validateForeignKey(ctx context.Context, e *Execution
 		key := referenceOf(c, k)
 		if text := string(datum.AppendTuple(nil, key.values)); key.values != nil && !searched[text] {
 			searched[text] = true
-			if err := e.rejectOrphans(ctx, b.table, k, key); err != nil {
+			if err := e.constraints.rejectOrphans(ctx, b.table, k, key); err != nil {
 				return err
 			}
 		}
 	}
 	return nil
-}
-
-// rowsWithoutEntries returns the rows that have no entry in an index yet. If another row owns one of the entries,
-// taken is the unique violation.
-func (e *Execution) rowsWithoutEntries(ctx context.Context, t *catalog.Table, x *catalog.Index, rows []rowChange) (missing []rowChange, taken *pgerror.Error, err error) {
-	n, err := newGlobalIndex(t, x)
-	if err != nil {
-		return nil, nil, err
-	}
-	ids, values := make([]object.ID, len(rows)), make([][]datum.Datum, len(rows))
-	var wanted []object.ID
-	for i, c := range rows {
-		if ids[i], values[i], err = n.chargedEntry(ctx, e, c.new); err != nil {
-			return nil, nil, err
-		}
-		if ids[i] != "" {
-			wanted = append(wanted, ids[i])
-		}
-	}
-	there, err := e.readByIDs(ctx, n.entryTable, n.rowColumns(), wanted, 0)
-	if err != nil {
-		return nil, nil, err
-	}
-	for i, c := range rows {
-		switch have := there[ids[i]]; {
-		case ids[i] == "":
-		case have == nil:
-			there[ids[i]] = values[i]
-			missing = append(missing, c)
-		case !n.sameRow(have, values[i]):
-			return nil, n.duplicate(values[i]), nil
-		}
-	}
-	return missing, nil, nil
 }
 
 // errDuplicated rewords a duplicate key error as the failure of an index build.

@@ -18,19 +18,20 @@ var errManyEntries = errors.New("execute: too many index entries for a lookup")
 
 // objects resolves an access to object ids or key ranges. It uses a global index if the access has one, except for
 // stale reads and while the index's maintenance is deferred. locks is true if the objects will be locked.
-func (e *Execution) objects(a *plan.Access, locks bool) (plan.ResolvedKeys, error) {
+func (sc *scanner) objects(a *plan.Access, locks bool) (plan.ResolvedKeys, error) {
+	e := sc.e
 	if e.tx != nil && !e.tx.bulkLoads.none() {
 		if err := e.tx.readBackBulkLoads(e.run.Context(), a.Table); err != nil {
 			return plan.ResolvedKeys{}, err
 		}
 	}
-	o, err := e.objectsBy(a, locks)
+	o, err := sc.objectsBy(a, locks)
 	for _, other := range a.Or {
 		if err != nil || len(o.Spans) > 0 {
 			break
 		}
 		var more plan.ResolvedKeys
-		if more, err = e.objectsBy(other, locks); len(more.Spans) > 0 {
+		if more, err = sc.objectsBy(other, locks); len(more.Spans) > 0 {
 			return a.Resolve(&e.env)
 		}
 		o.IDs = append(o.IDs, more.IDs...)
@@ -43,8 +44,9 @@ func (e *Execution) objects(a *plan.Access, locks bool) (plan.ResolvedKeys, erro
 }
 
 // objectsBy resolves a single access path, ignoring a.Or.
-func (e *Execution) objectsBy(a *plan.Access, locks bool) (plan.ResolvedKeys, error) {
-	if a.Entries == nil || e.tx == nil && e.snapshot == nil || e.tx != nil && e.tx.deferred[a.Index.OID] != nil {
+func (sc *scanner) objectsBy(a *plan.Access, locks bool) (plan.ResolvedKeys, error) {
+	e := sc.e
+	if a.Entries == nil || e.tx == nil && sc.snapshot == nil || e.tx != nil && e.tx.deferred.pending[a.Index.OID] != nil {
 		return a.Resolve(&e.env)
 	}
 	ctx, ok := e.env.Interrupt.(context.Context)
@@ -62,21 +64,21 @@ func (e *Execution) objectsBy(a *plan.Access, locks bool) (plan.ResolvedKeys, er
 	var there map[object.ID][]datum.Datum
 	switch {
 	case !a.Index.Unique:
-		if there, err = e.findRange(ctx, n.entryTable, &named, locks); err == nil && len(there) > e.x.cfg.LookUpRows {
+		if there, err = sc.findRange(ctx, n.entryTable, &named, locks); err == nil && len(there) > e.x.cfg.LookUpRows {
 			if _, query := e.plan.Root.(*plan.Query); query && e.tx != nil && e.tx.singleStatement && !locks && !e.plan.ReadsAndWrites() {
 				return plan.ResolvedKeys{}, errManyEntries
 			}
 			return a.Resolve(&e.env)
 		}
-	case e.snapshotOf(n.entryTable) != nil && !locks:
-		there, err = e.findInSnapshot(ctx, n.entryTable, n.rowColumns(), named.IDs)
+	case sc.snapshotOf(n.entryTable) != nil && !locks:
+		there, err = sc.findInSnapshot(ctx, n.entryTable, n.rowColumns(), named.IDs)
 	default:
 		// READ COMMITTED would not notice if an entry changed before its row was read, so lock the entry.
 		mode := command.RowLockMode(0)
 		if e.tx.opts.ReadCommitted {
 			mode = command.ForKeyShare
 		}
-		there, err = e.readByIDs(ctx, n.entryTable, n.rowColumns(), named.IDs, mode)
+		there, err = sc.readByIDs(ctx, n.entryTable, n.rowColumns(), named.IDs, mode)
 	}
 	if err != nil {
 		return plan.ResolvedKeys{}, err
@@ -96,39 +98,39 @@ func (e *Execution) objectsBy(a *plan.Access, locks bool) (plan.ResolvedKeys, er
 
 // findRange reads key ranges of a non-unique index from the state that the statement sees. It stops after
 // Config.LookUpRows+1 entries, and in that case adds nothing to the transaction's read set.
-func (e *Execution) findRange(ctx context.Context, t *catalog.Table, o *plan.ResolvedKeys, locks bool) (map[object.ID][]datum.Datum, error) {
+func (sc *scanner) findRange(ctx context.Context, t *catalog.Table, o *plan.ResolvedKeys, locks bool) (map[object.ID][]datum.Datum, error) {
 	program := projectKeyAndColumns(t, nil)
-	read := command.Read{Table: t.ID, Schema: t.Version, PushdownExpr: command.EncodePushdownExpr(&program), Limit: int64(e.x.cfg.LookUpRows) + 1, ChunkBytes: e.x.cfg.ChunkBytes, Spans: o.Spans}
-	scan, err := e.scanHome(t, read, len(program.Project), nil, o)
+	read := command.Read{Table: t.ID, Schema: t.Version, PushdownExpr: command.EncodePushdownExpr(&program), Limit: int64(sc.e.x.cfg.LookUpRows) + 1, ChunkBytes: sc.e.x.cfg.ChunkBytes, Spans: o.Spans}
+	scan, err := sc.scanHome(t, read, len(program.Project), nil, o)
 	if err != nil {
 		return nil, err
 	}
 	defer scan.Close()
 	if !locks {
-		scan.useSnapshot(e.snapshotOf(t))
+		scan.useSnapshot(sc.snapshotOf(t))
 	}
 	scan.provisional = true
 	there, err := collectByID(ctx, t, scan)
-	if err != nil || len(there) > e.x.cfg.LookUpRows || scan.tx == nil {
+	if err != nil || len(there) > sc.e.x.cfg.LookUpRows || scan.tx == nil {
 		return there, err
 	}
 	return there, scan.addToReadSet(ctx, true)
 }
 
 // findInSnapshot is like readByIDs, but reads the statement's snapshot. Empty ids are ignored.
-func (e *Execution) findInSnapshot(ctx context.Context, t *catalog.Table, columns []int, ids []object.ID) (map[object.ID][]datum.Datum, error) {
+func (sc *scanner) findInSnapshot(ctx context.Context, t *catalog.Table, columns []int, ids []object.ID) (map[object.ID][]datum.Datum, error) {
 	ids = slices.Compact(slices.Sorted(slices.Values(ids)))
 	if ids = slices.DeleteFunc(ids, func(id object.ID) bool { return id == "" }); len(ids) == 0 {
 		return map[object.ID][]datum.Datum{}, nil
 	}
 	program := projectKeyAndColumns(t, columns)
-	objects := e.idsAsRanges(t, plan.ResolvedKeys{IDs: ids})
-	read := command.Read{Table: t.ID, Schema: t.Version, PushdownExpr: command.EncodePushdownExpr(&program), Limit: -1, ChunkBytes: e.x.cfg.ChunkBytes, Spans: objects.Spans}
-	scan, err := e.scanHome(t, read, len(program.Project), nil, &objects)
+	objects := sc.idsAsRanges(t, plan.ResolvedKeys{IDs: ids})
+	read := command.Read{Table: t.ID, Schema: t.Version, PushdownExpr: command.EncodePushdownExpr(&program), Limit: -1, ChunkBytes: sc.e.x.cfg.ChunkBytes, Spans: objects.Spans}
+	scan, err := sc.scanHome(t, read, len(program.Project), nil, &objects)
 	if err != nil {
 		return nil, err
 	}
 	defer scan.Close()
-	scan.useSnapshot(e.snapshot)
+	scan.useSnapshot(sc.snapshot)
 	return collectByID(ctx, t, scan)
 }

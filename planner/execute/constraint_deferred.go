@@ -22,6 +22,17 @@ import (
 // index entry. Records for writes that were rolled back to a savepoint are therefore harmless. Records that were
 // checked after a savepoint are kept, because a rollback may undo the write that made them valid.
 
+// deferredChecks holds the constraint checks that a transaction has deferred.
+type deferredChecks struct {
+	tx         *Transaction
+	pending    map[object.OID]*deferredConstraint // checks pending until COMMIT
+	checked    []checkedConstraint                // checks that passed after a savepoint, oldest first
+	bytes      int64                              // memory size of pending and checked
+	settings   *Settings                          // settings of the first statement that deferred a check
+	modes      constraintModes
+	savedModes []constraintModes // value of modes at each savepoint
+}
+
 // deferredConstraint holds the pending checks of one deferred constraint.
 type deferredConstraint struct {
 	table object.OID
@@ -53,47 +64,47 @@ type constraintModes struct {
 }
 
 // defers reports whether a constraint is currently deferred beyond the end of the statement.
-func (t *Transaction) defers(constraint object.OID, deferrable, deferred bool) bool {
-	if t.singleStatement || !deferrable {
+func (dc *deferredChecks) defers(constraint object.OID, deferrable, deferred bool) bool {
+	if dc.tx.singleStatement || !deferrable {
 		return false
 	}
-	if now, ok := t.modes.named[constraint]; ok {
+	if now, ok := dc.modes.named[constraint]; ok {
 		return now
 	}
-	if t.modes.all != nil {
-		return *t.modes.all
+	if dc.modes.all != nil {
+		return *dc.modes.all
 	}
 	return deferred
 }
 
 // deferCheck records a pending check of a deferred constraint. It charges the memory immediately, because each of
 // many constraints keeps its own copy of the key.
-func (e *Execution) deferCheck(ctx context.Context, table *catalog.Table, constraint object.OID, key deferredKey) error {
-	t := e.tx
-	if len(t.deferred) == 0 {
-		t.deferred = make(map[object.OID]*deferredConstraint)
-		settings := *e.settings // copied, because e.settings is valid only until e is closed
-		t.deferredBy = &settings
+func (ce *constraintEnforcer) deferCheck(ctx context.Context, table *catalog.Table, constraint object.OID, key deferredKey) error {
+	t := ce.e.tx
+	if len(t.deferred.pending) == 0 {
+		t.deferred.pending = make(map[object.OID]*deferredConstraint)
+		settings := *ce.e.settings // copied, because e.settings is valid only until e is closed
+		t.deferred.settings = &settings
 	}
-	d := t.deferred[constraint]
+	d := t.deferred.pending[constraint]
 	if d == nil {
 		d = &deferredConstraint{table: table.OID, keys: make(map[deferredKey]struct{})}
-		t.deferred[constraint] = d
+		t.deferred.pending[constraint] = d
 	}
 	if _, ok := d.keys[key]; !ok {
 		d.keys[key] = struct{}{}
-		t.deferredBytes += key.size()
+		t.deferred.bytes += key.size()
 	}
 	return t.chargeMemory(ctx)
 }
 
 // deferKey records a pending check of one foreign key value.
-func (e *Execution) deferKey(ctx context.Context, child *catalog.Table, k *catalog.ForeignKey, key foreignKeyValue) error {
+func (ce *constraintEnforcer) deferKey(ctx context.Context, child *catalog.Table, k *catalog.ForeignKey, key foreignKeyValue) error {
 	tuple, err := datum.AppendTupleCancelable(ctx, nil, key.values)
 	if err != nil {
 		return interrupt.Cause(ctx, err)
 	}
-	return e.deferCheck(ctx, child, k.OID, deferredKey{values: string(tuple), lost: key.fromParent})
+	return ce.deferCheck(ctx, child, k.OID, deferredKey{values: string(tuple), lost: key.fromParent})
 }
 
 // SetConstraints implements SET CONSTRAINTS for the given constraints, or for all if keys is nil. Constraints that
@@ -103,25 +114,26 @@ func (t *Transaction) SetConstraints(ctx context.Context, keys []object.OID, def
 		return t.failed
 	}
 	if keys == nil {
-		t.modes = constraintModes{all: &deferred}
+		t.deferred.modes = constraintModes{all: &deferred}
 	} else {
-		named := maps.Clone(t.modes.named)
+		named := maps.Clone(t.deferred.modes.named)
 		if named == nil {
 			named = make(map[object.OID]bool)
 		}
 		for _, k := range keys {
 			named[k] = deferred
 		}
-		t.modes.named = named
+		t.deferred.modes.named = named
 	}
-	return t.checkDeferred(ctx, false)
+	return t.deferred.check(ctx, false)
 }
 
-// checkDeferred runs the pending checks of all deferred constraints, or, if all is false, of those that are no
+// check runs the pending checks of all deferred constraints, or, if all is false, of those that are no
 // longer deferred. It retries if the table at the other end of a foreign key has been altered.
-func (t *Transaction) checkDeferred(ctx context.Context, all bool) error {
+func (dc *deferredChecks) check(ctx context.Context, all bool) error {
+	t := dc.tx
 	for round := 1; ; round++ {
-		table, err := t.checkDeferredOnce(ctx, all)
+		table, err := dc.checkOnce(ctx, all)
 		if !errors.Is(err, routing.ErrReplan) {
 			return err
 		}
@@ -134,24 +146,24 @@ func (t *Transaction) checkDeferred(ctx context.Context, all bool) error {
 	}
 }
 
-// checkDeferredOnce is one attempt of checkDeferred. On error it also returns the table of the failing constraint.
-func (t *Transaction) checkDeferredOnce(ctx context.Context, all bool) (*catalog.Table, error) {
-	for _, id := range slices.Sorted(maps.Keys(t.deferred)) {
-		d := t.deferred[id]
-		table, x, k := t.constraint(id, d.table)
+// checkOnce is one attempt of check. On error it also returns the table of the failing constraint.
+func (dc *deferredChecks) checkOnce(ctx context.Context, all bool) (*catalog.Table, error) {
+	for _, id := range slices.Sorted(maps.Keys(dc.pending)) {
+		d := dc.pending[id]
+		table, x, k := dc.constraint(id, d.table)
 		var err error
 		switch {
-		case x != nil && (all || !t.defers(id, x.Deferrable, x.Deferred)):
-			err = t.checkRows(ctx, table, x, d)
-		case k != nil && (all || !t.defers(id, k.Deferrable, k.Deferred)):
-			err = t.checkParents(ctx, table, k, d)
+		case x != nil && (all || !dc.defers(id, x.Deferrable, x.Deferred)):
+			err = dc.checkRows(ctx, table, x, d)
+		case k != nil && (all || !dc.defers(id, k.Deferrable, k.Deferred)):
+			err = dc.checkParents(ctx, table, k, d)
 		case x != nil || k != nil:
 			continue
 		}
 		if err != nil {
 			return table, err
 		}
-		t.noteChecked(id, d)
+		dc.noteChecked(id, d)
 	}
 	return nil, nil
 }
@@ -159,67 +171,78 @@ func (t *Transaction) checkDeferredOnce(ctx context.Context, all bool) (*catalog
 // checkBeforeRewrite runs the pending checks of foreign keys whose columns are about to get new values or types,
 // which would make the recorded keys meaningless. It records a check even if no key is pending, so that ROLLBACK TO
 // discards keys recorded with the new types.
-func (t *Transaction) checkBeforeRewrite(ctx context.Context, keys []object.OID) error {
+func (dc *deferredChecks) checkBeforeRewrite(ctx context.Context, keys []object.OID) error {
 	for _, id := range keys {
-		d := cmp.Or(t.deferred[id], &deferredConstraint{})
-		if table, _, k := t.constraint(id, d.table); k != nil {
-			if err := t.checkParents(ctx, table, k, d); err != nil {
+		d := cmp.Or(dc.pending[id], &deferredConstraint{})
+		if table, _, k := dc.constraint(id, d.table); k != nil {
+			if err := dc.checkParents(ctx, table, k, d); err != nil {
 				return err
 			}
 		}
-		t.noteChecked(id, d)
+		dc.noteChecked(id, d)
 	}
 	return nil
 }
 
 // noteChecked records that the pending checks of a constraint have passed.
-func (t *Transaction) noteChecked(id object.OID, d *deferredConstraint) {
-	delete(t.deferred, id)
-	t.checked = append(t.checked, checkedConstraint{d, id, t.readWriteSet.Savepoints()})
-	t.releaseChecked(t.readWriteSet.Savepoints())
+func (dc *deferredChecks) noteChecked(id object.OID, d *deferredConstraint) {
+	delete(dc.pending, id)
+	dc.checked = append(dc.checked, checkedConstraint{d, id, dc.tx.readWriteSet.Savepoints()})
+	dc.releaseChecked(dc.tx.readWriteSet.Savepoints())
 }
 
 // forget stops counting the memory of checks that are no longer needed.
-func (t *Transaction) forget(d *deferredConstraint) {
+func (dc *deferredChecks) forget(d *deferredConstraint) {
 	for key := range d.keys {
-		t.deferredBytes -= key.size()
+		dc.bytes -= key.size()
 	}
 }
 
 // releaseChecked adjusts the passed checks to the number of remaining savepoints. If none remains, it discards
 // them.
-func (t *Transaction) releaseChecked(savepoints int) {
+func (dc *deferredChecks) releaseChecked(savepoints int) {
 	if savepoints > 0 {
-		for i := len(t.checked) - 1; i >= 0 && t.checked[i].savepoints > savepoints; i-- {
-			t.checked[i].savepoints = savepoints
+		for i := len(dc.checked) - 1; i >= 0 && dc.checked[i].savepoints > savepoints; i-- {
+			dc.checked[i].savepoints = savepoints
 		}
 		return
 	}
-	for _, c := range t.checked {
-		t.forget(c.deferredConstraint)
+	for _, c := range dc.checked {
+		dc.forget(c.deferredConstraint)
 	}
-	t.checked = nil
+	dc.checked = nil
 }
 
-// deferAgain handles a rollback to the given savepoint: checks that passed after the savepoint become pending
+// savepoint records the constraint modes for a new savepoint.
+func (dc *deferredChecks) savepoint() { dc.savedModes = append(dc.savedModes, dc.modes) }
+
+// release adjusts the state to the number of remaining savepoints.
+func (dc *deferredChecks) release(savepoints int) {
+	dc.releaseChecked(savepoints)
+	dc.savedModes = dc.savedModes[:savepoints]
+}
+
+// rollbackTo handles a rollback to the given savepoint: checks that passed after the savepoint become pending
 // again. Checks recorded after those are discarded, because their writes were rolled back.
-func (t *Transaction) deferAgain(savepoints int) {
-	for n := len(t.checked); n > 0 && t.checked[n-1].savepoints >= savepoints; n-- {
-		c := t.checked[n-1]
-		t.checked = t.checked[:n-1]
-		if later := t.deferred[c.id]; later != nil {
-			t.forget(later)
-			delete(t.deferred, c.id)
+func (dc *deferredChecks) rollbackTo(savepoints int) {
+	dc.savedModes = dc.savedModes[:savepoints]
+	dc.modes = dc.savedModes[savepoints-1]
+	for n := len(dc.checked); n > 0 && dc.checked[n-1].savepoints >= savepoints; n-- {
+		c := dc.checked[n-1]
+		dc.checked = dc.checked[:n-1]
+		if later := dc.pending[c.id]; later != nil {
+			dc.forget(later)
+			delete(dc.pending, c.id)
 		}
 		if len(c.keys) > 0 {
-			t.deferred[c.id] = c.deferredConstraint
+			dc.pending[c.id] = c.deferredConstraint
 		}
 	}
 }
 
 // constraint looks up a deferred constraint by OID. Both x and k are nil if it has been dropped.
-func (t *Transaction) constraint(id, table object.OID) (_ *catalog.Table, x *catalog.Index, k *catalog.ForeignKey) {
-	in := t.Catalog().TableByOID(table)
+func (dc *deferredChecks) constraint(id, table object.OID) (_ *catalog.Table, x *catalog.Index, k *catalog.ForeignKey) {
+	in := dc.tx.Catalog().TableByOID(table)
 	if in == nil {
 		return nil, nil, nil
 	}
@@ -229,7 +252,7 @@ func (t *Transaction) constraint(id, table object.OID) (_ *catalog.Table, x *cat
 		}
 	}
 	for i := range in.ForeignKeys {
-		if k := &in.ForeignKeys[i]; k.OID == id && t.Catalog().TableByOID(k.Parent) != nil {
+		if k := &in.ForeignKeys[i]; k.OID == id && dc.tx.Catalog().TableByOID(k.Parent) != nil {
 			return in, nil, k
 		}
 	}
@@ -237,10 +260,10 @@ func (t *Transaction) constraint(id, table object.OID) (_ *catalog.Table, x *cat
 }
 
 // newCheckExecution returns an execution for checking constraints on the given tables. The caller must close it.
-func (t *Transaction) newCheckExecution(ctx context.Context, tables ...*catalog.Table) (*Execution, error) {
-	e := t.x.execution(ctx, &plan.Plan{Tables: tables}, t.deferredBy, t)
+func (dc *deferredChecks) newCheckExecution(ctx context.Context, tables ...*catalog.Table) (*Execution, error) {
+	e := dc.tx.x.execution(ctx, &plan.Plan{Tables: tables}, dc.settings, dc.tx)
 	e.prepare()
-	if err := t.installDescriptors(ctx, tables); err != nil {
+	if err := dc.tx.schema.installDescriptors(ctx, tables); err != nil {
 		e.Close()
 		return nil, err
 	}
@@ -248,13 +271,13 @@ func (t *Transaction) newCheckExecution(ctx context.Context, tables ...*catalog.
 }
 
 // checkParents runs the pending checks of a foreign key, in batches.
-func (t *Transaction) checkParents(ctx context.Context, child *catalog.Table, k *catalog.ForeignKey, d *deferredConstraint) error {
+func (dc *deferredChecks) checkParents(ctx context.Context, child *catalog.Table, k *catalog.ForeignKey, d *deferredConstraint) error {
 	keys, err := interrupt.Sorted(ctx, maps.Keys(d.keys), func(a, b deferredKey) int { return cmp.Compare(a.values, b.values) })
 	if err != nil {
 		return err
 	}
 	for some := range slices.Chunk(keys, buildBatchRows) {
-		if err := t.checkKeys(ctx, child, k, some); err != nil {
+		if err := dc.checkKeys(ctx, child, k, some); err != nil {
 			return err
 		}
 	}
@@ -263,9 +286,9 @@ func (t *Transaction) checkParents(ctx context.Context, child *catalog.Table, k 
 
 // checkKeys checks one batch of foreign key values. Usually all have a parent row. For values without one, it
 // searches for rows that still reference them.
-func (t *Transaction) checkKeys(ctx context.Context, child *catalog.Table, k *catalog.ForeignKey, keys []deferredKey) error {
-	parent := t.Catalog().TableByOID(k.Parent)
-	e, err := t.newCheckExecution(ctx, child, parent)
+func (dc *deferredChecks) checkKeys(ctx context.Context, child *catalog.Table, k *catalog.ForeignKey, keys []deferredKey) error {
+	parent := dc.tx.Catalog().TableByOID(k.Parent)
+	e, err := dc.newCheckExecution(ctx, child, parent)
 	if err != nil {
 		return err
 	}
@@ -281,12 +304,12 @@ func (t *Transaction) checkKeys(ctx context.Context, child *catalog.Table, k *ca
 		}
 		list[i] = foreignKeyValue{values, key.lost}
 	}
-	orphan, err := e.lockParents(ctx, child, k, len(list), func(i int) foreignKeyValue { return list[i] })
+	orphan, err := e.constraints.lockParents(ctx, child, k, len(list), func(i int) foreignKeyValue { return list[i] })
 	if orphan < 0 || err != nil {
 		return e.toClient(err)
 	}
 	for _, key := range list {
-		if err := e.rejectOrphans(ctx, child, k, key); err != nil {
+		if err := e.constraints.rejectOrphans(ctx, child, k, key); err != nil {
 			return e.toClient(err)
 		}
 	}
@@ -295,12 +318,12 @@ func (t *Transaction) checkKeys(ctx context.Context, child *catalog.Table, k *ca
 
 // rejectOrphans fails if any row references a key that has no parent row. It looks for the parent first, because
 // that is cheap, and because rows deleted together with the parent are gone by then.
-func (e *Execution) rejectOrphans(ctx context.Context, child *catalog.Table, k *catalog.ForeignKey, key foreignKeyValue) error {
-	if has, err := e.hasParent(ctx, child, k, key); has || err != nil {
+func (ce *constraintEnforcer) rejectOrphans(ctx context.Context, child *catalog.Table, k *catalog.ForeignKey, key foreignKeyValue) error {
+	if has, err := ce.hasParent(ctx, child, k, key); has || err != nil {
 		return err
 	}
-	parent := e.catalog().TableByOID(k.Parent)
-	return e.applyReferentialAction(ctx, parent, catalog.ReferencingKey{Table: child, Key: k}, catalog.NoAction, removedParentKey{old: key.values, neverExisted: !key.fromParent})
+	parent := ce.e.catalog().TableByOID(k.Parent)
+	return ce.applyReferentialAction(ctx, parent, catalog.ReferencingKey{Table: child, Key: k}, catalog.NoAction, removedParentKey{old: key.values, neverExisted: !key.fromParent})
 }
 
 func isForeignKeyViolation(err error) bool {

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/ssmr/ssmr/internal/catalog"
@@ -42,10 +41,10 @@ const maxRollbackTime = 24 * time.Hour
 // rollBackBuild removes the indexes and foreign keys that a failed statement added to a table, even if the table
 // has been altered since. It waits for the table's users only as long as the statement may wait. If a transaction
 // holds the table or the oracle is unreachable, the rollback continues in the background.
-func (e *Execution) rollBackBuild(ctx context.Context, a *addedConstraints, failure error) {
-	x := e.x
-	if t := e.catalog().TableByOID(a.table); t != nil && a.removeFrom(t) != nil && !errors.Is(failure, routing.ErrLockTimeout) {
-		if release, err := e.lockTablesExclusive(ctx, []*catalog.Table{t}); err == nil {
+func (dx *ddlExecutor) rollBackBuild(ctx context.Context, a *addedConstraints, failure error) {
+	x := dx.e.x
+	if t := dx.e.catalog().TableByOID(a.table); t != nil && a.removeFrom(t) != nil && !errors.Is(failure, routing.ErrLockTimeout) {
+		if release, err := dx.lockTablesExclusive(ctx, []*catalog.Table{t}); err == nil {
 			defer release()
 		}
 	}
@@ -101,27 +100,4 @@ func (x *Executor) tryRollBackBuild(ctx context.Context, a *addedConstraints) er
 // descriptorChange returns the catalog change that replaces descriptor t with next.
 func descriptorChange(t, next *catalog.Table) catalog.TableChange {
 	return catalog.TableChange{Base: catalog.TableRef{ID: t.ID, Version: t.Version, Name: t.Name}, Table: next}
-}
-
-// backgroundTasks runs work that outlives its statement, until the executor is closed.
-type backgroundTasks struct {
-	ctx     context.Context
-	stop    context.CancelFunc
-	mu      sync.Mutex // serializes start and close
-	running sync.WaitGroup
-}
-
-func (b *backgroundTasks) start(run func(context.Context)) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	if b.ctx.Err() == nil {
-		b.running.Go(func() { run(b.ctx) })
-	}
-}
-
-func (b *backgroundTasks) close() {
-	b.mu.Lock()
-	b.stop()
-	b.mu.Unlock()
-	b.running.Wait()
 }

@@ -25,9 +25,9 @@ func (r *virtualRows) Next(ctx context.Context) ([]datum.Datum, bool, error) {
 		var made [][]datum.Datum
 		var err error
 		if r.table.Kind == plan.SequenceRelation {
-			made, err = r.e.sequenceRow(ctx, r.table.Sequence)
+			made, err = r.e.scanner.sequenceRow(ctx, r.table.Sequence)
 		} else {
-			made, err = r.e.virtual(ctx, r.table)
+			made, err = r.e.scanner.virtual(ctx, r.table)
 		}
 		if err != nil {
 			return nil, false, interrupt.Cause(ctx, err)
@@ -61,7 +61,8 @@ func (x *Executor) Contention(ctx context.Context) (pgcatalog.LockState, error) 
 }
 
 // virtual computes the rows of a table in schema ssmr.
-func (e *Execution) virtual(ctx context.Context, t *plan.VirtualTable) ([][]datum.Datum, error) {
+func (sc *scanner) virtual(ctx context.Context, t *plan.VirtualTable) ([][]datum.Datum, error) {
+	e := sc.e
 	if t.Kind == plan.StatementsTable && e.settings.Catalog != nil {
 		return status.StatementRows(e.settings.Catalog()), nil
 	}
@@ -72,13 +73,13 @@ func (e *Execution) virtual(ctx context.Context, t *plan.VirtualTable) ([][]datu
 	if e.settings.Catalog != nil {
 		snap = snap.ForDatabase(e.settings.Catalog().Snapshot.Database)
 	}
-	return status.Rows(ctx, t, e.x.deps.Status, snap, e.actor(), e.sessions)
+	return status.Rows(ctx, t, e.x.deps.Status, snap, e.actor(), sc.sessions)
 }
 
 // sessions returns the sessions of all nodes that respond.
-func (e *Execution) sessions() ([]pgcatalog.Activity, error) {
-	if e.settings.Catalog == nil || e.settings.Catalog().Sessions == nil {
+func (sc *scanner) sessions() ([]pgcatalog.Activity, error) {
+	if sc.e.settings.Catalog == nil || sc.e.settings.Catalog().Sessions == nil {
 		return nil, nil
 	}
-	return e.settings.Catalog().Sessions()
+	return sc.e.settings.Catalog().Sessions()
 }

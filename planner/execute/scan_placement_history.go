@@ -7,31 +7,11 @@ import (
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/planner/execute/interrupt"
 	"github.com/ssmr/ssmr/planner/execute/operator"
 	"github.com/ssmr/ssmr/planner/execute/routing"
 	"github.com/ssmr/ssmr/planner/plan"
 	"github.com/ssmr/ssmr/planner/status"
 )
-
-// changePolicy creates, alters or drops a placement policy. Before the change is sent to the oracle, the policy's
-// plugin must start on this node and accept the tables that use it.
-func (e *Execution) changePolicy(ctx context.Context, c *plan.ChangePlacementPolicy) error {
-	if c.Missing {
-		e.settings.notice(plan.MissingPolicyNotice(c.Change.Policy.Name))
-		return nil
-	}
-	if !c.Change.Drop {
-		if err := e.x.deps.Policies.Check(ctx, c.Change.Policy); err != nil {
-			return interrupt.Cause(ctx, err)
-		}
-	}
-	return schemaError(ctx, e.x.deps.Schema.ChangePolicy(ctx, c.Change))
-}
-
-func (e *Execution) changePartition(ctx context.Context, c *plan.ChangePartition) error {
-	return schemaError(ctx, e.x.deps.Schema.ChangePartition(ctx, c.Change))
-}
 
 // HomeReason is the placement reason that is reported for an object of a static table that was never moved.
 const HomeReason = "the home of its key"
@@ -45,8 +25,8 @@ type placementHistoryRows struct {
 }
 
 // openHistory opens the row stream for SHOW PLACEMENT HISTORY.
-func (e *Execution) openHistory(h *plan.PlacementHistory) (operator.Rows, error) {
-	objects, err := h.Access.Resolve(&e.env)
+func (sc *scanner) openHistory(h *plan.PlacementHistory) (operator.Rows, error) {
+	objects, err := h.Access.Resolve(&sc.e.env)
 	if err != nil {
 		return nil, err
 	}
@@ -54,7 +34,7 @@ func (e *Execution) openHistory(h *plan.PlacementHistory) (operator.Rows, error)
 	if len(objects.Spans) > 0 { // the start of the range identifies the placement group
 		ids = []object.ID{objects.Spans[0].Start}
 	}
-	return &placementHistoryRows{e: e, table: h.Table, ids: ids}, nil
+	return &placementHistoryRows{e: sc.e, table: h.Table, ids: ids}, nil
 }
 
 func (r *placementHistoryRows) Next(ctx context.Context) ([]datum.Datum, bool, error) {

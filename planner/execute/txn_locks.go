@@ -5,6 +5,7 @@ import (
 	"context"
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
@@ -16,7 +17,7 @@ import (
 )
 
 // maxLocks limits the number of objects that a transaction locks for writing. Further writes are only validated at
-// COMMIT, unless the transaction must not fail there (see exceedsLockLimit). Each lock beyond maxLocks charges
+// COMMIT, unless the transaction must not fail there (see exceedsLimit). Each lock beyond maxLocks charges
 // lockBytes to the session's memory.
 const (
 	maxLocks  = 1 << 16
@@ -26,6 +27,8 @@ const (
 // rowLocks tracks the locks that a transaction holds. The locks themselves are in the memory of the partition
 // leaders.
 type rowLocks struct {
+	tx      *Transaction
+	timeout time.Duration        // lock_timeout of the latest statement
 	owner   object.TransactionID // zero until the transaction first needs an id
 	objects map[object.ID]heldLock
 	order   []object.ID // locked objects, in order of first acquisition
@@ -58,19 +61,34 @@ type heldLock struct {
 	in   object.PartitionID
 }
 
-// unlockSince releases the locks that were acquired after the given savepoint.
-func (t *Transaction) unlockSince(savepoints int) {
-	t.locks.savepoints, t.locks.keptForRestart = t.locks.savepoints[:savepoints], 0
-	_ = t.unlockExcept(context.Background(), t.locks.savepoints[savepoints-1], func(object.ID) bool { return false })
+// unlockAll releases all locks. It does not wait.
+func (l *rowLocks) unlockAll() {
+	if !l.owner.IsZero() {
+		l.tx.x.deps.Partitions.Unlock(l.owner)
+		l.tx.x.tableLocks.Release(l.owner)
+		*l = rowLocks{tx: l.tx, timeout: l.timeout, savepoints: make([]int, len(l.savepoints)),
+			clientRelies: l.clientRelies, foreignKeyRelies: l.foreignKeyRelies, lost: true}
+	}
 }
 
-// keepLocks makes the current locks survive a rollback to the latest savepoint.
-func (t *Transaction) keepLocks() { t.locks.savepoints[len(t.locks.savepoints)-1] = len(t.locks.order) }
+// savepoint records the number of locks for a new savepoint.
+func (l *rowLocks) savepoint() { l.savepoints = append(l.savepoints, len(l.order)) }
+
+// release forgets all but the given number of savepoints.
+func (l *rowLocks) release(savepoints int) { l.savepoints = l.savepoints[:savepoints] }
+
+// rollbackTo releases the locks that were acquired after the given savepoint.
+func (l *rowLocks) rollbackTo(savepoints int) {
+	l.savepoints, l.keptForRestart = l.savepoints[:savepoints], 0
+	_ = l.unlockExcept(context.Background(), l.savepoints[savepoints-1], func(object.ID) bool { return false })
+}
+
+// keepPastSavepoint makes the current locks survive a rollback to the latest savepoint.
+func (l *rowLocks) keepPastSavepoint() { l.savepoints[len(l.savepoints)-1] = len(l.order) }
 
 // unlockExcept releases the locks from position since in the acquisition order, except those for which keep returns
 // true. If ctx ends, it fails and the unprocessed locks stay held.
-func (t *Transaction) unlockExcept(ctx context.Context, since int, keep func(object.ID) bool) (err error) {
-	l := &t.locks
+func (l *rowLocks) unlockExcept(ctx context.Context, since int, keep func(object.ID) bool) (err error) {
 	var byPartition map[object.PartitionID][]object.ID
 	kept, rest := l.order[:since], l.order[since:]
 	for i := 0; len(rest) > 0 && err == nil; i, rest = i+1, rest[1:] {
@@ -86,13 +104,12 @@ func (t *Transaction) unlockExcept(ctx context.Context, since int, keep func(obj
 		err = interrupt.Poll(ctx, i)
 	}
 	l.order = append(kept, rest...)
-	return cmp.Or(t.unlockIn(ctx, byPartition), err)
+	return cmp.Or(l.unlockIn(ctx, byPartition), err)
 }
 
 // unlockKept releases locks that a statement kept from its previous attempt. They stay in the order slice, because
 // other code holds positions in it.
-func (t *Transaction) unlockKept(ctx context.Context, ids map[object.ID]bool) error {
-	l := &t.locks
+func (l *rowLocks) unlockKept(ctx context.Context, ids map[object.ID]bool) error {
 	byPartition := make(map[object.PartitionID][]object.ID)
 	for id := range ids {
 		if held, ok := l.objects[id]; ok {
@@ -101,23 +118,23 @@ func (t *Transaction) unlockKept(ctx context.Context, ids map[object.ID]bool) er
 		}
 	}
 	l.kept = nil
-	return t.unlockIn(ctx, byPartition)
+	return l.unlockIn(ctx, byPartition)
 }
 
 // unlockIn releases locks in the given partitions. For a large number of locks it waits only until ctx ends, and
 // the release then continues in the background.
-func (t *Transaction) unlockIn(ctx context.Context, byPartition map[object.PartitionID][]object.ID) error {
+func (l *rowLocks) unlockIn(ctx context.Context, byPartition map[object.PartitionID][]object.ID) error {
 	if len(byPartition) == 0 {
 		return nil
 	}
-	l, owner, count := &t.locks, t.owner(), 0
+	owner, count := l.ownerID(), 0
 	for p, ids := range byPartition {
 		count += len(ids)
 		l.dropGrant(l.grants[p])
 	}
 	unlock := func() {
 		for p, ids := range byPartition {
-			t.x.deps.Partitions.UnlockObjects(p, owner, ids)
+			l.tx.x.deps.Partitions.UnlockObjects(p, owner, ids)
 		}
 	}
 	if count <= routing.MaxLockTargets {
@@ -127,7 +144,7 @@ func (t *Transaction) unlockIn(ctx context.Context, byPartition map[object.Parti
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		defer t.x.router.RecoverPanic(new(error))
+		defer l.tx.x.router.RecoverPanic(new(error))
 		unlock()
 	}()
 	select {
@@ -167,9 +184,9 @@ func (l *rowLocks) note(id object.ID, mode command.RowLockMode, in object.Partit
 	delete(l.kept, id)
 }
 
-// lockRequest returns a request to lock the objects that a call addresses.
-func (t *Transaction) lockRequest(mode command.RowLockMode, wait command.LockWaitPolicy) *command.LockRequest {
-	return &command.LockRequest{Owner: t.owner(), Mode: mode, Wait: wait}
+// request returns a request to lock the objects that a call addresses.
+func (l *rowLocks) request(mode command.RowLockMode, wait command.LockWaitPolicy) *command.LockRequest {
+	return &command.LockRequest{Owner: l.ownerID(), Mode: mode, Wait: wait}
 }
 
 // awaitUnlocked waits for any background unlock to finish, so that the same locks can be requested again.
@@ -180,36 +197,36 @@ func (l *rowLocks) awaitUnlocked() {
 	}
 }
 
-// owner returns the id under which the transaction holds locks, allocating it on first use.
-func (t *Transaction) owner() object.TransactionID {
-	t.locks.awaitUnlocked()
-	if t.locks.owner.IsZero() {
-		t.locks.owner = t.x.deps.Partitions.NewTransaction()
-		t.locks.objects = make(map[object.ID]heldLock)
-		t.locks.grants = make(map[object.PartitionID]command.LockGrant)
+// ownerID returns the id under which the transaction holds locks, allocating it on first use.
+func (l *rowLocks) ownerID() object.TransactionID {
+	l.awaitUnlocked()
+	if l.owner.IsZero() {
+		l.owner = l.tx.x.deps.Partitions.NewTransaction()
+		l.objects = make(map[object.ID]heldLock)
+		l.grants = make(map[object.PartitionID]command.LockGrant)
 	}
-	return t.locks.owner
+	return l.owner
 }
 
-// recordLocks records that a partition has locked the items of a batch.
-func (t *Transaction) recordLocks(batch routing.Batch, items []routing.Item, mode command.RowLockMode, grant command.LockGrant) error {
+// record records that a partition has locked the items of a batch.
+func (l *rowLocks) record(batch routing.Batch, items []routing.Item, mode command.RowLockMode, grant command.LockGrant) error {
 	for _, i := range batch.Items {
-		if id := items[i].ID; !t.opts.ReadCommitted && !t.locks.has(id, command.ForShare) {
-			t.readWriteSet.MarkLocked(id)
+		if id := items[i].ID; !l.tx.opts.ReadCommitted && !l.has(id, command.ForShare) {
+			l.tx.readWriteSet.MarkLocked(id)
 		}
-		t.locks.note(items[i].ID, mode, batch.Partition)
+		l.note(items[i].ID, mode, batch.Partition)
 	}
-	return t.recordGrant(batch.Partition, grant)
+	return l.recordGrant(batch.Partition, grant)
 }
 
 // fullyLockedPartitions returns the partitions in which every object that the transaction read is locked under the
 // given grant. Those reads cannot have changed while the grant was valid.
-func (t *Transaction) fullyLockedPartitions(standing command.LockGrant) (parts []object.PartitionID) {
-	if standing == (command.LockGrant{}) || t.locks.lost {
+func (l *rowLocks) fullyLockedPartitions(standing command.LockGrant) (parts []object.PartitionID) {
+	if standing == (command.LockGrant{}) || l.lost {
 		return nil
 	}
-	for p, grant := range t.locks.grants {
-		if grant == standing && t.readWriteSet.AllReadsLocked(p, func(id object.ID) bool { return t.locks.has(id, command.ForShare) }) {
+	for p, grant := range l.grants {
+		if grant == standing && l.tx.readWriteSet.AllReadsLocked(p, func(id object.ID) bool { return l.has(id, command.ForShare) }) {
 			parts = append(parts, p)
 		}
 	}
@@ -218,14 +235,14 @@ func (t *Transaction) fullyLockedPartitions(standing command.LockGrant) (parts [
 
 // recordGrant records a partition's lock grant. A grant that differs from the previous one means that the earlier
 // locks were lost.
-func (t *Transaction) recordGrant(p object.PartitionID, grant command.LockGrant) error {
-	before := t.locks.grants[p]
-	t.locks.grants[p] = grant
+func (l *rowLocks) recordGrant(p object.PartitionID, grant command.LockGrant) error {
+	before := l.grants[p]
+	l.grants[p] = grant
 	if before == (command.LockGrant{}) || before == grant {
 		return nil
 	}
-	if t.locks.lost = true; t.locks.clientRelies {
-		return t.LocksLost()
+	if l.lost = true; l.clientRelies {
+		return l.tx.LocksLost()
 	}
 	return nil
 }
@@ -240,44 +257,44 @@ func (t *Transaction) LocksLost() error {
 
 // relyOn records that the transaction depends on a lock. A lock that is only implied by a write does not count,
 // because COMMIT validates the row anyway, except under READ COMMITTED.
-func (t *Transaction) relyOn(lock *plan.Lock) {
-	t.locks.clientRelies = t.locks.clientRelies || !lock.Implied || t.opts.ReadCommitted
+func (l *rowLocks) relyOn(lock *plan.Lock) {
+	l.clientRelies = l.clientRelies || !lock.Implied || l.tx.opts.ReadCommitted
 }
 
 // ReliesOnLocks reports whether the client has requested locks (FOR UPDATE). They may protect something outside the
 // database, so the client must get an error if they are lost, even briefly.
 func (t *Transaction) ReliesOnLocks() bool { return t.locks.clientRelies }
 
-// attachLockGrants adds the lock grants that the client or a foreign key relies on to the parts of a commit. It
+// attachGrants adds the lock grants that the client or a foreign key relies on to the parts of a commit. It
 // adds parts for partitions that would otherwise not participate.
-func (t *Transaction) attachLockGrants(shares []command.ParticipantPart) []command.ParticipantPart {
-	if !t.locks.clientRelies && !t.locks.foreignKeyRelies {
-		return shares
+func (l *rowLocks) attachGrants(parts []command.ParticipantPart) []command.ParticipantPart {
+	if !l.clientRelies && !l.foreignKeyRelies {
+		return parts
 	}
-	for p, grant := range t.locks.grants {
+	for p, grant := range l.grants {
 		if grant == (command.LockGrant{}) {
 			continue
 		}
-		i := slices.IndexFunc(shares, func(s command.ParticipantPart) bool { return s.Partition == p })
+		i := slices.IndexFunc(parts, func(s command.ParticipantPart) bool { return s.Partition == p })
 		if i < 0 {
-			i, shares = len(shares), append(shares, command.ParticipantPart{Partition: p})
+			i, parts = len(parts), append(parts, command.ParticipantPart{Partition: p})
 		}
-		shares[i].Grant = grant
+		parts[i].Grant = grant
 	}
-	return shares
+	return parts
 }
 
-// confirmLocks verifies that the locks that the client relies on are still held.
-func (t *Transaction) confirmLocks(ctx context.Context) error {
-	if !t.locks.clientRelies {
+// confirm verifies that the locks that the client relies on are still held.
+func (l *rowLocks) confirm(ctx context.Context) error {
+	if !l.clientRelies {
 		return nil
 	}
-	for p := range t.locks.grants {
-		answer, err := t.lockIn(ctx, p, t.lockRequest(command.ForKeyShare, command.LockWaits))
+	for p := range l.grants {
+		answer, err := l.lockIn(ctx, p, l.request(command.ForKeyShare, command.LockWaits))
 		if err != nil {
 			return err
 		}
-		if err := t.recordGrant(p, answer.Grant); err != nil {
+		if err := l.recordGrant(p, answer.Grant); err != nil {
 			return err
 		}
 	}
@@ -290,10 +307,10 @@ func (l *rowLocks) has(id object.ID, mode command.RowLockMode) bool {
 	return held != 0 && held.Stronger(mode) == held
 }
 
-// exceedsLockLimit reports whether count more objects would exceed maxLocks, and must be written without locks.
+// exceedsLimit reports whether count more objects would exceed maxLocks, and must be written without locks.
 // READ COMMITTED and replayed transactions have no limit.
-func (t *Transaction) exceedsLockLimit(count int) bool {
-	return len(t.locks.objects)+count > maxLocks && !t.opts.ReadCommitted && !t.opts.Replay
+func (l *rowLocks) exceedsLimit(count int) bool {
+	return len(l.objects)+count > maxLocks && !l.tx.opts.ReadCommitted && !l.tx.opts.Replay
 }
 
 // bytes returns the approximate memory of the locks beyond maxLocks, on this node and on the leaders.
@@ -301,15 +318,15 @@ func (l *rowLocks) bytes() int64 { return lockBytes * int64(max(0, len(l.objects
 
 // lockBatches locks items at their presumed locations, in ascending partition order. It is called before they are
 // read from a snapshot. If wait is LockSkips, skipped lists the objects that other transactions have locked.
-func (t *Transaction) lockBatches(ctx context.Context, items []routing.Item, batches []routing.Batch, mode command.RowLockMode, wait command.LockWaitPolicy) (skipped []object.ID, err error) {
+func (l *rowLocks) lockBatches(ctx context.Context, items []routing.Item, batches []routing.Batch, mode command.RowLockMode, wait command.LockWaitPolicy) (skipped []object.ID, err error) {
 	batches = slices.Clone(batches)
 	slices.SortStableFunc(batches, func(a, b routing.Batch) int { return int(a.Partition) - int(b.Partition) })
 	for _, batch := range batches {
-		request := t.lockRequest(mode, wait)
+		request := l.request(mode, wait)
 		for _, i := range batch.Items {
 			request.IDs = append(request.IDs, items[i].ID)
 		}
-		answer, err := t.lockIn(ctx, batch.Partition, request)
+		answer, err := l.lockIn(ctx, batch.Partition, request)
 		if err != nil {
 			return nil, err
 		}
@@ -324,20 +341,20 @@ func (t *Transaction) lockBatches(ctx context.Context, items []routing.Item, bat
 		if len(got.Items) == 0 { // the grant covers only locks in other partitions, and may end with them
 			continue
 		}
-		if err := t.recordLocks(got, items, mode, answer.Grant); err != nil {
+		if err := l.record(got, items, mode, answer.Grant); err != nil {
 			return nil, err
 		}
 	}
 	return skipped, nil
 }
 
-func (t *Transaction) lockIn(ctx context.Context, p object.PartitionID, request *command.LockRequest) (*command.LockResponse, error) {
+func (l *rowLocks) lockIn(ctx context.Context, p object.PartitionID, request *command.LockRequest) (*command.LockResponse, error) {
 	if ctx.Err() != nil { // a free lock never blocks, so check for cancellation here
 		return nil, interrupt.Cause(ctx, ctx.Err())
 	}
-	ctx, stop := routing.WithLockTimeout(ctx, t.lockTimeout)
+	ctx, stop := routing.WithLockTimeout(ctx, l.timeout)
 	defer stop()
-	answer, err := t.x.deps.Partitions.Lock(ctx, p, request)
+	answer, err := l.tx.x.deps.Partitions.Lock(ctx, p, request)
 	if err != nil {
 		return nil, interrupt.Cause(ctx, err)
 	}
@@ -350,12 +367,12 @@ func (t *Transaction) lockIn(ctx context.Context, p object.PartitionID, request 
 // lockInOrder is like lockIDs, but behaves as if it locked the objects one by one: while it waits for an object, it
 // holds none of the later ones. Applications rely on this to avoid deadlocks. Uncontended objects are still locked
 // in batches.
-func (t *Transaction) lockInOrder(ctx context.Context, stats *routing.Stats, table *catalog.Table, ids []object.ID, found objectPartitions, mode command.RowLockMode) error {
+func (l *rowLocks) lockInOrder(ctx context.Context, stats *routing.Stats, table *catalog.Table, ids []object.ID, found objectPartitions, mode command.RowLockMode) error {
 	const afterWaiting = 64 // batch size after a wait; small, to avoid releasing many locks repeatedly
-	all, kept := ids, maps.Clone(t.locks.kept)
+	all, kept := ids, maps.Clone(l.kept)
 	for most := len(ids); len(ids) > 0; {
-		since, tried := len(t.locks.order), ids[:min(most, len(ids))]
-		skipped, err := t.lockIDs(ctx, stats, table, tried, found, mode, command.LockSkips)
+		since, tried := len(l.order), ids[:min(most, len(ids))]
+		skipped, err := l.lockIDs(ctx, stats, table, tried, found, mode, command.LockSkips)
 		if err != nil {
 			return err
 		}
@@ -368,19 +385,19 @@ func (t *Transaction) lockInOrder(ctx context.Context, stats *routing.Stats, tab
 			return err
 		}
 		first := slices.IndexFunc(tried, func(id object.ID) bool { return others[id] })
-		if err := t.unlockOthers(ctx, since, tried[:first]); err != nil {
+		if err := l.unlockOthers(ctx, since, tried[:first]); err != nil {
 			return err
 		}
 		if kept != nil { // this attempt may need different rows than the previous one
 			for _, id := range all[:len(all)-len(ids)+first] {
 				delete(kept, id)
 			}
-			if err := t.unlockKept(ctx, kept); err != nil {
+			if err := l.unlockKept(ctx, kept); err != nil {
 				return err
 			}
 			kept = nil
 		}
-		if _, err := t.lockIDs(ctx, stats, table, tried[first:first+1], found, mode, command.LockWaits); err != nil {
+		if _, err := l.lockIDs(ctx, stats, table, tried[first:first+1], found, mode, command.LockWaits); err != nil {
 			return err
 		}
 		ids, most = ids[first+1:], afterWaiting
@@ -389,12 +406,12 @@ func (t *Transaction) lockInOrder(ctx context.Context, stats *routing.Stats, tab
 }
 
 // unlockOthers is like unlockExcept, with a list of the objects to keep.
-func (t *Transaction) unlockOthers(ctx context.Context, since int, ids []object.ID) error {
+func (l *rowLocks) unlockOthers(ctx context.Context, since int, ids []object.ID) error {
 	keep, err := idSet(ctx, ids)
 	if err != nil {
 		return err
 	}
-	return t.unlockExcept(ctx, since, func(id object.ID) bool { return keep[id] })
+	return l.unlockExcept(ctx, since, func(id object.ID) bool { return keep[id] })
 }
 
 func idSet(ctx context.Context, ids []object.ID) (map[object.ID]bool, error) {
@@ -413,12 +430,12 @@ func idSet(ctx context.Context, ids []object.ID) (map[object.ID]bool, error) {
 type objectPartitions map[object.ID]object.PartitionID
 
 // lockIDs locks objects in the partitions given by found, or otherwise at their presumed locations.
-func (t *Transaction) lockIDs(ctx context.Context, stats *routing.Stats, table *catalog.Table, ids []object.ID, found objectPartitions, mode command.RowLockMode, wait command.LockWaitPolicy) (skipped []object.ID, err error) {
+func (l *rowLocks) lockIDs(ctx context.Context, stats *routing.Stats, table *catalog.Table, ids []object.ID, found objectPartitions, mode command.RowLockMode, wait command.LockWaitPolicy) (skipped []object.ID, err error) {
 	if len(ids) == 0 {
 		return nil, nil
 	}
 	var tr routing.Tracker
-	if err := tr.Begin(ctx, t.x.router, stats, t.readWriteSet, table, ids); err != nil {
+	if err := tr.Begin(ctx, l.tx.x.router, stats, l.tx.readWriteSet, table, ids); err != nil {
 		return nil, err
 	}
 	for i, id := range ids {
@@ -433,7 +450,7 @@ func (t *Transaction) lockIDs(ctx context.Context, stats *routing.Stats, table *
 	if err != nil {
 		return nil, err
 	}
-	return t.lockBatches(ctx, tr.Items, batches, mode, wait)
+	return l.lockBatches(ctx, tr.Items, batches, mode, wait)
 }
 
 func errNoWait(table string) *pgerror.Error {

@@ -189,7 +189,7 @@ func (r *pointReadRows) send(ctx context.Context) error {
 		r.read.Targets = r.Targets(room, r.batches[0])
 		a := readResponse{batch: r.batches[0]}
 		if r.tx != nil {
-			if r.read.View, a.err = r.tx.viewOf(ctx, a.batch, r.read.Targets); a.err != nil {
+			if r.read.View, a.err = r.tx.reads.viewOf(ctx, a.batch, r.read.Targets); a.err != nil {
 				return a.err
 			}
 		}
@@ -206,8 +206,8 @@ func (r *pointReadRows) send(ctx context.Context) error {
 
 // sendLocking locks and reads the objects of one partition in a single call.
 func (r *pointReadRows) sendLocking(ctx context.Context, a readResponse) error {
-	r.read.View.Lock = r.tx.lockRequest(r.lock.Mode, r.lock.Wait)
-	ctx, stop := routing.WithLockTimeout(ctx, r.tx.lockTimeout)
+	r.read.View.Lock = r.tx.locks.request(r.lock.Mode, r.lock.Wait)
+	ctx, stop := routing.WithLockTimeout(ctx, r.tx.locks.timeout)
 	defer stop()
 	a.chunk, a.err = r.x.router.Read(ctx, nil, a.batch.Partition, r.Table, &r.read, r.Stats)
 	r.answers[0] = a
@@ -217,14 +217,14 @@ func (r *pointReadRows) sendLocking(ctx context.Context, a readResponse) error {
 	if a.chunk.Err != nil && a.chunk.Grant == (command.LockGrant{}) {
 		return a.chunk.Err // nothing was locked or read
 	}
-	return r.tx.recordLocks(a.batch, r.Items, r.lock.Mode, a.chunk.Grant)
+	return r.tx.locks.record(a.batch, r.Items, r.lock.Mode, a.chunk.Grant)
 }
 
 // sendAll reads several batches from one snapshot, or, with MaxStaleness, from the current state of each replica.
 func (r *pointReadRows) sendAll(ctx context.Context) error {
 	var from routing.Snapshot
 	if r.lock != nil {
-		if _, err := r.tx.lockBatches(ctx, r.Items, r.batches, r.lock.Mode, r.lock.Wait); err != nil {
+		if _, err := r.tx.locks.lockBatches(ctx, r.Items, r.batches, r.lock.Mode, r.lock.Wait); err != nil {
 			return err
 		}
 	}
@@ -248,7 +248,7 @@ func (r *pointReadRows) sendAll(ctx context.Context) error {
 		read.Context.Reseed(uint64(i))
 		if r.tx != nil {
 			var ended error
-			if read.View, ended = r.tx.viewOf(ctx, batch, read.Targets); ended != nil {
+			if read.View, ended = r.tx.reads.viewOf(ctx, batch, read.Targets); ended != nil {
 				break
 			}
 		}
@@ -323,7 +323,7 @@ func (r *pointReadRows) noteReads(ctx context.Context) error {
 			return internalError("partition %d returned %d revisions for %d objects", a.batch.Partition, len(a.chunk.Revisions), len(a.batch.Items))
 		}
 		if !a.batch.More {
-			r.tx.recordChanges(a.batch.Partition, &a.chunk.Changes)
+			r.tx.reads.recordChanges(a.batch.Partition, &a.chunk.Changes)
 		}
 		for n, k := range a.batch.Items {
 			if err := interrupt.Poll(ctx, n); err != nil {
@@ -333,12 +333,12 @@ func (r *pointReadRows) noteReads(ctx context.Context) error {
 			if n < len(a.chunk.Used) {
 				used = a.chunk.Used[n]
 			}
-			if err := r.tx.noteRead(r.Table, &r.Items[k], a.chunk.Revisions[n], used); err != nil {
+			if err := r.tx.reads.noteRead(r.Table, &r.Items[k], a.chunk.Revisions[n], used); err != nil {
 				return err
 			}
 		}
 	}
-	return r.tx.finishPointRead(ctx, &r.Tracker, r.batches, command.LockGrant{})
+	return r.tx.reads.finishPointRead(ctx, &r.Tracker, r.batches, command.LockGrant{})
 }
 
 // drop discards the responses of a round and closes their cursors.

@@ -26,21 +26,22 @@ type colocatedRows struct {
 }
 
 // openColocated opens a query over colocated tables.
-func (e *Execution) openColocated(s *plan.Colocated) (operator.Rows, error) {
-	r := &colocatedRows{e: e, plan: s}
-	if e.readsSeparately(s) {
+func (sc *scanner) openColocated(s *plan.Colocated) (operator.Rows, error) {
+	r := &colocatedRows{e: sc.e, plan: s}
+	if sc.readsSeparately(s) {
 		r.separate = true
 		return r, nil
 	}
 	var err error
-	r.rows, err = e.run.Open(s.Joined)
+	r.rows, err = sc.e.run.Open(s.Joined)
 	return r, err
 }
 
 // readsSeparately reports whether the join cannot be pushed down. That is the case if the reads of each table must
 // be recorded or traced, or if the transaction has written to one of the tables. It is also the case for stale
 // reads, which may see a partly completed move.
-func (e *Execution) readsSeparately(s *plan.Colocated) bool {
+func (sc *scanner) readsSeparately(s *plan.Colocated) bool {
+	e := sc.e
 	if e.settings.MaxStaleness > 0 || e.traces() {
 		return true
 	}
@@ -48,8 +49,8 @@ func (e *Execution) readsSeparately(s *plan.Colocated) bool {
 		return false
 	}
 	scan, _ := plan.FirstScan(s.Joined)
-	if e.tx.snapshot != nil {
-		return e.snapshotOf(scan.Table) == nil || slices.ContainsFunc(scan.Joined, func(t *catalog.Table) bool { return e.snapshotOf(t) == nil })
+	if e.tx.reads.snapshot != nil {
+		return sc.snapshotOf(scan.Table) == nil || slices.ContainsFunc(scan.Joined, func(t *catalog.Table) bool { return sc.snapshotOf(t) == nil })
 	}
 	return !e.tx.opts.ReadCommitted || e.tx.wrote(scan.Table) || slices.ContainsFunc(scan.Joined, e.tx.wrote)
 }
@@ -76,7 +77,7 @@ func (r *colocatedRows) Next(ctx context.Context) ([]datum.Datum, bool, error) {
 
 // openSeparately reads the tables individually, from one snapshot.
 func (r *colocatedRows) openSeparately(ctx context.Context) (err error) {
-	if err = r.e.takeStatementSnapshot(ctx); err == nil {
+	if err = r.e.scanner.takeStatementSnapshot(ctx); err == nil {
 		r.rows, err = r.e.run.Open(r.plan.Separate)
 	}
 	return err

@@ -17,13 +17,13 @@ type buildProgress struct {
 }
 
 // startProgress begins progress reporting for an index or constraint. The caller must call end.
-func (e *Execution) startProgress(ctx context.Context, t *catalog.Table, id object.OID) *buildProgress {
-	p := &buildProgress{report: e.settings.BuildProgress}
+func (dx *ddlExecutor) startProgress(ctx context.Context, t *catalog.Table, id object.OID) *buildProgress {
+	p := &buildProgress{report: dx.e.settings.BuildProgress}
 	if p.report == nil {
 		return p
 	}
-	p.now = pgcatalog.BuildProgress{Table: uint32(t.OID), Index: uint32(id), Command: e.plan.Tag}
-	if sizes, err := e.x.TableSizes(ctx); err == nil {
+	p.now = pgcatalog.BuildProgress{Table: uint32(t.OID), Index: uint32(id), Command: dx.e.plan.Tag}
+	if sizes, err := dx.e.x.TableSizes(ctx); err == nil {
 		p.now.Rows = sizes[t.ID].Objects
 	}
 	p.addRows(0)

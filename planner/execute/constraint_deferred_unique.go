@@ -19,7 +19,7 @@ import (
 
 // deferEntries is the deferred variant of maintainIndexEntries. It records the changed rows and their previous
 // index entries.
-func (e *Execution) deferEntries(ctx context.Context, t *catalog.Table, x *catalog.Index, changes []rowChange) error {
+func (ce *constraintEnforcer) deferEntries(ctx context.Context, t *catalog.Table, x *catalog.Index, changes []rowChange) error {
 	n, err := newGlobalIndex(t, x)
 	if err != nil {
 		return err
@@ -28,11 +28,11 @@ func (e *Execution) deferEntries(ctx context.Context, t *catalog.Table, x *catal
 		if err := interrupt.Poll(ctx, i); err != nil {
 			return err
 		}
-		old, _, err := n.chargedEntry(ctx, e, c.old)
+		old, _, err := n.chargedEntry(ctx, ce.e, c.old)
 		if err != nil {
 			return err
 		}
-		now, _, err := n.chargedEntry(ctx, e, c.new)
+		now, _, err := n.chargedEntry(ctx, ce.e, c.new)
 		if err != nil {
 			return err
 		}
@@ -48,10 +48,10 @@ func (e *Execution) deferEntries(ctx context.Context, t *catalog.Table, x *catal
 			continue
 		}
 		if old != "" {
-			err = e.deferCheck(ctx, t, x.OID, deferredKey{row: before, entry: old})
+			err = ce.deferCheck(ctx, t, x.OID, deferredKey{row: before, entry: old})
 		}
 		if now != "" && err == nil {
-			err = e.deferCheck(ctx, t, x.OID, deferredKey{row: after})
+			err = ce.deferCheck(ctx, t, x.OID, deferredKey{row: after})
 		}
 		if err != nil {
 			return err
@@ -74,8 +74,8 @@ func rowID(t *catalog.Table, row []datum.Datum) (object.ID, error) {
 
 // checkRows checks a deferred unique constraint by updating the index entries of the changed rows. It deletes all
 // stale entries before it creates new ones.
-func (t *Transaction) checkRows(ctx context.Context, table *catalog.Table, x *catalog.Index, d *deferredConstraint) error {
-	e, err := t.newCheckExecution(ctx, table)
+func (dc *deferredChecks) checkRows(ctx context.Context, table *catalog.Table, x *catalog.Index, d *deferredConstraint) error {
+	e, err := dc.newCheckExecution(ctx, table)
 	if err != nil {
 		return err
 	}
@@ -91,7 +91,7 @@ func (t *Transaction) checkRows(ctx context.Context, table *catalog.Table, x *ca
 		}
 		// Skip rows that were rolled back to a savepoint, which are no longer locked, and rows of a rewritten
 		// table, which already has all its entries.
-		if _, own := t.readWriteSet.OwnWrite(k.row); !own || k.row.Table() != table.ID {
+		if _, own := dc.tx.readWriteSet.OwnWrite(k.row); !own || k.row.Table() != table.ID {
 			continue
 		}
 		if rows[k.row] = true; k.entry != "" && k.entry.Table() == n.entryTable.ID {
@@ -103,7 +103,7 @@ func (t *Transaction) checkRows(ctx context.Context, table *catalog.Table, x *ca
 		return err
 	}
 	for some := range slices.Chunk(stale, buildBatchRows) {
-		if err := e.dropStale(ctx, n, some); err != nil {
+		if err := e.constraints.dropStale(ctx, n, some); err != nil {
 			return e.toClient(err)
 		}
 	}
@@ -112,7 +112,7 @@ func (t *Transaction) checkRows(ctx context.Context, table *catalog.Table, x *ca
 		return err
 	}
 	for some := range slices.Chunk(written, rowsPerBatch(table)) {
-		there, err := e.readByIDs(ctx, table, x.Reads, some, 0)
+		there, err := e.scanner.readByIDs(ctx, table, x.Reads, some, 0)
 		if err != nil {
 			return err
 		}
@@ -122,12 +122,12 @@ func (t *Transaction) checkRows(ctx context.Context, table *catalog.Table, x *ca
 				changes = append(changes, rowChange{new: expandRow(table, x.Reads, there[id])})
 			}
 		}
-		missing, taken, err := e.rowsWithoutEntries(ctx, table, x, changes)
+		missing, taken, err := e.constraints.rowsWithoutEntries(ctx, table, x, changes)
 		if taken != nil {
 			return e.toClient(taken)
 		}
 		if err == nil {
-			err = e.maintainIndexEntries(ctx, table, x, missing)
+			err = e.constraints.maintainIndexEntries(ctx, table, x, missing)
 		}
 		if err != nil {
 			return e.toClient(err)
@@ -138,8 +138,8 @@ func (t *Transaction) checkRows(ctx context.Context, table *catalog.Table, x *ca
 
 // dropStale deletes those of the given index entries that no longer match their row. It considers only rows written
 // by this transaction; other transactions maintain their own entries.
-func (e *Execution) dropStale(ctx context.Context, n *globalIndex, ids []object.ID) error {
-	there, err := e.readEntryOwners(ctx, n, ids)
+func (ce *constraintEnforcer) dropStale(ctx context.Context, n *globalIndex, ids []object.ID) error {
+	there, err := ce.readEntryOwners(ctx, n, ids)
 	if err != nil {
 		return err
 	}
@@ -149,11 +149,11 @@ func (e *Execution) dropStale(ctx context.Context, n *globalIndex, ids []object.
 		if err != nil {
 			return err
 		}
-		if _, own := e.tx.readWriteSet.OwnWrite(row); own {
+		if _, own := ce.e.tx.readWriteSet.OwnWrite(row); own {
 			of[id] = row
 		}
 	}
-	rows, err := e.readByIDs(ctx, n.table, n.index.Reads, slices.Collect(maps.Values(of)), 0)
+	rows, err := ce.e.scanner.readByIDs(ctx, n.table, n.index.Reads, slices.Collect(maps.Values(of)), 0)
 	if err != nil {
 		return err
 	}
@@ -161,7 +161,7 @@ func (e *Execution) dropStale(ctx context.Context, n *globalIndex, ids []object.
 	for id, row := range of {
 		has := object.ID("")
 		if rows[row] != nil {
-			if has, _, err = n.entry(&e.env, expandRow(n.table, n.index.Reads, rows[row])); err != nil {
+			if has, _, err = n.entry(&ce.e.env, expandRow(n.table, n.index.Reads, rows[row])); err != nil {
 				return err
 			}
 		}
@@ -169,5 +169,5 @@ func (e *Execution) dropStale(ctx context.Context, n *globalIndex, ids []object.
 			gone = append(gone, id)
 		}
 	}
-	return e.writeEntries(ctx, command.Delete, n, gone, nil)
+	return ce.writeEntries(ctx, command.Delete, n, gone, nil)
 }

@@ -26,13 +26,14 @@ import (
 const maxOptimisticAttempts = 4
 
 // locksLater reports whether LockRows takes the locks, instead of the scans below it.
-func (e *Execution) locksLater(skips bool) bool {
-	return e.tx != nil && !e.tx.opts.ReadOnly && (skips || e.settings.Restarts < maxOptimisticAttempts)
+func (sc *scanner) locksLater(skips bool) bool {
+	return sc.e.tx != nil && !sc.e.tx.opts.ReadOnly && (skips || sc.e.settings.Restarts < maxOptimisticAttempts)
 }
 
 // beginLocking is the variant of begin for a statement with a LockRows stage inside a transaction. All of the
 // statement's locks are held when it returns.
-func (e *Execution) beginLocking(ctx context.Context) error {
+func (sc *scanner) beginLocking(ctx context.Context) error {
+	e := sc.e
 	t, mark := e.tx, e.tx.readWriteSet.Mark()
 	since, again := len(t.locks.order)-t.locks.keptFromLastAttempt, false
 	if t.locks.keptFromLastAttempt > 0 {
@@ -47,31 +48,32 @@ func (e *Execution) beginLocking(ctx context.Context) error {
 		if q, ok := e.plan.Root.(*plan.Query); ok && err == nil && !plan.LocksFirst(q.Stage) {
 			e.rows, err = e.run.Materialize(ctx, e.rows)
 		}
-		if again = routing.IsSerializationFailure(err) && (e.outdated || t.conflicted && e.settings.Restarts < maxOptimisticAttempts); again {
-			t.keepLocks()
+		if again = routing.IsSerializationFailure(err) && (sc.outdated || t.conflicted && e.settings.Restarts < maxOptimisticAttempts); again {
+			t.locks.keepPastSavepoint()
 		}
 		return err
 	})
 	if !again || t.failed != nil && !t.conflicted {
 		return err
 	}
-	if e.restartLocksOtherRows || e.settings.Restarts+1 >= maxOptimisticAttempts { // keeping these locks could cause a deadlock
-		if err := t.unlockOthers(ctx, since, nil); err != nil {
+	if sc.restartLocksOtherRows || e.settings.Restarts+1 >= maxOptimisticAttempts { // keeping these locks could cause a deadlock
+		if err := t.locks.unlockOthers(ctx, since, nil); err != nil {
 			return err
 		}
 	}
 	t.locks.keptForRestart = len(t.locks.order) - since
 	t.failed, t.conflicted = nil, false
 	t.readWriteSet.Forget(mark)
-	if conflict := t.finishRead(ctx, e.stats, nil); conflict != nil { // a conflict in the reads of earlier statements
+	if conflict := t.reads.finishRead(ctx, e.stats, nil); conflict != nil { // a conflict in the reads of earlier statements
 		return conflict
 	}
 	return routing.MarkRestartable(err)
 }
 
 // openLockRows locks and materializes all rows of a LockRows stage.
-func (e *Execution) openLockRows(s *plan.LockRows) (operator.Rows, error) {
-	if !e.locksLater(s.SkipsLocked()) {
+func (sc *scanner) openLockRows(s *plan.LockRows) (operator.Rows, error) {
+	e := sc.e
+	if !sc.locksLater(s.SkipsLocked()) {
 		return e.run.Open(s.Input)
 	}
 	ctx := e.run.Context()
@@ -79,14 +81,14 @@ func (e *Execution) openLockRows(s *plan.LockRows) (operator.Rows, error) {
 	if err != nil {
 		return nil, err
 	}
-	e.restartLocksOtherRows = e.restartLocksOtherRows || s.Limit != nil && !e.tx.opts.ReadCommitted && !s.Tables[0].Scan.Access.IsSingleKey()
+	sc.restartLocksOtherRows = sc.restartLocksOtherRows || s.Limit != nil && !e.tx.opts.ReadCommitted && !s.Tables[0].Scan.Access.IsSingleKey()
 	input, err := e.run.Open(s.Input)
 	if err != nil {
 		return nil, err
 	}
 	kept, err := e.run.Materialize(ctx, &rowLocker{e: e, plan: s, input: input, needed: needed, memory: e.run.Memory("FOR UPDATE")})
 	if err != nil {
-		return nil, e.recordProvisionalReads(ctx, err)
+		return nil, sc.recordProvisionalReads(ctx, err)
 	}
 	return &lockedRows{Rows: kept, tx: e.tx, tables: s.Tables[:s.NumLocked()], writeSeq: e.tx.readWriteSet.WriteSeq()}, nil
 }
@@ -149,7 +151,7 @@ type joinedRow struct {
 func (r *rowLocker) Next(ctx context.Context) ([]datum.Datum, bool, error) {
 	for len(r.batch) == 0 {
 		if done := r.ended || r.needed == 0; done && r.changed != nil {
-			r.e.outdated = true
+			r.e.scanner.outdated = true
 			return nil, false, routing.MarkRestartable(errConflict(r.changed, &command.Conflict{}))
 		} else if done {
 			return nil, false, nil
@@ -203,7 +205,7 @@ func (r *rowLocker) lockBatch(ctx context.Context) error {
 			break
 		}
 		if lock != nil {
-			tx.relyOn(lock)
+			tx.locks.relyOn(lock)
 		}
 		if err := r.lockTableRows(ctx, i); err != nil {
 			return err
@@ -223,7 +225,7 @@ func (r *rowLocker) lockBatch(ctx context.Context) error {
 	}
 	keep := func(id object.ID) bool { return returned[id] }
 	tx.readWriteSet.ForgetObjects(read, keep)
-	return tx.unlockExcept(ctx, locked, keep)
+	return tx.locks.unlockExcept(ctx, locked, keep)
 }
 
 // lockTableRows locks the batch's objects of one table and reads them again. It drops rows that SKIP LOCKED skips.
@@ -240,7 +242,7 @@ func (r *rowLocker) lockTableRows(ctx context.Context, table int) error {
 	}
 	read := command.Read{Table: s.Table.ID, Schema: s.Table.Version, PushdownExpr: s.Program.Encoded, Context: e.context(&s.Program),
 		Limit: -1, ChunkBytes: e.x.cfg.ChunkBytes}
-	found, err := e.readLocked(ctx, e.tx, s, ids, read, s.Columns, 0)
+	found, err := e.scanner.readLocked(ctx, e.tx, s, ids, read, s.Columns, 0)
 	if err != nil {
 		return err
 	}
@@ -276,18 +278,19 @@ type provisionalRead struct {
 
 // recordProvisionalReads handles an error from a LockRows stage. The error may reveal data from provisional reads,
 // so they are added to the read set and validated before the error is returned.
-func (e *Execution) recordProvisionalReads(ctx context.Context, err error) error {
-	drafts := e.provisionalReads
-	if p := pgerror.As(err); len(drafts) == 0 || p == nil || routing.IsSerializationFailure(err) || ctx.Err() != nil {
+func (sc *scanner) recordProvisionalReads(ctx context.Context, err error) error {
+	e := sc.e
+	reads := sc.provisionalReads
+	if p := pgerror.As(err); len(reads) == 0 || p == nil || routing.IsSerializationFailure(err) || ctx.Err() != nil {
 		return err
 	}
-	e.provisionalReads = nil
-	for _, d := range drafts {
-		if !e.tx.noteRange(d.table, d.stream.readRange, true) {
+	sc.provisionalReads = nil
+	for _, d := range reads {
+		if !e.tx.reads.noteRange(d.table, d.stream.readRange, true) {
 			return e.tx.conflict(&command.Conflict{Table: d.table.ID})
 		}
 	}
-	if conflict := e.tx.finishRead(ctx, e.stats, nil); conflict != nil {
+	if conflict := e.tx.reads.finishRead(ctx, e.stats, nil); conflict != nil {
 		return conflict
 	}
 	return err

@@ -47,10 +47,11 @@ type lockingScan struct {
 	lockCalls uint64      // number of lockCandidates calls so far
 }
 
-func (e *Execution) openLocking(s *plan.Scan, objects plan.ResolvedKeys, read command.Read, first int64) (operator.Rows, error) {
+func (sc *scanner) openLocking(s *plan.Scan, objects plan.ResolvedKeys, read command.Read, first int64) (operator.Rows, error) {
+	e := sc.e
 	r := &lockingScan{e: e, tx: e.tx, s: s, objects: objects, read: read, first: first, memory: e.run.Memory("FOR UPDATE")}
 	p := s.Program.PushdownExpr
-	p.Project, r.from = withKey(p.Project, s.Table), e.snapshotOf(s.Table)
+	p.Project, r.from = withKey(p.Project, s.Table), sc.snapshotOf(s.Table)
 	if r.requiresUnchanged() {
 		c := &catalog.SystemColumns[catalog.RevisionColumn]
 		p.Project = append(p.Project, expr.NewColumn(len(s.Table.Columns)+catalog.RevisionColumn, c.Type, c.Name))
@@ -127,7 +128,7 @@ func (r *lockingScan) unlockUnreturned(ctx context.Context, since int) error {
 	if r.e.tx == nil || slices.Equal(r.tx.locks.order[since:], r.ids) {
 		return nil
 	}
-	return r.tx.unlockOthers(ctx, since, r.ids)
+	return r.tx.locks.unlockOthers(ctx, since, r.ids)
 }
 
 func (r *lockingScan) Close() {
@@ -140,7 +141,7 @@ func (r *lockingScan) Close() {
 func (r *lockingScan) fill(ctx context.Context) (err error) {
 	if r.tx == nil {
 		r.tx = r.e.x.Begin(TransactionOptions{})
-		r.tx.singleStatement, r.tx.lockTimeout = true, r.e.settings.LockTimeout
+		r.tx.singleStatement, r.tx.locks.timeout = true, r.e.settings.LockTimeout
 		defer func() {
 			r.tx.Rollback()
 			err = routing.RestartOnDeadlock(err)
@@ -149,7 +150,7 @@ func (r *lockingScan) fill(ctx context.Context) (err error) {
 	if r.tx.opts.ReadOnly && !r.tx.Catalog().Temporary(r.s.Table) {
 		return errReadOnly("SELECT FOR UPDATE")
 	}
-	r.tx.relyOn(r.s.Lock)
+	r.tx.locks.relyOn(r.s.Lock)
 	switch {
 	case r.objects.Spans != nil && r.from == nil && r.s.Lock.Wait != command.LockSkips:
 		return r.searchUntilLocked(ctx)
@@ -203,7 +204,7 @@ func (r *lockingScan) lockCandidates(ctx context.Context, list []lockCandidate) 
 	read, batch := r.tx.readWriteSet.Mark(), r.read
 	batch.Context.Reseed(r.lockCalls)
 	r.lockCalls++
-	found, err := r.e.readLocked(ctx, r.tx, r.s, ids, batch, r.width, r.s.Columns)
+	found, err := r.e.scanner.readLocked(ctx, r.tx, r.s, ids, batch, r.width, r.s.Columns)
 	if err != nil {
 		return err
 	}
@@ -213,7 +214,7 @@ func (r *lockingScan) lockCandidates(ctx context.Context, list []lockCandidate) 
 	for _, c := range list {
 		row := found[c.id]
 		if r.requiresUnchanged() && !r.unchanged(c, row) {
-			r.e.outdated, row = true, c.row // lock the remaining rows before the statement is restarted
+			r.e.scanner.outdated, row = true, c.row // lock the remaining rows before the statement is restarted
 		}
 		if err := r.keep(ctx, c.id, row); err != nil {
 			return err
@@ -224,10 +225,11 @@ func (r *lockingScan) lockCandidates(ctx context.Context, list []lockCandidate) 
 
 // readLocked locks objects in order, using the scan's lock mode, and returns the locked rows in their state under
 // the lock. Each row has width columns, and its primary key starts at column key.
-func (e *Execution) readLocked(ctx context.Context, tx *Transaction, s *plan.Scan, ids []object.ID, read command.Read, width, key int) (map[object.ID][]datum.Datum, error) {
+func (sc *scanner) readLocked(ctx context.Context, tx *Transaction, s *plan.Scan, ids []object.ID, read command.Read, width, key int) (map[object.ID][]datum.Datum, error) {
+	e := sc.e
 	lock := s.Lock
 	if lock.SkipsLocked() {
-		skipped, err := tx.lockIDs(ctx, e.stats, s.Table, ids, nil, lock.Mode, lock.Wait)
+		skipped, err := tx.locks.lockIDs(ctx, e.stats, s.Table, ids, nil, lock.Mode, lock.Wait)
 		if err != nil {
 			return nil, err
 		}
@@ -238,7 +240,7 @@ func (e *Execution) readLocked(ctx context.Context, tx *Transaction, s *plan.Sca
 		ids = slices.DeleteFunc(ids, func(id object.ID) bool { return others[id] })
 		lock = &plan.Lock{Mode: lock.Mode, Wait: command.LockWaits}
 	} else if len(ids)+len(tx.locks.kept) > 1 && lock != nil && lock.Wait == command.LockWaits && !lock.Implied {
-		if err := tx.lockInOrder(ctx, e.stats, s.Table, ids, nil, lock.Mode); err != nil {
+		if err := tx.locks.lockInOrder(ctx, e.stats, s.Table, ids, nil, lock.Mode); err != nil {
 			return nil, err
 		}
 	}
@@ -371,7 +373,7 @@ func (r *lockingScan) open(program []byte, limit int64) (operator.Rows, *scanRow
 	if !r.s.Program.KeyOrder {
 		order = nil
 	}
-	scan, err := r.e.scanHome(r.s.Table, read, r.width, order, &r.objects)
+	scan, err := r.e.scanner.scanHome(r.s.Table, read, r.width, order, &r.objects)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -429,14 +431,14 @@ func (r *lockingScan) searchUntilLocked(ctx context.Context) error {
 		if r.e.tx == nil && round >= maxSearches { // the rows are consistent, and their locks would be released immediately
 			return nil
 		}
-		if r.tx.opts.ReadCommitted && round >= maxSearches && !r.e.inReferentialAction { // a referential action must reach all rows
+		if r.tx.opts.ReadCommitted && round >= maxSearches && !r.e.constraints.inReferentialAction { // a referential action must reach all rows
 			r.forget()
 			return r.search(ctx)
 		}
 		if lock := r.s.Lock; lock.Wait == command.LockWaits && len(missing) > 1 {
-			err = r.tx.lockInOrder(ctx, r.e.stats, r.s.Table, missing, found, lock.Mode)
+			err = r.tx.locks.lockInOrder(ctx, r.e.stats, r.s.Table, missing, found, lock.Mode)
 		} else {
-			_, err = r.tx.lockIDs(ctx, r.e.stats, r.s.Table, missing, found, lock.Mode, lock.Wait)
+			_, err = r.tx.locks.lockIDs(ctx, r.e.stats, r.s.Table, missing, found, lock.Mode, lock.Wait)
 		}
 		if err != nil {
 			return lockError(r.s, err)

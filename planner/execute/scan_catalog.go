@@ -25,10 +25,10 @@ func (r *catalogRows) Next(ctx context.Context) ([]datum.Datum, bool, error) {
 		if r.e.settings.Catalog == nil {
 			return nil, false, nil
 		}
-		if r.e.source == nil {
-			r.e.source = r.e.settings.Catalog()
+		if r.e.scanner.source == nil {
+			r.e.scanner.source = r.e.settings.Catalog()
 		}
-		r.pull, r.stop = iter.Pull2(r.e.source.Rows(ctx, r.table, r.equalityConstants()))
+		r.pull, r.stop = iter.Pull2(r.e.scanner.source.Rows(ctx, r.table, r.equalityConstants()))
 	}
 	if err := operator.CheckCancel(ctx); err != nil {
 		return nil, false, err

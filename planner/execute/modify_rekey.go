@@ -55,7 +55,8 @@ func (r *rekeyedRows) add(f *rowsToModify, from, to object.ID, row []datum.Datum
 
 // rekey deletes all rows under their old keys before it creates them under the new ones, so that one row can take
 // over another's key.
-func (e *Execution) rekey(ctx context.Context, t *catalog.Table, r *rekeyedRows) error {
+func (wr *writer) rekey(ctx context.Context, t *catalog.Table, r *rekeyedRows) error {
+	e := wr.e
 	if len(r.made) == 0 {
 		return nil
 	}
@@ -93,7 +94,7 @@ func (e *Execution) rekey(ctx context.Context, t *catalog.Table, r *rekeyedRows)
 
 // updateOnNode executes an update that cannot be pushed down, because it sets primary key columns or takes new
 // values for serial columns. A scan returns the new and the old version of each row.
-func (e *Execution) updateOnNode(ctx context.Context, m *plan.Modify, serial []int) error {
+func (wr *writer) updateOnNode(ctx context.Context, m *plan.Modify, serial []int) error {
 	t := m.Table
 	old := make([]expr.Expr, len(t.Columns))
 	for i := range old {
@@ -116,5 +117,5 @@ func (e *Execution) updateOnNode(ctx context.Context, m *plan.Modify, serial []i
 	if err := rows.DecodeRules(); err != nil {
 		return err
 	}
-	return e.modifyRows(ctx, rows)
+	return wr.modifyRows(ctx, rows)
 }

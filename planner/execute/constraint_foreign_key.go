@@ -30,10 +30,10 @@ type parentKeyResolver struct {
 
 // newParentKeyResolver returns the resolver for foreign key k of table t, or nil if the parent table has been
 // dropped.
-func (e *Execution) newParentKeyResolver(t *catalog.Table, k *catalog.ForeignKey) (*parentKeyResolver, error) {
+func (ce *constraintEnforcer) newParentKeyResolver(t *catalog.Table, k *catalog.ForeignKey) (*parentKeyResolver, error) {
 	parent := t
 	if k.Parent != t.OID {
-		if parent = e.catalog().TableByOID(k.Parent); parent == nil {
+		if parent = ce.e.catalog().TableByOID(k.Parent); parent == nil {
 			return nil, nil
 		}
 	}
@@ -41,7 +41,7 @@ func (e *Execution) newParentKeyResolver(t *catalog.Table, k *catalog.ForeignKey
 	if !ok {
 		return nil, internalError("foreign key %q references columns that are not unique", k.Name)
 	}
-	p := &parentKeyResolver{key: k, table: parent, lookupTable: parent, columns: parent.PrimaryKey, casts: make([]expr.Expr, len(k.Columns)), env: &e.env}
+	p := &parentKeyResolver{key: k, table: parent, lookupTable: parent, columns: parent.PrimaryKey, casts: make([]expr.Expr, len(k.Columns)), env: &ce.e.env}
 	if x != nil {
 		p.lookupTable, p.columns = parent.EntryTable(x), parent.EntryKeys(x)
 		for i, at := range p.columns {
@@ -115,24 +115,25 @@ func hasNull(values []datum.Datum) bool {
 }
 
 // findParents checks that the changed rows have parent rows, and locks the parents.
-func (e *Execution) findParents(ctx context.Context, t *catalog.Table, k *catalog.ForeignKey, changes []rowChange) error {
-	orphan, err := e.lockParents(ctx, t, k, len(changes), func(i int) foreignKeyValue { return referenceOf(changes[i], k) })
+func (ce *constraintEnforcer) findParents(ctx context.Context, t *catalog.Table, k *catalog.ForeignKey, changes []rowChange) error {
+	orphan, err := ce.lockParents(ctx, t, k, len(changes), func(i int) foreignKeyValue { return referenceOf(changes[i], k) })
 	if orphan < 0 || err != nil {
 		return err
 	}
-	return e.errNoParent(t, k, referenceOf(changes[orphan], k).values)
+	return ce.errNoParent(t, k, referenceOf(changes[orphan], k).values)
 }
 
 // hasParent calls lockParents for a single key.
-func (e *Execution) hasParent(ctx context.Context, t *catalog.Table, k *catalog.ForeignKey, key foreignKeyValue) (bool, error) {
-	orphan, err := e.lockParents(ctx, t, k, 1, func(int) foreignKeyValue { return key })
+func (ce *constraintEnforcer) hasParent(ctx context.Context, t *catalog.Table, k *catalog.ForeignKey, key foreignKeyValue) (bool, error) {
+	orphan, err := ce.lockParents(ctx, t, k, 1, func(int) foreignKeyValue { return key })
 	return orphan < 0, err
 }
 
 // lockParents locks the parent rows of n keys, and returns the index of the first key without a parent, or -1.
 // Until this transaction ends, others can update the parents but cannot delete them or change their keys.
-func (e *Execution) lockParents(ctx context.Context, t *catalog.Table, k *catalog.ForeignKey, n int, key func(int) foreignKeyValue) (orphan int, err error) {
-	p, err := e.newParentKeyResolver(t, k)
+func (ce *constraintEnforcer) lockParents(ctx context.Context, t *catalog.Table, k *catalog.ForeignKey, n int, key func(int) foreignKeyValue) (orphan int, err error) {
+	e := ce.e
+	p, err := ce.newParentKeyResolver(t, k)
 	if p == nil || err != nil {
 		return -1, err
 	}
@@ -154,7 +155,7 @@ func (e *Execution) lockParents(ctx context.Context, t *catalog.Table, k *catalo
 		wanted = append(wanted, ids[i])
 	}
 	e.tx.locks.foreignKeyRelies = e.tx.locks.foreignKeyRelies || len(wanted) > 0
-	there, err := e.readByIDs(ctx, p.lookupTable, nil, wanted, command.ForKeyShare)
+	there, err := e.scanner.readByIDs(ctx, p.lookupTable, nil, wanted, command.ForKeyShare)
 	if err != nil {
 		return -1, err
 	}
@@ -175,31 +176,31 @@ func valuesOf(row []datum.Datum, columns []int) ([]datum.Datum, bool) {
 	return values, true
 }
 
-func (e *Execution) errNoParent(t *catalog.Table, k *catalog.ForeignKey, values []datum.Datum) error {
-	failed := e.errForeignKey(t, k, "insert or update on table %q violates foreign key constraint %q", t.Name, k.Name)
+func (ce *constraintEnforcer) errNoParent(t *catalog.Table, k *catalog.ForeignKey, values []datum.Datum) error {
+	failed := ce.errForeignKey(t, k, "insert or update on table %q violates foreign key constraint %q", t.Name, k.Name)
 	if hasNull(values) {
 		return failed.WithDetail("MATCH FULL does not allow mixing of null and nonnull key values.")
 	}
-	parent := cmp.Or(e.catalog().TableByOID(k.Parent), t)
-	failed.Detail = e.keyDetail(t, k.Columns, values) + " is not present in table \"" + parent.Name + "\"."
+	parent := cmp.Or(ce.e.catalog().TableByOID(k.Parent), t)
+	failed.Detail = ce.keyDetail(t, k.Columns, values) + " is not present in table \"" + parent.Name + "\"."
 	return failed
 }
 
 // errForeignKey returns a foreign key violation error without a detail.
-func (e *Execution) errForeignKey(t *catalog.Table, k *catalog.ForeignKey, format string, args ...any) *pgerror.Error {
+func (ce *constraintEnforcer) errForeignKey(t *catalog.Table, k *catalog.ForeignKey, format string, args ...any) *pgerror.Error {
 	failed := command.ConstraintError(pgerror.ForeignKeyViolation, t, k.Name, format, args...)
-	failed.Schema = e.catalog().SchemaName(t.Schema)
+	failed.Schema = ce.e.catalog().SchemaName(t.Schema)
 	return failed
 }
 
 // keyDetail formats a key for an error detail. The values are omitted if the role may not read them.
-func (e *Execution) keyDetail(t *catalog.Table, columns []int, values []datum.Datum) string {
-	if !mayRead(e.settings.Actor, t, columns) {
+func (ce *constraintEnforcer) keyDetail(t *catalog.Table, columns []int, values []datum.Datum) string {
+	if !mayRead(ce.e.settings.Actor, t, columns) {
 		return "Key"
 	}
 	names, texts := make([]string, len(columns)), make([]string, len(columns))
 	for i, c := range columns {
-		names[i], texts[i] = t.Columns[c].Name, string(datum.AppendTextMetered(nil, &values[i], t.Columns[c].Type, e.env.Format, &e.env))
+		names[i], texts[i] = t.Columns[c].Name, string(datum.AppendTextMetered(nil, &values[i], t.Columns[c].Type, ce.e.env.Format, &ce.e.env))
 	}
 	return command.KeyText(names, texts)
 }
@@ -213,12 +214,12 @@ type removedParentKey struct {
 // applyReferentialActions handles the child rows of parents that were deleted or got a new key. If refuses is true,
 // it runs the NO ACTION and RESTRICT checks. Otherwise it runs the actions that modify rows, and adds their changes
 // to e.unchecked.
-func (e *Execution) applyReferentialActions(ctx context.Context, rows pendingForeignKeyCheck, refuses bool) error {
+func (ce *constraintEnforcer) applyReferentialActions(ctx context.Context, rows pendingForeignKeyCheck, refuses bool) error {
 	for _, r := range rows.of.referrers {
 		list := removedParentKeys(rows.changes, r.Key)
 		if !refuses && r.Key.OnUpdate == catalog.Cascade && len(list) > 1 {
 			var err error
-			if list, err = e.orderCascades(ctx, r, list); err != nil {
+			if list, err = ce.orderCascades(ctx, r, list); err != nil {
 				return err
 			}
 		}
@@ -233,10 +234,10 @@ func (e *Execution) applyReferentialActions(ctx context.Context, rows pendingFor
 			var err error
 			switch {
 			case refuses != (action <= catalog.Restrict):
-			case action == catalog.NoAction && e.defersKey(r.Key):
-				err = e.deferKey(ctx, r.Table, r.Key, foreignKeyValue{lost.old, true})
+			case action == catalog.NoAction && ce.defersKey(r.Key):
+				err = ce.deferKey(ctx, r.Table, r.Key, foreignKeyValue{lost.old, true})
 			default:
-				err = e.applyReferentialAction(ctx, rows.of.table, r, action, lost)
+				err = ce.applyReferentialAction(ctx, rows.of.table, r, action, lost)
 			}
 			if err != nil {
 				return err
@@ -249,11 +250,11 @@ func (e *Execution) applyReferentialActions(ctx context.Context, rows pendingFor
 // orderCascades orders key changes so that child rows are cascaded to a new key only after the children of that
 // key's previous owner have left it (as in SET id = id - 1). Otherwise both sets of children would be merged and
 // cascaded together. Swapped keys have no such order, and are rejected as duplicates, as in PostgreSQL.
-func (e *Execution) orderCascades(ctx context.Context, r catalog.ReferencingKey, list []removedParentKey) ([]removedParentKey, error) {
+func (ce *constraintEnforcer) orderCascades(ctx context.Context, r catalog.ReferencingKey, list []removedParentKey) ([]removedParentKey, error) {
 	if !slices.ContainsFunc(list, func(k removedParentKey) bool { return k.new != nil }) {
 		return list, nil
 	}
-	p, err := e.newParentKeyResolver(r.Table, r.Key)
+	p, err := ce.newParentKeyResolver(r.Table, r.Key)
 	if p == nil || err != nil {
 		return list, err
 	}
@@ -267,7 +268,7 @@ func (e *Execution) orderCascades(ctx context.Context, r catalog.ReferencingKey,
 			to[i], err = p.id(foreignKeyValue{lost.new, true})
 		}
 		if err == nil {
-			err = e.held.Add(ctx, insertRowOverhead+int64(len(old)+len(to[i])))
+			err = ce.e.held.Add(ctx, insertRowOverhead+int64(len(old)+len(to[i])))
 		}
 		if err != nil {
 			return nil, err
@@ -283,7 +284,7 @@ func (e *Execution) orderCascades(ctx context.Context, r catalog.ReferencingKey,
 			}
 			ordered, taken[i] = append(ordered, list[i]), true
 			if i, more = from[to[i]]; more && i == first && len(ordered)-start > 1 {
-				return nil, e.errSwapped(p, list[first].new)
+				return nil, ce.errSwapped(p, list[first].new)
 			}
 		}
 		slices.Reverse(ordered[start:])
@@ -291,13 +292,13 @@ func (e *Execution) orderCascades(ctx context.Context, r catalog.ReferencingKey,
 	return ordered, nil
 }
 
-func (e *Execution) errSwapped(p *parentKeyResolver, values []datum.Datum) error {
+func (ce *constraintEnforcer) errSwapped(p *parentKeyResolver, values []datum.Datum) error {
 	name := p.table.KeyName
 	if x, _ := p.table.UniqueKey(p.key.ParentColumns); x != nil {
 		name = x.Name
 	}
 	failed := command.ConstraintError(pgerror.UniqueViolation, p.table, name, "duplicate key value violates unique constraint %q", name)
-	failed.Schema, failed.Detail = e.catalog().SchemaName(p.table.Schema), e.keyDetail(p.table, p.key.ParentColumns, values)+" already exists."
+	failed.Schema, failed.Detail = ce.e.catalog().SchemaName(p.table.Schema), ce.keyDetail(p.table, p.key.ParentColumns, values)+" already exists."
 	return failed
 }
 
@@ -350,12 +351,13 @@ func (k *removedParentKey) referredBy(parent *catalog.Table, r catalog.Referenci
 }
 
 // applyReferentialAction applies a foreign key's action to the child rows that reference one removed key.
-func (e *Execution) applyReferentialAction(ctx context.Context, parent *catalog.Table, r catalog.ReferencingKey, action catalog.ReferentialAction, lost removedParentKey) error {
+func (ce *constraintEnforcer) applyReferentialAction(ctx context.Context, parent *catalog.Table, r catalog.ReferencingKey, action catalog.ReferentialAction, lost removedParentKey) error {
+	e := ce.e
 	e.tx.locks.foreignKeyRelies = e.tx.locks.foreignKeyRelies || e.tx.opts.ReadCommitted
 	sub := e.subExecution(ctx, e.tx)
 	defer sub.Close()
 	sub.env.Params = slices.Concat(lost.old, lost.new)
-	sub.inReferentialAction = true
+	sub.constraints.inReferentialAction = true
 	child := r.Table
 	if err := e.tx.useRelatedTable(ctx, child); err != nil {
 		return err
@@ -371,7 +373,7 @@ func (e *Execution) applyReferentialAction(ctx context.Context, parent *catalog.
 		return err
 	}
 	if action <= catalog.Restrict {
-		return sub.rejectReferencingRows(ctx, parent, r, action, lost, &plan.Scan{Table: child, Access: access, Program: program})
+		return sub.constraints.rejectReferencingRows(ctx, parent, r, action, lost, &plan.Scan{Table: child, Access: access, Program: program})
 	}
 	m := &plan.Modify{Kind: command.Update, Table: child, Access: access, Program: program}
 	var serial []int
@@ -385,7 +387,7 @@ func (e *Execution) applyReferentialAction(ctx context.Context, parent *catalog.
 		if action == catalog.SetDefault {
 			serial = slices.DeleteFunc(slices.Clone(columns), func(c int) bool { return !child.Columns[c].Serial })
 		}
-		set, err := sub.actionAssignments(r, action, parent, columns)
+		set, err := sub.constraints.actionAssignments(r, action, parent, columns)
 		if err == nil {
 			m.Program.Set, err = plan.WithGenerated(child, set)
 		}
@@ -394,16 +396,16 @@ func (e *Execution) applyReferentialAction(ctx context.Context, parent *catalog.
 		}
 	}
 	if len(serial) > 0 || slices.ContainsFunc(m.Program.Set, func(s command.Assignment) bool { return slices.Contains(child.PrimaryKey, s.Column) }) {
-		err = sub.updateOnNode(ctx, m, serial)
+		err = sub.writer.updateOnNode(ctx, m, serial)
 	} else {
 		m.Program.Encoded = command.EncodePushdownExpr(&m.Program.PushdownExpr)
-		err = sub.modify(ctx, m)
+		err = sub.writer.modify(ctx, m)
 	}
 	if err != nil {
-		return e.noteWriteError(child, err)
+		return e.writer.noteError(child, err)
 	}
 	stays := action == catalog.SetDefault // the default, or the new key after rounding, may equal the removed key
-	for _, rows := range sub.unchecked {
+	for _, rows := range sub.constraints.unchecked {
 		for _, c := range rows.changes {
 			values, whole := valuesOf(c.new, r.Key.Columns)
 			stays = stays || whole && c.hadValues(r.Key.Columns, values)
@@ -412,15 +414,15 @@ func (e *Execution) applyReferentialAction(ctx context.Context, parent *catalog.
 			}
 		}
 	}
-	if e.unchecked = append(e.unchecked, sub.unchecked...); !stays {
+	if ce.unchecked = append(ce.unchecked, sub.constraints.unchecked...); !stays {
 		return nil
 	}
-	return e.applyReferentialAction(ctx, parent, r, catalog.NoAction, lost)
+	return ce.applyReferentialAction(ctx, parent, r, catalog.NoAction, lost)
 }
 
 // actionAssignments returns the assignments that CASCADE, SET NULL or SET DEFAULT makes to the given columns of
 // child rows.
-func (e *Execution) actionAssignments(r catalog.ReferencingKey, action catalog.ReferentialAction, parent *catalog.Table, columns []int) ([]command.Assignment, error) {
+func (ce *constraintEnforcer) actionAssignments(r catalog.ReferencingKey, action catalog.ReferentialAction, parent *catalog.Table, columns []int) ([]command.Assignment, error) {
 	set := make([]command.Assignment, len(columns))
 	for i, c := range columns {
 		column := &r.Table.Columns[c]
@@ -430,8 +432,8 @@ func (e *Execution) actionAssignments(r catalog.ReferencingKey, action catalog.R
 		case action == catalog.Cascade:
 			value := expr.NewParam(len(r.Key.ParentColumns)+i, parent.Columns[r.Key.ParentColumns[i]].Type)
 			set[i].Value, err = expr.Coerce(value, column.Type, expr.Assignment)
-		case action == catalog.SetDefault && e.catalog().DefaultOf(column) != nil && !column.Serial:
-			set[i].Value, err = e.defaultOf(r.Table, column)
+		case action == catalog.SetDefault && ce.e.catalog().DefaultOf(column) != nil && !column.Serial:
+			set[i].Value, err = ce.defaultOf(r.Table, column)
 		default:
 			set[i].Value = expr.NewConst(datum.Null, column.Type)
 		}
@@ -445,8 +447,8 @@ func (e *Execution) actionAssignments(r catalog.ReferencingKey, action catalog.R
 // defaultOf returns a column's default in a form that partitions can evaluate. The default is the code of the
 // table's owner, and the role that changed the parent row may not even know the table, so session functions are
 // evaluated as the owner.
-func (e *Execution) defaultOf(t *catalog.Table, c *catalog.Column) (expr.Expr, error) {
-	x, err := expr.Decode(e.catalog().DefaultOf(c).Expr)
+func (ce *constraintEnforcer) defaultOf(t *catalog.Table, c *catalog.Column) (expr.Expr, error) {
+	x, err := expr.Decode(ce.e.catalog().DefaultOf(c).Expr)
 	if err != nil || !expr.NeedsSession(x) {
 		return x, err
 	}
@@ -454,27 +456,27 @@ func (e *Execution) defaultOf(t *catalog.Table, c *catalog.Column) (expr.Expr, e
 		return nil, pgerror.NotSupported("foreign key action SET DEFAULT with a volatile default that depends on the session")
 	}
 	var v datum.Datum
-	err = e.asOwnerOf(t, func() (err error) {
-		v, err = x.Eval(&e.env)
+	err = ce.asOwnerOf(t, func() (err error) {
+		v, err = x.Eval(&ce.e.env)
 		return err
 	})
 	return expr.NewConst(v, c.Type), err
 }
 
 // asOwnerOf calls fn with the owner of a table as the current role.
-func (e *Execution) asOwnerOf(t *catalog.Table, fn func() error) error {
-	if e.settings.RunAs == nil {
+func (ce *constraintEnforcer) asOwnerOf(t *catalog.Table, fn func() error) error {
+	if ce.e.settings.RunAs == nil {
 		return fn()
 	}
-	return e.settings.RunAs(e.catalog().Entry(t.OID, catalog.TableClass).Owner, fn)
+	return ce.e.settings.RunAs(ce.e.catalog().Entry(t.OID, catalog.TableClass).Owner, fn)
 }
 
 // rejectReferencingRows fails if any row references a removed key. With NO ACTION this is allowed if another parent
 // row has the key now.
-func (e *Execution) rejectReferencingRows(ctx context.Context, parent *catalog.Table, r catalog.ReferencingKey, action catalog.ReferentialAction, lost removedParentKey, s *plan.Scan) error {
+func (ce *constraintEnforcer) rejectReferencingRows(ctx context.Context, parent *catalog.Table, r catalog.ReferencingKey, action catalog.ReferentialAction, lost removedParentKey, s *plan.Scan) error {
 	s.Program.Project, s.Columns = withKey(nil, r.Table), len(r.Table.PrimaryKey)
 	s.Program.Encoded = command.EncodePushdownExpr(&s.Program.PushdownExpr)
-	rows, err := e.openScan(s)
+	rows, err := ce.e.scanner.openScan(s)
 	if err != nil {
 		return err
 	}
@@ -484,15 +486,15 @@ func (e *Execution) rejectReferencingRows(ctx context.Context, parent *catalog.T
 		return err
 	}
 	if action == catalog.NoAction {
-		if has, err := e.hasParent(ctx, r.Table, r.Key, foreignKeyValue{lost.old, !lost.neverExisted}); has || err != nil {
+		if has, err := ce.hasParent(ctx, r.Table, r.Key, foreignKeyValue{lost.old, !lost.neverExisted}); has || err != nil {
 			return err
 		}
 	}
 	if lost.neverExisted {
-		return e.errNoParent(r.Table, r.Key, lost.old)
+		return ce.errNoParent(r.Table, r.Key, lost.old)
 	}
-	failed := e.errForeignKey(r.Table, r.Key,
+	failed := ce.errForeignKey(r.Table, r.Key,
 		"update or delete on table %q violates foreign key constraint %q on table %q", parent.Name, r.Key.Name, r.Table.Name)
-	failed.Detail = e.keyDetail(parent, r.Key.ParentColumns, lost.old) + " is still referenced from table \"" + r.Table.Name + "\"."
+	failed.Detail = ce.keyDetail(parent, r.Key.ParentColumns, lost.old) + " is still referenced from table \"" + r.Table.Name + "\"."
 	return failed
 }

@@ -12,7 +12,6 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/planner/execute/interrupt"
-	"github.com/ssmr/ssmr/planner/execute/operator"
 	"github.com/ssmr/ssmr/planner/execute/routing"
 	"github.com/ssmr/ssmr/planner/execute/rwset"
 	"github.com/ssmr/ssmr/planner/plan"
@@ -124,7 +123,7 @@ func hasGlobalIndex(t *catalog.Table) bool {
 }
 
 // maintainIndexEntries deletes and creates entries of a global index to match the changed rows.
-func (e *Execution) maintainIndexEntries(ctx context.Context, t *catalog.Table, x *catalog.Index, changes []rowChange) error {
+func (ce *constraintEnforcer) maintainIndexEntries(ctx context.Context, t *catalog.Table, x *catalog.Index, changes []rowChange) error {
 	n, err := newGlobalIndex(t, x)
 	if err != nil {
 		return err
@@ -135,11 +134,11 @@ func (e *Execution) maintainIndexEntries(ctx context.Context, t *catalog.Table, 
 		if err := interrupt.Poll(ctx, i); err != nil {
 			return err
 		}
-		old, before, err := n.chargedEntry(ctx, e, c.old)
+		old, before, err := n.chargedEntry(ctx, ce.e, c.old)
 		if err != nil {
 			return err
 		}
-		id, values, err := n.chargedEntry(ctx, e, c.new)
+		id, values, err := n.chargedEntry(ctx, ce.e, c.new)
 		if err != nil {
 			return err
 		}
@@ -157,14 +156,14 @@ func (e *Execution) maintainIndexEntries(ctx context.Context, t *catalog.Table, 
 		}
 		made[id] = values
 	}
-	if err := e.deleteEntries(ctx, n, gone); err != nil {
+	if err := ce.deleteEntries(ctx, n, gone); err != nil {
 		return err
 	}
 	ids := make([]object.ID, 0, len(made))
 	for id := range made {
 		ids = append(ids, id)
 	}
-	return e.writeEntries(ctx, command.Create, n, ids, made)
+	return ce.writeEntries(ctx, command.Create, n, ids, made)
 }
 
 // removedIndexEntry is the entry for the old version of a row. It may not exist if the index is still being built.
@@ -175,13 +174,13 @@ type removedIndexEntry struct {
 
 // deleteEntries deletes index entries that their rows no longer need. While a unique index is being built, an entry
 // may belong to another row with the same key. Such an entry is kept.
-func (e *Execution) deleteEntries(ctx context.Context, n *globalIndex, gone []removedIndexEntry) error {
+func (ce *constraintEnforcer) deleteEntries(ctx context.Context, n *globalIndex, gone []removedIndexEntry) error {
 	ids := make([]object.ID, len(gone))
 	for i := range gone {
 		ids[i] = gone[i].id
 	}
 	if n.index.Building && n.index.Unique {
-		there, err := e.readEntryOwners(ctx, n, ids)
+		there, err := ce.readEntryOwners(ctx, n, ids)
 		if err != nil {
 			return err
 		}
@@ -192,17 +191,17 @@ func (e *Execution) deleteEntries(ctx context.Context, n *globalIndex, gone []re
 			}
 		}
 	}
-	return e.writeEntries(ctx, command.Delete, n, ids, nil)
+	return ce.writeEntries(ctx, command.Delete, n, ids, nil)
 }
 
 // readEntryOwners reads unique index entries that may have to be deleted. While the index is being built, it also
 // locks them, even absent ones, so that the build cannot create an entry for an outdated row.
-func (e *Execution) readEntryOwners(ctx context.Context, n *globalIndex, ids []object.ID) (map[object.ID][]datum.Datum, error) {
+func (ce *constraintEnforcer) readEntryOwners(ctx context.Context, n *globalIndex, ids []object.ID) (map[object.ID][]datum.Datum, error) {
 	var mode command.RowLockMode
 	if n.index.Building {
 		mode = command.ForUpdate
 	}
-	return e.readByIDs(ctx, n.entryTable, n.rowColumns(), ids, mode)
+	return ce.e.scanner.readByIDs(ctx, n.entryTable, n.rowColumns(), ids, mode)
 }
 
 // sameRow reports whether two entries point to the same row.
@@ -212,14 +211,14 @@ func (n *globalIndex) sameRow(a, b []datum.Datum) bool {
 
 // writeEntries creates or deletes index entries. If an entry to be created exists, it waits for the transaction
 // that created it, and then fails.
-func (e *Execution) writeEntries(ctx context.Context, kind command.WriteKind, n *globalIndex, ids []object.ID, values map[object.ID][]datum.Datum) error {
+func (ce *constraintEnforcer) writeEntries(ctx context.Context, kind command.WriteKind, n *globalIndex, ids []object.ID, values map[object.ID][]datum.Datum) error {
 	if len(ids) == 0 {
 		return nil
 	}
 	slices.Sort(ids)
 	ids = slices.Compact(ids) // rows that a unique index build has not reached may share keys
 	w := &writeOperation{}
-	if err := w.prepare(ctx, e, n.entryTable, kind, &plan.PushdownExpr{}, ids); err != nil {
+	if err := w.prepare(ctx, ce.e, n.entryTable, kind, &plan.PushdownExpr{}, ids); err != nil {
 		return err
 	}
 	w.evaluation.blocksCreates = kind == command.Delete // the index build may be about to create the old row's entry
@@ -235,7 +234,7 @@ func (e *Execution) writeEntries(ctx context.Context, kind command.WriteKind, n 
 	if !isUniqueViolation(err) {
 		return err
 	}
-	there, failure := e.readByIDs(ctx, n.entryTable, nil, ids, 0)
+	there, failure := ce.e.scanner.readByIDs(ctx, n.entryTable, nil, ids, 0)
 	if failure != nil {
 		return failure
 	}
@@ -297,65 +296,36 @@ func (n *globalIndex) rowColumns() []int {
 	return list
 }
 
-// readByIDs reads the existing rows with the given ids. Each result holds the primary key followed by the given
-// columns. The rows are locked in the given mode, unless mode is 0.
-func (e *Execution) readByIDs(ctx context.Context, t *catalog.Table, columns []int, ids []object.ID, mode command.RowLockMode) (map[object.ID][]datum.Datum, error) {
-	if len(ids) == 0 {
-		return map[object.ID][]datum.Datum{}, nil
-	}
-	if err := e.tx.readBackBulkLoads(ctx, t); err != nil {
-		return nil, err
-	}
-	ids, err := interrupt.Sorted(ctx, slices.Values(ids), cmp.Compare[object.ID])
+// rowsWithoutEntries returns the rows that have no entry in an index yet. If another row owns one of the entries,
+// taken is the unique violation.
+func (ce *constraintEnforcer) rowsWithoutEntries(ctx context.Context, t *catalog.Table, x *catalog.Index, rows []rowChange) (missing []rowChange, taken *pgerror.Error, err error) {
+	n, err := newGlobalIndex(t, x)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
-	ids = slices.Compact(ids)
-	program := projectKeyAndColumns(t, columns)
-	r := &pointReadRows{}
-	defer r.Close()
-	if err := r.begin(ctx, e.x, e.stats, e.tx, t, ids); err != nil {
-		return nil, err
-	}
-	r.read = command.Read{Table: t.ID, Schema: t.Version, PushdownExpr: command.EncodePushdownExpr(&program), Limit: -1, ChunkBytes: e.x.cfg.ChunkBytes}
-	r.width, r.held = len(program.Project), &e.held
-	if mode != 0 {
-		r.lock = &plan.Lock{Mode: mode}
-		e.tx.locks.clientRelies = e.tx.locks.clientRelies || e.tx.opts.ReadCommitted // READ COMMITTED does not validate reads, so it relies on the locks
-	}
-	return collectByID(ctx, t, r)
-}
-
-// projectKeyAndColumns returns a pushed-down expression that projects the primary key followed by the given
-// columns. System columns are numbered after the table's columns.
-func projectKeyAndColumns(t *catalog.Table, columns []int) (p command.PushdownExpr) {
-	p.Project = withKey(nil, t)
-	for _, i := range columns {
-		if own := len(t.Columns); i >= own {
-			c := &catalog.SystemColumns[i-own]
-			p.Project = append(p.Project, expr.NewColumn(i, c.Type, c.Name))
-			continue
+	ids, values := make([]object.ID, len(rows)), make([][]datum.Datum, len(rows))
+	var wanted []object.ID
+	for i, c := range rows {
+		if ids[i], values[i], err = n.chargedEntry(ctx, ce.e, c.new); err != nil {
+			return nil, nil, err
 		}
-		p.Project = append(p.Project, expr.NewColumn(i, t.Columns[i].Type, t.Columns[i].Name))
+		if ids[i] != "" {
+			wanted = append(wanted, ids[i])
+		}
 	}
-	return p
-}
-
-// collectByID reads all rows of r into a map by object id. Each row must begin with its primary key.
-func collectByID(ctx context.Context, t *catalog.Table, r operator.Rows) (map[object.ID][]datum.Datum, error) {
-	found := make(map[object.ID][]datum.Datum)
-	for {
-		if err := interrupt.Poll(ctx, len(found)); err != nil {
-			return nil, err
-		}
-		row, ok, err := r.Next(ctx)
-		if err != nil || !ok {
-			return found, err
-		}
-		id, err := plan.KeyOf(t, row)
-		if err != nil {
-			return nil, err
-		}
-		found[id] = slices.Clone(row)
+	there, err := ce.e.scanner.readByIDs(ctx, n.entryTable, n.rowColumns(), wanted, 0)
+	if err != nil {
+		return nil, nil, err
 	}
+	for i, c := range rows {
+		switch have := there[ids[i]]; {
+		case ids[i] == "":
+		case have == nil:
+			there[ids[i]] = values[i]
+			missing = append(missing, c)
+		case !n.sameRow(have, values[i]):
+			return nil, n.duplicate(values[i]), nil
+		}
+	}
+	return missing, nil, nil
 }

@@ -24,17 +24,17 @@ func (t *Transaction) Commit(ctx context.Context) error {
 	if t.failed != nil {
 		return t.failed
 	}
-	if err := t.checkDeferred(ctx, true); err != nil {
+	if err := t.deferred.check(ctx, true); err != nil {
 		return err
 	}
 	var err error
 	switch {
 	case t.ChangesSchema():
-		err = t.commitWithLockTimeout(ctx, t.commitSchema)
+		err = t.commitWithLockTimeout(ctx, t.schema.commit)
 	case t.readWriteSet.Writes() > 0 || !t.bulkLoads.none():
 		err = t.commitWithLockTimeout(ctx, t.commit)
 	default: // its reads are already known to be consistent
-		err = t.confirmLocks(ctx)
+		err = t.locks.confirm(ctx)
 	}
 	if err != nil {
 		return err
@@ -49,11 +49,11 @@ func (t *Transaction) Commit(ctx context.Context) error {
 // with bulk loads the timeout applies only to acquiring their locks.
 func (t *Transaction) commitWithLockTimeout(ctx context.Context, commit func(context.Context) error) error {
 	if t.bulkLoads.none() {
-		ctx, stop := routing.WithLockTimeout(ctx, t.lockTimeout)
+		ctx, stop := routing.WithLockTimeout(ctx, t.locks.timeout)
 		defer stop()
 		return commit(ctx)
 	}
-	if err := t.lockBulkLoads(ctx); err != nil {
+	if err := t.bulkLoads.lock(ctx); err != nil {
 		return err
 	}
 	return commit(ctx)
@@ -81,14 +81,14 @@ func (t *Transaction) commit(ctx context.Context) error {
 		if err := p.place(ctx); err != nil {
 			return err
 		}
-		shares, err := p.buildParts(ctx)
+		parts, err := p.buildParts(ctx)
 		if err != nil {
 			return err
 		}
-		whole := &command.Transaction{Parts: t.attachLockGrants(shares), Owner: t.locks.owner}
+		whole := &command.Transaction{Parts: t.locks.attachGrants(parts), Owner: t.locks.owner}
 		var failed error
 		if !t.bulkLoads.none() {
-			t.attachBulkLoads(ctx, whole, &failed)
+			t.bulkLoads.attach(ctx, whole, &failed)
 		}
 		votes, err := t.x.deps.Partitions.Transact(ctx, whole)
 		if failed != nil {

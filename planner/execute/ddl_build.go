@@ -5,9 +5,12 @@ import (
 	"errors"
 	"maps"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/index"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/planner/execute/interrupt"
 	"github.com/ssmr/ssmr/planner/execute/routing"
@@ -24,7 +27,7 @@ const schemaPollInterval = 100 * time.Millisecond
 
 // buildConstraints builds the indexes and foreign keys that a schema change added, and validates those listed in
 // a.Validate. t is the table's descriptor after the change. On failure the additions are rolled back.
-func (e *Execution) buildConstraints(ctx context.Context, a *plan.AlterTable, t *catalog.Table) error {
+func (dx *ddlExecutor) buildConstraints(ctx context.Context, a *plan.AlterTable, t *catalog.Table) error {
 	adds := &addedConstraints{table: t.OID, checked: a.Validate}
 	if !a.NoOp {
 		adds.made = newConstraintOIDs(a.Spec.Table, t)
@@ -37,20 +40,20 @@ func (e *Execution) buildConstraints(ctx context.Context, a *plan.AlterTable, t 
 	if len(own) == 0 {
 		return nil
 	}
-	told := e.startProgress(ctx, t, slices.Min(slices.Collect(maps.Keys(own))))
-	defer told.end()
-	if e.tx != nil {
-		return e.buildIndexesThenKeys(ctx, t, own, told)
+	progress := dx.startProgress(ctx, t, slices.Min(slices.Collect(maps.Keys(own))))
+	defer progress.end()
+	if dx.e.tx != nil {
+		return dx.buildIndexesThenKeys(ctx, t, own, progress)
 	}
-	err := e.buildWithRetry(ctx, t, own, told)
+	err := dx.buildWithRetry(ctx, t, own, progress)
 	if err != nil {
-		e.rollBackBuild(ctx, adds, err)
+		dx.rollBackBuild(ctx, adds, err)
 	}
 	return err
 }
 
 // buildIndexesThenKeys builds the indexes before the foreign keys, which may reference them.
-func (e *Execution) buildIndexesThenKeys(ctx context.Context, t *catalog.Table, own map[object.OID]bool, told *buildProgress) error {
+func (dx *ddlExecutor) buildIndexesThenKeys(ctx context.Context, t *catalog.Table, own map[object.OID]bool, progress *buildProgress) error {
 	keys := make(map[object.OID]bool)
 	for i := range t.ForeignKeys {
 		if id := t.ForeignKeys[i].OID; own[id] {
@@ -62,26 +65,26 @@ func (e *Execution) buildIndexesThenKeys(ctx context.Context, t *catalog.Table, 
 		if len(some) == 0 {
 			continue
 		}
-		if err := e.buildWithRetry(ctx, t, some, told); err != nil {
+		if err := dx.buildWithRetry(ctx, t, some, progress); err != nil {
 			return err
 		}
-		t = e.catalog().TableByOID(t.OID)
+		t = dx.e.catalog().TableByOID(t.OID)
 	}
 	return nil
 }
 
 // buildWithRetry builds the given indexes and foreign keys and marks them valid. It restarts if the table is
 // altered concurrently.
-func (e *Execution) buildWithRetry(ctx context.Context, t *catalog.Table, own map[object.OID]bool, told *buildProgress) error {
+func (dx *ddlExecutor) buildWithRetry(ctx context.Context, t *catalog.Table, own map[object.OID]bool, progress *buildProgress) error {
 	for tries := 1; ; tries++ {
-		err := e.buildOnce(ctx, t, own, told)
+		err := dx.buildOnce(ctx, t, own, progress)
 		if !errors.Is(err, routing.ErrReplan) {
 			return err
 		}
-		if e.tx != nil || tries >= e.x.cfg.MaxRounds {
+		if dx.e.tx != nil || tries >= dx.e.x.cfg.MaxRounds {
 			return routing.ErrSchemaChanged()
 		}
-		if t, err = e.awaitUnfenced(ctx, t.OID); err != nil {
+		if t, err = dx.awaitUnfenced(ctx, t.OID); err != nil {
 			return err
 		}
 		left, gone := unfinishedConstraints(t, own)
@@ -96,7 +99,8 @@ func (e *Execution) buildWithRetry(ctx context.Context, t *catalog.Table, own ma
 
 // awaitUnfenced waits, subject to lock_timeout, until no schema change is in progress on a table, and returns its
 // descriptor.
-func (e *Execution) awaitUnfenced(ctx context.Context, id object.OID) (*catalog.Table, error) {
+func (dx *ddlExecutor) awaitUnfenced(ctx context.Context, id object.OID) (*catalog.Table, error) {
+	e := dx.e
 	for since := time.Now(); ; {
 		if err := interrupt.Sleep(ctx, schemaPollInterval); err != nil {
 			return nil, err
@@ -160,10 +164,10 @@ func needsBuild(wanted *catalog.Table) bool {
 		slices.ContainsFunc(wanted.ForeignKeys, func(k catalog.ForeignKey) bool { return k.OID == 0 && k.Building })
 }
 
-func (e *Execution) buildOnce(ctx context.Context, t *catalog.Table, own map[object.OID]bool, told *buildProgress) error {
+func (dx *ddlExecutor) buildOnce(ctx context.Context, t *catalog.Table, own map[object.OID]bool, progress *buildProgress) error {
 	c := &multiRowConstraints{table: t}
 	for i := range t.Indexes {
-		if x := &t.Indexes[i]; own[x.OID] && !e.tx.hasBulkLoad(x.Entries) { // skip indexes whose entries rewriteTable has bulk loaded
+		if x := &t.Indexes[i]; own[x.OID] && !dx.e.tx.hasBulkLoad(x.Entries) { // skip indexes whose entries rewriteTable has bulk loaded
 			c.indexes = append(c.indexes, x)
 		}
 	}
@@ -172,21 +176,21 @@ func (e *Execution) buildOnce(ctx context.Context, t *catalog.Table, own map[obj
 			c.keys = append(c.keys, &t.ForeignKeys[i])
 		}
 	}
-	if e.tx != nil {
-		if err := e.tx.installDescriptors(ctx, []*catalog.Table{t}); err != nil {
+	if dx.e.tx != nil {
+		if err := dx.e.tx.schema.installDescriptors(ctx, []*catalog.Table{t}); err != nil {
 			return err
 		}
 	}
-	if err := e.buildRows(ctx, c, told); err != nil {
+	if err := dx.buildRows(ctx, c, progress); err != nil {
 		return err
 	}
-	release, err := e.lockTablesExclusive(ctx, []*catalog.Table{t})
+	release, err := dx.lockTablesExclusive(ctx, []*catalog.Table{t})
 	if err != nil {
 		return err
 	}
 	defer release()
-	_, err = e.schema().AlterTable(context.WithoutCancel(ctx), descriptorChange(t, markValid(t, own)))
-	return e.finishSchemaChange(ctx, err)
+	_, err = dx.schema().AlterTable(context.WithoutCancel(ctx), descriptorChange(t, markValid(t, own)))
+	return dx.finish(ctx, err)
 }
 
 // markValid returns a copy of t in which the indexes and foreign keys in own are valid.
@@ -202,4 +206,60 @@ func markValid(t *catalog.Table, own map[object.OID]bool) *catalog.Table {
 		}
 	}
 	return &next
+}
+
+// buildLocalIndexes makes all partitions build the local indexes that a schema change added, and waits for them. t
+// is the descriptor after the change. A partition maintains an index from the first build step and uses it once it
+// is complete. Indexes created in a transaction, and the local entries of unique indexes, are built in the
+// background instead.
+func (dx *ddlExecutor) buildLocalIndexes(ctx context.Context, wanted, t *catalog.Table) error {
+	own := make(map[object.OID]bool)
+	for i := range t.Indexes {
+		x := &t.Indexes[i]
+		isNew := slices.ContainsFunc(wanted.Indexes, func(w catalog.Index) bool { return w.OID == 0 && w.Name == x.Name })
+		if isNew && !x.Global() && index.New(t, x) != nil {
+			own[x.OID] = true
+		}
+	}
+	if len(own) == 0 || dx.e.tx != nil {
+		return nil
+	}
+	parts, err := dx.e.scanner.partitions()
+	if err != nil {
+		return err
+	}
+	for _, id := range slices.Sorted(maps.Keys(own)) {
+		progress := dx.startProgress(ctx, t, id)
+		var building sync.WaitGroup
+		for _, p := range parts {
+			building.Go(func() {
+				var lost error // ignored: the partition's leader continues the build
+				defer dx.e.x.router.RecoverPanic(&lost)
+				dx.buildInPartition(ctx, p, &command.BuildIndex{Table: t.ID, Index: id}, progress)
+			})
+		}
+		building.Wait()
+		progress.end()
+	}
+	if ctx.Err() == nil {
+		return nil
+	}
+	dx.rollBackBuild(ctx, &addedConstraints{table: t.OID, made: own}, ctx.Err())
+	return context.Cause(ctx)
+}
+
+// buildInPartition builds an index in one partition, step by step. If the partition is unreachable, its next leader
+// continues the build.
+func (dx *ddlExecutor) buildInPartition(ctx context.Context, p object.PartitionID, b *command.BuildIndex, progress *buildProgress) {
+	for {
+		began := time.Now()
+		outcome, err := dx.e.x.deps.Partitions.Execute(ctx, p, b)
+		result, ok := outcome.(*command.Result)
+		if ok {
+			progress.addRows(result.Affected)
+		}
+		if err != nil || !ok || len(result.Rest) == 0 || interrupt.Sleep(ctx, command.BuildPause*time.Since(began)) != nil {
+			return
+		}
+	}
 }

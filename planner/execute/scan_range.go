@@ -86,7 +86,8 @@ type scanRows struct {
 }
 
 // scan returns a scan of key ranges in the given partitions.
-func (e *Execution) scan(t *catalog.Table, read command.Read, width int, order []command.SortKey, parts []object.PartitionID) *scanRows {
+func (sc *scanner) scan(t *catalog.Table, read command.Read, width int, order []command.SortKey, parts []object.PartitionID) *scanRows {
+	e := sc.e
 	r := &scanRows{x: e.x, run: &e.run, stats: e.stats, tx: e.tx, table: t, width: width, order: order, held: &e.held}
 	for _, p := range parts {
 		s := &partitionStream{part: p, read: read}
@@ -144,7 +145,7 @@ func (r *scanRows) begin(ctx context.Context) error {
 		}
 		if r.tx != nil {
 			var err error
-			if s.read.View, err = r.tx.rangeView(ctx, s.part, r.table, s.read.Spans, false, false); err != nil {
+			if s.read.View, err = r.tx.reads.rangeView(ctx, s.part, r.table, s.read.Spans, false, false); err != nil {
 				return err
 			}
 		}

@@ -1,0 +1,322 @@
+package execute
+
+import (
+	"context"
+	"slices"
+	"sync"
+
+	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/planner/execute/interrupt"
+	"github.com/ssmr/ssmr/planner/execute/routing"
+	"github.com/ssmr/ssmr/planner/execute/rwset"
+)
+
+// readView keeps all reads of a transaction on one consistent state. It either holds a snapshot, or records the
+// reads in the read/write set and validates them.
+type readView struct {
+	tx *Transaction
+	// catalogVersion is the version of the node's catalog when the latest statement began.
+	catalogVersion uint64
+	// neverWrites is true if the transaction cannot become writable again. It then reads snapshot, starting with
+	// its first statement.
+	neverWrites bool
+	snapshot    *SharedSnapshot
+	// readsNewest is true once a statement has started without a snapshot. That statement may be a cursor that has
+	// not read anything yet.
+	readsNewest bool
+}
+
+// viewOf returns the View for reading a batch: the transaction's own writes and the earlier reads to validate. All
+// batches of a partition are read from one snapshot, so only the last one carries the validation.
+func (rv *readView) viewOf(ctx context.Context, batch routing.Batch, targets []command.Target) (v command.StateView, err error) {
+	t := rv.tx
+	v = command.StateView{Overlay: t.readWriteSet.OverlayOf(targets), Track: !t.opts.ReadCommitted}
+	switch {
+	case !v.Track:
+	case batch.More:
+		t.readWriteSet.MarkPending(batch.Partition, targets)
+	default:
+		v.Checks, v.Since, err = t.readWriteSet.ChecksForObjects(ctx, batch.Partition, targets)
+	}
+	return v, err
+}
+
+// rangeView returns the View for reading key ranges in partition p: the transaction's own writes and the earlier
+// reads to validate. If home is true, the view includes all own writes in spans, regardless of their presumed
+// location. objects is true if the caller will call noteRead for the objects in the ranges.
+func (rv *readView) rangeView(ctx context.Context, p object.PartitionID, table *catalog.Table, spans []command.Span, home, objects bool) (v command.StateView, err error) {
+	shownIn := p
+	if home {
+		shownIn = 0
+	}
+	if v.Overlay, err = rv.tx.readWriteSet.Overlay(ctx, table.ID, spans, shownIn); err == nil && !rv.tx.opts.ReadCommitted {
+		v.Track = true
+		v.Checks, v.Since, err = rv.tx.readWriteSet.ChecksForRanges(ctx, p, objects)
+	}
+	return v, err
+}
+
+// recordChanges processes a partition's report of the changes that may affect the transaction's earlier reads
+// there.
+func (rv *readView) recordChanges(p object.PartitionID, changes *command.ChangeList) {
+	if !rv.tx.opts.ReadCommitted {
+		rv.tx.readWriteSet.RecordChanges(p, changes)
+	}
+}
+
+// noteRead adds an object, and the columns of it that were used, to the read set.
+func (rv *readView) noteRead(table *catalog.Table, it *routing.Item, revision object.Revision, used command.UsedColumns) error {
+	t := rv.tx
+	if it.OwnWrite {
+		return nil
+	}
+	if !t.readWriteSet.UseTable(table) {
+		return t.fail(errTableChanged(table.Name))
+	}
+	if t.opts.ReadCommitted {
+		t.readWriteSet.Reread(it.ID, it.Place(), revision)
+	} else if !t.readWriteSet.Read(it.ID, it.Place(), revision, used) {
+		return t.conflict(&command.Conflict{ID: it.ID, Table: table.ID})
+	}
+	return t.checkSize()
+}
+
+// noteRange adds key ranges to the read set. It returns false if they were read before and have changed.
+func (rv *readView) noteRange(table *catalog.Table, r *rwset.TrackedRange, whole bool) bool {
+	return rv.tx.opts.ReadCommitted || rv.tx.readWriteSet.UseTable(table) && rv.tx.readWriteSet.AddRange(r, whole)
+}
+
+// finishRead validates, after a read, that all reads of the transaction are from one consistent state. parts lists
+// the partitions that are up to date as of this read, because they reported their changes or are known to have
+// none.
+func (rv *readView) finishRead(ctx context.Context, stats *routing.Stats, parts []object.PartitionID) error {
+	_, err := rv.advance(ctx, stats, parts)
+	return err
+}
+
+// advance is like finishRead, for a caller that keeps reading at the same instant. later is true if the
+// reads could only be validated at a later instant, so earlier reads may have been different at the caller's
+// instant.
+func (rv *readView) advance(ctx context.Context, stats *routing.Stats, parts []object.PartitionID) (later bool, err error) {
+	t := rv.tx
+	if err := t.chargeMemory(ctx); err != nil || t.opts.ReadCommitted {
+		return false, err
+	}
+	t.readWriteSet.AdvanceReadView()
+	if later, err = rv.validate(ctx, stats, parts); err == nil {
+		t.readWriteSet.MarkConsistent(rv.catalogVersion)
+	}
+	return later, err
+}
+
+// finishPointRead is like finishRead, for objects that were read by id. It also adds the ids without a location to
+// the read set. Other partitions are not contacted if a single partition answered and its data is no newer than the
+// transaction's read view. For standing, see fullyLockedPartitions.
+func (rv *readView) finishPointRead(ctx context.Context, tr *routing.Tracker, batches []routing.Batch, standing command.LockGrant) error {
+	t := rv.tx
+	for i := range tr.Items {
+		if err := interrupt.Poll(ctx, i); err != nil {
+			return err
+		}
+		if it := &tr.Items[i]; it.NoLocation {
+			if err := rv.noteRead(tr.Table, it, 0, command.UsedColumns{}); err != nil {
+				return err
+			}
+		}
+	}
+	if len(batches) == 1 && t.readWriteSet.IsConsistent(t.x.deps.Catalog.Catalog().Version) {
+		return t.chargeMemory(ctx)
+	}
+	return rv.finishRead(ctx, tr.Stats, append(routing.PartitionsOf(batches), t.locks.fullyLockedPartitions(standing)...))
+}
+
+// maxValidations limits the rounds of validation before falling back to a snapshot.
+const maxValidations = 5
+
+// validate proves that there was one instant at which all reads of the transaction were valid. held lists the
+// partitions that have just been read at a common instant.
+//
+// That instant qualifies if the other partitions report no relevant changes. If data has changed but compares equal
+// to the earlier read, it may have differed in between. The candidate instant then moves to the time of the
+// comparison, and the other partitions are asked again. (An object with an unchanged revision never differed.) For
+// ids without a location, the oracle is asked before the partitions, and the time of its answer is the candidate
+// instant. later is true if the proven instant is not the one at which held was read.
+func (rv *readView) validate(ctx context.Context, stats *routing.Stats, held []object.PartitionID) (later bool, err error) {
+	doubt := rv.tx.readWriteSet.InDoubt()
+	if doubt {
+		held, later = nil, true
+	}
+	for range maxValidations {
+		u := rv.tx.readWriteSet.PendingValidation(held, doubt)
+		if len(u.Objects)+len(u.Partitions) == 0 {
+			return later, nil
+		}
+		if err := rv.compare(ctx, stats, &u); err != nil {
+			return false, err
+		}
+		later = later || len(u.MayHaveReverted) > 0
+		switch doubted := rv.tx.readWriteSet.InDoubt(); {
+		case len(u.MayHaveReverted) == 0:
+			held, doubt = slices.Concat(held, u.Partitions), false
+		case len(u.MayHaveReverted) == 1 && !doubted:
+			held, doubt = u.MayHaveReverted, false
+		default:
+			held, doubt = nil, doubted
+		}
+	}
+	return true, rv.compareInSnapshot(ctx, stats)
+}
+
+// compare asks partitions for their changes, and compares the reads that these may affect.
+func (rv *readView) compare(ctx context.Context, stats *routing.Stats, u *rwset.PendingValidation) error {
+	p, err := rv.tx.newRouter(ctx, stats, u.Objects, u.Ranges, false)
+	if err != nil {
+		return err
+	}
+	for {
+		if err := p.place(ctx); err != nil {
+			return err
+		}
+		parts, err := p.buildParts(ctx)
+		if err != nil {
+			return err
+		}
+		questions := make([]command.ValidateRequest, len(parts), len(parts)+len(u.Partitions))
+		for i := range parts {
+			questions[i].Part = parts[i].Part
+		}
+		at := make([]int, len(u.Partitions)) // index in questions for each of u.Partitions
+		for n, p := range u.Partitions {
+			i := slices.IndexFunc(parts, func(s command.ParticipantPart) bool { return s.Partition == p })
+			if i < 0 {
+				i, parts, questions = len(parts), append(parts, command.ParticipantPart{Partition: p}), append(questions, command.ValidateRequest{})
+			}
+			at[n], questions[i].Since = i, u.Since[n]
+		}
+		answers, err := rv.validateParts(ctx, parts, func(ctx context.Context, i int) (*command.ValidateResult, error) {
+			return rv.tx.x.deps.Partitions.Validate(ctx, parts[i].Partition, &questions[i])
+		})
+		if err != nil {
+			return err
+		}
+		if done, err := p.processVotes(ctx, parts, votesOf(answers)); err != nil {
+			return err
+		} else if !done {
+			continue
+		}
+		for n, p := range u.Partitions {
+			rv.tx.readWriteSet.RecordChanges(p, &answers[at[n]].Changes)
+		}
+		return nil
+	}
+}
+
+// compareInSnapshot compares the whole read set with one snapshot.
+func (rv *readView) compareInSnapshot(ctx context.Context, stats *routing.Stats) error {
+	t := rv.tx
+	p, err := t.newRouter(ctx, stats, t.readWriteSet.Objects(), t.readWriteSet.Ranges(), false)
+	if err != nil {
+		return err
+	}
+	for {
+		if err := p.place(ctx); err != nil {
+			return err
+		}
+		shares, err := p.buildParts(ctx)
+		if err != nil {
+			return err
+		}
+		parts := make([]object.PartitionID, len(shares))
+		for i := range shares {
+			parts[i] = shares[i].Partition
+		}
+		snapshot, err := t.x.deps.Partitions.Snapshot(ctx, parts)
+		if err != nil {
+			return routing.ReadError(ctx, err)
+		}
+		answers, err := rv.validateParts(ctx, shares, func(ctx context.Context, i int) (*command.ValidateResult, error) {
+			return validateIn(ctx, snapshot, &shares[i])
+		})
+		snapshot.Close()
+		if err != nil {
+			return err
+		}
+		if done, err := p.processVotes(ctx, shares, votesOf(answers)); err != nil {
+			return err
+		} else if !done {
+			continue
+		}
+		for i, p := range parts {
+			t.readWriteSet.RecordChanges(p, &answers[i].Changes)
+		}
+		return nil
+	}
+}
+
+// validateIn compares one partition's part of the read set with a snapshot, using a read without targets.
+func validateIn(ctx context.Context, snapshot routing.Snapshot, s *command.ParticipantPart) (*command.ValidateResult, error) {
+	if len(s.Part.Tables) == 0 {
+		return &command.ValidateResult{}, nil
+	}
+	first := s.Part.Tables[0]
+	chunk, err := snapshot.Read(ctx, s.Partition, &command.Read{
+		Table: first.Table, Schema: first.Schema, Limit: -1, View: command.StateView{Track: true, Checks: &s.Part},
+	})
+	if err != nil {
+		return nil, err
+	}
+	return &command.ValidateResult{
+		Vote: command.Vote{Rejection: chunk.Rejection, Err: chunk.Err, Conflict: chunk.Conflict}, Changes: chunk.Changes,
+	}, nil
+}
+
+func votesOf(answers []*command.ValidateResult) []*command.Vote {
+	votes := make([]*command.Vote, len(answers))
+	for i, a := range answers {
+		votes[i] = &a.Vote
+	}
+	return votes
+}
+
+// maxInlineObjects is the number of objects that can be compared in less time than it takes to start a goroutine.
+const maxInlineObjects = 16
+
+// validateParts calls compare for each part. The calls run in parallel, except for small parts of local partitions.
+func (rv *readView) validateParts(ctx context.Context, parts []command.ParticipantPart, compare func(context.Context, int) (*command.ValidateResult, error)) ([]*command.ValidateResult, error) {
+	answers, errs := make([]*command.ValidateResult, len(parts)), make([]error, len(parts))
+	one := func(i int) {
+		defer rv.tx.x.router.RecoverPanic(&errs[i])
+		answers[i], errs[i] = compare(ctx, i)
+	}
+	var wait sync.WaitGroup
+	var slots chan struct{}
+	var here []int
+	for i := range parts {
+		s := &parts[i]
+		short := len(s.Part.Effects) <= maxInlineObjects && len(s.Part.Ranges) == 0
+		if short && rv.tx.x.deps.Partitions.LeadsLocally(s.Partition) || i == len(parts)-1 { // run the last part inline, since the caller would only wait
+			here = append(here, i)
+			continue
+		}
+		if slots == nil {
+			slots = make(chan struct{}, rv.tx.x.cfg.Parallelism)
+		}
+		slots <- struct{}{}
+		wait.Go(func() {
+			defer func() { <-slots }()
+			one(i)
+		})
+	}
+	for _, i := range here {
+		one(i)
+	}
+	wait.Wait()
+	for _, err := range errs {
+		if err != nil {
+			return nil, routing.ReadError(ctx, err)
+		}
+	}
+	return answers, nil
+}
