@@ -11,12 +11,14 @@ import (
 	"time"
 
 	"github.com/cockroachdb/datadriven"
+
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/internal/session"
 	"github.com/ssmr/ssmr/planner/execute"
 	"github.com/ssmr/ssmr/planner/execute/executetest"
+	"github.com/ssmr/ssmr/planner/execute/routing"
 	"github.com/ssmr/ssmr/planner/plancache"
 )
 
@@ -342,7 +344,7 @@ func plansOfShapes(c *plancache.Cache) (n int) {
 func runScript(t *testing.T, path string, plans *plancache.Cache) {
 	w := executetest.New(4)
 	w.ChunkRows = 3
-	w.Choose = func(r execute.PlacementRequest) ([]object.PartitionID, error) {
+	w.Choose = func(r routing.PlacementRequest) ([]object.PartitionID, error) {
 		out := make([]object.PartitionID, len(r.Rows))
 		for i, row := range r.Rows {
 			out[i] = object.PartitionID(row[0].Int()%4 + 1)

@@ -14,8 +14,8 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/internal/session"
-	"github.com/ssmr/ssmr/planner/execute"
 	"github.com/ssmr/ssmr/planner/execute/executetest"
+	"github.com/ssmr/ssmr/planner/execute/routing"
 )
 
 // do runs a query that must succeed and returns its recorded output.
@@ -237,7 +237,7 @@ func TestBank(t *testing.T) { atEachLevel(t, testBank) }
 func testBank(t *testing.T, cfg Config) {
 	const accounts, clients, rounds = 12, 4, 60
 	w := executetest.New(3)
-	w.Choose = func(r execute.PlacementRequest) ([]object.PartitionID, error) {
+	w.Choose = func(r routing.PlacementRequest) ([]object.PartitionID, error) {
 		return make([]object.PartitionID, len(r.Rows)), nil
 	}
 	b := newBackend(t, w, cfg)

@@ -9,7 +9,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/planner/execute"
+	"github.com/ssmr/ssmr/planner/execute/move"
 	"github.com/ssmr/ssmr/planner/execute/traffic"
 	"github.com/ssmr/ssmr/planner/status"
 )
@@ -76,7 +76,7 @@ func (m *clusterMonitor) fillGroupLocations(ctx context.Context, groups []status
 			continue
 		}
 		if g.Placed = places[i]; g.Placed.To == 0 && t.Placement.Static {
-			g.Placed = catalog.PlacementEvent{To: snap.Home(t, g.ID).Partition, PlacementOrigin: catalog.PlacementOrigin{Reason: execute.HomeReason}}
+			g.Placed = catalog.PlacementEvent{To: snap.Home(t, g.ID).Partition, PlacementOrigin: catalog.PlacementOrigin{Reason: move.HomeReason}}
 		}
 		if g.Placed.To != 0 {
 			there = append(there, g)

@@ -7,8 +7,8 @@ import (
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/datum"
-	"github.com/ssmr/ssmr/internal/memory"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/planner/execute/move"
 	"github.com/ssmr/ssmr/planner/execute/routing"
 	"github.com/ssmr/ssmr/planner/execute/tablelocks"
 	"github.com/ssmr/ssmr/planner/status"
@@ -23,7 +23,7 @@ type Dependencies struct {
 	Catalog   Catalog
 	Directory Directory
 	Schema    Schema
-	Mover     Mover
+	Mover     move.Mover
 	Sequences Sequences
 	// BeginCatalogTxn starts the catalog transaction that buffers a transaction's DDL. If it is nil, DDL is not
 	// allowed in transactions.
@@ -135,17 +135,6 @@ type CatalogTxn interface {
 	Abandon()
 }
 
-// Mover moves objects between partitions.
-type Mover interface {
-	// Move moves up to MaxMoveBatch objects. It waits until all possible moves are done, and returns one result per
-	// object in request order. If ctx ends earlier, the error is 40003 and moves that the oracle has logged
-	// continue. A MoveUnknown result means that the object's move failed and may be retried.
-	Move(ctx context.Context, request catalog.MoveRequest) ([]catalog.MoveResult, error)
-}
-
-// MaxMoveBatch is the maximum number of ids that the executor puts in one MoveRequest.
-const MaxMoveBatch = 512
-
 // Sequences allocates blocks of sequence values. Its methods fail with 42P01 if no sequence has the given OID.
 type Sequences interface {
 	// AllocateSequence reserves between 1 and count values for this node. Unused values become gaps. It fails with
@@ -197,55 +186,10 @@ type Partitions interface {
 
 // PlacementPolicies calls the placement policies of tables.
 type PlacementPolicies interface {
-	// Place chooses a partition for each object of a table that is not static. It is called once per statement. The
-	// result is already checked: each partition exists and may receive the object (catalog.PlacementRules,
-	// catalog.PartitionLimits). If the policy gives no valid answer, the table's fallback policy is used. Place
-	// applies its own timeout. It fails with 55000 if no partition may receive the objects.
-	Place(ctx context.Context, request PlacementRequest) (PlacementResult, error)
-	// RelocateColumns returns the indexes of the columns whose update requires asking the table's policy again. It
-	// is usually nil. Every update calls it, so it must not block.
-	RelocateColumns(t *catalog.Table) []int
-	// Relocate asks the policy where updated objects belong. The request has Current and Bytes set, and Rows holds
-	// the updated rows. If the policy fails, the objects stay in place.
-	Relocate(ctx context.Context, request PlacementRequest) (PlacementResult, error)
-	// Allowed checks that a partition may receive objects of a table with about the given total size. If not, it
-	// returns a 55000 error with the reason.
-	Allowed(t *catalog.Table, p object.PartitionID, bytes int64) error
+	move.Policies
 	// Check starts the plugin of a new or changed policy alongside the running one, and verifies that it accepts
 	// the tables that use the policy. The error is meant for the client.
 	Check(ctx context.Context, policy catalog.PlacementPolicy) error
-}
-
-// PlacementResult is a placement policy's answer to a PlacementRequest.
-type PlacementResult struct {
-	Partitions []object.PartitionID // one per object, in request order
-	Reasons    []string             // one per object; nil if the policy gave no reasons
-	// Policy and Version identify the policy that chose: the table's own or its fallback.
-	Policy  string
-	Version string
-	// Notice explains to the client why the fallback policy was used. It is empty if it was not used.
-	Notice string
-}
-
-// PlacementRequest asks a placement policy to choose partitions for objects of one table.
-type PlacementRequest struct {
-	Table *catalog.Table
-	// Rows has one row per object, with a value for each of Table.Columns.
-	Rows [][]datum.Datum
-	// Homes are the partitions that static placement would choose.
-	Homes []object.PartitionID
-	// Current are the partitions that store the objects now. It is nil for new objects.
-	Current []object.PartitionID
-	// Bytes are the sizes of the objects. It is nil for new objects.
-	Bytes []int64
-	// DryRun is true if the answer will not be acted on. Shifts is the number of bytes by which each partition
-	// would grow as a result of earlier answers in the same dry run.
-	DryRun bool
-	Shifts map[object.PartitionID]int64
-	// Hint is the session's setting ssmr.hint.
-	Hint string
-	// Memory is charged for the data sent to the policy during the call. If it is nil, there is no limit.
-	Memory *memory.Reservation
 }
 
 // AccessTracer records the objects that commands access, for simulating placement policies.

@@ -74,7 +74,7 @@
 // For a table that is not static, the placement policy is called once per statement, with all rows that have no
 // cached location. These may include existing rows of an ON CONFLICT statement, because ruling that out would cost
 // every new row a round trip to the oracle. The oracle records which policy chose each location and why. If the
-// fallback policy was used (PlacementResult.Notice), the client gets one warning per statement.
+// fallback policy was used (routing.PlacementResult.Notice), the client gets one warning per statement.
 //
 // The oracle enforces which objects a partition may receive (catalog.PlacementRules, catalog.PartitionLimits). If it
 // rejects a placement, the executor refreshes the catalog and chooses again, a limited number of times. New objects
@@ -87,18 +87,6 @@
 // after the write. constraint_global_index.go maintains index entries, constraint_foreign_key.go checks parent rows
 // and applies referential actions, insert_arbiter.go resolves ON CONFLICT, and ddl_build.go validates existing rows
 // for a new constraint.
-//
-// # Relocating updated rows
-//
-// A placement policy may name columns (PlacementPolicies.RelocateColumns) whose update can change where an object
-// belongs. Right after the statement or the COMMIT, a background worker reads the updated objects, asks the policy
-// about up to MaxMoveBatch of them at a time, and moves those that belong elsewhere, unless they are pinned. A move
-// that exceeds the table's move budget is retried when the budget should allow it. A move that fails is attempted
-// up to 16 times. The backoff grows from 0.1 s to 30 s, or to a quarter of the table's cool-down if that is longer.
-//
-// The queue is in memory and bounded (Config.RelocateQueue). If it overflows or the node stops, the affected
-// objects stay in place until their next such update or MOVE ... TO POLICY. Statements that fail with 40003 trigger
-// no relocation. Executor.Counters reports these events. Reads, deletes and other updates never call a policy.
 //
 // # Transactions
 //
@@ -142,18 +130,9 @@
 // the rows are checked for duplicate keys. Commit streams them to the partitions (bulkload_stream.go). If a later
 // statement of the transaction uses the table, the rows are read back into the read/write set.
 //
-// # MOVE
+// # Moves
 //
-// MOVE finds its objects in one snapshot, which its subqueries share. It sends the oracle up to MaxMoveBatch
-// objects with the same destination per request, and the oracle logs them in as few log entries as their size
-// allows. A logged move completes despite any later failure. An object is never lost, duplicated or modified by a
-// move, so a MOVE in progress is visible only through _partition. If a MOVE is canceled, the batches already
-// requested are still moved.
-//
-// The command tag counts the objects that changed partition. A MOVE that pins or unpins also sends the oracle the
-// objects that are already at the destination, but does not count them. A notice reports objects that stayed
-// because they are pinned. If the destination may not receive an object, the error is 55000. EXPLAIN ignores pins,
-// because only the oracle stores them.
+// Package move executes MOVE and relocates updated rows in the background.
 //
 // # Errors
 //

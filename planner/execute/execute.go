@@ -16,6 +16,7 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/spill"
 	"github.com/ssmr/ssmr/internal/timeslice"
+	"github.com/ssmr/ssmr/planner/execute/move"
 	"github.com/ssmr/ssmr/planner/execute/operator"
 	"github.com/ssmr/ssmr/planner/execute/routing"
 	"github.com/ssmr/ssmr/planner/execute/tablelocks"
@@ -88,10 +89,10 @@ func setDefault[T comparable](field *T, value T) {
 
 // Executor runs the plans of all sessions on a node. It is safe for concurrent use.
 type Executor struct {
-	cfg       Config
-	deps      Dependencies
-	router    *routing.Router
-	relocator *relocator
+	cfg    Config
+	deps   Dependencies
+	router *routing.Router
+	moves  *move.Service
 	// statistics caches the planner's column statistics.
 	statistics *statistics.Cache
 	traffic    *traffic.Counter
@@ -118,7 +119,10 @@ func New(cfg Config, deps Dependencies) (*Executor, error) {
 	x := &Executor{cfg: cfg, deps: deps, traffic: traffic.New(deps.Clock.Now)}
 	x.router = routing.New(routing.Config{MaxRounds: cfg.MaxRounds, RetryBudget: cfg.RetryBudget, Logger: cfg.Logger, Rand: cfg.Rand},
 		deps.Catalog, deps.Directory, deps.Partitions)
-	x.relocator = newRelocator(x)
+	x.moves = move.New(move.Config{RelocateQueue: cfg.RelocateQueue, Logger: cfg.Logger, Now: deps.Clock.Now}, move.Dependencies{
+		Router: x.router, Catalog: deps.Catalog, Directory: deps.Directory, Mover: deps.Mover, Policies: deps.Policies,
+		Background: x.relocationStatement,
+	})
 	x.background.ctx, x.background.stop = context.WithCancel(context.Background())
 	x.statistics = statistics.NewCache(statistics.Config{
 		Sample: x.statisticsOf, Dir: cfg.StatisticsDir, Now: deps.Clock.Now, Logger: cfg.Logger,
@@ -244,28 +248,17 @@ func (b *backgroundTasks) close() {
 	b.running.Wait()
 }
 
-// Counters returns the executor's counters since it was created. The caller fills in Node.
-//
-//   - replace_asked: updated objects that a placement policy was asked about again.
-//   - replace_moved: objects that were moved as a result.
-//   - replace_deferred: times that such a move was deferred by the move budget (catalog.MoveBudget).
-//   - replace_dropped: objects that stayed in place because the queue was full, the destination rejected them, or
-//     their move failed too often.
-//   - transactions_locks_lost: transactions that failed because they lost their locks, usually through a leader
-//     change.
+// Counters returns the executor's counters since it was created: those of move.Service.Counters, and
+// transactions_locks_lost, the number of transactions that failed because they lost their locks, usually through a
+// leader change. The caller fills in Node.
 func (x *Executor) Counters() []status.Counter {
-	r := x.relocator
-	return []status.Counter{
-		{Name: "transactions_locks_lost", Value: x.locksLost.Load()},
-		{Name: "replace_asked", Value: r.asked.Load()}, {Name: "replace_moved", Value: r.moved.Load()},
-		{Name: "replace_deferred", Value: r.deferred.Load()}, {Name: "replace_dropped", Value: r.dropped.Load()},
-	}
+	return append([]status.Counter{{Name: "transactions_locks_lost", Value: x.locksLost.Load()}}, x.moves.Counters()...)
 }
 
 // Close stops the executor's background work and waits for it. Objects that are queued for relocation stay in
 // place. No statement may be started afterwards. Close is idempotent.
 func (x *Executor) Close() {
 	x.statistics.Close()
-	x.relocator.close()
+	x.moves.Close()
 	x.background.close()
 }

@@ -21,6 +21,7 @@ import (
 	"github.com/ssmr/ssmr/planner/dialect"
 	"github.com/ssmr/ssmr/planner/execute"
 	"github.com/ssmr/ssmr/planner/execute/executetest"
+	"github.com/ssmr/ssmr/planner/execute/move"
 	"github.com/ssmr/ssmr/planner/execute/routing"
 )
 
@@ -348,16 +349,16 @@ func TestCancelledPull(t *testing.T) {
 }
 
 func TestPolicyIsChecked(t *testing.T) {
-	for name, choose := range map[string]func(execute.PlacementRequest) ([]object.PartitionID, error){
-		"error":   func(execute.PlacementRequest) ([]object.PartitionID, error) { return nil, errors.New("crashed") },
-		"too few": func(execute.PlacementRequest) ([]object.PartitionID, error) { return []object.PartitionID{1}, nil },
-		"unknown partition": func(r execute.PlacementRequest) ([]object.PartitionID, error) {
+	for name, choose := range map[string]func(routing.PlacementRequest) ([]object.PartitionID, error){
+		"error":   func(routing.PlacementRequest) ([]object.PartitionID, error) { return nil, errors.New("crashed") },
+		"too few": func(routing.PlacementRequest) ([]object.PartitionID, error) { return []object.PartitionID{1}, nil },
+		"unknown partition": func(r routing.PlacementRequest) ([]object.PartitionID, error) {
 			return make([]object.PartitionID, len(r.Rows)), nil
 		},
 	} {
 		f := newFixture(t)
 		calls := 0
-		f.w.Choose = func(r execute.PlacementRequest) ([]object.PartitionID, error) { calls++; return choose(r) }
+		f.w.Choose = func(r routing.PlacementRequest) ([]object.PartitionID, error) { calls++; return choose(r) }
 		f.run("INSERT INTO d VALUES (1, 1), (2, 2), (3, 3)")
 		if calls != 1 {
 			t.Errorf("%s: the policy was called %d times for one statement", name, calls)
@@ -453,7 +454,7 @@ func TestStaleReads(t *testing.T) {
 
 // batches records the size of each move request. It calls cancel, if set, after the second request.
 type batches struct {
-	execute.Mover
+	move.Mover
 	sizes  []int
 	cancel func()
 }

@@ -1,9 +1,7 @@
 package execute
 
 import (
-	"cmp"
 	"context"
-	"maps"
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
@@ -160,13 +158,15 @@ func (e *Execution) explainWithoutRunning(ctx context.Context, root plan.Root) e
 		return e.explainInsert(ctx, r)
 	case *plan.Move:
 		if r.Partition == nil {
-			return e.dryRun(ctx, r)
+			moves, err := e.x.moves.DryRun(ctx, e.moveStatement(), r)
+			e.stats.Explained().Moves = moves
+			return err
 		}
-		s, err := e.newMoveSearch(r)
+		barred, err := e.x.moves.CheckDestination(e.moveStatement(), r)
 		if err != nil {
 			return err
 		}
-		if barred := pgerror.As(s.allowed(s.to, nil)); barred != nil {
+		if barred != nil {
 			e.settings.notice(plan.Notice{Code: pgerror.Warning, Message: "the statement would fail: " + barred.Message})
 		}
 		return e.explainAccess(ctx, r.Access, false)
@@ -247,29 +247,6 @@ func (e *Execution) explainInsert(ctx context.Context, n *plan.Insert) error {
 		return nil
 	}
 	return e.explainLocations(ctx, n.Table, ids)
-}
-
-// dryRun counts the objects that MOVE ... TO POLICY would move.
-func (e *Execution) dryRun(ctx context.Context, m *plan.Move) error {
-	s, err := e.newMoveSearch(m)
-	if err != nil {
-		return err
-	}
-	defer s.memory.Release()
-	moves := newMoveDryRun(s)
-	objects, _, err := s.resolve(ctx)
-	if err != nil {
-		return err
-	}
-	if err := s.search(ctx, objects); err != nil {
-		return err
-	}
-	for _, r := range slices.SortedFunc(maps.Keys(moves), func(a, b moveRoute) int {
-		return cmp.Or(cmp.Compare(a.from, b.from), cmp.Compare(a.to, b.to))
-	}) {
-		e.stats.Explained().Moves = append(e.stats.Explained().Moves, *moves[r])
-	}
-	return nil
 }
 
 // timedRows records a stage's row count and time for EXPLAIN ANALYZE.

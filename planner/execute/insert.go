@@ -235,7 +235,7 @@ func (in *insertExecution) findGroups(ctx context.Context, ids []object.ID) erro
 // that the policy has just chosen.
 func (in *insertExecution) trackUpdates() {
 	n := in.n
-	in.updates.enabled = in.x.triggersRelocation(n.Table, n.Program.Set)
+	in.updates.enabled = in.x.moves.TriggersRelocation(n.Table, n.Program.Set)
 	if !in.updates.enabled || in.tx != nil {
 		return
 	}

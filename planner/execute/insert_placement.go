@@ -50,7 +50,7 @@ func (in *insertExecution) choose(ctx context.Context, at []int) error {
 	if in.chosen == nil {
 		in.chosen = make([]placementChoice, len(in.Items))
 	}
-	request := PlacementRequest{Table: in.Table, Hint: in.e.settings.Hint, Memory: &in.e.held}
+	request := routing.PlacementRequest{Table: in.Table, Hint: in.e.settings.Hint, Memory: &in.e.held}
 	var ranks, same []int
 	for _, i := range at {
 		rank := in.Items[i].Rank
@@ -87,7 +87,7 @@ func (in *insertExecution) choose(ctx context.Context, at []int) error {
 	if len(ranks) == 0 {
 		return nil
 	}
-	places, err := choosePlaces(ctx, in.Catalog, in.x.deps.Policies.Place, request)
+	places, err := routing.ChoosePlaces(ctx, in.Catalog, in.x.deps.Policies.Place, request)
 	if err != nil {
 		return err
 	}
@@ -96,40 +96,10 @@ func (in *insertExecution) choose(ctx context.Context, at []int) error {
 	}
 	origins := make([]catalog.PlacementOrigin, len(ranks))
 	for n, rank := range ranks {
-		origins[n] = places.origin(in.e.settings.user(), n)
+		origins[n] = places.Origin(in.e.settings.user(), n)
 		in.chosen[rank] = placementChoice{places.Partitions[n], &origins[n]}
 	}
 	return nil
-}
-
-// origin returns the user, policy and reason behind the placement of object n of the request.
-func (p *PlacementResult) origin(user string, n int) catalog.PlacementOrigin {
-	o := catalog.PlacementOrigin{User: user, Policy: p.Policy, Version: p.Version}
-	if p.Reasons != nil {
-		o.Reason = p.Reasons[n]
-	}
-	return o
-}
-
-// choosePlaces calls a placement policy (PlacementPolicies.Place or Relocate) and checks the answer. A partition
-// that is missing from the statement's catalog snapshot is an internal error.
-func choosePlaces(ctx context.Context, snap *catalog.Snapshot, ask func(context.Context, PlacementRequest) (PlacementResult, error), request PlacementRequest) (PlacementResult, error) {
-	places, err := ask(ctx, request)
-	if ctx.Err() != nil {
-		return PlacementResult{}, context.Cause(ctx)
-	}
-	if err != nil {
-		return PlacementResult{}, err
-	}
-	if n := len(request.Homes); len(places.Partitions) != n || places.Reasons != nil && len(places.Reasons) != n {
-		return PlacementResult{}, internalError("a policy answered %d of %d objects", len(places.Partitions), n)
-	}
-	for _, p := range places.Partitions {
-		if snap.Partition(p) == nil {
-			return PlacementResult{}, internalError("a policy chose partition %d, which does not exist", p)
-		}
-	}
-	return places, nil
 }
 
 // rememberOrigins stores the reason for each placement in the transaction, in case the locations have to be

@@ -38,7 +38,7 @@ func (wr *writer) modifyObjects(ctx context.Context, m *plan.Modify, objects pla
 	if err := w.prepare(ctx, e, m.Table, m.Kind, &m.Program, objects.IDs); err != nil {
 		return err
 	}
-	w.updates.enabled = m.Kind == command.Update && e.x.triggersRelocation(m.Table, m.Program.Set)
+	w.updates.enabled = m.Kind == command.Update && e.x.moves.TriggersRelocation(m.Table, m.Program.Set)
 	if e.tx == nil && returnsKeys(m, &objects, w.updates.enabled) {
 		w.cmd.PushdownExpr, w.output.keyColumns = returnKeys(m.Program.PushdownExpr, m.Table), len(m.Table.PrimaryKey)
 	}

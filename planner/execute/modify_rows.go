@@ -36,7 +36,7 @@ func (found *rowsToModify) write(ctx context.Context) error {
 	}
 	if m.Kind == command.Update { // sent as an upsert: the row exists, so it is updated from the new values
 		w.cmd.Kind, w.cmd.Conflict = command.Create, command.ConflictUpdates
-		w.updates.enabled = e.x.triggersRelocation(m.Table, m.Program.Set)
+		w.updates.enabled = e.x.moves.TriggersRelocation(m.Table, m.Program.Set)
 		for i := range w.Items {
 			w.Items[i].Row = found.rows[i]
 		}

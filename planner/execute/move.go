@@ -2,319 +2,82 @@ package execute
 
 import (
 	"context"
+	"fmt"
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
-	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/expr"
 	"github.com/ssmr/ssmr/internal/memory"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/planner/execute/move"
 	"github.com/ssmr/ssmr/planner/execute/operator"
-	"github.com/ssmr/ssmr/planner/execute/routing"
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// moveSearch finds the objects that a MOVE selects and decides on a destination for each. A batchMover then moves
-// them, or a moveDryRun counts them.
-type moveSearch struct {
-	e    *Execution
-	m    *plan.Move
-	snap *catalog.Snapshot
-	to   object.PartitionID // the destination; 0 if the placement policy decides
-	// policy calls the table's placement policy. decided is called with each object and its destination.
-	policy  func(context.Context, PlacementRequest) (PlacementResult, error)
-	decided func(ctx context.Context, c moveCandidate, to object.PartitionID, by catalog.PlacementOrigin) error
-
-	notice string // why the fallback policy was used; empty if it was not
-	// groups holds the placement groups found so far, if the statement moves whole groups.
-	groups       map[object.ID]struct{}
-	memory       memory.Reservation // memory of groups, rows read by key, and policy requests
-	pending      []moveCandidate    // objects waiting for the next policy call
-	pendingBytes int64              // total size of pending
-}
-
-const (
-	// moveBytes is the size at which a batch ends before it reaches MaxMoveBatch objects. It applies to the rows
-	// sent to a policy and to the ids sent to the oracle.
-	moveBytes = 1 << 20
-	// groupBytes is the memory needed to remember a placement group, excluding its id.
-	groupBytes = 48
-)
-
-// moveCandidate is an object that a MOVE statement has selected.
-type moveCandidate struct {
-	id     object.ID
-	from   object.PartitionID
-	values []datum.Datum // the row's columns; set only if a policy decides
-	bytes  int64
-}
-
 // move executes MOVE.
 func (wr *writer) move(ctx context.Context, m *plan.Move) error {
-	search, err := wr.e.newMoveSearch(m)
-	if err != nil {
+	e := wr.e
+	result, err := e.x.moves.Move(ctx, e.moveStatement(), m)
+	if wr.affected = result.Moved; err != nil {
 		return err
 	}
-	defer search.memory.Release()
-	sum := &moveSummary{}
-	mv := newBatchMover(search, sum)
-	mv.waitsForLocks = true
-	err = mv.run(ctx, sum)
-	for _, other := range m.Others {
-		if search.m = other; err == nil {
-			err = mv.run(ctx, sum)
+	if result.Fallback != "" {
+		e.warnOfFallback(m.Table, result.Fallback)
+	}
+	if result.Pinned > 0 {
+		what := "one object was not moved because it is pinned by an earlier manual move"
+		if result.Pinned > 1 {
+			what = fmt.Sprintf("%d objects were not moved because they are pinned by an earlier manual move", result.Pinned)
 		}
+		e.settings.notice(plan.Notice{Code: "00000", Message: what})
 	}
-	wr.affected = sum.moved
-	if err := sum.finalError(err); err != nil {
-		return err
-	}
-	if search.notice != "" {
-		wr.e.warnOfFallback(m.Table, search.notice)
-	}
-	sum.sendNotice(wr.e.settings)
 	return nil
 }
 
-func (e *Execution) newMoveSearch(m *plan.Move) (*moveSearch, error) {
-	s := &moveSearch{e: e, m: m, snap: e.x.deps.Catalog.Catalog(), policy: e.x.deps.Policies.Place}
-	s.memory.Account = e.held.Account
-	if len(s.snap.Partitions) == 0 {
-		return nil, routing.ErrNotFormed()
-	}
-	if m.Partition == nil {
-		return s, nil
-	}
-	v, err := m.Partition.Eval(&e.env)
-	if err != nil {
-		return nil, err
-	}
-	if v.IsNull() {
-		return nil, pgerror.New(pgerror.NullValueNotAllowed, "the partition to move to cannot be NULL")
-	}
-	n := v.Int()
-	s.to = object.PartitionID(n)
-	if n < 1 || n > 1<<31 || s.snap.Partition(s.to) == nil {
-		return nil, pgerror.New(pgerror.InvalidParameterValue, "partition %d does not exist", n).
-			WithHint("Use SELECT partition FROM ssmr.partitions to list the partitions.")
-	}
-	return s, nil
-}
-
-// resolve returns the ids or key ranges that the statement selects. If the statement gives both the exact objects
-// and their destination, they need not be read. resolve then processes them itself and sets all to true.
-func (s *moveSearch) resolve(ctx context.Context) (objects plan.ResolvedKeys, all bool, err error) {
-	if objects, err = s.m.Access.Resolve(&s.e.env); err != nil {
-		return objects, false, err
-	}
-	s.e.stats.Resolved(len(objects.IDs), len(objects.Spans))
-	if s.to == 0 || s.m.Program.Filter != nil {
-		return objects, false, nil
-	}
-	ids := objects.IDs
-	if objects.Spans != nil {
-		if !s.m.Groups || !objects.Home {
-			return objects, false, nil
-		}
-		ids = []object.ID{objects.Spans[0].Start}
-	}
-	s.e.scanner.releaseSnapshot()
-	for _, id := range ids {
-		if s.m.Groups {
-			id = s.m.Table.DirectoryID(id)
-		}
-		if err := s.consider(ctx, moveCandidate{id: id}); err != nil {
-			return objects, false, err
-		}
-	}
-	return objects, true, nil
-}
-
-// search reads the selected objects and decides on a destination for each.
-func (s *moveSearch) search(ctx context.Context, objects plan.ResolvedKeys) error {
-	if err := s.gather(ctx, objects); err != nil {
-		return err
-	}
-	return s.askPolicy(ctx)
-}
-
-// gather is like search, but leaves the last objects in pending instead of calling the policy for them.
-func (s *moveSearch) gather(ctx context.Context, objects plan.ResolvedKeys) error {
-	input, err := s.open(objects)
-	if err != nil {
-		return err
-	}
-	defer input.Close()
-	for {
-		row, ok, err := input.Next(ctx)
-		s.e.scanner.releaseSnapshot() // the scan has started; a repeated search must see the completed moves
-		if !ok {
-			return err
-		}
-		c, err := s.candidate(row)
-		if err != nil {
-			return err
-		}
-		if err := s.consider(ctx, c); err != nil || s.m.Groups && objects.Home { // the first row represents its placement group
-			return err
-		}
+func (e *Execution) moveStatement() *move.Statement {
+	return &move.Statement{
+		Source: moveSource{e}, Env: &e.env, Stats: e.stats, Memory: e.settings.Memory,
+		User: e.settings.user(), Hint: e.settings.Hint, Rate: e.settings.MoveRate, LockTimeout: e.settings.LockTimeout,
 	}
 }
 
-// reconsider decides again about objects or placement groups that were locked. If a policy decides, the rows are
-// read again, because the lock holder may have changed the columns that the policy uses.
-func (s *moveSearch) reconsider(ctx context.Context, ids []object.ID) (err error) {
-	fixed := s.to != 0 || s.m.Table.Placement.Static
-	if slices.Sort(ids); !fixed && !s.m.Groups {
-		return s.search(ctx, plan.ResolvedKeys{IDs: ids})
-	}
-	for _, id := range ids {
-		if fixed {
-			err = s.consider(ctx, moveCandidate{id: id})
-		} else {
-			err = s.gather(ctx, plan.ResolvedKeys{Spans: []command.Span{command.GroupSpan(s.m.Table.ID, id)}, Home: true})
-		}
-		if err != nil {
-			return err
-		}
-	}
-	return s.askPolicy(ctx)
+// relocationStatement returns the statement under which a batch of updated objects is relocated. It has no session.
+func (x *Executor) relocationStatement(ctx context.Context) *move.Statement {
+	return x.execution(ctx, &plan.Plan{}, &Settings{}, nil).moveStatement()
 }
 
-// open reads the selected rows, each followed by a column with its current partition.
-func (s *moveSearch) open(objects plan.ResolvedKeys) (operator.Rows, error) {
-	p := s.m.Program.PushdownExpr
-	t := s.m.Table
-	p.Project = append(append([]expr.Expr(nil), p.Project...), expr.NewColumn(len(t.Columns)+catalog.PartitionColumn,
-		catalog.SystemColumns[catalog.PartitionColumn].Type, catalog.SystemColumns[catalog.PartitionColumn].Name))
+// moveSource implements move.Source.
+type moveSource struct{ e *Execution }
+
+func (s moveSource) ReleaseSnapshot() { s.e.scanner.releaseSnapshot() }
+
+func (s moveSource) Read(m *plan.Move, objects plan.ResolvedKeys, parts []object.PartitionID, held *memory.Reservation) (operator.Rows, error) {
+	e, t, p := s.e, m.Table, m.Program.PushdownExpr
+	c := &catalog.SystemColumns[catalog.PartitionColumn]
+	p.Project = append(slices.Clip(p.Project), expr.NewColumn(len(t.Columns)+catalog.PartitionColumn, c.Type, c.Name))
 	read := command.Read{
 		Table: t.ID, Schema: t.Version, PushdownExpr: command.EncodePushdownExpr(&p),
-		Context: s.e.context(&s.m.Program), Limit: -1, ChunkBytes: s.e.x.cfg.ChunkBytes,
+		Context: e.context(&m.Program), Limit: -1, ChunkBytes: e.x.cfg.ChunkBytes,
 	}
-	if s.e.scanner.snapshot != nil { // read the same snapshot as the subqueries
-		objects = s.e.scanner.idsAsRanges(t, objects)
+	from := e.scanner.snapshot
+	if from != nil { // read the same snapshot as the subqueries
+		objects = e.scanner.idsAsRanges(t, objects)
+		parts = slices.DeleteFunc(parts, func(id object.PartitionID) bool { return !slices.Contains(from.parts, id) })
 	}
 	if objects.Spans == nil {
 		if len(objects.IDs) == 0 {
 			return operator.EmptyRows{}, nil
 		}
-		r := &pointReadRows{read: read, width: len(p.Project), held: &s.memory}
-		if err := r.begin(s.e.env.Interrupt, s.e.x, s.e.stats, nil, t, objects.IDs); err != nil {
+		r := &pointReadRows{read: read, width: len(p.Project), held: held}
+		if err := r.begin(e.env.Interrupt, e.x, e.stats, nil, t, objects.IDs); err != nil {
 			return nil, err
 		}
 		return r, nil
 	}
 	read.Spans = objects.Spans
-	var parts []object.PartitionID
-	for i := range s.snap.Partitions {
-		id := s.snap.Partitions[i].ID
-		if s.e.scanner.snapshot != nil && !slices.Contains(s.e.scanner.snapshot.parts, id) {
-			continue
-		}
-		if id != s.to || s.changesPins() { // objects at the destination need no move
-			parts = append(parts, id)
-		}
-	}
-	s.e.stats.RecordPartitions(parts)
-	scan := s.e.scanner.scan(t, read, len(p.Project), nil, parts)
-	scan.useSnapshot(s.e.scanner.snapshot)
+	e.stats.RecordPartitions(parts)
+	scan := e.scanner.scan(t, read, len(p.Project), nil, parts)
+	scan.useSnapshot(from)
 	return scan, nil
-}
-
-func (s *moveSearch) candidate(row []datum.Datum) (moveCandidate, error) {
-	last := len(row) - 1
-	c := moveCandidate{from: object.PartitionID(row[last].Int())}
-	key := row[:last]
-	if s.to != 0 && s.m.Groups {
-		var err error
-		c.id, err = plan.PlacementGroupID(s.m.Table, key)
-		return c, err
-	}
-	if s.to == 0 {
-		c.values = operator.Clone(row[:last])
-		encoded, err := datum.AppendRowCancelable(s.e.env.Interrupt, nil, c.values)
-		if err != nil {
-			return c, err
-		}
-		c.bytes = int64(len(encoded))
-		key = make([]datum.Datum, len(s.m.Table.PrimaryKey))
-		for i, column := range s.m.Table.PrimaryKey {
-			key[i] = c.values[column]
-		}
-	}
-	var err error
-	c.id, err = plan.KeyOf(s.m.Table, key)
-	c.bytes += int64(len(c.id))
-	if s.m.Groups {
-		c.id = s.m.Table.DirectoryID(c.id)
-	}
-	return c, err
-}
-
-// consider decides on an object's destination, or queues the object for the next policy call.
-func (s *moveSearch) consider(ctx context.Context, c moveCandidate) error {
-	if s.m.Groups {
-		if _, known := s.groups[c.id]; known {
-			return nil
-		}
-		if s.groups == nil {
-			s.groups = make(map[object.ID]struct{})
-		}
-		if err := s.memory.Add(ctx, groupBytes+int64(len(c.id))); err != nil {
-			return err
-		}
-		s.groups[c.id] = struct{}{}
-	}
-	switch {
-	case s.to != 0:
-		return s.decided(ctx, c, s.to, s.manualOrigin())
-	case s.m.Table.Placement.Static:
-		by := catalog.PlacementOrigin{User: s.e.settings.user(), Policy: s.m.Table.Placement.Policy, Reason: HomeReason}
-		return s.decided(ctx, c, s.snap.Home(s.m.Table, c.id).Partition, by)
-	}
-	s.pending, s.pendingBytes = append(s.pending, c), s.pendingBytes+c.bytes
-	if len(s.pending) < MaxMoveBatch && s.pendingBytes < moveBytes {
-		return nil
-	}
-	return s.askPolicy(ctx)
-}
-
-// askPolicy calls the placement policy for the pending objects.
-func (s *moveSearch) askPolicy(ctx context.Context) error {
-	if len(s.pending) == 0 {
-		return nil
-	}
-	request := PlacementRequest{Table: s.m.Table, Hint: s.e.settings.Hint, Memory: &s.memory}
-	for _, c := range s.pending {
-		request.Rows = append(request.Rows, c.values)
-		request.Homes = append(request.Homes, s.snap.Home(s.m.Table, c.id).Partition)
-		request.Current = append(request.Current, c.from)
-		request.Bytes = append(request.Bytes, c.bytes)
-	}
-	places, err := choosePlaces(ctx, s.snap, s.policy, request)
-	if err != nil {
-		return err
-	}
-	if places.Notice != "" {
-		s.notice = places.Notice
-	}
-	asks := s.pending
-	s.pending, s.pendingBytes = nil, 0
-	for i, c := range asks {
-		if err := s.decided(ctx, c, places.Partitions[i], places.origin(s.e.settings.user(), i)); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// changesPins reports whether the statement pins or unpins objects. If so, it also affects objects that are already
-// at the destination.
-func (s *moveSearch) changesPins() bool { return s.m.Pin != catalog.KeepPins }
-
-// manualOrigin returns the origin that is recorded for a move to an explicit partition.
-func (s *moveSearch) manualOrigin() catalog.PlacementOrigin {
-	return catalog.PlacementOrigin{User: s.e.settings.user()}
 }

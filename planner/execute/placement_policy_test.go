@@ -15,6 +15,7 @@ import (
 	"github.com/ssmr/ssmr/planner/define"
 	"github.com/ssmr/ssmr/planner/dialect"
 	"github.com/ssmr/ssmr/planner/execute"
+	"github.com/ssmr/ssmr/planner/execute/routing"
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
@@ -313,7 +314,7 @@ func TestClosedHome(t *testing.T) {
 func TestFallBackIsToldOnce(t *testing.T) { chosen(t, fallBackIsToldOnce) }
 
 func fallBackIsToldOnce(t *testing.T, b *bank) {
-	b.w.Choose = func(execute.PlacementRequest) ([]object.PartitionID, error) { return nil, errors.New("crashed") }
+	b.w.Choose = func(routing.PlacementRequest) ([]object.PartitionID, error) { return nil, errors.New("crashed") }
 	for _, sql := range []string{
 		"INSERT INTO a VALUES (11, 1), (12, 1), (13, 1)",
 		"INSERT INTO a SELECT id + 100, n FROM a",

@@ -16,6 +16,7 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/planner/execute"
+	"github.com/ssmr/ssmr/planner/execute/routing"
 )
 
 // changing is a bank whose accounts are randomly changed, changed back and moved while a transaction reads them.
@@ -305,7 +306,7 @@ type cursor struct {
 func newCursor(t *testing.T) *cursor {
 	f := newFixture(t)
 	f.w.ChunkRows = 3
-	f.w.Choose = func(r execute.PlacementRequest) (parts []object.PartitionID, _ error) {
+	f.w.Choose = func(r routing.PlacementRequest) (parts []object.PartitionID, _ error) {
 		for _, row := range r.Rows {
 			parts = append(parts, object.PartitionID((row[0].Int()-1)%4+1))
 		}

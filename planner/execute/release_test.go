@@ -15,6 +15,7 @@ import (
 	"github.com/ssmr/ssmr/planner/define"
 	"github.com/ssmr/ssmr/planner/dialect"
 	"github.com/ssmr/ssmr/planner/execute"
+	"github.com/ssmr/ssmr/planner/execute/move"
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
@@ -66,7 +67,7 @@ func numbers(n int) string {
 
 // lockedAtFirst reports all objects as locked for its first few Move calls. The times field counts them down.
 type lockedAtFirst struct {
-	execute.Mover
+	move.Mover
 	times int
 }
 

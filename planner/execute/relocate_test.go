@@ -17,6 +17,7 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/planner/execute"
 	"github.com/ssmr/ssmr/planner/execute/executetest"
+	"github.com/ssmr/ssmr/planner/execute/routing"
 )
 
 // country is a bank whose placement policy puts each row in the partition given by its column n.
@@ -39,15 +40,15 @@ func newCountry(t *testing.T, cfg execute.Config, edit ...func(*executetest.Fake
 	}
 	t.Cleanup(x.Close)
 	c := &country{bank: &bank{&fixture{t: t, w: w, x: x, s: execute.Settings{Session: &sqlfn.Session{User: "ann"}}}}}
-	choose := func(r execute.PlacementRequest) []object.PartitionID {
+	choose := func(r routing.PlacementRequest) []object.PartitionID {
 		out := make([]object.PartitionID, len(r.Rows))
 		for i, row := range r.Rows {
 			out[i] = object.PartitionID(row[1].Int())
 		}
 		return out
 	}
-	w.Choose = func(r execute.PlacementRequest) ([]object.PartitionID, error) { return choose(r), nil }
-	w.Rechoose = func(r execute.PlacementRequest) ([]object.PartitionID, error) {
+	w.Choose = func(r routing.PlacementRequest) ([]object.PartitionID, error) { return choose(r), nil }
+	w.Rechoose = func(r routing.PlacementRequest) ([]object.PartitionID, error) {
 		c.mu.Lock()
 		defer c.mu.Unlock()
 		for i, row := range r.Rows {
@@ -326,7 +327,7 @@ func TestMoveAsksAboutFewLargeRows(t *testing.T) {
 	c.run("CREATE TABLE big (id int PRIMARY KEY, n int, v text) WITH (placement = 'chosen')")
 	c.run("INSERT INTO big SELECT g, 1, repeat('x', 400000) FROM generate_series(1, 8) AS g")
 	choose, asked := c.w.Choose, 0
-	c.w.Choose = func(r execute.PlacementRequest) ([]object.PartitionID, error) {
+	c.w.Choose = func(r routing.PlacementRequest) ([]object.PartitionID, error) {
 		if asked += len(r.Rows); len(r.Rows) > 3 {
 			t.Errorf("the policy is asked about %d rows at once", len(r.Rows))
 		}

@@ -7,14 +7,12 @@ import (
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/planner/execute/move"
 	"github.com/ssmr/ssmr/planner/execute/operator"
 	"github.com/ssmr/ssmr/planner/execute/routing"
 	"github.com/ssmr/ssmr/planner/plan"
 	"github.com/ssmr/ssmr/planner/status"
 )
-
-// HomeReason is the placement reason that is reported for an object of a static table that was never moved.
-const HomeReason = "the home of its key"
 
 // placementHistoryRows returns the placement history of objects.
 type placementHistoryRows struct {
@@ -65,7 +63,7 @@ func (r *placementHistoryRows) ask(ctx context.Context, id object.ID) error {
 		if home == 0 {
 			return routing.ErrNotFormed()
 		}
-		places = []catalog.PlacementEvent{{To: home, PlacementOrigin: catalog.PlacementOrigin{Policy: r.table.Placement.Policy, Reason: HomeReason}}}
+		places = []catalog.PlacementEvent{{To: home, PlacementOrigin: catalog.PlacementOrigin{Policy: r.table.Placement.Policy, Reason: move.HomeReason}}}
 	}
 	if !r.e.actor().MayReadPlacement(r.table) { // the reason may quote a row of another table in the placement group
 		places = slices.Clone(places)

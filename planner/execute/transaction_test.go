@@ -38,7 +38,7 @@ func newBank(t *testing.T, placement string) *bank {
 		t.Fatal(err)
 	}
 	b := &bank{&fixture{t: t, w: w, x: x, s: execute.Settings{Session: &sqlfn.Session{}}}}
-	b.w.Choose = func(r execute.PlacementRequest) ([]object.PartitionID, error) {
+	b.w.Choose = func(r routing.PlacementRequest) ([]object.PartitionID, error) {
 		out := make([]object.PartitionID, len(r.Rows))
 		for i, row := range r.Rows {
 			out[i] = object.PartitionID(row[0].Int()%3 + 1)

@@ -103,7 +103,7 @@ func (t *Transaction) commit(ctx context.Context) error {
 		}
 		if done {
 			p.release()
-			t.x.relocator.add(t.readWriteSet.RelocationCandidates())
+			t.x.moves.Relocate(t.readWriteSet.RelocationCandidates())
 			return nil
 		}
 	}

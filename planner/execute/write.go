@@ -72,7 +72,7 @@ func (w *writeOperation) finish(ctx context.Context, e *Execution, c *multiRowCo
 		}
 	}
 	e.writer.affected = w.affected + int64(len(others))
-	e.x.relocator.add(w.updates.ids)
+	e.x.moves.Relocate(w.updates.ids)
 	return nil
 }
 

@@ -15,7 +15,7 @@ import (
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/planner/execute"
+	"github.com/ssmr/ssmr/planner/execute/routing"
 	"github.com/ssmr/ssmr/plugins/placement"
 )
 
@@ -87,7 +87,7 @@ func benchmarkPlace(b *testing.B, name string) {
 		until(b, "the program has said what it reads", func() bool { return f.cachedCapabilities(t, plugin) != nil })
 	}
 	for _, rows := range []int{1, 100} {
-		r := execute.PlacementRequest{Table: t}
+		r := routing.PlacementRequest{Table: t}
 		for i := range rows {
 			r.Homes = append(r.Homes, object.PartitionID(i%4+1))
 			r.Rows = append(r.Rows, []datum.Datum{
@@ -102,7 +102,7 @@ func benchmarkPlace(b *testing.B, name string) {
 }
 
 // ask sends the request b.N times from the given number of concurrent clients.
-func (f *fixture) ask(b *testing.B, r execute.PlacementRequest, clients int) {
+func (f *fixture) ask(b *testing.B, r routing.PlacementRequest, clients int) {
 	pid := f.status("remote").PID
 	plugin, err := f.Registry.lookupPlugin("remote").current(b.Context())
 	if err != nil {

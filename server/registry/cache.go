@@ -7,7 +7,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/expr/sqlfn"
-	"github.com/ssmr/ssmr/planner/execute"
+	"github.com/ssmr/ssmr/planner/execute/routing"
 	"github.com/ssmr/ssmr/plugins/host"
 	"github.com/ssmr/ssmr/plugins/placement"
 )
@@ -84,7 +84,7 @@ func (k *cacheKeys) at(i int) []byte {
 
 // buildCacheKeys builds a key for each row from the table's ID and version, the hint, the row's home partition and
 // its values in the given columns.
-func buildCacheKeys(r *execute.PlacementRequest, columns []int) *cacheKeys {
+func buildCacheKeys(r *routing.PlacementRequest, columns []int) *cacheKeys {
 	k := &cacheKeys{ends: make([]int, len(r.Rows))}
 	format := &datum.Format{}
 	var text []byte

@@ -11,7 +11,7 @@ import (
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/planner/execute"
+	"github.com/ssmr/ssmr/planner/execute/routing"
 	"github.com/ssmr/ssmr/plugins/placement"
 )
 
@@ -59,8 +59,8 @@ func TestObjectwise(t *testing.T) {
 	}
 	known()
 	id := int64(0)
-	requestOf := func(countries ...string) execute.PlacementRequest {
-		r := execute.PlacementRequest{Table: of}
+	requestOf := func(countries ...string) routing.PlacementRequest {
+		r := routing.PlacementRequest{Table: of}
 		for _, c := range countries {
 			id++
 			country := datum.NewText(c)
@@ -71,7 +71,7 @@ func TestObjectwise(t *testing.T) {
 		}
 		return r
 	}
-	expect := func(what string, r execute.PlacementRequest, want ...string) {
+	expect := func(what string, r routing.PlacementRequest, want ...string) {
 		t.Helper()
 		places, err := f.Place(context.Background(), r)
 		if err != nil || strings.Join(places.Reasons, ", ") != strings.Join(want, ", ") || places.Version != "counting" || places.Partitions[0] != r.Homes[0] {
@@ -125,7 +125,7 @@ func TestObjectwise(t *testing.T) {
 	}
 }
 
-func reason(f *fixture, r execute.PlacementRequest) string {
+func reason(f *fixture, r routing.PlacementRequest) string {
 	places, err := f.Place(context.Background(), r)
 	if err != nil {
 		f.t.Fatal(err)
@@ -147,7 +147,7 @@ func TestMemoryIsBounded(t *testing.T) {
 	var m placementCache
 	of := table("remote", nil)
 	for i := range 3 * maxCacheEntries {
-		r := execute.PlacementRequest{Table: of, Rows: [][]datum.Datum{{datum.NewInt(int64(i)), datum.Null}}, Homes: []object.PartitionID{1}}
+		r := routing.PlacementRequest{Table: of, Rows: [][]datum.Datum{{datum.NewInt(int64(i)), datum.Null}}, Homes: []object.PartitionID{1}}
 		keys := buildCacheKeys(&r, []int{0, 1})
 		answers := make([]placement.Placement, 1)
 		if _, missing := m.lookup(cacheEpoch{}, keys, answers); len(missing) != 1 {

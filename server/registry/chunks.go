@@ -6,7 +6,7 @@ import (
 	"github.com/ssmr/ssmr/internal/expr/sqlfn"
 	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/internal/timeslice"
-	"github.com/ssmr/ssmr/planner/execute"
+	"github.com/ssmr/ssmr/planner/execute/routing"
 	"github.com/ssmr/ssmr/plugins/placement"
 )
 
@@ -28,7 +28,7 @@ const (
 
 // estimateTextBytes estimates the memory needed to send the given columns of row i to a policy. nil means all
 // columns.
-func estimateTextBytes(r *execute.PlacementRequest, i int, columns []int) (bytes int) {
+func estimateTextBytes(r *routing.PlacementRequest, i int, columns []int) (bytes int) {
 	add := func(c int) {
 		if row := r.Rows[i]; c < len(row) && !row[c].IsNull() {
 			bytes += sqlfn.TextSize(row[c], r.Table.Columns[c].Type)

@@ -14,7 +14,7 @@ import (
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/planner/execute"
+	"github.com/ssmr/ssmr/planner/execute/routing"
 	"github.com/ssmr/ssmr/planner/status"
 	"github.com/ssmr/ssmr/plugins/builtin"
 	"github.com/ssmr/ssmr/plugins/host"
@@ -138,8 +138,8 @@ func table(policy string, change func(*catalog.Table)) *catalog.Table {
 }
 
 // request returns a placement request with one row for each home partition.
-func request(t *catalog.Table, hint string, homes ...object.PartitionID) execute.PlacementRequest {
-	r := execute.PlacementRequest{Table: t, Hint: hint, Homes: homes}
+func request(t *catalog.Table, hint string, homes ...object.PartitionID) routing.PlacementRequest {
+	r := routing.PlacementRequest{Table: t, Hint: hint, Homes: homes}
 	for i := range homes {
 		r.Rows = append(r.Rows, []datum.Datum{datum.NewInt(int64(i)), datum.NewText("de")})
 	}

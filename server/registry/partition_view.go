@@ -11,7 +11,7 @@ import (
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
-	"github.com/ssmr/ssmr/planner/execute"
+	"github.com/ssmr/ssmr/planner/execute/routing"
 	"github.com/ssmr/ssmr/plugins/placement"
 )
 
@@ -26,7 +26,7 @@ type partitionView struct {
 }
 
 // partitionViewFor combines the catalog's partitions with their reported statistics.
-func (r *Registry) partitionViewFor(request *execute.PlacementRequest) *partitionView {
+func (r *Registry) partitionViewFor(request *routing.PlacementRequest) *partitionView {
 	v := &partitionView{snap: r.deps.Catalog.Catalog(), table: request.Table}
 	load := r.deps.PartitionStats()
 	if len(load) > 0 {
@@ -72,7 +72,7 @@ func (v *partitionView) allowsAt(i int, bytes int64) (why string, ok bool) {
 
 // fallBack chooses a partition for a new object without the policy. It uses the object's home if that is allowed,
 // and otherwise picks an allowed partition by a hash of the key.
-func (v *partitionView) fallBack(request *execute.PlacementRequest, i int) (object.PartitionID, error) {
+func (v *partitionView) fallBack(request *routing.PlacementRequest, i int) (object.PartitionID, error) {
 	home := request.Homes[i]
 	if _, ok := v.allows(home, 0); ok {
 		return home, nil

@@ -11,7 +11,7 @@ import (
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
-	"github.com/ssmr/ssmr/planner/execute"
+	"github.com/ssmr/ssmr/planner/execute/routing"
 	"github.com/ssmr/ssmr/plugins/host"
 	"github.com/ssmr/ssmr/plugins/placement"
 )
@@ -28,15 +28,15 @@ var errPlacementCount = errors.New("policy returned the wrong number of placemen
 
 // Place has the table's policy choose partitions for objects. If the policy fails or makes an invalid choice, the
 // table's fallback places new objects, and existing objects stay in place.
-func (r *Registry) Place(ctx context.Context, request execute.PlacementRequest) (execute.PlacementResult, error) {
+func (r *Registry) Place(ctx context.Context, request routing.PlacementRequest) (routing.PlacementResult, error) {
 	return r.choose(ctx, &request, false)
 }
 
 // Relocate has the table's policy choose partitions for updated objects. If the policy fails or makes an invalid
 // choice, the objects stay in place.
-func (r *Registry) Relocate(ctx context.Context, request execute.PlacementRequest) (execute.PlacementResult, error) {
+func (r *Registry) Relocate(ctx context.Context, request routing.PlacementRequest) (routing.PlacementResult, error) {
 	if !r.mayRelocate(request.Table) {
-		return execute.PlacementResult{Partitions: request.Current, Policy: request.Table.Placement.Policy}, nil
+		return routing.PlacementResult{Partitions: request.Current, Policy: request.Table.Placement.Policy}, nil
 	}
 	return r.choose(ctx, &request, true)
 }
@@ -44,7 +44,7 @@ func (r *Registry) Relocate(ctx context.Context, request execute.PlacementReques
 // placementRun holds the state of one Place or Replace request while it is processed.
 type placementRun struct {
 	r             *Registry
-	request       *execute.PlacementRequest
+	request       *routing.PlacementRequest
 	view          *partitionView
 	stats         *policyStats // the policy's statistics; nil if this node does not know the policy
 	version       string
@@ -52,7 +52,7 @@ type placementRun struct {
 	reservedBytes int64                  // bytes reserved from request.Memory
 	fatalErr      error                  // set if the rows could not be encoded; fails the statement
 
-	out              execute.PlacementResult
+	out              routing.PlacementResult
 	invalidPartition bool   // the policy chose a partition that does not exist
 	noResponse       bool   // the policy call failed for at least one object
 	firstFailure     string // the first reason why a placement was not used
@@ -60,28 +60,28 @@ type placementRun struct {
 	stayed           int    // number of existing objects left in place after a policy failure
 }
 
-func (r *Registry) choose(ctx context.Context, request *execute.PlacementRequest, replace bool) (execute.PlacementResult, error) {
+func (r *Registry) choose(ctx context.Context, request *routing.PlacementRequest, replace bool) (routing.PlacementResult, error) {
 	c := &placementRun{r: r, request: request, view: r.partitionViewFor(request)}
 	n := len(request.Rows)
-	c.out = execute.PlacementResult{Partitions: make([]object.PartitionID, n), Reasons: make([]string, n), Policy: request.Table.Placement.Policy}
+	c.out = routing.PlacementResult{Partitions: make([]object.PartitionID, n), Reasons: make([]string, n), Policy: request.Table.Placement.Policy}
 	answers, err := c.callInChunks(ctx, replace)
 	if err := cmp.Or(context.Cause(ctx), c.fatalErr); err != nil {
-		return execute.PlacementResult{}, err
+		return routing.PlacementResult{}, err
 	}
 	for i := range n {
 		if i%256 == 255 && ctx.Err() != nil {
-			return execute.PlacementResult{}, context.Cause(ctx)
+			return routing.PlacementResult{}, context.Cause(ctx)
 		}
 		if i >= len(answers) {
 			c.noResponse = true
 			err := c.applyFallback(i, err.Error())
 			if err != nil {
-				return execute.PlacementResult{}, err
+				return routing.PlacementResult{}, err
 			}
 			continue
 		}
 		if err := c.applyPlacement(i, answers[i]); err != nil {
-			return execute.PlacementResult{}, err
+			return routing.PlacementResult{}, err
 		}
 	}
 	c.finish()
@@ -340,7 +340,7 @@ func fallback(t *catalog.Table) string {
 
 // Allowed returns an error unless partition p may receive objects of table t with the given approximate size.
 func (r *Registry) Allowed(t *catalog.Table, p object.PartitionID, bytes int64) error {
-	v := r.partitionViewFor(&execute.PlacementRequest{Table: t})
+	v := r.partitionViewFor(&routing.PlacementRequest{Table: t})
 	if why, ok := v.allows(p, bytes); !ok {
 		return pgerror.New(pgerror.ObjectNotInPrerequisiteState, "objects of table %q cannot be placed in partition %d", t.Name, p).
 			WithDetail("%s", sentence(why))

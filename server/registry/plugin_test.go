@@ -13,7 +13,7 @@ import (
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
-	"github.com/ssmr/ssmr/planner/execute"
+	"github.com/ssmr/ssmr/planner/execute/routing"
 )
 
 func gone(pid int) bool { return errors.Is(syscall.Kill(pid, 0), syscall.ESRCH) }
@@ -22,7 +22,7 @@ func gone(pid int) bool { return errors.Is(syscall.Kill(pid, 0), syscall.ESRCH) 
 // fails to start, the old one keeps running and the start is retried.
 func TestFollowsCatalog(t *testing.T) {
 	f := newFixture(t, func(c *Config) { c.CallTimeout = 5 * time.Second }) // a replaced plugin is stopped after twice this timeout
-	place := func() execute.PlacementResult {
+	place := func() routing.PlacementResult {
 		t.Helper()
 		places, err := f.Place(context.Background(), request(table("remote", nil), "", 1))
 		if err != nil {

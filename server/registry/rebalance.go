@@ -6,7 +6,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/planner/execute"
+	"github.com/ssmr/ssmr/planner/execute/routing"
 	"github.com/ssmr/ssmr/planner/status"
 	"github.com/ssmr/ssmr/plugins/placement"
 )
@@ -49,7 +49,7 @@ func (r *Registry) Rebalance(ctx context.Context, t *catalog.Table, groups []sta
 	if err != nil {
 		return nil, err
 	}
-	v := r.partitionViewFor(&execute.PlacementRequest{Table: t})
+	v := r.partitionViewFor(&routing.PlacementRequest{Table: t})
 	balance := &placement.Balance{Table: &d.table, Partitions: v.partitions, Groups: make([]placement.Group, len(groups))}
 	for i := range groups {
 		g := &groups[i]

@@ -10,7 +10,7 @@ import (
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
-	"github.com/ssmr/ssmr/planner/execute"
+	"github.com/ssmr/ssmr/planner/execute/routing"
 	"github.com/ssmr/ssmr/plugins/host"
 	"github.com/ssmr/ssmr/plugins/placement"
 )
@@ -334,7 +334,7 @@ func (r *Registry) describeTable(t *catalog.Table) placement.Table {
 
 // describeObjects converts the rows of a request to the objects that policies receive. columns lists the column
 // indexes to include, in ascending order, and at lists the row indexes. For both, nil means all.
-func describeObjects(r *execute.PlacementRequest, columns, at []int) []placement.Object {
+func describeObjects(r *routing.PlacementRequest, columns, at []int) []placement.Object {
 	if columns == nil {
 		columns = allIndexes(len(r.Table.Columns))
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/internal/rowlocks"
 	"github.com/ssmr/ssmr/planner/execute"
+	"github.com/ssmr/ssmr/planner/execute/routing"
 )
 
 // Hook lets a test intervene in a call. It runs before the steps "lookup", "locate", "confirm", "assign",
@@ -27,11 +28,11 @@ type Hook func(step string, p object.PartitionID) error
 type FakeCluster struct {
 	// Choose is the placement policy for tables without static placement. If it is nil, objects go to their home
 	// partitions.
-	Choose func(execute.PlacementRequest) ([]object.PartitionID, error)
+	Choose func(routing.PlacementRequest) ([]object.PartitionID, error)
 	// RelocateOn names the columns whose update triggers a call of Rechoose, for tables without static placement.
 	// If Rechoose is nil, objects stay.
 	RelocateOn []string
-	Rechoose   func(execute.PlacementRequest) ([]object.PartitionID, error)
+	Rechoose   func(routing.PlacementRequest) ([]object.PartitionID, error)
 	// Defers reports whether a move that a placement policy requests exceeds the table's move budget.
 	Defers func(object.ID) bool
 	// ChunkRows is the maximum number of rows in a chunk. 0 means 64.

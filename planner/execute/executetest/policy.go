@@ -10,7 +10,7 @@ import (
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
-	"github.com/ssmr/ssmr/planner/execute"
+	"github.com/ssmr/ssmr/planner/execute/routing"
 )
 
 // Placement implements bind.PlacementPolicies. It supports the placement policies "hash", "column" (with option
@@ -64,11 +64,11 @@ const policyVersion = "1.0"
 // Place calls FakeCluster.Choose. An object for which it chooses an unknown partition goes to its home partition.
 // If a partition is not allowed, the first allowed one is used instead. If Choose fails, new objects go to their
 // home partitions and existing objects stay.
-func (w *FakeCluster) Place(_ context.Context, r execute.PlacementRequest) (execute.PlacementResult, error) {
+func (w *FakeCluster) Place(_ context.Context, r routing.PlacementRequest) (routing.PlacementResult, error) {
 	if err := w.hook("place", 0); err != nil {
-		return execute.PlacementResult{}, err
+		return routing.PlacementResult{}, err
 	}
-	out := execute.PlacementResult{Partitions: slices.Clone(r.Homes), Policy: r.Table.Placement.Policy, Version: policyVersion}
+	out := routing.PlacementResult{Partitions: slices.Clone(r.Homes), Policy: r.Table.Placement.Policy, Version: policyVersion}
 	if w.Choose != nil {
 		chosen, err := w.Choose(r)
 		if err != nil || len(chosen) != len(r.Homes) {
@@ -87,7 +87,7 @@ func (w *FakeCluster) Place(_ context.Context, r execute.PlacementRequest) (exec
 		if why, ok := allowed(snap, r.Table, p); !ok {
 			out.Notice = why
 			if p = firstAllowedPartition(snap, r.Table); p == 0 {
-				return execute.PlacementResult{}, pgerror.New(pgerror.ObjectNotInPrerequisiteState, "%s", why)
+				return routing.PlacementResult{}, pgerror.New(pgerror.ObjectNotInPrerequisiteState, "%s", why)
 			}
 		}
 		out.Partitions[i] = p
@@ -130,11 +130,11 @@ func (w *FakeCluster) RelocateColumns(t *catalog.Table) []int {
 }
 
 // Relocate calls FakeCluster.Rechoose. If Rechoose is nil or fails, all objects stay.
-func (w *FakeCluster) Relocate(_ context.Context, r execute.PlacementRequest) (execute.PlacementResult, error) {
+func (w *FakeCluster) Relocate(_ context.Context, r routing.PlacementRequest) (routing.PlacementResult, error) {
 	if err := w.hook("replace", 0); err != nil {
-		return execute.PlacementResult{}, err
+		return routing.PlacementResult{}, err
 	}
-	out := execute.PlacementResult{Partitions: r.Current, Policy: r.Table.Placement.Policy, Version: policyVersion}
+	out := routing.PlacementResult{Partitions: r.Current, Policy: r.Table.Placement.Policy, Version: policyVersion}
 	if w.Rechoose == nil {
 		return out, nil
 	}

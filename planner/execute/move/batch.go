@@ -1,4 +1,4 @@
-package execute
+package move
 
 import (
 	"cmp"
@@ -14,11 +14,11 @@ import (
 	"github.com/ssmr/ssmr/planner/execute/routing"
 )
 
-// batchMover moves the objects that a moveSearch finds, in batches. Completed moves are not undone by a later
+// batchMover moves the objects that a searcher finds, in batches. Completed moves are not undone by a later
 // failure.
 type batchMover struct {
-	*moveSearch
-	results       moveResultSink
+	*searcher
+	results       resultSink
 	batches       map[object.PartitionID]*moveBatch
 	waitsForLocks bool        // wait for locked objects, as a MOVE statement does
 	locked        []object.ID // objects that were not moved because they were locked
@@ -27,21 +27,21 @@ type batchMover struct {
 	copying map[object.ID]object.PartitionID
 }
 
-// moveResultSink receives the outcome of each move request. record returns true if the caller should fail because
+// resultSink receives the outcome of each move request. record returns true if the caller should fail because
 // the destination may not receive some of the objects.
-type moveResultSink interface {
+type resultSink interface {
 	record(request *catalog.MoveRequest, results []catalog.MoveResult) (barred bool)
 }
 
-func newBatchMover(s *moveSearch, results moveResultSink) *batchMover {
-	mv := &batchMover{moveSearch: s, results: results, batches: make(map[object.PartitionID]*moveBatch)}
+func newBatchMover(s *searcher, results resultSink) *batchMover {
+	mv := &batchMover{searcher: s, results: results, batches: make(map[object.PartitionID]*moveBatch)}
 	s.decided = mv.move
 	return mv
 }
 
 // run finds and moves the objects. It restarts an interrupted search as long as it makes progress; objects that
 // were already moved are not found again.
-func (mv *batchMover) run(ctx context.Context, sum *moveSummary) error {
+func (mv *batchMover) run(ctx context.Context, sum *summary) error {
 	objects, all, err := mv.resolve(ctx)
 	if err != nil {
 		return err
@@ -101,8 +101,8 @@ func (mv *batchMover) add(ctx context.Context, c moveCandidate, to object.Partit
 	if mv.to == 0 {
 		b.reasons, b.bytes = append(b.reasons, reason), append(b.bytes, c.bytes)
 	}
-	size := int64(MaxMoveBatch)
-	if rate := mv.e.settings.MoveRate; rate > 0 {
+	size := int64(MaxBatch)
+	if rate := mv.st.Rate; rate > 0 {
 		size = min(size, rate)
 	}
 	if int64(len(b.ids)) < size && b.idBytes < moveBytes {
@@ -120,7 +120,7 @@ func (mv *batchMover) flushAll(ctx context.Context) error {
 	return nil
 }
 
-// flush asks the oracle to move a batch, and then sleeps as needed to respect Settings.MoveRate.
+// flush asks the oracle to move a batch, and then sleeps as needed to respect Statement.Rate.
 func (mv *batchMover) flush(ctx context.Context, to object.PartitionID) error {
 	b := mv.batches[to]
 	if b == nil || len(b.ids) == 0 {
@@ -134,12 +134,12 @@ func (mv *batchMover) flush(ctx context.Context, to object.PartitionID) error {
 	if err := mv.allowed(to, request.Bytes); err != nil {
 		return err
 	}
-	start := mv.e.x.deps.Clock.Now()
-	results, err := mv.e.x.deps.Mover.Move(ctx, request)
+	start := mv.svc.cfg.Now()
+	results, err := mv.svc.deps.Mover.Move(ctx, request)
 	barred := mv.results.record(&request, results)
 	switch {
 	case err != nil && ctx.Err() == nil && pgerror.As(err) == nil:
-		mv.e.x.cfg.Logger.Warn("could not ask the oracle to move objects", "error", err)
+		mv.svc.cfg.Logger.Warn("could not ask the oracle to move objects", "error", err)
 		return pgerror.New(pgerror.StatementCompletionUnknown, "it is unknown whether %d objects were moved", len(ids)).
 			WithHint("Try again. Completed moves are not undone.")
 	case err != nil:
@@ -157,9 +157,9 @@ func (mv *batchMover) flush(ctx context.Context, to object.PartitionID) error {
 			return err
 		}
 	}
-	if rate := mv.e.settings.MoveRate; rate > 0 {
+	if rate := mv.st.Rate; rate > 0 {
 		due := time.Duration(len(ids)) * time.Second / time.Duration(rate)
-		if spent := mv.e.x.deps.Clock.Now().Sub(start); spent < due {
+		if spent := mv.svc.cfg.Now().Sub(start); spent < due {
 			return interrupt.Sleep(ctx, due-spent)
 		}
 	}
@@ -172,9 +172,9 @@ const lockedRetryInterval = 100 * time.Millisecond
 
 // awaitLocked retries the objects that were locked until all have been moved or lock_timeout expires.
 func (mv *batchMover) awaitLocked(ctx context.Context) error {
-	waiting, stop := routing.WithLockTimeout(ctx, mv.e.settings.LockTimeout)
+	waiting, stop := routing.WithLockTimeout(ctx, mv.st.LockTimeout)
 	defer stop()
-	search := *mv.moveSearch // a copy, because mv's own search is still in progress
+	search := *mv.searcher // a copy, because mv's own search is still in progress
 	search.pending, search.pendingBytes, search.memory = nil, 0, memory.Reservation{Account: mv.memory.Account}
 	defer search.memory.Release()
 	again := newBatchMover(&search, mv.results)
@@ -197,7 +197,7 @@ func (mv *batchMover) awaitLocked(ctx context.Context) error {
 
 // allowed checks that a partition may receive a batch. The check is skipped if a placement policy chose the
 // destination, because policy answers are already checked.
-func (s *moveSearch) allowed(to object.PartitionID, bytes []int64) error {
+func (s *searcher) allowed(to object.PartitionID, bytes []int64) error {
 	if s.to == 0 && !s.m.Table.Placement.Static {
 		return nil
 	}
@@ -205,16 +205,16 @@ func (s *moveSearch) allowed(to object.PartitionID, bytes []int64) error {
 	for _, n := range bytes {
 		sum += n
 	}
-	return s.e.x.deps.Policies.Allowed(s.m.Table, to, sum)
+	return s.svc.deps.Policies.Allowed(s.m.Table, to, sum)
 }
 
 // errDestinationRejected returns the error for a batch that the oracle rejected because of limits that this node
 // had not seen yet.
 func (mv *batchMover) errDestinationRejected(ctx context.Context, to object.PartitionID) error {
-	if err := mv.e.x.deps.Catalog.Refresh(ctx); err != nil {
-		return mv.e.x.router.OracleError(ctx, err)
+	if err := mv.svc.deps.Catalog.Refresh(ctx); err != nil {
+		return mv.svc.deps.Router.OracleError(ctx, err)
 	}
-	if err := mv.e.x.deps.Policies.Allowed(mv.m.Table, to, 0); err != nil {
+	if err := mv.svc.deps.Policies.Allowed(mv.m.Table, to, 0); err != nil {
 		return err
 	}
 	return pgerror.New(pgerror.ObjectNotInPrerequisiteState, "partition %d cannot accept objects of table %q", to, mv.m.Table.Name).

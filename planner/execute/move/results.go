@@ -1,4 +1,4 @@
-package execute
+package move
 
 import (
 	"context"
@@ -12,8 +12,8 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// moveSummary counts the outcomes of a MOVE.
-type moveSummary struct {
+// summary counts the outcomes of a MOVE.
+type summary struct {
 	moved  int64
 	failed int64 // objects whose move failed
 	pinned int64 // objects that were not moved because a user has pinned them
@@ -22,7 +22,7 @@ type moveSummary struct {
 	canceled int64
 }
 
-func (s *moveSummary) record(_ *catalog.MoveRequest, results []catalog.MoveResult) (barred bool) {
+func (s *summary) record(_ *catalog.MoveRequest, results []catalog.MoveResult) (barred bool) {
 	for _, r := range results {
 		switch r {
 		case catalog.Moved:
@@ -40,20 +40,8 @@ func (s *moveSummary) record(_ *catalog.MoveRequest, results []catalog.MoveResul
 	return barred
 }
 
-// sendNotice notifies the client of objects that stayed in place because they are pinned.
-func (s *moveSummary) sendNotice(client *Settings) {
-	if s.pinned == 0 {
-		return
-	}
-	what := "one object was not moved because it is pinned by an earlier manual move"
-	if s.pinned > 1 {
-		what = fmt.Sprintf("%d objects were not moved because they are pinned by an earlier manual move", s.pinned)
-	}
-	client.notice(plan.Notice{Code: "00000", Message: what})
-}
-
 // finalError returns the statement's error, if any, with the number of completed moves in its detail.
-func (s *moveSummary) finalError(err error) error {
+func (s *summary) finalError(err error) error {
 	if err == nil && s.canceled > 0 {
 		err = pgerror.New(pgerror.QueryCanceled, "the move was cancelled: the placement groups stay where they are").
 			WithHint("Another MOVE GROUP requested their current partition, or was cancelled.")
@@ -84,16 +72,16 @@ func (s *moveSummary) finalError(err error) error {
 	return &copied
 }
 
-// moveDryRun counts the objects and bytes that a MOVE would transfer, by route.
-type moveDryRun map[moveRoute]*plan.PlannedMove
+// dryRun counts the objects and bytes that a MOVE would transfer, by route.
+type dryRun map[route]*plan.PlannedMove
 
-// moveRoute is a pair of source and destination partitions.
-type moveRoute struct{ from, to object.PartitionID }
+// route is a pair of source and destination partitions.
+type route struct{ from, to object.PartitionID }
 
-// newMoveDryRun makes a search count objects instead of moving them.
-func newMoveDryRun(s *moveSearch) moveDryRun {
-	d, place := moveDryRun{}, s.policy
-	s.policy = func(ctx context.Context, request PlacementRequest) (PlacementResult, error) {
+// newDryRun makes a search count objects instead of moving them.
+func newDryRun(s *searcher) dryRun {
+	d, place := dryRun{}, s.policy
+	s.policy = func(ctx context.Context, request routing.PlacementRequest) (routing.PlacementResult, error) {
 		request.DryRun, request.Shifts = true, d.shifts()
 		return place(ctx, request)
 	}
@@ -106,8 +94,8 @@ func newMoveDryRun(s *moveSearch) moveDryRun {
 	return d
 }
 
-func (d moveDryRun) count(c moveCandidate, to object.PartitionID) {
-	r := moveRoute{c.from, to}
+func (d dryRun) count(c moveCandidate, to object.PartitionID) {
+	r := route{c.from, to}
 	f := d[r]
 	if f == nil {
 		f = &plan.PlannedMove{From: c.from, To: to}
@@ -118,7 +106,7 @@ func (d moveDryRun) count(c moveCandidate, to object.PartitionID) {
 }
 
 // shifts returns the number of bytes by which each partition would grow, given the moves counted so far.
-func (d moveDryRun) shifts() map[object.PartitionID]int64 {
+func (d dryRun) shifts() map[object.PartitionID]int64 {
 	shifts := make(map[object.PartitionID]int64)
 	for _, f := range d {
 		shifts[f.From] -= f.Bytes

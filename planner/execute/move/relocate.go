@@ -1,4 +1,4 @@
-package execute
+package move
 
 import (
 	"context"
@@ -11,7 +11,6 @@ import (
 
 	"github.com/ssmr/ssmr/internal/backoff"
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/expr"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/planner/execute/routing"
@@ -21,7 +20,7 @@ import (
 // relocator is a background worker that asks placement policies about updated objects, and moves those that now
 // belong in another partition.
 type relocator struct {
-	x    *Executor
+	svc  *Service
 	stop context.CancelFunc
 	done chan struct{} // closed when the worker exits; nil until it starts
 	wake chan struct{}
@@ -80,8 +79,8 @@ const (
 	maxRelocatePause = 30 * time.Second
 )
 
-func newRelocator(x *Executor) *relocator {
-	return &relocator{x: x, wake: make(chan struct{}, 1), queued: make(map[object.ID]struct{}),
+func newRelocator(svc *Service) *relocator {
+	return &relocator{svc: svc, wake: make(chan struct{}, 1), queued: make(map[object.ID]struct{}),
 		budgetFreeAt: make(map[object.TableID]time.Time), copying: make(map[object.ID]object.PartitionID)}
 }
 
@@ -112,7 +111,7 @@ func (r *relocator) put(w queuedRelocation) {
 	if _, twice := r.queued[w.id]; twice {
 		return
 	}
-	if r.closed || len(r.queued) >= r.x.cfg.RelocateQueue || r.bytes >= maxRelocateBytes {
+	if r.closed || len(r.queued) >= r.svc.cfg.RelocateQueue || r.bytes >= maxRelocateBytes {
 		r.dropped.Add(1)
 		return
 	}
@@ -174,7 +173,7 @@ func (r *relocator) take(now time.Time) (batch []queuedRelocation, pause time.Du
 	r.ready = append(r.ready, r.later[:due]...)
 	r.later = slices.Delete(r.later, 0, due)
 	n := 0
-	for n < len(r.ready) && n < MaxMoveBatch && r.ready[n].id.Table() == r.ready[0].id.Table() {
+	for n < len(r.ready) && n < MaxBatch && r.ready[n].id.Table() == r.ready[0].id.Table() {
 		delete(r.queued, r.ready[n].id)
 		r.bytes -= len(r.ready[n].id)
 		n++
@@ -190,7 +189,7 @@ func (r *relocator) take(now time.Time) (batch []queuedRelocation, pause time.Du
 
 // relocate asks the policy about a batch, moves the objects accordingly, and schedules retries.
 func (r *relocator) relocate(ctx context.Context, batch []queuedRelocation) {
-	t := r.x.deps.Catalog.Catalog().Tables[batch[0].id.Table()]
+	t := r.svc.deps.Catalog.Catalog().Tables[batch[0].id.Table()]
 	if t == nil || t.Placement.Static { // the table was dropped or altered
 		r.mu.Lock()
 		delete(r.budgetFreeAt, batch[0].id.Table())
@@ -203,28 +202,28 @@ func (r *relocator) relocate(ctx context.Context, batch []queuedRelocation) {
 		ids[i] = batch[i].id
 	}
 	slices.Sort(ids)
-	err := r.x.relocateObjects(ctx, t, ids, results)
+	err := r.svc.relocateObjects(ctx, t, ids, results)
 	if err != nil && ctx.Err() == nil && !errors.Is(err, routing.ErrReplan) && !errors.Is(err, routing.ErrRestart) {
-		r.x.cfg.Logger.Warn("could not relocate objects", "table", t.Name, "error", err)
+		r.svc.cfg.Logger.Warn("could not relocate objects", "table", t.Name, "error", err)
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for _, w := range batch {
 		id := t.DirectoryID(w.id)
-		was, told := results[id]
+		was, known := results[id]
 		switch {
-		case told && (was.result == catalog.Moved || was.result == catalog.MoveInProgress):
+		case known && (was.result == catalog.Moved || was.result == catalog.MoveInProgress):
 			if r.copying[id] != was.to { // otherwise this move was already counted
 				r.moved.Add(1)
 			}
-		case told && was.result == catalog.Barred:
+		case known && was.result == catalog.Barred:
 			r.dropped.Add(1)
-		case told && was.result == catalog.Deferred:
+		case known && was.result == catalog.Deferred:
 			r.deferred.Add(1)
 			r.scheduleRetry(w, t, budgetInterval(&t.Rules.Budget, was.bytes))
-		case told && was.result == catalog.Locked:
+		case known && was.result == catalog.Locked:
 			r.scheduleRetry(w, t, 0)
-		case told && was.result == catalog.MoveUnknown, !told && err != nil:
+		case known && was.result == catalog.MoveUnknown, !known && err != nil:
 			if w.failures++; w.failures < maxRelocateFailures {
 				r.scheduleRetry(w, t, 0)
 			} else {
@@ -257,54 +256,53 @@ func (r *relocator) followCopies(t *catalog.Table, batch []queuedRelocation, res
 
 // scheduleRetry requeues an object with exponential backoff. Objects deferred by the table's move budget are spaced
 // out at the rate that the budget allows. The caller must hold mu.
-func (r *relocator) scheduleRetry(w queuedRelocation, t *catalog.Table, room time.Duration) {
+func (r *relocator) scheduleRetry(w queuedRelocation, t *catalog.Table, interval time.Duration) {
 	w.due = time.Now().Add(w.delay.Next(firstRelocatePause, max(maxRelocatePause, t.Rules.Budget.Cooldown/4)))
-	if room > 0 {
+	if interval > 0 {
 		if from := r.budgetFreeAt[t.ID]; from.After(w.due) {
 			w.due = from
 		}
-		r.budgetFreeAt[t.ID] = w.due.Add(room)
+		r.budgetFreeAt[t.ID] = w.due.Add(interval)
 	}
 	w.due = w.due.Truncate(relocateTick).Add(relocateTick) // round up, so that retries form batches
 	r.put(w)
 }
 
 // budgetInterval returns the time that a move budget needs to allow one object of the given size.
-func budgetInterval(b *catalog.MoveBudget, bytes int64) (room time.Duration) {
+func budgetInterval(b *catalog.MoveBudget, bytes int64) (interval time.Duration) {
 	if b.Moves > 0 {
-		room = time.Second / time.Duration(b.Moves)
+		interval = time.Second / time.Duration(b.Moves)
 	}
 	if b.Bytes > 0 {
-		room = max(room, time.Duration(float64(bytes)/float64(b.Bytes)*float64(time.Second)))
+		interval = max(interval, time.Duration(float64(bytes)/float64(b.Bytes)*float64(time.Second)))
 	}
-	return room
+	return interval
 }
 
 // relocateObjects reads objects, asks their table's placement policy, and moves them. With placement groups, the
 // first row of each group represents the group. The known outcome for each existing directory entry is stored in
 // results.
-func (x *Executor) relocateObjects(ctx context.Context, t *catalog.Table, ids []object.ID, results relocationResults) (err error) {
-	defer x.router.RecoverPanic(&err)
-	e := x.execution(ctx, &plan.Plan{}, &Settings{}, nil)
+func (svc *Service) relocateObjects(ctx context.Context, t *catalog.Table, ids []object.ID, results relocationResults) (err error) {
+	defer svc.deps.Router.RecoverPanic(&err)
 	m := &plan.Move{Table: t, Groups: t.Grouped()}
 	for i := range t.Columns {
 		m.Program.Project = append(m.Program.Project, expr.NewColumn(i, t.Columns[i].Type, t.Columns[i].Name))
 	}
-	s, err := e.newMoveSearch(m)
+	s, err := svc.newSearch(svc.deps.Background(ctx), m)
 	if err != nil {
 		return err
 	}
-	s.policy = func(ctx context.Context, request PlacementRequest) (PlacementResult, error) {
-		x.relocator.asked.Add(int64(len(request.Rows)))
-		return x.deps.Policies.Relocate(ctx, request)
+	s.policy = func(ctx context.Context, request routing.PlacementRequest) (routing.PlacementResult, error) {
+		svc.relocator.asked.Add(int64(len(request.Rows)))
+		return svc.deps.Policies.Relocate(ctx, request)
 	}
 	mv := newBatchMover(s, results)
-	mv.copying = x.relocator.copying
+	mv.copying = svc.relocator.copying
 	// The objects need not be read at one instant. Reading one partition at a time avoids a snapshot, which would
 	// make other requests wait.
 	at := make(map[object.PartitionID][]object.ID)
 	for _, id := range ids {
-		l, _ := x.deps.Directory.Lookup(id)
+		l, _ := svc.deps.Directory.Lookup(id)
 		at[l.Partition] = append(at[l.Partition], id)
 	}
 	for _, p := range slices.Sorted(maps.Keys(at)) {
@@ -316,14 +314,4 @@ func (x *Executor) relocateObjects(ctx context.Context, t *catalog.Table, ids []
 		return err
 	}
 	return mv.flushAll(ctx)
-}
-
-// triggersRelocation reports whether an update sets a column that requires asking the table's placement policy
-// again.
-func (x *Executor) triggersRelocation(t *catalog.Table, set []command.Assignment) bool {
-	if t.Placement.Static {
-		return false
-	}
-	columns := x.deps.Policies.RelocateColumns(t)
-	return len(columns) > 0 && slices.ContainsFunc(set, func(a command.Assignment) bool { return slices.Contains(columns, a.Column) })
 }
