@@ -21,7 +21,7 @@ func TestManyRolesChangeInLinearWork(t *testing.T) {
 	var answer SchemaChangeResult
 	if made := testing.AllocsPerRun(1, func() {
 		st = newState()
-		answer = (&applyContext{state: &st}).changeRoles(&changeRoles{Change: change})
+		answer = newApplyContext(&st, nil, 0).changeRoles(&changeRoles{Change: change})
 	}); made > 3*n || answer.Request.Err != nil {
 		t.Errorf("%v allocations, %v", made, answer.Request.Err)
 	}

@@ -63,14 +63,14 @@ func (s *state) loadEntry(_, v []byte) error {
 func (t *applyContext) setEntry(e *catalog.Entry) {
 	e.Version = t.tick()
 	t.entries[e.OID] = e
-	t.setJSON(entryKey(e.OID), e)
+	t.store.setJSON(entryKey(e.OID), e)
 	t.catalogChanged = true
 }
 
 func (t *applyContext) removeEntry(id object.OID) {
 	if t.entries[id] != nil {
 		delete(t.entries, id)
-		t.delete(entryKey(id))
+		t.store.delete(entryKey(id))
 		t.catalogChanged = true
 	}
 }

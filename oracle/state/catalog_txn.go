@@ -144,7 +144,7 @@ func (t *applyContext) saveClaims(part *catalogTxnRecord) {
 		n = known.parts
 	}
 	t.addClaims(part)
-	t.setJSON(catalogTxnKey(part.Number, n), part)
+	t.store.setJSON(catalogTxnKey(part.Number, n), part)
 	t.changed = true
 }
 
@@ -163,7 +163,7 @@ func (t *applyContext) releaseClaims(c *catalogTxnRecord) {
 		t.prepared = nil
 	}
 	for i := range c.parts {
-		t.delete(catalogTxnKey(c.Number, i))
+		t.store.delete(catalogTxnKey(c.Number, i))
 	}
 	t.changed = true
 }
@@ -399,7 +399,7 @@ func (t *applyContext) publishNamespace(d *CatalogDelta) {
 		for i := range d.Schemas {
 			if s := &d.Schemas[i]; before[s.ID] == nil || *before[s.ID] != *s {
 				s.Version = t.tick()
-				t.setJSON(schemaKey(s.ID), s)
+				t.store.setJSON(schemaKey(s.ID), s)
 			}
 		}
 		t.schemas, t.catalogChanged = d.Schemas, true
@@ -409,7 +409,7 @@ func (t *applyContext) publishNamespace(d *CatalogDelta) {
 	}
 	if d.Settings != nil {
 		t.settings, t.catalogChanged = d.Settings, true
-		t.setJSON([]byte{keySettings}, t.settings)
+		t.store.setJSON([]byte{keySettings}, t.settings)
 	}
 }
 
@@ -422,12 +422,12 @@ func (t *applyContext) publishRoles(roles []catalog.Role) {
 		r := &roles[i]
 		if was := old[r.ID]; was == nil || was.Version != r.Version {
 			r.Version = t.tick()
-			t.setJSON(numberKey(keyRole, uint64(r.ID)), r)
+			t.store.setJSON(numberKey(keyRole, uint64(r.ID)), r)
 		}
 		delete(old, r.ID)
 	}
 	for _, id := range slices.Sorted(maps.Keys(old)) {
-		t.delete(numberKey(keyRole, uint64(id)))
+		t.store.delete(numberKey(keyRole, uint64(id)))
 	}
 	t.roles, t.catalogChanged = roles, true
 }

@@ -127,7 +127,7 @@ func (t *applyContext) setDefinition(d *catalog.Definition) {
 	}
 	d.Version = t.tick()
 	t.definitions[d.OID], t.definitionsByName[d.FullName()] = d, d.OID
-	t.setDescriptorSize(d.OID, t.setJSON(definitionKey(d.OID), d))
+	t.setDescriptorSize(d.OID, t.store.setJSON(definitionKey(d.OID), d))
 	t.catalogChanged = true
 }
 
@@ -152,7 +152,7 @@ func (t *applyContext) removeDefinition(id object.OID) {
 	}
 	delete(t.definitions, id)
 	delete(t.definitionsByName, d.FullName())
-	t.delete(definitionKey(id))
+	t.store.delete(definitionKey(id))
 	t.setDescriptorSize(id, 0)
 	if d.Sequence != nil {
 		if d.Sequence.Owner.Table == 0 { // its name may be reused; for an owned sequence, writers notice the table change instead

@@ -1,6 +1,7 @@
 package state
 
 import (
+	"bytes"
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
@@ -8,219 +9,16 @@ import (
 	"github.com/ssmr/ssmr/oracle/codec"
 )
 
-// assignability classifies whether an id without a directory entry can be assigned to the requested partition.
-type assignability int
-
-const (
-	assignAllowed     assignability = iota // the id can be assigned
-	assignNoTable                          // the table does not exist
-	assignFenced                           // the table is fenced by a schema change
-	assignNoPartition                      // the partition does not exist
-	assignStatic                           // the table is static, so the id belongs at its home
-	assignDisallowed                       // the table's placement rules exclude the partition
-)
-
-// descriptorForAssign returns the descriptor that governs assignments for a table id or placement group id. A
-// descriptor from the prepared catalog transaction takes precedence over the catalog, because that transaction
-// creates objects while it commits.
-func (s *state) descriptorForAssign(id object.TableID) *catalog.Table {
-	if s.prepared != nil {
-		for _, t := range s.prepared.Prepared.Delta.Tables {
-			switch id {
-			case t.ID:
-				return t
-			case t.Placement.Group.ID:
-				return groupDescriptor(t)
-			}
-		}
-	}
-	if t := s.placementDescriptor(id); t != nil {
-		return t
-	}
-	if s.isClaimedOID(object.OID(id)) {
-		return &catalog.Table{ID: id} // only the creating transaction knows this id, and it checks the rules itself
-	}
-	return nil
-}
-
-func (t *applyContext) assignabilityOf(item *catalog.LocationAssignment) assignability {
-	table := t.descriptorForAssign(item.ID.Table())
-	switch {
-	case table == nil || t.inGroup(item.ID):
-		return assignNoTable
-	case table.Fenced && table.Holder.IsZero():
-		return assignFenced
-	case item.Partition == 0 || t.partition(item.Partition) == nil:
-		return assignNoPartition
-	case table.Placement.Static:
-		return assignStatic
-	case !t.allowed(table, item.Partition):
-		return assignDisallowed
-	}
-	return assignAllowed
-}
-
-// assign assigns locations to ids that have none; the first assignment wins. A location below the version floor
-// gets a new version at the same partition, because the partition rejects creates that carry the old version. No id
-// is assigned to a partition that the placement rules exclude.
-func (t *applyContext) assign(c *AssignLocations) []AssignResult {
-	answers := make([]AssignResult, len(c.Items))
-	var version object.LocationVersion
-	next := func() object.LocationVersion {
-		if version == 0 {
-			version = object.LocationVersion(t.tick())
-		}
-		return version
-	}
-	for from, to := range consecutiveRuns(c.Items) {
-		news := t.occupyRun(c.Items[from:to])
-		for i := from; i < to; i++ {
-			answers[i] = t.assignOne(c, &c.Items[i], news, next)
-		}
-	}
-	return answers
-}
-
-// assignOne assigns one item. isNew means that the id is known to have no directory entry. next returns the
-// location version that the whole command shares.
-func (t *applyContext) assignOne(c *AssignLocations, item *catalog.LocationAssignment, isNew bool, next func() object.LocationVersion) AssignResult {
-	placing := t.assignabilityOf(item)
-	if placing == assignNoTable {
-		return AssignResult{}
-	}
-	var stands object.Location
-	if !isNew {
-		stands = t.locationOf(item.ID)
-	}
-	switch {
-	case placing == assignFenced, !stands.IsZero() && t.mayDepart(item.ID):
-		return AssignResult{Location: stands, Busy: true}
-	case !stands.IsZero() && stands.Version < t.Floor:
-		r := t.directoryEntry(item.ID)
-		r.Version = next()
-		t.setDirectoryEntry(item.ID, &r)
-		return AssignResult{Location: r.Location}
-	case !stands.IsZero(), placing == assignNoPartition:
-		return AssignResult{Location: stands}
-	case placing == assignStatic:
-		return AssignResult{Location: object.Location{Partition: t.home(item.ID)}}
-	case placing == assignDisallowed:
-		return AssignResult{Disallowed: true}
-	}
-	return AssignResult{Location: t.firstLocation(c, item, next())}
-}
-
-// mayDepart reports whether an in-flight batch may remove id from its current location. Copy and discard batches do
-// not. The batch that switches a placement group over is created later, so its version is newer than any assigned
-// now.
-func (t *applyContext) mayDepart(id object.ID) bool {
-	b := t.activeBatch(id)
-	return b != nil && b.Step == MoveStep
-}
-
-// firstLocation creates the directory entry of an id and returns its location.
-func (t *applyContext) firstLocation(c *AssignLocations, item *catalog.LocationAssignment, version object.LocationVersion) object.Location {
-	r := directoryEntry{Location: object.Location{Partition: item.Partition, Version: version}}
-	r.hasPlacement = c.At != 0 || item.Origin != catalog.PlacementOrigin{}
-	r.newest = catalog.PlacementEvent{At: codec.FromMicro(c.At), To: item.Partition, PlacementOrigin: item.Origin}
-	if item.PreviousID != "" && item.PreviousID.Table() == item.ID.Table() {
-		t.inheritHistory(item, &r)
-	}
-	t.setDirectoryEntry(item.ID, &r)
-	return r.Location
-}
-
-// inheritHistory copies the placement history of the object's previous id to its new directory entry. If the
-// previous id was pinned, the new entry also keeps its partition.
-func (t *applyContext) inheritHistory(item *catalog.LocationAssignment, r *directoryEntry) {
-	was := t.directoryEntry(item.PreviousID)
-	if !was.hasPlacement {
-		return
-	}
-	arrival := r.newest
-	if past := t.pastPlacements(item.PreviousID, &was); len(past) > 0 {
-		t.b.Set(t.key(keyPlacementHistory, item.ID), codec.AppendPlacements(nil, past))
-		r.hasHistory = true
-	}
-	r.newest, r.hasPlacement = was.newest, true
-	if was.Partition == item.Partition || was.pinned() && t.allowed(t.descriptorForAssign(item.ID.Table()), was.Partition) {
-		r.Partition = was.Partition
-		return
-	}
-	arrival.From = was.Partition
-	t.recordPlacement(item.ID, r, &arrival)
-}
-
-// backfillDirectory creates directory entries for objects at their home partition, because their table is about to
-// stop being static.
-func (t *applyContext) backfillDirectory(c *BackfillDirectory) {
-	j := t.jobs[c.Job]
-	if j == nil || j.Phase != PhaseBackfill {
-		return
-	}
-	version := object.LocationVersion(t.tick())
-	for _, id := range c.IDs {
-		if id.Table() == j.Table.ID && t.locationOf(id).IsZero() {
-			t.setDirectoryEntry(id, &directoryEntry{Location: object.Location{Partition: c.Partition, Version: version}})
-		}
-	}
-}
-
-// PurgeDone is the result of PurgeDirectory if no entries remain.
-const PurgeDone = -1
-
-// purgeDirectory deletes directory entries of the tables that a job has dropped. It returns the index of the table
-// to continue with, or PurgeDone.
-func (t *applyContext) purgeDirectory(c *PurgeDirectory) (next int) {
-	j := t.jobs[c.Job]
-	if j == nil || j.Phase != PhasePurge {
-		return PurgeDone
-	}
-	left := c.Limit
-	t.openPageKey = t.openPageKey[:0] // the open page may be deleted below
-	for at := c.From; at < len(j.Tables); at++ {
-		if c.Tables > 0 && at == c.From+c.Tables {
-			return at
-		}
-		old := j.Tables[at]
-		lower, upper := directoryRange(old.ID)
-		it, err := t.b.NewIterator(lower, upper)
-		if err != nil {
-			t.fail(err)
-			return PurgeDone
-		}
-		var keys [][]byte
-		for ok := it.First(); ok && len(keys) < left; ok = it.Next() {
-			keys = append(keys, slices.Clone(it.Key()))
-		}
-		if err := it.Close(); err != nil {
-			t.fail(err)
-			return PurgeDone
-		}
-		for _, k := range keys {
-			t.b.Delete(k)
-		}
-		if left -= len(keys); left <= 0 {
-			return at
-		}
-		t.b.DeleteRange(append([]byte{keyPlacementHistory}, lower[1:]...), append([]byte{keyPlacementHistory}, upper[1:]...))
-	}
-	return PurgeDone
-}
-
-// raiseFloor raises the version floor to the oldest move whose source has not cleaned up yet, or to a new version
-// if there is no such move.
-func (t *applyContext) raiseFloor() object.LocationVersion {
-	floor := object.LocationVersion(t.tick())
-	for move := range t.batches { // map order does not affect the minimum
-		floor = min(floor, move)
-	}
-	if floor > t.Floor {
-		t.Floor = floor
-		t.Forgettable = 0
-		t.changed = true
-	}
-	return t.Floor
+// directory reads and changes the directory entries and placement histories while one log entry is applied. It knows
+// nothing of the catalog. It keeps one page open, and save must be called at the end of each command.
+type directory struct {
+	store       *batchWriter
+	emptyRanges map[object.TableID]*emptyRanges // kept from one log entry to the next
+	page        *directoryPage                  // the open page; nil until one is opened
+	pageKey     []byte                          // storage key of page; empty if no page is open
+	dirty       bool                            // page has changes that are not yet written to store
+	buf         []byte                          // scratch buffer for the key of the next page
+	value       []byte                          // scratch buffer for the encoded page
 }
 
 // directoryEntry records the location of an object and how the object got there.
@@ -234,3 +32,123 @@ type directoryEntry struct {
 }
 
 func (r *directoryEntry) pinned() bool { return r.hasPlacement && r.newest.Pinned }
+
+// openPage returns the directory page that contains id, and the id's index in it. The page stays open until another
+// one is opened. Changes to it are written to the storage batch by the end of the command.
+func (d *directory) openPage(id object.ID) (p *directoryPage, at int) {
+	d.buf, at = pageOf(d.buf[:0], id)
+	if d.page == nil {
+		d.page = new(directoryPage)
+	} else if bytes.Equal(d.buf, d.pageKey) {
+		return d.page, at
+	}
+	d.save()
+	d.pageKey = append(d.pageKey[:0], d.buf...)
+	v, _ := d.store.checkRead(d.store.b.Probe(nil, d.pageKey)) // most lookups are for new ids, which have no page
+	if err := d.page.decode(v); err != nil {
+		d.store.fail(err)
+	}
+	return d.page, at
+}
+
+// save writes the open directory page to the storage batch if it has changed.
+func (d *directory) save() {
+	switch {
+	case !d.dirty:
+	case d.page.occupancy() == 0:
+		d.store.delete(d.pageKey)
+	default:
+		d.value = d.page.append(d.value[:0])
+		d.store.set(d.pageKey, d.value)
+	}
+	d.dirty = false
+}
+
+// entry returns the directory entry of an id, or a zero entry if there is none.
+func (d *directory) entry(id object.ID) directoryEntry {
+	p, at := d.openPage(id)
+	return p.entries[at]
+}
+
+// locationOf returns the location of an id from the directory, or a zero location if it has no entry.
+func (d *directory) locationOf(id object.ID) object.Location {
+	p, at := d.openPage(id)
+	return p.entries[at].Location
+}
+
+// set creates or replaces the directory entry of an id.
+func (d *directory) set(id object.ID, r *directoryEntry) {
+	p, at := d.openPage(id)
+	p.entries[at], d.dirty = *r, true
+	if v := d.emptyRanges[id.Table()]; v != nil {
+		v.occupy(id, id)
+	}
+}
+
+// remove deletes the directory entry of an id and its placement history.
+func (d *directory) remove(id object.ID, r *directoryEntry) {
+	p, at := d.openPage(id)
+	p.entries[at], d.dirty = directoryEntry{}, true
+	if r.hasHistory {
+		d.store.delete(d.store.key(keyPlacementHistory, id))
+	}
+}
+
+// recordPlacement makes p the current placement in r and appends the previous one to the id's history.
+func (d *directory) recordPlacement(id object.ID, r *directoryEntry, p *catalog.PlacementEvent) {
+	if r.hasPlacement {
+		past := append(d.pastPlacements(id, r), r.newest)
+		if n := len(past) - MaxPastPlacements; n > 0 {
+			past = past[n:]
+		}
+		d.setPastPlacements(id, r, past)
+	}
+	r.newest, r.hasPlacement = *p, true
+}
+
+// pastPlacements returns the placements of an id before the current one, oldest first.
+func (d *directory) pastPlacements(id object.ID, r *directoryEntry) []catalog.PlacementEvent {
+	if !r.hasHistory {
+		return nil
+	}
+	v, found := d.store.get(d.store.key(keyPlacementHistory, id))
+	if !found {
+		return nil
+	}
+	past, err := codec.DecodePlacements(v)
+	if err != nil {
+		d.store.fail(err)
+	}
+	return past
+}
+
+// setPastPlacements replaces the placements of an id before the current one.
+func (d *directory) setPastPlacements(id object.ID, r *directoryEntry, past []catalog.PlacementEvent) {
+	d.store.set(d.store.key(keyPlacementHistory, id), codec.AppendPlacements(nil, past))
+	r.hasHistory = true
+}
+
+// purge deletes up to limit pages of a table and returns their number. If there were fewer, it also deletes the
+// table's placement histories.
+func (d *directory) purge(table object.TableID, limit int) (deleted int, err error) {
+	d.pageKey = d.pageKey[:0] // the open page may be deleted below
+	lower, upper := directoryRange(table)
+	it, err := d.store.b.NewIterator(lower, upper)
+	if err != nil {
+		return 0, err
+	}
+	var keys [][]byte
+	for ok := it.First(); ok && len(keys) < limit; ok = it.Next() {
+		keys = append(keys, slices.Clone(it.Key()))
+	}
+	if err := it.Close(); err != nil {
+		return 0, err
+	}
+	for _, k := range keys {
+		d.store.delete(k)
+	}
+	if len(keys) < limit {
+		d.store.b.DeleteRange(append([]byte{keyPlacementHistory}, lower[1:]...), append([]byte{keyPlacementHistory}, upper[1:]...))
+	}
+	return len(keys), nil
+}

@@ -138,7 +138,7 @@ func TestPagesOfIDs(t *testing.T) {
 			}
 		}
 		b := w.group.space.NewBatch()
-		tx := &applyContext{state: &w.group.machine.st, b: b}
+		tx := &directory{store: &batchWriter{b: b}}
 		if last, err := tx.lastEntry(table); err != nil || last != greatest {
 			t.Errorf("seed %d: the last entry is of %x, %v; want %x", seed, last, err, greatest)
 		}

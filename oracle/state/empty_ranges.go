@@ -11,7 +11,7 @@ import (
 
 // emptyRanges tracks ranges of a table's ids that are known to have no directory entries. New ids that arrive
 // roughly in key order can then skip the directory lookup. The ranges are derived from the directory and may differ
-// between replicas. They stay correct because setDirectoryEntry reports every write, and deleting an entry cannot
+// between replicas. They stay correct because directory.set reports every write, and deleting an entry cannot
 // make an empty range non-empty.
 type emptyRanges struct {
 	ranges []idRange // disjoint, ascending
@@ -65,22 +65,22 @@ func adjacent(a, b object.ID) bool {
 }
 
 // emptyRangesOf returns the known-empty ranges of a table, loading them on first use.
-func (t *applyContext) emptyRangesOf(table object.TableID) *emptyRanges {
-	v := t.emptyRanges[table]
+func (d *directory) emptyRangesOf(table object.TableID) *emptyRanges {
+	v := d.emptyRanges[table]
 	if v == nil {
-		if v = t.loadEmptyRanges(table); len(t.emptyRanges) >= maxEmptyRangeTables {
-			clear(t.emptyRanges)
+		if v = d.loadEmptyRanges(table); len(d.emptyRanges) >= maxEmptyRangeTables {
+			clear(d.emptyRanges)
 		}
-		t.emptyRanges[table] = v
+		d.emptyRanges[table] = v
 	}
 	return v
 }
 
 // loadEmptyRanges returns a table's initial empty range, which covers all ids after its last directory entry.
-func (t *applyContext) loadEmptyRanges(table object.TableID) *emptyRanges {
-	last, err := t.lastEntry(table)
+func (d *directory) loadEmptyRanges(table object.TableID) *emptyRanges {
+	last, err := d.lastEntry(table)
 	if err != nil {
-		t.fail(err)
+		d.store.fail(err)
 		return new(emptyRanges)
 	}
 	return &emptyRanges{ranges: []idRange{{lo: last}}}
@@ -88,10 +88,10 @@ func (t *applyContext) loadEmptyRanges(table object.TableID) *emptyRanges {
 
 // lastEntry returns the greatest id of a table that has a directory entry. If there is none, it returns an id below
 // all of the table's ids.
-func (t *applyContext) lastEntry(table object.TableID) (object.ID, error) {
+func (d *directory) lastEntry(table object.TableID) (object.ID, error) {
 	none := object.NewID(table, nil)
-	t.savePage()
-	it, err := t.b.NewIterator(directoryRange(table))
+	d.save()
+	it, err := d.store.b.NewIterator(directoryRange(table))
 	if err != nil {
 		return none, err
 	}
@@ -106,10 +106,10 @@ func (t *applyContext) lastEntry(table object.TableID) (object.ID, error) {
 	// page's key may hold greater ids. No other page can.
 	greatest := none
 	for n := len(none) + 1; n <= len(last); n++ {
-		p, _ := t.openPage(last[:n])
+		p, _ := d.openPage(last[:n])
 		for at := range p.entries {
 			if !p.entries[at].IsZero() {
-				greatest = max(greatest, idAt(t.openPageKey[1:], at))
+				greatest = max(greatest, idAt(d.pageKey[1:], at))
 			}
 		}
 	}
@@ -139,7 +139,7 @@ func consecutiveRuns(items []catalog.LocationAssignment) iter.Seq2[int, int] {
 // isRunKnownEmpty reports whether it is certain that no id of the run has a directory entry.
 func (t *applyContext) isRunKnownEmpty(run []catalog.LocationAssignment) bool {
 	first := run[0].ID
-	return t.placementDescriptor(first.Table()) != nil && t.emptyRangesOf(first.Table()).find(first, run[len(run)-1].ID) >= 0
+	return t.placementDescriptor(first.Table()) != nil && t.directory.emptyRangesOf(first.Table()).find(first, run[len(run)-1].ID) >= 0
 }
 
 // occupyRun is like isRunKnownEmpty, but also removes the run from the empty ranges because its ids are about to be
@@ -147,7 +147,7 @@ func (t *applyContext) isRunKnownEmpty(run []catalog.LocationAssignment) bool {
 func (t *applyContext) occupyRun(run []catalog.LocationAssignment) bool {
 	vacant := t.isRunKnownEmpty(run)
 	if vacant {
-		t.emptyRangesOf(run[0].ID.Table()).occupy(run[0].ID, run[len(run)-1].ID)
+		t.directory.emptyRangesOf(run[0].ID.Table()).occupy(run[0].ID, run[len(run)-1].ID)
 	}
 	return vacant
 }

@@ -68,7 +68,7 @@ func (t *applyContext) newJob(kind JobKind, p JobPhase, r RequestID) *SchemaJob 
 func (t *applyContext) saveJob(j *SchemaJob) {
 	stored := *j
 	stored.Tables, stored.New = tableReferences(j.Tables), tableReferences(j.New)
-	t.setJSON(numberKey(keyJob, j.ID), &stored)
+	t.store.setJSON(numberKey(keyJob, j.ID), &stored)
 }
 
 // advance moves a job to its next phase. It does nothing if the job has already left the phase c.From.
@@ -85,7 +85,7 @@ func (t *applyContext) advance(c *AdvanceJob) {
 	case j.Phase >= PhaseInstall:
 		t.completeRequest(j)
 		delete(t.jobs, j.ID)
-		t.delete(numberKey(keyJob, j.ID))
+		t.store.delete(numberKey(keyJob, j.ID))
 		return
 	case j.Kind == JobAlter:
 		t.advanceAlter(j, c.Err)
@@ -183,4 +183,46 @@ func (t *applyContext) completeRequest(j *SchemaJob) {
 		r.Done, r.Err = true, j.Err
 		t.saveRequest(r)
 	}
+}
+
+// backfillDirectory creates directory entries for objects at their home partition, because their table is about to
+// stop being static.
+func (t *applyContext) backfillDirectory(c *BackfillDirectory) {
+	j := t.jobs[c.Job]
+	if j == nil || j.Phase != PhaseBackfill {
+		return
+	}
+	version := object.LocationVersion(t.tick())
+	for _, id := range c.IDs {
+		if id.Table() == j.Table.ID && t.directory.locationOf(id).IsZero() {
+			t.directory.set(id, &directoryEntry{Location: object.Location{Partition: c.Partition, Version: version}})
+		}
+	}
+}
+
+// PurgeDone is the result of PurgeDirectory if no entries remain.
+const PurgeDone = -1
+
+// purgeDirectory deletes directory entries of the tables that a job has dropped. It returns the index of the table
+// to continue with, or PurgeDone.
+func (t *applyContext) purgeDirectory(c *PurgeDirectory) (next int) {
+	j := t.jobs[c.Job]
+	if j == nil || j.Phase != PhasePurge {
+		return PurgeDone
+	}
+	left := c.Limit
+	for at := c.From; at < len(j.Tables); at++ {
+		if c.Tables > 0 && at == c.From+c.Tables {
+			return at
+		}
+		deleted, err := t.directory.purge(j.Tables[at].ID, left)
+		if err != nil {
+			t.store.fail(err)
+			return PurgeDone
+		}
+		if left -= deleted; left <= 0 {
+			return at
+		}
+	}
+	return PurgeDone
 }

@@ -107,7 +107,7 @@ func (m *Machine) Apply(entry replication.Entry, b *storage.Batch) ([]any, error
 func (m *Machine) BeginEntry(entry replication.Entry, b *storage.Batch) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.applying, m.countersBefore = &applyContext{state: &m.st, b: b, index: entry.Index}, m.st.counters
+	m.applying, m.countersBefore = newApplyContext(&m.st, b, entry.Index), m.st.counters
 }
 
 // Execute executes the next command of the current log entry.
@@ -121,9 +121,9 @@ func (m *Machine) Execute(encoded []byte) (any, error) {
 	}
 	result := t.execute(c)
 	t.deriveGroups()
-	t.savePage()
+	t.directory.save()
 	m.keepOutcomes()
-	return result, t.err
+	return result, t.store.err
 }
 
 // keepOutcomes saves the outcomes of the batches that the last command finished. The caller must hold mu, so that
@@ -151,7 +151,7 @@ func (m *Machine) FinishEntry() {
 		m.next = t.snapshot()
 	}
 	if m.st.counters != m.countersBefore {
-		t.b.Set([]byte{keyCounters}, m.st.counters.append(nil))
+		t.store.set([]byte{keyCounters}, m.st.counters.append(nil))
 	}
 	m.updates = append(m.updates, t.updates...)
 	m.wakePending = m.wakePending || t.changed

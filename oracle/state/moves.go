@@ -125,7 +125,7 @@ func (t *applyContext) moveSource(c *BeginMoves, n int) (object.PartitionID, Beg
 		}
 		return 0, BeginMoveResult{Move: b.Move, Busy: true}
 	}
-	r := t.directoryEntry(id)
+	r := t.directory.entry(id)
 	from := r.Partition
 	if from == 0 {
 		from = t.home(id)
@@ -159,14 +159,14 @@ func (c *BeginMoves) inCooldown(table *catalog.Table, r *directoryEntry) bool {
 // which case it is unknown whether the object exists.
 func (t *applyContext) pinInPlace(c *BeginMoves, n int) (made bool) {
 	id := c.IDs[n]
-	r := t.directoryEntry(id)
+	r := t.directory.entry(id)
 	pin := c.Pin == catalog.Pin
 	if r.pinned() == pin {
 		return false
 	}
 	home := t.home(id)
 	if !pin && r.Partition == home { // an object at its home needs no directory entry
-		t.deleteDirectoryEntry(id, &r)
+		t.directory.remove(id, &r)
 		t.updates = append(t.updates, LocationUpdate{ID: id, Location: object.Location{Partition: home, Version: object.LocationVersion(t.tick())}})
 		return false
 	}
@@ -178,8 +178,8 @@ func (t *applyContext) pinInPlace(c *BeginMoves, n int) (made bool) {
 	for _, reason := range reasonAt(c.Reasons, n) {
 		origin.Reason = reason
 	}
-	t.recordPlacement(id, &r, &catalog.PlacementEvent{At: codec.FromMicro(c.At), From: r.Partition, To: r.Partition, PlacementOrigin: origin, Pinned: pin})
-	t.setDirectoryEntry(id, &r)
+	t.directory.recordPlacement(id, &r, &catalog.PlacementEvent{At: codec.FromMicro(c.At), From: r.Partition, To: r.Partition, PlacementOrigin: origin, Pinned: pin})
+	t.directory.set(id, &r)
 	return made
 }
 
@@ -228,7 +228,7 @@ func (t *applyContext) beginReleases(c *BeginReleases) int {
 		if table == nil || table.Fenced || t.activeBatch(id) != nil {
 			continue
 		}
-		from := t.locationOf(id).Partition
+		from := t.directory.locationOf(id).Partition
 		if from == 0 {
 			continue
 		}
@@ -296,7 +296,7 @@ func (t *applyContext) finish(c *FinishBatch) {
 	t.changed = true
 	if b.Release || b.Step == DiscardStep { // the source has nothing to clean up
 		delete(t.batches, b.Move)
-		t.b.Delete(numberKey(keyBatch, uint64(b.Move)))
+		t.store.delete(numberKey(keyBatch, uint64(b.Move)))
 		return
 	}
 	f := &FinishedMove{move: b.Move, IDs: b.IDs, Outcomes: c.Outcomes}
@@ -331,20 +331,20 @@ func (t *applyContext) addToFollowUp(next, before *MoveBatch, id object.ID, from
 // deletes the entry, including its pin and history.
 func (t *applyContext) relocate(b *MoveBatch, n int, at int64) {
 	id := b.IDs[n]
-	r := t.directoryEntry(id)
+	r := t.directory.entry(id)
 	u := LocationUpdate{ID: id, Location: object.Location{Partition: b.To, Version: b.Move}}
 	home := t.home(id)
 	switch pinned := b.pin == catalog.Pin; {
 	case b.To == 0:
 		u.Released = true
-		t.deleteDirectoryEntry(id, &r)
+		t.directory.remove(id, &r)
 	case b.To == home && !pinned: // an object at its home needs no directory entry
-		t.deleteDirectoryEntry(id, &r)
+		t.directory.remove(id, &r)
 	default:
 		u.PinnedAtHome = b.To == home
 		r.Location = u.Location
-		t.recordPlacement(id, &r, &catalog.PlacementEvent{At: codec.FromMicro(at), From: b.From, To: b.To, PlacementOrigin: b.originOf(n), Pinned: pinned})
-		t.setDirectoryEntry(id, &r)
+		t.directory.recordPlacement(id, &r, &catalog.PlacementEvent{At: codec.FromMicro(at), From: b.From, To: b.To, PlacementOrigin: b.originOf(n), Pinned: pinned})
+		t.directory.set(id, &r)
 	}
 	t.updates = append(t.updates, u)
 }
@@ -364,9 +364,9 @@ func (t *applyContext) addToMoveHistory(b *MoveBatch, c *FinishBatch, moved, mis
 	}
 	t.history = append(t.history, m)
 	slices.SortStableFunc(t.history, func(a, b catalog.Move) int { return cmp.Compare(a.Version, b.Version) })
-	t.setJSON(numberKey(keyMoveHistory, uint64(m.Version)), m)
+	t.store.setJSON(numberKey(keyMoveHistory, uint64(m.Version)), m)
 	for len(t.history) > maxHistory {
-		t.b.Delete(numberKey(keyMoveHistory, uint64(t.history[0].Version)))
+		t.store.delete(numberKey(keyMoveHistory, uint64(t.history[0].Version)))
 		t.history = t.history[1:]
 	}
 }
@@ -376,8 +376,23 @@ func (t *applyContext) removeCleanedUpMoves(c *RemoveCleanedUpMoves) {
 	for _, move := range c.Moves {
 		if b := t.batches[move]; b != nil && b.done {
 			delete(t.batches, move)
-			t.b.Delete(numberKey(keyBatch, uint64(move)))
+			t.store.delete(numberKey(keyBatch, uint64(move)))
 			t.changed = true
 		}
 	}
+}
+
+// raiseFloor raises the version floor to the oldest move whose source has not cleaned up yet, or to a new version
+// if there is no such move.
+func (t *applyContext) raiseFloor() object.LocationVersion {
+	floor := object.LocationVersion(t.tick())
+	for move := range t.batches { // map order does not affect the minimum
+		floor = min(floor, move)
+	}
+	if floor > t.Floor {
+		t.Floor = floor
+		t.Forgettable = 0
+		t.changed = true
+	}
+	return t.Floor
 }

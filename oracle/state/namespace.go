@@ -71,7 +71,7 @@ func (t *applyContext) changeSchema(c *changeSchema) SchemaChangeResult {
 		}
 		next.Version = t.tick()
 		t.schemas, t.catalogChanged = catalog.WithSchema(t.schemas, next), true
-		t.setJSON(schemaKey(next.ID), &next)
+		t.store.setJSON(schemaKey(next.ID), &next)
 		return false
 	})
 }
@@ -191,8 +191,8 @@ func (t *applyContext) removeSchemas(ids []object.OID) {
 // forgetSchema deletes a schema from storage. For a predefined schema it stores a tombstone instead.
 func (t *applyContext) forgetSchema(id object.OID) {
 	if id >= firstOID {
-		t.delete(schemaKey(id))
+		t.store.delete(schemaKey(id))
 		return
 	}
-	t.setJSON(schemaKey(id), &catalog.Schema{ID: id, Dropped: true})
+	t.store.setJSON(schemaKey(id), &catalog.Schema{ID: id, Dropped: true})
 }

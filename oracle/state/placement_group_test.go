@@ -48,7 +48,7 @@ func TestJoiningUncheckedGroups(t *testing.T) {
 		joins   bool
 	}{{victim, 0, true}, {mallory, group, true}, {mallory, 0, false}, {mallory, group + 1, false}} {
 		d := table(0, tt.checked)
-		err := (&applyContext{state: &s}).joinGroup(d, tt.owner)
+		err := newApplyContext(&s, nil, 0).joinGroup(d, tt.owner)
 		if (err == nil) != tt.joins || (d.Placement.Group.ID == group) != tt.joins {
 			t.Errorf("%+v: groups %d, error %v", tt, d.Placement.Group.ID, err)
 		}

@@ -92,7 +92,7 @@ func (t *applyContext) changePolicy(c *changePolicy) SchemaChangeResult {
 		}
 		key := append([]byte{keyPolicy}, name...)
 		if c.Change.Drop {
-			t.delete(key)
+			t.store.delete(key)
 			t.removeEntry(t.policies[at].OID)
 		} else {
 			p := c.Change.Policy
@@ -105,7 +105,7 @@ func (t *applyContext) changePolicy(c *changePolicy) SchemaChangeResult {
 				t.createEntry(p.OID, catalog.PlacementPolicyClass, catalog.PrivilegeScope{}, c.Change.Owner)
 			}
 			next = slices.Insert(next, at, p)
-			t.setJSON(key, &p)
+			t.store.setJSON(key, &p)
 		}
 		t.policies = next
 		t.catalogChanged = true
@@ -182,7 +182,7 @@ func (t *applyContext) changePartition(c *changePartition) SchemaChangeResult {
 		next[i].PartitionLimits = c.Change.Limits
 		t.partitions = next
 		t.catalogChanged = true
-		t.set([]byte{keyCluster}, appendCluster(nil, t.partitions, t.slots))
+		t.store.set([]byte{keyCluster}, appendCluster(nil, t.partitions, t.slots))
 		return false
 	})
 }

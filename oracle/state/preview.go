@@ -16,7 +16,7 @@ import (
 func Preview(snap *catalog.Snapshot, c Command, from IDCounters) (next *catalog.Snapshot, answer SchemaChangeResult, to IDCounters, err error) {
 	st := stateFromSnapshot(snap)
 	st.NextOID, st.Clock = from.OID, from.Clock
-	t := &applyContext{state: &st}
+	t := newApplyContext(&st, nil, 0)
 	answer, _ = t.execute(c).(SchemaChangeResult)
 	if answer.Busy || answer.Request.Err != nil {
 		return nil, answer, from, nil
@@ -33,7 +33,7 @@ func Preview(snap *catalog.Snapshot, c Command, from IDCounters) (next *catalog.
 	t.deriveGroups()
 	next = t.snapshot()
 	next.Version = snap.Version
-	return next, answer, IDCounters{OID: t.NextOID, Clock: t.Clock}, t.err
+	return next, answer, IDCounters{OID: t.NextOID, Clock: t.Clock}, t.store.err
 }
 
 // stateFromSnapshot returns an in-memory state that contains only the catalog of snap.

@@ -91,13 +91,13 @@ func (t *applyContext) prepareRoles(c *catalog.RoleChange) (install func(), fail
 	}
 	return func() {
 		for _, gone := range c.Drop {
-			t.delete(numberKey(keyRole, uint64(gone.ID)))
+			t.store.delete(numberKey(keyRole, uint64(gone.ID)))
 		}
 		for i := range changed {
-			t.setJSON(numberKey(keyRole, uint64(changed[i].ID)), &changed[i])
+			t.store.setJSON(numberKey(keyRole, uint64(changed[i].ID)), &changed[i])
 		}
 		if !slices.Equal(settings, t.settings) {
-			t.setJSON([]byte{keySettings}, settings)
+			t.store.setJSON([]byte{keySettings}, settings)
 		}
 		t.roles, t.settings, t.catalogChanged = next, settings, true
 	}, nil
@@ -140,7 +140,7 @@ func (t *applyContext) removeDefaults(gone map[object.OID]bool) {
 			}
 			r.DefaultPrivileges, r.Version = slices.DeleteFunc(slices.Clone(r.DefaultPrivileges), inGone), t.tick()
 			roles[i] = r
-			t.setJSON(numberKey(keyRole, uint64(r.ID)), &r)
+			t.store.setJSON(numberKey(keyRole, uint64(r.ID)), &r)
 		}
 	}
 	if roles != nil {

@@ -56,12 +56,14 @@ func (t *applyContext) schemaChange(id RequestID, fn func(r *RequestRecord) (bus
 		old := t.requestOrder[i]
 		t.requestOrder = slices.Delete(t.requestOrder, i, i+1)
 		delete(t.requests, old.ID)
-		t.delete(numberKey(keyRequest, old.Sequence))
+		t.store.delete(numberKey(keyRequest, old.Sequence))
 	}
 	return SchemaChangeResult{Request: *r}
 }
 
-func (t *applyContext) saveRequest(r *RequestRecord) { t.setJSON(numberKey(keyRequest, r.Sequence), r) }
+func (t *applyContext) saveRequest(r *RequestRecord) {
+	t.store.setJSON(numberKey(keyRequest, r.Sequence), r)
+}
 
 func tableReferences(tables []*catalog.Table) []*catalog.Table {
 	refs := make([]*catalog.Table, len(tables))
@@ -107,7 +109,7 @@ func (t *applyContext) setFenceState(old *catalog.Table, fenced bool, holder obj
 	now, d := tableFenceState{object.SchemaVersion(t.tick()), fenced, holder}, *old
 	now.applyTo(&d)
 	t.tables[d.ID] = &d
-	t.setJSON(fenceStateKey(d.ID), &now)
+	t.store.setJSON(fenceStateKey(d.ID), &now)
 	t.catalogChanged, t.changed = true, true
 	t.invalidateGroups(&d)
 	return &d
@@ -116,9 +118,9 @@ func (t *applyContext) setFenceState(old *catalog.Table, fenced bool, holder obj
 // setTable stores d as the table's current descriptor.
 func (t *applyContext) setTable(d *catalog.Table) {
 	t.tables[d.ID], t.tableIDsByOID[d.OID] = d, d.ID
-	t.delete(fenceStateKey(d.ID))
+	t.store.delete(fenceStateKey(d.ID))
 	t.names[d.FullName()] = d.ID
-	t.setDescriptorSize(d.OID, t.setJSON(tableKey(d.ID), d))
+	t.setDescriptorSize(d.OID, t.store.setJSON(tableKey(d.ID), d))
 	t.catalogChanged, t.changed = true, true
 	t.invalidateGroups(d)
 }
@@ -129,8 +131,8 @@ func (t *applyContext) removeTable(d *catalog.Table) {
 		delete(t.tableIDsByOID, d.OID)
 	}
 	delete(t.names, d.FullName())
-	t.delete(tableKey(d.ID))
-	t.delete(fenceStateKey(d.ID))
+	t.store.delete(tableKey(d.ID))
+	t.store.delete(fenceStateKey(d.ID))
 	t.setDescriptorSize(d.OID, 0)
 	t.catalogChanged, t.changed = true, true
 	t.invalidateGroups(d)
@@ -153,7 +155,7 @@ func (t *applyContext) initialise(c *InitialiseCluster) *pgerror.Error {
 	t.partitions, t.slots = c.Partitions, slots
 	t.Initialised = true
 	t.catalogChanged = true
-	t.set([]byte{keyCluster}, appendCluster(nil, t.partitions, t.slots))
+	t.store.set([]byte{keyCluster}, appendCluster(nil, t.partitions, t.slots))
 	t.saveJob(t.newJob(JobSlots, PhaseInstall, RequestID{}))
 	return nil
 }
@@ -342,7 +344,7 @@ func (t *applyContext) rekey(c *alterTable) SchemaChangeResult {
 		base, err := t.currentTable(c.Change.Base)
 		next := *c.Change.Table
 		switch {
-		case t.b != nil:
+		case t.store.b != nil:
 			err = pgerror.NotSupported("changing the primary key of a table outside of a transaction")
 		case err != nil:
 		case next.FullName() != base.FullName():

@@ -48,7 +48,7 @@ func (t *applyContext) setSequence(state object.OID, s SequenceState) {
 	v := binary.AppendVarint(nil, s.Last)
 	v = codec.AppendBool(v, s.Called)
 	v = binary.AppendUvarint(v, s.Epoch)
-	t.set(sequenceStateKey(state), binary.AppendUvarint(v, s.Holder))
+	t.store.set(sequenceStateKey(state), binary.AppendUvarint(v, s.Holder))
 }
 
 func (s *state) loadSequence(key, v []byte) error {
@@ -64,7 +64,7 @@ func (s *state) loadSequence(key, v []byte) error {
 func (t *applyContext) removeSequence(state object.OID) {
 	if _, ok := t.sequences[state]; ok {
 		delete(t.sequences, state)
-		t.delete(sequenceStateKey(state))
+		t.store.delete(sequenceStateKey(state))
 	}
 }
 

@@ -54,8 +54,8 @@ func (m *Machine) Consider(encoded []byte, _ []any) (answer any, agreed bool, er
 		return nil, false, t.malformed(err)
 	}
 	agreed = t.canAssignAll(a)
-	if t.err != nil || !agreed {
-		return new(command.AssignResult), false, t.err
+	if t.store.err != nil || !agreed {
+		return new(command.AssignResult), false, t.store.err
 	}
 	m.pendingAssignment = a
 	return &command.AssignResult{Version: object.LocationVersion(t.peekTick())}, true, nil
@@ -77,8 +77,8 @@ func (m *Machine) Decide(carryOut bool, _ []any) (answer any, err error) {
 			t.firstLocation(a, &a.Items[i], version)
 		}
 	}
-	t.savePage()
-	return &command.AssignResult{Version: version}, t.err
+	t.directory.save()
+	return &command.AssignResult{Version: version}, t.store.err
 }
 
 // canAssignAll reports whether the ids of c are distinct and each of them would receive a new location.
@@ -86,7 +86,7 @@ func (t *applyContext) canAssignAll(c *AssignLocations) bool {
 	for from, to := range consecutiveRuns(c.Items) {
 		vacant := t.isRunKnownEmpty(c.Items[from:to])
 		for i := from; i < to; i++ {
-			if t.assignabilityOf(&c.Items[i]) != assignAllowed || !vacant && !t.locationOf(c.Items[i].ID).IsZero() {
+			if t.assignabilityOf(&c.Items[i]) != assignAllowed || !vacant && !t.directory.locationOf(c.Items[i].ID).IsZero() {
 				return false
 			}
 		}

@@ -1,9 +1,7 @@
 package state
 
 import (
-	"bytes"
 	"encoding/binary"
-	"encoding/json"
 	"fmt"
 
 	"github.com/ssmr/ssmr/internal/catalog"
@@ -198,14 +196,9 @@ const firstOID = catalog.FirstOID
 // changes.
 type applyContext struct {
 	*state
-	b              *storage.Batch // nil if the state is not persisted (see Preview)
+	store          *batchWriter
+	directory      directory
 	index          uint64
-	err            error  // first storage error; the replica must stop
-	buf            []byte // scratch buffer for keys
-	value          []byte
-	page           *directoryPage // the open directory page; nil until one is opened
-	openPageKey    []byte         // storage key of page; empty if no page is open
-	dirty          bool           // page has changes that are not yet written to b
 	updates        []LocationUpdate
 	finished       []*FinishedMove
 	changed        bool // the driver and waiting requests must be woken
@@ -220,6 +213,13 @@ type applyContext struct {
 	firstRole        *catalog.Role               // &roles[0] when roleAt was built; detects a replaced slice
 }
 
+// newApplyContext returns the context for the log entry at index. If b is nil, only s is changed, and the directory
+// must not be used.
+func newApplyContext(s *state, b *storage.Batch, index uint64) *applyContext {
+	store := &batchWriter{b: b}
+	return &applyContext{state: s, store: store, directory: directory{store: store, emptyRanges: s.emptyRanges}, index: index}
+}
+
 // tick advances the logical clock and returns the new version.
 func (t *applyContext) tick() uint64 {
 	t.Clock = t.peekTick()
@@ -228,147 +228,6 @@ func (t *applyContext) tick() uint64 {
 
 // peekTick returns the version that the next tick will return.
 func (t *applyContext) peekTick() uint64 { return max(t.Clock+1, t.index) }
-
-func (t *applyContext) fail(err error) {
-	if t.err == nil {
-		t.err = err
-	}
-}
-
-func (t *applyContext) key(kind byte, id object.ID) []byte {
-	t.buf = append(append(t.buf[:0], kind), id...)
-	return t.buf
-}
-
-func numberKey(kind byte, n uint64) []byte {
-	return binary.BigEndian.AppendUint64([]byte{kind}, n)
-}
-
-func (t *applyContext) get(key []byte) ([]byte, bool) { return t.checkRead(t.b.Get(nil, key)) }
-
-func (t *applyContext) checkRead(v []byte, found bool, err error) ([]byte, bool) {
-	if err != nil {
-		t.fail(err)
-		return nil, false
-	}
-	return v, found
-}
-
-// set writes a key to the storage batch. It does nothing if the state is not persisted.
-func (t *applyContext) set(key, value []byte) {
-	if t.b != nil {
-		t.b.Set(key, value)
-	}
-}
-
-func (t *applyContext) delete(key []byte) {
-	if t.b != nil {
-		t.b.Delete(key)
-	}
-}
-
-// setJSON stores v as JSON and returns the encoded size, or 0 if the state is not persisted.
-func (t *applyContext) setJSON(key []byte, v any) int {
-	if t.b == nil {
-		return 0
-	}
-	text, err := json.Marshal(v)
-	if err != nil {
-		t.fail(fmt.Errorf("oracle: encode state: %w", err))
-		return 0
-	}
-	t.b.Set(key, text)
-	return len(text)
-}
-
-// openPage returns the directory page that contains id, and the id's index in it. The page stays open until another
-// one is opened. Changes to it are written to the storage batch by the end of the command.
-func (t *applyContext) openPage(id object.ID) (p *directoryPage, at int) {
-	t.buf, at = pageOf(t.buf[:0], id)
-	if t.page == nil {
-		t.page = new(directoryPage)
-	} else if bytes.Equal(t.buf, t.openPageKey) {
-		return t.page, at
-	}
-	t.savePage()
-	t.openPageKey = append(t.openPageKey[:0], t.buf...)
-	v, _ := t.checkRead(t.b.Probe(nil, t.openPageKey)) // most lookups are for new ids, which have no page
-	if err := t.page.decode(v); err != nil {
-		t.fail(err)
-	}
-	return t.page, at
-}
-
-// savePage writes the open directory page to the storage batch if it has changed.
-func (t *applyContext) savePage() {
-	switch {
-	case !t.dirty:
-	case t.page.occupancy() == 0:
-		t.b.Delete(t.openPageKey)
-	default:
-		t.value = t.page.append(t.value[:0])
-		t.b.Set(t.openPageKey, t.value)
-	}
-	t.dirty = false
-}
-
-// directoryEntry returns the directory entry of an id, or a zero entry if there is none.
-func (t *applyContext) directoryEntry(id object.ID) directoryEntry {
-	p, at := t.openPage(id)
-	return p.entries[at]
-}
-
-// locationOf returns the location of an id from the directory, or a zero location if it has no entry.
-func (t *applyContext) locationOf(id object.ID) object.Location {
-	p, at := t.openPage(id)
-	return p.entries[at].Location
-}
-
-func (t *applyContext) setDirectoryEntry(id object.ID, r *directoryEntry) {
-	p, at := t.openPage(id)
-	p.entries[at], t.dirty = *r, true
-	if v := t.emptyRanges[id.Table()]; v != nil {
-		v.occupy(id, id)
-	}
-}
-
-// deleteDirectoryEntry removes the directory entry of an id and its placement history.
-func (t *applyContext) deleteDirectoryEntry(id object.ID, r *directoryEntry) {
-	p, at := t.openPage(id)
-	p.entries[at], t.dirty = directoryEntry{}, true
-	if r.hasHistory {
-		t.b.Delete(t.key(keyPlacementHistory, id))
-	}
-}
-
-// recordPlacement makes p the current placement in r and appends the previous one to the id's history.
-func (t *applyContext) recordPlacement(id object.ID, r *directoryEntry, p *catalog.PlacementEvent) {
-	if r.hasPlacement {
-		past := append(t.pastPlacements(id, r), r.newest)
-		if n := len(past) - MaxPastPlacements; n > 0 {
-			past = past[n:]
-		}
-		t.b.Set(t.key(keyPlacementHistory, id), codec.AppendPlacements(nil, past))
-		r.hasHistory = true
-	}
-	r.newest, r.hasPlacement = *p, true
-}
-
-// pastPlacements returns the placements of an id before the current one, oldest first.
-func (t *applyContext) pastPlacements(id object.ID, r *directoryEntry) []catalog.PlacementEvent {
-	if !r.hasHistory {
-		return nil
-	}
-	v, found := t.get(t.key(keyPlacementHistory, id))
-	if !found {
-		return nil
-	}
-	past, err := codec.DecodePlacements(v)
-	if err != nil {
-		t.fail(err)
-	}
-	return past
-}
 
 // activeBatch returns the in-flight batch that contains id, or nil.
 func (t *applyContext) activeBatch(id object.ID) *MoveBatch {
@@ -381,7 +240,7 @@ func (t *applyContext) activeBatchStatus(id object.ID) (b *MoveBatch, cancelled 
 	if t.unfinished == 0 {
 		return nil, false
 	}
-	v, found := t.get(t.key(keyBusy, id))
+	v, found := t.store.get(t.store.key(keyBusy, id))
 	if !found {
 		return nil, false
 	}
@@ -390,7 +249,7 @@ func (t *applyContext) activeBatchStatus(id object.ID) (b *MoveBatch, cancelled 
 	cancelled = d.Len() > 0 && d.Bool()
 	b = t.batches[move]
 	if d.Done() != nil || b == nil {
-		t.fail(fmt.Errorf("oracle: object belongs to nonexistent move %d", move))
+		t.store.fail(fmt.Errorf("oracle: object belongs to nonexistent move %d", move))
 	}
 	return b, cancelled
 }
@@ -399,18 +258,18 @@ func (t *applyContext) activeBatchStatus(id object.ID) (b *MoveBatch, cancelled 
 // the current step ends.
 func (t *applyContext) cancel(id object.ID, b *MoveBatch) {
 	if !b.Release && b.Step != DiscardStep && t.tables[id.Table()] == nil {
-		t.b.Set(t.key(keyBusy, id), codec.AppendBool(binary.AppendUvarint(nil, uint64(b.Move)), true))
+		t.store.set(t.store.key(keyBusy, id), codec.AppendBool(binary.AppendUvarint(nil, uint64(b.Move)), true))
 	}
 }
 
 func (t *applyContext) setBusy(id object.ID, move object.LocationVersion) {
-	t.b.Set(t.key(keyBusy, id), binary.AppendUvarint(nil, uint64(move)))
+	t.store.set(t.store.key(keyBusy, id), binary.AppendUvarint(nil, uint64(move)))
 }
 
-func (t *applyContext) deleteBusy(id object.ID) { t.b.Delete(t.key(keyBusy, id)) }
+func (t *applyContext) deleteBusy(id object.ID) { t.store.delete(t.store.key(keyBusy, id)) }
 
 func (t *applyContext) saveBatch(b *MoveBatch) {
-	t.b.Set(numberKey(keyBatch, uint64(b.Move)), b.append(nil))
+	t.store.set(numberKey(keyBatch, uint64(b.Move)), b.append(nil))
 }
 
 func (b *MoveBatch) append(dst []byte) []byte {
