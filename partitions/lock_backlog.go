@@ -5,6 +5,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/ssmr/ssmr/internal/broadcast"
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/partitions/state"
@@ -20,14 +21,14 @@ const maxBacklog = state.EntryCost / 2
 type lockQueueBacklog struct {
 	mu     sync.Mutex
 	tables map[object.TableID]time.Duration // guarded by mu
-	shrunk broadcastSignal
+	shrunk broadcast.Signal
 }
 
 // add waits until the table's backlog is below maxBacklog, then adds cost, however large. The caller must call
 // remove once the command has an outcome.
 func (b *lockQueueBacklog) add(ctx context.Context, table object.TableID, cost time.Duration) error {
 	for {
-		less := b.shrunk.wait()
+		less := b.shrunk.Wait()
 		b.mu.Lock()
 		if b.tables[table] < maxBacklog {
 			if b.tables == nil {
@@ -52,7 +53,7 @@ func (b *lockQueueBacklog) remove(table object.TableID, cost time.Duration) {
 		delete(b.tables, table)
 	}
 	b.mu.Unlock()
-	b.shrunk.fire()
+	b.shrunk.Wake()
 }
 
 // backlogTable returns the table whose backlog a command counts against, or 0 if there is none. A command is exempt

@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/ssmr/ssmr/internal/broadcast"
 	"github.com/ssmr/ssmr/internal/cluster"
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
@@ -40,7 +41,7 @@ type replica struct {
 	id      object.PartitionID
 	cfg     *Config
 	machine *state.Machine
-	arrived broadcastSignal
+	arrived broadcast.Signal
 	backlog lockQueueBacklog
 	// The fields below refer to the replica's Raft group. They are set once, before the replica serves requests.
 	group           raftGroupHandle
@@ -62,31 +63,6 @@ type replica struct {
 	answered       atomic.Uint64
 	rejected       atomic.Uint64
 	rate           rateMeter
-}
-
-// broadcastSignal wakes all of its waiters each time it fires. The zero value is ready to use.
-type broadcastSignal struct {
-	mu sync.Mutex
-	ch chan struct{} // guarded by mu; closed by fire
-}
-
-// wait returns a channel that is closed by the next call to fire.
-func (s *broadcastSignal) wait() <-chan struct{} {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.ch == nil {
-		s.ch = make(chan struct{})
-	}
-	return s.ch
-}
-
-func (s *broadcastSignal) fire() {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.ch != nil {
-		close(s.ch)
-		s.ch = nil
-	}
 }
 
 // propose proposes a command to the log. See logAdmission.propose.
@@ -318,7 +294,7 @@ func (r *replica) awaitingEffects(effects []command.Effect) (bool, error) {
 func (r *replica) park(ctx context.Context, awaiting func() (bool, error)) (ready bool, err error) {
 	var timeout <-chan time.Time
 	for {
-		arrived := r.arrived.wait()
+		arrived := r.arrived.Wait()
 		waits, err := awaiting()
 		if err != nil || !waits {
 			return !waits, err
