@@ -235,6 +235,7 @@ func TestDraftsWaitForEachOther(t *testing.T) {
 func TestDraftOfALostNode(t *testing.T) {
 	for name, committed := range map[string]bool{"committed": true, "not committed": false} {
 		t.Run(name, func(t *testing.T) {
+			t.Parallel()
 			o := startOracle(t)
 			table := o.createTable("t", true)
 			d := o.newDraft(1)

@@ -25,6 +25,9 @@ var (
 // step, it checks that every existing object has exactly one copy and that other IDs have none. Every command's
 // result must match a simple map.
 func TestOneCopyInRandomOrders(t *testing.T) {
+	if testing.Short() {
+		t.Skip("a long computation on one goroutine")
+	}
 	if *randomSeed != 0 {
 		runWorld(t, *randomSeed, 600, make(map[string]int))
 		return

@@ -47,6 +47,9 @@ func sessionWithTable(t *testing.T) *client {
 
 // The planner must check for cancellation many times while it processes a long list.
 func TestLongListsCanBeInterrupted(t *testing.T) {
+	if testing.Short() {
+		t.Skip("a long computation in one session")
+	}
 	const items = 40_000
 	c := sessionWithTable(t)
 	for name, sql := range map[string]string{

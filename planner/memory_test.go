@@ -218,6 +218,9 @@ func (l leaving) Row([]datum.Datum) error        { return l.err }
 // TestValuesThatWait checks that small intermediate values are charged while the remaining operands are evaluated,
 // and are released afterwards.
 func TestValuesThatWait(t *testing.T) {
+	if testing.Short() {
+		t.Skip("a long computation in one session")
+	}
 	account, r := budget.New(budget.Config{Bytes: 16 << 20, Timeout: time.Millisecond}).Open(), &recorder{}
 	s, err := newBackend(t, executetest.New(1), Config{}).Open(t.Context(), session.Startup{User: "tester", Database: "test", Client: r, Memory: account})
 	if err != nil {

@@ -16,7 +16,11 @@ import (
 // statements, on two backends. One shares a plan among statements with the same fingerprint, and the other plans
 // each statement. The clients must see identical output.
 func TestSharedPlansMeanTheSame(t *testing.T) {
-	for seed := range uint64(3) {
+	seeds := uint64(3)
+	if testing.Short() {
+		seeds = 1
+	}
+	for seed := range seeds {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			worlds := []*executetest.FakeCluster{executetest.New(4), executetest.New(4)}
 			shared := newBackend(t, worlds[0], Config{})

@@ -22,6 +22,9 @@ func liveBytes() int64 {
 
 // Memory that an idle session retains is charged to its memory account.
 func TestWhatIsKeptIsCounted(t *testing.T) {
+	if testing.Short() {
+		t.Skip("a long computation in one session")
+	}
 	const times, size = 16, 1 << 19
 	long := strings.Repeat("x", size)
 	fill := strings.NewReplacer("LONG", "repeat(g::text, 1 << 19)", "ROWS", "generate_series(1, 2) g", "PAD", "/*"+long+"*/",

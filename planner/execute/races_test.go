@@ -229,7 +229,7 @@ func TestRacesOfDeletes(t *testing.T) {
 // because of a real conflict and leave no effects. In the scripts, "->" introduces a statement's expected result,
 // which includes the transaction's own writes.
 func TestRacesOfTransactions(t *testing.T) {
-	for _, script := range []string{
+	for i, script := range []string{
 		"SELECT n FROM a WHERE id = 1; SELECT n FROM a WHERE id = 2; UPDATE a SET n = n - 7 WHERE id = 1; UPDATE a SET n = n + 7 WHERE id = 2",
 		"SELECT sum(n) FROM a -> 600; UPDATE a SET n = n + CASE WHEN id < 3 THEN 7 ELSE -7 END WHERE id IN (1, 2, 3, 4); SELECT sum(n) FROM a -> 600",
 		"UPDATE a SET n = n + CASE WHEN id < 3 THEN 7 ELSE -7 END WHERE id < 5; SELECT sum(n) FROM a WHERE id IN (1, 2, 3, 4, 5, 6) -> 600",
@@ -240,6 +240,9 @@ func TestRacesOfTransactions(t *testing.T) {
 		"SELECT n FROM a WHERE id = 1 FOR UPDATE; UPDATE a SET n = n - 7 WHERE id = 1; UPDATE a SET n = n + 7 WHERE id = 2",
 		"SELECT n FROM a WHERE id < 3 FOR UPDATE; UPDATE a SET n = n + CASE WHEN id = 1 THEN 7 ELSE -7 END WHERE id < 3",
 	} {
+		if testing.Short() && i%4 != 0 {
+			continue
+		}
 		sweep(t, func(b *bank) error {
 			tx := b.x.Begin(execute.TransactionOptions{})
 			defer tx.Rollback()

@@ -110,9 +110,12 @@ func (c *changing) seen(since int, reads map[int]string) bool {
 // TestReadsHeldAtOneMoment checks that, after each statement, everything that a transaction has read matches a
 // single committed state, even if rows change and change back concurrently.
 func TestReadsHeldAtOneMoment(t *testing.T) {
-	whole := 0
+	whole, seeds := 0, uint64(150)
+	if testing.Short() {
+		seeds = 30
+	}
 	for _, placement := range []string{"hash", "chosen"} {
-		for seed := range uint64(150) {
+		for seed := range seeds {
 			c := newChanging(t, placement, seed)
 			c.w.SetHook(c.hook(20 << (seed % 6)))
 			if c.transaction(fmt.Sprintf("%s, seed %d", placement, seed), true) {

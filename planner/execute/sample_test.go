@@ -10,6 +10,9 @@ import (
 // TestAnalyze samples a table that is small enough to be read completely, and tables that have more rows per
 // partition than the sample reads. No row may be read twice, even if the keys have gaps.
 func TestAnalyze(t *testing.T) {
+	if testing.Short() {
+		t.Skip("loads large tables")
+	}
 	f := newFixture(t)
 	f.run("CREATE TABLE large (id int PRIMARY KEY, a int)")
 	f.run("INSERT INTO large SELECT g * 3, g / 5 FROM generate_series(1, 20000) AS g")
