@@ -26,7 +26,7 @@ const maxProblems = 100
 // reference. It reads them from one snapshot and compares in both directions. It returns one line per
 // inconsistency, up to maxProblems. An index that is still being built is compared only as far as it exists.
 //
-// Only the table's owner may call it. The error may be ErrReplan or ErrRestart.
+// Only the table's owner may call it. The error may be routing.ErrReplan or routing.ErrRestart.
 func (x *Executor) CheckTable(ctx context.Context, table object.OID, settings *Settings) ([]string, error) {
 	t := x.deps.Catalog.Catalog().TableByOID(table)
 	if t == nil {

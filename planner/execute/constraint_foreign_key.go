@@ -213,7 +213,7 @@ type removedParentKey struct {
 
 // applyReferentialActions handles the child rows of parents that were deleted or got a new key. If refuses is true,
 // it runs the NO ACTION and RESTRICT checks. Otherwise it runs the actions that modify rows, and adds their changes
-// to e.unchecked.
+// to unchecked.
 func (ce *constraintEnforcer) applyReferentialActions(ctx context.Context, rows pendingForeignKeyCheck, refuses bool) error {
 	for _, r := range rows.of.referrers {
 		list := removedParentKeys(rows.changes, r.Key)

@@ -297,8 +297,8 @@ func allowedInTransaction(root plan.Root) bool {
 	return false
 }
 
-// Next returns the next row, or false at the end. The row is valid until the next call of Next or Close. ErrReplan
-// and ErrRestart are returned only before the first row.
+// Next returns the next row, or false at the end. The row is valid until the next call of Next or Close.
+// routing.ErrReplan and routing.ErrRestart are returned only before the first row.
 func (e *Execution) Next(ctx context.Context) ([]datum.Datum, bool, error) {
 	if e.rows == nil || e.ended {
 		return nil, false, nil

@@ -225,7 +225,7 @@ func (p *txnRouter) rememberLocations() {
 	}
 }
 
-// HandleRejection handles a partition's rejection. The request has had no effect.
+// handleRejection handles a partition's rejection. The request has had no effect.
 func (p *txnRouter) handleRejection(ctx context.Context, s *command.ParticipantPart, v *command.Vote) error {
 	switch r := v.Rejection; r.Reason {
 	case command.WrongPartition:
@@ -282,7 +282,7 @@ func (p *txnRouter) name(s *command.ParticipantPart) string {
 	return name
 }
 
-// HandleRedirects applies a partition's redirects for objects that it does not own.
+// handleRedirects applies a partition's redirects for objects that it does not own.
 func (p *txnRouter) handleRedirects(s *command.ParticipantPart, redirects []command.Redirect) {
 	p.t.readWriteSet.Learn(redirects)
 	for _, b := range p.tables {

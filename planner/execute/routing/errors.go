@@ -11,8 +11,8 @@ import (
 )
 
 // ErrReplan is returned if a partition has a newer table descriptor than the plan was made for. The statement has
-// had no effect and has returned no row. The caller must refresh the catalog, plan the statement
-// again and restart it.
+// had no effect and has returned no row. The caller must refresh the catalog, plan the statement again and
+// restart it.
 var ErrReplan = errors.New("the plan is older than the schema")
 
 // ErrRestart is returned if a read was interrupted before it returned a row. The caller should restart the
@@ -20,7 +20,7 @@ var ErrReplan = errors.New("the plan is older than the schema")
 var ErrRestart = errors.New("the read was interrupted")
 
 // ErrLockTimeout (SQLSTATE 55P03) is the context cause (context.WithTimeoutCause) that signals an expired
-// lock_timeout. The executor applies Settings.LockTimeout in this way to calls that may wait for locks.
+// lock_timeout. The executor applies the timeout in this way to calls that may wait for locks.
 var ErrLockTimeout = pgerror.New(pgerror.LockNotAvailable, "canceling statement due to lock timeout")
 
 // ErrSnapshotTooOld means that a pinned state cannot serve the request, but a newer one may.

@@ -50,8 +50,8 @@ func (p *PlacementResult) Origin(user string, n int) catalog.PlacementOrigin {
 	return o
 }
 
-// ChoosePlaces calls a placement policy and checks the answer. A partition
-// that is missing from the statement's catalog snapshot is an internal error.
+// ChoosePlaces calls a placement policy and checks the answer. A partition that is missing from the statement's
+// catalog snapshot is an internal error.
 func ChoosePlaces(ctx context.Context, snap *catalog.Snapshot, ask func(context.Context, PlacementRequest) (PlacementResult, error), request PlacementRequest) (PlacementResult, error) {
 	places, err := ask(ctx, request)
 	if ctx.Err() != nil {
