@@ -320,6 +320,7 @@ func (r *statementRun) pull(ctx context.Context) ([]datum.Datum, bool, error) {
 
 func (r *statementRun) close() {
 	r.stop()
+	r.execution = nil // it may still reference large values
 	r.input.release()
 	r.input = nil
 }
