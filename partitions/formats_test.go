@@ -10,6 +10,7 @@ import (
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/format/formattest"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/wire"
 )
 
 // scriptedNetwork records each call and replies with the bytes that the test has set.
@@ -74,7 +75,7 @@ func TestFormats(t *testing.T) {
 	outcome := command.AppendOutcome(nil, result)
 
 	check("execute", outcome, result, func() (any, error) { return c.Execute(ctx, p, &command.RaiseVersionFloor{Floor: 7}) })
-	check("execute in one log entry", appendLengthPrefixed(appendLengthPrefixed(nil, outcome), outcome), []any{result, result}, func() (any, error) {
+	check("execute in one log entry", wire.AppendBytes(wire.AppendBytes(nil, outcome), outcome), []any{result, result}, func() (any, error) {
 		j := singleEntryCall{c: c, assign: []byte("assign"), calls: []commandCall{{p: p, request: []byte("command")}}}
 		return j.sendToNode(ctx, "b", true)
 	})
@@ -94,7 +95,7 @@ func TestFormats(t *testing.T) {
 		return c.pinAt(ctx, "b", []object.PartitionID{p, 2}, true)
 	})
 	pinned := &command.PinnedSnapshot{Pin: pin, Index: 9}
-	check("release", append(appendBytes([]byte{1}, command.AppendPinnedSnapshot(nil, pinned)), 0), []*command.PinnedSnapshot{pinned, nil}, func() (any, error) {
+	check("release", append(wire.AppendBytes([]byte{1}, command.AppendPinnedSnapshot(nil, pinned)), 0), []*command.PinnedSnapshot{pinned, nil}, func() (any, error) {
 		return c.releaseAt(ctx, "b", []object.PartitionID{p, 2}, []command.SnapshotPin{pin, pin})
 	})
 	check("unpin", nil, nil, func() (any, error) { c.unpin("b", []command.SnapshotPin{pin}); return nil, nil })

@@ -9,6 +9,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/wire"
 )
 
 // FuzzCalls sends arbitrary requests to the partition service's RPC handlers.
@@ -18,7 +19,7 @@ func FuzzCalls(f *testing.F) {
 	for i, body := range []command.Body{createOf(10, 1, 2, 3), incrementOf(1), &command.InstallTable{Table: table()}} {
 		c := command.AppendCommand(nil, &command.Command{ID: object.CommandID{Node: "b", Incarnation: 1, Sequence: uint64(i)}, Body: body})
 		f.Add(methodExecute, append(append([]byte{0}, p...), c...))
-		f.Add(methodSingleEntry, appendLengthPrefixed(append([]byte{0}, p...), c))
+		f.Add(methodSingleEntry, wire.AppendBytes(append([]byte{0}, p...), c))
 	}
 	f.Add(methodRead, command.AppendRead(nil, p, pointRead(1)))
 	f.Add(methodRead, command.AppendRead(nil, p, scanRead()))

@@ -9,6 +9,7 @@ import (
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/wire"
 )
 
 // maxListedLocks limits the number of locks that a partition lists.
@@ -95,9 +96,9 @@ func (s *Service) inspect(p object.PartitionID, locks bool) (inspectResponse, er
 }
 
 func (s *Service) handleTransactions(_ context.Context, _ object.NodeID, req []byte) ([]byte, error) {
-	in := wireDecoder{b: req}
+	in := newWireDecoder(req)
 	p, locks := in.partition(), in.flag()
-	if err := in.err(); err != nil {
+	if err := in.Done(); err != nil {
 		return nil, err
 	}
 	out, err := s.inspect(p, locks)
@@ -138,7 +139,7 @@ func (c *Client) inspect(ctx context.Context, parts []object.PartitionID, locks 
 	for i, p := range parts {
 		asking.Go(func() {
 			r := leaderRouter{c: c, p: p, l: c.session(p), noSideEffects: true}
-			request := appendFlag(partitionRequest(p), locks)
+			request := wire.AppendBool(partitionRequest(p), locks)
 			out[i], _ = callLeader(ctx, &r, func(node object.NodeID) (found inspectResponse, err error) {
 				if r.isLocal(node) {
 					return c.service.inspect(p, locks)

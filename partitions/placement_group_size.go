@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/wire"
 )
 
 // Limits on the work for one PlacementGroupSizes request. Once a limit is reached, the remaining sizes are reported
@@ -20,34 +21,34 @@ const (
 func (c *Client) PlacementGroupSizes(ctx context.Context, p object.PartitionID, groups []object.ID) ([]*Size, error) {
 	request := binary.AppendUvarint(partitionRequest(p), uint64(len(groups)))
 	for _, id := range groups {
-		request = appendBytes(request, id)
+		request = wire.AppendBytes(request, id)
 	}
 	r := leaderRouter{c: c, p: p, l: c.session(p), noSideEffects: true}
 	answer, err := callLeader(ctx, &r, func(node object.NodeID) ([]byte, error) { return c.call(ctx, node, methodPlacementGroupSizes, request) })
 	if err != nil {
 		return nil, err
 	}
-	in := wireDecoder{b: answer}
-	sizes := make([]*Size, in.count())
+	in := newWireDecoder(answer)
+	sizes := make([]*Size, in.Count(1))
 	for i := range sizes {
 		if in.flag() {
-			sizes[i] = &Size{Objects: int64(in.uint()), Bytes: int64(in.uint())}
+			sizes[i] = &Size{Objects: int64(in.Uvarint()), Bytes: int64(in.Uvarint())}
 		}
 	}
-	if in.err() != nil || len(sizes) != len(groups) {
+	if in.Done() != nil || len(sizes) != len(groups) {
 		return nil, errMalformed
 	}
 	return sizes, nil
 }
 
 func (s *Service) handlePlacementGroupSizes(ctx context.Context, _ object.NodeID, req []byte) ([]byte, error) {
-	in := wireDecoder{b: req}
+	in := newWireDecoder(req)
 	p := in.partition()
-	groups := make([]object.ID, in.count())
+	groups := make([]object.ID, in.Count(1))
 	for i := range groups {
-		groups[i] = object.ID(in.bytes())
+		groups[i] = object.ID(in.Bytes())
 	}
-	if err := in.err(); err != nil {
+	if err := in.Done(); err != nil {
 		return nil, err
 	}
 	r, err := s.replica(p)
@@ -65,7 +66,7 @@ func (s *Service) handlePlacementGroupSizes(ctx context.Context, _ object.NodeID
 		if err != nil {
 			return nil, err
 		}
-		if answer = appendFlag(answer, known); known {
+		if answer = wire.AppendBool(answer, known); known {
 			answer = binary.AppendUvarint(binary.AppendUvarint(answer, uint64(size.Objects)), uint64(size.Bytes))
 		}
 	}

@@ -2,7 +2,6 @@ package partitions
 
 import (
 	"context"
-	"encoding/binary"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -335,11 +334,9 @@ const resentFlag byte = 1
 
 // decodePartition decodes the partition ID at the start of a request and returns the remaining bytes.
 func decodePartition(b []byte) (object.PartitionID, []byte, error) {
-	p, n := binary.Uvarint(b)
-	if n <= 0 || p == 0 || p > 1<<32-1 {
-		return 0, nil, errMalformed
-	}
-	return object.PartitionID(p), b[n:], nil
+	in := newWireDecoder(b)
+	p := in.partition()
+	return p, in.Rest(), in.Err()
 }
 
 func (s *Service) handleExecute(ctx context.Context, from object.NodeID, req []byte) ([]byte, error) {

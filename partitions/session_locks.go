@@ -12,6 +12,7 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/internal/rowlocks"
+	"github.com/ssmr/ssmr/internal/wire"
 )
 
 // distributedDeadlockDelay is how long a lock request waits before its node checks for a deadlock across Raft
@@ -91,7 +92,7 @@ func (c *Client) UnlockObjects(p object.PartitionID, owner object.TransactionID,
 	defer cancel()
 	request := appendTransaction(partitionRequest(p), owner)
 	for _, id := range ids {
-		request = appendBytes(request, id)
+		request = wire.AppendBytes(request, id)
 	}
 	r := leaderRouter{c: c, p: p, l: c.session(p), noSideEffects: true}
 	_, _ = callLeader(ctx, &r, func(node object.NodeID) (struct{}, error) {
@@ -329,13 +330,13 @@ func (s *Service) unlock(p object.PartitionID, owner object.TransactionID, ids [
 }
 
 func (s *Service) handleUnlock(_ context.Context, _ object.NodeID, req []byte) ([]byte, error) {
-	in := wireDecoder{b: req}
+	in := newWireDecoder(req)
 	p, owner := in.partition(), in.transaction()
 	var ids []object.ID
-	for len(in.b) > 0 {
-		ids = append(ids, object.ID(in.bytes()))
+	for in.Len() > 0 {
+		ids = append(ids, object.ID(in.Bytes()))
 	}
-	if err := in.err(); err != nil {
+	if err := in.Done(); err != nil {
 		return nil, err
 	}
 	return nil, s.unlock(p, owner, ids)
@@ -388,12 +389,12 @@ func (c *Client) coordinatorStatus(id object.TransactionID) byte {
 }
 
 func (c *Client) handleCoordinatorStatus(_ context.Context, _ object.NodeID, req []byte) ([]byte, error) {
-	in := wireDecoder{b: req}
+	in := newWireDecoder(req)
 	answers := make([]byte, 0, 64)
-	for range in.count() {
+	for range in.Count(1) {
 		answers = append(answers, c.coordinatorStatus(in.transaction()))
 	}
-	return answers, in.err()
+	return answers, in.Done()
 }
 
 var errShortResponse = errors.New("response is too short")

@@ -11,6 +11,7 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/internal/replication"
+	"github.com/ssmr/ssmr/internal/wire"
 	"github.com/ssmr/ssmr/partitions/state"
 )
 
@@ -184,11 +185,11 @@ func (j *singleEntryCall) sendToNode(ctx context.Context, node object.NodeID, co
 	if j.request == nil {
 		j.request = []byte{0}
 		if j.assign != nil {
-			j.request = appendLengthPrefixed([]byte{assignFlag}, j.assign)
+			j.request = wire.AppendBytes([]byte{assignFlag}, j.assign)
 		}
 		for i := range j.calls {
 			j.request = binary.AppendUvarint(j.request, uint64(j.calls[i].p))
-			j.request = appendLengthPrefixed(j.request, j.calls[i].request)
+			j.request = wire.AppendBytes(j.request, j.calls[i].request)
 		}
 	}
 	request := j.request
@@ -204,9 +205,10 @@ func (j *singleEntryCall) sendToNode(ctx context.Context, node object.NodeID, co
 		count++
 	}
 	outcomes := make([]any, count)
+	in := newWireDecoder(answer)
 	for i := range outcomes {
-		var piece []byte
-		if piece, answer, err = readLengthPrefixed(answer); err != nil {
+		piece := in.Bytes()
+		if err := in.Err(); err != nil {
 			return nil, err
 		}
 		if outcomes[i], err = command.DecodeOutcome(piece); err != nil {
@@ -214,19 +216,6 @@ func (j *singleEntryCall) sendToNode(ctx context.Context, node object.NodeID, co
 		}
 	}
 	return outcomes, nil
-}
-
-func appendLengthPrefixed(dst, piece []byte) []byte {
-	return append(binary.AppendUvarint(dst, uint64(len(piece))), piece...)
-}
-
-func readLengthPrefixed(b []byte) (piece, rest []byte, err error) {
-	size, n := binary.Uvarint(b)
-	if n <= 0 || size > uint64(len(b)-n) {
-		return nil, nil, errMalformed
-	}
-	end := n + int(size)
-	return b[n:end:end], b[end:], nil
 }
 
 // assignFlag is set in the first byte of a methodSingleEntry request if an oracle command precedes the partitions'
@@ -245,13 +234,10 @@ func (s *Service) handleSingleEntry(ctx context.Context, from object.NodeID, req
 		return nil, errMalformed
 	}
 	var assign []byte
-	rest := req[1:]
+	in := newWireDecoder(req[1:])
 	if req[0]&assignFlag != 0 {
-		var err error
-		if assign, rest, err = readLengthPrefixed(rest); err != nil {
-			return nil, err
-		}
-		if s.cfg.CheckAssign == nil {
+		assign = in.Bytes()
+		if in.Err() != nil || s.cfg.CheckAssign == nil {
 			return nil, errMalformed
 		}
 		if err := s.cfg.CheckAssign(assign); err != nil {
@@ -259,16 +245,11 @@ func (s *Service) handleSingleEntry(ctx context.Context, from object.NodeID, req
 		}
 	}
 	var commands []partitionCommand
-	for len(rest) > 0 {
-		p, b, err := decodePartition(rest)
-		if err != nil {
+	for in.Len() > 0 {
+		p, piece := in.partition(), in.Bytes()
+		if err := in.Err(); err != nil {
 			return nil, err
 		}
-		piece, b, err := readLengthPrefixed(b)
-		if err != nil {
-			return nil, err
-		}
-		rest = b
 		c, err := command.DecodeCommand(piece)
 		if err != nil {
 			return nil, err
@@ -282,7 +263,7 @@ func (s *Service) handleSingleEntry(ctx context.Context, from object.NodeID, req
 	var answer, piece []byte
 	for _, o := range outcomes {
 		piece = command.AppendOutcome(piece[:0], o)
-		answer = appendLengthPrefixed(answer, piece)
+		answer = wire.AppendBytes(answer, piece)
 	}
 	return answer, nil
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/wire"
 )
 
 // pinAt asks a node to pin partitions. The responses are in the order of list.
@@ -13,7 +14,7 @@ func (c *Client) pinAt(ctx context.Context, node object.NodeID, list []object.Pa
 	if node == c.node && c.service != nil {
 		return c.service.pinLocally(ctx, list, held)
 	}
-	req := binary.AppendUvarint(appendFlag(nil, held), uint64(len(list)))
+	req := binary.AppendUvarint(wire.AppendBool(nil, held), uint64(len(list)))
 	for _, p := range list {
 		req = binary.AppendUvarint(req, uint64(p))
 	}
@@ -21,27 +22,27 @@ func (c *Client) pinAt(ctx context.Context, node object.NodeID, list []object.Pa
 	if err != nil {
 		return nil, err
 	}
-	in := wireDecoder{b: b}
+	in := newWireDecoder(b)
 	answers := make([]pinResponse, len(list))
 	for i := range answers {
 		a := &answers[i]
 		if a.leads = in.flag(); a.leads {
 			a.pin = in.pin()
 		} else {
-			a.leader = object.NodeID(in.bytes())
+			a.leader = object.NodeID(in.Bytes())
 		}
 	}
-	return answers, in.err()
+	return answers, in.Done()
 }
 
 func (s *Service) handlePin(ctx context.Context, _ object.NodeID, req []byte) ([]byte, error) {
-	in := wireDecoder{b: req}
+	in := newWireDecoder(req)
 	held := in.flag()
-	list := make([]object.PartitionID, in.count())
+	list := make([]object.PartitionID, in.Count(1))
 	for i := range list {
 		list[i] = in.partition()
 	}
-	if err := in.err(); err != nil || len(list) == 0 {
+	if err := in.Done(); err != nil || len(list) == 0 {
 		return nil, errMalformed
 	}
 	answers, err := s.pinLocally(ctx, list, held)
@@ -50,10 +51,10 @@ func (s *Service) handlePin(ctx context.Context, _ object.NodeID, req []byte) ([
 	}
 	var out []byte
 	for i := range answers {
-		if out = appendFlag(out, answers[i].leads); answers[i].leads {
+		if out = wire.AppendBool(out, answers[i].leads); answers[i].leads {
 			out = appendPin(out, answers[i].pin)
 		} else {
-			out = appendBytes(out, answers[i].leader)
+			out = wire.AppendBytes(out, answers[i].leader)
 		}
 	}
 	return out, nil
@@ -73,33 +74,33 @@ func (c *Client) releaseAt(ctx context.Context, node object.NodeID, parts []obje
 	if err != nil {
 		return nil, err
 	}
-	in := wireDecoder{b: b}
+	in := newWireDecoder(b)
 	out := make([]*command.PinnedSnapshot, len(parts))
 	for i := range out {
 		if !in.flag() {
 			continue
 		}
-		if out[i], err = command.DecodePinnedSnapshot(in.bytes()); err != nil {
+		if out[i], err = command.DecodePinnedSnapshot(in.Bytes()); err != nil {
 			return nil, err
 		}
 	}
-	return out, in.err()
+	return out, in.Done()
 }
 
 func (s *Service) handleRelease(ctx context.Context, _ object.NodeID, req []byte) ([]byte, error) {
-	in := wireDecoder{b: req}
-	n := in.count()
+	in := newWireDecoder(req)
+	n := in.Count(1)
 	parts, pins := make([]object.PartitionID, n), make([]command.SnapshotPin, n)
 	for i := range parts {
 		parts[i], pins[i] = in.partition(), in.pin()
 	}
-	if err := in.err(); err != nil {
+	if err := in.Done(); err != nil {
 		return nil, err
 	}
 	var out []byte
 	for _, p := range s.releaseLocally(ctx, parts, pins) {
-		if out = appendFlag(out, p != nil); p != nil {
-			out = appendBytes(out, command.AppendPinnedSnapshot(nil, p))
+		if out = wire.AppendBool(out, p != nil); p != nil {
+			out = wire.AppendBytes(out, command.AppendPinnedSnapshot(nil, p))
 		}
 	}
 	return out, nil
@@ -122,11 +123,11 @@ func (c *Client) unpin(node object.NodeID, pins []command.SnapshotPin) {
 }
 
 func (s *Service) handleUnpin(_ context.Context, _ object.NodeID, req []byte) ([]byte, error) {
-	in := wireDecoder{b: req}
-	for range in.count() {
+	in := newWireDecoder(req)
+	for range in.Count(1) {
 		s.pins.end(in.pin())
 	}
-	return nil, in.err()
+	return nil, in.Done()
 }
 
 // movesArrived reports, for each move, whether its objects are present in a pinned state of the destination.
@@ -143,22 +144,22 @@ func (c *Client) movesArrived(ctx context.Context, p object.PartitionID, pin com
 	if err != nil {
 		return nil, err
 	}
-	in := wireDecoder{b: b}
+	in := newWireDecoder(b)
 	arrived := make([]bool, len(moves))
 	for i := range arrived {
 		arrived[i] = in.flag()
 	}
-	return arrived, in.err()
+	return arrived, in.Done()
 }
 
 func (s *Service) handleArrived(_ context.Context, _ object.NodeID, req []byte) ([]byte, error) {
-	in := wireDecoder{b: req}
+	in := newWireDecoder(req)
 	p, pin := in.partition(), in.pin()
-	moves := make([]object.LocationVersion, in.count())
+	moves := make([]object.LocationVersion, in.Count(1))
 	for i := range moves {
-		moves[i] = object.LocationVersion(in.uint())
+		moves[i] = object.LocationVersion(in.Uvarint())
 	}
-	if err := in.err(); err != nil {
+	if err := in.Done(); err != nil {
 		return nil, err
 	}
 	arrived, err := s.movesArrived(p, pin, moves)
@@ -167,7 +168,7 @@ func (s *Service) handleArrived(_ context.Context, _ object.NodeID, req []byte) 
 	}
 	var out []byte
 	for _, a := range arrived {
-		out = appendFlag(out, a)
+		out = wire.AppendBool(out, a)
 	}
 	return out, nil
 }

@@ -3,12 +3,13 @@ package command
 import (
 	"encoding/binary"
 	"errors"
-	"fmt"
+	"math"
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/timeslice"
+	"github.com/ssmr/ssmr/internal/wire"
 )
 
 // ErrMalformed is wrapped by every decoding error in this package. It means that the input was not written by the
@@ -21,13 +22,8 @@ var ErrMalformed = errors.New("malformed command encoding")
 
 func appendUint(dst []byte, v uint64) []byte { return binary.AppendUvarint(dst, v) }
 
-func appendString[S ~string | ~[]byte](dst []byte, s S) []byte {
-	dst = binary.AppendUvarint(dst, uint64(len(s)))
-	return append(dst, s...)
-}
-
-// appendBytes encodes b so that the decoder can distinguish nil from empty.
-func appendBytes(dst, b []byte) []byte {
+// appendNullableBytes encodes b so that the decoder can distinguish nil from empty.
+func appendNullableBytes(dst, b []byte) []byte {
 	if b == nil {
 		return append(dst, 0)
 	}
@@ -35,134 +31,29 @@ func appendBytes(dst, b []byte) []byte {
 	return append(dst, b...)
 }
 
-func appendBool(dst []byte, b bool) []byte {
-	if b {
-		return append(dst, 1)
-	}
-	return append(dst, 0)
-}
-
-// reader decodes values from a buffer. After the first error its methods return zero values, so callers only need
-// to check the result of done.
+// reader adds this package's types to a wire.Reader.
 type reader struct {
-	b   []byte
-	err error
-	d   *Decoder // supplies reusable memory; if nil, memory is allocated
+	wire.Reader
+	d *Decoder // supplies reusable memory; if nil, memory is allocated
 }
 
-func (r *reader) fail(what string) {
-	if r.err == nil {
-		r.err = fmt.Errorf("%w: %s", ErrMalformed, what)
-	}
-	r.b = nil
-}
-
-// done returns the first decoding error. Unread input also counts as an error.
-func (r *reader) done() error {
-	if r.err == nil && len(r.b) > 0 {
-		r.fail("unexpected trailing bytes, possibly from a newer version")
-	}
-	return r.err
-}
-
-func (r *reader) more() bool { return len(r.b) > 0 }
-
-func (r *reader) byte() byte {
-	if len(r.b) == 0 {
-		r.fail("too short")
-		return 0
-	}
-	v := r.b[0]
-	r.b = r.b[1:]
-	return v
-}
-
-func (r *reader) bool() bool {
-	switch r.byte() {
-	case 0:
-		return false
-	case 1:
-		return true
-	}
-	r.fail("not a boolean")
-	return false
-}
-
-func (r *reader) uint() uint64 {
-	v, n := binary.Uvarint(r.b)
-	if n <= 0 {
-		r.fail("not a number")
-		return 0
-	}
-	r.b = r.b[n:]
-	return v
-}
-
-func (r *reader) uint32() uint32 {
-	v := r.uint()
-	if v > 1<<32-1 {
-		r.fail("number is out of range")
-		return 0
-	}
-	return uint32(v)
-}
+func newReader(b []byte) reader { return reader{Reader: wire.NewReader(b, ErrMalformed)} }
 
 // int reads a non-negative index or count that fits in 31 bits.
-func (r *reader) int() int {
-	v := r.uint()
-	if v > 1<<31-1 {
-		r.fail("number is out of range")
-		return 0
-	}
-	return int(v)
-}
-
-func (r *reader) varint() int64 {
-	v, n := binary.Varint(r.b)
-	if n <= 0 {
-		r.fail("not a number")
-		return 0
-	}
-	r.b = r.b[n:]
-	return v
-}
-
-// count reads the length of a list whose elements each take at least size bytes. It fails if the remaining input is
-// too short for them, so corrupt input cannot cause a huge allocation.
-func (r *reader) count(size int) int {
-	v := r.uint()
-	if v > uint64(len(r.b)/size) {
-		r.fail("element count exceeds input length")
-		return 0
-	}
-	return int(v)
-}
-
-// take returns the next n bytes. The result aliases the input.
-func (r *reader) take(n uint64) []byte {
-	if n > uint64(len(r.b)) {
-		r.fail("too short")
-		return nil
-	}
-	v := r.b[:n:n]
-	r.b = r.b[n:]
-	return v
-}
-
-func (r *reader) string() string { return string(r.take(r.uint())) }
+func (r *reader) int() int { return int(r.UvarintAtMost(math.MaxInt32)) }
 
 // internedString reads a string that has few distinct values, such as a node ID or a time zone. It reuses the
 // Decoder's copy if there is one.
-func (r *reader) internedString() string { return r.d.intern(r.take(r.uint())) }
+func (r *reader) internedString() string { return r.d.intern(r.Bytes()) }
 
-// bytes is the inverse of appendBytes.
-func (r *reader) bytes() []byte {
-	n := r.uint()
+// nullableBytes is the inverse of appendNullableBytes.
+func (r *reader) nullableBytes() []byte {
+	n := r.Uvarint()
 	if n == 0 {
 		return nil
 	}
-	v := r.take(n - 1)
-	if v == nil && r.err == nil {
+	v := r.Take(n - 1)
+	if v == nil && r.Err() == nil {
 		v = []byte{}
 	}
 	return v
@@ -199,15 +90,15 @@ func flag(set bool, bit byte) byte {
 }
 
 func appendTarget(dst []byte, t *Target) []byte {
-	dst = appendString(dst, t.ID)
+	dst = wire.AppendBytes(dst, t.ID)
 	dst = appendUint(dst, uint64(t.Version))
 	flags := flag(t.Arriving, targetArriving) | flag(t.MaybeStale, targetUnsure)
-	return appendBytes(append(dst, flags), t.Row)
+	return appendNullableBytes(append(dst, flags), t.Row)
 }
 
 // targets reads a list of targets, reusing the memory of into if it is large enough.
 func (r *reader) targets(into []Target) []Target {
-	n := r.count(4)
+	n := r.Count(4)
 	if n == 0 {
 		return nil
 	}
@@ -228,33 +119,33 @@ func reuseSlice[T any](s []T, n int) []T {
 }
 
 func (r *reader) target(t *Target) {
-	t.ID = object.ID(r.string())
-	t.Version = object.LocationVersion(r.uint())
-	flags := r.byte()
+	t.ID = object.ID(r.Text())
+	t.Version = object.LocationVersion(r.Uvarint())
+	flags := r.Byte()
 	if flags > targetArriving|targetUnsure {
-		r.fail("unknown target flags")
+		r.Reject("unknown target flags")
 	}
 	t.Arriving, t.MaybeStale = flags&targetArriving != 0, flags&targetUnsure != 0
-	t.Row = r.bytes()
+	t.Row = r.nullableBytes()
 }
 
 func appendSpans(dst []byte, spans []Span) []byte {
 	dst = appendUint(dst, uint64(len(spans)))
 	for _, s := range spans {
-		dst = appendString(dst, s.Start)
-		dst = appendString(dst, s.End)
+		dst = wire.AppendBytes(dst, s.Start)
+		dst = wire.AppendBytes(dst, s.End)
 	}
 	return dst
 }
 
 func (r *reader) spans() []Span {
-	n := r.count(2)
+	n := r.Count(2)
 	if n == 0 {
 		return nil
 	}
 	spans := make([]Span, n)
 	for i := range spans {
-		spans[i] = Span{Start: object.ID(r.string()), End: object.ID(r.string())}
+		spans[i] = Span{Start: object.ID(r.Text()), End: object.ID(r.Text())}
 	}
 	return spans
 }
@@ -262,48 +153,49 @@ func (r *reader) spans() []Span {
 // appendContext encodes an EvalContext. stop may be nil. If stop reports an error, the result is invalid.
 func appendContext(stop timeslice.Stopper, dst []byte, c *EvalContext) []byte {
 	dst, _ = datum.AppendTupleCancelable(stop, dst, c.Params)
-	dst = appendString(dst, c.Format)
+	dst = wire.AppendBytes(dst, c.Format)
 	return appendUint(dst, c.Seed)
 }
 
 // context reads an EvalContext, reusing the memory of params if it is large enough.
 func (r *reader) context(params []datum.Datum) EvalContext {
 	var c EvalContext
-	if n := r.count(1); n > 0 {
+	if n := r.Count(1); n > 0 {
 		c.Params = reuseSlice(params, n)
 		for i := range c.Params {
-			if r.err != nil {
+			if r.Err() != nil {
 				break
 			}
-			d, rest, err := datum.DecodeDatum(r.b)
+			d, rest, err := datum.DecodeDatum(r.Rest())
 			if err != nil {
-				r.fail(err.Error())
+				r.Reject(err.Error())
 				break
 			}
-			c.Params[i], r.b = d, rest
+			c.Params[i] = d
+			r.SkipTo(rest)
 		}
 	}
 	c.Format = r.internedString()
-	c.Seed = r.uint()
+	c.Seed = r.Uvarint()
 	return c
 }
 
 func appendIDs(dst []byte, ids []object.ID) []byte {
 	dst = appendUint(dst, uint64(len(ids)))
 	for _, id := range ids {
-		dst = appendString(dst, id)
+		dst = wire.AppendBytes(dst, id)
 	}
 	return dst
 }
 
 func (r *reader) ids() []object.ID {
-	n := r.count(1)
+	n := r.Count(1)
 	if n == 0 {
 		return nil
 	}
 	ids := make([]object.ID, n)
 	for i := range ids {
-		ids[i] = object.ID(r.string())
+		ids[i] = object.ID(r.Text())
 	}
 	return ids
 }
@@ -317,13 +209,13 @@ func appendRevisions(dst []byte, revisions []object.Revision) []byte {
 }
 
 func (r *reader) revisions() []object.Revision {
-	n := r.count(1)
+	n := r.Count(1)
 	if n == 0 {
 		return nil
 	}
 	revisions := make([]object.Revision, n)
 	for i := range revisions {
-		revisions[i] = object.Revision(r.uint())
+		revisions[i] = object.Revision(r.Uvarint())
 	}
 	return revisions
 }
@@ -342,11 +234,7 @@ func prefixLength(dst []byte, start int) []byte {
 
 // nested returns a reader for a message that was framed by prefixLength. The caller must pass that reader to
 // closeNested when it has finished.
-func (r *reader) nested() reader { return reader{b: r.take(r.uint()), d: r.d} }
+func (r *reader) nested() reader { return reader{wire.NewReader(r.Bytes(), ErrMalformed), r.d} }
 
 // closeNested finishes a nested reader and propagates its error to r.
-func (r *reader) closeNested(inner *reader) {
-	if err := inner.done(); err != nil && r.err == nil {
-		r.err, r.b = err, nil
-	}
-}
+func (r *reader) closeNested(inner *reader) { r.Fail(inner.Done()) }

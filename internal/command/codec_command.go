@@ -7,6 +7,7 @@ import (
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/timeslice"
+	"github.com/ssmr/ssmr/internal/wire"
 )
 
 // Type tags of command bodies. They are stored in logs and sent between nodes, so only append new ones.
@@ -51,36 +52,36 @@ func AppendHeader(dst []byte, id object.CommandID, acknowledged uint64) []byte {
 // WithBody returns a copy of an encoded command with its body replaced. The command ID is unchanged, so
 // deduplication treats both as the same command.
 func WithBody(encoded []byte, body Body) []byte {
-	r := reader{b: encoded}
+	r := newReader(encoded)
 	r.header()
-	header := len(encoded) - len(r.b)
+	header := len(encoded) - r.Len()
 	return AppendBody(encoded[:header:header], body)
 }
 
 func appendCommandID(dst []byte, id object.CommandID) []byte {
-	dst = appendString(dst, id.Node)
+	dst = wire.AppendBytes(dst, id.Node)
 	dst = appendUint(dst, id.Incarnation)
 	return appendUint(dst, id.Sequence)
 }
 
 // DecodeCommand is the inverse of AppendCommand. Rows and pushed-down expressions in the result alias b.
-func DecodeCommand(b []byte) (*Command, error) { return decodeCommand(reader{b: b}, new(Command)) }
+func DecodeCommand(b []byte) (*Command, error) { return decodeCommand(newReader(b), new(Command)) }
 
 func decodeCommand(r reader, c *Command) (*Command, error) {
 	c.ID, c.Acknowledged = r.header()
 	c.Body = r.body()
-	if err := r.done(); err != nil {
+	if err := r.Done(); err != nil {
 		return nil, err
 	}
 	return c, nil
 }
 
 func (r *reader) header() (id object.CommandID, acknowledged uint64) {
-	return r.commandID(), r.uint()
+	return r.commandID(), r.Uvarint()
 }
 
 func (r *reader) commandID() object.CommandID {
-	return object.CommandID{Node: object.NodeID(r.internedString()), Incarnation: r.uint(), Sequence: r.uint()}
+	return object.CommandID{Node: object.NodeID(r.internedString()), Incarnation: r.Uvarint(), Sequence: r.Uvarint()}
 }
 
 // AppendBody encodes the body of a command.
@@ -169,23 +170,23 @@ func AppendBody(dst []byte, body Body) []byte {
 
 // DecodeBody is the inverse of AppendBody. Rows and pushed-down expressions in the result alias b.
 func DecodeBody(b []byte) (Body, error) {
-	r := reader{b: b}
+	r := newReader(b)
 	body := r.body()
-	if err := r.done(); err != nil {
+	if err := r.Done(); err != nil {
 		return nil, err
 	}
 	return body, nil
 }
 
 func (r *reader) body() Body {
-	switch kind := r.byte(); kind {
+	switch kind := r.Byte(); kind {
 	case kindWrite:
 		return r.write()
 	case kindDepart, kindDepartGroups, kindDepartRows, kindDepartCopy:
 		return r.depart(kind)
 	case kindDepartLocked:
 		locked := r.ids()
-		b := r.depart(r.byte())
+		b := r.depart(r.Byte())
 		b.Locked = locked
 		return b
 	case kindArrive:
@@ -199,7 +200,7 @@ func (r *reader) body() Body {
 		return &Discard{Move: r.version(), Groups: r.ids()}
 	case kindCleanUpMove, kindArrived:
 		b := &CleanUpMove{Arrived: kind == kindArrived}
-		if n := r.count(1); n > 0 {
+		if n := r.Count(1); n > 0 {
 			b.Moves = make([]object.LocationVersion, n)
 			for i := range b.Moves {
 				b.Moves[i] = r.version()
@@ -209,15 +210,15 @@ func (r *reader) body() Body {
 	case kindInstallTable:
 		return &InstallTable{Table: r.table()}
 	case kindDropTable:
-		return &DropTable{Table: object.TableID(r.uint32())}
+		return &DropTable{Table: object.TableID(r.Uvarint32())}
 	case kindInstallSlots:
 		b := new(InstallSlots)
-		if n := r.count(1); n > 0 {
+		if n := r.Count(1); n > 0 {
 			b.Slots = make([]object.HashSlot, n)
 			for i := range b.Slots {
-				s := r.uint()
+				s := r.Uvarint()
 				if s >= object.NumHashSlots {
-					r.fail("slot is out of range")
+					r.Reject("slot is out of range")
 				}
 				b.Slots[i] = object.HashSlot(s)
 			}
@@ -227,13 +228,13 @@ func (r *reader) body() Body {
 	case kindRaiseVersionFloor:
 		return &RaiseVersionFloor{Floor: r.version()}
 	case kindBuildIndex:
-		return &BuildIndex{Table: object.TableID(r.uint32()), Index: object.OID(r.uint32())}
+		return &BuildIndex{Table: object.TableID(r.Uvarint32()), Index: object.OID(r.Uvarint32())}
 	case kindPrepare:
 		return r.prepare()
 	case kindFinalize:
 		return r.finalize()
 	case kindFinalizeLimited:
-		objects := int(r.uint32())
+		objects := int(r.Uvarint32())
 		b := r.finalize()
 		b.Objects = objects
 		return b
@@ -242,32 +243,32 @@ func (r *reader) body() Body {
 	case kindCancelCommand, kindCancelWaiting:
 		return &CancelCommand{Command: r.commandID(), OnlyIfWaiting: kind == kindCancelWaiting}
 	default:
-		r.fail("unknown kind of command")
+		r.Reject("unknown kind of command")
 		return nil
 	}
 }
 
-func (r *reader) version() object.LocationVersion { return object.LocationVersion(r.uint()) }
+func (r *reader) version() object.LocationVersion { return object.LocationVersion(r.Uvarint()) }
 
 func (r *reader) depart(kind byte) *Depart {
-	b := &Depart{Move: r.version(), To: object.PartitionID(r.uint32()), Objects: r.ids(), CopyOnly: kind == kindDepartCopy}
+	b := &Depart{Move: r.version(), To: object.PartitionID(r.Uvarint32()), Objects: r.ids(), CopyOnly: kind == kindDepartCopy}
 	switch kind {
 	case kindDepart:
 	case kindDepartGroups:
 		b.Spans = r.spans()
 	case kindDepartRows, kindDepartCopy:
-		b.Spans, b.Rows = r.spans(), r.uint32()
+		b.Spans, b.Rows = r.spans(), r.Uvarint32()
 	default:
-		r.fail("unknown kind of move")
+		r.Reject("unknown kind of move")
 	}
 	return b
 }
 
 func (r *reader) arrive() *Arrive {
 	b := &Arrive{Move: r.version(), Objects: r.arrivals()}
-	if r.more() {
+	if r.Len() > 0 {
 		for i := range b.Objects {
-			b.Objects[i].Revision = object.Revision(r.uint())
+			b.Objects[i].Revision = object.Revision(r.Uvarint())
 		}
 	}
 	return b
@@ -276,21 +277,21 @@ func (r *reader) arrive() *Arrive {
 func appendArrivals(dst []byte, objects []ArrivingObject) []byte {
 	dst = appendUint(dst, uint64(len(objects)))
 	for i := range objects {
-		dst = appendString(dst, objects[i].ID)
-		dst = appendBytes(dst, objects[i].Row)
+		dst = wire.AppendBytes(dst, objects[i].ID)
+		dst = appendNullableBytes(dst, objects[i].Row)
 	}
 	return dst
 }
 
 // arrivals is the inverse of appendArrivals.
 func (r *reader) arrivals() []ArrivingObject {
-	n := r.count(2)
+	n := r.Count(2)
 	if n == 0 {
 		return nil
 	}
 	objects := make([]ArrivingObject, n)
 	for i := range objects {
-		objects[i] = ArrivingObject{ID: object.ID(r.string()), Row: r.bytes()}
+		objects[i] = ArrivingObject{ID: object.ID(r.Text()), Row: r.nullableBytes()}
 	}
 	return objects
 }
@@ -320,7 +321,7 @@ func appendWrite(stop timeslice.Stopper, dst []byte, w *Write) []byte {
 	dst = appendUint(dst, uint64(w.Schema))
 	dst = appendTargets(dst, w.Targets)
 	dst = appendSpans(dst, w.Spans)
-	dst = appendString(dst, w.PushdownExpr)
+	dst = wire.AppendBytes(dst, w.PushdownExpr)
 	dst = appendContext(stop, dst, &w.Context)
 	if w.Lookup != nil {
 		dst = appendLookup(dst, w.Lookup)
@@ -331,19 +332,19 @@ func appendWrite(stop timeslice.Stopper, dst []byte, w *Write) []byte {
 func (r *reader) write() *Write {
 	w := r.d.newWrite()
 	targets, params := w.Targets, w.Context.Params
-	*w = Write{Kind: WriteKind(r.byte())}
-	conflict := r.byte()
+	*w = Write{Kind: WriteKind(r.Byte())}
+	conflict := r.Byte()
 	w.Conflict, w.Home = OnConflict(conflict&^writeHome), conflict&writeHome != 0
 	if w.Kind < Create || w.Kind > Delete || w.Conflict > ConflictUpdates {
-		r.fail("unknown kind of write")
+		r.Reject("unknown kind of write")
 	}
-	w.Table = object.TableID(r.uint32())
-	w.Schema = object.SchemaVersion(r.uint())
+	w.Table = object.TableID(r.Uvarint32())
+	w.Schema = object.SchemaVersion(r.Uvarint())
 	w.Targets = r.targets(targets)
 	w.Spans = r.spans()
-	w.PushdownExpr = r.take(r.uint())
+	w.PushdownExpr = r.Bytes()
 	w.Context = r.context(params)
-	if r.more() {
+	if r.Len() > 0 {
 		w.Lookup = r.lookup()
 	}
 	return w
@@ -355,13 +356,13 @@ func AppendTable(dst []byte, t *catalog.Table) []byte {
 	if err != nil || t == nil {
 		text = nil // the decoder rejects an empty descriptor
 	}
-	return appendString(dst, text)
+	return wire.AppendBytes(dst, text)
 }
 
 func (r *reader) table() *catalog.Table {
-	t, err := DecodeTable(r.take(r.uint()))
+	t, err := DecodeTable(r.Bytes())
 	if err != nil {
-		r.fail("table descriptor: " + err.Error())
+		r.Reject("table descriptor: " + err.Error())
 		return nil
 	}
 	return t

@@ -22,14 +22,14 @@ func appendJoin(ctx context.Context, dst []byte, j *Join) []byte {
 }
 
 func (r *pushdownReader) join() Join {
-	j := Join{Kind: JoinKind(r.byte()), Table: object.TableID(r.uint32()), Schema: object.SchemaVersion(r.uint()), Base: r.int(), Keys: r.int()}
+	j := Join{Kind: JoinKind(r.Byte()), Table: object.TableID(r.Uvarint32()), Schema: object.SchemaVersion(r.Uvarint()), Base: r.int(), Keys: r.int()}
 	j.Filter, j.Cond, j.Where = r.optional(), r.optional(), r.optional()
-	n := r.count(2)
+	n := r.Count(2)
 	for range n {
 		j.Left, j.Right = append(j.Left, r.expr()), append(j.Right, r.expr())
 	}
 	if j.Kind < InnerJoin || j.Kind > AntiJoin || j.Kind == FullJoin || j.Keys > n {
-		r.fail("unknown kind of join")
+		r.Reject("unknown kind of join")
 	}
 	return j
 }
@@ -42,7 +42,7 @@ func appendOptional(ctx context.Context, dst []byte, e expr.Expr) []byte {
 }
 
 func (r *pushdownReader) optional() expr.Expr {
-	if !r.bool() {
+	if !r.Bool() {
 		return nil
 	}
 	return r.expr()

@@ -9,21 +9,21 @@ func AppendLockRequest(dst []byte, l *LockRequest) []byte {
 
 // DecodeLockRequest is the inverse of AppendLockRequest.
 func DecodeLockRequest(b []byte) (*LockRequest, error) {
-	r := reader{b: b}
+	r := newReader(b)
 	l := r.lockRequest()
-	if err := r.done(); err != nil {
+	if err := r.Done(); err != nil {
 		return nil, err
 	}
 	return l, nil
 }
 
 func (r *reader) lockRequest() *LockRequest {
-	l := &LockRequest{Mode: RowLockMode(r.byte()), Wait: LockWaitPolicy(r.byte()), Owner: r.transaction()}
+	l := &LockRequest{Mode: RowLockMode(r.Byte()), Wait: LockWaitPolicy(r.Byte()), Owner: r.transaction()}
 	if l.Mode < ForKeyShare || l.Mode > ForUpdate || l.Wait > LockSkips {
-		r.fail("unknown kind of lock")
+		r.Reject("unknown kind of lock")
 	}
 	if l.Owner.IsZero() {
-		r.fail("lock request has no transaction ID")
+		r.Reject("lock request has no transaction ID")
 	}
 	l.IDs, l.Spans = r.ids(), r.spans()
 	return l
@@ -40,20 +40,20 @@ func AppendRowLocks(dst []byte, list []RowLocks) []byte {
 
 // DecodeRowLocks is the inverse of AppendRowLocks.
 func DecodeRowLocks(b []byte) ([]RowLocks, error) {
-	r := reader{b: b}
+	r := newReader(b)
 	list := r.rowLocks()
-	if err := r.done(); err != nil {
+	if err := r.Done(); err != nil {
 		return nil, err
 	}
 	return list, nil
 }
 
 func (r *reader) rowLocks() []RowLocks {
-	list := make([]RowLocks, r.count(3))
+	list := make([]RowLocks, r.Count(3))
 	for i := range list {
-		list[i] = RowLocks{Mode: RowLockMode(r.byte()), IDs: r.ids(), Spans: r.spans()}
+		list[i] = RowLocks{Mode: RowLockMode(r.Byte()), IDs: r.ids(), Spans: r.spans()}
 		if list[i].Mode < ForKeyShare || list[i].Mode > ForUpdate {
-			r.fail("unknown kind of lock")
+			r.Reject("unknown kind of lock")
 		}
 	}
 	return list
@@ -68,11 +68,11 @@ func AppendLockResponse(dst []byte, a *LockResponse) []byte {
 
 // DecodeLockResponse is the inverse of AppendLockResponse.
 func DecodeLockResponse(b []byte) (*LockResponse, error) {
-	r := reader{b: b}
+	r := newReader(b)
 	a := new(LockResponse)
 	_, a.Err = r.responseStatus()
 	a.Skipped, a.Grant = r.indexes(), r.grant()
-	if err := r.done(); err != nil {
+	if err := r.Done(); err != nil {
 		return nil, err
 	}
 	return a, nil
@@ -82,4 +82,4 @@ func appendGrant(dst []byte, g LockGrant) []byte {
 	return appendUint(appendUint(dst, g.Term), g.Number)
 }
 
-func (r *reader) grant() LockGrant { return LockGrant{Term: r.uint(), Number: r.uint()} }
+func (r *reader) grant() LockGrant { return LockGrant{Term: r.Uvarint(), Number: r.Uvarint()} }

@@ -2,7 +2,9 @@ package command
 
 import (
 	"context"
+
 	"github.com/ssmr/ssmr/internal/expr"
+	"github.com/ssmr/ssmr/internal/wire"
 )
 
 // Tags of the parts of an encoded PushdownExpr. Parts appear in this order, and the tag is repeated for each
@@ -64,7 +66,7 @@ func EncodePushdownExprContext(ctx context.Context, p *PushdownExpr) (dst []byte
 		if ctx.Err() != nil {
 			return dst
 		}
-		dst = appendString(append(dst, partAggregate), expr.AppendAggregate(ctx, nil, a))
+		dst = wire.AppendBytes(append(dst, partAggregate), expr.AppendAggregate(ctx, nil, a))
 	}
 	for _, o := range p.OrderBy {
 		dst = appendUint(append(dst, partOrderBy), uint64(o.Column))
@@ -81,7 +83,7 @@ func EncodePushdownExprContext(ctx context.Context, p *PushdownExpr) (dst []byte
 		if c.View != "" {
 			flags, name = flags|checkView, c.View
 		}
-		dst = appendString(append(dst, partCheck, flags), name)
+		dst = wire.AppendBytes(append(dst, partCheck, flags), name)
 		dst = appendExpr(ctx, dst, c.Cond)
 	}
 	if p.LeaderOnly {
@@ -102,12 +104,12 @@ func DecodePushdownExpr(b []byte) (*PushdownExpr, error) {
 // DecodePushdownExprContext is a cancellable DecodePushdownExpr for large inputs. It fails soon after ctx is done.
 // size is the approximate total expr.Size of the decoded expressions.
 func DecodePushdownExprContext(ctx context.Context, b []byte) (p *PushdownExpr, size int, err error) {
-	r := pushdownReader{reader: reader{b: b}, ctx: ctx}
+	r := pushdownReader{reader: newReader(b), ctx: ctx}
 	p = new(PushdownExpr)
-	for last := byte(0); r.more() && r.err == nil; {
-		part := r.byte()
+	for last := byte(0); r.Len() > 0; {
+		part := r.Byte()
 		if part < last {
-			r.fail("parts of pushed-down expression are out of order")
+			r.Reject("parts of pushed-down expression are out of order")
 			break
 		}
 		last = part
@@ -124,14 +126,14 @@ func DecodePushdownExprContext(ctx context.Context, b []byte) (p *PushdownExpr, 
 			p.GroupBy = append(p.GroupBy, r.expr())
 		case partAggregate:
 			const nodeBytes = 4 // minimum encoded size of an expression node
-			left := len(r.b)
+			left := r.Len()
 			p.Aggregates = append(p.Aggregates, r.aggregate())
-			r.size += (left - len(r.b)) / nodeBytes
+			r.size += (left - r.Len()) / nodeBytes
 		case partOrderBy:
 			o := SortKey{Column: r.int()}
-			flags := r.byte()
+			flags := r.Byte()
 			if flags > orderDescending|orderNullsFirst {
-				r.fail("unknown kind of order")
+				r.Reject("unknown kind of order")
 			}
 			o.Descending, o.NullsFirst = flags&orderDescending != 0, flags&orderNullsFirst != 0
 			p.OrderBy = append(p.OrderBy, o)
@@ -140,11 +142,11 @@ func DecodePushdownExprContext(ctx context.Context, b []byte) (p *PushdownExpr, 
 		case partDistinct:
 			p.Distinct = true
 		case partCheck:
-			flags := r.byte()
+			flags := r.Byte()
 			if flags > checkKnown {
-				r.fail("unknown kind of check")
+				r.Reject("unknown kind of check")
 			}
-			c := RowCheck{Existing: flags&checkExisting != 0, Policy: r.string(), Cond: r.expr()}
+			c := RowCheck{Existing: flags&checkExisting != 0, Policy: r.Text(), Cond: r.expr()}
 			if flags&checkView != 0 {
 				c.View, c.Policy = c.Policy, ""
 			}
@@ -154,10 +156,10 @@ func DecodePushdownExprContext(ctx context.Context, b []byte) (p *PushdownExpr, 
 		case partJoin:
 			p.Joins = append(p.Joins, r.join())
 		default:
-			r.fail("unknown part of pushed-down expression")
+			r.Reject("unknown part of pushed-down expression")
 		}
 	}
-	if err := r.done(); err != nil {
+	if err := r.Done(); err != nil {
 		return nil, 0, err
 	}
 	return p, r.size, nil
@@ -168,7 +170,7 @@ func appendExpr(ctx context.Context, dst []byte, e expr.Expr) []byte {
 	if ctx.Err() != nil {
 		return dst
 	}
-	return appendString(dst, expr.AppendInterruptible(ctx, make([]byte, 0, nodeBytes*expr.Size(e)), e))
+	return wire.AppendBytes(dst, expr.AppendInterruptible(ctx, make([]byte, 0, nodeBytes*expr.Size(e)), e))
 }
 
 // pushdownReader decodes a PushdownExpr.
@@ -179,13 +181,13 @@ type pushdownReader struct {
 }
 
 func (r *pushdownReader) expr() expr.Expr {
-	b := r.take(r.uint())
-	if r.err != nil {
+	b := r.Bytes()
+	if r.Err() != nil {
 		return nil
 	}
 	e, err := expr.DecodeInterruptible(r.ctx, b)
 	if err != nil {
-		r.fail("expression: " + err.Error())
+		r.Reject("expression: " + err.Error())
 		return nil
 	}
 	r.size += expr.Size(e)
@@ -193,17 +195,17 @@ func (r *pushdownReader) expr() expr.Expr {
 }
 
 func (r *pushdownReader) aggregate() *expr.Aggregate {
-	b := r.take(r.uint())
-	if r.err != nil {
+	b := r.Bytes()
+	if r.Err() != nil {
 		return nil
 	}
 	a, rest, err := expr.DecodeAggregate(r.ctx, b)
 	if err != nil {
-		r.fail("aggregate: " + err.Error())
+		r.Reject("aggregate: " + err.Error())
 		return nil
 	}
 	if len(rest) > 0 {
-		r.fail("aggregate: unexpected trailing bytes")
+		r.Reject("aggregate: unexpected trailing bytes")
 		return nil
 	}
 	return a

@@ -5,6 +5,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/timeslice"
+	"github.com/ssmr/ssmr/internal/wire"
 )
 
 // Flag bits of an encoded Read. Only append new ones.
@@ -23,7 +24,7 @@ func AppendRead(stop timeslice.Stopper, dst []byte, q *Read) []byte {
 	dst = appendSpans(dst, q.Spans)
 	flags := flag(q.Reverse, readReverse) | flag(q.Home, readHome) | flag(q.Lookup != nil, readLookup) | flag(q.CheckIndexes, readCheckIndexes)
 	dst = append(dst, flags)
-	dst = appendString(dst, q.PushdownExpr)
+	dst = wire.AppendBytes(dst, q.PushdownExpr)
 	dst = appendContext(stop, dst, &q.Context)
 	dst = binary.AppendVarint(dst, q.Limit)
 	dst = binary.AppendVarint(dst, q.MaxStaleness)
@@ -39,30 +40,30 @@ func AppendRead(stop timeslice.Stopper, dst []byte, q *Read) []byte {
 
 // DecodeRead is the inverse of AppendRead. The pushed-down expression in the result aliases b.
 func DecodeRead(b []byte) (*Read, error) {
-	r := reader{b: b}
+	r := newReader(b)
 	q := &Read{
-		Table:   object.TableID(r.uint32()),
-		Schema:  object.SchemaVersion(r.uint()),
+		Table:   object.TableID(r.Uvarint32()),
+		Schema:  object.SchemaVersion(r.Uvarint()),
 		Targets: r.targets(nil),
 		Spans:   r.spans(),
 	}
-	flags := r.byte()
+	flags := r.Byte()
 	if flags > readReverse|readHome|readLookup|readCheckIndexes {
-		r.fail("unknown read flags")
+		r.Reject("unknown read flags")
 	}
 	q.Reverse, q.Home, q.CheckIndexes = flags&readReverse != 0, flags&readHome != 0, flags&readCheckIndexes != 0
-	q.PushdownExpr = r.take(r.uint())
+	q.PushdownExpr = r.Bytes()
 	q.Context = r.context(nil)
-	q.Limit = r.varint()
-	q.MaxStaleness = r.varint()
+	q.Limit = r.Varint()
+	q.MaxStaleness = r.Varint()
 	q.ChunkBytes = r.int()
 	if flags&readLookup != 0 {
 		q.Lookup = r.lookup()
 	}
-	if r.more() {
+	if r.Len() > 0 {
 		r.view(&q.View)
 	}
-	if err := r.done(); err != nil {
+	if err := r.Done(); err != nil {
 		return nil, err
 	}
 	return q, nil
@@ -73,7 +74,7 @@ func appendLookup(dst []byte, l *IndexLookup) []byte {
 	dst = appendUint(dst, uint64(max(l.Order, 0)))
 	dst = append(dst, flag(l.Reverse, lookupReverse)|flag(l.Nulls != "", lookupNulls)|flag(l.Exact, lookupExact))
 	if l.Nulls != "" {
-		dst = appendString(dst, string(l.Nulls))
+		dst = wire.AppendBytes(dst, string(l.Nulls))
 	}
 	return dst
 }
@@ -86,14 +87,14 @@ const (
 )
 
 func (r *reader) lookup() *IndexLookup {
-	l := &IndexLookup{Index: object.OID(r.uint32()), Spans: r.spans(), Order: r.int()}
-	flags := r.byte()
+	l := &IndexLookup{Index: object.OID(r.Uvarint32()), Spans: r.spans(), Order: r.int()}
+	flags := r.Byte()
 	l.Reverse, l.Exact = flags&lookupReverse != 0, flags&lookupExact != 0
 	if flags&lookupNulls != 0 {
-		l.Nulls = object.ID(r.string())
+		l.Nulls = object.ID(r.Text())
 	}
 	if flags > lookupReverse|lookupNulls|lookupExact {
-		r.fail("unknown index lookup flags")
+		r.Reject("unknown index lookup flags")
 	}
 	return l
 }
@@ -113,7 +114,7 @@ func AppendChunk(dst []byte, c *ReadChunk) []byte {
 	dst = appendConflict(dst, c.Conflict)
 	dst = appendRevisions(dst, c.Revisions)
 	dst = appendFingerprint(dst, c.Fingerprint)
-	dst = appendSpans(appendChanges(appendGrant(appendString(dst, c.StoppedAt), c.Grant), &c.Changes), c.ScannedSpans)
+	dst = appendSpans(appendChanges(appendGrant(wire.AppendBytes(dst, c.StoppedAt), c.Grant), &c.Changes), c.ScannedSpans)
 	for _, u := range c.Used {
 		dst = appendUsed(dst, u)
 	}
@@ -122,21 +123,21 @@ func AppendChunk(dst []byte, c *ReadChunk) []byte {
 
 // DecodeChunk is the inverse of AppendChunk. Rows in the result alias b.
 func DecodeChunk(b []byte) (*ReadChunk, error) {
-	r := reader{b: b}
+	r := newReader(b)
 	c := new(ReadChunk)
 	c.Rejection, c.Err = r.responseStatus()
 	c.Rows = r.rows()
 	c.Absent = r.indexes()
 	c.Cursor = r.cursor()
-	c.Scanned = r.varint()
-	if r.more() {
-		c.Conflict, c.Revisions, c.Fingerprint, c.StoppedAt = r.conflict(), r.revisions(), r.fingerprint(), object.ID(r.string())
+	c.Scanned = r.Varint()
+	if r.Len() > 0 {
+		c.Conflict, c.Revisions, c.Fingerprint, c.StoppedAt = r.conflict(), r.revisions(), r.fingerprint(), object.ID(r.Text())
 		c.Grant, c.Changes, c.ScannedSpans = r.grant(), r.changes(), r.spans()
-		for r.more() {
+		for r.Len() > 0 {
 			c.Used = append(c.Used, r.used())
 		}
 	}
-	if err := r.done(); err != nil {
+	if err := r.Done(); err != nil {
 		return nil, err
 	}
 	return c, nil
@@ -144,16 +145,16 @@ func DecodeChunk(b []byte) (*ReadChunk, error) {
 
 // AppendCursor encodes a cursor.
 func AppendCursor(dst []byte, c Cursor) []byte {
-	return appendUint(appendString(dst, c.Node), c.ID)
+	return appendUint(wire.AppendBytes(dst, c.Node), c.ID)
 }
 
 // DecodeCursor is the inverse of AppendCursor.
 func DecodeCursor(b []byte) (Cursor, error) {
-	r := reader{b: b}
+	r := newReader(b)
 	c := r.cursor()
-	return c, r.done()
+	return c, r.Done()
 }
 
 func (r *reader) cursor() Cursor {
-	return Cursor{Node: object.NodeID(r.string()), ID: r.uint()}
+	return Cursor{Node: object.NodeID(r.Text()), ID: r.Uvarint()}
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/internal/wire"
 )
 
 // Type tags of command outcomes. They are stored in partition state and sent between nodes, so only append new
@@ -76,9 +77,9 @@ func DecodeOutcome(b []byte) (any, error) {
 			return asOutcome(decodeAssigned(b[1:]))
 		}
 	}
-	r := reader{b: b}
-	r.fail("unknown kind of outcome")
-	return nil, r.err
+	r := newReader(b)
+	r.Reject("unknown kind of outcome")
+	return nil, r.Err()
 }
 
 func asOutcome[T any](o *T, err error) (any, error) {
@@ -89,9 +90,9 @@ func asOutcome[T any](o *T, err error) (any, error) {
 }
 
 func decodeAssigned(b []byte) (*AssignResult, error) {
-	r := reader{b: b}
-	a := &AssignResult{Version: object.LocationVersion(r.uint())}
-	if err := r.done(); err != nil {
+	r := newReader(b)
+	a := &AssignResult{Version: object.LocationVersion(r.Uvarint())}
+	if err := r.Done(); err != nil {
 		return nil, err
 	}
 	return a, nil
@@ -113,16 +114,16 @@ func AppendResult(dst []byte, res *Result) []byte {
 
 // DecodeResult is the inverse of AppendResult. Rows in the result alias b.
 func DecodeResult(b []byte) (*Result, error) {
-	r := reader{b: b}
+	r := newReader(b)
 	res := new(Result)
 	res.Rejection, res.Err = r.responseStatus()
-	res.Affected = r.varint()
+	res.Affected = r.Varint()
 	res.Rows = r.rows()
 	res.Absent = r.indexes()
-	if r.more() {
+	if r.Len() > 0 {
 		res.Rest = r.spans()
 	}
-	if err := r.done(); err != nil {
+	if err := r.Done(); err != nil {
 		return nil, err
 	}
 	return res, nil
@@ -135,7 +136,7 @@ func AppendDepartResult(dst []byte, d *DepartResult) []byte {
 	dst = appendUint(dst, uint64(len(d.Objects)))
 	for i := range d.Objects {
 		dst = append(dst, departureFlags(&d.Objects[i]))
-		dst = appendBytes(dst, d.Objects[i].Row)
+		dst = appendNullableBytes(dst, d.Objects[i].Row)
 	}
 	// The revisions follow all of the rows because they were added to the format later. They are omitted if all are
 	// zero and no Members follow.
@@ -155,38 +156,38 @@ func AppendDepartResult(dst []byte, d *DepartResult) []byte {
 
 // DecodeDepartResult is the inverse of AppendDepartResult. Rows in the result alias b.
 func DecodeDepartResult(b []byte) (*DepartResult, error) {
-	r := reader{b: b}
+	r := newReader(b)
 	d := new(DepartResult)
 	d.Rejection, _ = r.responseStatus()
-	if n := r.count(2); n > 0 {
+	if n := r.Count(2); n > 0 {
 		d.Objects = make([]DepartedObject, n)
 		for i := range d.Objects {
-			flags := r.byte()
+			flags := r.Byte()
 			state := CopyState(flags &^ departureLocked / departureCopy)
 			if state > Stalled {
-				r.fail("unknown kind of departure")
+				r.Reject("unknown kind of departure")
 			}
 			d.Objects[i] = DepartedObject{
 				Gone:     flags&departureGone != 0,
 				Deferred: flags&departureDeferred != 0,
 				Locked:   flags&departureLocked != 0,
 				Copy:     state,
-				Row:      r.bytes(),
+				Row:      r.nullableBytes(),
 			}
 		}
 	}
-	if r.more() {
+	if r.Len() > 0 {
 		for i := range d.Objects {
-			d.Objects[i].Revision = object.Revision(r.uint())
+			d.Objects[i].Revision = object.Revision(r.Uvarint())
 		}
 	}
-	if r.more() {
+	if r.Len() > 0 {
 		d.Members = r.arrivals()
 		for i := range d.Members {
-			d.Members[i].Revision = object.Revision(r.uint())
+			d.Members[i].Revision = object.Revision(r.Uvarint())
 		}
 	}
-	if err := r.done(); err != nil {
+	if err := r.Done(); err != nil {
 		return nil, err
 	}
 	return d, nil
@@ -203,9 +204,9 @@ func responseFlags(refusal *Rejection, err *pgerror.Error) byte {
 
 // responseStatus reads the flags, the Rejection and the error that start a response.
 func (r *reader) responseStatus() (refusal *Rejection, failure *pgerror.Error) {
-	flags := r.byte()
+	flags := r.Byte()
 	if flags > responseRejected|responseFailed {
-		r.fail("unknown response flags")
+		r.Reject("unknown response flags")
 		return nil, nil
 	}
 	if flags&responseRejected != 0 {
@@ -213,8 +214,8 @@ func (r *reader) responseStatus() (refusal *Rejection, failure *pgerror.Error) {
 	}
 	if flags&responseFailed != 0 {
 		failure = new(pgerror.Error)
-		if err := format.Unmarshal(r.take(r.uint()), failure); err != nil {
-			r.fail("statement error: " + err.Error())
+		if err := format.Unmarshal(r.Bytes(), failure); err != nil {
+			r.Reject("statement error: " + err.Error())
 		}
 	}
 	return refusal, failure
@@ -228,7 +229,7 @@ func appendRejection(dst []byte, refusal *Rejection) []byte {
 	dst = appendUint(dst, uint64(refusal.Schema))
 	dst = appendUint(dst, uint64(len(refusal.Objects)))
 	for _, o := range refusal.Objects {
-		dst = appendString(dst, o.ID)
+		dst = wire.AppendBytes(dst, o.ID)
 		dst = appendUint(dst, uint64(o.Location.Partition))
 		dst = appendUint(dst, uint64(o.Location.Version))
 	}
@@ -236,12 +237,12 @@ func appendRejection(dst []byte, refusal *Rejection) []byte {
 }
 
 func (r *reader) rejection() *Rejection {
-	refusal := &Rejection{Reason: RejectionReason(r.byte()), Schema: object.SchemaVersion(r.uint())}
-	if n := r.count(3); n > 0 {
+	refusal := &Rejection{Reason: RejectionReason(r.Byte()), Schema: object.SchemaVersion(r.Uvarint())}
+	if n := r.Count(3); n > 0 {
 		refusal.Objects = make([]Redirect, n)
 		for i := range refusal.Objects {
-			refusal.Objects[i].ID = object.ID(r.string())
-			refusal.Objects[i].Location.Partition = object.PartitionID(r.uint32())
+			refusal.Objects[i].ID = object.ID(r.Text())
+			refusal.Objects[i].Location.Partition = object.PartitionID(r.Uvarint32())
 			refusal.Objects[i].Location.Version = r.version()
 		}
 	}
@@ -256,7 +257,7 @@ func appendError(dst []byte, e *pgerror.Error) []byte {
 	if err != nil {
 		text = nil // unreachable for a struct of strings; the decoder would reject it
 	}
-	return appendString(dst, text)
+	return wire.AppendBytes(dst, text)
 }
 
 func appendRows(dst []byte, rows [][]byte) []byte {
@@ -269,19 +270,19 @@ func appendRows(dst []byte, rows [][]byte) []byte {
 	}
 	dst = appendUint(dst, uint64(len(rows)))
 	for _, row := range rows {
-		dst = appendString(dst, row)
+		dst = wire.AppendBytes(dst, row)
 	}
 	return dst
 }
 
 func (r *reader) rows() [][]byte {
-	n := r.count(1)
+	n := r.Count(1)
 	if n == 0 {
 		return nil
 	}
 	rows := make([][]byte, n)
 	for i := range rows {
-		rows[i] = r.take(r.uint())
+		rows[i] = r.Bytes()
 	}
 	return rows
 }
@@ -295,7 +296,7 @@ func appendIndexes(dst []byte, list []int) []byte {
 }
 
 func (r *reader) indexes() []int {
-	n := r.count(1)
+	n := r.Count(1)
 	if n == 0 {
 		return nil
 	}

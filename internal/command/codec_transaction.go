@@ -7,16 +7,17 @@ import (
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/timeslice"
+	"github.com/ssmr/ssmr/internal/wire"
 )
 
 func appendTransaction(dst []byte, t object.TransactionID) []byte {
-	dst = appendString(dst, t.Node)
+	dst = wire.AppendBytes(dst, t.Node)
 	dst = appendUint(dst, t.Incarnation)
 	return appendUint(dst, t.Sequence)
 }
 
 func (r *reader) transaction() object.TransactionID {
-	return object.TransactionID{Node: object.NodeID(r.internedString()), Incarnation: r.uint(), Sequence: r.uint()}
+	return object.TransactionID{Node: object.NodeID(r.internedString()), Incarnation: r.Uvarint(), Sequence: r.Uvarint()}
 }
 
 func appendTransactions(dst []byte, list []object.TransactionID) []byte {
@@ -28,7 +29,7 @@ func appendTransactions(dst []byte, list []object.TransactionID) []byte {
 }
 
 func (r *reader) transactions() []object.TransactionID {
-	n := r.count(3)
+	n := r.Count(3)
 	if n == 0 {
 		return nil
 	}
@@ -48,13 +49,13 @@ func appendPartitions(dst []byte, list []object.PartitionID) []byte {
 }
 
 func (r *reader) partitions(into []object.PartitionID) []object.PartitionID {
-	n := r.count(1)
+	n := r.Count(1)
 	if n == 0 {
 		return nil
 	}
 	list := reuseSlice(into, n)
 	for i := range list {
-		list[i] = object.PartitionID(r.uint32())
+		list[i] = object.PartitionID(r.Uvarint32())
 	}
 	return list
 }
@@ -110,18 +111,18 @@ func appendEvaluated(dst []byte, e *LeaderEvaluation) []byte {
 }
 
 func (r *reader) evaluated() *LeaderEvaluation {
-	flags := r.byte()
+	flags := r.Byte()
 	if flags > evaluatedLarge|evaluatedExclusive|evaluatedSingle|evaluatedCompared {
-		r.fail("unknown leader evaluation flags")
+		r.Reject("unknown leader evaluation flags")
 	}
 	return &LeaderEvaluation{
 		RowsOmitted: flags&evaluatedLarge != 0, Exclusive: flags&evaluatedExclusive != 0, SingleWrite: flags&evaluatedSingle != 0,
-		Compared: flags&evaluatedCompared != 0, Term: r.uint(), Results: r.results(),
+		Compared: flags&evaluatedCompared != 0, Term: r.Uvarint(), Results: r.results(),
 	}
 }
 
 func (r *reader) prepare() *Prepare {
-	flags := r.byte()
+	flags := r.Byte()
 	p := r.d.newPrepare()
 	participants, part := p.Participants, p.Part
 	*p = Prepare{
@@ -132,7 +133,7 @@ func (r *reader) prepare() *Prepare {
 	p.Participants = r.partitions(participants)
 	for i, id := range p.Participants {
 		if id == 0 || i > 0 && id <= p.Participants[i-1] {
-			r.fail("participants are out of order")
+			r.Reject("participants are out of order")
 		}
 	}
 	p.Owner = r.transaction()
@@ -148,11 +149,11 @@ func (r *reader) prepare() *Prepare {
 	}
 	if flags&prepareLockDependent != 0 {
 		if p.DependentLocks = r.rowLocks(); len(p.DependentLocks) == 0 || p.Owner.IsZero() {
-			r.fail("lock-dependent prepare has no locks or no lock owner")
+			r.Reject("lock-dependent prepare has no locks or no lock owner")
 		}
 	}
 	if single := p.Evaluated != nil && p.Evaluated.SingleWrite; p.Transaction.IsZero() != single || len(p.Participants) == 0 {
-		r.fail("prepare has an invalid transaction ID or no participants")
+		r.Reject("prepare has an invalid transaction ID or no participants")
 	}
 	return p
 }
@@ -169,7 +170,7 @@ func appendPart(stop timeslice.Stopper, dst []byte, p *TransactionPart) []byte {
 		g := &p.Ranges[i]
 		dst = appendUint(dst, uint64(g.Table))
 		dst = appendSpans(dst, g.Spans)
-		dst = appendString(dst, g.PushdownExpr)
+		dst = wire.AppendBytes(dst, g.PushdownExpr)
 		dst = appendContext(stop, dst, &g.Context)
 		print := g.Fingerprint
 		if g.Home { // Home is encoded as a negative count
@@ -194,17 +195,17 @@ func appendPart(stop timeslice.Stopper, dst []byte, p *TransactionPart) []byte {
 // part reads a TransactionPart into p, reusing the slices of was if they are large enough.
 func (r *reader) part(p *TransactionPart, was TransactionPart) {
 	in := r.nested()
-	if n := in.count(2); n > 0 {
+	if n := in.Count(2); n > 0 {
 		p.Tables = reuseSlice(was.Tables, n)
 		for i := range p.Tables {
-			p.Tables[i] = TableVersion{Table: object.TableID(in.uint32()), Schema: object.SchemaVersion(in.uint())}
+			p.Tables[i] = TableVersion{Table: object.TableID(in.Uvarint32()), Schema: object.SchemaVersion(in.Uvarint())}
 		}
 	}
-	if n := in.count(9); n > 0 {
+	if n := in.Count(9); n > 0 {
 		p.Ranges = make([]ReadRange, n)
 		for i := range p.Ranges {
 			p.Ranges[i] = ReadRange{
-				Table: object.TableID(in.uint32()), Spans: in.spans(), PushdownExpr: in.take(in.uint()), Context: in.context(nil), Fingerprint: in.fingerprint(),
+				Table: object.TableID(in.Uvarint32()), Spans: in.spans(), PushdownExpr: in.Bytes(), Context: in.context(nil), Fingerprint: in.fingerprint(),
 			}
 			if g := &p.Ranges[i]; g.Fingerprint.Count < 0 {
 				g.Home, g.Fingerprint.Count = true, ^g.Fingerprint.Count
@@ -212,7 +213,7 @@ func (r *reader) part(p *TransactionPart, was TransactionPart) {
 		}
 	}
 	p.Effects = in.effects(was.Effects)
-	if n := in.count(10); n > 0 {
+	if n := in.Count(10); n > 0 {
 		p.Writes = reuseSlice(was.Writes, n)
 		for i := range p.Writes {
 			w := in.nested()
@@ -220,10 +221,10 @@ func (r *reader) part(p *TransactionPart, was TransactionPart) {
 			in.closeNested(&w)
 		}
 	}
-	for in.more() {
-		i := in.uint()
+	for in.Len() > 0 {
+		i := in.Uvarint()
 		if i >= uint64(len(p.Ranges)) {
-			in.fail("index lookup refers to a nonexistent range")
+			in.Reject("index lookup refers to a nonexistent range")
 			break
 		}
 		p.Ranges[i].Lookup = in.lookup()
@@ -246,15 +247,15 @@ func appendUsed(dst []byte, u UsedColumns) []byte {
 }
 
 func (r *reader) used() (u UsedColumns) {
-	u.Sum = r.uint()
-	n := r.count(1)
+	u.Sum = r.Uvarint()
+	n := r.Count(1)
 	if n > maxUsedWords {
-		r.fail("too many columns")
+		r.Reject("too many columns")
 		return u
 	}
 	u.Columns = make(datum.ColumnSet, n) // must not be nil, which would mean all columns
 	for i := range u.Columns {
-		u.Columns[i] = r.uint()
+		u.Columns[i] = r.Uvarint()
 	}
 	return u
 }
@@ -285,7 +286,7 @@ func appendEffects(dst []byte, list []Effect) []byte {
 }
 
 func (r *reader) effects(into []Effect) []Effect {
-	n := r.count(6)
+	n := r.Count(6)
 	if n == 0 {
 		return nil
 	}
@@ -295,15 +296,15 @@ func (r *reader) effects(into []Effect) []Effect {
 	list := reuseSlice(into, n)
 	for i := range list {
 		r.target(&list[i].Target)
-		kind := r.byte()
+		kind := r.Byte()
 		list[i].Kind, list[i].Used = EffectKind(kind&^effectUsed), UsedColumns{}
 		if list[i].Kind > EffectDelete {
-			r.fail("unknown kind of effect")
+			r.Reject("unknown kind of effect")
 		}
-		list[i].Revision = object.Revision(r.uint())
+		list[i].Revision = object.Revision(r.Uvarint())
 		if kind&effectUsed != 0 {
 			if list[i].Used = r.used(); list[i].Used.Sum == 0 || list[i].Kind != EffectNone {
-				r.fail("effect has invalid used columns")
+				r.Reject("effect has invalid used columns")
 			}
 		}
 	}
@@ -316,21 +317,21 @@ func appendFingerprint(dst []byte, p Fingerprint) []byte {
 }
 
 func (r *reader) fingerprint() Fingerprint {
-	return Fingerprint{Count: r.varint(), Sum: r.uint(), Index: r.uint()}
+	return Fingerprint{Count: r.Varint(), Sum: r.Uvarint(), Index: r.Uvarint()}
 }
 
 func appendConflict(dst []byte, c *Conflict) []byte {
 	if c == nil {
 		return append(dst, 0)
 	}
-	return appendUint(appendString(append(dst, 1), c.ID), uint64(c.Table))
+	return appendUint(wire.AppendBytes(append(dst, 1), c.ID), uint64(c.Table))
 }
 
 func (r *reader) conflict() *Conflict {
-	if !r.bool() {
+	if !r.Bool() {
 		return nil
 	}
-	return &Conflict{ID: object.ID(r.string()), Table: object.TableID(r.uint32())}
+	return &Conflict{ID: object.ID(r.Text()), Table: object.TableID(r.Uvarint32())}
 }
 
 func appendFinalize(dst []byte, c *Finalize) []byte {

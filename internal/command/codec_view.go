@@ -3,6 +3,7 @@ package command
 import (
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/timeslice"
+	"github.com/ssmr/ssmr/internal/wire"
 )
 
 // Flag bits of an encoded StateView. Only append new ones.
@@ -31,8 +32,8 @@ func appendView(stop timeslice.Stopper, dst []byte, v *StateView) []byte {
 	}
 	dst = appendUint(dst, uint64(len(v.Overlay)))
 	for i := range v.Overlay {
-		dst = appendString(dst, v.Overlay[i].ID)
-		dst = appendBytes(dst, v.Overlay[i].Row)
+		dst = wire.AppendBytes(dst, v.Overlay[i].ID)
+		dst = appendNullableBytes(dst, v.Overlay[i].Row)
 		dst = appendUint(dst, uint64(v.Overlay[i].Version))
 	}
 	if v.Checks != nil {
@@ -49,23 +50,23 @@ func appendView(stop timeslice.Stopper, dst []byte, v *StateView) []byte {
 
 func (r *reader) view(v *StateView) {
 	in := r.nested()
-	flags := in.byte()
+	flags := in.Byte()
 	if flags > viewTracks|viewChecks|viewLocks|viewSince {
-		in.fail("unknown state view flags")
+		in.Reject("unknown state view flags")
 	}
 	v.Track = flags&viewTracks != 0
 	v.Pin = in.pin()
 	v.Include = in.transactions()
-	if n := in.count(1); n > 0 {
+	if n := in.Count(1); n > 0 {
 		v.Outgoing = make([]object.LocationVersion, n)
 		for i := range v.Outgoing {
 			v.Outgoing[i] = in.version()
 		}
 	}
-	if n := in.count(3); n > 0 {
+	if n := in.Count(3); n > 0 {
 		v.Overlay = make([]OverlayObject, n)
 		for i := range v.Overlay {
-			v.Overlay[i] = OverlayObject{ID: object.ID(in.string()), Row: in.bytes(), Version: in.version()}
+			v.Overlay[i] = OverlayObject{ID: object.ID(in.Text()), Row: in.nullableBytes(), Version: in.version()}
 		}
 	}
 	if flags&viewChecks != 0 {
@@ -81,22 +82,26 @@ func (r *reader) view(v *StateView) {
 	r.closeNested(&in)
 }
 
-func appendPin(dst []byte, p SnapshotPin) []byte { return appendUint(appendString(dst, p.Node), p.ID) }
+func appendPin(dst []byte, p SnapshotPin) []byte {
+	return appendUint(wire.AppendBytes(dst, p.Node), p.ID)
+}
 
-func (r *reader) pin() SnapshotPin { return SnapshotPin{Node: object.NodeID(r.string()), ID: r.uint()} }
+func (r *reader) pin() SnapshotPin {
+	return SnapshotPin{Node: object.NodeID(r.Text()), ID: r.Uvarint()}
+}
 
 func appendSince(dst []byte, s ChangeQuery) []byte {
 	return appendUint(appendUint(dst, s.Index), uint64(max(s.MaxObjects, 0)))
 }
 
-func (r *reader) since() ChangeQuery { return ChangeQuery{Index: r.uint(), MaxObjects: r.int()} }
+func (r *reader) since() ChangeQuery { return ChangeQuery{Index: r.Uvarint(), MaxObjects: r.int()} }
 
 func appendChanges(dst []byte, c *ChangeList) []byte {
-	return appendIDs(appendBool(appendUint(dst, c.Index), c.All), c.Objects)
+	return appendIDs(wire.AppendBool(appendUint(dst, c.Index), c.All), c.Objects)
 }
 
 func (r *reader) changes() ChangeList {
-	return ChangeList{Index: r.uint(), All: r.bool(), Objects: r.ids()}
+	return ChangeList{Index: r.Uvarint(), All: r.Bool(), Objects: r.ids()}
 }
 
 // AppendValidateRequest encodes a ValidateRequest. stop is used as in AppendRead.
@@ -107,10 +112,10 @@ func AppendValidateRequest(stop timeslice.Stopper, dst []byte, v *ValidateReques
 // DecodeValidateRequest is the inverse of AppendValidateRequest. Rows and pushed-down expressions in the result
 // alias b.
 func DecodeValidateRequest(b []byte) (*ValidateRequest, error) {
-	r := reader{b: b}
+	r := newReader(b)
 	v := &ValidateRequest{Since: r.since()}
 	r.part(&v.Part, TransactionPart{})
-	if err := r.done(); err != nil {
+	if err := r.Done(); err != nil {
 		return nil, err
 	}
 	return v, nil
@@ -123,12 +128,12 @@ func AppendValidateResult(dst []byte, v *ValidateResult) []byte {
 
 // DecodeValidateResult is the inverse of AppendValidateResult.
 func DecodeValidateResult(b []byte) (*ValidateResult, error) {
-	r := reader{b: b}
+	r := newReader(b)
 	changes := r.changes()
-	if r.err != nil {
-		return nil, r.err
+	if r.Err() != nil {
+		return nil, r.Err()
 	}
-	vote, err := DecodeVote(r.b)
+	vote, err := DecodeVote(r.Rest())
 	if err != nil {
 		return nil, err
 	}
@@ -145,13 +150,13 @@ func AppendEvaluateRequest(stop timeslice.Stopper, dst []byte, e *EvaluateReques
 // DecodeEvaluateRequest is the inverse of AppendEvaluateRequest. Rows and pushed-down expressions in the result
 // alias b.
 func DecodeEvaluateRequest(b []byte) (*EvaluateRequest, error) {
-	r := reader{b: b}
+	r := newReader(b)
 	e := new(EvaluateRequest)
 	w := r.nested()
 	e.Write = w.write()
 	r.closeNested(&w)
 	r.view(&e.View)
-	if err := r.done(); err != nil {
+	if err := r.Done(); err != nil {
 		return nil, err
 	}
 	return e, nil
@@ -163,7 +168,7 @@ func AppendEvaluateResult(dst []byte, e *EvaluateResult) []byte {
 	dst = appendRejection(dst, e.Rejection)
 	dst = appendError(dst, e.Err)
 	dst = appendConflict(dst, e.Conflict)
-	dst = appendBool(dst, e.Result != nil)
+	dst = wire.AppendBool(dst, e.Result != nil)
 	if e.Result != nil {
 		start := len(dst)
 		dst = prefixLength(AppendResult(dst, e.Result), start)
@@ -174,16 +179,16 @@ func AppendEvaluateResult(dst []byte, e *EvaluateResult) []byte {
 
 // DecodeEvaluateResult is the inverse of AppendEvaluateResult. Rows in the result alias b.
 func DecodeEvaluateResult(b []byte) (*EvaluateResult, error) {
-	r := reader{b: b}
+	r := newReader(b)
 	e := new(EvaluateResult)
 	e.Rejection, e.Err = r.responseStatus()
 	e.Conflict = r.conflict()
-	if r.bool() {
+	if r.Bool() {
 		e.Result = r.result()
 	}
 	e.Effects = r.effects(nil)
 	e.Fingerprint, e.Grant, e.Changes = r.fingerprint(), r.grant(), r.changes()
-	if err := r.done(); err != nil {
+	if err := r.Done(); err != nil {
 		return nil, err
 	}
 	return e, nil
@@ -209,21 +214,21 @@ func AppendPinnedSnapshot(dst []byte, p *PinnedSnapshot) []byte {
 
 // DecodePinnedSnapshot is the inverse of AppendPinnedSnapshot.
 func DecodePinnedSnapshot(b []byte) (*PinnedSnapshot, error) {
-	r := reader{b: b}
-	p := &PinnedSnapshot{Pin: r.pin(), Index: r.uint()}
-	if n := r.count(5); n > 0 {
+	r := newReader(b)
+	p := &PinnedSnapshot{Pin: r.pin(), Index: r.Uvarint()}
+	if n := r.Count(5); n > 0 {
 		p.Transactions = make([]PinnedTransaction, n)
 		for i := range p.Transactions {
-			p.Transactions[i] = PinnedTransaction{ID: r.transaction(), State: TransactionState(r.byte()), Participants: r.partitions(nil)}
+			p.Transactions[i] = PinnedTransaction{ID: r.transaction(), State: TransactionState(r.Byte()), Participants: r.partitions(nil)}
 		}
 	}
-	if n := r.count(2); n > 0 {
+	if n := r.Count(2); n > 0 {
 		p.Outgoing = make([]PinnedMove, n)
 		for i := range p.Outgoing {
-			p.Outgoing[i] = PinnedMove{Move: r.version(), To: object.PartitionID(r.uint32())}
+			p.Outgoing[i] = PinnedMove{Move: r.version(), To: object.PartitionID(r.Uvarint32())}
 		}
 	}
-	if err := r.done(); err != nil {
+	if err := r.Done(); err != nil {
 		return nil, err
 	}
 	return p, nil

@@ -23,7 +23,7 @@ func appendResults(dst []byte, list []*Result) []byte {
 }
 
 func (r *reader) results() []*Result {
-	n := r.count(5)
+	n := r.Count(5)
 	if n == 0 {
 		return nil
 	}
@@ -36,15 +36,15 @@ func (r *reader) results() []*Result {
 
 // DecodeVote is the inverse of AppendVote. Rows in the result alias b.
 func DecodeVote(b []byte) (*Vote, error) {
-	r := reader{b: b}
+	r := newReader(b)
 	v := new(Vote)
 	v.Rejection, v.Err = r.responseStatus()
 	v.Conflict = r.conflict()
 	v.Results = r.results()
-	if v.InPlace = r.more(); v.InPlace && r.byte() != 1 {
-		r.fail("unexpected trailing byte in vote")
+	if v.InPlace = r.Len() > 0; v.InPlace && r.Byte() != 1 {
+		r.Reject("unexpected trailing byte in vote")
 	}
-	if err := r.done(); err != nil {
+	if err := r.Done(); err != nil {
 		return nil, err
 	}
 	return v, nil
@@ -52,33 +52,31 @@ func DecodeVote(b []byte) (*Vote, error) {
 
 // result reads a length-prefixed Result.
 func (r *reader) result() *Result {
-	b := r.take(r.uint())
-	if r.err != nil {
+	b := r.Bytes()
+	if r.Err() != nil {
 		return nil
 	}
 	res, err := DecodeResult(b)
-	if err != nil {
-		r.err, r.b = err, nil
-	}
+	r.Fail(err)
 	return res
 }
 
 func decodeFinalizeResult(b []byte) (*FinalizeResult, error) {
-	r := reader{b: b}
+	r := newReader(b)
 	c := &FinalizeResult{Rest: r.transactions()}
-	if err := r.done(); err != nil {
+	if err := r.Done(); err != nil {
 		return nil, err
 	}
 	return c, nil
 }
 
 func decodeResolution(b []byte) (*ResolveResult, error) {
-	r := reader{b: b}
-	res := &ResolveResult{State: TransactionState(r.byte())}
+	r := newReader(b)
+	res := &ResolveResult{State: TransactionState(r.Byte())}
 	if res.State > TransactionAborted {
-		r.fail("unknown transaction state")
+		r.Reject("unknown transaction state")
 	}
-	if err := r.done(); err != nil {
+	if err := r.Done(); err != nil {
 		return nil, err
 	}
 	return res, nil

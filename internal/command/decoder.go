@@ -1,5 +1,7 @@
 package command
 
+import "github.com/ssmr/ssmr/internal/wire"
+
 // Decoder decodes a series of commands and reuses memory between them. The zero value is ready to use.
 type Decoder struct {
 	command Command
@@ -22,7 +24,7 @@ const (
 // result remain valid.
 func (d *Decoder) Command(b []byte) (*Command, error) {
 	d.trim()
-	return decodeCommand(reader{b: b, d: d}, &d.command)
+	return decodeCommand(reader{wire.NewReader(b, ErrMalformed), d}, &d.command)
 }
 
 // trim releases oversized buffers that the previous command left.

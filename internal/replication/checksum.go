@@ -167,12 +167,12 @@ func (g *RaftGroup) Checksum(ctx context.Context, node object.NodeID, index uint
 	if err != nil {
 		return Checksum{}, err
 	}
-	r := messageReader{b: answer}
-	if r.u8() == 0 {
+	r := newMessageReader(answer)
+	if r.Byte() == 0 {
 		return Checksum{}, fmt.Errorf("%w: node %s, Raft group %d, index %d", ErrNoChecksum, node, g.id, index)
 	}
-	sum := Checksum{Index: r.u64(), Hash: r.u64(), Keys: r.u64(), Bytes: r.u64()}
-	return sum, r.done()
+	sum := Checksum{Index: r.Fixed64(), Hash: r.Fixed64(), Keys: r.Fixed64(), Bytes: r.Fixed64()}
+	return sum, r.Done()
 }
 
 func (g *RaftGroup) ownChecksum(ctx context.Context, index uint64) (Checksum, error) {
@@ -187,9 +187,9 @@ func (g *RaftGroup) ownChecksum(ctx context.Context, index uint64) (Checksum, er
 }
 
 func (g *RaftGroup) handleChecksum(ctx context.Context, b []byte) ([]byte, error) {
-	r := messageReader{b: b}
-	index := r.u64()
-	if err := r.done(); err != nil {
+	r := newMessageReader(b)
+	index := r.Fixed64()
+	if err := r.Done(); err != nil {
 		return nil, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)

@@ -107,8 +107,8 @@ func (g *RaftGroup) contains(id entryID) (bool, error) {
 		return false, fmt.Errorf("%w: term history of %d bytes", storage.ErrCorrupt, len(history))
 	}
 	truncated := len(history) == maxTermHistoryBytes
-	for r := (messageReader{b: appendU64(history, index, term)}); len(r.b) > 0; truncated = false {
-		if last, term := r.u64(), r.u64(); term == id.term && id.index <= last || truncated && id.term < term {
+	for r := newMessageReader(appendU64(history, index, term)); r.Len() > 0; truncated = false {
+		if last, term := r.Fixed64(), r.Fixed64(); term == id.term && id.index <= last || truncated && id.term < term {
 			return true, nil
 		}
 	}
@@ -205,7 +205,7 @@ func appendEntryID(dst []byte, id entryID) []byte {
 }
 
 func decodeEntryID(b []byte) (entryID, error) {
-	r := messageReader{b: b}
-	id := entryID{index: r.u64(), term: r.u64(), appended: r.u64()}
-	return id, r.done()
+	r := newMessageReader(b)
+	id := entryID{index: r.Fixed64(), term: r.Fixed64(), appended: r.Fixed64()}
+	return id, r.Done()
 }

@@ -4,7 +4,6 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"math"
 	"slices"
 	"sync"
 
@@ -12,6 +11,7 @@ import (
 	"github.com/klauspost/compress/s2"
 
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/wire"
 )
 
 // The first byte of a log entry's data is its kind. These values are stored on disk, so never renumber them.
@@ -110,76 +110,26 @@ func decodeCommands(dst []AddressedCommand, sizes []int, data []byte) ([]Address
 	if len(data) == 0 || data[0] != entryCommands {
 		return dst, sizes, fmt.Errorf("%w: not a command entry", errEntry)
 	}
-	d := entryDecoder{b: data[1:]}
-	for range d.count() {
-		n := d.count()
-		if n == 0 && d.err == nil {
-			d.err = fmt.Errorf("%w: proposal has no commands", errEntry)
+	r := wire.NewReader(data[1:], errEntry)
+	for range r.CountAtMost(maxEntryCommands) {
+		n := r.CountAtMost(maxEntryCommands)
+		if n == 0 {
+			r.Reject("proposal has no commands")
 		}
 		for range n {
-			dst = append(dst, AddressedCommand{d.machine(), d.bytes()})
+			dst = append(dst, AddressedCommand{object.StateMachineID(r.Uvarint32()), r.Bytes()})
 		}
 		sizes = append(sizes, n)
-		if d.err != nil {
-			return dst, sizes, d.err
+		if r.Err() != nil {
+			return dst, sizes, r.Err()
 		}
 	}
-	return dst, sizes, d.end()
+	return dst, sizes, r.Done()
 }
 
 // decodeChecksum decodes a log entry that requests a checksum.
 func decodeChecksum(data []byte) (object.StateMachineID, error) {
-	d := entryDecoder{b: data[1:]}
-	id := d.machine()
-	return id, d.end()
-}
-
-// entryDecoder decodes a log entry and keeps the first error.
-type entryDecoder struct {
-	b   []byte
-	err error
-}
-
-func (d *entryDecoder) fail(what string) {
-	if d.err == nil {
-		d.err = fmt.Errorf("%w: %s", errEntry, what)
-	}
-	d.b = nil
-}
-
-func (d *entryDecoder) uvarint(most uint64, what string) uint64 {
-	v, n := binary.Uvarint(d.b)
-	if n <= 0 || v > most {
-		d.fail(what)
-		return 0
-	}
-	d.b = d.b[n:]
-	return v
-}
-
-// count reads an element count. Each element takes at least one byte, so the remaining length bounds the count.
-func (d *entryDecoder) count() int {
-	return int(d.uvarint(min(maxEntryCommands, uint64(len(d.b))), "count"))
-}
-
-func (d *entryDecoder) machine() object.StateMachineID {
-	return object.StateMachineID(d.uvarint(math.MaxUint32, "invalid state machine ID"))
-}
-
-func (d *entryDecoder) bytes() []byte {
-	n := d.uvarint(uint64(len(d.b)), "invalid command length")
-	if n > uint64(len(d.b)) {
-		d.fail("entry is truncated")
-		return nil
-	}
-	b := d.b[:n:n]
-	d.b = d.b[n:]
-	return b
-}
-
-func (d *entryDecoder) end() error {
-	if d.err == nil && len(d.b) > 0 {
-		d.fail(fmt.Sprintf("%d trailing bytes", len(d.b)))
-	}
-	return d.err
+	r := wire.NewReader(data[1:], errEntry)
+	id := object.StateMachineID(r.Uvarint32())
+	return id, r.Done()
 }

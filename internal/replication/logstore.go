@@ -13,6 +13,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/ssmr/ssmr/internal/storage"
+	"github.com/ssmr/ssmr/internal/wire"
 )
 
 // Key prefixes in a Raft group's space of the log store.
@@ -405,41 +406,24 @@ func appendLog(dst []byte, l *raft.Log) []byte {
 		at = l.AppendedAt.UnixNano()
 	}
 	dst = binary.AppendVarint(dst, at)
-	dst = binary.AppendUvarint(dst, uint64(len(l.Extensions)))
-	dst = append(dst, l.Extensions...)
+	dst = wire.AppendBytes(dst, l.Extensions)
 	return append(dst, l.Data...)
 }
 
+var errCorruptLogEntry = fmt.Errorf("%w: invalid log entry", storage.ErrCorrupt)
+
 // decodeLog is the inverse of appendLog. The entry shares memory with b.
 func decodeLog(l *raft.Log, index uint64, b []byte) error {
-	if len(b) < 4 {
-		return fmt.Errorf("%w: log entry has only %d bytes", storage.ErrCorrupt, len(b))
-	}
-	*l = raft.Log{Index: index, Type: raft.LogType(b[0])}
-	b = b[1:]
-	var n int
-	if l.Term, n = binary.Uvarint(b); n <= 0 {
-		return fmt.Errorf("%w: invalid term in log entry", storage.ErrCorrupt)
-	}
-	b = b[n:]
-	at, n := binary.Varint(b)
-	if n <= 0 {
-		return fmt.Errorf("%w: invalid timestamp in log entry", storage.ErrCorrupt)
-	}
-	if at != 0 {
+	r := wire.NewReader(b, errCorruptLogEntry)
+	*l = raft.Log{Index: index, Type: raft.LogType(r.Byte()), Term: r.Uvarint()}
+	if at := r.Varint(); at != 0 {
 		l.AppendedAt = time.Unix(0, at)
 	}
-	b = b[n:]
-	extensions, n := binary.Uvarint(b)
-	if n <= 0 || extensions > uint64(len(b)-n) {
-		return fmt.Errorf("%w: invalid extensions in log entry", storage.ErrCorrupt)
+	if extensions := r.Bytes(); len(extensions) > 0 {
+		l.Extensions = extensions
 	}
-	b = b[n:]
-	if extensions > 0 {
-		l.Extensions = b[:extensions:extensions]
+	if r.Len() > 0 {
+		l.Data = r.Rest()
 	}
-	if b = b[extensions:]; len(b) > 0 {
-		l.Data = b
-	}
-	return nil
+	return r.Err()
 }

@@ -59,7 +59,7 @@ func addMemberIDs(b []byte, from, to MemberID) []byte {
 	}
 	out := make([]byte, 0, len(b)+len(from)+len(to)+8)
 	out = binary.BigEndian.AppendUint32(out, binary.BigEndian.Uint32(b)|memberIDsBit)
-	out = appendBytes(appendBytes(out, []byte(from)), []byte(to))
+	out = appendBytes32(appendBytes32(out, []byte(from)), []byte(to))
 	return append(out, b[4:]...)
 }
 
@@ -68,17 +68,17 @@ var errOtherMember = errors.New("message is for another member")
 
 // parseMessageHeader decodes the header of a message from node, and verifies that it is addressed to self.
 func parseMessageHeader(node object.NodeID, self MemberID, b []byte) (group object.RaftGroupID, from MemberID, rest []byte, err error) {
-	r := messageReader{b: b}
-	number := r.u32()
+	r := newMessageReader(b)
+	number := r.Fixed32()
 	from, to := MemberID(node), MemberID(self.Node())
 	if number&memberIDsBit != 0 {
-		from, to = MemberID(r.bytes()), MemberID(r.bytes())
+		from, to = MemberID(r.bytes32()), MemberID(r.bytes32())
 	}
 	switch {
-	case r.bad || from.Node() != node:
+	case r.Err() != nil || from.Node() != node:
 		return 0, "", nil, errMalformedMessage
 	case to != self:
 		return 0, "", nil, fmt.Errorf("%w, %q: this is %q", errOtherMember, to, self)
 	}
-	return object.RaftGroupID(number &^ memberIDsBit), from, r.b, nil
+	return object.RaftGroupID(number &^ memberIDsBit), from, r.Rest(), nil
 }

@@ -78,10 +78,10 @@ func receiveState(conn net.Conn, atLeast uint64, into *storage.Replacement) (ind
 		case first != (kind == frameState):
 			return 0, 0, errMalformedMessage
 		case kind == frameState:
-			m := messageReader{b: body}
-			index = m.u64()
-			term, terms := m.u64(), m.bytes()
-			if err := m.done(); err != nil {
+			m := newMessageReader(body)
+			index = m.Fixed64()
+			term, terms := m.Fixed64(), m.bytes32()
+			if err := m.Done(); err != nil {
 				return 0, 0, err
 			}
 			if index < atLeast {
@@ -94,10 +94,10 @@ func receiveState(conn net.Conn, atLeast uint64, into *storage.Replacement) (ind
 			into.SetMeta(keyTerms, terms)
 			into.SetMeta(keyReceived, appendU64(nil, index))
 		case kind == frameKeys:
-			m := messageReader{b: body}
-			for !m.bad && len(m.b) > 0 {
-				key, value := m.bytes(), m.bytes()
-				if m.bad {
+			m := newMessageReader(body)
+			for m.Len() > 0 {
+				key, value := m.bytes32(), m.bytes32()
+				if m.Err() != nil {
 					return 0, 0, errMalformedMessage
 				}
 				if err := into.Add(key, value); err != nil {
@@ -106,8 +106,8 @@ func receiveState(conn net.Conn, atLeast uint64, into *storage.Replacement) (ind
 				keys++
 			}
 		case kind == frameEnd:
-			m := messageReader{b: body}
-			if sent := m.u64(); m.done() != nil || sent != keys {
+			m := newMessageReader(body)
+			if sent := m.Fixed64(); m.Done() != nil || sent != keys {
 				return 0, 0, fmt.Errorf("state transfer sent %d keys, but %d arrived", sent, keys)
 			}
 			return index, keys, nil
@@ -217,7 +217,7 @@ func sendSnapshot(w *streamWriter, snap *storage.Snapshot) error {
 	if err != nil {
 		return err
 	}
-	if err := w.write(frameState, appendBytes(appendU64(nil, index, term), terms)); err != nil {
+	if err := w.write(frameState, appendBytes32(appendU64(nil, index, term), terms)); err != nil {
 		return err
 	}
 	it, err := snap.NewIterator(nil, nil)
@@ -228,8 +228,8 @@ func sendSnapshot(w *streamWriter, snap *storage.Snapshot) error {
 	keys := uint64(0)
 	body := make([]byte, 0, frameKeysBytes+4096)
 	for ok := it.First(); ok; ok = it.Next() {
-		body = appendBytes(body, it.Key())
-		body = appendBytes(body, it.Value())
+		body = appendBytes32(body, it.Key())
+		body = appendBytes32(body, it.Value())
 		if it.Err() != nil {
 			break
 		}

@@ -454,9 +454,9 @@ func (t *transport) handleInstall(ctx context.Context, from MemberID, b []byte) 
 // handleTimeoutNow accepts a leadership transfer only if its term is still current, because the message may have
 // been delayed.
 func (t *transport) handleTimeoutNow(ctx context.Context, from MemberID, b []byte) ([]byte, error) {
-	r := messageReader{b: b}
-	term := r.u64()
-	if err := r.done(); err != nil {
+	r := newMessageReader(b)
+	term := r.Fixed64()
+	if err := r.Done(); err != nil {
 		return nil, err
 	}
 	if now := t.currentTerm(); now != term {

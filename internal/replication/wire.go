@@ -9,6 +9,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/wire"
 )
 
 // RPC methods on the cluster port. The numbers are part of the wire format, so never change them.
@@ -32,53 +33,18 @@ const (
 
 var errMalformedMessage = errors.New("malformed replication message")
 
-// messageReader decodes a message. After an error, all reads return zero values.
-type messageReader struct {
-	b   []byte
-	bad bool
+// messageReader decodes a message.
+type messageReader struct{ wire.Reader }
+
+func newMessageReader(b []byte) messageReader {
+	return messageReader{wire.NewReader(b, errMalformedMessage)}
 }
 
-func (r *messageReader) take(n int) []byte {
-	if r.bad || n < 0 || n > len(r.b) {
-		r.bad = true
-		return nil
-	}
-	b := r.b[:n:n]
-	r.b = r.b[n:]
-	return b
-}
+// bytes32 is the inverse of appendBytes32.
+func (r *messageReader) bytes32() []byte { return r.Take(uint64(r.Fixed32())) }
 
-func (r *messageReader) u8() byte {
-	if b := r.take(1); b != nil {
-		return b[0]
-	}
-	return 0
-}
-
-func (r *messageReader) u32() uint32 {
-	if b := r.take(4); b != nil {
-		return binary.BigEndian.Uint32(b)
-	}
-	return 0
-}
-
-func (r *messageReader) u64() uint64 {
-	if b := r.take(8); b != nil {
-		return binary.BigEndian.Uint64(b)
-	}
-	return 0
-}
-
-func (r *messageReader) bytes() []byte { return r.take(int(r.u32())) }
-
-func (r *messageReader) done() error {
-	if r.bad || len(r.b) > 0 {
-		return errMalformedMessage
-	}
-	return nil
-}
-
-func appendBytes(dst, b []byte) []byte {
+// appendBytes32 appends the length of b in 4 bytes, followed by b.
+func appendBytes32(dst, b []byte) []byte {
 	return append(binary.BigEndian.AppendUint32(dst, uint32(len(b))), b...)
 }
 
@@ -160,12 +126,12 @@ func encodeAppend(group object.RaftGroupID, req *raft.AppendEntriesRequest, limi
 }
 
 func decodeAppend(from MemberID, b []byte) (*raft.AppendEntriesRequest, error) {
-	r := messageReader{b: b}
+	r := newMessageReader(b)
 	req := &raft.AppendEntriesRequest{
 		RPCHeader: rpcHeader(from),
-		Term:      r.u64(), PrevLogEntry: r.u64(), PrevLogTerm: r.u64(), LeaderCommitIndex: r.u64(),
+		Term:      r.Fixed64(), PrevLogEntry: r.Fixed64(), PrevLogTerm: r.Fixed64(), LeaderCommitIndex: r.Fixed64(),
 	}
-	count := r.u32()
+	count := r.Fixed32()
 	if count > maxEntriesPerCall {
 		return nil, errMalformedMessage
 	}
@@ -174,8 +140,8 @@ func decodeAppend(from MemberID, b []byte) (*raft.AppendEntriesRequest, error) {
 	}
 	for i := range count {
 		l := new(raft.Log)
-		text := r.bytes()
-		if r.bad {
+		text := r.bytes32()
+		if r.Err() != nil {
 			return nil, errMalformedMessage
 		}
 		if err := decodeLog(l, req.PrevLogEntry+1+uint64(i), text); err != nil {
@@ -183,7 +149,7 @@ func decodeAppend(from MemberID, b []byte) (*raft.AppendEntriesRequest, error) {
 		}
 		req.Entries = append(req.Entries, l)
 	}
-	return req, r.done()
+	return req, r.Done()
 }
 
 const (
@@ -200,14 +166,14 @@ func encodeAppendAnswer(resp *raft.AppendEntriesResponse, promise time.Duration)
 }
 
 func decodeAppendAnswer(from MemberID, b []byte, resp *raft.AppendEntriesResponse) (promise time.Duration, err error) {
-	r := messageReader{b: b}
+	r := newMessageReader(b)
 	resp.RPCHeader = rpcHeader(from)
-	resp.Term, resp.LastLog = r.u64(), r.u64()
-	promise = time.Duration(r.u64()) * time.Microsecond
-	flags := r.u8()
+	resp.Term, resp.LastLog = r.Fixed64(), r.Fixed64()
+	promise = time.Duration(r.Fixed64()) * time.Microsecond
+	flags := r.Byte()
 	resp.Success = flags&flagSuccess != 0
 	resp.NoRetryBackoff = flags&flagNoBackoff != 0
-	return promise, r.done()
+	return promise, r.Done()
 }
 
 // encodeVote encodes a RequestVote or RequestPreVote request.
@@ -217,10 +183,10 @@ func encodeVote(group object.RaftGroupID, term, lastIndex, lastTerm uint64, tran
 }
 
 func decodeVote(b []byte) (term, lastIndex, lastTerm uint64, transfer bool, err error) {
-	r := messageReader{b: b}
-	term, lastIndex, lastTerm = r.u64(), r.u64(), r.u64()
-	transfer = r.u8() != 0
-	return term, lastIndex, lastTerm, transfer, r.done()
+	r := newMessageReader(b)
+	term, lastIndex, lastTerm = r.Fixed64(), r.Fixed64(), r.Fixed64()
+	transfer = r.Byte() != 0
+	return term, lastIndex, lastTerm, transfer, r.Done()
 }
 
 func encodeVoteAnswer(term uint64, granted bool) []byte {
@@ -228,28 +194,28 @@ func encodeVoteAnswer(term uint64, granted bool) []byte {
 }
 
 func decodeVoteAnswer(b []byte) (term uint64, granted bool, err error) {
-	r := messageReader{b: b}
-	term = r.u64()
-	granted = r.u8() != 0
-	return term, granted, r.done()
+	r := newMessageReader(b)
+	term = r.Fixed64()
+	granted = r.Byte() != 0
+	return term, granted, r.Done()
 }
 
 func encodeInstall(group object.RaftGroupID, req *raft.InstallSnapshotRequest, token []byte) []byte {
 	b := startMessage(group, 64+len(req.Configuration)+len(token))
 	b = append(b, byte(req.SnapshotVersion))
 	b = appendU64(b, req.Term, req.LastLogIndex, req.LastLogTerm, req.ConfigurationIndex)
-	b = appendBytes(b, req.Configuration)
-	return appendBytes(b, token)
+	b = appendBytes32(b, req.Configuration)
+	return appendBytes32(b, token)
 }
 
 func decodeInstall(from MemberID, b []byte) (req *raft.InstallSnapshotRequest, token []byte, err error) {
-	r := messageReader{b: b}
+	r := newMessageReader(b)
 	req = &raft.InstallSnapshotRequest{
-		RPCHeader: rpcHeader(from), SnapshotVersion: raft.SnapshotVersion(r.u8()),
-		Term: r.u64(), LastLogIndex: r.u64(), LastLogTerm: r.u64(), ConfigurationIndex: r.u64(),
+		RPCHeader: rpcHeader(from), SnapshotVersion: raft.SnapshotVersion(r.Byte()),
+		Term: r.Fixed64(), LastLogIndex: r.Fixed64(), LastLogTerm: r.Fixed64(), ConfigurationIndex: r.Fixed64(),
 	}
-	req.Configuration = r.bytes()
-	token = r.bytes()
+	req.Configuration = r.bytes32()
+	token = r.bytes32()
 	req.Size = int64(len(token))
-	return req, token, r.done()
+	return req, token, r.Done()
 }

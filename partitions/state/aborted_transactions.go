@@ -7,6 +7,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/storage"
+	"github.com/ssmr/ssmr/internal/wire"
 	"github.com/ssmr/ssmr/partitions/state/outcomes"
 	"github.com/ssmr/ssmr/partitions/state/stored"
 )
@@ -87,9 +88,9 @@ func (x *applyContext) recordAbort(t object.TransactionID) bool {
 
 func (a *abortedTransactions) load(r storage.Reader) error {
 	err := stored.Scan(r, stored.PrefixAbortFloors, func(key, value []byte) error {
-		c := stored.Decoder{Rest: value}
-		of := &nodeAborts{floor: transactionNumber{c.Uint(), c.Uint()}}
-		if c.Bad || len(c.Rest) > 0 {
+		c := wire.NewReader(value, storage.ErrCorrupt)
+		of := &nodeAborts{floor: transactionNumber{c.Uvarint(), c.Uvarint()}}
+		if c.Done() != nil {
 			return stored.Corrupt("floor of aborted transactions")
 		}
 		a.nodes[object.NodeID(key)] = of

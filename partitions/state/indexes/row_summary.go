@@ -9,6 +9,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/storage"
+	"github.com/ssmr/ssmr/internal/wire"
 	"github.com/ssmr/ssmr/partitions/state/objects"
 	"github.com/ssmr/ssmr/partitions/state/schema"
 	"github.com/ssmr/ssmr/partitions/state/stored"
@@ -38,18 +39,18 @@ func DecodeRowSummary(b []byte) (h RowSummary, err error) {
 	if h.Record, err = objects.Decode(b); err != nil {
 		return h, err
 	}
-	c := stored.Decoder{Rest: h.Record.Row}
-	size, count := c.Uint(), c.Uint()
-	h.entries = make(map[object.OID][]byte, min(count, uint64(len(c.Rest))))
-	for ; count > 0 && !c.Bad; count-- {
-		id, all := object.OID(c.Uint()), c.Rest
-		_, c.Rest = cutEntry(all)
-		h.entries[id] = all[:len(all)-len(c.Rest)]
+	c := wire.NewReader(h.Record.Row, storage.ErrCorrupt)
+	size, count := c.Uvarint(), c.Uvarint()
+	h.entries = make(map[object.OID][]byte, min(count, uint64(c.Len())))
+	for ; count > 0 && c.Err() == nil; count-- {
+		id := object.OID(c.Uvarint())
+		_, rest := cutEntry(c.Rest())
+		h.entries[id] = c.Take(uint64(c.Len() - len(rest)))
 	}
-	if c.Bad || uint64(len(c.Rest)) > size {
+	if c.Err() != nil || uint64(c.Len()) > size {
 		return h, stored.Corrupt("row summary")
 	}
-	h.Record.Row, h.Record.OmittedBytes = c.Rest, int(size)-len(c.Rest)
+	h.Record.Row, h.Record.OmittedBytes = c.Rest(), int(size)-c.Len()
 	return h, nil
 }
 

@@ -8,6 +8,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/storage"
+	"github.com/ssmr/ssmr/internal/wire"
 )
 
 // Outcomes are stored as one record per log entry and sender node:
@@ -105,19 +106,13 @@ func (w *DedupTable) Load(r storage.Reader) error {
 
 // decodeResults adds the outcomes of a stored record to the window, and returns the highest sequence number.
 func (s *senderWindow) decodeResults(b []byte) (last uint64, err error) {
-	for len(b) > 0 {
-		sequence, n := binary.Uvarint(b)
-		if n <= 0 {
-			return 0, errCorrupt
+	for in := wire.NewReader(b, errCorrupt); in.Len() > 0; {
+		sequence, outcome := in.Uvarint(), in.Bytes()
+		if err := in.Err(); err != nil {
+			return 0, err
 		}
-		size, m := binary.Uvarint(b[n:])
-		if m <= 0 || size > uint64(len(b)-n-m) {
-			return 0, errCorrupt
-		}
-		outcome := b[n+m : n+m+int(size)]
-		b = b[n+m+int(size):]
 		last = max(last, sequence)
-		if size == 0 {
+		if len(outcome) == 0 {
 			outcome = nil
 		}
 		s.keep(sequence, outcome)
@@ -129,18 +124,9 @@ var errCorrupt = fmt.Errorf("outcomes: results: %w", storage.ErrCorrupt)
 
 // decode decodes a record's key (without the prefix) and value. The results alias value.
 func decode(key, value []byte) (node object.NodeID, r decodedRecord, err error) {
-	n, size := binary.Uvarint(key)
-	if size <= 0 || uint64(len(key)-size) < 8 || n != uint64(len(key)-size-8) {
-		return "", r, errCorrupt
-	}
-	r.slot = binary.BigEndian.Uint64(key[len(key)-8:])
-	for _, field := range []*uint64{&r.index, &r.incarnation, &r.base} {
-		v, n := binary.Uvarint(value)
-		if n <= 0 {
-			return "", r, errCorrupt
-		}
-		*field, value = v, value[n:]
-	}
-	r.results = value
-	return object.NodeID(key[size : len(key)-8]), r, nil
+	k, v := wire.NewReader(key, errCorrupt), wire.NewReader(value, errCorrupt)
+	node, r.slot = object.NodeID(k.Bytes()), k.Fixed64()
+	r.index, r.incarnation, r.base = v.Uvarint(), v.Uvarint(), v.Uvarint()
+	r.results = v.Rest()
+	return node, r, cmp.Or(k.Done(), v.Err())
 }

@@ -5,6 +5,9 @@ import (
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/storage"
+	"github.com/ssmr/ssmr/internal/wire"
 	"github.com/ssmr/ssmr/partitions/state/locks"
 )
 
@@ -12,12 +15,12 @@ import (
 func AppendLocks(dst []byte, objects []locks.Object, ranges []locks.Range) []byte {
 	dst = binary.AppendUvarint(dst, uint64(len(objects)))
 	for _, o := range objects {
-		dst = appendText(append(dst, byte(o.Mode)), o.ID)
+		dst = wire.AppendBytes(append(dst, byte(o.Mode)), o.ID)
 	}
 	dst = binary.AppendUvarint(dst, uint64(len(ranges)))
 	for _, s := range ranges {
-		dst = appendText(append(dst, byte(s.Mode)), s.Start)
-		dst = appendText(dst, s.End)
+		dst = wire.AppendBytes(append(dst, byte(s.Mode)), s.Start)
+		dst = wire.AppendBytes(dst, s.End)
 	}
 	return dst
 }
@@ -27,18 +30,26 @@ func DecodeLocks(b []byte) (l locks.LockSet, err error) {
 	if len(b) == 0 {
 		return l, nil
 	}
-	c := Decoder{Rest: b}
-	for n := c.Uint(); n > 0 && !c.Bad; n-- {
-		mode := c.mode()
-		l.Objects = append(l.Objects, locks.Object{ID: c.id(), Mode: mode})
+	c := wire.NewReader(b, storage.ErrCorrupt)
+	for n := c.Uvarint(); n > 0 && c.Err() == nil; n-- {
+		mode := readLockMode(&c)
+		l.Objects = append(l.Objects, locks.Object{ID: object.ID(c.Bytes()), Mode: mode})
 	}
-	for n := c.Uint(); n > 0 && !c.Bad; n-- {
-		mode := c.mode()
-		l.Ranges = append(l.Ranges, locks.Range{Span: command.Span{Start: c.id(), End: c.id()}, Mode: mode})
+	for n := c.Uvarint(); n > 0 && c.Err() == nil; n-- {
+		mode := readLockMode(&c)
+		l.Ranges = append(l.Ranges, locks.Range{Span: command.Span{Start: object.ID(c.Bytes()), End: object.ID(c.Bytes())}, Mode: mode})
 	}
-	if c.Bad || len(c.Rest) > 0 {
+	if c.Done() != nil {
 		return l, Corrupt("locks")
 	}
 	l.Objects, l.Ranges = slices.Clip(l.Objects), slices.Clip(l.Ranges)
 	return l, nil
+}
+
+func readLockMode(r *wire.Reader) command.LockMode {
+	m := command.LockMode(r.Byte())
+	if m != command.LockShared && m != command.LockExclusive && m != command.LockBulkLoad {
+		r.Reject("unknown lock mode")
+	}
+	return m
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/storage"
+	"github.com/ssmr/ssmr/internal/wire"
 )
 
 // MarkerKind is the status of an id for which the partition stores no object. The values are stored on disk, so
@@ -51,26 +52,16 @@ func AppendMarker(dst []byte, m Marker) []byte {
 
 // DecodeMarker decodes the output of AppendMarker.
 func DecodeMarker(b []byte) (Marker, error) {
-	if len(b) == 0 || b[0] < byte(Vacant) || b[0] > byte(Released) {
+	r := wire.NewReader(b, storage.ErrCorrupt)
+	m := Marker{Kind: MarkerKind(r.Byte()), Version: object.LocationVersion(r.Uvarint()), To: object.PartitionID(r.Uvarint32())}
+	if r.Len() > 0 {
+		m.DepartedAt = r.Uvarint()
+		m.Upto = object.ID(r.Rest())
+	}
+	if r.Err() != nil || m.Kind < Vacant || m.Kind > Released {
 		return Marker{}, Corrupt("marker")
 	}
-	version, n := binary.Uvarint(b[1:])
-	if n <= 0 {
-		return Marker{}, Corrupt("marker")
-	}
-	to, m := binary.Uvarint(b[1+n:])
-	if m <= 0 || to > 1<<32-1 {
-		return Marker{}, Corrupt("marker")
-	}
-	out := Marker{Kind: MarkerKind(b[0]), Version: object.LocationVersion(version), To: object.PartitionID(to)}
-	if rest := b[1+n+m:]; len(rest) > 0 {
-		var k int
-		if out.DepartedAt, k = binary.Uvarint(rest); k <= 0 {
-			return Marker{}, Corrupt("marker")
-		}
-		out.Upto = object.ID(rest[k:])
-	}
-	return out, nil
+	return m, nil
 }
 
 // Location returns the location to which requests for the id are redirected. The zero value means "ask the oracle".

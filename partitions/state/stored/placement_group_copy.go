@@ -8,6 +8,7 @@ import (
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/storage"
+	"github.com/ssmr/ssmr/internal/wire"
 	"github.com/ssmr/ssmr/partitions/state/objects"
 )
 
@@ -44,7 +45,7 @@ func AppendCopy(dst []byte, c *PlacementGroupCopy) []byte {
 	for _, n := range []uint64{uint64(c.Move), hidden, uint64(c.DepartedBy)} {
 		dst = binary.AppendUvarint(dst, n)
 	}
-	dst = appendText(dst, c.Upto)
+	dst = wire.AppendBytes(dst, c.Upto)
 	for _, t := range c.Tables {
 		dst = binary.AppendUvarint(dst, uint64(t))
 	}
@@ -55,12 +56,12 @@ func AppendCopy(dst []byte, c *PlacementGroupCopy) []byte {
 func ReadCopies(r storage.Reader) (PlacementGroupCopies, error) {
 	all := PlacementGroupCopies{}
 	return all, Scan(r, PrefixCopies, func(key, value []byte) error {
-		d := Decoder{Rest: value}
-		c := &PlacementGroupCopy{Group: object.ID(key), Move: object.LocationVersion(d.Uint()), Hidden: d.Uint() != 0, DepartedBy: object.LocationVersion(d.Uint()), Upto: d.id()}
-		for len(d.Rest) > 0 {
-			c.Tables = append(c.Tables, object.TableID(d.Uint()))
+		d := wire.NewReader(value, storage.ErrCorrupt)
+		c := &PlacementGroupCopy{Group: object.ID(key), Move: object.LocationVersion(d.Uvarint()), Hidden: d.Uvarint() != 0, DepartedBy: object.LocationVersion(d.Uvarint()), Upto: object.ID(d.Bytes())}
+		for d.Len() > 0 {
+			c.Tables = append(c.Tables, object.TableID(d.Uvarint()))
 		}
-		if d.Bad {
+		if d.Err() != nil {
 			return Corrupt("placement group copy")
 		}
 		all[c.Group] = c

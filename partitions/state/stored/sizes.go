@@ -4,6 +4,8 @@ import (
 	"encoding/binary"
 
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/storage"
+	"github.com/ssmr/ssmr/internal/wire"
 )
 
 // Size is the amount of a table's data in one partition.
@@ -34,19 +36,12 @@ func AppendSize(dst []byte, s Size, touched uint64) []byte {
 
 // DecodeSize decodes the output of AppendSize.
 func DecodeSize(b []byte) (s Size, touched uint64, err error) {
-	var part [3]int64
-	for i := range part {
-		v, n := binary.Varint(b)
-		if n <= 0 {
-			return Size{}, 0, Corrupt("table size")
-		}
-		part[i], b = v, b[n:]
-	}
-	touched, n := binary.Uvarint(b)
-	if n <= 0 || n != len(b) {
+	r := wire.NewReader(b, storage.ErrCorrupt)
+	s, touched = Size{r.Varint(), r.Varint(), r.Varint()}, r.Uvarint()
+	if r.Done() != nil {
 		return Size{}, 0, Corrupt("table size")
 	}
-	return Size{part[0], part[1], part[2]}, touched, nil
+	return s, touched, nil
 }
 
 // Size returns a table's size and the index of the last log entry that changed it. Both are zero if no entry has.

@@ -6,6 +6,7 @@ import (
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/storage"
+	"github.com/ssmr/ssmr/internal/wire"
 	"github.com/ssmr/ssmr/partitions/state/objects"
 )
 
@@ -96,11 +97,11 @@ func AppendTransaction(dst []byte, t *Transaction) []byte {
 		dst = binary.AppendUvarint(dst, uint64(len(t.BulkLoads)))
 	}
 	for _, l := range t.BulkLoads {
-		dst = appendText(appendText(dst, l.Start), l.End)
+		dst = wire.AppendBytes(wire.AppendBytes(dst, l.Start), l.End)
 		dst = binary.AppendUvarint(binary.AppendUvarint(dst, uint64(l.Size.Objects)), uint64(l.Size.Bytes))
 	}
 	if len(t.LockDependencies) > 0 {
-		dst = appendText(dst, string(command.AppendRowLocks(nil, t.LockDependencies)))
+		dst = wire.AppendBytes(dst, string(command.AppendRowLocks(nil, t.LockDependencies)))
 	}
 	return append(dst, t.Locks...)
 }
@@ -116,38 +117,29 @@ func DecodeTransaction(key, b []byte) (*Transaction, error) {
 		return nil, Corrupt("transaction")
 	}
 	t := &Transaction{ID: id, State: command.TransactionState(b[0]), Forgotten: b[1]&recordForgotten != 0}
-	c := Decoder{Rest: b[2:]}
-	t.Since = c.Uint()
-	n := c.Uint()
-	if n > uint64(len(c.Rest)) {
-		return nil, Corrupt("transaction")
-	}
-	t.Participants = make([]object.PartitionID, n)
+	c := wire.NewReader(b[2:], storage.ErrCorrupt)
+	t.Since = c.Uvarint()
+	t.Participants = make([]object.PartitionID, c.Count(1))
 	for i := range t.Participants {
-		t.Participants[i] = object.PartitionID(c.Uint())
+		t.Participants[i] = object.PartitionID(c.Uvarint())
 	}
-	if c.Bad {
-		return nil, Corrupt("transaction")
-	}
-	if t.Owner, c.Rest, err = CutTransactionID(c.Rest); err != nil {
-		return nil, err
-	}
-	t.LockChunks, t.Staged, t.Bytes = uint32(c.Uint()), int(c.Uint()), int(c.Uint())
+	t.Owner = readTransactionID(&c)
+	t.LockChunks, t.Staged, t.Bytes = uint32(c.Uvarint()), int(c.Uvarint()), int(c.Uvarint())
 	if b[1]&recordReleased != 0 {
-		t.Released = int(c.Uint())
+		t.Released = int(c.Uvarint())
 	}
 	if b[1]&recordBulkLoads != 0 {
-		for n := c.Uint(); n > 0 && !c.Bad; n-- {
-			t.BulkLoads = append(t.BulkLoads, BulkLoad{command.Span{Start: c.id(), End: c.id()}, Size{Objects: int64(c.Uint()), Bytes: int64(c.Uint())}})
+		for n := c.Uvarint(); n > 0 && c.Err() == nil; n-- {
+			t.BulkLoads = append(t.BulkLoads, BulkLoad{command.Span{Start: object.ID(c.Bytes()), End: object.ID(c.Bytes())}, Size{Objects: int64(c.Uvarint()), Bytes: int64(c.Uvarint())}})
 		}
 	}
 	if b[1]&recordLockDependencies != 0 {
-		t.LockDependencies, err = command.DecodeRowLocks([]byte(c.id()))
+		t.LockDependencies, err = command.DecodeRowLocks([]byte(c.Text()))
 	}
-	if c.Bad || err != nil {
+	if c.Err() != nil || err != nil {
 		return nil, Corrupt("transaction")
 	}
-	t.Locks = c.Rest
+	t.Locks = c.Rest()
 	return t, nil
 }
 
@@ -184,13 +176,13 @@ func AppendTransactionID(dst []byte, t object.TransactionID) []byte {
 
 // CutTransactionID decodes a transaction id from the start of key, and returns the remaining bytes.
 func CutTransactionID(key []byte) (t object.TransactionID, rest []byte, err error) {
-	n, size := binary.Uvarint(key)
-	if size <= 0 || len(key)-size < 16 || n > uint64(len(key)-size-16) {
-		return t, nil, Corrupt("transaction key")
+	r := wire.NewReader(key, storage.ErrCorrupt)
+	if t = readTransactionID(&r); r.Err() != nil {
+		return object.TransactionID{}, nil, Corrupt("transaction key")
 	}
-	key = key[size:]
-	t.Node = object.NodeID(key[:n])
-	t.Incarnation = binary.BigEndian.Uint64(key[n:])
-	t.Sequence = binary.BigEndian.Uint64(key[n+8:])
-	return t, key[n+16:], nil
+	return t, r.Rest(), nil
+}
+
+func readTransactionID(r *wire.Reader) object.TransactionID {
+	return object.TransactionID{Node: object.NodeID(r.Bytes()), Incarnation: r.Fixed64(), Sequence: r.Fixed64()}
 }
