@@ -73,10 +73,10 @@ type Cache struct {
 	snapshotMu     sync.Mutex       // held while replacing the catalog snapshot
 	catalogChanged broadcast.Signal // signalled when the catalog snapshot is replaced
 
-	locateBatcher  requestBatcher[object.ID, locateResult]
-	confirmBatcher requestBatcher[object.ID, locateResult]
-	assignBatcher  requestBatcher[catalog.LocationAssignment, state.AssignResult]
-	refreshBatcher requestBatcher[struct{}, struct{}]
+	locateBatcher  *requestBatcher[object.ID, locateResult]
+	confirmBatcher *requestBatcher[object.ID, locateResult]
+	assignBatcher  *requestBatcher[catalog.LocationAssignment, state.AssignResult]
+	refreshBatcher *requestBatcher[struct{}, struct{}]
 	releases       releaseQueue
 	sequences      sequenceCache
 	catalogTxns    *catalogTxnRegistry
@@ -106,24 +106,16 @@ func NewCache(cfg CacheConfig, client *Client) (*Cache, error) {
 	c.sequences.holder = newHolderID()
 	c.snapshot.Store(state.InitialCatalog())
 	c.lastContact.Store(monotonicNow())
-	c.locateBatcher = requestBatcher[object.ID, locateResult]{
-		ctx: c.ctx, maxItems: maxItemsPerCall, parallel: maxConcurrentCalls, maxQueued: maxQueuedItems,
-		call: func(ctx context.Context, ids []object.ID) ([]locateResult, error) {
-			return c.fetchLocations(ctx, ids, false)
-		},
-	}
-	c.confirmBatcher = requestBatcher[object.ID, locateResult]{
-		ctx: c.ctx, maxItems: maxItemsPerCall, parallel: maxConcurrentCalls, maxQueued: maxQueuedItems,
-		call: func(ctx context.Context, ids []object.ID) ([]locateResult, error) {
-			return c.fetchLocations(ctx, ids, true)
-		},
-	}
-	c.assignBatcher = requestBatcher[catalog.LocationAssignment, state.AssignResult]{
-		ctx: c.ctx, maxItems: maxItemsPerCall, parallel: maxConcurrentCalls, maxQueued: maxQueuedItems, call: c.sendAssignments,
-	}
-	c.refreshBatcher = requestBatcher[struct{}, struct{}]{
-		ctx: c.ctx, maxItems: maxItemsPerCall, parallel: 1, maxQueued: maxQueuedItems, call: c.refreshCatalog,
-	}
+	limits := batchLimits{maxItems: maxItemsPerCall, parallel: maxConcurrentCalls, maxQueued: maxQueuedItems}
+	c.locateBatcher = newRequestBatcher(c.ctx, limits, func(ctx context.Context, ids []object.ID) ([]locateResult, error) {
+		return c.fetchLocations(ctx, ids, false)
+	})
+	c.confirmBatcher = newRequestBatcher(c.ctx, limits, func(ctx context.Context, ids []object.ID) ([]locateResult, error) {
+		return c.fetchLocations(ctx, ids, true)
+	})
+	c.assignBatcher = newRequestBatcher(c.ctx, limits, c.sendAssignments)
+	limits.parallel = 1
+	c.refreshBatcher = newRequestBatcher(c.ctx, limits, c.refreshCatalog)
 	c.catalogTxns = newCatalogTxnRegistry()
 	c.releases.init(c)
 	c.running.Go(c.subscribe)
@@ -136,10 +128,10 @@ func NewCache(cfg CacheConfig, client *Client) (*Cache, error) {
 func (c *Cache) Close() {
 	c.stop()
 	c.running.Wait()
-	c.locateBatcher.running.Wait()
-	c.confirmBatcher.running.Wait()
-	c.assignBatcher.running.Wait()
-	c.refreshBatcher.running.Wait()
+	c.locateBatcher.close()
+	c.confirmBatcher.close()
+	c.assignBatcher.close()
+	c.refreshBatcher.close()
 }
 
 // Lookup returns the cached location of an object. For a static table the cache holds only exceptions, so a miss

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/ssmr/ssmr/internal/catalog"
@@ -19,67 +20,69 @@ import (
 // A response must never be older than its request. A caller that arrives while a call is in flight therefore waits
 // for the next call.
 func TestGatherAsksAgainForWhoCameLater(t *testing.T) {
-	ctx := t.Context()
-	var calls [][]int
-	entered, release := make(chan struct{}), make(chan struct{})
-	g := requestBatcher[int, int]{ctx: ctx, maxItems: 100, parallel: 1, maxQueued: 100}
-	g.call = func(_ context.Context, items []int) ([]int, error) {
-		calls = append(calls, items)
-		entered <- struct{}{}
-		<-release
-		return items, nil
-	}
-	var wg sync.WaitGroup
-	ask := func(items ...int) {
-		wg.Go(func() {
-			if got, err := g.do(ctx, items); err != nil || !slices.Equal(got, items) {
-				t.Errorf("%v: %v, %v", items, got, err)
-			}
-		})
-	}
-	ask(1)
-	<-entered
-	ask(1, 2)
-	ask(1)
-	eventually(t, "two wait", func() bool { g.mu.Lock(); defer g.mu.Unlock(); return len(g.waiting) == 2 })
-	release <- struct{}{}
-	<-entered
-	release <- struct{}{}
-	wg.Wait()
-	if len(calls) != 2 || len(calls[1]) != 3 {
-		t.Errorf("calls %v: what came during the first goes out together in the second", calls)
-	}
-	g.running.Wait()
+	synctest.Test(t, func(t *testing.T) {
+		ctx := t.Context()
+		var calls [][]int
+		entered, release := make(chan struct{}), make(chan struct{})
+		g := newRequestBatcher[int, int](ctx, batchLimits{maxItems: 100, parallel: 1, maxQueued: 100}, nil)
+		g.call = func(_ context.Context, items []int) ([]int, error) {
+			calls = append(calls, items)
+			entered <- struct{}{}
+			<-release
+			return items, nil
+		}
+		var wg sync.WaitGroup
+		ask := func(items ...int) {
+			wg.Go(func() {
+				if got, err := g.do(ctx, items); err != nil || !slices.Equal(got, items) {
+					t.Errorf("%v: %v, %v", items, got, err)
+				}
+			})
+		}
+		ask(1)
+		<-entered
+		ask(1, 2)
+		ask(1)
+		synctest.Wait()
+		release <- struct{}{}
+		<-entered
+		release <- struct{}{}
+		wg.Wait()
+		if len(calls) != 2 || len(calls[1]) != 3 {
+			t.Errorf("calls %v: what came during the first goes out together in the second", calls)
+		}
+		g.close()
+	})
 }
 
 func TestGatherIsBoundedAndLetsGo(t *testing.T) {
-	hold := make(chan struct{})
-	g := requestBatcher[int, int]{ctx: t.Context(), maxItems: 2, parallel: 1, maxQueued: 3}
-	called := make(chan struct{}, 3)
-	g.call = func(_ context.Context, items []int) ([]int, error) { called <- struct{}{}; <-hold; return items, nil }
-	ctx, cancel := context.WithCancel(t.Context())
-	errs := make(chan error, 3)
-	ask := func() { _, err := g.do(ctx, []int{1}); errs <- err }
-	go ask()
-	<-called // the first call is in flight, so later requests are queued
-	go ask()
-	go ask()
-	eventually(t, "two wait", func() bool { g.mu.Lock(); defer g.mu.Unlock(); return g.items == 2 })
-	if _, err := g.do(ctx, []int{1, 2}); !errors.Is(err, cluster.ErrOverloaded) {
-		t.Errorf("above the bound: %v", err)
-	}
-	cancel()
-	for range 3 {
-		if err := <-errs; !errors.Is(err, context.Canceled) {
-			t.Errorf("cancelled: %v", err)
+	synctest.Test(t, func(t *testing.T) {
+		hold := make(chan struct{})
+		g := newRequestBatcher[int, int](t.Context(), batchLimits{maxItems: 2, parallel: 1, maxQueued: 3}, nil)
+		called := make(chan struct{}, 3)
+		g.call = func(_ context.Context, items []int) ([]int, error) { called <- struct{}{}; <-hold; return items, nil }
+		ctx, cancel := context.WithCancel(t.Context())
+		errs := make(chan error, 3)
+		ask := func() { _, err := g.do(ctx, []int{1}); errs <- err }
+		go ask()
+		<-called // the first call is in flight, so later requests are queued
+		go ask()
+		go ask()
+		synctest.Wait()
+		if _, err := g.do(ctx, []int{1, 2}); !errors.Is(err, cluster.ErrOverloaded) {
+			t.Errorf("above the bound: %v", err)
 		}
-	}
-	if g.mu.Lock(); g.items != 0 {
-		t.Errorf("%d items wait for nobody", g.items)
-	}
-	g.mu.Unlock()
-	close(hold)
-	g.running.Wait()
+		cancel()
+		for range 3 {
+			if err := <-errs; !errors.Is(err, context.Canceled) {
+				t.Errorf("cancelled: %v", err)
+			}
+		}
+		close(hold)
+		if g.close(); len(called) > 0 {
+			t.Error("canceled items were sent")
+		}
+	})
 }
 
 // The absence of a location is never cached, because the ID may be assigned at any time.

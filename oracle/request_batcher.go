@@ -2,8 +2,9 @@ package oracle
 
 import (
 	"context"
-	"sync"
+	"slices"
 
+	"github.com/ssmr/ssmr/internal/batch"
 	"github.com/ssmr/ssmr/internal/cluster"
 	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/oracle/codec"
@@ -14,146 +15,65 @@ import (
 // submits them, so a result is never older than its request. If a call times out because the oracle has no leader,
 // the queued callers fail immediately instead of waiting for another timeout.
 type requestBatcher[Q, A any] struct {
-	ctx       context.Context // context for the batched calls
-	call      func(ctx context.Context, items []Q) ([]A, error)
-	maxItems  int // maximum number of items per call
-	parallel  int // maximum number of concurrent calls
-	maxQueued int // maximum number of queued items
-
-	mu      sync.Mutex // guards the fields below
-	waiting []*queuedRequest[Q, A]
-	items   int // total number of items in waiting
-	calls   int // number of calls in flight
-	running sync.WaitGroup
+	ctx      context.Context // context for the batched calls
+	call     func(ctx context.Context, items []Q) ([]A, error)
+	maxItems int // maximum number of items per call
+	queue    *batch.Queue[[]Q, []A]
 }
 
-// queuedRequest holds one caller's items and results. done is closed after answers and err are set.
-type queuedRequest[Q, A any] struct {
-	items   []Q
-	answers []A
-	err     error
-	done    chan struct{}
+// batchLimits limits the items per call, the concurrent calls and the queued items of a requestBatcher.
+type batchLimits struct{ maxItems, parallel, maxQueued int }
+
+func newRequestBatcher[Q, A any](ctx context.Context, limits batchLimits, call func(context.Context, []Q) ([]A, error)) *requestBatcher[Q, A] {
+	b := &requestBatcher[Q, A]{ctx: ctx, call: call, maxItems: limits.maxItems}
+	b.queue = batch.New(batch.Config[[]Q, []A]{
+		Run: b.send, Parallel: limits.parallel,
+		MaxWaiting: limits.maxQueued, Weight: func(items []Q) int { return len(items) }, ErrFull: cluster.ErrOverloaded,
+		NewFilter: func() func([]Q) bool {
+			total := 0
+			return func(items []Q) bool { total += len(items); return total <= b.maxItems }
+		},
+	})
+	return b
 }
 
-// do submits items and returns one result per item. The caller must not modify items afterwards.
-func (g *requestBatcher[Q, A]) do(ctx context.Context, items []Q) ([]A, error) {
-	if len(items) == 0 {
-		return nil, nil
-	}
-	if len(items) > g.maxItems {
-		return g.doParts(ctx, items)
-	}
-	t := &queuedRequest[Q, A]{items: items, done: make(chan struct{})}
-	g.mu.Lock()
-	switch {
-	case g.ctx.Err() != nil:
-		g.mu.Unlock()
-		return nil, g.ctx.Err()
-	case g.items+len(items) > g.maxQueued:
-		g.mu.Unlock()
-		return nil, cluster.ErrOverloaded
-	}
-	g.waiting = append(g.waiting, t)
-	g.items += len(items)
-	if g.calls < g.parallel {
-		g.calls++
-		g.running.Go(g.work)
-	}
-	g.mu.Unlock()
-	select {
-	case <-t.done:
-		return t.answers, t.err
-	case <-ctx.Done():
-		g.cancel(t)
-		return nil, ctx.Err()
-	}
-}
-
-// doParts splits items that exceed maxItems into several consecutive calls.
-func (g *requestBatcher[Q, A]) doParts(ctx context.Context, items []Q) ([]A, error) {
-	answers := make([]A, 0, len(items))
-	for len(items) > 0 {
-		n := min(len(items), g.maxItems)
-		part, err := g.do(ctx, items[:n])
-		if err != nil {
+// do submits items and returns one result per item. More than maxItems items are sent in consecutive calls. The
+// caller must not modify items afterwards.
+func (b *requestBatcher[Q, A]) do(ctx context.Context, items []Q) (answers []A, err error) {
+	for part := range slices.Chunk(items, b.maxItems) {
+		if err := b.ctx.Err(); err != nil {
 			return nil, err
 		}
-		answers = append(answers, part...)
-		items = items[n:]
+		got, err := b.queue.Do(ctx, part)
+		if err != nil || len(part) == len(items) {
+			return got, err
+		}
+		answers = append(answers, got...)
 	}
 	return answers, nil
 }
 
-// cancel removes a request from the queue if it has not been sent yet.
-func (g *requestBatcher[Q, A]) cancel(t *queuedRequest[Q, A]) {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	for i, w := range g.waiting {
-		if w == t {
-			g.waiting = append(g.waiting[:i], g.waiting[i+1:]...)
-			g.items -= len(t.items)
-			return
+// send makes one call for all requests, and distributes its results.
+func (b *requestBatcher[Q, A]) send(requests []*batch.Request[[]Q, []A]) {
+	items := slices.Clip(requests[0].Value)
+	for _, r := range requests[1:] {
+		items = append(items, r.Value...)
+	}
+	answers, err := b.call(b.ctx, items)
+	if err == nil && len(answers) != len(items) {
+		err = codec.ErrMalformed
+	}
+	for _, r := range requests {
+		var own []A
+		if n := len(r.Value); err == nil {
+			own, answers = answers[:n:n], answers[n:]
 		}
+		r.Reply(own, err)
+	}
+	if e := pgerror.As(err); e != nil && e.Code == pgerror.CannotConnectNow {
+		b.queue.FailWaiting(pgerror.Unavailable("the oracle"))
 	}
 }
 
-// nextBatch dequeues the requests for the next call. If the queue is empty, it returns nil and the worker must
-// exit.
-func (g *requestBatcher[Q, A]) nextBatch() []*queuedRequest[Q, A] {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	n, count := 0, 0
-	for n < len(g.waiting) && count+len(g.waiting[n].items) <= g.maxItems {
-		count += len(g.waiting[n].items)
-		n++
-	}
-	if n == 0 {
-		g.calls--
-		return nil
-	}
-	tickets := append([]*queuedRequest[Q, A](nil), g.waiting[:n]...)
-	g.waiting = append(g.waiting[:0], g.waiting[n:]...)
-	g.items -= count
-	return tickets
-}
-
-func (g *requestBatcher[Q, A]) work() {
-	for {
-		tickets := g.nextBatch()
-		if tickets == nil {
-			return
-		}
-		items := tickets[0].items
-		if len(tickets) > 1 {
-			items = nil
-			for _, t := range tickets {
-				items = append(items, t.items...)
-			}
-		}
-		answers, err := g.call(g.ctx, items)
-		if err == nil && len(answers) != len(items) {
-			err = codec.ErrMalformed
-		}
-		for _, t := range tickets {
-			if err == nil {
-				t.answers, answers = answers[:len(t.items):len(t.items)], answers[len(t.items):]
-			}
-			t.err = err
-			close(t.done)
-		}
-		if e := pgerror.As(err); e != nil && e.Code == pgerror.CannotConnectNow {
-			g.failQueued(pgerror.Unavailable("the oracle"))
-		}
-	}
-}
-
-// failQueued fails all requests that have not been sent yet with err.
-func (g *requestBatcher[Q, A]) failQueued(err error) {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	for _, t := range g.waiting {
-		t.err = err
-		close(t.done)
-	}
-	g.waiting, g.items = nil, 0
-}
+// close waits for the calls in flight. The batcher's context must be canceled first.
+func (b *requestBatcher[Q, A]) close() { b.queue.Close(context.Canceled) }

@@ -12,6 +12,10 @@ import (
 
 // snapshotBatcher batches snapshot requests for the same partitions. Requests that arrive while a snapshot is being
 // taken share the next one. However many scans a node runs, only one of them delays writes at a time.
+//
+// Unlike a batch.Queue, it has no goroutine. One of the requests takes the snapshot under its own context, and the
+// others start again if that request is canceled. The result is reference-counted, so a request that gives up must
+// still release its share.
 type snapshotBatcher struct {
 	mu     sync.Mutex
 	byList map[string]*snapshotQueue // active queues, keyed by the encoded partition IDs

@@ -65,16 +65,17 @@ func TestSyncsAreShared(t *testing.T) { synctest.Test(t, testSyncsAreShared) }
 func testSyncsAreShared(t *testing.T) {
 	goOn := make(chan struct{})
 	syncs := 0
-	q := &syncQueue{sync: func() error {
+	q := newSyncQueue(func() error {
 		syncs++
 		<-goOn
 		return nil
-	}}
+	})
+	wait := func() error { _, err := q.Do(t.Context(), struct{}{}); return err }
 	done := make(chan error, 11)
-	go func() { done <- q.wait(t.Context()) }()
+	go func() { done <- wait() }()
 	synctest.Wait()
 	for range 10 { // these arrive during the first sync, which may not cover their writes
-		go func() { done <- q.wait(t.Context()) }()
+		go func() { done <- wait() }()
 	}
 	synctest.Wait()
 	goOn <- struct{}{}
@@ -84,11 +85,11 @@ func testSyncsAreShared(t *testing.T) {
 			t.Error(err)
 		}
 	}
-	q.close()
+	q.Close(ErrClosed)
 	if syncs != 2 {
 		t.Errorf("%d syncs for 11 callers", syncs)
 	}
-	if err := q.wait(t.Context()); !errors.Is(err, ErrClosed) {
+	if err := wait(); !errors.Is(err, ErrClosed) {
 		t.Errorf("after close: %v", err)
 	}
 }

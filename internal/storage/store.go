@@ -17,6 +17,7 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/bloom"
 
+	"github.com/ssmr/ssmr/internal/batch"
 	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/object"
 )
@@ -63,7 +64,7 @@ type Store struct {
 	opened         atomic.Bool // Open has succeeded
 	stalled        atomic.Bool
 	spare          *spareWAL // nil unless ForLog is set
-	syncs          syncQueue
+	syncs          *batch.Queue[struct{}, struct{}]
 	points         *syncPoints
 	rangeDeletions atomic.Int64 // see countRangeDeletion
 }
@@ -76,7 +77,7 @@ func Open(dir string, opts Options) (*Store, error) {
 		return nil, err
 	}
 	s := &Store{opts: opts, dir: dir, failed: make(chan struct{}), spaces: make(map[object.RaftGroupID]*Space)}
-	s.syncs.sync = s.syncNow
+	s.syncs = newSyncQueue(s.syncNow)
 	if opts.ForLog {
 		s.spare = newSpareWAL(opts.FS, dir, int64(opts.MemTableBytes))
 	}
@@ -312,7 +313,7 @@ func (s *Store) Close() error {
 
 // finishClose waits for in-flight work and closes the database. It may never return if the store fails.
 func (s *Store) finishClose() error {
-	s.syncs.close()
+	s.syncs.Close(ErrClosed)
 	if err := s.Err(); err != nil {
 		return err
 	}
@@ -345,7 +346,21 @@ func (s *Store) markClosed() bool {
 }
 
 // Sync returns when all writes that were committed before the call are durable. Concurrent calls share one sync.
-func (s *Store) Sync(ctx context.Context) error { return s.syncs.wait(ctx) }
+func (s *Store) Sync(ctx context.Context) error {
+	_, err := s.syncs.Do(ctx, struct{}{})
+	return err
+}
+
+// newSyncQueue returns a queue in which concurrent callers share calls of syncNow. A caller that arrives during a sync
+// waits for the next one, so that all of its earlier commits are covered.
+func newSyncQueue(syncNow func() error) *batch.Queue[struct{}, struct{}] {
+	return batch.New(batch.Config[struct{}, struct{}]{Run: func(requests []*batch.Request[struct{}, struct{}]) {
+		err := syncNow()
+		for _, r := range requests {
+			r.Reply(struct{}{}, err)
+		}
+	}})
+}
 
 func (s *Store) syncNow() error {
 	if err := s.enter(); err != nil {

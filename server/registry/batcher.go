@@ -1,11 +1,11 @@
 package registry
 
 import (
+	"cmp"
 	"context"
 	"errors"
-	"slices"
-	"sync"
 
+	"github.com/ssmr/ssmr/internal/batch"
 	"github.com/ssmr/ssmr/plugins/host"
 	"github.com/ssmr/ssmr/plugins/placement"
 )
@@ -25,21 +25,23 @@ const (
 // compatible ones are then sent as a single call. This pays off because a call costs about the same for dozens of
 // objects as for one. Each request keeps its own deadline.
 type requestBatcher struct {
-	mu      sync.Mutex // guards the fields below
-	waiting []*pluginRequest
-	calls   int // number of calls in flight
+	queue *batch.Queue[*pluginRequest, host.PlaceResponse]
+}
+
+func newRequestBatcher() requestBatcher {
+	return requestBatcher{batch.New(batch.Config[*pluginRequest, host.PlaceResponse]{
+		Run: sendBatch, Parallel: maxCallsInFlight, NewFilter: newBatchFilter,
+		MaxWaiting: maxQueuedRequests, ErrFull: errors.New("too many requests are waiting for the plugin"),
+	})}
 }
 
 // pluginRequest is one statement's request to a plugin.
 type pluginRequest struct {
 	host.PlaceRequest
-	send   func(context.Context, host.PlaceRequest) (host.PlaceResponse, error)
-	table  *tableInfo // only requests for the same table version are combined
-	ctx    context.Context
-	size   int // total size of the objects' values, in bytes
-	answer host.PlaceResponse
-	err    error
-	done   chan struct{} // closed when answer and err are set
+	send  func(context.Context, host.PlaceRequest) (host.PlaceResponse, error)
+	table *tableInfo // only requests for the same table version are combined
+	ctx   context.Context
+	size  int // total size of the objects' values, in bytes
 }
 
 func (q *pluginRequest) objects() int { return len(q.Batch.Objects) }
@@ -54,88 +56,59 @@ func (q *pluginRequest) compatibleWith(other *pluginRequest) bool {
 }
 
 // do sends a request, possibly combined with others, and waits for the response.
-func (t *requestBatcher) do(ctx context.Context, q *pluginRequest) (host.PlaceResponse, error) {
+func (b requestBatcher) do(ctx context.Context, q *pluginRequest) (answer host.PlaceResponse, err error) {
 	for i := range q.Batch.Objects {
 		q.size += sizeOf(&q.Batch.Objects[i])
 	}
 	if !q.batchable() {
 		return q.send(ctx, q.PlaceRequest)
 	}
-	t.mu.Lock()
-	switch {
-	case t.calls < maxCallsInFlight:
-		t.calls++
-		t.mu.Unlock()
-		defer t.startNextBatch()
-		return q.send(ctx, q.PlaceRequest)
-	case len(t.waiting) >= maxQueuedRequests:
-		t.mu.Unlock()
-		return host.PlaceResponse{}, errors.New("too many requests are waiting for the plugin")
+	if b.queue.TryRun(func() { answer, err = q.send(ctx, q.PlaceRequest) }) {
+		return answer, err
 	}
-	q.ctx, q.done = ctx, make(chan struct{})
-	t.waiting = append(t.waiting, q)
-	t.mu.Unlock()
-	select {
-	case <-q.done:
-		return q.answer, q.err
-	case <-ctx.Done():
-		t.mu.Lock()
-		defer t.mu.Unlock()
-		if i := slices.Index(t.waiting, q); i >= 0 {
-			t.waiting = slices.Delete(t.waiting, i, i+1)
-		}
-		return host.PlaceResponse{}, context.Cause(ctx)
+	q.ctx = ctx
+	if answer, err = b.queue.Do(ctx, q); err != nil && err == ctx.Err() {
+		err = context.Cause(ctx)
 	}
+	return answer, err
 }
 
-// startNextBatch is called when a call finishes. It sends the oldest queued request together with as many
-// compatible ones as fit.
-func (t *requestBatcher) startNextBatch() {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if len(t.waiting) == 0 {
-		t.calls--
-		return
-	}
-	first := t.waiting[0]
-	var taken []*pluginRequest
+// newBatchFilter chooses the oldest queued request, and as many compatible ones as fit.
+func newBatchFilter() func(*pluginRequest) bool {
+	var first *pluginRequest
 	objects, size := 0, 0
-	t.waiting = slices.DeleteFunc(t.waiting, func(q *pluginRequest) bool {
+	return func(q *pluginRequest) bool {
+		first = cmp.Or(first, q)
 		if !q.compatibleWith(first) || objects+q.objects() > maxBatchObjects || size+q.size > maxBatchBytes {
 			return false
 		}
 		objects, size = objects+q.objects(), size+q.size
-		taken = append(taken, q)
 		return true
-	})
-	go func() { // bounded by the plugin's call timeout
-		defer t.startNextBatch()
-		sendBatch(taken)
-	}()
+	}
 }
 
-// sendBatch sends compatible requests as one call and distributes the results. If the call fails, a single request
-// may be to blame, so each request that has time left is retried on its own.
-func sendBatch(questions []*pluginRequest) {
-	first := questions[0]
-	batch := *first.Batch
-	batch.Objects = nil
-	for _, q := range questions {
-		batch.Objects = append(batch.Objects, q.Batch.Objects...)
+// sendBatch sends compatible requests as one call, which is bounded by the plugin's call timeout, and distributes the
+// results. If the call fails, a single request may be to blame, so each request that has time left is retried on its
+// own.
+func sendBatch(requests []*batch.Request[*pluginRequest, host.PlaceResponse]) {
+	first := requests[0].Value
+	combined := *first.Batch
+	combined.Objects = nil
+	for _, r := range requests {
+		combined.Objects = append(combined.Objects, r.Value.Batch.Objects...)
 	}
-	said, err := first.send(context.Background(), host.PlaceRequest{Options: first.Options, Batch: &batch, Columns: first.Columns, Process: first.Process})
-	for _, q := range questions {
-		n := q.objects()
-		switch {
+	answer, err := first.send(context.Background(), host.PlaceRequest{Options: first.Options, Batch: &combined, Columns: first.Columns, Process: first.Process})
+	for _, r := range requests {
+		switch q := r.Value; {
 		case err == nil:
-			q.answer = host.PlaceResponse{Placements: said.Placements[:n:n], Version: said.Version}
-			said.Placements = said.Placements[n:]
-		case len(questions) > 1 && q.ctx.Err() == nil:
-			q.answer, q.err = q.send(q.ctx, q.PlaceRequest)
+			n := q.objects()
+			r.Reply(host.PlaceResponse{Placements: answer.Placements[:n:n], Version: answer.Version}, nil)
+			answer.Placements = answer.Placements[n:]
+		case len(requests) > 1 && q.ctx.Err() == nil:
+			r.Reply(q.send(q.ctx, q.PlaceRequest))
 		default:
-			q.err = err
+			r.Reply(host.PlaceResponse{}, err)
 		}
-		close(q.done)
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/ssmr/ssmr/plugins/host"
@@ -62,104 +63,100 @@ func (g *gate) questionOf(of *tableInfo, hint string, values ...string) *pluginR
 }
 
 // occupy starts maxCallsInFlight blocked calls, so that further requests are queued.
-func occupy(ctx context.Context, t *requestBatcher, g *gate, of *tableInfo, done *sync.WaitGroup) {
+func occupy(ctx context.Context, t requestBatcher, g *gate, of *tableInfo, done *sync.WaitGroup) {
 	for range maxCallsInFlight {
 		done.Go(func() { _, _ = t.do(ctx, g.questionOf(of, "", "1")) })
 		<-g.came
 	}
 }
 
-// waitFor waits until n requests are queued.
-func waitFor(t *testing.T, g *requestBatcher, n int) {
-	t.Helper()
-	until(t, fmt.Sprintf("%d questions wait", n), func() bool {
-		g.mu.Lock()
-		defer g.mu.Unlock()
-		return len(g.waiting) == n
-	})
-}
-
 // TestTogether checks that compatible queued requests are sent in one call, that each caller gets its own result,
 // and that incompatible requests are sent separately.
 func TestTogether(t *testing.T) {
-	var tg requestBatcher
-	var done sync.WaitGroup
-	g, of, other := newGate(), &tableInfo{}, &tableInfo{}
-	occupy(t.Context(), &tg, g, of, &done)
-	const n = 10
-	ask := func(q *pluginRequest, want ...uint32) {
-		done.Go(func() {
-			answer, err := tg.do(t.Context(), q)
-			if err != nil || len(answer.Placements) != len(want) || answer.Version != "1" {
-				t.Errorf("answer %v, %v, want %v", answer, err, want)
-				return
-			}
-			for i, w := range want {
-				if answer.Placements[i].Partition != w {
-					t.Errorf("answer %v, want %v", answer, want)
+	synctest.Test(t, func(t *testing.T) {
+		tg := newRequestBatcher()
+		var done sync.WaitGroup
+		g, of, other := newGate(), &tableInfo{}, &tableInfo{}
+		occupy(t.Context(), tg, g, of, &done)
+		const n = 10
+		ask := func(q *pluginRequest, want ...uint32) {
+			done.Go(func() {
+				answer, err := tg.do(t.Context(), q)
+				if err != nil || len(answer.Placements) != len(want) || answer.Version != "1" {
+					t.Errorf("answer %v, %v, want %v", answer, err, want)
+					return
 				}
-			}
-		})
-	}
-	for i := range n {
-		ask(g.questionOf(of, "", fmt.Sprint(i), fmt.Sprint(100+i)), uint32(i), uint32(100+i))
-		waitFor(t, &tg, i+1)
-	}
-	ask(g.questionOf(other, "", "7"), 7)
-	ask(g.questionOf(of, "elsewhere", "8"), 8)
-	waitFor(t, &tg, n+2)
-	g.letThrough(maxCallsInFlight + 3)
-	done.Wait()
-	sizes := g.sizes[maxCallsInFlight:]
-	if slices.Sort(sizes); !slices.Equal(sizes, []int{1, 1, 20}) {
-		t.Errorf("calls of %v objects", sizes)
-	}
-	until(t, "no call is under way", func() bool {
-		tg.mu.Lock()
-		defer tg.mu.Unlock()
-		return tg.calls == 0 && len(tg.waiting) == 0
+				for i, w := range want {
+					if answer.Placements[i].Partition != w {
+						t.Errorf("answer %v, want %v", answer, want)
+					}
+				}
+			})
+		}
+		for i := range n {
+			ask(g.questionOf(of, "", fmt.Sprint(i), fmt.Sprint(100+i)), uint32(i), uint32(100+i))
+			synctest.Wait()
+		}
+		ask(g.questionOf(other, "", "7"), 7)
+		ask(g.questionOf(of, "elsewhere", "8"), 8)
+		synctest.Wait()
+		g.letThrough(maxCallsInFlight + 3)
+		done.Wait()
+		sizes := g.sizes[maxCallsInFlight:]
+		if slices.Sort(sizes); !slices.Equal(sizes, []int{1, 1, 20}) {
+			t.Errorf("calls of %v objects", sizes)
+		}
+		if synctest.Wait(); !tg.queue.TryRun(func() {}) {
+			t.Error("a call is still in flight")
+		}
 	})
 }
 
 // TestOneIsRefused checks that a request that the policy rejects does not fail the other requests in its batch.
 func TestOneIsRefused(t *testing.T) {
-	var tg requestBatcher
-	var done sync.WaitGroup
-	g, of := newGate(), &tableInfo{}
-	occupy(t.Context(), &tg, g, of, &done)
-	for i, value := range []string{"1", "nonsense", "3"} {
-		done.Go(func() {
-			answer, err := tg.do(t.Context(), g.questionOf(of, "", value))
-			if refused := value == "nonsense"; (err != nil) != refused || !refused && answer.Placements[0].Partition != uint32(i+1) {
-				t.Errorf("%s: answer %v, %v", value, answer, err)
-			}
-		})
-		waitFor(t, &tg, i+1)
-	}
-	g.letThrough(maxCallsInFlight + 1 + 3)
-	done.Wait()
+	synctest.Test(t, func(t *testing.T) {
+		tg := newRequestBatcher()
+		var done sync.WaitGroup
+		g, of := newGate(), &tableInfo{}
+		occupy(t.Context(), tg, g, of, &done)
+		for i, value := range []string{"1", "nonsense", "3"} {
+			done.Go(func() {
+				answer, err := tg.do(t.Context(), g.questionOf(of, "", value))
+				if refused := value == "nonsense"; (err != nil) != refused || !refused && answer.Placements[0].Partition != uint32(i+1) {
+					t.Errorf("%s: answer %v, %v", value, answer, err)
+				}
+			})
+			synctest.Wait()
+		}
+		g.letThrough(maxCallsInFlight + 1 + 3)
+		done.Wait()
+	})
 }
 
 // TestTogetherHasDeadlines checks that a queued request honors its own deadline, and that a large request bypasses
 // the queue.
 func TestTogetherHasDeadlines(t *testing.T) {
-	var tg requestBatcher
-	var done sync.WaitGroup
-	g, of := newGate(), &tableInfo{}
-	occupy(t.Context(), &tg, g, of, &done)
-	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Millisecond)
-	defer cancel()
-	if _, err := tg.do(ctx, g.questionOf(of, "", "1")); !errors.Is(err, context.DeadlineExceeded) {
-		t.Errorf("error %v", err)
-	}
-	waitFor(t, &tg, 0)
-	large := g.questionOf(of, "")
-	large.Batch.Objects = make([]placement.Object, maxBatchObjects)
-	for i := range large.Batch.Objects {
-		large.Batch.Objects[i].Values = []placement.Value{{Text: "1"}}
-	}
-	done.Go(func() { _, _ = tg.do(t.Context(), large) })
-	<-g.came // sent immediately, although other calls are in flight
-	g.letThrough(maxCallsInFlight + 1)
-	done.Wait()
+	synctest.Test(t, func(t *testing.T) {
+		tg := newRequestBatcher()
+		var done sync.WaitGroup
+		g, of := newGate(), &tableInfo{}
+		occupy(t.Context(), tg, g, of, &done)
+		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Millisecond)
+		defer cancel()
+		if _, err := tg.do(ctx, g.questionOf(of, "", "1")); !errors.Is(err, context.DeadlineExceeded) {
+			t.Errorf("error %v", err)
+		}
+		large := g.questionOf(of, "")
+		large.Batch.Objects = make([]placement.Object, maxBatchObjects)
+		for i := range large.Batch.Objects {
+			large.Batch.Objects[i].Values = []placement.Value{{Text: "1"}}
+		}
+		done.Go(func() { _, _ = tg.do(t.Context(), large) })
+		<-g.came // sent immediately, although other calls are in flight
+		g.letThrough(maxCallsInFlight + 1)
+		done.Wait()
+		if synctest.Wait(); len(g.came) > 0 {
+			t.Error("the expired request was sent")
+		}
+	})
 }

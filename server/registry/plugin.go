@@ -41,7 +41,7 @@ type managedPlugin struct {
 
 func newManagedPlugin(r *Registry, policy catalog.PlacementPolicy) *managedPlugin {
 	return &managedPlugin{
-		r: r, name: policy.Name, wanted: policy, tried: make(chan struct{}),
+		r: r, name: policy.Name, batcher: newRequestBatcher(), wanted: policy, tried: make(chan struct{}),
 		wake: make(chan struct{}, 1), needed: make(chan struct{}), dropped: make(chan struct{}),
 	}
 }
