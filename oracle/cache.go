@@ -385,9 +385,7 @@ func (c *Cache) subscribe() {
 		if time.Since(began) > maxSubscribeBackoff {
 			delay.Reset()
 		}
-		select {
-		case <-time.After(delay.Next(subscribeRetry, maxSubscribeBackoff)):
-		case <-c.ctx.Done():
+		if !backoff.Sleep(c.ctx, delay.Next(subscribeRetry, maxSubscribeBackoff)) {
 			return
 		}
 	}

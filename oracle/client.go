@@ -148,9 +148,7 @@ func (c *Client) call(ctx context.Context, method uint16, req []byte) ([]byte, e
 			}
 			return nil, unavailable
 		}
-		select {
-		case <-time.After(delay.Next(initialCallBackoff, maxCallBackoff)):
-		case <-ctx.Done():
+		if !backoff.Sleep(ctx, delay.Next(initialCallBackoff, maxCallBackoff)) {
 			return nil, fmt.Errorf("the oracle did not answer: %w (last: %w)", ctx.Err(), err)
 		}
 	}

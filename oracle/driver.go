@@ -179,9 +179,7 @@ func (d *driver) retry(what string, live func() bool, fn func() error) bool {
 		if n == 10 {
 			d.logger.Warn("oracle task keeps failing; still retrying", "task", what, "error", err)
 		}
-		select {
-		case <-time.After(delay.Next(initialTaskBackoff, maxTaskBackoff)):
-		case <-d.ctx.Done():
+		if !backoff.Sleep(d.ctx, delay.Next(initialTaskBackoff, maxTaskBackoff)) {
 			return false
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/ssmr/ssmr/internal/backoff"
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/crashpoint"
 	"github.com/ssmr/ssmr/internal/object"
@@ -83,10 +84,7 @@ func (d *driver) throttle(step time.Duration, state command.CopyState) {
 }
 
 func (d *driver) sleep(pause time.Duration) {
-	select {
-	case <-time.After(pause):
-	case <-d.ctx.Done():
-	}
+	backoff.Sleep(d.ctx, pause)
 }
 
 // discard removes the leftover copies of placement groups. It starts with the partition where the groups are live,

@@ -58,10 +58,7 @@ func (c *Client) resolveAmbiguous(ctx context.Context, r *leaderRouter, k *comma
 func (c *Client) cancelIfQueued(ctx context.Context, p object.PartitionID, id object.CommandID) {
 	for ctx.Err() == nil {
 		_, _ = c.send(ctx, p, &command.CancelCommand{Command: id, OnlyIfWaiting: true})
-		select {
-		case <-time.After(maxCancelInterval):
-		case <-ctx.Done():
-		}
+		backoff.Sleep(ctx, maxCancelInterval)
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/ssmr/ssmr/internal/backoff"
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/partitions/state"
@@ -29,10 +30,19 @@ const (
 type txnObservation struct {
 	since            time.Time // when the transaction was first seen in this state
 	state            command.TransactionState
-	next             time.Time     // time of the next check
-	pause            time.Duration // interval between checks
-	unreachableSince time.Time     // when the coordinator's node stopped responding; zero if it responds
-	current          bool          // seen in the current scan
+	next             time.Time           // time of the next check
+	delay            backoff.Exponential // intervals between checks
+	unreachableSince time.Time           // when the coordinator's node stopped responding; zero if it responds
+	current          bool                // seen in the current scan
+}
+
+// scheduleCheck sets the time of the next check. The interval is constant for a session that holds locks.
+func (o *txnObservation) scheduleCheck(now time.Time, cfg *Config) {
+	if o.state == command.TransactionLocking {
+		o.next = now.Add(cfg.recoveryCheckInterval())
+	} else {
+		o.next = now.Add(o.delay.Next(cfg.RecoverAfter, max(maxRecoveryInterval, cfg.RecoverAfter)))
+	}
 }
 
 // overdueTxn is a transaction that has been pending for so long that the leader must check on it.
@@ -105,21 +115,16 @@ func (r *replica) overdueTxns(due []overdueTxn, now time.Time) []overdueTxn {
 		t := &infos[i]
 		seen := r.observations[t.ID]
 		if seen == nil || seen.state != t.State {
-			seen = &txnObservation{since: now, state: t.State, pause: r.cfg.RecoverAfter}
-			if t.State == command.TransactionLocking {
-				seen.pause = r.cfg.recoveryCheckInterval()
-			}
-			seen.next = now.Add(seen.pause)
+			seen = &txnObservation{since: now, state: t.State}
+			seen.scheduleCheck(now, r.cfg)
+			seen.delay.Reset() // the first two intervals are equal
 			r.observations[t.ID] = seen
 		}
 		seen.current = true
 		if now.Before(seen.next) || t.State == command.TransactionUnknown {
 			continue
 		}
-		seen.next = now.Add(seen.pause)
-		if t.State != command.TransactionLocking {
-			seen.pause = min(2*seen.pause, max(maxRecoveryInterval, r.cfg.RecoverAfter))
-		}
+		seen.scheduleCheck(now, r.cfg)
 		due = append(due, overdueTxn{r, seen, *t})
 	}
 	for id, seen := range r.observations {
@@ -204,7 +209,7 @@ func (c *Client) handleOverdue(t *overdueTxn, asked time.Time, knows byte, silen
 	}
 	since, quiet := s.since, s.unreachableSince
 	if knows != coordinatorUnaware && s.state != command.TransactionLocking {
-		s.pause = t.r.cfg.RecoverAfter // no backoff while the coordinator is active
+		s.delay.Reset() // no backoff while the coordinator is active
 	}
 	t.r.observationsMu.Unlock()
 	if knows != coordinatorUnaware {

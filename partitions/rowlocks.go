@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/ssmr/ssmr/internal/backoff"
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
@@ -45,8 +46,8 @@ func (r *replica) awaitLock(ctx context.Context, table *rowlocks.Table, q *rowlo
 	}
 	roles, stop := r.group.Roles()
 	defer stop()
-	pause := deadlockCheckDelay
-	timer := time.NewTimer(pause)
+	var delay backoff.Exponential
+	timer := time.NewTimer(delay.Next(deadlockCheckDelay, maxDeadlockCheckDelay))
 	defer timer.Stop()
 	var turn rowlocks.YieldSchedule
 	aside := turn.ShouldYield()
@@ -58,15 +59,14 @@ func (r *replica) awaitLock(ctx context.Context, table *rowlocks.Table, q *rowlo
 			}
 			return r.notLeader()
 		case <-timer.C:
-			if circle := table.DetectDeadlock(q); circle != nil {
-				return errDeadlock(circle)
+			if cycle := table.DetectDeadlock(q); cycle != nil {
+				return errDeadlock(cycle)
 			}
 			if now := turn.ShouldYield(); now != aside && len(q.Spans) > 0 && !q.Owner.IsZero() {
 				aside = now
 				table.SetYielding(q, aside)
 			}
-			pause = min(2*pause, maxDeadlockCheckDelay)
-			timer.Reset(pause)
+			timer.Reset(delay.Next(deadlockCheckDelay, maxDeadlockCheckDelay))
 		case <-ctx.Done():
 			if !table.Cancel(q) && table.Granted(q) {
 				return nil
@@ -80,9 +80,9 @@ func (r *replica) awaitLock(ctx context.Context, table *rowlocks.Table, q *rowlo
 	}
 }
 
-func errDeadlock(circle []rowlocks.Wait) *pgerror.Error {
-	lines := make([]string, len(circle))
-	for i, w := range circle {
+func errDeadlock(cycle []rowlocks.Wait) *pgerror.Error {
+	lines := make([]string, len(cycle))
+	for i, w := range cycle {
 		lines[i] = fmt.Sprintf("Transaction %s waits for a row lock; blocked by transaction %s.", w.Waiter, w.Holder)
 	}
 	return pgerror.New(pgerror.DeadlockDetected, "deadlock detected").WithDetail("%s", strings.Join(lines, "\n"))

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/ssmr/ssmr/internal/backoff"
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
@@ -181,13 +182,14 @@ func (c *Client) watchDeadlock(ctx context.Context, owner object.TransactionID, 
 	}
 	timer := time.AfterFunc(after, func() {
 		c.startBackground(func() {
-			for pause := after; watched.Err() == nil && c.multipleRaftGroups(); pause = min(2*pause, maxDeadlockCheckDelay) {
+			var delay backoff.Exponential
+			for watched.Err() == nil && c.multipleRaftGroups() {
 				if e := c.checkDeadlock(watched, owner, yields); e != nil {
 					cancel(e)
 					return
 				}
 				select {
-				case <-time.After(pause):
+				case <-time.After(delay.Next(after, maxDeadlockCheckDelay)):
 				case <-watched.Done():
 				case <-c.closing:
 					return

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/ssmr/ssmr/internal/advisory"
+	"github.com/ssmr/ssmr/internal/backoff"
 	"github.com/ssmr/ssmr/internal/certs"
 	"github.com/ssmr/ssmr/internal/cluster"
 	"github.com/ssmr/ssmr/internal/notify"
@@ -291,10 +292,7 @@ func (n *Node) watchLeadership(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
 	defer cancel()
 	for !n.allLeadersKnown() && ctx.Err() == nil {
-		select {
-		case <-time.After(10 * time.Millisecond):
-		case <-ctx.Done():
-		}
+		backoff.Sleep(ctx, 10*time.Millisecond)
 	}
 	n.leadershipLog = newLeadershipLogger(n.log, n.cfg.Node)
 	n.onClose("leadership logger", n.leadershipLog.close)

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/ssmr/ssmr/internal/backoff"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/replication"
 )
@@ -25,9 +26,7 @@ func (n *Node) watchChecksums(context.Context) error {
 	}
 	n.runUntilClosed("replica comparison", func(ctx context.Context) {
 		for pause := n.cfg.Storage.CompareInterval; ; {
-			select {
-			case <-time.After(pause):
-			case <-ctx.Done():
+			if !backoff.Sleep(ctx, pause) {
 				return
 			}
 			started := time.Now()

@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"time"
 
+	"github.com/ssmr/ssmr/internal/backoff"
 	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/replication"
 	"github.com/ssmr/ssmr/internal/storage"
@@ -143,9 +144,7 @@ func (n *Node) rejoinAfterFault(ctx context.Context) error {
 				"and if they are too few, stop one damaged node and run \"ssmr-server accept-data-loss\" on it", "last_error", err)
 			logged = time.Now()
 		}
-		select {
-		case <-time.After(rejoinInterval):
-		case <-ctx.Done():
+		if !backoff.Sleep(ctx, rejoinInterval) {
 			return ctx.Err()
 		}
 	}

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/ssmr/ssmr/configs"
+	"github.com/ssmr/ssmr/internal/backoff"
 	"github.com/ssmr/ssmr/internal/cluster"
 	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/object"
@@ -216,9 +217,7 @@ func (f *clusterFormation) form(ctx context.Context) error {
 		if f.setStartupStatus != nil {
 			f.setStartupStatus(waits)
 		}
-		select {
-		case <-time.After(pause):
-		case <-ctx.Done():
+		if !backoff.Sleep(ctx, pause) {
 			return ctx.Err()
 		}
 	}

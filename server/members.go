@@ -10,6 +10,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/ssmr/ssmr/internal/backoff"
 	"github.com/ssmr/ssmr/internal/cluster"
 	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/object"
@@ -262,9 +263,7 @@ func (n *Node) introduceWithRetry(ctx context.Context, node object.NodeID) (node
 		if !errors.Is(err, errPeerUnreachable) || time.Since(started) > introduceRetryTimeout {
 			return other, err
 		}
-		select {
-		case <-time.After(introduceRetryInterval):
-		case <-ctx.Done():
+		if !backoff.Sleep(ctx, introduceRetryInterval) {
 			return other, err
 		}
 	}
@@ -298,9 +297,7 @@ func (n *Node) replacementStatus(ctx context.Context, m replication.MemberID) (*
 		if len(r.Leaderless) == 0 || time.Since(started) > electionRetryTimeout {
 			return r, nil
 		}
-		select {
-		case <-time.After(electionRetryInterval):
-		case <-ctx.Done():
+		if !backoff.Sleep(ctx, electionRetryInterval) {
 			return nil, ctx.Err()
 		}
 	}

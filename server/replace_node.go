@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/ssmr/ssmr/configs"
+	"github.com/ssmr/ssmr/internal/backoff"
 	"github.com/ssmr/ssmr/internal/certs"
 	"github.com/ssmr/ssmr/internal/cluster"
 	"github.com/ssmr/ssmr/internal/format"
@@ -68,9 +69,7 @@ func Replace(ctx context.Context, cfg *configs.Config, node object.NodeID, out i
 				return nil
 			}
 		}
-		select {
-		case <-time.After(replacePollInterval):
-		case <-ctx.Done():
+		if !backoff.Sleep(ctx, replacePollInterval) {
 			return nil
 		}
 	}

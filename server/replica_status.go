@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/ssmr/ssmr/internal/backoff"
 	"github.com/ssmr/ssmr/internal/cluster"
 	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/object"
@@ -203,9 +204,7 @@ func (m *clusterMonitor) requestChecksumsFrom(ctx context.Context, id object.Sta
 		if err == nil && format.Unmarshal(answer, &list) == nil {
 			return list
 		}
-		select {
-		case <-time.After(electionRetryInterval):
-		case <-ctx.Done():
+		if !backoff.Sleep(ctx, electionRetryInterval) {
 			return nil
 		}
 	}

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"time"
 
+	"github.com/ssmr/ssmr/internal/backoff"
 	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/pgwire"
@@ -96,10 +97,7 @@ func (n *Node) startTempTableSweeper(context.Context) error {
 			if n.planner.DropTemporary(ctx, own) != nil {
 				pause = peerPingInterval
 			}
-			select {
-			case <-time.After(pause):
-			case <-ctx.Done():
-			}
+			backoff.Sleep(ctx, pause)
 		}
 	}()
 	n.onClose("temporary table sweeper", func() error { stop(); <-done; return nil })

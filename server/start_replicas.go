@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/ssmr/ssmr/internal/backoff"
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/replication"
@@ -233,9 +234,7 @@ func (n *Node) retryDuringStartup(ctx context.Context, what string, f func(conte
 			n.log.Info(what, "reason", err)
 			logged = time.Now()
 		}
-		select {
-		case <-time.After(pause):
-		case <-ctx.Done():
+		if !backoff.Sleep(ctx, pause) {
 			return ctx.Err()
 		}
 	}

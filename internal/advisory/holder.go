@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"time"
 
+	"github.com/ssmr/ssmr/internal/backoff"
 	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
@@ -75,24 +76,29 @@ func (h *Holder) Try(ctx context.Context, lock Lock) (granted bool, err error) {
 		if err != nil || !a.Retry {
 			return a.Granted, err
 		}
+		backoff.Sleep(ctx, retryPause)
 	}
 }
 
 // Lock waits until it has acquired a lock. It fails with the cause of ctx if ctx is done, with 40P01 on a deadlock,
 // or with an error if there is no leader.
 func (h *Holder) Lock(ctx context.Context, lock Lock) error {
-	circles := 0 // consecutive deadlocks seen; the wait graph is not a consistent snapshot, so two are required
-	for patience := firstWait; ; patience = min(2*patience, maxRequestWait) {
-		a, err := h.ask(ctx, lockRequest{Lock: lock, Action: actionLock, Timeout: patience})
+	var timeout backoff.Exponential
+	cycles := 0 // consecutive deadlocks seen; the wait graph is not a consistent snapshot, so two are required
+	for {
+		a, err := h.ask(ctx, lockRequest{Lock: lock, Action: actionLock, Timeout: timeout.Next(firstWait, maxRequestWait)})
 		if err == nil && a.Granted {
 			return nil
 		}
-		if err == nil && !a.Retry {
+		if a.Retry {
+			backoff.Sleep(ctx, retryPause)
+		} else if err == nil {
 			err = h.locks.cfg.Deadlock(ctx, h.waitGraphID(), a.Waits)
-			if e := pgerror.As(err); e != nil && e.Code == pgerror.DeadlockDetected && circles == 0 {
-				circles, patience, err = 1, firstWait/2, nil
+			if e := pgerror.As(err); e != nil && e.Code == pgerror.DeadlockDetected && cycles == 0 {
+				cycles, err = 1, nil
+				timeout.Reset()
 			} else if err == nil {
-				circles = 0
+				cycles = 0
 			}
 		}
 		if err != nil {

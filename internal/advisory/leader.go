@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/ssmr/ssmr/internal/backoff"
 	"github.com/ssmr/ssmr/internal/cluster"
 	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/object"
@@ -138,10 +139,7 @@ func (s *leader) collectReports(ctx context.Context, term uint64) bool {
 				_, err = s.applyReport(node, report, term)
 			}
 			if err != nil { // back off; the node may be starting, or its lease may expire soon
-				select {
-				case <-time.After(collectTimeout / 10):
-				case <-ctx.Done():
-				}
+				backoff.Sleep(ctx, collectTimeout/10)
 			}
 		})
 	}

@@ -18,6 +18,8 @@ const (
 	reportDelay = 20 * time.Millisecond
 	// firstWait is how long a lock request waits before the first deadlock check.
 	firstWait = 50 * time.Millisecond
+	// retryPause precedes the repetition of a lock request, because a deposed leader answers without delay.
+	retryPause = 2 * time.Millisecond
 	// trailingReports is the number of empty reports that a node sends after its last session has closed. More than
 	// one is needed because a delayed request can recreate a session on the leader.
 	trailingReports = 4

@@ -1,14 +1,29 @@
-// Package backoff computes the delays of an exponential backoff.
+// Package backoff computes the delays of an exponential backoff, and pauses between attempts.
 //
 //	var delay backoff.Exponential
 //	for try() != nil {
-//		time.Sleep(delay.Next(time.Millisecond, time.Second))
+//		if !backoff.Sleep(ctx, delay.Next(time.Millisecond, time.Second)) {
+//			return ctx.Err()
+//		}
 //	}
 //
-// The package uses no clock and no randomness. The caller adds jitter, waits, and decides when to give up.
+// Exponential uses no clock and no randomness. The caller adds jitter, and decides when to give up.
 package backoff
 
-import "time"
+import (
+	"context"
+	"time"
+)
+
+// Sleep waits for d. It returns false if ctx ends first.
+func Sleep(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-time.After(d):
+		return true
+	case <-ctx.Done():
+		return false
+	}
+}
 
 // Exponential is a sequence of delays that double. The zero value is at the start of the sequence. It is not safe
 // for concurrent use.

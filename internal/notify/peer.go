@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/ssmr/ssmr/internal/backoff"
 	"github.com/ssmr/ssmr/internal/object"
 )
 
@@ -90,10 +91,7 @@ func (p *peer) run(c *Broker) {
 		p.acknowledged = make(chan struct{})
 		p.mu.Unlock()
 		if err != nil {
-			select {
-			case <-time.After(deliverRetryDelay):
-			case <-c.ctx.Done():
-			}
+			backoff.Sleep(c.ctx, deliverRetryDelay)
 		}
 	}
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 
+	"github.com/ssmr/ssmr/internal/backoff"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/storage"
 )
@@ -118,9 +119,7 @@ func hashSnapshot(ctx context.Context, snap *storage.Snapshot, index uint64, bac
 			return sum, ErrStopped
 		}
 		for ; background && pauses < (sum.Bytes+sum.Keys*backgroundKeyBytes)/backgroundStepBytes; pauses++ {
-			select {
-			case <-time.After(backgroundPause):
-			case <-ctx.Done():
+			if !backoff.Sleep(ctx, backgroundPause) {
 				return sum, ErrStopped
 			}
 		}

@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/ssmr/ssmr/internal/backoff"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/planted"
 )
@@ -129,30 +130,37 @@ func (g *RaftGroup) OnReadIndexRequest(f func(from object.NodeID)) { g.onReadInd
 
 // followerReadBackoff suspends follower reads with exponential backoff after they fail.
 type followerReadBackoff struct {
-	pause atomic.Int64 // last backoff period; 0 after a successful read
-	until atomic.Int64 // end of the backoff, in nanoseconds since epoch
-	epoch time.Time    // monotonic time base, because the wall clock may jump
+	failing atomic.Bool  // the last read failed
+	until   atomic.Int64 // end of the backoff, in nanoseconds since epoch
+	epoch   time.Time    // monotonic time base, because the wall clock may jump
+
+	mu    sync.Mutex // guards delay, and serializes writes to failing and until
+	delay backoff.Exponential
 }
 
 func (f *followerReadBackoff) now(clock Clock) int64 { return int64(clock.Now().Sub(f.epoch)) }
 
 func (f *followerReadBackoff) shouldTry(clock Clock) bool {
-	return f.pause.Load() == 0 || f.now(clock) >= f.until.Load()
+	return !f.failing.Load() || f.now(clock) >= f.until.Load()
 }
 
 func (f *followerReadBackoff) recordFailure(clock Clock) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
 	now := f.now(clock)
 	if now < f.until.Load() {
 		return // a concurrent read has already recorded this failure
 	}
-	pause := min(max(2*f.pause.Load(), int64(minFollowerBackoff)), int64(maxFollowerBackoff))
-	f.until.Store(now + pause)
-	f.pause.Store(pause)
+	f.until.Store(now + int64(f.delay.Next(minFollowerBackoff, maxFollowerBackoff)))
+	f.failing.Store(true)
 }
 
 func (f *followerReadBackoff) recordSuccess() {
-	if f.pause.Load() != 0 {
-		f.pause.Store(0)
+	if f.failing.Load() {
+		f.mu.Lock()
+		defer f.mu.Unlock()
+		f.delay.Reset()
+		f.failing.Store(false)
 	}
 }
 
@@ -183,7 +191,7 @@ func (h *Host) readIndexClientFor(node object.NodeID) *readIndexClient {
 	if a, ok := h.readIndexClients.Load(node); ok {
 		return a.(*readIndexClient)
 	}
-	a, _ := h.readIndexClients.LoadOrStore(node, &readIndexClient{h: h, node: node})
+	a, _ := h.readIndexClients.LoadOrStore(node, &readIndexClient{h: h, node: node, backoff: followerReadBackoff{epoch: h.cfg.Clock.Now()}})
 	return a.(*readIndexClient)
 }
 

@@ -217,3 +217,27 @@ func TestReadFollowingSharesQuestions(t *testing.T) {
 		t.Errorf("%d reads took %d questions and answers", n+1, got)
 	}
 }
+
+// stoppedClock is a Clock that only the test advances.
+type stoppedClock struct {
+	Clock
+	now time.Time
+}
+
+func (c *stoppedClock) Now() time.Time { return c.now }
+
+func TestReadIndexClientBacksOff(t *testing.T) {
+	clock := &stoppedClock{now: time.Now()}
+	h := new(Host)
+	h.cfg.Clock = clock
+	b := &h.readIndexClientFor("n2").backoff
+	for _, period := range []time.Duration{minFollowerBackoff, 2 * minFollowerBackoff} {
+		b.recordFailure(clock)
+		if clock.now = clock.now.Add(period - 1); b.shouldTry(clock) {
+			t.Errorf("a request is sent before %s have passed", period)
+		}
+		if clock.now = clock.now.Add(1); !b.shouldTry(clock) {
+			t.Errorf("no request is sent after %s", period)
+		}
+	}
+}

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/ssmr/ssmr/internal/backoff"
 )
 
 // catchUpTimeout is how long ReplaceMember waits for a new member to catch up.
@@ -185,9 +187,7 @@ func (g *RaftGroup) caughtUp(ctx context.Context, member MemberID) (bool, error)
 		if g.lease.lastAck(member).match >= last {
 			return true, nil
 		}
-		select {
-		case <-time.After(10 * time.Millisecond):
-		case <-ctx.Done():
+		if !backoff.Sleep(ctx, 10*time.Millisecond) {
 			return false, ctx.Err()
 		}
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/ssmr/ssmr/internal/backoff"
 	"github.com/ssmr/ssmr/internal/object"
 )
 
@@ -125,9 +126,7 @@ func (g *RaftGroup) catchUp(term uint64) {
 		if !current || g.ctx.Err() != nil {
 			return
 		}
-		select {
-		case <-time.After(10 * time.Millisecond):
-		case <-g.ctx.Done():
+		if !backoff.Sleep(g.ctx, 10*time.Millisecond) {
 			return
 		}
 	}
@@ -213,9 +212,7 @@ func (g *RaftGroup) drain(ctx context.Context) error {
 		if ctx.Err() != nil || errors.Is(err, ErrStopped) {
 			return err
 		}
-		select {
-		case <-time.After(50 * time.Millisecond):
-		case <-ctx.Done():
+		if !backoff.Sleep(ctx, 50*time.Millisecond) {
 			return ctx.Err()
 		}
 	}

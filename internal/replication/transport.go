@@ -13,6 +13,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/ssmr/ssmr/internal/backoff"
 	"github.com/ssmr/ssmr/internal/cluster"
 	"github.com/ssmr/ssmr/internal/object"
 )
@@ -100,14 +101,13 @@ func (t *transport) call(to raft.ServerID, method uint16, timeout time.Duration,
 // retries everything except heartbeats for as long as this replica still replicates to the node. Raft's own backoff
 // is up to ten seconds, which would leave a recovered node lagging for that long.
 func (t *transport) AppendEntries(id raft.ServerID, _ raft.ServerAddress, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
-	for pause := initialAppendBackoff; ; pause = min(2*pause, t.timing.Heartbeat/2) {
+	var delay backoff.Exponential
+	for {
 		err := t.sendAppend(id, req, resp)
 		if err == nil || isHeartbeat(req) || !errors.Is(err, cluster.ErrUnreachable) || !t.stillReplicatesTo(id, req.Term) {
 			return err
 		}
-		select {
-		case <-time.After(pause):
-		case <-t.ctx.Done():
+		if !backoff.Sleep(t.ctx, delay.Next(initialAppendBackoff, t.timing.Heartbeat/2)) {
 			return err
 		}
 	}

@@ -1,6 +1,10 @@
 package rowlocks
 
-import "time"
+import (
+	"time"
+
+	"github.com/ssmr/ssmr/internal/backoff"
+)
 
 // YieldSchedule decides when a transaction that waits to lock a whole table lets later requests pass. It alternates
 // between a period in which the waiter blocks all later requests for the table and an equally long period in which
@@ -10,7 +14,7 @@ import "time"
 // only be starved by overlapping transactions that each hold a lock for longer than MaxYieldPeriod.
 type YieldSchedule struct {
 	began    time.Time
-	lasts    time.Duration
+	period   backoff.Exponential
 	yielding bool // later requests may currently pass the waiter
 }
 
@@ -24,11 +28,12 @@ const (
 // periodically after that.
 func (t *YieldSchedule) ShouldYield() bool {
 	switch now := time.Now(); {
-	case t.lasts == 0:
-		t.began, t.lasts = now, InitialYieldPeriod
-	case now.Sub(t.began) >= t.lasts:
+	case t.period.Last() == 0:
+		t.began = now
+		t.period.Next(InitialYieldPeriod, MaxYieldPeriod)
+	case now.Sub(t.began) >= t.period.Last():
 		if t.yielding {
-			t.lasts = min(2*t.lasts, MaxYieldPeriod)
+			t.period.Next(InitialYieldPeriod, MaxYieldPeriod)
 		}
 		t.began, t.yielding = now, !t.yielding
 	}

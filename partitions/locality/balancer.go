@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/ssmr/ssmr/internal/backoff"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/replication"
 	"github.com/ssmr/ssmr/internal/rowlocks"
@@ -246,21 +247,20 @@ func (o *transferInputs) ready(node object.NodeID) bool {
 
 // transferCooldown rate-limits this node's leadership transfers of one Raft group.
 type transferCooldown struct {
-	last  time.Time     // start of the last transfer; zero if there was none
-	pause time.Duration // minimum time from last to the next transfer
+	last  time.Time           // start of the last transfer; zero if there was none
+	pause backoff.Exponential // minimum time from last to the next transfer
 }
 
 func (c *transferCooldown) begin(now time.Time) {
-	if c.last.IsZero() || now.Sub(c.last) >= cooldownResetAfter {
-		c.pause = minCooldown
-	} else {
-		c.pause = min(2*c.pause, maxCooldown)
+	if now.Sub(c.last) >= cooldownResetAfter {
+		c.pause.Reset()
 	}
+	c.pause.Next(minCooldown, maxCooldown)
 	c.last = now
 }
 
 func (c *transferCooldown) over(now time.Time) bool {
-	return c.last.IsZero() || now.Sub(c.last) >= c.pause
+	return c.last.IsZero() || now.Sub(c.last) >= c.pause.Last()
 }
 
 // trafficSample holds the per-node command counts between two ticks.

@@ -13,6 +13,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/ssmr/ssmr/internal/backoff"
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/replication"
@@ -39,23 +40,25 @@ func TestLocalityDecides(t *testing.T) {
 		change func(o *transferInputs)
 		goes   object.NodeID
 	}{
-		"most come from b":             {func(*transferInputs) {}, "b"},
-		"all come from b":              {func(o *transferInputs) { o.window = even(3, 0, 300, 0) }, "b"},
-		"exactly two thirds":           {func(o *transferInputs) { o.window = even(3, 100, 200, 0) }, "b"},
-		"less than two thirds":         {func(o *transferInputs) { o.window = even(3, 101, 200, 0) }, ""},
-		"from all alike":               {func(o *transferInputs) { o.window = even(3, 100, 100, 100) }, ""},
-		"from here":                    {func(o *transferInputs) { o.window = even(3, 300, 0, 0) }, ""},
-		"from nobody":                  {func(o *transferInputs) { o.window = even(3, 0, 0, 0) }, ""},
-		"just often enough":            {func(o *transferInputs) { o.window = even(3, 0, minRate, 0) }, "b"},
-		"too seldom":                   {func(o *transferInputs) { o.window = even(3, 0, minRate-1, 0) }, ""},
-		"seen for too short":           {func(o *transferInputs) { o.window = even(2, 0, 300, 0) }, ""},
-		"nothing seen":                 {func(o *transferInputs) { o.window = nil }, ""},
-		"a burst":                      {func(o *transferInputs) { o.window[0], o.window[1] = oneSecond(9, 5, 0), oneSecond(0, 9999, 0) }, ""},
-		"a second without any":         {func(o *transferInputs) { o.window[1] = oneSecond(0, 0, 0) }, "b"},
-		"led long enough":              {func(o *transferInputs) { o.since = now.Add(-minTenure) }, "b"},
-		"led for too short":            {func(o *transferInputs) { o.since = now.Add(1 - minTenure) }, ""},
-		"handed over lately":           {func(o *transferInputs) { o.cooldown = transferCooldown{now.Add(-time.Minute), 2 * time.Minute} }, ""},
-		"handed over long ago":         {func(o *transferInputs) { o.cooldown = transferCooldown{now.Add(-time.Minute), time.Minute} }, "b"},
+		"most come from b":     {func(*transferInputs) {}, "b"},
+		"all come from b":      {func(o *transferInputs) { o.window = even(3, 0, 300, 0) }, "b"},
+		"exactly two thirds":   {func(o *transferInputs) { o.window = even(3, 100, 200, 0) }, "b"},
+		"less than two thirds": {func(o *transferInputs) { o.window = even(3, 101, 200, 0) }, ""},
+		"from all alike":       {func(o *transferInputs) { o.window = even(3, 100, 100, 100) }, ""},
+		"from here":            {func(o *transferInputs) { o.window = even(3, 300, 0, 0) }, ""},
+		"from nobody":          {func(o *transferInputs) { o.window = even(3, 0, 0, 0) }, ""},
+		"just often enough":    {func(o *transferInputs) { o.window = even(3, 0, minRate, 0) }, "b"},
+		"too seldom":           {func(o *transferInputs) { o.window = even(3, 0, minRate-1, 0) }, ""},
+		"seen for too short":   {func(o *transferInputs) { o.window = even(2, 0, 300, 0) }, ""},
+		"nothing seen":         {func(o *transferInputs) { o.window = nil }, ""},
+		"a burst":              {func(o *transferInputs) { o.window[0], o.window[1] = oneSecond(9, 5, 0), oneSecond(0, 9999, 0) }, ""},
+		"a second without any": {func(o *transferInputs) { o.window[1] = oneSecond(0, 0, 0) }, "b"},
+		"led long enough":      {func(o *transferInputs) { o.since = now.Add(-minTenure) }, "b"},
+		"led for too short":    {func(o *transferInputs) { o.since = now.Add(1 - minTenure) }, ""},
+		"handed over lately": {func(o *transferInputs) {
+			o.cooldown = transferCooldown{now.Add(-time.Minute), pauseOf(2 * time.Minute)}
+		}, ""},
+		"handed over long ago":         {func(o *transferInputs) { o.cooldown = transferCooldown{now.Add(-time.Minute), pauseOf(time.Minute)} }, "b"},
 		"b does not vote":              {func(o *transferInputs) { o.status.Replicas[1].Voter = false }, ""},
 		"b has no replica":             {func(o *transferInputs) { o.status.Replicas[1].Node = "d" }, ""},
 		"b is not known to live":       {func(o *transferInputs) { o.status.Replicas[1].LastContact = time.Time{} }, ""},
@@ -121,8 +124,8 @@ func TestLocalityCooldown(t *testing.T) {
 		}
 	}
 	now = c.last.Add(cooldownResetAfter)
-	if c.begin(now); c.pause != minCooldown {
-		t.Errorf("%s after a long time", c.pause)
+	if c.begin(now); c.pause.Last() != minCooldown {
+		t.Errorf("%s after a long time", c.pause.Last())
 	}
 }
 
@@ -352,4 +355,10 @@ func TestLocalityHangs(t *testing.T) {
 		b.pass(1000, 0, 100)
 		b.calls(t, 2, "closed")
 	})
+}
+
+// pauseOf returns a backoff whose last delay is d.
+func pauseOf(d time.Duration) (e backoff.Exponential) {
+	e.Next(d, d)
+	return e
 }

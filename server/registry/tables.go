@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/ssmr/ssmr/internal/backoff"
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/object"
@@ -236,9 +237,7 @@ func (r *Registry) configureTables() {
 				r.configureTable(t)
 			}
 		}
-		select {
-		case <-time.After(configurePause):
-		case <-r.ctx.Done():
+		if !backoff.Sleep(r.ctx, configurePause) {
 			return
 		}
 	}
