@@ -61,8 +61,9 @@ func (g authBackend) Secret(ctx context.Context, user string) (string, error) {
 // which are random.
 func (g authBackend) ClusterSecret() []byte {
 	sum := sha256.New()
-	for _, node := range slices.Sorted(maps.Keys(g.n.dir.identity.Founders)) {
-		fmt.Fprintf(sum, "%s=%s;", node, g.n.dir.identity.Founders[node])
+	founders := g.n.dir.identity().Founders
+	for _, node := range slices.Sorted(maps.Keys(founders)) {
+		fmt.Fprintf(sum, "%s=%s;", node, founders[node])
 	}
 	return sum.Sum(nil)
 }

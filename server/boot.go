@@ -50,7 +50,7 @@ func (n *Node) openCertificates(context.Context) error {
 	}
 	keeper, err := certs.Load(certs.Files{CA: ca, Certificate: certificate, Key: key}, n.log.With("part", "tls"))
 	if err != nil {
-		return fmt.Errorf("could not load TLS certificates (keys \"tls\"): %w", err)
+		return fmt.Errorf("could not load TLS certificates (settings \"tls\"): %w", err)
 	}
 	n.certs = keeper
 	return nil
@@ -158,7 +158,7 @@ func (n *Node) openLog(context.Context) (err error) {
 // openStore opens a store in the data directory, and fails the node if the store fails later.
 func (n *Node) openStore(what, dir string, opts storage.Options) (*storage.Store, error) {
 	opts.MemTableBytes, opts.MaxOpenFiles, opts.Logger = int(n.cfg.Storage.MemtableBytes), n.maxStoreFiles, n.log.With("part", what)
-	opts.MustExist = n.dir.identity.Formed // the stores are created before the cluster is formed
+	opts.MustExist = n.dir.identity().Formed // the stores are created before the cluster is formed
 	store, err := storage.Open(filepath.Join(n.dir.path, dir), opts)
 	if err != nil {
 		return nil, asDamage(err)
@@ -180,7 +180,7 @@ func (n *Node) openAdvisoryLocks(context.Context) error {
 	group := n.host.RaftGroup(object.OracleRaftGroup)
 	var err error
 	n.locks, err = advisory.New(advisory.Config{
-		Transport: n.transport, Incarnation: n.dir.identity.Incarnation, Nodes: n.nodes,
+		Transport: n.transport, Incarnation: n.dir.identity().Incarnation, Nodes: n.nodes,
 		Leads: func() (uint64, bool) {
 			role := group.Role()
 			return role.Term, role.Leading
@@ -206,7 +206,7 @@ func (n *Node) openAdvisoryLocks(context.Context) error {
 func (n *Node) openNotifications(context.Context) error {
 	var err error
 	n.channels, err = notify.New(notify.Config{
-		Transport: n.transport, Incarnation: n.dir.identity.Incarnation, Nodes: n.nodes(), Terminate: n.endSession,
+		Transport: n.transport, Incarnation: n.dir.identity().Incarnation, Nodes: n.nodes(), Terminate: n.endSession,
 		Logger: n.log.With("part", "notifications"),
 	})
 	if err == nil {

@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"strings"
 	"time"
 
 	"github.com/ssmr/ssmr/internal/backoff"
@@ -82,13 +83,10 @@ func (n *Node) recordFault(cause error) error {
 		// Every start finds this damage again. Without a record, the node starts as soon as the operator has restored the file.
 		return fault.startupError(n.dir.path)
 	}
-	n.formation.mu.Lock()
-	defer n.formation.mu.Unlock()
-	if !n.dir.identity.Formed {
+	if !n.dir.identity().Formed {
 		return fmt.Errorf("%w\nThe node has not joined a cluster yet. Start it with an empty data directory", cause)
 	}
-	n.dir.identity.Fault = fault
-	if err := n.dir.writeIdentity(); err != nil {
+	if err := n.dir.updateIdentity(func(id *nodeIdentity) { id.Fault = fault }); err != nil {
 		return errors.Join(cause, err)
 	}
 	if conflict || len(n.nodes()) == 1 {
@@ -119,7 +117,7 @@ const (
 // rejoinAfterFault does nothing unless a fault is recorded. In that case it waits until the cluster has accepted this node as
 // a new, empty member, and then moves the old stores away.
 func (n *Node) rejoinAfterFault(ctx context.Context) error {
-	f, old := n.formation, n.dir.identity
+	f, old := n.formation, n.dir.identity()
 	fault := old.Fault
 	if fault == nil {
 		return nil
@@ -129,7 +127,7 @@ func (n *Node) rejoinAfterFault(ctx context.Context) error {
 	}
 	// The new identity is not written before the cluster has agreed, so that accept-data-loss can still revive the old one.
 	f.mu.Lock()
-	n.dir.identity = nodeIdentity{Format: format.Version, Cluster: old.Cluster, Node: old.Node, Incarnation: 1, DataDirID: fault.NextDataDirID}
+	n.dir.assumeIdentity(nodeIdentity{Format: format.Version, Cluster: old.Cluster, Node: old.Node, Incarnation: 1, DataDirID: fault.NextDataDirID})
 	f.rejoining = true
 	f.mu.Unlock()
 	n.sessions.setStartupStatus("waiting to copy its damaged or outdated data from the other nodes")
@@ -148,14 +146,16 @@ func (n *Node) rejoinAfterFault(ctx context.Context) error {
 			return ctx.Err()
 		}
 	}
-	kept, err := n.dir.setAside(fault, stateDir, logDir, attemptsFile, statisticsDir)
+	prefix := repairedPrefix
+	if fault.Accepted {
+		prefix = savedPrefix
+	}
+	kept, err := n.dir.setAside(asideDirName(prefix, fault.Time, fault.NextDataDirID), stateDir, logDir, attemptsFile, statisticsDir)
 	if err != nil {
 		return err
 	}
 	n.log.Info("the cluster has accepted this node as a new member; its old files can be deleted when they are no longer needed", "old_files", kept)
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	return n.dir.writeIdentity()
+	return n.dir.updateIdentity(func(*nodeIdentity) {}) // writes the assumed identity
 }
 
 // acceptedByCluster reports whether a member of the cluster knows this node by its present identity.
@@ -177,18 +177,19 @@ const (
 	savedPrefix    = "saved-"
 )
 
-// setAside moves files of the data directory into a subdirectory that is named after the fault, and returns its path. It can
-// be repeated after a crash.
-func (d *dataDir) setAside(fault *dataFault, names ...string) (string, error) {
-	prefix := repairedPrefix
-	if fault.Accepted {
-		prefix = savedPrefix
-	}
-	into := filepath.Join(d.path, fmt.Sprintf("%s%s-%.4s", prefix, fault.Time.Format("20060102-150405"), fault.NextDataDirID))
+// asideDirName returns the name of a subdirectory for setAside. It ends with the first characters of a random id.
+func asideDirName(prefix string, at time.Time, id string) string {
+	return fmt.Sprintf("%s%s-%.4s", prefix, at.Format("20060102-150405"), id)
+}
+
+// setAside moves files of the data directory into the subdirectory dir, and returns its path. If dir has
+// repairedPrefix, the subdirectories of earlier repairs are deleted. It can be repeated after a crash.
+func (d *dataDir) setAside(dir string, names ...string) (string, error) {
+	into := filepath.Join(d.path, dir)
 	earlier, _ := fs.Glob(os.DirFS(d.path), repairedPrefix+"*")
 	for _, name := range earlier {
-		if path := filepath.Join(d.path, name); path != into && !fault.Accepted {
-			if err := os.RemoveAll(path); err != nil {
+		if name != dir && strings.HasPrefix(dir, repairedPrefix) {
+			if err := os.RemoveAll(filepath.Join(d.path, name)); err != nil {
 				return "", err
 			}
 		}

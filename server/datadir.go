@@ -7,8 +7,10 @@ import (
 	"fmt"
 	"hash/crc32"
 	"io/fs"
+	"maps"
 	"os"
 	"path/filepath"
+	"sync"
 	"syscall"
 
 	"github.com/ssmr/ssmr/configs"
@@ -87,7 +89,7 @@ func (d *dataDir) readIdentityFile(name string) (id nodeIdentity, err error) {
 }
 
 // member returns the current member ID of a node.
-func (id *nodeIdentity) member(node object.NodeID) replication.MemberID {
+func (id nodeIdentity) member(node object.NodeID) replication.MemberID {
 	if m := id.Members[node]; m != "" {
 		return m
 	}
@@ -95,34 +97,60 @@ func (id *nodeIdentity) member(node object.NodeID) replication.MemberID {
 }
 
 // dataDirIDOf returns the data directory ID that the cluster expects a node to have.
-func (id *nodeIdentity) dataDirIDOf(node object.NodeID) string {
+func (id nodeIdentity) dataDirIDOf(node object.NodeID) string {
 	if m := id.Members[node]; m != "" {
 		return m.DataDirID()
 	}
 	return id.Founders[node]
 }
 
-// mergeMembers records any members that are newer than the known ones, and reports whether there were any.
+// mergeMembers records any members that are newer than the known ones, and reports whether there were any. It
+// replaces the Members map instead of modifying it.
 func (id *nodeIdentity) mergeMembers(members map[object.NodeID]replication.MemberID) (news bool) {
 	for node, m := range members {
 		if m.Node() != node || m.Generation() <= id.member(node).Generation() {
 			continue
 		}
-		if id.Members == nil {
-			id.Members = make(map[object.NodeID]replication.MemberID)
-		}
-		id.Members[node], news = m, true
+		merged := make(map[object.NodeID]replication.MemberID)
+		maps.Copy(merged, id.Members)
+		merged[node] = m
+		id.Members, news = merged, true
 	}
 	return news
 }
 
 // dataDir is an open data directory, locked against other processes.
 type dataDir struct {
-	path     string
-	lock     *os.File
-	identity nodeIdentity
+	path string
+	lock *os.File
 	// identityDamage is why the identity was read from its second copy; nil if it was not.
 	identityDamage error
+
+	mu sync.Mutex // guards id, and serializes writes of the identity file
+	id nodeIdentity
+}
+
+// identity returns the node's current identity. The caller must not modify its maps or its fault.
+func (d *dataDir) identity() nodeIdentity {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.id
+}
+
+// updateIdentity changes the identity and writes it to disk. change must replace the maps and the fault instead of
+// modifying them, because earlier results of identity share them.
+func (d *dataDir) updateIdentity(change func(*nodeIdentity)) error {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	change(&d.id)
+	return d.writeIdentity()
+}
+
+// assumeIdentity replaces the identity in memory only. The next updateIdentity writes it to disk.
+func (d *dataDir) assumeIdentity(id nodeIdentity) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.id = id
 }
 
 // openDataDir opens or creates the data directory, and increments the incarnation.
@@ -143,8 +171,7 @@ func openDataDir(cfg *configs.Config) (*dataDir, error) {
 		d.close()
 		return nil, err
 	}
-	d.identity.Incarnation++
-	if err := d.writeIdentity(); err != nil {
+	if err := d.updateIdentity(func(id *nodeIdentity) { id.Incarnation++ }); err != nil {
 		d.close()
 		return nil, err
 	}
@@ -188,7 +215,7 @@ func (d *dataDir) readIdentity(cfg *configs.Config) error {
 	case got.Formed && got.dataDirIDOf(own.Node) != got.DataDirID:
 		return errReplaced(d.path, own.Node)
 	}
-	d.identity = got
+	d.id = got
 	return nil
 }
 
@@ -219,13 +246,14 @@ func (d *dataDir) claim(own nodeIdentity) error {
 		}
 	}
 	own.DataDirID = rand.Text()
-	d.identity = own
+	d.id = own
 	return nil
 }
 
-// writeIdentity replaces both copies of the identity file. A crash leaves the old or the new content in each.
+// writeIdentity replaces both copies of the identity file. A crash leaves the old or the new content in each. The
+// caller holds mu.
 func (d *dataDir) writeIdentity() error {
-	text, err := d.identity.encode()
+	text, err := d.id.encode()
 	if err != nil {
 		return err
 	}
@@ -271,7 +299,7 @@ func (d *dataDir) socketDir() string {
 	if path := filepath.Join(d.path, "sockets"); len(path) <= maxSocketDirLen {
 		return path
 	}
-	return filepath.Join(os.TempDir(), "ssmr-"+d.identity.DataDirID)
+	return filepath.Join(os.TempDir(), "ssmr-"+d.identity().DataDirID)
 }
 
 func (d *dataDir) close() error { return d.lock.Close() }

@@ -29,8 +29,8 @@ func TestDataDirCountsStarts(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if d.identity.Incarnation != want {
-			t.Errorf("start %d has incarnation %d", want, d.identity.Incarnation)
+		if d.id.Incarnation != want {
+			t.Errorf("start %d has incarnation %d", want, d.id.Incarnation)
 		}
 		if err := d.close(); err != nil {
 			t.Fatal(err)
@@ -104,7 +104,7 @@ func TestIdentityIsRestoredFromItsCopy(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer d.close()
-	want, path := d.identity, filepath.Join(d.path, identityFile)
+	want, path := d.id, filepath.Join(d.path, identityFile)
 	text, err := os.ReadFile(path)
 	if err != nil {
 		t.Fatal(err)
@@ -116,10 +116,10 @@ func TestIdentityIsRestoredFromItsCopy(t *testing.T) {
 			t.Fatal(err)
 		}
 		text[i] ^= 1
-		d.identity, d.identityDamage = nodeIdentity{}, nil
+		d.id, d.identityDamage = nodeIdentity{}, nil
 		err := d.readIdentity(cfg)
-		if d.identity.Checksum = 0; !errors.As(err, new(*format.VersionError)) && (!reflect.DeepEqual(d.identity, want) || d.identityDamage == nil) {
-			t.Errorf("byte %d: got %+v, %v", i, d.identity, err)
+		if d.id.Checksum = 0; !errors.As(err, new(*format.VersionError)) && (!reflect.DeepEqual(d.id, want) || d.identityDamage == nil) {
+			t.Errorf("byte %d: got %+v, %v", i, d.id, err)
 		}
 	}
 }

@@ -35,7 +35,7 @@ type listenPorts struct{ sql, cluster, debug listenPort }
 // resolvePorts resolves the addresses that a configuration asks the node to listen on.
 func resolvePorts(cfg *configs.Config) (p listenPorts, err error) {
 	resolve := func(what, key, address string) listenPort {
-		out := listenPort{name: fmt.Sprintf("%s (key %q)", what, key)}
+		out := listenPort{name: fmt.Sprintf("%s (setting %q)", what, key)}
 		if err == nil {
 			if out.address, err = net.ResolveTCPAddr("tcp", address); err != nil {
 				err = fmt.Errorf("%s: %w", out.name, err)
@@ -61,7 +61,7 @@ func resolvePorts(cfg *configs.Config) (p listenPorts, err error) {
 func (p listenPorts) risks(rules auth.Rules, certificates bool) (risks []string) {
 	for i := range rules {
 		if r := &rules[i]; p.sql.exposed() && r.TrustsRemoteClients() {
-			risks = append(risks, fmt.Sprintf("clients on other machines need no password (change \"trust\" to \"scram-sha-256\" in rule %q of key \"access\")", r.Text))
+			risks = append(risks, fmt.Sprintf("clients on other machines need no password (change \"trust\" to \"scram-sha-256\" in rule %q of setting \"access\")", r.Text))
 		}
 	}
 	if p.cluster.exposed() && !certificates {

@@ -75,7 +75,7 @@ type clusterFormation struct {
 	setStartupStatus func(what string) // receives the reason why form is waiting; may be nil
 	onReplaced       func(error)       // called if this node has been replaced
 
-	mu              sync.Mutex // guards the fields below and dir.identity
+	mu              sync.Mutex // guards the fields below
 	rejoining       bool       // this start began with a repair; see nodeIntroduction.Rejoining
 	met             map[object.NodeID]nodeIntroduction
 	mismatchReasons map[object.NodeID]string // last logged reason why each peer was rejected
@@ -91,11 +91,11 @@ func newClusterFormation(cfg *configs.Config, dir *dataDir, t *cluster.Transport
 func (f *clusterFormation) ownIntroduction() nodeIntroduction {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	id := f.dir.identity
+	id := f.dir.identity()
 	return nodeIntroduction{
-		Version: format.Version, Node: f.cfg.Node, DataDirID: id.DataDirID, Formed: id.Formed, Founders: maps.Clone(id.Founders),
+		Version: format.Version, Node: f.cfg.Node, DataDirID: id.DataDirID, Formed: id.Formed, Founders: id.Founders,
 		Partitions: f.cfg.Partitions, Nodes: nodeAddresses(f.cfg), Release: Version(), Started: f.started,
-		Members: maps.Clone(id.Members), Rejoining: f.rejoining && !id.Formed,
+		Members: id.Members, Rejoining: f.rejoining && !id.Formed,
 	}
 }
 
@@ -110,7 +110,7 @@ func (f *clusterFormation) handleIntroduction(_ context.Context, from object.Nod
 		return nil, err
 	}
 	// A new member may call before this node has learned of the replacement. That is not worth a warning.
-	successor := other.Members[from].Generation() > max(f.members()[from].Generation(), 1)
+	successor := other.Members[from].Generation() > max(f.dir.identity().Members[from].Generation(), 1)
 	other.Members = nil                                                               // trust replacements only in responses, not in unsolicited requests
 	if err := f.checkAndRecordPeer(from, other); !isWrongDataDir(err) && !successor { // form reports a wrongDataDirError
 		f.logMismatch(from, err)
@@ -135,13 +135,14 @@ func (f *clusterFormation) logMismatch(from object.NodeID, err error) {
 func (f *clusterFormation) checkAndRecordPeer(from object.NodeID, other nodeIntroduction) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	own := &f.dir.identity
+	own := f.dir.identity()
 	formed := nodeIdentity{Founders: other.Founders, Members: other.Members}
 	switch {
 	case own.Formed && other.Formed && own.Founders[f.cfg.Node] == other.Founders[f.cfg.Node]:
 		if err := f.updateMembers(other.Members); err != nil {
 			return err
 		}
+		own = f.dir.identity()
 	case other.Formed && formed.dataDirIDOf(f.cfg.Node) != own.DataDirID:
 		return &wrongDataDirError{fmt.Sprintf("the cluster expects node %q to have a different data directory than %s, which is new or outdated; "+
 			"start the node with its previous data directory, or, if that is permanently lost, run \"ssmr-server replace %s\" with this configuration",
@@ -163,12 +164,11 @@ func (f *clusterFormation) checkAndRecordPeer(from object.NodeID, other nodeIntr
 	return nil
 }
 
-// updateMembers persists newly learned replacement members. It returns an error if this node has been replaced. The
-// caller holds mu.
+// updateMembers persists newly learned replacement members. It returns an error if this node has been replaced.
 func (f *clusterFormation) updateMembers(members map[object.NodeID]replication.MemberID) error {
-	own := &f.dir.identity
+	own := f.dir.identity()
 	if own.mergeMembers(members) {
-		if err := f.dir.writeIdentity(); err != nil {
+		if err := f.dir.updateIdentity(func(id *nodeIdentity) { id.mergeMembers(members) }); err != nil {
 			return err
 		}
 	}
@@ -180,17 +180,10 @@ func (f *clusterFormation) updateMembers(members map[object.NodeID]replication.M
 	return nil
 }
 
-// members returns a copy of nodeIdentity.Members.
-func (f *clusterFormation) members() map[object.NodeID]replication.MemberID {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	return maps.Clone(f.dir.identity.Members)
-}
-
 // form waits until the cluster is formed and this node is a member. It does not wait for peers if the cluster was
 // formed earlier or has only this node.
 func (f *clusterFormation) form(ctx context.Context) error {
-	if f.dir.identity.Formed {
+	if f.dir.identity().Formed {
 		return f.checkNotReplaced(ctx)
 	}
 	logged, refused := time.Now(), false
@@ -198,7 +191,7 @@ func (f *clusterFormation) form(ctx context.Context) error {
 		missing, err := f.introduceToAll(ctx)
 		waits, pause := fmt.Sprintf("waiting for the other nodes to form the cluster: %v", missing), introduceInterval
 		switch {
-		case f.dir.identity.Formed:
+		case f.dir.identity().Formed:
 			return nil
 		case isWrongDataDir(err):
 			waits, pause = fmt.Sprintf("waiting to replace the lost node (ssmr-server replace %s)", f.cfg.Node), time.Second
@@ -269,17 +262,15 @@ func (f *clusterFormation) introduceToAll(ctx context.Context) (missing []object
 
 // join adopts the membership of an already formed cluster from a peer's introduction.
 func (f *clusterFormation) join(other nodeIntroduction) error {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	own := &f.dir.identity
-	own.Founders, own.Formed = other.Founders, true
-	own.mergeMembers(other.Members)
-	if generation := own.member(f.cfg.Node).Generation(); generation > 1 {
-		// Partitions remember the previous member's incarnation, and reject commands with an older one.
-		own.Incarnation += generation << 32
-		f.log.Info("this node has joined as a new member and is copying the data", "member", own.member(f.cfg.Node))
-	}
-	return f.dir.writeIdentity()
+	return f.dir.updateIdentity(func(own *nodeIdentity) {
+		own.Founders, own.Formed = other.Founders, true
+		own.mergeMembers(other.Members)
+		if generation := own.member(f.cfg.Node).Generation(); generation > 1 {
+			// Partitions remember the previous member's incarnation, and reject commands with an older one.
+			own.Incarnation += generation << 32
+			f.log.Info("this node has joined as a new member and is copying the data", "member", own.member(f.cfg.Node))
+		}
+	})
 }
 
 // errPeerUnreachable is returned by introduceTo if the call to the peer fails.
@@ -307,13 +298,11 @@ func (f *clusterFormation) introduceTo(ctx context.Context, node object.NodeID) 
 func (f *clusterFormation) markFormed() error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	founders := map[object.NodeID]string{f.cfg.Node: f.dir.identity.DataDirID}
+	founders := map[object.NodeID]string{f.cfg.Node: f.dir.identity().DataDirID}
 	for node, other := range f.met {
 		founders[node] = other.DataDirID
 	}
-	f.dir.identity.Founders = founders
-	f.dir.identity.Formed = true
-	if err := f.dir.writeIdentity(); err != nil {
+	if err := f.dir.updateIdentity(func(id *nodeIdentity) { id.Founders, id.Formed = founders, true }); err != nil {
 		return err
 	}
 	if len(founders) > 1 {

@@ -43,7 +43,7 @@ func (n *Node) openAudit(context.Context) error {
 	default:
 		f, err := os.OpenFile(where, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
 		if err != nil {
-			return fmt.Errorf("audit log (key \"audit\"): %w", err)
+			return fmt.Errorf("audit log (setting \"audit\"): %w", err)
 		}
 		n.onClose("audit log", f.Close)
 		to = newHandler(f, n.cfg.Log.Format, nil).WithAttrs([]slog.Attr{slog.String("node", string(n.cfg.Node))})

@@ -81,7 +81,7 @@ func (n *Node) watchMembers(context.Context) error {
 
 // votesEverywhere reports whether this node is a voter in all of its Raft groups.
 func (n *Node) votesEverywhere() bool {
-	self := cmp.Or(n.formation.members()[n.cfg.Node], replication.MemberID(n.cfg.Node))
+	self := n.dir.identity().member(n.cfg.Node)
 	return !slices.ContainsFunc(n.host.RaftGroups(), func(g *replication.RaftGroup) bool {
 		return !slices.ContainsFunc(g.Members(), func(r replication.Replica) bool { return r.Member == self && r.Voter })
 	})
@@ -107,8 +107,6 @@ func (n *Node) syncRaftMembers(ctx context.Context) (failure error) {
 
 // recordOracleMembers copies the completed replacements from the oracle's Raft group to this node's identity file.
 func (n *Node) recordOracleMembers(oracle *replication.RaftGroup) {
-	n.formation.mu.Lock()
-	defer n.formation.mu.Unlock()
 	if err := n.formation.updateMembers(replacementMembers(oracle.Members(), true)); err != nil && !isWrongDataDir(err) {
 		n.log.Warn("could not record the cluster's members", "reason", err)
 	}
@@ -221,19 +219,17 @@ func (n *Node) replaceMember(ctx context.Context, oracle *replication.RaftGroup,
 	if current == "" {
 		return nil, rejectReplace("the cluster has no node %q; its nodes are %v", node, n.nodes())
 	}
-	n.formation.mu.Lock()
-	folder := cmp.Or(current.DataDirID(), n.formation.dir.identity.Founders[node])
-	n.formation.mu.Unlock()
+	dataDirID := cmp.Or(current.DataDirID(), n.dir.identity().Founders[node])
 	other, err := n.introduceWithRetry(ctx, node)
 	silent := errors.Is(err, errPeerUnreachable)
-	if !silent && other.DataDirID == folder && current.Generation() == 1 {
+	if !silent && other.DataDirID == dataDirID && current.Generation() == 1 {
 		return nil, rejectReplace("node %q still has its original data directory, so there is nothing to replace", node)
 	}
 	now, err := n.replacementStatus(ctx, current)
 	switch {
 	case err != nil:
 		return nil, err
-	case !silent && other.DataDirID == folder, silent && current.Generation() > 1 && !now.Done():
+	case !silent && other.DataDirID == dataDirID, silent && current.Generation() > 1 && !now.Done():
 		return now, nil
 	case silent:
 		return nil, rejectReplace("node %q does not answer at %s; start it there with an empty data directory, and then run this command again",

@@ -45,13 +45,13 @@ func TestReplacedDataDir(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	d.identity.Formed, d.identity.Founders = true, map[object.NodeID]string{"n1": d.identity.DataDirID, "n2": "OTHER"}
-	if d.identity.mergeMembers(map[object.NodeID]replication.MemberID{"n2": "n2", "n3": "n2@2.X"}) {
-		t.Errorf("learnt from nothing: %+v", d.identity)
+	d.id.Formed, d.id.Founders = true, map[object.NodeID]string{"n1": d.id.DataDirID, "n2": "OTHER"}
+	if d.id.mergeMembers(map[object.NodeID]replication.MemberID{"n2": "n2", "n3": "n2@2.X"}) {
+		t.Errorf("learnt from nothing: %+v", d.id)
 	}
 	for _, m := range []replication.MemberID{"n2@2.NEW", "n1@2.NEW"} {
-		if !d.identity.mergeMembers(map[object.NodeID]replication.MemberID{m.Node(): m}) || d.identity.dataDirIDOf(m.Node()) != "NEW" {
-			t.Errorf("after %s: %+v", m, d.identity)
+		if !d.id.mergeMembers(map[object.NodeID]replication.MemberID{m.Node(): m}) || d.id.dataDirIDOf(m.Node()) != "NEW" {
+			t.Errorf("after %s: %+v", m, d.id)
 		}
 		if err := d.writeIdentity(); err != nil {
 			t.Fatal(err)

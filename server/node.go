@@ -131,6 +131,24 @@ func (n *Node) runUntilClosed(what string, f func(context.Context)) {
 	n.onClose(what, func() error { stop(); running.Wait(); return nil })
 }
 
+// runOnOracleLeader calls f at each interval at which this node leads the oracle, until the node closes.
+func (n *Node) runOnOracleLeader(what string, interval time.Duration, f func(context.Context)) {
+	n.runUntilClosed(what, func(ctx context.Context) {
+		ticker := time.NewTicker(interval)
+		defer ticker.Stop()
+		for {
+			select {
+			case <-ticker.C:
+			case <-ctx.Done():
+				return
+			}
+			if g := n.host.RaftGroup(object.OracleRaftGroup); g != nil && g.IsLeader() {
+				f(ctx)
+			}
+		}
+	})
+}
+
 // fail reports a fatal error. Only the first one is kept.
 func (n *Node) fail(err error) {
 	n.failOnce.Do(func() {

@@ -6,7 +6,6 @@ import (
 	"log/slog"
 	"maps"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/ssmr/ssmr/internal/object"
@@ -23,15 +22,12 @@ const peerPingInterval = time.Second
 // running without it, but tolerates one failure less.
 func (n *Node) watchPeers(context.Context) error {
 	n.transport.HandleInline(methodAlive, func(context.Context, object.NodeID, []byte) ([]byte, error) { return nil, nil })
-	ctx, stop := context.WithCancel(context.Background())
-	var running sync.WaitGroup
 	for _, node := range n.nodes() {
 		if node != n.cfg.Node {
 			p := &peerHealthLog{log: n.log.With("peer", string(node)), lastResponse: time.Now(), leaderSince: make(map[object.RaftGroupID]time.Time)}
-			running.Go(func() { n.watchPeer(ctx, node, p) })
+			n.runUntilClosed("peer watcher", func(ctx context.Context) { n.watchPeer(ctx, node, p) })
 		}
 	}
-	n.onClose("peer watcher", func() error { stop(); running.Wait(); return nil })
 	return nil
 }
 

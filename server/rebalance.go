@@ -3,7 +3,6 @@ package server
 import (
 	"context"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/ssmr/ssmr/internal/catalog"
@@ -22,23 +21,7 @@ const (
 
 // startRebalancer periodically rebalances placement groups while this node leads the oracle.
 func (n *Node) startRebalancer(context.Context) error {
-	ctx, stop := context.WithCancel(context.Background())
-	var running sync.WaitGroup
-	running.Go(func() {
-		ticker := time.NewTicker(rebalanceInterval)
-		defer ticker.Stop()
-		for {
-			select {
-			case <-ticker.C:
-			case <-ctx.Done():
-				return
-			}
-			if g := n.host.RaftGroup(object.OracleRaftGroup); g != nil && g.IsLeader() {
-				n.rebalance(ctx)
-			}
-		}
-	})
-	n.onClose("placement group rebalancer", func() error { stop(); running.Wait(); return nil })
+	n.runOnOracleLeader("placement group rebalancer", rebalanceInterval, n.rebalance)
 	return nil
 }
 

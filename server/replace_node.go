@@ -37,7 +37,7 @@ func Replace(ctx context.Context, cfg *configs.Config, node object.NodeID, out i
 	if ca, certificate, key, ok := cfg.TLSFiles(); ok {
 		var err error
 		if keeper, err = certs.Load(certs.Files{CA: ca, Certificate: certificate, Key: key}, slog.New(slog.DiscardHandler)); err != nil {
-			return fmt.Errorf("could not load TLS certificates (keys \"tls\"): %w", err)
+			return fmt.Errorf("could not load TLS certificates (settings \"tls\"): %w", err)
 		}
 	}
 	t, err := cluster.Listen(newNullListener(), cluster.Config{

@@ -38,15 +38,16 @@ func AcceptDataLoss(cfg *configs.Config, out io.Writer) error {
 	}
 	defer d.close()
 	sole := len(cfg.Cluster.Nodes) <= 1
-	switch fault := d.identity.Fault; {
-	case sole && len(d.identity.Founders) > 1:
+	switch fault := d.identity().Fault; {
+	case sole && len(d.identity().Founders) > 1:
 		return errors.New("the data directory belongs to a cluster of several nodes; run the command with that node's configuration")
 	case fault == nil && !sole:
 		return errors.New("this node has not found its data damaged or outdated, so there is no loss to accept")
 	case fault != nil && fault.Conflict:
-		fault.Accepted = true
+		accepted := *fault
+		accepted.Accepted = true
 		fmt.Fprintf(out, "At its next start, the node will move its data to %s* and copy the cluster's data.\n", filepath.Join(d.path, savedPrefix))
-		return d.writeIdentity()
+		return d.updateIdentity(func(id *nodeIdentity) { id.Fault = &accepted })
 	}
 
 	work := filepath.Join(d.path, salvageDir)
@@ -56,7 +57,7 @@ func AcceptDataLoss(cfg *configs.Config, out io.Writer) error {
 	if err := salvageStores(d, work, sole, out); err != nil {
 		return errors.Join(fmt.Errorf("could not salvage the data, and changed nothing: %w", err), os.RemoveAll(work))
 	}
-	saved, err := d.setAside(&dataFault{Time: time.Now().UTC(), Accepted: true, NextDataDirID: rand.Text()}, stateDir, logDir, attemptsFile)
+	saved, err := d.setAside(asideDirName(savedPrefix, time.Now().UTC(), rand.Text()), stateDir, logDir, attemptsFile)
 	for _, name := range []string{stateDir, logDir} {
 		if err == nil {
 			err = os.Rename(filepath.Join(work, name), filepath.Join(d.path, name))
@@ -65,9 +66,8 @@ func AcceptDataLoss(cfg *configs.Config, out io.Writer) error {
 	if err != nil {
 		return err
 	}
-	d.identity.Fault = nil
-	d.identity.Incarnation += incarnationSkip
-	if err := errors.Join(d.writeIdentity(), os.Remove(work)); err != nil {
+	err = d.updateIdentity(func(id *nodeIdentity) { id.Fault, id.Incarnation = nil, id.Incarnation+incarnationSkip })
+	if err := errors.Join(err, os.Remove(work)); err != nil {
 		return err
 	}
 	fmt.Fprintf(out, "The old files are in %s.\nStart the node, and run SELECT * FROM ssmr.check_table('name') for each table. It returns no rows if the table is consistent.\n", saved)
@@ -78,7 +78,7 @@ func AcceptDataLoss(cfg *configs.Config, out io.Writer) error {
 func salvageStores(d *dataDir, work string, sole bool, out io.Writer) (err error) {
 	var cfg replication.ReconcileConfig
 	if sole {
-		cfg.SoleNode = d.identity.Node
+		cfg.SoleNode = d.identity().Node
 	}
 	damaged := make(map[string]bool)
 	for _, name := range []string{stateDir, logDir} {

@@ -87,10 +87,7 @@ const tempTableSweepInterval = time.Minute
 // including those from before the last restart. Dropping them requires other nodes, so a failed sweep is retried
 // soon.
 func (n *Node) startTempTableSweeper(context.Context) error {
-	ctx, stop := context.WithCancel(context.Background())
-	done := make(chan struct{})
-	go func() {
-		defer close(done)
+	n.runUntilClosed("temporary table sweeper", func(ctx context.Context) {
 		own := func(pid uint32) bool { return pgwire.NodeOfPID(pid) == n.nodeNumber() }
 		for ctx.Err() == nil {
 			pause := tempTableSweepInterval
@@ -99,8 +96,7 @@ func (n *Node) startTempTableSweeper(context.Context) error {
 			}
 			backoff.Sleep(ctx, pause)
 		}
-	}()
-	n.onClose("temporary table sweeper", func() error { stop(); <-done; return nil })
+	})
 	return nil
 }
 
@@ -110,23 +106,6 @@ const orphanedBuildInterval = 5 * time.Second
 
 // watchOrphanedBuilds resumes orphaned index and constraint builds while this node leads the oracle.
 func (n *Node) watchOrphanedBuilds(context.Context) error {
-	ctx, stop := context.WithCancel(context.Background())
-	done := make(chan struct{})
-	go func() {
-		defer close(done)
-		ticker := time.NewTicker(orphanedBuildInterval)
-		defer ticker.Stop()
-		for builds := n.planner.NewBuildResumer(); ; {
-			select {
-			case <-ticker.C:
-			case <-ctx.Done():
-				return
-			}
-			if g := n.host.RaftGroup(object.OracleRaftGroup); g != nil && g.IsLeader() {
-				builds.Resume(ctx)
-			}
-		}
-	}()
-	n.onClose("orphaned build watcher", func() error { stop(); <-done; return nil })
+	n.runOnOracleLeader("orphaned build watcher", orphanedBuildInterval, n.planner.NewBuildResumer().Resume)
 	return nil
 }

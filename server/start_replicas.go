@@ -32,7 +32,7 @@ func (n *Node) startReplicas(ctx context.Context) error {
 		return err
 	}
 	n.host, err = replication.NewHost(replication.Config{
-		Network: n.transport, Member: n.dir.identity.member(n.cfg.Node), State: n.state, Log: n.logs, Attempts: attempts,
+		Network: n.transport, Member: n.dir.identity().member(n.cfg.Node), State: n.state, Log: n.logs, Attempts: attempts,
 		Admit: n.witness.admit, ReplicaFailed: n.replicaFailed,
 		Timing: replication.Timing{Heartbeat: n.cfg.Timing.Heartbeat}, Logger: n.log.With("part", "replication"),
 	})
@@ -50,7 +50,7 @@ func (n *Node) startReplicas(ctx context.Context) error {
 	}
 	n.onClose("partitions", n.service.Close)
 	n.client, err = partitions.NewClient(partitions.ClientConfig{
-		Incarnation: n.dir.identity.Incarnation, Replicas: n.replicas, RaftGroup: n.raftGroupOf, Partitions: n.partitionIDs, MultipleRaftGroups: n.hasMultipleRaftGroups,
+		Incarnation: n.dir.identity().Incarnation, Replicas: n.replicas, RaftGroup: n.raftGroupOf, Partitions: n.partitionIDs, MultipleRaftGroups: n.hasMultipleRaftGroups,
 		LeaderTimeout: n.leaderWait(), Logger: n.log.With("part", "partitions"),
 	}, n.transport, n.service)
 	if err != nil {
@@ -77,7 +77,7 @@ func (n *Node) startReplicas(ctx context.Context) error {
 
 // isReplacement reports whether this node replaced an earlier member. Such a node joins existing Raft groups and
 // never bootstraps them.
-func (n *Node) isReplacement() bool { return n.formation.members()[n.cfg.Node] != "" }
+func (n *Node) isReplacement() bool { return n.dir.identity().Members[n.cfg.Node] != "" }
 
 // leaderWait returns how long statements wait for a leader. It is always longer than an election takes.
 func (n *Node) leaderWait() time.Duration {

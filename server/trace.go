@@ -34,7 +34,7 @@ func (n *Node) openTrace() (execute.AccessTracer, error) {
 		File: n.cfg.Trace.File, Size: n.cfg.Trace.SizeBytes, Node: n.cfg.Node, Catalog: n.cache.Catalog, Logger: n.log.With("part", "trace"),
 	})
 	if err != nil {
-		return nil, fmt.Errorf("trace (key \"trace.file\"): %w", err)
+		return nil, fmt.Errorf("trace (setting \"trace.file\"): %w", err)
 	}
 	n.onClose("trace", func() error {
 		if dropped := r.Dropped(); dropped > 0 {

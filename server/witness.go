@@ -91,7 +91,7 @@ func (n *Node) openWitness(ctx context.Context) error {
 	if err := n.skipUsedIncarnations(w.positions[w.self].Incarnation); err != nil {
 		return err
 	}
-	if err := w.recordStart(historyPosition{DataDirID: n.dir.identity.DataDirID, Incarnation: n.dir.identity.Incarnation, Token: rand.Text()}); err != nil {
+	if err := w.recordStart(historyPosition{DataDirID: n.dir.identity().DataDirID, Incarnation: n.dir.identity().Incarnation, Token: rand.Text()}); err != nil {
 		return err
 	}
 	n.witness = w
@@ -106,13 +106,10 @@ func (n *Node) openWitness(ctx context.Context) error {
 // skipUsedIncarnations raises the incarnation if the identity file is older than the log store. Partitions would
 // otherwise take new commands for repetitions of old ones.
 func (n *Node) skipUsedIncarnations(used uint64) error {
-	n.formation.mu.Lock()
-	defer n.formation.mu.Unlock()
-	if n.dir.identity.Incarnation > used {
+	if n.dir.identity().Incarnation > used {
 		return nil
 	}
-	n.dir.identity.Incarnation = used + 1
-	return n.dir.writeIdentity()
+	return n.dir.updateIdentity(func(id *nodeIdentity) { id.Incarnation = used + 1 })
 }
 
 // handleOutdatedData fails the node after a peer has shown that its data directory is an old copy. If the node has

@@ -33,7 +33,7 @@ func TestDiskOfLeaderFails(t *testing.T) {
 			ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
 			defer cancel()
 			failed := 0
-			for ctx.Err() == nil && leader.host.Err() == nil {
+			for ctx.Err() == nil && storeError(leader.host) == nil {
 				_, err := leader.group.Propose(ctx, []byte("x 1"))
 				if err == nil {
 					want++ // the failure may be noticed late, but no later than the sync
@@ -41,10 +41,9 @@ func TestDiskOfLeaderFails(t *testing.T) {
 				}
 				failed++
 			}
-			if leader.host.Err() == nil || !strings.Contains(leader.host.Err().Error(), errDisk.Error()) {
-				t.Errorf("the host says %v", leader.host.Err())
+			if storeError(leader.host) == nil || !strings.Contains(storeError(leader.host).Error(), errDisk.Error()) {
+				t.Errorf("the host says %v", storeError(leader.host))
 			}
-			<-leader.host.Failed()
 			<-leader.group.Done()
 			if leader.group.Err() == nil {
 				t.Error("the group has no error")
@@ -70,8 +69,10 @@ func TestDiskOfFollowerFails(t *testing.T) {
 	for range 20 {
 		c.add("x 1")
 	}
-	<-follower.host.Failed()
 	<-follower.group.Done()
+	for storeError(follower.host) == nil {
+		time.Sleep(time.Millisecond)
+	}
 	c.crash(follower.id)
 	c.start(follower.id)
 	if got := c.get("x"); got != 21 {
@@ -341,4 +342,11 @@ func TestCatchUpUnderLoad(t *testing.T) {
 	cancel()
 	wg.Wait()
 	c.equal()
+}
+
+// storeError returns the store failure that h has noticed, or nil.
+func storeError(h *Host) error {
+	h.mu.RLock()
+	defer h.mu.RUnlock()
+	return h.err
 }

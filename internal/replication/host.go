@@ -29,10 +29,9 @@ type Host struct {
 	machines map[object.StateMachineID]*Machine // open state machines of all Raft groups
 	starting map[object.RaftGroupID]bool
 	closed   bool
-	err      error
+	err      error // why a store failed
 
 	running sync.WaitGroup // Close waits for it; added to under mu, unless closed
-	failed  chan struct{}
 }
 
 type systemClock struct{}
@@ -76,7 +75,6 @@ func NewHost(cfg Config) (*Host, error) {
 		transferSlots: make(chan struct{}, maxStateTransfers),
 		groups:        make(map[object.RaftGroupID]*RaftGroup), starting: make(map[object.RaftGroupID]bool),
 		machines: make(map[object.StateMachineID]*Machine),
-		failed:   make(chan struct{}),
 	}
 	h.registerHandlers()
 	h.running.Go(h.watchStores)
@@ -208,7 +206,6 @@ func (h *Host) watchStores() {
 	h.mu.Lock()
 	h.err = err
 	h.mu.Unlock()
-	close(h.failed)
 	for _, g := range h.RaftGroups() {
 		g.fail(err)
 	}
@@ -288,17 +285,6 @@ func (h *Host) RaftGroups() []*RaftGroup {
 	}
 	slices.SortFunc(groups, func(a, b *RaftGroup) int { return cmp.Compare(a.id, b.id) })
 	return groups
-}
-
-// Failed returns a channel that is closed if a store fails. The process should then be restarted. Err returns the
-// cause.
-func (h *Host) Failed() <-chan struct{} { return h.failed }
-
-// Err returns the error that failed the host, or nil.
-func (h *Host) Err() error {
-	h.mu.RLock()
-	defer h.mu.RUnlock()
-	return h.err
 }
 
 // Drain transfers the leadership of every Raft group that this node leads, unless the node is its only voter. It

@@ -15,7 +15,7 @@ import (
 	"github.com/ssmr/ssmr/plugins/verify"
 )
 
-// run runs a program of the author's in the folder; nothing is fetched.
+// run runs a program of the author's in the directory; nothing is fetched.
 func run(t *testing.T, dir, name string, args ...string) {
 	t.Helper()
 	cmd := exec.Command(name, args...)

@@ -109,7 +109,7 @@ func Write(ctx context.Context, cfg Config) (*Result, error) {
 	if sums := readCheckoutFile("go.sum"); sums != nil { // saves go from fetching the checksums
 		files["go.sum"] = sums
 	}
-	if cfg.Source.Folder() == "./"+sdkCopyDir {
+	if cfg.Source.ReplaceDir() == "./"+sdkCopyDir {
 		sdk, err := copySDK(cfg.Source.Go)
 		if err != nil {
 			return nil, err
@@ -124,8 +124,8 @@ func Write(ctx context.Context, cfg Config) (*Result, error) {
 		if err := os.WriteFile(path, text, 0o644); err != nil {
 			return nil, err
 		}
-		if folder, _, in := strings.Cut(name, "/"); in {
-			name = folder + "/"
+		if top, _, in := strings.Cut(name, "/"); in {
+			name = top + "/"
 		}
 		result.Files = append(result.Files, name)
 	}

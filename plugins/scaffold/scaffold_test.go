@@ -30,7 +30,7 @@ func TestRefused(t *testing.T) {
 		}
 	}
 	if entries, err := os.ReadDir(full); err != nil || len(entries) != 1 {
-		t.Errorf("a folder that is not empty was written into: %v %v", entries, err)
+		t.Errorf("a directory that is not empty was written into: %v %v", entries, err)
 	}
 }
 
@@ -61,7 +61,7 @@ func TestCheckout(t *testing.T) {
 		t.Errorf("%s\n%v", files["go.mod"], err)
 	}
 	if _, err := Checkout(t.TempDir()); !errors.Is(err, os.ErrNotExist) {
-		t.Errorf("an empty folder is a checkout: %v", err)
+		t.Errorf("an empty directory is a checkout: %v", err)
 	}
 	other := t.TempDir()
 	if err := os.WriteFile(filepath.Join(other, "go.mod"), []byte("module example.com/other\n\ngo 1.26\n"), 0o600); err != nil {

@@ -29,8 +29,8 @@ type Source struct {
 // sdkCopyDir is the subdirectory of a generated module that holds its copy of the SDK.
 const sdkCopyDir = "ssmr"
 
-// Folder returns the directory for the replace directive in go.mod, or "" if the SDK is downloaded.
-func (s Source) Folder() string {
+// ReplaceDir returns the directory for the replace directive in go.mod, or "" if the SDK is downloaded.
+func (s Source) ReplaceDir() string {
 	switch {
 	case s.Checkout != "":
 		return s.Checkout

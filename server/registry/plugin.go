@@ -213,7 +213,7 @@ func (r *Registry) startCandidate(policy catalog.PlacementPolicy) (*host.Candida
 type missingDirError struct{ dir string }
 
 func (e *missingDirError) Error() string {
-	return fmt.Sprintf("plugin directory %s does not exist on this node (key \"plugins.dir\")", e.dir)
+	return fmt.Sprintf("plugin directory %s does not exist on this node (setting \"plugins.dir\")", e.dir)
 }
 
 func (*missingDirError) Unwrap() error { return fs.ErrNotExist }
@@ -230,7 +230,7 @@ func (r *Registry) spec(policy catalog.PlacementPolicy) (host.Spec, error) {
 	maps.Copy(spec.Options, policy.Options)
 	if pin := r.cfg.SHA256[policy.Plugin]; pin != "" {
 		if spec.SHA256 != "" && !strings.EqualFold(spec.SHA256, pin) {
-			return spec, fmt.Errorf("policy requires %s to have SHA-256 checksum %s, but this node's configuration (key \"plugins.sha256\") requires %s",
+			return spec, fmt.Errorf("policy requires %s to have SHA-256 checksum %s, but this node's configuration (setting \"plugins.sha256\") requires %s",
 				policy.Plugin, spec.SHA256, pin)
 		}
 		spec.SHA256 = pin

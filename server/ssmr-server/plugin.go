@@ -55,7 +55,7 @@ DIRECTORY must be empty or not exist.`,
 			return err
 		}
 		source := "version " + result.Source.Version
-		if dir := result.Source.Folder(); dir != "" {
+		if dir := result.Source.ReplaceDir(); dir != "" {
 			source = "in " + dir
 		}
 		fmt.Fprintf(cmd.OutOrStdout(), `Created placement policy %s in %s: %s

@@ -50,7 +50,7 @@ func TestRefusedStarts(t *testing.T) {
 
 	refused(t, "in use by another ssmr-server", "--data-dir", node.Dir, "--listen", "127.0.0.1:0")
 	refused(t, "address already in use", "--data-dir", elsewhere(), "--listen", node.SQL)
-	refused(t, `key "cluster.nodes"`, "--data-dir", elsewhere(), "--listen", "127.0.0.1:0", "--cluster-nodes", "n1="+node.SQL+",n2=127.0.0.1:1")
+	refused(t, `setting "cluster.nodes"`, "--data-dir", elsewhere(), "--listen", "127.0.0.1:0", "--cluster-nodes", "n1="+node.SQL+",n2=127.0.0.1:1")
 
 	foreign := t.TempDir()
 	if err := os.WriteFile(filepath.Join(foreign, "thesis.txt"), nil, 0o600); err != nil {
