@@ -8,20 +8,18 @@ import (
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/memory"
 	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/partitions/state/generational"
 )
 
 // ExprCache caches decoded pushed-down expressions by their encoding, and time formats by name. It uses two
 // generations to approximate LRU eviction. Its contents affect only performance. All partitions of a node share one
 // cache.
 type ExprCache struct {
-	limit   int
 	budget  *memory.Budget
 	loading chan struct{} // semaphore held while Borrow decodes
 
 	mu       sync.RWMutex // guards the fields below
-	young    map[string]*DecodedPushdownExpr
-	old      map[string]*DecodedPushdownExpr
-	bytes    int // total size of the young generation
+	decoded  generational.Map[string, *DecodedPushdownExpr]
 	borrowed map[string]*ExprHandle
 	formats  map[string]*datum.Format
 }
@@ -34,8 +32,9 @@ const maxGenerationBytes = 16 << 20
 // charged to budget, which may be nil.
 func NewExprCache(limit int, budget *memory.Budget) *ExprCache {
 	return &ExprCache{
-		limit: limit, budget: budget, loading: make(chan struct{}, 1),
-		young: make(map[string]*DecodedPushdownExpr), borrowed: make(map[string]*ExprHandle), formats: make(map[string]*datum.Format),
+		budget: budget, loading: make(chan struct{}, 1),
+		decoded:  generational.New(maxGenerationBytes, limit, func(_ string, p *DecodedPushdownExpr) int { return p.bytes }),
+		borrowed: make(map[string]*ExprHandle), formats: make(map[string]*datum.Format),
 	}
 }
 
@@ -119,13 +118,14 @@ func (l *ExprHandle) Return() {
 func (c *ExprCache) find(b []byte) (young, old *DecodedPushdownExpr) {
 	c.mu.RLock()
 	defer c.mu.RUnlock()
-	if young = c.young[string(b)]; young != nil {
-		return young, nil
+	p, found, isOld := c.decoded.GetBytes(b)
+	if found && !isOld {
+		return p, nil
 	}
 	if l := c.borrowed[string(b)]; l != nil {
 		return l.prog, nil
 	}
-	return nil, c.old[string(b)]
+	return nil, p
 }
 
 // Get returns the decoded form of the encoded expression b. The error is meant for the client.
@@ -152,13 +152,7 @@ func (c *ExprCache) get(ctx context.Context, b []byte) (*DecodedPushdownExpr, *p
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if len(c.young) >= c.limit || c.bytes+p.bytes > maxGenerationBytes {
-		c.old, c.young, c.bytes = c.young, make(map[string]*DecodedPushdownExpr), 0
-	}
-	if _, there := c.young[string(b)]; !there {
-		c.young[string(b)] = p
-		c.bytes += p.bytes
-	}
+	c.decoded.Put(string(b), p)
 	return p, nil
 }
 

@@ -94,7 +94,11 @@ func TestLargeProgramsTakeMemory(t *testing.T) {
 	for i := range 5 {
 		_, _ = c.Get(largeProgram(t, maxGenerationBytes/nodeBytes/2+i))
 	}
-	if kept := len(c.young) + len(c.old); kept != 2 {
+	kept := 0
+	for range c.decoded.All() {
+		kept++
+	}
+	if kept != 2 {
 		t.Errorf("%d programs are kept that fill half a generation each", kept)
 	}
 }

@@ -158,7 +158,7 @@ func (c *Cache) Write(id object.ID, r Record, present, kept bool) {
 	s := c.shard(id)
 	s.mu.Lock()
 	s.writes++
-	s.objects.remove(id)
+	s.objects.entries.Delete(id)
 	_, again := s.writing[id]
 	r = s.objects.truncateIfLarge(id, r)
 	w := pendingWrite{present: present, known: !present || kept || s.objects.fitsWithoutEviction(id, r)}
@@ -181,7 +181,7 @@ func (c *Cache) Pause() {
 		s.mu.Lock()
 		s.paused = true
 		s.writes++
-		s.objects.clear()
+		s.objects.entries.Clear()
 		for id := range s.writing {
 			s.writing[id] = pendingWrite{}
 		}

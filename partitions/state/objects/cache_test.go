@@ -66,11 +66,9 @@ func TestCacheIsBounded(t *testing.T) {
 	c.put("large", Record{Row: make([]byte, 4096)}, 0)
 	kept, bytes := 0, 0
 	for i := range c.shards {
-		for _, m := range []map[object.ID]Record{c.shards[i].objects.young, c.shards[i].objects.old} {
-			for id, r := range m {
-				kept++
-				bytes += len(id) + len(r.Row) + cachedObjectOverhead
-			}
+		for id, r := range c.shards[i].objects.entries.All() {
+			kept++
+			bytes += len(id) + len(r.Row) + cachedObjectOverhead
 		}
 	}
 	if bytes > limit || kept < 100 {

@@ -1,18 +1,18 @@
 package objects
 
 import (
+	"math"
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/partitions/state/generational"
 )
 
 // generationalCache stores the objects of one Cache shard. For an oversized object it stores only a prefix of the
 // row. It uses two generations to approximate LRU eviction.
 type generationalCache struct {
-	limit int // maximum bytes per generation
-	young map[object.ID]Record
-	old   map[object.ID]Record
-	bytes int // total size of the young generation
+	limit   int // maximum bytes per generation
+	entries generational.Map[object.ID, Record]
 }
 
 // cachedObjectOverhead is the memory in bytes that a cached object uses in addition to its id and row.
@@ -23,16 +23,13 @@ func cachedObjectBytes(id object.ID, r Record) int {
 }
 
 func newGenerationalCache(limit int) generationalCache {
-	return generationalCache{limit: limit / 2, young: make(map[object.ID]Record)}
+	return generationalCache{limit: limit / 2, entries: generational.New(limit/2, math.MaxInt, cachedObjectBytes)}
 }
 
 // get returns an object and promotes it to the young generation. The caller must not modify its row.
 func (c *generationalCache) get(id object.ID) (Record, bool) {
-	if r, found := c.young[id]; found {
-		return r, true
-	}
-	r, found := c.old[id]
-	if found {
+	r, found, old := c.entries.Get(id)
+	if old {
 		c.put(id, r)
 	}
 	return r, found
@@ -40,7 +37,7 @@ func (c *generationalCache) get(id object.ID) (Record, bool) {
 
 // fitsWithoutEviction reports whether an object can be added without evicting another.
 func (c *generationalCache) fitsWithoutEviction(id object.ID, r Record) bool {
-	return c.smallEnough(id, r) && (len(c.old) == 0 || c.bytes+cachedObjectBytes(id, r) <= c.limit)
+	return c.smallEnough(id, r) && !c.entries.WouldEvict(id, r)
 }
 
 // smallEnough reports whether an object is small enough to be cached.
@@ -63,29 +60,8 @@ func (c *generationalCache) truncateIfLarge(id object.ID, r Record) Record {
 // put caches an object and takes ownership of its row.
 func (c *generationalCache) put(id object.ID, r Record) {
 	if r = c.truncateIfLarge(id, r); !c.smallEnough(id, r) {
-		c.remove(id)
+		c.entries.Delete(id)
 		return
 	}
-	size := cachedObjectBytes(id, r)
-	if c.bytes+size > c.limit {
-		c.old, c.young, c.bytes = c.young, make(map[object.ID]Record, len(c.young)), 0
-	}
-	if was, found := c.young[id]; found {
-		c.bytes -= cachedObjectBytes(id, was)
-	}
-	c.young[id] = r
-	c.bytes += size
-}
-
-func (c *generationalCache) remove(id object.ID) {
-	if was, found := c.young[id]; found {
-		c.bytes -= cachedObjectBytes(id, was)
-		delete(c.young, id)
-	}
-	delete(c.old, id)
-}
-
-func (c *generationalCache) clear() {
-	clear(c.young)
-	c.old, c.bytes = nil, 0
+	c.entries.Put(id, r)
 }

@@ -30,11 +30,11 @@ func TestRecent(t *testing.T) {
 		switch rnd.IntN(20) {
 		case 0:
 			delete(truth, id)
-			c.remove(id)
+			c.entries.Delete(id)
 		case 1:
 			if rnd.IntN(1000) == 0 {
 				clear(truth)
-				c.clear()
+				c.entries.Clear()
 			}
 		default:
 			row := fmt.Appendf(nil, "%d %*s", i, rnd.IntN(100), "")
@@ -48,10 +48,8 @@ func TestRecent(t *testing.T) {
 			clear(row) // the cache must have copied the row
 		}
 		size := 0
-		for _, generation := range []map[object.ID]Record{c.young, c.old} {
-			for id, r := range generation {
-				size += len(id) + len(r.Row) + cachedObjectOverhead
-			}
+		for id, r := range c.entries.All() {
+			size += len(id) + len(r.Row) + cachedObjectOverhead
 		}
 		if i%100 == 0 && size > limit {
 			t.Fatalf("%d bytes are kept, allowed are %d", size, limit)
