@@ -11,7 +11,7 @@ import (
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
-	"github.com/ssmr/ssmr/oracle/codec"
+	"github.com/ssmr/ssmr/internal/wire"
 	"github.com/ssmr/ssmr/oracle/locationcache"
 	"github.com/ssmr/ssmr/oracle/state"
 )
@@ -82,7 +82,7 @@ func (c *Cache) fetchCatalog(ctx context.Context, doubtful bool) error {
 	for {
 		req := binary.AppendUvarint(nil, c.Catalog().Version)
 		if doubtful {
-			req = codec.AppendBool(req, true)
+			req = wire.AppendBool(req, true)
 		}
 		b, err := c.client.call(ctx, methodCatalog, req)
 		if err != nil || len(b) == 0 {

@@ -8,6 +8,7 @@ import (
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/internal/wire"
 	"github.com/ssmr/ssmr/oracle/codec"
 	"github.com/ssmr/ssmr/oracle/state"
 )
@@ -43,12 +44,12 @@ type locateRequest struct {
 }
 
 func (m *locateRequest) append(dst []byte) []byte {
-	return codec.AppendIDs(codec.AppendBool(dst, m.confirm), m.ids)
+	return codec.AppendIDs(wire.AppendBool(dst, m.confirm), m.ids)
 }
 
 func decodeLocateRequest(b []byte) (*locateRequest, error) {
 	d := codec.NewDecoder(b)
-	m := &locateRequest{confirm: d.Bool(), ids: d.IDs()}
+	m := &locateRequest{confirm: d.Flag(), ids: d.IDs()}
 	return m, d.Done()
 }
 
@@ -71,7 +72,7 @@ func (m *locateAnswer) append(dst []byte) []byte {
 func decodeLocateAnswer(b []byte) (*locateAnswer, error) {
 	d := codec.NewDecoder(b)
 	m := &locateAnswer{clock: d.Uvarint()}
-	m.locations = make([]object.Location, d.Count())
+	m.locations = make([]object.Location, d.ItemCount())
 	for i := range m.locations {
 		m.locations[i] = d.Location()
 	}
@@ -101,7 +102,7 @@ const (
 
 func decodeAssigned(b []byte) ([]state.AssignResult, error) {
 	d := codec.NewDecoder(b)
-	answers := make([]state.AssignResult, d.Count())
+	answers := make([]state.AssignResult, d.ItemCount())
 	for i := range answers {
 		answers[i] = state.AssignResult{Location: d.Location()}
 		flags := d.Byte()
@@ -130,16 +131,16 @@ func decodeAssignRequest(b []byte) ([]catalog.LocationAssignment, error) {
 
 // appendSequenceAllocation encodes the reply to a request for sequence values.
 func appendSequenceAllocation(dst []byte, t state.SequenceAllocation) []byte {
-	dst = binary.AppendVarint(codec.AppendBool(dst, t.Stale), t.First)
+	dst = binary.AppendVarint(wire.AppendBool(dst, t.Stale), t.First)
 	dst = binary.AppendVarint(binary.AppendVarint(dst, t.N), t.Step)
-	dst = codec.AppendBool(binary.AppendVarint(dst, t.Last), t.Called)
+	dst = wire.AppendBool(binary.AppendVarint(dst, t.Last), t.Called)
 	return binary.AppendUvarint(binary.AppendUvarint(dst, t.Epoch), t.Holder)
 }
 
 func decodeSequenceAllocation(b []byte) (state.SequenceAllocation, error) {
 	d := codec.NewDecoder(b)
-	t := state.SequenceAllocation{Stale: d.Bool(), First: d.Varint(), N: d.Varint(), Step: d.Varint()}
-	t.Last, t.Called = d.Varint(), d.Bool()
+	t := state.SequenceAllocation{Stale: d.Flag(), First: d.Varint(), N: d.Varint(), Step: d.Varint()}
+	t.Last, t.Called = d.Varint(), d.Flag()
 	t.Epoch, t.Holder = d.Uvarint(), d.Uvarint()
 	return t, d.Done()
 }
@@ -166,7 +167,7 @@ func decodeMoveRequest(b []byte) (*catalog.MoveRequest, error) {
 		return m, d.Done()
 	}
 	m.Pin, m.Origin, m.Reasons = d.MoveOptions(len(m.IDs))
-	count := d.Count()
+	count := d.ItemCount()
 	if count != 0 && count != len(m.IDs) {
 		return nil, codec.ErrMalformed
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/internal/wire"
 	"github.com/ssmr/ssmr/oracle/codec"
 	"github.com/ssmr/ssmr/oracle/state"
 )
@@ -102,7 +103,7 @@ func TestEntriesOfBefore(t *testing.T) {
 	move := w.move(other, 2).Move
 	b := w.task(move).b
 	old := binary.AppendUvarint(nil, uint64(b.Move))
-	old = codec.AppendBool(codec.AppendBool(old, b.Release), false) // not done
+	old = wire.AppendBool(wire.AppendBool(old, b.Release), false) // not done
 	old = binary.AppendUvarint(old, uint64(b.Table))
 	old = binary.AppendUvarint(binary.AppendUvarint(old, uint64(b.From)), uint64(b.To))
 	old = binary.AppendVarint(codec.AppendIDs(old, b.IDs), 0) // no start time

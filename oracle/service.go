@@ -292,7 +292,7 @@ var askAgain = []byte{0}
 // any committing transaction that changes the catalog, unless the caller is itself committing and asks not to wait.
 func (s *Service) handleCatalog(ctx context.Context, req []byte) ([]byte, error) {
 	d := codec.NewDecoder(req)
-	has, doubtful := d.Uvarint(), d.Len() > 0 && d.Bool()
+	has, doubtful := d.Uvarint(), d.Len() > 0 && d.Flag()
 	if err := d.Done(); err != nil {
 		return nil, err
 	}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/wire"
 	"github.com/ssmr/ssmr/oracle/codec"
 	"github.com/ssmr/ssmr/oracle/state"
 )
@@ -65,7 +66,7 @@ func readStreamFrame(r *bufio.Reader) (kind byte, payload []byte, err error) {
 func appendUpdates(dst []byte, updates []state.LocationUpdate) []byte {
 	dst = binary.AppendUvarint(dst, uint64(len(updates)))
 	for _, u := range updates {
-		dst = codec.AppendLocation(codec.AppendString(dst, u.ID), u.Location)
+		dst = codec.AppendLocation(wire.AppendBytes(dst, u.ID), u.Location)
 		var flags byte
 		if u.Released {
 			flags |= updateReleased
@@ -80,7 +81,7 @@ func appendUpdates(dst []byte, updates []state.LocationUpdate) []byte {
 
 func decodeUpdates(b []byte) ([]state.LocationUpdate, error) {
 	d := codec.NewDecoder(b)
-	updates := make([]state.LocationUpdate, d.Count())
+	updates := make([]state.LocationUpdate, d.ItemCount())
 	for i := range updates {
 		updates[i] = state.LocationUpdate{ID: d.ID(), Location: d.Location()}
 		flags := d.Byte()

@@ -9,6 +9,7 @@ import (
 	"github.com/ssmr/ssmr/internal/expr/aggfn"
 	"github.com/ssmr/ssmr/internal/expr/sqlfn"
 	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/internal/wire"
 )
 
 // Aggregate is a call of an aggregate function. Create one with NewAggregate.
@@ -234,14 +235,14 @@ func (a *Aggregate) WithExprs(list []Expr) *Aggregate {
 // AppendAggregate appends the encoding of an aggregate to dst. If ctx is done, the result is invalid.
 func AppendAggregate(ctx context.Context, dst []byte, a *Aggregate) []byte {
 	dst = binary.AppendUvarint(dst, uint64(a.Fn.ID))
-	dst = appendBool(appendType(dst, a.Typ), a.Distinct)
+	dst = wire.AppendBool(appendType(dst, a.Typ), a.Distinct)
 	dst = binary.AppendUvarint(dst, uint64(len(a.Args)))
 	for _, e := range a.Args {
 		dst = AppendInterruptible(ctx, dst, e)
 	}
 	dst = binary.AppendUvarint(dst, uint64(len(a.OrderBy)))
 	for _, o := range a.OrderBy {
-		dst = appendBool(appendBool(dst, o.Descending), o.NullsFirst)
+		dst = wire.AppendBool(wire.AppendBool(dst, o.Descending), o.NullsFirst)
 		dst = AppendInterruptible(ctx, dst, o.Expr)
 	}
 	return AppendInterruptible(ctx, dst, a.Filter)
@@ -249,29 +250,29 @@ func AppendAggregate(ctx context.Context, dst []byte, a *Aggregate) []byte {
 
 // DecodeAggregate is the inverse of AppendAggregate. It also returns the bytes that follow the encoding.
 func DecodeAggregate(ctx context.Context, b []byte) (*Aggregate, []byte, error) {
-	r := &decoder{b: b, ctx: ctx}
-	id := r.uint()
-	a := &Aggregate{Typ: r.typ(), Distinct: r.byte() == 1}
+	r := newDecoder(ctx, b)
+	id := r.Uvarint()
+	a := &Aggregate{Typ: r.typ(), Distinct: r.Byte() == 1}
 	c, fn := aggregateByID(uint32(id))
 	if fn == nil || id > 1<<32-1 {
-		r.fail(malformed())
+		r.Fail(malformed())
 	}
-	for n := r.index(); n > 0 && r.err == nil; n-- {
+	for n := r.index(); n > 0 && r.Err() == nil; n-- {
 		a.Args = append(a.Args, r.expr(0))
 	}
-	for n := r.index(); n > 0 && r.err == nil; n-- {
-		o := AggregateOrder{Descending: r.byte() == 1, NullsFirst: r.byte() == 1}
+	for n := r.index(); n > 0 && r.Err() == nil; n-- {
+		o := AggregateOrder{Descending: r.Byte() == 1, NullsFirst: r.Byte() == 1}
 		o.Expr = r.expr(0)
 		a.OrderBy = append(a.OrderBy, o)
 	}
 	a.Filter = r.expr(0)
-	if r.err != nil {
-		return nil, nil, r.err
+	if r.Err() != nil {
+		return nil, nil, decodingError(r.Err())
 	}
 	if err := a.checkDecoded(c, fn); err != nil {
 		return nil, nil, err
 	}
-	return a, r.b, nil
+	return a, r.Rest(), nil
 }
 
 func (a *Aggregate) checkDecoded(c overloadCandidate, fn *AggregateFunction) error {

@@ -1,6 +1,9 @@
 package expr
 
-import "github.com/ssmr/ssmr/internal/datum"
+import (
+	"github.com/ssmr/ssmr/internal/datum"
+	"github.com/ssmr/ssmr/internal/wire"
+)
 
 // Between is Arg [NOT] BETWEEN [SYMMETRIC] Low AND High, for operands that are too large to duplicate (see
 // copyable). With small operands, NewBetween builds an AND or OR of comparisons instead.
@@ -132,7 +135,7 @@ func (e *Between) withChildren(_ Interrupter, c []Expr) (Expr, error) {
 }
 
 func (e *Between) appendHead(dst []byte) []byte {
-	return appendBool(appendBool(append(dst, tagBetween), e.Not), e.Symmetric)
+	return wire.AppendBool(wire.AppendBool(append(dst, tagBetween), e.Not), e.Symmetric)
 }
 
 func (e *Between) format(p *printer) {

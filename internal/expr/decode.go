@@ -15,13 +15,13 @@ func (r *decoder) head(tag byte) func([]Expr) (Expr, error) {
 		t := r.typ()
 		v := r.datum()
 		if !v.IsNull() && v.Kind() != t.Kind() || v.Kind() == datum.KindArray && !arrayFits(v, t) {
-			r.fail(malformed())
+			r.Fail(malformed())
 		}
 		return leaf(&Const{Value: v, Typ: t})
 	case tagColumn:
 		i := r.index()
 		t := r.typ()
-		return leaf(NewColumn(i, t, r.string()))
+		return leaf(NewColumn(i, t, r.Text()))
 	case tagParam:
 		i := r.index()
 		return leaf(NewParam(i, r.typ()))
@@ -36,10 +36,10 @@ func (r *decoder) head(tag byte) func([]Expr) (Expr, error) {
 	case tagNot:
 		return withChildCount(1, func(k []Expr) (Expr, error) { return NewNot(k[0]) })
 	case tagCast:
-		ctx := CoercionContext(r.byte())
+		ctx := CoercionContext(r.Byte())
 		t := r.typ()
 		if ctx > Input {
-			r.fail(malformed())
+			r.Fail(malformed())
 		}
 		return withChildCount(1, func(k []Expr) (Expr, error) { return storedCast(k[0], t, ctx) })
 	}
@@ -48,8 +48,8 @@ func (r *decoder) head(tag byte) func([]Expr) (Expr, error) {
 
 func (r *decoder) callHead() func([]Expr) (Expr, error) {
 	fn, t := r.function(), r.typ()
-	op := r.string()
-	if r.err != nil {
+	op := r.Text()
+	if r.Err() != nil {
 		return nil
 	}
 	return func(k []Expr) (Expr, error) {
@@ -135,7 +135,7 @@ func (r *decoder) moreHeads(tag byte) func([]Expr) (Expr, error) {
 	case tagDomain:
 		return r.domainHead()
 	case tagMinMax:
-		greatest, t := r.byte() == 1, r.typ()
+		greatest, t := r.Byte() == 1, r.typ()
 		return withSomeChildren(func(k []Expr) (Expr, error) {
 			if err := checkSameKind(t, k...); err != nil {
 				return nil, err
@@ -151,7 +151,7 @@ func (r *decoder) moreHeads(tag byte) func([]Expr) (Expr, error) {
 			return makeNullIf(fn, k[0], k[1])
 		})
 	case tagIsDistinct:
-		not, fn := r.byte() == 1, r.function()
+		not, fn := r.Byte() == 1, r.function()
 		return withChildCount(2, func(k []Expr) (Expr, error) {
 			if err := checkComparison(fn, k[0], k[1]); err != nil {
 				return nil, err
@@ -159,12 +159,12 @@ func (r *decoder) moreHeads(tag byte) func([]Expr) (Expr, error) {
 			return makeIsDistinct(fn, k[0], k[1], not)
 		})
 	case tagIsNull:
-		not := r.byte() == 1
+		not := r.Byte() == 1
 		return withChildCount(1, func(k []Expr) (Expr, error) { return NewIsNull(k[0], not) })
 	case tagBoolTest:
-		truth, not := TruthValue(r.byte()), r.byte() == 1
+		truth, not := TruthValue(r.Byte()), r.Byte() == 1
 		if truth > IsUnknown {
-			r.fail(malformed())
+			r.Fail(malformed())
 		}
 		return withChildCount(1, func(k []Expr) (Expr, error) { return NewBoolTest(k[0], truth, not) })
 	}
@@ -172,7 +172,7 @@ func (r *decoder) moreHeads(tag byte) func([]Expr) (Expr, error) {
 }
 
 func (r *decoder) caseHead() func([]Expr) (Expr, error) {
-	operand, t := r.byte() == 1, r.typ()
+	operand, t := r.Byte() == 1, r.typ()
 	return func(k []Expr) (Expr, error) {
 		var first Expr
 		if operand && len(k) > 0 {
@@ -198,7 +198,7 @@ func (r *decoder) caseHead() func([]Expr) (Expr, error) {
 func (r *decoder) listHeads(tag byte) func([]Expr) (Expr, error) {
 	switch tag {
 	case tagIn:
-		not, fn := r.byte() == 1, r.function()
+		not, fn := r.Byte() == 1, r.function()
 		return withSomeChildren(func(k []Expr) (Expr, error) {
 			for i, e := range k[1:] {
 				if err := sqlfn.PollInterrupt(r.ctx, i); err != nil {
@@ -214,8 +214,8 @@ func (r *decoder) listHeads(tag byte) func([]Expr) (Expr, error) {
 			return makeIn(r.ctx, fn, k, not)
 		})
 	case tagAnyAll:
-		all, fn := r.byte() == 1, r.function()
-		op := r.string()
+		all, fn := r.Byte() == 1, r.function()
+		op := r.Text()
 		return withChildCount(2, func(k []Expr) (Expr, error) {
 			elem, ok := k[1].Type().Elem()
 			if !ok {
@@ -263,8 +263,8 @@ func (r *decoder) listHeads(tag byte) func([]Expr) (Expr, error) {
 		})
 	case tagRow:
 		t, names := r.typ(), make([]string, 0, 8)
-		for n := r.uint(); n > 0 && r.err == nil; n-- {
-			names = append(names, r.string())
+		for n := r.Uvarint(); n > 0 && r.Err() == nil; n-- {
+			names = append(names, r.Text())
 		}
 		return func(k []Expr) (Expr, error) {
 			if len(k) != len(names) || t.OID != datum.Record.OID || slices.Contains(k, nil) {
@@ -274,7 +274,7 @@ func (r *decoder) listHeads(tag byte) func([]Expr) (Expr, error) {
 		}
 	case tagField:
 		t, i := r.typ(), r.index()
-		name := r.string()
+		name := r.Text()
 		return withChildCount(1, func(k []Expr) (Expr, error) {
 			if k[0].Type().OID != datum.Record.OID {
 				return nil, malformed()
@@ -282,7 +282,7 @@ func (r *decoder) listHeads(tag byte) func([]Expr) (Expr, error) {
 			return NewField(k[0], i, name, t)
 		})
 	case tagRowCompare:
-		op := r.string()
+		op := r.Text()
 		return func(k []Expr) (Expr, error) {
 			if len(k) == 0 || len(k)%2 != 0 || !rowOperator(op) {
 				return nil, malformed()
@@ -290,10 +290,10 @@ func (r *decoder) listHeads(tag byte) func([]Expr) (Expr, error) {
 			return makeRowCompare(op, k[:len(k)/2:len(k)/2], k[len(k)/2:])
 		}
 	case tagBetween:
-		not, symmetric := r.byte() == 1, r.byte() == 1
+		not, symmetric := r.Byte() == 1, r.Byte() == 1
 		return withChildCount(3, func(k []Expr) (Expr, error) { return makeBetween(k[0], k[1], k[2], not, symmetric) })
 	case tagRowIn:
-		not, width := r.byte() == 1, r.index()
+		not, width := r.Byte() == 1, r.index()
 		return func(k []Expr) (Expr, error) {
 			if width == 0 || len(k) <= width || len(k)%width != 0 {
 				return nil, malformed()
@@ -301,7 +301,7 @@ func (r *decoder) listHeads(tag byte) func([]Expr) (Expr, error) {
 			return makeRowIn(r.ctx, k[:width:width], k[width:], not)
 		}
 	}
-	r.fail(malformed())
+	r.Fail(malformed())
 	return nil
 }
 

@@ -5,6 +5,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/internal/wire"
 )
 
 // Domain checks that the value of Arg satisfies the constraints of a domain. Its type is the domain's base type.
@@ -111,25 +112,25 @@ func (e *Domain) appendHead(dst []byte) []byte {
 	dst = binary.AppendUvarint(append(dst, tagDomain), uint64(e.OID))
 	dst = binary.AppendUvarint(dst, uint64(len(e.Checks)))
 	for _, c := range e.Checks {
-		dst = Append(appendString(dst, c.Name), c.Cond)
+		dst = Append(wire.AppendBytes(dst, c.Name), c.Cond)
 	}
 	return dst
 }
 
 func (r *decoder) domainHead() func([]Expr) (Expr, error) {
-	oid, n := r.uint(), r.index()
-	if n > len(r.b) || oid > 1<<32-1 || r.inDomain {
-		r.fail(malformed())
+	oid, n := r.Uvarint(), r.index()
+	if n > r.Len() || oid > 1<<32-1 || r.inDomain {
+		r.Fail(malformed())
 		return nil
 	}
 	r.inDomain = true // forbid nested domains, since the depth count restarts in a constraint
 	defer func() { r.inDomain = false }()
 	checks := make([]DomainCheck, n)
 	for i := range checks {
-		checks[i].Name = r.string()
+		checks[i].Name = r.Text()
 		checks[i].Cond = r.expr(1)
 		if cond := checks[i].Cond; (cond == nil) != (checks[i].Name == "") || cond != nil && cond.Type() != datum.Bool {
-			r.fail(malformed())
+			r.Fail(malformed())
 			return nil
 		}
 	}

@@ -5,11 +5,13 @@ import (
 	"cmp"
 	"context"
 	"encoding/binary"
+	"errors"
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/expr/sqlfn"
 	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/internal/wire"
 )
 
 // The tags that identify node types. The values are stored in encoded expressions, so add new ones only at the end.
@@ -97,13 +99,10 @@ func Decode(b []byte) (Expr, error) { return DecodeInterruptible(context.Backgro
 
 // DecodeInterruptible is like Decode, but fails with ctx's error soon after ctx is done.
 func DecodeInterruptible(ctx context.Context, b []byte) (Expr, error) {
-	r := &decoder{b: b, ctx: ctx}
+	r := newDecoder(ctx, b)
 	e := r.expr(0)
-	if len(r.b) > 0 {
-		r.fail(malformed())
-	}
-	if r.err != nil {
-		return nil, r.err
+	if err := r.Done(); err != nil {
+		return nil, decodingError(err)
 	}
 	return e, nil
 }
@@ -112,117 +111,72 @@ func malformed() error { return pgerror.New(pgerror.DataCorrupted, "malformed ex
 
 // decoder reads an encoded expression. After the first error, all reads return zero values.
 type decoder struct {
-	b     []byte
-	err   error
+	wire.Reader
 	nodes int
 	ctx   context.Context // nil if decoding cannot be interrupted
 
 	inDomain bool // true while decoding a domain constraint
 }
 
-func (r *decoder) fail(err error) {
-	if r.err == nil {
-		r.err = err
-		r.b = nil
-	}
+func newDecoder(ctx context.Context, b []byte) decoder {
+	return decoder{Reader: wire.NewReader(b, errMalformed), ctx: ctx}
 }
 
-func (r *decoder) byte() byte {
-	if len(r.b) == 0 {
-		r.fail(malformed())
-		return 0
+// errMalformed marks the errors of the wire.Reader, which decodingError replaces.
+var errMalformed = errors.New("malformed expression")
+
+// decodingError returns a decoding error in the form that is reported to clients.
+func decodingError(err error) error {
+	if errors.Is(err, errMalformed) {
+		return malformed()
 	}
-	c := r.b[0]
-	r.b = r.b[1:]
-	return c
+	return err
 }
 
-func (r *decoder) uint() uint64 {
-	v, n := binary.Uvarint(r.b)
-	if n <= 0 {
-		r.fail(malformed())
-		return 0
-	}
-	r.b = r.b[n:]
-	return v
-}
-
-func (r *decoder) index() int {
-	v := r.uint()
-	if v > 1<<24 {
-		r.fail(malformed())
-		return 0
-	}
-	return int(v)
-}
-
-func (r *decoder) string() string {
-	n := r.uint()
-	if n > uint64(len(r.b)) {
-		r.fail(malformed())
-		return ""
-	}
-	s := string(r.b[:n])
-	r.b = r.b[n:]
-	return s
-}
+func (r *decoder) index() int { return int(r.UvarintAtMost(1 << 24)) }
 
 func (r *decoder) typ() datum.Type {
-	oid := r.uint()
-	mod, n := binary.Varint(r.b)
-	if n <= 0 || oid > 1<<32-1 || mod != int64(int32(mod)) {
-		r.fail(malformed())
+	oid, mod := r.Uvarint32(), r.Varint()
+	if r.Err() != nil || mod != int64(int32(mod)) {
+		r.Fail(malformed())
 		return datum.Type{}
 	}
-	r.b = r.b[n:]
-	t := datum.Type{OID: uint32(oid), Mod: int32(mod)}
+	t := datum.Type{OID: oid, Mod: int32(mod)}
 	if _, ok := datum.ByOID(t.OID); !ok {
-		r.fail(pgerror.New(pgerror.DataCorrupted, "unknown type %d in a stored expression", t.OID))
+		r.Fail(pgerror.New(pgerror.DataCorrupted, "unknown type %d in a stored expression", t.OID))
 	}
 	return t
 }
 
 func (r *decoder) function() *Overload {
-	id := r.uint()
-	if r.err != nil {
+	id := r.Uvarint()
+	if r.Err() != nil {
 		return nil
 	}
 	fn, err := functionByID(uint32(id))
 	if err != nil || id > 1<<32-1 {
-		r.fail(malformed())
+		r.Fail(malformed())
 		return nil
 	}
 	return fn
 }
 
 func (r *decoder) datum() datum.Datum {
-	if r.err != nil {
+	if r.Err() != nil {
 		return datum.Datum{}
 	}
-	d, rest, err := datum.DecodeDatumCancelable(r.ctx, r.b)
+	d, rest, err := datum.DecodeDatumCancelable(r.ctx, r.Rest())
 	if err != nil {
-		r.fail(cmp.Or(r.ctx.Err(), malformed()))
+		r.Fail(cmp.Or(r.ctx.Err(), malformed()))
 		return d
 	}
-	r.b = rest
+	r.SkipTo(rest)
 	return d
 }
 
 func appendType(dst []byte, t datum.Type) []byte {
 	dst = binary.AppendUvarint(dst, uint64(t.OID))
 	return binary.AppendVarint(dst, int64(t.Mod))
-}
-
-func appendString(dst []byte, s string) []byte {
-	dst = binary.AppendUvarint(dst, uint64(len(s)))
-	return append(dst, s...)
-}
-
-func appendBool(dst []byte, b bool) []byte {
-	if b {
-		return append(dst, 1)
-	}
-	return append(dst, 0)
 }
 
 func (e *Const) appendHead(dst []byte) []byte {
@@ -236,7 +190,7 @@ func (e *Const) appendInterruptible(ctx context.Context, dst []byte) []byte {
 
 func (e *Column) appendHead(dst []byte) []byte {
 	dst = binary.AppendUvarint(append(dst, tagColumn), uint64(e.Index))
-	return appendString(appendType(dst, e.Typ), e.Name)
+	return wire.AppendBytes(appendType(dst, e.Typ), e.Name)
 }
 
 func (e *Param) appendHead(dst []byte) []byte {
@@ -245,7 +199,7 @@ func (e *Param) appendHead(dst []byte) []byte {
 
 func (c *Call) appendHead(dst []byte) []byte {
 	dst = binary.AppendUvarint(append(dst, tagCall), uint64(c.Fn.ID))
-	return appendString(appendType(dst, c.Typ), c.Op)
+	return wire.AppendBytes(appendType(dst, c.Typ), c.Op)
 }
 
 func (e *And) appendHead(dst []byte) []byte { return append(dst, tagAnd) }
@@ -255,7 +209,7 @@ func (e *Or) appendHead(dst []byte) []byte { return append(dst, tagOr) }
 func (e *Not) appendHead(dst []byte) []byte { return append(dst, tagNot) }
 
 func (e *Case) appendHead(dst []byte) []byte {
-	return appendType(appendBool(append(dst, tagCase), e.Operand != nil), e.Typ)
+	return appendType(wire.AppendBool(append(dst, tagCase), e.Operand != nil), e.Typ)
 }
 
 func (e *CaseTest) appendHead(dst []byte) []byte { return appendType(append(dst, tagCaseTest), e.Typ) }
@@ -267,26 +221,26 @@ func (e *NullIf) appendHead(dst []byte) []byte {
 }
 
 func (e *MinMax) appendHead(dst []byte) []byte {
-	return appendType(appendBool(append(dst, tagMinMax), e.Greatest), e.Typ)
+	return appendType(wire.AppendBool(append(dst, tagMinMax), e.Greatest), e.Typ)
 }
 
-func (e *IsNull) appendHead(dst []byte) []byte { return appendBool(append(dst, tagIsNull), e.Not) }
+func (e *IsNull) appendHead(dst []byte) []byte { return wire.AppendBool(append(dst, tagIsNull), e.Not) }
 
 func (e *BoolTest) appendHead(dst []byte) []byte {
-	return appendBool(append(dst, tagBoolTest, byte(e.Truth)), e.Not)
+	return wire.AppendBool(append(dst, tagBoolTest, byte(e.Truth)), e.Not)
 }
 
 func (e *IsDistinct) appendHead(dst []byte) []byte {
-	return binary.AppendUvarint(appendBool(append(dst, tagIsDistinct), e.Not), uint64(e.Eq.ID))
+	return binary.AppendUvarint(wire.AppendBool(append(dst, tagIsDistinct), e.Not), uint64(e.Eq.ID))
 }
 
 func (e *In) appendHead(dst []byte) []byte {
-	return binary.AppendUvarint(appendBool(append(dst, tagIn), e.Not), uint64(e.Eq.ID))
+	return binary.AppendUvarint(wire.AppendBool(append(dst, tagIn), e.Not), uint64(e.Eq.ID))
 }
 
 func (e *AnyAll) appendHead(dst []byte) []byte {
-	dst = appendBool(append(dst, tagAnyAll), e.All)
-	return appendString(binary.AppendUvarint(dst, uint64(e.Fn.ID)), e.Op)
+	dst = wire.AppendBool(append(dst, tagAnyAll), e.All)
+	return wire.AppendBytes(binary.AppendUvarint(dst, uint64(e.Fn.ID)), e.Op)
 }
 
 func (e *ArrayExpr) appendHead(dst []byte) []byte { return appendType(append(dst, tagArray), e.Typ) }
@@ -302,39 +256,39 @@ func (e *Cast) appendHead(dst []byte) []byte {
 }
 
 func (e *RowCompare) appendHead(dst []byte) []byte {
-	return appendString(append(dst, tagRowCompare), e.Op)
+	return wire.AppendBytes(append(dst, tagRowCompare), e.Op)
 }
 
 // expr reads one node with its children.
 func (r *decoder) expr(depth int) Expr {
-	tag := r.byte()
-	if r.err != nil || tag == 0 {
+	tag := r.Byte()
+	if r.Err() != nil || tag == 0 {
 		return nil
 	}
 	if r.nodes++; depth > MaxDepth || r.nodes > MaxNodes {
-		r.fail(malformed())
+		r.Fail(malformed())
 		return nil
 	}
 	if r.nodes%1024 == 1 && r.ctx != nil && r.ctx.Err() != nil {
-		r.fail(r.ctx.Err())
+		r.Fail(r.ctx.Err())
 		return nil
 	}
 	build := r.head(tag)
 	n := r.index()
-	if r.err != nil || n > len(r.b) {
-		r.fail(malformed())
+	if r.Err() != nil || n > r.Len() {
+		r.Fail(malformed())
 		return nil
 	}
 	kids := make([]Expr, n)
 	for i := range kids {
-		if kids[i] = r.expr(depth + 1); kids[i] == nil && (tag != tagSlice || i == 0 || r.err != nil) { // slice bounds may be nil
-			r.fail(malformed())
+		if kids[i] = r.expr(depth + 1); kids[i] == nil && (tag != tagSlice || i == 0 || r.Err() != nil) { // slice bounds may be nil
+			r.Fail(malformed())
 			return nil
 		}
 	}
 	e, err := build(kids)
 	if err != nil {
-		r.fail(err)
+		r.Fail(err)
 		return nil
 	}
 	return e

@@ -5,6 +5,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/expr/sqlfn"
+	"github.com/ssmr/ssmr/internal/wire"
 )
 
 // RowExpr is ROW(...), or the whole row of a relation.
@@ -115,13 +116,13 @@ func (e *Field) withChildren(_ Interrupter, c []Expr) (Expr, error) {
 func (e *RowExpr) appendHead(dst []byte) []byte {
 	dst = binary.AppendUvarint(appendType(append(dst, tagRow), e.Typ), uint64(len(e.Row.Names)))
 	for _, name := range e.Row.Names {
-		dst = appendString(dst, name)
+		dst = wire.AppendBytes(dst, name)
 	}
 	return dst
 }
 
 func (e *Field) appendHead(dst []byte) []byte {
-	return appendString(binary.AppendUvarint(appendType(append(dst, tagField), e.Typ), uint64(e.Index)), e.Name)
+	return wire.AppendBytes(binary.AppendUvarint(appendType(append(dst, tagField), e.Typ), uint64(e.Index)), e.Name)
 }
 
 func (e *RowExpr) format(p *printer) {

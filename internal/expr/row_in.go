@@ -7,6 +7,7 @@ import (
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/expr/sqlfn"
 	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/internal/wire"
 )
 
 // RowIn is (a, b, ...) [NOT] IN ((x, y, ...), ...), for a left side that is too large to duplicate (see copyable).
@@ -163,7 +164,7 @@ func (e *RowIn) withChildren(stop Interrupter, c []Expr) (Expr, error) {
 }
 
 func (e *RowIn) appendHead(dst []byte) []byte {
-	return binary.AppendUvarint(appendBool(append(dst, tagRowIn), e.Not), uint64(len(e.Left)))
+	return binary.AppendUvarint(wire.AppendBool(append(dst, tagRowIn), e.Not), uint64(len(e.Left)))
 }
 
 func (e *RowIn) format(p *printer) {

@@ -6,13 +6,14 @@ import (
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/wire"
 )
 
 // AppendAssignments appends the ids and partitions of assignments, without their origins.
 func AppendAssignments(dst []byte, items []catalog.LocationAssignment) []byte {
 	dst = binary.AppendUvarint(dst, uint64(len(items)))
 	for _, it := range items {
-		dst = AppendString(dst, it.ID)
+		dst = wire.AppendBytes(dst, it.ID)
 		dst = binary.AppendUvarint(dst, uint64(it.Partition))
 	}
 	return dst
@@ -20,7 +21,7 @@ func AppendAssignments(dst []byte, items []catalog.LocationAssignment) []byte {
 
 // Assignments reads the output of AppendAssignments.
 func (d *Decoder) Assignments() []catalog.LocationAssignment {
-	items := make([]catalog.LocationAssignment, 0, d.Count())
+	items := make([]catalog.LocationAssignment, 0, d.ItemCount())
 	for range cap(items) {
 		items = append(items, catalog.LocationAssignment{ID: d.ID(), Partition: object.PartitionID(d.Uvarint32())})
 	}
@@ -41,7 +42,7 @@ func AppendOrigins(dst []byte, items []catalog.LocationAssignment) []byte {
 	}
 	if slices.ContainsFunc(items, func(a catalog.LocationAssignment) bool { return a.PreviousID != "" }) {
 		for i := range items {
-			dst = AppendString(dst, items[i].PreviousID)
+			dst = wire.AppendBytes(dst, items[i].PreviousID)
 		}
 	}
 	return dst

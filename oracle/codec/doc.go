@@ -5,7 +5,7 @@
 // once, after the last read:
 //
 //	d := codec.NewDecoder(b)
-//	confirm, ids := d.Bool(), d.IDs()
+//	confirm, ids := d.Flag(), d.IDs()
 //	if err := d.Done(); err != nil { ... }
 //
 // The encodings are stored on disk and sent over the network, so they may only be extended at the end. The format

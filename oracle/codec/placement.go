@@ -7,6 +7,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/wire"
 )
 
 // MaxOriginText limits the bytes in each string of a catalog.PlacementOrigin. Longer strings are truncated.
@@ -16,15 +17,15 @@ func appendPlaced(dst []byte, p *catalog.PlacementEvent) []byte {
 	dst = binary.AppendVarint(dst, ToMicro(p.At))
 	dst = binary.AppendUvarint(dst, uint64(p.From))
 	dst = binary.AppendUvarint(dst, uint64(p.To))
-	dst = AppendBool(dst, p.Pinned)
+	dst = wire.AppendBool(dst, p.Pinned)
 	for _, s := range OriginStrings(&p.PlacementOrigin) {
-		dst = AppendString(dst, TruncateOriginText(*s))
+		dst = wire.AppendBytes(dst, TruncateOriginText(*s))
 	}
 	return dst
 }
 
 func (d *Decoder) placed() catalog.PlacementEvent {
-	p := catalog.PlacementEvent{At: FromMicro(d.Varint()), From: object.PartitionID(d.Uvarint32()), To: object.PartitionID(d.Uvarint32()), Pinned: d.Bool()}
+	p := catalog.PlacementEvent{At: FromMicro(d.Varint()), From: object.PartitionID(d.Uvarint32()), To: object.PartitionID(d.Uvarint32()), Pinned: d.Flag()}
 	for _, s := range OriginStrings(&p.PlacementOrigin) {
 		*s = TruncateOriginText(string(d.Bytes()))
 	}
@@ -43,7 +44,7 @@ func AppendPlacements(dst []byte, past []catalog.PlacementEvent) []byte {
 // DecodePlacements is the inverse of AppendPlacements.
 func DecodePlacements(b []byte) ([]catalog.PlacementEvent, error) {
 	d := NewDecoder(b)
-	past := make([]catalog.PlacementEvent, d.Count())
+	past := make([]catalog.PlacementEvent, d.ItemCount())
 	for i := range past {
 		past[i] = d.placed()
 	}
@@ -106,7 +107,7 @@ func (t *stringDictEncoder) number(dst []byte, s string) ([]byte, uint64) {
 	}
 	n := uint64(len(t.numbers) + 1)
 	t.numbers[s] = n
-	return AppendString(append(dst, 0), s), n
+	return wire.AppendBytes(append(dst, 0), s), n
 }
 
 func (t *stringDictEncoder) appendOrigin(dst []byte, o *catalog.PlacementOrigin) []byte {
@@ -133,7 +134,7 @@ func (t *stringDictDecoder) text() string {
 	n := t.Uvarint()
 	switch {
 	case n > uint64(len(t.known)):
-		t.Fail()
+		t.Reject("reference to an unknown string")
 		return ""
 	case n > 0:
 		return t.known[n-1]
@@ -165,9 +166,9 @@ func AppendMoveOptions(dst []byte, pin catalog.PinMode, o *catalog.PlacementOrig
 func (d *Decoder) MoveOptions(n int) (pin catalog.PinMode, o catalog.PlacementOrigin, reasons []string) {
 	t := stringDictDecoder{Decoder: d}
 	pin, o = catalog.PinMode(d.Byte()), t.origin()
-	count := d.Count()
+	count := d.ItemCount()
 	if pin > catalog.Unpin || count != 0 && count != n {
-		d.Fail()
+		d.Reject("invalid move options")
 		return 0, catalog.PlacementOrigin{}, nil
 	}
 	for range count {

@@ -12,6 +12,7 @@ import (
 	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/internal/wire"
 	"github.com/ssmr/ssmr/oracle/codec"
 )
 
@@ -357,7 +358,7 @@ func (c *CancelMoves) append(dst []byte) []byte {
 
 func (c *FinishBatch) append(dst []byte) []byte {
 	dst = binary.AppendUvarint(append(dst, kindFinish), uint64(c.Move))
-	dst = codec.AppendString(dst, c.reason)
+	dst = wire.AppendBytes(dst, c.reason)
 	dst = binary.AppendUvarint(dst, uint64(len(c.Outcomes)))
 	for _, f := range c.Outcomes {
 		dst = append(dst, byte(f))
@@ -487,14 +488,14 @@ func decodeBinary(kind byte, d *codec.Decoder) (Command, error) {
 		return &CancelMoves{To: object.PartitionID(d.Uvarint32()), IDs: d.IDs()}, nil
 	case kindFinish:
 		c := &FinishBatch{Move: object.LocationVersion(d.Uvarint()), reason: string(d.Bytes())}
-		c.Outcomes = make([]MoveOutcome, d.Count())
+		c.Outcomes = make([]MoveOutcome, d.ItemCount())
 		for i := range c.Outcomes {
 			c.Outcomes[i] = MoveOutcome(d.Byte())
 		}
 		c.at = d.Varint()
 		return c, nil
 	case kindSettled:
-		c := &RemoveCleanedUpMoves{Moves: make([]object.LocationVersion, d.Count())}
+		c := &RemoveCleanedUpMoves{Moves: make([]object.LocationVersion, d.ItemCount())}
 		for i := range c.Moves {
 			c.Moves[i] = object.LocationVersion(d.Uvarint())
 		}

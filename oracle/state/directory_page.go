@@ -6,6 +6,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/wire"
 	"github.com/ssmr/ssmr/oracle/codec"
 )
 
@@ -91,7 +92,7 @@ func (p *directoryPage) append(dst []byte) []byte {
 	dst = binary.AppendUvarint(dst, uint64(n))
 	for _, o := range origins[:n] {
 		for _, s := range codec.OriginStrings(o) {
-			dst = codec.AppendString(dst, codec.TruncateOriginText(*s))
+			dst = wire.AppendBytes(dst, codec.TruncateOriginText(*s))
 		}
 	}
 	dst = binary.BigEndian.AppendUint16(dst, p.occupancy())
@@ -145,7 +146,7 @@ func (p *directoryPage) decode(b []byte) error {
 		return nil
 	}
 	d := codec.NewDecoder(b)
-	origins := make([]catalog.PlacementOrigin, d.Count())
+	origins := make([]catalog.PlacementOrigin, d.ItemCount())
 	for i := range origins {
 		for _, s := range codec.OriginStrings(&origins[i]) {
 			*s = codec.TruncateOriginText(string(d.Bytes()))
@@ -159,7 +160,7 @@ func (p *directoryPage) decode(b []byte) error {
 		}
 		one.decode(&d)
 		if one.location.IsZero() || one.flags&entryHasPlacement != 0 && one.origin >= uint64(len(origins)) {
-			d.Fail()
+			d.Reject("invalid directory entry")
 			break
 		}
 		r := &p.entries[at]
@@ -181,7 +182,7 @@ func (p *directoryPage) decode(b []byte) error {
 // no entry.
 func locationInPage(b []byte, at int) (object.Location, error) {
 	d := codec.NewDecoder(b)
-	for range 4 * d.Count() {
+	for range 4 * d.ItemCount() {
 		d.Bytes()
 	}
 	has := d.Fixed16()
@@ -220,6 +221,6 @@ func (one *rawPageEntry) decode(d *codec.Decoder) {
 			one.at, one.origin = d.Varint(), d.Uvarint()
 		}
 	case one.flags&entryHasPlacement != known:
-		d.Fail() // the previous entry does not have the same fields
+		d.Reject("previous directory entry does not have the same fields")
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/storage"
+	"github.com/ssmr/ssmr/internal/wire"
 	"github.com/ssmr/ssmr/oracle/codec"
 )
 
@@ -149,7 +150,7 @@ func (s *state) loadPolicy(_, v []byte) error {
 
 func appendCluster(dst []byte, partitions []catalog.Partition, slots []object.Location) []byte {
 	text, _ := json.Marshal(partitions)
-	dst = codec.AppendString(dst, text)
+	dst = wire.AppendBytes(dst, text)
 	dst = binary.AppendUvarint(dst, uint64(len(slots)))
 	for _, l := range slots {
 		dst = codec.AppendLocation(dst, l)
@@ -163,7 +164,7 @@ func decodeCluster(v []byte) ([]catalog.Partition, []object.Location, error) {
 	if err := format.Unmarshal(d.Bytes(), &partitions); err != nil {
 		return nil, nil, err
 	}
-	slots := make([]object.Location, d.Count())
+	slots := make([]object.Location, d.ItemCount())
 	for i := range slots {
 		slots[i] = d.Location()
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/internal/wire"
 	"github.com/ssmr/ssmr/oracle/codec"
 )
 
@@ -46,7 +47,7 @@ func sequenceStateKey(state object.OID) []byte { return numberKey(keySequence, u
 func (t *applyContext) setSequence(state object.OID, s SequenceState) {
 	t.sequences[state] = s
 	v := binary.AppendVarint(nil, s.Last)
-	v = codec.AppendBool(v, s.Called)
+	v = wire.AppendBool(v, s.Called)
 	v = binary.AppendUvarint(v, s.Epoch)
 	t.store.set(sequenceStateKey(state), binary.AppendUvarint(v, s.Holder))
 }
@@ -56,7 +57,7 @@ func (s *state) loadSequence(key, v []byte) error {
 		return codec.ErrMalformed
 	}
 	d := codec.NewDecoder(v)
-	x := SequenceState{SequencePosition: catalog.SequencePosition{Last: d.Varint(), Called: d.Bool()}, Epoch: d.Uvarint(), Holder: d.Uvarint()}
+	x := SequenceState{SequencePosition: catalog.SequencePosition{Last: d.Varint(), Called: d.Flag()}, Epoch: d.Uvarint(), Holder: d.Uvarint()}
 	s.sequences[object.OID(binary.BigEndian.Uint64(key))] = x
 	return d.Done()
 }

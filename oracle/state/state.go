@@ -7,6 +7,7 @@ import (
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/storage"
+	"github.com/ssmr/ssmr/internal/wire"
 	"github.com/ssmr/ssmr/oracle/codec"
 )
 
@@ -77,14 +78,14 @@ func (c *counters) append(dst []byte) []byte {
 	dst = binary.AppendUvarint(dst, uint64(c.NextOID))
 	dst = binary.AppendUvarint(dst, c.NextRequest)
 	dst = binary.AppendUvarint(dst, c.Catalog)
-	return codec.AppendBool(dst, c.Initialised)
+	return wire.AppendBool(dst, c.Initialised)
 }
 
 func decodeCounters(b []byte) (counters, error) {
 	d := codec.NewDecoder(b)
 	c := counters{Clock: d.Uvarint(), Floor: object.LocationVersion(d.Uvarint()), Forgettable: d.Uvarint()}
 	c.NextOID, c.NextRequest, c.Catalog = object.OID(d.Uvarint32()), d.Uvarint(), d.Uvarint()
-	c.Initialised = d.Bool()
+	c.Initialised = d.Flag()
 	return c, d.Done()
 }
 
@@ -246,7 +247,7 @@ func (t *applyContext) activeBatchStatus(id object.ID) (b *MoveBatch, cancelled 
 	}
 	d := codec.NewDecoder(v)
 	move := object.LocationVersion(d.Uvarint())
-	cancelled = d.Len() > 0 && d.Bool()
+	cancelled = d.Len() > 0 && d.Flag()
 	b = t.batches[move]
 	if d.Done() != nil || b == nil {
 		t.store.fail(fmt.Errorf("oracle: object belongs to nonexistent move %d", move))
@@ -258,7 +259,7 @@ func (t *applyContext) activeBatchStatus(id object.ID) (b *MoveBatch, cancelled 
 // the current step ends.
 func (t *applyContext) cancel(id object.ID, b *MoveBatch) {
 	if !b.Release && b.Step != DiscardStep && t.tables[id.Table()] == nil {
-		t.store.set(t.store.key(keyBusy, id), codec.AppendBool(binary.AppendUvarint(nil, uint64(b.Move)), true))
+		t.store.set(t.store.key(keyBusy, id), wire.AppendBool(binary.AppendUvarint(nil, uint64(b.Move)), true))
 	}
 }
 
@@ -274,7 +275,7 @@ func (t *applyContext) saveBatch(b *MoveBatch) {
 
 func (b *MoveBatch) append(dst []byte) []byte {
 	dst = binary.AppendUvarint(dst, uint64(b.Move))
-	dst = codec.AppendBool(codec.AppendBool(dst, b.Release), b.done)
+	dst = wire.AppendBool(wire.AppendBool(dst, b.Release), b.done)
 	dst = binary.AppendUvarint(dst, uint64(b.Table))
 	dst = binary.AppendUvarint(dst, uint64(b.From))
 	dst = binary.AppendUvarint(dst, uint64(b.To))
@@ -291,7 +292,7 @@ func (b *MoveBatch) append(dst []byte) []byte {
 
 func decodeBatch(v []byte) (*MoveBatch, error) {
 	d := codec.NewDecoder(v)
-	b := &MoveBatch{Move: object.LocationVersion(d.Uvarint()), Release: d.Bool(), done: d.Bool()}
+	b := &MoveBatch{Move: object.LocationVersion(d.Uvarint()), Release: d.Flag(), done: d.Flag()}
 	b.Table = object.TableID(d.Uvarint32())
 	b.From, b.To = object.PartitionID(d.Uvarint32()), object.PartitionID(d.Uvarint32())
 	b.IDs, b.started = d.IDs(), d.Varint()
