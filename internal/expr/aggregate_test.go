@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/cockroachdb/apd/v3"
+
 	"github.com/ssmr/ssmr/internal/datum"
 	. "github.com/ssmr/ssmr/internal/expr"
 	"github.com/ssmr/ssmr/internal/expr/aggfn"
@@ -130,7 +132,7 @@ func TestPartialStatesMerge(t *testing.T) {
 			}
 			total := a.New(&Env{})
 			for _, p := range parts {
-				state := p.AppendPartial(nil)
+				state := PartialOf(t, p)
 				checkPartial(t, call, a, state)
 				wire, err := datum.DecodeTuple(datum.AppendTuple(nil, state), nil)
 				if err == nil {
@@ -172,7 +174,7 @@ func TestMomentsInAnyOrder(t *testing.T) {
 			}
 			all := a.New(&Env{})
 			for _, i := range rnd.Perm(4) {
-				if err := all.Merge(parts[i].AppendPartial(nil)); err != nil {
+				if err := all.Merge(PartialOf(t, parts[i])); err != nil {
 					t.Fatal(err)
 				}
 			}
@@ -226,6 +228,29 @@ func TestAggregateFormat(t *testing.T) {
 		}
 		if got := FormatAggregate(a); got != c {
 			t.Errorf("%s, want %s", got, c)
+		}
+	}
+}
+
+// A partial sum that overflows must fail. If it became NULL, the total would silently omit its rows.
+func TestPartialSumOverflow(t *testing.T) {
+	largest, _, err := apd.NewFromString(strings.Repeat("9", apd.MaxExponent+1))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, name := range []string{"sum", "avg"} {
+		a, err := NewAggregate(name, false, []Expr{NewColumn(0, datum.Numeric, "x")}, nil, false, nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		part := a.New(&Env{})
+		for _, v := range []datum.Datum{datum.NewNumeric(largest), datum.NewSmallNumeric(1, 0)} {
+			if err := part.Add([]datum.Datum{v}); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if _, err := part.AppendPartial(nil); err == nil {
+			t.Errorf("%s: the overflow was not reported", name)
 		}
 	}
 }

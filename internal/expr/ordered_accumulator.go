@@ -105,7 +105,7 @@ func (o *OrderedAccumulator) isDuplicate(args []datum.Datum) (bool, error) {
 }
 
 // AppendPartial implements Accumulator. There is no partial state, so it appends nothing.
-func (o *OrderedAccumulator) AppendPartial(dst []datum.Datum) []datum.Datum { return dst }
+func (o *OrderedAccumulator) AppendPartial(dst []datum.Datum) ([]datum.Datum, error) { return dst, nil }
 
 // Merge implements Accumulator.
 func (o *OrderedAccumulator) Merge([]datum.Datum) error { return aggfn.ErrNoPartial() }

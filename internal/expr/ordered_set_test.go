@@ -65,7 +65,7 @@ func TestPairsOfInfinity(t *testing.T) {
 				if i == at {
 					row[0] = datum.NewFloat(math.Inf(1))
 				}
-				if err := errors.Join(whole.Add(row), part.Add(row), merged.Merge(part.AppendPartial(nil))); err != nil {
+				if err := errors.Join(whole.Add(row), part.Add(row), merged.Merge(PartialOf(t, part))); err != nil {
 					t.Fatal(name, at, err)
 				}
 			}
@@ -88,7 +88,7 @@ func TestSpreadBeyondNumeric(t *testing.T) {
 	if err := part.Add([]datum.Datum{datum.NewNumeric(apd.New(1, 70000))}); err != nil {
 		t.Fatal(err)
 	}
-	if err := a.New(&Env{}).Merge(part.AppendPartial(nil)); err == nil {
+	if err := a.New(&Env{}).Merge(PartialOf(t, part)); err == nil {
 		t.Error("it is merged")
 	}
 }
@@ -114,7 +114,7 @@ func TestPairsMerge(t *testing.T) {
 					}
 				}
 			}
-			if err := merged.Merge(part.AppendPartial(nil)); err != nil {
+			if err := merged.Merge(PartialOf(t, part)); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -124,4 +124,14 @@ func TestPairsMerge(t *testing.T) {
 			t.Errorf("%s: %v %v, merged %v %v", name, x, err1, y, err2)
 		}
 	}
+}
+
+// PartialOf returns the partial state of an accumulator. It is exported for the tests in package expr_test.
+func PartialOf(t *testing.T, acc aggfn.Accumulator) []datum.Datum {
+	t.Helper()
+	state, err := acc.AppendPartial(nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return state
 }

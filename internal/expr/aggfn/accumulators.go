@@ -22,7 +22,9 @@ type reduceAgg struct {
 
 func (f *reduceAgg) Add(args []datum.Datum) error { return f.Merge(args) }
 
-func (f *reduceAgg) AppendPartial(dst []datum.Datum) []datum.Datum { return append(dst, f.state) }
+func (f *reduceAgg) AppendPartial(dst []datum.Datum) ([]datum.Datum, error) {
+	return append(dst, f.state), nil
+}
 
 func (f *reduceAgg) Merge(p []datum.Datum) error {
 	if len(p) < 1 || p[0].IsNull() {
@@ -107,9 +109,9 @@ func (s *sumInt) Merge(p []datum.Datum) error {
 	return nil
 }
 
-func (s *sumInt) AppendPartial(dst []datum.Datum) []datum.Datum {
-	v, _ := s.Final()
-	return append(dst, v)
+func (s *sumInt) AppendPartial(dst []datum.Datum) ([]datum.Datum, error) {
+	v, err := s.Final()
+	return append(dst, v), err
 }
 
 func (s *sumInt) Final() (datum.Datum, error) {
@@ -140,8 +142,8 @@ func (c *countAgg) Add(args []datum.Datum) error {
 	return nil
 }
 
-func (c *countAgg) AppendPartial(dst []datum.Datum) []datum.Datum {
-	return append(dst, datum.NewInt(c.n))
+func (c *countAgg) AppendPartial(dst []datum.Datum) ([]datum.Datum, error) {
+	return append(dst, datum.NewInt(c.n)), nil
 }
 
 func (c *countAgg) Merge(p []datum.Datum) error {
@@ -241,12 +243,9 @@ func (s *sumNumeric) total() (datum.Datum, error) {
 	return mathfn.FitNumeric(&s.big)
 }
 
-func (s *sumNumeric) AppendPartial(dst []datum.Datum) []datum.Datum {
-	v, err := s.total()
-	if s.n == 0 || err != nil {
-		v = datum.Datum{}
-	}
-	return append(dst, v)
+func (s *sumNumeric) AppendPartial(dst []datum.Datum) ([]datum.Datum, error) {
+	v, err := s.Final()
+	return append(dst, v), err
 }
 
 func (s *sumNumeric) Merge(p []datum.Datum) error {
@@ -270,9 +269,9 @@ type avgNumeric struct{ sumNumeric }
 
 func startAvgNumeric(*sqlfn.Env, Call) Accumulator { return &avgNumeric{} }
 
-func (s *avgNumeric) AppendPartial(dst []datum.Datum) []datum.Datum {
-	v, _ := s.total()
-	return append(dst, datum.NewInt(s.n), v)
+func (s *avgNumeric) AppendPartial(dst []datum.Datum) ([]datum.Datum, error) {
+	v, err := s.total()
+	return append(dst, datum.NewInt(s.n), v), err
 }
 
 func (s *avgNumeric) Merge(p []datum.Datum) error {
@@ -318,8 +317,8 @@ func (s *avgInterval) add(n int64, v datum.Datum) error {
 	return err
 }
 
-func (s *avgInterval) AppendPartial(dst []datum.Datum) []datum.Datum {
-	return append(dst, datum.NewInt(s.n), s.sum)
+func (s *avgInterval) AppendPartial(dst []datum.Datum) ([]datum.Datum, error) {
+	return append(dst, datum.NewInt(s.n), s.sum), nil
 }
 
 func (s *avgInterval) Merge(p []datum.Datum) error {
@@ -378,7 +377,7 @@ func (s *stringAgg) Final() (datum.Datum, error) {
 	return s.w.Text()
 }
 
-func (s *stringAgg) AppendPartial(dst []datum.Datum) []datum.Datum { return dst }
+func (s *stringAgg) AppendPartial(dst []datum.Datum) ([]datum.Datum, error) { return dst, nil }
 
 func (s *stringAgg) Merge([]datum.Datum) error { return ErrNoPartial() }
 
@@ -429,7 +428,7 @@ func (s *arrayAgg) Final() (datum.Datum, error) {
 	return v, s.env.CacheSize(&v)
 }
 
-func (s *arrayAgg) AppendPartial(dst []datum.Datum) []datum.Datum { return dst }
+func (s *arrayAgg) AppendPartial(dst []datum.Datum) ([]datum.Datum, error) { return dst, nil }
 
 func (s *arrayAgg) Merge([]datum.Datum) error { return ErrNoPartial() }
 

@@ -56,9 +56,9 @@ func (s *floatVarianceAgg) check(inputs ...float64) error {
 	return mathfn.FloatOverflow()
 }
 
-func (s *floatVarianceAgg) AppendPartial(dst []datum.Datum) []datum.Datum {
+func (s *floatVarianceAgg) AppendPartial(dst []datum.Datum) ([]datum.Datum, error) {
 	return append(dst, datum.NewInt(int64(s.n)), datum.NewFloat(s.sum.Hi), datum.NewFloat(s.sum.Lo),
-		datum.NewFloat(s.sxx.Hi), datum.NewFloat(s.sxx.Lo))
+		datum.NewFloat(s.sxx.Hi), datum.NewFloat(s.sxx.Lo)), nil
 }
 
 func (s *floatVarianceAgg) Merge(p []datum.Datum) error {

@@ -57,7 +57,7 @@ func (s *jsonAgg) Final() (datum.Datum, error) {
 	return jsonfn.WriteDocument(&s.w, s.binary)
 }
 
-func (s *jsonAgg) AppendPartial(dst []datum.Datum) []datum.Datum { return dst }
+func (s *jsonAgg) AppendPartial(dst []datum.Datum) ([]datum.Datum, error) { return dst, nil }
 
 func (s *jsonAgg) Merge([]datum.Datum) error { return ErrNoPartial() }
 

@@ -69,12 +69,12 @@ func (s *regressionAgg) check(sx, x, sy, y float64) error {
 	return nil
 }
 
-func (s *regressionAgg) AppendPartial(dst []datum.Datum) []datum.Datum {
+func (s *regressionAgg) AppendPartial(dst []datum.Datum) ([]datum.Datum, error) {
 	dst = append(dst, datum.NewInt(int64(s.n)))
 	for _, v := range []mathfn.DoubleDouble{s.sx, s.sxx, s.sy, s.syy, s.sxy} {
 		dst = append(dst, datum.NewFloat(v.Hi), datum.NewFloat(v.Lo))
 	}
-	return dst
+	return dst, nil
 }
 
 func (s *regressionAgg) Merge(p []datum.Datum) error {

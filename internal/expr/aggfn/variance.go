@@ -54,13 +54,13 @@ func plus(a, b mathfn.ScaledInt) mathfn.ScaledInt {
 	return mathfn.ScaledInt{a.Coef.Add(a.Coef, b.Coef), a.Scale}
 }
 
-func (s *exactVarianceAgg) AppendPartial(dst []datum.Datum) []datum.Datum {
+func (s *exactVarianceAgg) AppendPartial(dst []datum.Datum) ([]datum.Datum, error) {
 	sum, _ := s.sum.Datum() // NULL if the sum is too large for a numeric
 	squares, _ := s.squares.Datum()
 	if s.nonFinite {
 		sum = mathfn.NumericNaN()
 	}
-	return append(dst, datum.NewInt(s.n), sum, squares)
+	return append(dst, datum.NewInt(s.n), sum, squares), nil
 }
 
 func (s *exactVarianceAgg) Merge(p []datum.Datum) error {

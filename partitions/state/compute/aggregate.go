@@ -152,7 +152,10 @@ func (g *ResultBuilder) sendGroups() error {
 		}
 		w.Values = append(w.Values[:0], n.key...)
 		for _, s := range n.states {
-			w.Values = s.AppendPartial(w.Values)
+			var err error
+			if w.Values, err = s.AppendPartial(w.Values); err != nil {
+				return err
+			}
 		}
 		row, err := w.Encode(datum.TupleBytes(w.Values))
 		if err != nil {

@@ -175,7 +175,8 @@ func (m *evaluator) resultRows(ids []object.ID, limit int64) (out [][]byte, of [
 		out, of = append(out, b), append(of, id)
 	}
 	if aggregated {
-		return groups.rows(), nil, nil
+		out, err = groups.rows()
+		return out, nil, err
 	}
 	if len(m.prog.OrderBy) > 0 && !m.prog.KeyOrder {
 		out, err = m.topN(out, limit)
@@ -275,14 +276,17 @@ func (g *aggregator) add(row []datum.Datum) error {
 	return nil
 }
 
-func (g *aggregator) rows() [][]byte {
+func (g *aggregator) rows() ([][]byte, error) {
 	var out [][]byte
 	for i, key := range g.keys {
 		row := slices.Clone(key)
 		for _, acc := range g.states[i] {
-			row = acc.AppendPartial(row)
+			var err error
+			if row, err = acc.AppendPartial(row); err != nil {
+				return nil, err
+			}
 		}
 		out = append(out, datum.AppendTuple(nil, row))
 	}
-	return out
+	return out, nil
 }

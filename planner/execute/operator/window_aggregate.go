@@ -149,7 +149,10 @@ func (w *windowAggregate) slide(p *slidingAggregate, s rowSpan, into aggfn.Accum
 	if err := w.extend(p, s.to); err != nil {
 		return err
 	}
-	w.buf = p.back.AppendPartial(w.buf[:0])
+	var err error
+	if w.buf, err = p.back.AppendPartial(w.buf[:0]); err != nil {
+		return err
+	}
 	return into.Merge(w.buf)
 }
 
@@ -162,7 +165,10 @@ func (w *windowAggregate) flip(p *slidingAggregate, s rowSpan) error {
 		if err := w.add(acc, at, at+1); err != nil {
 			return err
 		}
-		state := acc.AppendPartial(nil)
+		state, err := acc.AppendPartial(nil)
+		if err != nil {
+			return err
+		}
 		if n := len(p.front); n > 0 && slices.Equal(state, p.front[n-1]) { // share equal states: common for min and max, whose values may be long
 			state, size = p.front[n-1], size+datum.SlotBytes
 		} else {
