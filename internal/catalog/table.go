@@ -27,7 +27,8 @@ type Table struct {
 	Checks     []CheckConstraint `json:"checks,omitempty"`
 	// Indexes lists the secondary indexes, oldest first. If a row violates several of them, the error names the
 	// first.
-	Indexes     []Index      `json:"indexes,omitempty"`
+	Indexes []Index `json:"indexes,omitempty"`
+	// ForeignKeys may include keys whose referenced table was dropped; see Snapshot.LiveForeignKeys.
 	ForeignKeys []ForeignKey `json:"foreignKeys,omitempty"`
 	// Referrers lists the tables that have or once had a foreign key to this table, in ascending order. Adding one
 	// creates a new descriptor version, so no statement that is unaware of the foreign key can change this table's

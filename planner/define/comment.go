@@ -107,11 +107,11 @@ func (b *binder) resolveCommentTarget(s *ast.Comment, c *catalog.Comment) (objec
 		return 0, 0, pgerror.New(pgerror.InsufficientPrivilege, "permission denied: %q is a system catalog", name.Name)
 	}
 	b.Names.DependOnTable(t.Table)
-	return t.Table.OID, catalog.TableClass, resolveTablePart(t.Table, s, c)
+	return t.Table.OID, catalog.TableClass, b.resolveTablePart(t.Table, s, c)
 }
 
 // resolveTablePart records in c the column, constraint or policy of t that the comment is on.
-func resolveTablePart(t *catalog.Table, s *ast.Comment, c *catalog.Comment) error {
+func (b *binder) resolveTablePart(t *catalog.Table, s *ast.Comment, c *catalog.Comment) error {
 	there, missing := true, ""
 	c.Name = s.Part.Name
 	switch s.On {
@@ -122,7 +122,7 @@ func resolveTablePart(t *catalog.Table, s *ast.Comment, c *catalog.Comment) erro
 		}
 		c.Target, c.Name, c.Column = catalog.ColumnComment, "", i+1
 	case "constraint":
-		c.Target, there, missing = catalog.ConstraintComment, hasConstraint(t, s.Part.Name), "constraint %q for table %q does not exist"
+		c.Target, there, missing = catalog.ConstraintComment, hasConstraint(b.cloneLiveTable(t), s.Part.Name), "constraint %q for table %q does not exist"
 	case "policy":
 		_, there = t.Security.Policy(s.Part.Name)
 		c.Target, missing = catalog.RowSecurityPolicyComment, "policy %q for table %q does not exist"

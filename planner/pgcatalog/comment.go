@@ -71,7 +71,7 @@ func (s *Source) commentOf(e *catalog.Entry, c *catalog.Comment) (x comment, ok 
 	case catalog.ColumnComment:
 		return x, c.Column <= len(t.Columns) && !t.Columns[c.Column-1].Dropped
 	case catalog.ConstraintComment:
-		x.class, x.object = constraintRelation, constraintNamed(t, c.Name)
+		x.class, x.object = constraintRelation, s.constraintNamed(t, c.Name)
 	case catalog.IndexComment:
 		if index := s.classNamed(catalog.QualifiedName{Schema: t.Schema, Name: c.Name}); index != nil && index.kind == indexKind {
 			return comment{object: index.oid, class: classRelation, text: c.Text}, true
@@ -100,8 +100,8 @@ func (s *Source) existsInDatabase(e *catalog.Entry) bool {
 }
 
 // constraintNamed returns the OID of the named constraint of t, or 0 if it does not exist.
-func constraintNamed(t *catalog.Table, name string) uint32 {
-	for oid, has := range constraintsOf(t) {
+func (s *Source) constraintNamed(t *catalog.Table, name string) uint32 {
+	for oid, has := range constraintsOf(s.Snapshot, t) {
 		if has == name {
 			return oid
 		}

@@ -120,7 +120,7 @@ func pgConstraint(r *rowEmitter) {
 }
 
 // constraintsOf iterates over the OIDs and names of a table's constraints.
-func constraintsOf(t *catalog.Table) iter.Seq2[uint32, string] {
+func constraintsOf(s *catalog.Snapshot, t *catalog.Table) iter.Seq2[uint32, string] {
 	return func(yield func(uint32, string) bool) {
 		if !t.HiddenKey() && !yield(partOID(t, keyConstraint), t.KeyName) {
 			return
@@ -135,8 +135,8 @@ func constraintsOf(t *catalog.Table) iter.Seq2[uint32, string] {
 				return
 			}
 		}
-		for i := range t.ForeignKeys {
-			if !yield(uint32(t.ForeignKeys[i].OID), t.ForeignKeys[i].Name) {
+		for _, k := range s.LiveForeignKeys(t) {
+			if !yield(uint32(k.OID), k.Name) {
 				return
 			}
 		}

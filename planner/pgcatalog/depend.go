@@ -233,15 +233,12 @@ func (s *Source) dependencies(t *catalog.Table) []dependency {
 		}
 		list = append(list, columnDependencies(class, object, table, x.Reads, "a")...)
 	}
-	for i := range t.ForeignKeys {
-		k := &t.ForeignKeys[i]
+	for _, k := range s.LiveForeignKeys(t) {
 		for n, c := range k.Columns {
 			list = append(list, dependency{constraintRelation, uint32(k.OID), 0, classRelation, table, c + 1, "a"},
 				dependency{constraintRelation, uint32(k.OID), 0, classRelation, uint32(k.Parent), k.ParentColumns[n] + 1, "n"})
 		}
-		if parent := s.TableByOID(k.Parent); parent != nil {
-			list = append(list, dependency{constraintRelation, uint32(k.OID), 0, classRelation, referencedIndex(parent, k), 0, "n"})
-		}
+		list = append(list, dependency{constraintRelation, uint32(k.OID), 0, classRelation, referencedIndex(s.TableByOID(k.Parent), &k), 0, "n"})
 	}
 	for i := range t.Checks {
 		for _, kind := range [...]string{"a", "n"} {

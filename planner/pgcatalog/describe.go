@@ -124,7 +124,7 @@ func (s *Source) identifyFunction(f *function) objectIdentity {
 
 func (s *Source) identifyConstraint(oid uint32) objectIdentity {
 	if t := s.tableOfConstraint(oid); t != nil {
-		for id, name := range constraintsOf(t) {
+		for id, name := range constraintsOf(s.Snapshot, t) {
 			if id == oid {
 				on := s.identifyClass(s.class(uint32(t.OID)), 0)
 				return objectIdentity{"table constraint", on.schema, "", expr.QuoteIdent(name) + " on " + on.identity, "constraint " + name + " on " + on.description}

@@ -170,7 +170,7 @@ func (x *SnapshotIndex) build() {
 				continue
 			}
 			x.byPart[partOID(t, 0)] = t
-			for oid := range constraintsOf(t) {
+			for oid := range constraintsOf(x.Snapshot, t) {
 				x.byConstraint[oid] = t
 			}
 			kind := map[string]byte{"table": tableKind, "view": viewKind, "materialized view": matviewKind}[t.Kind()]

@@ -56,3 +56,25 @@ ALTER TABLE grouped DROP CONSTRAINT grouped_pkey;
 ALTER TABLE grouped DROP CONSTRAINT grouped_pkey CASCADE;
 SELECT relname FROM pg_class WHERE relname IN ('by_key', 'over_key', 'by_both');
 DROP TABLE grouped CASCADE;
+
+-- A foreign key that DROP TABLE ... CASCADE removed no longer holds its name.
+CREATE TABLE gone_parent (id int PRIMARY KEY);
+CREATE TABLE gone_child (id int PRIMARY KEY, p int REFERENCES gone_parent DEFERRABLE);
+DROP TABLE gone_parent CASCADE;
+SELECT count(*) FROM pg_depend WHERE classid = 'pg_constraint'::regclass AND refobjid = 'gone_child'::regclass AND refobjsubid = 2;
+BEGIN;
+SET CONSTRAINTS gone_child_p_fkey DEFERRED;
+ROLLBACK;
+ALTER TABLE gone_child DROP CONSTRAINT gone_child_p_fkey;
+ALTER TABLE gone_child VALIDATE CONSTRAINT gone_child_p_fkey;
+COMMENT ON CONSTRAINT gone_child_p_fkey ON gone_child IS 'none';
+CREATE TABLE gone_parent (id int PRIMARY KEY);
+ALTER TABLE gone_child ADD FOREIGN KEY (p) REFERENCES gone_parent;
+SELECT conname FROM pg_constraint WHERE conrelid = 'gone_child'::regclass ORDER BY 1;
+BEGIN;
+DROP TABLE gone_parent CASCADE;
+CREATE TABLE gone_parent (id int PRIMARY KEY);
+ALTER TABLE gone_child ADD CONSTRAINT gone_child_p_fkey FOREIGN KEY (p) REFERENCES gone_parent;
+COMMIT;
+INSERT INTO gone_child VALUES (1, 1);
+DROP TABLE gone_child, gone_parent;
