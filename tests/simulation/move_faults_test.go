@@ -5,7 +5,6 @@ package main
 import (
 	"testing"
 
-	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/object"
 	oraclestate "github.com/ssmr/ssmr/oracle/state"
 )
