@@ -55,7 +55,7 @@ integration:
 	@$(TAGGED) integration
 
 postgres:
-	@$(TAGGED) integration ./planner/bind ./tests/beside ./tests/protocol ./tests/tour ./tests/tpch
+	@$(TAGGED) integration ./planner/bind ./tests/pgcompare ./tests/protocol ./tests/docexamples ./tests/tpch
 
 drivers applications:
 	@$(TAGGED) integration ./tests/$@
@@ -71,10 +71,10 @@ cluster:
 cluster-%:
 	@$(TAGGED) cluster ./tests/$*
 
-# Random queries beside PostgreSQL, and in all ways against ssmr itself: many more than "postgres" sends. SEED=0 takes a new seed.
+# Random queries, compared with PostgreSQL and across ssmr's own plans: many more than "postgres" sends. SEED=0 takes a new seed.
 SEED ?= 2
 queries:
-	$(GO) test -count=1 -vet=off -timeout 15m -tags integration ./tests/beside -run TestRandomQueries -v -seed $(SEED) -queries 4000 -agreeing 200
+	$(GO) test -count=1 -vet=off -timeout 15m -tags integration ./tests/pgcompare -run TestRandomQueries -v -seed $(SEED) -queries 4000 -agreeing 200
 
 # Bugs that are planted are found by the simulation; tests/fault plants them in processes,
 # and one that the simulation has no part of (stale-read).
@@ -83,14 +83,14 @@ planted:
 		FAULT_PLANT=$$bug $(GO) test -count=1 -vet=off -tags fault,planted -run Planted ./tests/simulation || exit 1; done
 
 # Under the race detector, these tests would take many minutes each or exceed their memory limits.
-UNFIT_FOR_RACE = TestEveryFunctionKeepsItsBounds|TestImmutableFunctionsHeedNoSettings|TestFunctionsNeverPanic|TestDamageIsNeverSilent|TestTooLong|TestParsingTakesLittle
+UNFIT_FOR_RACE = TestEveryFunctionRespectsResourceLimits|TestImmutableFunctionsIgnoreSettings|TestFunctionsNeverPanic|TestDamageIsNeverSilent|TestTooLong|TestParsingMemoryPerByte
 
 # Not part of CI. Longer runs of the randomized tests, mostly with new seeds, and the race detector on every package.
 nightly:
 	$(GO) test -count=1 -timeout 30m -tags cluster ./tests/cluster -run '^TestLinearizableUnderFailures$$' -duration 5m
 	$(GO) test -count=1 -timeout 90m -tags cluster ./tests/fault -run '^TestFailures$$' -duration 10m
-	$(GO) test -count=1 -timeout 30m -tags cluster ./tests/operator -run '^TestRandomStatements$$' -seed 0 -duration 10m
-	$(GO) test -count=1 -timeout 90m -tags integration ./tests/beside -run '^TestRandom|^TestGenerated' -v \
+	$(GO) test -count=1 -timeout 30m -tags cluster ./tests/operations -run '^TestRandomStatements$$' -seed 0 -duration 10m
+	$(GO) test -count=1 -timeout 90m -tags integration ./tests/pgcompare -run '^TestRandom|^TestGenerated' -v \
 		-seed 0 -queries 40000 -agreeing 2000 -writes 10000 -generated 15000
 	$(GO) test -count=1 -timeout 30m -tags integration ./tests/protocol -run '^TestRandomMessages$$' -seed 0 -scripts 600
 	$(GO) run ./tests/simulation -seed $$(date +%s) -schedules 0 -duration 10m

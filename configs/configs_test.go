@@ -35,7 +35,7 @@ func TestPrecedence(t *testing.T) {
 	}
 }
 
-func TestFileNamedByVariable(t *testing.T) {
+func TestConfigFileFromEnvironment(t *testing.T) {
 	env := []string{"SSMR_CONFIG=cluster-n2.yaml"}
 	if c, err := load(t, "", env); err != nil || c.Node != "n2" {
 		t.Errorf("got %+v, %v", c, err)
@@ -101,7 +101,7 @@ func TestErrorsNameSettingAndValidValues(t *testing.T) {
 		}
 		for _, want := range c.want {
 			if !strings.Contains(err.Error(), want) {
-				t.Errorf("%q %q %q: error %q does not say %q", c.yaml, c.env, c.args, err, want)
+				t.Errorf("%q %q %q: error %q does not contain %q", c.yaml, c.env, c.args, err, want)
 			}
 		}
 	}

@@ -21,7 +21,7 @@ func wantLimit(t *testing.T, what string, err error) {
 
 // A statement that would store more descriptor data than one log entry can apply in time is rejected before it is
 // proposed.
-func TestLargeChangesAreRefused(t *testing.T) {
+func TestLargeSchemaChangesAreRejected(t *testing.T) {
 	o := startOracle(t)
 	long := strings.Repeat("x", 200<<10)
 	child := tableSpec("child", true)
@@ -52,7 +52,7 @@ func TestLargeChangesAreRefused(t *testing.T) {
 }
 
 // A node with a recent catalog version receives only a delta, not the full catalog.
-func TestRefreshBringsTheDifference(t *testing.T) {
+func TestRefreshSendsDelta(t *testing.T) {
 	o := startOracle(t)
 	o.createTable("old", true)
 	has := o.cache.Catalog()
@@ -68,7 +68,7 @@ func TestRefreshBringsTheDifference(t *testing.T) {
 
 // A statement is rejected if it would create, restart or drop more of its tables' sequences than one log entry can
 // apply in time.
-func TestManySequencesAreRefused(t *testing.T) {
+func TestTooManySequencesAreRejected(t *testing.T) {
 	o := startOracle(t)
 	create := func(name string, serials int) (*catalog.Table, error) {
 		spec := tableSpec(name, true)

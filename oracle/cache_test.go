@@ -19,7 +19,7 @@ import (
 
 // A response must never be older than its request. A caller that arrives while a call is in flight therefore waits
 // for the next call.
-func TestGatherAsksAgainForWhoCameLater(t *testing.T) {
+func TestLateCallerWaitsForNextBatch(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx := t.Context()
 		var calls [][]int
@@ -49,13 +49,13 @@ func TestGatherAsksAgainForWhoCameLater(t *testing.T) {
 		release <- struct{}{}
 		wg.Wait()
 		if len(calls) != 2 || len(calls[1]) != 3 {
-			t.Errorf("calls %v: what came during the first goes out together in the second", calls)
+			t.Errorf("calls %v: requests that arrive during the first call should be batched into the second", calls)
 		}
 		g.close()
 	})
 }
 
-func TestGatherIsBoundedAndLetsGo(t *testing.T) {
+func TestBatchingIsBoundedAndCancelable(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		hold := make(chan struct{})
 		g := newRequestBatcher[int, int](t.Context(), batchLimits{maxItems: 2, parallel: 1, maxQueued: 3}, nil)
@@ -70,7 +70,7 @@ func TestGatherIsBoundedAndLetsGo(t *testing.T) {
 		go ask()
 		synctest.Wait()
 		if _, err := g.do(ctx, []int{1, 2}); !errors.Is(err, cluster.ErrOverloaded) {
-			t.Errorf("above the bound: %v", err)
+			t.Errorf("over the limit: %v", err)
 		}
 		cancel()
 		for range 3 {
@@ -86,7 +86,7 @@ func TestGatherIsBoundedAndLetsGo(t *testing.T) {
 }
 
 // The absence of a location is never cached, because the ID may be assigned at any time.
-func TestNoneIsNotCached(t *testing.T) {
+func TestMissingLocationIsNotCached(t *testing.T) {
 	o := startOracle(t)
 	d := o.createTable("t", false)
 	ids := []object.ID{idOf(t, d.ID, 1)}
@@ -97,7 +97,7 @@ func TestNoneIsNotCached(t *testing.T) {
 			t.Fatalf("%+v, %v", got, err)
 		}
 		if o.transport.count(methodLocate) == before {
-			t.Error("the answer came from the cache")
+			t.Error("the response came from the cache")
 		}
 	}
 	assigned, err := o.cache.Assign(o.ctx(), []catalog.LocationAssignment{{ID: ids[0], Partition: 2}})
@@ -142,21 +142,21 @@ func TestUpdatesReachTheCache(t *testing.T) {
 		t.Fatal(err)
 	}
 	before := other.lastContact.Load()
-	eventually(t, "the other node hears of the leader", func() bool { return other.lastContact.Load() != before })
+	eventually(t, "the other node learns of the leader", func() bool { return other.lastContact.Load() != before })
 	for _, list := range [][]object.ID{ids, staticIDs} {
 		if _, err := o.cache.Move(o.ctx(), catalog.MoveRequest{To: 4, IDs: list}); err != nil {
 			t.Fatal(err)
 		}
 	}
 	for _, id := range ids {
-		eventually(t, "the other node hears of the move", func() bool {
+		eventually(t, "the other node learns of the move", func() bool {
 			got, ok := other.Lookup(id)
 			return ok && got.Partition == 4 && !got.Arriving
 		})
 	}
 	for _, id := range staticIDs {
 		if other.Catalog().Home(static, id).Partition != 4 {
-			eventually(t, "the other node hears of the exception", func() bool {
+			eventually(t, "the other node learns of the exception", func() bool {
 				got, ok := other.Lookup(id)
 				return ok && got.Partition == 4
 			})
@@ -180,7 +180,7 @@ func TestCacheFollowsTheNextLeader(t *testing.T) {
 	o.changeLeader()
 	changed := monotonicNow()
 	if got, ok := o.cache.Lookup(ids[0]); !ok || got.IsZero() {
-		t.Error("the cache has forgotten what it knew")
+		t.Error("the cache lost its entries")
 	}
 	spec := tableSpec("later", true)
 	if _, created, err := o.cache.CreateTable(o.ctx(), spec); err != nil || !created {
@@ -206,7 +206,7 @@ func TestCatalogIsPushed(t *testing.T) {
 	o.createTable("u", true)
 	eventually(t, "both tables", func() bool { return len(o.cache.Catalog().TablesByName) == 2 })
 	if o.cache.Catalog().Relation("public", "t") != first {
-		t.Error("a descriptor that did not change is another one in memory")
+		t.Error("an unchanged descriptor lost its pointer identity")
 	}
 	if err := o.cache.Drop(o.ctx(), catalog.DropRequest{Tables: []catalog.TableRef{refOf(first)}}); err != nil {
 		t.Fatal(err)
@@ -218,14 +218,14 @@ func TestCatalogIsPushed(t *testing.T) {
 
 // A node that has not heard from the oracle for a while refreshes its catalog before using it. If the oracle does
 // not respond, the node does not use the catalog.
-func TestCatalogGetsOld(t *testing.T) {
+func TestStaleCatalogIsRefreshed(t *testing.T) {
 	o := startOracle(t)
 	if err := o.cache.Refresh(o.ctx()); err != nil {
 		t.Fatal(err)
 	}
 	asked := o.transport.count(methodCatalog)
 	if err := o.cache.Current(o.ctx()); err != nil || o.transport.count(methodCatalog) != asked {
-		t.Errorf("the oracle was asked for a catalog that is new, %v", err)
+		t.Errorf("the oracle was queried although the catalog is fresh, %v", err)
 	}
 	eventually(t, "a question", func() bool { // retry, as a stream message may renew lastContact
 		o.cache.lastContact.Store(0)
@@ -240,7 +240,7 @@ func TestCatalogGetsOld(t *testing.T) {
 	})
 }
 
-func TestSequencesGiveEachValueOnce(t *testing.T) {
+func TestSequenceValuesAreUnique(t *testing.T) {
 	o := startOracle(t)
 	seq := o.createSequence("s")
 	other, err := NewCache(CacheConfig{}, o.client)
@@ -263,12 +263,12 @@ func TestSequencesGiveEachValueOnce(t *testing.T) {
 					}
 					mu.Lock()
 					if values.N != int64(n) {
-						t.Errorf("%d values in place of %d", values.N, n)
+						t.Errorf("got %d values, want %d", values.N, n)
 					}
 					for values.N > 0 {
 						v := values.Next()
 						if v < 1 || seen[v] {
-							t.Errorf("value %d was given twice", v)
+							t.Errorf("value %d was returned twice", v)
 						}
 						seen[v] = true
 					}
@@ -282,12 +282,12 @@ func TestSequencesGiveEachValueOnce(t *testing.T) {
 		t.Errorf("%d calls for 800 allocations", calls)
 	}
 	if _, err := o.cache.AllocateSequence(o.ctx(), 1, 1); err == nil {
-		t.Error("a sequence that does not exist has values")
+		t.Error("a nonexistent sequence returned values")
 	}
 }
 
 // Concurrent assignments of the same ID all return the same location.
-func TestAssignmentsAgree(t *testing.T) {
+func TestConcurrentAssignmentsAgree(t *testing.T) {
 	o := startOracle(t)
 	d := o.createTable("t", false)
 	const workers, keys = 8, 50
@@ -308,12 +308,12 @@ func TestAssignmentsAgree(t *testing.T) {
 	wg.Wait()
 	for i := range answers {
 		if !slices.Equal(answers[i], answers[0]) {
-			t.Errorf("worker %d was told other locations", i)
+			t.Errorf("worker %d got different locations", i)
 		}
 	}
 }
 
-func TestLearnIgnoresWhatIsOld(t *testing.T) {
+func TestCacheIgnoresOlderLocations(t *testing.T) {
 	o := startOracle(t)
 	d := o.createTable("t", false)
 	id := idOf(t, d.ID, 1)
@@ -328,7 +328,7 @@ func TestLearnIgnoresWhatIsOld(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, ok := o.cache.Lookup(id); !ok {
-		t.Error("a location from the future of the oracle's clock was forgotten")
+		t.Error("a location newer than the oracle's clock was evicted")
 	}
 	if s := o.cache.CacheStats(); s.Redirects != 3 {
 		t.Errorf("stats %+v", s)

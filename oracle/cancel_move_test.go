@@ -19,7 +19,7 @@ func (w *world) groups(n int) (ids []object.ID) {
 	made := w.group.apply(&state.CreateTable{Request: state.RequestID{77}, Spec: spec})[0].(state.SchemaChangeResult).Request.Table
 	t := w.group.machine.Table(made)
 	if t == nil || !t.Grouped() {
-		w.t.Fatalf("table %d has no groups", made)
+		w.t.Fatalf("table %d has no placement groups", made)
 	}
 	for i := range n {
 		id := idOf(w.t, t.Placement.Group.ID, int64(i))
@@ -32,7 +32,7 @@ func (w *world) groups(n int) (ids []object.ID) {
 // Canceling a move keeps a placement group that is being copied at its source, while the other placement groups of
 // the request continue. Abandoned copies are discarded, and the placement group cannot move again until that is
 // done. Restarts do not affect any of this.
-func TestCancelledGroupsStay(t *testing.T) {
+func TestCanceledMoveKeepsGroupAtSource(t *testing.T) {
 	w := newWorld(t)
 	ids := w.groups(3)
 	begun := w.whole(2, 0, ids...)
@@ -47,7 +47,7 @@ func TestCancelledGroupsStay(t *testing.T) {
 			moves, got[i] = append(moves, b.Move), got[i]+[]string{"", " discard", " copy"}[b.Step]
 		}
 		if !slices.Equal(got, want) {
-			t.Fatalf("under way: %v, not %v", got, want)
+			t.Fatalf("in flight: %v, want %v", got, want)
 		}
 		return moves
 	}
@@ -61,10 +61,10 @@ func TestCancelledGroupsStay(t *testing.T) {
 	waits.collectOutcomes(w.group.machine)
 	moves := under("2>1:2 discard", "1>2:1 copy")
 	if a := w.whole(1, 0, ids[0]); a[0].Result != catalog.AlreadyThere {
-		t.Errorf("who wants it where it was is told %+v", a)
+		t.Errorf("a request for the original partition returned %+v", a)
 	}
 	if a := w.whole(2, 0, ids[0]); !a[0].Busy {
-		t.Errorf("who wants it where its copy is discarded is told %+v", a)
+		t.Errorf("a request for the partition that is discarding its copy returned %+v", a)
 	}
 	w.group.apply(&state.CancelMoves{To: 1, IDs: ids}) // no move matches
 	w.group.apply(state.NewFinishDiscard(moves[0], 2))
@@ -75,19 +75,19 @@ func TestCancelledGroupsStay(t *testing.T) {
 	w.group.apply(&state.FinishBatch{Move: last, Outcomes: []state.MoveOutcome{state.OutcomeSwitched}})
 	waits.collectOutcomes(w.group.machine)
 	if want := []catalog.MoveResult{catalog.MoveCancelled, catalog.MoveCancelled, catalog.Moved}; !slices.Equal(waits.results, want) {
-		t.Errorf("who has waited hears %v", waits.results)
+		t.Errorf("the waiting request returned %v", waits.results)
 	}
 	if a := w.whole(1, 0, ids[2]); !a[0].Busy {
-		t.Errorf("who wants it back where its rows are discarded is told %+v", a)
+		t.Errorf("a request for the partition that is discarding its old rows returned %+v", a)
 	}
 	w.group.apply(state.NewFinishDiscard(under("1>2:1 discard")[0], 1))
 	under()
 	at, _, err := w.group.machine.Locate(ids)
 	if err != nil || at[0].Partition != 1 || at[1].Partition != 1 || at[2] != (object.Location{Partition: 2, Version: last}) {
-		t.Errorf("they are at %v, %v", at, err)
+		t.Errorf("the locations are %v, %v", at, err)
 	}
 	if places, err := w.group.machine.History(ids[1]); err != nil || len(places) != 1 {
-		t.Errorf("the directory has heard of %v, %v", places, err)
+		t.Errorf("the directory has %v, %v", places, err)
 	}
 }
 
@@ -106,13 +106,13 @@ func TestPoliciesDoNotWaitForCopies(t *testing.T) {
 		w.group.apply(&state.FinishBatch{Move: move, Outcomes: []state.MoveOutcome{state.OutcomeCopying, state.OutcomeDeparted, state.OutcomeNextBatch}})
 		waits.collectOutcomes(w.group.machine)
 		if waits.skipBusy(func(int) bool { return true }); !slices.Equal(waits.results, want) {
-			t.Errorf("user %q hears %v", user, waits.results)
+			t.Errorf("user %q got %v", user, waits.results)
 		}
 	}
 }
 
 // An ID that is already moving to another partition does not block the other moves in a placement policy's request.
-func TestPoliciesMoveWhatIsNotBusy(t *testing.T) {
+func TestBusyIDDoesNotBlockPolicyMoves(t *testing.T) {
 	o, _, ids := budgeted(t, catalog.MoveBudget{}, 2)
 	o.partitions.mu.Lock()
 	o.partitions.before = func(p object.PartitionID, _ command.Body) error {
@@ -124,6 +124,6 @@ func TestPoliciesMoveWhatIsNotBusy(t *testing.T) {
 	o.partitions.mu.Unlock()
 	o.group.apply(&state.BeginMoves{To: 3, IDs: ids[:1], AllOrNothing: true})
 	if got := o.ask(catalog.MoveRequest{To: 2, IDs: ids, Origin: byGeo}); !slices.Equal(got, []catalog.MoveResult{catalog.Locked, catalog.Moved}) {
-		t.Errorf("the policy hears %v", got)
+		t.Errorf("the policy got %v", got)
 	}
 }

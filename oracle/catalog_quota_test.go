@@ -25,7 +25,7 @@ func (o *oracleUnderTest) newRole(name string) *catalog.Role {
 }
 
 // A role that has exhausted its catalog quota does not prevent other roles from creating objects.
-func TestRoleHasAShare(t *testing.T) {
+func TestPerRoleCatalogQuota(t *testing.T) {
 	o := startOracle(t)
 	ctx := o.ctx()
 	greedy, honest := o.newRole("greedy"), o.newRole("honest")
@@ -54,14 +54,14 @@ func TestRoleHasAShare(t *testing.T) {
 			}
 		}
 		if err := c.take(greedy, c.most); sqlState(err) != pgerror.ConfigurationLimitExceeded {
-			t.Errorf("%s beyond the share: %v, want 53400", what, err)
+			t.Errorf("%s over the quota: %v, want 53400", what, err)
 		}
 		if err := c.take(honest, 0); err != nil {
-			t.Errorf("%s of another role: %v", what, err)
+			t.Errorf("%s by another role: %v", what, err)
 		}
 	}
 	if err := setting(greedy, 0); err != nil {
-		t.Errorf("a setting that it has is changed: %v", err)
+		t.Errorf("changing an existing setting: %v", err)
 	}
 
 	// The role cannot exceed its quota through a catalog transaction, or by receiving objects from other roles.
@@ -73,18 +73,18 @@ func TestRoleHasAShare(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, err := d.Prepare(ctx, true); sqlState(err) != pgerror.ConfigurationLimitExceeded {
-		t.Errorf("a table beyond the share is committed: %v, want 53400", err)
+		t.Errorf("committing a table over the quota: %v, want 53400", err)
 	}
 	given := *o.cache.Catalog().Entry(o.cache.Catalog().Relation("public", "honest0").OID, catalog.TableClass)
 	given.ChangeOwner(greedy.ID)
 	if err := o.cache.ChangeEntries(ctx, catalog.EntryChange{Set: []catalog.Entry{given}}); sqlState(err) != pgerror.ConfigurationLimitExceeded {
-		t.Errorf("a table is given to it: %v, want 53400", err)
+		t.Errorf("transferring a table to the role: %v, want 53400", err)
 	}
 }
 
 // A role that keeps its maximum number of catalog transactions open does not prevent other roles from starting
 // theirs.
-func TestIdleTransactionsLeaveRoom(t *testing.T) {
+func TestPerRoleCatalogTransactionLimit(t *testing.T) {
 	o := startOracle(t)
 	greedy := o.newRole("greedy")
 	make := func(n int, role object.RoleID) error {

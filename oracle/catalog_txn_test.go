@@ -21,8 +21,8 @@ func transaction(n uint64) object.TransactionID {
 	return object.TransactionID{Node: "a", Incarnation: 1, Sequence: n}
 }
 
-// newDraft begins a catalog transaction that is rolled back when the test ends.
-func (o *oracleUnderTest) newDraft(n uint64) *CatalogTxn {
+// newCatalogTxn begins a catalog transaction that is rolled back when the test ends.
+func (o *oracleUnderTest) newCatalogTxn(n uint64) *CatalogTxn {
 	d := o.cache.BeginCatalogTxn(transaction(n), catalog.BootstrapRole)
 	o.t.Cleanup(d.Rollback)
 	return d
@@ -31,7 +31,7 @@ func (o *oracleUnderTest) newDraft(n uint64) *CatalogTxn {
 // free waits until no catalog transactions or schema jobs remain, and then refreshes the cache.
 func (o *oracleUnderTest) free() {
 	o.t.Helper()
-	eventually(o.t, "no draft is left", func() bool { return len(o.group.machine.CatalogTxns()) == 0 })
+	eventually(o.t, "no catalog transaction is left", func() bool { return len(o.group.machine.CatalogTxns()) == 0 })
 	eventually(o.t, "no job is left", func() bool { return len(o.group.machine.Work().Jobs) == 0 })
 	if err := o.cache.Refresh(o.ctx()); err != nil {
 		o.t.Fatal(err)
@@ -39,10 +39,10 @@ func (o *oracleUnderTest) free() {
 }
 
 // The objects that a catalog transaction creates are private until it commits, and are then published atomically.
-func TestDraftIsPublishedAtOnce(t *testing.T) {
+func TestCatalogTransactionPublishesAtomically(t *testing.T) {
 	o := startOracle(t)
 	ctx := o.ctx()
-	d := o.newDraft(1)
+	d := o.newCatalogTxn(1)
 	if err := d.ChangeSchema(ctx, catalog.SchemaChange{Schema: catalog.Schema{Name: "s"}}); err != nil {
 		t.Fatal(err)
 	}
@@ -53,7 +53,7 @@ func TestDraftIsPublishedAtOnce(t *testing.T) {
 		t.Fatalf("%+v, created %v, %v", made, created, err)
 	}
 	if o.cache.Catalog().Schema("s") != nil || o.group.machine.Snapshot().Schema("s") != nil {
-		t.Error("others see what is not committed")
+		t.Error("uncommitted changes are visible to other sessions")
 	}
 	if _, _, err := d.CreateTable(ctx, spec); sqlState(err) != pgerror.DuplicateTable {
 		t.Errorf("the same name again: %v, want 42P07", err)
@@ -66,21 +66,21 @@ func TestDraftIsPublishedAtOnce(t *testing.T) {
 		t.Errorf("public is %+v, want %+v", public, made)
 	}
 	if e := o.cache.Catalog().Entries[made.OID]; e == nil || e.Owner != catalog.BootstrapRole {
-		t.Errorf("its entry is %+v", e)
+		t.Errorf("the catalog entry is %+v", e)
 	}
 	o.free()
 	if other := o.createTable("other", true); other.ID <= made.ID || other.Version <= made.Version {
-		t.Errorf("%+v has a number of %+v", other, made)
+		t.Errorf("%+v reuses an ID or version of %+v", other, made)
 	}
 }
 
 // A table that a catalog transaction changes is fenced for other sessions. A rollback restores its previous
 // definition.
-func TestDraftIsRolledBack(t *testing.T) {
+func TestCatalogTransactionRollback(t *testing.T) {
 	o := startOracle(t)
 	ctx := o.ctx()
 	was, gone := o.createTable("t", true), o.createTable("gone", true)
-	d := o.newDraft(1)
+	d := o.newCatalogTxn(1)
 	if _, err := d.AlterTable(ctx, alter(was)); err != nil {
 		t.Fatal(err)
 	}
@@ -95,12 +95,12 @@ func TestDraftIsRolledBack(t *testing.T) {
 		t.Errorf("the transaction sees %+v", own)
 	}
 	if public := o.cache.Catalog().Tables[was.ID]; !public.Fenced || public.Holder != transaction(1) || len(public.Columns) != 2 {
-		t.Errorf("others see %+v", public)
+		t.Errorf("other sessions see %+v", public)
 	}
 	o.partitions.mu.Lock()
 	for _, p := range o.partitions.all {
 		if now := p.tables[was.ID]; now.Version <= was.Version {
-			t.Errorf("partition %d was not told that the table is fenced", p.id)
+			t.Errorf("partition %d was not notified that the table is fenced", p.id)
 		}
 	}
 	o.partitions.mu.Unlock()
@@ -110,23 +110,23 @@ func TestDraftIsRolledBack(t *testing.T) {
 	for _, before := range []*catalog.Table{was, gone} {
 		now := o.cache.Catalog().Tables[before.ID]
 		if now == nil || now.Fenced || !now.Holder.IsZero() || len(now.Columns) != 2 || now.Name != before.Name {
-			t.Errorf("after the rollback it is %+v", now)
+			t.Errorf("after the rollback the table is %+v", now)
 		}
 	}
 	if now := o.cache.Catalog().Tables[was.ID]; now.Version <= version {
 		t.Errorf("version %d is not above %d, which partitions may have", now.Version, version)
 	}
 	if !o.partitions.dropped(private.ID) {
-		t.Error("a partition may keep a table that never was")
+		t.Error("a partition may keep a table that was never committed")
 	}
 }
 
 // Rolling back to a savepoint gives the restored descriptor a new version, and keeps the changes from before the
 // savepoint.
-func TestDraftIsUndone(t *testing.T) {
+func TestCatalogTransactionRollbackToSavepoint(t *testing.T) {
 	o := startOracle(t)
 	ctx := o.ctx()
-	d := o.newDraft(1)
+	d := o.newCatalogTxn(1)
 	made, _, err := d.CreateTable(ctx, tableSpec("t", true))
 	if err != nil {
 		t.Fatal(err)
@@ -146,11 +146,11 @@ func TestDraftIsUndone(t *testing.T) {
 		mark := d.Undo(marks[i])
 		now := d.Catalog().Tables[made.ID]
 		if len(now.Columns) != 2+i || now.Version <= last || d.Catalog().Relation("public", "u") != nil {
-			t.Errorf("undone to %d: %+v, after version %d", i, now, last)
+			t.Errorf("rolled back to %d: %+v, after version %d", i, now, last)
 		}
 		last = now.Version
 		if again := d.Undo(mark); again != mark || d.Catalog().Tables[made.ID].Version != last {
-			t.Error("undone twice it is another table")
+			t.Error("rolling back twice yields a different table")
 		}
 	}
 	if _, err := d.Prepare(ctx, true); err != nil {
@@ -162,17 +162,17 @@ func TestDraftIsUndone(t *testing.T) {
 }
 
 // A catalog transaction is rebased onto concurrent catalog changes. It fails if both have changed the same object.
-func TestDraftFollowsTheCatalog(t *testing.T) {
+func TestCatalogTransactionRebase(t *testing.T) {
 	o := startOracle(t)
 	ctx := o.ctx()
-	d := o.newDraft(1)
+	d := o.newCatalogTxn(1)
 	made, _, err := d.CreateTable(ctx, tableSpec("t", true))
 	if err != nil {
 		t.Fatal(err)
 	}
 	other := o.createTable("u", true)
 	if snap := d.Catalog(); snap.Tables[other.ID] == nil || snap.Tables[made.ID] == nil || snap.Tables[made.ID].Version != made.Version {
-		t.Error("the draft does not show both tables as they are")
+		t.Error("the catalog transaction does not show the current state of both tables")
 	}
 	entry := *d.Catalog().Entry(other.OID, catalog.TableClass)
 	entry.Owner = 4
@@ -187,15 +187,15 @@ func TestDraftFollowsTheCatalog(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, err := d.Prepare(ctx, true); sqlState(err) != pgerror.SerializationFailure {
-		t.Errorf("both have changed one entry: %v, want 40001", err)
+		t.Errorf("both transactions changed the same entry: %v, want 40001", err)
 	}
 }
 
 // A catalog transaction that needs a name or table held by another one waits until that one ends.
-func TestDraftsWaitForEachOther(t *testing.T) {
+func TestCatalogTransactionsWaitForEachOther(t *testing.T) {
 	o := startOracle(t)
 	table := o.createTable("t", true)
-	first, second := o.newDraft(1), o.newDraft(2)
+	first, second := o.newCatalogTxn(1), o.newCatalogTxn(2)
 	if _, _, err := first.CreateTable(o.ctx(), tableSpec("new", true)); err != nil {
 		t.Fatal(err)
 	}
@@ -205,7 +205,7 @@ func TestDraftsWaitForEachOther(t *testing.T) {
 	short, cancel := context.WithTimeout(o.ctx(), 50*time.Millisecond)
 	defer cancel()
 	if _, _, err := second.CreateTable(short, tableSpec("new", true)); err == nil {
-		t.Error("two transactions have given one name")
+		t.Error("two transactions used the same name")
 	}
 	ended := make(chan error, 2)
 	go func() {
@@ -218,7 +218,7 @@ func TestDraftsWaitForEachOther(t *testing.T) {
 	}()
 	select {
 	case err := <-ended:
-		t.Fatalf("it did not wait: %v", err)
+		t.Fatalf("the transaction did not wait: %v", err)
 	case <-time.After(50 * time.Millisecond):
 	}
 	if _, err := first.Prepare(o.ctx(), true); err != nil {
@@ -226,19 +226,19 @@ func TestDraftsWaitForEachOther(t *testing.T) {
 	}
 	errs := map[string]bool{sqlState(<-ended): true, sqlState(<-ended): true}
 	if !errs[""] || !errs[pgerror.DuplicateTable] {
-		t.Errorf("got %v, want 42P07 for the name that was given, and success for the one that is free", errs)
+		t.Errorf("got %v, want 42P07 for the name in use, and success for the free name", errs)
 	}
 }
 
 // If a node fails, the oracle publishes its catalog transaction if the transaction committed, and aborts it
 // otherwise. Until the outcome is known, no node gets a catalog that may be stale.
-func TestDraftOfALostNode(t *testing.T) {
+func TestCatalogTransactionOfFailedNode(t *testing.T) {
 	for name, committed := range map[string]bool{"committed": true, "not committed": false} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			o := startOracle(t)
 			table := o.createTable("t", true)
-			d := o.newDraft(1)
+			d := o.newCatalogTxn(1)
 			if _, err := d.AlterTable(o.ctx(), alter(table)); err != nil {
 				t.Fatal(err)
 			}
@@ -256,7 +256,7 @@ func TestDraftOfALostNode(t *testing.T) {
 			short, cancel := context.WithTimeout(o.ctx(), 50*time.Millisecond)
 			defer cancel()
 			if err := o.cache.Refresh(short); err == nil {
-				t.Error("the catalog was told while it was in doubt")
+				t.Error("the catalog was served while the transaction was in doubt")
 			}
 			d.Abandon()
 			o.changeLeader() // the new leader has had no contact with any node
@@ -277,7 +277,7 @@ func TestDraftOfALostNode(t *testing.T) {
 
 // A catalog transaction that is too large to publish in one log entry is rejected as a whole, without affecting
 // other sessions.
-func TestDraftIsBounded(t *testing.T) {
+func TestCatalogTransactionSizeLimit(t *testing.T) {
 	o := startOracle(t)
 	ctx := o.ctx()
 	const tables = 8
@@ -292,7 +292,7 @@ func TestDraftIsBounded(t *testing.T) {
 			}
 		}
 	}
-	d := o.newDraft(1)
+	d := o.newCatalogTxn(1)
 	make(d, tables)
 	if _, err := d.Prepare(ctx, true); sqlState(err) != pgerror.ProgramLimitExceeded {
 		t.Fatalf("%d large tables: %v, want 54000", tables, err)
@@ -302,7 +302,7 @@ func TestDraftIsBounded(t *testing.T) {
 	if n := len(o.cache.Catalog().Tables); n != 0 {
 		t.Errorf("%d tables are left", n)
 	}
-	d = o.newDraft(2)
+	d = o.newCatalogTxn(2)
 	make(d, 2)
 	if _, err := d.Prepare(ctx, true); err != nil {
 		t.Errorf("two large tables: %v", err)
@@ -311,9 +311,9 @@ func TestDraftIsBounded(t *testing.T) {
 
 // Each step of a catalog transaction retains a descriptor. The memory estimate must use the in-memory size of its
 // columns, which exceeds their encoded size.
-func TestDraftCountsColumns(t *testing.T) {
+func TestCatalogTransactionMemoryIncludesColumns(t *testing.T) {
 	o := startOracle(t)
-	d, spec := o.newDraft(1), tableSpec("t", true)
+	d, spec := o.newCatalogTxn(1), tableSpec("t", true)
 	for c := range 1000 {
 		spec.Table.Columns = append(spec.Table.Columns, catalog.Column{Name: fmt.Sprint("c", c), Type: datum.Text})
 	}
@@ -332,17 +332,17 @@ func groupedSpec(name string) catalog.TableSpec {
 
 // A catalog transaction can create tables with placement groups, and assign locations to the placement groups,
 // before the tables are published.
-func TestDraftWithGroups(t *testing.T) {
+func TestCatalogTransactionWithPlacementGroups(t *testing.T) {
 	o := startOracle(t)
 	ctx := o.ctx()
-	first, second := o.newDraft(1), o.newDraft(2)
+	first, second := o.newCatalogTxn(1), o.newCatalogTxn(2)
 	room, _, err := first.CreateTable(ctx, groupedSpec("room"))
 	if err != nil {
 		t.Fatal(err)
 	}
 	post, _, err := first.CreateTable(ctx, groupedSpec("post"))
 	if err != nil || !post.Grouped() || post.Placement.Group != room.Placement.Group {
-		t.Fatalf("%+v and %+v do not share their groups: %v", room.Placement, post.Placement, err)
+		t.Fatalf("%+v and %+v do not share their placement groups: %v", room.Placement, post.Placement, err)
 	}
 	if _, _, err := second.CreateTable(ctx, groupedSpec("late")); err != nil {
 		t.Fatal(err)
@@ -358,7 +358,7 @@ func TestDraftWithGroups(t *testing.T) {
 	}
 	places, err := o.cache.Assign(ctx, []catalog.LocationAssignment{{ID: ids[0], Partition: 2}, {ID: ids[1], Partition: 3}, {ID: ids[2], Partition: 4}})
 	if err != nil || places[0].Partition != 2 || places[1] != places[0] || places[2].Partition != 4 {
-		t.Fatalf("rows of two groups live at %v: %v", places, err)
+		t.Fatalf("rows of two placement groups are at %v: %v", places, err)
 	}
 	first.Commit(ctx)
 	for i, l := range places {
@@ -367,24 +367,24 @@ func TestDraftWithGroups(t *testing.T) {
 		}
 	}
 	if o.cache.catalogTxns.groupedTables.Load() == nil {
-		t.Error("the groups of the other transaction are forgotten")
+		t.Error("the other transaction's placement groups were lost")
 	}
 	if _, err := second.Prepare(ctx, true); sqlState(err) != pgerror.SerializationFailure {
-		t.Errorf("both have made the groups: %v, want 40001", err)
+		t.Errorf("both transactions created the placement groups: %v, want 40001", err)
 	}
 	second.Rollback()
 	if o.cache.catalogTxns.groupedTables.Load() != nil {
-		t.Error("groups of transactions that have ended are kept")
+		t.Error("placement groups of finished transactions were retained")
 	}
 }
 
 // If a transaction alters and then drops a table, its reads of the table are validated with the last descriptor
 // that the partitions received. This also holds after the catalog transaction is rebased onto a newer catalog.
-func TestDraftRemembersDroppedTables(t *testing.T) {
+func TestCatalogTransactionRemembersDroppedTables(t *testing.T) {
 	o := startOracle(t)
 	ctx := o.ctx()
 	gone, other := o.createTable("t", true), o.createTable("other", true)
-	d := o.newDraft(1)
+	d := o.newCatalogTxn(1)
 	altered, err := d.AlterTable(ctx, alter(gone))
 	if err != nil {
 		t.Fatal(err)
@@ -403,7 +403,7 @@ func TestDraftRemembersDroppedTables(t *testing.T) {
 }
 
 // Publishing a catalog transaction must not undo changes that other sessions made while it was being prepared.
-func TestDraftBesideOtherChanges(t *testing.T) {
+func TestCatalogTransactionKeepsConcurrentChanges(t *testing.T) {
 	o := startOracle(t)
 	ctx := o.ctx()
 	change := func(name string) {
@@ -411,7 +411,7 @@ func TestDraftBesideOtherChanges(t *testing.T) {
 			t.Error(err)
 		}
 	}
-	d := o.newDraft(1)
+	d := o.newCatalogTxn(1)
 	if _, _, err := d.CreateTable(ctx, groupedSpec("room")); err != nil {
 		t.Fatal(err)
 	}
@@ -438,7 +438,7 @@ func TestDraftBesideOtherChanges(t *testing.T) {
 // installation, and does so once per catalog version.
 func TestAwaitInstalled(t *testing.T) {
 	o := startOracle(t)
-	d := o.newDraft(1)
+	d := o.newCatalogTxn(1)
 	made, _, err := d.CreateTable(o.ctx(), tableSpec("t", true))
 	if err != nil {
 		t.Fatal(err)
@@ -458,12 +458,12 @@ func TestAwaitInstalled(t *testing.T) {
 	short, cancel := context.WithTimeout(o.ctx(), 20*time.Millisecond)
 	defer cancel()
 	if o.cache.AwaitInstalled(short); o.cache.installed.Load() >= o.cache.Catalog().Version {
-		t.Fatal("it has not waited for partition 2")
+		t.Fatal("did not wait for partition 2")
 	}
 	reachable.Store(true)
 	o.cache.AwaitInstalled(o.ctx())
 	if o.cache.installed.Load() != o.cache.Catalog().Version {
-		t.Error("it would ask again")
+		t.Error("the node would query the oracle again")
 	}
 	eventually(t, "nothing is left to wait for", func() bool { return len(o.group.machine.InstallingJobs()) == 0 })
 	o.partitions.mu.Lock()

@@ -68,6 +68,6 @@ func roundTrip[M any](t *testing.T, m M, b []byte, decode func([]byte) (M, error
 	t.Helper()
 	again, err := decode(b)
 	if err != nil || !reflect.DeepEqual(again, m) {
-		t.Errorf("%T does not come back: %v", m, err)
+		t.Errorf("%T does not round-trip: %v", m, err)
 	}
 }

@@ -62,7 +62,7 @@ func atEveryStep(t *testing.T, prepare func(o *oracleUnderTest), run func(o *ora
 					o.changeLeader()
 					err = <-ended
 				case err = <-ended:
-					eventually(t, "the leader has nothing to do", func() bool {
+					eventually(t, "the leader is idle", func() bool {
 						w := o.group.machine.Work()
 						return len(w.Batches)+len(w.Cleanups)+len(w.Jobs) == 0 || isClosed(happened)
 					})
@@ -74,7 +74,7 @@ func atEveryStep(t *testing.T, prepare func(o *oracleUnderTest), run func(o *ora
 				if err != nil {
 					t.Fatal(err)
 				}
-				eventually(t, "the new leader ends what was begun", func() bool {
+				eventually(t, "the new leader finishes the pending work", func() bool {
 					w := o.group.machine.Work()
 					return len(w.Batches)+len(w.Cleanups)+len(w.Jobs) == 0
 				})
@@ -163,7 +163,7 @@ func TestLeaderLostAtEveryStepOfAMove(t *testing.T) {
 					}
 					home := o.cache.Catalog().Home(o.cache.Catalog().Relation("public", "t"), id).Partition
 					if want := home != 3 || !static; want && located[i].Partition != 3 {
-						o.t.Errorf("the directory says %v of object %d", located[i], i)
+						o.t.Errorf("the directory has %v for object %d", located[i], i)
 					}
 				}
 			})
@@ -179,7 +179,7 @@ func TestLeaderLostAtEveryStepOfARelease(t *testing.T) {
 		if _, err := o.cache.Move(o.ctx(), catalog.MoveRequest{To: 3, IDs: ids}); err != nil {
 			o.t.Fatal(err)
 		}
-		eventually(o.t, "moves are settled", func() bool { return len(o.group.machine.Work().Cleanups) == 0 })
+		eventually(o.t, "moves are cleaned up", func() bool { return len(o.group.machine.Work().Cleanups) == 0 })
 		o.partitions.mu.Lock()
 		defer o.partitions.mu.Unlock()
 		for _, id := range ids { // simulate deleting the objects
@@ -196,14 +196,14 @@ func TestLeaderLostAtEveryStepOfARelease(t *testing.T) {
 		d := o.cache.Catalog().Relation("public", "t")
 		for i, id := range ids {
 			if !located[i].IsZero() {
-				o.t.Errorf("the directory says %v of object %d, which was released", located[i], i)
+				o.t.Errorf("the directory has %v for object %d, which was released", located[i], i)
 			}
 			home := o.cache.Catalog().Home(d, id).Partition
 			if !o.partitions.owns(home, command.Target{ID: id}) {
 				o.t.Errorf("object %d cannot be created at its home again", i)
 			}
 			if home != 3 && o.partitions.owns(3, command.Target{ID: id, Version: 1}) {
-				o.t.Errorf("partition 3 still takes commands on object %d", i)
+				o.t.Errorf("partition 3 still accepts commands on object %d", i)
 			}
 		}
 	})
@@ -223,7 +223,7 @@ func refOf(d *catalog.Table) catalog.TableRef {
 	return catalog.TableRef{ID: d.ID, Version: d.Version, Name: d.Name}
 }
 
-func TestLeaderLostAtEveryStepOfAChange(t *testing.T) {
+func TestLeaderLostAtEveryStepOfASchemaChange(t *testing.T) {
 	var base *catalog.Table
 	atEveryStep(t, func(o *oracleUnderTest) {
 		base = o.createTable("t", true)
@@ -234,7 +234,7 @@ func TestLeaderLostAtEveryStepOfAChange(t *testing.T) {
 	}, func(o *oracleUnderTest) {
 		d := o.cache.Catalog().Relation("public", "renamed")
 		if d == nil || d.ID != base.ID || len(d.Columns) != 3 || d.Fenced || o.cache.Catalog().Relation("public", "t") != nil {
-			o.t.Fatalf("the catalog says %+v", d)
+			o.t.Fatalf("the catalog has %+v", d)
 		}
 		o.everyPartitionHas(d)
 	})
@@ -253,7 +253,7 @@ func (o *oracleUnderTest) everyPartitionHas(d *catalog.Table) {
 	}
 }
 
-func TestLeaderLostAtEveryStepOfAFailingChange(t *testing.T) {
+func TestLeaderLostAtEveryStepOfAFailingSchemaChange(t *testing.T) {
 	var base *catalog.Table
 	atEveryStep(t, func(o *oracleUnderTest) {
 		base = o.createTable("t", true)
@@ -268,7 +268,7 @@ func TestLeaderLostAtEveryStepOfAFailingChange(t *testing.T) {
 	}, func(o *oracleUnderTest) {
 		d := o.cache.Catalog().Relation("public", "t")
 		if d == nil || len(d.Columns) != 2 || d.Fenced || o.cache.Catalog().Relation("public", "renamed") != nil {
-			o.t.Fatalf("the catalog says %+v", d)
+			o.t.Fatalf("the catalog has %+v", d)
 		}
 		o.everyPartitionHas(d)
 	})
@@ -293,7 +293,7 @@ func TestLeaderLostAtEveryStepOfTruncate(t *testing.T) {
 	}, func(o *oracleUnderTest) {
 		d := o.cache.Catalog().Relation("public", "t")
 		if d == nil || d.ID == base.ID || d.Fenced {
-			o.t.Fatalf("the catalog says %+v", d)
+			o.t.Fatalf("the catalog has %+v", d)
 		}
 		o.everyPartitionHas(d)
 		for _, id := range ids {
@@ -327,7 +327,7 @@ func TestLeaderLostAtEveryStepOfAdoption(t *testing.T) {
 	}, func(o *oracleUnderTest) {
 		d := o.cache.Catalog().Relation("public", "t")
 		if d.Placement.Static || d.Placement.Policy != "list" {
-			o.t.Fatalf("the catalog says %+v", d)
+			o.t.Fatalf("the catalog has %+v", d)
 		}
 		located, err := o.cache.Confirm(o.ctx(), ids)
 		if err != nil {
@@ -335,17 +335,17 @@ func TestLeaderLostAtEveryStepOfAdoption(t *testing.T) {
 		}
 		for i, id := range ids {
 			if got := o.partitions.copies(id); len(got) != 1 || got[0] != located[i].Partition {
-				o.t.Errorf("object %d is in %v, the directory says %v", i, got, located[i])
+				o.t.Errorf("object %d is in %v, but the directory has %v", i, got, located[i])
 			}
 		}
 	})
 }
 
 // A new leader removes orphaned fences. Tables that a catalog transaction still holds stay fenced.
-func TestLeaderTakesBackFences(t *testing.T) {
+func TestNewLeaderRemovesOrphanedFences(t *testing.T) {
 	o := startOracle(t)
 	table, held := o.createTable("t", true), o.createTable("held", true)
-	d := o.newDraft(1)
+	d := o.newCatalogTxn(1)
 	if _, err := d.AlterTable(o.ctx(), alter(held)); err != nil {
 		t.Fatal(err)
 	}
@@ -360,7 +360,7 @@ func TestLeaderTakesBackFences(t *testing.T) {
 	o.changeLeader()
 	eventually(t, "the table can be used", func() bool { return !o.group.machine.Snapshot().Tables[table.ID].Fenced })
 	if now := o.group.machine.Snapshot().Tables[held.ID]; !now.Fenced || now.Holder != transaction(1) {
-		t.Errorf("what a transaction holds is %+v", now)
+		t.Errorf("the table held by a transaction is %+v", now)
 	}
 	if err := o.cache.Refresh(o.ctx()); err != nil {
 		t.Fatal(err)

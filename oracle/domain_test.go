@@ -22,7 +22,7 @@ func TestDomainAndColumnsAgree(t *testing.T) {
 	}
 	notNull := catalog.CheckConstraint{}
 	if err := create("stale", notNull); sqlState(err) != pgerror.SerializationFailure {
-		t.Errorf("a table with other conditions than the domain has: %v, want 40001", err)
+		t.Errorf("a table whose constraints differ from the domain's: %v, want 40001", err)
 	}
 	if err := create("t"); err != nil {
 		t.Fatal(err)
@@ -30,6 +30,6 @@ func TestDomainAndColumnsAgree(t *testing.T) {
 	next := *o.cache.Catalog().Definitions[id]
 	next.Domain = &catalog.Domain{Base: datum.Int4, Checks: []catalog.CheckConstraint{notNull}}
 	if err := o.cache.ChangeDefinitions(o.ctx(), catalog.DefinitionChange{Set: []catalog.Definition{next}}); sqlState(err) != pgerror.SerializationFailure {
-		t.Errorf("a change that a table does not follow: %v, want 40001", err)
+		t.Errorf("a domain change that omits a table: %v, want 40001", err)
 	}
 }

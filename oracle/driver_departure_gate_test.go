@@ -44,7 +44,7 @@ func newTestGate() (*departureGate, *timers) {
 
 // If batches are in transit continuously, the gate blocks new departures until those batches have arrived, and then
 // for a short pause.
-func TestGateRests(t *testing.T) {
+func TestGatePausesDepartures(t *testing.T) {
 	g, c := newTestGate()
 	enters := func(want bool) {
 		t.Helper()
@@ -103,7 +103,7 @@ func TestGateRests(t *testing.T) {
 }
 
 // The source partition is notified of the arrival even if the oracle cannot finish the move.
-func TestSourceHearsOfArrival(t *testing.T) {
+func TestSourceIsNotifiedOfArrival(t *testing.T) {
 	o := startOracle(t)
 	ids := o.fill(o.createTable("t", false))
 	heard, tried := make(chan object.LocationVersion, 8), make(chan struct{}, 1000)
@@ -134,7 +134,7 @@ func TestSourceHearsOfArrival(t *testing.T) {
 		ended <- err
 	}()
 	if move, b := <-heard, o.group.machine.Work().Batches; len(b) != 1 || b[0].Move != move {
-		t.Errorf("the source has heard of %d, under way are %+v", move, b)
+		t.Errorf("the source was notified of %d; in flight: %+v", move, b)
 	}
 	<-tried
 	o.calm()

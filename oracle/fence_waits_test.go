@@ -10,11 +10,11 @@ import (
 )
 
 // If two catalog transactions wait for each other, one of them gets a deadlock error.
-func TestDraftsInACircle(t *testing.T) {
+func TestCatalogTransactionDeadlock(t *testing.T) {
 	o := startOracle(t)
 	tables := []*catalog.Table{o.createTable("a", true), o.createTable("b", true)}
 	errs := make(chan error, 2)
-	drafts := []*CatalogTxn{o.newDraft(1), o.newDraft(2)}
+	drafts := []*CatalogTxn{o.newCatalogTxn(1), o.newCatalogTxn(2)}
 	for i, d := range drafts {
 		if err := d.Drop(o.ctx(), catalog.DropRequest{Tables: []catalog.TableRef{refOf(tables[i])}}); err != nil {
 			t.Fatal(err)
@@ -39,7 +39,7 @@ func TestDraftsInACircle(t *testing.T) {
 
 // If both transactions in a deadlock report their waits repeatedly and concurrently, exactly one of them gets the
 // error.
-func TestOneEndOfACircleIsTold(t *testing.T) {
+func TestDeadlockHasOneVictim(t *testing.T) {
 	for range 2000 {
 		var waits fenceWaitGraph
 		var told atomic.Int32
@@ -55,13 +55,13 @@ func TestOneEndOfACircleIsTold(t *testing.T) {
 			})
 		}
 		if both.Wait(); told.Load() != 1 {
-			t.Fatalf("%d were told", told.Load())
+			t.Fatalf("%d transactions got the deadlock error", told.Load())
 		}
 	}
 }
 
 // A transaction that has stopped waiting is no longer part of a wait cycle.
-func TestWhoGivesWayWaitsNoMore(t *testing.T) {
+func TestFormerWaiterIsNotInCycle(t *testing.T) {
 	var waits fenceWaitGraph
 	waits.report(FenceWait{transaction(1), transaction(2)})
 	waits.report(FenceWait{Waiter: transaction(1)})

@@ -12,7 +12,7 @@ import (
 
 // Work for a schema change continues while the requester keeps polling for the outcome, and is canceled some time
 // after the last poll.
-func TestSendersThatAreGone(t *testing.T) {
+func TestAbandonedSchemaChangeIsCanceled(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var s livenessTracker[state.RequestID]
 		ctx, stop := s.watch(t.Context(), state.RequestID{1})
@@ -23,7 +23,7 @@ func TestSendersThatAreGone(t *testing.T) {
 		}
 		time.Sleep(requesterTimeout - longPollTimeout)
 		if ctx.Err() != nil {
-			t.Fatalf("ended too early: %v", context.Cause(ctx))
+			t.Fatalf("canceled too early: %v", context.Cause(ctx))
 		}
 		time.Sleep(3 * longPollTimeout)
 		if !errors.Is(context.Cause(ctx), errRequesterGone) {

@@ -64,7 +64,7 @@ func budgeted(t *testing.T, b catalog.MoveBudget, objects int) (*oracleUnderTest
 }
 
 // The move budget limits how many objects a placement policy moves per second. It does not limit users.
-func TestBudgetOfMoves(t *testing.T) {
+func TestMoveBudgetLimitsObjects(t *testing.T) {
 	o, clock, ids := budgeted(t, catalog.MoveBudget{Moves: 3}, 10)
 	policy := catalog.MoveRequest{To: 2, IDs: ids, Origin: byGeo}
 	got := o.ask(policy)
@@ -72,12 +72,12 @@ func TestBudgetOfMoves(t *testing.T) {
 		t.Errorf("at first: %v", got)
 	}
 	if got = o.ask(policy); count(got, catalog.AlreadyThere) != 3 || count(got, catalog.Deferred) != 7 {
-		t.Errorf("again at once: %v", got)
+		t.Errorf("immediately afterwards: %v", got)
 	}
 	// Objects that are already at the destination do not use the budget.
 	clock.advance(time.Second)
 	if got = o.ask(catalog.MoveRequest{To: 2, IDs: ids[:3], Origin: byGeo}); !all(got, catalog.AlreadyThere) {
-		t.Errorf("what is there already: %v", got)
+		t.Errorf("for objects already at the destination: %v", got)
 	}
 	if got = o.ask(catalog.MoveRequest{To: 2, IDs: ids[3:], Origin: byGeo}); count(got, catalog.Moved) != 3 {
 		t.Errorf("a second later: %v", got)
@@ -88,13 +88,13 @@ func TestBudgetOfMoves(t *testing.T) {
 	}
 	for _, origin := range []catalog.PlacementOrigin{byAnn, {User: "ann", Policy: "geo"}, {}} {
 		if got = o.ask(catalog.MoveRequest{To: 4, IDs: ids, Origin: origin}); count(got, catalog.Deferred) != 0 {
-			t.Errorf("asked for by %+v: %v", origin, got)
+			t.Errorf("requested by %+v: %v", origin, got)
 		}
 		o.ask(catalog.MoveRequest{To: 1, IDs: ids, Origin: byAnn})
 	}
 }
 
-func TestBudgetOfBytes(t *testing.T) {
+func TestMoveBudgetLimitsBytes(t *testing.T) {
 	o, clock, ids := budgeted(t, catalog.MoveBudget{Bytes: 1000}, 4)
 	sizes := []int64{600, 5000, 10, 10}
 	policy := catalog.MoveRequest{To: 2, IDs: ids, Origin: byGeo, Bytes: sizes}
@@ -103,11 +103,11 @@ func TestBudgetOfBytes(t *testing.T) {
 	}
 	clock.advance(2 * time.Second)
 	if got := o.ask(policy); count(got, catalog.Deferred) != 2 {
-		t.Errorf("while the large one is paid off: %v", got)
+		t.Errorf("while the budget recovers from the large move: %v", got)
 	}
 	clock.advance(3 * time.Second)
 	if got := o.ask(policy); count(got, catalog.Moved) != 2 {
-		t.Errorf("when it is paid off: %v", got)
+		t.Errorf("after the budget has recovered: %v", got)
 	}
 }
 
@@ -143,16 +143,16 @@ func TestCooldown(t *testing.T) {
 		t.Errorf("too early: %+v", got)
 	}
 	if got := begin(2, 50*time.Second, byGeo); got.Result != catalog.AlreadyThere {
-		t.Errorf("where it is: %+v", got)
+		t.Errorf("to its current partition: %+v", got)
 	}
 	w.group.restart()
 	w.newDriver()
 	if got := begin(3, 61*time.Second, byGeo); got.Result != catalog.Deferred {
-		t.Errorf("still too early, for another leader: %+v", got)
+		t.Errorf("still too early, under a new leader: %+v", got)
 	}
 	byHand := begin(3, 61*time.Second, byAnn)
 	if !byHand.Begun {
-		t.Errorf("by hand: %+v", byHand)
+		t.Errorf("manual move: %+v", byHand)
 	}
 	end(byHand.Move, 62*time.Second)
 	if got := begin(4, 122*time.Second, byGeo); !got.Begun {
@@ -162,7 +162,7 @@ func TestCooldown(t *testing.T) {
 
 // Repeating a request for moves that are already in flight does not use the budget again, and does not defer those
 // moves.
-func TestBudgetIsPaidOnce(t *testing.T) {
+func TestMoveBudgetIsChargedOnce(t *testing.T) {
 	o, _, ids := budgeted(t, catalog.MoveBudget{Moves: 2}, 3)
 	request := &catalog.MoveRequest{To: 2, IDs: ids, Origin: byGeo}
 	w := func() *pendingMoveRequest {
@@ -196,7 +196,7 @@ func (o *oracleUnderTest) hold(on bool) {
 
 // A placement group counts as one move, with the total size of its rows. The budget comes from the tables that
 // share the placement groups.
-func TestBudgetOfGroups(t *testing.T) {
+func TestMoveBudgetForPlacementGroups(t *testing.T) {
 	o, clock, _ := budgeted(t, catalog.MoveBudget{}, 0)
 	spec := groupedSpec("chat")
 	spec.Table.Rules.Budget = catalog.MoveBudget{Moves: 2, Bytes: 1000}
@@ -212,7 +212,7 @@ func TestBudgetOfGroups(t *testing.T) {
 			t.Fatal(err)
 		}
 		if at[0].Partition != 1 {
-			t.Fatalf("group %d is in partition %d", key, at[0].Partition)
+			t.Fatalf("placement group %d is in partition %d", key, at[0].Partition)
 		}
 		ids = append(ids, id)
 	}
@@ -220,12 +220,12 @@ func TestBudgetOfGroups(t *testing.T) {
 		t.Helper()
 		paid, err := o.service.chargeBudgets(&catalog.MoveRequest{To: 2, IDs: ids, Origin: byGeo, Bytes: []int64{10, 5000, 10, 10}})
 		if err != nil || len(paid) != want {
-			t.Errorf("%s: %d groups may move, not %d, %v", when, len(paid), want, err)
+			t.Errorf("%s: %d placement groups may move, want %d, %v", when, len(paid), want, err)
 		}
 	}
 	pays("at first", 2)
 	clock.advance(2 * time.Second)
-	pays("while the large one is paid off", 0)
+	pays("while the budget recovers from the large move", 0)
 	clock.advance(4 * time.Second)
-	pays("when it is paid off", 2)
+	pays("after the budget has recovered", 2)
 }

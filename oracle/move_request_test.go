@@ -44,7 +44,7 @@ func (w *world) allMove(answers []state.BeginMoveResult, ids ...int) {
 }
 
 // One log entry records the intent for all moves of a request, or for none of them.
-func TestMovesAreBegunWhole(t *testing.T) {
+func TestMoveIntentIsAtomic(t *testing.T) {
 	w := newWorld(t)
 	ids := w.directory(1, 1, 1, 2, 3, 1)
 	missing := idOf(t, w.directoryID().Table(), 5000)
@@ -53,11 +53,11 @@ func TestMovesAreBegunWhole(t *testing.T) {
 	for range 2 {
 		for i, a := range w.whole(4, 2, request...) {
 			if !a.Busy {
-				t.Fatalf("id %d is begun although another is busy: %+v", i, a)
+				t.Fatalf("the move of id %d began although another id is busy: %+v", i, a)
 			}
 		}
 		if got := w.begun(); !slices.Equal(got, []string{"2>1:1"}) {
-			t.Fatalf("under way: %v", got)
+			t.Fatalf("in flight: %v", got)
 		}
 		w.group.restart()
 	}
@@ -66,11 +66,11 @@ func TestMovesAreBegunWhole(t *testing.T) {
 	}
 	answers := w.whole(4, 2, request...)
 	if got := w.begun(); !slices.Equal(got, []string{"1>4:2", "1>4:2", "3>4:1", "1>4:1"}) {
-		t.Fatalf("under way: %v", got)
+		t.Fatalf("in flight: %v", got)
 	}
 	w.allMove(answers, 0, 1, 2, 3, 4, 5)
 	if answers[6].Result != catalog.NotFound || answers[7].Move != answers[0].Move || answers[7].Begun {
-		t.Fatalf("what is not there, and what is named twice: %+v", answers)
+		t.Fatalf("a missing object and a duplicate: %+v", answers)
 	}
 	for i := range answers {
 		answers[i].Begun = false
@@ -81,12 +81,12 @@ func TestMovesAreBegunWhole(t *testing.T) {
 	released := w.directory(2)
 	w.group.apply(&state.BeginReleases{IDs: released})
 	if a := w.whole(3, 0, released[0], w.staticID()); !a[0].Busy || !a[1].Busy {
-		t.Fatalf("one is being released: %+v", a)
+		t.Fatalf("while an id is being released: %+v", a)
 	}
 }
 
 // No move begins once the limit on batches is reached. A request that starts below the limit may exceed it.
-func TestMovesNeedRoom(t *testing.T) {
+func TestMovesRespectBatchLimit(t *testing.T) {
 	w := newWorld(t)
 	many := w.directory(slices.Repeat([]object.PartitionID{1}, state.MaxBatches+1)...)
 	w.whole(2, 1, many[:state.MaxBatches-1]...)
@@ -95,10 +95,10 @@ func TestMovesNeedRoom(t *testing.T) {
 	next := w.staticID()
 	to := w.home(next).Partition%4 + 1
 	if a := w.whole(to, 1, next); !a[0].Busy {
-		t.Fatalf("begun without room: %+v", a)
+		t.Fatalf("began over the batch limit: %+v", a)
 	}
 	if a := w.whole(2, 1, many[0], many[1]); a[0].Busy || a[1].Busy {
-		t.Fatalf("what is under way needs none: %+v", a)
+		t.Fatalf("a move in flight should need no new batch: %+v", a)
 	}
 	if n := len(w.begun()); n != state.MaxBatches+1 {
 		t.Fatalf("%d batches", n)
@@ -111,19 +111,19 @@ func TestMovesNeedRoom(t *testing.T) {
 }
 
 // If a Depart defers some of its objects, the log entry that records this result also begins a new move for them.
-func TestDeferredFollow(t *testing.T) {
+func TestDeferredObjectsGetFollowUpMove(t *testing.T) {
 	w := newWorld(t)
 	w.parts.most = 2
 	ids := w.directory(1, 1, 1, 1, 1)
 	w.whole(2, 0, ids...)
 	for _, want := range []string{"1>2:5", "1>2:3", "1>2:1"} {
 		if got := w.begun(); !slices.Equal(got, []string{want}) {
-			t.Fatalf("under way: %v, want %s", got, want)
+			t.Fatalf("in flight: %v, want %s", got, want)
 		}
 		w.group.restart()
 		w.newDriver()
 		if a := w.move(ids[4], 3); !a.Busy {
-			t.Fatalf("an object that follows may be moved elsewhere: %+v", a)
+			t.Fatalf("a deferred object can be moved elsewhere: %+v", a)
 		}
 		k := &task{b: w.group.machine.Work().Batches[0]}
 		for w.advance(k) {
@@ -132,7 +132,7 @@ func TestDeferredFollow(t *testing.T) {
 		w.check()
 	}
 	if got := w.begun(); len(got) > 0 {
-		t.Fatalf("under way: %v", got)
+		t.Fatalf("in flight: %v", got)
 	}
 	for _, id := range ids {
 		if got := w.parts.copies(id); !slices.Equal(got, []object.PartitionID{2}) {
@@ -241,7 +241,7 @@ func TestRequestWaitsForBusyIDs(t *testing.T) {
 	go move(second, ids)
 	eventually(t, "the request has waited once", func() bool { return o.transport.count(methodMove) > calls+1 })
 	if w := o.group.machine.Work(); len(w.Batches) != 1 {
-		t.Errorf("%d batches are under way", len(w.Batches))
+		t.Errorf("%d batches are in flight", len(w.Batches))
 	}
 	close(hold)
 	for range 2 {
@@ -257,7 +257,7 @@ func TestRequestWaitsForBusyIDs(t *testing.T) {
 }
 
 // A request that moves more than state.MaxMoveObjects objects is rejected.
-func TestRequestOfTooManyMoves(t *testing.T) {
+func TestOversizedMoveRequestIsRejected(t *testing.T) {
 	o := startOracle(t)
 	d := o.createTable("t", true)
 	ids := slices.Repeat([]object.ID{idOf(t, d.ID, 1)}, state.MaxMoveObjects+1)

@@ -57,23 +57,23 @@ func TestTablesHaveOwners(t *testing.T) {
 	o.changeLeader()
 	for _, now := range o.cache.Catalog().Tables {
 		if now.OID != d.OID || now.ID == d.ID {
-			t.Errorf("TRUNCATE has made table %d, oid %d, of %d, oid %d", now.ID, now.OID, d.ID, d.OID)
+			t.Errorf("TRUNCATE produced table %d, oid %d, from table %d, oid %d", now.ID, now.OID, d.ID, d.OID)
 		}
 		if e := o.group.machine.Snapshot().Entry(now.OID, catalog.TableClass); e.Owner != ann || len(e.ACL) != 1 {
-			t.Errorf("after TRUNCATE its entry is %+v", e)
+			t.Errorf("after TRUNCATE the catalog entry is %+v", e)
 		}
 		if err := o.cache.Drop(o.ctx(), catalog.DropRequest{Tables: []catalog.TableRef{refOf(now)}}); err != nil {
 			t.Fatal(err)
 		}
 	}
 	if n := len(o.cache.Catalog().Entries) + len(o.group.machine.Snapshot().Entries); n != 0 {
-		t.Errorf("%d entries are left of a table that was dropped", n)
+		t.Errorf("%d entries of a dropped table remain", n)
 	}
 }
 
 // Objects that were created before ownership was introduced belong to the bootstrap role, and can be transferred to
 // other roles.
-func TestOwnersOfBefore(t *testing.T) {
+func TestLegacyObjectsBelongToBootstrapRole(t *testing.T) {
 	o := startOracle(t)
 	ann, d := o.createRole("ann"), o.createTable("t", true)
 	o.group.erase(catalogEntryPrefix)
@@ -97,7 +97,7 @@ func TestOwnersOfBefore(t *testing.T) {
 
 // If an owner revokes all privileges, including its own, the empty ACL is preserved. It must not become nil, which
 // means the default privileges.
-func TestNothingGranted(t *testing.T) {
+func TestEmptyACLIsPreserved(t *testing.T) {
 	o := startOracle(t)
 	d := o.createTable("t", true)
 	e := *o.cache.Catalog().Entry(d.OID, catalog.TableClass)
@@ -108,14 +108,14 @@ func TestNothingGranted(t *testing.T) {
 	}
 	for _, snap := range []*catalog.Snapshot{o.cache.Catalog(), o.group.machine.Snapshot()} {
 		if got := snap.Entry(d.OID, catalog.TableClass); got.ACL == nil || len(got.ACL) != 0 {
-			t.Errorf("its list is %#v", got.ACL)
+			t.Errorf("the ACL is %#v", got.ACL)
 		}
 	}
 }
 
 // Default privileges are dropped with their schema, prevent dropping the roles that they name, and cannot be
 // granted to a role that was dropped concurrently.
-func TestDefaultsEnd(t *testing.T) {
+func TestDefaultPrivilegeDependencies(t *testing.T) {
 	o := startOracle(t)
 	ann, bob := o.createRole("ann"), o.createRole("bob")
 	if err := o.cache.ChangeSchema(o.ctx(), catalog.SchemaChange{Schema: catalog.Schema{Name: "yard"}, Owner: ann}); err != nil {
@@ -134,7 +134,7 @@ func TestDefaultsEnd(t *testing.T) {
 		t.Fatal(err)
 	}
 	if err := drop(); sqlState(err) != pgerror.SerializationFailure {
-		t.Errorf("bob was dropped, who is given what ann makes: %v", err)
+		t.Errorf("bob was dropped although ann's default privileges name him: %v", err)
 	}
 	if err := o.cache.Drop(o.ctx(), catalog.DropRequest{Schemas: []catalog.SchemaRef{{ID: yard.ID, Version: yard.Version}}}); err != nil {
 		t.Fatal(err)
@@ -143,19 +143,19 @@ func TestDefaultsEnd(t *testing.T) {
 		t.Errorf("%+v outlive their schema", d)
 	}
 	if err := give(bob); sqlState(err) != pgerror.SerializationFailure {
-		t.Errorf("default privileges in a schema that is gone: %v", err)
+		t.Errorf("default privileges in a dropped schema: %v", err)
 	}
 	if err := drop(); err != nil {
 		t.Error(err)
 	}
 	if yard.ID = 0; sqlState(give(bob)) != pgerror.SerializationFailure {
-		t.Error("default privileges are given to who is gone")
+		t.Error("default privileges were granted to a dropped role")
 	}
 }
 
 // Default privileges for a schema that were stored without a database, as older versions did, belong to that
 // schema's database.
-func TestDefaultsOfBefore(t *testing.T) {
+func TestLegacyDefaultPrivileges(t *testing.T) {
 	o := startOracle(t)
 	ann, east := o.createRole("ann"), o.define(catalog.Definition{Class: catalog.DatabaseClass, Name: "east"})
 	if err := o.cache.ChangeSchema(o.ctx(), catalog.SchemaChange{Schema: catalog.Schema{Name: "yard", Database: east}}); err != nil {
@@ -168,13 +168,13 @@ func TestDefaultsOfBefore(t *testing.T) {
 	}
 	o.group.restart()
 	if r := o.group.machine.Snapshot().RoleByID(ann); r.DefaultsOf(catalog.TableClass, yard.Scope()) == nil {
-		t.Errorf("they are %+v", r.DefaultPrivileges)
+		t.Errorf("the default privileges are %+v", r.DefaultPrivileges)
 	}
 }
 
 // A serial column's sequence has its own catalog entry, with the table creator's ownership and default privileges.
 // The entry is removed when the table is dropped.
-func TestSequencesHaveEntries(t *testing.T) {
+func TestSerialSequencesHaveCatalogEntries(t *testing.T) {
 	o := startOracle(t)
 	ann := o.createRole("ann")
 	maker := *o.cache.Catalog().RoleByID(ann)

@@ -61,32 +61,32 @@ func TestPinnedObjectsStay(t *testing.T) {
 			ids := o.fill(o.createTable("t", static))
 			o.ask(catalog.MoveRequest{To: 3, IDs: ids, Pin: catalog.Pin, Origin: byAnn})
 			if got := o.ask(catalog.MoveRequest{To: 2, IDs: ids, Origin: byGeo}); !all(got, catalog.Pinned) {
-				t.Errorf("a policy moves what is pinned: %v", got)
+				t.Errorf("a policy moves a pinned object: %v", got)
 			}
 			if got := o.ask(catalog.MoveRequest{To: 3, IDs: ids, Origin: byGeo}); !all(got, catalog.AlreadyThere) {
-				t.Errorf("a policy moves what is pinned to where it is: %v", got)
+				t.Errorf("a policy moves a pinned object to its current partition: %v", got)
 			}
 			o.changeLeader()
 			if got := o.ask(catalog.MoveRequest{To: 2, IDs: ids, Origin: byGeo}); !all(got, catalog.Pinned) {
-				t.Errorf("after a change of the leader: %v", got)
+				t.Errorf("after a leader change: %v", got)
 			}
 			if got := o.ask(catalog.MoveRequest{To: 4, IDs: ids, Pin: catalog.Pin, Origin: byAnn}); !all(got, catalog.Moved) {
-				t.Errorf("a user moves what is pinned: %v", got)
+				t.Errorf("a user moves a pinned object: %v", got)
 			}
 			if got := o.ask(catalog.MoveRequest{To: 4, IDs: ids[:1], Pin: catalog.Unpin, Origin: byAnn}); !all(got, catalog.AlreadyThere) {
-				t.Errorf("unpinned where it is: %v", got)
+				t.Errorf("unpinned in place: %v", got)
 			}
 			if got := o.ask(catalog.MoveRequest{To: 2, IDs: ids, Origin: byGeo}); got[0] != catalog.Moved && o.home(ids[0]) != 2 || got[1] != catalog.Pinned || got[2] != catalog.Pinned {
-				t.Errorf("one is not pinned any more: %v", got)
+				t.Errorf("after one object was unpinned: %v", got)
 			}
 			if got := o.partitions.copies(ids[0]); !slices.Equal(got, []object.PartitionID{2}) {
-				t.Errorf("it lives in %v", got)
+				t.Errorf("the object lives in %v", got)
 			}
 			if got := o.ask(catalog.MoveRequest{To: 1, IDs: ids[1:], Pin: catalog.Unpin, Origin: byAnn}); !all(got, catalog.Moved) {
 				t.Errorf("moved and unpinned: %v", got)
 			}
 			if got := o.ask(catalog.MoveRequest{To: 2, IDs: ids[1:], Origin: byGeo}); !all(got, catalog.Moved) {
-				t.Errorf("not pinned any more: %v", got)
+				t.Errorf("no longer pinned: %v", got)
 			}
 		})
 	}
@@ -99,7 +99,7 @@ func (o *oracleUnderTest) home(id object.ID) object.PartitionID {
 
 // An object of a statically placed table can be pinned in its home partition. It then gets a directory entry that
 // every node learns of, so that deleting the object removes the pin.
-func TestPinAtHome(t *testing.T) {
+func TestPinInHomePartition(t *testing.T) {
 	o := startOracle(t)
 	id := o.fill(o.createTable("t", true))[0]
 	home := o.home(id)
@@ -114,18 +114,18 @@ func TestPinAtHome(t *testing.T) {
 	})
 	o.quiet()
 	if got := o.ask(catalog.MoveRequest{To: home%4 + 1, IDs: []object.ID{id}, Origin: byGeo}); !all(got, catalog.Pinned) {
-		t.Errorf("a policy moves it: %v", got)
+		t.Errorf("a policy moves the object: %v", got)
 	}
 	// If a user moves the object away and back, it keeps its directory entry until it is unpinned in its home
 	// partition.
 	o.ask(catalog.MoveRequest{To: home%4 + 1, IDs: []object.ID{id}, Pin: catalog.Pin, Origin: byAnn})
 	o.ask(catalog.MoveRequest{To: home, IDs: []object.ID{id}, Pin: catalog.Pin, Origin: byAnn})
 	if got := o.history(id); len(got) != 3 || !got[2].Pinned || got[2].To != home {
-		t.Errorf("history after it came home: %+v", got)
+		t.Errorf("history after the object returned home: %+v", got)
 	}
 	o.ask(catalog.MoveRequest{To: home, IDs: []object.ID{id}, Pin: catalog.Unpin, Origin: byAnn})
 	o.wantHistory(id)
-	o.noRemains(t)
+	o.checkNoLeftovers(t)
 	if got := o.ask(catalog.MoveRequest{To: home%4 + 1, IDs: []object.ID{id}, Origin: byGeo}); !all(got, catalog.Moved) {
 		t.Errorf("unpinned at home: %v", got)
 	}
@@ -134,14 +134,14 @@ func TestPinAtHome(t *testing.T) {
 // quiet waits until the leader has no pending batches, cleanups or jobs.
 func (o *oracleUnderTest) quiet() {
 	o.t.Helper()
-	eventually(o.t, "the leader has nothing to do", func() bool {
+	eventually(o.t, "the leader is idle", func() bool {
 		w := o.group.machine.Work()
 		return len(w.Batches)+len(w.Cleanups)+len(w.Jobs) == 0
 	})
 }
 
-// noRemains checks that no directory entries or placement histories are stored.
-func (o *oracleUnderTest) noRemains(t *testing.T) {
+// checkNoLeftovers checks that no directory entries or placement histories are stored.
+func (o *oracleUnderTest) checkNoLeftovers(t *testing.T) {
 	t.Helper()
 	for _, prefix := range []byte{directoryPrefix, placementHistoryPrefix} {
 		o.group.scan(prefix, func(key, _ []byte) { t.Errorf("key %q is left", key) })
@@ -150,7 +150,7 @@ func (o *oracleUnderTest) noRemains(t *testing.T) {
 
 // Deleting an object removes its pin, in whichever partition it is. A pin on a nonexistent object is removed
 // immediately.
-func TestPinEndsWithTheObject(t *testing.T) {
+func TestDeleteRemovesPin(t *testing.T) {
 	for _, static := range []bool{true, false} {
 		for _, away := range []bool{true, false} {
 			t.Run(fmt.Sprintf("static %v, away %v", static, away), func(t *testing.T) {
@@ -168,35 +168,35 @@ func TestPinEndsWithTheObject(t *testing.T) {
 				time.Sleep(3 * releaseBatchDelay)
 				o.quiet()
 				if got := o.history(id); len(got) < 6 {
-					t.Fatalf("what lives was released: %+v", got)
+					t.Fatalf("an existing object was released: %+v", got)
 				}
 				o.partitions.mu.Lock()
 				delete(o.partitions.all[to].objects, id)
 				o.partitions.mu.Unlock()
 				o.cache.Release([]object.ID{id})
-				eventually(t, "it is released", func() bool { return len(o.history(id)) == 0 })
+				eventually(t, "the id is released", func() bool { return len(o.history(id)) == 0 })
 				if entries, _, err := o.group.machine.ScanDirectory("", 10); err != nil || slices.ContainsFunc(entries, func(e state.DirectoryItem) bool { return e.ID == id }) {
 					t.Errorf("entries %v, %v", entries, err)
 				}
 				if static && !o.partitions.owns(o.home(id), command.Target{ID: id}) {
-					t.Error("it cannot be created at its home again")
+					t.Error("the object cannot be created in its home partition again")
 				}
 			})
 		}
 	}
 }
 
-func TestPinOfNothing(t *testing.T) {
+func TestPinNonexistentObject(t *testing.T) {
 	o := startOracle(t)
 	d := o.createTable("t", true)
 	id := idOf(t, d.ID, 7)
 	if got := o.ask(catalog.MoveRequest{To: o.home(id), IDs: []object.ID{id}, Pin: catalog.Pin, Origin: byAnn}); !all(got, catalog.AlreadyThere) {
 		t.Errorf("pinned: %v", got)
 	}
-	eventually(t, "its entry is gone", func() bool { return len(o.history(id)) == 0 })
-	o.noRemains(t)
+	eventually(t, "the directory entry is gone", func() bool { return len(o.history(id)) == 0 })
+	o.checkNoLeftovers(t)
 	if got := o.ask(catalog.MoveRequest{To: 2, IDs: []object.ID{idOf(t, o.createTable("u", false).ID, 7)}, Pin: catalog.Pin}); !all(got, catalog.NotFound) {
-		t.Errorf("of a table that is not static: %v", got)
+		t.Errorf("for a table without static placement: %v", got)
 	}
 }
 
@@ -217,15 +217,15 @@ func TestSweepKeepsPins(t *testing.T) {
 	s.sweep()
 	batches := w.group.machine.Work().Batches
 	if len(batches) != 1 || !slices.Equal(batches[0].IDs, []object.ID{not}) {
-		t.Fatalf("released %+v, want %x alone", batches, not)
+		t.Fatalf("released %+v, want only %x", batches, not)
 	}
 	for k := (&task{b: batches[0]}); w.advance(k); {
 	}
 	if places, err := w.group.machine.History(lives); err != nil || len(places) != 1 || !places[0].Pinned {
-		t.Errorf("history of what lives: %+v, %v", places, err)
+		t.Errorf("history of an existing object: %+v, %v", places, err)
 	}
 	if places, err := w.group.machine.History(not); err != nil || len(places) != 0 {
-		t.Errorf("history of what does not: %+v, %v", places, err)
+		t.Errorf("history of a nonexistent object: %+v, %v", places, err)
 	}
 	w.command("create", not)
 	w.command("read", not)
@@ -235,7 +235,7 @@ func TestSweepKeepsPins(t *testing.T) {
 
 // If a user pins an object in the partition to which a placement policy is moving it, the pin takes effect after it
 // arrives. A policy's request that arrives while the object is being moved and pinned elsewhere finds it pinned.
-func TestRacePinAndMoveOfAPolicy(t *testing.T) {
+func TestRacePinAndPolicyMove(t *testing.T) {
 	w := newWorld(t)
 	id := w.directoryID()
 	w.put(id, w.assign(id, 1).Location)
@@ -244,31 +244,31 @@ func TestRacePinAndMoveOfAPolicy(t *testing.T) {
 	}
 	moves := begin(2, catalog.KeepPins, byGeo)
 	if got := begin(2, catalog.Pin, byAnn); !got.Busy || got.Move != moves.Move {
-		t.Errorf("pinned on its way: %+v, want busy", got)
+		t.Errorf("pinned in transit: %+v, want busy", got)
 	}
 	w.group.restart()
 	w.newDriver()
 	for k := w.task(moves.Move); w.advance(k); {
 	}
 	if got := begin(2, catalog.Pin, byAnn); got.Result != catalog.AlreadyThere {
-		t.Errorf("pinned where it is: %+v", got)
+		t.Errorf("pinned in place: %+v", got)
 	}
 	if got := begin(3, catalog.KeepPins, byGeo); got.Result != catalog.Pinned {
-		t.Errorf("the policy comes later: %+v", got)
+		t.Errorf("a later policy move: %+v", got)
 	}
 	away := begin(3, catalog.Pin, byAnn)
 	if got := begin(1, catalog.KeepPins, byGeo); !got.Busy {
-		t.Errorf("the policy comes on its way: %+v", got)
+		t.Errorf("a policy move while the object is in transit: %+v", got)
 	}
 	if got := begin(3, catalog.KeepPins, byGeo); got.Busy || got.Move != away.Move {
-		t.Errorf("the policy wants it there too: %+v", got)
+		t.Errorf("a policy move to the same partition: %+v", got)
 	}
 	w.group.restart()
 	w.newDriver()
 	for k := w.task(away.Move); w.advance(k); {
 	}
 	if got := begin(1, catalog.KeepPins, byGeo); got.Result != catalog.Pinned {
-		t.Errorf("the policy comes after it: %+v", got)
+		t.Errorf("a policy move after the arrival: %+v", got)
 	}
 	w.check()
 }
@@ -296,13 +296,13 @@ func TestLeaderLostAtEveryStepOfAPin(t *testing.T) {
 			o.wantHistory(id, catalog.PlacementEvent{From: from[i], To: 3, PlacementOrigin: catalog.PlacementOrigin{User: "ann", Reason: reasons[i]}, Pinned: true})
 		}
 		if got := o.ask(catalog.MoveRequest{To: 2, IDs: ids, Origin: byGeo}); !all(got, catalog.Pinned) {
-			o.t.Errorf("a policy moves them: %v", got)
+			o.t.Errorf("a policy moves the objects: %v", got)
 		}
 	})
 }
 
 // Objects that do not fit into one departure move in a follow-up batch with the same pin mode, origin and reasons.
-func TestPinsFollow(t *testing.T) {
+func TestFollowUpBatchKeepsPins(t *testing.T) {
 	w := newWorld(t)
 	w.parts.most = 1
 	ids := w.directory(1, 1, 1)

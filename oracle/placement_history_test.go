@@ -56,11 +56,11 @@ func TestHistory(t *testing.T) {
 	}
 	places := o.history(id)
 	if len(places) != state.MaxPastPlacements+1 {
-		t.Errorf("%d places are kept, want %d", len(places), state.MaxPastPlacements+1)
+		t.Errorf("%d history entries are kept, want %d", len(places), state.MaxPastPlacements+1)
 	}
 	for i, p := range places {
 		if want := fmt.Sprint(2*state.MaxPastPlacements - len(places) + i); p.Reason != want || i > 0 && p.From != places[i-1].To {
-			t.Errorf("place %d: %+v, want that of move %s", i, p, want)
+			t.Errorf("history entry %d: %+v, want that of move %s", i, p, want)
 		}
 	}
 	d = o.cache.Catalog().Tables[d.ID]
@@ -68,11 +68,11 @@ func TestHistory(t *testing.T) {
 		t.Fatal(err)
 	}
 	o.quiet()
-	o.noRemains(t)
+	o.checkNoLeftovers(t)
 }
 
 // Assignments from different statements keep their own origins when they are sent in one batch.
-func TestOriginsOfManyAssignments(t *testing.T) {
+func TestBatchedAssignmentsKeepOrigins(t *testing.T) {
 	o := startOracle(t)
 	d := o.createTable("t", false)
 	var items []catalog.LocationAssignment
@@ -89,7 +89,7 @@ func TestOriginsOfManyAssignments(t *testing.T) {
 }
 
 // Data that was stored before origins and pins were introduced can still be read.
-func TestEntriesOfBefore(t *testing.T) {
+func TestLegacyDirectoryEntries(t *testing.T) {
 	w := newWorld(t)
 	id, other := w.directoryID(), w.ids[5]
 	at := w.assign(id, 1) // without an origin, this uses the old encoding
@@ -148,13 +148,13 @@ func TestSameLogSameBytes(t *testing.T) {
 			}
 		}
 		if got := dump(g); !slices.Equal(got, want) {
-			t.Errorf("another replica (started anew every %d entries) holds other bytes: %d keys, want %d", again, len(got), len(want))
+			t.Errorf("another replica (restarted every %d entries) stores different bytes: %d keys, want %d", again, len(got), len(want))
 		}
 	}
 }
 
 // A partition gets no new objects if it is closed or lacks the labels that the table requires.
-func TestBarredPartitions(t *testing.T) {
+func TestIneligiblePartitionsGetNoObjects(t *testing.T) {
 	o := startOracle(t)
 	spec := tableSpec("t", false)
 	spec.Table.Rules = catalog.PlacementRules{Require: map[string]string{"region": "eu"}}
@@ -184,7 +184,7 @@ func TestBarredPartitions(t *testing.T) {
 	id := idOf(t, d.ID, 1)
 	at, err := o.cache.Assign(o.ctx(), []catalog.LocationAssignment{{ID: id, Partition: 3}})
 	if err != nil || at[0].Partition != 1 {
-		t.Fatalf("what has a location keeps it: %v, %v", at, err)
+		t.Fatalf("an assigned object should keep its location: %v, %v", at, err)
 	}
 	o.partitions.put(1, id, "x", at[0].Version)
 	for p := object.PartitionID(2); p <= 4; p++ {
@@ -197,11 +197,11 @@ func TestBarredPartitions(t *testing.T) {
 	// An object can be pinned in its current partition even after that partition has been closed.
 	limits(1, catalog.PartitionLimits{Labels: eu, Closed: true})
 	if got := o.ask(catalog.MoveRequest{To: 1, IDs: []object.ID{id}, Pin: catalog.Pin, Origin: byAnn}); !all(got, catalog.AlreadyThere) {
-		t.Errorf("pinned where it is: %v", got)
+		t.Errorf("pinned in place: %v", got)
 	}
 	limits(2, catalog.PartitionLimits{Labels: eu})
 	if got := o.ask(catalog.MoveRequest{To: 2, IDs: []object.ID{id}, Pin: catalog.Unpin, Origin: byAnn}); !all(got, catalog.Moved) {
-		t.Errorf("moved to a partition that is open again: %v", got)
+		t.Errorf("moved to a reopened partition: %v", got)
 	}
 }
 

@@ -34,7 +34,7 @@ func policyNames(snap *catalog.Snapshot) []string {
 	return names
 }
 
-func TestPoliciesAreMadeReplacedAndDropped(t *testing.T) {
+func TestCreateReplaceAndDropPolicy(t *testing.T) {
 	o := startOracle(t)
 	change := func(c catalog.PlacementPolicyChange) error { return o.cache.ChangePolicy(o.ctx(), c) }
 	if err := change(catalog.PlacementPolicyChange{Policy: geoPolicy()}); err != nil {
@@ -43,10 +43,10 @@ func TestPoliciesAreMadeReplacedAndDropped(t *testing.T) {
 	made := o.cache.Catalog().Policies[0]
 	want := geoPolicy()
 	if want.Version, want.OID = made.Version, made.OID; made.Version == 0 || made.OID < catalog.FirstOID || !reflect.DeepEqual(made, want) {
-		t.Fatalf("the catalog says %+v", made)
+		t.Fatalf("the catalog has %+v", made)
 	}
 	if err := change(catalog.PlacementPolicyChange{Policy: geoPolicy()}); sqlState(err) != pgerror.DuplicateObject {
-		t.Errorf("a second one of the name: %v, want 42710", err)
+		t.Errorf("a duplicate name: %v, want 42710", err)
 	}
 	other := geoPolicy()
 	other.Name = "abc"
@@ -54,7 +54,7 @@ func TestPoliciesAreMadeReplacedAndDropped(t *testing.T) {
 		t.Fatal(err)
 	}
 	if got := policyNames(o.cache.Catalog()); !slices.Equal(got, []string{"abc", "geo"}) {
-		t.Errorf("policies %v, want them by name", got)
+		t.Errorf("policies %v, want them sorted by name", got)
 	}
 	next := geoPolicy()
 	next.Plugin = "geo-policy-v2"
@@ -71,7 +71,7 @@ func TestPoliciesAreMadeReplacedAndDropped(t *testing.T) {
 		}
 	}
 	if err := change(catalog.PlacementPolicyChange{Policy: catalog.PlacementPolicy{Name: "no"}, Drop: true}); sqlState(err) != pgerror.UndefinedObject {
-		t.Errorf("dropping what there is not: %v, want 42704", err)
+		t.Errorf("dropping a nonexistent policy: %v, want 42704", err)
 	}
 	o.changeLeader()
 	if err := change(catalog.PlacementPolicyChange{Base: replaced.Version, Policy: next, Drop: true}); err != nil {
@@ -84,10 +84,10 @@ func TestPoliciesAreMadeReplacedAndDropped(t *testing.T) {
 
 // A placement policy cannot be dropped while a table uses it, and a table cannot be created with a dropped
 // placement policy.
-func TestPolicyAndItsTables(t *testing.T) {
+func TestPolicyInUseCannotBeDropped(t *testing.T) {
 	o := startOracle(t)
 	if _, _, err := o.cache.CreateTable(o.ctx(), placedBy("t", "geo")); sqlState(err) != pgerror.UndefinedObject {
-		t.Fatalf("a table of a policy that there is not: %v, want 42704", err)
+		t.Fatalf("a table with a nonexistent policy: %v, want 42704", err)
 	}
 	if err := o.cache.ChangePolicy(o.ctx(), catalog.PlacementPolicyChange{Policy: geoPolicy()}); err != nil {
 		t.Fatal(err)
@@ -112,20 +112,20 @@ func TestPolicyAndItsTables(t *testing.T) {
 	next = *d
 	next.Placement = catalog.Placement{Policy: "other", IsPlugin: true}
 	if _, err := o.cache.AlterTable(o.ctx(), catalog.TableChange{Base: refOf(d), Table: &next}); sqlState(err) != pgerror.UndefinedObject {
-		t.Errorf("altered to a policy that there is not: %v, want 42704", err)
+		t.Errorf("altered to a nonexistent policy: %v, want 42704", err)
 	}
 	next.Placement = catalog.Placement{Policy: "list"}
 	if _, err := o.cache.AlterTable(o.ctx(), catalog.TableChange{Base: refOf(d), Table: &next}); err != nil {
 		t.Fatal(err)
 	}
 	if err := o.cache.ChangePolicy(o.ctx(), drop); err != nil {
-		t.Errorf("dropping a policy that has no table any more: %v", err)
+		t.Errorf("dropping an unused policy: %v", err)
 	}
 }
 
 // If a placement policy is dropped while tables are concurrently created and altered, no table ends up with a
 // nonexistent placement policy.
-func TestRaceDropOfAPolicyAndItsTables(t *testing.T) {
+func TestRaceDropPolicyAndTableDDL(t *testing.T) {
 	o := startOracle(t)
 	ends := make(map[string]int)
 	for round := range 30 {
@@ -160,7 +160,7 @@ func TestRaceDropOfAPolicyAndItsTables(t *testing.T) {
 			drop.Tables = append(drop.Tables, refOf(d))
 		}
 		if (dropped == nil) != (sqlState(made) == pgerror.UndefinedObject && sqlState(altered) == pgerror.UndefinedObject) {
-			t.Fatalf("made: %v, altered: %v, dropped: %v", made, altered, dropped)
+			t.Fatalf("created: %v, altered: %v, dropped: %v", made, altered, dropped)
 		}
 		if err := o.cache.Drop(o.ctx(), drop); err != nil {
 			t.Fatal(err)
@@ -174,7 +174,7 @@ func TestRaceDropOfAPolicyAndItsTables(t *testing.T) {
 	t.Log(ends)
 }
 
-func TestLimitsOfPartitions(t *testing.T) {
+func TestPartitionLimits(t *testing.T) {
 	o := startOracle(t)
 	limits := catalog.PartitionLimits{Labels: map[string]string{"region": "eu"}, Capacity: 10 << 30, Closed: true}
 	before := o.cache.Catalog()
@@ -182,22 +182,22 @@ func TestLimitsOfPartitions(t *testing.T) {
 		t.Fatal(err)
 	}
 	if err := o.cache.ChangePartition(o.ctx(), catalog.PartitionChange{Partition: 9}); sqlState(err) != pgerror.UndefinedObject {
-		t.Errorf("limits of a partition that there is not: %v, want 42704", err)
+		t.Errorf("limits of a nonexistent partition: %v, want 42704", err)
 	}
 	if err := o.cache.ChangePartition(o.ctx(), catalog.PartitionChange{Partition: 3, Limits: catalog.PartitionLimits{Capacity: -1}}); sqlState(err) != pgerror.InvalidParameterValue {
-		t.Errorf("a capacity below zero: %v, want 22023", err)
+		t.Errorf("a negative capacity: %v, want 22023", err)
 	}
 	if before.Partition(3).Closed {
 		t.Error("a snapshot has changed")
 	}
 	stale := catalog.PartitionChange{Partition: 3, Base: &before.Partition(3).PartitionLimits}
 	if err := o.cache.ChangePartition(o.ctx(), stale); sqlState(err) != pgerror.SerializationFailure {
-		t.Errorf("a change of limits that are not current: %v, want 40001", err)
+		t.Errorf("a change based on stale limits: %v, want 40001", err)
 	}
 	same := limits
 	same.Labels = map[string]string{"region": "eu"}
 	if err := o.cache.ChangePartition(o.ctx(), catalog.PartitionChange{Partition: 3, Base: &same, Limits: limits}); err != nil {
-		t.Errorf("a change of limits that are current: %v", err)
+		t.Errorf("a change based on current limits: %v", err)
 	}
 	o.changeLeader()
 	for name, snap := range map[string]*catalog.Snapshot{"cache": o.cache.Catalog(), "new leader": o.group.machine.Snapshot()} {

@@ -65,11 +65,11 @@ func TestRaceReadAndCreate(t *testing.T) {
 	w := newWorld(t)
 	n, id := w.nodes[0], w.directoryID()
 	if at := w.locate(n, id); !at.IsZero() || at.Cached {
-		t.Errorf("before the assignment: %+v, want none, asked", at)
+		t.Errorf("before the assignment: %+v, want no location after querying the oracle", at)
 	}
 	first := w.assign(id, 2)
 	if second := w.assign(id, 3); second != first || first.Location.Partition != 2 {
-		t.Errorf("assigned %v, then %v: the first one wins", first, second)
+		t.Errorf("assigned %v, then %v; the first assignment should win", first, second)
 	}
 	if at := w.locate(n, id); at.Location != first.Location {
 		t.Errorf("after the assignment: %+v", at)
@@ -204,7 +204,7 @@ func TestRaceDeleteAndCreate(t *testing.T) {
 }
 
 // Moving a nonexistent object fails for that object and changes nothing.
-func TestMoveOfNothing(t *testing.T) {
+func TestMoveNonexistentObject(t *testing.T) {
 	w := newWorld(t)
 	id := w.directoryID()
 	if got := w.move(id, 2); got.Result != catalog.NotFound {
@@ -212,12 +212,12 @@ func TestMoveOfNothing(t *testing.T) {
 	}
 	at := w.assign(id, 1).Location
 	if got := w.move(id, 1); got.Result != catalog.AlreadyThere {
-		t.Errorf("to where it is: %+v", got)
+		t.Errorf("to its current partition: %+v", got)
 	}
 	for k := w.task(w.move(id, 2).Move); w.advance(k); {
 	}
 	if got := w.ask(w.nodes[0], id, true); got.Location != at {
-		t.Errorf("after a move of nothing the location is %v, was %v", got.Location, at)
+		t.Errorf("after moving a nonexistent object the location is %v, was %v", got.Location, at)
 	}
 	moves := w.group.machine.Moves()
 	if len(moves) != 1 || moves[0].State != catalog.MoveFailed || moves[0].Missing != 1 {
@@ -227,7 +227,7 @@ func TestMoveOfNothing(t *testing.T) {
 
 // A partition rejects a create whose location version is below the version floor. The oracle then gives the ID a
 // new version in the same partition.
-func TestFloorAndCreate(t *testing.T) {
+func TestCreateBelowVersionFloor(t *testing.T) {
 	w := newWorld(t)
 	n, id := w.nodes[0], w.directoryID()
 	at := w.assign(id, 2).Location
@@ -238,7 +238,7 @@ func TestFloorAndCreate(t *testing.T) {
 		t.Fatal(err)
 	}
 	if ok, _, _ := w.parts.all[2].owns(command.Target{ID: id, Version: at.Version}); ok {
-		t.Fatal("a create from below the floor is not refused")
+		t.Fatal("a create below the version floor was not rejected")
 	}
 	w.nodes = []*locationcache.Cache{n}
 	w.command("create", id)

@@ -16,15 +16,15 @@ import (
 )
 
 var (
-	randomSeed = flag.Uint64("random.seed", 0, "the one seed to run; 0 runs many")
+	randomSeed = flag.Uint64("random.seed", 0, "run only this seed; 0 runs many")
 	randomRuns = flag.Uint64("random.runs", 150, "how many seeds to run")
 )
 
-// TestOneCopyInRandomOrders interleaves random steps: commands from two nodes with stale caches, moves, releases,
+// TestSingleOwnerUnderRandomInterleavings interleaves random steps: commands from two nodes with stale caches, moves, releases,
 // version floor increases, restarts and individual driver steps, including those of deposed drivers. After each
 // step, it checks that every existing object has exactly one copy and that other IDs have none. Every command's
 // result must match a simple map.
-func TestOneCopyInRandomOrders(t *testing.T) {
+func TestSingleOwnerUnderRandomInterleavings(t *testing.T) {
 	if testing.Short() {
 		t.Skip("a long computation on one goroutine")
 	}
@@ -90,7 +90,7 @@ func runWorld(t *testing.T, seed uint64, steps int, total map[string]int) {
 			for _, line := range w.history[max(0, len(w.history)-60):] {
 				t.Log(line)
 			}
-			t.Logf("again: go test ./oracle -run %s -random.seed %d", t.Name(), seed)
+			t.Logf("to reproduce: go test ./oracle -run %s -random.seed %d", t.Name(), seed)
 		}
 	}()
 	w.parts.most = w.rng.IntN(3)
@@ -217,7 +217,7 @@ func (w *world) beginMoves() {
 		case a.Begun && c.To == w.closed:
 			w.t.Errorf("object %x moves to partition %d, which is closed", id, c.To)
 		case a.Begun && i >= len(c.IDs)-c.OverBudget:
-			w.t.Errorf("object %x moves, and is not paid for", id)
+			w.t.Errorf("object %x moved without using the move budget", id)
 		case a.Result == catalog.Pinned && !w.pinned[id]:
 			w.t.Errorf("object %x is not pinned", id)
 		case a.Result == catalog.AlreadyThere && c.Pin != catalog.KeepPins:
@@ -425,7 +425,7 @@ func (w *world) command(kind string, id object.ID) {
 
 func (w *world) answer(kind string, id object.ID, there bool) {
 	if w.exists[id] != there {
-		w.t.Errorf("%s of %x: the answer says exists=%v, the truth is %v", kind, id, there, w.exists[id])
+		w.t.Errorf("%s of %x: got exists=%v, want %v", kind, id, there, w.exists[id])
 	}
 }
 
@@ -460,17 +460,17 @@ func (w *world) checkPlaces(id object.ID) {
 	}
 	n := len(places)
 	if (n > 0) != (at[0].Partition != 0) || past != (n > 1) || n > state.MaxPastPlacements+1 {
-		w.t.Errorf("object %x at %v has %d places, older ones %v", id, at[0], n, past)
+		w.t.Errorf("object %x at %v has %d history entries, older ones %v", id, at[0], n, past)
 	}
 	if pinned := n > 0 && places[n-1].Pinned; pinned != w.pinned[id] {
-		w.t.Errorf("object %x is pinned: %v, its places: %+v", id, w.pinned[id], places)
+		w.t.Errorf("object %x is pinned: %v, history: %+v", id, w.pinned[id], places)
 	}
 	if n > 0 && places[n-1].PlacementOrigin != w.placed[id] {
-		w.t.Errorf("object %x was placed by %+v, its places: %+v", id, w.placed[id], places)
+		w.t.Errorf("object %x was placed by %+v, history: %+v", id, w.placed[id], places)
 	}
 	for i, p := range places {
 		if i > 0 && p.From != places[i-1].To || i == n-1 && p.To != at[0].Partition {
-			w.t.Errorf("object %x at %v: its places do not follow one another: %+v", id, at[0], places)
+			w.t.Errorf("object %x at %v: the history is not contiguous: %+v", id, at[0], places)
 		}
 	}
 }
@@ -500,6 +500,6 @@ func (w *world) drain() {
 		}
 	}
 	if w.stuck > 0 {
-		w.t.Errorf("%d objects could not be found when nothing was under way", w.stuck)
+		w.t.Errorf("%d objects could not be found although no move was in flight", w.stuck)
 	}
 }

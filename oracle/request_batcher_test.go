@@ -10,7 +10,7 @@ import (
 
 // If a call fails because there is no leader, requests that were queued during that call fail with it. They do not
 // wait for the whole timeout again.
-func TestGatherWaitsOnce(t *testing.T) {
+func TestQueuedRequestsShareLeaderTimeout(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		began, end := make(chan struct{}, 2), make(chan struct{})
 		g := newRequestBatcher(context.Background(), batchLimits{maxItems: 9, maxQueued: 9, parallel: 1}, func(context.Context, []int) ([]int, error) {
@@ -35,7 +35,7 @@ func TestGatherWaitsOnce(t *testing.T) {
 		}
 		g.close()
 		if len(began) > 0 {
-			t.Error("the oracle is asked once more")
+			t.Error("the oracle was called again")
 		}
 	})
 }

@@ -51,7 +51,7 @@ func TestChangesNeedTheCurrentVersion(t *testing.T) {
 		t.Errorf("dropping an old version: %v, want 40001", err)
 	}
 	if o.cache.Catalog().Tables[d.ID] == nil {
-		t.Error("of two tables to be dropped one was, though not all could be")
+		t.Error("a failed drop of two tables dropped one of them")
 	}
 	if err := o.cache.Drop(o.ctx(), catalog.DropRequest{Tables: []catalog.TableRef{refOf(changed)}}); err != nil {
 		t.Fatal(err)
@@ -60,12 +60,12 @@ func TestChangesNeedTheCurrentVersion(t *testing.T) {
 		t.Errorf("table id %d was used before", again.ID)
 	}
 	if !o.partitions.dropped(d.ID) {
-		t.Error("a partition was not told of the drop")
+		t.Error("a partition was not notified of the drop")
 	}
 }
 
 // An error while evaluating the validation expression aborts the schema change and rolls it back.
-func TestCheckThatCannotBeEvaluated(t *testing.T) {
+func TestValidationErrorAbortsSchemaChange(t *testing.T) {
 	o := startOracle(t)
 	d := o.createTable("t", true)
 	o.partitions.put(1, idOf(t, d.ID, 1), "divide by zero", 0)
@@ -73,7 +73,7 @@ func TestCheckThatCannotBeEvaluated(t *testing.T) {
 		t.Errorf("got %v, want 22012", err)
 	}
 	if got := o.cache.Catalog().Relation("public", "t"); got == nil || got.Fenced || len(got.Columns) != 2 {
-		t.Errorf("the catalog says %+v", got)
+		t.Errorf("the catalog has %+v", got)
 	}
 }
 
@@ -91,12 +91,12 @@ func TestSweep(t *testing.T) {
 	s.sweep()
 	batches := w.group.machine.Work().Batches
 	if len(batches) != 1 || !slices.Equal(batches[0].IDs, []object.ID{empty}) || !batches[0].Release {
-		t.Fatalf("released %+v, want %x alone", batches, empty)
+		t.Fatalf("released %+v, want only %x", batches, empty)
 	}
 	for k := (&task{b: batches[0]}); w.advance(k); {
 	}
 	if at := w.ask(w.nodes[0], empty, true); !at.IsZero() {
-		t.Errorf("the directory says %v of a swept id", at.Location)
+		t.Errorf("the directory has %v for a swept id", at.Location)
 	}
 	// The partition no longer owns an ID whose version is below the floor, but the ID must still be swept.
 	w.group.apply(&state.RaiseFloor{})
@@ -111,7 +111,7 @@ func TestSweep(t *testing.T) {
 
 // The leader raises the version floor when that lets the partitions discard enough markers, and sends the new floor
 // to them.
-func TestFloorIsRaised(t *testing.T) {
+func TestVersionFloorIsRaised(t *testing.T) {
 	o := startOracle(t)
 	o.service.Close()
 	var err error
@@ -127,7 +127,7 @@ func TestFloorIsRaised(t *testing.T) {
 	if _, err := o.cache.Move(o.ctx(), catalog.MoveRequest{To: 1, IDs: ids}); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "all partitions know a floor", func() bool {
+	eventually(t, "all partitions know a version floor", func() bool {
 		o.partitions.mu.Lock()
 		defer o.partitions.mu.Unlock()
 		for _, p := range o.partitions.all {
@@ -172,7 +172,7 @@ func TestMovesAreBounded(t *testing.T) {
 	}
 	var not *cluster.NotLeader
 	if _, err := (&Service{machine: w.group.machine, group: follower{w.group}}).handleMove(t.Context(), appendMoveRequest(nil, &catalog.MoveRequest{To: 77, IDs: w.ids[:1]})); !errors.As(err, &not) {
-		t.Errorf("a node that may not know the partition yet says %v", err)
+		t.Errorf("a node that may not know the partition yet reports %v", err)
 	}
 }
 
@@ -238,7 +238,7 @@ func TestDeferredObjectsAreMovedLater(t *testing.T) {
 
 // A waiter may inspect a move at any time, even while the log entry that finishes the move is being applied. If the
 // move appears finished, its outcome must be available.
-func TestOutcomeComesWithItsMove(t *testing.T) {
+func TestFinishedMoveHasOutcome(t *testing.T) {
 	w := newWorld(t)
 	id := w.ids[4]
 	w.put(id, w.assign(id, 1).Location)
@@ -258,12 +258,12 @@ func TestOutcomeComesWithItsMove(t *testing.T) {
 	}
 	wait.collectOutcomes(machine)
 	if wait.results[0] != catalog.Moved || len(wait.todo) != 0 || len(wait.byBatch) != 0 {
-		t.Errorf("in the midst of the entry: %+v", wait)
+		t.Errorf("while the log entry is being applied: %+v", wait)
 	}
 }
 
 // If many tables are dropped together, their directory entries are all purged, but over several log entries.
-func TestManyTablesAreCleanedInSteps(t *testing.T) {
+func TestDroppedTablesArePurgedInBatches(t *testing.T) {
 	o := startOracle(t)
 	var drop catalog.DropRequest
 	for i := range purgeBatchTables + 2 {
@@ -284,7 +284,7 @@ func TestManyTablesAreCleanedInSteps(t *testing.T) {
 		t.Fatal(err)
 	}
 	o.quiet()
-	o.noRemains(t)
+	o.checkNoLeftovers(t)
 	o.group.mu.Lock()
 	defer o.group.mu.Unlock()
 	if !slices.Equal(from, []int{0, purgeBatchTables}) {

@@ -50,7 +50,7 @@ func TestRestartedSequence(t *testing.T) {
 					after++
 					mu.Lock()
 					if v < next || v > next+20_000 || seen[v] {
-						t.Errorf("round %d: %d after the sequence was set to %d, given before: %v", round, v, next, seen[v])
+						t.Errorf("round %d: %d after the sequence was set to %d, returned before: %v", round, v, next, seen[v])
 					}
 					seen[v] = true
 					mu.Unlock()
@@ -66,7 +66,7 @@ func TestRestartedSequence(t *testing.T) {
 	}
 	o.changeLeader()
 	if v, err := other.AllocateSequence(o.ctx(), seq, 1); err != nil || v.First < 50_000 {
-		t.Errorf("behind another leader the sequence goes on at %v, %v", v, err)
+		t.Errorf("after a leader change the sequence continues at %v, %v", v, err)
 	}
 }
 
@@ -86,7 +86,7 @@ func (o *oracleUnderTest) define(d catalog.Definition) object.OID {
 
 // A sequence that reaches its limit has returned each value exactly once across all nodes. A cycling sequence then
 // wraps around. The position survives a leader change.
-func TestSequenceEnds(t *testing.T) {
+func TestSequenceReachesLimit(t *testing.T) {
 	o := startOracle(t)
 	short := catalog.NewSequence(datum.Int4)
 	short.Max, short.Increment = 9, 3
@@ -97,7 +97,7 @@ func TestSequenceEnds(t *testing.T) {
 	}
 	defer other.Close()
 	if p, err := other.SequencePosition(o.ctx(), seq); err != nil || p != (catalog.SequencePosition{Last: 1}) {
-		t.Errorf("a new sequence stands at %v, %v", p, err)
+		t.Errorf("a new sequence is at %v, %v", p, err)
 	}
 	for i, c := range []*Cache{o.cache, other, o.cache} {
 		if v, err := c.AllocateSequence(o.ctx(), seq, 1); err != nil || v.First != int64(1+3*i) {
@@ -107,10 +107,10 @@ func TestSequenceEnds(t *testing.T) {
 	o.changeLeader()
 	for _, c := range []*Cache{o.cache, other} {
 		if _, err := c.AllocateSequence(o.ctx(), seq, 1); sqlState(err) != "2200H" {
-			t.Errorf("behind the last value: %v", err)
+			t.Errorf("after the last value: %v", err)
 		}
 		if p, err := c.SequencePosition(o.ctx(), seq); err != nil || p != (catalog.SequencePosition{Last: 7, Called: true}) {
-			t.Errorf("the sequence stands at %v, %v", p, err)
+			t.Errorf("the sequence is at %v, %v", p, err)
 		}
 	}
 	next := *o.cache.Catalog().Definitions[seq]
@@ -118,7 +118,7 @@ func TestSequenceEnds(t *testing.T) {
 	next.Sequence, round.Cycle = &round, true
 	o.define(next)
 	if v, err := other.AllocateSequence(o.ctx(), seq, 5); err != nil || v != (catalog.SequenceBlock{First: 1, N: 3, Step: 3}) {
-		t.Errorf("a sequence that cycles goes on with %v, %v", v, err)
+		t.Errorf("a cycling sequence continues with %v, %v", v, err)
 	}
 }
 
@@ -134,13 +134,13 @@ func TestSequenceWithOldIncrement(t *testing.T) {
 	o.define(next)
 	b := &sequenceBlock{size: initialBlockSize}
 	if stale, err := o.cache.fillBlock(o.ctx(), old, b, 1); err != nil || !stale {
-		t.Errorf("the node has %+v, %v; the oracle counts by 1", b.SequenceBlock, err)
+		t.Errorf("the node has %+v, %v; the oracle's increment is 1", b.SequenceBlock, err)
 	}
 }
 
 // After a change that restarts a sequence has returned, no node returns values from the old sequence state, even if
 // it has not learned of the change.
-func TestSequenceBeginsAnewEverywhere(t *testing.T) {
+func TestSequenceRestartAppliesToAllNodes(t *testing.T) {
 	restart := func(o *oracleUnderTest, id object.OID) catalog.DefinitionChange {
 		d := *o.cache.Catalog().Definitions[id]
 		s := *d.Sequence
@@ -149,7 +149,7 @@ func TestSequenceBeginsAnewEverywhere(t *testing.T) {
 	}
 	inDraft := func(alone bool) func(*oracleUnderTest, *catalog.Table) error {
 		return func(o *oracleUnderTest, table *catalog.Table) error {
-			d := o.newDraft(1)
+			d := o.newCatalogTxn(1)
 			err := d.ChangeDefinitions(o.ctx(), restart(o, table.Columns[0].Sequence))
 			if err == nil {
 				_, err = d.Prepare(o.ctx(), alone)
@@ -167,8 +167,8 @@ func TestSequenceBeginsAnewEverywhere(t *testing.T) {
 		"truncate": func(o *oracleUnderTest, table *catalog.Table) error {
 			return o.cache.TruncateTables(o.ctx(), catalog.TruncateRequest{Tables: []catalog.TableRef{{ID: table.ID, Version: table.Version}}, RestartIdentity: true})
 		},
-		"lost answer": func(o *oracleUnderTest, table *catalog.Table) error {
-			d := o.newDraft(1)
+		"lost response": func(o *oracleUnderTest, table *catalog.Table) error {
+			d := o.newCatalogTxn(1)
 			err := d.ChangeDefinitions(o.ctx(), restart(o, table.Columns[0].Sequence))
 			if err == nil {
 				_, err = d.Prepare(o.ctx(), false)
@@ -179,8 +179,8 @@ func TestSequenceBeginsAnewEverywhere(t *testing.T) {
 			}
 			return err
 		},
-		"draft alone":     inDraft(true),
-		"draft with rows": inDraft(false),
+		"catalog transaction alone":     inDraft(true),
+		"catalog transaction with rows": inDraft(false),
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -214,7 +214,7 @@ func TestSequenceBeginsAnewEverywhere(t *testing.T) {
 
 // After DROP SEQUENCE has returned, no node returns the sequence's cached values, even if it has not learned of the
 // drop. Another sequence may have taken the name.
-func TestDroppedSequenceEndsEverywhere(t *testing.T) {
+func TestDropSequenceAppliesToAllNodes(t *testing.T) {
 	o := startOracle(t)
 	id := o.createSequence("s")
 	other, err := NewCache(CacheConfig{}, o.client)
@@ -231,6 +231,6 @@ func TestDroppedSequenceEndsEverywhere(t *testing.T) {
 	}
 	other.snapshot.Store(old)
 	if v, err := other.AllocateSequence(o.ctx(), id, 1); err == nil {
-		t.Errorf("it gives %d", v.First)
+		t.Errorf("the sequence returned %d", v.First)
 	}
 }

@@ -26,7 +26,7 @@ func TestOracleWithoutLeader(t *testing.T) {
 	}
 	o.group.mu.Unlock()
 	if _, _, err := o.cache.CreateTable(o.ctx(), tableSpec("u", true)); sqlState(err) != pgerror.StatementCompletionUnknown {
-		t.Errorf("a table that is logged: %v, want 40003", err)
+		t.Errorf("a CREATE TABLE that is in the log: %v, want 40003", err)
 	}
 	id := []object.ID{idOf(t, d.ID, 1)}
 	for what, call := range map[string]func() error{

@@ -30,7 +30,7 @@ func followerOf(t *testing.T, nodes []*node) *node {
 func serves(t *testing.T, n *node, q *command.Read) *command.ReadChunk {
 	t.Helper()
 	var chunk *command.ReadChunk
-	eventually(t, "an answer of the node's own replica", func() (ok bool) {
+	eventually(t, "a response from the node's own replica", func() (ok bool) {
 		var err error
 		chunk, err = n.service.read(testContext(t), n.id, testPartition, q, true)
 		return err == nil
@@ -39,14 +39,14 @@ func serves(t *testing.T, n *node, q *command.Read) *command.ReadChunk {
 }
 
 // A cursor lives on the node that served the read, and a client on any node can continue it.
-func TestCursorsOfFollowers(t *testing.T) {
+func TestCursorsOnFollowers(t *testing.T) {
 	t.Parallel()
 	nodes := newCluster(t, 3, nil)
 	mustWrite(t, nodes[0].client, createOf(10, rangeOf(200)...))
 	f := followerOf(t, nodes)
 	chunk := serves(t, f, scanRead())
 	if chunk.Cursor.Node != f.id {
-		t.Fatalf("the cursor is on node %s, the read was answered by %s", chunk.Cursor.Node, f.id)
+		t.Fatalf("the cursor is on node %s, but the read was served by %s", chunk.Cursor.Node, f.id)
 	}
 	mustWrite(t, nodes[0].client, &command.Write{Kind: command.Delete, Table: testTable, Schema: schemaVersion, Spans: scanRead().Spans})
 	rows := len(chunk.Rows)
@@ -64,7 +64,7 @@ func TestCursorsOfFollowers(t *testing.T) {
 
 // A read on a follower waits there for an object that is in transit. If the object lives elsewhere, the follower
 // rejects the read as the leader would.
-func TestFollowersParkAndRefuse(t *testing.T) {
+func TestFollowerReadsWaitOrRedirect(t *testing.T) {
 	t.Parallel()
 	nodes := newCluster(t, 3, func(c *Config) { c.ParkedTime = 20 * time.Second })
 	mustWrite(t, nodes[0].client, createOf(10, 1))
@@ -80,10 +80,10 @@ func TestFollowersParkAndRefuse(t *testing.T) {
 	var wg sync.WaitGroup
 	wg.Go(func() {
 		if chunk, err := f.client.Read(testContext(t), testPartition, early); err != nil || len(chunk.Rows) != 1 {
-			t.Errorf("parked read: %v %+v", err, chunk)
+			t.Errorf("waiting read: %v %+v", err, chunk)
 		}
 	})
-	eventually(t, "the read to be parked", func() bool { // on the leader, if the follower was lagging
+	eventually(t, "the read to wait", func() bool { // on the leader, if the follower was lagging
 		parked := 0
 		for _, n := range nodes {
 			parked += n.service.Status()[0].Parked
@@ -125,7 +125,7 @@ func (l lateGroup) ReadOnFollower(ctx context.Context, pin func() error) error {
 
 // A follower must not return writes that it applied after the leader confirmed the read, because the leader may not
 // have published them yet. A leader may return such later writes.
-func TestFollowersShowNothingLater(t *testing.T) {
+func TestFollowerHidesWritesAfterReadIndex(t *testing.T) {
 	t.Parallel()
 	nodes := newCluster(t, 3, nil)
 	mustWrite(t, nodes[0].client, createOf(10, 1))

@@ -94,7 +94,7 @@ func costly(id int) *command.Write {
 
 // Statements that are evaluated on the leader, over ranges and on single objects, run concurrently with ordinary
 // writes while leaders change. Each takes effect exactly once, unless its error reports that it had no effect.
-func TestEvaluatedStatementsCountOnce(t *testing.T) {
+func TestLeaderEvaluatedStatementsApplyOnce(t *testing.T) {
 	t.Parallel()
 	nodes := newClusterOf(t, 3, 1, nil)
 	fill(t, nodes[0].client, 1, 4)
@@ -201,7 +201,7 @@ func TestCostlyStatementIsCancelled(t *testing.T) {
 }
 
 // An UPDATE of large rows by key is split over several log entries, but is still atomic.
-func TestLargeRowsAreUpdatedInParts(t *testing.T) {
+func TestLargeRowUpdateSpansLogEntries(t *testing.T) {
 	t.Parallel()
 	const rows, size = 6, 300_000
 	nodes := newCluster(t, 1, nil)
@@ -245,7 +245,7 @@ func TestLargeRowsAreUpdatedInParts(t *testing.T) {
 
 // A statement that is staged in several log entries finishes, and takes effect once, even if leadership is
 // transferred before the last entry. If it were resent unchanged, it would wait for its own staged changes.
-func TestStagedStatementsOutlastHandOvers(t *testing.T) {
+func TestStagedStatementsSurviveLeadershipTransfer(t *testing.T) {
 	nodes := newClusterIn(t, 3, 2, apart, nil)
 	c, ctx := nodes[0].client, testContext(t)
 	fill(t, c, 2, maxStagedChanges+1)
@@ -257,8 +257,8 @@ func TestStagedStatementsOutlastHandOvers(t *testing.T) {
 		statements = 10
 	}
 	for i := range statements {
-		var handOver sync.WaitGroup
-		handOver.Go(func() {
+		var transferLeadership sync.WaitGroup
+		transferLeadership.Go(func() {
 			time.Sleep(time.Duration(i) * 10 * time.Millisecond / time.Duration(statements))
 			for _, n := range nodes {
 				if g := n.host.RaftGroup(apart(1)); g.IsLeader() {
@@ -268,7 +268,7 @@ func TestStagedStatementsOutlastHandOvers(t *testing.T) {
 			}
 		})
 		votes, err := c.Transact(ctx, &command.Transaction{Parts: []command.ParticipantPart{{Partition: 1, Part: part}, {Partition: 2, Part: part}}})
-		handOver.Wait()
+		transferLeadership.Wait()
 		if err != nil && pgerror.As(err).Code != pgerror.StatementCompletionUnknown || slices.ContainsFunc(votes, notYes) {
 			t.Fatalf("statement %d: %+v, %v", i, votes, err)
 		}

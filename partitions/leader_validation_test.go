@@ -41,7 +41,7 @@ func rowOf(id int, n int64) []byte {
 
 // Each transaction reads many objects, and then writes a value greater than all that it has seen to a different
 // object. Only read set validation can keep two transactions from choosing the same value.
-func TestManyReadsAreSerializable(t *testing.T) {
+func TestLargeReadSetsAreSerializable(t *testing.T) {
 	eachLayout(t, func(t *testing.T, groups layout) {
 		nodes := newClusterIn(t, 3, 2, groups, nil)
 		fill(t, nodes[0].client, 2, minLeaderValidated+1)
@@ -55,7 +55,7 @@ func TestManyReadsAreSerializable(t *testing.T) {
 					e.Kind, e.Row = command.EffectPut, rowOf(1000*(1+i%2)+i, greatest+1)
 					if votes := must(c.Transact(testContext(t), x)); votes[0].Yes() && votes[1].Yes() {
 						if _, twice := taken.LoadOrStore(greatest, i); twice {
-							t.Errorf("two transactions have followed %d", greatest)
+							t.Errorf("two transactions both read %d as the greatest value", greatest)
 						}
 						done++
 					}
@@ -68,7 +68,7 @@ func TestManyReadsAreSerializable(t *testing.T) {
 
 // If several transactions create the same object concurrently, alone or among many other objects, exactly one
 // succeeds. All replicas store the row that it wrote.
-func TestOneOfManyIsCreatedOnce(t *testing.T) {
+func TestConcurrentCreatesHaveOneWinner(t *testing.T) {
 	eachLayout(t, func(t *testing.T, groups layout) {
 		nodes := newClusterIn(t, 3, 2, groups, nil)
 		fill(t, nodes[0].client, 2, minLeaderValidated+1)
@@ -99,7 +99,7 @@ func TestOneOfManyIsCreatedOnce(t *testing.T) {
 			clients.Wait()
 			for _, n := range nodes {
 				if got := valueOf(t, n.client, 1, id); winners.Load() != 1 || got != winner.Load() {
-					t.Fatalf("%d have created object %d, the last one was %d; it has %d", winners.Load(), id, winner.Load(), got)
+					t.Fatalf("%d transactions created object %d, the last was %d; its value is %d", winners.Load(), id, winner.Load(), got)
 				}
 			}
 		}
@@ -109,7 +109,7 @@ func TestOneOfManyIsCreatedOnce(t *testing.T) {
 // A command that entered the lock queue under an earlier leader runs when the lock is released, in a log entry that
 // names none of its objects. The new leader must not rely on having found one of those objects absent before that
 // entry.
-func TestLeaderKnowsWhoWaitedBeforeIt(t *testing.T) {
+func TestNewLeaderTracksQueuedCommands(t *testing.T) {
 	t.Parallel()
 	nodes := newClusterIn(t, 3, 2, apart, nil)
 	c, ctx := nodes[0].client, testContext(t)
@@ -135,9 +135,9 @@ func TestLeaderKnowsWhoWaitedBeforeIt(t *testing.T) {
 	before := must(v.run(ctx, true))
 	must(c.Execute(ctx, 1, &command.Finalize{Abort: []object.TransactionID{holder}}))
 	if got := valueOf(t, c, 1, 5000); got != 0 {
-		t.Fatalf("the command that has waited has made %d", got)
+		t.Fatalf("the queued command produced %d", got)
 	}
 	if after := must(v.run(ctx, false)); before.Yes() && after.Yes() {
-		t.Error("the object would be created once more")
+		t.Error("the object would be created again")
 	}
 }

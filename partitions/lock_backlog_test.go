@@ -18,7 +18,7 @@ func TestBacklog(t *testing.T) {
 		t.Fatal(err)
 	}
 	if err := b.add(ended, 1, minStepCost); !errors.Is(err, context.Canceled) {
-		t.Errorf("behind too much: %v", err)
+		t.Errorf("with a large backlog: %v", err)
 	}
 	next := make(chan error)
 	go func() { next <- b.add(t.Context(), 1, minStepCost) }()
@@ -31,11 +31,11 @@ func TestBacklog(t *testing.T) {
 		body command.Body
 		want object.TableID
 	}{
-		"a write":                 {part.Writes[0], 1},
-		"a part that waits":       {&command.Prepare{Wait: true, Part: part}, 1},
-		"one that does not":       {&command.Prepare{Part: part}, 0},
-		"one that has locks":      {&command.Prepare{Wait: true, Continues: true, Part: part}, 0},
-		"what gives up the locks": {&command.Finalize{}, 0},
+		"a write":                           {part.Writes[0], 1},
+		"a part that waits":                 {&command.Prepare{Wait: true, Part: part}, 1},
+		"a part that does not wait":         {&command.Prepare{Part: part}, 0},
+		"a part that has locks":             {&command.Prepare{Wait: true, Continues: true, Part: part}, 0},
+		"a command that releases the locks": {&command.Finalize{}, 0},
 	} {
 		if backlogTable(c.body, minStepCost) != c.want || backlogTable(c.body, minStepCost/2) != 0 {
 			t.Errorf("%s counts for table %d", name, backlogTable(c.body, minStepCost))
@@ -45,7 +45,7 @@ func TestBacklog(t *testing.T) {
 
 // However many ranges a transaction reads or a statement writes, the logged command locks only a few ranges per
 // table, which cover all of them.
-func TestFewRangesAreLocked(t *testing.T) {
+func TestRangeLocksAreCoalesced(t *testing.T) {
 	var part command.TransactionPart
 	for i := range 10000 {
 		id := object.NewID(testTable+object.TableID(i%2), []byte(idOf(2*i).Key()))

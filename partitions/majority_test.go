@@ -21,7 +21,7 @@ func TestMajorityLost(t *testing.T) {
 	left.client.cfg.LeaderTimeout = time.Second
 
 	ctx := testContext(t)
-	eventually(t, "the leader's lease is over", func() bool {
+	eventually(t, "the leader's lease to expire", func() bool {
 		_, err := left.client.Read(ctx, testPartition, pointRead(1))
 		return err != nil
 	})

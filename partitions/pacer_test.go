@@ -12,7 +12,7 @@ import (
 
 // Steps run immediately if no other client writes, one at a time if another client has written recently, and with
 // pauses if other commands keep arriving.
-func TestPace(t *testing.T) {
+func TestStepPacing(t *testing.T) {
 	const step = 4 * time.Millisecond
 	p, now := &stepPacer{step: step}, time.Unix(1000, 0)
 	for i, c := range []struct {
@@ -39,7 +39,7 @@ func TestPace(t *testing.T) {
 
 // Only the steps of large transactions are paced, and only after small commands. The wait ends when the statement
 // is canceled.
-func TestStepsGiveWay(t *testing.T) {
+func TestLargeTransactionStepsYield(t *testing.T) {
 	ended, end := context.WithCancel(context.Background())
 	end()
 	for name, c := range map[string]struct {
@@ -49,7 +49,7 @@ func TestStepsGiveWay(t *testing.T) {
 	}{
 		"staged":             {&command.Prepare{More: true}, minStepCost, true},
 		"staged last":        {&command.Prepare{Continues: true}, minStepCost, true},
-		"carried out":        {&command.Finalize{Commit: make([]object.TransactionID, 1)}, minStepCost, true},
+		"applied":            {&command.Finalize{Commit: make([]object.TransactionID, 1)}, minStepCost, true},
 		"little staged":      {&command.Prepare{Continues: true}, minStepCost / 2, false},
 		"whole":              {&command.Prepare{}, minStepCost, false},
 		"many that are done": {&command.Finalize{Commit: make([]object.TransactionID, 100)}, minStepCost, false},
@@ -61,7 +61,7 @@ func TestStepsGiveWay(t *testing.T) {
 		}
 		enter(t, a, g, 1, &command.Write{})
 		if _, err := a.propose(ended, g, 1, nil, c.body, c.cost); errors.Is(err, context.Canceled) != c.waits {
-			t.Errorf("%s, beside another: %v", name, err)
+			t.Errorf("%s, concurrent with another: %v", name, err)
 		}
 	}
 }

@@ -14,7 +14,7 @@ import (
 
 // Transaction parts of random sizes are split into chunks. The chunks must contain everything, in order and within
 // their size limits, and their results must combine into the result of the part.
-func TestPartsAreCutAndPutTogether(t *testing.T) {
+func TestPartsAreSplitIntoChunks(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 2))
 	zeros := make([]byte, 2000)
 	for round := range 60 {
@@ -98,7 +98,7 @@ func TestPartsAreCutAndPutTogether(t *testing.T) {
 }
 
 // A few slow commands do not keep a client session from sending others.
-func TestLanesLeaveBehind(t *testing.T) {
+func TestSlowCommandsDoNotBlockClientSession(t *testing.T) {
 	l := newClientSession(16)
 	ctx := context.Background()
 	stuck := make([]uint64, 3)
@@ -130,12 +130,12 @@ func TestLanesLeaveBehind(t *testing.T) {
 	over, cancel := context.WithTimeout(ctx, time.Millisecond)
 	defer cancel()
 	if _, _, err := l.begin(over); err == nil {
-		t.Error("a full lane took one more")
+		t.Error("a full client session accepted another command")
 	}
 }
 
 // A client that is closed first sends its pending commit decisions to the participants.
-func TestLastWords(t *testing.T) {
+func TestCloseSendsPendingDecisions(t *testing.T) {
 	t.Parallel()
 	nodes := newClusterOf(t, 3, 2, func(c *Config) { c.RecoverAfter = time.Hour })
 	fill(t, nodes[0].client, 2, 100)
@@ -146,5 +146,5 @@ func TestLastWords(t *testing.T) {
 	if err := c.Close(); err != nil {
 		t.Fatal(err)
 	}
-	nothingLeft(t, nodes[:2], 2)
+	checkNoLeftovers(t, nodes[:2], 2)
 }

@@ -26,7 +26,7 @@ func (h *hanging) Call(ctx context.Context, to object.NodeID, method uint16, req
 }
 
 // A statement that hangs on a suspended leader continues on the next leader.
-func TestStoppedLeader(t *testing.T) {
+func TestSuspendedLeader(t *testing.T) {
 	t.Parallel()
 	nodes := newCluster(t, 3, nil)
 	leader := leaderOf(t, nodes)
@@ -73,7 +73,7 @@ func TestStoppedLeader(t *testing.T) {
 	}
 	// The node is now known to be unresponsive, so calls to it fail immediately.
 	if _, err := c.call(testContext(t), leader.id, methodPing, nil); err == nil {
-		t.Error("a stopped node answered")
+		t.Error("a suspended node responded")
 	}
 	network.to.Store(nil)
 	eventually(t, "the node to be trusted again", func() bool {

@@ -11,10 +11,10 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 )
 
-// handOver transfers the leadership of a partition to another node.
-func handOver(t *testing.T, nodes []*node, p object.PartitionID) {
+// transferLeadership transfers the leadership of a partition to another node.
+func transferLeadership(t *testing.T, nodes []*node, p object.PartitionID) {
 	t.Helper()
-	eventually(t, "a hand-over", func() bool {
+	eventually(t, "a leadership transfer", func() bool {
 		for _, n := range nodes {
 			r := must(n.service.replica(p))
 			if r.group.IsLeader() {
@@ -39,7 +39,7 @@ func TestCommitNeedsItsLocks(t *testing.T) {
 		sum := int64(0)
 		for what, lose := range map[string]func(object.TransactionID){
 			"kept":       nil,
-			"new leader": func(object.TransactionID) { handOver(t, nodes, 1) },
+			"new leader": func(object.TransactionID) { transferLeadership(t, nodes, 1) },
 			"given up":   func(owner object.TransactionID) { abandonEverywhere(nodes, owner) },
 		} {
 			for _, writes := range []object.PartitionID{1, 2} {
@@ -74,7 +74,7 @@ func TestCommitNeedsItsLocks(t *testing.T) {
 		if got := valueOf(t, c, 1, 1000) + valueOf(t, c, 2, 2000); got != sum {
 			t.Errorf("%d were written, want %d", got, sum)
 		}
-		nothingLeft(t, nodes, 2)
+		checkNoLeftovers(t, nodes, 2)
 	})
 }
 
@@ -122,10 +122,10 @@ func abandonEverywhere(nodes []*node, owner object.TransactionID) {
 	}
 }
 
-// TestLocksStandBetweenPrepares tries to make a transaction lose its lock while it is prepared in the lock's
+// TestLocksSurviveBetweenPrepares tries to make a transaction lose its lock while it is prepared in the lock's
 // partition, but not yet in the other one. A transaction that got the lock now would miss the write in the other
 // partition, such as a new child of the parent row that it deletes.
-func TestLocksStandBetweenPrepares(t *testing.T) {
+func TestLocksSurviveBetweenPrepares(t *testing.T) {
 	t.Parallel()
 	nodes := newClusterOf(t, 3, 2, func(c *Config) { c.RecoverAfter = 100 * time.Millisecond })
 	c := nodes[0].client
@@ -134,10 +134,10 @@ func TestLocksStandBetweenPrepares(t *testing.T) {
 		name string
 		lose func(owner object.TransactionID)
 	}{
-		{"new leader", func(object.TransactionID) { handOver(t, nodes, 1) }},
+		{"new leader", func(object.TransactionID) { transferLeadership(t, nodes, 1) }},
 		{"given up", func(owner object.TransactionID) { abandonEverywhere(nodes, owner) }},
 		{"given up by a new leader", func(owner object.TransactionID) {
-			handOver(t, nodes, 1)
+			transferLeadership(t, nodes, 1)
 			isLocked(t, c, 1001, command.ForUpdate) // waits for the new leader's term to begin
 			abandonEverywhere(nodes, owner)
 		}},
@@ -159,17 +159,17 @@ func TestLocksStandBetweenPrepares(t *testing.T) {
 			t.Errorf("%s: the lock is gone", loss.name)
 		}
 		if isLocked(t, c, 1000, command.ForNoKeyUpdate) || isLocked(t, c, 1001, command.ForUpdate) {
-			t.Errorf("%s: more is locked than was", loss.name)
+			t.Errorf("%s: additional objects are locked", loss.name)
 		}
 		forgetSession(c, first.Owner)
 		x.unregister()
-		nothingLeft(t, nodes, 2)
+		checkNoLeftovers(t, nodes, 2)
 	}
 }
 
 // The locks of a lock-dependent transaction survive while its first Prepare waits in the lock queue, even if the
 // sender gives up and the session seems to have ended.
-func TestLocksStandWhileQueued(t *testing.T) {
+func TestLocksSurviveWhilePrepareIsQueued(t *testing.T) {
 	t.Parallel()
 	nodes := newClusterOf(t, 1, 2, func(c *Config) { c.RecoverAfter = 100 * time.Millisecond })
 	c := nodes[0].client
@@ -191,7 +191,7 @@ func TestLocksStandWhileQueued(t *testing.T) {
 		header := command.AppendHeader(nil, object.CommandID{Node: "gone", Incarnation: 1, Sequence: 1}, 0)
 		_, _ = r.execute(ctx, nodes[0].id, command.AppendBody(header, first), first, false)
 	}()
-	eventually(t, "it to be queued", func() bool { return r.lockWaits.Load() > 0 })
+	eventually(t, "the command to be queued", func() bool { return r.lockWaits.Load() > 0 })
 	cancel()
 	<-sent
 	if r.releaseOrphanedLocks(first.Owner) || !isLocked(t, c, 1000, command.ForUpdate) {
@@ -200,7 +200,7 @@ func TestLocksStandWhileQueued(t *testing.T) {
 	forgetSession(c, first.Owner)
 	ahead.unregister()
 	x.unregister()
-	nothingLeft(t, nodes, 2)
+	checkNoLeftovers(t, nodes, 2)
 }
 
 // silentB is a Network in which node b receives calls but never responds.
@@ -219,7 +219,7 @@ func (n silentB) Call(ctx context.Context, to object.NodeID, method uint16, req 
 }
 
 // A session's locks outlive the session if its commit may still be prepared in a partition that does not respond.
-func TestLocksOutlastUnknownOutcome(t *testing.T) {
+func TestLocksSurviveUnknownOutcome(t *testing.T) {
 	a := newCluster(t, 1, nil)[0]
 	fill(t, a.client, 1, 1)
 	ctx, cancel := context.WithCancel(testContext(t))
@@ -255,10 +255,10 @@ func TestLocksOutlastUnknownOutcome(t *testing.T) {
 	}
 }
 
-// TestMoveOfWhatIsLocked moves one object that a session has locked and one that is unlocked. Within a Raft group,
+// TestMoveLockedObject moves one object that a session has locked and one that is unlocked. Within a Raft group,
 // the lock stays valid after the move. A move to another Raft group waits briefly for the lock, and then skips the
 // object.
-func TestMoveOfWhatIsLocked(t *testing.T) {
+func TestMoveLockedObject(t *testing.T) {
 	t.Parallel()
 	eachLayout(t, func(t *testing.T, groups layout) {
 		nodes := newClusterIn(t, 3, 2, groups, nil)
@@ -298,7 +298,7 @@ func TestMoveOfWhatIsLocked(t *testing.T) {
 		}
 		mustLock(t, c, owner, 1, 1001) // by a session that does not know about the move
 		if got := depart(100, 1000, 1001); got != want {
-			t.Errorf("sent again: the objects are %q, want %q", got, want)
+			t.Errorf("after resending: the objects are %q, want %q", got, want)
 		}
 		mustLock(t, c, owner, 1, 1002)
 		c.Unlock(owner)
@@ -307,13 +307,13 @@ func TestMoveOfWhatIsLocked(t *testing.T) {
 			time.Sleep(time.Millisecond)
 		}
 		if move == 1000 {
-			t.Error("what is not locked any more stays")
+			t.Error("an object that is no longer locked did not move")
 		}
 	})
 }
 
 // A schema change revokes the row locks on its table, except for those of the transaction that changes the schema.
-func TestLocksInChangedTable(t *testing.T) {
+func TestSchemaChangeRevokesRowLocks(t *testing.T) {
 	c := newCluster(t, 1, nil)[0].client
 	fill(t, c, 1, 2)
 	grantOf := func(owner object.TransactionID) command.LockGrant {
@@ -337,7 +337,7 @@ func TestLocksInChangedTable(t *testing.T) {
 			t.Fatal(err)
 		}
 		if grantOf(changing) != own || (grantOf(other) != others) != lost {
-			t.Errorf("the locks of the one who changes it stand: %v; those of another: %v", grantOf(changing) == own, grantOf(other) == others)
+			t.Errorf("locks of the transaction that changes the schema are valid: %v; locks of another: %v", grantOf(changing) == own, grantOf(other) == others)
 		}
 	}
 }

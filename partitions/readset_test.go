@@ -42,7 +42,7 @@ func enter(t *testing.T, a *logAdmission, g raftGroupHandle, p object.PartitionI
 
 // A read set is notified of the commands that change its objects in its partition, including those that were in
 // flight when it was created. It waits only for those commands.
-func TestReadSetIsToldWhatChanges(t *testing.T) {
+func TestReadSetIsNotifiedOfChanges(t *testing.T) {
 	a, g := new(logAdmission), new(queueGroup)
 	span := command.Span{Start: idOf(10), End: idOf(20)}
 	enter(t, a, g, 1, updateOf(11)).finish()
@@ -61,14 +61,14 @@ func TestReadSetIsToldWhatChanges(t *testing.T) {
 	ctx, cancel := context.WithCancel(testContext(t))
 	cancel()
 	if _, _, err := s.takeChanges(ctx); !errors.Is(err, context.Canceled) {
-		t.Fatalf("changes were taken before the outcome of what changes it: %v", err)
+		t.Fatalf("changes were returned before the writing command had an outcome: %v", err)
 	}
 	early.finish()
 	later.finish()
 	s = a.newReadSet(1, []object.ID{idOf(5)}, []command.Span{span})
 	defer s.close()
 	if changed, whole, err := s.takeChanges(testContext(t)); err != nil || whole || len(changed) > 0 {
-		t.Fatalf("%q %v %v of commands that have an outcome", changed, whole, err)
+		t.Fatalf("%q %v %v for commands that have an outcome", changed, whole, err)
 	}
 	e := enter(t, a, g, 1, updateOf(14, 12, 12, 30))
 	go e.finish()
@@ -102,10 +102,10 @@ func TestLatch(t *testing.T) {
 	ctx, cancel := context.WithCancel(testContext(t))
 	cancel()
 	if _, err := a.propose(ctx, g, 1, nil, updateOf(5), 0); !errors.Is(err, context.Canceled) {
-		t.Fatalf("it was let in: %v", err)
+		t.Fatalf("the command was admitted: %v", err)
 	}
 	if _, err := a.proposeSingleEntry(ctx, g, []partitionCommand{{partition: 2, body: updateOf(1)}, {partition: 1, body: updateOf(5)}}, nil, 0); !errors.Is(err, context.Canceled) {
-		t.Fatalf("it was let in jointly: %v", err)
+		t.Fatalf("the single-entry commit was admitted: %v", err)
 	}
 	in := make(chan error)
 	go func() {
@@ -123,7 +123,7 @@ func TestLatch(t *testing.T) {
 
 // If the copy of a placement group lags, its writers are admitted only after the switchover, even if they hold a
 // latch themselves. Copy-only steps do not unblock them.
-func TestWritersAreHeldUntilTheSwitch(t *testing.T) {
+func TestWritersWaitForSwitchover(t *testing.T) {
 	a, g := new(logAdmission), new(queueGroup)
 	spans := []command.Span{{Start: idOf(10), End: idOf(20)}}
 	defer a.blockWriters(1, spans).close()
@@ -135,19 +135,19 @@ func TestWritersAreHeldUntilTheSwitch(t *testing.T) {
 	enter(t, a, g, 1, &command.Depart{To: 2, Spans: spans, CopyOnly: true})
 	enter(t, a, g, 1, &command.Depart{To: 2, Spans: []command.Span{{Start: idOf(30), End: idOf(40)}}})
 	if _, _, err := a.proposeEvaluated(over, g, []partitionCommand{{partition: 1, body: updateOf(15)}}, 0, []*readSet{later}); !errors.Is(err, context.Canceled) {
-		t.Fatalf("a writer was let in: %v", err)
+		t.Fatalf("a writer was admitted: %v", err)
 	}
 	if _, err := a.propose(over, g, 1, nil, &command.Depart{To: 2, Spans: spans}, 0); err != nil {
-		t.Fatalf("the switch was kept out: %v", err)
+		t.Fatalf("the switchover was not admitted: %v", err)
 	}
 	later.close()
 	if _, err := a.propose(over, g, 1, nil, updateOf(15), 0); err != nil {
-		t.Fatalf("a writer was kept out behind the switch: %v", err)
+		t.Fatalf("a writer was not admitted after the switchover: %v", err)
 	}
 }
 
 // Commands keep their sequence numbers when the list of in-flight commands is compacted.
-func TestAdmissionKeepsOpenCommands(t *testing.T) {
+func TestAdmissionCompactionKeepsInFlightCommands(t *testing.T) {
 	a, g := new(logAdmission), new(queueGroup)
 	slow := enter(t, a, g, 1, updateOf(1))
 	var open []admittedEntry

@@ -35,7 +35,7 @@ func (c *pausedClock) stop() {
 	c.pause = now
 }
 
-func (c *pausedClock) goOn() {
+func (c *pausedClock) resumeClock() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.behind, c.pause = time.Since(c.pause), time.Time{}
@@ -61,12 +61,12 @@ func TestRecoveryAtEachStep(t *testing.T) {
 		{what: "nothing"},
 		{what: "one prepared", prepared: parts[:1]},
 		{what: "the other prepared", prepared: parts[1:]},
-		{what: "one prepared, one in part", prepared: parts[:1], partial: parts[1:]},
-		{what: "in part", partial: parts},
+		{what: "one prepared, one partly", prepared: parts[:1], partial: parts[1:]},
+		{what: "partly prepared", partial: parts},
 		{what: "both prepared", prepared: parts, commits: true},
-		{what: "one told of the commit", prepared: parts, concluded: parts[:1], commits: true},
-		{what: "the other told of the commit", prepared: parts, concluded: parts[1:], commits: true},
-		{what: "both told, not to forget", prepared: parts, concluded: parts, commits: true},
+		{what: "one notified of the commit", prepared: parts, concluded: parts[:1], commits: true},
+		{what: "the other notified of the commit", prepared: parts, concluded: parts[1:], commits: true},
+		{what: "both notified, before Forget", prepared: parts, concluded: parts, commits: true},
 	} {
 		for _, gone := range []object.TransactionID{
 			{Node: nodes[1].id, Incarnation: 0}, // an earlier incarnation of a live node
@@ -94,7 +94,7 @@ func TestRecoveryAtEachStep(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
-			clock.goOn()
+			clock.resumeClock()
 			if one.commits {
 				total++
 			}
@@ -102,13 +102,13 @@ func TestRecoveryAtEachStep(t *testing.T) {
 			if a, b := valueOf(t, c, 1, 1000), valueOf(t, c, 2, 2000); a != total || b != total {
 				t.Fatalf("%s: %d and %d, want %d", one.what, a, b, total)
 			}
-			nothingLeft(t, nodes, 2)
+			checkNoLeftovers(t, nodes, 2)
 		}
 	}
 }
 
 // Recovery leaves a transaction alone while its coordinator still knows it.
-func TestCoordinatorsAreAsked(t *testing.T) {
+func TestRecoverySkipsLiveCoordinator(t *testing.T) {
 	t.Parallel()
 	nodes := newClusterOf(t, 3, 2, func(c *Config) { c.RecoverAfter = 50 * time.Millisecond })
 	fill(t, nodes[0].client, 2, 1)
@@ -133,7 +133,7 @@ func TestCoordinatorsAreAsked(t *testing.T) {
 	}
 	eventually(t, "the leader to have it for ten times RecoverAfter", func() bool { return state() == command.TransactionPrepared })
 	x.unregister()
-	nothingLeft(t, nodes, 2)
+	checkNoLeftovers(t, nodes, 2)
 	if got := valueOf(t, c, 1, 1000); got != 0 {
 		t.Errorf("%d after an abort", got)
 	}
@@ -143,7 +143,7 @@ func TestCoordinatorsAreAsked(t *testing.T) {
 }
 
 // Row locks are released when their session ends or its node fails.
-func TestLocksEnd(t *testing.T) {
+func TestLocksAreReleasedWithSession(t *testing.T) {
 	t.Parallel()
 	nodes := newClusterOf(t, 3, 1, func(c *Config) { c.RecoverAfter = 200 * time.Millisecond })
 	fill(t, nodes[0].client, 1, 3)
@@ -165,7 +165,7 @@ func TestLocksEnd(t *testing.T) {
 		t.Fatalf("%v %+v", err, r)
 	}
 	if _, err := c.Lock(testContext(t), 1, lockOf(owner, 1001)); err == nil {
-		t.Fatal("a session that is over has locked something")
+		t.Fatal("a closed session acquired a lock")
 	}
 	// A live session keeps its locks.
 	kept, other := c.NewTransaction(), others[1].client.NewTransaction()
@@ -174,7 +174,7 @@ func TestLocksEnd(t *testing.T) {
 	fails.Wait = command.LockFails
 	skips := lockOf(other, 1001)
 	skips.Wait, skips.IDs = command.LockSkips, append(skips.IDs, idOf(1002))
-	eventually(t, "the leader to have asked for it several times", func() bool {
+	eventually(t, "the leader to have queried the coordinator several times", func() bool {
 		ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 		defer cancel()
 		list := c.Transactions(ctx, []object.PartitionID{1})
@@ -193,12 +193,12 @@ func TestLocksEnd(t *testing.T) {
 		t.Fatalf("%v %+v", err, r)
 	}
 	others[0].transport.SetFilter(nil)
-	nothingLeft(t, []*node{leader}, 1)
+	checkNoLeftovers(t, []*node{leader}, 1)
 }
 
 // A NOWAIT or SKIP LOCKED request still waits for a planned leadership transfer to finish, because the transfer
 // would lose its lock.
-func TestNoWaitWaitsForHandOvers(t *testing.T) {
+func TestNoWaitWaitsForLeadershipTransfer(t *testing.T) {
 	t.Parallel()
 	nodes := newClusterOf(t, 3, 1, nil)
 	fill(t, nodes[0].client, 1, 1)
@@ -211,7 +211,7 @@ func TestNoWaitWaitsForHandOvers(t *testing.T) {
 		go func() { asked <- must(c.Lock(testContext(t), 1, request)) }()
 		select {
 		case <-asked:
-			t.Fatal("a lock was granted that is lost at once")
+			t.Fatal("a lock was granted just before it would be lost")
 		case <-time.After(20 * time.Millisecond):
 		}
 		table.Resume()
@@ -223,7 +223,7 @@ func TestNoWaitWaitsForHandOvers(t *testing.T) {
 }
 
 // A node that dies while it coordinates transactions leaves no locks and no partly committed transactions behind.
-func TestNodesDieAsCoordinators(t *testing.T) {
+func TestCoordinatorNodeFailure(t *testing.T) {
 	t.Parallel()
 	nodes := newClusterOf(t, 4, 2, func(c *Config) { c.RecoverAfter = 200 * time.Millisecond })
 	fill(t, nodes[0].client, 2, 8)
@@ -262,16 +262,16 @@ func TestNodesDieAsCoordinators(t *testing.T) {
 		t.Error("no snapshot")
 	}
 	dying.transport.SetFilter(nil)
-	nothingLeft(t, nodes[:3], 2)
+	checkNoLeftovers(t, nodes[:3], 2)
 }
 
-func TestMalformedCallsAreRefused(t *testing.T) {
+func TestMalformedCallsAreRejected(t *testing.T) {
 	n := newCluster(t, 1, nil)[0]
 	for _, method := range []uint16{methodEvaluate, methodValidate, methodPin, methodRelease, methodArrived, methodTransactions, methodCoordinatorStatus} {
 		for _, req := range [][]byte{nil, {0}, {1, 200}, {1, 1}, {2, 1, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff}, []byte(fmt.Sprint(method))} {
 			answer, err := n.transport.Call(testContext(t), n.id, method, req)
 			if err == nil && !(method == methodCoordinatorStatus && req != nil && req[0] == 0) && !(method == methodTransactions && len(req) == 2) && len(req) > 0 && req[0] != 0 {
-				t.Errorf("method %x took %x: %x", method, req, answer)
+				t.Errorf("method %x accepted %x: %x", method, req, answer)
 			}
 		}
 	}

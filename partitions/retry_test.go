@@ -29,7 +29,7 @@ func (b *breaking) Call(ctx context.Context, to object.NodeID, method uint16, re
 
 // A transaction that failed to reach a participant, and is known to have had no effect, is retried. Its caller sees
 // no error.
-func TestTransactAgainAfterALoss(t *testing.T) {
+func TestTransactRetriesUnreachableParticipant(t *testing.T) {
 	t.Parallel()
 	nodes := newClusterOf(t, 3, 2, nil)
 	fill(t, nodes[0].client, 2, 1)
@@ -44,7 +44,7 @@ func TestTransactAgainAfterALoss(t *testing.T) {
 	net.left.Store(maxUnexpectedErrors)
 	mustTransact(t, c, transactionOf(addTo(1000, 1), addTo(2000, 1)))
 	if left := net.left.Load(); left >= 0 {
-		t.Fatalf("%d calls were to be lost still", left)
+		t.Fatalf("%d injected call failures were not used", left)
 	}
 	if a, b := valueOf(t, c, 1, 1000), valueOf(t, c, 2, 2000); a != 1 || b != 1 {
 		t.Errorf("%d and %d", a, b)
@@ -61,12 +61,12 @@ func TestTransactAgainAfterALoss(t *testing.T) {
 	if a, b := valueOf(t, c, 1, 1000), valueOf(t, c, 2, 2000); a != 1 || b != 1 {
 		t.Errorf("%d and %d", a, b)
 	}
-	nothingLeft(t, nodes, 2)
+	checkNoLeftovers(t, nodes, 2)
 }
 
 // A storage failure during a read is reported as a serialization failure, not as an internal error, because
 // restarting the statement solves it. Other errors are not converted.
-func TestBrokenStorageIsALoss(t *testing.T) {
+func TestStorageFailureIsRetryable(t *testing.T) {
 	s := &Service{cfg: Config{}.withDefaults()}
 	ctx, cancel := context.WithCancel(context.Background())
 	code := func(err error) string {

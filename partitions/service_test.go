@@ -80,7 +80,7 @@ func TestCursors(t *testing.T) {
 		})
 		_, err = n.client.Next(testContext(t), testPartition, chunk.Cursor)
 		if e := pgerror.As(err); e == nil || e.Code != "40001" {
-			t.Fatalf("next of a closed cursor: %v", err)
+			t.Fatalf("Next on a closed cursor: %v", err)
 		}
 	}
 	chunk, err := nodes[0].client.Read(testContext(t), testPartition, scanRead())
@@ -175,7 +175,7 @@ func TestAtMostOnceThroughLeaderChanges(t *testing.T) {
 
 // Without a majority, a command that reached a leader has an unknown outcome. A command that found no leader had no
 // effect.
-func TestErrorsSayWhetherItTookEffect(t *testing.T) {
+func TestErrorsDistinguishUnknownOutcome(t *testing.T) {
 	t.Parallel()
 	nodes := newCluster(t, 3, nil)
 	mustWrite(t, nodes[0].client, createOf(10, 1))
@@ -207,20 +207,20 @@ func TestErrorsSayWhetherItTookEffect(t *testing.T) {
 
 // A command on an object that is in transit waits for it to arrive, subject to a timeout and a limit on waiting
 // commands.
-func TestParking(t *testing.T) {
+func TestCommandsWaitForObjectsInTransit(t *testing.T) {
 	nodes := newCluster(t, 1, func(c *Config) { c.ParkedTime = 50 * time.Millisecond })
 	n := nodes[0]
 	early := incrementOf(1)
 	early.Targets[0].Version, early.Targets[0].Arriving = 20, true
 	r, err := n.client.Write(testContext(t), testPartition, early)
 	if err != nil || r.Rejection == nil || r.Rejection.Reason != command.NotArrived {
-		t.Fatalf("nothing comes: %v %+v", err, r)
+		t.Fatalf("if the object never arrives: %v %+v", err, r)
 	}
 	read := pointRead(1)
 	read.Targets[0].Version, read.Targets[0].Arriving = 20, true
 	chunk, err := n.client.Read(testContext(t), testPartition, read)
 	if err != nil || chunk.Rejection == nil || chunk.Rejection.Reason != command.NotArrived {
-		t.Fatalf("nothing comes: %v %+v", err, chunk)
+		t.Fatalf("if the object never arrives: %v %+v", err, chunk)
 	}
 
 	n.service.cfg.ParkedTime = 20 * time.Second
@@ -231,15 +231,15 @@ func TestParking(t *testing.T) {
 	var wg sync.WaitGroup
 	wg.Go(func() {
 		if r, err := n.client.Write(testContext(t), testPartition, early); err != nil || r.Affected != 1 {
-			t.Errorf("parked write: %v %+v", err, r)
+			t.Errorf("waiting write: %v %+v", err, r)
 		}
 	})
 	wg.Go(func() {
 		if chunk, err := n.client.Read(testContext(t), testPartition, read); err != nil || len(chunk.Rows) != 1 {
-			t.Errorf("parked read: %v %+v", err, chunk)
+			t.Errorf("waiting read: %v %+v", err, chunk)
 		}
 	})
-	eventually(t, "both to be parked", func() bool { return rep.parked.Load() == 2 })
+	eventually(t, "both commands to wait", func() bool { return rep.parked.Load() == 2 })
 	row := createOf(10, 1).Targets[0].Row
 	outcome, err := n.client.Execute(testContext(t), testPartition,
 		&command.Arrive{Move: 20, Objects: []command.ArrivingObject{{ID: idOf(1), Row: row}}})
@@ -291,7 +291,7 @@ func TestLongDelete(t *testing.T) {
 	}
 }
 
-func TestExecuteRefusesWhatReplicasCannotDecode(t *testing.T) {
+func TestExecuteRejectsUndecodableCommands(t *testing.T) {
 	nodes := newCluster(t, 1, nil)
 	c := nodes[0].client
 	if _, err := c.Execute(testContext(t), testPartition, &command.InstallTable{}); err == nil {
@@ -306,10 +306,10 @@ func TestExecuteRefusesWhatReplicasCannotDecode(t *testing.T) {
 			t.Errorf("call %x was executed", req)
 		}
 		if _, err := nodes[0].transport.Call(testContext(t), nodes[0].id, methodRead, req); err == nil {
-			t.Errorf("read %x was answered", req)
+			t.Errorf("read %x was served", req)
 		}
 	}
 	if r := mustWrite(t, c, incrementOf(1)); r.Affected != 1 {
-		t.Fatal("the partition does not go on")
+		t.Fatal("the partition stopped working")
 	}
 }

@@ -27,7 +27,7 @@ type directory struct {
 func (d *directory) Open(*storage.Space) error { return nil }
 
 func (d *directory) Apply(replication.Entry, *storage.Batch) ([]any, error) {
-	return nil, errors.New("only joint commands are expected")
+	return nil, errors.New("only single-entry commits are expected")
 }
 
 func (d *directory) BeginEntry(e replication.Entry, b *storage.Batch) { d.index, d.batch = e.Index, b }
@@ -72,7 +72,7 @@ func acceptAll(c *Config) { c.CheckAssign = func([]byte) error { return nil } }
 
 // All nodes try to assign and create the same pairs of objects while leaders change. The two objects of a pair are
 // in different partitions. Exactly one attempt creates both, and it reports success.
-func TestFoundOnce(t *testing.T) {
+func TestAssignAndCreateHasOneWinner(t *testing.T) {
 	t.Parallel()
 	nodes := newClusterIn(t, 3, 2, withOracle, acceptAll)
 	stop := make(chan struct{})
@@ -120,11 +120,11 @@ func TestFoundOnce(t *testing.T) {
 			}
 		}
 	}
-	nothingLeft(t, nodes, 2)
+	checkNoLeftovers(t, nodes, 2)
 }
 
 // If the oracle or any partition rejects its part of AssignAndCreate, no part takes effect.
-func TestFoundAllOrNothing(t *testing.T) {
+func TestAssignAndCreateIsAtomic(t *testing.T) {
 	t.Parallel()
 	nodes := newClusterIn(t, 3, 2, withOracle, acceptAll)
 	found := func(n int, t2 *command.Transaction, assign []byte) (object.LocationVersion, []*command.Vote) {
@@ -155,16 +155,16 @@ func TestFoundAllOrNothing(t *testing.T) {
 		}
 	}
 	if _, _, err := nodes[0].client.AssignAndCreate(testContext(t), transactionOf(), nil); !errors.Is(err, ErrNotSingleEntry) {
-		t.Errorf("nothing to be founded gave %v", err)
+		t.Errorf("an empty AssignAndCreate returned %v", err)
 	}
 	apart := newClusterIn(t, 1, 2, together, nil)
 	if _, _, err := apart[0].client.AssignAndCreate(testContext(t), transactionOf(createOf(0, 1)), assignmentOf(1)); !errors.Is(err, ErrNotSingleEntry) {
-		t.Errorf("without the oracle's group: %v", err)
+		t.Errorf("without the oracle's Raft group: %v", err)
 	}
 }
 
 // A delete in several partitions uses a single-entry commit only if one log entry has time to read all the rows.
-func TestLargeRowsOfSeveralPartitions(t *testing.T) {
+func TestLargeRowDeleteAcrossPartitions(t *testing.T) {
 	t.Parallel()
 	const rows = 600
 	c := newClusterIn(t, 1, 2, together, nil)[0].client

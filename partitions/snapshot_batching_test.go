@@ -14,7 +14,7 @@ import (
 
 // A shared snapshot is started after each of the calls that it serves, even if some callers give up. Only one
 // snapshot is taken at a time, and it is released when its last user closes it.
-func TestRoundsAreShared(t *testing.T) {
+func TestConcurrentCallersShareSnapshots(t *testing.T) {
 	t.Parallel()
 	var (
 		r      snapshotBatcher
@@ -39,7 +39,7 @@ func TestRoundsAreShared(t *testing.T) {
 				called, fails, lasts := clock.Add(1), rng.IntN(8) == 0, time.Duration(rng.IntN(100))*time.Microsecond
 				s, err := r.share(ctx, c, []object.PartitionID{1, 2}, func() (*sharedSnapshot, error) {
 					if taking.Add(1) != 1 {
-						t.Error("two are taken at a time")
+						t.Error("two snapshots were taken concurrently")
 					}
 					defer taking.Add(-1)
 					parts := &sharedSnapshot{}
@@ -61,12 +61,12 @@ func TestRoundsAreShared(t *testing.T) {
 					}
 					mu.Unlock()
 					if s.users.Load() <= 0 {
-						t.Error("a snapshot was let go while it is used")
+						t.Error("a snapshot was released while in use")
 					}
 					s.Close()
 					s.Close()
 				case errors.Is(err, errAbandoned):
-					t.Error("somebody else's end was told")
+					t.Error("a caller got another caller's cancellation")
 				case ctx.Err() == nil && !errors.Is(err, broken):
 					t.Error(err)
 				}
@@ -84,6 +84,6 @@ func TestRoundsAreShared(t *testing.T) {
 		t.Errorf("%d queues are left", len(r.byList))
 	}
 	if taken := int64(len(begun)); served.Load() == 0 || taken >= served.Load() {
-		t.Errorf("%d were taken to serve %d", taken, served.Load())
+		t.Errorf("%d snapshots were taken for %d calls", taken, served.Load())
 	}
 }

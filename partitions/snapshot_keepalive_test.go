@@ -9,7 +9,7 @@ import (
 )
 
 // KeepAlive renews a snapshot's pinned states on their nodes until the snapshot is too old or is closed.
-func TestKeptSnapshots(t *testing.T) {
+func TestSnapshotKeepAlive(t *testing.T) {
 	t.Parallel()
 	nodes := newClusterOf(t, 3, 3, nil)
 	fill(t, nodes[0].client, 3, 2)

@@ -45,7 +45,7 @@ func valuesIn(t testing.TB, s *Snapshot, p object.PartitionID) map[int64]int64 {
 }
 
 // A snapshot contains every write that was acknowledged before it was taken, and no later write.
-func TestSnapshotsAreOfOneInstant(t *testing.T) {
+func TestSnapshotsAreConsistent(t *testing.T) {
 	t.Parallel()
 	eachLayout(t, func(t *testing.T, groups layout) {
 		nodes := newClusterIn(t, 3, 3, groups, nil)
@@ -64,7 +64,7 @@ func TestSnapshotsAreOfOneInstant(t *testing.T) {
 			}
 			s.Close()
 			s.Close()
-			eventually(t, "the snapshot to be let go", func() bool {
+			eventually(t, "the snapshot to be released", func() bool {
 				return nodes[0].service.pins.count()+nodes[1].service.pins.count()+nodes[2].service.pins.count() == 0
 			})
 			_, err := s.Read(testContext(t), 1, scanRead())
@@ -82,7 +82,7 @@ func TestSnapshotsAreOfOneInstant(t *testing.T) {
 
 // A prepared transaction is visible in a snapshot if and only if all its participants have prepared or committed
 // it. Participants that the caller did not request are consulted too.
-func TestSnapshotsDecidePrepared(t *testing.T) {
+func TestSnapshotsResolvePreparedTransactions(t *testing.T) {
 	t.Parallel()
 	nodes := newClusterOf(t, 3, 3, func(c *Config) { c.RecoverAfter = time.Hour })
 	fill(t, nodes[0].client, 3, 4)
@@ -114,23 +114,23 @@ func TestSnapshotsDecidePrepared(t *testing.T) {
 			t.Errorf("%v: %v", parts, a)
 		}
 		if !s.Includes(2) {
-			t.Errorf("%v: the other participant was not asked", parts)
+			t.Errorf("%v: the other participant was not queried", parts)
 		}
 		if b := valuesIn(t, s, 2); b[2000] != 0 || b[2001] != 1 || b[2002] != 1 {
 			t.Errorf("%v: %v", parts, b)
 		}
 	}
 	if s := mustSnapshot(t, nodes[2].client, 3); s.Includes(1) || s.Includes(2) {
-		t.Error("partitions were asked that nothing asks for")
+		t.Error("partitions were queried unnecessarily")
 	}
 	before := mustSnapshot(t, c, 1, 2)
 	prepare(half, two, 0, 2)
 	after := mustSnapshot(t, c, 1, 2)
 	if got := valuesIn(t, before, 1)[1000]; got != 0 {
-		t.Errorf("%d before it was prepared everywhere", got)
+		t.Errorf("%d before all participants had prepared", got)
 	}
 	if a, b := valuesIn(t, after, 1)[1000], valuesIn(t, after, 2)[2000]; a != 1 || b != 1 {
-		t.Errorf("%d and %d after it was", a, b)
+		t.Errorf("%d and %d after all participants had prepared", a, b)
 	}
 	conclude := &command.Finalize{Commit: []object.TransactionID{half, whole, told}}
 	for _, p := range two {
@@ -139,12 +139,12 @@ func TestSnapshotsDecidePrepared(t *testing.T) {
 		}
 	}
 	if a, b := valuesIn(t, after, 1), valuesIn(t, before, 1); a[1000] != 1 || a[1001] != 1 || b[1000] != 0 || b[1001] != 1 {
-		t.Errorf("after all was concluded: %v, %v", a, b)
+		t.Errorf("after the second phase: %v, %v", a, b)
 	}
 }
 
 // A moving object appears in a snapshot exactly once, at every stage of the move.
-func TestSnapshotsHaveObjectsInTransit(t *testing.T) {
+func TestSnapshotsIncludeObjectsInTransit(t *testing.T) {
 	t.Parallel()
 	nodes := newClusterOf(t, 3, 3, nil)
 	fill(t, nodes[0].client, 3, 2)
@@ -166,7 +166,7 @@ func TestSnapshotsHaveObjectsInTransit(t *testing.T) {
 			}
 		}
 		if found != 1 {
-			t.Errorf("%s, from %v: it is there %d times", what, parts, found)
+			t.Errorf("%s, from %v: the object appears %d times", what, parts, found)
 		}
 	}
 	if _, err := c.Write(testContext(t), 1, addTo(moved, 7)); err != nil {
@@ -192,7 +192,7 @@ func TestSnapshotsHaveObjectsInTransit(t *testing.T) {
 	}
 	count("settled", 1, 2)
 	if v, found := valuesIn(t, old, 1)[moved]; !found || v != 7 {
-		t.Error("the snapshot of before has lost it")
+		t.Error("the earlier snapshot lost the object")
 	}
 }
 
@@ -239,7 +239,7 @@ func TestSnapshotsKeepRealTimeOrder(t *testing.T) {
 	})
 }
 
-func TestPinsAreBoundedAndExpire(t *testing.T) {
+func TestPinnedStatesAreBoundedAndExpire(t *testing.T) {
 	t.Parallel()
 	n := newClusterOf(t, 1, 2, func(c *Config) { c.MaxPins, c.PinIdle = 3, 10*time.Millisecond })[0]
 	fill(t, n.client, 2, 1)
@@ -248,9 +248,9 @@ func TestPinsAreBoundedAndExpire(t *testing.T) {
 	if e := pgerror.As(err); e == nil || e.Code != "53400" {
 		t.Fatalf("one more: %v", err)
 	}
-	eventually(t, "idle snapshots to be let go", func() bool { return n.service.pins.count() == 0 })
+	eventually(t, "idle snapshots to be released", func() bool { return n.service.pins.count() == 0 })
 	_, err = s.Read(testContext(t), 1, scanRead())
 	if e := pgerror.As(err); e == nil || e.Code != "40001" {
-		t.Fatalf("read of a snapshot that is gone: %v", err)
+		t.Fatalf("read of an expired snapshot: %v", err)
 	}
 }

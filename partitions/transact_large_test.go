@@ -11,7 +11,7 @@ import (
 )
 
 // A statement that means more than a log entry may do is one all the same.
-func TestLargeParts(t *testing.T) { eachLayout(t, testLargeParts) }
+func TestLargeStatementIsAtomic(t *testing.T) { eachLayout(t, testLargeParts) }
 
 func testLargeParts(t *testing.T, groups layout) {
 	nodes := newClusterIn(t, 3, 2, groups, nil)
@@ -61,5 +61,5 @@ func testLargeParts(t *testing.T, groups layout) {
 	if a, b := valueOf(t, c, 1, 100_000), valueOf(t, c, 2, 200_000); a != 2 || b != 2 {
 		t.Fatalf("%d and %d after a failure", a, b)
 	}
-	nothingLeft(t, nodes, 2)
+	checkNoLeftovers(t, nodes, 2)
 }

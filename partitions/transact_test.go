@@ -129,11 +129,11 @@ func testTransactAllOrNothing(t *testing.T, groups layout) {
 	if got := valueOf(t, nodes[0].client, 1, 1000); got != -3 {
 		t.Fatalf("%d is left", got)
 	}
-	nothingLeft(t, nodes, 3)
+	checkNoLeftovers(t, nodes, 3)
 }
 
-// nothingLeft waits until no partition has any transaction record or lock.
-func nothingLeft(t testing.TB, nodes []*node, partitions int) {
+// checkNoLeftovers waits until no partition has any transaction record or lock.
+func checkNoLeftovers(t testing.TB, nodes []*node, partitions int) {
 	t.Helper()
 	list := make([]object.PartitionID, partitions)
 	for i := range list {
@@ -208,7 +208,7 @@ func testTransfersThroughLeaderChanges(t *testing.T, groups layout) {
 		}
 	}
 	t.Logf("%d snapshots, counters %v", snapshots, nodes[0].client.Counters())
-	nothingLeft(t, nodes, 2)
+	checkNoLeftovers(t, nodes, 2)
 }
 
 // disturb alternates between transferring leadership and cutting a node off, until stop is closed. It waits for all
@@ -306,14 +306,14 @@ func TestLargeWrites(t *testing.T) {
 	}
 	alone, err := c.Write(testContext(t), 1, createOf(10, 0))
 	if err != nil || alone.Affected != 1 {
-		t.Fatalf("the first object of a Write that has failed is there: %v %+v", err, alone)
+		t.Fatalf("the first object of a failed Write exists: %v %+v", err, alone)
 	}
-	nothingLeft(t, nodes, 1)
+	checkNoLeftovers(t, nodes, 1)
 }
 
 // A command that waits for a lock is canceled when its caller's context ends, and the error reports that it had no
 // effect.
-func TestWithdrawnWhileWaiting(t *testing.T) {
+func TestCancelWhileWaitingForLock(t *testing.T) {
 	t.Parallel()
 	nodes := newClusterOf(t, 3, 2, nil)
 	fill(t, nodes[0].client, 2, 2)
@@ -364,7 +364,7 @@ func TestWithdrawnWhileWaiting(t *testing.T) {
 	if a, b := valueOf(t, c, 1, 1000), valueOf(t, c, 2, 2000); a != 6 || b != 7 {
 		t.Errorf("%d and %d", a, b)
 	}
-	nothingLeft(t, nodes, 2)
+	checkNoLeftovers(t, nodes, 2)
 }
 
 func lockOf(owner object.TransactionID, id int) *command.LockRequest {
@@ -416,14 +416,14 @@ func TestDeadlock(t *testing.T) {
 		}
 	}
 	if lost != 1 {
-		t.Errorf("%d sessions were told of a deadlock", lost)
+		t.Errorf("%d sessions got a deadlock error", lost)
 	}
-	nothingLeft(t, nodes, 2)
+	checkNoLeftovers(t, nodes, 2)
 }
 
 // A statement that has yielded too often wins a deadlock across Raft groups, even if it is the younger one. Until
 // then it yields, even if it is the older one.
-func TestWhoGivesWay(t *testing.T) {
+func TestDeadlockVictimSelection(t *testing.T) {
 	nodes := newClusterOf(t, 1, 2, nil)
 	c := nodes[0].client
 	fill(t, c, 2, 1)
@@ -434,26 +434,26 @@ func TestWhoGivesWay(t *testing.T) {
 		var wg sync.WaitGroup
 		wg.Go(func() {
 			if a, err := c.lock(testContext(t), 2, lockOf(loser, 2000), yields); err != nil || a.Err == nil || a.Err.Code != pgerror.DeadlockDetected {
-				t.Errorf("yields %v: who should give way is told %v %+v", yields, err, a)
+				t.Errorf("yields %v: the expected victim got %v %+v", yields, err, a)
 			}
 			c.Unlock(loser)
 		})
 		if a, err := c.Lock(testContext(t), 1, lockOf(winner, 1000)); err != nil || a.Err != nil {
-			t.Errorf("yields %v: who should go on is told %v %+v", yields, err, a)
+			t.Errorf("yields %v: the expected survivor got %v %+v", yields, err, a)
 		}
 		c.Unlock(winner)
 		wg.Wait()
 	}
-	nothingLeft(t, nodes, 2)
+	checkNoLeftovers(t, nodes, 2)
 }
 
-// lateAnswers is a Network that delays every response.
-type lateAnswers struct {
+// delayedResponses is a Network that delays every response.
+type delayedResponses struct {
 	Network
 	after time.Duration
 }
 
-func (n lateAnswers) Call(ctx context.Context, to object.NodeID, method uint16, req []byte) ([]byte, error) {
+func (n delayedResponses) Call(ctx context.Context, to object.NodeID, method uint16, req []byte) ([]byte, error) {
 	answer, err := n.Network.Call(ctx, to, method, req)
 	select {
 	case <-time.After(n.after):
@@ -465,12 +465,12 @@ func (n lateAnswers) Call(ctx context.Context, to object.NodeID, method uint16, 
 
 // The lock timeout does not cancel a command that is slow but is not waiting for a lock. A part may take long, and
 // canceling it would lose its result.
-func TestSlowIsNotWaiting(t *testing.T) {
+func TestLockTimeoutIgnoresSlowCommands(t *testing.T) {
 	nodes := newClusterOf(t, 1, 1, nil)
 	fill(t, nodes[0].client, 1, 1)
 	c, err := NewClient(ClientConfig{
 		Incarnation: 2, GracePeriod: time.Millisecond, Replicas: func(object.PartitionID) []object.NodeID { return []object.NodeID{"a"} },
-	}, lateAnswers{nodes[0].transport, 150 * time.Millisecond}, nil)
+	}, delayedResponses{nodes[0].transport, 150 * time.Millisecond}, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -488,7 +488,7 @@ func TestSlowIsNotWaiting(t *testing.T) {
 }
 
 // The lock timeout does not cancel a part that the leader evaluates and stages in several steps.
-func TestStagingIsNotWaiting(t *testing.T) {
+func TestLockTimeoutIgnoresStaging(t *testing.T) {
 	c := newClusterOf(t, 1, 1, nil)[0].client
 	mustWrite(t, c, createOf(10, rangeOf(3*maxStagedChanges)...))
 	all := addTo(0, 1)
@@ -502,7 +502,7 @@ func TestStagingIsNotWaiting(t *testing.T) {
 }
 
 // A canceled statement returns immediately, without waiting for its locks to be released.
-func TestEndedStatementsAreAnsweredAtOnce(t *testing.T) {
+func TestCanceledStatementsReturnImmediately(t *testing.T) {
 	c := newClusterOf(t, 1, 1, nil)[0].client
 	ctx, cancel := context.WithCancel(context.Background())
 	cancel()
@@ -516,6 +516,6 @@ func TestEndedStatementsAreAnsweredAtOnce(t *testing.T) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	if x.isStuck || x.attempt.Released() {
-		t.Errorf("it was waited for: stuck %v, released %v", x.isStuck, x.attempt.Released())
+		t.Errorf("the statement waited for the release: stuck %v, released %v", x.isStuck, x.attempt.Released())
 	}
 }

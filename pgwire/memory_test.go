@@ -13,7 +13,7 @@ import (
 
 // Messages and rows that fit in the memory budget are served, and their memory is released as soon as the client is
 // idle. Those that do not fit cause an error, and the connection stays usable.
-func TestMemoryOfMessagesAndRows(t *testing.T) {
+func TestMessageAndRowMemoryAccounting(t *testing.T) {
 	budget := memory.New(memory.Config{Bytes: 64 << 20, Timeout: time.Millisecond})
 	_, _, addr := start(t, Config{Memory: budget})
 	p := dial(t, addr)

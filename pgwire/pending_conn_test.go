@@ -13,7 +13,7 @@ import (
 )
 
 // A flood of silent connections does not lock out other clients. The oldest silent connections are closed first.
-func TestStrangersKeepNobodyOut(t *testing.T) {
+func TestIdleConnectionFloodDoesNotBlockClients(t *testing.T) {
 	srv, _, addr := start(t, Config{MaxConnections: 2})
 	inside := dial(t, addr)
 	inside.login()
@@ -33,7 +33,7 @@ func TestStrangersKeepNobodyOut(t *testing.T) {
 	}
 	_ = crowd[0].SetReadDeadline(time.Now().Add(60 * time.Second))
 	if n, err := crowd[0].Read(make([]byte, 1)); err != io.EOF {
-		t.Errorf("the oldest of the crowd: %d, %v", n, err)
+		t.Errorf("the oldest idle connection: %d, %v", n, err)
 	}
 	_ = other.SetDeadline(time.Now().Add(60 * time.Second))
 	greeting := make([]byte, 1)
@@ -41,7 +41,7 @@ func TestStrangersKeepNobodyOut(t *testing.T) {
 		_, err = io.ReadFull(other, greeting)
 	}
 	if err != nil || greeting[0] != 'R' {
-		t.Errorf("who comes from elsewhere, before the crowd: %q, %v", greeting, err)
+		t.Errorf("a client from another address that connected before the flood: %q, %v", greeting, err)
 	}
 	if srv.Connections() != 2 {
 		t.Errorf("%d clients are served", srv.Connections())

@@ -46,7 +46,7 @@ func TestMessages(t *testing.T) {
 		{"empty query", list{query("")}, "EmptyQueryResponse ZI"},
 		{"simple query", list{query("rows 2")}, `T[n:23:f0] D["0"] D["1"] C(SELECT 2) ZI`},
 		{"first error ends a simple query", list{query("insert; fail; insert")}, `C(INSERT 0 1) E(ERROR 22012 "division by zero") ZI`},
-		{"internal errors keep their secrets", list{query("internal")}, `E(ERROR XX000 "internal error; see the server log for details") ZI`},
+		{"internal errors hide their details", list{query("internal")}, `E(ERROR XX000 "internal error; see the server log for details") ZI`},
 		{"extended", list{parse("rows 1"), bind, describe, execute, sync},
 			`ParseComplete BindComplete T[n:23:f0] D["0"] C(SELECT 1) ZI`},
 		{"no rows", list{parse("insert"), bind, describe, execute, sync}, "ParseComplete BindComplete NoData C(INSERT 0 1) ZI"},
@@ -86,7 +86,7 @@ func TestMessages(t *testing.T) {
 	}
 }
 
-func TestMalformedFramesKeepThePlace(t *testing.T) {
+func TestMalformedFramesKeepStreamInSync(t *testing.T) {
 	_, _, addr := start(t, Config{})
 	p := dial(t, addr)
 	p.login()
@@ -101,7 +101,7 @@ func TestMalformedFramesKeepThePlace(t *testing.T) {
 	}
 }
 
-func TestBrokenFramesEndTheConnection(t *testing.T) {
+func TestBrokenFramesCloseConnection(t *testing.T) {
 	for name, raw := range map[string][]byte{
 		"unknown type":    {'?', 0, 0, 0, 4},
 		"negative length": {'Q', 0, 0, 0, 1},
@@ -138,7 +138,7 @@ func TestStartup(t *testing.T) {
 		{"older protocol", [][]byte{packet(2<<16, me)}, "E"},
 		{"no user", [][]byte{packet(3<<16, "database\x00x\x00\x00")}, "E"},
 		{"no end", [][]byte{packet(3<<16, "user\x00me")}, "E"},
-		{"refused by the backend", [][]byte{packet(3<<16, "user\x00nobody\x00\x00")}, "E"},
+		{"rejected by the backend", [][]byte{packet(3<<16, "user\x00nobody\x00\x00")}, "E"},
 		{"replication", [][]byte{packet(3<<16, "user\x00me\x00replication\x00database\x00\x00")}, "E"},
 		{"too long", [][]byte{{0, 1, 0, 0, 0, 3, 0, 0}}, "E"},
 		{"TLS without a request", [][]byte{{0x16, 3, 1, 0, 5}}, ""},
@@ -162,14 +162,14 @@ func TestStartup(t *testing.T) {
 			}
 			if c.want == "" {
 				if n, err := p.conn.Read(make([]byte, 1)); n > 0 || errors.Is(err, context.DeadlineExceeded) {
-					t.Errorf("the connection says something: %d %v", n, err)
+					t.Errorf("unexpected data on the connection: %d %v", n, err)
 				}
 			}
 		})
 	}
 }
 
-func TestOptionsOfStartup(t *testing.T) {
+func TestStartupOptions(t *testing.T) {
 	params, _, err := parseStartupParameters([]byte("user\x00me\x00options\x00-c a.b=1 --time-zone=x\\ y -cDateStyle=iso\x00A.B\x002\x00\x00"))
 	if err != nil {
 		t.Fatal(err)
@@ -184,7 +184,7 @@ func TestOptionsOfStartup(t *testing.T) {
 	}
 }
 
-func TestCancelEndsTheRunningStatementOnly(t *testing.T) {
+func TestCancelAffectsOnlyRunningStatement(t *testing.T) {
 	_, backend, addr := start(t, Config{})
 	backend.waiting = make(chan struct{})
 	p := dial(t, addr)
@@ -197,7 +197,7 @@ func TestCancelEndsTheRunningStatementOnly(t *testing.T) {
 	cancel(key.SecretKey) // no statement is running
 	p.send(&pgproto3.Query{String: "insert"})
 	if got := p.until(1); got != "C(INSERT 0 1) ZI" {
-		t.Errorf("after a cancel of nothing: %s", got)
+		t.Errorf("after a cancel request while idle: %s", got)
 	}
 	p.send(&pgproto3.Query{String: "wait"})
 	<-backend.waiting
@@ -225,7 +225,7 @@ func TestConnectionLimit(t *testing.T) {
 	}
 }
 
-func TestPanicCostsOneConnection(t *testing.T) {
+func TestPanicClosesOnlyItsConnection(t *testing.T) {
 	_, backend, addr := start(t, Config{})
 	p, other := dial(t, addr), dial(t, addr)
 	p.login()
@@ -251,7 +251,7 @@ func TestPanicCostsOneConnection(t *testing.T) {
 }
 
 // The server does not buffer results for a client that does not read them, and other clients are not blocked.
-func TestSlowReaderHoldsUpItselfOnly(t *testing.T) {
+func TestSlowReaderDoesNotBlockOthers(t *testing.T) {
 	_, backend, addr := start(t, Config{})
 	slow, other := dial(t, addr), dial(t, addr)
 	slow.login()
@@ -265,7 +265,7 @@ func TestSlowReaderHoldsUpItselfOnly(t *testing.T) {
 			break // the socket buffer is full and the statement is blocked
 		}
 		if last = now; time.Now().After(deadline) || now == rows {
-			t.Fatalf("%d rows went to a client that reads none", now)
+			t.Fatalf("%d rows were sent to a client that is not reading", now)
 		}
 	}
 	other.send(&pgproto3.Query{String: "insert"})
@@ -275,7 +275,7 @@ func TestSlowReaderHoldsUpItselfOnly(t *testing.T) {
 }
 
 // A client that disconnects while it is sent rows causes no error in the log.
-func TestClientThatLeavesIsNoInternalError(t *testing.T) {
+func TestDisconnectLogsNoError(t *testing.T) {
 	var log lockedBuffer
 	_, backend, addr := start(t, Config{Logger: slog.New(slog.NewTextHandler(&log, nil))})
 	p := dial(t, addr)
@@ -299,9 +299,9 @@ func TestClientThatLeavesIsNoInternalError(t *testing.T) {
 
 // A disconnect cancels a statement even if it is not using the connection. The statements that were pipelined after
 // it do not start.
-func TestClientThatLeavesEndsItsStatements(t *testing.T) {
+func TestDisconnectCancelsStatements(t *testing.T) {
 	if runtime.GOOS != "linux" {
-		t.Skip("only Linux tells that a client has left")
+		t.Skip("only Linux reports that a client has disconnected")
 	}
 	_, backend, addr := start(t, Config{})
 	p := dial(t, addr)
@@ -370,7 +370,7 @@ func TestShutdown(t *testing.T) {
 }
 
 // A client that has just received its first ReadyForQuery counts as idle, and does not delay shutdown.
-func TestShutdownEndsNewClients(t *testing.T) {
+func TestShutdownClosesNewClients(t *testing.T) {
 	for range 100 {
 		srv, _, addr := start(t, Config{})
 		p := dial(t, addr)
@@ -384,7 +384,7 @@ func TestShutdownEndsNewClients(t *testing.T) {
 	}
 }
 
-func TestShutdownCutsOffAfterGrace(t *testing.T) {
+func TestShutdownCancelsAfterGracePeriod(t *testing.T) {
 	srv, backend, addr := start(t, Config{})
 	backend.waiting = make(chan struct{}, 1)
 	busy := dial(t, addr)
@@ -402,7 +402,7 @@ func TestShutdownCutsOffAfterGrace(t *testing.T) {
 }
 
 // A statement that ignores cancellation does not block shutdown.
-func TestShutdownWithoutThoseWhoHang(t *testing.T) {
+func TestShutdownIgnoresHungStatements(t *testing.T) {
 	srv, backend, addr := start(t, Config{})
 	srv.cancelTimeout = time.Millisecond
 	backend.waiting = make(chan struct{})
@@ -426,7 +426,7 @@ func packet(code uint32, body string) []byte {
 
 // Names are truncated to the maximum length of a role name, as in PostgreSQL, without splitting a multibyte
 // character.
-func TestLongNamesAreCut(t *testing.T) {
+func TestLongNamesAreTruncated(t *testing.T) {
 	x62 := strings.Repeat("x", 62)
 	for name, want := range map[string]string{"": "", "me": "me", x62 + "y": x62 + "y", x62 + "yz": x62 + "y", x62 + "é": x62, x62 + "éz": x62} {
 		if got := truncateName(name); got != want {

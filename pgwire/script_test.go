@@ -267,7 +267,7 @@ func (p *peer) login() pgproto3.BackendKeyData {
 		case *pgproto3.ReadyForQuery:
 			return key
 		case *pgproto3.ErrorResponse:
-			p.t.Fatalf("login refused: %s", m.Message)
+			p.t.Fatalf("login rejected: %s", m.Message)
 		}
 	}
 }

@@ -13,7 +13,7 @@ import (
 
 // A client that waits for each response never waits for a time slice. If a client sends so fast that there is
 // always more to read, its messages count as one computation, which runs in time slices.
-func TestTurns(t *testing.T) {
+func TestTimeSlices(t *testing.T) {
 	s, err := New(Config{TimeSlices: timeslice.New(func() error { return nil })}, nil)
 	if err != nil {
 		t.Fatal(err)
@@ -57,24 +57,24 @@ func TestTurns(t *testing.T) {
 				return
 			}
 		}
-		t.Errorf("%s takes turns", name)
+		t.Errorf("%s waited for a time slice", name)
 	}
 	one("a message that was waited for")
 	send(3)
 	if !serve(3) {
-		t.Error("a pipeline takes no turns")
+		t.Error("a pipeline did not wait for a time slice")
 	}
-	one("a message behind a pipeline")
+	one("a message after a pipeline")
 	const more = 2 * readBufferBytes
 	send(more)
 	if !serve(more) {
-		t.Error("what is read in pieces takes no turns")
+		t.Error("input read in pieces did not wait for a time slice")
 	}
 }
 
 // Time that a statement spends waiting, for example for the disk, is not computation. The next message therefore
 // does not wait for a time slice.
-func TestTurnsOfStatements(t *testing.T) {
+func TestTimeSlicesExcludeWaiting(t *testing.T) {
 	r := newMessageReader(bytes.NewReader(bytes.Repeat([]byte{'H', 0, 0, 0, 4}, 3)), 1<<10, nil)
 	r.timeSlices = new(timeslice.Scheduler) // never grants a second time slice
 	done := make(chan error)
@@ -94,6 +94,6 @@ func TestTurnsOfStatements(t *testing.T) {
 			t.Fatal(err)
 		}
 	case <-time.After(10 * time.Second):
-		t.Fatal("it waits for a turn")
+		t.Fatal("the message waited for a time slice")
 	}
 }

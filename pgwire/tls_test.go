@@ -40,11 +40,11 @@ func TestTLS(t *testing.T) {
 		protocols []string
 		ok        bool
 	}{
-		{"asked for", true, nil, true},
-		{"asked for, with the protocol's name", true, []string{"postgresql"}, true},
+		{"requested", true, nil, true},
+		{"requested, with ALPN", true, []string{"postgresql"}, true},
 		{"at once", false, []string{"postgresql"}, true},
-		{"at once, for another protocol", false, []string{"h2"}, false},
-		{"at once, for none", false, nil, false},
+		{"direct, with another ALPN protocol", false, []string{"h2"}, false},
+		{"direct, without ALPN", false, nil, false},
 	} {
 		raw, err := net.Dial("tcp", addr)
 		if err != nil {

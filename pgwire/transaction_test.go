@@ -22,9 +22,9 @@ func TestLastExecute(t *testing.T) {
 		{"Sync follows", list{parse("last"), bind, execute, sync}, "ParseComplete BindComplete C(LAST true) ZI"},
 		{"others follow", list{parse("last"), bind, execute, bind, execute, sync},
 			"ParseComplete BindComplete C(LAST false) BindComplete C(LAST true) ZI"},
-		{"what executes nothing may stand between", list{parse("last"), bind, execute, closing, &pgproto3.Flush{}, sync},
+		{"non-executing messages may come in between", list{parse("last"), bind, execute, closing, &pgproto3.Flush{}, sync},
 			"ParseComplete BindComplete C(LAST true) CloseComplete ZI"},
-		{"a description may want the rows of another", list{parse("last"), bind, execute, &pgproto3.Describe{ObjectType: 'P'}, sync},
+		{"a Describe may need another portal's rows", list{parse("last"), bind, execute, &pgproto3.Describe{ObjectType: 'P'}, sync},
 			"ParseComplete BindComplete C(LAST false) NoData ZI"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -61,9 +61,9 @@ func TestCommitError(t *testing.T) {
 // Protocol errors are reported to the session, because they abort its transaction too.
 func TestErrorsFailTheTransaction(t *testing.T) {
 	for name, msgs := range map[string][]pgproto3.FrontendMessage{
-		"a message without meaning": {&pgproto3.Describe{ObjectType: 'Q'}, &pgproto3.Sync{}},
-		"a function call":           {&pgproto3.FunctionCall{Function: 1}},
-		"a bad parameter":           {&pgproto3.Parse{Query: "echo"}, &pgproto3.Bind{}, &pgproto3.Sync{}},
+		"an unknown message": {&pgproto3.Describe{ObjectType: 'Q'}, &pgproto3.Sync{}},
+		"a function call":    {&pgproto3.FunctionCall{Function: 1}},
+		"a bad parameter":    {&pgproto3.Parse{Query: "echo"}, &pgproto3.Bind{}, &pgproto3.Sync{}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			if got := exchange(t, 2, append([]pgproto3.FrontendMessage{&pgproto3.Query{String: "begin"}}, msgs...)...); !strings.HasSuffix(got, "ZE") {
@@ -88,7 +88,7 @@ func TestErrorsFailTheTransaction(t *testing.T) {
 
 // A client that is idle for longer than its session's timeout gets a FATAL error. A client within the timeout does
 // not.
-func TestIdleLimit(t *testing.T) {
+func TestIdleTimeout(t *testing.T) {
 	_, _, addr := start(t, Config{})
 	p := dial(t, addr)
 	p.login()

@@ -12,7 +12,7 @@ import (
 )
 
 // If a statement is canceled while a long row is encoded, no part of the incomplete row is queued.
-func TestEndedRowIsNotSent(t *testing.T) {
+func TestCanceledRowIsNotSent(t *testing.T) {
 	ended, cancel := context.WithCancel(t.Context())
 	cancel()
 	c := &conn{}
@@ -33,7 +33,7 @@ func (m statementMeter) Spend(int64) error        { return nil }
 func (m statementMeter) Context() context.Context { return m.ctx }
 
 // A row that waits for memory stops waiting when its statement is canceled.
-func TestRowWaitsNoLongerThanItsStatement(t *testing.T) {
+func TestCancelEndsRowMemoryWait(t *testing.T) {
 	budget := memory.New(memory.Config{Bytes: 16 << 20})
 	other := memory.Reservation{Account: budget.Open()}
 	if err := other.Add(t.Context(), 6<<20); err != nil {

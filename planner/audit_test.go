@@ -10,7 +10,7 @@ import (
 
 // The audit log records denied statements, whichever part of the planner denies them and whatever text surrounds
 // them.
-func TestAuditNotesWhatWasRefused(t *testing.T) {
+func TestAuditRecordsDeniedStatements(t *testing.T) {
 	var log strings.Builder
 	b := newBackend(t, executetest.New(1), Config{Audit: slog.New(slog.NewTextHandler(&log, nil))})
 	connect(t, b, nil).do(t, "CREATE USER eve; CREATE TABLE t (a int PRIMARY KEY)")
@@ -29,7 +29,7 @@ func TestAuditNotesWhatWasRefused(t *testing.T) {
 	} {
 		log.Reset()
 		if err := eve.query(t.Context(), c.sql); err == nil {
-			t.Errorf("%.40s: it was done", c.sql)
+			t.Errorf("%.40s: the statement succeeded", c.sql)
 		}
 		if got := log.String(); !strings.Contains(got, c.want) || strings.Count(got, "\n") != 1 {
 			t.Errorf("%.40s: logged %q, not %s", c.sql, got, c.want)

@@ -13,7 +13,7 @@ import (
 
 // If a node fails while it builds a unique index or a foreign key, another node resumes the build. It drops the
 // index or constraint if the rows violate it.
-func TestUnfinishedBuildsGoOn(t *testing.T) {
+func TestOrphanedBuildsAreResumed(t *testing.T) {
 	w, ctx := executetest.New(2), context.Background()
 	b := newBackend(t, w, Config{})
 	c := connect(t, b, nil)
@@ -40,7 +40,7 @@ func TestUnfinishedBuildsGoOn(t *testing.T) {
 	builds := b.NewBuildResumer()
 	builds.Resume(ctx)
 	if n := len(table().BuildsInProgress()); n != 3 {
-		t.Fatalf("%d are unfinished: a session may just have begun", n)
+		t.Fatalf("%d builds are unfinished; none should be resumed while its session may just have started", n)
 	}
 	builds.Resume(ctx)
 	if x := table().Indexes; len(table().BuildsInProgress()) != 0 || len(x) != 1 || x[0].Name != "good" || len(table().ForeignKeys) != 1 {
@@ -52,7 +52,7 @@ func TestUnfinishedBuildsGoOn(t *testing.T) {
 }
 
 // If a table was replaced by an empty one in the meantime, its builds resume on the replacement.
-func TestUnfinishedBuildsOfEmptiedTable(t *testing.T) {
+func TestOrphanedBuildsResumeAfterTruncate(t *testing.T) {
 	j, ctx := newJobs(t, "READ COMMITTED"), context.Background()
 	c := j.connect()
 	c.do(t, "ALTER TABLE job ADD FOREIGN KEY (queue) REFERENCES queue NOT VALID, ADD FOREIGN KEY (n) REFERENCES queue NOT VALID")
@@ -77,12 +77,12 @@ func TestUnfinishedBuildsOfEmptiedTable(t *testing.T) {
 		builds.Resume(ctx)
 	}
 	if keys := table().ForeignKeys; !emptied.Load() || len(keys) != 2 || len(table().BuildsInProgress()) != 0 {
-		t.Errorf("emptied: %v, foreign keys: %+v", emptied.Load(), keys)
+		t.Errorf("truncated: %v, foreign keys: %+v", emptied.Load(), keys)
 	}
 }
 
 // A panic in a resumed build fails the build, and does not crash the node.
-func TestPanicOfResumedBuild(t *testing.T) {
+func TestPanicInResumedBuild(t *testing.T) {
 	j, ctx := newJobs(t, "READ COMMITTED"), context.Background()
 	j.connect().do(t, "ALTER TABLE job ADD FOREIGN KEY (queue) REFERENCES queue NOT VALID")
 	table := j.world.Catalog().Relation("public", "job")

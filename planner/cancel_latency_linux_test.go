@@ -166,8 +166,8 @@ func (l largeStatement) send(w *stopwatch.Watch, s session.Session) error {
 	return err
 }
 
-// BenchmarkLongestStep reports the longest interval between two cancellation checks for each large statement.
-func BenchmarkLongestStep(b *testing.B) {
+// BenchmarkCancellationLatency reports the longest interval between two cancellation checks for each large statement.
+func BenchmarkCancellationLatency(b *testing.B) {
 	for _, l := range largeStatements {
 		b.Run(l.name, func(b *testing.B) {
 			l.sql, l.param = expand(l.sql), expand(l.param)

@@ -9,9 +9,9 @@ import (
 	"github.com/ssmr/ssmr/planner/execute/executetest"
 )
 
-// TestWriteSkewByErrors runs two transactions that each get an error and then change the row that caused the
+// TestWriteSkewThroughErrors runs two transactions that each get an error and then change the row that caused the
 // other's error. One of them must fail, even though both rolled back to a savepoint after the error.
-func TestWriteSkewByErrors(t *testing.T) {
+func TestWriteSkewThroughErrors(t *testing.T) {
 	for _, told := range []string{"SELECT 1 / v FROM op WHERE id = %", "INSERT INTO op VALUES (%, 1)"} {
 		b := newBackend(t, executetest.New(3), serializable)
 		x, y := connect(t, b, nil), connect(t, b, nil)
@@ -40,9 +40,9 @@ func TestWriteSkewByErrors(t *testing.T) {
 	}
 }
 
-// TestErrorOfImplicitTransaction changes rows between two statements of a simple query. The second statement must
+// TestImplicitTransactionErrorIsConsistent changes rows between two statements of a simple query. The second statement must
 // not report an error from a newer state than the first statement read.
-func TestErrorOfImplicitTransaction(t *testing.T) {
+func TestImplicitTransactionErrorIsConsistent(t *testing.T) {
 	for _, begin := range []string{"", "BEGIN; "} {
 		w := executetest.New(3)
 		b := newBackend(t, w, serializable)

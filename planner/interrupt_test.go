@@ -46,7 +46,7 @@ func sessionWithTable(t *testing.T) *client {
 }
 
 // The planner must check for cancellation many times while it processes a long list.
-func TestLongListsCanBeInterrupted(t *testing.T) {
+func TestLongListsAreCancelable(t *testing.T) {
 	if testing.Short() {
 		t.Skip("a long computation in one session")
 	}
@@ -75,7 +75,7 @@ func TestLongListsCanBeInterrupted(t *testing.T) {
 			err = c.s.Parse(ctx, "", sql, nil)
 		}
 		if _ = ctx.Err(); err != nil || ctx.most > items/2 {
-			t.Errorf("%s: %d objects were allocated between two looks; error: %v", name, ctx.most, err)
+			t.Errorf("%s: %d objects were allocated between two cancellation checks; error: %v", name, ctx.most, err)
 		}
 	}
 }
@@ -105,7 +105,7 @@ func TestListsArePlannedInLinearTime(t *testing.T) {
 	}
 }
 
-func TestListsHaveBounds(t *testing.T) {
+func TestListLengthLimits(t *testing.T) {
 	c := sessionWithTable(t)
 	for sql, code := range map[string]string{
 		"SELECT DISTINCT ON (" + numbered(1665, "n", ",") + ") n FROM t":                                    pgerror.TooManyColumns,
@@ -124,7 +124,7 @@ func TestListsHaveBounds(t *testing.T) {
 
 // A constant that is compared with each element of a list is encoded once per element, so the total size must be
 // limited.
-func TestRepeatedConstantsHaveABound(t *testing.T) {
+func TestRepeatedConstantSizeLimit(t *testing.T) {
 	c := sessionWithTable(t)
 	sql := "SELECT '[" + numbered(40_000, "1", ",") + "]' IN ('a'::text, " + numbered(2000, "j", ",") + ") FROM t"
 	if err := c.s.Parse(t.Context(), "", sql, nil); sqlState(err) != "54001" {
@@ -133,7 +133,7 @@ func TestRepeatedConstantsHaveABound(t *testing.T) {
 }
 
 // Parameters are decoded between calls of the session, but decoding must still honor statement_timeout.
-func TestParametersHeedTheTimeout(t *testing.T) {
+func TestParameterDecodingHonorsTimeout(t *testing.T) {
 	c := sessionWithTable(t)
 	if err := c.query(t.Context(), "SET statement_timeout = 1"); err != nil {
 		t.Fatal(err)
@@ -157,7 +157,7 @@ func (c *cancelling) Columns([]session.Column) error { c.format = c.s.Format(); 
 func (c *cancelling) Row([]datum.Datum) error        { c.cancel(); return c.format.Meter.Spend(1) }
 
 // A cancellation interrupts the encoding of a row, unless the statement has already taken effect.
-func TestWritingOfRowsCanBeEnded(t *testing.T) {
+func TestRowEncodingIsCancelable(t *testing.T) {
 	c := sessionWithTable(t)
 	for _, step := range [][2]string{{"INSERT INTO t VALUES (1) RETURNING id", ""}, {"SELECT id FROM t", "57014"}} {
 		ctx, cancel := context.WithCancel(t.Context())
@@ -168,14 +168,14 @@ func TestWritingOfRowsCanBeEnded(t *testing.T) {
 	}
 }
 
-// fused is a context that cancels itself after a given number of calls of Err.
-type fused struct {
+// cancelAfterChecks is a context that cancels itself after a given number of calls of Err.
+type cancelAfterChecks struct {
 	context.Context
 	cancel context.CancelFunc
 	left   atomic.Int64
 }
 
-func (c *fused) Err() error {
+func (c *cancelAfterChecks) Err() error {
 	if c.left.Add(-1) < 0 {
 		c.cancel()
 	}
@@ -184,7 +184,7 @@ func (c *fused) Err() error {
 
 // A statement on large values either returns the correct result or has no effect, whichever cancellation check it
 // is canceled at.
-func TestCancelAtEachLook(t *testing.T) {
+func TestCancelAtEveryCheck(t *testing.T) {
 	const (
 		arrays = "(SELECT g, array_fill(7, '{20000}') || g / 2 a FROM generate_series(1, 3) g OFFSET 0) x"
 		filled = "array_fill(1000, '{20000}')"
@@ -214,7 +214,7 @@ func TestCancelAtEachLook(t *testing.T) {
 		after := c.do(t, state)
 		for looks := int64(0); ; looks += 1 + looks/16 {
 			c.do(t, reset)
-			ctx := &fused{}
+			ctx := &cancelAfterChecks{}
 			ctx.Context, ctx.cancel = context.WithCancel(t.Context())
 			ctx.left.Store(looks)
 			err := c.query(ctx, sql)
@@ -223,7 +223,7 @@ func TestCancelAtEachLook(t *testing.T) {
 				want = before
 			}
 			if err != nil && !strings.Contains(got, pgerror.QueryCanceled) || err == nil && strings.TrimSpace(got) != strings.TrimSpace(answer) || c.do(t, state) != want {
-				t.Fatalf("%s\ncancelled at look %d: %.200s\nthe table: %s", sql, looks, got, c.do(t, state))
+				t.Fatalf("%s\ncanceled at check %d: %.200s\nthe table: %s", sql, looks, got, c.do(t, state))
 			}
 			if ctx.left.Load() >= 0 {
 				break
@@ -232,18 +232,20 @@ func TestCancelAtEachLook(t *testing.T) {
 	}
 }
 
-// refusing is a row sink that fails every row with an out-of-memory error.
-type refusing struct{ session.RowSink }
+// outOfMemorySink is a row sink that fails every row with an out-of-memory error.
+type outOfMemorySink struct{ session.RowSink }
 
-func (refusing) Row([]datum.Datum) error { return pgerror.New(pgerror.OutOfMemory, "out of memory") }
+func (outOfMemorySink) Row([]datum.Datum) error {
+	return pgerror.New(pgerror.OutOfMemory, "out of memory")
+}
 
 // An error that occurs after a write has committed must be reported as 40003, because any other code implies that
 // the write had no effect.
-func TestErrorBehindEffect(t *testing.T) {
+func TestErrorAfterCommitIsUnknownOutcome(t *testing.T) {
 	c := sessionWithTable(t)
 	for i, want := range []string{pgerror.StatementCompletionUnknown, pgerror.OutOfMemory} {
 		texts, _ := c.s.Split(t.Context(), fmt.Sprintf("INSERT INTO t VALUES (%d) RETURNING id", i))
-		_, err := c.s.Query(t.Context(), texts[0], 0, 1, refusing{c.r})
+		_, err := c.s.Query(t.Context(), texts[0], 0, 1, outOfMemorySink{c.r})
 		if e := pgerror.As(c.end(t.Context(), err)); e == nil || e.Code != want {
 			t.Errorf("%v, want %s", err, want)
 		}

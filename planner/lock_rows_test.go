@@ -79,9 +79,9 @@ func (j *jobs) locked(table string) (ids string) {
 
 const openJobs = "SELECT '<' || j.id || '>' FROM job j JOIN queue q ON q.id = j.queue WHERE q.open "
 
-// TestJoinLocksWhatItGives checks that a query neither locks nor waits for rows that a join, filter or LIMIT
+// TestJoinLocksOnlyReturnedRows checks that a query neither locks nor waits for rows that a join, filter or LIMIT
 // discards.
-func TestJoinLocksWhatItGives(t *testing.T) {
+func TestJoinLocksOnlyReturnedRows(t *testing.T) {
 	withJobs(t, func(j *jobs) {
 		for _, c := range []struct{ statement, jobs, queues string }{
 			{openJobs + "FOR UPDATE OF j", "<2><4><6>", ""},
@@ -112,8 +112,8 @@ func TestJoinLocksWhatItGives(t *testing.T) {
 	})
 }
 
-// TestJoinMeetsLocks checks how NOWAIT and SKIP LOCKED in a join treat rows that other transactions have locked.
-func TestJoinMeetsLocks(t *testing.T) {
+// TestJoinWithNoWaitAndSkipLocked checks how NOWAIT and SKIP LOCKED in a join treat rows that other transactions have locked.
+func TestJoinWithNoWaitAndSkipLocked(t *testing.T) {
 	withJobs(t, func(j *jobs) {
 		x, y, z := j.started(), j.started(), j.started()
 		j.want(x, openJobs+"ORDER BY j.id LIMIT 1 FOR UPDATE OF j SKIP LOCKED", "<2>")
@@ -125,7 +125,7 @@ func TestJoinMeetsLocks(t *testing.T) {
 		y.do(j, "SELECT FROM queue WHERE id = 0 FOR SHARE")
 		j.want(z, openJobs+"FOR UPDATE SKIP LOCKED", "")
 		if got := j.locked("job"); got != "<2><4>" {
-			j.Errorf("a job stays locked whose queue was skipped: %s", got)
+			j.Errorf("a job stays locked although its queue was skipped: %s", got)
 		}
 		x.do(j, "DELETE FROM job WHERE id = 2; COMMIT")
 		y.do(j, "UPDATE job SET n = 1 WHERE id = 4; COMMIT")
@@ -133,10 +133,10 @@ func TestJoinMeetsLocks(t *testing.T) {
 	})
 }
 
-// TestJoinJudgesUnderLocks commits a concurrent write before each step of a statement that locks rows of a join.
+// TestLockingJoinWithConcurrentWrite commits a concurrent write before each step of a statement that locks rows of a join.
 // The statement must be ordered entirely before or after the write. It must not fail, even though its transaction
 // cannot be replayed.
-func TestJoinJudgesUnderLocks(t *testing.T) {
+func TestLockingJoinWithConcurrentWrite(t *testing.T) {
 	const (
 		first = "SELECT '<' || j.id || ':' || n || '>' FROM job j JOIN queue q ON q.id = j.queue WHERE q.open AND n < 9 ORDER BY j.id LIMIT 1 FOR UPDATE OF j"
 		add   = "WITH u AS (UPDATE job SET n = n + 1 FROM queue q WHERE q.id = job.queue AND q.open AND job.id IN (2, 8) RETURNING job.id, n) " +
@@ -221,9 +221,9 @@ func TestJoinIsNotStarved(t *testing.T) {
 	j.want(x, "SELECT '<' || id || '>' FROM job WHERE n < 0 ORDER BY id", "<2><4><6>")
 }
 
-// TestWritersOfJoinsDoNotFail checks that concurrent transactions succeed if they update disjoint rows through
+// TestDisjointJoinUpdatesSucceed checks that concurrent transactions succeed if they update disjoint rows through
 // joins that read all rows.
-func TestWritersOfJoinsDoNotFail(t *testing.T) {
+func TestDisjointJoinUpdatesSucceed(t *testing.T) {
 	withJobs(t, func(j *jobs) {
 		var wait sync.WaitGroup
 		for n := range 6 {
@@ -280,7 +280,7 @@ func TestWorkersTakeEachJobOnce(t *testing.T) {
 		wait.Wait()
 		all := slices.Sorted(slices.Values(slices.Concat(taken...)))
 		if count := len(all); count != 100 || len(slices.Compact(all)) != 100 {
-			j.Errorf("%d jobs were taken: %v", count, taken)
+			j.Errorf("%d jobs were claimed: %v", count, taken)
 		}
 	})
 }
@@ -320,9 +320,9 @@ func TestRowsAreLockedInOrder(t *testing.T) {
 	})
 }
 
-// TestMergeIsExecutedAgain checks that the implicit row locks of MERGE do not prevent its transaction from being
+// TestMergeCanBeReplayed checks that the implicit row locks of MERGE do not prevent its transaction from being
 // replayed after a conflict.
-func TestMergeIsExecutedAgain(t *testing.T) {
+func TestMergeCanBeReplayed(t *testing.T) {
 	for before, met := int64(1), true; met; before++ {
 		j := newJobs(t, "SERIALIZABLE")
 		x, other := j.started(), j.connect()
@@ -341,9 +341,9 @@ func TestMergeIsExecutedAgain(t *testing.T) {
 	}
 }
 
-// TestJoinIsStartedOverInOrder checks that a restarted statement that finds a new, earlier row does not hold locks
+// TestRestartedJoinLocksInOrder checks that a restarted statement that finds a new, earlier row does not hold locks
 // on later rows while it waits for that row.
-func TestJoinIsStartedOverInOrder(t *testing.T) {
+func TestRestartedJoinLocksInOrder(t *testing.T) {
 	withJobs(t, func(j *jobs) {
 		x, y := j.started(), j.connect()
 		var changed atomic.Bool
@@ -364,7 +364,7 @@ func TestJoinIsStartedOverInOrder(t *testing.T) {
 			time.Sleep(time.Millisecond)
 		}
 		if got := j.locked("job"); got != "<1>" {
-			j.Errorf("%q are locked while it waits for the first", got)
+			j.Errorf("%q are locked while the statement waits for the first row", got)
 		}
 		y.do(j, "ROLLBACK")
 		waiting.Wait()

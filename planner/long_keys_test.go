@@ -38,9 +38,9 @@ func TestLongKeys(t *testing.T) {
 	}
 }
 
-// TestConstraintsTakeMemory checks that the memory limit covers index entries that are larger than their rows, and
+// TestConstraintMemoryAccounting checks that the memory limit covers index entries that are larger than their rows, and
 // the wide rows that constraint checks read.
-func TestConstraintsTakeMemory(t *testing.T) {
+func TestConstraintMemoryAccounting(t *testing.T) {
 	run := sessionAfter(t,
 		"CREATE TABLE t (id int PRIMARY KEY)", "CREATE UNIQUE INDEX ON t ((repeat('x', 15000) || id::text))",
 		"CREATE TABLE wide (id int PRIMARY KEY, "+numbered(1000, "c# int", ",")+", u int UNIQUE)",
@@ -81,7 +81,7 @@ func (s checkingSnapshot) Evaluate(ctx context.Context, p object.PartitionID, e 
 }
 
 // A statement that sends several requests to one partition validates the transaction's read set only once.
-func TestManyKeysAreComparedOnce(t *testing.T) {
+func TestReadSetIsValidatedOncePerStatement(t *testing.T) {
 	const rows = 5000
 	w, compared := executetest.New(1), new(atomic.Int64)
 	deps := w.Dependencies()
@@ -109,7 +109,7 @@ func TestManyKeysAreComparedOnce(t *testing.T) {
 	run(c, read)
 	compared.Store(0)
 	if run(c, write); compared.Load() < rows || compared.Load() > rows+1 {
-		t.Errorf("%d objects were compared", compared.Load())
+		t.Errorf("%d objects were validated", compared.Load())
 	}
 	for _, changed := range []string{"0", "1"} { // a row outside the key list, and one in the first request
 		run(c, "ROLLBACK; "+read)

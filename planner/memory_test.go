@@ -15,8 +15,8 @@ import (
 	"github.com/ssmr/ssmr/planner/execute/executetest"
 )
 
-// TestParametersTakeMemory sets configuration parameters until the session's memory limit is reached.
-func TestParametersTakeMemory(t *testing.T) {
+// TestSettingMemoryAccounting sets configuration parameters until the session's memory limit is reached.
+func TestSettingMemoryAccounting(t *testing.T) {
 	b := newBackend(t, executetest.New(1), Config{})
 	account := budget.New(budget.Config{Bytes: 16 << 20, Timeout: time.Millisecond}).Open()
 	r := &recorder{}
@@ -52,9 +52,9 @@ func TestParametersTakeMemory(t *testing.T) {
 	}
 }
 
-// TestMemoryIsGivenBack checks that a session holds no memory once it has nothing open, whether its statements
+// TestMemoryIsReleased checks that a session holds no memory once it has nothing open, whether its statements
 // succeeded or failed.
-func TestMemoryIsGivenBack(t *testing.T) {
+func TestMemoryIsReleased(t *testing.T) {
 	w := executetest.New(3)
 	b := newBackend(t, w, Config{})
 	all := budget.New(budget.Config{Bytes: 64 << 20, Timeout: time.Millisecond})
@@ -121,7 +121,7 @@ func TestMemoryIsGivenBack(t *testing.T) {
 		c.take()
 	}
 	if refused < 3 {
-		t.Errorf("%d statements were refused, want at least the 3 that are too large", refused)
+		t.Errorf("%d statements were rejected, want at least the 3 that are too large", refused)
 	}
 	// Garbage is not charged: each row's values are released before the next row is computed.
 	if err := c.query(context.Background(), "SELECT max(length(repeat(g::text, 1000000))) FROM generate_series(1, 200) g"); err != nil {
@@ -140,7 +140,7 @@ func TestMemoryIsGivenBack(t *testing.T) {
 			t.Errorf("%d bytes are held for a value of a megabyte", account.Held())
 		}
 		gone := errors.New("the client has left")
-		if _, err := s.Execute(ctx, "", 0, true, leaving{gone}); !errors.Is(err, gone) {
+		if _, err := s.Execute(ctx, "", 0, true, disconnectingSink{gone}); !errors.Is(err, gone) {
 			t.Errorf("got %v", err)
 		}
 		_ = s.Sync(ctx, true)
@@ -205,19 +205,19 @@ func TestMemoryIsGivenBack(t *testing.T) {
 	s.Close()
 	account.Close()
 	if account.Held() != 0 || all.Taken() != 0 {
-		t.Errorf("a session that has ended holds %d bytes, and %d of the budget", account.Held(), all.Taken())
+		t.Errorf("a closed session holds %d bytes, and %d of the budget", account.Held(), all.Taken())
 	}
 }
 
-// leaving is a row sink that simulates a client that disconnects at the first row.
-type leaving struct{ err error }
+// disconnectingSink is a row sink that simulates a client that disconnects at the first row.
+type disconnectingSink struct{ err error }
 
-func (l leaving) Columns([]session.Column) error { return nil }
-func (l leaving) Row([]datum.Datum) error        { return l.err }
+func (l disconnectingSink) Columns([]session.Column) error { return nil }
+func (l disconnectingSink) Row([]datum.Datum) error        { return l.err }
 
-// TestValuesThatWait checks that small intermediate values are charged while the remaining operands are evaluated,
+// TestIntermediateValuesAreCharged checks that small intermediate values are charged while the remaining operands are evaluated,
 // and are released afterwards.
-func TestValuesThatWait(t *testing.T) {
+func TestIntermediateValuesAreCharged(t *testing.T) {
 	if testing.Short() {
 		t.Skip("a long computation in one session")
 	}

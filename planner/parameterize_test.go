@@ -12,10 +12,10 @@ import (
 	"github.com/ssmr/ssmr/planner/execute/executetest"
 )
 
-// TestSharedPlansMeanTheSame runs random valid and invalid statements, as simple queries and as unnamed prepared
+// TestSharedPlansGiveSameResults runs random valid and invalid statements, as simple queries and as unnamed prepared
 // statements, on two backends. One shares a plan among statements with the same fingerprint, and the other plans
 // each statement. The clients must see identical output.
-func TestSharedPlansMeanTheSame(t *testing.T) {
+func TestSharedPlansGiveSameResults(t *testing.T) {
 	seeds := uint64(3)
 	if testing.Short() {
 		seeds = 1
@@ -57,11 +57,11 @@ func TestSharedPlansMeanTheSame(t *testing.T) {
 					t.Fatalf("query %d: %s\nwith a shared plan:\n%s\nwith its own:\n%s", i, text, got, want)
 				}
 			}
-			if n := plansOfShapes(shared.plans); n < 100 {
+			if n := sharedPlanCount(shared.plans); n < 100 {
 				t.Errorf("%d plans are shared", n)
 			}
-			if n := plansOfShapes(alone.plans); n > 0 {
-				t.Errorf("%d plans are shared where each statement was to have its own", n)
+			if n := sharedPlanCount(alone.plans); n > 0 {
+				t.Errorf("%d plans are shared although each statement should have its own", n)
 			}
 			if failed < len(texts)/10 || failed > len(texts)*2/3 {
 				t.Errorf("%d of %d queries failed", failed, len(texts))
@@ -249,10 +249,10 @@ func (g *queries) next() string {
 	return fmt.Sprintf("SELECT id, %s, %s FROM m WHERE %s", g.column(), g.one("1", "'a'", "b + 1", "'2026-01-01'::date"), g.condition(0))
 }
 
-// TestSharedPlanThatIsOld checks that a statement falls back to its own plan if its shared plan is found to be
+// TestStaleSharedPlan checks that a statement falls back to its own plan if its shared plan is found to be
 // stale during execution. The parameter numbering differs: in its own plan the literals are not parameters, so
 // now() is the first parameter.
-func TestSharedPlanThatIsOld(t *testing.T) {
+func TestStaleSharedPlan(t *testing.T) {
 	w := executetest.New(4)
 	b := newBackend(t, w, Config{})
 	c := connect(t, b, nil)
@@ -266,7 +266,7 @@ func TestSharedPlanThatIsOld(t *testing.T) {
 	for i := 1; i <= 3; i++ {
 		run(fmt.Sprintf("UPDATE o SET at = now(), n = %d WHERE id = %d", i, i))
 	}
-	if n := plansOfShapes(b.plans); n != 1 {
+	if n := sharedPlanCount(b.plans); n != 1 {
 		t.Fatalf("%d plans are shared", n)
 	}
 	w.SetCatalogLag(true)
@@ -294,10 +294,10 @@ func TestLargeScansHaveTheirOwnPlans(t *testing.T) {
 	if err := c.query(context.Background(), load); err != nil {
 		t.Fatal(err)
 	}
-	if run("SELECT id FROM t WHERE n < %d"); plansOfShapes(b.plans) != 0 {
+	if run("SELECT id FROM t WHERE n < %d"); sharedPlanCount(b.plans) != 0 {
 		t.Error("scans share a plan")
 	}
-	if run("SELECT n FROM t WHERE id = %d"); plansOfShapes(b.plans) != 1 {
+	if run("SELECT n FROM t WHERE id = %d"); sharedPlanCount(b.plans) != 1 {
 		t.Error("reads by key share no plan")
 	}
 }

@@ -44,9 +44,9 @@ func numbered(n int, text, separator string) string {
 	return strings.Join(list, separator)
 }
 
-// TestGrowthTakesMemory checks that short statements that expand into large plans, through views, domains or
+// TestPlanExpansionMemoryAccounting checks that short statements that expand into large plans, through views, domains or
 // defaults, are charged to the session's memory account, and that the memory is released.
-func TestGrowthTakesMemory(t *testing.T) {
+func TestPlanExpansionMemoryAccounting(t *testing.T) {
 	run, account := smallSession(t)
 	long := func(of string) string { return "greatest(" + numbered(500, of, ",") + ")" }
 	for _, sql := range []string{
@@ -97,9 +97,9 @@ func TestGrowthTakesMemory(t *testing.T) {
 	}
 }
 
-// TestSlidingExtremeCountsOnce checks that a large maximum is charged only once, although many partial states of a
+// TestSlidingWindowMaxIsChargedOnce checks that a large maximum is charged only once, although many partial states of a
 // sliding window frame share it.
-func TestSlidingExtremeCountsOnce(t *testing.T) {
+func TestSlidingWindowMaxIsChargedOnce(t *testing.T) {
 	run, _ := smallSession(t)
 	if err := run(`SELECT length(max(CASE g WHEN 500 THEN repeat('x', 50000) END)
 		OVER (ORDER BY g ROWS BETWEEN UNBOUNDED PRECEDING AND UNBOUNDED FOLLOWING EXCLUDE CURRENT ROW)) FROM generate_series(1, 500) g`); err != nil {
@@ -107,9 +107,9 @@ func TestSlidingExtremeCountsOnce(t *testing.T) {
 	}
 }
 
-// TestPreparedPlansTakeMemory checks that a prepared statement is charged for its plan, including after it is
+// TestPreparedPlanMemoryAccounting checks that a prepared statement is charged for its plan, including after it is
 // replanned for a view that has grown.
-func TestPreparedPlansTakeMemory(t *testing.T) {
+func TestPreparedPlanMemoryAccounting(t *testing.T) {
 	run, account := smallSession(t)
 	held := func(sql string) int64 {
 		if err := run(sql); err != nil {
@@ -167,9 +167,9 @@ func TestOrsArePlannedInLinearTime(t *testing.T) {
 	}
 }
 
-// TestDomainOfWideTableIsRefusedEarly checks that a domain constraint that would make a table descriptor too large
+// TestOversizedDomainConstraintIsRejectedEarly checks that a domain constraint that would make a table descriptor too large
 // is rejected before it is copied for each column.
-func TestDomainOfWideTableIsRefusedEarly(t *testing.T) {
+func TestOversizedDomainConstraintIsRejectedEarly(t *testing.T) {
 	const columns, nodes = 500, 3000
 	run := sessionAfter(t, "CREATE DOMAIN d AS int", "CREATE TABLE wide ("+numbered(columns, "c# d", ",")+")")
 	var err error
@@ -179,10 +179,10 @@ func TestDomainOfWideTableIsRefusedEarly(t *testing.T) {
 	}
 }
 
-// TestDomainChecksBelongToTheirStatement checks that ALTER TABLE evaluates a domain constraint on a default value
+// TestDomainChecksHonorStatementLimits checks that ALTER TABLE evaluates a domain constraint on a default value
 // under the statement's timeout and memory limit. Both constraints would report a violation if they ran to
 // completion.
-func TestDomainChecksBelongToTheirStatement(t *testing.T) {
+func TestDomainChecksHonorStatementLimits(t *testing.T) {
 	run := sessionAfter(t, "CREATE TABLE t (id int PRIMARY KEY)",
 		"CREATE DOMAIN large AS text CHECK (length(repeat(VALUE, 30000000)) < 0)",
 		"CREATE DOMAIN slow AS text CHECK (greatest("+numbered(1000, "md5(VALUE) = '#'", ",")+"))")
@@ -194,9 +194,9 @@ func TestDomainChecksBelongToTheirStatement(t *testing.T) {
 	}
 }
 
-// TestDoublingQueriesAreEstimatedOnce plans a chain of CTEs that each reference the previous one twice. Cost
+// TestChainedCTEsAreEstimatedOnce plans a chain of CTEs that each reference the previous one twice. Cost
 // estimation must visit each CTE once, not follow the exponentially many paths.
-func TestDoublingQueriesAreEstimatedOnce(t *testing.T) {
+func TestChainedCTEsAreEstimatedOnce(t *testing.T) {
 	run := sessionAfter(t, "CREATE TABLE t (n int)")
 	for _, operation := range []string{"UNION ALL", "INTERSECT"} {
 		chain := numbered(60, "w@ AS (SELECT n FROM w# "+operation+" SELECT n FROM w#)", ",")

@@ -91,7 +91,7 @@ var events = []event{
 		r.move(r.away())
 		r.w.SetCached(r.id, old)
 	}, nil},
-	{"cache is old, object is home again", func(_ *testing.T, r *race) {
+	{"cache is stale, object is home again", func(_ *testing.T, r *race) {
 		home := r.w.Where(r.id)
 		r.move(r.away())
 		old := r.w.Directory(r.id)
@@ -100,7 +100,7 @@ var events = []event{
 		}
 		r.w.SetCached(r.id, old)
 	}, nil},
-	{"cache invents", func(_ *testing.T, r *race) { r.w.SetCached(r.id, object.Location{Partition: r.away(), Version: 1}) }, nil},
+	{"cache has a wrong location", func(_ *testing.T, r *race) { r.w.SetCached(r.id, object.Location{Partition: r.away(), Version: 1}) }, nil},
 	{"schema change", func(t *testing.T, r *race) { r.must(t, "ALTER TABLE t ADD COLUMN extra int") }, nil},
 	{"descriptor missing", func(_ *testing.T, r *race) {
 		for p := range 3 {
@@ -187,7 +187,7 @@ func TestRaces(t *testing.T) {
 				t.Errorf("value is %s", got)
 			}
 		}},
-		{"insert of what exists", "INSERT INTO t VALUES (1, 5)", func(t *testing.T, r *race, e event, out string) {
+		{"insert of an existing row", "INSERT INTO t VALUES (1, 5)", func(t *testing.T, r *race, e event, out string) {
 			if !strings.HasPrefix(e.name, "deleted") && !strings.Contains(out, "23505") {
 				t.Errorf("insert: %s", out)
 			}
@@ -198,7 +198,7 @@ func TestRaces(t *testing.T) {
 			for _, e := range events {
 				// A partition accepts an insert for an id that it has no record of. That is safe, because a real
 				// cache never holds a location that was never assigned.
-				if e.name == "cache invents" && strings.Contains(st.sql, "INSERT") {
+				if e.name == "cache has a wrong location" && strings.Contains(st.sql, "INSERT") {
 					continue
 				}
 				for _, warm := range []bool{true, false} {
@@ -264,20 +264,20 @@ func TestReadAndCreate(t *testing.T) {
 				t.Fatalf("%s, step %d: %v %s", placement, k, err, out)
 			}
 			if got := r.value(t); got != "0" {
-				t.Errorf("%s, step %d: the object is %s after its create was acknowledged", placement, k, got)
+				t.Errorf("%s, step %d: the object is %s after its insert was acknowledged", placement, k, got)
 			}
 			for _, s := range seen {
 				if !strings.Contains(s, "SELECT 0") && !strings.Contains(s, "SELECT 1") {
-					t.Errorf("%s, step %d: the read between said %s", placement, k, s)
+					t.Errorf("%s, step %d: the intermediate read returned %s", placement, k, s)
 				}
 			}
 		}
 	}
 }
 
-// TestLostAnswer drops the response to a write. The client must get SQLSTATE 40003 (outcome unknown), and the write
+// TestLostResponse drops the response to a write. The client must get SQLSTATE 40003 (outcome unknown), and the write
 // must not be resent.
-func TestLostAnswer(t *testing.T) {
+func TestLostResponse(t *testing.T) {
 	r := newRace(t, "hash", true)
 	lost := errors.New("the connection broke")
 	r.w.SetHook(func(step string, _ object.PartitionID) error {
@@ -296,9 +296,9 @@ func TestLostAnswer(t *testing.T) {
 	}
 }
 
-// TestNotSent makes a write fail before it is sent. The client must get SQLSTATE 40001, and the write must have no
+// TestWriteFailsBeforeSending makes a write fail before it is sent. The client must get SQLSTATE 40001, and the write must have no
 // effect.
-func TestNotSent(t *testing.T) {
+func TestWriteFailsBeforeSending(t *testing.T) {
 	r := newRace(t, "hash", true)
 	r.w.SetHook(func(step string, _ object.PartitionID) error {
 		if step == "write" {
@@ -316,9 +316,9 @@ func TestNotSent(t *testing.T) {
 	}
 }
 
-// TestWhole checks that a multi-partition statement is atomic, and that its error distinguishes "no effect" from
+// TestMultiPartitionStatementIsAtomic checks that a multi-partition statement is atomic, and that its error distinguishes "no effect" from
 // "outcome unknown".
-func TestWhole(t *testing.T) {
+func TestMultiPartitionStatementIsAtomic(t *testing.T) {
 	for _, c := range []struct{ step, code, changed string }{
 		{"transact", pgerror.SerializationFailure, "0"},
 		{"transacted", pgerror.StatementCompletionUnknown, "30"},
@@ -364,7 +364,7 @@ func TestCancel(t *testing.T) {
 	r.main.take()
 	_ = r.main.query(context.Background(), "SHOW statement_timeout; SELECT count(*) FROM t WHERE n = 7")
 	if got := r.main.take(); !strings.Contains(got, "\n0\nSHOW\n") || !strings.Contains(got, "\n0\nSELECT 1\n") {
-		t.Errorf("what was cancelled has left\n%s", got)
+		t.Errorf("the canceled statement left\n%s", got)
 	}
 }
 
@@ -394,9 +394,9 @@ func TestCancelPlacement(t *testing.T) {
 	}
 }
 
-// TestCancelVerification cancels DDL while it validates existing rows. The statement must have no effect and must
+// TestCancelValidation cancels DDL while it validates existing rows. The statement must have no effect and must
 // report the cancellation.
-func TestCancelVerification(t *testing.T) {
+func TestCancelValidation(t *testing.T) {
 	r := newRace(t, "hash", true)
 	r.must(t, "ALTER TABLE t ADD CONSTRAINT old CHECK (n < 9) NOT VALID")
 	for _, change := range []string{"ADD CHECK (n >= 0)", "ALTER n SET NOT NULL", "VALIDATE CONSTRAINT old", "ADD FOREIGN KEY (n) REFERENCES t"} {
@@ -417,7 +417,7 @@ func TestCancelVerification(t *testing.T) {
 		}
 		after := r.w.Catalog().Relation("public", "t")
 		if len(after.Checks) != len(before.Checks) || !after.Checks[0].NotValid || after.Columns[1].NotNull || len(after.ForeignKeys) > 0 {
-			t.Errorf("%s: it has an effect", change)
+			t.Errorf("%s: the statement had an effect", change)
 		}
 	}
 }

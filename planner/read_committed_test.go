@@ -15,10 +15,10 @@ import (
 	"github.com/ssmr/ssmr/planner/execute/executetest"
 )
 
-// TestReadCommittedWritesByOneState runs READ COMMITTED statements that read several times and then write. Another
+// TestReadCommittedWriteUsesConsistentReads runs READ COMMITTED statements that read several times and then write. Another
 // transaction commits before each step in turn. The statement must see either all of that transaction's changes or
 // none.
-func TestReadCommittedWritesByOneState(t *testing.T) {
+func TestReadCommittedWriteUsesConsistentReads(t *testing.T) {
 	const (
 		family = "SELECT FROM parent WHERE id = 3 FOR UPDATE NOWAIT; INSERT INTO parent VALUES (3, 0); INSERT INTO child VALUES (3, 3)"
 		lock   = "SELECT FROM parent WHERE id = 2 FOR UPDATE NOWAIT; "
@@ -42,20 +42,20 @@ func TestReadCommittedWritesByOneState(t *testing.T) {
 			lock + "DELETE FROM parent WHERE id = 2", []string{"1:0 2:8"}},
 	} {
 		for before := int64(1); ; before++ {
-			got, met := meet(t, c.statement, c.other, before)
+			got, met := runWithConcurrentTransaction(t, c.statement, c.other, before)
 			if !met {
 				break
 			}
 			if !slices.ContainsFunc(c.want, func(want string) bool { return strings.Contains(got, "["+want+"]") }) {
-				t.Errorf("%s\nwith the other before step %d: %s, want one of %q", c.statement, before, got, c.want)
+				t.Errorf("%s\nwith the concurrent commit before step %d: %s, want one of %q", c.statement, before, got, c.want)
 			}
 		}
 	}
 }
 
-// meet executes a statement in READ COMMITTED, and runs another transaction before the given step. It returns the
+// runWithConcurrentTransaction executes a statement in READ COMMITTED, and runs another transaction before the given step. It returns the
 // rows of table parent. met is false if there is no such step, or if the other transaction would have to wait.
-func meet(t *testing.T, statement, other string, before int64) (rows string, met bool) {
+func runWithConcurrentTransaction(t *testing.T, statement, other string, before int64) (rows string, met bool) {
 	w := executetest.New(1)
 	b := newBackend(t, w, Config{})
 	x, y := connect(t, b, nil), connect(t, b, nil)
@@ -80,7 +80,7 @@ func meet(t *testing.T, statement, other string, before int64) (rows string, met
 
 // A condition with random() is evaluated once per row, even though the row is read before it is locked and again
 // afterwards.
-func TestLockedRowsAreDrawnOnce(t *testing.T) {
+func TestVolatileConditionIsEvaluatedOncePerLockedRow(t *testing.T) {
 	x := connect(t, newBackend(t, executetest.New(3), Config{}), nil)
 	x.do(t, "CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t SELECT generate_series(1, 2000)")
 	rows := x.do(t, "SELECT 'drawn' FROM t WHERE random() < 0.5 FOR UPDATE SKIP LOCKED")
@@ -114,7 +114,7 @@ func TestReadCommittedIsNotStarved(t *testing.T) {
 				}
 				defer busy.Unlock()
 				if last++; last > 500 {
-					return errors.New("it does not end")
+					return errors.New("the statement does not finish")
 				}
 				_ = y.query(context.Background(), fmt.Sprintf("INSERT INTO job VALUES (%d, 0, 0)", last)) // fails if the table is locked
 				return nil
@@ -129,7 +129,7 @@ func TestReadCommittedIsNotStarved(t *testing.T) {
 
 // READ COMMITTED locks every row that it writes, even beyond the limit on row locks that applies to other
 // transactions.
-func TestReadCommittedLocksAllThatItWrites(t *testing.T) {
+func TestReadCommittedLocksAllWrittenRows(t *testing.T) {
 	j := newJobs(t, "READ COMMITTED")
 	x := j.started()
 	x.do(t, "INSERT INTO queue SELECT generate_series(2, 65537); UPDATE job SET n = 1 WHERE id = 1; DELETE FROM job WHERE queue = 0")
@@ -140,7 +140,7 @@ func TestReadCommittedLocksAllThatItWrites(t *testing.T) {
 
 // A transaction locks a row before and after it moves, and then rolls back to a savepoint. Its commit must not fail
 // because of lost locks.
-func TestLockOfMovedRowIsGivenBack(t *testing.T) {
+func TestSavepointReleasesLockOnMovedRow(t *testing.T) {
 	j := newJobs(t, "READ COMMITTED")
 	x, y := j.started(), j.connect()
 	y.do(t, "MOVE job WHERE id = 1 TO PARTITION 1")

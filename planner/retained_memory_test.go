@@ -21,7 +21,7 @@ func liveBytes() int64 {
 }
 
 // Memory that an idle session retains is charged to its memory account.
-func TestWhatIsKeptIsCounted(t *testing.T) {
+func TestIdleSessionMemoryIsCharged(t *testing.T) {
 	if testing.Short() {
 		t.Skip("a long computation in one session")
 	}
@@ -90,7 +90,7 @@ func TestWhatIsKeptIsCounted(t *testing.T) {
 			}
 		}
 		if kept := liveBytes() - before; kept > account.Held()*5/4+3*size {
-			t.Errorf("%.100s: %d bytes are kept, and %d counted", name, kept, account.Held())
+			t.Errorf("%.100s: %d bytes are retained, and %d charged", name, kept, account.Held())
 		}
 		if s.Close(); account.Held() != 0 {
 			t.Errorf("%s: %d bytes are held at the end", name, account.Held())

@@ -11,7 +11,7 @@ import (
 )
 
 // Per-role settings override per-database settings, and the client's startup options override both.
-func TestSessionsBeginWithSettings(t *testing.T) {
+func TestInitialSettingPrecedence(t *testing.T) {
 	b := newBackend(t, executetest.New(2), Config{})
 	admin, err := b.Open(t.Context(), session.Startup{User: "me", Database: "app"})
 	if err != nil {
@@ -67,19 +67,19 @@ func TestSessionsBeginWithSettings(t *testing.T) {
 			s.Close()
 		}
 		if e := pgerror.As(err); (e == nil) != (code == "") || e != nil && e.Code != code {
-			t.Errorf("%s takes a place that is kept for superusers: %v, want %q", user, err, code)
+			t.Errorf("%s uses a connection slot reserved for superusers: %v, want %q", user, err, code)
 		}
 	}
 	start := session.Startup{User: "ada", Authenticated: true, Options: map[string]string{"lock_timeout": "never"}}
 	for range 2 { // failed startups do not count toward the connection limit
 		if _, err := b.Open(t.Context(), start); pgerror.As(err) == nil || pgerror.As(err).Code != pgerror.InvalidParameterValue {
-			t.Errorf("a wrong option: %v", err)
+			t.Errorf("an invalid option: %v", err)
 		}
 	}
 }
 
 // If Config.Database is set, clients must connect with exactly that database name.
-func TestDatabaseByItsName(t *testing.T) {
+func TestConfiguredDatabaseName(t *testing.T) {
 	b := newBackend(t, executetest.New(1), Config{Database: "app"})
 	for database, code := range map[string]string{"app": "", "App": pgerror.InvalidCatalogName, "": pgerror.InvalidCatalogName, "template0": pgerror.ObjectNotInPrerequisiteState} {
 		s, err := b.Open(t.Context(), session.Startup{User: "me", Database: database})
@@ -93,7 +93,7 @@ func TestDatabaseByItsName(t *testing.T) {
 }
 
 // A serialization failure names the conflicting key only if the role is allowed to read all keys of the table.
-func TestConflictsNameNoKeysToStrangers(t *testing.T) {
+func TestConflictErrorHidesKeyWithoutPrivilege(t *testing.T) {
 	b := newBackend(t, executetest.New(1), serializable)
 	owner := connect(t, b, nil)
 	owner.do(t, "CREATE USER eve; CREATE USER ada BYPASSRLS; CREATE TABLE t (a int PRIMARY KEY, n int); GRANT ALL ON t TO eve, ada")

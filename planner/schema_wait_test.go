@@ -33,9 +33,9 @@ func TestSchemaChangeWaitsForForeignKeys(t *testing.T) {
 	}
 }
 
-// TestStatementBehindSchemaChange checks that a statement that was planned before a schema change, and then waited
+// TestStatementWaitsForSchemaChange checks that a statement that was planned before a schema change, and then waited
 // for it, runs against the changed table.
-func TestStatementBehindSchemaChange(t *testing.T) {
+func TestStatementWaitsForSchemaChange(t *testing.T) {
 	for _, c := range []struct{ change, statement, want string }{
 		{"TRUNCATE log", "INSERT INTO log VALUES (1)", "INSERT 0 1"}, // inserts with hidden keys contact no partition
 		{"ALTER TABLE log ADD more int", "INSERT INTO log VALUES (1)", "INSERT 0 1"},

@@ -324,15 +324,15 @@ func TestScripts(t *testing.T) {
 		for range 3 {
 			runScript(t, path, plans)
 		}
-		shared += plansOfShapes(plans)
+		shared += sharedPlanCount(plans)
 	})
 	if !t.Failed() && shared < 50 {
 		t.Errorf("simple queries shared %d plans", shared)
 	}
 }
 
-// plansOfShapes counts the cached plans that are keyed by statement fingerprint.
-func plansOfShapes(c *plancache.Cache) (n int) {
+// sharedPlanCount counts the cached plans that are keyed by statement fingerprint.
+func sharedPlanCount(c *plancache.Cache) (n int) {
 	for key, p := range c.Entries() {
 		if strings.IndexByte(key.Text, 0) >= 0 && p != nil {
 			n++

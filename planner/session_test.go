@@ -52,8 +52,8 @@ func TestBounds(t *testing.T) {
 	c.s.Close()
 }
 
-// TestStartOptions checks that startup options set parameters, and that RESET restores their values.
-func TestStartOptions(t *testing.T) {
+// TestStartupOptions checks that startup options set parameters, and that RESET restores their values.
+func TestStartupOptions(t *testing.T) {
 	b := newBackend(t, executetest.New(1), Config{Settings: map[string]string{"work_mem": "1MB"}})
 	c := connect(t, b, map[string]string{"timezone": "Europe/Berlin", "my.own": "x", "datestyle": "ISO, DMY", "application_name": "a"})
 	if got := c.s.Parameters(); got["TimeZone"] != "Europe/Berlin" || got["DateStyle"] != "ISO, DMY" || got["session_authorization"] != "tester" ||
@@ -61,7 +61,7 @@ func TestStartOptions(t *testing.T) {
 		t.Errorf("parameters are %v", got)
 	}
 	if out := c.take(); out != "" {
-		t.Errorf("told before start-up has ended: %s", out)
+		t.Errorf("sent before startup finished: %s", out)
 	}
 	_ = c.query(context.Background(), "SET timezone = UTC; RESET timezone; SHOW timezone; SHOW my.own; SHOW work_mem; SET work_mem = '2MB'; RESET ALL; SHOW work_mem")
 	if out := c.take(); strings.Count(out, "Europe/Berlin") != 2 || strings.Count(out, "1MB") != 2 {
@@ -98,12 +98,12 @@ func TestSharedPlans(t *testing.T) {
 		t.Fatal(err) // not cacheable: the plan contains today's date
 	}
 	if n := len(b.plans.Entries()); n != 2 {
-		t.Errorf("%d plans are kept", n)
+		t.Errorf("%d plans are cached", n)
 	}
 }
 
-// TestFenced checks that statements on a table that is fenced for DDL wait until the new descriptor is published.
-func TestFenced(t *testing.T) {
+// TestStatementsWaitForFencedTable checks that statements on a table that is fenced for DDL wait until the new descriptor is published.
+func TestStatementsWaitForFencedTable(t *testing.T) {
 	w := executetest.New(2)
 	b := newBackend(t, w, Config{})
 	c := connect(t, b, nil)
@@ -204,9 +204,9 @@ func TestWorkMemIsCapped(t *testing.T) {
 	}
 }
 
-// TestConcurrentChanges alters one table from several sessions concurrently. DDL that was planned against an old
+// TestConcurrentSchemaChanges alters one table from several sessions concurrently. DDL that was planned against an old
 // descriptor must be replanned, and no change may be lost.
-func TestConcurrentChanges(t *testing.T) {
+func TestConcurrentSchemaChanges(t *testing.T) {
 	w := executetest.New(2)
 	b := newBackend(t, w, Config{})
 	c := connect(t, b, nil)
@@ -232,9 +232,9 @@ func TestConcurrentChanges(t *testing.T) {
 	}
 }
 
-// TestLongStatementsHeedTheTimeout checks that statement_timeout also applies while a long statement is being
+// TestParsingHonorsTimeout checks that statement_timeout also applies while a long statement is being
 // parsed.
-func TestLongStatementsHeedTheTimeout(t *testing.T) {
+func TestParsingHonorsTimeout(t *testing.T) {
 	b := newBackend(t, executetest.New(1), Config{})
 	list := "SELECT 1 IN (1" + strings.Repeat(", 1", 400_000) + ")"
 	for _, sql := range []string{list, "SELECT 1; " + list} {

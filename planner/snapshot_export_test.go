@@ -21,11 +21,11 @@ func TestExportedSnapshot(t *testing.T) {
 	other.do(t, "UPDATE t SET n = 2")
 	y.do(t, begin+"SET TRANSACTION SNAPSHOT '"+id+"'")
 	if out := y.do(t, "SELECT sum(n) FROM t"); !strings.Contains(out, "\n9\n") {
-		t.Errorf("it reads %s", out)
+		t.Errorf("the transaction reads %s", out)
 	}
 	x.do(t, "COMMIT")
 	if out := y.do(t, "SELECT sum(n) FROM t"); !strings.Contains(out, "\n9\n") {
-		t.Errorf("later it reads %s", out)
+		t.Errorf("later the transaction reads %s", out)
 	}
 	for sql, code := range map[string]string{
 		begin + "SET TRANSACTION SNAPSHOT '" + id + "'":                                "22023",

@@ -42,9 +42,9 @@ var featureUses = map[string]string{
 	"X010": "CREATE TABLE c (a xml)",
 }
 
-// TestFeaturesAreTrue checks that the features that sql_features lists as supported work, and that the others are
+// TestSQLFeaturesIsAccurate checks that the features that sql_features lists as supported work, and that the others are
 // rejected.
-func TestFeaturesAreTrue(t *testing.T) {
+func TestSQLFeaturesIsAccurate(t *testing.T) {
 	for id, use := range featureUses {
 		c := connect(t, newBackend(t, executetest.New(1), Config{}), nil)
 		c.do(t, "CREATE TABLE t (a int PRIMARY KEY, b int)")

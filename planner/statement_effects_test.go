@@ -77,12 +77,12 @@ func TestReplayAdvisoryLocks(t *testing.T) {
 		held                       string
 	}{
 		{"the same lock", lock, "UPDATE t SET n = n", "", false, "[1]"},
-		{"the same lock behind a savepoint", "SAVEPOINT a; " + lock, "UPDATE t SET n = n", "ROLLBACK TO a", false, "[]"},
-		{"a lock that was given up", "SAVEPOINT a; " + lock + "; ROLLBACK TO a; RELEASE a", "UPDATE t SET n = n", "", true, "[]"},
+		{"the same lock after a savepoint", "SAVEPOINT a; " + lock, "UPDATE t SET n = n", "ROLLBACK TO a", false, "[]"},
+		{"a lock that was released", "SAVEPOINT a; " + lock + "; ROLLBACK TO a; RELEASE a", "UPDATE t SET n = n", "", true, "[]"},
 		{"another lock before a savepoint", lock + "; SAVEPOINT a", "UPDATE t SET n = 7", "ROLLBACK TO a", false, "[1 7]"},
-		{"a lock that was taken later", lock + "; SAVEPOINT a; SELECT pg_advisory_xact_lock(7)", "UPDATE t SET n = 7", "ROLLBACK TO a", false, "[1 7]"},
-		{"another answer", "SELECT pg_try_advisory_xact_lock(n) FROM t WHERE id = 1", "SELECT pg_advisory_lock(7); UPDATE t SET n = 7", "", true, "[]"},
-		{"a lock of the session", "SELECT pg_advisory_lock(n) FROM t WHERE id = 1 AND _revision > 0", "UPDATE t SET n = n", "", true, "[1]"},
+		{"a lock that was acquired later", lock + "; SAVEPOINT a; SELECT pg_advisory_xact_lock(7)", "UPDATE t SET n = 7", "ROLLBACK TO a", false, "[1 7]"},
+		{"a different result", "SELECT pg_try_advisory_xact_lock(n) FROM t WHERE id = 1", "SELECT pg_advisory_lock(7); UPDATE t SET n = 7", "", true, "[]"},
+		{"a session-level lock", "SELECT pg_advisory_lock(n) FROM t WHERE id = 1 AND _revision > 0", "UPDATE t SET n = n", "", true, "[1]"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			main, other := withAdvisoryLocks(t, executetest.New(1))
@@ -90,7 +90,7 @@ func TestReplayAdvisoryLocks(t *testing.T) {
 			other.do(t, c.other)
 			err := main.query(t.Context(), "SELECT n FROM t WHERE id = 2; "+c.after)
 			if held := advisoryHeld(main); (err != nil) != c.fails || err != nil && !isConflict(err) || held != c.held {
-				t.Errorf("it has %s: %v", held, err)
+				t.Errorf("the session holds %s: %v", held, err)
 			}
 		})
 	}
@@ -120,7 +120,7 @@ func TestRestartAdvisoryLocks(t *testing.T) {
 		changeOnce(t, w, other, "UPDATE t SET n = 7 WHERE id = 1")
 		err := main.query(t.Context(), "INSERT INTO t SELECT 4, n FROM t WHERE id = 1 AND "+c.call)
 		if held := advisoryHeld(main); err != nil || held != c.held {
-			t.Errorf("%s: it has %s: %v", c.call, held, err)
+			t.Errorf("%s: the session holds %s: %v", c.call, held, err)
 		}
 	}
 }
@@ -141,7 +141,7 @@ func TestRestartUnlocksOnce(t *testing.T) {
 	})
 	err := main.query(t.Context(), "SELECT n FROM t WHERE id = (SELECT pg_advisory_unlock(5)::int)")
 	if held := advisoryHeld(main); sqlState(err) != pgerror.SerializationFailure || held != "[5]" {
-		t.Errorf("it has %s: %v", held, err)
+		t.Errorf("the session holds %s: %v", held, err)
 	}
 }
 
@@ -174,7 +174,7 @@ func TestRestartNotifies(t *testing.T) {
 		listener.Take(func(n notify.Notification) { heard = append(heard, n.Payload) })
 		listener.Close()
 		if got := strings.Join(heard, " "); got != fmt.Sprint(changes) {
-			t.Errorf("after %d changes: heard %q", changes, got)
+			t.Errorf("after %d changes: received %q", changes, got)
 		}
 	}
 }
@@ -191,9 +191,9 @@ func (n *signalCount) Signal(context.Context, uint32, bool) (bool, error) {
 	return true, nil
 }
 
-// TestReplayRepeatsNoEffect checks that a transaction is not replayed if the replay would cause a non-transactional
+// TestReplayCausesNoSideEffects checks that a transaction is not replayed if the replay would cause a non-transactional
 // side effect, whether again or for the first time.
-func TestReplayRepeatsNoEffect(t *testing.T) {
+func TestReplayCausesNoSideEffects(t *testing.T) {
 	for _, call := range []string{"pg_cancel_backend(9)", "pg_terminate_backend(9)", "pg_stat_statements_reset()"} {
 		for _, when := range []string{"n >= 0", "n > 0"} {
 			b, signals := newBackend(t, executetest.New(1), serializable), new(signalCount)
@@ -210,9 +210,9 @@ func TestReplayRepeatsNoEffect(t *testing.T) {
 	}
 }
 
-// TestRestartSeesSessionAsItWas checks that a restarted statement does not see the settings or sequence values from
+// TestRestartRestoresSessionState checks that a restarted statement does not see the settings or sequence values from
 // its first attempt.
-func TestRestartSeesSessionAsItWas(t *testing.T) {
+func TestRestartRestoresSessionState(t *testing.T) {
 	for _, value := range []string{
 		"set_config('my.n', current_setting('my.n') || '1', false)::int",
 		"set_config('my.n', current_setting('my.n') || '1', true)::int",

@@ -10,9 +10,9 @@ import (
 	"github.com/ssmr/ssmr/planner/execute/executetest"
 )
 
-// TestTemporaryTablesOfALostNode checks that a session cannot see the temporary tables of an earlier session with
+// TestTemporaryTablesOfFailedNode checks that a session cannot see the temporary tables of an earlier session with
 // the same process ID, and that those tables are dropped after the node restarts.
-func TestTemporaryTablesOfALostNode(t *testing.T) {
+func TestTemporaryTablesOfFailedNode(t *testing.T) {
 	w, ctx := executetest.New(1), context.Background()
 	lost := connect(t, newBackend(t, w, Config{}), nil)
 	if err := lost.query(ctx, "CREATE TEMP TABLE mine AS SELECT 1 AS n; SELECT n FROM mine"); err != nil {
@@ -39,7 +39,7 @@ func TestTemporaryTablesOfALostNode(t *testing.T) {
 		t.Errorf("%d schemas", n)
 	}
 	if err := b.DropTemporary(ctx, func(uint32) bool { return false }); err != nil || temporary() != 2 {
-		t.Errorf("what belongs to another node: %v, %d schemas are left", err, temporary())
+		t.Errorf("for another node's sessions: %v, %d schemas are left", err, temporary())
 	}
 	if err := b.DropTemporary(ctx, func(uint32) bool { return true }); err != nil || temporary() != 1 {
 		t.Errorf("%v, %d schemas are left", err, temporary())
@@ -49,7 +49,7 @@ func TestTemporaryTablesOfALostNode(t *testing.T) {
 	}
 	b.activities.Unregister(next.s.(*Session).conn.activity) // simulate a session that ended without dropping its tables
 	if err := b.DropTemporary(ctx, func(uint32) bool { return true }); err != nil || temporary() != 0 {
-		t.Errorf("of a session that has ended: %v, %d schemas are left", err, temporary())
+		t.Errorf("for a closed session: %v, %d schemas are left", err, temporary())
 	}
 }
 
@@ -79,9 +79,9 @@ func TestReadOnlyWritesTemporaryTables(t *testing.T) {
 	}
 }
 
-// TestTemporaryTablesGoWithoutALogin checks that the node can drop orphaned temporary tables even if the bootstrap
+// TestTemporaryTableCleanupNeedsNoLogin checks that the node can drop orphaned temporary tables even if the bootstrap
 // role is NOLOGIN.
-func TestTemporaryTablesGoWithoutALogin(t *testing.T) {
+func TestTemporaryTableCleanupNeedsNoLogin(t *testing.T) {
 	w := executetest.New(1)
 	b := newBackend(t, w, Config{})
 	lost := connect(t, b, nil)

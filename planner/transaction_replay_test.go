@@ -25,11 +25,11 @@ func TestReplay(t *testing.T) {
 		want               string
 		sum                string
 	}{
-		{"a row that is as it was", "SELECT n FROM t WHERE id = 3 AND _revision > 0; UPDATE t SET n = n + 1 WHERE id = 1", "UPDATE t SET n = n WHERE id = 3", 3,
+		{"an unchanged row", "SELECT n FROM t WHERE id = 3 AND _revision > 0; UPDATE t SET n = n + 1 WHERE id = 1", "UPDATE t SET n = n WHERE id = 3", 3,
 			"n:int4\n0\nSELECT 1\nUPDATE 1\n", "1"},
 		{"many times", "SELECT n FROM t WHERE id = 3 AND _revision > 0; UPDATE t SET n = n + 1 WHERE id = 1", "UPDATE t SET n = n WHERE id = 3", 100,
 			"n:int4\n0\nSELECT 1\nERROR 40001: could not serialize access due to a concurrent change of key (3) of table \"t\"\n", "0"},
-		{"a read of what changes", "SELECT n FROM t WHERE id = 1; UPDATE t SET n = n + 1 WHERE id = 2", "UPDATE t SET n = n + 10 WHERE id = 1", 1,
+		{"a read of a changing row", "SELECT n FROM t WHERE id = 1; UPDATE t SET n = n + 1 WHERE id = 2", "UPDATE t SET n = n + 10 WHERE id = 1", 1,
 			"n:int4\n0\nSELECT 1\nERROR 40001: could not serialize access due to a concurrent change of key (1) of table \"t\"\n", "10"},
 		{"a count that changes", "DELETE FROM t WHERE n > 5; UPDATE t SET n = n + 1 WHERE id = 2", "UPDATE t SET n = n + 10 WHERE id = 1", 1,
 			"DELETE 0\nERROR 40001: could not serialize access due to a concurrent change of rows of table \"t\"\n", "10"},
@@ -41,10 +41,10 @@ func TestReplay(t *testing.T) {
 			"BEGIN\n?column?:bool\nt\nSELECT 1\nn:int4\n0\nSELECT 1\nUPDATE 1\nCOMMIT\n", "1"},
 		{"the client's own", "BEGIN; SELECT n FROM t WHERE id = 3 AND _revision > 0; UPDATE t SET n = n + 1 WHERE id = 1; COMMIT", "UPDATE t SET n = n WHERE id = 3", 1,
 			"BEGIN\nn:int4\n0\nSELECT 1\nUPDATE 1\nCOMMIT\n", "1"},
-		{"behind an error and savepoints", "BEGIN; SELECT n FROM t WHERE id = 4 AND _revision > 0; SAVEPOINT a; INSERT INTO t VALUES (3, 0)\nROLLBACK TO a; UPDATE t SET n = n + 1 WHERE id = 1; SAVEPOINT b; UPDATE t SET n = 9 WHERE id = 5; ROLLBACK TO b; RELEASE a; COMMIT",
+		{"after an error and savepoints", "BEGIN; SELECT n FROM t WHERE id = 4 AND _revision > 0; SAVEPOINT a; INSERT INTO t VALUES (3, 0)\nROLLBACK TO a; UPDATE t SET n = n + 1 WHERE id = 1; SAVEPOINT b; UPDATE t SET n = 9 WHERE id = 5; ROLLBACK TO b; RELEASE a; COMMIT",
 			"UPDATE t SET n = n WHERE id = 4", 3,
 			"BEGIN\nn:int4\n0\nSELECT 1\nSAVEPOINT\nERROR 23505: duplicate key value violates unique constraint \"t_pkey\"\nROLLBACK\nUPDATE 1\nSAVEPOINT\nUPDATE 1\nROLLBACK\nRELEASE\nCOMMIT\n", "1"},
-		{"an error that would be none", "BEGIN; SAVEPOINT a; INSERT INTO t VALUES (3, 0)\nROLLBACK TO a; UPDATE t SET n = n + 1 WHERE id = 1; COMMIT", "DELETE FROM t WHERE id = 3", 1,
+		{"an error that the replay would not raise", "BEGIN; SAVEPOINT a; INSERT INTO t VALUES (3, 0)\nROLLBACK TO a; UPDATE t SET n = n + 1 WHERE id = 1; COMMIT", "DELETE FROM t WHERE id = 3", 1,
 			"BEGIN\nSAVEPOINT\nERROR 23505: duplicate key value violates unique constraint \"t_pkey\"\nROLLBACK\nUPDATE 1\nERROR 40001: could not serialize access due to a concurrent change of key (3) of table \"t\"\n", "0"},
 		{"a lock", "BEGIN; SELECT id FROM t WHERE id = 1 FOR UPDATE; SELECT id FROM t WHERE id = 3 AND _revision > 0; UPDATE t SET n = n + 1 WHERE id = 1; COMMIT", "UPDATE t SET n = n WHERE id = 3", 1,
 			"BEGIN\nid:int4\n1\nSELECT 1\nid:int4\n3\nSELECT 1\nUPDATE 1\nERROR 40001: could not serialize access due to a concurrent change of key (3) of table \"t\"\n", "0"},
@@ -52,7 +52,7 @@ func TestReplay(t *testing.T) {
 			"BEGIN\nDECLARE CURSOR\nn:int4\n0\nFETCH 1\nUPDATE 1\nERROR 40001: could not serialize access due to a concurrent change of key (1) of table \"t\"\n", "10"},
 		{"a prepared statement", "PREPARE look AS SELECT n FROM t WHERE id = 3 AND _revision > 0\nBEGIN; EXECUTE look; UPDATE t SET n = n + 1 WHERE id = 2; COMMIT", "UPDATE t SET n = n WHERE id = 3", 1,
 			"PREPARE\nBEGIN\nn:int4\n0\nSELECT 1\nUPDATE 1\nERROR 40001: could not serialize access due to a concurrent change of key (3) of table \"t\"\n", "0"},
-		{"a value of a sequence that was told", "CREATE TABLE s (id serial PRIMARY KEY, n int)\nBEGIN; INSERT INTO s (n) VALUES (1); SELECT lastval() > 0; SELECT n FROM t WHERE id = 3 AND _revision > 0; UPDATE t SET n = n + 1 WHERE id = 1; COMMIT", "UPDATE t SET n = n WHERE id = 3", 1,
+		{"a sequence value that the client received", "CREATE TABLE s (id serial PRIMARY KEY, n int)\nBEGIN; INSERT INTO s (n) VALUES (1); SELECT lastval() > 0; SELECT n FROM t WHERE id = 3 AND _revision > 0; UPDATE t SET n = n + 1 WHERE id = 1; COMMIT", "UPDATE t SET n = n WHERE id = 3", 1,
 			"CREATE TABLE\nBEGIN\nINSERT 0 1\n?column?:bool\nt\nSELECT 1\nn:int4\n0\nSELECT 1\nUPDATE 1\nERROR 40001: could not serialize access due to a concurrent change of key (3) of table \"t\"\n", "0"},
 		{"a schema change", "CREATE TABLE u (id int PRIMARY KEY)\nSELECT n FROM t WHERE id = 1; INSERT INTO u VALUES (1)", "ALTER TABLE t ADD COLUMN x int", 1,
 			"CREATE TABLE\nn:int4\n0\nSELECT 1\nINSERT 0 1\n", "0"},
@@ -94,9 +94,9 @@ func TestReplay(t *testing.T) {
 	}
 }
 
-// TestReplayPage changes rows while a query with LIMIT evaluates a subquery for each output row. The first rows
+// TestReplayLimitQuery changes rows while a query with LIMIT evaluates a subquery for each output row. The first rows
 // must not be sent early, so that the statement can still be replayed.
-func TestReplayPage(t *testing.T) {
+func TestReplayLimitQuery(t *testing.T) {
 	w := executetest.New(3)
 	b := newBackend(t, w, serializable)
 	main, other := connect(t, b, nil), connect(t, b, nil)
@@ -139,9 +139,9 @@ func TestReplayStatement(t *testing.T) {
 	}
 }
 
-// TestReplayCounts increments counters from several sessions, with several statements per pipeline. Every
+// TestReplayConcurrentIncrements increments counters from several sessions, with several statements per pipeline. Every
 // acknowledged increment must be applied exactly once.
-func TestReplayCounts(t *testing.T) { atEachLevel(t, testReplayCounts) }
+func TestReplayConcurrentIncrements(t *testing.T) { atEachLevel(t, testReplayCounts) }
 
 func testReplayCounts(t *testing.T, cfg Config) {
 	const clients, rounds = 4, 50
@@ -224,9 +224,9 @@ func TestReplayNotifies(t *testing.T) {
 	}
 }
 
-// TestReplayCallsNothingThatLasts checks that a replay fails instead of calling a function that depends on or
+// TestReplayRejectsNontransactionalFunctions checks that a replay fails instead of calling a function that depends on or
 // changes non-transactional state. Only the replay reaches the call.
-func TestReplayCallsNothingThatLasts(t *testing.T) {
+func TestReplayRejectsNontransactionalFunctions(t *testing.T) {
 	for _, call := range []string{"setval('s', 50 + n)", "set_config('my.n', n::text, false)", "currval('s')", "pg_advisory_unlock_all()"} {
 		t.Run(call, func(t *testing.T) {
 			b := newBackend(t, executetest.New(1), serializable)
@@ -239,7 +239,7 @@ func TestReplayCallsNothingThatLasts(t *testing.T) {
 				t.Errorf("COMMIT: %v", err)
 			}
 			if out := main.do(t, "SELECT nextval('s') < 50 AND current_setting('my.n', true) IS NULL"); !strings.Contains(out, "\nt\n") {
-				t.Errorf("it has taken effect: %s", out)
+				t.Errorf("the transaction took effect: %s", out)
 			}
 		})
 	}
@@ -260,9 +260,9 @@ func TestReplayKeepsLastValue(t *testing.T) {
 	}
 }
 
-// TestReplayComparesSharedOrder checks that a replay compares the order of result rows if that order comes from
+// TestReplayComparesCTEOrder checks that a replay compares the order of result rows if that order comes from
 // ORDER BY in a CTE.
-func TestReplayComparesSharedOrder(t *testing.T) {
+func TestReplayComparesCTEOrder(t *testing.T) {
 	b := newBackend(t, executetest.New(1), serializable)
 	main, other := connect(t, b, nil), connect(t, b, nil)
 	other.do(t, "CREATE TABLE t (id int PRIMARY KEY, n int); INSERT INTO t VALUES (1, 1), (2, 2), (3, 0)")

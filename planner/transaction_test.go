@@ -29,9 +29,9 @@ func (c *client) do(t testing.TB, text string) string {
 	return out
 }
 
-// TestIdleLimit checks that idle_session_timeout and idle_in_transaction_session_timeout apply in the same states
+// TestIdleTimeouts checks that idle_session_timeout and idle_in_transaction_session_timeout apply in the same states
 // as in PostgreSQL.
-func TestIdleLimit(t *testing.T) {
+func TestIdleTimeouts(t *testing.T) {
 	c := connect(t, newBackend(t, executetest.New(1), Config{}), map[string]string{
 		"idle_session_timeout": "7s", "idle_in_transaction_session_timeout": "3s"})
 	limit := func(want time.Duration, code string) {
@@ -108,7 +108,7 @@ func TestCloseRollsBack(t *testing.T) {
 		t.Errorf("%d locks, %d cursors, %d snapshots are left", w.Locks(), w.Cursors(), w.Snapshots())
 	}
 	if out := a.take(); out != "" {
-		t.Errorf("the client that is gone was told %q", out)
+		t.Errorf("the disconnected client was sent %q", out)
 	}
 	if out := connect(t, b, nil).do(t, "SELECT sum(n) FROM t"); !strings.Contains(out, "\n0\n") {
 		t.Error(out)
@@ -144,7 +144,7 @@ func TestCommitFails(t *testing.T) {
 			}
 			x.take()
 			if out := x.do(t, "SHOW application_name; SHOW transaction_read_only"); !strings.Contains(out, "\n\nSHOW") {
-				t.Errorf("the setting has stayed: %s", out)
+				t.Errorf("the setting was not restored: %s", out)
 			}
 		}
 	}
@@ -183,9 +183,9 @@ sync`
 	}
 }
 
-// TestCommitIsTimed checks that statement_timeout applies to COMMIT and to the implicit commit at Sync, and that
+// TestCommitHonorsTimeout checks that statement_timeout applies to COMMIT and to the implicit commit at Sync, and that
 // the error reports an unknown outcome.
-func TestCommitIsTimed(t *testing.T) {
+func TestCommitHonorsTimeout(t *testing.T) {
 	for _, end := range []string{"COMMIT", "sync"} {
 		w := executetest.New(3)
 		c := connect(t, newBackend(t, w, Config{}), nil)

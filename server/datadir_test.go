@@ -38,7 +38,7 @@ func TestDataDirCountsStarts(t *testing.T) {
 	}
 }
 
-func TestDataDirRefusals(t *testing.T) {
+func TestDataDirErrors(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "data")
 	cfg := testConfig(t, "--data-dir", dir)
 	d, err := openDataDir(cfg)

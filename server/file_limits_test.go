@@ -2,9 +2,9 @@ package server
 
 import "testing"
 
-// TestFilesAreEnough checks that established connections, connections in startup and the stores together stay
+// TestOpenFileLimitIsRespected checks that established connections, connections in startup and the stores together stay
 // within the open file limit.
-func TestFilesAreEnough(t *testing.T) {
+func TestOpenFileLimitIsRespected(t *testing.T) {
 	for _, c := range []struct{ limit, asked, connections int }{
 		{1024, 1000, 270}, {4096, 1000, 1000}, {maxOpenFiles, 100_000, 100_000}, {256, 10, 10},
 	} {

@@ -49,7 +49,7 @@ func TestFormats(t *testing.T) {
 	formattest.JSON[[]traffic.Group](g, "traffic of placement groups")
 }
 
-func TestIntroductionOfAnotherVersion(t *testing.T) {
+func TestIntroductionFromAnotherVersion(t *testing.T) {
 	for _, version := range []int{1, format.Version + 1} {
 		_, err := decodeIntroduction("n2", fmt.Appendf(nil, `{"unknown": true, "version": %d}`, version))
 		var mismatch *format.VersionError

@@ -47,7 +47,7 @@ func TestReplacedDataDir(t *testing.T) {
 	}
 	d.id.Formed, d.id.Founders = true, map[object.NodeID]string{"n1": d.id.DataDirID, "n2": "OTHER"}
 	if d.id.mergeMembers(map[object.NodeID]replication.MemberID{"n2": "n2", "n3": "n2@2.X"}) {
-		t.Errorf("learnt from nothing: %+v", d.id)
+		t.Errorf("derived from an empty membership: %+v", d.id)
 	}
 	for _, m := range []replication.MemberID{"n2@2.NEW", "n1@2.NEW"} {
 		if !d.id.mergeMembers(map[object.NodeID]replication.MemberID{m.Node(): m}) || d.id.dataDirIDOf(m.Node()) != "NEW" {

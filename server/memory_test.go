@@ -15,7 +15,7 @@ func TestHeapAndCachesFitTheLimit(t *testing.T) {
 		cfg.Limits.Memory.Bytes = limit
 		s, heap := fitStorage(cfg), HeapBytes(cfg)
 		if heap < limit/2 || heap+storeBytes(s)+64<<20 > limit || (s == usual) != (limit >= 768<<20) {
-			t.Errorf("%d MiB: a heap of %d MiB beside %+v", limit>>20, heap>>20, s)
+			t.Errorf("%d MiB: a heap of %d MiB in addition to %+v", limit>>20, heap>>20, s)
 		}
 	}
 }

@@ -8,7 +8,7 @@ import (
 )
 
 // A node whose store has failed must stop even if an operation in that store hangs.
-func TestStopsUnlessHung(t *testing.T) {
+func TestStopsDespiteHungStore(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		own := errors.New("the stop's own")
 		failed := make(chan struct{})
@@ -16,15 +16,15 @@ func TestStopsUnlessHung(t *testing.T) {
 			return func() error { time.Sleep(d); return own }
 		}
 		if err := runWithHangTimeout(after(time.Hour), failed, nil); err != own {
-			t.Errorf("without a failure the answer is %v", err)
+			t.Errorf("without a failure the result is %v", err)
 		}
 		time.AfterFunc(time.Minute, func() { close(failed) })
 		if err := runWithHangTimeout(after(time.Minute+failedStoreTimeout/2), nil, failed); err != own {
-			t.Errorf("in time the answer is %v", err)
+			t.Errorf("without a hang the result is %v", err)
 		}
 		began := time.Now()
 		if err := runWithHangTimeout(after(time.Hour), failed, nil); err == nil || err == own || time.Since(began) != failedStoreTimeout {
-			t.Errorf("where something hangs the answer is %v, after %s", err, time.Since(began))
+			t.Errorf("with a hung operation the result is %v, after %s", err, time.Since(began))
 		}
 		time.Sleep(time.Hour)
 	})

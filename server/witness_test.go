@@ -2,14 +2,14 @@ package server
 
 import "testing"
 
-func TestHasForgotten(t *testing.T) {
+func TestDetectsForgottenWrites(t *testing.T) {
 	history := []historyPosition{{"dir", 5, "five", 10}, {"dir", 6, "six", 3}, {"dir", 7, "seven", 0}}
 	for name, c := range map[string]struct {
 		seen historyPosition
 		want bool
 	}{
 		"nothing was seen":                {historyPosition{}, false},
-		"the present start":               {historyPosition{"dir", 7, "seven", 0}, false},
+		"the current start":               {historyPosition{"dir", 7, "seven", 0}, false},
 		"the end of an earlier start":     {historyPosition{"dir", 6, "six", 3}, false},
 		"the middle of an earlier start":  {historyPosition{"dir", 5, "five", 4}, false},
 		"a start before the history":      {historyPosition{"dir", 4, "four", 99}, false},

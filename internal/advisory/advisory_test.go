@@ -29,26 +29,26 @@ func try(t *testing.T, h *Holder, lock Lock) bool {
 	return granted
 }
 
-// TestRoleHasAShare checks that the sessions of one role can hold at most half of all locks, so that other roles
+// TestPerRoleLockQuota checks that the sessions of one role can hold at most half of all locks, so that other roles
 // can still acquire some.
-func TestRoleHasAShare(t *testing.T) {
+func TestPerRoleLockQuota(t *testing.T) {
 	c := startCluster(t, 0, "n1", "n2")
 	greedy := []*Holder{c.locks["n1"].Open(1, 7), c.locks["n2"].Open(2, 7)}
 	other := c.locks["n2"].Open(3, 8)
 	defer other.Close()
 	for i := range uint32(mostLocks / 2) {
 		if !try(t, greedy[i%2], Lock{key(i), Shared}) {
-			t.Fatalf("lock %d is refused", i)
+			t.Fatalf("lock %d was not granted", i)
 		}
 	}
 	for _, h := range greedy {
 		defer h.Close()
 		if _, err := h.Try(t.Context(), Lock{key(mostLocks), Shared}); pgerror.As(err) == nil || pgerror.As(err).Code != pgerror.OutOfMemory {
-			t.Errorf("more than its share: %v, want 53200", err)
+			t.Errorf("over the role's quota: %v, want 53200", err)
 		}
 	}
 	if !try(t, other, Lock{key(mostLocks), Shared}) {
-		t.Error("another role gets no lock")
+		t.Error("another role could not acquire a lock")
 	}
 }
 
@@ -91,7 +91,7 @@ func TestWaiting(t *testing.T) {
 	defer b.Close()
 	one, two := Lock{key(1), Exclusive}, Lock{key(2), Exclusive}
 	if !try(t, a, one) || !try(t, b, two) {
-		t.Fatal("free locks are refused")
+		t.Fatal("free locks were not granted")
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
 	defer cancel()
@@ -115,13 +115,13 @@ func TestWaiting(t *testing.T) {
 		}
 	}
 	if err == nil && other == nil {
-		t.Error("both have both locks")
+		t.Error("both sessions hold both locks")
 	}
 }
 
 // If many sessions wait for one lock, each is reported as waiting only for the holder. This keeps the list of waits
 // linear in the number of waiters.
-func TestManyWait(t *testing.T) {
+func TestWaitListIsLinear(t *testing.T) {
 	var all lockTable
 	all.clear()
 	session := func(n int) *lockOwner { return all.owner(object.TransactionID{Node: "n1", Sequence: uint64(n)}) }
@@ -145,7 +145,7 @@ func TestManyWait(t *testing.T) {
 	for n := range many {
 		next := session(2 + n)
 		if len(next.held) != 1 {
-			t.Fatalf("session %d does not have the lock in its turn", n)
+			t.Fatalf("session %d did not get the lock in queue order", n)
 		}
 		all.drop(next)
 	}
@@ -156,14 +156,14 @@ func TestManyWait(t *testing.T) {
 
 // A session that is queued behind a waiter for a conflicting mode is reported as waiting for the holder that blocks
 // that waiter.
-func TestWaitsBehindOthers(t *testing.T) {
+func TestQueuedWaiterReportsHolder(t *testing.T) {
 	var all lockTable
 	all.clear()
 	reader, writer, next := all.owner(object.TransactionID{Sequence: 1}), all.owner(object.TransactionID{Sequence: 2}), all.owner(object.TransactionID{Sequence: 3})
 	all.grant(reader, Lock{key(1), Shared})
 	all.enqueue(writer, Lock{key(1), Exclusive}, time.Now())
 	if !all.blocked(next, Lock{key(1), Shared}) {
-		t.Fatal("a reader passes a writer that waits")
+		t.Fatal("a shared request overtook a queued exclusive request")
 	}
 	all.enqueue(next, Lock{key(1), Shared}, time.Now())
 	if got, want := all.waits(), []Wait{{writer.ID, reader.ID}, {next.ID, reader.ID}}; !slices.Equal(got, want) {
@@ -177,7 +177,7 @@ func TestLeaderChanges(t *testing.T) {
 	kept := c.locks["n2"].Open(1, 0)
 	defer kept.Close()
 	if !try(t, kept, Lock{key(0), Exclusive}) {
-		t.Fatal("a free lock is refused")
+		t.Fatal("a free lock was not granted")
 	}
 	ctx, stop := context.WithCancel(t.Context())
 	defer stop()
@@ -216,11 +216,11 @@ func TestLeaderChanges(t *testing.T) {
 	other := c.locks["n3"].Open(2, 0)
 	defer other.Close()
 	if try(t, other, Lock{key(0), Exclusive}) {
-		t.Error("a lock did not outlive its leader")
+		t.Error("a lock did not survive the leader change")
 	}
 	kept.Unlock(Lock{key(0), Exclusive})
 	if !try(t, other, Lock{key(0), Exclusive}) {
-		t.Error("a lock that was given up is refused")
+		t.Error("a released lock was not granted")
 	}
 }
 
@@ -233,7 +233,7 @@ func TestLostNode(t *testing.T) {
 	defer other.Close()
 	lock := Lock{key(1), Exclusive}
 	if !try(t, lost, lock) {
-		t.Fatal("a free lock is refused")
+		t.Fatal("a free lock was not granted")
 	}
 	c.setDown("n3", true)
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
@@ -243,7 +243,7 @@ func TestLostNode(t *testing.T) {
 	}
 	for !c.wasEnded(3) {
 		if ctx.Err() != nil {
-			t.Fatal("the session of the silent node goes on")
+			t.Fatal("the session on the unreachable node was not terminated")
 		}
 		time.Sleep(time.Millisecond)
 	}
@@ -251,12 +251,12 @@ func TestLostNode(t *testing.T) {
 }
 
 // The number of locks is limited, and closing a session releases its locks.
-func TestBounds(t *testing.T) {
+func TestLockLimit(t *testing.T) {
 	c := startCluster(t, 0, "n1")
 	h := c.locks["n1"].Open(1, 0)
 	for i := range uint32(mostLocks) {
 		if !try(t, h, Lock{key(i), Shared}) {
-			t.Fatalf("lock %d is refused", i)
+			t.Fatalf("lock %d was not granted", i)
 		}
 	}
 	if _, err := h.Try(t.Context(), Lock{key(mostLocks), Shared}); pgerror.As(err) == nil || pgerror.As(err).Code != pgerror.OutOfMemory {
@@ -272,9 +272,9 @@ func TestBounds(t *testing.T) {
 	}
 }
 
-// TestStoppedNode simulates a node whose process is suspended for longer than the lease. Another session could have
+// TestSuspendedNode simulates a node whose process is suspended for longer than the lease. Another session could have
 // acquired and released the lock meanwhile, so the node must treat the lock as lost and terminate its session.
-func TestStoppedNode(t *testing.T) {
+func TestSuspendedNode(t *testing.T) {
 	for _, first := range []string{"commit", "report", "lock"} {
 		t.Run(first, func(t *testing.T) {
 			c := startCluster(t, time.Hour, "a", "b")
@@ -295,11 +295,11 @@ func TestStoppedNode(t *testing.T) {
 				}
 			}
 			if h.LocksIntact() {
-				t.Error("the lock counts as kept")
+				t.Error("the lock is still reported as held")
 			}
 			l.Close()
 			if !c.wasEnded(1) {
-				t.Error("the session goes on")
+				t.Error("the session was not terminated")
 			}
 		})
 	}

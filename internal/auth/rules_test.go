@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-func TestFirstRuleThatFitsDecides(t *testing.T) {
+func TestFirstMatchingRuleWins(t *testing.T) {
 	rules, err := Parse([]string{
 		"# who may enter",
 		"host all all 127.0.0.1/32 trust",
@@ -50,7 +50,7 @@ func TestFirstRuleThatFitsDecides(t *testing.T) {
 	}
 }
 
-func TestRulesThatTrustStrangers(t *testing.T) {
+func TestRulesThatTrustRemoteClients(t *testing.T) {
 	for line, want := range map[string]bool{
 		"host all all localhost trust":                   false,
 		"host all all 127.0.0.0/8 trust":                 false,
@@ -73,7 +73,7 @@ func TestRulesThatTrustStrangers(t *testing.T) {
 	}
 }
 
-func TestWrongRulesSayWhy(t *testing.T) {
+func TestInvalidRuleErrors(t *testing.T) {
 	for line, want := range map[string]string{
 		"local all all trust":         "expected host|hostssl|hostnossl",
 		"local all all all trust":     `"local" is not host`,

@@ -31,16 +31,16 @@ func certificate(t *testing.T) *x509.Certificate {
 	return c
 }
 
-func TestExchange(t *testing.T) {
+func TestSCRAMExchange(t *testing.T) {
 	secret, err := NewSecret("pencil")
 	if err != nil {
 		t.Fatal(err)
 	}
 	if again, err := NewSecret(secret); err != nil || again != secret {
-		t.Errorf("a secret is hashed once more: %v", err)
+		t.Errorf("an already hashed secret was hashed again: %v", err)
 	}
 	if strings.Contains(secret, "pencil") {
-		t.Error("the secret shows the password")
+		t.Error("the secret contains the password")
 	}
 	own, other := certificate(t), certificate(t)
 	for _, tt := range []struct {
@@ -50,11 +50,11 @@ func TestExchange(t *testing.T) {
 	}{
 		{"right", secret, "pencil", nil, nil, true},
 		{"wrong", secret, "pen", nil, nil, false},
-		{"no password is kept", "", "pencil", nil, nil, false},
-		{"the text that nobody's secret is made of", "", "", nil, nil, false},
+		{"no stored password", "", "pencil", nil, nil, false},
+		{"the password behind the mock secret", "", "", nil, nil, false},
 		{"bound", secret, "pencil", own, own, true},
-		{"bound, and wrong", secret, "pen", own, own, false},
-		{"somebody is in between", secret, "pencil", own, other, false},
+		{"channel binding, wrong password", secret, "pen", own, own, false},
+		{"man in the middle", secret, "pencil", own, other, false},
 	} {
 		x, err := NewExchange("ada", tt.secret, []byte("cluster"), tt.server)
 		if err != nil {
@@ -86,7 +86,7 @@ func TestExchange(t *testing.T) {
 
 // An unknown user name gets the same salt on every attempt, as a real user does, so the salt does not reveal
 // whether a user exists.
-func TestNobodyLooksLikeSomebody(t *testing.T) {
+func TestUnknownUserGetsStableSalt(t *testing.T) {
 	ask := func(user, cluster string) string {
 		x, err := NewExchange(user, "", []byte(cluster), nil)
 		if err != nil {
@@ -100,6 +100,6 @@ func TestNobodyLooksLikeSomebody(t *testing.T) {
 	}
 	first, again := ask("eve", "a"), ask("eve", "a")
 	if first != again || first == ask("bob", "a") || first == ask("eve", "b") {
-		t.Error("the salt of nobody does not look like one that is kept")
+		t.Error("an unknown user's salt does not look like a stored salt")
 	}
 }

@@ -35,7 +35,7 @@ func household() *Snapshot {
 	return s
 }
 
-func refusal(s *Snapshot, role object.RoleID, n RequiredPrivilege) string {
+func privilegeError(s *Snapshot, role object.RoleID, n RequiredPrivilege) string {
 	if err := s.Actor(role).CheckPrivilege(&n); err != nil {
 		return err.Error()
 	}
@@ -43,13 +43,13 @@ func refusal(s *Snapshot, role object.RoleID, n RequiredPrivilege) string {
 }
 
 // The owner and superusers have all privileges. Other roles have only the privileges that the ACLs grant them.
-func TestActorsMayWhatTheyWereGiven(t *testing.T) {
+func TestActorPrivileges(t *testing.T) {
 	s := household()
 	read := RequiredPrivilege{OID: 30000, Class: TableClass, Rights: privilege.Select}
 	const denied = "permission denied for table t (SQLSTATE 42501)"
 	check := func(when string, role object.RoleID, n RequiredPrivilege, want string) {
 		t.Helper()
-		if got := refusal(s, role, n); got != want {
+		if got := privilegeError(s, role, n); got != want {
 			t.Errorf("%s, role %d: %q, want %q", when, role, got, want)
 		}
 	}
@@ -89,6 +89,6 @@ func TestOldDescriptors(t *testing.T) {
 		t.Fatal(err)
 	}
 	if old.Schema != PublicSchema || old.OID != 16400 || old.Name != "t" {
-		t.Errorf("it is read as %+v", old)
+		t.Errorf("decoded as %+v", old)
 	}
 }

@@ -40,13 +40,13 @@ func TestDirectoryID(t *testing.T) {
 	a, b := datum.NewText("a\x00b"), datum.NewText("a")
 	group := message.DirectoryID(idOf(t, message, a, datum.NewInt(7)))
 	if group.Table() != 9 || group != message.DirectoryID(idOf(t, message, a, datum.NewInt(-1))) || group != member.DirectoryID(idOf(t, member, a)) {
-		t.Errorf("%x is not the id of all that belongs to the group", group)
+		t.Errorf("%x is not the directory ID of all members of the placement group", group)
 	}
 	if group == member.DirectoryID(idOf(t, member, b)) {
-		t.Error("two groups have one id")
+		t.Error("two placement groups have the same ID")
 	}
 	if id := idOf(t, plain, a); plain.DirectoryID(id) != id {
-		t.Error("an object without a group has another id")
+		t.Error("an object outside any placement group has a different directory ID")
 	}
 	tables := map[object.TableID]*Table{3: message, 4: member, 5: plain}
 	member.Fenced = true
@@ -56,17 +56,17 @@ func TestDirectoryID(t *testing.T) {
 	}
 	message.Fenced, message.Holder.Node = true, "n1"
 	if g := GroupsOf(tables)[9]; !g.Fenced || !g.Holder.IsZero() {
-		t.Errorf("%+v has a holder, and one of its tables has none", g)
+		t.Errorf("%+v has a fence holder although one of its tables has none", g)
 	}
 	member.Fenced = false
 	if g := GroupsOf(tables)[9]; !g.Fenced || g.Holder != message.Holder {
-		t.Errorf("%+v is not held as its table is", g)
+		t.Errorf("%+v does not have the same fence holder as its table", g)
 	}
 	if s := groups[9].Slot(group); s != message.Slot(idOf(t, message, a, datum.NewInt(7))) || s != member.Slot(idOf(t, member, a)) {
-		t.Error("a group and its rows have different slots")
+		t.Error("a placement group and its rows have different slots")
 	}
 	if list := GroupTables(tables, 9); len(list) != 2 || list[0] != message || list[1] != member {
-		t.Errorf("%v are the tables of the group", list)
+		t.Errorf("the placement group's tables are %v", list)
 	}
 	want := map[string]string{"p.x": "1", GroupOption: "a", GroupNameOption: "g"}
 	if got := message.PlacementOptions(); !maps.Equal(got, want) {
@@ -75,19 +75,19 @@ func TestDirectoryID(t *testing.T) {
 }
 
 // A placement group combines the placement rules of all its tables, without modifying the tables' own rules.
-func TestRulesOfSharedGroups(t *testing.T) {
+func TestSharedPlacementGroupCombinesRules(t *testing.T) {
 	shared := Placement{Group: PlacementGroup{ID: 9}}
 	first := &Table{ID: 1, Placement: shared, Rules: PlacementRules{Require: map[string]string{"disk": "ssd"}, Budget: MoveBudget{Moves: 5, Cooldown: 1}}}
 	second := &Table{ID: 2, Placement: shared, Rules: PlacementRules{Require: map[string]string{"region": "eu"}, Budget: MoveBudget{Moves: 2, Bytes: 7, Cooldown: 3}}}
 	tables := map[object.TableID]*Table{1: first, 2: second}
 	if r := GroupsOf(tables)[9].Rules; len(r.Require) != 2 || r.Budget != second.Rules.Budget || len(first.Rules.Require)+len(second.Rules.Require) != 2 {
-		t.Errorf("the groups have %+v, of %+v and %+v", r, first.Rules, second.Rules)
+		t.Errorf("the combined rules are %+v, from %+v and %+v", r, first.Rules, second.Rules)
 	}
 	first.Rules.Require = map[string]string{"region": "us"}
 	s := &Snapshot{Groups: GroupsOf(tables)}
 	for _, table := range tables {
 		if _, ok := s.Allows(table, &Partition{PartitionLimits: PartitionLimits{Labels: table.Rules.Require}}); ok {
-			t.Errorf("a partition may get groups that only table %d allows there", table.ID)
+			t.Errorf("a partition accepts placement groups that only table %d allows there", table.ID)
 		}
 	}
 }

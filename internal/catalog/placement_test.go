@@ -29,7 +29,7 @@ func keyedTable(id object.TableID, columns ...int) *Table {
 }
 
 // Hash slots are part of the on-disk format, so these values must never change.
-func TestSlotIsFixed(t *testing.T) {
+func TestHashSlotsAreStable(t *testing.T) {
 	for _, c := range []struct {
 		table *Table
 		id    object.ID
@@ -48,7 +48,7 @@ func TestSlotIsFixed(t *testing.T) {
 
 // Objects with equal values in the placement columns have the same hash slot, even if they belong to different
 // tables.
-func TestSlotOfColumns(t *testing.T) {
+func TestHashSlotOfPlacementColumns(t *testing.T) {
 	a, b := keyedTable(1, 0), keyedTable(2, 0)
 	slots := make(map[object.HashSlot]bool)
 	for _, tenant := range []string{"acme", "x", "", "long tenant's name", "ä"} {
@@ -56,7 +56,7 @@ func TestSlotOfColumns(t *testing.T) {
 		slots[want] = true
 		for id := range int64(20) {
 			if a.Slot(keyed(t, 1, tenant, id)) != want || b.Slot(keyed(t, 2, tenant, id)) != want {
-				t.Errorf("tenant %q is not together", tenant)
+				t.Errorf("tenant %q is split across slots", tenant)
 			}
 		}
 	}
@@ -74,7 +74,7 @@ func TestHome(t *testing.T) {
 	s := &Snapshot{Partitions: []Partition{{ID: 3}}}
 	d, id := keyedTable(1), keyed(t, 1, "acme", 7)
 	if got := s.Home(d, id); !got.IsZero() {
-		t.Errorf("before there are slots: %v", got)
+		t.Errorf("without slots: %v", got)
 	}
 	s.Slots = make([]object.Location, object.NumHashSlots)
 	s.Slots[d.Slot(id)] = object.Location{Partition: 3, Version: 1}

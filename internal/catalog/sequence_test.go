@@ -7,8 +7,8 @@ import (
 	"github.com/ssmr/ssmr/internal/datum"
 )
 
-// TestTake checks the values that a sequence returns for various limits and positions.
-func TestTake(t *testing.T) {
+// TestSequenceTake checks the values that a sequence returns for various limits and positions.
+func TestSequenceTake(t *testing.T) {
 	full := func(change func(*Sequence)) Sequence {
 		s := NewSequence(datum.Int8)
 		change(s)
@@ -29,12 +29,12 @@ func TestTake(t *testing.T) {
 		{"steps", full(func(s *Sequence) { s.Increment = 10 }), SequencePosition{1, true}, 3, 11, 3, SequencePosition{31, true}},
 		{"fewer than wanted", full(func(s *Sequence) { s.Max = 5 }), SequencePosition{3, true}, 9, 4, 2, SequencePosition{5, true}},
 		{"none", full(func(s *Sequence) { s.Max = 5 }), SequencePosition{5, true}, 9, 0, 0, SequencePosition{5, true}},
-		{"a step too long", full(func(s *Sequence) { s.Max, s.Increment = 9, 5 }), SequencePosition{6, true}, 1, 0, 0, SequencePosition{6, true}},
+		{"increment exceeds the range", full(func(s *Sequence) { s.Max, s.Increment = 9, 5 }), SequencePosition{6, true}, 1, 0, 0, SequencePosition{6, true}},
 		{"again", full(func(s *Sequence) { s.Min, s.Max, s.Cycle = 2, 5, true }), SequencePosition{5, true}, 9, 2, 4, SequencePosition{5, true}},
 		{"down", full(func(s *Sequence) { s.Increment, s.Min, s.Max = -2, -9, -1 }), SequencePosition{-1, true}, 9, -3, 4, SequencePosition{-9, true}},
 		{"down again", full(func(s *Sequence) { s.Increment, s.Min, s.Max, s.Cycle = -2, -8, -1, true }), SequencePosition{-7, true}, 1, -1, 1, SequencePosition{-1, true}},
 		{"the greatest", full(func(*Sequence) {}), SequencePosition{math.MaxInt64 - 1, true}, 5, math.MaxInt64, 1, SequencePosition{math.MaxInt64, true}},
-		{"behind the greatest", full(func(*Sequence) {}), SequencePosition{math.MaxInt64, true}, 5, 0, 0, SequencePosition{math.MaxInt64, true}},
+		{"past the maximum", full(func(*Sequence) {}), SequencePosition{math.MaxInt64, true}, 5, 0, 0, SequencePosition{math.MaxInt64, true}},
 		{"all numbers", full(func(s *Sequence) { s.Min, s.Increment = math.MinInt64, math.MaxInt64 }), SequencePosition{Last: math.MinInt64}, 9, math.MinInt64, 3,
 			SequencePosition{math.MaxInt64 - 1, true}},
 	} {

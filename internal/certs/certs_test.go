@@ -72,14 +72,14 @@ func handshake(t *testing.T, called, caller *tls.Config) (calledErr, callerErr e
 	return <-done, callerErr
 }
 
-func TestNothingIsReplaced(t *testing.T) {
+func TestExistingFilesAreNotOverwritten(t *testing.T) {
 	dir := authority(t)
 	before, _ := os.ReadFile(filepath.Join(dir, CAKey))
 	if _, err := CreateAuthority(dir, time.Now().Add(time.Hour)); !errors.Is(err, fs.ErrExist) {
-		t.Errorf("a second authority: %v", err)
+		t.Errorf("creating a second CA: %v", err)
 	}
 	if after, _ := os.ReadFile(filepath.Join(dir, CAKey)); !bytes.Equal(before, after) {
-		t.Error("the authority's key was replaced")
+		t.Error("the CA key was overwritten")
 	}
 	ca, err := OpenAuthority(dir)
 	if err != nil {
@@ -87,7 +87,7 @@ func TestNothingIsReplaced(t *testing.T) {
 	}
 	for _, name := range []string{"ca", "n1", "../n2", "a/b", ""} {
 		if err := ca.IssueNode(name, nil, time.Now().Add(time.Hour)); err == nil {
-			t.Errorf("a certificate for a node %q was made", name)
+			t.Errorf("a certificate was created for node %q", name)
 		}
 	}
 	for _, f := range []string{CAKey, "n1.key", "client.ada.key"} {
@@ -97,7 +97,7 @@ func TestNothingIsReplaced(t *testing.T) {
 	}
 }
 
-func TestPeersAreNodesOfOneAuthority(t *testing.T) {
+func TestPeersNeedNodeCertificateFromSameCA(t *testing.T) {
 	dir, other := authority(t), authority(t)
 	for _, tt := range []struct {
 		name           string
@@ -105,9 +105,9 @@ func TestPeersAreNodesOfOneAuthority(t *testing.T) {
 		ok             bool
 	}{
 		{"nodes", load(t, dir, "n1"), load(t, dir, "n1"), true},
-		{"a user calls", load(t, dir, "n1"), load(t, dir, "client.ada"), false},
-		{"a user is called", load(t, dir, "client.ada"), load(t, dir, "n1"), false},
-		{"a stranger calls", load(t, dir, "n1"), load(t, other, "n1"), false},
+		{"a user certificate as client", load(t, dir, "n1"), load(t, dir, "client.ada"), false},
+		{"a user certificate as server", load(t, dir, "client.ada"), load(t, dir, "n1"), false},
+		{"a client from another CA", load(t, dir, "n1"), load(t, other, "n1"), false},
 	} {
 		called, caller := handshake(t, tt.called.PeerConfig(), tt.caller.PeerConfig())
 		if ok := called == nil && caller == nil; ok != tt.ok {
@@ -119,11 +119,11 @@ func TestPeersAreNodesOfOneAuthority(t *testing.T) {
 		t.Fatal(err)
 	}
 	if called, _ := handshake(t, without.PeerConfig(), load(t, dir, "n1").PeerConfig()); called == nil {
-		t.Error("a side without an authority trusts a caller")
+		t.Error("an endpoint without a CA accepted a caller")
 	}
 }
 
-func TestClientsOfANode(t *testing.T) {
+func TestClientTLS(t *testing.T) {
 	dir := authority(t)
 	node, ada := load(t, dir, "n1"), load(t, dir, "client.ada")
 	for _, tt := range []struct {
@@ -138,11 +138,11 @@ func TestClientsOfANode(t *testing.T) {
 	strange := load(t, authority(t), "client.ada")
 	config := &tls.Config{RootCAs: ada.active.roots, ServerName: "n1", Certificates: []tls.Certificate{strange.active.own}}
 	if err, _ := handshake(t, node.ServerConfig(tls.VerifyClientCertIfGiven), config); err == nil {
-		t.Error("the certificate of another authority's user is taken")
+		t.Error("a client certificate from another CA was accepted")
 	}
 }
 
-func TestRenewedCertificateIsRead(t *testing.T) {
+func TestRenewedCertificateIsReloaded(t *testing.T) {
 	dir := authority(t)
 	var log bytes.Buffer
 	k, err := Load(files(dir, "n1"), slog.New(slog.NewTextHandler(&log, nil)))
@@ -150,7 +150,7 @@ func TestRenewedCertificateIsRead(t *testing.T) {
 		t.Fatal(err)
 	}
 	if !strings.Contains(log.String(), "expires soon") {
-		t.Errorf("nothing is said of a certificate that ends within the hour: %s", &log)
+		t.Errorf("no warning about a certificate that expires within an hour: %s", &log)
 	}
 	was := k.current().own.Leaf.SerialNumber
 	later := time.Now().Add(time.Minute)
@@ -175,6 +175,6 @@ func TestRenewedCertificateIsRead(t *testing.T) {
 		replace(name, text)
 	}
 	if k.current().own.Leaf.SerialNumber == was {
-		t.Error("the renewed certificate is not read")
+		t.Error("the renewed certificate was not reloaded")
 	}
 }

@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-func TestMemoryOfFramesComesWithTheirBytes(t *testing.T) {
+func TestFrameMemoryGrowsWithReceivedBytes(t *testing.T) {
 	for _, n := range []int{0, 1, 1 << 20, 1<<20 + 1, 5 << 20} {
 		sent := bytes.Repeat([]byte("ssmr"), n/4+1)[:n]
 		if got, err := readBody(bytes.NewReader(sent), n); err != nil || !bytes.Equal(got, sent) {
@@ -24,6 +24,6 @@ func TestMemoryOfFramesComesWithTheirBytes(t *testing.T) {
 	}
 	runtime.ReadMemStats(&after)
 	if took := after.TotalAlloc - before.TotalAlloc; took > maxFrameBytes {
-		t.Errorf("20 lengths that were lies took %d bytes", took)
+		t.Errorf("20 frames with false lengths allocated %d bytes", took)
 	}
 }

@@ -10,7 +10,7 @@ import (
 
 // A peer that does not read blocks no sender until the buffer limit is reached. When it resumes reading, it
 // receives complete frames, and each sender's frames are in order.
-func TestOutboxOfASlowPeer(t *testing.T) {
+func TestOutboxWithSlowPeer(t *testing.T) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -27,7 +27,7 @@ func TestOutboxOfASlowPeer(t *testing.T) {
 	defer peer.Close()
 	o := newFrameWriter(conn)
 	if o.raw == nil {
-		t.Fatal("a TCP connection cannot be written to without waiting")
+		t.Fatal("a TCP connection does not support nonblocking writes")
 	}
 	var running sync.WaitGroup
 	running.Go(o.run)
@@ -54,7 +54,7 @@ func TestOutboxOfASlowPeer(t *testing.T) {
 	extra := 0
 	for o.send(ctx, frameResponse, 0, make([]byte, 1<<20)) {
 		if extra++; extra > 100 {
-			t.Fatal("there is no bound")
+			t.Fatal("the buffer is unbounded")
 		}
 	}
 
@@ -76,7 +76,7 @@ func TestOutboxOfASlowPeer(t *testing.T) {
 	}
 }
 
-func TestOutboxOfALostPeer(t *testing.T) {
+func TestOutboxWithLostPeer(t *testing.T) {
 	here, there := net.Pipe()
 	o := newFrameWriter(here)
 	var running sync.WaitGroup

@@ -51,7 +51,7 @@ func FuzzServe(f *testing.F) {
 	f.Fuzz(func(t *testing.T, input []byte) {
 		near, far := net.Pipe() // backs a listener that never accepts
 		defer near.Close()
-		a, err := Listen(&quiet{far}, Config{Node: "a", Cluster: "test", Peers: map[object.NodeID]string{"a": "", "b": ""},
+		a, err := Listen(&idleListener{far}, Config{Node: "a", Cluster: "test", Peers: map[object.NodeID]string{"a": "", "b": ""},
 			Logger: slog.New(slog.NewTextHandler(failing{t}, &slog.HandlerOptions{Level: slog.LevelError}))})
 		if err != nil {
 			t.Fatal(err)
@@ -66,12 +66,12 @@ func FuzzServe(f *testing.F) {
 	})
 }
 
-// quiet is a listener whose Accept blocks until it is closed.
-type quiet struct{ conn net.Conn }
+// idleListener is a listener whose Accept blocks until it is closed.
+type idleListener struct{ conn net.Conn }
 
-func (q *quiet) Accept() (net.Conn, error) {
+func (q *idleListener) Accept() (net.Conn, error) {
 	_, _ = q.conn.Read(make([]byte, 1))
 	return nil, net.ErrClosed
 }
-func (q *quiet) Close() error   { return q.conn.Close() }
-func (q *quiet) Addr() net.Addr { return &net.TCPAddr{} }
+func (q *idleListener) Close() error   { return q.conn.Close() }
+func (q *idleListener) Addr() net.Addr { return &net.TCPAddr{} }

@@ -12,7 +12,7 @@ import (
 
 // A large request is read only if the memory budget allows it, and its response is charged to the budget until it
 // is sent. Small requests and requests between replicas are always served.
-func TestRequestsTakeMemory(t *testing.T) {
+func TestRequestMemoryAccounting(t *testing.T) {
 	a, b := pair(t)
 	budget := memory.New(memory.Config{Bytes: 80 << 20, Timeout: time.Hour})
 	b.cfg.Memory = budget
@@ -21,7 +21,7 @@ func TestRequestsTakeMemory(t *testing.T) {
 	call := func(method uint16, bytes int) error {
 		answer, err := a.Call(context.Background(), "b", method, make([]byte, bytes))
 		if err == nil && len(answer) != bytes+len("a:") {
-			t.Errorf("an answer of %d bytes to %d", len(answer), bytes)
+			t.Errorf("a response of %d bytes to a request of %d", len(answer), bytes)
 		}
 		return err
 	}
@@ -46,7 +46,7 @@ func TestRequestsTakeMemory(t *testing.T) {
 	others.Account.Close()
 	b.Handle(3, func(ctx context.Context, from object.NodeID, req []byte) ([]byte, error) {
 		if budget.Taken() < large {
-			t.Errorf("%d bytes are taken while %d are handled", budget.Taken(), large)
+			t.Errorf("%d bytes are reserved while %d are being handled", budget.Taken(), large)
 		}
 		return echo(ctx, from, req)
 	})
@@ -55,7 +55,7 @@ func TestRequestsTakeMemory(t *testing.T) {
 	}
 	for until := time.Now().Add(30 * time.Second); budget.Taken() > 0; time.Sleep(time.Millisecond) {
 		if time.Now().After(until) {
-			t.Fatalf("%d bytes are taken by nobody", budget.Taken())
+			t.Fatalf("%d bytes were leaked", budget.Taken())
 		}
 	}
 }

@@ -43,7 +43,7 @@ func issue(t testing.TB) func(name string) *certs.Reloader {
 	}
 }
 
-func TestNodesProveWhoTheyAre(t *testing.T) {
+func TestNodeAuthentication(t *testing.T) {
 	keeper := issue(t)
 	for _, tt := range []struct{ caller, called, refusal string }{
 		{"a", "b", ""},
@@ -84,7 +84,7 @@ func TestNodesProveWhoTheyAre(t *testing.T) {
 }
 
 // A flood of idle connections does not prevent a node from connecting, and the idle connections receive no data.
-func TestStrangersKeepNobodyOut(t *testing.T) {
+func TestIdleConnectionFloodDoesNotBlockNodes(t *testing.T) {
 	keeper := issue(t)
 	la, lb := listen(t), listen(t)
 	peers := map[object.NodeID]string{"a": la.Addr().String(), "b": lb.Addr().String()}
@@ -104,7 +104,7 @@ func TestStrangersKeepNobodyOut(t *testing.T) {
 			_ = handshakeRequest{cluster: "test", from: "a", to: "b", purpose: purposeCalls}.write(conn)
 			_ = conn.SetReadDeadline(time.Now().Add(60 * time.Second))
 			if said, _ := io.ReadAll(conn); strings.Contains(string(said), "test") || strings.Contains(string(said), "node") {
-				t.Errorf("a stranger is told %q", said)
+				t.Errorf("an unauthenticated peer received %q", said)
 			}
 		}
 	}
@@ -114,6 +114,6 @@ func TestStrangersKeepNobodyOut(t *testing.T) {
 	}
 	defer a.Close()
 	if _, err := a.Call(t.Context(), "b", 1, nil); err != nil {
-		t.Errorf("a node is kept out: %v", err)
+		t.Errorf("a node could not connect: %v", err)
 	}
 }

@@ -130,7 +130,7 @@ func (c lateContext) Deadline() (time.Time, bool) { return c.deadline, true }
 
 // If the peer notices the expired deadline before the caller does, the call still fails with the error of the
 // caller's context and is not retried.
-func TestTimeOfCallIsOver(t *testing.T) {
+func TestCallDeadlineExceeded(t *testing.T) {
 	a, b := pair(t)
 	b.Handle(1, func(ctx context.Context, _ object.NodeID, _ []byte) ([]byte, error) {
 		<-ctx.Done()
@@ -167,7 +167,7 @@ func TestNetsplitInterruptsAndHeals(t *testing.T) {
 	<-entered
 	a.SetFilter(func(object.NodeID) bool { return false })
 	if err := <-result; !errors.Is(err, ErrInterrupted) {
-		t.Errorf("a call under way: %v, want ErrInterrupted", err)
+		t.Errorf("an in-flight call: %v, want ErrInterrupted", err)
 	}
 	if _, err := a.Call(context.Background(), "b", 2, nil); !errors.Is(err, ErrUnreachable) {
 		t.Errorf("a call during the netsplit: %v, want ErrUnreachable", err)
@@ -184,7 +184,7 @@ func TestNetsplitInterruptsAndHeals(t *testing.T) {
 	}
 }
 
-func TestStrangersAreTurnedAway(t *testing.T) {
+func TestForeignNodesAreRejected(t *testing.T) {
 	a, b := pair(t)
 	_ = a
 	for name, h := range map[string]handshakeRequest{
@@ -198,7 +198,7 @@ func TestStrangersAreTurnedAway(t *testing.T) {
 			t.Fatal(err)
 		}
 		if err := clientHandshake(conn, h); err == nil || !strings.Contains(err.Error(), "rejected") {
-			t.Errorf("%s: got %v, want a refusal with its reason", name, err)
+			t.Errorf("%s: got %v, want a rejection with its reason", name, err)
 		}
 		conn.Close()
 	}
@@ -209,7 +209,7 @@ func TestStrangersAreTurnedAway(t *testing.T) {
 	defer conn.Close()
 	fmt.Fprint(conn, "GET / HTTP/1.1\r\n\r\n")
 	if answer, _ := io.ReadAll(conn); !bytes.Contains(answer, []byte("not a connection from an ssmr node")) {
-		t.Errorf("rubbish was answered with %q", answer)
+		t.Errorf("garbage was answered with %q", answer)
 	}
 }
 
@@ -228,7 +228,7 @@ func TestStream(t *testing.T) {
 	go conn.Write(want)
 	got := make([]byte, len(want))
 	if _, err := io.ReadFull(conn, got); err != nil || !bytes.Equal(got, want) {
-		t.Fatalf("stream returned other bytes, %v", err)
+		t.Fatalf("the stream returned different bytes, %v", err)
 	}
 }
 
@@ -280,7 +280,7 @@ func bufioReader(b []byte) *bufio.Reader { return bufio.NewReader(bytes.NewReade
 
 // A peer that accepts connections but never responds, like a suspended process, must not block Close, or block
 // callers after their context ends.
-func TestSilentPeer(t *testing.T) {
+func TestUnresponsivePeer(t *testing.T) {
 	silent := listen(t)
 	defer silent.Close()
 	l := listen(t)
@@ -300,7 +300,7 @@ func TestSilentPeer(t *testing.T) {
 				t.Errorf("got %v, want ErrUnreachable", err)
 			}
 			if took := time.Since(start); took > dialTimeout {
-				t.Errorf("a call with 50 ms took %s", took)
+				t.Errorf("a call with a 50 ms timeout took %s", took)
 			}
 		})
 	}
@@ -322,21 +322,21 @@ func TestSilentPeer(t *testing.T) {
 }
 
 // The connection remains usable after a handler calls runtime.Goexit.
-func TestHandlerThatEndsItsGoroutine(t *testing.T) {
+func TestHandlerCallsGoexit(t *testing.T) {
 	a, b := pair(t)
 	b.Handle(1, func(context.Context, object.NodeID, []byte) ([]byte, error) { runtime.Goexit(); return nil, nil })
 	b.Handle(2, echo)
 	ctx, cancel := context.WithTimeout(context.Background(), 100*time.Millisecond)
 	defer cancel()
 	if _, err := a.Call(ctx, "b", 1, nil); err == nil {
-		t.Error("a call without an answer gave no error")
+		t.Error("a call without a response returned no error")
 	}
 	if _, err := a.Call(context.Background(), "b", 2, nil); err != nil {
 		t.Error(err)
 	}
 }
 
-func BenchmarkCallAlone(b *testing.B) {
+func BenchmarkCallSequential(b *testing.B) {
 	x, y := pair(b)
 	y.Handle(1, echo)
 	req := make([]byte, 64)

@@ -13,9 +13,9 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 )
 
-// FuzzStrangers checks that input from a peer that cannot authenticate as a node never gets past the handshake,
+// FuzzUnauthenticatedPeer checks that input from a peer that cannot authenticate as a node never gets past the handshake,
 // with or without TLS.
-func FuzzStrangers(f *testing.F) {
+func FuzzUnauthenticatedPeer(f *testing.F) {
 	const (
 		inTheClear = iota
 		withoutCertificate
@@ -73,13 +73,13 @@ func FuzzStrangers(f *testing.F) {
 		t.serve(theirs, make(chan struct{}, 1))
 	}
 	if approach(ways, keeper("a"), call, 30*time.Second); reached.Swap(0) != 1 {
-		f.Fatal("a node does not get in")
+		f.Fatal("a node could not connect")
 	}
 	shown := map[byte]*certs.Reloader{withThatOfAUser: keeper("client.a"), withThatOfAnotherAuthority: others("a")}
 	f.Fuzz(func(test *testing.T, way byte, said []byte) {
 		way %= ways
 		if approach(way, shown[way], said, 50*time.Millisecond); reached.Load() > 0 {
-			test.Fatalf("a stranger has got behind the handshake by %q", said)
+			test.Fatalf("an unauthenticated peer got past the handshake with %q", said)
 		}
 	})
 }

@@ -92,7 +92,7 @@ func exampleProgram(t testing.TB) *PushdownExpr {
 
 func equal(a, b any) bool { return reflect.DeepEqual(a, b) }
 
-func TestCommandsComeBack(t *testing.T) {
+func TestCommandRoundTrip(t *testing.T) {
 	var d Decoder // reused, so it has state from earlier commands
 	for _, body := range append(exampleBodies(), exampleBodies()...) {
 		c := &Command{ID: object.CommandID{Node: "n1", Incarnation: 3, Sequence: 1 << 50}, Acknowledged: 17, Body: body}
@@ -106,7 +106,7 @@ func TestCommandsComeBack(t *testing.T) {
 			t.Errorf("%T:\n%+v\n%+v", body, got.Body, c.Body)
 		}
 		if got, err := d.Command(b); err != nil || !equal(got, c) {
-			t.Errorf("%T in used memory: %v\n%+v\n%+v", body, err, got.Body, c.Body)
+			t.Errorf("%T decoded into a reused value: %v\n%+v\n%+v", body, err, got.Body, c.Body)
 		}
 		for i := range b {
 			if _, err := DecodeCommand(b[:i]); !errors.Is(err, ErrMalformed) && i != withoutRevisions(c) {
@@ -115,7 +115,7 @@ func TestCommandsComeBack(t *testing.T) {
 			}
 		}
 		if _, err := DecodeCommand(append(b, 0)); !errors.Is(err, ErrMalformed) {
-			t.Errorf("%T with a byte more: %v", body, err)
+			t.Errorf("%T with a trailing byte: %v", body, err)
 		}
 	}
 }
@@ -134,7 +134,7 @@ func withoutRevisions(c *Command) int {
 	return len(AppendCommand(nil, &Command{ID: c.ID, Acknowledged: c.Acknowledged, Body: old}))
 }
 
-func TestAnswersComeBack(t *testing.T) {
+func TestResponseRoundTrip(t *testing.T) {
 	for _, o := range exampleOutcomes() {
 		got, err := DecodeOutcome(AppendOutcome(nil, o))
 		if err != nil || !equal(got, o) {
@@ -157,7 +157,7 @@ func TestAnswersComeBack(t *testing.T) {
 	}
 }
 
-func TestProgramsComeBack(t *testing.T) {
+func TestProgramRoundTrip(t *testing.T) {
 	p := exampleProgram(t)
 	b := EncodePushdownExpr(p)
 	got, err := DecodePushdownExpr(b)
@@ -169,7 +169,7 @@ func TestProgramsComeBack(t *testing.T) {
 		t.Errorf("%+v", got)
 	}
 	if len(EncodePushdownExpr(&PushdownExpr{})) != 0 || len(EncodePushdownExpr(nil)) != 0 {
-		t.Error("an empty program has bytes")
+		t.Error("an empty program has a nonempty encoding")
 	}
 	if got, err := DecodePushdownExpr(nil); err != nil || got.Filter != nil {
 		t.Errorf("%v %+v", err, got)
@@ -177,7 +177,7 @@ func TestProgramsComeBack(t *testing.T) {
 }
 
 // Later versions must be able to read existing Raft logs, so these encodings must never change.
-func TestEncodingsStay(t *testing.T) {
+func TestEncodingsAreStable(t *testing.T) {
 	c := &Command{ID: object.CommandID{Node: "n", Incarnation: 2, Sequence: 3}, Acknowledged: 1, Body: &Write{
 		Kind: Update, Table: 1, Schema: 2, Targets: []Target{{ID: "ab", Version: 5}}, PushdownExpr: []byte{7},
 	}}

@@ -87,7 +87,7 @@ func exampleView() StateView {
 	}
 }
 
-func TestViewsComeBack(t *testing.T) {
+func TestViewRoundTrip(t *testing.T) {
 	q := exampleRead()
 	for _, v := range []StateView{exampleView(), {}, {Track: true}, {Pin: SnapshotPin{Node: "n", ID: 1}}, {Checks: &TransactionPart{}}} {
 		q.View = v
@@ -96,7 +96,7 @@ func TestViewsComeBack(t *testing.T) {
 			t.Errorf("%v\n%+v\n%+v", err, got, q)
 		}
 		if _, err := DecodeRead(append(b, 1)); !errors.Is(err, ErrMalformed) {
-			t.Errorf("a byte more: %v", err)
+			t.Errorf("with a trailing byte: %v", err)
 		}
 		e := &EvaluateRequest{Write: examplePart().Writes[0], View: v}
 		if got, err := DecodeEvaluateRequest(AppendEvaluateRequest(nil, nil, e)); err != nil || !equal(got, e) {
@@ -113,7 +113,7 @@ func TestViewsComeBack(t *testing.T) {
 
 var exampleChanges = ChangeList{Index: 7, Objects: []object.ID{"a", "b"}}
 
-func TestAnswersOutsideTheLogComeBack(t *testing.T) {
+func TestUnloggedResponseRoundTrip(t *testing.T) {
 	for _, e := range []*EvaluateResult{
 		{}, {Rejection: &Rejection{Reason: WrongPartition}}, {Err: pgerror.New("22012", "no")}, {Conflict: &Conflict{ID: "a"}},
 		{Result: &Result{Affected: 1, Rest: []Span{{"a", "b"}}}, Effects: examplePart().Effects, Fingerprint: examplePrint, Changes: exampleChanges},
@@ -145,7 +145,7 @@ func examplePinned() *PinnedSnapshot {
 }
 
 // Targets and moves that were encoded before transactions were introduced still decode correctly.
-func TestOldEncodingsAreRead(t *testing.T) {
+func TestOldEncodingsDecode(t *testing.T) {
 	old := []byte{1, 'n', 2, 3, 1, 1, 2, 0, 1, 2, 1, 2, 'a', 'b', 5, 1, 0, 0, 1, 7, 0, 0, 0}
 	c, err := DecodeCommand(old)
 	if err != nil {
@@ -164,7 +164,7 @@ func TestOldEncodingsAreRead(t *testing.T) {
 }
 
 // The decoder rejects a Prepare that a replica could not apply.
-func TestPreparesAreChecked(t *testing.T) {
+func TestDecodeRejectsInvalidPrepare(t *testing.T) {
 	for _, p := range []*Prepare{
 		{Participants: []object.PartitionID{1}},
 		{Transaction: exampleID},
@@ -201,14 +201,14 @@ func FuzzDecodeView(f *testing.F) {
 		AppendEvaluateResult(nil, &EvaluateResult{Effects: examplePart().Effects, Result: &Result{}}),
 		AppendPinnedSnapshot(nil, examplePinned()), AppendValidateRequest(nil, nil, &ValidateRequest{Part: *examplePart()}))
 	f.Fuzz(func(t *testing.T, evaluate, evaluation, pinned, validate []byte) {
-		comesBack(t, evaluate, DecodeEvaluateRequest, func(dst []byte, e *EvaluateRequest) []byte { return AppendEvaluateRequest(nil, dst, e) })
-		comesBack(t, evaluation, DecodeEvaluateResult, AppendEvaluateResult)
-		comesBack(t, pinned, DecodePinnedSnapshot, AppendPinnedSnapshot)
-		comesBack(t, validate, DecodeValidateRequest, func(dst []byte, v *ValidateRequest) []byte { return AppendValidateRequest(nil, dst, v) })
+		checkRoundTrip(t, evaluate, DecodeEvaluateRequest, func(dst []byte, e *EvaluateRequest) []byte { return AppendEvaluateRequest(nil, dst, e) })
+		checkRoundTrip(t, evaluation, DecodeEvaluateResult, AppendEvaluateResult)
+		checkRoundTrip(t, pinned, DecodePinnedSnapshot, AppendPinnedSnapshot)
+		checkRoundTrip(t, validate, DecodeValidateRequest, func(dst []byte, v *ValidateRequest) []byte { return AppendValidateRequest(nil, dst, v) })
 	})
 }
 
-func comesBack[T any](t *testing.T, b []byte, decode func([]byte) (*T, error), encode func([]byte, *T) []byte) {
+func checkRoundTrip[T any](t *testing.T, b []byte, decode func([]byte) (*T, error), encode func([]byte, *T) []byte) {
 	t.Helper()
 	v, err := decode(b)
 	if err != nil {
@@ -237,7 +237,7 @@ func TestLockCodec(t *testing.T) {
 	}
 	for _, bad := range []*LockRequest{{Mode: ForUpdate}, {Owner: exampleOwner}, {Owner: exampleOwner, Mode: ForUpdate + 1}, {Owner: exampleOwner, Mode: ForUpdate, Wait: 9}} {
 		if _, err := DecodeLockRequest(AppendLockRequest(nil, bad)); err == nil {
-			t.Errorf("%+v was taken", bad)
+			t.Errorf("%+v was accepted", bad)
 		}
 	}
 }

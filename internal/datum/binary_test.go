@@ -92,8 +92,8 @@ func TestTextErrors(t *testing.T) {
 	}
 }
 
-// TestGrowth checks that a short input is rejected if it would expand to a huge value.
-func TestGrowth(t *testing.T) {
+// TestInputExpansionIsLimited checks that a short input is rejected if it would expand to a huge value.
+func TestInputExpansionIsLimited(t *testing.T) {
 	text := strings.Repeat("1e131071,", 2000) + "1"
 	for _, c := range []struct {
 		typ Type

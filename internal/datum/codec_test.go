@@ -83,7 +83,7 @@ func TestTupleRoundTrip(t *testing.T) {
 			}
 		}
 		if _, err := DecodeTuple(append(b, 0), nil); !errors.Is(err, ErrMalformed) {
-			t.Fatalf("a byte too many is %v", err)
+			t.Fatalf("with a trailing byte: %v", err)
 		}
 	}
 }
@@ -126,7 +126,7 @@ func TestRow(t *testing.T) {
 		t.Fatal("an empty set has columns")
 	}
 	if err := DecodeRow([]byte{2, 0}, into, nil, nil); !errors.Is(err, ErrMalformed) {
-		t.Fatalf("another format is %v", err)
+		t.Fatalf("with an unknown format: %v", err)
 	}
 }
 
@@ -155,7 +155,7 @@ func TestRowRoundTrip(t *testing.T) {
 }
 
 // These encodings are stored on disk and must never change.
-func TestEncodingsStand(t *testing.T) {
+func TestEncodingsAreStable(t *testing.T) {
 	for _, c := range []struct {
 		d     Datum
 		datum string
@@ -247,7 +247,7 @@ func TestWrongKind(t *testing.T) {
 		}
 	}
 	if x := NewText("x"); x.Kind().String() != "text" || Kind(99).String() != "unknown" {
-		t.Error("names of kinds")
+		t.Error("wrong kind names")
 	}
 	if got := NewBytes([]byte{1, 2}).Bytes(); !bytes.Equal(got, []byte{1, 2}) {
 		t.Error(got)
@@ -255,7 +255,7 @@ func TestWrongKind(t *testing.T) {
 }
 
 // Decoding some columns of a row and encoding the row again preserves all columns that were not modified.
-func TestRowsInPart(t *testing.T) {
+func TestPartialDecodePreservesOtherColumns(t *testing.T) {
 	list := []Datum{NewInt(7), NewText(strings.Repeat("x", 100)), Null, NewFloat(1.5), NewInt(8)}
 	row := AppendRow(nil, list)
 	into := make([]Datum, 7)

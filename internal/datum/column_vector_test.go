@@ -35,7 +35,7 @@ func TestVector(t *testing.T) {
 					want[i] = Null
 				}
 				if !v.Append(&want[i]) {
-					t.Fatalf("%s: %v is refused", name, want[i])
+					t.Fatalf("%s: %v was rejected", name, want[i])
 				}
 			}
 			v.Pack()

@@ -22,6 +22,6 @@ func TestFormatText(t *testing.T) {
 		t.Errorf("the default became %+v, %v", got, err)
 	}
 	if _, err := ParseFormat("UTC" + formatMark + "x"); err == nil {
-		t.Error("nonsense was taken for a format")
+		t.Error("garbage was decoded as a format")
 	}
 }

@@ -19,7 +19,7 @@ import (
 // settings from the environment:
 //
 //	PGHOST=... go test -run Golden -rewrite
-var rewrite = flag.Bool("rewrite", false, "write golden files anew from a PostgreSQL 15")
+var rewrite = flag.Bool("rewrite", false, "regenerate the golden files from PostgreSQL 15")
 
 // TestGolden compares results with those recorded from PostgreSQL 15. The first line of a golden file has settings.
 // Each other line has tab-separated fields: a type, an input, and either the text and binary output or the error.
@@ -36,7 +36,7 @@ func TestGolden(t *testing.T) {
 			}
 			lines := strings.Split(strings.TrimRight(string(content), "\n"), "\n")
 			if *rewrite {
-				lines = askPostgres(t, lines)
+				lines = queryPostgres(t, lines)
 				if err := os.WriteFile(name, []byte(strings.Join(lines, "\n")+"\n"), 0o644); err != nil {
 					t.Fatal(err)
 				}
@@ -101,7 +101,7 @@ func goldenType(t *testing.T, s string) Type {
 func checkGolden(t *testing.T, where, line string, f *Format) {
 	part := strings.Split(line, "\t")
 	if len(part) < 3 {
-		t.Errorf("%s: %q has no answer", where, line)
+		t.Errorf("%s: %q has no expected result", where, line)
 		return
 	}
 	typ := goldenType(t, part[0])
@@ -151,8 +151,8 @@ func checkGolden(t *testing.T, where, line string, f *Format) {
 
 func oneLine(s string) string { return strings.NewReplacer("\n", `\n`, "\t", `\t`).Replace(s) }
 
-// askPostgres returns the lines with the expected results filled in by PostgreSQL.
-func askPostgres(t *testing.T, lines []string) []string {
+// queryPostgres returns the lines with the expected results filled in by PostgreSQL.
+func queryPostgres(t *testing.T, lines []string) []string {
 	var sql strings.Builder
 	sql.WriteString(`create or replace function pg_temp.try(t text, base text, i text) returns text language plpgsql as $f$
 declare r text; o text; s text; d text; h text; m text;
@@ -191,7 +191,7 @@ end $f$;
 	}
 	answers := strings.Split(strings.TrimRight(string(out), "\n"), "\n")
 	if len(answers) != len(lines)-1 {
-		t.Fatalf("%d answers to %d lines", len(answers), len(lines)-1)
+		t.Fatalf("%d results for %d lines", len(answers), len(lines)-1)
 	}
 	result := []string{lines[0]}
 	for i, line := range lines[1:] {

@@ -86,7 +86,7 @@ func TestCompositeKeys(t *testing.T) {
 			}
 		}
 		if _, err := DecodeKey(ka[:len(ka)-1], types); err == nil {
-			t.Fatalf("%x without its last byte is a key", ka)
+			t.Fatalf("%x still decodes as a key without its last byte", ka)
 		}
 	}
 }
@@ -137,6 +137,6 @@ func TestKeyScale(t *testing.T) {
 		}
 	}
 	if _, err := AppendKey(nil, NewJSON("{}"), JSON); err == nil {
-		t.Error("json is a key")
+		t.Error("json was accepted as a key")
 	}
 }

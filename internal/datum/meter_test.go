@@ -13,10 +13,10 @@ import (
 	"github.com/ssmr/ssmr/internal/timeslice"
 )
 
-// impatient is a WorkMeter that fails after patience calls of Spend.
-type impatient struct{ asked, patience int }
+// failingMeter is a WorkMeter that fails after patience calls of Spend.
+type failingMeter struct{ asked, patience int }
 
-func (m *impatient) Spend(int64) error {
+func (m *failingMeter) Spend(int64) error {
 	if m.asked++; m.asked > m.patience {
 		return context.Canceled
 	}
@@ -24,9 +24,9 @@ func (m *impatient) Spend(int64) error {
 }
 
 // Stopper is polled by code that waits. The number of polls depends on timing, so they are not counted.
-func (m *impatient) Stopper() timeslice.Stopper { return m }
+func (m *failingMeter) Stopper() timeslice.Stopper { return m }
 
-func (m *impatient) Err() error {
+func (m *failingMeter) Err() error {
 	if m.asked > m.patience {
 		return context.Canceled
 	}
@@ -34,7 +34,7 @@ func (m *impatient) Err() error {
 }
 
 // Parsing and formatting a long value charge the meter repeatedly, and stop soon after the meter fails.
-func TestLongValuesCanBeEnded(t *testing.T) {
+func TestLongValuesAreCancelable(t *testing.T) {
 	const long = 12 * meterChunkBytes
 	many := func(s string) string { return strings.Repeat(s, long/len(s)) }
 	numbers := NewArray(Int8, slices.Repeat([]Datum{NewInt(1e6)}, long/8))
@@ -79,37 +79,37 @@ func TestLongValuesCanBeEnded(t *testing.T) {
 		"written row":     write(row, Record, nil),
 		"written binary":  func(m WorkMeter) error { return ChargeBytes(m, len(AppendBinaryMetered(nil, numbers, Int8Array, m))) },
 	} {
-		all := &impatient{patience: 1 << 30}
+		all := &failingMeter{patience: 1 << 30}
 		if err := work(all); err != nil || all.asked < long/meterChunkBytes-2 {
-			t.Errorf("%s: the meter was told %d times; error: %.80v", name, all.asked, err)
+			t.Errorf("%s: the meter was charged %d times; error: %.80v", name, all.asked, err)
 		}
 		for _, patience := range []int{0, all.asked / 2, all.asked - 1} {
-			m := &impatient{patience: patience}
+			m := &failingMeter{patience: patience}
 			if err := work(m); !errors.Is(err, context.Canceled) || m.asked > patience+4 {
-				t.Errorf("%s: refused after %d of %d times: %.80v, and %d times", name, patience, all.asked, err, m.asked)
+				t.Errorf("%s: meter failed after %d of %d charges: got %.80v after %d charges", name, patience, all.asked, err, m.asked)
 			}
 		}
 	}
 }
 
 // Each pass over a long JSON text charges the meter, regardless of the text's content.
-func TestPassesOverJSONCanBeEnded(t *testing.T) {
+func TestJSONPassesAreCancelable(t *testing.T) {
 	const pieces = 12
 	blanks, escapes := strings.Repeat(" ", pieces*meterChunkBytes), strings.Repeat(`\/`, pieces*meterChunkBytes/2)
 	for text, passes := range map[string]int{"[" + blanks + "1]": 3, `"` + escapes + `"`: 4, `{"` + escapes + `": 1}`: 5} {
-		all := &impatient{patience: 1 << 30}
+		all := &failingMeter{patience: 1 << 30}
 		if _, err := ParseBinary([]byte("\x01"+text), JSONB, &Format{Meter: all}); err != nil || all.asked < passes*(pieces-1) {
-			t.Errorf("%.8s: the meter was told %d times; error: %.80v", text, all.asked, err)
+			t.Errorf("%.8s: the meter was charged %d times; error: %.80v", text, all.asked, err)
 		}
 		for patience := range all.asked {
-			if _, err := ParseBinary([]byte("\x01"+text), JSONB, &Format{Meter: &impatient{patience: patience}}); !errors.Is(err, context.Canceled) {
-				t.Errorf("%.8s: refused after %d times: %.80v", text, patience, err)
+			if _, err := ParseBinary([]byte("\x01"+text), JSONB, &Format{Meter: &failingMeter{patience: patience}}); !errors.Is(err, context.Canceled) {
+				t.Errorf("%.8s: meter failed after %d charges: got %.80v", text, patience, err)
 			}
 		}
 	}
 }
 
-func TestEscapesOfJSONBAreNormalized(t *testing.T) {
+func TestJSONBEscapesAreNormalized(t *testing.T) {
 	const text, want = `"\/\u0041\u000a\u0001\u0022\u005c\\u\ud83d\ude00\u00e4\t\""`, `"/A\n\u0001\"\\\\u😀ä\t\""`
 	if got, err := NormalizeJSON("{" + text + ":" + text + "}"); err != nil || got != "{"+want+": "+want+"}" {
 		t.Errorf("got %s, %v", got, err)
@@ -117,11 +117,11 @@ func TestEscapesOfJSONBAreNormalized(t *testing.T) {
 }
 
 // CheckText accepts a multibyte character that spans two chunks, and detects invalid bytes at a chunk boundary.
-func TestTextIsCheckedInPieces(t *testing.T) {
+func TestCheckTextAcrossChunks(t *testing.T) {
 	for before := meterChunkBytes - 5; before <= meterChunkBytes; before++ {
 		for _, s := range []string{"😀€ä", "😀\x80", "\xf0\x9f\x98a", "\x80\x80\x80\x80\x80", "ä\x00"} {
 			if got, want := CheckText(strings.Repeat("a", before)+s+"abcdef"), CheckText(s+"abcdef"); fmt.Sprint(got) != fmt.Sprint(want) {
-				t.Errorf("%q behind %d bytes: %v, want %v", s, before, got, want)
+				t.Errorf("%q after %d bytes: %v, want %v", s, before, got, want)
 			}
 		}
 	}
@@ -136,7 +136,7 @@ func TestByteOffset(t *testing.T) {
 	}
 }
 
-func TestShortTypesRefuseLongTexts(t *testing.T) {
+func TestShortTypesRejectLongInput(t *testing.T) {
 	for _, typ := range []Type{Int4, Float8, Bool, RegClass, Interval, Inet, Int8Array} {
 		text := strings.Repeat("0", maxShortText+1)
 		if typ.IsArray() {
@@ -152,15 +152,15 @@ func TestShortTypesRefuseLongTexts(t *testing.T) {
 }
 
 // Parsing and formatting the longest numeric charge the meter several times, so they can be canceled.
-func TestLongNumbersCanBeEnded(t *testing.T) {
+func TestLongNumericsAreCancelable(t *testing.T) {
 	text := "-7" + strings.Repeat("0", MaxNumericDigits-1) + "." + strings.Repeat("3", MaxNumericScale)
-	read, written := &impatient{patience: 1 << 30}, &impatient{patience: 1 << 30}
+	read, written := &failingMeter{patience: 1 << 30}, &failingMeter{patience: 1 << 30}
 	d, err := ParseText(text, Numeric, &Format{Meter: read})
 	if err != nil || string(AppendTextMetered(nil, &d, Numeric, nil, written)) != text || read.asked < 3 || written.asked < 2 {
-		t.Errorf("the meters were told %d and %d times; error: %v", read.asked, written.asked, err)
+		t.Errorf("the meters were charged %d and %d times; error: %v", read.asked, written.asked, err)
 	}
-	if _, err := ParseText(text, Numeric, &Format{Meter: &impatient{}}); !errors.Is(err, context.Canceled) {
-		t.Errorf("refused: %.80v", err)
+	if _, err := ParseText(text, Numeric, &Format{Meter: &failingMeter{}}); !errors.Is(err, context.Canceled) {
+		t.Errorf("with a failing meter: %.80v", err)
 	}
 }
 

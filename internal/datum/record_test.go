@@ -35,7 +35,7 @@ func TestRecords(t *testing.T) {
 	}
 	for cut := range len(b) {
 		if _, _, err := DecodeDatum(b[:cut]); err == nil {
-			t.Errorf("%d of %d bytes are a value", cut, len(b))
+			t.Errorf("the first %d of %d bytes decode as a value", cut, len(b))
 		}
 	}
 	if got := AppendBinary(nil, inner, Record); string(got) != "\x00\x00\x00\x02\x00\x00\x00\x17\x00\x00\x00\x04\x00\x00\x00\x01\x00\x00\x04\x12\x00\x00\x00\x03a  " {
@@ -44,7 +44,7 @@ func TestRecords(t *testing.T) {
 }
 
 // The size and depth of nested records are limited, even if the records share fields or come from the decoder.
-func TestRecordsWithinRecords(t *testing.T) {
+func TestNestedRecordLimits(t *testing.T) {
 	for _, width := range []int{1, 2, 100} {
 		d := row(t, []Type{Text}, NewText(`"`))
 		var err error
@@ -77,6 +77,6 @@ func TestRecordsWithinRecords(t *testing.T) {
 		rubbish = append(rubbish, tagRecord, 0xff, 0xff, 0x7f)
 	}
 	if _, _, err := DecodeDatum(rubbish); err == nil {
-		t.Error("rubbish is a value")
+		t.Error("garbage decodes as a value")
 	}
 }

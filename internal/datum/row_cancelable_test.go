@@ -47,24 +47,24 @@ func TestLongTuples(t *testing.T) {
 		want := AppendTuple([]byte("before"), values)
 		got, err := AppendTupleCancelable(t.Context(), []byte("before"), values)
 		if err != nil || !bytes.Equal(got, want) {
-			t.Fatalf("%s: another encoding: %v", name, err)
+			t.Fatalf("%s: the encoding differs: %v", name, err)
 		}
 		tuple := want[len("before"):]
 		if back, err := DecodeTupleCancelable(t.Context(), tuple, nil); err != nil || !bytes.Equal(AppendTuple(nil, back), tuple) {
-			t.Errorf("%s: other values: %v", name, err)
+			t.Errorf("%s: the values differ: %v", name, err)
 		}
 		if _, err := AppendTupleCancelable(&countdown{3}, nil, values); !errors.Is(err, context.Canceled) {
-			t.Errorf("%s: encoding was not ended: %v", name, err)
+			t.Errorf("%s: encoding was not canceled: %v", name, err)
 		}
 		if _, err := DecodeTupleCancelable(&countdown{3}, tuple, nil); !errors.Is(err, context.Canceled) {
-			t.Errorf("%s: decoding was not ended: %v", name, err)
+			t.Errorf("%s: decoding was not canceled: %v", name, err)
 		}
 	}
 }
 
 // Hashing, cloning and key encoding of long values have the same results with and without a meter, and stop when
 // the meter fails.
-func TestWorkOnLongValues(t *testing.T) {
+func TestMeteredOperationsOnLongValues(t *testing.T) {
 	text := strings.Repeat("aÄ\x00K€", 100_000)
 	for name, d := range map[string]Datum{
 		"text":          NewText(text),
@@ -72,24 +72,24 @@ func TestWorkOnLongValues(t *testing.T) {
 		"numbers":       NewArray(Numeric, slices.Repeat([]Datum{NewSmallNumeric(123456789, 1)}, 100_000)),
 		"long elements": NewArray(Text, []Datum{NewText(text), Null, NewText(text)}),
 	} {
-		patient := &impatient{patience: math.MaxInt}
+		patient := &failingMeter{patience: math.MaxInt}
 		if HashMetered(1, d, patient) != Hash(1, d) || patient.asked < 5 {
-			t.Errorf("%s: another hash, or the meter was asked %d times", name, patient.asked)
+			t.Errorf("%s: the hash differs, or the meter was charged %d times", name, patient.asked)
 		}
 		own, err := d.Clone(patient)
 		if err != nil || !Equal(own, d) || own.MemoryID() == d.MemoryID() {
 			t.Errorf("%s: no copy: %v", name, err)
 		}
-		if _, err := d.Clone(&impatient{asked: 1}); err == nil {
-			t.Errorf("%s: copying was not ended", name)
+		if _, err := d.Clone(&failingMeter{asked: 1}); err == nil {
+			t.Errorf("%s: copying was not canceled", name)
 		}
 		whole, err := AppendUntruncatedKey(nil, d, Text, patient)
 		cut, _ := AppendKey(nil, d, Text)
 		if err != nil || len(cut) > 2*MaxKeyPart || len(whole) < 4*MaxKeyPart || !bytes.Equal(cut[:MaxKeyPart], whole[:MaxKeyPart]) {
 			t.Errorf("%s: keys of %d and %d bytes: %v", name, len(cut), len(whole), err)
 		}
-		if _, err := AppendUntruncatedKey(nil, d, Text, &impatient{patience: 2}); err == nil {
-			t.Errorf("%s: the key was not ended", name)
+		if _, err := AppendUntruncatedKey(nil, d, Text, &failingMeter{patience: 2}); err == nil {
+			t.Errorf("%s: key encoding was not canceled", name)
 		}
 	}
 }
@@ -101,7 +101,7 @@ func TestCompareLongTexts(t *testing.T) {
 	texts := []string{x, x + "a", x[:piece], x[:piece+1], x[:piece] + "a" + x, x[:2*piece-1] + "y" + x, "y" + x}
 	for _, a := range texts {
 		for _, b := range texts {
-			if got, want := CompareMetered(NewText(a), NewText(b), &impatient{patience: math.MaxInt}), strings.Compare(a, b); got != want {
+			if got, want := CompareMetered(NewText(a), NewText(b), &failingMeter{patience: math.MaxInt}), strings.Compare(a, b); got != want {
 				t.Errorf("texts of %d and %d bytes: %d, want %d", len(a), len(b), got, want)
 			}
 		}

@@ -9,7 +9,7 @@ import (
 
 // A parser must reserve memory for a value that is much larger than its input, and must not build the value if the
 // reservation fails.
-func TestMemoryIsAskedFor(t *testing.T) {
+func TestParsersReserveMemory(t *testing.T) {
 	hex := func(digits int) string { return "x" + strings.Repeat("f", digits) }
 	list := func(elem string, n int) string { return "{" + strings.Repeat(elem+",", n-1) + elem + "}" }
 	for _, c := range []struct {
@@ -30,13 +30,13 @@ func TestMemoryIsAskedFor(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			checkAsked(t, "text", asked, &v)
+			checkReserved(t, "text", asked, &v)
 			b := AppendBinary(nil, v, c.typ)
 			asked = 0
 			if v, err = ParseBinary(b, c.typ, f); err != nil {
 				t.Fatal(err)
 			}
-			checkAsked(t, "binary", asked, &v)
+			checkReserved(t, "binary", asked, &v)
 			full := errors.New("out of memory")
 			f.Reserve = func(int64) error { return full }
 			if _, err := ParseText(c.text, c.typ, f); !errors.Is(err, full) {
@@ -49,16 +49,16 @@ func TestMemoryIsAskedFor(t *testing.T) {
 	}
 	// A length prefix that exceeds the actual input must not reserve any memory.
 	b := binary.BigEndian.AppendUint32(nil, MaxBits)
-	f := &Format{Reserve: func(bytes int64) error { t.Errorf("%d bytes are asked for", bytes); return nil }}
+	f := &Format{Reserve: func(bytes int64) error { t.Errorf("%d bytes were reserved", bytes); return nil }}
 	if _, err := ParseBinary(b, Varbit, f); err == nil {
 		t.Error("no error")
 	}
 }
 
-func checkAsked(t *testing.T, format string, asked int64, v *Datum) {
+func checkReserved(t *testing.T, format string, asked int64, v *Datum) {
 	t.Helper()
 	if takes := v.MemoryBytes(); asked+SlotBytes+extraBytes < takes || asked > 4*takes {
-		t.Errorf("%s: %d bytes were asked for, %d are taken", format, asked, takes)
+		t.Errorf("%s: %d bytes were reserved, %d are used", format, asked, takes)
 	}
 }
 

@@ -181,7 +181,7 @@ func TestNumericHelpers(t *testing.T) {
 		}
 	}
 	if CheckNumeric(apd.New(1, MaxNumericDigits)) == nil || CheckNumeric(apd.New(1, MaxNumericDigits-1)) != nil {
-		t.Error("the bound of digits")
+		t.Error("wrong limit on digits")
 	}
 }
 

@@ -222,7 +222,7 @@ func (h *hostileCall) check(t *testing.T) {
 			t.Errorf("%s: was stopped, and returned %v", h, err)
 		}
 		if stop.failed > 100 {
-			t.Errorf("%s: went on for %d looks after it was stopped", h, stop.failed)
+			t.Errorf("%s: made %d more cancellation checks after it was canceled", h, stop.failed)
 		}
 		if stop.failed == 0 {
 			break
@@ -244,7 +244,7 @@ func (h *hostileCall) check(t *testing.T) {
 			return
 		}
 	}
-	t.Errorf("%s: took %d bytes though it was refused memory; %v", h, grown, err)
+	t.Errorf("%s: allocated %d bytes although its reservation failed; %v", h, grown, err)
 }
 
 // forEveryFunction generates calls of all built-in functions and passes them to each. If only is not empty, it
@@ -291,7 +291,7 @@ func forEveryFunction(t testing.TB, size hostileSize, only string, each func(h *
 	}
 }
 
-func TestEveryFunctionKeepsItsBounds(t *testing.T) {
+func TestEveryFunctionRespectsResourceLimits(t *testing.T) {
 	called := 0
 	forEveryFunction(t, somePieces, "", func(h *hostileCall) {
 		h.check(t)
@@ -304,7 +304,7 @@ func TestEveryFunctionKeepsItsBounds(t *testing.T) {
 
 // Results of immutable functions are computed once and stored in indexes, so they must not depend on the session's
 // time zone or output styles.
-func TestImmutableFunctionsHeedNoSettings(t *testing.T) {
+func TestImmutableFunctionsIgnoreSettings(t *testing.T) {
 	zone, err := time.LoadLocation("America/New_York")
 	if err != nil {
 		t.Fatal(err)

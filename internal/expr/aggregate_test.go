@@ -81,7 +81,7 @@ func finalText(acc aggfn.Accumulator, typ datum.Type) string {
 	return typeText(typ) + " " + strconv.Quote(string(datum.AppendText(nil, v, typ, nil)))
 }
 
-func TestAggregatesAsPostgreSQL(t *testing.T) {
+func TestAggregatesMatchPostgres(t *testing.T) {
 	aggregateCases(t, func(call string, elem datum.Type, values []datum.Datum, want string) {
 		a, err := parseAggregate(call, NewColumn(0, elem, "x"))
 		got := ""
@@ -154,7 +154,7 @@ func TestPartialStatesMerge(t *testing.T) {
 
 // Floating-point averages and variances are identical to the last digit, regardless of how the rows are distributed
 // and in which order the partial states are merged.
-func TestMomentsInAnyOrder(t *testing.T) {
+func TestFloatAggregatesAreOrderIndependent(t *testing.T) {
 	const seed = 7
 	rnd := rand.New(rand.NewPCG(seed, seed))
 	for call, want := range map[string]float64{"avg(x)": 3.5, "var_samp(x)": 3.5, "var_pop(x)": 35.0 / 12} {

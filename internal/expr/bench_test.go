@@ -35,8 +35,8 @@ var hotExpressions = []struct {
 	{"coalesce", "coalesce(n, 0)", nil, 0},
 }
 
-// TestHotPathsTakeNoMemory limits the allocations of expressions that are typical of filters and assignments.
-func TestHotPathsTakeNoMemory(t *testing.T) {
+// TestHotPathAllocations limits the allocations of expressions that are typical of filters and assignments.
+func TestHotPathAllocations(t *testing.T) {
 	env, cols := benchEnv()
 	for _, h := range hotExpressions {
 		e, err := parse(h.sql, cols, NewParamTypes(h.types))

@@ -82,7 +82,7 @@ func TestDeclaredParameterTypes(t *testing.T) {
 	}
 	env.Params = []datum.Datum{datum.NewText("5"), datum.NewBool(true)}
 	if _, err := e.Eval(env); pgerror.As(err) == nil || pgerror.As(err).Code != pgerror.DataCorrupted {
-		t.Error("a value of another kind:", err)
+		t.Error("a value of a different kind:", err)
 	}
 	env.Params = nil
 	if _, err := e.Eval(env); pgerror.As(err) == nil || pgerror.As(err).Code != pgerror.UndefinedParameter {
@@ -205,7 +205,7 @@ func TestSameSeedSameValues(t *testing.T) {
 		return v.Text()
 	}
 	if first, again := draw(1), draw(1); first != again || first == draw(2) {
-		t.Error("the seed does not decide")
+		t.Error("the seed does not determine the values")
 	}
 	u := mustParse(t, "gen_random_uuid()::text")
 	v, _ := u.Eval(&Env{Env: sqlfn.Env{Rand: sqlfn.NewRand(3)}})
@@ -303,7 +303,7 @@ func TestThreeValuedLogic(t *testing.T) {
 	}
 }
 
-func TestPatternsAreKeptByTheCall(t *testing.T) {
+func TestCallCachesCompiledPattern(t *testing.T) {
 	e, err := parse("t ~ p", map[string]Expr{"t": NewColumn(0, datum.Text, "t"), "p": NewColumn(1, datum.Text, "p")}, NewParamTypes(nil))
 	if err != nil {
 		t.Fatal(err)

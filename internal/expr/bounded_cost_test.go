@@ -12,7 +12,7 @@ import (
 	"github.com/ssmr/ssmr/internal/datum"
 )
 
-var freeze = flag.Bool("freeze", false, "write testdata/frozen.txt anew: only where something was added to the list")
+var freeze = flag.Bool("freeze", false, "regenerate testdata/frozen.txt; use only after adding to the list")
 
 // frozenValues lists, by type, the operands with which the operators in boundedOperators are tested.
 var frozenValues = map[string][]string{
@@ -30,7 +30,7 @@ var frozenValues = map[string][]string{
 }
 
 // Operators that are evaluated when a log entry is applied must return the same results in every version.
-func TestBoundedResultsAreFrozen(t *testing.T) {
+func TestApplyTimeOperatorResultsAreStable(t *testing.T) {
 	var lines []string
 	of := func(typ string) datum.Type {
 		if typ == "anyenum" {
@@ -110,7 +110,7 @@ func TestBoundedResultsAreFrozen(t *testing.T) {
 	want := strings.Split(strings.TrimSuffix(string(b), "\n"), "\n")
 	for i := range max(len(want), len(lines)) {
 		if i >= len(want) || i >= len(lines) || want[i] != lines[i] {
-			t.Fatalf("line %d of %s, of %d, is not what is computed now (%d lines): %q", i+1, file, len(want), len(lines), lines[min(i, len(lines)-1)])
+			t.Fatalf("line %d of %s (%d lines) differs from the current result (%d lines): %q", i+1, file, len(want), len(lines), lines[min(i, len(lines)-1)])
 		}
 	}
 }
@@ -157,7 +157,7 @@ func TestBounded(t *testing.T) {
 }
 
 // BoundedCost must not traverse the operands of a row-valued IN list again for each comparison.
-func TestBoundedIsLinear(t *testing.T) {
+func TestBoundedCostIsLinear(t *testing.T) {
 	n := NewColumn(0, datum.Int4, "n")
 	sum, err := NewOperator("+", n, n)
 	if err != nil {
@@ -168,12 +168,12 @@ func TestBoundedIsLinear(t *testing.T) {
 		t.Fatal(err)
 	}
 	if lists := testing.AllocsPerRun(1, func() { BoundedCost(in) }); lists > 100 {
-		t.Errorf("%v lists of operands were made", lists)
+		t.Errorf("%v operand lists were allocated", lists)
 	}
 }
 
 // BoundedCost assigns a high cost to slow expressions and a low cost to those that applications typically use.
-func TestBoundedCounts(t *testing.T) {
+func TestBoundedCostEstimates(t *testing.T) {
 	numeric := func(precision int32) Expr { return NewColumn(0, datum.Numeric.WithMod(precision<<16+4), "n") }
 	chain := func(op string, n int, x Expr) Expr {
 		e := x
@@ -197,7 +197,7 @@ func TestBoundedCounts(t *testing.T) {
 		"a sum of long numbers":   {chain("+", 10, numeric(1000)), 1000, 2000},
 		"a product of them":       {chain("*", 20, numeric(1000)), 200000, maxCostNodes},
 		"a sum with a long scale": {chain("+", 1, NewConst(tiny, datum.Numeric)), 20000, 30000},
-		"a comparison of texts":   {chain("=", 1, NewColumn(0, datum.Text, "s")), longNodes, 2 * longNodes},
+		"a text comparison":       {chain("=", 1, NewColumn(0, datum.Text, "s")), longNodes, 2 * longNodes},
 	} {
 		if nodes, ok := BoundedCost(c.e); !ok || nodes < c.least || nodes > c.most {
 			t.Errorf("%s: %d nodes, %v", what, nodes, ok)

@@ -11,20 +11,20 @@ import (
 	"github.com/ssmr/ssmr/internal/stopwatch"
 )
 
-// impatient interrupts an evaluation after 30 ms.
-type impatient struct{ *stopwatch.Watch }
+// interruptSoon interrupts an evaluation after 30 ms.
+type interruptSoon struct{ *stopwatch.Watch }
 
-func (w impatient) Err() error {
+func (w interruptSoon) Err() error {
 	if _ = w.Watch.Err(); w.Elapsed() > 30*time.Millisecond {
 		return errStopped
 	}
 	return nil
 }
 
-// BenchmarkLongestStep reports the longest time that any function runs without checking for cancellation, given the
+// BenchmarkCancellationLatency reports the longest time that any function runs without checking for cancellation, given the
 // longest strings and arrays. It logs the calls that exceed 10 ms. It takes the best of three runs for each call,
 // with the garbage collector disabled.
-func BenchmarkLongestStep(b *testing.B) {
+func BenchmarkCancellationLatency(b *testing.B) {
 	for name, size := range map[string]hostileSize{"texts": {60 << 20, somePieces.elements}, "arrays": {1 << 10, 1_000_000}} {
 		b.Run(name, func(b *testing.B) {
 			defer debug.SetGCPercent(debug.SetGCPercent(-1))
@@ -43,7 +43,7 @@ func BenchmarkLongestStep(b *testing.B) {
 					}
 					w := stopwatch.New()
 					stop := w.Start()
-					_, _ = h.e.Eval(&Env{Params: h.args, Env: sqlfn.Env{Session: &sqlfn.Session{}, Interrupt: impatient{w}}})
+					_, _ = h.e.Eval(&Env{Params: h.args, Env: sqlfn.Env{Session: &sqlfn.Session{}, Interrupt: interruptSoon{w}}})
 					stop()
 					least = min(least, w.Longest())
 				}

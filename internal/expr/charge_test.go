@@ -29,7 +29,7 @@ func charge(t *testing.T, id uint32, args ...datum.Datum) int64 {
 }
 
 // A function with quadratic running time is charged four times as much when its arguments double in size.
-func TestCostlyFunctionsAreChargedForIt(t *testing.T) {
+func TestQuadraticFunctionsAreCharged(t *testing.T) {
 	a := func(n int) string { return strings.Repeat("a", n) }
 	text, json := datum.NewText, datum.NewJSONB
 	list := func(n int, what string) string { return "[" + strings.Repeat(what+", ", n) + what + "]" }
@@ -67,7 +67,7 @@ func TestCostlyFunctionsAreChargedForIt(t *testing.T) {
 
 // The numeric ln, exp and power functions compute only as many digits as their results need. A unit of work is
 // about a nanosecond.
-func TestLogarithmsCostLittle(t *testing.T) {
+func TestLogarithmsAreCheap(t *testing.T) {
 	number := func(s string) datum.Datum {
 		v, err := datum.ParseText(s, datum.Numeric, nil)
 		if err != nil {
@@ -132,11 +132,11 @@ func TestFailuresAreCharged(t *testing.T) {
 			return
 		}
 	}
-	t.Errorf("so many times: %v", err)
+	t.Errorf("after many failing calls: %v", err)
 }
 
 // Adversarial inputs that would take days with a quadratic algorithm are processed in linear time.
-func TestAttacksCostLittle(t *testing.T) {
+func TestAdversarialInputsTakeLinearTime(t *testing.T) {
 	const n = 1 << 20
 	for name, units := range map[string]int64{
 		"LIKE with a _ near the end": charge(t, 850, datum.NewText(strings.Repeat("x", 2*n)), datum.NewText("%"+strings.Repeat("x", n)+"_b")),

@@ -44,7 +44,7 @@ func TestDomain(t *testing.T) {
 			t.Errorf("%v became %v", c.value, got)
 		}
 		if len(env.Row) != 3 {
-			t.Error("the row was not put back")
+			t.Error("the row was not restored")
 		}
 	}
 }

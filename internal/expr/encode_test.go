@@ -23,7 +23,7 @@ func TestEncodingRoundTrip(t *testing.T) {
 			return
 		}
 		if !Equal(e, d) || !bytes.Equal(b, Append(nil, d)) {
-			t.Errorf("%s: another expression came back", sql)
+			t.Errorf("%s: decoded to a different expression", sql)
 		}
 		if a, b := runExpr(e, goldenEnv()), runExpr(d, goldenEnv()); a != b {
 			t.Errorf("%s: %s, decoded %s", sql, a, b)
@@ -32,7 +32,7 @@ func TestEncodingRoundTrip(t *testing.T) {
 }
 
 // Formatting an expression and parsing the text again yields an expression with the same result.
-func TestFormatParsesAgain(t *testing.T) {
+func TestFormatParseRoundTrip(t *testing.T) {
 	golden(t, func(sql, want string) {
 		e, err := parse(sql, nil, NewParamTypes(nil))
 		if err != nil || e.Type() == datum.Unknown {
@@ -68,15 +68,15 @@ func TestFold(t *testing.T) {
 	})
 }
 
-func TestDecodeRefuses(t *testing.T) {
+func TestDecodeRejectsInvalidInput(t *testing.T) {
 	good := Append(nil, mustParse(t, "1+2 in (3,4) and 'a' like 'b'"))
 	for i := range good {
 		if _, err := Decode(good[:i]); i > 0 && err == nil {
-			t.Errorf("cut at %d is accepted", i)
+			t.Errorf("input truncated at %d was accepted", i)
 		}
 	}
 	if _, err := Decode(append(good, 0)); err == nil {
-		t.Error("rest is accepted")
+		t.Error("trailing bytes were accepted")
 	}
 	deep := bytes.Repeat([]byte{7, 1}, 100000) // NOT NOT NOT ...
 	if _, err := Decode(deep); pgerror.As(err) == nil {

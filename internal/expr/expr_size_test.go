@@ -10,7 +10,7 @@ import (
 
 // Repeatedly using one subexpression twice doubles an expression's size each time. The expression must be rejected
 // before it becomes too large to traverse.
-func TestSharedPartsCount(t *testing.T) {
+func TestSharedSubexpressionsCountTowardSizeLimit(t *testing.T) {
 	x, err := Expr(NewColumn(0, datum.Int4, "n")), error(nil)
 	for n := 0; n < 64 && err == nil; n++ {
 		if Size(x) != 2<<n-1 {
@@ -25,7 +25,7 @@ func TestSharedPartsCount(t *testing.T) {
 }
 
 // A node is charged work for each of its arguments, even for arguments that call no function.
-func TestManyArgumentsAreWork(t *testing.T) {
+func TestEachArgumentIsCharged(t *testing.T) {
 	const many = 1000
 	column := NewColumn(0, datum.Bool, "b")
 	args := slices.Repeat([]Expr{column}, many)

@@ -25,6 +25,6 @@ func TestOrderedUUID(t *testing.T) {
 		last = v.Text()
 	}
 	if !expr.GeneratesUniqueValue(mustParse(t, "uuid_generate_v7()")) || !expr.GeneratesUniqueValue(mustParse(t, "gen_random_uuid()")) || expr.GeneratesUniqueValue(mustParse(t, "uuid_nil()")) {
-		t.Error("which functions make new values is not known")
+		t.Error("functions that generate fresh values are misclassified")
 	}
 }

@@ -52,7 +52,7 @@ func lastDigit(got, want string) bool {
 	return err1 == nil && err2 == nil && math.Abs(a-b) <= 4e-16*math.Abs(b)
 }
 
-func TestAsPostgreSQL(t *testing.T) {
+func TestExpressionsMatchPostgres(t *testing.T) {
 	bad, n := 0, 0
 	golden(t, func(sql, want string) {
 		n++

@@ -38,7 +38,7 @@ func matchLike(s, p []rune) (bool, error) {
 	return matchLike(s[1:], p[1:])
 }
 
-func TestLikeByDefinition(t *testing.T) {
+func TestLikeMatchesReferenceImplementation(t *testing.T) {
 	rnd := rand.New(rand.NewPCG(3, 4))
 	random := func(letters string, n int) string {
 		r := []rune(letters)

@@ -51,7 +51,7 @@ func TestOrderedSets(t *testing.T) {
 
 // Regression aggregates over input that contains infinity return PostgreSQL 15's results. This holds for any
 // position of the infinite value, and whether rows are added directly or merged from partial states.
-func TestPairsOfInfinity(t *testing.T) {
+func TestRegressionAggregatesWithInfinity(t *testing.T) {
 	args := []Expr{NewColumn(0, datum.Float8, "y"), NewColumn(1, datum.Float8, "x")}
 	for name, want := range map[string]string{"corr": "NaN", "regr_syy": "NaN", "regr_avgy": "Infinity", "regr_sxx": "2"} {
 		a, err := NewAggregate(name, false, args, nil, false, nil)
@@ -79,7 +79,7 @@ func TestPairsOfInfinity(t *testing.T) {
 }
 
 // Merging a partial state whose sum of squares overflows numeric must fail. The state must not be silently ignored.
-func TestSpreadBeyondNumeric(t *testing.T) {
+func TestVarianceMergeOverflow(t *testing.T) {
 	a, err := NewAggregate("stddev", false, []Expr{NewColumn(0, datum.Numeric, "x")}, nil, false, nil)
 	if err != nil {
 		t.Fatal(err)
@@ -89,12 +89,12 @@ func TestSpreadBeyondNumeric(t *testing.T) {
 		t.Fatal(err)
 	}
 	if err := a.New(&Env{}).Merge(PartialOf(t, part)); err == nil {
-		t.Error("it is merged")
+		t.Error("the merge succeeded")
 	}
 }
 
 // Correlation and regression aggregates do not depend on how the rows are distributed among partitions.
-func TestPairsMerge(t *testing.T) {
+func TestRegressionAggregatesMerge(t *testing.T) {
 	rnd := rand.New(rand.NewPCG(5, 6))
 	args := []Expr{NewColumn(0, datum.Float8, "y"), NewColumn(1, datum.Float8, "x")}
 	for _, name := range []string{"corr", "covar_samp", "regr_slope", "regr_intercept", "regr_r2", "regr_avgx", "regr_count"} {

@@ -7,7 +7,7 @@ import (
 )
 
 // Code that traverses expressions must handle an array slice with an omitted bound.
-func TestOpenSlices(t *testing.T) {
+func TestArraySliceWithOmittedBound(t *testing.T) {
 	array, err := datum.ParseText("{1,2,3}", datum.Int4Array, nil)
 	if err != nil {
 		t.Fatal(err)
@@ -30,7 +30,7 @@ func TestOpenSlices(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, _ = BoundedCost(x); VolatilityOf(x) != Immutable || NeedsSession(x) || HasSubquery(x) || !Same(x, x) {
-		t.Error("a slice is immutable")
+		t.Error("a slice should be immutable and equal to itself")
 	}
 	got, err := x.Eval(&Env{Row: []datum.Datum{{}, array}})
 	if want := "{1,2}"; err != nil || string(datum.AppendText(nil, got, datum.Int4Array, nil)) != want {

@@ -40,13 +40,13 @@ func TestSubquery(t *testing.T) {
 		}
 	}
 	if calls != 1 {
-		t.Errorf("%d calls, but one row only needs the query", calls)
+		t.Errorf("%d calls, but only one row needs the subquery", calls)
 	}
 	if !HasSubquery(x) || HasSubquery(column) || VolatilityOf(x) != Stable {
-		t.Error("the query within the expression is not seen")
+		t.Error("the subquery in the expression was not detected")
 	}
 	if _, err := Decode(Append(nil, x)); err == nil {
-		t.Error("a query is decoded")
+		t.Error("a subquery was decoded")
 	}
 	same, err := MapColumns(x, func(i int) int { return i })
 	if err != nil || !Equal(x, same) {

@@ -153,7 +153,7 @@ func callAtRandom(t *testing.T, rnd *rand.Rand, fn *Overload, pool map[uint32][]
 			t.Errorf("%s(%s): %v", fn.Name, strings.Join(shown, "; "), err)
 		}
 	case !v.IsNull() && typ != datum.Void && v.Kind() != typ.Kind():
-		t.Errorf("%s(%s) gives a %v, declared %v", fn.Name, strings.Join(shown, "; "), v.Kind(), typ)
+		t.Errorf("%s(%s) returns a %v, declared %v", fn.Name, strings.Join(shown, "; "), v.Kind(), typ)
 	case !v.IsNull() && typ != datum.Void:
 		datum.AppendText(nil, v, typ, nil)
 	}
@@ -164,7 +164,7 @@ func callAtRandom(t *testing.T, rnd *rand.Rand, fn *Overload, pool map[uint32][]
 
 // A function that depends on the session must not be marked immutable, because partitions evaluate immutable
 // functions and have no session.
-func TestSessionsAreAsked(t *testing.T) {
+func TestSessionFunctionsAreNotImmutable(t *testing.T) {
 	for name, overloads := range builtins().byName {
 		for _, fn := range overloads {
 			if fn.Session && fn.Volatility == Immutable {
@@ -175,7 +175,7 @@ func TestSessionsAreAsked(t *testing.T) {
 }
 
 // Every operator and cast in the built-in tables has an implementing function, and nothing is declared twice.
-func TestTablesAreWhole(t *testing.T) {
+func TestBuiltinTablesAreComplete(t *testing.T) {
 	for line := range strings.Lines(operatorTable) {
 		f := strings.Fields(line)
 		if len(f) == 4 && builtins().byID[tableNumber(f[3])] == nil {
@@ -207,7 +207,7 @@ func TestTablesAreWhole(t *testing.T) {
 	for i, a := range aggfn.Aggregates {
 		for _, b := range aggfn.Aggregates[:i] {
 			if a.ID == b.ID {
-				t.Errorf("aggregate %d twice", a.ID)
+				t.Errorf("aggregate %d is declared twice", a.ID)
 			}
 		}
 		if ids[a.ID] != "" {
@@ -216,8 +216,8 @@ func TestTablesAreWhole(t *testing.T) {
 	}
 }
 
-// TestEveryPathwayWorks casts the sample values between all pairs of types.
-func TestEveryPathwayWorks(t *testing.T) {
+// TestCastsBetweenAllTypes casts the sample values between all pairs of types.
+func TestCastsBetweenAllTypes(t *testing.T) {
 	pool := samples(t)
 	types := []datum.Type{datum.CharOf(3), datum.VarcharOf(2), datum.NumericOf(5, 2), datum.Timestamp.WithMod(1)}
 	for oid := range pool {

@@ -26,7 +26,7 @@ func (v visited) children() []Expr { *v.walks++; return nil }
 
 // The properties that the planner queries repeatedly are available at the root of an expression, without a
 // traversal.
-func TestQuestionsNeedNoWalk(t *testing.T) {
+func TestPropertiesNeedNoTraversal(t *testing.T) {
 	walks := 0
 	leaf := visited{NewColumn(0, datum.Bool, "b"), &walks}
 	x := must(NewNot(must(NewOr(leaf, leaf))))
@@ -37,7 +37,7 @@ func TestQuestionsNeedNoWalk(t *testing.T) {
 }
 
 // Operations on an expression with many arguments fail or stop early when their context is canceled.
-func TestLongExpressionsCanBeEnded(t *testing.T) {
+func TestLongExpressionsAreCancelable(t *testing.T) {
 	const many = 50_000
 	ended, cancel := context.WithCancel(t.Context())
 	cancel()
@@ -48,13 +48,13 @@ func TestLongExpressionsCanBeEnded(t *testing.T) {
 		t.Errorf("%d of %d bytes were encoded", part, all)
 	}
 	if _, err := NewCaseInterruptible(ended, n, []When{{one, one}}, nil); err == nil {
-		t.Error("CASE was made")
+		t.Error("CASE was built despite cancellation")
 	}
 	if _, _, err := DecodeAggregate(ended, AppendAggregate(t.Context(), nil, must(NewAggregate("bool_or", false, []Expr{in}, nil, false, nil)))); err == nil {
-		t.Error("an aggregate was decoded")
+		t.Error("an aggregate was decoded despite cancellation")
 	}
 	if _, err := (&ConstantFolder{Interrupt: ended}).Fold(must(NewOperator("+", one, one))); err == nil {
-		t.Error("a sum was folded")
+		t.Error("a sum was folded despite cancellation")
 	}
 	for _, x := range []Expr{in, NewString(strings.Repeat("x", 2*excerptBytes))} {
 		if text := Excerpt(x); len(text) > excerptBytes+100 || !strings.HasSuffix(text, "...") {

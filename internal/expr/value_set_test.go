@@ -13,7 +13,7 @@ import (
 
 // IN finds exactly the values in a long list, even if an earlier evaluation was interrupted while it sorted the
 // list.
-func TestLongList(t *testing.T) {
+func TestLongInList(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 2))
 	for _, n := range []int{6, 4096, 4097, 50_000} {
 		list, there := make([]Expr, n), map[int64]bool{}
@@ -28,7 +28,7 @@ func TestLongList(t *testing.T) {
 		ended, cancel := context.WithCancel(context.Background())
 		cancel()
 		if _, err := e.Eval(&Env{Row: []datum.Datum{datum.NewInt(1)}, Env: sqlfn.Env{Interrupt: ended}}); !errors.Is(err, context.Canceled) {
-			t.Errorf("%d values: an interrupted evaluation gives %v", n, err)
+			t.Errorf("%d values: an interrupted evaluation returned %v", n, err)
 		}
 		for range 2000 {
 			v := rng.Int64N(int64(8 * n))
@@ -41,7 +41,7 @@ func TestLongList(t *testing.T) {
 
 // Comparing many rows with the same array using ANY or ALL has the same results as evaluating each row in a fresh
 // Env.
-func TestArrayOfManyRows(t *testing.T) {
+func TestAnyAllReusesArrayAcrossRows(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 2))
 	column, param := NewColumn(0, datum.Int4, "a"), NewColumn(1, datum.Int4Array, "list")
 	some, err := NewAnyAll(column, "=", param, false)
@@ -84,9 +84,9 @@ func TestArrayOfManyRows(t *testing.T) {
 	}
 }
 
-// TestSetOfArrayCost looks up many values in a large array. It finishes quickly only if the array is sorted once
+// TestLargeArrayIsSortedOnce looks up many values in a large array. It finishes quickly only if the array is sorted once
 // instead of being scanned for each row.
-func TestSetOfArrayCost(t *testing.T) {
+func TestLargeArrayIsSortedOnce(t *testing.T) {
 	const n = 1 << 18
 	elems := make([]datum.Datum, n)
 	for i := range elems {

@@ -13,7 +13,7 @@ import (
 
 // Spend checks Interrupt after every WorkPerCheck units, regardless of the size of each charge. After an interrupt,
 // all later calls of Spend fail.
-func TestSpendLooksAtInterrupt(t *testing.T) {
+func TestSpendChecksInterrupt(t *testing.T) {
 	ctx, cancel := context.WithCancel(context.Background())
 	env := &Env{Env: sqlfn.Env{Interrupt: ctx}}
 	for range 10 {
@@ -52,7 +52,7 @@ func TestLimitWorkIsExact(t *testing.T) {
 			}
 		}
 		for range 2 {
-			wantState(t, "beyond the limit", env.Spend(piece), "54000")
+			wantState(t, "over the limit", env.Spend(piece), "54000")
 		}
 		env.LimitWork(0)
 		if err := env.Spend(100 * limit); err != nil {
@@ -62,7 +62,7 @@ func TestLimitWorkIsExact(t *testing.T) {
 }
 
 // These functions check Interrupt while they process a long argument, not only before and after.
-func TestLongArgumentsAreReadInPieces(t *testing.T) {
+func TestLongArgumentsAreInterruptible(t *testing.T) {
 	const n = 64 * sqlfn.PieceBytes
 	text, bits := datum.NewText(strings.Repeat("a", n)), datum.NewByteString(strings.Repeat("1", n))
 	folded := datum.NewCIText(strings.Repeat("É", n))
@@ -86,14 +86,14 @@ func TestLongArgumentsAreReadInPieces(t *testing.T) {
 			t.Fatal(err)
 		}
 		if _, err := call.Eval(&Env{Params: c.args, Env: sqlfn.Env{Interrupt: &stopper{looks: 8}}}); !errors.Is(err, errStopped) {
-			t.Errorf("%s was not ended: %v", c.name, err)
+			t.Errorf("%s was not interrupted: %v", c.name, err)
 		}
 	}
 }
 
 // Arithmetic on long numerics runs in a separate goroutine. The result is unchanged, and an interrupt takes effect
 // without waiting for it.
-func TestLongNumbersAreComputedAside(t *testing.T) {
+func TestLongNumericArithmeticRunsDetached(t *testing.T) {
 	square, _ := datum.ParseText("4e60000", datum.Numeric, nil)
 	root, _ := datum.ParseText("2e30000", datum.Numeric, nil)
 	call, err := NewFunction("sqrt", NewParam(0, datum.Numeric))
@@ -101,10 +101,10 @@ func TestLongNumbersAreComputedAside(t *testing.T) {
 		t.Fatal(err)
 	}
 	if got, err := call.Eval(&Env{Params: []datum.Datum{square}, Env: sqlfn.Env{Interrupt: t.Context()}}); err != nil || !datum.Equal(got, root) {
-		t.Errorf("another root: %v", err)
+		t.Errorf("the square root differs: %v", err)
 	}
 	if _, err := call.Eval(&Env{Params: []datum.Datum{square}, Env: sqlfn.Env{Interrupt: &stopper{looks: 1}}}); !errors.Is(err, errStopped) {
-		t.Errorf("was not ended: %v", err)
+		t.Errorf("was not interrupted: %v", err)
 	}
 }
 

@@ -35,8 +35,8 @@ func on(x expr.Expr) *catalog.Index {
 	return d
 }
 
-// TestKept checks for which kinds of index a partition maintains entries.
-func TestKept(t *testing.T) {
+// TestMaintainedIndexKinds checks for which kinds of index a partition maintains entries.
+func TestMaintainedIndexKinds(t *testing.T) {
 	unique, gin := on(column(0)), on(column(0))
 	unique.Unique, gin.Method = true, "gin"
 	system := on(column(0))
@@ -58,12 +58,12 @@ func TestKept(t *testing.T) {
 		{"a system column", system, false},
 		{"jsonb", on(column(3)), false},
 		{"a text in jsonb", on(function(t, "jsonb_object_field_text", column(3), expr.NewConst(datum.NewText("a"), datum.Text))), true},
-		{"one whose name is in the row", on(function(t, "jsonb_object_field_text", column(3), column(0))), false},
+		{"one whose name comes from the row", on(function(t, "jsonb_object_field_text", column(3), column(0))), false},
 		{"a costly function", on(function(t, "md5", column(0))), false},
 		{"lower of one", on(function(t, "lower", function(t, "md5", column(0)))), false},
 	} {
 		if got := New(table, c.x) != nil; got != c.kept {
-			t.Errorf("%s: kept is %v", c.what, got)
+			t.Errorf("%s: maintained = %v", c.what, got)
 		}
 	}
 }

@@ -12,7 +12,7 @@ import (
 
 // A row that is reconstructed from an index entry has the same values as the stored row. No row is reconstructed
 // from an entry whose key is truncated or Unknown.
-func TestRowsAreThoseOfObjects(t *testing.T) {
+func TestRowFromEntryMatchesStoredRow(t *testing.T) {
 	table := &catalog.Table{ID: 1, PrimaryKey: []int{0}, Columns: []catalog.Column{
 		{Name: "id", Type: datum.Int8}, {Name: "a", Type: datum.Text}, {Name: "b", Type: datum.Date}, {Name: "price", Type: datum.Numeric}, {Name: "other", Type: datum.Int4}}}
 	x := &catalog.Index{OID: 9, Method: "btree", Reads: []int{1, 2, 3}}
@@ -46,7 +46,7 @@ func TestRowsAreThoseOfObjects(t *testing.T) {
 		got := rows.Row(keys, primary, nil)
 		if len(a.String()) > MaxBytes {
 			if got != nil {
-				t.Error("a row of an entry that was cut")
+				t.Error("a row was reconstructed from a truncated entry")
 			}
 			continue
 		}
@@ -61,7 +61,7 @@ func TestRowsAreThoseOfObjects(t *testing.T) {
 		}
 	}
 	if rows.Row([]byte{Unknown}, nil, nil) != nil {
-		t.Error("a row of an entry without keys")
+		t.Error("a row was reconstructed from an entry without keys")
 	}
 }
 

@@ -24,7 +24,7 @@ func FuzzParse(f *testing.F) {
 			t.Fatalf("%q is written %q: %v", s, written, err)
 		}
 		if twice := again.String(); twice != written {
-			t.Fatalf("%q is written %q, and that %q", s, written, twice)
+			t.Fatalf("%q is formatted as %q, which is formatted as %q", s, written, twice)
 		}
 	})
 }
@@ -36,12 +36,12 @@ func TestRegexesAreBounded(t *testing.T) {
 		t.Error(err)
 	}
 	if _, err := Parse("$" + strings.Repeat(filter, 100)); err == nil {
-		t.Error("a hundred large ones are read")
+		t.Error("a path with a hundred large regular expressions was accepted")
 	}
 }
 
 // Parse rejects a path that would take too long to parse or too much memory to format.
-func TestLargePathsAreRefused(t *testing.T) {
+func TestLargePathsAreRejected(t *testing.T) {
 	for _, text := range []string{
 		"$" + strings.Repeat("+1", maxTokens),
 		"$[" + strings.Repeat("1e10000,", 100) + "1]",

@@ -54,7 +54,7 @@ func TestRepeatedMessagesAreCounted(t *testing.T) {
 		}
 		time.Sleep(time.Minute + time.Second)
 		if lines("failed") != 0 {
-			t.Error("an interval within the bound is spoken of")
+			t.Error("suppression was reported for an interval within the limit")
 		}
 		for i := range 3 * maxMessages {
 			log.Info(fmt.Sprint("message ", i))

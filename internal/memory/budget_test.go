@@ -31,7 +31,7 @@ func wantOutOfMemory(t *testing.T, err error, detail string) {
 	}
 }
 
-func TestAccountsGiveBackEverything(t *testing.T) {
+func TestAccountsReleaseEverything(t *testing.T) {
 	b := New(Config{Bytes: 80 * mega})
 	a := b.Open()
 	first, second := Reservation{Account: a}, Reservation{Account: a}
@@ -52,13 +52,13 @@ func TestAccountsGiveBackEverything(t *testing.T) {
 			t.Fatal(err)
 		}
 		if a.Held() != step.held || b.Taken() != step.taken {
-			t.Fatalf("held %d, taken %d; want %d, %d", a.Held(), b.Taken(), step.held, step.taken)
+			t.Fatalf("held %d, reserved %d; want %d, %d", a.Held(), b.Taken(), step.held, step.taken)
 		}
 	}
 }
 
 // Many accounts of one owner cannot exhaust the budget, so other owners can still reserve memory.
-func TestOwnersLeaveRoom(t *testing.T) {
+func TestOneOwnerCannotExhaustBudget(t *testing.T) {
 	b := New(Config{Bytes: 80 * mega, Timeout: time.Millisecond})
 	ctx := context.Background()
 	var crowd []*Reservation
@@ -69,12 +69,12 @@ func TestOwnersLeaveRoom(t *testing.T) {
 		_ = h.Add(ctx, mega)
 	}
 	if taken := b.Taken(); taken != 60*mega {
-		t.Errorf("they have taken %d MB, not 60", taken/mega)
+		t.Errorf("reserved %d MB, want 60", taken/mega)
 	}
 	other := &Reservation{Account: b.Open()}
 	other.Account.SetOwner(8)
 	if err := other.Add(ctx, 4*mega); err != nil {
-		t.Errorf("another owner gets nothing: %v", err)
+		t.Errorf("another owner could not reserve memory: %v", err)
 	}
 	for _, h := range append(crowd, other) {
 		h.Release()
@@ -85,7 +85,7 @@ func TestOwnersLeaveRoom(t *testing.T) {
 	}
 }
 
-func TestSmallAmountsTouchNothingShared(t *testing.T) {
+func TestSmallReservationsAvoidSharedState(t *testing.T) {
 	b := New(Config{Bytes: 80 * mega})
 	h := holding(t, b, 1)
 	b.mu.Lock() // any call that needs the lock will hang
@@ -98,19 +98,19 @@ func TestSmallAmountsTouchNothingShared(t *testing.T) {
 	}
 }
 
-func TestNoBudgetIsNoBound(t *testing.T) {
+func TestNilBudgetIsUnlimited(t *testing.T) {
 	var b *Budget
 	h := holding(t, b, 1<<60)
 	h.Release()
 	h.Account.Close()
 	if b.Taken() != 0 || h.Account.Held() != 0 {
-		t.Error("something is counted")
+		t.Error("memory was counted")
 	}
 }
 
 // One account can reserve at most half of the budget, and further accounts get less. Small reservations succeed
 // regardless of how much other accounts hold.
-func TestShares(t *testing.T) {
+func TestAccountQuotas(t *testing.T) {
 	b := New(Config{Bytes: 80 * mega, Timeout: time.Millisecond})
 	ctx := context.Background()
 	first := holding(t, b, 35*mega)
@@ -122,7 +122,7 @@ func TestShares(t *testing.T) {
 	}
 }
 
-func TestWhatIsThereIsCounted(t *testing.T) {
+func TestForceAddIsCharged(t *testing.T) {
 	b := New(Config{Bytes: 80 * mega, Timeout: time.Millisecond})
 	h := holding(t, b, mega)
 	h.ForceAdd(100 * mega)
@@ -130,11 +130,11 @@ func TestWhatIsThereIsCounted(t *testing.T) {
 	h.Release()
 	h.Account.Close()
 	if b.Taken() != 0 {
-		t.Errorf("%d bytes are taken", b.Taken())
+		t.Errorf("%d bytes are reserved", b.Taken())
 	}
 }
 
-func TestWaitingEnds(t *testing.T) {
+func TestWaitForMemoryEnds(t *testing.T) {
 	b := New(Config{Bytes: 80 * mega, Timeout: time.Hour})
 	large := holding(t, b, 35*mega)
 	waits := func(ctx context.Context) <-chan error {
@@ -164,7 +164,7 @@ func TestWaitingEnds(t *testing.T) {
 		t.Error(err)
 	}
 	if got, want := b.Taken(), before-35*mega+chunkBytes+20*mega; got > want {
-		t.Errorf("%d are taken, want %d at most", got, want)
+		t.Errorf("%d bytes are reserved, want at most %d", got, want)
 	}
 	b.timeout = time.Millisecond
 	wantOutOfMemory(t, (&Reservation{Account: b.Open()}).Add(context.Background(), 30*mega), "other sessions are using")
@@ -172,7 +172,7 @@ func TestWaitingEnds(t *testing.T) {
 
 // If two accounts hold memory and both need more than is free, they must not both wait, because that would
 // deadlock. The second one fails, and the first gets the memory that the second releases.
-func TestNobodyWaitsInACircle(t *testing.T) {
+func TestWaitingAccountsDoNotDeadlock(t *testing.T) {
 	b := New(Config{Bytes: 80 * mega, Timeout: time.Hour})
 	var all sync.WaitGroup
 	served := make(chan bool, 2)
@@ -185,12 +185,12 @@ func TestNobodyWaitsInACircle(t *testing.T) {
 	}
 	all.Wait()
 	if first, second := <-served, <-served; !first && !second {
-		t.Error("none was served")
+		t.Error("no reservation succeeded")
 	}
 }
 
 // Many accounts compete for memory at random. All of them must finish, and no memory may remain reserved.
-func TestHungryAccounts(t *testing.T) {
+func TestCompetingAccounts(t *testing.T) {
 	b := New(Config{Bytes: 40 * mega, Timeout: 50 * time.Millisecond})
 	var all sync.WaitGroup
 	for i := range 16 {
@@ -206,7 +206,7 @@ func TestHungryAccounts(t *testing.T) {
 					}
 				}
 				if got := b.Taken(); got > b.Bytes() {
-					t.Errorf("%d of %d bytes are taken", got, b.Bytes())
+					t.Errorf("%d of %d bytes are reserved", got, b.Bytes())
 				}
 				h.Release()
 			}
@@ -214,18 +214,18 @@ func TestHungryAccounts(t *testing.T) {
 	}
 	all.Wait()
 	if b.Taken() != 0 || len(b.waiting) != 0 {
-		t.Errorf("%d bytes are taken, %d wait", b.Taken(), len(b.waiting))
+		t.Errorf("%d bytes are reserved, %d accounts are waiting", b.Taken(), len(b.waiting))
 	}
 }
 
 // Reservations for spillable data leave some of the account's limit for data that must stay in memory.
-func TestOffersLeaveRoom(t *testing.T) {
+func TestSpillableReservationsLeaveHeadroom(t *testing.T) {
 	b := New(Config{Bytes: 80 * mega, Timeout: time.Millisecond})
 	h := Reservation{Account: b.Open()}
 	for h.TrySpillable(mega) {
 	}
 	if got := h.Bytes() / mega; got < 20 || got > 28 {
-		t.Errorf("%d MB were taken, of 35", got)
+		t.Errorf("%d of 35 MB were reserved", got)
 	}
 	if err := h.Add(context.Background(), 7*mega); err != nil {
 		t.Errorf("nothing is left: %v", err)

@@ -11,7 +11,7 @@ import (
 
 // A large reservation waits for a garbage collection if the heap has no space for it. Other reservations do not
 // force a collection.
-func TestLargeTakersWaitForTheCollector(t *testing.T) {
+func TestLargeReservationWaitsForGC(t *testing.T) {
 	forced := func() uint64 {
 		s := []metrics.Sample{{Name: "/gc/cycles/forced:gc-cycles"}}
 		metrics.Read(s)
@@ -34,14 +34,14 @@ func TestLargeTakersWaitForTheCollector(t *testing.T) {
 	defer debug.SetMemoryLimit(limit)
 	debug.SetMemoryLimit(limit - heapHeadroom() + 32<<20)
 	if n := collections(4<<20, 10); n != 0 {
-		t.Errorf("%d collections where there is room", n)
+		t.Errorf("%d collections although the heap has space", n)
 	}
 	if n := collections(64<<20, 3); n != 3 {
-		t.Errorf("%d collections for 3 values that have no room", n)
+		t.Errorf("%d collections for 3 values that do not fit", n)
 	}
 	debug.SetMemoryLimit(1)
 	if n := collections(SmallBytes/2, 10); n != 0 {
-		t.Errorf("small statements have waited for %d collections", n)
+		t.Errorf("small statements waited for %d collections", n)
 	}
 }
 
@@ -53,10 +53,10 @@ func TestCheckHeap(t *testing.T) {
 	budget := New(Config{Bytes: 1 << 30, HeapBytes: used + 32<<20})
 	held := make([]byte, 64<<20)
 	if err := pgerror.As(budget.CheckHeap()); err == nil || err.Code != pgerror.OutOfMemory {
-		t.Errorf("beyond the bound: %v", err)
+		t.Errorf("over the limit: %v", err)
 	}
 	runtime.KeepAlive(held)
 	if err := budget.CheckHeap(); err != nil {
-		t.Errorf("with garbage beyond the bound: %v", err)
+		t.Errorf("with garbage over the limit: %v", err)
 	}
 }

@@ -5,7 +5,7 @@ import (
 	"testing/fstest"
 )
 
-func TestMachine(t *testing.T) {
+func TestMachineMemory(t *testing.T) {
 	const meminfo = "MemTotal:       24000000 kB\nMemFree:        1 kB\n"
 	const unlimited = "Limit                     Soft Limit           Hard Limit           Units     \n" +
 		"Max address space         unlimited            unlimited            bytes     \n"

@@ -7,7 +7,7 @@ import (
 )
 
 // An event copies its strings, so that it does not keep the whole statement text in memory.
-func TestEventsOwnTheirTexts(t *testing.T) {
+func TestEventsCopyTheirStrings(t *testing.T) {
 	var events EventBuffer
 	text := strings.Repeat("x", 1000)
 	if err := events.Add(t.Context(), Event{Channel: text[:1], Payload: text[:2]}); err != nil {

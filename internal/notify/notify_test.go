@@ -77,7 +77,7 @@ func take(t *testing.T, l *Listener, count int) (list []string) {
 	for deadline := time.Now().Add(30 * time.Second); len(list) < count; time.Sleep(time.Millisecond) {
 		l.Take(func(n Notification) { list = append(list, n.Payload) })
 		if time.Now().After(deadline) {
-			t.Fatalf("%d of %d notifications came", len(list), count)
+			t.Fatalf("%d of %d notifications arrived", len(list), count)
 		}
 	}
 	return list
@@ -110,7 +110,7 @@ func TestOrder(t *testing.T) {
 
 // A disconnected node receives the missed notifications after it reconnects. If it has missed too many, its
 // listening sessions are terminated.
-func TestOutOfReach(t *testing.T) {
+func TestDisconnectedNodeCatchesUp(t *testing.T) {
 	n, all := start(t, "n1", "n2")
 	l := all["n2"].Open(2, 0, nil, func() {})
 	defer l.Close()
@@ -143,14 +143,14 @@ func TestOutOfReach(t *testing.T) {
 			return
 		}
 		if time.Now().After(deadline) {
-			t.Fatal("a session that has missed something goes on")
+			t.Fatal("a session that missed notifications was not terminated")
 		}
 	}
 }
 
 // Concurrent senders that together exceed the queue limit wait for each other, so that no listener misses a
 // notification.
-func TestManySendMuch(t *testing.T) {
+func TestSendersGetBackpressure(t *testing.T) {
 	n, all := start(t, "n1", "n2")
 	all["n1"].queueLimit = 1 << 20
 	l := all["n2"].Open(2, 0, nil, func() {})
@@ -172,13 +172,13 @@ func TestManySendMuch(t *testing.T) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if n.ended[2] {
-		t.Error("a session that listens to something else is ended")
+		t.Error("a session that listens on another channel was terminated")
 	}
 }
 
 // The number of channels that a session can listen on is limited by its memory account. Other sessions still
 // receive their notifications when memory is exhausted.
-func TestChannelsTakeMemory(t *testing.T) {
+func TestChannelMemoryAccounting(t *testing.T) {
 	n, all := start(t, "n1")
 	budget := memory.New(memory.Config{Bytes: 2 << 20})
 	ended := func(pid uint32) bool {
@@ -201,12 +201,12 @@ func TestChannelsTakeMemory(t *testing.T) {
 	}
 	all["n1"].Send([]Notification{{Channel: "c", Payload: "quiet"}})
 	if take(t, l, 1); ended(2) {
-		t.Error("a session is ended that listens to two channels")
+		t.Error("a session that listens on two channels was terminated")
 	}
 	greedy.Close()
 	l.Close()
 	if taken := budget.Taken(); taken != 0 {
-		t.Errorf("%d bytes are still taken", taken)
+		t.Errorf("%d bytes are still reserved", taken)
 	}
 }
 
@@ -242,7 +242,7 @@ func TestEvents(t *testing.T) {
 	}
 	for i := range maxEvents {
 		if e.Add(t.Context(), Event{Channel: "c", Payload: fmt.Sprint(i)}) != nil {
-			t.Fatalf("event %d is refused", i)
+			t.Fatalf("event %d was rejected", i)
 		}
 	}
 	if err := e.Add(t.Context(), Event{Channel: "c"}); pgerror.As(err) == nil || pgerror.As(err).Code != pgerror.ProgramLimitExceeded {
@@ -252,7 +252,7 @@ func TestEvents(t *testing.T) {
 
 // Notifications that a client has not read remain charged to its memory account. Notifications on different
 // channels keep their order.
-func TestTakenNotificationsHoldMemory(t *testing.T) {
+func TestUnreadNotificationsStayCharged(t *testing.T) {
 	_, all := start(t, "n1")
 	budget := memory.New(memory.Config{Bytes: 16 << 20})
 	l := all["n1"].Open(1, 0, budget.Open(), func() {})
@@ -267,11 +267,11 @@ func TestTakenNotificationsHoldMemory(t *testing.T) {
 	var got []Notification
 	l.Take(func(n Notification) {
 		if got = append(got, n); budget.Taken() < 200*7000 {
-			t.Fatalf("%d bytes are taken", budget.Taken())
+			t.Fatalf("%d bytes are reserved", budget.Taken())
 		}
 	})
 	if !slices.Equal(got, list) || budget.Taken() >= 200*7000 {
-		t.Errorf("%d have come, and %d bytes are still taken", len(got), budget.Taken())
+		t.Errorf("%d notifications arrived, and %d bytes are still reserved", len(got), budget.Taken())
 	}
 }
 

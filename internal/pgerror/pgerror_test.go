@@ -6,7 +6,7 @@ import (
 	"unicode/utf8"
 )
 
-func TestLongValuesAreCut(t *testing.T) {
+func TestLongValuesAreTruncated(t *testing.T) {
 	long := "x" + strings.Repeat("é", 1<<20)
 	e := New(InvalidTextRepresentation, "invalid input syntax for type %s: \"%s\"", "real", long).WithDetail("%q", long).WithHint("%d", 5)
 	for _, s := range []string{e.Message, e.Detail} {
@@ -19,7 +19,7 @@ func TestLongValuesAreCut(t *testing.T) {
 	}
 }
 
-func TestQuotesEscapeNothing(t *testing.T) {
+func TestQuotingDoesNotEscape(t *testing.T) {
 	e := New(UndefinedTable, "relation %q does not exist", `a"b\c`).WithDetail("%q", "line\n").WithHint("%q", "ü")
 	if e.Message != `relation "a"b\c" does not exist` || e.Detail != "\"line\n\"" || e.Hint != `"ü"` {
 		t.Errorf("%+v", e)

@@ -31,15 +31,15 @@ func TestText(t *testing.T) {
 			return 0
 		})
 		if read != c.item {
-			t.Errorf("%s is read as %+v", c.want, read)
+			t.Errorf("%s is parsed as %+v", c.want, read)
 		}
 	}
 }
 
-func TestWordsReadBack(t *testing.T) {
+func TestPrivilegeNamesRoundTrip(t *testing.T) {
 	for _, d := range privilegeNames {
 		if Parse(d.set.String()) != d.set {
-			t.Errorf("%s is read as %s", d.set, Parse(d.set.String()))
+			t.Errorf("%s is parsed as %s", d.set, Parse(d.set.String()))
 		}
 	}
 	if got := (Select | Insert).String(); got != "INSERT, SELECT" {
@@ -48,12 +48,12 @@ func TestWordsReadBack(t *testing.T) {
 }
 
 // A role has the privileges that were granted to Public and to the roles whose privileges it inherits.
-func TestOf(t *testing.T) {
+func TestEffectivePrivileges(t *testing.T) {
 	l := ACL{{Grantee: Public, Grantor: 10, Rights: Select}, {Grantee: 20, Grantor: 10, Rights: Insert}, {Grantee: 21, Grantor: 10, Rights: Delete}}
 	if got := l.PrivilegesOf(func(r object.RoleID) bool { return r == 20 }); got != Select|Insert {
-		t.Errorf("it has %s", got)
+		t.Errorf("the role has %s", got)
 	}
 	if !l.Mentions(21) || !l.Mentions(10) || l.Mentions(30) {
-		t.Error("the list does not know whom it names")
+		t.Error("the ACL reports the wrong roles")
 	}
 }

@@ -13,7 +13,7 @@ func sameRole(role, of object.RoleID) bool { return role == of }
 
 // After any sequence of grants and cascading revokes, every grantor still has the grant option for the privileges
 // that it has granted.
-func TestEveryGrantRestsOnAnother(t *testing.T) {
+func TestGrantorsKeepGrantOption(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
 	c := ACLEditor{Owner: owner, HasPrivilegesOf: sameRole, Cascade: true}
 	refused := 0
@@ -42,7 +42,7 @@ func TestEveryGrantRestsOnAnother(t *testing.T) {
 		}
 	}
 	if refused == 0 {
-		t.Error("nothing was circular")
+		t.Error("no circular grant was generated")
 	}
 }
 
@@ -50,10 +50,10 @@ func checkOptions(t *testing.T, c *ACLEditor, l ACL) {
 	t.Helper()
 	for _, it := range l {
 		if it.Rights&^c.effectiveGrantOptions(l, it.Grantor) != 0 {
-			t.Fatalf("%d has %s of %d, who may not give it: %+v", it.Grantee, it.Rights, it.Grantor, l)
+			t.Fatalf("role %d has %s from role %d, which lacks the grant option: %+v", it.Grantee, it.Rights, it.Grantor, l)
 		}
 		if it.Grantable&^it.Rights != 0 {
-			t.Fatalf("an option without its right: %+v", it)
+			t.Fatalf("a grant option without its privilege: %+v", it)
 		}
 	}
 }

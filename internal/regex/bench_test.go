@@ -18,9 +18,9 @@ func BenchmarkSearch(b *testing.B) {
 		name   string
 		search func() bool
 	}{
-		{"matches", func() bool { found, err := re.Matches(&allowance{left: 1 << 40}, text); return found && err == nil }},
+		{"matches", func() bool { found, err := re.Matches(&workBudget{left: 1 << 40}, text); return found && err == nil }},
 		{"matches-standard", func() bool { return standard.MatchString(text) }},
-		{"groups", func() bool { m, err := re.First(&allowance{left: 1 << 40}, text); return len(m) == 6 && err == nil }},
+		{"groups", func() bool { m, err := re.First(&workBudget{left: 1 << 40}, text); return len(m) == 6 && err == nil }},
 		{"groups-standard", func() bool { return len(standard.FindStringSubmatchIndex(text)) == 6 }},
 	} {
 		b.Run(c.name, func(b *testing.B) {

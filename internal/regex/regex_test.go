@@ -8,9 +8,9 @@ import (
 	"testing"
 )
 
-// TestPostgres compares matches and capture groups with the results of regexp_matches(text, pattern, 'g') in
+// TestMatchesPostgres compares matches and capture groups with the results of regexp_matches(text, pattern, 'g') in
 // PostgreSQL 15. Each line of the file has a pattern, a text and the expected result.
-func TestPostgres(t *testing.T) {
+func TestMatchesPostgres(t *testing.T) {
 	lines, err := os.ReadFile("testdata/postgres.tsv")
 	if err != nil {
 		t.Fatal(err)
@@ -29,7 +29,7 @@ func matches(t *testing.T, pattern, text string) string {
 	if err != nil {
 		return "error"
 	}
-	all, err := re.All(&allowance{left: 1 << 30}, text, 0)
+	all, err := re.All(&workBudget{left: 1 << 30}, text, 0)
 	if err != nil {
 		t.Fatalf("%q in %q: %v", pattern, text, err)
 	}
@@ -74,7 +74,7 @@ func TestLongTexts(t *testing.T) {
 		if re.root.prog.hasLookaround {
 			units *= 200
 		}
-		if got, err := re.Matches(&allowance{left: units}, c.text); got != c.want || err != nil {
+		if got, err := re.Matches(&workBudget{left: units}, c.text); got != c.want || err != nil {
 			t.Errorf("%s: %t, %v, want %t", c.pattern, got, err, c.want)
 		}
 	}
@@ -86,23 +86,23 @@ func TestLongTexts(t *testing.T) {
 	for i := range 1 << 15 {
 		text.WriteByte("ab"[i*i/7%11%2])
 	}
-	m := re.search(&allowance{left: 1 << 40}, text.String())
+	m := re.search(&workBudget{left: 1 << 40}, text.String())
 	if _, last := m.findEarliestEnd(0); last >= 0 || m.err != nil {
 		t.Error("a match", last, m.err)
 	}
 	if a := m.anywhere; a.size > maxStateCacheBytes+2*stateBytes || len(a.states) > maxStateCacheBytes/stateBytes {
-		t.Errorf("%d states of %d bytes are kept", len(a.states), a.size)
+		t.Errorf("%d states of %d bytes are cached", len(a.states), a.size)
 	}
 }
 
 // A search with catastrophic backtracking fails when its work budget is exhausted.
-func TestEnds(t *testing.T) {
+func TestBacktrackingStopsAtWorkLimit(t *testing.T) {
 	for _, pattern := range []string{`^(a+)(a+)(a+)\1\2\3$`, `^(a|aa)*\1(a*)\2(a*)\3$`} {
 		re, err := Compile(pattern, "")
 		if err != nil {
 			t.Fatal(pattern, err)
 		}
-		if m, err := re.First(&allowance{left: 1 << 24}, strings.Repeat("a", 3001)); m != nil || err == nil {
+		if m, err := re.First(&workBudget{left: 1 << 24}, strings.Repeat("a", 3001)); m != nil || err == nil {
 			t.Errorf("%s: %v, %v", pattern, m, err)
 		}
 	}
@@ -129,21 +129,21 @@ func FuzzCompile(f *testing.F) {
 	f.Add(`^(a|b)*?\1(?<=x)[[:alpha:]]{2,3}$`, "abx")
 	f.Fuzz(func(t *testing.T, pattern, text string) {
 		if re, err := Compile(pattern, ""); err == nil {
-			_, _ = re.All(&allowance{left: 1 << 22}, text, 0)
+			_, _ = re.All(&workBudget{left: 1 << 22}, text, 0)
 		}
 	})
 }
 
-// allowance is a work meter with a fixed budget.
-type allowance struct{ left int64 }
+// workBudget is a work meter with a fixed budget.
+type workBudget struct{ left int64 }
 
-func (a *allowance) Spend(units int64) error {
+func (a *workBudget) Spend(units int64) error {
 	if a.left -= units; a.left < 0 {
 		return errors.New("the search takes too long")
 	}
 	return nil
 }
 
-func (a *allowance) Reserve(int64) error { return nil }
+func (a *workBudget) Reserve(int64) error { return nil }
 
-func (a *allowance) Index(s, sub string) int { return strings.Index(s, sub) }
+func (a *workBudget) Index(s, sub string) int { return strings.Index(s, sub) }

@@ -141,8 +141,8 @@ func start(h *Host, cfg RaftGroupConfig, sm StateMachine, others *sync.Map) (*Ma
 	return g.Machine(object.StateMachineID(cfg.ID))
 }
 
-// trio is a test cluster, usually of three nodes.
-type trio struct {
+// testCluster is a test cluster, usually of three nodes.
+type testCluster struct {
 	t        testing.TB
 	net      *testNetwork
 	peers    []object.NodeID
@@ -153,8 +153,8 @@ type trio struct {
 
 const testHeartbeat = 200 * time.Millisecond
 
-func newTrio(t testing.TB, nodes int, config func(object.NodeID, *Config)) *trio {
-	c := &trio{t: t, net: newTestNetwork(), replicas: make(map[object.NodeID]*replica), config: config}
+func newTestCluster(t testing.TB, nodes int, config func(object.NodeID, *Config)) *testCluster {
+	c := &testCluster{t: t, net: newTestNetwork(), replicas: make(map[object.NodeID]*replica), config: config}
 	var out io.Writer = io.Discard
 	if os.Getenv("REPLICATION_LOG") != "" {
 		out = os.Stderr
@@ -177,10 +177,10 @@ func newTrio(t testing.TB, nodes int, config func(object.NodeID, *Config)) *trio
 	return c
 }
 
-// newLastingTrio returns a cluster with timeouts long enough that its first leader stays in office even on a busy
+// newStableLeaderCluster returns a cluster with timeouts long enough that its first leader stays in office even on a busy
 // machine.
-func newLastingTrio(t testing.TB, config func(object.NodeID, *Config)) *trio {
-	c := newTrio(t, 3, func(id object.NodeID, cfg *Config) {
+func newStableLeaderCluster(t testing.TB, config func(object.NodeID, *Config)) *testCluster {
+	c := newTestCluster(t, 3, func(id object.NodeID, cfg *Config) {
 		cfg.Timing.Heartbeat = 5 * testHeartbeat
 		if config != nil {
 			config(id, cfg)
@@ -199,7 +199,7 @@ func elect(t testing.TB, g *RaftGroup) {
 }
 
 // start starts a node from the current contents of its disk.
-func (c *trio) start(id object.NodeID) *replica {
+func (c *testCluster) start(id object.NodeID) *replica {
 	c.t.Helper()
 	r := c.replicas[id]
 	r.node = c.net.node(id)
@@ -234,7 +234,7 @@ func (c *trio) start(id object.NodeID) *replica {
 	return r
 }
 
-func (c *trio) stop(id object.NodeID) {
+func (c *testCluster) stop(id object.NodeID) {
 	c.t.Helper()
 	r := c.replicas[id]
 	if r.host == nil {
@@ -254,7 +254,7 @@ func (c *trio) stop(id object.NodeID) {
 }
 
 // crash stops a node and discards its unsynced writes.
-func (c *trio) crash(id object.NodeID) {
+func (c *testCluster) crash(id object.NodeID) {
 	c.t.Helper()
 	r := c.replicas[id]
 	r.node.down()
@@ -264,7 +264,7 @@ func (c *trio) crash(id object.NodeID) {
 }
 
 // leader waits until a running node that is not listed in not is the leader, and returns that node.
-func (c *trio) leader(not ...object.NodeID) *replica {
+func (c *testCluster) leader(not ...object.NodeID) *replica {
 	c.t.Helper()
 	var found *replica
 	c.wait("a leader", func() bool {
@@ -283,7 +283,7 @@ func (c *trio) leader(not ...object.NodeID) *replica {
 	return found
 }
 
-func (c *trio) wait(what string, f func() bool) {
+func (c *testCluster) wait(what string, f func() bool) {
 	c.t.Helper()
 	for deadline := time.Now().Add(60 * time.Second); !f(); {
 		if time.Now().After(deadline) {
@@ -294,7 +294,7 @@ func (c *trio) wait(what string, f func() bool) {
 }
 
 // add proposes a command on the leader, retrying if the leader changes, and returns the result.
-func (c *trio) add(command string) int64 {
+func (c *testCluster) add(command string) int64 {
 	c.t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), 60*time.Second)
 	defer cancel()
@@ -311,7 +311,7 @@ func (c *trio) add(command string) int64 {
 }
 
 // get reads a counter on the leader, retrying if the leader changes.
-func (c *trio) get(name string) int64 {
+func (c *testCluster) get(name string) int64 {
 	c.t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), 60*time.Second)
 	defer cancel()
@@ -330,7 +330,7 @@ func (c *trio) get(name string) int64 {
 }
 
 // equal checks that all replicas have the same state.
-func (c *trio) equal() {
+func (c *testCluster) equal() {
 	c.t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), 60*time.Second)
 	defer cancel()
@@ -355,5 +355,5 @@ func (c *trio) equal() {
 			return
 		}
 	}
-	c.t.Error("no checksum could be taken")
+	c.t.Error("no checksum could be computed")
 }

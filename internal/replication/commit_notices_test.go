@@ -12,24 +12,24 @@ func TestNotices(t *testing.T) {
 	n := newCommitNotices(clock, 100*time.Millisecond)
 	told := &raft.AppendEntriesRequest{Term: 2, PrevLogEntry: 9, PrevLogTerm: 1, LeaderCommitIndex: 8}
 	if n.isRedundant("b", told) {
-		t.Error("what was never sent is known")
+		t.Error("a commit index that was never sent counts as known")
 	}
 	n.recordAck("b", told, clock.Now())
 	if !n.isRedundant("b", told) || n.isRedundant("c", told) {
-		t.Error("b knows, c does not")
+		t.Error("want b to know the commit index, and c not to")
 	}
 	for what, change := range map[string]func(*raft.AppendEntriesRequest){
 		"commit index":        func(r *raft.AppendEntriesRequest) { r.LeaderCommitIndex = 9 },
 		"term":                func(r *raft.AppendEntriesRequest) { r.Term = 3 },
-		"place in the log":    func(r *raft.AppendEntriesRequest) { r.PrevLogEntry = 10 },
-		"term of the place":   func(r *raft.AppendEntriesRequest) { r.PrevLogTerm = 2 },
+		"log position":        func(r *raft.AppendEntriesRequest) { r.PrevLogEntry = 10 },
+		"previous term":       func(r *raft.AppendEntriesRequest) { r.PrevLogTerm = 2 },
 		"entries":             func(r *raft.AppendEntriesRequest) { r.Entries = []*raft.Log{{}} },
 		"that is a heartbeat": func(r *raft.AppendEntriesRequest) { *r = raft.AppendEntriesRequest{Term: 2} },
 	} {
 		other := *told
 		change(&other)
 		if n.isRedundant("b", &other) {
-			t.Errorf("a message with another %s is known", what)
+			t.Errorf("a message with a different %s counts as known", what)
 		}
 		if len(other.Entries) > 0 || isHeartbeat(&other) {
 			if n.recordAck("b", &other, clock.Now()); n.isRedundant("b", &other) || !n.isRedundant("b", told) {
@@ -39,6 +39,6 @@ func TestNotices(t *testing.T) {
 	}
 	clock.advance(100 * time.Millisecond)
 	if n.isRedundant("b", told) {
-		t.Error("it is not repeated")
+		t.Error("the notice was not repeated")
 	}
 }

@@ -14,8 +14,8 @@ import (
 
 // loseAcknowledgedWrite commits "lost 1" on nodes a and b. It then restarts b from an older copy of its disk,
 // together with c, which never received the write. Node a is left stopped.
-func loseAcknowledgedWrite(t *testing.T, config func(object.NodeID, *Config), stop func(*trio)) *trio {
-	c := newLastingTrio(t, config)
+func loseAcknowledgedWrite(t *testing.T, config func(object.NodeID, *Config), stop func(*testCluster)) *testCluster {
+	c := newStableLeaderCluster(t, config)
 	c.add("x 1")
 	c.equal()
 	c.stop("c")
@@ -33,7 +33,7 @@ func loseAcknowledgedWrite(t *testing.T, config func(object.NodeID, *Config), st
 }
 
 // wantConflict starts node a, and expects it to stop without changing its data.
-func wantConflict(t *testing.T, c *trio) {
+func wantConflict(t *testing.T, c *testCluster) {
 	t.Helper()
 	a := c.start("a")
 	_, lastBefore, _ := a.group.logs.extent()
@@ -45,7 +45,7 @@ func wantConflict(t *testing.T, c *trio) {
 		t.Errorf("the log ended at %d and now ends at %d", lastBefore, last)
 	}
 	if got, err := a.machine.read("later"); got != 0 || err != nil {
-		t.Errorf("the replica has applied the other history: %d, %v", got, err)
+		t.Errorf("the replica applied the conflicting history: %d, %v", got, err)
 	}
 	if members := c.leader("a").group.Members(); members[0].Conflict == nil || members[1].Conflict != nil {
 		t.Errorf("the leader reports %+v", members)
@@ -53,9 +53,9 @@ func wantConflict(t *testing.T, c *trio) {
 	c.add("x 1") // the majority continues
 }
 
-func TestConflictStopsTheReplicaThatHasTheWrite(t *testing.T) {
+func TestLogConflictStopsReplicaWithCommittedWrite(t *testing.T) {
 	t.Parallel()
-	c := loseAcknowledgedWrite(t, nil, func(c *trio) { c.stop("a") })
+	c := loseAcknowledgedWrite(t, nil, func(c *testCluster) { c.stop("a") })
 	c.add("later 1")
 	wantConflict(t, c)
 	if got, err := c.replicas["a"].machine.read("lost"); got != 1 || err != nil {
@@ -68,7 +68,7 @@ func TestConflictAfterLogTruncation(t *testing.T) {
 	t.Parallel()
 	c := loseAcknowledgedWrite(t, func(_ object.NodeID, cfg *Config) {
 		cfg.Limits.SnapshotBytes, cfg.Limits.TrailingEntries = 10<<10, 1
-	}, func(c *trio) { c.stop("a") })
+	}, func(c *testCluster) { c.stop("a") })
 	for range 30 {
 		c.add("later " + strings.Repeat("p", 1000))
 	}
@@ -90,16 +90,16 @@ func TestConflictAfterKill(t *testing.T) {
 		if id == "a" {
 			cfg.Attempts = attempts
 		}
-	}, func(c *trio) { c.crash("a") })
+	}, func(c *testCluster) { c.crash("a") })
 	c.add("later 1")
 	wantConflict(t, c)
 }
 
 // A follower that is merely lagging must not be reported as conflicting. Its newest committed entry may be in the
 // leader's log, in the leader's term history, or in a term history that the leader received with a snapshot.
-func TestLaggingReplicaIsNoConflict(t *testing.T) {
+func TestLaggingReplicaReportsNoConflict(t *testing.T) {
 	t.Parallel()
-	c := newLastingTrio(t, func(_ object.NodeID, cfg *Config) {
+	c := newStableLeaderCluster(t, func(_ object.NodeID, cfg *Config) {
 		cfg.Limits.SnapshotBytes, cfg.Limits.TrailingEntries = 10<<10, 1
 	})
 	for round := range 3 {
@@ -125,8 +125,8 @@ func TestLaggingReplicaIsNoConflict(t *testing.T) {
 }
 
 // Two leaders of the same term can be elected if a voter forgets its vote.
-func TestEntriesOfTheSameTermAreToldApart(t *testing.T) {
-	c := newTrio(t, 1, nil)
+func TestConflictWithinSameTerm(t *testing.T) {
+	c := newTestCluster(t, 1, nil)
 	c.add("x 1")
 	g := c.leader().group
 	own, err := g.newestCommitted()
@@ -143,10 +143,10 @@ func TestEntriesOfTheSameTermAreToldApart(t *testing.T) {
 	}
 }
 
-func TestUnadmittedNodeTakesNoPart(t *testing.T) {
+func TestUnadmittedNodeDoesNotParticipate(t *testing.T) {
 	t.Parallel()
 	rejected := errors.New("not admitted")
-	c := newTrio(t, 3, func(id object.NodeID, cfg *Config) {
+	c := newTestCluster(t, 3, func(id object.NodeID, cfg *Config) {
 		if id == "c" {
 			cfg.Admit = func(object.NodeID) error { return rejected }
 		}
@@ -162,8 +162,8 @@ func TestUnadmittedNodeTakesNoPart(t *testing.T) {
 }
 
 // The log store is restored from an old copy while the state store is current.
-func TestStateAheadOfItsLogIsDamage(t *testing.T) {
-	c := newTrio(t, 1, nil)
+func TestStateAheadOfLogIsReportedAsDamage(t *testing.T) {
+	c := newTestCluster(t, 1, nil)
 	c.add("x 1")
 	r := c.replicas["a"]
 	old := r.disk.Copy()
@@ -174,7 +174,7 @@ func TestStateAheadOfItsLogIsDamage(t *testing.T) {
 	}
 }
 
-func startOn(t *testing.T, c *trio, stateDisk, logDisk *storagetest.Disk) error {
+func startOn(t *testing.T, c *testCluster, stateDisk, logDisk *storagetest.Disk) error {
 	t.Helper()
 	state, log := openStores(t, stateDisk, logDisk)
 	h, err := NewHost(Config{Network: c.net.node("a"), State: state, Log: log})
@@ -191,7 +191,7 @@ func startOn(t *testing.T, c *trio, stateDisk, logDisk *storagetest.Disk) error 
 // A leader that has been deposed lacks the entries that its successor has committed. That is not a conflict.
 func TestDeposedLeaderReportsNoConflict(t *testing.T) {
 	t.Parallel()
-	c := newTrio(t, 3, nil)
+	c := newTestCluster(t, 3, nil)
 	c.add("x 1")
 	old := c.leader()
 	c.net.block(func(from, to object.NodeID, method uint16) bool {

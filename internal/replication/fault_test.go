@@ -22,11 +22,11 @@ var errDisk = errors.New("disk is broken")
 
 // A leader that cannot sync its log acknowledges nothing more and stops. The other replicas continue with all
 // acknowledged writes.
-func TestDiskOfLeaderFails(t *testing.T) {
+func TestLeaderDiskFailure(t *testing.T) {
 	t.Parallel()
 	for name, op := range map[string]storagetest.Op{"sync": storagetest.Sync, "write": storagetest.Write} {
 		t.Run(name, func(t *testing.T) {
-			c := newTrio(t, 3, nil)
+			c := newTestCluster(t, 3, nil)
 			want := c.add("x 1")
 			leader := c.leader()
 			leader.disk.FailIn("log/", op, errDisk)
@@ -42,11 +42,11 @@ func TestDiskOfLeaderFails(t *testing.T) {
 				failed++
 			}
 			if storeError(leader.host) == nil || !strings.Contains(storeError(leader.host).Error(), errDisk.Error()) {
-				t.Errorf("the host says %v", storeError(leader.host))
+				t.Errorf("the host reports %v", storeError(leader.host))
 			}
 			<-leader.group.Done()
 			if leader.group.Err() == nil {
-				t.Error("the group has no error")
+				t.Error("the Raft group has no error")
 			}
 			c.leader(leader.id)
 			got := c.get("x")
@@ -61,8 +61,8 @@ func TestDiskOfLeaderFails(t *testing.T) {
 	}
 }
 
-func TestDiskOfFollowerFails(t *testing.T) {
-	c := newLastingTrio(t, nil)
+func TestFollowerDiskFailure(t *testing.T) {
+	c := newStableLeaderCluster(t, nil)
 	c.add("x 1")
 	follower := c.follower()
 	follower.disk.FailIn("log/", storagetest.Sync, errDisk)
@@ -82,9 +82,9 @@ func TestDiskOfFollowerFails(t *testing.T) {
 }
 
 // Writes to the state store are not synced, so a sync failure only shows when a snapshot is taken.
-func TestDiskOfStateFails(t *testing.T) {
+func TestStateStoreDiskFailure(t *testing.T) {
 	t.Parallel()
-	c := newTrio(t, 3, nil)
+	c := newTestCluster(t, 3, nil)
 	c.add("x 1")
 	leader := c.leader()
 	leader.disk.FailIn("state/", storagetest.Sync, errDisk)
@@ -107,8 +107,8 @@ func TestDiskOfStateFails(t *testing.T) {
 }
 
 // A node must fail to start if its log store and state store do not belong together.
-func TestPartsOfDisksDoNotFit(t *testing.T) {
-	c := newTrio(t, 1, func(_ object.NodeID, cfg *Config) {
+func TestMismatchedLogAndStateStores(t *testing.T) {
+	c := newTestCluster(t, 1, func(_ object.NodeID, cfg *Config) {
 		cfg.Limits.SnapshotBytes, cfg.Limits.TrailingBytes, cfg.Limits.TrailingEntries = 10<<10, 1, 1
 	})
 	pad := strings.Repeat("p", 1000)
@@ -132,9 +132,9 @@ func TestPartsOfDisksDoNotFit(t *testing.T) {
 
 // If a snapshot stream breaks at any byte, the follower keeps its old state and receives the snapshot on the next
 // attempt.
-func TestBrokenStream(t *testing.T) {
+func TestBrokenSnapshotStream(t *testing.T) {
 	t.Parallel()
-	c := newLastingTrio(t, func(_ object.NodeID, cfg *Config) {
+	c := newStableLeaderCluster(t, func(_ object.NodeID, cfg *Config) {
 		cfg.Limits.SnapshotBytes, cfg.Limits.TrailingBytes, cfg.Limits.TrailingEntries = 10<<10, 1, 1
 	})
 	leader := c.leader()
@@ -159,8 +159,8 @@ func TestBrokenStream(t *testing.T) {
 
 // The transport itself retries entries for an unreachable follower for as long as this replica is the leader. It
 // does not leave that to the Raft library, whose backoff grows to seconds.
-func TestUnreachableFollowerIsTriedAgain(t *testing.T) {
-	c := newLastingTrio(t, nil)
+func TestUnreachableFollowerIsRetried(t *testing.T) {
+	c := newStableLeaderCluster(t, nil)
 	c.add("x 1")
 	leader, f := c.leader(), c.follower()
 	var tries atomic.Int64
@@ -174,7 +174,7 @@ func TestUnreachableFollowerIsTriedAgain(t *testing.T) {
 		})
 	}
 	last := leader.lastIndex()
-	c.wait("the follower to have all", func() bool { return f.lastIndex() >= last })
+	c.wait("the follower to catch up", func() bool { return f.lastIndex() >= last })
 	var entry raft.Log
 	if err := leader.group.logs.GetLog(last, &entry); err != nil {
 		t.Fatal(err)
@@ -199,10 +199,10 @@ func TestUnreachableFollowerIsTriedAgain(t *testing.T) {
 		tries.Store(0)
 		block(f.id)
 		done := send()
-		c.wait("several tries", func() bool { return tries.Load() > 5 })
+		c.wait("several attempts", func() bool { return tries.Load() > 5 })
 		select {
 		case err := <-done:
-			t.Fatalf("it was given up: %v", err)
+			t.Fatalf("the transport gave up: %v", err)
 		default:
 		}
 		if !lead {
@@ -220,7 +220,7 @@ func TestUnreachableFollowerIsTriedAgain(t *testing.T) {
 	c.net.block(nil)
 }
 
-func TestHostRefusesNonsense(t *testing.T) {
+func TestHostRejectsInvalidConfig(t *testing.T) {
 	disk := storagetest.NewDisk()
 	state, err := storage.Open("state", storage.Options{FS: disk.FS()})
 	if err != nil {
@@ -241,7 +241,7 @@ func TestHostRefusesNonsense(t *testing.T) {
 		cfg := good
 		change(&cfg)
 		if _, err := NewHost(cfg); err == nil {
-			t.Errorf("%s: nonsense was taken", name)
+			t.Errorf("%s: an invalid configuration was accepted", name)
 		}
 	}
 	h, err := NewHost(good)
@@ -250,16 +250,16 @@ func TestHostRefusesNonsense(t *testing.T) {
 	}
 	found := func(cfg RaftGroupConfig) error { _, err := start(h, cfg, new(counters), nil); return err }
 	if err := found(RaftGroupConfig{ID: 1, Peers: []object.NodeID{"b"}}); err == nil {
-		t.Error("a group without this node was founded")
+		t.Error("a Raft group was bootstrapped without this node")
 	}
 	if _, err := h.Start(RaftGroupConfig{ID: 1, Peers: []object.NodeID{"a"}}); err == nil {
-		t.Error("a group without state machines was started")
+		t.Error("a Raft group was started without state machines")
 	}
 	if err := found(RaftGroupConfig{ID: 1, Peers: []object.NodeID{"a"}}); err != nil {
 		t.Fatal(err)
 	}
 	if err := found(RaftGroupConfig{ID: 1, Peers: []object.NodeID{"a"}}); err == nil {
-		t.Error("a group was started twice")
+		t.Error("a Raft group was started twice")
 	}
 	g := h.Machine(1)
 	if err := h.Close(); err != nil {
@@ -276,7 +276,7 @@ func TestHostRefusesNonsense(t *testing.T) {
 		t.Errorf("after Close: %v", err)
 	}
 	if g.Err() != nil {
-		t.Errorf("after Close it has an error: %v", g.Err())
+		t.Errorf("error after Close: %v", g.Err())
 	}
 }
 
@@ -284,7 +284,7 @@ func TestHostRefusesNonsense(t *testing.T) {
 // recorded it.
 func TestCrashBetweenStateAndLog(t *testing.T) {
 	t.Parallel()
-	c := newLastingTrio(t, func(_ object.NodeID, cfg *Config) {
+	c := newStableLeaderCluster(t, func(_ object.NodeID, cfg *Config) {
 		cfg.Limits.SnapshotBytes, cfg.Limits.TrailingEntries = 10<<10, 1
 	})
 	behind := c.follower()
@@ -300,7 +300,7 @@ func TestCrashBetweenStateAndLog(t *testing.T) {
 	}
 	behind = c.start(behind.id)
 	c.wait("catching up", func() bool { return behind.group.AppliedIndex() >= leader.group.AppliedIndex() })
-	c.wait("note that it got the state", func() bool { return behind.group.Status().SnapshotIndex > 0 })
+	c.wait("the snapshot to be recorded", func() bool { return behind.group.Status().SnapshotIndex > 0 })
 	c.stop(behind.id)
 	behind.logDisk = old
 	for i := range 300 {
@@ -314,7 +314,7 @@ func TestCrashBetweenStateAndLog(t *testing.T) {
 
 // A follower that needs a snapshot catches up even while the leader keeps writing and repeatedly compacts its log.
 func TestCatchUpUnderLoad(t *testing.T) {
-	c := newLastingTrio(t, func(_ object.NodeID, cfg *Config) {
+	c := newStableLeaderCluster(t, func(_ object.NodeID, cfg *Config) {
 		cfg.Limits.SnapshotBytes, cfg.Limits.TrailingBytes, cfg.Limits.TrailingEntries = 50<<10, 10<<10, 20
 	})
 	leader := c.leader()
@@ -329,14 +329,14 @@ func TestCatchUpUnderLoad(t *testing.T) {
 			}
 		})
 	}
-	c.wait("log to go on", func() bool { return leader.group.Status().FirstIndex > 200 })
+	c.wait("the log to advance", func() bool { return leader.group.Status().FirstIndex > 200 })
 	for range 3 {
 		behind = c.start(behind.id)
 		at := leader.group.AppliedIndex()
 		c.wait("catching up", func() bool { return behind.group.AppliedIndex() >= at })
 		c.stop(behind.id)
 		first := leader.group.Status().LastIndex
-		c.wait("log to go on", func() bool { return leader.group.Status().FirstIndex > first })
+		c.wait("the log to advance", func() bool { return leader.group.Status().FirstIndex > first })
 	}
 	c.start(behind.id)
 	cancel()

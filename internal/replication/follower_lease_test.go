@@ -5,11 +5,11 @@ import (
 	"time"
 )
 
-func TestGrants(t *testing.T) {
+func TestFollowerLeases(t *testing.T) {
 	clock := newManualClock()
 	g := &visibilityGate{clock: clock}
 	if !g.grantFollowerLease() {
-		t.Error("no grant where nothing was written")
+		t.Error("no follower lease was granted although nothing was written")
 	}
 	clock.advance(followerLeaseDuration)
 	shown := make(chan struct{})
@@ -23,33 +23,33 @@ func TestGrants(t *testing.T) {
 		g.mu.Unlock()
 	}
 	if g.grantFollowerLease() {
-		t.Error("a grant is made while something waits to be shown")
+		t.Error("a follower lease was granted while a batch was waiting to become visible")
 	}
 	select {
 	case <-shown:
-		t.Error("something is shown while a grant stands, as clocks of different speed see it")
+		t.Error("a batch became visible during a follower lease, allowing for clock drift")
 	default:
 	}
 	clock.advance(followerLeaseOnLeader - followerLeaseDuration)
 	<-shown
 	if g.grantFollowerLease() {
-		t.Error("a grant is made while something is shown")
+		t.Error("a follower lease was granted while a batch was becoming visible")
 	}
 	g.endCommit()
 	clock.advance(followerLeaseIdleTime - 1)
 	if g.grantFollowerLease() {
-		t.Error("a grant is made right after something was written")
+		t.Error("a follower lease was granted right after a write")
 	}
 	clock.advance(1)
 	if !g.grantFollowerLease() {
-		t.Error("no grant after a quiet time")
+		t.Error("no follower lease was granted after an idle period")
 	}
 }
 
 // A new leader waits until any follower leases that the previous leader granted have expired.
-func TestGrantsOfTheLeaderBefore(t *testing.T) {
+func TestNewLeaderWaitsForOldFollowerLeases(t *testing.T) {
 	t.Parallel()
-	c := newTrio(t, 3, nil)
+	c := newTestCluster(t, 3, nil)
 	c.add("x 1")
 	before := c.leader()
 	f := c.follower()
@@ -61,14 +61,14 @@ func TestGrantsOfTheLeaderBefore(t *testing.T) {
 	f.group.gate.mu.Lock()
 	defer f.group.gate.mu.Unlock()
 	if f.group.gate.leaseUntil.Before(started.Add(followerLeaseOnLeader)) {
-		t.Error("the new leader has not waited")
+		t.Error("the new leader did not wait")
 	}
 }
 
 // A follower that holds a lease serves reads without asking the leader. A write waits until the lease expires.
-func TestReadFollowingUnderAGrant(t *testing.T) {
+func TestFollowerReadUnderLease(t *testing.T) {
 	t.Parallel()
-	c := newTrio(t, 3, nil)
+	c := newTestCluster(t, 3, nil)
 	c.add("x 1")
 	f := c.follower()
 	c.follows(f, 1)
@@ -91,7 +91,7 @@ func TestReadFollowingUnderAGrant(t *testing.T) {
 		})
 		c.add("x 1")
 		if v, err := f.follow(t, "x"); err == nil && v != i+2 {
-			t.Errorf("after a write reads %d, want %d", v, i+2)
+			t.Errorf("read %d after a write, want %d", v, i+2)
 		}
 	}
 }

@@ -9,7 +9,7 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 )
 
-func TestPaceSparesThoseBeyondTheQuorum(t *testing.T) {
+func TestPacingDelaysFollowersOutsideQuorum(t *testing.T) {
 	three := []MemberID{"a", "b", "c"}
 	five := []MemberID{"a", "b", "c", "d", "e"}
 	ms := time.Millisecond
@@ -25,13 +25,13 @@ func TestPaceSparesThoseBeyondTheQuorum(t *testing.T) {
 		{name: "three", voters: three, spared: "c"},
 		{name: "two", voters: three[:2], spared: ""},
 		{name: "five", voters: five, spared: "de"},
-		{name: "the faster are needed", voters: three, took: map[MemberID]time.Duration{"b": 100 * ms, "c": 10 * ms}, spared: "b"},
+		{name: "the faster followers form the quorum", voters: three, took: map[MemberID]time.Duration{"b": 100 * ms, "c": 10 * ms}, spared: "b"},
 		{name: "about the same speed", voters: three, took: map[MemberID]time.Duration{"b": 3 * ms, "c": 1 * ms}, spared: "c"},
 		{name: "one does not answer", voters: three, failed: []MemberID{"b"}, spared: ""},
 		{name: "one was never reached", voters: three, lost: []MemberID{"b"}, spared: ""},
 		{name: "one hangs", voters: three, stuck: []MemberID{"b"}, spared: ""},
 		{name: "one of five hangs", voters: five, stuck: []MemberID{"b"}, spared: "e"},
-		{name: "the spared one hangs", voters: three, stuck: []MemberID{"c"}, spared: "c"},
+		{name: "the delayed follower hangs", voters: three, stuck: []MemberID{"c"}, spared: "c"},
 	} {
 		clock := newManualClock()
 		p := newFollowerPacer(clock, 0)
@@ -56,13 +56,13 @@ func TestPaceSparesThoseBeyondTheQuorum(t *testing.T) {
 			}
 		}
 		if spared != test.spared {
-			t.Errorf("%s: spared are %q, should be %q", test.name, spared, test.spared)
+			t.Errorf("%s: delayed followers are %q, want %q", test.name, spared, test.spared)
 		}
 	}
 }
 
 // Different Raft groups of one leader delay entries for different followers, which spreads the load.
-func TestPaceTurns(t *testing.T) {
+func TestPacingRotatesFollowers(t *testing.T) {
 	voters := []MemberID{"a", "b", "c"}
 	spared := make(map[MemberID]int)
 	for group := range object.RaftGroupID(6) {
@@ -78,29 +78,29 @@ func TestPaceTurns(t *testing.T) {
 	}
 }
 
-func TestPaceHold(t *testing.T) {
+func TestPacingDelay(t *testing.T) {
 	voters := []MemberID{"a", "b", "c"}
 	p := newFollowerPacer(systemClock{}, 0)
 	asked := 0
 	if p.delay(t.Context(), "b", "a", voters, func() bool { asked++; return true }) || asked > 0 {
-		t.Error("a needed follower was let wait")
+		t.Error("a follower that the quorum needs was delayed")
 	}
 	if !p.delay(t.Context(), "c", "a", voters, func() bool { asked++; return true }) || asked != 2 {
-		t.Errorf("asked %d times whether others have made up the quorum, should be 2", asked)
+		t.Errorf("checked %d times whether the other followers form a quorum, want 2", asked)
 	}
 	asked = 0
 	if !p.delay(t.Context(), "c", "a", voters, func() bool { asked++; return false }) || asked != 1 {
-		t.Errorf("asked %d times whether others have made up the quorum, should be 1", asked)
+		t.Errorf("checked %d times whether the other followers form a quorum, want 1", asked)
 	}
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	if !p.delay(ctx, "c", "a", voters, func() bool { t.Error("goes on after the end"); return true }) {
-		t.Error("did not begin to wait")
+	if !p.delay(ctx, "c", "a", voters, func() bool { t.Error("the delay continued after cancellation"); return true }) {
+		t.Error("did not start waiting")
 	}
 }
 
 // Only some of the messages to a follower include the commit index.
-func TestPaceTells(t *testing.T) {
+func TestPacingOmitsCommitIndex(t *testing.T) {
 	clock := newManualClock()
 	p := newFollowerPacer(clock, 0)
 	told := ""
@@ -113,6 +113,6 @@ func TestPaceTells(t *testing.T) {
 		clock.advance(minPaceDelay / 4)
 	}
 	if told != "bcbcbc" {
-		t.Errorf("told were %q", told)
+		t.Errorf("the commit index was sent to %q", told)
 	}
 }

@@ -12,7 +12,7 @@ import (
 )
 
 // follower returns a replica that is not the leader.
-func (c *trio) follower() *replica {
+func (c *testCluster) follower() *replica {
 	c.t.Helper()
 	leader := c.leader()
 	for _, r := range c.replicas {
@@ -39,7 +39,7 @@ func index(r *replica) uint64 {
 }
 
 // follows waits until a follower serves reads, and checks that counter x has the wanted value.
-func (c *trio) follows(r *replica, want int64) {
+func (c *testCluster) follows(r *replica, want int64) {
 	c.t.Helper()
 	c.wait("a read on the follower", func() bool {
 		v, err := r.follow(c.t.(*testing.T), "x")
@@ -51,9 +51,9 @@ func (c *trio) follows(r *replica, want int64) {
 }
 
 // A follower read sees every write that was acknowledged before the read started.
-func TestReadFollowing(t *testing.T) {
+func TestFollowerRead(t *testing.T) {
 	t.Parallel()
-	c := newLastingTrio(t, nil)
+	c := newStableLeaderCluster(t, nil)
 	for i := range int64(20) {
 		c.add("x 1")
 		leader := c.leader()
@@ -65,14 +65,14 @@ func TestReadFollowing(t *testing.T) {
 	}
 	leader := c.leader()
 	if _, err := leader.follow(t, "x"); !errors.Is(err, ErrBehind) {
-		t.Errorf("the leader follows: %v", err)
+		t.Errorf("a follower read on the leader: %v", err)
 	}
 }
 
 // A follower read must see the state at exactly the index that the leader reported. A write that the follower
 // applies during the read may not have been applied by the leader yet.
-func TestReadFollowingIsOfOneIndex(t *testing.T) {
-	c := newLastingTrio(t, nil)
+func TestFollowerReadSeesExactReadIndex(t *testing.T) {
+	c := newStableLeaderCluster(t, nil)
 	c.add("x 1")
 	f := c.follower()
 	c.follows(f, 1)
@@ -89,25 +89,25 @@ func TestReadFollowingIsOfOneIndex(t *testing.T) {
 	// applied index does not include it yet.
 	leader := c.leader()
 	if index(leader) == 0 {
-		t.Error("the leader does not tell its index")
+		t.Error("the leader reports no read index")
 	}
 	shown := leader.group.publishedIndex.Add(1)
 	if index(leader) != 0 {
-		t.Error("the leader tells an index while the next is about to be shown")
+		t.Error("the leader reports a read index while the next one is about to become visible")
 	}
 	leader.group.publishedIndex.CompareAndSwap(shown, shown-1)
 	c.follows(f, 2)
 	leader.group.lease.beginTransfer(leader.group.Role().Term)
 	if index(leader) != 0 {
-		t.Error("a leader without a lease tells its index")
+		t.Error("a leader without a lease reports a read index")
 	}
 }
 
 // A leader whose lease has expired does not report a read index, even if it does not know yet that another leader
 // was elected.
-func TestReadFollowingALeaderWithoutLease(t *testing.T) {
+func TestFollowerReadWithExpiredLeaderLease(t *testing.T) {
 	t.Parallel()
-	c := newTrio(t, 3, nil)
+	c := newTestCluster(t, 3, nil)
 	old := c.leader()
 	f := c.follower()
 	c.add("x 1")
@@ -122,7 +122,7 @@ func TestReadFollowingALeaderWithoutLease(t *testing.T) {
 	for range 100 {
 		told, err := f.host.readIndexClientFor(old.id).readIndex(t.Context(), 7)
 		if err == nil && told.index != 0 {
-			t.Fatalf("the old leader tells index %d", told.index)
+			t.Fatalf("the old leader reports read index %d", told.index)
 		}
 		if v, err := f.follow(t, "x"); err == nil && v != 2 {
 			t.Fatalf("the follower reads %d", v)
@@ -132,8 +132,8 @@ func TestReadFollowingALeaderWithoutLease(t *testing.T) {
 }
 
 // A disconnected follower serves no reads. After it reconnects, it serves the current state.
-func TestReadFollowingInANetsplit(t *testing.T) {
-	c := newLastingTrio(t, nil)
+func TestFollowerReadDuringNetsplit(t *testing.T) {
+	c := newStableLeaderCluster(t, nil)
 	c.add("x 1")
 	f := c.follower()
 	c.follows(f, 1)
@@ -141,7 +141,7 @@ func TestReadFollowingInANetsplit(t *testing.T) {
 	c.add("x 1")
 	for range 50 {
 		if v, err := f.follow(t, "x"); !errors.Is(err, ErrBehind) {
-			t.Fatalf("the follower that is cut off reads %d, %v", v, err)
+			t.Fatalf("the disconnected follower reads %d, %v", v, err)
 		}
 	}
 	c.net.split(f.id, false)
@@ -149,9 +149,9 @@ func TestReadFollowingInANetsplit(t *testing.T) {
 }
 
 // A follower that restores a snapshot either serves the new state or rejects the read.
-func TestReadFollowingThroughRestore(t *testing.T) {
+func TestFollowerReadDuringSnapshotRestore(t *testing.T) {
 	t.Parallel()
-	c := newLastingTrio(t, func(_ object.NodeID, cfg *Config) {
+	c := newStableLeaderCluster(t, func(_ object.NodeID, cfg *Config) {
 		cfg.Limits.SnapshotEntries, cfg.Limits.TrailingEntries, cfg.Limits.TrailingBytes = 100, 10, 1000
 	})
 	c.add("x 1")
@@ -170,14 +170,14 @@ func TestReadFollowingThroughRestore(t *testing.T) {
 	f.machine.mu.Lock()
 	defer f.machine.mu.Unlock()
 	if f.machine.opened == opened {
-		t.Error("the follower was not sent the state; the test tests nothing")
+		t.Error("the follower was not sent a snapshot; the test is vacuous")
 	}
 }
 
 // Reads that arrive while a read index request is in flight share the next request.
-func TestReadFollowingSharesQuestions(t *testing.T) {
+func TestFollowerReadsShareReadIndexRequests(t *testing.T) {
 	t.Parallel()
-	c := newTrio(t, 3, func(_ object.NodeID, cfg *Config) { cfg.Timing.Heartbeat = 2 * time.Second })
+	c := newTestCluster(t, 3, func(_ object.NodeID, cfg *Config) { cfg.Timing.Heartbeat = 2 * time.Second })
 	c.add("x 1")
 	f := c.follower()
 	c.follows(f, 1)
@@ -197,14 +197,14 @@ func TestReadFollowingSharesQuestions(t *testing.T) {
 		}
 	}
 	wg.Go(read)
-	c.wait("the first question", func() bool { return questions.Load() > 0 })
+	c.wait("the first read index request", func() bool { return questions.Load() > 0 })
 	a := f.host.readIndexClientFor(c.leader().id)
 	const n = 100
 	var joined atomic.Int64
 	for range n {
 		wg.Go(func() { joined.Add(1); read() })
 	}
-	c.wait("the reads to gather", func() bool {
+	c.wait("the reads to queue up", func() bool {
 		a.mu.Lock()
 		defer a.mu.Unlock()
 		return joined.Load() == n && a.next != nil
@@ -214,7 +214,7 @@ func TestReadFollowingSharesQuestions(t *testing.T) {
 	// The counter includes both requests and responses. A slow reader may have missed the shared request and sent
 	// its own.
 	if got := questions.Load(); got > 10 {
-		t.Errorf("%d reads took %d questions and answers", n+1, got)
+		t.Errorf("%d reads took %d requests and responses", n+1, got)
 	}
 }
 

@@ -9,9 +9,9 @@ import (
 )
 
 // A forged message must not advance a Raft group to the maximum term, after which no leader could be elected.
-func TestImplausibleMessagesAreRefused(t *testing.T) {
+func TestImplausibleMessagesAreRejected(t *testing.T) {
 	t.Parallel()
-	c := newTrio(t, 3, nil)
+	c := newTestCluster(t, 3, nil)
 	c.add("x 1")
 	f := c.follower()
 	id := f.group.ID()

@@ -41,7 +41,7 @@ func mustHold(t *testing.T, g *visibilityGate, limit time.Duration) uint64 {
 	t.Helper()
 	epoch, wait := g.acquireHold(limit)
 	if wait != nil {
-		t.Fatal("no hold can be had")
+		t.Fatal("could not acquire a hold")
 	}
 	return epoch
 }
@@ -55,22 +55,22 @@ func TestGateWaitsForTheLastHold(t *testing.T) {
 	third := mustHold(t, g, time.Second)
 	for i, epoch := range []uint64{first, second, third} {
 		if open(passed) {
-			t.Fatalf("something is shown before hold %d is released", i)
+			t.Fatalf("a batch became visible before hold %d was released", i)
 		}
 		if !g.releaseHold(epoch) {
-			t.Errorf("hold %d had a gap", i)
+			t.Errorf("hold %d was broken", i)
 		}
 	}
 	<-passed
 	// No hold can start while a batch is being committed.
 	if _, wait := g.acquireHold(time.Second); wait == nil {
-		t.Error("a hold begins while something is shown")
+		t.Error("a hold began while a batch was becoming visible")
 	} else {
 		g.endCommit()
 		<-wait
 	}
 	if epoch := mustHold(t, g, time.Second); !g.releaseHold(epoch) {
-		t.Error("a hold after that is broken")
+		t.Error("a later hold was broken")
 	}
 }
 
@@ -81,27 +81,27 @@ func TestGateHoldExpires(t *testing.T) {
 	lost := mustHold(t, g, 20*time.Millisecond)
 	clock.advance(time.Hour)
 	if kept := mustHold(t, g, 20*time.Millisecond); !g.releaseHold(kept) {
-		t.Error("a hold is broken though nothing was shown")
+		t.Error("a hold was broken although no batch became visible")
 	}
 	clock.advance(20 * time.Millisecond) // expiry is shared, so the second hold extended it
 	<-arrive(g)
 	if g.releaseHold(lost) {
-		t.Error("a hold is said to be in force though something was shown")
+		t.Error("a hold is reported as valid although a batch became visible")
 	}
 	g.endCommit()
 	// Releasing a broken hold late does not affect holds that started after it.
 	kept := mustHold(t, g, 20*time.Millisecond)
 	if g.releaseHold(lost) {
-		t.Error("a hold that was broken comes back")
+		t.Error("a broken hold became valid again")
 	}
 	passed := arrive(g)
 	if open(passed) {
-		t.Error("a hold is ended by the release of another")
+		t.Error("releasing one hold ended another")
 	}
 	g.breakHolds()
 	<-passed
 	if g.releaseHold(kept) {
-		t.Error("a broken hold is said to be in force")
+		t.Error("a broken hold is reported as valid")
 	}
 }
 
@@ -114,17 +114,17 @@ func TestGateHoldsDoNotStarveWrites(t *testing.T) {
 	for waited := time.Duration(0); waited < holdStarvationLimit; waited += time.Millisecond {
 		next := mustHold(t, g, time.Second)
 		if !g.releaseHold(last) {
-			t.Fatal("a hold had a gap")
+			t.Fatal("a hold was broken")
 		}
 		last = next
 		clock.advance(time.Millisecond)
 	}
 	_, wait := g.acquireHold(time.Second)
 	if wait == nil {
-		t.Fatal("one more hold begins while a batch has waited for long")
+		t.Fatal("a new hold began although a batch had waited for a long time")
 	}
 	if open(passed) {
-		t.Error("something is shown while a hold is in force")
+		t.Error("a batch became visible during a hold")
 	}
 	g.releaseHold(last)
 	<-passed
@@ -134,7 +134,7 @@ func TestGateHoldsDoNotStarveWrites(t *testing.T) {
 }
 
 // A batch waits for both follower leases and holds, whichever ends later.
-func TestGateHoldsAndGrants(t *testing.T) {
+func TestGateWaitsForHoldsAndFollowerLeases(t *testing.T) {
 	clock := newManualClock()
 	g := &visibilityGate{clock: clock}
 	if !g.grantFollowerLease() {
@@ -143,27 +143,27 @@ func TestGateHoldsAndGrants(t *testing.T) {
 	held := mustHold(t, g, time.Second)
 	clock.advance(followerLeaseOnLeader / 2)
 	if !g.grantFollowerLease() {
-		t.Error("no grant because of a hold, which changes nothing for it")
+		t.Error("a hold prevented a follower lease")
 	}
 	passed := arrive(g)
 	g.releaseHold(held)
 	if open(passed) {
-		t.Error("something is shown in spite of a grant")
+		t.Error("a batch became visible despite a follower lease")
 	}
 	held = mustHold(t, g, time.Second)
 	clock.advance(followerLeaseOnLeader)
 	if open(passed) {
-		t.Error("something is shown in spite of a hold")
+		t.Error("a batch became visible despite a hold")
 	}
 	if g.grantFollowerLease() {
-		t.Error("a grant is made while something waits")
+		t.Error("a follower lease was granted while a batch was waiting")
 	}
 	g.releaseHold(held)
 	<-passed
 }
 
 // hold starts a visibility hold on r, which must be the leader, and reads counter x under it.
-func (c *trio) hold(r *replica, limit time.Duration) (h *VisibilityHold, value int64) {
+func (c *testCluster) hold(r *replica, limit time.Duration) (h *VisibilityHold, value int64) {
 	c.t.Helper()
 	h, err := r.group.Hold(context.Background(), limit, func() (err error) {
 		value, err = r.machine.read("x")
@@ -213,9 +213,9 @@ func clocks() (of map[object.NodeID]*switchClock, config func(object.NodeID, *Co
 	}
 }
 
-// stillClocks is like clocks, for tests that stop the leader's clock. Holds never expire in such a test, and a long
+// stoppableClocks is like clocks, for tests that stop the leader's clock. Holds never expire in such a test, and a long
 // heartbeat timeout prevents leader changes.
-func stillClocks() (map[object.NodeID]*switchClock, func(object.NodeID, *Config)) {
+func stoppableClocks() (map[object.NodeID]*switchClock, func(object.NodeID, *Config)) {
 	of, config := clocks()
 	return of, func(id object.NodeID, cfg *Config) {
 		config(id, cfg)
@@ -232,8 +232,8 @@ func (r *replica) lastIndex() uint64 {
 // During a hold, a newer write is neither acknowledged nor visible on the leader or a follower. Log replication
 // continues.
 func TestHold(t *testing.T) {
-	clock, config := stillClocks()
-	c := newLastingTrio(t, config)
+	clock, config := stoppableClocks()
+	c := newStableLeaderCluster(t, config)
 	leader, f := c.leader(), c.follower()
 	c.add("x 1")
 	before := leader.lastIndex()
@@ -249,7 +249,7 @@ func TestHold(t *testing.T) {
 		c.add("x 1")
 	}()
 	for _, r := range c.replicas {
-		c.wait("the entry on all", func() bool { return r.lastIndex() > before })
+		c.wait("the entry on all replicas", func() bool { return r.lastIndex() > before })
 	}
 	c.wait("the commit", func() bool { return leader.group.raft.CommitIndex() > before })
 	for range 2 {
@@ -257,18 +257,18 @@ func TestHold(t *testing.T) {
 			t.Error("a write is acknowledged during a hold")
 		}
 		if v := c.get("x"); v != 1 {
-			t.Errorf("the leader shows %d during a hold", v)
+			t.Errorf("the leader reads %d during a hold", v)
 		}
 		if v, err := f.follow(t, "x"); err == nil && v != 1 {
-			t.Errorf("a follower shows %d during a hold", v)
+			t.Errorf("a follower reads %d during a hold", v)
 		}
 		if !other.Release(t.Context()) { // in the second iteration, only h is still held
-			t.Error("the first hold had a gap")
+			t.Error("the first hold was broken")
 		}
 	}
 	for range 2 { // Release is idempotent
 		if !h.Release(t.Context()) {
-			t.Error("the hold had a gap")
+			t.Error("the hold was broken")
 		}
 	}
 	<-done
@@ -280,10 +280,10 @@ func TestHold(t *testing.T) {
 
 // The hold of a leader whose process was suspended is not valid, because a new leader may have committed writes
 // meanwhile.
-func TestHoldOfALeaderThatStoodStill(t *testing.T) {
+func TestHoldOfSuspendedLeaderIsInvalid(t *testing.T) {
 	t.Parallel()
 	clock, config := clocks()
-	c := newTrio(t, 3, config)
+	c := newTestCluster(t, 3, config)
 	c.add("x 1")
 	old := c.leader()
 	clock[old.id].stop()
@@ -297,7 +297,7 @@ func TestHoldOfALeaderThatStoodStill(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
 	defer cancel()
 	if h.Release(ctx) {
-		t.Error("a hold is said to have been in force while another leader wrote")
+		t.Error("a hold is reported as valid although another leader wrote")
 	}
 	c.net.block(nil)
 }
@@ -305,7 +305,7 @@ func TestHoldOfALeaderThatStoodStill(t *testing.T) {
 // A leader change breaks a hold immediately.
 func TestHoldEndsWithLeadership(t *testing.T) {
 	clock, config := clocks()
-	c := newLastingTrio(t, config)
+	c := newStableLeaderCluster(t, config)
 	c.add("x 1")
 	old, f := c.leader(), c.follower()
 	clock[old.id].stop()
@@ -317,9 +317,9 @@ func TestHoldEndsWithLeadership(t *testing.T) {
 	c.add("x 1")
 	c.wait("the write on the old leader", func() bool { v, err := old.machine.read("x"); return err == nil && v == 2 })
 	if h.Release(t.Context()) {
-		t.Error("a hold has outlived its leader")
+		t.Error("a hold survived a leader change")
 	}
-	_, err := old.group.Hold(t.Context(), MaxHoldDuration, func() error { t.Error("it pins"); return nil })
+	_, err := old.group.Hold(t.Context(), MaxHoldDuration, func() error { t.Error("the pin function was called"); return nil })
 	if notLeader := new(cluster.NotLeader); !errors.As(err, &notLeader) {
 		t.Errorf("a hold on a follower: %v", err)
 	}
@@ -328,7 +328,7 @@ func TestHoldEndsWithLeadership(t *testing.T) {
 // If leases are disabled, Release confirms the leadership with the followers. It returns false if they do not
 // respond.
 func TestHoldWithoutLease(t *testing.T) {
-	c := newLastingTrio(t, func(_ object.NodeID, cfg *Config) { cfg.Timing.NoLease = true })
+	c := newStableLeaderCluster(t, func(_ object.NodeID, cfg *Config) { cfg.Timing.NoLease = true })
 	c.add("x 1")
 	c.wait("a hold", func() bool {
 		h, err := c.leader().group.Hold(t.Context(), MaxHoldDuration, func() error { return nil })
@@ -340,14 +340,14 @@ func TestHoldWithoutLease(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Millisecond)
 	defer cancel()
 	if h.Release(ctx) {
-		t.Error("a leader that is cut off says that there is no other")
+		t.Error("a disconnected leader confirmed its leadership")
 	}
 	c.net.split(leader.id, false)
 }
 
 // If the function passed to Hold fails, no hold remains.
-func TestHoldThatFails(t *testing.T) {
-	c := newTrio(t, 1, nil)
+func TestFailedHoldIsReleased(t *testing.T) {
+	c := newTestCluster(t, 1, nil)
 	c.add("x 1")
 	failure := errors.New("failure")
 	if _, err := c.leader().group.Hold(t.Context(), MaxHoldDuration, func() error { return failure }); !errors.Is(err, failure) {
@@ -363,7 +363,7 @@ func TestHoldThatFails(t *testing.T) {
 
 // pair reads counter x from two Raft groups, with holds on both leaders until both reads are done. It returns false
 // if the holds cannot be confirmed.
-func (c *trio) pair(ctx context.Context, groups [2]map[object.NodeID]*replica) (values [2]int64, ok bool) {
+func (c *testCluster) pair(ctx context.Context, groups [2]map[object.NodeID]*replica) (values [2]int64, ok bool) {
 	var holds [2]*VisibilityHold
 	var wg sync.WaitGroup
 	for i, replicas := range groups {
@@ -391,10 +391,10 @@ func (c *trio) pair(ctx context.Context, groups [2]map[object.NodeID]*replica) (
 // The states of two Raft groups that are pinned under overlapping holds form a consistent snapshot, even if leaders
 // fail. Each write to the second Raft group starts after the matching write to the first was acknowledged, so the
 // second must never be ahead.
-func TestHoldsOfTwoGroupsAreOfOneMoment(t *testing.T) {
-	c := newTrio(t, 3, nil)
+func TestHoldsAcrossRaftGroupsAreConsistent(t *testing.T) {
+	c := newTestCluster(t, 3, nil)
 	groups := [2]map[object.NodeID]*replica{c.replicas, make(map[object.NodeID]*replica)}
-	second := &trio{t: t, net: c.net, peers: c.peers, replicas: groups[1]}
+	second := &testCluster{t: t, net: c.net, peers: c.peers, replicas: groups[1]}
 	for id, r := range c.replicas {
 		other := &replica{id: id, host: r.host, machine: new(counters)}
 		var err error
@@ -407,13 +407,13 @@ func TestHoldsOfTwoGroupsAreOfOneMoment(t *testing.T) {
 	defer cancel()
 	var written, sure atomic.Int64
 	var wg sync.WaitGroup
-	write := func(c *trio, want int64) {
+	write := func(c *testCluster, want int64) {
 		for ctx.Err() == nil {
 			for _, r := range c.replicas {
 				result, err := r.group.Propose(ctx, []byte("x 1"))
 				switch {
 				case err == nil && result.(int64) != want:
-					t.Errorf("write %d gives %d", want, result)
+					t.Errorf("write %d returned %d", want, result)
 					cancel()
 				case err == nil:
 					return
@@ -442,22 +442,22 @@ func TestHoldsOfTwoGroupsAreOfOneMoment(t *testing.T) {
 				}
 				sure.Add(1)
 				if values[0]-values[1] > 1 || values[1] > values[0] || values[1] < before {
-					t.Errorf("of one moment, after %d: %d", before, values)
+					t.Errorf("inconsistent snapshot after write %d: %d", before, values)
 					cancel()
 				}
 			}
 		})
 	}
-	c.wait("states of one moment", func() bool { return sure.Load() > 200 && written.Load() > 50 || ctx.Err() != nil })
+	c.wait("a consistent snapshot", func() bool { return sure.Load() > 200 && written.Load() > 50 || ctx.Err() != nil })
 	for round := range 6 {
-		from := []*trio{c, second}[round%2].leader()
+		from := []*testCluster{c, second}[round%2].leader()
 		_ = from.group.TransferLeadership(ctx, "")
 		reached, goal := sure.Load()+50, written.Load()+10
-		c.wait("states of one moment after a change of leaders", func() bool {
+		c.wait("a consistent snapshot after a leader change", func() bool {
 			return sure.Load() > reached && written.Load() > goal || ctx.Err() != nil
 		})
 	}
 	cancel()
 	wg.Wait()
-	t.Logf("%d writes, %d pairs of one moment", written.Load(), sure.Load())
+	t.Logf("%d writes, %d consistent pairs", written.Load(), sure.Load())
 }

@@ -36,32 +36,32 @@ func (c *manualClock) advance(d time.Duration) {
 	c.now = c.now.Add(d)
 }
 
-func TestLeaseCountsFromSending(t *testing.T) {
+func TestLeaseStartsAtSendTime(t *testing.T) {
 	clock := newManualClock()
 	l := newLease(clock, "a", false)
 	l.begin(5, []MemberID{"a", "b", "c"})
 	if l.isValid(5) {
-		t.Error("a lease without promises holds")
+		t.Error("a lease without promises is valid")
 	}
 	sent := clock.Now()
 	clock.advance(800 * time.Millisecond) // a slow response, or a suspended process
 	l.recordAck("b", 5, sent, time.Second, 0)
 	if !l.isValid(5) {
-		t.Error("0.8 s after it was sent a promise of 1 s does not hold")
+		t.Error("a promise of 1 s is invalid 0.8 s after it was sent")
 	}
 	clock.advance(100 * time.Millisecond)
 	if l.isValid(5) {
-		t.Error("a promise of 1 s holds 0.9 s after it was asked for")
+		t.Error("a promise of 1 s is still valid 0.9 s after it was requested")
 	}
 	l.recordAck("c", 5, sent, time.Second, 0)
 	l.recordAck("b", 4, clock.Now(), time.Second, 0)
 	l.recordAck("b", 6, clock.Now(), time.Second, 0)
 	if l.isValid(5) || l.isValid(4) || l.isValid(6) {
-		t.Error("old answers, or those of other terms, give a lease")
+		t.Error("stale responses, or responses from other terms, granted a lease")
 	}
 	l.recordAck("c", 5, clock.Now(), 0, 0)
 	if l.isValid(5) {
-		t.Error("an answer without a promise gives a lease")
+		t.Error("a response without a promise granted a lease")
 	}
 }
 
@@ -71,7 +71,7 @@ func TestLeaseNeedsAQuorum(t *testing.T) {
 	l.begin(1, []MemberID{"a", "b", "c", "d", "e"})
 	l.recordAck("b", 1, clock.Now(), time.Second, 0)
 	if l.isValid(1) {
-		t.Error("two of five are no quorum")
+		t.Error("two of five voters counted as a quorum")
 	}
 	clock.advance(500 * time.Millisecond)
 	l.recordAck("e", 1, clock.Now(), time.Second, 0)
@@ -80,7 +80,7 @@ func TestLeaseNeedsAQuorum(t *testing.T) {
 	}
 	l.begin(2, []MemberID{"a", "b", "c", "d", "e"})
 	if l.isValid(1) || l.isValid(2) {
-		t.Error("promises of an earlier term count")
+		t.Error("promises from an earlier term were counted")
 	}
 	l.begin(3, []MemberID{"a"})
 	clock.advance(time.Hour)
@@ -89,7 +89,7 @@ func TestLeaseNeedsAQuorum(t *testing.T) {
 	}
 }
 
-func TestLeaseEnds(t *testing.T) {
+func TestLeaseExpires(t *testing.T) {
 	clock := newManualClock()
 	voters := []MemberID{"a", "b", "c"}
 	lead := func() *leaderLease {
@@ -102,37 +102,37 @@ func TestLeaseEnds(t *testing.T) {
 	l.beginTransfer(5)
 	l.recordAck("b", 5, clock.Now(), time.Second, 0)
 	if l.isValid(5) {
-		t.Error("it holds while leadership is handed over")
+		t.Error("the lease is valid during a leadership transfer")
 	}
 	if ok, err := l.waitForQuorum(t.Context(), 5, clock.Now().Add(-1), func() {}); !ok || err != nil {
-		t.Errorf("a read that was confirmed after it came is refused: %v, %v", ok, err)
+		t.Errorf("a read that was confirmed after it arrived was rejected: %v, %v", ok, err)
 	}
 	l = lead()
 	l.beginVote(6)
 	if l.isValid(5) {
-		t.Error("it holds while the replica may vote for another")
+		t.Error("the lease is valid while the replica may vote for another candidate")
 	}
 	l.endVote(6, false)
 	if !l.isValid(5) {
-		t.Error("it does not hold after a vote was refused")
+		t.Error("the lease is invalid after a vote was denied")
 	}
 	l.beginVote(6)
 	l.endVote(6, true)
 	l.recordAck("b", 5, clock.Now(), time.Second, 0)
 	if l.isValid(5) {
-		t.Error("it holds after a vote for another")
+		t.Error("the lease is valid after a vote for another candidate")
 	}
 	if ok, _ := l.waitForQuorum(t.Context(), 5, clock.Now().Add(-1), func() {}); ok {
-		t.Error("a read is confirmed after a vote for another")
+		t.Error("a read was confirmed after a vote for another candidate")
 	}
 	l = lead()
 	l.end(5)
 	if l.isValid(5) {
-		t.Error("it holds after the end of the term")
+		t.Error("the lease is valid after the term ended")
 	}
 }
 
-func TestPromises(t *testing.T) {
+func TestPromisesNotToVote(t *testing.T) {
 	clock := newManualClock()
 	fresh := func() *votePromises { return newVotePromises(clock, time.Second, true, newLease(clock, "x", false)) }
 	p := fresh()
@@ -146,20 +146,20 @@ func TestPromises(t *testing.T) {
 		t.Error("a promise is broken by a campaign")
 	}
 	if !p.beginVote("a", 4, false) {
-		t.Error("the leader itself is refused")
+		t.Error("the leader itself was denied a vote")
 	}
 	p.endVote(4, false)
 	clock.advance(time.Second)
 	if !p.beginVote("b", 4, false) {
-		t.Error("a vote is refused when the promise has run out")
+		t.Error("a vote was denied after the promise expired")
 	}
 	// Simulate a heartbeat that the Raft library acknowledges just before it grants a vote.
 	if p.acknowledge("a", 3) != 0 {
-		t.Error("a promise is made to a leader while a vote for another is decided")
+		t.Error("a promise was made to a leader while a vote for another candidate was pending")
 	}
 	p.endVote(4, true)
 	if p.acknowledge("a", 3) != 0 {
-		t.Error("a promise is made to a leader after a vote for another")
+		t.Error("a promise was made to a leader after a vote for another candidate")
 	}
 	if p.acknowledge("b", 4) == 0 {
 		t.Error("no promise is made to the new leader")
@@ -168,14 +168,14 @@ func TestPromises(t *testing.T) {
 	p = fresh()
 	p.acknowledge("a", 3)
 	if ok, transfer := p.tryCampaign("x", 4); ok || transfer {
-		t.Error("a replica that was not told to take over does")
+		t.Error("a replica took over without a leadership transfer")
 	}
 	p.recordTransfer(3)
 	if ok, transfer := p.tryCampaign("x", 5); ok || transfer {
-		t.Error("a hand-over of term 3 is used in term 5")
+		t.Error("a leadership transfer from term 3 was used in term 5")
 	}
 	if ok, transfer := p.tryCampaign("x", 4); !ok || !transfer {
-		t.Error("a hand-over is refused")
+		t.Error("a leadership transfer was rejected")
 	}
 	if p.acknowledge("a", 3) != 0 {
 		t.Error("a promise is made to a leader after a campaign against it")
@@ -184,20 +184,20 @@ func TestPromises(t *testing.T) {
 	p = fresh()
 	p.acknowledge("a", 5)
 	if !p.beginVote("b", 6, true) {
-		t.Error("a hand-over of the leader that has the promise is refused")
+		t.Error("a leadership transfer from the leader that holds the promise was rejected")
 	}
 }
 
 // A restarted replica has forgotten its earlier promises not to vote, so it neither votes nor campaigns until they
 // must have expired.
-func TestNoVoteAfterStart(t *testing.T) {
+func TestNoVoteRightAfterRestart(t *testing.T) {
 	clock := newManualClock()
 	p := newVotePromises(clock, time.Second, false, newLease(clock, "x", false))
 	if p.beginVote("b", 4, false) || p.mayPreVote("b", 4) {
-		t.Error("a vote is given right after the start")
+		t.Error("a vote was granted right after startup")
 	}
 	if ok, _ := p.tryCampaign("x", 4); ok {
-		t.Error("it campaigns right after the start")
+		t.Error("the replica campaigned right after startup")
 	}
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
@@ -209,18 +209,18 @@ func TestNoVoteAfterStart(t *testing.T) {
 		t.Error(err)
 	}
 	if !p.beginVote("b", 4, false) {
-		t.Error("no vote is given when the time is over")
+		t.Error("no vote was granted after the waiting period")
 	}
 }
 
 // A leader is suspended until a new leader has acknowledged a write, and then resumes. The acknowledgements of its
 // last heartbeats are still in its sockets. It must not take them as proof that it is still the leader (see "Leader
 // reads" in DESIGN.md).
-func TestStoppedLeaderReadsNothingOld(t *testing.T) {
+func TestSuspendedLeaderServesNoStaleRead(t *testing.T) {
 	t.Parallel()
 	// Long timeouts keep node a from noticing that it has lost contact with the others, as if its process had been
 	// suspended.
-	c := newTrio(t, 3, func(id object.NodeID, cfg *Config) {
+	c := newTestCluster(t, 3, func(id object.NodeID, cfg *Config) {
 		if id == "a" {
 			cfg.Timing.Heartbeat, cfg.Timing.Election = 30*time.Second, 30*time.Second
 		}
@@ -250,23 +250,23 @@ func TestStoppedLeaderReadsNothingOld(t *testing.T) {
 		t.Fatal(err)
 	}
 	if !a.group.IsLeader() {
-		t.Error("the stopped leader knows already; the test tests nothing")
+		t.Error("the suspended leader already knows of its successor; the test is vacuous")
 	}
 	if v, err := old(); err == nil {
-		t.Errorf("while it is stopped the old leader reads %d", v)
+		t.Errorf("the old leader reads %d while it is suspended", v)
 	}
 	var wg sync.WaitGroup
 	for range 50 {
 		wg.Go(func() {
 			if v, err := old(); err == nil && v != 2 {
-				t.Errorf("after it went on the old leader reads %d", v)
+				t.Errorf("the old leader reads %d after it resumed", v)
 			}
 		})
 	}
 	thaw()
 	for range 50 {
 		if v, err := old(); err == nil && v != 2 {
-			t.Errorf("after it went on the old leader reads %d", v)
+			t.Errorf("the old leader reads %d after it resumed", v)
 		}
 	}
 	wg.Wait()
@@ -275,7 +275,7 @@ func TestStoppedLeaderReadsNothingOld(t *testing.T) {
 // A leader on the minority side of a network partition never serves a stale read. It stops serving reads instead.
 func TestNetsplitLeader(t *testing.T) {
 	t.Parallel()
-	c := newTrio(t, 3, nil)
+	c := newTestCluster(t, 3, nil)
 	old := c.leader()
 	c.add("x 1")
 	c.net.split(old.id, true)
@@ -287,7 +287,7 @@ func TestNetsplitLeader(t *testing.T) {
 	defer cancel()
 	var v int64
 	if err := old.group.Read(ctx, func() (err error) { v, err = old.machine.read("x"); return err }); err == nil {
-		t.Errorf("the leader that was cut off reads %d", v)
+		t.Errorf("the disconnected leader reads %d", v)
 	}
 	c.net.split(old.id, false)
 	c.wait("the old leader to follow", func() bool { return old.group.AppliedIndex() >= other.group.AppliedIndex() })
@@ -297,7 +297,7 @@ func TestNetsplitLeader(t *testing.T) {
 // A proposal on a disconnected leader reports an unknown outcome, never a wrong one.
 func TestNetsplitProposal(t *testing.T) {
 	t.Parallel()
-	c := newTrio(t, 3, nil)
+	c := newTestCluster(t, 3, nil)
 	old := c.leader()
 	c.add("x 1")
 	c.net.split(old.id, true)
@@ -313,7 +313,7 @@ func TestNetsplitProposal(t *testing.T) {
 }
 
 func TestReadsWithoutLease(t *testing.T) {
-	c := newTrio(t, 3, func(_ object.NodeID, cfg *Config) { cfg.Timing.NoLease = true })
+	c := newTestCluster(t, 3, func(_ object.NodeID, cfg *Config) { cfg.Timing.NoLease = true })
 	for i := range 20 {
 		c.add("x 1")
 		var wg sync.WaitGroup
@@ -330,7 +330,7 @@ func TestReadsWithoutLease(t *testing.T) {
 
 func TestReadStale(t *testing.T) {
 	t.Parallel()
-	c := newTrio(t, 3, nil)
+	c := newTestCluster(t, 3, nil)
 	c.add("x 1")
 	for _, r := range c.replicas {
 		c.wait("a fresh replica", func() bool {
@@ -351,16 +351,16 @@ func TestReadStale(t *testing.T) {
 		return errors.Is(follower.group.ReadStale(50*time.Millisecond, func() error { return nil }), ErrStale)
 	})
 	if err := follower.group.ReadStale(time.Hour, func() error { return nil }); err != nil {
-		t.Errorf("an hour's staleness is refused: %v", err)
+		t.Errorf("a read that allows an hour of staleness was rejected: %v", err)
 	}
 	c.net.split(follower.id, false)
 }
 
 // If a leadership transfer fails because the target never catches up, the leader keeps its lease, because no
 // follower was told to start an election.
-func TestLeaseOutlastsFailedHandOver(t *testing.T) {
+func TestLeaseSurvivesFailedLeadershipTransfer(t *testing.T) {
 	t.Parallel()
-	c := newLastingTrio(t, nil)
+	c := newStableLeaderCluster(t, nil)
 	c.add("x 1")
 	g := c.leader().group
 	absent := c.follower()
@@ -368,7 +368,7 @@ func TestLeaseOutlastsFailedHandOver(t *testing.T) {
 	c.add("x 1")
 	term := g.raft.CurrentTerm()
 	if err := g.TransferLeadership(t.Context(), absent.id); err == nil {
-		t.Fatal("the leadership went to a follower that is cut off")
+		t.Fatal("leadership was transferred to a disconnected follower")
 	}
 	c.wait("the lease", func() bool { return g.lease.isValid(term) })
 }
@@ -376,7 +376,7 @@ func TestLeaseOutlastsFailedHandOver(t *testing.T) {
 // Followers count as up to date under a new leader even before that leader has written any command.
 func TestReadStaleAfterAnElection(t *testing.T) {
 	t.Parallel()
-	c := newLastingTrio(t, nil)
+	c := newStableLeaderCluster(t, nil)
 	c.add("x 1")
 	c.wait("another leader", func() bool {
 		_ = c.replicas["a"].group.TransferLeadership(t.Context(), "b")
@@ -393,7 +393,7 @@ func TestReadStaleAfterAnElection(t *testing.T) {
 
 // A message without a commit index must not make a follower consider its state up to date.
 func TestReadStaleNeedsTheCommitIndex(t *testing.T) {
-	c := newLastingTrio(t, nil)
+	c := newStableLeaderCluster(t, nil)
 	c.add("x 1")
 	c.get("x") // wait for the leader's barrier entry
 	c.add("x 1")
@@ -421,7 +421,7 @@ func TestReadStaleNeedsTheCommitIndex(t *testing.T) {
 		t.Fatal(err)
 	}
 	if g.currentAsOf().After(before) {
-		t.Error("the state counts as new")
+		t.Error("the state counts as up to date")
 	}
 	c.net.split(follower.id, false)
 }
@@ -431,7 +431,7 @@ func TestReadStaleNeedsTheCommitIndex(t *testing.T) {
 func TestReadsSeeWritesThroughFailures(t *testing.T) {
 	const seed = 1 // fixed, so that failures come from code changes, not from chance
 	rng := rand.New(rand.NewPCG(seed, 1))
-	c := newTrio(t, 3, func(_ object.NodeID, cfg *Config) {
+	c := newTestCluster(t, 3, func(_ object.NodeID, cfg *Config) {
 		cfg.Limits.SnapshotEntries, cfg.Limits.TrailingEntries, cfg.Limits.TrailingBytes = 200, 20, 1000
 	})
 	var acknowledged, attempted, seen, reads, followed, granted atomic.Int64
@@ -522,7 +522,7 @@ func TestReadsSeeWritesThroughFailures(t *testing.T) {
 		t.Errorf("at the end x is %d; %d was acknowledged", v, acknowledged.Load())
 	}
 	c.equal()
-	t.Logf("%d writes, %d reads, %d of them on followers, about %d of these under a grant",
+	t.Logf("%d writes, %d reads, %d of them on followers, about %d of these under a follower lease",
 		acknowledged.Load(), reads.Load(), followed.Load(), granted.Load())
 	if acknowledged.Load() == 0 || reads.Load() == 0 || granted.Load() == 0 {
 		t.Error(fmt.Errorf("nothing was done"))

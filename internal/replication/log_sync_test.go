@@ -8,8 +8,8 @@ import (
 
 // The followers have stored an entry, but the leader has not synced it yet. The Raft library considers the entry
 // committed, but it must not be applied, acknowledged or announced to the followers.
-func TestNothingIsSaidBeforeTheLeadersDisk(t *testing.T) {
-	c := newLastingTrio(t, nil)
+func TestNoAcknowledgementBeforeLeaderSync(t *testing.T) {
+	c := newStableLeaderCluster(t, nil)
 	c.add("x 1")
 	leader := c.leader()
 	resume := leader.disk.Stall(storagetest.Sync)
@@ -40,7 +40,7 @@ func TestNothingIsSaidBeforeTheLeadersDisk(t *testing.T) {
 		}
 	}
 	if leader.group.logs.durableIndex() >= last {
-		t.Errorf("entry %d is on a disk that stands still", last)
+		t.Errorf("entry %d is reported as durable on a stalled disk", last)
 	}
 	select {
 	case err := <-done:
@@ -55,7 +55,7 @@ func TestNothingIsSaidBeforeTheLeadersDisk(t *testing.T) {
 }
 
 // The durable index stays correct if the end of the log is truncated while a sync is in flight.
-func TestDurableFollowsTheLog(t *testing.T) {
+func TestDurableIndexAfterTruncation(t *testing.T) {
 	f := newLogFixture(t, Limits{})
 	f.append(1, 3, 10)
 	f.log.canSyncAsync = func() bool { return true }
@@ -65,24 +65,24 @@ func TestDurableFollowsTheLog(t *testing.T) {
 	f.append(4, 5, 10)
 	f.append(6, 6, 10)
 	if got := f.log.durableIndex(); got != 3 {
-		t.Errorf("on disk is %d, should be 3", got)
+		t.Errorf("the durable index is %d, want 3", got)
 	}
 	if err := f.log.DeleteRange(5, 6); err != nil {
 		t.Fatal(err)
 	}
 	if err := f.log.waitDurable(6); err != nil {
-		t.Errorf("of an entry that is gone: %v", err)
+		t.Errorf("for a truncated entry: %v", err)
 	}
 	resume()
 	if err := f.log.waitDurable(4); err != nil {
 		t.Error(err)
 	}
 	if got := f.log.durableIndex(); got != 4 {
-		t.Errorf("on disk is %d, should be 4", got)
+		t.Errorf("the durable index is %d, want 4", got)
 	}
 	f.log.canSyncAsync = func() bool { return false }
 	f.append(5, 7, 10)
 	if got := f.log.durableIndex(); got != 7 {
-		t.Errorf("on disk is %d, should be 7", got)
+		t.Errorf("the durable index is %d, want 7", got)
 	}
 }

@@ -89,7 +89,7 @@ func (f *logFixture) check(first, last uint64) {
 		bytes += int64(s)
 	}
 	if bytes != f.log.bytes || (last != 0 && len(f.log.sizes) != int(last-first+1)) {
-		f.t.Errorf("books say %d bytes in %d entries, sizes say %d", f.log.bytes, len(f.log.sizes), bytes)
+		f.t.Errorf("accounting shows %d bytes in %d entries, but the sizes add up to %d", f.log.bytes, len(f.log.sizes), bytes)
 	}
 }
 
@@ -100,7 +100,7 @@ func TestLogStore(t *testing.T) {
 	f.check(1, 1000)
 	f.append(1001, 1002, 0)
 	if err := f.log.StoreLogs([]*raft.Log{{Index: 1004}}); err == nil {
-		t.Error("a gap was taken")
+		t.Error("an append with a gap was accepted")
 	}
 	// Replace a conflicting suffix.
 	if err := f.log.DeleteRange(900, 1002); err != nil {
@@ -110,7 +110,7 @@ func TestLogStore(t *testing.T) {
 	f.append(900, 950, 20)
 	f.check(1, 950)
 	if err := f.log.DeleteRange(100, 200); err == nil {
-		t.Error("a hole was made")
+		t.Error("a deletion left a hole in the log")
 	}
 	// Delete a prefix. Some trailing entries are retained.
 	if err := f.log.DeleteRange(1, 500); err != nil {
@@ -144,31 +144,31 @@ func TestLogStore(t *testing.T) {
 		t.Errorf("a closed log gave %v", err)
 	}
 	if len(f.fatal) != 0 {
-		t.Errorf("it says it has failed: %v", f.fatal)
+		t.Errorf("the log reports a failure: %v", f.fatal)
 	}
 }
 
-func TestLogTrailsByBytes(t *testing.T) {
+func TestLogRetentionByBytes(t *testing.T) {
 	f := newLogFixture(t, Limits{TrailingBytes: 1000, SnapshotBytes: 4000})
 	f.append(1, 30, 90) // about 100 bytes each
 	if f.full != 0 {
-		t.Error("it is full already")
+		t.Error("the log is already full")
 	}
 	if err := f.log.DeleteRange(1, 29); err != nil {
 		t.Fatal(err)
 	}
 	first, _, _ := f.log.extent()
 	if first < 19 || first > 22 {
-		t.Errorf("log begins at %d; 1000 bytes should trail", first)
+		t.Errorf("the log begins at %d; want 1000 trailing bytes retained", first)
 	}
 	f.append(31, 60, 90)
 	if f.full != 1 {
-		t.Error("it is not full after 4000 bytes")
+		t.Error("the log is not full after 4000 bytes")
 	}
 }
 
 // A delayed AppendEntries request is extended with the entries that were appended during the delay.
-func TestAppendNewer(t *testing.T) {
+func TestDelayedAppendIncludesNewerEntries(t *testing.T) {
 	f := newLogFixture(t, Limits{})
 	f.append(1, 6, 10)
 	if err := f.log.StoreLog(&raft.Log{Index: 7, Term: 3}); err != nil {
@@ -252,7 +252,7 @@ func TestToken(t *testing.T) {
 	}
 	b[20]++
 	if _, err := decodeToken(b); err == nil {
-		t.Error("a damaged token was taken")
+		t.Error("a damaged token was accepted")
 	}
 }
 
@@ -266,7 +266,7 @@ func TestCommandsCodec(t *testing.T) {
 	}
 	for n := range len(data) {
 		if _, _, err := decodeCommands(nil, nil, data[:n]); err == nil {
-			t.Errorf("the first %d bytes were taken", n)
+			t.Errorf("the first %d bytes were accepted", n)
 		}
 	}
 }
@@ -289,12 +289,12 @@ func TestEntriesAreCompressed(t *testing.T) {
 			t.Errorf("command %d counts as %d bytes", i, size)
 		}
 		if _, _, err := decodeCommands(nil, nil, data[:len(data)-1]); err == nil {
-			t.Errorf("command %d was taken without its end", i)
+			t.Errorf("truncated command %d was accepted", i)
 		}
 	}
 	large := appendProposal(appendCommandsHeader(nil, 1), []AddressedCommand{{7, make([]byte, maxCompressBytes)}})
 	if _, _, err := decodeCommands(nil, nil, append([]byte{entryCompressed}, s2.Encode(nil, large)...)); err == nil {
-		t.Error("an entry expanded beyond the bound")
+		t.Error("an entry expanded beyond the limit")
 	}
 }
 
@@ -315,7 +315,7 @@ func FuzzDecoders(f *testing.F) {
 				t.Fatal(err)
 			}
 			if _, err := decodeAppend("n", again[4:]); err != nil {
-				t.Fatalf("what was decoded cannot be decoded again: %v", err)
+				t.Fatalf("the decoded value does not round-trip: %v", err)
 			}
 		}
 		_, _, _ = decodeCommands(nil, nil, b)
@@ -359,6 +359,6 @@ func TestAppendMessage(t *testing.T) {
 		t.Errorf("a large entry: %d entries, %v", len(big.Entries), err)
 	}
 	if _, err := encodeAppend(9, &raft.AppendEntriesRequest{Entries: []*raft.Log{{Index: 7}}}, 1000); err == nil {
-		t.Error("entries out of sequence were taken")
+		t.Error("entries out of sequence were accepted")
 	}
 }

@@ -32,7 +32,7 @@ func (c *counters) totals() (total, shown int64) {
 }
 
 // addTo is like add, but for the state machine with the given ID.
-func (c *trio) addTo(id object.StateMachineID, command string) int64 {
+func (c *testCluster) addTo(id object.StateMachineID, command string) int64 {
 	c.t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), 60*time.Second)
 	defer cancel()
@@ -50,7 +50,7 @@ func (c *trio) addTo(id object.StateMachineID, command string) int64 {
 }
 
 // equalMachines checks that the given state machines are identical on all replicas and have the expected totals.
-func (c *trio) equalMachines(want map[object.StateMachineID]int64) {
+func (c *testCluster) equalMachines(want map[object.StateMachineID]int64) {
 	c.t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), 60*time.Second)
 	defer cancel()
@@ -61,16 +61,16 @@ func (c *trio) equalMachines(want map[object.StateMachineID]int64) {
 			c.t.Fatal(err)
 		}
 		if own.Keys != 1 {
-			c.t.Errorf("machine %d has %d keys, want 1", id, own.Keys)
+			c.t.Errorf("state machine %d has %d keys, want 1", id, own.Keys)
 		}
 		for _, r := range c.replicas {
 			got, err := leading.Checksum(ctx, r.id, own.Index)
 			if err != nil || got != own {
-				c.t.Errorf("machine %d on %s is %+v, %v; on its leader %+v", id, r.id, got, err, own)
+				c.t.Errorf("state machine %d on %s is %+v, %v; on its leader %+v", id, r.id, got, err, own)
 			}
 			_, sm := r.machineOf(c.t, id)
 			if total, shown := sm.totals(); total != sum || shown != sum {
-				c.t.Errorf("machine %d on %s has %d, shows %d, want %d", id, r.id, total, shown, sum)
+				c.t.Errorf("state machine %d on %s stores %d, reads %d, want %d", id, r.id, total, shown, sum)
 			}
 		}
 	}
@@ -78,9 +78,9 @@ func (c *trio) equalMachines(want map[object.StateMachineID]int64) {
 
 // State machines share a log, and one entry can have commands for several of them. Each state machine gets its own
 // commands and returns its own results in order, even on nodes that have not opened it before.
-func TestMachinesShareALog(t *testing.T) {
+func TestStateMachinesShareALog(t *testing.T) {
 	t.Parallel()
-	c := newLastingTrio(t, nil)
+	c := newStableLeaderCluster(t, nil)
 	leader := c.leader()
 	const machines, each = 5, 200
 	want := make(map[object.StateMachineID]int64)
@@ -104,11 +104,11 @@ func TestMachinesShareALog(t *testing.T) {
 	s := leader.group.Status()
 	t.Logf("%d commands in %d entries", s.Applied, s.Entries)
 	if s.Entries >= s.Applied {
-		t.Error("no entry had several commands; the test tests little")
+		t.Error("no entry had several commands; the test has little coverage")
 	}
 	c.equalMachines(want)
 	if leader.host.Machine(102).RaftGroup != leader.group.RaftGroup || leader.host.Machine(99) != nil {
-		t.Error("the host does not know which machines there are")
+		t.Error("the host reports the wrong state machines")
 	}
 
 	for _, id := range c.peers { // recover from the state store and by log replay
@@ -128,9 +128,9 @@ func TestMachinesShareALog(t *testing.T) {
 
 // A follower that is too far behind for the log receives all state machines in one snapshot, including those that
 // it has never opened.
-func TestLaggingFollowerGetsAllMachines(t *testing.T) {
+func TestSnapshotCoversAllStateMachines(t *testing.T) {
 	t.Parallel()
-	c := newLastingTrio(t, func(_ object.NodeID, cfg *Config) {
+	c := newStableLeaderCluster(t, func(_ object.NodeID, cfg *Config) {
 		cfg.Limits.SnapshotBytes, cfg.Limits.TrailingBytes, cfg.Limits.TrailingEntries = 64<<10, 16<<10, 10
 	})
 	leader := c.leader()
@@ -158,8 +158,8 @@ func TestLaggingFollowerGetsAllMachines(t *testing.T) {
 
 // Holds on state machines that share a log see a consistent snapshot. A write to one is never visible without an
 // earlier acknowledged write to the other.
-func TestHoldsOfMachinesThatShareALog(t *testing.T) {
-	c := newLastingTrio(t, nil)
+func TestHoldsOnSharedLogAreConsistent(t *testing.T) {
+	c := newStableLeaderCluster(t, nil)
 	leader := c.leader()
 	first, a := leader.machineOf(t, 30)
 	second, b := leader.machineOf(t, 31)
@@ -190,25 +190,25 @@ func TestHoldsOfMachinesThatShareALog(t *testing.T) {
 		}
 		valid++
 		if x != y && x != y+1 {
-			t.Errorf("the first machine has %d, the second %d", x, y)
+			t.Errorf("the first state machine has %d, the second %d", x, y)
 		}
 	}
 	cancel()
 	wg.Wait()
 	if valid == 0 {
-		t.Error("no holds were in force; the test tests nothing")
+		t.Error("no hold was valid; the test is vacuous")
 	}
 }
 
 // A command for a state machine that the node cannot create stops the replica. It must not be skipped.
-func TestUnknownMachineStopsTheReplica(t *testing.T) {
-	c := newTrio(t, 1, nil)
+func TestUnknownStateMachineStopsTheReplica(t *testing.T) {
+	c := newTestCluster(t, 1, nil)
 	g := c.leader().group
 	g.applier.mu.Lock()
 	g.applier.newMachine = func(object.StateMachineID) (StateMachine, error) { return nil, errors.New("there is none") }
 	g.applier.mu.Unlock()
 	if _, err := g.Machine(40); err == nil {
-		t.Error("a machine that cannot be made was opened")
+		t.Error("a state machine that cannot be created was opened")
 	}
 	if _, err := g.propose(t.Context(), AddressedCommand{40, []byte("x 1")}, 0); !errors.Is(err, cluster.ErrInterrupted) {
 		t.Errorf("the command gave %v", err)

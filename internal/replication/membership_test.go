@@ -25,7 +25,7 @@ func TestMemberIDs(t *testing.T) {
 		folder     string
 	}{{"", "", 0, ""}, {founder, "n3", 1, ""}, {second, "n3@2.FOLDER", 2, "FOLDER"}, {third, "n3@3.OTHER", 3, "OTHER"}} {
 		if string(c.id) != c.text || c.id.Generation() != c.generation || c.id.DataDirID() != c.folder || c.text != "" && c.id.Node() != "n3" {
-			t.Errorf("%q: node %q, generation %d, folder %q", c.id, c.id.Node(), c.id.Generation(), c.id.DataDirID())
+			t.Errorf("%q: node %q, generation %d, directory %q", c.id, c.id.Node(), c.id.Generation(), c.id.DataDirID())
 		}
 	}
 }
@@ -51,12 +51,12 @@ func TestMessagesNameMembers(t *testing.T) {
 	}
 	for n := range 12 {
 		if _, _, _, err := parseMessageHeader("a", second, addMemberIDs(message, "a", second)[:n]); err == nil {
-			t.Errorf("%d bytes were taken for a message", n)
+			t.Errorf("%d bytes were accepted as a message", n)
 		}
 	}
 }
 
-func TestNextChange(t *testing.T) {
+func TestNextMembershipChange(t *testing.T) {
 	second := MemberID("c").Successor("F")
 	for _, c := range []struct {
 		members string // a + marks a voter
@@ -90,7 +90,7 @@ func TestNextChange(t *testing.T) {
 }
 
 // replace asks the leader to replace a node's current member with next, and retries until that is done.
-func (c *trio) replace(next MemberID) {
+func (c *testCluster) replace(next MemberID) {
 	c.t.Helper()
 	c.wait("member "+string(next), func() bool {
 		ctx, cancel := context.WithTimeout(c.t.Context(), 5*time.Second)
@@ -109,7 +109,7 @@ func TestMembersReplaced(t *testing.T) {
 	for name, trailing := range map[string]uint64{"by the log": 10_000, "by the state": 1} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			c := newLastingTrio(t, func(_ object.NodeID, cfg *Config) {
+			c := newStableLeaderCluster(t, func(_ object.NodeID, cfg *Config) {
 				cfg.Limits.TrailingEntries, cfg.Limits.TrailingBytes = trailing, int64(trailing)
 			})
 			want := int64(0)
@@ -154,7 +154,7 @@ func TestMembersReplaced(t *testing.T) {
 				add()
 				time.Sleep(testHeartbeat)
 				if s := lost.group.Status(); s.AppliedIndex != behind || s.Role.Leading {
-					t.Errorf("a replaced member has gone on from %d: %+v", behind, s)
+					t.Errorf("a replaced member advanced from %d: %+v", behind, s)
 				}
 				c.stop(id)
 				lost.disk, lost.member = kept, MemberID(id).Successor("F")
@@ -172,7 +172,7 @@ func TestMembersReplaced(t *testing.T) {
 // A responsive member is not removed if the remaining responsive members would not form a majority.
 func TestReplaceKeepsAMajority(t *testing.T) {
 	t.Parallel()
-	c := newLastingTrio(t, nil)
+	c := newStableLeaderCluster(t, nil)
 	leader := c.leader()
 	var followers []object.NodeID
 	for _, id := range c.peers {
@@ -181,7 +181,7 @@ func TestReplaceKeepsAMajority(t *testing.T) {
 		}
 	}
 	c.add("x 1")
-	c.wait("an answer", func() bool { return leader.group.isResponsive(MemberID(followers[0])) })
+	c.wait("a response", func() bool { return leader.group.isResponsive(MemberID(followers[0])) })
 	c.stop(followers[0])
 	c.wait("silence", func() bool { return !leader.group.isResponsive(MemberID(followers[0])) })
 	if _, err := leader.group.ReplaceMember(t.Context(), MemberID(followers[1]).Successor("F")); !errors.Is(err, ErrNoMajority) {
@@ -196,7 +196,7 @@ func TestReplaceKeepsAMajority(t *testing.T) {
 // still commit a membership change.
 func TestConfirmMajorityIgnoresTheLease(t *testing.T) {
 	t.Parallel()
-	c := newLastingTrio(t, nil)
+	c := newStableLeaderCluster(t, nil)
 	c.add("x 1")
 	leader := c.leader()
 	if err := leader.group.ConfirmMajority(t.Context()); err != nil {

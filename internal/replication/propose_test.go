@@ -11,7 +11,7 @@ import (
 // If a proposal fails just as its caller's context ends, only ErrUndecided may mean that the outcome is still
 // pending. This guards against a bug in which a caller waited again after a different error, and received the
 // outcome of a later proposal that reused the same memory.
-func TestOutcomesAreTakenOnce(t *testing.T) {
+func TestProposalOutcomeIsConsumedOnce(t *testing.T) {
 	ended, end := context.WithCancel(context.Background())
 	end()
 	g := &RaftGroup{queue: newProposalQueue(Limits{}), dead: make(chan struct{})}
@@ -25,13 +25,13 @@ func TestOutcomesAreTakenOnce(t *testing.T) {
 		}
 		waits := len(p.done) == 1
 		if errors.Is(err, ErrUndecided) != waits {
-			t.Fatalf("%v, and an outcome is to come: %v", err, waits)
+			t.Fatalf("%v, outcome pending: %v", err, waits)
 		}
 		if waits {
 			undecided++
 		}
 	}
 	if undecided == 0 || undecided == 1000 {
-		t.Errorf("%d of 1000 were undecided: only one order was tried", undecided)
+		t.Errorf("%d of 1000 were undecided: only one ordering was exercised", undecided)
 	}
 }

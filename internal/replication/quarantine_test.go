@@ -21,7 +21,7 @@ func TestQuarantine(t *testing.T) {
 		}
 		return a
 	}
-	c := newTrio(t, 1, func(_ object.NodeID, cfg *Config) { cfg.Attempts = open() })
+	c := newTestCluster(t, 1, func(_ object.NodeID, cfg *Config) { cfg.Attempts = open() })
 	c.add("x 1")
 	_, _ = c.leader().group.Propose(t.Context(), []byte("panic boom"))
 	// stopped waits until the replica has stopped, and reports whether it tried to apply the entry.
@@ -38,10 +38,10 @@ func TestQuarantine(t *testing.T) {
 	}
 	for start, want := range []bool{true, true, false, false} {
 		if tried := stopped(); tried != want {
-			t.Fatalf("start %d: the entry is tried: %v", start+1, tried)
+			t.Fatalf("start %d: the entry was applied: %v", start+1, tried)
 		}
 		if list := open().Quarantined(); (len(list) == 1 && list[0].Group == 7) != (start > 0) {
-			t.Errorf("start %d: quarantined are %v", start+1, list)
+			t.Errorf("start %d: quarantined entries are %v", start+1, list)
 		}
 		if start == 3 {
 			open().Retry()
@@ -50,13 +50,13 @@ func TestQuarantine(t *testing.T) {
 		c.start("a")
 	}
 	if !stopped() {
-		t.Error("the entry is not tried again")
+		t.Error("the entry was not retried")
 	}
 }
 
 // Recorded attempts survive a process that exits without cleanup, and count only against the entry that was being
 // applied.
-func TestAttemptsOutlastTheProcess(t *testing.T) {
+func TestApplyAttemptsSurviveCrash(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "attempts")
 	for i, step := range []struct {
 		entry   uint64

@@ -17,7 +17,7 @@ func TestWritesAndReads(t *testing.T) {
 	t.Parallel()
 	for _, nodes := range []int{1, 3, 5} {
 		t.Run(fmt.Sprint(nodes), func(t *testing.T) {
-			c := newTrio(t, nodes, nil)
+			c := newTestCluster(t, nodes, nil)
 			for i := range 20 {
 				if got := c.add("x 1"); got != int64(i+1) {
 					t.Fatalf("sum is %d, want %d", got, i+1)
@@ -31,8 +31,8 @@ func TestWritesAndReads(t *testing.T) {
 	}
 }
 
-func TestFollowersRefuse(t *testing.T) {
-	c := newLastingTrio(t, nil)
+func TestFollowersRejectRequests(t *testing.T) {
+	c := newStableLeaderCluster(t, nil)
 	leader := c.leader()
 	c.add("x 1")
 	for _, r := range c.replicas {
@@ -40,7 +40,7 @@ func TestFollowersRefuse(t *testing.T) {
 			continue
 		}
 		var notLeader *cluster.NotLeader
-		c.wait("word of the leader", func() bool { return r.group.Leader() == leader.id })
+		c.wait("notice of the leader", func() bool { return r.group.Leader() == leader.id })
 		if _, err := r.group.Propose(t.Context(), []byte("x 1")); !errors.As(err, &notLeader) || notLeader.Leader != leader.id {
 			t.Errorf("%s: propose gave %v", r.id, err)
 		}
@@ -53,7 +53,7 @@ func TestFollowersRefuse(t *testing.T) {
 // Acknowledged writes survive the loss of the leader.
 func TestLeaderLost(t *testing.T) {
 	t.Parallel()
-	c := newTrio(t, 3, nil)
+	c := newTestCluster(t, 3, nil)
 	for i := range 3 {
 		c.add(fmt.Sprintf("x %d", i+1))
 		lost := c.leader().id
@@ -68,7 +68,7 @@ func TestLeaderLost(t *testing.T) {
 
 // Acknowledged writes survive a simultaneous power failure on all nodes.
 func TestAllRestart(t *testing.T) {
-	c := newTrio(t, 3, nil)
+	c := newTestCluster(t, 3, nil)
 	want := int64(0)
 	for range 3 {
 		for range 50 {
@@ -91,7 +91,7 @@ func TestAllRestart(t *testing.T) {
 }
 
 func TestConcurrentWritersGetTheirOwnResults(t *testing.T) {
-	c := newLastingTrio(t, nil)
+	c := newStableLeaderCluster(t, nil)
 	leader := c.leader()
 	var wg sync.WaitGroup
 	for i := range 50 {
@@ -115,7 +115,7 @@ func TestConcurrentWritersGetTheirOwnResults(t *testing.T) {
 
 func TestLogIsCompacted(t *testing.T) {
 	t.Parallel()
-	c := newLastingTrio(t, func(_ object.NodeID, cfg *Config) {
+	c := newStableLeaderCluster(t, func(_ object.NodeID, cfg *Config) {
 		cfg.Limits.SnapshotBytes, cfg.Limits.TrailingBytes = 64<<10, 16<<10
 		cfg.Limits.TrailingEntries = 50
 	})
@@ -139,7 +139,7 @@ func TestLogIsCompacted(t *testing.T) {
 // A snapshot can be taken at the index of an entry that state machines do not see, such as a barrier.
 func TestSnapshotAtABarrier(t *testing.T) {
 	t.Parallel()
-	c := newLastingTrio(t, func(_ object.NodeID, cfg *Config) {
+	c := newStableLeaderCluster(t, func(_ object.NodeID, cfg *Config) {
 		cfg.Limits.TrailingEntries, cfg.Limits.TrailingBytes = 1, 1
 	})
 	leader := c.leader()
@@ -155,7 +155,7 @@ func TestSnapshotAtABarrier(t *testing.T) {
 		t.Fatal(err)
 	}
 	if s := leader.group.Status(); s.SnapshotIndex <= s.AppliedIndex {
-		t.Fatalf("snapshot is of index %d, state of %d; the test tests nothing", s.SnapshotIndex, s.AppliedIndex)
+		t.Fatalf("the snapshot is at index %d, the state at %d; the test is vacuous", s.SnapshotIndex, s.AppliedIndex)
 	}
 	behind = c.start(behind.id)
 	c.wait("catching up", func() bool { return behind.group.AppliedIndex() >= leader.group.AppliedIndex() })
@@ -172,7 +172,7 @@ func TestSnapshotAtABarrier(t *testing.T) {
 // A follower that is too far behind for the log receives a snapshot over a stream.
 func TestLaggingFollowerCatchesUp(t *testing.T) {
 	t.Parallel()
-	c := newLastingTrio(t, func(_ object.NodeID, cfg *Config) {
+	c := newStableLeaderCluster(t, func(_ object.NodeID, cfg *Config) {
 		cfg.Limits.SnapshotBytes, cfg.Limits.TrailingBytes = 64<<10, 16<<10
 		cfg.Limits.TrailingEntries = 10
 	})
@@ -197,7 +197,7 @@ func TestLaggingFollowerCatchesUp(t *testing.T) {
 		t.Errorf("state machine was opened %d times, want 2", behind.machine.opened)
 	}
 	if behind.machine.total != 1+300*1000 {
-		t.Errorf("memory of the state machine says %d", behind.machine.total)
+		t.Errorf("the state machine's in-memory value is %d", behind.machine.total)
 	}
 	// The follower is a full member again. It survives a crash and can become the leader.
 	c.add("x 1")
@@ -215,9 +215,9 @@ func TestLaggingFollowerCatchesUp(t *testing.T) {
 	c.equal()
 }
 
-func TestTransferKeepsWritesAndReads(t *testing.T) {
+func TestWritesAndReadsDuringLeadershipTransfer(t *testing.T) {
 	t.Parallel()
-	c := newTrio(t, 3, nil)
+	c := newTestCluster(t, 3, nil)
 	for i := range 5 {
 		old := c.leader()
 		if err := old.group.TransferLeadership(t.Context(), ""); err != nil {
@@ -235,7 +235,7 @@ func TestTransferKeepsWritesAndReads(t *testing.T) {
 
 func TestUnknownCommandStopsTheReplica(t *testing.T) {
 	for _, command := range []string{"nonsense", "panic now"} {
-		c := newLastingTrio(t, nil)
+		c := newStableLeaderCluster(t, nil)
 		c.add("x 1")
 		leader := c.leader()
 		_, err := leader.group.Propose(t.Context(), []byte(command))
@@ -254,7 +254,7 @@ func TestUnknownCommandStopsTheReplica(t *testing.T) {
 }
 
 func TestLimits(t *testing.T) {
-	c := newTrio(t, 1, func(_ object.NodeID, cfg *Config) { cfg.Limits.CommandBytes = 100 })
+	c := newTestCluster(t, 1, func(_ object.NodeID, cfg *Config) { cfg.Limits.CommandBytes = 100 })
 	leader := c.leader()
 	if _, err := leader.group.Propose(t.Context(), make([]byte, 101)); !errors.Is(err, ErrTooLarge) {
 		t.Errorf("got %v, want ErrTooLarge", err)
@@ -268,9 +268,9 @@ func TestLimits(t *testing.T) {
 
 // The next entry is proposed as soon as the previous one is committed, even if that one cannot become visible yet.
 // Later commands accumulate in the queue.
-func TestNextEntryLeaves(t *testing.T) {
-	clock, config := stillClocks()
-	c := newLastingTrio(t, config)
+func TestNextEntryIsProposedAfterCommit(t *testing.T) {
+	clock, config := stoppableClocks()
+	c := newStableLeaderCluster(t, config)
 	leader := c.leader()
 	c.add("x 1")
 	before := leader.lastIndex()
@@ -287,7 +287,7 @@ func TestNextEntryLeaves(t *testing.T) {
 	}
 	for n := range 2 {
 		go propose()
-		c.wait("a command gathers", func() bool { return leader.group.queue.length() == n+1 })
+		c.wait("a command is queued", func() bool { return leader.group.queue.length() == n+1 })
 	}
 	if last := leader.lastIndex(); last != before+2 {
 		t.Errorf("%d entries are in the log, not 2", last-before)
@@ -339,7 +339,7 @@ func TestQueue(t *testing.T) {
 			t.Fatal(err)
 		}
 		if next != nil {
-			t.Fatal("a command goes beside an entry that is on its way")
+			t.Fatal("a command bypassed the queue while an entry was in flight")
 		}
 		return p
 	}
@@ -373,16 +373,16 @@ func TestQueue(t *testing.T) {
 		sizes = append(sizes, n)
 	}
 	if fmt.Sprint(sizes) != "[4 20 0 1]" {
-		t.Errorf("entries are of %v bytes", sizes)
+		t.Errorf("entry sizes are %v bytes", sizes)
 	}
 	if q.abandon(sum) {
-		t.Error("a command that was taken was abandoned")
+		t.Error("a dequeued command was abandoned")
 	}
 	if q.bytes != 0 || q.length() != 0 {
 		t.Errorf("%d bytes and %d commands are left", q.bytes, q.length())
 	}
 	if q.entryResolved(); q.inFlight {
-		t.Error("an entry is on its way that nobody proposes")
+		t.Error("an entry is in flight without a proposer")
 	}
 	q.close()
 	if _, err := q.add(&proposal{}); !errors.Is(err, ErrStopped) {

@@ -9,7 +9,7 @@ import (
 
 // At startup, the Raft library requests all log entries one by one. The log store must fetch hundreds of them with
 // each disk read, and must not return stale read-ahead entries after the end of the log is replaced.
-func TestStartReadsAhead(t *testing.T) {
+func TestStartupReadsLogAhead(t *testing.T) {
 	const entries = 4 * readAheadEntries
 	f := newLogFixture(t, Limits{})
 	f.append(1, entries, 100)

@@ -22,7 +22,7 @@ func openStores(t *testing.T, stateDisk, logDisk *storagetest.Disk) (state, log 
 
 // TestReconcile combines copies of a single node's log store and state store that were taken at different times.
 func TestReconcile(t *testing.T) {
-	c := newTrio(t, 1, func(_ object.NodeID, cfg *Config) { cfg.Limits.TrailingEntries = 30 })
+	c := newTestCluster(t, 1, func(_ object.NodeID, cfg *Config) { cfg.Limits.TrailingEntries = 30 })
 	r := c.replicas["a"]
 	disks := map[int]*storagetest.Disk{0: storagetest.NewDisk()} // keyed by the value of x
 	for x := 1; x <= 100; x++ {
@@ -83,7 +83,7 @@ func TestReconcile(t *testing.T) {
 // replica has all the data.
 func TestReconcileEmptiesAReplicaThatHasPeers(t *testing.T) {
 	t.Parallel()
-	c := newTrio(t, 3, func(_ object.NodeID, cfg *Config) { cfg.Limits.TrailingEntries = 1 })
+	c := newTestCluster(t, 3, func(_ object.NodeID, cfg *Config) { cfg.Limits.TrailingEntries = 1 })
 	for range 20 {
 		c.add("x 1")
 	}
@@ -103,7 +103,7 @@ func TestReconcileEmptiesAReplicaThatHasPeers(t *testing.T) {
 			t.Fatalf("%+v, %v", groups, err)
 		}
 		if members := c.start(id).group.Members(); len(members) != 0 {
-			t.Errorf("the empty replica has founded a group of %+v", members)
+			t.Errorf("the empty replica bootstrapped a Raft group of %+v", members)
 		}
 	}
 	c.start("a")

@@ -11,7 +11,7 @@ import (
 )
 
 // lengthen appends entries to the log of a stopped node.
-func (c *trio) lengthen(id object.NodeID, entries int) {
+func (c *testCluster) lengthen(id object.NodeID, entries int) {
 	c.t.Helper()
 	store, err := storage.Open("log", storage.Options{FS: c.replicas[id].disk.FS(), ForLog: true, MemTableBytes: 1 << 20})
 	if err != nil {
@@ -52,7 +52,7 @@ func BenchmarkRestart(b *testing.B) {
 		b.Run(fmt.Sprintf("applied=%v", applied), func(b *testing.B) {
 			for range b.N {
 				b.StopTimer()
-				c := newTrio(b, 1, func(_ object.NodeID, cfg *Config) { cfg.Limits.SnapshotEntries = 1 << 40 })
+				c := newTestCluster(b, 1, func(_ object.NodeID, cfg *Config) { cfg.Limits.SnapshotEntries = 1 << 40 })
 				c.add("x 1")
 				c.stop("a")
 				c.lengthen("a", entries)

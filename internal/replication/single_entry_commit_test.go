@@ -83,9 +83,9 @@ func (l *ledger) FinishEntry() {
 
 // The commands of a single-entry commit take effect atomically on every replica, even if the log entry also has
 // other commands for the same state machines.
-func TestJointCommands(t *testing.T) {
+func TestSingleEntryCommitIsAtomic(t *testing.T) {
 	t.Parallel()
-	c := newLastingTrio(t, nil)
+	c := newStableLeaderCluster(t, nil)
 	const machines, accounts, money = 3, 4, 10
 	groups := make(map[object.NodeID]*RaftGroup)
 	for id, r := range c.replicas {
@@ -154,7 +154,7 @@ func TestJointCommands(t *testing.T) {
 	}
 	wg.Wait()
 	if refused == 0 || done == 0 {
-		t.Errorf("%d were refused, %d done; the test tests little", refused, done)
+		t.Errorf("%d were rejected, %d applied; the test has little coverage", refused, done)
 	}
 	last := leader.AppliedIndex()
 	for id, g := range groups {
@@ -165,21 +165,21 @@ func TestJointCommands(t *testing.T) {
 		for m := range machines {
 			l := of(g, m).sm.(*ledger)
 			if len(l.steps) > 0 {
-				t.Errorf("%s, machine %d: calls out of order: %q", id, m, l.steps)
+				t.Errorf("%s, state machine %d: calls out of order: %q", id, m, l.steps)
 			}
 			for a := range accounts {
 				n, err := l.read(fmt.Sprintf("a%d", a))
 				if err != nil || n < 0 {
-					t.Errorf("%s, machine %d has %d, %v", id, m, n, err)
+					t.Errorf("%s, state machine %d has %d, %v", id, m, n, err)
 				}
 				sum += n
 			}
 		}
 		if sum != machines*accounts*money {
-			t.Errorf("%s has %d in all, want %d", id, sum, machines*accounts*money)
+			t.Errorf("%s has a total of %d, want %d", id, sum, machines*accounts*money)
 		}
 	}
 	if _, err := leader.ProposeSingleEntry(t.Context(), []AddressedCommand{{50, nil}, {51, nil}, {50, nil}}); err == nil {
-		t.Error("two commands for one machine were taken")
+		t.Error("two commands for one state machine were accepted")
 	}
 }

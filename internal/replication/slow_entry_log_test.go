@@ -24,11 +24,11 @@ func TestSlowEntriesAreLogged(t *testing.T) {
 		execute func(*raft.Log) ([]any, error)
 		want    string
 	}{
-		{"it computes", 1, false, spend, "processor="},
-		{"it waits", 1, false, wait, ""},
-		{"a large one behind others", largeEntryBytes, true, spend, "processor="},
-		{"a large one that waits behind others", largeEntryBytes, true, wait, ""},
-		{"a small one behind others", 1, true, wait, "took="},
+		{"computing", 1, false, spend, "processor="},
+		{"waiting", 1, false, wait, ""},
+		{"a large entry after others", largeEntryBytes, true, spend, "processor="},
+		{"a large waiting entry after others", largeEntryBytes, true, wait, ""},
+		{"a small entry after others", 1, true, wait, "took="},
 	} {
 		var out strings.Builder
 		a := &applier{g: &RaftGroup{log: slog.New(slog.NewTextHandler(&out, nil))}}

@@ -20,7 +20,7 @@ func TestHeldBy(t *testing.T) {
 		t.Errorf("%+v, want %+v", got, listed)
 	}
 	if got := table.HeldBy(tx(3)); got != nil {
-		t.Errorf("who has nothing has %+v", got)
+		t.Errorf("a transaction without locks holds %+v", got)
 	}
 
 	many, long := want(3, command.ForKeyShare), want(4, command.ForKeyShare)
@@ -31,7 +31,7 @@ func TestHeldBy(t *testing.T) {
 	whole := []command.RowLocks{{Mode: command.ForUpdate, Spans: []command.Span{command.TableSpan(id(0).Table())}}}
 	for _, r := range ask(&table, many, long) {
 		if got := table.HeldBy(r.Owner); !reflect.DeepEqual(got, whole) {
-			t.Errorf("of %d objects: %d lists, want the table", len(r.IDs), len(got))
+			t.Errorf("for %d objects: %d lists, want the whole table", len(r.IDs), len(got))
 		}
 	}
 }
@@ -46,17 +46,17 @@ func TestInheritedLocks(t *testing.T) {
 	list := ask(&table, want(3, command.ForUpdate, 1), want(4, command.ForUpdate, 4), want(5, command.ForUpdate, 6))
 	expect(t, &table, "001", list...)
 	if table.Abandon(tx(2), func() bool { return true }) {
-		t.Error("who is undecided is abandoned")
+		t.Error("an undecided transaction was abandoned")
 	}
 	if !table.Abandon(tx(2), func() bool { return false }) {
-		t.Error("who is decided is not abandoned")
+		t.Error("a decided transaction was not abandoned")
 	}
 	expect(t, &table, "011", list...)
 	table.Release(tx(1))
 	expect(t, &table, "111", list...)
 }
 
-func TestSeizeSparesWhatIsCommitted(t *testing.T) {
+func TestSeizeSkipsCommittedTransactions(t *testing.T) {
 	var table Table
 	ask(&table, want(1, command.ForUpdate, 1), want(2, command.ForUpdate, 2))
 	commit := &Request{Owner: tx(1), Grant: table.GrantOf(tx(1))}
@@ -70,7 +70,7 @@ func TestSeizeSparesWhatIsCommitted(t *testing.T) {
 	list := ask(&table, want(3, command.ForUpdate, 1), want(4, command.ForUpdate, 2))
 	expect(t, &table, "01", list...)
 	if table.BeginCommit(commit) {
-		t.Error("the grant stands for another commit")
+		t.Error("the lock grant is valid for another commit")
 	}
 	if !table.Abandon(tx(1), func() bool { return false }) {
 		t.Error("the commit has not ended")

@@ -25,7 +25,7 @@ func TestDrain(t *testing.T) {
 	others := ask(&table, want(2, command.ForUpdate, 2), want(0, command.ForUpdate, 3), want(1, command.ForUpdate, 2))
 	expect(t, &table, "1011", append(held, others...)...)
 	if isDrained(drained) {
-		t.Error("drained while somebody has locks")
+		t.Error("drained while a transaction holds locks")
 	}
 	table.Release(tx(1))
 	if !isDrained(drained) {
@@ -56,7 +56,7 @@ func TestSkip(t *testing.T) {
 	has := func(r *Request, ids []int, spans ...command.Span) {
 		t.Helper()
 		if !slices.Equal(r.IDs, want(0, 0, ids...).IDs) || !slices.Equal(r.Spans, spans) {
-			t.Errorf("left are %q and %q, want %v and %q", r.IDs, r.Spans, ids, spans)
+			t.Errorf("remaining: %q and %q, want %v and %q", r.IDs, r.Spans, ids, spans)
 		}
 	}
 	ranged := want(2, command.ForShare)
@@ -77,7 +77,7 @@ func TestSkip(t *testing.T) {
 	table.SkipSlow(second)
 	has(second, []int{2, 3}, around(6)) // it still waits for the new holder
 	if table.GrantOf(tx(1)) != grant {
-		t.Error("a grant stands no more")
+		t.Error("a lock grant is no longer valid")
 	}
 	for n := range 3 {
 		table.Release(tx(1 + n))
@@ -101,7 +101,7 @@ func TestSeize(t *testing.T) {
 	table.Seize(move)
 	expect(t, &table, "10", move, next)
 	if table.GrantOf(tx(1)) == one || table.GrantOf(tx(2)) != two {
-		t.Error("the wrong grant stands")
+		t.Error("the wrong lock grant is valid")
 	}
 	table.Done(move)
 	expect(t, &table, "1", next)

@@ -9,9 +9,9 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 )
 
-// TestManyObjectsAreGivenUp releases more locks than fit in one release batch, in each of the ways in which locks
+// TestReleaseManyLocks releases more locks than fit in one release batch, in each of the ways in which locks
 // can be released or taken away.
-func TestManyObjectsAreGivenUp(t *testing.T) {
+func TestReleaseManyLocks(t *testing.T) {
 	const n = 3*releaseBatchSize + 7
 	var table Table
 	all := make([]int, n)
@@ -45,13 +45,13 @@ func TestManyObjectsAreGivenUp(t *testing.T) {
 		t.Errorf("%d objects are held after they were seized", len(left.objects))
 	}
 	if table.BeginCommit(&Request{Owner: tx(5), Grant: grant}) {
-		t.Error("a grant stands whose locks are gone")
+		t.Error("a lock grant is valid although its locks are gone")
 	}
 }
 
 // The locks of a finished transaction are available immediately. Waiters do not have to wait until the locks are
 // removed from each object.
-func TestManyObjectsAreFreeAtOnce(t *testing.T) {
+func TestReleasedLocksAreAvailableImmediately(t *testing.T) {
 	const n = 3 * releaseBatchSize
 	var table Table
 	all := make([]int, n)
@@ -64,7 +64,7 @@ func TestManyObjectsAreFreeAtOnce(t *testing.T) {
 	table.Release(tx(1))
 	expect(t, &table, "1", waits...)
 	if taken := table.Try(want(3, command.ForUpdate, 1, n-2), false); len(taken) > 0 {
-		t.Errorf("%v are taken", taken)
+		t.Errorf("%v were acquired", taken)
 	}
 	table.bulkMu.Unlock()
 	table.Release(tx(2))
@@ -78,7 +78,7 @@ func TestManyObjectsAreFreeAtOnce(t *testing.T) {
 }
 
 // Locks can be released in any order, even if more locks were acquired after them.
-func TestObjectsAreGivenUpInAnyOrder(t *testing.T) {
+func TestReleaseInAnyOrder(t *testing.T) {
 	const n = 4 * releaseBatchSize
 	all := make([]int, n)
 	var ids, kept []object.ID

@@ -65,7 +65,7 @@ func ask(table *Table, list ...*Request) []*Request {
 	return list
 }
 
-func TestModesAreThoseOfPostgreSQL(t *testing.T) {
+func TestModesMatchPostgres(t *testing.T) {
 	conflicts := map[command.RowLockMode]string{ // one digit each for FOR KEY SHARE, SHARE, NO KEY UPDATE, UPDATE
 		command.ForKeyShare: "0001", command.ForShare: "0011", command.ForNoKeyUpdate: "0111", command.ForUpdate: "1111",
 	}
@@ -78,7 +78,7 @@ func TestModesAreThoseOfPostgreSQL(t *testing.T) {
 	}
 }
 
-func TestNobodyIsOvertaken(t *testing.T) {
+func TestQueueIsFIFO(t *testing.T) {
 	var table Table
 	list := ask(&table, want(1, command.ForShare, 1), want(2, command.ForUpdate, 1, 2), want(3, command.ForShare, 1),
 		want(0, command.ForNoKeyUpdate, 2), want(4, command.ForShare, 3))
@@ -89,7 +89,7 @@ func TestNobodyIsOvertaken(t *testing.T) {
 	expect(t, &table, "111", list[2:]...)
 }
 
-func TestCommandsMeetOnlyTransactions(t *testing.T) {
+func TestCommandsConflictOnlyWithTransactions(t *testing.T) {
 	var table Table
 	a, b, all := want(0, command.ForNoKeyUpdate, 1), want(0, command.ForUpdate, 1), spans(0, command.ForUpdate, 0, 9)
 	list := ask(&table, a, b, all, want(1, command.ForUpdate, 1), want(0, command.ForNoKeyUpdate, 1), want(2, command.ForKeyShare, 2))
@@ -103,7 +103,7 @@ func TestCommandsMeetOnlyTransactions(t *testing.T) {
 	expect(t, &table, "11", list[4:]...)
 }
 
-func TestUpgradePassesThoseWhoWaitForIt(t *testing.T) {
+func TestUpgradeSkipsItsOwnWaiters(t *testing.T) {
 	var table Table
 	list := ask(&table, want(1, command.ForShare, 1), want(2, command.ForUpdate, 1), spans(3, command.ForUpdate, 0, 9),
 		want(1, command.ForUpdate, 1), want(1, command.ForUpdate, 2))
@@ -114,11 +114,11 @@ func TestUpgradePassesThoseWhoWaitForIt(t *testing.T) {
 	expect(t, &table, "1", list[2])
 }
 
-func TestTryTakesWhatIsFree(t *testing.T) {
+func TestTryAcquiresFreeLocks(t *testing.T) {
 	var table Table
 	ask(&table, want(1, command.ForUpdate, 2), want(2, command.ForUpdate, 2))
 	if taken := table.Try(want(3, command.ForUpdate, 1, 2, 3), false); !slices.Equal(taken, []int{1}) {
-		t.Fatalf("taken: %v", taken)
+		t.Fatalf("acquired: %v", taken)
 	}
 	if n := len(table.Owners(0)); n != 2 {
 		t.Fatalf("%d transactions are left, want 2", n)
@@ -128,38 +128,38 @@ func TestTryTakesWhatIsFree(t *testing.T) {
 	expect(t, &table, "00", list...)
 }
 
-func TestDeadlockCostsOne(t *testing.T) {
+func TestDeadlockHasOneVictim(t *testing.T) {
 	var table Table
 	list := ask(&table, want(1, command.ForUpdate, 1), want(2, command.ForUpdate, 2), want(3, command.ForUpdate, 3),
 		want(1, command.ForUpdate, 2), want(2, command.ForUpdate, 3))
 	if circle := table.DetectDeadlock(list[4]); circle != nil {
-		t.Fatalf("a circle where there is none: %v", circle)
+		t.Fatalf("a wait cycle was reported where there is none: %v", circle)
 	}
 	last := ask(&table, want(3, command.ForUpdate, 1))[0]
 	if circle := table.DetectDeadlock(last); len(circle) != 3 || circle[0].Waiter != tx(3) || circle[0].Holder != tx(1) {
-		t.Fatalf("the circle is %v", circle)
+		t.Fatalf("the wait cycle is %v", circle)
 	}
 	if circle := table.DetectDeadlock(list[3]); circle != nil {
-		t.Fatalf("the circle is there still: %v", circle)
+		t.Fatalf("the wait cycle still exists: %v", circle)
 	}
 	table.Release(tx(3))
 	expect(t, &table, "1", list[4])
 }
 
-func TestCircleOfThoseWhoOnlyWaitHarmsNobody(t *testing.T) {
+func TestQueueOnlyCycleHasNoVictim(t *testing.T) {
 	var table Table
 	// Transaction 3 is queued behind a command. The command waits for transaction 1, which waits for transaction 3.
 	list := ask(&table, want(1, command.ForUpdate, 1), want(3, command.ForUpdate, 3), want(0, command.ForUpdate, 1, 2),
 		want(3, command.ForUpdate, 2), want(1, command.ForUpdate, 3))
 	expect(t, &table, "11000", list...)
 	if circle := table.DetectDeadlock(list[4]); circle != nil {
-		t.Fatalf("somebody is harmed: %v", circle)
+		t.Fatalf("a transaction was aborted: %v", circle)
 	}
 	expect(t, &table, "11010", list...)
 }
 
 // A range that a transaction locks repeatedly is recorded only once, and one release frees it.
-func TestRangesAreNotedOnce(t *testing.T) {
+func TestRangesAreRecordedOnce(t *testing.T) {
 	var table Table
 	for range 100 {
 		ask(&table, spans(1, command.ForShare, 0, 9), spans(1, command.ForUpdate, 0, 9), spans(2, command.ForShare, 10, 19))
@@ -174,7 +174,7 @@ func TestRangesAreNotedOnce(t *testing.T) {
 }
 
 // The cheap test mayHaveCycle never misses a real wait cycle.
-func TestMayCircle(t *testing.T) {
+func TestMayHaveCycleMissesNoCycle(t *testing.T) {
 	rnd := rand.New(rand.NewPCG(1, 2))
 	circles := 0
 	for range 3000 {
@@ -199,32 +199,32 @@ func TestMayCircle(t *testing.T) {
 		for _, r := range waiting {
 			if r.state == isWaiting && table.findCycle(r) != nil {
 				if circles++; !table.mayHaveCycle(r) {
-					t.Fatalf("a circle is not seen: %v", table.findCycle(r))
+					t.Fatalf("a wait cycle was missed: %v", table.findCycle(r))
 				}
 			}
 		}
 	}
 	if circles < 100 {
-		t.Errorf("only %d circles", circles)
+		t.Errorf("only %d wait cycles", circles)
 	}
 }
 
 // A long queue for one object is not a wait cycle if the holder is not waiting.
-func TestCrowdIsNoCircle(t *testing.T) {
+func TestLongQueueIsNotACycle(t *testing.T) {
 	var table Table
 	ask(&table, want(1, command.ForUpdate, 1))
 	for n := range 500 {
 		ask(&table, want(2+n, command.ForUpdate, 100+n), want(2+n, command.ForUpdate, 1))
 	}
 	if table.mayHaveCycle(table.waiting[499]) {
-		t.Error("it is taken for a deadlock")
+		t.Error("the queue was mistaken for a deadlock")
 	}
 	if waits := table.Waits(); len(waits) > 500*maxWaitsFor || waits[499].Holder != tx(1) && waits[0].Holder != tx(1) {
 		t.Errorf("%d waits are listed, first %v", len(waits), waits[0])
 	}
 }
 
-func TestAnotherTermLosesAll(t *testing.T) {
+func TestNewTermDropsAllLocks(t *testing.T) {
 	var table Table
 	table.Begin(1, func() []*Request { return nil })
 	list := ask(&table, want(1, command.ForUpdate, 1), want(2, command.ForUpdate, 1), want(0, command.ForUpdate, 2))
@@ -255,7 +255,7 @@ func TestRandomTraffic(t *testing.T) {
 			}
 			for other, mode := range held[id] {
 				if other != who && (other > 0 || who > 0) && mode.Conflicts(r.Mode) {
-					t.Errorf("%d has %s of %s while %d has %s", other, mode, id, who, r.Mode)
+					t.Errorf("%d holds %s on %s while %d holds %s", other, mode, id, who, r.Mode)
 				}
 			}
 			held[id][who] = max(held[id][who], r.Mode)
@@ -295,7 +295,7 @@ func TestRandomTraffic(t *testing.T) {
 						r = spans(0, r.Mode, rnd.IntN(3), 3+rnd.IntN(3))
 					}
 					if !wait(r) {
-						t.Error("a command was refused")
+						t.Error("a command was rejected")
 					}
 					note(-who, r)
 					drop(-who)
@@ -316,13 +316,13 @@ func TestRandomTraffic(t *testing.T) {
 	}
 	all.Wait()
 	if len(table.tables)+len(table.owners)+len(table.waiting)+len(table.rangeWaiters) > 0 {
-		t.Errorf("left behind: locks in %d tables, %d transactions, %d who wait", len(table.tables), len(table.owners), len(table.waiting))
+		t.Errorf("leaked: locks in %d tables, %d transactions, %d waiters", len(table.tables), len(table.owners), len(table.waiting))
 	}
 }
 
 // Later requests pass a yielding request, and those already queued behind it are granted immediately. The yielding
 // request keeps its position in the queue.
-func TestStandAside(t *testing.T) {
+func TestYieldingRequest(t *testing.T) {
 	var table Table
 	holder, whole := want(1, command.ForUpdate, 1), spans(2, command.ForUpdate, 0, 9)
 	other, third := want(3, command.ForUpdate, 2), want(4, command.ForUpdate, 3)
@@ -339,7 +339,7 @@ func TestStandAside(t *testing.T) {
 	expect(t, &table, "10", whole, third)
 }
 
-func TestManyLocksHideNobody(t *testing.T) {
+func TestOwnersListsEveryTransaction(t *testing.T) {
 	var table Table
 	many := want(1, command.ForUpdate)
 	for n := range 5000 {

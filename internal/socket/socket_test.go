@@ -30,7 +30,7 @@ func pair(t *testing.T) (wrapped, other net.Conn) {
 	return Wrap(c), other
 }
 
-// TestQuickConnection sends more data than the socket buffers hold, in both directions at once.
+// TestWrappedConnection sends more data than the socket buffers hold, in both directions at once.
 func TestWrappedConnection(t *testing.T) {
 	wrapped, other := pair(t)
 	if _, same := wrapped.(*net.TCPConn); same {
@@ -48,26 +48,26 @@ func TestWrappedConnection(t *testing.T) {
 	}()
 	got := make([]byte, len(sent))
 	if _, err := io.ReadFull(wrapped, got); err != nil || !bytes.Equal(got, sent) {
-		t.Errorf("what comes back is not what was sent: %v", err)
+		t.Errorf("the received data differs from the sent data: %v", err)
 	}
 	if err := <-wrote; err != nil {
 		t.Error(err)
 	}
 }
 
-func TestWrappedConnectionEnds(t *testing.T) {
+func TestWrappedConnectionClose(t *testing.T) {
 	wrapped, other := pair(t)
 	_ = wrapped.SetReadDeadline(time.Now().Add(time.Millisecond))
 	if _, err := wrapped.Read(make([]byte, 1)); !errors.Is(err, os.ErrDeadlineExceeded) {
-		t.Errorf("a deadline that has passed gave %v", err)
+		t.Errorf("an expired deadline returned %v", err)
 	}
 	_ = wrapped.SetReadDeadline(time.Time{})
 	if n, err := wrapped.Read(nil); n != 0 || err != nil {
-		t.Errorf("reading nothing gave %d, %v", n, err)
+		t.Errorf("an empty read returned %d, %v", n, err)
 	}
 	_ = other.Close()
 	if _, err := wrapped.Read(make([]byte, 1)); err != io.EOF {
-		t.Errorf("the end gave %v", err)
+		t.Errorf("reading at EOF returned %v", err)
 	}
 	_ = wrapped.Close()
 	if _, err := wrapped.Read(make([]byte, 1)); !errors.Is(err, net.ErrClosed) {
@@ -84,18 +84,18 @@ func TestHungUp(t *testing.T) {
 		t.Fatal(err)
 	}
 	if HungUp(wrapped) || MayHaveHungUp([]net.Conn{wrapped}) {
-		t.Error("it hung up while it was there")
+		t.Error("a connected peer was reported as hung up")
 	}
 	_ = other.Close()
 	for deadline := time.Now().Add(30 * time.Second); !HungUp(wrapped) || !MayHaveHungUp([]net.Conn{nil, wrapped}); time.Sleep(time.Millisecond) {
 		if time.Now().After(deadline) {
-			t.Fatal("it did not hang up")
+			t.Fatal("the hangup was not detected")
 		}
 	}
 }
 
 // WaitedForInput returns true only after a read has found no data available.
-func TestWaited(t *testing.T) {
+func TestWaitedForInput(t *testing.T) {
 	wrapped, other := pair(t)
 	one := make([]byte, 1)
 	if WaitedForInput(wrapped) {
@@ -103,7 +103,7 @@ func TestWaited(t *testing.T) {
 	}
 	_ = wrapped.SetReadDeadline(time.Now().Add(time.Millisecond))
 	if _, err := wrapped.Read(one); err == nil || !WaitedForInput(wrapped) || WaitedForInput(wrapped) {
-		t.Error("it has waited once")
+		t.Error("WaitedForInput should report the wait exactly once")
 	}
 	_ = wrapped.SetReadDeadline(time.Time{})
 	if _, err := other.Write([]byte("ab")); err != nil {
@@ -114,6 +114,6 @@ func TestWaited(t *testing.T) {
 	}
 	WaitedForInput(wrapped)
 	if _, err := wrapped.Read(one); err != nil || WaitedForInput(wrapped) {
-		t.Errorf("what was there was waited for: %v", err)
+		t.Errorf("waited although data was available: %v", err)
 	}
 }

@@ -73,7 +73,7 @@ func TestRuns(t *testing.T) {
 				}
 			}
 			if _, ok, err := r.Next(); ok || err != nil {
-				t.Fatalf("behind the end: %v, %v", ok, err)
+				t.Fatalf("past the end: %v, %v", ok, err)
 			}
 			for range 100 {
 				at := random.IntN(len(w.records))
@@ -90,7 +90,7 @@ func TestRuns(t *testing.T) {
 		}
 	}
 	if left, err := os.ReadDir(store.cfg.Dir); err != nil || len(left) > 0 {
-		t.Errorf("files with names: %v, %v", left, err)
+		t.Errorf("files were not unlinked: %v, %v", left, err)
 	}
 	space.Close()
 	space.Close()
@@ -101,7 +101,7 @@ func TestRuns(t *testing.T) {
 
 // One session can use at most half of the disk space limit, and all sessions together can use all of it. Closing a
 // file releases its space.
-func TestBounds(t *testing.T) {
+func TestDiskSpaceLimits(t *testing.T) {
 	store := open(t, 8*BufferBytes)
 	fill := func(s *TempFile) (blocks int, err error) {
 		run, block := s.Run(), make([]byte, BufferBytes)
@@ -129,12 +129,12 @@ func TestBounds(t *testing.T) {
 	}
 	one.Close()
 	if n, _ := fill(third.NewTempFile(nil)); n != 4 {
-		t.Errorf("when another has closed, a session had %d blocks", n)
+		t.Errorf("after another session closed, a session had %d blocks", n)
 	}
 }
 
 // Open removes leftover files. A process may have crashed between creating a temporary file and unlinking it.
-func TestOpenRemovesWhatIsLeft(t *testing.T) {
+func TestOpenRemovesLeftoverFiles(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "spill")
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		t.Fatal(err)

@@ -191,7 +191,7 @@ var probeOptions = pebble.IterOptions{UseL6Filters: true}
 
 // Probe is like Get, but is optimized for keys that probably do not exist. Get reads a block from the lowest level
 // to find that a key is absent, which takes 3 to 7 µs. Probe checks the Bloom filters with a reused iterator,
-// which takes 2 µs for the first key and 0.5 µs for later keys (BenchmarkLook). For existing keys, both take
+// which takes 2 µs for the first key and 0.5 µs for later keys (BenchmarkLookup). For existing keys, both take
 // about the same time.
 func (b *Batch) Probe(dst, key []byte) (value []byte, found bool, err error) {
 	return b.read(dst, key, b.probeStored)

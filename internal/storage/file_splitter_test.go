@@ -29,7 +29,7 @@ func TestRegions(t *testing.T) {
 		{bytes.Repeat([]byte{0xff}, 20), nil},
 	} {
 		if end := r.regionEnd(c.key); !bytes.Equal(end, c.end) {
-			t.Errorf("the region of %x ends at %x, not %x", c.key, end, c.end)
+			t.Errorf("the region of %x ends at %x, want %x", c.key, end, c.end)
 		}
 	}
 	one, fine, coarse := key(7, 3, "o\x00\x00\x00\x05rest"), key(7, 3, "o\x00\x00\x00\x06"), key(7, 3, "p")
@@ -71,8 +71,8 @@ func FuzzRegions(f *testing.F) {
 	})
 }
 
-// BenchmarkEnds appends objects to the ends of several tables and reports the write amplification in table files.
-func BenchmarkEnds(b *testing.B) {
+// BenchmarkAppendWriteAmplification appends objects to the ends of several tables and reports the write amplification in table files.
+func BenchmarkAppendWriteAmplification(b *testing.B) {
 	s, whole := openSpace(b, b.TempDir(), Options{MemTableBytes: 1 << 20})
 	value := make([]byte, 104)
 	written := 0

@@ -13,8 +13,8 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// TestFailuresOfTheDisk checks the effect of each FAULT_DISK mode.
-func TestFailuresOfTheDisk(t *testing.T) {
+// TestInjectedDiskFaults checks the effect of each FAULT_DISK mode.
+func TestInjectedDiskFaults(t *testing.T) {
 	dir := t.TempDir()
 	control := filepath.Join(dir, "control")
 	fs := newFaultFS(vfs.Default, control)
@@ -54,9 +54,9 @@ func TestFailuresOfTheDisk(t *testing.T) {
 	}
 	set("fsync")
 	if err := file.Sync(); !errors.Is(err, syscall.EIO) {
-		t.Errorf("an fsync that fails: %v", err)
+		t.Errorf("a failing fsync: %v", err)
 	}
 	if got := size(); got != 4 {
-		t.Errorf("%d bytes are left after an fsync that has failed, want 4", got)
+		t.Errorf("%d bytes are left after a failed fsync, want 4", got)
 	}
 }

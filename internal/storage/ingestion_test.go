@@ -74,12 +74,12 @@ func (f *filler) findsAll(r storage.Reader) {
 		all = append(all, key+"="+f.model[key])
 	}
 	if content(f.t, r) != strings.Join(all, " ") {
-		f.t.Fatalf("commit %d: the content is not what was written", f.commits)
+		f.t.Fatalf("commit %d: the content differs from the written data", f.commits)
 	}
 }
 
 // Ingested keys can be read, overwritten and deleted like other keys, both in their own batch and later.
-func TestIngestionIsNotNoticed(t *testing.T) {
+func TestIngestionIsTransparent(t *testing.T) {
 	for seed := range uint64(33) {
 		random, disk := rand.New(rand.NewPCG(seed, 0)), storagetest.NewDisk()
 		s := open(t, disk)

@@ -7,7 +7,7 @@ import (
 )
 
 // A lookup reader returns the same results as the underlying reader, and rarely accesses it for consecutive keys.
-func TestGaps(t *testing.T) {
+func TestKnownEmptyRanges(t *testing.T) {
 	_, space := openSpace(t, t.TempDir(), Options{})
 	rnd := rand.New(rand.NewPCG(3, 0))
 	b := space.NewBatch()
@@ -41,7 +41,7 @@ func TestGaps(t *testing.T) {
 			saved += at.hits
 		}
 		if round%2 == 0 && saved < 600 {
-			t.Errorf("%d of 1000 looks were saved", saved)
+			t.Errorf("%d of 1000 lookups were avoided", saved)
 		}
 		if err := g.Close(); err != nil {
 			t.Fatal(err)

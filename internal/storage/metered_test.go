@@ -6,12 +6,12 @@ import (
 	"testing"
 )
 
-// allowance is a meter that fails after a given number of calls.
-type allowance int
+// workBudget is a meter that fails after a given number of calls.
+type workBudget int
 
 var errSpent = errors.New("spent")
 
-func (a *allowance) Spend(int64) error {
+func (a *workBudget) Spend(int64) error {
 	if *a--; *a < 0 {
 		return errSpent
 	}
@@ -51,7 +51,7 @@ func TestMeteredIterator(t *testing.T) {
 		"SeekGE": func(i *Iterator) bool { return i.SeekGE([]byte("b")) },
 		"SeekLT": func(i *Iterator) bool { return i.SeekLT([]byte("c")) },
 	} {
-		for _, allowed := range []allowance{100, 3, 100} {
+		for _, allowed := range []workBudget{100, 3, 100} {
 			want := errSpent
 			if allowed > 10 {
 				want = nil

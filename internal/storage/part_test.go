@@ -93,7 +93,7 @@ func TestParts(t *testing.T) {
 			expect(t, "cleared part", contentOf(t, parts[i]))
 			continue
 		}
-		expect(t, "part beside the cleared one", contentOf(t, parts[i]), "=empty", fmt.Sprintf("a=%d", n), "\xff\xff=last")
+		expect(t, "part next to the cleared one", contentOf(t, parts[i]), "=empty", fmt.Sprintf("a=%d", n), "\xff\xff=last")
 	}
 	expect(t, "snapshot of a part", contentOf(t, snap), "=empty", "a=127", "\xff\xff=last")
 

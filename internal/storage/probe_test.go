@@ -63,9 +63,9 @@ func TestProbe(t *testing.T) {
 	}
 }
 
-// BenchmarkLook looks up present and absent keys in a store of 400,000 keys. It varies the number of lookups per
+// BenchmarkLookup looks up present and absent keys in a store of 400,000 keys. It varies the number of lookups per
 // batch, to model log entries with different numbers of objects.
-func BenchmarkLook(b *testing.B) {
+func BenchmarkLookup(b *testing.B) {
 	s, whole := openSpace(b, b.TempDir(), Options{CacheBytes: 128 << 20, MemTableBytes: 4 << 20})
 	sp := whole.Part(1)
 	rnd := rand.New(rand.NewPCG(1, 2))

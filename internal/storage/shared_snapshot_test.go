@@ -36,7 +36,7 @@ func TestSnapshotsOfParts(t *testing.T) {
 				t.Fatal(err)
 			}
 			if !first.Last() || string(first.Key()) != "b" || first.Prev() || !second.First() || string(second.Key()) != "a" || second.Next() {
-				t.Errorf("round %d: an iterator of part %d sees others' keys", round, i)
+				t.Errorf("round %d: an iterator of part %d sees keys of other parts", round, i)
 			}
 			if err := first.Close(); err != nil {
 				t.Error(err)

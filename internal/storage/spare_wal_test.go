@@ -36,7 +36,7 @@ func spares(t *testing.T, disk *storagetest.Disk) (names []string) {
 }
 
 // After a crash at any point, preallocated zero-filled WAL files yield exactly the data that was written to them.
-func TestSpareLogs(t *testing.T) {
+func TestPreallocatedWALFiles(t *testing.T) {
 	disk := storagetest.NewDisk()
 	s := openLog(t, disk)
 	value := strings.Repeat("v", 1000)
@@ -62,7 +62,7 @@ func TestSpareLogs(t *testing.T) {
 			t.Fatal(err)
 		}
 		if left := spares(t, disk); len(left) > 0 {
-			t.Errorf("after Close there are %q", left)
+			t.Errorf("files after Close: %q", left)
 		}
 		disk = crashed
 		stale := spares(t, disk)
@@ -71,11 +71,11 @@ func TestSpareLogs(t *testing.T) {
 			t.Fatalf("round %d: after a crash there are %d bytes, want %d", round, len(got), len(before))
 		}
 		if left := spares(t, disk); slices.ContainsFunc(left, func(name string) bool { return slices.Contains(stale, name) }) {
-			t.Errorf("of %q there are %q after Open", stale, left)
+			t.Errorf("of the files %q, %q remain after Open", stale, left)
 		}
 	}
 	if made == 0 {
-		t.Error("no spare file was made; the test tests nothing")
+		t.Error("no spare file was created; the test is vacuous")
 	}
 	if err := s.Close(); err != nil {
 		t.Fatal(err)
@@ -83,7 +83,7 @@ func TestSpareLogs(t *testing.T) {
 }
 
 // A reopened store switches to a preallocated WAL file without waiting for its memtable to fill.
-func TestSpareAfterRestart(t *testing.T) {
+func TestPreallocatedWALAfterRestart(t *testing.T) {
 	disk := storagetest.NewDisk()
 	s := openLog(t, disk)
 	for i := range 700 {
@@ -101,7 +101,7 @@ func TestSpareAfterRestart(t *testing.T) {
 	}
 	put(t, space(t, s, 1), storage.Sync, "last", "value")
 	if got := content(t, space(t, s, 1)); !strings.Contains(got, "last") || !strings.Contains(got, "699") {
-		t.Error("the new file does not have what the old one had, or what was written")
+		t.Error("the new file lacks the old file's data or the newly written data")
 	}
 }
 

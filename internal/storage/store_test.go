@@ -73,7 +73,7 @@ func want(t testing.TB, r storage.Reader, expected string) {
 	}
 }
 
-func TestSpacesAreApart(t *testing.T) {
+func TestSpacesAreIsolated(t *testing.T) {
 	s := open(t, storagetest.NewDisk())
 	defer s.Close()
 	a, b, c := space(t, s, 1), space(t, s, 2), space(t, s, 3)
@@ -92,14 +92,14 @@ func TestSpacesAreApart(t *testing.T) {
 	want(t, b, "")
 	want(t, c, "x=5")
 	if again := space(t, s, 1); again != a {
-		t.Error("the same group has another space")
+		t.Error("the same Raft group got a different space")
 	}
 	if _, err := s.Space(0xffffffff); err == nil {
-		t.Error("a reserved group has a space")
+		t.Error("a reserved Raft group ID got a space")
 	}
 }
 
-func TestMetaIsApart(t *testing.T) {
+func TestMetaIsIsolated(t *testing.T) {
 	s := open(t, storagetest.NewDisk())
 	defer s.Close()
 	sp := space(t, s, 1)
@@ -127,9 +127,9 @@ func TestMetaIsApart(t *testing.T) {
 	}
 }
 
-// TestBatchReadsThrough checks against a model that reads from a batch see the space as it will be after the
+// TestBatchReadsItsOwnWrites checks against a model that reads from a batch see the space as it will be after the
 // commit.
-func TestBatchReadsThrough(t *testing.T) {
+func TestBatchReadsItsOwnWrites(t *testing.T) {
 	const seed = 1 // fixed, so that failures come from code changes, not from chance
 	rng := rand.New(rand.NewPCG(seed, 0))
 	s := open(t, storagetest.NewDisk())
@@ -194,7 +194,7 @@ func TestIteratorBoundsAndDirections(t *testing.T) {
 	defer it.Close()
 	at := func(ok bool) string {
 		if ok != it.Valid() {
-			t.Error("the answer of a move and Valid differ")
+			t.Error("the result of an iterator move disagrees with Valid")
 		}
 		if !ok {
 			return "-"
@@ -207,14 +207,14 @@ func TestIteratorBoundsAndDirections(t *testing.T) {
 		at(it.SeekLT([]byte("z"))), at(it.SeekLT([]byte("c"))), at(it.SeekLT([]byte("b"))),
 	}
 	if g := strings.Join(got, " "); g != "b2 c3 - c3 b2 - b2 c3 - c3 b2 -" {
-		t.Errorf("moves gave %s", g)
+		t.Errorf("iterator moves returned %s", g)
 	}
 	if it.Err() != nil {
 		t.Error(it.Err())
 	}
 }
 
-func TestSnapshotStays(t *testing.T) {
+func TestSnapshotIsStable(t *testing.T) {
 	s := open(t, storagetest.NewDisk())
 	defer s.Close()
 	sp := space(t, s, 1)
@@ -336,7 +336,7 @@ func TestReplace(t *testing.T) {
 		r := replacement(t, sp, "b", "new", "c", fmt.Sprint(round))
 		r.SetMeta([]byte("m"), []byte(fmt.Sprint(round)))
 		if content(t, sp) == "" || strings.Contains(content(t, sp), "new") && round == 0 {
-			t.Error("the new content shows before it is finished")
+			t.Error("the new content is visible before it is finished")
 		}
 		if err := r.Finish(); err != nil {
 			t.Fatal(err)
@@ -378,7 +378,7 @@ func TestReplaceAborted(t *testing.T) {
 		}
 	}
 	if err := r.Add([]byte("k001"), nil); err == nil {
-		t.Error("a key out of order was taken")
+		t.Error("an out-of-order key was accepted")
 	}
 	crashed := disk.Copy()
 	r.Abort()
@@ -410,11 +410,11 @@ func TestReplaceAborted(t *testing.T) {
 	}
 }
 
-func TestOpenRefuses(t *testing.T) {
+func TestOpenErrors(t *testing.T) {
 	disk := storagetest.NewDisk()
 	s := open(t, disk)
 	if _, err := storage.Open("dir", storage.Options{FS: disk.FS()}); !errors.Is(err, storage.ErrLocked) {
-		t.Errorf("a second opening gave %v, want ErrLocked", err)
+		t.Errorf("a second Open returned %v, want ErrLocked", err)
 	}
 	put(t, space(t, s, 1), storage.Sync, "a", "1")
 	if err := s.Close(); err != nil {
@@ -433,7 +433,7 @@ func TestOpenRefuses(t *testing.T) {
 		}
 	}
 	if _, err := storage.Open("dir", storage.Options{FS: damaged.FS()}); err == nil {
-		t.Error("a damaged manifest was taken")
+		t.Error("a damaged manifest was accepted")
 	}
 	for name, o := range map[string]storage.Options{
 		"CacheBytes": {CacheBytes: 1}, "MemTableBytes": {MemTableBytes: 1}, "MemTables": {MemTables: 1},
@@ -468,7 +468,7 @@ func TestSecondProcess(t *testing.T) {
 
 // Close must return if the store fails while it is closing. A flush that cannot sync the manifest never finishes,
 // so Close cannot wait for it.
-func TestFailsWhileClosed(t *testing.T) {
+func TestFailureDuringClose(t *testing.T) {
 	disk := storagetest.NewDisk()
 	s, err := storage.Open("store", storage.Options{FS: disk.FS(), MemTableBytes: 1 << 20})
 	if err != nil {
@@ -488,7 +488,7 @@ func TestFailsWhileClosed(t *testing.T) {
 	select {
 	case err := <-closed:
 		if err == nil {
-			t.Error("Close says nothing of the failure")
+			t.Error("Close did not report the failure")
 		}
 	case <-time.After(time.Minute):
 		t.Fatal("Close hangs")
@@ -505,7 +505,7 @@ func TestSyncFails(t *testing.T) {
 	commit := func() error {
 		result := make(chan error, 1)
 		go func() {
-			err := errors.New("the goroutine was ended")
+			err := errors.New("the goroutine was terminated")
 			defer func() { result <- err }()
 			b := sp.NewBatch()
 			defer b.Close()
@@ -515,18 +515,18 @@ func TestSyncFails(t *testing.T) {
 		return <-result
 	}
 	if err := commit(); err == nil {
-		t.Error("a commit succeeded whose sync failed")
+		t.Error("a commit succeeded although its sync failed")
 	}
 	<-s.Failed()
 	disk.Fail(storagetest.Sync, nil)
 	if err := commit(); err == nil || s.Err() == nil {
-		t.Error("a store that has failed takes commits")
+		t.Error("a failed store accepts commits")
 	}
 	if _, _, err := sp.Get(nil, []byte("a")); err == nil {
-		t.Error("a store that has failed takes reads")
+		t.Error("a failed store accepts reads")
 	}
 	if err := s.Close(); err == nil {
-		t.Error("Close says nothing of the failure")
+		t.Error("Close did not report the failure")
 	}
 	s = open(t, disk.Crash())
 	defer s.Close()
@@ -628,7 +628,7 @@ func BenchmarkBatch(b *testing.B) {
 
 // A disk failure during concurrent commits and WAL rotation must not cause a panic. Each commit either fails or has
 // its goroutine terminated.
-func TestDiskBreaksUnderLoad(t *testing.T) {
+func TestDiskFailureUnderLoad(t *testing.T) {
 	failed := 0
 	const rounds = 20
 	for round := range rounds {
@@ -667,7 +667,7 @@ func TestDiskBreaksUnderLoad(t *testing.T) {
 		}
 		disk.Fail(op, nil) // otherwise the failed store's background work retries forever
 		if err := s.Close(); (err == nil) != (s.Err() == nil) {
-			t.Errorf("Close says %v of %v", err, s.Err())
+			t.Errorf("Close returned %v for %v", err, s.Err())
 		}
 	}
 	if failed < rounds/4 {
@@ -676,7 +676,7 @@ func TestDiskBreaksUnderLoad(t *testing.T) {
 }
 
 // Open must return if the disk fails while it flushes the data recovered from the WAL.
-func TestFailsWhileOpened(t *testing.T) {
+func TestFailureDuringOpen(t *testing.T) {
 	disk := storagetest.NewDisk()
 	s := open(t, disk)
 	put(t, space(t, s, 1), storage.Sync, "a", "1")
@@ -690,7 +690,7 @@ func TestFailsWhileOpened(t *testing.T) {
 	select {
 	case err := <-opened:
 		if err == nil {
-			t.Error("Open says nothing of the failure")
+			t.Error("Open did not report the failure")
 		}
 	case <-time.After(time.Minute):
 		t.Fatal("Open hangs")

@@ -45,7 +45,7 @@ func (h *history) whole(r storage.Reader, least int64) bool {
 	}
 	n, err := strconv.Atoi(got["n"])
 	if err != nil || int64(n) < least {
-		h.t.Errorf("what commit %q has left is read after commit %d (%v)", got["n"], least, err)
+		h.t.Errorf("the state of commit %q was read after commit %d (%v)", got["n"], least, err)
 		return false
 	}
 	if want := h.state(n); !maps.Equal(got, want) {
@@ -133,7 +133,7 @@ func (h *history) scan(b *storage.Batch, from, to string, state map[string]strin
 	want := maps.Clone(state)
 	maps.DeleteFunc(want, func(k, _ string) bool { return k < from || k >= to })
 	if !maps.Equal(got, want) {
-		h.t.Errorf("a scan from %s to %s finds %d keys, should be %d, or other values", from, to, len(got), len(want))
+		h.t.Errorf("a scan from %s to %s found %d keys, want %d, or the values differ", from, to, len(got), len(want))
 	}
 }
 
@@ -147,7 +147,7 @@ func scanned(t testing.TB, b *storage.Batch, from, to string) (found map[string]
 		}
 		for ok := it.First(); ok; ok = it.Next() {
 			if _, again := found[string(it.Key())]; again {
-				t.Errorf("%s comes twice", it.Key())
+				t.Errorf("%s was returned twice", it.Key())
 			}
 			found[string(it.Key())] = string(it.Value())
 		}
@@ -161,7 +161,7 @@ func scanned(t testing.TB, b *storage.Batch, from, to string) (found map[string]
 
 // A scan over many buffered keys is split into several iterators. The batch takes precedence over the write buffer,
 // which takes precedence over Pebble.
-func TestScanInPieces(t *testing.T) {
+func TestScanSplitsIntoIterators(t *testing.T) {
 	sp := space(t, open(t, storagetest.NewDisk()), 1).Part(300)
 	random, want := rand.New(rand.NewPCG(1, 2)), make(map[string]string)
 	for layer, durability := range []storage.Durability{storage.Sync, storage.NoSync, storage.NoSync} {
@@ -177,7 +177,7 @@ func TestScanInPieces(t *testing.T) {
 			}
 		}
 		if got, pieces := scanned(t, b, "0", "9"); !maps.Equal(got, want) || pieces < 2 {
-			t.Errorf("layer %d: %d keys in %d pieces, should be %d, or other values", layer, len(got), pieces, len(want))
+			t.Errorf("layer %d: %d keys in %d pieces, want %d, or the values differ", layer, len(got), pieces, len(want))
 		}
 		if err := b.Commit(durability); err != nil {
 			t.Fatal(err)
@@ -188,7 +188,7 @@ func TestScanInPieces(t *testing.T) {
 // A reader always sees the state after exactly one commit, no older than the last commit that had returned. This
 // holds whether the changes are in the write buffer or in Pebble. A crash also leaves the state after exactly one
 // commit.
-func TestContentIsOfOneCommit(t *testing.T) {
+func TestReadersSeeWholeCommits(t *testing.T) {
 	const seed = 1 // fixed, so that failures come from code changes, not from chance
 	disk := storagetest.NewDisk()
 	s := open(t, disk)

@@ -9,7 +9,7 @@ import (
 
 // RunDetached returns as soon as its context is canceled, and leaves the function running. No more such functions
 // run at once than there are processors.
-func TestAsideIsLeftBehind(t *testing.T) {
+func TestRunDetachedReturnsOnCancel(t *testing.T) {
 	hold := make(chan struct{})
 	for range processors {
 		ctx, cancel := context.WithCancel(t.Context())
@@ -20,7 +20,7 @@ func TestAsideIsLeftBehind(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 5*SliceDuration)
 	defer cancel()
 	if _, err := RunDetached(ctx, func() (int, error) { return 1, nil }); err == nil {
-		t.Error("one more step has run")
+		t.Error("an extra step ran")
 	}
 	close(hold)
 	if n, err := RunDetached(t.Context(), func() (int, error) { return 1, nil }); n != 1 || err != nil {
@@ -28,7 +28,7 @@ func TestAsideIsLeftBehind(t *testing.T) {
 	}
 }
 
-func TestAsidePassesPanicsOn(t *testing.T) {
+func TestRunDetachedPropagatesPanics(t *testing.T) {
 	defer func() {
 		if p := recover(); p != "bug" {
 			t.Error(p)

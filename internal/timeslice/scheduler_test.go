@@ -10,7 +10,7 @@ import (
 )
 
 // A long computation waits until another one's time slice ends, and every computation eventually gets a slice.
-func TestTurns(t *testing.T) {
+func TestEveryComputationGetsASlice(t *testing.T) {
 	all := &Scheduler{make(chan struct{}, 1), func() error { return nil }}
 	all.slots <- struct{}{}
 	var over atomic.Bool
@@ -20,7 +20,7 @@ func TestTurns(t *testing.T) {
 			for range 5 {
 				_ = all.Next(&TimeSlice{ends: time.Now().Add(-SliceDuration)}) // as if its time slice were used up
 				if !over.Load() {
-					t.Error("somebody has not waited")
+					t.Error("a computation did not wait")
 				}
 			}
 		})
@@ -37,22 +37,22 @@ func TestYield(t *testing.T) {
 		all, turn := &Scheduler{make(chan struct{}, 1), func() error { return nil }}, TimeSlice{ends: time.Now().Add(-SliceDuration)}
 		for range 3 {
 			if _ = all.Next(&turn); len(all.slots) != 1 {
-				t.Fatal("it goes on without a turn")
+				t.Fatal("a computation continued without a time slice")
 			}
 			all.Yield(&turn)
 			if all.Yield(&turn); len(all.slots) != 0 {
-				t.Fatal("the slot is kept")
+				t.Fatal("the slot was not released")
 			}
 		}
 		all.slots <- struct{}{} // another computation takes the slot
 		if time.Sleep(2 * SliceDuration); len(all.slots) != 1 {
-			t.Error("a slot was given back twice")
+			t.Error("a slot was released twice")
 		}
 	})
 }
 
 // A computation that finishes within its first time slice never waits.
-func TestShort(t *testing.T) {
+func TestShortComputationNeverWaits(t *testing.T) {
 	all := &Scheduler{make(chan struct{}, 1), func() error { return nil }}
 	all.slots <- struct{}{} // occupy the only slot permanently
 	for range 100 {
@@ -68,16 +68,16 @@ func TestCheck(t *testing.T) {
 	full := errors.New("full")
 	all := New(func() error { return full })
 	if err := all.Next(&TimeSlice{}); err != nil {
-		t.Errorf("a first turn: %v", err)
+		t.Errorf("first time slice: %v", err)
 	}
 	if err := all.Next(&TimeSlice{ends: time.Now().Add(-SliceDuration)}); !errors.Is(err, full) {
-		t.Errorf("a second turn: %v", err)
+		t.Errorf("second time slice: %v", err)
 	}
 }
 
 // After the check has failed, Next keeps returning the error. An interrupted comparison cannot return an error
 // itself, so the next caller must see it.
-func TestCheckEndsForGood(t *testing.T) {
+func TestCheckErrorIsSticky(t *testing.T) {
 	full := errors.New("full")
 	all, turn := New(func() error { return full }), TimeSlice{ends: time.Now().Add(-SliceDuration)}
 	first := all.Next(&turn)

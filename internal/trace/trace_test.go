@@ -87,7 +87,7 @@ func read(t *testing.T, file string) []*Line {
 
 func ptr(s string) *string { return &s }
 
-func TestRecordedIsRead(t *testing.T) {
+func TestRecordAndReadRoundTrip(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "a.trace")
 	acme := datum.NewText("acme")
 	first := id(t, acme, datum.NewInt(1))
@@ -128,7 +128,7 @@ func TestRecordedIsRead(t *testing.T) {
 		}
 	}
 	if info, err := os.Stat(file); err != nil || info.Mode().Perm() != 0o600 {
-		t.Errorf("others may read the trace: %v %v", info.Mode(), err)
+		t.Errorf("the trace is readable by other users: %v %v", info.Mode(), err)
 	}
 }
 
@@ -152,7 +152,7 @@ func slowDisk(t *testing.T, cfg Config) {
 	}
 	dropped := r.Dropped()
 	if dropped < 90 {
-		t.Errorf("%d of 100 commands are dropped where about 4 fit in the queue", dropped)
+		t.Errorf("%d of 100 commands were dropped, with space for about 4 in the queue", dropped)
 	}
 	close(held)
 	if err := r.Close(); err != nil {
@@ -165,7 +165,7 @@ func slowDisk(t *testing.T, cfg Config) {
 		}
 	}
 	if told != dropped || commands+told != 100 {
-		t.Errorf("%d commands are in the trace, it tells of %d dropped; %d were", commands, told, dropped)
+		t.Errorf("the trace has %d commands and reports %d dropped; %d were dropped", commands, told, dropped)
 	}
 }
 
@@ -187,7 +187,7 @@ func TestSizeIsBounded(t *testing.T) {
 		total += info.Size()
 		lines := read(t, name)
 		if lines[0].Trace == nil || lines[1].Partitions == nil || lines[2].Table == nil {
-			t.Errorf("%s cannot be read alone", name)
+			t.Errorf("%s cannot be read on its own", name)
 		}
 	}
 	if total > size+1000 {
@@ -205,7 +205,7 @@ func TestLineIsBounded(t *testing.T) {
 	lines := read(t, file)
 	last := lines[len(lines)-1]
 	if len(last.Touches) == 0 || last.More == 0 || len(last.Touches)+last.More != len(touches) {
-		t.Errorf("%d touches, %d left out", len(last.Touches), last.More)
+		t.Errorf("%d accesses, %d omitted", len(last.Touches), last.More)
 	}
 }
 
@@ -237,7 +237,7 @@ func TestTornLine(t *testing.T) {
 	}
 }
 
-func TestNewerVersionIsRefused(t *testing.T) {
+func TestNewerVersionIsRejected(t *testing.T) {
 	if _, err := NewReader(strings.NewReader(`{"trace":{"version":2}}`)).Next(); err == nil || !strings.Contains(err.Error(), "version 2") {
 		t.Errorf("error %v", err)
 	}

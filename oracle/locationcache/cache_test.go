@@ -34,7 +34,7 @@ func TestCacheIsMonotone(t *testing.T) {
 	}
 }
 
-func TestCacheKnowsWhatHasArrived(t *testing.T) {
+func TestCacheTracksArrivals(t *testing.T) {
 	l := New(1 << 20)
 	at := object.Location{Partition: 2, Version: 9}
 	steps := []struct {
@@ -61,14 +61,14 @@ func TestCacheIsBounded(t *testing.T) {
 	for i := range 5000 {
 		l.Learn(hot, object.Location{Partition: 1, Version: 1}, false, AdmitAlways)
 		if _, ok := l.Lookup(hot); !ok {
-			t.Fatal("an entry that is used all the time is gone")
+			t.Fatal("a frequently used entry was evicted")
 		}
 		l.Learn(object.ID(fmt.Sprintf("%08d", i)), object.Location{Partition: 1, Version: 1}, false, AdmitAlways)
 	}
 	var s catalog.CacheStats
 	l.AddStats(&s)
 	if s.Bytes > bytes || s.Entries > bytes/entryOverhead || s.Entries < 300 || s.Evictions == 0 {
-		t.Errorf("stats %+v, bound %d", s, bytes)
+		t.Errorf("stats %+v, limit %d", s, bytes)
 	}
 	l.Learn(object.ID(make([]byte, 1<<20)), object.Location{Partition: 1, Version: 1}, false, AdmitAlways)
 
@@ -79,13 +79,13 @@ func TestCacheIsBounded(t *testing.T) {
 	evicted := s.Evictions
 	s = catalog.CacheStats{}
 	if l.AddStats(&s); s.Evictions != evicted {
-		t.Errorf("%d entries had to go for a load", s.Evictions-evicted)
+		t.Errorf("%d entries were evicted by a bulk load", s.Evictions-evicted)
 	}
 	empty := New(bytes)
 	empty.Learn("load", object.Location{Partition: 1, Version: 1}, false, AdmitWithoutEviction)
 	empty.Learn("load", object.Location{Partition: 2, Version: 2}, false, AdmitWithoutEviction)
 	if got, _ := empty.Lookup("load"); got.Partition != 2 {
-		t.Errorf("with room for it an id is at %+v", got)
+		t.Errorf("with enough capacity, an ID is at %+v", got)
 	}
 }
 
@@ -98,7 +98,7 @@ func TestLookupDoesNotAllocate(t *testing.T) {
 }
 
 // What the cache finds is what it was told last, whatever comes and goes.
-func TestCacheFindsWhatItKnows(t *testing.T) {
+func TestCacheReturnsLatestLocation(t *testing.T) {
 	for seed := range uint64(20) {
 		random := rand.New(rand.NewPCG(seed, 1))
 		bytes := int64(cacheShards * (entryOverhead + 8) * (1 + random.IntN(40)))
@@ -115,7 +115,7 @@ func TestCacheFindsWhatItKnows(t *testing.T) {
 			case 1:
 				l.Forget(id, object.LocationVersion(n+1))
 				if _, ok := l.Lookup(id); ok {
-					t.Fatalf("seed %d: %s was to be forgotten", seed, id)
+					t.Fatalf("seed %d: %s should have been removed", seed, id)
 				}
 				delete(told, id)
 			default:

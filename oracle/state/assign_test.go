@@ -29,7 +29,7 @@ func (w *world) assignAll(p object.PartitionID, numbers ...uint64) []AssignResul
 
 // A command with many assignments has the same effect as executing them one by one. Existing locations are kept,
 // and the first of two assignments for the same ID wins.
-func TestAssignNeighbours(t *testing.T) {
+func TestBatchedAssignmentsMatchSequential(t *testing.T) {
 	w := newWorld(t)
 	stands := make(map[uint64]object.Location)
 	random := newRand(7)
@@ -55,7 +55,7 @@ func TestAssignNeighbours(t *testing.T) {
 					t.Fatalf("round %d: row %d is assigned %v, want partition %d", round, n, got.Location, p)
 				}
 			} else if got.Location != want {
-				t.Fatalf("round %d: row %d is assigned %v, and %v stands", round, n, got.Location, want)
+				t.Fatalf("round %d: row %d is assigned %v, but already has %v", round, n, got.Location, want)
 			}
 		}
 	}
@@ -63,7 +63,7 @@ func TestAssignNeighbours(t *testing.T) {
 
 // An assignment stores at most one key per object. An origin that is shared with other assignments in the log entry
 // adds only a few bytes.
-func TestCostOfOrigins(t *testing.T) {
+func TestOriginStorageCost(t *testing.T) {
 	w := newWorld(t)
 	table := w.directoryID().Table()
 	plain, named := &AssignLocations{}, &AssignLocations{At: time.Now().UnixMicro()}
@@ -88,11 +88,11 @@ func TestCostOfOrigins(t *testing.T) {
 		t.Errorf("1000 objects with neighbouring keys take %d keys and %d bytes", keys, bytes)
 	}
 	if err := scanPrefix(w.group.space, keyPlacementHistory, func(key, _ []byte) error { return fmt.Errorf("key %x", key) }); err != nil {
-		t.Errorf("a new object has a past: %v", err)
+		t.Errorf("a new object has a history: %v", err)
 	}
 }
 
-func TestTextsOfOriginsAreBounded(t *testing.T) {
+func TestOriginTextsAreBounded(t *testing.T) {
 	long := strings.Repeat("ä€", 100)
 	c, err := DecodeCommand((&AssignLocations{Items: []catalog.LocationAssignment{{ID: "a", Partition: 1, Origin: someone(long)}}}).append(nil))
 	if err != nil {
@@ -100,6 +100,6 @@ func TestTextsOfOriginsAreBounded(t *testing.T) {
 	}
 	got := c.(*AssignLocations).Items[0].Origin.Reason
 	if len(got) > codec.MaxOriginText || len(got) < codec.MaxOriginText-utf8.UTFMax || !utf8.ValidString(got) || !strings.HasPrefix(long, got) {
-		t.Errorf("a reason of %d bytes comes out as %q", len(long), got)
+		t.Errorf("a reason of %d bytes is stored as %q", len(long), got)
 	}
 }

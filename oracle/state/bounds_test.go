@@ -11,7 +11,7 @@ import (
 )
 
 // A change to many roles copies the list of all roles only once.
-func TestManyRolesChangeInLinearWork(t *testing.T) {
+func TestChangingManyRolesIsLinear(t *testing.T) {
 	const n = 2000
 	var change catalog.RoleChange
 	for i := range n {
@@ -34,7 +34,7 @@ func TestManyRolesChangeInLinearWork(t *testing.T) {
 
 // Commands that are short but expensive to apply get a high cost estimate, so that they are not batched into one
 // log entry.
-func TestShortCommandsAreEstimated(t *testing.T) {
+func TestCostEstimateOfShortExpensiveCommands(t *testing.T) {
 	m := NewMachine(nil)
 	m.st.jobs[1] = &SchemaJob{Table: &catalog.Table{OID: 1}}
 	m.st.sizes[1] = 300 << 10

@@ -41,7 +41,7 @@ func sampleCommands() []Command {
 	}
 }
 
-func TestCommandsComeBack(t *testing.T) {
+func TestCommandRoundTrip(t *testing.T) {
 	for _, c := range sampleCommands() {
 		b := c.append(nil)
 		got, err := DecodeCommand(b)
@@ -50,7 +50,7 @@ func TestCommandsComeBack(t *testing.T) {
 		}
 		for n := range b {
 			if _, err := DecodeCommand(b[:n]); err == nil {
-				t.Errorf("%T: the first %d of %d bytes are a command too", c, n, len(b))
+				t.Errorf("%T: the first %d of %d bytes also decode as a command", c, n, len(b))
 			}
 		}
 	}
@@ -72,7 +72,7 @@ func FuzzDecodeCommand(f *testing.F) {
 		first := c.append(nil)
 		again, err := DecodeCommand(first)
 		if err != nil || !bytes.Equal(again.append(nil), first) {
-			t.Errorf("%T does not come back: %v", c, err)
+			t.Errorf("%T does not round-trip: %v", c, err)
 		}
 	})
 }

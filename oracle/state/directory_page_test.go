@@ -53,7 +53,7 @@ func checkPlaces(t *testing.T, p *directoryPage, encoded []byte) {
 	}
 }
 
-func TestPage(t *testing.T) {
+func TestDirectoryPage(t *testing.T) {
 	for seed := range uint64(2000) {
 		p := somePage(newRand(seed))
 		b := p.append(nil)
@@ -64,14 +64,14 @@ func TestPage(t *testing.T) {
 		checkPlaces(t, p, b)
 		for n := 1; n < len(b); n++ {
 			if _, err := decodePage(b[:n]); err == nil {
-				t.Fatalf("seed %d: the first %d of %d bytes are a page", seed, n, len(b))
+				t.Fatalf("seed %d: the first %d of %d bytes decode as a page", seed, n, len(b))
 			}
 		}
 	}
 }
 
 // A page stores the data that the rows of one statement have in common only once.
-func TestPageOfOneStatement(t *testing.T) {
+func TestDirectoryPageStoresCommonDataOnce(t *testing.T) {
 	p, now := new(directoryPage), time.Now().Truncate(time.Microsecond).UTC()
 	for at := range p.entries {
 		p.entries[at] = directoryEntry{Location: object.Location{Partition: object.PartitionID(at%4 + 1), Version: 1 << 30}, hasPlacement: true}
@@ -103,7 +103,7 @@ func someKey(t *testing.T, random *rand.Rand) []byte {
 
 // Each ID has its own slot in a directory page, and the last entry belongs to the greatest ID, even if keys differ
 // in length.
-func TestPagesOfIDs(t *testing.T) {
+func TestDirectoryPageSlots(t *testing.T) {
 	for seed := range uint64(60) {
 		w, random := newWorld(t), newRand(seed)
 		table := w.directoryID().Table()
@@ -140,10 +140,10 @@ func TestPagesOfIDs(t *testing.T) {
 		b := w.group.space.NewBatch()
 		tx := &directory{store: &batchWriter{b: b}}
 		if last, err := tx.lastEntry(table); err != nil || last != greatest {
-			t.Errorf("seed %d: the last entry is of %x, %v; want %x", seed, last, err, greatest)
+			t.Errorf("seed %d: the last entry is for %x, %v; want %x", seed, last, err, greatest)
 		}
 		if last, err := tx.lastEntry(table + 1); err != nil || last != object.NewID(table+1, nil) {
-			t.Errorf("the last entry of a table without any is of %x, %v", last, err)
+			t.Errorf("the last entry of an empty table is for %x, %v", last, err)
 		}
 		b.Close()
 		var all []object.ID

@@ -9,7 +9,7 @@ import (
 )
 
 // After any sequence of changes, a range that is reported as empty has no directory entries.
-func TestVacancies(t *testing.T) {
+func TestKnownEmptyRanges(t *testing.T) {
 	for seed := range uint64(30) {
 		random := newRand(seed)
 		v := &emptyRanges{ranges: []idRange{{lo: idOf(t, 5, 0)}}}
@@ -31,7 +31,7 @@ func TestVacancies(t *testing.T) {
 			if v.find(from, to) >= 0 {
 				vacant++
 				if slices.ContainsFunc(ids, func(n int64) bool { return written[n] }) {
-					t.Fatalf("seed %d: %d to %d are said to be vacant; gaps %v", seed, first, last, v.ranges)
+					t.Fatalf("seed %d: %d to %d are reported as empty; known-empty ranges %v", seed, first, last, v.ranges)
 				}
 				v.occupy(from, to)
 			} else {
@@ -44,7 +44,7 @@ func TestVacancies(t *testing.T) {
 			}
 			for i, g := range v.ranges {
 				if g.hi != "" && g.lo >= g.hi || i > 0 && (v.ranges[i-1].hi == "" || v.ranges[i-1].hi > g.lo) {
-					t.Fatalf("seed %d: gaps %v", seed, v.ranges)
+					t.Fatalf("seed %d: known-empty ranges %v", seed, v.ranges)
 				}
 			}
 			if len(v.ranges) > maxEmptyRanges {
@@ -58,7 +58,7 @@ func TestVacancies(t *testing.T) {
 }
 
 // Blocks of IDs that arrive almost in key order are known to be empty and need no lookup, even after a restart.
-func TestNewBlocksAreVacant(t *testing.T) {
+func TestNewIDBlocksAreKnownEmpty(t *testing.T) {
 	w := newWorld(t)
 	table := w.numbered(0).Table()
 	block := func(n uint64) (first, last object.ID) { return w.numbered(100 * n), w.numbered(100*n + 99) }
@@ -77,7 +77,7 @@ func TestNewBlocksAreVacant(t *testing.T) {
 	assign(3)
 	for n, want := range map[uint64]bool{1: true, 2: true, 3: false, 4: true, 50: true} {
 		if got := vacant(n); got != want {
-			t.Errorf("block %d is vacant: %v", n, got)
+			t.Errorf("block %d is known to be empty: %v", n, got)
 		}
 	}
 	assign(50)
@@ -86,13 +86,13 @@ func TestNewBlocksAreVacant(t *testing.T) {
 	assign(60)
 	for n, want := range map[uint64]bool{10: false, 40: false, 50: false, 55: true, 60: false, 61: true} {
 		if got := vacant(n); got != want {
-			t.Errorf("after the restart block %d is vacant: %v", n, got)
+			t.Errorf("after the restart, block %d is known to be empty: %v", n, got)
 		}
 	}
 }
 
 // Each run consists of adjacent keys of one table, and together the runs cover all items in order.
-func TestRuns(t *testing.T) {
+func TestRunsOfAdjacentKeys(t *testing.T) {
 	id := func(table object.TableID, n int64) catalog.LocationAssignment {
 		return catalog.LocationAssignment{ID: idOf(t, table, n)}
 	}

@@ -35,7 +35,7 @@ func TestRestartChangesNothing(t *testing.T) {
 		}
 	}
 	if !slices.Equal(before.history, after.history) {
-		t.Error("another history")
+		t.Error("the history differs")
 	}
 }
 
@@ -69,7 +69,7 @@ func (w *world) randomCommand(random *rand.Rand, n int) Command {
 }
 
 // The descriptor sizes that are tracked in memory match those that a restart reads from storage.
-func TestSizesAreThoseStored(t *testing.T) {
+func TestTrackedSizesMatchStoredSizes(t *testing.T) {
 	w := newWorld(t)
 	w.group.advanceAll()
 	snap := w.group.machine.Snapshot()

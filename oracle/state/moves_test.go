@@ -10,7 +10,7 @@ import (
 
 // A large placement group that is copied in many steps appears as one move in the move history. Otherwise its steps
 // would evict other moves.
-func TestStepsAreOneMove(t *testing.T) {
+func TestCopyStepsAreOneHistoryEntry(t *testing.T) {
 	w := newWorld(t)
 	move := w.whole(2, 0, w.groups(1)...)[0].Move
 	for range 5 {
@@ -27,7 +27,7 @@ func TestStepsAreOneMove(t *testing.T) {
 // While a placement group is being copied or its copy discarded, a node that inserts a row still gets the placement
 // group's location without waiting. The version of that location is older than the version of the switch to the
 // destination.
-func TestCopiesHoldUpNoAssignment(t *testing.T) {
+func TestCopyDoesNotBlockAssignment(t *testing.T) {
 	w := newWorld(t)
 	id := w.groups(1)[0]
 	step := func(f MoveOutcome) {
@@ -38,11 +38,11 @@ func TestCopiesHoldUpNoAssignment(t *testing.T) {
 	w.group.apply(&RaiseFloor{})
 	before := w.assign(id, 3)
 	if before.Busy || before.Location.Partition != 1 {
-		t.Errorf("while it is copied: %+v", before)
+		t.Errorf("during the copy: %+v", before)
 	}
 	step(OutcomeNextBatch)
 	if a := w.assign(id, 3); !a.Busy {
-		t.Errorf("while it may be switched: %+v", a)
+		t.Errorf("during a possible switchover: %+v", a)
 	}
 	step(OutcomeSwitched)
 	if a := w.assign(id, 3); a.Busy || a.Location.Partition != 2 || a.Location.Version <= before.Location.Version {
@@ -66,11 +66,11 @@ func TestBatchesOfSharedGroupsAreSmall(t *testing.T) {
 	batches := w.group.machine.Work().Batches
 	for _, b := range batches {
 		if spans := w.group.machine.GroupSpans(&b); len(spans) != MaxBatchObjects {
-			t.Errorf("a batch of %d groups has %d spans", len(b.IDs), len(spans))
+			t.Errorf("a batch of %d placement groups has %d spans", len(b.IDs), len(spans))
 		}
 	}
 	if len(batches) != 3 {
-		t.Errorf("there are %d batches, not two moves and a release", len(batches))
+		t.Errorf("got %d batches, want two moves and a release", len(batches))
 	}
 }
 
@@ -82,7 +82,7 @@ func (w *world) groups(n int) (ids []object.ID) {
 	made := w.group.apply(&CreateTable{Request: RequestID{77}, Spec: spec})[0].(SchemaChangeResult).Request.Table
 	t := w.group.machine.Table(made)
 	if t == nil || !t.Grouped() {
-		w.t.Fatalf("table %d has no groups", made)
+		w.t.Fatalf("table %d has no placement groups", made)
 	}
 	for i := range n {
 		id := idOf(w.t, t.Placement.Group.ID, int64(i))

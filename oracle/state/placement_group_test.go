@@ -9,7 +9,7 @@ import (
 )
 
 // A move includes the entries of an index that is being dropped, as long as the drop can still be rolled back.
-func TestEntriesMoveUntilTheirIndexIsGone(t *testing.T) {
+func TestMoveIncludesIndexBeingDropped(t *testing.T) {
 	index := func(entries object.TableID) catalog.Index {
 		return catalog.Index{Keys: []catalog.IndexKey{{Column: 1}, {Column: 0}}, Unique: true, InGroup: true, Entries: entries}
 	}
@@ -26,14 +26,14 @@ func TestEntriesMoveUntilTheirIndexIsGone(t *testing.T) {
 			got = append(got, member.ID)
 		}
 		if !slices.Equal(got, want) {
-			t.Errorf("in phase %d the groups have objects of tables %v, not %v", p, got, want)
+			t.Errorf("in phase %d the placement groups have objects of tables %v, want %v", p, got, want)
 		}
 	}
 }
 
-// TestJoiningUncheckedGroups covers a race in which a CREATE TABLE is planned before another table takes the name
+// TestRaceForPlacementGroupName covers a race in which a CREATE TABLE is planned before another table takes the name
 // of its placement groups.
-func TestJoiningUncheckedGroups(t *testing.T) {
+func TestRaceForPlacementGroupName(t *testing.T) {
 	const victim, mallory, group = 100, 101, 10
 	table := func(id, group object.TableID) *catalog.Table {
 		d := &catalog.Table{ID: id, OID: object.OID(id), Columns: make([]catalog.Column, 1), PrimaryKey: []int{0}}

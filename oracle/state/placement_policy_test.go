@@ -12,7 +12,7 @@ import (
 
 // Dropping a table's previous placement policy must wait as long as the change to the table can still be rolled
 // back.
-func TestDropOfAPolicyWaitsForChanges(t *testing.T) {
+func TestDropPolicyWaitsForSchemaChanges(t *testing.T) {
 	w := newWorld(t)
 	w.group.apply(&changePolicy{Request: RequestID{50}, Change: catalog.PlacementPolicyChange{Policy: geoPolicy()}})
 	w.group.apply(&CreateTable{Request: RequestID{51}, Spec: placedBy("p", "geo")})
@@ -23,16 +23,16 @@ func TestDropOfAPolicyWaitsForChanges(t *testing.T) {
 	w.group.apply(&alterTable{Request: RequestID{52}, Change: catalog.TableChange{Base: refOf(d), Table: &next, NotNull: []int{1}}})
 	drop := &changePolicy{Request: RequestID{53}, Change: catalog.PlacementPolicyChange{Base: snap.Policies[0].Version, Policy: geoPolicy(), Drop: true}}
 	if got := w.group.apply(drop)[0].(SchemaChangeResult); !got.Busy {
-		t.Errorf("before the change has ended: %+v, want busy", got)
+		t.Errorf("before the schema change has finished: %+v, want busy", got)
 	}
 	job := w.alterJob()
 	w.group.apply(&AdvanceJob{Job: job.ID, From: job.Phase, Err: pgerror.New(pgerror.NotNullViolation, "no")})
 	if got := w.group.apply(drop)[0].(SchemaChangeResult); got.Busy || got.Request.Err == nil || got.Request.Err.Code != pgerror.DependentObjectsStillExist {
-		t.Errorf("after it was taken back: %+v, want 2BP01", got)
+		t.Errorf("after the rollback: %+v, want 2BP01", got)
 	}
 	w.group.restart()
 	if got := w.group.apply(drop)[0].(SchemaChangeResult); got.Request.Err == nil || got.Request.Err.Code != pgerror.DependentObjectsStillExist {
-		t.Errorf("the same request again: %+v, want its first answer", got)
+		t.Errorf("the same request again: %+v, want the first response", got)
 	}
 }
 
@@ -48,7 +48,7 @@ func (w *world) alterJob() SchemaJob {
 }
 
 // Applying a catalog delta on a node reproduces the oracle's snapshot.
-func TestDeltasOfPoliciesAndLimits(t *testing.T) {
+func TestCatalogDeltaCoversPoliciesAndLimits(t *testing.T) {
 	g := newGroup(t)
 	g.apply(&InitialiseCluster{Partitions: fourPartitions()})
 	first := g.machine.Snapshot()

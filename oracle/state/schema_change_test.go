@@ -8,7 +8,7 @@ import (
 )
 
 // A request is executed only once, even if it is resent to a new leader.
-func TestRequestsAreMadeOnce(t *testing.T) {
+func TestRequestsAreDeduplicated(t *testing.T) {
 	g := newGroup(t)
 	g.apply(&InitialiseCluster{Partitions: fourPartitions()})
 	c := &CreateTable{Request: RequestID{1}, Spec: tableSpec("t", true)}
@@ -23,7 +23,7 @@ func TestRequestsAreMadeOnce(t *testing.T) {
 		g.apply(&dropTables{Request: id, Drop: catalog.DropRequest{Tables: []catalog.TableRef{{ID: 1, Name: "x"}}}})
 	}
 	if n := len(g.machine.st.requests); n > maxRequests+1 {
-		t.Errorf("%d requests are remembered, the bound is %d", n, maxRequests)
+		t.Errorf("%d requests are remembered, the limit is %d", n, maxRequests)
 	}
 	g.restart()
 	if n := len(g.machine.st.requests); n > maxRequests+1 {
@@ -69,7 +69,7 @@ func (g *memoryGroup) advanceAll() {
 }
 
 // One log entry may fence thousands of tables, so fencing must not rewrite their descriptors.
-func TestFencesAreStoredApart(t *testing.T) {
+func TestFencingDoesNotRewriteDescriptors(t *testing.T) {
 	g := newGroup(t)
 	g.apply(&InitialiseCluster{Partitions: fourPartitions()})
 	g.apply(&CreateTable{Request: RequestID{1}, Spec: tableSpec("t", true)})
@@ -104,6 +104,6 @@ func TestFencesAreStoredApart(t *testing.T) {
 	}
 	left := 0
 	if err := scanPrefix(g.space, keyFenceState, func(_, _ []byte) error { left++; return nil }); err != nil || left > 0 {
-		t.Errorf("%d are left of tables that are gone: %v", left, err)
+		t.Errorf("%d entries of dropped tables remain: %v", left, err)
 	}
 }

@@ -13,10 +13,10 @@ import (
 	"github.com/ssmr/ssmr/internal/storage"
 )
 
-// jointly applies a log entry in which the encoded assignment is part of a single-entry commit. others is the vote
+// applySingleEntry applies a log entry in which the encoded assignment is part of a single-entry commit. others is the vote
 // of the other participants. If the commit aborts and again is true, the same assignment is then executed as an
 // ordinary command in the same entry.
-func (g *memoryGroup) jointly(encoded []byte, others, again bool) *command.AssignResult {
+func (g *memoryGroup) applySingleEntry(encoded []byte, others, again bool) *command.AssignResult {
 	g.t.Helper()
 	g.index++
 	b := g.space.NewBatch()
@@ -27,7 +27,7 @@ func (g *memoryGroup) jointly(encoded []byte, others, again bool) *command.Assig
 		g.t.Fatal(err)
 	}
 	if version := considered.(*command.AssignResult).Version; agreed != (version != 0) {
-		g.t.Fatalf("agreed is %v, the version %d", agreed, version)
+		g.t.Fatalf("agreed = %v, version %d", agreed, version)
 	}
 	result, err := g.machine.Decide(agreed && others, nil)
 	if err != nil {
@@ -52,7 +52,7 @@ func (g *memoryGroup) jointly(encoded []byte, others, again bool) *command.Assig
 
 // An assignment in a single-entry commit leaves the same state as an ordinary assignment if it commits, and changes
 // nothing if it aborts.
-func TestJointAssignmentsAreAssignments(t *testing.T) {
+func TestSingleEntryAssignmentMatchesOrdinary(t *testing.T) {
 	ours, theirs := newWorld(t), newWorld(t)
 	random := newRand(5)
 	carried, refused := 0, 0
@@ -74,32 +74,32 @@ func TestJointAssignmentsAreAssignments(t *testing.T) {
 		}
 		if round%7 == 0 { // the other participants vote no
 			before := dump(t, ours.group)
-			if ours.group.jointly(encoded, false, false); !slices.Equal(dump(t, ours.group), before) {
-				t.Fatalf("round %d: what was not carried out has left something", round)
+			if ours.group.applySingleEntry(encoded, false, false); !slices.Equal(dump(t, ours.group), before) {
+				t.Fatalf("round %d: an aborted commit changed the state", round)
 			}
 			theirs.group.apply()
 			continue
 		}
-		if ours.group.jointly(encoded, true, true).Version != 0 {
+		if ours.group.applySingleEntry(encoded, true, true).Version != 0 {
 			carried++
 		} else {
 			refused++
 		}
 		theirs.group.apply(&AssignLocations{Items: items, At: at.UnixMicro()})
 		if got, want := dump(t, ours.group), dump(t, theirs.group); !slices.Equal(got, want) {
-			t.Fatalf("round %d: what is stored differs", round)
+			t.Fatalf("round %d: the stored state differs", round)
 		}
 	}
 	if carried < 20 || refused < 20 {
-		t.Errorf("%d were carried out, %d not; the test tests little", carried, refused)
+		t.Errorf("%d committed, %d aborted; the test has little coverage", carried, refused)
 	}
 }
 
 // The oracle votes against a single-entry commit if an ID cannot be assigned a location immediately.
-func TestJointAssignmentIsRefused(t *testing.T) {
+func TestSingleEntryAssignmentIsRejected(t *testing.T) {
 	w := newWorld(t)
 	one := func(id object.ID, p object.PartitionID) object.LocationVersion {
-		return w.group.jointly(SingleEntryAssignment([]catalog.LocationAssignment{{ID: id, Partition: p}}, time.Now()), true, false).Version
+		return w.group.applySingleEntry(SingleEntryAssignment([]catalog.LocationAssignment{{ID: id, Partition: p}}, time.Now()), true, false).Version
 	}
 	id := w.numbered(1)
 	if one(id, 1) == 0 {
@@ -112,13 +112,13 @@ func TestJointAssignmentIsRefused(t *testing.T) {
 	}
 	limits(catalog.PartitionLimits{Closed: true})
 	for name, version := range map[string]object.LocationVersion{
-		"an id that has a location":        one(id, 1),
-		"a table that is static":           one(w.staticID(), 1),
-		"no partition":                     one(w.numbered(2), 0),
-		"a partition that does not exist":  one(w.numbered(2), 99),
-		"a table that does not exist":      one(object.NewID(9999, []byte("x")), 1),
-		"a partition that accepts nothing": one(w.numbered(2), 2),
-		"no ids":                           w.group.jointly(SingleEntryAssignment(nil, time.Now()), true, false).Version,
+		"an id that has a location":       one(id, 1),
+		"a table that is static":          one(w.staticID(), 1),
+		"no partition":                    one(w.numbered(2), 0),
+		"a partition that does not exist": one(w.numbered(2), 99),
+		"a table that does not exist":     one(object.NewID(9999, []byte("x")), 1),
+		"a closed partition":              one(w.numbered(2), 2),
+		"no ids":                          w.group.applySingleEntry(SingleEntryAssignment(nil, time.Now()), true, false).Version,
 	} {
 		if version != 0 {
 			t.Errorf("%s was given location version %d", name, version)
@@ -130,7 +130,7 @@ func TestJointAssignmentIsRefused(t *testing.T) {
 	}
 	for _, bad := range [][]byte{nil, {0xff}, (&RaiseFloor{}).append(nil), SingleEntryAssignment(nil, time.Now())[:1]} {
 		if CheckSingleEntryAssignment(bad) == nil {
-			t.Errorf("%x was taken for an assignment", bad)
+			t.Errorf("%x was accepted as an assignment", bad)
 		}
 	}
 }

@@ -6,7 +6,7 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 )
 
-func TestFeedSaysWhatWasMissed(t *testing.T) {
+func TestFeedReportsMissedUpdates(t *testing.T) {
 	f := newUpdateFeed()
 	for i := range feedLength + 10 {
 		f.publish([]LocationUpdate{{Location: object.Location{Version: object.LocationVersion(i)}}})

@@ -34,48 +34,48 @@ func oneSecond(a, b, c uint64) trafficSample {
 }
 
 // a leads, b and c follow; each case changes one thing about a group that should go to b.
-func TestLocalityDecides(t *testing.T) {
+func TestLocalityTransferDecision(t *testing.T) {
 	now := time.Unix(1000, 0)
 	for name, test := range map[string]struct {
 		change func(o *transferInputs)
 		goes   object.NodeID
 	}{
-		"most come from b":     {func(*transferInputs) {}, "b"},
-		"all come from b":      {func(o *transferInputs) { o.window = even(3, 0, 300, 0) }, "b"},
-		"exactly two thirds":   {func(o *transferInputs) { o.window = even(3, 100, 200, 0) }, "b"},
-		"less than two thirds": {func(o *transferInputs) { o.window = even(3, 101, 200, 0) }, ""},
-		"from all alike":       {func(o *transferInputs) { o.window = even(3, 100, 100, 100) }, ""},
-		"from here":            {func(o *transferInputs) { o.window = even(3, 300, 0, 0) }, ""},
-		"from nobody":          {func(o *transferInputs) { o.window = even(3, 0, 0, 0) }, ""},
-		"just often enough":    {func(o *transferInputs) { o.window = even(3, 0, minRate, 0) }, "b"},
-		"too seldom":           {func(o *transferInputs) { o.window = even(3, 0, minRate-1, 0) }, ""},
-		"seen for too short":   {func(o *transferInputs) { o.window = even(2, 0, 300, 0) }, ""},
-		"nothing seen":         {func(o *transferInputs) { o.window = nil }, ""},
-		"a burst":              {func(o *transferInputs) { o.window[0], o.window[1] = oneSecond(9, 5, 0), oneSecond(0, 9999, 0) }, ""},
-		"a second without any": {func(o *transferInputs) { o.window[1] = oneSecond(0, 0, 0) }, "b"},
-		"led long enough":      {func(o *transferInputs) { o.since = now.Add(-minTenure) }, "b"},
-		"led for too short":    {func(o *transferInputs) { o.since = now.Add(1 - minTenure) }, ""},
-		"handed over lately": {func(o *transferInputs) {
+		"most come from b":         {func(*transferInputs) {}, "b"},
+		"all come from b":          {func(o *transferInputs) { o.window = even(3, 0, 300, 0) }, "b"},
+		"exactly two thirds":       {func(o *transferInputs) { o.window = even(3, 100, 200, 0) }, "b"},
+		"less than two thirds":     {func(o *transferInputs) { o.window = even(3, 101, 200, 0) }, ""},
+		"evenly from all nodes":    {func(o *transferInputs) { o.window = even(3, 100, 100, 100) }, ""},
+		"from the leader's node":   {func(o *transferInputs) { o.window = even(3, 300, 0, 0) }, ""},
+		"no traffic":               {func(o *transferInputs) { o.window = even(3, 0, 0, 0) }, ""},
+		"just often enough":        {func(o *transferInputs) { o.window = even(3, 0, minRate, 0) }, "b"},
+		"too seldom":               {func(o *transferInputs) { o.window = even(3, 0, minRate-1, 0) }, ""},
+		"observed too briefly":     {func(o *transferInputs) { o.window = even(2, 0, 300, 0) }, ""},
+		"nothing seen":             {func(o *transferInputs) { o.window = nil }, ""},
+		"a burst":                  {func(o *transferInputs) { o.window[0], o.window[1] = oneSecond(9, 5, 0), oneSecond(0, 9999, 0) }, ""},
+		"a second without traffic": {func(o *transferInputs) { o.window[1] = oneSecond(0, 0, 0) }, "b"},
+		"led long enough":          {func(o *transferInputs) { o.since = now.Add(-minTenure) }, "b"},
+		"led too briefly":          {func(o *transferInputs) { o.since = now.Add(1 - minTenure) }, ""},
+		"transferred recently": {func(o *transferInputs) {
 			o.cooldown = transferCooldown{now.Add(-time.Minute), pauseOf(2 * time.Minute)}
 		}, ""},
-		"handed over long ago":         {func(o *transferInputs) { o.cooldown = transferCooldown{now.Add(-time.Minute), pauseOf(time.Minute)} }, "b"},
-		"b does not vote":              {func(o *transferInputs) { o.status.Replicas[1].Voter = false }, ""},
-		"b has no replica":             {func(o *transferInputs) { o.status.Replicas[1].Node = "d" }, ""},
-		"b is not known to live":       {func(o *transferInputs) { o.status.Replicas[1].LastContact = time.Time{} }, ""},
-		"b is silent":                  {func(o *transferInputs) { o.status.Replicas[1].LastContact = now.Add(-maxAckAge - 1) }, ""},
-		"b acknowledged after the now": {func(o *transferInputs) { o.status.Replicas[1].LastContact = now.Add(1) }, "b"},
-		"b is a little behind":         {func(o *transferInputs) { o.status.Replicas[1].Match -= lagAllowance }, "b"},
-		"b is behind":                  {func(o *transferInputs) { o.status.Replicas[1].Match -= lagAllowance + 1 }, ""},
-		"b is behind by a moment":      {func(o *transferInputs) { o.newEntries, o.status.Replicas[1].Match = 4000, 600 }, "b"},
-		"b is behind by more":          {func(o *transferInputs) { o.newEntries, o.status.Replicas[1].Match = 4000, 599 }, ""},
-		"too many nodes to tell apart": {func(o *transferInputs) { o.window = trafficWindow{{3 * time.Second, []nodeCount{{"", 900}}}} }, ""},
+		"transferred long ago":                  {func(o *transferInputs) { o.cooldown = transferCooldown{now.Add(-time.Minute), pauseOf(time.Minute)} }, "b"},
+		"b does not vote":                       {func(o *transferInputs) { o.status.Replicas[1].Voter = false }, ""},
+		"b has no replica":                      {func(o *transferInputs) { o.status.Replicas[1].Node = "d" }, ""},
+		"b is not known to be alive":            {func(o *transferInputs) { o.status.Replicas[1].LastContact = time.Time{} }, ""},
+		"b is unresponsive":                     {func(o *transferInputs) { o.status.Replicas[1].LastContact = now.Add(-maxAckAge - 1) }, ""},
+		"b acknowledged after the current time": {func(o *transferInputs) { o.status.Replicas[1].LastContact = now.Add(1) }, "b"},
+		"b is a little behind":                  {func(o *transferInputs) { o.status.Replicas[1].Match -= lagAllowance }, "b"},
+		"b is behind":                           {func(o *transferInputs) { o.status.Replicas[1].Match -= lagAllowance + 1 }, ""},
+		"b is behind briefly":                   {func(o *transferInputs) { o.newEntries, o.status.Replicas[1].Match = 4000, 600 }, "b"},
+		"b is behind for longer":                {func(o *transferInputs) { o.newEntries, o.status.Replicas[1].Match = 4000, 599 }, ""},
+		"too many nodes to tell apart":          {func(o *transferInputs) { o.window = trafficWindow{{3 * time.Second, []nodeCount{{"", 900}}}} }, ""},
 	} {
 		o := transferInputs{self: "a", now: now, since: now.Add(-time.Minute), window: even(3, 20, 200, 20),
 			status: statusOf("a", 1, now, "b", "c")}
 		test.change(&o)
 		p, hands := chooseTransfer(o)
 		if hands != (test.goes != "") || hands && p.node != test.goes {
-			t.Errorf("%s: it goes to %q (%v), want %q", name, p.node, hands, test.goes)
+			t.Errorf("%s: leadership goes to %q (%v), want %q", name, p.node, hands, test.goes)
 		}
 	}
 }
@@ -90,7 +90,7 @@ func statusOf(self object.NodeID, term uint64, now time.Time, followers ...objec
 	return s
 }
 
-func TestLocalityWindowHoldsTheLastSeconds(t *testing.T) {
+func TestLocalitySlidingWindow(t *testing.T) {
 	var w trafficWindow
 	for i := range 10 {
 		w = w.with(trafficSample{took: time.Second, counts: []nodeCount{{"a", uint64(i)}, {"b", 1}}})
@@ -111,13 +111,13 @@ func TestLocalityCooldown(t *testing.T) {
 	var c transferCooldown
 	now := time.Unix(1000, 0)
 	if !c.over(now) {
-		t.Error("the first one has to wait")
+		t.Error("the first transfer had to wait")
 	}
 	for _, pause := range []time.Duration{30, 60, 120, 240, 300, 300} {
 		c.begin(now)
 		now = now.Add(pause*time.Second - 1)
 		if c.over(now) {
-			t.Fatalf("over before %d s", pause)
+			t.Fatalf("the cooldown ended before %d s", pause)
 		}
 		if now = now.Add(1); !c.over(now) {
 			t.Fatalf("not over after %d s", pause)
@@ -244,11 +244,11 @@ func (b *bench) pass(seconds, fromA, fromB int) {
 func (b *bench) calls(t *testing.T, want int32, when string) {
 	t.Helper()
 	if got := b.g.calls.Load(); got != want {
-		t.Fatalf("%s: handed over %d times, want %d", when, got, want)
+		t.Fatalf("%s: leadership was transferred %d times, want %d", when, got, want)
 	}
 }
 
-func TestLocalityHandsOverOnce(t *testing.T) {
+func TestLocalityTransfersOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var b *bench
 		b = newBench(func(_ context.Context, to object.NodeID) error {
@@ -260,7 +260,7 @@ func TestLocalityHandsOverOnce(t *testing.T) {
 		})
 		defer b.Close()
 		if b.Add(7, b.g, b.t) != b.o {
-			t.Error("a group that is added again has other origins")
+			t.Error("a re-added Raft group has different origins")
 		}
 		b.pass(20, 60, 40)
 		b.calls(t, 0, "both send")
@@ -292,11 +292,11 @@ func TestLocalityWaitsForLocks(t *testing.T) {
 		time.Sleep(LockDrainTimeout / 2)
 		b.t.Release(long.Owner)
 		synctest.Wait()
-		b.calls(t, 1, "it has ended in time")
+		b.calls(t, 1, "the transaction ended in time")
 	})
 }
 
-func TestLocalityStartsOver(t *testing.T) {
+func TestLocalityResetsCounts(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newBench(func(context.Context, object.NodeID) error { return nil })
 		defer b.Close()
@@ -304,26 +304,26 @@ func TestLocalityStartsOver(t *testing.T) {
 		b.calls(t, 0, "the node has just begun to lead")
 		b.g.term.Store(5)
 		b.pass(5, 0, 100)
-		b.calls(t, 0, "it leads again")
+		b.calls(t, 0, "the node leads again")
 		b.time = b.time.Add(10 * time.Second)
 		b.pass(3, 0, 100) // the first one comes late
-		b.calls(t, 0, "it stood still")
+		b.calls(t, 0, "the node was suspended")
 		b.pass(1, 0, 100)
 		b.calls(t, 1, "it goes on")
 	})
 }
 
 // One that fails is not tried again for a while, and for longer each time.
-func TestLocalityFails(t *testing.T) {
+func TestLocalityBacksOffAfterFailedTransfer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newBench(func(context.Context, object.NodeID) error { return errors.New("it does not want to") })
 		b.pass(6, 0, 100)
 		b.calls(t, 1, "first")
 		for i, pause := range []int{30, 60, 120, 240, 300, 300} {
 			b.pass(pause-1, 0, 100)
-			b.calls(t, int32(i+1), "in the pause")
+			b.calls(t, int32(i+1), "during the backoff")
 			b.pass(1, 0, 100)
-			b.calls(t, int32(i+2), "after it")
+			b.calls(t, int32(i+2), "after the backoff")
 		}
 		b.Close()
 		if out := b.out.String(); strings.Count(out, "it does not want to") != 7 {
@@ -334,23 +334,23 @@ func TestLocalityFails(t *testing.T) {
 
 // There is one hand-over of a group at a time; it has a limit, and ends with Close,
 // after which there is none.
-func TestLocalityHangs(t *testing.T) {
+func TestLocalityHungTransfer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newBench(func(ctx context.Context, _ object.NodeID) error {
 			<-ctx.Done()
 			return ctx.Err()
 		})
 		b.pass(100, 0, 100) // the clock of the limit stands still
-		b.calls(t, 1, "one is under way")
+		b.calls(t, 1, "a transfer is in flight")
 		time.Sleep(leaderTransferTimeout)
 		synctest.Wait()
 		b.pass(1, 0, 100)
-		b.calls(t, 2, "the limit is over")
+		b.calls(t, 2, "the timeout has expired")
 		began := time.Now()
 		b.Close()
 		b.Close()
 		if time.Since(began) != 0 {
-			t.Error("close waited for the limit")
+			t.Error("Close waited for the transfer timeout")
 		}
 		b.pass(1000, 0, 100)
 		b.calls(t, 2, "closed")

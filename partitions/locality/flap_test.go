@@ -108,7 +108,7 @@ func TestLocalityDoesNotFlap(t *testing.T) {
 				p.pass(steady)
 			}
 			if p.term != term {
-				t.Errorf("round %d: it moved under a steady load", round)
+				t.Errorf("round %d: leadership moved under a steady load", round)
 			}
 		})
 	}
@@ -142,9 +142,9 @@ func TestLocalityAlternatingLoads(t *testing.T) {
 				p.pass(loads)
 			}
 			if n := len(p.moves[0]) + len(p.moves[1]); n > 2*(4+3600/300) || len(p.moves[2]) > 0 {
-				t.Errorf("every %d s: handed over %d times in an hour", period, n)
+				t.Errorf("every %d s: leadership was transferred %d times in an hour", period, n)
 			} else {
-				t.Logf("every %d s: handed over %d times in an hour", period, n)
+				t.Logf("every %d s: leadership was transferred %d times in an hour", period, n)
 			}
 		})
 	}

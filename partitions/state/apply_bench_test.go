@@ -159,8 +159,8 @@ func BenchmarkApplyUpdate(b *testing.B) {
 	})
 }
 
-// BenchmarkApplyInsertOfGroup measures an insert of one row into one of many placement groups.
-func BenchmarkApplyInsertOfGroup(b *testing.B) {
+// BenchmarkApplyInsertIntoPlacementGroup measures an insert of one row into one of many placement groups.
+func BenchmarkApplyInsertIntoPlacementGroup(b *testing.B) {
 	a := newApplyBench(b)
 	a.f.do(&command.InstallTable{Table: groupedTable(b, groupTable, false)})
 	const groups = 10_000
@@ -238,9 +238,9 @@ func (a *applyBench) effects(revisions map[object.ID]object.Revision, text strin
 	return part
 }
 
-// BenchmarkApplyPart measures one participant of a two-partition transaction that updates one object in each. Each
+// BenchmarkApplyParticipant measures one participant of a two-partition transaction that updates one object in each. Each
 // log entry prepares, commits and forgets the same number of transactions.
-func BenchmarkApplyPart(b *testing.B) {
+func BenchmarkApplyParticipant(b *testing.B) {
 	a := newApplyBench(b)
 	program := addParam()
 	var last, over []object.TransactionID

@@ -10,9 +10,9 @@ import (
 	"github.com/ssmr/ssmr/internal/expr"
 )
 
-// TestLogHasNoFilters checks which commands may be evaluated during apply. It excludes key ranges, both in
+// TestCommandsAllowedDuringApply checks which commands may be evaluated during apply. It excludes key ranges, both in
 // statements and in read sets, and expressions whose cost is not known in advance.
-func TestLogHasNoFilters(t *testing.T) {
+func TestCommandsAllowedDuringApply(t *testing.T) {
 	f := newFixture(t, 1).allSlots(1)
 	f.write(create(staticTable, 1, 0, 0))
 	update := func(set expr.Expr) *command.Write {
@@ -51,12 +51,12 @@ func TestLogHasNoFilters(t *testing.T) {
 		{"a value in many rows", copying(100, command.PushdownExpr{Set: set}), false},
 		{"a value in many columns", copying(1, command.PushdownExpr{Set: slices.Repeat(set, 100)}), false},
 		{"a value that is returned many times", copying(1, command.PushdownExpr{Project: slices.Repeat([]expr.Expr{value}, 100)}), false},
-		{"what a transaction writes", &command.Prepare{Part: command.TransactionPart{Writes: []*command.Write{increment(staticTable, 1, 0)}}}, true},
-		{"what it has read of ranges", &command.Prepare{Part: command.TransactionPart{Ranges: []command.ReadRange{{Table: staticTable, Spans: all}}}}, false},
-		{"its regular expression", &command.Prepare{Part: command.TransactionPart{Writes: []*command.Write{filtered(remove(staticTable, 1, 0), matches)}}}, false},
+		{"a transaction's writes", &command.Prepare{Part: command.TransactionPart{Writes: []*command.Write{increment(staticTable, 1, 0)}}}, true},
+		{"a transaction's range reads", &command.Prepare{Part: command.TransactionPart{Ranges: []command.ReadRange{{Table: staticTable, Spans: all}}}}, false},
+		{"a transaction's regular expression", &command.Prepare{Part: command.TransactionPart{Writes: []*command.Write{filtered(remove(staticTable, 1, 0), matches)}}}, false},
 	} {
 		if got := f.m.HasBoundedCost(c.body); got != c.want {
-			t.Errorf("%s: it is evaluated in the log: %v", c.what, got)
+			t.Errorf("%s: evaluated during apply: %v", c.what, got)
 		}
 	}
 }

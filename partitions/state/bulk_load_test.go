@@ -17,7 +17,7 @@ import (
 
 // A bulk load of any size holds one range lock. The lock blocks writers from the start, but blocks readers only
 // once the bulk load is prepared.
-func TestLoad(t *testing.T) {
+func TestBulkLoad(t *testing.T) {
 	f := loaded(t, 10)
 	piece := func(n int, more, continues bool, list ...command.Effect) *command.Prepare {
 		b := stages(n, list...)
@@ -39,10 +39,10 @@ func TestLoad(t *testing.T) {
 		t.Errorf("%d locks, %d intents", held, intents)
 	}
 	if vote := f.do(piece(2, true, false)).(*command.Vote); vote.Rejection == nil || vote.Rejection.Reason != command.Locked {
-		t.Errorf("another load: %s", voteText(vote))
+		t.Errorf("another bulk load: %s", voteText(vote))
 	}
 	f.expect("before it is prepared", f.newest(100), "")
-	writer := f.pends("a writer", create(staticTable, 100, 0, 0))
+	writer := f.wantQueued("a writer", create(staticTable, 100, 0, 0))
 	f.yes(piece(1, false, true))
 	if !f.m.locks.Intents.Overlaps([]command.Target{rows[0].Target}, nil) {
 		t.Error("readers do not wait")
@@ -56,7 +56,7 @@ func TestLoad(t *testing.T) {
 
 // A bulk load into an empty table writes its rows under their final keys. Until the commit, only readers that
 // include the transaction see them. An abort leaves nothing behind.
-func TestLoadInPlace(t *testing.T) {
+func TestBulkLoadInPlace(t *testing.T) {
 	count := command.EncodePushdownExpr(&command.PushdownExpr{Aggregates: []*expr.Aggregate{must(expr.NewAggregate("count", true, nil, nil, false, nil))}})
 	seen := func(f *fixture, include ...object.TransactionID) string {
 		p := must(f.m.Pin())
@@ -94,7 +94,7 @@ func TestLoadInPlace(t *testing.T) {
 	}
 	indexed := loaded(t, 0)
 	if indexed.yes(piece(true, false, rows...)); indexed.m.transactions.byID[tx(1)].Staged != len(rows) {
-		t.Error("an abort would leave the entries of indexes behind")
+		t.Error("an abort would leak index entries")
 	}
 	for _, commit := range []bool{false, true} {
 		for _, restart := range []bool{false, true} {

@@ -13,7 +13,7 @@ import (
 
 // Readers that run concurrently with the apply goroutine never see a value older than an acknowledged write, or
 // older than one that any reader has already seen.
-func TestCacheIsTheStore(t *testing.T) {
+func TestCacheIsNeverStale(t *testing.T) {
 	const rows, writes, readers = 8, 2400, 4
 	f := loaded(t, rows)
 	f.m.Cache.Reset(100 << 10) // only some of the rows fit
@@ -45,7 +45,7 @@ func TestCacheIsTheStore(t *testing.T) {
 				}
 				r, found, err := (objects.Store{Reader: f.space, Cache: &f.m.Cache}).Object(id)
 				if err != nil || !found || uint64(r.Revision) < least {
-					t.Errorf("object %d is of revision %d (%v, %v), after %d was seen", n, r.Revision, found, err, least)
+					t.Errorf("object %d has revision %d (%v, %v), after %d was seen", n, r.Revision, found, err, least)
 					return
 				}
 				raise(&seen[n], uint64(r.Revision))
@@ -64,6 +64,6 @@ func TestCacheIsTheStore(t *testing.T) {
 	close(stop)
 	wg.Wait()
 	if hits.Load() == 0 {
-		t.Error("nothing was ever cached; the test tests nothing")
+		t.Error("nothing was ever cached; the test is vacuous")
 	}
 }

@@ -22,7 +22,7 @@ func (f *fixture) changesSince(entry uint64, most int) string {
 	}
 	c := must(q.Run(f.t.Context())).Changes
 	if c.Index != f.index {
-		f.t.Fatalf("the state is said to be that of entry %d, not %d", c.Index, f.index)
+		f.t.Fatalf("the state is reported at entry %d, want %d", c.Index, f.index)
 	}
 	if c.All {
 		return "all"
@@ -45,7 +45,7 @@ func newer(t *catalog.Table) *catalog.Table {
 }
 
 // The change log reports every command that changes an object or moves it.
-func TestChanges(t *testing.T) {
+func TestChangeLog(t *testing.T) {
 	f := newPair(t)
 	f.says("create", create(staticTable, 7, 1, 0), "1")
 	from := f.index
@@ -62,7 +62,7 @@ func TestChanges(t *testing.T) {
 		{"another one", prep(tx(2), two, increment(directoryTable, 2, 10)), "2"},
 		{"that is committed", commits(tx(2)), "2"},
 		{"a departure", departs(100, 2, idOf(directoryTable, 3)), "3"},
-		{"an id that is given up", departs(101, 0, idOf(directoryTable, 77)), "77"},
+		{"an id that is released", departs(101, 0, idOf(directoryTable, 77)), "77"},
 		{"a table that is changed", &command.InstallTable{Table: newer(testTable(t, staticTable))}, fmt.Sprintf("table %d", staticTable)},
 		{"slots", &command.InstallSlots{Version: 200}, "all"},
 		{"a table that is dropped", &command.DropTable{Table: staticTable}, fmt.Sprintf("table %d", staticTable)},
@@ -84,11 +84,11 @@ func TestChanges(t *testing.T) {
 
 // A read of a pinned state reports changes as usual while an object is moving away. If the read includes the
 // outgoing object, it returns no log index for later change queries, because the object may be elsewhere by then.
-func TestChangesBesideAMove(t *testing.T) {
+func TestChangesDuringMove(t *testing.T) {
 	f := newPair(t)
 	since := command.ChangeQuery{Index: f.index, MaxObjects: 9} // as if a transaction had read everything
 	f.do(departs(100, 2, idOf(directoryTable, 3)))
-	f.says("a write beside it", increment(directoryTable, 1, 10), "1")
+	f.says("a concurrent write", increment(directoryTable, 1, 10), "1")
 	pinned := must(f.m.Pin())
 	defer pinned.Close()
 	for _, outgoing := range [][]object.LocationVersion{nil, {100}} {
@@ -109,7 +109,7 @@ func TestChangesBesideAMove(t *testing.T) {
 			slices.Sort(told.Objects)
 			told.Objects = slices.Compact(told.Objects)
 			if !reflect.DeepEqual(told, want) {
-				t.Errorf("%s, with moves %v, is told %v, not %v", what, outgoing, told, want)
+				t.Errorf("%s, with moves %v: reported %v, want %v", what, outgoing, told, want)
 			}
 		}
 	}
@@ -122,6 +122,6 @@ func TestManyChanges(t *testing.T) {
 	for id := range 5 {
 		f.says("create", create(staticTable, id, 1, 0), "1")
 	}
-	f.expect("as many as are wanted", f.changesSince(from, 5), "0 1 2 3 4")
+	f.expect("exactly at the limit", f.changesSince(from, 5), "0 1 2 3 4")
 	f.expect("more", f.changesSince(from, 4), "all")
 }

@@ -14,7 +14,7 @@ import (
 
 // A read from the column cache returns the same result as a read of the objects, after any writes and also on an
 // older pinned state.
-func TestColumnsAreTheTable(t *testing.T) {
+func TestColumnCacheMatchesRows(t *testing.T) {
 	const rows = 5000
 	f := loaded(t, rows)
 	aggregate := func(name string, args ...expr.Expr) *expr.Aggregate {
@@ -59,7 +59,7 @@ func TestColumnsAreTheTable(t *testing.T) {
 				}
 			}
 			if got[0] != got[1] {
-				t.Errorf("%s by objects, %s by columns", got[0], got[1])
+				t.Errorf("%s from the rows, %s from the column cache", got[0], got[1])
 			}
 		}
 		return byColumns
@@ -87,7 +87,7 @@ func TestColumnsAreTheTable(t *testing.T) {
 		before.Close()
 	}
 	if byColumns < 100 {
-		t.Errorf("the columns were read %d times only", byColumns)
+		t.Errorf("the column cache was read only %d times", byColumns)
 	}
 
 	var readers sync.WaitGroup
@@ -115,7 +115,7 @@ func TestColumnsAreTheTable(t *testing.T) {
 
 // A columnar read uses no more memory than a read of the objects, however large the values that it computes. It is
 // also correct if its top-N rows do not fit in memory.
-func TestColumnsWithinMemory(t *testing.T) {
+func TestColumnarReadMemoryLimit(t *testing.T) {
 	if testing.Short() {
 		t.Skip("a long computation on one goroutine")
 	}
@@ -154,7 +154,7 @@ func TestColumnsWithinMemory(t *testing.T) {
 	seen := make(map[int64]bool)
 	for _, row := range read(first, 2000, 50_000) {
 		if n, id := row[0].Int(), row[1].Int(); id%10 != n || seen[id] {
-			t.Fatalf("row %d has n = %d, or is there twice", id, n)
+			t.Fatalf("row %d has n = %d, or appears twice", id, n)
 		} else {
 			seen[id] = true
 		}

@@ -10,7 +10,7 @@ import (
 
 // An existing object is found whether its id was the greatest at the time or lay between other ids, and however
 // long ago it was created.
-func TestCreateAnywhere(t *testing.T) {
+func TestCreateDetectsDuplicateAtAnyPosition(t *testing.T) {
 	const seed = 1 // fixed, so that failures are reproducible
 	rnd := rand.New(rand.NewPCG(seed, 0))
 	f := newFixture(t, 1).allSlots(5)

@@ -10,7 +10,7 @@ import (
 
 // Partitions are validated at different times. An object can enter a range after it was read, and then move to a
 // partition that was already validated. It appears in neither state, so its departure must count as a conflict.
-func TestWhoCameAndWentIsNoticed(t *testing.T) {
+func TestValidationDetectsObjectThatEnteredAndLeft(t *testing.T) {
 	f := newFixture(t, 1)
 	f.write(create(directoryTable, 1, 1, 10))
 	read := func() *command.TransactionPart {
@@ -27,28 +27,28 @@ func TestWhoCameAndWentIsNoticed(t *testing.T) {
 	f.write(create(directoryTable, 7, 1, 10))
 	f.do(departs(20, 2, idOf(directoryTable, 7)))
 	f.do(&command.CleanUpMove{Moves: []object.LocationVersion{20}})
-	f.expect("it came and went", f.validate(first), "conflict")
+	f.expect("the object entered and left", f.validate(first), "conflict")
 	f.write(increment(directoryTable, 1, 0))
 	second := read()
 	f.write(create(directoryTable, 9, 1, 30))
 	f.write(remove(directoryTable, 9, 30))
-	f.expect("it was created and deleted, and nothing has left since", f.validate(second), "yes")
+	f.expect("the object was created and deleted, and nothing has departed since", f.validate(second), "yes")
 	// Raising the floor deletes the departure's marker. Validation of earlier reads must then assume a conflict.
 	third := read()
 	f.write(create(directoryTable, 11, 1, 40))
 	f.do(departs(41, 2, idOf(directoryTable, 11)))
 	f.do(&command.CleanUpMove{Moves: []object.LocationVersion{41}})
 	f.do(&command.RaiseVersionFloor{Floor: 50})
-	f.expect("its trace is gone", f.validate(third), "conflict")
+	f.expect("the object's marker is gone", f.validate(third), "conflict")
 	f.expect("nothing has changed", f.validate(read()), "yes")
 	f.reopen()
 	f.expect("nor after a restart", f.validate(read()), "yes")
-	f.expect("but what was read before it", f.validate(third), "conflict")
+	f.expect("a read from before the restart", f.validate(third), "conflict")
 }
 
 // A read of a placement group fails validation if the placement group has since moved away, even if the read found
 // no rows.
-func TestRangesOfMovingGroups(t *testing.T) {
+func TestRangeValidationFailsAfterGroupMove(t *testing.T) {
 	a, _ := grouped(t, false)
 	for n := range 100 {
 		a.createMember(groupTable, 7, 2*n, 10)
@@ -60,7 +60,7 @@ func TestRangesOfMovingGroups(t *testing.T) {
 	}
 	leaves, stays := read(7), read(8)
 	a.do(departure(t, 20, 2, 7))
-	a.expect("rows have left there", a.validate(leaves), "conflict")
-	a.expect("another group", a.validate(stays), "yes")
-	a.expect("they had left before", a.validate(read(7)), "yes")
+	a.expect("rows have departed", a.validate(leaves), "conflict")
+	a.expect("another placement group", a.validate(stays), "yes")
+	a.expect("rows had departed earlier", a.validate(read(7)), "yes")
 }

@@ -32,7 +32,7 @@ func newIndexed(t *testing.T) *fixture {
 }
 
 // Index entries count against the write budget of a log entry.
-func TestIndexesCost(t *testing.T) {
+func TestIndexEntriesCountTowardWriteBudget(t *testing.T) {
 	plain, indexed := newFixture(t, 1).allSlots(1), newIndexed(t)
 	many, few := createMany(0, 4000), createMany(0, 2000)
 	for _, c := range []struct {
@@ -53,12 +53,12 @@ func TestIndexesCost(t *testing.T) {
 		}
 	}
 	if a, b := plain.m.MaxObjectsPerEntry(staticTable), indexed.m.MaxObjectsPerEntry(staticTable); b >= a || indexed.m.ExceedsEntryBudget(createMany(0, b)) || !indexed.m.ExceedsEntryBudget(createMany(0, b+1)) {
-		t.Errorf("%d and %d objects at once", a, b)
+		t.Errorf("%d and %d objects per log entry", a, b)
 	}
 }
 
 // A Finalize applies fewer objects if they have index entries, but always at least one.
-func TestConcludeCountsIndexes(t *testing.T) {
+func TestFinalizeCountsIndexEntries(t *testing.T) {
 	const rows = 2 * maxCachedEffects
 	for _, c := range []struct {
 		f    *fixture
@@ -68,18 +68,18 @@ func TestConcludeCountsIndexes(t *testing.T) {
 		left := func() int { return c.f.m.transactions.byID[tx(1)].Staged }
 		c.f.says("conclude", &command.Finalize{Commit: []object.TransactionID{tx(1)}, Objects: 100}, "rest 1")
 		if done := rows - left(); done != c.want {
-			t.Errorf("%d objects were carried out, not %d", done, c.want)
+			t.Errorf("%d objects were applied, want %d", done, c.want)
 		}
 		c.f.says("conclude", &command.Finalize{Commit: []object.TransactionID{tx(1)}, Objects: 1}, "rest 1")
 		if done := rows - left(); done != c.want+1 {
-			t.Errorf("%d objects were carried out, not one more than %d", done, c.want)
+			t.Errorf("%d objects were applied, want one more than %d", done, c.want)
 		}
 		c.f.checkIndexes()
 	}
 }
 
 // A Depart defers the objects that do not fit in its log entry.
-func TestDepartCountsIndexes(t *testing.T) {
+func TestDepartCountsIndexEntries(t *testing.T) {
 	f := newIndexed(t)
 	atOnce := f.m.MaxObjectsPerEntry(staticTable)
 	rows := atOnce + 10
@@ -99,13 +99,13 @@ func TestDepartCountsIndexes(t *testing.T) {
 		}
 	}
 	if gone != atOnce || deferred != rows-atOnce {
-		t.Errorf("%d of %d are gone, %d deferred", gone, rows, deferred)
+		t.Errorf("%d of %d departed, %d were deferred", gone, rows, deferred)
 	}
 	f.checkIndexes()
 }
 
 // Long index entries cost more to write and to delete, even if most rows of the table have short ones.
-func TestLongEntriesCost(t *testing.T) {
+func TestCostOfLongIndexEntries(t *testing.T) {
 	const rows = 1000
 	f := newIndexed(t)
 	f.keepLog = false
@@ -117,7 +117,7 @@ func TestLongEntriesCost(t *testing.T) {
 		long.Targets[i].Row = rowOf(5*rows+i, i, strings.Repeat("x", 1000))
 	}
 	if short := createMany(6*rows, 7*rows); !f.m.ExceedsEntryBudget(long) || f.m.ExceedsEntryBudget(short) || f.m.Cost(long) < 2*f.m.Cost(short) {
-		t.Errorf("to create them costs %v and %v", f.m.Cost(long), f.m.Cost(short))
+		t.Errorf("creating them costs %v and %v", f.m.Cost(long), f.m.Cost(short))
 	}
 	f.write(long)
 
@@ -134,7 +134,7 @@ func TestLongEntriesCost(t *testing.T) {
 	short, shortEffects := removal(0)
 	all, allEffects := removal(5 * rows)
 	if !f.m.ExceedsEntryBudget(all) || f.m.ExceedsEntryBudget(short) || !f.m.ExceedsEntryBudget(allEffects) || f.m.ExceedsEntryBudget(shortEffects) {
-		t.Errorf("to delete them costs %v and %v, in a transaction %v and %v", f.m.Cost(all), f.m.Cost(short), f.m.Cost(allEffects), f.m.Cost(shortEffects))
+		t.Errorf("deleting them costs %v and %v, in a transaction %v and %v", f.m.Cost(all), f.m.Cost(short), f.m.Cost(allEffects), f.m.Cost(shortEffects))
 	}
 
 	deleted := func(from int) int64 {
@@ -147,13 +147,13 @@ func TestLongEntriesCost(t *testing.T) {
 		return must(q.Run(context.Background())).Result.Affected
 	}
 	if all, short := deleted(5*rows), deleted(0); all > rows/2 || short != rows {
-		t.Errorf("%d and %d objects are deleted at once", all, short)
+		t.Errorf("%d and %d objects are deleted per log entry", all, short)
 	}
 }
 
 // In a large transaction, overwriting objects costs more than creating them, both when they are staged and when
 // they are applied.
-func TestLargeReplacementsCost(t *testing.T) {
+func TestCostOfOverwritesInLargeTransaction(t *testing.T) {
 	const rows = 2 * maxCachedEffects
 	f := newFixture(t, 1).allSlots(1)
 	commit := func(n int, w *command.Write) time.Duration {
@@ -168,7 +168,7 @@ func TestLargeReplacementsCost(t *testing.T) {
 		deletion.Targets[i].Row = nil
 	}
 	if created, deleted := commit(1, createMany(0, rows)), commit(2, deletion); deleted <= created {
-		t.Errorf("carried out: %s to create, %s to delete", created, deleted)
+		t.Errorf("applied: %s to create, %s to delete", created, deleted)
 	}
 	stage := func(revision object.Revision) time.Duration {
 		effect := command.Effect{Target: deletion.Targets[0], Kind: command.EffectDelete, Revision: revision}
@@ -181,11 +181,11 @@ func TestLargeReplacementsCost(t *testing.T) {
 
 // A descriptor's cost includes its check constraints, so that several large descriptors are not installed in one
 // log entry.
-func TestDescriptorsCost(t *testing.T) {
+func TestCostOfDescriptors(t *testing.T) {
 	f := newFixture(t, 1).allSlots(1)
 	large := &catalog.Table{Checks: []catalog.CheckConstraint{{Expr: make([]byte, 100<<10)}}}
 	if cost := f.m.Cost(&command.InstallTable{Table: large}); cost < EntryCost/4 {
-		t.Errorf("it costs %v", cost)
+		t.Errorf("the cost is %v", cost)
 	}
 }
 
@@ -199,21 +199,21 @@ func longKeys(n int) *command.Write {
 }
 
 // A long key counts once per index, so one log entry writes, commits or moves fewer such objects.
-func TestLongKeysCost(t *testing.T) {
+func TestCostOfLongKeys(t *testing.T) {
 	const rows = 100
 	f, w := newIndexed(t), longKeys(rows)
 	if !f.m.ExceedsEntryBudget(w) || newFixture(t, 1).allSlots(1).m.ExceedsEntryBudget(w) {
-		t.Errorf("they cost %v", f.m.Cost(w))
+		t.Errorf("the costs are %v", f.m.Cost(w))
 	}
 	f.says("short keys", prep(tx(1), two, createMany(rows, 2*rows)), "yes")
 	if less := f.m.LimitCost(&command.Finalize{Commit: []object.TransactionID{tx(1)}, Objects: 512}); less != nil {
-		t.Errorf("short keys are carried out by %+v", less)
+		t.Errorf("short keys are applied by %+v", less)
 	}
 	f.says("long keys", prep(tx(2), two, w), "yes")
 	conclude := &command.Finalize{Commit: []object.TransactionID{tx(2)}, Objects: 512}
 	f.says("some", f.m.LimitCost(conclude), "rest 1")
 	if done := rows - f.m.transactions.byID[tx(2)].Staged; done == 0 || done > 10 {
-		t.Errorf("%d were carried out", done)
+		t.Errorf("%d were applied", done)
 	}
 	f.says("the rest", conclude, "rest 0")
 	depart := &command.Depart{Move: 50, To: 2}
@@ -221,7 +221,7 @@ func TestLongKeysCost(t *testing.T) {
 		depart.Objects = append(depart.Objects, w.Targets[i].ID)
 	}
 	if gone := goneOf(f.do(f.m.LimitCost(depart))); gone == 0 || gone > 20 {
-		t.Errorf("%d have left", gone)
+		t.Errorf("%d departed", gone)
 	}
 }
 
@@ -235,7 +235,7 @@ func goneOf(departed any) (n int) {
 }
 
 // Large rows are moved one at a time, and the rows that stay behind are not read.
-func TestLargeRowsLeaveOneByOne(t *testing.T) {
+func TestLargeRowsMoveOneAtATime(t *testing.T) {
 	f := newFixture(t, 1).allSlots(1)
 	depart := &command.Depart{Move: 50, To: 2}
 	for id := range 3 {
@@ -246,12 +246,12 @@ func TestLargeRowsLeaveOneByOne(t *testing.T) {
 	}
 	f.reopen()
 	if gone := goneOf(f.do(f.m.LimitCost(depart))); gone != 1 {
-		t.Errorf("%d have left", gone)
+		t.Errorf("%d departed", gone)
 	}
 }
 
 // The leader evaluates writes of many wide rows, and of long values that many constraints compare.
-func TestWideAndComparedRowsAreHeavy(t *testing.T) {
+func TestExpensiveWritesAreEvaluatedOnLeader(t *testing.T) {
 	f := newFixture(t, 1).allSlots(1)
 	wide := testTable(t, staticTable)
 	wide.Version++
@@ -268,7 +268,7 @@ func TestWideAndComparedRowsAreHeavy(t *testing.T) {
 		want bool
 	}{"few": {createMany(0, 100), true}, "many": {createMany(0, 500), false}, "a long one": {long, false}} {
 		if c.w.Schema = wide.Version; f.m.HasBoundedCost(c.w) != c.want {
-			t.Errorf("%s: evaluated in the log: %v", what, !c.want)
+			t.Errorf("%s: evaluated during apply: %v", what, !c.want)
 		}
 	}
 }

@@ -11,7 +11,7 @@ import (
 )
 
 // An error reveals data to the client, so a failed read or evaluation returns its read set for later validation.
-func TestErrorsTellWhatWasRead(t *testing.T) {
+func TestErrorsReturnReadSet(t *testing.T) {
 	inverse := must(expr.NewOperator("/", expr.NewConst(datum.NewInt(1), datum.Int4), columnN))
 	positive := must(expr.NewOperator(">", inverse, expr.NewConst(datum.NewInt(-1), datum.Int4)))
 	inFilter := command.EncodePushdownExpr(&command.PushdownExpr{Filter: positive, Project: []expr.Expr{columnN}})
@@ -70,14 +70,14 @@ func TestErrorsTellWhatWasRead(t *testing.T) {
 			}
 			compare("behind it", increment(staticTable, behind, 0), "yes")
 			if len(v.Overlay) > 0 && c.reverse { // fails at 7, on the transaction's own write
-				compare("behind that of the transaction", increment(staticTable, 5, 0), "yes")
+				compare("after the transaction's failing row", increment(staticTable, 5, 0), "yes")
 			} else {
-				compare("where it fails", increment(staticTable, 5, 0), "conflict")
+				compare("at the failing row", increment(staticTable, 5, 0), "conflict")
 			}
 			r, _ = c.ask(f, command.StateView{Overlay: []command.OverlayObject{{ID: idOf(staticTable, 5), Row: rowOf(5, 0, "own")}}})
 			r.Table = staticTable
 			compare("nothing", increment(staticTable, behind, 0), "yes")
-			compare("before it", increment(staticTable, before, 0), "conflict")
+			compare("before the failing row", increment(staticTable, before, 0), "conflict")
 		}
 	}
 	f := newFixture(t, 1).allSlots(5)
@@ -102,7 +102,7 @@ func TestErrorsTellWhatWasRead(t *testing.T) {
 
 // If a table in the read set has been altered or dropped since the read, the result is a conflict. A rejection
 // would make the statement be planned again endlessly.
-func TestChangedTableIsConflict(t *testing.T) {
+func TestSchemaChangeConflictsWithReadSet(t *testing.T) {
 	changed := *testTable(t, directoryTable)
 	changed.Version++
 	for name, change := range map[string]command.Body{
@@ -113,11 +113,11 @@ func TestChangedTableIsConflict(t *testing.T) {
 		view := command.StateView{Track: true, Checks: &command.TransactionPart{Tables: []command.TableVersion{{Table: directoryTable, Schema: schemaVersion}}}}
 		read := f.readTracked(&command.Read{Spans: wholeTable(staticTable), View: view})
 		if read.Rejection != nil || read.Conflict == nil || read.Conflict.Table != directoryTable {
-			t.Errorf("%s: a read is refused with %v, conflict %v", name, read.Rejection, read.Conflict)
+			t.Errorf("%s: a read was rejected with %v, conflict %v", name, read.Rejection, read.Conflict)
 		}
 		written := f.evaluate(&command.EvaluateRequest{View: view, Write: increment(staticTable, 1, 0)})
 		if written.Rejection != nil || written.Conflict == nil || written.Conflict.Table != directoryTable {
-			t.Errorf("%s: a write is refused with %v, conflict %v", name, written.Rejection, written.Conflict)
+			t.Errorf("%s: a write was rejected with %v, conflict %v", name, written.Rejection, written.Conflict)
 		}
 	}
 }

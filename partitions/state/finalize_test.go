@@ -9,7 +9,7 @@ import (
 
 // Committing a large transaction stores the same bytes whether the replica remembers that it only creates objects,
 // or has forgotten that in a restart.
-func TestCarriedOutAlike(t *testing.T) {
+func TestLargeCommitIsDeterministic(t *testing.T) {
 	for _, there := range []bool{false, true} {
 		var left [2]map[string]string
 		for restarted := range 2 {
@@ -26,7 +26,7 @@ func TestCarriedOutAlike(t *testing.T) {
 			if restarted == 1 {
 				f.reopen()
 			}
-			waits := f.pends("waits", increment(staticTable, 9, 0))
+			waits := f.wantQueued("waits", increment(staticTable, 9, 0))
 			f.says("some", &command.Finalize{Commit: commits(tx(1)).Commit, Objects: 100}, "rest 1")
 			f.says("all", commits(tx(1)), "rest 0")
 			f.ended("increment", waits, "1")
@@ -37,7 +37,7 @@ func TestCarriedOutAlike(t *testing.T) {
 			left[restarted] = content(t, f.space)
 		}
 		if !maps.Equal(left[0], left[1]) {
-			t.Errorf("with an object there: %v: a restart makes a difference", there)
+			t.Errorf("with an existing object: %v: a restart changes the stored bytes", there)
 		}
 	}
 }

@@ -283,7 +283,7 @@ func values(t testing.TB, rows [][]byte) string {
 func outcome(r *command.Result) string {
 	switch {
 	case r.Rejection != nil:
-		return refusalText(r.Rejection)
+		return rejectionText(r.Rejection)
 	case r.Err != nil:
 		return r.Err.Code
 	case len(r.Absent) > 0:
@@ -295,7 +295,7 @@ func outcome(r *command.Result) string {
 func chunkOutcome(t testing.TB, c *command.ReadChunk) string {
 	switch {
 	case c.Rejection != nil:
-		return refusalText(c.Rejection)
+		return rejectionText(c.Rejection)
 	case c.Err != nil:
 		return c.Err.Code
 	case len(c.Absent) > 0:
@@ -304,7 +304,7 @@ func chunkOutcome(t testing.TB, c *command.ReadChunk) string {
 	return values(t, c.Rows)
 }
 
-func refusalText(r *command.Rejection) string {
+func rejectionText(r *command.Rejection) string {
 	s := r.Reason.String()
 	for _, o := range r.Objects {
 		if !o.Location.IsZero() {

@@ -31,12 +31,12 @@ func (f *fixture) spansAtHome(from, to int) bool {
 	refusals := []*command.Rejection{chunk.Rejection, evaluation.Rejection, vote.Rejection, result.Rejection}
 	for _, r := range refusals {
 		if (r == nil) != (chunk.Rejection == nil) || r != nil && r.Reason != command.WrongPartition {
-			f.t.Fatalf("they do not agree: %s; %s; %s; %s", reasonText(refusals[0]), reasonText(refusals[1]), reasonText(refusals[2]), reasonText(refusals[3]))
+			f.t.Fatalf("the results disagree: %s; %s; %s; %s", reasonText(refusals[0]), reasonText(refusals[1]), reasonText(refusals[2]), reasonText(refusals[3]))
 		}
 	}
 	if chunk.Rejection != nil {
 		if result.Affected != 0 || vote.Results != nil || chunk.Rows != nil {
-			f.t.Fatal("refused, and executed")
+			f.t.Fatal("the request was both rejected and executed")
 		}
 		return false
 	}
@@ -47,7 +47,7 @@ func (f *fixture) spansAtHome(from, to int) bool {
 }
 
 // A request with Home set is executed only while the partition holds all objects of its spans.
-func TestHomeOfSpans(t *testing.T) {
+func TestHomeRequestNeedsAllObjects(t *testing.T) {
 	f := newFixture(t, 1)
 	expect := func(when string, want bool) {
 		t.Helper()
@@ -55,7 +55,7 @@ func TestHomeOfSpans(t *testing.T) {
 			t.Errorf("%s: executed: %v", when, got)
 		}
 		if want != f.spansAtHome(0, 100) {
-			t.Errorf("%s, of more objects: executed: %v", when, !want)
+			t.Errorf("%s, with more objects: executed: %v", when, !want)
 		}
 	}
 	expect("without slots", false)
@@ -66,19 +66,19 @@ func TestHomeOfSpans(t *testing.T) {
 	}
 	expect("all at home", true)
 	d := f.do(departs(20, 2, idOf(staticTable, 7))).(*command.DepartResult)
-	expect("one has left", false)
+	expect("one object has departed", false)
 	if !f.spansAtHome(8, 20) || !f.spansAtHome(0, 7) {
-		t.Error("the object that has left is beside the spans")
+		t.Error("spans that exclude the departed object should be at home")
 	}
 	f.reopen()
 	expect("after a restart", false)
 	f.do(&command.CleanUpMove{Moves: []object.LocationVersion{20}})
 	f.do(&command.RaiseVersionFloor{Floor: 30})
-	expect("long since", false)
+	expect("long afterwards", false)
 	f.do(arrives(31, d, idOf(staticTable, 7))) // it returns from another partition
-	expect("it is back", true)
+	expect("the object is back", true)
 	f.do(departs(32, 2, idOf(staticTable, 7)))
-	expect("it has left again", false)
+	expect("the object has departed again", false)
 	f.do(&command.CleanUpMove{Moves: []object.LocationVersion{32}})
 	f.do(departs(33, 0, idOf(staticTable, 7))) // deleted elsewhere, which ends its placement exception
 	expect("its exception has ended", true)
@@ -88,7 +88,7 @@ func TestHomeOfSpans(t *testing.T) {
 }
 
 // A read with Home set sees the rows and the markers of the same state.
-func TestHomeOfSpansAtOneMoment(t *testing.T) {
+func TestHomeReadIsConsistent(t *testing.T) {
 	f := newFixture(t, 1).allSlots(5)
 	for i := range 3 {
 		f.write(create(staticTable, i, 1, 0))
@@ -119,7 +119,7 @@ func TestHomeOfSpansAtOneMoment(t *testing.T) {
 
 // A read with Home set is rejected instead of waiting for a prepared transaction. A snapshot of all partitions then
 // decides whether the transaction is visible.
-func TestHomeOfSpansAndTransactions(t *testing.T) {
+func TestHomeReadDoesNotWaitForPrepared(t *testing.T) {
 	f := newFixture(t, 1).allSlots(5)
 	for i := range 10 {
 		f.write(create(staticTable, i, 1, 0))
@@ -137,7 +137,7 @@ func TestHomeOfSpansAndTransactions(t *testing.T) {
 		t.Errorf("a staged object: %s", reasonText(r))
 	}
 	if r := read(5, 10); r != nil {
-		t.Errorf("beside a staged object: %s", reasonText(r))
+		t.Errorf("next to a staged object: %s", reasonText(r))
 	}
 	f.do(&command.Finalize{Commit: []object.TransactionID{transitID(1)}})
 	if r := read(0, 10); r != nil {

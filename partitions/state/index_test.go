@@ -109,9 +109,9 @@ func TestIndexedReads(t *testing.T) {
 	}
 }
 
-// TestUpdatesOfOtherColumns mixes updates that change no index entry with other writes of the same objects, in the
+// TestUpdatesOfUnindexedColumns mixes updates that change no index entry with other writes of the same objects, in the
 // same log entries. Rows gain and lose their row summaries as their size changes.
-func TestUpdatesOfOtherColumns(t *testing.T) {
+func TestUpdatesOfUnindexedColumns(t *testing.T) {
 	rnd := rand.New(rand.NewPCG(1, 0))
 	f := newFixture(t, 1).allSlots(1)
 	f.build(staticTable, indexN)
@@ -218,20 +218,20 @@ func TestIndexIsUsed(t *testing.T) {
 	steps := 1
 	for ; !f.build(staticTable, indexN); steps++ {
 		if got := f.read(&read); got.Scanned != rows || len(got.Rows) != rows/500 {
-			t.Fatalf("while the index is built %d of %d objects are looked at", got.Scanned, rows)
+			t.Fatalf("during the index build, %d of %d objects were scanned", got.Scanned, rows)
 		}
 	}
 	if steps != 3 {
-		t.Errorf("it was built in %d steps", steps)
+		t.Errorf("the index was built in %d steps", steps)
 	}
 	if got := f.read(&read); got.Scanned != rows/500 || len(got.Rows) != rows/500 {
-		t.Errorf("%d objects are looked at for %d rows", got.Scanned, len(got.Rows))
+		t.Errorf("%d objects were scanned for %d rows", got.Scanned, len(got.Rows))
 	}
 	columnID := expr.NewColumn(0, datum.Int4, "id")
 	read.PushdownExpr = command.EncodePushdownExpr(&command.PushdownExpr{Filter: must(expr.NewOperator("=", columnN, number(7))), Project: []expr.Expr{columnID, columnN}})
 	read.Reverse = true
 	if got := f.read(&read); values(t, got.Rows) != "2007,7 1507,7 1007,7 507,7 7,7" {
-		t.Errorf("by the index alone %s", values(t, got.Rows))
+		t.Errorf("the index-only read returned %s", values(t, got.Rows))
 	}
 	f.checkIndexes()
 
@@ -269,7 +269,7 @@ func TestLongKeys(t *testing.T) {
 }
 
 // A read with CheckIndexes finds both missing and superfluous index entries.
-func TestMismatchesAreFound(t *testing.T) {
+func TestCheckIndexesFindsMismatches(t *testing.T) {
 	f := newFixture(t, 1).allSlots(1)
 	for i := range 3 {
 		f.write(&command.Write{Kind: command.Create, Table: staticTable, Targets: []command.Target{{ID: idOf(staticTable, i), Row: rowOf(i, 7, "s")}}})
@@ -307,6 +307,6 @@ func TestMismatchesAreFound(t *testing.T) {
 	check.Limit = 2
 	found(wrong[:2]...)
 	if f.m.CheckIndexes() == nil {
-		t.Error("the machine finds nothing")
+		t.Error("the check found no mismatch")
 	}
 }

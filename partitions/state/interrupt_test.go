@@ -82,7 +82,7 @@ func absentSpans(table object.TableID, n int) []command.Span {
 }
 
 // Scans of empty ranges check for cancellation too, because a statement can name a million ranges.
-func TestFindingNothingLooksAtTheContext(t *testing.T) {
+func TestEmptyScansCheckCancellation(t *testing.T) {
 	const many = 4000
 	f := newIndexed(t)
 	f.write(createMany(0, 10))
@@ -128,7 +128,7 @@ func TestPinDecodesNoLargeProgram(t *testing.T) {
 }
 
 // A read also checks for cancellation in the work that follows its scan.
-func TestFinishingLooksAtTheContext(t *testing.T) {
+func TestWorkAfterScanChecksCancellation(t *testing.T) {
 	const objects = 20_000
 	f := newFixture(t, 1).allSlots(1)
 	for i := 0; i < objects; i += 2000 {
@@ -153,13 +153,13 @@ func TestFinishingLooksAtTheContext(t *testing.T) {
 		"groups":     looks(&command.PushdownExpr{GroupBy: columns, Aggregates: []*expr.Aggregate{must(expr.NewAggregate("count", false, columns, nil, false, nil))}}, -1),
 	} {
 		if n < scan+objects/300 {
-			t.Errorf("%s: %d looks, of which the scan has %d", name, n, scan)
+			t.Errorf("%s: %d cancellation checks, %d of them in the scan", name, n, scan)
 		}
 	}
 }
 
 // The memory of an open read includes the request that it received from another node.
-func TestOpenReadsHoldTheirRequest(t *testing.T) {
+func TestOpenReadMemoryIncludesRequest(t *testing.T) {
 	q := newFixture(t, 1).m.Begin(&command.Read{ReceivedBytes: 1 << 20})
 	defer q.Close()
 	if q.MemoryBytes() != 1<<20 {
@@ -175,7 +175,7 @@ func deleteFirst(f *fixture, n int) {
 }
 
 // A scan checks for cancellation while it skips tombstones.
-func TestPassingTheDeletedLooksAtTheContext(t *testing.T) {
+func TestSkippingTombstonesChecksCancellation(t *testing.T) {
 	if testing.Short() {
 		t.Skip("a long computation on one goroutine")
 	}

@@ -28,7 +28,7 @@ func (f *fixture) joinSiblings(kind command.JoinKind, keys, chunk int) string {
 
 // Each kind of join returns the same rows for any chunk size and any strategy: lookups by key, buffering the
 // placement group's rows, and the fallback if they do not fit in memory.
-func TestJoinsWithinGroups(t *testing.T) {
+func TestJoinsWithinPlacementGroups(t *testing.T) {
 	a, _ := grouped(t, false)
 	want := map[command.JoinKind][]string{}
 	for g := 7; g < 9; g++ {
@@ -54,7 +54,7 @@ func TestJoinsWithinGroups(t *testing.T) {
 				for _, a.m.Config.WorkMemBytes = range []int{room, 0} {
 					got := strings.Fields(a.joinSiblings(kind, keys, chunk))
 					if !slices.Equal(got, want[kind]) {
-						t.Errorf("%s join, %d keys, chunks of %d, room for %d bytes:\n%v\nin place of\n%v", kind, keys, chunk, a.m.Config.WorkMemBytes, got, want[kind])
+						t.Errorf("%s join, %d keys, chunks of %d, capacity %d bytes:\n%v\nwant\n%v", kind, keys, chunk, a.m.Config.WorkMemBytes, got, want[kind])
 					}
 				}
 			}

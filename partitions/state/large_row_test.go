@@ -49,13 +49,13 @@ func TestLargeRowsAreNotCopied(t *testing.T) {
 	}
 	f.write(increment(staticTable, 7, 0))
 	if now := text(); now != strings.Replace(was, "5", "6", 1) {
-		t.Errorf("after an update of another column the row has %d bytes, not %d, or others", len(now), len(was))
+		t.Errorf("after an update of another column the row has %d bytes, want %d, or its content differs", len(now), len(was))
 	}
 	f.checkIndexes()
 }
 
 // An error's detail includes the columns that were not decoded.
-func TestErrorsShowLargeRows(t *testing.T) {
+func TestErrorDetailIncludesUndecodedColumns(t *testing.T) {
 	f := newFixture(t, 1).allSlots(1)
 	w := create(staticTable, 7, 0, 0)
 	w.Targets[0].Row = rowOf(7, 999, largeText)
@@ -118,7 +118,7 @@ func TestLargeRowsAreReadWhenNeeded(t *testing.T) {
 			if restarted { // with an empty cache
 				f.reopen()
 			} else if r, found := f.m.Cache.GetUncommitted(idOf(staticTable, 7)); !found || r.OmittedBytes == 0 {
-				t.Errorf("of a row that was written there are %d bytes in memory, and %d more", len(r.Row), r.OmittedBytes)
+				t.Errorf("a written row uses %d bytes of memory, and %d more", len(r.Row), r.OmittedBytes)
 			}
 			var commands []*command.Command
 			for _, b := range c.bodies {
@@ -159,7 +159,7 @@ func TestLargeRowsAreReadWhenNeeded(t *testing.T) {
 }
 
 // An update of any column decodes and rewrites a large row, so it is evaluated on the leader.
-func TestLargeRowsAreUpdatedBesideTheLog(t *testing.T) {
+func TestLargeRowUpdatesAreEvaluatedOnLeader(t *testing.T) {
 	f := newFixture(t, 1).allSlots(1)
 	large := create(staticTable, 7, 0, 0)
 	large.Targets[0].Row = rowOf(7, 5, largeText)

@@ -9,7 +9,7 @@ import (
 
 // A command that the leader has evaluated takes effect only in a log entry of the same term, and only if the
 // objects that it read are unchanged and unlocked. Otherwise it is rejected without waiting.
-func TestEvaluatedCommands(t *testing.T) {
+func TestLeaderEvaluatedCommands(t *testing.T) {
 	f := newFixture(t, 1).allSlots(2)
 	f.write(create(staticTable, 1, 10, 0))
 	id := idOf(staticTable, 1)
@@ -22,17 +22,17 @@ func TestEvaluatedCommands(t *testing.T) {
 	}
 	now := f.revisionOf(staticTable, 1)
 	if got := answer(f.inTerm(4, put(11, now, 3))); got != "outdated" {
-		t.Errorf("of an older term: %s", got)
+		t.Errorf("from an older term: %s", got)
 	}
 	if got := answer(f.inTerm(3, put(11, now+1, 3))); got != "outdated" {
-		t.Errorf("of another revision: %s", got)
+		t.Errorf("with a different revision: %s", got)
 	}
 	if r, ok := f.inTerm(3, put(12, now, 3)).(*command.Result); !ok || r.Affected != 1 || r.Rejection != nil {
 		t.Errorf("of the term: %+v", r)
 	}
 	f.do(prep(tx(1), two, increment(staticTable, 1, 0)))
 	if got := answer(f.inTerm(3, put(13, f.revisionOf(staticTable, 1), 3))); got != "locked" {
-		t.Errorf("of what is locked: %s", got)
+		t.Errorf("on a locked object: %s", got)
 	}
 }
 
@@ -44,14 +44,14 @@ func (f *fixture) inTerm(term uint64, body command.Body) any {
 }
 
 // A lock-dependent commit takes effect only in a log entry of the term in which its locks were granted.
-func TestCommitReliesOnLocks(t *testing.T) {
+func TestLockDependentCommitNeedsSameTerm(t *testing.T) {
 	f := newFixture(t, 1).allSlots(2)
 	f.write(create(staticTable, 1, 10, 0))
 	for i, participants := range [][]object.PartitionID{{1}, two} {
 		late, now := prep(tx(10*i+1), participants, increment(staticTable, 1, 0)), prep(tx(10*i+2), participants, increment(staticTable, 1, 0))
 		late.Grant, now.Grant = command.LockGrant{Term: 3, Number: 1}, command.LockGrant{Term: 4, Number: 1}
 		if got := answer(f.inTerm(4, late)); got != "unlocked" {
-			t.Errorf("of an older term: %s", got)
+			t.Errorf("from an older term: %s", got)
 		}
 		if v, ok := f.inTerm(4, now).(*command.Vote); !ok || !v.Yes() {
 			t.Errorf("of the term: %+v", v)

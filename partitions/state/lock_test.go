@@ -10,13 +10,13 @@ import (
 )
 
 // A schema change waits for transactions that have locked objects of the table, and later commands queue behind it.
-func TestSchemaWaits(t *testing.T) {
+func TestSchemaChangeWaitsForLocks(t *testing.T) {
 	f := newPair(t)
 	f.says("prepare", prep(tx(1), two, increment(directoryTable, 1, 10)), "yes")
 	newer := testTable(t, directoryTable)
 	newer.Version = 2
-	p := f.pends("install", &command.InstallTable{Table: newer})
-	w := f.pends("behind", increment(directoryTable, 2, 10))
+	p := f.wantQueued("install", &command.InstallTable{Table: newer})
+	w := f.wantQueued("behind", increment(directoryTable, 2, 10))
 	f.says("another table", create(staticTable, 1, 1, 0), "1")
 	f.says("commit", commits(tx(1)), "rest 0")
 	f.ended("installed", p, "0")
@@ -28,16 +28,16 @@ func TestSchemaWaits(t *testing.T) {
 	w2.Schema = 2
 	part.Part = command.TransactionPart{Writes: []*command.Write{w2}}
 	f.says("prepare", part, "yes")
-	slots := f.pends("slots", &command.InstallSlots{Version: 8})
-	other := f.pends("behind", create(staticTable, 2, 1, 0))
-	drop := f.pends("drop", &command.DropTable{Table: directoryTable})
+	slots := f.wantQueued("slots", &command.InstallSlots{Version: 8})
+	other := f.wantQueued("behind", create(staticTable, 2, 1, 0))
+	drop := f.wantQueued("drop", &command.DropTable{Table: directoryTable})
 	f.reopen()
 	for _, p := range []*PendingCommand{slots, other, drop} {
 		f.ended("restarted", p, "nothing")
 	}
 	f.says("abort", aborts(tx(2)), "rest 0")
 	if !f.m.locks.Idle() {
-		t.Fatalf("locks stay: %+v", f.m.Locks(10))
+		t.Fatalf("leaked locks: %+v", f.m.Locks(10))
 	}
 	f.expect("dropped", chunkOutcome(t, f.point(directoryTable, 1, 10)), "schema old")
 }
@@ -73,9 +73,9 @@ func TestForget(t *testing.T) {
 			f.reopen()
 		}
 	}
-	f.expect("the oldest go", f.stateOf(late(1))+f.stateOf(late(2)), "unknowncommitted")
+	f.expect("the oldest are dropped", f.stateOf(late(1))+f.stateOf(late(2)), "unknowncommitted")
 	if n := len(f.m.transactions.byID); n != maxForgotten || len(f.m.Transactions()) != 0 {
-		t.Fatalf("%d are remembered", n)
+		t.Fatalf("%d transactions are remembered", n)
 	}
 }
 
@@ -87,7 +87,7 @@ func (f *fixture) stateOf(id object.TransactionID) string {
 }
 
 // An object keeps its revision when it moves.
-func TestRevisionMoves(t *testing.T) {
+func TestMoveKeepsRevision(t *testing.T) {
 	f, g := newPair(t), newFixture(t, 2)
 	x := idOf(directoryTable, 1)
 	r := f.revisionOf(directoryTable, 1)
@@ -110,7 +110,7 @@ func TestRevisionMoves(t *testing.T) {
 	a := &command.Arrive{Move: 20, Objects: []command.ArrivingObject{{ID: x, Row: d.Objects[0].Row, Revision: d.Objects[0].Revision}}}
 	g.do(a)
 	if g.revisionOf(directoryTable, 1) != r {
-		t.Fatal("the revision has changed on the way")
+		t.Fatal("the revision changed during the move")
 	}
 	g.says("prepared by revision", effects(tx(1), two, effectOn(x, 20, command.EffectNone, r, nil)), "yes")
 	f.says("not here", effects(tx(1), two, effectOn(x, 20, command.EffectNone, r, nil)), "elsewhere p2@20")

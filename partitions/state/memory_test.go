@@ -15,7 +15,7 @@ import (
 
 // An evaluation reserves memory for its result rows before it builds them. The reservation belongs to the caller
 // until the caller releases it.
-func TestAnswersTakeMemory(t *testing.T) {
+func TestResultMemoryAccounting(t *testing.T) {
 	f := newFixture(t, 1).allSlots(5)
 	f.write(create(staticTable, 1, 1, 0))
 	repeated := must(expr.NewFunction("repeat", expr.NewConst(datum.NewText("x"), datum.Text), expr.NewConst(datum.NewInt(4<<20), datum.Int4)))
@@ -35,18 +35,18 @@ func TestAnswersTakeMemory(t *testing.T) {
 		answer := must(q.Run(context.Background()))
 		q.Close()
 		if c.code == "" && (answer.Err != nil || held.Bytes() < 4_000_000) || c.code != "" && (answer.Err == nil || answer.Err.Code != c.code) {
-			t.Errorf("of %d bytes: %v, %d are held", c.budget, answer.Err, held.Bytes())
+			t.Errorf("with %d bytes: %v, %d are held", c.budget, answer.Err, held.Bytes())
 		}
 		held.Release()
 		held.Account.Close()
 		if budget.Taken() != 0 {
-			t.Errorf("%d bytes are taken", budget.Taken())
+			t.Errorf("%d bytes are reserved", budget.Taken())
 		}
 	}
 }
 
 // An evaluation reserves memory for its effects even if they contain no rows.
-func TestChangesTakeMemory(t *testing.T) {
+func TestEffectMemoryAccounting(t *testing.T) {
 	const objects = 2000
 	f := newFixture(t, 1).allSlots(1)
 	f.write(createMany(0, objects))
@@ -64,7 +64,7 @@ func TestChangesTakeMemory(t *testing.T) {
 
 // An element of a stored array can take one byte, but takes 48 when it is decoded. Reads and evaluations reserve
 // that memory before decoding, and release it afterwards.
-func TestStoredArraysTakeMemory(t *testing.T) {
+func TestStoredArrayMemoryAccounting(t *testing.T) {
 	f := newFixture(t, 1).allSlots(5)
 	long := datum.NewArray(datum.Text, make([]datum.Datum, 500_000))
 	f.expect("create", outcome(f.write(&command.Write{Kind: command.Create, Table: staticTable, Targets: []command.Target{
@@ -87,7 +87,7 @@ func TestStoredArraysTakeMemory(t *testing.T) {
 			}
 		}
 		if q.Close(); budget.Taken() != 0 {
-			t.Errorf("%d bytes are taken", budget.Taken())
+			t.Errorf("%d bytes are reserved", budget.Taken())
 		}
 	}
 }

@@ -97,7 +97,7 @@ func runModel(t *testing.T, seed uint64, steps int) {
 			for _, line := range w.trace[max(0, len(w.trace)-60):] {
 				t.Log(line)
 			}
-			t.Logf("again: go test -run TestModel ./partitions/state -model.seed=%d -model.steps=%d", seed, steps)
+			t.Logf("to reproduce: go test -run TestModel ./partitions/state -model.seed=%d -model.steps=%d", seed, steps)
 		}
 	}()
 	for range steps {
@@ -291,7 +291,7 @@ func (w *world) carryOut(node int, id object.ID, creating bool, try func(cached)
 	c, fromCache, found := w.locate(node, id)
 	for round := 0; ; round++ {
 		if round > 40 {
-			w.t.Fatalf("no answer for %s/%d after %d rounds (last %v)", tableName(id), keyOf(id), round, c)
+			w.t.Fatalf("no response for %s/%d after %d rounds (last %v)", tableName(id), keyOf(id), round, c)
 		}
 		if !found {
 			if !creating {
@@ -325,7 +325,7 @@ func (w *world) carryOut(node int, id object.ID, creating bool, try func(cached)
 				delete(w.caches[node], id)
 			}
 		default:
-			w.t.Fatalf("refused: %s", refusalText(refusal))
+			w.t.Fatalf("rejected: %s", rejectionText(refusal))
 		}
 	}
 }
@@ -390,7 +390,7 @@ func (w *world) advance(i int) {
 	case 0:
 		j.departed = w.sendMove(j.from, departs(j.move, j.to, j.id)).(*command.DepartResult)
 		if j.departed.Rejection != nil {
-			w.t.Fatalf("depart refused: %s", refusalText(j.departed.Rejection))
+			w.t.Fatalf("Depart was rejected: %s", rejectionText(j.departed.Rejection))
 		}
 		gone := j.departed.Objects[0].Gone
 		w.note("%s/%d@%d departed from p%d: %v", tableName(j.id), keyOf(j.id), j.move, j.from, gone)

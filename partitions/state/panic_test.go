@@ -8,13 +8,13 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-// bomb is a context whose Err method panics on the first call.
-type bomb struct {
+// panickingContext is a context whose Err method panics on the first call.
+type panickingContext struct {
 	context.Context
 	gone bool
 }
 
-func (b *bomb) Err() error {
+func (b *panickingContext) Err() error {
 	if !b.gone {
 		b.gone = true
 		panic("bomb")
@@ -23,7 +23,7 @@ func (b *bomb) Err() error {
 }
 
 // A panic during a read or an evaluation fails only that statement.
-func TestPanicsEndStatements(t *testing.T) {
+func TestPanicFailsOnlyItsStatement(t *testing.T) {
 	f := newFixture(t, 1).allSlots(2)
 	f.write(create(staticTable, 1, 10, 0))
 	panicked := 0
@@ -40,7 +40,7 @@ func TestPanicsEndStatements(t *testing.T) {
 	if err := read.Pin(); err != nil {
 		t.Fatal(err)
 	}
-	chunk, err := read.Next(&bomb{Context: context.Background()})
+	chunk, err := read.Next(&panickingContext{Context: context.Background()})
 	isInternal("a read", chunk.Err, err)
 
 	w := increment(staticTable, 1, 0)
@@ -50,12 +50,12 @@ func TestPanicsEndStatements(t *testing.T) {
 	if err := write.Pin(); err != nil {
 		t.Fatal(err)
 	}
-	evaluation, err := write.Run(&bomb{Context: context.Background()})
+	evaluation, err := write.Run(&panickingContext{Context: context.Background()})
 	isInternal("a write", evaluation.Err, err)
 	if panicked != 2 {
-		t.Errorf("%d panics were told, want 2", panicked)
+		t.Errorf("%d panics were reported, want 2", panicked)
 	}
 	if r := f.write(increment(staticTable, 1, 0)); r.Affected != 1 {
-		t.Errorf("behind them: %+v", r)
+		t.Errorf("after the panics: %+v", r)
 	}
 }

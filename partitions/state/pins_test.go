@@ -13,7 +13,7 @@ import (
 
 // A log entry's batch is committed before the entry is published. A state that is pinned in between must list the
 // transactions and moves as of after that entry.
-func TestPinnedBesideApply(t *testing.T) {
+func TestPinDuringApply(t *testing.T) {
 	f := newPair(t)
 	known := func(when, want string) {
 		t.Helper()
@@ -41,7 +41,7 @@ func TestPinnedBesideApply(t *testing.T) {
 			t.Fatal(err)
 		}
 		batch.Close()
-		known(fmt.Sprintf("behind the batch of %T", c.body), c.want)
+		known(fmt.Sprintf("after the batch of %T", c.body), c.want)
 		f.m.Committed(f.index)
 		known(fmt.Sprintf("behind %T", c.body), c.want)
 	}

@@ -74,7 +74,7 @@ func (l *largeMoves) write(count int) {
 		}
 		l.home.expect("a write", at(l.home, l.version), at(l.with, 10))
 		if got := at(l.other, 0); !strings.HasPrefix(got, "elsewhere") {
-			l.t.Fatalf("a write where the group is not: %s", got)
+			l.t.Fatalf("a write in a partition that does not own the placement group: %s", got)
 		}
 	}
 }
@@ -142,20 +142,20 @@ func (l *largeMoves) between() {
 	}
 }
 
-// onItsWay checks that a placement group in transit is visible in neither partition, and that a read that includes
+// checkInTransit checks that a placement group in transit is visible in neither partition, and that a read that includes
 // the outgoing move sees all of it.
-func (l *largeMoves) onItsWay(b *command.Depart) {
+func (l *largeMoves) checkInTransit(b *command.Depart) {
 	l.t.Helper()
 	p := must(l.home.m.Pin())
 	defer p.Close()
 	for _, f := range []*fixture{l.home, l.other} {
-		l.same("on its way", shown(f, f.read), l.without)
+		l.same("in transit", shown(f, f.read), l.without)
 	}
 	l.home.says("a statement over all rows", &command.Prepare{Transaction: transitID(uint64(b.Move)), Participants: two, Part: command.TransactionPart{
 		Tables: []command.TableVersion{{Table: groupTable, Schema: schemaVersion}}, Ranges: []command.ReadRange{{Table: groupTable, Spans: wholeTable(groupTable)}},
 	}}, "awaited")
 	row := &command.Write{Kind: command.Delete, Table: groupTable, Targets: []command.Target{{ID: memberID(l.t, groupTable, 7, 5), Version: b.Move, Arriving: true}}}
-	l.other.expect("who was sent on", fmt.Sprint(must(l.other.m.AwaitsArrival(row)), " ", outcome(l.other.write(row))), "true awaited")
+	l.other.expect("a redirected command", fmt.Sprint(must(l.other.m.AwaitsArrival(row)), " ", outcome(l.other.write(row))), "true awaited")
 	l.same("outgoing", shown(l.home, func(r *command.Read) *command.ReadChunk {
 		r.Schema, r.View.Outgoing = schemaVersion, []object.LocationVersion{b.Move}
 		if r.PushdownExpr == nil {
@@ -189,7 +189,7 @@ func (l *largeMoves) step(copyOnly bool) command.CopyState {
 		if !d.Objects[0].Gone {
 			l.between()
 		} else if !atOnce {
-			l.onItsWay(b)
+			l.checkInTransit(b)
 		}
 	}
 	if l.r.IntN(4) == 0 {
@@ -200,7 +200,7 @@ func (l *largeMoves) step(copyOnly bool) command.CopyState {
 	}
 	from.do(&command.CleanUpMove{Moves: []object.LocationVersion{l.move}})
 	if from.m.Outgoing() != 0 || len(from.m.movesInTransit) != 0 {
-		l.t.Fatalf("move %d is outgoing still", l.move)
+		l.t.Fatalf("move %d is still outgoing", l.move)
 	}
 	if answers[0].Objects[0].Gone {
 		l.home, l.other, l.version = to, from, l.move
@@ -258,7 +258,7 @@ func TestLargeGroupsAreCopied(t *testing.T) {
 		})
 	}
 	if len(seen) != 5 || seen[command.NotCopied] > 0 {
-		t.Errorf("steps by their states: %v", seen)
+		t.Errorf("steps by state: %v", seen)
 	}
 }
 
@@ -279,7 +279,7 @@ func copied(t *testing.T) (a, b *fixture, last *command.Depart) {
 
 // A switchover that hits row locks leaves the placement group in place and keeps its copy usable. The first result
 // of a Depart stands, whichever locks are held when it is resent.
-func TestLockedGroupStays(t *testing.T) {
+func TestRowLocksPreventSwitchover(t *testing.T) {
 	a, b, last := copied(t)
 	for _, step := range []struct {
 		move   object.LocationVersion
@@ -300,7 +300,7 @@ func TestLockedGroupStays(t *testing.T) {
 		if step.move == 30 && step.locked {
 			a.createMember(groupTable, 7, 1, 10) // written by the lock holder
 		}
-		a.expect("the answer", fmt.Sprint(departed.Objects[0]), fmt.Sprint(step.want))
+		a.expect("the response", fmt.Sprint(departed.Objects[0]), fmt.Sprint(step.want))
 		a.expect("rows in both partitions", fmt.Sprint(a.ofGroup(groupTable, 7), b.ofGroup(groupTable, 7)), step.rows)
 		a.reopen()
 	}
@@ -308,7 +308,7 @@ func TestLockedGroupStays(t *testing.T) {
 
 // Copy steps do not conflict with a transaction that has read ranges of the placement group. The switchover
 // conflicts in both partitions, even if the ranges were empty.
-func TestSwitchIsAChange(t *testing.T) {
+func TestSwitchoverConflictsWithRangeReads(t *testing.T) {
 	a, b, last := copied(t)
 	read := func(f *fixture, from, to int) *command.TransactionPart {
 		spans := []command.Span{{Start: memberID(t, groupTable, 7, from), End: memberID(t, groupTable, 7, to)}}
@@ -324,14 +324,14 @@ func TestSwitchIsAChange(t *testing.T) {
 	b.expect("the destination, while it is copied", b.validate(nothingYet), "yes")
 	nothingYet = read(b, 30, 40)
 	b.do(last.ArriveCommand(a.do(last).(*command.DepartResult)))
-	a.expect("rows have left", a.validate(some), "conflict")
-	a.expect("some might have", a.validate(none), "conflict")
-	b.expect("rows have come", b.validate(nothingYet), "conflict")
+	a.expect("rows have departed", a.validate(some), "conflict")
+	a.expect("rows might have departed", a.validate(none), "conflict")
+	b.expect("rows have arrived", b.validate(nothingYet), "conflict")
 }
 
 // Locks do not block copy steps, and the copy includes the writes that are made under those locks. The switchover
 // waits for the locks in both partitions.
-func TestOnlyTheSwitchWaits(t *testing.T) {
+func TestOnlySwitchoverWaitsForLocks(t *testing.T) {
 	a, b, last := copied(t)
 	a.says("a transaction deletes a row", prep(tx(1), two, &command.Write{Kind: command.Delete, Table: groupTable, Schema: schemaVersion,
 		Targets: []command.Target{{ID: memberID(t, groupTable, 7, 4), Version: 10}}}), "yes")
@@ -342,18 +342,18 @@ func TestOnlyTheSwitchWaits(t *testing.T) {
 	step := departure(t, 25, 2, 7)
 	step.CopyOnly = true
 	if _, done := transfer(t, a, b, step); !done {
-		t.Fatal("the copy has met a lock")
+		t.Fatal("the copy was blocked by a lock")
 	}
-	a.pends("the switch", last)
+	a.wantQueued("the switchover", last)
 	a.do(commits(tx(1)))
-	b.pends("its arrival", last.ArriveCommand(a.do(last).(*command.DepartResult)))
+	b.wantQueued("its arrival", last.ArriveCommand(a.do(last).(*command.DepartResult)))
 	b.do(aborts(tx(2)))
 	b.expect("rows", fmt.Sprint(b.ofGroup(groupTable, 7)), "99")
 }
 
 // Events.Lagging fires if the steps of a copy make no progress, but not if the copy merely has many rows to catch
 // up on.
-func TestCopiesThatLagAreTold(t *testing.T) {
+func TestLaggingCopyIsReported(t *testing.T) {
 	a, _ := grouped(t, false)
 	told, move := 0, object.LocationVersion(20)
 	a.m.events.Lagging = func([]command.Span) { told++ }
@@ -374,16 +374,16 @@ func TestCopiesThatLagAreTold(t *testing.T) {
 	for range 2 * maxStalledSteps {
 		step()
 	}
-	a.expect("while it gets on", fmt.Sprint(told, step() == command.CaughtUp), "0 true")
+	a.expect("while the copy makes progress", fmt.Sprint(told, step() == command.CaughtUp), "0 true")
 	for n := range maxStalledSteps {
 		create(600+2*n, 602+2*n)
 		step()
 	}
-	a.expect("beside writers who are faster", fmt.Sprint(told), "1")
+	a.expect("with faster writers", fmt.Sprint(told), "1")
 }
 
 // A bulk load that hits a hidden row of a copy is redirected, and does not report a duplicate key.
-func TestHiddenRowsAreNoDuplicates(t *testing.T) {
+func TestHiddenRowsAreNotDuplicates(t *testing.T) {
 	_, b, _ := copied(t)
 	b.says("a load", &command.Prepare{Transaction: tx(1), Participants: two, BulkLoadSpans: wholeTable(groupTable), Part: command.TransactionPart{
 		Tables:  []command.TableVersion{{Table: groupTable, Schema: schemaVersion}},
@@ -392,7 +392,7 @@ func TestHiddenRowsAreNoDuplicates(t *testing.T) {
 }
 
 // Dropping the last member table of a placement group deletes its copies.
-func TestCopiesGoWithTheirTables(t *testing.T) {
+func TestDropTableDeletesCopies(t *testing.T) {
 	a, b, _ := copied(t)
 	a.createMember(groupTable, 7, 1, 10)
 	for _, f := range []*fixture{a, b} {
@@ -408,7 +408,7 @@ func TestCopiesGoWithTheirTables(t *testing.T) {
 }
 
 // A destination forgets a copy whose tables were replaced, and the placement group can still move there.
-func TestCopiesGoWithTheirRows(t *testing.T) {
+func TestReplacingTablesDiscardsCopies(t *testing.T) {
 	a, b, last := copied(t)
 	for _, f := range []*fixture{a, b} {
 		f.do(&command.DropTable{Table: groupTable})
@@ -421,7 +421,7 @@ func TestCopiesGoWithTheirRows(t *testing.T) {
 
 // Commands over key ranges do not see the hidden rows of a copy, and those rows do not count towards the placement
 // group's size.
-func TestHiddenRowsAreInNoRange(t *testing.T) {
+func TestRangesSkipHiddenRows(t *testing.T) {
 	_, b, _ := copied(t)
 	all := func() *command.Write {
 		return &command.Write{Kind: command.Delete, Table: groupTable, Schema: schemaVersion, Spans: wholeTable(groupTable)}
@@ -432,17 +432,17 @@ func TestHiddenRowsAreInNoRange(t *testing.T) {
 		Ranges: []command.ReadRange{{Table: groupTable, Spans: wholeTable(groupTable)}}, Writes: []*command.Write{all()},
 	}}).(*command.Vote)
 	if !vote.Yes() || vote.Results[0].Affected != 0 {
-		t.Errorf("a transaction that has found no rows, and deletes all: %s", voteText(vote))
+		t.Errorf("a transaction that found no rows and deletes all rows: %s", voteText(vote))
 	}
 	room := 1000
 	if size, _, err := b.m.PlacementGroupSize(context.Background(), groupID(t, 7), &room); err != nil || size.Objects != 0 {
-		t.Errorf("its size: %+v, %v", size, err)
+		t.Errorf("size: %+v, %v", size, err)
 	}
 }
 
 // Commands in the same log entry as an Arrive see the rows exactly from the switchover on. A state that was pinned
 // earlier does not change.
-func TestCopiesShareEntries(t *testing.T) {
+func TestSwitchoverWithinSharedLogEntry(t *testing.T) {
 	a, b, last := copied(t)
 	deletion := func(n int, version object.LocationVersion) *command.Command {
 		return b.command(&command.Write{Kind: command.Delete, Table: groupTable, Schema: schemaVersion,
@@ -453,14 +453,14 @@ func TestCopiesShareEntries(t *testing.T) {
 	step.CopyOnly = true
 	o := b.entry(b.command(step.ArriveCommand(a.do(step).(*command.DepartResult))), deletion(1, 0))
 	if got := outcome(o[1].(*command.Result)); !strings.HasPrefix(got, "elsewhere") {
-		t.Errorf("behind a step: %s", got)
+		t.Errorf("after a step: %s", got)
 	}
 	a.do(deletion(6, 10).Body)
 	before := []*reads.PinnedState{must(a.m.Pin()), must(b.m.Pin())}
 	defer before[0].Close()
 	defer before[1].Close()
 	o = b.entry(deletion(4, 0), deletion(6, 0), b.command(last.ArriveCommand(a.do(last).(*command.DepartResult))), deletion(4, last.Move))
-	b.expect("behind the switch", fmt.Sprint(outcome(o[3].(*command.Result)), " ", b.ofGroup(groupTable, 7)), "1 99")
+	b.expect("after the switchover", fmt.Sprint(outcome(o[3].(*command.Result)), " ", b.ofGroup(groupTable, 7)), "1 99")
 	for i, p := range before {
 		q := must(p.Begin(&command.Read{Table: groupTable, Schema: schemaVersion, Spans: wholeTable(groupTable), Limit: -1, PushdownExpr: projectAll()}))
 		defer q.Close()
@@ -469,7 +469,7 @@ func TestCopiesShareEntries(t *testing.T) {
 }
 
 // A read without a snapshot uses the spans that are hidden when it reads, not those at the time of Pin.
-func TestSwitchDuringARead(t *testing.T) {
+func TestSwitchoverDuringRead(t *testing.T) {
 	a, _, last := copied(t)
 	q := a.m.Begin(&command.Read{Table: groupTable, Schema: schemaVersion, Limit: -1, PushdownExpr: projectAll(),
 		Targets: []command.Target{{ID: memberID(t, groupTable, 7, 4), Version: 10}}})
@@ -479,7 +479,7 @@ func TestSwitchDuringARead(t *testing.T) {
 	}
 	a.do(last)
 	if got := chunkOutcome(t, must(q.Next(context.Background()))); !strings.HasPrefix(got, "elsewhere") {
-		t.Errorf("a row that has left: %s", got)
+		t.Errorf("a departed row: %s", got)
 	}
 }
 

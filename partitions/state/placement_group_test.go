@@ -85,9 +85,9 @@ func departure(t testing.TB, move object.LocationVersion, to object.PartitionID,
 	return b
 }
 
-// TestGroupsMoveWhole checks invariant 1 of ARCHITECTURE.md for placement groups. The rows in all member tables
+// TestPlacementGroupsMoveAtomically checks invariant 1 of ARCHITECTURE.md for placement groups. The rows in all member tables
 // leave in one step and arrive in one step. Afterwards the source rejects new rows of the placement group.
-func TestGroupsMoveWhole(t *testing.T) {
+func TestPlacementGroupsMoveAtomically(t *testing.T) {
 	for _, static := range []bool{false, true} {
 		t.Run(fmt.Sprintf("static=%t", static), func(t *testing.T) {
 			a, b := grouped(t, static)
@@ -98,27 +98,27 @@ func TestGroupsMoveWhole(t *testing.T) {
 			a.createMember(groupSibling, 7, 1, version)
 			a.createMember(groupTable, 8, 1, version)
 			if got := a.ofGroup(groupTable, 7); got != 3 {
-				t.Fatalf("the group has %d rows at its home", got)
+				t.Fatalf("the placement group has %d rows in its home partition", got)
 			}
 			depart := departure(t, 20, 2, 7)
 			departed := a.do(depart).(*command.DepartResult)
 			if len(departed.Members) != 4 || !departed.Objects[0].Gone {
-				t.Fatalf("%+v has left", departed)
+				t.Fatalf("%+v departed", departed)
 			}
 			if again := a.do(depart).(*command.DepartResult); len(again.Members) != 4 || !again.Objects[0].Gone {
-				t.Fatalf("sent again, %+v has left", again)
+				t.Fatalf("after resending, %+v departed", again)
 			}
-			a.expect("create where it has left", outcome(a.createMember(groupTable, 7, 9, version)), "elsewhere p2@20")
+			a.expect("create at the source", outcome(a.createMember(groupTable, 7, 9, version)), "elsewhere p2@20")
 			if a.ofGroup(groupTable, 7) != -1 || a.ofGroup(groupTable, 8) != 1 {
-				t.Fatal("the other group has left, or this one has not")
+				t.Fatal("the wrong placement group departed")
 			}
 			for range 2 { // Arrive is idempotent
 				b.do(depart.ArriveCommand(departed))
 			}
 			if b.ofGroup(groupTable, 7) != 3 || b.ofGroup(groupSibling, 7) != 1 {
-				t.Fatal("it has not arrived whole")
+				t.Fatal("the placement group did not arrive completely")
 			}
-			b.expect("create where it is", outcome(b.createMember(groupTable, 7, 9, 20)), "1")
+			b.expect("create at the destination", outcome(b.createMember(groupTable, 7, 9, 20)), "1")
 			// Move it back, after the records of the first move may have been deleted.
 			a.do(&command.CleanUpMove{Moves: []object.LocationVersion{20}})
 			for _, f := range []*fixture{a, b} {
@@ -128,14 +128,14 @@ func TestGroupsMoveWhole(t *testing.T) {
 			depart = departure(t, 30, 1, 7)
 			a.do(depart.ArriveCommand(b.do(depart).(*command.DepartResult)))
 			if a.ofGroup(groupTable, 7) != 4 || a.ofGroup(groupSibling, 7) != 1 || b.ofGroup(groupTable, 7) != -1 {
-				t.Fatal("it has not come back whole")
+				t.Fatal("the placement group did not return completely")
 			}
 		})
 	}
 }
 
 // While a placement group moves away and back, a concurrent read either finds all of its rows or is rejected.
-func TestGroupsAreReadWhole(t *testing.T) {
+func TestPlacementGroupReadsAreAtomicDuringMove(t *testing.T) {
 	a, b := grouped(t, false)
 	for n := range 3 {
 		a.createMember(groupTable, 7, n, groupVersion(false))
@@ -171,7 +171,7 @@ func TestGroupsAreReadWhole(t *testing.T) {
 }
 
 // A placement group is released only if it has no rows. Afterwards, a create with the old location is rejected.
-func TestGroupsAreGivenUpEmpty(t *testing.T) {
+func TestOnlyEmptyPlacementGroupsAreReleased(t *testing.T) {
 	a, _ := grouped(t, false)
 	a.createMember(groupSibling, 7, 1, 10)
 	if d := a.do(departure(t, 20, 0, 7, 8)).(*command.DepartResult); d.Objects[0].Gone || !d.Objects[1].Gone {
@@ -190,7 +190,7 @@ func TestGroupsAreGivenUpEmpty(t *testing.T) {
 }
 
 // A Depart that omits a member table of the placement group is rejected and moves nothing.
-func TestGroupsOfNewTables(t *testing.T) {
+func TestDepartMustListAllMemberTables(t *testing.T) {
 	a, _ := grouped(t, false)
 	a.createMember(groupTable, 7, 1, 10)
 	b := departure(t, 20, 2, 7)
@@ -201,7 +201,7 @@ func TestGroupsOfNewTables(t *testing.T) {
 }
 
 // Depart.Rows can lower the number of rows that a step copies, but cannot raise it above the limit.
-func TestStepsTakeWhatTheyAreGiven(t *testing.T) {
+func TestDepartRowLimit(t *testing.T) {
 	a, _ := grouped(t, false)
 	w := &command.Write{Kind: command.Create, Table: groupTable, Schema: schemaVersion}
 	for n := range 2*maxPlacementGroupObjects + 100 {
@@ -219,15 +219,15 @@ func TestStepsTakeWhatTheyAreGiven(t *testing.T) {
 
 // Only the partition that owns a placement group confirms that one of its rows is absent. It does so even if the
 // sender has set MaybeStale.
-func TestGroupsNeedNoSureSender(t *testing.T) {
+func TestOnlyGroupOwnerConfirmsAbsence(t *testing.T) {
 	a, _ := grouped(t, false)
 	absent := func(group int) string {
 		return a.validate(&command.TransactionPart{Tables: []command.TableVersion{{Table: groupTable, Schema: schemaVersion}},
 			Effects: []command.Effect{{Target: command.Target{ID: memberID(t, groupTable, group, 5), Version: 10, MaybeStale: true}}}})
 	}
 	a.createMember(groupTable, 7, 1, 10)
-	a.expect("of a group that is here", absent(7), "yes")
-	a.expect("of one that is not known", absent(8), "elsewhere")
+	a.expect("in a local placement group", absent(7), "yes")
+	a.expect("in an unknown placement group", absent(8), "elsewhere")
 	a.do(departure(t, 20, 2, 7))
-	a.expect("of one that has left", absent(7), "elsewhere p2@20")
+	a.expect("in a departed placement group", absent(7), "elsewhere p2@20")
 }

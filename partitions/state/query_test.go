@@ -82,7 +82,7 @@ func TestScans(t *testing.T) {
 		{"system columns", command.Read{Spans: []command.Span{span(0, 1)}},
 			command.PushdownExpr{Project: []expr.Expr{expr.NewColumn(3, datum.Int4, "_partition"), expr.NewColumn(4, datum.Int8, "_location_version")}}, "1,0"},
 		{"whole rows", command.Read{Context: three, Spans: []command.Span{span(11, 13)}}, command.PushdownExpr{Filter: less, Project: whole}, "11,1,s 12,2,s"},
-		{"whole rows, turned round", command.Read{Spans: []command.Span{span(11, 13)}}, command.PushdownExpr{Project: []expr.Expr{columnS, columnN, columnI}}, "s,1,11 s,2,12"},
+		{"whole rows, reversed", command.Read{Spans: []command.Span{span(11, 13)}}, command.PushdownExpr{Project: []expr.Expr{columnS, columnN, columnI}}, "s,1,11 s,2,12"},
 		{"whole rows and a system column", command.Read{Spans: []command.Span{span(11, 12)}},
 			command.PushdownExpr{Project: append(whole, expr.NewColumn(3, datum.Int4, "_partition"))}, "11,1,s,1"},
 	} {
@@ -107,7 +107,7 @@ func TestScans(t *testing.T) {
 
 // If memory is short, a read returns several partial states per GROUP BY key. Merging them gives the correct
 // result.
-func TestGroupsWithinAnyMemory(t *testing.T) {
+func TestGroupByUnderMemoryPressure(t *testing.T) {
 	f := loaded(t, 1000)
 	count := must(expr.NewAggregate("count", true, nil, nil, false, nil))
 	sum := must(expr.NewAggregate("sum", false, []expr.Expr{columnI}, nil, false, nil))
@@ -148,7 +148,7 @@ func TestGroupsWithinAnyMemory(t *testing.T) {
 }
 
 // If memory is short, top-N and DISTINCT reads return a superset of the correct result.
-func TestFirstRowsAndDistinctWithinAnyMemory(t *testing.T) {
+func TestTopNAndDistinctUnderMemoryPressure(t *testing.T) {
 	f := loaded(t, 300)
 	for _, bytes := range []int{1, 500, 1 << 20} {
 		f.m.Config.WorkMemBytes = bytes
@@ -174,7 +174,7 @@ func TestFirstRowsAndDistinctWithinAnyMemory(t *testing.T) {
 }
 
 // A read sees one consistent state, even if writes are applied between its chunks.
-func TestScanSeesOneMoment(t *testing.T) {
+func TestScanIsConsistent(t *testing.T) {
 	f := loaded(t, 100)
 	q := f.m.Begin(&command.Read{Table: staticTable, Schema: schemaVersion, Spans: wholeTable(staticTable), PushdownExpr: projectAll(), Limit: -1, ChunkBytes: 20})
 	defer q.Close()
@@ -193,7 +193,7 @@ func TestScanSeesOneMoment(t *testing.T) {
 	}
 }
 
-func TestScanEndsWithItsContext(t *testing.T) {
+func TestScanIsCancelable(t *testing.T) {
 	f := loaded(t, 1000)
 	q := f.m.Begin(&command.Read{Table: staticTable, Schema: schemaVersion, Spans: wholeTable(staticTable), PushdownExpr: projectAll(), Limit: -1})
 	defer q.Close()
@@ -280,7 +280,7 @@ func BenchmarkScan(b *testing.B) {
 }
 
 // A read of many objects stops when its context is canceled, even if none of the objects exists.
-func TestReadOfAbsentObjectsEnds(t *testing.T) {
+func TestReadOfAbsentObjectsIsCancelable(t *testing.T) {
 	f := newFixture(t, 1).allSlots(1)
 	ended, end := context.WithCancel(t.Context())
 	end()

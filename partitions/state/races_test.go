@@ -25,7 +25,7 @@ func arrives(move object.LocationVersion, d *command.DepartResult, ids ...object
 
 // The release of a deleted id and a new create of the same id are safe in either order. See "Ownership of an id" in
 // DESIGN.md.
-func TestDeleteAndCreateCross(t *testing.T) {
+func TestRaceReleaseAndCreate(t *testing.T) {
 	f := newFixture(t, 1)
 	x := idOf(directoryTable, 7)
 	f.expect("create", outcome(f.write(create(directoryTable, 7, 1, 10))), "1")
@@ -53,13 +53,13 @@ func TestDeleteAndCreateCross(t *testing.T) {
 	f.expect("old version, object there", chunkOutcome(t, f.point(directoryTable, 7, 10)), "7,4,s")
 	// Another leader of the oracle repeats the release, which changes nothing.
 	if d = f.do(departs(21, 0, x)).(*command.DepartResult); !d.Objects[0].Gone {
-		t.Fatal("a repeated release gave another answer")
+		t.Fatal("a repeated release returned a different result")
 	}
 	f.expect("after repeated release", chunkOutcome(t, f.point(directoryTable, 7, 30)), "7,4,s")
 }
 
 // Markers below the version floor are deleted in batches. Each RaiseVersionFloor returns how many it deleted.
-func TestFloorInSteps(t *testing.T) {
+func TestVersionFloorDeletesMarkersInBatches(t *testing.T) {
 	f := newFixture(t, 1)
 	var ids []object.ID
 	for i := range 2*maxPurgedMarkers + 1 {
@@ -68,7 +68,7 @@ func TestFloorInSteps(t *testing.T) {
 	f.do(departs(20, 0, ids...)) // a release
 	for _, want := range []int64{maxPurgedMarkers, maxPurgedMarkers, 1, 0} {
 		if got := f.do(&command.RaiseVersionFloor{Floor: 50}).(*command.Result).Affected; got != want {
-			t.Fatalf("%d were forgotten, not %d", got, want)
+			t.Fatalf("%d markers were deleted, want %d", got, want)
 		}
 	}
 	if s := f.m.Sizes()[directoryTable]; s.Markers != 0 {
@@ -78,7 +78,7 @@ func TestFloorInSteps(t *testing.T) {
 
 // A create with a location version below the floor is rejected, unless the partition's own marker shows that it
 // owns the id.
-func TestLateCreateBelowTheFloor(t *testing.T) {
+func TestLateCreateBelowVersionFloor(t *testing.T) {
 	f := newFixture(t, 1)
 	f.write(create(directoryTable, 1, 1, 10))
 	f.write(remove(directoryTable, 1, 10))
@@ -110,7 +110,7 @@ func TestMoveStepByStep(t *testing.T) {
 
 	first := source.do(departs(20, 2, x, y)).(*command.DepartResult)
 	if !first.Objects[0].Gone || first.Objects[1].Gone {
-		t.Fatalf("departed %+v: x goes, y, which does not exist, stays", first.Objects)
+		t.Fatalf("departed %+v: want x to depart, and the nonexistent y not to", first.Objects)
 	}
 	source.expect("source after depart", outcome(source.write(increment(directoryTable, 7, 10))), "elsewhere p2@20")
 	source.expect("create at the source", outcome(source.write(create(directoryTable, 7, 1, 10))), "elsewhere p2@20")
@@ -142,18 +142,18 @@ func TestMoveStepByStep(t *testing.T) {
 	}
 	source.do(&command.CleanUpMove{Moves: []object.LocationVersion{20, 99}})
 	if source.m.Outgoing() != 0 {
-		t.Fatalf("outgoing after settle: %d", source.m.Outgoing())
+		t.Fatalf("outgoing after cleanup: %d", source.m.Outgoing())
 	}
 	late := source.do(departs(20, 2, x)).(*command.DepartResult)
 	if late.Rejection == nil || late.Rejection.Reason != command.Superseded {
-		t.Fatalf("depart of a settled move: %+v", late)
+		t.Fatalf("Depart of a cleaned-up move: %+v", late)
 	}
 	source.do(&command.RaiseVersionFloor{Floor: 30})
 	source.expect("forgotten", outcome(source.write(increment(directoryTable, 7, 10))), "absent")
 	source.expect("forgotten, create", outcome(source.write(create(directoryTable, 7, 1, 10))), "elsewhere")
 	late = source.do(departs(20, 2, x)).(*command.DepartResult)
 	if late.Rejection == nil || late.Rejection.Reason != command.Superseded {
-		t.Fatalf("depart below the floor: %+v", late)
+		t.Fatalf("Depart below the version floor: %+v", late)
 	}
 }
 
@@ -188,7 +188,7 @@ func TestMoveThereAndBackWithRepeatedSteps(t *testing.T) {
 
 // The home of a static object redirects requests as long as the object lives elsewhere, even after the floor has
 // passed the move. It owns the id again when the placement exception ends.
-func TestForwardingAtHome(t *testing.T) {
+func TestHomePartitionRedirects(t *testing.T) {
 	home, other := newFixture(t, 1).allSlots(5), newFixture(t, 2)
 	x := idOf(staticTable, 7)
 	home.expect("create", outcome(home.write(create(staticTable, 7, 1, 0))), "1")
@@ -293,8 +293,8 @@ func TestCommandsAreExecutedOnce(t *testing.T) {
 		w.Schema = schemaVersion
 		return w
 	}())
-	f.expect("refused", outcome(f.entry(refused)[0].(*command.Result)), "elsewhere")
-	f.expect("refused again", outcome(f.entry(refused)[0].(*command.Result)), "elsewhere")
+	f.expect("rejected", outcome(f.entry(refused)[0].(*command.Result)), "elsewhere")
+	f.expect("rejected again", outcome(f.entry(refused)[0].(*command.Result)), "elsewhere")
 
 	// Once a later command acknowledges the outcome, it is forgotten. The command is still not executed again.
 	f.write(create(directoryTable, 8, 1, 10))
@@ -313,7 +313,7 @@ func TestCommandsAreExecutedOnce(t *testing.T) {
 
 // The window of saved outcomes is bounded. A command that has dropped out of it is rejected as Expired on every
 // replica.
-func TestWindowIsBounded(t *testing.T) {
+func TestOutcomeWindowIsBounded(t *testing.T) {
 	f := newFixture(t, 1)
 	id := func(sequence uint64) object.CommandID {
 		return object.CommandID{Node: "b", Incarnation: 1, Sequence: sequence}
@@ -323,7 +323,7 @@ func TestWindowIsBounded(t *testing.T) {
 	f.entry(&command.Command{ID: id(1), Body: w})
 	f.expect("repeated", outcome(f.entry(&command.Command{ID: id(1), Body: w})[0].(*command.Result)), "1")
 	f.entry(&command.Command{ID: id(outcomes.WindowSize + 1), Body: &command.CleanUpMove{}})
-	f.expect("pushed out", outcome(f.entry(&command.Command{ID: id(1), Body: w})[0].(*command.Result)), "expired")
+	f.expect("evicted", outcome(f.entry(&command.Command{ID: id(1), Body: w})[0].(*command.Result)), "expired")
 	n := 0
 	for k := range content(t, f.space) {
 		if k[0] == stored.PrefixResults && k[2] == 'b' {
@@ -331,12 +331,12 @@ func TestWindowIsBounded(t *testing.T) {
 		}
 	}
 	if n != 1 {
-		t.Fatalf("%d records of results are kept", n)
+		t.Fatalf("%d outcome records are kept", n)
 	}
 }
 
 // New outcome records reuse the keys of acknowledged ones, and a restart restores the same window from them.
-func TestResultsTakePlaces(t *testing.T) {
+func TestOutcomeRecordsReuseKeys(t *testing.T) {
 	f := newFixture(t, 1)
 	f.do(&command.CleanUpMove{})
 	places := func() (n int) {
@@ -351,7 +351,7 @@ func TestResultsTakePlaces(t *testing.T) {
 		f.do(&command.CleanUpMove{}) // acknowledges all earlier commands
 	}
 	if n := places(); n != 1 {
-		t.Errorf("%d records of results, want 1", n)
+		t.Errorf("%d outcome records, want 1", n)
 	}
 	f.unacknowledged = true
 	first := f.next + 1
@@ -359,7 +359,7 @@ func TestResultsTakePlaces(t *testing.T) {
 		f.do(&command.CleanUpMove{})
 	}
 	if n := places(); n != 11 {
-		t.Errorf("%d records of results, want 11", n)
+		t.Errorf("%d outcome records, want 11", n)
 	}
 	for range 10 { // a repeated command stores nothing
 		f.entry(&command.Command{ID: object.CommandID{Node: "a", Incarnation: 1, Sequence: first}, Body: &command.CleanUpMove{}})
@@ -371,19 +371,19 @@ func TestResultsTakePlaces(t *testing.T) {
 	refused := f.entry(&command.Command{ID: object.CommandID{Node: "a", Incarnation: 1, Sequence: first + 4}, Body: &command.CleanUpMove{}})
 	f.expect("acknowledged", outcome(refused[0].(*command.Result)), "expired")
 	if !maps.Equal(before, content(t, f.space)) {
-		t.Error("a refused command has changed what is stored")
+		t.Error("a rejected command changed the stored state")
 	}
 	f.unacknowledged = false
 	f.do(&command.CleanUpMove{})
 	f.do(&command.CleanUpMove{})
 	if n := places(); n != 1 {
-		t.Errorf("%d records of results, want 1", n)
+		t.Errorf("%d outcome records, want 1", n)
 	}
 }
 
 // A large row that has departed is stored only in its outgoing marker, and not also in the saved outcome. A new
 // Depart for the same move is answered from the marker.
-func TestLargeDeparturesAreNotRemembered(t *testing.T) {
+func TestSavedOutcomeOmitsLargeDepartedRows(t *testing.T) {
 	f, id := newFixture(t, 1), idOf(directoryTable, 7)
 	w := create(directoryTable, 7, 1, 10)
 	w.Targets[0].Row = rowOf(7, 1, strings.Repeat("large", 100<<10))
@@ -391,12 +391,12 @@ func TestLargeDeparturesAreNotRemembered(t *testing.T) {
 	first := f.command(departs(20, 2, id))
 	departed := f.entry(first)[0].(*command.DepartResult)
 	if repeated, ok := f.entry(first)[0].(*command.DepartResult); ok && len(repeated.Objects) > 0 {
-		t.Error("the answer was remembered")
+		t.Error("the outcome was saved")
 	}
 	f.reopen()
 	for _, d := range []*command.DepartResult{departed, f.do(departs(20, 2, id)).(*command.DepartResult)} {
 		if string(d.Objects[0].Row) != string(w.Targets[0].Row) {
-			t.Errorf("a row of %d bytes has left", len(d.Objects[0].Row))
+			t.Errorf("a row of %d bytes departed", len(d.Objects[0].Row))
 		}
 	}
 }

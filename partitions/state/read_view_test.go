@@ -14,13 +14,13 @@ import (
 
 // A request that reads a few objects without a snapshot sees one consistent state, even while the apply goroutine
 // writes. Objects 0 and 1 always have the same value, and exactly one of objects 2 and 3 exists.
-func TestPointsAreOfOneMoment(t *testing.T) {
+func TestPointReadsAreConsistent(t *testing.T) {
 	var held, changed atomic.Int64
 	for range 8 {
 		readPoints(t, &held, &changed)
 	}
 	if held.Load() == 0 || changed.Load() == 0 {
-		t.Errorf("%d checks held and %d did not; the test tests nothing", held.Load(), changed.Load())
+		t.Errorf("%d validations passed and %d failed; the test is vacuous", held.Load(), changed.Load())
 	}
 }
 
@@ -75,20 +75,20 @@ func readPoints(t *testing.T, held, changed *atomic.Int64) {
 					return
 				}
 				if one := read(nil, 2, 3); len(one.Rows) != 1 || len(one.Absent) != 1 {
-					t.Errorf("of objects 2 and 3 were read %s, and %v are absent", values(t, one.Rows), one.Absent)
+					t.Errorf("objects 2 and 3 were read as %s, and %v are absent", values(t, one.Rows), one.Absent)
 					return
 				}
 				first := read(nil, 0)
 				checks := &command.TransactionPart{Tables: tables, Effects: []command.Effect{{Target: targets(0)[0], Revision: first.Revisions[0]}}}
 				second, third := read(checks, 1), evaluate(checks, 1)
 				if second.Conflict == nil && number(second.Rows[0]) != number(first.Rows[0]) {
-					t.Errorf("object 1 was read as %s where 0 is still %s", values(t, second.Rows), values(t, first.Rows))
+					t.Errorf("object 1 was read as %s while object 0 is still %s", values(t, second.Rows), values(t, first.Rows))
 					return
 				}
 				if third.Conflict == nil {
 					was, _ := strconv.Atoi(number(first.Rows[0]))
 					if got := values(t, third.Result.Rows); got != strconv.Itoa(was+1) {
-						t.Errorf("object 1 would become %s where 0 is still %d", got, was)
+						t.Errorf("object 1 would become %s while object 0 is still %d", got, was)
 						return
 					}
 					held.Add(1)
@@ -114,7 +114,7 @@ func readPoints(t *testing.T, held, changed *atomic.Int64) {
 	}
 	f.write(increment(staticTable, 0, 0))
 	if before, now := values(t, must(q.Next(t.Context())).Rows), f.newest(0, 1); before != now {
-		t.Errorf("a snapshot is taken though nothing happens: %s is read, and not %s", before, now)
+		t.Errorf("a snapshot was taken without concurrent writes: read %s, want %s", before, now)
 	}
 }
 
@@ -139,7 +139,7 @@ func numbered(w *command.Write) *command.Write {
 }
 
 // A read without a snapshot reports whether it may have seen writes that were applied after Pin.
-func TestLaterLooksAreTold(t *testing.T) {
+func TestReadReportsWritesAfterPin(t *testing.T) {
 	f := loaded(t, 3)
 	point := command.Read{Targets: []command.Target{{ID: idOf(staticTable, 0)}}}
 	scan := command.Read{Spans: []command.Span{command.TableSpan(staticTable)}}

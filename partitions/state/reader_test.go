@@ -74,7 +74,7 @@ func TestReadsWaitForStagedChanges(t *testing.T) {
 			return chunkOutcome(t, f.read(&command.Read{Table: staticTable, Spans: []command.Span{span(3, 5)}}))
 		}, "3,33,s 4,4,s"},
 		{"target in a locked span", func() string { return chunkOutcome(t, f.point(staticTable, 8, 0)) }, "absent"},
-		{"span that meets a locked one", func() string {
+		{"span that overlaps a locked one", func() string {
 			return chunkOutcome(t, f.read(&command.Read{Table: staticTable, Spans: []command.Span{span(8, 10)}}))
 		}, "9,9,s"},
 		{"check of an object", func() string {
@@ -86,7 +86,7 @@ func TestReadsWaitForStagedChanges(t *testing.T) {
 		{"evaluation", func() string {
 			e := f.evaluate(&command.EvaluateRequest{Write: increment(staticTable, 3, 0)})
 			if e.Rejection != nil {
-				return refusalText(e.Rejection)
+				return rejectionText(e.Rejection)
 			}
 			return values(t, e.Result.Rows)
 		}, "34"},
@@ -109,7 +109,7 @@ func TestReadsWaitForStagedChanges(t *testing.T) {
 	f.do(commits(tx(1)))
 	f.do(commits(tx(2)))
 	if arrived != before+2 {
-		t.Errorf("waiting reads were told %d times", arrived-before)
+		t.Errorf("waiting reads were notified %d times", arrived-before)
 	}
 	for _, c := range reads {
 		f.expect(c.name, c.read(), c.want)
@@ -134,7 +134,7 @@ func (f *fixture) checks(p *command.TransactionPart) string {
 
 // A transaction that is applied over several log entries is visible either completely or not at all. The memory
 // that a read needs does not depend on the transaction's size.
-func TestLargeTransactionIsSeenWhole(t *testing.T) {
+func TestLargeTransactionIsVisibleAtomically(t *testing.T) {
 	const n = maxFinalizeObjects + 500
 	f := loaded(t, 10)
 	all := make([]command.Effect, n)
@@ -166,7 +166,7 @@ func TestLargeTransactionIsSeenWhole(t *testing.T) {
 	partly := must(f.m.Pin())
 	defer partly.Close()
 	f.expect("in part", read(partly, command.StateView{}), fmt.Sprint(n+10))
-	f.expect("in part and included", read(partly, include), fmt.Sprint(n+10))
+	f.expect("partly prepared and included", read(partly, include), fmt.Sprint(n+10))
 	f.expect("stale", chunkOutcome(t, f.read(&command.Read{Table: staticTable, MaxStaleness: 5, PushdownExpr: count, Spans: wholeTable(staticTable)})), fmt.Sprint(n+10))
 	f.expect("newest", chunkOutcome(t, f.read(&command.Read{Table: staticTable, PushdownExpr: count, Spans: wholeTable(staticTable)})), "awaited")
 	f.do(commits(tx(1)))
@@ -203,9 +203,9 @@ func TestValidate(t *testing.T) {
 	f.write(create(staticTable, 500, 1, 0))
 	f.expect("one that was not there", f.validate(&command.TransactionPart{Effects: []command.Effect{none}}), "conflict 500")
 	f.do(departs(900, 2, idOf(staticTable, 500)))
-	f.expect("one that has left", f.validate(&command.TransactionPart{Effects: []command.Effect{none}}), "elsewhere p2@900")
+	f.expect("one that has departed", f.validate(&command.TransactionPart{Effects: []command.Effect{none}}), "elsewhere p2@900")
 	unsure := command.Effect{Target: command.Target{ID: idOf(staticTable, 501), MaybeStale: true}}
-	f.expect("one whose location is not sure", f.validate(&command.TransactionPart{Effects: []command.Effect{unsure}}), "elsewhere")
+	f.expect("one whose location is uncertain", f.validate(&command.TransactionPart{Effects: []command.Effect{unsure}}), "elsewhere")
 	zero := command.EncodePushdownExpr(&command.PushdownExpr{Filter: must(expr.NewOperator("=", must(expr.NewOperator("/", columnN,
 		expr.NewConst(datum.NewInt(0), datum.Int4))), columnN))})
 	f.expect("a filter that fails", f.validate(&command.TransactionPart{Ranges: []command.ReadRange{{Table: staticTable, Spans: []command.Span{span(0, 2)}, PushdownExpr: zero}}}), "conflict")
@@ -240,7 +240,7 @@ func (f *fixture) readTracked(r *command.Read) *command.ReadChunk {
 
 // Validation skips a table that no log entry has changed since the read. The index of the last change survives a
 // restart, because it affects the result.
-func TestUntouchedTablesAreNotCompared(t *testing.T) {
+func TestValidationSkipsUnchangedTables(t *testing.T) {
 	f := loaded(t, 30)
 	f.write(increment(staticTable, 1, 0))
 	r := command.ReadRange{Table: staticTable, Spans: wholeTable(staticTable), Fingerprint: command.Fingerprint{Count: 77, Index: f.index}}
@@ -290,7 +290,7 @@ func TestTrackedReads(t *testing.T) {
 }
 
 // A volatile filter may accept different objects the next time, so every scanned object is part of the read set.
-func TestUnsteadyFilters(t *testing.T) {
+func TestVolatileFilters(t *testing.T) {
 	f := loaded(t, 30)
 	half := must(expr.NewOperator("<", must(expr.NewFunction("random")), expr.NewConst(datum.NewFloat(0.5), datum.Float8)))
 	program := command.EncodePushdownExpr(&command.PushdownExpr{Filter: half, Project: []expr.Expr{columnI}})
@@ -337,14 +337,14 @@ func TestEvaluateOnOwnWrites(t *testing.T) {
 		write *command.Write
 		want  string
 	}{
-		{"create what it has deleted", insert(1, 10, 0), fmt.Sprintf("1: put 9 v10 r%d", r.Revision)},
-		{"create what it has created", insert(2, 20, command.ConflictFails), "23505"},
+		{"create an object that it has deleted", insert(1, 10, 0), fmt.Sprintf("1: put 9 v10 r%d", r.Revision)},
+		{"create an object that it has created", insert(2, 20, command.ConflictFails), "23505"},
 		{"the same, do nothing", insert(2, 20, command.ConflictSkips), "0: none v20 r0"},
 		{"the same, do update", insert(2, 20, command.ConflictUpdates), "1: put 6 v20 r0"},
-		{"create what nobody has", insert(3, 30, 0), "1: put 9 v30 r0"},
-		{"create it at home, which this is not", insert(4, 0, 0), "elsewhere"},
-		{"update what it has deleted", increment(directoryTable, 1, 10), fmt.Sprintf("absent: none v10 r%d", r.Revision)},
-		{"delete what it has created", remove(directoryTable, 2, 20), "1: delete v20 r0"},
+		{"create a nonexistent object", insert(3, 30, 0), "1: put 9 v30 r0"},
+		{"create in a partition that is not the home", insert(4, 0, 0), "elsewhere"},
+		{"update an object that it has deleted", increment(directoryTable, 1, 10), fmt.Sprintf("absent: none v10 r%d", r.Revision)},
+		{"delete an object that it has created", remove(directoryTable, 2, 20), "1: delete v20 r0"},
 		{"update all", &command.Write{Kind: command.Update, Table: directoryTable, PushdownExpr: incrementProgram(), Spans: wholeTable(directoryTable)}, "1: put 6 v20 r0"},
 	} {
 		f.expect(c.name, evaluationText(t, f.evaluate(&command.EvaluateRequest{Write: c.write, View: view})), c.want)
@@ -365,16 +365,16 @@ func TestEvaluateOnOwnWrites(t *testing.T) {
 	w.Schema = schemaVersion
 	q := must(pinned.Evaluate(&command.EvaluateRequest{Write: w, View: command.StateView{Include: []object.TransactionID{tx(1)}}}, nil))
 	defer q.Close()
-	f.expect("create what an included transaction has deleted", evaluationText(t, must(q.Run(context.Background()))), "1: put 9 v10 r0")
+	f.expect("create an object that an included transaction has deleted", evaluationText(t, must(q.Run(context.Background()))), "1: put 9 v10 r0")
 	if e := f.evaluate(&command.EvaluateRequest{Write: &command.Write{}}); e.Rejection == nil {
-		t.Errorf("a write of no table: %+v", e)
+		t.Errorf("a write to an unknown table: %+v", e)
 	}
 }
 
 func evaluationText(t testing.TB, e *command.EvaluateResult) string {
 	switch {
 	case e.Rejection != nil:
-		return refusalText(e.Rejection)
+		return rejectionText(e.Rejection)
 	case e.Err != nil:
 		return e.Err.Code
 	case e.Conflict != nil:
@@ -416,7 +416,7 @@ func TestEvaluationsAreBounded(t *testing.T) {
 	}
 }
 
-func TestPinnedIsCountedByItsReads(t *testing.T) {
+func TestPinnedStateIsReferenceCounted(t *testing.T) {
 	f := loaded(t, 5)
 	handles := f.store.Stats().OpenHandles
 	p := must(f.m.Pin())
@@ -440,11 +440,11 @@ func TestPinnedIsCountedByItsReads(t *testing.T) {
 	q.Close()
 	q.Close()
 	if now := f.store.Stats().OpenHandles; now != handles {
-		t.Errorf("%d handles are open, %d were", now, handles)
+		t.Errorf("%d handles are open, %d before", now, handles)
 	}
 }
 
-func TestArrivedInPinned(t *testing.T) {
+func TestArrivalsInPinnedState(t *testing.T) {
 	f := newFixture(t, 2)
 	before := must(f.m.Pin())
 	defer before.Close()

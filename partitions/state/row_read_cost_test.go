@@ -13,7 +13,7 @@ import (
 
 // Reading the rows that a command deletes counts towards its cost, as writing does. This applies to the choice of
 // evaluating on the leader, to batching commands into a log entry, and to applying staged effects.
-func TestReadingReplacedRowsCosts(t *testing.T) {
+func TestCostOfReadingReplacedRows(t *testing.T) {
 	const rows, bytes = 1500, indexes.MinSummarizedRowBytes - 1000
 	f := newFixture(t, 1).allSlots(1)
 	f.keepLog = false
@@ -32,14 +32,14 @@ func TestReadingReplacedRowsCosts(t *testing.T) {
 	f.says("prepare", prep(tx(1), two, all), "yes")
 	f.says("conclude", &command.Finalize{Commit: []object.TransactionID{tx(1)}, Objects: 100}, "rest 1")
 	if done := rows - f.m.transactions.byID[tx(1)].Staged; done < 10 || done > 30 {
-		t.Errorf("%d objects were carried out at once", done)
+		t.Errorf("%d objects were applied in one log entry", done)
 	}
 	f.says("conclude", &command.Finalize{Commit: []object.TransactionID{tx(1)}, Objects: 1 << 20}, "rest 0")
 }
 
 // The cost of an update includes reading the row, so one log entry holds only a limited number of updates of large
 // rows.
-func TestReadingUpdatedRowsCosts(t *testing.T) {
+func TestCostOfReadingUpdatedRows(t *testing.T) {
 	f := newFixture(t, 1).allSlots(1)
 	f.write(create(staticTable, 1, 0, 0))
 	large := create(staticTable, 2, 0, 0)
@@ -60,7 +60,7 @@ func TestReadingUpdatedRowsCosts(t *testing.T) {
 // A large row is not read when it is deleted or replaced, nor when such a change is prepared or committed. This
 // holds even if an index covers columns after the large values, and even if the index was built after the row was
 // written.
-func TestHeadsTellOfIndexes(t *testing.T) {
+func TestIndexedLargeRowsAreDeletedWithoutReading(t *testing.T) {
 	if testing.Short() {
 		t.Skip("a long computation on one goroutine")
 	}
@@ -109,7 +109,7 @@ func TestHeadsTellOfIndexes(t *testing.T) {
 
 // The cost of a commit includes the size of its staged rows, so that one log entry does not apply the large rows of
 // several transactions.
-func TestCarryingOutLargeRowsCosts(t *testing.T) {
+func TestCostOfCommittingLargeRows(t *testing.T) {
 	f := newFixture(t, 1).allSlots(1)
 	cost := func(id int, text string) int64 {
 		w := create(staticTable, id, 0, 0)

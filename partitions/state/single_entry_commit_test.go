@@ -29,13 +29,13 @@ type proposal struct {
 	oracle   *command.AssignResult // the oracle's result, which comes first; nil if it takes no part
 }
 
-// jointOutcome is the outcome of a proposal.
-type jointOutcome struct {
+// singleEntryOutcome is the outcome of a proposal.
+type singleEntryOutcome struct {
 	results []any
 	// The fields below are set only for a single-entry commit.
-	considered []any // the tentative results, starting with the oracle's
-	agreed     []bool
-	carriedOut bool
+	considered  []any // the tentative results, starting with the oracle's
+	agreed      []bool
+	markApplied bool
 }
 
 // decision records a partition's vote on its part of a single-entry commit, and whether the commit was applied.
@@ -64,7 +64,7 @@ func (s *sharing) lend(c *command.Command) []byte {
 }
 
 // applyShared applies one entry of a log that partitions share.
-func applyShared(t testing.TB, proposals []proposal) []jointOutcome {
+func applyShared(t testing.TB, proposals []proposal) []singleEntryOutcome {
 	t.Helper()
 	index := uint64(0)
 	for _, p := range proposals {
@@ -85,7 +85,7 @@ func applyShared(t testing.TB, proposals []proposal) []jointOutcome {
 		f.m.BeginEntry(s.entry, s.batch)
 		return s
 	}
-	outcomes := make([]jointOutcome, len(proposals))
+	outcomes := make([]singleEntryOutcome, len(proposals))
 	for i, p := range proposals {
 		o := &outcomes[i]
 		if len(p.to) == 1 && p.oracle == nil {
@@ -96,7 +96,7 @@ func applyShared(t testing.TB, proposals []proposal) []jointOutcome {
 			o.results = []any{result}
 			continue
 		}
-		o.carriedOut = p.oracle == nil || p.oracle.Version > 0
+		o.markApplied = p.oracle == nil || p.oracle.Version > 0
 		if p.oracle != nil {
 			o.considered = append(o.considered, p.oracle)
 		}
@@ -106,10 +106,10 @@ func applyShared(t testing.TB, proposals []proposal) []jointOutcome {
 				t.Fatal(err)
 			}
 			o.considered, o.agreed = append(o.considered, result), append(o.agreed, agreed)
-			o.carriedOut = o.carriedOut && agreed
+			o.markApplied = o.markApplied && agreed
 		}
 		for n, f := range p.to {
-			result, err := f.m.Decide(o.carriedOut, o.results)
+			result, err := f.m.Decide(o.markApplied, o.results)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -120,7 +120,7 @@ func applyShared(t testing.TB, proposals []proposal) []jointOutcome {
 			if f.joint[index] == nil {
 				f.joint[index] = make(decisions)
 			}
-			f.joint[index][len(part(f).entry.Commands)-1] = decision{o.agreed[n], o.carriedOut, o.considered[:n+len(o.considered)-len(p.to)]}
+			f.joint[index][len(part(f).entry.Commands)-1] = decision{o.agreed[n], o.markApplied, o.considered[:n+len(o.considered)-len(p.to)]}
 		}
 	}
 	for _, s := range all {
@@ -198,12 +198,12 @@ func (a *accounts) commands(one, two *command.Prepare) proposal {
 }
 
 // says attempts a single-entry commit and checks that its outcome is want.
-func (a *accounts) says(what string, one, two *command.Prepare, want string) jointOutcome {
+func (a *accounts) says(what string, one, two *command.Prepare, want string) singleEntryOutcome {
 	a.t.Helper()
 	return a.repeats(what, a.commands(one, two), want)
 }
 
-func (a *accounts) repeats(what string, p proposal, want string) jointOutcome {
+func (a *accounts) repeats(what string, p proposal, want string) singleEntryOutcome {
 	a.t.Helper()
 	o := applyShared(a.t, []proposal{p})[0]
 	a.one.expect(what, o.text(), want)
@@ -211,12 +211,12 @@ func (a *accounts) repeats(what string, p proposal, want string) jointOutcome {
 }
 
 // text formats the votes and whether the commit was applied.
-func (o *jointOutcome) text() string {
+func (o *singleEntryOutcome) text() string {
 	s := ""
 	for _, r := range o.results {
 		s += answer(r) + ", "
 	}
-	if o.carriedOut {
+	if o.markApplied {
 		return s + "done"
 	}
 	return s + "not done"
@@ -245,7 +245,7 @@ func plus(t int, ids ...int) *command.Prepare {
 }
 
 // A single-entry commit applies both parts in the log entry, and leaves no transaction record.
-func TestJointIsCarriedOut(t *testing.T) {
+func TestSingleEntryCommitAppliesAllParts(t *testing.T) {
 	a := newAccounts(t)
 	var print conflicts.Fingerprint
 	for n := 11; n <= 13; n++ {
@@ -273,23 +273,23 @@ func TestJointIsCarriedOut(t *testing.T) {
 	}
 	for _, f := range a.both() {
 		if !f.m.locks.Idle() || len(f.m.Transactions()) > 0 || f.m.locks.Intents.Count() > 0 || f.m.Counters().Prepared > 0 {
-			t.Error("something stays")
+			t.Error("state was left behind")
 		}
 		pinned := must(f.m.Pin())
 		if list, err := pinned.Transactions(); err != nil || len(list) > 0 {
-			t.Errorf("who scans is told of %v, %v", list, err)
+			t.Errorf("the pinned state lists transactions %v, %v", list, err)
 		}
 		pinned.Close()
 		for key := range f.state() {
 			switch key[0] {
 			case stored.PrefixTransactions, stored.PrefixStaged, stored.PrefixLocks, stored.PrefixQueue, stored.PrefixAborted:
-				t.Errorf("key %q stays", key)
+				t.Errorf("key %q was left behind", key)
 			}
 		}
 		size := f.m.Sizes()[directoryTable]
 		f.reopen()
 		if size != f.m.Sizes()[directoryTable] {
-			t.Errorf("counted are %v, stored %v", size, f.m.Sizes())
+			t.Errorf("counted %v, stored %v", size, f.m.Sizes())
 		}
 	}
 	if one, two := a.one.m.Sizes()[directoryTable].Objects, a.two.m.Sizes()[directoryTable].Objects; one != 2 || two != 4 {
@@ -309,7 +309,7 @@ func (f *fixture) big() command.Span {
 
 // If one participant votes no, the other's part leaves no trace. This holds for every reason to vote no, and
 // whichever participant is asked first.
-func TestJointNoLeavesNoTrace(t *testing.T) {
+func TestSingleEntryAbortLeavesNoTrace(t *testing.T) {
 	for _, no := range []struct {
 		name string
 		vote string
@@ -398,7 +398,7 @@ func TestJointNoLeavesNoTrace(t *testing.T) {
 					}
 				}
 				if !good.m.locks.Idle() || len(good.m.Transactions()) > 0 {
-					t.Error("something stays")
+					t.Error("state was left behind")
 				}
 				good.holds(first+1, "100")
 				good.says("goes on", increment(directoryTable, first+2, 10), "1")
@@ -409,7 +409,7 @@ func TestJointNoLeavesNoTrace(t *testing.T) {
 
 // A part that voted no is not applied even if Decide is told to apply it. A part that voted yes and was discarded
 // can be attempted again.
-func TestJointDecides(t *testing.T) {
+func TestSingleEntryCommitDecide(t *testing.T) {
 	a := newAccounts(t)
 	f := a.one
 	stale := effects(tx(1), two, effectOn(idOf(directoryTable, 11), 10, command.EffectPut, f.revisionOf(directoryTable, 12), rowOf(11, 1, "s")))
@@ -447,14 +447,14 @@ func TestJointDecides(t *testing.T) {
 }
 
 // A single-entry commit gives each object that it writes a new, unique revision.
-func TestJointRevisions(t *testing.T) {
+func TestSingleEntryCommitRevisions(t *testing.T) {
 	a := newAccounts(t)
 	seen := make(map[object.Revision]string)
 	note := func(when string) {
 		for i, f := range a.both() {
 			r := f.revisionOf(directoryTable, 10*(i+1)+1)
 			if before, twice := seen[r]; twice {
-				t.Errorf("%s: the revision is that of: %s", when, before)
+				t.Errorf("%s: the revision is the same as for: %s", when, before)
 			}
 			seen[r] = when
 		}
@@ -483,18 +483,18 @@ func TestJointRevisions(t *testing.T) {
 	note("fourth")
 	a.one.says("commit", commits(tx(6)), "rest 0")
 	a.two.says("write", increment(directoryTable, 21, 10), "1")
-	note("staged beside the fourth")
+	note("staged next to the fourth")
 	a.one.holds(11, "11")
 	a.two.holds(21, "106")
 }
 
 // A single-entry commit conflicts with locks and with their waiters, and is rejected instead of waiting.
-func TestJointMeetsLocks(t *testing.T) {
+func TestSingleEntryCommitConflictsWithLocks(t *testing.T) {
 	a := newAccounts(t)
 	a.two.says("another prepares", plus(1, 21), "yes")
-	waiting := a.two.pends("waits for both", waitingPrepare(plus(2, 21, 22)))
+	waiting := a.two.wantQueued("waits for both", waitingPrepare(plus(2, 21, 22)))
 	a.says("its lock", plus(3, 11), plus(3, 21), "aborted, locked conflict 21, not done")
-	a.says("who waits", plus(4, 11), plus(4, 22), "aborted, locked conflict 22, not done")
+	a.says("a waiter", plus(4, 11), plus(4, 22), "aborted, locked conflict 22, not done")
 	a.says("neither", plus(5, 11), plus(5, 23), "yes, yes, done")
 	if n := len(a.two.m.locks.Waiters()); n != 1 {
 		t.Errorf("%d wait", n)
@@ -515,7 +515,7 @@ func TestJointMeetsLocks(t *testing.T) {
 }
 
 // Each command in a shared log entry sees exactly the changes of the commands before it.
-func TestJointBesideOthers(t *testing.T) {
+func TestSingleEntryCommitAmongOtherCommands(t *testing.T) {
 	a := newAccounts(t)
 	single := func(f *fixture, b command.Body) proposal {
 		if w, ok := b.(*command.Write); ok {
@@ -562,7 +562,7 @@ func TestJointBesideOthers(t *testing.T) {
 	}
 	got := []string{returned(0, 0, 0), returned(1, 0, 0), returned(1, 0, 1), returned(5, 0, 0), returned(6, 0, 0), returned(9, 0, 0), returned(12, 0, 0)}
 	if fmt.Sprint(got) != "[101 102 101 103 102 104 105]" {
-		t.Errorf("returned are %v", got)
+		t.Errorf("returned %v", got)
 	}
 	a.one.holds(11, "103")
 	a.one.holds(12, "105")
@@ -589,7 +589,7 @@ func TestJointBesideOthers(t *testing.T) {
 }
 
 // A repeated single-entry commit has no effect. It gets the first attempt's results if they are still saved.
-func TestJointRepeated(t *testing.T) {
+func TestSingleEntryCommitIsIdempotent(t *testing.T) {
 	a := newAccounts(t)
 	long := increment(directoryTable, 11, 10)
 	long.PushdownExpr = command.EncodePushdownExpr(&command.PushdownExpr{
@@ -626,7 +626,7 @@ func TestJointRepeated(t *testing.T) {
 }
 
 // A participant votes no if it does not accept the sender's incarnation, or has no capacity for another sender.
-func TestJointOfStrangers(t *testing.T) {
+func TestSingleEntryCommitRejectsUnknownSender(t *testing.T) {
 	a := newAccounts(t)
 	sequence := map[*fixture]uint64{}
 	from := func(node object.NodeID, incarnation uint64, b *command.Prepare, f *fixture) *command.Command {
@@ -655,7 +655,7 @@ func TestJointOfStrangers(t *testing.T) {
 	}
 	a.one.reopen()
 	a.two.reopen()
-	a.repeats("no room, restarted", stranger, "aborted, busy, not done")
+	a.repeats("no capacity, restarted", stranger, "aborted, busy, not done")
 	if a.two.m.outcomes.Senders() != outcomes.MaxSenders {
 		t.Errorf("%d senders", a.two.m.outcomes.Senders())
 	}
@@ -666,7 +666,7 @@ func TestJointOfStrangers(t *testing.T) {
 
 // With Prepare.Placed, new objects get the location version that the oracle assigns in the same log entry. If the
 // oracle assigns none, the parts have no effect.
-func TestJointPlaced(t *testing.T) {
+func TestSingleEntryCommitWithAssignment(t *testing.T) {
 	a := newAccounts(t)
 	placed := func(n int, writes ...*command.Write) *command.Prepare {
 		b := prep(tx(n), two, writes...)
@@ -711,13 +711,13 @@ func TestJointPlaced(t *testing.T) {
 }
 
 // Commands that cannot take part in a single-entry commit cause an error if they appear in one.
-func TestJointRefusesOthers(t *testing.T) {
+func TestSingleEntryCommitRejectsOtherCommands(t *testing.T) {
 	a := newAccounts(t)
 	continues, more := plus(1, 11), plus(1, 11)
 	continues.Continues, more.More = true, true
 	for _, body := range []command.Body{increment(directoryTable, 11, 10), commits(tx(1)), waitingPrepare(plus(1, 11)), continues, more} {
 		if CanUseSingleEntry(body) {
-			t.Errorf("%T can be joint", body)
+			t.Errorf("%T is allowed in a single-entry commit", body)
 		}
 		batch := a.one.space.NewBatch()
 		a.one.m.BeginEntry(replication.Entry{Index: a.one.index + 1}, batch)
@@ -731,9 +731,9 @@ func TestJointRefusesOthers(t *testing.T) {
 	defer batch.Close()
 	a.one.m.BeginEntry(replication.Entry{Index: a.one.index + 1}, batch)
 	if _, _, err := a.one.m.Consider([]byte("?"), nil); err == nil {
-		t.Error("what is no command was considered")
+		t.Error("an invalid command was considered")
 	}
 	if !CanUseSingleEntry(plus(1, 11)) {
-		t.Error("a Prepare cannot be joint")
+		t.Error("a Prepare is not allowed in a single-entry commit")
 	}
 }

@@ -12,12 +12,12 @@ import (
 func transfer(t testing.TB, from, to *fixture, b *command.Depart) (departed *command.DepartResult, done bool) {
 	t.Helper()
 	o := applyShared(t, []proposal{{to: []*fixture{from, to}, commands: []*command.Command{from.command(b), to.command(b)}}})[0]
-	return o.results[0].(*command.DepartResult), o.carriedOut
+	return o.results[0].(*command.DepartResult), o.markApplied
 }
 
 // A placement group moves to another partition of the same Raft group without ever being in transit, in several
 // steps if it is large. After each step nothing is outgoing, and all rows are in one of the partitions.
-func TestGroupsMoveAtOnce(t *testing.T) {
+func TestSingleEntryMove(t *testing.T) {
 	for _, static := range []bool{false, true} {
 		t.Run(fmt.Sprintf("static=%t", static), func(t *testing.T) {
 			a, b := grouped(t, static)
@@ -32,7 +32,7 @@ func TestGroupsMoveAtOnce(t *testing.T) {
 				depart.Rows = 30
 				departed, done := transfer(t, a, b, depart)
 				if !done || len(departed.Members) > 0 {
-					t.Fatalf("step %d: done %v, %d rows are answered", steps, done, len(departed.Members))
+					t.Fatalf("step %d: done %v, %d rows in the response", steps, done, len(departed.Members))
 				}
 				if again, done := transfer(t, a, b, depart); !done || again.Objects[0].Gone != departed.Objects[0].Gone {
 					t.Fatalf("step %d again: done %v, %+v", steps, done, again)
@@ -49,19 +49,19 @@ func TestGroupsMoveAtOnce(t *testing.T) {
 				}
 				a.do(&command.CleanUpMove{Moves: []object.LocationVersion{move}})
 				if again, done := transfer(t, a, b, depart); done {
-					t.Fatalf("step %d is settled, and done again: %+v", steps, again)
+					t.Fatalf("step %d was repeated after cleanup: %+v", steps, again)
 				}
 				if a.m.Outgoing() != 0 {
-					t.Fatalf("step %d: %d moves outgoing after it was settled", steps, a.m.Outgoing())
+					t.Fatalf("step %d: %d moves outgoing after cleanup", steps, a.m.Outgoing())
 				}
 				if departed.Objects[0].Gone {
 					if steps < 3 {
-						t.Fatalf("it has moved in %d steps", steps+1)
+						t.Fatalf("the move took %d steps", steps+1)
 					}
 					break
 				}
-				a.expect("create among what was copied", outcome(a.createMember(groupTable, 7, 1+steps, version)), "1")
-				a.expect("create behind it", outcome(a.createMember(groupSibling, 7, 900+steps, version)), "1")
+				a.expect("create among the copied rows", outcome(a.createMember(groupTable, 7, 1+steps, version)), "1")
+				a.expect("create after the copied rows", outcome(a.createMember(groupSibling, 7, 900+steps, version)), "1")
 				rows += 2
 				move += 10
 			}
@@ -78,7 +78,7 @@ func count(f *fixture) int {
 }
 
 // A single-entry move does nothing if either partition has a conflicting lock or lacks one of the tables.
-func TestGroupsMoveAtOnceOrStay(t *testing.T) {
+func TestSingleEntryMoveIsAllOrNothing(t *testing.T) {
 	for _, where := range []int{0, 1} {
 		a, b := grouped(t, false)
 		a.createMember(groupTable, 7, 1, 10)
@@ -93,25 +93,25 @@ func TestGroupsMoveAtOnceOrStay(t *testing.T) {
 		both[where].says("it ends", aborts(transitID(1)), "rest 0")
 		both[where].do(&command.InstallTable{Table: groupedTable(t, groupSibling+1, false)})
 		if _, done := transfer(t, a, b, depart); done {
-			t.Errorf("partition %d knows of another table: done", where+1)
+			t.Errorf("the move finished although partition %d has a different table", where+1)
 		}
 		both[1-where].do(&command.InstallTable{Table: groupedTable(t, groupSibling+1, false)})
 		depart.Spans = append(depart.Spans, command.GroupSpan(groupSibling+1, groupID(t, 7)))
 		if _, done := transfer(t, a, b, depart); !done || count(b) != 1 {
-			t.Errorf("in the end: done %v", done)
+			t.Errorf("finally: done %v", done)
 		}
 	}
 }
 
 // If a placement group has departed through an ordinary Depart and has not arrived, a single-entry retry completes
 // the move.
-func TestStartedMovesEndAtOnce(t *testing.T) {
+func TestSingleEntryMoveCompletesStartedMove(t *testing.T) {
 	a, b := grouped(t, false)
 	a.createMember(groupTable, 7, 1, 10)
 	depart := departure(t, 20, 2, 7)
 	a.do(depart)
 	if _, done := transfer(t, a, b, depart); !done || b.ofGroup(groupTable, 7) != 1 {
-		t.Errorf("done %v, %d rows have come", done, b.ofGroup(groupTable, 7))
+		t.Errorf("done %v, %d rows arrived", done, b.ofGroup(groupTable, 7))
 	}
 	a.do(&command.CleanUpMove{Moves: []object.LocationVersion{20}})
 	if a.m.Outgoing() != 0 || len(a.m.movesInTransit) != 0 {
@@ -121,7 +121,7 @@ func TestStartedMovesEndAtOnce(t *testing.T) {
 
 // Rows do not leave for a partition that has dropped all member tables of their placement group, because it would
 // not accept them.
-func TestGroupsStayWhereTheirTablesAreDropped(t *testing.T) {
+func TestNoMoveToPartitionThatDroppedTables(t *testing.T) {
 	a, b := grouped(t, false)
 	a.createMember(groupTable, 7, 1, 10)
 	for _, table := range []object.TableID{groupTable, groupSibling} {

@@ -14,8 +14,8 @@ import (
 	"github.com/ssmr/ssmr/internal/stopwatch"
 )
 
-// BenchmarkLongestStep reports the longest time that a large read runs without checking for cancellation.
-func BenchmarkLongestStep(b *testing.B) {
+// BenchmarkCancellationLatency reports the longest time that a large read runs without checking for cancellation.
+func BenchmarkCancellationLatency(b *testing.B) {
 	for _, l := range largeReads(b) {
 		b.Run(l.name, func(b *testing.B) {
 			f := l.of()

@@ -90,7 +90,7 @@ func (o firstRows) last(f *fixture, own []command.OverlayObject) int64 {
 
 // A transaction with its own uncommitted writes runs a top-N query through an index, and then other transactions
 // write. Validation must fail if and only if a row up to the last of the top N has changed.
-func TestFirstRowsAreCompared(t *testing.T) {
+func TestTopNReadIsValidated(t *testing.T) {
 	held, changed := 0, 0
 	for seed := range uint64(4) {
 		rnd := rand.New(rand.NewPCG(seed, 1))
@@ -121,14 +121,14 @@ func TestFirstRowsAreCompared(t *testing.T) {
 			part := &command.TransactionPart{Ranges: []command.ReadRange{r}}
 			part.Ranges[0].Fingerprint.Index = 0 // so that validation does not skip the range
 			if got := f.validate(part); got != "yes" {
-				t.Fatalf("seed %d, %+v: it is different at once: %s", seed, o, got)
+				t.Fatalf("seed %d, %+v: validation failed without any write: %s", seed, o, got)
 			}
 			last := o.last(f, read.View.Overlay)
 			before := o.upTo(f, last)
 			f.randomWrites(rnd, texts, 1+rnd.IntN(3))
 			same := maps.Equal(before, o.upTo(f, last))
 			if got := f.validate(part); (got == "yes") != same {
-				t.Fatalf("seed %d, %+v: it is the same: %v; told %s", seed, o, same, got)
+				t.Fatalf("seed %d, %+v: result unchanged: %v; validation returned %s", seed, o, same, got)
 			}
 			if same {
 				held++
@@ -138,6 +138,6 @@ func TestFirstRowsAreCompared(t *testing.T) {
 		}
 	}
 	if held < 50 || changed < 50 {
-		t.Errorf("%d held, %d changed", held, changed)
+		t.Errorf("%d valid, %d changed", held, changed)
 	}
 }

@@ -136,7 +136,7 @@ func runTransactModel(t *testing.T, seed uint64, steps int, counts map[string]in
 			for _, line := range b.trace[max(0, len(b.trace)-80):] {
 				t.Log(line)
 			}
-			t.Logf("again: go test -run TestTransactModel ./partitions/state -model.seed=%d -model.steps=%d", seed, steps)
+			t.Logf("to reproduce: go test -run TestTransactModel ./partitions/state -model.seed=%d -model.steps=%d", seed, steps)
 		}
 	}()
 	for p := object.PartitionID(1); p <= modelPartitions; p++ {
@@ -182,7 +182,7 @@ func (b *bank) step() {
 		b.counts["restarted"]++
 		b.restart(p)
 	case n < 43:
-		b.deliverJointly()
+		b.deliverSingleEntry()
 	default:
 		b.deliver(b.anyPartition())
 	}
@@ -342,7 +342,7 @@ func (b *bank) transact() {
 	}
 	b.note("%v at %v wants %v", a.id, participants, ids)
 	if len(participants) > 1 && b.rnd.IntN(100) < b.joint {
-		b.attemptJointly(a, bodies)
+		b.attemptSingleEntry(a, bodies)
 		return
 	}
 	b.attempt(a, bodies)
@@ -371,8 +371,8 @@ func (b *bank) attempt(a *attempted, bodies map[object.PartitionID]*command.Prep
 	}
 }
 
-// attemptJointly queues a transaction as a single-entry commit.
-func (b *bank) attemptJointly(a *attempted, bodies map[object.PartitionID]*command.Prepare) {
+// attemptSingleEntry queues a transaction as a single-entry commit.
+func (b *bank) attemptSingleEntry(a *attempted, bodies map[object.PartitionID]*command.Prepare) {
 	j := &together{a: a, bodies: bodies}
 	if b.rnd.IntN(2) == 0 && slices.ContainsFunc(slices.Collect(maps.Values(bodies)), hasCreate) {
 		j.oracle = new(command.AssignResult)
@@ -412,13 +412,13 @@ func unplaced(writes []*command.Write) []*command.Write {
 }
 
 // votes processes the results of a single-entry commit, and reports whether it was applied.
-func (b *bank) votes(j *together, votes []any) (carriedOut bool) {
+func (b *bank) votes(j *together, votes []any) (markApplied bool) {
 	a, locked := j.a, false
-	carriedOut = true
+	markApplied = true
 	for i, o := range votes {
 		v := o.(*command.Vote)
 		b.note("%v at p%d, jointly: %s", a.id, j.sent[i].to, voteText(v))
-		carriedOut = carriedOut && v.Yes()
+		markApplied = markApplied && v.Yes()
 		switch {
 		case v.Rejection != nil && v.Rejection.Reason == command.Locked:
 			locked = true
@@ -427,7 +427,7 @@ func (b *bank) votes(j *together, votes []any) (carriedOut bool) {
 		}
 	}
 	switch {
-	case carriedOut:
+	case markApplied:
 		b.counts["joint"]++
 		b.counts[fmt.Sprintf("joint of %d", len(votes))]++
 		if j.oracle != nil {
@@ -442,15 +442,15 @@ func (b *bank) votes(j *together, votes []any) (carriedOut bool) {
 		b.counts["joint, locked"]++
 	}
 	for i, s := range j.sent {
-		if share := a.parts[s.to]; carriedOut {
+		if share := a.parts[s.to]; markApplied {
 			for n, r := range votes[i].(*command.Vote).Results {
 				share.changes = append(share.changes, b.did(j.bodies[s.to].Part.Writes[n], r)...)
 			}
-			b.carriedOut(share)
+			b.markApplied(share)
 		}
 	}
-	b.done(a, carriedOut)
-	return carriedOut
+	b.done(a, markApplied)
+	return markApplied
 }
 
 // read looks up an object directly in its partition's store, ignoring locks.
@@ -510,7 +510,7 @@ func (b *bank) vote(a *attempted, p object.PartitionID, body *command.Prepare, v
 	if len(a.parts) == 1 && !body.Continues {
 		b.counts["direct"]++
 		b.done(a, true)
-		b.carriedOut(s)
+		b.markApplied(s)
 		return
 	}
 	b.decide(a)
@@ -571,7 +571,7 @@ func (b *bank) conclude(a *attempted, commit bool) {
 		}
 		b.send(p, body, false, func(any) {
 			if commit {
-				b.carriedOut(s)
+				b.markApplied(s)
 			}
 			if left--; left > 0 {
 				return
@@ -583,8 +583,8 @@ func (b *bank) conclude(a *attempted, commit bool) {
 	}
 }
 
-// carriedOut records that a participant has applied its part.
-func (b *bank) carriedOut(s *share) {
+// markApplied records that a participant has applied its part.
+func (b *bank) markApplied(s *share) {
 	if !s.concluded {
 		s.concluded = true
 		b.changes = append(b.changes, s.changes...)
@@ -699,9 +699,9 @@ func (b *bank) deliver(p object.PartitionID) {
 	b.chain(p)
 }
 
-// deliverJointly applies a shared log entry that holds new and repeated single-entry commits, and other commands
+// deliverSingleEntry applies a shared log entry that holds new and repeated single-entry commits, and other commands
 // for their participants.
-func (b *bank) deliverJointly() {
+func (b *bank) deliverSingleEntry() {
 	var attempts []*together
 	for n := b.rnd.IntN(3); n > 0 && len(b.joints) > 0; n-- {
 		i := b.rnd.IntN(len(b.joints))
@@ -791,7 +791,7 @@ func (b *bank) arrives(s *sent, o any) bool {
 		return b.answered(s, o)
 	}
 	if s.pending != nil && s.pending != pending {
-		b.t.Fatalf("another Pending for %v", s.c.ID)
+		b.t.Fatalf("a different Pending for %v", s.c.ID)
 	}
 	if s.pending == nil {
 		s.pending = pending
@@ -803,16 +803,16 @@ func (b *bank) arrives(s *sent, o any) bool {
 
 // arriveTogether processes a single-entry commit's outcome from a log entry, and reports whether that entry applied
 // the commit.
-func (b *bank) arriveTogether(j *together, o jointOutcome) bool {
+func (b *bank) arriveTogether(j *together, o singleEntryOutcome) bool {
 	again := j.sent[0].first != nil
 	for i, s := range j.sent {
 		vote, ok := o.results[i].(*command.Vote)
 		considered := o.considered[len(o.considered)-len(j.sent)+i].(*command.Vote)
 		if !ok || o.agreed[i] != (!again && considered.Yes()) {
-			b.t.Fatalf("%v at p%d, jointly: %s, then %s, and agreed %v", j.a.id, s.to, voteText(considered), answer(o.results[i]), o.agreed[i])
+			b.t.Fatalf("%v at p%d, single-entry commit: %s, then %s, and agreed %v", j.a.id, s.to, voteText(considered), answer(o.results[i]), o.agreed[i])
 		}
-		if want := voteText(considered); !o.agreed[i] && voteText(vote) != want || o.agreed[i] && vote.Yes() != o.carriedOut {
-			b.t.Fatalf("%v at p%d, jointly: %s, then %s, carried out %v", j.a.id, s.to, want, voteText(vote), o.carriedOut)
+		if want := voteText(considered); !o.agreed[i] && voteText(vote) != want || o.agreed[i] && vote.Yes() != o.markApplied {
+			b.t.Fatalf("%v at p%d, single-entry commit: %s, then %s, applied %v", j.a.id, s.to, want, voteText(vote), o.markApplied)
 		}
 		b.answered(s, vote)
 	}
@@ -824,10 +824,10 @@ func (b *bank) arriveTogether(j *together, o jointOutcome) bool {
 		return false
 	}
 	b.pastJoints, j.restarts = append(b.pastJoints, j), b.counts["restarted"]
-	if b.votes(j, o.results) != o.carriedOut {
-		b.t.Fatalf("%v: carried out %v", j.a.id, o.carriedOut)
+	if b.votes(j, o.results) != o.markApplied {
+		b.t.Fatalf("%v: applied %v", j.a.id, o.markApplied)
 	}
-	return o.carriedOut
+	return o.markApplied
 }
 
 // wake processes the results of queued commands that have completed, and returns the commands that were executed.
@@ -854,28 +854,28 @@ func (b *bank) afterEntry(p object.PartitionID, ran, before []*sent) {
 	for _, s := range ran {
 		b.overtakes(s, before)
 	}
-	b.nobodyMayRun(p)
-	b.jointsHoldNothing(p)
+	b.checkNoRunnableWaiter(p)
+	b.checkSingleEntryHoldsNothing(p)
 	b.compareHeld(p)
 }
 
-// jointsHoldNothing checks that single-entry commits leave no transaction record, lock or waiter.
-func (b *bank) jointsHoldNothing(p object.PartitionID) {
+// checkSingleEntryHoldsNothing checks that single-entry commits leave no transaction record, lock or waiter.
+func (b *bank) checkSingleEntryHoldsNothing(p object.PartitionID) {
 	m := b.parts[p].m
 	for _, t := range m.Transactions() {
 		if b.jointly[t.ID] {
-			b.t.Fatalf("p%d: %+v was attempted in one entry", p, t)
+			b.t.Fatalf("p%d: %+v was attempted as a single-entry commit", p, t)
 		}
 	}
 	for _, l := range m.Locks(1000) {
 		if b.jointly[l.Transaction] {
-			b.t.Fatalf("p%d: %+v is of an attempt in one entry", p, l)
+			b.t.Fatalf("p%d: %+v belongs to a single-entry commit", p, l)
 		}
 	}
 }
 
-// nobodyMayRun checks that every command that remains in the lock queue is blocked by a lock or by another waiter.
-func (b *bank) nobodyMayRun(p object.PartitionID) {
+// checkNoRunnableWaiter checks that every command that remains in the lock queue is blocked by a lock or by another waiter.
+func (b *bank) checkNoRunnableWaiter(p object.PartitionID) {
 	if err := b.parts[p].m.locks.Check(); err != nil {
 		b.t.Fatalf("p%d: %v", p, err)
 	}
@@ -887,7 +887,7 @@ func (b *bank) answered(s *sent, o any) bool {
 	encoded := command.AppendOutcome(nil, o)
 	if s.first != nil {
 		if string(encoded) != string(s.first) {
-			b.t.Fatalf("%T %v: the answer was %s, is %s", s.c.Body, s.c.ID, answer(must(command.DecodeOutcome(s.first))), answer(o))
+			b.t.Fatalf("%T %v: the outcome was %s, and is now %s", s.c.Body, s.c.ID, answer(must(command.DecodeOutcome(s.first))), answer(o))
 		}
 		return false
 	}
@@ -954,7 +954,7 @@ func (b *bank) chain(in ...object.PartitionID) {
 	for id, list := range of {
 		after, ok := chained(b.values[id], list)
 		if !ok {
-			b.t.Fatalf("partitions %v: %v do not start from what was there: %v", in, list, b.values)
+			b.t.Fatalf("partitions %v: %v are not based on the previous state: %v", in, list, b.values)
 		}
 		b.values[id] = after
 	}
@@ -992,7 +992,7 @@ func (b *bank) compareHeld(p object.PartitionID) {
 		b.t.Fatalf("p%d: transactions are %s, stored %s", p, got, want)
 	}
 	if got, want := b.parts[p].m.locks.DebugCounts(), m.locks.DebugCounts(); got != want {
-		b.t.Fatalf("p%d: there are %s; stored are %s", p, got, want)
+		b.t.Fatalf("p%d: in memory %s; stored %s", p, got, want)
 	}
 }
 
@@ -1016,7 +1016,7 @@ func sameLocks(a, b []locks.Info) bool {
 func (b *bank) drain() {
 	for round := 0; ; round++ {
 		if round > 200 {
-			b.t.Fatalf("it does not end: %d open, waiting %v", len(b.open), b.waiting)
+			b.t.Fatalf("no progress: %d open, waiting %v", len(b.open), b.waiting)
 		}
 		quiet := true
 		for p := object.PartitionID(1); p <= modelPartitions; p++ {
@@ -1026,7 +1026,7 @@ func (b *bank) drain() {
 			}
 		}
 		for len(b.joints) > 0 {
-			b.deliverJointly()
+			b.deliverSingleEntry()
 			quiet = false
 		}
 		if !quiet {
@@ -1051,16 +1051,16 @@ func (b *bank) finish() {
 		}
 	}
 	if !maps.Equal(b.values, b.want) {
-		b.t.Errorf("carried out is %v, decided %v", b.values, b.want)
+		b.t.Errorf("applied %v, decided %v", b.values, b.want)
 	}
 	found := make(map[int]int)
 	for p := object.PartitionID(1); p <= modelPartitions; p++ {
 		f := b.parts[p]
 		if !f.m.locks.Idle() || f.m.locks.DebugCounts() != locksLeft(0) || f.m.transactions.effectBytes != 0 {
-			b.t.Errorf("p%d: locks stay: %+v", p, f.m.Locks(10))
+			b.t.Errorf("p%d: leaked locks: %+v", p, f.m.Locks(10))
 		}
 		if open := f.m.Transactions(command.TransactionPrepared, command.TransactionPreparing); len(open) > 0 {
-			b.t.Errorf("p%d: transactions stay: %+v", p, open)
+			b.t.Errorf("p%d: leaked transactions: %+v", p, open)
 		}
 		all := content(b.t, f.space)
 		sizes := make(map[object.TableID]stored.Size)
@@ -1068,7 +1068,7 @@ func (b *bank) finish() {
 			switch key[0] {
 			case stored.PrefixMarkers:
 				if m := must(stored.DecodeMarker([]byte(value))); m.Kind == stored.Vacant && all[string(objects.AppendKey(nil, object.ID(key[1:])))] != "" {
-					b.t.Errorf("p%d: %d is there, and vacant", p, keyOf(object.ID(key[1:])))
+					b.t.Errorf("p%d: %d exists, but is in a known-empty range", p, keyOf(object.ID(key[1:])))
 				}
 				sizes[object.ID(key[1:]).Table()] = sizes[object.ID(key[1:]).Table()].Plus(stored.Size{Markers: 1})
 			case objects.Prefix:
@@ -1080,7 +1080,7 @@ func (b *bank) finish() {
 				}
 				found[id] = numberOf(b.t, r.Row)
 			case stored.PrefixStaged, stored.PrefixLocks, stored.PrefixQueue, stored.PrefixOutgoing:
-				b.t.Errorf("p%d: key %q stays", p, key)
+				b.t.Errorf("p%d: key %q was left behind", p, key)
 			}
 		}
 		if !maps.Equal(sizes, f.m.Sizes()) {

@@ -51,7 +51,7 @@ func voteText(v *command.Vote) string {
 	s := ""
 	switch {
 	case v.Rejection != nil:
-		s = refusalText(v.Rejection)
+		s = rejectionText(v.Rejection)
 	case v.Err != nil:
 		return v.Err.Code
 	case v.Conflict == nil:
@@ -80,7 +80,7 @@ func answer(o any) string {
 		return voteText(a)
 	case *command.DepartResult:
 		if a.Rejection != nil {
-			return refusalText(a.Rejection)
+			return rejectionText(a.Rejection)
 		}
 		return fmt.Sprintf("gone %v", a.Objects[0].Gone)
 	case *command.FinalizeResult:
@@ -103,8 +103,8 @@ func (f *fixture) says(what string, body command.Body, want string) any {
 	return o
 }
 
-// pends executes a command and checks that it waits in the lock queue.
-func (f *fixture) pends(what string, body command.Body) *PendingCommand {
+// wantQueued executes a command and checks that it waits in the lock queue.
+func (f *fixture) wantQueued(what string, body command.Body) *PendingCommand {
 	f.t.Helper()
 	return f.says(what, body, "waits").(*PendingCommand)
 }
@@ -163,18 +163,18 @@ func TestPrepareStages(t *testing.T) {
 		if b, _, _ := f.space.Get(nil, objects.AppendKey(nil, one)); numberOf(t, must(objects.Decode(b)).Row) != 10 {
 			t.Fatal("the object has changed")
 		}
-		f.says("others go on", increment(directoryTable, 2, 10), "1")
+		f.says("others proceed", increment(directoryTable, 2, 10), "1")
 		f.says("no wait", prep(tx(2), two, increment(directoryTable, 1, 10)), "locked conflict 1")
 	}
-	p := f.pends("a write", increment(directoryTable, 1, 10))
+	p := f.wantQueued("a write", increment(directoryTable, 1, 10))
 	f.ended("still", p, "")
 	f.says("commit", commits(tx(1)), "rest 0")
 	f.ended("after the commit", p, "1")
 	f.expect("both", chunkOutcome(t, f.point(directoryTable, 1, 10)), "1,12,s")
 	if f.hasIntents(one) {
-		t.Fatal("still an intent")
+		t.Fatal("an intent remains")
 	}
-	f.says("what became of it", &command.Resolve{Transaction: tx(1)}, "committed")
+	f.says("its outcome", &command.Resolve{Transaction: tx(1)}, "committed")
 	f.says("again", commits(tx(1)), "rest 0")
 	f.says("an abort that is late", aborts(tx(1)), "rest 0")
 	f.says("still", &command.Resolve{Transaction: tx(1)}, "committed")
@@ -184,7 +184,7 @@ func TestPrepareStages(t *testing.T) {
 }
 
 // The row locks that a transaction depends on are stored for as long as it is prepared.
-func TestReliedIsKept(t *testing.T) {
+func TestPrepareStoresRequiredLocks(t *testing.T) {
 	f := newPair(t)
 	b := prep(tx(1), two, increment(directoryTable, 1, 10))
 	b.Owner, b.DependentLocks = tx(2), []command.RowLocks{{Mode: command.ForKeyShare, IDs: []object.ID{idOf(directoryTable, 2)}}}
@@ -219,7 +219,7 @@ func TestOneParticipant(t *testing.T) {
 	f.expect("changed", chunkOutcome(t, f.point(directoryTable, 1, 10)), "1,12,s")
 	f.expect("created", chunkOutcome(t, f.point(directoryTable, 9, 12)), "9,5,s")
 	if len(f.m.Transactions()) != 0 || !f.m.locks.Idle() {
-		t.Fatal("something stays")
+		t.Fatal("state was left behind")
 	}
 	f.says("fails", prep(tx(2), two[:1], increment(directoryTable, 1, 10), create(directoryTable, 9, 5, 12)), "23505")
 	f.expect("nothing was done", chunkOutcome(t, f.point(directoryTable, 1, 10)), "1,12,s")
@@ -234,26 +234,26 @@ func TestEffects(t *testing.T) {
 	one, two2, nine := idOf(directoryTable, 1), idOf(directoryTable, 2), idOf(directoryTable, 9)
 	r1, r2 := f.revisionOf(directoryTable, 1), f.revisionOf(directoryTable, 2)
 	if r1 == r2 {
-		t.Fatal("objects of two entries have one revision")
+		t.Fatal("objects written by two log entries have the same revision")
 	}
 	f.says("stale", effects(tx(1), two, effectOn(one, 10, command.EffectPut, r2, rowOf(1, 5, "s"))), "conflict 1")
 	f.says("phantom", effects(tx(2), two, effectOn(one, 10, command.EffectPut, 0, rowOf(1, 5, "s"))), "conflict 1")
 	f.says("gone", effects(tx(3), two, effectOn(nine, 10, command.EffectNone, r2, nil)), "conflict 9")
 	if !f.m.locks.Idle() {
-		t.Fatal("locks stay")
+		t.Fatal("locks were leaked")
 	}
 	f.says("yes", effects(tx(4), two,
 		effectOn(one, 10, command.EffectPut, r1, rowOf(1, 100, "x")), effectOn(two2, 10, command.EffectNone, r2, nil),
 		effectOn(nine, 12, command.EffectPut, 0, rowOf(9, 9, "new"))), "yes")
 	f.says("a shared lock is shared", effects(tx(5), two, effectOn(two2, 10, command.EffectNone, r2, nil)), "yes")
 	if f.hasIntents(two2) {
-		t.Fatal("readers wait for one that reads")
+		t.Fatal("readers wait for a transaction that only reads")
 	}
-	p := f.pends("a write of what is read", increment(directoryTable, 2, 10))
+	p := f.wantQueued("a write to an object in the read set", increment(directoryTable, 2, 10))
 	f.says("commit", commits(tx(4)), "rest 0")
-	f.ended("another reads still", p, "")
+	f.ended("another reader remains", p, "")
 	f.says("commit", commits(tx(5)), "rest 0")
-	f.ended("none reads", p, "1")
+	f.ended("no reader remains", p, "1")
 	f.expect("put", chunkOutcome(t, f.point(directoryTable, 1, 10)), "1,100,x")
 	f.expect("created", chunkOutcome(t, f.point(directoryTable, 9, 12)), "9,9,new")
 	if r := f.revisionOf(directoryTable, 1); r&(1<<20) == 0 || r == r1 {
@@ -268,7 +268,7 @@ func TestEffects(t *testing.T) {
 }
 
 // A Prepare checks ownership and descriptor versions before it takes locks.
-func TestPrepareRefuses(t *testing.T) {
+func TestPrepareRejections(t *testing.T) {
 	f := newPair(t)
 	f.says("elsewhere", prep(tx(1), two, increment(directoryTable, 1, 10), increment(directoryTable, 50, 0)), "elsewhere")
 	unsure := increment(directoryTable, 51, 10)
@@ -280,7 +280,7 @@ func TestPrepareRefuses(t *testing.T) {
 	old.Part.Tables = []command.TableVersion{{Table: directoryTable, Schema: 7}}
 	f.says("schema", old, "schema new")
 	if !f.m.locks.Idle() || len(f.m.Transactions()) != 0 {
-		t.Fatal("something stays")
+		t.Fatal("state was left behind")
 	}
 }
 
@@ -289,12 +289,12 @@ func TestPrepareRefuses(t *testing.T) {
 func TestQueueIsFair(t *testing.T) {
 	f := newPair(t)
 	f.says("holder", prep(tx(1), two, increment(directoryTable, 1, 10)), "yes")
-	a := f.pends("prepare of 1 and 2", waitingPrepare(prep(tx(2), two, increment(directoryTable, 1, 10), increment(directoryTable, 2, 10))))
-	b := f.pends("write of 2, behind", increment(directoryTable, 2, 10))
-	c := f.pends("write of 1, behind", increment(directoryTable, 1, 10))
+	a := f.wantQueued("prepare of 1 and 2", waitingPrepare(prep(tx(2), two, increment(directoryTable, 1, 10), increment(directoryTable, 2, 10))))
+	b := f.wantQueued("write of 2, queued", increment(directoryTable, 2, 10))
+	c := f.wantQueued("write of 1, queued", increment(directoryTable, 1, 10))
 	f.says("no wait", prep(tx(3), two, increment(directoryTable, 2, 10)), "locked conflict 2")
 	f.says("another", increment(directoryTable, 3, 10), "1")
-	move := f.pends("a move", departs(20, 2, idOf(directoryTable, 1)))
+	move := f.wantQueued("a move", departs(20, 2, idOf(directoryTable, 1)))
 	f.reopen()
 	// The restart completes the pending commands without an outcome, but they stay in the queue.
 	for _, p := range []*PendingCommand{a, b, c, move} {
@@ -317,7 +317,7 @@ func TestQueueIsFair(t *testing.T) {
 	f.expect("2", chunkOutcome(t, f.point(directoryTable, 2, 10)), "2,21,s")
 	f.expect("1 has moved", chunkOutcome(t, f.point(directoryTable, 1, 10)), "elsewhere p2@20")
 	if !f.m.locks.Idle() {
-		t.Fatal("locks stay")
+		t.Fatal("locks were leaked")
 	}
 	d := f.do(departs(20, 2, idOf(directoryTable, 1))).(*command.DepartResult)
 	if n := numberOf(t, d.Objects[0].Row); n != 12 {
@@ -327,7 +327,7 @@ func TestQueueIsFair(t *testing.T) {
 
 // A retry of a queued command gets the same PendingCommand, and later the same outcome. The queue survives a
 // restart and is part of a copy of the state.
-func TestRepeatOfWaiting(t *testing.T) {
+func TestRetryOfQueuedCommand(t *testing.T) {
 	f := newPair(t)
 	f.unacknowledged = true
 	f.says("holder", prep(tx(1), two, increment(directoryTable, 1, 10)), "yes")
@@ -360,20 +360,20 @@ func TestRepeatOfWaiting(t *testing.T) {
 // pends0 locks an object and queues a write to it.
 func (f *fixture) pends0(t *testing.T) *PendingCommand {
 	f.says("holder", prep(tx(90), two, increment(directoryTable, 4, 10)), "yes")
-	return f.pends("waits", increment(directoryTable, 4, 10))
+	return f.wantQueued("waits", increment(directoryTable, 4, 10))
 }
 
 // CancelCommand removes a command from the lock queue, which unblocks the commands behind it.
-func TestWithdraw(t *testing.T) {
+func TestCancelQueuedCommand(t *testing.T) {
 	f := newPair(t)
 	f.unacknowledged = true
 	f.says("reader", effects(tx(1), two, effectOn(idOf(directoryTable, 1), 10, command.EffectNone, f.revisionOf(directoryTable, 1), nil)), "yes")
 	c := f.command(waitingPrepare(prep(tx(2), two, increment(directoryTable, 1, 10))))
 	p := f.entry(c)[0].(*PendingCommand)
-	q := f.pends("a reader behind", waitingPrepare(effects(tx(3), two, effectOn(idOf(directoryTable, 1), 10, command.EffectNone, f.revisionOf(directoryTable, 1), nil))))
+	q := f.wantQueued("a queued reader", waitingPrepare(effects(tx(3), two, effectOn(idOf(directoryTable, 1), 10, command.EffectNone, f.revisionOf(directoryTable, 1), nil))))
 	stranger := &command.Command{ID: object.CommandID{Node: "b", Incarnation: 1, Sequence: 1}, Body: &command.CancelCommand{Command: c.ID}}
 	f.entry(stranger)
-	f.ended("somebody else's", p, "")
+	f.ended("another sender's", p, "")
 	f.says("withdraw", &command.CancelCommand{Command: c.ID}, "1")
 	f.ended("withdrawn", p, "withdrawn")
 	f.ended("behind", q, "yes")
@@ -411,7 +411,7 @@ func TestLocksOfLargeTransactions(t *testing.T) {
 
 // A transaction with many locks releases them over several log entries, on commit and on abort, and also after a
 // restart. Commands that wait for the locks eventually run.
-func TestLocksAreReleasedInParts(t *testing.T) {
+func TestLocksAreReleasedInBatches(t *testing.T) {
 	if testing.Short() {
 		t.Skip("a long computation on one goroutine")
 	}
@@ -437,8 +437,8 @@ func TestLocksAreReleasedInParts(t *testing.T) {
 			b.Continues, b.More = i > 0, i < parts-1
 			f.says("part", b, "yes")
 		}
-		f.pends("waits for the first", increment(directoryTable, first, 10))
-		f.pends("waits for the last", increment(directoryTable, last, 10))
+		f.wantQueued("waits for the first", increment(directoryTable, first, 10))
+		f.wantQueued("waits for the last", increment(directoryTable, last, 10))
 		held := []int{}
 		for left := true; left; left = len(f.do(c.conclude).(*command.FinalizeResult).Rest) > 0 {
 			held = append(held, f.m.locks.Held())
@@ -448,7 +448,7 @@ func TestLocksAreReleasedInParts(t *testing.T) {
 			}
 			if f.m.transactions.byID[tx(1)].State == command.TransactionAborted {
 				f.says("it is over", b, "aborted")
-				f.says("also anew", prep(tx(1), two, increment(directoryTable, 3, 10)), "aborted")
+				f.says("also when resent", prep(tx(1), two, increment(directoryTable, 3, 10)), "aborted")
 				f.says("it was not committed", commits(tx(1)), "rest 0")
 			}
 		}
@@ -467,7 +467,7 @@ func TestResolve(t *testing.T) {
 	f := newPair(t)
 	f.says("prepare", prep(tx(1), two, increment(directoryTable, 1, 10)), "yes")
 	f.says("prepared", &command.Resolve{Transaction: tx(1)}, "prepared")
-	p := f.pends("waits", waitingPrepare(prep(tx(2), two, increment(directoryTable, 1, 10))))
+	p := f.wantQueued("waits", waitingPrepare(prep(tx(2), two, increment(directoryTable, 1, 10))))
 	f.says("waiting", &command.Resolve{Transaction: tx(2)}, "aborted")
 	f.ended("resolved", p, "aborted")
 	f.says("unknown", &command.Resolve{Transaction: tx(3)}, "aborted")
@@ -490,7 +490,7 @@ func TestResolve(t *testing.T) {
 		f.do(&command.Resolve{Transaction: tx(n)})
 	}
 	if n := len(f.m.aborted.nodes["c"].list); n != maxAborted {
-		t.Fatalf("%d are remembered", n)
+		t.Fatalf("%d transactions are remembered", n)
 	}
 	f.reopen()
 	f.says("below the floor", prep(tx(3), two, increment(directoryTable, 2, 10)), "aborted")
@@ -499,17 +499,17 @@ func TestResolve(t *testing.T) {
 }
 
 // A large part is sent as several commands, and only the last one prepares the transaction.
-func TestContinues(t *testing.T) {
+func TestPrepareInSeveralCommands(t *testing.T) {
 	f := newPair(t)
 	one := prep(tx(1), two, increment(directoryTable, 1, 10))
 	one.More = true
 	f.says("first", one, "yes")
 	f.says("not prepared", commits(tx(1)), "rest 0")
-	w := f.pends("waits for 1 and 2", waitingPrepare(prep(tx(2), two, increment(directoryTable, 1, 10), increment(directoryTable, 2, 10))))
+	w := f.wantQueued("waits for 1 and 2", waitingPrepare(prep(tx(2), two, increment(directoryTable, 1, 10), increment(directoryTable, 2, 10))))
 	f.reopen()
 	next := prep(tx(1), two, increment(directoryTable, 1, 10), increment(directoryTable, 2, 10))
 	next.Continues = true
-	v := f.says("passes who waits for it", next, "yes").(*command.Vote)
+	v := f.says("overtakes its own waiters", next, "yes").(*command.Vote)
 	f.expect("sees the first part", values(t, v.Results[0].Rows), "12")
 	f.says("prepared", &command.Resolve{Transaction: tx(1)}, "prepared")
 	f.reopen()
@@ -537,7 +537,7 @@ func spanOf(table object.TableID, from, to int) command.Span {
 }
 
 // A Prepare validates the ranges that the transaction read, and locks them against writers.
-func TestRanges(t *testing.T) {
+func TestPrepareValidatesAndLocksRanges(t *testing.T) {
 	f := newPair(t)
 	span := spanOf(directoryTable, 1, 4)
 	print := func() command.Fingerprint {
@@ -559,8 +559,8 @@ func TestRanges(t *testing.T) {
 	f.says("same", reads(2, old), "yes")
 	f.says("shared", reads(3, print()), "yes")
 	f.says("outside", increment(directoryTable, 4, 10), "1")
-	in := f.pends("a create inside", create(directoryTable, 2, 1, 10))
-	out := f.pends("a move away", departs(30, 2, idOf(directoryTable, 3)))
+	in := f.wantQueued("a create inside", create(directoryTable, 2, 1, 10))
+	out := f.wantQueued("a move away", departs(30, 2, idOf(directoryTable, 3)))
 	f.says("no wait", prep(tx(4), two, increment(directoryTable, 1, 10)), "locked conflict 1")
 	f.reopen()
 	f.says("one", commits(tx(2)), "rest 0")
@@ -581,7 +581,7 @@ func TestPrepareOverSpans(t *testing.T) {
 		!f.m.locks.Intents.Overlaps(nil, []command.Span{spanOf(directoryTable, 0, 3)}) || f.m.locks.Intents.Overlaps(nil, []command.Span{spanOf(directoryTable, 0, 2)}) {
 		t.Fatal("the wrong objects have intents")
 	}
-	p := f.pends("a create inside", create(directoryTable, 50, 1, 10))
+	p := f.wantQueued("a create inside", create(directoryTable, 50, 1, 10))
 	f.says("outside", increment(directoryTable, 1, 10), "1")
 	f.says("commit", commits(tx(1)), "rest 0")
 	f.ended("after", p, "1")
@@ -625,11 +625,11 @@ func TestLargeTransaction(t *testing.T) {
 	next.Continues = true
 	v = f.says("second part", next, "yes").(*command.Vote)
 	f.expect("affected", fmt.Sprint(v.Results[0].Affected), "100")
-	p := f.pends("waits", increment(directoryTable, n-1, 10))
+	p := f.wantQueued("waits", increment(directoryTable, n-1, 10))
 	f.says("commit", commits(tx(1)), "rest 1")
 	f.ended("locked", p, "")
 	if !f.hasIntents(idOf(directoryTable, 0)) {
-		t.Fatal("a part of it can be read")
+		t.Fatal("a partial commit is visible")
 	}
 	f.says("abort", aborts(tx(1)), "rest 0")
 	f.reopen()
@@ -640,13 +640,13 @@ func TestLargeTransaction(t *testing.T) {
 	f.expect("last", chunkOutcome(t, f.point(directoryTable, n-1, 10)), fmt.Sprintf("%d,3,s", n-1))
 	for k := range content(t, f.space) {
 		if k[0] == stored.PrefixStaged || k[0] == stored.PrefixLocks || k[0] == stored.PrefixQueue {
-			t.Fatalf("key %q stays", k)
+			t.Fatalf("key %q was left behind", k)
 		}
 	}
 }
 
 // Transactions and locks can be listed while log entries are applied.
-func TestListsBesideApply(t *testing.T) {
+func TestListingDuringApply(t *testing.T) {
 	f := newPair(t)
 	stop := make(chan struct{})
 	var asking sync.WaitGroup
@@ -666,7 +666,7 @@ func TestListsBesideApply(t *testing.T) {
 	for n := 1; n < 200; n++ {
 		f.says("prepare", prep(tx(n), two, increment(directoryTable, 1, 10), &command.Write{Kind: command.Delete, Table: directoryTable,
 			Spans: []command.Span{spanOf(directoryTable, 50, 60)}}), "yes")
-		p := f.pends("next", waitingPrepare(prep(tx(1000+n), two, increment(directoryTable, 1, 10))))
+		p := f.wantQueued("next", waitingPrepare(prep(tx(1000+n), two, increment(directoryTable, 1, 10))))
 		if n%2 == 0 {
 			f.says("commit", commits(tx(n)), "rest 0")
 		} else {

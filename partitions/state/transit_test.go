@@ -31,18 +31,18 @@ func TestRangesWaitForObjectsInTransit(t *testing.T) {
 		t.Fatalf("an object is in transit: %+v", v)
 	}
 	if v := sweep(2, 8, 100); !v.Yes() || v.Results[0].Affected != 1 {
-		t.Fatalf("the object in transit is not meant: %+v", v)
+		t.Fatalf("a range that excludes the object in transit: %+v", v)
 	}
 	f.do(&command.Finalize{Abort: []object.TransactionID{transitID(2)}})
 	f.do(&command.CleanUpMove{Moves: []object.LocationVersion{20}})
 	if v := sweep(3, 0, 100); !v.Yes() || v.Results[0].Affected != 1 {
-		t.Fatalf("the move is settled: %+v", v)
+		t.Fatalf("after the move was cleaned up: %+v", v)
 	}
 }
 
 // A partition forgets departures below the version floor. A transaction must therefore not treat an object with
 // such a version as absent, however sure the sender is of the location. tests/simulation found this bug.
-func TestPrepareBelowTheFloor(t *testing.T) {
+func TestPrepareBelowVersionFloor(t *testing.T) {
 	f := newFixture(t, 1)
 	f.write(create(directoryTable, 7, 1, 10))
 	f.do(departs(20, 2, idOf(directoryTable, 7)))
@@ -54,44 +54,44 @@ func TestPrepareBelowTheFloor(t *testing.T) {
 		Transaction: transitID(1), Participants: []object.PartitionID{1, 2}, Part: command.TransactionPart{Writes: []*command.Write{w}},
 	}).(*command.Vote)
 	if v.Rejection == nil || v.Rejection.Reason != command.WrongPartition {
-		t.Fatalf("an object that has moved on counts as absent: %+v", v)
+		t.Fatalf("an object that has moved away counts as absent: %+v", v)
 	}
 }
 
 // Validation does not treat an id below the version floor as absent either, because no later step checks with the
 // oracle.
-func TestComparisonBelowTheFloor(t *testing.T) {
+func TestValidationBelowVersionFloor(t *testing.T) {
 	f := newFixture(t, 1)
 	f.write(create(directoryTable, 7, 1, 10))
 	f.write(remove(directoryTable, 7, 10))
 	read := &command.TransactionPart{Effects: []command.Effect{{Target: command.Target{ID: idOf(directoryTable, 7), Version: 10}}}}
 	f.expect("it is absent", f.validate(read), "yes")
 	f.do(departs(20, 0, idOf(directoryTable, 7))) // it may now be created elsewhere
-	f.expect("it is given up", f.validate(read), "elsewhere")
+	f.expect("the id is released", f.validate(read), "elsewhere")
 	f.do(&command.RaiseVersionFloor{Floor: 50})
-	f.expect("that is forgotten", f.validate(read), "elsewhere")
+	f.expect("the release is forgotten", f.validate(read), "elsewhere")
 }
 
 // A move overtakes queued commands, but waits for the locks of prepared transactions.
-func TestMovesPassWaiters(t *testing.T) {
+func TestMovesOvertakeQueuedCommands(t *testing.T) {
 	f := newPair(t)
 	f.says("prepare", prep(tx(1), two, increment(directoryTable, 3, 10)), "yes")
-	w := f.pends("behind it", waitingPrepare(prep(tx(2), two, increment(directoryTable, 1, 10), increment(directoryTable, 3, 10))))
+	w := f.wantQueued("behind it", waitingPrepare(prep(tx(2), two, increment(directoryTable, 1, 10), increment(directoryTable, 3, 10))))
 	d := f.do(departs(20, 2, idOf(directoryTable, 1))).(*command.DepartResult)
 	if !d.Objects[0].Gone {
-		t.Fatalf("a move waits for who waits: %+v", d)
+		t.Fatalf("a move waits for a queued command: %+v", d)
 	}
-	p := f.pends("a batch with an object of the transaction", departs(21, 2, idOf(directoryTable, 2), idOf(directoryTable, 3)))
+	p := f.wantQueued("a batch with an object of the transaction", departs(21, 2, idOf(directoryTable, 2), idOf(directoryTable, 3)))
 	f.says("commit", commits(tx(1)), "rest 0")
-	f.ended("who waited is sent on", w, "elsewhere p2@20")
+	f.ended("the waiter is redirected", w, "elsewhere p2@20")
 	f.ended("the batch", p, "gone true")
 	if !f.m.locks.Idle() {
-		t.Fatal("locks stay")
+		t.Fatal("locks were leaked")
 	}
 }
 
 // An object that is known to have arrived is no longer in transit. Its Depart can still be repeated.
-func TestRangesDoNotWaitForWhatHasArrived(t *testing.T) {
+func TestRangesDoNotWaitForArrivedObjects(t *testing.T) {
 	f := newFixture(t, 1)
 	f.write(create(directoryTable, 7, 1, 10))
 	first := f.do(departs(20, 2, idOf(directoryTable, 7))).(*command.DepartResult)
@@ -109,30 +109,30 @@ func TestRangesDoNotWaitForWhatHasArrived(t *testing.T) {
 		f.says("over", aborts(transitID(uint64(2+n))), "rest 0")
 		again := f.do(departs(20, 2, idOf(directoryTable, 7))).(*command.DepartResult)
 		if len(again.Objects) != 1 || string(again.Objects[0].Row) != string(first.Objects[0].Row) || !again.Objects[0].Gone {
-			t.Fatalf("the departure again: %+v, was %+v", again, first)
+			t.Fatalf("the repeated Depart: %+v, was %+v", again, first)
 		}
 		if f.m.Outgoing() != 1 {
-			t.Fatalf("%d moves are not settled", f.m.Outgoing())
+			t.Fatalf("%d moves were not cleaned up", f.m.Outgoing())
 		}
 		f.reopen()
 	}
 	f.do(&command.CleanUpMove{Moves: []object.LocationVersion{20}})
 	f.do(&command.CleanUpMove{Moves: []object.LocationVersion{20}, Arrived: true})
 	if d := f.do(departs(20, 2, idOf(directoryTable, 7))).(*command.DepartResult); d.Rejection == nil || f.m.Outgoing() != 0 {
-		t.Fatalf("it is settled: %+v", d)
+		t.Fatalf("Depart after the move was cleaned up: %+v", d)
 	}
 	f.do(departs(30, 2, idOf(directoryTable, 8)))
 	f.do(departs(31, 2, idOf(directoryTable, 9)))
 	f.do(&command.CleanUpMove{Moves: []object.LocationVersion{31}, Arrived: true})
 	f.do(&command.RaiseVersionFloor{Floor: 40})
 	if len(f.m.movesInTransit) != 0 || f.m.Outgoing() != 0 {
-		t.Fatalf("below the floor: %v, %d", f.m.movesInTransit, f.m.Outgoing())
+		t.Fatalf("below the version floor: %v, %d", f.m.movesInTransit, f.m.Outgoing())
 	}
 }
 
 // An object is created after a transaction has read its range. It then moves while the transaction is being
 // prepared, first at the destination and then at the source. At no stage of the move may both partitions vote yes.
-func TestPhantomOnTheMove(t *testing.T) {
+func TestPhantomDuringMove(t *testing.T) {
 	id := idOf(directoryTable, 7)
 	for steps := range 5 { // steps of the move that run before the source's Prepare
 		source, destination := newFixture(t, 1), newFixture(t, 2)
@@ -173,7 +173,7 @@ func TestPhantomOnTheMove(t *testing.T) {
 		}
 		at1 := answer(source.do(prepare()))
 		if at1 == "yes" && at2 == "yes" {
-			t.Errorf("%d steps before the source is asked: prepared at both", steps)
+			t.Errorf("%d steps before the Prepare at the source: both partitions prepared", steps)
 		}
 		if (arrival != nil) != (steps > 1 && !early) {
 			t.Errorf("%d steps: the arrival waits: %v", steps, arrival != nil)

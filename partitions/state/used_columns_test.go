@@ -11,7 +11,7 @@ import (
 
 // A read by key conflicts only with changes to the columns that it used. This holds for validation outside the log,
 // and for commits with one or several participants.
-func TestWhatWasUsed(t *testing.T) {
+func TestOnlyUsedColumnsConflict(t *testing.T) {
 	f := newFixture(t, 1).allSlots(2)
 	f.write(create(staticTable, 1, 10, 0))
 	id := idOf(staticTable, 1)
@@ -38,7 +38,7 @@ func TestWhatWasUsed(t *testing.T) {
 		vote, err := q.Run(t.Context())
 		q.Close()
 		if err != nil || vote.Yes() != (test.want == "yes") {
-			t.Errorf("%d beside the log: %+v %v", i, vote, err)
+			t.Errorf("%d, validated outside the log: %+v %v", i, vote, err)
 		}
 		for k, participants := range [][]object.PartitionID{{1}, two} {
 			v, ok := f.do(&command.Prepare{Transaction: tx(10*i + k + 1), Participants: participants, Part: part}).(*command.Vote)
@@ -48,6 +48,6 @@ func TestWhatWasUsed(t *testing.T) {
 		}
 	}
 	if chunk := f.readTracked(&command.Read{Targets: []command.Target{{ID: id}}}); chunk.Used != nil {
-		t.Errorf("of all columns: %+v", chunk.Used)
+		t.Errorf("with all columns: %+v", chunk.Used)
 	}
 }

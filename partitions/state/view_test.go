@@ -36,12 +36,12 @@ func TestViews(t *testing.T) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			defer func() {
 				if t.Failed() {
-					t.Logf("again: go test -run TestViews ./partitions/state -view.seed=%d", seed)
+					t.Logf("to reproduce: go test -run TestViews ./partitions/state -view.seed=%d", seed)
 				}
 			}()
 			rnd := rand.New(rand.NewPCG(seed, 1))
 			for range 6 {
-				p := newPainting(t, rnd)
+				p := newModeledPartition(t, rnd)
 				for range 60 {
 					p.step()
 				}
@@ -62,29 +62,29 @@ func TestViews(t *testing.T) {
 
 const viewIDs = 40
 
-// thing is the model of one object.
-type thing struct {
+// modelObject is the model of one object.
+type modelObject struct {
 	n        int
 	revision object.Revision
 	version  object.LocationVersion
 }
 
-type things map[int]thing
+type modelObjects map[int]modelObject
 
 // work holds the writes of a prepared transaction, by object. A nil value is a deletion.
-type work map[int]*thing
+type work map[int]*modelObject
 
-// painting is a partition together with the model of its expected contents.
-type painting struct {
+// modeledPartition is a partition together with the model of its expected contents.
+type modeledPartition struct {
 	t    *testing.T
 	rnd  *rand.Rand
 	f    *fixture
 	move object.LocationVersion
 	next uint64
 
-	base     things
+	base     modelObjects
 	prepared map[object.TransactionID]work
-	outgoing map[object.LocationVersion]things
+	outgoing map[object.LocationVersion]modelObjects
 	departed map[int]bool
 	locked   map[int]bool
 	ended    map[object.TransactionID]bool // committed but not yet forgotten
@@ -95,34 +95,34 @@ type painting struct {
 
 	// view selects the transactions, moves and overlay that a read sees on top of base.
 	view  command.StateView
-	sees  things // expected objects, without the overlay
-	shown things // expected objects, with the overlay
+	sees  modelObjects // expected objects, without the overlay
+	shown modelObjects // expected objects, with the overlay
 }
 
 // painting0 is a copy of the model at the time of the pin.
 type painting0 struct {
-	base     things
+	base     modelObjects
 	prepared map[object.TransactionID]work
-	outgoing map[object.LocationVersion]things
+	outgoing map[object.LocationVersion]modelObjects
 	departed map[int]bool
 }
 
-func newPainting(t *testing.T, rnd *rand.Rand) *painting {
-	p := &painting{
-		t: t, rnd: rnd, f: newFixture(t, 1).allSlots(5), move: 100, base: make(things),
-		prepared: make(map[object.TransactionID]work), outgoing: make(map[object.LocationVersion]things),
+func newModeledPartition(t *testing.T, rnd *rand.Rand) *modeledPartition {
+	p := &modeledPartition{
+		t: t, rnd: rnd, f: newFixture(t, 1).allSlots(5), move: 100, base: make(modelObjects),
+		prepared: make(map[object.TransactionID]work), outgoing: make(map[object.LocationVersion]modelObjects),
 		departed: make(map[int]bool), locked: make(map[int]bool), ended: make(map[object.TransactionID]bool),
 	}
 	p.f.keepLog = false
 	return p
 }
 
-func (p *painting) free() (int, bool) {
+func (p *modeledPartition) free() (int, bool) {
 	id := p.rnd.IntN(viewIDs)
 	return id, !p.locked[id] && !p.departed[id]
 }
 
-func (p *painting) step() {
+func (p *modeledPartition) step() {
 	switch k := p.rnd.IntN(10); {
 	case k < 5:
 		p.write()
@@ -135,7 +135,7 @@ func (p *painting) step() {
 	}
 }
 
-func (p *painting) write() {
+func (p *modeledPartition) write() {
 	id, free := p.free()
 	if !free {
 		return
@@ -146,13 +146,13 @@ func (p *painting) write() {
 	switch {
 	case !there:
 		w = create(staticTable, id, n, 0)
-		p.base[id] = thing{n: n}
+		p.base[id] = modelObject{n: n}
 	case p.rnd.IntN(4) == 0:
 		w = remove(staticTable, id, 0)
 		delete(p.base, id)
 	default:
 		w = increment(staticTable, id, 0)
-		p.base[id] = thing{n: old.n + 1, version: old.version}
+		p.base[id] = modelObject{n: old.n + 1, version: old.version}
 	}
 	p.f.expect("write", outcome(p.f.write(w)), "1")
 	if now, there := p.base[id]; there {
@@ -163,7 +163,7 @@ func (p *painting) write() {
 
 var tables = []command.TableVersion{{Table: staticTable, Schema: schemaVersion}}
 
-func (p *painting) prepare() {
+func (p *modeledPartition) prepare() {
 	p.next++
 	t := object.TransactionID{Node: object.NodeID("c" + fmt.Sprint(p.next%3)), Incarnation: 1, Sequence: p.next}
 	b := &command.Prepare{Transaction: t, Participants: []object.PartitionID{1, 2}, Part: command.TransactionPart{Tables: tables}}
@@ -187,7 +187,7 @@ func (p *painting) prepare() {
 		default:
 			n := p.rnd.IntN(900)
 			e.Kind, e.Row = command.EffectPut, rowOf(id, n, "s")
-			does[id] = &thing{n: n, revision: revision, version: old.version}
+			does[id] = &modelObject{n: n, revision: revision, version: old.version}
 		}
 		b.Part.Effects = append(b.Part.Effects, e)
 	}
@@ -198,7 +198,7 @@ func (p *painting) prepare() {
 	p.prepared[t] = does
 }
 
-func (p *painting) conclude() {
+func (p *modeledPartition) conclude() {
 	ids := slices.SortedFunc(maps.Keys(p.prepared), stored.CompareTransactions)
 	if len(ids) == 0 {
 		return
@@ -225,10 +225,10 @@ func (p *painting) conclude() {
 	}
 }
 
-func (p *painting) depart() {
+func (p *modeledPartition) depart() {
 	p.move++
 	var ids []object.ID
-	left := make(things)
+	left := make(modelObjects)
 	for range p.rnd.IntN(4) + 1 {
 		id, free := p.free()
 		o, there := p.base[id]
@@ -266,7 +266,7 @@ func (p *painting) depart() {
 }
 
 // pin pins the state, and compares its transactions and moves with the model.
-func (p *painting) pin() {
+func (p *modeledPartition) pin() {
 	var err error
 	if p.pinned, err = p.f.m.Pin(); err != nil {
 		p.t.Fatal(err)
@@ -304,9 +304,9 @@ func (p *painting) pin() {
 }
 
 // choose picks random transactions and moves to include, and a random overlay.
-func (p *painting) choose() {
+func (p *modeledPartition) choose() {
 	p.view = command.StateView{Track: p.rnd.IntN(3) > 0}
-	p.sees = make(things)
+	p.sees = make(modelObjects)
 	for _, m := range slices.Sorted(maps.Keys(p.was.outgoing)) {
 		if p.rnd.IntN(2) == 0 {
 			p.view.Outgoing = append(p.view.Outgoing, m)
@@ -339,7 +339,7 @@ func (p *painting) choose() {
 		if p.rnd.IntN(2) == 0 {
 			n := p.rnd.IntN(900)
 			o.Row = rowOf(id, n, "s")
-			p.shown[id] = thing{n: n, version: o.Version, revision: p.sees[id].revision}
+			p.shown[id] = modelObject{n: n, version: o.Version, revision: p.sees[id].revision}
 		} else {
 			delete(p.shown, id)
 		}
@@ -347,7 +347,7 @@ func (p *painting) choose() {
 	}
 }
 
-func (p *painting) overlays(id int) bool {
+func (p *modeledPartition) overlays(id int) bool {
 	return overlaid(p.view.Overlay, id)
 }
 
@@ -357,7 +357,7 @@ func overlaid(own []command.OverlayObject, id int) bool {
 }
 
 // spans returns random spans, and a function that reports whether they contain an id.
-func (p *painting) spans() (spans []command.Span, in func(int) bool) {
+func (p *modeledPartition) spans() (spans []command.Span, in func(int) bool) {
 	set := make(map[int]bool)
 	for range p.rnd.IntN(3) + 1 {
 		from, to := p.rnd.IntN(viewIDs+2), p.rnd.IntN(viewIDs+2)
@@ -375,7 +375,7 @@ func (p *painting) spans() (spans []command.Span, in func(int) bool) {
 // small is the filter n < 450.
 var small = must(expr.NewOperator("<", columnN, expr.NewConst(datum.NewInt(450), datum.Int4)))
 
-func (p *painting) begin(r *command.Read) *reads.Query {
+func (p *modeledPartition) begin(r *command.Read) *reads.Query {
 	r.Table, r.Schema, r.View = staticTable, schemaVersion, p.view
 	q, err := p.pinned.Begin(r)
 	if err != nil {
@@ -387,7 +387,7 @@ func (p *painting) begin(r *command.Read) *reads.Query {
 	return q
 }
 
-func (p *painting) checkScan() {
+func (p *modeledPartition) checkScan() {
 	spans, in := p.spans()
 	filtered, reverse := p.rnd.IntN(2) == 0, p.rnd.IntN(2) == 0
 	limit := int64(-1)
@@ -398,7 +398,7 @@ func (p *painting) checkScan() {
 	if filtered {
 		prog.Filter = small
 	}
-	accepts := func(o thing) bool { return !filtered || o.n < 450 }
+	accepts := func(o modelObject) bool { return !filtered || o.n < 450 }
 	var want []string
 	for id := range viewIDs {
 		if reverse {
@@ -421,7 +421,7 @@ func (p *painting) checkScan() {
 			got = append(got, values(p.t, [][]byte{row}))
 		}
 		if p.view.Track {
-			p.checkPrint(chunk, spans, reverse, in, accepts, encoded)
+			p.checkFingerprint(chunk, spans, reverse, in, accepts, encoded)
 		}
 	}
 	if !slices.Equal(got, want) {
@@ -446,7 +446,7 @@ func (p *painting) checkScan() {
 		OrderBy: []command.SortKey{{Column: 0, Descending: true}}}, top)
 }
 
-func (p *painting) expectRows(r command.Read, prog *command.PushdownExpr, want string) {
+func (p *modeledPartition) expectRows(r command.Read, prog *command.PushdownExpr, want string) {
 	p.t.Helper()
 	r.PushdownExpr = command.EncodePushdownExpr(prog)
 	q := p.begin(&r)
@@ -458,15 +458,15 @@ func (p *painting) expectRows(r command.Read, prog *command.PushdownExpr, want s
 }
 
 // reader returns a storage reader for the pinned state, or for the latest state if none is pinned.
-func (p *painting) reader() storage.Reader {
+func (p *modeledPartition) reader() storage.Reader {
 	if p.pinned != nil {
 		return p.snap
 	}
 	return p.f.m.ReadSpace.Load()
 }
 
-// checkPrint compares a chunk's fingerprint with the model, and then validates it.
-func (p *painting) checkPrint(chunk *command.ReadChunk, spans []command.Span, reverse bool, in func(int) bool, accepts func(thing) bool, program []byte) {
+// checkFingerprint compares a chunk's fingerprint with the model, and then validates it.
+func (p *modeledPartition) checkFingerprint(chunk *command.ReadChunk, spans []command.Span, reverse bool, in func(int) bool, accepts func(modelObject) bool, program []byte) {
 	covered := func(id int) bool {
 		key := idOf(staticTable, id)
 		return in(id) && (chunk.StoppedAt == "" || !reverse && key < chunk.StoppedAt || reverse && key > chunk.StoppedAt)
@@ -478,7 +478,7 @@ func (p *painting) checkPrint(chunk *command.ReadChunk, spans []command.Span, re
 		}
 	}
 	if !want.Equals(chunk.Fingerprint) {
-		p.t.Fatalf("print %+v up to %q, want %+v; spans %q, reverse %v", chunk.Fingerprint, chunk.StoppedAt, want, spans, reverse)
+		p.t.Fatalf("fingerprint %+v up to %q, want %+v; spans %q, reverse %v", chunk.Fingerprint, chunk.StoppedAt, want, spans, reverse)
 	}
 	// The fingerprint must validate against the same state, and an altered fingerprint must not.
 	r := command.ReadRange{Table: staticTable, PushdownExpr: program, Fingerprint: chunk.Fingerprint}
@@ -502,7 +502,7 @@ func (p *painting) checkPrint(chunk *command.ReadChunk, spans []command.Span, re
 }
 
 // expectChecks validates checks through a read of no objects, and expects success if hold is true.
-func (p *painting) expectChecks(checks *command.TransactionPart, hold bool) {
+func (p *modeledPartition) expectChecks(checks *command.TransactionPart, hold bool) {
 	p.t.Helper()
 	v := p.view
 	v.Checks = checks
@@ -510,11 +510,11 @@ func (p *painting) expectChecks(checks *command.TransactionPart, hold bool) {
 	defer q.Close()
 	chunk := must(q.Next(context.Background()))
 	if chunk.Rejection != nil || chunk.Err != nil || (chunk.Conflict == nil) != hold {
-		p.t.Fatalf("checks %+v: %+v, want them to hold: %v", checks, chunk, hold)
+		p.t.Fatalf("checks %+v: %+v, want valid: %v", checks, chunk, hold)
 	}
 }
 
-func (p *painting) checkTargets() {
+func (p *modeledPartition) checkTargets() {
 	r := &command.Read{Limit: -1, PushdownExpr: command.EncodePushdownExpr(&command.PushdownExpr{Project: []expr.Expr{columnI, columnN}})}
 	var want []string
 	var absent []int
@@ -559,16 +559,16 @@ func (p *painting) checkTargets() {
 }
 
 // redirects returns the redirect locations from a rejection's text.
-func (p *painting) redirects(r *command.Rejection) string {
+func (p *modeledPartition) redirects(r *command.Rejection) string {
 	if r == nil {
 		return " nowhere"
 	}
-	return refusalText(r)[len("elsewhere"):]
+	return rejectionText(r)[len("elsewhere"):]
 }
 
 // checkEvaluate evaluates a random Write, and compares the result with executing it on a reference partition that
 // stores the view's objects.
-func (p *painting) checkEvaluate() {
+func (p *modeledPartition) checkEvaluate() {
 	reference := newFixture(p.t, 1).allSlots(5)
 	all := &command.Write{Kind: command.Create, Table: staticTable}
 	for _, id := range slices.Sorted(maps.Keys(p.shown)) {
@@ -605,7 +605,7 @@ func (p *painting) checkEvaluate() {
 		}
 		switch e.Kind {
 		case command.EffectPut:
-			after[id] = thing{n: numberOf(p.t, e.Row)}
+			after[id] = modelObject{n: numberOf(p.t, e.Row)}
 		case command.EffectDelete:
 			delete(after, id)
 		}
@@ -637,7 +637,7 @@ func (p *painting) checkEvaluate() {
 
 // randomWrite returns a random Write. It returns nil if it picks an object that the partition does not own in the
 // view.
-func (p *painting) randomWrite() *command.Write {
+func (p *modeledPartition) randomWrite() *command.Write {
 	w := &command.Write{Kind: command.WriteKind(p.rnd.IntN(3) + 1), Table: staticTable, Schema: schemaVersion}
 	prog := command.PushdownExpr{Project: []expr.Expr{columnI, columnN}}
 	if w.Kind != command.Create {

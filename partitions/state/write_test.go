@@ -37,7 +37,7 @@ func TestConstraintErrors(t *testing.T) {
 }
 
 // A command changes either all of its objects or none.
-func TestAllOrNone(t *testing.T) {
+func TestCommandIsAtomic(t *testing.T) {
 	f := newFixture(t, 1)
 	f.write(create(directoryTable, 1, 998, 10))
 	f.write(create(directoryTable, 2, 999, 10))
@@ -136,7 +136,7 @@ func TestMissingColumns(t *testing.T) {
 }
 
 // A statement over many objects is executed in batches that each fit in one log entry. No object is changed twice.
-func TestSpansAreCut(t *testing.T) {
+func TestSpanWritesAreBatched(t *testing.T) {
 	f := newFixture(t, 1).allSlots(5)
 	f.keepLog = false
 	const n = writes.MaxSpanChanges + 100
@@ -194,7 +194,7 @@ func (f *fixture) runParts(w *command.Write) (total int64, parts int) {
 
 // Each command in a log entry sees the changes of the earlier ones, whether they were writes by key, writes over
 // spans or dropped tables.
-func TestCommandsOfOneEntry(t *testing.T) {
+func TestCommandsSeeEarlierCommandsInEntry(t *testing.T) {
 	f := newFixture(t, 1)
 	with := func(w *command.Write) *command.Command {
 		w.Schema = schemaVersion

@@ -264,9 +264,9 @@ func (e *explorer) check(w *world) {
 	}
 	switch {
 	case applied && lost:
-		e.fail(w, "carried out in one participant and not in another")
+		e.fail(w, "committed in one participant and not in another")
 	case w.told == Committed && lost:
-		e.fail(w, "the client was told of a commit that cannot be")
+		e.fail(w, "the client was told of an impossible commit")
 	case w.told == NotCommitted && applied:
 		e.fail(w, "the client was told that there was no commit")
 	}
@@ -322,7 +322,7 @@ func TestEveryOrder(t *testing.T) {
 				e := explore(n, ordered, true, votesNo)
 				states += len(e.seen)
 				if e.fault != "" {
-					t.Fatalf("%d participants, ordered %v, refusing %v: %s", n, ordered, votesNo, e.fault)
+					t.Fatalf("%d participants, ordered %v, rejecting %v: %s", n, ordered, votesNo, e.fault)
 				}
 			}
 		}
@@ -332,9 +332,9 @@ func TestEveryOrder(t *testing.T) {
 
 // Recovery must not send Forget before the coordinator has decided. Without this rule, the exploration finds an
 // order in which the coordinator reaches a different decision.
-func TestForgettingTooEarlyIsFound(t *testing.T) {
+func TestEarlyForgetIsDetected(t *testing.T) {
 	if e := explore(2, false, false, make([]bool, 2)); e.fault == "" {
-		t.Fatal("the exploration does not find it")
+		t.Fatal("the exploration did not find the bug")
 	}
 }
 
@@ -356,6 +356,6 @@ func TestOrdered(t *testing.T) {
 		t.Fatal("partition 5 holds locks")
 	}
 	if a.Finalized(5); !a.Released() {
-		t.Fatal("nothing is held any more")
+		t.Fatal("all participants should have been released")
 	}
 }

@@ -72,7 +72,7 @@ func TestViewsAreBounded(t *testing.T) {
 		_, err := c.Run(fmt.Sprintf("create view v%d as select x.a from v%d x, v%d y", i+1, i, i), nil)
 		if e := pgerror.As(err); e != nil && e.Code == "54001" {
 			if i < 8 {
-				t.Errorf("view %d is refused", i+1)
+				t.Errorf("view %d was rejected", i+1)
 			}
 			if _, err := c.Bind(fmt.Sprintf("select 1 from v%d a, v%d b, v%d c, v%d d", i, i, i, i), nil); pgerror.As(err) == nil || pgerror.As(err).Code != "54001" {
 				t.Errorf("a query: %v", err)
@@ -82,5 +82,5 @@ func TestViewsAreBounded(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	t.Error("60 views that double")
+	t.Error("60 views that double in size were accepted")
 }

@@ -57,7 +57,7 @@ func FuzzStatement(f *testing.F) {
 				t.Fatalf("program does not decode: %v", err)
 			}
 			if again := command.EncodePushdownExpr(decoded); string(again) != string(prog.Encoded) {
-				t.Errorf("program changes by its encoding")
+				t.Errorf("program does not round-trip")
 			}
 		}
 		if n, ok := p.Root.(*plan.Modify); ok {

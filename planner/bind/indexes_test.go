@@ -9,7 +9,7 @@ import (
 )
 
 // A row and all of its index entries are written in one log entry, so the number of indexes per table is limited.
-func TestTablesHaveSoManyIndexes(t *testing.T) {
+func TestIndexesPerTableLimit(t *testing.T) {
 	c := bindtest.NewCatalog()
 	if _, err := c.Run("create table t (id int primary key, a int)", nil); err != nil {
 		t.Fatal(err)

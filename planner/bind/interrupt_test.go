@@ -12,13 +12,13 @@ import (
 	"github.com/ssmr/ssmr/planner/dialect"
 )
 
-// impatient is a context that is canceled after a given number of calls to Err.
-type impatient struct {
+// cancelAfterChecks is a context that is canceled after a given number of calls to Err.
+type cancelAfterChecks struct {
 	context.Context
 	asked, patience int
 }
 
-func (c *impatient) Err() error {
+func (c *cancelAfterChecks) Err() error {
 	if c.asked++; c.asked > c.patience {
 		return context.Canceled
 	}
@@ -26,7 +26,7 @@ func (c *impatient) Err() error {
 }
 
 // Parsing and binding a long statement check for cancellation regularly, and stop when it is canceled.
-func TestPlanningCanBeEnded(t *testing.T) {
+func TestPlanningIsCancelable(t *testing.T) {
 	const long = 20_000
 	c := bindtest.NewCatalog()
 	if _, err := c.Run("create table t (id bigint primary key, n int, name text)", nil); err != nil {
@@ -44,8 +44,8 @@ func TestPlanningCanBeEnded(t *testing.T) {
 		"drop":   "drop table if exists x" + strings.Repeat(", x", long),
 		"case":   "select case n" + strings.Repeat(" when 1 then 2", long) + " end from t group by n",
 	} {
-		planned := func(patience int) (*impatient, error) {
-			ctx := &impatient{Context: context.Background(), patience: patience}
+		planned := func(patience int) (*cancelAfterChecks, error) {
+			ctx := &cancelAfterChecks{Context: context.Background(), patience: patience}
 			stmt, err := dialect.Parse(ctx, sql)
 			if err == nil {
 				_, err = define.Statement(ctx, stmt, c.Config(nil))
@@ -57,12 +57,12 @@ func TestPlanningCanBeEnded(t *testing.T) {
 			t.Fatalf("%s: %v", name, err)
 		}
 		if all.asked < long/256 {
-			t.Errorf("%s: it was looked %d times", name, all.asked)
+			t.Errorf("%s: %d cancellation checks", name, all.asked)
 		}
 		for _, patience := range []int{0, all.asked / 4, all.asked / 2, all.asked - 1} {
 			ctx, err := planned(patience)
 			if !errors.Is(err, context.Canceled) && err == nil || ctx.asked > patience+8 {
-				t.Errorf("%s: after %d of %d looks: %v, and %d looks", name, patience, all.asked, err, ctx.asked)
+				t.Errorf("%s: canceled after %d of %d checks: got %v after %d checks", name, patience, all.asked, err, ctx.asked)
 			}
 		}
 	}

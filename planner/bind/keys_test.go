@@ -46,7 +46,7 @@ func TestKeysAgreeWithFilter(t *testing.T) {
 			keyed++
 		}
 		if scan.Access.IsPointLookup() && len(objects.Spans) > 0 {
-			t.Fatalf("%s: ranges from an access by keys", cond)
+			t.Fatalf("%s: a key access produced ranges", cond)
 		}
 		checkObjects(t, cond, objects)
 		for _, r := range rows {
@@ -61,7 +61,7 @@ func TestKeysAgreeWithFilter(t *testing.T) {
 		}
 	}
 	if keyed < rounds/10 {
-		t.Errorf("only %d of %d conditions named keys: the test does not test much", keyed, rounds)
+		t.Errorf("only %d of %d conditions named keys: the test has little coverage", keyed, rounds)
 	}
 }
 
@@ -139,7 +139,7 @@ func checkObjects(t *testing.T, cond string, o plan.ResolvedKeys) {
 		}
 	}
 	if len(o.IDs) > 0 && len(o.Spans) > 0 {
-		t.Fatalf("%s: ids and spans", cond)
+		t.Fatalf("%s: both ids and spans", cond)
 	}
 }
 

@@ -84,7 +84,7 @@ func TestNestedRecursionIsBoundOnce(t *testing.T) {
 }
 
 // WITH queries that refer to one another are evaluated inside one another, so their nesting depths add up.
-func TestNestingAddsUp(t *testing.T) {
+func TestCTENestingDepthAccumulates(t *testing.T) {
 	for queries, want := range map[int]string{8: "", 12: "54001"} {
 		text := "with c0 as (select 1 as n)"
 		for i := range queries {

@@ -11,8 +11,8 @@ import (
 	"github.com/ssmr/ssmr/planner/dialect"
 )
 
-// TestBindingTakesLittle limits the memory that binding a long statement uses per byte of its text.
-func TestBindingTakesLittle(t *testing.T) {
+// TestBindingMemoryPerByte limits the memory that binding a long statement uses per byte of its text.
+func TestBindingMemoryPerByte(t *testing.T) {
 	c := bindtest.NewCatalog()
 	if _, err := c.Run("create table t (id bigint primary key, name text, price numeric(10, 2))", nil); err != nil {
 		t.Fatal(err)
@@ -36,9 +36,9 @@ func TestBindingTakesLittle(t *testing.T) {
 		}
 		runtime.ReadMemStats(&after)
 		each := float64(after.TotalAlloc-before.TotalAlloc) / float64(len(test.sql))
-		t.Logf("%s: %.1f bytes for each of %d", name, each, len(test.sql))
+		t.Logf("%s: %.1f bytes per byte, for %d bytes", name, each, len(test.sql))
 		if each > test.most {
-			t.Errorf("%s: %.1f bytes for each of the text", name, each)
+			t.Errorf("%s: %.1f bytes per byte of text", name, each)
 		}
 	}
 }

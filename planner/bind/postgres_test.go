@@ -20,12 +20,12 @@ import (
 	"github.com/ssmr/ssmr/tests/harness"
 )
 
-// TestBesidePostgres prepares the statements in testdata on PostgreSQL 15 and compares the results with ssmr's. It
+// TestMatchesPostgres prepares the statements in testdata on PostgreSQL 15 and compares the results with ssmr's. It
 // compares the parameter types, the names and types of result columns, and the SQLSTATE, message and position of
 // errors.
 //
 // Intended differences are listed in testdata/beside-postgres, one statement per line.
-func TestBesidePostgres(t *testing.T) {
+func TestMatchesPostgres(t *testing.T) {
 	server := "postgres://postgres@" + harness.StartPostgres(t, 1)
 	admin, err := pgx.Connect(t.Context(), server+"/postgres")
 	if err != nil {
@@ -51,11 +51,11 @@ func TestBesidePostgres(t *testing.T) {
 		if script := filepath.Base(name); script == "groups" || script == "policies" {
 			continue // PostgreSQL has no placement
 		}
-		t.Run(filepath.Base(name), func(t *testing.T) { besidePostgres(t, server+"/app", name, known) })
+		t.Run(filepath.Base(name), func(t *testing.T) { compareWithPostgres(t, server+"/app", name, known) })
 	}
 }
 
-func besidePostgres(t *testing.T, dsn, file string, known map[string]bool) {
+func compareWithPostgres(t *testing.T, dsn, file string, known map[string]bool) {
 	ctx := context.Background()
 	conn, err := pgx.Connect(ctx, dsn)
 	if err != nil {

@@ -9,7 +9,7 @@ import (
 // A join within a placement group may start reads after its first row. In a transaction, the tables are read
 // separately and rows are looked up as they are fetched. A cursor over such a join must therefore be read ahead
 // before the transaction writes.
-func TestJoinOfGroupReadsLate(t *testing.T) {
+func TestPlacementGroupJoinReadsLate(t *testing.T) {
 	c := bindtest.NewCatalog()
 	for _, name := range []string{"a", "b"} {
 		if _, err := c.Run("create table "+name+" (g int, id int, primary key (g, id)) with ('placement.group' = 'g', 'placement.group_name' = 'ab')", nil); err != nil {

@@ -60,7 +60,7 @@ func TestManyForeignKeys(t *testing.T) {
 }
 
 // The binder rejects an enum that exceeds the maximum size of a definition.
-func TestManyLabels(t *testing.T) {
+func TestEnumSizeLimit(t *testing.T) {
 	c := bindtest.NewCatalog()
 	labels := make([]string, 300_000)
 	for i := range labels {

@@ -128,10 +128,10 @@ func TestEscapes(t *testing.T) {
 	}
 }
 
-// refusing is a meter that fails after a given number of calls.
-type refusing int
+// failingMeter is a meter that fails after a given number of calls.
+type failingMeter int
 
-func (m *refusing) Spend(int64) error {
+func (m *failingMeter) Spend(int64) error {
 	if *m--; *m < 0 {
 		return context.Canceled
 	}
@@ -139,7 +139,7 @@ func (m *refusing) Spend(int64) error {
 }
 
 // Reading or writing a very long line stops early if the statement is canceled.
-func TestLongLinesCanBeEnded(t *testing.T) {
+func TestLongLinesAreCancelable(t *testing.T) {
 	ended, cancel := context.WithCancel(t.Context())
 	cancel()
 	columns := []Column{{Name: "a", Type: datum.Text}}
@@ -149,7 +149,7 @@ func TestLongLinesCanBeEnded(t *testing.T) {
 		if _, _, err := r.Next(ended); err != context.Canceled {
 			t.Errorf("read with CSV %t: %v", o.CSV, err)
 		}
-		meter := refusing(1)
+		meter := failingMeter(1)
 		w := Writer{Options: &o, Columns: columns, Meter: &meter}
 		if n := len(w.AppendRow(nil, []datum.Datum{datum.NewText(value)})); n > len(value)+cancelCheckBytes {
 			t.Errorf("%d bytes are written with CSV %t", n, o.CSV)

@@ -79,7 +79,7 @@ func checkError(t testing.TB, text string, err error) {
 	t.Helper()
 	e := pgerror.As(err)
 	if e == nil {
-		t.Fatalf("%q: not an error for clients: %v", text, err)
+		t.Fatalf("%q: not a client error: %v", text, err)
 	}
 	if e.Code == pgerror.InternalError {
 		t.Errorf("%q: %v: %s", text, err, e.Detail)

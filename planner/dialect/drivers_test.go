@@ -39,14 +39,14 @@ func TestDrivers(t *testing.T) {
 		}
 	}
 	if parsed < driversParsed {
-		t.Errorf("%d statements are read, there were %d", parsed, driversParsed)
+		t.Errorf("%d statements parse, previously %d", parsed, driversParsed)
 	}
 	for what := range refused {
 		if what != "COPY" && what != "CREATE INDEX" {
-			t.Errorf("%s is refused", what)
+			t.Errorf("%s was rejected", what)
 		}
 	}
-	t.Logf("%d read, refused: %v", parsed, refused)
+	t.Logf("%d parsed, rejected: %v", parsed, refused)
 }
 
 // driversParsed is the minimum number of statements in testdata/drivers.sql that must parse.

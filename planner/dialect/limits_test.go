@@ -88,7 +88,7 @@ func TestParams(t *testing.T) {
 // The limits on bytes and tokens are checked before memory is allocated for the excess.
 func TestTooLong(t *testing.T) {
 	if testing.Short() {
-		t.Skip("takes memory")
+		t.Skip("uses much memory")
 	}
 	for name, sql := range map[string]string{
 		"bytes": "select '" + strings.Repeat("a", lexer.MaxText) + "'",
@@ -103,7 +103,7 @@ func TestTooLong(t *testing.T) {
 
 // The lexer's lookahead is bounded. Otherwise the run of signs would take hours, and the other inputs would
 // overflow the stack.
-func TestTokensLookLittleAhead(t *testing.T) {
+func TestLookaheadIsBounded(t *testing.T) {
 	for _, repeated := range []string{"+-", "U&'a' ", `U&"a" `, "U&'a' UESCAPE "} {
 		text := "SELECT " + strings.Repeat(repeated, 500_000)
 		if _, err := Parse(t.Context(), text); pgerror.As(err) == nil {

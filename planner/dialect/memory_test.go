@@ -7,10 +7,10 @@ import (
 	"testing"
 )
 
-// TestParsingTakesLittle limits the memory that parsing a long statement uses per byte of its text.
-func TestParsingTakesLittle(t *testing.T) {
+// TestParsingMemoryPerByte limits the memory that parsing a long statement uses per byte of its text.
+func TestParsingMemoryPerByte(t *testing.T) {
 	if testing.Short() {
-		t.Skip("short runs are those of the race detector, which takes memory of its own")
+		t.Skip("-short is used with the race detector, which distorts memory usage")
 	}
 	for name, test := range map[string]struct {
 		sql  string
@@ -28,9 +28,9 @@ func TestParsingTakesLittle(t *testing.T) {
 		}
 		runtime.ReadMemStats(&after)
 		each := float64(after.TotalAlloc-before.TotalAlloc) / float64(len(test.sql))
-		t.Logf("%s: %.1f bytes for each of %d", name, each, len(test.sql))
+		t.Logf("%s: %.1f bytes per byte, for %d bytes", name, each, len(test.sql))
 		if each > float64(test.most) {
-			t.Errorf("%s: %.1f bytes for each of the text", name, each)
+			t.Errorf("%s: %.1f bytes per byte of text", name, each)
 		}
 	}
 }

@@ -13,11 +13,11 @@ import (
 	"github.com/ssmr/ssmr/planner/dialect/lexer"
 )
 
-// TestMeaning parses statements and compares their trees with golden files. The expected results were checked
+// TestGoldenTrees parses statements and compares their trees with golden files. The expected results were checked
 // against PostgreSQL 15 for operator precedence, and for syntax errors and their positions.
 //
 // Rewrite the files with -rewrite and review the diff.
-func TestMeaning(t *testing.T) {
+func TestGoldenTrees(t *testing.T) {
 	statements := 0
 	datadriven.Walk(t, "testdata/trees", func(t *testing.T, path string) {
 		datadriven.RunTest(t, path, func(t *testing.T, d *datadriven.TestData) string {
@@ -45,7 +45,7 @@ func describeError(t *testing.T, err error) string {
 	t.Helper()
 	var e *pgerror.Error
 	if !errors.As(err, &e) {
-		t.Fatalf("not an error for clients: %v", err)
+		t.Fatalf("not a client error: %v", err)
 	}
 	s := fmt.Sprintf("%s at %d: %s", e.Code, e.Position, e.Message)
 	if e.Detail != "" {
@@ -91,7 +91,7 @@ func TestSpacing(t *testing.T) {
 }
 
 // A text with only white space, comments and semicolons yields no statement and no error.
-func TestParseNothing(t *testing.T) {
+func TestParseEmptyInput(t *testing.T) {
 	for _, text := range []string{"", " ", ";", " ; ;; ", "-- ping", "/* a /* b */ */", "\t\n\r\f"} {
 		if stmt, err := Parse(context.Background(), text); stmt != nil || err != nil {
 			t.Errorf("%q: %v, %v", text, stmt, err)

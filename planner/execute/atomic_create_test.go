@@ -14,7 +14,7 @@ import (
 
 // If the oracle and the partitions share a Raft group, new objects are assigned and created in one round of
 // replication.
-func TestNewObjectsAreFounded(t *testing.T) {
+func TestAssignAndCreateInOneRound(t *testing.T) {
 	b := newBank(t, "founded")
 	var steps []string
 	b.w.SetHook(func(step string, _ object.PartitionID) error {
@@ -42,7 +42,7 @@ func TestNewObjectsAreFounded(t *testing.T) {
 }
 
 // If another node has assigned the id in the meantime, the object is created at that location.
-func TestFoundedByAnother(t *testing.T) {
+func TestAssignAndCreateLosesRace(t *testing.T) {
 	b := newBank(t, "founded")
 	b.w.SetHook(func(step string, _ object.PartitionID) error {
 		if step == "found" {
@@ -61,13 +61,13 @@ func TestFoundedByAnother(t *testing.T) {
 		t.Errorf("got %v", err)
 	}
 	if at := b.w.Where(b.id(30)); len(at) != 0 {
-		t.Errorf("of a statement that failed an object is in %v", at)
+		t.Errorf("a failed statement left an object in %v", at)
 	}
 }
 
 // If the combined assign-and-create fails without effect, the statement falls back to separate steps. If its
 // outcome is unknown, the client gets an error.
-func TestFoundingFails(t *testing.T) {
+func TestAssignAndCreateFailure(t *testing.T) {
 	for _, c := range []struct {
 		err  error
 		want string
@@ -99,7 +99,7 @@ func TestFoundingFails(t *testing.T) {
 }
 
 // A failed statement leaves no directory entry behind.
-func TestFoundingThatFailsLeavesNothing(t *testing.T) {
+func TestFailedAssignAndCreateLeavesNoDirectoryEntry(t *testing.T) {
 	b := newBank(t, "founded")
 	b.run("CREATE TABLE c (id int PRIMARY KEY, n int CHECK (n > 0)) WITH (placement = 'chosen')")
 	_, _, err := b.rows(context.Background(), "INSERT INTO c VALUES (1, 1), (2, -1)")

@@ -11,9 +11,9 @@ import (
 	"github.com/ssmr/ssmr/planner/pgcatalog"
 )
 
-// TestBuildsAreTold checks that a unique index build reports its progress, and that ssmr.jobs lists the build until
+// TestBuildReportsProgress checks that a unique index build reports its progress, and that ssmr.jobs lists the build until
 // it finishes.
-func TestBuildsAreTold(t *testing.T) {
+func TestBuildReportsProgress(t *testing.T) {
 	f := newFixture(t)
 	const jobs = "SELECT count(*), sum(partitions), count(partitions_done) FROM ssmr.jobs WHERE job = 'CREATE INDEX' AND name = 'made' AND table_name = 't'"
 	var told []*pgcatalog.BuildProgress
@@ -25,7 +25,7 @@ func TestBuildsAreTold(t *testing.T) {
 	}
 	f.run("CREATE UNIQUE INDEX made ON t (a, id)")
 	if len(told) < 3 || told[len(told)-1] != nil {
-		t.Fatalf("told %v", told)
+		t.Fatalf("reported %v", told)
 	}
 	if last := told[len(told)-2]; last.Rows != 200 || last.RowsDone != 200 || last.Command != "CREATE INDEX" || last.Table == 0 || last.Index == 0 {
 		t.Errorf("in the end %+v", last)
@@ -38,9 +38,9 @@ func TestBuildsAreTold(t *testing.T) {
 	}
 }
 
-// TestCancelledBuildBesideChange checks that canceling a build removes the new index or foreign key, even if the
+// TestCancelBuildAfterConcurrentSchemaChange checks that canceling a build removes the new index or foreign key, even if the
 // table was altered after the build started.
-func TestCancelledBuildBesideChange(t *testing.T) {
+func TestCancelBuildAfterConcurrentSchemaChange(t *testing.T) {
 	for _, sql := range []string{
 		"CREATE INDEX made ON t (a)",
 		"CREATE UNIQUE INDEX made ON t (a, id)",
@@ -67,7 +67,7 @@ func TestCancelledBuildBesideChange(t *testing.T) {
 			t.Fatal(err)
 		}
 		if f.additions("t") > 0 {
-			t.Errorf("%s: it is left", sql)
+			t.Errorf("%s: the index or constraint was not removed", sql)
 		}
 	}
 }
@@ -83,7 +83,7 @@ func (f *fixture) additions(name string) int {
 // constraint.
 func TestNewColumnNeedsNoBuild(t *testing.T) {
 	f := newFixture(t)
-	f.s.BuildProgress = func(*pgcatalog.BuildProgress) { t.Error("something is built") }
+	f.s.BuildProgress = func(*pgcatalog.BuildProgress) { t.Error("a build was started") }
 	f.run("ALTER TABLE t ADD code int UNIQUE, ADD parent int REFERENCES t")
 	if left := f.w.Catalog().Relation("public", "t").BuildsInProgress(); len(left) > 0 || f.additions("t") != 2 {
 		t.Errorf("%v are unfinished, of %d", left, f.additions("t"))

@@ -57,10 +57,10 @@ func TestChildWithLostLock(t *testing.T) {
 	b.commit(deletes)
 }
 
-// TestFoundRowsAreLockedWhereTheyLive checks that a row found by a scan is locked in the partition that stores it,
+// TestScannedRowsAreLockedInOwningPartition checks that a row found by a scan is locked in the partition that stores it,
 // even if the node's directory cache is stale. A lock in the wrong Raft group would not prevent inserting children
 // of a deleted parent.
-func TestFoundRowsAreLockedWhereTheyLive(t *testing.T) {
+func TestScannedRowsAreLockedInOwningPartition(t *testing.T) {
 	b := newBank(t, "hash")
 	b.run("UPDATE a SET n = 7 WHERE id = 1")
 	b.move(1)
@@ -69,14 +69,14 @@ func TestFoundRowsAreLockedWhereTheyLive(t *testing.T) {
 	defer tx.Rollback()
 	b.must(tx, "DELETE FROM a WHERE n = 7")
 	if held, lives := b.w.Held(), b.w.Where(b.id(1))[0]; len(held) != 1 || held[0].Partition != lives {
-		t.Errorf("it lives in partition %d; locks: %q", lives, fmt.Sprint(held))
+		t.Errorf("the row lives in partition %d; locks: %q", lives, fmt.Sprint(held))
 	}
 }
 
-// TestColumnsBehindManyChanges checks that the columns that a transaction read from a row are still validated when
+// TestReadColumnsAreValidatedAfterRangeUpdate checks that the columns that a transaction read from a row are still validated when
 // a range UPDATE later writes the row without locking it. The partition has too many recent changes to list them
 // individually.
-func TestColumnsBehindManyChanges(t *testing.T) {
+func TestReadColumnsAreValidatedAfterRangeUpdate(t *testing.T) {
 	b := newBank(t, "chosen") // row n is in partition n % 3 + 1
 	b.run("CREATE TABLE busy (id int PRIMARY KEY) WITH (placement = 'chosen')")
 	b.run("CREATE TABLE large (id int PRIMARY KEY) WITH (placement = 'chosen')")
@@ -91,9 +91,9 @@ func TestColumnsBehindManyChanges(t *testing.T) {
 	b.fails(tx, "UPDATE a SET n = 101 WHERE id < 2", pgerror.SerializationFailure)
 }
 
-// TestLockingQueryIsOfOneState checks that an autocommit SELECT FOR UPDATE sees either all or none of a concurrent
+// TestLockingQueryIsConsistent checks that an autocommit SELECT FOR UPDATE sees either all or none of a concurrent
 // transaction's writes.
-func TestLockingQueryIsOfOneState(t *testing.T) {
+func TestLockingQueryIsConsistent(t *testing.T) {
 	both(t, func(t *testing.T, b *bank) {
 		other := b.x.Begin(execute.TransactionOptions{})
 		b.must(other, "UPDATE a SET n = 90 WHERE id = 1")
@@ -109,9 +109,9 @@ func TestLockingQueryIsOfOneState(t *testing.T) {
 	})
 }
 
-// TestInsertOfSharedRows checks that an INSERT is atomic with the reads of a materialized CTE that supplies its
+// TestInsertFromMaterializedCTE checks that an INSERT is atomic with the reads of a materialized CTE that supplies its
 // rows.
-func TestInsertOfSharedRows(t *testing.T) {
+func TestInsertFromMaterializedCTE(t *testing.T) {
 	for _, sql := range []string{
 		"WITH s AS MATERIALIZED (SELECT n FROM a WHERE id = 1) INSERT INTO a SELECT 50, n FROM s",
 		"WITH s AS (SELECT n FROM a WHERE id = 1) INSERT INTO a SELECT 50, n FROM s UNION SELECT 50, n FROM s",
@@ -158,8 +158,8 @@ func TestCascadeFindsRekeyedChild(t *testing.T) {
 	b.want(nil, "SELECT parent FROM child", "70")
 }
 
-// TestLockingQueryLocksWhereRowsLive is like TestFoundRowsAreLockedWhereTheyLive, for SELECT FOR UPDATE.
-func TestLockingQueryLocksWhereRowsLive(t *testing.T) {
+// TestLockingQueryLocksInOwningPartition is like TestScannedRowsAreLockedInOwningPartition, for SELECT FOR UPDATE.
+func TestLockingQueryLocksInOwningPartition(t *testing.T) {
 	for _, rest := range []string{"WHERE n = 7", "ORDER BY id", "ORDER BY n LIMIT 2"} {
 		b := newBank(t, "hash")
 		b.run("UPDATE a SET n = 7 WHERE id = 1")
@@ -172,7 +172,7 @@ func TestLockingQueryLocksWhereRowsLive(t *testing.T) {
 			locked = locked || held.ID == b.id(1) && held.Partition == lives
 		}
 		if !locked {
-			t.Errorf("%s: it lives in partition %d; locks: %q", rest, lives, fmt.Sprint(b.w.Held()))
+			t.Errorf("%s: the row lives in partition %d; locks: %q", rest, lives, fmt.Sprint(b.w.Held()))
 		}
 		tx.Rollback()
 	}

@@ -9,9 +9,9 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 )
 
-// TestManyObjectsAreMovedMeanwhile checks that a multi-row statement succeeds when a different row moves before
+// TestRowsMoveBeforeEveryAttempt checks that a multi-row statement succeeds when a different row moves before
 // each attempt. The total number of moves exceeds the retry limit for a single row.
-func TestManyObjectsAreMovedMeanwhile(t *testing.T) {
+func TestRowsMoveBeforeEveryAttempt(t *testing.T) {
 	for _, placement := range []string{"hash", "chosen"} {
 		t.Run(placement, func(t *testing.T) {
 			b := newBank(t, placement)

@@ -13,9 +13,9 @@ import (
 	"github.com/ssmr/ssmr/planner/execute"
 )
 
-// TestBuildOfUnchangedRows checks that a unique index build reads the rows only once if there are no concurrent
+// TestBuildReadsUnchangedRowsOnce checks that a unique index build reads the rows only once if there are no concurrent
 // writes.
-func TestBuildOfUnchangedRows(t *testing.T) {
+func TestBuildReadsUnchangedRowsOnce(t *testing.T) {
 	both(t, func(t *testing.T, b *bank) {
 		var mu sync.Mutex // guards steps
 		steps := map[string]int{}
@@ -33,8 +33,8 @@ func TestBuildOfUnchangedRows(t *testing.T) {
 	})
 }
 
-// TestBuildBesideChanges changes rows after an index build has read them and before it commits.
-func TestBuildBesideChanges(t *testing.T) {
+// TestBuildWithConcurrentWrites changes rows after an index build has read them and before it commits.
+func TestBuildWithConcurrentWrites(t *testing.T) {
 	both(t, func(t *testing.T, b *bank) {
 		b.must(nil, "DELETE FROM a")
 		b.must(nil, "INSERT INTO a VALUES (1, 1), (2, 2), (3, 3), (4, 4), (5, 5), (6, 6)")
@@ -88,9 +88,9 @@ func (b *bank) agrees(t *testing.T, when string) {
 // uniqueKinds holds two statements that add a unique constraint: the first immediate, the second deferred.
 var uniqueKinds = []string{"ALTER TABLE a ADD CONSTRAINT u UNIQUE (n)", "ALTER TABLE a ADD CONSTRAINT u UNIQUE (n) DEFERRABLE INITIALLY DEFERRED"}
 
-// TestBuildBesideDuplicatesThatGo creates two rows with the same key during an index build, so that only one of
+// TestBuildWithTransientDuplicates creates two rows with the same key during an index build, so that only one of
 // them owns the index entry. The entry must remain when the other row is deleted or gets a different key.
-func TestBuildBesideDuplicatesThatGo(t *testing.T) {
+func TestBuildWithTransientDuplicates(t *testing.T) {
 	both(t, func(t *testing.T, b *bank) {
 		for _, add := range uniqueKinds {
 			for _, changes := range []string{
@@ -121,9 +121,9 @@ func TestBuildBesideDuplicatesThatGo(t *testing.T) {
 	})
 }
 
-// TestBuildBesideDeferredCheck lets an index build commit after another transaction has checked the deferred
+// TestBuildWithConcurrentDeferredCheck lets an index build commit after another transaction has checked the deferred
 // constraint but before that transaction commits.
-func TestBuildBesideDeferredCheck(t *testing.T) {
+func TestBuildWithConcurrentDeferredCheck(t *testing.T) {
 	both(t, func(t *testing.T, b *bank) {
 		b.must(nil, "DELETE FROM a")
 		b.must(nil, "INSERT INTO a VALUES (1, 1), (2, 2), (3, 3)")
@@ -154,9 +154,9 @@ func TestBuildBesideDeferredCheck(t *testing.T) {
 	})
 }
 
-// TestValidationBesideNewKey changes the primary key of an orphaned child row while the foreign key is being
+// TestValidationWithConcurrentKeyUpdate changes the primary key of an orphaned child row while the foreign key is being
 // validated.
-func TestValidationBesideNewKey(t *testing.T) {
+func TestValidationWithConcurrentKeyUpdate(t *testing.T) {
 	both(t, func(t *testing.T, b *bank) {
 		b.must(nil, "CREATE TABLE child (id int PRIMARY KEY, parent int)")
 		b.must(nil, "INSERT INTO child VALUES (1, 1), (2, 999)")
@@ -180,9 +180,9 @@ func TestValidationBesideNewKey(t *testing.T) {
 	})
 }
 
-// TestDeferredBehindSavepoint checks that COMMIT does not touch the index entries of rows whose writes were rolled
+// TestDeferredCheckSkipsRolledBackWrites checks that COMMIT does not touch the index entries of rows whose writes were rolled
 // back to a savepoint. Other transactions may be changing those rows.
-func TestDeferredBehindSavepoint(t *testing.T) {
+func TestDeferredCheckSkipsRolledBackWrites(t *testing.T) {
 	both(t, func(t *testing.T, b *bank) {
 		b.must(nil, "DELETE FROM a")
 		b.must(nil, "INSERT INTO a VALUES (1, 1), (2, 2), (3, 3)")
@@ -202,15 +202,15 @@ func TestDeferredBehindSavepoint(t *testing.T) {
 			})
 			b.commit(tx)
 			b.w.SetHook(nil)
-			b.agrees(t, "beside a swap")
+			b.agrees(t, "during a swap")
 		}
 	})
 }
 
-// TestBuildBesideTransaction deletes or updates a row that an index build has not indexed yet, in a transaction
+// TestBuildWithOpenTransaction deletes or updates a row that an index build has not indexed yet, in a transaction
 // that ends only after the build would have written the entry. The transaction must succeed and leave no dangling
 // index entry.
-func TestBuildBesideTransaction(t *testing.T) {
+func TestBuildWithOpenTransaction(t *testing.T) {
 	both(t, func(t *testing.T, b *bank) {
 		for _, sql := range []string{"DELETE FROM a WHERE id = 3", "UPDATE a SET n = 30 WHERE id = 3"} {
 			for _, committed := range []bool{false, true} {
@@ -240,9 +240,9 @@ func TestBuildBesideTransaction(t *testing.T) {
 	})
 }
 
-// buildGivingWay builds a unique index and injects a deadlock error into the first lock request for which due
+// buildAsDeadlockVictim builds a unique index and injects a deadlock error into the first lock request for which due
 // returns true. due is called for every step.
-func (b *bank) buildGivingWay(t *testing.T, due func(step string) bool) {
+func (b *bank) buildAsDeadlockVictim(t *testing.T, due func(step string) bool) {
 	t.Helper()
 	var gaveWay atomic.Bool
 	b.w.SetHook(func(step string, _ object.PartitionID) error {
@@ -254,16 +254,16 @@ func (b *bank) buildGivingWay(t *testing.T, due func(step string) bool) {
 	defer b.w.SetHook(nil)
 	b.must(nil, "CREATE UNIQUE INDEX u ON a (n, id)")
 	if !gaveWay.Load() {
-		t.Error("it did not give way")
+		t.Error("the build did not yield")
 	}
 }
 
-// TestBuildMeetsDeadlock checks that an index build completes even if one of its transactions is chosen as a
+// TestBuildSurvivesDeadlock checks that an index build completes even if one of its transactions is chosen as a
 // deadlock victim.
-func TestBuildMeetsDeadlock(t *testing.T) {
+func TestBuildSurvivesDeadlock(t *testing.T) {
 	both(t, func(t *testing.T, b *bank) {
 		var changed, waits atomic.Bool
-		b.buildGivingWay(t, func(step string) bool {
+		b.buildAsDeadlockVictim(t, func(step string) bool {
 			if step == "transact" && changed.CompareAndSwap(false, true) {
 				b.must(nil, "UPDATE a SET n = n + 1000 WHERE id = 1")
 				waits.Store(true)
@@ -273,14 +273,14 @@ func TestBuildMeetsDeadlock(t *testing.T) {
 	})
 }
 
-// TestChangeMeetsDeadlock checks that autocommit DDL is retried if it deadlocks while locking its table.
-func TestChangeMeetsDeadlock(t *testing.T) {
-	both(t, func(t *testing.T, b *bank) { b.buildGivingWay(t, func(string) bool { return true }) })
+// TestSchemaChangeRetriesAfterDeadlock checks that autocommit DDL is retried if it deadlocks while locking its table.
+func TestSchemaChangeRetriesAfterDeadlock(t *testing.T) {
+	both(t, func(t *testing.T, b *bank) { b.buildAsDeadlockVictim(t, func(string) bool { return true }) })
 }
 
-// TestConflictBesideBuild checks that ON CONFLICT detects conflicts with rows that a running index build has not
+// TestOnConflictDuringBuild checks that ON CONFLICT detects conflicts with rows that a running index build has not
 // indexed yet.
-func TestConflictBesideBuild(t *testing.T) {
+func TestOnConflictDuringBuild(t *testing.T) {
 	both(t, func(t *testing.T, b *bank) {
 		b.must(nil, "CREATE TABLE c (id int PRIMARY KEY, n int, m int)")
 		for _, c := range []struct {

@@ -17,7 +17,7 @@ import (
 )
 
 // Per-row loops must check for cancellation, even if they never block.
-func TestLoopsOverRowsEndWithTheirContext(t *testing.T) {
+func TestRowLoopsAreCancelable(t *testing.T) {
 	cause := errors.New("cancelled")
 	ctx, cancel := context.WithCancelCause(context.Background())
 	cancel(cause)
@@ -38,7 +38,7 @@ func TestLoopsOverRowsEndWithTheirContext(t *testing.T) {
 }
 
 // A COMMIT of many rows must check for cancellation while it prepares its requests.
-func TestCommitsEndWithTheirContext(t *testing.T) {
+func TestCommitIsCancelable(t *testing.T) {
 	cause := errors.New("cancelled")
 	ctx, cancel := context.WithCancelCause(context.Background())
 	cancel(cause)
@@ -47,12 +47,12 @@ func TestCommitsEndWithTheirContext(t *testing.T) {
 		objects[i] = &rwset.TrackedObject{ID: object.NewID(1, []byte{byte(i)})}
 	}
 	if _, err := (&Transaction{x: &Executor{router: &routing.Router{}}}).newRouter(ctx, nil, objects, nil, true); !errors.Is(err, cause) {
-		t.Errorf("making a proposal: %v", err)
+		t.Errorf("building a proposal: %v", err)
 	}
 	p := &txnRouter{t: &Transaction{readWriteSet: rwset.New(0)}, tables: []*txnTableRouter{{objects: objects}}}
 	p.tables[0].Items = make([]routing.Item, len(objects))
 	if _, err := p.buildParts(ctx); !errors.Is(err, cause) {
-		t.Errorf("making the parts of partitions: %v", err)
+		t.Errorf("building the participants' parts: %v", err)
 	}
 	if _, err := (&Transaction{}).locks.lockIn(ctx, 1, nil); !errors.Is(err, cause) {
 		t.Errorf("locking rows: %v", err)
@@ -61,7 +61,7 @@ func TestCommitsEndWithTheirContext(t *testing.T) {
 	read.tx, read.Items = &Transaction{readWriteSet: rwset.New(0)}, []routing.Item{{OwnWrite: true}}
 	read.tx.reads.tx = read.tx
 	if err := read.noteReads(ctx); !errors.Is(err, cause) {
-		t.Errorf("noting what was read: %v", err)
+		t.Errorf("recording reads: %v", err)
 	}
 	if _, err := interrupt.Sorted(ctx, slices.Values(objects), func(a, b *rwset.TrackedObject) int { return cmp.Compare(a.ID, b.ID) }); !errors.Is(err, cause) {
 		t.Errorf("sorting: %v", err)

@@ -33,18 +33,18 @@ var failing = []struct{ name, sql, code, change string }{
 		pgerror.DivisionByZero, "UPDATE a SET n = 1 WHERE id = 3"},
 }
 
-func toldBank(b *bank) {
+func prepareErrorCases(b *bank) {
 	b.must(nil, "ALTER TABLE a ADD CHECK (n >= 0)")
 	b.must(nil, "UPDATE a SET n = 0 WHERE id = 3")
 }
 
-// TestErrorsCountAsRead checks that the rows that caused an error join the read set, because the error reveals
+// TestErrorRowsJoinReadSet checks that the rows that caused an error join the read set, because the error reveals
 // information about them. They stay there after ROLLBACK TO SAVEPOINT.
-func TestErrorsCountAsRead(t *testing.T) {
+func TestErrorRowsJoinReadSet(t *testing.T) {
 	for _, c := range failing {
 		t.Run(c.name, func(t *testing.T) {
 			both(t, func(t *testing.T, b *bank) {
-				toldBank(b)
+				prepareErrorCases(b)
 				for _, changed := range []bool{false, true} {
 					tx := b.x.Begin(execute.TransactionOptions{})
 					if err := tx.Savepoint("s"); err != nil {
@@ -68,13 +68,13 @@ func TestErrorsCountAsRead(t *testing.T) {
 	}
 }
 
-// TestErrorsAreOfOneState checks that a statement reports a serialization failure instead of an error from a state
+// TestErrorsAreConsistentWithEarlierReads checks that a statement reports a serialization failure instead of an error from a state
 // that is inconsistent with the transaction's earlier reads.
-func TestErrorsAreOfOneState(t *testing.T) {
+func TestErrorsAreConsistentWithEarlierReads(t *testing.T) {
 	for _, c := range failing {
 		t.Run(c.name, func(t *testing.T) {
 			both(t, func(t *testing.T, b *bank) {
-				toldBank(b)
+				prepareErrorCases(b)
 				for id := 4; id <= accounts; id++ { // covers the failing row's partition and others
 					tx := b.x.Begin(execute.TransactionOptions{})
 					b.must(tx, "SELECT n FROM a WHERE id = "+string(rune('0'+id)))
@@ -87,11 +87,11 @@ func TestErrorsAreOfOneState(t *testing.T) {
 	}
 }
 
-// TestErrorBehindOwnWrites checks that a stored value that the transaction has overwritten cannot cause an error in
+// TestOverwrittenValueCausesNoError checks that a stored value that the transaction has overwritten cannot cause an error in
 // later statements.
-func TestErrorBehindOwnWrites(t *testing.T) {
+func TestOverwrittenValueCausesNoError(t *testing.T) {
 	both(t, func(t *testing.T, b *bank) {
-		toldBank(b)
+		prepareErrorCases(b)
 		tx := b.x.Begin(execute.TransactionOptions{})
 		b.must(tx, "UPDATE a SET n = 100 WHERE id = 3")
 		b.want(tx, "SELECT count(*) FROM a WHERE 1 / n = 0", "6")
@@ -101,11 +101,11 @@ func TestErrorBehindOwnWrites(t *testing.T) {
 	})
 }
 
-// TestErrorInTheMiddle checks that the row that caused an error joins the read set even if the query has already
+// TestErrorAfterFirstRowsJoinsReadSet checks that the row that caused an error joins the read set even if the query has already
 // returned rows.
-func TestErrorInTheMiddle(t *testing.T) {
+func TestErrorAfterFirstRowsJoinsReadSet(t *testing.T) {
 	both(t, func(t *testing.T, b *bank) {
-		toldBank(b)
+		prepareErrorCases(b)
 		b.w.ChunkRows = 1
 		tx := b.x.Begin(execute.TransactionOptions{})
 		e, err := b.startIn(context.Background(), "SELECT id, 1 / (n + id - 6) FROM a ORDER BY id", tx)

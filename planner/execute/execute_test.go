@@ -141,7 +141,7 @@ func TestMergeByKeyOrder(t *testing.T) {
 	}
 }
 
-func TestFirstRowsAreSorted(t *testing.T) {
+func TestTopNIsSorted(t *testing.T) {
 	f := newFixture(t)
 	if got, want := f.run("SELECT a, id FROM t ORDER BY a DESC, id LIMIT 3 OFFSET 1"), []string{"9,19", "9,29", "9,39"}; !slices.Equal(got, want) {
 		t.Errorf("got %v, want %v", got, want)
@@ -157,16 +157,16 @@ func TestLimitStopsEarly(t *testing.T) {
 	}
 	// The limit is pushed down, so each partition sends about one chunk after its first.
 	if next.Load() > 8 {
-		t.Errorf("%d chunks were asked for", next.Load())
+		t.Errorf("%d chunks were requested", next.Load())
 	}
 	if n := f.w.Cursors(); n != 0 {
 		t.Errorf("%d cursors are open", n)
 	}
 }
 
-// TestPull checks that a scan prefetches at most one chunk per partition for a slow client, and that a query can be
+// TestScanBackpressure checks that a scan prefetches at most one chunk per partition for a slow client, and that a query can be
 // closed before its last row.
-func TestPull(t *testing.T) {
+func TestScanBackpressure(t *testing.T) {
 	f := newFixture(t)
 	f.w.ChunkRows = 1
 	calls := f.count("read", "next")
@@ -179,7 +179,7 @@ func TestPull(t *testing.T) {
 	}
 	e.Close() // waits for in-flight reads
 	if calls.Load() > 4+1 {
-		t.Errorf("%d chunks were asked for, for one row", calls.Load())
+		t.Errorf("%d chunks were requested for one row", calls.Load())
 	}
 	if n := f.w.Cursors(); n != 0 {
 		t.Errorf("%d cursors are open", n)
@@ -213,9 +213,9 @@ func TestWorkMem(t *testing.T) {
 	}
 }
 
-// TestStatementsTakeAsMuchAsTransactions checks that inserted rows and RETURNING results are bounded by the
+// TestStatementsUseTransactionMemoryLimit checks that inserted rows and RETURNING results are bounded by the
 // transaction memory limit, regardless of work_mem.
-func TestStatementsTakeAsMuchAsTransactions(t *testing.T) {
+func TestStatementsUseTransactionMemoryLimit(t *testing.T) {
 	f := newFixture(t, func(cfg *execute.Config, _ *execute.Dependencies) { cfg.TransactionBytes = 80 << 10 })
 	f.s.WorkMem = 1000
 	f.run("CREATE TABLE s (id int PRIMARY KEY, a text)")
@@ -230,11 +230,11 @@ func TestStatementsTakeAsMuchAsTransactions(t *testing.T) {
 		_, err := f.startIn(context.Background(), sql, tx)
 		tx.Rollback()
 		if e := pgerror.As(err); e == nil || e.Code != pgerror.ProgramLimitExceeded || !strings.Contains(e.Hint, "limits.transaction") {
-			t.Errorf("%s: %v does not name the setting that helps", sql, err)
+			t.Errorf("%s: %v does not name the relevant setting", sql, err)
 		}
 	}
 	if n := len(f.w.IDs(f.w.Catalog().Relation("public", "d").ID)) + len(f.w.IDs(f.w.Catalog().Relation("public", "s").ID)); n != 200 {
-		t.Errorf("there are %d objects, want 200: those of refused statements are there", n)
+		t.Errorf("got %d objects, want 200: rejected statements left objects behind", n)
 	}
 }
 
@@ -258,9 +258,9 @@ func TestLostCursor(t *testing.T) {
 	}
 }
 
-// TestBegunEverywhere makes one partition fail after the others have responded. The scan must not have returned a
+// TestScanReturnsNoRowsUntilAllPartitionsRespond makes one partition fail after the others have responded. The scan must not have returned a
 // row yet, so that the statement can be restarted.
-func TestBegunEverywhere(t *testing.T) {
+func TestScanReturnsNoRowsUntilAllPartitionsRespond(t *testing.T) {
 	for _, sql := range []string{"SELECT a FROM t", "SELECT id FROM t ORDER BY id"} {
 		f := newFixture(t)
 		var answers atomic.Int64
@@ -317,13 +317,13 @@ func TestDescriptorMissing(t *testing.T) {
 			_, _, err = f.rows(context.Background(), sql)
 		}
 		if err != nil || installs.Load() != 1 {
-			t.Errorf("%s: %v, after %d times that the descriptor was sent", sql, err, installs.Load())
+			t.Errorf("%s: %v, after the descriptor was sent %d times", sql, err, installs.Load())
 		}
 		f.w.SetHook(nil)
 	}
 }
 
-func TestCancelledPull(t *testing.T) {
+func TestCancelDuringScan(t *testing.T) {
 	f := newFixture(t)
 	f.w.ChunkRows = 1
 	e, err := f.start(context.Background(), "SELECT id FROM t")
@@ -348,7 +348,7 @@ func TestCancelledPull(t *testing.T) {
 	}
 }
 
-func TestPolicyIsChecked(t *testing.T) {
+func TestPolicyResultIsValidated(t *testing.T) {
 	for name, choose := range map[string]func(routing.PlacementRequest) ([]object.PartitionID, error){
 		"error":   func(routing.PlacementRequest) ([]object.PartitionID, error) { return nil, errors.New("crashed") },
 		"too few": func(routing.PlacementRequest) ([]object.PartitionID, error) { return []object.PartitionID{1}, nil },
@@ -366,38 +366,38 @@ func TestPolicyIsChecked(t *testing.T) {
 		table := f.w.Catalog().Relation("public", "d")
 		for _, id := range f.w.IDs(table.ID) {
 			if at := f.w.Where(id); len(at) != 1 || at[0] != f.w.Catalog().Home(table, id).Partition {
-				t.Errorf("%s: object is in %v, not at home", name, at)
+				t.Errorf("%s: the object is in %v, not in its home partition", name, at)
 			}
 		}
 	}
 }
 
-// stubborn rejects every request with WrongPartition while its on field is set.
-type stubborn struct {
+// alwaysWrongPartition rejects every request with WrongPartition while its on field is set.
+type alwaysWrongPartition struct {
 	execute.Partitions
 	on bool
 }
 
-func refusal(id object.ID) *command.Rejection {
+func wrongPartitionRejection(id object.ID) *command.Rejection {
 	return &command.Rejection{Reason: command.WrongPartition, Objects: []command.Redirect{{ID: id}}}
 }
 
-func (s *stubborn) Read(ctx context.Context, p object.PartitionID, r *command.Read) (*command.ReadChunk, error) {
+func (s *alwaysWrongPartition) Read(ctx context.Context, p object.PartitionID, r *command.Read) (*command.ReadChunk, error) {
 	if s.on {
-		return &command.ReadChunk{Rejection: refusal(r.Targets[0].ID)}, nil
+		return &command.ReadChunk{Rejection: wrongPartitionRejection(r.Targets[0].ID)}, nil
 	}
 	return s.Partitions.Read(ctx, p, r)
 }
 
-func (s *stubborn) Write(ctx context.Context, p object.PartitionID, w *command.Write) (*command.Result, error) {
+func (s *alwaysWrongPartition) Write(ctx context.Context, p object.PartitionID, w *command.Write) (*command.Result, error) {
 	if s.on {
-		return &command.Result{Rejection: refusal(w.Targets[0].ID)}, nil
+		return &command.Result{Rejection: wrongPartitionRejection(w.Targets[0].ID)}, nil
 	}
 	return s.Partitions.Write(ctx, p, w)
 }
 
-func TestRoundsAreBounded(t *testing.T) {
-	s := &stubborn{}
+func TestRedirectRoundsAreBounded(t *testing.T) {
+	s := &alwaysWrongPartition{}
 	f := newFixture(t, func(_ *execute.Config, d *execute.Dependencies) { s.Partitions, d.Partitions = d.Partitions, s })
 	s.on = true
 	for _, sql := range []string{"SELECT a FROM t WHERE id = 1", "UPDATE t SET a = 1 WHERE id = 1", "INSERT INTO t VALUES (999, 1)", "INSERT INTO d VALUES (1, 1)"} {
@@ -408,9 +408,9 @@ func TestRoundsAreBounded(t *testing.T) {
 	}
 }
 
-// TestRepeatedKeys checks that duplicate keys within one INSERT are detected, whether or not the rows arrive in key
+// TestDuplicateKeysWithinInsert checks that duplicate keys within one INSERT are detected, whether or not the rows arrive in key
 // order.
-func TestRepeatedKeys(t *testing.T) {
+func TestDuplicateKeysWithinInsert(t *testing.T) {
 	f := newFixture(t)
 	f.run("CREATE TABLE s (id int PRIMARY KEY)")
 	for _, ids := range []string{"1,1", "1,2,3,1", "1,2,3,3", "3,1,1", "1,4,2,5,2", "1,4,2,5,5", "1,4,2,5,4"} {
@@ -557,7 +557,7 @@ func TestNextValues(t *testing.T) {
 	for range 1000 {
 		v := <-values
 		if v <= 0 || seen[v] {
-			t.Fatalf("value %d came twice, or failed", v)
+			t.Fatalf("value %d was returned twice, or the call failed", v)
 		}
 		seen[v] = true
 	}

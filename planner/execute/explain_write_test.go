@@ -8,9 +8,9 @@ import (
 	"github.com/ssmr/ssmr/planner/execute"
 )
 
-// TestExplainedWriteIsWhole checks that a write under EXPLAIN ANALYZE leaves no partial effects if it fails midway.
+// TestExplainAnalyzeWriteIsAtomic checks that a write under EXPLAIN ANALYZE leaves no partial effects if it fails midway.
 // The statement could otherwise not be restarted safely.
-func TestExplainedWriteIsWhole(t *testing.T) {
+func TestExplainAnalyzeWriteIsAtomic(t *testing.T) {
 	for _, sql := range []string{"UPDATE a SET id = 2 WHERE id = 1", "INSERT INTO a VALUES (1, 0) ON CONFLICT (id) DO UPDATE SET id = 2"} {
 		for _, explain := range []string{"", "EXPLAIN ANALYZE "} {
 			both(t, func(t *testing.T, b *bank) {
@@ -25,9 +25,9 @@ func TestExplainedWriteIsWhole(t *testing.T) {
 	}
 }
 
-// TestExplainedWriteIsNotCancelledLate checks that a cancellation does not fail EXPLAIN ANALYZE after its write has
+// TestExplainAnalyzeIgnoresCancelAfterCommit checks that a cancellation does not fail EXPLAIN ANALYZE after its write has
 // committed.
-func TestExplainedWriteIsNotCancelledLate(t *testing.T) {
+func TestExplainAnalyzeIgnoresCancelAfterCommit(t *testing.T) {
 	both(t, func(t *testing.T, b *bank) {
 		ctx, cancel := context.WithCancel(context.Background())
 		defer cancel()

@@ -43,10 +43,10 @@ func (f *fixture) checked(table string) {
 	}
 }
 
-// TestGlobalIndexOfEqualValues checks that a lookup in a non-unique global index reads only the partition with the
+// TestNonUniqueGlobalIndexLookup checks that a lookup in a non-unique global index reads only the partition with the
 // value's index entries and the partitions with the matching rows. It also checks that the entries are maintained
 // when rows change.
-func TestGlobalIndexOfEqualValues(t *testing.T) {
+func TestNonUniqueGlobalIndexLookup(t *testing.T) {
 	f := newFixture(t)
 	f.run("CREATE TABLE g (id int PRIMARY KEY, a int, b int)")
 	f.run("INSERT INTO g SELECT g, g % 100, g FROM generate_series(1, 300) AS g")
@@ -54,7 +54,7 @@ func TestGlobalIndexOfEqualValues(t *testing.T) {
 	f.run("INSERT INTO g SELECT g, g % 100, g FROM generate_series(301, 400) AS g")
 	f.checked("g")
 	if parts, rows := f.asked("SELECT id FROM g WHERE a = 1000"); rows != "" || len(parts) != 1 {
-		t.Errorf("nothing is found by asking %v: %q", parts, rows)
+		t.Errorf("a lookup without matches contacted %v: %q", parts, rows)
 	}
 	if _, rows := f.asked("SELECT id FROM g WHERE a = 7 ORDER BY id"); rows != "7 107 207 307" {
 		t.Errorf("found %q", rows)
@@ -81,9 +81,9 @@ func TestGlobalIndexOfEqualValues(t *testing.T) {
 	}
 }
 
-// TestGlobalIndexIsCheckedAtCommit checks that a transaction fails if a concurrent write changes the result of one
+// TestGlobalIndexIsValidatedAtCommit checks that a transaction fails if a concurrent write changes the result of one
 // of its global index lookups, including an empty result.
-func TestGlobalIndexIsCheckedAtCommit(t *testing.T) {
+func TestGlobalIndexIsValidatedAtCommit(t *testing.T) {
 	f := newFixture(t)
 	f.run("CREATE TABLE g (id int PRIMARY KEY, a int)")
 	f.run("CREATE INDEX ga ON g (a) WITH (scope = 'global')")
@@ -110,18 +110,18 @@ func TestGlobalIndexIsCheckedAtCommit(t *testing.T) {
 	tx := f.x.Begin(execute.TransactionOptions{})
 	f.must(tx, "INSERT INTO g VALUES (200, 200)")
 	if rows := f.must(tx, "SELECT id FROM g WHERE a = 200"); rows != "200" {
-		t.Errorf("a transaction finds %q of what it has written", rows)
+		t.Errorf("a transaction finds %q of its own writes", rows)
 	}
 	tx.Rollback()
 	if rows := f.must(nil, "SELECT id FROM g WHERE a = 200"); rows != "" {
-		t.Errorf("what was rolled back is found: %q", rows)
+		t.Errorf("rolled-back rows were found: %q", rows)
 	}
 	f.checked("g")
 }
 
-// TestGlobalIndexOfOneValue checks that the rows for a very common value are not fetched one by one through the
+// TestGlobalIndexWithCommonValue checks that the rows for a very common value are not fetched one by one through the
 // index.
-func TestGlobalIndexOfOneValue(t *testing.T) {
+func TestGlobalIndexWithCommonValue(t *testing.T) {
 	f := newFixture(t, func(c *execute.Config, _ *execute.Dependencies) { c.LookUpRows = 100 })
 	f.run("CREATE TABLE g (id int PRIMARY KEY, a int)")
 	f.run("INSERT INTO g SELECT g, 1 FROM generate_series(1, 200) AS g")
@@ -130,10 +130,10 @@ func TestGlobalIndexOfOneValue(t *testing.T) {
 	defer tx.Rollback()
 	for _, in := range []*execute.Transaction{nil, tx} {
 		if rows := f.must(in, "SELECT count(*) FROM g WHERE a = 1"); rows != "200" {
-			t.Errorf("there are %s", rows)
+			t.Errorf("got %s", rows)
 		}
 		if rows := strings.Fields(f.must(in, "SELECT id FROM g WHERE a = 1")); len(rows) != 200 {
-			t.Errorf("%d are found", len(rows))
+			t.Errorf("%d rows were found", len(rows))
 		}
 	}
 	f.run("CREATE TABLE z (id int PRIMARY KEY)")
@@ -150,9 +150,9 @@ func TestGlobalIndexOfOneValue(t *testing.T) {
 	}
 }
 
-// TestGlobalIndexOfQueue checks that a transaction that locks the first row with an indexed value does not lock the
+// TestGlobalIndexAsQueue checks that a transaction that locks the first row with an indexed value does not lock the
 // other matching rows, and does not fail if they change.
-func TestGlobalIndexOfQueue(t *testing.T) {
+func TestGlobalIndexAsQueue(t *testing.T) {
 	f := newFixture(t)
 	f.run("CREATE TABLE g (id int PRIMARY KEY, a int)")
 	f.run("CREATE INDEX ga ON g (a) WITH (scope = 'global')")
@@ -173,9 +173,9 @@ func TestGlobalIndexOfQueue(t *testing.T) {
 	}
 }
 
-// TestDescriptorOnItsWay checks that a query that has already returned rows does not fail because a partition
+// TestDescriptorNotYetInstalled checks that a query that has already returned rows does not fail because a partition
 // lacked the descriptor of a new index when the snapshot was taken.
-func TestDescriptorOnItsWay(t *testing.T) {
+func TestDescriptorNotYetInstalled(t *testing.T) {
 	f := newFixture(t)
 	f.run("CREATE TABLE g (b int UNIQUE)")
 	f.run("INSERT INTO g SELECT -id FROM t") // now every partition has the index's descriptor

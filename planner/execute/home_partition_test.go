@@ -41,9 +41,9 @@ func (b *bank) next(tenant, id int64) object.PartitionID {
 	return 1
 }
 
-// TestHomeOfPrefix checks that a scan of a key prefix reads only the prefix's home partition, unless a row in the
+// TestPrefixScanReadsHomePartition checks that a scan of a key prefix reads only the prefix's home partition, unless a row in the
 // range has moved to another partition.
-func TestHomeOfPrefix(t *testing.T) {
+func TestPrefixScanReadsHomePartition(t *testing.T) {
 	b := newTenants(t)
 	var reads, snapshots, transacts atomic.Int64
 	b.w.SetHook(func(step string, _ object.PartitionID) error {
@@ -104,9 +104,9 @@ func TestHomeOfPrefix(t *testing.T) {
 	expect("SELECT sum(n) FROM c WHERE tenant = 1", "404: "+alone)
 }
 
-// TestLeftHome checks that a transaction that scanned only a home partition fails if a row in the scanned range
+// TestRowLeavingHomePartitionConflicts checks that a transaction that scanned only a home partition fails if a row in the scanned range
 // moves to another partition before the commit.
-func TestLeftHome(t *testing.T) {
+func TestRowLeavingHomePartitionConflicts(t *testing.T) {
 	for _, created := range []bool{false, true} {
 		b := newTenants(t)
 		if created { // the home partition is empty both at the read and at the commit
@@ -123,20 +123,20 @@ func TestLeftHome(t *testing.T) {
 			err = tx.Commit(context.Background())
 		}
 		if err == nil {
-			t.Errorf("created %t: a transaction that has read all of a tenant is committed though one of its objects has left", created)
+			t.Errorf("created %t: a transaction that read all of a tenant's rows committed although one of them moved away", created)
 		}
 	}
 }
 
-// TestRacesOfPrefixes injects moves at every step of statements that address only the home partition of a key
+// TestPrefixStatementRaces injects moves at every step of statements that address only the home partition of a key
 // prefix.
-func TestRacesOfPrefixes(t *testing.T) {
+func TestPrefixStatementRaces(t *testing.T) {
 	happenings := map[string][2]func(b *bank){
-		"move":       {func(b *bank) { b.moveOn(1, 16) }},
-		"slow move":  {func(b *bank) { b.w.Depart(b.tenantID(1, 16), b.next(1, 16)) }, func(b *bank) { b.w.Arrive(b.tenantID(1, 16)) }},
-		"two moves":  {func(b *bank) { b.moveOn(1, 16); b.moveOn(1, 21) }, func(b *bank) { b.moveOn(1, 16) }},
-		"to and fro": {func(b *bank) { b.moveOn(1, 16); b.moveOn(1, 16); b.moveOn(1, 16) }, func(b *bank) { b.moveOn(1, 16) }},
-		"another":    {func(b *bank) { b.do("UPDATE c SET n = 5 WHERE tenant = 2"); b.moveOn(2, 2) }},
+		"move":           {func(b *bank) { b.moveOn(1, 16) }},
+		"slow move":      {func(b *bank) { b.w.Depart(b.tenantID(1, 16), b.next(1, 16)) }, func(b *bank) { b.w.Arrive(b.tenantID(1, 16)) }},
+		"two moves":      {func(b *bank) { b.moveOn(1, 16); b.moveOn(1, 21) }, func(b *bank) { b.moveOn(1, 16) }},
+		"there and back": {func(b *bank) { b.moveOn(1, 16); b.moveOn(1, 16); b.moveOn(1, 16) }, func(b *bank) { b.moveOn(1, 16) }},
+		"another":        {func(b *bank) { b.do("UPDATE c SET n = 5 WHERE tenant = 2"); b.moveOn(2, 2) }},
 	}
 	for _, c := range []struct{ sql, out, tag, sum string }{
 		{"SELECT sum(n) FROM c WHERE tenant = 1", "600", "SELECT 1", "600"},

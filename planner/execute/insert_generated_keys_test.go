@@ -21,7 +21,7 @@ func TestInsertNewKeys(t *testing.T) {
 		t.Errorf("%q, %v", tag, err)
 	}
 	if n := asked.Load(); n != 0 {
-		t.Errorf("partitions were asked %d times", n)
+		t.Errorf("partitions were called %d times", n)
 	}
 	b.want(tx, "SELECT count(*), sum(n) FROM log", "9,45")
 	if err := tx.Savepoint("s"); err != nil {

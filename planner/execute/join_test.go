@@ -64,9 +64,9 @@ func (f *fixture) execute(p *plan.Plan, tx *execute.Transaction) (out []string) 
 	}
 }
 
-// TestJoinOfTables joins tables using each access method, inside and outside transactions. A statement must take
+// TestJoinAccessMethods joins tables using each access method, inside and outside transactions. A statement must take
 // one snapshot for all its reads, and a transaction must see its own writes.
-func TestJoinOfTables(t *testing.T) {
+func TestJoinAccessMethods(t *testing.T) {
 	f := newFixture(t)
 	f.run("INSERT INTO d SELECT g, g FROM generate_series(100, 300) AS g")
 	var want []string

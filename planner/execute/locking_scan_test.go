@@ -109,9 +109,9 @@ func TestSkipLocked(t *testing.T) {
 	})
 }
 
-// TestTakeJobs checks that two transactions can each claim a job without blocking each other, using the statements
+// TestClaimJobs checks that two transactions can each claim a job without blocking each other, using the statements
 // that job queues commonly use.
-func TestTakeJobs(t *testing.T) {
+func TestClaimJobs(t *testing.T) {
 	const next = "SELECT id FROM a WHERE n >= 100 ORDER BY id LIMIT 1 FOR UPDATE SKIP LOCKED"
 	both(t, func(t *testing.T, b *bank) {
 		for _, take := range []string{
@@ -159,7 +159,7 @@ func TestDeadlock(t *testing.T) {
 				}
 			}
 			if told != 1 {
-				t.Errorf("%s: %d transactions were told of a deadlock", sql, told)
+				t.Errorf("%s: %d transactions got a deadlock error", sql, told)
 			}
 			x.Rollback()
 			y.Rollback()
@@ -220,8 +220,8 @@ func TestWritersWaitForEachOther(t *testing.T) {
 	})
 }
 
-// TestSavepointGivesLocksBack checks that ROLLBACK TO releases the locks acquired after the savepoint.
-func TestSavepointGivesLocksBack(t *testing.T) {
+// TestRollbackToSavepointReleasesLocks checks that ROLLBACK TO releases the locks acquired after the savepoint.
+func TestRollbackToSavepointReleasesLocks(t *testing.T) {
 	both(t, func(t *testing.T, b *bank) {
 		tx := b.x.Begin(execute.TransactionOptions{})
 		b.must(tx, "UPDATE a SET n = 1 WHERE id = 1")
@@ -294,9 +294,9 @@ func TestReadOnlyForUpdate(t *testing.T) {
 	b.fails(tx, "SELECT n FROM a WHERE id = 1 FOR UPDATE", pgerror.ReadOnlySQLTransaction)
 }
 
-// TestLostLock drops the response to a granted lock request. The lock must still be released when the transaction
+// TestLostLockResponse drops the response to a granted lock request. The lock must still be released when the transaction
 // ends.
-func TestLostLock(t *testing.T) {
+func TestLostLockResponse(t *testing.T) {
 	b := newBank(t, "hash")
 	lost := errors.New("the connection broke")
 	b.w.SetHook(func(step string, _ object.PartitionID) error {
@@ -317,9 +317,9 @@ func TestLostLock(t *testing.T) {
 	b.clean()
 }
 
-// TestRejectedRowsAreNotLocked checks that rows addressed by primary key do not stay locked if the rest of the
+// TestFilteredRowsAreNotLocked checks that rows addressed by primary key do not stay locked if the rest of the
 // WHERE clause filters them out.
-func TestRejectedRowsAreNotLocked(t *testing.T) {
+func TestFilteredRowsAreNotLocked(t *testing.T) {
 	both(t, func(t *testing.T, b *bank) {
 		for _, sql := range []string{
 			"SELECT id FROM a WHERE id IN (1, 2, 3) AND n <> 100 FOR UPDATE",

@@ -10,9 +10,9 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-// TestOracleSilent makes calls to the oracle fail. The error must say that the statement had no effect, and must
+// TestOracleUnavailable makes calls to the oracle fail. The error must say that the statement had no effect, and must
 // not expose internal details.
-func TestOracleSilent(t *testing.T) {
+func TestOracleUnavailable(t *testing.T) {
 	f := newFixture(t)
 	f.run("INSERT INTO d VALUES (1, 1)")
 	table := f.w.Catalog().Relation("public", "d")

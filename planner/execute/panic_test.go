@@ -10,9 +10,9 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-// TestPanicsEndStatements injects a panic into each kind of partition call. The statement must fail with an
+// TestPanicFailsOnlyItsStatement injects a panic into each kind of partition call. The statement must fail with an
 // internal error, whichever goroutine panics.
-func TestPanicsEndStatements(t *testing.T) {
+func TestPanicFailsOnlyItsStatement(t *testing.T) {
 	f := newFixture(t)
 	for _, sql := range []string{
 		"SELECT sum(a) FROM t", "SELECT * FROM t WHERE id IN (1, 2, 3, 4, 5, 6, 7, 8)", "UPDATE t SET a = a + 1 WHERE a > 3",
@@ -45,14 +45,14 @@ func TestPanicsEndStatements(t *testing.T) {
 			steps++
 			background := strings.HasPrefix(sql, "CREATE INDEX") // the partitions continue the build on their own
 			if e := pgerror.As(err); (e == nil || e.Code != pgerror.InternalError) && !(background && err == nil) {
-				t.Errorf("%s, where %q panics: %v", sql, step, err)
+				t.Errorf("%s, with a panic in %q: %v", sql, step, err)
 			}
 			if rows, _, err := f.rows(context.Background(), "SELECT count(*) FROM t"); err != nil || strings.Join(rows, "") != "200" {
-				t.Errorf("%s, where %q panics: then %v, %v", sql, step, rows, err)
+				t.Errorf("%s, with a panic in %q: then %v, %v", sql, step, rows, err)
 			}
 		}
 		if steps == 0 {
-			t.Errorf("%s asks nothing", sql)
+			t.Errorf("%s makes no partition calls", sql)
 		}
 	}
 }

@@ -60,8 +60,8 @@ func (b *bank) limit(p object.PartitionID, l catalog.PartitionLimits) {
 	}
 }
 
-// TestPoliciesAreNotAsked checks that reading, updating or deleting existing rows never calls the placement policy.
-func TestPoliciesAreNotAsked(t *testing.T) {
+// TestExistingRowsDoNotCallPolicy checks that reading, updating or deleting existing rows never calls the placement policy.
+func TestExistingRowsDoNotCallPolicy(t *testing.T) {
 	for _, sql := range []string{
 		"SELECT n FROM a WHERE id = 1",
 		"SELECT n FROM a WHERE id IN (1, 2, 3, 70)",
@@ -102,10 +102,10 @@ func TestPoliciesAreNotAsked(t *testing.T) {
 	}
 }
 
-// TestCreatesAskOnce checks that a statement that inserts new rows calls the placement policy exactly once.
-func TestCreatesAskOnce(t *testing.T) { chosen(t, createsAskOnce) }
+// TestInsertCallsPolicyOnce checks that a statement that inserts new rows calls the placement policy exactly once.
+func TestInsertCallsPolicyOnce(t *testing.T) { chosen(t, testInsertCallsPolicyOnce) }
 
-func createsAskOnce(t *testing.T, b *bank) {
+func testInsertCallsPolicyOnce(t *testing.T, b *bank) {
 	for _, sql := range []string{
 		"INSERT INTO a VALUES (11, 1)",
 		"INSERT INTO a SELECT g, 1 FROM generate_series(20, 50) AS g",
@@ -130,7 +130,7 @@ func origins(t *testing.T, b *bank) {
 	b.must(tx, "INSERT INTO a VALUES (13, 1)")
 	b.w.Release([]object.ID{b.id(12)})
 	if b.w.Sweep() != 1 { // releases the uncommitted row's location; COMMIT assigns a new one
-		t.Fatal("the id was not given up")
+		t.Fatal("the id was not released")
 	}
 	b.commit(tx)
 	const chosen = "ann/chosen/1.0: chosen said so"
@@ -161,30 +161,30 @@ func TestPins(t *testing.T) {
 			b.must(nil, fmt.Sprintf("MOVE a WHERE id >= 3 AND id < 4 TO PARTITION %d", at))
 		}
 		if !b.w.Pinned(b.id(3)) {
-			t.Error("what was there already is not pinned")
+			t.Error("a row that was already at the destination was not pinned")
 		}
 		*told = nil
 		b.must(nil, "MOVE a TO POLICY")
 		if len(*told) != 1 || !strings.Contains((*told)[0], "one object was not moved because it is pinned") && !strings.Contains((*told)[0], "2 objects were not moved because they are pinned") {
-			t.Errorf("told %q", *told)
+			t.Errorf("notices: %q", *told)
 		}
 		for _, n := range []int64{1, 2} {
 			if at := b.w.Where(b.id(n)); at[0] != 3 {
-				t.Errorf("%d was moved from where it was pinned to %v", n, at)
+				t.Errorf("%d was moved to %v although it was pinned", n, at)
 			}
 		}
 		*told = nil
 		b.must(nil, "MOVE a TO POLICY UNPIN")
 		if len(*told) != 0 || b.w.Pinned(b.id(1)) || b.w.Pinned(b.id(3)) {
-			t.Errorf("still pinned; told %q", *told)
+			t.Errorf("still pinned; notices: %q", *told)
 		}
 		b.want(nil, "SELECT count(*), sum(n) FROM a", "6,600")
 	})
 }
 
-// TestBarredMoves checks that MOVE to a closed partition fails, whether or not the node's catalog already shows the
+// TestMoveToClosedPartition checks that MOVE to a closed partition fails, whether or not the node's catalog already shows the
 // partition as closed.
-func TestBarredMoves(t *testing.T) {
+func TestMoveToClosedPartition(t *testing.T) {
 	both(t, func(t *testing.T, b *bank) {
 		for _, lag := range []bool{false, true} {
 			b.w.SetCatalogLag(lag)
@@ -199,9 +199,9 @@ func TestBarredMoves(t *testing.T) {
 	})
 }
 
-// TestLimitsOnlyTheOracleKnows checks that inserts avoid a closed partition that the node's stale catalog still
+// TestInsertAvoidsClosedPartitionWithStaleCatalog checks that inserts avoid a closed partition that the node's stale catalog still
 // shows as open.
-func TestLimitsOnlyTheOracleKnows(t *testing.T) {
+func TestInsertAvoidsClosedPartitionWithStaleCatalog(t *testing.T) {
 	for _, way := range []string{"statement", "founded", "transaction", "commit"} {
 		placement := "chosen"
 		if way == "founded" {
@@ -237,7 +237,7 @@ func TestLimitsOnlyTheOracleKnows(t *testing.T) {
 			t.Errorf("%s: the other object is in %v", way, at)
 		}
 		if way != "commit" && !slices.Equal(*told, []string{"01000 partition 3 accepts no objects"}) {
-			t.Errorf("%s: told %q", way, *told)
+			t.Errorf("%s: notices: %q", way, *told)
 		}
 	}
 }
@@ -254,9 +254,9 @@ func noPartitionAccepts(t *testing.T, b *bank) {
 	b.must(nil, "DELETE FROM a WHERE id = 1")
 }
 
-// TestAbsenceWhereHomeIsClosed checks that a writing transaction can read a nonexistent key whose home partition is
+// TestReadMissingKeyWithClosedHome checks that a writing transaction can read a nonexistent key whose home partition is
 // closed.
-func TestAbsenceWhereHomeIsClosed(t *testing.T) {
+func TestReadMissingKeyWithClosedHome(t *testing.T) {
 	for _, lag := range []bool{false, true} {
 		b := newBank(t, "chosen")
 		b.w.SetCatalogLag(lag)
@@ -309,11 +309,11 @@ func TestClosedHome(t *testing.T) {
 	b.must(nil, "INSERT INTO a VALUES (70, 1)")
 }
 
-// TestFallBackIsToldOnce checks that a multi-row statement sends the client only one warning if the placement
+// TestFallbackWarnsOnce checks that a multi-row statement sends the client only one warning if the placement
 // policy fails.
-func TestFallBackIsToldOnce(t *testing.T) { chosen(t, fallBackIsToldOnce) }
+func TestFallbackWarnsOnce(t *testing.T) { chosen(t, testFallbackWarnsOnce) }
 
-func fallBackIsToldOnce(t *testing.T, b *bank) {
+func testFallbackWarnsOnce(t *testing.T, b *bank) {
 	b.w.Choose = func(routing.PlacementRequest) ([]object.PartitionID, error) { return nil, errors.New("crashed") }
 	for _, sql := range []string{
 		"INSERT INTO a VALUES (11, 1), (12, 1), (13, 1)",
@@ -323,14 +323,14 @@ func fallBackIsToldOnce(t *testing.T, b *bank) {
 		told := b.listen()
 		b.must(nil, sql)
 		if !slices.Equal(*told, []string{pgerror.Warning + " the policy failed"}) {
-			t.Errorf("%s: told %q", sql, *told)
+			t.Errorf("%s: notices: %q", sql, *told)
 		}
 	}
 }
 
-// TestChangesOfPolicies creates, alters and drops a placement policy. The plugin must be checked before the change
+// TestPlacementPolicyDDL creates, alters and drops a placement policy. The plugin must be checked before the change
 // is sent to the oracle.
-func TestChangesOfPolicies(t *testing.T) {
+func TestPlacementPolicyDDL(t *testing.T) {
 	b := newBank(t, "hash")
 	told := b.listen()
 	checks := b.count("check")
@@ -366,12 +366,12 @@ func TestChangesOfPolicies(t *testing.T) {
 	asked("DROP", 0)
 	b.must(nil, "DROP PLACEMENT POLICY IF EXISTS geo")
 	if len(*told) != 1 || !strings.Contains((*told)[0], "does not exist, skipping") {
-		t.Errorf("told %q", *told)
+		t.Errorf("notices: %q", *told)
 	}
 	b.must(nil, "CREATE PLACEMENT POLICY other FROM 'geo-policy'")
 	_, err = b.x.Start(context.Background(), p, nil, &b.s, nil)
 	if code(err) != pgerror.DuplicateObject {
-		t.Errorf("made twice: %v", err)
+		t.Errorf("created twice: %v", err)
 	}
 
 	tx := b.x.Begin(execute.TransactionOptions{})
@@ -415,21 +415,21 @@ func TestHistory(t *testing.T) {
 		new := b.w.Catalog().Relation("public", "a").Placement.Static // static placement records no initial choice
 		want := []string{fmt.Sprintf("%v true>%d by true: false", new, at)}
 		if got := show(); !slices.Equal(got, want) {
-			t.Errorf("of what was never moved: %q, want %q", got, want)
+			t.Errorf("for a row that never moved: %q, want %q", got, want)
 		}
 		if new {
 			want = nil
 		}
 		b.must(nil, fmt.Sprintf("MOVE a WHERE id = 1 TO PARTITION %d", at%3+1))
 		if got := show(); !slices.Equal(got, append(want, fmt.Sprintf("false false>%d by false: true", at%3+1))) {
-			t.Errorf("of what was moved: %q", got)
+			t.Errorf("for a row that moved: %q", got)
 		}
 	})
 }
 
-// TestLocationsOfStaticTimes inserts rows in transactions while the directory cache holds locations from when the
+// TestStaleLocationsFromStaticPlacement inserts rows in transactions while the directory cache holds locations from when the
 // table was statically placed. The oracle has no directory entries for these locations.
-func TestLocationsOfStaticTimes(t *testing.T) {
+func TestStaleLocationsFromStaticPlacement(t *testing.T) {
 	for name, statements := range map[string][]string{
 		"created":          {"INSERT INTO a VALUES (70, 5)"},
 		"read before":      {"SELECT n FROM a WHERE id = 70", "INSERT INTO a VALUES (70, 5)"},
@@ -459,15 +459,15 @@ func TestLocationsOfStaticTimes(t *testing.T) {
 		b.commit(tx)
 		at := b.w.Where(b.id(70))
 		if dir := b.w.Directory(b.id(70)); len(at) != 1 || at[0] != dir.Partition {
-			t.Errorf("%s: the object is in %v, and the oracle says %v", name, at, dir)
+			t.Errorf("%s: the object is in %v, but the oracle has %v", name, at, dir)
 		}
 		b.w.SetCached(b.id(70), object.Location{})
 		b.want(nil, "SELECT n FROM a WHERE id = 70", "5")
 	}
 }
 
-// TestExplainOfBarredMoves checks that EXPLAIN sends a notice if the MOVE would fail.
-func TestExplainOfBarredMoves(t *testing.T) {
+// TestExplainWarnsOfFailingMove checks that EXPLAIN sends a notice if the MOVE would fail.
+func TestExplainWarnsOfFailingMove(t *testing.T) {
 	b := newBank(t, "hash")
 	told := b.listen()
 	explain := func() {
@@ -479,10 +479,10 @@ func TestExplainOfBarredMoves(t *testing.T) {
 		e.Close()
 	}
 	if explain(); len(*told) != 0 {
-		t.Errorf("told %q", *told)
+		t.Errorf("notices: %q", *told)
 	}
 	b.limit(2, catalog.PartitionLimits{Closed: true})
 	if explain(); !slices.Equal(*told, []string{"01000 the statement would fail: partition 2 accepts no objects"}) {
-		t.Errorf("told %q", *told)
+		t.Errorf("notices: %q", *told)
 	}
 }

@@ -93,8 +93,8 @@ var events = []event{
 	{name: "move", moves: true, act: func(b *bank) { b.move(1) }},
 	{name: "slow move", moves: true, act: func(b *bank) { b.w.Depart(b.id(1), b.away(1)) }, later: func(b *bank) { b.w.Arrive(b.id(1)) }},
 	{name: "two moves", moves: true, act: func(b *bank) { b.move(1); b.move(2); b.move(1) }, later: func(b *bank) { b.move(2) }},
-	{name: "cache forgets", act: func(b *bank) { b.w.SetCached(b.id(1), object.Location{}) }},
-	{name: "cache is old", moves: true, act: func(b *bank) {
+	{name: "cache entry is evicted", act: func(b *bank) { b.w.SetCached(b.id(1), object.Location{}) }},
+	{name: "cache is stale", moves: true, act: func(b *bank) {
 		b.move(1)
 		old := b.w.Directory(b.id(1))
 		b.move(1)
@@ -108,13 +108,13 @@ var events = []event{
 			b.w.ForgetDescriptor(object.PartitionID(p+1), b.id(1).Table())
 		}
 	}},
-	{name: "given up", act: func(b *bank) { b.giveUp(70, 80, 81, 82, 83) }},
-	{name: "given up twice", act: func(b *bank) { b.giveUp(80, 81) }, later: func(b *bank) { b.giveUp(80, 81) }},
+	{name: "given up", act: func(b *bank) { b.releaseLocations(70, 80, 81, 82, 83) }},
+	{name: "released twice", act: func(b *bank) { b.releaseLocations(80, 81) }, later: func(b *bank) { b.releaseLocations(80, 81) }},
 	{name: "another object", act: func(b *bank) { b.do("INSERT INTO a VALUES (60, 0)"); b.do("DELETE FROM a WHERE id = 60") }},
 }
 
-// giveUp makes the oracle and the directory cache forget the locations of the given accounts, which must not exist.
-func (b *bank) giveUp(ids ...int64) {
+// releaseLocations makes the oracle and the directory cache forget the locations of the given accounts, which must not exist.
+func (b *bank) releaseLocations(ids ...int64) {
 	for _, n := range ids {
 		b.w.Release([]object.ID{b.id(n)})
 		b.w.SetCached(b.id(n), object.Location{})
@@ -173,8 +173,8 @@ func sum(t *testing.T, b *bank) {
 	}
 }
 
-// TestRacesOfReads injects events into multi-partition reads. Each read must see one consistent state.
-func TestRacesOfReads(t *testing.T) {
+// TestReadRaces injects events into multi-partition reads. Each read must see one consistent state.
+func TestReadRaces(t *testing.T) {
 	for _, sql := range []string{
 		"SELECT sum(n) FROM a",
 		"SELECT sum(n) FROM a WHERE id IN (1, 2, 3, 4, 5, 6)",
@@ -189,9 +189,9 @@ func TestRacesOfReads(t *testing.T) {
 	}
 }
 
-// TestRacesOfWrites injects events into multi-partition writes. Each write must be atomic, and must not return an
+// TestWriteRaces injects events into multi-partition writes. Each write must be atomic, and must not return an
 // error that an internal retry could have avoided.
-func TestRacesOfWrites(t *testing.T) {
+func TestWriteRaces(t *testing.T) {
 	for _, sql := range []string{
 		"UPDATE a SET n = n + CASE WHEN id < 3 THEN 5 ELSE -5 END WHERE id IN (1, 2, 3, 4)",
 		"UPDATE a SET n = n + CASE WHEN id < 3 THEN 5 ELSE -5 END WHERE id < 5",
@@ -214,8 +214,8 @@ func TestRacesOfWrites(t *testing.T) {
 	}
 }
 
-// TestRacesOfDeletes injects events into a DELETE, which must still remove all matching rows.
-func TestRacesOfDeletes(t *testing.T) {
+// TestDeleteRaces injects events into a DELETE, which must still remove all matching rows.
+func TestDeleteRaces(t *testing.T) {
 	for _, sql := range []string{"DELETE FROM a WHERE id IN (1, 4, 5, 6)", "DELETE FROM a WHERE id = 1 OR id > 3"} {
 		sweep(t, func(b *bank) error { _, _, err := b.in(nil, sql); return err }, func(t *testing.T, b *bank, e event, k int, err error) {
 			if got := b.must(nil, "SELECT count(*), sum(n) FROM a"); err != nil || got != "2,200" {
@@ -225,10 +225,10 @@ func TestRacesOfDeletes(t *testing.T) {
 	}
 }
 
-// TestRacesOfTransactions injects events into transactions. Each transaction must either commit, or fail with 40001
+// TestTransactionRaces injects events into transactions. Each transaction must either commit, or fail with 40001
 // because of a real conflict and leave no effects. In the scripts, "->" introduces a statement's expected result,
 // which includes the transaction's own writes.
-func TestRacesOfTransactions(t *testing.T) {
+func TestTransactionRaces(t *testing.T) {
 	for i, script := range []string{
 		"SELECT n FROM a WHERE id = 1; SELECT n FROM a WHERE id = 2; UPDATE a SET n = n - 7 WHERE id = 1; UPDATE a SET n = n + 7 WHERE id = 2",
 		"SELECT sum(n) FROM a -> 600; UPDATE a SET n = n + CASE WHEN id < 3 THEN 7 ELSE -7 END WHERE id IN (1, 2, 3, 4); SELECT sum(n) FROM a -> 600",
@@ -263,12 +263,12 @@ func TestRacesOfTransactions(t *testing.T) {
 			switch {
 			case err == nil:
 				if !changed && !inserts {
-					t.Errorf("%s: it has committed, and there is nothing", script)
+					t.Errorf("%s: the transaction committed, but its writes are missing", script)
 				}
 			case code(err) != pgerror.SerializationFailure || !e.fails && !(e.moves && ranges):
 				t.Errorf("%s: %v", script, err)
 			case changed:
-				t.Errorf("%s: it has failed with %v, and something is there", script, err)
+				t.Errorf("%s: the transaction failed with %v, but its writes are visible", script, err)
 			}
 		})
 	}
@@ -305,8 +305,8 @@ func TestUnknownOutcome(t *testing.T) {
 	})
 }
 
-// TestNothingInPart checks that a statement that fails in one partition has no effect in the others.
-func TestNothingInPart(t *testing.T) {
+// TestFailedStatementHasNoPartialEffect checks that a statement that fails in one partition has no effect in the others.
+func TestFailedStatementHasNoPartialEffect(t *testing.T) {
 	both(t, func(t *testing.T, b *bank) {
 		for sql, want := range map[string]string{
 			"UPDATE a SET n = 1 / (id - 4)":                             pgerror.DivisionByZero,
@@ -329,19 +329,19 @@ func TestNothingInPart(t *testing.T) {
 	})
 }
 
-// TestReleases checks that the locations of deleted rows are released after the commit, and not before.
-func TestReleases(t *testing.T) {
+// TestLocationsAreReleasedAfterCommit checks that the locations of deleted rows are released after the commit, and not before.
+func TestLocationsAreReleasedAfterCommit(t *testing.T) {
 	b := newBank(t, "chosen")
 	tx := b.x.Begin(execute.TransactionOptions{})
 	b.must(tx, "DELETE FROM a WHERE id IN (1, 2)")
 	b.must(tx, "INSERT INTO a VALUES (2, 2)")
 	b.must(tx, "SELECT n FROM a WHERE id = 70") // COMMIT assigns a temporary location to validate the absence
 	if n := b.w.Sweep(); n != 0 {
-		t.Errorf("%d ids were given up before the commit", n)
+		t.Errorf("%d ids were released before the commit", n)
 	}
 	b.commit(tx)
 	if n := b.w.Sweep(); n != 2 {
-		t.Errorf("%d ids were given up, not those of 1 and 70", n)
+		t.Errorf("%d ids were released, want those of 1 and 70", n)
 	}
 	b.want(nil, "SELECT id, n FROM a WHERE id IN (1, 2, 70)", "2,2")
 }
@@ -363,7 +363,7 @@ func TestSchemaChange(t *testing.T) {
 				}()
 				b.must(tx, then)
 				if len(changed) > 0 {
-					t.Errorf("%s has not waited", change)
+					t.Errorf("%s did not wait", change)
 				}
 				b.commit(tx)
 				if err := <-changed; err != nil {
@@ -399,7 +399,7 @@ func TestSchemaChangeWaits(t *testing.T) {
 			}()
 			b.must(tx, "UPDATE a SET n = n + 1 WHERE id = 2")
 			if len(changed) > 0 {
-				t.Errorf("%s has not waited", change)
+				t.Errorf("%s did not wait", change)
 			}
 			b.commit(tx)
 			if err := <-changed; err != nil {

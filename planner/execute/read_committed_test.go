@@ -50,13 +50,13 @@ func TestReadCommittedAfterSavepoint(t *testing.T) {
 	})
 }
 
-// TestAnomaliesOfReadCommitted runs the standard isolation anomalies (Adya's G0, G1 and so on, and P4). It checks
+// TestReadCommittedAnomalies runs the standard isolation anomalies (Adya's G0, G1 and so on, and P4). It checks
 // which ones READ COMMITTED prevents, and that the others finish without an error.
 //
 // Each script line has a transaction number, a statement and, after "->", the expected result. A statement marked
 // "waits" blocks on a lock, and its result is collected at a later line that has only the transaction number. Every
 // account starts with a balance of 100.
-func TestAnomaliesOfReadCommitted(t *testing.T) {
+func TestReadCommittedAnomalies(t *testing.T) {
 	for name, script := range map[string]string{
 		"G0, dirty writes, never": `
 			1 UPDATE a SET n = 11 WHERE id = 1
@@ -95,7 +95,7 @@ func TestAnomaliesOfReadCommitted(t *testing.T) {
 			1 COMMIT
 			2 SELECT sum(n) FROM a -> 600
 			2 COMMIT`,
-		"an update of a row as it was, never": `
+		"an update based on an old row version, never": `
 			1 UPDATE a SET n = n + 1 WHERE id = 1
 			2 UPDATE a SET n = n + 1 WHERE id = 1 AND n > 0 waits
 			1 COMMIT

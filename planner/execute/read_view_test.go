@@ -107,9 +107,9 @@ func (c *changing) seen(since int, reads map[int]string) bool {
 	})
 }
 
-// TestReadsHeldAtOneMoment checks that, after each statement, everything that a transaction has read matches a
+// TestReadsMatchOneCommittedState checks that, after each statement, everything that a transaction has read matches a
 // single committed state, even if rows change and change back concurrently.
-func TestReadsHeldAtOneMoment(t *testing.T) {
+func TestReadsMatchOneCommittedState(t *testing.T) {
 	whole, seeds := 0, uint64(150)
 	if testing.Short() {
 		seeds = 30
@@ -128,7 +128,7 @@ func TestReadsHeldAtOneMoment(t *testing.T) {
 		}
 	}
 	if whole == 0 {
-		t.Error("no transaction came to its end")
+		t.Error("no transaction finished")
 	}
 }
 
@@ -165,16 +165,16 @@ func (c *changing) transaction(name string, ranges bool) bool {
 			reads[key] = n
 		}
 		if !c.seen(since, reads) {
-			c.t.Fatalf("%s, step %d: no state was as it was read: %v", name, step, reads)
+			c.t.Fatalf("%s, step %d: the reads match no committed state: %v", name, step, reads)
 		}
 	}
 	return true
 }
 
-// TestAbsentElsewhere checks validation of a row that was read as absent and was then inserted and deleted in
+// TestAbsentRowInsertedAndDeletedElsewhere checks validation of a row that was read as absent and was then inserted and deleted in
 // another partition. The transaction must not conclude that the row was absent throughout just because that
 // partition responds last.
-func TestAbsentElsewhere(t *testing.T) {
+func TestAbsentRowInsertedAndDeletedElsewhere(t *testing.T) {
 	b := newBank(t, "chosen")                                                 // row n is in partition n % 3 + 1
 	x, err := execute.New(execute.Config{Parallelism: 1}, b.w.Dependencies()) // query partitions sequentially
 	if err != nil {
@@ -202,13 +202,13 @@ func TestAbsentElsewhere(t *testing.T) {
 	// reads.
 	b.fails(tx, "SELECT * FROM a WHERE id = 5", pgerror.SerializationFailure)
 	if !reached {
-		t.Error("nothing was compared")
+		t.Error("nothing was validated")
 	}
 }
 
-// TestStatementsAskForWhatHasChanged checks that a statement validates only the earlier reads whose rows have
+// TestStatementsValidateOnlyChangedReads checks that a statement validates only the earlier reads whose rows have
 // changed, not the whole read set.
-func TestStatementsAskForWhatHasChanged(t *testing.T) {
+func TestStatementsValidateOnlyChangedReads(t *testing.T) {
 	f := newFixture(t)
 	tx := f.x.Begin(execute.TransactionOptions{})
 	defer tx.Rollback()
@@ -219,15 +219,15 @@ func TestStatementsAskForWhatHasChanged(t *testing.T) {
 	f.must(nil, "UPDATE t SET a = a WHERE id = 7")
 	f.must(tx, "SELECT a FROM t WHERE id = 160")
 	if n := f.w.Compared() - compared; n > 2 {
-		t.Errorf("%d objects were compared after one was written", n)
+		t.Errorf("%d objects were validated after one was written", n)
 	}
 	f.must(nil, "UPDATE t SET a = a + 1 WHERE id IN (7, 161)")
 	f.fails(tx, "SELECT a FROM t WHERE id = 161", pgerror.SerializationFailure)
 }
 
-// TestLockedRowsAreNotCompared checks that a transaction that has locked every row it read sends no validation
+// TestLockedRowsAreNotValidated checks that a transaction that has locked every row it read sends no validation
 // requests while it holds the locks, and that it validates again after losing them.
-func TestLockedRowsAreNotCompared(t *testing.T) {
+func TestLockedRowsAreNotValidated(t *testing.T) {
 	f := newFixture(t)
 	asked := f.count("validate", "snapshot")
 	tx := f.x.Begin(execute.TransactionOptions{})
@@ -243,10 +243,10 @@ func TestLockedRowsAreNotCompared(t *testing.T) {
 	f.fails(tx, "UPDATE t SET a = a + 1 WHERE id = 11", pgerror.SerializationFailure)
 }
 
-// TestUnchangedRowsAskNobodyElse checks that, once a transaction has read from every partition, reading another row
+// TestUnchangedRowContactsOnlyItsPartition checks that, once a transaction has read from every partition, reading another row
 // contacts only that row's partition if the row has not changed since the earlier reads. A change to an earlier
 // read is then detected at COMMIT.
-func TestUnchangedRowsAskNobodyElse(t *testing.T) {
+func TestUnchangedRowContactsOnlyItsPartition(t *testing.T) {
 	f := newFixture(t)
 	b := &bank{f}
 	f.run("ALTER TABLE t RENAME TO a")
@@ -268,9 +268,9 @@ func TestUnchangedRowsAskNobodyElse(t *testing.T) {
 	f.commitFails(tx, pgerror.SerializationFailure)
 }
 
-// TestAbsentSinceLater checks that a row is not treated as absent in the transaction's read view just because the
+// TestRowAbsentOnlyAfterReadView checks that a row is not treated as absent in the transaction's read view just because the
 // queried partition has not stored it since then. Another partition stored the row at the time of the read view.
-func TestAbsentSinceLater(t *testing.T) {
+func TestRowAbsentOnlyAfterReadView(t *testing.T) {
 	both(t, func(t *testing.T, b *bank) {
 		b.run("INSERT INTO a SELECT g, 100 FROM generate_series(10, 30) AS g")
 		home := b.w.Where(b.id(5))[0]
@@ -287,7 +287,7 @@ func TestAbsentSinceLater(t *testing.T) {
 		b.must(tx, fmt.Sprintf("SELECT n FROM a WHERE id = %d", beside))
 		b.must(tx, fmt.Sprintf("SELECT n FROM a WHERE id = %d", apart))
 		b.run(fmt.Sprintf("DELETE FROM a WHERE id IN (5, %d)", apart))
-		b.giveUp(5)
+		b.releaseLocations(5)
 		if !b.w.Catalog().Relation("public", "a").Placement.Static { // simulate a pending insert into that partition
 			if _, err := b.w.Assign(context.Background(), []catalog.LocationAssignment{{ID: b.id(5), Partition: home}}); err != nil {
 				t.Fatal(err)
@@ -332,9 +332,9 @@ func newCursor(t *testing.T) *cursor {
 	return c
 }
 
-// TestCursorKeepsItsMoment checks that a cursor keeps returning rows from the state in which it was opened, even
+// TestCursorKeepsItsReadView checks that a cursor keeps returning rows from the state in which it was opened, even
 // after the transaction has validated its earlier reads against a later state.
-func TestCursorKeepsItsMoment(t *testing.T) {
+func TestCursorKeepsItsReadView(t *testing.T) {
 	c := newCursor(t)
 	c.run("UPDATE d SET a = 1 WHERE id = 200")
 	c.run("UPDATE u SET a = 1 WHERE id > 4")
@@ -345,9 +345,9 @@ func TestCursorKeepsItsMoment(t *testing.T) {
 	c.fails(c.tx, "SELECT a FROM u WHERE id = 5", pgerror.SerializationFailure)
 }
 
-// TestCursorBehindOtherColumns checks that a cursor fails instead of continuing in its old state once the
+// TestCursorFailsAfterNewerColumnIsRead checks that a cursor fails instead of continuing in its old state once the
 // transaction has seen a newer value in another column of a row that it had already read.
-func TestCursorBehindOtherColumns(t *testing.T) {
+func TestCursorFailsAfterNewerColumnIsRead(t *testing.T) {
 	c := newCursor(t)
 	c.run("UPDATE d SET a = 1 WHERE id = 200")
 	c.run("UPDATE u SET b = 1 WHERE id = 1")
@@ -355,13 +355,13 @@ func TestCursorBehindOtherColumns(t *testing.T) {
 		t.Fatalf("b is %s", b)
 	}
 	if _, _, err := drain(c.e); code(err) != pgerror.SerializationFailure {
-		t.Errorf("rows from before and after are seen: %v", err)
+		t.Errorf("saw rows from both before and after the write: %v", err)
 	}
 }
 
-// TestErrorOfSearchIsOfOneState checks that a locking scan does not report an error caused by an old row version
+// TestLockingScanErrorIsConsistent checks that a locking scan does not report an error caused by an old row version
 // after it has already read a newer version of another row.
-func TestErrorOfSearchIsOfOneState(t *testing.T) {
+func TestLockingScanErrorIsConsistent(t *testing.T) {
 	b := newBank(t, "chosen") // row n is in partition n % 3 + 1
 	b.w.ChunkRows = 1
 	other, tx := b.x.Begin(execute.TransactionOptions{}), b.x.Begin(execute.TransactionOptions{})
@@ -381,9 +381,9 @@ func TestErrorOfSearchIsOfOneState(t *testing.T) {
 	b.fails(tx, "SELECT n FROM a ORDER BY id LIMIT 2 FOR UPDATE SKIP LOCKED", pgerror.SerializationFailure)
 }
 
-// TestScanIsOfItsInstant checks that a scan returns no rows from a snapshot in which an earlier read was out of
+// TestScanSnapshotMustMatchEarlierReads checks that a scan returns no rows from a snapshot in which an earlier read was out of
 // date, even if that row has changed back by the time it is validated.
-func TestScanIsOfItsInstant(t *testing.T) {
+func TestScanSnapshotMustMatchEarlierReads(t *testing.T) {
 	for _, chunkRows := range []int{1, 100} {
 		b := newBank(t, "chosen") // row n is in partition n % 3 + 1
 		b.w.ChunkRows = chunkRows
@@ -407,9 +407,9 @@ func TestScanIsOfItsInstant(t *testing.T) {
 	}
 }
 
-// TestLostLockGuardsNothing checks that a row is validated again after its lock was lost, even if the transaction
+// TestRowIsRevalidatedAfterLostLock checks that a row is validated again after its lock was lost, even if the transaction
 // has since acquired other locks in the same partition.
-func TestLostLockGuardsNothing(t *testing.T) {
+func TestRowIsRevalidatedAfterLostLock(t *testing.T) {
 	b := newBank(t, "chosen") // row n is in partition n % 3 + 1
 	tx := b.x.Begin(execute.TransactionOptions{})
 	defer tx.Rollback()
@@ -434,9 +434,9 @@ func refTo(t *catalog.Table) catalog.TableRef {
 	return catalog.TableRef{ID: t.ID, Version: t.Version, Name: t.Name}
 }
 
-// TestLocksInChangedTables checks that locked rows are no longer assumed to be unchanged after their table is
+// TestLockedRowsAreRevalidatedAfterSchemaChange checks that locked rows are no longer assumed to be unchanged after their table is
 // altered, truncated or dropped. Later writes by other transactions belong to a different state.
-func TestLocksInChangedTables(t *testing.T) {
+func TestLockedRowsAreRevalidatedAfterSchemaChange(t *testing.T) {
 	for name, change := range map[string]func(*fixture) error{
 		"changed": func(f *fixture) error { f.changeTable("t"); return nil },
 		"emptied": func(f *fixture) error {
@@ -456,7 +456,7 @@ func TestLocksInChangedTables(t *testing.T) {
 			}
 			f.must(nil, "UPDATE d SET a = 2 WHERE id = 1")
 			if _, _, err := f.in(tx, "UPDATE d SET a = a + 1 WHERE id = 1"); code(err) != pgerror.SerializationFailure {
-				t.Errorf("%s, row %d: rows from before and after are seen: %v", name, id+1, err)
+				t.Errorf("%s, row %d: saw rows from both before and after the write: %v", name, id+1, err)
 			}
 			tx.Rollback()
 		}

@@ -8,15 +8,15 @@ import (
 	"github.com/ssmr/ssmr/planner/execute"
 )
 
-// refusing rejects the next few transactions; the times field counts them down. The first participant votes no with
+// rejectingPartitions rejects the next few transactions; the times field counts them down. The first participant votes no with
 // the given reason, and the others report Aborted.
-type refusing struct {
+type rejectingPartitions struct {
 	execute.Partitions
 	reason command.RejectionReason
 	times  int
 }
 
-func (r *refusing) Transact(ctx context.Context, t *command.Transaction) ([]*command.Vote, error) {
+func (r *rejectingPartitions) Transact(ctx context.Context, t *command.Transaction) ([]*command.Vote, error) {
 	if r.times == 0 {
 		return r.Partitions.Transact(ctx, t)
 	}
@@ -29,9 +29,9 @@ func (r *refusing) Transact(ctx context.Context, t *command.Transaction) ([]*com
 	return votes, nil
 }
 
-// TestRefusedForNow checks that transient rejections are retried. A rejection that only waits for another
+// TestTransientRejectionsAreRetried checks that transient rejections are retried. A rejection that only waits for another
 // transaction to commit or abort is not limited by MaxRounds.
-func TestRefusedForNow(t *testing.T) {
+func TestTransientRejectionsAreRetried(t *testing.T) {
 	const rounds = 3
 	for reason, times := range map[command.RejectionReason]int{
 		command.Busy: 1, command.Locked: 1, command.RowLocked: 1, command.Aborted: 1, command.Cancelled: 1, command.EvaluationStale: 1,
@@ -39,7 +39,7 @@ func TestRefusedForNow(t *testing.T) {
 	} {
 		b := newBank(t, "chosen")
 		deps := b.w.Dependencies()
-		partitions := &refusing{Partitions: deps.Partitions}
+		partitions := &rejectingPartitions{Partitions: deps.Partitions}
 		deps.Partitions = partitions
 		x, err := execute.New(execute.Config{MaxRounds: rounds}, deps)
 		if err != nil {
@@ -51,7 +51,7 @@ func TestRefusedForNow(t *testing.T) {
 		b.must(tx, "UPDATE a SET n = n + 1 WHERE id = 2")
 		partitions.reason, partitions.times = reason, times
 		if err := tx.Commit(context.Background()); err != nil {
-			t.Errorf("refused for reason %d: %v", reason, err)
+			t.Errorf("rejected for reason %d: %v", reason, err)
 		}
 		if n := b.must(nil, "SELECT n FROM a WHERE id = 2"); n != "101" {
 			t.Errorf("reason %d: %s", reason, n)

@@ -32,9 +32,9 @@ func (s *slowUnlock) UnlockObjects(p object.PartitionID, owner object.Transactio
 	s.Partitions.UnlockObjects(p, owner, ids)
 }
 
-// TestManyLocksAreGivenBackBehindACancel checks that a canceled statement returns without waiting for its locks to
+// TestCancelReleasesLocksInBackground checks that a canceled statement returns without waiting for its locks to
 // be released, and that the background release does not drop locks that the transaction takes later.
-func TestManyLocksAreGivenBackBehindACancel(t *testing.T) {
+func TestCancelReleasesLocksInBackground(t *testing.T) {
 	ctx, cancel := context.WithCancelCause(t.Context())
 	slow := &slowUnlock{begun: func() { cancel(pgerror.New(pgerror.QueryCanceled, "cancelled")) }, let: make(chan struct{})}
 	f := newFixture(t, func(_ *execute.Config, d *execute.Dependencies) { slow.Partitions, d.Partitions = d.Partitions, slow })
@@ -78,7 +78,7 @@ func (l *lockedAtFirst) Move(ctx context.Context, r catalog.MoveRequest) ([]cata
 	return l.Mover.Move(ctx, r)
 }
 
-func TestMoveOfLockedGroupsGivesItsMemoryBack(t *testing.T) {
+func TestMoveOfLockedGroupsReleasesMemory(t *testing.T) {
 	locked := &lockedAtFirst{times: 3}
 	f := newFixture(t, func(_ *execute.Config, d *execute.Dependencies) { locked.Mover, d.Mover = d.Mover, locked })
 	tree, err := dialect.Parse(t.Context(), "MOVE t WHERE id IN (1, 2, 3) TO PARTITION 2")
@@ -97,6 +97,6 @@ func TestMoveOfLockedGroupsGivesItsMemoryBack(t *testing.T) {
 	}
 	e.Close()
 	if held := f.s.Memory.Held(); held != 0 || locked.times >= 0 {
-		t.Errorf("%d bytes are held, after %d answers", held, 3-locked.times)
+		t.Errorf("%d bytes are held after %d responses", held, 3-locked.times)
 	}
 }

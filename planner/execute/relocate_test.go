@@ -54,7 +54,7 @@ func newCountry(t *testing.T, cfg execute.Config, edit ...func(*executetest.Fake
 		for i, row := range r.Rows {
 			c.asked = append(c.asked, row[0].Int())
 			if r.Bytes[i] <= 0 {
-				t.Errorf("the policy is told %d bytes", r.Bytes[i])
+				t.Errorf("the policy received %d bytes", r.Bytes[i])
 			}
 		}
 		return choose(r), nil
@@ -80,7 +80,7 @@ func until(t *testing.T, what string, cond func() bool) {
 	t.Helper()
 	for end := time.Now().Add(60 * time.Second); !cond(); time.Sleep(time.Millisecond) {
 		if time.Now().After(end) {
-			t.Fatalf("waited in vain for %s", what)
+			t.Fatalf("timed out waiting for %s", what)
 		}
 	}
 }
@@ -95,9 +95,9 @@ func (c *country) lives(p object.PartitionID, ids ...int64) {
 	}
 }
 
-// TestReplace updates the placement column with every kind of statement. Exactly the updated rows must be passed to
+// TestRelocate updates the placement column with every kind of statement. Exactly the updated rows must be passed to
 // the placement policy and relocated after the statement.
-func TestReplace(t *testing.T) {
+func TestRelocate(t *testing.T) {
 	for _, test := range []struct {
 		sql, out, tag string
 		asked         []int64
@@ -145,7 +145,7 @@ func TestReplace(t *testing.T) {
 				c.x.Close()
 				slices.Sort(c.asked)
 				if !slices.Equal(c.asked, test.asked) || c.counter("replace_asked") != int64(len(test.asked)) {
-					t.Errorf("%s (in a transaction %v, cached %v): asked about %v, counted %d", test.sql, in, cached, c.asked, c.counter("replace_asked"))
+					t.Errorf("%s (in a transaction %v, cached %v): the policy was called for %v, counted %d", test.sql, in, cached, c.asked, c.counter("replace_asked"))
 				}
 				if len(test.asked) > 0 && !strings.HasSuffix(c.history(test.asked[0]), fmt.Sprintf("1>%d /chosen/1.0: chosen said so", test.to)) {
 					t.Errorf("%s: history %s", test.sql, c.history(test.asked[0]))
@@ -155,8 +155,8 @@ func TestReplace(t *testing.T) {
 	}
 }
 
-// TestReplaceWhatStands checks that relocation considers only the writes that a transaction finally commits.
-func TestReplaceWhatStands(t *testing.T) {
+// TestRelocateOnlyCommittedWrites checks that relocation considers only the writes that a transaction finally commits.
+func TestRelocateOnlyCommittedWrites(t *testing.T) {
 	c := newCountry(t, execute.Config{})
 	tx := c.x.Begin(execute.TransactionOptions{})
 	c.must(tx, "UPDATE a SET n = 2 WHERE id = 1")
@@ -172,7 +172,7 @@ func TestReplaceWhatStands(t *testing.T) {
 	c.must(tx, "INSERT INTO a VALUES (80, 1)")
 	c.must(tx, "UPDATE a SET n = 4 WHERE id = 80") // the row was placed using its inserted value
 	if n := c.counter("replace_asked"); n != 0 {
-		t.Errorf("%d were asked about before the commit", n)
+		t.Errorf("the policy was called for %d rows before the commit", n)
 	}
 	c.commit(tx)
 	c.lives(2, 1)
@@ -182,13 +182,13 @@ func TestReplaceWhatStands(t *testing.T) {
 	rolled.Rollback()
 	c.x.Close()
 	if slices.Sort(c.asked); !slices.Equal(c.asked, []int64{1, 80}) {
-		t.Errorf("asked about %v", c.asked)
+		t.Errorf("the policy was called for %v", c.asked)
 	}
 }
 
-// TestReplaceTakesNoSnapshot checks that relocation reads rows from several partitions without a snapshot, since it
+// TestRelocateTakesNoSnapshot checks that relocation reads rows from several partitions without a snapshot, since it
 // does not need a consistent view.
-func TestReplaceTakesNoSnapshot(t *testing.T) {
+func TestRelocateTakesNoSnapshot(t *testing.T) {
 	c := newCountry(t, execute.Config{})
 	c.must(nil, "MOVE a WHERE id > 3 TO PARTITION 2 NO PIN")
 	c.must(nil, "SELECT n FROM a WHERE id IN (1, 2, 3, 4, 5, 6)") // warm the directory cache
@@ -203,9 +203,9 @@ func TestReplaceTakesNoSnapshot(t *testing.T) {
 	}
 }
 
-// TestReplaceTriesAgain checks that deferred and failed relocations are retried, and that pinned rows are not
+// TestRelocateRetries checks that deferred and failed relocations are retried, and that pinned rows are not
 // relocated.
-func TestReplaceTriesAgain(t *testing.T) {
+func TestRelocateRetries(t *testing.T) {
 	var deferred, failures atomic.Int64
 	c := newCountry(t, execute.Config{})
 	c.w.Defers = func(object.ID) bool { return deferred.Add(1) <= 2 }
@@ -234,7 +234,7 @@ func TestReplaceTriesAgain(t *testing.T) {
 	before = c.counter("replace_dropped")          // may include the previous update, if Close interrupted it
 	c.must(nil, "UPDATE a SET n = 2 WHERE id = 2") // the relocation worker has stopped
 	if n := c.counter("replace_dropped") - before; n != 1 {
-		t.Errorf("%d dropped after the end", n)
+		t.Errorf("%d were dropped after closing", n)
 	}
 	c.x.Close()
 }
@@ -252,25 +252,25 @@ func (m *slowMover) Move(ctx context.Context, r catalog.MoveRequest) ([]catalog.
 	return m.FakeCluster.Move(ctx, r)
 }
 
-// TestReplaceStopsACopy reverts an update while the row's placement group is being copied to another partition. The
+// TestRelocateCancelsCopy reverts an update while the row's placement group is being copied to another partition. The
 // oracle must be told that the placement group stays where it is.
-func TestReplaceStopsACopy(t *testing.T) {
+func TestRelocateCancelsCopy(t *testing.T) {
 	var mover slowMover
 	c := newCountry(t, execute.Config{}, func(w *executetest.FakeCluster, deps *execute.Dependencies) {
 		mover.FakeCluster, deps.Mover = w, &mover
 	})
 	c.must(nil, "UPDATE a SET n = 2 WHERE id = 1")
-	until(t, "the policy to be asked again", func() bool { return c.counter("replace_asked") > 1 })
+	until(t, "the policy to be called again", func() bool { return c.counter("replace_asked") > 1 })
 	c.must(nil, "UPDATE a SET n = 1 WHERE id = 1")
-	until(t, "the oracle to hear of it", func() bool { return mover.last.Load() == 1 })
+	until(t, "the oracle to be notified", func() bool { return mover.last.Load() == 1 })
 	if n := c.counter("replace_moved"); n != 1 {
 		t.Errorf("%d moves are counted", n)
 	}
 }
 
-// TestReplaceWithinABudget makes the move budget defer many relocations at once. All of them must be retried as the
+// TestRelocateWithinMoveBudget makes the move budget defer many relocations at once. All of them must be retried as the
 // budget allows, and none may be dropped.
-func TestReplaceWithinABudget(t *testing.T) {
+func TestRelocateWithinMoveBudget(t *testing.T) {
 	var mu sync.Mutex
 	var room float64
 	last := time.Now()
@@ -292,15 +292,15 @@ func TestReplaceWithinABudget(t *testing.T) {
 	c.must(nil, "UPDATE a SET n = 2 WHERE id > 100")
 	until(t, "400 moves", func() bool { return c.counter("replace_moved") == 400 })
 	if asked := c.counter("replace_asked"); asked > 4*400 {
-		t.Errorf("the policy was asked about %d objects for 400 moves", asked)
+		t.Errorf("the policy was called for %d objects for 400 moves", asked)
 	}
 	if n := c.counter("replace_dropped"); n != 0 {
-		t.Errorf("%d were given up", n)
+		t.Errorf("%d relocations were dropped", n)
 	}
 }
 
-// TestReplaceIsBounded checks that a full relocation queue does not block or fail statements.
-func TestReplaceIsBounded(t *testing.T) {
+// TestRelocationQueueIsBounded checks that a full relocation queue does not block or fail statements.
+func TestRelocationQueueIsBounded(t *testing.T) {
 	stuck := make(chan struct{})
 	c := newCountry(t, execute.Config{RelocateQueue: 2})
 	c.w.SetHook(func(step string, _ object.PartitionID) error {
@@ -320,21 +320,21 @@ func TestReplaceIsBounded(t *testing.T) {
 	until(t, "the rest", func() bool { return c.counter("replace_moved") >= 2 })
 }
 
-// TestMoveAsksAboutFewLargeRows checks that the batches of rows passed to the placement policy are limited by their
+// TestMoveLimitsPolicyBatchBytes checks that the batches of rows passed to the placement policy are limited by their
 // size in bytes.
-func TestMoveAsksAboutFewLargeRows(t *testing.T) {
+func TestMoveLimitsPolicyBatchBytes(t *testing.T) {
 	c := newCountry(t, execute.Config{})
 	c.run("CREATE TABLE big (id int PRIMARY KEY, n int, v text) WITH (placement = 'chosen')")
 	c.run("INSERT INTO big SELECT g, 1, repeat('x', 400000) FROM generate_series(1, 8) AS g")
 	choose, asked := c.w.Choose, 0
 	c.w.Choose = func(r routing.PlacementRequest) ([]object.PartitionID, error) {
 		if asked += len(r.Rows); len(r.Rows) > 3 {
-			t.Errorf("the policy is asked about %d rows at once", len(r.Rows))
+			t.Errorf("the policy was called for %d rows at once", len(r.Rows))
 		}
 		return choose(r)
 	}
 	if c.run("MOVE big TO POLICY"); asked != 8 {
-		t.Errorf("it was asked about %d", asked)
+		t.Errorf("the policy was called for %d rows", asked)
 	}
 }
 
@@ -401,10 +401,10 @@ func TestTrace(t *testing.T) {
 		}
 	}
 	if _, _, err := c.in(nil, "INSERT INTO a VALUES (1, 1)"); err == nil {
-		t.Fatal("made twice")
+		t.Fatal("created twice")
 	}
 	if got := s.texts(); got != nil {
-		t.Errorf("of what failed: %q", got)
+		t.Errorf("for a failed statement: %q", got)
 	}
 
 	tx := c.x.Begin(execute.TransactionOptions{})
@@ -421,6 +421,6 @@ func TestTrace(t *testing.T) {
 	c.must(tx, "UPDATE a SET n = 1 WHERE id = 1")
 	tx.Rollback()
 	if got := s.texts(); got != nil {
-		t.Errorf("of what was rolled back: %q", got)
+		t.Errorf("for a rolled-back transaction: %q", got)
 	}
 }

@@ -39,7 +39,7 @@ func TestAnalyze(t *testing.T) {
 		ctx, cancel := context.WithCancel(context.Background())
 		cancel()
 		if _, err := f.x.Analyze(ctx, table); !errors.Is(err, context.Canceled) {
-			t.Errorf("an ANALYZE that is cancelled ends with %v", err)
+			t.Errorf("a canceled ANALYZE returned %v", err)
 		}
 	}
 }

@@ -10,9 +10,9 @@ import (
 	"github.com/ssmr/ssmr/planner/dialect"
 )
 
-// TestScanAgain reuses one plan while its table grows. The way a scan queries the partitions depends on the size of
+// TestRepeatedScanAdaptsToResultSize reuses one plan while its table grows. The way a scan queries the partitions depends on the size of
 // the plan's previous result.
-func TestScanAgain(t *testing.T) {
+func TestRepeatedScanAdaptsToResultSize(t *testing.T) {
 	f := newFixture(t)
 	f.run("CREATE TABLE a (id int PRIMARY KEY, n int)")
 	tree, err := dialect.Parse(t.Context(), "SELECT id FROM a WHERE id > 0")

@@ -9,9 +9,9 @@ import (
 	"github.com/ssmr/ssmr/planner/execute"
 )
 
-// TestReadOnlyReadsOneState changes and moves rows during a READ ONLY transaction. With every access method, the
+// TestReadOnlyReadsOneSnapshot changes and moves rows during a READ ONLY transaction. With every access method, the
 // transaction must succeed and see the state as of its first statement.
-func TestReadOnlyReadsOneState(t *testing.T) {
+func TestReadOnlyReadsOneSnapshot(t *testing.T) {
 	both(t, func(t *testing.T, b *bank) {
 		tx := b.x.Begin(execute.TransactionOptions{ReadOnly: true})
 		b.must(nil, "UPDATE a SET n = 50 WHERE id = 6") // visible, because the snapshot is not taken yet
@@ -42,9 +42,9 @@ func TestReadOnlyReadsOneState(t *testing.T) {
 	})
 }
 
-// TestReadOnlyThatIsTakenBack checks that a transaction reads from a snapshot only if it can never write. ROLLBACK
+// TestReadOnlyUndoneBySavepoint checks that a transaction reads from a snapshot only if it can never write. ROLLBACK
 // TO SAVEPOINT can undo a switch to READ ONLY.
-func TestReadOnlyThatIsTakenBack(t *testing.T) {
+func TestReadOnlyUndoneBySavepoint(t *testing.T) {
 	both(t, func(t *testing.T, b *bank) {
 		tx := b.x.Begin(execute.TransactionOptions{})
 		if err := tx.Savepoint("s"); err != nil {

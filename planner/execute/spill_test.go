@@ -16,9 +16,9 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// TestDisk checks that queries that exceed work_mem spill to disk and return the same results as in memory, and
+// TestSpillToDisk checks that queries that exceed work_mem spill to disk and return the same results as in memory, and
 // that EXPLAIN ANALYZE reports the spill.
-func TestDisk(t *testing.T) {
+func TestSpillToDisk(t *testing.T) {
 	f := newFixture(t)
 	store, err := spill.Open(spill.Config{Dir: filepath.Join(t.TempDir(), "spill"), Bytes: 1 << 30})
 	if err != nil {
@@ -75,9 +75,9 @@ func explained(t *testing.T, f *fixture, sql string) string {
 	}
 }
 
-// TestLoadFollowsLocations checks that the spilled rows of a bulk load get new locations if their original
+// TestBulkLoadRefreshesReleasedLocations checks that the spilled rows of a bulk load get new locations if their original
 // locations were released before COMMIT.
-func TestLoadFollowsLocations(t *testing.T) {
+func TestBulkLoadRefreshesReleasedLocations(t *testing.T) {
 	f := newFixture(t, func(c *execute.Config, _ *execute.Dependencies) { c.TransactionBytes = 1 << 20 })
 	store, err := spill.Open(spill.Config{Dir: t.TempDir(), Bytes: 1 << 30})
 	if err != nil {
@@ -104,7 +104,7 @@ func TestLoadFollowsLocations(t *testing.T) {
 		f.w.Release([]object.ID{id})
 	}
 	if swept := f.w.Sweep(); swept != 2500 || store.Used() == 0 {
-		t.Fatalf("%d locations were given up, %d bytes are on disk", swept, store.Used())
+		t.Fatalf("%d locations were released, %d bytes are on disk", swept, store.Used())
 	}
 	f.w.RaiseVersionFloor()
 	if err := tx.Commit(t.Context()); err != nil {
@@ -115,9 +115,9 @@ func TestLoadFollowsLocations(t *testing.T) {
 	}
 }
 
-// TestSmallInsertsBehindALoad checks that small INSERTs that follow a bulk load in the same transaction do not each
+// TestSmallInsertsAfterBulkLoad checks that small INSERTs that follow a bulk load in the same transaction do not each
 // allocate bulk load buffers.
-func TestSmallInsertsBehindALoad(t *testing.T) {
+func TestSmallInsertsAfterBulkLoad(t *testing.T) {
 	f := newFixture(t, func(c *execute.Config, _ *execute.Dependencies) { c.TransactionBytes = 8 << 20 })
 	store, err := spill.Open(spill.Config{Dir: t.TempDir(), Bytes: 1 << 30})
 	if err != nil {
@@ -137,7 +137,7 @@ func TestSmallInsertsBehindALoad(t *testing.T) {
 			t.Fatalf("statement %d: %v", n, err)
 		}
 		if e.Close(); n == 0 && store.Used() == 0 {
-			t.Fatal("the first one is no load")
+			t.Fatal("the first insert is not a bulk load")
 		}
 	}
 	if err := tx.Commit(t.Context()); err != nil {

@@ -19,10 +19,10 @@ func (f *fixture) beforeRead(nth int64, sql string) {
 	})
 }
 
-// TestEntriesAndRowsOfOneInstant checks that a READ COMMITTED statement reads global index entries and their rows
+// TestGlobalIndexAndRowsShareSnapshot checks that a READ COMMITTED statement reads global index entries and their rows
 // from the same snapshot, wherever the scan is in the plan. Exactly one row has the indexed value at any time. A
 // concurrent write transfers the value to another row before the nth read.
-func TestEntriesAndRowsOfOneInstant(t *testing.T) {
+func TestGlobalIndexAndRowsShareSnapshot(t *testing.T) {
 	for _, sql := range []string{
 		"SELECT count(*) FROM g WHERE a = 1",
 		"SELECT (SELECT count(*) FROM g WHERE a = 1)",
@@ -47,9 +47,9 @@ func TestEntriesAndRowsOfOneInstant(t *testing.T) {
 	}
 }
 
-// TestMoveFindsAtOneInstant checks that MOVE and its subqueries read the same snapshot. Exactly one row satisfies
+// TestMoveAndSubqueriesShareSnapshot checks that MOVE and its subqueries read the same snapshot. Exactly one row satisfies
 // the condition in any snapshot.
-func TestMoveFindsAtOneInstant(t *testing.T) {
+func TestMoveAndSubqueriesShareSnapshot(t *testing.T) {
 	for _, where := range []string{
 		"a = (SELECT max(a) FROM g)",
 		"id = 2 AND a = (SELECT max(a) FROM g)",

@@ -80,7 +80,7 @@ func (f *fixture) in(tx *execute.Transaction, sql string) (out []string, tag str
 			return out, tag, err
 		}
 	}
-	f.t.Fatalf("%s: started over again and again", sql)
+	f.t.Fatalf("%s: restarted too many times", sql)
 	return nil, "", nil
 }
 
@@ -171,7 +171,7 @@ func TestOwnWrites(t *testing.T) {
 	both(t, func(t *testing.T, b *bank) {
 		tx := b.x.Begin(execute.TransactionOptions{})
 		if !tx.Empty() {
-			t.Error("it is not empty")
+			t.Error("the transaction is not empty")
 		}
 		b.must(tx, "UPDATE a SET n = n + 1 WHERE id = 1")
 		b.must(tx, "UPDATE a SET n = n + 1 WHERE id = 1")
@@ -245,7 +245,7 @@ func TestConflicts(t *testing.T) {
 					e = b.fails(tx, c.then, pgerror.SerializationFailure)
 					b.fails(tx, "SELECT 1", pgerror.SerializationFailure)
 					if tx.Failed() == nil {
-						t.Error("it goes on")
+						t.Error("the query continued")
 					}
 					b.commitFails(tx, pgerror.SerializationFailure)
 				}
@@ -277,9 +277,9 @@ func TestNoConflict(t *testing.T) {
 	})
 }
 
-// TestOwnObjectLivesNowhere makes the oracle drop the directory entry of a row that a transaction has inserted but
+// TestUncommittedRowLosesDirectoryEntry makes the oracle drop the directory entry of a row that a transaction has inserted but
 // not committed. The transaction must still see the row. tests/fault found this bug.
-func TestOwnObjectLivesNowhere(t *testing.T) {
+func TestUncommittedRowLosesDirectoryEntry(t *testing.T) {
 	both(t, func(t *testing.T, b *bank) {
 		tx := b.x.Begin(execute.TransactionOptions{})
 		b.must(tx, "INSERT INTO a VALUES (20, 7)")
@@ -296,9 +296,9 @@ func TestOwnObjectLivesNowhere(t *testing.T) {
 	})
 }
 
-// TestCollapse checks that several writes to a row in one transaction collapse into one write, which is validated
+// TestWritesToOneRowCollapse checks that several writes to a row in one transaction collapse into one write, which is validated
 // against the row's original state.
-func TestCollapse(t *testing.T) {
+func TestWritesToOneRowCollapse(t *testing.T) {
 	both(t, func(t *testing.T, b *bank) {
 		tx := b.x.Begin(execute.TransactionOptions{})
 		b.must(tx, "DELETE FROM a WHERE id = 1")
@@ -354,7 +354,7 @@ func TestSavepoints(t *testing.T) {
 		}
 		check(tx.Release("x"))
 		if code(tx.RollbackTo("x")) != "3B001" {
-			t.Error("the savepoint is there after it was released")
+			t.Error("the savepoint still exists after it was released")
 		}
 		b.commit(tx)
 		b.want(nil, "SELECT id, n FROM a ORDER BY id", "1,1 2,100 3,100 4,100 5,100 6,100")
@@ -370,7 +370,7 @@ func TestSavepoints(t *testing.T) {
 	})
 }
 
-func TestNotInABlock(t *testing.T) {
+func TestNotAllowedInTransactionBlock(t *testing.T) {
 	b := newBank(t, "hash")
 	tx := b.x.Begin(execute.TransactionOptions{})
 	for _, sql := range []string{"ALTER PARTITION 1 SET (accepting = true)",
@@ -387,8 +387,8 @@ func TestNotInABlock(t *testing.T) {
 	b.commit(tx)
 }
 
-// TestTooMuch checks that both writes and reads count toward a transaction's memory limit.
-func TestTooMuch(t *testing.T) {
+// TestTransactionMemoryLimit checks that both writes and reads count toward a transaction's memory limit.
+func TestTransactionMemoryLimit(t *testing.T) {
 	b := newBank(t, "hash")
 	tx := b.x.Begin(execute.TransactionOptions{MaxBytes: 20000})
 	b.fails(tx, "INSERT INTO a SELECT g, g FROM generate_series(100, 1000) AS g", pgerror.ProgramLimitExceeded)
@@ -440,8 +440,8 @@ func TestOpenScan(t *testing.T) {
 	})
 }
 
-// TestInsertSelectIsOneStep checks that INSERT ... SELECT is atomic when its source table changes concurrently.
-func TestInsertSelectIsOneStep(t *testing.T) {
+// TestInsertSelectIsAtomic checks that INSERT ... SELECT is atomic when its source table changes concurrently.
+func TestInsertSelectIsAtomic(t *testing.T) {
 	both(t, func(t *testing.T, b *bank) {
 		b.run("CREATE TABLE copy (id int PRIMARY KEY, n int)")
 		changes := 0
@@ -460,7 +460,7 @@ func TestInsertSelectIsOneStep(t *testing.T) {
 	})
 }
 
-func TestExplainTellsPartitions(t *testing.T) {
+func TestExplainShowsPartitions(t *testing.T) {
 	b := newBank(t, "hash")
 	for sql, want := range map[string]string{
 		"EXPLAIN SELECT n FROM a WHERE id = 1":                  "Atomicity: one partition",
@@ -493,9 +493,9 @@ func TestExplainTellsPartitions(t *testing.T) {
 	}
 }
 
-// TestExplainAnalyzeChanges checks that EXPLAIN ANALYZE executes a data-modifying CTE exactly once, whether or not
+// TestExplainAnalyzeRunsModifyingCTEOnce checks that EXPLAIN ANALYZE executes a data-modifying CTE exactly once, whether or not
 // its rows are read.
-func TestExplainAnalyzeChanges(t *testing.T) {
+func TestExplainAnalyzeRunsModifyingCTEOnce(t *testing.T) {
 	b := newBank(t, "hash")
 	b.must(nil, "EXPLAIN ANALYZE WITH w AS (INSERT INTO a (id, n) VALUES (1001, 1) RETURNING id) SELECT 1")
 	b.must(nil, "EXPLAIN ANALYZE WITH w AS (UPDATE a SET n = n + 1 WHERE id = 1001) UPDATE a SET n = 7 WHERE id = 1")
@@ -503,8 +503,8 @@ func TestExplainAnalyzeChanges(t *testing.T) {
 	b.want(nil, "SELECT n FROM a WHERE id = 1001", "3")
 }
 
-// TestStepsAreTakenBack checks that a restarted statement does not see the writes of its previous attempt.
-func TestStepsAreTakenBack(t *testing.T) {
+// TestRestartUndoesEarlierAttempt checks that a restarted statement does not see the writes of its previous attempt.
+func TestRestartUndoesEarlierAttempt(t *testing.T) {
 	b := newBank(t, "chosen")
 	b.run("CREATE TABLE u (id int PRIMARY KEY, label int UNIQUE)")
 	for _, sql := range []string{
@@ -528,7 +528,7 @@ func TestStepsAreTakenBack(t *testing.T) {
 			reached = calls.Load() >= int32(step)
 			b.w.SetHook(nil)
 			if rows := b.must(tx, "SELECT id FROM u"); rows != fmt.Sprint(step) {
-				t.Errorf("%s, started again at step %d: %v", sql, step, rows)
+				t.Errorf("%s, restarted at step %d: %v", sql, step, rows)
 			}
 			tx.Rollback()
 		}
@@ -543,7 +543,7 @@ func TestRangeAtHomeNeedsNoSnapshot(t *testing.T) {
 	b.must(nil, "INSERT INTO line VALUES (1, 1, 0), (1, 2, 0), (2, 1, 0)")
 	b.w.SetHook(func(step string, _ object.PartitionID) error {
 		if step == "snapshot" {
-			t.Error("it takes a snapshot")
+			t.Error("the statement took a snapshot")
 		}
 		return nil
 	})

@@ -8,9 +8,9 @@ import (
 	"github.com/ssmr/ssmr/planner/execute"
 )
 
-// TestWhatWasUsed changes rows that a transaction has read by primary key. The transaction must fail only if a
+// TestOnlyUsedColumnsConflict changes rows that a transaction has read by primary key. The transaction must fail only if a
 // column that it used has changed, or if the row was inserted or deleted.
-func TestWhatWasUsed(t *testing.T) {
+func TestOnlyUsedColumnsConflict(t *testing.T) {
 	const write = "UPDATE a SET n = n + 1 WHERE id = 6"
 	for _, test := range []struct {
 		read, change, again string

@@ -9,8 +9,8 @@ import (
 	"github.com/ssmr/ssmr/internal/datum"
 )
 
-// TestRulesOfAccess checks that pg_hba_file_rules splits rules into columns as PostgreSQL does.
-func TestRulesOfAccess(t *testing.T) {
+// TestHBAFileRules checks that pg_hba_file_rules splits rules into columns as PostgreSQL does.
+func TestHBAFileRules(t *testing.T) {
 	s := testSource(t)
 	var err error
 	if s.Access, err = auth.Parse([]string{`hostssl shop,"a b" +staff 10.0.0.0/12,fe80::/16 scram-sha-256 clientcert=verify-ca`, "host all all all reject"}); err != nil {

@@ -78,10 +78,10 @@ var empty = []string{
 	"column_column_usage", "column_domain_usage", "domain_udt_usage", "pg_hba_file_rules", "pg_shdepend",
 }
 
-// TestRowsFitTheirColumns generates the rows of every system relation. Each value must match its column's type, and
+// TestRowsMatchColumnTypes generates the rows of every system relation. Each value must match its column's type, and
 // must not be NULL if PostgreSQL declares the column NOT NULL. A lookup by OID must find the same number of rows as
 // a full scan.
-func TestRowsFitTheirColumns(t *testing.T) {
+func TestRowsMatchColumnTypes(t *testing.T) {
 	s := testSource(t)
 	for _, r := range relations().all {
 		byFirst := make(map[int64]int)
@@ -115,7 +115,7 @@ func TestRowsFitTheirColumns(t *testing.T) {
 				}
 			}
 			if got != want {
-				t.Errorf("%s has %d rows with %s %d, and %d where these are asked for", r.Name, want, r.Columns[0].Name, oid, got)
+				t.Errorf("%s has %d rows with %s %d, but a filtered lookup returns %d", r.Name, want, r.Columns[0].Name, oid, got)
 			}
 			if len(byFirst) > 500 {
 				break
@@ -124,9 +124,9 @@ func TestRowsFitTheirColumns(t *testing.T) {
 	}
 }
 
-// TestDependentsHeedCancel checks that the scan of all tables for pg_depend stops on cancellation, and that its
+// TestDependencyScanIsCancelable checks that the scan of all tables for pg_depend stops on cancellation, and that its
 // partial result is not reused as if it were complete.
-func TestDependentsHeedCancel(t *testing.T) {
+func TestDependencyScanIsCancelable(t *testing.T) {
 	s := testSource(t)
 	cancelled, cancel := context.WithCancel(t.Context())
 	cancel()

@@ -73,8 +73,8 @@ func keyTable() *catalog.Table {
 		{Name: "x", Type: datum.Int8, NotNull: true, Serial: true}, {Name: "gone", Type: datum.Int4, Dropped: true}}}
 }
 
-// TestResolveBounds checks the limit on the number of keys that a statement may address.
-func TestResolveBounds(t *testing.T) {
+// TestResolveKeyLimit checks the limit on the number of keys that a statement may address.
+func TestResolveKeyLimit(t *testing.T) {
 	elems := make([]datum.Datum, 2000)
 	for i := range elems {
 		elems[i] = datum.NewInt(int64(2 * i))
@@ -129,7 +129,7 @@ func TestResolveKeysAndRanges(t *testing.T) {
 		t.Errorf("the span of one object is %x", o.Spans[1])
 	}
 	if a.IsPointLookup() || a.IsSingleKey() {
-		t.Error("an access with ranges is not one by keys")
+		t.Error("an access with ranges counts as a key access")
 	}
 }
 
@@ -214,7 +214,7 @@ func TestSinglePartition(t *testing.T) {
 		}
 		table.Placement.Static = false
 		if c.a.SinglePartition() {
-			t.Error("a table that is not static")
+			t.Error("a table without static placement has a single partition")
 		}
 	}
 }
@@ -233,7 +233,7 @@ func (c *interrupted) Err() error {
 }
 
 // A statement with many keys can be canceled while the keys are computed, not only while they are sorted.
-func TestResolveHeedsCancel(t *testing.T) {
+func TestResolveIsCancelable(t *testing.T) {
 	const many = 500
 	var out, in []expr.Expr
 	for i := range many * many {

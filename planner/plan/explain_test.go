@@ -11,8 +11,8 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 )
 
-// TestTextWithFacts checks the execution statistics that EXPLAIN and EXPLAIN ANALYZE print in addition to the plan.
-func TestTextWithFacts(t *testing.T) {
+// TestExplainWithStatistics checks the execution statistics that EXPLAIN and EXPLAIN ANALYZE print in addition to the plan.
+func TestExplainWithStatistics(t *testing.T) {
 	table := keyTable()
 	scan := &Scan{Table: table, Columns: 1, Access: &Access{Table: table, Alternatives: []KeyCondition{{Prefix: []KeyValues{
 		{Exprs: []expr.Expr{expr.NewParam(0, datum.Int4)}, Type: datum.Int4},
@@ -103,8 +103,8 @@ Execution Time: 3.000 ms`)
   Round Trips: 1`)
 }
 
-// TestTextOfMove checks the output of EXPLAIN MOVE.
-func TestTextOfMove(t *testing.T) {
+// TestExplainMove checks the output of EXPLAIN MOVE.
+func TestExplainMove(t *testing.T) {
 	table := keyTable()
 	table.Placement.Policy = "list"
 	p := &Explain{NoCosts: true, Plan: &Plan{Tag: "MOVE", Root: &Move{Table: table, Access: &Access{Table: table, All: true}}}}
@@ -121,8 +121,8 @@ Round Trips: 0`
 	}
 }
 
-// TestTextIsBounded checks that long value lists are truncated.
-func TestTextIsBounded(t *testing.T) {
+// TestExplainTruncatesLongLists checks that long value lists are truncated.
+func TestExplainTruncatesLongLists(t *testing.T) {
 	var list []expr.Expr
 	for i := range 1000 {
 		list = append(list, expr.NewConst(datum.NewInt(int64(i)), datum.Int4))
@@ -133,9 +133,9 @@ func TestTextIsBounded(t *testing.T) {
 	}
 }
 
-// TestTextOfCombined checks the EXPLAIN output for stages with two inputs, and for subqueries and CTEs, which are
+// TestExplainJoinsAndSubqueries checks the EXPLAIN output for stages with two inputs, and for subqueries and CTEs, which are
 // outside the main plan tree.
-func TestTextOfCombined(t *testing.T) {
+func TestExplainJoinsAndSubqueries(t *testing.T) {
 	column := func(i int, name string) expr.Expr { return expr.NewColumn(i, datum.Int4, name) }
 	values := &Values{Rows: [][]expr.Expr{{expr.NewConst(datum.NewInt(1), datum.Int4)}}, Columns: 1}
 	exists, err := expr.NewSubquery(0, datum.Bool, column(0, "a"))

@@ -55,8 +55,8 @@ func TestBuild(t *testing.T) {
 	}
 }
 
-// TestBuildRefuses checks that constraint violations in an INSERT produce PostgreSQL's error codes and details.
-func TestBuildRefuses(t *testing.T) {
+// TestBuildReportsConstraintViolations checks that constraint violations in an INSERT produce PostgreSQL's error codes and details.
+func TestBuildReportsConstraintViolations(t *testing.T) {
 	n := buildInsert(t)
 	lost := errors.New("no sequence")
 	for _, c := range []struct {

@@ -21,7 +21,7 @@ func TestPlanCache(t *testing.T) {
 		c.Put(key(s), p)
 	}
 	if c.Get(key("a"), snap(5)) == nil {
-		t.Error("a was forgotten")
+		t.Error("a was evicted")
 	}
 	c.Put(key("d"), p)
 	if c.Get(key("b"), snap(5)) != nil {

@@ -41,7 +41,7 @@ func TestReadSetting(t *testing.T) {
 			kept = "!" + pgerror.As(err).Code
 		}
 		if kept != c.kept || err == nil && s.Show(kept) != c.shown {
-			t.Errorf("%s = %q: kept as %q, shown as %q", c.name, c.value, kept, s.Show(kept))
+			t.Errorf("%s = %q: stored as %q, shown as %q", c.name, c.value, kept, s.Show(kept))
 		}
 	}
 	for name, custom := range map[string]bool{"a.b": true, "a.b.c": true, "a": false, "a.": false, ".b": false, "a.1": false, "ssmr.x": false, "a.b-c": false} {
@@ -57,7 +57,7 @@ func TestReadSetting(t *testing.T) {
 			continue
 		}
 		if kept, err := s.Normalize(s.Boot); (err != nil || kept != s.Boot) && s.Boot != "" {
-			t.Errorf("%s begins with %q, which is read as %q, %v", s.Name, s.Boot, kept, err)
+			t.Errorf("%s defaults to %q, which is parsed as %q, %v", s.Name, s.Boot, kept, err)
 		}
 	}
 }

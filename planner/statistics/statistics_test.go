@@ -8,9 +8,9 @@ import (
 	"github.com/ssmr/ssmr/internal/datum"
 )
 
-// TestSampleOfRuns checks that sampling runs of adjacent rows does not bias the estimates, even if adjacent rows
+// TestSamplingAdjacentRowsIsUnbiased checks that sampling runs of adjacent rows does not bias the estimates, even if adjacent rows
 // are correlated. In the second column, every four consecutive rows share a value.
-func TestSampleOfRuns(t *testing.T) {
+func TestSamplingAdjacentRowsIsUnbiased(t *testing.T) {
 	const rows = 400_000
 	r := rand.New(rand.NewPCG(1, 1))
 	row := func(i int) []datum.Datum {
@@ -45,7 +45,7 @@ func TestSampleOfRuns(t *testing.T) {
 		t.Errorf("the common values are %v, want 0 for half of the rows first", c)
 	}
 	if n := got.Columns[4].Nulls; math.Abs(n-0.75) > 0.01 {
-		t.Errorf("the share of NULLs is %v, want 0.75", n)
+		t.Errorf("the fraction of NULLs is %v, want 0.75", n)
 	}
 	if b := got.Columns[0].Bounds; len(b) != maxBounds || math.Abs(float64(b[25].Int())-rows/2) > rows/20 {
 		t.Errorf("the bounds are %v", b)

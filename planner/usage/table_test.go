@@ -28,8 +28,8 @@ func TestSumsOfAllSessions(t *testing.T) {
 	}
 }
 
-// TestBounds checks that one-off statements neither exceed the memory limit nor evict a frequently used statement.
-func TestBounds(t *testing.T) {
+// TestMemoryLimit checks that one-off statements neither exceed the memory limit nor evict a frequently used statement.
+func TestMemoryLimit(t *testing.T) {
 	for _, text := range []string{"q", strings.Repeat("q", MaxText)} {
 		var table Table
 		used := Key{Query: -1}
@@ -47,7 +47,7 @@ func TestBounds(t *testing.T) {
 			t.Errorf("calls of a statement in use were lost among texts of %d bytes", len(text))
 		}
 		if evictions, _ := table.History(); evictions == 0 {
-			t.Error("no eviction is told")
+			t.Error("no eviction was reported")
 		}
 	}
 }

@@ -152,9 +152,9 @@ func TestLeastLoadedSpreadsABurst(t *testing.T) {
 	}
 }
 
-// TestLeastLoadedLeavesWhatIsEven checks that MOVE ... TO POLICY moves only as many objects as needed to balance
+// TestLeastLoadedMovesOnlyTheExcess checks that MOVE ... TO POLICY moves only as many objects as needed to balance
 // the load, and that a dry run does not change the policy's state.
-func TestLeastLoadedLeavesWhatIsEven(t *testing.T) {
+func TestLeastLoadedMovesOnlyTheExcess(t *testing.T) {
 	p, err := configure(t, "least_loaded", nil)
 	if err != nil {
 		t.Fatal(err)
@@ -176,13 +176,13 @@ func TestLeastLoadedLeavesWhatIsEven(t *testing.T) {
 		return moved
 	}
 	if n := moves(false, 100_000, 100_000); n != 0 {
-		t.Errorf("%d objects leave even partitions", n)
+		t.Errorf("%d objects were moved from balanced partitions", n)
 	}
 	size := sizeOf(placement.Object{Values: row("a", "1", "eu", "1")})
 	moves(false, 100_000+8*size, 100_000) // these placements apply to an older load report
 	for range 2 {
 		if n := moves(true, 100_000+20*size, 100_000); n != 10 {
-			t.Errorf("%d objects of 20 too many are to leave, want 10", n)
+			t.Errorf("%d of 20 excess objects are moved, want 10", n)
 		}
 	}
 }
@@ -248,7 +248,7 @@ func TestReadColumns(t *testing.T) {
 			fewer = append(fewer, some)
 		}
 		if want, got := place(t, p, four, rows...), place(t, p, four, fewer...); !slices.Equal(got, want) {
-			t.Errorf("%s: with what it reads, %v, it says %v, else %v", c.name, reads, got, want)
+			t.Errorf("%s: with only its declared columns %v, the result is %v, otherwise %v", c.name, reads, got, want)
 		}
 	}
 }

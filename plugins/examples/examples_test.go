@@ -34,7 +34,7 @@ func passes(t *testing.T, cfg verify.Config) *verify.Report {
 	var b strings.Builder
 	report.Print(&b)
 	if !report.OK() {
-		t.Fatalf("it does not pass:\n%s", b.String())
+		t.Fatalf("verification failed:\n%s", b.String())
 	}
 	return report
 }
@@ -69,6 +69,6 @@ func TestTenant(t *testing.T) {
 func TestRooms(t *testing.T) {
 	r := passes(t, verify.Config{Program: build(t, "rooms"), Table: messages(t)})
 	if got := detail(t, r, "rebalances placement groups"); !strings.Contains(got, "moves") {
-		t.Errorf("it does not rebalance: %s", got)
+		t.Errorf("the plugin does not rebalance: %s", got)
 	}
 }

@@ -41,7 +41,7 @@ func nodePolicy(t *testing.T) string {
 	install := exec.CommandContext(ctx, "npm", "install", "--no-audit", "--no-fund", "--prefer-offline", "--ignore-scripts")
 	install.Dir = dir
 	if out, err := install.CombinedOutput(); err != nil {
-		t.Skipf("npm cannot install what the policy needs: %v\n%s", err, out)
+		t.Skipf("npm cannot install the plugin's dependencies: %v\n%s", err, out)
 	}
 	program := filepath.Join(t.TempDir(), "least-busy-policy")
 	if err := os.Symlink(filepath.Join(dir, "policy.js"), program); err != nil {
@@ -51,11 +51,11 @@ func nodePolicy(t *testing.T) string {
 }
 
 // A plugin written from placement.proto alone, without the Go SDK, must pass all verifier checks.
-func TestNode(t *testing.T) {
+func TestNodeJSPlugin(t *testing.T) {
 	program := nodePolicy(t)
 	r := passes(t, verify.Config{Program: program, PlainText: true, TableOptions: map[string]string{"busy.label": "region=us"}})
 	if r.Policy != "least-busy" {
-		t.Errorf("it calls itself %q", r.Policy)
+		t.Errorf("the plugin's name is %q", r.Policy)
 	}
 
 	h, err := host.New(host.Config{Dir: filepath.Dir(program), SocketDir: t.TempDir(), CallTimeout: 5 * time.Second})
@@ -65,7 +65,7 @@ func TestNode(t *testing.T) {
 	defer h.Close()
 	ctx := context.Background()
 	if _, err := h.Open(ctx, host.Spec{Name: "busy", Program: filepath.Base(program), PlainText: true, Options: map[string]string{"speed": "high"}}); err == nil || !strings.Contains(err.Error(), "does not accept any options") {
-		t.Errorf("with a wrong option it starts with error %v", err)
+		t.Errorf("starting with an invalid option: error %v", err)
 	}
 	p, err := h.Open(ctx, host.Spec{Name: "busy", Program: filepath.Base(program), PlainText: true})
 	if err != nil {
@@ -102,13 +102,13 @@ func TestNode(t *testing.T) {
 	}
 	var wrong *placement.OptionError
 	if _, err := p.Configure(ctx, placement.Options{"busy.label": "ssd"}, *b.Table); !errors.As(err, &wrong) || wrong.Option != "busy.label" {
-		t.Errorf("a wrong option of a table: error %v", err)
+		t.Errorf("an invalid table option: error %v", err)
 	}
 	pid := p.Status().PID
 	if _, err := p.Replace(ctx, nil, b); err == nil {
-		t.Error("it answers a question that it does not know")
+		t.Error("the plugin answered an unsupported request")
 	}
 	if _, err := p.Place(ctx, b); err != nil || p.Status().PID != pid {
-		t.Errorf("after a question that it does not know: error %v, process %d, was %d", err, p.Status().PID, pid)
+		t.Errorf("after an unsupported request: error %v, process %d, was %d", err, p.Status().PID, pid)
 	}
 }

@@ -68,7 +68,7 @@ func newHost(t *testing.T, cfg Config) *Host {
 		h.Close()
 		left, _ := os.ReadDir(cfg.SocketDir)
 		if len(left) > 0 {
-			t.Errorf("%d folders of sockets are left behind", len(left))
+			t.Errorf("%d socket directories were left behind", len(left))
 		}
 	})
 	return h
@@ -96,7 +96,7 @@ func until(t *testing.T, what string, cond func() bool) {
 	t.Helper()
 	for deadline := time.Now().Add(60 * time.Second); !cond(); time.Sleep(5 * time.Millisecond) {
 		if time.Now().After(deadline) {
-			t.Fatalf("not within a minute: %s", what)
+			t.Fatalf("timed out after a minute: %s", what)
 		}
 	}
 }
@@ -114,7 +114,7 @@ func TestPlace(t *testing.T) {
 	}
 	var wrong *placement.OptionError
 	if _, err := p.Configure(context.Background(), placement.Options{"wrong": "x"}, *batch().Table); !errors.As(err, &wrong) || wrong.Value != "x" {
-		t.Fatalf("a wrong option gives %v", err)
+		t.Fatalf("an invalid option returned %v", err)
 	}
 	s := p.Status()
 	if s.Name != "good" || s.Version != "1" || s.State != Ready || s.Calls != 3 || s.Failed != 0 || s.PID == 0 || !s.Deterministic || len(s.SHA256) != 64 {
@@ -145,7 +145,7 @@ func TestMisbehaviour(t *testing.T) {
 			for range 4 {
 				placed, err := p.Place(context.Background(), batch())
 				if err == nil {
-					t.Fatalf("an answer: %v", placed)
+					t.Fatalf("got a response: %v", placed)
 				}
 				if named := map[string]error{"hangs": ErrTimeout, "refuses": ErrRejected}[name]; named != nil && !errors.Is(err, ErrUnavailable) && !errors.Is(err, named) {
 					t.Errorf("error %v is not %q", err, named)
@@ -159,7 +159,7 @@ func TestMisbehaviour(t *testing.T) {
 			}
 			if name == "refuses" || name == "short" {
 				if s := p.Status(); s.PID != pid || s.Restarts != 0 {
-					t.Fatal("a policy that answers was started again")
+					t.Fatal("a responsive plugin was restarted")
 				}
 				return
 			}
@@ -169,7 +169,7 @@ func TestMisbehaviour(t *testing.T) {
 }
 
 // The health check detects a process that was stopped by SIGSTOP and kills it, without any Place call.
-func TestStopped(t *testing.T) {
+func TestSuspendedPlugin(t *testing.T) {
 	h := newHost(t, Config{Dir: programs(t, "good"), Backoff: time.Millisecond, HealthTimeout: 500 * time.Millisecond})
 	p := open(t, h, "good")
 	pid := p.Status().PID
@@ -177,14 +177,14 @@ func TestStopped(t *testing.T) {
 		t.Fatal(err)
 	}
 	until(t, "another process is ready", func() bool { s := p.Status(); return s.State == Ready && s.PID != pid })
-	until(t, "the stopped one is dead", func() bool { return errors.Is(syscall.Kill(pid, 0), syscall.ESRCH) })
+	until(t, "the stopped process is dead", func() bool { return errors.Is(syscall.Kill(pid, 0), syscall.ESRCH) })
 	if _, err := p.Place(context.Background(), batch()); err != nil && !strings.Contains(err.Error(), "within") {
 		t.Fatal(err)
 	}
 }
 
 // A plugin's output is logged with the policy name and is rate-limited. Printing never blocks the plugin.
-func TestTalkative(t *testing.T) {
+func TestOutputIsRateLimited(t *testing.T) {
 	log := &buffer{}
 	h := newHost(t, Config{Dir: programs(t, "prints", "floods", "raw"), CallTimeout: 20 * time.Second, MaxLogLinesPerSecond: 10,
 		HealthInterval: time.Hour, Logger: slog.New(slog.NewTextHandler(log, nil))})
@@ -197,7 +197,7 @@ func TestTalkative(t *testing.T) {
 		}
 	}
 	for _, want := range []string{"to stdout", "line 0\" policy=floods", "lines were dropped", "raw line\" policy=raw"} {
-		until(t, "the log says "+want, func() bool { return strings.Contains(log.String(), want) })
+		until(t, "the log contains "+want, func() bool { return strings.Contains(log.String(), want) })
 	}
 	if n := strings.Count(log.String(), "\n"); n > 2000 {
 		t.Errorf("%d lines were logged", n)
@@ -215,7 +215,7 @@ func TestStartFails(t *testing.T) {
 	h := newHost(t, Config{Dir: dir, StartTimeout: 30 * time.Second})
 	impatient := newHost(t, Config{Dir: dir, StartTimeout: time.Second})
 	if _, err := impatient.Open(context.Background(), Spec{Name: "x", Program: "policy-silent"}); err == nil || !strings.Contains(err.Error(), "timeout") {
-		t.Errorf("a program that says nothing: error %v", err)
+		t.Errorf("a silent plugin: error %v", err)
 	}
 	for program, want := range map[string]string{
 		"policy-ends": "policy-ends", "policy-babbles": "policy-babbles", "policy-text": "is not an executable file",
@@ -267,10 +267,10 @@ func TestSwap(t *testing.T) {
 		})
 	}
 	if err := swap(ctx, p, Spec{Name: "good", Program: "policy-ends"}); err == nil {
-		t.Error("a program that ends was swapped in")
+		t.Error("a plugin that exits was swapped in")
 	}
 	if s := p.Status(); s.Name != "good" || s.State != Ready {
-		t.Errorf("after a swap that failed: %+v", s)
+		t.Errorf("after a failed swap: %+v", s)
 	}
 	if err := swap(ctx, p, Spec{Name: "good", Program: "policy-second"}); err != nil {
 		t.Error(err)
@@ -300,7 +300,7 @@ func TestDiesWithHost(t *testing.T) {
 	}
 	_ = cmd.Process.Kill()
 	_ = cmd.Wait()
-	until(t, "the policy is dead", func() bool { return errors.Is(syscall.Kill(pid, 0), syscall.ESRCH) || zombie(pid) })
+	until(t, "the plugin is dead", func() bool { return errors.Is(syscall.Kill(pid, 0), syscall.ESRCH) || zombie(pid) })
 }
 
 // zombie reports whether a process has exited but has not been reaped.

@@ -26,7 +26,7 @@ func (p *Plugin) idle() int {
 
 // Sequential requests reuse one stream, and concurrent requests each get their own. At most maxIdleStreams streams
 // are kept afterwards.
-func TestConversations(t *testing.T) {
+func TestStreamReuse(t *testing.T) {
 	h := newHost(t, Config{Dir: programs(t, "good", "together"), CallTimeout: time.Minute})
 	p := open(t, h, "good")
 	for range 10 {
@@ -35,7 +35,7 @@ func TestConversations(t *testing.T) {
 		}
 	}
 	if n := p.idle(); n != 1 {
-		t.Errorf("%d conversations after one question at a time", n)
+		t.Errorf("%d streams after sequential requests", n)
 	}
 	p = open(t, h, "together") // responds only after all requests have arrived
 	var asking sync.WaitGroup
@@ -48,13 +48,13 @@ func TestConversations(t *testing.T) {
 	}
 	asking.Wait()
 	if n := p.idle(); n != maxIdleStreams {
-		t.Errorf("%d conversations are kept, of %d", n, atOnce)
+		t.Errorf("%d of %d streams are kept", n, atOnce)
 	}
 }
 
 // A stream is closed if its request is canceled, rejected or answered with an invalid response. The next request
 // still succeeds.
-func TestConversationEnds(t *testing.T) {
+func TestStreamClosesOnFailure(t *testing.T) {
 	h := newHost(t, Config{Dir: programs(t, "hinted"), CallTimeout: 30 * time.Second})
 	p := open(t, h, "hinted")
 	pid := p.Status().PID
@@ -73,7 +73,7 @@ func TestConversationEnds(t *testing.T) {
 		}
 		cancel()
 		if n := p.idle(); n != 0 {
-			t.Errorf("%s: %d conversations are kept", hint, n)
+			t.Errorf("%s: %d streams are kept", hint, n)
 		}
 	}
 	if _, err := p.Place(context.Background(), batch()); err != nil || p.Status().PID != pid {
@@ -83,7 +83,7 @@ func TestConversationEnds(t *testing.T) {
 
 // Fields that are omitted from a request on a stream keep their values from the previous request, even if the
 // policy modified its copy. Changed fields are sent again.
-func TestSameAsBefore(t *testing.T) {
+func TestStreamKeepsOmittedFields(t *testing.T) {
 	h := newHost(t, Config{Dir: programs(t, "tells"), CallTimeout: 30 * time.Second})
 	p := open(t, h, "tells")
 	b, options := batch(), placement.Options{"color": "red"}
@@ -107,7 +107,7 @@ func TestSameAsBefore(t *testing.T) {
 		answer, err := p.Send(context.Background(), PlaceRequest{Options: options, Batch: b})
 		want := fmt.Sprintf("%s %v of %s %v, %v", options["color"], b.Table.Columns, b.Table.Name, b.Table.Key, b.Partitions)
 		if err != nil || answer.Placements[0].Reason != want {
-			t.Errorf("the policy was told %q, want %q, error %v", answer.Placements[0].Reason, want, err)
+			t.Errorf("the policy received %q, want %q, error %v", answer.Placements[0].Reason, want, err)
 		}
 	}
 	if n := p.idle(); n != 1 {
@@ -132,7 +132,7 @@ func (o *oldPolicy) PlaceMany(context.Context, ...grpc.CallOption) (grpc.BidiStr
 }
 
 // The host falls back to Place if the plugin does not implement PlaceMany.
-func TestWithoutConversations(t *testing.T) {
+func TestFallbackWithoutStreaming(t *testing.T) {
 	old := &oldPolicy{err: status.Error(codes.Unimplemented, "unknown method PlaceMany")}
 	c := streamPool{policy: old}
 	for range 3 {

@@ -15,21 +15,21 @@ import (
 
 // A plugin that exits and leaves child processes is reaped and restarted, even if one child keeps its output pipe
 // open. The children in its process group are killed.
-func TestLeavesChildren(t *testing.T) {
+func TestPluginLeavesChildProcesses(t *testing.T) {
 	dir := programs(t, "leaves")
 	h := newHost(t, Config{Dir: dir, CallTimeout: 30 * time.Second, Backoff: time.Millisecond, HealthInterval: time.Hour})
 	p := open(t, h, "leaves")
 	pid := p.Status().PID
 	if _, err := p.Place(context.Background(), batch()); err == nil {
-		t.Fatal("it has answered")
+		t.Fatal("the plugin responded")
 	}
 	until(t, "another process is ready", func() bool { s := p.Status(); return s.State == Ready && s.PID != 0 && s.PID != pid })
 	if err := syscall.Kill(pid, 0); !errors.Is(err, syscall.ESRCH) {
-		t.Errorf("nobody has waited for the process: %v", err)
+		t.Errorf("the process was not reaped: %v", err)
 	}
 	marks, _ := filepath.Glob(filepath.Join(dir, "child-*"))
 	if len(marks) == 0 {
-		t.Fatal("it has left no child")
+		t.Fatal("the plugin left no child process")
 	}
 	child, _ := strconv.Atoi(strings.TrimPrefix(filepath.Base(marks[0]), "child-"))
 	until(t, "the child is dead", func() bool { return errors.Is(syscall.Kill(child, 0), syscall.ESRCH) || zombie(child) })
@@ -37,7 +37,7 @@ func TestLeavesChildren(t *testing.T) {
 
 // Concurrent calls that fail together count as one failure. On an overloaded machine they can all time out although
 // the plugin is healthy.
-func TestFailuresTogether(t *testing.T) {
+func TestConcurrentFailuresCountOnce(t *testing.T) {
 	h := newHost(t, Config{Dir: programs(t, "hangs"), CallTimeout: time.Second, HealthInterval: time.Hour})
 	p := open(t, h, "hangs")
 	ask := func(times int) {
@@ -54,15 +54,15 @@ func TestFailuresTogether(t *testing.T) {
 	}
 	ask(8)
 	if got := failures(); got != 1 {
-		t.Fatalf("8 calls at once are %d failures", got)
+		t.Fatalf("8 concurrent calls count as %d failures", got)
 	}
 	ask(1)
 	if got := failures(); got != 2 {
-		t.Fatalf("one more makes %d failures", got)
+		t.Fatalf("after one more call there are %d failures", got)
 	}
 	pid := p.Status().PID
 	ask(1)
-	until(t, "it is started again", func() bool { s := p.Status(); return s.Restarts == 1 && s.PID != pid })
+	until(t, "the plugin is restarted", func() bool { s := p.Status(); return s.Restarts == 1 && s.PID != pid })
 }
 
 // The restart backoff doubles, up to a limit, as long as the plugin keeps exiting soon after it starts. Switching
@@ -76,18 +76,18 @@ func TestBackoffGrows(t *testing.T) {
 		return p.backoff.Last()
 	}
 	for i := range 6 {
-		until(t, "it is ready", func() bool { return p.Status().State == Ready })
+		until(t, "the plugin is ready", func() bool { return p.Status().State == Ready })
 		if _, err := p.Place(context.Background(), batch()); err == nil {
-			t.Fatal("it has answered")
+			t.Fatal("the plugin responded")
 		}
 		want := time.Millisecond << i
-		until(t, "the pause is "+want.String(), func() bool { return pause() == want })
+		until(t, "the backoff is "+want.String(), func() bool { return pause() == want })
 	}
 	if err := swap(context.Background(), p, Spec{Name: "x", Program: "policy-good"}); err != nil {
 		t.Fatal(err)
 	}
 	if got := pause(); got != 0 {
-		t.Errorf("a new program begins with a pause of %s", got)
+		t.Errorf("a new executable starts with a backoff of %s", got)
 	}
 }
 
@@ -102,7 +102,7 @@ func TestEnvironment(t *testing.T) {
 	}
 	env := "\n" + placed[0].Reason
 	if !strings.Contains(env, "\nHOST_TEST_SHOWN=shown") || strings.Contains(env, "SECRET") || strings.Contains(env, "\nPATH=") || strings.Contains(env, "UNSET") {
-		t.Errorf("it sees %q", env)
+		t.Errorf("the plugin sees %q", env)
 	}
 }
 
@@ -124,8 +124,8 @@ func TestCandidate(t *testing.T) {
 		t.Errorf("accepted %v, %v", accepted, err)
 	}
 	c.Close()
-	if until(t, "a candidate that is closed is dead", func() bool { return dead(pid) }); !errors.Is(p.SwitchTo(c), ErrClosed) {
-		t.Error("a candidate that was closed was adopted")
+	if until(t, "a closed candidate is dead", func() bool { return dead(pid) }); !errors.Is(p.SwitchTo(c), ErrClosed) {
+		t.Error("a closed candidate was adopted")
 	}
 	c, pid = try()
 	if err := p.SwitchTo(c); err != nil {
@@ -140,11 +140,11 @@ func TestCandidate(t *testing.T) {
 	}
 	_, pid = try()
 	h.Close()
-	until(t, "a candidate ends with its host", func() bool { return dead(pid) })
+	until(t, "a candidate exits with its host", func() bool { return dead(pid) })
 }
 
 // Files that a killed server left in the socket directory are removed.
-func TestSocketsOfTheLastServer(t *testing.T) {
+func TestStaleSocketsAreRemoved(t *testing.T) {
 	sockets := filepath.Join(t.TempDir(), "sockets")
 	left := filepath.Join(sockets, "plugin-dir1")
 	if err := os.MkdirAll(left, 0o700); err != nil {
@@ -156,13 +156,13 @@ func TestSocketsOfTheLastServer(t *testing.T) {
 	}
 	open(t, h, "good")
 	if entries, err := os.ReadDir(sockets); err != nil || len(entries) != 1 || entries[0].Name() == filepath.Base(left) {
-		t.Errorf("the folder holds %v, %v", entries, err)
+		t.Errorf("the directory contains %v, %v", entries, err)
 	}
 	if err := h.Close(); err != nil {
 		t.Error(err)
 	}
 	if _, err := os.Stat(sockets); !errors.Is(err, os.ErrNotExist) {
-		t.Errorf("the folder is left: %v", err)
+		t.Errorf("the directory was not removed: %v", err)
 	}
 }
 
@@ -189,14 +189,14 @@ type late struct {
 func (l late) Deadline() (time.Time, bool) { return l.deadline, true }
 
 // Expiry of the caller's context does not count as a plugin failure, even if the plugin notices the deadline first.
-func TestCallersEnd(t *testing.T) {
+func TestCallerTimeoutIsNotPluginFailure(t *testing.T) {
 	h := newHost(t, Config{Dir: programs(t, "hangs"), CallTimeout: time.Minute})
 	p := open(t, h, "hangs")
 	ctx, cancel := context.WithTimeout(context.Background(), 300*time.Millisecond)
 	defer cancel()
 	for _, ctx := range []context.Context{late{ctx, time.Now().Add(100 * time.Millisecond)}, ctx} {
 		if _, err := p.Place(ctx, batch()); !errors.Is(err, context.DeadlineExceeded) || ctx.Err() == nil {
-			t.Errorf("%v; the caller's end: %v", err, ctx.Err())
+			t.Errorf("%v; the caller's context: %v", err, ctx.Err())
 		}
 	}
 	if s := p.Status(); s.Failed != 0 || s.Err != nil {

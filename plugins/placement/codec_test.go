@@ -9,9 +9,9 @@ import (
 	"github.com/ssmr/ssmr/plugins/placement/placementpb"
 )
 
-// FuzzQuestion checks that unmarshalPlaceRequest never panics and agrees with the protobuf library, except for
+// FuzzPlaceRequest checks that unmarshalPlaceRequest never panics and agrees with the protobuf library, except for
 // unknown fields and invalid UTF-8.
-func FuzzQuestion(f *testing.F) {
+func FuzzPlaceRequest(f *testing.F) {
 	whole := &placementpb.PlaceRequest{
 		Table:   &placementpb.Table{Name: "t", Columns: []*placementpb.Column{{Name: "id", Type: "bigint"}}, Key: []string{"id"}},
 		Options: map[string]string{"a": "b"}, Hint: "h", DryRun: true,

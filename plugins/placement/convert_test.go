@@ -79,7 +79,7 @@ func TestBatch(t *testing.T) {
 }
 
 // Values that do not match the table's columns or the number of objects are ignored safely.
-func TestStrangeBatch(t *testing.T) {
+func TestMalformedBatch(t *testing.T) {
 	r := sample(2, true).Message(nil, nil)
 	r.Objects.Current, r.Objects.Bytes = r.Objects.Current[:1], nil
 	r.Objects.Values = []*placementpb.Values{
@@ -96,7 +96,7 @@ func TestStrangeBatch(t *testing.T) {
 }
 
 // A response survives encoding and decoding, and each distinct reason is sent only once.
-func TestAnswer(t *testing.T) {
+func TestResponseRoundTrip(t *testing.T) {
 	placed := []Placement{{1, "de"}, {2, "us"}, {2, "us"}, {3, "de"}, {4, ""}}
 	m := encodePlacements(placed)
 	if len(m.Reasons) != 3 {
@@ -108,21 +108,21 @@ func TestAnswer(t *testing.T) {
 	}
 }
 
-func TestAnswersThatDoNotFit(t *testing.T) {
+func TestMismatchedResponses(t *testing.T) {
 	for name, c := range map[string]struct {
 		m  *placementpb.PlaceResponse
 		ok bool
 	}{
-		"too few":              {&placementpb.PlaceResponse{Partitions: []uint32{1}}, false},
-		"too many":             {&placementpb.PlaceResponse{Partitions: []uint32{1, 2, 3}}, false},
-		"no reasons":           {&placementpb.PlaceResponse{Partitions: []uint32{1, 2}}, true},
-		"a reason each":        {&placementpb.PlaceResponse{Partitions: []uint32{1, 2}, Reasons: []string{"a", "b"}}, true},
-		"a reason too few":     {&placementpb.PlaceResponse{Partitions: []uint32{1, 2}, Reasons: []string{"a"}}, false},
-		"a reason shared":      {&placementpb.PlaceResponse{Partitions: []uint32{1, 2}, Reasons: []string{"a"}, ReasonOf: []uint32{0, 0}}, true},
-		"no such reason":       {&placementpb.PlaceResponse{Partitions: []uint32{1, 2}, Reasons: []string{"a"}, ReasonOf: []uint32{0, 1}}, false},
-		"of too few":           {&placementpb.PlaceResponse{Partitions: []uint32{1, 2}, Reasons: []string{"a"}, ReasonOf: []uint32{0}}, false},
-		"a reason that is far": {&placementpb.PlaceResponse{Partitions: []uint32{1, 2}, Reasons: []string{"a"}, ReasonOf: []uint32{0, 1<<32 - 1}}, false},
-		"nothing":              {nil, false},
+		"too few":                         {&placementpb.PlaceResponse{Partitions: []uint32{1}}, false},
+		"too many":                        {&placementpb.PlaceResponse{Partitions: []uint32{1, 2, 3}}, false},
+		"no reasons":                      {&placementpb.PlaceResponse{Partitions: []uint32{1, 2}}, true},
+		"a reason each":                   {&placementpb.PlaceResponse{Partitions: []uint32{1, 2}, Reasons: []string{"a", "b"}}, true},
+		"one reason too few":              {&placementpb.PlaceResponse{Partitions: []uint32{1, 2}, Reasons: []string{"a"}}, false},
+		"a reason shared":                 {&placementpb.PlaceResponse{Partitions: []uint32{1, 2}, Reasons: []string{"a"}, ReasonOf: []uint32{0, 0}}, true},
+		"no such reason":                  {&placementpb.PlaceResponse{Partitions: []uint32{1, 2}, Reasons: []string{"a"}, ReasonOf: []uint32{0, 1}}, false},
+		"of too few":                      {&placementpb.PlaceResponse{Partitions: []uint32{1, 2}, Reasons: []string{"a"}, ReasonOf: []uint32{0}}, false},
+		"a reason index far out of range": {&placementpb.PlaceResponse{Partitions: []uint32{1, 2}, Reasons: []string{"a"}, ReasonOf: []uint32{0, 1<<32 - 1}}, false},
+		"nothing":                         {nil, false},
 	} {
 		if placed, ok := PlacementsOf(c.m, 2, func(s string) string { return s }); ok != c.ok || ok && (placed[0].Partition != 1 || placed[1].Partition != 2) {
 			t.Errorf("%s: %v, %t", name, placed, ok)
@@ -131,7 +131,7 @@ func TestAnswersThatDoNotFit(t *testing.T) {
 }
 
 // Rebalance requests and responses survive encoding and decoding.
-func TestBalance(t *testing.T) {
+func TestRebalanceRoundTrip(t *testing.T) {
 	table := people
 	table.Group, table.GroupName = []string{"id"}, "person"
 	b := &Balance{Table: &table, Partitions: sample(0, false).Partitions, Groups: []Group{
@@ -149,7 +149,7 @@ func TestBalance(t *testing.T) {
 		t.Errorf("%+v", got)
 	}
 	if _, err := s.Rebalance(context.Background(), (&Balance{Table: &table}).Message(nil)); err == nil {
-		t.Error("it has moved a group that it was not told of")
+		t.Error("a placement group that was not in the request was moved")
 	}
 }
 

@@ -25,9 +25,9 @@ func run(t *testing.T, dir, name string, args ...string) {
 	}
 }
 
-// TestWrittenPolicyWorks is what the author of a policy sees first: it builds, its tests
+// TestGeneratedPolicyWorks is what the author of a policy sees first: it builds, its tests
 // pass, it is formatted, and it does as a policy.
-func TestWrittenPolicyWorks(t *testing.T) {
+func TestGeneratedPolicyWorks(t *testing.T) {
 	hosttest.FetchModuleGraph(t)
 	t.Setenv("GOPROXY", "off")
 	dir := filepath.Join(t.TempDir(), "My-Shop-policy")
@@ -74,7 +74,7 @@ func TestWrittenPolicyWorks(t *testing.T) {
 		if !report.OK() || report.Policy != "my_shop" {
 			var b strings.Builder
 			report.Print(&b)
-			t.Errorf("the policy is not verified:\n%s", b.String())
+			t.Errorf("the policy fails verification:\n%s", b.String())
 		}
 	}
 }

@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-func TestRefused(t *testing.T) {
+func TestInvalidArguments(t *testing.T) {
 	full := t.TempDir()
 	if err := os.WriteFile(filepath.Join(full, "x"), nil, 0o600); err != nil {
 		t.Fatal(err)
@@ -68,6 +68,6 @@ func TestCheckout(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, err := Checkout(other); err == nil {
-		t.Error("another module is a checkout")
+		t.Error("another module counts as a checkout")
 	}
 }

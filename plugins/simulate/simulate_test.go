@@ -168,7 +168,7 @@ func TestGroups(t *testing.T) {
 		Traces: []string{w.write(t)}, Tables: []string{"orders"},
 		Candidate: PolicyChoice{Policy: "least_loaded", TableOptions: map[string]string{"placement.group": "id"}},
 	}); err == nil || !strings.Contains(err.Error(), "prefix of the primary key") {
-		t.Errorf("groups by another column: error %v", err)
+		t.Errorf("placement groups by another column: error %v", err)
 	}
 }
 
@@ -208,8 +208,8 @@ func TestRanges(t *testing.T) {
 	}
 }
 
-// TestDeletedObjectsAreNoLoad checks that the reported partition sizes are those at the end of the trace.
-func TestDeletedObjectsAreNoLoad(t *testing.T) {
+// TestSizesExcludeDeletedObjects checks that the reported partition sizes are those at the end of the trace.
+func TestSizesExcludeDeletedObjects(t *testing.T) {
 	w := newWorkload(2, orders)
 	for i := range 10 {
 		w.command(created(orders, []string{"a", fmt.Sprint(i)}, "a", fmt.Sprint(i), "de"))
@@ -264,9 +264,9 @@ func TestMain(m *testing.M) {
 	os.Exit(code)
 }
 
-// TestProgram replays a trace with a plugin. It covers call counts, relocation, fallback placement, and a table
+// TestPlugin replays a trace with a plugin. It covers call counts, relocation, fallback placement, and a table
 // that the plugin rejects.
-func TestProgram(t *testing.T) {
+func TestPlugin(t *testing.T) {
 	people := &trace.Table{
 		ID: 8, Name: "people", Key: []string{"id"}, Columns: []trace.Column{{Name: "id", Type: "bigint"}, {Name: "country", Type: "text"}},
 		Placement: trace.Placement{Policy: "hash", Static: true}, Require: map[string]string{"region": "eu"},
@@ -303,10 +303,10 @@ func TestProgram(t *testing.T) {
 	// The placement rules exclude every partition in a person's region, so geo chooses the home partition. The
 	// rules exclude some of the home partitions too.
 	if geo.FallBacks == 0 || geo.FallBacks == 40 || !strings.Contains(geo.Failure, "people") {
-		t.Errorf("%d objects by the fall-back: %s", geo.FallBacks, geo.Failure)
+		t.Errorf("%d objects placed by the fallback policy: %s", geo.FallBacks, geo.Failure)
 	}
 	if geo.RelocationChecks != 20 || geo.Moves != 10 {
-		t.Errorf("Replace asked about %d objects, moved %d", geo.RelocationChecks, geo.Moves)
+		t.Errorf("relocation was requested for %d objects, moved %d", geo.RelocationChecks, geo.Moves)
 	}
 	// 30 of the 40 European orders stay in Europe, along with all rows of people.
 	objects := [2]int64{}
@@ -318,9 +318,9 @@ func TestProgram(t *testing.T) {
 	}
 }
 
-// TestRecordedProgram replays a trace that was recorded with a plugin. The user must name a baseline, because the
+// TestTraceRecordedWithPlugin replays a trace that was recorded with a plugin. The user must name a baseline, because the
 // trace does not contain the plugin. The recorded table options must be reused.
-func TestRecordedProgram(t *testing.T) {
+func TestTraceRecordedWithPlugin(t *testing.T) {
 	people := *orders
 	people.Placement = trace.Placement{Policy: "geo", Program: true, Options: map[string]string{"geo.map": "de=eu, us=us"}}
 	w := newWorkload(4, &people)
@@ -362,7 +362,7 @@ func TestSeveralTraces(t *testing.T) {
 	}
 }
 
-func TestRefused(t *testing.T) {
+func TestInvalidArguments(t *testing.T) {
 	good := tenants(4).write(t)
 	empty := newWorkload(4, orders).write(t)
 	unknown := newWorkload(4)
@@ -391,8 +391,8 @@ func TestRefused(t *testing.T) {
 	}
 }
 
-// TestPrinted checks the text and JSON forms of the report.
-func TestPrinted(t *testing.T) {
+// TestReportOutput checks the text and JSON forms of the report.
+func TestReportOutput(t *testing.T) {
 	r := simulate(t, Config{
 		Traces:    []string{tenants(4).write(t)},
 		Candidate: PolicyChoice{Policy: "column", TableOptions: map[string]string{"placement.columns": "tenant"}},

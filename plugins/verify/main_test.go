@@ -112,8 +112,8 @@ func (f faulty) Rebalance(_ context.Context, b *placement.Balance) ([]placement.
 	return nil, nil
 }
 
-// TestFaultsAreFound checks that each fault fails the check that is meant to detect it.
-func TestFaultsAreFound(t *testing.T) {
+// TestFaultsAreDetected checks that each fault fails the check that is meant to detect it.
+func TestFaultsAreDetected(t *testing.T) {
 	for fault, check := range map[string]string{
 		"none":      "",
 		"nameless":  "starts and reports name and version",

@@ -47,7 +47,7 @@ func TestWrongOptionFails(t *testing.T) {
 		t.Fatal(err)
 	}
 	if report.OK() {
-		t.Fatal("a wrong option passes")
+		t.Fatal("an invalid option passed verification")
 	}
 }
 
@@ -61,7 +61,7 @@ func TestNoPolicyFails(t *testing.T) {
 		t.Fatal(err)
 	}
 	if report.OK() || len(report.Checks) != 1 {
-		t.Fatalf("a script passes: %+v", report)
+		t.Fatalf("a script passed verification: %+v", report)
 	}
 }
 

@@ -53,8 +53,8 @@ func (g *gate) letThrough(n int) {
 	}
 }
 
-// questionOf returns a placement request with one object for each value.
-func (g *gate) questionOf(of *tableInfo, hint string, values ...string) *pluginRequest {
+// requestFor returns a placement request with one object for each value.
+func (g *gate) requestFor(of *tableInfo, hint string, values ...string) *pluginRequest {
 	b := &placement.Batch{Hint: hint}
 	for _, v := range values {
 		b.Objects = append(b.Objects, placement.Object{Values: []placement.Value{{Text: v}}})
@@ -65,14 +65,14 @@ func (g *gate) questionOf(of *tableInfo, hint string, values ...string) *pluginR
 // occupy starts maxCallsInFlight blocked calls, so that further requests are queued.
 func occupy(ctx context.Context, t requestBatcher, g *gate, of *tableInfo, done *sync.WaitGroup) {
 	for range maxCallsInFlight {
-		done.Go(func() { _, _ = t.do(ctx, g.questionOf(of, "", "1")) })
+		done.Go(func() { _, _ = t.do(ctx, g.requestFor(of, "", "1")) })
 		<-g.came
 	}
 }
 
-// TestTogether checks that compatible queued requests are sent in one call, that each caller gets its own result,
+// TestRequestBatching checks that compatible queued requests are sent in one call, that each caller gets its own result,
 // and that incompatible requests are sent separately.
-func TestTogether(t *testing.T) {
+func TestRequestBatching(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		tg := newRequestBatcher()
 		var done sync.WaitGroup
@@ -94,11 +94,11 @@ func TestTogether(t *testing.T) {
 			})
 		}
 		for i := range n {
-			ask(g.questionOf(of, "", fmt.Sprint(i), fmt.Sprint(100+i)), uint32(i), uint32(100+i))
+			ask(g.requestFor(of, "", fmt.Sprint(i), fmt.Sprint(100+i)), uint32(i), uint32(100+i))
 			synctest.Wait()
 		}
-		ask(g.questionOf(other, "", "7"), 7)
-		ask(g.questionOf(of, "elsewhere", "8"), 8)
+		ask(g.requestFor(other, "", "7"), 7)
+		ask(g.requestFor(of, "elsewhere", "8"), 8)
 		synctest.Wait()
 		g.letThrough(maxCallsInFlight + 3)
 		done.Wait()
@@ -112,8 +112,8 @@ func TestTogether(t *testing.T) {
 	})
 }
 
-// TestOneIsRefused checks that a request that the policy rejects does not fail the other requests in its batch.
-func TestOneIsRefused(t *testing.T) {
+// TestRejectedRequestDoesNotFailBatch checks that a request that the policy rejects does not fail the other requests in its batch.
+func TestRejectedRequestDoesNotFailBatch(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		tg := newRequestBatcher()
 		var done sync.WaitGroup
@@ -121,7 +121,7 @@ func TestOneIsRefused(t *testing.T) {
 		occupy(t.Context(), tg, g, of, &done)
 		for i, value := range []string{"1", "nonsense", "3"} {
 			done.Go(func() {
-				answer, err := tg.do(t.Context(), g.questionOf(of, "", value))
+				answer, err := tg.do(t.Context(), g.requestFor(of, "", value))
 				if refused := value == "nonsense"; (err != nil) != refused || !refused && answer.Placements[0].Partition != uint32(i+1) {
 					t.Errorf("%s: answer %v, %v", value, answer, err)
 				}
@@ -133,9 +133,9 @@ func TestOneIsRefused(t *testing.T) {
 	})
 }
 
-// TestTogetherHasDeadlines checks that a queued request honors its own deadline, and that a large request bypasses
+// TestBatchedRequestsKeepDeadlines checks that a queued request honors its own deadline, and that a large request bypasses
 // the queue.
-func TestTogetherHasDeadlines(t *testing.T) {
+func TestBatchedRequestsKeepDeadlines(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		tg := newRequestBatcher()
 		var done sync.WaitGroup
@@ -143,10 +143,10 @@ func TestTogetherHasDeadlines(t *testing.T) {
 		occupy(t.Context(), tg, g, of, &done)
 		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Millisecond)
 		defer cancel()
-		if _, err := tg.do(ctx, g.questionOf(of, "", "1")); !errors.Is(err, context.DeadlineExceeded) {
+		if _, err := tg.do(ctx, g.requestFor(of, "", "1")); !errors.Is(err, context.DeadlineExceeded) {
 			t.Errorf("error %v", err)
 		}
-		large := g.questionOf(of, "")
+		large := g.requestFor(of, "")
 		large.Batch.Objects = make([]placement.Object, maxBatchObjects)
 		for i := range large.Batch.Objects {
 			large.Batch.Objects[i].Values = []placement.Value{{Text: "1"}}

@@ -71,7 +71,7 @@ func benchmarkPlace(b *testing.B, name string) {
 		f.load[i] = placement.Partition{ID: uint32(i + 1), Objects: 123456, Bytes: 12345678, CommandsPerSecond: 1234.5}
 	}
 	f.catalog.policies(catalog.PlacementPolicy{Name: "remote", Plugin: f.program(name)})
-	until(b, "the program runs", func() bool { return f.status("remote").PID > 0 })
+	until(b, "the plugin runs", func() bool { return f.status("remote").PID > 0 })
 	t := table("remote", func(t *catalog.Table) {
 		t.Columns = []catalog.Column{
 			{Name: "id", Type: datum.Int8}, {Name: "country", Type: datum.Text}, {Name: "name", Type: datum.Text},
@@ -84,7 +84,7 @@ func benchmarkPlace(b *testing.B, name string) {
 		b.Fatal(err)
 	}
 	if name != "all" {
-		until(b, "the program has said what it reads", func() bool { return f.cachedCapabilities(t, plugin) != nil })
+		until(b, "the plugin has declared its columns", func() bool { return f.cachedCapabilities(t, plugin) != nil })
 	}
 	for _, rows := range []int{1, 100} {
 		r := routing.PlacementRequest{Table: t}

@@ -41,9 +41,9 @@ func (c *counting) Place(_ context.Context, b *placement.Batch) ([]placement.Pla
 	return out, nil
 }
 
-// TestObjectwise checks that the result of an objectwise plugin is reused for objects with the same home partition
+// TestObjectwiseResultsAreCached checks that the result of an objectwise plugin is reused for objects with the same home partition
 // and the same values in the columns that it reads, as long as the plugin's other inputs are unchanged.
-func TestObjectwise(t *testing.T) {
+func TestObjectwiseResultsAreCached(t *testing.T) {
 	f := newFixture(t, nil)
 	f.load = []placement.Partition{{ID: 1, Objects: 5}}
 	of := table("remote", nil)
@@ -52,7 +52,7 @@ func TestObjectwise(t *testing.T) {
 	until(t, "it is ready", func() bool { return f.status("remote").State == "ready" })
 	known := func() {
 		t.Helper()
-		until(t, "it has said what it reads", func() bool {
+		until(t, "the plugin has declared its columns", func() bool {
 			plugin, _ := f.Registry.lookupPlugin("remote").current(context.Background())
 			return plugin != nil && f.cachedCapabilities(of, plugin) != nil
 		})
@@ -92,21 +92,21 @@ func TestObjectwise(t *testing.T) {
 	expect("a dry run", dry, "de in call 7")
 	moved := requestOf("de")
 	moved.Current, moved.Bytes = []object.PartitionID{1}, []int64{5}
-	expect("an object that lives", moved, "de in call 8")
+	expect("an existing object", moved, "de in call 8")
 	long := strings.Repeat("long ", maxCacheKeyBytes/5)
 	before := f.status("remote").Calls
 	reason(f, requestOf(long))
 	reason(f, requestOf(long))
 	calls := f.status("remote").Calls
 	if calls != before+2 {
-		t.Errorf("of a long value the answer was given again: %d calls", calls-before)
+		t.Errorf("the result for a long value was cached: %d calls", calls-before)
 	}
 
 	places, err := f.Place(context.Background(), requestOf("de", "xx", "de"))
 	if err != nil || places.Notice == "" || places.Policy != "hash" {
-		t.Errorf("one is refused: %+v, %v", places, err)
+		t.Errorf("one object is rejected: %+v, %v", places, err)
 	}
-	expect("after a refusal", requestOf("de"), "de in call 1")
+	expect("after a rejection", requestOf("de"), "de in call 1")
 	if got := f.status("remote").Calls; got != calls+1 {
 		t.Errorf("%d calls are counted, want %d", got, calls+1)
 	}
@@ -118,10 +118,10 @@ func TestObjectwise(t *testing.T) {
 	expect("the same again", requestOf("de"), fmt.Sprintf("de in call %d", last+2))
 
 	f.catalog.policies(catalog.PlacementPolicy{Name: "remote", Plugin: f.program("counting2")})
-	until(t, "another program answers", func() bool { return f.status("remote").Version == "counting2" })
+	until(t, "another plugin responds", func() bool { return f.status("remote").Version == "counting2" })
 	known()
 	if places, err := f.Place(context.Background(), requestOf("de")); err != nil || places.Version != "counting2" || number(t, places.Reasons[0]) > 9 {
-		t.Errorf("another program: %+v, %v", places, err)
+		t.Errorf("another plugin: %+v, %v", places, err)
 	}
 }
 
@@ -142,8 +142,8 @@ func number(t *testing.T, reason string) (n int) {
 	return n
 }
 
-// TestMemoryIsBounded checks that the cache is cleared when it is full.
-func TestMemoryIsBounded(t *testing.T) {
+// TestResultCacheIsBounded checks that the cache is cleared when it is full.
+func TestResultCacheIsBounded(t *testing.T) {
 	var m placementCache
 	of := table("remote", nil)
 	for i := range 3 * maxCacheEntries {
@@ -151,14 +151,14 @@ func TestMemoryIsBounded(t *testing.T) {
 		keys := buildCacheKeys(&r, []int{0, 1})
 		answers := make([]placement.Placement, 1)
 		if _, missing := m.lookup(cacheEpoch{}, keys, answers); len(missing) != 1 {
-			t.Fatalf("object %d is known", i)
+			t.Fatalf("object %d is cached", i)
 		}
 		m.store(cacheEpoch{}, keys, []int{0}, []placement.Placement{{Partition: 7}}, "1")
 		if version, missing := m.lookup(cacheEpoch{}, keys, answers); len(missing) != 0 || version != "1" || answers[0].Partition != 7 {
-			t.Fatalf("object %d is not remembered", i)
+			t.Fatalf("object %d is not cached", i)
 		}
 		if len(m.entries) > maxCacheEntries {
-			t.Fatalf("%d answers are remembered", len(m.entries))
+			t.Fatalf("%d results are cached", len(m.entries))
 		}
 	}
 }

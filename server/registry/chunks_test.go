@@ -11,9 +11,9 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-// TestLongTextsAreToldWithinTheBudget uses two-byte values whose text form takes megabytes. Only a few of those
+// TestLongTextsRespectMemoryBudget uses two-byte values whose text form takes megabytes. Only a few of those
 // texts may be in memory at once, and a text that would not fit must be rejected before it is built.
-func TestLongTextsAreToldWithinTheBudget(t *testing.T) {
+func TestLongTextsRespectMemoryBudget(t *testing.T) {
 	f := newFixture(t, nil)
 	f.catalog.policies(catalog.PlacementPolicy{Name: "remote", Plugin: f.program("reads-country")})
 	until(t, "it is ready", func() bool { return f.status("remote").Version == "reads-country" })

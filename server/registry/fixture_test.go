@@ -118,7 +118,7 @@ func newFixture(t testing.TB, change func(*Config)) *fixture {
 			t.Error(err)
 		}
 		if _, err := os.Stat(sockets); !os.IsNotExist(err) {
-			t.Errorf("the folder of sockets is left behind: %v", err)
+			t.Errorf("the socket directory was left behind: %v", err)
 		}
 	})
 	return f
@@ -151,7 +151,7 @@ func until(t testing.TB, what string, cond func() bool) {
 	t.Helper()
 	for deadline := time.Now().Add(60 * time.Second); !cond(); time.Sleep(5 * time.Millisecond) {
 		if time.Now().After(deadline) {
-			t.Fatalf("not within a minute: %s", what)
+			t.Fatalf("timed out after a minute: %s", what)
 		}
 	}
 }

@@ -14,9 +14,9 @@ import (
 	"github.com/ssmr/ssmr/plugins/placement"
 )
 
-// TestAnswersAreChecked checks that an invalid policy result is discarded. New objects are then placed by the
+// TestInvalidResultsUseFallback checks that an invalid policy result is discarded. New objects are then placed by the
 // fallback policy, the client gets a notice, and the failure is counted.
-func TestAnswersAreChecked(t *testing.T) {
+func TestInvalidResultsUseFallback(t *testing.T) {
 	eu := map[string]string{"region": "eu"}
 	for name, c := range map[string]struct {
 		hint   string
@@ -36,12 +36,12 @@ func TestAnswersAreChecked(t *testing.T) {
 		"closed":  {limits: [3]catalog.PartitionLimits{1: {Closed: true}}, want: 1, fell: 2, notice: "partition 2 accepts no objects"},
 		"label": {rules: catalog.PlacementRules{Require: eu}, limits: [3]catalog.PartitionLimits{0: {Labels: eu}}, want: 1, fell: 2,
 			notice: "does not have the label region=eu"},
-		"home is barred too": {rules: catalog.PlacementRules{Require: eu}, limits: [3]catalog.PartitionLimits{2: {Labels: eu}}, want: 3, fell: 2,
+		"home is excluded too": {rules: catalog.PlacementRules{Require: eu}, limits: [3]catalog.PartitionLimits{2: {Labels: eu}}, want: 3, fell: 2,
 			notice: "does not have the label region=eu"},
 		"full": {limits: [3]catalog.PartitionLimits{1: {Capacity: 100}}, loads: []placement.Partition{{ID: 2, Bytes: 100}}, want: 1, fell: 2,
 			notice: "partition 2 is full: it holds 100 of 100 bytes"},
-		"room":                              {limits: [3]catalog.PartitionLimits{1: {Capacity: 100}}, loads: []placement.Partition{{ID: 2, Bytes: 99}}, want: 2},
-		"the policy is told what is closed": {hint: "open", limits: [3]catalog.PartitionLimits{0: {Closed: true}, 2: {Closed: true}}, want: 2},
+		"room": {limits: [3]catalog.PartitionLimits{1: {Capacity: 100}}, loads: []placement.Partition{{ID: 2, Bytes: 99}}, want: 2},
+		"the policy is told which partitions are closed": {hint: "open", limits: [3]catalog.PartitionLimits{0: {Closed: true}, 2: {Closed: true}}, want: 2},
 	} {
 		t.Run(name, func(t *testing.T) {
 			f := newFixture(t, nil)
@@ -65,15 +65,15 @@ func TestAnswersAreChecked(t *testing.T) {
 				t.Errorf("counters %+v", got)
 			}
 			if whole := c.fell == 2; (places.Policy == "hash") != whole || (places.Policy == "local") == whole {
-				t.Errorf("%s has chosen", places.Policy)
+				t.Errorf("placed by %s", places.Policy)
 			}
 		})
 	}
 }
 
-// TestStatusTellsTheLastComplaints checks that a policy's status shows its last failed call and its last invalid
+// TestStatusShowsLastErrors checks that a policy's status shows its last failed call and its last invalid
 // placement.
-func TestStatusTellsTheLastComplaints(t *testing.T) {
+func TestStatusShowsLastErrors(t *testing.T) {
 	f := newFixture(t, nil)
 	for _, hint := range []string{"unknown", "error", ""} {
 		if _, err := f.Place(context.Background(), request(table("local", nil), hint, 1)); err != nil {
@@ -83,13 +83,13 @@ func TestStatusTellsTheLastComplaints(t *testing.T) {
 	got := f.status("local").Error
 	for _, want := range []string{"last failed call: ", "not today", "last invalid placement: policy chose partition 99"} {
 		if !strings.Contains(got, want) {
-			t.Errorf("%q does not say %q", got, want)
+			t.Errorf("%q does not contain %q", got, want)
 		}
 	}
 }
 
-// TestNowhere checks that the statement fails if no partition may receive an object.
-func TestNowhere(t *testing.T) {
+// TestNoEligiblePartition checks that the statement fails if no partition may receive an object.
+func TestNoEligiblePartition(t *testing.T) {
 	f := newFixture(t, nil)
 	places, err := f.Place(context.Background(), request(table("local", func(t *catalog.Table) {
 		t.Rules.Require = map[string]string{"region": "mars"}
@@ -137,12 +137,12 @@ func TestExistingObjectsStay(t *testing.T) {
 		}
 	}
 	if s := f.status("local"); s.FallBacks != 0 {
-		t.Errorf("%d objects that exist were counted as placed by the fall-back", s.FallBacks)
+		t.Errorf("%d existing objects were counted as placed by the fallback policy", s.FallBacks)
 	}
 }
 
-// TestAllowed checks that the destination of an explicit MOVE is validated like a policy's result.
-func TestAllowed(t *testing.T) {
+// TestMoveDestinationIsValidated checks that the destination of an explicit MOVE is validated like a policy's result.
+func TestMoveDestinationIsValidated(t *testing.T) {
 	f := newFixture(t, nil)
 	f.load = []placement.Partition{{ID: 1, Bytes: 90}}
 	f.catalog.change(func(next *catalog.Snapshot) { next.Partitions[0].Capacity = 100 })
@@ -174,23 +174,23 @@ func TestReasonsAreBounded(t *testing.T) {
 func TestDeadline(t *testing.T) {
 	f := newFixture(t, func(c *Config) { c.CallTimeout = 20 * time.Millisecond })
 	f.catalog.policies(catalog.PlacementPolicy{Name: "remote", Plugin: f.program("1")})
-	until(t, "the program is ready", func() bool { return f.status("remote").State == "ready" })
+	until(t, "the plugin is ready", func() bool { return f.status("remote").State == "ready" })
 	for range 3 {
 		places, err := f.Place(context.Background(), request(table("remote", nil), "hang", 3))
 		if err != nil || places.Partitions[0] != 3 || places.Notice == "" {
 			t.Errorf("%+v, %v", places, err)
 		}
 	}
-	until(t, "the program is started again", func() bool { return f.status("remote").Restarts == 1 })
+	until(t, "the plugin is restarted", func() bool { return f.status("remote").Restarts == 1 })
 	ctx, cancel := context.WithCancel(context.Background())
 	cancel()
 	if _, err := f.Place(ctx, request(table("remote", nil), "", 3)); err == nil {
-		t.Error("a statement that was cancelled has placed objects")
+		t.Error("a canceled statement placed objects")
 	}
 }
 
-// TestParts checks that a statement's objects are sent in one call, unless they exceed the count or size limit.
-func TestParts(t *testing.T) {
+// TestLargeRequestsAreSplit checks that a statement's objects are sent in one call, unless they exceed the count or size limit.
+func TestLargeRequestsAreSplit(t *testing.T) {
 	objects := make([]placement.Object, 2*maxCallObjects+1)
 	if got := len(splitIntoCalls(objects)); got != 3 {
 		t.Errorf("%d parts of %d objects", got, len(objects))

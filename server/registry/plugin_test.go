@@ -31,7 +31,7 @@ func TestFollowsCatalog(t *testing.T) {
 		return places
 	}
 	if p := place(); p.Policy != "hash" || !strings.Contains(p.Notice, "not yet known") {
-		t.Errorf("before there is a program: %+v", p)
+		t.Errorf("before the plugin exists: %+v", p)
 	}
 	f.catalog.policies(catalog.PlacementPolicy{Name: "remote", Plugin: f.program("1")})
 	until(t, "version 1 is ready", func() bool { return f.status("remote").State == "ready" })
@@ -43,14 +43,14 @@ func TestFollowsCatalog(t *testing.T) {
 	f.catalog.policies(catalog.PlacementPolicy{Name: "remote", Plugin: f.program("ends")})
 	until(t, "the swap has failed", func() bool { return f.status("remote").Error != "" })
 	if s := f.status("remote"); s.State != "ready" || s.PID != first.PID || s.Program != "policy-1" || !strings.Contains(s.Error, `"policy-1" is still running`) {
-		t.Errorf("after a swap that failed: %+v", s)
+		t.Errorf("after a failed swap: %+v", s)
 	}
 	if p := place(); p.Version != "1" || p.Notice != "" {
-		t.Errorf("after a swap that failed: %+v", p)
+		t.Errorf("after a failed swap: %+v", p)
 	}
 
 	f.catalog.policies(catalog.PlacementPolicy{Name: "remote", Plugin: "policy-2"})
-	until(t, "the program is missed", func() bool { return strings.Contains(f.status("remote").Error, "does not exist in") })
+	until(t, "the plugin is reported missing", func() bool { return strings.Contains(f.status("remote").Error, "does not exist in") })
 	f.program("2") // the executable is now installed on this node
 	until(t, "version 2 is ready", func() bool { return f.status("remote").Version == "2" })
 	if p := place(); p.Version != "2" || p.Notice != "" {
@@ -59,7 +59,7 @@ func TestFollowsCatalog(t *testing.T) {
 	if s := f.status("remote"); s.Error != "" || s.Calls != 3 || s.Errors != 0 || s.Restarts != 0 {
 		t.Errorf("version 2: %+v", s)
 	}
-	until(t, "version 1 has ended", func() bool { return gone(first.PID) })
+	until(t, "version 1 has exited", func() bool { return gone(first.PID) })
 
 	second := f.status("remote").PID
 	f.catalog.policies()
@@ -101,7 +101,7 @@ func TestCheck(t *testing.T) {
 	kept := len(f.prestarted)
 	f.mu.RUnlock()
 	if kept != 0 {
-		t.Error("the program that was checked was not adopted")
+		t.Error("the checked plugin process was not adopted")
 	}
 	before := f.status("remote")
 
@@ -125,14 +125,14 @@ func TestCheck(t *testing.T) {
 		}
 	}
 	if after := f.status("remote"); after.PID != before.PID || after.Error != "" {
-		t.Errorf("after checks that failed: %+v", after)
+		t.Errorf("after failed checks: %+v", after)
 	}
 	if err := os.Remove(filepath.Join(f.dir, "policy-1")); err != nil {
 		t.Fatal(err)
 	}
 	f.cfg.Dir = filepath.Join(f.dir, "not", "there")
 	if e := pgerror.As(f.Check(ctx, one)); e == nil || e.Code != "58P01" || !strings.Contains(e.Message, "plugins.dir") || !strings.Contains(e.Message, f.cfg.Dir) {
-		t.Errorf("without a folder: %v", e)
+		t.Errorf("without a plugin directory: %v", e)
 	}
 }
 
@@ -162,18 +162,18 @@ func TestPlacement(t *testing.T) {
 		t.Errorf("%+v, %v", pl, err)
 	}
 	if _, err := f.Placement(ctx, table("", nil), "remote", map[string]string{"remote.refuse": "1"}); pgerror.As(err) == nil || pgerror.As(err).Code != "22023" {
-		t.Errorf("a wrong option: %v", err)
+		t.Errorf("an invalid option: %v", err)
 	}
 	without := table("", func(t *catalog.Table) { t.Columns = t.Columns[:1] })
 	if _, err := f.Placement(ctx, without, "remote", nil); pgerror.As(err) == nil || !strings.Contains(pgerror.As(err).Detail, `"country"`) {
-		t.Errorf("a table without the column that the policy wants to hear of: %v", err)
+		t.Errorf("a table without the policy's relocation column: %v", err)
 	}
 	f.catalog.policies(catalog.PlacementPolicy{Name: "remote", Plugin: "policy-1"}, catalog.PlacementPolicy{Name: "second", Plugin: "policy-none"})
 	if _, err := f.Placement(ctx, table("", nil), "second", nil); pgerror.As(err) == nil || pgerror.As(err).Code != "55000" || !strings.Contains(pgerror.As(err).Detail, "does not exist in") {
-		t.Errorf("a policy that does not run: %v", err)
+		t.Errorf("a plugin that is not running: %v", err)
 	}
 	if f.Fallback(table("", nil), "hash") != nil || f.Fallback(table("", nil), "remote") == nil || f.Fallback(table("", nil), "least_loaded") == nil {
-		t.Error("only a static policy that is built in can be a fall-back")
+		t.Error("only a static built-in policy can be a fallback")
 	}
 }
 
@@ -194,7 +194,7 @@ func TestPlacementCanceled(t *testing.T) {
 			t.Errorf("%s: %v", policy, err)
 		}
 		if took := time.Since(began); took < 100*time.Millisecond || took > 5*time.Second {
-			t.Errorf("%s: it has taken %s", policy, took)
+			t.Errorf("%s: took %s", policy, took)
 		}
 	}
 	if s := f.status("remote"); s.State != "ready" || s.Restarts != 0 || s.Error != "" {
@@ -202,9 +202,9 @@ func TestPlacementCanceled(t *testing.T) {
 	}
 }
 
-// TestReplaceColumns checks that RelocateColumns never blocks, and that it returns the plugin's columns soon after
+// TestRelocateColumns checks that RelocateColumns never blocks, and that it returns the plugin's columns soon after
 // the table or its policy appears in the catalog.
-func TestReplaceColumns(t *testing.T) {
+func TestRelocateColumns(t *testing.T) {
 	f := newFixture(t, nil)
 	of := table("remote", nil)
 	if got := f.RelocateColumns(of); got != nil {
@@ -221,53 +221,53 @@ func TestReplaceColumns(t *testing.T) {
 		t.Columns = append([]catalog.Column{t.Columns[0], {Name: "country", Type: t.Columns[1].Type, Dropped: true}}, t.Columns[1])
 	})
 	if got := f.RelocateColumns(next); len(got) != 1 {
-		t.Errorf("%v while the new version is asked about", got)
+		t.Errorf("%v while the new version is being queried", got)
 	}
 	f.catalog.change(func(s *catalog.Snapshot) { s.Tables = map[object.TableID]*catalog.Table{of.ID: next} })
 	until(t, "the new version is known", func() bool { got := f.RelocateColumns(next); return len(got) == 1 && got[0] == 2 })
 	if got := f.RelocateColumns(table("local", nil)); got != nil {
-		t.Errorf("%v of a table that no program places", got)
+		t.Errorf("%v for a table that no plugin places", got)
 	}
 }
 
-// TestReplaceBeforeColumns checks that no relocation is missed for rows that are updated before the plugin has
+// TestRelocateBeforeColumnsAreKnown checks that no relocation is missed for rows that are updated before the plugin has
 // declared which columns trigger relocation.
-func TestReplaceBeforeColumns(t *testing.T) {
+func TestRelocateBeforeColumnsAreKnown(t *testing.T) {
 	f := newFixture(t, nil)
 	f.catalog.policies(catalog.PlacementPolicy{Name: "remote", Plugin: f.program("1")})
 	f.AwaitPlugins(context.Background())
 	of := table("remote", nil) // not in the catalog yet
 	if got := f.RelocateColumns(of); len(got) != len(of.Columns) {
-		t.Fatalf("%v while it is not known, of %d columns", got, len(of.Columns))
+		t.Fatalf("%v while the relocation columns are unknown, of %d columns", got, len(of.Columns))
 	}
 	r := request(of, "", 1)
 	r.Current, r.Bytes = []object.PartitionID{3}, []int64{10}
 	if places, err := f.Relocate(context.Background(), r); err != nil || places.Partitions[0] != 2 {
-		t.Errorf("it answers %v, %v", places.Partitions, err)
+		t.Errorf("got %v, %v", places.Partitions, err)
 	}
 	if got := f.RelocateColumns(of); len(got) != 1 {
-		t.Errorf("%v after it was asked", got)
+		t.Errorf("%v after the plugin was queried", got)
 	}
 }
 
-// TestNoReplaceColumns checks that a plugin that declares no relocation columns is never called for relocation.
-func TestNoReplaceColumns(t *testing.T) {
+// TestNoRelocateColumns checks that a plugin that declares no relocation columns is never called for relocation.
+func TestNoRelocateColumns(t *testing.T) {
 	f := newFixture(t, nil)
 	f.catalog.policies(catalog.PlacementPolicy{Name: "remote", Plugin: f.program("1")})
 	f.AwaitPlugins(context.Background())
 	r := request(table("remote", func(t *catalog.Table) { t.Placement.Options = map[string]string{"remote.never": ""} }), "", 1)
 	r.Current, r.Bytes = []object.PartitionID{3}, []int64{10}
 	if places, err := f.Relocate(context.Background(), r); err != nil || places.Partitions[0] != 3 {
-		t.Errorf("it answers %v, %v", places.Partitions, err)
+		t.Errorf("got %v, %v", places.Partitions, err)
 	}
 	if s := f.status("remote"); s.Calls != 0 {
 		t.Errorf("%d calls", s.Calls)
 	}
 }
 
-// TestReplace checks that a plugin chooses new partitions for updated objects, and that the objects stay in place
+// TestRelocate checks that a plugin chooses new partitions for updated objects, and that the objects stay in place
 // if the plugin does not support relocation.
-func TestReplace(t *testing.T) {
+func TestRelocate(t *testing.T) {
 	f := newFixture(t, nil)
 	for version, want := range map[string]object.PartitionID{"1": 2, "plain": 3} {
 		f.catalog.policies(catalog.PlacementPolicy{Name: "remote", Plugin: f.program(version)})
@@ -284,13 +284,13 @@ func TestReplace(t *testing.T) {
 	}
 }
 
-// TestOnUse checks that with LazyStart a plugin is started on its first use.
-func TestOnUse(t *testing.T) {
+// TestLazyStart checks that with LazyStart a plugin is started on its first use.
+func TestLazyStart(t *testing.T) {
 	f := newFixture(t, func(c *Config) { c.LazyStart = true })
 	f.catalog.policies(catalog.PlacementPolicy{Name: "remote", Plugin: f.program("1")})
 	f.AwaitPlugins(context.Background())
 	if s := f.status("remote"); s.PID != 0 || s.State != "starting" {
-		t.Errorf("before it is used: %+v", s)
+		t.Errorf("before first use: %+v", s)
 	}
 	places, err := f.Place(context.Background(), request(table("remote", nil), "", 1))
 	if err != nil || places.Version != "1" {

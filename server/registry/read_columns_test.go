@@ -62,7 +62,7 @@ func TestReadColumns(t *testing.T) {
 	}
 	only := func(column string) {
 		t.Helper()
-		until(t, "it gets nothing but "+column, func() bool { _, got := reasons(); return got == column })
+		until(t, "the plugin receives only "+column, func() bool { _, got := reasons(); return got == column })
 	}
 	use("reads-country")
 	only("country")
@@ -100,13 +100,13 @@ func TestReadColumns(t *testing.T) {
 	}
 	until(t, "it is started again", func() bool { s := f.status("remote"); return s.PID != 0 && s.PID != pid })
 	if _, got := reasons(); got != "id country" {
-		t.Errorf("started again it gets %q", got)
+		t.Errorf("after a restart the plugin receives %q", got)
 	}
 	only("id")
 }
 
-// TestReadsNoSuchColumn checks that a table is rejected if the plugin reads a column that the table does not have.
-func TestReadsNoSuchColumn(t *testing.T) {
+// TestReadColumnMustExist checks that a table is rejected if the plugin reads a column that the table does not have.
+func TestReadColumnMustExist(t *testing.T) {
 	f := newFixture(t, nil)
 	f.catalog.policies(catalog.PlacementPolicy{Name: "remote", Plugin: f.program("reads-colour")})
 	f.AwaitPlugins(context.Background())

@@ -34,9 +34,9 @@ func TestRebalance(t *testing.T) {
 	of := rooms()
 	f.catalog.change(func(next *catalog.Snapshot) { next.Tables[of.ID] = of })
 	f.catalog.policies(catalog.PlacementPolicy{Name: "remote", Plugin: f.program("balances")})
-	until(t, "the program says that it rebalances", func() bool { return f.Rebalances(of) })
+	until(t, "the plugin declares that it rebalances", func() bool { return f.Rebalances(of) })
 	if f.Rebalances(table("remote", nil)) {
-		t.Error("a table without groups is rebalanced")
+		t.Error("a table without placement groups was rebalanced")
 	}
 	var groups []status.PlacementGroup
 	for i, country := range []string{"there", "pinned", "unknown", "de"} { // the first is already at its destination
@@ -55,8 +55,8 @@ func TestRebalance(t *testing.T) {
 	}
 }
 
-// TestNear checks that a policy receives the partitions of the related placement groups that an object refers to.
-func TestNear(t *testing.T) {
+// TestRelatedGroupPartitions checks that a policy receives the partitions of the related placement groups that an object refers to.
+func TestRelatedGroupPartitions(t *testing.T) {
 	f := newFixture(t, nil)
 	of := rooms()
 	f.catalog.change(func(next *catalog.Snapshot) {
@@ -65,7 +65,7 @@ func TestNear(t *testing.T) {
 	})
 	f.where = map[object.ID]object.PartitionID{groupOf(t, of, "de"): 3}
 	f.catalog.policies(catalog.PlacementPolicy{Name: "remote", Plugin: f.program("balances")})
-	until(t, "the program is told", func() bool {
+	until(t, "the plugin is called", func() bool {
 		places, err := f.Place(context.Background(), request(of, "near", 1))
 		return err == nil && places.Partitions[0] == 3
 	})

@@ -71,7 +71,7 @@ func TestCommandsThatPrint(t *testing.T) {
 }
 
 // The output of "config" must load as an equivalent configuration file.
-func TestConfigCanBeReadAgain(t *testing.T) {
+func TestConfigOutputRoundTrips(t *testing.T) {
 	first := call(t, []string{"SSMR_LOG_LEVEL=warn"}, "config", "--node", "n2", "--cluster-nodes", "n1=127.0.0.1:1,n2=127.0.0.1:2")
 	file := filepath.Join(t.TempDir(), "ssmr.yaml")
 	if err := os.WriteFile(file, []byte(first.stdout), 0o600); err != nil {
@@ -83,7 +83,7 @@ func TestConfigCanBeReadAgain(t *testing.T) {
 }
 
 // A usage error exits with code 2, prints one line that names the mistake, and creates no files.
-func TestMistakesAreOneLine(t *testing.T) {
+func TestUsageErrorsAreOneLine(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "ssmr.yaml")
 	if err := os.WriteFile(file, []byte("partitions: 4\nlimits: {conections: 3}\n"), 0o600); err != nil {
 		t.Fatal(err)

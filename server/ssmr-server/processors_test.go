@@ -12,7 +12,7 @@ import (
 )
 
 // GOMAXPROCS is raised while CPU-bound goroutines saturate the processors, and is reset afterwards.
-func TestProcessorsAreShared(t *testing.T) {
+func TestGOMAXPROCSRisesUnderCPULoad(t *testing.T) {
 	t.Setenv("GOMAXPROCS", "")
 	usual := runtime.GOMAXPROCS(0)
 	ctx, stop := context.WithCancel(t.Context())
@@ -42,7 +42,7 @@ func TestProcessorsAreShared(t *testing.T) {
 }
 
 // GOMAXPROCS is raised by one while the process writes to disk, and is reset afterwards.
-func TestThreadForTheDisk(t *testing.T) {
+func TestGOMAXPROCSRisesDuringDiskWrites(t *testing.T) {
 	t.Setenv("GOMAXPROCS", "")
 	file := filepath.Join(t.TempDir(), "log")
 	write := func() {

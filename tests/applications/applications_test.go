@@ -130,7 +130,7 @@ func usePowerDNS(t *testing.T, db database) {
 	zone := util("list-zone", "example.org")
 	contains(t, zone, "192.0.2.1", "10 mail.example.org", "ns1.example.org")
 	if strings.Contains(zone, "192.0.2.9") {
-		t.Errorf("what was deleted is still there:\n%s", zone)
+		t.Errorf("deleted records still exist:\n%s", zone)
 	}
 }
 

@@ -45,7 +45,7 @@ func useDirectus(t *testing.T, db database) {
 		_ = server.Process.Kill()
 		_ = server.Wait()
 		if t.Failed() {
-			t.Logf("directus says:\n%s", log)
+			t.Logf("directus output:\n%s", log)
 		}
 	})
 
@@ -86,7 +86,7 @@ func useDirectus(t *testing.T, db database) {
 			break
 		}
 		if time.Now().After(deadline) {
-			t.Fatalf("directus does not answer: %v", err)
+			t.Fatalf("directus does not respond: %v", err)
 		}
 	}
 	do := func(method, path, body string, parts ...string) {

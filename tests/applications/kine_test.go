@@ -26,7 +26,7 @@ func useKine(t *testing.T, db database) {
 		_ = server.Process.Kill()
 		_ = server.Wait()
 		if t.Failed() {
-			t.Logf("kine says:\n%s", log.String())
+			t.Logf("kine output:\n%s", log.String())
 		}
 	})
 	etcd := func(input string, args ...string) string {
@@ -39,7 +39,7 @@ func useKine(t *testing.T, db database) {
 			break
 		}
 		if time.Now().After(deadline) {
-			t.Fatalf("kine does not answer: %v", err)
+			t.Fatalf("kine does not respond: %v", err)
 		}
 	}
 	// put writes a value if the key is still at the given revision. Revision 0 means that the key must not exist.

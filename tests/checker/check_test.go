@@ -70,15 +70,15 @@ func TestAnomalies(t *testing.T) {
 			tx(0, 10, wri("x", 1)), tx(20, 30, none("x")))},
 		{"a lost append", "G-single by time", "", history(
 			tx(0, 10, ap("x", 1)), tx(20, 30, ls("x")))},
-		{"writes against time", "G0 by time", "", history(
+		{"writes against real-time order", "G0 by time", "", history(
 			tx(0, 10, ap("x", 1)), tx(20, 30, ap("x", 2)), tx(40, 50, ls("x", 2, 1)))},
 		{"a read of the future", "G1c by time", "", history(
 			tx(0, 10, ls("x", 1)), tx(20, 30, ap("x", 1)))},
-		{"a read that goes back", "G-single by time", "", history(
+		{"a read that goes back in time", "G-single by time", "", history(
 			unknown(tx(0, 0, ap("x", 1))), tx(5, 10, ls("x", 1)), tx(20, 30, ls("x")))},
 		{"a value that comes back", "G0 by time", "", history(
 			tx(0, 10, wri("x", 1)), tx(20, 30, wri("x", 2)), tx(40, 50, rea("x", 1)))},
-		{"values in the order of time, read across", "G-single by time", "which by time came before", history(
+		{"values in real-time order, read crosswise", "G-single by time", "which by time came before", history(
 			tx(0, 10, wri("x", 1)), tx(20, 30, wri("x", 2), wri("y", 12)), tx(0, 40, rea("x", 1), rea("y", 12)))},
 		{"lost update, lists", "lost update", "have read the same version of x", history(
 			tx(0, 10, ls("x"), ap("x", 1)), tx(0, 10, ls("x"), ap("x", 2)), tx(20, 30, ls("x", 1, 2)))},
@@ -96,13 +96,13 @@ func TestAnomalies(t *testing.T) {
 			tx(0, 10, ap("x", 1)), tx(0, 10, ap("x", 2)), tx(0, 10, ls("x", 1, 2)), tx(0, 10, ls("x", 2)))},
 		{"executed twice", "duplicate", "read 1 in x twice", history(
 			tx(0, 10, ap("x", 1)), tx(0, 10, ls("x", 1, 1)))},
-		{"out of nowhere", "unwritten value", "which was never written", history(
+		{"a value that was never written", "unwritten value", "which was never written", history(
 			tx(0, 10, ls("x", 7)))},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			report := Check(test.history, Options{})
 			if report.OK() {
-				t.Fatal("it passes")
+				t.Fatal("the history passed")
 			}
 			found := false
 			for i := range report.Anomalies {
@@ -113,14 +113,14 @@ func TestAnomalies(t *testing.T) {
 			}
 			// A history must pass at level Serializable if and only if its anomaly depends on real-time order.
 			if plain := Check(test.history, Options{Level: Serializable}); plain.OK() != strings.HasSuffix(test.want, "by time") {
-				t.Fatalf("without time: %s", plain)
+				t.Fatalf("without real-time order: %s", plain)
 			}
 		})
 	}
 }
 
-// TestPasses checks that strictly serializable histories are accepted.
-func TestPasses(t *testing.T) {
+// TestSerializableHistoriesPass checks that strictly serializable histories are accepted.
+func TestSerializableHistoriesPass(t *testing.T) {
 	for _, test := range []struct {
 		name    string
 		history *History
@@ -142,7 +142,7 @@ func TestPasses(t *testing.T) {
 			tx(0, 10, none("x"), wri("x", 1)), tx(20, 30, rea("x", 1), wri("x", 2), rea("x", 2)), tx(15, 40, rea("x", 1)))},
 		{"values, concurrent", history(
 			tx(0, 100, wri("x", 1)), tx(0, 100, wri("x", 2)), tx(0, 100, rea("x", 1)), tx(0, 100, rea("x", 2)), tx(0, 100, none("x")))},
-		{"touching times are no order", history(
+		{"touching intervals are unordered", history(
 			tx(0, 10, ap("x", 1)), tx(10, 20, ls("x")))},
 		{"a read of an own value in the middle", history(
 			tx(0, 10, wri("x", 1), rea("x", 1), wri("x", 2)), tx(20, 30, rea("x", 2)))},
@@ -176,7 +176,7 @@ func TestReadCommitted(t *testing.T) {
 			tx(0, 10, ls("x"), ap("x", 1)), tx(0, 10, ls("x"), ap("x", 2)), tx(20, 30, ls("x", 1, 2)))},
 		{"write skew", "", history(
 			tx(0, 10, ls("x"), ap("y", 11)), tx(0, 10, ls("y"), ap("x", 1)), tx(20, 30, ls("x", 1), ls("y", 11)))},
-		{"others between its own", "", history(
+		{"other writes between its own", "", history(
 			tx(0, 10, ls("x"), ap("x", 2), ls("x", 1, 2)), tx(0, 10, ap("x", 1)))},
 	} {
 		t.Run(test.name, func(t *testing.T) {
@@ -185,13 +185,13 @@ func TestReadCommitted(t *testing.T) {
 				t.Errorf("want %q:\n%s", test.want, report)
 			}
 			if Check(test.history, Options{}).OK() {
-				t.Error("it is strictly serializable")
+				t.Error("the history is reported as strictly serializable")
 			}
 		})
 	}
 }
 
-func TestMalformedHistoriesAreRefused(t *testing.T) {
+func TestMalformedHistoriesAreRejected(t *testing.T) {
 	for _, h := range []*History{
 		history(tx(10, 0, ap("x", 1))),
 		history(tx(0, 10, ap("x", 1)), failed(tx(0, 10, ap("x", 1)))),
@@ -205,7 +205,7 @@ func TestMalformedHistoriesAreRefused(t *testing.T) {
 }
 
 // If a history has several dependency cycles, the shortest one is reported.
-func TestShortestCycleIsTold(t *testing.T) {
+func TestShortestCycleIsReported(t *testing.T) {
 	// The cycles are T0 -> T1 -> T2 -> T0 on keys x, y and z, and T0 -> T2 -> T0 on keys w and z.
 	h := history(
 		tx(0, 10, ap("x", 1), ap("z", 32), ap("w", 41)),

@@ -158,7 +158,7 @@ func TestSerialExecutionsPass(t *testing.T) {
 }
 
 // A serial execution with a single observable fault must be rejected.
-func TestFaultsAreFound(t *testing.T) {
+func TestFaultsAreDetected(t *testing.T) {
 	for name, fault := range map[string]func(g *generator, old *database, t *Transaction) bool{
 		// The transaction reads a state that was overwritten before the transaction was invoked.
 		"stale read": func(g *generator, old *database, t *Transaction) bool {
@@ -203,7 +203,7 @@ func TestFaultsAreFound(t *testing.T) {
 			g.db.run(t.Operations, never)
 			return true
 		},
-		"aborted and there all the same": func(g *generator, old *database, t *Transaction) bool {
+		"aborted but visible": func(g *generator, old *database, t *Transaction) bool {
 			if t.Operations[0].Kind != Append {
 				return false
 			}
@@ -284,10 +284,10 @@ func strict(h *History, level Level) bool {
 	return try(newDatabase())
 }
 
-// TestAgainstAllOrders compares the checker with a brute-force search, on small histories with arbitrary stale
+// TestAgainstBruteForce compares the checker with a brute-force search, on small histories with arbitrary stale
 // reads. For lists, the two must agree. For single values, the checker may miss an anomaly but must not reject a
 // valid history.
-func TestAgainstAllOrders(t *testing.T) {
+func TestAgainstBruteForce(t *testing.T) {
 	counts := make(map[string]int)
 	seeds := uint64(20000)
 	if testing.Short() {
@@ -324,7 +324,7 @@ func TestAgainstAllOrders(t *testing.T) {
 		for _, level := range []Level{StrictSerializable, Serializable} {
 			report, right := Check(h, Options{Level: level}), strict(h, level)
 			if !report.OK() && right || report.OK() && !right && !g.values {
-				t.Fatalf("seed %d, level %d: by all orders %v\n%s\n%s", seed, level, right, report, (&analysis{history: h}).describe(all(h)))
+				t.Fatalf("seed %d, level %d: brute force returns %v\n%s\n%s", seed, level, right, report, (&analysis{history: h}).describe(all(h)))
 			}
 			counts[fmt.Sprintf("level %d, values %v: right %v, reported %v", level, g.values, right, !report.OK())]++
 		}

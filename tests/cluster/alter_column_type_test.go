@@ -30,8 +30,8 @@ func waiting(t *testing.T, node *harness.Node, c *pgx.Conn, sql, query string) <
 	return done
 }
 
-// wantSound fails the test if the indexes or foreign keys of a table are inconsistent with its rows.
-func wantSound(t *testing.T, c *pgx.Conn, table string) {
+// wantConsistent fails the test if the indexes or foreign keys of a table are inconsistent with its rows.
+func wantConsistent(t *testing.T, c *pgx.Conn, table string) {
 	t.Helper()
 	var found string
 	if err := c.QueryRow(t.Context(), "SELECT coalesce(min(c::text), '') FROM ssmr.check_table('"+table+"') c").Scan(&found); err != nil || found != "" {
@@ -39,9 +39,9 @@ func wantSound(t *testing.T, c *pgx.Conn, table string) {
 	}
 }
 
-// TestRetypeIsStartedOverWhole checks that a restarted ALTER TABLE applies its USING expressions only once. The
+// TestRestartedTypeChangeAppliesUsingOnce checks that a restarted ALTER TABLE applies its USING expressions only once. The
 // statement rewrites the rows, waits for the table on the other side of a foreign key, and is then restarted.
-func TestRetypeIsStartedOverWhole(t *testing.T) {
+func TestRestartedTypeChangeAppliesUsingOnce(t *testing.T) {
 	node := harness.Start(t, 1).Nodes[0]
 	holder, changer := harness.Connect(t, node), harness.Connect(t, node)
 	for _, level := range []string{"SERIALIZABLE", "READ COMMITTED"} {
@@ -64,9 +64,9 @@ func TestRetypeIsStartedOverWhole(t *testing.T) {
 	}
 }
 
-// TestValidateBesideRetypedParent checks that VALIDATE CONSTRAINT does not rely on parent keys that a concurrent
+// TestValidateDuringParentTypeChange checks that VALIDATE CONSTRAINT does not rely on parent keys that a concurrent
 // ALTER TABLE has rewritten since they were read.
-func TestValidateBesideRetypedParent(t *testing.T) {
+func TestValidateDuringParentTypeChange(t *testing.T) {
 	node := harness.Start(t, 1).Nodes[0]
 	reader, validator, changer := harness.Connect(t, node), harness.Connect(t, node), harness.Connect(t, node)
 	harness.MustExec(t, reader, `CREATE TABLE parent (id int PRIMARY KEY); CREATE TABLE child (id int); INSERT INTO parent VALUES (1); INSERT INTO child VALUES (1);
@@ -78,12 +78,12 @@ func TestValidateBesideRetypedParent(t *testing.T) {
 	if a, b := harness.SQLState(<-validated), harness.SQLState(<-changed); a+b != "23503" {
 		t.Errorf("the errors are %q and %q: one of the two must fail", a, b)
 	}
-	wantSound(t, reader, "child")
+	wantConsistent(t, reader, "child")
 }
 
-// TestForeignKeyBehindRetypedParent checks that a new foreign key is validated against the parent's column types as
+// TestForeignKeyAfterParentTypeChange checks that a new foreign key is validated against the parent's column types as
 // they are after the statement has locked the parent.
-func TestForeignKeyBehindRetypedParent(t *testing.T) {
+func TestForeignKeyAfterParentTypeChange(t *testing.T) {
 	node := harness.Start(t, 1).Nodes[0]
 	changer, adder := harness.Connect(t, node), harness.Connect(t, node)
 	for _, sql := range []string{
@@ -102,9 +102,9 @@ func TestForeignKeyBehindRetypedParent(t *testing.T) {
 	}
 }
 
-// TestRetypedExpressions checks that expression indexes, partial indexes and CHECK constraints are reevaluated
+// TestTypeChangeReevaluatesExpressions checks that expression indexes, partial indexes and CHECK constraints are reevaluated
 // after a column type change, because the same values can produce different results in the new type.
-func TestRetypedExpressions(t *testing.T) {
+func TestTypeChangeReevaluatesExpressions(t *testing.T) {
 	node := harness.Start(t, 1).Nodes[0]
 	c := harness.Connect(t, node)
 	for _, test := range []struct{ before, change, code string }{
@@ -120,19 +120,19 @@ func TestRetypedExpressions(t *testing.T) {
 			harness.MustExec(t, c, "DROP TABLE IF EXISTS item; CREATE TABLE item (id int PRIMARY KEY, n int, f real); INSERT INTO item VALUES (1, -100000, 0.1)")
 			built := func() bool { return count(t, node, "SELECT count(*) FROM ssmr.jobs") == 0 }
 			harness.MustExec(t, c, test.before)
-			waitUntil(t, "all is built", built)
+			waitUntil(t, "all indexes are built", built)
 			if _, err := c.Exec(t.Context(), test.change); harness.SQLState(err) != test.code {
 				t.Errorf("%v, want %q", err, test.code)
 			}
-			waitUntil(t, "all is built again", built)
-			wantSound(t, c, "item")
+			waitUntil(t, "all indexes are rebuilt", built)
+			wantConsistent(t, c, "item")
 		})
 	}
 }
 
-// TestCancelledRetypeKeepsIndex checks that cancelling a column type change does not drop a global index that it
+// TestCanceledTypeChangeKeepsIndex checks that cancelling a column type change does not drop a global index that it
 // was rebuilding.
-func TestCancelledRetypeKeepsIndex(t *testing.T) {
+func TestCanceledTypeChangeKeepsIndex(t *testing.T) {
 	node := harness.Start(t, 1).Nodes[0]
 	c := harness.Connect(t, node)
 	harness.MustExec(t, c, "CREATE TABLE item (id int PRIMARY KEY, n int); CREATE INDEX next ON item ((n + 1)) WITH (scope = 'global')")
@@ -140,8 +140,8 @@ func TestCancelledRetypeKeepsIndex(t *testing.T) {
 	done := waiting(t, node, c, "ALTER TABLE item ALTER n TYPE bigint", "SELECT count(pid) FROM ssmr.jobs")
 	count(t, node, fmt.Sprintf("SELECT pg_cancel_backend(%d)::int", c.PgConn().PID()))
 	err := <-done
-	waitUntil(t, "all is built, or undone", func() bool { return count(t, node, "SELECT count(*) FROM ssmr.jobs") == 0 })
+	waitUntil(t, "all builds are finished or rolled back", func() bool { return count(t, node, "SELECT count(*) FROM ssmr.jobs") == 0 })
 	if count(t, node, "SELECT count(*) FROM pg_class WHERE relname = 'next'") != 1 {
-		t.Errorf("the index is gone behind: %v", err)
+		t.Errorf("the index is gone after the statement returned %v", err)
 	}
 }

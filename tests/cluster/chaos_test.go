@@ -19,7 +19,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/ssmr/ssmr/tests/harness"
-	"github.com/ssmr/ssmr/tests/register"
+	"github.com/ssmr/ssmr/tests/linearizability"
 )
 
 var (
@@ -46,9 +46,9 @@ type chaos struct {
 	t       *testing.T
 	cluster *harness.Cluster
 	began   time.Time
-	history register.History
+	history linearizability.History
 	stop    context.Context
-	answers [register.NumKinds]atomic.Int64 // operations with a known outcome, by kind
+	answers [linearizability.NumKinds]atomic.Int64 // operations with a known outcome, by kind
 	unknown atomic.Int64
 	moves   atomic.Int64
 	faults  atomic.Int64 // faults that have been injected and undone
@@ -72,7 +72,7 @@ func runChaos(t *testing.T, placement, groups string) {
 	cluster := harness.Start(t, 3, "--raft-groups", groups)
 	ctx := context.Background()
 	conn := harness.Connect(t, cluster.Nodes[0])
-	harness.MustExec(t, conn, fmt.Sprintf("CREATE TABLE register (%s) WITH (placement = '%s')", register.Columns, placement))
+	harness.MustExec(t, conn, fmt.Sprintf("CREATE TABLE register (%s) WITH (placement = '%s')", linearizability.Columns, placement))
 
 	stop, cancel := context.WithTimeout(ctx, *duration+maxOvertime)
 	defer cancel()
@@ -93,12 +93,12 @@ func runChaos(t *testing.T, placement, groups string) {
 		n.WaitReady(60 * time.Second)
 	}
 	var certain []string
-	for kind := range register.NumKinds {
+	for kind := range linearizability.NumKinds {
 		certain = append(certain, fmt.Sprintf("%s %d", kind, c.answers[kind].Load()))
 	}
-	t.Logf("certain answers: %s; %d unknown; %d moves", strings.Join(certain, ", "), c.unknown.Load(), c.moves.Load())
+	t.Logf("definite results: %s; %d unknown; %d moves", strings.Join(certain, ", "), c.unknown.Load(), c.moves.Load())
 	if !c.conclusive() {
-		t.Error("too little happened for the run to say anything")
+		t.Error("too few operations completed for a meaningful run")
 	}
 	c.finalReads()
 	c.check()
@@ -108,7 +108,7 @@ func runChaos(t *testing.T, placement, groups string) {
 
 // conclusive reports whether the run has had enough operations, moves and faults for its checks to be meaningful.
 func (c *chaos) conclusive() bool {
-	return c.answers[register.Read].Load() >= 100 && c.answers[register.Upsert].Load() >= 50 && c.moves.Load() >= 10 &&
+	return c.answers[linearizability.Read].Load() >= 100 && c.answers[linearizability.Upsert].Load() >= 50 && c.moves.Load() >= 10 &&
 		c.faults.Load() >= faultKinds
 }
 
@@ -135,7 +135,7 @@ func (c *chaos) client(id int, rnd *rand.Rand) {
 				continue
 			}
 		}
-		c.do(id, conn, register.RandomInput(rnd, rnd.Int64N(objects)))
+		c.do(id, conn, linearizability.RandomInput(rnd, rnd.Int64N(objects)))
 	}
 }
 
@@ -143,7 +143,7 @@ func (c *chaos) client(id int, rnd *rand.Rand) {
 func (c *chaos) now() int64 { return int64(time.Since(c.began)) }
 
 // do runs one operation and records its result in the history.
-func (c *chaos) do(id int, conn *pgx.Conn, in register.Input) {
+func (c *chaos) do(id int, conn *pgx.Conn, in linearizability.Input) {
 	ctx, cancel := context.WithTimeout(context.Background(), 8*time.Second)
 	defer cancel()
 	called := c.now()
@@ -155,7 +155,7 @@ func (c *chaos) do(id int, conn *pgx.Conn, in register.Input) {
 		if strings.HasPrefix(harness.SQLState(err), "XX") {
 			c.t.Errorf("internal error: %v", err)
 		}
-		out = register.Output{Unknown: true}
+		out = linearizability.Output{Unknown: true}
 		c.unknown.Add(1)
 	} else {
 		c.answers[in.Kind].Add(1)
@@ -240,7 +240,7 @@ func (c *chaos) finalReads() {
 		conn := harness.Connect(c.t, n)
 		for object := range int64(objects) {
 			called := c.now()
-			in := register.Input{Key: object, Kind: register.Read}
+			in := linearizability.Input{Key: object, Kind: linearizability.Read}
 			ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second)
 			out, err := in.Execute(ctx, conn)
 			cancel()
@@ -286,12 +286,12 @@ func (c *chaos) checkCopies() {
 		seen[r.ID] = r
 	}
 	for object := range int64(objects) {
-		out, err := register.Input{Key: object, Kind: register.Read}.Execute(ctx, conn)
+		out, err := linearizability.Input{Key: object, Kind: linearizability.Read}.Execute(ctx, conn)
 		if err != nil {
 			c.t.Fatal(err)
 		}
 		if r, ok := seen[object]; ok != out.Exists || ok && r.V != out.Value {
-			c.t.Errorf("object %d: the scan says %v %+v, the read %+v", object, ok, r, out)
+			c.t.Errorf("object %d: the scan returned %v %+v, the read %+v", object, ok, r, out)
 		}
 	}
 }
@@ -319,7 +319,7 @@ func (c *chaos) checkReplicas() {
 			break
 		}
 		if time.Now().After(deadline) {
-			c.t.Fatalf("not all replicas have answered: %v %+v", err, found)
+			c.t.Fatalf("not all replicas responded: %v %+v", err, found)
 		}
 	}
 	first := make(map[int]row)
@@ -335,6 +335,6 @@ func (c *chaos) checkReplicas() {
 		}
 	}
 	if want := 5; len(first) != want || len(found) != 3*want {
-		c.t.Errorf("%d replicas of %d groups, want three of each of %d", len(found), len(first), want)
+		c.t.Errorf("%d replicas of %d Raft groups, want three for each of %d", len(found), len(first), want)
 	}
 }

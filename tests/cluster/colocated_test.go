@@ -111,7 +111,7 @@ func compareJoined(t *testing.T, conn *pgx.Conn, query string, tenant int) int {
 	}
 	together, apart := fmt.Sprintf(query, ""), fmt.Sprintf(query, "plain_")
 	if got, want := answer(t, conn, together), answer(t, conn, apart); got != want {
-		t.Errorf("in a transaction: %v\n%s\nlive together: %s\napart:         %s", tenant > 0, together, got, want)
+		t.Errorf("in a transaction: %v\n%s\ncolocated:     %s\nnot colocated: %s", tenant > 0, together, got, want)
 	}
 	if strings.Contains(answer(t, conn, "EXPLAIN "+together), "co-located join") {
 		return 1

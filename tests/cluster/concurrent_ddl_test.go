@@ -58,9 +58,9 @@ func TestOvertakenSchemaChange(t *testing.T) {
 	}
 }
 
-// TestBothEndsRetyped checks that two concurrent ALTER TABLE statements cannot give the two sides of a foreign key
+// TestConcurrentTypeChangesOfForeignKey checks that two concurrent ALTER TABLE statements cannot give the two sides of a foreign key
 // incompatible types.
-func TestBothEndsRetyped(t *testing.T) {
+func TestConcurrentTypeChangesOfForeignKey(t *testing.T) {
 	node := harness.Start(t, 1).Nodes[0]
 	holder, changer := harness.Connect(t, node), harness.Connect(t, node)
 	changes := map[string]string{"parent": "ALTER TABLE parent ALTER id TYPE int", "child": "ALTER TABLE child ALTER id TYPE numeric"}
@@ -90,16 +90,16 @@ func TestBuildCancelledAtItsStart(t *testing.T) {
 			_, err := c.Exec(t.Context(), "CREATE "+kind+" INDEX x ON t (a)")
 			if slow := time.Since(began) > time.Second; err != nil && !slow && // the outcome is unknown if the oracle is slow
 				(harness.SQLState(err) != "57014" || count(t, node, "SELECT count(*) FROM pg_class WHERE relname = 'x'") > 0) {
-				t.Fatalf("%s index, after %d ms: %v, or the index is there", kind, limit, err)
+				t.Fatalf("%s index, after %d ms: %v, or the index exists", kind, limit, err)
 			}
 			c = harness.Connect(t, node)
 		}
 	}
 }
 
-// TestCopyBesideSchemaChange checks that indexes and constraints created while COPY waits for client data apply to
+// TestCopyDuringSchemaChange checks that indexes and constraints created while COPY waits for client data apply to
 // all the copied rows.
-func TestCopyBesideSchemaChange(t *testing.T) {
+func TestCopyDuringSchemaChange(t *testing.T) {
 	node := harness.Start(t, 1).Nodes[0]
 	copier, changer := harness.Connect(t, node), harness.Connect(t, node)
 	const half = 1000
@@ -135,13 +135,13 @@ func TestCopyBesideSchemaChange(t *testing.T) {
 		if a, b := harness.SQLState(<-copied), harness.SQLState(<-done); a+b != code {
 			t.Errorf("%s: the errors are %q and %q, want %q", change, a, b, code)
 		}
-		wantSound(t, changer, "t")
+		wantConsistent(t, changer, "t")
 	}
 }
 
-// TestClaimInACircle checks that a schema change does not hang if it blocks a transaction that it is itself waiting
+// TestSchemaChangeWaitCycle checks that a schema change does not hang if it blocks a transaction that it is itself waiting
 // for. It must either yield or report a deadlock.
-func TestClaimInACircle(t *testing.T) {
+func TestSchemaChangeWaitCycle(t *testing.T) {
 	node := harness.Start(t, 1).Nodes[0]
 	for i, test := range []struct{ first, between, change, code string }{
 		// For its foreign keys, the INSERT has locked a row of t, which it does not mention, and waits for a row of
@@ -175,9 +175,9 @@ func TestClaimInACircle(t *testing.T) {
 	}
 }
 
-// TestOvertakenAtCommit checks that an autocommit DDL statement is restarted if another session changes the schema
+// TestSchemaChangeRestartsAtCommit checks that an autocommit DDL statement is restarted if another session changes the schema
 // before it commits.
-func TestOvertakenAtCommit(t *testing.T) {
+func TestSchemaChangeRestartsAtCommit(t *testing.T) {
 	node := harness.Start(t, 1).Nodes[0]
 	harness.MustExec(t, harness.Connect(t, node), "CREATE TABLE parent (id int PRIMARY KEY); CREATE TYPE e AS ENUM ('0')")
 	var running sync.WaitGroup

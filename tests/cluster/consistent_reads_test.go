@@ -21,12 +21,12 @@ import (
 	"github.com/ssmr/ssmr/tests/harness"
 )
 
-var probing = flag.Duration("probing", 8*time.Second, "how long transactions read in all ways beside a writer")
+var probing = flag.Duration("probing", 8*time.Second, "how long transactions read with all access methods while a writer runs")
 
-// TestTransactionSeesOneState checks that all rows and errors that a serializable read-write transaction receives
+// TestTransactionSeesConsistentState checks that all rows and errors that a serializable read-write transaction receives
 // are consistent with a single state that existed while it ran. There is only one writer, so the sequence of states
 // is known. Rows move concurrently.
-func TestTransactionSeesOneState(t *testing.T) {
+func TestTransactionSeesConsistentState(t *testing.T) {
 	s := cmp.Or(*seed, rand.Uint64())
 	t.Logf("seed %d", s)
 	w := &witness{t: t, cluster: harness.Start(t, 3, "--raft-groups", "4"), states: []model{{}}}
@@ -40,7 +40,7 @@ func TestTransactionSeesOneState(t *testing.T) {
 		running.Go(func() { w.run(c, w.cluster.Nodes[i%3], rand.New(rand.NewPCG(s, uint64(i)))) })
 	}
 	running.Wait()
-	t.Logf("%d states, %d moves, %d answers checked", w.committed.Load(), w.moves.Load(), w.checked.Load())
+	t.Logf("%d states, %d moves, %d results checked", w.committed.Load(), w.moves.Load(), w.checked.Load())
 }
 
 // witness records the sequence of database states that the writer has produced.
@@ -130,7 +130,7 @@ func (w *witness) read(conn *pgconn.PgConn, rnd *rand.Rand) {
 		}
 		w.checked.Add(1)
 		if states := w.since(began); !slices.ContainsFunc(states, r.fits) {
-			w.t.Errorf("no state from step %d on fits all answers (#: fits this one):\n%s", began, r.report(states))
+			w.t.Errorf("no state from step %d on matches all results (# marks a match):\n%s", began, r.report(states))
 			w.stop()
 		}
 		if !r.locks && rnd.IntN(3) == 0 {

@@ -80,12 +80,12 @@ func TestConstraintsHoldUnderRaces(t *testing.T) {
 	time.Sleep(4 * time.Second)
 	cluster.Nodes[2].Start()
 	if _, err := conn.Exec(ctx, `CREATE UNIQUE INDEX person_upper ON person (upper(email))`); err != nil {
-		t.Errorf("an index that is built meanwhile: %v", err)
+		t.Errorf("a concurrent index build: %v", err)
 	}
 	time.Sleep(4 * time.Second)
 	close(stop)
 	done.Wait()
-	t.Logf("%d succeeded, %d duplicates, %d orphans refused", succeeded.Load(), duplicates.Load(), orphans.Load())
+	t.Logf("%d succeeded, %d duplicates, %d orphans rejected", succeeded.Load(), duplicates.Load(), orphans.Load())
 	if succeeded.Load() == 0 || duplicates.Load() == 0 || orphans.Load() == 0 {
 		t.Error("there was no race")
 	}
@@ -159,7 +159,7 @@ func TestHotParent(t *testing.T) {
 	must(owner, `SET lock_timeout = 200`)
 	var failed *pgconn.PgError
 	if _, err := owner.Exec(ctx, `DELETE FROM shop WHERE id = 1`); !errors.As(err, &failed) || failed.Code != "55P03" {
-		t.Errorf("the DELETE of the parent has not waited: %v", err)
+		t.Errorf("the DELETE of the parent did not wait: %v", err)
 	}
 	for _, conn := range slices.Backward(buyers) {
 		must(conn, "COMMIT")

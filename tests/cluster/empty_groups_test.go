@@ -13,9 +13,9 @@ import (
 	"github.com/ssmr/ssmr/tests/harness"
 )
 
-// TestEmptyGroupsAreForgotten checks that empty placement groups are removed from the directory. That cleanup runs
+// TestEmptyGroupsAreRemoved checks that empty placement groups are removed from the directory. That cleanup runs
 // once a minute.
-func TestEmptyGroupsAreForgotten(t *testing.T) {
+func TestEmptyGroupsAreRemoved(t *testing.T) {
 	conn := harness.Connect(t, harness.Start(t, 1).Nodes[0])
 	harness.MustExec(t, conn, "CREATE TABLE message (room int, id int, PRIMARY KEY (room, id)) WITH (placement = 'least_loaded', 'placement.group' = 'room')")
 	harness.MustExec(t, conn, "INSERT INTO message SELECT g % 4, g FROM generate_series(0, 39) g")
@@ -23,11 +23,11 @@ func TestEmptyGroupsAreForgotten(t *testing.T) {
 	t.Parallel() // the sequential tests run while this one waits for the cleanup
 	for deadline := time.Now().Add(5 * time.Minute); len(placementHistory(t, conn, 2)) > 0; time.Sleep(time.Second) {
 		if time.Now().After(deadline) {
-			t.Fatal("a group without rows is not forgotten")
+			t.Fatal("an empty placement group was not removed")
 		}
 	}
 	if len(placementHistory(t, conn, 1)) == 0 {
-		t.Error("a group with rows is forgotten")
+		t.Error("a nonempty placement group was removed")
 	}
 }
 

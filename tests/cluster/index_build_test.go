@@ -14,9 +14,9 @@ import (
 	"github.com/ssmr/ssmr/tests/harness"
 )
 
-// TestBuildsGoOnWithoutTheirNode kills a node while it builds an index or validates a foreign key. The other nodes
+// TestBuildsSurviveNodeFailure kills a node while it builds an index or validates a foreign key. The other nodes
 // must finish the build without intervention, or remove the index or constraint if the rows violate it.
-func TestBuildsGoOnWithoutTheirNode(t *testing.T) {
+func TestBuildsSurviveNodeFailure(t *testing.T) {
 	cluster := harness.Start(t, 3)
 	admin := harness.Connect(t, cluster.Nodes[1])
 	harness.MustExec(t, admin, "CREATE TABLE item (id int PRIMARY KEY, code int, same int, parent int)")
@@ -43,14 +43,14 @@ func TestBuildsGoOnWithoutTheirNode(t *testing.T) {
 		time.Sleep(time.Duration(i) * 50 * time.Millisecond)
 		lost.Kill()
 		err := <-done
-		waitUntil(t, "all is built, or undone", func() bool { return count(t, cluster.Nodes[1], "SELECT count(*) FROM ssmr.jobs") == 0 })
+		waitUntil(t, "all builds are finished or rolled back", func() bool { return count(t, cluster.Nodes[1], "SELECT count(*) FROM ssmr.jobs") == 0 })
 		left := count(t, cluster.Nodes[1], "SELECT (SELECT count(*) FROM pg_index WHERE indexrelid = to_regclass('built') AND indisvalid) + (SELECT count(*) FROM pg_constraint WHERE conname = 'built' AND convalidated)")
 		t.Logf("%s: %v; there: %d", change, err, left)
 		if allowed := i < 4; allowed != (left == 1) {
-			t.Errorf("%s: the rows allow it: %v, but %d are there", change, allowed, left)
+			t.Errorf("%s: the rows satisfy it: %v, but %d exist", change, allowed, left)
 		}
 		if n := count(t, cluster.Nodes[1], "SELECT count(*) FROM ssmr.check_table('item')"); n != 0 {
-			t.Errorf("%s: %d things do not agree", change, n)
+			t.Errorf("%s: %d inconsistencies", change, n)
 		}
 		lost.Start()
 		lost.WaitReady(60 * time.Second)
@@ -64,7 +64,7 @@ func waitUntil(t *testing.T, what string, holds func() bool) {
 	t.Helper()
 	for deadline := time.Now().Add(time.Minute); !holds(); time.Sleep(20 * time.Millisecond) {
 		if time.Now().After(deadline) {
-			t.Fatalf("it did not come true that %s", what)
+			t.Fatalf("timed out waiting until %s", what)
 		}
 	}
 }
@@ -90,10 +90,10 @@ func count(t *testing.T, n *harness.Node, sql string) (value int) {
 	return 0
 }
 
-// TestBuildBesideHeldTable checks that a unique index build waits for a concurrent transaction that alters the
+// TestBuildWaitsForConcurrentAlter checks that a unique index build waits for a concurrent transaction that alters the
 // table. A build that times out must leave no index behind, even though the index cannot be dropped until that
 // transaction ends.
-func TestBuildBesideHeldTable(t *testing.T) {
+func TestBuildWaitsForConcurrentAlter(t *testing.T) {
 	node := harness.Start(t, 1).Nodes[0]
 	holder, builder := harness.Connect(t, node), harness.Connect(t, node)
 	harness.MustExec(t, holder, "CREATE TABLE item (id int PRIMARY KEY, code int)")
@@ -122,16 +122,16 @@ func TestBuildBesideHeldTable(t *testing.T) {
 		if code := <-done; code != c.code {
 			t.Errorf("%s: the error is %q, not %q", c.setting, code, c.code)
 		}
-		waitUntil(t, "all is built, or undone", func() bool { return count(t, node, "SELECT count(*) FROM ssmr.jobs") == 0 })
+		waitUntil(t, "all builds are finished or rolled back", func() bool { return count(t, node, "SELECT count(*) FROM ssmr.jobs") == 0 })
 		if left := count(t, node, "SELECT count(*) FROM pg_class WHERE relname = 'built'"); left != c.left {
-			t.Fatalf("%s: %d indexes are there", c.setting, left)
+			t.Fatalf("%s: %d indexes exist", c.setting, left)
 		}
 	}
 }
 
-// TestFailedBuildLeavesWhatOthersCompleted checks that a cancelled CREATE INDEX does not drop its index if a
+// TestCanceledBuildKeepsIndexWithDependents checks that a cancelled CREATE INDEX does not drop its index if a
 // foreign key has come to depend on it.
-func TestFailedBuildLeavesWhatOthersCompleted(t *testing.T) {
+func TestCanceledBuildKeepsIndexWithDependents(t *testing.T) {
 	node := harness.Start(t, 1).Nodes[0]
 	holder, builder := harness.Connect(t, node), harness.Connect(t, node)
 	harness.MustExec(t, holder, "CREATE TABLE item (id int PRIMARY KEY, code int); CREATE TABLE line (code int)")
@@ -147,9 +147,9 @@ func TestFailedBuildLeavesWhatOthersCompleted(t *testing.T) {
 	}
 }
 
-// TestFailedChangeDropsNoForeignKey checks that a foreign key stays enforced throughout an ALTER TABLE that drops
+// TestFailedAlterKeepsForeignKey checks that a foreign key stays enforced throughout an ALTER TABLE that drops
 // it but then fails while validating rows.
-func TestFailedChangeDropsNoForeignKey(t *testing.T) {
+func TestFailedAlterKeepsForeignKey(t *testing.T) {
 	node := harness.Start(t, 1).Nodes[0]
 	changer, deleter := harness.Connect(t, node), harness.Connect(t, node)
 	harness.MustExec(t, changer, `CREATE TABLE parent (id int PRIMARY KEY); CREATE TABLE other (id int PRIMARY KEY); INSERT INTO parent VALUES (1);
@@ -171,5 +171,5 @@ func TestFailedChangeDropsNoForeignKey(t *testing.T) {
 			_, _ = deleter.Exec(t.Context(), "DELETE FROM parent")
 		}
 	}
-	wantSound(t, deleter, "child")
+	wantConsistent(t, deleter, "child")
 }

@@ -13,9 +13,9 @@ import (
 	"github.com/ssmr/ssmr/tests/harness"
 )
 
-// TestAnotherKeyKeepsThePlace checks that a row whose primary key is updated keeps its partition, its pin and its
+// TestKeyUpdateKeepsPlacement checks that a row whose primary key is updated keeps its partition, its pin and its
 // placement history. An update that is rolled back must leave no pin behind.
-func TestAnotherKeyKeepsThePlace(t *testing.T) {
+func TestKeyUpdateKeepsPlacement(t *testing.T) {
 	cluster := harness.Start(t, 3, "--raft-groups", "2")
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()

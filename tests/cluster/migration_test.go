@@ -16,9 +16,9 @@ import (
 	"github.com/ssmr/ssmr/tests/harness"
 )
 
-// TestMigrationsAreWholeOrNothing checks the atomicity of transactions that create a table, alter another table and
+// TestMigrationsAreAtomic checks the atomicity of transactions that create a table, alter another table and
 // insert rows. Nodes are killed meanwhile, including the client's own node at any point during COMMIT.
-func TestMigrationsAreWholeOrNothing(t *testing.T) {
+func TestMigrationsAreAtomic(t *testing.T) {
 	cluster := harness.Start(t, 3)
 	admin := harness.Connect(t, cluster.Nodes[0])
 	harness.MustExec(t, admin, "CREATE TABLE migrations (version int PRIMARY KEY)")
@@ -60,10 +60,10 @@ func TestMigrationsAreWholeOrNothing(t *testing.T) {
 		made := err == nil
 		var column int
 		if err := admin.QueryRow(ctx, fmt.Sprintf("SELECT count(c%d) FROM shared", i)).Scan(&column); (err == nil) != made {
-			t.Errorf("migration %d: its table is there: %v, and its column: %v", i, made, err)
+			t.Errorf("migration %d: table exists: %v, column exists: %v", i, made, err)
 		}
 		if made != (noted == 1) || made && rows != 3 || told && !made {
-			t.Errorf("migration %d: committed %v, noted %d times, its table says %v and has %d rows", i, told, noted, err, rows)
+			t.Errorf("migration %d: committed %v, recorded %d times, querying its table returned %v and %d rows", i, told, noted, err, rows)
 		}
 		if made {
 			took++
@@ -72,7 +72,7 @@ func TestMigrationsAreWholeOrNothing(t *testing.T) {
 	}
 	t.Logf("%d of %d migrations took effect", took, migrations)
 	if took == 0 {
-		t.Error("none took effect")
+		t.Error("no migration took effect")
 	}
 }
 
@@ -154,10 +154,10 @@ func TestSchemaLocks(t *testing.T) {
 	harness.MustExec(t, two, "SELECT x FROM a")
 }
 
-// TestSchemaChangeWaitsForRows checks that a schema change waits for transactions that hold row locks in the table.
+// TestSchemaChangeWaitsForRowLocks checks that a schema change waits for transactions that hold row locks in the table.
 // Those transactions must be able to continue and commit, and other sessions must still be able to access the
 // table.
-func TestSchemaChangeWaitsForRows(t *testing.T) {
+func TestSchemaChangeWaitsForRowLocks(t *testing.T) {
 	cluster := harness.Start(t, 3)
 	one, two, three := harness.Connect(t, cluster.Nodes[0]), harness.Connect(t, cluster.Nodes[1]), harness.Connect(t, cluster.Nodes[2])
 	harness.MustExec(t, one, "CREATE TABLE a (id int PRIMARY KEY, n int)")

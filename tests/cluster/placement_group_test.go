@@ -102,14 +102,14 @@ func moveLargeGroup(t *testing.T, cluster *harness.Cluster) {
 			return number("SELECT count(*) FROM ssmr.moves WHERE finished IS NULL") == 0 && number("SELECT sum(objects) FROM ssmr.partitions") == count
 		})
 		if n := number("SELECT count(*) FROM placed WHERE owner = 0"); n != count || number("SELECT count(*) FROM ssmr.check_table('placed')") > 0 {
-			t.Fatalf("the group has %d rows of %d, or the index does not agree with them", n, count)
+			t.Fatalf("the placement group has %d rows of %d, or the index disagrees with them", n, count)
 		}
 		return seen, place() != from, <-ended
 	}
-	waitUntil(t, "a move is cancelled before its switch", func() bool {
+	waitUntil(t, "a move is canceled before its switchover", func() bool {
 		_, moved, err := move(func() { _ = mover.PgConn().CancelRequest(ctx) })
 		if harness.SQLState(err) != "57014" && (err != nil || !moved) {
-			t.Fatalf("a move that is cancelled: moved %v, %v", moved, err)
+			t.Fatalf("a canceled move: moved %v, %v", moved, err)
 		}
 		return !moved
 	})
@@ -140,7 +140,7 @@ func TestCascadesChangeGroups(t *testing.T) {
 	err := conn.QueryRow(context.Background(), `SELECT string_agg(r.id || m.id, ' ' ORDER BY m.id) FROM room r JOIN message m ON m.room = r.id JOIN member w ON w.room = r.id
 		WHERE m.id IN (1, 2, 3) AND m._partition = r._partition AND w._partition = r._partition`).Scan(&got)
 	if err != nil || got != "c1 c2 b3" {
-		t.Errorf("together are %q: %v", got, err)
+		t.Errorf("the colocated rows are %q: %v", got, err)
 	}
 }
 
@@ -189,12 +189,12 @@ func TestMovesWaitForLocks(t *testing.T) {
 				harness.MustExec(t, mover, "RESET lock_timeout")
 				go func() { _, err := mover.Exec(ctx, move); ended <- err }()
 			}
-			waitUntil(t, "what is free has moved", func() bool { return number("SELECT min(_partition) FROM $table WHERE owner = 1") == 2 })
+			waitUntil(t, "the unlocked rows have moved", func() bool { return number("SELECT min(_partition) FROM $table WHERE owner = 1") == 2 })
 			place := number("SELECT min(_partition) FROM $table WHERE owner = 0")
 			harness.MustExec(t, conn, fmt.Sprintf("INSERT INTO %s VALUES (0, 0, 1)", c.table))
 			time.Sleep(time.Second)
 			if now := number("SELECT _partition FROM $table WHERE owner = 0 AND id = 1"); now != place || c.table != "large" && now != 1 {
-				t.Errorf("what is locked has gone to partition %d", now)
+				t.Errorf("a locked row moved to partition %d", now)
 			}
 			harness.MustExec(t, holder, "COMMIT")
 			if err := <-ended; err != nil {
@@ -207,9 +207,9 @@ func TestMovesWaitForLocks(t *testing.T) {
 	}
 }
 
-// TestMoveToPolicyAsksAgain checks that MOVE ... TO POLICY consults the placement policy again after waiting for a
+// TestMoveToPolicyReevaluatesAfterLockWait checks that MOVE ... TO POLICY consults the placement policy again after waiting for a
 // row lock, because the lock holder may have changed the row.
-func TestMoveToPolicyAsksAgain(t *testing.T) {
+func TestMoveToPolicyReevaluatesAfterLockWait(t *testing.T) {
 	ctx, cluster := context.Background(), harness.Start(t, 3, "--raft-groups", "4")
 	mover, holder, conn := harness.Connect(t, cluster.Nodes[0]), harness.Connect(t, cluster.Nodes[1]), harness.Connect(t, cluster.Nodes[2])
 	for _, c := range []struct{ options, moved string }{{"", "t"}, {", 'placement.group' = 'id'", "GROUP t"}} {
@@ -228,7 +228,7 @@ func TestMoveToPolicyAsksAgain(t *testing.T) {
 		harness.MustExec(t, holder, "SELECT FROM t WHERE id = 2 FOR UPDATE")
 		ended := make(chan error, 1)
 		go func() { _, err := mover.Exec(ctx, "MOVE "+c.moved+" TO POLICY"); ended <- err }()
-		waitUntil(t, "what is free has moved", func() bool { return places() == "1 1 2" })
+		waitUntil(t, "the unlocked rows have moved", func() bool { return places() == "1 1 2" })
 		harness.MustExec(t, holder, "COMMIT")
 		if err := <-ended; err != nil || places() != "1 2 2" {
 			t.Errorf("MOVE %s: %v; the rows are in partitions %s, want 1 2 2", c.moved, err, places())
@@ -247,7 +247,7 @@ func whole(t *testing.T, conn *pgx.Conn) {
 	var owner, least, most int32
 	if _, err := pgx.ForEachRow(rows, []any{&owner, &least, &most}, func() error {
 		if least != most {
-			t.Errorf("group %d is in partitions %d and %d", owner, least, most)
+			t.Errorf("placement group %d is in partitions %d and %d", owner, least, most)
 		}
 		return nil
 	}); err != nil {
@@ -255,10 +255,10 @@ func whole(t *testing.T, conn *pgx.Conn) {
 	}
 }
 
-// TestStatementsOfOneGroup checks that a statement which restricts the group columns to constants contacts only
+// TestSingleGroupStatementsUseOnePartition checks that a statement which restricts the group columns to constants contacts only
 // that placement group's partition, under any placement policy. A row whose group columns change must join the
 // other tables' rows in its new group, and ssmr.groups must reflect this.
-func TestStatementsOfOneGroup(t *testing.T) {
+func TestSingleGroupStatementsUseOnePartition(t *testing.T) {
 	conn := harness.Connect(t, harness.Start(t, 1).Nodes[0])
 	for _, placement := range []string{"least_loaded", "hash", "column"} {
 		group := "'placement.group' = 'room', 'placement.group_name' = 'of_" + placement + "'"
@@ -283,7 +283,7 @@ func TestStatementsOfOneGroup(t *testing.T) {
 				"DELETE FROM %s WHERE room = %d AND id > 78",
 			} {
 				if got := partitionsAsked(t, conn, fmt.Sprintf(sql, message, room)); got != fmt.Sprint(to) {
-					t.Errorf("%s: %s asks partitions %s, and the group is in %d", placement, sql, got, to)
+					t.Errorf("%s: %s contacts partitions %s, but the placement group is in %d", placement, sql, got, to)
 				}
 			}
 		}
@@ -318,7 +318,7 @@ func TestRulesHoldForGroups(t *testing.T) {
 		}
 	}
 	if _, err := conn.Exec(context.Background(), "MOVE GROUP message WHERE room = 1 TO PARTITION 2"); harness.SQLState(err) != "55000" {
-		t.Errorf("a group moves to a barred partition: %v", err)
+		t.Errorf("moving a placement group to an excluded partition: %v", err)
 	}
 	harness.MustExec(t, conn, "ALTER TABLE message SET (require = 'region=eu')")
 	harness.MustExec(t, conn, "INSERT INTO message SELECT g % 20 + 20, g FROM generate_series(0, 59) g")
@@ -340,7 +340,7 @@ func TestRulesHoldForGroups(t *testing.T) {
 		harness.MustExec(t, conn, fmt.Sprintf("INSERT INTO message SELECT g + %d, 0 FROM generate_series(100, 119) g", 100*i))
 		where("3")
 		if _, err := conn.Exec(context.Background(), "MOVE GROUP message WHERE room = 100 TO PARTITION 4"); harness.SQLState(err) != "55000" {
-			t.Errorf("a group moves where table %s must not be: %v", table, err)
+			t.Errorf("moving a placement group to a partition that table %s excludes: %v", table, err)
 		}
 		harness.MustExec(t, conn, "ALTER TABLE "+table+" RESET (require)")
 	}
@@ -365,20 +365,20 @@ func partitionsAsked(t *testing.T, conn *pgx.Conn, sql string) string {
 	return ""
 }
 
-// TestGroupsAsTheyAreSeen checks that ssmr.groups reports the rows and bytes of each placement group, and that no
+// TestGroupsViewAndFullPartitions checks that ssmr.groups reports the rows and bytes of each placement group, and that no
 // new group is placed in a full partition.
-func TestGroupsAsTheyAreSeen(t *testing.T) {
+func TestGroupsViewAndFullPartitions(t *testing.T) {
 	conn := harness.Connect(t, harness.Start(t, 1).Nodes[0])
 	harness.MustExec(t, conn, "CREATE TABLE message (room int, id int, body text, PRIMARY KEY (room, id)) WITH (placement = 'least_loaded', 'placement.group' = 'room')")
 	harness.MustExec(t, conn, "INSERT INTO message SELECT g % 4, g, repeat('x', 100 * (g % 4 + 1)) FROM generate_series(0, 39) g")
 	var same int // each partition holds one group, so their counts must match
-	waitUntil(t, "groups have the rows and bytes that they are told to have", func() bool {
+	waitUntil(t, "placement groups report the expected rows and bytes", func() bool {
 		err := conn.QueryRow(context.Background(), "SELECT count(*) FROM ssmr.groups JOIN ssmr.partitions USING (partition, objects, bytes) WHERE objects = 10").Scan(&same)
 		return err == nil && same == 4
 	})
 	harness.MustExec(t, conn, "ALTER PARTITION 1 SET (capacity = '1kB')")
 	next := 100
-	waitUntil(t, "no new group gets to a partition that is full", func() bool { // sizes are reported periodically
+	waitUntil(t, "no new placement group is placed in a full partition", func() bool { // sizes are reported periodically
 		harness.MustExec(t, conn, "INSERT INTO message SELECT $1::int + g, 1, 'y' FROM generate_series(0, 39) g", next)
 		full := 0
 		err := conn.QueryRow(context.Background(), "SELECT count(*) FROM message WHERE room >= $1 AND _partition = 1", next).Scan(&full)

@@ -14,10 +14,10 @@ import (
 	"github.com/ssmr/ssmr/tests/harness"
 )
 
-// TestAbsentRowsAreOfOneState checks that a transaction which has read a row does not find a second row missing
+// TestAbsentRowsAreConsistentWithEarlierReads checks that a transaction which has read a row does not find a second row missing
 // when both were deleted together. The second row's placement group has since moved to a partition that never
 // stored that row, so the partition has no record of the deletion.
-func TestAbsentRowsAreOfOneState(t *testing.T) {
+func TestAbsentRowsAreConsistentWithEarlierReads(t *testing.T) {
 	cluster := harness.Start(t, 3, "--raft-groups", "4")
 	admin, reader := harness.Connect(t, cluster.Nodes[0]), harness.Connect(t, cluster.Nodes[1])
 	for _, placement := range []string{"hash", "least_loaded"} {
@@ -37,7 +37,7 @@ func TestAbsentRowsAreOfOneState(t *testing.T) {
 			exec("MOVE GROUP owners WHERE owner = 3 TO PARTITION 1")
 			_, err := reader.Exec(context.Background(), "SELECT FROM placed WHERE owner = 3 AND id = 1")
 			if failure := (*pgconn.PgError)(nil); !errors.As(err, &failure) || failure.Code != "40001" {
-				t.Errorf("%s, %s: rows from before and after are seen: %v", placement, rest, err)
+				t.Errorf("%s, %s: saw rows from both before and after the write: %v", placement, rest, err)
 			}
 			harness.MustExec(t, reader, "ROLLBACK")
 			exec("DROP TABLE placed")
@@ -45,10 +45,10 @@ func TestAbsentRowsAreOfOneState(t *testing.T) {
 	}
 }
 
-// TestSchemaIsOfOneState checks that a transaction which has read a row does not see a schema change that committed
+// TestSchemaIsConsistentWithEarlierReads checks that a transaction which has read a row does not see a schema change that committed
 // together with an update of that row. The partitions may not report the change, because they may have received the
 // new table descriptor before the COMMIT.
-func TestSchemaIsOfOneState(t *testing.T) {
+func TestSchemaIsConsistentWithEarlierReads(t *testing.T) {
 	cluster := harness.Start(t, 3, "--raft-groups", "4")
 	admin, reader := harness.Connect(t, cluster.Nodes[0]), harness.Connect(t, cluster.Nodes[1])
 	exec := func(sql string) { harness.MustExec(t, admin, sql) }
@@ -70,16 +70,16 @@ func TestSchemaIsOfOneState(t *testing.T) {
 		exec("UPDATE seen SET n = 1 WHERE id = 1; COMMIT")
 		_, err := reader.Exec(harness.StepContext(t), "SELECT * FROM other WHERE id = 1")
 		if harness.SQLState(err) != "40001" {
-			t.Errorf("%s: states from before and after are seen: %v", change, err)
+			t.Errorf("%s: saw states from both before and after the commit: %v", change, err)
 		}
 		harness.MustExec(t, reader, "ROLLBACK")
 		exec("DROP TABLE seen, other")
 	}
 }
 
-// TestStrongerLockIsOfOneState checks that an upgraded lock is not taken as proof that a row is unchanged. The row
+// TestLockUpgradeRevalidatesRow checks that an upgraded lock is not taken as proof that a row is unchanged. The row
 // changes under a weak lock, and the statement that upgrades the lock fails before it rereads the row.
-func TestStrongerLockIsOfOneState(t *testing.T) {
+func TestLockUpgradeRevalidatesRow(t *testing.T) {
 	node := harness.Start(t, 1, "--raft-groups", "1").Nodes[0]
 	other, reader := harness.Connect(t, node), harness.Connect(t, node)
 	harness.MustExec(t, other, "CREATE TABLE seen (id int PRIMARY KEY, n int); INSERT INTO seen VALUES (1, 0), (2, 0), (3, 0)")
@@ -96,13 +96,13 @@ func TestStrongerLockIsOfOneState(t *testing.T) {
 	harness.MustExec(t, reader, "ROLLBACK TO s")
 	_, err = reader.Exec(harness.StepContext(t), "UPDATE seen SET n = n WHERE id = 2 RETURNING n")
 	if harness.SQLState(err) != "40001" {
-		t.Errorf("rows from before and after are seen: %v", err)
+		t.Errorf("saw rows from both before and after the write: %v", err)
 	}
 }
 
-// TestLateReadOnlyIsOfOneState checks that a transaction which becomes READ ONLY after declaring a cursor does not
+// TestLateReadOnlyIsConsistentWithCursor checks that a transaction which becomes READ ONLY after declaring a cursor does not
 // read from a snapshot while the cursor reads a different state.
-func TestLateReadOnlyIsOfOneState(t *testing.T) {
+func TestLateReadOnlyIsConsistentWithCursor(t *testing.T) {
 	node := harness.Start(t, 1).Nodes[0]
 	other, reader := harness.Connect(t, node), harness.Connect(t, node)
 	harness.MustExec(t, other, "CREATE TABLE seen (id int PRIMARY KEY, n int); INSERT INTO seen VALUES (1, 0), (2, 0)")
@@ -115,6 +115,6 @@ func TestLateReadOnlyIsOfOneState(t *testing.T) {
 	harness.MustExec(t, other, "UPDATE seen SET n = 1")
 	err := reader.QueryRow(harness.StepContext(t), "FETCH ABSOLUTE 3 FROM c").Scan(&second)
 	if harness.SQLState(err) != "40001" && (err != nil || first != second) {
-		t.Errorf("%d and %d are seen: %v", first, second, err)
+		t.Errorf("saw %d and %d: %v", first, second, err)
 	}
 }

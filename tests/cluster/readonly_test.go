@@ -18,13 +18,13 @@ import (
 )
 
 var (
-	reading = flag.Duration("reading", 5*time.Second, "how long a READ ONLY transaction reads beside writers")
-	writers = flag.Int("writers", 16, "clients that write meanwhile")
+	reading = flag.Duration("reading", 5*time.Second, "how long a READ ONLY transaction reads while writers run")
+	writers = flag.Int("writers", 16, "number of concurrent writers")
 )
 
-// TestReadOnlyBesideWriters checks that a REPEATABLE READ, READ ONLY transaction, such as pg_dump uses, never fails
+// TestReadOnlyWithConcurrentWriters checks that a REPEATABLE READ, READ ONLY transaction, such as pg_dump uses, never fails
 // because of concurrent writers. Each repeated read must return the snapshot taken at its first statement.
-func TestReadOnlyBesideWriters(t *testing.T) {
+func TestReadOnlyWithConcurrentWriters(t *testing.T) {
 	const accounts, each = 300, 100
 	cluster := harness.Start(t, 3)
 	reader := harness.Connect(t, cluster.Nodes[1])
@@ -71,9 +71,9 @@ func TestReadOnlyBesideWriters(t *testing.T) {
 	cancel()
 	running.Wait()
 	if made == 0 {
-		t.Fatal("nobody has written meanwhile")
+		t.Fatal("there were no concurrent writes")
 	}
-	t.Logf("%d times the same beside %d transfers", seen, made)
+	t.Logf("%d identical reads during %d transfers", seen, made)
 }
 
 // transfer moves an amount between two accounts in one transaction.

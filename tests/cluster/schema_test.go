@@ -66,7 +66,7 @@ func TestSchemaChangesUnderLoad(t *testing.T) {
 		t.Errorf("the rows count %d updates of %d; %d rows have the new columns' values, want 10", sum, total, changed)
 	}
 	if total < 20 {
-		t.Errorf("%d updates say nothing", total)
+		t.Errorf("%d updates are too few for a meaningful run", total)
 	}
 	t.Logf("%d updates during 12 schema changes", total)
 }

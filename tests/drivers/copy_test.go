@@ -97,7 +97,7 @@ func TestCopyEndsWithinMessage(t *testing.T) {
 	for {
 		m, err := pg.ReceiveMessage(limited(t))
 		if err != nil {
-			t.Fatalf("the connection was ended: %v", err)
+			t.Fatalf("the connection was closed: %v", err)
 		}
 		if row, ok := m.(*pgproto3.DataRow); ok {
 			if string(row.Values[0]) != "on" {

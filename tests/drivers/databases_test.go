@@ -56,11 +56,11 @@ func (v visit) expect(sql, want string) {
 	}
 }
 
-// TestDatabasesHideFromEachOther checks that statements in one database can neither affect nor reveal another
+// TestDatabasesAreIsolated checks that statements in one database can neither affect nor reveal another
 // database.
-func TestDatabasesHideFromEachOther(t *testing.T) {
+func TestDatabasesAreIsolated(t *testing.T) {
 	if *postgres {
-		t.Skip("about ssmr alone")
+		t.Skip("applies only to ssmr")
 	}
 	at := harness.Start(t, 1).Nodes[0].SQL
 	first := func(t *testing.T, databases ...string) visit {
@@ -125,7 +125,7 @@ func TestDatabasesHideFromEachOther(t *testing.T) {
 		v.expect("DROP DATABASE used WITH (FORCE)", "")
 		ofFirst.expect("SELECT 1", "1")
 	})
-	t.Run("who has just left", func(t *testing.T) {
+	t.Run("a client that has just disconnected", func(t *testing.T) {
 		for range 10 {
 			v, gone := first(t, "brief"), enter(t, at, "postgres", "brief")
 			gone.expect("CREATE TEMP TABLE t ()", "")
@@ -133,7 +133,7 @@ func TestDatabasesHideFromEachOther(t *testing.T) {
 			v.expect("DROP DATABASE brief", "")
 		}
 	})
-	t.Run("settings go with their database", func(t *testing.T) {
+	t.Run("settings are dropped with their database", func(t *testing.T) {
 		v, other := first(t, "renamed", "dropped", "moved"), first(t)
 		const set = " SET search_path = planted"
 		for _, race := range [][2]string{
@@ -146,7 +146,7 @@ func TestDatabasesHideFromEachOther(t *testing.T) {
 			v.expect("COMMIT", "40001 The transaction did not take effect.")
 		}
 	})
-	t.Run("who comes during a drop", func(t *testing.T) {
+	t.Run("a client that connects during a drop", func(t *testing.T) {
 		v := first(t, "going", "staying")
 		v.expect("BEGIN; DROP DATABASE going", "")
 		late := enter(t, at, "postgres", "going")
@@ -160,11 +160,11 @@ func TestDatabasesHideFromEachOther(t *testing.T) {
 	})
 }
 
-// TestTemporaryTablesAreApart checks that temporary tables are private to their session, and that creating them
+// TestTemporaryTablesArePrivate checks that temporary tables are private to their session, and that creating them
 // requires the TEMPORARY privilege.
-func TestTemporaryTablesAreApart(t *testing.T) {
+func TestTemporaryTablesArePrivate(t *testing.T) {
 	if *postgres {
-		t.Skip("about ssmr alone")
+		t.Skip("applies only to ssmr")
 	}
 	at := harness.Start(t, 1).Nodes[0].SQL
 	own, other := enter(t, at, "postgres", "postgres"), enter(t, at, "postgres", "postgres")
@@ -188,11 +188,11 @@ func TestTemporaryTablesAreApart(t *testing.T) {
 	other.expect("SET ROLE guest; CREATE TABLE pg_temp.v ()", "42501")
 }
 
-// TestDatabasesAreMadeWhole connects through several nodes at once to a database that is created on first login.
+// TestDatabaseCreationOnLoginIsAtomic connects through several nodes at once to a database that is created on first login.
 // All clients must get the same database, complete with its public schema, even if the bootstrap role is NOLOGIN.
-func TestDatabasesAreMadeWhole(t *testing.T) {
+func TestDatabaseCreationOnLoginIsAtomic(t *testing.T) {
 	if *postgres {
-		t.Skip("about ssmr alone")
+		t.Skip("applies only to ssmr")
 	}
 	nodes := harness.Start(t, 3).Nodes
 	v := enter(t, nodes[0].SQL, "postgres", "postgres")

@@ -32,7 +32,7 @@ func TestDump(t *testing.T) {
 	run("pg_dump", "-Fc", "-f", archive, theirs+"/dumped")
 	run("pg_restore", "--exit-on-error", "--create", "-d", shared.user, archive)
 	if got := run("psql", "-XAtc", "SELECT email, sum, count FROM spent JOIN counted USING (email) ORDER BY 1", "dumped"); got != "a@x|10.50|1\nb@x|3.00|1\n" {
-		t.Errorf("what has come back from PostgreSQL is\n%s", got)
+		t.Errorf("the dump from PostgreSQL is\n%s", got)
 	}
 	run("dropdb", "dumped")
 }
@@ -65,7 +65,7 @@ func TestDumpOfHostileDefinitions(t *testing.T) {
 // only into ssmr, because versions 17 and later set a parameter that PostgreSQL 15 does not have.
 func TestDumpOfOtherVersions(t *testing.T) {
 	if len(harness.PostgresClientDirs()) == 0 {
-		t.Skip("POSTGRES_CLIENTS names no folders with other versions of pg_dump")
+		t.Skip("POSTGRES_CLIENTS names no directories with other versions of pg_dump")
 	}
 	for _, dir := range harness.PostgresClientDirs() {
 		t.Run(dir, func(t *testing.T) {
@@ -99,7 +99,7 @@ func dumpAndRestore(t *testing.T) (archive string) {
 	run("pg_restore", "--exit-on-error", "-j", "2", "-d", "restored", archive)
 	want, got := run("pg_dump", "dumped"), run("pg_dump", "restored")
 	if sorted(got) != sorted(want) { // row order is unspecified
-		t.Errorf("the dump of what was restored differs:\n%s\nwas\n%s", got, want)
+		t.Errorf("the dump after the restore differs:\n%s\nwas\n%s", got, want)
 	}
 	for _, part := range []string{"CREATE TABLE shop.orders", "\ttab\\t\t", "10.0.0.1/8", "setval('public.tickets', 100, true)", "users_active", "'who we know'", "DEFAULT 180"} {
 		if !strings.Contains(want, part) {
@@ -107,7 +107,7 @@ func dumpAndRestore(t *testing.T) (archive string) {
 		}
 	}
 	if strings.Contains(want, "ssmr") || strings.Contains(want, "ON SCHEMA pg_catalog") {
-		t.Errorf("what every database has is in the dump:\n%s", want)
+		t.Errorf("the dump contains built-in objects:\n%s", want)
 	}
 	script := filepath.Join(t.TempDir(), "dumped.sql")
 	run("pg_dump", "--clean", "--if-exists", "-f", script, "dumped")
@@ -116,7 +116,7 @@ func dumpAndRestore(t *testing.T) (archive string) {
 	run("pg_restore", "--exit-on-error", "--data-only", "--disable-triggers", "-d", "restored", archive)
 	run("psql", "-Xqc", "CREATE TABLE placed (room int, id int, PRIMARY KEY (room, id)) WITH (placement = 'least_loaded', 'placement.group' = 'room')", "dumped")
 	if !strings.Contains(run("pg_dump", "-t", "placed", "dumped"), "least_loaded") {
-		t.Error("the dump does not say how a table is placed")
+		t.Error("the dump omits a table's placement")
 	}
 	run("pg_dump", "-Fc", "-f", archive, "dbname=dumped options=-cssmr.show_placement=off")
 	run("dropdb", "dumped")

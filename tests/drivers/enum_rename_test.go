@@ -20,9 +20,9 @@ func inOwnSchema(t *testing.T, conns ...*pgx.Conn) (drop func()) {
 	return func() { must(t, conns[0], "DROP SCHEMA go_labels CASCADE") }
 }
 
-// TestRenamedLabelsAndOthers checks that no row keeps the old label after ALTER TYPE ... RENAME VALUE, whatever
+// TestRenameEnumLabelWithConcurrentSessions checks that no row keeps the old label after ALTER TYPE ... RENAME VALUE, whatever
 // other sessions do concurrently.
-func TestRenamedLabelsAndOthers(t *testing.T) {
+func TestRenameEnumLabelWithConcurrentSessions(t *testing.T) {
 	changer, other := connect(t, pgx.QueryExecModeExec), connect(t, pgx.QueryExecModeDescribeExec)
 	defer inOwnSchema(t, changer, other)()
 	must(t, changer, "CREATE TYPE go_phase AS ENUM ('a')")
@@ -81,11 +81,11 @@ func TestRenamedLabelsAndOthers(t *testing.T) {
 	}
 }
 
-// TestLabelsThatCannotBeRenamed checks that renaming an enum label is rejected if the label appears in stored SQL
+// TestEnumLabelsThatCannotBeRenamed checks that renaming an enum label is rejected if the label appears in stored SQL
 // text that cannot be rewritten. That text would otherwise become invalid or refer to another value.
-func TestLabelsThatCannotBeRenamed(t *testing.T) {
+func TestEnumLabelsThatCannotBeRenamed(t *testing.T) {
 	if *postgres {
-		t.Skip("PostgreSQL keeps no texts")
+		t.Skip("PostgreSQL does not store definitions as text")
 	}
 	conn := connect(t, pgx.QueryExecModeExec)
 	defer inOwnSchema(t, conn)()

@@ -55,21 +55,21 @@ const (
 
 var logins = []login{
 	{name: "password", url: "ada:lovelace@HOST/app" + verified},
-	{name: "password of Unicode", url: "grace:h%C3%B6pper%E2%80%89%C2%AA@HOST/app" + verified, only: "psql psycopg2 node"}, // the other drivers do not normalize passwords
-	{name: "bound to the connection", url: "ada:lovelace@HOST/app" + verified + "&channel_binding=require", only: "pgx psql psycopg2 node"},
+	{name: "Unicode password", url: "grace:h%C3%B6pper%E2%80%89%C2%AA@HOST/app" + verified, only: "psql psycopg2 node"}, // the other drivers do not normalize passwords
+	{name: "channel binding", url: "ada:lovelace@HOST/app" + verified + "&channel_binding=require", only: "pgx psql psycopg2 node"},
 	{name: "TLS at once", url: "ada:lovelace@HOST/app" + verified + "&sslnegotiation=direct", only: "pgx node", ssmr: true}, // lib/pq does not send the ALPN protocol name
 	{name: "wrong password", url: "ada:wrong@HOST/app" + verified, refusal: wrongPassword + `ada"`},
-	{name: "wrong password, bound", url: "ada:wrong@HOST/app" + verified + "&channel_binding=require", only: "pgx psql psycopg2 node", refusal: wrongPassword + `ada"`},
+	{name: "wrong password, channel binding", url: "ada:wrong@HOST/app" + verified + "&channel_binding=require", only: "pgx psql psycopg2 node", refusal: wrongPassword + `ada"`},
 	{name: "unknown user", url: "nobody:wrong@HOST/app" + verified, refusal: wrongPassword + `nobody"`},
 	{name: "user without a password", url: "blank:wrong@HOST/app" + verified, refusal: wrongPassword + `blank"`},
-	{name: "password that has ended", url: "late:past@HOST/app" + verified, refusal: wrongPassword + `late"`},
+	{name: "expired password", url: "late:past@HOST/app" + verified, refusal: wrongPassword + `late"`},
 	{name: "user who may not log in", url: "eve:apple@HOST/app" + verified, refusal: `28000 role "eve" is not permitted to log in`},
 	{name: "without encryption", url: "ada:lovelace@HOST/app?sslmode=disable", refusal: noRule + ", no encryption"},
 	{name: "barred", url: "ada:lovelace@HOST/barred?sslmode=disable", refusal: `28000 (access rules reject|pg_hba\.conf rejects) connection for host`},
 	{name: "certificate", url: "ada@HOST/sealed" + shows("ada")},
-	{name: "certificate of another", url: "ada@HOST/sealed" + shows("eve"), refusal: `28000 certificate authentication failed for user "ada"`},
+	{name: "another user's certificate", url: "ada@HOST/sealed" + shows("eve"), refusal: `28000 certificate authentication failed for user "ada"`},
 	{name: "no certificate", url: "ada@HOST/sealed" + verified, refusal: `28000 connection requires a valid client certificate`},
-	{name: "certificate of nobody", url: "nobody@HOST/sealed" + shows("nobody"), refusal: `28000 role "nobody" does not exist`},
+	{name: "certificate of an unknown user", url: "nobody@HOST/sealed" + shows("nobody"), refusal: `28000 role "nobody" does not exist`},
 	{name: "expired certificate", url: "late@HOST/sealed" + shows("late"), refusal: "client"},
 	{name: "certificate and password", url: "ada:lovelace@HOST/strict" + shows("ada")},
 	{name: "certificate and wrong password", url: "ada:wrong@HOST/strict" + shows("ada"), refusal: wrongPassword + `ada"`},
@@ -208,7 +208,7 @@ func TestLogins(t *testing.T) {
 // A server started with --database rejects connections to a database that does not exist.
 func TestUnknownDatabase(t *testing.T) {
 	if *postgres {
-		t.Skip("about ssmr alone")
+		t.Skip("applies only to ssmr")
 	}
 	address := harness.Start(t, 1, "--database", "test").Nodes[0].SQL
 	unknown := login{refusal: `3D000 database "other" does not exist`}
@@ -226,7 +226,7 @@ func TestUnknownDatabase(t *testing.T) {
 // gives it a name.
 func TestDatabasesAreListed(t *testing.T) {
 	if *postgres {
-		t.Skip("about ssmr alone")
+		t.Skip("applies only to ssmr")
 	}
 	first := "postgres://ada@" + harness.Start(t, 1, "--database", "test").Nodes[0].SQL + "/test"
 	got, err := program(t, "CREATE DATABASE other;\n\\c other\nSELECT datname FROM pg_database ORDER BY 1", "psql", "-XqAt", "-f", "-", first)
@@ -235,11 +235,11 @@ func TestDatabasesAreListed(t *testing.T) {
 	}
 }
 
-// TestDatabasesOfTools checks that the databases postgres and template1 exist even if the first database has
+// TestPostgresAndTemplateDatabasesExist checks that the databases postgres and template1 exist even if the first database has
 // another name, and that no other database can take that name.
-func TestDatabasesOfTools(t *testing.T) {
+func TestPostgresAndTemplateDatabasesExist(t *testing.T) {
 	if *postgres {
-		t.Skip("about ssmr alone")
+		t.Skip("applies only to ssmr")
 	}
 	server := "postgres://postgres@" + harness.Start(t, 1, "--database", "test").Nodes[0].SQL
 	got, err := program(t, `CREATE TABLE of_first (); CREATE ROLE maker CREATEDB;
@@ -340,9 +340,9 @@ func TestClientWithoutRole(t *testing.T) {
 	}
 }
 
-// TestStatusOfOneDatabase checks that the views in schema ssmr show no tables or placement groups of other
+// TestSystemViewsHideOtherDatabases checks that the views in schema ssmr show no tables or placement groups of other
 // databases.
-func TestStatusOfOneDatabase(t *testing.T) {
+func TestSystemViewsHideOtherDatabases(t *testing.T) {
 	if *postgres {
 		t.Skip("PostgreSQL has no such schema")
 	}
@@ -366,11 +366,11 @@ func TestStatusOfOneDatabase(t *testing.T) {
 	}
 }
 
-// TestNewDatabaseAtOtherNodes checks that a client can connect to a new database through any node immediately after
+// TestNewDatabaseIsVisibleOnAllNodes checks that a client can connect to a new database through any node immediately after
 // CREATE DATABASE. It must not end up in the first database, to which all unknown names resolve.
-func TestNewDatabaseAtOtherNodes(t *testing.T) {
+func TestNewDatabaseIsVisibleOnAllNodes(t *testing.T) {
 	if *postgres {
-		t.Skip("about ssmr alone")
+		t.Skip("applies only to ssmr")
 	}
 	nodes := harness.Start(t, 3).Nodes
 	first := harness.Connect(t, nodes[0])

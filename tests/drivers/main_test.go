@@ -21,29 +21,29 @@ var postgres = flag.Bool("postgres", false, "run the tests against a PostgreSQL 
 // tests. Each test uses its own tables.
 var shared struct {
 	sync.Once
-	reporter *outliving
+	reporter *processLifetimeReporter
 	node     *harness.Node
 	address  string
 	user     string
 }
 
-// outliving is a harness.Reporter that keeps its servers running until the process exits, instead of stopping them
+// processLifetimeReporter is a harness.Reporter that keeps its servers running until the process exits, instead of stopping them
 // when the first test ends.
-type outliving struct {
+type processLifetimeReporter struct {
 	testing.TB
 	cleanups []func()
 	dir      string
 }
 
-func (o *outliving) Cleanup(f func()) { o.cleanups = append(o.cleanups, f) }
+func (o *processLifetimeReporter) Cleanup(f func()) { o.cleanups = append(o.cleanups, f) }
 
-func (o *outliving) TempDir() string { return o.dir }
+func (o *processLifetimeReporter) TempDir() string { return o.dir }
 
 // Failed is called only after the last test has ended. It returns false because TestMain prints the node's log
 // itself.
-func (o *outliving) Failed() bool { return false }
+func (o *processLifetimeReporter) Failed() bool { return false }
 
-func (o *outliving) end() {
+func (o *processLifetimeReporter) end() {
 	for i := len(o.cleanups) - 1; i >= 0; i-- {
 		o.cleanups[i]()
 	}
@@ -72,7 +72,7 @@ func server(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		shared.reporter = &outliving{TB: t, dir: dir}
+		shared.reporter = &processLifetimeReporter{TB: t, dir: dir}
 		if *postgres {
 			shared.address, shared.user = harness.StartPostgres(shared.reporter, 1), "postgres"
 			return

@@ -30,7 +30,7 @@ func failure(t *testing.T, err error) *pgconn.PgError {
 	t.Helper()
 	var pg *pgconn.PgError
 	if !errors.As(err, &pg) {
-		t.Fatalf("not an error of the server: %v", err)
+		t.Fatalf("not a server error: %v", err)
 	}
 	return pg
 }
@@ -142,7 +142,7 @@ func TestPgxBatch(t *testing.T) {
 				t.Error("the statement after the error was executed")
 			}
 			if err := r.Close(); err == nil {
-				t.Error("Close has no error")
+				t.Error("Close returned no error")
 			}
 			if err := conn.QueryRow(limited(t), "SELECT count(*) FROM "+table).Scan(&count); err != nil || count != 50 {
 				t.Errorf("afterwards: %d rows, %v", count, err)
@@ -286,7 +286,7 @@ func TestPgxCachedPlan(t *testing.T) {
 		t.Errorf("changed result: %+v", e)
 	}
 	if n, err := read("SELECT * FROM pgx_plan WHERE id = $1"); err != nil || n != 3 {
-		t.Errorf("prepared anew: %d columns, %v", n, err)
+		t.Errorf("prepared again: %d columns, %v", n, err)
 	}
 	must(t, other, "ALTER TABLE pgx_plan DROP COLUMN v")
 	_, err = read("SELECT v FROM pgx_plan WHERE id = $1")

@@ -50,7 +50,7 @@ func TestPsql(t *testing.T) {
 		{"several statements", "SELECT 1 \\; SELECT 2;\nSELECT 3; SELECT 4", "1\n2\n3\n4\n"},
 		{"errors", "SELECT 1/0;\n\\echo :LAST_ERROR_SQLSTATE :SQLSTATE :ERROR\n\\echo :LAST_ERROR_MESSAGE\nSELECT 1;",
 			"ERROR:  division by zero\n22012 22012 true\ndivision by zero\n1\n"},
-		{"place of an error", "SELECT 'ü', nothing\n  FROM psql_t;",
+		{"error position", "SELECT 'ü', nothing\n  FROM psql_t;",
 			"ERROR:  column \"nothing\" does not exist\nLINE 1: SELECT 'ü', nothing\n                    ^\n"},
 		{"conditions", "\\if true\n\\echo yes\n\\else\n\\echo no\n\\endif", "yes\n"},
 		{"encoding", "\\encoding\nSELECT 'ü', length('ü')", "UTF8\nü|1\n"},
@@ -67,9 +67,9 @@ func TestPsql(t *testing.T) {
 	}
 }
 
-// TestPsqlTellsPlacement checks that \d shows each table's placement, and that pg_dump does not dump the placement
+// TestPsqlShowsPlacement checks that \d shows each table's placement, and that pg_dump does not dump the placement
 // as a tablespace.
-func TestPsqlTellsPlacement(t *testing.T) {
+func TestPsqlShowsPlacement(t *testing.T) {
 	got, err := program(t, `CREATE TABLE psql_plain (id int PRIMARY KEY);
 		CREATE TABLE psql_rooms (room int PRIMARY KEY) WITH (placement = 'least_loaded');
 		CREATE VIEW psql_seen AS SELECT 1;
@@ -110,11 +110,11 @@ func TestEncodings(t *testing.T) {
 	}
 }
 
-// TestPsqlRefusals checks that unsupported features are rejected with a clear message, and that psql can continue
+// TestPsqlUnsupportedFeatures checks that unsupported features are rejected with a clear message, and that psql can continue
 // afterwards.
-func TestPsqlRefusals(t *testing.T) {
+func TestPsqlUnsupportedFeatures(t *testing.T) {
 	if *postgres {
-		t.Skip("about ssmr alone")
+		t.Skip("applies only to ssmr")
 	}
 	for input, want := range map[string]string{
 		"COPY x TO '/tmp/file';":                                                  "COPY TO a file is not supported",

@@ -48,9 +48,9 @@ func TestPqMigrates(t *testing.T) {
 	pqExec(t, db, "DROP TABLE pq_migrated")
 }
 
-// TestMigrationOfALostClient checks that schema changes are rolled back if the client disconnects before COMMIT,
+// TestDisconnectRollsBackMigration checks that schema changes are rolled back if the client disconnects before COMMIT,
 // and that their names and table locks are released.
-func TestMigrationOfALostClient(t *testing.T) {
+func TestDisconnectRollsBackMigration(t *testing.T) {
 	conn, gone := connect(t, pgx.QueryExecModeExec), connect(t, pgx.QueryExecModeExec)
 	must(t, conn, "CREATE TABLE lost_altered (id int PRIMARY KEY, n int)")
 	must(t, conn, "CREATE TABLE lost_dropped (id int PRIMARY KEY)")

@@ -67,7 +67,7 @@ func TestSignals(t *testing.T) {
 	}
 	must(t, killer, "SELECT pg_advisory_lock(77)") // the terminated session's lock was released
 	if _, err := victim.Exec(limited(t), "SELECT 1"); err == nil {
-		t.Error("the session goes on")
+		t.Error("the session was not terminated")
 	}
 }
 
@@ -92,7 +92,7 @@ func TestDeadlockOverAdvisoryLock(t *testing.T) {
 	must(t, b, "ROLLBACK")
 	err := <-updated
 	if locked == nil && err == nil {
-		t.Fatal("both have what the other one had")
+		t.Fatal("both sessions acquired the other's lock")
 	}
 	for _, err := range []error{locked, err} {
 		if err != nil && failure(t, err).Code != "40P01" {
@@ -101,8 +101,8 @@ func TestDeadlockOverAdvisoryLock(t *testing.T) {
 	}
 }
 
-// TestDatabasesAreApart checks that each database has its own notification channels and advisory locks.
-func TestDatabasesAreApart(t *testing.T) {
+// TestChannelsAndAdvisoryLocksArePerDatabase checks that each database has its own notification channels and advisory locks.
+func TestChannelsAndAdvisoryLocksArePerDatabase(t *testing.T) {
 	first := connect(t, pgx.QueryExecModeExec)
 	must(t, first, "CREATE DATABASE go_channels")
 	defer must(t, first, "DROP DATABASE go_channels WITH (FORCE)")
@@ -130,12 +130,12 @@ func TestDatabasesAreApart(t *testing.T) {
 	var here int
 	if err := other.QueryRow(limited(t), `SELECT count(*) FROM pg_locks JOIN pg_database d ON d.oid = database
 		WHERE objid = 79 AND datname = current_database()`).Scan(&here); err != nil || here != 1 {
-		t.Errorf("pg_locks has %d of the database: %v", here, err)
+		t.Errorf("pg_locks has %d rows for the database: %v", here, err)
 	}
 }
 
-// TestWhoWaitsForWhom checks that pg_locks and pg_blocking_pids report waits for row locks and table locks.
-func TestWhoWaitsForWhom(t *testing.T) {
+// TestLockViewsReportWaits checks that pg_locks and pg_blocking_pids report waits for row locks and table locks.
+func TestLockViewsReportWaits(t *testing.T) {
 	holder, waiter, watcher := connect(t, pgx.QueryExecModeExec), connect(t, pgx.QueryExecModeExec), connect(t, pgx.QueryExecModeExec)
 	must(t, watcher, "CREATE TABLE waited (id int PRIMARY KEY, n int)")
 	must(t, watcher, "INSERT INTO waited VALUES (1, 0), (2, 0)")

@@ -18,14 +18,14 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 )
 
-var statementsFile = flag.String("statements", "../../planner/dialect/testdata/drivers.sql", "statements that clients were seen to send, one behind each line of dashes")
+var statementsFile = flag.String("statements", "../../planner/dialect/testdata/drivers.sql", "file of statements captured from clients, each preceded by a line of dashes")
 
 // TestClientStatements sends statements captured from drivers, tools and benchmarks, both as simple queries and as
 // statements to prepare. An unsupported statement must be rejected with a specific SQLSTATE. No statement may cause
 // an internal error or close the connection.
 func TestClientStatements(t *testing.T) {
 	if *postgres {
-		t.Skip("about ssmr alone")
+		t.Skip("applies only to ssmr")
 	}
 	conn := connect(t, pgx.QueryExecModeSimpleProtocol)
 	must(t, conn, "CREATE TABLE author (id bigint PRIMARY KEY, name text, price numeric, u uuid, created timestamptz, doc jsonb, m text, arr int[], flag boolean, blob bytea)")

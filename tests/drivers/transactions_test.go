@@ -213,7 +213,7 @@ func TestPgxConflict(t *testing.T) {
 		}
 	}
 	if bad != 1 {
-		t.Errorf("%d of the two have met a conflict: %v", bad, errs)
+		t.Errorf("%d of the two transactions got a conflict: %v", bad, errs)
 	}
 	_ = a.Rollback(ctx)
 	_ = b.Rollback(ctx)

@@ -27,7 +27,7 @@ func finds(t *testing.T, name string, found []violation, want string) {
 	t.Helper()
 	switch {
 	case want == "" && len(found) > 0:
-		t.Errorf("%s: found %+v in a history that is right", name, found)
+		t.Errorf("%s: found %+v in a valid history", name, found)
 	case want != "" && len(found) == 0:
 		t.Errorf("%s: found nothing, want %q", name, want)
 	case want != "" && !strings.Contains(found[0].what, want):
@@ -35,7 +35,7 @@ func finds(t *testing.T, name string, found []violation, want string) {
 	}
 }
 
-func TestLossesExplainRefusals(t *testing.T) {
+func TestLeaderLossExplainsSerializationFailures(t *testing.T) {
 	const second = int64(time.Second)
 	for _, c := range []struct {
 		name     string
@@ -44,7 +44,7 @@ func TestLossesExplainRefusals(t *testing.T) {
 	}{
 		{"before a failure", 8 * second, 9 * second, "no leader was lost"},
 		{"until a failure", 9 * second, 11 * second, ""},
-		{"all through a failure", 9 * second, 30 * second, ""},
+		{"throughout a failure", 9 * second, 30 * second, ""},
 		{"from a failure on", 11 * second, 14 * second, ""},
 		{"after a failure", 13 * second, 14 * second, "no leader was lost"},
 	} {
@@ -55,7 +55,7 @@ func TestLossesExplainRefusals(t *testing.T) {
 	}
 }
 
-func TestCounterCheckerFindsWrongHistories(t *testing.T) {
+func TestCounterCheckerRejectsInvalidHistories(t *testing.T) {
 	count := func(r result, key, value int64) counterOp {
 		return counterOp{result: r, keys: []int64{key}, values: map[int64]int64{key: value}}
 	}
@@ -76,18 +76,18 @@ func TestCounterCheckerFindsWrongHistories(t *testing.T) {
 		{"right", []counterOp{count(at(0, 1, 2), 3, 1), count(at(1, 1, 4), 3, 2)}, 2, ""},
 		{"unknown, executed", []counterOp{count(at(0, 1, 2), 3, 1), count(lost(1, 1), 3, 0)}, 2, ""},
 		{"unknown, not executed", []counterOp{count(at(0, 1, 2), 3, 1), count(lost(1, 1), 3, 0)}, 1, ""},
-		{"refused, executed", []counterOp{count(at(0, 1, 2), 3, 1), count(no(1, 1, 2), 3, 0)}, 2, "row 3 is 2 in the end"},
+		{"rejected, executed", []counterOp{count(at(0, 1, 2), 3, 1), count(no(1, 1, 2), 3, 0)}, 2, "row 3 is 2 in the end"},
 		{"lost", []counterOp{count(at(0, 1, 2), 3, 1), count(at(1, 3, 4), 3, 2)}, 1, "row 3 is 1 in the end"},
 		{"executed twice", []counterOp{count(at(0, 1, 2), 3, 2)}, 2, "row 3 is 2 in the end"},
 		{"same value twice", []counterOp{count(at(0, 1, 2), 3, 1), count(at(1, 1, 2), 3, 1)}, 2, "two updates"},
-		{"against time", []counterOp{count(at(0, 1, 2), 3, 2), count(at(1, 3, 4), 3, 1)}, 2, "row 3 was 2 before it was 1"},
+		{"against real-time order", []counterOp{count(at(0, 1, 2), 3, 2), count(at(1, 3, 4), 3, 1)}, 2, "row 3 was 2 before it was 1"},
 		{"not found", []counterOp{{result: at(0, 1, 2), keys: []int64{3}}}, 1, "did not find it"},
 	} {
 		finds(t, c.name, checkCounts(c.counts, final(c.final)), c.want)
 	}
 }
 
-func TestSetCheckerFindsWrongHistories(t *testing.T) {
+func TestSetCheckerRejectsInvalidHistories(t *testing.T) {
 	insert := func(r result, ids ...int64) setInsert { return setInsert{r, ids} }
 	scan := func(r result, ids ...int64) setScan { return setScan{result: r, to: 100, ids: ids} }
 	for _, c := range []struct {
@@ -101,7 +101,7 @@ func TestSetCheckerFindsWrongHistories(t *testing.T) {
 		{"half", []setInsert{insert(at(0, 1, 9), 1, 2)}, []setScan{scan(at(2, 4, 5), 1)}, "of one transaction"},
 		{"gone again", []setInsert{insert(at(0, 1, 90), 1)}, []setScan{scan(at(2, 4, 5), 1), scan(at(3, 6, 7))}, "by an earlier scan"},
 		{"twice", []setInsert{insert(at(0, 1, 2), 1)}, []setScan{scan(at(2, 4, 5), 1, 1)}, "twice"},
-		{"from nowhere", nil, []setScan{scan(at(2, 4, 5), 7)}, "never inserted"},
+		{"never written", nil, []setScan{scan(at(2, 4, 5), 7)}, "never inserted"},
 		{"refused", []setInsert{insert(no(0, 1, 2), 1)}, []setScan{scan(at(2, 4, 5), 1)}, "aborted read"},
 		{"rolled back to a savepoint", []setInsert{insert(at(0, 1, 2), 1), insert(no(0, 1, 2), 2)}, []setScan{scan(at(2, 4, 5), 1, 2)}, "aborted read"},
 		{"intermediate value", []setInsert{insert(at(0, 1, 9), 1)}, []setScan{{result: at(2, 4, 5), to: 100, ids: []int64{1}, intermediate: []int64{1}}}, "intermediate read"},
@@ -114,7 +114,7 @@ func TestSetCheckerFindsWrongHistories(t *testing.T) {
 	}
 }
 
-func TestLongForkCheckerFindsWrongHistories(t *testing.T) {
+func TestLongForkCheckerRejectsInvalidHistories(t *testing.T) {
 	read := func(r result, found ...int64) forkRead { return forkRead{r, found} }
 	inserts := map[int64]result{0: at(0, 1, 20), 1: at(1, 1, 20), 2: at(1, 1, 2)}
 	for _, c := range []struct {
@@ -132,7 +132,7 @@ func TestLongForkCheckerFindsWrongHistories(t *testing.T) {
 	}
 }
 
-func TestBankCheckerFindsWrongHistories(t *testing.T) {
+func TestBankCheckerRejectsInvalidHistories(t *testing.T) {
 	read := func(changes map[int64]int64) []bankRead {
 		r := bankRead{result: at(9, 50, 60), balances: make(map[int64]int64)}
 		for id := range int64(bankAccounts) {
@@ -151,7 +151,7 @@ func TestBankCheckerFindsWrongHistories(t *testing.T) {
 	finds(t, "unknown, not executed", checkBalances(transfer(lost(0, 1)), read(nil)), "")
 }
 
-func TestMonotonicCheckerFindsWrongHistories(t *testing.T) {
+func TestMonotonicCheckerRejectsInvalidHistories(t *testing.T) {
 	value := func(r result, v int64) monotonicOp { return monotonicOp{result: r, value: v} }
 	for _, c := range []struct {
 		name            string
@@ -160,7 +160,7 @@ func TestMonotonicCheckerFindsWrongHistories(t *testing.T) {
 	}{
 		{"right", []monotonicOp{value(at(0, 1, 2), 1), value(at(1, 1, 4), 2)}, []monotonicOp{value(at(2, 3, 5), 1), value(at(2, 6, 7), 2)}, ""},
 		{"twice", []monotonicOp{value(at(0, 1, 3), 1), value(at(1, 2, 4), 1)}, nil, "inserted twice"},
-		{"against time", []monotonicOp{value(at(0, 1, 2), 2), value(at(1, 3, 4), 1)}, nil, "1 comes after 2"},
+		{"against real-time order", []monotonicOp{value(at(0, 1, 2), 2), value(at(1, 3, 4), 1)}, nil, "1 comes after 2"},
 		{"stale read", []monotonicOp{value(at(0, 1, 2), 1)}, []monotonicOp{value(at(2, 3, 5), 0)}, "0 comes after 1"},
 		{"read back", nil, []monotonicOp{value(at(2, 3, 5), 3), value(at(1, 6, 7), 2)}, "2 comes after 3"},
 	} {
@@ -168,7 +168,7 @@ func TestMonotonicCheckerFindsWrongHistories(t *testing.T) {
 	}
 }
 
-func TestQueueCheckerFindsWrongHistories(t *testing.T) {
+func TestQueueCheckerRejectsInvalidHistories(t *testing.T) {
 	take := func(r result, id int64) queueTake { return queueTake{r, id} }
 	put := map[int64]result{1: at(0, 1, 2), 2: no(0, 1, 2), 3: lost(0, 1)}
 	for _, c := range []struct {

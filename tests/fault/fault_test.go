@@ -117,8 +117,8 @@ func TestCheckersFindPlantedBugs(t *testing.T) {
 	}
 }
 
-// TestEveryPlantIsNamed checks that the command-line parser accepts every entry of plantedBugs.
-func TestEveryPlantIsNamed(t *testing.T) {
+// TestEveryPlantedBugParses checks that the command-line parser accepts every entry of plantedBugs.
+func TestEveryPlantedBugParses(t *testing.T) {
 	var out bytes.Buffer
 	for _, p := range plantedBugs {
 		if _, err := parse([]string{"-traffic", p.traffic, "-failure", p.failure, "-plant", string(p.bug)}, &out); err != nil {

@@ -69,22 +69,22 @@ func TestNetsplitsInOneDirection(t *testing.T) {
 	}
 	select {
 	case from := <-heard:
-		t.Errorf("%s was heard through a cut link", from)
+		t.Errorf("%s was received through a cut link", from)
 	default:
 	}
 	if err := call(nodes[1], "a", 50*time.Millisecond); !errors.Is(err, context.DeadlineExceeded) {
-		t.Errorf("a call whose answer is held up: %v", err)
+		t.Errorf("a call whose response is blocked: %v", err)
 	}
 	select {
 	case from := <-heard:
 		if from != "b" {
-			t.Errorf("%s was heard, want b: its link is whole", from)
+			t.Errorf("received %s, want b, whose link is intact", from)
 		}
 	case <-time.After(60 * time.Second):
-		t.Error("b was not heard: its link is whole")
+		t.Error("b was not received although its link is intact")
 	}
 	n.heal(false)
 	if err := call(nodes[0], "b", 10*time.Second); err != nil {
-		t.Errorf("a call through a mended link: %v", err)
+		t.Errorf("a call through a restored link: %v", err)
 	}
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/anishathalye/porcupine"
 	"github.com/jackc/pgx/v5"
 
-	"github.com/ssmr/ssmr/tests/register"
+	"github.com/ssmr/ssmr/tests/linearizability"
 )
 
 const (
@@ -25,7 +25,7 @@ const (
 // statements, and half run in READ COMMITTED transactions.
 type registerTraffic struct {
 	begun atomic.Int64 // number of operations started
-	seen  register.History
+	seen  linearizability.History
 }
 
 func newRegisters() *registerTraffic { return &registerTraffic{} }
@@ -34,7 +34,7 @@ func newRegisters() *registerTraffic { return &registerTraffic{} }
 func (r *registerTraffic) first(begun int64) int64 { return begun / registerOps * registerKeys }
 
 func (r *registerTraffic) setup(ctx context.Context, conn *pgx.Conn, w *workloadEnv) error {
-	return w.create(ctx, conn, "register", register.Columns)
+	return w.create(ctx, conn, "register", linearizability.Columns)
 }
 
 func (r *registerTraffic) tables() []table {
@@ -42,8 +42,8 @@ func (r *registerTraffic) tables() []table {
 }
 
 func (r *registerTraffic) step(c *client) {
-	in := register.RandomInput(c.rnd, r.first(r.begun.Add(1))+c.rnd.Int64N(registerKeys))
-	var out register.Output
+	in := linearizability.RandomInput(c.rnd, r.first(r.begun.Add(1))+c.rnd.Int64N(registerKeys))
+	var out linearizability.Output
 	res := c.run(fmt.Sprintf("%s %d %d", in.Kind, in.Key, in.Value), func(ctx context.Context, o *operation) error {
 		execute := func() (err error) {
 			if out, err = in.Execute(ctx, o.conn); err == nil {
@@ -56,7 +56,7 @@ func (r *registerTraffic) step(c *client) {
 		}
 		return o.transaction(ctx, beginReadCommitted, func() error {
 			// An earlier read of the row must not make the operation see an old value.
-			if _, err := (register.Input{Key: in.Key, Kind: register.Read}).Execute(ctx, o.conn); err != nil {
+			if _, err := (linearizability.Input{Key: in.Key, Kind: linearizability.Read}).Execute(ctx, o.conn); err != nil {
 				return err
 			}
 			return execute()
@@ -79,7 +79,7 @@ func (r *registerTraffic) finish(c *client) error {
 	}
 	for key := range r.first(r.begun.Load()) + registerKeys {
 		value, exists := found[key]
-		r.seen.Add(c.id, register.Input{Key: key}, register.Output{Exists: exists, Value: value}, res.call, res.returned)
+		r.seen.Add(c.id, linearizability.Input{Key: key}, linearizability.Output{Exists: exists, Value: value}, res.call, res.returned)
 	}
 	return nil
 }

@@ -58,7 +58,7 @@ func packages(t *testing.T) []goPackage {
 		all = append(all, p)
 	}
 	if len(all) < 10 {
-		t.Fatalf("go list found %d packages only", len(all))
+		t.Fatalf("go list found only %d packages", len(all))
 	}
 	return all
 }
@@ -88,7 +88,7 @@ func TestHeavyDependenciesHaveOneImporter(t *testing.T) {
 	}
 }
 
-func TestSiblingsDoNotKnowEachOther(t *testing.T) {
+func TestSiblingsDoNotImportEachOther(t *testing.T) {
 	for _, p := range packages(t) {
 		self := strings.TrimPrefix(p.ImportPath, module)
 		for _, imported := range p.Imports {
@@ -103,7 +103,7 @@ func TestSiblingsDoNotKnowEachOther(t *testing.T) {
 			if imported == module+"plugins/placement" {
 				continue
 			}
-			t.Errorf("%s imports %s; only server plugs components together", self, strings.TrimPrefix(imported, module))
+			t.Errorf("%s imports %s; only server may connect components", self, strings.TrimPrefix(imported, module))
 		}
 	}
 }

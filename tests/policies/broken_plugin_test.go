@@ -57,13 +57,13 @@ func TestBrokenPolicies(t *testing.T) {
 			rows += l.rows.Load()
 			fell := counter(t, conn, "policy_fall_backs") - before
 			if fell > 0 != (l.notices.Load() > 0) {
-				t.Errorf("%d objects were placed by the fall-back, and %d notices say so", fell, l.notices.Load())
+				t.Errorf("%d objects were placed by the fallback policy, and %d notices report it", fell, l.notices.Load())
 			}
 			if mode.falls && fell < l.rows.Load() {
-				t.Errorf("%d objects were inserted, and %d placed by the fall-back", l.rows.Load(), fell)
+				t.Errorf("%d objects were inserted, and %d placed by the fallback policy", l.rows.Load(), fell)
 			}
 			if !mode.falls && !mode.harmless && fell == 0 {
-				t.Error("the fall-back has placed nothing")
+				t.Error("the fallback policy placed nothing")
 			}
 
 			if mode.ends {
@@ -73,7 +73,7 @@ func TestBrokenPolicies(t *testing.T) {
 			harness.MustExec(t, conn, "ALTER PLACEMENT POLICY broken USING 'good'")
 			for _, n := range cluster.Nodes {
 				client := harness.Connect(t, n)
-				until(t, "the policy places again through "+n.Name, func() bool {
+				until(t, "the policy places objects again through "+n.Name, func() bool {
 					id := next.Add(3)
 					rows++
 					harness.MustExec(t, client, "INSERT INTO t VALUES ($1, 1)", id)
@@ -85,7 +85,7 @@ func TestBrokenPolicies(t *testing.T) {
 			}
 		})
 	}
-	until(t, "what the program has started has ended", func() bool { return running(mark) == 0 })
+	until(t, "the plugin's child processes have exited", func() bool { return running(mark) == 0 })
 	for _, n := range cluster.Nodes {
 		if lines := strings.Count(n.Log(100_000), "flood"); lines > 500 {
 			t.Errorf("%s has logged %d lines of a flood", n.Name, lines)
@@ -105,19 +105,19 @@ func TestPlacementIsCanceled(t *testing.T) {
 	const sql = "CREATE TABLE t (id int PRIMARY KEY) WITH (placement = 'broken')"
 	began := time.Now()
 	harness.MustExec(t, conn, "SET statement_timeout = '1s'")
-	refused(t, conn, "57014", "statement timeout", sql)
+	wantError(t, conn, "57014", "statement timeout", sql)
 	harness.MustExec(t, conn, "RESET statement_timeout")
 	time.AfterFunc(time.Second, func() {
 		if err := conn.PgConn().CancelRequest(harness.StepContext(t)); err != nil {
 			t.Error(err)
 		}
 	})
-	refused(t, conn, "57014", "user request", sql)
+	wantError(t, conn, "57014", "user request", sql)
 	if took := time.Since(began); took > 30*time.Second {
-		t.Errorf("giving up twice has taken %s", took)
+		t.Errorf("canceling twice took %s", took)
 	}
 	if got := number(t, conn, allRestarts); got != 0 {
-		t.Errorf("the program was started again %d times", got)
+		t.Errorf("the plugin was restarted %d times", got)
 	}
 	harness.MustExec(t, conn, "CREATE TABLE t (id int PRIMARY KEY)")
 }

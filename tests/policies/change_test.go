@@ -35,17 +35,17 @@ func TestSwapUnderLoad(t *testing.T) {
 			harness.MustExec(t, conn, "ALTER PLACEMENT POLICY swapped USING '"+version+"'")
 			l.await(30)
 			until(t, "all nodes run "+version, func() bool { return runs(version) })
-			refused(t, conn, "55000", "could not start plugin", "ALTER PLACEMENT POLICY swapped USING 'ends'")
-			refused(t, conn, "58P01", "does not exist in", "ALTER PLACEMENT POLICY swapped USING 'none'")
+			wantError(t, conn, "55000", "could not start plugin", "ALTER PLACEMENT POLICY swapped USING 'ends'")
+			wantError(t, conn, "58P01", "does not exist in", "ALTER PLACEMENT POLICY swapped USING 'none'")
 			l.await(30)
 			if !runs(version) {
-				t.Errorf("a change that was refused has ended %s", version)
+				t.Errorf("a rejected change stopped version %s", version)
 			}
 		}
 	}
 	l.end()
 	if fell := counter(t, conn, "policy_fall_backs"); fell != 0 || l.notices.Load() != 0 {
-		t.Errorf("%d objects were left to the fall-back, %d notices", fell, l.notices.Load())
+		t.Errorf("%d objects were placed by the fallback policy, %d notices", fell, l.notices.Load())
 	}
 	if got := number(t, conn, "SELECT count(*) FROM t"); got != l.rows.Load() {
 		t.Errorf("%d objects, %d were inserted", got, l.rows.Load())
@@ -53,17 +53,17 @@ func TestSwapUnderLoad(t *testing.T) {
 	if got := number(t, conn, "SELECT count(*) FROM t WHERE _partition <> 2"); got != 0 {
 		t.Errorf("%d objects are not where the policy has placed them", got)
 	}
-	refused(t, conn, "2BP01", "t", "DROP PLACEMENT POLICY swapped")
+	wantError(t, conn, "2BP01", "t", "DROP PLACEMENT POLICY swapped")
 	harness.MustExec(t, conn, "DROP TABLE t")
 	harness.MustExec(t, conn, "DROP PLACEMENT POLICY swapped")
 	until(t, "the policy is gone", func() bool { return number(t, conn, "SELECT count(*) FROM ssmr.policies WHERE name = 'swapped'") == 0 })
-	until(t, "its programs are gone", func() bool { return running(dir+"/v") == 0 })
+	until(t, "its plugin processes are gone", func() bool { return running(dir+"/v") == 0 })
 }
 
-// TestNodeWithoutProgram covers a node on which the plugin is missing or does not match the pinned checksum. The
+// TestNodeWithoutPlugin covers a node on which the plugin is missing or does not match the pinned checksum. The
 // node must accept inserts with the fallback policy and report that. It must start the plugin once the plugin
 // becomes available.
-func TestNodeWithoutProgram(t *testing.T) {
+func TestNodeWithoutPlugin(t *testing.T) {
 	t.Parallel()
 	base := t.TempDir()
 	cluster := harness.Prepare(t, 3)
@@ -81,22 +81,22 @@ func TestNodeWithoutProgram(t *testing.T) {
 		n.WaitReady(limit)
 	}
 	conn := harness.Connect(t, n1)
-	refused(t, harness.Connect(t, n3), "58P01", "plugins.dir", "CREATE PLACEMENT POLICY somewhere FROM 'v1'")
-	refused(t, harness.Connect(t, n2), "55000", "SHA-256", "CREATE PLACEMENT POLICY somewhere FROM 'v1'")
-	refused(t, conn, "55000", "SHA-256", "CREATE PLACEMENT POLICY somewhere FROM 'v1' WITH (sha256 = '"+strings.Repeat("0b", 32)+"')")
+	wantError(t, harness.Connect(t, n3), "58P01", "plugins.dir", "CREATE PLACEMENT POLICY somewhere FROM 'v1'")
+	wantError(t, harness.Connect(t, n2), "55000", "SHA-256", "CREATE PLACEMENT POLICY somewhere FROM 'v1'")
+	wantError(t, conn, "55000", "SHA-256", "CREATE PLACEMENT POLICY somewhere FROM 'v1' WITH (sha256 = '"+strings.Repeat("0b", 32)+"')")
 	harness.MustExec(t, conn, "CREATE PLACEMENT POLICY somewhere FROM 'v1'")
 	harness.MustExec(t, conn, "CREATE TABLE t (id int PRIMARY KEY, n int) WITH (placement = 'somewhere')")
 	state := func(node string) string {
 		return text(t, conn, "SELECT coalesce(min(concat(state, ' ', error)), '') FROM ssmr.policies WHERE name = 'somewhere' AND node = $1", node)
 	}
 	for node, want := range map[string]string{"n2": "has SHA-256 checksum", "n3": "does not exist on this node"} {
-		until(t, node+" says what it lacks", func() bool { s := state(node); return strings.HasPrefix(s, "failed") && strings.Contains(s, want) })
+		until(t, node+" reports what it lacks", func() bool { s := state(node); return strings.HasPrefix(s, "failed") && strings.Contains(s, want) })
 	}
 	id := 0
 	insert := func(n *harness.Node) (heard string) {
 		t.Helper()
 		id++
-		client := harness.Connect(t, n, hearing(func(message string) { heard = message }))
+		client := harness.Connect(t, n, onNotice(func(message string) { heard = message }))
 		harness.MustExec(t, client, "INSERT INTO t VALUES ($1, 1)", id)
 		if got := number(t, client, "SELECT n FROM t WHERE id = $1", id); got != 1 {
 			t.Errorf("n is %d", got)
@@ -109,7 +109,7 @@ func TestNodeWithoutProgram(t *testing.T) {
 		}
 	}
 	if got := number(t, conn, "SELECT sum(fall_backs) FROM ssmr.policies WHERE name = 'somewhere' AND node IN ('n2', 'n3')"); got < 2 {
-		t.Errorf("%d fall-backs are counted", got)
+		t.Errorf("%d fallbacks were counted", got)
 	}
 	install(t, filepath.Join(base, "n3"), "v1")                                                    // the node keeps looking for the plugin
 	until(t, "n3 runs the policy", func() bool { return strings.HasPrefix(state("n3"), "ready") }) // the old error remains
@@ -118,9 +118,9 @@ func TestNodeWithoutProgram(t *testing.T) {
 	}
 }
 
-// TestNothingIsLeft checks that no plugin process outlives its server, and that plugin sockets are removed on a
+// TestPluginCleanup checks that no plugin process outlives its server, and that plugin sockets are removed on a
 // clean shutdown or at the next start.
-func TestNothingIsLeft(t *testing.T) {
+func TestPluginCleanup(t *testing.T) {
 	t.Parallel()
 	dir := filepath.Join(t.TempDir(), "plugins")
 	install(t, dir, "v1")
@@ -141,7 +141,7 @@ func TestNothingIsLeft(t *testing.T) {
 	for _, stopped := range []bool{false, true} {
 		pid := number(t, conn, which)
 		if got := sockets(); got != 1 {
-			t.Errorf("%d folders of sockets", got)
+			t.Errorf("%d socket directories", got)
 		}
 		if stopped {
 			if err := syscall.Kill(int(pid), syscall.SIGSTOP); err != nil {
@@ -149,7 +149,7 @@ func TestNothingIsLeft(t *testing.T) {
 			}
 		}
 		n.Kill()
-		until(t, "the policy has ended", func() bool { return gone(pid) })
+		until(t, "the plugin has exited", func() bool { return gone(pid) })
 		n.Start()
 		n.WaitReady(limit)
 		conn = harness.Connect(t, n)
@@ -162,6 +162,6 @@ func TestNothingIsLeft(t *testing.T) {
 		t.Errorf("exit code %d", code)
 	}
 	if !gone(pid) || sockets() != 0 {
-		t.Errorf("after a regular end: the policy has ended: %t; %d folders of sockets", gone(pid), sockets())
+		t.Errorf("after a clean shutdown: plugin exited: %t; %d socket directories", gone(pid), sockets())
 	}
 }

@@ -23,15 +23,15 @@ import (
 
 const limit = time.Minute
 
-// hearing returns a connection option that passes the message of each notice to heard.
-func hearing(heard func(message string)) func(*pgx.ConnConfig) {
+// onNotice returns a connection option that passes the message of each notice to heard.
+func onNotice(heard func(message string)) func(*pgx.ConnConfig) {
 	return func(cfg *pgx.ConnConfig) {
 		cfg.OnNotice = func(_ *pgconn.PgConn, notice *pgconn.Notice) { heard(notice.Message) }
 	}
 }
 
-// refused executes a statement that must fail with the SQLSTATE code and with want in its message or detail.
-func refused(t *testing.T, conn *pgx.Conn, code, want, sql string) {
+// wantError executes a statement that must fail with the SQLSTATE code and with want in its message or detail.
+func wantError(t *testing.T, conn *pgx.Conn, code, want, sql string) {
 	t.Helper()
 	_, err := conn.Exec(harness.StepContext(t), sql)
 	var e *pgconn.PgError
@@ -107,7 +107,7 @@ func begin(t *testing.T, nodes []*harness.Node, next *atomic.Int64) *load {
 	t.Helper()
 	l := &load{t: t, stop: make(chan struct{}), next: next}
 	for i := range 2 * len(nodes) {
-		conn := harness.Connect(t, nodes[i%len(nodes)], hearing(func(message string) {
+		conn := harness.Connect(t, nodes[i%len(nodes)], onNotice(func(message string) {
 			if strings.Contains(message, "was not followed") {
 				l.notices.Add(1)
 			}

@@ -11,10 +11,10 @@ import (
 	"github.com/ssmr/ssmr/tests/harness"
 )
 
-// TestRulesHold checks that a statement which excludes a partition takes effect on all nodes before it returns.
+// TestRulesApplyOnAllNodes checks that a statement which excludes a partition takes effect on all nodes before it returns.
 // Afterwards no object may be placed in or moved to that partition, whatever the placement policy returns, and no
 // insert may fail because of the rule.
-func TestRulesHold(t *testing.T) {
+func TestRulesApplyOnAllNodes(t *testing.T) {
 	t.Parallel()
 	dir := filepath.Join(t.TempDir(), "plugins")
 	install(t, dir, "good")
@@ -37,10 +37,10 @@ func TestRulesHold(t *testing.T) {
 		first := next.Load() + 3*6 // skip inserts that were already in flight
 		l.await(200)
 		if got := number(t, conn, "SELECT count(*) FROM t WHERE _partition = 2 AND id > $1", first); got != 0 {
-			t.Errorf("%s: %d objects were placed in partition 2 behind it", rule.set, got)
+			t.Errorf("%s: %d objects were placed in partition 2 afterwards", rule.set, got)
 		}
 		id := number(t, conn, "SELECT min(id) FROM t WHERE _partition <> 2")
-		refused(t, conn, "55000", "partition 2", fmt.Sprintf("MOVE t WHERE id = %d TO PARTITION 2", id))
+		wantError(t, conn, "55000", "partition 2", fmt.Sprintf("MOVE t WHERE id = %d TO PARTITION 2", id))
 		if got := number(t, conn, "SELECT count(*) FROM t WHERE _partition = 2 AND id = $1", id); got != 0 {
 			t.Errorf("%s: an object was moved to partition 2", rule.set)
 		}
@@ -97,6 +97,6 @@ func TestGroupsArePlacedOnce(t *testing.T) {
 		}
 	}
 	if got := counter(t, conn, "policy_calls") - before; got != 3 {
-		t.Errorf("the policy was called %d times about 3 groups", got)
+		t.Errorf("the policy was called %d times for 3 placement groups", got)
 	}
 }

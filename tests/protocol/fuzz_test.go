@@ -58,7 +58,7 @@ func FuzzConnection(f *testing.F) {
 		<-served
 		checkAnswers(t, c.Bytes())
 		if taken := budget.Taken(); taken != 0 {
-			t.Errorf("%d bytes of memory are not given back", taken)
+			t.Errorf("%d bytes of memory were not released", taken)
 		}
 	})
 }

@@ -15,7 +15,7 @@ import (
 )
 
 var (
-	seed    = flag.Uint64("seed", 1, "of the random messages; 0: a new one")
+	seed    = flag.Uint64("seed", 1, "seed of the random messages; 0 picks a new one")
 	scripts = flag.Int("scripts", 60, "how many random scripts are sent")
 )
 
@@ -23,7 +23,7 @@ var (
 // the responses are identical.
 func TestRandomMessages(t *testing.T) {
 	if *postgres {
-		t.Skip("compares with PostgreSQL anyway")
+		t.Skip("this test always compares with PostgreSQL")
 	}
 	ours, theirs := harness.Start(t, 1).Nodes[0].SQL, harness.StartPostgres(t, 1)
 	from := *seed
@@ -32,7 +32,7 @@ func TestRandomMessages(t *testing.T) {
 	}
 	for i := range uint64(*scripts) {
 		if !sameAnswers(t, from+i, ours, theirs) {
-			t.Fatalf("see the script again with -seed=%d -scripts=1", from+i)
+			t.Fatalf("reproduce the script with -seed=%d -scripts=1", from+i)
 		}
 	}
 	t.Logf("the first seed was %d", from)

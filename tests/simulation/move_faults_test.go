@@ -78,9 +78,9 @@ func (w *world) tellOracle(c oraclestate.Command) {
 	}
 }
 
-// TestStrikesAtEveryStepOfAGroupsMove injects faults before and after every step of moving a large placement group.
+// TestFaultsAtEveryStepOfGroupMove injects faults before and after every step of moving a large placement group.
 // All checks of the simulation must pass, and all work must eventually finish.
-func TestStrikesAtEveryStepOfAGroupsMove(t *testing.T) {
+func TestFaultsAtEveryStepOfGroupMove(t *testing.T) {
 	stores := &storeCache{}
 	defer stores.close()
 	every := 3
@@ -114,7 +114,7 @@ func TestStrikesAtEveryStepOfAGroupsMove(t *testing.T) {
 		}
 		steps, o := run(0, nil)
 		if o.err != nil || o.counts["steps of groups"] < placementGroupRows-1 || o.counts["switches of groups"] != 1 {
-			t.Fatalf("static %v, without strikes: %v, %v", static, o.err, o.counts)
+			t.Fatalf("static %v, without faults: %v, %v", static, o.err, o.counts)
 		}
 		cancelled := 0
 		for i, s := range strikes {

@@ -66,7 +66,7 @@ func TestMinimise(t *testing.T) {
 		})
 	})
 	if small.Loss+small.Duplication+small.Slow+small.CoordinatorCrash > 0 || small.Checkpoints {
-		t.Errorf("the network is as it was: %s", small)
+		t.Errorf("the network is unchanged: %s", small)
 	}
 	left := 0
 	for c := range small.Clients {

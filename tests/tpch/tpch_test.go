@@ -34,7 +34,7 @@ func TestAnswers(t *testing.T) {
 		q = less.Replace(q)
 		want := answer(t, theirs, q)
 		if want == "" {
-			t.Errorf("query %d has no rows: it tests nothing", i+1)
+			t.Errorf("query %d returns no rows, so it tests nothing", i+1)
 		}
 		begun := time.Now()
 		if got := answer(t, ours, q); got != want {

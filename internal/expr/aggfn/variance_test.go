@@ -8,7 +8,7 @@ import (
 )
 
 // Variance aggregates must account for the time and memory that squaring long numerics takes.
-func TestSpreadOfLongNumbers(t *testing.T) {
+func TestVarianceOfLongNumericsIsCharged(t *testing.T) {
 	long, err := datum.ParseText("1e131000", datum.Numeric, nil)
 	if err != nil {
 		t.Fatal(err)

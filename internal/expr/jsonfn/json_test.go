@@ -19,7 +19,7 @@ func TestContainmentBounds(t *testing.T) {
 	env := &sqlfn.Env{}
 	env.LimitWork(1 << 26)
 	if v, err := jsonContains(env, a, b); err != nil || v.Bool() {
-		t.Errorf("what is missing at once: %v %v", v, err)
+		t.Errorf("with a missing first element: %v %v", v, err)
 	}
 	objects := func(n int, last string) datum.Datum {
 		return datum.NewJSONB("[" + strings.Repeat(`{"a": 1}, `, n) + last + "]")

@@ -24,7 +24,7 @@ func TestIntSqrt(t *testing.T) {
 			c.Mul(c, c).Sub(c, big.NewInt(1))
 		}
 		if got, want := intSqrt(c), new(big.Int).Sqrt(c); got.Cmp(want) != 0 {
-			t.Fatalf("of a number of %d bits: %d too much", c.BitLen(), got.Sub(got, want))
+			t.Fatalf("for a number of %d bits: off by %d", c.BitLen(), got.Sub(got, want))
 		}
 	}
 }

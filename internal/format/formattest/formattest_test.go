@@ -32,7 +32,7 @@ type pair struct {
 	b byte
 }
 
-func TestMistakesAreFound(t *testing.T) {
+func TestMistakesAreDetected(t *testing.T) {
 	type untagged struct {
 		N int `json:",omitempty"`
 	}

@@ -20,41 +20,41 @@ func chunk(table object.TableID, from, to string, rows int) *Chunk {
 }
 
 // A chunk stays cached until one of its objects changes. A table's columns are dropped when many objects change.
-func TestChanges(t *testing.T) {
+func TestInvalidation(t *testing.T) {
 	c := New(1 << 20)
 	changed := func(ids ...object.ID) func(uint64, int) ([]object.ID, bool) {
 		return func(uint64, int) ([]object.ID, bool) { return ids, len(ids) < 3 }
 	}
 	if c.Read(1, 5, "desc", changed()) != nil {
-		t.Fatal("columns are kept of what was read once")
+		t.Fatal("columns were cached after a single read")
 	}
 	first := c.Read(1, 5, "desc", changed())
 	if !first.Add(chunk(1, "a", "c", 10)) || !first.Add(chunk(1, "c", "e", 10)) {
-		t.Fatal("there is no room")
+		t.Fatal("the cache has no capacity")
 	}
 	later := c.Read(1, 6, "desc", changed(id(1, "cc")))
 	if k, _ := later.At(id(1, "a")); k == nil {
-		t.Error("a chunk is gone of which nothing has changed")
+		t.Error("an unchanged chunk was evicted")
 	}
 	if k, _ := later.At(id(1, "c")); k != nil {
-		t.Error("a chunk is there of which something has changed")
+		t.Error("a changed chunk is still cached")
 	}
 	if first.Add(chunk(1, "c", "e", 10)) {
-		t.Error("a chunk of an earlier version is kept")
+		t.Error("a chunk of an earlier version is cached")
 	}
 	if c.Read(1, 5, "desc", changed()) != nil {
-		t.Error("an earlier version is read by later columns")
+		t.Error("an earlier version was read from newer columns")
 	}
 	if c.Read(1, 7, "desc", changed(id(1, "a"), id(1, "b"), id(1, "c"))) != nil || c.bytes != 0 {
-		t.Error("columns are kept where much has changed")
+		t.Error("columns are still cached after many changes")
 	}
 	if c.Read(1, 7, "other", changed()) != nil {
-		t.Error("columns are kept of a table that has others now")
+		t.Error("columns are still cached after the table's columns changed")
 	}
 }
 
 // The cache stays within its memory limit, and evicts tables that are no longer read.
-func TestRoom(t *testing.T) {
+func TestMemoryLimit(t *testing.T) {
 	c := New(3000)
 	none := func(uint64, int) ([]object.ID, bool) { return nil, true }
 	read := func(table object.TableID) *TableScan {
@@ -62,16 +62,16 @@ func TestRoom(t *testing.T) {
 		return c.Read(table, 1, nil, none)
 	}
 	if !read(1).Add(chunk(1, "a", "b", 500)) {
-		t.Fatal("there is no room for the first")
+		t.Fatal("the first table does not fit")
 	}
 	if read(2).Add(chunk(2, "a", "b", 500)) {
-		t.Error("there is room for two")
+		t.Error("both tables fit")
 	}
 	for range idleReads {
 		read(2)
 	}
 	if !read(2).Add(chunk(2, "a", "b", 500)) || c.tables[1] != nil {
-		t.Error("the first has not given way")
+		t.Error("the first table was not evicted")
 	}
 	if c.bytes > c.limit {
 		t.Errorf("%d bytes", c.bytes)

@@ -13,13 +13,13 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-// endsAt is a context that is canceled after a given number of calls to Err.
-type endsAt struct {
+// cancelAfterChecks is a context that is canceled after a given number of calls to Err.
+type cancelAfterChecks struct {
 	context.Context
 	left int
 }
 
-func (c *endsAt) Err() error {
+func (c *cancelAfterChecks) Err() error {
 	if c.left--; c.left < 0 {
 		return context.Canceled
 	}
@@ -28,20 +28,20 @@ func (c *endsAt) Err() error {
 
 // A large expression is decoded only once. Canceling the statement stops the decoding, and also stops the wait for
 // another statement's decoding.
-func TestLargeProgramsAreLoaded(t *testing.T) {
+func TestLargeExpressionIsDecodedOnce(t *testing.T) {
 	program := largeProgram(t, 20_000)
 	c := NewExprCache(8, nil)
-	if _, err := c.Borrow(&endsAt{t.Context(), 5}, program); !errors.Is(err, context.Canceled) {
-		t.Errorf("a statement that ends meanwhile: %v", err)
+	if _, err := c.Borrow(&cancelAfterChecks{t.Context(), 5}, program); !errors.Is(err, context.Canceled) {
+		t.Errorf("a statement canceled during decoding: %v", err)
 	}
 	if young, _ := c.find(program); young != nil {
-		t.Error("it was decoded to its end")
+		t.Error("decoding was not canceled")
 	}
 	ended, end := context.WithCancel(t.Context())
 	end()
 	c.loading <- struct{}{}
 	if _, err := c.Borrow(ended, program); !errors.Is(err, context.Canceled) {
-		t.Errorf("a statement that ends while it waits: %v", err)
+		t.Errorf("a statement canceled while waiting: %v", err)
 	}
 	<-c.loading
 	if _, err := c.Borrow(t.Context(), program); err != nil {
@@ -49,7 +49,7 @@ func TestLargeProgramsAreLoaded(t *testing.T) {
 	}
 	loaded, _ := c.find(program)
 	if got, failure := c.Get(program); got == nil || got != loaded {
-		t.Errorf("it is decoded again: %v", failure)
+		t.Errorf("the expression was decoded again: %v", failure)
 	}
 }
 
@@ -67,29 +67,29 @@ func largeProgram(t *testing.T, n int) []byte {
 
 // A large expression counts against the memory budget while it is in use, once for all of its users. The memory
 // that stays in the cache afterwards is bounded.
-func TestLargeProgramsTakeMemory(t *testing.T) {
+func TestLargeExpressionMemoryAccounting(t *testing.T) {
 	budget := memory.New(memory.Config{Bytes: 3 * maxGenerationBytes, Timeout: time.Millisecond})
 	c := NewExprCache(1000, budget)
 	program := largeProgram(t, maxGenerationBytes/nodeBytes)
 	first, err := c.Borrow(t.Context(), program)
 	taken := budget.Taken()
 	if err != nil || taken < maxGenerationBytes {
-		t.Fatalf("%d bytes are taken: %v", taken, err)
+		t.Fatalf("%d bytes are reserved: %v", taken, err)
 	}
 	second, err := c.Borrow(t.Context(), program)
 	if err != nil || budget.Taken() != taken {
-		t.Fatalf("%d bytes are taken for two users, %d for one: %v", budget.Taken(), taken, err)
+		t.Fatalf("%d bytes are reserved for two users, %d for one: %v", budget.Taken(), taken, err)
 	}
 	if _, err := c.Borrow(t.Context(), largeProgram(t, maxGenerationBytes/nodeBytes+1)); err == nil || AsError(err).Code != pgerror.OutOfMemory {
 		t.Errorf("one more: %v, want 53200", err)
 	}
 	first.Return()
 	if got, _ := c.Get(program); got != second.prog {
-		t.Error("what is in use is decoded again")
+		t.Error("an expression in use was decoded again")
 	}
 	second.Return()
 	if young, old := c.find(program); young != nil || old != nil || budget.Taken() != 0 {
-		t.Errorf("it is kept after its use; %d bytes are taken", budget.Taken())
+		t.Errorf("the expression was retained after use; %d bytes are reserved", budget.Taken())
 	}
 	for i := range 5 {
 		_, _ = c.Get(largeProgram(t, maxGenerationBytes/nodeBytes/2+i))
@@ -99,6 +99,6 @@ func TestLargeProgramsTakeMemory(t *testing.T) {
 		kept++
 	}
 	if kept != 2 {
-		t.Errorf("%d programs are kept that fill half a generation each", kept)
+		t.Errorf("%d programs of half a generation each are cached", kept)
 	}
 }

@@ -12,7 +12,7 @@ const table object.TableID = 2
 func idOf(key int) object.ID { return object.NewID(table, []byte{byte(key)}) }
 
 // The change log limits how many changes it keeps and how many it returns.
-func TestBounds(t *testing.T) {
+func TestChangeLogLimits(t *testing.T) {
 	var l ChangeLog
 	l.Open(0)
 	for n := range 2*maxLogged + 10 {
@@ -20,13 +20,13 @@ func TestBounds(t *testing.T) {
 	}
 	last := uint64(maxLogged + 5)
 	if ids, known := l.ChangesAfter(last-2, 9); !known || len(ids) != 4 {
-		t.Errorf("the last ones: %v %v", ids, known)
+		t.Errorf("the latest changes: %v %v", ids, known)
 	}
 	if _, known := l.ChangesAfter(last-maxLogged/2, maxLogged); !known {
-		t.Error("what is kept is not known")
+		t.Error("retained changes are reported as unknown")
 	}
 	if _, known := l.ChangesAfter(last-maxLogged/2-1, 2*maxLogged); known {
-		t.Error("what was dropped is not missed")
+		t.Error("dropped changes are not reported as unknown")
 	}
 }
 
@@ -37,7 +37,7 @@ func TestUntouched(t *testing.T) {
 	}
 	var l ChangeLog
 	if l.untouched(1, in(0, 9)) {
-		t.Error("something is known before it is open")
+		t.Error("changes are reported as known before the log is open")
 	}
 	l.Open(1)
 	l.Changed(2, idOf(5))
@@ -53,13 +53,13 @@ func TestUntouched(t *testing.T) {
 	}
 	l.ChangedTable(4, table)
 	if l.untouched(3, in(0, 2)) {
-		t.Error("a changed table does not count")
+		t.Error("a changed table is reported as unchanged")
 	}
 	for range maxSearchedChanges {
 		l.Changed(5, idOf(5))
 	}
 	if l.untouched(4, in(0, 2)) != true || l.untouched(3, in(0, 2)) {
-		t.Error("wrong about many changes")
+		t.Error("wrong result after many changes")
 	}
 }
 
@@ -75,7 +75,7 @@ func TestLongIDs(t *testing.T) {
 	for entry := range last {
 		ids, known := l.ChangesAfter(entry, maxLogged)
 		if known && (len(ids) != int(last-entry) || len(ids)*len(id) > maxLoggedBytes) || !known && entry == last-1 {
-			t.Fatalf("behind entry %d of %d: %d ids, known: %v", entry, last, len(ids), known)
+			t.Fatalf("after entry %d of %d: %d ids, known: %v", entry, last, len(ids), known)
 		}
 	}
 }

@@ -9,7 +9,7 @@ import (
 )
 
 // Overlaps finds a write intent in any of many spans, and ignores an intent before or after all of them.
-func TestCoverOfManySpans(t *testing.T) {
+func TestOverlapsWithManySpans(t *testing.T) {
 	id := func(n int) object.ID { return object.NewID(1, fmt.Appendf(nil, "%06d", n)) }
 	spans := make([]command.Span, maxCheckedSpans+1)
 	for i := range spans {

@@ -11,7 +11,7 @@ import (
 )
 
 // An orderedMap behaves like a Go map, and iterates in key order.
-func TestOrdered(t *testing.T) {
+func TestOrderedMap(t *testing.T) {
 	rnd := rand.New(rand.NewPCG(1, 2))
 	var o orderedMap[int]
 	want := make(map[object.ID]int)

@@ -10,7 +10,7 @@ import (
 )
 
 // A value that was read before a write is never cached after it, at any stage of the write.
-func TestCacheTickets(t *testing.T) {
+func TestCacheRejectsStaleFill(t *testing.T) {
 	var c Cache
 	c.Reset(1 << 20)
 	id, old := object.ID("x"), Record{Row: []byte("old")}
@@ -23,14 +23,14 @@ func TestCacheTickets(t *testing.T) {
 	_, _, before := c.Get(id)
 	c.Write(id, Record{}, false, false)
 	c.put(id, old, before)
-	expect("read before the write, put in during it", false)
+	expect("read before the write, cached during it", false)
 	_, _, during := c.Get(id)
 	c.put(id, old, during)
 	expect("read during the write", false)
 	c.Committed()
 	c.put(id, old, before)
 	c.put(id, old, during)
-	expect("read before the commit, put in after it", false)
+	expect("read before the commit, cached after it", false)
 	_, _, after := c.Get(id)
 	c.put(id, Record{Row: []byte("new")}, after)
 	expect("read after the commit", true)
@@ -72,7 +72,7 @@ func TestCacheIsBounded(t *testing.T) {
 		}
 	}
 	if bytes > limit || kept < 100 {
-		t.Errorf("%d objects of %d bytes are kept, allowed are %d", kept, bytes, limit)
+		t.Errorf("%d objects of %d bytes are cached, the limit is %d", kept, bytes, limit)
 	}
 }
 

@@ -52,7 +52,7 @@ func TestRecent(t *testing.T) {
 			size += len(id) + len(r.Row) + cachedObjectOverhead
 		}
 		if i%100 == 0 && size > limit {
-			t.Fatalf("%d bytes are kept, allowed are %d", size, limit)
+			t.Fatalf("%d bytes are cached, the limit is %d", size, limit)
 		}
 	}
 	if hits < 30_000 {

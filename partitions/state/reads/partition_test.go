@@ -9,7 +9,7 @@ import (
 )
 
 // Nothing stays cached for a dropped table, because clients can create and drop any number of tables.
-func TestGoneTables(t *testing.T) {
+func TestDroppedTablesAreEvicted(t *testing.T) {
 	const table = object.TableID(1)
 	m := new(Partition)
 	m.Configure(Config{ColumnCacheBytes: 1 << 20}, new(locks.WriteIntents))
@@ -18,10 +18,10 @@ func TestGoneTables(t *testing.T) {
 		return m.columns.Read(table, 1, nil, func(uint64, int) ([]object.ID, bool) { return nil, true }) != nil
 	}
 	if isKept() || !isKept() {
-		t.Fatal("columns are worth it from the second read on")
+		t.Fatal("columns should be cached from the second read on")
 	}
 	m.PublishSizes([]object.TableID{table}, nil)
 	if isKept() {
-		t.Error("the cache knows a table that is gone")
+		t.Error("the cache retains a dropped table")
 	}
 }

@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-func TestTakeShape(t *testing.T) {
+func TestFingerprint(t *testing.T) {
 	for _, c := range []struct{ text, want string }{
 		{"SELECT 1", "SELECT ?i 8:integer:1"},
 		{"select a-1, - 2.5e3 from t -- 7", "select a-?i, - ?n from t -- 7 10-9:integer:1 15-13:numeric:2.5e3"},
@@ -34,9 +34,9 @@ func TestTakeShape(t *testing.T) {
 	}
 }
 
-// FuzzTakeShape checks that restoring all literals of a statement fingerprint gives the original text, that
+// FuzzFingerprint checks that restoring all literals of a statement fingerprint gives the original text, that
 // restoring some leaves placeholders for the rest, and that nothing panics.
-func FuzzTakeShape(f *testing.F) {
+func FuzzFingerprint(f *testing.F) {
 	for _, text := range []string{"SELECT 1", "UPDATE t SET a = -1.5, b = 'x''y' WHERE c IN (1, 2147483648)", "VALUES (E'a\\'b', $x$1$x$, U&'d!0061' UESCAPE '!')", "'a'\n'b'1"} {
 		f.Add(text)
 	}
@@ -49,10 +49,10 @@ func FuzzTakeShape(f *testing.F) {
 			t.Fatalf("%q became %q", text, whole)
 		}
 		if n := strings.Count(s.Text, "\x00"); n != len(s.Literals) {
-			t.Fatalf("%q: %d marks, %d literals", text, n, len(s.Literals))
+			t.Fatalf("%q: %d placeholders, %d literals", text, n, len(s.Literals))
 		}
 		if odd := s.WithLiterals(func(i int) bool { return i%2 == 1 }); strings.Count(odd, "\x00") != (len(s.Literals)+1)/2 {
-			t.Fatalf("%q: every second is %q", text, odd)
+			t.Fatalf("%q: restoring every second literal gives %q", text, odd)
 		}
 		last := 0
 		for _, l := range s.Literals {

@@ -11,13 +11,13 @@ import (
 	"github.com/ssmr/ssmr/planner/dialect/lexer"
 )
 
-// impatient is a context that is canceled after a given number of calls to Err.
-type impatient struct {
+// cancelAfterChecks is a context that is canceled after a given number of calls to Err.
+type cancelAfterChecks struct {
 	context.Context
 	asked, patience int
 }
 
-func (c *impatient) Err() error {
+func (c *cancelAfterChecks) Err() error {
 	if c.asked++; c.asked > c.patience {
 		return context.Canceled
 	}
@@ -26,7 +26,7 @@ func (c *impatient) Err() error {
 
 // The lexer checks for cancellation inside long tokens. Wherever it is canceled, it returns no result for the
 // partial input.
-func TestLongTokensCanBeEnded(t *testing.T) {
+func TestLongTokensAreCancelable(t *testing.T) {
 	const long = 32 * lexer.CancelCheckBytes
 	many := func(s string) string { return strings.Repeat(s, long/len(s)) }
 	for name, rest := range map[string]string{
@@ -48,14 +48,14 @@ func TestLongTokensCanBeEnded(t *testing.T) {
 				return nil
 			},
 		} {
-			all := &impatient{Context: t.Context(), patience: 1 << 30}
+			all := &cancelAfterChecks{Context: t.Context(), patience: 1 << 30}
 			if err := read(all); err != nil || all.asked < 4 || all.asked < long/lexer.CancelCheckBytes-1 && name != "tokens" {
 				t.Errorf("%s of %s: %d looks; error: %v", how, name, all.asked, err)
 			}
 			for patience := all.asked - 1; patience >= 0; patience -= 1 + all.asked/8 {
-				ctx := &impatient{Context: t.Context(), patience: patience}
+				ctx := &cancelAfterChecks{Context: t.Context(), patience: patience}
 				if err := read(ctx); !errors.Is(err, context.Canceled) || ctx.asked > patience+8 {
-					t.Errorf("%s of %s: after %d of %d looks: %.80v, and %d looks", how, name, patience, all.asked, err, ctx.asked)
+					t.Errorf("%s of %s: canceled after %d of %d checks: got %.80v after %d checks", how, name, patience, all.asked, err, ctx.asked)
 				}
 			}
 		}
@@ -63,7 +63,7 @@ func TestLongTokensCanBeEnded(t *testing.T) {
 }
 
 // A token is scanned correctly if it crosses a position at which the lexer checks for cancellation.
-func TestTokensAcrossLooks(t *testing.T) {
+func TestTokensAcrossCancellationChecks(t *testing.T) {
 	for _, border := range []int{lexer.CancelCheckBytes, 16 * lexer.CancelCheckBytes} {
 		for n := border - 24; n < border+24; n++ {
 			text := strings.Repeat("x", n) + "𝄞'"
@@ -74,7 +74,7 @@ func TestTokensAcrossLooks(t *testing.T) {
 				}
 				items := stmt.(*ast.Select).Items
 				if items[0].Expr.(*ast.Literal).Text != text || items[1].Expr.Position() != len("SELECT , 1")+len(literal)-3 {
-					t.Fatalf("%.5s of %d bytes is read wrongly", literal, n)
+					t.Fatalf("%.5s of %d bytes was scanned incorrectly", literal, n)
 				}
 			}
 		}

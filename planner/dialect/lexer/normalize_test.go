@@ -31,7 +31,7 @@ func TestNormalize(t *testing.T) {
 	}
 }
 
-func TestNumbersOfStatements(t *testing.T) {
+func TestStatementIDs(t *testing.T) {
 	seen, long := make(map[int64]string), "SELECT 1"+strings.Repeat(", 1", maxNormalizeTokens)
 	for _, same := range [][]string{
 		{"SELECT a FROM t WHERE id = 1", `select  "a" from T /* x */ where id=-2`, "SELECT a FROM t WHERE id = $1"},
@@ -43,12 +43,12 @@ func TestNumbersOfStatements(t *testing.T) {
 	} {
 		_, id := Normalize(t.Context(), same[0], 8) // the id covers the truncated part too
 		if other, taken := seen[id]; taken {
-			t.Errorf("%q has the number of %q", same[0], other)
+			t.Errorf("%q has the same ID as %q", same[0], other)
 		}
 		seen[id] = same[0]
 		for _, text := range same {
 			if _, got := Normalize(t.Context(), text, 1000); got != id {
-				t.Errorf("%q has another number than %q", text, same[0])
+				t.Errorf("%q has a different ID than %q", text, same[0])
 			}
 		}
 	}

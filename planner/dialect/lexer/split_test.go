@@ -55,7 +55,7 @@ func TestSplitErrors(t *testing.T) {
 }
 
 // A small statement does not keep the large query that contained it in memory.
-func TestSplitLetsGo(t *testing.T) {
+func TestSplitDoesNotRetainQuery(t *testing.T) {
 	comment := "/*" + strings.Repeat("x", 1<<20) + "*/"
 	for _, query := range []string{comment + "select 1", comment + "; select 1;", "select 1;" + comment} {
 		texts, err := Split(context.Background(), query)
@@ -64,7 +64,7 @@ func TestSplitLetsGo(t *testing.T) {
 		}
 		begin, at := uintptr(unsafe.Pointer(unsafe.StringData(query))), uintptr(unsafe.Pointer(unsafe.StringData(texts[0].SQL)))
 		if at >= begin && at < begin+uintptr(len(query)) {
-			t.Errorf("%.20s..: the statement is a part of the query", query)
+			t.Errorf("%.20s..: the statement shares memory with the query", query)
 		}
 	}
 }

@@ -12,5 +12,5 @@
 // situations that a planner test describes in one line. This package is therefore a second implementation of the
 // contract in execute/deps.go. It shares the code on which both must agree: package expr evaluates expressions,
 // package command checks constraints and words their errors, and package locks handles lock waits. The planner is
-// tested against the real partitions in tests/beside and tests/protocol.
+// tested against the real partitions in tests/pgcompare and tests/protocol.
 package executetest

@@ -20,7 +20,7 @@ func TestGroupingSets(t *testing.T) {
 	}
 	s.Groups, s.Partial = nil, true
 	if got := sorted(run(t, newRuntime(&plan.Plan{}), s)); !slices.Equal(got, want) {
-		t.Errorf("of partial states: %q, want %q", got, want)
+		t.Errorf("from partial states: %q, want %q", got, want)
 	}
 	s.Input = &plan.Filter{Cond: expr.NewBool(false), Input: s.Input}
 	if got := run(t, newRuntime(&plan.Plan{}), s); !slices.Equal(got, []string{"- - 1"}) {

@@ -234,7 +234,7 @@ func TestRecursive(t *testing.T) {
 	circle := operate("%", next, five)
 	got = run(t, newRuntime(&plan.Plan{}), &plan.Recursive{Base: values([]int{3}), Step: step(expr.NewBool(true), circle)})
 	if want := []string{"3", "4", "0", "1", "2"}; !slices.Equal(got, want) {
-		t.Errorf("a circle: %v, want %v", got, want)
+		t.Errorf("a cycle: %v, want %v", got, want)
 	}
 }
 
@@ -249,9 +249,9 @@ func (c *counted) OpenSource(plan.Stage) (Rows, error) {
 	return &BufferedRows{Rows: [][]datum.Datum{{datum.NewInt(1)}, {datum.NewInt(2)}}}, nil
 }
 
-// TestShared checks that a CTE with several readers is executed once, and that a CTE without readers is not
+// TestSharedCTE checks that a CTE with several readers is executed once, and that a CTE without readers is not
 // executed.
-func TestShared(t *testing.T) {
+func TestSharedCTE(t *testing.T) {
 	p := &plan.Plan{Shared: []plan.Stage{&plan.Scan{Columns: 1}, &plan.Scan{Columns: 1}}}
 	source := &counted{}
 	r := newRuntime(p)
@@ -312,8 +312,8 @@ func TestSubqueries(t *testing.T) {
 	}
 }
 
-// TestWorkMemOfJoins checks that a join's memory is bounded by work_mem and is released.
-func TestWorkMemOfJoins(t *testing.T) {
+// TestJoinWorkMem checks that a join's memory is bounded by work_mem and is released.
+func TestJoinWorkMem(t *testing.T) {
 	var many [][]int
 	for i := range 1000 {
 		many = append(many, []int{i})
@@ -333,7 +333,7 @@ func TestWorkMemOfJoins(t *testing.T) {
 
 // The output row of each operator is charged to the memory budget and released afterwards. This matters because the
 // total row size of a chain of operators is quadratic in the chain's length.
-func TestRowsOfOperatorsAreHeld(t *testing.T) {
+func TestOperatorRowsAreCharged(t *testing.T) {
 	chains := map[string]func(s plan.Stage) plan.Stage{
 		"join": func(s plan.Stage) plan.Stage {
 			return &plan.Join{Kind: plan.InnerJoin, Left: s, Right: values([]int{1})}
@@ -361,17 +361,17 @@ func TestRowsOfOperatorsAreHeld(t *testing.T) {
 			t.Fatal(err)
 		}
 		if held := account.Held(); held < 100*100/2*datum.SlotBytes {
-			t.Errorf("%s: %d bytes are held for a hundred of them", name, held)
+			t.Errorf("%s: %d bytes are held for a hundred operators", name, held)
 		}
 		rows.Close()
 		if held := account.Held(); held != 0 {
-			t.Errorf("%s: %d bytes are held when all are closed", name, held)
+			t.Errorf("%s: %d bytes are held after all operators were closed", name, held)
 		}
 		for range 2000 {
 			s = longer(s)
 		}
 		if _, err := r.Open(s); pgerror.As(err) == nil || pgerror.As(err).Code != pgerror.OutOfMemory {
-			t.Errorf("%s: two thousand of them: %v, want 53200", name, err)
+			t.Errorf("%s: two thousand operators: %v, want 53200", name, err)
 		}
 	}
 }

@@ -40,7 +40,7 @@ func TestSpilledStages(t *testing.T) {
 		"first rows": {true, func(rows func() plan.Stage) plan.Stage {
 			return &plan.Sort{Input: rows(), Order: order, Limit: limit(30)}
 		}},
-		"many firsts": {true, func(rows func() plan.Stage) plan.Stage {
+		"large top-N": {true, func(rows func() plan.Stage) plan.Stage {
 			return &plan.Sort{Input: rows(), Order: order, Limit: limit(100)}
 		}},
 		"distinct": {false, func(rows func() plan.Stage) plan.Stage { return &plan.Distinct{Input: rows(), Columns: 3} }},
@@ -119,7 +119,7 @@ func TestSpilledStages(t *testing.T) {
 				}
 			}
 			if went == 0 {
-				t.Error("nothing went to disk")
+				t.Error("nothing was spilled to disk")
 			}
 		})
 	}
@@ -153,16 +153,16 @@ func setAggregate(t *testing.T, name string, direct expr.Expr) *expr.Aggregate {
 	return a
 }
 
-// pressed is a row stream that simulates memory pressure. Another reservation takes all memory halfway through the
+// memoryPressureStream is a row stream that simulates memory pressure. Another reservation takes all memory halfway through the
 // stream and releases it before the last row.
-type pressed struct {
+type memoryPressureStream struct {
 	Rows
 	size, at int
 	others   *memory.Reservation
 }
 
 // Next implements Rows.
-func (p *pressed) Next(ctx context.Context) ([]datum.Datum, bool, error) {
+func (p *memoryPressureStream) Next(ctx context.Context) ([]datum.Datum, bool, error) {
 	switch p.at++; p.at {
 	case p.size / 2:
 		p.others.ForceAdd(64 << 20)
@@ -172,9 +172,9 @@ func (p *pressed) Next(ctx context.Context) ([]datum.Datum, bool, error) {
 	return p.Rows.Next(ctx)
 }
 
-// TestPutAsideOnce checks that a key that was spilled under memory pressure is not added to the in-memory hash
+// TestSpilledKeyStaysSpilled checks that a key that was spilled under memory pressure is not added to the in-memory hash
 // table after the pressure ends. The key would otherwise be returned twice.
-func TestPutAsideOnce(t *testing.T) {
+func TestSpilledKeyStaysSpilled(t *testing.T) {
 	store, err := spill.Open(spill.Config{Dir: filepath.Join(t.TempDir(), "spill"), Bytes: 1 << 30})
 	if err != nil {
 		t.Fatal(err)
@@ -196,13 +196,13 @@ func TestPutAsideOnce(t *testing.T) {
 			if stage != plan.Stage(some) {
 				return rows
 			}
-			return &pressed{Rows: rows, size: keys + 1, others: &memory.Reservation{Account: budget.Open()}}
+			return &memoryPressureStream{Rows: rows, size: keys + 1, others: &memory.Reservation{Account: budget.Open()}}
 		}
 		if got := run(t, r, s); len(got) != keys {
 			t.Errorf("%s: %d rows, want %d", name, len(got), keys)
 		}
 		if store.Used() == 0 {
-			t.Errorf("%s: nothing was put aside", name)
+			t.Errorf("%s: nothing was spilled", name)
 		}
 		r.Close()
 	}

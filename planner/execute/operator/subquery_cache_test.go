@@ -9,9 +9,9 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// TestAnswers checks that a deterministic correlated subquery runs once per distinct outer value, as long as the
+// TestSubqueryCache checks that a deterministic correlated subquery runs once per distinct outer value, as long as the
 // cache has enough hits to be worthwhile.
-func TestAnswers(t *testing.T) {
+func TestSubqueryCache(t *testing.T) {
 	few, many := values(), values()
 	for i := range 3000 {
 		few.Rows = append(few.Rows, values([]int{i % 7}).Rows...)
@@ -25,7 +25,7 @@ func TestAnswers(t *testing.T) {
 		runs       int
 	}{
 		{"few values", few, true, 7},
-		{"not the same again", few, false, 3000},
+		{"nondeterministic", few, false, 3000},
 		{"many values", many, true, 3000},
 	} {
 		query := &plan.Project{Input: values([]int{1}), Exprs: []expr.Expr{operate("+", param(0, datum.Int4), column(0))}}
@@ -47,17 +47,17 @@ func TestAnswers(t *testing.T) {
 			t.Errorf("%s: %d rows, not all 1: %.100s", c.name, len(got), got)
 		}
 		if runs != c.runs {
-			t.Errorf("%s: it was run %d times, want %d", c.name, runs, c.runs)
+			t.Errorf("%s: the subquery ran %d times, want %d", c.name, runs, c.runs)
 		}
 		if kept := len(r.subqueries[0].cache.results); c.name == "many values" && kept > 0 {
-			t.Errorf("%s: %d answers are kept", c.name, kept)
+			t.Errorf("%s: %d results are cached", c.name, kept)
 		}
 	}
 }
 
-// TestLargeArgumentsAreNotKept checks that the cache does not retain a copy of a large argument. A plan may have
+// TestLargeArgumentsAreNotCached checks that the cache does not retain a copy of a large argument. A plan may have
 // thousands of subqueries, each with its own cache.
-func TestLargeArgumentsAreNotKept(t *testing.T) {
+func TestLargeArgumentsAreNotCached(t *testing.T) {
 	var a subqueryCache
 	a.find(&plan.Subquery{Deterministic: true}, []datum.Datum{datum.NewText(strings.Repeat("x", 2*maxCacheKeyBytes))})
 	if cap(a.key) > maxCacheKeyBytes {

@@ -20,7 +20,7 @@ func at(p object.PartitionID, v object.LocationVersion) Place {
 
 func id(n int) object.ID { return object.NewID(7, fmt.Appendf(nil, "%03d", n)) }
 
-func newFootprint() *ReadWriteSet {
+func newReadWriteSet() *ReadWriteSet {
 	f := New(1 << 20)
 	f.UseTable(&catalog.Table{ID: 7, Version: 3, Name: "t"})
 	return f
@@ -30,19 +30,19 @@ func all() []command.Span { return []command.Span{{Start: id(0), End: id(999)}} 
 
 // TestReadTwice checks that a second read of an object is a conflict if it sees a different revision.
 func TestReadTwice(t *testing.T) {
-	f := newFootprint()
+	f := newReadWriteSet()
 	if !f.Read(id(1), at(1, 5), 10, command.UsedColumns{}) || !f.Read(id(1), at(2, 9), 10, command.UsedColumns{}) || f.Read(id(1), at(2, 9), 11, command.UsedColumns{}) {
-		t.Error("wrong about a changed object")
+		t.Error("wrong result for a changed object")
 	}
 	if o := f.Object(id(1)); o.Partition != 2 || o.Version != 9 {
-		t.Errorf("it is believed to live at %v", o.Location)
+		t.Errorf("the recorded location is %v", o.Location)
 	}
 	f.Read(id(1), at(1, 5), 10, command.UsedColumns{}) // an older location is ignored
 	if o := f.Object(id(1)); o.Partition != 2 {
-		t.Errorf("it is believed to live at %v", o.Location)
+		t.Errorf("the recorded location is %v", o.Location)
 	}
 	if f.CanUseTable(&catalog.Table{ID: 7, Version: 4}) || f.UseTable(&catalog.Table{ID: 7, Version: 4}) || !f.UseTable(&catalog.Table{ID: 8, Version: 1}) {
-		t.Error("wrong about changed tables")
+		t.Error("wrong result for changed tables")
 	}
 }
 
@@ -51,14 +51,14 @@ func TestReadTwice(t *testing.T) {
 func TestReadOfAnotherColumn(t *testing.T) {
 	first, second := command.UsedColumns{Columns: datum.ColumnSet{1}, Sum: 7}, command.UsedColumns{Columns: datum.ColumnSet{2}, Sum: 8}
 	for _, changed := range [][]object.ID{nil, {id(1)}} {
-		f := newFootprint()
+		f := newReadWriteSet()
 		f.ChecksForRanges(context.Background(), 1, false)
 		f.RecordChanges(1, &command.ChangeList{Index: 10})
 		f.Read(id(1), at(1, 5), 10, first)
 		f.ChecksForRanges(context.Background(), 1, false)
 		f.RecordChanges(1, &command.ChangeList{Index: 11, Objects: changed})
 		if f.Read(id(1), at(1, 5), 11, second) != (changed == nil) {
-			t.Errorf("wrong where %v have changed", changed)
+			t.Errorf("wrong result after changes to %v", changed)
 		}
 	}
 }
@@ -66,7 +66,7 @@ func TestReadOfAnotherColumn(t *testing.T) {
 // TestReadAgain checks that an object that is read again is validated by the same request, however large the read
 // set is.
 func TestReadAgain(t *testing.T) {
-	f := newFootprint()
+	f := newReadWriteSet()
 	for n := range 2 * maxDirectChecksForScan {
 		f.Read(id(n), at(1, 5), 10, command.UsedColumns{Columns: datum.ColumnSet{1}, Sum: 7})
 	}
@@ -74,11 +74,11 @@ func TestReadAgain(t *testing.T) {
 	f.RecordChanges(1, &command.ChangeList{Index: 10})
 	part, since, _ := f.ChecksForObjects(context.Background(), 1, []command.Target{{ID: id(3)}, {ID: id(999)}})
 	if part == nil || len(part.Effects) != 1 || part.Effects[0].ID != id(3) || since.Index != 10 {
-		t.Fatalf("compared is %+v, since %+v", part, since)
+		t.Fatalf("validated %+v, since %+v", part, since)
 	}
 	f.RecordChanges(1, &command.ChangeList{Index: 11, Objects: []object.ID{id(3)}})
 	if !f.Read(id(3), at(1, 5), 11, command.UsedColumns{}) {
-		t.Error("what was compared counts as changed")
+		t.Error("validated reads count as changed")
 	}
 }
 
@@ -87,17 +87,17 @@ func checks(f *ReadWriteSet, p object.PartitionID) *command.TransactionPart {
 	return part
 }
 
-// TestFollow checks that UpdateLocation ignores older locations, and that any location clears InDoubt.
-func TestFollow(t *testing.T) {
-	f := newFootprint()
+// TestUpdateLocation checks that UpdateLocation ignores older locations, and that any location clears InDoubt.
+func TestUpdateLocation(t *testing.T) {
+	f := newReadWriteSet()
 	f.Read(id(1), at(1, 5), 10, command.UsedColumns{})
 	f.UpdateLocation(id(1), at(3, 4))
 	if o := f.Object(id(1)); o.Partition != 1 {
-		t.Error("an older location was taken")
+		t.Error("an older location was accepted")
 	}
 	f.UpdateLocation(id(1), Place{})
 	if o := f.Object(id(1)); !o.InDoubt || checks(f, 1) != nil {
-		t.Error("what is in doubt is not to be checked where it was")
+		t.Error("an object in doubt should have no checks at its old location")
 	}
 	f.UpdateLocation(id(1), at(2, 5))
 	if o := f.Object(id(1)); o.InDoubt || o.Partition != 2 || checks(f, 2) == nil {
@@ -108,7 +108,7 @@ func TestFollow(t *testing.T) {
 
 // TestParts checks the reads and writes that are sent to each partition.
 func TestParts(t *testing.T) {
-	f := newFootprint()
+	f := newReadWriteSet()
 	for n, rev := range []object.Revision{10, 20, 0, 0} {
 		f.Read(id(n), at(object.PartitionID(n%2+1), 0), rev, command.UsedColumns{})
 	}
@@ -143,9 +143,9 @@ p2 tables [{7 3}] ranges 1: 001 kind 1 rev 20 row "one" 003 kind 1 rev 0 row "th
 	}
 }
 
-// TestRangesTwice checks that a repeated range read is stored once and must have the same fingerprint.
-func TestRangesTwice(t *testing.T) {
-	f := newFootprint()
+// TestRepeatedRangeRead checks that a repeated range read is stored once and must have the same fingerprint.
+func TestRepeatedRangeRead(t *testing.T) {
+	f := newReadWriteSet()
 	read := func(sum uint64, program string) bool {
 		return f.AddRange(&TrackedRange{Partition: 1, ReadRange: command.ReadRange{Table: 7, Spans: all(), PushdownExpr: []byte(program),
 			Fingerprint: command.Fingerprint{Count: 1, Sum: sum}}}, true)
@@ -188,7 +188,7 @@ func (m *model) copied() map[object.ID]string {
 func TestSavepointsAgainstModel(t *testing.T) {
 	for seed := range uint64(50) {
 		rnd := rand.New(rand.NewPCG(seed, 1))
-		f, m := newFootprint(), &model{now: make(map[object.ID]string)}
+		f, m := newReadWriteSet(), &model{now: make(map[object.ID]string)}
 		for n := range 20 {
 			f.Read(id(n), at(object.PartitionID(n%3+1), 0), object.Revision(n%4), command.UsedColumns{})
 		}
@@ -205,7 +205,7 @@ func TestSavepointsAgainstModel(t *testing.T) {
 			case 1:
 				i := m.find(name)
 				if f.RollbackTo(name) != (i >= 0) {
-					t.Fatalf("seed %d, step %d: wrong about savepoint %s", seed, step, name)
+					t.Fatalf("seed %d, step %d: wrong result for savepoint %s", seed, step, name)
 				}
 				if i >= 0 {
 					m.now = m.points[i].was
@@ -215,7 +215,7 @@ func TestSavepointsAgainstModel(t *testing.T) {
 			case 2:
 				i := m.find(name)
 				if f.Release(name) != (i >= 0) {
-					t.Fatalf("seed %d, step %d: wrong about savepoint %s", seed, step, name)
+					t.Fatalf("seed %d, step %d: wrong result for savepoint %s", seed, step, name)
 				}
 				if i >= 0 {
 					m.points = m.points[:i]
@@ -269,9 +269,9 @@ func compare(t *testing.T, f *ReadWriteSet, m *model, when string) {
 
 // Parameters retained by range reads count toward the transaction's memory until the ranges are discarded.
 // Parameters shared by several ranges count once.
-func TestParamsOfRangesCount(t *testing.T) {
+func TestRangeParametersAreCharged(t *testing.T) {
 	const size = 1 << 20
-	f := newFootprint()
+	f := newReadWriteSet()
 	mark := f.Mark()
 	for range 3 {
 		params := []datum.Datum{datum.NewText(strings.Repeat("x", size))}

@@ -9,9 +9,9 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 )
 
-// TestWaitForUnusedTablesEnds checks that DDL stops waiting if it is canceled while polling for a table's users, in
+// TestWaitForTableUsersIsCancelable checks that DDL stops waiting if it is canceled while polling for a table's users, in
 // any polling round.
-func TestWaitForUnusedTablesEnds(t *testing.T) {
+func TestWaitForTableUsersIsCancelable(t *testing.T) {
 	for last := 1; last <= 9; last++ {
 		ctx, cancel := context.WithCancel(context.Background())
 		asked := 0
@@ -27,15 +27,15 @@ func TestWaitForUnusedTablesEnds(t *testing.T) {
 		}
 		await := func(context.Context, object.TransactionID) error { return nil }
 		if _, err := Exclusive(ctx, object.TransactionID{Node: "this", Sequence: 2}, []object.TableID{7}, tell, await, nil); !errors.Is(err, context.Canceled) {
-			t.Errorf("asked %d times: %v", last, err)
+			t.Errorf("polled %d times: %v", last, err)
 		}
 	}
 }
 
-// TestAwaitedUserPassesClaim checks that a transaction that already uses one table of a claim can use the claim's
+// TestExistingUserBypassesClaim checks that a transaction that already uses one table of a claim can use the claim's
 // other tables without waiting. Otherwise several claims with overlapping time slices could block the transaction
 // forever, while all of them wait for it.
-func TestAwaitedUserPassesClaim(t *testing.T) {
+func TestExistingUserBypassesClaim(t *testing.T) {
 	var u Locks
 	user, later := object.TransactionID{Node: "n", Sequence: 1}, object.TransactionID{Node: "n", Sequence: 2}
 	first, second := []*catalog.Table{{ID: 7}}, []*catalog.Table{{ID: 8}}
@@ -45,6 +45,6 @@ func TestAwaitedUserPassesClaim(t *testing.T) {
 		t.Error("a transaction waits for the claim that waits for it")
 	}
 	if u.tryUse(later, second) == nil {
-		t.Error("a later transaction passes the claim")
+		t.Error("a later transaction bypassed the claim")
 	}
 }

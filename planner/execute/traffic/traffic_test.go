@@ -42,9 +42,9 @@ func rates(c *Counter) map[string]float64 {
 	return out
 }
 
-// TestTrafficOfGroups checks that a command counts once for each placement group that it accesses, and that counts
+// TestTrafficPerPlacementGroup checks that a command counts once for each placement group that it accesses, and that counts
 // expire after two windows.
-func TestTrafficOfGroups(t *testing.T) {
+func TestTrafficPerPlacementGroup(t *testing.T) {
 	clock := &setClock{time.Unix(1000, 0)}
 	c := New(clock.Now)
 	table := messages()
@@ -56,7 +56,7 @@ func TestTrafficOfGroups(t *testing.T) {
 	c.Record(table, &plan.ResolvedKeys{Spans: []command.Span{command.TableSpan(table.ID)}}) // a full scan counts for no placement group
 	clock.now = clock.now.Add(2 * time.Second)
 	if got := fmt.Sprint(rates(c)); got != "map[a:5.5 b:5]" {
-		t.Errorf("commands a second: %s", got)
+		t.Errorf("commands per second: %s", got)
 	}
 	clock.now = clock.now.Add(trafficWindow)
 	c.RecordIDs(table, []object.ID{messageID(t, "c", 1)})
@@ -68,7 +68,7 @@ func TestTrafficOfGroups(t *testing.T) {
 		c.RecordIDs(table, []object.ID{messageID(t, "c", 1)})
 	}
 	if got := rates(c); len(got) != 1 {
-		t.Errorf("groups that are not used any more are remembered: %v", got)
+		t.Errorf("idle placement groups are still tracked: %v", got)
 	}
 }
 
@@ -85,9 +85,9 @@ func TestTrafficIsBounded(t *testing.T) {
 	clock.now = clock.now.Add(time.Second)
 	got := rates(c)
 	if len(got) > maxCounted {
-		t.Errorf("%d groups are remembered", len(got))
+		t.Errorf("%d placement groups are tracked", len(got))
 	}
 	if least := float64(2*maxCounted - 22); got["busy"] < least || got["busy"] > 2*maxCounted {
-		t.Errorf("the busy one gets %v commands a second, of %d", got["busy"], 2*maxCounted)
+		t.Errorf("the busy placement group has %v commands per second, of %d", got["busy"], 2*maxCounted)
 	}
 }

@@ -44,7 +44,7 @@ func TestPlace(t *testing.T) {
 	}
 }
 
-func TestReplace(t *testing.T) {
+func TestRelocate(t *testing.T) {
 	g := configured(t, placement.Options{"geo.map": "de=eu, us=na", "geo.default": "na"})
 	placed, err := g.Replace(context.Background(), batch(
 		person("1", "de", 4, 2), person("2", "de", 4, 3), person("3", "jp", 4, 1)))
@@ -67,7 +67,7 @@ func TestGroups(t *testing.T) {
 		t.Fatal(err)
 	}
 	if got := p.(geo).ReplaceColumns(orders); len(got) != 0 {
-		t.Errorf("it wants to hear of %v", got)
+		t.Errorf("the relocation columns are %v", got)
 	}
 	b := batch(placement.Object{Values: []placement.Value{{Null: true}, {Null: true}}, Home: 4})
 	b.Table = &orders
@@ -76,7 +76,7 @@ func TestGroups(t *testing.T) {
 	}
 }
 
-func TestWrongOptions(t *testing.T) {
+func TestInvalidOptions(t *testing.T) {
 	for _, options := range []placement.Options{
 		{}, {"geo.map": "de"}, {"geo.map": "de="}, {"geo.map": "de=eu", "geo.column": "nation"}, {"geo.map": "de=eu", "geo.mop": "x"},
 	} {

@@ -48,7 +48,7 @@ func TestNewRoomsSpread(t *testing.T) {
 		count[p.Partition]++
 	}
 	if count[5] > 0 || count[3] > 100 || count[1] < 200 || count[2] < 200 || count[4] < 200 {
-		t.Errorf("rooms by partition: %v, where 3 is busy and 5 closed", count)
+		t.Errorf("rooms by partition: %v, with 3 busy and 5 closed", count)
 	}
 }
 
@@ -69,10 +69,10 @@ func TestRebalance(t *testing.T) {
 		rates []float64 // load of each room; all start in partition 1 of 4
 		most  float64   // maximum partition load after rebalancing
 	}{
-		"rooms that are alike":    {[]float64{10, 10, 10, 10, 10, 10, 10, 10, 10, 10, 10, 10}, 40},
-		"one as busy as all":      {[]float64{90, 10, 10, 10, 10, 10, 10, 10, 10, 10}, 90},
-		"nothing to do":           {[]float64{100}, 100},
-		"rooms that nobody reads": {[]float64{0, 0}, 0},
+		"equally busy rooms":        {[]float64{10, 10, 10, 10, 10, 10, 10, 10, 10, 10, 10, 10}, 40},
+		"one as busy as all others": {[]float64{90, 10, 10, 10, 10, 10, 10, 10, 10, 10}, 90},
+		"nothing to do":             {[]float64{100}, 100},
+		"idle rooms":                {[]float64{0, 0}, 0},
 	} {
 		b := &placement.Balance{Table: &messages, Partitions: partitions(0, 0, 0, 0)}
 		for _, rate := range c.rates {

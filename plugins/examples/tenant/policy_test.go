@@ -99,7 +99,7 @@ func TestTenantsSpreadEvenly(t *testing.T) {
 
 // When a partition is added, tenants move only to the new partition. When a partition is closed, its tenants are
 // spread over the others.
-func TestPartitionsComeAndGo(t *testing.T) {
+func TestAddAndClosePartitions(t *testing.T) {
 	const tenants = 2000
 	p := configured(t, nil, nil)
 	four, five := placeOf(t, p, partitions(4), tenants), placeOf(t, p, partitions(5), tenants)
@@ -118,11 +118,11 @@ func TestPartitionsComeAndGo(t *testing.T) {
 		t.Errorf("the fifth partition takes %d of %d tenants", moved, tenants)
 	}
 	if !slices.Equal(four, placeOf(t, p, closed, tenants)) {
-		t.Error("a closed partition is not as good as none")
+		t.Error("a closed partition is treated differently from a missing one")
 	}
 }
 
-func TestBigTenantsAreAlone(t *testing.T) {
+func TestBigTenantsGetOwnPartition(t *testing.T) {
 	p := configured(t, nil, placement.Options{"tenant.big": "acme=2, the = shop = 3"})
 	all := partitions(6)
 	all[3].Labels = map[string]string{"tenant": "globex"}
@@ -131,7 +131,7 @@ func TestBigTenantsAreAlone(t *testing.T) {
 	}
 	for i, id := range placeOf(t, p, all, 500) {
 		if id == 2 || id == 3 || id == 4 {
-			t.Fatalf("tenant %d is in partition %d, which belongs to another", i, id)
+			t.Fatalf("tenant %d is in partition %d, which is reserved for another tenant", i, id)
 		}
 	}
 	// If their dedicated partitions are closed, big tenants are placed like any other tenant.
@@ -143,7 +143,7 @@ func TestBigTenantsAreAlone(t *testing.T) {
 	}
 }
 
-func TestNowhereToGo(t *testing.T) {
+func TestNoEligiblePartition(t *testing.T) {
 	p := configured(t, nil, placement.Options{"tenant.big": "acme=1"})
 	if got := place(t, p, partitions(1), order("small", 1)); got[0] != 1 {
 		t.Errorf("with every partition reserved, a tenant goes to %d", got[0])
@@ -151,7 +151,7 @@ func TestNowhereToGo(t *testing.T) {
 	closed := partitions(2)
 	closed[0].Closed, closed[1].Closed = true, true
 	if got := place(t, p, closed, order("small", 1)); got[0] == 0 {
-		t.Error("with every partition closed, there is no answer")
+		t.Error("with every partition closed, the policy returned no partition")
 	}
 	nobody := order("", 1)
 	nobody.Values[0].Null = true
@@ -170,11 +170,11 @@ func uneven(t *testing.T, tenant string) (all []placement.Partition, first, seco
 	return all, first, second
 }
 
-func TestLoadChoosesForNewTenants(t *testing.T) {
+func TestNewTenantsArePlacedByLoad(t *testing.T) {
 	p := configured(t, placement.Options{"new": "load"}, nil)
 	all, first, second := uneven(t, "acme")
 	if got := place(t, p, all, order("acme", 1)); got[0] != second {
-		t.Errorf("a new tenant goes to %d, which holds much more", got[0])
+		t.Errorf("a new tenant goes to %d, which is much fuller", got[0])
 	}
 	for _, current := range []uint32{first, second} {
 		old := order("acme", 1)
@@ -193,7 +193,7 @@ func TestLoadChoosesForNewTenants(t *testing.T) {
 	}
 }
 
-func TestWrongOptions(t *testing.T) {
+func TestInvalidOptions(t *testing.T) {
 	var wrong *placement.OptionError
 	for _, options := range []placement.Options{
 		{"tenant.column": "nobody"}, {"tenant.column": ""}, {"tenant.big": "acme"}, {"tenant.big": "acme=0"}, {"tenant.big": "acme=x"},
@@ -208,7 +208,7 @@ func TestWrongOptions(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, err := byLoad.Configure(nil, orders); !errors.As(err, &wrong) || wrong.Option != "placement.group" {
-		t.Errorf("load places rows one by one: error %v", err)
+		t.Errorf("placement by load without placement groups: error %v", err)
 	}
 	for _, options := range []placement.Options{{"new": "random"}, {"old": "load"}} {
 		if err := newTenantPolicy().Initialize(options); !errors.As(err, &wrong) {

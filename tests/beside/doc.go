@@ -1,3 +1,0 @@
-// Package beside runs the same statements against ssmr and a real PostgreSQL and
-// compares what a client sees.
-package beside

@@ -1,0 +1,67 @@
+//go:build integration
+
+package docexamples
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/ssmr/ssmr/tests/harness"
+)
+
+// TestThreeNodes runs the README's shell commands, which start a three-node cluster and kill one node. It runs them
+// a second time with TLS certificates.
+func TestThreeNodes(t *testing.T) {
+	lines := blocks(t, "sh")
+	if len(lines) != 2 {
+		t.Fatalf("the README has %d blocks of shell lines", len(lines))
+	}
+	build, rest, _ := strings.Cut(lines[0], "\n")
+	shell(t, lines[0])
+	shell(t, build+"\n"+lines[1]+"\nexport PGSSLMODE=verify-full PGSSLROOTCERT=certs/ca.crt\n"+rest)
+}
+
+func shell(t *testing.T, lines string) {
+	t.Helper()
+	dir := t.TempDir()
+	ctx, cancel := context.WithTimeout(context.Background(), 4*time.Minute)
+	defer cancel()
+	// Enable job control (%1), as in an interactive shell.
+	cmd := exec.CommandContext(ctx, "bash", "-c", "set -m\nset -e\n"+inClone(t, dir, lines)+"\nwait")
+	cmd.Dir, cmd.Env = dir, harness.Environ()
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
+	cmd.WaitDelay = 5 * time.Second
+	out, err := cmd.CombinedOutput()
+	t.Logf("%s", out)
+	if err != nil && ctx.Err() != nil {
+		_ = syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	if !strings.Contains(string(out), "written through n2") {
+		t.Error("a write through n2 is not visible through n3")
+	}
+}
+
+// inClone sets up dir as a stand-in for a clone of the repository, so that the commands leave no files in the real
+// tree. It returns the shell commands adapted to dir. They still build the server from the real tree, because a
+// copy would miss Go's build cache and take minutes to compile.
+func inClone(t *testing.T, dir, lines string) string {
+	t.Helper()
+	tree, err := filepath.Abs(root)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := os.CopyFS(filepath.Join(dir, "configs"), os.DirFS(filepath.Join(tree, "configs"))); err != nil {
+		t.Fatal(err)
+	}
+	return strings.ReplaceAll(lines, "go build -o bin/", fmt.Sprintf("go -C %q build -o %q/bin/", tree, dir))
+}

@@ -1,0 +1,2 @@
+// Package docexamples runs the examples of the README and the documentation as printed.
+package docexamples

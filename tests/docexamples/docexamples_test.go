@@ -1,0 +1,93 @@
+//go:build integration
+
+package docexamples
+
+import (
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/ssmr/ssmr/tests/harness"
+)
+
+func TestMain(m *testing.M) {
+	code := m.Run()
+	harness.Cleanup()
+	os.Exit(code)
+}
+
+const root = "../.."
+
+// blocks returns the README's code blocks in the given language.
+func blocks(t *testing.T, language string) []string {
+	t.Helper()
+	return blocksOf(t, filepath.Join(root, "README.md"), language)
+}
+
+func blocksOf(t *testing.T, file, language string) []string {
+	t.Helper()
+	text, err := os.ReadFile(file)
+	if err != nil {
+		t.Fatal(err)
+	}
+	var out []string
+	for _, part := range strings.Split(string(text), "```"+language+"\n")[1:] {
+		block, _, ok := strings.Cut(part, "```")
+		if !ok {
+			t.Fatalf("a code block of %s is not terminated", language)
+		}
+		out = append(out, block)
+	}
+	if len(out) == 0 {
+		t.Fatalf("%s has no block of %s", file, language)
+	}
+	return out
+}
+
+// TestSQL builds the README's plugin and pastes the README's SQL into psql.
+func TestSQL(t *testing.T) {
+	source, plugins := filepath.Join(t.TempDir(), "main.go"), t.TempDir()
+	if err := os.WriteFile(source, []byte(blocks(t, "go")[0]), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if out, err := exec.Command("go", "build", "-o", filepath.Join(plugins, "region-policy"), source).CombinedOutput(); err != nil {
+		t.Fatalf("%v\n%s", err, out)
+	}
+	// The long timeout keeps a slow machine from triggering the fallback policy.
+	cluster := harness.Start(t, 1, "--plugins-dir", plugins, "--plugins-call-timeout", "10s")
+	paste(t, cluster, blocks(t, "sql"))
+	becomes(t, cluster, "eu 1,us 2", "SELECT string_agg(region || ' ' || _partition, ',' ORDER BY id) FROM customer")
+}
+
+// TestDocuments pastes the SQL of each page into psql, on a new server.
+func TestDocuments(t *testing.T) {
+	for _, page := range []string{
+		"getting-started.md",
+		"concepts/transactions.md",
+		"guides/operations.md",
+		"guides/placement.md",
+		"guides/security.md",
+		"reference/sql.md",
+		"reference/system-views.md",
+	} {
+		t.Run(page, func(t *testing.T) {
+			paste(t, harness.Start(t, 1), blocksOf(t, filepath.Join(root, "docs", page), "sql"))
+		})
+	}
+}
+
+// paste runs each block of SQL in psql, and fails the test on any error.
+func paste(t *testing.T, cluster *harness.Cluster, blocks []string) {
+	t.Helper()
+	for _, block := range blocks {
+		cmd := exec.Command("psql", "-X", "-a", "-v", "ON_ERROR_STOP=1", cluster.Nodes[0].DSN())
+		cmd.Stdin = strings.NewReader(block)
+		out, err := cmd.CombinedOutput()
+		if err != nil {
+			t.Fatalf("%v\n%s", err, out)
+		}
+		t.Logf("%s", out)
+	}
+}

@@ -1,0 +1,100 @@
+//go:build integration
+
+package docexamples
+
+import (
+	"context"
+	"os/exec"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"github.com/ssmr/ssmr/tests/harness"
+)
+
+// example builds an example plugin, starts a server that can load it, and runs the SQL in the example's README.
+func example(t *testing.T, name string) *harness.Cluster {
+	t.Helper()
+	dir := t.TempDir()
+	out, err := exec.Command("go", "build", "-o", filepath.Join(dir, name+"-policy"), "github.com/ssmr/ssmr/plugins/examples/"+name).CombinedOutput()
+	if err != nil {
+		t.Fatalf("%v\n%s", err, out)
+	}
+	// The long timeout keeps a slow machine from triggering the fallback policy.
+	cluster := harness.Start(t, 1, "--plugins-dir", dir, "--plugins-call-timeout", "10s")
+	paste(t, cluster, blocksOf(t, filepath.Join(root, "plugins/examples", name, "README.md"), "sql"))
+	return cluster
+}
+
+// becomes polls a single-value query until it returns want.
+func becomes(t *testing.T, cluster *harness.Cluster, want, query string) {
+	t.Helper()
+	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
+	defer cancel()
+	conn, err := cluster.Nodes[0].Connect(ctx)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer conn.Close(ctx)
+	for {
+		var got string
+		if err := conn.QueryRow(ctx, query).Scan(&got); err != nil {
+			t.Fatalf("%s: %v (last answer %s, want %s)", query, err, got, want)
+		}
+		if got == want {
+			return
+		}
+		time.Sleep(10 * time.Millisecond)
+	}
+}
+
+// TestGeo follows the README of plugins/examples/geo, in which an object moves after its country is updated.
+func TestGeo(t *testing.T) {
+	t.Parallel()
+	cluster := example(t, "geo")
+	becomes(t, cluster, "2", "SELECT min(_partition)::text FROM customer WHERE country <> 'de'")
+	becomes(t, cluster, "2", "SELECT _partition::text FROM customer WHERE id = 1")
+	becomes(t, cluster, "2 2", "SELECT string_agg(DISTINCT _partition || ' ' || (SELECT _partition FROM client), ',') FROM purchase")
+	becomes(t, cluster, "0", "SELECT sum(fall_backs)::text FROM ssmr.policies")
+}
+
+// TestTenant follows the README of plugins/examples/tenant, in which a tenant that has grown gets its own
+// partition.
+func TestTenant(t *testing.T) {
+	t.Parallel()
+	cluster := example(t, "tenant")
+	becomes(t, cluster, "3 3", "SELECT min(_partition)::text || ' ' || max(_partition)::text FROM invoice WHERE tenant = 'acme'")
+	becomes(t, cluster, "3", "SELECT _partition::text FROM payment WHERE id = 1")
+	becomes(t, cluster, "1", "SELECT count(*)::text FROM invoice WHERE _partition <> 3")
+}
+
+// TestRooms follows the README of plugins/examples/rooms, in which busy rooms that share a partition are spread
+// over several partitions.
+func TestRooms(t *testing.T) {
+	t.Parallel()
+	cluster := example(t, "rooms")
+	becomes(t, cluster, "lobby", "SELECT max(key) FROM ssmr.groups WHERE name = 'rooms'")
+	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Minute)
+	defer cancel()
+	conn, err := cluster.Nodes[0].Connect(ctx)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer conn.Close(ctx)
+	rooms := []string{"a", "b", "c", "d"}
+	for _, room := range rooms {
+		harness.MustExec(t, conn, "INSERT INTO message VALUES ($1, 1, 'ada', 'hello')", room)
+		harness.MustExec(t, conn, "MOVE GROUP rooms WHERE room = '"+room+"' TO PARTITION 1 NO PIN")
+	}
+	for spread := false; !spread; {
+		where := make(map[int32]bool)
+		for _, room := range rooms {
+			var partition int32
+			if err := conn.QueryRow(ctx, "SELECT min(_partition) FROM message WHERE room = $1", room).Scan(&partition); err != nil {
+				t.Fatalf("rooms are in partitions %v: %v", where, err)
+			}
+			where[partition] = true
+		}
+		spread = len(where) > 1
+	}
+}

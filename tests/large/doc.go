@@ -1,2 +1,0 @@
-// Package large has statements over much data, and loads more than the server may hold in memory.
-package large

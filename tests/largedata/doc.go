@@ -1,0 +1,2 @@
+// Package largedata has statements over much data, and loads more than the server may hold in memory.
+package largedata

@@ -1,0 +1,86 @@
+//go:build cluster
+
+package operations
+
+import (
+	"errors"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgconn"
+
+	"github.com/ssmr/ssmr/tests/harness"
+)
+
+// TestLogins checks that every node authenticates users by the first matching access rule, and returns PostgreSQL's
+// errors.
+func TestLogins(t *testing.T) {
+	t.Parallel()
+	dir := harness.Certificates(t, []string{"n1", "n2", "n3"}, []string{"ada", "eve"})
+	rules := "host test all localhost trust; hostssl sealed all all cert; hostssl all all all scram-sha-256; host plain ada all scram-sha-256; host plain all all reject"
+	cluster := harness.Start(t, 3, "--tls-dir", dir, "--access", rules)
+	admin, err := pgx.Connect(t.Context(), cluster.Nodes[0].DSN())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer admin.Close(t.Context())
+	for _, sql := range []string{"CREATE USER ada PASSWORD 'lovelace'", "CREATE ROLE eve PASSWORD 'apple'"} {
+		if _, err := admin.Exec(t.Context(), sql); err != nil {
+			t.Fatalf("%s: %v", sql, err)
+		}
+	}
+	ca := "&sslrootcert=" + filepath.Join(dir, "ca.crt")
+	shown := func(user string) string {
+		file := filepath.Join(dir, "client."+user)
+		return ca + "&sslcert=" + file + ".crt&sslkey=" + file + ".key"
+	}
+	for i, tt := range []struct{ user, database, options, code string }{
+		{"ada:lovelace", "app", "sslmode=verify-full" + ca, ""},
+		{"ada:lovelace", "app", "sslmode=verify-full&channel_binding=require" + ca, ""},
+		{"ada:lovelace", "plain", "sslmode=disable", ""},
+		{"ada:wrong", "app", "sslmode=verify-full" + ca, "28P01"},
+		{"nobody:wrong", "app", "sslmode=verify-full" + ca, "28P01"},
+		{"eve:apple", "app", "sslmode=verify-full" + ca, "28000"}, // eve lacks the LOGIN attribute
+		{"eve:apple", "plain", "sslmode=disable", "28000"},
+		{"ada:lovelace", "app", "sslmode=disable", "28000"},
+		{"ada", "sealed", "sslmode=verify-full" + shown("ada"), ""},
+		{"ada", "sealed", "sslmode=verify-full" + shown("eve"), "28000"},
+		{"ada", "sealed", "sslmode=verify-full" + ca, "28000"},
+	} {
+		node := cluster.Nodes[i%3]
+		got := ""
+		conn, err := pgx.Connect(t.Context(), "postgres://"+tt.user+"@"+node.SQL+"/"+tt.database+"?"+tt.options)
+		if err == nil {
+			conn.Close(t.Context())
+		} else if e := new(pgconn.PgError); errors.As(err, &e) {
+			got = e.Code
+		} else {
+			got = err.Error()
+		}
+		if got != tt.code {
+			t.Errorf("%s at %s, database %s, %s: %s, not %q", tt.user, node.Name, tt.database, tt.options, got, tt.code)
+		}
+	}
+}
+
+// TestPublicListenerNeedsAuthentication checks that a node does not start with an unauthenticated listener on a public address, unless
+// --insecure is given.
+func TestPublicListenerNeedsAuthentication(t *testing.T) {
+	t.Parallel()
+	data := filepath.Join(t.TempDir(), "data")
+	refused(t, "--insecure", "--data-dir", data, "--listen", "0.0.0.0:0", "--access", "host all all all trust")
+	refused(t, "certificates", "--data-dir", data, "--listen", "127.0.0.1:0", "--cluster-nodes", "n1=192.0.2.1:5441,n2=192.0.2.2:5441")
+	refused(t, `"cluster.listen"`, "--data-dir", data, "--listen", "127.0.0.1:0", "--cluster-listen", "0.0.0.0:5441", "--cluster-nodes", "n1=127.0.0.1:5441,n2=127.0.0.1:5442")
+	refused(t, `"debug-listen"`, "--data-dir", data, "--listen", "127.0.0.1:0", "--debug-listen", ":6060")
+	node := harness.Prepare(t, 1).Nodes[0]
+	_, port, _ := strings.Cut(node.SQL, ":")
+	node.Configure("--listen", "0.0.0.0:"+port, "--access", "host all all all trust", "--insecure")
+	node.Start()
+	node.WaitReady(60 * time.Second)
+	if log := node.Log(20); !strings.Contains(log, "insecure:") {
+		t.Errorf("the log does not warn that the node is exposed: %s", log)
+	}
+}

@@ -1,3 +1,0 @@
-// Package operator tests server processes from an operator's point of view: their output, how they exit, and how
-// they handle hostile clients.
-package operator

@@ -1,0 +1,3 @@
+// Package pgcompare runs the same statements against ssmr and a real PostgreSQL and
+// compares what a client sees.
+package pgcompare

@@ -1,0 +1,264 @@
+//go:build integration
+
+package pgcompare
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgconn"
+	"github.com/jackc/pgx/v5/pgtype"
+
+	"github.com/ssmr/ssmr/tests/harness"
+)
+
+var (
+	verbose   = flag.Bool("messages", false, "also list errors whose SQLSTATEs agree and whose messages differ")
+	seed      = flag.Uint64("seed", 1, "seed of the generated statements; 0 picks a new one")
+	generated = flag.Int("generated", 1500, "the number of generated statements")
+)
+
+func TestMain(m *testing.M) {
+	code := m.Run()
+	harness.Cleanup()
+	os.Exit(code)
+}
+
+// firstOfUsers is the lowest OID of a user-defined type. OIDs from here on differ between servers.
+const firstOfUsers = 16384
+
+// outcome is the client-visible result of one statement.
+type outcome struct {
+	Columns []string // name:type OID
+	Rows    []string
+	Tag     string
+	Code    string // SQLSTATE of the error
+	message string
+}
+
+func (o outcome) String() string {
+	if o.Code != "" {
+		return fmt.Sprintf("ERROR %s %s", o.Code, o.message)
+	}
+	return fmt.Sprintf("%s %v\n      %s", o.Tag, o.Columns, strings.Join(o.Rows, "\n      "))
+}
+
+// statements splits a SQL file into statements. A statement ends with a semicolon at the end of a line.
+func statements(t *testing.T, file string) []string {
+	t.Helper()
+	text, err := os.ReadFile(file)
+	if err != nil {
+		t.Fatal(err)
+	}
+	var out []string
+	var current strings.Builder
+	for line := range strings.Lines(string(text)) {
+		if trimmed := strings.TrimSpace(line); current.Len() == 0 && (trimmed == "" || strings.HasPrefix(trimmed, "--")) {
+			continue
+		}
+		current.WriteString(line)
+		if strings.HasSuffix(strings.TrimSpace(line), ";") {
+			out = append(out, strings.TrimSpace(current.String()))
+			current.Reset()
+		}
+	}
+	return out
+}
+
+func run(conn *pgconn.PgConn, sql string) (outcome, error) {
+	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
+	defer cancel()
+	var o outcome
+	reader := conn.Exec(ctx, sql)
+	for reader.NextResult() {
+		r := reader.ResultReader()
+		for _, f := range r.FieldDescriptions() {
+			o.Columns = append(o.Columns, fmt.Sprintf("%s:%d", f.Name, typeNumber(f.DataTypeOID)))
+		}
+		for r.NextRow() {
+			var row []string
+			for _, v := range r.Values() {
+				if v == nil {
+					row = append(row, "NULL")
+				} else {
+					row = append(row, fmt.Sprintf("%q", v))
+				}
+			}
+			o.Rows = append(o.Rows, strings.Join(row, " "))
+		}
+		tag, _ := r.Close()
+		o.Tag = tag.String()
+	}
+	err := reader.Close()
+	var pg *pgconn.PgError
+	if errors.As(err, &pg) {
+		return outcome{Code: pg.Code, message: strings.TrimSpace(pg.Message + " " + pg.Detail)}, nil
+	}
+	return o, err
+}
+
+// typeNumber normalizes a type OID for comparison. It maps all user-defined types and record types to one value,
+// because a table row has its own composite type in PostgreSQL but is a record in ssmr.
+func typeNumber(oid uint32) uint32 {
+	if oid == pgtype.RecordOID || oid == pgtype.RecordArrayOID {
+		return firstOfUsers
+	}
+	return min(oid, firstOfUsers)
+}
+
+// TestMatchesPostgres checks that statements return the same rows, types, command tags and SQLSTATEs as in
+// PostgreSQL. Rows are compared in order, so the SQL files must use ORDER BY if the order could vary.
+func TestMatchesPostgres(t *testing.T) {
+	t.Parallel()
+	files, err := filepath.Glob("testdata/*.sql")
+	if err != nil || len(files) == 0 {
+		t.Fatalf("no statements: %v", err)
+	}
+	compareFiles(t, files, "")
+}
+
+// TestSerializableMatchesPostgres reruns the transaction-related files at SERIALIZABLE. Statements take a different code
+// path at that level, because their reads are tracked.
+func TestSerializableMatchesPostgres(t *testing.T) {
+	t.Parallel()
+	var files []string
+	for _, name := range []string{
+		"constraints", "current_of", "cursors_and_writes", "deferrable", "deferred_savepoints", "definitions", "empty_global_indexes",
+		"foreign_keys", "groups", "indexes", "primary_keys", "read_only", "scroll_cursors", "temporary_tables", "transactions", "with_changes",
+	} {
+		files = append(files, filepath.Join("testdata", name+".sql"))
+	}
+	compareFiles(t, files, "&default_transaction_isolation=serializable")
+}
+
+// compareFiles executes files on both systems. parameters is appended to both connection strings.
+func compareFiles(t *testing.T, files []string, parameters string) {
+	cluster := harness.Start(t, 1)
+	pg := harness.StartPostgres(t, 1)
+	total := 0
+	for _, file := range files {
+		t.Run(filepath.Base(file), func(t *testing.T) {
+			ours := dial(t, cluster.Nodes[0].DSN()+parameters)
+			theirs := dial(t, fmt.Sprintf("postgres://postgres@%s/postgres?sslmode=disable", pg)+parameters)
+			for _, sql := range statements(t, file) {
+				total++
+				for range executions(sql) {
+					same(t, ours, theirs, sql)
+				}
+			}
+		})
+	}
+	t.Logf("%d statements", total)
+}
+
+// executions returns how many times to execute a statement. A SELECT is repeated until it uses the plan that is
+// shared by statements with the same fingerprint.
+func executions(sql string) int {
+	if strings.HasPrefix(strings.ToLower(sql), "select") {
+		return 3
+	}
+	return 1
+}
+
+// own uncomments the /*ssmr ... ssmr*/ sections of a statement, which PostgreSQL treats as comments.
+var own = strings.NewReplacer("/*ssmr", "", "ssmr*/", "")
+
+func same(t *testing.T, ours, theirs *pgconn.PgConn, sql string) {
+	t.Helper()
+	got, err := run(ours, own.Replace(sql))
+	if err != nil {
+		t.Fatalf("ssmr: %s\n%v", sql, err)
+	}
+	want, err := run(theirs, sql)
+	if err != nil {
+		t.Fatalf("PostgreSQL: %s\n%v", sql, err)
+	}
+	if fmt.Sprint(got.Columns, got.Rows, got.Tag, got.Code) != fmt.Sprint(want.Columns, want.Rows, want.Tag, want.Code) {
+		t.Errorf("%s\n  ssmr:       %v\n  PostgreSQL: %v", sql, got, want)
+	} else if *verbose && got.message != want.message {
+		t.Logf("%s\n  ssmr:       %v\n  PostgreSQL: %v", sql, got, want)
+	}
+}
+
+func dial(t *testing.T, dsn string) *pgconn.PgConn {
+	t.Helper()
+	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
+	defer cancel()
+	cfg, err := pgx.ParseConfig(dsn)
+	if err != nil {
+		t.Fatal(err)
+	}
+	conn, err := pgconn.ConnectConfig(ctx, &cfg.Config)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { conn.Close(context.Background()) })
+	return conn
+}
+
+// TestPsqlOutputMatchesPostgres runs the SQL files through psql against ssmr and PostgreSQL, and compares the output.
+func TestPsqlOutputMatchesPostgres(t *testing.T) {
+	t.Parallel()
+	comparePsqlOutput(t, "testdata/*.sql", psqlCommands)
+}
+
+// psqlCommands matches the files that contain psql meta-commands.
+const psqlCommands = "testdata/psql/*.sql"
+
+// TestOtherVersionsOfPsql compares the output of meta-commands in other psql versions, which send different catalog
+// queries.
+func TestOtherVersionsOfPsql(t *testing.T) {
+	if len(harness.PostgresClientDirs()) == 0 {
+		t.Skip("POSTGRES_CLIENTS names no directories with other versions of psql")
+	}
+	for _, dir := range harness.PostgresClientDirs() {
+		t.Run(dir, func(t *testing.T) {
+			t.Setenv("PATH", dir+string(filepath.ListSeparator)+os.Getenv("PATH"))
+			comparePsqlOutput(t, psqlCommands)
+		})
+	}
+}
+
+func comparePsqlOutput(t *testing.T, patterns ...string) {
+	var files []string
+	for _, pattern := range patterns {
+		found, err := filepath.Glob(pattern)
+		if err != nil {
+			t.Fatal(err)
+		}
+		files = append(files, found...)
+	}
+	cluster := harness.Start(t, 1)
+	pg := harness.StartPostgres(t, 1)
+	for _, file := range files {
+		got := strings.Split(psql(t, cluster.Nodes[0].DSN(), file), "\n")
+		want := strings.Split(psql(t, fmt.Sprintf("postgres://postgres@%s/postgres?sslmode=disable", pg), file), "\n")
+		for i := range max(len(got), len(want)) {
+			if i >= len(got) || i >= len(want) || got[i] != want[i] {
+				t.Errorf("%s, line %d of the output differs:\n  ssmr:       %s\n  PostgreSQL: %s", file, i+1,
+					strings.Join(got[max(0, i-4):min(i+3, len(got))], "\n              "), strings.Join(want[max(0, i-4):min(i+3, len(want))], "\n              "))
+				break
+			}
+		}
+	}
+}
+
+func psql(t *testing.T, dsn, file string) string {
+	t.Helper()
+	cmd := exec.Command("psql", "-X", "-a", "-v", "VERBOSITY=sqlstate", "-f", file, dsn)
+	cmd.Env = append(os.Environ(), "PGOPTIONS=-c ssmr.show_placement=off") // PostgreSQL has no such footer
+	out, err := cmd.CombinedOutput()
+	if err != nil {
+		t.Fatalf("psql: %v\n%s", err, out)
+	}
+	return string(out)
+}

@@ -1,2 +1,0 @@
-// Package tour runs the examples of the README and the documentation as printed.
-package tour
