@@ -254,13 +254,13 @@ func (c *Cache) Assign(ctx context.Context, assignments []catalog.LocationAssign
 // Assigned caches the locations of assignments from Cache.Entries that were granted as requested, all with the
 // given version. The assignments of a large statement do not evict other cache entries.
 func (c *Cache) Assigned(assignments []catalog.LocationAssignment, version object.LocationVersion) {
-	who := locationcache.AdmitAlways
+	admission := locationcache.AdmitAlways
 	if len(assignments) > largeStatement {
-		who = locationcache.AdmitWithoutEviction
+		admission = locationcache.AdmitWithoutEviction
 	}
 	for i := range assignments {
 		a := &assignments[i]
-		c.locations.Learn(a.ID, object.Location{Partition: a.Partition, Version: version}, false, who)
+		c.locations.Learn(a.ID, object.Location{Partition: a.Partition, Version: version}, false, admission)
 	}
 }
 
@@ -317,11 +317,11 @@ func (c *Cache) applyUpdates(updates []state.LocationUpdate) {
 			// redirects from overriding it.
 			c.locations.Learn(u.ID, u.Location, false, locationcache.AdmitNever)
 		default:
-			who := locationcache.AdmitNever
+			admission := locationcache.AdmitNever
 			if t != nil && t.Placement.Static {
-				who = locationcache.AdmitAlways
+				admission = locationcache.AdmitAlways
 			}
-			c.locations.Learn(u.ID, u.Location, false, who)
+			c.locations.Learn(u.ID, u.Location, false, admission)
 		}
 	}
 }

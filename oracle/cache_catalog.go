@@ -76,12 +76,12 @@ func (c *Cache) refreshCatalog(ctx context.Context, items []struct{}) ([]struct{
 	return items, err
 }
 
-// fetchCatalog fetches and applies the oracle's catalog changes. If doubtful is set, it does not wait for
+// fetchCatalog fetches and applies the oracle's catalog changes. If noWait is set, it does not wait for
 // committing transactions that change the catalog.
-func (c *Cache) fetchCatalog(ctx context.Context, doubtful bool) error {
+func (c *Cache) fetchCatalog(ctx context.Context, noWait bool) error {
 	for {
 		req := binary.AppendUvarint(nil, c.Catalog().Version)
-		if doubtful {
+		if noWait {
 			req = wire.AppendBool(req, true)
 		}
 		b, err := c.client.call(ctx, methodCatalog, req)

@@ -17,8 +17,8 @@ func (o *oracleUnderTest) newRole(name string) *catalog.Role {
 		o.t.Fatal(err)
 	}
 	r := o.cache.Catalog().Role(name)
-	share := catalog.SettingChange{Setting: catalog.Setting{Role: r.ID, Name: catalog.QuotaSetting, Value: "1"}}
-	if err := o.cache.ChangeRoles(o.ctx(), catalog.RoleChange{Settings: []catalog.SettingChange{share}}); err != nil {
+	quota := catalog.SettingChange{Setting: catalog.Setting{Role: r.ID, Name: catalog.QuotaSetting, Value: "1"}}
+	if err := o.cache.ChangeRoles(o.ctx(), catalog.RoleChange{Settings: []catalog.SettingChange{quota}}); err != nil {
 		o.t.Fatal(err)
 	}
 	return r
@@ -43,17 +43,17 @@ func TestPerRoleCatalogQuota(t *testing.T) {
 		return o.cache.ChangeRoles(ctx, catalog.RoleChange{Settings: []catalog.SettingChange{set}})
 	}
 	for what, c := range map[string]struct {
-		take func(role *catalog.Role, i int) error
-		most int
+		take    func(role *catalog.Role, i int) error
+		maximum int
 	}{
 		"tables": {table, state.MaxTables / 100}, "schemas": {schema, state.MaxSchemas / 100}, "settings": {setting, catalog.MaxSettings/100 - 1}, // the quota itself is one setting
 	} {
-		for i := range c.most {
+		for i := range c.maximum {
 			if err := c.take(greedy, i); err != nil {
 				t.Fatalf("%s %d: %v", what, i, err)
 			}
 		}
-		if err := c.take(greedy, c.most); sqlState(err) != pgerror.ConfigurationLimitExceeded {
+		if err := c.take(greedy, c.maximum); sqlState(err) != pgerror.ConfigurationLimitExceeded {
 			t.Errorf("%s over the quota: %v, want 53400", what, err)
 		}
 		if err := c.take(honest, 0); err != nil {
@@ -93,16 +93,16 @@ func TestPerRoleCatalogTransactionLimit(t *testing.T) {
 		_, _, err := d.CreateTable(o.ctx(), tableSpec(fmt.Sprint("t", n), true))
 		return err
 	}
-	most := state.MaxCatalogTxns / 100
-	for n := range most {
+	maximum := state.MaxCatalogTxns / 100
+	for n := range maximum {
 		if err := make(n+1, greedy.ID); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if err := make(most+1, greedy.ID); sqlState(err) != pgerror.ConfigurationLimitExceeded {
+	if err := make(maximum+1, greedy.ID); sqlState(err) != pgerror.ConfigurationLimitExceeded {
 		t.Errorf("one more: %v, want 53400", err)
 	}
-	if err := make(most+2, catalog.BootstrapRole); err != nil {
+	if err := make(maximum+2, catalog.BootstrapRole); err != nil {
 		t.Errorf("another role: %v", err)
 	}
 }

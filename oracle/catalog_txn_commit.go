@@ -87,9 +87,9 @@ func (d *CatalogTxn) Commit(ctx context.Context) {
 	defer cancel()
 	defer d.c.catalogTxns.removeGroupedTables(d)
 	d.c.catalogTxns.unregister(d)
-	if voided, err := d.c.finalize(ctx, &state.FinalizeCatalogTxn{Txn: d.id, Commit: true}); err == nil {
+	if invalidated, err := d.c.finalize(ctx, &state.FinalizeCatalogTxn{Txn: d.id, Commit: true}); err == nil {
 		_ = d.c.Refresh(ctx)
-		_ = d.c.awaitLeases(ctx, voided)
+		_ = d.c.awaitLeases(ctx, invalidated)
 	}
 }
 
@@ -107,15 +107,15 @@ func (d *CatalogTxn) Abandon() {
 	d.c.catalogTxns.unregister(d)
 }
 
-// finalize commits or aborts a catalog transaction at the oracle. Pass voided to awaitLeases.
-func (c *Cache) finalize(ctx context.Context, m *state.FinalizeCatalogTxn) (voided uint64, err error) {
+// finalize commits or aborts a catalog transaction at the oracle. Pass invalidated to awaitLeases.
+func (c *Cache) finalize(ctx context.Context, m *state.FinalizeCatalogTxn) (invalidated uint64, err error) {
 	req, err := json.Marshal(m)
 	if err != nil {
 		return 0, err
 	}
 	answer, err := c.client.call(ctx, methodFinalize, req)
-	voided, _ = binary.Uvarint(answer)
-	return voided, err
+	invalidated, _ = binary.Uvarint(answer)
+	return invalidated, err
 }
 
 // catalogTxnRegistry tracks this node's catalog transactions that the oracle may know about.
@@ -257,8 +257,8 @@ func (s *Service) handleFinalize(ctx context.Context, req []byte) ([]byte, error
 		return nil, codec.ErrMalformed
 	}
 	result, err := s.propose(ctx, c)
-	voided, _ := result.(uint64)
-	return binary.AppendUvarint(nil, voided), err
+	invalidated, _ := result.(uint64)
+	return binary.AppendUvarint(nil, invalidated), err
 }
 
 // handleRenew records heartbeats of catalog transactions and reports for each whether the oracle still knows it.
@@ -269,10 +269,10 @@ func (s *Service) handleRenew(ctx context.Context, req []byte) ([]byte, error) {
 	}
 	known := make([]byte, len(live))
 	return known, s.group.Read(ctx, func() error {
-		drafts := s.machine.CatalogTxns()
+		txns := s.machine.CatalogTxns()
 		for i, id := range live {
 			s.txnLiveness.recordContact(id)
-			if _, ok := drafts[id]; ok {
+			if _, ok := txns[id]; ok {
 				known[i] = 1
 			}
 		}

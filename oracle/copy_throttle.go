@@ -65,9 +65,9 @@ func (p *copyThrottle) copyRows() uint32 {
 func (p *copyThrottle) pauseAfter(step time.Duration, state command.CopyState, now time.Time) time.Duration {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	crowded := p.cpuLoad
-	if crowded == nil {
-		crowded = p.monitor.measure
+	cpuLoad := p.cpuLoad
+	if cpuLoad == nil {
+		cpuLoad = p.monitor.measure
 	}
 	if now.Sub(p.until) >= maxStepGap {
 		p.since, p.catchUpSteps = now, 0
@@ -82,6 +82,6 @@ func (p *copyThrottle) pauseAfter(step time.Duration, state command.CopyState, n
 			p.catchUpSteps++
 		}
 	}
-	p.until = p.until.Add(time.Duration(crowded() * float64(rest)))
+	p.until = p.until.Add(time.Duration(cpuLoad() * float64(rest)))
 	return p.until.Sub(now)
 }

@@ -188,11 +188,11 @@ func (d *driver) retry(what string, live func() bool, fn func() error) bool {
 // rejectionError reports that a partition rejected a command without executing it.
 type rejectionError struct {
 	partition object.PartitionID
-	refusal   *command.Rejection
+	rejection *command.Rejection
 }
 
 func (e *rejectionError) Error() string {
-	return fmt.Sprintf("partition %d rejected the command (reason %d)", e.partition, e.refusal.Reason)
+	return fmt.Sprintf("partition %d rejected the command (reason %d)", e.partition, e.rejection.Reason)
 }
 
 // execute sends a command to a partition and returns a rejection as a *rejectionError. If the partition lacks the
@@ -207,28 +207,28 @@ func (d *driver) execute(p object.PartitionID, table object.TableID, body comman
 	if err != nil {
 		return nil, err
 	}
-	var refusal *command.Rejection
+	var rejection *command.Rejection
 	switch o := outcome.(type) {
 	case *command.DepartResult:
-		refusal = o.Rejection
+		rejection = o.Rejection
 	case *command.Result:
 		if o != nil {
-			if refusal = o.Rejection; refusal == nil && o.Err != nil {
+			if rejection = o.Rejection; rejection == nil && o.Err != nil {
 				return nil, o.Err
 			}
 		}
 	}
-	if refusal == nil {
+	if rejection == nil {
 		return outcome, nil
 	}
-	if refusal.Reason == command.SchemaNew {
+	if rejection.Reason == command.SchemaNew {
 		for _, t := range d.machine.TablesOf(table) {
 			if _, err := d.partitions.Execute(d.ctx, p, &command.InstallTable{Table: t}); err != nil {
 				return nil, err
 			}
 		}
 	}
-	return nil, &rejectionError{p, refusal}
+	return nil, &rejectionError{p, rejection}
 }
 
 // propose replicates a command through the oracle's log, with crash points for fault tests.
@@ -265,7 +265,7 @@ func (d *driver) proposeRaiseFloor() error {
 // announceFloor makes all partitions discard their records below the version floor. Each command discards only some
 // records, so it is repeated until none are left.
 func (d *driver) announceFloor(floor object.LocationVersion) {
-	told := d.forAllPartitions("floor", nil, func(p object.PartitionID) error {
+	announced := d.forAllPartitions("floor", nil, func(p object.PartitionID) error {
 		for {
 			outcome, err := d.execute(p, 0, &command.RaiseVersionFloor{Floor: floor})
 			if result, ok := outcome.(*command.Result); err != nil || !ok || result == nil || result.Affected == 0 {
@@ -273,7 +273,7 @@ func (d *driver) announceFloor(floor object.LocationVersion) {
 			}
 		}
 	})
-	if told {
+	if announced {
 		d.announcedFloor.Store(uint64(floor))
 	}
 }

@@ -58,7 +58,7 @@ func (d *driver) forceDecision(table object.TableID) (committed bool, err error)
 
 // readDecision reads the commit decision from the decision table t.
 func (d *driver) readDecision(ctx context.Context, home object.PartitionID, t *catalog.Table) (committed bool, err error) {
-	said := false
+	found := false
 	program := &command.PushdownExpr{Project: []expr.Expr{expr.NewColumn(1, datum.Bool, "committed")}}
 	err = d.scan(ctx, home, t, program, -1, func(rows [][]byte) (bool, error) {
 		for _, row := range rows {
@@ -66,11 +66,11 @@ func (d *driver) readDecision(ctx context.Context, home object.PartitionID, t *c
 			if err != nil || len(values) != 1 {
 				return false, fmt.Errorf("oracle: could not read commit decision: %w", err)
 			}
-			said, committed = true, values[0].Bool()
+			found, committed = true, values[0].Bool()
 		}
 		return true, nil
 	})
-	if err == nil && !said {
+	if err == nil && !found {
 		err = fmt.Errorf("oracle: partition %d has no commit decision in table %d", home, t.ID)
 	}
 	return committed, err

@@ -109,8 +109,8 @@ func (g *departureGate) endPause(pause chan struct{}) {
 // batch. Range scans on the source are waiting only for this notification. If it fails, they wait for
 // cleanUpSource.
 func (d *driver) notifyArrival(from object.PartitionID, move object.LocationVersion) {
-	settle := &command.CleanUpMove{Moves: []object.LocationVersion{move}, Arrived: true}
-	if _, err := d.execute(from, 0, settle); err != nil {
+	cleanUp := &command.CleanUpMove{Moves: []object.LocationVersion{move}, Arrived: true}
+	if _, err := d.execute(from, 0, cleanUp); err != nil {
 		d.logger.Debug("could not notify source partition of arrival", "partition", from, "move", uint64(move), "error", err)
 	}
 }

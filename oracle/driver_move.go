@@ -25,17 +25,17 @@ func (d *driver) move(b state.MoveBatch) {
 		d.finish(name, &b, departed, missingReason(departed))
 		return
 	}
-	travels := b.Step != state.CopyStep // a copy-only step puts no object in transit
-	if travels && !d.gate.enter(d.ctx) {
+	inTransit := b.Step != state.CopyStep // a copy-only step puts no object in transit
+	if inTransit && !d.gate.enter(d.ctx) {
 		return
 	}
 	began = time.Now()
 	departed, reason := d.departAndArrive(name, &b)
 	step := time.Since(began)
-	var told sync.WaitGroup
-	defer told.Wait()
-	if travels {
-		told.Go(func() {
+	var wg sync.WaitGroup
+	defer wg.Wait()
+	if inTransit {
+		wg.Go(func() {
 			defer d.gate.leave()
 			if departed != nil {
 				d.notifyArrival(b.From, b.Move)

@@ -106,14 +106,14 @@ func (s *directorySweeper) idsWithoutObjects(p object.PartitionID, t *catalog.Ta
 			return absent
 		}
 		// If the partition does not own an id and knows no other location for it, the id has no object.
-		strange := make(map[object.ID]bool, len(chunk.Rejection.Objects))
+		notOwned := make(map[object.ID]bool, len(chunk.Rejection.Objects))
 		for _, r := range chunk.Rejection.Objects {
-			strange[r.ID] = true
+			notOwned[r.ID] = true
 			if r.Location.IsZero() {
 				absent = append(absent, r.ID)
 			}
 		}
-		entries = slices.DeleteFunc(slices.Clone(entries), func(e state.DirectoryItem) bool { return strange[e.ID] })
+		entries = slices.DeleteFunc(slices.Clone(entries), func(e state.DirectoryItem) bool { return notOwned[e.ID] })
 		if len(entries) == 0 {
 			return absent
 		}

@@ -14,8 +14,8 @@ func TestCatalogTransactionDeadlock(t *testing.T) {
 	o := startOracle(t)
 	tables := []*catalog.Table{o.createTable("a", true), o.createTable("b", true)}
 	errs := make(chan error, 2)
-	drafts := []*CatalogTxn{o.newCatalogTxn(1), o.newCatalogTxn(2)}
-	for i, d := range drafts {
+	txns := []*CatalogTxn{o.newCatalogTxn(1), o.newCatalogTxn(2)}
+	for i, d := range txns {
 		if err := d.Drop(o.ctx(), catalog.DropRequest{Tables: []catalog.TableRef{refOf(tables[i])}}); err != nil {
 			t.Fatal(err)
 		}
@@ -23,7 +23,7 @@ func TestCatalogTransactionDeadlock(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	for i, d := range drafts {
+	for i, d := range txns {
 		go func() {
 			_, _, err := d.CreateTable(o.ctx(), tableSpec([]string{"y", "x"}[i], true))
 			d.Rollback()
@@ -42,20 +42,20 @@ func TestCatalogTransactionDeadlock(t *testing.T) {
 func TestDeadlockHasOneVictim(t *testing.T) {
 	for range 2000 {
 		var waits fenceWaitGraph
-		var told atomic.Int32
+		var reported atomic.Int32
 		var both sync.WaitGroup
 		for i := range uint64(2) {
 			both.Go(func() {
 				for range 20 {
 					if waits.addUnlessDeadlock(FenceWait{transaction(1 + i), transaction(2 - i)}) != nil {
-						told.Add(1)
+						reported.Add(1)
 						return
 					}
 				}
 			})
 		}
-		if both.Wait(); told.Load() != 1 {
-			t.Fatalf("%d transactions got the deadlock error", told.Load())
+		if both.Wait(); reported.Load() != 1 {
+			t.Fatalf("%d transactions got the deadlock error", reported.Load())
 		}
 	}
 }

@@ -84,16 +84,16 @@ func TestFormatOfMessages(t *testing.T) {
 	c := &Cache{client: client, ctx: ctx, catalogTxns: new(catalogTxnRegistry)}
 	c.snapshot.Store(&catalog.Snapshot{Version: 300})
 	c.sequences.holder = 4
-	draft := &CatalogTxn{id: object.TransactionID{Node: "a", Incarnation: 1, Sequence: 2}}
-	draft.claimed.Store(true)
-	c.renewCatalogTxns([]*CatalogTxn{draft})
+	txn := &CatalogTxn{id: object.TransactionID{Node: "a", Incarnation: 1, Sequence: 2}}
+	txn.claimed.Store(true)
+	c.renewCatalogTxns([]*CatalogTxn{txn})
 	_, sequenceErr := c.fetchSequenceBlock(ctx, &catalog.Definition{OID: 1, Sequence: &catalog.Sequence{State: 2}}, 3)
-	voided, concludeErr := c.finalize(ctx, &state.FinalizeCatalogTxn{Txn: draft.id})
+	invalidated, finalizeErr := c.finalize(ctx, &state.FinalizeCatalogTxn{Txn: txn.id})
 	_, historyErr := c.History(ctx, "object")
 	_, placesErr := c.Places(ctx, []object.ID{"object"})
-	err = errors.Join(sequenceErr, concludeErr, historyErr, placesErr, c.fetchCatalog(ctx, true), client.Initialise(ctx, nil))
-	if err != nil || voided != 7 || !draft.expired.Load() {
-		t.Errorf("the replies decode to voided = %d, lost = %t, %v", voided, draft.expired.Load(), err)
+	err = errors.Join(sequenceErr, finalizeErr, historyErr, placesErr, c.fetchCatalog(ctx, true), client.Initialise(ctx, nil))
+	if err != nil || invalidated != 7 || !txn.expired.Load() {
+		t.Errorf("the replies decode to voided = %d, lost = %t, %v", invalidated, txn.expired.Load(), err)
 	}
 
 	subscriber, leader := net.Pipe()

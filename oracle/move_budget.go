@@ -58,23 +58,23 @@ func (b *moveBudgets) take(t *catalog.Table, bytes int64) (budgetCharge, bool) {
 	if limit.Moves > 0 && left.moves < 1 || limit.Bytes > 0 && left.bytes <= 0 {
 		return budgetCharge{}, false
 	}
-	paid := budgetCharge{table: t.ID}
+	charged := budgetCharge{table: t.ID}
 	if limit.Moves > 0 {
-		paid.moves = 1
+		charged.moves = 1
 	}
 	if limit.Bytes > 0 {
-		paid.bytes = float64(bytes)
+		charged.bytes = float64(bytes)
 	}
-	left.moves -= paid.moves
-	left.bytes -= paid.bytes
-	return paid, true
+	left.moves -= charged.moves
+	left.bytes -= charged.bytes
+	return charged, true
 }
 
 // refund returns the charges for moves that were not started to their tables' budgets.
-func (b *moveBudgets) refund(paid []budgetCharge, answers []state.BeginMoveResult) {
+func (b *moveBudgets) refund(charged []budgetCharge, answers []state.BeginMoveResult) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	for n, p := range paid {
+	for n, p := range charged {
 		if left := b.tables[p.table]; left != nil && !answers[n].Begun {
 			left.moves += p.moves
 			left.bytes += p.bytes

@@ -113,7 +113,7 @@ func TestMovesRespectBatchLimit(t *testing.T) {
 // If a Depart defers some of its objects, the log entry that records this result also begins a new move for them.
 func TestDeferredObjectsGetFollowUpMove(t *testing.T) {
 	w := newWorld(t)
-	w.parts.most = 2
+	w.parts.maximum = 2
 	ids := w.directory(1, 1, 1, 1, 1)
 	w.whole(2, 0, ids...)
 	for _, want := range []string{"1>2:5", "1>2:3", "1>2:1"} {
@@ -162,7 +162,7 @@ func TestLeaderLostAtEveryStepOfManyMoves(t *testing.T) {
 			ids = append(ids, id)
 		}
 		o.partitions.mu.Lock()
-		o.partitions.most = 1
+		o.partitions.maximum = 1
 		o.partitions.mu.Unlock()
 		o.lost = func(o *oracleUnderTest) {
 			intended := 0

@@ -123,9 +123,9 @@ func TestDefaultPrivilegeDependencies(t *testing.T) {
 	}
 	yard := *o.cache.Catalog().Schema("yard")
 	give := func(to object.RoleID) error {
-		maker := *o.cache.Catalog().RoleByID(ann)
-		maker.SetDefaults(catalog.TableClass, catalog.PrivilegeScope{Schema: yard.ID}, privilege.ACL{{Grantee: to, Grantor: ann, Rights: privilege.Select}})
-		return o.cache.ChangeRoles(o.ctx(), catalog.RoleChange{Set: []catalog.Role{maker}})
+		creator := *o.cache.Catalog().RoleByID(ann)
+		creator.SetDefaults(catalog.TableClass, catalog.PrivilegeScope{Schema: yard.ID}, privilege.ACL{{Grantee: to, Grantor: ann, Rights: privilege.Select}})
+		return o.cache.ChangeRoles(o.ctx(), catalog.RoleChange{Set: []catalog.Role{creator}})
 	}
 	drop := func() error {
 		return o.cache.ChangeRoles(o.ctx(), catalog.RoleChange{Drop: []catalog.Role{*o.cache.Catalog().RoleByID(bob)}})
@@ -161,9 +161,9 @@ func TestLegacyDefaultPrivileges(t *testing.T) {
 	if err := o.cache.ChangeSchema(o.ctx(), catalog.SchemaChange{Schema: catalog.Schema{Name: "yard", Database: east}}); err != nil {
 		t.Fatal(err)
 	}
-	yard, maker := o.cache.Catalog().ForDatabase(east).Schema("yard"), *o.cache.Catalog().RoleByID(ann)
-	maker.SetDefaults(catalog.TableClass, catalog.PrivilegeScope{Schema: yard.ID}, privilege.ACL{{Grantee: privilege.Public, Grantor: ann, Rights: privilege.Select}})
-	if err := o.cache.ChangeRoles(o.ctx(), catalog.RoleChange{Set: []catalog.Role{maker}}); err != nil {
+	yard, creator := o.cache.Catalog().ForDatabase(east).Schema("yard"), *o.cache.Catalog().RoleByID(ann)
+	creator.SetDefaults(catalog.TableClass, catalog.PrivilegeScope{Schema: yard.ID}, privilege.ACL{{Grantee: privilege.Public, Grantor: ann, Rights: privilege.Select}})
+	if err := o.cache.ChangeRoles(o.ctx(), catalog.RoleChange{Set: []catalog.Role{creator}}); err != nil {
 		t.Fatal(err)
 	}
 	o.group.restart()
@@ -177,9 +177,9 @@ func TestLegacyDefaultPrivileges(t *testing.T) {
 func TestSerialSequencesHaveCatalogEntries(t *testing.T) {
 	o := startOracle(t)
 	ann := o.createRole("ann")
-	maker := *o.cache.Catalog().RoleByID(ann)
-	maker.SetDefaults(catalog.SequenceClass, catalog.PrivilegeScope{}, privilege.ACL{{Grantee: privilege.Public, Grantor: ann, Rights: privilege.Usage}})
-	if err := o.cache.ChangeRoles(o.ctx(), catalog.RoleChange{Set: []catalog.Role{maker}}); err != nil {
+	creator := *o.cache.Catalog().RoleByID(ann)
+	creator.SetDefaults(catalog.SequenceClass, catalog.PrivilegeScope{}, privilege.ACL{{Grantee: privilege.Public, Grantor: ann, Rights: privilege.Usage}})
+	if err := o.cache.ChangeRoles(o.ctx(), catalog.RoleChange{Set: []catalog.Role{creator}}); err != nil {
 		t.Fatal(err)
 	}
 	spec := tableSpec("t", true)

@@ -22,7 +22,7 @@ type memoryPartitions struct {
 	// before and after are called before and after a command is executed. If one returns an error, Execute returns
 	// that error.
 	before, after func(p object.PartitionID, body command.Body) error
-	most          int            // maximum number of objects per departure; 0 means no limit
+	maximum       int            // maximum number of objects per departure; 0 means no limit
 	decisions     object.TableID // table of commit decisions, whose rows are really encoded
 }
 
@@ -52,7 +52,7 @@ type memoryPartition struct {
 	dropped  map[object.TableID]bool
 	slots    map[object.HashSlot]bool
 	floor    object.LocationVersion
-	most     int
+	maximum  int
 }
 
 func newPartitions(n int) *memoryPartitions {
@@ -80,7 +80,7 @@ func (m *memoryPartitions) Execute(ctx context.Context, p object.PartitionID, bo
 			return nil, err
 		}
 	}
-	m.all[p].most = m.most
+	m.all[p].maximum = m.maximum
 	outcome := m.all[p].execute(body)
 	if m.after != nil {
 		if err := m.after(p, body); err != nil {
@@ -170,7 +170,7 @@ func (p *memoryPartition) depart(b *command.Depart) *command.DepartResult {
 		return first
 	}
 	answer := &command.DepartResult{Objects: make([]command.DepartedObject, len(b.Objects))}
-	room := p.most
+	remaining := p.maximum
 	for i, id := range b.Objects {
 		o, present := p.objects[id]
 		m, marked := p.markers[id]
@@ -184,10 +184,10 @@ func (p *memoryPartition) depart(b *command.Depart) *command.DepartResult {
 				p.markers[id] = memoryMarker{released: true, version: b.Move}
 				answer.Objects[i].Gone = true
 			}
-		case present && p.most > 0 && room == 0:
+		case present && p.maximum > 0 && remaining == 0:
 			answer.Objects[i].Deferred = true
 		case present:
-			room--
+			remaining--
 			delete(p.objects, id)
 			p.markers[id] = memoryMarker{version: b.Move, to: b.To}
 			answer.Objects[i] = command.DepartedObject{Gone: true, Row: []byte(o.row)}

@@ -304,7 +304,7 @@ func TestLeaderLostAtEveryStepOfAPin(t *testing.T) {
 // Objects that do not fit into one departure move in a follow-up batch with the same pin mode, origin and reasons.
 func TestFollowUpBatchKeepsPins(t *testing.T) {
 	w := newWorld(t)
-	w.parts.most = 1
+	w.parts.maximum = 1
 	ids := w.directory(1, 1, 1)
 	reasons := []string{"one", "two", "three"}
 	w.group.apply(&state.BeginMoves{To: 2, IDs: ids, AllOrNothing: true, Pin: catalog.Pin, Origin: byAnn, Reasons: reasons})

@@ -101,7 +101,7 @@ func TestRaceReadAndMoveAtEveryStep(t *testing.T) {
 					w.advance(k)
 				}
 				if steps == 4 {
-					w.settle()
+					w.cleanUpMoves()
 				}
 				for _, n := range []*locationcache.Cache{stale, locationcache.New(1 << 20)} {
 					w.nodes = []*locationcache.Cache{n}
@@ -172,7 +172,7 @@ func TestRaceDeleteAndCreate(t *testing.T) {
 					w.put(id, at)
 					for k := w.task(w.move(id, at.Partition%4+1).Move); w.advance(k); {
 					}
-					w.settle()
+					w.cleanUpMoves()
 					at = w.ask(w.nodes[0], id, true).Location
 				}
 				w.put(id, at)

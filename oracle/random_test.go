@@ -93,7 +93,7 @@ func runWorld(t *testing.T, seed uint64, steps int, total map[string]int) {
 			t.Logf("to reproduce: go test ./oracle -run %s -random.seed %d", t.Name(), seed)
 		}
 	}()
-	w.parts.most = w.rng.IntN(3)
+	w.parts.maximum = w.rng.IntN(3)
 	w.prepare()
 	for range steps {
 		w.step()
@@ -180,7 +180,7 @@ func (w *world) step() {
 	case n < 97:
 		w.nodes[w.rng.IntN(len(w.nodes))] = locationcache.New(1 << 20)
 	default:
-		w.settle()
+		w.cleanUpMoves()
 	}
 }
 
@@ -314,7 +314,7 @@ func (w *world) floor() {
 	}
 }
 
-func (w *world) settle() {
+func (w *world) cleanUpMoves() {
 	for from, moves := range w.group.machine.Work().Cleanups {
 		_, _ = w.parts.Execute(context.Background(), from, &command.CleanUpMove{Moves: moves})
 		w.group.apply(&state.RemoveCleanedUpMoves{Moves: moves})
@@ -398,20 +398,20 @@ func (w *world) command(kind string, id object.ID) {
 			at = catalog.LocationInfo{Location: elsewhere, Arriving: true}
 			continue
 		}
-		_, there := p.objects[id]
-		if !there && kind != "create" && at.Cached {
+		_, exists := p.objects[id]
+		if !exists && kind != "create" && at.Cached {
 			if confirmed := w.ask(n, id, true); confirmed.Location != at.Location {
 				at = confirmed
 				continue
 			}
 		}
-		w.answer(kind, id, there)
+		w.answer(kind, id, exists)
 		switch {
-		case kind == "create" && !there:
+		case kind == "create" && !exists:
 			p.objects[id] = memoryObject{row: "x", version: at.Version}
 			w.exists[id] = true
 			w.counts["created"]++
-		case kind == "delete" && there:
+		case kind == "delete" && exists:
 			delete(p.objects, id)
 			w.exists[id] = false
 			if w.rng.IntN(2) == 0 {
@@ -423,9 +423,9 @@ func (w *world) command(kind string, id object.ID) {
 	w.stuck++
 }
 
-func (w *world) answer(kind string, id object.ID, there bool) {
-	if w.exists[id] != there {
-		w.t.Errorf("%s of %x: got exists=%v, want %v", kind, id, there, w.exists[id])
+func (w *world) answer(kind string, id object.ID, exists bool) {
+	if w.exists[id] != exists {
+		w.t.Errorf("%s of %x: got exists=%v, want %v", kind, id, exists, w.exists[id])
 	}
 }
 
@@ -485,7 +485,7 @@ func (w *world) drain() {
 			}
 		}
 	}
-	w.settle()
+	w.cleanUpMoves()
 	if left := w.group.machine.Work(); len(left.Batches) > 0 || len(left.Cleanups) > 0 {
 		w.t.Errorf("batches are left: %+v", left)
 	}

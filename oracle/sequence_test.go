@@ -147,7 +147,7 @@ func TestSequenceRestartAppliesToAllNodes(t *testing.T) {
 		d.Sequence, s.State = &s, 0
 		return catalog.DefinitionChange{Set: []catalog.Definition{d}}
 	}
-	inDraft := func(alone bool) func(*oracleUnderTest, *catalog.Table) error {
+	inCatalogTxn := func(alone bool) func(*oracleUnderTest, *catalog.Table) error {
 		return func(o *oracleUnderTest, table *catalog.Table) error {
 			d := o.newCatalogTxn(1)
 			err := d.ChangeDefinitions(o.ctx(), restart(o, table.Columns[0].Sequence))
@@ -179,8 +179,8 @@ func TestSequenceRestartAppliesToAllNodes(t *testing.T) {
 			}
 			return err
 		},
-		"catalog transaction alone":     inDraft(true),
-		"catalog transaction with rows": inDraft(false),
+		"catalog transaction alone":     inCatalogTxn(true),
+		"catalog transaction with rows": inCatalogTxn(false),
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -292,14 +292,14 @@ var askAgain = []byte{0}
 // any committing transaction that changes the catalog, unless the caller is itself committing and asks not to wait.
 func (s *Service) handleCatalog(ctx context.Context, req []byte) ([]byte, error) {
 	d := codec.NewDecoder(req)
-	has, doubtful := d.Uvarint(), d.Len() > 0 && d.Flag()
+	has, noWait := d.Uvarint(), d.Len() > 0 && d.Flag()
 	if err := d.Done(); err != nil {
 		return nil, err
 	}
 	deadline := time.NewTimer(longPollTimeout)
 	defer deadline.Stop()
 	for {
-		changed, decided := s.machine.Changed(), doubtful
+		changed, decided := s.machine.Changed(), noWait
 		var snap *catalog.Snapshot
 		err := s.group.Read(ctx, func() error {
 			decided = decided || !s.machine.InDoubt()
@@ -347,8 +347,8 @@ func (s *Service) handleInitialise(ctx context.Context, req []byte) ([]byte, err
 	if err != nil {
 		return nil, err
 	}
-	if refusal := result.(*pgerror.Error); refusal != nil {
-		return nil, refusal
+	if rejection := result.(*pgerror.Error); rejection != nil {
+		return nil, rejection
 	}
 	deadline := time.NewTimer(longPollTimeout)
 	defer deadline.Stop()
@@ -448,8 +448,8 @@ func (s *Service) handleSchema(ctx context.Context, req []byte) ([]byte, error) 
 			answer := result.(state.SchemaChangeResult)
 			r, known = answer.Request, !answer.Busy
 			if !answer.Holder.IsZero() {
-				if circle := s.fences.addUnlessDeadlock(FenceWait{m.Claim.Txn, answer.Holder}); circle != nil {
-					return json.Marshal(schemaReply{Err: circle})
+				if cycle := s.fences.addUnlessDeadlock(FenceWait{m.Claim.Txn, answer.Holder}); cycle != nil {
+					return json.Marshal(schemaReply{Err: cycle})
 				}
 			}
 		}

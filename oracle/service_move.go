@@ -124,17 +124,17 @@ func (s *Service) proposeMoves(ctx context.Context, w *pendingMoveRequest) error
 		}
 	}
 	c.BatchSize = max(c.BatchSize, (len(c.IDs)+maxRequestBatches-1)/maxRequestBatches)
-	paid, err := s.chargeBudgets(&wanted)
+	charged, err := s.chargeBudgets(&wanted)
 	if err != nil {
 		return err
 	}
-	c.OverBudget = len(c.IDs) - len(paid)
+	c.OverBudget = len(c.IDs) - len(charged)
 	result, err := s.propose(ctx, c)
 	if err != nil {
 		return err
 	}
 	answers := result.([]state.BeginMoveResult)
-	s.budgets.refund(paid, answers)
+	s.budgets.refund(charged, answers)
 	if slices.ContainsFunc(answers, func(a state.BeginMoveResult) bool { return a.Busy }) {
 		if w.skipBusy(func(n int) bool { return answers[n].Move != 0 }) {
 			return s.proposeMoves(ctx, w)
@@ -184,9 +184,9 @@ func (s *Service) verifyPinnedIDs(ctx context.Context, ids []object.ID, answers 
 // budget. It returns one charge per accepted id. Moves are free if no placement policy initiated them or if the
 // object is already at the destination.
 func (s *Service) chargeBudgets(m *catalog.MoveRequest) ([]budgetCharge, error) {
-	paid := make([]budgetCharge, len(m.IDs))
+	charged := make([]budgetCharge, len(m.IDs))
 	if !state.RequestedByPolicy(&m.Origin) {
-		return paid, nil
+		return charged, nil
 	}
 	at, _, err := s.machine.Locate(m.IDs)
 	if err != nil {
@@ -202,11 +202,11 @@ func (s *Service) chargeBudgets(m *catalog.MoveRequest) ([]budgetCharge, error) 
 			bytes = m.Bytes[n]
 		}
 		var ok bool
-		if paid[n], ok = s.budgets.take(t, bytes); !ok {
-			return paid[:n], nil
+		if charged[n], ok = s.budgets.take(t, bytes); !ok {
+			return charged[:n], nil
 		}
 	}
-	return paid, nil
+	return charged, nil
 }
 
 // collectOutcomes copies the outcomes of finished batches into w and tracks their follow-up batches. If the outcome
@@ -233,18 +233,18 @@ func (w *pendingMoveRequest) collectOutcomes(m *state.Machine) {
 
 // recordOutcomes records the outcomes of a finished batch for the ids at the given indexes.
 func (w *pendingMoveRequest) recordOutcomes(f *state.FinishedMove, indexes []int) {
-	fates := make(map[object.ID]state.MoveOutcome, len(f.IDs))
+	outcomes := make(map[object.ID]state.MoveOutcome, len(f.IDs))
 	for i, id := range f.IDs {
-		fates[id] = f.Outcomes[i]
+		outcomes[id] = f.Outcomes[i]
 	}
-	goesOn := state.RequestedByPolicy(&w.request.Origin) && slices.Contains(f.Outcomes, state.OutcomeCopying) // a policy does not wait for a copy, or for ids queued behind it
+	inBackground := state.RequestedByPolicy(&w.request.Origin) && slices.Contains(f.Outcomes, state.OutcomeCopying) // a policy does not wait for a copy, or for ids queued behind it
 	for _, i := range indexes {
-		fate := fates[w.request.IDs[i]]
-		if goesOn && (fate == state.OutcomeCopying || fate == state.OutcomeNextBatch) {
+		outcome := outcomes[w.request.IDs[i]]
+		if inBackground && (outcome == state.OutcomeCopying || outcome == state.OutcomeNextBatch) {
 			w.results[i] = catalog.MoveInProgress
 			continue
 		}
-		switch fate {
+		switch outcome {
 		case state.OutcomeDeparted, state.OutcomeSwitched:
 			w.results[i] = catalog.Moved
 		case state.OutcomeCancelled:
@@ -277,15 +277,15 @@ const initialBatchSize = 16
 // maxTrackedTables limits the number of tables for which row sizes and move budgets are kept.
 const maxTrackedTables = 1024
 
-func (r *rowSizes) batch(table object.TableID, most, bytes int) int {
+func (r *rowSizes) batch(table object.TableID, maxRows, bytes int) int {
 	r.mu.Lock()
 	size, ok := r.tables[table]
 	r.mu.Unlock()
 	if !ok {
-		return max(1, min(initialBatchSize, most))
+		return max(1, min(initialBatchSize, maxRows))
 	}
 	n := min(float64(bytes)/size.average, 8*float64(bytes)/size.largest)
-	return max(1, min(most, int(n)))
+	return max(1, min(maxRows, int(n)))
 }
 
 // average returns the average row size of a table, or 0 if it is unknown.

@@ -123,12 +123,12 @@ func (s *Service) serveUpdates(ctx context.Context, from object.NodeID, conn net
 			_ = writeStreamFrame(conn, frameNotLeader, []byte(role.Leader))
 			return
 		}
-		news := s.machine.Updates().Changed()
+		changed := s.machine.Updates().Changed()
 		if err := s.sendUpdates(conn, sub); err != nil {
 			return
 		}
 		select {
-		case <-news:
+		case <-changed:
 		case <-heartbeat.C:
 			if err := writeStreamFrame(conn, frameHeartbeat, binary.AppendUvarint(nil, s.machine.Clock())); err != nil {
 				return

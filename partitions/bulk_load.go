@@ -95,11 +95,11 @@ func (x *txnCoordinator) sendNonFinal(s *participantState, b *command.Prepare) *
 	}
 	b.Transaction, b.Participants, b.Owner, b.Grant = x.id, x.participants, x.owner, s.grant
 	b.Wait, b.More, b.Continues = true, true, s.sent > 0
-	patience := lockHolderTimeout // the transaction may hold locks that others are waiting for
+	lockTimeout := lockHolderTimeout // the transaction may hold locks that others are waiting for
 	if len(b.BulkLoadSpans) > 0 && len(b.Part.Effects) > 0 {
-		patience = 0 // the key ranges are already locked, so this cannot hit a lock
+		lockTimeout = 0 // the key ranges are already locked, so this cannot hit a lock
 	}
-	outcome, err := x.c.sendWithLockTimeout(x.ctx, s.partition, patience, b)
+	outcome, err := x.c.sendWithLockTimeout(x.ctx, s.partition, lockTimeout, b)
 	var vote *command.Vote
 	if err == nil {
 		vote, err = asVote(s.partition, outcome)

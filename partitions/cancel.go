@@ -38,9 +38,9 @@ func (c *Client) resolveAmbiguous(ctx context.Context, r *leaderRouter, k *comma
 		if _, err := c.send(grace, k.p, &command.CancelCommand{Command: k.id}); err != nil {
 			return nil, unanswered
 		}
-		asking, stop := context.WithTimeout(grace, interval.Next(minCancelInterval, maxCancelInterval))
-		outcome, err := c.sendToLeader(asking, r, k)
-		late := asking.Err() != nil
+		callCtx, stop := context.WithTimeout(grace, interval.Next(minCancelInterval, maxCancelInterval))
+		outcome, err := c.sendToLeader(callCtx, r, k)
+		late := callCtx.Err() != nil
 		stop()
 		switch {
 		case err == nil && wasCanceled(outcome):
@@ -75,8 +75,8 @@ func (c *Client) cancelAsync(k *commandCall) {
 }
 
 func wasCanceled(outcome any) bool {
-	refusal := rejectionOf(outcome)
-	return refusal != nil && refusal.Reason == command.Cancelled
+	rejection := rejectionOf(outcome)
+	return rejection != nil && rejection.Reason == command.Cancelled
 }
 
 // notExecuted returns the error for a call whose context ended and that is guaranteed to have no effect. The

@@ -133,10 +133,10 @@ func (c *Client) session(p object.PartitionID) *clientSession {
 	return l
 }
 
-func (c *Client) jitter(most time.Duration) time.Duration {
+func (c *Client) jitter(maxDelay time.Duration) time.Duration {
 	c.randMu.Lock()
 	defer c.randMu.Unlock()
-	return time.Duration(c.cfg.Rand.Int64N(int64(most) + 1))
+	return time.Duration(c.cfg.Rand.Int64N(int64(maxDelay) + 1))
 }
 
 // commandCall is one in-flight command, as seen by its sender.
@@ -153,9 +153,9 @@ func (c *Client) send(ctx context.Context, p object.PartitionID, body command.Bo
 	return c.sendWithLockTimeout(ctx, p, 0, body)
 }
 
-// sendWithLockTimeout is like send, but cancels the command if it is still waiting for locks after patience. If
-// patience is 0, the command waits until ctx ends.
-func (c *Client) sendWithLockTimeout(ctx context.Context, p object.PartitionID, patience time.Duration, body command.Body) (any, error) {
+// sendWithLockTimeout is like send, but cancels the command if it is still waiting for locks after lockTimeout. If
+// lockTimeout is 0, the command waits until ctx ends.
+func (c *Client) sendWithLockTimeout(ctx context.Context, p object.PartitionID, lockTimeout time.Duration, body command.Body) (any, error) {
 	l := c.session(p)
 	sequence, acknowledged, err := l.begin(ctx)
 	if err != nil {
@@ -170,10 +170,10 @@ func (c *Client) sendWithLockTimeout(ctx context.Context, p object.PartitionID, 
 	if err := checkBody(body, k.request[k.commandOffset:]); err != nil {
 		return nil, err
 	}
-	if patience > 0 {
+	if lockTimeout > 0 {
 		waiting, answered := context.WithCancel(ctx)
 		defer answered()
-		defer time.AfterFunc(patience, func() { c.cancelIfQueued(waiting, p, k.id) }).Stop()
+		defer time.AfterFunc(lockTimeout, func() { c.cancelIfQueued(waiting, p, k.id) }).Stop()
 	}
 	r := leaderRouter{c: c, p: p, l: l}
 	outcome, err := c.sendToLeader(ctx, &r, &k)
@@ -250,9 +250,9 @@ func (c *Client) Execute(ctx context.Context, p object.PartitionID, body command
 		if err != nil {
 			return nil, err
 		}
-		switch refusal := rejectionOf(outcome); {
-		case refusal == nil:
-		case refusal.Reason == command.Busy || refusal.Reason == command.Expired:
+		switch rejection := rejectionOf(outcome); {
+		case rejection == nil:
+		case rejection.Reason == command.Busy || rejection.Reason == command.Expired:
 			r.tried++
 			err := r.wait(ctx)
 			if _, has := ctx.Deadline(); !has && c.cfg.Clock.Now().Sub(began) > retryTimeout {

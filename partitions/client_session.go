@@ -42,10 +42,10 @@ func (l *clientSession) begin(ctx context.Context) (sequence, acknowledged uint6
 		if l.windowMoved == nil {
 			l.windowMoved = make(chan struct{})
 		}
-		room := l.windowMoved
+		windowMoved := l.windowMoved
 		l.mu.Unlock()
 		select {
-		case <-room:
+		case <-windowMoved:
 		case <-ctx.Done():
 			return 0, 0, ctx.Err()
 		}

@@ -124,9 +124,9 @@ func (c *Client) writeLarge(ctx context.Context, parts []command.ParticipantPart
 
 // rejectedAfterPartialWrite turns the rejection of a later batch into an error. Earlier batches took effect, so the
 // statement must not be retried.
-func rejectedAfterPartialWrite(refusal *command.Rejection, changed int64) *command.Result {
+func rejectedAfterPartialWrite(rejection *command.Rejection, changed int64) *command.Result {
 	return &command.Result{Err: errPartialWrite(pgerror.New(pgerror.StatementCompletionUnknown,
-		"statement was only partially executed: the partition rejected the rest (%s)", refusal.Reason), changed)}
+		"statement was only partially executed: the partition rejected the rest (%s)", rejection.Reason), changed)}
 }
 
 // noResponseAfterPartialWrite adjusts the error of a batch that got no response. If earlier batches changed

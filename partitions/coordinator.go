@@ -92,10 +92,10 @@ func (x *txnCoordinator) begin(a *twophase.Attempt) {
 
 // report calls f under the lock to pass an event to the attempt, and then starts the resulting steps.
 func (x *txnCoordinator) report(f func(*twophase.Attempt)) {
-	var room [8]twophase.Step
+	var buf [8]twophase.Step
 	x.mu.Lock()
 	f(x.attempt)
-	steps := x.attempt.AppendSteps(room[:0])
+	steps := x.attempt.AppendSteps(buf[:0])
 	if d := x.attempt.Decision(); d != twophase.Undecided {
 		x.unregister()
 		switch {
@@ -173,11 +173,11 @@ func (x *txnCoordinator) prepare(p object.PartitionID, wait bool) {
 			x.voted(p, no, nil, x.c.notExecuted(x.ctx, p))
 			return
 		}
-		patience := time.Duration(0)
+		lockTimeout := time.Duration(0)
 		if wait && p != x.participants[0] {
-			patience = lockHolderTimeout // avoid a deadlock with a session that waits for this attempt's locks
+			lockTimeout = lockHolderTimeout // avoid a deadlock with a session that waits for this attempt's locks
 		}
-		outcome, err := x.c.sendWithLockTimeout(x.ctx, p, patience, &command.Prepare{
+		outcome, err := x.c.sendWithLockTimeout(x.ctx, p, lockTimeout, &command.Prepare{
 			Transaction: x.id, Participants: x.participants, Wait: wait, Owner: x.owner, Grant: s.grant,
 			More: len(s.chunks) > 1, Continues: s.sent > 0, Part: s.chunks[0].part, BulkLoadSpans: x.bulkLoadSpans,
 		})

@@ -37,8 +37,8 @@ type pinnedComputation[T any] interface {
 }
 
 // computeOnLatestState runs the computation that begin creates on the latest state. If it is rejected with
-// command.NotArrived, it is run again whenever awaited objects arrive, unless hasty (no-wait) is set.
-func computeOnLatestState[T any](ctx context.Context, r *replica, following, hasty bool, begin func() pinnedComputation[T], refusal func(*T) *command.Rejection) (out *T, err error) {
+// command.NotArrived, it is run again whenever awaited objects arrive, unless noWait is set.
+func computeOnLatestState[T any](ctx context.Context, r *replica, following, noWait bool, begin func() pinnedComputation[T], getRejection func(*T) *command.Rejection) (out *T, err error) {
 	compute := func() (awaited bool, err error) {
 		q := begin()
 		defer q.Close()
@@ -51,11 +51,11 @@ func computeOnLatestState[T any](ctx context.Context, r *replica, following, has
 		if err != nil {
 			return false, err
 		}
-		refused := refusal(out)
-		return refused != nil && refused.Reason == command.NotArrived, nil
+		rejection := getRejection(out)
+		return rejection != nil && rejection.Reason == command.NotArrived, nil
 	}
 	awaited, err := compute()
-	if err == nil && awaited && !hasty {
+	if err == nil && awaited && !noWait {
 		_, err = r.park(ctx, compute)
 	}
 	if err != nil {
@@ -94,18 +94,18 @@ func (r *replica) evaluateOnce(ctx context.Context, e *command.EvaluateRequest, 
 
 // evaluateForProposal evaluates a Write on the leader so that its effects can be proposed. locked means that the
 // transaction has already locked the affected objects. The memory for the result rows is charged to held.
-func (r *replica) evaluateForProposal(ctx context.Context, e *command.EvaluateRequest, held *memory.Reservation, hasty, locked bool) (*command.EvaluateResult, error) {
+func (r *replica) evaluateForProposal(ctx context.Context, e *command.EvaluateRequest, held *memory.Reservation, noWait, locked bool) (*command.EvaluateResult, error) {
 	begin := r.machine.Evaluate
 	if locked {
 		begin = r.machine.EvaluateLocked
 	}
-	return computeOnLatestState(ctx, r, false, hasty, func() pinnedComputation[command.EvaluateResult] { return begin(e, held) },
+	return computeOnLatestState(ctx, r, false, noWait, func() pinnedComputation[command.EvaluateResult] { return begin(e, held) },
 		func(out *command.EvaluateResult) *command.Rejection { return out.Rejection })
 }
 
 // validate checks whether a transaction's read set is unchanged in the latest state.
-func (r *replica) validate(ctx context.Context, v *command.ValidateRequest, following, hasty bool) (*command.ValidateResult, error) {
-	return computeOnLatestState(ctx, r, following, hasty, func() pinnedComputation[command.ValidateResult] { return r.machine.Validate(v) },
+func (r *replica) validate(ctx context.Context, v *command.ValidateRequest, following, noWait bool) (*command.ValidateResult, error) {
+	return computeOnLatestState(ctx, r, following, noWait, func() pinnedComputation[command.ValidateResult] { return r.machine.Validate(v) },
 		func(out *command.ValidateResult) *command.Rejection { return out.Rejection })
 }
 

@@ -145,8 +145,8 @@ func (d *txnFinalizer) run() {
 }
 
 // pause waits for the given duration or for a signal on wake. It returns false if the client is closing.
-func (d *txnFinalizer) pause(most time.Duration, wake <-chan struct{}) bool {
-	timer := time.NewTimer(most)
+func (d *txnFinalizer) pause(maxDelay time.Duration, wake <-chan struct{}) bool {
+	timer := time.NewTimer(maxDelay)
 	defer timer.Stop()
 	select {
 	case <-wake:
@@ -166,19 +166,19 @@ func (c *Client) flushFinalizers() {
 	list := slices.Collect(maps.Values(c.finalizers))
 	c.mu.RUnlock()
 	for again := true; again && ctx.Err() == nil; {
-		var told atomic.Bool // a successful send may queue new forgets, so loop again
+		var responded atomic.Bool // a successful send may queue new forgets, so loop again
 		var all sync.WaitGroup
 		for _, d := range list {
 			if body, transactions := d.nextBatch(true); body != nil {
 				all.Go(func() {
 					if d.send(ctx, body, transactions) {
-						told.Store(true)
+						responded.Store(true)
 					}
 				})
 			}
 		}
 		all.Wait()
-		again = told.Load()
+		again = responded.Load()
 	}
 }
 
@@ -228,9 +228,9 @@ func (d *txnFinalizer) nextBatch(closing bool) (body *command.Finalize, list []f
 
 // send sends one batch and reports whether the partition responded. Requests that were not completed are queued
 // again.
-func (d *txnFinalizer) send(ctx context.Context, body *command.Finalize, list []finalizeRequest) (told bool) {
+func (d *txnFinalizer) send(ctx context.Context, body *command.Finalize, list []finalizeRequest) (responded bool) {
 	outcome, err := d.c.send(ctx, d.p, body)
-	concluded, ok := outcome.(*command.FinalizeResult)
+	result, ok := outcome.(*command.FinalizeResult)
 	if err != nil || !ok {
 		d.mu.Lock()
 		d.list = append(list, d.list...)
@@ -238,8 +238,8 @@ func (d *txnFinalizer) send(ctx context.Context, body *command.Finalize, list []
 		d.mu.Unlock()
 		return false
 	}
-	rest := make(map[object.TransactionID]bool, len(concluded.Rest))
-	for _, id := range concluded.Rest {
+	rest := make(map[object.TransactionID]bool, len(result.Rest))
+	for _, id := range result.Rest {
 		rest[id] = true
 	}
 	for i := range list {

@@ -342,11 +342,11 @@ func (v *leaderEvaluation) add(got *command.EvaluateResult) {
 func (v *leaderEvaluation) next(term uint64) (body *command.Prepare, last bool) {
 	n, bytes := 0, 0
 	_, single := v.body.(*command.Write)
-	whole, most := v.write == nil || single && len(v.write.Spans) == 0 || !single && v.maxChanges > 0, maxStagedChanges
+	whole, limit := v.write == nil || single && len(v.write.Spans) == 0 || !single && v.maxChanges > 0, maxStagedChanges
 	if single {
-		most = v.maxChanges
+		limit = v.maxChanges
 	}
-	for n < len(v.changes) && (whole || n == 0 || n < most && bytes < maxEntryBytes) {
+	for n < len(v.changes) && (whole || n == 0 || n < limit && bytes < maxEntryBytes) {
 		bytes += v.changes[n].bytes
 		n++
 	}

@@ -162,9 +162,9 @@ func TestLeaderEvaluatedStatementsApplyOnce(t *testing.T) {
 	close(stop)
 	changes.Wait()
 	for i := range 4 {
-		got, least := valueOf(t, nodes[0].client, 1, 1000+i), counted[i].Load()
-		if most := least + unknown[i].Load(); got < least || got > most {
-			t.Errorf("object %d has %d, want %d to %d", i, got, least, most)
+		got, minimum := valueOf(t, nodes[0].client, 1, 1000+i), counted[i].Load()
+		if maximum := minimum + unknown[i].Load(); got < minimum || got > maximum {
+			t.Errorf("object %d has %d, want %d to %d", i, got, minimum, maximum)
 		}
 	}
 }

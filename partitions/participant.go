@@ -143,7 +143,7 @@ func fitsOneEntry(parts []command.ParticipantPart) bool {
 	return withinLimits(parts, oneEntryBytes, oneEntryTargets)
 }
 
-func withinLimits(parts []command.ParticipantPart, mostBytes, mostTargets int) bool {
+func withinLimits(parts []command.ParticipantPart, maxBytes, maxTargets int) bool {
 	bytes, targets, writes, spans := 0, 0, 0, false
 	for i := range parts {
 		part := &parts[i].Part
@@ -164,7 +164,7 @@ func withinLimits(parts []command.ParticipantPart, mostBytes, mostTargets int) b
 		}
 		writes += len(part.Writes)
 	}
-	return bytes <= mostBytes && targets <= mostTargets && writes <= chunkWrites && (!spans || writes == 1 && len(parts) == 1)
+	return bytes <= maxBytes && targets <= maxTargets && writes <= chunkWrites && (!spans || writes == 1 && len(parts) == 1)
 }
 
 func spanBytes(spans []command.Span) int {

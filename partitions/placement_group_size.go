@@ -60,9 +60,9 @@ func (s *Service) handlePlacementGroupSizes(ctx context.Context, _ object.NodeID
 	}
 	ctx, cancel := context.WithTimeout(ctx, maxSizeCountTime)
 	defer cancel()
-	answer, room := binary.AppendUvarint(nil, uint64(len(groups))), maxSizeCountRows
+	answer, budget := binary.AppendUvarint(nil, uint64(len(groups))), maxSizeCountRows
 	for _, id := range groups {
-		size, known, err := r.machine.PlacementGroupSize(ctx, id, &room)
+		size, known, err := r.machine.PlacementGroupSize(ctx, id, &budget)
 		if err != nil {
 			return nil, err
 		}

@@ -264,7 +264,7 @@ func TestMoveLockedObject(t *testing.T) {
 		nodes := newClusterIn(t, 3, 2, groups, nil)
 		c := nodes[0].client
 		fill(t, c, 2, 4)
-		depart := func(move int, ids ...int) (fates string) {
+		depart := func(move int, ids ...int) (outcomes string) {
 			b := &command.Depart{Move: object.LocationVersion(move), To: 2}
 			for _, id := range ids {
 				b.Objects = append(b.Objects, idOf(id))
@@ -275,9 +275,9 @@ func TestMoveLockedObject(t *testing.T) {
 				t.Fatalf("%v %+v", err, out)
 			}
 			for _, o := range d.Objects {
-				fates += map[[2]bool]string{{true, false}: "gone ", {false, true}: "locked "}[[2]bool{o.Gone, o.Locked}]
+				outcomes += map[[2]bool]string{{true, false}: "gone ", {false, true}: "locked "}[[2]bool{o.Gone, o.Locked}]
 			}
-			return fates
+			return outcomes
 		}
 		owner := c.NewTransaction()
 		defer c.Unlock(owner)

@@ -55,7 +55,7 @@ func TestRecoveryAtEachStep(t *testing.T) {
 	for _, one := range []struct {
 		what              string
 		prepared, partial []object.PartitionID
-		concluded         []object.PartitionID
+		finalized         []object.PartitionID
 		commits           bool
 	}{
 		{what: "nothing"},
@@ -64,9 +64,9 @@ func TestRecoveryAtEachStep(t *testing.T) {
 		{what: "one prepared, one partly", prepared: parts[:1], partial: parts[1:]},
 		{what: "partly prepared", partial: parts},
 		{what: "both prepared", prepared: parts, commits: true},
-		{what: "one notified of the commit", prepared: parts, concluded: parts[:1], commits: true},
-		{what: "the other notified of the commit", prepared: parts, concluded: parts[1:], commits: true},
-		{what: "both notified, before Forget", prepared: parts, concluded: parts, commits: true},
+		{what: "one notified of the commit", prepared: parts, finalized: parts[:1], commits: true},
+		{what: "the other notified of the commit", prepared: parts, finalized: parts[1:], commits: true},
+		{what: "both notified, before Forget", prepared: parts, finalized: parts, commits: true},
 	} {
 		for _, gone := range []object.TransactionID{
 			{Node: nodes[1].id, Incarnation: 0}, // an earlier incarnation of a live node
@@ -89,7 +89,7 @@ func TestRecoveryAtEachStep(t *testing.T) {
 			for _, p := range one.partial {
 				prepare(p, true)
 			}
-			for _, p := range one.concluded {
+			for _, p := range one.finalized {
 				if _, err := c.Execute(testContext(t), p, &command.Finalize{Commit: []object.TransactionID{gone}}); err != nil {
 					t.Fatal(err)
 				}

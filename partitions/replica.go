@@ -168,8 +168,8 @@ func (r *replica) awaitMovingObjects(ctx context.Context, body command.Body) (bo
 // recordExecuted updates the statistics for a command that has an outcome.
 func (r *replica) recordExecuted(outcome any, started time.Time) {
 	r.answered.Add(1)
-	if refusal := rejectionOf(outcome); refusal != nil {
-		r.recordRejection(refusal.Reason)
+	if rejection := rejectionOf(outcome); rejection != nil {
+		r.recordRejection(rejection.Reason)
 	}
 	if r.cfg.Events.Executed != nil {
 		r.cfg.Events.Executed(r.id, r.cfg.Clock.Now().Sub(started))
@@ -203,14 +203,14 @@ func (r *replica) awaitQueued(ctx context.Context, pending *state.PendingCommand
 }
 
 // rejectedOutcome wraps a rejection in the outcome type that matches the command.
-func rejectedOutcome(body command.Body, refusal *command.Rejection) any {
+func rejectedOutcome(body command.Body, rejection *command.Rejection) any {
 	switch body.(type) {
 	case *command.Depart:
-		return &command.DepartResult{Rejection: refusal}
+		return &command.DepartResult{Rejection: rejection}
 	case *command.Prepare:
-		return &command.Vote{Rejection: refusal}
+		return &command.Vote{Rejection: rejection}
 	}
-	return &command.Result{Rejection: refusal}
+	return &command.Result{Rejection: rejection}
 }
 
 func errorOutcome(body command.Body, failure *pgerror.Error) any {

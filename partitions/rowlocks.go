@@ -49,8 +49,8 @@ func (r *replica) awaitLock(ctx context.Context, table *rowlocks.Table, q *rowlo
 	var delay backoff.Exponential
 	timer := time.NewTimer(delay.Next(deadlockCheckDelay, maxDeadlockCheckDelay))
 	defer timer.Stop()
-	var turn rowlocks.YieldSchedule
-	aside := turn.ShouldYield()
+	var schedule rowlocks.YieldSchedule
+	yield := schedule.ShouldYield()
 	for {
 		select {
 		case <-q.Ready():
@@ -62,9 +62,9 @@ func (r *replica) awaitLock(ctx context.Context, table *rowlocks.Table, q *rowlo
 			if cycle := table.DetectDeadlock(q); cycle != nil {
 				return errDeadlock(cycle)
 			}
-			if now := turn.ShouldYield(); now != aside && len(q.Spans) > 0 && !q.Owner.IsZero() {
-				aside = now
-				table.SetYielding(q, aside)
+			if now := schedule.ShouldYield(); now != yield && len(q.Spans) > 0 && !q.Owner.IsZero() {
+				yield = now
+				table.SetYielding(q, yield)
 			}
 			timer.Reset(delay.Next(deadlockCheckDelay, maxDeadlockCheckDelay))
 		case <-ctx.Done():
@@ -171,7 +171,7 @@ func (r *replica) acquireCommandLocks(ctx context.Context, conclusive bool, comm
 	}
 	q := lockRequestPool.Get().(*rowlocks.Request)
 	*q = rowlocks.Request{IDs: q.IDs[:0], Spans: q.Spans[:0], Partition: r.id, Mode: command.ForNoKeyUpdate}
-	apart, stands := false, true
+	spansRaftGroups, sameGrant := false, true
 	for _, body := range commands {
 		switch b := body.(type) {
 		case *command.Depart:
@@ -189,24 +189,24 @@ func (r *replica) acquireCommandLocks(ctx context.Context, conclusive bool, comm
 			addWriteLocks(q, b)
 		case *command.Prepare:
 			addPrepareLocks(q, b)
-			apart = apart || len(b.Participants) > len(commands)
+			spansRaftGroups = spansRaftGroups || len(b.Participants) > len(commands)
 			if b.Grant != (command.LockGrant{}) {
-				stands = stands && (q.Grant == command.LockGrant{} || q.Grant == b.Grant)
+				sameGrant = sameGrant && (q.Grant == command.LockGrant{} || q.Grant == b.Grant)
 				q.Grant = b.Grant
 			}
 		}
 	}
-	if !apart && r.machine.ExceedsEntryBudget(commands...) {
+	if !spansRaftGroups && r.machine.ExceedsEntryBudget(commands...) {
 		q.Grant = command.LockGrant{}
 		return q, rejectionError(command.Cancelled)
 	}
-	if q.Grant != (command.LockGrant{}) && !(stands && table.BeginCommit(q)) {
+	if q.Grant != (command.LockGrant{}) && !(sameGrant && table.BeginCommit(q)) {
 		q.Grant = command.LockGrant{}
 		return q, rejectionError(command.LocksLost)
 	}
 	switch {
 	case len(q.IDs)+len(q.Spans) == 0:
-	case !conclusive && !apart:
+	case !conclusive && !spansRaftGroups:
 		err = r.awaitLock(ctx, table, q)
 	case !table.Acquire(q) && table.Cancel(q) && !conclusive:
 		err = rejectionError(command.RowLocked)

@@ -223,11 +223,11 @@ func (c *Client) multipleRaftGroups() bool {
 // checkDeadlock returns an error if owner is in a wait cycle and is the victim. The victim is the youngest
 // transaction in the cycle. If yields is set, owner is always the victim.
 func (c *Client) checkDeadlock(ctx context.Context, owner object.TransactionID, yields bool) *pgerror.Error {
-	way := findWaitCycle(c.waitsForGraph(ctx), owner)
-	if len(way) == 0 || !yields && slices.ContainsFunc(way, func(w rowlocks.Wait) bool { return isYounger(w.Waiter, owner) }) {
+	cycle := findWaitCycle(c.waitsForGraph(ctx), owner)
+	if len(cycle) == 0 || !yields && slices.ContainsFunc(cycle, func(w rowlocks.Wait) bool { return isYounger(w.Waiter, owner) }) {
 		return nil // no deadlock, or another transaction is the victim
 	}
-	return errDeadlock(way)
+	return errDeadlock(cycle)
 }
 
 // CheckDeadlockWith checks for a deadlock on behalf of a transaction that waits for something other than a
@@ -238,13 +238,13 @@ func (c *Client) CheckDeadlockWith(ctx context.Context, owner object.Transaction
 	for waiter, holders := range others {
 		waits[waiter] = append(waits[waiter], holders...)
 	}
-	way := findWaitCycle(waits, owner)
-	if len(way) == 0 || slices.ContainsFunc(way, func(w rowlocks.Wait) bool {
+	cycle := findWaitCycle(waits, owner)
+	if len(cycle) == 0 || slices.ContainsFunc(cycle, func(w rowlocks.Wait) bool {
 		return slices.Contains(others[w.Waiter], w.Holder) && isYounger(w.Waiter, owner)
 	}) {
 		return nil
 	}
-	return errDeadlock(way)
+	return errDeadlock(cycle)
 }
 
 // waitsForGraph collects the waits-for graph from the leaders of all partitions.
@@ -256,11 +256,11 @@ func (c *Client) waitsForGraph(ctx context.Context) map[object.TransactionID][]o
 		if !t.Waiting {
 			continue
 		}
-		who := t.ID
+		owner := t.ID
 		if !t.Owner.IsZero() {
-			who = t.Owner
+			owner = t.Owner
 		}
-		waits[who] = append(waits[who], t.WaitsFor...)
+		waits[owner] = append(waits[owner], t.WaitsFor...)
 	}
 	return waits
 }
@@ -279,8 +279,8 @@ func findWaitCycle(waits map[object.TransactionID][]object.TransactionID, owner 
 				continue
 			}
 			seen[next] = true
-			if way := search(next); way != nil {
-				return append([]rowlocks.Wait{step}, way...)
+			if cycle := search(next); cycle != nil {
+				return append([]rowlocks.Wait{step}, cycle...)
 			}
 		}
 		return nil

@@ -45,8 +45,8 @@ func (d *directory) Consider(c []byte, _ []any) (any, bool, error) {
 	return &command.AssignResult{Version: object.LocationVersion(d.index)}, true, nil
 }
 
-func (d *directory) Decide(carryOut bool, _ []any) (any, error) {
-	if !carryOut || d.pending == nil {
+func (d *directory) Decide(commit bool, _ []any) (any, error) {
+	if !commit || d.pending == nil {
 		return new(command.AssignResult), nil
 	}
 	for i := 0; i < len(d.pending); i += 8 {
@@ -76,8 +76,8 @@ func TestAssignAndCreateHasOneWinner(t *testing.T) {
 	t.Parallel()
 	nodes := newClusterIn(t, 3, 2, withOracle, acceptAll)
 	stop := make(chan struct{})
-	var beside sync.WaitGroup
-	beside.Go(func() { disturb(t, nodes, stop) })
+	var background sync.WaitGroup
+	background.Go(func() { disturb(t, nodes, stop) })
 	const pairs, workers = 60, 6
 	var created [pairs]atomic.Int64
 	var versions [pairs]atomic.Uint64
@@ -103,7 +103,7 @@ func TestAssignAndCreateHasOneWinner(t *testing.T) {
 	}
 	wg.Wait()
 	close(stop)
-	beside.Wait()
+	background.Wait()
 	for n := range pairs {
 		if got := created[n].Load(); got != 1 {
 			t.Errorf("pair %d was created %d times", n, got)

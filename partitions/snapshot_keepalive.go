@@ -29,12 +29,12 @@ func errSnapshotTooOld() *pgerror.Error {
 // KeepAlive keeps the snapshot from expiring while it is idle, until Close or for at most the given duration. After
 // that duration, its methods fail with 72000. The snapshot is still lost if a node that holds one of its pinned
 // states stops, because no other node has that state.
-func (s *Snapshot) KeepAlive(most time.Duration) {
+func (s *Snapshot) KeepAlive(timeout time.Duration) {
 	k := &s.keepAlive
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	k.until = s.c.cfg.Clock.Now().Add(most)
-	k.timer = time.AfterFunc(min(keepAliveInterval, most), s.renew)
+	k.until = s.c.cfg.Clock.Now().Add(timeout)
+	k.timer = time.AfterFunc(min(keepAliveInterval, timeout), s.renew)
 }
 
 // renew refreshes the snapshot's pins and schedules the next renewal. It closes the snapshot once the deadline has

@@ -136,14 +136,14 @@ func (s *Service) pinRaftGroup(ctx context.Context, replicas []*replica, held bo
 	if !group.IsLeader() {
 		return nil, replicas[0].notLeader()
 	}
-	letGo := func() {
+	release := func() {
 		for _, p := range pinned {
 			p.Close()
 		}
 		pinned = pinned[:0]
 	}
 	take := func() error {
-		letGo()
+		release()
 		for _, r := range replicas {
 			p, err := r.machine.Pin()
 			if err != nil {
@@ -161,7 +161,7 @@ func (s *Service) pinRaftGroup(ctx context.Context, replicas []*replica, held bo
 		err = group.Read(ctx, take)
 	}
 	if err != nil {
-		letGo()
+		release()
 		return nil, err
 	}
 	pins := make([]command.SnapshotPin, len(replicas))
@@ -173,7 +173,7 @@ func (s *Service) pinRaftGroup(ctx context.Context, replicas []*replica, held bo
 			if pinned = pinned[i:]; hold != nil {
 				hold.Release(ctx)
 			}
-			letGo()
+			release()
 			return nil, err
 		}
 	}

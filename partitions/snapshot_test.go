@@ -100,11 +100,11 @@ func TestSnapshotsResolvePreparedTransactions(t *testing.T) {
 	two := []object.PartitionID{1, 2}
 	half := object.TransactionID{Node: "x", Incarnation: 1, Sequence: 1}
 	whole := object.TransactionID{Node: "x", Incarnation: 1, Sequence: 2}
-	told := object.TransactionID{Node: "x", Incarnation: 1, Sequence: 3}
+	reported := object.TransactionID{Node: "x", Incarnation: 1, Sequence: 3}
 	prepare(half, two, 0, 1)
 	prepare(whole, two, 1, two...)
-	prepare(told, two, 2, two...)
-	if _, err := c.Execute(testContext(t), 2, &command.Finalize{Commit: []object.TransactionID{told}}); err != nil {
+	prepare(reported, two, 2, two...)
+	if _, err := c.Execute(testContext(t), 2, &command.Finalize{Commit: []object.TransactionID{reported}}); err != nil {
 		t.Fatal(err)
 	}
 	for _, parts := range [][]object.PartitionID{{1, 2}, {1, 2, 3}, {1}, {1, 3}} {
@@ -132,9 +132,9 @@ func TestSnapshotsResolvePreparedTransactions(t *testing.T) {
 	if a, b := valuesIn(t, after, 1)[1000], valuesIn(t, after, 2)[2000]; a != 1 || b != 1 {
 		t.Errorf("%d and %d after all participants had prepared", a, b)
 	}
-	conclude := &command.Finalize{Commit: []object.TransactionID{half, whole, told}}
+	finalize := &command.Finalize{Commit: []object.TransactionID{half, whole, reported}}
 	for _, p := range two {
-		if _, err := c.Execute(testContext(t), p, conclude); err != nil {
+		if _, err := c.Execute(testContext(t), p, finalize); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -162,10 +162,10 @@ func testTransfersThroughLeaderChanges(t *testing.T, groups layout) {
 	const accounts, clients, each = 3, 6, 30
 	fill(t, nodes[0].client, 2, accounts)
 	stop := make(chan struct{})
-	var beside sync.WaitGroup
-	beside.Go(func() { disturb(t, nodes, stop) })
+	var background sync.WaitGroup
+	background.Go(func() { disturb(t, nodes, stop) })
 	var snapshots int
-	beside.Go(func() {
+	background.Go(func() {
 		for {
 			select {
 			case <-stop:
@@ -196,7 +196,7 @@ func testTransfersThroughLeaderChanges(t *testing.T, groups layout) {
 	}
 	wg.Wait()
 	close(stop)
-	beside.Wait()
+	background.Wait()
 	for i := range 2 * accounts {
 		want := int64(0)
 		for c := range moved {

@@ -42,12 +42,12 @@ func (c *conn) CopyOut(columns int, binary bool) error {
 }
 
 // WriteCopy implements session.Copier. It queues a CopyData message and flushes if the buffer is full.
-func (c *conn) WriteCopy(ctx context.Context, least int64, f func([]byte) []byte) error {
-	if least > maxRetainedOutputBytes {
-		if least > maxOutputMessage {
-			return errRowTooLarge(least)
+func (c *conn) WriteCopy(ctx context.Context, minBytes int64, f func([]byte) []byte) error {
+	if minBytes > maxRetainedOutputBytes {
+		if minBytes > maxOutputMessage {
+			return errRowTooLarge(minBytes)
 		}
-		if err := c.w.memory.Set(ctx, int64(len(c.w.buf))+2*least); err != nil {
+		if err := c.w.memory.Set(ctx, int64(len(c.w.buf))+2*minBytes); err != nil {
 			return err
 		}
 	}

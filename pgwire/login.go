@@ -36,13 +36,13 @@ func (c *conn) login(ctx context.Context, start *session.Startup) error {
 	if c.srv.cfg.Access == nil {
 		return nil
 	}
-	who := auth.Client{User: start.User, Database: start.Database}
-	who.Address, _ = netip.ParseAddr(hostOf(c.net.RemoteAddr()))
+	client := auth.Client{User: start.User, Database: start.Database}
+	client.Address, _ = netip.ParseAddr(hostOf(c.net.RemoteAddr()))
 	secured, _ := c.net.(*tls.Conn)
-	who.Encrypted = secured != nil
-	rule := c.srv.cfg.Access.Rule(&who)
+	client.Encrypted = secured != nil
+	rule := c.srv.cfg.Access.Rule(&client)
 	if rule == nil || rule.Method == auth.Reject {
-		return c.accessRuleError(&who, rule)
+		return c.accessRuleError(&client, rule)
 	}
 	if rule.RequireCert {
 		if err := checkCertificate(secured, rule, start.User); err != nil {
@@ -65,17 +65,17 @@ func hostOf(a net.Addr) string {
 }
 
 // accessRuleError returns the error for a client that matches a reject rule or, if rule is nil, no rule at all.
-func (c *conn) accessRuleError(who *auth.Client, rule *auth.Rule) error {
+func (c *conn) accessRuleError(client *auth.Client, rule *auth.Rule) error {
 	encryption := "no encryption"
-	if who.Encrypted {
+	if client.Encrypted {
 		encryption = "SSL encryption"
 	}
 	if rule != nil {
 		return pgerror.New(pgerror.InvalidAuthorization, "access rules reject connection for host \"%s\", user \"%s\", database \"%s\", %s",
-			who.Address, who.User, who.Database, encryption)
+			client.Address, client.User, client.Database, encryption)
 	}
 	return pgerror.New(pgerror.InvalidAuthorization, "no access rule for host \"%s\", user \"%s\", database \"%s\", %s",
-		who.Address, who.User, who.Database, encryption)
+		client.Address, client.User, client.Database, encryption)
 }
 
 // checkCertificate checks that the client presented a certificate and, if the rule requires it, that its common

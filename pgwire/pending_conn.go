@@ -28,12 +28,12 @@ func (s *Server) admit(conn net.Conn) *pendingConn {
 	}
 	s.serving.Add(1)
 	if s.pending = append(s.pending, one); len(s.pending) > s.cfg.MaxConnections+extraPendingConns {
-		crowd := make(map[string]int)
+		perHost := make(map[string]int)
 		for _, other := range s.pending {
-			crowd[other.host]++
+			perHost[other.host]++
 		}
-		most := slices.MaxFunc(s.pending, func(a, b *pendingConn) int { return crowd[a.host] - crowd[b.host] })
-		i := slices.IndexFunc(s.pending, func(other *pendingConn) bool { return other.host == most.host })
+		busiest := slices.MaxFunc(s.pending, func(a, b *pendingConn) int { return perHost[a.host] - perHost[b.host] })
+		i := slices.IndexFunc(s.pending, func(other *pendingConn) bool { return other.host == busiest.host })
 		s.pending[i].cancel()
 		_ = s.pending[i].Close()
 		s.pending = slices.Delete(s.pending, i, i+1)

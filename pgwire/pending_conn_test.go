@@ -22,17 +22,17 @@ func TestIdleConnectionFloodDoesNotBlockClients(t *testing.T) {
 		t.Skipf("the system has no second address on loopback: %v", err)
 	}
 	defer other.Close()
-	var crowd []net.Conn
+	var flood []net.Conn
 	for range 2 + extraPendingConns + 20 {
 		c, err := net.Dial("tcp", addr)
 		if err != nil {
 			t.Fatal(err)
 		}
 		defer c.Close()
-		crowd = append(crowd, c)
+		flood = append(flood, c)
 	}
-	_ = crowd[0].SetReadDeadline(time.Now().Add(60 * time.Second))
-	if n, err := crowd[0].Read(make([]byte, 1)); err != io.EOF {
+	_ = flood[0].SetReadDeadline(time.Now().Add(60 * time.Second))
+	if n, err := flood[0].Read(make([]byte, 1)); err != io.EOF {
 		t.Errorf("the oldest idle connection: %d, %v", n, err)
 	}
 	_ = other.SetDeadline(time.Now().Add(60 * time.Second))

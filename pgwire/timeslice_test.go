@@ -35,7 +35,7 @@ func TestTimeSlices(t *testing.T) {
 	defer served.Close()
 	c := newConn(s, socket.Wrap(served))
 	flush := []byte{'H', 0, 0, 0, 4}
-	serve := func(messages int) (inTurn bool) {
+	serve := func(messages int) (inTimeSlice bool) {
 		t.Helper()
 		for range messages {
 			if _, err := c.r.next(context.Background()); err != nil {

@@ -52,9 +52,9 @@ type Config struct {
 	Logger   *slog.Logger // nil discards log output
 	// Audit logs changes to the schema and to roles. If it is nil, auditing is off.
 	Audit *slog.Logger
-	// Turns schedules the time slices of CPU-intensive statements. If it is nil, statements never wait for a time
+	// TimeSlices schedules the time slices of CPU-intensive statements. If it is nil, statements never wait for a time
 	// slice.
-	Turns *timeslice.Scheduler
+	TimeSlices *timeslice.Scheduler
 }
 
 func (c Config) withDefaults() (Config, error) {

@@ -94,13 +94,13 @@ func BenchmarkPointUpdate(b *testing.B) {
 
 // TestHotPathAllocations limits the number of allocations in a point read and a point update.
 func TestHotPathAllocations(t *testing.T) {
-	for sql, most := range map[string]float64{
+	for sql, maximum := range map[string]float64{
 		"SELECT n FROM t WHERE id = $1":        12,
 		"UPDATE t SET n = n + 1 WHERE id = $1": 12,
 	} {
 		s, params := prepared(t, sql)
-		if got := testing.AllocsPerRun(100, func() { runPrepared(t, s, params) }); got > most {
-			t.Errorf("%s allocates %v times, want at most %v", sql, got, most)
+		if got := testing.AllocsPerRun(100, func() { runPrepared(t, s, params) }); got > maximum {
+			t.Errorf("%s allocates %v times, want at most %v", sql, got, maximum)
 		}
 	}
 }

@@ -81,8 +81,8 @@ func (e *encoder) Columns(c []session.Column) error { e.columns, e.f = c, e.form
 
 func (e *encoder) Row(values []datum.Datum) error {
 	for i, v := range values {
-		room, _ := timeslice.Grow(e.stop, []byte{}, int(v.MinOutputBytes()))
-		text := datum.AppendTextMetered(room, &v, e.columns[i].Type, e.f, e.f.Meter)
+		buf, _ := timeslice.Grow(e.stop, []byte{}, int(v.MinOutputBytes()))
+		text := datum.AppendTextMetered(buf, &v, e.columns[i].Type, e.f, e.f.Meter)
 		if err := datum.ChargeBytes(e.f.Meter, len(text)); err != nil {
 			return err
 		}

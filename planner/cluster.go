@@ -21,7 +21,7 @@ type ClusterSessions interface {
 	Activity(ctx context.Context) ([]pgcatalog.Activity, error)
 	// Signal cancels the current statement of a session, or terminates the session if end is true. It reports
 	// whether the session exists.
-	Signal(ctx context.Context, pid uint32, end bool) (there bool, err error)
+	Signal(ctx context.Context, pid uint32, end bool) (exists bool, err error)
 }
 
 // Activity returns the current activity of this node's sessions, with passwords redacted from the queries.
@@ -136,13 +136,13 @@ func (cl *clusterAccess) signal(pid int32, end bool, wait time.Duration) (bool, 
 		if err := cl.checkSignalPrivilege(&list[i], end); err != nil {
 			return false, err
 		}
-		there, err := cl.backend.deps.Peers.Signal(cl.frame.ctx, uint32(pid), end)
-		if there && err == nil {
+		exists, err := cl.backend.deps.Peers.Signal(cl.frame.ctx, uint32(pid), end)
+		if exists && err == nil {
 			cl.frame.effects.signal(sentSignal{pid, end})
 			return cl.awaitEnd(pid, wait)
 		}
-		if there || err != nil {
-			return there, err
+		if exists || err != nil {
+			return exists, err
 		}
 	}
 	cl.conn.sendNotice("WARNING", *pgerror.New(pgerror.Warning, "PID %d is not a PostgreSQL backend process", pid))
@@ -204,8 +204,8 @@ func (cl *clusterAccess) checkDatabaseUnused(p *plan.Plan, tree ast.Statement) e
 	if name == "" {
 		return nil
 	}
-	of, refused := cl.catalog.current().DatabaseNamed(name), func(n catalog.RequiredPrivilege) bool { return cl.identity.actor().CheckPrivilege(&n) != nil }
-	if of == nil || cl.tx.modes.readOnly || slices.ContainsFunc(p.RequiredPrivileges, refused) { // do not terminate sessions for a statement that will be rejected
+	of, denied := cl.catalog.current().DatabaseNamed(name), func(n catalog.RequiredPrivilege) bool { return cl.identity.actor().CheckPrivilege(&n) != nil }
+	if of == nil || cl.tx.modes.readOnly || slices.ContainsFunc(p.RequiredPrivileges, denied) { // do not terminate sessions for a statement that will be rejected
 		return nil
 	}
 	others, err := cl.sessionsIn(of.OID)

@@ -255,9 +255,9 @@ func (r *statementRun) copyOut(ctx context.Context) (session.Completion, error) 
 		done.Bytes += int64(len(b) - before)
 		return b
 	}
-	for n, told := int64(0), int64(-copyBlockBytes); ; n++ {
-		if done.Bytes-told >= copyBlockBytes {
-			done.Rows, told = n, done.Bytes
+	for n, reported := int64(0), int64(-copyBlockBytes); ; n++ {
+		if done.Bytes-reported >= copyBlockBytes {
+			done.Rows, reported = n, done.Bytes
 			r.s.conn.activity.SetCopyProgress(done)
 		}
 		var ok bool
@@ -272,13 +272,13 @@ func (r *statementRun) copyOut(ctx context.Context) (session.Completion, error) 
 			}
 			return session.Completion{Tag: r.result.Tag(n)}, client.CopyDone()
 		}
-		least := int64(0)
+		minBytes := int64(0)
 		for i := range row {
-			if least += row[i].MinOutputBytes(); row[i].IsNull() {
-				least += int64(len(c.Options.Null))
+			if minBytes += row[i].MinOutputBytes(); row[i].IsNull() {
+				minBytes += int64(len(c.Options.Null))
 			}
 		}
-		if err := client.WriteCopy(writing, least, appendRow); err != nil {
+		if err := client.WriteCopy(writing, minBytes, appendRow); err != nil {
 			return session.Completion{}, err
 		}
 	}

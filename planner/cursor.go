@@ -306,23 +306,23 @@ func (set *portalSet) cursorKey(name, table string, oid uint32, column int) (dat
 	if p == nil {
 		return datum.Null, errNoCursor(name)
 	}
-	refuse := func(format string, args ...any) (datum.Datum, error) {
+	reject := func(format string, args ...any) (datum.Datum, error) {
 		return datum.Null, pgerror.New(pgerror.InvalidCursorState, "cursor \"%s\" "+format, append([]any{name}, args...)...)
 	}
 	switch {
 	case p.description.Columns == nil:
-		return refuse("is not a SELECT query")
+		return reject("is not a SELECT query")
 	case p.detached:
-		return refuse("is held from a previous transaction")
+		return reject("is held from a previous transaction")
 	}
 	at, count := positionIn(p.run.plan, object.OID(oid))
 	switch {
 	case count > 1:
-		return refuse("has multiple FOR UPDATE/SHARE references to table \"%s\"", table)
+		return reject("has multiple FOR UPDATE/SHARE references to table \"%s\"", table)
 	case count == 0 && p.run.plan != nil && lockOf(p.run.plan) != nil:
-		return refuse("does not have a FOR UPDATE/SHARE reference to table \"%s\"", table)
+		return reject("does not have a FOR UPDATE/SHARE reference to table \"%s\"", table)
 	case count == 0:
-		return refuse("is not a simply updatable scan of table \"%s\"", table)
+		return reject("is not a simply updatable scan of table \"%s\"", table)
 	}
 	row := p.run.currentRow
 	if c := p.scroll; c != nil {
@@ -331,7 +331,7 @@ func (set *portalSet) cursorKey(name, table string, oid uint32, column int) (dat
 		}
 	}
 	if row == nil {
-		return refuse("is not positioned on a row")
+		return reject("is not positioned on a row")
 	}
 	return row[at.Column+column], nil
 }

@@ -117,12 +117,12 @@ func (v *catalogView) findDatabase(ctx context.Context, name string) error {
 // another client creates the database concurrently.
 func (v *catalogView) makeDatabase(ctx context.Context, name string) error {
 	b := v.backend
-	maker, err := b.openInternal(0)
+	creator, err := b.openInternal(0)
 	if err != nil {
 		return err
 	}
-	defer maker.Close()
-	err = maker.executeUnchecked(ctx, define.NewDatabase(name, catalog.BootstrapRole))
+	defer creator.Close()
+	err = creator.executeUnchecked(ctx, define.NewDatabase(name, catalog.BootstrapRole))
 	_ = b.deps.Catalog.Refresh(ctx)
 	if d := b.deps.Catalog.Catalog().DatabaseNamed(name); d != nil {
 		v.database = d.OID

@@ -12,12 +12,12 @@ import (
 // TestWriteSkewThroughErrors runs two transactions that each get an error and then change the row that caused the
 // other's error. One of them must fail, even though both rolled back to a savepoint after the error.
 func TestWriteSkewThroughErrors(t *testing.T) {
-	for _, told := range []string{"SELECT 1 / v FROM op WHERE id = %", "INSERT INTO op VALUES (%, 1)"} {
+	for _, reported := range []string{"SELECT 1 / v FROM op WHERE id = %", "INSERT INTO op VALUES (%, 1)"} {
 		b := newBackend(t, executetest.New(3), serializable)
 		x, y := connect(t, b, nil), connect(t, b, nil)
 		x.do(t, "CREATE TABLE op (id int PRIMARY KEY, v int); INSERT INTO op VALUES (1, 0), (2, 0)")
 		on := func(id byte) string {
-			out := []byte(told)
+			out := []byte(reported)
 			for i := range out {
 				if out[i] == '%' {
 					out[i] = id
@@ -35,7 +35,7 @@ func TestWriteSkewThroughErrors(t *testing.T) {
 		x.do(t, "ROLLBACK TO a; DELETE FROM op WHERE id = 2; COMMIT")
 		err := y.query(context.Background(), "ROLLBACK TO a; DELETE FROM op WHERE id = 1; COMMIT")
 		if e := pgerror.As(err); e == nil || e.Code != pgerror.SerializationFailure {
-			t.Errorf("%s: the second COMMIT says %v", told, err)
+			t.Errorf("%s: the second COMMIT says %v", reported, err)
 		}
 	}
 }

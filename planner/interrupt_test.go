@@ -20,8 +20,8 @@ import (
 // of heap allocations.
 type watched struct {
 	context.Context
-	sample     [1]metrics.Sample
-	last, most uint64
+	sample        [1]metrics.Sample
+	last, maximum uint64
 }
 
 func (c *watched) Err() error {
@@ -29,7 +29,7 @@ func (c *watched) Err() error {
 	metrics.Read(c.sample[:])
 	now := c.sample[0].Value.Uint64()
 	if c.last > 0 {
-		c.most = max(c.most, now-c.last)
+		c.maximum = max(c.maximum, now-c.last)
 	}
 	c.last = now
 	return c.Context.Err()
@@ -74,8 +74,8 @@ func TestLongListsAreCancelable(t *testing.T) {
 		} else {
 			err = c.s.Parse(ctx, "", sql, nil)
 		}
-		if _ = ctx.Err(); err != nil || ctx.most > items/2 {
-			t.Errorf("%s: %d objects were allocated between two cancellation checks; error: %v", name, ctx.most, err)
+		if _ = ctx.Err(); err != nil || ctx.maximum > items/2 {
+			t.Errorf("%s: %d objects were allocated between two cancellation checks; error: %v", name, ctx.maximum, err)
 		}
 	}
 }

@@ -19,8 +19,8 @@ func TestLongKeys(t *testing.T) {
 	run, _ := smallSession(t)
 	const long = "repeat('x', 17000)"
 	for _, step := range []struct {
-		sql     string
-		refused bool
+		sql      string
+		rejected bool
 	}{
 		{"CREATE TABLE t (k text PRIMARY KEY, u text UNIQUE, v text)", false},
 		{"INSERT INTO t VALUES (repeat('x', 16000), repeat('x', 16000), " + long + ")", false},
@@ -32,7 +32,7 @@ func TestLongKeys(t *testing.T) {
 		{"CREATE INDEX ON t (v)", false},
 		{"DELETE FROM t WHERE k = " + long + " OR u = " + long, false},
 	} {
-		if err := run(step.sql); (err != nil) != step.refused || err != nil && sqlState(err) != pgerror.ProgramLimitExceeded {
+		if err := run(step.sql); (err != nil) != step.rejected || err != nil && sqlState(err) != pgerror.ProgramLimitExceeded {
 			t.Errorf("%s: %v", step.sql, err)
 		}
 	}

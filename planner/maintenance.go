@@ -153,8 +153,8 @@ func (m *maintenance) reindex(r *ast.Reindex) error {
 		}
 		need.OID, need.Class = table, catalog.TableClass
 	}
-	if refused := m.identity.actor().CheckPrivilege(&need); refused != nil {
-		return refused
+	if denied := m.identity.actor().CheckPrivilege(&need); denied != nil {
+		return denied
 	}
 	return nil
 }

@@ -66,7 +66,7 @@ func TestMemoryIsReleased(t *testing.T) {
 	}
 	r.format = s.Format
 	c := &client{r: r, s: s}
-	refused := 0
+	rejected := 0
 	for _, step := range []struct {
 		sql  string
 		held bool // something stays open after the statement
@@ -112,7 +112,7 @@ func TestMemoryIsReleased(t *testing.T) {
 	} {
 		err := c.query(context.Background(), step.sql)
 		if sqlState(err) == pgerror.OutOfMemory {
-			refused++
+			rejected++
 		}
 		_ = s.Sync(context.Background(), err != nil)
 		if held := account.Held(); held < 0 || held > 0 != step.held {
@@ -120,8 +120,8 @@ func TestMemoryIsReleased(t *testing.T) {
 		}
 		c.take()
 	}
-	if refused < 3 {
-		t.Errorf("%d statements were rejected, want at least the 3 that are too large", refused)
+	if rejected < 3 {
+		t.Errorf("%d statements were rejected, want at least the 3 that are too large", rejected)
 	}
 	// Garbage is not charged: each row's values are released before the next row is computed.
 	if err := c.query(context.Background(), "SELECT max(length(repeat(g::text, 1000000))) FROM generate_series(1, 200) g"); err != nil {

@@ -167,11 +167,11 @@ func (pl *statementPlanner) sharedPlan(st *statement, snap *catalog.Snapshot) *p
 		return nil
 	}
 	if st.fingerprinted == nil {
-		shape, ok := lexer.TakeFingerprint(st.text, plans.MaxLiterals())
+		fingerprint, ok := lexer.TakeFingerprint(st.text, plans.MaxLiterals())
 		if !ok {
 			return nil
 		}
-		st.fingerprinted = &fingerprintedStatement{fingerprint: shape}
+		st.fingerprinted = &fingerprintedStatement{fingerprint: fingerprint}
 	}
 	f := st.fingerprinted
 	if f.parameters = plans.Parameters(f.fingerprint.Text); len(f.parameters) == 0 {

@@ -108,11 +108,11 @@ func (g *queries) one(of ...string) string { return of[g.rand.IntN(len(of))] }
 
 // another returns a statement with the same fingerprint as text but different literals.
 func (g *queries) another(text string) string {
-	shape, ok := lexer.TakeFingerprint(text, 100)
+	fingerprint, ok := lexer.TakeFingerprint(text, 100)
 	if !ok {
 		return text
 	}
-	parts := strings.Split(shape.Text, "\x00")
+	parts := strings.Split(fingerprint.Text, "\x00")
 	out := parts[0]
 	for _, part := range parts[1:] {
 		switch part[0] {

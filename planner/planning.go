@@ -225,7 +225,7 @@ func (pl *statementPlanner) bindTo(ctx context.Context, st *statement, snap *cat
 		SearchPath: pl.names.path.schemas, CreationSchema: pl.names.path.target, TempSchema: pl.names.tempSchema,
 		Format: derived.format, Disabled: derived.plan.Disabled, NoRowSecurity: derived.noRowSecurity,
 		Parse: dialect.Parse, ParseSetting: pl.settings.parseStored, Session: pl.functions,
-		Notice: derived.execution.Notice, Reserve: pl.frame.reserve, TimeSlices: b.cfg.Turns,
+		Notice: derived.execution.Notice, Reserve: pl.frame.reserve, TimeSlices: b.cfg.TimeSlices,
 		ReservePlanMemory: func(bytes int64) error { return pl.frame.planGrowthMemory.Add(ctx, bytes) },
 		Rows:              func(t *catalog.Table) (int64, bool) { return b.tableRows(ctx, t) },
 		Statistics:        func(t *catalog.Table) *statistics.Table { return b.statistics(ctx, t) },

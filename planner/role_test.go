@@ -98,7 +98,7 @@ func TestConflictErrorHidesKeyWithoutPrivilege(t *testing.T) {
 	owner := connect(t, b, nil)
 	owner.do(t, "CREATE USER eve; CREATE USER ada BYPASSRLS; CREATE TABLE t (a int PRIMARY KEY, n int); GRANT ALL ON t TO eve, ada")
 	owner.do(t, "INSERT INTO t VALUES (1, 0), (4711, 0); ALTER TABLE t ENABLE ROW LEVEL SECURITY; CREATE POLICY p ON t USING (true)")
-	for name, told := range map[string]bool{"eve": false, "ada": true} {
+	for name, reported := range map[string]bool{"eve": false, "ada": true} {
 		c := connectAs(t, b, name, nil)
 		c.do(t, "BEGIN")
 		c.do(t, "SELECT n FROM t WHERE a = 4711")
@@ -107,7 +107,7 @@ func TestConflictErrorHidesKeyWithoutPrivilege(t *testing.T) {
 		if err == nil {
 			err = c.query(t.Context(), "COMMIT")
 		}
-		if e := pgerror.As(err); e == nil || e.Code != pgerror.SerializationFailure || strings.Contains(e.Message, "4711") != told {
+		if e := pgerror.As(err); e == nil || e.Code != pgerror.SerializationFailure || strings.Contains(e.Message, "4711") != reported {
 			t.Errorf("%s: %v", name, err)
 		}
 		c.s.Close()

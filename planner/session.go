@@ -140,7 +140,7 @@ func (s *Session) Close() {
 func (s *Session) refreshSettings() {
 	s.settings.derive(catalogNames{&s.names}, &execute.Settings{
 		Session: &s.functions, Actor: s.identity.actor, Catalog: s.names.source, TableRows: s.backend.tableRows,
-		Memory: s.conn.Memory, Reserve: s.frame.reserve, Values: &s.frame.valueMemory, Disk: s.conn.disk, TimeSlices: s.backend.cfg.Turns,
+		Memory: s.conn.Memory, Reserve: s.frame.reserve, Values: &s.frame.valueMemory, Disk: s.conn.disk, TimeSlices: s.backend.cfg.TimeSlices,
 		Generated: s.sequences.note, BuildProgress: s.conn.activity.SetBuildProgress,
 		RunAs: func(role object.RoleID, fn func() error) error { return s.runAs(role, securityDefiner, fn) },
 		Notice: func(m plan.Notice) {

@@ -156,8 +156,8 @@ func (ss *sessionSettings) set(name, value string, local bool) error {
 	}
 	ss.assign(known, key, kept, local)
 	ss.resetRoleOnAuthChange(key, local)
-	if most := ss.backend.cfg.MaxWorkMem; key == "work_mem" && most > 0 && ss.derived.execution.WorkMem == most && kept != strconv.FormatInt(most>>10, 10) {
-		ss.conn.notice("WARNING", pgerror.Warning, fmt.Sprintf("work_mem is capped at %d kB by limits.sort-memory in the server's configuration", most>>10))
+	if limit := ss.backend.cfg.MaxWorkMem; key == "work_mem" && limit > 0 && ss.derived.execution.WorkMem == limit && kept != strconv.FormatInt(limit>>10, 10) {
+		ss.conn.notice("WARNING", pgerror.Warning, fmt.Sprintf("work_mem is capped at %d kB by limits.sort-memory in the server's configuration", limit>>10))
 	}
 	return nil
 }

@@ -48,13 +48,13 @@ func TestSQLFeaturesIsAccurate(t *testing.T) {
 	for id, use := range featureUses {
 		c := connect(t, newBackend(t, executetest.New(1), Config{}), nil)
 		c.do(t, "CREATE TABLE t (a int PRIMARY KEY, b int)")
-		said := c.do(t, fmt.Sprintf("SELECT is_supported, count(*) OVER () = %d FROM information_schema.sql_features ORDER BY feature_id <> '%s' LIMIT 1", len(featureUses), id))
+		reported := c.do(t, fmt.Sprintf("SELECT is_supported, count(*) OVER () = %d FROM information_schema.sql_features ORDER BY feature_id <> '%s' LIMIT 1", len(featureUses), id))
 		want, err := "YES|t", c.query(t.Context(), use)
 		if err != nil {
 			want = "NO|t"
 		}
-		if !strings.Contains(strings.ReplaceAll(said, " ", ""), want) {
-			t.Errorf("%s: %v, and sql_features has\n%s", use, err, said)
+		if !strings.Contains(strings.ReplaceAll(reported, " ", ""), want) {
+			t.Errorf("%s: %v, and sql_features has\n%s", use, err, reported)
 		}
 	}
 }

@@ -201,7 +201,7 @@ func (r *statementRun) startOnce(ctx context.Context) error {
 		s.temporary.noteStatement(p, r.st.tree)
 	}
 	if err != nil {
-		env := &expr.Env{Env: sqlfn.Env{Format: s.settings.derived.format, Interrupt: ctx, Reserve: s.frame.reserve, TimeSlices: s.backend.cfg.Turns}}
+		env := &expr.Env{Env: sqlfn.Env{Format: s.settings.derived.format, Interrupt: ctx, Reserve: s.frame.reserve, TimeSlices: s.backend.cfg.TimeSlices}}
 		return r.input.addErrorContext(env, shiftErrorPosition(err, r.st.offset))
 	}
 	r.result, r.execution, r.plan, r.columns = x, x, p, p.Columns

@@ -43,7 +43,7 @@ func (s *Session) deparse(view *catalog.Table) (string, bool) {
 	take, source := func(bytes int64) error { return held.Add(s.frame.ctx, bytes) }, s.names.source()
 	return deparse.View(s.frame.ctx, view, bind.Config{
 		Catalog: source.Snapshot, Format: s.settings.derived.format, Database: s.conn.Database, Role: s.identity.role(), SearchPath: s.names.path.schemas,
-		TempSchema: s.names.tempSchema, Parse: dialect.Parse, Reserve: take, ReservePlanMemory: take, TimeSlices: s.backend.cfg.Turns,
+		TempSchema: s.names.tempSchema, Parse: dialect.Parse, Reserve: take, ReservePlanMemory: take, TimeSlices: s.backend.cfg.TimeSlices,
 	}, source)
 }
 

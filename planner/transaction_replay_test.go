@@ -252,11 +252,11 @@ func TestReplayKeepsLastValue(t *testing.T) {
 	main, other := connect(t, b, nil), connect(t, b, nil)
 	other.do(t, "CREATE TABLE t (id serial PRIMARY KEY, n int); INSERT INTO t VALUES (0, 0)")
 	main.do(t, "BEGIN; SELECT n FROM t WHERE id = 0 AND _revision > 0; INSERT INTO t (n) VALUES (0)")
-	told := main.do(t, "SELECT nextval('t_id_seq') AS v")
+	reported := main.do(t, "SELECT nextval('t_id_seq') AS v")
 	other.do(t, "UPDATE t SET n = n WHERE id = 0")
 	main.do(t, "COMMIT")
-	if got := main.do(t, "SELECT lastval() AS v"); got != told {
-		t.Errorf("nextval: %slastval: %s", told, got)
+	if got := main.do(t, "SELECT lastval() AS v"); got != reported {
+		t.Errorf("nextval: %slastval: %s", reported, got)
 	}
 }
 

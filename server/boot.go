@@ -48,11 +48,11 @@ func (n *Node) openCertificates(context.Context) error {
 	if !ok {
 		return nil
 	}
-	keeper, err := certs.Load(certs.Files{CA: ca, Certificate: certificate, Key: key}, n.log.With("part", "tls"))
+	reloader, err := certs.Load(certs.Files{CA: ca, Certificate: certificate, Key: key}, n.log.With("part", "tls"))
 	if err != nil {
 		return fmt.Errorf("could not load TLS certificates (settings \"tls\"): %w", err)
 	}
-	n.certs = keeper
+	n.certs = reloader
 	return nil
 }
 
@@ -255,7 +255,7 @@ func (n *Node) startPlanner(context.Context) error {
 	n.transport.Handle(methodGroupTraffic, n.handleGroupTraffic)
 	n.serveTableLocks()
 	n.planner, err = planner.New(planner.Config{
-		Version: Version(), Database: n.cfg.Database, Turns: n.timeSlices, Logger: n.log.With("part", "planner"), Audit: n.audit, MaxWorkMem: n.cfg.Limits.SortBytes, Disk: disk,
+		Version: Version(), Database: n.cfg.Database, TimeSlices: n.timeSlices, Logger: n.log.With("part", "planner"), Audit: n.audit, MaxWorkMem: n.cfg.Limits.SortBytes, Disk: disk,
 		Settings: n.settings(), Access: n.cfg.Access,
 	}, planner.Dependencies{Executor: executor, Catalog: n.cache, Policies: n.policies, Locks: n.locks, Channels: n.channels, Peers: clusterSessions{n}})
 	if err == nil {

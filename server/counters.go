@@ -33,7 +33,7 @@ func (m *clusterMonitor) Counters(ctx context.Context) ([]status.Counter, error)
 // gatherFromNodes requests rows from all nodes concurrently, and concatenates them in node order. Nodes that do not
 // respond in time are omitted. own produces the local rows, and mark labels each row with its node.
 func gatherFromNodes[T any](ctx context.Context, m *clusterMonitor, method uint16, own func() []T, mark func(row *T, node object.NodeID)) ([]T, error) {
-	asking, cancel := context.WithTimeout(ctx, peerQueryTimeout)
+	callCtx, cancel := context.WithTimeout(ctx, peerQueryTimeout)
 	defer cancel()
 	nodes := m.node.nodes()
 	lists := make([][]T, len(nodes))
@@ -42,7 +42,7 @@ func gatherFromNodes[T any](ctx context.Context, m *clusterMonitor, method uint1
 		all.Go(func() {
 			if node == m.Self() {
 				lists[i] = own()
-			} else if answer, err := m.node.transport.Call(asking, node, method, nil); err != nil || format.Unmarshal(answer, &lists[i]) != nil {
+			} else if answer, err := m.node.transport.Call(callCtx, node, method, nil); err != nil || format.Unmarshal(answer, &lists[i]) != nil {
 				lists[i] = nil
 			}
 			for k := range lists[i] {

@@ -106,7 +106,7 @@ func (id nodeIdentity) dataDirIDOf(node object.NodeID) string {
 
 // mergeMembers records any members that are newer than the known ones, and reports whether there were any. It
 // replaces the Members map instead of modifying it.
-func (id *nodeIdentity) mergeMembers(members map[object.NodeID]replication.MemberID) (news bool) {
+func (id *nodeIdentity) mergeMembers(members map[object.NodeID]replication.MemberID) (changed bool) {
 	for node, m := range members {
 		if m.Node() != node || m.Generation() <= id.member(node).Generation() {
 			continue
@@ -114,9 +114,9 @@ func (id *nodeIdentity) mergeMembers(members map[object.NodeID]replication.Membe
 		merged := make(map[object.NodeID]replication.MemberID)
 		maps.Copy(merged, id.Members)
 		merged[node] = m
-		id.Members, news = merged, true
+		id.Members, changed = merged, true
 	}
-	return news
+	return changed
 }
 
 // dataDir is an open data directory, locked against other processes.

@@ -45,7 +45,7 @@ func TestDataDirErrors(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	refused := func(cfg *configs.Config, want string) {
+	rejected := func(cfg *configs.Config, want string) {
 		t.Helper()
 		got, err := openDataDir(cfg)
 		if err == nil {
@@ -55,10 +55,10 @@ func TestDataDirErrors(t *testing.T) {
 			t.Errorf("got %q, want %q", err, want)
 		}
 	}
-	refused(cfg, "in use by another ssmr-server")
+	rejected(cfg, "in use by another ssmr-server")
 	d.close()
-	refused(testConfig(t, "--data-dir", dir, "--node", "other"), `belongs to node "n1"`)
-	refused(testConfig(t, "--data-dir", dir, "--cluster-name", "other"), `belongs to cluster "ssmr"`)
+	rejected(testConfig(t, "--data-dir", dir, "--node", "other"), `belongs to node "n1"`)
+	rejected(testConfig(t, "--data-dir", dir, "--cluster-name", "other"), `belongs to cluster "ssmr"`)
 
 	identity := filepath.Join(dir, identityFile)
 	if err := os.Remove(filepath.Join(dir, identityCopyFile)); err != nil {
@@ -74,14 +74,14 @@ func TestDataDirErrors(t *testing.T) {
 		if err := os.WriteFile(identity, []byte(content), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		refused(cfg, want)
+		rejected(cfg, want)
 	}
 
 	foreign := t.TempDir()
 	if err := os.WriteFile(filepath.Join(foreign, "thesis.txt"), nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	refused(testConfig(t, "--data-dir", foreign), "not empty")
+	rejected(testConfig(t, "--data-dir", foreign), "not empty")
 }
 
 func TestCrashDuringTheFirstStart(t *testing.T) {

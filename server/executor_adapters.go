@@ -58,14 +58,14 @@ func (n *Node) recordSchemaWait(ctx context.Context, waiter, holder object.Trans
 	if err != nil {
 		return err
 	}
-	circle := n.checkDeadlock(ctx, waiter, fences, waits)
-	if circle == nil {
+	cycle := n.checkDeadlock(ctx, waiter, fences, waits)
+	if cycle == nil {
 		return nil
 	}
 	// The victim must remove its wait edge before it aborts, or another transaction in the cycle would abort as
 	// well. If another one has already removed its edge, the second check finds no cycle.
 	if fences, err = n.cache.ReportFenceWait(ctx, waiter, object.TransactionID{}); err != nil {
-		return circle
+		return cycle
 	}
 	return n.checkDeadlock(ctx, waiter, append(fences, oracle.FenceWait{Waiter: waiter, Holder: holder}), waits)
 }
@@ -81,8 +81,8 @@ func (n *Node) checkDeadlock(ctx context.Context, waiter object.TransactionID, f
 	for _, w := range locks {
 		waits[w.Waiter] = append(waits[w.Waiter], w.Holder)
 	}
-	if circle := n.client.CheckDeadlockWith(ctx, waiter, waits); circle != nil {
-		return circle
+	if cycle := n.client.CheckDeadlockWith(ctx, waiter, waits); cycle != nil {
+		return cycle
 	}
 	return nil
 }

@@ -186,7 +186,7 @@ func (f *clusterFormation) form(ctx context.Context) error {
 	if f.dir.identity().Formed {
 		return f.checkNotReplaced(ctx)
 	}
-	logged, refused := time.Now(), false
+	logged, rejected := time.Now(), false
 	for {
 		missing, err := f.introduceToAll(ctx)
 		waits, pause := fmt.Sprintf("waiting for the other nodes to form the cluster: %v", missing), introduceInterval
@@ -195,9 +195,9 @@ func (f *clusterFormation) form(ctx context.Context) error {
 			return nil
 		case isWrongDataDir(err):
 			waits, pause = fmt.Sprintf("waiting to replace the lost node (ssmr-server replace %s)", f.cfg.Node), time.Second
-			if !refused {
+			if !rejected {
 				f.log.Warn("the cluster has rejected this node", "reason", err)
-				refused = true
+				rejected = true
 			}
 		case err != nil:
 			return err

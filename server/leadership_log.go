@@ -65,17 +65,17 @@ type raftGroupLeaderLog struct {
 }
 
 func (l *raftGroupLeaderLog) follow(ctx context.Context, changes <-chan replication.Role) {
-	var patience <-chan time.Time // runs while there is no leader
+	var leaderless <-chan time.Time // runs while there is no leader
 	for {
 		select {
 		case role := <-changes:
 			if role.Leader != "" {
-				patience = nil
+				leaderless = nil
 				l.logLeader(role)
-			} else if patience == nil {
-				patience = time.After(outageLogDelay)
+			} else if leaderless == nil {
+				leaderless = time.After(outageLogDelay)
 			}
-		case <-patience:
+		case <-leaderless:
 			if l.loggedLeader != "" {
 				l.log.Warn(l.what + " has no leader")
 				l.loggedLeader = ""

@@ -30,13 +30,13 @@ func heapAfterStores(s configs.Storage, limit int64) int64 {
 // fitStorage returns the configured cache and memtable sizes, halved as often as needed to leave the Go heap half
 // of limits.memory or 1 GiB, whichever is less.
 func fitStorage(cfg *configs.Config) configs.Storage {
-	const leastCache, leastMemtable = 8 << 20, 4 << 20
+	const minCache, minMemtable = 8 << 20, 4 << 20
 	s, limit := cfg.Storage, MemoryLimit(cfg)
 	for heapAfterStores(s, limit) < min(limit/2, 1<<30) {
 		switch {
-		case s.MemtableBytes >= 2*leastMemtable && (4*s.MemtableBytes > s.CacheBytes || s.CacheBytes < 2*leastCache):
+		case s.MemtableBytes >= 2*minMemtable && (4*s.MemtableBytes > s.CacheBytes || s.CacheBytes < 2*minCache):
 			s.MemtableBytes /= 2
-		case s.CacheBytes >= 2*leastCache:
+		case s.CacheBytes >= 2*minCache:
 			s.CacheBytes /= 2
 		default:
 			return s
@@ -71,8 +71,8 @@ func (n *Node) initMemoryBudget() {
 	const plans = 64 << 20
 	caches := storeBytes(n.cfg.Storage) + n.cfg.Storage.CacheBytes/2 + columnBytes(&n.cfg.Config) + n.cfg.Limits.LocationCacheBytes + plans
 	bytes := (limit - caches) / 4 * 3
-	if least := limit / 4; bytes < least {
-		bytes = least
+	if minimum := limit / 4; bytes < minimum {
+		bytes = minimum
 		n.log.Warn("caches use most of limits.memory", "memory", limit, "caches", caches, "clients", bytes)
 	}
 	n.budget = memory.New(memory.Config{Bytes: bytes, HeapBytes: HeapBytes(&n.cfg.Config) + limit/4})

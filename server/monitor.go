@@ -65,7 +65,7 @@ func (m *clusterMonitor) Nodes(ctx context.Context) ([]status.Node, error) {
 	addresses := nodeAddresses(&m.node.cfg.Config)
 	snapshot := m.node.cache.Catalog()
 	out := make([]status.Node, len(nodes))
-	var asking sync.WaitGroup
+	var callCtx sync.WaitGroup
 	for i, node := range nodes {
 		out[i] = status.Node{Node: node, Address: addresses[node]}
 		for _, p := range snapshot.Partitions {
@@ -83,9 +83,9 @@ func (m *clusterMonitor) Nodes(ctx context.Context) ([]status.Node, error) {
 			out[i].Alive, out[i].Version, out[i].Started = true, Version(), m.node.started
 			continue
 		}
-		asking.Go(func() { m.fillNodeStatus(ctx, node, &out[i]) })
+		callCtx.Go(func() { m.fillNodeStatus(ctx, node, &out[i]) })
 	}
-	asking.Wait()
+	callCtx.Wait()
 	return out, nil
 }
 
@@ -107,15 +107,15 @@ func (m *clusterMonitor) partitionStatuses(ctx context.Context) []*partitions.St
 	out := make([]*partitions.Status, len(all))
 	ctx, cancel := context.WithTimeout(ctx, peerQueryTimeout)
 	defer cancel()
-	var asking sync.WaitGroup
+	var callCtx sync.WaitGroup
 	for i, p := range all {
-		asking.Go(func() {
+		callCtx.Go(func() {
 			if s, err := m.node.client.Status(ctx, p.ID); err == nil {
 				out[i] = &s
 			}
 		})
 	}
-	asking.Wait()
+	callCtx.Wait()
 	return out
 }
 

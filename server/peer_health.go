@@ -35,8 +35,8 @@ func (n *Node) watchPeer(ctx context.Context, node object.NodeID, p *peerHealthL
 	ticker := time.NewTicker(peerPingInterval)
 	defer ticker.Stop()
 	for {
-		asking, cancel := context.WithTimeout(ctx, 2*peerPingInterval)
-		_, err := n.transport.Call(asking, node, methodAlive, nil)
+		callCtx, cancel := context.WithTimeout(ctx, 2*peerPingInterval)
+		_, err := n.transport.Call(callCtx, node, methodAlive, nil)
 		cancel()
 		if ctx.Err() != nil {
 			return

@@ -69,7 +69,7 @@ func (m *clusterMonitor) fillGroupLocations(ctx context.Context, groups []status
 		return nil, err
 	}
 	snap := m.node.cache.Catalog()
-	there := groups[:0]
+	existing := groups[:0]
 	for i, g := range groups {
 		t := snap.Groups[g.ID.Table()]
 		if t == nil {
@@ -79,10 +79,10 @@ func (m *clusterMonitor) fillGroupLocations(ctx context.Context, groups []status
 			g.Placed = catalog.PlacementEvent{To: snap.Home(t, g.ID).Partition, PlacementOrigin: catalog.PlacementOrigin{Reason: move.HomeReason}}
 		}
 		if g.Placed.To != 0 {
-			there = append(there, g)
+			existing = append(existing, g)
 		}
 	}
-	return there, nil
+	return existing, nil
 }
 
 // fillGroupSizes sets the size of each placement group whose partition responds in time.
@@ -94,9 +94,9 @@ func (m *clusterMonitor) fillGroupSizes(ctx context.Context, groups []status.Pla
 		p := groups[i].Placed.To
 		in[p] = append(in[p], i)
 	}
-	var asking sync.WaitGroup
+	var callCtx sync.WaitGroup
 	for p, at := range in {
-		asking.Go(func() {
+		callCtx.Go(func() {
 			ids := make([]object.ID, len(at))
 			for n, i := range at {
 				ids[n] = groups[i].ID
@@ -110,7 +110,7 @@ func (m *clusterMonitor) fillGroupSizes(ctx context.Context, groups []status.Pla
 			}
 		})
 	}
-	asking.Wait()
+	callCtx.Wait()
 }
 
 // locatePlacementGroups returns the partition of each placement group, or 0 if the placement group does not exist.

@@ -33,39 +33,39 @@ func Replace(ctx context.Context, cfg *configs.Config, node object.NodeID, out i
 	if len(cfg.Cluster.Nodes) == 0 {
 		return errors.New("cannot replace a node outside a cluster: the configuration has no cluster.nodes")
 	}
-	var keeper *certs.Reloader
+	var reloader *certs.Reloader
 	if ca, certificate, key, ok := cfg.TLSFiles(); ok {
 		var err error
-		if keeper, err = certs.Load(certs.Files{CA: ca, Certificate: certificate, Key: key}, slog.New(slog.DiscardHandler)); err != nil {
+		if reloader, err = certs.Load(certs.Files{CA: ca, Certificate: certificate, Key: key}, slog.New(slog.DiscardHandler)); err != nil {
 			return fmt.Errorf("could not load TLS certificates (settings \"tls\"): %w", err)
 		}
 	}
 	t, err := cluster.Listen(newNullListener(), cluster.Config{
-		Node: cfg.Node, Cluster: cfg.Cluster.Name, Peers: nodeAddresses(cfg), Certificates: keeper,
+		Node: cfg.Node, Cluster: cfg.Cluster.Name, Peers: nodeAddresses(cfg), Certificates: reloader,
 	})
 	if err != nil {
 		return err
 	}
 	defer t.Close()
-	heard, said := time.Now(), ""
-	say := func(text string) {
-		if text != said {
+	lastResponse, lastMessage := time.Now(), ""
+	report := func(text string) {
+		if text != lastMessage {
 			fmt.Fprintln(out, text)
-			said = text
+			lastMessage = text
 		}
 	}
 	for {
 		r, err := requestReplace(ctx, t, cfg, node)
 		switch {
-		case err != nil && time.Since(heard) > replaceRetryTimeout:
+		case err != nil && time.Since(lastResponse) > replaceRetryTimeout:
 			return err
 		case err != nil:
-			say(fmt.Sprintf("waiting: %v", err))
+			report(fmt.Sprintf("waiting: %v", err))
 		case r.Rejected != "":
 			return errors.New(r.Rejected)
 		default:
-			heard = time.Now()
-			if say(r.String()); r.Done() {
+			lastResponse = time.Now()
+			if report(r.String()); r.Done() {
 				return nil
 			}
 		}

@@ -77,20 +77,20 @@ func (n *Node) compareChecksums(ctx context.Context, id object.StateMachineID, o
 	defer cancel()
 	replicas := machine.Status().Replicas
 	out := make([]replicaChecksum, len(replicas))
-	var asking sync.WaitGroup
+	var callCtx sync.WaitGroup
 	for i, r := range replicas {
 		out[i] = replicaChecksum{Node: r.Node, NonVoter: !r.Voter}
 		if r.Node == n.cfg.Node {
 			out[i] = replicaChecksum{Node: r.Node, IsLeader: true, Known: true, Applied: own.Index, Hash: own.Hash, Bytes: own.Bytes}
 			continue
 		}
-		asking.Go(func() {
+		callCtx.Go(func() {
 			if sum, err := machine.Checksum(ctx, r.Node, own.Index); err == nil {
 				out[i].Known, out[i].Applied, out[i].Hash, out[i].Bytes = true, sum.Index, sum.Hash, sum.Bytes
 			}
 		})
 	}
-	asking.Wait()
+	callCtx.Wait()
 	n.recordMismatches(id, replicas, out)
 	return out
 }
@@ -100,12 +100,12 @@ func (n *Node) compareChecksums(ctx context.Context, id object.StateMachineID, o
 func (m *clusterMonitor) Replicas(ctx context.Context) ([]status.Replica, error) {
 	all := m.node.cache.Catalog().Partitions
 	machines := make([][]status.Replica, len(all)+1)
-	var asking sync.WaitGroup
-	asking.Go(func() { machines[0] = m.replicasOf(ctx, 0, m.node.nodes()) })
+	var callCtx sync.WaitGroup
+	callCtx.Go(func() { machines[0] = m.replicasOf(ctx, 0, m.node.nodes()) })
 	for i, p := range all {
-		asking.Go(func() { machines[i+1] = m.replicasOf(ctx, p.ID, p.Replicas) })
+		callCtx.Go(func() { machines[i+1] = m.replicasOf(ctx, p.ID, p.Replicas) })
 	}
-	asking.Wait()
+	callCtx.Wait()
 	// This comes second, so that it includes the mismatches that were just found.
 	problems, _ := gatherFromNodes(ctx, m, methodProblems, m.node.replicaProblems, func(*replicaProblem, object.NodeID) {})
 	out := slices.Concat(machines...)

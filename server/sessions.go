@@ -41,7 +41,7 @@ func (n *Node) serveSessions() {
 	})
 }
 
-func (n *Node) signalLocalSession(s sessionSignal) (there bool) {
+func (n *Node) signalLocalSession(s sessionSignal) (exists bool) {
 	if s.End {
 		return n.pgwire.Terminate(s.PID, nil)
 	}
@@ -55,7 +55,7 @@ func (p clusterSessions) Activity(ctx context.Context) ([]pgcatalog.Activity, er
 
 // Signal cancels the statement of a session on any node, or terminates the session if end is true. It reports
 // whether the session exists.
-func (p clusterSessions) Signal(ctx context.Context, pid uint32, end bool) (there bool, err error) {
+func (p clusterSessions) Signal(ctx context.Context, pid uint32, end bool) (exists bool, err error) {
 	s := sessionSignal{pid, end}
 	for i, node := range p.sortedNodes() {
 		if uint32(i)%pgwire.NodeNumberLimit != pgwire.NodeOfPID(pid) {
@@ -74,8 +74,8 @@ func (p clusterSessions) Signal(ctx context.Context, pid uint32, end bool) (ther
 		if err != nil {
 			return false, err
 		}
-		err = format.Unmarshal(answer, &there)
-		return there, err
+		err = format.Unmarshal(answer, &exists)
+		return exists, err
 	}
 	return false, nil
 }

@@ -223,8 +223,8 @@ func (n *Node) retryDuringStartup(ctx context.Context, what string, f func(conte
 	const attempt, pause, logs = 5 * time.Second, 20 * time.Millisecond, 5 * time.Second
 	logged := time.Now()
 	for {
-		trying, cancel := context.WithTimeout(ctx, attempt)
-		err := f(trying)
+		attemptCtx, cancel := context.WithTimeout(ctx, attempt)
+		err := f(attemptCtx)
 		cancel()
 		if err == nil || ctx.Err() != nil {
 			return errors.Join(err, ctx.Err())

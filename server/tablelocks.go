@@ -43,7 +43,7 @@ func (n *Node) claimTables(ctx context.Context, claim tablelocks.Claim) (users [
 	if err != nil {
 		return nil
 	}
-	asking, cancel := context.WithTimeout(ctx, peerQueryTimeout)
+	callCtx, cancel := context.WithTimeout(ctx, peerQueryTimeout)
 	defer cancel()
 	var (
 		all sync.WaitGroup
@@ -54,7 +54,7 @@ func (n *Node) claimTables(ctx context.Context, claim tablelocks.Claim) (users [
 			var list []object.TransactionID
 			if node == n.cfg.Node {
 				list = n.executor.ClaimTables(claim)
-			} else if answer, err := n.transport.Call(asking, node, methodClaimTables, req); err != nil || format.Unmarshal(answer, &list) != nil {
+			} else if answer, err := n.transport.Call(callCtx, node, methodClaimTables, req); err != nil || format.Unmarshal(answer, &list) != nil {
 				return
 			}
 			mu.Lock()

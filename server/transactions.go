@@ -26,9 +26,9 @@ func (n *Node) partitionIDs() []object.PartitionID {
 
 // Transactions returns the transactions that the leaders of all partitions know of.
 func (m *clusterMonitor) Transactions(ctx context.Context) ([]status.Transaction, error) {
-	asking, cancel := context.WithTimeout(ctx, peerQueryTimeout)
+	callCtx, cancel := context.WithTimeout(ctx, peerQueryTimeout)
 	defer cancel()
-	list := m.node.client.Transactions(asking, m.node.partitionIDs())
+	list := m.node.client.Transactions(callCtx, m.node.partitionIDs())
 	out := make([]status.Transaction, len(list))
 	for i, t := range list {
 		out[i] = status.Transaction{
@@ -44,9 +44,9 @@ func (m *clusterMonitor) Transactions(ctx context.Context) ([]status.Transaction
 
 // Locks returns the row locks of all partitions and the table locks of all nodes.
 func (m *clusterMonitor) Locks(ctx context.Context) ([]status.Lock, error) {
-	asking, cancel := context.WithTimeout(ctx, peerQueryTimeout)
+	callCtx, cancel := context.WithTimeout(ctx, peerQueryTimeout)
 	defer cancel()
-	list := m.node.client.Locks(asking, m.node.partitionIDs())
+	list := m.node.client.Locks(callCtx, m.node.partitionIDs())
 	out := make([]status.Lock, len(list))
 	for i, l := range list {
 		s := status.Lock{Partition: l.Partition, Span: l.Span, Mode: l.Mode, Transaction: l.Transaction, Granted: !l.Waiting}

@@ -211,11 +211,11 @@ func (w *historyWitness) message(peer object.NodeID) (m witnessMessage, upToDate
 		w.logsAt = version
 	}
 	m.Seen = w.positions[peer]
-	told, checked := w.peerSeen[peer]
+	seen, checked := w.peerSeen[peer]
 	if checked {
 		m.Own = &own
 	}
-	return m, told == own, nil
+	return m, seen == own, nil
 }
 
 // receive checks this node's history against a peer's message, and stores the peer's position.

@@ -15,8 +15,8 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-// patience is the timeout for events that must happen eventually.
-const patience = 30 * time.Second
+// eventTimeout is the timeout for events that must happen eventually.
+const eventTimeout = 30 * time.Second
 
 func key(n uint32) Key { return Key{Object: n} }
 
@@ -36,18 +36,18 @@ func TestPerRoleLockQuota(t *testing.T) {
 	greedy := []*Holder{c.locks["n1"].Open(1, 7), c.locks["n2"].Open(2, 7)}
 	other := c.locks["n2"].Open(3, 8)
 	defer other.Close()
-	for i := range uint32(mostLocks / 2) {
+	for i := range uint32(maxTestLocks / 2) {
 		if !try(t, greedy[i%2], Lock{key(i), Shared}) {
 			t.Fatalf("lock %d was not granted", i)
 		}
 	}
 	for _, h := range greedy {
 		defer h.Close()
-		if _, err := h.Try(t.Context(), Lock{key(mostLocks), Shared}); pgerror.As(err) == nil || pgerror.As(err).Code != pgerror.OutOfMemory {
+		if _, err := h.Try(t.Context(), Lock{key(maxTestLocks), Shared}); pgerror.As(err) == nil || pgerror.As(err).Code != pgerror.OutOfMemory {
 			t.Errorf("over the role's quota: %v, want 53200", err)
 		}
 	}
-	if !try(t, other, Lock{key(mostLocks), Shared}) {
+	if !try(t, other, Lock{key(maxTestLocks), Shared}) {
 		t.Error("another role could not acquire a lock")
 	}
 }
@@ -236,7 +236,7 @@ func TestLostNode(t *testing.T) {
 		t.Fatal("a free lock was not granted")
 	}
 	c.setDown("n3", true)
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), eventTimeout)
 	defer cancel()
 	if err := other.Lock(ctx, lock); err != nil {
 		t.Fatal(err)
@@ -254,18 +254,18 @@ func TestLostNode(t *testing.T) {
 func TestLockLimit(t *testing.T) {
 	c := startCluster(t, 0, "n1")
 	h := c.locks["n1"].Open(1, 0)
-	for i := range uint32(mostLocks) {
+	for i := range uint32(maxTestLocks) {
 		if !try(t, h, Lock{key(i), Shared}) {
 			t.Fatalf("lock %d was not granted", i)
 		}
 	}
-	if _, err := h.Try(t.Context(), Lock{key(mostLocks), Shared}); pgerror.As(err) == nil || pgerror.As(err).Code != pgerror.OutOfMemory {
+	if _, err := h.Try(t.Context(), Lock{key(maxTestLocks), Shared}); pgerror.As(err) == nil || pgerror.As(err).Code != pgerror.OutOfMemory {
 		t.Errorf("too many locks: %v", err)
 	}
 	h.Close()
 	next := c.locks["n1"].Open(2, 0)
 	defer next.Close()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), eventTimeout)
 	defer cancel()
 	if err := next.Lock(ctx, Lock{key(7), Exclusive}); err != nil {
 		t.Fatal(fmt.Errorf("after the session has ended: %w", err))

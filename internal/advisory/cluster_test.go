@@ -12,8 +12,8 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-// mostLocks is the maximum number of locks in a test cluster.
-const mostLocks = 100
+// maxTestLocks is the maximum number of locks in a test cluster.
+const maxTestLocks = 100
 
 type handler = func(ctx context.Context, from object.NodeID, req []byte) ([]byte, error)
 
@@ -130,7 +130,7 @@ func startCluster(t *testing.T, lease time.Duration, nodes ...object.NodeID) *te
 				}
 				return nil
 			},
-			AskLeader: transport.askLeader, Deadlock: deadlock, Lease: lease, MaxLocks: mostLocks,
+			AskLeader: transport.askLeader, Deadlock: deadlock, Lease: lease, MaxLocks: maxTestLocks,
 			Terminate: func(pid uint32, _ *pgerror.Error) {
 				c.mu.Lock()
 				defer c.mu.Unlock()

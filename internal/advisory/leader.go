@@ -272,15 +272,15 @@ func (s *leader) applyReport(node object.NodeID, encoded []byte, term uint64) (l
 		return nil, nil
 	}
 	p.report = r.Number
-	there := make(map[object.TransactionID]bool, len(r.Sessions))
+	existing := make(map[object.TransactionID]bool, len(r.Sessions))
 	for i := range r.Sessions {
 		id := r.Sessions[i].Session.ID
-		if there[id] = true; !s.table.reconcile(&r.Sessions[i]) {
+		if existing[id] = true; !s.table.reconcile(&r.Sessions[i]) {
 			lost = append(lost, id)
 		}
 	}
 	for id, o := range s.table.owners {
-		if id.Node == node && !there[id] && id.Sequence <= r.Opened {
+		if id.Node == node && !existing[id] && id.Sequence <= r.Opened {
 			s.table.drop(o)
 		}
 	}
@@ -293,11 +293,11 @@ func (s *leader) queryHandler(what func() any) func(context.Context, object.Node
 		if err := s.lockIfLeader(); err != nil {
 			return nil, err
 		}
-		told := what()
+		result := what()
 		s.mu.Unlock()
 		if err := s.cfg.Confirm(ctx); err != nil {
 			return nil, err
 		}
-		return json.Marshal(told)
+		return json.Marshal(result)
 	}
 }

@@ -47,8 +47,8 @@ func (t *Table) DirectoryID(id object.ID) object.ID {
 // GroupPrefix returns the prefix of id that all rows of its placement group share in this table. It returns "" if
 // id does not contain all of the group's columns.
 func (t *Table) GroupPrefix(id object.ID) object.ID {
-	var room [8]int
-	ends := t.keyEnds(room[:0], []byte(id.Key()), t.Placement.Group.Columns)
+	var buf [8]int
+	ends := t.keyEnds(buf[:0], []byte(id.Key()), t.Placement.Group.Columns)
 	if ends == nil {
 		return ""
 	}

@@ -93,14 +93,14 @@ func (s *Sequence) Take(p SequencePosition, count int64) (first, n int64, next S
 
 // countAfter returns the number of values between v (exclusive) and the end of the sequence.
 func (s *Sequence) countAfter(v int64) int64 {
-	room, step := uint64(s.Max)-uint64(v), uint64(s.Increment)
+	remaining, step := uint64(s.Max)-uint64(v), uint64(s.Increment)
 	if s.Increment < 0 {
-		room, step = uint64(v)-uint64(s.Min), -uint64(s.Increment)
+		remaining, step = uint64(v)-uint64(s.Min), -uint64(s.Increment)
 	}
 	if v > s.Max || v < s.Min {
 		return 0
 	}
-	return int64(min(room/step, math.MaxInt64-1))
+	return int64(min(remaining/step, math.MaxInt64-1))
 }
 
 // SequenceOf returns the sequence that generates the values of a column, or nil if there is none.

@@ -109,31 +109,31 @@ func (t *Transport) acceptHandshake(raw net.Conn) (net.Conn, handshakeRequest, S
 	_, known := t.cfg.Peers[h.from]
 	t.mu.RUnlock()
 
-	var refusal string
+	var rejection string
 	level := slog.LevelWarn
 	switch {
 	case h.version != handshakeVersion:
 		// Both nodes log this text, so it names them. The versions come first, because a long text is cut.
-		refusal = fmt.Sprintf("format versions %d and %d do not match: node %q has version %[1]d, node %[4]q has version %[2]d",
+		rejection = fmt.Sprintf("format versions %d and %d do not match: node %q has version %[1]d, node %[4]q has version %[2]d",
 			h.version, handshakeVersion, h.from, t.cfg.Node)
 	case h.cluster != t.cfg.Cluster:
-		refusal = fmt.Sprintf("this node belongs to cluster %q, but the caller belongs to %q", t.cfg.Cluster, h.cluster)
+		rejection = fmt.Sprintf("this node belongs to cluster %q, but the caller belongs to %q", t.cfg.Cluster, h.cluster)
 	case h.to != t.cfg.Node:
-		refusal = fmt.Sprintf("this is node %q, not %q", t.cfg.Node, h.to)
+		rejection = fmt.Sprintf("this is node %q, not %q", t.cfg.Node, h.to)
 	case !known:
-		refusal = fmt.Sprintf("node %q is not in this node's configuration", h.from)
+		rejection = fmt.Sprintf("node %q is not in this node's configuration", h.from)
 	case t.verifyPeerIdentity(conn, h.from) != nil:
-		refusal = t.verifyPeerIdentity(conn, h.from).Error()
+		rejection = t.verifyPeerIdentity(conn, h.from).Error()
 	case !allowed:
 		return nil, h, nil
 	case h.purpose != purposeCalls && stream == nil:
-		refusal = fmt.Sprintf("this node has no handler for stream %q", h.purpose)
+		rejection = fmt.Sprintf("this node has no handler for stream %q", h.purpose)
 		level = slog.LevelDebug // this node is still starting, and the caller will retry
 	}
-	if refusal != "" {
-		t.logRejection(level, raw, h.from, refusal)
+	if rejection != "" {
+		t.logRejection(level, raw, h.from, rejection)
 	}
-	if err := writeShortString(conn, refusal); err != nil || refusal != "" {
+	if err := writeShortString(conn, rejection); err != nil || rejection != "" {
 		return nil, h, nil
 	}
 	_ = conn.SetDeadline(time.Time{})

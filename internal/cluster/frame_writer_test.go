@@ -77,11 +77,11 @@ func TestOutboxWithSlowPeer(t *testing.T) {
 }
 
 func TestOutboxWithLostPeer(t *testing.T) {
-	here, there := net.Pipe()
+	here, exists := net.Pipe()
 	o := newFrameWriter(here)
 	var running sync.WaitGroup
 	running.Go(o.run)
-	_ = there.Close()
+	_ = exists.Close()
 	for o.send(t.Context(), frameRequest, 1, make([]byte, 1000)) {
 		// Keep sending until the writer notices that the connection is closed.
 	}

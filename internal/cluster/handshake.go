@@ -100,12 +100,12 @@ func clientHandshake(conn net.Conn, h handshakeRequest) error {
 	_ = conn.SetDeadline(time.Now().Add(handshakeTimeout))
 	defer conn.SetDeadline(time.Time{})
 	unsent := h.write(conn)
-	refusal, err := readShortString(conn) // even after a failed write, because the peer may have sent a reason
+	rejection, err := readShortString(conn) // even after a failed write, because the peer may have sent a reason
 	if err != nil {
 		return errors.Join(err, unsent)
 	}
-	if refusal != "" {
-		return &rejectedError{node: h.to, reason: refusal}
+	if rejection != "" {
+		return &rejectedError{node: h.to, reason: rejection}
 	}
 	return nil
 }

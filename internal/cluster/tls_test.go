@@ -45,7 +45,7 @@ func issue(t testing.TB) func(name string) *certs.Reloader {
 
 func TestNodeAuthentication(t *testing.T) {
 	keeper := issue(t)
-	for _, tt := range []struct{ caller, called, refusal string }{
+	for _, tt := range []struct{ caller, called, rejection string }{
 		{"a", "b", ""},
 		{"host", "host", ""},
 		{"b", "b", `certificate belongs to node "b", not to "a"`},
@@ -67,8 +67,8 @@ func TestNodeAuthentication(t *testing.T) {
 		b.Handle(1, echo)
 		b.HandleStream("s", func(_ context.Context, _ object.NodeID, conn net.Conn) { _, _ = io.Copy(conn, conn) })
 		answer, err := a.Call(t.Context(), "b", 1, []byte("hi"))
-		proved := tt.caller != "" && tt.called != "" && tt.refusal == ""
-		if proved != (err == nil && string(answer) == "a:hi") || err != nil && !strings.Contains(err.Error(), tt.refusal) {
+		proved := tt.caller != "" && tt.called != "" && tt.rejection == ""
+		if proved != (err == nil && string(answer) == "a:hi") || err != nil && !strings.Contains(err.Error(), tt.rejection) {
 			t.Errorf("%s calls %s: %q, %v", tt.caller, tt.called, answer, err)
 		}
 		conn, err := a.DialStream(t.Context(), "b", "s")
@@ -103,8 +103,8 @@ func TestIdleConnectionFloodDoesNotBlockNodes(t *testing.T) {
 		if i == 0 {
 			_ = handshakeRequest{cluster: "test", from: "a", to: "b", purpose: purposeCalls}.write(conn)
 			_ = conn.SetReadDeadline(time.Now().Add(60 * time.Second))
-			if said, _ := io.ReadAll(conn); strings.Contains(string(said), "test") || strings.Contains(string(said), "node") {
-				t.Errorf("an unauthenticated peer received %q", said)
+			if reported, _ := io.ReadAll(conn); strings.Contains(string(reported), "test") || strings.Contains(string(reported), "node") {
+				t.Errorf("an unauthenticated peer received %q", reported)
 			}
 		}
 	}

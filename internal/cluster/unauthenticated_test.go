@@ -50,7 +50,7 @@ func FuzzUnauthenticatedPeer(f *testing.F) {
 	t.Handle(1, func(context.Context, object.NodeID, []byte) ([]byte, error) { reached.Add(1); return nil, nil })
 	t.HandleStream("s", func(context.Context, object.NodeID, net.Conn) { reached.Add(1) })
 
-	approach := func(way byte, shown *certs.Reloader, said []byte, patience time.Duration) {
+	approach := func(way byte, shown *certs.Reloader, sent []byte, timeout time.Duration) {
 		ours, theirs := net.Pipe()
 		_ = ours.SetDeadline(time.Now().Add(30 * time.Second))
 		conn := ours
@@ -66,8 +66,8 @@ func FuzzUnauthenticatedPeer(f *testing.F) {
 			if secure, ok := conn.(*tls.Conn); ok {
 				_ = secure.Handshake()
 			}
-			go conn.Write(said) // the pipe is unbuffered, and both sides may write at once
-			_ = ours.SetReadDeadline(time.Now().Add(patience))
+			go conn.Write(sent) // the pipe is unbuffered, and both sides may write at once
+			_ = ours.SetReadDeadline(time.Now().Add(timeout))
 			_, _ = io.CopyN(io.Discard, conn, 1+frameHeader) // the size of the reply that a real node would get
 		}()
 		t.serve(theirs, make(chan struct{}, 1))
@@ -76,10 +76,10 @@ func FuzzUnauthenticatedPeer(f *testing.F) {
 		f.Fatal("a node could not connect")
 	}
 	shown := map[byte]*certs.Reloader{withThatOfAUser: keeper("client.a"), withThatOfAnotherAuthority: others("a")}
-	f.Fuzz(func(test *testing.T, way byte, said []byte) {
+	f.Fuzz(func(test *testing.T, way byte, sent []byte) {
 		way %= ways
-		if approach(way, shown[way], said, 50*time.Millisecond); reached.Load() > 0 {
-			test.Fatalf("an unauthenticated peer got past the handshake with %q", said)
+		if approach(way, shown[way], sent, 50*time.Millisecond); reached.Load() > 0 {
+			test.Fatalf("an unauthenticated peer got past the handshake with %q", sent)
 		}
 	})
 }

@@ -197,20 +197,20 @@ func departureFlags(d *DepartedObject) byte {
 	return flag(d.Gone, departureGone) | flag(d.Deferred, departureDeferred) | flag(d.Locked, departureLocked) | byte(d.Copy)*departureCopy
 }
 
-func responseFlags(refusal *Rejection, err *pgerror.Error) byte {
-	flags := flag(refusal != nil, responseRejected) | flag(err != nil, responseFailed)
+func responseFlags(rejection *Rejection, err *pgerror.Error) byte {
+	flags := flag(rejection != nil, responseRejected) | flag(err != nil, responseFailed)
 	return flags
 }
 
 // responseStatus reads the flags, the Rejection and the error that start a response.
-func (r *reader) responseStatus() (refusal *Rejection, failure *pgerror.Error) {
+func (r *reader) responseStatus() (rejection *Rejection, failure *pgerror.Error) {
 	flags := r.Byte()
 	if flags > responseRejected|responseFailed {
 		r.Reject("unknown response flags")
 		return nil, nil
 	}
 	if flags&responseRejected != 0 {
-		refusal = r.rejection()
+		rejection = r.rejection()
 	}
 	if flags&responseFailed != 0 {
 		failure = new(pgerror.Error)
@@ -218,17 +218,17 @@ func (r *reader) responseStatus() (refusal *Rejection, failure *pgerror.Error) {
 			r.Reject("statement error: " + err.Error())
 		}
 	}
-	return refusal, failure
+	return rejection, failure
 }
 
-func appendRejection(dst []byte, refusal *Rejection) []byte {
-	if refusal == nil {
+func appendRejection(dst []byte, rejection *Rejection) []byte {
+	if rejection == nil {
 		return dst
 	}
-	dst = append(dst, byte(refusal.Reason))
-	dst = appendUint(dst, uint64(refusal.Schema))
-	dst = appendUint(dst, uint64(len(refusal.Objects)))
-	for _, o := range refusal.Objects {
+	dst = append(dst, byte(rejection.Reason))
+	dst = appendUint(dst, uint64(rejection.Schema))
+	dst = appendUint(dst, uint64(len(rejection.Objects)))
+	for _, o := range rejection.Objects {
 		dst = wire.AppendBytes(dst, o.ID)
 		dst = appendUint(dst, uint64(o.Location.Partition))
 		dst = appendUint(dst, uint64(o.Location.Version))
@@ -237,16 +237,16 @@ func appendRejection(dst []byte, refusal *Rejection) []byte {
 }
 
 func (r *reader) rejection() *Rejection {
-	refusal := &Rejection{Reason: RejectionReason(r.Byte()), Schema: object.SchemaVersion(r.Uvarint())}
+	rejected := &Rejection{Reason: RejectionReason(r.Byte()), Schema: object.SchemaVersion(r.Uvarint())}
 	if n := r.Count(3); n > 0 {
-		refusal.Objects = make([]Redirect, n)
-		for i := range refusal.Objects {
-			refusal.Objects[i].ID = object.ID(r.Text())
-			refusal.Objects[i].Location.Partition = object.PartitionID(r.Uvarint32())
-			refusal.Objects[i].Location.Version = r.version()
+		rejected.Objects = make([]Redirect, n)
+		for i := range rejected.Objects {
+			rejected.Objects[i].ID = object.ID(r.Text())
+			rejected.Objects[i].Location.Partition = object.PartitionID(r.Uvarint32())
+			rejected.Objects[i].Location.Version = r.version()
 		}
 	}
-	return refusal
+	return rejected
 }
 
 func appendError(dst []byte, e *pgerror.Error) []byte {

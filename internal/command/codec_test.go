@@ -48,10 +48,10 @@ func exampleBodies() []Body {
 }
 
 func exampleOutcomes() []any {
-	refusal := &Rejection{Reason: WrongPartition, Schema: 4, Objects: []Redirect{{ID: "a", Location: object.Location{Partition: 2, Version: 9}}, {ID: "b"}}}
+	rejection := &Rejection{Reason: WrongPartition, Schema: 4, Objects: []Redirect{{ID: "a", Location: object.Location{Partition: 2, Version: 9}}, {ID: "b"}}}
 	return append(transactionOutcomes(),
 		&Result{Affected: 3, Rows: [][]byte{{1}, {}}, Absent: []int{0, 5}},
-		&Result{Rejection: refusal},
+		&Result{Rejection: rejection},
 		&Result{Err: pgerror.New("23505", "no").WithDetail("d"), Rest: []Span{{"a", "b"}}},
 		&DepartResult{Rejection: &Rejection{Reason: Superseded}},
 		&DepartResult{Objects: []DepartedObject{{Gone: true, Row: []byte("r")}, {Deferred: true}, {Gone: true}}},

@@ -164,12 +164,12 @@ func (set SpanSet) Overlaps(s Span) bool {
 
 // Cover returns a limited number of spans that cover the set, by merging neighboring spans with the gaps between
 // them. The set must belong to one table.
-func (set SpanSet) Cover(most int) []Span {
-	if len(set) <= most {
+func (set SpanSet) Cover(maxSpans int) []Span {
+	if len(set) <= maxSpans {
 		return set
 	}
-	cover := make([]Span, 0, most)
-	for some := range slices.Chunk(set, (len(set)+most-1)/most) {
+	cover := make([]Span, 0, maxSpans)
+	for some := range slices.Chunk(set, (len(set)+maxSpans-1)/maxSpans) {
 		cover = append(cover, Span{Start: some[0].Start, End: some[len(some)-1].End})
 	}
 	return cover

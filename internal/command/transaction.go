@@ -128,9 +128,9 @@ type UsedColumns struct {
 }
 
 // UsedSum computes UsedColumns.Sum for a row whose unused columns are NULL. The outcome of a Prepare depends on it,
-// so it must be the same on every replica and in every version. room is a scratch buffer for the encoded row.
-func UsedSum(stop timeslice.Stopper, row []datum.Datum, room []byte) (sum uint64, encoded []byte, err error) {
-	encoded, err = datum.AppendRowCancelable(stop, room[:0], row)
+// so it must be the same on every replica and in every version. buf is a scratch buffer for the encoded row.
+func UsedSum(stop timeslice.Stopper, row []datum.Datum, buf []byte) (sum uint64, encoded []byte, err error) {
+	encoded, err = datum.AppendRowCancelable(stop, buf[:0], row)
 	return max(xxhash.Sum64(encoded), 1), encoded, err
 }
 

@@ -200,9 +200,9 @@ func TestAllocations(t *testing.T) {
 	long := "2024-01-15 10:20:30.123456+02"
 	f := &Format{}
 	for _, c := range []struct {
-		name string
-		most float64
-		run  func()
+		name    string
+		maximum float64
+		run     func()
 	}{
 		{"decode a row of numbers", 0, func() { _ = DecodeRow(row, into, nil, nil) }},
 		{"decode a text", 1, func() { _ = DecodeRow(text, into, nil, nil) }},
@@ -218,7 +218,7 @@ func TestAllocations(t *testing.T) {
 		{"read binary", 0, func() { _, _ = ParseBinary(row[:8], Int8, nil) }},
 		{"compare", 0, func() { _ = Compare(into[0], into[1]) }},
 	} {
-		if got := testing.AllocsPerRun(100, c.run); got > c.most {
+		if got := testing.AllocsPerRun(100, c.run); got > c.maximum {
 			t.Errorf("%s: %v allocations", c.name, got)
 		}
 	}

@@ -129,10 +129,10 @@ func (p *packedInts) pack() {
 	}
 }
 
-func narrowed[T uint8 | uint16 | uint32](all []int64, least int64) []T {
+func narrowed[T uint8 | uint16 | uint32](all []int64, base int64) []T {
 	out := make([]T, len(all))
 	for i, n := range all {
-		out[i] = T(n - least)
+		out[i] = T(n - base)
 	}
 	return out
 }

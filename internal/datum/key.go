@@ -127,14 +127,14 @@ func appendLongKey(dst []byte, d *Datum, t Type, end int, m WorkMeter) (_ []byte
 	case d.kind != KindText && d.kind != KindBytes && d.kind != KindCIText:
 		return appendShortKey(dst, d, t)
 	}
-	room := end - len(dst)
+	capacity := end - len(dst)
 	dst = append(dst, keyMarker)
 	for piece := range d.chunks(m) {
-		piece = piece[:min(len(piece), room)]
+		piece = piece[:min(len(piece), capacity)]
 		if dst, err = grow(m, dst, 2*len(piece)+2); err != nil {
 			return dst, err
 		}
-		if dst, room = appendKeyBytes(dst, piece), room-len(piece); room == 0 {
+		if dst, capacity = appendKeyBytes(dst, piece), capacity-len(piece); capacity == 0 {
 			break
 		}
 	}

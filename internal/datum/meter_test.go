@@ -13,11 +13,11 @@ import (
 	"github.com/ssmr/ssmr/internal/timeslice"
 )
 
-// failingMeter is a WorkMeter that fails after patience calls of Spend.
-type failingMeter struct{ asked, patience int }
+// failingMeter is a WorkMeter that fails after the allowed number of calls of Spend.
+type failingMeter struct{ asked, allowed int }
 
 func (m *failingMeter) Spend(int64) error {
-	if m.asked++; m.asked > m.patience {
+	if m.asked++; m.asked > m.allowed {
 		return context.Canceled
 	}
 	return nil
@@ -27,7 +27,7 @@ func (m *failingMeter) Spend(int64) error {
 func (m *failingMeter) Stopper() timeslice.Stopper { return m }
 
 func (m *failingMeter) Err() error {
-	if m.asked > m.patience {
+	if m.asked > m.allowed {
 		return context.Canceled
 	}
 	return nil
@@ -79,14 +79,14 @@ func TestLongValuesAreCancelable(t *testing.T) {
 		"written row":     write(row, Record, nil),
 		"written binary":  func(m WorkMeter) error { return ChargeBytes(m, len(AppendBinaryMetered(nil, numbers, Int8Array, m))) },
 	} {
-		all := &failingMeter{patience: 1 << 30}
+		all := &failingMeter{allowed: 1 << 30}
 		if err := work(all); err != nil || all.asked < long/meterChunkBytes-2 {
 			t.Errorf("%s: the meter was charged %d times; error: %.80v", name, all.asked, err)
 		}
-		for _, patience := range []int{0, all.asked / 2, all.asked - 1} {
-			m := &failingMeter{patience: patience}
-			if err := work(m); !errors.Is(err, context.Canceled) || m.asked > patience+4 {
-				t.Errorf("%s: meter failed after %d of %d charges: got %.80v after %d charges", name, patience, all.asked, err, m.asked)
+		for _, allowed := range []int{0, all.asked / 2, all.asked - 1} {
+			m := &failingMeter{allowed: allowed}
+			if err := work(m); !errors.Is(err, context.Canceled) || m.asked > allowed+4 {
+				t.Errorf("%s: meter failed after %d of %d charges: got %.80v after %d charges", name, allowed, all.asked, err, m.asked)
 			}
 		}
 	}
@@ -97,13 +97,13 @@ func TestJSONPassesAreCancelable(t *testing.T) {
 	const pieces = 12
 	blanks, escapes := strings.Repeat(" ", pieces*meterChunkBytes), strings.Repeat(`\/`, pieces*meterChunkBytes/2)
 	for text, passes := range map[string]int{"[" + blanks + "1]": 3, `"` + escapes + `"`: 4, `{"` + escapes + `": 1}`: 5} {
-		all := &failingMeter{patience: 1 << 30}
+		all := &failingMeter{allowed: 1 << 30}
 		if _, err := ParseBinary([]byte("\x01"+text), JSONB, &Format{Meter: all}); err != nil || all.asked < passes*(pieces-1) {
 			t.Errorf("%.8s: the meter was charged %d times; error: %.80v", text, all.asked, err)
 		}
-		for patience := range all.asked {
-			if _, err := ParseBinary([]byte("\x01"+text), JSONB, &Format{Meter: &failingMeter{patience: patience}}); !errors.Is(err, context.Canceled) {
-				t.Errorf("%.8s: meter failed after %d charges: got %.80v", text, patience, err)
+		for allowed := range all.asked {
+			if _, err := ParseBinary([]byte("\x01"+text), JSONB, &Format{Meter: &failingMeter{allowed: allowed}}); !errors.Is(err, context.Canceled) {
+				t.Errorf("%.8s: meter failed after %d charges: got %.80v", text, allowed, err)
 			}
 		}
 	}
@@ -154,7 +154,7 @@ func TestShortTypesRejectLongInput(t *testing.T) {
 // Parsing and formatting the longest numeric charge the meter several times, so they can be canceled.
 func TestLongNumericsAreCancelable(t *testing.T) {
 	text := "-7" + strings.Repeat("0", MaxNumericDigits-1) + "." + strings.Repeat("3", MaxNumericScale)
-	read, written := &failingMeter{patience: 1 << 30}, &failingMeter{patience: 1 << 30}
+	read, written := &failingMeter{allowed: 1 << 30}, &failingMeter{allowed: 1 << 30}
 	d, err := ParseText(text, Numeric, &Format{Meter: read})
 	if err != nil || string(AppendTextMetered(nil, &d, Numeric, nil, written)) != text || read.asked < 3 || written.asked < 2 {
 		t.Errorf("the meters were charged %d and %d times; error: %v", read.asked, written.asked, err)

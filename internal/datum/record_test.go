@@ -72,11 +72,11 @@ func TestNestedRecordLimits(t *testing.T) {
 			}
 		}
 	}
-	rubbish := []byte{}
+	garbage := []byte{}
 	for range 100000 { // deeply nested records with bogus lengths
-		rubbish = append(rubbish, tagRecord, 0xff, 0xff, 0x7f)
+		garbage = append(garbage, tagRecord, 0xff, 0xff, 0x7f)
 	}
-	if _, _, err := DecodeDatum(rubbish); err == nil {
+	if _, _, err := DecodeDatum(garbage); err == nil {
 		t.Error("garbage decodes as a value")
 	}
 }

@@ -277,11 +277,11 @@ const rowFormat = 1
 // column as added after the row was written.
 func AppendRow(dst []byte, values []Datum) []byte {
 	if dst == nil { // usually needs only one allocation
-		room := 4
+		capacity := 4
 		for i := range values {
-			room += 8 + len(values[i].s)
+			capacity += 8 + len(values[i].s)
 		}
-		dst = make([]byte, 0, room)
+		dst = make([]byte, 0, capacity)
 	}
 	return AppendTuple(append(dst, rowFormat), values)
 }

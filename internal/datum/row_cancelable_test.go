@@ -72,23 +72,23 @@ func TestMeteredOperationsOnLongValues(t *testing.T) {
 		"numbers":       NewArray(Numeric, slices.Repeat([]Datum{NewSmallNumeric(123456789, 1)}, 100_000)),
 		"long elements": NewArray(Text, []Datum{NewText(text), Null, NewText(text)}),
 	} {
-		patient := &failingMeter{patience: math.MaxInt}
-		if HashMetered(1, d, patient) != Hash(1, d) || patient.asked < 5 {
-			t.Errorf("%s: the hash differs, or the meter was charged %d times", name, patient.asked)
+		unlimited := &failingMeter{allowed: math.MaxInt}
+		if HashMetered(1, d, unlimited) != Hash(1, d) || unlimited.asked < 5 {
+			t.Errorf("%s: the hash differs, or the meter was charged %d times", name, unlimited.asked)
 		}
-		own, err := d.Clone(patient)
+		own, err := d.Clone(unlimited)
 		if err != nil || !Equal(own, d) || own.MemoryID() == d.MemoryID() {
 			t.Errorf("%s: no copy: %v", name, err)
 		}
 		if _, err := d.Clone(&failingMeter{asked: 1}); err == nil {
 			t.Errorf("%s: copying was not canceled", name)
 		}
-		whole, err := AppendUntruncatedKey(nil, d, Text, patient)
+		whole, err := AppendUntruncatedKey(nil, d, Text, unlimited)
 		cut, _ := AppendKey(nil, d, Text)
 		if err != nil || len(cut) > 2*MaxKeyPart || len(whole) < 4*MaxKeyPart || !bytes.Equal(cut[:MaxKeyPart], whole[:MaxKeyPart]) {
 			t.Errorf("%s: keys of %d and %d bytes: %v", name, len(cut), len(whole), err)
 		}
-		if _, err := AppendUntruncatedKey(nil, d, Text, &failingMeter{patience: 2}); err == nil {
+		if _, err := AppendUntruncatedKey(nil, d, Text, &failingMeter{allowed: 2}); err == nil {
 			t.Errorf("%s: key encoding was not canceled", name)
 		}
 	}
@@ -101,7 +101,7 @@ func TestCompareLongTexts(t *testing.T) {
 	texts := []string{x, x + "a", x[:piece], x[:piece+1], x[:piece] + "a" + x, x[:2*piece-1] + "y" + x, "y" + x}
 	for _, a := range texts {
 		for _, b := range texts {
-			if got, want := CompareMetered(NewText(a), NewText(b), &failingMeter{patience: math.MaxInt}), strings.Compare(a, b); got != want {
+			if got, want := CompareMetered(NewText(a), NewText(b), &failingMeter{allowed: math.MaxInt}), strings.Compare(a, b); got != want {
 				t.Errorf("texts of %d and %d bytes: %d, want %d", len(a), len(b), got, want)
 			}
 		}

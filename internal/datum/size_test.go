@@ -63,9 +63,9 @@ func checkReserved(t *testing.T, format string, asked int64, v *Datum) {
 }
 
 func TestArraysHaveMaxElements(t *testing.T) {
-	most := NewArray(Int4, make([]Datum, MaxElements))
+	maximum := NewArray(Int4, make([]Datum, MaxElements))
 	more := NewArray(Int4, make([]Datum, MaxElements+1))
-	for d, want := range map[*Datum]bool{&most: true, &more: false} {
+	for d, want := range map[*Datum]bool{&maximum: true, &more: false} {
 		_, text := ParseText(TextOf(*d, Int4Array, nil), Int4Array, nil)
 		_, binary := ParseBinary(AppendBinary(nil, *d, Int4Array), Int4Array, nil)
 		if (text == nil) != want || (binary == nil) != want {

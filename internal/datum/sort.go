@@ -6,14 +6,14 @@ func Sort[T any](m WorkMeter, list []T, compare func(a, b T) int) error {
 	if len(list) < 2 {
 		return nil
 	}
-	room, err := grow[T](m, nil, len(list))
+	scratch, err := grow[T](m, nil, len(list))
 	if err != nil {
 		return err
 	}
-	return mergeSort(m, list, room[:len(list)], compare)
+	return mergeSort(m, list, scratch[:len(list)], compare)
 }
 
-func mergeSort[T any](m WorkMeter, list, room []T, compare func(a, b T) int) error {
+func mergeSort[T any](m WorkMeter, list, scratch []T, compare func(a, b T) int) error {
 	if len(list) <= 8 {
 		for i := 1; i < len(list); i++ {
 			for j := i; j > 0 && compare(list[j], list[j-1]) < 0; j-- {
@@ -23,10 +23,10 @@ func mergeSort[T any](m WorkMeter, list, room []T, compare func(a, b T) int) err
 		return spend(m, len(list))
 	}
 	half := len(list) / 2
-	if err := mergeSort(m, list[:half], room[:half], compare); err != nil {
+	if err := mergeSort(m, list[:half], scratch[:half], compare); err != nil {
 		return err
 	}
-	if err := mergeSort(m, list[half:], room[half:], compare); err != nil {
+	if err := mergeSort(m, list[half:], scratch[half:], compare); err != nil {
 		return err
 	}
 	if compare(list[half-1], list[half]) <= 0 {
@@ -34,18 +34,18 @@ func mergeSort[T any](m WorkMeter, list, room []T, compare func(a, b T) int) err
 	}
 	const piece = 1 << 14
 	for at := 0; at < len(list); at += piece {
-		if copy(room[at:], list[at:min(len(list), at+piece)]); at > 0 {
+		if copy(scratch[at:], list[at:min(len(list), at+piece)]); at > 0 {
 			if err := spend(m, piece/4); err != nil {
 				return err
 			}
 		}
 	}
 	for i, a, b := 0, 0, half; i < len(list); i++ {
-		if b == len(list) || a < half && compare(room[a], room[b]) <= 0 {
-			list[i] = room[a]
+		if b == len(list) || a < half && compare(scratch[a], scratch[b]) <= 0 {
+			list[i] = scratch[a]
 			a++
 		} else {
-			list[i] = room[b]
+			list[i] = scratch[b]
 			b++
 		}
 		if i%1024 == 1023 {

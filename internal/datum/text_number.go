@@ -12,12 +12,12 @@ func parseBool(s string) (Datum, error) {
 	b := trimSpace(s)
 	// PostgreSQL accepts any prefix of these words, except for the ambiguous "o".
 	for _, w := range [...]struct {
-		word  string
-		least int
-		value bool
+		word   string
+		minLen int
+		value  bool
 	}{{"true", 1, true}, {"false", 1, false}, {"yes", 1, true}, {"no", 1, false},
 		{"on", 2, true}, {"off", 2, false}, {"1", 1, true}, {"0", 1, false}} {
-		if len(b) >= w.least && len(b) <= len(w.word) && equalFold(b, w.word[:len(b)]) {
+		if len(b) >= w.minLen && len(b) <= len(w.word) && equalFold(b, w.word[:len(b)]) {
 			return NewBool(w.value), nil
 		}
 	}

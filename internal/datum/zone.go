@@ -85,8 +85,8 @@ func Abbreviations(now time.Time) []AbbreviationInfo {
 	for i := range zoneAbbreviations {
 		a := &zoneAbbreviations[i]
 		zone := a.find()
-		at, meant := now.In(zone.Location), now.In(zone.at(Micros(now)))
-		_, offset := meant.Zone()
+		at, resolved := now.In(zone.Location), now.In(zone.at(Micros(now)))
+		_, offset := resolved.Zone()
 		_, own := at.Zone()
 		list[i] = AbbreviationInfo{strings.ToUpper(a.name), time.Duration(offset) * time.Second, a.daylight || offset == own && at.IsDST()}
 	}

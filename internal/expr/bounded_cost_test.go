@@ -57,7 +57,7 @@ func TestApplyTimeOperatorResultsAreStable(t *testing.T) {
 		t.Fatalf("no values of type %d", oid)
 		return ""
 	}
-	say := func(what string, e Expr, err error) {
+	report := func(what string, e Expr, err error) {
 		var v datum.Datum
 		if err == nil {
 			v, err = e.Eval(&Env{})
@@ -78,13 +78,13 @@ func TestApplyTimeOperatorResultsAreStable(t *testing.T) {
 				x := NewConst(value(left, a), of(left))
 				if key.arity == 1 {
 					e, err := NewOperator(key.op, nil, x)
-					say(fmt.Sprintf("%s %s %q", key.op, left, a), e, err)
+					report(fmt.Sprintf("%s %s %q", key.op, left, a), e, err)
 					continue
 				}
 				right := name(c.args[1].OID)
 				for _, b := range frozenValues[right] {
 					e, err := NewOperator(key.op, x, NewConst(value(right, b), of(right)))
-					say(fmt.Sprintf("%s %q %s %s %q", left, a, key.op, right, b), e, err)
+					report(fmt.Sprintf("%s %q %s %s %q", left, a, key.op, right, b), e, err)
 				}
 			}
 		}
@@ -92,7 +92,7 @@ func TestApplyTimeOperatorResultsAreStable(t *testing.T) {
 	for _, c := range boundedCasts {
 		for _, a := range frozenValues[c[0]] {
 			e, err := Coerce(NewConst(value(c[0], a), tableType(c[0])), tableType(c[1]), Explicit)
-			say(fmt.Sprintf("%s %q :: %s", c[0], a, c[1]), e, err)
+			report(fmt.Sprintf("%s %q :: %s", c[0], a, c[1]), e, err)
 		}
 	}
 	slices.Sort(lines)
@@ -190,8 +190,8 @@ func TestBoundedCostEstimates(t *testing.T) {
 		t.Fatal(err)
 	}
 	for what, c := range map[string]struct {
-		e           Expr
-		least, most int
+		e                Expr
+		minimum, maximum int
 	}{
 		"a product of prices":     {chain("*", 2, numeric(12)), 5, 5},
 		"a sum of long numbers":   {chain("+", 10, numeric(1000)), 1000, 2000},
@@ -199,7 +199,7 @@ func TestBoundedCostEstimates(t *testing.T) {
 		"a sum with a long scale": {chain("+", 1, NewConst(tiny, datum.Numeric)), 20000, 30000},
 		"a text comparison":       {chain("=", 1, NewColumn(0, datum.Text, "s")), longNodes, 2 * longNodes},
 	} {
-		if nodes, ok := BoundedCost(c.e); !ok || nodes < c.least || nodes > c.most {
+		if nodes, ok := BoundedCost(c.e); !ok || nodes < c.minimum || nodes > c.maximum {
 			t.Errorf("%s: %d nodes, %v", what, nodes, ok)
 		}
 	}

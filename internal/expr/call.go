@@ -240,8 +240,8 @@ func EvalTo(to *datum.Datum, e Expr, env *Env) error {
 }
 
 func (c *Call) eval3(env *Env) (datum.Datum, error) {
-	var room [3]datum.Datum
-	v, err := env.AppendValues(room[:0], c.Args)
+	var buf [3]datum.Datum
+	v, err := env.AppendValues(buf[:0], c.Args)
 	if err != nil || c.strict && datum.HasNull(v) {
 		return datum.Datum{}, err
 	}

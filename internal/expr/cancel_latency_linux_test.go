@@ -35,8 +35,8 @@ func BenchmarkCancellationLatency(b *testing.B) {
 				for i := range h.args {
 					sizes[i] = h.args[i].MemoryBytes()
 				}
-				least := time.Duration(math.MaxInt64)
-				for run := 0; run < 3 && least > min(longest, 10*time.Millisecond); run++ {
+				minimum := time.Duration(math.MaxInt64)
+				for run := 0; run < 3 && minimum > min(longest, 10*time.Millisecond); run++ {
 					if allocated()-collected > 512<<20 {
 						runtime.GC()
 						collected = allocated()
@@ -45,10 +45,10 @@ func BenchmarkCancellationLatency(b *testing.B) {
 					stop := w.Start()
 					_, _ = h.e.Eval(&Env{Params: h.args, Env: sqlfn.Env{Session: &sqlfn.Session{}, Interrupt: interruptSoon{w}}})
 					stop()
-					least = min(least, w.Longest())
+					minimum = min(minimum, w.Longest())
 				}
-				if longest = max(longest, least); least > 10*time.Millisecond {
-					b.Logf("%s of %d bytes: %v", h.name, sizes, least)
+				if longest = max(longest, minimum); minimum > 10*time.Millisecond {
+					b.Logf("%s of %d bytes: %v", h.name, sizes, minimum)
 				}
 			})
 			b.ReportMetric(longest.Seconds()*1000, "max-gap-ms")

@@ -76,10 +76,10 @@ func TestLogarithmsAreCheap(t *testing.T) {
 		return v
 	}
 	for _, c := range []struct {
-		name string
-		id   uint32
-		args string
-		most int64
+		name    string
+		id      uint32
+		args    string
+		maximum int64
 	}{
 		{"ln", 1734, "2.5", 2000},
 		{"exp", 1732, "1.5", 2000},
@@ -92,8 +92,8 @@ func TestLogarithmsAreCheap(t *testing.T) {
 		for _, s := range strings.Fields(c.args) {
 			args = append(args, number(s))
 		}
-		if n := charge(t, c.id, args...); n > c.most {
-			t.Errorf("%s(%s) takes %d units, want %d at most", c.name, c.args, n, c.most)
+		if n := charge(t, c.id, args...); n > c.maximum {
+			t.Errorf("%s(%s) takes %d units, want %d at most", c.name, c.args, n, c.maximum)
 		}
 	}
 }

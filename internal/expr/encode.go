@@ -63,9 +63,9 @@ func AppendInterruptible(ctx context.Context, dst []byte, e Expr) []byte {
 	} else {
 		dst = e.appendHead(dst)
 	}
-	kids := e.children()
-	dst = binary.AppendUvarint(dst, uint64(len(kids)))
-	for _, c := range kids {
+	children := e.children()
+	dst = binary.AppendUvarint(dst, uint64(len(children)))
+	for _, c := range children {
 		piece := len(dst) / sqlfn.PieceBytes
 		if dst = AppendInterruptible(ctx, dst, c); len(dst)/sqlfn.PieceBytes > piece && ctx.Err() != nil {
 			break
@@ -279,14 +279,14 @@ func (r *decoder) expr(depth int) Expr {
 		r.Fail(malformed())
 		return nil
 	}
-	kids := make([]Expr, n)
-	for i := range kids {
-		if kids[i] = r.expr(depth + 1); kids[i] == nil && (tag != tagSlice || i == 0 || r.Err() != nil) { // slice bounds may be nil
+	children := make([]Expr, n)
+	for i := range children {
+		if children[i] = r.expr(depth + 1); children[i] == nil && (tag != tagSlice || i == 0 || r.Err() != nil) { // slice bounds may be nil
 			r.Fail(malformed())
 			return nil
 		}
 	}
-	e, err := build(kids)
+	e, err := build(children)
 	if err != nil {
 		r.Fail(err)
 		return nil
@@ -301,20 +301,20 @@ func leaf(e Expr) func([]Expr) (Expr, error) {
 
 // withChildCount wraps a node builder with a check that there are exactly n children.
 func withChildCount(n int, make func([]Expr) (Expr, error)) func([]Expr) (Expr, error) {
-	return func(kids []Expr) (Expr, error) {
-		if len(kids) != n {
+	return func(children []Expr) (Expr, error) {
+		if len(children) != n {
 			return nil, malformed()
 		}
-		return make(kids)
+		return make(children)
 	}
 }
 
 // withSomeChildren wraps a node builder with a check that there is at least one child.
 func withSomeChildren(make func([]Expr) (Expr, error)) func([]Expr) (Expr, error) {
-	return func(kids []Expr) (Expr, error) {
-		if len(kids) == 0 {
+	return func(children []Expr) (Expr, error) {
+		if len(children) == 0 {
 			return nil, malformed()
 		}
-		return make(kids)
+		return make(children)
 	}
 }

@@ -31,9 +31,9 @@ func (c *Call) matches(env *Env) (isTrue, isNull bool, err error) {
 // isSubstringPattern reports whether a constant or parameter pattern has the form %text%, so that a plain substring
 // search suffices. The last pattern of that form is cached in e.
 func (e *Env) isSubstringPattern(c *Call, pattern string) bool {
-	const most = 128
+	const limit = 128
 	n := len(pattern)
-	if n < 2 || n > most || pattern[0] != '%' || pattern[n-1] != '%' {
+	if n < 2 || n > limit || pattern[0] != '%' || pattern[n-1] != '%' {
 		return false
 	}
 	if pattern == e.substringPattern {

@@ -30,9 +30,9 @@ func (l *LiteralParser) String(text string) *Const {
 	return &Const{Value: datum.NewText(text), Typ: datum.Unknown, literals: l}
 }
 
-// WithObserver returns a copy of the parser that calls tell with the value and type of each literal that it parses.
-func (l LiteralParser) WithObserver(tell func(datum.Datum, datum.Type)) *LiteralParser {
-	l.observer = tell
+// WithObserver returns a copy of the parser that calls observe with the value and type of each literal that it parses.
+func (l LiteralParser) WithObserver(observe func(datum.Datum, datum.Type)) *LiteralParser {
+	l.observer = observe
 	return &l
 }
 

@@ -112,7 +112,7 @@ func interpolate(low, high datum.Datum, part float64) (datum.Datum, error) {
 // mode returns the most frequent value. In a tie it returns the first in sort order.
 func (o *OrderedAccumulator) mode(n int, next func() ([]datum.Datum, error)) (datum.Datum, error) {
 	var best, value datum.Datum
-	most, equal := 0, 0
+	bestCount, equal := 0, 0
 	for range n {
 		row, err := next()
 		if err != nil {
@@ -121,8 +121,8 @@ func (o *OrderedAccumulator) mode(n int, next func() ([]datum.Datum, error)) (da
 		if equal == 0 || !o.env.Equal(value, row[0]) {
 			value, equal = row[0], 0
 		}
-		if equal++; equal > most {
-			best, most = value, equal
+		if equal++; equal > bestCount {
+			best, bestCount = value, equal
 		}
 	}
 	return best, nil

@@ -186,12 +186,12 @@ func precedence(op string) int {
 	return 0
 }
 
-func (p *parser) expr(least int) Expr {
+func (p *parser) expr(minimum int) Expr {
 	l := p.unary()
 	for {
 		op := p.tok()
 		prec := precedence(op)
-		if prec == 0 || prec <= least && !(prec == least && false) {
+		if prec == 0 || prec <= minimum && !(prec == minimum && false) {
 			return l
 		}
 		p.next()

@@ -102,9 +102,9 @@ func makeRowIn(stop Interrupter, left, items []Expr, not bool) (Expr, error) {
 	for i, x := range left {
 		e.volatile[i] = VolatilityOf(x) == Volatile
 	}
-	kids := e.children()
-	d, err := extentOverList(stop, kids)
-	e.volatility = maxVolatility(all, kids)
+	children := e.children()
+	d, err := extentOverList(stop, children)
+	e.volatility = maxVolatility(all, children)
 	e.ext = d
 	return e, err
 }

@@ -16,10 +16,10 @@ import (
 func TestLongInList(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 2))
 	for _, n := range []int{6, 4096, 4097, 50_000} {
-		list, there := make([]Expr, n), map[int64]bool{}
+		list, exists := make([]Expr, n), map[int64]bool{}
 		for i := range list {
 			v := 2 * rng.Int64N(int64(4*n))
-			list[i], there[v] = NewConst(datum.NewInt(v), datum.Int4), true
+			list[i], exists[v] = NewConst(datum.NewInt(v), datum.Int4), true
 		}
 		e, err := NewIn(context.Background(), NewColumn(0, datum.Int4, "a"), list, false)
 		if err != nil {
@@ -32,7 +32,7 @@ func TestLongInList(t *testing.T) {
 		}
 		for range 2000 {
 			v := rng.Int64N(int64(8 * n))
-			if got, _, err := EvalBool(e, &Env{Row: []datum.Datum{datum.NewInt(v)}}); err != nil || got != there[v] {
+			if got, _, err := EvalBool(e, &Env{Row: []datum.Datum{datum.NewInt(v)}}); err != nil || got != exists[v] {
 				t.Fatalf("%d values: %d is in the list: %v, %v", n, v, got, err)
 			}
 		}

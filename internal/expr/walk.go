@@ -44,9 +44,9 @@ func rewrite(stop Interrupter, e Expr, only traits, change func(Expr) (Expr, err
 	if e == nil || only != 0 && !hasTraits(e, only) {
 		return e, nil
 	}
-	kids := e.children()
+	children := e.children()
 	var fresh []Expr
-	for i, c := range kids {
+	for i, c := range children {
 		if err := pollBeforeChild(stop, i, c); err != nil {
 			return nil, err
 		}
@@ -55,7 +55,7 @@ func rewrite(stop Interrupter, e Expr, only traits, change func(Expr) (Expr, err
 			return nil, err
 		}
 		if n != c && fresh == nil {
-			fresh = append([]Expr(nil), kids...)
+			fresh = append([]Expr(nil), children...)
 		}
 		if fresh != nil {
 			fresh[i] = n
@@ -309,9 +309,9 @@ func ParameterizeSession(stop Interrupter, e Expr, param func(part Expr) (Expr, 
 	if c, ok := e.(*Cast); ok && castNeedsCatalog(c.Arg.Type(), c.Typ) {
 		return nil, pgerror.NotSupported("a cast from %s to %s in an expression that is evaluated for each row", c.Arg.Type(), c.Typ)
 	}
-	kids := e.children()
-	fresh := make([]Expr, len(kids))
-	for i, c := range kids {
+	children := e.children()
+	fresh := make([]Expr, len(children))
+	for i, c := range children {
 		err := pollBeforeChild(stop, i, c)
 		if err == nil {
 			fresh[i], err = ParameterizeSession(stop, c, param)
@@ -320,7 +320,7 @@ func ParameterizeSession(stop Interrupter, e Expr, param func(part Expr) (Expr, 
 			return nil, err
 		}
 	}
-	if len(kids) == 0 {
+	if len(children) == 0 {
 		return e, nil
 	}
 	return e.withChildren(stop, fresh)

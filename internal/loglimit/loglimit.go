@@ -35,10 +35,10 @@ type message struct {
 	text  string
 }
 
-// New returns a Handler that writes to next. For each message at level from or above, it passes on up to most
+// New returns a Handler that writes to next. For each message at level from or above, it passes on up to limit
 // records per interval of length every.
-func New(next slog.Handler, from slog.Level, most int, every time.Duration) *Handler {
-	return &Handler{next, &rateLimiter{minLevel: from, maxRecords: most, interval: every, root: next, seen: make(map[message]int)}}
+func New(next slog.Handler, from slog.Level, limit int, every time.Duration) *Handler {
+	return &Handler{next, &rateLimiter{minLevel: from, maxRecords: limit, interval: every, root: next, seen: make(map[message]int)}}
 }
 
 // Unlimited returns the underlying handler if h was created by New, and h itself otherwise.

@@ -143,15 +143,15 @@ func (b *Budget) takeSpillable(of Owner, holds, wants int64) bool {
 }
 
 func (b *Budget) wait(ctx context.Context, w *waiter) error {
-	patience := time.NewTimer(b.timeout)
-	defer patience.Stop()
+	timer := time.NewTimer(b.timeout)
+	defer timer.Stop()
 	err := error(nil)
 	select {
 	case <-w.granted:
 		return nil
 	case <-ctx.Done():
 		err = context.Cause(ctx)
-	case <-patience.C:
+	case <-timer.C:
 		err = b.errFull(w.wants)
 	}
 	b.mu.Lock()

@@ -61,11 +61,11 @@ func TestAccountsReleaseEverything(t *testing.T) {
 func TestOneOwnerCannotExhaustBudget(t *testing.T) {
 	b := New(Config{Bytes: 80 * mega, Timeout: time.Millisecond})
 	ctx := context.Background()
-	var crowd []*Reservation
+	var flood []*Reservation
 	for range 200 {
 		h := &Reservation{Account: b.Open()}
 		h.Account.SetOwner(7)
-		crowd = append(crowd, h)
+		flood = append(flood, h)
 		_ = h.Add(ctx, mega)
 	}
 	if taken := b.Taken(); taken != 60*mega {
@@ -76,7 +76,7 @@ func TestOneOwnerCannotExhaustBudget(t *testing.T) {
 	if err := other.Add(ctx, 4*mega); err != nil {
 		t.Errorf("another owner could not reserve memory: %v", err)
 	}
-	for _, h := range append(crowd, other) {
+	for _, h := range append(flood, other) {
 		h.Release()
 		h.Account.Close()
 	}

@@ -15,17 +15,17 @@ import (
 // root is the file system rooted at "/". The result is 0 if no limit can be determined, for example on systems
 // other than Linux.
 func SystemLimit(root fs.FS) int64 {
-	least := int64(math.MaxInt64)
+	limit := int64(math.MaxInt64)
 	for _, bytes := range append(cgroupLimits(root),
 		field(root, "proc/meminfo", "MemTotal:")*1024, field(root, "proc/self/limits", "Max address space")) {
 		if bytes > 0 {
-			least = min(least, bytes)
+			limit = min(limit, bytes)
 		}
 	}
-	if least == math.MaxInt64 {
+	if limit == math.MaxInt64 {
 		return 0
 	}
-	return least
+	return limit
 }
 
 // field returns the number that follows label on the first line of file that starts with label, or 0 if there is
@@ -54,14 +54,14 @@ func cgroupLimits(root fs.FS) []int64 {
 		if len(parts) != 3 {
 			continue
 		}
-		folder, file := "sys/fs/cgroup", "memory.max"
+		dir, file := "sys/fs/cgroup", "memory.max"
 		if strings.Contains(","+parts[1]+",", ",memory,") {
-			folder, file = "sys/fs/cgroup/memory", "memory.limit_in_bytes"
+			dir, file = "sys/fs/cgroup/memory", "memory.limit_in_bytes"
 		} else if parts[1] != "" {
 			continue
 		}
 		for at := path.Clean("/" + parts[2]); ; at = path.Dir(at) {
-			limits = append(limits, field(root, path.Join(folder, at, file), ""))
+			limits = append(limits, field(root, path.Join(dir, at, file), ""))
 			if at == "/" {
 				break
 			}

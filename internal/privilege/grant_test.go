@@ -16,7 +16,7 @@ func sameRole(role, of object.RoleID) bool { return role == of }
 func TestGrantorsKeepGrantOption(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
 	c := ACLEditor{Owner: owner, HasPrivilegesOf: sameRole, Cascade: true}
-	refused := 0
+	rejected := 0
 	for range 200 {
 		l := ACL{{Grantee: owner, Grantor: owner, Rights: Select | Insert}}
 		for range 60 {
@@ -34,14 +34,14 @@ func TestGrantorsKeepGrantOption(t *testing.T) {
 			}
 			next, err := change(l, it)
 			if err != nil {
-				refused++
+				rejected++
 				continue
 			}
 			l = next
 			checkOptions(t, &c, l)
 		}
 	}
-	if refused == 0 {
+	if rejected == 0 {
 		t.Error("no circular grant was generated")
 	}
 }

@@ -74,19 +74,19 @@ func (a *automaton) startState(at int) *dfaState {
 	return a.state([]uint32{uint32(a.prog.Start)}, before, false)
 }
 
-// matchEnd returns the end of a match that starts at begin and ends between least and most, or -1 if there is none.
+// matchEnd returns the end of a match that starts at begin and ends between minEnd and maxEnd, or -1 if there is none.
 // It returns the shortest match if first is set, and otherwise the longest.
-func (a *automaton) matchEnd(begin, least, most int, first bool) int {
+func (a *automaton) matchEnd(begin, minEnd, maxEnd int, first bool) int {
 	found := -1
 	s := a.startState(begin)
 	for i := begin; a.search.spend(4); {
 		r, width := a.search.runeAt(i)
-		if s = a.step(s, r, i); s.matched && i >= least && i <= most {
+		if s = a.step(s, r, i); s.matched && i >= minEnd && i <= maxEnd {
 			if found = i; first {
 				break
 			}
 		}
-		if i >= most || len(s.pcs) == 0 {
+		if i >= maxEnd || len(s.pcs) == 0 {
 			break
 		}
 		i += width
@@ -95,10 +95,10 @@ func (a *automaton) matchEnd(begin, least, most int, first bool) int {
 }
 
 // nextMatchEnd returns the next candidate after last in matchEnd's order of preference, or -1 if there is none.
-func (a *automaton) nextMatchEnd(begin, last, most int, first bool) int {
+func (a *automaton) nextMatchEnd(begin, last, maxEnd int, first bool) int {
 	switch {
-	case first && last < most:
-		return a.matchEnd(begin, last+1, most, true)
+	case first && last < maxEnd:
+		return a.matchEnd(begin, last+1, maxEnd, true)
 	case !first && last > begin:
 		return a.matchEnd(begin, begin, last-1, false)
 	}

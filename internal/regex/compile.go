@@ -136,13 +136,13 @@ func instructions(re *syntax.Regexp) int {
 }
 
 // repeat returns the Go syntax for a bounded or unbounded repetition of text.
-func repeat(text string, least, most int) string {
-	if most == 0 {
+func repeat(text string, minCount, maxCount int) string {
+	if maxCount == 0 {
 		return ""
 	}
-	text = "(?:" + text + "){" + strconv.Itoa(least) + ","
-	if most > 0 {
-		text += strconv.Itoa(most)
+	text = "(?:" + text + "){" + strconv.Itoa(minCount) + ","
+	if maxCount > 0 {
+		text += strconv.Itoa(maxCount)
 	}
 	return text + "}"
 }

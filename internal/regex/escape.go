@@ -89,14 +89,14 @@ func (p *parser) escapedChar() (rune, error) {
 	return r, nil
 }
 
-// number parses the code point of a character, which starts at offset at and has from least to most digits.
-func (p *parser) number(at, least, most, base int) (rune, error) {
+// number parses the code point of a character, which starts at offset at and has from minDigits to maxDigits digits.
+func (p *parser) number(at, minDigits, maxDigits, base int) (rune, error) {
 	s, n := p.src[at:], 0
-	for n < most && n < len(s) && strings.IndexByte("0123456789abcdefABCDEF"[:min(22, base+6*(base/16))], s[n]) >= 0 {
+	for n < maxDigits && n < len(s) && strings.IndexByte("0123456789abcdefABCDEF"[:min(22, base+6*(base/16))], s[n]) >= 0 {
 		n++
 	}
 	v, err := strconv.ParseUint(s[:n], base, 32)
-	if n < least || err != nil || v > utf8.MaxRune {
+	if n < minDigits || err != nil || v > utf8.MaxRune {
 		return 0, invalid("invalid escape \\ sequence")
 	}
 	p.src = s[n:]

@@ -167,19 +167,19 @@ func (p *parser) alternation(list []*syntaxNode) (*syntaxNode, error) {
 	return p.node(n)
 }
 
-// repetition builds a node that repeats n from least to most times. most is -1 if unbounded.
-func (p *parser) repetition(n *syntaxNode, least, most int, prefer nodeFlags) (*syntaxNode, error) {
-	if most == 0 {
+// repetition builds a node that repeats n from minCount to maxCount times. maxCount is -1 if unbounded.
+func (p *parser) repetition(n *syntaxNode, minCount, maxCount int, prefer nodeFlags) (*syntaxNode, error) {
+	if maxCount == 0 {
 		return nil, nil
 	}
 	f := prefer.with(n.flags)
 	if n.kind == nodeBackref && !n.parenthesized {
 		again := *n
-		again.text, again.flags, again.minRepeat, again.maxRepeat = repeat(n.text, least, most), f, least, most
+		again.text, again.flags, again.minRepeat, again.maxRepeat = repeat(n.text, minCount, maxCount), f, minCount, maxCount
 		return p.node(&again)
 	}
 	switch own := n.flags & (preference | mixed); {
-	case least == 1 && most == 1 && (prefer == 0 || own == 0 || own == prefer):
+	case minCount == 1 && maxCount == 1 && (prefer == 0 || own == 0 || own == prefer):
 		once := *n
 		if n.flags&(hasCaptures|hasBackrefs) == 0 {
 			once.flags |= prefer
@@ -188,12 +188,12 @@ func (p *parser) repetition(n *syntaxNode, least, most int, prefer nodeFlags) (*
 		}
 		return &once, nil
 	case n.flags&(hasCaptures|hasBackrefs) == 0:
-		return p.node(&syntaxNode{text: repeat(n.text, least, most), assertions: n.assertions, flags: f, parenthesized: n.parenthesized})
-	case least > 0 && n.flags&hasBackrefs == 0: // only the last iteration's captures are reported
-		if most > 0 {
-			most--
+		return p.node(&syntaxNode{text: repeat(n.text, minCount, maxCount), assertions: n.assertions, flags: f, parenthesized: n.parenthesized})
+	case minCount > 0 && n.flags&hasBackrefs == 0: // only the last iteration's captures are reported
+		if maxCount > 0 {
+			maxCount--
 		}
-		before := &syntaxNode{text: repeat(n.text, least-1, most), flags: f & preference}
+		before := &syntaxNode{text: repeat(n.text, minCount-1, maxCount), flags: f & preference}
 		if before.text != "" {
 			before.assertions = n.assertions
 		}
@@ -202,8 +202,8 @@ func (p *parser) repetition(n *syntaxNode, least, most int, prefer nodeFlags) (*
 		}
 		return p.pair(before, n, f)
 	}
-	return p.node(&syntaxNode{kind: nodeRepeat, children: []*syntaxNode{n}, text: repeat(n.text, least, most), assertions: n.assertions,
-		flags: f, minRepeat: least, maxRepeat: most})
+	return p.node(&syntaxNode{kind: nodeRepeat, children: []*syntaxNode{n}, text: repeat(n.text, minCount, maxCount), assertions: n.assertions,
+		flags: f, minRepeat: minCount, maxRepeat: maxCount})
 }
 
 // reference builds a back-reference. Its text is the referenced group's pattern without assertions, because they

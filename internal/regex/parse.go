@@ -189,12 +189,12 @@ func (p *parser) quantified(n *syntaxNode) (*syntaxNode, error) {
 	if p.skip(); !p.atQuantifier() {
 		return n, nil
 	}
-	least, most, prefer := 0, -1, longest
+	minCount, maxCount, prefer := 0, -1, longest
 	switch p.src[0] {
 	case '+':
-		least = 1
+		minCount = 1
 	case '?':
-		most = 1
+		maxCount = 1
 	case '{':
 		text, rest, closed := strings.Cut(p.src[1:], "}")
 		if !closed {
@@ -202,14 +202,14 @@ func (p *parser) quantified(n *syntaxNode) (*syntaxNode, error) {
 		}
 		low, high, ranged := strings.Cut(text, ",")
 		var err error
-		if least, err = strconv.Atoi(low); err != nil || least > maxRepeat {
+		if minCount, err = strconv.Atoi(low); err != nil || minCount > maxRepeat {
 			return nil, invalid("invalid repetition count(s)")
 		}
 		switch {
 		case !ranged:
-			most, prefer = least, 0 // {m} inherits the atom's greediness
+			maxCount, prefer = minCount, 0 // {m} inherits the atom's greediness
 		case high != "":
-			if most, err = strconv.Atoi(high); err != nil || most > maxRepeat || most < least {
+			if maxCount, err = strconv.Atoi(high); err != nil || maxCount > maxRepeat || maxCount < minCount {
 				return nil, invalid("invalid repetition count(s)")
 			}
 		}
@@ -224,7 +224,7 @@ func (p *parser) quantified(n *syntaxNode) (*syntaxNode, error) {
 	if p.skip(); p.atQuantifier() {
 		return nil, invalid("quantifier operand invalid")
 	}
-	return p.repetition(n, least, most, prefer)
+	return p.repetition(n, minCount, maxCount, prefer)
 }
 
 // group parses a parenthesized subexpression or a lookaround.

@@ -231,12 +231,12 @@ func (m *searcher) matchBackref(n *syntaxNode, begin, end int) bool {
 
 // dissectRepeat divides text[begin:end] among the iterations of a repetition, with backtracking.
 func (m *searcher) dissectRepeat(n *syntaxNode, begin, end int) bool {
-	x, least := n.children[0], max(n.minRepeat, 1)
+	x, minCount := n.children[0], max(n.minRepeat, 1)
 	a, first := m.automaton(x.prog), x.flags&shortest != 0
 	if first && n.minRepeat == 0 && begin == end {
 		return true
 	}
-	if m.reserve(8*(end-begin+least)) != nil {
+	if m.reserve(8*(end-begin+minCount)) != nil {
 		return false
 	}
 	ends := []int{begin} // boundaries of the iterations so far
@@ -244,7 +244,7 @@ func (m *searcher) dissectRepeat(n *syntaxNode, begin, end int) bool {
 	next, shortened := a.matchEnd(begin, begin, end, first), false
 	for m.err == nil {
 		k, at := len(ends), ends[len(ends)-1]
-		needed := k < least && least-k >= end-at // an empty iteration is needed to reach the minimum count
+		needed := k < minCount && minCount-k >= end-at // an empty iteration is needed to reach the minimum count
 		switch {
 		case next < 0 && k == 1: // zero iterations are tried last
 			m.clearCaptures(x)
@@ -253,7 +253,7 @@ func (m *searcher) dissectRepeat(n *syntaxNode, begin, end int) bool {
 			ends, known = ends[:k-1], min(known, k-2)
 			next, shortened = a.nextMatchEnd(ends[k-2], at, end, first), true
 			continue
-		case next == at && !needed && (shortened || next < end), next < end && n.maxRepeat > 0 && k >= n.maxRepeat, next == end && k < least:
+		case next == at && !needed && (shortened || next < end), next < end && n.maxRepeat > 0 && k >= n.maxRepeat, next == end && k < minCount:
 			next, shortened = a.nextMatchEnd(at, next, end, first), true
 			continue
 		}

@@ -71,10 +71,10 @@ type SingleEntryParticipant interface {
 	// vote. earlier contains the results of the preceding commands of the same single-entry commit. The next call
 	// is always Decide.
 	Consider(command []byte, earlier []any) (result any, agreed bool, err error)
-	// Decide applies the command passed to Consider if carryOut is true, which means that all participants agreed,
+	// Decide applies the command passed to Consider if commit is true, which means that all participants agreed,
 	// and discards it otherwise. It returns the result for the proposer. earlier contains the results of the
 	// preceding commands.
-	Decide(carryOut bool, earlier []any) (result any, err error)
+	Decide(commit bool, earlier []any) (result any, err error)
 	// FinishEntry ends the log entry.
 	FinishEntry()
 }

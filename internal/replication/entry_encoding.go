@@ -59,10 +59,10 @@ func compressEntry(data []byte) []byte {
 	if len(data) < minCompressBytes || len(data) > maxCompressBytes {
 		return data
 	}
-	room := compressionBuffers.Get().(*[]byte)
-	defer compressionBuffers.Put(room)
-	*room = slices.Grow((*room)[:0], s2.MaxEncodedLen(len(data)))
-	block := s2.Encode((*room)[:cap(*room)], data)
+	buf := compressionBuffers.Get().(*[]byte)
+	defer compressionBuffers.Put(buf)
+	*buf = slices.Grow((*buf)[:0], s2.MaxEncodedLen(len(data)))
+	block := s2.Encode((*buf)[:cap(*buf)], data)
 	if len(block) > len(data)-len(data)/8 {
 		return data
 	}

@@ -103,16 +103,16 @@ func TestPacingDelay(t *testing.T) {
 func TestPacingOmitsCommitIndex(t *testing.T) {
 	clock := newManualClock()
 	p := newFollowerPacer(clock, 0)
-	told := ""
+	reported := ""
 	for range 10 {
 		for _, to := range []MemberID{"b", "c"} {
 			if p.shouldSendCommit(to) {
-				told += string(to)
+				reported += string(to)
 			}
 		}
 		clock.advance(minPaceDelay / 4)
 	}
-	if told != "bcbcbc" {
-		t.Errorf("the commit index was sent to %q", told)
+	if reported != "bcbcbc" {
+		t.Errorf("the commit index was sent to %q", reported)
 	}
 }

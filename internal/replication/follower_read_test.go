@@ -120,9 +120,9 @@ func TestFollowerReadWithExpiredLeaderLease(t *testing.T) {
 		t.Fatal(err)
 	}
 	for range 100 {
-		told, err := f.host.readIndexClientFor(old.id).readIndex(t.Context(), 7)
-		if err == nil && told.index != 0 {
-			t.Fatalf("the old leader reports read index %d", told.index)
+		reported, err := f.host.readIndexClientFor(old.id).readIndex(t.Context(), 7)
+		if err == nil && reported.index != 0 {
+			t.Fatalf("the old leader reports read index %d", reported.index)
 		}
 		if v, err := f.follow(t, "x"); err == nil && v != 2 {
 			t.Fatalf("the follower reads %d", v)

@@ -18,8 +18,8 @@ import (
 type MemberID string
 
 // Successor returns the ID of the member that replaces m and uses the data directory with the given ID.
-func (m MemberID) Successor(folder string) MemberID {
-	return MemberID(fmt.Sprintf("%s@%d.%s", m.Node(), m.Generation()+1, folder))
+func (m MemberID) Successor(dirID string) MemberID {
+	return MemberID(fmt.Sprintf("%s@%d.%s", m.Node(), m.Generation()+1, dirID))
 }
 
 // Node returns the member's node.
@@ -42,8 +42,8 @@ func (m MemberID) Generation() uint64 {
 // DataDirID returns the ID of the member's data directory. It is empty for a founding member.
 func (m MemberID) DataDirID() string {
 	_, rest, _ := strings.Cut(string(m), "@")
-	_, folder, _ := strings.Cut(rest, ".")
-	return folder
+	_, dirID, _ := strings.Cut(rest, ".")
+	return dirID
 }
 
 func (m MemberID) isFounder() bool { return !strings.Contains(string(m), "@") }

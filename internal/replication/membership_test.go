@@ -22,9 +22,9 @@ func TestMemberIDs(t *testing.T) {
 		id         MemberID
 		text       string
 		generation uint64
-		folder     string
+		dirID      string
 	}{{"", "", 0, ""}, {founder, "n3", 1, ""}, {second, "n3@2.FOLDER", 2, "FOLDER"}, {third, "n3@3.OTHER", 3, "OTHER"}} {
-		if string(c.id) != c.text || c.id.Generation() != c.generation || c.id.DataDirID() != c.folder || c.text != "" && c.id.Node() != "n3" {
+		if string(c.id) != c.text || c.id.Generation() != c.generation || c.id.DataDirID() != c.dirID || c.text != "" && c.id.Node() != "n3" {
 			t.Errorf("%q: node %q, generation %d, directory %q", c.id, c.id.Node(), c.id.Generation(), c.id.DataDirID())
 		}
 	}

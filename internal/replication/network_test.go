@@ -173,8 +173,8 @@ func (n *testNode) DialStream(ctx context.Context, to object.NodeID, name string
 	if !up || h == nil {
 		return nil, errors.New("no such stream")
 	}
-	here, there := net.Pipe()
-	go h(context.Background(), n.id, there)
+	here, exists := net.Pipe()
+	go h(context.Background(), n.id, exists)
 	n.net.mu.Lock()
 	defer n.net.mu.Unlock()
 	if len(n.net.breaks) > 0 {

@@ -62,13 +62,13 @@ func (l *ledger) Consider(command []byte, earlier []any) (any, bool, error) {
 	return before + n, before+n >= 0, nil
 }
 
-func (l *ledger) Decide(carryOut bool, _ []any) (any, error) {
+func (l *ledger) Decide(commit bool, _ []any) (any, error) {
 	if l.batch == nil || l.considered == nil {
 		l.steps = append(l.steps, "Decide")
 	}
 	command := l.considered
 	l.considered = nil
-	if !carryOut {
+	if !commit {
 		return l.result, nil
 	}
 	return l.Execute(command)
@@ -122,7 +122,7 @@ func TestSingleEntryCommitIsAtomic(t *testing.T) {
 		}
 	}
 	var wg sync.WaitGroup
-	refused, done := 0, 0
+	rejected, done := 0, 0
 	var mu sync.Mutex
 	for worker := range 16 {
 		random := rand.New(rand.NewPCG(7, uint64(worker)))
@@ -141,7 +141,7 @@ func TestSingleEntryCommitIsAtomic(t *testing.T) {
 				}
 				mu.Lock()
 				if results[0].(int64) < 0 {
-					refused++
+					rejected++
 				} else {
 					done++
 				}
@@ -153,8 +153,8 @@ func TestSingleEntryCommitIsAtomic(t *testing.T) {
 		})
 	}
 	wg.Wait()
-	if refused == 0 || done == 0 {
-		t.Errorf("%d were rejected, %d applied; the test has little coverage", refused, done)
+	if rejected == 0 || done == 0 {
+		t.Errorf("%d were rejected, %d applied; the test has little coverage", rejected, done)
 	}
 	last := leader.AppliedIndex()
 	for id, g := range groups {

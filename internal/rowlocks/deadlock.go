@@ -29,15 +29,15 @@ func (t *Table) DetectDeadlock(r *Request) []Wait {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for r.state == isWaiting && t.mayHaveCycle(r) {
-		circle := t.findCycle(r)
-		if circle == nil {
+		cycle := t.findCycle(r)
+		if cycle == nil {
 			return nil
 		}
-		if t.breakCycleByReordering(circle) {
+		if t.breakCycleByReordering(cycle) {
 			continue
 		}
-		out := make([]Wait, len(circle))
-		for i, e := range circle {
+		out := make([]Wait, len(cycle))
+		for i, e := range cycle {
 			out[i] = Wait{Waiter: e.from.Owner, Mode: e.from.Mode, Holder: e.by.id}
 		}
 		t.cancel(r)
@@ -48,8 +48,8 @@ func (t *Table) DetectDeadlock(r *Request) []Wait {
 
 // breakCycleByReordering finds the first request in the cycle that only waits behind another waiter, and lets it
 // skip the queue. It returns false if there is no such request.
-func (t *Table) breakCycleByReordering(circle []waitEdge) bool {
-	for _, e := range circle {
+func (t *Table) breakCycleByReordering(cycle []waitEdge) bool {
+	for _, e := range cycle {
 		if e.by != nil {
 			continue
 		}

@@ -396,10 +396,10 @@ func (t *Table) cancel(r *Request) {
 }
 
 // SetYielding controls whether later requests may pass the waiting request r. r keeps its position in the queue.
-func (t *Table) SetYielding(r *Request, aside bool) {
+func (t *Table) SetYielding(r *Request, yielding bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if r.yielding = aside; aside && r.state == isWaiting {
+	if r.yielding = yielding; yielding && r.state == isWaiting {
 		t.wake(r.IDs, len(r.Spans) > 0)
 	}
 }

@@ -132,15 +132,15 @@ func TestDeadlockHasOneVictim(t *testing.T) {
 	var table Table
 	list := ask(&table, want(1, command.ForUpdate, 1), want(2, command.ForUpdate, 2), want(3, command.ForUpdate, 3),
 		want(1, command.ForUpdate, 2), want(2, command.ForUpdate, 3))
-	if circle := table.DetectDeadlock(list[4]); circle != nil {
-		t.Fatalf("a wait cycle was reported where there is none: %v", circle)
+	if cycle := table.DetectDeadlock(list[4]); cycle != nil {
+		t.Fatalf("a wait cycle was reported where there is none: %v", cycle)
 	}
 	last := ask(&table, want(3, command.ForUpdate, 1))[0]
-	if circle := table.DetectDeadlock(last); len(circle) != 3 || circle[0].Waiter != tx(3) || circle[0].Holder != tx(1) {
-		t.Fatalf("the wait cycle is %v", circle)
+	if cycle := table.DetectDeadlock(last); len(cycle) != 3 || cycle[0].Waiter != tx(3) || cycle[0].Holder != tx(1) {
+		t.Fatalf("the wait cycle is %v", cycle)
 	}
-	if circle := table.DetectDeadlock(list[3]); circle != nil {
-		t.Fatalf("the wait cycle still exists: %v", circle)
+	if cycle := table.DetectDeadlock(list[3]); cycle != nil {
+		t.Fatalf("the wait cycle still exists: %v", cycle)
 	}
 	table.Release(tx(3))
 	expect(t, &table, "1", list[4])
@@ -152,8 +152,8 @@ func TestQueueOnlyCycleHasNoVictim(t *testing.T) {
 	list := ask(&table, want(1, command.ForUpdate, 1), want(3, command.ForUpdate, 3), want(0, command.ForUpdate, 1, 2),
 		want(3, command.ForUpdate, 2), want(1, command.ForUpdate, 3))
 	expect(t, &table, "11000", list...)
-	if circle := table.DetectDeadlock(list[4]); circle != nil {
-		t.Fatalf("a transaction was aborted: %v", circle)
+	if cycle := table.DetectDeadlock(list[4]); cycle != nil {
+		t.Fatalf("a transaction was aborted: %v", cycle)
 	}
 	expect(t, &table, "11010", list...)
 }
@@ -176,7 +176,7 @@ func TestRangesAreRecordedOnce(t *testing.T) {
 // The cheap test mayHaveCycle never misses a real wait cycle.
 func TestMayHaveCycleMissesNoCycle(t *testing.T) {
 	rnd := rand.New(rand.NewPCG(1, 2))
-	circles := 0
+	cycles := 0
 	for range 3000 {
 		var table Table
 		var waiting []*Request
@@ -198,14 +198,14 @@ func TestMayHaveCycleMissesNoCycle(t *testing.T) {
 		}
 		for _, r := range waiting {
 			if r.state == isWaiting && table.findCycle(r) != nil {
-				if circles++; !table.mayHaveCycle(r) {
+				if cycles++; !table.mayHaveCycle(r) {
 					t.Fatalf("a wait cycle was missed: %v", table.findCycle(r))
 				}
 			}
 		}
 	}
-	if circles < 100 {
-		t.Errorf("only %d wait cycles", circles)
+	if cycles < 100 {
+		t.Errorf("only %d wait cycles", cycles)
 	}
 }
 

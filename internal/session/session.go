@@ -70,10 +70,10 @@ type Copier interface {
 	// last chunk.
 	ReadCopy(ctx context.Context) ([]byte, error)
 	// CopyOut starts COPY TO STDOUT, WriteCopy sends one chunk, and CopyDone ends the data. WriteCopy calls append
-	// to add the chunk to its buffer; least is a lower bound on the chunk's size. It blocks while the client is
+	// to add the chunk to its buffer; minBytes is a lower bound on the chunk's size. It blocks while the client is
 	// slow. If ctx is done, the chunk may be incomplete and is not sent.
 	CopyOut(columns int, binary bool) error
-	WriteCopy(ctx context.Context, least int64, append func([]byte) []byte) error
+	WriteCopy(ctx context.Context, minBytes int64, append func([]byte) []byte) error
 	CopyDone() error
 }
 

@@ -5,9 +5,9 @@
 //	file := account.NewTempFile(reservation) // one per statement
 //	defer file.Close()
 //	run := file.Run()
-//	err = sortedRun.Append(record)
-//	err = sortedRun.Finish()
-//	reader := sortedRun.Reader()
+//	err = run.Append(record)
+//	err = run.Finish()
+//	reader := run.Reader()
 //	record, ok, err := reader.Next()
 //
 // A TempFile is unlinked as soon as it is created, so it disappears when it is closed or when the process ends for

@@ -158,12 +158,12 @@ func (r *Reader) Next() ([]byte, bool, error) {
 }
 
 // part reads the requested number of bytes, or fewer if it reaches the end of the current block.
-func (r *Reader) part(most int) ([]byte, error) {
-	if most == 0 {
+func (r *Reader) part(maxBytes int) ([]byte, error) {
+	if maxBytes == 0 {
 		return nil, nil
 	}
 	rest, err := r.rest()
-	part := rest[:min(len(rest), most)]
+	part := rest[:min(len(rest), maxBytes)]
 	r.at += int64(len(part))
 	return part, err
 }

@@ -108,15 +108,15 @@ func (l sample) String() string {
 // stop its Watch. Report takes the minimum over all iterations, because load on the machine can only lengthen a
 // step. With -v it also logs the step's call stacks and run's error.
 func Report(b *testing.B, run func(*Watch) error) {
-	least, where := time.Duration(math.MaxInt64), ""
+	shortest, where := time.Duration(math.MaxInt64), ""
 	for b.Loop() {
 		runtime.GC()
 		w := New()
-		if err := run(w); w.Longest() < least {
-			least, where = w.Longest(), fmt.Sprintf("from %v\nto %v\nerror: %.80v", w.longest.from, w.longest.to, err)
+		if err := run(w); w.Longest() < shortest {
+			shortest, where = w.Longest(), fmt.Sprintf("from %v\nto %v\nerror: %.80v", w.longest.from, w.longest.to, err)
 		}
 	}
-	if b.ReportMetric(least.Seconds()*1000, "max-gap-ms"); testing.Verbose() {
+	if b.ReportMetric(shortest.Seconds()*1000, "max-gap-ms"); testing.Verbose() {
 		b.Log(where)
 	}
 }

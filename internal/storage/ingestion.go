@@ -133,7 +133,7 @@ const maxIngestedFiles = 32
 
 // ingestedFileBytes returns the minimum amount of data that justifies a table file, and the size at which the file
 // is full.
-func (o *Options) ingestedFileBytes() (least, most int) {
+func (o *Options) ingestedFileBytes() (minBytes, maxBytes int) {
 	return o.writeBufferBytes() / maxIngestedFiles, o.MemTableBytes / 2
 }
 
@@ -153,8 +153,8 @@ func (c *bufferedContent) addRuns(runs []*sortedRun) {
 
 // writeRuns appends the buffered runs to their table files, and reports whether that freed enough memory. If it did
 // not, the caller must drain the whole buffer.
-func (c *bufferedContent) writeRuns(s *Store) (room bool, err error) {
-	least, most := s.opts.ingestedFileBytes()
+func (c *bufferedContent) writeRuns(s *Store) (hasCapacity bool, err error) {
+	minBytes, maxBytes := s.opts.ingestedFileBytes()
 	c.mu.Lock()
 	list := slices.Clone(c.recent.ingested)
 	if c.dropped || len(list) > maxIngestedFiles || c.recent.changes.size() >= s.opts.writeBufferBytes() {
@@ -163,20 +163,20 @@ func (c *bufferedContent) writeRuns(s *Store) (room bool, err error) {
 	}
 	taken := make([][]*sortedRun, len(list))
 	for i, t := range list {
-		if size := bytesOf(t.runs); size >= least || t.file != nil {
+		if size := bytesOf(t.runs); size >= minBytes || t.file != nil {
 			taken[i], t.runs = t.runs, nil
 			c.recent.runBytes -= size
 		}
 	}
-	room = c.recent.size() < s.opts.writeBufferBytes()/2
+	hasCapacity = c.recent.size() < s.opts.writeBufferBytes()/2
 	c.mu.Unlock()
 	for i, t := range list {
 		if err := t.write(s, taken[i]); err != nil {
 			return false, err
 		}
-		room = room && (t.file == nil || t.file.bytes < most)
+		hasCapacity = hasCapacity && (t.file == nil || t.file.bytes < maxBytes)
 	}
-	return room, nil
+	return hasCapacity, nil
 }
 
 func bytesOf(runs []*sortedRun) (n int) {

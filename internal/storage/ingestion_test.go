@@ -61,8 +61,8 @@ func (f *filler) set(b *storage.Batch, key, value string) {
 
 func (f *filler) finds(r storage.Reader, key string) {
 	f.t.Helper()
-	want, there := f.model[key]
-	if got, found, err := r.Get(nil, []byte(key)); err != nil || found != there || string(got) != want {
+	want, exists := f.model[key]
+	if got, found, err := r.Get(nil, []byte(key)); err != nil || found != exists || string(got) != want {
 		f.t.Fatalf("commit %d: %s is %q, %v, %v; want %q", f.commits, key, got, found, err, want)
 	}
 }

@@ -27,13 +27,13 @@ func TestKnownEmptyRanges(t *testing.T) {
 				n = i
 			}
 			key := fmt.Appendf(nil, "%c%03d", 'a'+rnd.IntN(4), n)
-			want, there, err := space.Get(nil, key)
+			want, exists, err := space.Get(nil, key)
 			if err != nil {
 				t.Fatal(err)
 			}
 			got, found, err := g.Get([]byte("x"), key)
-			if err != nil || found != there || string(got) != "x"+string(want) {
-				t.Fatalf("%s: %q %v %v, want %q %v", key, got, found, err, want, there)
+			if err != nil || found != exists || string(got) != "x"+string(want) {
+				t.Fatalf("%s: %q %v %v, want %q %v", key, got, found, err, want, exists)
 			}
 		}
 		saved := 0

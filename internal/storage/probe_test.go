@@ -89,7 +89,7 @@ func BenchmarkLookup(b *testing.B) {
 	for _, way := range []string{"get", "probe"} {
 		for _, size := range []int{-100, -10, -1, 1, 10, 100} {
 			b.Run(fmt.Sprintf("%s/%d", way, size), func(b *testing.B) {
-				there := size > 0
+				exists := size > 0
 				size := max(size, -size)
 				for n := 0; n < b.N; n += size {
 					batch := sp.NewBatch()
@@ -99,10 +99,10 @@ func BenchmarkLookup(b *testing.B) {
 					}
 					for range size {
 						k := key()
-						if there {
+						if exists {
 							k = present[rnd.IntN(len(present))]
 						}
-						if _, found, err := look(nil, k); err != nil || found != there {
+						if _, found, err := look(nil, k); err != nil || found != exists {
 							b.Fatal(found, err)
 						}
 					}

@@ -42,8 +42,8 @@ type spareWAL struct {
 
 var spareNumber atomic.Uint64
 
-func newSpareWAL(fs vfs.FS, dir string, most int64) *spareWAL {
-	return &spareWAL{fs: fs, path: fs.PathJoin(dir, fmt.Sprintf("%s%d.tmp", spareFilePrefix, spareNumber.Add(1))), maxBytes: most, nextBytes: 2 * firstWALBytes}
+func newSpareWAL(fs vfs.FS, dir string, maxBytes int64) *spareWAL {
+	return &spareWAL{fs: fs, path: fs.PathJoin(dir, fmt.Sprintf("%s%d.tmp", spareFilePrefix, spareNumber.Add(1))), maxBytes: maxBytes, nextBytes: 2 * firstWALBytes}
 }
 
 // create creates a write-ahead log, from the spare file if one is ready, and starts preparing the next spare file.

@@ -134,9 +134,9 @@ func (c *bufferedContent) freeBufferSpace(s *Store) error {
 	ingesting := len(c.recent.ingested) > 0
 	c.mu.Unlock()
 	if ingesting && s.Err() == nil {
-		if room, err := c.writeRuns(s); err != nil {
+		if hasCapacity, err := c.writeRuns(s); err != nil {
 			return s.failBufferedWrites(err)
-		} else if room {
+		} else if hasCapacity {
 			return nil
 		}
 	}

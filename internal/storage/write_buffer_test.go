@@ -31,8 +31,8 @@ func (h *history) state(n int) map[string]string {
 	return h.states[n]
 }
 
-// whole reads all keys and checks that they match the state after one commit whose number is not below least.
-func (h *history) whole(r storage.Reader, least int64) bool {
+// whole reads all keys and checks that they match the state after one commit whose number is not below minimum.
+func (h *history) whole(r storage.Reader, minimum int64) bool {
 	it, err := r.NewIterator(nil, nil)
 	if err != nil {
 		h.t.Error(err)
@@ -44,8 +44,8 @@ func (h *history) whole(r storage.Reader, least int64) bool {
 		got[string(it.Key())] = string(it.Value())
 	}
 	n, err := strconv.Atoi(got["n"])
-	if err != nil || int64(n) < least {
-		h.t.Errorf("the state of commit %q was read after commit %d (%v)", got["n"], least, err)
+	if err != nil || int64(n) < minimum {
+		h.t.Errorf("the state of commit %q was read after commit %d (%v)", got["n"], minimum, err)
 		return false
 	}
 	if want := h.state(n); !maps.Equal(got, want) {
@@ -55,8 +55,8 @@ func (h *history) whole(r storage.Reader, least int64) bool {
 	return true
 }
 
-// one reads a key and checks that its value matches the state after some commit whose number is not below least.
-func (h *history) one(r storage.Reader, key string, least int64) bool {
+// one reads a key and checks that its value matches the state after some commit whose number is not below minimum.
+func (h *history) one(r storage.Reader, key string, minimum int64) bool {
 	value, found, err := r.Get([]byte("x"), []byte(key))
 	if err != nil {
 		h.t.Error(err)
@@ -64,12 +64,12 @@ func (h *history) one(r storage.Reader, key string, least int64) bool {
 	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	for _, state := range h.states[least:] {
+	for _, state := range h.states[minimum:] {
 		if want, wanted := state[key]; wanted == found && "x"+want == string(value) {
 			return true
 		}
 	}
-	h.t.Errorf("after commit %d key %s is %q (%v)", least, key, value, found)
+	h.t.Errorf("after commit %d key %s is %q (%v)", minimum, key, value, found)
 	return false
 }
 
@@ -212,14 +212,14 @@ func TestReadersSeeWholeCommits(t *testing.T) {
 	reader(1, func(_ *rand.Rand, key func() string) bool { return h.one(h.sp, key(), h.done.Load()) })
 	reader(2, func(*rand.Rand, func() string) bool { return h.whole(h.sp, h.done.Load()) })
 	reader(3, func(_ *rand.Rand, key func() string) bool {
-		least := h.done.Load()
+		minimum := h.done.Load()
 		snap, err := h.sp.Snapshot()
 		if err != nil {
 			t.Error(err)
 			return false
 		}
 		defer snap.Close()
-		return h.whole(snap, least) && h.one(snap, key(), least)
+		return h.whole(snap, minimum) && h.one(snap, key(), minimum)
 	})
 	reader(4, func(random *rand.Rand, _ func() string) bool {
 		if random.IntN(100) == 0 {
@@ -250,11 +250,11 @@ func TestReadersSeeWholeCommits(t *testing.T) {
 	}
 	for _, d := range append(left, disk) {
 		s := open(t, d)
-		least := flushed
+		minimum := flushed
 		if d == disk {
-			least = h.done.Load()
+			minimum = h.done.Load()
 		}
-		h.whole(space(t, s, 1), least)
+		h.whole(space(t, s, 1), minimum)
 		s.Close()
 	}
 }

@@ -76,11 +76,11 @@ func Grow[T any](stop Stopper, list []T, n int) ([]T, error) {
 	if n <= cap(list)-len(list) {
 		return list, nil
 	}
-	size, room := int(unsafe.Sizeof(list[0])), max(len(list)+n, len(list)+len(list)/2)
-	if room*size < LargeBytes || stop == nil {
-		return append(make([]T, 0, room), list...), nil
+	size, capacity := int(unsafe.Sizeof(list[0])), max(len(list)+n, len(list)+len(list)/2)
+	if capacity*size < LargeBytes || stop == nil {
+		return append(make([]T, 0, capacity), list...), nil
 	}
-	grown, err := RunDetached(stop, func() ([]T, error) { return make([]T, 0, room), nil })
+	grown, err := RunDetached(stop, func() ([]T, error) { return make([]T, 0, capacity), nil })
 	if err == nil {
 		grown, err = Append(stop, grown, list)
 	}

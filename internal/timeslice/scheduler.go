@@ -45,34 +45,34 @@ type TimeSlice struct {
 //
 // Next returns the error of the check function that was passed to New. The error is sticky, because a caller that
 // could not propagate it immediately has continued with an invalid result.
-func (t *Scheduler) Next(turn *TimeSlice) error {
-	if t == nil || turn.err != nil {
-		return turn.err
+func (t *Scheduler) Next(slice *TimeSlice) error {
+	if t == nil || slice.err != nil {
+		return slice.err
 	}
 	now := time.Now()
 	switch {
-	case turn.ends.IsZero():
-	case now.Before(turn.ends):
+	case slice.ends.IsZero():
+	case now.Before(slice.ends):
 		return nil
 	default:
-		if turn.err = t.check(); turn.err != nil {
-			return turn.err
+		if slice.err = t.check(); slice.err != nil {
+			return slice.err
 		}
 		t.slots <- struct{}{}
 		// A timer releases the slot, because the computation may finish or block without calling Next again.
-		turn.timer = time.AfterFunc(SliceDuration, func() { <-t.slots })
+		slice.timer = time.AfterFunc(SliceDuration, func() { <-t.slots })
 		now = time.Now()
 	}
-	turn.ends = now.Add(SliceDuration)
+	slice.ends = now.Add(SliceDuration)
 	return nil
 }
 
 // Yield releases the rest of the current time slice to other computations, unless it is the first slice. The
 // following call of Next waits for a new slice.
-func (t *Scheduler) Yield(turn *TimeSlice) {
-	if turn.timer != nil && turn.timer.Stop() {
-		turn.ends = turn.ends.Add(-SliceDuration)
+func (t *Scheduler) Yield(slice *TimeSlice) {
+	if slice.timer != nil && slice.timer.Stop() {
+		slice.ends = slice.ends.Add(-SliceDuration)
 		<-t.slots
 	}
-	turn.timer = nil
+	slice.timer = nil
 }

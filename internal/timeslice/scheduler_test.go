@@ -34,13 +34,13 @@ func TestEveryComputationGetsASlice(t *testing.T) {
 // Yield frees the slot immediately and only once. The computation acquires a new time slice when it resumes.
 func TestYield(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		all, turn := &Scheduler{make(chan struct{}, 1), func() error { return nil }}, TimeSlice{ends: time.Now().Add(-SliceDuration)}
+		all, slice := &Scheduler{make(chan struct{}, 1), func() error { return nil }}, TimeSlice{ends: time.Now().Add(-SliceDuration)}
 		for range 3 {
-			if _ = all.Next(&turn); len(all.slots) != 1 {
+			if _ = all.Next(&slice); len(all.slots) != 1 {
 				t.Fatal("a computation continued without a time slice")
 			}
-			all.Yield(&turn)
-			if all.Yield(&turn); len(all.slots) != 0 {
+			all.Yield(&slice)
+			if all.Yield(&slice); len(all.slots) != 0 {
 				t.Fatal("the slot was not released")
 			}
 		}
@@ -56,8 +56,8 @@ func TestShortComputationNeverWaits(t *testing.T) {
 	all := &Scheduler{make(chan struct{}, 1), func() error { return nil }}
 	all.slots <- struct{}{} // occupy the only slot permanently
 	for range 100 {
-		var turn TimeSlice
-		_ = all.Next(&turn)
+		var slice TimeSlice
+		_ = all.Next(&slice)
 	}
 	var none *Scheduler
 	_ = none.Next(&TimeSlice{})
@@ -79,10 +79,10 @@ func TestCheck(t *testing.T) {
 // itself, so the next caller must see it.
 func TestCheckErrorIsSticky(t *testing.T) {
 	full := errors.New("full")
-	all, turn := New(func() error { return full }), TimeSlice{ends: time.Now().Add(-SliceDuration)}
-	first := all.Next(&turn)
+	all, slice := New(func() error { return full }), TimeSlice{ends: time.Now().Add(-SliceDuration)}
+	first := all.Next(&slice)
 	full = nil
-	if err := all.Next(&turn); err == nil || err != first {
+	if err := all.Next(&slice); err == nil || err != first {
 		t.Errorf("%v, and then %v", first, err)
 	}
 }

@@ -186,7 +186,7 @@ func (r *Recorder) Close() error {
 // writeLoop runs in the goroutine that owns the file. It writes queued commands until the queue is closed.
 func (r *Recorder) writeLoop(w *fileWriter) {
 	defer close(r.done)
-	var told int64 // dropped commands already reported in the trace
+	var reported int64 // dropped commands already reported in the trace
 	for c := range r.queue {
 		r.queuedBytes.Add(-int64(len(c.line)))
 		if r.err != nil {
@@ -194,9 +194,9 @@ func (r *Recorder) writeLoop(w *fileWriter) {
 			continue
 		}
 		r.err = w.writeCommand(c)
-		if dropped := r.dropped.Load(); r.err == nil && dropped > told && len(r.queue) == 0 {
-			r.err = w.writeLine(Line{Dropped: dropped - told})
-			told = dropped
+		if dropped := r.dropped.Load(); r.err == nil && dropped > reported && len(r.queue) == 0 {
+			r.err = w.writeLine(Line{Dropped: dropped - reported})
+			reported = dropped
 		}
 		if r.err == nil && len(r.queue) == 0 {
 			r.err = w.out.Flush()
@@ -205,8 +205,8 @@ func (r *Recorder) writeLoop(w *fileWriter) {
 			r.cfg.Logger.Error("could not write trace; recording stopped", "file", r.cfg.File, "error", r.err)
 		}
 	}
-	if dropped := r.dropped.Load(); r.err == nil && dropped > told {
-		r.err = w.writeLine(Line{Dropped: dropped - told})
+	if dropped := r.dropped.Load(); r.err == nil && dropped > reported {
+		r.err = w.writeLine(Line{Dropped: dropped - reported})
 	}
 	r.err = errors.Join(r.err, w.close())
 }

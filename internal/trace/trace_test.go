@@ -158,14 +158,14 @@ func slowDisk(t *testing.T, cfg Config) {
 	if err := r.Close(); err != nil {
 		t.Fatal(err)
 	}
-	commands, told := int64(0), int64(0)
+	commands, reported := int64(0), int64(0)
 	for _, l := range read(t, file) {
-		if told += l.Dropped; l.Touches != nil {
+		if reported += l.Dropped; l.Touches != nil {
 			commands++
 		}
 	}
-	if told != dropped || commands+told != 100 {
-		t.Errorf("the trace has %d commands and reports %d dropped; %d were dropped", commands, told, dropped)
+	if reported != dropped || commands+reported != 100 {
+		t.Errorf("the trace has %d commands and reports %d dropped; %d were dropped", commands, reported, dropped)
 	}
 }
 

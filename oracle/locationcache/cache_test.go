@@ -72,7 +72,7 @@ func TestCacheIsBounded(t *testing.T) {
 	}
 	l.Learn(object.ID(make([]byte, 1<<20)), object.Location{Partition: 1, Version: 1}, false, AdmitAlways)
 
-	// Ids of a load take what room there is, and drive nothing out.
+	// A bulk load fills free capacity but evicts nothing.
 	for i := range 5000 {
 		l.Learn(object.ID(fmt.Sprintf("load%04d", i)), object.Location{Partition: 1, Version: 1}, false, AdmitWithoutEviction)
 	}
@@ -97,13 +97,13 @@ func TestLookupDoesNotAllocate(t *testing.T) {
 	}
 }
 
-// What the cache finds is what it was told last, whatever comes and goes.
+// A lookup returns the location that was stored last, regardless of other insertions and evictions.
 func TestCacheReturnsLatestLocation(t *testing.T) {
 	for seed := range uint64(20) {
 		random := rand.New(rand.NewPCG(seed, 1))
 		bytes := int64(cacheShards * (entryOverhead + 8) * (1 + random.IntN(40)))
 		l := New(bytes)
-		told := make(map[object.ID]object.Location)
+		reported := make(map[object.ID]object.Location)
 		found := 0
 		for n := range 20_000 {
 			id := object.ID(fmt.Sprintf("%08d", random.IntN(3000)))
@@ -111,17 +111,17 @@ func TestCacheReturnsLatestLocation(t *testing.T) {
 			case 0:
 				at := object.Location{Partition: 1, Version: object.LocationVersion(n + 1)}
 				l.Learn(id, at, false, AdmitAlways)
-				told[id] = at
+				reported[id] = at
 			case 1:
 				l.Forget(id, object.LocationVersion(n+1))
 				if _, ok := l.Lookup(id); ok {
 					t.Fatalf("seed %d: %s should have been removed", seed, id)
 				}
-				delete(told, id)
+				delete(reported, id)
 			default:
 				if got, ok := l.Lookup(id); ok {
-					if found++; got.Location != told[id] {
-						t.Fatalf("seed %d: %s is at %v, should be at %v", seed, id, got.Location, told[id])
+					if found++; got.Location != reported[id] {
+						t.Fatalf("seed %d: %s is at %v, should be at %v", seed, id, got.Location, reported[id])
 					}
 				}
 			}

@@ -71,9 +71,9 @@ func (t *applyContext) assign(c *AssignLocations) []AssignResult {
 		return version
 	}
 	for from, to := range consecutiveRuns(c.Items) {
-		news := t.occupyRun(c.Items[from:to])
+		isNew := t.occupyRun(c.Items[from:to])
 		for i := from; i < to; i++ {
-			answers[i] = t.assignOne(c, &c.Items[i], news, next)
+			answers[i] = t.assignOne(c, &c.Items[i], isNew, next)
 		}
 	}
 	return answers
@@ -86,20 +86,20 @@ func (t *applyContext) assignOne(c *AssignLocations, item *catalog.LocationAssig
 	if placing == assignNoTable {
 		return AssignResult{}
 	}
-	var stands object.Location
+	var current object.Location
 	if !isNew {
-		stands = t.directory.locationOf(item.ID)
+		current = t.directory.locationOf(item.ID)
 	}
 	switch {
-	case placing == assignFenced, !stands.IsZero() && t.mayDepart(item.ID):
-		return AssignResult{Location: stands, Busy: true}
-	case !stands.IsZero() && stands.Version < t.Floor:
+	case placing == assignFenced, !current.IsZero() && t.mayDepart(item.ID):
+		return AssignResult{Location: current, Busy: true}
+	case !current.IsZero() && current.Version < t.Floor:
 		r := t.directory.entry(item.ID)
 		r.Version = next()
 		t.directory.set(item.ID, &r)
 		return AssignResult{Location: r.Location}
-	case !stands.IsZero(), placing == assignNoPartition:
-		return AssignResult{Location: stands}
+	case !current.IsZero(), placing == assignNoPartition:
+		return AssignResult{Location: current}
 	case placing == assignStatic:
 		return AssignResult{Location: object.Location{Partition: t.home(item.ID)}}
 	case placing == assignDisallowed:

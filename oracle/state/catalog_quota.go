@@ -45,8 +45,8 @@ const (
 )
 
 var catalogLimits = [numUsageKinds]struct {
-	most int
-	what string
+	limit int
+	what  string
 }{
 	usageTables:      {MaxTables, "tables and views"},
 	usageDefinitions: {maxDefinitions, "sequences and types"},
@@ -135,15 +135,15 @@ func (s *state) quotaPercent(role *catalog.Role) int {
 	if role.Superuser {
 		return 100
 	}
-	share := defaultQuotaPercent
+	percent := defaultQuotaPercent
 	for _, set := range s.settings { // settings for all roles come first, so the role's own overrides them
 		if set.Name == catalog.QuotaSetting && set.Database == "" && (set.Role == 0 || set.Role == role.ID) {
 			if n, err := strconv.Atoi(set.Value); err == nil {
-				share = n
+				percent = n
 			}
 		}
 	}
-	return share
+	return percent
 }
 
 // usageDelta accumulates how much a schema change would add to each role's catalog usage.
@@ -281,24 +281,24 @@ func (m *Machine) CheckCatalogLimits(r *SchemaRequest) *pgerror.Error {
 		if i < 0 || slices.Max(more[:]) <= 0 {
 			continue
 		}
-		has, share := s.usageOf(id), s.quotaPercent(&s.roles[i])
+		has, percent := s.usageOf(id), s.quotaPercent(&s.roles[i])
 		for kind, n := range more {
-			if most := catalogLimits[kind].most * share / 100; n > 0 && has[kind]+n > most {
-				return errQuotaExceeded(&s.roles[i], kind, most, share)
+			if limit := catalogLimits[kind].limit * percent / 100; n > 0 && has[kind]+n > limit {
+				return errQuotaExceeded(&s.roles[i], kind, limit, percent)
 			}
 		}
 	}
 	return nil
 }
 
-func errQuotaExceeded(role *catalog.Role, kind, most, share int) *pgerror.Error {
-	room := &catalogLimits[kind]
+func errQuotaExceeded(role *catalog.Role, kind, limit, percent int) *pgerror.Error {
+	quota := &catalogLimits[kind]
 	if role.Superuser {
-		return pgerror.New(pgerror.ProgramLimitExceeded, "catalog cannot hold more than %d %s", room.most, room.what)
+		return pgerror.New(pgerror.ProgramLimitExceeded, "catalog cannot hold more than %d %s", quota.limit, quota.what)
 	}
-	return pgerror.New(pgerror.ConfigurationLimitExceeded, "role \"%s\" cannot have more than %d %s", role.Name, most, room.what).
-		WithDetail("The role's quota is %d%% of the cluster-wide limit.", share).
-		WithHint("A superuser can raise the quota with ALTER ROLE ... SET %s = %d.", catalog.QuotaSetting, min(share+25, 100))
+	return pgerror.New(pgerror.ConfigurationLimitExceeded, "role \"%s\" cannot have more than %d %s", role.Name, limit, quota.what).
+		WithDetail("The role's quota is %d%% of the cluster-wide limit.", percent).
+		WithHint("A superuser can raise the quota with ALTER ROLE ... SET %s = %d.", catalog.QuotaSetting, min(percent+25, 100))
 }
 
 // newParents returns the other tables that the new foreign keys of d reference.
@@ -316,18 +316,18 @@ func (s *state) newParents(d *catalog.Table) (refs []catalog.TableRef) {
 // entry can write quickly.
 func (s *state) checkFencedBytes(r *SchemaRequest) *pgerror.Error {
 	var refs []catalog.TableRef
-	most := maxFencedBytes
+	limit := maxFencedBytes
 	switch {
 	case r.Drop != nil:
 		refs = r.Drop.Tables
 	case r.Truncate != nil:
-		refs, most = r.Truncate.Tables, maxPublishedBytes
+		refs, limit = r.Truncate.Tables, maxPublishedBytes
 	case r.Claim != nil:
 		refs = r.Claim.Tables
 	case r.Create != nil:
-		refs, most = s.newParents(r.Create.Table), maxPublishedBytes
+		refs, limit = s.newParents(r.Create.Table), maxPublishedBytes
 	case r.Alter != nil:
-		refs, most = s.newParents(r.Alter.Table), maxPublishedBytes
+		refs, limit = s.newParents(r.Alter.Table), maxPublishedBytes
 	}
 	bytes := 0
 	for _, ref := range refs {
@@ -335,33 +335,33 @@ func (s *state) checkFencedBytes(r *SchemaRequest) *pgerror.Error {
 			bytes += s.sizes[t.OID]
 		}
 	}
-	if bytes <= most || len(refs) == 1 {
+	if bytes <= limit || len(refs) == 1 {
 		return nil
 	}
 	return pgerror.New(pgerror.ProgramLimitExceeded, "too many schema changes in one statement: %d tables with %d bytes of descriptors", len(refs), bytes).
-		WithDetail("This statement can change at most %d bytes of descriptors, which is enough for a thousand or more typical tables.", most).
+		WithDetail("This statement can change at most %d bytes of descriptors, which is enough for a thousand or more typical tables.", limit).
 		WithHint("Split the tables across several statements.")
 }
 
 // checkSequenceCount rejects a request that creates, restarts or drops more table-owned sequences than one log
 // entry can handle quickly.
 func (s *state) checkSequenceCount(r *SchemaRequest) *pgerror.Error {
-	var n, most int
+	var n, limit int
 	switch {
 	case r.Create != nil:
-		n, most = newSequences(r.Create.Table), MaxNewSequences
+		n, limit = newSequences(r.Create.Table), MaxNewSequences
 	case r.Alter != nil:
-		n, most = newSequences(r.Alter.Table), MaxNewSequences
+		n, limit = newSequences(r.Alter.Table), MaxNewSequences
 	case r.Drop != nil && len(r.Drop.Tables) > 1: // a single table can always be dropped
-		n, most = s.ownedSequences(r.Drop.Tables), MaxDroppedSequences
+		n, limit = s.ownedSequences(r.Drop.Tables), MaxDroppedSequences
 	case r.Truncate != nil && r.Truncate.RestartIdentity:
-		n, most = s.ownedSequences(r.Truncate.Tables), maxRestartedSequences
+		n, limit = s.ownedSequences(r.Truncate.Tables), maxRestartedSequences
 	}
-	if n <= most {
+	if n <= limit {
 		return nil
 	}
 	return pgerror.New(pgerror.ProgramLimitExceeded, "too many schema changes in one statement: %d sequences", n).
-		WithDetail("This statement can change at most %d sequences.", most).WithHint("Use several statements.")
+		WithDetail("This statement can change at most %d sequences.", limit).WithHint("Use several statements.")
 }
 
 func (s *state) ownedSequences(refs []catalog.TableRef) (n int) {

@@ -16,7 +16,7 @@ import (
 // opens a catalog transaction, so the limit is high enough for all sessions of several nodes.
 const MaxCatalogTxns = 4096
 
-// catalogTxnRecord is the oracle's replicated record of a CatalogTxn. It lists the tables, names and OIDs that are
+// catalogTxnRecord is the oracle's replicated record of an oracle.CatalogTxn. It lists the tables, names and OIDs that are
 // reserved for the transaction until it ends.
 type catalogTxnRecord struct {
 	Txn    object.TransactionID `json:"draft"`
@@ -296,7 +296,7 @@ func (t *applyContext) finalize(c *FinalizeCatalogTxn) {
 	known := t.catalogTxns[c.Txn]
 	if known == nil {
 		if c.Commit { // already published; assume that it invalidated sequence blocks on any node
-			t.voided = ManyHolders
+			t.invalidated = ManyHolders
 		}
 		return
 	}

@@ -41,7 +41,7 @@ func (t *applyContext) registerConstraints(j *SchemaJob, d *catalog.Table) {
 }
 
 func withOID(list []object.OID, id object.OID) []object.OID {
-	if at, there := slices.BinarySearch(list, id); !there {
+	if at, exists := slices.BinarySearch(list, id); !exists {
 		return slices.Insert(slices.Clone(list), at, id)
 	}
 	return list

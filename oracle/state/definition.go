@@ -140,7 +140,7 @@ func (t *applyContext) ensureSequenceState(d *catalog.Definition) {
 		d.Sequence = &s
 	}
 	if old := t.definitions[d.OID]; old != nil && old.Sequence.State != d.Sequence.State {
-		t.voided = mergeHolders(t.voided, t.sequences[old.Sequence.State].Holder)
+		t.invalidated = mergeHolders(t.invalidated, t.sequences[old.Sequence.State].Holder)
 		t.removeSequence(old.Sequence.State)
 	}
 }
@@ -156,7 +156,7 @@ func (t *applyContext) removeDefinition(id object.OID) {
 	t.setDescriptorSize(id, 0)
 	if d.Sequence != nil {
 		if d.Sequence.Owner.Table == 0 { // its name may be reused; for an owned sequence, writers notice the table change instead
-			t.voided = mergeHolders(t.voided, t.sequences[d.Sequence.State].Holder)
+			t.invalidated = mergeHolders(t.invalidated, t.sequences[d.Sequence.State].Holder)
 		}
 		t.removeSequence(d.Sequence.State)
 	}

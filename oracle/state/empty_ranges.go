@@ -145,9 +145,9 @@ func (t *applyContext) isRunKnownEmpty(run []catalog.LocationAssignment) bool {
 // occupyRun is like isRunKnownEmpty, but also removes the run from the empty ranges because its ids are about to be
 // assigned.
 func (t *applyContext) occupyRun(run []catalog.LocationAssignment) bool {
-	vacant := t.isRunKnownEmpty(run)
-	if vacant {
+	knownEmpty := t.isRunKnownEmpty(run)
+	if knownEmpty {
 		t.directory.emptyRangesOf(run[0].ID.Table()).occupy(run[0].ID, run[len(run)-1].ID)
 	}
-	return vacant
+	return knownEmpty
 }

@@ -169,8 +169,8 @@ func (t *applyContext) dropOrTruncate(j *SchemaJob) {
 	if j.Kind == JobDrop {
 		j.Tables = append(j.Tables, t.orphanedGroups(j.Tables)...)
 	}
-	if r := t.requests[j.Request]; r != nil && t.voided != 0 {
-		r.Voided = t.voided
+	if r := t.requests[j.Request]; r != nil && t.invalidated != 0 {
+		r.Voided = t.invalidated
 		t.saveRequest(r)
 	}
 	t.removeSchemas(j.Schemas)

@@ -159,7 +159,7 @@ func (m *Machine) FinishEntry() {
 }
 
 func (t *applyContext) execute(c Command) any {
-	t.voided = 0
+	t.invalidated = 0
 	switch c := c.(type) {
 	case *InitialiseCluster:
 		return t.initialise(c)
@@ -210,7 +210,7 @@ func (t *applyContext) execute(c Command) any {
 		return t.prepare(c)
 	case *FinalizeCatalogTxn:
 		t.finalize(c)
-		return t.voided
+		return t.invalidated
 	case *AdvanceJob:
 		t.advance(c)
 	case *BackfillDirectory:

@@ -31,14 +31,14 @@ func (t *applyContext) beginMoves(c *BeginMoves) []BeginMoveResult {
 	}
 	batches := make(map[batchSource]*MoveBatch)
 	var order []*MoveBatch
-	most := t.batchBounds()
+	bounds := t.batchBounds()
 	for i, id := range c.IDs {
 		from, answer := t.moveSource(c, i)
 		if from != 0 {
 			key := batchSource{from, id.Table()}
 			b := batches[key]
 			switch {
-			case c.AllOrNothing && (b == nil || len(b.IDs) >= min(each, most(key.table))):
+			case c.AllOrNothing && (b == nil || len(b.IDs) >= min(each, bounds(key.table))):
 				b = t.makeBatch(key, c.To)
 			case b == nil:
 				b = t.newBatch(key, c.To)
@@ -92,14 +92,14 @@ func reasonAt(reasons []string, n int) []string {
 // not, it fills in answers. A request may exceed the batch limit as long as one batch fits. Its own size is
 // bounded, and this saves it from waiting until many batch slots are free at the same time.
 func (t *applyContext) canBeginAll(c *BeginMoves, answers []BeginMoveResult) bool {
-	room := t.hasBatchCapacity()
+	hasCapacity := t.hasBatchCapacity()
 	waits := false
 	for i := range c.IDs {
 		from, answer := t.moveSource(c, i)
 		if b := t.activeBatch(c.IDs[i]); answer.Busy && b != nil && b.From == c.To {
 			t.cancel(c.IDs[i], b) // moving back to the source cancels the in-flight move
 		}
-		waits = waits || answer.Busy || from != 0 && !room
+		waits = waits || answer.Busy || from != 0 && !hasCapacity
 		answers[i] = BeginMoveResult{Move: answer.Move, Busy: true}
 	}
 	return !waits
@@ -222,7 +222,7 @@ func (t *applyContext) addToBatch(b *MoveBatch, id object.ID, reason ...string) 
 func (t *applyContext) beginReleases(c *BeginReleases) int {
 	batches := make(map[batchSource]*MoveBatch)
 	var order []*MoveBatch
-	n, most := 0, t.batchBounds()
+	n, bounds := 0, t.batchBounds()
 	for _, id := range c.IDs {
 		table := t.placementDescriptor(id.Table())
 		if table == nil || table.Fenced || t.activeBatch(id) != nil {
@@ -241,7 +241,7 @@ func (t *applyContext) beginReleases(c *BeginReleases) int {
 			batches[key] = b
 			order = append(order, b)
 		}
-		if len(b.IDs) < most(key.table) && !t.addToBatch(b, id).Busy {
+		if len(b.IDs) < bounds(key.table) && !t.addToBatch(b, id).Busy {
 			n++
 		}
 	}

@@ -53,16 +53,16 @@ func TestCopyDoesNotBlockAssignment(t *testing.T) {
 // The more tables share the placement groups, the fewer placement groups a batch contains.
 func TestBatchesOfSharedGroupsAreSmall(t *testing.T) {
 	const tables = 32
-	const most = MaxBatchObjects / tables
+	const maximum = MaxBatchObjects / tables
 	w := newWorld(t)
-	ids := w.groups(4 * most)
+	ids := w.groups(4 * maximum)
 	for i := 1; i < tables; i++ {
 		spec := tableSpec(fmt.Sprint("chat", i), false)
 		spec.Table.Placement.Columns, spec.Table.Placement.Group = []int{0}, catalog.PlacementGroup{Name: "rooms", Columns: 1}
 		w.group.apply(&CreateTable{Request: RequestID{78, byte(i)}, Spec: spec})
 	}
-	w.whole(2, 0, ids[:2*most]...)
-	w.group.apply(&BeginReleases{IDs: ids[2*most:]})
+	w.whole(2, 0, ids[:2*maximum]...)
+	w.group.apply(&BeginReleases{IDs: ids[2*maximum:]})
 	batches := w.group.machine.Work().Batches
 	for _, b := range batches {
 		if spans := w.group.machine.GroupSpans(&b); len(spans) != MaxBatchObjects {

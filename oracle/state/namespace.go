@@ -87,15 +87,15 @@ func (t *applyContext) isSchemaBeingDropped(id object.OID) bool {
 
 // liveSchemas returns the schemas that are not being dropped, by OID.
 func (t *applyContext) liveSchemas() map[object.OID]*catalog.Schema {
-	standing := schemasByID(t.schemas)
+	existing := schemasByID(t.schemas)
 	for _, j := range t.jobs {
 		if j.Phase == PhaseFence {
 			for _, id := range j.Schemas {
-				delete(standing, id)
+				delete(existing, id)
 			}
 		}
 	}
-	return standing
+	return existing
 }
 
 func schemasByID(schemas []catalog.Schema) map[object.OID]*catalog.Schema {
@@ -123,9 +123,9 @@ func (t *applyContext) schemasToDrop(d *catalog.DropRequest) (schemas []object.O
 	if len(d.Schemas) == 0 {
 		return nil, nil, false
 	}
-	standing, dropped, tables := t.liveSchemas(), make(map[object.OID]bool), tableSet(d.Tables)
+	existing, dropped, tables := t.liveSchemas(), make(map[object.OID]bool), tableSet(d.Tables)
 	for _, ref := range d.Schemas {
-		if s := standing[ref.ID]; s == nil || s.Version != ref.Version {
+		if s := existing[ref.ID]; s == nil || s.Version != ref.Version {
 			return nil, errSchemaChanged(), false
 		}
 		schemas, dropped[ref.ID] = append(schemas, ref.ID), true
@@ -160,8 +160,8 @@ func (t *applyContext) orphansSchema(d *catalog.DropRequest) bool {
 			continue
 		}
 		left := t.liveSchemas()
-		for _, goes := range d.Schemas {
-			delete(left, goes.ID)
+		for _, droppedID := range d.Schemas {
+			delete(left, droppedID.ID)
 		}
 		for _, s := range left {
 			if s.Database == ref.OID {

@@ -153,10 +153,10 @@ func (s *state) checkPolicyUnused(name string) *pgerror.Error {
 		return nil
 	}
 	slices.Sort(tables)
-	const most = 20 // maximum number of tables listed in the error
+	const limit = 20 // maximum number of tables listed in the error
 	more := ""
-	if len(tables) > most {
-		tables, more = tables[:most], " and others"
+	if len(tables) > limit {
+		tables, more = tables[:limit], " and others"
 	}
 	return pgerror.New(pgerror.DependentObjectsStillExist, "cannot drop placement policy \"%s\" because tables are placed by it", name).
 		WithDetail("Placed by it: %s%s.", strings.Join(tables, ", "), more).

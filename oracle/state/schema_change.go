@@ -45,7 +45,7 @@ func (t *applyContext) schemaChange(id RequestID, fn func(r *RequestRecord) (bus
 	if len(t.jobs) >= maxJobs || t.inDoubt() || fn(r) {
 		return SchemaChangeResult{Busy: true}
 	}
-	r.Done, r.Voided = r.Job == 0, t.voided
+	r.Done, r.Voided = r.Job == 0, t.invalidated
 	r.Sequence = t.NextRequest
 	t.NextRequest++
 	t.requests[id] = r

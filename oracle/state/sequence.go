@@ -105,7 +105,7 @@ func (t *applyContext) restartSequence(c *restartSequence) SchemaChangeResult {
 			r.Err = ErrDefinitionChanged()
 			return false
 		}
-		t.voided = s.Holder
+		t.invalidated = s.Holder
 		s.SequencePosition, s.Epoch = c.Restart.To, s.Epoch+1
 		t.setSequence(c.Restart.State, s)
 		return false

@@ -62,12 +62,12 @@ func (m *Machine) Consider(encoded []byte, _ []any) (answer any, agreed bool, er
 }
 
 // Decide applies or discards the assignment that was passed to Machine.Consider.
-func (m *Machine) Decide(carryOut bool, _ []any) (answer any, err error) {
+func (m *Machine) Decide(commit bool, _ []any) (answer any, err error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	t, a := m.applying, m.pendingAssignment
 	m.pendingAssignment = nil
-	if a == nil || !carryOut {
+	if a == nil || !commit {
 		return new(command.AssignResult), nil
 	}
 	version := object.LocationVersion(t.tick())
@@ -84,9 +84,9 @@ func (m *Machine) Decide(carryOut bool, _ []any) (answer any, err error) {
 // canAssignAll reports whether the ids of c are distinct and each of them would receive a new location.
 func (t *applyContext) canAssignAll(c *AssignLocations) bool {
 	for from, to := range consecutiveRuns(c.Items) {
-		vacant := t.isRunKnownEmpty(c.Items[from:to])
+		knownEmpty := t.isRunKnownEmpty(c.Items[from:to])
 		for i := from; i < to; i++ {
-			if t.assignabilityOf(&c.Items[i]) != assignAllowed || !vacant && !t.directory.locationOf(c.Items[i].ID).IsZero() {
+			if t.assignabilityOf(&c.Items[i]) != assignAllowed || !knownEmpty && !t.directory.locationOf(c.Items[i].ID).IsZero() {
 				return false
 			}
 		}

@@ -55,7 +55,7 @@ func (g *memoryGroup) applySingleEntry(encoded []byte, others, again bool) *comm
 func TestSingleEntryAssignmentMatchesOrdinary(t *testing.T) {
 	ours, theirs := newWorld(t), newWorld(t)
 	random := newRand(5)
-	carried, refused := 0, 0
+	carried, rejected := 0, 0
 	for round := range 300 {
 		at := time.UnixMicro(int64(1000 + round))
 		var items []catalog.LocationAssignment
@@ -83,15 +83,15 @@ func TestSingleEntryAssignmentMatchesOrdinary(t *testing.T) {
 		if ours.group.applySingleEntry(encoded, true, true).Version != 0 {
 			carried++
 		} else {
-			refused++
+			rejected++
 		}
 		theirs.group.apply(&AssignLocations{Items: items, At: at.UnixMicro()})
 		if got, want := dump(t, ours.group), dump(t, theirs.group); !slices.Equal(got, want) {
 			t.Fatalf("round %d: the stored state differs", round)
 		}
 	}
-	if carried < 20 || refused < 20 {
-		t.Errorf("%d committed, %d aborted; the test has little coverage", carried, refused)
+	if carried < 20 || rejected < 20 {
+		t.Errorf("%d committed, %d aborted; the test has little coverage", carried, rejected)
 	}
 }
 

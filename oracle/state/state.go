@@ -204,9 +204,9 @@ type applyContext struct {
 	finished       []*FinishedMove
 	changed        bool // the driver and waiting requests must be woken
 	catalogChanged bool // a new catalog version must be published
-	// voided identifies the caches whose sequence blocks the current command has invalidated by setting, restarting
+	// invalidated identifies the caches whose sequence blocks the current command has invalidated by setting, restarting
 	// or dropping a sequence. See SequenceState.Holder.
-	voided uint64
+	invalidated uint64
 
 	// The indexes below are built on first use, because one command may need thousands of lookups.
 	sequencesByTable map[object.OID][]object.OID // index for sequencesOf; nil until built

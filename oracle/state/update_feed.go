@@ -25,10 +25,10 @@ type LocationUpdate struct {
 
 // UpdateFeed is a ring buffer of recent location updates for subscribers.
 type UpdateFeed struct {
-	mu   sync.Mutex
-	ring []LocationUpdate // guarded by mu; update n is at n % feedLength
-	end  uint64           // guarded by mu; the number of the next update
-	news broadcast.Signal
+	mu      sync.Mutex
+	ring    []LocationUpdate // guarded by mu; update n is at n % feedLength
+	end     uint64           // guarded by mu; the number of the next update
+	changed broadcast.Signal
 }
 
 func newUpdateFeed() *UpdateFeed { return &UpdateFeed{} }
@@ -44,14 +44,14 @@ func (f *UpdateFeed) publish(updates []LocationUpdate) {
 		f.end++
 	}
 	f.mu.Unlock()
-	f.news.Wake()
+	f.changed.Wake()
 }
 
 // wake prompts subscribers to check for a new catalog.
-func (f *UpdateFeed) wake() { f.news.Wake() }
+func (f *UpdateFeed) wake() { f.changed.Wake() }
 
 // Changed returns a channel that is closed when the next updates or the next catalog are published.
-func (f *UpdateFeed) Changed() <-chan struct{} { return f.news.Wait() }
+func (f *UpdateFeed) Changed() <-chan struct{} { return f.changed.Wait() }
 
 // Position returns the number of the next update.
 func (f *UpdateFeed) Position() uint64 {

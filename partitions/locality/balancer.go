@@ -106,16 +106,16 @@ func (l *Balancer) Add(id object.RaftGroupID, g RaftGroup, t *rowlocks.Table) *C
 // Tick decides, for each Raft group that this node leads, whether to transfer leadership.
 func (l *Balancer) Tick(now time.Time) {
 	l.mu.Lock()
-	seats := make([]*leadershipTracker, 0, len(l.raftGroups))
+	trackers := make([]*leadershipTracker, 0, len(l.raftGroups))
 	for _, s := range l.raftGroups {
-		seats = append(seats, s)
+		trackers = append(trackers, s)
 	}
 	l.mu.Unlock()
-	for _, s := range seats {
+	for _, s := range trackers {
 		if !s.observe(now) {
 			continue
 		}
-		if p, hands := chooseTransfer(s.transferInputs(l.self, now)); hands && !s.transferring.Load() {
+		if p, transfer := chooseTransfer(s.transferInputs(l.self, now)); transfer && !s.transferring.Load() {
 			l.startTransfer(s, p, now)
 		}
 	}
@@ -295,21 +295,21 @@ func (w trafficWindow) took() (sum time.Duration) {
 // busiestNode returns the node that sent the most commands. The node ID is empty if there was no traffic or the
 // node is not counted separately.
 func (w trafficWindow) busiestNode() (p transferCandidate) {
-	var most, all uint64
+	var highest, all uint64
 	sums := make(map[object.NodeID]uint64)
 	for _, s := range w {
 		for _, c := range s.counts {
 			all += c.n
 			sums[c.node] += c.n
-			if n := sums[c.node]; n > most {
-				p.node, most = c.node, n
+			if n := sums[c.node]; n > highest {
+				p.node, highest = c.node, n
 			}
 		}
 	}
-	if most == 0 {
+	if highest == 0 {
 		return transferCandidate{}
 	}
-	p.share, p.perSecond = float64(most)/float64(all), float64(most)/w.took().Seconds()
+	p.share, p.perSecond = float64(highest)/float64(all), float64(highest)/w.took().Seconds()
 	return p
 }
 

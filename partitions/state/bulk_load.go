@@ -176,7 +176,7 @@ func (p *prepareExecution) checkBulkLoadObjects() ([]bulkLoadObject, *command.Vo
 	loaded := make([]bulkLoadObject, len(part.Effects))
 	var t *schema.Table
 	var markers schema.MarkerSource
-	var refusal *command.Rejection
+	var rejection *command.Rejection
 	for i := range part.Effects {
 		e := &part.Effects[i]
 		if e.Kind != command.EffectPut || !slices.ContainsFunc(p.b.BulkLoadSpans, func(s command.Span) bool { return s.Has(e.ID) }) {
@@ -193,19 +193,19 @@ func (p *prepareExecution) checkBulkLoadObjects() ([]bulkLoadObject, *command.Vo
 				markers = markerlessSource{x}
 			}
 		}
-		standing, where, version, err := x.m.live.ResolveOwnership(t, markers, &e.Target, true)
+		ownership, where, version, err := x.m.live.ResolveOwnership(t, markers, &e.Target, true)
 		if err != nil {
 			return nil, nil, err
 		}
-		refusal = schema.AddToRejection(refusal, standing, e.ID, where)
+		rejection = schema.AddToRejection(rejection, ownership, e.ID, where)
 		vacant, err := t.IsVacant(markers, e.ID)
 		if err != nil {
 			return nil, nil, err
 		}
 		loaded[i] = bulkLoadObject{version, vacant}
 	}
-	if refusal != nil {
-		return nil, &command.Vote{Rejection: refusal}, nil
+	if rejection != nil {
+		return nil, &command.Vote{Rejection: rejection}, nil
 	}
 	return loaded, nil, nil
 }

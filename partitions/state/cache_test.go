@@ -39,13 +39,13 @@ func TestCacheIsNeverStale(t *testing.T) {
 				}
 				n := random.IntN(rows)
 				id := idOf(staticTable, n)
-				least := max(acknowledged[n].Load(), seen[n].Load())
+				minimum := max(acknowledged[n].Load(), seen[n].Load())
 				if _, cached, _ := f.m.Cache.Get(id); cached {
 					hits.Add(1)
 				}
 				r, found, err := (objects.Store{Reader: f.space, Cache: &f.m.Cache}).Object(id)
-				if err != nil || !found || uint64(r.Revision) < least {
-					t.Errorf("object %d has revision %d (%v, %v), after %d was seen", n, r.Revision, found, err, least)
+				if err != nil || !found || uint64(r.Revision) < minimum {
+					t.Errorf("object %d has revision %d (%v, %v), after %d was seen", n, r.Revision, found, err, minimum)
 					return
 				}
 				raise(&seen[n], uint64(r.Revision))

@@ -13,9 +13,9 @@ import (
 )
 
 // changesSince returns the changes that are reported to a transaction that read at the given log index.
-func (f *fixture) changesSince(entry uint64, most int) string {
+func (f *fixture) changesSince(entry uint64, maximum int) string {
 	f.t.Helper()
-	q := f.m.Validate(&command.ValidateRequest{Since: command.ChangeQuery{Index: entry, MaxObjects: most}})
+	q := f.m.Validate(&command.ValidateRequest{Since: command.ChangeQuery{Index: entry, MaxObjects: maximum}})
 	defer q.Close()
 	if err := q.Pin(); err != nil {
 		f.t.Fatal(err)
@@ -105,11 +105,11 @@ func TestChangesDuringMove(t *testing.T) {
 		if outgoing != nil {
 			want.Index = 0
 		}
-		for what, told := range map[string]command.ChangeList{"a read": read.Changes, "an evaluation": evaluated.Changes} {
-			slices.Sort(told.Objects)
-			told.Objects = slices.Compact(told.Objects)
-			if !reflect.DeepEqual(told, want) {
-				t.Errorf("%s, with moves %v: reported %v, want %v", what, outgoing, told, want)
+		for what, reported := range map[string]command.ChangeList{"a read": read.Changes, "an evaluation": evaluated.Changes} {
+			slices.Sort(reported.Objects)
+			reported.Objects = slices.Compact(reported.Objects)
+			if !reflect.DeepEqual(reported, want) {
+				t.Errorf("%s, with moves %v: reported %v, want %v", what, outgoing, reported, want)
 			}
 		}
 	}

@@ -123,8 +123,8 @@ func TestColumnarReadMemoryLimit(t *testing.T) {
 	f := loaded(t, rows)
 	large := must(expr.NewFunction("repeat", columnS, expr.NewConst(datum.NewInt(50_000), datum.Int4)))
 	largest := must(expr.NewAggregate("max", false, []expr.Expr{large}, nil, false, nil))
-	read := func(p *command.PushdownExpr, limit int64, room int) (got [][]datum.Datum) {
-		f.m.Config.WorkMemBytes = room
+	read := func(p *command.PushdownExpr, limit int64, workMem int) (got [][]datum.Datum) {
+		f.m.Config.WorkMemBytes = workMem
 		for range 2 { // columns are cached from the second read on
 			got = nil
 			q := f.m.Begin(&command.Read{Table: staticTable, Schema: schemaVersion, Spans: wholeTable(staticTable), PushdownExpr: command.EncodePushdownExpr(p), Limit: limit, ChunkBytes: 1000})

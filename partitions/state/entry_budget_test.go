@@ -158,9 +158,9 @@ func TestCostOfOverwritesInLargeTransaction(t *testing.T) {
 	f := newFixture(t, 1).allSlots(1)
 	commit := func(n int, w *command.Write) time.Duration {
 		f.says("prepare", prep(tx(n), two, w), "yes")
-		conclude := &command.Finalize{Commit: []object.TransactionID{tx(n)}}
-		defer f.says("conclude", conclude, "rest 0")
-		return f.m.Cost(conclude)
+		finalize := &command.Finalize{Commit: []object.TransactionID{tx(n)}}
+		defer f.says("conclude", finalize, "rest 0")
+		return f.m.Cost(finalize)
 	}
 	deletion := createMany(0, rows)
 	deletion.Kind = command.Delete
@@ -210,12 +210,12 @@ func TestCostOfLongKeys(t *testing.T) {
 		t.Errorf("short keys are applied by %+v", less)
 	}
 	f.says("long keys", prep(tx(2), two, w), "yes")
-	conclude := &command.Finalize{Commit: []object.TransactionID{tx(2)}, Objects: 512}
-	f.says("some", f.m.LimitCost(conclude), "rest 1")
+	finalize := &command.Finalize{Commit: []object.TransactionID{tx(2)}, Objects: 512}
+	f.says("some", f.m.LimitCost(finalize), "rest 1")
 	if done := rows - f.m.transactions.byID[tx(2)].Staged; done == 0 || done > 10 {
 		t.Errorf("%d were applied", done)
 	}
-	f.says("the rest", conclude, "rest 0")
+	f.says("the rest", finalize, "rest 0")
 	depart := &command.Depart{Move: 50, To: 2}
 	for i := range w.Targets {
 		depart.Objects = append(depart.Objects, w.Targets[i].ID)

@@ -58,33 +58,33 @@ type finalizeBudget struct {
 
 // commit applies a transaction's staged effects as far as the budget allows, and reports whether it finished. After
 // that, only the transaction's record remains, to answer status requests.
-func (x *applyContext) commit(t *transaction, room *finalizeBudget) (done bool, err error) {
-	if t.State == command.TransactionPrepared && room.hasCapacity() {
+func (x *applyContext) commit(t *transaction, budget *finalizeBudget) (done bool, err error) {
+	if t.State == command.TransactionPrepared && budget.hasCapacity() {
 		x.setTransactionState(t, command.TransactionCommitted)
 		x.m.counters.committed.Add(1)
 		x.publishBulkLoads(t)
 	}
 	if t.large {
-		err = x.applyStoredEffects(t, &room.writeBudget)
+		err = x.applyStoredEffects(t, &budget.writeBudget)
 	} else {
-		err = x.applyCachedEffects(t, &room.writeBudget)
+		err = x.applyCachedEffects(t, &budget.writeBudget)
 	}
 	if err != nil || t.Staged > 0 || t.uncommitted() {
 		x.saveTransaction(t)
 		return false, err
 	}
 	x.dropStaged(t)
-	done = !x.releaseSome(t, &room.locks)
+	done = !x.releaseSome(t, &budget.locks)
 	x.saveTransaction(t)
 	return done, nil
 }
 
 // applyCachedEffects applies the staged effects of a transaction that keeps them in memory.
-func (x *applyContext) applyCachedEffects(t *transaction, room *writeBudget) error {
+func (x *applyContext) applyCachedEffects(t *transaction, budget *writeBudget) error {
 	n := 0
-	for n < len(t.effects) && room.hasCapacity() {
+	for n < len(t.effects) && budget.hasCapacity() {
 		e := &t.effects[n]
-		if err := x.applyEffect(e.id, e.Effect, room); err != nil {
+		if err := x.applyEffect(e.id, e.Effect, budget); err != nil {
 			return err
 		}
 		x.key = append(stored.AppendStagedPrefix(x.key[:0], t.ID), e.id...)
@@ -98,7 +98,7 @@ func (x *applyContext) applyCachedEffects(t *transaction, room *writeBudget) err
 }
 
 // applyStoredEffects applies the staged effects of a large transaction, which exist only in the store.
-func (x *applyContext) applyStoredEffects(t *transaction, room *writeBudget) (err error) {
+func (x *applyContext) applyStoredEffects(t *transaction, budget *writeBudget) (err error) {
 	prefix := stored.AppendStagedPrefix(nil, t.ID)
 	lower := t.next
 	if lower == nil {
@@ -110,7 +110,7 @@ func (x *applyContext) applyStoredEffects(t *transaction, room *writeBudget) (er
 	}
 	var last []byte
 	n := 0
-	for ok := it.First(); ok && room.hasCapacity(); ok = it.Next() {
+	for ok := it.First(); ok && budget.hasCapacity(); ok = it.Next() {
 		id := object.ID(it.Key()[len(prefix):])
 		e, err := stored.DecodeEffect(it.Value())
 		if err == nil {
@@ -119,10 +119,10 @@ func (x *applyContext) applyStoredEffects(t *transaction, room *writeBudget) (er
 		switch {
 		case err != nil:
 		case !t.overwrites && x.objects[id] == nil && e.Creates():
-			err = x.applyCreateEffect(id, e, room, t.Staged > maxCachedRows)
+			err = x.applyCreateEffect(id, e, budget, t.Staged > maxCachedRows)
 		default:
 			e.Record.Row = slices.Clone(e.Record.Row)
-			err = x.applyEffect(id, e, room)
+			err = x.applyEffect(id, e, budget)
 		}
 		if err != nil {
 			_ = it.Close()
@@ -154,14 +154,14 @@ func (x *applyContext) countAppliedEffects(t *transaction, n int) {
 }
 
 // applyEffect applies one object's staged effect to the partition's state.
-func (x *applyContext) applyEffect(id object.ID, e stored.Effect, room *writeBudget) error {
+func (x *applyContext) applyEffect(id object.ID, e stored.Effect, budget *writeBudget) error {
 	c, err := x.Object(id)
 	if err != nil {
 		return err
 	}
 	replaced := c.Record.RowBytes()
-	room.charge(x.m.live.Tables[id.Table()], len(e.Record.Row), replaced)
-	room.cost -= readCost(replaced)
+	budget.charge(x.m.live.Tables[id.Table()], len(e.Record.Row), replaced)
+	budget.cost -= readCost(replaced)
 	if e.Present {
 		if !c.Present {
 			if err := x.claimPlacementGroup(id, e.Record.Version); err != nil {
@@ -187,8 +187,8 @@ const maxCachedRows = 1024
 
 // applyCreateEffect is a faster applyEffect for an object that is known not to exist and is not in the write
 // buffer. It writes directly to the batch.
-func (x *applyContext) applyCreateEffect(id object.ID, e stored.Effect, room *writeBudget, bulk bool) error {
-	room.charge(x.m.live.Tables[id.Table()], len(e.Record.Row), 0)
+func (x *applyContext) applyCreateEffect(id object.ID, e stored.Effect, budget *writeBudget, bulk bool) error {
+	budget.charge(x.m.live.Tables[id.Table()], len(e.Record.Row), 0)
 	if err := x.claimPlacementGroup(id, e.Record.Version); err != nil {
 		return err
 	}

@@ -10,12 +10,12 @@ import (
 // Committing a large transaction stores the same bytes whether the replica remembers that it only creates objects,
 // or has forgotten that in a restart.
 func TestLargeCommitIsDeterministic(t *testing.T) {
-	for _, there := range []bool{false, true} {
+	for _, exists := range []bool{false, true} {
 		var left [2]map[string]string
 		for restarted := range 2 {
 			f := newFixture(t, 1).allSlots(1)
 			f.build(staticTable, indexN)
-			if there {
+			if exists {
 				f.write(create(staticTable, 7, 3, 0))
 			}
 			w := &command.Write{Kind: command.Create, Table: staticTable, Conflict: command.ConflictSkips}
@@ -37,7 +37,7 @@ func TestLargeCommitIsDeterministic(t *testing.T) {
 			left[restarted] = content(t, f.space)
 		}
 		if !maps.Equal(left[0], left[1]) {
-			t.Errorf("with an existing object: %v: a restart changes the stored bytes", there)
+			t.Errorf("with an existing object: %v: a restart changes the stored bytes", exists)
 		}
 	}
 }

@@ -45,16 +45,16 @@ func testTable(t testing.TB, id object.TableID) *catalog.Table {
 
 // fixture is a partition's state machine on an in-memory store.
 type fixture struct {
-	t       testing.TB
-	store   *storage.Store
-	space   *storage.Space
-	m       *Machine
-	index   uint64
-	next    uint64 // sequence number of the next command
-	log     []replication.Entry
-	term    uint64 // Raft term of the next log entries
-	keepLog bool
-	joint   map[uint64]decisions // single-entry commit decisions, by log index
+	t           testing.TB
+	store       *storage.Store
+	space       *storage.Space
+	m           *Machine
+	index       uint64
+	next        uint64 // sequence number of the next command
+	log         []replication.Entry
+	term        uint64 // Raft term of the next log entries
+	keepLog     bool
+	singleEntry map[uint64]decisions // single-entry commit decisions, by log index
 	// unacknowledged keeps the sender from acknowledging the outcomes that it has received.
 	unacknowledged bool
 }

@@ -28,10 +28,10 @@ func (f *fixture) spansAtHome(from, to int) bool {
 	}
 	vote := f.do(&command.Prepare{Transaction: transitID(uint64(f.index + 1000)), Participants: []object.PartitionID{1}, Part: command.TransactionPart{Writes: []*command.Write{w}}}).(*command.Vote)
 	result := f.write(w)
-	refusals := []*command.Rejection{chunk.Rejection, evaluation.Rejection, vote.Rejection, result.Rejection}
-	for _, r := range refusals {
+	rejections := []*command.Rejection{chunk.Rejection, evaluation.Rejection, vote.Rejection, result.Rejection}
+	for _, r := range rejections {
 		if (r == nil) != (chunk.Rejection == nil) || r != nil && r.Reason != command.WrongPartition {
-			f.t.Fatalf("the results disagree: %s; %s; %s; %s", reasonText(refusals[0]), reasonText(refusals[1]), reasonText(refusals[2]), reasonText(refusals[3]))
+			f.t.Fatalf("the results disagree: %s; %s; %s; %s", reasonText(rejections[0]), reasonText(rejections[1]), reasonText(rejections[2]), reasonText(rejections[3]))
 		}
 	}
 	if chunk.Rejection != nil {

@@ -60,13 +60,13 @@ func (m *Machine) LockDependencies() map[object.TransactionID][]command.RowLocks
 	l := &m.transactions
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	relied := make(map[object.TransactionID][]command.RowLocks)
+	dependencies := make(map[object.TransactionID][]command.RowLocks)
 	for _, t := range l.byID {
 		if len(t.LockDependencies) > 0 {
-			relied[t.Owner] = append(relied[t.Owner], t.LockDependencies...)
+			dependencies[t.Owner] = append(dependencies[t.Owner], t.LockDependencies...)
 		}
 	}
-	return relied
+	return dependencies
 }
 
 // maxWaitsFor limits the blockers reported for one waiter, and maxExplained limits the waiters whose blockers are

@@ -47,11 +47,11 @@ func TestJoinsWithinPlacementGroups(t *testing.T) {
 			want[command.LeftJoin] = append(want[command.LeftJoin], pair)
 		}
 	}
-	room := a.m.Config.WorkMemBytes
+	workMem := a.m.Config.WorkMemBytes
 	for _, kind := range []command.JoinKind{command.InnerJoin, command.LeftJoin, command.SemiJoin, command.AntiJoin} {
 		for keys := range 2 {
 			for _, chunk := range []int{0, 1} {
-				for _, a.m.Config.WorkMemBytes = range []int{room, 0} {
+				for _, a.m.Config.WorkMemBytes = range []int{workMem, 0} {
 					got := strings.Fields(a.joinSiblings(kind, keys, chunk))
 					if !slices.Equal(got, want[kind]) {
 						t.Errorf("%s join, %d keys, chunks of %d, capacity %d bytes:\n%v\nwant\n%v", kind, keys, chunk, a.m.Config.WorkMemBytes, got, want[kind])

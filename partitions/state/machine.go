@@ -166,11 +166,11 @@ func (m *Machine) Committed(index uint64) {
 		changed = m.live
 	}
 	m.PublishHidden(m.hidden)
-	var underway *reads.InFlightSet
+	var inFlight *reads.InFlightSet
 	if m.inFlightChanged {
-		underway = m.collectInFlight()
+		inFlight = m.collectInFlight()
 	}
-	m.Publish(index, changed, underway)
+	m.Publish(index, changed, inFlight)
 	if len(m.dequeued) > 0 {
 		for i, f := range m.dequeued {
 			m.pendingCommands.finish(f.id, f.outcome)
@@ -335,14 +335,14 @@ func (x *applyContext) execute(body command.Body, by object.CommandID) (any, err
 // rejectCommand builds the answer to a command that is not executed. Commands whose own answer type cannot hold a
 // rejection (command.Finalize, command.Resolve) get a Result.
 func rejectCommand(body command.Body, reason command.RejectionReason) any {
-	refusal := &command.Rejection{Reason: reason}
+	rejection := &command.Rejection{Reason: reason}
 	switch b := body.(type) {
 	case *command.Depart:
-		return &command.DepartResult{Rejection: refusal}
+		return &command.DepartResult{Rejection: rejection}
 	case *command.Prepare:
-		return voteToAnswer(b, &command.Vote{Rejection: refusal})
+		return voteToAnswer(b, &command.Vote{Rejection: rejection})
 	}
-	return &command.Result{Rejection: refusal}
+	return &command.Result{Rejection: rejection}
 }
 
 // mutableSchema returns a private copy of the live schema that the caller may modify. The copy is published when

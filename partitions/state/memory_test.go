@@ -57,8 +57,8 @@ func TestEffectMemoryAccounting(t *testing.T) {
 		t.Fatal(err)
 	}
 	answer := must(q.Run(context.Background()))
-	if least := objects * int64(unsafe.Sizeof(command.Effect{})); len(answer.Effects) != objects || held.Bytes() < least {
-		t.Errorf("%d bytes are held for %d effects, which take %d", held.Bytes(), len(answer.Effects), least)
+	if minimum := objects * int64(unsafe.Sizeof(command.Effect{})); len(answer.Effects) != objects || held.Bytes() < minimum {
+		t.Errorf("%d bytes are held for %d effects, which take %d", held.Bytes(), len(answer.Effects), minimum)
 	}
 }
 
@@ -74,7 +74,7 @@ func TestStoredArrayMemoryAccounting(t *testing.T) {
 	read := &command.Read{Table: staticTable, Spans: wholeTable(staticTable), PushdownExpr: command.EncodePushdownExpr(&command.PushdownExpr{Aggregates: []*expr.Aggregate{count}})}
 	write := &command.Write{Kind: command.Delete, Table: staticTable, Schema: schemaVersion, Spans: wholeTable(staticTable),
 		PushdownExpr: command.EncodePushdownExpr(&command.PushdownExpr{Project: columns})}
-	for bytes, refused := range map[int64]bool{256 << 20: false, 16 << 20: true} {
+	for bytes, rejected := range map[int64]bool{256 << 20: false, 16 << 20: true} {
 		budget := memory.New(memory.Config{Bytes: bytes, Timeout: time.Millisecond})
 		f.m.Config.Memory = budget
 		q := f.m.Evaluate(&command.EvaluateRequest{Write: write}, nil)
@@ -82,7 +82,7 @@ func TestStoredArrayMemoryAccounting(t *testing.T) {
 			t.Fatal(err)
 		}
 		for _, err := range []*pgerror.Error{must(q.Run(t.Context())).Err, f.read(read).Err} {
-			if (err != nil) != refused || refused && err.Code != pgerror.OutOfMemory {
+			if (err != nil) != rejected || rejected && err.Code != pgerror.OutOfMemory {
 				t.Errorf("with %d bytes: %v", bytes, err)
 			}
 		}

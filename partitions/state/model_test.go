@@ -229,7 +229,7 @@ func (w *world) clientWrite() {
 		b.Targets = []command.Target{t}
 		return b
 	}
-	r, ok := w.carryOut(node, id, kind == command.Create, func(c cached) (*command.Rejection, bool, any) {
+	r, ok := w.execute(node, id, kind == command.Create, func(c cached) (*command.Rejection, bool, any) {
 		res := w.send(c.Partition, make(c))
 		return res.Rejection, len(res.Absent) > 0, res
 	})
@@ -268,7 +268,7 @@ func (w *world) clientWrite() {
 
 func (w *world) clientRead() {
 	id := w.randomID()
-	r, ok := w.carryOut(w.rnd.IntN(len(w.caches)), id, false, func(c cached) (*command.Rejection, bool, any) {
+	r, ok := w.execute(w.rnd.IntN(len(w.caches)), id, false, func(c cached) (*command.Rejection, bool, any) {
 		chunk := w.partitions[c.Partition].read(&command.Read{Table: id.Table(),
 			Targets: []command.Target{{ID: id, Version: c.Version, Arriving: c.arriving}}})
 		return chunk.Rejection, len(chunk.Absent) > 0, chunk
@@ -286,8 +286,8 @@ func (w *world) clientRead() {
 	}
 }
 
-// carryOut mimics the planner's redirect loop. ok is false if the oracle has no location for the id.
-func (w *world) carryOut(node int, id object.ID, creating bool, try func(cached) (*command.Rejection, bool, any)) (answer any, ok bool) {
+// execute mimics the planner's redirect loop. ok is false if the oracle has no location for the id.
+func (w *world) execute(node int, id object.ID, creating bool, try func(cached) (*command.Rejection, bool, any)) (answer any, ok bool) {
 	c, fromCache, found := w.locate(node, id)
 	for round := 0; ; round++ {
 		if round > 40 {
@@ -299,24 +299,24 @@ func (w *world) carryOut(node int, id object.ID, creating bool, try func(cached)
 			}
 			c = w.assign(id)
 		}
-		refusal, absent, answer := try(c)
+		rejection, absent, answer := try(c)
 		switch {
-		case refusal == nil && absent && (fromCache || id.Table() == directoryTable):
+		case rejection == nil && absent && (fromCache || id.Table() == directoryTable):
 			now, stands := w.confirm(id)
 			if stands && now == c {
 				return answer, true
 			}
 			c, fromCache, found = now, false, stands
-		case refusal == nil:
+		case rejection == nil:
 			return answer, true
-		case refusal.Reason == command.NotArrived:
+		case rejection.Reason == command.NotArrived:
 			w.advanceAll()
 			c, found = w.confirm(id)
 			fromCache = false
-		case refusal.Reason == command.WrongPartition && !refusal.Objects[0].Location.IsZero():
-			c, fromCache, found = cached{refusal.Objects[0].Location, true}, true, true
+		case rejection.Reason == command.WrongPartition && !rejection.Objects[0].Location.IsZero():
+			c, fromCache, found = cached{rejection.Objects[0].Location, true}, true, true
 			w.learn(node, id, c)
-		case refusal.Reason == command.WrongPartition:
+		case rejection.Reason == command.WrongPartition:
 			w.advanceAll()
 			c, found = w.confirm(id)
 			if fromCache = false; found {
@@ -325,7 +325,7 @@ func (w *world) carryOut(node int, id object.ID, creating bool, try func(cached)
 				delete(w.caches[node], id)
 			}
 		default:
-			w.t.Fatalf("rejected: %s", rejectionText(refusal))
+			w.t.Fatalf("rejected: %s", rejectionText(rejection))
 		}
 	}
 }

@@ -116,7 +116,7 @@ func (x *applyContext) hasObjectsInTransit(spans []command.Span) (left bool, err
 }
 
 // departOne removes one object for a move, if possible. The first object of a Depart may exceed the byte budget.
-func (x *applyContext) departOne(b *command.Depart, id object.ID, room *writeBudget, first bool) (command.DepartedObject, error) {
+func (x *applyContext) departOne(b *command.Depart, id object.ID, budget *writeBudget, first bool) (command.DepartedObject, error) {
 	stays := command.DepartedObject{}
 	c, err := x.Object(id)
 	if err != nil {
@@ -143,7 +143,7 @@ func (x *applyContext) departOne(b *command.Depart, id object.ID, room *writeBud
 	case !c.Present || t == nil || b.To == x.m.partition:
 		return stays, nil
 	}
-	if room.cost <= 0 || room.bytes < c.Record.RowBytes() && !first {
+	if budget.cost <= 0 || budget.bytes < c.Record.RowBytes() && !first {
 		return command.DepartedObject{Deferred: true}, nil
 	}
 	if err := x.Load(c); err != nil {
@@ -153,7 +153,7 @@ func (x *applyContext) departOne(b *command.Depart, id object.ID, room *writeBud
 	if len(row) < storage.LargeValue { // large rows are never overwritten; see Batch.SetParts
 		row = append([]byte(nil), row...)
 	}
-	room.charge(t, len(row), 0)
+	budget.charge(t, len(row), 0)
 	gone := command.DepartedObject{Gone: true, Row: row, Revision: c.Record.Revision}
 	x.removeMovedObject(c)
 	if x.m.live.IsHome(t, id) {

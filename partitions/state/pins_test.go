@@ -64,18 +64,18 @@ func TestPinnedTransactions(t *testing.T) {
 		}
 		f.expect("transactions", fmt.Sprint(must(p.Transactions())), fmt.Sprint(want))
 	}
-	const most = maxPublishedTransactions + 3
+	const maximum = maxPublishedTransactions + 3
 	tx := func(n int) object.TransactionID {
 		return object.TransactionID{Node: "a", Incarnation: 1, Sequence: uint64(n)}
 	} // on the node that sends Forget
-	for n := 1; n <= most; n++ {
+	for n := 1; n <= maximum; n++ {
 		f.do(prep(tx(n), two, increment(directoryTable, 1, 10)))
 		agree(n)
 		f.do(commits(tx(n)))
 		agree(n)
 	}
-	for n := 1; n <= most; n++ {
+	for n := 1; n <= maximum; n++ {
 		f.do(&command.Finalize{Forget: []object.TransactionID{tx(n)}})
-		agree(most - n)
+		agree(maximum - n)
 	}
 }

@@ -124,18 +124,18 @@ func (x *applyContext) releasePlacementGroup(b *command.Depart, id object.ID) (c
 
 // readPlacementGroupRows reads the rows of a placement group starting at from, as far as the budget allows. upto is
 // the id of the first row not read, or stored.LastID if all were read. The write buffer must have been flushed.
-func (x *applyContext) readPlacementGroupRows(group, from object.ID, room *writeBudget) (rows []*writes.BufferedObject, upto object.ID, err error) {
+func (x *applyContext) readPlacementGroupRows(group, from object.ID, budget *writeBudget) (rows []*writes.BufferedObject, upto object.ID, err error) {
 	upto = stored.LastID
 	for _, s := range x.m.live.PlacementGroupSpans(group) {
 		if s.Start = max(s.Start, from); s.Start >= s.End {
 			continue
 		}
 		err = x.Scan(s, func(c *writes.BufferedObject, size int) (bool, error) {
-			if !room.hasCapacity() {
+			if !budget.hasCapacity() {
 				upto = c.ID
 				return false, nil
 			}
-			room.charge(x.m.live.Tables[c.ID.Table()], size, 0)
+			budget.charge(x.m.live.Tables[c.ID.Table()], size, 0)
 			c.Record.Row = slices.Clone(c.Record.Row)
 			rows = append(rows, c)
 			return true, nil

@@ -81,15 +81,15 @@ func (x *applyContext) noteRewritten(id object.ID) {
 
 // copyStep copies the next rows of a placement group. If no rows are left and the Depart allows it, the step also
 // switches the placement group over to the destination.
-func (x *applyContext) copyStep(b *command.Depart, c *stored.PlacementGroupCopy, room *writeBudget, answer *command.DepartResult) (d command.DepartedObject, err error) {
+func (x *applyContext) copyStep(b *command.Depart, c *stored.PlacementGroupCopy, budget *writeBudget, answer *command.DepartResult) (d command.DepartedObject, err error) {
 	var rows []*writes.BufferedObject
-	if rows, c.Upto, err = x.readPlacementGroupRows(c.Group, c.Upto, room); err != nil {
+	if rows, c.Upto, err = x.readPlacementGroupRows(c.Group, c.Upto, budget); err != nil {
 		return d, err
 	}
 	c.Move, answer.Members = b.Move, appendMembers(answer.Members, rows)
 	if d.Copy = command.Copying; c.Upto == stored.LastID {
 		copied := len(answer.Members)
-		if d.Copy, err = x.copyRewritten(c, room, answer); err != nil {
+		if d.Copy, err = x.copyRewritten(c, budget, answer); err != nil {
 			return d, err
 		}
 		d.Copy = x.noteProgress(c, d.Copy, answer.Members[copied:])
@@ -136,16 +136,16 @@ var errBudgetExhausted = errors.New("write budget exhausted")
 // The rewritten marks are removed with a range deletion only in key ranges that no earlier step has reached, and
 // individually elsewhere. Nested range tombstones would cost every reader of the store time quadratic in their
 // number.
-func (x *applyContext) copyRewritten(c *stored.PlacementGroupCopy, room *writeBudget, answer *command.DepartResult) (command.CopyState, error) {
+func (x *applyContext) copyRewritten(c *stored.PlacementGroupCopy, budget *writeBudget, answer *command.DepartResult) (command.CopyState, error) {
 	for _, s := range x.m.live.PlacementGroupSpans(c.Group) {
 		before := len(answer.Members)
 		err := stored.ScanRange(x.batch, rewrittenKey(s.Start), rewrittenKey(s.End), func(key, _ []byte) error {
-			if !room.hasCapacity() {
+			if !budget.hasCapacity() {
 				return errBudgetExhausted
 			}
 			a, err := x.readRowForCopy(object.ID(key[1:]))
-			room.charge(x.m.live.Tables[a.ID.Table()], len(a.Row), 0)
-			room.cost -= 2 * cacheMissCost // each row is in a different block, here and at the destination
+			budget.charge(x.m.live.Tables[a.ID.Table()], len(a.Row), 0)
+			budget.cost -= 2 * cacheMissCost // each row is in a different block, here and at the destination
 			answer.Members = append(answer.Members, a)
 			return err
 		})
@@ -235,14 +235,14 @@ func (x *applyContext) updateCopiesAfterArrival(b *command.Arrive) {
 func (x *applyContext) discard(b *command.Discard) (*command.Result, error) {
 	x.flush()
 	defer x.flush()
-	room := x.moveStepBudget(0)
+	budget := x.moveStepBudget(0)
 	for _, group := range b.Groups {
 		c := x.m.copies[group]
 		if c == nil || c.Move > b.Move {
 			continue
 		}
 		c.Move = b.Move
-		if err := x.removeHidden(c, &room); err == errBudgetExhausted {
+		if err := x.removeHidden(c, &budget); err == errBudgetExhausted {
 			x.saveCopy(c)
 			return &command.Result{Rest: []command.Span{{End: c.Upto}}}, nil
 		} else if err != nil {
@@ -260,17 +260,17 @@ func (x *applyContext) discard(b *command.Discard) (*command.Result, error) {
 
 // removeHidden deletes the hidden rows of a copy in descending order. It returns errBudgetExhausted if some rows
 // remain.
-func (x *applyContext) removeHidden(c *stored.PlacementGroupCopy, room *writeBudget) error {
+func (x *applyContext) removeHidden(c *stored.PlacementGroupCopy, budget *writeBudget) error {
 	for _, t := range slices.Backward(c.Tables) {
 		s := command.GroupSpan(t, c.Group)
 		if s.End = min(s.End, c.Upto); s.Start >= s.End {
 			continue
 		}
 		if err := x.scanStored(x.batch.NewIterator, s, nil, true, func(cell *writes.BufferedObject, size int) (bool, error) {
-			if !room.hasCapacity() {
+			if !budget.hasCapacity() {
 				return false, errBudgetExhausted
 			}
-			room.charge(x.m.live.Tables[t], size, 0)
+			budget.charge(x.m.live.Tables[t], size, 0)
 			c.Upto = cell.ID
 			x.Remove(cell)
 			return true, nil

@@ -36,14 +36,14 @@ func newLargeMoves(t *testing.T, seed uint64) *largeMoves {
 	l := &largeMoves{t: t, r: rand.New(rand.NewPCG(seed, 1)), move: 20, version: groupVersion(static)}
 	l.home, l.other = grouped(t, static)
 	l.with, l.without = grouped(t, false)
-	beside := &command.Arrive{Move: 5, Objects: []command.ArrivingObject{{ID: groupID(t, 6)}, {ID: groupID(t, 8)}}}
+	neighbours := &command.Arrive{Move: 5, Objects: []command.ArrivingObject{{ID: groupID(t, 6)}, {ID: groupID(t, 8)}}}
 	for n := range 8 {
 		group := 6 + n/4*2
-		beside.Objects = append(beside.Objects, command.ArrivingObject{ID: memberID(t, groupTables[n%2], group, n), Row: rowOf(group, n, "b"), Revision: 1})
+		neighbours.Objects = append(neighbours.Objects, command.ArrivingObject{ID: memberID(t, groupTables[n%2], group, n), Row: rowOf(group, n, "b"), Revision: 1})
 	}
 	for _, f := range []*fixture{l.home, l.other, l.with, l.without} {
 		f.m.limits.PlacementGroupObjects = 25
-		f.do(beside)
+		f.do(neighbours)
 	}
 	l.write(120)
 	return l
@@ -355,8 +355,8 @@ func TestOnlySwitchoverWaitsForLocks(t *testing.T) {
 // up on.
 func TestLaggingCopyIsReported(t *testing.T) {
 	a, _ := grouped(t, false)
-	told, move := 0, object.LocationVersion(20)
-	a.m.events.Lagging = func([]command.Span) { told++ }
+	reported, move := 0, object.LocationVersion(20)
+	a.m.events.Lagging = func([]command.Span) { reported++ }
 	create := func(from, to int) {
 		for n := from; n < to; n++ {
 			a.createMember(groupTable, 7, n, 10)
@@ -374,12 +374,12 @@ func TestLaggingCopyIsReported(t *testing.T) {
 	for range 2 * maxStalledSteps {
 		step()
 	}
-	a.expect("while the copy makes progress", fmt.Sprint(told, step() == command.CaughtUp), "0 true")
+	a.expect("while the copy makes progress", fmt.Sprint(reported, step() == command.CaughtUp), "0 true")
 	for n := range maxStalledSteps {
 		create(600+2*n, 602+2*n)
 		step()
 	}
-	a.expect("with faster writers", fmt.Sprint(told), "1")
+	a.expect("with faster writers", fmt.Sprint(reported), "1")
 }
 
 // A bulk load that hits a hidden row of a copy is redirected, and does not report a duplicate key.
@@ -434,8 +434,8 @@ func TestRangesSkipHiddenRows(t *testing.T) {
 	if !vote.Yes() || vote.Results[0].Affected != 0 {
 		t.Errorf("a transaction that found no rows and deletes all rows: %s", voteText(vote))
 	}
-	room := 1000
-	if size, _, err := b.m.PlacementGroupSize(context.Background(), groupID(t, 7), &room); err != nil || size.Objects != 0 {
+	budget := 1000
+	if size, _, err := b.m.PlacementGroupSize(context.Background(), groupID(t, 7), &budget); err != nil || size.Objects != 0 {
 		t.Errorf("size: %+v, %v", size, err)
 	}
 }
@@ -516,10 +516,10 @@ func BenchmarkCatchingUp(b *testing.B) {
 		}
 	}
 	move := object.LocationVersion(20)
-	step := func(most uint32) command.CopyState {
+	step := func(maximum uint32) command.CopyState {
 		move++
 		d := departure(b, move, 2, 7)
-		d.Rows, d.CopyOnly = most, move > 21
+		d.Rows, d.CopyOnly = maximum, move > 21
 		state := source.do(d).(*command.DepartResult).Objects[0].Copy
 		source.do(&command.CleanUpMove{Moves: []object.LocationVersion{move}})
 		return state

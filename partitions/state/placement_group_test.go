@@ -140,7 +140,7 @@ func TestPlacementGroupReadsAreAtomicDuringMove(t *testing.T) {
 	for n := range 3 {
 		a.createMember(groupTable, 7, n, groupVersion(false))
 	}
-	var whole, refused atomic.Int64
+	var whole, rejected atomic.Int64
 	var readers sync.WaitGroup
 	ctx, stop := context.WithCancel(context.Background())
 	for range 3 {
@@ -150,7 +150,7 @@ func TestPlacementGroupReadsAreAtomicDuringMove(t *testing.T) {
 				case 3:
 					whole.Add(1)
 				case -1:
-					refused.Add(1)
+					rejected.Add(1)
 				default:
 					t.Errorf("%d of 3 rows were read", n)
 					return
@@ -160,7 +160,7 @@ func TestPlacementGroupReadsAreAtomicDuringMove(t *testing.T) {
 		})
 	}
 	from, to := a, b
-	for move := object.LocationVersion(20); !t.Failed() && (move < 1000 || whole.Load() == 0 || refused.Load() == 0); move++ {
+	for move := object.LocationVersion(20); !t.Failed() && (move < 1000 || whole.Load() == 0 || rejected.Load() == 0); move++ {
 		depart := departure(t, move, to.m.partition, 7)
 		to.do(depart.ArriveCommand(from.do(depart).(*command.DepartResult)))
 		from, to = to, from

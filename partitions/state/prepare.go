@@ -138,14 +138,14 @@ const fewTables = 64
 func (p *prepareExecution) checkSchema() (*command.Vote, error) {
 	v, part := p.x.m.live, &p.b.Part
 	for _, t := range part.Tables {
-		if _, refusal := v.TableAtVersion(t.Table, t.Schema); refusal != nil {
-			return &command.Vote{Rejection: refusal}, nil
+		if _, rejection := v.TableAtVersion(t.Table, t.Schema); rejection != nil {
+			return &command.Vote{Rejection: rejection}, nil
 		}
 	}
 	for _, w := range part.Writes {
-		t, refusal := v.TableAtVersion(w.Table, w.Schema)
-		if refusal != nil {
-			return &command.Vote{Rejection: refusal}, nil
+		t, rejection := v.TableAtVersion(w.Table, w.Schema)
+		if rejection != nil {
+			return &command.Vote{Rejection: rejection}, nil
 		}
 		prog, failure := p.x.m.ExprCache.Get(w.PushdownExpr)
 		if failure == nil {
@@ -181,12 +181,12 @@ func (p *prepareExecution) checkSchema() (*command.Vote, error) {
 // checkOwnership rejects the part if the partition does not own one of its objects.
 func (p *prepareExecution) checkOwnership() (*command.Vote, error) {
 	part := &p.b.Part
-	var refusal *command.Rejection
+	var rejection *command.Rejection
 	// Reject an unknown target whose location version is below the floor, even if it is not being created. Since
 	// the sender asked the oracle, the object may have moved away and its marker may have expired. For a single
 	// command the sender checks with the oracle afterwards, but for a transaction that would be too late.
 	const creating = true
-	stand := func(target *command.Target) (version object.LocationVersion, err error) {
+	resolveOwnership := func(target *command.Target) (version object.LocationVersion, err error) {
 		c, err := p.buffer.Object(target.ID)
 		if err != nil || c.Present {
 			return 0, err
@@ -196,7 +196,7 @@ func (p *prepareExecution) checkOwnership() (*command.Vote, error) {
 		if st == schema.Owned && target.MaybeStale {
 			st = schema.Elsewhere
 		}
-		refusal = schema.AddToRejection(refusal, st, target.ID, where)
+		rejection = schema.AddToRejection(rejection, st, target.ID, where)
 		return version, err
 	}
 	p.versions = make([]object.LocationVersion, len(part.Effects))
@@ -206,7 +206,7 @@ func (p *prepareExecution) checkOwnership() (*command.Vote, error) {
 			p.x.assumeAbsent(e.ID)
 		}
 		var err error
-		if p.versions[i], err = stand(&e.Target); err != nil {
+		if p.versions[i], err = resolveOwnership(&e.Target); err != nil {
 			return nil, err
 		}
 	}
@@ -217,7 +217,7 @@ func (p *prepareExecution) checkOwnership() (*command.Vote, error) {
 				// static placement. The object therefore cannot exist, and the lookup can be skipped.
 				p.x.assumeAbsent(t.ID)
 			}
-			if _, err := stand(&w.Targets[i]); err != nil {
+			if _, err := resolveOwnership(&w.Targets[i]); err != nil {
 				return nil, err
 			}
 		}
@@ -225,8 +225,8 @@ func (p *prepareExecution) checkOwnership() (*command.Vote, error) {
 			return &command.Vote{Rejection: home}, err
 		}
 	}
-	if refusal != nil {
-		return &command.Vote{Rejection: refusal}, nil
+	if rejection != nil {
+		return &command.Vote{Rejection: rejection}, nil
 	}
 	return p.checkMovesInTransit()
 }
@@ -419,9 +419,9 @@ func (p *prepareExecution) runWrites() (*command.Vote, error) {
 	}
 	for _, w := range p.b.Part.Writes {
 		o := &x.executor
-		refusal, failure := o.Begin(w, p.buffer, x.m.live, x.m.ExprCache, &x.m.evaluator)
-		if refusal != nil || failure != nil {
-			return &command.Vote{Rejection: refusal, Err: failure}, nil
+		rejection, failure := o.Begin(w, p.buffer, x.m.live, x.m.ExprCache, &x.m.evaluator)
+		if rejection != nil || failure != nil {
+			return &command.Vote{Rejection: rejection, Err: failure}, nil
 		}
 		p.buffer.command++
 		o.Command, o.Revision, o.Usage = p.buffer.command, p.revision(), &p.usage
@@ -461,9 +461,9 @@ func (p *prepareExecution) revision() object.Revision {
 // if all participants commit in the same log entry.
 func (p *prepareExecution) commitOnePhase() (*command.Vote, error) {
 	x := p.x
-	room := writeBudget{}
+	budget := writeBudget{}
 	for _, c := range p.buffer.changed {
-		if err := p.applyObject(c, &room); err != nil {
+		if err := p.applyObject(c, &budget); err != nil {
 			return nil, err
 		}
 	}
@@ -476,15 +476,15 @@ func (p *prepareExecution) commitOnePhase() (*command.Vote, error) {
 
 // applyObject applies one buffered object directly. New objects of a large part bypass the cache, as those of a
 // bulk load do.
-func (p *prepareExecution) applyObject(c *stagingObject, room *writeBudget) error {
+func (p *prepareExecution) applyObject(c *stagingObject, budget *writeBudget) error {
 	x, e := p.x, c.effect(p.revision())
 	if p.validatedByLeader() && c.base == 0 && e.Creates() {
 		if cell := x.objects[c.ID]; cell == nil || !cell.Dirty {
 			delete(x.objects, c.ID)
-			return x.applyCreateEffect(c.ID, e, room, true)
+			return x.applyCreateEffect(c.ID, e, budget, true)
 		}
 	}
-	return x.applyEffect(c.ID, e, room)
+	return x.applyEffect(c.ID, e, budget)
 }
 
 // stage acquires the part's locks and stages its writes in the store.

@@ -162,13 +162,13 @@ func TestMoveThereAndBackWithRepeatedSteps(t *testing.T) {
 	a, b := newFixture(t, 1), newFixture(t, 2)
 	x := idOf(directoryTable, 7)
 	a.write(create(directoryTable, 7, 1, 10))
-	there := a.do(departs(20, 2, x)).(*command.DepartResult)
-	b.do(arrives(20, there, x))
+	exists := a.do(departs(20, 2, x)).(*command.DepartResult)
+	b.do(arrives(20, exists, x))
 	back := b.do(departs(30, 1, x)).(*command.DepartResult)
 	a.do(arrives(30, back, x))
 	repeat := func() {
 		a.do(departs(20, 2, x))
-		b.do(arrives(20, there, x))
+		b.do(arrives(20, exists, x))
 		b.do(departs(30, 1, x))
 		a.do(arrives(30, back, x))
 	}
@@ -260,7 +260,7 @@ func TestStaleSchema(t *testing.T) {
 	f.do(&command.DropTable{Table: directoryTable})
 	f.expect("dropped", outcome(f.write(create(directoryTable, 2, 1, 10))), "schema old")
 	f.expect("installed after the drop", outcome(f.do(&command.InstallTable{Table: newer}).(*command.Result)), "schema old")
-	if _, there := f.m.Sizes()[directoryTable]; there {
+	if _, exists := f.m.Sizes()[directoryTable]; exists {
 		t.Fatal("a dropped table has a size")
 	}
 	f.reopen()
@@ -288,13 +288,13 @@ func TestCommandsAreExecutedOnce(t *testing.T) {
 
 	// Rejections are saved too. Otherwise a late copy of the command could be executed after the object has come
 	// back.
-	refused := f.command(func() *command.Write {
+	rejected := f.command(func() *command.Write {
 		w := create(directoryTable, 9, 1, 0)
 		w.Schema = schemaVersion
 		return w
 	}())
-	f.expect("rejected", outcome(f.entry(refused)[0].(*command.Result)), "elsewhere")
-	f.expect("rejected again", outcome(f.entry(refused)[0].(*command.Result)), "elsewhere")
+	f.expect("rejected", outcome(f.entry(rejected)[0].(*command.Result)), "elsewhere")
+	f.expect("rejected again", outcome(f.entry(rejected)[0].(*command.Result)), "elsewhere")
 
 	// Once a later command acknowledges the outcome, it is forgotten. The command is still not executed again.
 	f.write(create(directoryTable, 8, 1, 10))
@@ -368,8 +368,8 @@ func TestOutcomeRecordsReuseKeys(t *testing.T) {
 	f.entry(&command.Command{ID: object.CommandID{Node: "a", Incarnation: 1, Sequence: first}, Acknowledged: first + 5, Body: &command.CleanUpMove{}})
 	before := content(t, f.space)
 	f.reopen()
-	refused := f.entry(&command.Command{ID: object.CommandID{Node: "a", Incarnation: 1, Sequence: first + 4}, Body: &command.CleanUpMove{}})
-	f.expect("acknowledged", outcome(refused[0].(*command.Result)), "expired")
+	rejected := f.entry(&command.Command{ID: object.CommandID{Node: "a", Incarnation: 1, Sequence: first + 4}, Body: &command.CleanUpMove{}})
+	f.expect("acknowledged", outcome(rejected[0].(*command.Result)), "expired")
 	if !maps.Equal(before, content(t, f.space)) {
 		t.Error("a rejected command changed the stored state")
 	}

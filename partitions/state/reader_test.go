@@ -153,12 +153,12 @@ func TestLargeTransactionIsVisibleAtomically(t *testing.T) {
 	defer prepared.Close()
 	f.expect("prepared", read(prepared, command.StateView{}), "10")
 	f.expect("prepared and included", read(prepared, include), fmt.Sprint(n+10))
-	least := float64(n) // the minimum, because the store's goroutines allocate too
-	for tries := 0; tries < 10 && least > n/10; tries++ {
-		least = min(least, testing.AllocsPerRun(1, func() { read(prepared, include) }))
+	minimum := float64(n) // the minimum, because the store's goroutines allocate too
+	for tries := 0; tries < 10 && minimum > n/10; tries++ {
+		minimum = min(minimum, testing.AllocsPerRun(1, func() { read(prepared, include) }))
 	}
-	if least > n/10 {
-		t.Errorf("%v allocations for %d staged effects", least, n)
+	if minimum > n/10 {
+		t.Errorf("%v allocations for %d staged effects", minimum, n)
 	}
 	if rest := f.do(commits(tx(1))).(*command.FinalizeResult).Rest; len(rest) != 1 {
 		t.Fatalf("rest %v", rest)

@@ -106,7 +106,7 @@ func assignLocationVersion(b *command.Prepare, earlier []any) object.LocationVer
 }
 
 // Decide applies or discards the part that the machine has just voted on.
-func (m *Machine) Decide(carryOut bool, earlier []any) (vote any, err error) {
+func (m *Machine) Decide(commit bool, earlier []any) (vote any, err error) {
 	x, j := &m.applyCtx, m.singleEntry
 	m.singleEntry = singleEntryPart{}
 	if j.c == nil {
@@ -114,14 +114,14 @@ func (m *Machine) Decide(carryOut bool, earlier []any) (vote any, err error) {
 	}
 	move, isMove := j.c.Body.(*command.Depart)
 	switch {
-	case isMove && carryOut:
+	case isMove && commit:
 		if j.answer, err = x.applySingleEntryMove(move, earlier); err != nil {
 			return nil, x.wrapError(err)
 		}
 	case isMove && j.answer == nil:
 		j.answer = rejectCommand(move, command.Aborted)
 	case j.p == nil:
-	case !carryOut:
+	case !commit:
 		j.answer = rejectionVote(command.Aborted)
 	default:
 		if _, err := j.p.commitOnePhase(); err != nil {

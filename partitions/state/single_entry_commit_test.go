@@ -40,8 +40,8 @@ type singleEntryOutcome struct {
 
 // decision records a partition's vote on its part of a single-entry commit, and whether the commit was applied.
 type decision struct {
-	agreed, carryOut bool
-	earlier          []any // the results of the preceding participants
+	agreed, commit bool
+	earlier        []any // the results of the preceding participants
 }
 
 // decisions holds the decisions of one log entry, by command position.
@@ -114,13 +114,13 @@ func applyShared(t testing.TB, proposals []proposal) []singleEntryOutcome {
 				t.Fatal(err)
 			}
 			o.results = append(o.results, result)
-			if f.joint == nil {
-				f.joint = make(map[uint64]decisions)
+			if f.singleEntry == nil {
+				f.singleEntry = make(map[uint64]decisions)
 			}
-			if f.joint[index] == nil {
-				f.joint[index] = make(decisions)
+			if f.singleEntry[index] == nil {
+				f.singleEntry[index] = make(decisions)
 			}
-			f.joint[index][len(part(f).entry.Commands)-1] = decision{o.agreed[n], o.markApplied, o.considered[:n+len(o.considered)-len(p.to)]}
+			f.singleEntry[index][len(part(f).entry.Commands)-1] = decision{o.agreed[n], o.markApplied, o.considered[:n+len(o.considered)-len(p.to)]}
 		}
 	}
 	for _, s := range all {
@@ -151,8 +151,8 @@ func applyDecided(m *Machine, e replication.Entry, decided decisions, batch *sto
 	}
 	m.BeginEntry(replication.Entry{Index: e.Index, Term: e.Term}, batch)
 	for i, c := range e.Commands {
-		d, joint := decided[i]
-		if !joint {
+		d, singleEntry := decided[i]
+		if !singleEntry {
 			if _, err := m.Execute(c); err != nil {
 				return err
 			}
@@ -163,7 +163,7 @@ func applyDecided(m *Machine, e replication.Entry, decided decisions, batch *sto
 			err = fmt.Errorf("entry %d, command %d: agreed %v, elsewhere %v", e.Index, i, agreed, d.agreed)
 		}
 		if err == nil {
-			_, err = m.Decide(d.carryOut, nil)
+			_, err = m.Decide(d.commit, nil)
 		}
 		if err != nil {
 			return err
@@ -379,7 +379,7 @@ func TestSingleEntryAbortLeavesNoTrace(t *testing.T) {
 				bodies[1-side] = prep(tx(1), two, increment(directoryTable, first+1, 10), remove(directoryTable, first+2, 10), create(directoryTable, first+8, 1, 10),
 					&command.Write{Kind: command.Update, Table: directoryTable, PushdownExpr: incrementProgram(), Spans: []command.Span{spanOf(directoryTable, first, first+5)}})
 				p := a.commands(bodies[0], bodies[1])
-				said := want[0] + ", " + want[1] + ", not done"
+				reported := want[0] + ", " + want[1] + ", not done"
 				stood := []map[string]string{good.state(), bad.state()}
 				sizes := []map[object.TableID]stored.Size{good.m.Sizes(), bad.m.Sizes()}
 				for _, when := range []string{"first", "again", "restarted"} {
@@ -387,7 +387,7 @@ func TestSingleEntryAbortLeavesNoTrace(t *testing.T) {
 						good.reopen()
 						bad.reopen()
 					}
-					a.repeats(when, p, said)
+					a.repeats(when, p, reported)
 					for i, f := range []*fixture{good, bad} {
 						if !maps.Equal(f.state(), stood[i]) {
 							t.Errorf("%s: the state has changed", when)
@@ -413,7 +413,7 @@ func TestSingleEntryCommitDecide(t *testing.T) {
 	a := newAccounts(t)
 	f := a.one
 	stale := effects(tx(1), two, effectOn(idOf(directoryTable, 11), 10, command.EffectPut, f.revisionOf(directoryTable, 12), rowOf(11, 1, "s")))
-	for _, carryOut := range []bool{false, true} {
+	for _, commit := range []bool{false, true} {
 		for i, body := range []*command.Prepare{stale, plus(2, 12)} {
 			batch := f.space.NewBatch()
 			f.index++
@@ -422,13 +422,13 @@ func TestSingleEntryCommitDecide(t *testing.T) {
 			if err != nil || agreed != (i == 1) || agreed != vote.(*command.Vote).Yes() {
 				t.Fatalf("%v, %v, %v", vote, agreed, err)
 			}
-			decided, err := f.m.Decide(carryOut, nil)
+			decided, err := f.m.Decide(commit, nil)
 			if err != nil {
 				t.Fatal(err)
 			}
 			want := "conflict 11"
 			if i == 1 {
-				want = map[bool]string{false: "aborted", true: "yes"}[carryOut]
+				want = map[bool]string{false: "aborted", true: "yes"}[commit]
 			}
 			f.expect("decided", answer(decided), want)
 			f.m.FinishEntry()
@@ -439,7 +439,7 @@ func TestSingleEntryCommitDecide(t *testing.T) {
 			f.m.Committed(f.index)
 			f.holds(11, "100")
 		}
-		f.holds(12, map[bool]string{false: "100", true: "101"}[carryOut])
+		f.holds(12, map[bool]string{false: "100", true: "101"}[commit])
 	}
 	if c := f.m.Counters(); c.Conflicts != 2 || c.Direct != 1 {
 		t.Errorf("%+v", c)
@@ -573,7 +573,7 @@ func TestSingleEntryCommitAmongOtherCommands(t *testing.T) {
 		replica := newFixture(t, f.m.partition)
 		for _, e := range f.log[replica.index:] {
 			batch := replica.space.NewBatch()
-			if err := applyDecided(replica.m, e, f.joint[e.Index], batch); err != nil {
+			if err := applyDecided(replica.m, e, f.singleEntry[e.Index], batch); err != nil {
 				t.Fatal(err)
 			}
 			if err := batch.Commit(storage.NoSync); err != nil {

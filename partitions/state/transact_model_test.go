@@ -75,7 +75,7 @@ type bank struct {
 	changes   []change // made by the log entry being delivered
 	// joints holds the single-entry commits in flight, and pastJoints the delivered ones. jointly is the set of
 	// transactions that have only been attempted as single-entry commits.
-	joint              int // percentage of transactions that use a single-entry commit
+	singleEntry        int // percentage of transactions that use a single-entry commit
 	joints, pastJoints []*together
 	jointly            map[object.TransactionID]bool
 	counts             map[string]int
@@ -84,13 +84,13 @@ type bank struct {
 
 // sent is a command that is in flight or has been delivered.
 type sent struct {
-	c       *command.Command
-	to      object.PartitionID
-	holds   bool // its transaction may already hold locks in the partition
-	answer  func(any)
-	first   []byte // the first result, encoded
-	pending *PendingCommand
-	joint   *together // the single-entry commit that it belongs to, if any
+	c           *command.Command
+	to          object.PartitionID
+	holds       bool // its transaction may already hold locks in the partition
+	answer      func(any)
+	first       []byte // the first result, encoded
+	pending     *PendingCommand
+	singleEntry *together // the single-entry commit that it belongs to, if any
 }
 
 // together is one attempt at a single-entry commit.
@@ -109,15 +109,15 @@ type change struct{ id, before, after int }
 // attempted is a transaction in flight.
 type attempted struct {
 	id      object.TransactionID
-	parts   map[object.PartitionID]*share
+	parts   map[object.PartitionID]*participantState
 	votes   int
 	no      bool
 	decided bool
 	commit  bool
 }
 
-type share struct {
-	voted, yes, concluded bool
+type participantState struct {
+	voted, yes, finalized bool
 	changes               []change
 }
 
@@ -129,7 +129,7 @@ func runTransactModel(t *testing.T, seed uint64, steps int, counts map[string]in
 		parts: make(map[object.PartitionID]*fixture), outbox: make(map[object.PartitionID][]*sent),
 		history: make(map[object.PartitionID][]*sent), waiting: make(map[object.PartitionID][]*sent),
 		at: make(map[int]object.Location), moving: make(map[int]bool), values: make(map[int]int), want: make(map[int]int),
-		joint: 40 + 25*int(seed%3), counts: make(map[string]int), jointly: make(map[object.TransactionID]bool),
+		singleEntry: 40 + 25*int(seed%3), counts: make(map[string]int), jointly: make(map[object.TransactionID]bool),
 	}
 	defer func() {
 		if t.Failed() {
@@ -283,12 +283,12 @@ func (b *bank) transact() {
 	if len(b.open) > 12 {
 		return
 	}
-	a := &attempted{id: b.transactionID(), parts: make(map[object.PartitionID]*share)}
+	a := &attempted{id: b.transactionID(), parts: make(map[object.PartitionID]*participantState)}
 	bodies := make(map[object.PartitionID]*command.Prepare)
-	part := func(p object.PartitionID) (*command.Prepare, *share) {
+	part := func(p object.PartitionID) (*command.Prepare, *participantState) {
 		if bodies[p] == nil {
 			bodies[p] = &command.Prepare{Transaction: a.id, Part: command.TransactionPart{Tables: bothTables[:1]}, Wait: b.rnd.IntN(3) == 0}
-			a.parts[p] = &share{}
+			a.parts[p] = &participantState{}
 		}
 		return bodies[p], a.parts[p]
 	}
@@ -341,7 +341,7 @@ func (b *bank) transact() {
 		body.Participants = participants
 	}
 	b.note("%v at %v wants %v", a.id, participants, ids)
-	if len(participants) > 1 && b.rnd.IntN(100) < b.joint {
+	if len(participants) > 1 && b.rnd.IntN(100) < b.singleEntry {
 		b.attemptSingleEntry(a, bodies)
 		return
 	}
@@ -387,7 +387,7 @@ func (b *bank) attemptSingleEntry(a *attempted, bodies map[object.PartitionID]*c
 		if j.oracle != nil {
 			body.Placed, body.Part.Writes = true, unplaced(body.Part.Writes)
 		}
-		j.sent = append(j.sent, &sent{c: b.parts[p].command(&body), to: p, answer: func(any) {}, joint: j})
+		j.sent = append(j.sent, &sent{c: b.parts[p].command(&body), to: p, answer: func(any) {}, singleEntry: j})
 	}
 	b.jointly[a.id] = true
 	b.joints = append(b.joints, j)
@@ -442,11 +442,11 @@ func (b *bank) votes(j *together, votes []any) (markApplied bool) {
 		b.counts["joint, locked"]++
 	}
 	for i, s := range j.sent {
-		if share := a.parts[s.to]; markApplied {
+		if participantState := a.parts[s.to]; markApplied {
 			for n, r := range votes[i].(*command.Vote).Results {
-				share.changes = append(share.changes, b.did(j.bodies[s.to].Part.Writes[n], r)...)
+				participantState.changes = append(participantState.changes, b.did(j.bodies[s.to].Part.Writes[n], r)...)
 			}
-			b.markApplied(share)
+			b.markApplied(participantState)
 		}
 	}
 	b.done(a, markApplied)
@@ -541,7 +541,7 @@ func (b *bank) decide(a *attempted) {
 			}
 		}
 	}
-	b.conclude(a, !a.no)
+	b.finalize(a, !a.no)
 }
 
 func (b *bank) done(a *attempted, commit bool) {
@@ -555,8 +555,8 @@ func (b *bank) done(a *attempted, commit bool) {
 	b.committed = append(b.committed, a)
 }
 
-// conclude sends the commit or abort to all participants.
-func (b *bank) conclude(a *attempted, commit bool) {
+// finalize sends the commit or abort to all participants.
+func (b *bank) finalize(a *attempted, commit bool) {
 	if a.decided {
 		return
 	}
@@ -584,9 +584,9 @@ func (b *bank) conclude(a *attempted, commit bool) {
 }
 
 // markApplied records that a participant has applied its part.
-func (b *bank) markApplied(s *share) {
-	if !s.concluded {
-		s.concluded = true
+func (b *bank) markApplied(s *participantState) {
+	if !s.finalized {
+		s.finalized = true
 		b.changes = append(b.changes, s.changes...)
 	}
 }
@@ -611,7 +611,7 @@ func (b *bank) recover() {
 						commit = s.yes
 					}
 				}
-				b.conclude(a, commit)
+				b.finalize(a, commit)
 			}
 		})
 	}
@@ -659,8 +659,8 @@ func (b *bank) restart(p object.PartitionID) {
 
 // take removes some of a partition's in-flight commands and returns them, sometimes together with a command that
 // was already delivered.
-func (b *bank) take(p object.PartitionID, most int) (batch []*sent) {
-	for range most {
+func (b *bank) take(p object.PartitionID, maximum int) (batch []*sent) {
+	for range maximum {
 		box := b.outbox[p]
 		if len(box) == 0 {
 			break
@@ -738,7 +738,7 @@ func (b *bank) deliverSingleEntry() {
 	}
 	proposals := make([]proposal, len(pieces))
 	for i, piece := range pieces {
-		if j := piece[0].joint; j != nil {
+		if j := piece[0].singleEntry; j != nil {
 			proposals[i].oracle = b.assigned(j)
 		}
 		for _, s := range piece {
@@ -748,13 +748,13 @@ func (b *bank) deliverSingleEntry() {
 	}
 	ran := make(map[object.PartitionID][]*sent)
 	for i, outcome := range applyShared(b.t, proposals) {
-		if s := pieces[i][0]; s.joint == nil {
+		if s := pieces[i][0]; s.singleEntry == nil {
 			if b.arrives(s, outcome.results[0]) {
 				ran[s.to] = append(ran[s.to], s)
 			}
 			continue
 		}
-		if b.arriveTogether(pieces[i][0].joint, outcome) {
+		if b.arriveTogether(pieces[i][0].singleEntry, outcome) {
 			for _, s := range pieces[i] {
 				ran[s.to] = append(ran[s.to], s)
 			}
@@ -892,7 +892,7 @@ func (b *bank) answered(s *sent, o any) bool {
 		return false
 	}
 	s.first = encoded
-	if s.joint == nil { // single-entry commits are only repeated as a whole
+	if s.singleEntry == nil { // single-entry commits are only repeated as a whole
 		b.history[s.to] = append(b.history[s.to], s)
 	}
 	s.answer(o)
@@ -1111,7 +1111,7 @@ func (b *bank) replay(f *fixture, want map[string]string) {
 	m := open()
 	for log := f.log; len(log) > 0; {
 		n := min(len(log), 1+b.rnd.IntN(6))
-		b.apply(m, space, f.joint, log[:n])
+		b.apply(m, space, f.singleEntry, log[:n])
 		log = log[n:]
 		if b.rnd.IntN(20) == 0 {
 			m.Close()
@@ -1128,11 +1128,11 @@ func (b *bank) replay(f *fixture, want map[string]string) {
 	}
 }
 
-func (b *bank) apply(m *Machine, space *storage.Space, joint map[uint64]decisions, log []replication.Entry) {
+func (b *bank) apply(m *Machine, space *storage.Space, singleEntry map[uint64]decisions, log []replication.Entry) {
 	batch := space.NewBatch()
 	defer batch.Close()
 	for _, e := range log {
-		if err := applyDecided(m, e, joint[e.Index], batch); err != nil {
+		if err := applyDecided(m, e, singleEntry[e.Index], batch); err != nil {
 			b.t.Fatal(err)
 		}
 	}

@@ -343,14 +343,14 @@ func TestRetryOfQueuedCommand(t *testing.T) {
 	other := newFixture(t, 1)
 	other.become(f)
 	other.next = f.next
-	there := other.entry(c)[0].(*PendingCommand)
+	exists := other.entry(c)[0].(*PendingCommand)
 	f.says("commit", commits(tx(1)), "rest 0")
 	f.ended("first", first[0].(*PendingCommand), "nothing")
 	f.ended("again", again, "1")
 	f.expect("rows", values(t, again.Outcome().(*command.Result).Rows), "12")
 	f.expect("remembered", values(t, f.entry(c)[0].(*command.Result).Rows), "12")
 	other.says("commit", commits(tx(1)), "rest 0")
-	other.ended("there", there, "1")
+	other.ended("there", exists, "1")
 	open := f.pends0(t)
 	f.m.Close()
 	f.ended("closed", open, "nothing")
@@ -418,7 +418,7 @@ func TestLocksAreReleasedInBatches(t *testing.T) {
 	const parts, each = 5, maxFinalizeLocks / 4
 	const all, first, last = parts*each + 1, 100, 99 + parts*each
 	for _, c := range []struct {
-		conclude    *command.Finalize
+		finalize    *command.Finalize
 		held        []int
 		first, last string
 	}{
@@ -440,7 +440,7 @@ func TestLocksAreReleasedInBatches(t *testing.T) {
 		f.wantQueued("waits for the first", increment(directoryTable, first, 10))
 		f.wantQueued("waits for the last", increment(directoryTable, last, 10))
 		held := []int{}
-		for left := true; left; left = len(f.do(c.conclude).(*command.FinalizeResult).Rest) > 0 {
+		for left := true; left; left = len(f.do(c.finalize).(*command.FinalizeResult).Rest) > 0 {
 			held = append(held, f.m.locks.Held())
 			f.reopen()
 			if n := f.m.locks.Held(); n != held[len(held)-1] {

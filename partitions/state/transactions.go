@@ -198,14 +198,14 @@ func (x *applyContext) release(t *transaction) {
 	x.deleteStoredLocks(t)
 }
 
-// releaseSome releases up to *room object locks of a transaction that is fully applied or aborted. It reports
+// releaseSome releases up to *budget object locks of a transaction that is fully applied or aborted. It reports
 // whether locks remain. The caller must save the transaction record.
-func (x *applyContext) releaseSome(t *transaction, room *int) (left bool) {
+func (x *applyContext) releaseSome(t *transaction, budget *int) (left bool) {
 	l := &x.m.transactions
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	had := len(t.held.Objects)
-	if n := x.m.locks.ReleaseFirst(&t.held, room); n > 0 {
+	if n := x.m.locks.ReleaseFirst(&t.held, budget); n > 0 {
 		t.Released += had - n
 		return true
 	}

@@ -129,7 +129,7 @@ func (p *modeledPartition) step() {
 	case k < 7:
 		p.prepare()
 	case k < 8:
-		p.conclude()
+		p.finalize()
 	default:
 		p.depart()
 	}
@@ -141,10 +141,10 @@ func (p *modeledPartition) write() {
 		return
 	}
 	n := p.rnd.IntN(900)
-	old, there := p.base[id]
+	old, exists := p.base[id]
 	var w *command.Write
 	switch {
-	case !there:
+	case !exists:
 		w = create(staticTable, id, n, 0)
 		p.base[id] = modelObject{n: n}
 	case p.rnd.IntN(4) == 0:
@@ -155,7 +155,7 @@ func (p *modeledPartition) write() {
 		p.base[id] = modelObject{n: old.n + 1, version: old.version}
 	}
 	p.f.expect("write", outcome(p.f.write(w)), "1")
-	if now, there := p.base[id]; there {
+	if now, exists := p.base[id]; exists {
 		now.revision = object.NewRevision(1, p.f.index, false)
 		p.base[id] = now
 	}
@@ -175,15 +175,15 @@ func (p *modeledPartition) prepare() {
 			continue
 		}
 		p.locked[id] = true
-		old, there := p.base[id]
+		old, exists := p.base[id]
 		e := command.Effect{Target: command.Target{ID: idOf(staticTable, id)}, Revision: old.revision}
 		switch k := p.rnd.IntN(5); {
 		case k == 0:
 			e.Kind = command.EffectDelete
-			if there {
+			if exists {
 				does[id] = nil
 			}
-		case k == 1 && there: // validated but not written
+		case k == 1 && exists: // validated but not written
 		default:
 			n := p.rnd.IntN(900)
 			e.Kind, e.Row = command.EffectPut, rowOf(id, n, "s")
@@ -198,7 +198,7 @@ func (p *modeledPartition) prepare() {
 	p.prepared[t] = does
 }
 
-func (p *modeledPartition) conclude() {
+func (p *modeledPartition) finalize() {
 	ids := slices.SortedFunc(maps.Keys(p.prepared), stored.CompareTransactions)
 	if len(ids) == 0 {
 		return
@@ -231,12 +231,12 @@ func (p *modeledPartition) depart() {
 	left := make(modelObjects)
 	for range p.rnd.IntN(4) + 1 {
 		id, free := p.free()
-		o, there := p.base[id]
+		o, exists := p.base[id]
 		if !free {
 			continue
 		}
 		ids = append(ids, idOf(staticTable, id))
-		if there {
+		if exists {
 			delete(p.base, id)
 			o.version = p.move
 			left[id], p.departed[id] = o, true
@@ -404,7 +404,7 @@ func (p *modeledPartition) checkScan() {
 		if reverse {
 			id = viewIDs - 1 - id
 		}
-		if o, there := p.shown[id]; there && in(id) && accepts(o) && (limit < 0 || len(want) < int(limit)) {
+		if o, exists := p.shown[id]; exists && in(id) && accepts(o) && (limit < 0 || len(want) < int(limit)) {
 			want = append(want, fmt.Sprintf("%d,%d,%d", id, o.n, o.revision))
 		}
 	}
@@ -523,13 +523,13 @@ func (p *modeledPartition) checkTargets() {
 	for i, id := range p.rnd.Perm(viewIDs)[:p.rnd.IntN(5)+1] {
 		r.Targets = append(r.Targets, command.Target{ID: idOf(staticTable, id)})
 		revisions = append(revisions, p.sees[id].revision)
-		if o, there := p.shown[id]; there {
+		if o, exists := p.shown[id]; exists {
 			want = append(want, fmt.Sprintf("%d,%d", id, o.n))
 			continue
 		}
 		absent = append(absent, i)
-		_, there := p.sees[id]
-		elsewhere = elsewhere || p.was.departed[id] && !there && !p.overlays(id)
+		_, exists := p.sees[id]
+		elsewhere = elsewhere || p.was.departed[id] && !exists && !p.overlays(id)
 	}
 	q := p.begin(r)
 	defer q.Close()
@@ -617,8 +617,8 @@ func (p *modeledPartition) checkEvaluate() {
 		}
 	}
 	for id, o := range after {
-		if n, there := reads[id]; !there || n != o.n {
-			p.t.Fatalf("object %d: evaluated %d, executed %d (%v)", id, o.n, n, there)
+		if n, exists := reads[id]; !exists || n != o.n {
+			p.t.Fatalf("object %d: evaluated %d, executed %d (%v)", id, o.n, n, exists)
 		}
 	}
 	if len(reads) != len(after) {
@@ -659,7 +659,7 @@ func (p *modeledPartition) randomWrite() *command.Write {
 	}
 	for range p.rnd.IntN(4) + 1 {
 		id := p.rnd.IntN(viewIDs)
-		if _, there := p.sees[id]; p.was.departed[id] && !there && !p.overlays(id) {
+		if _, exists := p.sees[id]; p.was.departed[id] && !exists && !p.overlays(id) {
 			return nil
 		}
 		t := command.Target{ID: idOf(staticTable, id)}

@@ -13,16 +13,16 @@ import (
 // result.
 func (x *applyContext) write(w *command.Write) (*command.Result, error) {
 	o := &x.executor
-	refusal, failure := o.Begin(w, x, x.m.live, x.m.ExprCache, &x.m.evaluator)
-	if refusal != nil || failure != nil {
-		return &command.Result{Rejection: refusal, Err: failure}, nil
+	rejection, failure := o.Begin(w, x, x.m.live, x.m.ExprCache, &x.m.evaluator)
+	if rejection != nil || failure != nil {
+		return &command.Result{Rejection: rejection, Err: failure}, nil
 	}
 	defer x.m.evaluator.Release()
 	o.Command, o.Revision = x.command, x.revision()
 	if len(w.Spans) > 0 {
 		x.flush()
-		if refusal, err := x.checkHomePartition(w, o.Table); refusal != nil || err != nil {
-			return &command.Result{Rejection: refusal}, err
+		if rejection, err := x.checkHomePartition(w, o.Table); rejection != nil || err != nil {
+			return &command.Result{Rejection: rejection}, err
 		}
 	}
 	x.indexesUnaffected = o.LeavesIndexesUnchanged()

@@ -52,13 +52,13 @@ type world struct {
 	applied  []bool // whether each participant has applied its effects
 	drivers  [2]driver
 	gaveUp   bool
-	told     Decision // the decision that was reported to the client
+	reported Decision // the decision that was reported to the client
 }
 
 func (w *world) copy() *world {
 	c := &world{
 		stores: slices.Clone(w.stores), votesNo: w.votesNo, executed: slices.Clone(w.executed), flying: slices.Clone(w.flying),
-		applied: slices.Clone(w.applied), gaveUp: w.gaveUp, told: w.told,
+		applied: slices.Clone(w.applied), gaveUp: w.gaveUp, reported: w.reported,
 	}
 	for i := range w.drivers {
 		c.drivers[i] = w.drivers[i].copy()
@@ -83,7 +83,7 @@ func (w *world) key() string {
 		flag(w.applied[i])
 	}
 	flag(w.gaveUp)
-	b = append(b, byte(w.told))
+	b = append(b, byte(w.reported))
 	for i := range w.drivers {
 		d := &w.drivers[i]
 		flag(d.begun)
@@ -126,7 +126,7 @@ func (w *world) resolve(i int) command.TransactionState {
 	return command.TransactionAborted
 }
 
-func (w *world) conclude(i int, commit bool) {
+func (w *world) finalize(i int, commit bool) {
 	if w.stores[i] != isPrepared {
 		return
 	}
@@ -214,11 +214,11 @@ func (e *explorer) recover(w *world) {
 // next records the coordinator's decision, and fetches the next steps of driver d.
 func (w *world) next(d int) {
 	if d == 0 {
-		if now := w.drivers[0].attempt.Decision(); now != w.told {
-			if w.told != Undecided {
+		if now := w.drivers[0].attempt.Decision(); now != w.reported {
+			if w.reported != Undecided {
 				panic("a decision was changed")
 			}
-			w.told = now
+			w.reported = now
 		}
 	}
 	w.drivers[d].ask()
@@ -244,7 +244,7 @@ func (e *explorer) perform(w *world, d, s int) {
 	case Resolve:
 		after(func(c *world, a *Attempt) { a.Resolved(p, c.resolve(i)) })
 	case Commit, Abort:
-		after(func(c *world, a *Attempt) { c.conclude(i, step.Kind == Commit); a.Finalized(p) })
+		after(func(c *world, a *Attempt) { c.finalize(i, step.Kind == Commit); a.Finalized(p) })
 	case Forget:
 		after(func(c *world, a *Attempt) {
 			if c.stores[i] == isCommitted && (d == 0 || !e.gated || !c.undecided()) {
@@ -265,9 +265,9 @@ func (e *explorer) check(w *world) {
 	switch {
 	case applied && lost:
 		e.fail(w, "committed in one participant and not in another")
-	case w.told == Committed && lost:
+	case w.reported == Committed && lost:
 		e.fail(w, "the client was told of an impossible commit")
-	case w.told == NotCommitted && applied:
+	case w.reported == NotCommitted && applied:
 		e.fail(w, "the client was told that there was no commit")
 	}
 	// Once the coordinator has finished, no participant may be left prepared or without the commit.
@@ -276,7 +276,7 @@ func (e *explorer) check(w *world) {
 			if s == isPrepared {
 				e.fail(w, fmt.Sprintf("participant %d is left prepared", i+1))
 			}
-			if w.told == Committed && !w.applied[i] {
+			if w.reported == Committed && !w.applied[i] {
 				e.fail(w, fmt.Sprintf("participant %d is finished without the commit", i+1))
 			}
 		}

@@ -21,7 +21,7 @@ func suggestColumns(e *pgerror.Error, s *Scope, ref *ast.ColumnRef) {
 		qualifier = ref.Parts[len(ref.Parts)-2]
 	}
 	var nearest []string
-	least, compared := maxEditDistance+1, 0
+	bestDistance, compared := maxEditDistance+1, 0
 	for ; s != nil; s = s.outer() {
 		for _, r := range s.relations {
 			wrong := 0
@@ -33,17 +33,17 @@ func suggestColumns(e *pgerror.Error, s *Scope, ref *ast.ColumnRef) {
 				if compared++; compared > maxSuggestionCandidates {
 					return
 				}
-				if c.hidden || wrong > least {
+				if c.hidden || wrong > bestDistance {
 					continue
 				}
 				distance, _ := spelling.Distance(name, c.name)
 				if distance > len(name)/2 {
 					continue
 				}
-				if distance += wrong; distance < least {
-					least, nearest = distance, nil
+				if distance += wrong; distance < bestDistance {
+					bestDistance, nearest = distance, nil
 				}
-				if distance == least && distance <= maxEditDistance {
+				if distance == bestDistance && distance <= maxEditDistance {
 					nearest = append(nearest, `"`+r.name+"."+c.name+`"`)
 				}
 			}

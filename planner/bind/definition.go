@@ -101,9 +101,9 @@ func (b *Binder) checkStars(v *catalog.View) error {
 // describeOnly binds a data-modifying query only to determine its result columns. It adds nothing to the plan
 // except the required schema privileges.
 func (b *Binder) describeOnly(s *ast.Select, _ *storedNames) (boundQuery, error) {
-	apart := New(b.Context, b.Config)
-	q, err := apart.queries.query(s, nil, nil)
-	b.Privileges.requireSchemasOf(apart.Privileges.required)
+	separate := New(b.Context, b.Config)
+	q, err := separate.queries.query(s, nil, nil)
+	b.Privileges.requireSchemasOf(separate.Privileges.required)
 	return q, err
 }
 

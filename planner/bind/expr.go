@@ -273,7 +273,7 @@ func (b *ExprBinder) columnRef(e *ast.ColumnRef, p *ClauseContext) (expr.Expr, e
 			suggestColumns(pe, s, e)
 		}
 		if p.hintTable != nil && len(e.Parts) == 1 && pe != nil {
-			if _, there := ColumnByName(p.hintTable, ast.Ident{Name: e.Parts[0]}); there == nil {
+			if _, exists := ColumnByName(p.hintTable, ast.Ident{Name: e.Parts[0]}); exists == nil {
 				pe.WithHint("There is a column named %q in table %q, but it cannot be referenced from this part of the query.", e.Parts[0], p.hintTable.Name)
 			}
 		}

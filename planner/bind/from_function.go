@@ -130,15 +130,15 @@ func errDefinitionList(fn *ast.TableFunc) error {
 
 // functionsOf returns the function calls of a FROM item, of which ROWS FROM can have several.
 func functionsOf(e *ast.TableFunc) ([]ast.TableFunc, error) {
-	refuse := func(what, hint string) error {
+	reject := func(what, hint string) error {
 		return pgerror.New(pgerror.SyntaxError, "%s", what).WithHint("%s", hint).At(e.ColumnDefs[0].Position())
 	}
 	switch {
 	case e.ColumnDefs != nil && len(e.RowsFrom) > 1:
-		return nil, refuse("ROWS FROM() with multiple functions cannot have a column definition list",
+		return nil, reject("ROWS FROM() with multiple functions cannot have a column definition list",
 			"Put a separate column definition list for each function inside ROWS FROM().")
 	case e.ColumnDefs != nil && e.Ordinality:
-		return nil, refuse("WITH ORDINALITY cannot be used with a column definition list", "Put the column definition list inside ROWS FROM().")
+		return nil, reject("WITH ORDINALITY cannot be used with a column definition list", "Put the column definition list inside ROWS FROM().")
 	case e.RowsFrom == nil:
 		return []ast.TableFunc{*e}, nil
 	case e.ColumnDefs != nil:

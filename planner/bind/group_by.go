@@ -226,13 +226,13 @@ type groupByRewriter struct {
 // columns.
 func (r *groupByRewriter) rewrite(x *expr.Expr) error {
 	groups := map[expr.Expr]expr.Expr{}
-	var refused error
+	var rejection error
 	var visit func(n expr.Expr) bool
 	visit = func(n expr.Expr) bool {
-		if refused == nil {
-			refused = r.binder.budget.Interrupted()
+		if rejection == nil {
+			rejection = r.binder.budget.Interrupted()
 		}
-		if refused != nil {
+		if rejection != nil {
 			return false
 		}
 		if i, ok := r.sel.groupIndex.Find(n); ok {
@@ -258,12 +258,12 @@ func (r *groupByRewriter) rewrite(x *expr.Expr) error {
 			}
 			groups[n] = expr.NewColumn(groupBase+i, c.Type(), c.Name)
 		default:
-			refused = r.ungroupedColumnError(c)
+			rejection = r.ungroupedColumnError(c)
 		}
-		return refused == nil
+		return rejection == nil
 	}
-	if err := expr.WalkInterruptible(r.binder.ctx, *x, visit); err != nil || refused != nil {
-		return firstError(refused, err)
+	if err := expr.WalkInterruptible(r.binder.ctx, *x, visit); err != nil || rejection != nil {
+		return firstError(rejection, err)
 	}
 	out, err := expr.RewriteInterruptible(r.binder.ctx, *x, func(n expr.Expr) (expr.Expr, error) {
 		if g, ok := groups[n]; ok {

@@ -15,11 +15,11 @@ import (
 // cancelAfterChecks is a context that is canceled after a given number of calls to Err.
 type cancelAfterChecks struct {
 	context.Context
-	asked, patience int
+	asked, allowed int
 }
 
 func (c *cancelAfterChecks) Err() error {
-	if c.asked++; c.asked > c.patience {
+	if c.asked++; c.asked > c.allowed {
 		return context.Canceled
 	}
 	return nil
@@ -44,8 +44,8 @@ func TestPlanningIsCancelable(t *testing.T) {
 		"drop":   "drop table if exists x" + strings.Repeat(", x", long),
 		"case":   "select case n" + strings.Repeat(" when 1 then 2", long) + " end from t group by n",
 	} {
-		planned := func(patience int) (*cancelAfterChecks, error) {
-			ctx := &cancelAfterChecks{Context: context.Background(), patience: patience}
+		planned := func(allowed int) (*cancelAfterChecks, error) {
+			ctx := &cancelAfterChecks{Context: context.Background(), allowed: allowed}
 			stmt, err := dialect.Parse(ctx, sql)
 			if err == nil {
 				_, err = define.Statement(ctx, stmt, c.Config(nil))
@@ -59,10 +59,10 @@ func TestPlanningIsCancelable(t *testing.T) {
 		if all.asked < long/256 {
 			t.Errorf("%s: %d cancellation checks", name, all.asked)
 		}
-		for _, patience := range []int{0, all.asked / 4, all.asked / 2, all.asked - 1} {
-			ctx, err := planned(patience)
-			if !errors.Is(err, context.Canceled) && err == nil || ctx.asked > patience+8 {
-				t.Errorf("%s: canceled after %d of %d checks: got %v after %d checks", name, patience, all.asked, err, ctx.asked)
+		for _, allowed := range []int{0, all.asked / 4, all.asked / 2, all.asked - 1} {
+			ctx, err := planned(allowed)
+			if !errors.Is(err, context.Canceled) && err == nil || ctx.asked > allowed+8 {
+				t.Errorf("%s: canceled after %d of %d checks: got %v after %d checks", name, allowed, all.asked, err, ctx.asked)
 			}
 		}
 	}

@@ -136,16 +136,16 @@ func (u *usingBinder) bind() (expr.Expr, error) {
 
 // common returns the column names that occur on both sides of the join.
 func (u *usingBinder) common() []ast.Ident {
-	there := map[string]bool{}
+	existing := map[string]bool{}
 	for _, r := range u.right {
 		for _, c := range r.columns {
-			there[c.name] = there[c.name] || !c.hidden && !c.merged
+			existing[c.name] = existing[c.name] || !c.hidden && !c.merged
 		}
 	}
 	var names []ast.Ident
 	for _, r := range u.left {
 		for _, c := range r.columns {
-			if !c.hidden && !c.merged && there[c.name] {
+			if !c.hidden && !c.merged && existing[c.name] {
 				names = append(names, ast.Ident{Pos: u.join.Pos, Name: c.name})
 			}
 		}

@@ -14,8 +14,8 @@ import (
 // TestPlansAreLinear binds random nested expressions. The encoded expressions that are sent to partitions or stored
 // in the catalog must be linear in the length of the text, at any nesting depth.
 func TestPlansAreLinear(t *testing.T) {
-	const rounds, most = 300, 12 // most is the limit on encoded bytes per byte of text
-	const seed = 1               // fixed, so that failures are reproducible
+	const rounds, maximum = 300, 12 // maximum is the limit on encoded bytes per byte of text
+	const seed = 1                  // fixed, so that failures are reproducible
 	g := &nested{rng: rand.New(rand.NewPCG(seed, 1))}
 	for i := range rounds {
 		c := bindtest.NewCatalog()
@@ -24,7 +24,7 @@ func TestPlansAreLinear(t *testing.T) {
 		}
 		x := g.number(10)
 		check := func(what string, made int) {
-			if made > most*(len(x)+100) {
+			if made > maximum*(len(x)+100) {
 				t.Fatalf("seed %d round %d: %d bytes of %s for %d bytes: %s", seed, i, made, what, len(x), x)
 			}
 		}

@@ -18,8 +18,8 @@ func TestBindingMemoryPerByte(t *testing.T) {
 		t.Fatal(err)
 	}
 	for name, test := range map[string]struct {
-		sql  string
-		most float64
+		sql     string
+		maximum float64
 	}{
 		"values": {"insert into t values (1, 'abc', 2.5)" + strings.Repeat(", (1, 'abc', 2.5)", 50_000), 104},
 		"list":   {"select 1 from t where id in (1" + strings.Repeat(", 1", 300_000) + ")", 126},
@@ -37,7 +37,7 @@ func TestBindingMemoryPerByte(t *testing.T) {
 		runtime.ReadMemStats(&after)
 		each := float64(after.TotalAlloc-before.TotalAlloc) / float64(len(test.sql))
 		t.Logf("%s: %.1f bytes per byte, for %d bytes", name, each, len(test.sql))
-		if each > test.most {
+		if each > test.maximum {
 			t.Errorf("%s: %.1f bytes per byte of text", name, each)
 		}
 	}

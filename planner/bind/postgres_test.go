@@ -85,9 +85,9 @@ func compareWithPostgres(t *testing.T, dsn, file string, known map[string]bool) 
 		sql := line[2:]
 		if known[sql] || ownWord(sql) {
 			if ddl {
-				_, refused := c.Run(sql, nil)
+				_, rejected := c.Run(sql, nil)
 				_, err := conn.Exec(ctx, strings.Replace(sql, "with (placement", "-- with (placement", 1))
-				if refused != nil && err == nil {
+				if rejected != nil && err == nil {
 					_, _ = conn.Exec(ctx, "drop table if exists x")
 				}
 			}
@@ -97,9 +97,9 @@ func compareWithPostgres(t *testing.T, dsn, file string, known map[string]bool) 
 		if ddl {
 			_, err := conn.Exec(ctx, strings.Replace(sql, "with (placement", "-- with (placement", 1))
 			theirs = postgresError(err)
-			_, refused := c.Run(sql, nil)
-			ours = errorLine(refused)
-			if refused != nil && err == nil {
+			_, rejected := c.Run(sql, nil)
+			ours = errorLine(rejected)
+			if rejected != nil && err == nil {
 				_, _ = conn.Exec(ctx, "drop table if exists x") // all tables that ssmr rejects are named x
 			}
 		} else {

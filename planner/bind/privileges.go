@@ -69,8 +69,8 @@ func (p *Privileges) RequireCreateSchema() {
 func (p *Privileges) ErrorOr(err error) error {
 	actor := p.config.Catalog.Actor(p.config.Role)
 	for i := range p.required {
-		if refusal := actor.CheckPrivilege(&p.required[i]); refusal != nil {
-			return refusal
+		if denied := actor.CheckPrivilege(&p.required[i]); denied != nil {
+			return denied
 		}
 	}
 	return err
@@ -118,9 +118,9 @@ func (p *Privileges) setAside() (restore func() []catalog.RequiredPrivilege) {
 	around := p.required
 	p.required = nil
 	return func() []catalog.RequiredPrivilege {
-		aside := p.required
+		saved := p.required
 		p.required = around
-		return aside
+		return saved
 	}
 }
 

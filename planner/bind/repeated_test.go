@@ -91,13 +91,13 @@ func TestFullCatalog(t *testing.T) {
 	for i := range object.OID(600) {
 		c.Snapshot.Entries[1000+i] = &catalog.Entry{OID: 1000 + i, Class: catalog.SequenceClass, Comments: []catalog.Comment{{Text: comment}}}
 	}
-	for sql, refused := range map[string]bool{
+	for sql, rejected := range map[string]bool{
 		"create table u (id bigint primary key)": true, "create type e as enum ('a')": true, "comment on table t is 'x'": true,
 		"grant select on t to public": true, "comment on table t is null": false, "revoke select on t from public": false,
 		"drop table t": false, "select 1 from t": false,
 	} {
 		_, err := c.Bind(sql, nil)
-		if e := pgerror.As(err); refused != (e != nil && e.Code == pgerror.ProgramLimitExceeded) {
+		if e := pgerror.As(err); rejected != (e != nil && e.Code == pgerror.ProgramLimitExceeded) {
 			t.Errorf("%s: %v", sql, err)
 		}
 	}

@@ -221,15 +221,15 @@ func missingRelation(s *Scope, name string, at ast.Node) error {
 					WithHint("Perhaps you meant to reference the table alias %q.", r.name).At(at.Position())
 			}
 		}
-		beside := reachable
+		isSibling := reachable
 		if s.level != nil {
 			if slices.ContainsFunc(s.level.barred, func(r *scopeRelation) bool { return r.name == name }) {
 				return pgerror.New(pgerror.InvalidColumnReference, "invalid reference to FROM-clause entry for table %q", name).
 					WithDetail("The combining JOIN type must be INNER or LEFT for a LATERAL reference.").At(at.Position())
 			}
-			beside = append(beside[:len(beside):len(beside)], s.level.siblings...)
+			isSibling = append(isSibling[:len(isSibling):len(isSibling)], s.level.siblings...)
 		}
-		for _, r := range beside {
+		for _, r := range isSibling {
 			if r.name == name {
 				return pgerror.New(pgerror.UndefinedTable, "invalid reference to FROM-clause entry for table %q", name).
 					WithHint("There is an entry for table %q, but it cannot be referenced from this part of the query.", name).At(at.Position())

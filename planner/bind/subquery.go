@@ -24,8 +24,8 @@ type subqueryBinder struct {
 // query binds a query that is nested in an expression. known receives its references to outer queries.
 func (b *subqueryBinder) query(s *ast.Select, n ast.Node, p *ClauseContext) (q boundQuery, known *outerRefs, err error) {
 	if p.NoSubqueries != nil {
-		refused := *p.NoSubqueries
-		return q, nil, refused.At(n.Position())
+		rejection := *p.NoSubqueries
+		return q, nil, rejection.At(n.Position())
 	}
 	known = &outerRefs{}
 	q, err = b.queries.query(s, nil, &queryLevel{outer: p, refs: known})

@@ -118,12 +118,12 @@ func BuiltinType(n ast.TypeName) (datum.Type, error) {
 // warnReducedPrecision notifies the client if the requested precision of a time type exceeds the maximum and is
 // reduced.
 func (r *Resolver) warnReducedPrecision(n ast.TypeName, t datum.Type) {
-	const most = 6
+	const limit = 6
 	if len(n.Mods) == 0 || r.config.Notice == nil {
 		return
 	}
 	precision := n.Mods[len(n.Mods)-1]
-	if precision <= most || precision == datum.IntervalFullPrecision {
+	if precision <= limit || precision == datum.IntervalFullPrecision {
 		return
 	}
 	if elem, ok := t.Elem(); ok {
@@ -145,7 +145,7 @@ func (r *Resolver) warnReducedPrecision(n ast.TypeName, t datum.Type) {
 	}
 	r.config.Notice(plan.Notice{
 		Code:    pgerror.InvalidParameterValue,
-		Message: fmt.Sprintf("%s(%d)%s precision reduced to maximum allowed, %d", name, precision, zone, most),
+		Message: fmt.Sprintf("%s(%d)%s precision reduced to maximum allowed, %d", name, precision, zone, limit),
 	})
 }
 

@@ -84,9 +84,9 @@ func (o *OptionList) read(option *ast.CopyOption) error {
 		if err := text(&name); err != nil {
 			return err
 		}
-		var refused *pgerror.Error
-		if o.options.Encoding, refused = EncodingNamed(*name); refused != nil {
-			return refused.At(option.Position())
+		var rejection *pgerror.Error
+		if o.options.Encoding, rejection = EncodingNamed(*name); rejection != nil {
+			return rejection.At(option.Position())
 		}
 	default:
 		return pgerror.New(pgerror.SyntaxError, "option %q not recognized", option.Name).At(option.Position())

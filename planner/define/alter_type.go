@@ -48,11 +48,11 @@ func (a *tableAlterer) setType(x *ast.AlterColumn, i int) error {
 	if err != nil {
 		return err
 	}
-	stays := (x.Expr == nil || a.isColumnOrCast(x.Expr, c.Name, to)) && (c.Type == to || isTextWidening(c.Type, to) || isNumericWidening(c.Type, to))
+	keepsValues := (x.Expr == nil || a.isColumnOrCast(x.Expr, c.Name, to)) && (c.Type == to || isTextWidening(c.Type, to) || isNumericWidening(c.Type, to))
 	if domain != nil && len(domain.Checks) > 0 && !sameDomain(c.Domain, domain) { // the rewrite checks the domain's constraints
-		stays = false
+		keepsValues = false
 	}
-	if !stays {
+	if !keepsValues {
 		if err := a.prepareColumnRewrite(i, to, x.Expr == nil && (c.Type == to || c.Type.IsInteger() && to.IsInteger())); err != nil {
 			return err
 		}
@@ -64,7 +64,7 @@ func (a *tableAlterer) setType(x *ast.AlterColumn, i int) error {
 	if c.Collation, err = columnCollation(x.Collation, to); err != nil {
 		return err
 	}
-	a.retyped = append(a.retyped, typeChange{column: i, noRewrite: stays, baseTypeChanged: !c.Type.Is(to)})
+	a.retyped = append(a.retyped, typeChange{column: i, noRewrite: keepsValues, baseTypeChanged: !c.Type.Is(to)})
 	c.Type, c.Domain, a.changed = to, domain, true
 	if c.Identity {
 		return a.alterIdentitySequence(x, c, &ast.SequenceOptions{Type: &x.Type})
@@ -138,13 +138,13 @@ func sameDomain(a, b *catalog.ColumnDomain) bool {
 
 // checkNotUsedByPolicy fails if a row security policy reads the column, which prevents changing its type.
 func (a *tableAlterer) checkNotUsedByPolicy(column int) error {
-	refuse := func(p *catalog.RowSecurityPolicy, of *catalog.Table) error {
+	reject := func(p *catalog.RowSecurityPolicy, of *catalog.Table) error {
 		return pgerror.New(pgerror.FeatureNotSupported, "cannot alter type of a column used in a policy definition").
 			WithDetail("policy %s on table %s depends on column %q", p.Name, a.binder.Names.DisplayTableName(of), a.table.Columns[column].Name)
 	}
 	for _, of := range a.binder.Config.Catalog.Tables {
 		if p := a.currentTable(of).Security.DependentPolicy(a.base.OID, column); p != nil {
-			return refuse(p, of)
+			return reject(p, of)
 		}
 	}
 	return a.eachPolicyCondition(func(p *catalog.RowSecurityPolicy, c **catalog.StoredExpr) error {
@@ -158,7 +158,7 @@ func (a *tableAlterer) checkNotUsedByPolicy(column int) error {
 		if !reads {
 			return nil
 		}
-		return refuse(p, a.base)
+		return reject(p, a.base)
 	})
 }
 
@@ -271,7 +271,7 @@ func (b *binder) retypeDefault(c *catalog.Column, to datum.Type) error {
 
 // retypeIndexKeys updates the key types of the indexes that read column i. A global index is rebuilt if its key
 // values change.
-func (a *tableAlterer) retypeIndexKeys(i int, stays bool) error {
+func (a *tableAlterer) retypeIndexKeys(i int, keepsValues bool) error {
 	t := a.table
 	for n := range t.Indexes {
 		x := &t.Indexes[n]
@@ -279,7 +279,7 @@ func (a *tableAlterer) retypeIndexKeys(i int, stays bool) error {
 			continue
 		}
 		x.Keys = slices.Clone(x.Keys)
-		anew := !stays
+		rebuild := !keepsValues
 		for k := range x.Keys {
 			key := &x.Keys[k]
 			if key.Column == i {
@@ -289,13 +289,13 @@ func (a *tableAlterer) retypeIndexKeys(i int, stays bool) error {
 				if err != nil {
 					return err
 				}
-				anew, key.Type = anew || !key.Type.Is(value.Type()), value.Type()
+				rebuild, key.Type = rebuild || !key.Type.Is(value.Type()), value.Type()
 			}
 			if err := checkIndexKeyType(key.Type); err != nil && x.Global() {
 				return err
 			}
 		}
-		if anew && x.Global() {
+		if rebuild && x.Global() {
 			x.Entries, x.Building = 0, true
 		}
 	}
@@ -435,9 +435,9 @@ func isTextWidening(from, to datum.Type) bool {
 	if !text(from) || !text(to) {
 		return false
 	}
-	most, bounded := to.MaxLen()
+	limit, bounded := to.MaxLen()
 	had, was := from.MaxLen()
-	return !bounded || was && had <= most
+	return !bounded || was && had <= limit
 }
 
 // isNumericWidening reports whether every number of type from is a number of type to and is displayed the same way.
@@ -448,7 +448,7 @@ func isNumericWidening(from, to datum.Type) bool {
 	if !from.Is(datum.Numeric) || !to.Is(datum.Numeric) {
 		return false
 	}
-	most, scale, bounded := to.PrecisionScale()
+	limit, scale, bounded := to.PrecisionScale()
 	had, digits, was := from.PrecisionScale()
-	return !bounded || was && had <= most && digits == scale
+	return !bounded || was && had <= limit && digits == scale
 }

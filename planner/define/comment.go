@@ -112,7 +112,7 @@ func (b *binder) resolveCommentTarget(s *ast.Comment, c *catalog.Comment) (objec
 
 // resolveTablePart records in c the column, constraint or policy of t that the comment is on.
 func (b *binder) resolveTablePart(t *catalog.Table, s *ast.Comment, c *catalog.Comment) error {
-	there, missing := true, ""
+	exists, missing := true, ""
 	c.Name = s.Part.Name
 	switch s.On {
 	case "column":
@@ -122,16 +122,16 @@ func (b *binder) resolveTablePart(t *catalog.Table, s *ast.Comment, c *catalog.C
 		}
 		c.Target, c.Name, c.Column = catalog.ColumnComment, "", i+1
 	case "constraint":
-		c.Target, there, missing = catalog.ConstraintComment, hasConstraint(b.cloneLiveTable(t), s.Part.Name), "constraint %q for table %q does not exist"
+		c.Target, exists, missing = catalog.ConstraintComment, hasConstraint(b.cloneLiveTable(t), s.Part.Name), "constraint %q for table %q does not exist"
 	case "policy":
-		_, there = t.Security.Policy(s.Part.Name)
+		_, exists = t.Security.Policy(s.Part.Name)
 		c.Target, missing = catalog.RowSecurityPolicyComment, "policy %q for table %q does not exist"
 	case "trigger":
-		c.Target, there, missing = catalog.TriggerComment, false, "trigger %q for table %q does not exist"
+		c.Target, exists, missing = catalog.TriggerComment, false, "trigger %q for table %q does not exist"
 	default:
 		c.Name = ""
 	}
-	if !there {
+	if !exists {
 		return pgerror.New(pgerror.UndefinedObject, missing, s.Part.Name, t.Name)
 	}
 	return nil

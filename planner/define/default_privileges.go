@@ -51,12 +51,12 @@ func (b *binder) alterDefaultPrivileges(s *ast.AlterDefaults) (*plan.Plan, error
 		}
 		schemas = append(schemas[:i], schema.ID)
 	}
-	makers := s.For
-	if makers == nil {
-		makers = []ast.RoleName{{}} // CURRENT_USER
+	creators := s.For
+	if creators == nil {
+		creators = []ast.RoleName{{}} // CURRENT_USER
 	}
 	r := &roleChanges{b: b}
-	for _, name := range makers {
+	for _, name := range creators {
 		id, err := b.ownerOrGranteeID(name)
 		if err != nil {
 			return nil, err
@@ -64,35 +64,35 @@ func (b *binder) alterDefaultPrivileges(s *ast.AlterDefaults) (*plan.Plan, error
 		if holder := b.Config.Catalog.RoleByID(id); holder != nil {
 			name = ast.RoleName{Ident: ast.Ident{Name: holder.Name}}
 		}
-		maker, err := r.mutableRole(name)
+		creator, err := r.mutableRole(name)
 		if err != nil {
 			return nil, err
 		}
-		b.Privileges.RequireRole(maker.ID)
+		b.Privileges.RequireRole(creator.ID)
 		if routines {
 			continue // users cannot create routines
 		}
 		for _, schema := range schemas {
 			in := catalog.PrivilegeScope{Database: b.Config.Catalog.Database, Schema: schema}
-			l, err := b.changeDefaultPrivileges(maker, maker.DefaultsOf(class, in), &s.Grant, to, rights)
+			l, err := b.changeDefaultPrivileges(creator, creator.DefaultsOf(class, in), &s.Grant, to, rights)
 			if err != nil {
 				return nil, err
 			}
-			maker.SetDefaults(class, in, l)
+			creator.SetDefaults(class, in, l)
 		}
 	}
 	return &plan.Plan{Tag: "ALTER DEFAULT PRIVILEGES", Root: &plan.Grant{Defaults: catalog.RoleChange{Set: r.changed}}}, nil
 }
 
-// changeDefaultPrivileges returns l after granting or revoking rights on the objects that maker creates in the
+// changeDefaultPrivileges returns l after granting or revoking rights on the objects that creator creates in the
 // future.
-func (b *binder) changeDefaultPrivileges(maker *catalog.Role, l privilege.ACL, g *ast.Grant, to []object.RoleID, rights privilege.Set) (privilege.ACL, error) {
-	change := privilege.ACLEditor{Owner: maker.ID, HasPrivilegesOf: b.Config.Catalog.HasPrivileges(), Cascade: g.Cascade}
+func (b *binder) changeDefaultPrivileges(creator *catalog.Role, l privilege.ACL, g *ast.Grant, to []object.RoleID, rights privilege.Set) (privilege.ACL, error) {
+	change := privilege.ACLEditor{Owner: creator.ID, HasPrivilegesOf: b.Config.Catalog.HasPrivileges(), Cascade: g.Cascade}
 	for _, role := range to {
 		if err := b.Budget.Interrupted(); err != nil {
 			return nil, err
 		}
-		next, err := change.Apply(l, privilege.ACLItem{Grantee: role, Grantor: maker.ID, Rights: rights}, g.Revoke, g.Option)
+		next, err := change.Apply(l, privilege.ACLItem{Grantee: role, Grantor: creator.ID, Rights: rights}, g.Revoke, g.Option)
 		if err != nil {
 			return nil, err
 		}

@@ -145,8 +145,10 @@ func (b *binder) dependentsOf(roots ...dependentObject) ([]dependentObject, erro
 		}
 	}
 	slices.Reverse(w.found)
-	goes := func(id dependentID) bool { return w.seen[id] }
-	return slices.DeleteFunc(w.found, func(x dependentObject) bool { return named[x.dependentID] || slices.ContainsFunc(x.containedIn, goes) }), nil
+	isDropped := func(id dependentID) bool { return w.seen[id] }
+	return slices.DeleteFunc(w.found, func(x dependentObject) bool {
+		return named[x.dependentID] || slices.ContainsFunc(x.containedIn, isDropped)
+	}), nil
 }
 
 func (w *dependencyWalk) visit(x dependentObject) error {

@@ -126,8 +126,8 @@ func (a *tableAlterer) bindPolicyClauses(p *catalog.RowSecurityPolicy, roles []a
 // alterRowPolicy binds ALTER POLICY ... ON a table.
 func (b *binder) alterRowPolicy(ctx context.Context, s *ast.AlterRowSecurityPolicy) (*plan.Plan, error) {
 	return b.alterRowSecurity(ctx, "ALTER POLICY", s.Table, false, func(a *tableAlterer) error {
-		if refusal := b.Privileges.ErrorOr(nil); refusal != nil {
-			return refusal
+		if denied := b.Privileges.ErrorOr(nil); denied != nil {
+			return denied
 		}
 		if s.Rename != nil {
 			if _, taken := a.table.Security.Policy(s.Rename.Name); taken {

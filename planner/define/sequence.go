@@ -194,7 +194,7 @@ func (b *binder) applySequenceOptions(s *catalog.Sequence, o *ast.SequenceOption
 	if n, ok := v["cycle"]; ok {
 		s.Cycle = n != 0
 	}
-	least, most := -catalog.MaxOf(s.Type)-1, catalog.MaxOf(s.Type)
+	typeMin, typeMax := -catalog.MaxOf(s.Type)-1, catalog.MaxOf(s.Type)
 	set := func(name string, field *int64, free bool, ascending, descending int64) error {
 		n, given := v[name]
 		_, reset := v["no "+name]
@@ -206,12 +206,12 @@ func (b *binder) applySequenceOptions(s *catalog.Sequence, o *ast.SequenceOption
 		case free || reset:
 			*field = descending
 		}
-		if *field < least || *field > most {
+		if *field < typeMin || *field > typeMax {
 			return invalid("%s (%d) is out of range for sequence data type %s", map[string]string{"minvalue": "MINVALUE", "maxvalue": "MAXVALUE"}[name], *field, s.Type)
 		}
 		return nil
 	}
-	if err := cmp.Or(set("maxvalue", &s.Max, freeMax, most, -1), set("minvalue", &s.Min, freeMin, 1, least)); err != nil {
+	if err := cmp.Or(set("maxvalue", &s.Max, freeMax, typeMax, -1), set("minvalue", &s.Min, freeMin, 1, typeMin)); err != nil {
 		return err
 	}
 	if s.Min >= s.Max {

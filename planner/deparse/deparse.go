@@ -30,11 +30,11 @@ func View(ctx context.Context, view *catalog.Table, c bind.Config, names Names) 
 			columns = append(columns, view.Columns[i].Name)
 		}
 	}
-	meant, err := bind.BindViewQuery(ctx, view, c)
+	bound, err := bind.BindViewQuery(ctx, view, c)
 	if err != nil {
 		return "", false
 	}
-	text, err := write(meant, columns, names)
+	text, err := write(bound, columns, names)
 	if err != nil {
 		return "", false
 	}
@@ -42,7 +42,7 @@ func View(ctx context.Context, view *catalog.Table, c bind.Config, names Names) 
 	if err != nil {
 		return "", false
 	}
-	_, want := meant.Output(meant.Query)
+	_, want := bound.Output(bound.Query)
 	_, got := read.Output(read.Query)
 	again, err := write(read, columns, names)
 	return text, err == nil && withoutTextCasts.Replace(again) == withoutTextCasts.Replace(text) && slices.Equal(got, want)

@@ -44,7 +44,7 @@ func dumpWithoutPositions(stmt ast.Statement) string {
 // checkPositions checks that every node of a tree has a position within the text.
 func checkPositions(t testing.TB, text string, n any) {
 	t.Helper()
-	most := utf8.RuneCountInString(text)
+	maximum := utf8.RuneCountInString(text)
 	var walk func(v reflect.Value)
 	walk = func(v reflect.Value) {
 		switch v.Kind() {
@@ -62,8 +62,8 @@ func checkPositions(t testing.TB, text string, n any) {
 			}
 			for i := 0; i < v.NumField(); i++ {
 				if p, ok := v.Field(i).Interface().(ast.Pos); ok {
-					if p < 1 || int(p) > most {
-						t.Errorf("%q: position %d of %s, the text has %d characters", text, p, v.Type(), most)
+					if p < 1 || int(p) > maximum {
+						t.Errorf("%q: position %d of %s, the text has %d characters", text, p, v.Type(), maximum)
 					}
 					continue
 				}

@@ -17,7 +17,7 @@ func TestDrivers(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	parsed, refused := 0, map[string]int{}
+	parsed, rejected := 0, map[string]int{}
 	for _, query := range strings.Split(string(file), "\n----\n")[1:] {
 		texts, err := lexer.Split(context.Background(), query)
 		if err != nil {
@@ -32,7 +32,7 @@ func TestDrivers(t *testing.T) {
 			}
 			checkPositions(t, text.SQL, stmt)
 			if u, ok := stmt.(*ast.Unsupported); ok {
-				refused[u.What]++
+				rejected[u.What]++
 				continue
 			}
 			parsed++
@@ -41,12 +41,12 @@ func TestDrivers(t *testing.T) {
 	if parsed < driversParsed {
 		t.Errorf("%d statements parse, previously %d", parsed, driversParsed)
 	}
-	for what := range refused {
+	for what := range rejected {
 		if what != "COPY" && what != "CREATE INDEX" {
 			t.Errorf("%s was rejected", what)
 		}
 	}
-	t.Logf("%d parsed, rejected: %v", parsed, refused)
+	t.Logf("%d parsed, rejected: %v", parsed, rejected)
 }
 
 // driversParsed is the minimum number of statements in testdata/drivers.sql that must parse.

@@ -59,9 +59,9 @@ func invalidParameter(position ast.Pos, message string) error {
 	return pgerror.New(pgerror.InvalidParameterValue, "%s", message).At(position.Position())
 }
 
-// binary parses an operand and all following operators whose precedence level is least or higher. If basic is set,
+// binary parses an operand and all following operators whose precedence level is minPrecedence or higher. If basic is set,
 // it accepts only a b_expr (see basicExpr).
-func (p *parser) binary(least int, basic bool) (ast.Expr, error) {
+func (p *parser) binary(minPrecedence int, basic bool) (ast.Expr, error) {
 	if err := p.enter(1); err != nil {
 		return nil, err
 	}
@@ -69,7 +69,7 @@ func (p *parser) binary(least int, basic bool) (ast.Expr, error) {
 	left, err := p.prefix(basic)
 	for err == nil {
 		level := p.infixLevel(basic)
-		if level < least {
+		if level < minPrecedence {
 			break
 		}
 		// Each operator in a chain adds one level to the tree.

@@ -13,8 +13,8 @@ func TestParsingMemoryPerByte(t *testing.T) {
 		t.Skip("-short is used with the race detector, which distorts memory usage")
 	}
 	for name, test := range map[string]struct {
-		sql  string
-		most uint64 // bytes per byte of text: the measured value plus a third
+		sql     string
+		maximum uint64 // bytes per byte of text: the measured value plus a third
 	}{
 		"values":  {"insert into t values (1, 'abc', 2.5)" + strings.Repeat(", (1, 'abc', 2.5)", 50_000), 66},
 		"list":    {"select 1 from t where id in (1" + strings.Repeat(", 1", 300_000) + ")", 92},
@@ -29,7 +29,7 @@ func TestParsingMemoryPerByte(t *testing.T) {
 		runtime.ReadMemStats(&after)
 		each := float64(after.TotalAlloc-before.TotalAlloc) / float64(len(test.sql))
 		t.Logf("%s: %.1f bytes per byte, for %d bytes", name, each, len(test.sql))
-		if each > float64(test.most) {
+		if each > float64(test.maximum) {
 			t.Errorf("%s: %.1f bytes per byte of text", name, each)
 		}
 	}

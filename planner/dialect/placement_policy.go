@@ -37,9 +37,9 @@ func (p *parser) policyKeywords() (placement bool) {
 	return placement
 }
 
-// policyHeader parses {ALTER | DROP} [PLACEMENT] POLICY [IF EXISTS] name. preserveRowType is true for a row
+// policyHeader parses {ALTER | DROP} [PLACEMENT] POLICY [IF EXISTS] name. rowSecurity is true for a row
 // security policy.
-func (p *parser) policyHeader() (name ast.Ident, ifExists, ofRows bool, err error) {
+func (p *parser) policyHeader() (name ast.Ident, ifExists, rowSecurity bool, err error) {
 	placement := p.policyKeywords()
 	ifExists = p.ifExists()
 	name, err = p.colID()
@@ -81,11 +81,11 @@ func (p *parser) pluginName() (ast.Literal, error) {
 // alterPolicy parses ALTER [PLACEMENT] POLICY.
 func (p *parser) alterPolicy() (ast.Statement, error) {
 	a := &ast.AlterPlacementPolicy{Pos: p.pos()}
-	name, ifExists, ofRows, err := p.policyHeader()
+	name, ifExists, rowSecurity, err := p.policyHeader()
 	switch {
 	case err != nil:
 		return nil, err
-	case ofRows:
+	case rowSecurity:
 		return p.alterRowPolicy(a.Pos, name, ifExists)
 	case ifExists:
 		return nil, p.syntaxError()
@@ -125,11 +125,11 @@ func (p *parser) setOrReset() (reset bool, options []ast.Option, err error) {
 // dropPolicy parses DROP [PLACEMENT] POLICY.
 func (p *parser) dropPolicy() (ast.Statement, error) {
 	d := &ast.DropPlacementPolicy{Pos: p.pos()}
-	name, ifExists, ofRows, err := p.policyHeader()
+	name, ifExists, rowSecurity, err := p.policyHeader()
 	switch {
 	case err != nil:
 		return nil, err
-	case ofRows:
+	case rowSecurity:
 		return p.dropRowPolicy(d.Pos, name, ifExists)
 	}
 	d.Name, d.IfExists = name, ifExists

@@ -16,18 +16,18 @@ import (
 func TestBuildReportsProgress(t *testing.T) {
 	f := newFixture(t)
 	const jobs = "SELECT count(*), sum(partitions), count(partitions_done) FROM ssmr.jobs WHERE job = 'CREATE INDEX' AND name = 'made' AND table_name = 't'"
-	var told []*pgcatalog.BuildProgress
+	var reported []*pgcatalog.BuildProgress
 	var listed []string
 	f.s.BuildProgress = func(b *pgcatalog.BuildProgress) {
-		if told = append(told, b); len(told) == 1 {
+		if reported = append(reported, b); len(reported) == 1 {
 			listed = f.run(jobs)
 		}
 	}
 	f.run("CREATE UNIQUE INDEX made ON t (a, id)")
-	if len(told) < 3 || told[len(told)-1] != nil {
-		t.Fatalf("reported %v", told)
+	if len(reported) < 3 || reported[len(reported)-1] != nil {
+		t.Fatalf("reported %v", reported)
 	}
-	if last := told[len(told)-2]; last.Rows != 200 || last.RowsDone != 200 || last.Command != "CREATE INDEX" || last.Table == 0 || last.Index == 0 {
+	if last := reported[len(reported)-2]; last.Rows != 200 || last.RowsDone != 200 || last.Command != "CREATE INDEX" || last.Table == 0 || last.Index == 0 {
 		t.Errorf("in the end %+v", last)
 	}
 	if want := []string{"1,4,0"}; !slices.Equal(listed, want) {

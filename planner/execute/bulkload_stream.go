@@ -142,10 +142,10 @@ func (b *bulkLoadBatch) buildDirectParts() {
 
 // route locates rows with a txnRouter and builds their transaction parts.
 func (b *bulkLoadBatch) route(ctx context.Context, rows []spilled.Row) (err error) {
-	room, objects := make([]rwset.TrackedObject, len(rows)), make([]*rwset.TrackedObject, len(rows))
+	storage, objects := make([]rwset.TrackedObject, len(rows)), make([]*rwset.TrackedObject, len(rows))
 	for i, r := range rows {
-		room[i] = rwset.TrackedObject{ID: r.ID, Place: rwset.Place{Location: r.At}, Kind: command.EffectPut, Row: r.Row}
-		objects[i] = &room[i]
+		storage[i] = rwset.TrackedObject{ID: r.ID, Place: rwset.Place{Location: r.At}, Kind: command.EffectPut, Row: r.Row}
+		objects[i] = &storage[i]
 	}
 	if b.txnRouter, err = b.t.newRouter(ctx, nil, objects, nil, true); err != nil {
 		return err

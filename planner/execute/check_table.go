@@ -226,12 +226,12 @@ func (c *tableCheck) compareRows(ctx context.Context, rows [][]datum.Datum) erro
 				return err
 			}
 		}
-		there, err := c.e.scanner.findInSnapshot(ctx, n.entryTable, n.rowColumns(), ids)
+		existing, err := c.e.scanner.findInSnapshot(ctx, n.entryTable, n.rowColumns(), ids)
 		if err != nil {
 			return err
 		}
 		for i, row := range rows {
-			switch have := there[ids[i]]; {
+			switch have := existing[ids[i]]; {
 			case ids[i] == "":
 			case have == nil:
 				err = c.addProblem("row %s has no entry in index \"%s\"", c.key(row), n.index.Name)
@@ -257,12 +257,12 @@ func (c *tableCheck) compareRows(ctx context.Context, rows [][]datum.Datum) erro
 			}
 			orphan[i] = ids[i] == ""
 		}
-		there, err := c.e.scanner.findInSnapshot(ctx, p.lookupTable, nil, ids)
+		existing, err := c.e.scanner.findInSnapshot(ctx, p.lookupTable, nil, ids)
 		if err != nil {
 			return err
 		}
 		for i, row := range rows {
-			if orphan[i] || ids[i] != "" && there[ids[i]] == nil {
+			if orphan[i] || ids[i] != "" && existing[ids[i]] == nil {
 				if err := c.addProblem("row %s breaks foreign key \"%s\": there is no such row in table \"%s\"", c.key(row), p.key.Name, p.table.Name); err != nil {
 					return err
 				}
@@ -281,12 +281,12 @@ func (c *tableCheck) compareEntries(ctx context.Context, n *globalIndex, list []
 			return err
 		}
 	}
-	there, err := c.e.scanner.findInSnapshot(ctx, c.table, n.index.Reads, ids)
+	existing, err := c.e.scanner.findInSnapshot(ctx, c.table, n.index.Reads, ids)
 	if err != nil {
 		return err
 	}
 	for i, values := range list {
-		if read := there[ids[i]]; read != nil {
+		if read := existing[ids[i]]; read != nil {
 			id, _, err := n.entry(&c.e.env, expandRow(c.table, n.index.Reads, read))
 			if err != nil {
 				return err

@@ -129,10 +129,10 @@ func (c *multiRowConstraints) requestColumns(w *writeOperation, p command.Pushdo
 // changes decodes the old and new rows that partitions returned because of requestColumns.
 func (c *multiRowConstraints) changes(ctx context.Context, w *writeOperation) ([]rowChange, error) {
 	list := make([]rowChange, len(w.output.rows))
-	row := func(told []datum.Datum) []datum.Datum {
+	row := func(returned []datum.Datum) []datum.Datum {
 		out := make([]datum.Datum, c.columns[len(c.columns)-1]+1)
 		for n, i := range c.columns {
-			out[i] = told[n]
+			out[i] = returned[n]
 		}
 		if out[c.table.PrimaryKey[0]].IsNull() { // the row did not exist
 			return nil
@@ -196,9 +196,9 @@ func (ce *constraintEnforcer) enforceForeignKeys(ctx context.Context) error {
 	for len(ce.unchecked) > 0 {
 		level := ce.unchecked
 		ce.unchecked = nil
-		for _, refuses := range []bool{false, true} {
+		for _, restricting := range []bool{false, true} {
 			for _, rows := range level {
-				if err := ce.applyReferentialActions(ctx, rows, refuses); err != nil {
+				if err := ce.applyReferentialActions(ctx, rows, restricting); err != nil {
 					return err
 				}
 			}

@@ -112,14 +112,14 @@ func (dc *deferredChecks) checkRows(ctx context.Context, table *catalog.Table, x
 		return err
 	}
 	for some := range slices.Chunk(written, rowsPerBatch(table)) {
-		there, err := e.scanner.readByIDs(ctx, table, x.Reads, some, 0)
+		existing, err := e.scanner.readByIDs(ctx, table, x.Reads, some, 0)
 		if err != nil {
 			return err
 		}
 		var changes []rowChange
 		for _, id := range some {
-			if there[id] != nil {
-				changes = append(changes, rowChange{new: expandRow(table, x.Reads, there[id])})
+			if existing[id] != nil {
+				changes = append(changes, rowChange{new: expandRow(table, x.Reads, existing[id])})
 			}
 		}
 		missing, taken, err := e.constraints.rowsWithoutEntries(ctx, table, x, changes)
@@ -139,12 +139,12 @@ func (dc *deferredChecks) checkRows(ctx context.Context, table *catalog.Table, x
 // dropStale deletes those of the given index entries that no longer match their row. It considers only rows written
 // by this transaction; other transactions maintain their own entries.
 func (ce *constraintEnforcer) dropStale(ctx context.Context, n *globalIndex, ids []object.ID) error {
-	there, err := ce.readEntryOwners(ctx, n, ids)
+	existing, err := ce.readEntryOwners(ctx, n, ids)
 	if err != nil {
 		return err
 	}
-	of := make(map[object.ID]object.ID, len(there)) // maps entry id to row id
-	for id, read := range there {
+	of := make(map[object.ID]object.ID, len(existing)) // maps entry id to row id
+	for id, read := range existing {
 		row, err := n.rowOf(read)
 		if err != nil {
 			return err

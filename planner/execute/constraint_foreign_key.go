@@ -155,11 +155,11 @@ func (ce *constraintEnforcer) lockParents(ctx context.Context, t *catalog.Table,
 		wanted = append(wanted, ids[i])
 	}
 	e.tx.locks.foreignKeyRelies = e.tx.locks.foreignKeyRelies || len(wanted) > 0
-	there, err := e.scanner.readByIDs(ctx, p.lookupTable, nil, wanted, command.ForKeyShare)
+	existing, err := e.scanner.readByIDs(ctx, p.lookupTable, nil, wanted, command.ForKeyShare)
 	if err != nil {
 		return -1, err
 	}
-	return slices.IndexFunc(ids, func(id object.ID) bool { return id != "" && there[id] == nil }), nil
+	return slices.IndexFunc(ids, func(id object.ID) bool { return id != "" && existing[id] == nil }), nil
 }
 
 // valuesOf returns the values of the given columns. It returns false if row is nil or one of the values is NULL.
@@ -211,13 +211,13 @@ type removedParentKey struct {
 	neverExisted bool          // no parent is known to have had the key; old has the child's column types
 }
 
-// applyReferentialActions handles the child rows of parents that were deleted or got a new key. If refuses is true,
+// applyReferentialActions handles the child rows of parents that were deleted or got a new key. If restricting is true,
 // it runs the NO ACTION and RESTRICT checks. Otherwise it runs the actions that modify rows, and adds their changes
 // to unchecked.
-func (ce *constraintEnforcer) applyReferentialActions(ctx context.Context, rows pendingForeignKeyCheck, refuses bool) error {
+func (ce *constraintEnforcer) applyReferentialActions(ctx context.Context, rows pendingForeignKeyCheck, restricting bool) error {
 	for _, r := range rows.of.referrers {
 		list := removedParentKeys(rows.changes, r.Key)
-		if !refuses && r.Key.OnUpdate == catalog.Cascade && len(list) > 1 {
+		if !restricting && r.Key.OnUpdate == catalog.Cascade && len(list) > 1 {
 			var err error
 			if list, err = ce.orderCascades(ctx, r, list); err != nil {
 				return err
@@ -233,7 +233,7 @@ func (ce *constraintEnforcer) applyReferentialActions(ctx context.Context, rows 
 			}
 			var err error
 			switch {
-			case refuses != (action <= catalog.Restrict):
+			case restricting != (action <= catalog.Restrict):
 			case action == catalog.NoAction && ce.defersKey(r.Key):
 				err = ce.deferKey(ctx, r.Table, r.Key, foreignKeyValue{lost.old, true})
 			default:

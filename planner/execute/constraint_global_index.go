@@ -180,13 +180,13 @@ func (ce *constraintEnforcer) deleteEntries(ctx context.Context, n *globalIndex,
 		ids[i] = gone[i].id
 	}
 	if n.index.Building && n.index.Unique {
-		there, err := ce.readEntryOwners(ctx, n, ids)
+		existing, err := ce.readEntryOwners(ctx, n, ids)
 		if err != nil {
 			return err
 		}
 		ids = ids[:0]
 		for _, g := range gone {
-			if have := there[g.id]; have == nil || n.sameRow(have, g.values) {
+			if have := existing[g.id]; have == nil || n.sameRow(have, g.values) {
 				ids = append(ids, g.id)
 			}
 		}
@@ -234,12 +234,12 @@ func (ce *constraintEnforcer) writeEntries(ctx context.Context, kind command.Wri
 	if !isUniqueViolation(err) {
 		return err
 	}
-	there, failure := ce.e.scanner.readByIDs(ctx, n.entryTable, nil, ids, 0)
+	existing, failure := ce.e.scanner.readByIDs(ctx, n.entryTable, nil, ids, 0)
 	if failure != nil {
 		return failure
 	}
 	for _, id := range ids {
-		if there[id] != nil {
+		if existing[id] != nil {
 			return n.duplicate(values[id])
 		}
 	}
@@ -260,7 +260,7 @@ func (*indexEntryPlacer) tryAtomicCreate(context.Context) (bool, error) { return
 func (p *indexEntryPlacer) assignPlaces(ctx context.Context, count int, which func(*routing.Item) bool) error {
 	w := p.w
 	ids, at := w.Pick(count, which)
-	_, refused, err := w.Assign(ctx, w.tx.ownedTable(w.Table.ID), func(int) ([]catalog.LocationAssignment, []int, error) {
+	_, rejected, err := w.Assign(ctx, w.tx.ownedTable(w.Table.ID), func(int) ([]catalog.LocationAssignment, []int, error) {
 		assignments := make([]catalog.LocationAssignment, len(ids))
 		for i, id := range ids {
 			row, err := p.n.rowOf(p.values[id])
@@ -273,7 +273,7 @@ func (p *indexEntryPlacer) assignPlaces(ctx context.Context, count int, which fu
 		}
 		return assignments, at, nil
 	})
-	w.Backoff.ShouldWait = w.Backoff.ShouldWait || refused
+	w.Backoff.ShouldWait = w.Backoff.ShouldWait || rejected
 	return err
 }
 
@@ -313,15 +313,15 @@ func (ce *constraintEnforcer) rowsWithoutEntries(ctx context.Context, t *catalog
 			wanted = append(wanted, ids[i])
 		}
 	}
-	there, err := ce.e.scanner.readByIDs(ctx, n.entryTable, n.rowColumns(), wanted, 0)
+	existing, err := ce.e.scanner.readByIDs(ctx, n.entryTable, n.rowColumns(), wanted, 0)
 	if err != nil {
 		return nil, nil, err
 	}
 	for i, c := range rows {
-		switch have := there[ids[i]]; {
+		switch have := existing[ids[i]]; {
 		case ids[i] == "":
 		case have == nil:
-			there[ids[i]] = values[i]
+			existing[ids[i]] = values[i]
 			missing = append(missing, c)
 		case !n.sameRow(have, values[i]):
 			return nil, n.duplicate(values[i]), nil

@@ -192,13 +192,13 @@ func (dx *ddlExecutor) alter(ctx context.Context, change catalog.TableChange) (*
 		return nil, err
 	}
 	defer release()
-	asking := ctx
+	callCtx := ctx
 	if dx.e.tx == nil && (needsBuild(change.Table) || slices.ContainsFunc(change.Table.Indexes, func(x catalog.Index) bool { return x.OID == 0 })) {
 		var stop context.CancelFunc // wait for the answer even if canceled, so that the change can be rolled back
-		asking, stop = interrupt.WithGracePeriod(ctx, answerGrace)
+		callCtx, stop = interrupt.WithGracePeriod(ctx, answerGrace)
 		defer stop()
 	}
-	t, err := dx.schema().AlterTable(asking, change)
+	t, err := dx.schema().AlterTable(callCtx, change)
 	return t, dx.finish(ctx, err)
 }
 

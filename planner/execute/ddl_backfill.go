@@ -117,8 +117,8 @@ func (b *constraintBuilder) work(ctx context.Context, e *Execution) (err error) 
 func (b *constraintBuilder) nextBatch(ctx context.Context) (some []scannedRow, err error) {
 	b.reading.Lock()
 	defer b.reading.Unlock()
-	most := max(min(2*rowsPerBatch(b.table), maxBuildObjects/(1+len(b.indexes)+len(b.keys))), 1)
-	for bytes := int64(0); len(some) < most && bytes < buildBytes; {
+	limit := max(min(2*rowsPerBatch(b.table), maxBuildObjects/(1+len(b.indexes)+len(b.keys))), 1)
+	for bytes := int64(0); len(some) < limit && bytes < buildBytes; {
 		row, ok, err := b.rows.Next(ctx)
 		if err != nil || !ok {
 			return some, err
@@ -191,10 +191,10 @@ func (b *constraintBuilder) buildOptimistically(ctx context.Context, e *Executio
 	for _, column := range b.columns {
 		used = used.With(column)
 	}
-	var room []byte
+	var buf []byte
 	for i := range rows {
 		r, use := &rows[i], command.UsedColumns{Columns: used}
-		if use.Sum, room, err = command.UsedSum(ctx, r.values, room); err != nil {
+		if use.Sum, buf, err = command.UsedSum(ctx, r.values, buf); err != nil {
 			return false, interrupt.Cause(ctx, err)
 		}
 		set.Read(r.id, rwset.Place{Location: r.at}, r.revision, use)

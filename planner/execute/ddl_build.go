@@ -108,12 +108,12 @@ func (dx *ddlExecutor) awaitUnfenced(ctx context.Context, id object.OID) (*catal
 		if err := e.x.deps.Catalog.Refresh(ctx); err != nil {
 			return nil, e.x.router.OracleError(ctx, err)
 		}
-		switch t, most := e.catalog().TableByOID(id), e.settings.LockTimeout; {
+		switch t, timeout := e.catalog().TableByOID(id), e.settings.LockTimeout; {
 		case t == nil:
 			return nil, routing.ErrSchemaChanged()
 		case !t.Fenced:
 			return t, nil
-		case most > 0 && time.Since(since) > most:
+		case timeout > 0 && time.Since(since) > timeout:
 			return nil, routing.ErrLockTimeout
 		}
 	}

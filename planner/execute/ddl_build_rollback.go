@@ -22,12 +22,12 @@ type addedConstraints struct {
 // removeFrom returns a copy of t without the added constraints, or nil if there is nothing to remove. A constraint
 // that another session has completed in the meantime is kept, because that session relies on it.
 func (a *addedConstraints) removeFrom(t *catalog.Table) *catalog.Table {
-	goes := func(id object.OID, unfinished bool) bool {
+	isDropped := func(id object.OID, unfinished bool) bool {
 		return unfinished && (a.made[id] || slices.Contains(a.checked, id))
 	}
 	next := *t
-	next.Indexes = slices.DeleteFunc(slices.Clone(t.Indexes), func(x catalog.Index) bool { return goes(x.OID, x.Building || !x.Global()) })
-	next.ForeignKeys = slices.DeleteFunc(slices.Clone(t.ForeignKeys), func(k catalog.ForeignKey) bool { return goes(k.OID, k.Building) })
+	next.Indexes = slices.DeleteFunc(slices.Clone(t.Indexes), func(x catalog.Index) bool { return isDropped(x.OID, x.Building || !x.Global()) })
+	next.ForeignKeys = slices.DeleteFunc(slices.Clone(t.ForeignKeys), func(k catalog.ForeignKey) bool { return isDropped(k.OID, k.Building) })
 	if len(next.Indexes) == len(t.Indexes) && len(next.ForeignKeys) == len(t.ForeignKeys) {
 		return nil
 	}

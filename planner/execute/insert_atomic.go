@@ -35,8 +35,8 @@ func (in *insertExecution) tryAtomicCreate(ctx context.Context) (done bool, err 
 	if in.x.deps.AtomicCreator == nil {
 		return false, nil
 	}
-	at, news := in.allUnlocated()
-	if !news {
+	at, allNew := in.allUnlocated()
+	if !allNew {
 		return false, nil
 	}
 	if err := in.choose(ctx, at); err != nil {

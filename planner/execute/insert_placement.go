@@ -22,7 +22,7 @@ type placementChoice struct {
 // oracle returns the authoritative location.
 func (in *insertExecution) assignPlaces(ctx context.Context, count int, which func(*routing.Item) bool) error {
 	ids, at := in.Pick(count, which)
-	_, refused, err := in.Assign(ctx, in.tx.ownedTable(in.Table.ID), func(tries int) ([]catalog.LocationAssignment, []int, error) {
+	_, rejected, err := in.Assign(ctx, in.tx.ownedTable(in.Table.ID), func(tries int) ([]catalog.LocationAssignment, []int, error) {
 		for _, i := range at {
 			if tries > 1 {
 				in.chosen[in.Items[i].Rank] = placementChoice{}
@@ -41,7 +41,7 @@ func (in *insertExecution) assignPlaces(ctx context.Context, count int, which fu
 		}
 		return assignments, at, nil
 	})
-	in.Backoff.ShouldWait = in.Backoff.ShouldWait || refused
+	in.Backoff.ShouldWait = in.Backoff.ShouldWait || rejected
 	return err
 }
 

@@ -81,7 +81,7 @@ func (in *insertExecution) upsert(ctx context.Context) error {
 			columns = append(columns, i)
 		}
 	}
-	there, err := e.scanner.readByIDs(ctx, t, columns, ids, command.ForUpdate)
+	existing, err := e.scanner.readByIDs(ctx, t, columns, ids, command.ForUpdate)
 	if err != nil {
 		return err
 	}
@@ -93,7 +93,7 @@ func (in *insertExecution) upsert(ctx context.Context) error {
 	var missing []plan.InsertedRow
 	var order []bool // for each returned row, whether it was inserted
 	for _, row := range in.newRows {
-		have := there[row.ID]
+		have := existing[row.ID]
 		if have == nil {
 			if err := found.checkViewOptions(row.Values); err != nil {
 				return err

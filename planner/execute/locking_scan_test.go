@@ -149,17 +149,17 @@ func TestDeadlock(t *testing.T) {
 					results <- err
 				}()
 			}
-			told := 0
+			reported := 0
 			for range 2 {
 				if err := <-results; err != nil {
 					if e := pgerror.As(err); e == nil || e.Code != pgerror.DeadlockDetected {
 						t.Errorf("%s: %v", sql, err)
 					}
-					told++
+					reported++
 				}
 			}
-			if told != 1 {
-				t.Errorf("%s: %d transactions got a deadlock error", sql, told)
+			if reported != 1 {
+				t.Errorf("%s: %d transactions got a deadlock error", sql, reported)
 			}
 			x.Rollback()
 			y.Rollback()

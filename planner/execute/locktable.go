@@ -42,8 +42,8 @@ func (e *Execution) lockTable(ctx context.Context, l *plan.LockTable) error {
 		}
 		ctx, stop := ctx, func() {}
 		if l.NoWait {
-			refused := pgerror.New(pgerror.LockNotAvailable, "could not obtain lock on relation %q", table.Name)
-			ctx, stop = context.WithTimeoutCause(ctx, noWaitTimeout, refused)
+			notAvailable := pgerror.New(pgerror.LockNotAvailable, "could not obtain lock on relation %q", table.Name)
+			ctx, stop = context.WithTimeoutCause(ctx, noWaitTimeout, notAvailable)
 		}
 		err := e.tx.locks.lockRanges(ctx, parts, []command.Span{command.TableSpan(table.ID)}, l.Mode)
 		stop()
@@ -228,13 +228,13 @@ func (t *Transaction) useRelatedTable(ctx context.Context, table *catalog.Table)
 // claimTables waits until no other transaction uses the tables, and calls lock to lock their rows in parts. Other
 // transactions cannot use the tables until release is called.
 func (l *rowLocks) claimTables(ctx context.Context, tables []object.TableID, parts []object.PartitionID, lock func(context.Context) error) (release func(), err error) {
-	tell := l.tx.x.deps.ClaimTables
-	if tell == nil {
-		tell = func(_ context.Context, c tablelocks.Claim) []object.TransactionID { return l.tx.x.ClaimTables(c) }
+	announce := l.tx.x.deps.ClaimTables
+	if announce == nil {
+		announce = func(_ context.Context, c tablelocks.Claim) []object.TransactionID { return l.tx.x.ClaimTables(c) }
 	}
-	return tablelocks.Exclusive(ctx, l.ownerID(), tables, tell, l.tx.Await, func(turn context.Context) error {
-		err := lock(turn)
-		if err != nil && turn.Err() != nil { // one attempt may be too short to detect a missing leader
+	return tablelocks.Exclusive(ctx, l.ownerID(), tables, announce, l.tx.Await, func(attemptCtx context.Context) error {
+		err := lock(attemptCtx)
+		if err != nil && attemptCtx.Err() != nil { // one attempt may be too short to detect a missing leader
 			return cmp.Or(l.checkLeaders(ctx, parts), err)
 		}
 		return err

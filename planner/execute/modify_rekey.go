@@ -84,9 +84,9 @@ func (wr *writer) rekey(ctx context.Context, t *catalog.Table, r *rekeyedRows) e
 		in.former = make([]previousRowLocation, len(r.made))
 		for i := range w.Items {
 			it := &w.Items[i]
-			heir := r.made[it.Rank].ID
+			newID := r.made[it.Rank].ID
 			in.former[it.Rank] = previousRowLocation{it.ID, it.Partition}
-			e.tx.rekeyedIDs, e.tx.rekeyedBytes = append(e.tx.rekeyedIDs, heir), e.tx.rekeyedBytes+rekeyedIDOverhead+int64(len(heir))
+			e.tx.rekeyedIDs, e.tx.rekeyedBytes = append(e.tx.rekeyedIDs, newID), e.tx.rekeyedBytes+rekeyedIDOverhead+int64(len(newID))
 		}
 	}
 	return in.create(ctx, nil)

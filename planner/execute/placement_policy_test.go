@@ -21,9 +21,9 @@ import (
 
 // listen starts recording the notices sent to the client, each as "code message".
 func (f *fixture) listen() *[]string {
-	told := new([]string)
-	f.s.Notice = func(n plan.Notice) { *told = append(*told, n.Code+" "+n.Message) }
-	return told
+	reported := new([]string)
+	f.s.Notice = func(n plan.Notice) { *reported = append(*reported, n.Code+" "+n.Message) }
+	return reported
 }
 
 // history returns the placement history of account n. Each entry has the form "from>to user/policy/version:
@@ -154,7 +154,7 @@ func origins(t *testing.T, b *bank) {
 // TestPins checks that an explicit MOVE pins rows, and that placement policies do not move pinned rows.
 func TestPins(t *testing.T) {
 	both(t, func(t *testing.T, b *bank) {
-		told := b.listen()
+		reported := b.listen()
 		b.must(nil, "MOVE a WHERE id IN (1, 2) TO PARTITION 3")
 		if at := b.w.Where(b.id(3))[0]; true { // moving a row to its current partition also pins it
 			b.must(nil, fmt.Sprintf("MOVE a WHERE id = 3 TO PARTITION %d", at))
@@ -163,20 +163,20 @@ func TestPins(t *testing.T) {
 		if !b.w.Pinned(b.id(3)) {
 			t.Error("a row that was already at the destination was not pinned")
 		}
-		*told = nil
+		*reported = nil
 		b.must(nil, "MOVE a TO POLICY")
-		if len(*told) != 1 || !strings.Contains((*told)[0], "one object was not moved because it is pinned") && !strings.Contains((*told)[0], "2 objects were not moved because they are pinned") {
-			t.Errorf("notices: %q", *told)
+		if len(*reported) != 1 || !strings.Contains((*reported)[0], "one object was not moved because it is pinned") && !strings.Contains((*reported)[0], "2 objects were not moved because they are pinned") {
+			t.Errorf("notices: %q", *reported)
 		}
 		for _, n := range []int64{1, 2} {
 			if at := b.w.Where(b.id(n)); at[0] != 3 {
 				t.Errorf("%d was moved to %v although it was pinned", n, at)
 			}
 		}
-		*told = nil
+		*reported = nil
 		b.must(nil, "MOVE a TO POLICY UNPIN")
-		if len(*told) != 0 || b.w.Pinned(b.id(1)) || b.w.Pinned(b.id(3)) {
-			t.Errorf("still pinned; notices: %q", *told)
+		if len(*reported) != 0 || b.w.Pinned(b.id(1)) || b.w.Pinned(b.id(3)) {
+			t.Errorf("still pinned; notices: %q", *reported)
 		}
 		b.want(nil, "SELECT count(*), sum(n) FROM a", "6,600")
 	})
@@ -208,7 +208,7 @@ func TestInsertAvoidsClosedPartitionWithStaleCatalog(t *testing.T) {
 			placement = way
 		}
 		b := newBank(t, placement)
-		told := b.listen()
+		reported := b.listen()
 		closing := func() {
 			b.w.SetCatalogLag(true)
 			b.limit(3, catalog.PartitionLimits{Closed: true})
@@ -236,8 +236,8 @@ func TestInsertAvoidsClosedPartitionWithStaleCatalog(t *testing.T) {
 		if at := b.w.Where(b.id(12)); len(at) != 1 || at[0] != 1 {
 			t.Errorf("%s: the other object is in %v", way, at)
 		}
-		if way != "commit" && !slices.Equal(*told, []string{"01000 partition 3 accepts no objects"}) {
-			t.Errorf("%s: notices: %q", way, *told)
+		if way != "commit" && !slices.Equal(*reported, []string{"01000 partition 3 accepts no objects"}) {
+			t.Errorf("%s: notices: %q", way, *reported)
 		}
 	}
 }
@@ -291,20 +291,20 @@ func TestClosedHome(t *testing.T) {
 	b.want(nil, "UPDATE a SET n = 1 RETURNING n", "1 1 1 1 1 1 1")
 
 	// ON CONFLICT may still target a row that already exists in the closed partition.
-	there := int64(1)
-	for b.w.Where(b.id(there))[0] != home {
-		there++
+	exists := int64(1)
+	for b.w.Where(b.id(exists))[0] != home {
+		exists++
 	}
 	for _, tx := range []*execute.Transaction{nil, b.x.Begin(execute.TransactionOptions{})} {
 		for _, action := range []string{"NOTHING", "UPDATE SET n = a.n + excluded.n"} {
-			b.must(tx, fmt.Sprintf("INSERT INTO a VALUES (%d, 1) ON CONFLICT (id) DO %s", there, action))
-			b.fails(tx, fmt.Sprintf("INSERT INTO a VALUES (%d, 1), (70, 1) ON CONFLICT (id) DO %s", there, action), pgerror.ObjectNotInPrerequisiteState)
+			b.must(tx, fmt.Sprintf("INSERT INTO a VALUES (%d, 1) ON CONFLICT (id) DO %s", exists, action))
+			b.fails(tx, fmt.Sprintf("INSERT INTO a VALUES (%d, 1), (70, 1) ON CONFLICT (id) DO %s", exists, action), pgerror.ObjectNotInPrerequisiteState)
 		}
 		if tx != nil {
 			b.commit(tx)
 		}
 	}
-	b.want(nil, fmt.Sprintf("SELECT n FROM a WHERE id = %d", there), "3")
+	b.want(nil, fmt.Sprintf("SELECT n FROM a WHERE id = %d", exists), "3")
 	b.limit(home, catalog.PartitionLimits{})
 	b.must(nil, "INSERT INTO a VALUES (70, 1)")
 }
@@ -320,10 +320,10 @@ func testFallbackWarnsOnce(t *testing.T, b *bank) {
 		"INSERT INTO a SELECT id + 100, n FROM a",
 		"MOVE a TO POLICY",
 	} {
-		told := b.listen()
+		reported := b.listen()
 		b.must(nil, sql)
-		if !slices.Equal(*told, []string{pgerror.Warning + " the policy failed"}) {
-			t.Errorf("%s: notices: %q", sql, *told)
+		if !slices.Equal(*reported, []string{pgerror.Warning + " the policy failed"}) {
+			t.Errorf("%s: notices: %q", sql, *reported)
 		}
 	}
 }
@@ -332,7 +332,7 @@ func testFallbackWarnsOnce(t *testing.T, b *bank) {
 // is sent to the oracle.
 func TestPlacementPolicyDDL(t *testing.T) {
 	b := newBank(t, "hash")
-	told := b.listen()
+	reported := b.listen()
 	checks := b.count("check")
 	asked := func(sql string, n int64) {
 		t.Helper()
@@ -365,8 +365,8 @@ func TestPlacementPolicyDDL(t *testing.T) {
 	b.must(nil, "DROP PLACEMENT POLICY geo")
 	asked("DROP", 0)
 	b.must(nil, "DROP PLACEMENT POLICY IF EXISTS geo")
-	if len(*told) != 1 || !strings.Contains((*told)[0], "does not exist, skipping") {
-		t.Errorf("notices: %q", *told)
+	if len(*reported) != 1 || !strings.Contains((*reported)[0], "does not exist, skipping") {
+		t.Errorf("notices: %q", *reported)
 	}
 	b.must(nil, "CREATE PLACEMENT POLICY other FROM 'geo-policy'")
 	_, err = b.x.Start(context.Background(), p, nil, &b.s, nil)
@@ -469,7 +469,7 @@ func TestStaleLocationsFromStaticPlacement(t *testing.T) {
 // TestExplainWarnsOfFailingMove checks that EXPLAIN sends a notice if the MOVE would fail.
 func TestExplainWarnsOfFailingMove(t *testing.T) {
 	b := newBank(t, "hash")
-	told := b.listen()
+	reported := b.listen()
 	explain := func() {
 		t.Helper()
 		e, err := b.start(context.Background(), "EXPLAIN MOVE a WHERE id = 1 TO PARTITION 2")
@@ -478,11 +478,11 @@ func TestExplainWarnsOfFailingMove(t *testing.T) {
 		}
 		e.Close()
 	}
-	if explain(); len(*told) != 0 {
-		t.Errorf("notices: %q", *told)
+	if explain(); len(*reported) != 0 {
+		t.Errorf("notices: %q", *reported)
 	}
 	b.limit(2, catalog.PartitionLimits{Closed: true})
-	if explain(); !slices.Equal(*told, []string{"01000 the statement would fail: partition 2 accepts no objects"}) {
-		t.Errorf("notices: %q", *told)
+	if explain(); !slices.Equal(*reported, []string{"01000 the statement would fail: partition 2 accepts no objects"}) {
+		t.Errorf("notices: %q", *reported)
 	}
 }

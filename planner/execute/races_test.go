@@ -247,10 +247,10 @@ func TestTransactionRaces(t *testing.T) {
 			tx := b.x.Begin(execute.TransactionOptions{})
 			defer tx.Rollback()
 			for _, step := range strings.Split(script, "; ") {
-				sql, want, told := strings.Cut(step, " -> ")
+				sql, want, reported := strings.Cut(step, " -> ")
 				if got, _, err := b.in(tx, sql); err != nil {
 					return err
-				} else if told && strings.Join(got, " ") != want {
+				} else if reported && strings.Join(got, " ") != want {
 					return fmt.Errorf("%s: %v", sql, got)
 				}
 			}

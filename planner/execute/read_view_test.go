@@ -274,19 +274,19 @@ func TestRowAbsentOnlyAfterReadView(t *testing.T) {
 	both(t, func(t *testing.T, b *bank) {
 		b.run("INSERT INTO a SELECT g, 100 FROM generate_series(10, 30) AS g")
 		home := b.w.Where(b.id(5))[0]
-		beside, apart := int64(10), int64(10)
-		for b.w.Where(b.id(beside))[0] != home {
-			beside++
+		local, remote := int64(10), int64(10)
+		for b.w.Where(b.id(local))[0] != home {
+			local++
 		}
-		for b.w.Where(b.id(apart))[0] == home {
-			apart++
+		for b.w.Where(b.id(remote))[0] == home {
+			remote++
 		}
 		b.move(5)
 		tx := b.x.Begin(execute.TransactionOptions{})
 		defer tx.Rollback()
-		b.must(tx, fmt.Sprintf("SELECT n FROM a WHERE id = %d", beside))
-		b.must(tx, fmt.Sprintf("SELECT n FROM a WHERE id = %d", apart))
-		b.run(fmt.Sprintf("DELETE FROM a WHERE id IN (5, %d)", apart))
+		b.must(tx, fmt.Sprintf("SELECT n FROM a WHERE id = %d", local))
+		b.must(tx, fmt.Sprintf("SELECT n FROM a WHERE id = %d", remote))
+		b.run(fmt.Sprintf("DELETE FROM a WHERE id IN (5, %d)", remote))
 		b.releaseLocations(5)
 		if !b.w.Catalog().Relation("public", "a").Placement.Static { // simulate a pending insert into that partition
 			if _, err := b.w.Assign(context.Background(), []catalog.LocationAssignment{{ID: b.id(5), Partition: home}}); err != nil {

@@ -272,19 +272,19 @@ func TestRelocateCancelsCopy(t *testing.T) {
 // budget allows, and none may be dropped.
 func TestRelocateWithinMoveBudget(t *testing.T) {
 	var mu sync.Mutex
-	var room float64
+	var buf float64
 	last := time.Now()
 	c := newCountry(t, execute.Config{})
 	c.w.Defers = func(object.ID) bool { // token bucket: 200 per second, burst of 20
 		mu.Lock()
 		defer mu.Unlock()
 		now := time.Now()
-		room = min(room+200*now.Sub(last).Seconds(), 20)
+		buf = min(buf+200*now.Sub(last).Seconds(), 20)
 		last = now
-		if room < 1 {
+		if buf < 1 {
 			return true
 		}
-		room--
+		buf--
 		return false
 	}
 	c.run("ALTER TABLE a SET (move_limit = 200)")
@@ -339,16 +339,16 @@ func TestMoveLimitsPolicyBatchBytes(t *testing.T) {
 }
 
 // traces records the object accesses that the executor reports.
-type traces struct{ told [][]execute.ObjectAccess }
+type traces struct{ recorded [][]execute.ObjectAccess }
 
 func (s *traces) Touched(touches []execute.ObjectAccess) {
-	s.told = append(s.told, slices.Clone(touches))
+	s.recorded = append(s.recorded, slices.Clone(touches))
 }
 
 // texts formats the recorded accesses, one string per command.
 func (s *traces) texts() (out []string) {
 	kinds := map[execute.AccessKind]string{execute.AccessRead: "read", execute.AccessCreate: "create", execute.AccessUpdate: "update", execute.AccessDelete: "delete"}
-	for _, command := range s.told {
+	for _, command := range s.recorded {
 		var parts []string
 		for _, t := range command {
 			text := kinds[t.Kind]
@@ -370,7 +370,7 @@ func (s *traces) texts() (out []string) {
 		}
 		out = append(out, strings.Join(parts, ", "))
 	}
-	s.told = nil
+	s.recorded = nil
 	return out
 }
 
@@ -378,7 +378,7 @@ func (s *traces) texts() (out []string) {
 func TestTrace(t *testing.T) {
 	s := &traces{}
 	c := newCountry(t, execute.Config{}, func(_ *executetest.FakeCluster, d *execute.Dependencies) { d.Trace = s })
-	s.told = nil
+	s.recorded = nil
 	c.w.RelocateOn = nil
 	for _, test := range [][2]string{
 		{"SELECT n FROM a WHERE id IN (1, 2)", "read 1, read 2"},

@@ -26,13 +26,13 @@ func (r *encodedRows) Next(ctx context.Context) ([]datum.Datum, bool, error) {
 
 func (r *encodedRows) Close() { r.rows = nil }
 
-// decodeRow decodes a row from a partition, reusing the buffer room. If inPlace is true, text values alias b.
-func decodeRow(ctx context.Context, b []byte, room []datum.Datum, width int, inPlace bool) ([]datum.Datum, error) {
+// decodeRow decodes a row from a partition, reusing buf. If inPlace is true, text values alias b.
+func decodeRow(ctx context.Context, b []byte, buf []datum.Datum, width int, inPlace bool) ([]datum.Datum, error) {
 	decode := datum.DecodeTupleCancelable
 	if inPlace {
 		decode = datum.DecodeTupleInPlace
 	}
-	row, err := decode(ctx, b, room[:0])
+	row, err := decode(ctx, b, buf[:0])
 	if err != nil {
 		return row, interrupt.Cause(ctx, internalError("invalid row from partition: %w", err))
 	}

@@ -126,10 +126,10 @@ func (x *Executor) countRows(ctx context.Context, t *catalog.Table) (rows int64,
 	return rows, nil
 }
 
-// partition samples about share rows from one partition. whole is true if these are all of its rows.
-func (s *tableSampler) partition(ctx context.Context, p object.PartitionID, share int) (runs [][][]datum.Datum, whole bool, err error) {
+// partition samples about quota rows from one partition. whole is true if these are all of its rows.
+func (s *tableSampler) partition(ctx context.Context, p object.PartitionID, quota int) (runs [][][]datum.Datum, whole bool, err error) {
 	all := command.TableSpan(s.table.ID)
-	first, ended, err := s.run(ctx, p, all, share, false)
+	first, ended, err := s.run(ctx, p, all, quota, false)
 	if err != nil || ended {
 		return [][][]datum.Datum{first}, true, err
 	}
@@ -137,7 +137,7 @@ func (s *tableSampler) partition(ctx context.Context, p object.PartitionID, shar
 	if err != nil || len(last) == 0 || len(first) == 0 {
 		return nil, false, err
 	}
-	places, err := s.startKeys(first[0], last[0], share/sampleRun)
+	places, err := s.startKeys(first[0], last[0], quota/sampleRun)
 	if err != nil {
 		return nil, false, err
 	}
@@ -164,10 +164,10 @@ func (s *tableSampler) partition(ctx context.Context, p object.PartitionID, shar
 
 // run reads rows from the start of a span, or from its end if reverse is true. ended is true if the span has no
 // more rows.
-func (s *tableSampler) run(ctx context.Context, p object.PartitionID, span command.Span, most int, reverse bool) (rows [][]datum.Datum, ended bool, err error) {
+func (s *tableSampler) run(ctx context.Context, p object.PartitionID, span command.Span, limit int, reverse bool) (rows [][]datum.Datum, ended bool, err error) {
 	chunk, err := s.x.router.Read(ctx, nil, p, s.table, &command.Read{
 		Table: s.table.ID, Schema: s.table.Version, Spans: []command.Span{span}, Reverse: reverse,
-		PushdownExpr: s.program, Limit: int64(most), MaxStaleness: s.staleness,
+		PushdownExpr: s.program, Limit: int64(limit), MaxStaleness: s.staleness,
 	}, nil)
 	switch {
 	case err != nil:
@@ -189,7 +189,7 @@ func (s *tableSampler) run(ctx context.Context, p object.PartitionID, span comma
 		}
 		rows = append(rows, row)
 	}
-	return rows, len(rows) < most && chunk.Cursor.IsZero(), nil
+	return rows, len(rows) < limit && chunk.Cursor.IsZero(), nil
 }
 
 // startKeys returns count keys between two rows, evenly spaced in the first key column in which the rows differ.
@@ -239,10 +239,10 @@ func (s *tableSampler) startKeysByBytes(first, last []datum.Datum, count int) ([
 		copy(b[:], id[same:])
 		return binary.BigEndian.Uint64(b[:])
 	}
-	least, most := number(from), number(to)
+	lo, limit := number(from), number(to)
 	out := []object.ID{from}
-	for i := 1; i < count && most > least; i++ {
-		at := least + uint64(float64(most-least)*float64(i)/float64(count))
+	for i := 1; i < count && limit > lo; i++ {
+		at := lo + uint64(float64(limit-lo)*float64(i)/float64(count))
 		out = append(out, object.ID(binary.BigEndian.AppendUint64([]byte(from[:same]), at)))
 	}
 	return out, nil

@@ -61,31 +61,31 @@ func (sc *scanner) objectsBy(a *plan.Access, locks bool) (plan.ResolvedKeys, err
 	if err != nil {
 		return plan.ResolvedKeys{}, err
 	}
-	var there map[object.ID][]datum.Datum
+	var existing map[object.ID][]datum.Datum
 	switch {
 	case !a.Index.Unique:
-		if there, err = sc.findRange(ctx, n.entryTable, &named, locks); err == nil && len(there) > e.x.cfg.LookUpRows {
+		if existing, err = sc.findRange(ctx, n.entryTable, &named, locks); err == nil && len(existing) > e.x.cfg.LookUpRows {
 			if _, query := e.plan.Root.(*plan.Query); query && e.tx != nil && e.tx.singleStatement && !locks && !e.plan.ReadsAndWrites() {
 				return plan.ResolvedKeys{}, errManyEntries
 			}
 			return a.Resolve(&e.env)
 		}
 	case sc.snapshotOf(n.entryTable) != nil && !locks:
-		there, err = sc.findInSnapshot(ctx, n.entryTable, n.rowColumns(), named.IDs)
+		existing, err = sc.findInSnapshot(ctx, n.entryTable, n.rowColumns(), named.IDs)
 	default:
 		// READ COMMITTED would not notice if an entry changed before its row was read, so lock the entry.
 		mode := command.RowLockMode(0)
 		if e.tx.opts.ReadCommitted {
 			mode = command.ForKeyShare
 		}
-		there, err = sc.readByIDs(ctx, n.entryTable, n.rowColumns(), named.IDs, mode)
+		existing, err = sc.readByIDs(ctx, n.entryTable, n.rowColumns(), named.IDs, mode)
 	}
 	if err != nil {
 		return plan.ResolvedKeys{}, err
 	}
 	e.stats.EndIndexLookup()
-	ids := make([]object.ID, 0, len(there))
-	for _, values := range there {
+	ids := make([]object.ID, 0, len(existing))
+	for _, values := range existing {
 		id, err := n.rowOf(values)
 		if err != nil {
 			return plan.ResolvedKeys{}, err
@@ -110,11 +110,11 @@ func (sc *scanner) findRange(ctx context.Context, t *catalog.Table, o *plan.Reso
 		scan.useSnapshot(sc.snapshotOf(t))
 	}
 	scan.provisional = true
-	there, err := collectByID(ctx, t, scan)
-	if err != nil || len(there) > sc.e.x.cfg.LookUpRows || scan.tx == nil {
-		return there, err
+	existing, err := collectByID(ctx, t, scan)
+	if err != nil || len(existing) > sc.e.x.cfg.LookUpRows || scan.tx == nil {
+		return existing, err
 	}
-	return there, scan.addToReadSet(ctx, true)
+	return existing, scan.addToReadSet(ctx, true)
 }
 
 // findInSnapshot is like readByIDs, but reads the statement's snapshot. Empty ids are ignored.

@@ -252,8 +252,8 @@ func (r *rowLocker) lockTableRows(ctx context.Context, table int) error {
 		if err := e.env.Spend(lockWork); err != nil {
 			return err
 		}
-		now, there := found[row.ids[table]]
-		if !there && (s.Lock.SkipsLocked() || r.plan.Limit != nil && e.tx.opts.ReadCommitted) {
+		now, exists := found[row.ids[table]]
+		if !exists && (s.Lock.SkipsLocked() || r.plan.Limit != nil && e.tx.opts.ReadCommitted) {
 			continue
 		}
 		if was, err = datum.AppendTupleCancelable(ctx, was[:0], t.Row(row.values)); err == nil {

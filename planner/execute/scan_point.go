@@ -138,11 +138,11 @@ func (r *pointReadRows) readRound(ctx context.Context) (again bool, err error) {
 		r.batches = r.oneBatch[:]
 		r.answers = r.oneResponse[:1]
 	} else {
-		most := routing.MaxReadTargets
+		limit := routing.MaxReadTargets
 		if r.lock != nil {
-			most = routing.MaxLockTargets
+			limit = routing.MaxLockTargets
 		}
-		if r.batches, err = r.Batches(ctx, r.batches, most); err != nil {
+		if r.batches, err = r.Batches(ctx, r.batches, limit); err != nil {
 			return false, err
 		}
 		r.answers = make([]readResponse, len(r.batches))
@@ -182,11 +182,11 @@ func (r *pointReadRows) send(ctx context.Context) error {
 	switch len(r.batches) {
 	case 0:
 	case 1:
-		room := r.oneTarget[:0]
+		buf := r.oneTarget[:0]
 		if len(r.Items) > 1 {
-			room = make([]command.Target, 0, len(r.Items))
+			buf = make([]command.Target, 0, len(r.Items))
 		}
-		r.read.Targets = r.Targets(room, r.batches[0])
+		r.read.Targets = r.Targets(buf, r.batches[0])
 		a := readResponse{batch: r.batches[0]}
 		if r.tx != nil {
 			if r.read.View, a.err = r.tx.reads.viewOf(ctx, a.batch, r.read.Targets); a.err != nil {

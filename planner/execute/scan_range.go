@@ -438,9 +438,9 @@ func (r *scanRows) take(ctx context.Context) ([]datum.Datum, bool, error) {
 	return r.row, err == nil, err
 }
 
-// decode decodes the next row of a stream, reusing the buffer room.
-func (r *scanRows) decode(ctx context.Context, s *partitionStream, room []datum.Datum) ([]datum.Datum, error) {
-	row, err := decodeRow(ctx, s.chunk.Rows[s.at], room, r.width, r.inPlace)
+// decode decodes the next row of a stream, reusing buf.
+func (r *scanRows) decode(ctx context.Context, s *partitionStream, buf []datum.Datum) ([]datum.Datum, error) {
+	row, err := decodeRow(ctx, s.chunk.Rows[s.at], buf, r.width, r.inPlace)
 	s.at++
 	if r.addsPartition {
 		row = append(row, datum.NewInt(int64(s.part)))

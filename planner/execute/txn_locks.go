@@ -221,12 +221,12 @@ func (l *rowLocks) record(batch routing.Batch, items []routing.Item, mode comman
 
 // fullyLockedPartitions returns the partitions in which every object that the transaction read is locked under the
 // given grant. Those reads cannot have changed while the grant was valid.
-func (l *rowLocks) fullyLockedPartitions(standing command.LockGrant) (parts []object.PartitionID) {
-	if standing == (command.LockGrant{}) || l.lost {
+func (l *rowLocks) fullyLockedPartitions(validGrant command.LockGrant) (parts []object.PartitionID) {
+	if validGrant == (command.LockGrant{}) || l.lost {
 		return nil
 	}
 	for p, grant := range l.grants {
-		if grant == standing && l.tx.readWriteSet.AllReadsLocked(p, func(id object.ID) bool { return l.has(id, command.ForShare) }) {
+		if grant == validGrant && l.tx.readWriteSet.AllReadsLocked(p, func(id object.ID) bool { return l.has(id, command.ForShare) }) {
 			parts = append(parts, p)
 		}
 	}
@@ -370,14 +370,14 @@ func (l *rowLocks) lockIn(ctx context.Context, p object.PartitionID, request *co
 func (l *rowLocks) lockInOrder(ctx context.Context, stats *routing.Stats, table *catalog.Table, ids []object.ID, found objectPartitions, mode command.RowLockMode) error {
 	const afterWaiting = 64 // batch size after a wait; small, to avoid releasing many locks repeatedly
 	all, kept := ids, maps.Clone(l.kept)
-	for most := len(ids); len(ids) > 0; {
-		since, tried := len(l.order), ids[:min(most, len(ids))]
+	for limit := len(ids); len(ids) > 0; {
+		since, tried := len(l.order), ids[:min(limit, len(ids))]
 		skipped, err := l.lockIDs(ctx, stats, table, tried, found, mode, command.LockSkips)
 		if err != nil {
 			return err
 		}
 		if len(skipped) == 0 {
-			ids, most = ids[len(tried):], 2*most
+			ids, limit = ids[len(tried):], 2*limit
 			continue
 		}
 		others, err := idSet(ctx, skipped)
@@ -400,7 +400,7 @@ func (l *rowLocks) lockInOrder(ctx context.Context, stats *routing.Stats, table 
 		if _, err := l.lockIDs(ctx, stats, table, tried[first:first+1], found, mode, command.LockWaits); err != nil {
 			return err
 		}
-		ids, most = ids[first+1:], afterWaiting
+		ids, limit = ids[first+1:], afterWaiting
 	}
 	return nil
 }

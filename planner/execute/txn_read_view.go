@@ -113,8 +113,8 @@ func (rv *readView) advance(ctx context.Context, stats *routing.Stats, parts []o
 
 // finishPointRead is like finishRead, for objects that were read by id. It also adds the ids without a location to
 // the read set. Other partitions are not contacted if a single partition answered and its data is no newer than the
-// transaction's read view. For standing, see fullyLockedPartitions.
-func (rv *readView) finishPointRead(ctx context.Context, tr *routing.Tracker, batches []routing.Batch, standing command.LockGrant) error {
+// transaction's read view. For validGrant, see fullyLockedPartitions.
+func (rv *readView) finishPointRead(ctx context.Context, tr *routing.Tracker, batches []routing.Batch, validGrant command.LockGrant) error {
 	t := rv.tx
 	for i := range tr.Items {
 		if err := interrupt.Poll(ctx, i); err != nil {
@@ -129,7 +129,7 @@ func (rv *readView) finishPointRead(ctx context.Context, tr *routing.Tracker, ba
 	if len(batches) == 1 && t.readWriteSet.IsConsistent(t.x.deps.Catalog.Catalog().Version) {
 		return t.chargeMemory(ctx)
 	}
-	return rv.finishRead(ctx, tr.Stats, append(routing.PartitionsOf(batches), t.locks.fullyLockedPartitions(standing)...))
+	return rv.finishRead(ctx, tr.Stats, append(routing.PartitionsOf(batches), t.locks.fullyLockedPartitions(validGrant)...))
 }
 
 // maxValidations limits the rounds of validation before falling back to a snapshot.
@@ -144,12 +144,12 @@ const maxValidations = 5
 // ids without a location, the oracle is asked before the partitions, and the time of its answer is the candidate
 // instant. later is true if the proven instant is not the one at which held was read.
 func (rv *readView) validate(ctx context.Context, stats *routing.Stats, held []object.PartitionID) (later bool, err error) {
-	doubt := rv.tx.readWriteSet.InDoubt()
-	if doubt {
+	inDoubt := rv.tx.readWriteSet.InDoubt()
+	if inDoubt {
 		held, later = nil, true
 	}
 	for range maxValidations {
-		u := rv.tx.readWriteSet.PendingValidation(held, doubt)
+		u := rv.tx.readWriteSet.PendingValidation(held, inDoubt)
 		if len(u.Objects)+len(u.Partitions) == 0 {
 			return later, nil
 		}
@@ -157,13 +157,13 @@ func (rv *readView) validate(ctx context.Context, stats *routing.Stats, held []o
 			return false, err
 		}
 		later = later || len(u.MayHaveReverted) > 0
-		switch doubted := rv.tx.readWriteSet.InDoubt(); {
+		switch nowInDoubt := rv.tx.readWriteSet.InDoubt(); {
 		case len(u.MayHaveReverted) == 0:
-			held, doubt = slices.Concat(held, u.Partitions), false
-		case len(u.MayHaveReverted) == 1 && !doubted:
-			held, doubt = u.MayHaveReverted, false
+			held, inDoubt = slices.Concat(held, u.Partitions), false
+		case len(u.MayHaveReverted) == 1 && !nowInDoubt:
+			held, inDoubt = u.MayHaveReverted, false
 		default:
-			held, doubt = nil, doubted
+			held, inDoubt = nil, nowInDoubt
 		}
 	}
 	return true, rv.compareInSnapshot(ctx, stats)
@@ -224,26 +224,26 @@ func (rv *readView) compareInSnapshot(ctx context.Context, stats *routing.Stats)
 		if err := p.place(ctx); err != nil {
 			return err
 		}
-		shares, err := p.buildParts(ctx)
+		participants, err := p.buildParts(ctx)
 		if err != nil {
 			return err
 		}
-		parts := make([]object.PartitionID, len(shares))
-		for i := range shares {
-			parts[i] = shares[i].Partition
+		parts := make([]object.PartitionID, len(participants))
+		for i := range participants {
+			parts[i] = participants[i].Partition
 		}
 		snapshot, err := t.x.deps.Partitions.Snapshot(ctx, parts)
 		if err != nil {
 			return routing.ReadError(ctx, err)
 		}
-		answers, err := rv.validateParts(ctx, shares, func(ctx context.Context, i int) (*command.ValidateResult, error) {
-			return validateIn(ctx, snapshot, &shares[i])
+		answers, err := rv.validateParts(ctx, participants, func(ctx context.Context, i int) (*command.ValidateResult, error) {
+			return validateIn(ctx, snapshot, &participants[i])
 		})
 		snapshot.Close()
 		if err != nil {
 			return err
 		}
-		if done, err := p.processVotes(ctx, shares, votesOf(answers)); err != nil {
+		if done, err := p.processVotes(ctx, participants, votesOf(answers)); err != nil {
 			return err
 		} else if !done {
 			continue

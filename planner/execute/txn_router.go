@@ -108,8 +108,8 @@ func (p *txnRouter) place(ctx context.Context) error {
 
 // assign gives locations to objects that did not exist when they were read.
 func (p *txnRouter) assign(ctx context.Context, b *txnTableRouter) error {
-	at, refused, err := b.Assign(ctx, p.t.ownedTable(b.Table.ID), func(int) ([]catalog.LocationAssignment, []int, error) { return b.assignments() })
-	p.wait.ShouldWait = p.wait.ShouldWait || refused
+	at, rejected, err := b.Assign(ctx, p.t.ownedTable(b.Table.ID), func(int) ([]catalog.LocationAssignment, []int, error) { return b.assignments() })
+	p.wait.ShouldWait = p.wait.ShouldWait || rejected
 	for _, i := range at {
 		if b.objects[i].Kind != command.EffectPut {
 			p.assigned = append(p.assigned, b.Items[i].ID)

@@ -65,13 +65,13 @@ func (w *writeOperation) countVotes(ctx context.Context, batches []routing.Batch
 	if len(votes) != len(batches) {
 		return outcomeCommitted, internalError("got %d votes for %d parts", len(votes), len(batches))
 	}
-	sum, unasked := outcomeCommitted, -1
+	sum, aborted := outcomeCommitted, -1
 	for i, v := range votes {
 		switch {
 		case v.Yes():
 			continue
 		case v.Rejection != nil && v.Rejection.Reason == command.Aborted:
-			unasked = i // usually caused by another partition's vote
+			aborted = i // usually caused by another partition's vote
 			continue
 		case v.Err != nil:
 			return outcomeCommitted, v.Err
@@ -95,8 +95,8 @@ func (w *writeOperation) countVotes(ctx context.Context, batches []routing.Batch
 			sum = outcomeRetry
 		}
 	}
-	if sum == outcomeCommitted && unasked >= 0 {
-		return outcomeRetry, w.x.router.HandleRejection(ctx, batches[unasked].Partition, w.Table, votes[unasked].Rejection, wait)
+	if sum == outcomeCommitted && aborted >= 0 {
+		return outcomeRetry, w.x.router.HandleRejection(ctx, batches[aborted].Partition, w.Table, votes[aborted].Rejection, wait)
 	}
 	return sum, nil
 }

@@ -45,7 +45,7 @@ func (w *writeOperation) collectOutput(ctx context.Context, batch routing.Batch,
 		return nil
 	}
 	exact := len(result.Rows) == len(batch.Items)
-	size, most, left := int64(0), o.maxElements, batch.Items
+	size, limit, left := int64(0), o.maxElements, batch.Items
 	for n, row := range result.Rows {
 		rank := 1 << 30
 		if exact {
@@ -61,7 +61,7 @@ func (w *writeOperation) collectOutput(ctx context.Context, batch routing.Batch,
 		size += int64(len(row)) + 48
 		o.maxElements = max(o.maxElements, datum.TupleElements(row))
 	}
-	arrays := int64(o.maxElements-most) * datum.SlotBytes
+	arrays := int64(o.maxElements-limit) * datum.SlotBytes
 	if w.tx == nil {
 		o.held.ForceAdd(size + arrays)
 		return nil

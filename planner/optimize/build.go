@@ -150,15 +150,15 @@ func (p *subplan) setAllColumns(base logical.ColumnID, width int, j *joinPlanner
 
 // planTable scans the needed columns of a table. Conditions are pushed down if possible.
 func (j *joinPlanner) planTable(p *subplan, t *logical.Table, conds []condition) error {
-	var here, there []condition
+	var here, exists []condition
 	for _, c := range conds {
 		if CanPushDown(c.Expr) {
-			there = append(there, c)
+			exists = append(exists, c)
 		} else {
 			here = append(here, c)
 		}
 	}
-	where, err := j.planner.allOf(there)
+	where, err := j.planner.allOf(exists)
 	if err != nil {
 		return err
 	}

@@ -143,7 +143,7 @@ func (c *colocatedJoin) cheapestFirstTable(g *innerJoin) int {
 		}
 		looked[i], found[i] = scan.Access.EstimateRows(c.planner.tableRows(scan.Table)), c.planner.estimateScanRows(scan)
 	}
-	best, least := -1, 0.0
+	best, bestRows := -1, 0.0
 	for i := range looked {
 		cost := looked[i]
 		for other := range looked {
@@ -151,8 +151,8 @@ func (c *colocatedJoin) cheapestFirstTable(g *innerJoin) int {
 				cost += min(lookUpCost*found[i], 2*looked[other])
 			}
 		}
-		if best < 0 || cost < least {
-			best, least = i, cost
+		if best < 0 || cost < bestRows {
+			best, bestRows = i, cost
 		}
 	}
 	return best

@@ -90,11 +90,11 @@ func (p *Planner) estimateScanRows(s *plan.Scan) float64 {
 }
 
 func defaultSelectivity(conds []condition) float64 {
-	share := 1.0
+	selectivity := 1.0
 	for _, c := range conds {
-		share *= plan.Selectivity(c.Expr)
+		selectivity *= plan.Selectivity(c.Expr)
 	}
-	return share
+	return selectivity
 }
 
 // estimateRows estimates the number of rows that a join tree node produces.
@@ -217,7 +217,7 @@ func (j *joinPlanner) joinedRows(kind plan.JoinKind, left, right float64, on []c
 
 // joinSelectivity estimates the fraction of row pairs that satisfy the join conditions.
 func (j *joinPlanner) joinSelectivity(on []condition) float64 {
-	share := 1.0
+	selectivity := 1.0
 	var equal []columnEquality
 	for _, c := range on {
 		if j.planner.checkCancelled() != nil { // if cancelled, the next planning step fails
@@ -228,7 +228,7 @@ func (j *joinPlanner) joinSelectivity(on []condition) float64 {
 		}
 		e, ok := j.asColumnEquality(c)
 		if !ok {
-			share *= plan.Selectivity(c.Expr)
+			selectivity *= plan.Selectivity(c.Expr)
 			continue
 		}
 		i := slices.IndexFunc(equal, func(o columnEquality) bool { return o.left == e.left && o.right == e.right })
@@ -240,9 +240,9 @@ func (j *joinPlanner) joinSelectivity(on []condition) float64 {
 		equal[i].rightColumns = append(equal[i].rightColumns, e.rightColumns...)
 	}
 	for _, e := range equal {
-		share /= max(j.distinctValues(e.left, e.leftColumns), j.distinctValues(e.right, e.rightColumns), 1)
+		selectivity /= max(j.distinctValues(e.left, e.leftColumns), j.distinctValues(e.right, e.rightColumns), 1)
 	}
-	return share
+	return selectivity
 }
 
 // columnEquality holds equalities between the columns of two relations. The relation with the lower number is on

@@ -20,20 +20,20 @@ func (p *Planner) findLookup(a *plan.Access, terms []expr.Expr) (best *plan.Inde
 		return nil
 	}
 	rows := p.tableRows(a.Table)
-	least := a.EstimateRows(rows)
-	if best = p.indexLookup(a.Table, terms, rows, least); best != nil {
-		least = best.EstimateRows(rows)
+	bestRows := a.EstimateRows(rows)
+	if best = p.indexLookup(a.Table, terms, rows, bestRows); best != nil {
+		bestRows = best.EstimateRows(rows)
 	}
-	for or, beside := range candidateOrs(terms) {
-		if l := p.orLookup(a.Table, or, beside, rows, least); l != nil {
-			best, least = l, l.EstimateRows(rows)
+	for or, otherTerms := range candidateOrs(terms) {
+		if l := p.orLookup(a.Table, or, otherTerms, rows, bestRows); l != nil {
+			best, bestRows = l, l.EstimateRows(rows)
 		}
 	}
 	return best
 }
 
-// indexLookup returns the best lookup through a single index, or nil if none finds fewer than least rows.
-func (p *Planner) indexLookup(t *catalog.Table, terms []expr.Expr, rows, least float64) (best *plan.IndexLookup) {
+// indexLookup returns the best lookup through a single index, or nil if none finds fewer than bestRows rows.
+func (p *Planner) indexLookup(t *catalog.Table, terms []expr.Expr, rows, bestRows float64) (best *plan.IndexLookup) {
 	for i := range t.Indexes {
 		x := &t.Indexes[i]
 		if p.checkCancelled() != nil || index.New(t, x) == nil {
@@ -45,8 +45,8 @@ func (p *Planner) indexLookup(t *catalog.Table, terms []expr.Expr, rows, least f
 		}
 		by, over := indexAsTable(p.Folder.Interrupt, t, x, terms)
 		keys, _ := p.findKeys(by, over, true)
-		if found := keys.EstimateRows(rows); !keys.All && found < least {
-			best, least = &plan.IndexLookup{Index: x, Keys: keys, Preconditions: given}, found
+		if found := keys.EstimateRows(rows); !keys.All && found < bestRows {
+			best, bestRows = &plan.IndexLookup{Index: x, Keys: keys, Preconditions: given}, found
 		}
 	}
 	return best
@@ -73,23 +73,23 @@ func candidateOrs(terms []expr.Expr) iter.Seq2[*expr.Or, []expr.Expr] {
 }
 
 // orLookup returns a union of index or primary key lookups, one per branch of an OR whose sibling terms must also
-// hold. It returns nil if a branch has no lookup, or if the lookups together find least rows or more.
-func (p *Planner) orLookup(t *catalog.Table, or *expr.Or, beside []expr.Expr, rows, least float64) *plan.IndexLookup {
+// hold. It returns nil if a branch has no lookup, or if the lookups together find bestRows rows or more.
+func (p *Planner) orLookup(t *catalog.Table, or *expr.Or, otherTerms []expr.Expr, rows, bestRows float64) *plan.IndexLookup {
 	all := &plan.IndexLookup{}
 	for _, x := range or.Args {
 		if p.checkCancelled() != nil {
 			return nil
 		}
-		terms := slices.Concat(conjuncts(x), beside)
+		terms := slices.Concat(conjuncts(x), otherTerms)
 		one := &plan.IndexLookup{}
 		if one.Keys, _ = p.findKeys(t, terms, false); !one.Keys.IsPointLookup() {
-			one = p.indexLookup(t, terms, rows, least)
+			one = p.indexLookup(t, terms, rows, bestRows)
 		}
 		if one == nil {
 			return nil
 		}
 		all.Or = append(all.Or, one)
-		if least -= one.EstimateRows(rows); least <= 0 {
+		if bestRows -= one.EstimateRows(rows); bestRows <= 0 {
 			return nil
 		}
 	}
@@ -136,9 +136,9 @@ func (p *Planner) preferOrderedIndex(s *plan.Scan, wanted float64) bool {
 	if known == nil {
 		return false
 	}
-	const partitions, sure = 4, 4
-	share := p.sampleSelectivity(&logical.Table{Table: s.Table}, known, []condition{{Expr: s.Program.Filter}})
-	return sure*partitions*wanted/share < p.tableRows(s.Table)*share
+	const partitions, margin = 4, 4
+	selectivity := p.sampleSelectivity(&logical.Table{Table: s.Table}, known, []condition{{Expr: s.Program.Filter}})
+	return margin*partitions*wanted/selectivity < p.tableRows(s.Table)*selectivity
 }
 
 // matchIndexOrder records in l how many leading index keys provide the order, forwards or backwards. These are the
@@ -146,7 +146,7 @@ func (p *Planner) preferOrderedIndex(s *plan.Scan, wanted float64) bool {
 func matchIndexOrder(l *plan.IndexLookup, t *catalog.Table, keys []expr.Expr, order []command.SortKey) {
 	by, keys := indexAsTable(nil, t, l.Index, keys)
 	fixed := min(l.Keys.FixedColumns(), len(l.Index.Keys))
-	n, reverse, apart := fixed, false, false
+	n, reverse, nullsReversed := fixed, false, false
 	for i, o := range order {
 		at, ok := keyColumn(by, keys[i])
 		if ok && at < fixed {
@@ -159,12 +159,12 @@ func matchIndexOrder(l *plan.IndexLookup, t *catalog.Table, keys []expr.Expr, or
 			if n > fixed {
 				break
 			}
-			apart = true
+			nullsReversed = true
 		}
 		n, reverse = n+1, o.Descending
 	}
 	if n > fixed {
-		l.Order, l.Reverse, l.NullsReversed, l.Fixed = n, reverse, apart, fixed
+		l.Order, l.Reverse, l.NullsReversed, l.Fixed = n, reverse, nullsReversed, fixed
 	}
 }
 
@@ -306,13 +306,13 @@ func IsArbiterIndex(t *catalog.Table, x *catalog.Index, columns []int, values []
 		if err != nil {
 			return false
 		}
-		there := false
+		exists := false
 		for j, v := range values {
 			if equalIgnoringNames(v, value) {
-				found[j], there = true, true
+				found[j], exists = true, true
 			}
 		}
-		if !there {
+		if !exists {
 			return false
 		}
 	}

@@ -257,17 +257,17 @@ func canPullUp(q *logical.Select, below bool, shownOnce func(column int) bool) b
 // isSmallExpr reports whether x is small enough to be copied many times.
 func isSmallExpr(x expr.Expr) bool { return fitsNodeLimit(x, maxPulledUpSize) }
 
-// fitsNodeLimit reports whether x has no subquery and no more nodes than the limit most.
-func fitsNodeLimit(x expr.Expr, most int) bool {
+// fitsNodeLimit reports whether x has no subquery and no more than limit nodes.
+func fitsNodeLimit(x expr.Expr, limit int) bool {
 	size := 0
 	expr.Walk(x, func(e expr.Expr) bool {
 		size++
 		if _, ok := e.(*expr.Subquery); ok {
-			size += most
+			size += limit
 		}
-		return size <= most
+		return size <= limit
 	})
-	return size <= most
+	return size <= limit
 }
 
 // truncateLeaves removes the relations numbered from and higher.

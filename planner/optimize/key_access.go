@@ -33,9 +33,9 @@ func (p *Planner) ChooseAccess(to *plan.PushdownExpr, t *catalog.Table, secure, 
 	a, left := p.findKeys(t, all, false)
 	if a.All {
 		p.findGlobalIndex(a, terms)
-		for or, beside := range candidateOrs(terms) {
+		for or, otherTerms := range candidateOrs(terms) {
 			if a.Entries == nil {
-				p.findGlobalIndexesForOr(a, or, beside)
+				p.findGlobalIndexesForOr(a, or, otherTerms)
 			}
 		}
 	}
@@ -103,11 +103,11 @@ func (p *Planner) findGlobalIndex(a *plan.Access, terms []expr.Expr) {
 
 // findGlobalIndexesForOr looks for a unique global index or a primary key access for every branch of an OR. Each
 // branch is analyzed together with the other terms of the condition.
-func (p *Planner) findGlobalIndexesForOr(a *plan.Access, or *expr.Or, beside []expr.Expr) {
+func (p *Planner) findGlobalIndexesForOr(a *plan.Access, or *expr.Or, otherTerms []expr.Expr) {
 	var all []*plan.Access
 	first := -1
 	for _, x := range or.Args {
-		terms := slices.Concat(conjuncts(x), beside)
+		terms := slices.Concat(conjuncts(x), otherTerms)
 		one, _ := p.findKeys(a.Table, terms, false)
 		if !one.IsPointLookup() {
 			one = &plan.Access{Table: a.Table, All: true}
@@ -131,7 +131,7 @@ func (p *Planner) findKeys(t *catalog.Table, terms []expr.Expr, nulls bool) (a *
 	if a, left = p.unconditionalKeys(t, terms, nulls); a.IsPointLookup() {
 		return a, left
 	}
-	for or, beside := range candidateOrs(terms) {
+	for or, otherTerms := range candidateOrs(terms) {
 		unless := slices.DeleteFunc(slices.Clone(or.Args), func(x expr.Expr) bool { return !isRuntimeConstant(x) })
 		if len(unless) == 0 || len(unless) == len(or.Args) {
 			continue
@@ -141,7 +141,7 @@ func (p *Planner) findKeys(t *catalog.Table, terms []expr.Expr, nulls bool) (a *
 		if err1 != nil || err2 != nil {
 			continue
 		}
-		if keys, _ := p.unconditionalKeys(t, append(beside, rest), nulls); !keys.All {
+		if keys, _ := p.unconditionalKeys(t, append(otherTerms, rest), nulls); !keys.All {
 			a.Optional = append(a.Optional, plan.OptionalCondition{Unless: given, Keys: keys})
 		}
 	}
@@ -532,8 +532,8 @@ func keepsOrder(from, to datum.Type) bool {
 	if f, t := width(from), width(to); f > 0 && t > 0 {
 		return f <= t
 	}
-	stringy := func(t datum.Type) bool { return t.Is(datum.Text) || t.Is(datum.Varchar) }
-	return stringy(from) && stringy(to)
+	isText := func(t datum.Type) bool { return t.Is(datum.Text) || t.Is(datum.Varchar) }
+	return isText(from) && isText(to)
 }
 
 // isLookUpValue reports whether e, of type t, can be looked up in a key column. It must be comparable with the

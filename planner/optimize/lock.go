@@ -22,10 +22,10 @@ func (l *relationLeaf) lockOf() *plan.Lock {
 	return nil
 }
 
-// tablesLockedAboveJoin returns the tables that a LockRows stage above the join must read again. drafts is the
+// tablesLockedAboveJoin returns the tables that a LockRows stage above the join must read again. provisional is the
 // subset whose scans are tentative (plan.Scan.Provisional), so that only the returned rows enter the read set. It returns
 // nil if the scans can do the locking themselves.
-func (j *joinPlanner) tablesLockedAboveJoin(tree joinNode, q *logical.Select) (tables []*relationLeaf, drafts relationSet) {
+func (j *joinPlanner) tablesLockedAboveJoin(tree joinNode, q *logical.Select) (tables []*relationLeaf, provisional relationSet) {
 	var skipping relationSet
 	drops := q.Limit != nil
 	for number := range nonNullableRelations(tree).each {
@@ -42,13 +42,13 @@ func (j *joinPlanner) tablesLockedAboveJoin(tree joinNode, q *logical.Select) (t
 	if len(tables) == 0 || !drops && len(tables) == 1 {
 		return nil, nil
 	}
-	drafts = j.addUniquelyJoined(tree, skipping)
-	for number := range drafts.each {
+	provisional = j.addUniquelyJoined(tree, skipping)
+	for number := range provisional.each {
 		if l := j.leaves[number]; l.lockOf() == nil {
 			tables = append(tables, l)
 		}
 	}
-	return tables, drafts
+	return tables, provisional
 }
 
 // addUniquelyJoined adds to known the tables that are joined to it on a unique key, transitively. Each has exactly
@@ -127,12 +127,12 @@ type pendingRowLocks struct {
 }
 
 // lockRows moves the locking of the given tables from their scans to a stage above the join.
-func (j *joinPlanner) lockRows(tables []*relationLeaf, drafts relationSet, rows *subplan) (*pendingRowLocks, error) {
+func (j *joinPlanner) lockRows(tables []*relationLeaf, provisional relationSet, rows *subplan) (*pendingRowLocks, error) {
 	out := &pendingRowLocks{stage: &plan.LockRows{}}
 	for _, l := range tables {
 		t := l.rel.(*logical.Table)
 		for _, scan := range j.scans[t] {
-			scan.LockedBy, scan.Provisional = out.stage, drafts.has(l.number)
+			scan.LockedBy, scan.Provisional = out.stage, provisional.has(l.number)
 		}
 		where, err := j.planner.allOf(slices.DeleteFunc(slices.Clone(l.conds), func(c condition) bool { return !CanPushDown(c.Expr) }))
 		if err != nil {
@@ -172,8 +172,8 @@ func (r *pendingRowLocks) appendLockColumns(rows []expr.Expr) []expr.Expr {
 	for i, columns := range r.columns {
 		t := &r.stage.Tables[i]
 		for _, x := range columns {
-			at, there := places[x.(*expr.Column).Index]
-			if !there {
+			at, exists := places[x.(*expr.Column).Index]
+			if !exists {
 				at, rows = len(rows), append(rows, x)
 			}
 			t.Columns = append(t.Columns, at)

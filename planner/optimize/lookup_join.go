@@ -145,8 +145,8 @@ func (j *joinPlanner) worthLookUp(left *subplan, t *logical.Table, a *plan.Acces
 }
 
 // preferLookUps reports whether lookups should be used instead of a full scan, given the cost of each.
-func (p *Planner) preferLookUps(lookUps, all float64) bool {
-	return lookUps < all || p.Disabled.nestedLoopOnly()
+func (p *Planner) preferLookUps(lookups, all float64) bool {
+	return lookups < all || p.Disabled.nestedLoopOnly()
 }
 
 func (j *joinPlanner) buildKeyLookUpJoin(kind plan.JoinKind, left *subplan, l *relationLeaf, keys []lookUpKey, on []condition, scan *plan.Scan) (*subplan, error) {

@@ -63,23 +63,23 @@ func (p *Planner) Query(q *logical.Select) (plan.Stage, error) {
 	if err != nil {
 		return nil, err
 	}
-	apart, err := j.planTopNJoin(tree, q)
+	topN, err := j.planTopNJoin(tree, q)
 	if joined == nil || err != nil {
-		return apart, err
+		return topN, err
 	}
-	return &plan.Colocated{Joined: joined, Separate: apart}, nil
+	return &plan.Colocated{Joined: joined, Separate: topN}, nil
 }
 
 // planJoinQuery creates the stages of a query over a join tree whose tables are read separately.
 func (j *joinPlanner) planJoinQuery(tree joinNode, q *logical.Select) (plan.Stage, error) {
-	locked, drafts := j.tablesLockedAboveJoin(tree, q)
+	locked, provisional := j.tablesLockedAboveJoin(tree, q)
 	rows, err := j.build(tree, q, locked)
 	if err != nil {
 		return nil, err
 	}
 	var locks *pendingRowLocks
 	if len(locked) > 1 || len(locked) == 1 && (q.Limit != nil || !returnsAllLookedUpRows(rows.stage)) {
-		if locks, err = j.lockRows(locked, drafts, rows); err != nil {
+		if locks, err = j.lockRows(locked, provisional, rows); err != nil {
 			return nil, err
 		}
 	}

@@ -18,7 +18,7 @@ const maxSampleWork = 1 << 20
 func (p *Planner) sampleSelectivity(t *logical.Table, s *statistics.Table, conds []condition) float64 {
 	env := &expr.Env{Env: sqlfn.Env{Interrupt: p.Folder.Interrupt}}
 	env.LimitWork(maxSampleWork)
-	share := 1.0
+	selectivity := 1.0
 	var tried []expr.Expr
 	var list []expr.Expr
 	var bounds []rangeSides // indexed by column
@@ -31,7 +31,7 @@ func (p *Planner) sampleSelectivity(t *logical.Table, s *statistics.Table, conds
 			continue
 		}
 		if column, values := equalityColumn(x); column >= 0 && column < len(s.Columns) {
-			share *= equalitySelectivity(env, s, column, values, x, known)
+			selectivity *= equalitySelectivity(env, s, column, values, x, known)
 		} else if known {
 			tried = append(tried, x)
 		} else if column, side := boundedColumn(x); side != 0 && column >= 0 && column < len(s.Columns) && s.Columns[column].Unknown {
@@ -40,17 +40,17 @@ func (p *Planner) sampleSelectivity(t *logical.Table, s *statistics.Table, conds
 			}
 			switch before := bounds[column]; {
 			case before == 0:
-				share *= plan.Selectivity(x)
+				selectivity *= plan.Selectivity(x)
 			case before == bothSides&^side:
-				share *= defaultRangeSelectivity / plan.Selectivity(x)
+				selectivity *= defaultRangeSelectivity / plan.Selectivity(x)
 			}
 			bounds[column] |= side
 		} else {
-			share *= plan.Selectivity(x)
+			selectivity *= plan.Selectivity(x)
 		}
 	}
 	if len(tried) == 0 || len(s.Rows) == 0 {
-		return share
+		return selectivity
 	}
 	pass, rows := 0.5, 0.0 // no match in the sample does not mean no match in the table
 	for _, row := range s.Rows {
@@ -59,7 +59,7 @@ func (p *Planner) sampleSelectivity(t *logical.Table, s *statistics.Table, conds
 		for _, x := range tried {
 			ok, _, err := expr.EvalBool(x, env)
 			if err != nil && p.checkCancelled() != nil {
-				return share
+				return selectivity
 			}
 			if all = ok && err == nil; !all {
 				break
@@ -69,7 +69,7 @@ func (p *Planner) sampleSelectivity(t *logical.Table, s *statistics.Table, conds
 			pass++
 		}
 	}
-	return share * min(pass/rows, 1)
+	return selectivity * min(pass/rows, 1)
 }
 
 // defaultRangeSelectivity is the assumed fraction of rows between a lower and an upper bound on a column whose
@@ -183,15 +183,15 @@ func equalitySelectivity(env *expr.Env, s *statistics.Table, column int, values 
 	if !known {
 		return min(1, values*(1-c.Nulls)/max(c.Distinct, 1))
 	}
-	share := 0.0
+	selectivity := 0.0
 	row := make([]datum.Datum, len(s.Columns))
 	env.Row = row
 	for _, v := range c.Common {
 		row[column] = v.Value
 		if ok, _, err := expr.EvalBool(x, env); ok && err == nil {
-			share += v.Share
+			selectivity += v.Share
 			values--
 		}
 	}
-	return min(1, share+max(values, 0)*c.NonCommonFrequency())
+	return min(1, selectivity+max(values, 0)*c.NonCommonFrequency())
 }

@@ -155,11 +155,11 @@ func (j *joinPlanner) speculativeRowCount(tree joinNode, of *relationLeaf, q *lo
 	all := j.estimateRows(of)
 	perJoined := max(all/j.estimateRows(tree), 1)
 	rows := math.Ceil(sure*p.limitRows(q.Limit)*perJoined) + few
-	pays := rows*lookUpCost <= all
+	worthwhile := rows*lookUpCost <= all
 	if p.statistics(of.rel.(*logical.Table).Table) == nil { // without statistics, try only if the join seems to preserve the rows
-		pays = perJoined < 2 && rows < all
+		worthwhile = perJoined < 2 && rows < all
 	}
-	if !pays {
+	if !worthwhile {
 		return 0
 	}
 	return rows

@@ -64,7 +64,7 @@ func typeMeasure(column string) catalogFunction {
 }
 
 // trueTypeFunction implements _pg_truetypid and _pg_truetypmod. The returned function takes a pg_attribute row and
-// a pg_type row. It returns the type's field ofDomain if the type is a domain, and the attribute's field substituteColumn
+// a pg_type row. It returns the type's field ofDomain if the type is a domain, and the attribute's field ofColumn
 // otherwise.
 func trueTypeFunction(ofColumn, ofDomain string, result datum.Type) catalogFunction {
 	return func(_ *Source, a []datum.Datum) (datum.Datum, error) {

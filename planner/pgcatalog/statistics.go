@@ -45,12 +45,12 @@ func (r *rowEmitter) columnStatistics(t datum.Type, c *statistics.Column, count 
 	}
 	r.set("n_distinct", datum.NewFloat(float64(float32(distinct))))
 	if len(c.Common) > 0 {
-		values, shares := make([]datum.Datum, len(c.Common)), make([]datum.Datum, len(c.Common))
+		values, frequencies := make([]datum.Datum, len(c.Common)), make([]datum.Datum, len(c.Common))
 		for i, v := range c.Common {
-			values[i], shares[i] = v.Value, datum.NewFloat(float64(float32(v.Share)))
+			values[i], frequencies[i] = v.Value, datum.NewFloat(float64(float32(v.Share)))
 		}
 		r.set("most_common_vals", arrayText(t, values))
-		r.set("most_common_freqs", datum.NewArray(datum.Float4, shares))
+		r.set("most_common_freqs", datum.NewArray(datum.Float4, frequencies))
 	}
 	if len(c.Bounds) > 0 {
 		r.set("histogram_bounds", arrayText(t, c.Bounds))

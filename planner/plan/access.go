@@ -215,8 +215,8 @@ func (alt *KeyCondition) prefixUnbounded() bool {
 
 // resolveSingleKey is the fast path of Resolve for one object with a full key.
 func (a *Access) resolveSingleKey(env *expr.Env, alt *KeyCondition) (ResolvedKeys, error) {
-	var room [64]byte
-	key := appendTable(room[:0], a.Table.ID)
+	var buf [64]byte
+	key := appendTable(buf[:0], a.Table.ID)
 	for i := range alt.Prefix {
 		v := &alt.Prefix[i]
 		d, err := v.Exprs[0].Eval(env)

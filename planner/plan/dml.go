@@ -76,7 +76,7 @@ type Move struct {
 	// Partition is the destination, as an integer expression over parameters. If it is nil, the table's placement
 	// policy chooses a destination for each object.
 	Partition expr.Expr
-	// Pin is Pin or Unpin if Partition is set, and KeepPins or Unpin otherwise.
+	// Pin is catalog.Pin or catalog.Unpin if Partition is set, and catalog.KeepPins or catalog.Unpin otherwise.
 	Pin catalog.PinMode
 	// Groups means that the placement groups of the matching rows are moved. If Partition is set, Program then
 	// projects the group's columns. Others search the other tables that share the placement groups.
@@ -101,8 +101,8 @@ type NextSerialFunc func(column int) (int64, error)
 
 // KeyOf returns the id of the object with the given primary key values, which are in key order.
 func KeyOf(t *catalog.Table, key []datum.Datum) (object.ID, error) {
-	var room [64]byte
-	b := appendTable(room[:0], t.ID)
+	var buf [64]byte
+	b := appendTable(buf[:0], t.ID)
 	for i, c := range t.PrimaryKey {
 		var err error
 		if b, err = datum.AppendKey(b, key[i], t.Columns[c].Type); err != nil {

@@ -49,11 +49,11 @@ func (a *KeyCondition) rows(rows float64, key int) float64 {
 func Selectivity(x expr.Expr) float64 {
 	switch x := x.(type) {
 	case *expr.And:
-		share := 1.0
+		selectivity := 1.0
 		for _, a := range x.Args {
-			share *= Selectivity(a)
+			selectivity *= Selectivity(a)
 		}
-		return share
+		return selectivity
 	case *expr.Call:
 		if x.Op == "=" {
 			return 0.05

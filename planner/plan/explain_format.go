@@ -20,29 +20,29 @@ const (
 )
 
 // Text returns the EXPLAIN output: one string for each line in text format, or a single string in the structured
-// formats. If facts is nil, the output has no run-time information.
-func (e *Explain) Text(facts *ExecStats) []string {
-	lines, _ := e.TextWithLimit(facts, func(int) error { return nil })
+// formats. If stats is nil, the output has no run-time information.
+func (e *Explain) Text(stats *ExecStats) []string {
+	lines, _ := e.TextWithLimit(stats, func(int) error { return nil })
 	return lines
 }
 
 // TextWithLimit is like Text, but calls take to reserve memory and stops if take fails. The output can be far
 // larger than the plan, because lines are indented by depth and each sort repeats its key expressions.
-func (e *Explain) TextWithLimit(facts *ExecStats, take func(bytes int) error) ([]string, error) {
+func (e *Explain) TextWithLimit(stats *ExecStats, take func(bytes int) error) ([]string, error) {
 	m := &memoryMeter{take: take}
-	x := &explainer{plan: e.Plan, facts: facts, verbose: e.Verbose, meter: m}
+	x := &explainer{plan: e.Plan, execStats: stats, verbose: e.Verbose, meter: m}
 	top := x.root(e.Plan.Root)
 	top.inputs = append(top.inputs, x.subplanNodes()...)
-	summary := e.Plan.summary(facts, e.Verbose, !e.NoSummary)
+	summary := e.Plan.summary(stats, e.Verbose, !e.NoSummary)
 	if e.Format == TextFormat {
-		t := &textWriter{explain: e, facts: facts, meter: m}
+		t := &textWriter{explain: e, execStats: stats, meter: m}
 		t.node(top, 0)
 		for _, f := range summary {
 			t.field(f, 0)
 		}
 		return t.lines, m.err
 	}
-	query := append(explainFields{{name: "Plan", value: e.structuredNode(top, facts, "")}}, summary...)
+	query := append(explainFields{{name: "Plan", value: e.structuredNode(top, stats, "")}}, summary...)
 	if e.Format == XMLFormat {
 		w := &xmlWriter{structWriter{meter: m}}
 		w.document(query)
@@ -67,19 +67,19 @@ func (m *memoryMeter) allows(bytes int) bool {
 }
 
 // nodeStats reports whether to show estimates and measurements for a node, and returns the measurements.
-func (e *Explain) nodeStats(n *explainNode, facts *ExecStats) (estimates, measured bool, got StageStats) {
-	if facts != nil && facts.Analyzed && n.stage != nil {
-		got, measured = facts.Stages[n.stage]
+func (e *Explain) nodeStats(n *explainNode, stats *ExecStats) (estimates, measured bool, got StageStats) {
+	if stats != nil && stats.Analyzed && n.stage != nil {
+		got, measured = stats.Stages[n.stage]
 	}
 	return !e.NoCosts, measured, got
 }
 
 // textWriter writes the plan tree in text format.
 type textWriter struct {
-	explain *Explain
-	facts   *ExecStats
-	lines   []string
-	meter   *memoryMeter
+	explain   *Explain
+	execStats *ExecStats
+	lines     []string
+	meter     *memoryMeter
 }
 
 func (t *textWriter) line(indent int, format string, args ...any) {
@@ -101,7 +101,7 @@ func (t *textWriter) node(n *explainNode, indent int) {
 	if n.on != "" {
 		head += " on " + n.on
 	}
-	estimates, measured, got := t.explain.nodeStats(n, t.facts)
+	estimates, measured, got := t.explain.nodeStats(n, t.execStats)
 	if estimates {
 		head += fmt.Sprintf("  (cost=%.2f..%.2f rows=%.0f width=%.0f)", n.startup, max(n.cost, n.startup), n.rows, n.width)
 	}
@@ -151,7 +151,7 @@ func ms(d time.Duration) float64 { return float64(d) / float64(time.Millisecond)
 type explainFields []explainField
 
 // structuredNode converts a node and its inputs to an object for the structured formats.
-func (e *Explain) structuredNode(n *explainNode, facts *ExecStats, relationship string) explainFields {
+func (e *Explain) structuredNode(n *explainNode, stats *ExecStats, relationship string) explainFields {
 	o := explainFields{{name: "Node Type", value: n.kind}}
 	if relationship != "" {
 		o = append(o, explainField{name: "Parent Relationship", value: relationship})
@@ -165,7 +165,7 @@ func (e *Explain) structuredNode(n *explainNode, facts *ExecStats, relationship 
 			o = append(o, f)
 		}
 	}
-	estimates, measured, got := e.nodeStats(n, facts)
+	estimates, measured, got := e.nodeStats(n, stats)
 	if estimates {
 		o = append(o, explainField{name: "Startup Cost", value: n.startup}, explainField{name: "Total Cost", value: max(n.cost, n.startup)},
 			explainField{name: "Plan Rows", value: int64(n.rows)}, explainField{name: "Plan Width", value: int64(n.width)})
@@ -190,7 +190,7 @@ func (e *Explain) structuredNode(n *explainNode, facts *ExecStats, relationship 
 				how = "InitPlan"
 			}
 		}
-		plans = append(plans, e.structuredNode(in, facts, how))
+		plans = append(plans, e.structuredNode(in, stats, how))
 	}
 	if plans != nil {
 		o = append(o, explainField{name: "Plans", value: plans})

@@ -130,14 +130,14 @@ func (x *explainer) move(m *Move) *explainNode {
 		n.addField("Placement Group Name", m.Table.Placement.Group.Name)
 	}
 	n.addField("To", to)
-	if x.facts == nil || m.Partition != nil {
+	if x.execStats == nil || m.Partition != nil {
 		return n
 	}
-	if len(x.facts.Moves) == 0 && !x.facts.Analyzed {
+	if len(x.execStats.Moves) == 0 && !x.execStats.Analyzed {
 		n.addField("Moves", "none")
 	}
 	var moves []string
-	for _, f := range x.facts.Moves {
+	for _, f := range x.execStats.Moves {
 		what := fmt.Sprintf("%s, %d bytes", plural(int(f.Objects), "object"), f.Bytes)
 		if m.Groups { // one row was read for each placement group
 			what = plural(int(f.Objects), "placement group")

@@ -141,7 +141,7 @@ func (x *explainer) accessNode(a *Access, p *PushdownExpr, reverse bool) *explai
 	if x.verbose && len(p.Project) > 0 {
 		n.addField("Output", formatExprs(p.Project))
 	}
-	all := x.facts.tableRows(a.Table)
+	all := x.execStats.tableRows(a.Table)
 	n.rows = a.EstimateRows(all)
 	looked := n.rows
 	if a.Lookup != nil {

@@ -11,15 +11,15 @@ import (
 // summary returns the fields that EXPLAIN shows for the whole statement: object locations and execution statistics.
 func (p *Plan) summary(f *ExecStats, verbose, times bool) explainFields {
 	var list explainFields
-	say := func(name string, value any) { list = append(list, explainField{name: name, value: value}) }
+	add := func(name string, value any) { list = append(list, explainField{name: name, value: value}) }
 	if verbose {
-		p.describeTypes(say)
+		p.describeTypes(add)
 	}
 	if f == nil {
 		return list
 	}
 	if f.Keys > 0 {
-		say("Key Count", fmt.Sprintf("%d (locations: %d computed, %d cached, %d from the oracle)", f.Keys, f.Home, f.Cached, f.Asked))
+		add("Key Count", fmt.Sprintf("%d (locations: %d computed, %d cached, %d from the oracle)", f.Keys, f.Home, f.Cached, f.Asked))
 	}
 	for _, o := range f.Objects {
 		at := "no partition assigned"
@@ -29,38 +29,38 @@ func (p *Plan) summary(f *ExecStats, verbose, times bool) explainFields {
 				at += fmt.Sprintf(", location version %d", o.Location.Version)
 			}
 		}
-		say("Key "+objectText(o), at+" ("+o.From.String()+")")
+		add("Key "+objectText(o), at+" ("+o.From.String()+")")
 	}
 	if f.Ranges > 0 {
-		say("Key Range Count", int64(f.Ranges))
+		add("Key Range Count", int64(f.Ranges))
 	}
 	if len(f.IndexPartitions) > 0 {
-		say("Index Partition IDs", partitionList(f.IndexPartitions))
+		add("Index Partition IDs", partitionList(f.IndexPartitions))
 	}
 	if len(f.LocalConstraints) > 0 {
-		say("Enforced Within One Partition", f.LocalConstraints)
+		add("Enforced Within One Partition", f.LocalConstraints)
 	}
 	if len(f.CrossPartitionConstraints) > 0 {
-		say("Enforced Across Partitions", f.CrossPartitionConstraints)
+		add("Enforced Across Partitions", f.CrossPartitionConstraints)
 	}
 	if len(f.Partitions) > 0 {
-		say("Partition IDs", partitionList(f.Partitions))
-		say("Atomicity", p.atomicity(f))
+		add("Partition IDs", partitionList(f.Partitions))
+		add("Atomicity", p.atomicity(f))
 	}
-	say("Round Trips", int64(f.Rounds))
+	add("Round Trips", int64(f.Rounds))
 	if !f.Analyzed {
 		return list
 	}
-	say("Redirects", int64(f.Redirects))
-	say("Retries", int64(f.Retries))
-	say("Rows Scanned", f.Scanned)
-	say("Rows Sent By Partitions", f.RowsReceived)
+	add("Redirects", int64(f.Redirects))
+	add("Retries", int64(f.Retries))
+	add("Rows Scanned", f.Scanned)
+	add("Rows Sent By Partitions", f.RowsReceived)
 	if !times {
 		return list
 	}
-	say("Location Lookup Time", ms(f.Locating))
-	say("Planning Time", ms(f.Planning))
-	say("Execution Time", ms(f.Executing))
+	add("Location Lookup Time", ms(f.Locating))
+	add("Planning Time", ms(f.Planning))
+	add("Execution Time", ms(f.Executing))
 	return list
 }
 
@@ -72,21 +72,21 @@ func partitionList(parts []object.PartitionID) []any {
 	return list
 }
 
-// describeTypes passes the statement's parameters and result columns to say.
-func (p *Plan) describeTypes(say func(name string, value any)) {
+// describeTypes passes the statement's parameters and result columns to add.
+func (p *Plan) describeTypes(add func(name string, value any)) {
 	if len(p.Params) > 0 {
 		parts := make([]string, len(p.Params))
 		for i, typ := range p.Params {
 			parts[i] = fmt.Sprintf("$%d %s", i+1, typ)
 		}
-		say("Parameters", parts)
+		add("Parameters", parts)
 	}
 	for i, h := range p.Hidden {
 		name := fmt.Sprintf("$%d", len(p.Params)+i+1)
 		if h.Expr == nil {
-			say(name, "set for each outer row, "+h.Type.String())
+			add(name, "set for each outer row, "+h.Type.String())
 		} else {
-			say(name, expr.Excerpt(h.Expr))
+			add(name, expr.Excerpt(h.Expr))
 		}
 	}
 	if p.Columns != nil {
@@ -94,7 +94,7 @@ func (p *Plan) describeTypes(say func(name string, value any)) {
 		for i, c := range p.Columns {
 			parts[i] = c.Name + " " + c.Type.String()
 		}
-		say("Output", parts)
+		add("Output", parts)
 	}
 }
 

@@ -20,7 +20,7 @@ func TestExplainWithStatistics(t *testing.T) {
 	scan.Program.Project = []expr.Expr{expr.NewColumn(2, datum.Int8, "x")}
 	limit := &Limit{Input: scan, Count: expr.NewConst(datum.NewInt(1), datum.Int8)}
 	p := &Explain{Plan: &Plan{Tag: "SELECT", Root: &Query{Stage: limit}}}
-	facts := &ExecStats{
+	stats := &ExecStats{
 		Objects: []ExplainedObject{{ID: object.NewID(7, []byte{1}), Key: "1, k", Location: object.Location{Partition: 3, Version: 17}, From: FromCache}},
 		Keys:    1, Cached: 1, Partitions: []object.PartitionID{3}, Rounds: 1,
 	}
@@ -30,7 +30,7 @@ func TestExplainWithStatistics(t *testing.T) {
 			t.Errorf("%s:\n%s\nwant:\n%s", what, got, want)
 		}
 	}
-	check("EXPLAIN", facts, `
+	check("EXPLAIN", stats, `
 Limit  (cost=0.10..0.11 rows=1 width=8)
   ->  Index Scan using t_pkey on t  (cost=0.10..0.11 rows=1 width=8)
         Index Cond: (a = $1 AND b = 'k')
@@ -39,11 +39,11 @@ Key (1, k): partition 3, location version 17 (cached)
 Partition IDs: 3
 Atomicity: one partition
 Round Trips: 1`)
-	facts.Analyzed, facts.Rounds, facts.Redirects, facts.Rows, facts.RowsReceived, facts.Scanned = true, 2, 1, 1, 1, 1
-	facts.Planning, facts.Locating, facts.Executing = 12*time.Microsecond, 0, 3*time.Millisecond
-	facts.Stages = map[Stage]StageStats{limit: {Rows: 1, First: 500 * time.Microsecond, Time: 2 * time.Millisecond}, scan: {Rows: 1, Time: time.Millisecond}}
+	stats.Analyzed, stats.Rounds, stats.Redirects, stats.Rows, stats.RowsReceived, stats.Scanned = true, 2, 1, 1, 1, 1
+	stats.Planning, stats.Locating, stats.Executing = 12*time.Microsecond, 0, 3*time.Millisecond
+	stats.Stages = map[Stage]StageStats{limit: {Rows: 1, First: 500 * time.Microsecond, Time: 2 * time.Millisecond}, scan: {Rows: 1, Time: time.Millisecond}}
 	p.NoCosts = true
-	check("EXPLAIN ANALYZE", facts, `
+	check("EXPLAIN ANALYZE", stats, `
 Limit (actual time=0.500..2.000 rows=1 loops=1)
   ->  Index Scan using t_pkey on t (actual time=0.000..1.000 rows=1 loops=1)
         Index Cond: (a = $1 AND b = 'k')
@@ -59,7 +59,7 @@ Rows Sent By Partitions: 1
 Location Lookup Time: 0.000 ms
 Planning Time: 0.012 ms
 Execution Time: 3.000 ms`)
-	p.Format, facts.Analyzed = JSONFormat, false
+	p.Format, stats.Analyzed = JSONFormat, false
 	check("JSON", &ExecStats{Rounds: 1}, `
 [
   {

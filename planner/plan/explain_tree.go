@@ -51,10 +51,10 @@ func (n *explainNode) has(name string) bool {
 
 // explainer builds the EXPLAIN nodes for a plan.
 type explainer struct {
-	plan    *Plan
-	facts   *ExecStats
-	verbose bool
-	meter   *memoryMeter
+	plan      *Plan
+	execStats *ExecStats
+	verbose   bool
+	meter     *memoryMeter
 }
 
 // parentNode returns a new node above inputs. It starts with the first input's row estimate and the sum of the
@@ -166,15 +166,15 @@ func (x *explainer) nodeOf(s Stage) *explainNode {
 	case *Join:
 		return x.join(s)
 	case *Colocated:
-		if x.facts != nil {
-			if _, ran := x.facts.Stages[s.Separate]; ran {
+		if x.execStats != nil {
+			if _, ran := x.execStats.Stages[s.Separate]; ran {
 				return x.stage(s.Separate)
 			}
 		}
 		return x.stage(s.Joined)
 	case *SpeculativeLimit:
-		if x.facts != nil {
-			if _, ran := x.facts.Stages[s.Fallback]; ran {
+		if x.execStats != nil {
+			if _, ran := x.execStats.Stages[s.Fallback]; ran {
 				return x.stage(s.Fallback)
 			}
 		}

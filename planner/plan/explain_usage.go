@@ -4,10 +4,10 @@ import "fmt"
 
 // addUsage adds a stage's memory and disk usage to its node, in PostgreSQL's format.
 func (x *explainer) addUsage(n *explainNode, s Stage) {
-	if x.facts == nil || !x.facts.Analyzed {
+	if x.execStats == nil || !x.execStats.Analyzed {
 		return
 	}
-	use := x.facts.Stages[s].Use
+	use := x.execStats.Stages[s].Use
 	switch {
 	case use.Method != "":
 		kind, bytes := "Memory", use.Memory
@@ -37,10 +37,10 @@ func (x *explainer) addUsage(n *explainNode, s Stage) {
 
 // addHashJoinSwitch extends the node of a lookup join if it switched to a hash join at run time.
 func (x *explainer) addHashJoinSwitch(n *explainNode, s *Join) {
-	if x.facts == nil || x.facts.Stages[s].Use.SwitchedAfter == 0 {
+	if x.execStats == nil || x.execStats.Stages[s].Use.SwitchedAfter == 0 {
 		return
 	}
-	n.addField("Rows Before Switch To Hash Join", x.facts.Stages[s].Use.SwitchedAfter)
+	n.addField("Rows Before Switch To Hash Join", x.execStats.Stages[s].Use.SwitchedAfter)
 	hash := parentNode("Hash", nil, x.stage(s.Fallback.Stage))
 	x.addUsage(hash, s)
 	n.inputs = append(n.inputs, hash)

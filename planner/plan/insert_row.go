@@ -72,8 +72,8 @@ func (n *Insert) Build(env *expr.Env, i int, input, values []datum.Datum, serial
 	if err := command.CheckViewOptions(n.Security, env, n.Table); err != nil {
 		return InsertedRow{}, err
 	}
-	var room [8]datum.Datum
-	key, drawn := room[:0], false
+	var buf [8]datum.Datum
+	key, drawn := buf[:0], false
 	for _, c := range n.Table.PrimaryKey {
 		key = append(key, values[c])
 		drawn = drawn || n.Table.Columns[c].Serial && n.Rows[i][c] == nil

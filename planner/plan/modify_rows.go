@@ -64,7 +64,7 @@ func (m *ModifyRows) NewID(row []datum.Datum) (object.ID, error) {
 type Upsert struct {
 	ModifyRows
 	// Assign and Where are the SET and WHERE clauses of DO UPDATE. They refer to the same row as
-	// Insert.PushdownExpr.Set.
+	// Insert.Program.Set.
 	Assign []command.Assignment
 	Where  expr.Expr
 	// Visible are the conditions of the views that the statement writes through. The existing row must meet them.
@@ -101,8 +101,8 @@ func (n *Insert) UpsertRow(env *expr.Env, was, excluded []datum.Datum) ([]datum.
 
 // IDOf returns the object id for a full row of t.
 func IDOf(t *catalog.Table, row []datum.Datum) (object.ID, error) {
-	var room [8]datum.Datum
-	key := room[:0]
+	var buf [8]datum.Datum
+	key := buf[:0]
 	for _, c := range t.PrimaryKey {
 		key = append(key, row[c])
 	}

@@ -17,8 +17,8 @@ type lruEntry[K comparable, V any] struct {
 	size  int
 }
 
-func newLRUCache[K comparable, V any](most, mostSize int) *lruCache[K, V] {
-	return &lruCache[K, V]{maxEntries: most, maxSize: mostSize, byKey: make(map[K]*list.Element), order: list.New()}
+func newLRUCache[K comparable, V any](maxEntries, maxSize int) *lruCache[K, V] {
+	return &lruCache[K, V]{maxEntries: maxEntries, maxSize: maxSize, byKey: make(map[K]*list.Element), order: list.New()}
 }
 
 func (r *lruCache[K, V]) get(key K) (value V, ok bool) {

@@ -189,10 +189,10 @@ func columnOf(found []occurrence, total int, rows float64, whole bool) Column {
 // values if there are few distinct values. It returns the remaining values.
 func (c *Column) takeCommon(groups []valueCount, total int, whole bool) []valueCount {
 	all := len(groups) <= maxCommon && (whole || c.Distinct < float64(len(groups))*1.1)
-	least := 1.25 * (1 - c.Nulls) * float64(total) / c.Distinct
+	threshold := 1.25 * (1 - c.Nulls) * float64(total) / c.Distinct
 	var common []int
 	for i, g := range groups {
-		if valueBytes(g.value) <= maxValueBytes && g.count > 1 && (all || (g.runs > 1 || whole) && float64(g.count) > least) {
+		if valueBytes(g.value) <= maxValueBytes && g.count > 1 && (all || (g.runs > 1 || whole) && float64(g.count) > threshold) {
 			common = append(common, i)
 		}
 	}

@@ -43,10 +43,10 @@ func (l *leastLoadedPolicy) Place(_ context.Context, b *placement.Batch) ([]plac
 	}
 	out := make([]placement.Placement, len(b.Objects))
 	for i, o := range b.Objects {
-		least, current := 0, -1
+		lightest, current := 0, -1
 		for j := range loads {
-			if cmp.Or(cmp.Compare(loads[j].bytes, loads[least].bytes), cmp.Compare(loads[j].id, loads[least].id)) < 0 {
-				least = j
+			if cmp.Or(cmp.Compare(loads[j].bytes, loads[lightest].bytes), cmp.Compare(loads[j].id, loads[lightest].id)) < 0 {
+				lightest = j
 			}
 			if loads[j].id == o.Current {
 				current = j
@@ -54,14 +54,14 @@ func (l *leastLoadedPolicy) Place(_ context.Context, b *placement.Batch) ([]plac
 		}
 		size := sizeOf(o)
 		if current >= 0 {
-			if loads[current].bytes-loads[least].bytes < 2*size {
+			if loads[current].bytes-loads[lightest].bytes < 2*size {
 				out[i] = placement.Placement{Partition: o.Current, Reason: "no other partition holds noticeably fewer bytes"}
 				continue
 			}
 			add(current, -size)
 		}
-		out[i] = placement.Placement{Partition: loads[least].id, Reason: fmt.Sprintf("holds the fewest bytes (%d)", loads[least].bytes)}
-		add(least, size)
+		out[i] = placement.Placement{Partition: loads[lightest].id, Reason: fmt.Sprintf("holds the fewest bytes (%d)", loads[lightest].bytes)}
+		add(lightest, size)
 	}
 	return out, nil
 }

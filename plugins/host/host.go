@@ -140,18 +140,18 @@ func (h *Host) ensureSocketDir() (string, error) {
 	if h.socketDir != "" {
 		return h.socketDir, nil
 	}
-	folder := h.cfg.SocketDir
+	dir := h.cfg.SocketDir
 	var err error
-	if folder == "" {
-		folder, err = os.MkdirTemp("", "ssmr-")
+	if dir == "" {
+		dir, err = os.MkdirTemp("", "ssmr-")
 	} else {
-		err = os.Mkdir(folder, 0o700)
+		err = os.Mkdir(dir, 0o700)
 	}
 	if err != nil {
 		return "", fmt.Errorf("could not create plugin socket directory: %w", err)
 	}
-	h.socketDir = folder
-	return folder, nil
+	h.socketDir = dir
+	return dir, nil
 }
 
 func (h *Host) forget(what interface{ Close() }) {

@@ -22,13 +22,13 @@ const (
 
 // TruncateText shortens s to at most the given number of bytes, ending it with "..." if it was longer. It also
 // replaces NUL bytes and invalid UTF-8 with "?".
-func TruncateText(s string, most int) string {
+func TruncateText(s string, maxBytes int) string {
 	s = strings.ReplaceAll(strings.ToValidUTF8(s, "?"), "\x00", "?")
-	if len(s) <= most {
+	if len(s) <= maxBytes {
 		return s
 	}
 	const dots = "..."
-	n := most - len(dots)
+	n := maxBytes - len(dots)
 	for !utf8.RuneStart(s[n]) {
 		n--
 	}

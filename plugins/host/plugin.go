@@ -240,13 +240,13 @@ func (p *Plugin) Send(ctx context.Context, q PlaceRequest) (answer PlaceResponse
 		if q.Relocate {
 			ask = proc.replace
 		}
-		said, err := ask(ctx, &q)
+		resp, err := ask(ctx, &q)
 		if err != nil {
 			return err
 		}
-		placed, ok := placement.PlacementsOf(said, len(q.Batch.Objects), truncateReason)
+		placed, ok := placement.PlacementsOf(resp, len(q.Batch.Objects), truncateReason)
 		if !ok {
-			return &invalidResponseError{fmt.Sprintf("got %d placements for %d objects, with %d reasons", len(said.GetPartitions()), len(q.Batch.Objects), len(said.GetReasons()))}
+			return &invalidResponseError{fmt.Sprintf("got %d placements for %d objects, with %d reasons", len(resp.GetPartitions()), len(q.Batch.Objects), len(resp.GetReasons()))}
 		}
 		answer = PlaceResponse{Placements: placed, Version: proc.description.GetVersion()}
 		return nil
@@ -258,11 +258,11 @@ func (p *Plugin) Send(ctx context.Context, q PlaceRequest) (answer PlaceResponse
 // deadline is the longer Config.StartTimeout.
 func (p *Plugin) Rebalance(ctx context.Context, options placement.Options, b *placement.Balance) (moves []placement.Move, version string, err error) {
 	err = p.call(ctx, p.host.cfg.StartTimeout, func(ctx context.Context, proc *pluginProcess) error {
-		said, err := proc.policy.Rebalance(ctx, b.Message(options))
+		resp, err := proc.policy.Rebalance(ctx, b.Message(options))
 		if err != nil {
 			return err
 		}
-		moves, version = placement.MovesOf(said, truncateReason), proc.description.GetVersion()
+		moves, version = placement.MovesOf(resp, truncateReason), proc.description.GetVersion()
 		if slices.ContainsFunc(moves, func(m placement.Move) bool { return m.Group >= len(b.Groups) }) {
 			return &invalidResponseError{fmt.Sprintf("move refers to a group that is not among the %d in the request", len(b.Groups))}
 		}
@@ -306,9 +306,9 @@ func (p *Plugin) call(ctx context.Context, limit time.Duration, f func(context.C
 		return ctx.Err() // the caller gave up; this is not the plugin's failure
 	}
 	p.failedCalls.Add(1)
-	told := translateRPCError(err, limit)
-	p.recordFailure(proc, started, err, told)
-	return told
+	translated := translateRPCError(err, limit)
+	p.recordFailure(proc, started, err, translated)
+	return translated
 }
 
 // awaitDeadline waits for ctx to be done if its deadline has already passed. The plugin receives the same deadline
@@ -347,10 +347,10 @@ func (p *Plugin) recordSuccess(proc *pluginProcess) {
 // recordFailure counts a failed call and wakes the supervisor if the plugin should be restarted. Only timeouts and
 // transport errors count; errors from the policy and invalid responses do not. Overlapping calls count as one
 // failure, because a busy machine delays all of them at once.
-func (p *Plugin) recordFailure(proc *pluginProcess, began time.Time, err, told error) {
+func (p *Plugin) recordFailure(proc *pluginProcess, began time.Time, err, translated error) {
 	code := status.Code(err)
 	if code == codes.Unavailable {
-		told = errors.New(TruncateText(status.Convert(err).Message(), maxText))
+		translated = errors.New(TruncateText(status.Convert(err).Message(), maxText))
 	}
 	switch code {
 	case codes.DeadlineExceeded, codes.Unavailable, codes.Canceled, codes.Internal, codes.ResourceExhausted:
@@ -362,7 +362,7 @@ func (p *Plugin) recordFailure(proc *pluginProcess, began time.Time, err, told e
 	if p.proc.Load() != proc {
 		return
 	}
-	p.err = told
+	p.err = translated
 	if p.failures == 0 || began.After(p.lastFailure) {
 		p.failures++
 		p.lastFailure = time.Now()

@@ -35,18 +35,18 @@ func (c *streamPool) place(ctx context.Context, q *PlaceRequest) (*placementpb.P
 	if err := ctx.Err(); err != nil { // otherwise the response could beat the cancellation
 		return nil, status.FromContextError(err).Err()
 	}
-	talk := c.take()
-	if talk == nil {
+	stream := c.take()
+	if stream == nil {
 		return c.policy.Place(ctx, q.Batch.Message(q.Options, q.Columns))
 	}
-	stop := context.AfterFunc(ctx, talk.cancel)
-	answer, err := talk.roundTrip(c.policy, q)
+	stop := context.AfterFunc(ctx, stream.cancel)
+	answer, err := stream.roundTrip(c.policy, q)
 	ended := !stop()
 	if err == nil && !ended && len(answer.GetPartitions()) == len(q.Batch.Objects) {
-		c.put(talk)
+		c.put(stream)
 		return answer, nil
 	}
-	talk.cancel()
+	stream.cancel()
 	switch {
 	case err == nil:
 		return answer, nil
@@ -69,24 +69,24 @@ func (c *streamPool) take() *placeStream {
 		return nil
 	}
 	if n := len(c.idle); n > 0 {
-		talk := c.idle[n-1]
+		stream := c.idle[n-1]
 		c.idle = c.idle[:n-1]
-		return talk
+		return stream
 	}
-	talk := new(placeStream)
-	talk.ctx, talk.cancel = context.WithCancel(context.Background())
-	return talk
+	stream := new(placeStream)
+	stream.ctx, stream.cancel = context.WithCancel(context.Background())
+	return stream
 }
 
 // put returns a stream to the pool, or closes it if the pool is full.
-func (c *streamPool) put(talk *placeStream) {
+func (c *streamPool) put(stream *placeStream) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if len(c.idle) >= maxIdleStreams {
-		talk.cancel()
+		stream.cancel()
 		return
 	}
-	c.idle = append(c.idle, talk)
+	c.idle = append(c.idle, stream)
 }
 
 // placeStream is one open PlaceMany stream. It lasts until cancel is called or the connection closes.

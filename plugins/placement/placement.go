@@ -99,7 +99,7 @@ type Batch struct {
 // Object is a row to place. If the table uses placement groups, the row represents its whole group. It is then
 // either the first row of a new group, or an existing row of a group that is in partition Current.
 type Object struct {
-	// Values holds one value for each column of MoveBatch.Table, in the same order. If the policy is a Reader, the
+	// Values holds one value for each column of Batch.Table, in the same order. If the policy is a Reader, the
 	// columns that it did not name are NULL.
 	Values []Value
 	// Home is the partition that static (hash) placement would choose for the object.

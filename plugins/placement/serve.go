@@ -299,7 +299,7 @@ func callPolicy(ctx context.Context, policy Policy, batch *Batch, ask func(Polic
 
 // toStatusError converts a policy's error to a gRPC status error, unless it already is one.
 func toStatusError(err error) error {
-	if _, told := status.FromError(err); told {
+	if _, isStatus := status.FromError(err); isStatus {
 		return err
 	}
 	return status.Error(codes.Unknown, err.Error())

@@ -176,10 +176,10 @@ func completeGoMod(ctx context.Context, dir string) error {
 	cmd.Dir = dir
 	cmd.Env = append(os.Environ(), "GOWORK=off")
 	cmd.Stdout = nil
-	var complaint strings.Builder
-	cmd.Stderr = &complaint
+	var stderr strings.Builder
+	cmd.Stderr = &stderr
 	if err := cmd.Run(); err != nil {
-		return fmt.Errorf("files were written, but could not complete go.mod (run \"go mod tidy\" in %s): %w\n%s", dir, err, complaint.String())
+		return fmt.Errorf("files were written, but could not complete go.mod (run \"go mod tidy\" in %s): %w\n%s", dir, err, stderr.String())
 	}
 	return nil
 }

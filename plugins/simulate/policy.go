@@ -42,10 +42,10 @@ type tablePolicy struct {
 	static  bool
 	columns []string
 	place   func(context.Context, *placement.Batch) ([]placement.Placement, error)
-	// replace is called after an update of any of replaceColumns. It is nil if the policy does not relocate
+	// replace is called after an update of any of relocateColumns. It is nil if the policy does not relocate
 	// objects.
-	replace        func(context.Context, *placement.Batch) ([]placement.Placement, error)
-	replaceColumns []string
+	replace         func(context.Context, *placement.Batch) ([]placement.Placement, error)
+	relocateColumns []string
 	// rebalance is called periodically to move busy placement groups. It is nil if the policy does not rebalance.
 	rebalance func(context.Context, *placement.Balance) ([]placement.Move, error)
 	groups    placement.Table // supplies the table's effective Group and GroupName
@@ -157,8 +157,8 @@ func (p *pluginPolicy) configure(ctx context.Context, options placement.Options,
 			return answer.Placements, err
 		}
 	}
-	out := tablePolicy{place: ask(false), replaceColumns: accepted.ReplaceColumns}
-	if len(out.replaceColumns) > 0 {
+	out := tablePolicy{place: ask(false), relocateColumns: accepted.ReplaceColumns}
+	if len(out.relocateColumns) > 0 {
 		out.replace = ask(true)
 	}
 	if accepted.Rebalances {

@@ -293,7 +293,7 @@ func (w *simulatedCluster) relocateUpdated(ctx context.Context, l *trace.Line) e
 		for column, value := range t.Set {
 			if c := table.Column(column); c >= 0 && c < len(o.values) {
 				o.values[c] = valueOf(value)
-				asked = asked || slices.Contains(table.replaceColumns, column)
+				asked = asked || slices.Contains(table.relocateColumns, column)
 			}
 		}
 		q := changed.forTable(table)

@@ -161,7 +161,7 @@ func plural(n int64, what string) string {
 	return fmt.Sprintf("%d %ss", n, what)
 }
 
-func percent(share float64) string { return fmt.Sprintf("%.1f %%", 100*share) }
+func percent(fraction float64) string { return fmt.Sprintf("%.1f %%", 100*fraction) }
 
 // formatLatency formats l, or returns "" if no calls were made.
 func (o *Outcome) formatLatency(l Latency) string {

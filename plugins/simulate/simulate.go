@@ -266,11 +266,11 @@ func (w *simulatedCluster) finish(commands int64) {
 	if w.out.Calls > 0 {
 		w.out.Mean = Latency(w.spent) / Latency(w.out.Calls)
 	}
-	var most int64
+	var largest int64
 	for i, p := range w.partitions {
 		load := &w.out.Partitions[i]
 		load.Objects, load.Bytes = p.Objects, p.Bytes
-		most = max(most, load.Commands)
+		largest = max(largest, load.Commands)
 	}
-	w.out.Busiest = ratio(most*int64(len(w.partitions)), w.touched)
+	w.out.Busiest = ratio(largest*int64(len(w.partitions)), w.touched)
 }

@@ -182,9 +182,9 @@ func TestMorePartitions(t *testing.T) {
 	if n := len(r.Outcomes[0].Partitions); n != 16 {
 		t.Errorf("%d partitions", n)
 	}
-	least := &r.Outcomes[1]
-	if least.SinglePartitionShare > 0.1 || least.Busiest > 1.1 {
-		t.Errorf("least_loaded: share %.3f, busiest %.3f", least.SinglePartitionShare, least.Busiest)
+	minimum := &r.Outcomes[1]
+	if minimum.SinglePartitionShare > 0.1 || minimum.Busiest > 1.1 {
+		t.Errorf("least_loaded: share %.3f, busiest %.3f", minimum.SinglePartitionShare, minimum.Busiest)
 	}
 }
 

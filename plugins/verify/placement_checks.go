@@ -303,7 +303,7 @@ func (t *verifier) checkStable(ctx context.Context) (string, error) {
 // checkReplace calls Replace for objects that are all in one partition, applies the moves, and checks that a second
 // call moves nothing.
 func (t *verifier) checkReplace(ctx context.Context) (string, error) {
-	if len(t.replaceColumns) == 0 {
+	if len(t.relocateColumns) == 0 {
 		return "not implemented", nil
 	}
 	now := make([]placement.Placement, 100)

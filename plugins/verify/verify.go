@@ -97,17 +97,17 @@ func (r *Report) Print(w io.Writer) {
 
 // verifier runs the checks against one plugin and collects the report.
 type verifier struct {
-	cfg            Config
-	host           *host.Host
-	spec           host.Spec
-	plugin         *host.Plugin
-	replaceColumns []string // columns whose update triggers Replace
-	reads          []int    // indexes of the columns that the policy reads; nil means all
-	objectwise     bool     // the policy declares placement.Objectwise
-	rebalances     bool     // the policy implements placement.Rebalancer
-	section        string   // heading for the checks that are now running
-	panics         *panicLog
-	report         Report
+	cfg             Config
+	host            *host.Host
+	spec            host.Spec
+	plugin          *host.Plugin
+	relocateColumns []string // columns whose update triggers Replace
+	reads           []int    // indexes of the columns that the policy reads; nil means all
+	objectwise      bool     // the policy declares placement.Objectwise
+	rebalances      bool     // the policy implements placement.Rebalancer
+	section         string   // heading for the checks that are now running
+	panics          *panicLog
+	report          Report
 }
 
 // Run verifies the plugin. It returns an error only if the checks could not be run; failed checks appear in the
@@ -211,8 +211,8 @@ func (t *verifier) run(ctx context.Context) {
 
 // check runs one check, adds its result to the report and returns whether it passed. If the plugin crashed, check
 // waits for the restart, so that the next check does not fail too.
-func (t *verifier) check(name, means string, try func() (string, error)) bool {
-	c := Check{Section: t.section, Name: name, Consequence: means}
+func (t *verifier) check(name, consequence string, try func() (string, error)) bool {
+	c := Check{Section: t.section, Name: name, Consequence: consequence}
 	running := host.ProcessID(0)
 	if t.plugin != nil {
 		running = t.plugin.CurrentProcess()
@@ -264,25 +264,25 @@ func (t *verifier) checkConfigure(ctx context.Context) (string, error) {
 	if t.reads, err = accepted.ReadColumnIndexes(&t.cfg.Table); err != nil {
 		return "", err
 	}
-	t.replaceColumns, t.objectwise, t.rebalances = accepted.ReplaceColumns, accepted.Objectwise, accepted.Rebalances
-	for _, c := range t.replaceColumns {
+	t.relocateColumns, t.objectwise, t.rebalances = accepted.ReplaceColumns, accepted.Objectwise, accepted.Rebalances
+	for _, c := range t.relocateColumns {
 		if t.cfg.Table.Column(c) < 0 {
 			return "", fmt.Errorf("ReplaceColumns names column %q, which does not exist in the table", c)
 		}
 	}
-	var says []string
+	var messages []string
 	switch {
 	case t.reads == nil:
 	case len(t.reads) == 0:
-		says = append(says, "reads no columns")
+		messages = append(messages, "reads no columns")
 	default:
-		says = append(says, "reads "+strings.Join(accepted.ReadColumns, ", "))
+		messages = append(messages, "reads "+strings.Join(accepted.ReadColumns, ", "))
 	}
-	if len(t.replaceColumns) > 0 {
-		says = append(says, "relocates after an update of "+strings.Join(t.replaceColumns, ", "))
+	if len(t.relocateColumns) > 0 {
+		messages = append(messages, "relocates after an update of "+strings.Join(t.relocateColumns, ", "))
 	}
 	if t.rebalances {
-		says = append(says, "rebalances placement groups")
+		messages = append(messages, "rebalances placement groups")
 	}
-	return strings.Join(says, "; "), nil
+	return strings.Join(messages, "; "), nil
 }

@@ -122,7 +122,7 @@ func TestRejectedRequestDoesNotFailBatch(t *testing.T) {
 		for i, value := range []string{"1", "nonsense", "3"} {
 			done.Go(func() {
 				answer, err := tg.do(t.Context(), g.requestFor(of, "", value))
-				if refused := value == "nonsense"; (err != nil) != refused || !refused && answer.Placements[0].Partition != uint32(i+1) {
+				if rejected := value == "nonsense"; (err != nil) != rejected || !rejected && answer.Placements[0].Partition != uint32(i+1) {
 					t.Errorf("%s: answer %v, %v", value, answer, err)
 				}
 			})

@@ -108,10 +108,10 @@ func (r *Registry) validateTables(ctx context.Context, policy catalog.PlacementP
 // startError converts a plugin startup failure to an error for the client.
 func startError(policy catalog.PlacementPolicy, err error) error {
 	code := pgerror.ObjectNotInPrerequisiteState
-	var refusal *host.InitError
+	var rejection *host.InitError
 	switch {
-	case errors.As(err, &refusal):
-		return pgerror.New(pgerror.InvalidParameterValue, "placement policy %q: %s", policy.Name, refusal.Message)
+	case errors.As(err, &rejection):
+		return pgerror.New(pgerror.InvalidParameterValue, "placement policy %q: %s", policy.Name, rejection.Message)
 	case errors.Is(err, fs.ErrNotExist):
 		code = pgerror.UndefinedFile
 	}

@@ -78,17 +78,17 @@ func (v *partitionView) fallBack(request *routing.PlacementRequest, i int) (obje
 		return home, nil
 	}
 	var may []object.PartitionID
-	var whys []string
+	var reasons []string
 	for i, p := range v.snap.Partitions {
 		if why, ok := v.allowsAt(i, 0); ok {
 			may = append(may, p.ID)
-		} else if len(whys) < 5 {
-			whys = append(whys, why)
+		} else if len(reasons) < 5 {
+			reasons = append(reasons, why)
 		}
 	}
 	if len(may) == 0 {
 		return 0, pgerror.New(pgerror.ObjectNotInPrerequisiteState, "no partition can accept objects of table %q", v.table.Name).
-			WithDetail("%s", sentence(strings.Join(whys, "; ")))
+			WithDetail("%s", sentence(strings.Join(reasons, "; ")))
 	}
 	h := fnv.New64a()
 	for _, c := range v.table.PrimaryKey {

@@ -68,9 +68,9 @@ func TestReadColumns(t *testing.T) {
 	only("country")
 
 	stop := make(chan struct{})
-	var asking sync.WaitGroup
+	var callCtx sync.WaitGroup
 	for range 4 {
-		asking.Go(func() {
+		callCtx.Go(func() {
 			for {
 				select {
 				case <-stop:
@@ -89,7 +89,7 @@ func TestReadColumns(t *testing.T) {
 		only(column)
 	}
 	close(stop)
-	asking.Wait()
+	callCtx.Wait()
 	if s := f.status("remote"); s.Errors != 0 || s.FallBacks != 0 {
 		t.Errorf("status %+v", s)
 	}
@@ -111,8 +111,8 @@ func TestReadColumnMustExist(t *testing.T) {
 	f.catalog.policies(catalog.PlacementPolicy{Name: "remote", Plugin: f.program("reads-colour")})
 	f.AwaitPlugins(context.Background())
 	_, err := f.Placement(t.Context(), table("remote", nil), "remote", nil)
-	var told *pgerror.Error
-	if !errors.As(err, &told) || !strings.Contains(told.Detail, `policy reads column "colour"`) {
+	var reported *pgerror.Error
+	if !errors.As(err, &reported) || !strings.Contains(reported.Detail, `policy reads column "colour"`) {
 		t.Errorf("error %v", err)
 	}
 }

@@ -25,12 +25,12 @@ const maxRelatedGroups = 8
 
 // resolveRelatedGroups validates a policy's placement.Near declarations for a table. A group name that does not
 // exist is accepted, because it may be created later.
-func resolveRelatedGroups(snap *catalog.Snapshot, t *catalog.Table, said []placement.Near) ([]relatedGroup, error) {
-	if len(said) > maxRelatedGroups {
-		return nil, fmt.Errorf("policy requests %d related groups per object, but at most %d are allowed", len(said), maxRelatedGroups)
+func resolveRelatedGroups(snap *catalog.Snapshot, t *catalog.Table, near []placement.Near) ([]relatedGroup, error) {
+	if len(near) > maxRelatedGroups {
+		return nil, fmt.Errorf("policy requests %d related groups per object, but at most %d are allowed", len(near), maxRelatedGroups)
 	}
 	var out []relatedGroup
-	for _, s := range said {
+	for _, s := range near {
 		n := relatedGroup{group: s.Group}
 		var err error
 		if n.columns, err = columnsOf(t, s.Columns); err != nil {

@@ -26,14 +26,14 @@ type tableInfo struct {
 
 // tableCapabilities caches a plugin process's response to Configure for one version of a table.
 type tableCapabilities struct {
-	version        object.SchemaVersion
-	process        host.ProcessID
-	replaceColumns []int          // columns whose update triggers Replace
-	reads          []int          // sorted indexes of the columns to send; nil means all
-	objectwise     bool           // results of Place may be cached
-	rebalances     bool           // the plugin implements Rebalance
-	near           []relatedGroup // placement groups whose locations the plugin needs
-	failed         time.Time      // when Configure failed; zero if it succeeded
+	version         object.SchemaVersion
+	process         host.ProcessID
+	relocateColumns []int          // columns whose update triggers Replace
+	reads           []int          // sorted indexes of the columns to send; nil means all
+	objectwise      bool           // results of Place may be cached
+	rebalances      bool           // the plugin implements Rebalance
+	near            []relatedGroup // placement groups whose locations the plugin needs
+	failed          time.Time      // when Configure failed; zero if it succeeded
 }
 
 const (
@@ -202,7 +202,7 @@ func (r *Registry) RelocateColumns(t *catalog.Table) []int {
 	}
 	switch {
 	case c != nil:
-		return c.replaceColumns
+		return c.relocateColumns
 	case p == nil || !p.hasStarted():
 		return nil
 	}
@@ -219,7 +219,7 @@ func (r *Registry) mayRelocate(t *catalog.Table) bool {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
 	c := r.capabilities[t.ID]
-	return c == nil || len(c.replaceColumns) > 0
+	return c == nil || len(c.relocateColumns) > 0
 }
 
 // configureTables runs in the background and calls configureTable for all plugin-placed tables whenever a table or
@@ -270,7 +270,7 @@ func (r *Registry) configureTable(t *catalog.Table) {
 		}
 		now = &tableCapabilities{version: t.Version, process: running, failed: time.Now()}
 		if known != nil {
-			now.replaceColumns = known.replaceColumns
+			now.relocateColumns = known.relocateColumns
 		}
 		r.log.Warn("could not configure placement policy for table", "policy", p.name, "table", t.Name, "reason", err)
 	}
@@ -285,18 +285,18 @@ func (r *Registry) configureTable(t *catalog.Table) {
 // fetchCapabilities calls the plugin's Configure method for a table and resolves the column names in the response.
 func (r *Registry) fetchCapabilities(ctx context.Context, plugin *host.Plugin, t *catalog.Table, options map[string]string) (*tableCapabilities, error) {
 	table := r.describeTable(t)
-	said, err := plugin.Configure(ctx, placement.Options(options), table)
+	resp, err := plugin.Configure(ctx, placement.Options(options), table)
 	if err != nil {
 		return nil, err
 	}
-	out := &tableCapabilities{version: t.Version, process: said.Process, objectwise: said.Objectwise, rebalances: said.Rebalances}
-	if out.replaceColumns, err = columnsOf(t, said.ReplaceColumns); err != nil {
+	out := &tableCapabilities{version: t.Version, process: resp.Process, objectwise: resp.Objectwise, rebalances: resp.Rebalances}
+	if out.relocateColumns, err = columnsOf(t, resp.ReplaceColumns); err != nil {
 		return nil, err
 	}
-	if out.near, err = resolveRelatedGroups(r.deps.Catalog.Catalog(), t, said.Near); err != nil {
+	if out.near, err = resolveRelatedGroups(r.deps.Catalog.Catalog(), t, resp.Near); err != nil {
 		return nil, err
 	}
-	out.reads, err = said.ReadColumnIndexes(&table)
+	out.reads, err = resp.ReadColumnIndexes(&table)
 	return out, err
 }
 

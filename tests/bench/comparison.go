@@ -82,12 +82,12 @@ func mean(rounds []result) (m result) {
 		total += r.tps
 	}
 	for _, r := range rounds {
-		share := r.tps / max(total, 1)
+		weight := r.tps / max(total, 1)
 		m.tps += r.tps / float64(len(rounds))
-		m.latency += share * r.latency
-		m.retries += share * r.retries
-		m.failed += share * r.failed
-		m.cpuMillis += share * r.cpuMillis
+		m.latency += weight * r.latency
+		m.retries += weight * r.retries
+		m.failed += weight * r.failed
+		m.cpuMillis += weight * r.cpuMillis
 	}
 	return m
 }

@@ -56,12 +56,12 @@ func (p *placementBench) inserts() {
 		if t.policy == "" {
 			continue
 		}
-		var errors, fallBacks int64
-		err := p.conn.QueryRow(context.Background(), "SELECT sum(errors), sum(fall_backs) FROM ssmr.policies WHERE name = $1", t.policy).Scan(&errors, &fallBacks)
+		var errors, fallbacks int64
+		err := p.conn.QueryRow(context.Background(), "SELECT sum(errors), sum(fall_backs) FROM ssmr.policies WHERE name = $1", t.policy).Scan(&errors, &fallbacks)
 		if err != nil {
 			p.Fatal(err)
 		}
-		fmt.Printf("# %s: %d errors, %d fall-backs\n", t.policy, errors, fallBacks)
+		fmt.Printf("# %s: %d errors, %d fall-backs\n", t.policy, errors, fallbacks)
 	}
 }
 

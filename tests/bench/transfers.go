@@ -85,13 +85,13 @@ func findBranches(ctx context.Context, conn *pgx.Conn) ([]int, error) {
 }
 
 // chooseAccounts returns the part of a script that chooses account a in branch ba and account b in branch bb. The
-// two branches differ in share percent of the transactions.
-func chooseAccounts(branches []int, share int, accounts int) string {
+// two branches differ in the given percentage of the transactions.
+func chooseAccounts(branches []int, percent int, accounts int) string {
 	n := len(branches)
 	var b strings.Builder
 	fmt.Fprintf(&b, "\\set p random(0, %d)\n", n-1)
 	fmt.Fprintf(&b, "\\set d random(1, %d)\n", max(1, n-1))
-	fmt.Fprintf(&b, "\\set q case when random(1, 100) <= %d then mod(:p + :d, %d) else :p end\n", share, n)
+	fmt.Fprintf(&b, "\\set q case when random(1, 100) <= %d then mod(:p + :d, %d) else :p end\n", percent, n)
 	pick := func(from string) string {
 		var c strings.Builder
 		c.WriteString("case")
@@ -138,22 +138,22 @@ func runShares(r *reporter, s system, branches []int, o options) {
 	fmt.Printf("%8s %8s %14s %14s\n", "clients", "share %", "tps", "vs 0%")
 	for _, n := range o.clients {
 		var alone float64
-		for _, share := range crossPartitionPercents {
-			sc := script{name: fmt.Sprintf("share%d", share), text: chooseAccounts(branches, share, accountsPerBranch) + inStatement}
+		for _, percent := range crossPartitionPercents {
+			sc := script{name: fmt.Sprintf("share%d", percent), text: chooseAccounts(branches, percent, accountsPerBranch) + inStatement}
 			var best result
 			for range o.rounds {
 				got, err := pgbench(r, s, sc, n, o.time)
 				if err != nil {
-					r.Fatalf("%s, share %d, %d clients: %v", s.name, share, n, err)
+					r.Fatalf("%s, share %d, %d clients: %v", s.name, percent, n, err)
 				}
 				if got.tps > best.tps {
 					best = got
 				}
 			}
-			if share == 0 {
+			if percent == 0 {
 				alone = best.tps
 			}
-			fmt.Printf("%8d %8d %14.0f %14.2f\n", n, share, best.tps, best.tps/alone)
+			fmt.Printf("%8d %8d %14.0f %14.2f\n", n, percent, best.tps, best.tps/alone)
 		}
 	}
 }

@@ -12,7 +12,7 @@ const (
 func (c *analysis) cycles() {
 	c.graph.index()
 	const all = ww | wr | rw | byTime | wwTime | rwTime | auxiliaryEdge
-	if knots, _ := c.graph.cyclicComponents(all); len(knots) == 0 {
+	if components, _ := c.graph.cyclicComponents(all); len(components) == 0 {
 		return
 	}
 	reported := make([]bool, len(c.history.Transactions))
@@ -24,29 +24,29 @@ func (c *analysis) cycles() {
 		forbidden = forbidden[:2]
 	}
 	for _, mask := range forbidden {
-		knots, of := c.graph.cyclicComponents(mask)
-		for _, knot := range knots {
-			c.reportComponent(knot, of, mask, reported)
+		components, of := c.graph.cyclicComponents(mask)
+		for _, component := range components {
+			c.reportComponent(component, of, mask, reported)
 		}
 	}
 }
 
-func (c *analysis) reportComponent(knot []int32, of []int32, mask edgeKinds, reported []bool) {
-	for _, t := range knot {
+func (c *analysis) reportComponent(component []int32, of []int32, mask edgeKinds, reported []bool) {
+	for _, t := range component {
 		if reported[t] {
 			return
 		}
 	}
-	s := &cycleSearch{graph: &c.graph, of: of, component: of[knot[0]], budget: maxVisits}
+	s := &cycleSearch{graph: &c.graph, of: of, component: of[component[0]], budget: maxVisits}
 	var cycle []dependency
 	if mask&rw != 0 {
-		cycle = s.shortestSingleRW(knot, mask)
+		cycle = s.shortestSingleRW(component, mask)
 	}
 	if cycle == nil {
-		cycle = s.shortest(knot, mask)
+		cycle = s.shortest(component, mask)
 	}
 	if cycle == nil { // the search budget is exhausted
-		c.reportAnomaly("G2", []int{int(knot[0]), int(knot[1])}, "  these transactions are in a cycle that is too long to report\n")
+		c.reportAnomaly("G2", []int{int(component[0]), int(component[1])}, "  these transactions are in a cycle that is too long to report\n")
 		return
 	}
 	transactions := make([]int, len(cycle))
@@ -112,9 +112,9 @@ type predecessor struct {
 }
 
 // shortest returns the shortest cycle that it finds within the search limits.
-func (s *cycleSearch) shortest(knot []int32, mask edgeKinds) []dependency {
+func (s *cycleSearch) shortest(component []int32, mask edgeKinds) []dependency {
 	var best []dependency
-	for _, origin := range knot[:min(len(knot), maxOrigins)] {
+	for _, origin := range component[:min(len(component), maxOrigins)] {
 		if s.budget <= 0 {
 			break
 		}
@@ -127,11 +127,11 @@ func (s *cycleSearch) shortest(knot []int32, mask edgeKinds) []dependency {
 }
 
 // shortestSingleRW returns the shortest cycle with exactly one rw edge, or nil if it finds none.
-func (s *cycleSearch) shortestSingleRW(knot []int32, mask edgeKinds) []dependency {
+func (s *cycleSearch) shortestSingleRW(component []int32, mask edgeKinds) []dependency {
 	const anti = rw | rwTime
 	var best []dependency
 	tried := 0
-	for _, origin := range knot {
+	for _, origin := range component {
 		for i := s.graph.first[origin]; i < s.graph.first[origin+1]; i++ {
 			e := &s.graph.edges[i]
 			if e.kind&mask&anti == 0 || s.of[e.to] != s.component {

@@ -103,7 +103,7 @@ func (c *analysis) addRealTimeEdges() {
 // cyclicComponents returns the strongly connected components that contain more than one transaction, considering
 // only the edge kinds in mask. The result named of maps each node to its component. This is an iterative version of
 // Tarjan's algorithm (R. Tarjan, 1972).
-func (g *graph) cyclicComponents(mask edgeKinds) (knots [][]int32, of []int32) {
+func (g *graph) cyclicComponents(mask edgeKinds) (components [][]int32, of []int32) {
 	const unseen = math.MaxInt32
 	low, of := make([]int32, g.nodes), make([]int32, g.nodes)
 	for i := range low {
@@ -162,9 +162,9 @@ func (g *graph) cyclicComponents(mask edgeKinds) (knots [][]int32, of []int32) {
 			component++
 			if len(members) > 1 {
 				slices.Sort(members)
-				knots = append(knots, members)
+				components = append(components, members)
 			}
 		}
 	}
-	return knots, of
+	return components, of
 }

@@ -199,9 +199,9 @@ func (c *chaos) mover(rnd *rand.Rand) {
 // failures injects faults until the run stops. Each round has every kind of fault once, in random order. A fault
 // affects one node, so that a majority stays available. All nodes are running when failures returns.
 func (c *chaos) failures(rnd *rand.Rand) {
-	pause := func(least, most time.Duration) {
+	pause := func(minimum, maximum time.Duration) {
 		select {
-		case <-time.After(least + time.Duration(rnd.Int64N(int64(most-least)))):
+		case <-time.After(minimum + time.Duration(rnd.Int64N(int64(maximum-minimum)))):
 		case <-c.stop.Done():
 		}
 	}

@@ -74,7 +74,9 @@ func (w *witness) run(c client, node *harness.Node, rnd *rand.Rand) {
 	}
 }
 
-func pause(rnd *rand.Rand, most time.Duration) { time.Sleep(time.Duration(rnd.Int64N(int64(most)))) }
+func pause(rnd *rand.Rand, maximum time.Duration) {
+	time.Sleep(time.Duration(rnd.Int64N(int64(maximum))))
+}
 
 // since returns the state at the given step and all later states.
 func (w *witness) since(step int64) []model {

@@ -50,7 +50,7 @@ func TestMigrationsAreAtomic(t *testing.T) {
 	}
 	admin = harness.Connect(t, cluster.Nodes[1])
 	took := 0
-	for i, told := range committed {
+	for i, reported := range committed {
 		ctx, cancel := context.WithTimeout(context.Background(), 60*time.Second)
 		var noted, rows int
 		if err := admin.QueryRow(ctx, "SELECT count(*) FROM migrations WHERE version = $1", i).Scan(&noted); err != nil {
@@ -62,8 +62,8 @@ func TestMigrationsAreAtomic(t *testing.T) {
 		if err := admin.QueryRow(ctx, fmt.Sprintf("SELECT count(c%d) FROM shared", i)).Scan(&column); (err == nil) != made {
 			t.Errorf("migration %d: table exists: %v, column exists: %v", i, made, err)
 		}
-		if made != (noted == 1) || made && rows != 3 || told && !made {
-			t.Errorf("migration %d: committed %v, recorded %d times, querying its table returned %v and %d rows", i, told, noted, err, rows)
+		if made != (noted == 1) || made && rows != 3 || reported && !made {
+			t.Errorf("migration %d: committed %v, recorded %d times, querying its table returned %v and %d rows", i, reported, noted, err, rows)
 		}
 		if made {
 			took++

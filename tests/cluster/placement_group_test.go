@@ -244,10 +244,10 @@ func whole(t *testing.T, conn *pgx.Conn) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	var owner, least, most int32
-	if _, err := pgx.ForEachRow(rows, []any{&owner, &least, &most}, func() error {
-		if least != most {
-			t.Errorf("placement group %d is in partitions %d and %d", owner, least, most)
+	var owner, minimum, maximum int32
+	if _, err := pgx.ForEachRow(rows, []any{&owner, &minimum, &maximum}, func() error {
+		if minimum != maximum {
+			t.Errorf("placement group %d is in partitions %d and %d", owner, minimum, maximum)
 		}
 		return nil
 	}); err != nil {

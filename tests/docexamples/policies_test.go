@@ -28,8 +28,8 @@ func TestPolicies(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	folder := t.TempDir()
-	dir, jobs := filepath.Join(folder, "ssmr"), filepath.Join(folder, "jobs")
+	policyDir := t.TempDir()
+	dir, jobs := filepath.Join(policyDir, "ssmr"), filepath.Join(policyDir, "jobs")
 	var script strings.Builder
 	script.WriteString("set -m\nset -e\n")
 	for _, b := range block.FindAllStringSubmatch(string(text), -1) {

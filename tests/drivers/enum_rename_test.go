@@ -27,7 +27,7 @@ func TestRenameEnumLabelWithConcurrentSessions(t *testing.T) {
 	defer inOwnSchema(t, changer, other)()
 	must(t, changer, "CREATE TYPE go_phase AS ENUM ('a')")
 	must(t, changer, "CREATE TABLE go_phases (p go_phase)")
-	refused := func(conn *pgx.Conn) {
+	rejected := func(conn *pgx.Conn) {
 		t.Helper()
 		_, err := conn.Exec(limited(t), "COMMIT")
 		if e := failure(t, err); e.Code != "40001" {
@@ -38,19 +38,19 @@ func TestRenameEnumLabelWithConcurrentSessions(t *testing.T) {
 	must(t, changer, "BEGIN") // a table is created after the rename but commits first
 	must(t, changer, "ALTER TYPE go_phase RENAME VALUE 'a' TO 'b'")
 	must(t, other, "CREATE TABLE go_early AS SELECT 'a'::go_phase")
-	refused(changer)
+	rejected(changer)
 
 	for _, create := range []string{"CREATE VIEW go_seen AS SELECT 'a'::go_phase", "CREATE DOMAIN go_begun AS go_phase DEFAULT 'a'"} {
 		must(t, changer, "BEGIN")
 		must(t, changer, "ALTER TYPE go_phase RENAME VALUE 'a' TO 'b'")
 		must(t, other, create)
-		refused(changer)
+		rejected(changer)
 	}
 
 	must(t, other, "BEGIN") // a table is created before the rename but commits later
 	must(t, other, "CREATE TABLE go_late AS SELECT 'a'::go_phase")
 	must(t, changer, "ALTER TYPE go_phase RENAME VALUE 'a' TO 'b'")
-	refused(other)
+	rejected(other)
 
 	wire := other.PgConn().Frontend() // a parameter is bound before the rename
 	exchange := func(last pgproto3.BackendMessage, messages ...pgproto3.FrontendMessage) {

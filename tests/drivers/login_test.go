@@ -27,11 +27,11 @@ import (
 type login struct {
 	name string
 	url  string // the part after postgres://, with placeholders HOST and CERTS
-	// refusal is the expected error, starting with its SQLSTATE. It is "" if the login succeeds, and "client" if
+	// rejection is the expected error, starting with its SQLSTATE. It is "" if the login succeeds, and "client" if
 	// the client rejects the server.
-	refusal string
-	only    string // the drivers that support the option; "" means all
-	ssmr    bool   // true if PostgreSQL 15 behaves differently
+	rejection string
+	only      string // the drivers that support the option; "" means all
+	ssmr      bool   // true if PostgreSQL 15 behaves differently
 }
 
 const verified = "?sslmode=verify-full&sslrootcert=CERTS/ca.crt"
@@ -58,25 +58,25 @@ var logins = []login{
 	{name: "Unicode password", url: "grace:h%C3%B6pper%E2%80%89%C2%AA@HOST/app" + verified, only: "psql psycopg2 node"}, // the other drivers do not normalize passwords
 	{name: "channel binding", url: "ada:lovelace@HOST/app" + verified + "&channel_binding=require", only: "pgx psql psycopg2 node"},
 	{name: "TLS at once", url: "ada:lovelace@HOST/app" + verified + "&sslnegotiation=direct", only: "pgx node", ssmr: true}, // lib/pq does not send the ALPN protocol name
-	{name: "wrong password", url: "ada:wrong@HOST/app" + verified, refusal: wrongPassword + `ada"`},
-	{name: "wrong password, channel binding", url: "ada:wrong@HOST/app" + verified + "&channel_binding=require", only: "pgx psql psycopg2 node", refusal: wrongPassword + `ada"`},
-	{name: "unknown user", url: "nobody:wrong@HOST/app" + verified, refusal: wrongPassword + `nobody"`},
-	{name: "user without a password", url: "blank:wrong@HOST/app" + verified, refusal: wrongPassword + `blank"`},
-	{name: "expired password", url: "late:past@HOST/app" + verified, refusal: wrongPassword + `late"`},
-	{name: "user who may not log in", url: "eve:apple@HOST/app" + verified, refusal: `28000 role "eve" is not permitted to log in`},
-	{name: "without encryption", url: "ada:lovelace@HOST/app?sslmode=disable", refusal: noRule + ", no encryption"},
-	{name: "barred", url: "ada:lovelace@HOST/barred?sslmode=disable", refusal: `28000 (access rules reject|pg_hba\.conf rejects) connection for host`},
+	{name: "wrong password", url: "ada:wrong@HOST/app" + verified, rejection: wrongPassword + `ada"`},
+	{name: "wrong password, channel binding", url: "ada:wrong@HOST/app" + verified + "&channel_binding=require", only: "pgx psql psycopg2 node", rejection: wrongPassword + `ada"`},
+	{name: "unknown user", url: "nobody:wrong@HOST/app" + verified, rejection: wrongPassword + `nobody"`},
+	{name: "user without a password", url: "blank:wrong@HOST/app" + verified, rejection: wrongPassword + `blank"`},
+	{name: "expired password", url: "late:past@HOST/app" + verified, rejection: wrongPassword + `late"`},
+	{name: "user who may not log in", url: "eve:apple@HOST/app" + verified, rejection: `28000 role "eve" is not permitted to log in`},
+	{name: "without encryption", url: "ada:lovelace@HOST/app?sslmode=disable", rejection: noRule + ", no encryption"},
+	{name: "barred", url: "ada:lovelace@HOST/barred?sslmode=disable", rejection: `28000 (access rules reject|pg_hba\.conf rejects) connection for host`},
 	{name: "certificate", url: "ada@HOST/sealed" + shows("ada")},
-	{name: "another user's certificate", url: "ada@HOST/sealed" + shows("eve"), refusal: `28000 certificate authentication failed for user "ada"`},
-	{name: "no certificate", url: "ada@HOST/sealed" + verified, refusal: `28000 connection requires a valid client certificate`},
-	{name: "certificate of an unknown user", url: "nobody@HOST/sealed" + shows("nobody"), refusal: `28000 role "nobody" does not exist`},
-	{name: "expired certificate", url: "late@HOST/sealed" + shows("late"), refusal: "client"},
+	{name: "another user's certificate", url: "ada@HOST/sealed" + shows("eve"), rejection: `28000 certificate authentication failed for user "ada"`},
+	{name: "no certificate", url: "ada@HOST/sealed" + verified, rejection: `28000 connection requires a valid client certificate`},
+	{name: "certificate of an unknown user", url: "nobody@HOST/sealed" + shows("nobody"), rejection: `28000 role "nobody" does not exist`},
+	{name: "expired certificate", url: "late@HOST/sealed" + shows("late"), rejection: "client"},
 	{name: "certificate and password", url: "ada:lovelace@HOST/strict" + shows("ada")},
-	{name: "certificate and wrong password", url: "ada:wrong@HOST/strict" + shows("ada"), refusal: wrongPassword + `ada"`},
+	{name: "certificate and wrong password", url: "ada:wrong@HOST/strict" + shows("ada"), rejection: wrongPassword + `ada"`},
 }
 
 // deceived are the logins to try while the server presents a certificate that clients must reject.
-var deceived = []login{{name: "server", url: "ada:lovelace@HOST/app" + verified, refusal: "client"}}
+var deceived = []login{{name: "server", url: "ada:lovelace@HOST/app" + verified, rejection: "client"}}
 
 // driver is a client library under test. try connects to each URL and returns one result per URL: "" on success, or
 // else the error message, preceded by the SQLSTATE if the driver exposes it.
@@ -188,7 +188,7 @@ func TestLogins(t *testing.T) {
 		}
 		for i, got := range d.try(t, urls) {
 			if l := asked[i]; !l.fits(got) {
-				t.Errorf("%s: %q, not %q", l.name, got, l.refusal)
+				t.Errorf("%s: %q, not %q", l.name, got, l.rejection)
 			}
 		}
 	}
@@ -211,7 +211,7 @@ func TestUnknownDatabase(t *testing.T) {
 		t.Skip("applies only to ssmr")
 	}
 	address := harness.Start(t, 1, "--database", "test").Nodes[0].SQL
-	unknown := login{refusal: `3D000 database "other" does not exist`}
+	unknown := login{rejection: `3D000 database "other" does not exist`}
 	for _, d := range loginDrivers {
 		t.Run(d.name, func(t *testing.T) {
 			got := d.try(t, []string{"postgres://ada@" + address + "/test?sslmode=disable", "postgres://ada@" + address + "/other?sslmode=disable"})
@@ -275,12 +275,12 @@ func TestPostgresAndTemplateDatabasesExist(t *testing.T) {
 // for login errors.
 func (l *login) fits(got string) bool {
 	switch {
-	case l.refusal == "":
+	case l.rejection == "":
 		return got == ""
-	case l.refusal == "client":
+	case l.rejection == "client":
 		return got != "" && !regexp.MustCompile(`^[0-9A-Z]{5} |FATAL`).MatchString(got)
 	}
-	code, message, _ := strings.Cut(l.refusal, " ")
+	code, message, _ := strings.Cut(l.rejection, " ")
 	return regexp.MustCompile(`^`+code+` `+message).MatchString(got) || regexp.MustCompile(`FATAL:  `+message).MatchString(got)
 }
 

@@ -61,8 +61,8 @@ type clusterConfig struct {
 }
 
 // newTestCluster starts a cluster and waits until it is ready.
-func newTestCluster(r harness.Reporter, cfg clusterConfig, log *history, v *verdict, say func(string, ...any)) (*testCluster, error) {
-	s := &testCluster{log: log, verdict: v, logf: say, hooks: cfg.hooks, clocks: cfg.clocks}
+func newTestCluster(r harness.Reporter, cfg clusterConfig, log *history, v *verdict, logf func(string, ...any)) (*testCluster, error) {
+	s := &testCluster{log: log, verdict: v, logf: logf, hooks: cfg.hooks, clocks: cfg.clocks}
 	cluster := harness.Prepare(r, cfg.nodes, "--raft-groups", strconv.Itoa(cfg.groups))
 	var names, addresses []string
 	if cfg.nodes > 1 {

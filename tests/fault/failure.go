@@ -78,14 +78,14 @@ func (s *injector) randomNodes() []*node {
 }
 
 // between returns a random duration.
-func (s *injector) between(least, most time.Duration) time.Duration {
-	return least + time.Duration(s.rnd.Int64N(int64(most-least)))
+func (s *injector) between(lo, hi time.Duration) time.Duration {
+	return lo + time.Duration(s.rnd.Int64N(int64(hi-lo)))
 }
 
 // wait sleeps for a random time, or until the run ends.
-func (s *injector) wait(least, most time.Duration) {
+func (s *injector) wait(lo, hi time.Duration) {
 	select {
-	case <-time.After(s.between(least, most)):
+	case <-time.After(s.between(lo, hi)):
 	case <-s.stop.Done():
 	}
 }

@@ -152,10 +152,10 @@ func directoryID(dir string) (id string) {
 
 // damageVictim stops the victim, calls damage, restarts the victim and waits until it is repaired.
 //
-// If tempting is true, it first arranges the situation in which a vote by the victim would lose writes: a second
+// If unsafeVote is true, it first arranges the situation in which a vote by the victim would lose writes: a second
 // node lags, and all up-to-date nodes stay down while the victim and the lagging node run. Otherwise the other
 // replicas are up to date.
-func (s *injector) damageVictim(tempting bool, damage func() error) {
+func (s *injector) damageVictim(unsafeVote bool, damage func() error) {
 	if !s.awaitRepaired() {
 		return
 	}
@@ -163,7 +163,7 @@ func (s *injector) damageVictim(tempting bool, damage func() error) {
 	others := slices.DeleteFunc(slices.Clone(s.nodes), func(other *node) bool { return other == n })
 	s.rnd.Shuffle(len(others), func(i, j int) { others[i], others[j] = others[j], others[i] })
 	behind, current := others[:len(s.nodes)/2], others[len(s.nodes)/2:]
-	if tempting {
+	if unsafeVote {
 		s.announce("kill -9 %s, and later all others; %s will start first, with damaged %s", namesOf(behind), namesOf(behind), n.Name)
 		for _, other := range behind {
 			other.kill()
@@ -173,18 +173,18 @@ func (s *injector) damageVictim(tempting bool, damage func() error) {
 			other.kill()
 		}
 	}
-	if !tempting && s.rnd.IntN(3) == 0 {
+	if !unsafeVote && s.rnd.IntN(3) == 0 {
 		n.terminate()
 	} else {
 		n.kill()
 	}
-	if tempting || s.awaitCaughtUp(n) {
+	if unsafeVote || s.awaitCaughtUp(n) {
 		if err := damage(); err != nil {
 			s.verdict.markInconclusive("could not damage %s: %v", n.Name, err)
 		}
 	}
 	n.start()
-	if tempting {
+	if unsafeVote {
 		for _, other := range behind {
 			other.start()
 		}

@@ -7,40 +7,40 @@ import (
 
 // netsplit cuts nodes off from each other for a while.
 func netsplit(s *injector) {
-	lonely := s.randomNode()
+	isolated := s.randomNode()
 	cut := func(from, to *node) { s.network.cut(from.Name, to.Name) }
 	what := ""
 	switch kind := s.rnd.IntN(5); kind {
 	case 0, 1: // isolate one node in both directions
-		what = fmt.Sprintf("%s is cut off", lonely.Name)
+		what = fmt.Sprintf("%s is cut off", isolated.Name)
 		for _, n := range s.nodes {
-			if n != lonely {
-				cut(lonely, n)
-				cut(n, lonely)
+			if n != isolated {
+				cut(isolated, n)
+				cut(n, isolated)
 			}
 		}
 	case 2:
-		what = fmt.Sprintf("%s cannot receive", lonely.Name)
+		what = fmt.Sprintf("%s cannot receive", isolated.Name)
 		for _, n := range s.nodes {
-			if n != lonely {
-				cut(n, lonely)
+			if n != isolated {
+				cut(n, isolated)
 			}
 		}
 	case 3:
-		what = fmt.Sprintf("%s cannot send", lonely.Name)
+		what = fmt.Sprintf("%s cannot send", isolated.Name)
 		for _, n := range s.nodes {
-			if n != lonely {
-				cut(lonely, n)
+			if n != isolated {
+				cut(isolated, n)
 			}
 		}
 	case 4: // cut only the link between two nodes
 		other := s.randomNode()
-		for other == lonely {
+		for other == isolated {
 			other = s.randomNode()
 		}
-		what = fmt.Sprintf("%s and %s cannot reach each other", lonely.Name, other.Name)
-		cut(lonely, other)
-		cut(other, lonely)
+		what = fmt.Sprintf("%s and %s cannot reach each other", isolated.Name, other.Name)
+		cut(isolated, other)
+		cut(other, isolated)
 	}
 	s.announce("netsplit: %s", what)
 	s.wait(300*time.Millisecond, 8*time.Second)
@@ -49,12 +49,12 @@ func netsplit(s *injector) {
 
 // slowNet delays the messages between some pairs of nodes.
 func slowNet(s *injector) {
-	most := s.between(2*time.Millisecond, 300*time.Millisecond)
-	s.announce("slow network, up to %s", most.Round(time.Millisecond))
+	maxDelay := s.between(2*time.Millisecond, 300*time.Millisecond)
+	s.announce("slow network, up to %s", maxDelay.Round(time.Millisecond))
 	for _, from := range s.nodes {
 		for _, to := range s.nodes {
 			if from != to && s.rnd.IntN(2) == 0 {
-				s.network.slow(from.Name, to.Name, s.between(time.Millisecond, most))
+				s.network.slow(from.Name, to.Name, s.between(time.Millisecond, maxDelay))
 			}
 		}
 	}

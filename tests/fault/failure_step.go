@@ -46,8 +46,8 @@ func failAtCrashPoint(s *injector) {
 
 // awaitCrashPoint waits for a node to reach the crash point and returns that node. It returns nil if no node does
 // so in time.
-func (s *injector) awaitCrashPoint(most time.Duration) *node {
-	for deadline := time.Now().Add(most); time.Now().Before(deadline) && s.stop.Err() == nil; time.Sleep(5 * time.Millisecond) {
+func (s *injector) awaitCrashPoint(timeout time.Duration) *node {
+	for deadline := time.Now().Add(timeout); time.Now().Before(deadline) && s.stop.Err() == nil; time.Sleep(5 * time.Millisecond) {
 		for _, n := range s.nodes {
 			if _, err := os.Stat(n.step); os.IsNotExist(err) {
 				return n

@@ -37,21 +37,21 @@ func tornLog(s *injector) {
 
 // tear damages the end of a log.
 func tear(rnd *rand.Rand, content []byte) (torn []byte, what string) {
-	rubbish := make([]byte, 1+rnd.IntN(5000))
-	for i := range rubbish {
-		rubbish[i] = byte(rnd.Uint32())
+	garbage := make([]byte, 1+rnd.IntN(5000))
+	for i := range garbage {
+		garbage[i] = byte(rnd.Uint32())
 	}
 	switch n := min(len(content), 1+rnd.IntN(3000)); rnd.IntN(4) {
 	case 0:
 		return content[:len(content)-n], fmt.Sprintf("ends %d bytes early", n)
 	case 1:
-		copy(content[len(content)-n:], rubbish)
-		return content, fmt.Sprintf("ends in %d bytes of garbage", min(n, len(rubbish)))
+		copy(content[len(content)-n:], garbage)
+		return content, fmt.Sprintf("ends in %d bytes of garbage", min(n, len(garbage)))
 	case 2:
 		clear(content[len(content)-n:])
 		return content, fmt.Sprintf("ends in %d bytes of zeros", n)
 	}
-	return append(content, rubbish...), fmt.Sprintf("has %d bytes of garbage appended", len(rubbish))
+	return append(content, garbage...), fmt.Sprintf("has %d bytes of garbage appended", len(garbage))
 }
 
 // awaitCaughtUp waits until all replicas hold the same data, ignoring those on the node that is down. It returns

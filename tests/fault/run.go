@@ -64,14 +64,14 @@ type testRun struct {
 	transactions bool
 }
 
-// start performs a complete run and returns its verdict. It prints progress through say.
-func start(cfg config, report harness.Reporter, say func(string, ...any)) (*verdict, error) {
+// start performs a complete run and returns its verdict. It prints progress through logf.
+func start(cfg config, report harness.Reporter, logf func(string, ...any)) (*verdict, error) {
 	log, err := newHistory(cfg.history)
 	if err != nil {
 		return nil, err
 	}
-	r := &testRun{cfg: cfg, report: report, logf: say, log: log, verdict: &verdict{}, backgroundCounts: make(map[string]*outcomeCounts), grouped: make(map[string]bool)}
-	say("seed %d, %s, %d nodes, %d Raft groups, %d clients per workload; history: %s",
+	r := &testRun{cfg: cfg, report: report, logf: logf, log: log, verdict: &verdict{}, backgroundCounts: make(map[string]*outcomeCounts), grouped: make(map[string]bool)}
+	logf("seed %d, %s, %d nodes, %d Raft groups, %d clients per workload; history: %s",
 		cfg.seed, cfg.duration, cfg.nodes, cfg.groups, cfg.clients, cfg.history)
 	if err := r.prepare(); err != nil {
 		_ = log.close()
@@ -203,14 +203,14 @@ func (r *testRun) drive() {
 		c := r.client(b.name, 0, streamBackground+uint64(i), t)
 		running.Go(func() { b.run(stop, c, r.tables()) })
 	}
-	var struck map[string]int
+	var injected map[string]int
 	running.Go(func() {
 		if len(r.cfg.failures) > 0 {
-			struck = injectFailures(&injector{testCluster: r.cluster, rnd: r.rand(streamFailures), stop: stop, tables: r.tables(), maxGap: min(r.cfg.duration/8, maxFailureGap)}, r.cfg.failures)
+			injected = injectFailures(&injector{testCluster: r.cluster, rnd: r.rand(streamFailures), stop: stop, tables: r.tables(), maxGap: min(r.cfg.duration/8, maxFailureGap)}, r.cfg.failures)
 		}
 	})
 	running.Wait()
-	r.summary(struck)
+	r.summary(injected)
 }
 
 const (
@@ -231,7 +231,7 @@ func (r *testRun) awaitEnd() {
 }
 
 // summary prints the outcome counts and the number of failures of each kind.
-func (r *testRun) summary(struck map[string]int) {
+func (r *testRun) summary(injected map[string]int) {
 	for _, l := range r.workloads {
 		r.logf("%s: %s", l.name, l.tally)
 		if l.tally.done() < minSuccesses {
@@ -242,8 +242,8 @@ func (r *testRun) summary(struck map[string]int) {
 		r.logf("%s: %s", b.name, r.backgroundCounts[b.name])
 	}
 	var parts []string
-	for _, name := range slices.Sorted(maps.Keys(struck)) {
-		parts = append(parts, fmt.Sprintf("%d %s", struck[name], name))
+	for _, name := range slices.Sorted(maps.Keys(injected)) {
+		parts = append(parts, fmt.Sprintf("%d %s", injected[name], name))
 	}
 	if len(parts) > 0 {
 		r.logf("failures: %s", strings.Join(parts, ", "))

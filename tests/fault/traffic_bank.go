@@ -66,12 +66,12 @@ func (b *bankTraffic) step(c *client) {
 	}
 	pair := randomDistinct(c.rnd, 2, bankAccounts)
 	t := bankTransfer{from: pair[0], to: pair[1], amount: 1 + c.rnd.Int64N(40)}
-	way := c.rnd.IntN(5)
+	choice := c.rnd.IntN(5)
 	if !c.transactions {
-		way = 0
+		choice = 0
 	}
 	t.result = c.run(fmt.Sprintf("transfer %d from %d to %d", t.amount, t.from, t.to), func(ctx context.Context, o *operation) error {
-		switch way {
+		switch choice {
 		case 0:
 			return t.singleStatement(ctx, o)
 		case 1:
@@ -141,26 +141,26 @@ func (t *bankTransfer) relativeUpdates(ctx context.Context, o *operation, begin 
 	})
 }
 
-// read reads all accounts with the method that way selects, and appends the result to into.
-func (b *bankTraffic) read(c *client, way int, into *[]bankRead) error {
+// read reads all accounts with the method that choice selects, and appends the result to into.
+func (b *bankTraffic) read(c *client, choice int, into *[]bankRead) error {
 	r := bankRead{balances: make(map[int64]int64), how: [...]string{
 		"a scan", "keys", "a transaction", "a transaction that writes", "a statement of a READ COMMITTED transaction",
 		"one statement per account",
-	}[way]}
+	}[choice]}
 
 	if !c.transactions {
-		way %= 2
+		choice %= 2
 	}
 	consistent := false // true once all accounts are read, even if the transaction then fails
 	r.result = c.run("read all by "+r.how, func(ctx context.Context, o *operation) (err error) {
 		defer func() { o.note("%v", r.balances) }()
-		switch way {
+		switch choice {
 		case 0:
 			return queryPairs(ctx, o.conn, r.balances, "SELECT id, balance FROM bank")
 		case 1:
 			return queryPairs(ctx, o.conn, r.balances, "SELECT id, balance FROM bank WHERE id = ANY ($1)", randomDistinct(c.rnd, bankAccounts, bankAccounts))
 		}
-		if way == 4 {
+		if choice == 4 {
 			return o.transaction(ctx, beginReadCommitted, func() error {
 				if _, err := o.conn.Exec(ctx, "SELECT id FROM bank WHERE id = $1", c.rnd.Int64N(bankAccounts)); err != nil {
 					return err
@@ -168,7 +168,7 @@ func (b *bankTraffic) read(c *client, way int, into *[]bankRead) error {
 				return queryPairs(ctx, o.conn, r.balances, "SELECT id, balance FROM bank")
 			})
 		}
-		if way == 5 {
+		if choice == 5 {
 			return o.transaction(ctx, beginSerializable, func() error {
 				for _, id := range randomDistinct(c.rnd, bankAccounts, bankAccounts) {
 					if err := queryPairs(ctx, o.conn, r.balances, "SELECT id, balance FROM bank WHERE id = $1", id); err != nil {
@@ -180,7 +180,7 @@ func (b *bankTraffic) read(c *client, way int, into *[]bankRead) error {
 			})
 		}
 		begin := beginSnapshot
-		if way == 3 {
+		if choice == 3 {
 			begin = beginSerializable
 		}
 		return o.transaction(ctx, begin, func() error {
@@ -191,7 +191,7 @@ func (b *bankTraffic) read(c *client, way int, into *[]bankRead) error {
 				}
 			}
 			consistent = true
-			if way == 3 {
+			if choice == 3 {
 				_, err := o.conn.Exec(ctx, "UPDATE bank SET balance = balance WHERE id = $1", middle)
 				return err
 			}
@@ -226,12 +226,12 @@ func checkSums(reads []bankRead, transfers []bankTransfer) []violation {
 	var out []violation
 	for i := range reads {
 		r := &reads[i]
-		sum, least := int64(0), int64(0)
+		sum, lo := int64(0), int64(0)
 		for _, n := range r.balances {
 			sum += n
-			least = min(least, n)
+			lo = min(lo, n)
 		}
-		if sum == bankAccounts*bankBalance && len(r.balances) == bankAccounts && least == 0 {
+		if sum == bankAccounts*bankBalance && len(r.balances) == bankAccounts && lo == 0 {
 			continue
 		}
 		lines := []string{r.describe()}
@@ -250,26 +250,26 @@ func checkSums(reads []bankRead, transfers []bankTransfer) []violation {
 // checkBalances checks that the final balances match the transfers.
 func checkBalances(transfers []bankTransfer, finals []bankRead) []violation {
 	var out []violation
-	least, most := make(map[int64]int64), make(map[int64]int64)
+	lo, hi := make(map[int64]int64), make(map[int64]int64)
 	for id := range int64(bankAccounts) {
-		least[id], most[id] = bankBalance, bankBalance
+		lo[id], hi[id] = bankBalance, bankBalance
 	}
 	for _, t := range transfers {
 		if t.outcome == rejected {
 			continue
 		}
-		least[t.from] -= t.amount
-		most[t.to] += t.amount
+		lo[t.from] -= t.amount
+		hi[t.to] += t.amount
 		if t.outcome == done {
-			most[t.from] -= t.amount
-			least[t.to] += t.amount
+			hi[t.from] -= t.amount
+			lo[t.to] += t.amount
 		}
 	}
 	for i := range finals {
 		for id, n := range finals[i].balances {
-			if n < least[id] || n > most[id] {
+			if n < lo[id] || n > hi[id] {
 				out = append(out, violation{where: "bank", text: finals[i].describe(),
-					what: fmt.Sprintf("account %d has a final balance of %d; the transfers allow %d to %d", id, n, least[id], most[id])})
+					what: fmt.Sprintf("account %d has a final balance of %d; the transfers allow %d to %d", id, n, lo[id], hi[id])})
 			}
 		}
 	}

@@ -47,18 +47,18 @@ func (t *constraintTraffic) step(c *client) {
 			return err
 		})
 	}
-	switch way := c.rnd.IntN(12); {
-	case way < 2:
+	switch choice := c.rnd.IntN(12); {
+	case choice < 2:
 		change("INSERT INTO owner (id, name) VALUES ($1, $2)", id, label)
-	case way < 4:
+	case choice < 4:
 		change("INSERT INTO thing (id, n, label) VALUES ($1, $2, $3)", id, n, label)
-	case way < 6:
+	case choice < 6:
 		change("UPDATE thing SET label = $3 WHERE id = $1 AND n = $2", id, n, label)
-	case way == 6:
+	case choice == 6:
 		change("DELETE FROM thing WHERE id = $1 AND n = $2", id, n)
-	case way == 7 && c.rnd.IntN(2) == 0:
+	case choice == 7 && c.rnd.IntN(2) == 0:
 		change("DELETE FROM owner WHERE id = $1", id)
-	case way < 10 && c.transactions:
+	case choice < 10 && c.transactions:
 		t.insertAndVerifyRejection(c, id, n, label)
 	default:
 		t.checkInvariants(c)

@@ -110,8 +110,8 @@ func checkCounts(counts, finals []counterOp) []violation {
 	}
 	for i := range finals {
 		for key, n := range finals[i].values {
-			if least, most := acknowledged[key], acknowledged[key]+possible[key]; n < least || n > most {
-				bad(fmt.Sprintf("row %d is %d in the end; %d updates of it were acknowledged, %d more are unknown", key, n, least, possible[key]),
+			if lo, hi := acknowledged[key], acknowledged[key]+possible[key]; n < lo || n > hi {
+				bad(fmt.Sprintf("row %d is %d in the end; %d updates of it were acknowledged, %d more are unknown", key, n, lo, possible[key]),
 					finals[i].describe())
 			}
 		}

@@ -77,12 +77,12 @@ func (f *longForkTraffic) read(c *client, group int64) error {
 		keys = append(keys, group*forkKeys+i)
 	}
 	var r forkRead
-	way := c.rnd.IntN(3)
-	if way == 2 && !c.transactions {
-		way = 0
+	choice := c.rnd.IntN(3)
+	if choice == 2 && !c.transactions {
+		choice = 0
 	}
 	r.result = c.run(fmt.Sprintf("read group %d", group), func(ctx context.Context, o *operation) (err error) {
-		switch way {
+		switch choice {
 		case 0:
 			r.found, err = queryIDs(ctx, o.conn, "SELECT id FROM fork WHERE id >= $1 AND id <= $2", keys[0], keys[forkKeys-1])
 		case 1:

@@ -58,26 +58,26 @@ func (t *orderTraffic) step(c *client) {
 			return err
 		})
 	}
-	switch way := c.rnd.IntN(20); {
-	case way < 2:
+	switch choice := c.rnd.IntN(20); {
+	case choice < 2:
 		change("INSERT INTO customer (id, email) VALUES ($1, $2)", customer, email)
-	case way < 4:
+	case choice < 4:
 		change("INSERT INTO customer AS c (id, email) VALUES ($1, $2) ON CONFLICT (email) DO UPDATE SET visits = c.visits + 1", customer, email)
-	case way == 4:
+	case choice == 4:
 		change("UPDATE customer SET email = $2 WHERE id = $1", customer, email)
-	case way == 5 && c.rnd.IntN(3) == 0:
+	case choice == 5 && c.rnd.IntN(3) == 0:
 		change("DELETE FROM customer WHERE id = $1", customer)
-	case way < 10 && c.transactions:
+	case choice < 10 && c.transactions:
 		t.buy(c, customer, order)
-	case way < 13:
+	case choice < 13:
 		change("UPDATE purchase SET state = (state + 1) % $2 WHERE id = $1", order, orderStates)
-	case way == 13:
+	case choice == 13:
 		change("UPDATE purchase SET state = 0 WHERE state = $1 AND total < $2", c.rnd.Int64N(orderStates), c.rnd.Int64N(20))
-	case way == 14:
+	case choice == 14:
 		change("DELETE FROM purchase WHERE id = $1", order)
-	case way < 18:
+	case choice < 18:
 		_ = t.checkIndex(c)
-	case way == 18 && c.transactions:
+	case choice == 18 && c.transactions:
 		t.audit(c, customer)
 	default:
 		_ = t.checkInvariants(c)

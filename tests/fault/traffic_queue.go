@@ -124,11 +124,11 @@ func checkQueue(put map[int64]result, taken []queueTake, leftover []queueFinalRe
 		out = append(out, violation{where: "queue", what: what, text: explain(lines...)})
 	}
 	by := make(map[int64]*queueTake)
-	perhaps := make(map[int64]bool)
+	ambiguous := make(map[int64]bool)
 	for i := range taken {
 		t := &taken[i]
 		if t.outcome == unknown {
-			perhaps[t.id] = true
+			ambiguous[t.id] = true
 			continue
 		}
 		in, known := put[t.id]
@@ -146,13 +146,13 @@ func checkQueue(put map[int64]result, taken []queueTake, leftover []queueFinalRe
 		left := &leftover[i]
 		slices.Sort(left.ids)
 		for id, in := range put {
-			_, there := slices.BinarySearch(left.ids, id)
+			_, exists := slices.BinarySearch(left.ids, id)
 			switch {
-			case there && by[id] != nil:
+			case exists && by[id] != nil:
 				bad(fmt.Sprintf("item %d was taken and is there still", id), by[id].describe(), left.span())
-			case there && in.outcome == rejected:
+			case exists && in.outcome == rejected:
 				bad(fmt.Sprintf("item %d is there, and its insert was refused", id), in.span()+": put", left.span())
-			case !there && in.outcome == done && by[id] == nil && !perhaps[id]:
+			case !exists && in.outcome == done && by[id] == nil && !ambiguous[id]:
 				bad(fmt.Sprintf("item %d is lost", id), in.span()+": put", left.span())
 			}
 		}

@@ -50,14 +50,14 @@ func (*roomTraffic) tables() []table {
 
 func (t *roomTraffic) step(c *client) {
 	id, room := c.rnd.Int64N(roomPosts), c.rnd.Int64N(roomCount)
-	switch way := c.rnd.IntN(8); {
-	case way < 3:
+	switch choice := c.rnd.IntN(8); {
+	case choice < 3:
 		t.change(c, "UPDATE post SET room = $2, n = n + 1 WHERE id = $1", id, room)
-	case way < 5:
+	case choice < 5:
 		t.change(c, "INSERT INTO post (id, room, n) VALUES ($1, $2, 0) ON CONFLICT (id) DO UPDATE SET room = excluded.room, n = post.n + 1", id, room)
-	case way == 5 && c.transactions:
+	case choice == 5 && c.transactions:
 		t.visit(c)
-	case way == 6:
+	case choice == 6:
 		c.run("check the rooms' partitions", func(ctx context.Context, o *operation) error { return checkRoomsIntact(ctx, o.conn) })
 	default:
 		c.run("read all posts", func(ctx context.Context, o *operation) error {
@@ -134,12 +134,12 @@ func (t *roomTraffic) finish(c *client) error {
 		if err != nil {
 			return err
 		}
-		sum, least := int64(0), t.changed.Load()
+		sum, lo := int64(0), t.changed.Load()
 		for _, n := range found {
 			sum += n
 		}
-		if most := least + t.unknown.Load(); sum < least || sum > most {
-			return wrongResultError(fmt.Sprintf("posts were changed %d times, want %d to %d", sum, least, most))
+		if hi := lo + t.unknown.Load(); sum < lo || sum > hi {
+			return wrongResultError(fmt.Sprintf("posts were changed %d times, want %d to %d", sum, lo, hi))
 		}
 		return checkRoomsIntact(ctx, o.conn)
 	}).err

@@ -241,13 +241,13 @@ func checkSet(inserts []setInsert, scans []setScan) []violation {
 
 // compare reports a violation if the scan wrongly missed rows of the insert.
 func (s *setScan) compare(in *setInsert, seen map[int64]*setScan) []violation {
-	var missing, there []int64
+	var missing, exists []int64
 	for _, id := range in.ids {
 		if id < s.from || id >= s.to {
 			continue
 		}
 		if _, found := slices.BinarySearch(s.ids, id); found {
-			there = append(there, id)
+			exists = append(exists, id)
 		} else {
 			missing = append(missing, id)
 		}
@@ -261,8 +261,8 @@ func (s *setScan) compare(in *setInsert, seen map[int64]*setScan) []violation {
 	if in.before(&s.result) {
 		return bad(fmt.Sprintf("rows %v were acknowledged and are missing", missing), in.describe(), s.describe())
 	}
-	if len(there) > 0 {
-		return bad(fmt.Sprintf("a scan finds %v and not %v of one transaction", there, missing), in.describe(), s.describe())
+	if len(exists) > 0 {
+		return bad(fmt.Sprintf("a scan finds %v and not %v of one transaction", exists, missing), in.describe(), s.describe())
 	}
 	if earlier := seen[missing[0]]; earlier != nil && earlier.before(&s.result) {
 		return bad(fmt.Sprintf("row %d was seen by an earlier scan and is missing", missing[0]), in.describe(), earlier.describe(), s.describe())

@@ -63,7 +63,7 @@ func packages(t *testing.T) []goPackage {
 	return all
 }
 
-func within(path, folder string) bool { return path == folder || strings.HasPrefix(path, folder+"/") }
+func within(path, dir string) bool { return path == dir || strings.HasPrefix(path, dir+"/") }
 
 // component returns the entry of siblings that contains the package path, or "" if there is none.
 func component(path string) string {

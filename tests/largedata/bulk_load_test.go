@@ -358,14 +358,14 @@ func TestBulkLoadWithConcurrentReaders(t *testing.T) {
 		done := make(chan error, 1)
 		go func() { done <- l.copy("t", lines(0, rows, "")) }()
 		shown := 0.0
-		for turn, ended := 0, false; !ended; turn++ {
+		for round, ended := 0, false; !ended; round++ {
 			ended = len(done) > 0
-			query, share := queries[turn%len(queries)], 0.0
-			err := readers[turn%len(readers)].conn.QueryRow(harness.StepContext(t), query).Scan(&share)
-			if err != nil || share != shown && share != 1 || ended && share != 1 {
-				t.Fatalf("%s: %v, %v; before it was %v", query, share, err, shown)
+			query, fraction := queries[round%len(queries)], 0.0
+			err := readers[round%len(readers)].conn.QueryRow(harness.StepContext(t), query).Scan(&fraction)
+			if err != nil || fraction != shown && fraction != 1 || ended && fraction != 1 {
+				t.Fatalf("%s: %v, %v; before it was %v", query, fraction, err, shown)
 			}
-			if shown = share; shown == 0 && turn%8 == 0 {
+			if shown = fraction; shown == 0 && round%8 == 0 {
 				early.does("ROLLBACK; BEGIN ISOLATION LEVEL SERIALIZABLE; INSERT INTO seen DEFAULT VALUES", "")
 				if err := early.conn.QueryRow(harness.StepContext(t), queries[1]).Scan(&shown); err != nil || shown != 0 {
 					early.does("ROLLBACK", "")

@@ -34,9 +34,9 @@ func TestLargeInsert(t *testing.T) {
 		_, err := conn.Exec(context.Background(), fmt.Sprintf("INSERT INTO t SELECT g, repeat('x', %d) FROM generate_series(1, 20000) g ON CONFLICT DO NOTHING", size))
 		return err
 	}
-	var refused *pgconn.PgError
-	if err := insert(5000); !errors.As(err, &refused) || refused.Code != "54000" || !strings.Contains(refused.Hint, "limits.transaction") {
-		t.Errorf("100 MB: %v, %+v", err, refused)
+	var rejected *pgconn.PgError
+	if err := insert(5000); !errors.As(err, &rejected) || rejected.Code != "54000" || !strings.Contains(rejected.Hint, "limits.transaction") {
+		t.Errorf("100 MB: %v, %+v", err, rejected)
 	}
 	if err := insert(1000); err != nil {
 		t.Fatalf("20 MB: %v", err)
@@ -166,7 +166,7 @@ func TestSelectiveJoinsScanFewRows(t *testing.T) {
 	harness.MustExec(t, conn, "INSERT INTO noted SELECT g, 1 + g % 5, g FROM generate_series(1, 8000) g")
 	harness.MustExec(t, conn, "CREATE INDEX ON noted (room, ts)")
 	for round := range 2 {
-		for sql, most := range map[string]int{
+		for sql, maximum := range map[string]int{
 			"SELECT id, (SELECT max(ts) FROM said WHERE room = r.id) FROM room r":                                                    100,
 			"SELECT id, (SELECT min(ts) FROM noted WHERE room = r.id) FROM room r ORDER BY id LIMIT 3":                               100,
 			"SELECT * FROM room r, LATERAL (SELECT min(ts), max(ts) FROM noted WHERE room = r.id) e WHERE id = 2":                    100,
@@ -174,7 +174,7 @@ func TestSelectiveJoinsScanFewRows(t *testing.T) {
 			"SELECT * FROM room r JOIN said s ON s.room = r.id WHERE r.id = 2 AND ts = (SELECT max(ts) FROM said WHERE room = r.id)": 100,
 			"SELECT * FROM noted n JOIN room r ON r.id = n.room WHERE n.id > 1000 ORDER BY n.id LIMIT 20":                            1000,
 		} {
-			if looked, plan := scannedObjects(t, conn, sql); looked > most {
+			if looked, plan := scannedObjects(t, conn, sql); looked > maximum {
 				t.Errorf("%s (%d): %d objects were scanned\n%s", sql, round, looked, plan)
 			}
 		}

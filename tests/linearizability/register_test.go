@@ -18,26 +18,26 @@ func TestNonlinearizableHistoriesAreRejected(t *testing.T) {
 		value            int64
 		out              Output
 	}
-	there := func(v int64) Output { return Output{Exists: true, Value: v} }
+	exists := func(v int64) Output { return Output{Exists: true, Value: v} }
 	create := op{0, 0, 1, Insert, 5, Output{Exists: true}}
 	for _, c := range []struct {
 		name string
 		ops  []op
 		want porcupine.CheckResult
 	}{
-		{"read after insert", []op{create, {1, 2, 3, Read, 0, there(5)}}, porcupine.Ok},
+		{"read after insert", []op{create, {1, 2, 3, Read, 0, exists(5)}}, porcupine.Ok},
 		{"stale read", []op{create, {1, 2, 3, Read, 0, Output{}}}, porcupine.Illegal},
 		{"overlapping read may miss", []op{create, {1, 0, 3, Read, 0, Output{}}}, porcupine.Ok},
 		{"insert twice", []op{create, {1, 2, 3, Insert, 6, Output{Exists: true}}}, porcupine.Illegal},
 		{"second insert rejected", []op{create, {1, 2, 3, Insert, 6, Output{}}}, porcupine.Ok},
-		{"lost update", []op{create, {1, 2, 5, Add, 1, there(6)}, {2, 2, 5, Add, 1, there(6)}}, porcupine.Illegal},
-		{"two updates", []op{create, {1, 2, 5, Add, 1, there(6)}, {2, 2, 5, Add, 1, there(7)}}, porcupine.Ok},
-		{"unknown update is seen", []op{create, {1, 2, 3, Add, 1, Output{Unknown: true}}, {2, 6, 7, Read, 0, there(6)}}, porcupine.Ok},
+		{"lost update", []op{create, {1, 2, 5, Add, 1, exists(6)}, {2, 2, 5, Add, 1, exists(6)}}, porcupine.Illegal},
+		{"two updates", []op{create, {1, 2, 5, Add, 1, exists(6)}, {2, 2, 5, Add, 1, exists(7)}}, porcupine.Ok},
+		{"unknown update is seen", []op{create, {1, 2, 3, Add, 1, Output{Unknown: true}}, {2, 6, 7, Read, 0, exists(6)}}, porcupine.Ok},
 		{"unknown update is seen, then not", []op{create, {1, 2, 3, Add, 1, Output{Unknown: true}},
-			{2, 6, 7, Read, 0, there(6)}, {2, 8, 9, Read, 0, there(5)}}, porcupine.Illegal},
+			{2, 6, 7, Read, 0, exists(6)}, {2, 8, 9, Read, 0, exists(5)}}, porcupine.Illegal},
 		{"unknown read is ignored", []op{create, {1, 2, 3, Read, 0, Output{Unknown: true}}}, porcupine.Ok},
-		{"update executed twice", []op{create, {1, 2, 5, Add, 1, there(7)}}, porcupine.Illegal},
-		{"deleted, then read", []op{create, {1, 2, 3, Delete, 0, there(5)}, {1, 4, 5, Read, 0, there(5)}}, porcupine.Illegal},
+		{"update executed twice", []op{create, {1, 2, 5, Add, 1, exists(7)}}, porcupine.Illegal},
+		{"deleted, then read", []op{create, {1, 2, 3, Delete, 0, exists(5)}, {1, 4, 5, Read, 0, exists(5)}}, porcupine.Illegal},
 	} {
 		t.Setenv("TMPDIR", t.TempDir()) // the checker writes its HTML visualization there
 		var h History

@@ -28,14 +28,14 @@ func TestAttacksOnThreeNodes(t *testing.T) {
 		fmt.Fprintf(&cursors, "DECLARE c%d CURSOR FOR SELECT repeat(v, 1000) FROM victim; FETCH c%[1]d;", i)
 	}
 	const slow = "repeat(v, 3000000) LIKE '%' || repeat(v || '_', 700000) || 'b%'"
-	refused := []string{"53200", "54000"}
+	rejected := []string{"53200", "54000"}
 	for _, a := range []attack{
 		{name: "time in a write", sql: "UPDATE victim SET n = -1 WHERE " + slow, states: []string{"57014", "53200"}, soon: true},
 		{name: "time in a read", sql: "SELECT count(*) FROM victim WHERE " + slow, states: []string{"57014", "53200"}, soon: true},
-		{name: "memory in a write", sql: "UPDATE victim SET n = length(array_fill(repeat(v, 6000000), ARRAY[1000])::text) WHERE id = 1", states: refused},
+		{name: "memory in a write", sql: "UPDATE victim SET n = length(array_fill(repeat(v, 6000000), ARRAY[1000])::text) WHERE id = 1", states: rejected},
 		{name: "nested BETWEEN", sql: "SELECT " + strings.Repeat("(", 24) + "n" + strings.Repeat(" BETWEEN 0 AND 1)::int", 24) + " FROM victim WHERE id = 1", states: []string{""}},
-		{name: "large row", sql: "SELECT 1" + strings.Repeat(", repeat(v, 10000000)", 250) + " FROM victim WHERE id = 1", states: refused},
-		{name: "large statement", sql: "SELECT 1 FROM victim WHERE id IN (1" + strings.Repeat(", 1000000", 900_000) + ")", states: refused},
+		{name: "large row", sql: "SELECT 1" + strings.Repeat(", repeat(v, 10000000)", 250) + " FROM victim WHERE id = 1", states: rejected},
+		{name: "large statement", sql: "SELECT 1 FROM victim WHERE id IN (1" + strings.Repeat(", 1000000", 900_000) + ")", states: rejected},
 		{name: "cursors", sql: "BEGIN; " + cursors.String(), states: []string{"", "53200", "57014"}, soon: true}, // the cursors stay open
 		{name: "long read", sql: "SELECT repeat(v, 100) FROM victim", states: []string{""}},
 		{name: "large update", sql: "UPDATE victim SET n = n + 1", states: []string{""}},

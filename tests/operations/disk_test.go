@@ -298,7 +298,7 @@ func TestTwoDamagedNodesOfFive(t *testing.T) {
 
 func TestDamagedSingleNode(t *testing.T) {
 	t.Parallel()
-	const refusal = `/\d+\.(log|sst) is damaged at offset \d+: .*"ssmr-server accept-data-loss"`
+	const rejection = `/\d+\.(log|sst) is damaged at offset \d+: .*"ssmr-server accept-data-loss"`
 	start := func(t *testing.T) *harness.Node {
 		n := harness.Start(t, 1).Nodes[0]
 		insertMarks(t, n, 0, 50)
@@ -308,7 +308,7 @@ func TestDamagedSingleNode(t *testing.T) {
 		n := start(t)
 		n.Kill()
 		flip(t, n, "log/*.log", mark(30))
-		wantRejection(t, n, refusal)
+		wantRejection(t, n, rejection)
 		mustAcceptDataLoss(t, n, "Any later writes are lost.")
 		n.Start()
 		wantRows(t, 30, n)
@@ -325,7 +325,7 @@ func TestDamagedSingleNode(t *testing.T) {
 		n := start(t)
 		n.Kill()
 		flip(t, n, "log/*.log", mark(30))
-		wantRejection(t, n, refusal)
+		wantRejection(t, n, rejection)
 		flip(t, n, "log/*.log", string(rune('M'^0x55))+mark(30)[1:])
 		n.Start()
 		wantRows(t, 50, n)
@@ -347,7 +347,7 @@ func TestDamagedSingleNode(t *testing.T) {
 			case <-time.After(50 * time.Millisecond):
 			}
 		}
-		wantRejection(t, n, refusal)
+		wantRejection(t, n, rejection)
 		mustAcceptDataLoss(t, n, "has lost no writes")
 		n.Start()
 		wantRows(t, 5000, n)

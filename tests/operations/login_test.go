@@ -71,10 +71,10 @@ func TestLogins(t *testing.T) {
 func TestPublicListenerNeedsAuthentication(t *testing.T) {
 	t.Parallel()
 	data := filepath.Join(t.TempDir(), "data")
-	refused(t, "--insecure", "--data-dir", data, "--listen", "0.0.0.0:0", "--access", "host all all all trust")
-	refused(t, "certificates", "--data-dir", data, "--listen", "127.0.0.1:0", "--cluster-nodes", "n1=192.0.2.1:5441,n2=192.0.2.2:5441")
-	refused(t, `"cluster.listen"`, "--data-dir", data, "--listen", "127.0.0.1:0", "--cluster-listen", "0.0.0.0:5441", "--cluster-nodes", "n1=127.0.0.1:5441,n2=127.0.0.1:5442")
-	refused(t, `"debug-listen"`, "--data-dir", data, "--listen", "127.0.0.1:0", "--debug-listen", ":6060")
+	wantStartFailure(t, "--insecure", "--data-dir", data, "--listen", "0.0.0.0:0", "--access", "host all all all trust")
+	wantStartFailure(t, "certificates", "--data-dir", data, "--listen", "127.0.0.1:0", "--cluster-nodes", "n1=192.0.2.1:5441,n2=192.0.2.2:5441")
+	wantStartFailure(t, `"cluster.listen"`, "--data-dir", data, "--listen", "127.0.0.1:0", "--cluster-listen", "0.0.0.0:5441", "--cluster-nodes", "n1=127.0.0.1:5441,n2=127.0.0.1:5442")
+	wantStartFailure(t, `"debug-listen"`, "--data-dir", data, "--listen", "127.0.0.1:0", "--debug-listen", ":6060")
 	node := harness.Prepare(t, 1).Nodes[0]
 	_, port, _ := strings.Cut(node.SQL, ":")
 	node.Configure("--listen", "0.0.0.0:"+port, "--access", "host all all all trust", "--insecure")

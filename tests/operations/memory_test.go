@@ -40,14 +40,14 @@ func TestGreedySessions(t *testing.T) {
 		"SET work_mem = '1GB'; SELECT DISTINCT g::text FROM generate_series(1, 1000000) g",
 		"SELECT g, repeat('x', 100000) FROM generate_series(1, 2000) g",
 	}
-	patient := strings.Replace(node.DSN(), "connect_timeout=30", "connect_timeout=60", 1) // the sessions also slow down the test process
+	slowDSN := strings.Replace(node.DSN(), "connect_timeout=30", "connect_timeout=60", 1) // the sessions also slow down the test process
 	ctx, stop := context.WithCancel(context.Background())
 	var all sync.WaitGroup
-	var done, refused atomic.Int64
+	var done, rejected atomic.Int64
 	for i := range 24 {
 		all.Go(func() {
 			for n := i; ctx.Err() == nil; {
-				conn, err := pgx.Connect(context.Background(), patient)
+				conn, err := pgx.Connect(context.Background(), slowDSN)
 				if err != nil {
 					t.Errorf("a session could not connect: %v", err)
 					return
@@ -61,7 +61,7 @@ func TestGreedySessions(t *testing.T) {
 					case "":
 						done.Add(1)
 					case "53200", "54000":
-						refused.Add(1)
+						rejected.Add(1)
 					}
 					n++
 				}
@@ -74,12 +74,12 @@ func TestGreedySessions(t *testing.T) {
 	}
 	stop()
 	all.Wait()
-	t.Logf("%d greedy statements were served, %d rejected; peak %d MiB", done.Load(), refused.Load(), node.PeakMemory()>>20)
-	if refused.Load() == 0 {
+	t.Logf("%d greedy statements were served, %d rejected; peak %d MiB", done.Load(), rejected.Load(), node.PeakMemory()>>20)
+	if rejected.Load() == 0 {
 		t.Error("nothing was rejected: the test is too easy")
 	}
-	if peak, most := node.PeakMemory(), int64(limit*5/4); int64(peak) > most {
-		t.Errorf("the process used %d MiB, the limit is %d", peak>>20, most>>20)
+	if peak, maximum := node.PeakMemory(), int64(limit*5/4); int64(peak) > maximum {
+		t.Errorf("the process used %d MiB, the limit is %d", peak>>20, maximum>>20)
 	}
 	var taken int64
 	for until := time.Now().Add(time.Minute); time.Now().Before(until); time.Sleep(100 * time.Millisecond) {

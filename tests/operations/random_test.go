@@ -320,9 +320,9 @@ func (m *message) String() string {
 
 // cut truncates a long string for display.
 func cut(s string) string {
-	const most = 3000
-	if len(s) <= most {
+	const maximum = 3000
+	if len(s) <= maximum {
 		return s
 	}
-	return fmt.Sprintf("%s... (%d bytes)", s[:most], len(s))
+	return fmt.Sprintf("%s... (%d bytes)", s[:maximum], len(s))
 }

@@ -19,13 +19,13 @@ const lastRow = "that was all"
 func (g *generator) raw() message {
 	names := []string{"", "a", "b"}
 	m := message{kind: raw}
-	var told []string
+	var reported []string
 	for range 1 + g.IntN(16) {
 		next := g.frontendMessage(pick(g, names), pick(g, names))
-		told = append(told, cut(fmt.Sprintf("%T%+v", next, next)))
+		reported = append(reported, cut(fmt.Sprintf("%T%+v", next, next)))
 		m.data, _ = next.Encode(m.data)
 	}
-	m.sql = strings.Join(told, "\n")
+	m.sql = strings.Join(reported, "\n")
 	for _, next := range []pgproto3.FrontendMessage{
 		&pgproto3.CopyFail{Message: "enough"}, &pgproto3.Sync{}, &pgproto3.Query{String: "ROLLBACK"}, &pgproto3.Query{String: "SELECT '" + lastRow + "'"},
 	} {

@@ -168,8 +168,8 @@ func replaceOneOf(t *testing.T, nodes int) {
 	}
 	driver.Kill()
 	driver.Start()
-	if said := <-done; !strings.Contains(said, "has replaced the lost node") {
-		t.Fatalf("replace printed %q", said)
+	if reported := <-done; !strings.Contains(reported, "has replaced the lost node") {
+		t.Fatalf("replace printed %q", reported)
 	}
 	lost.WaitReady(startLimit)
 	driver.WaitReady(startLimit)

@@ -30,10 +30,10 @@ func TestPasswordsNeverAppearInOutput(t *testing.T) {
 	node := harness.Start(t, 1, "--audit", audit, "--log-level", "debug", "--trace-file", trace).Nodes[0]
 	conn, other := harness.Connect(t, node), harness.Connect(t, node)
 	harness.MustExec(t, conn, "CREATE TABLE accounts (id int PRIMARY KEY)")
-	var told strings.Builder
+	var reported strings.Builder
 	note := func(err error) {
 		if err != nil {
-			fmt.Fprintln(&told, err)
+			fmt.Fprintln(&reported, err)
 		}
 	}
 	for _, sql := range []string{
@@ -65,11 +65,11 @@ func TestPasswordsNeverAppearInOutput(t *testing.T) {
 			t.Fatal(err)
 		}
 		for rows.Next() {
-			fmt.Fprintf(&told, "%s\n", rows.RawValues())
+			fmt.Fprintf(&reported, "%s\n", rows.RawValues())
 		}
 		note(rows.Err())
 	}
-	outputs := map[string]string{"messages to clients": told.String(), "log": node.Log(1 << 20)}
+	outputs := map[string]string{"messages to clients": reported.String(), "log": node.Log(1 << 20)}
 	for name, file := range map[string]string{"audit log": audit, "trace": trace} {
 		text, err := os.ReadFile(file)
 		if err != nil && name != "trace" {
@@ -98,8 +98,8 @@ func TestPasswordsNeverAppearInOutput(t *testing.T) {
 type recorder struct {
 	address string
 
-	mu   sync.Mutex // guards said
-	said [][]byte   // the bytes sent in each direction of each connection
+	mu   sync.Mutex // guards sent
+	sent [][]byte   // the bytes sent in each direction of each connection
 }
 
 func record(t *testing.T, to string) *recorder {
@@ -123,24 +123,24 @@ func record(t *testing.T, to string) *recorder {
 					return
 				}
 				defer peer.Close()
-				go r.carry(peer, from)
-				r.carry(from, peer)
+				go r.forward(peer, from)
+				r.forward(from, peer)
 			}()
 		}
 	}()
 	return r
 }
 
-func (r *recorder) carry(to, from net.Conn) {
+func (r *recorder) forward(to, from net.Conn) {
 	r.mu.Lock()
-	side := len(r.said)
-	r.said = append(r.said, nil)
+	side := len(r.sent)
+	r.sent = append(r.sent, nil)
 	r.mu.Unlock()
 	buffer := make([]byte, 32<<10)
 	for {
 		n, err := from.Read(buffer)
 		r.mu.Lock()
-		r.said[side] = append(r.said[side], buffer[:n]...)
+		r.sent[side] = append(r.sent[side], buffer[:n]...)
 		r.mu.Unlock()
 		if _, failed := to.Write(buffer[:n]); err != nil || failed != nil {
 			_ = to.(*net.TCPConn).CloseWrite()
@@ -153,7 +153,7 @@ func (r *recorder) carry(to, from net.Conn) {
 func (r *recorder) find(text string) (found bool, size int) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	for _, side := range r.said {
+	for _, side := range r.sent {
 		found = found || bytes.Contains(side, []byte(text))
 		size += len(side)
 	}

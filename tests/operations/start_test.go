@@ -24,9 +24,9 @@ func TestMain(m *testing.M) {
 	os.Exit(code)
 }
 
-// refused runs a server that must fail to start. It expects exit code 1, no output on stdout, and a single line on
-// stderr that contains want.
-func refused(t *testing.T, want string, args ...string) {
+// wantStartFailure runs a server that must fail to start. It expects exit code 1, no output on stdout, and a
+// single line on stderr that contains want.
+func wantStartFailure(t *testing.T, want string, args ...string) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second)
 	defer cancel()
@@ -48,17 +48,17 @@ func TestStartupErrors(t *testing.T) {
 	node := harness.Start(t, 1).Nodes[0]
 	elsewhere := func() string { return filepath.Join(t.TempDir(), "data") }
 
-	refused(t, "in use by another ssmr-server", "--data-dir", node.Dir, "--listen", "127.0.0.1:0")
-	refused(t, "address already in use", "--data-dir", elsewhere(), "--listen", node.SQL)
-	refused(t, `setting "cluster.nodes"`, "--data-dir", elsewhere(), "--listen", "127.0.0.1:0", "--cluster-nodes", "n1="+node.SQL+",n2=127.0.0.1:1")
+	wantStartFailure(t, "in use by another ssmr-server", "--data-dir", node.Dir, "--listen", "127.0.0.1:0")
+	wantStartFailure(t, "address already in use", "--data-dir", elsewhere(), "--listen", node.SQL)
+	wantStartFailure(t, `setting "cluster.nodes"`, "--data-dir", elsewhere(), "--listen", "127.0.0.1:0", "--cluster-nodes", "n1="+node.SQL+",n2=127.0.0.1:1")
 
 	foreign := t.TempDir()
 	if err := os.WriteFile(filepath.Join(foreign, "thesis.txt"), nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	refused(t, "not empty", "--data-dir", foreign, "--listen", "127.0.0.1:0")
+	wantStartFailure(t, "not empty", "--data-dir", foreign, "--listen", "127.0.0.1:0")
 	file := filepath.Join(foreign, "thesis.txt")
-	refused(t, "thesis.txt", "--data-dir", file, "--listen", "127.0.0.1:0")
+	wantStartFailure(t, "thesis.txt", "--data-dir", file, "--listen", "127.0.0.1:0")
 
 	if err := harness.Connect(t, node).Ping(harness.StepContext(t)); err != nil {
 		t.Errorf("the server that was already running: %v", err)
@@ -66,8 +66,8 @@ func TestStartupErrors(t *testing.T) {
 	if code := node.Terminate(); code != 0 {
 		t.Errorf("exit code %d after SIGTERM", code)
 	}
-	refused(t, `belongs to node "n1"`, "--data-dir", node.Dir, "--listen", "127.0.0.1:0", "--node", "other")
-	refused(t, `belongs to cluster "ssmr"`, "--data-dir", node.Dir, "--listen", "127.0.0.1:0", "--cluster-name", "other")
+	wantStartFailure(t, `belongs to node "n1"`, "--data-dir", node.Dir, "--listen", "127.0.0.1:0", "--node", "other")
+	wantStartFailure(t, `belongs to cluster "ssmr"`, "--data-dir", node.Dir, "--listen", "127.0.0.1:0", "--cluster-name", "other")
 	identity := filepath.Join(node.Dir, "ssmr.json")
 	text, err := os.ReadFile(identity)
 	if err != nil {
@@ -77,7 +77,7 @@ func TestStartupErrors(t *testing.T) {
 	if err := os.WriteFile(identity, newer, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	refused(t, "newer ssmr-server", "--data-dir", node.Dir, "--listen", "127.0.0.1:0")
+	wantStartFailure(t, "newer ssmr-server", "--data-dir", node.Dir, "--listen", "127.0.0.1:0")
 }
 
 // TestClientsBeforeTheClusterIsFormed checks that a node which cannot serve yet returns an error immediately, even

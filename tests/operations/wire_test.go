@@ -202,18 +202,18 @@ func TestHostileConnections(t *testing.T) {
 	}
 	// A session that prepares very many statements must either succeed or get a resource limit error.
 	w := session(t, node)
-	refused := ""
-	for i := 0; i < 50 && refused == ""; i++ {
+	rejected := ""
+	for i := 0; i < 50 && rejected == ""; i++ {
 		var batch []byte
 		for j := range 1000 {
 			batch = append(batch, frame('P', fmt.Sprintf("s%d-%d", i, j), "SELECT $1::int + 1", int16(0))...)
 		}
 		w.send(batch, syncMessage)
-		refused = w.answer()
+		rejected = w.answer()
 	}
-	if !slices.Contains([]string{"", "54000", "53200", "53400"}, refused) {
-		t.Errorf("many statements: SQLSTATE %q", refused)
+	if !slices.Contains([]string{"", "54000", "53200", "53400"}, rejected) {
+		t.Errorf("many statements: SQLSTATE %q", rejected)
 	}
-	t.Logf("50,000 statements of one session: SQLSTATE %q, %d MiB", refused, node.PeakMemory()>>20)
+	t.Logf("50,000 statements of one session: SQLSTATE %q, %d MiB", rejected, node.PeakMemory()>>20)
 	checkHealth(t, node)
 }

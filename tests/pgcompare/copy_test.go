@@ -52,7 +52,7 @@ func TestCopyErrors(t *testing.T) {
 		{"copied (id, n) FROM STDIN WHERE 1 / (n - 2) > 0", "1\t3\n2\t2\n"},
 		{"copied (id, n) FROM STDIN WHERE h > 0", "1\t3\n"},
 	} {
-		var told []string
+		var reported []string
 		for _, conn := range conns {
 			sql := "COPY " + c.copy
 			if !strings.Contains(sql, "STDIN") {
@@ -63,10 +63,10 @@ func TestCopyErrors(t *testing.T) {
 			if !errors.As(err, &failed) {
 				t.Fatalf("%s: %v", sql, err)
 			}
-			told = append(told, failed.Code+" "+failed.Where)
+			reported = append(reported, failed.Code+" "+failed.Where)
 		}
-		if told[0] != told[1] {
-			t.Errorf("COPY %s, %q:\n  ssmr:       %s\n  PostgreSQL: %s", c.copy, c.data, told[0], told[1])
+		if reported[0] != reported[1] {
+			t.Errorf("COPY %s, %q:\n  ssmr:       %s\n  PostgreSQL: %s", c.copy, c.data, reported[0], reported[1])
 		}
 	}
 }

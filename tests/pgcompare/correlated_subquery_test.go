@@ -29,11 +29,11 @@ func (g *generator) perRow(k byte, outer []genTable, depth int) *sqlNode {
 		if t.key == 2 {
 			where = append(where, word("%s.b = %s", own.name, g.number(outer)))
 		}
-		least := len(where)
+		minimum := len(where)
 		if g.IntN(3) == 0 {
 			where = append(where, g.condition(append(outer[:len(outer):len(outer)], own), depth-1))
 		}
-		return row(word("(SELECT "), value, word(" FROM %s AS %s", t.name, own.name), list(" WHERE ", " AND ", least, where...), word(")"))
+		return row(word("(SELECT "), value, word(" FROM %s AS %s", t.name, own.name), list(" WHERE ", " AND ", minimum, where...), word(")"))
 	}
 	own := g.table()
 	if depth > 1 && g.IntN(3) == 0 {

@@ -185,15 +185,15 @@ func (g *generator) query(outer []genTable, depth int, kinds string) (*sqlNode, 
 			items = append(items, g.value(k, all, depth))
 		}
 	}
-	least := len(kinds)
+	minimum := len(kinds)
 	if outer == nil && g.with == nil && depth == 2 {
-		least = 1
+		minimum = 1
 	}
 	distinct := ""
 	if !grouped && g.IntN(6) == 0 {
 		distinct = "DISTINCT "
 	}
-	q := []*sqlNode{word("SELECT %s", distinct), list("", ", ", least, items...), word(" FROM "), from}
+	q := []*sqlNode{word("SELECT %s", distinct), list("", ", ", minimum, items...), word(" FROM "), from}
 	var where []*sqlNode
 	for range g.IntN(3) {
 		where = append(where, g.condition(all, depth))

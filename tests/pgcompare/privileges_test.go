@@ -80,8 +80,8 @@ func (p *pair) compare(what string, do func(*pgconn.PgConn) (outcome, error)) {
 	if err != nil {
 		p.t.Fatalf("%s, PostgreSQL: %v", what, err)
 	}
-	refused := got.Code == "42501" || want.Code == "42501"
-	if got.Tag != want.Tag || got.Code != want.Code || refused && got.message != want.message {
+	rejected := got.Code == "42501" || want.Code == "42501"
+	if got.Tag != want.Tag || got.Code != want.Code || rejected && got.message != want.message {
 		p.t.Errorf("%s\n  ssmr:       %v\n  PostgreSQL: %v", what, got, want)
 	}
 }

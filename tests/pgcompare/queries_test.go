@@ -86,21 +86,21 @@ func rowsOf(t *testing.T, conn *pgconn.PgConn, sql string) string {
 
 // sqlNode is a fragment of a generated query. shrink minimizes a query by omitting some of a node's items.
 type sqlNode struct {
-	text   string // the SQL text of a leaf node
-	items  []*sqlNode
-	before string // printed before the items, if any remain, such as " WHERE "
-	sep    string
-	least  int
-	gone   bool
+	text    string // the SQL text of a leaf node
+	items   []*sqlNode
+	before  string // printed before the items, if any remain, such as " WHERE "
+	sep     string
+	minimum int
+	gone    bool
 }
 
 func word(format string, args ...any) *sqlNode { return &sqlNode{text: fmt.Sprintf(format, args...)} }
 
 // row returns a node that concatenates items, none of which may be omitted.
-func row(items ...*sqlNode) *sqlNode { return &sqlNode{items: items, least: len(items)} }
+func row(items ...*sqlNode) *sqlNode { return &sqlNode{items: items, minimum: len(items)} }
 
-func list(before, sep string, least int, items ...*sqlNode) *sqlNode {
-	return &sqlNode{items: items, before: before, sep: sep, least: least}
+func list(before, sep string, minimum int, items ...*sqlNode) *sqlNode {
+	return &sqlNode{items: items, before: before, sep: sep, minimum: minimum}
 }
 
 func (n *sqlNode) String() string {
@@ -128,7 +128,7 @@ func shrink(n *sqlNode, differs func() bool) {
 		}
 	}
 	for _, item := range n.items {
-		if left > n.least && !item.gone {
+		if left > n.minimum && !item.gone {
 			if item.gone = true; differs() {
 				left--
 				continue

@@ -27,7 +27,7 @@ func TestRandomWrites(t *testing.T) {
 		from = uint64(time.Now().UnixNano())
 	}
 	t.Logf("-seed=%d -writes=%d", from, *writes)
-	g, refused := writer{rand.New(rand.NewPCG(from, 0))}, 0
+	g, rejected := writer{rand.New(rand.NewPCG(from, 0))}, 0
 	const perSchema = 50
 	for range *writes / perSchema {
 		history := g.schema()
@@ -41,7 +41,7 @@ func TestRandomWrites(t *testing.T) {
 			}
 			got, want := rowsOf(t, ours, own.Replace(sql)), rowsOf(t, theirs, sql)
 			if strings.HasPrefix(got, "ERROR 23") && strings.HasPrefix(want, "ERROR 23") {
-				refused++
+				rejected++
 				got = want
 			} else {
 				history = append(history, sql)
@@ -55,8 +55,8 @@ func TestRandomWrites(t *testing.T) {
 			t.Fatalf("%s;\n%v %v", strings.Join(history, ";\n"), o, err)
 		}
 	}
-	if refused < *writes/20 || refused > *writes*2/3 {
-		t.Errorf("%d of %d writes were rejected: the test has little coverage", refused, *writes)
+	if rejected < *writes/20 || rejected > *writes*2/3 {
+		t.Errorf("%d of %d writes were rejected: the test has little coverage", rejected, *writes)
 	}
 }
 

@@ -154,13 +154,13 @@ func (c *client) readOne(t *task, k int) (*command.ReadChunk, error) {
 
 // handleRejection handles a partition's rejection of a command, if there is one. again is true if the statement
 // must be sent again.
-func (c *client) handleRejection(t *task, refs []*objectRef, refusal *command.Rejection) (again bool, err error) {
-	if refusal == nil {
+func (c *client) handleRejection(t *task, refs []*objectRef, rejection *command.Rejection) (again bool, err error) {
+	if rejection == nil {
 		return false, nil
 	}
-	switch refusal.Reason {
+	switch rejection.Reason {
 	case command.WrongPartition:
-		c.node.handleRedirects(t, refs, refusal)
+		c.node.handleRedirects(t, refs, rejection)
 		if t.rng.IntN(3) == 0 {
 			t.sleep(between(t.rng, 100, 1000))
 		}
@@ -169,7 +169,7 @@ func (c *client) handleRejection(t *task, refs []*objectRef, refusal *command.Re
 	case command.Expired:
 		return false, &noResponseError{unknown: true}
 	default:
-		return false, fmt.Errorf("rejected: %s", refusal.Reason)
+		return false, fmt.Errorf("rejected: %s", rejection.Reason)
 	}
 	return true, nil
 }

@@ -132,9 +132,9 @@ func (n *node) assign(t *task, r *objectRef, to int) error {
 }
 
 // handleRedirects updates refs and the location cache from a partition's rejection of objects that it does not own.
-func (n *node) handleRedirects(t *task, refs []*objectRef, refusal *command.Rejection) {
+func (n *node) handleRedirects(t *task, refs []*objectRef, rejection *command.Rejection) {
 	found := false
-	for _, o := range refusal.Objects {
+	for _, o := range rejection.Objects {
 		n.learnRedirect(o)
 		for _, r := range refs {
 			if t.w.id(r.key) != o.ID {

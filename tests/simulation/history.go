@@ -134,24 +134,24 @@ func (d modelState) apply(r *txnRecord) (modelState, bool) {
 	next := slices.Clone(d)
 	for i := range r.ops {
 		o := &r.ops[i]
-		there := next[o.key] != nil
-		effect := there
+		exists := next[o.key] != nil
+		effect := exists
 		if o.do == doCreate {
-			effect = !there
+			effect = !exists
 		}
 		if o.known && o.effective != effect {
 			return nil, false
 		}
 		switch {
-		case o.do == doRead && there && o.known:
+		case o.do == doRead && exists && o.known:
 			if !slices.Equal(next[o.key], o.list) {
 				return nil, false
 			}
-		case o.do == doAppend && there:
+		case o.do == doAppend && exists:
 			next[o.key] = append(slices.Clip(next[o.key]), o.value)
-		case o.do == doCreate && !there:
+		case o.do == doCreate && !exists:
 			next[o.key] = []int64{o.value}
-		case o.do == doDelete && there:
+		case o.do == doDelete && exists:
 			next[o.key] = nil
 		}
 	}

@@ -19,14 +19,14 @@ func main() {
 		file      = flag.String("plan", "", "run the plan in this file instead of seeds")
 		save      = flag.String("save", "", "write the minimised plan of a failure to this directory")
 		verbose   = flag.Bool("v", false, "print the plan and the trace of each run, one at a time")
-		most      = flag.Int("failures", 1, "stop after this many failures")
+		limit     = flag.Int("failures", 1, "stop after this many failures")
 	)
 	flag.Parse()
 	if *schedules == 0 && *duration == 0 {
 		*duration = time.Minute
 	}
 	s := &seedSearch{
-		first: *seed, count: *schedules, maxFailures: *most,
+		first: *seed, count: *schedules, maxFailures: *limit,
 		report: func(p *plan, err error) { reportFailure(p, err, *save) },
 	}
 	if *duration > 0 {

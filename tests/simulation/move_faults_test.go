@@ -48,10 +48,10 @@ var strikes = []struct {
 		w.inject(&fault{Kind: faultAll, For: 5000}, nil)
 	}},
 	{"the move is cancelled", func(w *world, to object.PartitionID) {
-		w.tellOracle(&oraclestate.CancelMoves{To: to, IDs: []object.ID{w.directoryID(0)}})
+		w.sendToOracle(&oraclestate.CancelMoves{To: to, IDs: []object.ID{w.directoryID(0)}})
 	}},
 	{"the move is cancelled, and the oracle's leader crashes", func(w *world, to object.PartitionID) {
-		w.tellOracle(&oraclestate.CancelMoves{To: to, IDs: []object.ID{w.directoryID(0)}})
+		w.sendToOracle(&oraclestate.CancelMoves{To: to, IDs: []object.ID{w.directoryID(0)}})
 		w.after(3*millisecond, func() { w.crashLeader(0) })
 	}},
 }
@@ -72,7 +72,7 @@ func (w *world) moves() bool {
 	return len(work.Batches)+len(work.Cleanups) > 0
 }
 
-func (w *world) tellOracle(c oraclestate.Command) {
+func (w *world) sendToOracle(c oraclestate.Command) {
 	if r := w.oracleGroup().leader; r != nil {
 		r.propose(oraclestate.EncodeCommand(c), func(any, error) {})
 	}
@@ -108,7 +108,7 @@ func TestFaultsAtEveryStepOfGroupMove(t *testing.T) {
 				}
 			}
 			move := &oraclestate.BeginMoves{To: to, IDs: []object.ID{w.directoryID(0)}, AllOrNothing: true}
-			w.after(5*millisecond, func() { w.tellOracle(move) })
+			w.after(5*millisecond, func() { w.sendToOracle(move) })
 			o = w.simulate(nil)
 			return steps, o
 		}

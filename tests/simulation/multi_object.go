@@ -120,7 +120,7 @@ func (c *client) writes(t *task, plan *transactionPlan) error {
 		ids, of := groupByPartition(refs)
 		var parts []command.ParticipantPart
 		for _, p := range ids {
-			share := command.ParticipantPart{Partition: p}
+			part := command.ParticipantPart{Partition: p}
 			for i, op := range plan.Ops {
 				if r := refs[i]; r.part == p {
 					target := r.transactionTarget(t.w)
@@ -131,10 +131,10 @@ func (c *client) writes(t *task, plan *transactionPlan) error {
 					if op.Strict {
 						b.Conflict = command.ConflictFails
 					}
-					share.Part.Writes = append(share.Part.Writes, b)
+					part.Part.Writes = append(part.Part.Writes, b)
 				}
 			}
-			parts = append(parts, share)
+			parts = append(parts, part)
 		}
 		votes, err := c.node.transact(t, parts)
 		if err != nil {
@@ -145,10 +145,10 @@ func (c *client) writes(t *task, plan *transactionPlan) error {
 		} else if again {
 			continue
 		}
-		for n, share := range parts {
+		for n, part := range parts {
 			at := 0
 			for i, op := range plan.Ops {
-				if refs[i].part != share.Partition {
+				if refs[i].part != part.Partition {
 					continue
 				}
 				result := votes[n].Results[at]
@@ -271,8 +271,8 @@ func (c *client) reads(t *task, plan *transactionPlan) error {
 			continue
 		}
 		for _, r := range refs {
-			list, there := found[r.key]
-			c.rec.ops = append(c.rec.ops, recordedOp{do: doRead, key: r.key, known: true, effective: there, list: list})
+			list, exists := found[r.key]
+			c.rec.ops = append(c.rec.ops, recordedOp{do: doRead, key: r.key, known: true, effective: exists, list: list})
 		}
 		return nil
 	}
@@ -373,8 +373,8 @@ func (c *client) scan(t *task, k int) error {
 func (c *client) recordScan(t *task, k int, found map[int][]int64) {
 	for other := range t.w.keys {
 		if t.w.keys[other].Static == t.w.keys[k].Static {
-			list, there := found[other]
-			c.rec.ops = append(c.rec.ops, recordedOp{do: doRead, key: other, known: true, effective: there, list: list})
+			list, exists := found[other]
+			c.rec.ops = append(c.rec.ops, recordedOp{do: doRead, key: other, known: true, effective: exists, list: list})
 		}
 	}
 }

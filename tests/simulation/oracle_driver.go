@@ -17,7 +17,7 @@ func runOracleDriver(t *task, r *replica) {
 	active := make(map[string]bool)
 	term := r.g.term
 	leads := func() bool { return r.g.leader == r && r.g.term == term && !r.down }
-	told := object.LocationVersion(0)
+	announced := object.LocationVersion(0)
 	start := func(name string, body func(s *task) error) {
 		if active[name] {
 			return
@@ -47,7 +47,7 @@ func runOracleDriver(t *task, r *replica) {
 			start(fmt.Sprintf("settle %d", from), func(s *task) error { return driveCleanUp(s, r, from, moves) })
 		}
 		switch {
-		case work.Floor > told:
+		case work.Floor > announced:
 			floor := work.Floor
 			start("floor", func(s *task) error {
 				for _, g := range s.w.raftGroups[1:] {
@@ -55,7 +55,7 @@ func runOracleDriver(t *task, r *replica) {
 						return err
 					}
 				}
-				told = floor
+				announced = floor
 				return nil
 			})
 		case !t.w.faultsDisabled && t.rng.IntN(12) == 0:

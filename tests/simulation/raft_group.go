@@ -158,11 +158,11 @@ func (r *replica) schedule() {
 		return
 	}
 	r.busy = true
-	most := micros(300)
+	limit := micros(300)
 	if r != r.g.leader {
-		most = 3000
+		limit = 3000
 	}
-	r.g.w.after(r.g.w.plan.delay(r.g.rng, 20, most), func() {
+	r.g.w.after(r.g.w.plan.delay(r.g.rng, 20, limit), func() {
 		r.busy = false
 		if r.down || r.held() {
 			return
@@ -385,14 +385,14 @@ func (r *replica) content() map[string]string {
 // wakeArrived wakes the tasks in awaitArrival. It is the state machine's Events.Arrived callback.
 func (r *replica) wakeArrived() {
 	for _, x := range r.arrived {
-		r.g.w.after(0, func() { x.t.wake(x.turn) })
+		r.g.w.after(0, func() { x.t.wake(x.waitSeq) })
 	}
 	r.arrived = nil
 }
 
 // awaitArrival waits for Events.Arrived, for at most limit.
 func (r *replica) awaitArrival(t *task, limit micros) {
-	r.arrived = append(r.arrived, waiter{t, t.turn})
+	r.arrived = append(r.arrived, waiter{t, t.waitSeq})
 	t.sleep(limit)
 }
 

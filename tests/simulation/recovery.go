@@ -73,9 +73,9 @@ func recoverOne(t *task, r *replica, info *state.TransactionInfo) {
 	t.w.tracef("%s: recovers %s, which is %s", r, info.ID, info.State)
 	// A real leader checks with the coordinator before it lets participants forget a transaction. Sometimes skip
 	// that check, to exercise the state machine's own safeguard.
-	careless := t.rng.IntN(2) == 0
+	skipCheck := t.rng.IntN(2) == 0
 	x := &coordinator{n: n, id: info.ID, forget: func(s *task) bool {
-		if careless {
+		if skipCheck {
 			return true
 		}
 		alive, known := n.coordinatorAlive(s, info.ID)

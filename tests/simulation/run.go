@@ -140,16 +140,16 @@ func (w *world) quiesce() {
 
 // runUntilIdle runs the simulation until the cluster is idle and has made no progress for a while.
 func (w *world) runUntilIdle() {
-	calm := w.now
+	lastProgress := w.now
 	last := w.progress()
 	w.run(func() bool {
 		if w.steps%64 != 0 {
 			return false
 		}
 		if f := w.progress(); f != last {
-			last, calm = f, w.now
+			last, lastProgress = f, w.now
 		}
-		return w.now-calm > 2*recoverAfter && w.idle()
+		return w.now-lastProgress > 2*recoverAfter && w.idle()
 	})
 }
 

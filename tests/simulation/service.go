@@ -104,8 +104,8 @@ func commandLabel(body command.Body) string {
 // sendWithin is like send, but cancels the command if it is still queued after limit. A limit of 0 means no limit.
 func (n *node) sendWithin(t *task, p object.PartitionID, body command.Body, limit micros) (any, error) {
 	encoded, sequence := n.command(p, body)
-	lane := n.sessionFor(p)
-	defer lane.end(sequence)
+	session := n.sessionFor(p)
+	defer session.end(sequence)
 	what := fmt.Sprintf("%s/%d/%d %s", n.name, n.incarnation, sequence, commandLabel(body))
 	if limit > 0 {
 		id := object.CommandID{Node: n.name, Incarnation: n.incarnation, Sequence: sequence}

@@ -105,7 +105,7 @@ func (s *session) view(t *task, r *objectRef) command.StateView {
 
 // checks returns the session's reads that partition p must validate, or nil if there are none. It includes the
 // selected objects that are currently believed to be in p.
-func (s *session) checks(w *world, p object.PartitionID, meant func(k int) bool, ranges bool) *command.TransactionPart {
+func (s *session) checks(w *world, p object.PartitionID, selected func(k int) bool, ranges bool) *command.TransactionPart {
 	part := &command.TransactionPart{}
 	if ranges && len(s.ranges[p]) > 0 {
 		part.Ranges = s.ranges[p]
@@ -113,7 +113,7 @@ func (s *session) checks(w *world, p object.PartitionID, meant func(k int) bool,
 	}
 	for _, r := range s.refs {
 		revision, seen := s.seen[r.key]
-		if r.part == p && seen && meant(r.key) {
+		if r.part == p && seen && selected(r.key) {
 			part.Effects = append(part.Effects, command.Effect{Target: r.transactionTarget(w), Revision: revision})
 			addTable(w, part, w.keys[r.key].Static)
 		}
@@ -246,8 +246,8 @@ func giveUpOnError(err error) error {
 }
 
 // handleRejection handles a rejection, which may concern r or an object that was read earlier.
-func (s *session) handleRejection(t *task, r *objectRef, refusal *command.Rejection) (again bool, err error) {
-	return s.c.handleRejection(t, append([]*objectRef{r}, s.refs...), refusal)
+func (s *session) handleRejection(t *task, r *objectRef, rejection *command.Rejection) (again bool, err error) {
+	return s.c.handleRejection(t, append([]*objectRef{r}, s.refs...), rejection)
 }
 
 func (s *session) write(t *task, r *objectRef, op opPlan, value int64) (o recordedOp, again bool, err error) {
@@ -304,15 +304,15 @@ func (s *session) validate(t *task, last *objectRef) error {
 	if err := s.validateIn(t, func(p object.PartitionID) bool { return p != read }); err != nil {
 		return err
 	}
-	fleeting := false
+	needsValidation := false
 	for p := range s.ranges {
-		fleeting = fleeting || p != read
+		needsValidation = needsValidation || p != read
 	}
 	for _, r := range s.refs {
 		revision, seen := s.seen[r.key]
-		fleeting = fleeting || seen && revision == 0 && r.part != read
+		needsValidation = needsValidation || seen && revision == 0 && r.part != read
 	}
-	if !fleeting {
+	if !needsValidation {
 		return nil
 	}
 	return s.validateIn(t, func(p object.PartitionID) bool { return p == last.part })
@@ -320,9 +320,9 @@ func (s *session) validate(t *task, last *objectRef) error {
 
 // validateIn validates the session's reads in the partitions that wanted selects.
 func (s *session) validateIn(t *task, wanted func(object.PartitionID) bool) error {
-	meant := make(map[int]bool) // chosen up front, so that objects that move are still validated
+	selected := make(map[int]bool) // chosen up front, so that objects that move are still validated
 	for _, r := range s.refs {
-		meant[r.key] = wanted(r.part)
+		selected[r.key] = wanted(r.part)
 	}
 	for range maxRounds {
 		ids, of := groupByPartition(s.refs)
@@ -334,7 +334,7 @@ func (s *session) validateIn(t *task, wanted func(object.PartitionID) bool) erro
 		slices.Sort(ids)
 		again := false
 		for _, p := range ids {
-			part := s.checks(t.w, p, func(k int) bool { return meant[k] }, wanted(p))
+			part := s.checks(t.w, p, func(k int) bool { return selected[k] }, wanted(p))
 			if part == nil {
 				continue
 			}

@@ -9,16 +9,16 @@ import (
 
 // task is a coroutine in the simulation. It runs only when the scheduler resumes it, and yields when it waits.
 type task struct {
-	w     *world
-	name  string
-	home  *node // the node that the task runs on, or nil
-	rng   *rand.Rand
-	next  func() (struct{}, bool)
-	stop  func()
-	yield func(struct{}) bool
-	turn  uint64 // counts the task's waits, so that stale wakeups can be ignored
-	ended bool
-	calls int // number of calls made, used to name child tasks
+	w       *world
+	name    string
+	home    *node // the node that the task runs on, or nil
+	rng     *rand.Rand
+	next    func() (struct{}, bool)
+	stop    func()
+	yield   func(struct{}) bool
+	waitSeq uint64 // counts the task's waits, so that stale wakeups can be ignored
+	ended   bool
+	calls   int // number of calls made, used to name child tasks
 }
 
 // errKilled is the panic value that unwinds a killed task.
@@ -39,21 +39,21 @@ func (w *world) spawn(name string, body func(t *task)) *task {
 		body(t)
 	})
 	w.tasks = append(w.tasks, t)
-	turn := t.turn
-	w.after(0, func() { t.wake(turn) })
+	waitSeq := t.waitSeq
+	w.after(0, func() { t.wake(waitSeq) })
 	return t
 }
 
-// wake resumes the task if it is still in the wait that turn identifies.
-func (t *task) wake(turn uint64) {
-	if t.ended || t.turn != turn {
+// wake resumes the task if it is still in the wait that waitSeq identifies.
+func (t *task) wake(waitSeq uint64) {
+	if t.ended || t.waitSeq != waitSeq {
 		return
 	}
 	if left := t.home.remainingPause(); left > 0 {
-		t.w.after(left, func() { t.wake(turn) })
+		t.w.after(left, func() { t.wake(waitSeq) })
 		return
 	}
-	t.turn++
+	t.waitSeq++
 	t.next()
 }
 
@@ -61,7 +61,7 @@ func (t *task) wake(turn uint64) {
 func (t *task) kill() {
 	if !t.ended {
 		t.ended = true
-		t.turn++
+		t.waitSeq++
 		t.stop()
 	}
 }
@@ -75,8 +75,8 @@ func (t *task) park() {
 
 // sleep waits for d of simulated time.
 func (t *task) sleep(d micros) {
-	turn := t.turn
-	t.w.after(d, func() { t.wake(turn) })
+	waitSeq := t.waitSeq
+	t.w.after(d, func() { t.wake(waitSeq) })
 	t.park()
 }
 
@@ -90,8 +90,8 @@ type future[T any] struct {
 }
 
 type waiter struct {
-	t    *task
-	turn uint64
+	t       *task
+	waitSeq uint64
 }
 
 func newFuture[T any](w *world) *future[T] { return &future[T]{w: w} }
@@ -103,7 +103,7 @@ func (f *future[T]) resolve(value T, err error) {
 	}
 	f.done, f.value, f.err = true, value, err
 	for _, x := range f.waiters {
-		f.w.after(0, func() { x.t.wake(x.turn) })
+		f.w.after(0, func() { x.t.wake(x.waitSeq) })
 	}
 	f.waiters = nil
 }
@@ -114,9 +114,9 @@ var errTimeout = errors.New("timed out")
 // wait returns the result, or errTimeout if it is not set within limit.
 func (f *future[T]) wait(t *task, limit micros) (T, error) {
 	if !f.done {
-		f.waiters = append(f.waiters, waiter{t, t.turn})
-		turn := t.turn
-		t.w.after(limit, func() { t.wake(turn) })
+		f.waiters = append(f.waiters, waiter{t, t.waitSeq})
+		waitSeq := t.waitSeq
+		t.w.after(limit, func() { t.wake(waitSeq) })
 		t.park()
 	}
 	if !f.done {

@@ -142,7 +142,7 @@ func names(w *world, ids []object.ID) string {
 	return strings.Join(parts, " ")
 }
 
-func describeRefusal(w *world, r *command.Rejection) string {
+func describeRejection(w *world, r *command.Rejection) string {
 	s := r.Reason.String()
 	for _, o := range r.Objects {
 		s += fmt.Sprintf(" %s %s", name(w, o.ID), o.Location)
@@ -158,14 +158,14 @@ func describeOutcome(w *world, outcome any) string {
 	case *command.Result:
 		switch {
 		case o.Rejection != nil:
-			return describeRefusal(w, o.Rejection)
+			return describeRejection(w, o.Rejection)
 		case o.Err != nil:
 			return o.Err.Code + " " + o.Err.Message
 		}
 		return fmt.Sprintf("%d done, absent %v", o.Affected, o.Absent)
 	case *command.DepartResult:
 		if o.Rejection != nil {
-			return describeRefusal(w, o.Rejection)
+			return describeRejection(w, o.Rejection)
 		}
 		s := ""
 		for i := range o.Objects {
@@ -185,7 +185,7 @@ func describeOutcome(w *world, outcome any) string {
 func describeVote(w *world, v *command.Vote) string {
 	switch {
 	case v.Rejection != nil:
-		return describeRefusal(w, v.Rejection)
+		return describeRejection(w, v.Rejection)
 	case v.Err != nil:
 		return v.Err.Code + " " + v.Err.Message
 	case v.Conflict != nil:
@@ -204,7 +204,7 @@ func describeChunk(w *world, c *command.ReadChunk) string {
 	}
 	switch {
 	case c.Rejection != nil:
-		return describeRefusal(w, c.Rejection)
+		return describeRejection(w, c.Rejection)
 	case c.Err != nil:
 		return c.Err.Code + " " + c.Err.Message
 	case c.Conflict != nil:
@@ -230,7 +230,7 @@ func describeEvaluation(w *world, e *command.EvaluateResult) string {
 	case w.out == nil:
 		return ""
 	case e.Rejection != nil:
-		return describeRefusal(w, e.Rejection)
+		return describeRejection(w, e.Rejection)
 	case e.Err != nil:
 		return e.Err.Code + " " + e.Err.Message
 	case e.Conflict != nil:

@@ -115,19 +115,19 @@ func (t *Terminal) newOrder(ctx context.Context, tx pgx.Tx) error {
 		if err != nil {
 			return err
 		}
-		var there int
-		if err := tx.QueryRow(ctx, "SELECT s_quantity, s_dist, s_data FROM stock WHERE s_w_id = $1 AND s_i_id = $2 FOR UPDATE", l.from, l.item).Scan(&there, &info, &data); err != nil {
+		var exists int
+		if err := tx.QueryRow(ctx, "SELECT s_quantity, s_dist, s_data FROM stock WHERE s_w_id = $1 AND s_i_id = $2 FOR UPDATE", l.from, l.item).Scan(&exists, &info, &data); err != nil {
 			return err
 		}
-		if there -= l.quantity; there < 10 {
-			there += 91
+		if exists -= l.quantity; exists < 10 {
+			exists += 91
 		}
 		away := 0
 		if l.from != w {
 			away = 1
 		}
 		if _, err := tx.Exec(ctx, "UPDATE stock SET s_quantity = $3, s_ytd = s_ytd + $4, s_order_cnt = s_order_cnt + 1, s_remote_cnt = s_remote_cnt + $5 WHERE s_w_id = $1 AND s_i_id = $2",
-			l.from, l.item, there, l.quantity, away); err != nil {
+			l.from, l.item, exists, l.quantity, away); err != nil {
 			return err
 		}
 		if _, err := tx.Exec(ctx, "INSERT INTO order_line VALUES ($1, $2, $3, $4, $5, $6, NULL, $7, $8, $9)",

@@ -53,7 +53,7 @@ type rowGenerator struct {
 
 // Write writes the rows of a table in the text format of COPY.
 func (d Data) Write(to io.Writer, table string) error {
-	count := func(most int) int { return max(int(float64(most)*d.Scale), 4) }
+	count := func(hi int) int { return max(int(float64(hi)*d.Scale), 4) }
 	w := &rowGenerator{out: bufio.NewWriterSize(to, 1<<16),
 		suppliers: count(10_000), parts: count(200_000), customers: count(150_000), orders: count(1_500_000)}
 	from := func(stream uint64) { w.Rand = rand.New(rand.NewPCG(d.Seed, stream)) }
@@ -119,8 +119,8 @@ func (w *rowGenerator) writeParts() {
 		for n, at := range w.Perm(len(colours))[:len(name)] {
 			name[n] = colours[at]
 		}
-		maker := w.between(1, 5)
-		w.row(i, strings.Join(name, " "), fmt.Sprintf("Manufacturer#%d", maker), fmt.Sprintf("Brand#%d%d", maker, w.between(1, 5)),
+		manufacturer := w.between(1, 5)
+		w.row(i, strings.Join(name, " "), fmt.Sprintf("Manufacturer#%d", manufacturer), fmt.Sprintf("Brand#%d%d", manufacturer, w.between(1, 5)),
 			w.pickOne(types[0])+" "+w.pickOne(types[1])+" "+w.pickOne(types[2]), w.between(1, 50),
 			w.pickOne(containers[0])+" "+w.pickOne(containers[1]), price(i), w.comment(5, 22))
 	}
@@ -195,13 +195,13 @@ func (w *rowGenerator) row(values ...any) {
 }
 
 // between returns a random number in the given range, including both ends.
-func (w *rowGenerator) between(least, most int) int { return least + w.IntN(most-least+1) }
+func (w *rowGenerator) between(lo, hi int) int { return lo + w.IntN(hi-lo+1) }
 
 func (w *rowGenerator) pickOne(list []string) string { return list[w.IntN(len(list))] }
 
 // comment returns random words with a total length in the given range.
-func (w *rowGenerator) comment(least, most int) string {
-	length := w.between(least, most)
+func (w *rowGenerator) comment(lo, hi int) string {
+	length := w.between(lo, hi)
 	var b strings.Builder
 	for b.Len() < length {
 		b.WriteString(w.pickOne(prose))

@@ -10,7 +10,7 @@ type Accumulator interface {
 	// Add adds one row that passed the filter. args holds the values of Aggregate.Inputs. An aggregate that has a
 	// partial state clones the values that it retains (datum.Datum.Clone).
 	Add(args []datum.Datum) error
-	// AppendPartial appends the partial state, which consists of PartialWidth values, to dst. It fails if the
+	// AppendPartial appends the partial state, which consists of Aggregate.PartialWidth values, to dst. It fails if the
 	// state overflows its type.
 	AppendPartial(dst []datum.Datum) ([]datum.Datum, error)
 	// Merge adds a partial state that another accumulator's AppendPartial produced.

@@ -15,7 +15,7 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-// Casts holds the implementations of the casts in castTable. The key is "from to".
+// Casts holds the implementations of the casts in package expr's castTable. The key is "from to".
 var Casts = map[string]sqlfn.MeteredFn1{
 	"bool int4": boolInt, "bool text": boolText, "bool varchar": boolText, "bool bpchar": boolText,
 	"int4 bool": intBool, "int4 oid": signedToOID, "oid int4": oidToSigned,

@@ -134,9 +134,9 @@ func pathCall(env *sqlfn.Env, c sqlfn.Call, a []datum.Datum) (s *pathEvaluator, 
 }
 
 // all returns the items that the path produces, up to the given limit. A limit of 0 returns all items.
-func (s *pathEvaluator) all(most int) (list []datum.JSONValue, err error) {
+func (s *pathEvaluator) all(limit int) (list []datum.JSONValue, err error) {
 	err = s.items(s.path.Root, s.root, func(v datum.JSONValue) error {
-		if list, err = s.add(list, v); err == nil && len(list) == most {
+		if list, err = s.add(list, v); err == nil && len(list) == limit {
 			return errStopSearch
 		}
 		return err
@@ -163,11 +163,11 @@ func (s *pathEvaluator) add(list []datum.JSONValue, v datum.JSONValue) ([]datum.
 // exists reports whether the path produces any item. In strict mode it evaluates the whole path, so that every
 // error is detected.
 func (s *pathEvaluator) exists() (bool, error) {
-	most := 1
+	limit := 1
 	if s.path.Strict {
-		most = 0
+		limit = 0
 	}
-	list, err := s.all(most)
+	list, err := s.all(limit)
 	return len(list) > 0, err
 }
 

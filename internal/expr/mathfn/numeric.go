@@ -456,14 +456,14 @@ func trimmed(n ScaledInt) ScaledInt {
 		return ScaledInt{n.Coef, 0}
 	}
 	r := new(big.Int)
-	for most := min(n.Scale, int(n.Coef.TrailingZeroBits())); most > 0; { // 10^k has k factors of 2
-		q, _ := new(big.Int).QuoRem(n.Coef, Pow10(most), r)
+	for maxZeros := min(n.Scale, int(n.Coef.TrailingZeroBits())); maxZeros > 0; { // 10^k has k factors of 2
+		q, _ := new(big.Int).QuoRem(n.Coef, Pow10(maxZeros), r)
 		if r.Sign() != 0 {
-			most /= 2
+			maxZeros /= 2
 			continue
 		}
-		n = ScaledInt{q, n.Scale - most}
-		most = min(most, n.Scale, int(q.TrailingZeroBits()))
+		n = ScaledInt{q, n.Scale - maxZeros}
+		maxZeros = min(maxZeros, n.Scale, int(q.TrailingZeroBits()))
 	}
 	return n
 }

@@ -196,8 +196,8 @@ func signal(end bool) sqlfn.GeneralFn {
 			}
 			wait = time.Duration(min(a[1].Int(), math.MaxInt32)) * time.Millisecond
 		}
-		there, err := s.Signal(int32(a[0].Int()), end, wait)
-		return datum.NewBool(there), err
+		exists, err := s.Signal(int32(a[0].Int()), end, wait)
+		return datum.NewBool(exists), err
 	})
 }
 
@@ -242,7 +242,7 @@ func privileges(function string) sqlfn.GeneralFn {
 // aclPart implements one column of aclexplode. Each aclitem produces one row per privilege letter, so aclPart
 // reserves memory in proportion to the length of the items.
 func aclPart(function string) sqlfn.GeneralFn {
-	tell := CatalogFunction(function)
+	call := CatalogFunction(function)
 	return func(env *sqlfn.Env, c sqlfn.Call, a []datum.Datum) (datum.Datum, error) {
 		letters := int64(0)
 		for i, x := range a[0].Array().Elems {
@@ -259,7 +259,7 @@ func aclPart(function string) sqlfn.GeneralFn {
 		if err := env.Spend(letters * sqlfn.ElementWork); err != nil {
 			return datum.Datum{}, err
 		}
-		return tell(env, c, a)
+		return call(env, c, a)
 	}
 }
 

@@ -215,8 +215,8 @@ func regexpReplace(env *sqlfn.Env, c sqlfn.Call, a []datum.Datum) (datum.Datum, 
 	return replaceMatches(env, re, a[0].Text(), a[2].Text(), start, nth)
 }
 
-func checkAtLeast(name string, n, least int64) error {
-	if n < least {
+func checkAtLeast(name string, n, minimum int64) error {
+	if n < minimum {
 		return pgerror.New(pgerror.InvalidParameterValue, "invalid value for parameter \"%s\": %d", name, n)
 	}
 	return nil

@@ -100,11 +100,11 @@ type TableScan struct {
 
 // Read starts a scan of a table at the given version. desc is the table's descriptor at that version. changed must
 // return the objects that have changed since an earlier version (it may include later changes), or false if there
-// are more than most.
+// are more than limit.
 //
 // Read returns nil if caching is not worthwhile: on the first scan of the table, on the first scan after many
 // changes, and for a version older than the cached one.
-func (c *Cache) Read(id object.TableID, version uint64, desc any, changed func(since uint64, most int) ([]object.ID, bool)) *TableScan {
+func (c *Cache) Read(id object.TableID, version uint64, desc any, changed func(since uint64, limit int) ([]object.ID, bool)) *TableScan {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.reads++
@@ -123,7 +123,7 @@ func (c *Cache) Read(id object.TableID, version uint64, desc any, changed func(s
 
 // catchUp advances t to a later version by dropping the chunks that contain changed objects. It returns false if
 // the changes are unknown or too many.
-func (c *Cache) catchUp(t *cachedTable, version uint64, changed func(since uint64, most int) ([]object.ID, bool)) bool {
+func (c *Cache) catchUp(t *cachedTable, version uint64, changed func(since uint64, limit int) ([]object.ID, bool)) bool {
 	ids, known := changed(t.version, maxChangedObjects)
 	if !known {
 		return false

@@ -4,7 +4,7 @@
 // An ExprCache decodes pushed-down expressions and caches them. An Evaluator evaluates them on the row that the
 // caller has put into Env.Row:
 //
-//	prog, failure := cache.Get(read.Program)
+//	prog, failure := cache.Get(read.PushdownExpr)
 //	failure = w.Start(cache, &read.Context, width) // sets the parameters and the session format
 //	defer w.Release()
 //	// for each row, decoded into w.Row:

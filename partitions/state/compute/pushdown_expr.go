@@ -78,19 +78,19 @@ func decodePushdownExpr(ctx context.Context, b []byte) (*DecodedPushdownExpr, er
 		}
 	}
 	p.Bounded = len(b) <= MaxBoundedBytes && !p.LeaderOnly && len(p.Checks) == 0
-	weigh := func(e expr.Expr) {
+	addMemory := func(e expr.Expr) {
 		if e != nil && p.Bounded {
 			nodes, ok := expr.BoundedCost(e)
 			p.Nodes, p.Bounded = p.Nodes+nodes, p.Bounded && ok
 		}
 	}
-	weigh(p.Filter)
-	weigh(p.ConflictFilter)
+	addMemory(p.Filter)
+	addMemory(p.ConflictFilter)
 	for _, s := range p.Set {
-		weigh(s.Value)
+		addMemory(s.Value)
 	}
 	for _, e := range p.Project {
-		weigh(e)
+		addMemory(e)
 	}
 	if p.Bounded {
 		p.Copies = p.copies()

@@ -30,19 +30,19 @@ const (
 const maxConjuncts = 1024
 
 // splitConjuncts splits a filter into its AND terms. A volatile filter is not split.
-func splitConjuncts(filter expr.Expr, unsteady bool) (all []FilterConjunct) {
+func splitConjuncts(filter expr.Expr, volatile bool) (all []FilterConjunct) {
 	if filter == nil {
 		return nil
 	}
 	parts := []expr.Expr{filter}
-	if and, ok := filter.(*expr.And); ok && !unsteady && len(and.Args) <= maxConjuncts {
+	if and, ok := filter.(*expr.And); ok && !volatile && len(and.Args) <= maxConjuncts {
 		parts = and.Args
 	}
 	for _, x := range parts {
 		used := make(map[int]bool)
 		expr.Columns(x, used)
 		c := FilterConjunct{expr: x, columns: slices.Collect(maps.Keys(used))}
-		if !unsteady {
+		if !volatile {
 			c.classify()
 		}
 		all = append(all, c)

@@ -94,8 +94,8 @@ func (l *ChangeLog) add(c changedObject) {
 }
 
 // ChangesAfter returns the objects changed after the given log entry. It returns false if they are unknown or there
-// are more than most.
-func (l *ChangeLog) ChangesAfter(entry uint64, most int) ([]object.ID, bool) {
+// are more than limit.
+func (l *ChangeLog) ChangesAfter(entry uint64, limit int) ([]object.ID, bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if !l.opened || entry < l.since {
@@ -107,7 +107,7 @@ func (l *ChangeLog) ChangesAfter(entry uint64, most int) ([]object.ID, bool) {
 		if c.entry <= entry {
 			break
 		}
-		if len(ids) == most {
+		if len(ids) == limit {
 			return nil, false
 		}
 		ids = append(ids, c.id)
@@ -116,8 +116,8 @@ func (l *ChangeLog) ChangesAfter(entry uint64, most int) ([]object.ID, bool) {
 }
 
 // TableChangesAfter returns the objects of table t changed after the given log entry. It returns false if they are
-// unknown or there are more than most.
-func (l *ChangeLog) TableChangesAfter(t object.TableID, entry uint64, most int) (ids []object.ID, known bool) {
+// unknown or there are more than limit.
+func (l *ChangeLog) TableChangesAfter(t object.TableID, entry uint64, limit int) (ids []object.ID, known bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if !l.opened || entry < l.since {
@@ -128,7 +128,7 @@ func (l *ChangeLog) TableChangesAfter(t object.TableID, entry uint64, most int) 
 		switch {
 		case c.entry <= entry:
 			return ids, true
-		case len(ids) == most:
+		case len(ids) == limit:
 			return nil, false
 		case c.id.Table() == t:
 			ids = append(ids, c.id)

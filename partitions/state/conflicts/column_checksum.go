@@ -41,8 +41,8 @@ func columnChecksum(t *schema.Table, w *compute.Evaluator, row []byte, columns d
 	if err := datum.DecodeRowWith(w, row, w.ConflictRow, columns, t.Missing); err != nil {
 		return 0, err
 	}
-	sum, room, err := command.UsedSum(w.Env.Interrupt, w.ConflictRow, w.Out)
-	w.Out = room
+	sum, buf, err := command.UsedSum(w.Env.Interrupt, w.ConflictRow, w.Out)
+	w.Out = buf
 	return sum, err
 }
 

@@ -48,13 +48,13 @@ func (c *Validator) env() *expr.Env {
 // Validate checks a transaction's whole read set against one state.
 func (c *Validator) Validate(p *command.TransactionPart) (*command.Vote, error) {
 	for i := range p.Tables {
-		if _, refusal := c.Schema.TableAtVersion(p.Tables[i].Table, p.Tables[i].Schema); refusal != nil {
-			return &command.Vote{Rejection: refusal}, nil
+		if _, rejection := c.Schema.TableAtVersion(p.Tables[i].Table, p.Tables[i].Schema); rejection != nil {
+			return &command.Vote{Rejection: rejection}, nil
 		}
 	}
-	refusal, conflict, err := c.validateObjects(p.Effects)
-	if err != nil || refusal != nil || conflict != nil {
-		return &command.Vote{Rejection: refusal, Conflict: conflict}, err
+	rejection, conflict, err := c.validateObjects(p.Effects)
+	if err != nil || rejection != nil || conflict != nil {
+		return &command.Vote{Rejection: rejection, Conflict: conflict}, err
 	}
 	conflict, failure, err := c.ValidateRanges(p.Ranges)
 	return &command.Vote{Err: failure, Conflict: conflict}, err
@@ -65,7 +65,7 @@ func (c *Validator) Validate(p *command.TransactionPart) (*command.Vote, error) 
 // be replanned, which would not help.
 func (c *Validator) ValidateEarlierReads(p *command.TransactionPart) (*command.Vote, error) {
 	for _, t := range p.Tables {
-		if _, refusal := c.Schema.TableAtVersion(t.Table, t.Schema); refusal != nil && refusal.Reason == command.SchemaOld {
+		if _, rejection := c.Schema.TableAtVersion(t.Table, t.Schema); rejection != nil && rejection.Reason == command.SchemaOld {
 			return &command.Vote{Conflict: &command.Conflict{Table: t.Table}}, nil
 		}
 	}
@@ -223,7 +223,7 @@ func (c *Validator) fingerprintSpan(of *rangeValidation, s command.Span, found *
 
 // validateObjects checks that objects still have the revisions that the transaction read.
 func (c *Validator) validateObjects(effects []command.Effect) (*command.Rejection, *command.Conflict, error) {
-	var refusal *command.Rejection
+	var rejection *command.Rejection
 	var conflict *command.Conflict
 	for i := range effects {
 		e := &effects[i]
@@ -236,7 +236,7 @@ func (c *Validator) validateObjects(effects []command.Effect) (*command.Rejectio
 			if err != nil {
 				return nil, nil, err
 			}
-			refusal = schema.AddToRejection(refusal, st, e.ID, where)
+			rejection = schema.AddToRejection(rejection, st, e.ID, where)
 			if st != schema.Owned {
 				continue
 			}
@@ -256,10 +256,10 @@ func (c *Validator) validateObjects(effects []command.Effect) (*command.Rejectio
 			}
 		}
 	}
-	if refusal != nil {
+	if rejection != nil {
 		conflict = nil
 	}
-	return refusal, conflict, nil
+	return rejection, conflict, nil
 }
 
 // ownership decides whether the partition owns an id for which it has no object. The sender does not check with the

@@ -91,15 +91,15 @@ func (s *WriteIntents) Count() int64 { return s.count.Load() }
 // Added returns a counter that increases whenever an intent is added.
 func (s *WriteIntents) Added() uint64 { return s.added.Load() }
 
-// List returns the objects that have intents. It returns false if there are more than most, or if a range has an
+// List returns the objects that have intents. It returns false if there are more than limit, or if a range has an
 // intent.
-func (s *WriteIntents) List(most int) (ids []object.ID, few bool) {
+func (s *WriteIntents) List(limit int) (ids []object.ID, few bool) {
 	if s.count.Load() == 0 {
 		return nil, true
 	}
 	s.mu.RLock()
 	defer s.mu.RUnlock()
-	if len(s.spans) > 0 || s.objects.len() > most {
+	if len(s.spans) > 0 || s.objects.len() > limit {
 		return nil, false
 	}
 	s.objects.ascend("", func(id object.ID, _ int) bool {

@@ -67,9 +67,9 @@ func (w *Waiter) info(i Info) Info {
 	return i
 }
 
-// WaitsFor appends to list the transactions that block w, until list has most elements. It may be called at any
+// WaitsFor appends to list the transactions that block w, until list has limit elements. It may be called at any
 // time.
-func (l *Table) WaitsFor(w *Waiter, list []object.TransactionID, most int) []object.TransactionID {
+func (l *Table) WaitsFor(w *Waiter, list []object.TransactionID, limit int) []object.TransactionID {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	r := l.requesterOf(w)
@@ -77,7 +77,7 @@ func (l *Table) WaitsFor(w *Waiter, list []object.TransactionID, most int) []obj
 		if !slices.Contains(list, o.By) {
 			list = append(list, o.By)
 		}
-		return len(list) < most
+		return len(list) < limit
 	})
 	return list
 }

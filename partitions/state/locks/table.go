@@ -185,16 +185,16 @@ func (l *Table) Release(by *Holder) {
 	by.Objects, by.Ranges = nil, nil
 }
 
-// ReleaseFirst releases up to *room object locks in acquisition order, and deducts them from *room. It releases all
+// ReleaseFirst releases up to *budget object locks in acquisition order, and deducts them from *budget. It releases all
 // of the transaction's locks if that is equally fast. It returns the number of object locks still held.
-func (l *Table) ReleaseFirst(by *Holder, room *int) (left int) {
-	if n := len(by.Objects); n <= *room || l.isSoleUser(by) {
-		*room = max(*room-n, 0)
+func (l *Table) ReleaseFirst(by *Holder, budget *int) (left int) {
+	if n := len(by.Objects); n <= *budget || l.isSoleUser(by) {
+		*budget = max(*budget-n, 0)
 		l.Release(by)
 		return 0
 	}
-	l.ReleaseObjects(by, *room)
-	*room = 0
+	l.ReleaseObjects(by, *budget)
+	*budget = 0
 	return len(by.Objects)
 }
 

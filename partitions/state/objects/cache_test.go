@@ -86,11 +86,11 @@ func TestCacheAgainstModel(t *testing.T) {
 	store, batch := make(map[object.ID]string), make(map[object.ID]string) // "" means absent
 	type fill struct {
 		id     object.ID
-		said   string
+		want   string
 		ticket uint64
 	}
 	var fills []fill // delayed cache insertions of slow readers
-	known, told := 0, 0
+	known, reported := 0, 0
 	for step := range 200_000 {
 		id := object.ID(fmt.Sprint(rnd.IntN(40)))
 		switch n := rnd.IntN(20); {
@@ -100,13 +100,13 @@ func TestCacheAgainstModel(t *testing.T) {
 				t.Fatalf("step %d: %s is %q to readers, and %q in the store", step, id, r.Row, store[id])
 			}
 			if found {
-				told++
+				reported++
 			} else if store[id] != "" {
 				fills = append(fills, fill{id, store[id], ticket})
 			}
 		case n < 9 && len(fills) > 0: // a slow reader caches its value
 			i := rnd.IntN(len(fills))
-			c.put(fills[i].id, Record{Row: []byte(fills[i].said)}, fills[i].ticket)
+			c.put(fills[i].id, Record{Row: []byte(fills[i].want)}, fills[i].ticket)
 			fills[i] = fills[len(fills)-1]
 			fills = fills[:len(fills)-1]
 		case n < 16: // a command in a log entry
@@ -141,7 +141,7 @@ func TestCacheAgainstModel(t *testing.T) {
 			}
 		}
 	}
-	if known < 10_000 || told < 5_000 {
-		t.Errorf("%d hits of commands, %d of readers", known, told)
+	if known < 10_000 || reported < 5_000 {
+		t.Errorf("%d hits of commands, %d of readers", known, reported)
 	}
 }

@@ -7,17 +7,17 @@ import (
 // changes returns the changes to report to the caller, and is called after the read has finished. A staged change
 // is included, because it may already have been acknowledged as committed.
 func (c *readView) changes(v *command.StateView) command.ChangeList {
-	told := command.ChangeList{Index: c.index()}
+	list := command.ChangeList{Index: c.index()}
 	if len(v.Outgoing) > 0 {
-		told.Index = 0 // the objects that were read may now be in another partition
+		list.Index = 0 // the objects that were read may now be in another partition
 	}
 	if v.Since.Index == 0 {
-		return told
+		return list
 	}
 	staged, few := c.m.intents.List(v.Since.MaxObjects) // read first: an intent that commits in between is then in the change log
 	changed, known := c.m.Changes.ChangesAfter(v.Since.Index, v.Since.MaxObjects)
-	if told.All = !few || !known; !told.All {
-		told.Objects = append(changed, staged...)
+	if list.All = !few || !known; !list.All {
+		list.Objects = append(changed, staged...)
 	}
-	return told
+	return list
 }

@@ -72,8 +72,8 @@ func (q *Query) startColumns(presorted int) error {
 func (q *Query) UsesColumnCache() bool { return q.columnarScan != nil }
 
 func (q *Query) readColumns(version uint64) *columns.TableScan {
-	return q.m.columns.Read(q.read.Table, version, q.t, func(since uint64, most int) ([]object.ID, bool) {
-		return q.m.Changes.TableChangesAfter(q.read.Table, since, most)
+	return q.m.columns.Read(q.read.Table, version, q.t, func(since uint64, limit int) ([]object.ID, bool) {
+		return q.m.Changes.TableChangesAfter(q.read.Table, since, limit)
 	})
 }
 

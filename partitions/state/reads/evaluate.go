@@ -81,7 +81,7 @@ func (q *WriteEvaluation) Run(ctx context.Context) (*command.EvaluateResult, err
 }
 
 func (q *WriteEvaluation) runOnce(ctx context.Context) (*command.EvaluateResult, error) {
-	answer := &command.EvaluateResult{Rejection: q.refusal}
+	answer := &command.EvaluateResult{Rejection: q.rejection}
 	if answer.Rejection != nil {
 		return answer, nil
 	}
@@ -109,9 +109,9 @@ func (q *WriteEvaluation) runOnce(ctx context.Context) (*command.EvaluateResult,
 func (q *WriteEvaluation) run(ctx context.Context, w *compute.Evaluator, answer *command.EvaluateResult) (err error) {
 	defer q.m.recoverPanic(&err)
 	write, view := q.e.Write, &q.e.View
-	t, refusal := q.schema.TableAtVersion(write.Table, write.Schema)
-	if refusal != nil {
-		answer.Rejection = refusal
+	t, rejection := q.schema.TableAtVersion(write.Table, write.Schema)
+	if rejection != nil {
+		answer.Rejection = rejection
 		return nil
 	}
 	w.Env.Interrupt = ctx
@@ -150,9 +150,9 @@ func (q *WriteEvaluation) run(ctx context.Context, w *compute.Evaluator, answer 
 	}
 	defer loan.Return()
 	o := new(writes.Executor)
-	refusal, failure := o.Begin(write, on, q.schema, q.m.ExprCache, w)
-	if refusal != nil || failure != nil {
-		answer.Rejection, answer.Err = refusal, failure
+	rejection, failure := o.Begin(write, on, q.schema, q.m.ExprCache, w)
+	if rejection != nil || failure != nil {
+		answer.Rejection, answer.Err = rejection, failure
 		return nil
 	}
 	w.Env.LimitWork(0) // no work limit: ctx cancels the evaluation

@@ -60,9 +60,9 @@ func (q *Query) startJoins() error {
 	width := q.t.Width
 	for i := range q.prog.Joins {
 		join := &q.prog.Joins[i]
-		t, refusal := q.schema.TableAtVersion(join.Table, join.Schema)
-		if refusal != nil {
-			q.refusal = &command.Rejection{Reason: command.GroupsMoving} // a separate read of that table will handle the mismatch
+		t, rejection := q.schema.TableAtVersion(join.Table, join.Schema)
+		if rejection != nil {
+			q.rejection = &command.Rejection{Reason: command.GroupsMoving} // a separate read of that table will handle the mismatch
 			return nil
 		}
 		if join.Base != width || t.Desc.Placement.Group.ID != q.t.Desc.Placement.Group.ID {
@@ -73,7 +73,7 @@ func (q *Query) startJoins() error {
 	}
 	whole, err := q.placementGroupsComplete()
 	if err != nil || !whole {
-		q.refusal = &command.Rejection{Reason: command.GroupsMoving}
+		q.rejection = &command.Rejection{Reason: command.GroupsMoving}
 		return err
 	}
 	j.held.Account, j.rows.Account = q.m.Config.Memory.Open(), q.m.Config.Memory.Open()

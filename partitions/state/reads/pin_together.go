@@ -10,14 +10,14 @@ import (
 // because their status must be checked at all their participants.
 func PinTogether(partitions []*Partition) ([]*PinnedState, error) {
 	pinned, spaces := make([]*PinnedState, len(partitions)), make([]*storage.Space, len(partitions))
-	turns := make([]uint64, len(partitions))
+	seqs := make([]uint64, len(partitions))
 	for i, m := range partitions {
-		turns[i] = m.publishSeq.Load()
+		seqs[i] = m.publishSeq.Load()
 		p := &PinnedState{m: m, users: 1, index: m.publishedIndex.Load(), schema: m.PublishedSchema.Load(), idle: true, hidden: m.hidden.Load()}
 		if spaces[i] = m.ReadSpace.Load(); spaces[i] == nil {
 			return nil, storage.ErrClosed
 		}
-		if turns[i]%2 != 0 || !m.inFlight.none.Load() {
+		if seqs[i]%2 != 0 || !m.inFlight.none.Load() {
 			return nil, nil
 		}
 		pinned[i] = p
@@ -29,7 +29,7 @@ func PinTogether(partitions []*Partition) ([]*PinnedState, error) {
 	steady := true
 	for i, p := range pinned {
 		p.snap = snaps[i]
-		steady = steady && p.m.publishSeq.Load() == turns[i]
+		steady = steady && p.m.publishSeq.Load() == seqs[i]
 	}
 	if !steady {
 		for _, p := range pinned {

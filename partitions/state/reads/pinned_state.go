@@ -47,7 +47,7 @@ func (m *Partition) Pin() (*PinnedState, error) {
 	if space == nil {
 		return nil, storage.ErrClosed
 	}
-	turn := m.publishSeq.Load()
+	seq := m.publishSeq.Load()
 	p := &PinnedState{m: m, users: 1, index: m.publishedIndex.Load(), hidden: m.hidden.Load(), inFlight: m.inFlight.published.Load()}
 	added, idle := m.inFlight.added.Load(), m.inFlight.none.Load()
 	var err error
@@ -55,7 +55,7 @@ func (m *Partition) Pin() (*PinnedState, error) {
 		return nil, err
 	}
 	p.idle = idle && m.inFlight.added.Load() == added
-	if turn%2 != 0 || m.publishSeq.Load() != turn {
+	if seq%2 != 0 || m.publishSeq.Load() != seq {
 		p.inFlight = nil
 	}
 	p.schema = m.PublishedSchema.Load()
@@ -121,7 +121,7 @@ func (p *PinnedState) Begin(r *command.Read) (*Query, error) {
 	}
 	q := queryPool.Get().(*Query)
 	q.readView, q.read = p.newReadView(), r
-	q.t, q.refusal = p.schema.TableAtVersion(r.Table, r.Schema)
+	q.t, q.rejection = p.schema.TableAtVersion(r.Table, r.Schema)
 	return q, nil
 }
 

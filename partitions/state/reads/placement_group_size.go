@@ -8,9 +8,9 @@ import (
 	"github.com/ssmr/ssmr/partitions/state/stored"
 )
 
-// PlacementGroupSize counts the rows of a placement group that are stored here. It decrements *room for each row.
-// known is false if *room reaches zero or ctx is cancelled first. It may be called at any time.
-func (m *Partition) PlacementGroupSize(ctx context.Context, group object.ID, room *int) (size stored.Size, known bool, err error) {
+// PlacementGroupSize counts the rows of a placement group that are stored here. It decrements *budget for each row.
+// known is false if *budget reaches zero or ctx is cancelled first. It may be called at any time.
+func (m *Partition) PlacementGroupSize(ctx context.Context, group object.ID, budget *int) (size stored.Size, known bool, err error) {
 	space := m.ReadSpace.Load()
 	if space == nil {
 		return stored.Size{}, false, storage.ErrClosed
@@ -29,10 +29,10 @@ func (m *Partition) PlacementGroupSize(ctx context.Context, group object.ID, roo
 			return stored.Size{}, false, err
 		}
 		more, err := w.Next()
-		for ; more && err == nil && *room > 0 && ctx.Err() == nil; more, err = w.Next() {
+		for ; more && err == nil && *budget > 0 && ctx.Err() == nil; more, err = w.Next() {
 			size.Objects++
 			size.Bytes += w.Record.Size(object.ID(w.ID))
-			*room--
+			*budget--
 		}
 		if closeErr := w.Close(); err == nil {
 			err = closeErr

@@ -117,13 +117,13 @@ func (q *Query) Pin() error {
 
 func (q *Query) pinLatest(points int) error {
 	q.unpin()
-	q.refusal = nil
+	q.rejection = nil
 	space := q.m.ReadSpace.Load()
 	if space == nil {
 		return storage.ErrClosed
 	}
 	q.schema = q.m.PublishedSchema.Load()
-	if q.t, q.refusal = q.schema.TableAtVersion(q.read.Table, q.read.Schema); q.refusal != nil {
+	if q.t, q.rejection = q.schema.TableAtVersion(q.read.Table, q.read.Schema); q.rejection != nil {
 		return nil
 	}
 	v := &q.read.View
@@ -131,9 +131,9 @@ func (q *Query) pinLatest(points int) error {
 	if q.read.MaxStaleness > 0 {
 		q.latest.stale = true
 	} else if q.latest.hasIntents(q.read.Targets, q.read.Spans) || q.latest.partHasIntents(v.Checks) || q.joinHasIntents() {
-		q.refusal = &command.Rejection{Reason: command.NotArrived}
+		q.rejection = &command.Rejection{Reason: command.NotArrived}
 		if q.read.Home && len(q.read.Spans) > 0 && v.Checks == nil {
-			q.refusal.Reason = command.WrongPartition
+			q.rejection.Reason = command.WrongPartition
 		}
 		return nil
 	}
@@ -142,7 +142,7 @@ func (q *Query) pinLatest(points int) error {
 		return err
 	}
 	q.home = before != 0 && before == q.placementGroupVersion(space) // a placement group that left and returned would have a new version
-	q.t, q.refusal = q.schema.TableAtVersion(q.read.Table, q.read.Schema)
+	q.t, q.rejection = q.schema.TableAtVersion(q.read.Table, q.read.Schema)
 	return nil
 }
 
@@ -221,14 +221,14 @@ func (q *Query) Next(ctx context.Context) (*command.ReadChunk, error) {
 func (q *Query) next(ctx context.Context, chunk *command.ReadChunk) (err error) {
 	defer q.m.recoverPanic(&err)
 	if !q.started {
-		if q.refusal == nil {
+		if q.rejection == nil {
 			if err := q.startConsistent(ctx, chunk); err != nil {
 				return err
 			}
 		}
-		if q.refusal != nil || chunk.Conflict != nil {
+		if q.rejection != nil || chunk.Conflict != nil {
 			q.done = true
-			chunk.Rejection = q.refusal
+			chunk.Rejection = q.rejection
 			return nil
 		}
 		chunk.Absent, chunk.Revisions, chunk.Used = q.absent, q.revisions, q.used
@@ -262,7 +262,7 @@ func (q *Query) startConsistent(ctx context.Context, chunk *command.ReadChunk) e
 	err := q.start(ctx, chunk)
 	for points := q.pointCount; q.torn(); points = 0 {
 		*chunk, q.absent, q.looked = command.ReadChunk{}, nil, nil
-		if err := q.pinLatest(points); err != nil || q.refusal != nil {
+		if err := q.pinLatest(points); err != nil || q.rejection != nil {
 			return err
 		}
 		err = q.start(ctx, chunk)
@@ -299,7 +299,7 @@ func (q *Query) start(ctx context.Context, chunk *command.ReadChunk) error {
 	if q.read.Home && len(q.read.Spans) > 0 && !q.home {
 		home, err := q.schema.HoldsAllObjects(&q.evaluator.Env, q.visibleState.Reader, q.t, q.read.Spans)
 		if err != nil || !home {
-			q.refusal = &command.Rejection{Reason: command.WrongPartition}
+			q.rejection = &command.Rejection{Reason: command.WrongPartition}
 			return err
 		}
 	}
@@ -307,7 +307,7 @@ func (q *Query) start(ctx context.Context, chunk *command.ReadChunk) error {
 		return q.checkIndexes(ctx)
 	}
 	if v := &q.read.View; len(v.Overlay) > 0 || v.Checks != nil {
-		if err := q.applyView(ctx, chunk); err != nil || q.refusal != nil || chunk.Conflict != nil {
+		if err := q.applyView(ctx, chunk); err != nil || q.rejection != nil || chunk.Conflict != nil {
 			return err
 		}
 	}
@@ -324,7 +324,7 @@ func (q *Query) start(ctx context.Context, chunk *command.ReadChunk) error {
 		q.results.SetLateDecoder(q.decodeRest)
 	}
 	if len(q.prog.Joins) > 0 {
-		if err := q.startJoins(); err != nil || q.refusal != nil {
+		if err := q.startJoins(); err != nil || q.rejection != nil {
 			return err
 		}
 	}

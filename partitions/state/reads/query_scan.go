@@ -16,7 +16,7 @@ import (
 )
 
 // applyView installs the overlay and validates the transaction's earlier reads. A failed validation is reported in
-// chunk.Conflict or q.refusal.
+// chunk.Conflict or q.rejection.
 func (q *Query) applyView(ctx context.Context, chunk *command.ReadChunk) error {
 	v := &q.read.View
 	q.overlay = v.Overlay
@@ -34,7 +34,7 @@ func (q *Query) applyView(ctx context.Context, chunk *command.ReadChunk) error {
 	if vote.Err != nil {
 		return vote.Err
 	}
-	q.refusal, chunk.Conflict = vote.Rejection, vote.Conflict
+	q.rejection, chunk.Conflict = vote.Rejection, vote.Conflict
 	return nil
 }
 
@@ -96,7 +96,7 @@ func (q *Query) resolveOne(i int, kept *int) error {
 	if err != nil {
 		return err
 	}
-	if q.refusal = schema.AddToRejection(q.refusal, st, t.ID, where); q.refusal == nil {
+	if q.rejection = schema.AddToRejection(q.rejection, st, t.ID, where); q.rejection == nil {
 		q.absent = append(q.absent, i)
 	}
 	return nil

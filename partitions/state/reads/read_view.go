@@ -20,12 +20,12 @@ import (
 // retried, ultimately on a snapshot. An optimistic read may see a newer state than the pinned one, as if it had
 // arrived slightly later; see MayBeNewerThanPin.
 type readView struct {
-	m       *Partition
-	schema  *schema.Schema
-	refusal *command.Rejection
-	snap    *storage.Snapshot
-	latest  latestState
-	pinned  *PinnedState // owner of snap; nil if the request has its own snapshot
+	m         *Partition
+	schema    *schema.Schema
+	rejection *command.Rejection
+	snap      *storage.Snapshot
+	latest    latestState
+	pinned    *PinnedState // owner of snap; nil if the request has its own snapshot
 
 	space      *storage.Space // set only for an optimistic read, which has no snapshot
 	publishSeq uint64         // Partition.publishSeq when the optimistic read began
@@ -62,14 +62,14 @@ func countPointLookups(targets []command.Target, spans []command.Span, checks *c
 // request must wait, pin records a rejection instead.
 func (c *readView) pin(points int, hasIntents func(*latestState) bool) error {
 	c.unpin()
-	c.refusal = nil
+	c.rejection = nil
 	space := c.m.ReadSpace.Load()
 	if space == nil {
 		return storage.ErrClosed
 	}
 	c.latest.begin(c.m)
 	if hasIntents(&c.latest) {
-		c.refusal = &command.Rejection{Reason: command.NotArrived}
+		c.rejection = &command.Rejection{Reason: command.NotArrived}
 		return nil
 	}
 	return c.pinState(space, points)
@@ -77,15 +77,15 @@ func (c *readView) pin(points int, hasIntents func(*latestState) bool) error {
 
 // pinState is the part of pin that follows the check for write intents.
 func (c *readView) pinState(space *storage.Space, points int) (err error) {
-	turn := c.m.publishSeq.Load()
-	if points > 1 && turn%2 != 0 { // a log entry is about to be published
+	seq := c.m.publishSeq.Load()
+	if points > 1 && seq%2 != 0 { // a log entry is about to be published
 		runtime.Gosched()
-		turn = c.m.publishSeq.Load()
+		seq = c.m.publishSeq.Load()
 	}
-	if (points == 1 || points > 1 && turn%2 == 0) && c.latest.hidden != nil {
-		c.space, c.publishSeq, c.pointCount, c.lookups, c.latest.index = space, turn, points, 0, c.m.publishedIndex.Load()
+	if (points == 1 || points > 1 && seq%2 == 0) && c.latest.hidden != nil {
+		c.space, c.publishSeq, c.pointCount, c.lookups, c.latest.index = space, seq, points, 0, c.m.publishedIndex.Load()
 		if !c.optimistic {
-			c.optimistic, c.firstPublishSeq = true, turn
+			c.optimistic, c.firstPublishSeq = true, seq
 		}
 	} else if c.snap, err = c.latest.snapshot(space); err != nil {
 		return err

@@ -39,8 +39,8 @@ func (q *ReadSetValidation) Run(ctx context.Context) (*command.ValidateResult, e
 }
 
 func (q *ReadSetValidation) runOnce(ctx context.Context) (*command.ValidateResult, error) {
-	if q.refusal != nil {
-		return &command.ValidateResult{Vote: command.Vote{Rejection: q.refusal}}, nil
+	if q.rejection != nil {
+		return &command.ValidateResult{Vote: command.Vote{Rejection: q.rejection}}, nil
 	}
 	if p := &q.v.Part; len(p.Tables)+len(p.Effects)+len(p.Ranges) == 0 { // the request asks only for recent changes
 		return &command.ValidateResult{Changes: q.changes(&command.StateView{Since: q.v.Since})}, nil

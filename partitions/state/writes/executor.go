@@ -36,9 +36,9 @@ type Executor struct {
 // Begin prepares the executor to run w on a store. If it returns a rejection or an error, the Write cannot be
 // executed. Otherwise the executor uses wk until the caller releases it. An Executor may be reused.
 func (o *Executor) Begin(w *command.Write, on Store, v *schema.Schema, c *compute.ExprCache, wk *compute.Evaluator) (*command.Rejection, *pgerror.Error) {
-	t, refusal := v.TableAtVersion(w.Table, w.Schema)
-	if refusal != nil {
-		return refusal, nil
+	t, rejection := v.TableAtVersion(w.Table, w.Schema)
+	if rejection != nil {
+		return rejection, nil
 	}
 	prog, failure := c.Get(w.PushdownExpr)
 	if failure == nil {
@@ -92,12 +92,12 @@ func (o *Executor) Run() error {
 	if len(o.Write.Spans) > 0 {
 		return o.runSpans()
 	}
-	refusal, err := o.checkOwnership()
+	rejection, err := o.checkOwnership()
 	if err != nil {
 		return StorageError(err)
 	}
-	if refusal != nil {
-		o.Result.Rejection = refusal
+	if rejection != nil {
+		o.Result.Rejection = rejection
 		return nil
 	}
 	for i, c := range o.Targets {
@@ -115,7 +115,7 @@ func (o *Executor) checkOwnership() (*command.Rejection, error) {
 	if creating {
 		o.Versions = make([]object.LocationVersion, len(o.Write.Targets))
 	}
-	var refusal *command.Rejection
+	var rejection *command.Rejection
 	for i := range o.Write.Targets {
 		target := &o.Write.Targets[i]
 		c, err := o.buffer.Object(target.ID)
@@ -136,9 +136,9 @@ func (o *Executor) checkOwnership() (*command.Rejection, error) {
 		if creating {
 			o.Versions[i] = version
 		}
-		refusal = schema.AddToRejection(refusal, st, target.ID, where)
+		rejection = schema.AddToRejection(rejection, st, target.ID, where)
 	}
-	return refusal, nil
+	return rejection, nil
 }
 
 func (o *Executor) runTarget(i int, c *BufferedObject) error {

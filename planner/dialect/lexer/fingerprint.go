@@ -32,9 +32,9 @@ type Literal struct {
 }
 
 // TakeFingerprint extracts the literals from a statement. It returns false if the statement has no literals, has
-// more literals than most, has parameters, or cannot be tokenized. Bit strings and integers that do not fit in int8
+// more literals than maxLiterals, has parameters, or cannot be tokenized. Bit strings and integers that do not fit in int8
 // stay in the text.
-func TakeFingerprint(text string, most int) (Fingerprint, bool) {
+func TakeFingerprint(text string, maxLiterals int) (Fingerprint, bool) {
 	if checkText(context.Background(), text) != nil {
 		return Fingerprint{}, false
 	}
@@ -51,7 +51,7 @@ func TakeFingerprint(text string, most int) (Fingerprint, bool) {
 			break
 		}
 		if kind, mark := literalOf(&t); mark != 0 {
-			if len(s.Literals) >= most {
+			if len(s.Literals) >= maxLiterals {
 				return Fingerprint{}, false
 			}
 			s.Literals = append(s.Literals, Literal{Kind: kind, Text: t.Text, Int8: mark == 'b', Position: int(t.Char), Minus: minus, start: t.Start, end: t.End})

@@ -14,11 +14,11 @@ import (
 // cancelAfterChecks is a context that is canceled after a given number of calls to Err.
 type cancelAfterChecks struct {
 	context.Context
-	asked, patience int
+	asked, allowed int
 }
 
 func (c *cancelAfterChecks) Err() error {
-	if c.asked++; c.asked > c.patience {
+	if c.asked++; c.asked > c.allowed {
 		return context.Canceled
 	}
 	return nil
@@ -48,14 +48,14 @@ func TestLongTokensAreCancelable(t *testing.T) {
 				return nil
 			},
 		} {
-			all := &cancelAfterChecks{Context: t.Context(), patience: 1 << 30}
+			all := &cancelAfterChecks{Context: t.Context(), allowed: 1 << 30}
 			if err := read(all); err != nil || all.asked < 4 || all.asked < long/lexer.CancelCheckBytes-1 && name != "tokens" {
 				t.Errorf("%s of %s: %d looks; error: %v", how, name, all.asked, err)
 			}
-			for patience := all.asked - 1; patience >= 0; patience -= 1 + all.asked/8 {
-				ctx := &cancelAfterChecks{Context: t.Context(), patience: patience}
-				if err := read(ctx); !errors.Is(err, context.Canceled) || ctx.asked > patience+8 {
-					t.Errorf("%s of %s: canceled after %d of %d checks: got %.80v after %d checks", how, name, patience, all.asked, err, ctx.asked)
+			for allowed := all.asked - 1; allowed >= 0; allowed -= 1 + all.asked/8 {
+				ctx := &cancelAfterChecks{Context: t.Context(), allowed: allowed}
+				if err := read(ctx); !errors.Is(err, context.Canceled) || ctx.asked > allowed+8 {
+					t.Errorf("%s of %s: canceled after %d of %d checks: got %.80v after %d checks", how, name, allowed, all.asked, err, ctx.asked)
 				}
 			}
 		}

@@ -26,7 +26,7 @@ func TooDeepError(position int) *pgerror.Error {
 		WithHint("Expressions and queries can be nested at most %d levels deep.", MaxDepth).At(position)
 }
 
-func errTooLong(what string, most int) *pgerror.Error {
+func errTooLong(what string, limit int) *pgerror.Error {
 	return pgerror.New(pgerror.ProgramLimitExceeded, "statement is too long").
-		WithDetail("A statement can have at most %d %s.", most, what)
+		WithDetail("A statement can have at most %d %s.", limit, what)
 }

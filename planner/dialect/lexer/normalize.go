@@ -7,42 +7,42 @@ import (
 	"strings"
 )
 
-// Normalize returns the statement with its comments removed and its constants replaced by $n, truncated to most
+// Normalize returns the statement with its comments removed and its constants replaced by $n, truncated to maxBytes
 // bytes. It also returns a nonzero query ID. Two statements have the same ID, on every node, if they differ only in
 // constants, comments, white space and the case of words. Tokens after the first maxNormalizeTokens are ignored.
 //
 // Numbers that are not values are kept, such as the 1 in ORDER BY 1 and the 20 in varchar(20). If the text is long
 // and ctx is canceled, the ID is 0.
-func Normalize(ctx context.Context, text string, most int) (normal string, id int64) {
-	n := normalizer{lexer: newLexer(ctx, text), next: lastParam(ctx, text) + 1, hash: fnvOffset, out: make([]byte, 0, min(len(text)+16, most))}
+func Normalize(ctx context.Context, text string, maxBytes int) (normal string, id int64) {
+	n := normalizer{lexer: newLexer(ctx, text), next: lastParam(ctx, text) + 1, hash: fnvOffset, out: make([]byte, 0, min(len(text)+16, maxBytes))}
 	for range maxNormalizeTokens {
 		t := n.read()
 		if t.Kind == KindEnd {
 			break
 		}
-		if len(n.out) > 0 && len(n.out) < most {
+		if len(n.out) > 0 && len(n.out) < maxBytes {
 			n.space(text[n.last.End:t.Start])
 		}
 		if t.IsSymbol("-") && n.operandFollows() && isNumber(n.peek()) {
 			t = n.read()
 		}
-		written, meant := text[t.Start:t.End], t.Text
+		written, value := text[t.Start:t.End], t.Text
 		switch {
 		case n.constant(&t):
 			written = "$" + strconv.Itoa(n.next)
-			meant = written
+			value = written
 			n.next++
 		case t.Kind == KindParam:
-			meant = written
+			value = written
 		}
-		n.out = append(n.out, written[:min(len(written), max(0, most-len(n.out)))]...)
-		n.hashWord(meant)
+		n.out = append(n.out, written[:min(len(written), max(0, maxBytes-len(n.out)))]...)
+		n.hashWord(value)
 		n.updateState(t)
 	}
 	if len(text) >= cancelCheckBytes && ctx.Err() != nil {
 		return "", 0
 	}
-	return strings.ToValidUTF8(string(n.out[:min(len(n.out), most)]), ""), int64(n.hash | 1)
+	return strings.ToValidUTF8(string(n.out[:min(len(n.out), maxBytes)]), ""), int64(n.hash | 1)
 }
 
 // maxNormalizeTokens is the maximum number of tokens that Normalize reads.

@@ -219,10 +219,10 @@ func (l *lexer) escape(b []byte) ([]byte, error) {
 	return append(b, c), nil
 }
 
-// digits decodes the digits in the given base that start at offset at. It reads no more than most digits, and
+// digits decodes the digits in the given base that start at offset at. It reads no more than maxDigits digits, and
 // returns their value and their count.
-func (l *lexer) digits(at, base, most int) (value rune, n int) {
-	for n < most {
+func (l *lexer) digits(at, base, maxDigits int) (value rune, n int) {
+	for n < maxDigits {
 		d := strings.IndexByte("0123456789abcdef", lowerByte(l.at(at+n)))
 		if d < 0 || d >= base {
 			break

@@ -11,9 +11,9 @@ const maxPastStates = 256
 // changes returns the changes in a partition for a reader of base, which is either the live state or a snapshot.
 func (w *FakeCluster) changes(base *partition, since command.ChangeQuery) command.ChangeList {
 	live := w.partition(base.id)
-	told := command.ChangeList{Index: base.applied}
+	list := command.ChangeList{Index: base.applied}
 	if base.outgoing {
-		told.Index = 0
+		list.Index = 0
 	}
 	if live.pastStates[base.applied] == nil {
 		if live.pastStates == nil || len(live.pastStates) > maxPastStates {
@@ -22,16 +22,16 @@ func (w *FakeCluster) changes(base *partition, since command.ChangeQuery) comman
 		live.pastStates[base.applied] = base.clone()
 	}
 	if since.Index == 0 {
-		return told
+		return list
 	}
 	was := live.pastStates[since.Index]
-	if told.All = was == nil; !told.All {
-		told.Objects = live.changedSince(was)
+	if list.All = was == nil; !list.All {
+		list.Objects = live.changedSince(was)
 	}
-	if told.All = told.All || len(told.Objects) > since.MaxObjects; told.All {
-		told.Objects = nil
+	if list.All = list.All || len(list.Objects) > since.MaxObjects; list.All {
+		list.Objects = nil
 	}
-	return told
+	return list
 }
 
 // changedSince returns the ids that differ between p and its earlier state was.
@@ -41,7 +41,7 @@ func (p *partition) changedSince(was *partition) []object.ID {
 		changed[id] = o.revision != was.objects[id].revision
 	}
 	for id := range was.objects {
-		if _, there := p.objects[id]; !there {
+		if _, exists := p.objects[id]; !exists {
 			changed[id] = true
 		}
 	}

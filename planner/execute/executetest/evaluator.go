@@ -111,12 +111,12 @@ func errorResult(err error) *command.Result {
 
 // write executes a command atomically.
 func (w *FakeCluster) write(p *partition, cmd *command.Write) *command.Result {
-	t, refusal := p.checkSchema(cmd.Table, cmd.Schema)
-	if refusal == nil {
-		refusal = w.checkOwnership(p, t, cmd.Targets)
+	t, rejection := p.checkSchema(cmd.Table, cmd.Schema)
+	if rejection == nil {
+		rejection = w.checkOwnership(p, t, cmd.Targets)
 	}
-	if refusal != nil {
-		return &command.Result{Rejection: refusal}
+	if rejection != nil {
+		return &command.Result{Rejection: rejection}
 	}
 	m, err := w.newEvaluator(p, t, cmd.PushdownExpr, &cmd.Context)
 	if err != nil {

@@ -16,20 +16,20 @@ import (
 // read computes the whole result of a read against base, which is the live state or a snapshot, and splits it into
 // chunks. It returns the first chunk. The cursor for the others is stored in live.
 func (w *FakeCluster) read(live, base *partition, r *command.Read) *command.ReadChunk {
-	t, refusal := base.checkSchema(r.Table, r.Schema)
+	t, rejection := base.checkSchema(r.Table, r.Schema)
 	conflict := (*command.Conflict)(nil)
-	if refusal == nil && r.View.Checks != nil {
-		refusal, conflict = w.checkRead(base, r.View.Checks)
+	if rejection == nil && r.View.Checks != nil {
+		rejection, conflict = w.checkRead(base, r.View.Checks)
 	}
 	p := base.withOverlay(r.View.Overlay)
-	if refusal == nil {
-		refusal = w.checkOwnership(p, t, r.Targets)
+	if rejection == nil {
+		rejection = w.checkOwnership(p, t, r.Targets)
 	}
-	if refusal == nil && r.Home {
-		refusal = w.checkHome(p, t, r.Spans)
+	if rejection == nil && r.Home {
+		rejection = w.checkHome(p, t, r.Spans)
 	}
-	if refusal != nil || conflict != nil {
-		return &command.ReadChunk{Rejection: refusal, Conflict: conflict}
+	if rejection != nil || conflict != nil {
+		return &command.ReadChunk{Rejection: rejection, Conflict: conflict}
 	}
 	if r.CheckIndexes { // the fake has no local indexes
 		return &command.ReadChunk{}
@@ -60,7 +60,7 @@ func (w *FakeCluster) read(live, base *partition, r *command.Read) *command.Read
 		if r.View.Track {
 			first.Revisions = append(first.Revisions, base.objects[id].revision)
 			used := command.UsedColumns{}
-			if o, there := base.objects[id]; there {
+			if o, exists := base.objects[id]; exists {
 				used = m.usedColumns(o)
 			}
 			first.Used = append(first.Used, used)

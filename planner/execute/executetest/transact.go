@@ -41,7 +41,7 @@ func (p *partition) clone() *partition {
 // conflict instead of a rejection.
 func (w *FakeCluster) checkRead(p *partition, part *command.TransactionPart) (*command.Rejection, *command.Conflict) {
 	for _, t := range part.Tables {
-		if _, refusal := p.checkSchema(t.Table, t.Schema); refusal != nil && refusal.Reason == command.SchemaOld {
+		if _, rejection := p.checkSchema(t.Table, t.Schema); rejection != nil && rejection.Reason == command.SchemaOld {
 			return nil, &command.Conflict{Table: t.Table}
 		}
 	}
@@ -51,25 +51,25 @@ func (w *FakeCluster) checkRead(p *partition, part *command.TransactionPart) (*c
 // check validates a transaction's reads against the state of p.
 func (w *FakeCluster) check(p *partition, part *command.TransactionPart) (*command.Rejection, *command.Conflict) {
 	for _, t := range part.Tables {
-		if _, refusal := p.checkSchema(t.Table, t.Schema); refusal != nil {
-			return refusal, nil
+		if _, rejection := p.checkSchema(t.Table, t.Schema); rejection != nil {
+			return rejection, nil
 		}
 	}
-	var refusal *command.Rejection
+	var rejection *command.Rejection
 	for i := range part.Effects {
 		e := &part.Effects[i]
 		if r := w.checkOwnership(p, p.tables[e.ID.Table()], []command.Target{e.Target}); r != nil {
 			if r.Reason != command.WrongPartition {
 				return r, nil
 			}
-			if refusal == nil {
-				refusal = &command.Rejection{Reason: command.WrongPartition}
+			if rejection == nil {
+				rejection = &command.Rejection{Reason: command.WrongPartition}
 			}
-			refusal.Objects = append(refusal.Objects, r.Objects...)
+			rejection.Objects = append(rejection.Objects, r.Objects...)
 		}
 	}
-	if refusal != nil {
-		return refusal, nil
+	if rejection != nil {
+		return rejection, nil
 	}
 	for i := range part.Ranges {
 		r := &part.Ranges[i]
@@ -102,9 +102,9 @@ func (w *FakeCluster) Compared() int {
 
 // vote validates and applies a transaction's part in p. The caller keeps a copy of p in order to roll back.
 func (w *FakeCluster) vote(p *partition, part *command.TransactionPart) *command.Vote {
-	refusal, conflict := w.check(p, part)
+	rejection, conflict := w.check(p, part)
 	for _, cmd := range part.Writes {
-		if refusal != nil {
+		if rejection != nil {
 			break
 		}
 		t, r := p.checkSchema(cmd.Table, cmd.Schema)
@@ -117,10 +117,10 @@ func (w *FakeCluster) vote(p *partition, part *command.TransactionPart) *command
 		if r == nil && w.hasObjectInTransit(p, cmd.Spans) {
 			r = &command.Rejection{Reason: command.NotArrived}
 		}
-		refusal = r
+		rejection = r
 	}
-	if refusal != nil {
-		return &command.Vote{Rejection: refusal}
+	if rejection != nil {
+		return &command.Vote{Rejection: rejection}
 	}
 	if conflict != nil {
 		return &command.Vote{Conflict: conflict}
@@ -310,9 +310,9 @@ func (w *FakeCluster) Validate(ctx context.Context, id object.PartitionID, v *co
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	refusal, conflict := w.check(w.partition(id), &v.Part)
+	rejection, conflict := w.check(w.partition(id), &v.Part)
 	return &command.ValidateResult{
-		Vote: command.Vote{Rejection: refusal, Conflict: conflict}, Changes: w.changes(w.partition(id), v.Since),
+		Vote: command.Vote{Rejection: rejection, Conflict: conflict}, Changes: w.changes(w.partition(id), v.Since),
 	}, ctx.Err()
 }
 

@@ -27,7 +27,7 @@ type Config struct {
 	Now           func() time.Time
 }
 
-// Dependencies are what a Service calls. All are required and must be safe for concurrent use.
+// Dependencies are the components that a Service calls. All are required and must be safe for concurrent use.
 type Dependencies struct {
 	Router    *routing.Router
 	Catalog   Catalog

@@ -106,7 +106,7 @@ func (r *readAheadRows) Next(ctx context.Context) ([]datum.Datum, bool, error) {
 
 // readAhead buffers a limited number of rows. It builds the Bloom filter only if the input ends within that limit.
 func (r *readAheadRows) readAhead(ctx context.Context) error {
-	f, room := r.plan.RightFilter, rowArena{}
+	f, arena := r.plan.RightFilter, rowArena{}
 	for fits := true; fits && len(r.ahead.Rows) <= f.MaxRows; {
 		row, ok, err := r.input.Next(ctx)
 		if err != nil {
@@ -118,7 +118,7 @@ func (r *readAheadRows) readAhead(ctx context.Context) error {
 				return r.plan.LeftKeys[f.Key].Eval(r.run.Env)
 			})
 		}
-		r.ahead.Rows = append(r.ahead.Rows, room.clone(row))
+		r.ahead.Rows = append(r.ahead.Rows, arena.clone(row))
 		if fits = r.memory.used < r.memory.limit/2; fits {
 			if fits, err = r.memory.TryReserve(ctx, RowBytes(row)); err != nil {
 				return err

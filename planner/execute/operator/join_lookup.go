@@ -54,15 +54,15 @@ func (l *lookupProbe) next(ctx context.Context, r *hashJoinRows) ([]datum.Datum,
 // switches at that point takes at most twice as long as the better strategy, however wrong the estimates were.
 func (l *lookupProbe) shouldSwitch(ctx context.Context, r *hashJoinRows) bool {
 	whole := r.plan.Fallback
-	lookUps, few := l.returned, int64(minLookupsToSwitch)
+	lookups, few := l.returned, int64(minLookupsToSwitch)
 	if r.plan.OneByOne {
-		lookUps, few = l.keysLookedUp, firstBatch
+		lookups, few = l.keysLookedUp, firstBatch
 	}
-	if whole == nil || lookUps < few {
+	if whole == nil || lookups < few {
 		return false
 	}
 	rows, known := r.run.Sources.TableRows(ctx, whole.Table)
-	return known && lookUps*whole.KeyCost >= rows
+	return known && lookups*whole.KeyCost >= rows
 }
 
 // fill reads the next batch of left rows and loads the right rows that may match them.

@@ -109,9 +109,9 @@ func (v *rowMemory) hold(bytes int64) error {
 	return err
 }
 
-// eval evaluates exprs into room, overwriting the previous row, and charges the values.
-func (v *rowMemory) eval(exprs []expr.Expr, room []datum.Datum) ([]datum.Datum, error) {
-	row, err := v.run.Env.AppendValues(room[:0], exprs)
+// eval evaluates exprs into buf, overwriting the previous row, and charges the values.
+func (v *rowMemory) eval(exprs []expr.Expr, buf []datum.Datum) ([]datum.Datum, error) {
+	row, err := v.run.Env.AppendValues(buf[:0], exprs)
 	if err == nil {
 		err = v.hold(expr.UnreservedBytes(exprs, row))
 	}

@@ -22,8 +22,8 @@ func (r *Runtime) Merge(inputs []Rows, order []command.SortKey) Rows {
 	return r.merge(inputs, order, -1)
 }
 
-func (r *Runtime) merge(inputs []Rows, order []command.SortKey, most int64) *mergeRows {
-	m := &mergeRows{run: r, order: order, remaining: most}
+func (r *Runtime) merge(inputs []Rows, order []command.SortKey, limit int64) *mergeRows {
+	m := &mergeRows{run: r, order: order, remaining: limit}
 	for i, rows := range inputs {
 		m.heads = append(m.heads, mergeHead{rows: rows, place: i})
 	}
@@ -97,17 +97,17 @@ func (m *mergeRows) less(a, b int) bool {
 
 func (m *mergeRows) down(i int) {
 	for {
-		least := i
+		smallest := i
 		for c := 2*i + 1; c <= 2*i+2 && c < len(m.heads); c++ {
-			if m.less(c, least) {
-				least = c
+			if m.less(c, smallest) {
+				smallest = c
 			}
 		}
-		if least == i {
+		if smallest == i {
 			return
 		}
-		m.heads[i], m.heads[least] = m.heads[least], m.heads[i]
-		i = least
+		m.heads[i], m.heads[smallest] = m.heads[smallest], m.heads[i]
+		i = smallest
 	}
 }
 

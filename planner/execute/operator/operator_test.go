@@ -97,8 +97,8 @@ func sorted(rows []string) []string {
 }
 
 // randomRows returns rows drawn from a few distinct values, so that duplicates and NULLs are common.
-func randomRows(rnd *rand.Rand, most, columns int) [][]int {
-	rows := make([][]int, rnd.IntN(most))
+func randomRows(rnd *rand.Rand, maximum, columns int) [][]int {
+	rows := make([][]int, rnd.IntN(maximum))
 	for i := range rows {
 		for range columns {
 			v := rnd.IntN(6)
@@ -231,8 +231,8 @@ func TestRecursive(t *testing.T) {
 	if want := []string{"1", "3", "2", "4", "3", "5", "4", "5"}; !slices.Equal(got, want) {
 		t.Errorf("with ALL: %v, want %v", got, want)
 	}
-	circle := operate("%", next, five)
-	got = run(t, newRuntime(&plan.Plan{}), &plan.Recursive{Base: values([]int{3}), Step: step(expr.NewBool(true), circle)})
+	cycle := operate("%", next, five)
+	got = run(t, newRuntime(&plan.Plan{}), &plan.Recursive{Base: values([]int{3}), Step: step(expr.NewBool(true), cycle)})
 	if want := []string{"3", "4", "0", "1", "2"}; !slices.Equal(got, want) {
 		t.Errorf("a cycle: %v, want %v", got, want)
 	}

@@ -137,12 +137,12 @@ func (s *rowStore) clear() {
 // reuse is like clear, but keeps small allocations. It is for a store that is refilled immediately, usually with
 // few rows.
 func (s *rowStore) reuse() {
-	room, rows := s.rowCopies, s.rows
+	arena, rows := s.rowCopies, s.rows
 	s.clear()
 	if clear(rows); cap(rows) <= pageRows {
 		s.rows = rows[:0]
 	}
-	s.rowCopies = room
+	s.rowCopies = arena
 }
 
 // storedRows is a stream over the rows of a rowStore.

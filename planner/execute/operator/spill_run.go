@@ -57,13 +57,13 @@ func (r *Runtime) write(to *spill.Run, row []datum.Datum) error {
 	return to.Append(encoded)
 }
 
-// reduceRuns merges sorted runs until at most most of them remain. The caller must release the returned runs, even
+// reduceRuns merges sorted runs until at most limit of them remain. The caller must release the returned runs, even
 // after an error.
-func (r *Runtime) reduceRuns(ctx context.Context, runs []*spill.Run, order []command.SortKey, most int) ([]*spill.Run, error) {
-	for len(runs) > most {
+func (r *Runtime) reduceRuns(ctx context.Context, runs []*spill.Run, order []command.SortKey, limit int) ([]*spill.Run, error) {
+	for len(runs) > limit {
 		var fewer []*spill.Run
 		for len(runs) > 0 {
-			n := min(most, len(runs))
+			n := min(limit, len(runs))
 			to := r.newRun()
 			fewer = append(fewer, to)
 			some := r.mergeRuns(runs[:n], order, -1)

@@ -31,11 +31,11 @@ func TestSpilledStages(t *testing.T) {
 	sums := []*expr.Aggregate{aggregate(t, "sum", column(2)), aggregate(t, "count", column(0))}
 	ordered := []*expr.Aggregate{orderedAggregate(t, "count", true), orderedAggregate(t, "array_agg", true), orderedAggregate(t, "array_agg", false),
 		setAggregate(t, "percentile_cont", expr.NewConst(datum.NewFloat(0.4), datum.Float8)), setAggregate(t, "mode", nil), setAggregate(t, "dense_rank", expr.NewConst(datum.NewInt(3), datum.Int4))}
-	type maker struct {
+	type stageBuilder struct {
 		ordered bool
 		make    func(rows func() plan.Stage) plan.Stage
 	}
-	stages := map[string]maker{
+	stages := map[string]stageBuilder{
 		"sort": {true, func(rows func() plan.Stage) plan.Stage { return &plan.Sort{Input: rows(), Order: order} }},
 		"first rows": {true, func(rows func() plan.Stage) plan.Stage {
 			return &plan.Sort{Input: rows(), Order: order, Limit: limit(30)}
@@ -68,7 +68,7 @@ func TestSpilledStages(t *testing.T) {
 		}},
 	}
 	for _, mode := range []plan.FrameMode{plan.RowsFrame, plan.GroupsFrame} {
-		stages[fmt.Sprint("window by ", mode)] = maker{true, func(rows func() plan.Stage) plan.Stage {
+		stages[fmt.Sprint("window by ", mode)] = stageBuilder{true, func(rows func() plan.Stage) plan.Stage {
 			frame := plan.Frame{Mode: mode, Start: plan.FrameBound{Kind: plan.OffsetPreceding, Offset: expr.NewConst(datum.NewInt(20), datum.Int8)},
 				End: plan.FrameBound{Kind: plan.OffsetFollowing, Offset: expr.NewConst(datum.NewInt(3), datum.Int8)}}
 			by := []command.SortKey{{Column: 0}, {Column: 1}, {Column: 2}}
@@ -78,14 +78,14 @@ func TestSpilledStages(t *testing.T) {
 	}
 	for _, op := range []plan.SetOperator{plan.Intersect, plan.Except} {
 		for _, all := range []bool{false, true} {
-			stages[fmt.Sprint(op, " all ", all)] = maker{false, func(rows func() plan.Stage) plan.Stage {
+			stages[fmt.Sprint(op, " all ", all)] = stageBuilder{false, func(rows func() plan.Stage) plan.Stage {
 				return &plan.SetOperation{Op: op, All: all, Left: rows(), Right: rows()}
 			}}
 		}
 	}
 	for _, kind := range []plan.JoinKind{plan.InnerJoin, plan.LeftJoin, plan.FullJoin, plan.SemiJoin, plan.AntiJoin} {
 		for keys := range 4 {
-			stages[fmt.Sprintf("%v by %d keys", kind, keys)] = maker{false, func(rows func() plan.Stage) plan.Stage {
+			stages[fmt.Sprintf("%v by %d keys", kind, keys)] = stageBuilder{false, func(rows func() plan.Stage) plan.Stage {
 				j := &plan.Join{Kind: kind, Left: rows(), Right: rows(), Cond: operate("<>", column(0), column(5))}
 				for i := range keys {
 					j.LeftKeys, j.RightKeys = append(j.LeftKeys, column(i)), append(j.RightKeys, column(i))

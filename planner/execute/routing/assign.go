@@ -19,11 +19,11 @@ const maxPlacementAttempts = 4
 
 // Assign asks the oracle to assign locations to items that have none. choose returns the proposed assignments and
 // the indexes of their items. It is called again, with the attempt number, if a partition may no longer receive
-// them. refused is true if an item got the location at which it was just rejected, which means that the release of
+// them. rejected is true if an item got the location at which it was just rejected, which means that the release of
 // that location is still in flight.
 //
 // own is the table's uncommitted descriptor if the transaction holds the table exclusively, and nil otherwise.
-func (tr *Tracker) Assign(ctx context.Context, own *catalog.Table, choose func(tries int) ([]catalog.LocationAssignment, []int, error)) (at []int, refused bool, err error) {
+func (tr *Tracker) Assign(ctx context.Context, own *catalog.Table, choose func(tries int) ([]catalog.LocationAssignment, []int, error)) (at []int, rejected bool, err error) {
 	for tries := 1; ; tries++ {
 		assignments, at, err := choose(tries)
 		if err != nil || len(at) == 0 {
@@ -40,10 +40,10 @@ func (tr *Tracker) Assign(ctx context.Context, own *catalog.Table, choose func(t
 		}
 		for n, i := range at {
 			it, l := &tr.Items[i], locations[n]
-			refused = refused || it.Partition == l.Partition && it.Version == l.Version
+			rejected = rejected || it.Partition == l.Partition && it.Version == l.Version
 			it.SetLocation(l, plan.FromOracle, false) // the object has arrived at this location, or has never moved
 		}
-		return at, refused, nil
+		return at, rejected, nil
 	}
 }
 

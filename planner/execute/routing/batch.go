@@ -27,12 +27,12 @@ const MaxLockTargets = 1024
 
 // Batches splits the unfinished items into batches of limited size, in ascending partition order. Items of
 // the same partition keep their order.
-func (tr *Tracker) Batches(ctx context.Context, into []Batch, most int) ([]Batch, error) {
+func (tr *Tracker) Batches(ctx context.Context, into []Batch, limit int) ([]Batch, error) {
 	into = into[:0]
 	at, err := tr.byPartition(ctx)
 	for len(at) > 0 {
 		part := tr.Items[at[0]].Partition
-		n := sort.Search(min(len(at), most), func(n int) bool { return tr.Items[at[n]].Partition != part })
+		n := sort.Search(min(len(at), limit), func(n int) bool { return tr.Items[at[n]].Partition != part })
 		into = append(into, Batch{Partition: part, Items: at[:n:n], More: n < len(at) && tr.Items[at[n]].Partition == part})
 		at = at[n:]
 	}

@@ -83,7 +83,7 @@ type Snapshot interface {
 	Evaluate(ctx context.Context, p object.PartitionID, e *command.EvaluateRequest) (*command.EvaluateResult, error)
 	// KeepAlive retains the snapshot until Close even if it is idle, but no longer than the given duration. After that
 	// its methods fail with 72000.
-	KeepAlive(most time.Duration)
+	KeepAlive(timeout time.Duration)
 	// Close releases the snapshot without waiting. Open cursors remain valid.
 	Close()
 }

@@ -123,7 +123,7 @@ func (tr *Tracker) home(it *Item) error {
 // Locate finds the locations of the unfinished items that lack one. Items without a directory entry are marked
 // done.
 func (tr *Tracker) Locate(ctx context.Context) error {
-	misses, doubts := 0, 0
+	misses, unconfirmed := 0, 0
 	for i := range tr.Items {
 		if err := interrupt.Poll(ctx, i); err != nil {
 			return err
@@ -133,7 +133,7 @@ func (tr *Tracker) Locate(ctx context.Context) error {
 		case it.Done:
 			continue
 		case it.NeedsConfirm:
-			doubts++
+			unconfirmed++
 			continue
 		case it.Partition != 0:
 			continue
@@ -155,8 +155,8 @@ func (tr *Tracker) Locate(ctx context.Context) error {
 			return err
 		}
 	}
-	if doubts > 0 {
-		return tr.confirm(ctx, doubts)
+	if unconfirmed > 0 {
+		return tr.confirm(ctx, unconfirmed)
 	}
 	return nil
 }
@@ -438,12 +438,12 @@ func (tr *Tracker) Unfinished() bool {
 }
 
 // HandleRejection processes a rejection that concerns the location of objects (see Answered).
-func (tr *Tracker) HandleRejection(batch Batch, refusal *command.Rejection) {
+func (tr *Tracker) HandleRejection(batch Batch, rejection *command.Rejection) {
 	if tr.writes != nil {
-		tr.writes.Learn(refusal.Objects)
+		tr.writes.Learn(rejection.Objects)
 	}
-	if refusal.Reason == command.WrongPartition {
-		tr.HandleRedirects(batch, refusal.Objects)
+	if rejection.Reason == command.WrongPartition {
+		tr.HandleRedirects(batch, rejection.Objects)
 		return
 	}
 	for _, i := range batch.Items { // the partition has waited too long for an object to arrive

@@ -107,14 +107,14 @@ func (in *partitionReads) markPending(o *TrackedObject) {
 // RecordChanges.
 //
 // here means that the reads are validated against the same state that the new read sees, so it does not matter
-// whether they changed and changed back. A read set of up to most objects is validated in full. Changes are then
+// whether they changed and changed back. A read set of up to limit objects is validated in full. Changes are then
 // requested as well if they may save requests to other partitions.
-func (f *ReadWriteSet) beginValidation(in *partitionReads, here bool, most int) (objects []*TrackedObject, ranges []*TrackedRange, since command.ChangeQuery) {
+func (f *ReadWriteSet) beginValidation(in *partitionReads, here bool, limit int) (objects []*TrackedObject, ranges []*TrackedRange, since command.ChangeQuery) {
 	in.inFlight, in.askedRanges = true, slices.Clone(in.pendingRanges)
 	for _, o := range in.pending {
 		o.requestedBy = in
 	}
-	few := len(in.ranges) == 0 && len(in.objects) <= most
+	few := len(in.ranges) == 0 && len(in.objects) <= limit
 	in.askedAll = in.changesUnknown || in.since == 0 || few && (here || !slices.ContainsFunc(in.objects, (*TrackedObject).mayHaveReverted))
 	if in.askedSince = !in.askedAll || in.since != 0 && in.history.known && len(f.parts) > 1; in.askedSince {
 		since = command.ChangeQuery{Index: in.since, MaxObjects: len(in.objects) + extraChanges}
@@ -225,8 +225,8 @@ func (f *ReadWriteSet) ChecksForRanges(ctx context.Context, p object.PartitionID
 	return f.buildChecks(ctx, f.readsIn(p), 0)
 }
 
-func (f *ReadWriteSet) buildChecks(ctx context.Context, in *partitionReads, most int) (_ *command.TransactionPart, _ command.ChangeQuery, err error) {
-	objects, ranges, since := f.beginValidation(in, true, most)
+func (f *ReadWriteSet) buildChecks(ctx context.Context, in *partitionReads, limit int) (_ *command.TransactionPart, _ command.ChangeQuery, err error) {
+	objects, ranges, since := f.beginValidation(in, true, limit)
 	b := partBuilder{f: f}
 	for _, r := range ranges {
 		b.add(r)
@@ -257,13 +257,13 @@ type PendingValidation struct {
 }
 
 // PendingValidation returns the validation that is still needed. held are the partitions whose reads are already
-// known to be valid, except for pending ones. If doubt is true, the result includes the objects that only the
+// known to be valid, except for pending ones. If inDoubt is true, the result includes the objects that only the
 // oracle can locate.
-func (f *ReadWriteSet) PendingValidation(held []object.PartitionID, doubt bool) (u PendingValidation) {
+func (f *ReadWriteSet) PendingValidation(held []object.PartitionID, inDoubt bool) (u PendingValidation) {
 	for _, p := range f.parts {
 		in := f.byPartition[p]
 		switch {
-		case p == 0 && doubt:
+		case p == 0 && inDoubt:
 			u.Objects = append(u.Objects, in.objects...)
 			continue
 		case p == 0, len(in.objects)+len(in.ranges) == 0,

@@ -279,13 +279,13 @@ func (f *ReadWriteSet) addToWritten(o *TrackedObject) {
 // WriteSeq returns a counter that each Write increments, for use with WrittenSince.
 func (f *ReadWriteSet) WriteSeq() uint64 { return f.writeSeq }
 
-// WrittenSince reports whether the object has a buffered write that was made after WriteSeq returned turn.
-func (f *ReadWriteSet) WrittenSince(turn uint64, id object.ID) bool {
-	if f.writeSeq == turn {
+// WrittenSince reports whether the object has a buffered write that was made after WriteSeq returned seq.
+func (f *ReadWriteSet) WrittenSince(seq uint64, id object.ID) bool {
+	if f.writeSeq == seq {
 		return false
 	}
 	o, own := f.OwnWrite(id)
-	return own && o.writeSeq > turn
+	return own && o.writeSeq > seq
 }
 
 func (f *ReadWriteSet) set(o *TrackedObject, kind command.EffectKind, row []byte) {

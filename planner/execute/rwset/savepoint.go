@@ -9,10 +9,10 @@ import (
 
 // undoRecord is the state of an object's buffered write before it was overwritten.
 type undoRecord struct {
-	object *TrackedObject
-	kind   command.EffectKind
-	row    []byte
-	turn   uint64
+	object   *TrackedObject
+	kind     command.EffectKind
+	row      []byte
+	writeSeq uint64
 }
 
 // undoBytes is the approximate size of an undoRecord, excluding its row.
@@ -55,7 +55,7 @@ func (f *ReadWriteSet) RollbackTo(name string) bool {
 		u := f.journal[n]
 		f.bytes -= undoBytes + int64(len(u.row))
 		f.set(u.object, u.kind, u.row)
-		u.object.writeSeq = u.turn
+		u.object.writeSeq = u.writeSeq
 	}
 	clear(f.journal[at:])
 	f.journal = f.journal[:at]

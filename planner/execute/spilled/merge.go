@@ -82,7 +82,7 @@ type mergeHeap []*mergeInput
 
 // take removes the next batch of rows from the inputs and appends it to batch.
 func (h *mergeHeap) take(batch []Row) ([]Row, error) {
-	var room []byte
+	var buf []byte
 	for bytes := 0; len(*h) > 0 && len(batch) < batchRows && bytes < batchBytes; {
 		in := (*h)[0]
 		row, ok, err := in.reader.Next()
@@ -91,11 +91,11 @@ func (h *mergeHeap) take(batch []Row) ([]Row, error) {
 		} else if !ok {
 			return nil, errDamaged
 		}
-		if len(row) > cap(room)-len(room) {
-			room = make([]byte, 0, max(len(row), spill.BufferBytes))
+		if len(row) > cap(buf)-len(buf) {
+			buf = make([]byte, 0, max(len(row), spill.BufferBytes))
 		}
-		room = append(room, row...)
-		in.next.Row = room[len(room)-len(row) : len(room) : len(room)]
+		buf = append(buf, row...)
+		in.next.Row = buf[len(buf)-len(row) : len(buf) : len(buf)]
 		batch, bytes = append(batch, in.next), bytes+len(in.next.ID)+len(row)
 		in.next.Row = nil
 		switch ok, err := in.advance(); {

@@ -184,22 +184,22 @@ var errYield = errors.New("yielding to other transactions")
 // later are blocked until release is called. While Exclusive is still waiting, it periodically lets them pass,
 // because an earlier user of the tables may be waiting for one of them.
 //
-// tell must send a claim to all nodes and return the transactions that use its tables. lock must return the
+// announce must send a claim to all nodes and return the transactions that use its tables. lock must return the
 // context's cause if its context is done.
-func Exclusive(ctx context.Context, by object.TransactionID, tables []object.TableID, tell func(context.Context, Claim) []object.TransactionID, await AwaitFunc, lock func(context.Context) error) (release func(), err error) {
-	claim, patience := Claim{By: by, Tables: tables}, rowlocks.InitialYieldPeriod
-	over := func() { tell(context.WithoutCancel(ctx), Claim{By: by}) }
-	var turn rowlocks.YieldSchedule
+func Exclusive(ctx context.Context, by object.TransactionID, tables []object.TableID, announce func(context.Context, Claim) []object.TransactionID, await AwaitFunc, lock func(context.Context) error) (release func(), err error) {
+	claim, period := Claim{By: by, Tables: tables}, rowlocks.InitialYieldPeriod
+	over := func() { announce(context.WithoutCancel(ctx), Claim{By: by}) }
+	var schedule rowlocks.YieldSchedule
 	for n, pause := 1, time.Millisecond; ; n, pause = n+1, min(2*pause, maxRetryPause) {
-		claim.Shuts = !turn.ShouldYield()
-		users := tell(ctx, claim)
+		claim.Shuts = !schedule.ShouldYield()
+		users := announce(ctx, claim)
 		if len(users) == 0 && !claim.Shuts {
 			claim.Shuts = true
-			users = tell(ctx, claim)
+			users = announce(ctx, claim)
 		}
 		if len(users) == 0 && ctx.Err() == nil {
-			stop := keepRenewing(ctx, claim, tell)
-			locking, end := context.WithTimeoutCause(ctx, patience, errYield)
+			stop := keepRenewing(ctx, claim, announce)
+			locking, end := context.WithTimeoutCause(ctx, period, errYield)
 			err = lock(locking)
 			end()
 			stop()
@@ -208,7 +208,7 @@ func Exclusive(ctx context.Context, by object.TransactionID, tables []object.Tab
 			}
 			if errors.Is(err, errYield) {
 				over()
-				err, patience, pause = nil, min(2*patience, rowlocks.MaxYieldPeriod), maxRetryPause
+				err, period, pause = nil, min(2*period, rowlocks.MaxYieldPeriod), maxRetryPause
 			}
 		} else if n%8 == 0 && len(users) > 0 { // after 0.1 s, then about once a second
 			err = await(ctx, users[n/8%len(users)])
@@ -225,7 +225,7 @@ func Exclusive(ctx context.Context, by object.TransactionID, tables []object.Tab
 		return nil, err
 	}
 	claim.Held = true
-	stop := keepRenewing(ctx, claim, tell)
+	stop := keepRenewing(ctx, claim, announce)
 	return func() {
 		stop()
 		over()
@@ -233,16 +233,16 @@ func Exclusive(ctx context.Context, by object.TransactionID, tables []object.Tab
 }
 
 // keepRenewing resends a claim periodically until stop is called.
-func keepRenewing(ctx context.Context, claim Claim, tell func(context.Context, Claim) []object.TransactionID) (stop func()) {
+func keepRenewing(ctx context.Context, claim Claim, announce func(context.Context, Claim) []object.TransactionID) (stop func()) {
 	again, cancel := context.WithCancel(context.WithoutCancel(ctx))
-	var telling sync.WaitGroup
-	telling.Go(func() {
+	var renewing sync.WaitGroup
+	renewing.Go(func() {
 		ticker := time.NewTicker(claimRenewInterval)
 		defer ticker.Stop()
 		for {
 			select {
 			case <-ticker.C:
-				tell(again, claim)
+				announce(again, claim)
 			case <-again.Done():
 				return
 			}
@@ -250,6 +250,6 @@ func keepRenewing(ctx context.Context, claim Claim, tell func(context.Context, C
 	})
 	return func() {
 		cancel()
-		telling.Wait()
+		renewing.Wait()
 	}
 }

@@ -15,7 +15,7 @@ func TestWaitForTableUsersIsCancelable(t *testing.T) {
 	for last := 1; last <= 9; last++ {
 		ctx, cancel := context.WithCancel(context.Background())
 		asked := 0
-		tell := func(_ context.Context, c Claim) []object.TransactionID {
+		announce := func(_ context.Context, c Claim) []object.TransactionID {
 			if len(c.Tables) == 0 {
 				return nil
 			}
@@ -26,7 +26,7 @@ func TestWaitForTableUsersIsCancelable(t *testing.T) {
 			return []object.TransactionID{{Node: "other", Sequence: 1}}
 		}
 		await := func(context.Context, object.TransactionID) error { return nil }
-		if _, err := Exclusive(ctx, object.TransactionID{Node: "this", Sequence: 2}, []object.TableID{7}, tell, await, nil); !errors.Is(err, context.Canceled) {
+		if _, err := Exclusive(ctx, object.TransactionID{Node: "this", Sequence: 2}, []object.TableID{7}, announce, await, nil); !errors.Is(err, context.Canceled) {
 			t.Errorf("polled %d times: %v", last, err)
 		}
 	}

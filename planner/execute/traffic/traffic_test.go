@@ -25,9 +25,9 @@ func messages() *catalog.Table {
 	}
 }
 
-func messageID(t *testing.T, room string, id int) object.ID {
+func messageID(t *testing.T, buf string, id int) object.ID {
 	t.Helper()
-	made, err := plan.KeyOf(messages(), []datum.Datum{datum.NewText(room), datum.NewInt(int64(id))})
+	made, err := plan.KeyOf(messages(), []datum.Datum{datum.NewText(buf), datum.NewInt(int64(id))})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -87,7 +87,7 @@ func TestTrafficIsBounded(t *testing.T) {
 	if len(got) > maxCounted {
 		t.Errorf("%d placement groups are tracked", len(got))
 	}
-	if least := float64(2*maxCounted - 22); got["busy"] < least || got["busy"] > 2*maxCounted {
+	if minimum := float64(2*maxCounted - 22); got["busy"] < minimum || got["busy"] > 2*maxCounted {
 		t.Errorf("the busy placement group has %v commands per second, of %d", got["busy"], 2*maxCounted)
 	}
 }

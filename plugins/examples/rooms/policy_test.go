@@ -66,8 +66,8 @@ func apply(b *placement.Balance, moves []placement.Move) map[uint32]float64 {
 
 func TestRebalance(t *testing.T) {
 	for name, c := range map[string]struct {
-		rates []float64 // load of each room; all start in partition 1 of 4
-		most  float64   // maximum partition load after rebalancing
+		rates   []float64 // load of each room; all start in partition 1 of 4
+		maximum float64   // maximum partition load after rebalancing
 	}{
 		"equally busy rooms":        {[]float64{10, 10, 10, 10, 10, 10, 10, 10, 10, 10, 10, 10}, 40},
 		"one as busy as all others": {[]float64{90, 10, 10, 10, 10, 10, 10, 10, 10, 10}, 90},
@@ -87,12 +87,12 @@ func TestRebalance(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		most := 0.0
+		maximum := 0.0
 		for _, load := range apply(b, moves) {
-			most = math.Max(most, load)
+			maximum = math.Max(maximum, load)
 		}
-		if most > c.most {
-			t.Errorf("%s: the busiest partition has %.0f commands a second after %+v", name, most, moves)
+		if maximum > c.maximum {
+			t.Errorf("%s: the busiest partition has %.0f commands a second after %+v", name, maximum, moves)
 		}
 	}
 }

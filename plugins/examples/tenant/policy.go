@@ -129,9 +129,9 @@ func mix(x uint64) uint64 {
 
 // shorten truncates a long tenant name for use in a placement reason.
 func shorten(tenant string) string {
-	const most = 60
-	if r := []rune(tenant); len(r) > most {
-		return string(r[:most]) + "..."
+	const limit = 60
+	if r := []rune(tenant); len(r) > limit {
+		return string(r[:limit]) + "..."
 	}
 	return tenant
 }
