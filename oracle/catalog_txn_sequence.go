@@ -77,7 +77,7 @@ func (d *CatalogTxn) prepareSequences(p *state.PreparedChanges) {
 			continue
 		}
 		if at, given := d.sequences[seq.Sequence.State]; given {
-			p.Sequences = append(p.Sequences, state.SequenceStart{seq.Sequence.State, at})
+			p.Sequences = append(p.Sequences, state.SequenceStart{State: seq.Sequence.State, At: at})
 		}
 	}
 }

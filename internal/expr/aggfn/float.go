@@ -30,11 +30,11 @@ func (s *floatVarianceAgg) Add(args []datum.Datum) error {
 	x := args[0].Float()
 	s.n++
 	old := s.sum.Hi
-	s.sum = sumOrNonFinite(s.sum, mathfn.DoubleDouble{x, 0})
+	s.sum = sumOrNonFinite(s.sum, mathfn.DoubleDouble{Hi: x})
 	if s.n > 1 {
-		d := mathfn.DoubleDouble{x * s.n, 0}
+		d := mathfn.DoubleDouble{Hi: x * s.n}
 		if isFinite(d.Hi) {
-			d = sumOrNonFinite(mathfn.TwoProduct(x, s.n), mathfn.DoubleDouble{-s.sum.Hi, -s.sum.Lo})
+			d = sumOrNonFinite(mathfn.TwoProduct(x, s.n), mathfn.DoubleDouble{Hi: -s.sum.Hi, Lo: -s.sum.Lo})
 		}
 		s.sxx = sumOrNonFinite(s.sxx, squared(d, 1, s.n*(s.n-1)))
 	} else if math.IsNaN(x) || math.IsInf(x, 0) {
@@ -49,7 +49,7 @@ func (s *floatVarianceAgg) check(inputs ...float64) error {
 	}
 	for _, x := range inputs {
 		if math.IsInf(x, 0) {
-			s.sxx = mathfn.DoubleDouble{math.NaN(), 0}
+			s.sxx = mathfn.DoubleDouble{Hi: math.NaN()}
 			return nil
 		}
 	}
@@ -65,7 +65,7 @@ func (s *floatVarianceAgg) Merge(p []datum.Datum) error {
 	if len(p) < 5 || p[0].Int() == 0 {
 		return nil
 	}
-	n, sum, sxx := float64(p[0].Int()), mathfn.DoubleDouble{p[1].Float(), p[2].Float()}, mathfn.DoubleDouble{p[3].Float(), p[4].Float()}
+	n, sum, sxx := float64(p[0].Int()), mathfn.DoubleDouble{Hi: p[1].Float(), Lo: p[2].Float()}, mathfn.DoubleDouble{Hi: p[3].Float(), Lo: p[4].Float()}
 	if s.n == 0 {
 		s.n, s.sum, s.sxx = n, sum, sxx
 		return nil
@@ -106,7 +106,7 @@ func isFinite(x float64) bool { return !math.IsInf(x, 0) && !math.IsNaN(x) }
 // sumOrNonFinite returns a+b, which may be infinite or NaN.
 func sumOrNonFinite(a, b mathfn.DoubleDouble) mathfn.DoubleDouble {
 	if s := a.Hi + b.Hi; !isFinite(s) {
-		return mathfn.DoubleDouble{s, 0}
+		return mathfn.DoubleDouble{Hi: s}
 	}
 	return a.Plus(b)
 }
@@ -119,7 +119,7 @@ func squared(d mathfn.DoubleDouble, factor, n float64) mathfn.DoubleDouble {
 // product returns a*b*factor/n, which may be infinite or NaN.
 func product(a, b mathfn.DoubleDouble, factor, n float64) mathfn.DoubleDouble {
 	if v := a.Hi * b.Hi * factor / n; !isFinite(v) {
-		return mathfn.DoubleDouble{v, 0}
+		return mathfn.DoubleDouble{Hi: v}
 	}
-	return a.Times(b).Times(mathfn.DoubleDouble{factor, 0}).Over(n)
+	return a.Times(b).Times(mathfn.DoubleDouble{Hi: factor}).Over(n)
 }

@@ -28,15 +28,15 @@ func (s *regressionAgg) Add(args []datum.Datum) error {
 	y, x := args[0].Float(), args[1].Float()
 	sx, sy := s.sx.Hi, s.sy.Hi
 	s.n++
-	s.sx, s.sy = sumOrNonFinite(s.sx, mathfn.DoubleDouble{x, 0}), sumOrNonFinite(s.sy, mathfn.DoubleDouble{y, 0})
+	s.sx, s.sy = sumOrNonFinite(s.sx, mathfn.DoubleDouble{Hi: x}), sumOrNonFinite(s.sy, mathfn.DoubleDouble{Hi: y})
 	if s.n == 1 {
 		return s.check(sx, x, sy, y)
 	}
 	away := func(v float64, sum mathfn.DoubleDouble) mathfn.DoubleDouble { // n times the distance of v from the mean
 		if !isFinite(v*s.n) || !isFinite(sum.Hi) {
-			return mathfn.DoubleDouble{v*s.n - sum.Hi, 0}
+			return mathfn.DoubleDouble{Hi: v*s.n - sum.Hi}
 		}
-		return sumOrNonFinite(mathfn.TwoProduct(v, s.n), mathfn.DoubleDouble{-sum.Hi, -sum.Lo})
+		return sumOrNonFinite(mathfn.TwoProduct(v, s.n), mathfn.DoubleDouble{Hi: -sum.Hi, Lo: -sum.Lo})
 	}
 	s.addDeviations(away(x, s.sx), away(y, s.sy), 1, s.n*(s.n-1))
 	return s.check(sx, x, sy, y)
@@ -54,12 +54,12 @@ func (s *regressionAgg) addDeviations(dx, dy mathfn.DoubleDouble, factor, n floa
 // products to NaN.
 func (s *regressionAgg) check(sx, x, sy, y float64) error {
 	if !isFinite(sx) || !isFinite(x) {
-		s.sxx, s.sxy = mathfn.DoubleDouble{math.NaN(), 0}, mathfn.DoubleDouble{math.NaN(), 0}
+		s.sxx, s.sxy = mathfn.DoubleDouble{Hi: math.NaN()}, mathfn.DoubleDouble{Hi: math.NaN()}
 	} else if math.IsInf(s.sx.Hi, 0) {
 		return mathfn.FloatOverflow()
 	}
 	if !isFinite(sy) || !isFinite(y) {
-		s.syy, s.sxy = mathfn.DoubleDouble{math.NaN(), 0}, mathfn.DoubleDouble{math.NaN(), 0}
+		s.syy, s.sxy = mathfn.DoubleDouble{Hi: math.NaN()}, mathfn.DoubleDouble{Hi: math.NaN()}
 	} else if math.IsInf(s.sy.Hi, 0) {
 		return mathfn.FloatOverflow()
 	}
@@ -81,7 +81,7 @@ func (s *regressionAgg) Merge(p []datum.Datum) error {
 	if len(p) < 11 || p[0].Int() == 0 {
 		return nil
 	}
-	at := func(i int) mathfn.DoubleDouble { return mathfn.DoubleDouble{p[i].Float(), p[i+1].Float()} }
+	at := func(i int) mathfn.DoubleDouble { return mathfn.DoubleDouble{Hi: p[i].Float(), Lo: p[i+1].Float()} }
 	n := float64(p[0].Int())
 	if s.n == 0 {
 		s.n, s.sx, s.sxx, s.sy, s.syy, s.sxy = n, at(1), at(3), at(5), at(7), at(9)

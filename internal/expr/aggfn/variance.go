@@ -21,7 +21,7 @@ type exactVarianceAgg struct {
 
 func startExactVariance(population, root bool) func(*sqlfn.Env, Call) Accumulator {
 	return func(env *sqlfn.Env, _ Call) Accumulator {
-		return &exactVarianceAgg{env: env, sum: mathfn.ScaledInt{new(big.Int), 0}, squares: mathfn.ScaledInt{new(big.Int), 0}, population: population, root: root}
+		return &exactVarianceAgg{env: env, sum: mathfn.ScaledInt{Coef: new(big.Int)}, squares: mathfn.ScaledInt{Coef: new(big.Int)}, population: population, root: root}
 	}
 }
 
@@ -31,7 +31,7 @@ func (s *exactVarianceAgg) Add(args []datum.Datum) error {
 		return nil
 	}
 	s.n++
-	x := mathfn.ScaledInt{big.NewInt(v.Int()), 0}
+	x := mathfn.ScaledInt{Coef: big.NewInt(v.Int())}
 	if d := v.Numeric(); d != nil {
 		if mathfn.IsNonFinite(d) {
 			s.nonFinite = true
@@ -43,7 +43,7 @@ func (s *exactVarianceAgg) Add(args []datum.Datum) error {
 		x = mathfn.ScaledOf(d)
 	}
 	s.sum = plus(s.sum, x)
-	s.squares = plus(s.squares, mathfn.ScaledInt{new(big.Int).Mul(x.Coef, x.Coef), 2 * x.Scale})
+	s.squares = plus(s.squares, mathfn.ScaledInt{Coef: new(big.Int).Mul(x.Coef, x.Coef), Scale: 2 * x.Scale})
 	return nil
 }
 
@@ -51,7 +51,7 @@ func plus(a, b mathfn.ScaledInt) mathfn.ScaledInt {
 	if a.Scale != b.Scale {
 		a, b = mathfn.Align(a, b)
 	}
-	return mathfn.ScaledInt{a.Coef.Add(a.Coef, b.Coef), a.Scale}
+	return mathfn.ScaledInt{Coef: a.Coef.Add(a.Coef, b.Coef), Scale: a.Scale}
 }
 
 func (s *exactVarianceAgg) AppendPartial(dst []datum.Datum) ([]datum.Datum, error) {
@@ -90,7 +90,7 @@ func (s *exactVarianceAgg) Final() (datum.Datum, error) {
 	}
 	n := big.NewInt(s.n)
 	scale := 2 * s.sum.Scale
-	a := mathfn.ScaledInt{new(big.Int).Mul(s.squares.Round(scale).Coef, n), scale}
+	a := mathfn.ScaledInt{Coef: new(big.Int).Mul(s.squares.Round(scale).Coef, n), Scale: scale}
 	b := new(big.Int).Mul(s.sum.Coef, s.sum.Coef)
 	a.Coef.Sub(a.Coef, b)
 	if a.Coef.Sign() <= 0 {
@@ -100,7 +100,7 @@ func (s *exactVarianceAgg) Final() (datum.Datum, error) {
 	if !s.population {
 		m.Sub(m, big.NewInt(1))
 	}
-	d := mathfn.ScaledInt{m.Mul(m, n), 0}
+	d := mathfn.ScaledInt{Coef: m.Mul(m, n)}
 	digits := mathfn.DivScale(a, d)
 	v := mathfn.Quotient(a, d, digits)
 	if s.root {

@@ -28,18 +28,18 @@ func Functions() []sqlfn.Def {
 		sqlfn.Define(1582, "bitne", "bit,bit", "bool", "", sqlfn.OpNe),
 		sqlfn.Define(1676, "bitnot", "bit", "bit", "", bitsNot),
 		sqlfn.Define(1674, "bitor", "bit,bit", "bit", "", Bitwise("OR")),
-		{1677, "bitshiftleft", "bit,int4", "bit", "", sqlfn.MeteredFn2(func(env *sqlfn.Env, a, n datum.Datum) (datum.Datum, error) {
+		sqlfn.Define(1677, "bitshiftleft", "bit,int4", "bit", "", sqlfn.MeteredFn2(func(env *sqlfn.Env, a, n datum.Datum) (datum.Datum, error) {
 			return bitsShift(env, a, n.Int())
-		})},
-		{1678, "bitshiftright", "bit,int4", "bit", "", sqlfn.MeteredFn2(func(env *sqlfn.Env, a, n datum.Datum) (datum.Datum, error) {
+		})),
+		sqlfn.Define(1678, "bitshiftright", "bit,int4", "bit", "", sqlfn.MeteredFn2(func(env *sqlfn.Env, a, n datum.Datum) (datum.Datum, error) {
 			return bitsShift(env, a, -n.Int())
-		})},
+		})),
 		sqlfn.Define(1675, "bitxor", "bit,bit", "bit", "", Bitwise("XOR")),
 		sqlfn.Define(3032, "get_bit", "bit,int4", "int4", "", bitAt),
 		sqlfn.Define(1681, "length", "bit", "int4", "", textfn.ByteLen),
-		{1682, "octet_length", "bit", "int4", "", sqlfn.Fn1(func(a datum.Datum) (datum.Datum, error) {
+		sqlfn.Define(1682, "octet_length", "bit", "int4", "", sqlfn.Fn1(func(a datum.Datum) (datum.Datum, error) {
 			return datum.NewInt(int64(len(a.ByteString())+7) / 8), nil
-		})},
+		})),
 		sqlfn.Define(3030, "overlay", "bit,bit,int4,int4", "bit", "", textfn.ByteOverlay),
 		sqlfn.Define(3031, "overlay", "bit,bit,int4", "bit", "", textfn.ByteOverlay),
 		sqlfn.Define(1698, "position", "bit,bit", "int4", "", bitsPosition),

@@ -127,9 +127,9 @@ func scientific(d *apd.Decimal, post int) string {
 	if n.Coef.Sign() != 0 {
 		e = mathfn.DigitsOf(n.Coef) - 1 - n.Scale
 	}
-	m := mathfn.ScaledInt{n.Coef, n.Scale + e}
+	m := mathfn.ScaledInt{Coef: n.Coef, Scale: n.Scale + e}
 	if n.Scale+e < 0 {
-		m = mathfn.ScaledInt{new(big.Int).Mul(n.Coef, mathfn.Pow10(-(n.Scale + e))), 0}
+		m = mathfn.ScaledInt{Coef: new(big.Int).Mul(n.Coef, mathfn.Pow10(-(n.Scale + e)))}
 	}
 	m = m.Round(post) // 9.99 may round to 10.0, as in PostgreSQL 15
 	s := plainText(m)

@@ -32,7 +32,7 @@ func toNumber(_ *sqlfn.Env, c sqlfn.Call, a []datum.Datum) (datum.Datum, error) 
 		return v, err
 	}
 	n := mathfn.ScaledOf(v.Numeric())
-	return mathfn.Quotient(n, mathfn.ScaledInt{mathfn.Pow10(t.multi), 0}, n.Scale+max(t.multi, mathfn.MinSigDigits)).Datum()
+	return mathfn.Quotient(n, mathfn.ScaledInt{Coef: mathfn.Pow10(t.multi)}, n.Scale+max(t.multi, mathfn.MinSigDigits)).Datum()
 }
 
 // numberReader parses a number according to a template.

@@ -27,9 +27,9 @@ func Functions() []sqlfn.Def {
 		sqlfn.Define(4071, "inet_same_family", "inet,inet", "bool", "", inetSameFamily),
 		sqlfn.Define(2628, "inetand", "inet,inet", "inet", "", inetBitwise("AND", func(a, b byte) byte { return a & b })),
 		sqlfn.Define(2633, "inetmi", "inet,inet", "int8", "", inetDistance),
-		{2632, "inetmi_int8", "inet,int8", "inet", "", sqlfn.Fn2(func(a, b datum.Datum) (datum.Datum, error) {
+		sqlfn.Define(2632, "inetmi_int8", "inet,int8", "inet", "", sqlfn.Fn2(func(a, b datum.Datum) (datum.Datum, error) {
 			return inetAdd(a, new(big.Int).Neg(big.NewInt(b.Int())))
-		})},
+		})),
 		sqlfn.Define(2627, "inetnot", "inet", "inet", "", inetNot),
 		sqlfn.Define(2629, "inetor", "inet,inet", "inet", "", inetBitwise("OR", func(a, b byte) byte { return a | b })),
 		sqlfn.Define(2630, "inetpl", "inet,int8", "inet", "", func(a, b datum.Datum) (datum.Datum, error) { return inetAdd(a, big.NewInt(b.Int())) }),

@@ -65,7 +65,7 @@ func advisoryFunctions() []sqlfn.Def {
 		shared := f.name + "_shared"
 		list = append(list,
 			sqlfn.Define(f.one, f.name, "int8", f.result, "vh", advisoryLock(f.name)), sqlfn.Define(f.two, f.name, "int4,int4", f.result, "vh", advisoryLock(f.name)),
-			sqlfn.Define(f.oneS, shared, "int8", f.result, "vh", advisoryLock(shared)), sqlfn.Def{f.twoS, shared, "int4,int4", f.result, "vh", advisoryLock(shared)})
+			sqlfn.Define(f.oneS, shared, "int8", f.result, "vh", advisoryLock(shared)), sqlfn.Define(f.twoS, shared, "int4,int4", f.result, "vh", advisoryLock(shared)))
 	}
 	return list
 }

@@ -169,7 +169,7 @@ func epochPart(ts int64) extractedField {
 	if n.IsInt64() {
 		return extractedField{n: n.Int64(), scale: 6}
 	}
-	v, _ := mathfn.ScaledInt{n, 6}.Datum()
+	v, _ := mathfn.ScaledInt{Coef: n, Scale: 6}.Datum()
 	return extractedField{value: v}
 }
 
@@ -297,7 +297,7 @@ func intervalPart(name, u string, v datum.IntervalValue) (extractedField, error)
 	case "epoch":
 		secs := (1461*years + 120*months + 4*int64(v.Days)) * (secondsPerDay / 4)
 		n := new(big.Int).Mul(big.NewInt(secs), big.NewInt(MicroSecond))
-		d, err := mathfn.ScaledInt{n.Add(n, big.NewInt(v.Micros)), 6}.Datum()
+		d, err := mathfn.ScaledInt{Coef: n.Add(n, big.NewInt(v.Micros)), Scale: 6}.Datum()
 		return extractedField{value: d}, err
 	}
 	return extractedField{}, badUnit(name, datum.Interval)
