@@ -70,26 +70,19 @@ func (t *applyContext) assign(c *AssignLocations) []AssignResult {
 		}
 		return version
 	}
-	for from, to := range consecutiveRuns(c.Items) {
-		isNew := t.occupyRun(c.Items[from:to])
-		for i := from; i < to; i++ {
-			answers[i] = t.assignOne(c, &c.Items[i], isNew, next)
-		}
+	for i := range c.Items {
+		answers[i] = t.assignOne(c, &c.Items[i], next)
 	}
 	return answers
 }
 
-// assignOne assigns one item. isNew means that the id is known to have no directory entry. next returns the
-// location version that the whole command shares.
-func (t *applyContext) assignOne(c *AssignLocations, item *catalog.LocationAssignment, isNew bool, next func() object.LocationVersion) AssignResult {
+// assignOne assigns one item. next returns the location version that the whole command shares.
+func (t *applyContext) assignOne(c *AssignLocations, item *catalog.LocationAssignment, next func() object.LocationVersion) AssignResult {
 	placing := t.assignabilityOf(item)
 	if placing == assignNoTable {
 		return AssignResult{}
 	}
-	var current object.Location
-	if !isNew {
-		current = t.directory.locationOf(item.ID)
-	}
+	current := t.directory.locationOf(item.ID)
 	switch {
 	case placing == assignFenced, !current.IsZero() && t.mayDepart(item.ID):
 		return AssignResult{Location: current, Busy: true}

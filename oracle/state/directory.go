@@ -12,13 +12,12 @@ import (
 // directory reads and changes the directory entries and placement histories while one log entry is applied. It knows
 // nothing of the catalog. It keeps one page open, and save must be called at the end of each command.
 type directory struct {
-	store       *batchWriter
-	emptyRanges map[object.TableID]*emptyRanges // kept from one log entry to the next
-	page        *directoryPage                  // the open page; nil until one is opened
-	pageKey     []byte                          // storage key of page; empty if no page is open
-	dirty       bool                            // page has changes that are not yet written to store
-	buf         []byte                          // scratch buffer for the key of the next page
-	value       []byte                          // scratch buffer for the encoded page
+	store   *batchWriter
+	page    *directoryPage // the open page; nil until one is opened
+	pageKey []byte         // storage key of page; empty if no page is open
+	dirty   bool           // page has changes that are not yet written to store
+	buf     []byte         // scratch buffer for the key of the next page
+	value   []byte         // scratch buffer for the encoded page
 }
 
 // directoryEntry records the location of an object and how the object got there.
@@ -80,9 +79,6 @@ func (d *directory) locationOf(id object.ID) object.Location {
 func (d *directory) set(id object.ID, r *directoryEntry) {
 	p, at := d.openPage(id)
 	p.entries[at], d.dirty = *r, true
-	if v := d.emptyRanges[id.Table()]; v != nil {
-		v.occupy(id, id)
-	}
 }
 
 // remove deletes the directory entry of an id and its placement history.
@@ -151,4 +147,9 @@ func (d *directory) purge(table object.TableID, limit int) (deleted int, err err
 		d.store.b.DeleteRange(append([]byte{keyPlacementHistory}, lower[1:]...), append([]byte{keyPlacementHistory}, upper[1:]...))
 	}
 	return len(keys), nil
+}
+
+// directoryRange returns the storage key range of a table's directory entries.
+func directoryRange(table object.TableID) (lower, upper []byte) {
+	return append([]byte{keyDirectory}, object.NewID(table, nil)...), append([]byte{keyDirectory}, object.NewID(table+1, nil)...)
 }

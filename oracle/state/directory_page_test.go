@@ -101,15 +101,13 @@ func someKey(t *testing.T, random *rand.Rand) []byte {
 	return key
 }
 
-// Each ID has its own slot in a directory page, and the last entry belongs to the greatest ID, even if keys differ
-// in length.
+// Each ID has its own slot in a directory page, even if keys differ in length.
 func TestDirectoryPageSlots(t *testing.T) {
 	for seed := range uint64(60) {
 		w, random := newWorld(t), newRand(seed)
 		table := w.directoryID().Table()
 		columns := 1 + random.IntN(2)
 		places := make(map[object.ID]object.PartitionID)
-		var greatest object.ID
 		for n := range 1 + random.IntN(200) {
 			key := someKey(t, random)
 			if seed%2 == 0 { // all keys have the same columns, as in a real table
@@ -125,7 +123,6 @@ func TestDirectoryPageSlots(t *testing.T) {
 			if _, twice := places[id]; !twice {
 				places[id] = object.PartitionID(n%4 + 1)
 				w.assign(id, places[id])
-				greatest = max(greatest, id)
 			}
 			page, at := pageOf(nil, id)
 			if got := idAt(page[1:], at); got != id {
@@ -137,15 +134,6 @@ func TestDirectoryPageSlots(t *testing.T) {
 				t.Fatalf("seed %d: %x is at %v, %v; want %d", seed, id, l, err, want)
 			}
 		}
-		b := w.group.space.NewBatch()
-		tx := &directory{store: &batchWriter{b: b}}
-		if last, err := tx.lastEntry(table); err != nil || last != greatest {
-			t.Errorf("seed %d: the last entry is for %x, %v; want %x", seed, last, err, greatest)
-		}
-		if last, err := tx.lastEntry(table + 1); err != nil || last != object.NewID(table+1, nil) {
-			t.Errorf("the last entry of an empty table is for %x, %v", last, err)
-		}
-		b.Close()
 		var all []object.ID
 		for from, done := object.ID(""), false; !done; {
 			list, next, err := w.group.machine.ScanDirectory(from, 10)

@@ -38,6 +38,5 @@
 // # Storage
 //
 // Everything except the directory is also kept in memory. On disk, the directory entries of up to 16 adjacent ids
-// share one key (directoryPage). If new ids arrive roughly in key order, each replica knows that they have no entry
-// and skips the lookup (emptyRanges).
+// share one key (directoryPage).
 package state

@@ -71,11 +71,8 @@ func (m *Machine) Decide(commit bool, _ []any) (answer any, err error) {
 		return new(command.AssignResult), nil
 	}
 	version := object.LocationVersion(t.tick())
-	for from, to := range consecutiveRuns(a.Items) {
-		t.occupyRun(a.Items[from:to])
-		for i := from; i < to; i++ {
-			t.firstLocation(a, &a.Items[i], version)
-		}
+	for i := range a.Items {
+		t.firstLocation(a, &a.Items[i], version)
 	}
 	t.directory.save()
 	return &command.AssignResult{Version: version}, t.store.err
@@ -83,12 +80,9 @@ func (m *Machine) Decide(commit bool, _ []any) (answer any, err error) {
 
 // canAssignAll reports whether the ids of c are distinct and each of them would receive a new location.
 func (t *applyContext) canAssignAll(c *AssignLocations) bool {
-	for from, to := range consecutiveRuns(c.Items) {
-		knownEmpty := t.isRunKnownEmpty(c.Items[from:to])
-		for i := from; i < to; i++ {
-			if t.assignabilityOf(&c.Items[i]) != assignAllowed || !knownEmpty && !t.directory.locationOf(c.Items[i].ID).IsZero() {
-				return false
-			}
+	for i := range c.Items {
+		if t.assignabilityOf(&c.Items[i]) != assignAllowed || !t.directory.locationOf(c.Items[i].ID).IsZero() {
+			return false
 		}
 	}
 	return len(c.Items) > 0 && distinctIDs(c.Items)

@@ -166,7 +166,6 @@ type state struct {
 	reservations map[catalog.QualifiedName]object.TransactionID // names reserved by catalog transactions
 	claimedOIDs  []claimedOIDRange                              // OID ranges of all catalog transactions, ascending
 	prepared     *catalogTxnRecord                              // the catalog transaction that is committing, or nil
-	emptyRanges  map[object.TableID]*emptyRanges
 }
 
 func newState() state {
@@ -187,7 +186,6 @@ func newState() state {
 		requests:          make(map[RequestID]*RequestRecord),
 		catalogTxns:       make(map[object.TransactionID]*catalogTxnRecord),
 		reservations:      make(map[catalog.QualifiedName]object.TransactionID),
-		emptyRanges:       make(map[object.TableID]*emptyRanges),
 	}
 }
 
@@ -218,7 +216,7 @@ type applyContext struct {
 // must not be used.
 func newApplyContext(s *state, b *storage.Batch, index uint64) *applyContext {
 	store := &batchWriter{b: b}
-	return &applyContext{state: s, store: store, directory: directory{store: store, emptyRanges: s.emptyRanges}, index: index}
+	return &applyContext{state: s, store: store, directory: directory{store: store}, index: index}
 }
 
 // tick advances the logical clock and returns the new version.
