@@ -30,8 +30,7 @@
 // Damage is reported by an error that matches ErrCorrupt, and is a *DamageError if the file is known. Damage that
 // is found after Open fails the store. Salvage copies the keys of a damaged store that can still be read.
 //
-// Disk space: a store opened with ForLog also keeps files for future write-ahead logs. There is one zero-filled
-// file of up to MemTableBytes, and there are up to MemTables+1 recycled files.
+// Disk space: Pebble keeps up to MemTables+1 obsolete write-ahead logs for reuse.
 //
 // Compaction: a state store splits its table files at key prefix boundaries (file_splitter.go). Appending to
 // several SQL tables therefore does not cause the data between their ends to be rewritten.

@@ -54,11 +54,7 @@ func blockForever() { select {} }
 
 // Create creates a file.
 func (g *guardFS) Create(name string, category vfs.DiskWriteCategory) (vfs.File, error) {
-	create := g.FS.Create
-	if g.s.spare != nil && isWALFile(name) && g.s.opened.Load() {
-		create = g.s.spare.create
-	}
-	f, err := create(name, category)
+	f, err := g.FS.Create(name, category)
 	return g.wrap("create", name, f, err)
 }
 

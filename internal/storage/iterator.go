@@ -64,12 +64,6 @@ func (i *Iterator) SeekGE(key []byte) bool {
 	return i.move(func(it *pebble.Iterator) bool { return it.SeekGE(i.buf) })
 }
 
-// probe moves to key if it exists, checking the Bloom filters first. The next positioning call must be a seek.
-func (i *Iterator) probe(key []byte) bool {
-	i.buf = i.prefix.key(i.buf[:0], kindUser, i.part, key)
-	return i.move(func(it *pebble.Iterator) bool { return it.SeekPrefixGE(i.buf) })
-}
-
 // SeekLT moves to the last key that is less than key.
 func (i *Iterator) SeekLT(key []byte) bool {
 	i.buf = i.prefix.key(i.buf[:0], kindUser, i.part, key)

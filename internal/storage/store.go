@@ -63,7 +63,6 @@ type Store struct {
 
 	opened         atomic.Bool // Open has succeeded
 	stalled        atomic.Bool
-	spare          *spareWAL // nil unless ForLog is set
 	syncs          *batch.Queue[struct{}, struct{}]
 	points         *syncPoints
 	rangeDeletions atomic.Int64 // see countRangeDeletion
@@ -78,9 +77,6 @@ func Open(dir string, opts Options) (*Store, error) {
 	}
 	s := &Store{opts: opts, dir: dir, failed: make(chan struct{}), spaces: make(map[object.RaftGroupID]*Space)}
 	s.syncs = newSyncQueue(s.syncNow)
-	if opts.ForLog {
-		s.spare = newSpareWAL(opts.FS, dir, int64(opts.MemTableBytes))
-	}
 	if err := opts.FS.MkdirAll(dir, 0o755); err != nil {
 		return nil, fmt.Errorf("storage: %w", err)
 	}
@@ -101,9 +97,6 @@ func Open(dir string, opts Options) (*Store, error) {
 	if err := s.checkFormatVersion(); err != nil {
 		_ = s.Close()
 		return nil, err
-	}
-	if s.spare != nil {
-		s.spare.begin(int64(s.db.Metrics().MemTable.Size), func() { _ = s.Flush(context.Background()) }) // fails only if the store has failed or is closed
 	}
 	return s, nil
 }
@@ -227,15 +220,15 @@ func (s *Store) checkFormatVersion() error {
 	return format.Check("store "+s.dir, int(binary.BigEndian.Uint32(value)))
 }
 
-// removeLeftovers removes table files that a crash has kept from being ingested, and the spare file. It also removes
-// Pebble's record of its options, which Pebble writes again, so that damage to that file does no harm.
+// removeLeftovers removes table files that a crash has kept from being ingested. It also removes Pebble's record
+// of its options, which Pebble writes again, so that damage to that file does no harm.
 func (s *Store) removeLeftovers() error {
 	names, err := s.opts.FS.List(s.dir)
 	if err != nil {
 		return err
 	}
 	for _, name := range names {
-		if strings.HasPrefix(name, tableFilePrefix) || strings.HasPrefix(name, spareFilePrefix) || strings.HasPrefix(name, optionsPrefix) {
+		if strings.HasPrefix(name, tableFilePrefix) || strings.HasPrefix(name, optionsPrefix) {
 			if err := s.opts.FS.Remove(s.opts.FS.PathJoin(s.dir, name)); err != nil {
 				return err
 			}
@@ -327,9 +320,6 @@ func (s *Store) finishClose() error {
 		return err
 	}
 	err := errors.Join(s.db.Close(), s.points.close())
-	if s.spare != nil {
-		s.spare.close()
-	}
 	if lockErr := s.lock.Close(); err == nil {
 		err = lockErr
 	}

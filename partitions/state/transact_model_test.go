@@ -1068,7 +1068,7 @@ func (b *bank) finish() {
 			switch key[0] {
 			case stored.PrefixMarkers:
 				if m := must(stored.DecodeMarker([]byte(value))); m.Kind == stored.Vacant && all[string(objects.AppendKey(nil, object.ID(key[1:])))] != "" {
-					b.t.Errorf("p%d: %d exists, but is in a known-empty range", p, keyOf(object.ID(key[1:])))
+					b.t.Errorf("p%d: %d exists, but is marked as vacant", p, keyOf(object.ID(key[1:])))
 				}
 				sizes[object.ID(key[1:]).Table()] = sizes[object.ID(key[1:]).Table()].Plus(stored.Size{Markers: 1})
 			case objects.Prefix:

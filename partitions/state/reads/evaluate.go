@@ -122,7 +122,7 @@ func (q *WriteEvaluation) run(ctx context.Context, w *compute.Evaluator, answer 
 	if err != nil {
 		return writes.StorageError(err)
 	}
-	defer q.cacheEmptyRanges(&s, &w.Env)()
+	q.meter(&s, &w.Env)
 	if write.Home && len(write.Spans) > 0 {
 		if home, err := q.schema.HoldsAllObjects(&w.Env, s.Reader, t, write.Spans); err != nil || !home {
 			answer.Rejection = &command.Rejection{Reason: command.WrongPartition}

@@ -154,15 +154,11 @@ func (c *readView) newValidator(ctx context.Context, s stored.VisibleState, w *c
 	}
 }
 
-// cacheEmptyRanges makes s remember key ranges that are known to be empty, because new objects often have adjacent
-// keys. Seeks are charged to m. Call the returned function when done.
-func (c *readView) cacheEmptyRanges(s *stored.VisibleState, m storage.Meter) (end func()) {
-	if c.space != nil { // an optimistic read sees a changing state and makes few lookups
-		return func() {}
+// meter charges the iterators of s to m, so that a seek over many tombstones can be cancelled.
+func (c *readView) meter(s *stored.VisibleState, m storage.Meter) {
+	if c.space == nil { // an optimistic read makes only a few lookups
+		s.Reader = &storage.MeteredReader{Reader: s.Reader, Meter: m}
 	}
-	g := &storage.LookupReader{Reader: &storage.MeteredReader{Reader: s.Reader, Meter: m}}
-	s.Reader = g
-	return func() { _ = g.Close() }
 }
 
 // index returns the index of a log entry that the state is known to contain.

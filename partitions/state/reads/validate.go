@@ -51,7 +51,7 @@ func (q *ReadSetValidation) runOnce(ctx context.Context) (*command.ValidateResul
 	}
 	d := q.m.getWorkspace()
 	defer d.put()
-	defer q.cacheEmptyRanges(&s, &d.evaluator.Env)()
+	q.meter(&s, &d.evaluator.Env)
 	c := q.newValidator(ctx, s, &d.evaluator)
 	vote, err := q.compare(&c)
 	if err != nil {
