@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/binary"
 	"errors"
-	"hash/maphash"
 	"log/slog"
 	"math/rand/v2"
 	"sync"
@@ -28,7 +27,6 @@ type Client struct {
 	sequence        atomic.Uint64 // sequence number of the most recent transaction
 	undecided       sync.Map      // sequence numbers of the undecided transactions that this node coordinates
 	lockOwners      lockOwnerRegistry
-	contention      contentionTracker
 	snapshotBatcher snapshotBatcher
 
 	mu             sync.RWMutex // guards the fields below
@@ -92,7 +90,7 @@ func NewClient(cfg ClientConfig, network Network, service *Service) (*Client, er
 	c := &Client{
 		cfg: cfg.withDefaults(), network: network, service: service, node: network.Node(),
 		clientSessions: make(map[object.PartitionID]*clientSession), peerMonitors: make(map[object.NodeID]*peerMonitor),
-		finalizers: make(map[object.PartitionID]*txnFinalizer), asyncCallSlots: make(chan struct{}, maxAsyncCalls), contention: contentionTracker{seed: maphash.MakeSeed()},
+		finalizers: make(map[object.PartitionID]*txnFinalizer), asyncCallSlots: make(chan struct{}, maxAsyncCalls),
 		bulkLoadSlot: make(chan struct{}, 1),
 		lockOwners:   lockOwnerRegistry{locked: make(map[uint64]map[object.PartitionID]struct{})},
 	}

@@ -9,7 +9,7 @@ import (
 )
 
 // localSnapshot is a snapshot of partitions in one Raft group that this node leads. Taking it blocks no writers and
-// needs no RPCs.
+// needs no RPCs. It also does not count against the limit on pins, and cannot fail because a hold has timed out.
 type localSnapshot struct {
 	parts  []object.PartitionID // sorted
 	states []*reads.PinnedState

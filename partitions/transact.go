@@ -60,8 +60,6 @@ func (c *Client) Transact(ctx context.Context, t *command.Transaction) ([]*comma
 	together := t.BulkLoad == nil && c.sameRaftGroup(participants) && fitsOneEntry(t.Parts)
 	if together {
 		r.noWaitLimit = singleEntryAttempts
-	} else if len(participants) > 1 && c.contention.expectsConflict(t, c.cfg.Clock.Now()) {
-		r.n = r.noWaitLimit
 	}
 	if !t.Owner.IsZero() {
 		for _, p := range participants { // the commit may take locks that the session does not hold yet
@@ -251,9 +249,6 @@ func (r *retryState) shouldRetry(votes []*command.Vote) (again, wait bool) {
 		switch v.Rejection.Reason {
 		case command.Locked:
 			locked = true
-			if v.Conflict != nil {
-				r.c.contention.recordConflict(v.Conflict.ID, r.c.cfg.Clock.Now())
-			}
 		case command.Aborted, command.Cancelled, command.EvaluationStale:
 		case command.Busy:
 			busy = true

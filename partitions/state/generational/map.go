@@ -48,10 +48,14 @@ func (m *Map[K, V]) Put(key K, value V) {
 	m.bytes += size
 }
 
-func (m *Map[K, V]) full(size int) bool { return len(m.young) >= m.maxEntries || m.bytes+size > m.maxBytes }
+func (m *Map[K, V]) full(size int) bool {
+	return len(m.young) >= m.maxEntries || m.bytes+size > m.maxBytes
+}
 
 // WouldEvict reports whether Put would drop other entries.
-func (m *Map[K, V]) WouldEvict(key K, value V) bool { return len(m.old) > 0 && m.full(m.size(key, value)) }
+func (m *Map[K, V]) WouldEvict(key K, value V) bool {
+	return len(m.old) > 0 && m.full(m.size(key, value))
+}
 
 // Delete removes an entry if it exists.
 func (m *Map[K, V]) Delete(key K) {
