@@ -1,6 +1,7 @@
 package oracle
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"log/slog"
@@ -14,6 +15,7 @@ import (
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/internal/wire"
 	"github.com/ssmr/ssmr/oracle/codec"
 	"github.com/ssmr/ssmr/oracle/locationcache"
 	"github.com/ssmr/ssmr/oracle/state"
@@ -52,9 +54,7 @@ func (c CacheConfig) withDefaults() CacheConfig {
 	if c.Silence <= 0 {
 		c.Silence = defaultSilence
 	}
-	if c.Logger == nil {
-		c.Logger = slog.New(slog.DiscardHandler)
-	}
+	c.Logger = cmp.Or(c.Logger, slog.New(slog.DiscardHandler))
 	return c
 }
 
@@ -89,10 +89,9 @@ type Cache struct {
 	installed atomic.Uint64
 }
 
-// locateResult is the oracle's reply for one id. The location was read from a state at least as new as clock.
+// locateResult is the oracle's reply for one id.
 type locateResult struct {
 	location object.Location
-	clock    object.LocationVersion
 }
 
 // NewCache creates a cache and subscribes to the oracle's updates.
@@ -213,7 +212,7 @@ func (c *Cache) fetchLocations(ctx context.Context, ids []object.ID, confirm boo
 	}
 	answers := make([]locateResult, len(ids))
 	for i, l := range a.locations {
-		answers[i] = locateResult{location: l, clock: object.LocationVersion(a.clock)}
+		answers[i] = locateResult{location: l}
 		if l.IsZero() {
 			c.locations.Forget(ids[i], object.LocationVersion(a.clock))
 		} else {
@@ -354,7 +353,7 @@ func (c *Cache) Places(ctx context.Context, entries []object.ID) ([]catalog.Plac
 	if len(entries) == 0 {
 		return nil, nil
 	}
-	b, err := c.client.call(ctx, methodPlaces, codec.AppendIDs(nil, entries))
+	b, err := c.client.call(ctx, methodPlaces, wire.AppendStrings(nil, entries))
 	if err != nil {
 		return nil, err
 	}

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/oracle/codec"
+	"github.com/ssmr/ssmr/internal/wire"
 )
 
 // releaseBatchDelay is how long released ids accumulate before they are sent.
@@ -71,7 +71,7 @@ func (q *releaseQueue) send() bool {
 	if n == 0 {
 		return false
 	}
-	if _, err := q.cache.client.call(q.cache.ctx, methodRelease, codec.AppendIDs(nil, part)); err != nil {
+	if _, err := q.cache.client.call(q.cache.ctx, methodRelease, wire.AppendStrings(nil, part)); err != nil {
 		q.cache.cfg.Logger.Debug("could not send released ids to the oracle", "count", n, "error", err)
 		return q.cache.ctx.Err() == nil
 	}

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/ssmr/ssmr/internal/backoff"
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
@@ -189,10 +190,8 @@ func (c *Cache) awaitLeases(ctx context.Context, holder uint64) error {
 	if holder == 0 || holder == c.sequences.holder {
 		return nil
 	}
-	select {
-	case <-time.After(sequenceLease + sequenceLease/10): // 10% margin for clock drift
-		return nil
-	case <-ctx.Done():
+	if !backoff.Sleep(ctx, sequenceLease+sequenceLease/10) { // 10% margin for clock drift
 		return unknownOutcome(ctx.Err(), true, "schema change")
 	}
+	return nil
 }

@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"log/slog"
 	"net"
 	"slices"
 	"sync/atomic"
@@ -40,14 +39,12 @@ type ClientConfig struct {
 	// LeaderTimeout is how long a call retries while the oracle has no reachable leader. The call then fails, with
 	// 57P03 if it had no effect. Default: 10 s.
 	LeaderTimeout time.Duration
-	Logger        *slog.Logger // nil discards log output
 }
 
 // Client sends requests to the oracle's current leader. Its calls are idempotent, so it retries until the context
 // ends or the oracle has had no leader for ClientConfig.LeaderTimeout.
 type Client struct {
 	cfg    ClientConfig
-	logger *slog.Logger
 	leader atomic.Pointer[object.NodeID] // last known leader; nil if unknown
 	next   atomic.Uint32                 // replica to try next if the leader is unknown
 }
@@ -60,10 +57,7 @@ func NewClient(cfg ClientConfig) (*Client, error) {
 	if cfg.LeaderTimeout == 0 {
 		cfg.LeaderTimeout = 10 * time.Second
 	}
-	if cfg.Logger == nil {
-		cfg.Logger = slog.New(slog.DiscardHandler)
-	}
-	c := &Client{cfg: cfg, logger: cfg.Logger}
+	c := &Client{cfg: cfg}
 	if i := slices.Index(cfg.Replicas, cfg.Transport.Node()); i > 0 {
 		c.next.Store(uint32(i))
 	}

@@ -11,7 +11,7 @@ import (
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
-	"github.com/ssmr/ssmr/oracle/codec"
+	"github.com/ssmr/ssmr/internal/wire"
 	"github.com/ssmr/ssmr/oracle/state"
 )
 
@@ -186,7 +186,7 @@ func TestLeaderLostAtEveryStepOfARelease(t *testing.T) {
 			delete(o.partitions.all[3].objects, id)
 		}
 	}, func(o *oracleUnderTest) error {
-		_, err := o.client.call(o.ctx(), methodRelease, codec.AppendIDs(nil, ids))
+		_, err := o.client.call(o.ctx(), methodRelease, wire.AppendStrings(nil, ids))
 		return err
 	}, func(o *oracleUnderTest) {
 		located, err := o.cache.Confirm(o.ctx(), ids)

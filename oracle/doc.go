@@ -115,7 +115,7 @@
 //
 // The components are created in this order:
 //
-//	machine := state.NewMachine(logger)
+//	machine := state.NewMachine()
 //	group, err := host.Start(replication.RaftGroupConfig{ID: object.OracleRaftGroup, ...}) // with machine
 //	replica, err := group.Machine(object.OracleMachine)
 //	service, err := oracle.NewService(oracle.ServiceConfig{Transport: t, ...}, machine, replica, partitions)

@@ -275,13 +275,6 @@ func idOfRow(table object.TableID, row []byte, types []datum.Type) (object.ID, e
 	return object.NewID(table, key), nil
 }
 
-func asPostgres(err error) *pgerror.Error {
-	if e := pgerror.As(err); e != nil {
-		return e
-	}
-	return pgerror.New(pgerror.InternalError, "%v", err)
-}
-
 // verify scans for rows that violate the new descriptor. A non-nil failure makes the schema change fail. Evaluating
 // a constraint can take arbitrarily long, so the scan is cancelled when the client stops waiting.
 func (d *driver) verify(j *state.SchemaJob) (failure *pgerror.Error, ok bool) {
@@ -291,7 +284,7 @@ func (d *driver) verify(j *state.SchemaJob) (failure *pgerror.Error, ok bool) {
 	}
 	list, err := command.Violations(t, j.Change)
 	if err != nil {
-		return asPostgres(err), true
+		return pgerror.From(err), true
 	}
 	ctx, stop := d.requestLiveness.watch(d.ctx, j.Request)
 	defer stop()

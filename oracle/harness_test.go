@@ -56,7 +56,7 @@ func (g *memoryGroup) restart() {
 	g.t.Helper()
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.machine = state.NewMachine(nil)
+	g.machine = state.NewMachine()
 	if err := g.machine.Open(g.space); err != nil {
 		g.t.Fatal(err)
 	}

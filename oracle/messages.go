@@ -44,7 +44,7 @@ type locateRequest struct {
 }
 
 func (m *locateRequest) append(dst []byte) []byte {
-	return codec.AppendIDs(wire.AppendBool(dst, m.confirm), m.ids)
+	return wire.AppendStrings(wire.AppendBool(dst, m.confirm), m.ids)
 }
 
 func decodeLocateRequest(b []byte) (*locateRequest, error) {
@@ -148,7 +148,7 @@ func decodeSequenceAllocation(b []byte) (state.SequenceAllocation, error) {
 // appendMoveRequest encodes a move request. The pin mode, origin, reasons and object sizes are omitted if all have
 // their default values.
 func appendMoveRequest(dst []byte, m *catalog.MoveRequest) []byte {
-	dst = codec.AppendIDs(binary.AppendUvarint(dst, uint64(m.To)), m.IDs)
+	dst = wire.AppendStrings(binary.AppendUvarint(dst, uint64(m.To)), m.IDs)
 	if m.Pin == catalog.KeepPins && m.Origin == (catalog.PlacementOrigin{}) && m.Reasons == nil && m.Bytes == nil {
 		return dst
 	}

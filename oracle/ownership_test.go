@@ -153,25 +153,6 @@ func TestDefaultPrivilegeDependencies(t *testing.T) {
 	}
 }
 
-// Default privileges for a schema that were stored without a database, as older versions did, belong to that
-// schema's database.
-func TestLegacyDefaultPrivileges(t *testing.T) {
-	o := startOracle(t)
-	ann, east := o.createRole("ann"), o.define(catalog.Definition{Class: catalog.DatabaseClass, Name: "east"})
-	if err := o.cache.ChangeSchema(o.ctx(), catalog.SchemaChange{Schema: catalog.Schema{Name: "yard", Database: east}}); err != nil {
-		t.Fatal(err)
-	}
-	yard, creator := o.cache.Catalog().ForDatabase(east).Schema("yard"), *o.cache.Catalog().RoleByID(ann)
-	creator.SetDefaults(catalog.TableClass, catalog.PrivilegeScope{Schema: yard.ID}, privilege.ACL{{Grantee: privilege.Public, Grantor: ann, Rights: privilege.Select}})
-	if err := o.cache.ChangeRoles(o.ctx(), catalog.RoleChange{Set: []catalog.Role{creator}}); err != nil {
-		t.Fatal(err)
-	}
-	o.group.restart()
-	if r := o.group.machine.Snapshot().RoleByID(ann); r.DefaultsOf(catalog.TableClass, yard.Scope()) == nil {
-		t.Errorf("the default privileges are %+v", r.DefaultPrivileges)
-	}
-}
-
 // A serial column's sequence has its own catalog entry, with the table creator's ownership and default privileges.
 // The entry is removed when the table is dropped.
 func TestSerialSequencesHaveCatalogEntries(t *testing.T) {

@@ -10,7 +10,6 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/internal/wire"
-	"github.com/ssmr/ssmr/oracle/codec"
 	"github.com/ssmr/ssmr/oracle/state"
 )
 
@@ -106,7 +105,7 @@ func TestLegacyDirectoryEntries(t *testing.T) {
 	old = wire.AppendBool(wire.AppendBool(old, b.Release), false) // not done
 	old = binary.AppendUvarint(old, uint64(b.Table))
 	old = binary.AppendUvarint(binary.AppendUvarint(old, uint64(b.From)), uint64(b.To))
-	old = binary.AppendVarint(codec.AppendIDs(old, b.IDs), 0) // no start time
+	old = binary.AppendVarint(wire.AppendStrings(old, b.IDs), 0) // no start time
 	if got, _, err := w.group.space.Get(nil, binary.BigEndian.AppendUint64([]byte{batchPrefix}, uint64(move))); err != nil || !slices.Equal(got, old) {
 		t.Errorf("the batch is stored as %x, want %x (%v)", got, old, err)
 	}

@@ -1,6 +1,7 @@
 package oracle
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -46,9 +47,7 @@ func (c ServiceConfig) withDefaults() (ServiceConfig, error) {
 	if c.Transport == nil {
 		return c, errors.New("oracle: service requires a transport")
 	}
-	if c.Logger == nil {
-		c.Logger = slog.New(slog.DiscardHandler)
-	}
+	c.Logger = cmp.Or(c.Logger, slog.New(slog.DiscardHandler))
 	if c.ParallelMoves <= 0 {
 		c.ParallelMoves = 8
 	}
@@ -58,12 +57,8 @@ func (c ServiceConfig) withDefaults() (ServiceConfig, error) {
 	if c.MoveBytes <= 0 {
 		c.MoveBytes = 1 << 20
 	}
-	if c.FloorAfter == 0 {
-		c.FloorAfter = 50000
-	}
-	if c.Sweep == 0 {
-		c.Sweep = time.Minute
-	}
+	c.FloorAfter = cmp.Or(c.FloorAfter, 50000)
+	c.Sweep = cmp.Or(c.Sweep, time.Minute)
 	if c.Heartbeat <= 0 {
 		c.Heartbeat = time.Second
 	}

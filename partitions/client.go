@@ -1,6 +1,7 @@
 package partitions
 
 import (
+	"cmp"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -53,18 +54,10 @@ const (
 )
 
 func (c ClientConfig) withDefaults() ClientConfig {
-	if c.LeaderTimeout == 0 {
-		c.LeaderTimeout = 10 * time.Second
-	}
-	if c.GracePeriod == 0 {
-		c.GracePeriod = 2 * time.Second
-	}
-	if c.Outstanding == 0 {
-		c.Outstanding = 1 << 16
-	}
-	if c.Logger == nil {
-		c.Logger = slog.New(slog.DiscardHandler)
-	}
+	c.LeaderTimeout = cmp.Or(c.LeaderTimeout, 10*time.Second)
+	c.GracePeriod = cmp.Or(c.GracePeriod, 2*time.Second)
+	c.Outstanding = cmp.Or(c.Outstanding, 1<<16)
+	c.Logger = cmp.Or(c.Logger, slog.New(slog.DiscardHandler))
 	if c.Clock == nil {
 		c.Clock = systemClock{}
 	}

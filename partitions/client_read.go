@@ -74,8 +74,7 @@ func (c *Client) readWithRouting(ctx context.Context, p object.PartitionID, q *c
 
 // markNoEffect marks a NoResponseError in err as having had no effect, and returns err.
 func markNoEffect(err error) error {
-	var u *NoResponseError
-	if errors.As(err, &u) {
+	if u, ok := errors.AsType[*NoResponseError](err); ok {
 		u.Unknown = false
 	}
 	return err

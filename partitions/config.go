@@ -1,6 +1,7 @@
 package partitions
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
 	"math/rand/v2"
@@ -79,30 +80,11 @@ type Config struct {
 	// to the node that sends most commands.
 	DisableLeaderLocality bool
 	Logger                *slog.Logger // nil discards the log
-	Events                Events
-	Clock                 Clock // nil selects the system clock
+	Clock                 Clock        // nil selects the system clock
 }
 
 // Clock provides the current time.
 type Clock interface{ Now() time.Time }
-
-// Events holds optional callbacks for monitoring. Each may be nil, and none may block.
-type Events struct {
-	// Executed is called on the leader for each command that it responds to.
-	Executed func(p object.PartitionID, took time.Duration)
-	// Read is called on the node that served the first chunk of a read.
-	Read func(p object.PartitionID, took time.Duration)
-	// Rejected is called with the reason when a command or read is rejected.
-	Rejected func(p object.PartitionID, reason string)
-	// Parked is called when a command or read starts to wait for moving objects.
-	Parked func(p object.PartitionID)
-	// CursorExpired is called when a cursor was closed because it was idle.
-	CursorExpired func(p object.PartitionID)
-	// Retried is called by the client before it sends a command or read again.
-	Retried func(p object.PartitionID)
-	// Queued is called on the leader when a command begins to wait for locks.
-	Queued func(p object.PartitionID)
-}
 
 // ClientConfig configures a Client.
 type ClientConfig struct {
@@ -130,9 +112,8 @@ type ClientConfig struct {
 	// Outstanding limits this node's in-flight commands per partition. Further commands wait. Default: 65536.
 	Outstanding int
 	Logger      *slog.Logger // nil discards the log
-	Events      Events
-	Clock       Clock      // nil selects the system clock
-	Rand        *rand.Rand // for backoff jitter; nil selects a randomly seeded source
+	Clock       Clock        // nil selects the system clock
+	Rand        *rand.Rand   // for backoff jitter; nil selects a randomly seeded source
 }
 
 type systemClock struct{}
@@ -150,36 +131,18 @@ func closeMemoryHold(h *memory.Reservation) {
 }
 
 func (c Config) withDefaults() Config {
-	if c.MaxParked == 0 {
-		c.MaxParked = 4096
-	}
-	if c.ParkedTime == 0 {
-		c.ParkedTime = time.Second
-	}
-	if c.MaxCursors == 0 {
-		c.MaxCursors = 1 << 17
-	}
-	if c.CursorIdle == 0 {
-		c.CursorIdle = 5 * time.Minute
-	}
-	if c.MaxPins == 0 {
-		c.MaxPins = 4096
-	}
-	if c.PinIdle == 0 {
-		c.PinIdle = time.Minute
-	}
-	if c.HoldTime == 0 {
-		c.HoldTime = 50 * time.Millisecond
-	}
+	c.MaxParked = cmp.Or(c.MaxParked, 4096)
+	c.ParkedTime = cmp.Or(c.ParkedTime, time.Second)
+	c.MaxCursors = cmp.Or(c.MaxCursors, 1<<17)
+	c.CursorIdle = cmp.Or(c.CursorIdle, 5*time.Minute)
+	c.MaxPins = cmp.Or(c.MaxPins, 4096)
+	c.PinIdle = cmp.Or(c.PinIdle, time.Minute)
+	c.HoldTime = cmp.Or(c.HoldTime, 50*time.Millisecond)
 	if c.State.ExprCache == nil {
 		c.State.ExprCache = state.NewExprCache(c.State.Memory)
 	}
-	if c.RecoverAfter == 0 {
-		c.RecoverAfter = 3 * time.Second
-	}
-	if c.Logger == nil {
-		c.Logger = slog.New(slog.DiscardHandler)
-	}
+	c.RecoverAfter = cmp.Or(c.RecoverAfter, 3*time.Second)
+	c.Logger = cmp.Or(c.Logger, slog.New(slog.DiscardHandler))
 	if c.Clock == nil {
 		c.Clock = systemClock{}
 	}

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/ssmr/ssmr/internal/backoff"
 	"github.com/ssmr/ssmr/internal/cluster"
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
@@ -225,8 +226,7 @@ func fakeResults(part *command.TransactionPart) []*command.Result {
 
 // knownNotExecuted reports whether err guarantees that the command was not executed and never will be.
 func knownNotExecuted(err error) bool {
-	var u *NoResponseError
-	if errors.As(err, &u) {
+	if u, ok := errors.AsType[*NoResponseError](err); ok {
 		return !u.Unknown
 	}
 	e := pgerror.As(err)
@@ -270,10 +270,7 @@ func (x *txnCoordinator) resolve(p object.PartitionID) {
 			x.mu.Unlock()
 			return
 		}
-		select {
-		case <-ctx.Done():
-		case <-time.After(maxRouteBackoff):
-		}
+		backoff.Sleep(ctx, maxRouteBackoff)
 	}
 }
 

@@ -132,9 +132,9 @@ func (c *cursorRegistry) end(id command.Cursor) {
 	cur.close()
 }
 
-// endIdle closes the cursors that were last used before since, and returns their partitions.
-func (c *cursorRegistry) endIdle(since time.Time) []object.PartitionID {
-	return c.endWhere(func(cur *readCursor) bool { return cur.used.Before(since) })
+// endIdle closes the cursors that were last used before since.
+func (c *cursorRegistry) endIdle(since time.Time) {
+	c.endWhere(func(cur *readCursor) bool { return cur.used.Before(since) })
 }
 
 // endAll closes all cursors and rejects new ones.
@@ -145,7 +145,7 @@ func (c *cursorRegistry) endAll() {
 	c.endWhere(func(*readCursor) bool { return true })
 }
 
-func (c *cursorRegistry) endWhere(which func(*readCursor) bool) []object.PartitionID {
+func (c *cursorRegistry) endWhere(which func(*readCursor) bool) {
 	var ended []*readCursor
 	c.mu.Lock()
 	for id, cur := range c.open {
@@ -159,12 +159,9 @@ func (c *cursorRegistry) endWhere(which func(*readCursor) bool) []object.Partiti
 		}
 	}
 	c.mu.Unlock()
-	partitions := make([]object.PartitionID, len(ended))
-	for i, cur := range ended {
+	for _, cur := range ended {
 		cur.close()
-		partitions[i] = cur.partition
 	}
-	return partitions
 }
 
 func (c *cursorRegistry) count() int {

@@ -94,7 +94,7 @@ func (r *leaderRouter) handleError(ctx context.Context, node object.NodeID, err 
 		if leader := notLeader.Leader; leader != "" && leader != node && r.redirects < maxRedirects {
 			r.redirects++
 			r.l.setLeader(leader)
-			return r.recordRetry()
+			return nil
 		}
 	case errors.Is(err, cluster.ErrInterrupted):
 		r.outcomeUnknown = true
@@ -119,13 +119,6 @@ func (r *leaderRouter) handleError(ctx context.Context, node object.NodeID, err 
 	r.tried++
 	if wait := r.wait(ctx); wait != nil {
 		return r.noResponse(ctx, err)
-	}
-	return r.recordRetry()
-}
-
-func (r *leaderRouter) recordRetry() error {
-	if r.c.cfg.Events.Retried != nil {
-		r.c.cfg.Events.Retried(r.p)
 	}
 	return nil
 }

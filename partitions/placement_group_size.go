@@ -19,10 +19,7 @@ const (
 // PlacementGroupSizes asks a partition's leader for the sizes of placement groups stored there. List the most
 // important ones first: a size is nil if counting it would take too long.
 func (c *Client) PlacementGroupSizes(ctx context.Context, p object.PartitionID, groups []object.ID) ([]*Size, error) {
-	request := binary.AppendUvarint(partitionRequest(p), uint64(len(groups)))
-	for _, id := range groups {
-		request = wire.AppendBytes(request, id)
-	}
+	request := wire.AppendStrings(partitionRequest(p), groups)
 	r := leaderRouter{c: c, p: p, l: c.session(p), noSideEffects: true}
 	answer, err := callLeader(ctx, &r, func(node object.NodeID) ([]byte, error) { return c.call(ctx, node, methodPlacementGroupSizes, request) })
 	if err != nil {

@@ -3,6 +3,8 @@ package partitions
 import (
 	"context"
 	"encoding/binary"
+	"maps"
+	"slices"
 	"sync"
 	"time"
 
@@ -88,10 +90,7 @@ func (c *Config) recoveryCheckInterval() time.Duration {
 // are due for a check.
 func (s *Service) overdueTxns() []overdueTxn {
 	s.mu.RLock()
-	list := make([]*replica, 0, len(s.replicas))
-	for _, r := range s.replicas {
-		list = append(list, r)
-	}
+	list := slices.Collect(maps.Values(s.replicas))
 	s.mu.RUnlock()
 	var due []overdueTxn
 	for _, r := range list {

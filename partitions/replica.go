@@ -78,18 +78,17 @@ func (r *replica) execute(ctx context.Context, from object.NodeID, encoded []byt
 		return nil, r.notLeader()
 	}
 	r.origins.Record(from)
-	started := r.cfg.Clock.Now()
 	if ready, err := r.awaitMovingObjects(ctx, body); err != nil {
 		return nil, err
 	} else if !ready && !conclusive {
-		r.recordRejection(command.NotArrived)
+		r.rejected.Add(1)
 		return rejectedOutcome(body, &command.Rejection{Reason: command.NotArrived}), nil
 	}
 	pass, err := r.acquireCommandLocks(ctx, conclusive, body)
 	var why rejectionError
 	switch {
 	case errors.As(err, &why) && !conclusive:
-		r.recordRejection(command.RejectionReason(why))
+		r.rejected.Add(1)
 		return rejectedOutcome(body, &command.Rejection{Reason: command.RejectionReason(why)}), nil
 	case err != nil && why == 0:
 		return nil, err
@@ -109,7 +108,7 @@ func (r *replica) execute(ctx context.Context, from object.NodeID, encoded []byt
 			outcome, err := executeEvaluated(ctx, []*replica{r}, sent)
 			if err == nil {
 				committed = commits(body, outcome)
-				r.recordExecuted(outcome, started)
+				r.recordExecuted(outcome)
 			}
 			return outcome, err
 		}
@@ -142,7 +141,7 @@ func (r *replica) execute(ctx context.Context, from object.NodeID, encoded []byt
 		return nil, err
 	}
 	committed = commits(body, outcome)
-	r.recordExecuted(outcome, started)
+	r.recordExecuted(outcome)
 	return outcome, nil
 }
 
@@ -166,13 +165,10 @@ func (r *replica) awaitMovingObjects(ctx context.Context, body command.Body) (bo
 }
 
 // recordExecuted updates the statistics for a command that has an outcome.
-func (r *replica) recordExecuted(outcome any, started time.Time) {
+func (r *replica) recordExecuted(outcome any) {
 	r.answered.Add(1)
-	if rejection := rejectionOf(outcome); rejection != nil {
-		r.recordRejection(rejection.Reason)
-	}
-	if r.cfg.Events.Executed != nil {
-		r.cfg.Events.Executed(r.id, r.cfg.Clock.Now().Sub(started))
+	if rejectionOf(outcome) != nil {
+		r.rejected.Add(1)
 	}
 }
 
@@ -180,9 +176,6 @@ func (r *replica) recordExecuted(outcome any, started time.Time) {
 // queued, or its outcome must be fetched from another replica.
 func (r *replica) awaitQueued(ctx context.Context, pending *state.PendingCommand) (any, error) {
 	r.lockWaits.Add(1)
-	if r.cfg.Events.Queued != nil {
-		r.cfg.Events.Queued(r.id)
-	}
 	roles, stop := r.group.Roles()
 	defer stop()
 	for {
@@ -221,13 +214,6 @@ func errorOutcome(body command.Body, failure *pgerror.Error) any {
 }
 
 func (r *replica) notLeader() error { return &cluster.NotLeader{Leader: r.group.Leader()} }
-
-func (r *replica) recordRejection(reason command.RejectionReason) {
-	r.rejected.Add(1)
-	if r.cfg.Events.Rejected != nil {
-		r.cfg.Events.Rejected(r.id, reason.String())
-	}
-}
 
 // mayAwait reports whether a command may refer to objects that are still moving to this partition.
 func mayAwait(body command.Body) bool {
@@ -305,9 +291,6 @@ func (r *replica) park(ctx context.Context, awaiting func() (bool, error)) (read
 				return false, nil
 			}
 			defer r.parked.Add(-1)
-			if r.cfg.Events.Parked != nil {
-				r.cfg.Events.Parked(r.id)
-			}
 			timer := time.NewTimer(r.cfg.ParkedTime)
 			defer timer.Stop()
 			timeout = timer.C
@@ -342,10 +325,6 @@ func (r *replica) readLocked(ctx context.Context, q *command.Read) (*command.Rea
 // that the caller must ask the leader. If more chunks follow, the returned query is not nil, and the caller must
 // keep or close it.
 func (r *replica) read(ctx context.Context, q *command.Read, following bool) (*command.ReadChunk, *reads.Query, error) {
-	var started time.Time
-	if r.cfg.Events.Read != nil {
-		started = r.cfg.Clock.Now()
-	}
 	chunk, query, err := r.begin(ctx, q, following)
 	if err == nil && chunk.Rejection != nil && chunk.Rejection.Reason == command.NotArrived {
 		_, err = r.park(ctx, func() (bool, error) {
@@ -365,10 +344,7 @@ func (r *replica) read(ctx context.Context, q *command.Read, following bool) (*c
 	}
 	r.answered.Add(1)
 	if chunk.Rejection != nil {
-		r.recordRejection(chunk.Rejection.Reason)
-	}
-	if r.cfg.Events.Read != nil {
-		r.cfg.Events.Read(r.id, r.cfg.Clock.Now().Sub(started))
+		r.rejected.Add(1)
 	}
 	return chunk, query, nil
 }

@@ -41,9 +41,6 @@ func (r *replica) awaitLock(ctx context.Context, table *rowlocks.Table, q *rowlo
 		return nil
 	}
 	r.lockWaits.Add(1)
-	if r.cfg.Events.Queued != nil {
-		r.cfg.Events.Queued(r.id)
-	}
 	roles, stop := r.group.Roles()
 	defer stop()
 	var delay backoff.Exponential

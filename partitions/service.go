@@ -5,6 +5,8 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 	"sort"
 	"sync"
 	"sync/atomic"
@@ -184,10 +186,7 @@ func (s *Service) Leader(p object.PartitionID) object.NodeID {
 // Status returns the status of every local replica, sorted by partition.
 func (s *Service) Status() []Status {
 	s.mu.RLock()
-	list := make([]*replica, 0, len(s.replicas))
-	for _, r := range s.replicas {
-		list = append(list, r)
-	}
+	list := slices.Collect(maps.Values(s.replicas))
 	s.mu.RUnlock()
 	sort.Slice(list, func(i, j int) bool { return list[i].id < list[j].id })
 	all := make([]Status, len(list))
@@ -263,11 +262,7 @@ func (s *Service) maintenanceLoop() {
 		case <-ticker.C:
 		}
 		now := s.cfg.Clock.Now()
-		for _, p := range s.cursors.endIdle(now.Add(-s.cfg.CursorIdle)) {
-			if s.cfg.Events.CursorExpired != nil {
-				s.cfg.Events.CursorExpired(p)
-			}
-		}
+		s.cursors.endIdle(now.Add(-s.cfg.CursorIdle))
 		s.pins.endIdle(now.Add(-s.cfg.PinIdle))
 		if !s.cfg.DisableLeaderLocality {
 			s.balancer.Tick(now)

@@ -275,7 +275,6 @@ func (s *Service) executeSingleEntry(ctx context.Context, from object.NodeID, as
 	if len(commands) == 0 {
 		return nil, errMalformed
 	}
-	started := s.cfg.Clock.Now()
 	replicas, addressed := make([]*replica, len(commands)), make([]replication.AddressedCommand, 0, len(commands)+1)
 	if assign != nil {
 		addressed = append(addressed, replication.AddressedCommand{To: object.OracleMachine, Command: assign})
@@ -302,7 +301,7 @@ func (s *Service) executeSingleEntry(ctx context.Context, from object.NodeID, as
 		if ready, err := r.awaitMovingObjects(ctx, commands[i].body); err != nil {
 			return nil, err
 		} else if !ready && !conclusive {
-			r.recordRejection(command.NotArrived)
+			r.rejected.Add(1)
 			return singleEntryRejection(assign, commands, i, command.NotArrived), nil
 		}
 	}
@@ -314,7 +313,7 @@ func (s *Service) executeSingleEntry(ctx context.Context, from object.NodeID, as
 	var why rejectionError
 	switch {
 	case errors.As(err, &why) && !conclusive:
-		replicas[0].recordRejection(command.RejectionReason(why))
+		replicas[0].rejected.Add(1)
 		return singleEntryRejection(assign, commands, 0, command.RejectionReason(why)), nil
 	case err != nil && why == 0:
 		return nil, err
@@ -338,7 +337,7 @@ func (s *Service) executeSingleEntry(ctx context.Context, from object.NodeID, as
 		return !ok || !vote.Yes()
 	})
 	for i, r := range replicas {
-		r.recordExecuted(outcomes[first+i], started)
+		r.recordExecuted(outcomes[first+i])
 	}
 	return outcomes, nil
 }

@@ -269,8 +269,7 @@ func asPinLost(ctx context.Context, err error) error {
 	if ctx.Err() != nil || pgerror.As(err) != nil {
 		return err
 	}
-	var remote *cluster.RemoteError
-	if errors.As(err, &remote) {
+	if _, ok := errors.AsType[*cluster.RemoteError](err); ok {
 		return err
 	}
 	return errors.Join(errPinLost(), err)

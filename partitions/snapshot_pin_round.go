@@ -22,7 +22,6 @@ const pinTimeout = 500 * time.Millisecond
 // its pinned state.
 type pinRound struct {
 	c                *Client
-	wanted           []object.PartitionID
 	held             bool
 	node             map[object.PartitionID]object.NodeID // node that is asked to pin each partition
 	partitionsByNode map[object.NodeID][]object.PartitionID
@@ -40,7 +39,7 @@ type pinnedState struct {
 
 func (c *Client) newPinRound(wanted []object.PartitionID, routes map[object.PartitionID]*leaderRouter) *pinRound {
 	g := &pinRound{
-		c: c, wanted: wanted, held: len(wanted) > 1,
+		c: c, held: len(wanted) > 1,
 		node: make(map[object.PartitionID]object.NodeID), partitionsByNode: make(map[object.NodeID][]object.PartitionID),
 		pins: make(map[object.PartitionID]command.SnapshotPin), failed: make(map[object.PartitionID]error),
 	}
@@ -215,8 +214,7 @@ func partitionRequest(p object.PartitionID) []byte {
 
 // notLeader reports whether err is a cluster.NotLeader, and returns its leader hint.
 func notLeader(err error) (leader object.NodeID, not bool) {
-	var n *cluster.NotLeader
-	if errors.As(err, &n) {
+	if n, ok := errors.AsType[*cluster.NotLeader](err); ok {
 		return n.Leader, true
 	}
 	return "", false

@@ -14,10 +14,7 @@ func (c *Client) pinAt(ctx context.Context, node object.NodeID, list []object.Pa
 	if node == c.node && c.service != nil {
 		return c.service.pinLocally(ctx, list, held)
 	}
-	req := binary.AppendUvarint(wire.AppendBool(nil, held), uint64(len(list)))
-	for _, p := range list {
-		req = binary.AppendUvarint(req, uint64(p))
-	}
+	req := wire.AppendUvarints(wire.AppendBool(nil, held), list)
 	b, err := c.call(ctx, node, methodPin, req)
 	if err != nil {
 		return nil, err
@@ -136,10 +133,7 @@ func (c *Client) movesArrived(ctx context.Context, p object.PartitionID, pin com
 		return c.service.movesArrived(p, pin, moves)
 	}
 	req := appendPin(partitionRequest(p), pin)
-	req = binary.AppendUvarint(req, uint64(len(moves)))
-	for _, m := range moves {
-		req = binary.AppendUvarint(req, uint64(m))
-	}
+	req = wire.AppendUvarints(req, moves)
 	b, err := c.call(ctx, pin.Node, methodArrived, req)
 	if err != nil {
 		return nil, err

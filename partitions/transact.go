@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"sort"
 	"time"
 
 	"github.com/ssmr/ssmr/internal/backoff"
@@ -213,7 +212,7 @@ func participantsOf(t *command.Transaction) ([]object.PartitionID, error) {
 	for i := range t.Parts {
 		list[i] = t.Parts[i].Partition
 	}
-	sort.Slice(list, func(i, j int) bool { return list[i] < list[j] })
+	slices.Sort(list)
 	for i := 1; i < len(list); i++ {
 		if list[i] == list[i-1] {
 			return nil, pgerror.New(pgerror.InternalError, "malformed transaction: two parts of partition %d", list[i])

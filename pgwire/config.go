@@ -1,6 +1,7 @@
 package pgwire
 
 import (
+	"cmp"
 	"crypto/tls"
 	"errors"
 	"fmt"
@@ -47,16 +48,7 @@ type Config struct {
 	TLS    func() *tls.Config
 	Logger *slog.Logger // nil discards log output
 	// Audit logs successful and rejected logins. If it is nil, rejected logins go to Logger.
-	Audit  *slog.Logger
-	Events Events
-}
-
-// Events holds optional callbacks for connection events. They must not block.
-type Events struct {
-	Connected    func()
-	Disconnected func()
-	Rejected     func() // a client was rejected because no connection slot was free
-	Cancelled    func() // a cancel request interrupted a running statement
+	Audit *slog.Logger
 }
 
 const (
@@ -69,20 +61,12 @@ func (c Config) withDefaults() (Config, error) {
 	if c.MaxConnections < 0 || c.MaxMessageBytes < 0 || c.StartupTimeout < 0 {
 		return c, fmt.Errorf("pgwire: negative limit in %+v", c)
 	}
-	if c.MaxConnections == 0 {
-		c.MaxConnections = defaultMaxConnections
-	}
-	if c.MaxMessageBytes == 0 {
-		c.MaxMessageBytes = defaultMaxMessageBytes
-	}
+	c.MaxConnections = cmp.Or(c.MaxConnections, defaultMaxConnections)
+	c.MaxMessageBytes = cmp.Or(c.MaxMessageBytes, defaultMaxMessageBytes)
 	if c.MaxMessageBytes < maxStartupBytes {
 		return c, errors.New("pgwire: MaxMessageBytes is smaller than a startup packet")
 	}
-	if c.StartupTimeout == 0 {
-		c.StartupTimeout = defaultStartupTimeout
-	}
-	if c.Logger == nil {
-		c.Logger = slog.New(slog.DiscardHandler)
-	}
+	c.StartupTimeout = cmp.Or(c.StartupTimeout, defaultStartupTimeout)
+	c.Logger = cmp.Or(c.Logger, slog.New(slog.DiscardHandler))
 	return c, nil
 }

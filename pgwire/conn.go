@@ -113,14 +113,13 @@ func (c *conn) endCancellable() {
 	c.running = false
 }
 
-// cancelRunning cancels the running statement and reports whether there was one.
-func (c *conn) cancelRunning(cause error) bool {
+// cancelRunning cancels the running statement, if there is one.
+func (c *conn) cancelRunning(cause error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.running {
 		c.cancel(cause)
 	}
-	return c.running
 }
 
 // needsDisconnectCheck reports whether a statement is running and its client is not known to have disconnected.

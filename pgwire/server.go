@@ -178,9 +178,8 @@ func (s *Server) unregister(c *conn) {
 
 // cancel handles a CancelRequest. A wrong key is silently ignored, as the protocol requires.
 func (s *Server) cancel(pid, secret uint32) {
-	c := s.connection(pid)
-	if c != nil && c.secret == secret && c.cancelRunning(errCancelRequest) {
-		fireEvent(s.cfg.Events.Cancelled)
+	if c := s.connection(pid); c != nil && c.secret == secret {
+		c.cancelRunning(errCancelRequest)
 	}
 }
 
@@ -228,11 +227,5 @@ func (s *Server) Shutdown(ctx context.Context) error {
 		return ctx.Err()
 	case <-time.After(s.cancelTimeout):
 		return ErrStatementStuck
-	}
-}
-
-func fireEvent(f func()) {
-	if f != nil {
-		f()
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"net"
 	"slices"
 	"strings"
@@ -54,7 +55,6 @@ func (s *Server) serve(one *pendingConn) {
 		return
 	}
 	if !s.register(c) {
-		fireEvent(s.cfg.Events.Rejected)
 		e := pgerror.New(pgerror.TooManyConnections, "sorry, too many clients already")
 		if s.isDraining() {
 			e = pgerror.New(pgerror.CannotConnectNow, "the database system is shutting down")
@@ -62,8 +62,6 @@ func (s *Server) serve(one *pendingConn) {
 		c.reject(&start, e)
 		return
 	}
-	fireEvent(s.cfg.Events.Connected)
-	defer fireEvent(s.cfg.Events.Disconnected)
 	defer s.unregister(c)
 	if err := c.openSession(start); err != nil {
 		c.reject(&start, err)
@@ -345,12 +343,7 @@ func (c *conn) openSession(start session.Startup) error {
 	c.session = s
 	c.w.send(&pgproto3.AuthenticationOk{})
 	params := s.Parameters()
-	names := make([]string, 0, len(params))
-	for name := range params {
-		names = append(names, name)
-	}
-	slices.Sort(names)
-	for _, name := range names {
+	for _, name := range slices.Sorted(maps.Keys(params)) {
 		c.w.send(&pgproto3.ParameterStatus{Name: name, Value: params[name]})
 		c.reported[name] = params[name]
 	}

@@ -1,6 +1,7 @@
 package planner
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"log/slog"
@@ -58,23 +59,15 @@ type Config struct {
 }
 
 func (c Config) withDefaults() (Config, error) {
-	for _, f := range []struct {
-		field *int
-		value int
-	}{{&c.Plans, 4096}, {&c.PlanBytes, 64 << 20}, {&c.Statements, 4096}, {&c.Portals, 1024}} {
-		if *f.field < 0 {
-			return c, errors.New("planner: a limit is negative")
-		}
-		if *f.field == 0 {
-			*f.field = f.value
-		}
+	if c.Plans < 0 || c.PlanBytes < 0 || c.Statements < 0 || c.Portals < 0 {
+		return c, errors.New("planner: a limit is negative")
 	}
-	if c.Logger == nil {
-		c.Logger = slog.New(slog.DiscardHandler)
-	}
-	if c.Version == "" {
-		c.Version = "development"
-	}
+	c.Plans = cmp.Or(c.Plans, 4096)
+	c.PlanBytes = cmp.Or(c.PlanBytes, 64<<20)
+	c.Statements = cmp.Or(c.Statements, 4096)
+	c.Portals = cmp.Or(c.Portals, 1024)
+	c.Logger = cmp.Or(c.Logger, slog.New(slog.DiscardHandler))
+	c.Version = cmp.Or(c.Version, "development")
 	return c, nil
 }
 

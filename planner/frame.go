@@ -9,6 +9,7 @@ import (
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/memory"
 	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/planner/execute/interrupt"
 	"github.com/ssmr/ssmr/planner/settings"
 )
 
@@ -53,19 +54,7 @@ func (f *statementFrame) sleep(seconds float64) error {
 	if seconds <= 0 || f.ctx == nil {
 		return nil
 	}
-	return pause(f.ctx, time.Duration(min(seconds, 1e9)*float64(time.Second)))
-}
-
-// pause waits for d. If ctx ends first, it returns the cause.
-func pause(ctx context.Context, d time.Duration) error {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-		return nil
-	case <-ctx.Done():
-		return context.Cause(ctx)
-	}
+	return interrupt.Sleep(f.ctx, time.Duration(min(seconds, 1e9)*float64(time.Second)))
 }
 
 // statementEffects records the side effects that function calls have had on the session since a statement started.

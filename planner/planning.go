@@ -15,6 +15,7 @@ import (
 	"github.com/ssmr/ssmr/planner/bind"
 	"github.com/ssmr/ssmr/planner/define"
 	"github.com/ssmr/ssmr/planner/dialect"
+	"github.com/ssmr/ssmr/planner/execute/interrupt"
 	"github.com/ssmr/ssmr/planner/plan"
 	"github.com/ssmr/ssmr/planner/plancache"
 	"github.com/ssmr/ssmr/planner/statistics"
@@ -287,7 +288,7 @@ func (pl *statementPlanner) waitForSchemaChange(ctx context.Context, p *plan.Pla
 		if now := pl.catalog.current(); now != snap && !plancache.IsValid(p, now) {
 			return nil
 		}
-		if err := pause(ctx, delay.Next(time.Millisecond, maxRetryDelay)); err != nil {
+		if err := interrupt.Sleep(ctx, delay.Next(time.Millisecond, maxRetryDelay)); err != nil {
 			return err
 		}
 	}

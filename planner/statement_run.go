@@ -13,6 +13,7 @@ import (
 	"github.com/ssmr/ssmr/internal/session"
 	"github.com/ssmr/ssmr/planner/ast"
 	"github.com/ssmr/ssmr/planner/execute"
+	"github.com/ssmr/ssmr/planner/execute/interrupt"
 	"github.com/ssmr/ssmr/planner/execute/routing"
 	"github.com/ssmr/ssmr/planner/plan"
 )
@@ -236,7 +237,7 @@ func (r *statementRun) prepareRestart(ctx context.Context, err error) error {
 		return err
 	}
 	if r.restarts > 1 {
-		if err := pause(ctx, r.delay.Next(time.Millisecond, maxRetryDelay)); err != nil {
+		if err := interrupt.Sleep(ctx, r.delay.Next(time.Millisecond, maxRetryDelay)); err != nil {
 			return err
 		}
 	}

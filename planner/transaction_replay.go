@@ -17,6 +17,7 @@ import (
 	"github.com/ssmr/ssmr/internal/timeslice"
 	"github.com/ssmr/ssmr/planner/dialect/lexer"
 	"github.com/ssmr/ssmr/planner/execute"
+	"github.com/ssmr/ssmr/planner/execute/interrupt"
 )
 
 // A transaction that hits a conflict is replayed, because applications written for PostgreSQL do not expect error
@@ -233,7 +234,7 @@ func (s *Session) replay(ctx context.Context, conflict error) error {
 func (s *Session) replayOnce(ctx context.Context) error {
 	s.tx.txn = nil
 	work := s.tx.ensure() // even without steps, because later statements need a transaction
-	if err := pause(ctx, s.tx.replay.delay.Next(time.Millisecond, maxReplayDelay)); err != nil {
+	if err := interrupt.Sleep(ctx, s.tx.replay.delay.Next(time.Millisecond, maxReplayDelay)); err != nil {
 		return err
 	}
 	for i := range s.tx.replay.steps {

@@ -94,9 +94,7 @@ type closer struct {
 // until the cluster is formed and the oracle has a leader, or until ctx ends. After an error nothing is left open.
 // See also ErrRestart.
 func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
-	if cfg.Logger == nil {
-		cfg.Logger = slog.New(slog.DiscardHandler)
-	}
+	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
 	n := &Node{cfg: cfg, log: cfg.Logger.With("node", string(cfg.Node)), started: time.Now(), failed: make(chan error, 1)}
 	ctx, n.abortStart = context.WithCancel(ctx)
 	n.initMemoryBudget()

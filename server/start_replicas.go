@@ -138,7 +138,7 @@ func (n *Node) raftGroupOf(p object.PartitionID) (object.RaftGroupID, bool) {
 
 func (n *Node) startOracle(nodes []object.NodeID) error {
 	log := n.log.With("part", "oracle")
-	machine := oraclestate.NewMachine(log)
+	machine := oraclestate.NewMachine()
 	group, err := n.host.Start(replication.RaftGroupConfig{
 		ID: object.OracleRaftGroup, Peers: nodes, Join: n.isReplacement(), Machine: func(id object.StateMachineID) (replication.StateMachine, error) {
 			if id == object.OracleMachine {
@@ -159,7 +159,7 @@ func (n *Node) startOracle(nodes []object.NodeID) error {
 		return err
 	}
 	n.onClose("oracle", func() error { n.oracle.Close(); return nil })
-	n.oracleClient, err = oracle.NewClient(oracle.ClientConfig{Transport: n.transport, Replicas: nodes, Local: n.oracle, LeaderTimeout: n.leaderWait(), Logger: log})
+	n.oracleClient, err = oracle.NewClient(oracle.ClientConfig{Transport: n.transport, Replicas: nodes, Local: n.oracle, LeaderTimeout: n.leaderWait()})
 	if err != nil {
 		return err
 	}

@@ -1,6 +1,7 @@
 package advisory
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -86,9 +87,7 @@ func New(cfg Config) (*Manager, error) {
 	if cfg.Transport == nil || cfg.Nodes == nil || cfg.Leads == nil || cfg.Confirm == nil || cfg.AskLeader == nil || cfg.Deadlock == nil || cfg.Terminate == nil {
 		return nil, errors.New("advisory: a required configuration field is missing")
 	}
-	if cfg.Logger == nil {
-		cfg.Logger = slog.New(slog.DiscardHandler)
-	}
+	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
 	if cfg.Lease <= 0 {
 		cfg.Lease = 7 * time.Second
 	}

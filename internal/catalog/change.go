@@ -8,8 +8,7 @@ type TableSpec struct {
 	Table *Table `json:"table"`
 	// IfNotExists makes the request succeed if a table with the same name already exists.
 	IfNotExists bool `json:"if_not_exists"`
-	// Owner is the owner of the new table. It is 0 in log entries from older versions, which means the bootstrap
-	// role.
+	// Owner is the owner of the new table. 0 means the bootstrap role.
 	Owner object.RoleID `json:"owner,omitempty"`
 	// Comments holds the initial comments on the table's columns, constraints and other parts.
 	Comments []Comment `json:"comments,omitempty"`

@@ -13,9 +13,8 @@ import (
 // PlacementPolicy describes a placement policy that is implemented by a plugin. Every node runs its own copy of the
 // plugin.
 type PlacementPolicy struct {
-	Name string `json:"name"`
-	// OID is 0 for a policy created by an older version that did not assign OIDs to policies.
-	OID object.OID `json:"oid,omitempty"`
+	Name string     `json:"name"`
+	OID  object.OID `json:"oid,omitempty"`
 	// Version is the oracle's logical clock at the time the policy was created or last changed.
 	Version uint64 `json:"version"`
 	// Plugin is the file name of the executable in each node's plugin directory.
@@ -38,8 +37,7 @@ type PlacementPolicyChange struct {
 	Policy PlacementPolicy `json:"policy"`
 	// Drop removes the policy. This fails with 2BP01 while a table uses the policy.
 	Drop bool `json:"drop"`
-	// Owner is the owner of a new policy. It is 0 in log entries from older versions, which means the bootstrap
-	// role.
+	// Owner is the owner of a new policy. 0 means the bootstrap role.
 	Owner object.RoleID `json:"owner,omitempty"`
 }
 

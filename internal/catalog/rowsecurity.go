@@ -53,17 +53,13 @@ type StoredExpr struct {
 	// statement then binds Text again, and uses Names to resolve names to the tables that they meant when the
 	// policy was created.
 	Names []ReferencedTable `json:"names,omitempty"`
-	// Parts and Uses hold the text of a condition with subqueries, split like View.Text and View.Uses. They are nil
-	// in conditions stored by older versions.
+	// Parts and Uses hold the text of a condition with subqueries, split like View.Text and View.Uses.
 	Parts []string        `json:"parts,omitempty"`
 	Uses  []NameReference `json:"uses,omitempty"`
 }
 
 // Source returns a condition with subqueries in the form of a View.
 func (c *StoredExpr) Source() *View {
-	if c.Parts == nil {
-		return &View{Text: []string{c.Text}}
-	}
 	return &View{Text: c.Parts, Uses: c.Uses, Names: c.Names}
 }
 

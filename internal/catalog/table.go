@@ -53,8 +53,7 @@ type Table struct {
 	Holder object.TransactionID `json:"holder,omitzero"`
 }
 
-// UnmarshalJSON decodes a descriptor. Descriptors from older versions lack a schema and an OID. They default to
-// schema public and to the table's ID.
+// UnmarshalJSON decodes a descriptor. A missing schema defaults to public, and a missing OID to the table's ID.
 func (t *Table) UnmarshalJSON(b []byte) error {
 	type plain Table
 	if err := format.Unmarshal(b, (*plain)(t)); err != nil {
@@ -109,7 +108,7 @@ type DefaultExpr struct {
 
 // Dependencies returns the tables, sequences and types that the table's column defaults and row security policies
 // refer to. The oracle uses the list to keep a DROP of these objects from racing with the statement that adds the
-// reference. References created by older versions are not listed.
+// reference.
 func (t *Table) Dependencies() (list []object.OID) {
 	for i := range t.Columns {
 		if d := t.Columns[i].Default; d != nil {

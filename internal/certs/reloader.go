@@ -1,6 +1,7 @@
 package certs
 
 import (
+	"cmp"
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
@@ -51,9 +52,7 @@ type certBundle struct {
 
 // Load reads the certificate files and returns a Reloader for them. A nil logger discards log output.
 func Load(files Files, logger *slog.Logger) (*Reloader, error) {
-	if logger == nil {
-		logger = slog.New(slog.DiscardHandler)
-	}
+	logger = cmp.Or(logger, slog.New(slog.DiscardHandler))
 	k := &Reloader{files: files, log: logger}
 	now, err := k.read()
 	if err != nil {

@@ -166,10 +166,9 @@ func (p *peerClient) dialSlot(slot *connSlot, done chan struct{}) {
 // logRejection logs why the peer rejected a handshake, unless it gave the same reason the last time.
 // Callers treat such a peer as unreachable and retry, so the reason would otherwise go unnoticed.
 func (p *peerClient) logRejection(err error) {
-	var rejection *rejectedError
 	if err == nil {
 		p.rejection.Store(nil)
-	} else if errors.As(err, &rejection) {
+	} else if rejection, ok := errors.AsType[*rejectedError](err); ok {
 		if last := p.rejection.Swap(rejection); last == nil || *last != *rejection {
 			p.t.cfg.Logger.Warn("a peer rejected this node", "peer", p.node, "reason", rejection.reason)
 		}

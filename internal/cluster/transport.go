@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -57,9 +58,7 @@ func Listen(listener net.Listener, cfg Config) (*Transport, error) {
 	if cfg.Node == "" {
 		return nil, errors.New("cluster: node id is missing")
 	}
-	if cfg.Logger == nil {
-		cfg.Logger = slog.New(slog.DiscardHandler)
-	}
+	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
 	ctx, stop := context.WithCancel(context.Background())
 	t := &Transport{
 		cfg: cfg, listener: listener, ctx: ctx, stop: stop, gate: certs.NewHandshakeLimiter(),

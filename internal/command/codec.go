@@ -12,8 +12,8 @@ import (
 	"github.com/ssmr/ssmr/internal/wire"
 )
 
-// ErrMalformed is wrapped by every decoding error in this package. It means that the input was not written by the
-// encoder of this version or of an older one.
+// ErrMalformed is wrapped by every decoding error in this package. It means that the input was not written by
+// its encoders.
 var ErrMalformed = errors.New("malformed command encoding")
 
 // Encodings evolve by appending fields and kinds. Existing ones are never changed or removed. If the input ends
@@ -180,14 +180,6 @@ func (r *reader) context(params []datum.Datum) EvalContext {
 	return c
 }
 
-func appendIDs(dst []byte, ids []object.ID) []byte {
-	dst = appendUint(dst, uint64(len(ids)))
-	for _, id := range ids {
-		dst = wire.AppendBytes(dst, id)
-	}
-	return dst
-}
-
 func (r *reader) ids() []object.ID {
 	n := r.Count(1)
 	if n == 0 {
@@ -198,14 +190,6 @@ func (r *reader) ids() []object.ID {
 		ids[i] = object.ID(r.Text())
 	}
 	return ids
-}
-
-func appendRevisions(dst []byte, revisions []object.Revision) []byte {
-	dst = appendUint(dst, uint64(len(revisions)))
-	for _, v := range revisions {
-		dst = appendUint(dst, uint64(v))
-	}
-	return dst
 }
 
 func (r *reader) revisions() []object.Revision {

@@ -91,7 +91,7 @@ func AppendBody(dst []byte, body Body) []byte {
 		return appendWrite(nil, append(dst, kindWrite), b)
 	case *Depart:
 		if len(b.Locked) > 0 {
-			dst = appendIDs(append(dst, kindDepartLocked), b.Locked)
+			dst = wire.AppendStrings(append(dst, kindDepartLocked), b.Locked)
 		}
 		kind := kindDepart
 		switch {
@@ -105,7 +105,7 @@ func AppendBody(dst []byte, body Body) []byte {
 		dst = append(dst, kind)
 		dst = appendUint(dst, uint64(b.Move))
 		dst = appendUint(dst, uint64(b.To))
-		dst = appendIDs(dst, b.Objects)
+		dst = wire.AppendStrings(dst, b.Objects)
 		if kind != kindDepart {
 			dst = appendSpans(dst, b.Spans)
 		}
@@ -128,26 +128,19 @@ func AppendBody(dst []byte, body Body) []byte {
 		} else {
 			dst = append(dst, kindCleanUpMove)
 		}
-		dst = appendUint(dst, uint64(len(b.Moves)))
-		for _, m := range b.Moves {
-			dst = appendUint(dst, uint64(m))
-		}
-		return dst
+		return wire.AppendUvarints(dst, b.Moves)
 	case *InstallTable:
 		return AppendTable(append(dst, kindInstallTable), b.Table)
 	case *DropTable:
 		return appendUint(append(dst, kindDropTable), uint64(b.Table))
 	case *InstallSlots:
 		dst = append(dst, kindInstallSlots)
-		dst = appendUint(dst, uint64(len(b.Slots)))
-		for _, s := range b.Slots {
-			dst = appendUint(dst, uint64(s))
-		}
+		dst = wire.AppendUvarints(dst, b.Slots)
 		return appendUint(dst, uint64(b.Version))
 	case *RaiseVersionFloor:
 		return appendUint(append(dst, kindRaiseVersionFloor), uint64(b.Floor))
 	case *Discard:
-		return appendIDs(appendUint(append(dst, kindDiscard), uint64(b.Move)), b.Groups)
+		return wire.AppendStrings(appendUint(append(dst, kindDiscard), uint64(b.Move)), b.Groups)
 	case *BuildIndex:
 		return appendUint(appendUint(append(dst, kindBuildIndex), uint64(b.Table)), uint64(b.Index))
 	case *Prepare:

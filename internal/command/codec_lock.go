@@ -1,10 +1,12 @@
 package command
 
+import "github.com/ssmr/ssmr/internal/wire"
+
 // AppendLockRequest encodes a LockRequest.
 func AppendLockRequest(dst []byte, l *LockRequest) []byte {
 	dst = append(dst, byte(l.Mode), byte(l.Wait))
 	dst = appendTransaction(dst, l.Owner)
-	return appendSpans(appendIDs(dst, l.IDs), l.Spans)
+	return appendSpans(wire.AppendStrings(dst, l.IDs), l.Spans)
 }
 
 // DecodeLockRequest is the inverse of AppendLockRequest.
@@ -33,7 +35,7 @@ func (r *reader) lockRequest() *LockRequest {
 func AppendRowLocks(dst []byte, list []RowLocks) []byte {
 	dst = appendUint(dst, uint64(len(list)))
 	for _, l := range list {
-		dst = appendSpans(appendIDs(append(dst, byte(l.Mode)), l.IDs), l.Spans)
+		dst = appendSpans(wire.AppendStrings(append(dst, byte(l.Mode)), l.IDs), l.Spans)
 	}
 	return dst
 }
@@ -63,7 +65,7 @@ func (r *reader) rowLocks() []RowLocks {
 func AppendLockResponse(dst []byte, a *LockResponse) []byte {
 	dst = append(dst, responseFlags(nil, a.Err))
 	dst = appendError(dst, a.Err)
-	return appendGrant(appendIndexes(dst, a.Skipped), a.Grant)
+	return appendGrant(wire.AppendUvarints(dst, a.Skipped), a.Grant)
 }
 
 // DecodeLockResponse is the inverse of AppendLockResponse.

@@ -105,14 +105,14 @@ func AppendChunk(dst []byte, c *ReadChunk) []byte {
 	dst = appendRejection(dst, c.Rejection)
 	dst = appendError(dst, c.Err)
 	dst = appendRows(dst, c.Rows)
-	dst = appendIndexes(dst, c.Absent)
+	dst = wire.AppendUvarints(dst, c.Absent)
 	dst = AppendCursor(dst, c.Cursor)
 	dst = binary.AppendVarint(dst, c.Scanned)
 	if c.Conflict == nil && len(c.Revisions) == 0 && c.Fingerprint == (Fingerprint{}) && c.StoppedAt == "" && c.Grant == (LockGrant{}) && c.Changes.Index == 0 {
 		return dst
 	}
 	dst = appendConflict(dst, c.Conflict)
-	dst = appendRevisions(dst, c.Revisions)
+	dst = wire.AppendUvarints(dst, c.Revisions)
 	dst = appendFingerprint(dst, c.Fingerprint)
 	dst = appendSpans(appendChanges(appendGrant(wire.AppendBytes(dst, c.StoppedAt), c.Grant), &c.Changes), c.ScannedSpans)
 	for _, u := range c.Used {

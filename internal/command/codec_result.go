@@ -105,7 +105,7 @@ func AppendResult(dst []byte, res *Result) []byte {
 	dst = appendError(dst, res.Err)
 	dst = binary.AppendVarint(dst, res.Affected)
 	dst = appendRows(dst, res.Rows)
-	dst = appendIndexes(dst, res.Absent)
+	dst = wire.AppendUvarints(dst, res.Absent)
 	if len(res.Rest) > 0 {
 		dst = appendSpans(dst, res.Rest)
 	}
@@ -268,11 +268,7 @@ func appendRows(dst []byte, rows [][]byte) []byte {
 	if len(rows) > 1 {
 		dst = slices.Grow(dst, size)
 	}
-	dst = appendUint(dst, uint64(len(rows)))
-	for _, row := range rows {
-		dst = wire.AppendBytes(dst, row)
-	}
-	return dst
+	return wire.AppendStrings(dst, rows)
 }
 
 func (r *reader) rows() [][]byte {
@@ -285,14 +281,6 @@ func (r *reader) rows() [][]byte {
 		rows[i] = r.Bytes()
 	}
 	return rows
-}
-
-func appendIndexes(dst []byte, list []int) []byte {
-	dst = appendUint(dst, uint64(len(list)))
-	for _, i := range list {
-		dst = appendUint(dst, uint64(i))
-	}
-	return dst
 }
 
 func (r *reader) indexes() []int {

@@ -40,14 +40,6 @@ func (r *reader) transactions() []object.TransactionID {
 	return list
 }
 
-func appendPartitions(dst []byte, list []object.PartitionID) []byte {
-	dst = appendUint(dst, uint64(len(list)))
-	for _, p := range list {
-		dst = appendUint(dst, uint64(p))
-	}
-	return dst
-}
-
 func (r *reader) partitions(into []object.PartitionID) []object.PartitionID {
 	n := r.Count(1)
 	if n == 0 {
@@ -86,7 +78,7 @@ func appendPrepare(dst []byte, p *Prepare) []byte {
 		flag(p.Grant != (LockGrant{}), prepareGranted) | flag(len(p.BulkLoadSpans) > 0, prepareBulkLoad) | flag(len(p.DependentLocks) > 0, prepareLockDependent)
 	dst = append(dst, flags)
 	dst = appendTransaction(dst, p.Transaction)
-	dst = appendPartitions(dst, p.Participants)
+	dst = wire.AppendUvarints(dst, p.Participants)
 	dst = appendTransaction(dst, p.Owner)
 	dst = appendPart(nil, dst, &p.Part)
 	if p.Evaluated != nil {
@@ -239,11 +231,7 @@ const effectUsed = 0x80
 const maxUsedWords = 1 << 8
 
 func appendUsed(dst []byte, u UsedColumns) []byte {
-	dst = appendUint(appendUint(dst, u.Sum), uint64(len(u.Columns)))
-	for _, word := range u.Columns {
-		dst = appendUint(dst, word)
-	}
-	return dst
+	return wire.AppendUvarints(appendUint(dst, u.Sum), u.Columns)
 }
 
 func (r *reader) used() (u UsedColumns) {

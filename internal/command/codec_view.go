@@ -26,10 +26,7 @@ func appendView(stop timeslice.Stopper, dst []byte, v *StateView) []byte {
 	dst = append(dst, flags)
 	dst = appendPin(dst, v.Pin)
 	dst = appendTransactions(dst, v.Include)
-	dst = appendUint(dst, uint64(len(v.Outgoing)))
-	for _, m := range v.Outgoing {
-		dst = appendUint(dst, uint64(m))
-	}
+	dst = wire.AppendUvarints(dst, v.Outgoing)
 	dst = appendUint(dst, uint64(len(v.Overlay)))
 	for i := range v.Overlay {
 		dst = wire.AppendBytes(dst, v.Overlay[i].ID)
@@ -97,7 +94,7 @@ func appendSince(dst []byte, s ChangeQuery) []byte {
 func (r *reader) since() ChangeQuery { return ChangeQuery{Index: r.Uvarint(), MaxObjects: r.int()} }
 
 func appendChanges(dst []byte, c *ChangeList) []byte {
-	return appendIDs(wire.AppendBool(appendUint(dst, c.Index), c.All), c.Objects)
+	return wire.AppendStrings(wire.AppendBool(appendUint(dst, c.Index), c.All), c.Objects)
 }
 
 func (r *reader) changes() ChangeList {
@@ -203,7 +200,7 @@ func AppendPinnedSnapshot(dst []byte, p *PinnedSnapshot) []byte {
 		t := &p.Transactions[i]
 		dst = appendTransaction(dst, t.ID)
 		dst = append(dst, byte(t.State))
-		dst = appendPartitions(dst, t.Participants)
+		dst = wire.AppendUvarints(dst, t.Participants)
 	}
 	dst = appendUint(dst, uint64(len(p.Outgoing)))
 	for _, m := range p.Outgoing {

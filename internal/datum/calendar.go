@@ -22,11 +22,6 @@ func validTimestamp(n int64) bool {
 	return n >= minTime && n < endTime || n == TimestampInfinity || n == TimestampMinusInfinity
 }
 
-// ValidDate reports whether a date is within PostgreSQL's range, or infinite.
-func ValidDate(days int64) bool {
-	return days >= minDate && days < endDate || days == DateInfinity || days == DateMinusInfinity
-}
-
 // daysPer400Years is the length of the Gregorian calendar's 400-year cycle.
 const daysPer400Years = 146097
 
@@ -101,11 +96,4 @@ func joinMicros(days, micros int64) int64 {
 		return TimestampInfinity
 	}
 	return days*microsPerDay + micros
-}
-
-// MakeTimestamp builds a timestamp from a date and the microseconds since midnight. It returns false if the result
-// is out of range.
-func MakeTimestamp(year, month, day int, micros int64) (int64, bool) {
-	n := joinMicros(DaysOf(year, month, day), micros)
-	return n, n >= minTime && n < endTime
 }

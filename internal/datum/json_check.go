@@ -9,9 +9,6 @@ import (
 // MaxJSONDepth limits the nesting of a JSON value. Deeper values are rejected with 54001.
 const MaxJSONDepth = 1000
 
-// CheckJSON returns PostgreSQL's error (22P02) if s is not valid JSON.
-func CheckJSON(s string) error { return checkJSON(s, nil) }
-
 func checkJSON(s string, m WorkMeter) error { return (&jsonLexer{text: s, meter: m}).check() }
 
 // check validates the entire text.

@@ -13,7 +13,7 @@ import (
 )
 
 // ErrMalformed is wrapped by the errors of the decoders for stored values. It means that the bytes were not written
-// by the encoder of this or an older version.
+// by this package.
 var ErrMalformed = errors.New("malformed value encoding")
 
 func malformed(what string) error { return fmt.Errorf("%w: %s", ErrMalformed, what) }

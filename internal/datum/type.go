@@ -79,7 +79,6 @@ var (
 	NumericArray  = Type{1231, -1}
 	UUIDArray     = Type{2951, -1}
 	JSONBArray    = Type{3807, -1}
-	RegClassArray = Type{2210, -1}
 	RecordArray   = Type{2287, -1}
 	TIDArray      = Type{1010, -1}
 )

@@ -91,7 +91,7 @@ func modOf(t Type, name string, mods []int32) (int32, error) {
 	case Bit.OID, Varbit.OID:
 		return bitsMod(t, mods)
 	case Numeric.OID:
-		return numericMod(mods, bad)
+		return numericMod(mods)
 	case Float8.OID:
 		if name != "float" || len(mods) == 0 {
 			break
@@ -111,7 +111,7 @@ func modOf(t Type, name string, mods []int32) (int32, error) {
 // MaxCharLen is the maximum n of character(n) and character varying(n).
 const MaxCharLen = 10485760
 
-func numericMod(mods []int32, bad func() error) (int32, error) {
+func numericMod(mods []int32) (int32, error) {
 	if len(mods) == 0 {
 		return -1, nil
 	}

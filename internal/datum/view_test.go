@@ -69,13 +69,13 @@ func TestJSONView(t *testing.T) {
 
 func TestDeepJSON(t *testing.T) {
 	deep := strings.Repeat("[", MaxJSONDepth+2) + strings.Repeat("]", MaxJSONDepth+2)
-	if e := pgerror.As(CheckJSON(deep)); e == nil || e.Code != "54001" {
+	if e := pgerror.As(checkJSON(deep, nil)); e == nil || e.Code != "54001" {
 		t.Error(e)
 	}
 	if _, err := NormalizeJSON(deep); pgerror.As(err) == nil {
 		t.Error(err)
 	}
-	if err := CheckJSON(deep[2 : len(deep)-2]); err != nil {
+	if err := checkJSON(deep[2:len(deep)-2], nil); err != nil {
 		t.Error(err)
 	}
 }
@@ -190,7 +190,7 @@ func TestNow(t *testing.T) {
 	if err != nil || berlin.String() != "Europe/Berlin" {
 		t.Fatal(berlin, err)
 	}
-	utc, _ := MakeTimestamp(2024, 7, 1, 22*microsPerHour+1)
+	utc, _ := makeTimestamp(2024, 7, 1, 22*microsPerHour+1)
 	f := &Format{Location: berlin, Now: utc}
 	for _, c := range []struct {
 		typ      Type
@@ -216,7 +216,7 @@ func TestNow(t *testing.T) {
 
 // TestZones checks that time zones are interpreted as by SET TIME ZONE and AT TIME ZONE in PostgreSQL 15.
 func TestZones(t *testing.T) {
-	utc, _ := MakeTimestamp(2024, 7, 1, 12*microsPerHour)
+	utc, _ := makeTimestamp(2024, 7, 1, 12*microsPerHour)
 	hours := func(loc *time.Location, err error) float64 {
 		if err != nil {
 			return 99
@@ -259,7 +259,7 @@ func TestZoneAbbreviations(t *testing.T) {
 	for i := range zoneAbbreviations {
 		zone := zoneAbbreviations[i].find()
 		for year := 1880; year < 2110; year++ {
-			utc, _ := MakeTimestamp(year, 12, 31, 12*microsPerHour)
+			utc, _ := makeTimestamp(year, 12, 31, 12*microsPerHour)
 			if offset := zone.Local(utc) - utc; offset < -16*microsPerHour || offset > 16*microsPerHour {
 				t.Errorf("%s in %d: %d", zoneAbbreviations[i].name, year, offset)
 			}
@@ -279,7 +279,14 @@ func TestCalendar(t *testing.T) {
 	if y, m, d := DateOf(0); y != 2000 || m != 1 || d != 1 {
 		t.Error(y, m, d)
 	}
-	if !ValidDate(DateInfinity) || ValidDate(endDate) || !validTimestamp(minTime) || validTimestamp(endTime) {
+	if !validTimestamp(minTime) || validTimestamp(endTime) {
 		t.Error("bounds")
 	}
+}
+
+// makeTimestamp builds a timestamp from a date and the microseconds since midnight. It returns false if the result
+// is out of range.
+func makeTimestamp(year, month, day int, micros int64) (int64, bool) {
+	n := joinMicros(DaysOf(year, month, day), micros)
+	return n, n >= minTime && n < endTime
 }

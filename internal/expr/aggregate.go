@@ -146,14 +146,6 @@ func (a *Aggregate) PartialWidth() int {
 	return strings.Count(a.Fn.partial, ",") + 1
 }
 
-// PartialTypes returns the types of the values of a partial state.
-func (a *Aggregate) PartialTypes() []datum.Type {
-	if a.Ordered() {
-		return nil
-	}
-	return partialTypes(a)
-}
-
 // Inputs returns the expressions whose values are passed to Accumulator.Add: the arguments, followed by the ORDER
 // BY keys.
 func (a *Aggregate) Inputs() []Expr {

@@ -64,20 +64,6 @@ func resolveAggregate(name string, star bool, args []datum.Type) (overloadCandid
 		WithHint("No function matches the given name and argument types. You might need to add explicit type casts.")
 }
 
-func partialTypes(a *Aggregate) []datum.Type {
-	switch a.Fn.partial {
-	case "":
-		return nil
-	case "=":
-		return []datum.Type{a.Typ}
-	}
-	var types []datum.Type
-	for name := range strings.SplitSeq(a.Fn.partial, ",") {
-		types = append(types, tableType(name))
-	}
-	return types
-}
-
 func (e *Env) compareNulls(a, b datum.Datum, descending, nullsFirst bool) int {
 	switch {
 	case a.IsNull() && b.IsNull():

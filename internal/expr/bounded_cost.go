@@ -200,10 +200,8 @@ func boundedComparison(c *comparison, operands []Expr) bool {
 }
 
 func boundedCall(fn *Overload, args []Expr) bool {
-	for _, a := range args {
-		if mayBeHugeNumeric(a) {
-			return false
-		}
+	if slices.ContainsFunc(args, mayBeHugeNumeric) {
+		return false
 	}
 	return fn != nil && boundedTables().functions[fn.ID]
 }
@@ -218,10 +216,8 @@ func mayBeHugeNumeric(e Expr) bool {
 	case *Column:
 		return e.Typ.Mod < 0
 	case *Case, *Coalesce, *CaseTest:
-		for _, c := range e.children() {
-			if mayBeHugeNumeric(c) {
-				return true
-			}
+		if slices.ContainsFunc(e.children(), mayBeHugeNumeric) {
+			return true
 		}
 		return len(e.children()) == 0
 	}

@@ -164,15 +164,6 @@ func (e *Cast) withChildren(_ Interrupter, c []Expr) (Expr, error) {
 	return storedCast(c[0], e.Typ, e.Context)
 }
 
-// CastValue converts a single value that is not part of an expression.
-func CastValue(env *Env, v datum.Datum, from, to datum.Type, ctx CoercionContext) (datum.Datum, error) {
-	e, err := Coerce(&Const{Value: v, Typ: from}, to, ctx)
-	if err != nil {
-		return datum.Datum{}, err
-	}
-	return e.Eval(env)
-}
-
 // CommonType returns the type to which PostgreSQL converts the branches of a construct such as CASE, IN, VALUES,
 // UNION, COALESCE or ARRAY. context names the construct in error messages. If all types are unknown, the result is
 // text. CommonType fails with 42804 if the types cannot be matched.

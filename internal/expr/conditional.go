@@ -290,7 +290,7 @@ func (e *MinMax) Eval(env *Env) (datum.Datum, error) {
 		}
 		order := 0
 		if !best.IsNull() {
-			order = compareAs(e.Typ, v, best)
+			order = datum.Compare(v, best)
 		}
 		if best.IsNull() || order > 0 && e.Greatest || order < 0 && !e.Greatest {
 			best = v

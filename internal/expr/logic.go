@@ -132,38 +132,19 @@ func (*Or) Type() datum.Type { return datum.Bool }
 func (*Not) Type() datum.Type { return datum.Bool }
 
 // Eval returns the conjunction.
-func (e *And) Eval(env *Env) (datum.Datum, error) {
-	if err := env.spendOn(&e.ext); err != nil {
-		return datum.Datum{}, err
-	}
-	null := false
-	for i, a := range e.Args {
-		if err := env.InterruptedAt(i); err != nil {
-			return datum.Datum{}, err
-		}
-		v, err := a.Eval(env)
-		switch {
-		case err != nil:
-			return datum.Datum{}, err
-		case v.IsNull():
-			null = true
-		case !v.Bool():
-			return v, nil
-		}
-	}
-	if null {
-		return datum.Datum{}, nil
-	}
-	return datum.NewBool(true), nil
-}
+func (e *And) Eval(env *Env) (datum.Datum, error) { return evalConnective(env, &e.ext, e.Args, false) }
 
 // Eval returns the disjunction.
-func (e *Or) Eval(env *Env) (datum.Datum, error) {
-	if err := env.spendOn(&e.ext); err != nil {
+func (e *Or) Eval(env *Env) (datum.Datum, error) { return evalConnective(env, &e.ext, e.Args, true) }
+
+// evalConnective evaluates AND or OR. It stops at the first argument with the value decisive, which is false for
+// AND and true for OR.
+func evalConnective(env *Env, ext *treeExtent, args []Expr, decisive bool) (datum.Datum, error) {
+	if err := env.spendOn(ext); err != nil {
 		return datum.Datum{}, err
 	}
 	null := false
-	for i, a := range e.Args {
+	for i, a := range args {
 		if err := env.InterruptedAt(i); err != nil {
 			return datum.Datum{}, err
 		}
@@ -173,14 +154,14 @@ func (e *Or) Eval(env *Env) (datum.Datum, error) {
 			return datum.Datum{}, err
 		case v.IsNull():
 			null = true
-		case v.Bool():
+		case v.Bool() == decisive:
 			return v, nil
 		}
 	}
 	if null {
 		return datum.Datum{}, nil
 	}
-	return datum.NewBool(false), nil
+	return datum.NewBool(!decisive), nil
 }
 
 // Eval returns the negation.

@@ -59,6 +59,3 @@ func (e *Env) apply(op sqlfn.Opcode, a, b *datum.Datum) (datum.Datum, error) {
 	}
 	return datum.NewBool(sqlfn.CompareInt(op-sqlfn.OpEq+sqlfn.OpIntEq, int64(e.Compare(*a, *b)), 0)), nil
 }
-
-// compareAs compares two values of the same type.
-func compareAs(_ datum.Type, a, b datum.Datum) int { return datum.Compare(a, b) }

@@ -9,12 +9,14 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-// hypotheticalTable lists the hypothetical-set aggregates, which rank a row made of the direct arguments.
-var hypotheticalTable = [...]struct {
+// hypotheticalAggregate is a hypothetical-set aggregate, which ranks a row made of the direct arguments.
+type hypotheticalAggregate struct {
 	id     uint32
 	name   string
 	result datum.Type
-}{
+}
+
+var hypotheticalTable = [...]hypotheticalAggregate{
 	{3986, "rank", datum.Int8}, {3992, "dense_rank", datum.Int8}, {3988, "percent_rank", datum.Float8}, {3990, "cume_dist", datum.Float8},
 }
 
@@ -89,13 +91,7 @@ func (a *Aggregate) resolveHypothetical(name string, args []Expr, direct int) ([
 	for i, x := range args {
 		types[i] = x.Type()
 	}
-	i := slices.IndexFunc(hypotheticalTable[:], func(h struct {
-		id     uint32
-		name   string
-		result datum.Type
-	}) bool {
-		return h.name == name
-	})
+	i := slices.IndexFunc(hypotheticalTable[:], func(h hypotheticalAggregate) bool { return h.name == name })
 	switch {
 	case i < 0:
 		return nil, noOrderedSet(name, types)

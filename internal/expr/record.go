@@ -114,11 +114,7 @@ func (e *Field) withChildren(_ Interrupter, c []Expr) (Expr, error) {
 }
 
 func (e *RowExpr) appendHead(dst []byte) []byte {
-	dst = binary.AppendUvarint(appendType(append(dst, tagRow), e.Typ), uint64(len(e.Row.Names)))
-	for _, name := range e.Row.Names {
-		dst = wire.AppendBytes(dst, name)
-	}
-	return dst
+	return wire.AppendStrings(appendType(append(dst, tagRow), e.Typ), e.Row.Names)
 }
 
 func (e *Field) appendHead(dst []byte) []byte {

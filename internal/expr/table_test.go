@@ -228,7 +228,7 @@ func TestCastsBetweenAllTypes(t *testing.T) {
 	for _, from := range types {
 		for _, to := range types {
 			for _, v := range pool[from.OID] {
-				got, err := CastValue(env, v, from.WithMod(-1), to, Explicit)
+				got, err := castValue(env, v, from.WithMod(-1), to, Explicit)
 				if err == nil && !got.IsNull() && got.Kind() != to.Kind() {
 					t.Errorf("%v to %v gives a %v", from, to, got.Kind())
 				}
@@ -238,4 +238,13 @@ func TestCastsBetweenAllTypes(t *testing.T) {
 			}
 		}
 	}
+}
+
+// castValue converts a single value that is not part of an expression.
+func castValue(env *Env, v datum.Datum, from, to datum.Type, ctx CoercionContext) (datum.Datum, error) {
+	e, err := Coerce(&Const{Value: v, Typ: from}, to, ctx)
+	if err != nil {
+		return datum.Datum{}, err
+	}
+	return e.Eval(env)
 }

@@ -21,7 +21,6 @@ type lexer struct {
 	pos int
 	tok token
 	// prevEnd is the end offset of the previous token.
-	prevEnd int
 	// tokens and digits are running totals, checked against maxTokens and maxDigits.
 	tokens, digits int
 }
@@ -38,7 +37,6 @@ const special = "?%$.[]{}()|&!=<>@#,*:-+/\\\" \t\n\r\f"
 
 // next reads the next token into l.tok.
 func (l *lexer) next() error {
-	l.prevEnd = l.pos
 	if l.tokens++; l.tokens > maxTokens {
 		return pgerror.New(pgerror.ProgramLimitExceeded, "jsonpath cannot have more than %d tokens", maxTokens)
 	}

@@ -76,9 +76,7 @@ func New(cfg Config) (*Broker, error) {
 	if cfg.Transport == nil || cfg.Terminate == nil {
 		return nil, errors.New("notify: a required configuration field is missing")
 	}
-	if cfg.Logger == nil {
-		cfg.Logger = slog.New(slog.DiscardHandler)
-	}
+	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
 	c := &Broker{
 		cfg: cfg, queueLimit: maxQueued, channels: make(map[topic][]*Listener), listeners: make(map[*Listener]struct{}), lastReceived: make(map[object.NodeID]streamPosition),
 	}

@@ -108,14 +108,16 @@ func (e *Error) At(position int) *Error {
 
 // As returns the *Error in err's chain, or nil.
 func As(err error) *Error {
-	if err == nil {
-		return nil // avoids the allocation in errors.As
-	}
-	var e *Error
-	if errors.As(err, &e) {
+	e, _ := errors.AsType[*Error](err)
+	return e
+}
+
+// From returns the *Error in err's chain. If there is none, it returns an internal error with the text of err.
+func From(err error) *Error {
+	if e := As(err); e != nil {
 		return e
 	}
-	return nil
+	return New(InternalError, "%v", err)
 }
 
 // NoLeaderDetail is the detail message of errors that are caused by a missing Raft leader.

@@ -58,7 +58,7 @@ type CommandDescriber interface {
 
 // SingleEntryParticipant is an optional interface of a StateMachine. It lets the state machine take part in
 // single-entry commits, in which commands for several state machines of a Raft group take effect atomically (see
-// RaftGroup.ProposeSingleEntry).
+// RaftGroup.EnqueueSingleEntry).
 //
 // Apply is not called on such a state machine. Its commands are executed one at a time, between BeginEntry and
 // FinishEntry. The rules of Apply hold for all of these methods.

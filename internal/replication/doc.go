@@ -31,7 +31,7 @@
 // While one log entry is in flight, new commands are queued. The next entry batches the queued commands for all
 // state machines of the Raft group, up to the configured Limits.
 //
-// ProposeSingleEntry submits commands for several state machines of one Raft group. They take effect atomically, at
+// EnqueueSingleEntry submits commands for several state machines of one Raft group. They take effect atomically, at
 // one position in the log (see SingleEntryParticipant).
 //
 // # Reads

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -48,16 +49,14 @@ func NewHost(cfg Config) (*Host, error) {
 	case len(cfg.Network.Node()) == 0 || len(cfg.Network.Node()) > 255:
 		return nil, fmt.Errorf("replication: node name has %d bytes, but must have 1 to 255", len(cfg.Network.Node()))
 	}
-	orDefault(&cfg.Member, MemberID(cfg.Network.Node()))
+	cfg.Member = cmp.Or(cfg.Member, MemberID(cfg.Network.Node()))
 	if cfg.Member.Node() != cfg.Network.Node() {
 		return nil, fmt.Errorf("replication: node %s cannot be member %q", cfg.Network.Node(), cfg.Member)
 	}
 	if cfg.Clock == nil {
 		cfg.Clock = systemClock{}
 	}
-	if cfg.Logger == nil {
-		cfg.Logger = slog.New(slog.DiscardHandler)
-	}
+	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
 	if cfg.Admit == nil {
 		cfg.Admit = func(object.NodeID) error { return nil }
 	}
@@ -81,31 +80,24 @@ func NewHost(cfg Config) (*Host, error) {
 	return h, nil
 }
 
-func orDefault[T cmp.Ordered](value *T, otherwise T) {
-	var zero T
-	if *value == zero {
-		*value = otherwise
-	}
-}
-
 func (t Timing) withDefaults() Timing {
-	orDefault(&t.Heartbeat, 700*time.Millisecond)
-	orDefault(&t.Election, t.Heartbeat)
-	orDefault(&t.Commit, 50*time.Millisecond)
+	t.Heartbeat = cmp.Or(t.Heartbeat, 700*time.Millisecond)
+	t.Election = cmp.Or(t.Election, t.Heartbeat)
+	t.Commit = cmp.Or(t.Commit, 50*time.Millisecond)
 	return t
 }
 
 func (l Limits) withDefaults() Limits {
-	orDefault(&l.CommandBytes, 16<<20)
-	orDefault(&l.BatchBytes, 512<<10)
-	orDefault(&l.BatchCommands, 8192)
-	orDefault(&l.BatchCost, 10*time.Millisecond)
-	orDefault(&l.QueueBytes, 16<<20)
-	orDefault(&l.QueueCommands, 65536)
-	orDefault(&l.SnapshotBytes, 32<<20)
-	orDefault(&l.SnapshotEntries, 20_000)
-	orDefault(&l.TrailingBytes, 16<<20)
-	orDefault(&l.TrailingEntries, 10_000)
+	l.CommandBytes = cmp.Or(l.CommandBytes, 16<<20)
+	l.BatchBytes = cmp.Or(l.BatchBytes, 512<<10)
+	l.BatchCommands = cmp.Or(l.BatchCommands, 8192)
+	l.BatchCost = cmp.Or(l.BatchCost, 10*time.Millisecond)
+	l.QueueBytes = cmp.Or(l.QueueBytes, 16<<20)
+	l.QueueCommands = cmp.Or(l.QueueCommands, 65536)
+	l.SnapshotBytes = cmp.Or(l.SnapshotBytes, 32<<20)
+	l.SnapshotEntries = cmp.Or(l.SnapshotEntries, 20_000)
+	l.TrailingBytes = cmp.Or(l.TrailingBytes, 16<<20)
+	l.TrailingEntries = cmp.Or(l.TrailingEntries, 10_000)
 	return l
 }
 
@@ -279,10 +271,7 @@ func (h *Host) Machine(id object.StateMachineID) *Machine {
 func (h *Host) RaftGroups() []*RaftGroup {
 	h.mu.RLock()
 	defer h.mu.RUnlock()
-	groups := make([]*RaftGroup, 0, len(h.groups))
-	for _, g := range h.groups {
-		groups = append(groups, g)
-	}
+	groups := slices.Collect(maps.Values(h.groups))
 	slices.SortFunc(groups, func(a, b *RaftGroup) int { return cmp.Compare(a.id, b.id) })
 	return groups
 }

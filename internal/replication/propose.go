@@ -177,29 +177,10 @@ type Proposal struct {
 	g *RaftGroup
 }
 
-// ProposeSingleEntry executes commands for several state machines of the Raft group atomically, in one log entry.
-// The commands are applied only if all state machines agree (see SingleEntryParticipant). Each command must address
-// a different state machine. The results are in the order of the commands. The errors are those of Machine.Propose.
-func (g *RaftGroup) ProposeSingleEntry(ctx context.Context, commands []AddressedCommand) ([]any, error) {
-	if len(commands) == 0 {
-		return nil, nil
-	}
-	p, err := g.EnqueueSingleEntry(commands, 0)
-	if err != nil {
-		return nil, err
-	}
-	result, err := p.Result(ctx)
-	if err != nil {
-		return nil, err
-	}
-	if len(commands) == 1 {
-		return []any{result}, nil
-	}
-	return result.([]any), nil
-}
-
-// EnqueueSingleEntry is the asynchronous form of ProposeSingleEntry, like Machine.Enqueue. If there are several
-// commands, Proposal.Result returns an []any. cost is the total for all commands.
+// EnqueueSingleEntry is like Machine.Enqueue, but executes commands for several state machines of the Raft group
+// atomically, in one log entry. The commands are applied only if all state machines agree (see
+// SingleEntryParticipant). Each command must address a different state machine. If there are several commands,
+// Proposal.Result returns an []any in their order. cost is the total for all commands.
 func (g *RaftGroup) EnqueueSingleEntry(commands []AddressedCommand, cost time.Duration) (Proposal, error) {
 	for i := range commands {
 		for _, other := range commands[:i] {

@@ -1,6 +1,7 @@
 package replication
 
 import (
+	"context"
 	"fmt"
 	"math/rand/v2"
 	"sync"
@@ -131,7 +132,7 @@ func TestSingleEntryCommitIsAtomic(t *testing.T) {
 				from := random.IntN(machines)
 				to := (from + 1 + random.IntN(machines-1)) % machines
 				n := 1 + random.IntN(money)
-				results, err := leader.ProposeSingleEntry(t.Context(), []AddressedCommand{
+				results, err := proposeSingleEntry(t.Context(), leader, []AddressedCommand{
 					{object.StateMachineID(from + 50), fmt.Appendf(nil, "a%d %d", random.IntN(accounts), -n)},
 					{object.StateMachineID(to + 50), fmt.Appendf(nil, "a%d %d", random.IntN(accounts), n)},
 				})
@@ -179,7 +180,20 @@ func TestSingleEntryCommitIsAtomic(t *testing.T) {
 			t.Errorf("%s has a total of %d, want %d", id, sum, machines*accounts*money)
 		}
 	}
-	if _, err := leader.ProposeSingleEntry(t.Context(), []AddressedCommand{{50, nil}, {51, nil}, {50, nil}}); err == nil {
+	if _, err := proposeSingleEntry(t.Context(), leader, []AddressedCommand{{50, nil}, {51, nil}, {50, nil}}); err == nil {
 		t.Error("two commands for one state machine were accepted")
 	}
+}
+
+// proposeSingleEntry calls EnqueueSingleEntry and waits for the results. There must be several commands.
+func proposeSingleEntry(ctx context.Context, g *RaftGroup, commands []AddressedCommand) ([]any, error) {
+	p, err := g.EnqueueSingleEntry(commands, 0)
+	if err != nil {
+		return nil, err
+	}
+	result, err := p.Result(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return result.([]any), nil
 }

@@ -1,6 +1,7 @@
 package replication
 
 import (
+	"cmp"
 	"encoding/json"
 
 	"github.com/hashicorp/raft"
@@ -44,7 +45,7 @@ func decodeSnapshotRecord(b []byte) (*snapshotRecord, error) {
 	r := &snapshotRecord{State: s.State, SnapshotMeta: raft.SnapshotMeta{
 		Version: s.Version, ID: s.ID, Index: s.Index, Term: s.Term, ConfigurationIndex: s.ConfigurationIndex, Size: s.Size,
 	}}
-	orDefault(&r.State, r.Index)
+	r.State = cmp.Or(r.State, r.Index)
 	for _, server := range s.Servers {
 		r.Configuration.Servers = append(r.Configuration.Servers, raft.Server(server))
 	}

@@ -4,6 +4,8 @@ import (
 	"context"
 	"sync"
 	"time"
+
+	"github.com/ssmr/ssmr/internal/backoff"
 )
 
 // votePromises enforces the follower's side of the leader lease. A replica that acknowledges a message from its
@@ -57,17 +59,10 @@ func (p *votePromises) waitStartupGrace(ctx context.Context) error {
 	p.mu.Lock()
 	left := p.startupGraceEnd.Sub(p.clock.Now())
 	p.mu.Unlock()
-	if left <= 0 {
-		return nil
-	}
-	timer := time.NewTimer(left)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-		return nil
-	case <-ctx.Done():
+	if left > 0 && !backoff.Sleep(ctx, left) {
 		return ctx.Err()
 	}
+	return nil
 }
 
 // mayVote reports whether the promises allow a vote for candidate in term. transfer is true if the previous term's

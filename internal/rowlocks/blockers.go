@@ -155,15 +155,11 @@ func (r *Request) rangesOverlap(o *Request) bool {
 
 // overlapsByRange reports whether an object or key range of either request overlaps a key range of the other.
 func (r *Request) overlapsByRange(o *Request) bool {
-	for _, id := range r.IDs {
-		if o.covers(id) {
-			return true
-		}
+	if slices.ContainsFunc(r.IDs, o.covers) {
+		return true
 	}
-	for _, id := range o.IDs {
-		if r.covers(id) {
-			return true
-		}
+	if slices.ContainsFunc(o.IDs, r.covers) {
+		return true
 	}
 	return r.rangesOverlap(o)
 }

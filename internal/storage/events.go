@@ -34,7 +34,6 @@ func (l pebbleLogger) Fatalf(format string, args ...any) {
 }
 
 func (s *Store) eventListener() pebble.EventListener {
-	events := s.opts.Events
 	return pebble.EventListener{
 		BackgroundError: func(err error) {
 			if pebble.IsCorruptionError(err) {
@@ -43,9 +42,6 @@ func (s *Store) eventListener() pebble.EventListener {
 				return
 			}
 			s.opts.Logger.Warn("flush or compaction failed; retrying", "dir", s.dir, "error", err)
-			if events.BackgroundError != nil {
-				events.BackgroundError(err)
-			}
 		},
 		DataCorruption: func(info pebble.DataCorruptionInfo) {
 			damage := &DamageError{info.Path, -1, info.Details.Error()}
@@ -53,40 +49,18 @@ func (s *Store) eventListener() pebble.EventListener {
 			s.fail(damage)
 		},
 		WriteStallBegin: func(info pebble.WriteStallBeginInfo) {
-			s.stalled.Store(true)
 			s.opts.Logger.Warn("writes are stalled waiting for the disk", "dir", s.dir, "reason", info.Reason)
-			if events.WriteStall != nil {
-				events.WriteStall(info.Reason)
-			}
-		},
-		WriteStallEnd: func() {
-			s.stalled.Store(false)
-			if events.WriteStall != nil {
-				events.WriteStall("")
-			}
 		},
 		DiskSlow: func(info pebble.DiskSlowInfo) {
 			s.opts.Logger.Warn("disk is slow", "dir", s.dir, "operation", info.String())
-			if events.DiskSlow != nil {
-				events.DiskSlow(info.String())
-			}
 		},
 	}
 }
 
 // Stats is a snapshot of a store's metrics.
 type Stats struct {
-	DiskBytes      uint64 // total size of all files
-	MemTableBytes  uint64
-	CacheBytes     int64
-	CacheHits      int64
-	CacheMisses    int64
-	Flushes        int64
-	Compactions    int64
-	CompactionDebt uint64 // estimated bytes awaiting compaction
-	L0Sublevels    int32  // read amplification of level 0
-	Stalled        bool   // a write stall is in progress
-	OpenHandles    int64  // open iterators, snapshots and batches
+	Flushes     int64
+	OpenHandles int64 // open iterators, snapshots and batches
 }
 
 // Stats returns the store's metrics, or the zero value after Close.
@@ -95,18 +69,5 @@ func (s *Store) Stats() Stats {
 		return Stats{}
 	}
 	defer s.leave()
-	m := s.db.Metrics()
-	return Stats{
-		DiskBytes:      m.DiskSpaceUsage(),
-		MemTableBytes:  m.MemTable.Size,
-		CacheBytes:     m.BlockCache.Size,
-		CacheHits:      m.BlockCache.Hits,
-		CacheMisses:    m.BlockCache.Misses,
-		Flushes:        m.Flush.Count,
-		Compactions:    m.Compact.Count,
-		CompactionDebt: m.Compact.EstimatedDebt,
-		L0Sublevels:    m.Levels[0].Sublevels,
-		Stalled:        s.stalled.Load(),
-		OpenHandles:    s.handles.Load(),
-	}
+	return Stats{Flushes: s.db.Metrics().Flush.Count, OpenHandles: s.handles.Load()}
 }

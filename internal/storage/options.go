@@ -1,6 +1,7 @@
 package storage
 
 import (
+	"cmp"
 	"fmt"
 	"log/slog"
 
@@ -34,20 +35,6 @@ type Options struct {
 	MustExist bool
 	// Logger receives messages about changes in the store's state. Default: no logging.
 	Logger *slog.Logger
-	// Events contains optional callbacks.
-	Events Events
-}
-
-// Events contains callbacks for store events. Each may be nil. They must not block or call the store.
-type Events struct {
-	// WriteStall is called with the reason when writes start to wait for flushes or compactions, and with "" when
-	// they resume.
-	WriteStall func(reason string)
-	// BackgroundError is called when a flush or compaction fails, for example on a full disk. The operation is
-	// retried.
-	BackgroundError func(error)
-	// DiskSlow is called when a file system operation takes several seconds.
-	DiskSlow func(what string)
 }
 
 func (o Options) withDefaults() (Options, error) {
@@ -60,21 +47,11 @@ func (o Options) withDefaults() (Options, error) {
 			o.CacheBytes = 8 << 20
 		}
 	}
-	if o.MemTableBytes == 0 {
-		o.MemTableBytes = 16 << 20
-	}
-	if o.MemTables == 0 {
-		o.MemTables = 4
-	}
-	if o.MaxOpenFiles == 0 {
-		o.MaxOpenFiles = 1000
-	}
-	if o.Compactions == 0 {
-		o.Compactions = 2
-	}
-	if o.Logger == nil {
-		o.Logger = slog.New(slog.DiscardHandler)
-	}
+	o.MemTableBytes = cmp.Or(o.MemTableBytes, 16<<20)
+	o.MemTables = cmp.Or(o.MemTables, 4)
+	o.MaxOpenFiles = cmp.Or(o.MaxOpenFiles, 1000)
+	o.Compactions = cmp.Or(o.Compactions, 2)
+	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
 	switch {
 	case o.CacheBytes < 1<<20:
 		return o, fmt.Errorf("storage: CacheBytes is %d, but must be at least 1 MiB", o.CacheBytes)

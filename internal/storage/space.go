@@ -19,7 +19,6 @@ const (
 	kindMeta        byte = 0
 	kindUser        byte = 1
 	firstReserved        = object.RaftGroupID(0xffff0000)
-	reservedStore        = 0xffffffff
 	maxKeyPrefixLen      = prefixLen + 1
 )
 

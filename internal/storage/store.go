@@ -62,7 +62,6 @@ type Store struct {
 	spaces map[object.RaftGroupID]*Space
 
 	opened         atomic.Bool // Open has succeeded
-	stalled        atomic.Bool
 	syncs          *batch.Queue[struct{}, struct{}]
 	points         *syncPoints
 	rangeDeletions atomic.Int64 // see countRangeDeletion
@@ -236,9 +235,6 @@ func (s *Store) removeLeftovers() error {
 	}
 	return nil
 }
-
-// Dir returns the store's directory.
-func (s *Store) Dir() string { return s.dir }
 
 // Failed returns a channel that is closed when the store fails. See the package comment.
 func (s *Store) Failed() <-chan struct{} { return s.failed }

@@ -1,6 +1,7 @@
 package trace
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"log/slog"
@@ -40,24 +41,14 @@ func (c Config) withDefaults() (Config, error) {
 	case c.Catalog == nil:
 		return c, errors.New("trace: Config.Catalog is required")
 	}
-	if c.Size == 0 {
-		c.Size = 100_000_000
-	}
-	if c.Queue == 0 {
-		c.Queue = 4096
-	}
-	if c.QueueBytes == 0 {
-		c.QueueBytes = 32 << 20
-	}
-	if c.LineBytes == 0 {
-		c.LineBytes = 1 << 20
-	}
+	c.Size = cmp.Or(c.Size, 100_000_000)
+	c.Queue = cmp.Or(c.Queue, 4096)
+	c.QueueBytes = cmp.Or(c.QueueBytes, 32<<20)
+	c.LineBytes = cmp.Or(c.LineBytes, 1<<20)
 	if c.Clock == nil {
 		c.Clock = time.Now
 	}
-	if c.Logger == nil {
-		c.Logger = slog.New(slog.DiscardHandler)
-	}
+	c.Logger = cmp.Or(c.Logger, slog.New(slog.DiscardHandler))
 	return c, nil
 }
 

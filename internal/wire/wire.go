@@ -19,6 +19,24 @@ func AppendBool(dst []byte, b bool) []byte {
 	return append(dst, 0)
 }
 
+// AppendUvarints appends the number of elements in list, followed by each element as a uvarint.
+func AppendUvarints[N ~int | ~uint16 | ~uint32 | ~uint64](dst []byte, list []N) []byte {
+	dst = binary.AppendUvarint(dst, uint64(len(list)))
+	for _, n := range list {
+		dst = binary.AppendUvarint(dst, uint64(n))
+	}
+	return dst
+}
+
+// AppendStrings appends the number of elements in list, followed by each element as AppendBytes writes it.
+func AppendStrings[S ~string | ~[]byte](dst []byte, list []S) []byte {
+	dst = binary.AppendUvarint(dst, uint64(len(list)))
+	for _, s := range list {
+		dst = AppendBytes(dst, s)
+	}
+	return dst
+}
+
 // Reader decodes values from a byte slice. The slices that it returns alias the input.
 type Reader struct {
 	b         []byte // unread input; nil after an error

@@ -20,15 +20,6 @@ func AppendLocation(dst []byte, l object.Location) []byte {
 	return binary.AppendUvarint(dst, uint64(l.Version))
 }
 
-// AppendIDs appends a list of object ids.
-func AppendIDs(dst []byte, ids []object.ID) []byte {
-	dst = binary.AppendUvarint(dst, uint64(len(ids)))
-	for _, id := range ids {
-		dst = wire.AppendBytes(dst, id)
-	}
-	return dst
-}
-
 // Decoder adds the oracle's types to a wire.Reader.
 type Decoder struct{ wire.Reader }
 
@@ -53,7 +44,7 @@ func (d *Decoder) Location() object.Location {
 // ItemCount reads the number of items that follow, each at least one byte long.
 func (d *Decoder) ItemCount() int { return d.CountAtMost(maxItems) }
 
-// IDs reads the output of AppendIDs.
+// IDs reads the output of wire.AppendStrings.
 func (d *Decoder) IDs() []object.ID {
 	ids := make([]object.ID, 0, d.ItemCount())
 	for range cap(ids) {

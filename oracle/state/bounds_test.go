@@ -35,7 +35,7 @@ func TestChangingManyRolesIsLinear(t *testing.T) {
 // Commands that are short but expensive to apply get a high cost estimate, so that they are not batched into one
 // log entry.
 func TestCostEstimateOfShortExpensiveCommands(t *testing.T) {
-	m := NewMachine(nil)
+	m := NewMachine()
 	m.st.jobs[1] = &SchemaJob{Table: &catalog.Table{OID: 1}}
 	m.st.sizes[1] = 300 << 10
 	ids := slices.Repeat([]object.ID{object.NewID(1, []byte{1})}, 512)

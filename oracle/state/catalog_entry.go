@@ -127,7 +127,7 @@ func (t *applyContext) entryExists(e *catalog.Entry) bool {
 	if t.entries[e.OID] != nil {
 		return true
 	}
-	switch e.Class { // objects created before catalog entries existed have none
+	switch e.Class { // an object without an entry has the default owner and privileges
 	case catalog.TableClass:
 		return t.tableByOID(e.OID) != nil
 	case catalog.SchemaClass:

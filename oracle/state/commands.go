@@ -337,7 +337,7 @@ func (c *BeginMoves) append(dst []byte) []byte {
 		dst = binary.AppendUvarint(append(dst, kindBeginMovesWithOrigin), uint64(c.BatchSize))
 	}
 	dst = binary.AppendUvarint(dst, uint64(c.To))
-	dst = binary.AppendVarint(codec.AppendIDs(dst, c.IDs), c.At)
+	dst = binary.AppendVarint(wire.AppendStrings(dst, c.IDs), c.At)
 	if !c.AllOrNothing || plain {
 		return dst
 	}
@@ -349,11 +349,11 @@ func decodeBeginMoves(d *codec.Decoder) *BeginMoves {
 }
 
 func (c *BeginReleases) append(dst []byte) []byte {
-	return codec.AppendIDs(append(dst, kindBeginReleases), c.IDs)
+	return wire.AppendStrings(append(dst, kindBeginReleases), c.IDs)
 }
 
 func (c *CancelMoves) append(dst []byte) []byte {
-	return codec.AppendIDs(binary.AppendUvarint(append(dst, kindCancelMoves), uint64(c.To)), c.IDs)
+	return wire.AppendStrings(binary.AppendUvarint(append(dst, kindCancelMoves), uint64(c.To)), c.IDs)
 }
 
 func (c *FinishBatch) append(dst []byte) []byte {
@@ -367,11 +367,7 @@ func (c *FinishBatch) append(dst []byte) []byte {
 }
 
 func (c *RemoveCleanedUpMoves) append(dst []byte) []byte {
-	dst = binary.AppendUvarint(append(dst, kindSettled), uint64(len(c.Moves)))
-	for _, m := range c.Moves {
-		dst = binary.AppendUvarint(dst, uint64(m))
-	}
-	return dst
+	return wire.AppendUvarints(append(dst, kindSettled), c.Moves)
 }
 
 func (c *AllocateSequence) append(dst []byte) []byte {
@@ -383,7 +379,7 @@ func (c *AllocateSequence) append(dst []byte) []byte {
 func (c *BackfillDirectory) append(dst []byte) []byte {
 	dst = binary.AppendUvarint(append(dst, kindBackfillDirectory), c.Job)
 	dst = binary.AppendUvarint(dst, uint64(c.Partition))
-	return codec.AppendIDs(dst, c.IDs)
+	return wire.AppendStrings(dst, c.IDs)
 }
 
 func (c *PurgeDirectory) append(dst []byte) []byte {

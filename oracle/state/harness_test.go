@@ -41,7 +41,7 @@ func newGroup(t testing.TB) *memoryGroup {
 // restart replaces the state machine with a new one that is loaded from the store.
 func (g *memoryGroup) restart() {
 	g.t.Helper()
-	g.machine = NewMachine(nil)
+	g.machine = NewMachine()
 	if err := g.machine.Open(g.space); err != nil {
 		g.t.Fatal(err)
 	}

@@ -46,13 +46,6 @@ func loadState(space *storage.Space) (state, error) {
 		}
 	}
 	s.placementGroups = catalog.GroupsOf(s.tables)
-	for _, r := range s.roles {
-		for i, d := range r.DefaultPrivileges {
-			if d.Schema != 0 && d.Database == 0 { // older versions did not store the database
-				r.DefaultPrivileges[i].Database = s.schemaByID(d.Schema).Scope().Database
-			}
-		}
-	}
 	slices.SortFunc(s.roles, func(a, b catalog.Role) int { return strings.Compare(a.Name, b.Name) })
 	return s, nil
 }

@@ -2,7 +2,6 @@ package state
 
 import (
 	"fmt"
-	"log/slog"
 	"maps"
 	"slices"
 	"strings"
@@ -27,8 +26,6 @@ const maxOldSnapshots = 4
 // implements replication.StateMachine, replication.CommitListener, replication.CostEstimator and
 // replication.SingleEntryParticipant.
 type Machine struct {
-	logger *slog.Logger
-
 	space    atomic.Pointer[storage.Space]
 	snapshot atomic.Pointer[catalog.Snapshot]
 	clock    atomic.Uint64 // logical clock of the state that is readable from space
@@ -59,12 +56,9 @@ type FinishedMove struct {
 	Next     object.LocationVersion // the follow-up batch, if any
 }
 
-// NewMachine creates a state machine. A nil logger discards log output.
-func NewMachine(logger *slog.Logger) *Machine {
-	if logger == nil {
-		logger = slog.New(slog.DiscardHandler)
-	}
-	m := &Machine{logger: logger, feed: newUpdateFeed(), st: newState()}
+// NewMachine creates a state machine.
+func NewMachine() *Machine {
+	m := &Machine{feed: newUpdateFeed(), st: newState()}
 	m.snapshot.Store(m.st.snapshot())
 	return m
 }

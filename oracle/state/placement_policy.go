@@ -97,10 +97,9 @@ func (t *applyContext) changePolicy(c *changePolicy) SchemaChangeResult {
 		} else {
 			p := c.Change.Policy
 			p.Version = t.tick()
-			if p.OID = 0; found {
+			if found {
 				p.OID = t.policies[at].OID
-			}
-			if p.OID == 0 {
+			} else {
 				p.OID = t.newOID()
 				t.createEntry(p.OID, catalog.PlacementPolicyClass, catalog.PrivilegeScope{}, c.Change.Owner)
 			}

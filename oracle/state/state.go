@@ -277,7 +277,7 @@ func (b *MoveBatch) append(dst []byte) []byte {
 	dst = binary.AppendUvarint(dst, uint64(b.Table))
 	dst = binary.AppendUvarint(dst, uint64(b.From))
 	dst = binary.AppendUvarint(dst, uint64(b.To))
-	dst = binary.AppendVarint(codec.AppendIDs(dst, b.IDs), b.started)
+	dst = binary.AppendVarint(wire.AppendStrings(dst, b.IDs), b.started)
 	if b.pin == catalog.KeepPins && b.origin == (catalog.PlacementOrigin{}) && b.reasons == nil && b.Step == MoveStep {
 		return dst
 	}

@@ -3,7 +3,9 @@ package locality
 import (
 	"context"
 	"log/slog"
+	"maps"
 	"math"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -106,10 +108,7 @@ func (l *Balancer) Add(id object.RaftGroupID, g RaftGroup, t *rowlocks.Table) *C
 // Tick decides, for each Raft group that this node leads, whether to transfer leadership.
 func (l *Balancer) Tick(now time.Time) {
 	l.mu.Lock()
-	trackers := make([]*leadershipTracker, 0, len(l.raftGroups))
-	for _, s := range l.raftGroups {
-		trackers = append(trackers, s)
-	}
+	trackers := slices.Collect(maps.Values(l.raftGroups))
 	l.mu.Unlock()
 	for _, s := range trackers {
 		if !s.observe(now) {

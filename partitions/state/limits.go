@@ -1,6 +1,8 @@
 package state
 
 import (
+	"cmp"
+
 	"github.com/ssmr/ssmr/internal/memory"
 	"github.com/ssmr/ssmr/internal/timeslice"
 	"github.com/ssmr/ssmr/partitions/state/compute"
@@ -79,27 +81,15 @@ const (
 )
 
 func (l Limits) withDefaults() Limits {
-	if l.ChunkBytes == 0 {
-		l.ChunkBytes = 256 << 10
-	}
-	if l.WorkMemBytes == 0 {
-		l.WorkMemBytes = 8 << 20
-	}
+	l.ChunkBytes = cmp.Or(l.ChunkBytes, 256<<10)
+	l.WorkMemBytes = cmp.Or(l.WorkMemBytes, 8<<20)
 	if l.ExprCache == nil {
 		l.ExprCache = NewExprCache(l.Memory)
 	}
-	if l.ObjectCacheBytes == 0 {
-		l.ObjectCacheBytes = 8 << 20
-	}
-	if l.ColumnCacheBytes == 0 {
-		l.ColumnCacheBytes = 8 << 20
-	}
-	if l.StagedBytes == 0 {
-		l.StagedBytes = 16 << 20
-	}
-	if l.PlacementGroupObjects == 0 {
-		l.PlacementGroupObjects = maxPlacementGroupObjects
-	}
+	l.ObjectCacheBytes = cmp.Or(l.ObjectCacheBytes, 8<<20)
+	l.ColumnCacheBytes = cmp.Or(l.ColumnCacheBytes, 8<<20)
+	l.StagedBytes = cmp.Or(l.StagedBytes, 16<<20)
+	l.PlacementGroupObjects = cmp.Or(l.PlacementGroupObjects, maxPlacementGroupObjects)
 	return l
 }
 

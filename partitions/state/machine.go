@@ -41,7 +41,6 @@ type Machine struct {
 	reads.Partition
 
 	// The fields below are owned by the apply goroutine.
-	space         *storage.Space
 	live          *schema.Schema // includes applied changes that are not published yet
 	schemaChanged bool           // live is newer than the published schema
 	arrivals      bool           // call Events.Arrived after the next commit
@@ -100,7 +99,6 @@ func New(partition object.PartitionID, limits Limits, events Events) *Machine {
 
 // Open loads the machine's in-memory state from space.
 func (m *Machine) Open(space *storage.Space) error {
-	m.space = space
 	m.Reset()
 	m.pendingCommands.finishAll(false)
 	m.dequeued = nil
@@ -399,6 +397,3 @@ func (m *Machine) addOutgoing(moves int64) {
 
 // Outgoing returns the number of moves that have departed and are not cleaned up yet.
 func (m *Machine) Outgoing() int64 { return m.outgoing.Load() }
-
-// Applied returns the number of commands executed since the machine was created.
-func (m *Machine) Applied() uint64 { return m.applied.Load() }

@@ -8,7 +8,6 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/internal/planted"
-	"github.com/ssmr/ssmr/partitions/state/compute"
 	"github.com/ssmr/ssmr/partitions/state/conflicts"
 	"github.com/ssmr/ssmr/partitions/state/objects"
 	"github.com/ssmr/ssmr/partitions/state/schema"
@@ -444,11 +443,10 @@ func (p *prepareExecution) runWrites() (*command.Vote, error) {
 
 // failedVote converts the error of a Write into a vote. A storage failure is returned as an error instead.
 func failedVote(err error) (*command.Vote, error) {
-	var broken writes.StorageFailure
-	if errors.As(err, &broken) {
+	if broken, ok := errors.AsType[writes.StorageFailure](err); ok {
 		return nil, broken.Err
 	}
-	return &command.Vote{Err: compute.AsError(err)}, nil
+	return &command.Vote{Err: pgerror.From(err)}, nil
 }
 
 // revision returns the revision for objects that the Prepare writes.

@@ -4,7 +4,7 @@ import (
 	"errors"
 
 	"github.com/ssmr/ssmr/internal/command"
-	"github.com/ssmr/ssmr/partitions/state/compute"
+	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/partitions/state/schema"
 	"github.com/ssmr/ssmr/partitions/state/writes"
 )
@@ -34,8 +34,7 @@ func (x *applyContext) write(w *command.Write) (*command.Result, error) {
 		}
 		return o.Result, err
 	}
-	var broken writes.StorageFailure
-	if errors.As(err, &broken) {
+	if broken, ok := errors.AsType[writes.StorageFailure](err); ok {
 		return nil, broken.Err
 	}
 	if len(w.Spans) > 0 {
@@ -43,7 +42,7 @@ func (x *applyContext) write(w *command.Write) (*command.Result, error) {
 	} else {
 		x.undo()
 	}
-	return &command.Result{Err: compute.AsError(err)}, nil
+	return &command.Result{Err: pgerror.From(err)}, nil
 }
 
 // checkHomePartition rejects a Write over spans that has Home set, unless all objects of the spans are in this

@@ -94,7 +94,7 @@ func (n *insertBinder) inferArbiters(p *plan.Insert, c *ast.OnConflict) error {
 		return nil
 	}
 	for i := range n.table.Indexes {
-		if x := &n.table.Indexes[i]; x.Unique && !x.Building && optimize.IsArbiterIndex(n.table, x, columns, values, where) {
+		if x := &n.table.Indexes[i]; x.Unique && !x.Building && optimize.IsArbiterIndex(x, columns, values, where) {
 			p.Arbiters = append(p.Arbiters, x)
 		}
 	}

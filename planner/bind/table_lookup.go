@@ -1,6 +1,8 @@
 package bind
 
 import (
+	"slices"
+
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
@@ -212,10 +214,8 @@ func (r *Resolver) checkModifiable(n ast.TableName, t ResolvedRelation, err erro
 
 // DependOnTable records that the plan depends on t's descriptor.
 func (r *Resolver) DependOnTable(t *catalog.Table) {
-	for _, have := range r.tables {
-		if have == t {
-			return
-		}
+	if slices.Contains(r.tables, t) {
+		return
 	}
 	r.tables = append(r.tables, t)
 }

@@ -30,7 +30,7 @@ func (a *tableAlterer) addColumn(x *ast.AddColumn) error {
 	if err := a.defineColumn(&x.Column); err != nil {
 		return err
 	}
-	if err := a.fillExistingRows(&t.Columns[len(t.Columns)-1], &x.Column); err != nil {
+	if err := a.fillExistingRows(&t.Columns[len(t.Columns)-1]); err != nil {
 		return err
 	}
 	a.changed = true
@@ -52,7 +52,7 @@ func (a *tableAlterer) addColumn(x *ast.AddColumn) error {
 
 // fillExistingRows determines the value of a new column in existing rows. It either stores a constant in c.Missing
 // or schedules a table rewrite.
-func (a *tableAlterer) fillExistingRows(c *catalog.Column, def *ast.ColumnDef) error {
+func (a *tableAlterer) fillExistingRows(c *catalog.Column) error {
 	i, value := len(a.table.Columns)-1, a.binder.Config.Catalog.DefaultOf(c)
 	switch {
 	case c.Serial:

@@ -1,6 +1,7 @@
 package dialect
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/ssmr/ssmr/planner/ast"
@@ -71,10 +72,8 @@ func (p *parser) databaseOption(verb string) error {
 		return p.syntaxErrorAt(end)
 	}
 	value := strings.ToLower(strings.Trim(p.src[start.Start:end.End], `'"`))
-	for _, v := range values {
-		if v == value {
-			return nil
-		}
+	if slices.Contains(values, value) {
+		return nil
 	}
 	if values == nil {
 		return nil

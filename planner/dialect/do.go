@@ -2,6 +2,7 @@ package dialect
 
 import (
 	"context"
+	"slices"
 	"strings"
 
 	"github.com/ssmr/ssmr/internal/pgerror"
@@ -150,10 +151,8 @@ func (r *plpgsqlParser) block() (*ast.Block, error) {
 // steps parses statements up to, but not including, one of the words in ends.
 func (r *plpgsqlParser) steps(ends ...string) (list []ast.BlockStep, err error) {
 	for {
-		for _, end := range ends {
-			if r.at(end) {
-				return list, nil
-			}
+		if slices.ContainsFunc(ends, r.at) {
+			return list, nil
 		}
 		if r.accept("null") {
 			if err := r.semicolon(); err != nil {

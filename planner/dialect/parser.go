@@ -122,12 +122,7 @@ func (p *parser) atAnyWord(words ...string) bool {
 	if t.Kind != lexer.KindKeyword {
 		return false
 	}
-	for _, w := range words {
-		if t.Text == w {
-			return true
-		}
-	}
-	return false
+	return slices.Contains(words, t.Text)
 }
 
 func (p *parser) expectWord(words ...string) error {

@@ -3,6 +3,7 @@ package execute
 import (
 	"cmp"
 	"context"
+	"maps"
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
@@ -159,11 +160,7 @@ func (ce *constraintEnforcer) maintainIndexEntries(ctx context.Context, t *catal
 	if err := ce.deleteEntries(ctx, n, gone); err != nil {
 		return err
 	}
-	ids := make([]object.ID, 0, len(made))
-	for id := range made {
-		ids = append(ids, id)
-	}
-	return ce.writeEntries(ctx, command.Create, n, ids, made)
+	return ce.writeEntries(ctx, command.Create, n, slices.Collect(maps.Keys(made)), made)
 }
 
 // removedIndexEntry is the entry for the old version of a row. It may not exist if the index is still being built.

@@ -1,6 +1,7 @@
 package execute
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"log/slog"
@@ -63,28 +64,19 @@ func (c Config) withDefaults() (Config, error) {
 		c.RelocateQueue < 0 || c.LookUpRows < 0 || c.SnapshotAge < 0 || c.TransactionBytes < 0 {
 		return c, errors.New("execute: a limit is negative")
 	}
-	setDefault(&c.MaxRounds, 12)
-	setDefault(&c.RetryBudget, 10*time.Second)
-	setDefault(&c.Parallelism, 16)
-	setDefault(&c.ChunkBytes, 128<<10)
-	setDefault(&c.RelocateQueue, 16384)
-	setDefault(&c.LookUpRows, 10_000)
-	setDefault(&c.SnapshotAge, 4*time.Hour)
-	setDefault(&c.TransactionBytes, 512<<20)
-	if c.Logger == nil {
-		c.Logger = slog.New(slog.DiscardHandler)
-	}
+	c.MaxRounds = cmp.Or(c.MaxRounds, 12)
+	c.RetryBudget = cmp.Or(c.RetryBudget, 10*time.Second)
+	c.Parallelism = cmp.Or(c.Parallelism, 16)
+	c.ChunkBytes = cmp.Or(c.ChunkBytes, 128<<10)
+	c.RelocateQueue = cmp.Or(c.RelocateQueue, 16384)
+	c.LookUpRows = cmp.Or(c.LookUpRows, 10_000)
+	c.SnapshotAge = cmp.Or(c.SnapshotAge, 4*time.Hour)
+	c.TransactionBytes = cmp.Or(c.TransactionBytes, 512<<20)
+	c.Logger = cmp.Or(c.Logger, slog.New(slog.DiscardHandler))
 	if c.Rand == nil {
 		c.Rand = rand.Uint64
 	}
 	return c, nil
-}
-
-func setDefault[T comparable](field *T, value T) {
-	var zero T
-	if *field == zero {
-		*field = value
-	}
 }
 
 // Executor runs the plans of all sessions on a node. It is safe for concurrent use.

@@ -1,6 +1,7 @@
 package execute
 
 import (
+	"cmp"
 	"context"
 
 	"github.com/ssmr/ssmr/internal/catalog"
@@ -76,7 +77,7 @@ func (t *Transaction) Events() *notify.EventBuffer { return &t.events }
 
 // Begin starts a transaction. It sends no requests.
 func (x *Executor) Begin(opts TransactionOptions) *Transaction {
-	setDefault(&opts.MaxBytes, x.cfg.TransactionBytes)
+	opts.MaxBytes = cmp.Or(opts.MaxBytes, x.cfg.TransactionBytes)
 	t := &Transaction{x: x, opts: opts, readWriteSet: rwset.New(opts.MaxBytes),
 		held: memory.Reservation{Account: opts.Memory}, events: notify.EventBuffer{Memory: memory.Reservation{Account: opts.Memory}}}
 	t.reads = readView{tx: t, neverWrites: opts.ReadOnly, catalogVersion: x.deps.Catalog.Catalog().Version}
@@ -195,9 +196,6 @@ func errNoSavepoint(name string) error {
 func (t *Transaction) Empty() bool {
 	return t.readWriteSet.Empty() && t.bulkLoads.none() && len(t.locks.grants) == 0 && t.reads.snapshot == nil && t.schema.catalogTxn == nil
 }
-
-// ReadOnly reports whether the transaction is currently read-only.
-func (t *Transaction) ReadOnly() bool { return t.opts.ReadOnly }
 
 // SetReadOnly sets whether the transaction is read-only from now on. If there is a savepoint, the change may be
 // rolled back later.

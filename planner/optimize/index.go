@@ -39,7 +39,7 @@ func (p *Planner) indexLookup(t *catalog.Table, terms []expr.Expr, rows, bestRow
 		if p.checkCancelled() != nil || index.New(t, x) == nil {
 			continue
 		}
-		given, ok := predicateImplied(t, x, terms)
+		given, ok := predicateImplied(x, terms)
 		if !ok {
 			continue
 		}
@@ -225,7 +225,7 @@ func stripColumnNames(stop expr.Interrupter, e expr.Expr) expr.Expr {
 
 // predicateImplied reports whether terms imply the predicate of index x, so that the index contains every matching
 // row. given holds conditions on parameters that must be true for the implication to hold.
-func predicateImplied(t *catalog.Table, x *catalog.Index, terms []expr.Expr) (given []expr.Expr, ok bool) {
+func predicateImplied(x *catalog.Index, terms []expr.Expr) (given []expr.Expr, ok bool) {
 	if x.Where == nil {
 		return nil, true
 	}
@@ -292,7 +292,7 @@ func comparedWith(term, e expr.Expr) expr.Expr {
 // IsArbiterIndex reports whether the unique index x matches an ON CONFLICT target. columns and values must be
 // exactly its keys, in any order, and where must imply its predicate. where is nil if the target has no WHERE
 // clause.
-func IsArbiterIndex(t *catalog.Table, x *catalog.Index, columns []int, values []expr.Expr, where expr.Expr) bool {
+func IsArbiterIndex(x *catalog.Index, columns []int, values []expr.Expr, where expr.Expr) bool {
 	found := make([]bool, len(values))
 	for i := range x.Keys {
 		k := &x.Keys[i]
@@ -326,7 +326,7 @@ func IsArbiterIndex(t *catalog.Table, x *catalog.Index, columns []int, values []
 	if where != nil {
 		terms = conjuncts(where)
 	}
-	given, ok := predicateImplied(t, x, terms)
+	given, ok := predicateImplied(x, terms)
 	return ok && !slices.ContainsFunc(given, func(e expr.Expr) bool {
 		e, err := expr.Fold(e)
 		c, isConst := e.(*expr.Const)

@@ -83,7 +83,7 @@ func (p *Planner) findGlobalIndex(a *plan.Access, terms []expr.Expr) {
 		if !x.Global() || x.InGroup || x.Building || a.Entries != nil && !x.Unique || p.checkCancelled() != nil {
 			continue
 		}
-		if given, ok := predicateImplied(a.Table, x, terms); !ok || len(given) > 0 {
+		if given, ok := predicateImplied(x, terms); !ok || len(given) > 0 {
 			continue
 		}
 		by, over := indexAsTable(p.Folder.Interrupt, a.Table, x, terms)

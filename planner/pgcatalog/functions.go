@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -337,12 +338,7 @@ func currentLogfile(s *Source, _ []datum.Datum) (datum.Datum, error) {
 	return datum.Null, nil
 }
 
-func (s *Source) allTables() (list []*catalog.Table) {
-	for _, t := range s.Tables {
-		list = append(list, t)
-	}
-	return list
-}
+func (s *Source) allTables() []*catalog.Table { return slices.Collect(maps.Values(s.Tables)) }
 
 func (s *Source) totalSize(tables []*catalog.Table) (datum.Datum, error) {
 	sum := int64(0)

@@ -2,6 +2,7 @@ package settings
 
 import (
 	"cmp"
+	"fmt"
 	"strconv"
 	"strings"
 	"time"
@@ -178,23 +179,16 @@ func zoneOfOffset(d time.Duration) string {
 	}
 	text := func() string {
 		h, m, s := int(d.Hours()), int(d.Minutes())%60, int(d.Seconds())%60
-		out := pad2(h)
+		out := fmt.Sprintf("%02d", h)
 		if m != 0 || s != 0 {
-			out += ":" + pad2(m)
+			out += fmt.Sprintf(":%02d", m)
 		}
 		if s != 0 {
-			out += ":" + pad2(s)
+			out += fmt.Sprintf(":%02d", s)
 		}
 		return out
 	}()
 	return "<" + sign + text + ">" + reverse + text
-}
-
-func pad2(n int) string {
-	if n < 10 {
-		return "0" + strconv.Itoa(n)
-	}
-	return strconv.Itoa(n)
 }
 
 // DateStyle returns the output style in a value of the DateStyle parameter.

@@ -1,6 +1,7 @@
 package host
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
@@ -52,26 +53,17 @@ func (c Config) withDefaults() (Config, error) {
 	if c.Dir == "" {
 		return c, errors.New("host: plugin directory is required")
 	}
-	setDefault(&c.CallTimeout, 50*time.Millisecond)
-	setDefault(&c.StartTimeout, 10*time.Second)
-	setDefault(&c.HealthInterval, time.Second)
-	setDefault(&c.HealthTimeout, 500*time.Millisecond)
-	setDefault(&c.MaxFailures, 3)
-	setDefault(&c.Backoff, 100*time.Millisecond)
-	setDefault(&c.MaxBackoff, 30*time.Second)
-	setDefault(&c.MaxResponseBytes, 4<<20)
-	setDefault(&c.MaxLogLinesPerSecond, 50)
-	if c.Logger == nil {
-		c.Logger = slog.New(slog.DiscardHandler)
-	}
+	c.CallTimeout = cmp.Or(c.CallTimeout, 50*time.Millisecond)
+	c.StartTimeout = cmp.Or(c.StartTimeout, 10*time.Second)
+	c.HealthInterval = cmp.Or(c.HealthInterval, time.Second)
+	c.HealthTimeout = cmp.Or(c.HealthTimeout, 500*time.Millisecond)
+	c.MaxFailures = cmp.Or(c.MaxFailures, 3)
+	c.Backoff = cmp.Or(c.Backoff, 100*time.Millisecond)
+	c.MaxBackoff = cmp.Or(c.MaxBackoff, 30*time.Second)
+	c.MaxResponseBytes = cmp.Or(c.MaxResponseBytes, 4<<20)
+	c.MaxLogLinesPerSecond = cmp.Or(c.MaxLogLinesPerSecond, 50)
+	c.Logger = cmp.Or(c.Logger, slog.New(slog.DiscardHandler))
 	return c, nil
-}
-
-func setDefault[T comparable](field *T, value T) {
-	var zero T
-	if *field == zero {
-		*field = value
-	}
 }
 
 // Spec describes how to start the plugin of a placement policy.

@@ -76,8 +76,6 @@ type Plugin struct {
 	lastStatus  Status
 
 	calls, failedCalls atomic.Uint64
-	spent              atomic.Int64 // total duration of all calls, in nanoseconds
-	slowest            atomic.Int64
 
 	wake       chan struct{} // signals supervise that calls are failing
 	stopped    chan struct{}
@@ -88,18 +86,16 @@ var _ placement.Policy = (*Plugin)(nil)
 
 // Status is a snapshot of a plugin's state and call statistics.
 type Status struct {
-	Name     string // the name that the plugin reports
-	Version  string
-	Program  string
-	SHA256   string
-	PID      int // 0 if the plugin is not running
-	State    State
-	Err      error // the most recent failure; nil if none since the plugin became ready
-	Calls    uint64
-	Failed   uint64 // calls that timed out, failed or returned an invalid response
-	Restarts int
-	// Mean and Slowest are the mean and maximum call latency.
-	Mean, Slowest time.Duration
+	Name          string // the name that the plugin reports
+	Version       string
+	Program       string
+	SHA256        string
+	PID           int // 0 if the plugin is not running
+	State         State
+	Err           error // the most recent failure; nil if none since the plugin became ready
+	Calls         uint64
+	Failed        uint64 // calls that timed out, failed or returned an invalid response
+	Restarts      int
 	Deterministic bool
 }
 
@@ -125,10 +121,7 @@ func (p *Plugin) Status() Status {
 		s.PID = 0
 	}
 	s.State, s.Err, s.Restarts = p.state, p.err, p.restarts
-	s.Calls, s.Failed, s.Slowest = p.calls.Load(), p.failedCalls.Load(), time.Duration(p.slowest.Load())
-	if s.Calls > 0 {
-		s.Mean = time.Duration(p.spent.Load() / int64(s.Calls))
-	}
+	s.Calls, s.Failed = p.calls.Load(), p.failedCalls.Load()
 	return s
 }
 
@@ -292,9 +285,6 @@ func (p *Plugin) call(ctx context.Context, limit time.Duration, f func(context.C
 	cancel()
 	took := time.Since(started)
 	awaitDeadline(ctx)
-	p.spent.Add(int64(took))
-	for old := p.slowest.Load(); int64(took) > old && !p.slowest.CompareAndSwap(old, int64(took)); old = p.slowest.Load() {
-	}
 	var wrong *placement.OptionError
 	switch {
 	case err == nil, errors.As(err, &wrong):

@@ -1,6 +1,7 @@
 package verify
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -133,9 +134,7 @@ func Run(ctx context.Context, cfg Config) (*Report, error) {
 		return nil, err
 	}
 	defer os.RemoveAll(sockets)
-	if cfg.Logger == nil {
-		cfg.Logger = slog.New(slog.DiscardHandler)
-	}
+	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
 	seen := &panicLog{}
 	h, err := host.New(host.Config{
 		Dir: filepath.Dir(path), SocketDir: sockets, Env: cfg.Env, CallTimeout: cfg.Deadline, Logger: slog.New(panicHandler{cfg.Logger.Handler(), seen}),

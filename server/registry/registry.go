@@ -1,6 +1,7 @@
 package registry
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"log/slog"
@@ -94,9 +95,7 @@ type builtinPolicy struct {
 
 // New returns a Registry that follows the catalog in the background. The caller must close it.
 func New(cfg Config, deps Dependencies) *Registry {
-	if cfg.Logger == nil {
-		cfg.Logger = slog.New(slog.DiscardHandler)
-	}
+	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
 	if cfg.Backoff == 0 {
 		cfg.Backoff = 200 * time.Millisecond
 	}
@@ -245,8 +244,7 @@ func (r *Registry) unknownPolicyError(name string) error {
 
 // optionError converts a *placement.OptionError to an error for the client. It returns nil for any other error.
 func optionError(err error) error {
-	var wrong *placement.OptionError
-	if errors.As(err, &wrong) {
+	if wrong, ok := errors.AsType[*placement.OptionError](err); ok {
 		return pgerror.New(pgerror.InvalidParameterValue, "%s", wrong.Error())
 	}
 	return nil

@@ -85,8 +85,7 @@ func timeQuery(conn *pgconn.PgConn, sql string) (time.Duration, error) {
 	}
 	begun := time.Now()
 	_, err := conn.Exec(context.Background(), sql).ReadAll()
-	var pg *pgconn.PgError
-	if errors.As(err, &pg) {
+	if pg, ok := errors.AsType[*pgconn.PgError](err); ok {
 		err = fmt.Errorf("%s (%s) after %.1fs", pg.Message, pg.Code, time.Since(begun).Seconds())
 	}
 	return time.Since(begun), err

@@ -51,9 +51,6 @@ func (t *Recording) ReadAbsent(key string) {
 	t.add(Operation{Kind: Read, Key: key, Absent: true})
 }
 
-// Note sets a remark that is printed with the transaction.
-func (t *Recording) Note(note string) { t.t.Note = note }
-
 func (t *Recording) add(o Operation) { t.t.Operations = append(t.t.Operations, o) }
 
 // Committed ends a transaction whose commit was acknowledged.

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5/pgconn"
+
+	"github.com/ssmr/ssmr/internal/backoff"
 )
 
 // backgroundTask is a stream of moves or DDL statements that runs concurrently with the workloads.
@@ -115,10 +117,7 @@ func (b backgroundTask) run(stop context.Context, c *client, tables []table) {
 				return tolerateDDLError(err)
 			})
 		}
-		select {
-		case <-time.After(b.minPause + time.Duration(c.rnd.Int64N(int64(b.maxPause-b.minPause)))):
-		case <-stop.Done():
-		}
+		backoff.Sleep(stop, b.minPause+time.Duration(c.rnd.Int64N(int64(b.maxPause-b.minPause))))
 	}
 }
 

@@ -206,8 +206,7 @@ func (g abandonedError) Error() string { return string(g) }
 // 40003 and the classes 08 and XX leave the outcome unknown. Every other SQLSTATE means that the operation had no
 // effect.
 func outcomeOf(err error) outcome {
-	var u rolledBackError
-	if errors.As(err, &u) {
+	if _, ok := errors.AsType[rolledBackError](err); ok {
 		return rejected
 	}
 	var pg *pgconn.PgError
@@ -225,8 +224,7 @@ func outcomeOf(err error) outcome {
 // violationOf returns a description of err if neither failures nor concurrency can explain it. Otherwise it returns
 // "".
 func violationOf(err error, begun bool) string {
-	var wrong wrongResultError
-	if errors.As(err, &wrong) {
+	if wrong, ok := errors.AsType[wrongResultError](err); ok {
 		return string(wrong)
 	}
 	var pg *pgconn.PgError

@@ -47,7 +47,6 @@ type node struct {
 	clock *clock
 	// mayExit is true if an exit of the process is not a violation, because it was killed or its disk is failing.
 	mayExit bool
-	ended   chan struct{} // closed after the exit of the process has been handled
 }
 
 // clusterConfig configures a testCluster.
@@ -106,13 +105,11 @@ func newTestCluster(r harness.Reporter, cfg clusterConfig, log *history, v *verd
 // start starts the process and watches it. An unexpected exit is a violation.
 func (n *node) start() {
 	n.Start()
-	ended := make(chan struct{})
 	n.mu.Lock()
-	n.mayExit, n.ended = false, ended
+	n.mayExit = false
 	n.mu.Unlock()
 	exited := n.Exited()
 	go func() {
-		defer close(ended)
 		<-exited
 		n.mu.Lock()
 		defer n.mu.Unlock()

@@ -4,6 +4,8 @@ import (
 	"context"
 	"math/rand/v2"
 	"time"
+
+	"github.com/ssmr/ssmr/internal/backoff"
 )
 
 // failure is one kind of failure that can be injected. To add one, add a file and an entry to failures.
@@ -84,10 +86,7 @@ func (s *injector) between(lo, hi time.Duration) time.Duration {
 
 // wait sleeps for a random time, or until the run ends.
 func (s *injector) wait(lo, hi time.Duration) {
-	select {
-	case <-time.After(s.between(lo, hi)):
-	case <-s.stop.Done():
-	}
+	backoff.Sleep(s.stop, s.between(lo, hi))
 }
 
 // namesOf joins the names of nodes.

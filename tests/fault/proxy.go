@@ -8,6 +8,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/ssmr/ssmr/internal/backoff"
 )
 
 // network routes the traffic between nodes through proxies, one in front of each node's cluster port. A proxy
@@ -151,10 +153,7 @@ func (n *network) relay(to, from net.Conn, l *link) {
 	})
 	for c := range chunks {
 		if wait := time.Until(c.due); wait > 0 {
-			select {
-			case <-time.After(wait):
-			case <-n.ctx.Done():
-			}
+			backoff.Sleep(n.ctx, wait)
 		}
 		if !l.wait(n.ctx) {
 			break

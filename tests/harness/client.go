@@ -50,8 +50,7 @@ func MustExec(t Reporter, conn *pgx.Conn, sql string, args ...any) {
 
 // SQLState returns the SQLSTATE of err, or "" if err has none.
 func SQLState(err error) string {
-	var pg *pgconn.PgError
-	if errors.As(err, &pg) {
+	if pg, ok := errors.AsType[*pgconn.PgError](err); ok {
 		return pg.Code
 	}
 	return ""

@@ -2,6 +2,8 @@ package linearizability
 
 import (
 	"fmt"
+	"maps"
+	"slices"
 
 	"github.com/anishathalye/porcupine"
 )
@@ -20,11 +22,7 @@ var model = porcupine.Model{
 			key := op.Input.(Input).Key
 			byKey[key] = append(byKey[key], op)
 		}
-		var parts [][]porcupine.Operation
-		for _, ops := range byKey {
-			parts = append(parts, ops)
-		}
-		return parts
+		return slices.Collect(maps.Values(byKey))
 	},
 	Init:              func() any { return rowState{} },
 	Step:              func(s, in, out any) (bool, any) { return step(s.(rowState), in.(Input), out.(Output)) },

@@ -60,9 +60,8 @@ func callLeader[T any](t *task, n *node, g *raftGroup, what string, limit micros
 			l.leader = to
 			return answer, unknown, nil
 		}
-		var other *notLeaderError
 		l.leader = nil
-		if errors.As(err, &other) {
+		if other, ok := errors.AsType[*notLeaderError](err); ok {
 			l.leader = other.leader
 		}
 		unknown = unknown || !hadNoEffect(err)

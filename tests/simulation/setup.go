@@ -72,13 +72,12 @@ func (w *world) row(k int, list string) []byte {
 }
 
 // programs holds the encoded pushed-down expressions that the statements use.
-var programs = struct{ read, append, returning []byte }{
+var programs = struct{ read, append []byte }{
 	read: command.EncodePushdownExpr(&command.PushdownExpr{Project: []expr.Expr{columnID, columnV}, KeyOrder: true}),
 	append: command.EncodePushdownExpr(&command.PushdownExpr{
 		Set:     []command.Assignment{{Column: 1, Value: operator("||", columnV, expr.NewParam(0, datum.Text))}},
 		Project: []expr.Expr{columnID},
 	}),
-	returning: command.EncodePushdownExpr(&command.PushdownExpr{Project: []expr.Expr{columnID}}),
 }
 
 var (
@@ -123,7 +122,7 @@ func (w *world) addRaftGroup(id object.RaftGroupID) {
 	g := &raftGroup{w: w, id: id, rng: w.random(fmt.Sprintf("group %d", id)), term: 1}
 	g.machine = func(r *replica) stateMachine {
 		if id == object.OracleRaftGroup {
-			return oraclestate.NewMachine(nil)
+			return oraclestate.NewMachine()
 		}
 		return state.New(object.PartitionID(id), state.Limits{PlacementGroupObjects: w.plan.Group}, state.Events{Arrived: r.wakeArrived})
 	}

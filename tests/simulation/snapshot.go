@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/command"
@@ -188,12 +189,7 @@ func (s *snapshot) resolveInFlight() (more []object.PartitionID, err error) {
 }
 
 func (s *snapshot) ids() []object.PartitionID {
-	var ids []object.PartitionID
-	for p := range s.parts {
-		ids = append(ids, p)
-	}
-	slices.Sort(ids)
-	return ids
+	return slices.Sorted(maps.Keys(s.parts))
 }
 
 // read reads from a partition's pinned state. An error means that the state is no longer available.

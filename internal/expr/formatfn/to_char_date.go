@@ -135,7 +135,6 @@ type dateTimeParts struct {
 	interval                 bool
 	zone                     string
 	offset                   int64 // UTC offset in seconds
-	zoned                    bool
 }
 
 func splitTimestamp(ts int64) *dateTimeParts {
@@ -174,7 +173,7 @@ func dateToChar(env *sqlfn.Env, c sqlfn.Call, a []datum.Datum) (datum.Datum, err
 		}
 		local := timefn.ToLocal(env, v.Int())
 		m = splitTimestamp(local)
-		m.zoned, m.offset = true, (local-v.Int())/timefn.MicroSecond
+		m.offset = (local - v.Int()) / timefn.MicroSecond
 		m.zone = datum.ZoneNameAt(v.Int(), timefn.Zone(env))
 	default:
 		if timefn.Infinite(v.Int()) {

@@ -25,7 +25,7 @@ type dateReader struct {
 	weekday                                                  int // 1 is Monday
 	calendar                                                 string
 	hour, minute, second, ms, us                             int64 // ms and us are both in microseconds
-	pm, am, bc, clock12, shortYear                           bool
+	pm, bc, clock12, shortYear                               bool
 	offset                                                   int64
 	precision                                                int // fractional digits requested by FF1 to FF6
 	negative, hasZone, minus                                 bool
@@ -298,7 +298,7 @@ func (r *dateReader) field(i int) error {
 		if k < 0 {
 			return r.badName(it)
 		}
-		r.am, r.pm, r.clock12 = k == 0, k == 1, true
+		r.pm, r.clock12 = k == 1, true
 	case "AD", "BC", "A.D.", "B.C.":
 		names := []string{"AD", "BC"}
 		if len(it.field) == 4 {

@@ -28,7 +28,6 @@ const (
 	JulianDay2000  = 2451545
 	UnixEpoch      = 946684800 // seconds from 1970 to 2000
 	DaysPerMonth   = 30
-	monthsPerYear  = 12
 	secondsPerDay  = 86400
 	maxIntervalSec = math.MaxInt64 / MicroSecond
 )

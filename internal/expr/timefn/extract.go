@@ -3,6 +3,7 @@ package timefn
 import (
 	"math"
 	"math/big"
+	"slices"
 	"strings"
 	"time"
 
@@ -28,10 +29,8 @@ func canonicalUnit(name string) string {
 		{"timezone_minute", "timezone_m"}, {"week", "w", "weeks"}, {"year", "y", "years", "yr", "yrs"},
 		{"dow"}, {"doy"}, {"epoch"}, {"isodow"}, {"isoyear"},
 	} {
-		for _, s := range u {
-			if s == name {
-				return u[0]
-			}
+		if slices.Contains(u, name) {
+			return u[0]
 		}
 	}
 	return ""

@@ -144,7 +144,7 @@ func (c *ExprCache) get(ctx context.Context, b []byte) (*DecodedPushdownExpr, *p
 	if p = old; p == nil {
 		var err error
 		if p, err = decodePushdownExpr(ctx, b); err != nil {
-			return nil, AsError(err)
+			return nil, pgerror.From(err)
 		}
 	}
 	if p.bytes > maxGenerationBytes {
@@ -172,7 +172,7 @@ func (c *ExprCache) format(text string) (*datum.Format, *pgerror.Error) {
 	}
 	f, err := datum.ParseFormat(text)
 	if err != nil {
-		return nil, AsError(err)
+		return nil, pgerror.From(err)
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()

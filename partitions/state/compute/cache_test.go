@@ -80,7 +80,7 @@ func TestLargeExpressionMemoryAccounting(t *testing.T) {
 	if err != nil || budget.Taken() != taken {
 		t.Fatalf("%d bytes are reserved for two users, %d for one: %v", budget.Taken(), taken, err)
 	}
-	if _, err := c.Borrow(t.Context(), largeProgram(t, maxGenerationBytes/nodeBytes+1)); err == nil || AsError(err).Code != pgerror.OutOfMemory {
+	if _, err := c.Borrow(t.Context(), largeProgram(t, maxGenerationBytes/nodeBytes+1)); err == nil || pgerror.From(err).Code != pgerror.OutOfMemory {
 		t.Errorf("one more: %v, want 53200", err)
 	}
 	first.Return()

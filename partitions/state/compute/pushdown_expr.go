@@ -42,7 +42,6 @@ type DecodedPushdownExpr struct {
 	aggregated bool
 	// CountOnly is true if the read computes nothing but an unfiltered count(*).
 	CountOnly bool
-	partials  int // total number of values in the partial aggregate states
 	// VolatileFilter is true if Filter may return different results for the same object, as with random(). The read
 	// set then includes every scanned object, not only the accepted ones.
 	VolatileFilter bool
@@ -114,7 +113,6 @@ func decodePushdownExpr(ctx context.Context, b []byte) (*DecodedPushdownExpr, er
 		if width == 0 {
 			return nil, pgerror.New(pgerror.InternalError, "aggregate %s cannot be computed in parts", expr.FormatAggregate(a))
 		}
-		p.partials += width
 	}
 	if err := ctx.Err(); err != nil {
 		return nil, err
@@ -191,12 +189,4 @@ func (p *DecodedPushdownExpr) plainColumns() []int {
 		columns[i], sent[c.Index] = c.Index, true
 	}
 	return columns
-}
-
-// AsError converts an evaluation error into an error that can be sent to the client.
-func AsError(err error) *pgerror.Error {
-	if e := pgerror.As(err); e != nil {
-		return e
-	}
-	return pgerror.New(pgerror.InternalError, "%v", err)
 }

@@ -17,8 +17,7 @@ type Info struct {
 	Mode        command.LockMode
 	Transaction object.TransactionID // zero for a waiting command outside any transaction
 	Waiting     bool
-	Command     object.CommandID // the waiting command, if Waiting is true
-	Since       uint64           // log index at which the command was queued; 0 for a held lock
+	Since       uint64 // log index at which the command was queued; 0 for a held lock
 }
 
 // List returns up to limit locks that are held or waited for: object locks in ascending order, then range locks. It
@@ -63,7 +62,7 @@ func (l *Table) List(limit int) []Info {
 }
 
 func (w *Waiter) info(i Info) Info {
-	i.Waiting, i.Transaction, i.Command, i.Since = true, w.Transaction, w.ID, w.Position.Index
+	i.Waiting, i.Transaction, i.Since = true, w.Transaction, w.Position.Index
 	return i
 }
 

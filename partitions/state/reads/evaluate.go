@@ -97,11 +97,10 @@ func (q *WriteEvaluation) runOnce(ctx context.Context) (*command.EvaluateResult,
 	if ctx.Err() != nil {
 		return nil, ctx.Err()
 	}
-	var broken writes.StorageFailure
-	if errors.As(err, &broken) {
+	if broken, ok := errors.AsType[writes.StorageFailure](err); ok {
 		return nil, broken.Err
 	}
-	return &command.EvaluateResult{Err: compute.AsError(err)}, nil
+	return &command.EvaluateResult{Err: pgerror.From(err)}, nil
 }
 
 // run fills in answer. It returns statement errors as they are, and wraps all other errors in

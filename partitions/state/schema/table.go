@@ -1,6 +1,8 @@
 package schema
 
 import (
+	"slices"
+
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/datum"
@@ -98,11 +100,4 @@ func (t *Table) SetSystemColumns(row []datum.Datum, r objects.Record, p object.P
 }
 
 // IsKey reports whether a column is in the primary key.
-func (t *Table) IsKey(column int) bool {
-	for _, c := range t.Desc.PrimaryKey {
-		if c == column {
-			return true
-		}
-	}
-	return false
-}
+func (t *Table) IsKey(column int) bool { return slices.Contains(t.Desc.PrimaryKey, column) }

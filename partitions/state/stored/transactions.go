@@ -82,10 +82,7 @@ func AppendTransaction(dst []byte, t *Transaction) []byte {
 	}
 	dst = append(dst, byte(t.State), flags)
 	dst = binary.AppendUvarint(dst, t.Since)
-	dst = binary.AppendUvarint(dst, uint64(len(t.Participants)))
-	for _, p := range t.Participants {
-		dst = binary.AppendUvarint(dst, uint64(p))
-	}
+	dst = wire.AppendUvarints(dst, t.Participants)
 	dst = AppendTransactionID(dst, t.Owner)
 	dst = binary.AppendUvarint(dst, uint64(t.LockChunks))
 	dst = binary.AppendUvarint(dst, uint64(t.Staged))

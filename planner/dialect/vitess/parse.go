@@ -47,8 +47,7 @@ func (s *Skeleton) parse() (stmt sqlparser.Statement, err error) {
 	}()
 	stmt, err = g.ParseStrictDDL(string(s.Text))
 	if err != nil {
-		var positioned sqlparser.PositionedErr
-		if errors.As(err, &positioned) {
+		if positioned, ok := errors.AsType[sqlparser.PositionedErr](err); ok {
 			return nil, &SyntaxError{Offset: positioned.Pos - 1, HasOffset: true}
 		}
 		return nil, &SyntaxError{}

@@ -5,12 +5,7 @@ import (
 	"github.com/ssmr/ssmr/internal/datum"
 )
 
-// Compare compares two rows by the given sort keys.
-func Compare(a, b []datum.Datum, order []command.SortKey) int {
-	return compareBy(datum.Compare, a, b, order)
-}
-
-// compareBy is like Compare, with a custom function for comparing values.
+// compareBy compares two rows by the sort keys in order. It calls compare for values that are not NULL.
 func compareBy(compare func(a, b datum.Datum) int, a, b []datum.Datum, order []command.SortKey) int {
 	for _, o := range order {
 		x, y := a[o.Column], b[o.Column]

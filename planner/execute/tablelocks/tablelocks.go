@@ -11,6 +11,7 @@ import (
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/rowlocks"
+	"github.com/ssmr/ssmr/planner/execute/interrupt"
 	"github.com/ssmr/ssmr/planner/status"
 )
 
@@ -214,11 +215,8 @@ func Exclusive(ctx context.Context, by object.TransactionID, tables []object.Tab
 			err = await(ctx, users[n/8%len(users)])
 		}
 		if err == nil {
-			select {
-			case <-time.After(pause):
+			if err = interrupt.Sleep(ctx, pause); err == nil {
 				continue
-			case <-ctx.Done():
-				err = context.Cause(ctx)
 			}
 		}
 		over()
