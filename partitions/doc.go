@@ -52,10 +52,9 @@
 // The first attempt prepares all participants concurrently and does not wait for locks. If any participant hits a
 // lock, the attempt is aborted. The next attempt prepares the participants one at a time in ascending order, and
 // waits in each lock queue. There is only one no-wait attempt, because under contention more of them would just
-// block other transactions. It is skipped for objects that recently had lock conflicts. An attempt that holds locks
-// while it waits releases them after one second and restarts. It therefore never blocks others for long, including
-// a session that reads the locked objects. A transaction with a single participant takes one log entry and waits in
-// the lock queue from the start.
+// block other transactions. An attempt that holds locks while it waits releases them after one second and restarts.
+// It therefore never blocks others for long, including a session that reads the locked objects. A transaction with
+// a single participant takes one log entry and waits in the lock queue from the start.
 //
 // A large part is sent as several commands. If a participant does not respond, the client asks for the
 // transaction's state through the participant's log. If the participant is not prepared at that point, it never
