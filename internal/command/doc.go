@@ -13,5 +13,6 @@
 // By default a Read or an EvaluateRequest sees the partition's latest state. A StateView can select a pinned
 // snapshot instead, or overlay a transaction's own writes.
 //
-// The encodings are stored on disk and sent between nodes, so they can only be extended by appending.
+// The encodings are stored on disk and sent between nodes, so changing them requires a new format version (see
+// docs/formats.md).
 package command

@@ -23,10 +23,10 @@
 // written, and [DecodeRow] fills in the value that the catalog records for that case. [DecodeRow] decodes only the
 // requested columns.
 //
-// The key and self-describing encodings are stored on disk and exchanged between nodes of different versions, so
-// they may only be extended. Their decoders accept arbitrary input and fail with [ErrMalformed]. They allocate
-// memory in proportion to the input, and do not retain it unless documented otherwise. The parsers for client input
-// fail with *pgerror.Error.
+// The key and self-describing encodings are stored on disk and sent between nodes, so changing them requires a new
+// format version (see docs/formats.md). Their decoders accept arbitrary input and fail with [ErrMalformed]. They
+// allocate memory in proportion to the input, and do not retain it unless documented otherwise. The parsers for
+// client input fail with *pgerror.Error.
 //
 // # Order and equality
 //

@@ -14,9 +14,9 @@ import (
 // is evaluated when its log entry is applied. That happens on every replica and again on replay at startup, and it
 // cannot be cancelled.
 //
-// The results of these operators are therefore FROZEN: replicas that run different versions, and a replica that
-// replays an old log, must compute the same results. testdata/frozen.txt enforces this. To correct a result, remove
-// the operator from this list one release earlier. Do not add operators that need more than arithmetic, such as
+// The results of these operators are therefore part of the format: every server with the same format.Version must
+// compute the same results. testdata/frozen.txt records them. To correct a result, raise the version (see
+// docs/formats.md) and run the tests with -freeze. Do not add operators that need more than arithmetic, such as
 // time zones, case mapping or pattern matching.
 var boundedOperators = [...]struct{ operators, types string }{
 	{"= <> < <= > >= + - * / % @ & | # ~ << >>", "int2 int4 int8"},

@@ -8,6 +8,6 @@
 //	confirm, ids := d.Flag(), d.IDs()
 //	if err := d.Done(); err != nil { ... }
 //
-// The encodings are stored on disk and sent over the network, so they may only be extended at the end. The format
-// tests of packages oracle and oracle/state record their bytes.
+// The encodings are stored on disk and sent over the network, so changing them requires a new format version (see
+// docs/formats.md). The format tests of packages oracle and oracle/state record their bytes.
 package codec
