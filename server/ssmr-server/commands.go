@@ -22,7 +22,7 @@ func newRootCommand(environ []string, stdout, stderr io.Writer) *cobra.Command {
 	root := &cobra.Command{
 		Use:   "ssmr-server",
 		Short: "Run a node",
-		Long: `Run a node of ssmr, a distributed object database that speaks the PostgreSQL protocol.
+		Long: `Run a node of ssmr, a distributed database that speaks the PostgreSQL protocol.
 Without flags, this starts a single node that stores its data in ./ssmr-data.
 
 Every setting can also be given as an environment variable or in a YAML file. For example,
