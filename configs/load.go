@@ -100,8 +100,8 @@ func readFile(v *viper.Viper, file string) (map[string]*yaml.Node, error) {
 	return maps, nil
 }
 
-// parseSettings converts raw values into a validated Config. Values in maps take precedence
-// over those in v.
+// parseSettings converts raw values into a validated Config. If a setting is present in both the maps argument and
+// v, the value from maps is used.
 func parseSettings(v *viper.Viper, maps map[string]*yaml.Node, sources map[string]string) (*Config, error) {
 	c := new(Config)
 	for _, s := range settings {
@@ -177,9 +177,9 @@ func settingNames(spell func(string) string) []string {
 	return names
 }
 
-// suggest returns a hint for an unknown name: the new name if the setting was renamed, and
-// otherwise the most similar known name, if any is similar enough. spell converts a setting's name
-// to the notation that unknown and known use.
+// suggest returns a hint for an unknown setting name. The hint gives the new name if the setting was renamed, and
+// otherwise the most similar known name, if any is similar enough. The spell function converts a setting's name to
+// the notation of the other two arguments, such as that of a flag.
 func suggest(unknown string, known []string, spell func(string) string) string {
 	for old, current := range renamed {
 		if unknown == spell(old) && slices.Contains(known, spell(current)) {
@@ -188,7 +188,7 @@ func suggest(unknown string, known []string, spell func(string) string) string {
 	}
 	best, bestDistance := "", len(unknown)/2
 	for _, name := range known {
-		// The distance to a prefix is used, so that "log" leads to "log.format".
+		// Compare with the closest prefix of each name, so that "log" suggests "log.format".
 		if _, distance := spelling.Distance(strings.Trim(unknown, `"`), strings.Trim(name, `"`)); distance < bestDistance {
 			best, bestDistance = name, distance
 		}

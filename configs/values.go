@@ -29,7 +29,7 @@ type binding struct {
 // errInvalidValue is returned by the parsers. The caller adds the setting's name and its valid values.
 var errInvalidValue = errors.New("invalid value")
 
-// bind returns a binding that parses and formats the field selected by the given function.
+// bind returns a binding for one field of Config. The field function returns a pointer to that field.
 func bind[T any](typeName, allowed string, field func(*Config) *T, parse func(*T, any) error, format func(T) string) binding {
 	return binding{
 		typeName: typeName,
@@ -241,7 +241,8 @@ func setDuration(dst *time.Duration, raw any, low, high time.Duration) error {
 	return nil
 }
 
-// sizeUnits lists the units that a size may have. formatSize uses the first unit that divides the size.
+// sizeUnits lists the units that a size may have. The order matters: formatSize uses the first unit that divides the
+// size evenly.
 var sizeUnits = []struct {
 	name  string
 	bytes int64

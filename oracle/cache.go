@@ -250,8 +250,9 @@ func (c *Cache) Assign(ctx context.Context, assignments []catalog.LocationAssign
 	return expandResults(locations, of, nil)
 }
 
-// Assigned caches the locations of assignments from Cache.Entries that were granted as requested, all with the
-// given version. The assignments of a large statement do not evict other cache entries.
+// Assigned caches the locations of assignments that the oracle granted as requested, all with the given version. The
+// assignments must be a result of Cache.Entries. If there are more than largeStatement, they do not evict other
+// cache entries.
 func (c *Cache) Assigned(assignments []catalog.LocationAssignment, version object.LocationVersion) {
 	admission := locationcache.AdmitAlways
 	if len(assignments) > largeStatement {
@@ -309,7 +310,8 @@ func (c *Cache) applyUpdates(updates []state.LocationUpdate) {
 		case u.Released:
 			c.locations.Forget(u.ID, u.Location.Version)
 		case u.PinnedAtHome:
-			// A node that deletes the object must know that there is a directory entry to release.
+			// Cache the pinned location, because a node that deletes the object must know that it has a directory
+			// entry to release.
 			c.locations.Learn(u.ID, u.Location, false, locationcache.AdmitAlways)
 		case t != nil && t.Placement.Static && snap.Home(t, u.ID).Partition == u.Location.Partition:
 			// The object is back at its home. Keeping a versioned location is still correct, and prevents older

@@ -51,9 +51,11 @@ func (c *Cache) Current(ctx context.Context) error {
 // transaction that is itself committing and needs to locate objects.
 func (c *Cache) RefreshPlaces(ctx context.Context) error { return c.fetchCatalog(ctx, true) }
 
-// AwaitInstalled waits until all partitions have the table descriptors in Catalog. A transaction's descriptors are
-// published before the partitions receive them. AwaitInstalled calls the oracle once per catalog version. It times
-// out after a second, because the caller may not need the lagging partition.
+// AwaitInstalled waits until all partitions have the table descriptors in Catalog. The wait is needed because the
+// oracle publishes a transaction's descriptors before the partitions receive them.
+//
+// It calls the oracle once per catalog version. It gives up after a second, because the caller may not need the
+// partition that is lagging.
 func (c *Cache) AwaitInstalled(ctx context.Context) {
 	version := c.Catalog().Version
 	if c.installed.Load() >= version {
@@ -253,8 +255,8 @@ func (c *Cache) cancelMoves(ctx context.Context, request *catalog.MoveRequest) {
 const cancelMoveTimeout = 2 * time.Second
 
 // learnMoved updates the cache for objects that this node has just moved, because the client's next statement may
-// run before the update stream delivers the new locations. It asks the oracle only if the stale ids fit into one
-// call.
+// run before the update stream delivers the new locations. It fetches the outdated locations from the oracle, unless
+// there are too many for one call.
 func (c *Cache) learnMoved(ctx context.Context, request *catalog.MoveRequest, results []catalog.MoveResult) {
 	snap := c.Catalog()
 	var behind []object.ID

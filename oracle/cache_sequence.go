@@ -17,7 +17,8 @@ import (
 const (
 	initialBlockSize = 32   // values in the first block that a node reserves
 	maxBlockSize     = 4096 // maximum number of values that a node prefetches
-	// smallSequenceValues is the size up to which a sequence's values are not prefetched.
+	// smallSequenceValues is the number of values up to which a sequence counts as small. Nodes do not prefetch the
+	// values of a small sequence.
 	smallSequenceValues = 1 << 16
 	// maxSequences limits the number of sequences for which a node caches blocks.
 	maxSequences = 4096
@@ -184,8 +185,8 @@ func (c *Cache) RestartSequence(ctx context.Context, id object.OID, to catalog.S
 	})
 }
 
-// awaitLeases waits until other nodes' leases on invalidated sequence blocks have expired. holder identifies the
-// cache that reserved the blocks.
+// awaitLeases waits until other nodes' leases on invalidated sequence blocks have expired. The holder argument
+// identifies the cache that reserved the blocks. There is no wait if it is 0 or this node's own cache.
 func (c *Cache) awaitLeases(ctx context.Context, holder uint64) error {
 	if holder == 0 || holder == c.sequences.holder {
 		return nil

@@ -37,8 +37,8 @@ type CatalogTxn struct {
 	createdTables []object.TableID // ids of all new tables, placement groups and grouped index tables, even if dropped since
 	// ownTables has the latest descriptors of the tables that this transaction holds exclusively.
 	ownTables map[object.TableID]*catalog.Table
-	// next and end delimit the claimed OIDs and versions that later steps may use. changes counts the table changes
-	// made by steps; that many versions are kept in reserve for Undo.
+	// The OIDs and versions from next up to end are claimed but still unused. The changes field counts the table
+	// changes that the steps have made. One claimed version is kept in reserve for each, because Undo may need it.
 	next, end state.IDCounters
 	changes   int
 	bytes     int64
@@ -127,9 +127,10 @@ func errConcurrentSchemaChange() error {
 }
 
 // conflictsWithEnumRename reports whether a table or domain could be left with an enum label that no longer exists.
-// Renaming a label rewrites only the tables and domains that the renaming transaction can see. There is a conflict
-// if a concurrent rename missed this transaction's changes, or if this transaction's rename missed concurrent
-// changes.
+// Renaming a label rewrites only the tables and domains that the renaming transaction can see.
+//
+// There is therefore a conflict in two cases: another transaction renamed a label while this one had uncommitted
+// changes, or this transaction renames a label and another one has changed a table or domain in the meantime.
 func (d *CatalogTxn) conflictsWithEnumRename(public, next *catalog.Snapshot) bool {
 	if public.Relabelled(d.published) {
 		return len(d.steps) > 0
@@ -387,9 +388,11 @@ func retarget(m *state.SchemaRequest, held []catalog.TableRef, now *catalog.Snap
 // Mark returns a savepoint for Undo.
 func (d *CatalogTxn) Mark() int { return len(d.steps) }
 
-// Undo rolls back the changes made since mark, and returns the value that identifies the same savepoint from now
-// on. Claimed tables and names stay claimed. Partitions may have seen the rolled-back descriptors, so affected
-// tables that still exist get a new version to replace them.
+// Undo rolls back the changes made since the savepoint mark. It returns a new mark, which the caller must use for
+// that savepoint from now on. Claimed tables and names stay claimed.
+//
+// Partitions may have seen the rolled-back descriptors. Each affected table that still exists therefore gets a new
+// version, which supersedes them.
 func (d *CatalogTxn) Undo(mark int) int {
 	undone := d.steps[mark:]
 	d.steps = slices.Clip(d.steps[:mark])

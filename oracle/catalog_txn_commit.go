@@ -30,12 +30,13 @@ const (
 	maxPrepares = 100
 )
 
-// Prepare logs the transaction's catalog changes at the oracle, which guarantees that they can be published. If
-// alone is set, the transaction writes nothing else and Prepare also commits it. Otherwise Prepare returns a
-// decision table, and the transaction commits by creating that table's object (catalog.Decision). The caller must
-// then call Commit, Rollback or Abandon.
+// Prepare logs the transaction's catalog changes at the oracle, which guarantees that they can be published. If the
+// transaction writes nothing but catalog changes, pass true for alone, and Prepare also commits it. Otherwise
+// Prepare returns a decision table. The transaction commits by creating that table's object (catalog.Decision), and
+// the caller must then call Commit, Rollback or Abandon.
 //
-// 40001 and the SQLSTATEs of schema changes mean that the transaction did not take effect and never will.
+// If the error is 40001 or the SQLSTATE of a rejected schema change, the transaction did not take effect and never
+// will.
 func (d *CatalogTxn) Prepare(ctx context.Context, alone bool) (decision *catalog.Table, err error) {
 	if !alone && d.decision == 0 {
 		if err := d.claim(ctx, state.ClaimRequest{First: !d.claimed.Load(), OIDs: 1}); err != nil {
@@ -80,8 +81,8 @@ func (d *CatalogTxn) Prepare(ctx context.Context, alone bool) (decision *catalog
 		WithDetail("The transaction did not take effect.")
 }
 
-// Commit publishes the prepared changes. If the oracle is unreachable, it later discovers by itself that the
-// transaction committed.
+// Commit publishes the prepared changes. If the oracle is unreachable now, it finds out later from the decision
+// table that the transaction committed.
 func (d *CatalogTxn) Commit(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), finalizeTimeout)
 	defer cancel()
@@ -107,7 +108,8 @@ func (d *CatalogTxn) Abandon() {
 	d.c.catalogTxns.unregister(d)
 }
 
-// finalize commits or aborts a catalog transaction at the oracle. Pass invalidated to awaitLeases.
+// finalize commits or aborts a catalog transaction at the oracle. The result identifies the caches whose sequence
+// blocks were invalidated, and should be passed to awaitLeases.
 func (c *Cache) finalize(ctx context.Context, m *state.FinalizeCatalogTxn) (invalidated uint64, err error) {
 	req, err := json.Marshal(m)
 	if err != nil {

@@ -122,7 +122,8 @@ func (c *Client) call(ctx context.Context, method uint16, req []byte) ([]byte, e
 		switch {
 		case errors.As(err, &notLeader):
 			c.setLeader(notLeader.Leader)
-			// Follow a redirect immediately, but back off after two in a row to avoid a redirect loop.
+			// Follow a redirect immediately. If it is the second in a row, back off first, in case the redirects
+			// form a loop.
 			if redirected = !redirected && notLeader.Leader != "" && notLeader.Leader != node; redirected {
 				continue
 			}
@@ -239,8 +240,8 @@ func (c *Client) schema(ctx context.Context, m *state.SchemaRequest) (*schemaRep
 	}
 }
 
-// unknownOutcome converts an error that leaves the outcome of an operation unknown into 40003. logged means that
-// the oracle has already started the operation, in which case 57P03 also leaves the outcome unknown.
+// unknownOutcome returns 40003 if err leaves the outcome of an operation unknown, and otherwise returns err. Set
+// logged if the oracle has already started the operation. In that case 57P03 also leaves the outcome unknown.
 func unknownOutcome(err error, logged bool, what string) error {
 	if e := pgerror.As(err); e != nil && (e.Code != pgerror.CannotConnectNow || !logged && !errors.Is(err, errAmbiguousResult)) {
 		return err

@@ -8,9 +8,11 @@ import (
 )
 
 // A large placement group is copied in steps, and its old copy is discarded in steps. The steps run in the
-// background but compete with clients for the machines. If the CPUs are busy, each step is followed by a pause of
-// up to pauseFactor times its duration. Clients lose about three times the fraction of time that the steps take,
-// because the stores flush and compact more often.
+// background but compete with clients for the machines. If the CPUs are busy, each step is followed by a pause of up
+// to pauseFactor times its duration.
+//
+// The pauses are long because the steps also make the stores flush and compact more often. If the steps take a given
+// fraction of the time, clients slow down by about three times that fraction.
 const (
 	// stepRows is the number of rows per step, which takes a few milliseconds on each replica. A placement group
 	// with no more rows than this moves in one step.
@@ -22,10 +24,10 @@ const (
 	// maxStepGap.
 	pauseHalfLife = 30 * time.Minute
 	maxStepGap    = time.Minute
-	// A placement group whose rows are updated faster than they are copied would never arrive either. Pauses
-	// therefore also halve after every stepsPerHalving catch-up steps. While those steps make progress, pauses
-	// halve at most maxHalvingsWithProgress times, because the group's writers would queue up behind back-to-back
-	// steps.
+	// A placement group would also never arrive if its rows were updated faster than they are copied. Pauses
+	// therefore also halve after every stepsPerHalving catch-up steps. As long as the copy is making progress, they
+	// halve at most maxHalvingsWithProgress times, because back-to-back steps would make the group's writers queue
+	// up.
 	stepsPerHalving         = 16
 	maxHalvingsWithProgress = 2
 )
@@ -49,8 +51,9 @@ func (p *copyThrottle) switched() {
 	p.catchUpSteps = 0
 }
 
-// copyRows returns the row limit for the next copy step. Catch-up steps read each row from a different block,
-// possibly from disk, while the log waits. They therefore get a lower limit, unless they have stalled repeatedly.
+// copyRows returns the row limit for the next copy step. A catch-up step reads each row from a different block,
+// possibly from disk, and blocks the log meanwhile. Catch-up steps therefore get a lower limit, unless the copy has
+// stalled repeatedly.
 func (p *copyThrottle) copyRows() uint32 {
 	p.mu.Lock()
 	defer p.mu.Unlock()

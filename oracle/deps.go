@@ -15,9 +15,11 @@ type Partitions interface {
 	// Execute sends a command to a partition. It returns a *command.DepartResult for a *command.Depart, and a
 	// *command.Result or nil for all other commands.
 	Execute(ctx context.Context, p object.PartitionID, body command.Body) (any, error)
-	// MoveInOneEntry moves placement groups from one partition to another in a single step, if the partitions support it.
-	// It returns the result of the Depart, without rows. A nil result means that a single step is not possible, at
-	// least for now. The caller must then send Depart and Arrive, even if the transfer has already happened.
+	// MoveInOneEntry moves placement groups from one partition to another in a single step, if the partitions
+	// support it. It returns the result of the Depart, without rows.
+	//
+	// If the result is nil, the caller must fall back to sending Depart and Arrive. Either a single step is not
+	// possible at the moment, or its outcome is unknown. The fallback is safe even if the groups have already moved.
 	MoveInOneEntry(ctx context.Context, from object.PartitionID, depart *command.Depart) (*command.DepartResult, error)
 	// Read starts a read, and Next fetches its next chunk.
 	Read(ctx context.Context, p object.PartitionID, read *command.Read) (*command.ReadChunk, error)

@@ -112,8 +112,8 @@ func (d *driver) run() {
 	}
 }
 
-// start runs a task in the background, unless a task with the same name is running or limit tasks of the same kind
-// are.
+// start runs a task in the background. It does nothing if a task with the same name is already running, or if the
+// number of running tasks of this kind has reached limit.
 func (d *driver) start(kind byte, name string, limit int, task func()) {
 	d.mu.Lock()
 	defer d.mu.Unlock()

@@ -9,10 +9,12 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 )
 
-// A range scan needs an instant at which none of its objects is in transit. After batches have been in transit
-// continuously for maxTransitPeriod, new departures wait until those batches arrive, and then for transitPause. If
-// the batches do not arrive within drainTimeout (one may be waiting for a transaction), departures resume and
-// draining is not attempted again for drainRetryDelay.
+// A range scan needs an instant at which none of its objects is in transit. If batches have been in transit without
+// a break for maxTransitPeriod, new departures are therefore blocked. They resume transitPause after the last batch
+// has arrived.
+//
+// A batch may be slow to arrive because it is waiting for a transaction. If the batches have not arrived after
+// drainTimeout, departures resume anyway and are not blocked again for drainRetryDelay.
 const (
 	maxTransitPeriod = 200 * time.Millisecond
 	transitPause     = 20 * time.Millisecond

@@ -14,8 +14,9 @@ import (
 	"github.com/ssmr/ssmr/oracle/state"
 )
 
-// move moves a batch from its source to its destination. The departure, the arrival and the finishing log command
-// are idempotent by the batch's version, because a previous leader may already have executed some of them.
+// move moves a batch from its source to its destination. A previous leader may already have executed the departure,
+// the arrival or the finishing log command. Repeating them is safe, because the batch's version identifies
+// duplicates.
 func (d *driver) move(b state.MoveBatch) {
 	d.setActive(b.Move, true)
 	defer d.setActive(b.Move, false)

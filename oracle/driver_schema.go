@@ -85,9 +85,9 @@ func (d *driver) fence(j *state.SchemaJob) bool {
 	return true
 }
 
-// sendDescriptors installs the descriptors of tables on all partitions and drops the tables in dropped. It includes
-// the hidden tables that store index entries, because a query that has already returned rows cannot restart if a
-// partition lacks a descriptor.
+// sendDescriptors installs the descriptors of tables on all partitions, and tells the partitions to drop the tables
+// listed in dropped. It also installs the hidden tables that store index entries. A query that found such a
+// descriptor missing could not restart if it had already returned rows.
 func (d *driver) sendDescriptors(what string, j *state.SchemaJob, tables, dropped []*catalog.Table) bool {
 	return d.forAllPartitions(what, d.liveJob(j), func(p object.PartitionID) error {
 		if err := forTablesConcurrently(tables, func(t *catalog.Table) error {
@@ -108,8 +108,8 @@ func (d *driver) sendDescriptors(what string, j *state.SchemaJob, tables, droppe
 	})
 }
 
-// forTablesConcurrently calls each for every table, parallelTables at a time, so that the resulting commands can
-// share a log entry.
+// forTablesConcurrently calls the given function for every table. It runs parallelTables calls at a time, so that
+// the resulting commands can share a log entry.
 func forTablesConcurrently(tables []*catalog.Table, each func(*catalog.Table) error) error {
 	for some := range slices.Chunk(tables, parallelTables) {
 		errs := make([]error, len(some))
@@ -182,8 +182,8 @@ func wholeTableSpan(t object.TableID) []command.Span {
 	return []command.Span{{Start: object.NewID(t, nil), End: object.NewID(t+1, nil)}}
 }
 
-// scan reads the objects of a fenced table in one partition, filtered and projected by program. It passes each
-// chunk to rows until that function returns false.
+// scan reads the objects of a fenced table in one partition, filtered and projected by the given pushed-down
+// expression. It passes each chunk to the rows callback, and stops early if the callback returns false.
 func (d *driver) scan(ctx context.Context, p object.PartitionID, t *catalog.Table, program *command.PushdownExpr, limit int64, rows func(rows [][]byte) (bool, error)) error {
 	read := &command.Read{Table: t.ID, Schema: t.Version, Spans: wholeTableSpan(t.ID), PushdownExpr: command.EncodePushdownExpr(program), Limit: limit}
 	chunk, err := d.partitions.Read(ctx, p, read)

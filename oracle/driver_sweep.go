@@ -71,8 +71,8 @@ func (s *directorySweeper) sweep() {
 	}
 }
 
-// allGroupIDs returns the ids of all the given placement groups. The release itself checks whether a group is
-// empty, which is no more expensive than checking beforehand.
+// allGroupIDs returns the ids of the given placement groups, without checking which of them are empty. The release
+// makes that check anyway, and a separate check beforehand would cost as much.
 func allGroupIDs(_ object.PartitionID, _ *catalog.Table, groups []state.DirectoryItem) []object.ID {
 	ids := make([]object.ID, len(groups))
 	for i := range groups {

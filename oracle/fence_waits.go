@@ -67,8 +67,8 @@ func (w *fenceWaitGraph) add(wait FenceWait) {
 }
 
 // addUnlessDeadlock records that a claim is waiting for another catalog transaction. If the wait would close a
-// cycle, it returns a deadlock error and removes the wait before unlocking. Otherwise the transactions at both ends
-// of the cycle could be aborted.
+// cycle, it returns a deadlock error and does not keep the wait. Checking and removing the wait under one lock
+// ensures that only one transaction in the cycle is aborted.
 func (w *fenceWaitGraph) addUnlessDeadlock(wait FenceWait) *pgerror.Error {
 	w.mu.Lock()
 	defer w.mu.Unlock()

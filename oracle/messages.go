@@ -36,8 +36,8 @@ const (
 // streamUpdates names the stream on which nodes receive location and catalog updates.
 const streamUpdates = "oracle-updates"
 
-// locateRequest asks for the locations of objects. If confirm is set, locations below the version floor get new
-// versions, so that partitions accept commands that carry them.
+// locateRequest asks for the locations of objects. If confirm is set, the oracle first gives a new version to each
+// location whose version is below the version floor. Partitions would reject commands that carry the old version.
 type locateRequest struct {
 	confirm bool
 	ids     []object.ID

@@ -70,7 +70,7 @@ func (b *moveBudgets) take(t *catalog.Table, bytes int64) (budgetCharge, bool) {
 	return charged, true
 }
 
-// refund returns the charges for moves that were not started to their tables' budgets.
+// refund returns each charge to its table's budget if the corresponding move was not started.
 func (b *moveBudgets) refund(charged []budgetCharge, answers []state.BeginMoveResult) {
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -83,9 +83,11 @@ func (w *pendingMoveRequest) partitions(m *state.Machine) []object.PartitionID {
 	return append([]object.PartitionID{w.request.To}, m.BatchPartitions(maps.Keys(w.byBatch))...)
 }
 
-// skipBusy reports busy ids as Locked if a placement policy made the request, so that the policy retries them
-// later. A large placement group can be busy for minutes and would delay the policy's other moves. busy is called
-// with each index into todo. The result is true if any id was skipped.
+// skipBusy removes the busy ids from w.todo and sets their result to Locked, but only if a placement policy made the
+// request. The policy retries them later. Waiting instead would delay its other moves, because a large placement
+// group can be busy for minutes.
+//
+// The busy callback takes an index into w.todo. skipBusy reports whether it removed any id.
 func (w *pendingMoveRequest) skipBusy(busy func(n int) bool) bool {
 	if !state.RequestedByPolicy(&w.request.Origin) {
 		return false
@@ -102,12 +104,13 @@ func (w *pendingMoveRequest) skipBusy(busy func(n int) bool) bool {
 	return len(w.todo) < len(todo)
 }
 
-// maxRequestBatches limits the batches per request and source, regardless of row size. Objects that do not fit into
-// a departure continue in a follow-up batch.
+// maxRequestBatches limits the number of batches that one request creates for a source partition, even if that makes
+// the batches exceed their target size in bytes. Objects that do not fit into a batch's departure move in a
+// follow-up batch.
 const maxRequestBatches = 64
 
-// proposeMoves logs the moves of all ids in w.todo, or of none if any id is busy. A placement policy's request
-// instead proceeds without the ids that are already in another batch.
+// proposeMoves logs the moves of the ids in w.todo. If any id is busy, no move starts. The exception is a request
+// from a placement policy: it skips the ids that are already in another batch and moves the rest.
 func (s *Service) proposeMoves(ctx context.Context, w *pendingMoveRequest) error {
 	if len(w.todo) == 0 {
 		return nil
@@ -163,8 +166,9 @@ func (s *Service) handleCancelMoves(ctx context.Context, req []byte) ([]byte, er
 	return nil, err
 }
 
-// verifyPinnedIDs starts a release for the ids whose directory entry was just created by a pin. The release removes
-// the entries of ids that have no object. If it fails, the sweeper eventually removes them.
+// verifyPinnedIDs cleans up after pins of objects that do not exist. It starts a release for each id whose directory
+// entry was just created by a pin. The release removes the entry only if the id has no object. If the release fails,
+// the sweeper eventually removes such entries.
 func (s *Service) verifyPinnedIDs(ctx context.Context, ids []object.ID, answers []state.BeginMoveResult) {
 	var c state.BeginReleases
 	for n := range answers {

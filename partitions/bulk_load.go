@@ -13,10 +13,10 @@ import (
 // participantState.
 var errNotStaged = errors.New("a participant could not stage part of the bulk load")
 
-// runBulkLoad makes one commit attempt for a transaction with a bulk load. First the participants stage their parts
-// and lock the bulk load's key ranges, one at a time. Then they stage the rows concurrently. Finally, one more
-// command prepares each participant. The transaction cannot commit before that command is sent, whatever the
-// outcome of the earlier ones.
+// runBulkLoad makes one commit attempt for a transaction with a bulk load. It has three phases. First, one
+// participant after another stages its part of the transaction and locks the bulk load's key ranges. Then all
+// participants stage the loaded rows concurrently. Finally, each participant receives a last command that prepares
+// it. Until those last commands are sent, the transaction cannot commit, whatever the outcome of the earlier ones.
 func (x *txnCoordinator) runBulkLoad(ctx context.Context, l *command.BulkLoad) ([]*command.Vote, error) {
 	x.register()
 	x.bulkLoadSpans = l.Spans
@@ -36,8 +36,9 @@ func (x *txnCoordinator) runBulkLoad(ctx context.Context, l *command.BulkLoad) (
 	return votes, failure
 }
 
-// lockBulkLoad sends each participant its part, then locks the bulk load's key ranges there. The part goes first so
-// that the key ranges that the transaction read are validated before they contain the loaded rows.
+// lockBulkLoad sends each participant its part of the transaction, and then locks the bulk load's key ranges there.
+// The part is sent first, so that the transaction's range reads are validated before the loaded rows appear in those
+// ranges.
 func (x *txnCoordinator) lockBulkLoad() error {
 	for i := range x.states {
 		s := &x.states[i]
@@ -86,8 +87,8 @@ func (x *txnCoordinator) stageBulkLoad(parts []command.ParticipantPart) ([]*comm
 	return votes, nil
 }
 
-// sendNonFinal sends a participant a Prepare that more commands will follow. It returns nil if the attempt cannot
-// continue.
+// sendNonFinal sends a participant a Prepare that is not the last one of the transaction, and returns the vote. It
+// returns nil if the attempt cannot continue.
 func (x *txnCoordinator) sendNonFinal(s *participantState, b *command.Prepare) *command.Vote {
 	if x.ctx.Err() != nil {
 		s.err = x.c.notExecuted(x.ctx, s.partition)

@@ -19,8 +19,9 @@ const (
 )
 
 // resolveAmbiguous determines the outcome of a command after the caller's context has ended. If the command is
-// waiting for locks, it is canceled. Otherwise it is resent, which returns its original outcome. If the outcome is
-// still unknown after ClientConfig.GracePeriod, resolveAmbiguous returns the original error, unanswered.
+// waiting for locks, it is canceled. Otherwise it is resent, and the partition replies with the original outcome.
+// The unanswered argument is the error of the interrupted call. It is returned if the outcome is still unknown after
+// ClientConfig.GracePeriod.
 func (c *Client) resolveAmbiguous(ctx context.Context, r *leaderRouter, k *commandCall, unanswered error) (any, error) {
 	switch k.body.(type) {
 	case *command.Write, *command.Prepare:

@@ -46,8 +46,8 @@ type Client struct {
 	randMu sync.Mutex // guards cfg.Rand
 }
 
-// maxAsyncCalls limits the concurrent fire-and-forget RPCs, such as those of CloseCursor. Further calls are
-// dropped, and the remote cursor expires after its idle timeout.
+// maxAsyncCalls limits the concurrent fire-and-forget RPCs, such as those of CloseCursor. Further calls are dropped.
+// If a CloseCursor is dropped, the remote cursor expires after its idle timeout.
 const (
 	maxAsyncCalls = 64
 	closeTimeout  = 2 * time.Second
@@ -214,7 +214,8 @@ func validPart(part *command.TransactionPart) bool {
 	return true
 }
 
-// sendToNode sends the command to one node. conclusive means that an earlier attempt may already be in the log.
+// sendToNode sends the command to one node. Set conclusive if an earlier attempt may already be in the log, so that
+// the leader replies only with an outcome from the log (see replica.execute).
 func (c *Client) sendToNode(ctx context.Context, node object.NodeID, k *commandCall, conclusive bool) (any, error) {
 	if node == c.node && c.service != nil {
 		return c.service.execute(ctx, node, k.p, k.request[k.commandOffset:], k.body, conclusive)
@@ -316,7 +317,8 @@ func (c *Client) Close() error {
 	return nil
 }
 
-// errPartialWrite adds to cause the number of objects that a Write over spans changed before it failed.
+// errPartialWrite returns cause with an added detail that says how many objects a Write over spans changed before it
+// failed. If it changed none, cause is returned as is.
 func errPartialWrite(cause *pgerror.Error, changed int64) *pgerror.Error {
 	if changed == 0 {
 		return cause

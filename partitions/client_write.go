@@ -42,9 +42,9 @@ func (c *Client) Write(ctx context.Context, p object.PartitionID, w *command.Wri
 
 var errStop = pgerror.New(pgerror.ProgramLimitExceeded, "stop")
 
-// WriteEach is like Write, but passes the result of every batch to each, so that RETURNING rows need not be
-// buffered. If each returns an error, WriteEach stops and returns it. Batches that were already executed are not
-// rolled back.
+// WriteEach is like Write, but passes the result of every batch to a callback, so that RETURNING rows need not be
+// buffered. If the callback returns an error, WriteEach stops and returns that error. Batches that were already
+// executed are not rolled back.
 func (c *Client) WriteEach(ctx context.Context, p object.PartitionID, w *command.Write, each func(*command.Result) error) error {
 	parts := []command.ParticipantPart{{Partition: p, Part: command.TransactionPart{Writes: []*command.Write{w}}}}
 	if len(w.Targets) > 1 && !fitsOneEntry(parts) {
@@ -88,8 +88,8 @@ func (c *Client) WriteEach(ctx context.Context, p object.PartitionID, w *command
 	}
 }
 
-// minReevaluations is how often a batch is sent again even if retryTimeout has passed. A single attempt can take
-// longer than that, because it may wait for locks.
+// minReevaluations is the number of times that a batch may be resent regardless of retryTimeout. The timeout alone
+// is not enough, because a single attempt can exceed it while waiting for locks.
 const minReevaluations = 16
 
 var errEvaluationStale = errors.New("the leader's evaluation of the command was repeatedly stale")

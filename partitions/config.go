@@ -69,12 +69,14 @@ type Config struct {
 	// HoldTime is the longest time that a leader withholds new writes while the other partitions of a snapshot are
 	// being pinned. Default: 50 ms.
 	HoldTime time.Duration
-	// RecoverAfter is how long a leader waits before it recovers a transaction or releases a session's locks,
-	// unless their node confirms that they are still active. Default: 3 s.
+	// RecoverAfter is how long a leader waits before it recovers a pending transaction or releases a session's
+	// locks. The leader does neither as long as the node that runs the transaction or session confirms that it is
+	// still active. Default: 3 s.
 	RecoverAfter time.Duration
-	// CheckAssign returns an error unless command is an oracle command that assigns locations to IDs. Such a
-	// command may share a log entry with commands for partitions in the oracle's Raft group (see
-	// Client.AssignAndCreate). If CheckAssign is nil, these requests from other nodes are rejected.
+	// CheckAssign returns an error unless its argument is an encoded oracle command that assigns locations to IDs.
+	// Such a command may share a log entry with commands for partitions in the oracle's Raft group (see
+	// Client.AssignAndCreate). If CheckAssign is nil, requests from other nodes that contain an oracle command are
+	// rejected.
 	CheckAssign func(command []byte) error
 	// DisableLeaderLocality keeps Raft groups with their current leader. By default, a leader transfers leadership
 	// to the node that sends most commands.

@@ -26,7 +26,7 @@ const lockHolderTimeout = time.Second
 // errOutcomeExpired means that a partition no longer remembers the outcome of a command.
 var errOutcomeExpired = errors.New("partition no longer has the outcome of the command")
 
-// txnCoordinator coordinates one commit attempt. It performs the I/O for the steps that an twophase.Attempt returns.
+// txnCoordinator coordinates one commit attempt. It performs the I/O for the steps that a twophase.Attempt returns.
 type txnCoordinator struct {
 	c            *Client
 	id           object.TransactionID
@@ -91,7 +91,8 @@ func (x *txnCoordinator) begin(a *twophase.Attempt) {
 	x.report(func(*twophase.Attempt) {})
 }
 
-// report calls f under the lock to pass an event to the attempt, and then starts the resulting steps.
+// report passes an event to the twophase.Attempt by calling f with x.mu held. It then starts the steps that result
+// from the event.
 func (x *txnCoordinator) report(f func(*twophase.Attempt)) {
 	var buf [8]twophase.Step
 	x.mu.Lock()
@@ -274,7 +275,7 @@ func (x *txnCoordinator) resolve(p object.PartitionID) {
 	}
 }
 
-// giveUp unblocks await even though the transaction is undecided or still holds locks.
+// giveUp makes x.await return, even though the transaction is undecided or still holds locks.
 func (x *txnCoordinator) giveUp() {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -323,8 +324,9 @@ func (x *txnCoordinator) await(ctx context.Context) ([]*command.Vote, error) {
 	return nil, err
 }
 
-// votes returns the votes in the order of the parts. A missing vote is replaced by a command.Aborted rejection.
-// failure is the first error that missing returns for such a participant. The caller holds x.mu.
+// votes returns the votes in the order of the parts. For a participant that has not voted, it substitutes a
+// command.Aborted rejection and calls the missing callback. It also returns the first error from that callback. The
+// caller holds x.mu.
 func (x *txnCoordinator) votes(missing func(*participantState) error) (votes []*command.Vote, failure error) {
 	votes = make([]*command.Vote, len(x.states))
 	for i := range x.states {

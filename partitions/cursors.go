@@ -35,7 +35,7 @@ type readCursor struct {
 }
 
 // unaccountedCursorBytes is how much memory an idle cursor may use without charging the budget. Most cursors use
-// less. So many of them fit that a client reaches the limits of its own session first.
+// less, so a client that opens many of them reaches the limits of its own session before it exhausts the budget.
 const unaccountedCursorBytes = 16 << 10
 
 // reserveMemory charges the budget for the memory that the query retains between chunks.

@@ -10,8 +10,9 @@ import (
 	"github.com/ssmr/ssmr/internal/replication"
 )
 
-// linearizableRead calls pin on the latest state. It uses the leader's lease or, if following is set, a follower
-// that is known to be up to date.
+// linearizableRead calls the pin callback once the replica has the latest state. If following is false, the replica
+// must be the leader, and the read relies on its lease. If following is true, the replica may be a follower that is
+// confirmed to be up to date.
 func (r *replica) linearizableRead(ctx context.Context, following bool, pin func() error) error {
 	if following {
 		return r.group.ReadOnFollower(ctx, pin)
@@ -19,8 +20,9 @@ func (r *replica) linearizableRead(ctx context.Context, following bool, pin func
 	return r.group.Read(ctx, pin)
 }
 
-// confirmLeadership fails unless this replica still leads. It is called after a read has seen a state that may be
-// newer than the one pinned by linearizableRead.
+// confirmLeadership fails unless this replica is still the leader. It is called after a read has seen a state that
+// may be newer than the one pinned by linearizableRead. A follower read cannot be confirmed in this way, and always
+// fails with replication.ErrBehind.
 func (r *replica) confirmLeadership(ctx context.Context, following bool) error {
 	if following {
 		return replication.ErrBehind
@@ -36,8 +38,9 @@ type pinnedComputation[T any] interface {
 	Close()
 }
 
-// computeOnLatestState runs the computation that begin creates on the latest state. If it is rejected with
-// command.NotArrived, it is run again whenever awaited objects arrive, unless noWait is set.
+// computeOnLatestState creates a computation with the begin callback and runs it on the latest state. If the
+// computation is rejected with command.NotArrived, it is repeated whenever awaited objects arrive, unless noWait is
+// set.
 func computeOnLatestState[T any](ctx context.Context, r *replica, following, noWait bool, begin func() pinnedComputation[T], getRejection func(*T) *command.Rejection) (out *T, err error) {
 	compute := func() (awaited bool, err error) {
 		q := begin()
@@ -92,8 +95,9 @@ func (r *replica) evaluateOnce(ctx context.Context, e *command.EvaluateRequest, 
 		func(out *command.EvaluateResult) *command.Rejection { return out.Rejection })
 }
 
-// evaluateForProposal evaluates a Write on the leader so that its effects can be proposed. locked means that the
-// transaction has already locked the affected objects. The memory for the result rows is charged to held.
+// evaluateForProposal evaluates a Write on the leader so that its effects can be proposed. Set locked if the
+// transaction has already locked the affected objects. The memory for the result rows is charged to the given
+// reservation.
 func (r *replica) evaluateForProposal(ctx context.Context, e *command.EvaluateRequest, held *memory.Reservation, noWait, locked bool) (*command.EvaluateResult, error) {
 	begin := r.machine.Evaluate
 	if locked {

@@ -185,7 +185,7 @@ func (c *Client) flushFinalizers() {
 // shutdownFlushKey is a context key that marks RPCs which are allowed after the client is closed.
 type shutdownFlushKey struct{}
 
-// flushForgets makes the queued forgets go out even though no commit or abort is queued.
+// flushForgets forces the queued requests to forget transactions to be sent, even if no commit or abort is queued.
 func (d *txnFinalizer) flushForgets() {
 	d.mu.Lock()
 	defer d.mu.Unlock()

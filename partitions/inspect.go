@@ -20,7 +20,8 @@ type Transaction struct {
 	ID        object.TransactionID     `json:"id"`
 	Partition object.PartitionID       `json:"partition"`
 	State     command.TransactionState `json:"state"`
-	// Owner is the session transaction whose row locks do not block this one. It is zero if there is none.
+	// Owner is the session's transaction on whose behalf this transaction runs, or zero if there is none. The row
+	// locks of Owner do not block this transaction.
 	Owner        object.TransactionID   `json:"owner"`
 	Participants []object.PartitionID   `json:"participants,omitempty"`
 	Waiting      bool                   `json:"waiting,omitempty"`

@@ -33,8 +33,8 @@ const (
 	// be compared with every other lock request on the table. If there are more ranges, they are merged, which also
 	// locks the gaps between them.
 	maxLockedSpans = 16
-	// minLeaderValidated is the number of objects from which it is cheaper to validate them once on the leader than
-	// on every replica.
+	// minLeaderValidated is the minimum number of objects that the leader validates on behalf of all replicas. For
+	// fewer objects, it is cheaper to let every replica validate them.
 	minLeaderValidated = 64
 )
 
@@ -73,8 +73,10 @@ type evaluatedChange struct {
 }
 
 // validatesOnLeader reports whether body has enough objects that the leader should validate them on behalf of all
-// replicas. commands is the number of commands in the log entry. The transaction must commit within that entry,
-// because objects that are removed from the command are not locked.
+// replicas. commands is the number of commands in the log entry.
+//
+// The result is false unless the transaction commits within that entry. The leader removes validated objects from
+// the command, so no lock would protect them until a later commit.
 func validatesOnLeader(body command.Body, commands int) bool {
 	b, ok := body.(*command.Prepare)
 	if !ok || len(b.Part.Effects) < minLeaderValidated || len(b.Participants) != commands || b.More || b.Continues || b.Placed || len(b.Part.Writes)+len(b.BulkLoadSpans) > 0 {
@@ -92,8 +94,9 @@ func validatesOnLeader(body command.Body, commands int) bool {
 // onlyValidated reports whether a replica would look up the effect's object only to check its revision.
 func onlyValidated(e *command.Effect) bool { return e.Kind == command.EffectNone || e.Revision == 0 }
 
-// extractValidated fills v.validated and returns the IDs in it. Existing objects that are only read are removed
-// from v.part. Absent objects stay, because the state machine must still check which partition owns them.
+// extractValidated collects in v.validated the effects that the leader validates, and returns their IDs. It removes
+// from v.part the objects that exist and are only read. Objects that were read as absent stay in v.part, because the
+// state machine must still check which partition owns their IDs.
 func (v *leaderEvaluation) extractValidated() (ids []object.ID) {
 	all := v.part.Effects
 	v.validated, v.part.Effects, ids = make([]command.Effect, 0, len(all)), nil, make([]object.ID, 0, len(all))
@@ -213,8 +216,8 @@ func (v *leaderEvaluation) run(ctx context.Context, all bool) (*command.Vote, er
 	return v.evaluate(ctx, false)
 }
 
-// validate checks that the key ranges and objects that the transaction read are unchanged. It checks only those
-// affected by changed, or all of them if changed is nil.
+// validate checks that the key ranges and objects that the transaction read are unchanged. If the sorted list of
+// changed IDs is not nil, it checks only the objects in that list and the ranges that contain one of them.
 func (v *leaderEvaluation) validate(ctx context.Context, changed []object.ID) (*command.Vote, error) {
 	part := command.TransactionPart{Tables: v.part.Tables, Effects: v.validated}
 	if changed != nil {

@@ -122,9 +122,9 @@ func failureOutcome(commands []partitionCommand, at int, vote *command.Vote) any
 	return vote
 }
 
-// toOutcomeProbes replaces commands with no-ops that have the same IDs. A probe returns the recorded outcome of an
-// earlier attempt. If there is none, the probe is rejected with command.EvaluationStale, and so is any attempt that
-// arrives later.
+// toOutcomeProbes replaces each command with a probe: a no-op that has the same command ID. If an earlier attempt of
+// the command was executed, the probe returns the recorded outcome. Otherwise the probe is rejected with
+// command.EvaluationStale, and so is any attempt that reaches the log later.
 func toOutcomeProbes(commands []partitionCommand) []partitionCommand {
 	out := slices.Clone(commands)
 	for i, c := range commands {
@@ -137,8 +137,9 @@ func toOutcomeProbes(commands []partitionCommand) []partitionCommand {
 	return out
 }
 
-// stageRest stages the changes that did not fit in the first command, whose locks keep other writers out. If
-// staging fails, the transaction is aborted in this partition and the command must not be resent.
+// stageRest stages the changes that did not fit in the first command. The locks that the first command took keep
+// other writers out meanwhile. If staging fails, the transaction is aborted in this partition and the command must
+// not be resent.
 func (v *leaderEvaluation) stageRest(ctx context.Context, term uint64, first *command.Prepare, encoded []byte) (any, error) {
 	v.reads.close()
 	v.staged = true
@@ -195,8 +196,9 @@ func encodeNext(sent []byte, body *command.Prepare, last bool) []byte {
 	return command.AppendCommand(nil, &command.Command{Body: body})
 }
 
-// abort discards the staged changes of a transaction that is not prepared and never will be. It returns vote, or a
-// command.EvaluationStale rejection if vote is nil because the leader could not continue.
+// abort discards the staged changes of a transaction that is not prepared and never will be. It returns the given
+// vote. A nil vote means that the leader could not continue, and abort then returns a command.EvaluationStale
+// rejection.
 func (v *leaderEvaluation) abort(ctx context.Context, vote *command.Vote) *command.Vote {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), abortTimeout)
 	defer cancel()

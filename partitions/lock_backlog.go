@@ -56,8 +56,9 @@ func (b *lockQueueBacklog) remove(table object.TableID, cost time.Duration) {
 	b.shrunk.Wake()
 }
 
-// backlogTable returns the table whose backlog a command counts against, or 0 if there is none. A command is exempt
-// if it is cheap, if it never waits in the lock queue, or if queued commands may be waiting for it.
+// backlogTable returns the table whose backlog a command counts against, or 0 if the command is exempt. A command is
+// exempt if it is cheap or never waits in the lock queue. It is also exempt if commands in the queue may be waiting
+// for it, because delaying it could then deadlock.
 func backlogTable(body command.Body, cost time.Duration) object.TableID {
 	if cost < minStepCost {
 		return 0

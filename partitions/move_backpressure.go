@@ -27,8 +27,8 @@ func (s *Service) onCopyLagging(p object.PartitionID, spans []command.Span) {
 	time.AfterFunc(maxWriterBlock+writerBlockGap, func() { r.blockedWriters.Store(false) })
 }
 
-// blockWriters latches the spans of a placement group. The latch is released when a command.Depart that may move
-// the placement group is admitted, or when the returned read set is closed.
+// blockWriters blocks writes to the spans of a placement group by latching them. The latch is released when the
+// returned read set is closed, or earlier if the leader admits a command.Depart that may move the placement group.
 func (a *logAdmission) blockWriters(p object.PartitionID, spans []command.Span) *readSet {
 	s := a.newReadSet(p, nil, command.NewSpanSet(spans))
 	a.mu.Lock()
@@ -38,8 +38,8 @@ func (a *logAdmission) blockWriters(p object.PartitionID, spans []command.Span) 
 	return s
 }
 
-// moveLatchFor returns the read set that blockWriters latched for a command.Depart in commands, or nil if there is
-// none. The caller holds a.mu.
+// moveLatchFor looks in commands for a command.Depart that may move a placement group whose writers were blocked by
+// blockWriters. It returns the read set that holds that latch, or nil if there is none. The caller holds a.mu.
 func (a *logAdmission) moveLatchFor(commands []partitionCommand) *readSet {
 	for _, c := range commands {
 		if b, ok := c.body.(*command.Depart); ok && !b.CopyOnly {

@@ -38,8 +38,9 @@ type stepPacer struct {
 	step          time.Duration // moving average of a step's duration
 }
 
-// reserve schedules a step and returns how long it must wait. others is the total number of small commands so far.
-// If that number has grown, the interval to the next step is multiplied by times.
+// reserve schedules a step and returns how long the step must wait. The others argument is the total number of small
+// commands so far. If it has grown since the previous call, the interval to the next step is a step's duration
+// multiplied by the times argument.
 func (p *stepPacer) reserve(now time.Time, others uint64, times time.Duration) time.Duration {
 	p.mu.Lock()
 	defer p.mu.Unlock()

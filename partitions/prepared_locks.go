@@ -10,8 +10,8 @@ import (
 )
 
 // raftGroupLocks is the row lock table of a Raft group. It ensures that the locks which a prepared transaction
-// depends on stay held until the transaction is decided. A transaction that got one of them earlier might not yet
-// see the prepared transaction's writes in other partitions.
+// depends on stay held until that transaction is decided. If another transaction acquired one of the locks before
+// then, it might miss the prepared transaction's writes in other partitions.
 type raftGroupLocks struct {
 	rowlocks.Table
 

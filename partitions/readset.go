@@ -166,9 +166,11 @@ func (s *readSet) unlatchLocked() {
 	}
 }
 
-// awaitLatches waits until no latch older than age blocks any of the commands. The caller holds a.mu, which is
-// released while waiting. A transaction that spans Raft groups waits only briefly, to avoid a deadlock: the latch
-// holder may be waiting, indirectly, for a lock that the transaction holds elsewhere.
+// awaitLatches waits until none of the commands is blocked by a latch that is older than the given age. The caller
+// holds a.mu, which is released while waiting.
+//
+// A transaction that spans Raft groups waits only briefly and then ignores the latch. Waiting longer could deadlock,
+// because the latch holder may be waiting, indirectly, for a lock that the transaction holds in another Raft group.
 func (a *logAdmission) awaitLatches(ctx context.Context, age uint64, commands []partitionCommand) error {
 	if s := a.moveLatchFor(commands); s != nil {
 		age = s.age

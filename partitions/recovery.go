@@ -80,8 +80,10 @@ func (c *Client) recoverLoop() {
 }
 
 // recoveryCheckInterval returns how often a leader scans for overdue transactions and polls the nodes of sessions
-// that hold locks. RecoverAfter is longer than an election. A node that is unreachable for that long has lost its
-// leaderships and its clients, so its locks should not block others.
+// that hold locks.
+//
+// The leader releases a session's locks if its node is unreachable for RecoverAfter. That is longer than an
+// election, so such a node has lost its leaderships and its clients, and its locks should not block others.
 func (c *Config) recoveryCheckInterval() time.Duration {
 	return max(c.RecoverAfter/4, 10*time.Millisecond)
 }
@@ -195,8 +197,9 @@ func (c *Client) queryCoordinator(node object.NodeID, list []object.TransactionI
 	return answers, err
 }
 
-// handleOverdue recovers an overdue transaction or releases its locks, if its node has abandoned it. knows is the
-// node's response to the query sent at asked. silent means that the node did not respond.
+// handleOverdue recovers an overdue transaction or releases its locks, if its node has abandoned it. The caller has
+// queried that node: asked is the time of the query, knows is the response, and silent is true if there was no
+// response.
 func (c *Client) handleOverdue(t *overdueTxn, asked time.Time, knows byte, silent bool, slots chan struct{}) {
 	now := c.service.cfg.Clock.Now()
 	s := t.s

@@ -172,8 +172,8 @@ func (r *replica) recordExecuted(outcome any) {
 	}
 }
 
-// awaitQueued waits for the outcome of a command in the lock queue. After an error, the command may still be
-// queued, or its outcome must be fetched from another replica.
+// awaitQueued waits for the outcome of a command in the lock queue. An error means that the outcome is unknown: the
+// command may still be queued, or the caller may have to fetch its outcome from another replica.
 func (r *replica) awaitQueued(ctx context.Context, pending *state.PendingCommand) (any, error) {
 	r.lockWaits.Add(1)
 	roles, stop := r.group.Roles()
@@ -275,7 +275,8 @@ func (r *replica) awaitingEffects(effects []command.Effect) (bool, error) {
 	return false, nil
 }
 
-// park waits until awaiting returns false, and reports whether it did. It gives up after Config.ParkedTime, or
+// park waits for moving objects to arrive. It calls the awaiting callback at the start and after every arrival, and
+// returns true once the callback returns false. It gives up and returns false after Config.ParkedTime, or
 // immediately if Config.MaxParked requests are already waiting.
 func (r *replica) park(ctx context.Context, awaiting func() (bool, error)) (ready bool, err error) {
 	var timeout <-chan time.Time

@@ -110,8 +110,8 @@ func (r *replica) lock(ctx context.Context, l *command.LockRequest) (*command.Lo
 		answer.Grant = q.IssuedGrant()
 		return answer, nil
 	}
-	// The request only queries the current grant. Confirm leadership, so that no other node can have granted locks
-	// since.
+	// A request without objects or spans only asks for the transaction's current lock grant. Confirm leadership
+	// first, because a newer leader could have granted the same locks to another transaction.
 	err = r.group.Read(ctx, func() error { return nil })
 	answer.Grant = table.GrantOf(l.Owner)
 	return answer, err
@@ -126,8 +126,8 @@ func (r *replica) lockTargets(ctx context.Context, l *command.LockRequest, targe
 	return r.lock(ctx, &command.LockRequest{Owner: l.Owner, Mode: l.Mode, Wait: l.Wait, IDs: ids})
 }
 
-// currentGrant returns the transaction's current lock grant, for use after a read. If the transaction has lost all
-// its locks, the result differs from granted.
+// currentGrant returns the transaction's current lock grant, for use after a read. The granted argument is its grant
+// from before the read. If the transaction has lost all its locks in between, the two differ.
 func (r *replica) currentGrant(owner object.TransactionID, granted command.LockGrant) (command.LockGrant, error) {
 	table, err := r.rowLocks()
 	if err != nil {
@@ -225,8 +225,8 @@ func (r *replica) leavesRaftGroup(b *command.Depart) bool {
 	return b.To != 0 && !b.CopyOnly && !r.inSameRaftGroup(b.To)
 }
 
-// acquireMoveLocks waits up to moveLockTimeout for the locks of a move to another Raft group. Objects that are
-// still locked after that are removed from q.
+// acquireMoveLocks waits up to moveLockTimeout for the locks of a move to another Raft group. It then removes from q
+// the objects that other transactions still have locked. If conclusive is set, it removes them without waiting.
 func (r *replica) acquireMoveLocks(ctx context.Context, table *rowlocks.Table, q *rowlocks.Request, conclusive bool) error {
 	if !conclusive {
 		table.SkipSlow(q)

@@ -20,8 +20,8 @@ import (
 // groups. The leader checks for a deadlock within its own Raft group earlier.
 const distributedDeadlockDelay = 100 * time.Millisecond
 
-// yieldingDeadlockDelay replaces distributedDeadlockDelay for a transaction that always yields in a deadlock,
-// because it loses no work by restarting.
+// yieldingDeadlockDelay is used instead of distributedDeadlockDelay for a transaction that loses no work by
+// restarting. Such a transaction always makes itself the victim of a deadlock.
 const yieldingDeadlockDelay = 5 * time.Millisecond
 
 // lockOwnerRegistry tracks the open transactions of this node's sessions, and the partitions in which each may hold
@@ -230,9 +230,12 @@ func (c *Client) checkDeadlock(ctx context.Context, owner object.TransactionID, 
 	return errDeadlock(cycle)
 }
 
-// CheckDeadlockWith checks for a deadlock on behalf of a transaction that waits for something other than a
-// partition's locks. others maps every such waiter to the transactions that it waits for. The result is a 40P01
-// error if owner is in a wait cycle and is the youngest of those waiters in it.
+// CheckDeadlockWith checks for a deadlock on behalf of owner, a transaction that is waiting for something other than
+// a partition's locks. The others map lists all waits of that kind, from each waiter to the transactions that it
+// waits for.
+//
+// The result is a 40P01 error if owner is in a wait cycle and is the victim. The victim is the youngest transaction
+// whose wait in the cycle is listed in the map.
 func (c *Client) CheckDeadlockWith(ctx context.Context, owner object.TransactionID, others map[object.TransactionID][]object.TransactionID) *pgerror.Error {
 	waits := c.waitsForGraph(ctx)
 	for waiter, holders := range others {

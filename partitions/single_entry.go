@@ -15,9 +15,9 @@ import (
 	"github.com/ssmr/ssmr/partitions/state"
 )
 
-// singleEntryAttempts is how many times a transaction within one Raft group tries a single-entry commit. It can
-// only hit the locks of two-phase commits, which are held for a round or two. After these attempts it waits in the
-// lock queues, so that later transactions cannot starve it.
+// singleEntryAttempts is how many times a transaction within one Raft group tries a single-entry commit. An attempt
+// can conflict only with the locks of two-phase commits, which are held for a round or two. If all attempts fail,
+// the transaction waits in the lock queues instead, so that later transactions cannot starve it.
 const singleEntryAttempts = 3
 
 // sameRaftGroup reports whether there are several participants and all are in one Raft group.
@@ -342,8 +342,9 @@ func (s *Service) executeSingleEntry(ctx context.Context, from object.NodeID, as
 	return outcomes, nil
 }
 
-// evaluateAndPropose evaluates the commands of unbounded cost, then proposes all commands in one log entry. If late
-// is set, the commands must not be executed any more, and only the outcome of an earlier attempt is fetched.
+// evaluateAndPropose evaluates the commands of unbounded cost, then proposes all commands in one log entry. If the
+// late flag is set, it is too late to execute the commands, and evaluateAndPropose only fetches the outcome of an
+// earlier attempt.
 func evaluateAndPropose(ctx context.Context, replicas []*replica, commands []partitionCommand, addressed []replication.AddressedCommand, conclusive, late bool) (any, error) {
 	bounded := !late
 	for i, r := range replicas {

@@ -84,7 +84,7 @@ func (c *Client) pinWithRetry(ctx context.Context, wanted []object.PartitionID) 
 }
 
 // pinAll makes one attempt to pin the partitions. If it returns neither a snapshot nor an error, the caller must
-// retry and include the partitions in more.
+// retry, and must add any partitions that pinAll returned to those that it pins.
 func (c *Client) pinAll(ctx context.Context, wanted []object.PartitionID, routes map[object.PartitionID]*leaderRouter) (s *sharedSnapshot, more []object.PartitionID, err error) {
 	round := c.newPinRound(wanted, routes)
 	failed := round.pin(ctx)

@@ -84,8 +84,9 @@ func (r *snapshotBatcher) share(ctx context.Context, c *Client, list []object.Pa
 	}
 }
 
-// join adds the caller to the next batch. If leads is true, the caller must take the batch's snapshot, after first
-// waiting for before if that is not nil.
+// join adds the caller to the next batch and returns that batch. The first caller to join gets leads == true and
+// must take the batch's snapshot. If the returned channel is not nil, the previous batch is still running, and that
+// caller must first wait for the channel to close.
 func (r *snapshotBatcher) join(key string) (mine *snapshotBatch, before <-chan struct{}, leads bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -79,8 +79,9 @@ func (g *pinRound) pin(ctx context.Context) map[object.PartitionID]error {
 	return g.failed
 }
 
-// release lets all pinned partitions resume writes. If whole is false, the round has failed and the pins are
-// dropped. Otherwise valid reports whether every partition withheld writes for the whole round.
+// release lets all pinned partitions resume writes. The whole argument says whether every partition was pinned. If
+// not, the round has failed and release drops the pins. Otherwise the boolean result reports whether every partition
+// withheld writes for the entire round.
 func (g *pinRound) release(ctx context.Context, whole bool) (list []*pinnedState, valid bool) {
 	if !whole {
 		for node, parts := range g.partitionsByNode {

@@ -25,8 +25,8 @@ type pinRegistry struct {
 	closed bool
 }
 
-// pinEntry is the pinned state of one partition. Its hold on writes is released once, and then the state can be
-// read.
+// pinEntry is the pinned state of one partition. It may start with a hold that withholds the Raft group's new
+// writes. The hold is released once, and the state can be read after that.
 type pinEntry struct {
 	partition object.PartitionID
 	pinned    *reads.PinnedState
@@ -128,9 +128,9 @@ func (s *pinRegistry) count() int {
 	return len(s.open)
 }
 
-// pinRaftGroup pins partitions of one Raft group that this node leads. If held is set, the Raft group withholds
-// newer writes until one of the pins is released. Otherwise the pinned states are only guaranteed to be no older
-// than the call.
+// pinRaftGroup pins partitions of one Raft group that this node leads. If held is true, it also takes a hold on the
+// Raft group, and later writes stay invisible until the hold is released. The pins share one hold, so releasing any
+// of them ends it. If held is false, the pinned states are only guaranteed to be no older than the call.
 func (s *Service) pinRaftGroup(ctx context.Context, replicas []*replica, held bool) ([]command.SnapshotPin, error) {
 	group, pinned := replicas[0].group, make([]*reads.PinnedState, 0, len(replicas))
 	if !group.IsLeader() {

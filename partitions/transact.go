@@ -15,13 +15,13 @@ import (
 )
 
 const (
-	// noWaitAttempts is how many attempts prepare all participants concurrently without waiting for locks. Later
-	// attempts prepare them one at a time and wait. With 64 clients on 10 objects, a value of 2 gives half the
-	// throughput of 1.
+	// noWaitAttempts is the number of initial commit attempts that prepare all participants concurrently, without
+	// waiting for locks. Later attempts prepare the participants one at a time and wait for locks. With 64 clients
+	// on 10 objects, raising the value from 1 to 2 halves the throughput.
 	noWaitAttempts = 1
-	// maxYields is how many times a statement that takes locks in several Raft groups yields in a deadlock,
-	// regardless of age. After that the other transactions must yield, because a steady stream of new ones would
-	// otherwise starve the statement.
+	// maxYields is how many times a statement that takes locks in several Raft groups volunteers to be the deadlock
+	// victim, even if it is not the youngest transaction in the cycle. After that it counts as older than the other
+	// transactions and wins, because a steady stream of new transactions would otherwise starve it.
 	maxYields = 4
 	// busyRetryTimeout is how long a transaction is retried after it is rejected with command.Busy.
 	busyRetryTimeout = time.Second
@@ -142,8 +142,9 @@ type commitLocks struct {
 	ownsTxn bool                 // owner was created here, not by a session
 }
 
-// acquire takes the locks in ascending partition order. After a deadlock it releases them and retries, unless the
-// owner is a session's transaction, which may hold other locks.
+// acquire takes the locks in ascending partition order. After a deadlock it releases them and retries. If the locks
+// belong to a session's transaction, it returns the deadlock error instead, because that transaction may hold other
+// locks.
 func (h *commitLocks) acquire(ctx context.Context, t *command.Transaction) error {
 	for tries := 0; ; tries++ {
 		if h.owner.IsZero() {
@@ -199,8 +200,9 @@ func canceledVote(v *command.Vote) bool {
 	return v.Rejection != nil && v.Rejection.Reason == command.Cancelled
 }
 
-// isRetryable reports whether an attempt that got no response had no effect and should be retried. That is the case
-// if a participant became unreachable, because it may have a new leader by now.
+// isRetryable reports whether a commit attempt that failed with err should be retried. That is the case if a
+// participant became unreachable and the attempt is known to have had no effect. The participant may have a new
+// leader by now.
 func (c *Client) isRetryable(ctx context.Context, err error) bool {
 	var u *NoResponseError
 	return errors.As(err, &u) && !u.Unknown && !errors.Is(err, errLeaderTimeout) && ctx.Err() == nil && c.closingContext.Err() == nil

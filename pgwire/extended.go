@@ -138,9 +138,9 @@ func (c *conn) execute(ctx context.Context, m *pgproto3.Execute) error {
 	return nil
 }
 
-// isLastBeforeSync reports whether a Sync is known to follow the current Execute with no other execution in
-// between. A client that wants a response must send Sync or Flush, so if no input is buffered, it waits briefly for
-// more.
+// isLastBeforeSync reports whether a Sync is known to follow the current Execute, with no other execution in
+// between. If no input is buffered, isLastBeforeSync waits briefly for the next message. One should arrive, because
+// a client that wants a response must send Sync or Flush.
 func (c *conn) isLastBeforeSync() bool {
 	if c.session.Status() != session.Idle {
 		return false // an explicit transaction does not end at Sync

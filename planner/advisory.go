@@ -36,9 +36,10 @@ func (l *advisoryLocks) has(lock advisory.Lock) bool {
 
 // call implements pg_advisory_lock and the related functions.
 //
-// A transaction keeps its advisory locks during a replay, and may acquire transaction-level locks again.
-// Session-level locks would be counted twice, so they disable replay. A replay must not acquire a new lock inside a
-// savepoint, because the savepoint may no longer exist.
+// A transaction keeps its advisory locks while it is replayed, and the replayed statements may acquire the same
+// transaction-level locks again. A session-level lock would be counted twice, so calling a session-level function
+// disables replay. The replay fails if it tries to acquire a new lock inside a savepoint, because that savepoint may
+// no longer exist.
 func (l *advisoryLocks) call(function string, args []datum.Datum) (datum.Datum, error) {
 	if l.manager == nil && !strings.HasSuffix(function, "_unlock_all") {
 		return datum.Datum{}, pgerror.NotSupported("function %s here", function)

@@ -10,13 +10,14 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// BuildResumer resumes builds of unique indexes and foreign keys that were orphaned when their node stopped. It is
-// harmless to resume a build whose session is still running but was not reported. Both builders check all rows in
-// transactions, and the first to finish decides the outcome.
+// BuildResumer resumes builds of unique indexes and foreign keys that were orphaned when their node stopped. A build
+// can look orphaned although its session is still running, if that session's node did not report it. Resuming the
+// build is then harmless: both builders check all rows in transactions, and the first to finish decides the outcome.
 type BuildResumer struct {
 	backend *Backend
-	// candidates holds the tables that had unfinished builds at the previous call of Resume, with their versions. A
-	// build is resumed only if the version is unchanged, because a session may have only just started it.
+	// candidates maps each table that had an apparently orphaned build at the previous call of Resume to its
+	// descriptor version at that time. A build that is seen only once may have just been started by a session, so
+	// Resume waits until it sees the same version twice.
 	candidates map[object.OID]object.SchemaVersion
 }
 

@@ -36,8 +36,8 @@ func (c *connection) outputFormat(f *datum.Format, timeout time.Duration) *datum
 // results after a cancellation or timeout.
 type cancellationMeter struct {
 	ctx context.Context // from statementRun.outputContext; nil while parameters are parsed
-	// Parameters are parsed between calls into the session, when there is no context, so they have their own
-	// timeout.
+	// The timeout and since fields limit the time spent parsing parameters. That parsing happens between calls into
+	// the session, so there is no context to carry a deadline.
 	timeout time.Duration
 	since   time.Time
 }
@@ -75,8 +75,8 @@ func (c *connection) sendNotice(severity string, e pgerror.Error) {
 	c.Client.Notice(session.Notice{Severity: severity, Error: e})
 }
 
-// severityOf returns the severity that PostgreSQL uses for a notice with the given SQLSTATE. Class 01 and ignored
-// parameter values are warnings.
+// severityOf returns the severity that PostgreSQL uses for a notice with the given SQLSTATE. It is WARNING for class
+// 01 and for invalid_parameter_value, and NOTICE otherwise.
 func severityOf(code string) string {
 	if strings.HasPrefix(code, "01") || code == pgerror.InvalidParameterValue {
 		return "WARNING"

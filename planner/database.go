@@ -50,7 +50,8 @@ type catalogView struct {
 	tx      *transaction
 
 	database object.OID // the session's database, or 0 for the cluster's first database
-	// whole is the catalog that current saw last, and filtered is the part of it that belongs to the database.
+	// whole is the unfiltered catalog from the last call of v.current. filtered is the part of whole that belongs to
+	// the database.
 	whole, filtered *catalog.Snapshot
 }
 

@@ -104,7 +104,8 @@ func (in blockInterpreter) doStep(ctx context.Context, step *ast.BlockStep) erro
 	return nil
 }
 
-// doSQL executes one SQL statement of a block. holds reports whether the statement returned true.
+// doSQL executes one SQL statement of a block. The result holds is true if the statement's last row is the single
+// value true, which is how conditions are evaluated.
 func (in blockInterpreter) doSQL(ctx context.Context, text string) (holds bool, err error) {
 	st := &statement{text: text}
 	if err := in.s.planner.analyze(ctx, st); err != nil {

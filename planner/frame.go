@@ -13,16 +13,16 @@ import (
 	"github.com/ssmr/ssmr/planner/settings"
 )
 
-// statementFrame holds the session state that belongs to the statement that is currently executing. There is one
-// per session, to which the session's parts and its executions point. Substatements share the frame of the statement
-// that runs them.
+// statementFrame holds the session state that belongs to the currently executing statement. Each session has one
+// frame, and the session's components and executions hold pointers to it. Substatements share the frame of the
+// statement that runs them.
 type statementFrame struct {
 	ctx    context.Context // context of the current call, for functions such as pg_sleep and nextval; nil between calls
 	began  time.Time       // start time of the current call
 	alone  bool            // the statement is the only one in its implicit transaction
 	inStep bool            // the statement will be recorded as a replay step
-	// effects belongs to the statementRun that is computing rows, and is nil if there is none. A suspended portal
-	// keeps its effects between calls.
+	// effects points to the side effects of the statementRun that is computing rows, or is nil if none is. The
+	// statementRun owns them, so a suspended portal keeps them between calls.
 	effects *statementEffects
 
 	planningMemory   memory.Reservation // memory for parsing and planning the statement
@@ -63,8 +63,8 @@ func (f *statementFrame) sleep(seconds float64) error {
 type statementEffects struct {
 	locked   map[advisory.Lock]int // session-level advisory locks acquired, with their counts
 	unlocked bool                  // the statement released a lock that it had not acquired itself
-	// notified is true if the statement called pg_notify. events and steps are the numbers of notification events
-	// and replay steps that the transaction had before the first call.
+	// notified is true if the statement called pg_notify. The events and steps fields then record how many
+	// notification events and replay steps the transaction had before the first call.
 	notified      bool
 	events, steps int
 	parameters    settings.Undo // previous values of the parameters that set_config changed

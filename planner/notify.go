@@ -57,8 +57,8 @@ func checkNotification(e notify.Event) error {
 	return nil
 }
 
-// notify implements pg_notify. A statement that uses no table is not replayed with its transaction, so in that case
-// the notification is recorded as a separate replay step.
+// notify implements pg_notify. A transaction replay skips statements that use no table. If the calling statement is
+// one of those, the notification is recorded as a separate replay step.
 func (c *channels) notify(channel, payload string) error {
 	if c.broker == nil {
 		return pgerror.NotSupported("function pg_notify here")

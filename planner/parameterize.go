@@ -151,8 +151,8 @@ func (f *fingerprintedStatement) parseTemplate(ctx context.Context, text string)
 	return st, nil
 }
 
-// sharesPlan reports whether the statement's fingerprint has parameters. If so, caching a plan for its exact text
-// is not worthwhile.
+// sharesPlan reports whether parameters can replace some of the statement's literals, so that it can use the shared
+// plan of its fingerprint. If so, caching a plan for its exact text is not worthwhile.
 func (st *statement) sharesPlan() bool {
 	return st.fingerprinted != nil && len(st.fingerprinted.parameters) > 0
 }

@@ -48,7 +48,7 @@ func (s *Session) execute(ctx context.Context, p *plan.Plan, params []datum.Datu
 		return nil, false, errReadOnly(p, lock)
 	}
 	// A session that holds advisory locks always uses a transaction. Other sessions may be waiting for those locks,
-	// so its own waits must be identifiable by a transaction ID.
+	// so if this session waits in turn, deadlock detection needs a transaction ID to identify it.
 	alone := s.frame.alone && s.tx.txn == nil && s.tx.block != explicitBlock && !s.advisory.holdsAny()
 	s.frame.inStep = false
 	switch part := participationOf(p); {

@@ -50,8 +50,8 @@ func (pl *statementPlanner) planSettings() plancache.Settings {
 // analyze parses and plans a statement, or finds its cached plan, and determines its parameter types and result
 // columns.
 func (pl *statementPlanner) analyze(ctx context.Context, st *statement) error {
-	// Use the same snapshot for the lookup and for st.snap. A plan that is marked valid for a newer snapshot than
-	// it was checked against would be restarted endlessly.
+	// Use the same snapshot for the cache lookup and for st.snap. If st.snap were newer than the snapshot that the
+	// plan was checked against, an outdated plan could pass as valid and the statement would restart endlessly.
 	snap := pl.names.snapshot()
 	st.settings = pl.planSettings()
 	if p := pl.cachedPlan(st, snap); p != nil {

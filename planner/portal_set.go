@@ -56,7 +56,8 @@ func (set *portalSet) drop(p *portal) {
 	set.spare = p
 }
 
-// closeTransactional closes all portals except the active portal and held cursors from earlier transactions.
+// closeTransactional closes the portals that end with the transaction. It keeps the active portal, and the WITH HOLD
+// cursors of earlier transactions.
 func (set *portalSet) closeTransactional() {
 	for _, p := range set.byName {
 		if p != set.active && !p.detached {

@@ -59,8 +59,9 @@ func (s *Session) setSecurityContext(c securityContext) {
 	s.refreshRoles()
 }
 
-// checkRoleChange rejects a change of role or session_authorization within runAs. Such a change is checked against the
-// session's user, so the code could otherwise gain the caller's privileges.
+// checkRoleChange rejects a change of role or session_authorization within runAs. Those changes are authorized
+// against the session user, not the current role, so code running as another role could otherwise use them to gain
+// the caller's privileges.
 func (ident *identity) checkRoleChange(known *settings.Setting) error {
 	if !known.Identity || !ident.security.active() {
 		return nil

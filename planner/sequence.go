@@ -40,9 +40,9 @@ func (sq *sequences) note(seq object.OID, value int64) {
 	sq.setCurrval(seq, value)
 }
 
-// recordNextval calls note for a result of nextval. A replay skips statements that use no table, but
-// it repeats the earlier statements, which draw new values. The value from a statement without tables is therefore
-// recorded as a separate replay step, so that currval and lastval still return it.
+// recordNextval remembers a result of nextval for currval and lastval. A transaction replay skips statements that
+// use no table, but repeats the other statements, which draw new values and would overwrite this one. If the calling
+// statement uses no table, the value is therefore recorded as a separate replay step.
 func (sq *sequences) recordNextval(seq object.OID, value int64) error {
 	if sq.tx.txn == nil || sq.frame.inStep {
 		sq.note(seq, value)
@@ -118,8 +118,8 @@ func (sq *sequences) lastVal() (int64, error) {
 	return v, sq.checkPrivilege(seq, sequenceReadPrivileges)
 }
 
-// setVal implements setval. If taken (is_called) is true, the sequence continues after value. Otherwise its
-// next result is value itself.
+// setVal implements setval. The taken argument is SQL's is_called. If it is true, the sequence continues after
+// value. Otherwise the sequence's next result is value itself.
 func (sq *sequences) setVal(name string, value int64, taken bool) (int64, error) {
 	seq, err := sq.names.FindSequence(name)
 	if err != nil {

@@ -22,9 +22,9 @@ import (
 // Session is one client's SQL session. It implements session.Session and must be used by only one goroutine at a
 // time.
 //
-// Each field owns one part of the session's state. A part points to the other parts that it uses, and reaches the
-// Session only through a callback. The Session itself handles the client's messages and coordinates the work that
-// involves many parts, such as a commit.
+// The session's state is divided into components, one per field. A component points directly to the other components
+// that it uses, but reaches the Session only through a callback. The Session itself handles the client's messages
+// and coordinates the work that involves many components, such as a commit.
 type Session struct {
 	backend *Backend
 	conn    connection
@@ -182,7 +182,8 @@ var errTimeout = pgerror.New(pgerror.QueryCanceled, "canceling statement due to 
 var errCanceled = pgerror.New(pgerror.QueryCanceled, "canceling statement due to user request")
 
 // clientError converts an error to the form that is sent to the client. It replaces a context error with the cause
-// of the cancellation. If earlier statements have already committed, it says so in the detail.
+// of the cancellation. If earlier statements of the same batch have already committed, it adds that fact to the
+// error's detail.
 func (s *Session) clientError(ctx context.Context, err error) error {
 	if err == nil {
 		return nil
@@ -219,7 +220,7 @@ func (s *Session) Parameters() map[string]string {
 	return out
 }
 
-// Notifications calls each for every notification that has arrived since the previous call.
+// Notifications passes every notification that has arrived since the previous call to the callback.
 func (s *Session) Notifications(each func(notify.Notification)) { s.channels.take(each) }
 
 // batch tracks the statements that the client has sent together: the statements of a simple query, or those up to a

@@ -263,8 +263,9 @@ func (ss *sessionSettings) override(key, value string) settings.Undo {
 	return before
 }
 
-// saveForUndo records a parameter's current value in the undo log of the innermost savepoint, and in that of a
-// restricted operation. It must be called before the parameter is changed.
+// saveForUndo records a parameter's current value in the undo log of the innermost savepoint. During a
+// security-restricted operation (see securityRestricted), it also records the value in that operation's undo log. It
+// must be called before the parameter is changed.
 func (ss *sessionSettings) saveForUndo(key string) {
 	old := ss.values.Save(key)
 	if ss.identity.security.restricted() {
@@ -411,8 +412,9 @@ func (ss *sessionSettings) list() []pgcatalog.Setting {
 	return list
 }
 
-// shownPlacements determines for which tables pg_catalog includes placement options. For psql it includes all of
-// them, because psql displays them to the user in \d.
+// shownPlacements selects the tables whose placement options appear in pg_catalog. By default these are the tables
+// with an explicit placement. If the client is psql, they are all tables, because psql displays the options in \d.
+// If ssmr.show_placement is off, no table shows them.
 func (ss *sessionSettings) shownPlacements() pgcatalog.PlacementVisibility {
 	if shown, _ := ss.value("ssmr.show_placement"); shown == "off" {
 		return pgcatalog.NoPlacements

@@ -67,8 +67,8 @@ func (ss *sessionSettings) derive(names datum.CatalogNames, x *execute.Settings)
 	x.Format, x.FormatText = f, n.plan.Format
 	x.WorkMem = ss.backend.cfg.capWorkMem(number("work_mem") << 10)
 	x.LockTimeout, x.MoveRate, x.Hint = milliseconds("lock_timeout"), number("ssmr.move_rate"), get("ssmr.hint")
-	// Check for a superuser here, because the value may come from the startup packet or from ALTER ROLE without a
-	// privilege check.
+	// session_replication_role = replica takes effect only for a superuser. That is checked here, because a value
+	// from the startup packet or from ALTER ROLE may not have passed a privilege check.
 	x.NoTriggers = get(settings.ReplicationRole) == "replica" && ss.identity.loginIsSuperuser()
 	if get("ssmr.read_consistency") == "stale" {
 		x.MaxStaleness = milliseconds("ssmr.max_staleness")

@@ -38,8 +38,8 @@ type statement struct {
 	// the statement uses the fingerprint's shared plan.
 	fingerprinted *fingerprintedStatement
 	literals      []datum.Datum
-	// peek returns a parameter's value in the statement from which a shared plan is built. The plan is optimized
-	// for those values.
+	// peek is set only on the template statement from which a shared plan is built. It returns the value of the
+	// literal that a parameter replaced in the client's statement, so that the plan can be optimized for that value.
 	peek func(*expr.Param) (datum.Datum, bool)
 
 	plan *plan.Plan

@@ -89,10 +89,10 @@ type statementRun struct {
 	types          []datum.Type
 }
 
-// A statement is restarted as often as necessary until restartTime has passed. Schema changes can restart it at
-// least maxRestarts times, regardless of the elapsed time. A deadlock is reported to the client after
-// maxDeadlockRestarts restarts, because other sessions may be waiting for something that a restart does not
-// release, such as an advisory lock.
+// Limits on statement restarts. A statement is restarted as often as necessary until restartTime has passed. After
+// that, a schema change still restarts it if it has had fewer than maxRestarts restarts. A deadlock is reported to
+// the client after maxDeadlockRestarts restarts, because other sessions may be waiting for something that a restart
+// does not release, such as an advisory lock.
 const (
 	maxRestarts         = 16
 	maxDeadlockRestarts = 8
@@ -212,8 +212,8 @@ func (r *statementRun) startOnce(ctx context.Context) error {
 	return nil
 }
 
-// prepareRestart prepares another attempt and returns nil if err calls for a restart. Otherwise it returns the
-// error to report to the client.
+// prepareRestart decides whether the statement is restarted after err. If so, it prepares the next attempt and
+// returns nil. Otherwise it returns the error to report to the client.
 func (r *statementRun) prepareRestart(ctx context.Context, err error) error {
 	if r.input != nil && r.restarts == 0 {
 		r.startedAt = r.s.backend.deps.Clock.Now() // do not count the time that the client took to send rows

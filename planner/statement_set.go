@@ -14,7 +14,8 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// statementSet owns the prepared statements of a session, and the memory of all statements that portals refer to.
+// statementSet owns a session's prepared statements. It also accounts for the memory of every statement that a
+// portal refers to.
 type statementSet struct {
 	frame *statementFrame
 	limit int // maximum number of statements

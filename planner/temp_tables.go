@@ -31,7 +31,7 @@ type temporaryObjects struct {
 	values   *settings.Values
 
 	mayExist bool // the session has tried to create the schema
-	// onCommit holds the ON COMMIT action of each table that has one other than PRESERVE ROWS. dirty marks the
+	// onCommit holds each table's ON COMMIT action, omitting tables with PRESERVE ROWS. The dirty map marks the
 	// tables that were written since their action last ran.
 	onCommit map[object.OID]ast.OnCommit
 	dirty    map[object.OID]bool
@@ -240,8 +240,8 @@ func (tmp *temporaryObjects) tablesIn(name string) (tables []string) {
 	return tables
 }
 
-// DropTemporary drops orphaned temporary tables. They belong to sessions that were open when the node crashed, or
-// that could not drop them in time. own reports whether a process ID belongs to this node.
+// DropTemporary drops orphaned temporary tables, whose sessions either were open when the node crashed or could not
+// drop the tables in time. The own callback reports whether a process ID belongs to this node.
 func (b *Backend) DropTemporary(ctx context.Context, own func(pid uint32) bool) error {
 	schemas := b.deps.Catalog.Catalog().Schemas
 	open := b.activities.PIDs() // read after schemas, so a schema's session is listed unless it has ended

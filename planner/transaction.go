@@ -38,8 +38,8 @@ type transaction struct {
 	modes   transactionModes
 	queried bool // a query has run, so the modes are fixed
 
-	// txn tracks the reads and writes of the transaction's statements. It is nil until a statement needs it. A
-	// statement that runs as its own transaction does not.
+	// txn tracks the reads and writes of the transaction's statements. It is nil until a statement needs it, and
+	// stays nil for a statement that runs as its own transaction.
 	txn        *execute.Transaction
 	savepoints []savepoint   // oldest first
 	undo       settings.Undo // old values of the parameters set outside any savepoint

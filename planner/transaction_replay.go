@@ -22,8 +22,8 @@ import (
 
 // A transaction that hits a conflict is replayed, because applications written for PostgreSQL do not expect error
 // 40001. The client may already have received results, and its later statements may depend on them. The transaction
-// therefore continues only if the replay produces the same results, row for row. The effect is as if the
-// transaction had started later. Writes, and reads of unchanged data, satisfy this condition.
+// therefore continues only if the replay produces the same results, row for row, as it does for plain writes and for
+// reads of unchanged data. The effect is as if the transaction had started later.
 
 // replayLog records the statements and actions of a transaction, so that it can be replayed.
 type replayLog struct {
@@ -63,7 +63,7 @@ const (
 )
 
 // recordStatement records an executed statement as a replay step of the transaction. A failed statement is recorded
-// only if a savepoint can roll it back.
+// only if the transaction has a savepoint to roll back to and the error is not a conflict.
 func (tx *transaction) recordStatement(r *statementRun, tag string, err error) {
 	if !r.joined || tx.replay.disabled || err != nil && (len(tx.savepoints) == 0 || isConflict(err)) {
 		return
@@ -173,9 +173,10 @@ func (l *replayLog) disable() {
 	l.held.Release()
 }
 
-// guardSideEffect is called by SQL functions whose side effects must not happen in a replay, because they would
-// persist without the client knowing. Outside a replay, it disables replay. During a replay, it fails; a statement
-// can first reach the function then if rows have changed.
+// guardSideEffect is called by SQL functions whose side effects must not happen in a replay, because the effects
+// would persist without the client knowing. Outside a replay, it disables replay for the transaction. During a
+// replay, it returns an error. That case arises if changed rows make a statement call a function that its original
+// execution did not call.
 func (l *replayLog) guardSideEffect() error {
 	if l.running {
 		return errReplayDiverged
@@ -191,7 +192,7 @@ func isConflict(err error) bool {
 }
 
 // replayable reports whether err is a conflict and the transaction can be replayed. A replay releases the
-// transaction's locks, so a lock-dependent transaction cannot be replayed.
+// transaction's locks, so it is ruled out if the client has requested locks, as with FOR UPDATE.
 func (s *Session) replayable(err error) bool {
 	if s.identity.security.active() { // earlier statements would run as the wrong role; the top-level statement replays them
 		return false

@@ -98,8 +98,8 @@ func (r *statementRun) utility(ctx context.Context, u *plan.Utility) error {
 	return nil
 }
 
-// countsAsQuery reports whether a utility statement fixes the transaction modes, as a query does. These are the
-// statements that take a snapshot in PostgreSQL.
+// countsAsQuery reports whether a utility statement counts as a query for the rule that transaction modes must be
+// set before the first query. The statements that count are those that take a snapshot in PostgreSQL.
 func countsAsQuery(st ast.Statement) bool {
 	switch st.(type) {
 	case *ast.Prepare, *ast.Execute, *ast.Deallocate, *ast.Discard, *ast.Vacuum, *ast.Reindex, *ast.Cluster, *ast.DeclareCursor, *ast.CloseCursor:
@@ -108,9 +108,12 @@ func countsAsQuery(st ast.Statement) bool {
 	return false
 }
 
-// allowsReplay reports whether a transaction remains replayable after a utility statement. begun is true if the
-// transaction has already accessed tables. Transaction control statements are recorded as steps. Settings changed
-// before the first access still apply during a replay.
+// allowsReplay reports whether a transaction remains replayable after a utility statement. The begun argument is
+// true if the transaction has already accessed tables.
+//
+// Transaction control statements always allow replay, because they are recorded as steps. Most other statements,
+// such as SET, allow it only before the first table access, because their effect then applies to the whole replay,
+// as it did to the original execution.
 func allowsReplay(st ast.Statement, begun bool) bool {
 	switch st.(type) {
 	case *ast.Show, *ast.Begin, *ast.Commit, *ast.Rollback, *ast.Savepoint, *ast.Release, *ast.RollbackTo, *ast.Channel:

@@ -139,7 +139,7 @@ func (n *Node) openClusterPort(context.Context) error {
 
 // openFormation starts answering the introductions of other nodes.
 func (n *Node) openFormation(context.Context) error {
-	replaced := func(err error) { go n.fail(err) } // the caller holds the formation's lock, which fail may need
+	replaced := func(err error) { go n.fail(err) } // the caller may hold a lock that fail needs
 	n.formation = newClusterFormation(&n.cfg.Config, n.dir, n.transport, n.log, n.started, replaced)
 	n.formation.setStartupStatus = n.sessions.setStartupStatus
 	return nil

@@ -12,14 +12,16 @@ import (
 )
 
 const (
-	// backgroundFollowerWait bounds how much longer than the leader a follower may take for a background checksum.
+	// backgroundFollowerWait is how long a background comparison waits for the followers' checksums after the leader
+	// has computed its own.
 	backgroundFollowerWait = time.Minute
-	// comparePauseFactor keeps comparisons below a tenth of the time, however large the database is.
+	// comparePauseFactor makes the pause after a round of comparisons at least this many times as long as the round.
+	// The node thus spends less than a tenth of its time comparing, however large the database is.
 	comparePauseFactor = 10
 )
 
-// watchChecksums periodically compares the replicas of the state machines that this node leads, one at a time. Reading
-// all data also finds damaged blocks that no statement reads.
+// watchChecksums periodically compares the replicas of the state machines that this node leads, one state machine at
+// a time. A checksum reads all data, so it also finds damaged blocks that no statement reads.
 func (n *Node) watchChecksums(context.Context) error {
 	if len(n.nodes()) == 1 {
 		return nil
@@ -65,8 +67,9 @@ func (n *Node) recordMismatches(id object.StateMachineID, replicas []replication
 	}
 }
 
-// differingChecksums reports, by position in the list, whether each known checksum differs from that of most replicas. If no
-// checksum has a majority, all differ. A checksum that cannot be compared with any other is omitted.
+// differingChecksums returns a map from each index in sums to whether that checksum differs from the majority of the
+// known checksums. If there is no majority, every checksum counts as differing. Unknown checksums are omitted, and
+// the map is empty if only one checksum is known.
 func differingChecksums(sums []replicaChecksum) map[int]bool {
 	known, counts := 0, make(map[uint64]int)
 	for _, s := range sums {

@@ -31,7 +31,8 @@ func (m *clusterMonitor) Counters(ctx context.Context) ([]status.Counter, error)
 }
 
 // gatherFromNodes requests rows from all nodes concurrently, and concatenates them in node order. Nodes that do not
-// respond in time are omitted. own produces the local rows, and mark labels each row with its node.
+// respond in time are omitted. The own callback produces this node's rows, and the mark callback labels each row
+// with its node.
 func gatherFromNodes[T any](ctx context.Context, m *clusterMonitor, method uint16, own func() []T, mark func(row *T, node object.NodeID)) ([]T, error) {
 	callCtx, cancel := context.WithTimeout(ctx, peerQueryTimeout)
 	defer cancel()

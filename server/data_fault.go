@@ -23,30 +23,31 @@ import (
 // would after a lost disk. Its files stay in place until the cluster has agreed, which requires a majority of the other
 // replicas of each Raft group.
 
-// ErrRestart is matched by the error of a node that has found its data damaged or outdated, and that will copy the data from
-// its peers after the process is restarted.
+// ErrRestart means that the node has found its data damaged or outdated. Once the process is restarted, the node
+// copies the data from its peers. Test for it with errors.Is.
 var ErrRestart = errors.New("the node must restart to repair its data")
 
 // dataFault is the record of why a data directory's stores must not be used.
 type dataFault struct {
 	Reason string    `json:"reason"`
 	Time   time.Time `json:"time"`
-	// Conflict is true if the stores hold committed writes that the cluster has lost. They are never deleted, and the node
-	// does not rejoin before an operator has set Accepted.
+	// Conflict is true if the stores hold committed writes that the cluster has lost. Such stores are never deleted,
+	// and the node does not rejoin until an operator runs accept-data-loss, which sets Accepted.
 	Conflict bool `json:"conflict,omitempty"`
 	Accepted bool `json:"accepted,omitempty"`
 	// NextDataDirID is the nodeIdentity.DataDirID under which the node rejoins.
 	NextDataDirID string `json:"next_folder"`
 }
 
-// damageError marks an error which shows that this node's data is damaged or outdated. An error that a state machine
-// returns is not marked, because a bug could cause it on all replicas.
+// damageError wraps an error that shows that this node's data is damaged or outdated. Errors from a state machine
+// are never wrapped, because they may come from a bug that affects all replicas rather than from local damage.
 type damageError struct{ error }
 
 // Unwrap returns the marked error.
 func (e damageError) Unwrap() error { return e.error }
 
-// asDamage marks an error of a store, or of opening a replica's log, if it reports corruption.
+// asDamage wraps err in a damageError if it reports corruption, and otherwise returns it unchanged. The error must
+// come from a store or from opening a replica's log.
 func asDamage(err error) error {
 	if damage := new(storage.DamageError); errors.As(err, &damage) {
 		return damageError{damage}
@@ -56,7 +57,7 @@ func asDamage(err error) error {
 	return err
 }
 
-// storeFailure returns why a store has failed, or nil if it has not or is not open.
+// storeFailure returns the error that made a store fail. It returns nil if the store is healthy or is not open.
 func storeFailure(s *storage.Store) error {
 	if s == nil {
 		return nil
@@ -64,15 +65,16 @@ func storeFailure(s *storage.Store) error {
 	return asDamage(s.Err())
 }
 
-// replicaFailed fails the node if a replica has stopped because of a conflict. The node continues after other failures of a
-// single replica.
+// replicaFailed fails the whole node if a replica has stopped with a *replication.ConflictError, which means that it
+// has a committed entry that the leader lacks. If a replica stops for any other reason, the node keeps running.
 func (n *Node) replicaFailed(err error) {
 	if errors.As(err, new(*replication.ConflictError)) {
 		go n.fail(err)
 	}
 }
 
-// recordFault durably records a fault if the error is one, and returns the error that the node ends with.
+// recordFault durably records a dataFault if cause is a damageError or a *replication.ConflictError. It returns the
+// error that the node should exit with.
 func (n *Node) recordFault(cause error) error {
 	conflict := errors.As(cause, new(*replication.ConflictError))
 	if !conflict && !errors.As(cause, new(damageError)) {
@@ -80,7 +82,8 @@ func (n *Node) recordFault(cause error) error {
 	}
 	fault := &dataFault{Reason: cause.Error(), Time: time.Now().UTC().Truncate(time.Second), Conflict: conflict, NextDataDirID: rand.Text()}
 	if len(n.nodes()) == 1 && n.sessions.planner.Load() == nil {
-		// Every start finds this damage again. Without a record, the node starts as soon as the operator has restored the file.
+		// A single node found the damage during startup and will find it again at every start, so do not record the
+		// fault. The node can then start as soon as the operator has restored the file.
 		return fault.startupError(n.dir.path)
 	}
 	if !n.dir.identity().Formed {
@@ -125,7 +128,8 @@ func (n *Node) rejoinAfterFault(ctx context.Context) error {
 	if len(n.nodes()) == 1 || fault.Conflict && !fault.Accepted {
 		return fault.startupError(n.dir.path)
 	}
-	// The new identity is not written before the cluster has agreed, so that accept-data-loss can still revive the old one.
+	// Keep the new identity in memory only until the cluster has accepted it, so that accept-data-loss can still
+	// restart the node under the old identity.
 	f.mu.Lock()
 	n.dir.assumeIdentity(nodeIdentity{Format: format.Version, Cluster: old.Cluster, Node: old.Node, Incarnation: 1, DataDirID: fault.NextDataDirID})
 	f.rejoining = true
@@ -170,8 +174,9 @@ func (f *clusterFormation) acceptedByCluster(ctx context.Context) bool {
 	return false
 }
 
-// Prefixes of the subdirectories for files that were set aside. An automatic repair deletes the files of the previous one.
-// Files that an operator has given up are never deleted, because they may be the only copy of some writes.
+// Name prefixes of the subdirectories that setAside creates. An automatic repair uses repairedPrefix and deletes the
+// subdirectory of the previous repair. Files that an operator has given up with accept-data-loss go under
+// savedPrefix and are never deleted, because they may be the only copy of some writes.
 const (
 	repairedPrefix = "damaged-"
 	savedPrefix    = "saved-"
@@ -182,8 +187,9 @@ func asideDirName(prefix string, at time.Time, id string) string {
 	return fmt.Sprintf("%s%s-%.4s", prefix, at.Format("20060102-150405"), id)
 }
 
-// setAside moves files of the data directory into the subdirectory dir, and returns its path. If dir has
-// repairedPrefix, the subdirectories of earlier repairs are deleted. It can be repeated after a crash.
+// setAside moves the named files of the data directory into the subdirectory dir, and returns the subdirectory's
+// path. If dir starts with repairedPrefix, the subdirectories of earlier repairs are deleted. The call is safe to
+// repeat after a crash.
 func (d *dataDir) setAside(dir string, names ...string) (string, error) {
 	into := filepath.Join(d.path, dir)
 	earlier, _ := fs.Glob(os.DirFS(d.path), repairedPrefix+"*")

@@ -123,7 +123,8 @@ func (id *nodeIdentity) mergeMembers(members map[object.NodeID]replication.Membe
 type dataDir struct {
 	path string
 	lock *os.File
-	// identityDamage is why the identity was read from its second copy; nil if it was not.
+	// identityDamage is the error that forced the identity to be read from identityCopyFile. It is nil if
+	// identityFile was intact.
 	identityDamage error
 
 	mu sync.Mutex // guards id, and serializes writes of the identity file
@@ -137,8 +138,9 @@ func (d *dataDir) identity() nodeIdentity {
 	return d.id
 }
 
-// updateIdentity changes the identity and writes it to disk. change must replace the maps and the fault instead of
-// modifying them, because earlier results of identity share them.
+// updateIdentity applies a change to the identity and writes the result to disk. The callback must replace the maps
+// and the Fault instead of modifying them in place, because they are shared with values that dataDir.identity has
+// already returned.
 func (d *dataDir) updateIdentity(change func(*nodeIdentity)) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()

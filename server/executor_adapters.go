@@ -47,8 +47,8 @@ func (c partitionsAdapter) Snapshot(ctx context.Context, parts []object.Partitio
 	return s, nil
 }
 
-// recordSchemaWait records that waiter is waiting for holder, a transaction that changes the schema. It returns a
-// deadlock error if waiter must abort.
+// recordSchemaWait records that the waiter transaction is waiting for the holder transaction, which is changing the
+// schema. It returns a deadlock error if the waiter must abort.
 func (n *Node) recordSchemaWait(ctx context.Context, waiter, holder object.TransactionID) error {
 	fences, err := n.cache.ReportFenceWait(ctx, waiter, holder)
 	if err != nil {
@@ -62,8 +62,9 @@ func (n *Node) recordSchemaWait(ctx context.Context, waiter, holder object.Trans
 	if cycle == nil {
 		return nil
 	}
-	// The victim must remove its wait edge before it aborts, or another transaction in the cycle would abort as
-	// well. If another one has already removed its edge, the second check finds no cycle.
+	// This transaction was chosen as the victim. It must remove its wait edge before it aborts, or another
+	// transaction in the cycle would abort as well. Then check for the cycle again: if another transaction removed
+	// its own edge first, the cycle is gone and this one need not abort.
 	if fences, err = n.cache.ReportFenceWait(ctx, waiter, object.TransactionID{}); err != nil {
 		return cycle
 	}

@@ -19,9 +19,12 @@ func (n *Node) applyFileLimits() {
 	}
 }
 
-// splitFileLimit divides the file descriptor limit. Each of the two stores gets an eighth. Five eighths go to
-// clients, including unauthenticated connections, of which pgwire allows slightly more than it allows sessions. The
-// rest is for peers, plugins and temporary files.
+// splitFileLimit divides the file descriptor limit. It returns the number of files for each store, and the number of
+// client connections, which is at most the requested number.
+//
+// Each of the two stores gets an eighth of the limit. Five eighths go to clients, but only about half of those to
+// sessions, because pgwire also allows slightly more unauthenticated connections than sessions. The rest is for
+// peers, plugins and temporary files.
 func splitFileLimit(limit, asked int) (store, connections int) {
 	return max(50, min(1000, limit/8)), max(1, min(asked, (limit/8*5-100)/2))
 }

@@ -266,7 +266,8 @@ func (f *clusterFormation) join(other nodeIntroduction) error {
 		own.Founders, own.Formed = other.Founders, true
 		own.mergeMembers(other.Members)
 		if generation := own.member(f.cfg.Node).Generation(); generation > 1 {
-			// Partitions remember the previous member's incarnation, and reject commands with an older one.
+			// Partitions remember the previous member's incarnation and reject commands that carry a lower one, so
+			// the new member must start above it.
 			own.Incarnation += generation << 32
 			f.log.Info("this node has joined as a new member and is copying the data", "member", own.member(f.cfg.Node))
 		}

@@ -18,9 +18,9 @@ import (
 )
 
 // This file replaces a lost node with an empty one. On an operator's request, the oracle's leader adds the new
-// member to the oracle's Raft group and removes the old one. Every node has a replica of that Raft group, and its
-// configuration is the authoritative list of cluster members. The leader of each other Raft group then makes the
-// same replacement, which therefore completes despite crashes and leader changes.
+// member to the oracle's Raft group and removes the old one. Every node has a replica of that Raft group, whose
+// configuration is the authoritative list of cluster members. The leaders of the other Raft groups then update their
+// own members to match that list, so the replacement completes despite crashes and leader changes.
 
 // methodMembers requests the members of the Raft groups that a node leads. methodReplace starts replacing a lost
 // node, or reports the progress. Method numbers are part of the wire format, so never change them.
@@ -40,8 +40,9 @@ const (
 	introduceRetryInterval = 100 * time.Millisecond
 )
 
-// replacementMembers returns the newest replacement member of each node in list. If decided is true, it includes
-// only those whose predecessors have been removed, which makes the replacement irreversible.
+// replacementMembers returns the newest replacement member of each node in the list. If the decided argument is
+// true, it omits nodes whose old member is still in the list, because a replacement becomes irreversible only when
+// the old member is removed.
 func replacementMembers(list []replication.Replica, decided bool) map[object.NodeID]replication.MemberID {
 	out, count := make(map[object.NodeID]replication.MemberID), make(map[object.NodeID]int)
 	for _, r := range list {
@@ -130,9 +131,10 @@ func (n *Node) handleMembers(ctx context.Context, _ object.NodeID, _ []byte) ([]
 	return json.Marshal(n.ledRaftGroups(ctx))
 }
 
-// ledRaftGroups lists the Raft groups that this node leads and in which a majority responds now. A lease is not
-// enough. It may have been granted by the members that ask to be replaced, and without them the Raft group could
-// never change its members again.
+// ledRaftGroups lists the Raft groups that this node leads, after confirming for each that a majority responds now.
+//
+// Holding the leader lease is not enough, because the lease may have been granted by members that have since asked
+// to be replaced. If the Raft group has no majority without those members, it can never change its membership again.
 func (n *Node) ledRaftGroups(ctx context.Context) []raftGroupMembers {
 	var out []raftGroupMembers
 	for _, g := range n.host.RaftGroups() {

@@ -129,7 +129,8 @@ func (n *Node) runUntilClosed(what string, f func(context.Context)) {
 	n.onClose(what, func() error { stop(); running.Wait(); return nil })
 }
 
-// runOnOracleLeader calls f at each interval at which this node leads the oracle, until the node closes.
+// runOnOracleLeader calls f once per interval until the node closes, skipping the call whenever this node does not
+// lead the oracle.
 func (n *Node) runOnOracleLeader(what string, interval time.Duration, f func(context.Context)) {
 	n.runUntilClosed(what, func(ctx context.Context) {
 		ticker := time.NewTicker(interval)

@@ -19,7 +19,7 @@ const methodAlive uint16 = 0x0305
 const peerPingInterval = time.Second
 
 // watchPeers logs when a peer or one of its replicas becomes unresponsive, and when it recovers. The cluster keeps
-// running without it, but tolerates one failure less.
+// running during such an outage, but can tolerate one fewer additional failure.
 func (n *Node) watchPeers(context.Context) error {
 	n.transport.HandleInline(methodAlive, func(context.Context, object.NodeID, []byte) ([]byte, error) { return nil, nil })
 	for _, node := range n.nodes() {
@@ -109,7 +109,8 @@ func (p *peerHealthLog) observeReplicas(now time.Time, contacts map[object.RaftG
 	}
 	var silent, lost, found []object.RaftGroupID
 	for g, contact := range contacts {
-		// The time of contact goes back if a new member has replaced the replica. Its silence counts from now.
+		// The last contact time moves backwards if a new member has replaced the replica. In that case, as when this
+		// node has just become the leader, measure the replica's silence from now.
 		if _, known := p.leaderSince[g]; !known || contact.Before(p.lastContacts[g]) {
 			p.leaderSince[g] = now
 		}

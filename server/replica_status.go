@@ -69,8 +69,8 @@ func (n *Node) handleChecksums(ctx context.Context, _ object.NodeID, req []byte)
 	return json.Marshal(n.compareChecksums(ctx, id, own, followerChecksumWait))
 }
 
-// compareChecksums gathers the checksums that all replicas of a state machine have computed at the index of the leader's
-// own, and records mismatches. It waits for followers up to the given time.
+// compareChecksums collects each follower's checksum of a state machine, computed at the same log index as the
+// leader's checksum, and records any mismatches. It waits for the followers for at most the given duration.
 func (n *Node) compareChecksums(ctx context.Context, id object.StateMachineID, own replication.Checksum, wait time.Duration) []replicaChecksum {
 	machine := n.host.Machine(id)
 	ctx, cancel := context.WithTimeout(ctx, wait)
@@ -106,7 +106,8 @@ func (m *clusterMonitor) Replicas(ctx context.Context) ([]status.Replica, error)
 		callCtx.Go(func() { machines[i+1] = m.replicasOf(ctx, p.ID, p.Replicas) })
 	}
 	callCtx.Wait()
-	// This comes second, so that it includes the mismatches that were just found.
+	// Gather the problems after comparing the checksums, so that they include any mismatches that the comparison
+	// found.
 	problems, _ := gatherFromNodes(ctx, m, methodProblems, m.node.replicaProblems, func(*replicaProblem, object.NodeID) {})
 	out := slices.Concat(machines...)
 	for i := range out {
@@ -131,8 +132,8 @@ type replicaProblem struct {
 	Error   string                 `json:"error"`
 }
 
-// replicaProblems lists this node's replicas that have stopped, and the replicas on any node that it has found, as their
-// leader, to differ from the others.
+// replicaProblems lists the problems that this node knows of: its own replicas that have stopped and, in the Raft
+// groups that it leads, replicas on any node whose data differs from the others.
 func (n *Node) replicaProblems() []replicaProblem {
 	var out []replicaProblem
 	for _, g := range n.host.RaftGroups() {

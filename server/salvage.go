@@ -17,17 +17,17 @@ import (
 const (
 	// salvageDir is the subdirectory in which AcceptDataLoss builds the new stores.
 	salvageDir = "salvage"
-	// incarnationSkip is added to the incarnation, which must exceed that of any start that the data directory has
-	// forgotten.
+	// incarnationSkip is added to the incarnation after a salvage. The data directory may have forgotten some of the
+	// node's starts, and the new incarnation must be higher than any that those starts used.
 	incarnationSkip = 1 << 16
 )
 
-// AcceptDataLoss lets a stopped node start again after it has found a data fault, and prints to out which data is
-// lost.
+// AcceptDataLoss lets a stopped node start again after it has found a data fault, and writes a description of the
+// lost data to out.
 //
 // If the node's stores are damaged or outdated, they are replaced by copies of the data that can still be read, and
-// the node votes again although it may have forgotten acknowledged writes. If the node holds writes that the
-// cluster has lost, it will give them up and rejoin. In both cases the old files are kept in a subdirectory.
+// the node votes again although it may have forgotten acknowledged writes. If the node holds writes that the cluster
+// has lost, it will give them up and rejoin. In both cases the old files are kept in a subdirectory.
 func AcceptDataLoss(cfg *configs.Config, out io.Writer) error {
 	if entries, _ := filepath.Glob(filepath.Join(cfg.DataDir, identityFile+"*")); len(entries) == 0 {
 		return fmt.Errorf("%s is not the data directory of a node, because it has no %s; give the node's --config or --data-dir", cfg.DataDir, identityFile)

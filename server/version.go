@@ -5,7 +5,7 @@ import (
 	"strings"
 )
 
-// release is the version that builds report if they were not made from a tagged commit.
+// release is the version that a build reports if it was not made from a tagged commit.
 const release = "0.1.0"
 
 // Version returns the version of the program, based on the build information.

@@ -49,23 +49,24 @@ type historyPosition struct {
 type witnessMessage struct {
 	// Seen is the newest position that the sender has stored for the receiver.
 	Seen historyPosition `json:"seen"`
-	// Own is the sender's position. It is sent only after the sender has checked the receiver's Seen, which it replaces.
+	// Own is the sender's position. The receiver stores it in place of the position that it reports as Seen. The
+	// sender therefore omits Own until it has checked that older position against its own history.
 	Own *historyPosition `json:"own,omitempty"`
 }
 
-// historyWitness detects that this node's data directory is an old copy. Every node stores its own position and
-// sends it to its peers, which also store it. If a peer has seen a position that is not in this node's history, the
-// node has lost part of that history.
+// historyWitness detects that this node's data directory is an old copy. Every node stores its own historyPosition
+// and sends it to its peers, which also store it. If a peer has seen a position that is not in this node's history,
+// the node has lost part of that history.
 //
-// Raft messages are exchanged with a peer only after that check has passed and the peer has stored the present
-// start.
+// The node exchanges Raft messages with a peer only after that check has passed and the peer has stored a position
+// from after the node's latest start.
 type historyWitness struct {
 	self      object.NodeID
 	peers     []object.NodeID
 	store     *storage.Store
 	transport *cluster.Transport
-	// onOutdated is called if a peer has seen a position that this node has forgotten. It returns nil to continue
-	// anyway.
+	// onOutdated is called if a peer has seen a position that this node has forgotten. If it returns nil, the
+	// exchange with the peer continues anyway.
 	onOutdated func(peer object.NodeID) error
 
 	host            atomic.Pointer[replication.Host] // nil until it is created
@@ -103,8 +104,9 @@ func (n *Node) openWitness(ctx context.Context) error {
 	return ctx.Err()
 }
 
-// skipUsedIncarnations raises the incarnation if the identity file is older than the log store. Partitions would
-// otherwise take new commands for repetitions of old ones.
+// skipUsedIncarnations raises the incarnation above the last one that the log store has recorded. This is needed if
+// the identity file is older than the log store. The node would otherwise reuse command IDs, and partitions would
+// mistake new commands for duplicates of old ones.
 func (n *Node) skipUsedIncarnations(used uint64) error {
 	if n.dir.identity().Incarnation > used {
 		return nil
@@ -112,9 +114,9 @@ func (n *Node) skipUsedIncarnations(used uint64) error {
 	return n.dir.updateIdentity(func(id *nodeIdentity) { id.Incarnation = used + 1 })
 }
 
-// handleOutdatedData fails the node after a peer has shown that its data directory is an old copy. If the node has
-// already caught up with the leaders of all its Raft groups, copying their data would change nothing, and it
-// continues.
+// handleOutdatedData is called when a peer has shown that this node's data directory is an old copy. It normally
+// fails the node. But if the node has already caught up with the leaders of all its Raft groups, copying their data
+// would change nothing, so it only logs an error and returns nil.
 func (n *Node) handleOutdatedData(peer object.NodeID) error {
 	err := fmt.Errorf("data directory %s is outdated: node %s has seen a newer state of it, so it was probably restored from a copy", n.dir.path, peer)
 	if w := n.witness; w.replicasStarted.Load() &&
@@ -145,12 +147,14 @@ func writeRecord(store *storage.Store, name string, value any) error {
 	return store.SetNodeRecord(name, text)
 }
 
-// forgetStarts erases a node's own history, so that no peer can show that it has forgotten something.
+// forgetStarts erases the node's recorded starts and positions. With no history to compare against, the positions
+// that peers have seen can no longer mark the data directory as outdated.
 func forgetStarts(store *storage.Store) error {
 	return errors.Join(writeRecord(store, startsRecord, []historyPosition{}), writeRecord(store, positionsRecord, map[object.NodeID]historyPosition{}))
 }
 
-// recordStart adds the previous start to the history, and stores the position of the present one.
+// recordStart appends the final position of the node's previous run to the history, and stores the given position as
+// the current one.
 func (w *historyWitness) recordStart(own historyPosition) error {
 	if previous, found := w.positions[w.self]; found {
 		w.starts = append(w.starts[max(len(w.starts)+1-maxRecordedStarts, 0):], previous)
@@ -176,8 +180,9 @@ func (w *historyWitness) storePosition(node object.NodeID, p historyPosition) er
 	return nil
 }
 
-// hasForgotten reports whether a position that a peer has seen is missing from the history of the same data directory. The
-// history ends with the present position. A position from before the history cannot be judged, and is accepted.
+// hasForgotten reports whether a position that a peer has seen is missing from this node's history, whose last
+// element is the current position. It returns false for a position that cannot be judged, because it belongs to
+// another data directory or is older than the whole history.
 func hasForgotten(history []historyPosition, seen historyPosition) bool {
 	if seen.DataDirID != history[len(history)-1].DataDirID || seen.Incarnation < history[0].Incarnation {
 		return false
@@ -185,7 +190,7 @@ func hasForgotten(history []historyPosition, seen historyPosition) bool {
 	return !slices.ContainsFunc(history, func(p historyPosition) bool { return p.Token == seen.Token && p.Progress >= seen.Progress })
 }
 
-// logsVersion returns a number that changes when a Raft log or term of this node does.
+// logsVersion returns a number that changes whenever the log or the term of any of this node's Raft groups changes.
 func (w *historyWitness) logsVersion() (version uint64) {
 	if host := w.host.Load(); host != nil {
 		for _, g := range host.RaftGroups() {
@@ -253,7 +258,8 @@ func (w *historyWitness) handle(_ context.Context, peer object.NodeID, b []byte)
 	return json.Marshal(reply)
 }
 
-// exchange brings a peer up to date. The first contact takes two calls, because the first one only fetches Seen.
+// exchange sends this node's current position to a peer, unless the peer already has it. The first contact takes two
+// calls, because this node must fetch and check the peer's Seen before it may send its own position.
 func (w *historyWitness) exchange(ctx context.Context, peer object.NodeID, timeout time.Duration) error {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
@@ -276,7 +282,9 @@ func (w *historyWitness) exchange(ctx context.Context, peer object.NodeID, timeo
 	}
 }
 
-// exchangeWithAll ignores errors: a peer that cannot be reached is not admitted, and an outdated node has already failed.
+// exchangeWithAll runs an exchange with every peer concurrently. It can ignore errors: no Raft messages are
+// exchanged with a peer until a later exchange succeeds, and if this node is outdated, onOutdated has already failed
+// it.
 func (w *historyWitness) exchangeWithAll(ctx context.Context, timeout time.Duration) {
 	var calls sync.WaitGroup
 	for _, peer := range w.peers {

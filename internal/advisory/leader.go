@@ -25,8 +25,9 @@ const (
 	collectTimeout = 500 * time.Millisecond
 	// sweepInterval is the minimum time between two scans for expired sessions and waits.
 	sweepInterval = 100 * time.Millisecond
-	// manyWaits is the number of waits up to which every session runs deadlock detection after each unsuccessful
-	// request. Above it only a random sample does, because deadlock detection queries all nodes.
+	// manyWaits limits how many sessions run deadlock detection, which queries all nodes. If there are at most this
+	// many waits, a session runs it each time its lock request times out. If there are more, only a random sample of
+	// the sessions runs it.
 	manyWaits = 64
 )
 
@@ -117,8 +118,8 @@ func (s *leader) unreportedNodes() (list []object.NodeID) {
 	return list
 }
 
-// collectReports requests a report from each of the unreportedNodes. It returns true if the leader then knows about
-// all locks.
+// collectReports requests a report from each node that unreportedNodes returns. It returns true if no such node
+// remains, so that the leader knows about all locks.
 func (s *leader) collectReports(ctx context.Context, term uint64) bool {
 	if len(s.unreportedNodes()) == 0 {
 		return true
@@ -287,7 +288,8 @@ func (s *leader) applyReport(node object.NodeID, encoded []byte, term uint64) (l
 	return lost, nil
 }
 
-// queryHandler returns an RPC handler that calls what with mu held and responds with its result.
+// queryHandler returns an RPC handler for a query to the leader. The handler calls the given function with mu held,
+// confirms that this node is still the leader, and responds with the function's result.
 func (s *leader) queryHandler(what func() any) func(context.Context, object.NodeID, []byte) ([]byte, error) {
 	return func(ctx context.Context, _ object.NodeID, _ []byte) ([]byte, error) {
 		if err := s.lockIfLeader(); err != nil {

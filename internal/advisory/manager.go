@@ -19,7 +19,8 @@ const (
 	reportDelay = 20 * time.Millisecond
 	// firstWait is how long a lock request waits before the first deadlock check.
 	firstWait = 50 * time.Millisecond
-	// retryPause precedes the repetition of a lock request, because a deposed leader answers without delay.
+	// retryPause is how long a session sleeps before it repeats a lock request. Without the pause it would spin,
+	// because a deposed leader answers immediately.
 	retryPause = 2 * time.Millisecond
 	// trailingReports is the number of empty reports that a node sends after its last session has closed. More than
 	// one is needed because a delayed request can recreate a session on the leader.
@@ -45,9 +46,11 @@ type Config struct {
 	// AskLeader calls a method on the leader, and retries until it gets a response or ctx is done.
 	AskLeader func(ctx context.Context, method uint16, req []byte) ([]byte, error)
 	// Deadlock runs deadlock detection for a transaction that waits for an advisory lock. It returns a 40P01 error
-	// if waiter is in a wait cycle and is chosen as the victim. waits lists all current waits for advisory locks.
+	// if that transaction is in a wait cycle and is chosen as the victim. The last argument lists all current waits
+	// for advisory locks.
 	Deadlock func(ctx context.Context, waiter object.TransactionID, waits []Wait) error
-	// Terminate terminates a local session whose locks may be granted to other sessions.
+	// Terminate terminates a local session that can no longer rely on its locks, because the leader may grant them
+	// to other sessions.
 	Terminate func(pid uint32, reason *pgerror.Error)
 	// Lease is how long the leader keeps the locks of a node that it does not hear from. The node terminates the
 	// affected sessions somewhat earlier. The default is 7 s.
@@ -214,9 +217,11 @@ func (l *Manager) sendReport() {
 	}
 }
 
-// recordContact notes a successful call to the leader that was sent at the time asked. If there had been no contact
-// for Config.Lease, for example because this process was suspended, it terminates all sessions that hold locks.
-// Other sessions may have acquired and released these locks during the gap. The caller must hold mu.
+// recordContact notes a successful call to the leader. The argument is the time at which the call was sent.
+//
+// If the previous contact was at least Config.Lease ago, for example because this process was suspended,
+// recordContact terminates all sessions that hold locks. Other sessions may have acquired and released these locks
+// during the gap. The caller must hold mu.
 func (l *Manager) recordContact(asked time.Time) {
 	if time.Since(l.lastContact) >= l.cfg.Lease {
 		for _, h := range l.holders {
@@ -231,8 +236,8 @@ func (l *Manager) recordContact(asked time.Time) {
 var errLost = pgerror.New(pgerror.AdminShutdown, "terminating connection because its advisory locks were lost").
 	WithDetail("This node could not reach the rest of the cluster for too long.")
 
-// terminateHolder terminates the session of h if it holds locks, because they may be granted to other sessions. The
-// caller must hold mu.
+// terminateHolder terminates the session of h if it holds any locks, because the leader may grant these locks to
+// other sessions. The caller must hold mu.
 func (l *Manager) terminateHolder(h *Holder) {
 	if h != nil && len(h.held) > 0 {
 		clear(h.held)

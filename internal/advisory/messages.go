@@ -50,8 +50,9 @@ type lockRequest struct {
 type lockResponse struct {
 	Term    uint64 `json:"term"` // the leader's Raft term
 	Granted bool   `json:"granted"`
-	// Retry asks the session to repeat the request. Either the leader has not collected all nodes' locks yet, or it
-	// leaves deadlock detection to other waiters this time.
+	// Retry asks the session to repeat the request without running deadlock detection. The leader sets it if it has
+	// not collected all nodes' locks yet, or if so many sessions are waiting that only a sample of them runs
+	// deadlock detection.
 	Retry bool `json:"again"`
 	// Waits lists all current waits, for deadlock detection. It is set if the request timed out.
 	Waits []Wait `json:"waits"`

@@ -27,7 +27,8 @@ const (
 	Exclusive
 )
 
-// conflicts reports whether two sessions cannot hold the same lock in the modes m and other at the same time.
+// conflicts reports whether a lock that one session holds in mode m prevents another session from holding it in the
+// other mode.
 func (m Mode) conflicts(other Mode) bool {
 	return m != 0 && other != 0 && (m|other)&Exclusive != 0
 }
@@ -104,8 +105,8 @@ func (t *lockTable) state(key Key) *lockState {
 	return l
 }
 
-// blocked reports whether want conflicts with another holder or with an earlier waiter. A session that already
-// holds the lock in another mode does not queue behind waiters.
+// blocked reports whether the requested lock conflicts with another holder or with an earlier waiter. A session that
+// already holds the lock in another mode does not queue behind waiters.
 func (t *lockTable) blocked(o *lockOwner, want Lock) bool {
 	l := t.locks[want.Key]
 	if l == nil {

@@ -84,9 +84,9 @@ type Exchange struct {
 
 // NewExchange starts a SCRAM exchange for a user.
 //
-// secret is empty if the user does not exist or has no password. The exchange then runs normally and fails at the
-// end, so that the client cannot detect the difference. Its mock salt is derived from cluster, a secret value that
-// all nodes share.
+// secret is empty if the user does not exist or has no password. The exchange then runs normally with a mock salt
+// and fails at the end, so that the client cannot tell this case from a wrong password. The mock salt is derived
+// from the cluster argument, a secret value that all nodes share.
 //
 // certificate is the server's certificate, for channel binding. If it is nil, channel binding is not offered.
 func NewExchange(user, secret string, cluster []byte, certificate *x509.Certificate) (*Exchange, error) {

@@ -12,9 +12,9 @@ type Config[Q, A any] struct {
 	Run func([]*Request[Q, A])
 	// Parallel is the maximum number of batches in flight. The default is 1.
 	Parallel int
-	// NewFilter returns the function that chooses the requests of one batch. That function is called for each waiting
-	// request, oldest first, while the Queue is locked. The oldest request is chosen regardless of the answer. By
-	// default, a batch takes all waiting requests.
+	// NewFilter is called once per batch, and returns a filter that chooses the batch's requests. The filter is
+	// called for each waiting request, oldest first, while the Queue is locked. The oldest request joins the batch
+	// even if the filter returns false. By default, a batch takes all waiting requests.
 	NewFilter func() (joins func(Q) bool)
 	// If the total Weight of the waiting requests would exceed MaxWaiting, Do fails with ErrFull. By default there is
 	// no limit, and each request weighs 1.
@@ -33,7 +33,8 @@ type Request[Q, A any] struct {
 	done   chan struct{} // closed after result and err are set
 }
 
-// Reply makes Do return. It does not block, even if the caller has given up.
+// Reply delivers the request's result to the waiting call of Queue.Do. It does not block, even if that call has
+// already returned.
 func (r *Request[Q, A]) Reply(result A, err error) {
 	r.result, r.err = result, err
 	close(r.done)
@@ -58,8 +59,9 @@ func New[Q, A any](cfg Config[Q, A]) *Queue[Q, A] {
 	return &Queue[Q, A]{cfg: cfg}
 }
 
-// Do submits a request and waits for its reply. If ctx ends first, Do returns ctx.Err(). The request is then dropped
-// if it is still waiting, but a batch that has started continues and may still read value.
+// Do submits a request and waits for its reply. If ctx ends first, Do returns ctx.Err() and drops the request if it
+// is still queued. If the request's batch has already started, the batch continues and may read the value argument
+// after Do has returned.
 func (q *Queue[Q, A]) Do(ctx context.Context, value Q) (none A, err error) {
 	r := &Request[Q, A]{Value: value, weight: 1, done: make(chan struct{})}
 	if q.cfg.Weight != nil {
@@ -105,8 +107,8 @@ func (q *Queue[Q, A]) work() {
 	}
 }
 
-// next removes the requests of the next batch from the queue. If there are none, it returns nil, and the caller no
-// longer counts as in flight.
+// next removes the requests of the next batch from the queue. If no request is waiting, it returns nil and gives up
+// the caller's slot by decrementing q.inFlight.
 func (q *Queue[Q, A]) next() (requests []*Request[Q, A]) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -128,8 +130,9 @@ func (q *Queue[Q, A]) next() (requests []*Request[Q, A]) {
 	return requests
 }
 
-// TryRun calls f on the caller's goroutine if a batch could start now, and reports whether it did. f counts as a batch
-// in flight. This saves a lone request the switch to another goroutine.
+// TryRun calls f on the caller's goroutine if a batch could start now, and reports whether it did. While f runs, it
+// counts as a batch in flight. Unlike Do, TryRun needs no switch to another goroutine, so it is faster for a lone
+// request.
 func (q *Queue[Q, A]) TryRun(f func()) bool {
 	q.mu.Lock()
 	if q.closed != nil || q.inFlight == q.cfg.Parallel {

@@ -20,7 +20,8 @@ func (b *Signal) Wait() <-chan struct{} {
 	return b.ch
 }
 
-// Wake closes the channel that Wait has returned since the last call of Wake.
+// Wake signals a change. It closes the channel that earlier calls of Wait returned, and later calls get a new
+// channel.
 func (b *Signal) Wake() {
 	b.mu.Lock()
 	defer b.mu.Unlock()

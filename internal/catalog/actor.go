@@ -133,8 +133,8 @@ func (a *Actor) Rights(e *Entry) privilege.Set {
 	return a.rights(e, e.ACL)
 }
 
-// rights returns the privileges that the access control list l gives the actor on the object as a whole, plus those
-// from predefined roles. A nil list gives the owner all privileges.
+// rights returns the privileges that the actor has on the object as a whole, from the access control list l and from
+// predefined roles. A nil list gives the owner all privileges.
 func (a *Actor) rights(e *Entry, l privilege.ACL) privilege.Set {
 	if l == nil && a.HasPrivilegesOf(e.Owner) {
 		return e.Class.AllPrivileges()

@@ -57,8 +57,8 @@ type DropRequest struct {
 	// Entries and Roles are replaced in the same step, as by an EntryChange and a RoleChange.
 	Entries []Entry `json:"entries,omitempty"`
 	Roles   []Role  `json:"roles,omitempty"`
-	// DependentsRemovedLater means that later steps of the same catalog transaction remove the column defaults and
-	// row security policies that depend on the dropped objects.
+	// DependentsRemovedLater allows the drop even if column defaults or row security policies still depend on the
+	// dropped objects. Later steps of the same catalog transaction must remove these dependencies.
 	DependentsRemovedLater bool `json:"early,omitempty"`
 }
 

@@ -46,8 +46,9 @@ func (a *Actor) MayRead(t *Table, columns ...int) bool {
 	return a == nil || !a.RowSecurityApplies(t) && a.CheckPrivilege(&RequiredPrivilege{OID: t.OID, Class: TableClass, Rights: privilege.Select, Columns: columns}) == nil
 }
 
-// MayReadPlacement reports whether the actor may learn where arbitrary rows of t are placed, and why. A placement policy
-// can derive both from any column of any table that shares t's placement groups.
+// MayReadPlacement reports whether the actor may see the partition of any row of t, and the reason for that
+// placement. A placement policy can derive both from any column, so the actor must be able to read all of t and of
+// every table that shares t's placement groups.
 func (a *Actor) MayReadPlacement(t *Table) bool {
 	if a == nil || a.Superuser {
 		return true

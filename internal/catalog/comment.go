@@ -26,8 +26,8 @@ const (
 	TriggerComment
 )
 
-// SetComment sets a comment, or removes it if c.Text is empty. It does not modify the old Comments slice, which e
-// may share with the entry that it was copied from.
+// SetComment sets a comment, or removes it if c.Text is empty. It replaces e.Comments with a new slice, because e
+// may be a copy that shares the old slice with the original entry.
 func (e *Entry) SetComment(c Comment) {
 	e.Comments = slices.DeleteFunc(slices.Clone(e.Comments), func(o Comment) bool {
 		return o.Target == c.Target && o.Column == c.Column && o.Name == c.Name

@@ -12,8 +12,8 @@ import (
 type DefaultPrivileges struct {
 	Class ObjectClass `json:"class"`
 	PrivilegeScope
-	// ACL is the access control list for new objects. If the scope is a schema, ACL is added to the database-wide
-	// list.
+	// ACL is the access control list for new objects. If the scope is a schema, new objects get these privileges in
+	// addition to the database-wide defaults.
 	ACL privilege.ACL `json:"acl"`
 }
 
@@ -68,8 +68,8 @@ func (r *Role) RevokeDefaults(role object.RoleID, database object.OID) {
 	}
 }
 
-// DefaultsMention reports whether r has default privileges that refer to the given role. All of r's default
-// privileges count as referring to r itself.
+// DefaultsMention reports whether r has default privileges that refer to the given role. If that role is r itself,
+// it reports whether r has any default privileges at all.
 func (r *Role) DefaultsMention(role object.RoleID) bool {
 	return slices.ContainsFunc(r.DefaultPrivileges, func(d DefaultPrivileges) bool { return r.ID == role || d.ACL.Mentions(role) })
 }

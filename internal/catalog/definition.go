@@ -25,9 +25,9 @@ type ColumnRef struct {
 }
 
 // DefinitionChange asks the oracle to create and replace definitions atomically. A definition without an OID is
-// created. Any other replaces the existing definition and carries the Version that it was derived from. The change
-// fails with 40001 if that version is no longer current, if a name has been taken, or if the column that should own
-// a sequence has been dropped.
+// created. A definition with an OID replaces the existing one, and must carry the Version that it was derived from.
+// The change fails with 40001 if that version is no longer current, if a name has been taken, or if the column that
+// should own a sequence has been dropped.
 type DefinitionChange struct {
 	Set   []Definition  `json:"set"`
 	Owner object.RoleID `json:"owner"` // owner of the new definitions

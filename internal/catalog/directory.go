@@ -25,8 +25,8 @@ type LocationAssignment struct {
 	Partition object.PartitionID
 	Origin    PlacementOrigin
 	// PreviousID is the object's former ID in the same table, or empty for a new object. The object inherits the
-	// placement history of that ID. If that ID is pinned, the object also inherits the pin and the partition, and
-	// the Partition field is ignored.
+	// placement history of the former ID. If the former ID is pinned to a partition that the placement rules allow,
+	// the object stays pinned there, and the Partition field is ignored.
 	PreviousID object.ID
 }
 
@@ -93,15 +93,16 @@ const (
 	Barred
 	// Deferred means that the move would exceed the table's MoveBudget at this time.
 	Deferred
-	// MoveCancelled means that the move of the object's placement group was cancelled by a request to keep the
-	// group at its source.
+	// MoveCancelled means that the object's placement group stayed at its source because its move was cancelled, for
+	// example by a later request to move the group back there.
 	MoveCancelled
 	// Locked means that the object was not moved because a transaction has held a lock on it for some time. A
 	// placement policy also gets this result if the object is already moving to another partition. The request can
 	// be retried.
 	Locked
-	// MoveInProgress means that a large placement group is still being copied, either the object's own group or one
-	// that moves with it. Only requests from placement policies get this result. Other requests wait.
+	// MoveInProgress means that the object has not moved yet because a large placement group is still being copied.
+	// That is either the object's own group or another group in the same move. Only requests from placement policies
+	// get this result. Other requests wait for the copy to finish.
 	MoveInProgress
 )
 

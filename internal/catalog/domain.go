@@ -13,8 +13,8 @@ import (
 // Its constraints are checked whenever a value is converted to the domain.
 type Domain struct {
 	Base datum.Type `json:"base"`
-	// Parent is the domain that this domain was defined over, whose constraints also apply. It is 0 if the domain
-	// was defined directly over Base.
+	// Parent is the domain that this domain is based on. The parent's constraints also apply. Parent is 0 if the
+	// domain is based directly on the type in Base.
 	Parent  object.OID   `json:"over,omitempty"`
 	Default *DefaultExpr `json:"default,omitempty"`
 	// Checks are evaluated over a row with the single column VALUE. A check without a name is the NOT NULL
@@ -36,8 +36,8 @@ func (d *Domain) UnderlyingType() datum.Type {
 // MaxDomainDepth is the maximum length of a DomainChain.
 const MaxDomainDepth = 16
 
-// DomainChain lists a domain and the domains that it is defined over, starting with the one closest to the base
-// type.
+// DomainChain lists a domain together with its ancestors (see Domain.Parent). The ancestor closest to the base type
+// comes first, and the domain itself comes last.
 type DomainChain []*Definition
 
 // ChainOf returns the DomainChain of a domain. The result is empty if the domain does not exist.

@@ -131,7 +131,7 @@ func (e *Entry) RevokeAll(role object.RoleID) {
 }
 
 // systemEntry returns the implicit entry of a built-in object, or of an object created before the catalog recorded
-// owners. The bootstrap role owns these objects, except for schema public.
+// owners. The owner is the bootstrap role, except that DatabaseOwner owns the public schema.
 func systemEntry(id object.OID, c ObjectClass) *Entry {
 	e := &Entry{OID: id, Class: c, Owner: BootstrapRole}
 	all := privilege.ACLItem{Grantee: BootstrapRole, Grantor: BootstrapRole, Rights: c.AllPrivileges()}

@@ -100,7 +100,8 @@ func (s *Snapshot) Relabelled(old *Snapshot) bool {
 	return false
 }
 
-// OIDFor derives the OID of a new definition of this class from the unused number n.
+// OIDFor returns the OID for a new definition of this class, given a newly allocated number n. A type gets an OID in
+// the range of user-defined types. Every other class uses n itself.
 func (c ObjectClass) OIDFor(n object.OID) object.OID {
 	if c == TypeClass {
 		return object.OID(datum.EnumOID(uint32(n)))
@@ -145,8 +146,8 @@ func (s *Snapshot) EnumValues(t datum.Type) (name string, values []datum.Datum) 
 	return d.Name, values
 }
 
-// ResolveTypeNames returns err with the OIDs of user-defined types replaced by their names. A datum.Type knows only
-// its OID, so errors are first formatted with that.
+// ResolveTypeNames returns err with the OIDs of user-defined types replaced by their names. Errors initially show
+// such types by OID, because a datum.Type does not know its name.
 func (s *Snapshot) ResolveTypeNames(err error) error {
 	e := pgerror.As(err)
 	if e == nil || !strings.Contains(e.Message+e.Detail+e.Hint, typeOIDPrefix) {

@@ -77,8 +77,9 @@ func (a *Actor) Grant(e *Entry, g *Grant) (Entry, []*pgerror.Error, *pgerror.Err
 	return w.entry, w.warnings, nil
 }
 
-// applyToACL applies the statement to the access control list l of a column, or of the whole object if column is
-// NoColumn. valid holds all grants that are in effect there, including those on the whole object.
+// applyToACL applies the GRANT or REVOKE to the access control list l. The list belongs to the given column, or to
+// the whole object if column is NoColumn. The valid argument holds the grants that determine what the actor may
+// grant. For a column, they include the grants on the whole object.
 func (w *grantExecutor) applyToACL(l, valid privilege.ACL, rights privilege.Set, column int) (privilege.ACL, *pgerror.Error) {
 	as, may := w.grantor(valid, rights)
 	held := w.rights(&w.entry, valid)
@@ -107,9 +108,9 @@ func (w *grantExecutor) applyToACL(l, valid privilege.ACL, rights privilege.Set,
 	return l, nil
 }
 
-// grantor returns the role on whose behalf the actor grants or revokes, and the subset of rights that this role can
-// grant. For the owner or a superuser, that role is the owner. Otherwise it is whichever of the actor's roles can
-// grant the most of rights.
+// grantor returns the role on whose behalf the actor grants or revokes, and which of the requested privileges this
+// role can grant. If the actor is the owner or a superuser, the grantor is the owner. Otherwise it is whichever of
+// the actor's roles can grant the largest number of the requested privileges.
 func (w *grantExecutor) grantor(valid privilege.ACL, rights privilege.Set) (as object.RoleID, may privilege.Set) {
 	if w.Superuser || w.ID == w.entry.Owner {
 		return w.entry.Owner, rights

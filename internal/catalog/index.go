@@ -8,12 +8,12 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 )
 
-// Index describes a secondary index, including one that enforces a UNIQUE constraint. It belongs to the owner of
-// its table.
+// Index describes a secondary index, including one that enforces a UNIQUE constraint. It belongs to the owner of its
+// table.
 //
-// A global index has one entry per indexed row, except for rows with a NULL key if NULLs are distinct. The entries
-// are rows of a hidden table (see Table.EntryTable). They refer to rows by primary key, so they are not affected
-// when rows move, unless InGroup is set.
+// A global index has one entry per indexed row. A row with a NULL key has no entry, unless the index is NULLS NOT
+// DISTINCT. The entries are rows of a hidden table (see Table.EntryTable). An entry refers to its row by primary
+// key, so it is not affected when the row moves. If InGroup is set, however, the entry moves with the row.
 //
 // All other indexes are local: their entries are stored in the same partition as the rows. Package index computes
 // these entries.
@@ -144,9 +144,12 @@ func (t *Table) EntryKeys(x *Index) []int {
 }
 
 // EntryTable returns the descriptor of the hidden table that holds the entries of the global index x. Its columns
-// are the index keys, in EntryKeys order, followed by the primary key of the indexed row. For a unique index, the
-// index keys form the primary key. Otherwise all columns do, and entries with equal index keys are placed in the
-// same partition. The descriptor is derived from x, and the fields that partitions use never change.
+// are the index keys, in EntryKeys order, followed by the primary key of the indexed row.
+//
+// For a unique index, the hidden table's primary key consists of the index keys. For a non-unique index, it consists
+// of all columns, and entries with equal index keys are placed in the same partition.
+//
+// The descriptor is derived from x on each call. The fields that partitions use never change.
 func (t *Table) EntryTable(x *Index) *Table {
 	e := &Table{
 		ID: x.Entries, OID: object.OID(x.Entries), Schema: t.Schema, Version: 1, IndexEntries: true,
@@ -186,8 +189,8 @@ func (s *Snapshot) RowTable(id object.TableID) *Table {
 	return nil
 }
 
-// EntryTables returns the entry tables of the table's global indexes. It omits those that the descriptor but also
-// has. If but is nil, it omits none.
+// EntryTables returns the entry tables of the table's global indexes. If the argument is not nil, the entry tables
+// that it shares with t are omitted.
 func (t *Table) EntryTables(but *Table) (list []*Table) {
 	for i := range t.Indexes {
 		x := &t.Indexes[i]
@@ -325,8 +328,9 @@ func (s *Snapshot) ReferencingKeys(t *Table) (list []ReferencingKey) {
 	return list
 }
 
-// HiddenKey reports whether rows are stored under a key other than a declared primary key. This is the case if the
-// table was created without a primary key, or with one that does not start with the placement group columns.
+// HiddenKey reports whether the table's storage key differs from its declared primary key, or no primary key is
+// declared. This is the case if the table was created without a primary key, or with one that does not start with
+// the placement group columns.
 func (t *Table) HiddenKey() bool {
 	return len(t.PrimaryKey) > 0 && (t.Columns[t.PrimaryKey[len(t.PrimaryKey)-1]].Hidden || t.PrimaryKeyIndex() != nil)
 }

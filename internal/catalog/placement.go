@@ -47,8 +47,8 @@ func (t *Table) slotOfColumns(id object.ID) object.HashSlot {
 	return HashSlot(string(hashed))
 }
 
-// keyEnds appends to ends the start offsets of the first n columns of an encoded key, followed by the end offset of
-// the last one. It returns nil if the key has fewer columns.
+// keyEnds finds the boundaries of the first n columns of an encoded key. It appends n+1 offsets to the given slice:
+// 0, and then the end of each column. It returns nil if the key has fewer than n columns.
 func (t *Table) keyEnds(ends []int, key []byte, n int) []int {
 	ends = append(ends, 0)
 	for i, rest := 0, key; i < n; i++ {

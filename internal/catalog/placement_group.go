@@ -72,9 +72,9 @@ func (t *Table) PlacementOptions() map[string]string {
 }
 
 // GroupsOf returns a synthetic descriptor for each PlacementGroup.ID, or nil if no table has placement groups. The
-// descriptor is a copy of that of the member table with the lowest ID, with the group's ID substituted. It is
-// fenced if any member table is fenced, and it has a Holder if every fenced member has one. Its Rules combine those
-// of all member tables.
+// tables that share that ID are its members. The synthetic descriptor is a copy of the oldest member's descriptor
+// (the one with the lowest table ID), with PlacementGroup.ID as its ID. It is fenced if any member is fenced, and it
+// has a Holder if every fenced member has one. Its Rules combine the rules of all members.
 func GroupsOf(tables map[object.TableID]*Table) map[object.TableID]*Table {
 	var groups map[object.TableID]*Table
 	var grouped []*Table
@@ -116,8 +116,8 @@ func GroupedEntriesOf(tables map[object.TableID]*Table) (all map[object.TableID]
 	return all
 }
 
-// merge tightens r so that it also enforces other. If the two require different values for a label, the result
-// requires a value that no partition has.
+// merge tightens r so that it also enforces the other set of rules. If the two sets require different values for the
+// same label, the merged rules require a value that no partition has.
 func (r *PlacementRules) merge(other *PlacementRules) {
 	if !maps.Equal(r.Require, other.Require) {
 		both := make(map[string]string)
@@ -157,9 +157,9 @@ func GroupTables(tables map[object.TableID]*Table, group object.TableID) []*Tabl
 	return members
 }
 
-// TablesByGroupName returns the tables that share the placement groups with the given name in a schema, sorted by
-// ID. It ignores the table except. If concurrent transactions have given the same name to different groups, it uses
-// the groups of the oldest table.
+// TablesByGroupName returns the tables in a schema that share the placement groups with the given name, sorted by
+// ID. The last argument is the ID of a table to ignore. Concurrent transactions may have given the same name to
+// different placement groups. The name then refers to the groups of the oldest table.
 func TablesByGroupName(tables map[object.TableID]*Table, schema object.OID, name string, except object.TableID) []*Table {
 	var oldest *Table
 	for _, t := range tables {

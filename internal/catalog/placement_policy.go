@@ -70,8 +70,8 @@ func (l *PartitionLimits) Equal(other *PartitionLimits) bool {
 type PlacementRules struct {
 	// Require lists the labels that a partition must have to receive objects of the table.
 	Require map[string]string `json:"require,omitempty"`
-	// Fallback is the policy that places objects if the table's own policy fails to. It must be a built-in static
-	// policy. The default is hash.
+	// Fallback is the policy that places objects if the table's own policy fails. It must be a built-in static
+	// policy. The default is the hash policy.
 	Fallback string `json:"fallback,omitempty"`
 	// Budget limits the moves that placement policies request.
 	Budget MoveBudget `json:"budget,omitzero"`

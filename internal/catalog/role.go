@@ -54,9 +54,9 @@ func Bootstrap() Role {
 // BootstrapRole is the ID of the Bootstrap role, which is the same as in PostgreSQL.
 const BootstrapRole object.RoleID = 10
 
-// RoleChange asks the oracle to create, replace and drop roles atomically. A role in Set without an ID is created.
-// Any other replaces the role with that ID and carries the Version that it was derived from. The change fails with
-// 40001 if that version is no longer current.
+// RoleChange asks the oracle to create, replace and drop roles atomically. A role in Set without an ID is created. A
+// role with an ID replaces the existing one, and must carry the Version that it was derived from. The change fails
+// with 40001 if that version is no longer current.
 type RoleChange struct {
 	Set  []Role `json:"set"`
 	Drop []Role `json:"drop"`
@@ -88,9 +88,9 @@ func (c *RoleChange) dropped() map[object.RoleID]bool {
 	return dropped
 }
 
-// Apply applies the change without modifying roles. It returns all roles sorted by name, and the roles that were
-// created or changed. These get their IDs and versions from newID and newVersion. Memberships in a dropped role are
-// removed.
+// Apply applies the change without modifying the given slice. It returns two lists: all resulting roles, sorted by
+// name, and the roles that were created or changed. Created roles get their IDs from newID, and all roles in the
+// second list get their versions from newVersion. Memberships in a dropped role are removed.
 func (c *RoleChange) Apply(roles []Role, newID func() object.RoleID, newVersion func() uint64) (next, changed []Role, failure *pgerror.Error) {
 	set := newRoleSet(roles)
 	for i := range c.Drop {
@@ -166,7 +166,8 @@ func (s roleSet) checkConflict(r *Role) *pgerror.Error {
 	return nil
 }
 
-// list returns the roles in the set, sorted by name. Each must be an element of were or changed.
+// list returns the roles in the set, sorted by name. Every pointer in the set must point into one of the two slices,
+// which hold the original and the changed roles.
 func (s roleSet) list(were, changed []Role) []Role {
 	list := make([]Role, 0, len(s.byID))
 	for _, roles := range [][]Role{were, changed} {
@@ -215,8 +216,8 @@ func (s *Snapshot) IsMember(role, of object.RoleID) bool {
 	return role == of || s.anyMembership(role, func(m Membership) bool { return m.Role == of })
 }
 
-// HasAdminOption reports whether role can grant the role to to others. It can if it has the ADMIN OPTION, either
-// directly or through a role that it is a member of.
+// HasAdminOption reports whether the first role may grant membership in the second role to others. It may if it has
+// the ADMIN OPTION on the second role, either directly or through a role that it is a member of.
 func (s *Snapshot) HasAdminOption(role, to object.RoleID) bool {
 	return s.anyMembership(role, func(m Membership) bool { return m.Role == to && m.Admin })
 }

@@ -8,9 +8,9 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-// CheckRoleChange returns an error if the role by is not allowed to make the change. Only superusers can change
-// superusers. Changing other roles requires CREATEROLE, with two exceptions: the ADMIN OPTION is sufficient to
-// change memberships, and every role can change its own password.
+// CheckRoleChange returns an error if the acting role, given as the first argument, is not allowed to make the
+// change. Only a superuser can change a superuser role. Changing any other role requires CREATEROLE, with two
+// exceptions: the ADMIN OPTION is sufficient to change memberships, and every role can change its own password.
 func (s *Snapshot) CheckRoleChange(by *Role, change *RoleChange) error {
 	if by.Superuser {
 		return nil
@@ -65,7 +65,8 @@ func (s *Snapshot) CheckRoleChange(by *Role, change *RoleChange) error {
 	return nil
 }
 
-// checkAlterRole returns an error if by is not allowed to change the non-superuser role was into next.
+// checkAlterRole returns an error if the acting role is not allowed to alter a role that is not a superuser. The
+// arguments after snap are the acting role, and the old and new versions of the altered role.
 func checkAlterRole(snap *Snapshot, by, was, next *Role) error {
 	if err := checkMembershipChange(snap, by, was, next); err != nil || by.CreateRole {
 		return err
@@ -81,9 +82,9 @@ func checkAlterRole(snap *Snapshot, by, was, next *Role) error {
 	return nil
 }
 
-// checkMembershipChange returns an error if by is not allowed to grant or revoke the memberships that differ
-// between was and next. Only superusers can change membership in a superuser role, because a member can switch to
-// that role.
+// checkMembershipChange returns an error if the acting role is not allowed to grant or revoke the memberships that
+// differ between the old and new versions of a role. The roles are passed as for checkAlterRole. Only superusers can
+// change membership in a superuser role, because a member can switch to that role.
 func checkMembershipChange(snap *Snapshot, by, was, next *Role) error {
 	memberships := make(map[object.RoleID]Membership)
 	if was != nil {

@@ -50,8 +50,8 @@ type StoredExpr struct {
 	Text string `json:"text"`
 	Expr []byte `json:"expr,omitempty"`
 	// Names is set if the condition of a row security policy contains subqueries, which cannot be encoded. Each
-	// statement then binds Text again, and uses Names to resolve names to the tables that they meant when the
-	// policy was created.
+	// statement then binds Text again. It looks up table names in this list, so that each name refers to the same
+	// table as when the policy was created.
 	Names []ReferencedTable `json:"names,omitempty"`
 	// Parts and Uses hold the text of a condition with subqueries, split like View.Text and View.Uses.
 	Parts []string        `json:"parts,omitempty"`
@@ -63,8 +63,9 @@ func (c *StoredExpr) Source() *View {
 	return &View{Text: c.Parts, Uses: c.Uses, Names: c.Names}
 }
 
-// ReferencedTable records a table that a StoredExpr or a View refers to, with the names that were in effect at its
-// creation. The first one in a StoredExpr is the table whose rows the expression applies to.
+// ReferencedTable records a table that a StoredExpr or a View refers to. It holds the table's name and column names
+// as they were when the expression or view was created. The first element of StoredExpr.Names is the table whose
+// rows the expression applies to.
 type ReferencedTable struct {
 	Name  string     `json:"name"`
 	Table object.OID `json:"table"`

@@ -23,8 +23,8 @@ type Sequence struct {
 	Owner ColumnRef `json:"owner,omitzero"`
 	// Identity means that the sequence belongs to an identity column and cannot be removed from it.
 	Identity bool `json:"identity,omitempty"`
-	// State is the key under which the oracle records the position of the sequence. RESTART assigns a new State,
-	// whose first value is First.
+	// State is the key under which the oracle records the position of the sequence. RESTART assigns a new key, which
+	// discards the position. First is the first value that the sequence returns under the current key.
 	State object.OID `json:"state"`
 	First int64      `json:"first"`
 }
@@ -39,8 +39,8 @@ func (s *Sequence) SameValues(o *Sequence) bool {
 	return s.State == o.State && s.Increment == o.Increment && s.Min == o.Min && s.Max == o.Max && s.Cycle == o.Cycle
 }
 
-// CheckBounds returns an error if n is less than Min or greater than Max. what is the name of the option that
-// specified n.
+// CheckBounds returns an error if n is less than Min or greater than Max. The first argument names the option that
+// specified n, for the error message.
 func (s *Sequence) CheckBounds(what string, n int64) error {
 	switch {
 	case n < s.Min:
@@ -152,7 +152,8 @@ func (b *SequenceBlock) Cut(n int64) SequenceBlock {
 // Next removes and returns the first value.
 func (b *SequenceBlock) Next() int64 { return b.Cut(1).First }
 
-// Extend appends more to b if b is not empty and more directly continues it. It reports whether it did.
+// Extend appends the given block to b and returns true, provided that b is not empty and the block starts exactly
+// where b ends, with the same step. Otherwise it returns false.
 func (b *SequenceBlock) Extend(more SequenceBlock) bool {
 	if b.N == 0 || more.N > 0 && (more.Step != b.Step || more.First != b.First+b.N*b.Step) {
 		return false

@@ -19,11 +19,11 @@ type Setting struct {
 // SettingChange sets or removes a Setting.
 type SettingChange struct {
 	Setting
-	// Remove deletes the setting. If Name is empty, it deletes all settings of that role and database except
-	// QuotaSetting and Keep.
+	// Remove deletes the setting. If Name is empty, it deletes all settings of that role and database, except
+	// QuotaSetting and the parameter that the Keep field names.
 	Remove bool `json:"remove,omitempty"`
-	// DatabaseOID, if not 0, is the database that the name in Database must still refer to. Otherwise the change
-	// fails with 40001.
+	// DatabaseOID, if not 0, is the expected OID of the database that the Database field names. If the name no
+	// longer refers to that database, the change fails with 40001.
 	DatabaseOID object.OID `json:"of,omitempty"`
 	// Keep names an additional parameter to preserve when all settings are removed.
 	Keep string `json:"keep,omitempty"`
@@ -47,8 +47,8 @@ func compareSettings(a, b Setting) int {
 	return cmp.Or(cmp.Compare(a.Role, b.Role), cmp.Compare(a.Database, b.Database), cmp.Compare(a.Name, b.Name))
 }
 
-// Apply returns the settings that result from the change, without modifying its argument. Both lists are sorted by
-// role, database and name.
+// Apply returns the settings that result from the change, without modifying its argument. The argument and the
+// result are sorted by role, database and name.
 func (c *SettingChange) Apply(settings []Setting) ([]Setting, *pgerror.Error) {
 	next := slices.DeleteFunc(slices.Clone(settings), func(s Setting) bool {
 		return s.Role == c.Role && s.Database == c.Database && (s.Name == c.Name || c.Name == "" && s.Name != QuotaSetting && s.Name != c.Keep)

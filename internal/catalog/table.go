@@ -30,9 +30,9 @@ type Table struct {
 	Indexes []Index `json:"indexes,omitempty"`
 	// ForeignKeys may include keys whose referenced table was dropped; see Snapshot.LiveForeignKeys.
 	ForeignKeys []ForeignKey `json:"foreignKeys,omitempty"`
-	// Referrers lists the tables that have or once had a foreign key to this table, in ascending order. Adding one
-	// creates a new descriptor version, so no statement that is unaware of the foreign key can change this table's
-	// rows.
+	// Referrers lists the tables that have or once had a foreign key to this table, in ascending order. Adding a
+	// referrer creates a new version of this descriptor. A statement that was planned before the foreign key existed
+	// is then rejected, so it cannot change this table's rows unchecked.
 	Referrers []object.OID `json:"referrers,omitempty"`
 	// TriggersDisabled means that writes to the table neither check foreign keys nor run referential actions.
 	// PostgreSQL implements both as triggers.

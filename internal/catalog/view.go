@@ -13,8 +13,9 @@ import (
 // View is the part of a table descriptor that makes it a view. A plain view stores no rows. A materialized view
 // stores the result of its query as of the last refresh.
 type View struct {
-	// Text is the query's source text, split around table names, user-defined type names, extension function names
-	// and regclass literals. Uses[i] describes the reference that follows Text[i].
+	// Text holds the pieces of the query's source text that lie between references to catalog objects. The
+	// references are table names, user-defined type names, extension function names and regclass literals. Uses[i]
+	// describes the reference that follows Text[i].
 	Text []string        `json:"text"`
 	Uses []NameReference `json:"uses,omitempty"`
 	// Names lists the tables that the query reads, under the names that they had when the view was created. The
@@ -84,7 +85,8 @@ func (u NameReference) inQuery(s *Snapshot, quote func(string) string) string {
 	return cmp.Or(u.Function, u.Text)
 }
 
-// class writes the reference to u.Class. name is the relation's current name, and bare is that name without a schema.
+// class returns the query text that refers to u.Class: a regclass literal, or a FROM item if u.InFrom is set. The
+// arguments are the relation's current name, with and without its schema.
 func (u NameReference) class(name, bare string) string {
 	switch {
 	case !u.InFrom:
@@ -111,8 +113,9 @@ func (s *Snapshot) RelationName(id object.OID) (name QualifiedName, ok bool) {
 	return name, s.SchemaByID(name.Schema) != nil
 }
 
-// Replace replaces old with new at the 1-based character position at of the text that Query returns. old must not
-// contain a NameReference. Replace returns false if old is not at that position.
+// Replace replaces a substring of the view's query. The position is 1-based and counts characters in the text that
+// Query returns. The old string must not contain a NameReference. Replace returns false if the old string is not at
+// that position.
 func (v *View) Replace(s *Snapshot, quote func(string) string, at int, old, new string) bool {
 	for i, part := range v.Text {
 		chars := []rune(part)

@@ -137,7 +137,7 @@ func (a *Authority) issue(name string, template *x509.Certificate) error {
 	if err != nil {
 		return err
 	}
-	// Write the key first, so that an existing key stops the operation before anything is written.
+	// Write the key first. If the key file already exists, the operation then fails before it has written anything.
 	path := filepath.Join(a.dir, name)
 	if err := writeNew(path+".key", blockKey, secret, 0o600); err != nil {
 		return err

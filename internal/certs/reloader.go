@@ -137,7 +137,7 @@ func (k *Reloader) warnIfExpiring() {
 	}
 }
 
-// ServerConfig returns the server-side TLS configuration for a new connection. If a CA is configured, clients
+// ServerConfig returns the server-side TLS configuration for a new connection. If a CA is configured, the argument
 // determines whether client certificates are requested and verified.
 func (k *Reloader) ServerConfig(clients tls.ClientAuthType) *tls.Config {
 	now := k.current()

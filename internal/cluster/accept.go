@@ -12,8 +12,8 @@ import (
 )
 
 // maxConnections limits the established incoming connections. maxPendingHandshakes limits the incoming connections
-// that have not completed the handshake. At that limit a new connection evicts the oldest, so that silent
-// connections cannot lock out peers.
+// that have not completed the handshake. If maxPendingHandshakes is reached, a new connection evicts the oldest
+// pending one, so that connections that send nothing cannot lock out peers.
 const (
 	maxConnections       = 1024
 	maxPendingHandshakes = 256
@@ -113,7 +113,8 @@ func (t *Transport) acceptHandshake(raw net.Conn) (net.Conn, handshakeRequest, S
 	level := slog.LevelWarn
 	switch {
 	case h.version != handshakeVersion:
-		// Both nodes log this text, so it names them. The versions come first, because a long text is cut.
+		// Both nodes log this message, so it identifies each node by name. The version numbers come first, because a
+		// long message is truncated.
 		rejection = fmt.Sprintf("format versions %d and %d do not match: node %q has version %[1]d, node %[4]q has version %[2]d",
 			h.version, handshakeVersion, h.from, t.cfg.Node)
 	case h.cluster != t.cfg.Cluster:

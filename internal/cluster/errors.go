@@ -48,9 +48,9 @@ type RemoteError struct {
 // Error returns the node's name and its message.
 func (e *RemoteError) Error() string { return fmt.Sprintf("node %s: %s", e.Node, e.Message) }
 
-// noHandlerError is returned for a method that has no handler. It reaches the caller as ErrUnreachable. An
-// ErrUnreachable that a handler returns from a nested call does not, because the handler may already have had
-// effects.
+// noHandlerError is returned for a method that has no handler. It reaches the caller as ErrUnreachable, which
+// promises that the request had no effect. If a handler itself returns ErrUnreachable from a nested call, the caller
+// gets a different error, because that handler may already have had effects.
 type noHandlerError struct{ method uint16 }
 
 func (e *noHandlerError) Error() string {

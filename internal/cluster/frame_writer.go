@@ -10,8 +10,8 @@ import (
 const (
 	// maxPendingBytes limits the data queued for one connection. A sender blocks while the queue is full.
 	maxPendingBytes = 16 << 20
-	// maxInlineWrites limits how many writes a sender performs, including for other senders' frames, before it
-	// hands over to the background goroutine.
+	// maxInlineWrites limits how many socket writes a sender performs before it hands over to the background
+	// goroutine. Writes of frames that other senders have queued also count.
 	maxInlineWrites = 2
 )
 
@@ -29,7 +29,8 @@ type frameWriter struct {
 	writing    bool          // a goroutine is writing, and will also write pending
 	closed     bool
 
-	// The fields below belong to the goroutine that set writing. It passes them to run by sending on wake.
+	// The fields below belong to the goroutine that set the writing flag. That goroutine hands them over to
+	// frameWriter.run by sending on the wake channel.
 	unwritten []byte // remainder of a partial write, which precedes pending
 	tryBuf    []byte // argument of try
 	n         int    // result of try

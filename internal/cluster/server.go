@@ -112,8 +112,8 @@ func (t *Transport) serveCalls(conn net.Conn, from object.NodeID) {
 					}
 					held.ForceAdd(int64(len(answer)))
 				}
-				// Send no reply, because the caller's deadline has also passed. The caller could mistake the error
-				// for another failure of this node and retry.
+				// Send no reply, because the caller's deadline has also passed. If the caller received this error
+				// first, it could mistake the timeout for a failure of this node and retry.
 				if errors.Is(err, context.DeadlineExceeded) && callCtx.Err() != nil {
 					return
 				}

@@ -35,9 +35,9 @@ func (t *Transport) startTLS(conn net.Conn, to object.NodeID) (net.Conn, error) 
 	return secured, nil
 }
 
-// verifyPeerIdentity checks that the peer's certificate is valid for the given node. A certificate that names a
-// node is valid only for that node. A certificate that names no node, as an external CA may issue, is valid for
-// every node whose host it names.
+// verifyPeerIdentity checks that the peer's certificate is valid for the given node. A certificate that contains a
+// node name is valid only for that node. An external CA may issue certificates that contain only host names. Such a
+// certificate is valid for every node on those hosts.
 func (t *Transport) verifyPeerIdentity(conn net.Conn, node object.NodeID) error {
 	secured, ok := conn.(*tls.Conn)
 	if !ok {

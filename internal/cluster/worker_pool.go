@@ -8,8 +8,8 @@ import (
 // maxIdleWorkers limits the idle handler goroutines of one connection.
 const maxIdleWorkers = 32
 
-// workerPool runs functions concurrently on reused goroutines. Growing the stack of a new goroutine for each call
-// took 3 to 5% of a cluster's CPU time. run and close must be called from one goroutine.
+// workerPool runs functions concurrently on reused goroutines. Starting a new goroutine for each call cost 3 to 5%
+// of a cluster's CPU time in stack growth. The methods run and close must be called from the same goroutine.
 type workerPool struct {
 	work    chan func() // passes a function to an idle worker
 	idle    atomic.Int32

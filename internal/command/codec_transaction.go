@@ -184,7 +184,7 @@ func appendPart(stop timeslice.Stopper, dst []byte, p *TransactionPart) []byte {
 	return prefixLength(dst, start)
 }
 
-// part reads a TransactionPart into p, reusing the slices of was if they are large enough.
+// part decodes a TransactionPart into p. It reuses the slices of the second argument if they are large enough.
 func (r *reader) part(p *TransactionPart, was TransactionPart) {
 	in := r.nested()
 	if n := in.Count(2); n > 0 {
@@ -224,7 +224,8 @@ func (r *reader) part(p *TransactionPart, was TransactionPart) {
 	r.closeNested(&in)
 }
 
-// effectUsed is the bit in an Effect's encoded kind that indicates that its UsedColumns follows.
+// effectUsed is a flag bit in the encoded kind of an Effect. If it is set, the encoding includes the Effect's
+// UsedColumns.
 const effectUsed = 0x80
 
 // maxUsedWords is the maximum length of the column bitmap in a UsedColumns, in words.

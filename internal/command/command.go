@@ -57,9 +57,9 @@ type Write struct {
 	Spans        []Span
 	PushdownExpr []byte // encoded by EncodePushdownExpr; may be empty
 	Context      EvalContext
-	// Home means that static placement maps all objects in Spans to one partition, and that the sender assumes it
-	// is this one. If it is not, or if an object in Spans has moved away, the partition rejects the command with
-	// WrongPartition and no Rejection.Objects.
+	// Home means that static placement maps all objects in Spans to one partition, and that the sender expects the
+	// receiver to be that partition. If the receiver is not, or if an object in Spans has moved away, it rejects the
+	// command with WrongPartition and leaves Rejection.Objects empty.
 	Home bool
 	// Lookup has the same meaning as Read.Lookup.
 	Lookup *IndexLookup
@@ -75,8 +75,8 @@ type Target struct {
 	// yet, the partition waits for it for a limited time.
 	Arriving bool
 	// MaybeStale means that the sender's location may be out of date. If the partition does not have the object, it
-	// rejects the whole command with WrongPartition and a zero location, so the other targets are not changed
-	// either.
+	// rejects the whole command with WrongPartition and a zero location. None of the command's targets are changed
+	// in that case.
 	MaybeStale bool
 	// Row is the new row, encoded by datum.AppendRow. It is only used by Create and EffectPut.
 	Row []byte
@@ -172,9 +172,9 @@ type Rejection struct {
 	Schema object.SchemaVersion
 }
 
-// Redirect is the location of an object as far as the rejecting partition knows. A nonzero location results from a
-// move that may still be in flight. A sender that uses or caches it must therefore set Target.Arriving, which is
-// harmless once the object has arrived.
+// Redirect is the location of an object as far as the rejecting partition knows. A nonzero location is the
+// destination of a move that may still be in flight. A sender that uses or caches this location must therefore set
+// Target.Arriving. Setting that flag is harmless if the object has already arrived.
 type Redirect struct {
 	ID       object.ID
 	Location object.Location
@@ -268,9 +268,10 @@ const (
 // Incomplete reports whether the copy has missing or stale rows.
 func (s CopyState) Incomplete() bool { return s == Copying || s == CatchingUp || s == Stalled }
 
-// Discard ends the copying of placement groups after their move has finished or was cancelled. The partition
-// deletes the groups' hidden rows, and stops copying the groups that it still owns. The sender repeats the command
-// while Result.Rest is set. Copies that started after Move are not affected.
+// Discard ends the copying of placement groups after their move has finished or was cancelled. The partition deletes
+// its hidden rows of these groups: the old rows at the source of a finished move, or the copied rows at the
+// destination of a cancelled one. If the partition still owns a group, it stops copying it. The sender repeats the
+// command while Result.Rest is set. Copies that started after Move are not affected.
 type Discard struct {
 	Move   object.LocationVersion
 	Groups []object.ID
@@ -281,8 +282,8 @@ type Discard struct {
 type Arrive struct {
 	Move    object.LocationVersion
 	Objects []ArrivingObject
-	// Spans is set when a copied placement group switches to the destination. Previously copied rows in these
-	// ranges become visible, although Objects does not list them.
+	// Spans is set when the destination takes over a placement group that was copied in steps. The rows that earlier
+	// steps copied into these key ranges become visible, although Objects does not list them.
 	Spans []Span
 }
 
@@ -296,13 +297,14 @@ type ArrivingObject struct {
 	Revision object.Revision
 }
 
-// CleanUpMove is the last step of a move. After the objects have arrived, it deletes their outgoing values from the
-// source partition. With static placement, an object's home partition keeps a forwarding marker for as long as the
-// object is in another partition.
+// CleanUpMove is the last step of a move. After the objects have arrived, it deletes the copies that the source
+// partition has kept of them (the outgoing markers). With static placement, an object's home partition keeps a
+// forwarding marker for as long as the object is in another partition.
 type CleanUpMove struct {
 	Moves []object.LocationVersion
-	// Arrived only informs the source that the objects have arrived. Nothing is deleted, and the Departs can still
-	// be repeated. Statements over the key ranges that the objects have left no longer need to wait.
+	// Arrived limits the command to informing the source that the objects have arrived. Nothing is deleted, so the
+	// Depart commands can still be repeated. Statements no longer wait for these moves before they access the key
+	// ranges that the objects have left.
 	Arrived bool
 }
 
@@ -323,9 +325,9 @@ type InstallSlots struct {
 	Version object.LocationVersion
 }
 
-// RaiseVersionFloor forbids commands with a location version below Floor to create objects. It also declares that
-// all moves below Floor have been cleaned up, so the partition can delete the markers of IDs that left in these
-// moves. Each command deletes one batch of markers. Result.Affected is 0 if none were left.
+// RaiseVersionFloor makes the partition reject the creation of objects with a location version below Floor. It also
+// declares that all moves below Floor have been cleaned up, so the partition can delete the markers of IDs that left
+// in these moves. Each command deletes one batch of markers. Result.Affected is 0 if there were none to delete.
 type RaiseVersionFloor struct {
 	Floor object.LocationVersion
 }
@@ -339,9 +341,9 @@ type BuildIndex struct {
 	Index object.OID     `json:"index"`
 }
 
-// BuildPause is the pause between two BuildIndex steps, as a multiple of the last step's duration. It leaves other
-// work more than half of its throughput, even though each step causes about as much work again in the storage
-// engine afterwards.
+// BuildPause is the pause between two BuildIndex steps, as a multiple of the last step's duration. Each step causes
+// about as much background work in the storage engine as it performs itself. The pause is long enough that other
+// commands still keep more than half of their throughput.
 const BuildPause = 3
 
 func (*Write) body()             {}

@@ -45,8 +45,8 @@ type Join struct {
 	// Left and Right are the equijoin keys. Left refers to the row before this join, and Right to the joined
 	// table's columns. The types of each pair must encode equal values as equal keys (see datum.AppendKey).
 	Left, Right []expr.Expr
-	// Keys is the number of leading Right expressions that are the joined table's primary key columns following the
-	// placement group columns.
+	// Keys is the number of leading expressions in Right that match the joined table's primary key. The match starts
+	// at the first primary key column after the placement group columns.
 	Keys int
 	Cond expr.Expr // condition on the combined row; nil means true
 	// Where filters the output of the join. If it is nil, all rows are kept.

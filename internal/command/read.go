@@ -36,8 +36,9 @@ type Read struct {
 	// CheckIndexes requests a consistency check instead of objects. The partition compares all its rows of the
 	// table with the entries of its local indexes. It returns one IndexMismatch per result row, up to Limit.
 	CheckIndexes bool
-	// ReceivedBytes is the memory that the request occupies if it came from another node. The client's memory
-	// account only covers the copy on that node. The field is not encoded.
+	// ReceivedBytes is the memory that the request occupies on the serving node if it came from another node. The
+	// serving node must count this memory, because the client's memory account covers only the sender's copy. The
+	// field is not encoded.
 	ReceivedBytes int64
 }
 
@@ -72,13 +73,13 @@ type IndexLookup struct {
 	// ID. If the spans refer to several indexes, the lookup is their union. A span that starts with the table's own
 	// ID selects a single object.
 	Spans []Span
-	// Order is the number of leading index keys whose order within Spans matches PushdownExpr.OrderBy, or is its
-	// opposite if Reverse is set. If it is not 0, the partition can find the first rows by scanning from one end of
-	// Spans.
+	// Order is the number of leading index keys by which a scan of Spans produces the order of PushdownExpr.OrderBy.
+	// If Reverse is set, the scan must run backwards to produce that order. If Order is not 0, the partition can
+	// find the first rows by scanning from one end of Spans.
 	Order   int
 	Reverse bool
-	// Nulls is set if PushdownExpr.OrderBy puts the NULLs of a key at the opposite end from the index. It is the
-	// position in Spans at which that key's NULLs start.
+	// Nulls is set if PushdownExpr.OrderBy and the index disagree on whether the NULLs of a key sort first or last.
+	// It is the position in Spans at which the index entries with a NULL in that key start.
 	Nulls object.ID
 	// Exact is only used in a ReadRange. It restricts the range to objects that have an index entry in Spans or
 	// whose index keys are unknown (see index.Unknown).
@@ -105,11 +106,12 @@ type ReadChunk struct {
 	// in the first chunk, and only if StateView.Track is set. For an object in StateView.Overlay, it is the
 	// revision of the stored object.
 	Revisions []object.Revision
-	// Used holds the columns that the read used of each of Read.Targets. If it is empty, the read used all columns.
+	// Used holds, for each element of Read.Targets, the columns that the read used. If Used is empty, the read used
+	// all columns.
 	Used []UsedColumns
 	// Fingerprint is set if StateView.Track is set. It covers the objects in Read.Spans for which the filter was
-	// true or failed, over all chunks so far, excluding those in StateView.Overlay. StoppedAt is the first key in
-	// scan order that was not examined, or empty if the scan is complete.
+	// true or raised an error, in this chunk and all earlier ones. It excludes the objects in StateView.Overlay.
+	// StoppedAt is the first key in scan order that was not examined, or empty if the scan is complete.
 	Fingerprint Fingerprint
 	StoppedAt   object.ID
 	// ScannedSpans is the part of IndexLookup.Spans that Fingerprint covers, if an ordered index scan stopped

@@ -23,8 +23,9 @@ type RowCheck struct {
 // counts as failure.
 //
 // A new row is tested against the row security policies (42501). An existing row, which ON CONFLICT DO UPDATE has
-// found, is also tested against the conditions of the views (55000). That row may be hidden from the client, so the
-// caller must run this test before it evaluates any of the statement's own expressions on it.
+// found, is also tested against the conditions of the views (55000). The client may not be allowed to see an
+// existing row, so the caller must call CheckRowSecurity before it evaluates any of the statement's own expressions
+// on that row.
 func CheckRowSecurity(checks []RowCheck, existing bool, env *expr.Env, table string) error {
 	for i := range checks {
 		c := &checks[i]
@@ -53,9 +54,10 @@ func CheckRowSecurity(checks []RowCheck, existing bool, env *expr.Env, table str
 	return nil
 }
 
-// CheckViewOptions returns the error (44000) for the first view WITH CHECK OPTION that would not show the row in
-// env. As in PostgreSQL, this check runs after the table's constraints, and only for rows that are written. The
-// error includes the table's name, which the client's node uses to decide whether the client may see the row.
+// CheckViewOptions returns an error (44000) if the row in env would not be visible through a view that has WITH
+// CHECK OPTION. The error names the first such view. As in PostgreSQL, this check runs after the table's
+// constraints, and only for rows that are written. The error also includes the table's name, which the client's node
+// uses to decide whether the client may see the row.
 func CheckViewOptions(checks []RowCheck, env *expr.Env, t *catalog.Table) error {
 	for i := range checks {
 		c := &checks[i]

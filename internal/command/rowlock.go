@@ -25,7 +25,8 @@ var rowLockConflicts = [...]uint8{
 	ForUpdate:      1<<ForUpdate | 1<<ForNoKeyUpdate | 1<<ForShare | 1<<ForKeyShare,
 }
 
-// Conflicts reports whether two transactions cannot hold the modes m and other on the same row at the same time.
+// Conflicts reports whether a row lock that one transaction holds in mode m prevents another transaction from
+// locking the row in the other mode.
 func (m RowLockMode) Conflicts(other RowLockMode) bool { return rowLockConflicts[m]&(1<<other) != 0 }
 
 // Stronger returns whichever of m and other conflicts with more modes.
@@ -90,7 +91,8 @@ type LockResponse struct {
 }
 
 // LockGrant is a token that identifies the row locks that a transaction holds in one Raft group. If the transaction
-// loses locks there, any later lock comes with a different token. The zero value means that it holds no locks.
+// loses these locks, any lock that it acquires later comes with a different token, which reveals the loss. The zero
+// value means that the transaction holds no locks.
 type LockGrant struct {
 	Term   uint64 // Raft term of the leader that keeps the locks
 	Number uint64

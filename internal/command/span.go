@@ -82,8 +82,8 @@ func NormalizeSpansLong(stop timeslice.Stopper, spans []Span, t object.TableID) 
 // SeekWork is the cost of one seek in the store, even if it finds nothing, in the units of expr.Env.Spend.
 const SeekWork = 1 << 10
 
-// AllSpans reports whether holds returns true for every span in NormalizeSpans(spans, t). It charges SeekWork per
-// span to env, which may be nil.
+// AllSpans reports whether the given predicate is true for every span in NormalizeSpans(spans, t). It charges
+// SeekWork per span to env, which may be nil.
 func AllSpans(env *expr.Env, spans []Span, t object.TableID, holds func(Span) (bool, error)) (bool, error) {
 	if env == nil {
 		env = new(expr.Env)
@@ -162,8 +162,8 @@ func (set SpanSet) Overlaps(s Span) bool {
 	return len(rest) > 0 && rest[0].Overlaps(s)
 }
 
-// Cover returns a limited number of spans that cover the set, by merging neighboring spans with the gaps between
-// them. The set must belong to one table.
+// Cover returns at most maxSpans spans that together cover the set. It merges neighboring spans if necessary, so the
+// result may also cover the gaps between them. The set must belong to one table.
 func (set SpanSet) Cover(maxSpans int) []Span {
 	if len(set) <= maxSpans {
 		return set

@@ -26,7 +26,7 @@ type Prepare struct {
 	Transaction  object.TransactionID
 	Participants []object.PartitionID // in ascending order
 	// Wait makes the command queue for conflicting locks instead of being rejected with Locked. To avoid deadlocks,
-	// the sender must only hold locks in partitions with lower IDs.
+	// the sender may set it only if all locks that the transaction's Prepares hold are in partitions with lower IDs.
 	Wait bool
 	// Owner, if not zero, is the session's transaction. Its own row locks, which the leader keeps in memory, do not
 	// block this command.
@@ -34,9 +34,9 @@ type Prepare struct {
 	// Grant, if not zero, identifies row locks of Owner that the transaction depends on. If they have been lost,
 	// the command is rejected with LocksLost. A grant is only valid in the Raft term in which it was issued.
 	Grant LockGrant
-	// DependentLocks lists the locks that Grant identifies, or a superset of them. The leader adds them to the
-	// voting command if other Raft groups also take part in the decision. The partition stores them while the
-	// transaction is prepared, so that a new leader can restore them.
+	// DependentLocks lists the locks that Grant identifies, or a superset of them. In a two-phase commit, the leader
+	// adds this list to the last Prepare of the series, whose response is the vote. The partition stores the list
+	// while the transaction is prepared, so that a new leader can restore the locks.
 	DependentLocks []RowLocks
 	More           bool
 	Continues      bool
@@ -45,9 +45,9 @@ type Prepare struct {
 	Placed bool
 	Part   TransactionPart
 	// BulkLoadSpans marks the command as part of a BulkLoad. The partition locks these key ranges instead of
-	// individual objects. Part may then only contain Tables, and Effects that create objects in these ranges. The
-	// sender must not send an object twice in one transaction. The transaction's last command must also set
-	// BulkLoadSpans.
+	// individual objects. Only Part.Tables and Part.Effects may then be set, and each effect must create an object
+	// in these ranges. The sender must not send an object twice in one transaction. The transaction's last command
+	// must also set BulkLoadSpans.
 	BulkLoadSpans []Span
 	// Evaluated is set by the partition's leader if it evaluated TransactionPart.Ranges and TransactionPart.Writes before proposing the
 	// command.
@@ -58,21 +58,24 @@ type Prepare struct {
 // Ranges and executed the Writes. It has replaced the Writes with Effects for their changes and with Ranges for
 // their reads. The leader guarantees that no earlier log entry changes the data that the evaluation read.
 type LeaderEvaluation struct {
-	// Term is the leader's Raft term. The guarantee does not hold in another term, so the command is then rejected
-	// with EvaluationStale. An evaluated command also never waits for a lock, and is rejected with Locked instead.
+	// Term is the leader's Raft term. The leader's guarantee holds only in this term, so a command that is logged in
+	// another term is rejected with EvaluationStale. An evaluated command never waits for a lock either. If it
+	// conflicts with one, it is rejected with Locked.
 	Term uint64
-	// Results holds the results of the Writes. RowsOmitted means that some result rows are not included because
-	// they came from earlier commands of the same series. The outcome is then not stored for retries.
+	// Results holds the results of the Writes. RowsOmitted is set on the last command of a series if earlier
+	// commands carried some of the result rows. Its own results are then incomplete, so the partition does not store
+	// the outcome for retries.
 	Results     []*Result
 	RowsOmitted bool
-	// Exclusive locks the Ranges exclusively instead of shared, because the part is split over several commands.
+	// Exclusive makes the partition lock the Ranges in exclusive mode instead of shared mode. The leader sets it if
+	// it splits the part over several commands.
 	Exclusive bool
 	// SingleWrite means that the original command was a plain Write. It has no transaction ID, and its response is
 	// a Result.
 	SingleWrite bool
-	// Compared means that the leader has also validated the Effects that only read or that create an object. It has
-	// removed the read-only Effects on existing objects, and replicas do not need to check that an object with
-	// revision 0 is absent.
+	// Compared means that the leader has also validated the Effects that only read an object or that create one. The
+	// leader has removed the read-only Effects on existing objects from the command. For an Effect with revision 0,
+	// replicas skip the check that the object does not exist.
 	Compared bool
 }
 
@@ -115,8 +118,8 @@ type Effect struct {
 	Target
 	Kind     EffectKind
 	Revision object.Revision
-	// Used is only valid with EffectNone. It lets validation succeed despite a different revision, if the used
-	// columns are unchanged.
+	// Used may only be set on an effect of kind EffectNone. It lists the columns that the transaction used. If these
+	// columns are unchanged, validation succeeds even if the object's revision has changed.
 	Used UsedColumns
 }
 
@@ -148,13 +151,13 @@ type ReadRange struct {
 	Context      EvalContext
 	Fingerprint  Fingerprint
 	Lookup       *IndexLookup // same meaning as Read.Lookup
-	// Home is copied from Read.Home. The transaction read no other partition, so this one must still be the home of
-	// all objects in Spans.
+	// Home is copied from Read.Home. It means that the transaction scanned Spans in this partition only. Validation
+	// therefore requires that this partition is still the home of all objects in Spans.
 	Home bool
 }
 
-// Fingerprint summarizes the objects that a read found in its key ranges, in order to detect later changes. Only
-// the partition that computed it compares it.
+// Fingerprint summarizes the objects that a read found in its key ranges, in order to detect later changes. A
+// fingerprint is only meaningful to the partition that computed it.
 type Fingerprint struct {
 	// Count is the number of objects. Sum is the sum of the hashes of their IDs and revisions.
 	Count int64
@@ -273,8 +276,8 @@ const (
 // the command was already executed, nothing happens.
 type CancelCommand struct {
 	Command object.CommandID
-	// OnlyIfWaiting only cancels the command if it is waiting in the queue. A command that is still in flight is
-	// not affected, however long it takes.
+	// OnlyIfWaiting restricts the cancellation to a command that is waiting in the lock queue. A command that has
+	// not reached the partition yet is not affected, however late it arrives.
 	OnlyIfWaiting bool
 }
 
@@ -302,8 +305,9 @@ type EvaluateRequest struct {
 // EvaluateResult is the response to an EvaluateRequest.
 type EvaluateResult struct {
 	Rejection *Rejection
-	// Err is the SQL error with which the Write would fail. The error reveals something about the data, so it
-	// counts as a read: Effects and Fingerprint describe the data that it depends on. In Result, only Rest is set.
+	// Err is the SQL error with which the Write would fail. The error reveals something about the data, so it counts
+	// as a read: Effects and Fingerprint then describe the data that the error depends on. All fields of Result
+	// except Rest are empty.
 	Err      *pgerror.Error
 	Conflict *Conflict // set if the validation of StateView.Checks failed
 	// Result is the result that the Write would have returned, including Rest.
@@ -331,8 +335,9 @@ type StateView struct {
 	// Include lists the transactions that are prepared in the pinned snapshot and must be treated as committed.
 	// Other prepared transactions are invisible.
 	Include []object.TransactionID
-	// Outgoing lists the moves whose objects have left this pinned snapshot but are not in the destination's
-	// snapshot. The read treats these objects as still being in this partition.
+	// Outgoing lists the moves whose objects had left this partition when its snapshot was pinned, but had not
+	// arrived when the destination's snapshot was pinned. The read treats these objects as still being in this
+	// partition.
 	Outgoing []object.LocationVersion
 	// Overlay holds uncommitted writes that override the stored objects. They are sorted by ID and belong to the
 	// table that is read. The partition assumes that it owns all of them.
@@ -359,8 +364,9 @@ type ChangeQuery struct {
 
 // ChangeList is the result of a ChangeQuery.
 type ChangeList struct {
-	// Index is the value to pass as ChangeQuery.Index next time. It is a log entry that had been applied to the
-	// state that was read. It is 0 if the partition cannot report changes since that state.
+	// Index is the value to pass as ChangeQuery.Index next time. It is the index of a log entry that the partition
+	// had applied before the read. It is 0 if the partition will not be able to report the changes that follow this
+	// read.
 	Index uint64
 	// All means that anything may have changed since ChangeQuery.Index. Otherwise Objects lists the objects that
 	// may have changed. An ID with an empty key stands for a whole table, or for all placement groups with that ID.
@@ -395,9 +401,10 @@ type Transaction struct {
 type BulkLoad struct {
 	// Spans covers all objects of the bulk load.
 	Spans []Span
-	// Stream passes all objects to stage as Effects, a few thousand at a time. It is called once per commit
-	// attempt. stage returns one vote per part, in order. A part without a yes vote was not staged, and may be
-	// resent to the same or another partition. Any error, including one from stage, aborts the attempt.
+	// Stream produces all objects of the bulk load. It passes them to the StageFunc as Effects, a few thousand at a
+	// time, and gets back one vote per part, in order. A part without a yes vote was not staged, and may be resent
+	// to the same or another partition. Stream is called once per commit attempt. Any error, including one from the
+	// StageFunc, aborts the attempt.
 	Stream func(stage StageFunc) error
 }
 

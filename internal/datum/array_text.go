@@ -247,11 +247,12 @@ func tooManyDims(n int) error {
 	return pgerror.New(pgerror.ProgramLimitExceeded, "number of array dimensions (%d) exceeds the maximum allowed (%d)", n, MaxDims)
 }
 
-// MaxNumericGrowth limits by how many bytes the numerics of one array may exceed the size of their input. A short
-// input such as "1e100000" expands to a large value.
+// MaxNumericGrowth limits the total number of bytes by which the numerics of one array may grow when they are
+// parsed. A short input such as "1e100000" expands to a large value.
 const MaxNumericGrowth = 4 << 20
 
-// numericGrowth returns by how many bytes a numeric exceeds the size of its input. It returns 0 for other kinds.
+// numericGrowth returns how many bytes larger the numeric d is than the input that it was parsed from, which had the
+// given size. It returns 0 for other kinds.
 func numericGrowth(d Datum, size int) int {
 	if d.kind != KindNumeric {
 		return 0

@@ -111,7 +111,7 @@ func appendNumericBinary(dst []byte, d *apd.Decimal, m WorkMeter) []byte {
 	var buf [48]byte
 	digits := appendDigits(buf[:0], &d.Coeff, m)
 	scale := Scale(d)
-	// Pad with lead zeros so that the number of digits before the decimal point is a multiple of four.
+	// Pad with leading zeros so that the number of digits before the decimal point is a multiple of four.
 	whole := len(digits) - scale
 	lead := (4 - whole%4) % 4
 	if whole%4 < 0 {

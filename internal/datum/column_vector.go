@@ -14,8 +14,9 @@ type ColumnVector struct {
 	scale int64 // common scale, if the values are numerics
 	text  []byte
 	nulls []uint64
-	// values holds the numbers, or the end offset of each string in text. With a dictionary, it holds indexes into
-	// dictionary, which in turn holds the end offsets.
+	// values holds one integer per row. For a column of numbers, that is the value itself. For a string column, it
+	// is the string's end offset in v.text. With dictionary encoding, it is instead an index into v.dictionary,
+	// which holds the end offsets.
 	values     packedInts
 	dictionary []int32
 }

@@ -81,8 +81,9 @@ func (v *ColumnVector) FilterBound(rows []uint16, value *Datum, test func() (boo
 	return v.withoutNulls(rows[:count]), nil
 }
 
-// FilterPairs compares v with other row by row. It returns the rows whose result is selected by less, equal or
-// greater. If the stored integers are not directly comparable, it returns rows unchanged and false.
+// FilterPairs compares two vectors row by row. The three flags select the rows to return: those in which v's value
+// is less than, equal to, or greater than the other vector's value. If the stored integers are not directly
+// comparable, FilterPairs returns the rows unchanged and false.
 func (v *ColumnVector) FilterPairs(rows []uint16, other *ColumnVector, less, equal, greater bool) ([]uint16, bool) {
 	if !v.ordered() || v.kind != other.kind || v.scale != other.scale {
 		return rows, false

@@ -212,8 +212,8 @@ func (d *dateDecoder) namedZone(name string) (int, dateError) {
 	return maskZone, dateOK
 }
 
-// date parses the parts of one date field. Only a month name within the field affects how its numbers are
-// interpreted. A month name in an earlier field does not.
+// date parses the parts of one date field. A month name in this field affects how the field's numbers are
+// interpreted, but a month name in an earlier field does not.
 func (d *dateDecoder) date(text string) (int, dateError) {
 	d.textMonth = false
 	var part [4]string

@@ -91,7 +91,8 @@ func (l *fieldList) scan(s string) bool {
 	return true
 }
 
-// skipWhile returns the first index at or after i whose byte does not satisfy in.
+// skipWhile returns the first index at or after i whose byte does not satisfy the predicate, or len(s) if there is
+// none.
 func skipWhile(s string, i int, in func(byte) bool) int {
 	for i < len(s) && in(s[i]) {
 		i++

@@ -44,8 +44,9 @@ type Format struct {
 	IntervalStyle IntervalStyle
 	// ByteaEscape writes bytea in the escape format instead of hex.
 	ByteaEscape bool
-	// RoundFloats is set if extra_float_digits is 0 or less. Floats are then written with 6 (real) or 15 (double
-	// precision) plus ExtraFloatDigits digits. Otherwise they are written in the shortest form that round-trips.
+	// RoundFloats is set if extra_float_digits is 0 or less. A real is then written with 6+ExtraFloatDigits
+	// significant digits, and a double precision with 15+ExtraFloatDigits. Otherwise floats are written in the
+	// shortest form that round-trips.
 	RoundFloats      bool
 	ExtraFloatDigits int
 	// Now is the time used for inputs such as 'now' and 'today', in microseconds since 2000-01-01 UTC. If it is 0,

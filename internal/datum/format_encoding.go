@@ -7,8 +7,9 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-// Encode serializes the input and output settings of f for ParseFormat. The result is the zone name, followed by a
-// number that packs the other settings if any differs from its default. It is stored in Raft logs.
+// Encode serializes the input and output settings of f for ParseFormat. The result starts with the zone name. If any
+// other setting differs from its default, a number that packs all other settings follows. The result is stored in
+// Raft logs.
 func (f *Format) Encode(zone string) string {
 	n := int(f.DateStyle) | int(f.DateOrder)<<2 | int(f.IntervalStyle)<<4
 	if f.ByteaEscape {

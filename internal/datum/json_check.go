@@ -98,7 +98,8 @@ func isWord(c byte) bool {
 	return isAlpha(c) || isDigit(c) || c == '_' || c >= 0x80
 }
 
-// expected returns the syntax error for finding something other than what at the current position.
+// expected returns the syntax error for an unexpected token at the current position. The argument describes the
+// token that was expected.
 func (l *jsonLexer) expected(what string) error {
 	l.skipSpace()
 	if l.pos >= len(l.text) {

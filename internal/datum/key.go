@@ -79,8 +79,8 @@ func appendShortKey(dst []byte, d *Datum, t Type) ([]byte, error) {
 	return dst, pgerror.NotSupported("a key of type %s", t)
 }
 
-// appendJSONBKey encodes the text of a jsonb without the trailing zeros of fractions, which are the only difference
-// between equal jsonb values. See appendLongKey for end.
+// appendJSONBKey encodes the text of a jsonb, with trailing zeros removed from the fractions of its numbers. Equal
+// jsonb values can differ only in these zeros. The value is truncated once len(dst) >= end.
 func appendJSONBKey(dst []byte, s string, end int, m WorkMeter) (_ []byte, err error) {
 	for dst = append(dst, keyMarker); s != "" && len(dst) < end; {
 		piece := s[:min(len(s), MaxKeyPart)]
@@ -117,7 +117,7 @@ func AppendUntruncatedKey(dst []byte, d Datum, t Type, m WorkMeter) ([]byte, err
 	return appendLongKey(dst, &d, t, math.MaxInt, m)
 }
 
-// appendLongKey encodes a value that may be long. It truncates the value once dst has reached the length end.
+// appendLongKey encodes a value that may be long. The value is truncated once len(dst) >= end.
 func appendLongKey(dst []byte, d *Datum, t Type, end int, m WorkMeter) (_ []byte, err error) {
 	switch {
 	case d.kind == KindArray:

@@ -125,7 +125,8 @@ func decodeIntervalKey(b []byte) (Datum, []byte, error) {
 		months = clampInt32(days / 30)
 		rest = clampInt32(days - months*30)
 	}
-	// Any days that fit in neither field must have come from the microseconds.
+	// Days that fit in neither the months field nor the days field must have been in the microseconds field of the
+	// original interval.
 	if excess := days - months*30 - rest; excess != 0 {
 		if excess > math.MaxInt64/microsPerDay-1 || excess < math.MinInt64/microsPerDay {
 			return Datum{}, nil, malformed("invalid interval in key")

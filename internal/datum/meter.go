@@ -160,8 +160,8 @@ type meteredProgress struct {
 	charged int
 }
 
-// reached records that offset has been reached. It charges the meter once more than meterChunkBytes have
-// accumulated, and returns the meter's error.
+// reached records progress up to the given offset. If more than meterChunkBytes have accumulated since the last
+// charge, it charges the meter and returns the meter's error.
 func (p *meteredProgress) reached(offset int) error {
 	if offset-p.charged <= meterChunkBytes {
 		return nil

@@ -412,8 +412,8 @@ func appendDigits(dst []byte, c *apd.BigInt, m WorkMeter) []byte {
 	return append(dst, digits...)
 }
 
-// chunkDigits is the longest digit string that is passed to math/big directly. Its parsing time grows
-// quadratically.
+// chunkDigits is the length of the longest digit string that is passed to math/big directly. The time that math/big
+// needs to parse a string grows quadratically with its length.
 const chunkDigits = 1 << 10
 
 // setDigits sets x from a string of digits by divide and conquer. It splits off a tail of chunkDigits*2^k digits,

@@ -14,9 +14,9 @@ type RowType struct {
 	Types []Type
 }
 
-// MaxRecordBytes limits the size of a row value. The size is roughly its memory without sharing, plus the escapes
-// in its text form. Each level of nesting doubles the quotes, so no row within the limit is nested deeper than
-// maxRecordDepth.
+// MaxRecordBytes limits the size of a row value. The size is roughly the value's memory, with shared data counted
+// each time, plus the escape characters in its text form. Each level of nesting doubles the number of quotes in the
+// text form, so a row within the limit cannot be nested deeper than maxRecordDepth.
 const (
 	MaxRecordBytes = 64 << 20
 	maxRecordDepth = 30

@@ -229,7 +229,7 @@ func AppendTuple(dst []byte, values []Datum) []byte {
 }
 
 // TupleBytes estimates the size of the variable-length data that AppendTuple writes, so that callers can reserve
-// memory first. This can exceed the memory of the values, which may share storage.
+// memory first. The estimate can exceed the memory that the values occupy, because values may share storage.
 func TupleBytes(values []Datum) (n int64) {
 	for i := range values {
 		if v := &values[i]; v.x == nil {

@@ -280,8 +280,8 @@ func decodeArrayHead(b []byte) (a Array, elements int, rest []byte, err error) {
 	return a, int(total), b, nil
 }
 
-// decodeArray decodes an array's payload. If stop is not nil, it also computes the summary of a long array while
-// that can be canceled.
+// decodeArray decodes an array's payload. If stop is not nil, it also computes the summary of a long array (see
+// Datum.CacheSize), because computing it later on demand could not be canceled.
 func decodeArray(stop timeslice.Stopper, b []byte, how decodeFlags) (Datum, error) {
 	head, total, b, err := decodeArrayHead(b)
 	if err != nil {
@@ -414,7 +414,8 @@ func decodeCount(b []byte) (int, []byte, error) {
 	return int(count), b[n:], nil
 }
 
-// smallTupleBytes is the encoded size below which a tuple's array elements take less than a megabyte once decoded.
+// smallTupleBytes is the encoded size below which a tuple counts as small. The array elements of a small tuple take
+// less than a megabyte once decoded.
 const smallTupleBytes = 16 << 10
 
 // TupleElements counts the array elements in an encoded tuple, up to the first malformed value. It returns 0 for a

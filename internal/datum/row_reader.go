@@ -2,15 +2,18 @@ package datum
 
 import "unsafe"
 
-// DecodeRow decodes the needed columns of a stored row into the slice into, which has one element per table column.
-// If needed is nil, it decodes all columns. Other elements of into are left unchanged. A column that was added
-// after the row was written gets its value from missing (the decoded catalog.Column.Missing), or NULL if missing is
-// too short. The row may have more columns than into. The values do not retain b.
+// DecodeRow decodes a stored row into the given slice, which has one element per table column. It decodes only the
+// columns in the needed set, or all columns if that set is nil, and leaves the other elements unchanged. The row may
+// have more columns than the slice. The values do not retain b.
+//
+// If column i was added after the row was written, its value is missing[i] (the decoded catalog.Column.Missing), or
+// NULL if i >= len(missing).
 func DecodeRow(b []byte, into []Datum, needed ColumnSet, missing []Datum) error {
 	return DecodeRowWith(nil, b, into, needed, missing)
 }
 
-// DecodeRowWith is like DecodeRow, but decodes the arrays of large rows through arrays, which may be nil.
+// DecodeRowWith is like DecodeRow, but uses the given ArrayDecoder for the arrays of large rows. The ArrayDecoder
+// may be nil.
 func DecodeRowWith(arrays ArrayDecoder, b []byte, into []Datum, needed ColumnSet, missing []Datum) error {
 	last := len(into)
 	if needed != nil {
@@ -59,8 +62,9 @@ type RowReader struct {
 	at          int       // index of the next column
 }
 
-// Start begins reading the row b. Unneeded columns that are in passed are returned in undecoded form, as by
-// DecodeRowForUpdate. A nil passed covers all columns. Read leaves the other unneeded columns unchanged.
+// Start begins reading the row b. The second argument is the set of columns to pass through, and nil means all
+// columns. If such a column is not needed, Read returns it in undecoded form, as DecodeRowForUpdate does. Read
+// leaves the other unneeded columns unchanged.
 func (r *RowReader) Start(b []byte, passed ColumnSet) error {
 	r.how, r.passThrough = inPlace, passed
 	return r.start(b)

@@ -99,9 +99,9 @@ func appendFloat(dst []byte, v float64, single bool, f *Format) []byte {
 	return appendShortest(dst, v, bits)
 }
 
-// appendShortest appends the shortest decimal that lies strictly between the midpoints to the neighboring floats.
-// Unlike Go, PostgreSQL excludes the midpoints themselves. For example, 1e23 is a midpoint, so PostgreSQL prints
-// 9.999999999999999e+22.
+// appendShortest appends the shortest decimal that is strictly closer to v than to either neighboring float. Go also
+// accepts a decimal that lies exactly halfway between two floats, but PostgreSQL does not. For example, 1e23 lies
+// halfway, so PostgreSQL prints 9.999999999999999e+22.
 func appendShortest(dst []byte, v float64, bits int) []byte {
 	start := len(dst)
 	dst = strconv.AppendFloat(dst, v, 'e', -1, bits)

@@ -101,8 +101,9 @@ func (z Zone) UTC(local int64) int64 {
 	return UTCMicros(local, z.at(UTCMicros(local, z.Location)))
 }
 
-// at returns the location to use at the given time. For an abbreviation, that is the offset of its latest earlier
-// use, or else of its first later use. If the zone never used the abbreviation, it is the zone itself.
+// at returns the location to use at the given time. For an abbreviation, the location has a fixed offset: the one
+// that the abbreviation had when it was last used up to that time, or else when it was first used afterwards. If the
+// zone never used the abbreviation, the result is z.Location.
 func (z Zone) at(utc int64) *time.Location {
 	if z.abbreviation == "" || utc == TimestampInfinity || utc == TimestampMinusInfinity {
 		return z.Location
@@ -280,8 +281,8 @@ func UTCMicros(local int64, loc *time.Location) int64 {
 	after := offsetAt(local+microsPerDay, loc)
 	first, second := local-before*microsPerSecond, local-after*microsPerSecond
 	if before == after {
-		// The offset changes either never or twice within a day of this time. Use the offset in effect at the time
-		// itself.
+		// The offset is the same a day before and a day after. In between, it either never changes, or changes and
+		// changes back. Use the offset in effect at the time itself.
 		return local - offsetAt(first, loc)*microsPerSecond
 	}
 	if offsetAt(second, loc) == after {

@@ -5,16 +5,17 @@ import (
 	"time"
 )
 
-// posixDSTZone builds a POSIX zone with daylight saving time. winter and offset are the name and offset (seconds
-// west of UTC) of standard time, and summer is the rest of the specification. It returns nil if that is invalid.
+// posixDSTZone builds a POSIX zone with daylight saving time. The winter and offset arguments are the abbreviation
+// and offset (seconds west of UTC) of standard time. The summer argument is the rest of the specification. The
+// result is nil if that part is invalid.
 func posixDSTZone(name, winter string, offset int, summer string) *time.Location {
 	label, rest, ok := posixName(summer)
 	if !ok || label == "" {
 		return nil
 	}
-	// Package time parses such rules only in the footer of a TZif file (RFC 8536, 3.3), so build a file without
-	// transitions. Its only offset has a placeholder name, which shows up in the result if the footer could not be
-	// parsed.
+	// Go's time package parses POSIX rules only in the footer of a TZif file (RFC 8536, 3.3), so build such a file
+	// without transitions. The file's only offset has a placeholder name. If the resulting location reports that
+	// name, the footer could not be parsed.
 	const unread = "?"
 	file := append(zoneFileHeader(0, 0), zoneFileHeader(1, 2)...)
 	file = binary.BigEndian.AppendUint32(file, uint32(int32(-offset)))

@@ -156,8 +156,8 @@ func (a *Aggregate) Inputs() []Expr {
 	return list
 }
 
-// New returns an empty accumulator. The accumulator charges its work to env and reserves memory from env. Size
-// includes the reserved memory from then on.
+// New returns an empty accumulator. The accumulator charges its work to env and reserves memory from env. Its Size
+// method includes the memory that it has reserved.
 func (a *Aggregate) New(env *Env) aggfn.Accumulator {
 	if a.Ordered() {
 		return newOrdered(env, a)

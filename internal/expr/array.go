@@ -122,7 +122,8 @@ func newInCommon(ctx context.Context, left Expr, list []Expr, t datum.Type, not 
 	return makeIn(ctx, fn, all, not)
 }
 
-// makeIn builds an In node from all, which holds the left operand followed by the list. The node retains all.
+// makeIn builds an In node. The slice holds the left operand, followed by the elements of the list. The node retains
+// the slice.
 func makeIn(stop Interrupter, eq *Overload, all []Expr, not bool) (Expr, error) {
 	left, list := all[0], all[1:]
 	e := &In{Left: left, List: list, Eq: eq, Not: not, all: all, set: newConstSet(stop, left.Type(), list)}

@@ -7,8 +7,9 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-// NewElementAssignment builds the value that UPDATE ... SET column[index] = value stores: the array or jsonb whole
-// with one element replaced. value must already have the element type.
+// NewElementAssignment builds the new column value for UPDATE ... SET column[index] = value. The first argument is
+// the original array or jsonb, and the result is a copy with one element replaced. The new element must already have
+// the element type.
 func NewElementAssignment(whole, value Expr, indexes []Expr) (Expr, error) {
 	name, of := "array_assigned", datum.Int4
 	if whole.Type() == datum.JSONB {
@@ -31,8 +32,9 @@ func NewElementAssignment(whole, value Expr, indexes []Expr) (Expr, error) {
 	return NewFunction(name, whole, value, path)
 }
 
-// NewSliceAssignment builds the value that UPDATE ... SET column[from:to] = array stores: whole with the elements
-// within the bounds replaced by those of part. bounds has the same layout as Slice.Bounds.
+// NewSliceAssignment builds the new column value for UPDATE ... SET column[from:to] = array. The result is a copy of
+// the first array, in which the elements within the bounds are replaced by those of the second array. The bounds
+// have the same layout as Slice.Bounds.
 func NewSliceAssignment(whole, part Expr, bounds []Expr) (Expr, error) {
 	if whole.Type() == datum.JSONB {
 		return NewSlice(whole) // returns the error that jsonb does not support slices

@@ -189,7 +189,8 @@ func boundedNode(e Expr) bool {
 	return false
 }
 
-// boundedComparison is boundedCall for a comparison, which includes the casts of its operands.
+// boundedComparison is like boundedCall, but for a comparison. It also requires the casts of the comparison's
+// operands to have a bounded cost.
 func boundedComparison(c *comparison, operands []Expr) bool {
 	if c == nil {
 		return true

@@ -181,8 +181,8 @@ func commonType(types []datum.Type) (datum.Type, bool) {
 	return t, a == b
 }
 
-// findCommonType returns the common type t. If there is none, a and b are two types that cannot be matched;
-// otherwise a equals b.
+// findCommonType returns the common type t. If it succeeds, the results a and b are equal. If there is no common
+// type, a and b are two types that cannot be matched.
 func findCommonType(types []datum.Type) (t, a, b datum.Type) {
 	t = datum.Unknown
 	same := true
@@ -248,8 +248,8 @@ func unify(stop Interrupter, list []Expr, context string) (datum.Type, error) {
 }
 
 // pushdownEnumCast builds a cast from text to an enum, or from a text array to an enum array, that a partition can
-// evaluate without knowing the type. param turns the enum's values and name into parameters that the session
-// computes.
+// evaluate without knowing the enum. The cast takes the enum's values and name as parameters. The param function
+// turns each of these two expressions into a parameter that the session computes.
 func pushdownEnumCast(arg Expr, to datum.Type, param func(Expr) (Expr, error)) (Expr, error) {
 	labels := datum.Text
 	if to.IsArray() {

@@ -15,8 +15,9 @@ type Env struct {
 
 	Row    []datum.Datum
 	Params []datum.Datum
-	// Cache accounts for memory that is retained across rows, until LimitWork is called or the Env is discarded. If
-	// Cache is nil, that memory is not accounted for.
+	// Cache is charged for the memory that the Env retains across rows, such as the lookup sets built from arrays.
+	// That memory is held until LimitWork is called or the Env is discarded. If Cache is nil, the memory is not
+	// accounted for.
 	Cache MemoryHold
 	// Subquery evaluates a Subquery node. args holds the values of its arguments and is valid only during the call.
 	// The function may use the Env, because Row and Params are restored afterwards. If Subquery is nil, evaluating

@@ -53,8 +53,8 @@ type Column struct {
 type Param struct {
 	Index int
 	Typ   datum.Type
-	// Outer is true if the value comes from an outer row for which part of the query is executed, so that it
-	// changes from row to row.
+	// Outer is true if the value comes from the current row of an outer query, as in a correlated subquery. The
+	// value then changes from one outer row to the next.
 	Outer bool
 
 	types *ParamTypes // records the inferred type; set only during binding
@@ -106,7 +106,7 @@ func arrayFits(v datum.Datum, t datum.Type) bool {
 }
 
 // wrongKind returns the error for a column or parameter value that does not have the type that the expression was
-// bound with. Because of this check, function implementations can rely on their argument types.
+// bound with. Evaluation rejects such values, so function implementations can rely on their argument types.
 func wrongKind(what string, v datum.Datum, t datum.Type) error {
 	return pgerror.New(pgerror.DataCorrupted, "%s holds a value of kind %s, not of type %s", what, v.Kind(), t)
 }
@@ -284,10 +284,12 @@ func EvalBool(e Expr, env *Env) (isTrue, isNull bool, err error) {
 	return v.Bool(), false, nil
 }
 
-// manyNodes is the expression size from which the nodes themselves are charged as work.
+// manyNodes is the size at which an expression counts as large. Env.spendOn charges work only for expressions with
+// at least this many nodes.
 const manyNodes = 64
 
-// spendOn charges for a node that has any number of arguments, because the arguments may charge nothing themselves.
+// spendOn charges one unit of work per node of a large expression. Nodes with an unbounded number of arguments call
+// it, because evaluating the arguments may not charge any work.
 func (e *Env) spendOn(x *treeExtent) error {
 	if x.nodes < manyNodes {
 		return nil

@@ -45,8 +45,8 @@ func DefinitionWithCasts(e Expr, names datum.CatalogNames) string {
 	return p.b.String()
 }
 
-// VerbatimKind classifies preformatted SQL text, which determines when the text needs parentheses. It is stored in
-// Column.Relation, and no real relation can have the same name.
+// VerbatimKind classifies preformatted SQL text (see NewVerbatim). The kind determines when the text needs
+// parentheses. It is stored in Column.Relation, as a string that cannot be the name of a real relation.
 type VerbatimKind string
 
 // The kinds of preformatted text.
@@ -121,7 +121,7 @@ func (p *printer) operands(list []Expr, between string, in Expr) {
 	}
 }
 
-// standsAlone reports whether PostgreSQL prints e without parentheses when it is an operand of in.
+// standsAlone reports whether PostgreSQL prints e without parentheses if its parent is the second argument.
 func standsAlone(e, in Expr) bool {
 	logic := func(e Expr) bool {
 		switch e.(type) {

@@ -28,8 +28,8 @@ func GeneratesUniqueValue(x Expr) bool {
 	return ok && slices.Contains([]string{"gen_random_uuid", "uuid_generate_v4", "uuid_generate_v7"}, c.Fn.Name)
 }
 
-// Set-returning JSON functions are implemented as functions that return an array, whose elements become the rows.
-// The functions in this file are called only by the binder.
+// Set-returning JSON functions are implemented as internal functions that return an array, whose elements become the
+// rows. Only the binder creates calls of internal functions.
 
 // IsInternal reports whether name is an internal function that clients cannot call.
 func IsInternal(name string) bool {

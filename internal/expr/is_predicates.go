@@ -40,8 +40,8 @@ type IsDistinct struct {
 	eq          *Call
 }
 
-// NewIsNull builds arg IS NULL, or arg IS NOT NULL if not is true. For a row, the test applies to all of its
-// fields. An untyped literal or parameter remains untyped.
+// NewIsNull builds "arg IS NULL". If the parameter not is true, it builds "arg IS NOT NULL" instead. For a row, the
+// test applies to all of its fields. An untyped literal or parameter remains untyped.
 func NewIsNull(arg Expr, not bool) (Expr, error) {
 	d, err := extentOver(arg)
 	if err != nil {

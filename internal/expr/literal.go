@@ -70,7 +70,8 @@ func (l *LiteralParser) read(text string, to datum.Type, explicit bool) (datum.D
 	return v, err
 }
 
-// ReadLiteral parses the text of an untyped literal as if it were used in a context that requires type to.
+// ReadLiteral parses the text of an untyped literal as a value of the given type, as if the literal appeared in a
+// context that requires that type.
 func ReadLiteral(text string, to datum.Type, format *datum.Format) (datum.Datum, error) {
 	return readLiteral(text, to, false, format)
 }

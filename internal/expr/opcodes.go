@@ -43,7 +43,7 @@ func apply(op sqlfn.Opcode, a, b *datum.Datum) (datum.Datum, error) {
 	return mathfn.IntArith(op, a.Int(), b.Int())
 }
 
-// apply is like the function apply, but supports values that may be large by charging the work to e.
+// apply is like the package-level function apply, but charges the work to e, so it is suitable for large values.
 func (e *Env) apply(op sqlfn.Opcode, a, b *datum.Datum) (datum.Datum, error) {
 	switch op {
 	case sqlfn.OpLike, sqlfn.OpNotLike:

@@ -145,9 +145,10 @@ func (o *OrderedAccumulator) Final() (datum.Datum, error) {
 	})
 }
 
-// FinalOf is like Final for n rows that the caller supplies. Rows from different calls of Take may be duplicates.
-// next must return the rows in sort order, and is called at most n times. Each row needs to remain valid only until
-// the next call.
+// FinalOf is like Final, but aggregates n rows that the caller supplies by calling next. next must return the rows
+// in sort order, and is called at most n times. Each row needs to remain valid only until the following call. Rows
+// from different calls of Take may duplicate each other; FinalOf skips the duplicates if the aggregate uses
+// DISTINCT.
 func (o *OrderedAccumulator) FinalOf(n int, next func() ([]datum.Datum, error)) (datum.Datum, error) {
 	read := func() ([]datum.Datum, error) {
 		if err := o.env.Spend(sqlfn.CallWork); err != nil {

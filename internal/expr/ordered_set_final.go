@@ -80,8 +80,8 @@ func (o *OrderedAccumulator) percentiles(fractions []datum.Datum, n int, next fu
 	return values, nil
 }
 
-// position returns the two rows, counted from 1, between which a percentile of n rows lies. part is the
-// percentile's relative distance from the first row to the second.
+// position locates a percentile among n sorted rows. The percentile lies between rows low and high, counted from 1.
+// part is the interpolation weight, from 0 at row low to 1 at row high.
 func (o *OrderedAccumulator) position(fraction float64, n int) (low, high int, part float64) {
 	if o.a.Fn.Name == "percentile_disc" {
 		at := max(1, int(math.Ceil(fraction*float64(n))))

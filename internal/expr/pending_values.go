@@ -28,7 +28,8 @@ func (e *Env) addPending(x Expr, v *datum.Datum) error {
 	return err
 }
 
-// releasePending releases the values that have become pending since Env.pending had the value before.
+// releasePending restores e.pending to before, a copy that the caller saved earlier. It releases the memory that has
+// been reserved for pending values since then.
 func (e *Env) releasePending(before pendingMemory) {
 	if e.pending.reserved > before.reserved {
 		_ = e.Reserve(before.reserved - e.pending.reserved) // releasing memory cannot fail
@@ -52,7 +53,8 @@ func unreservedSize(x Expr, v *datum.Datum) int64 {
 	return 0
 }
 
-// evalAfter evaluates x while accounting for v, the pending value of the earlier operand first.
+// evalAfter evaluates the operand x. v is the value of an earlier operand, the expression first, and is accounted
+// for as a pending value while x is evaluated.
 func (e *Env) evalAfter(first Expr, v *datum.Datum, x Expr) (datum.Datum, error) {
 	if x.extent().depth <= shallowDepth {
 		return x.Eval(e)
@@ -79,7 +81,7 @@ func (e *Env) push(list []Expr) error {
 	return nil
 }
 
-// pop truncates the stack to base and releases the pending values added since before.
+// pop truncates the stack to length base and calls releasePending(before).
 func (e *Env) pop(base int, before pendingMemory) {
 	clear(e.stack[base:])
 	e.stack = e.stack[:base]
@@ -106,7 +108,8 @@ func (e *Env) AppendValues(values []datum.Datum, list []Expr) ([]datum.Datum, er
 	return values, nil
 }
 
-// UnreservedBytes returns the total memory of the values of list that were allocated without calling Env.Reserve.
+// UnreservedBytes returns the total memory of those values that were allocated without calling Env.Reserve.
+// values[i] is the result of evaluating list[i].
 func UnreservedBytes(list []Expr, values []datum.Datum) (sum int64) {
 	for i, x := range list {
 		sum += unreservedSize(x, &values[i])

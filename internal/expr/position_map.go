@@ -4,8 +4,9 @@ package expr
 // use.
 type PositionMap struct {
 	positions map[string]int // keyed by the expression's encoding
-	// shapes has an entry for the shape of every added expression, so Find does not need to encode an expression of
-	// any other shape. Large expressions wait here unencoded until an expression of the same shape is looked up.
+	// shapes has a key for the shape (depth and node count) of every added expression. If an expression's shape is
+	// missing, Find can fail without encoding the expression. The map's values are the large expressions that have
+	// not been encoded yet. Find encodes them when it first looks up an expression of their shape.
 	shapes map[treeShape][]positionedExpr
 }
 

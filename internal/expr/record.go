@@ -85,8 +85,8 @@ func (e *Field) Eval(env *Env) (datum.Datum, error) {
 	return fields[e.Index], nil
 }
 
-// allNull implements IS [NOT] NULL for rows. It reports whether all fields are NULL or, if not is true, whether no
-// field is.
+// allNull implements IS [NOT] NULL for rows. It reports whether every field is NULL. If the parameter not is true,
+// it reports whether every field is non-NULL instead.
 func allNull(row datum.Datum, not bool) bool {
 	_, fields := row.Record()
 	for i := range fields {

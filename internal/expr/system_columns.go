@@ -11,8 +11,8 @@ func RowKey(x Expr) Expr {
 	return nil
 }
 
-// RowValue builds an expression that decodes a tid into the value of a single-column primary key of type column. If
-// tid is an array, the result is an array of key values.
+// RowValue builds an expression that decodes a tid into the value of a single-column primary key. The parameter
+// column is the type of the key column. If tid is an array, the result is an array of key values.
 func RowValue(tid Expr, column datum.Type) (Expr, error) {
 	if k := RowKey(tid); k != nil && k.Type().Is(column) {
 		return k, nil

@@ -39,7 +39,8 @@ func RewriteInterruptible(stop Interrupter, e Expr, change func(Expr) (Expr, err
 	return rewrite(stop, e, 0, change)
 }
 
-// rewrite implements Rewrite. If only is not 0, it skips subtrees that have none of those traits.
+// rewrite implements Rewrite. If the trait set named only is not empty, rewrite skips the subtrees that have none of
+// its traits.
 func rewrite(stop Interrupter, e Expr, only traits, change func(Expr) (Expr, error)) (Expr, error) {
 	if e == nil || only != 0 && !hasTraits(e, only) {
 		return e, nil
@@ -283,11 +284,13 @@ func foldLogic(stop Interrupter, e Expr) (Expr, error) {
 	return e.withChildren(stop, kept)
 }
 
-// ParameterizeSession prepares an expression for pushdown. It finds the subexpressions that depend on the session
-// or its clock, which a partition cannot or should not evaluate, and replaces each with the *Param that param
-// returns for it. The session evaluates those subexpressions once per statement, with Env.Session set, so they must
-// not read columns. ParameterizeSession fails with 0A000 if a session function reads columns or must be called for
-// each row, as nextval must.
+// ParameterizeSession prepares an expression for pushdown. It finds the subexpressions that depend on the session or
+// its clock, which a partition cannot or should not evaluate. It passes each one to the callback param and
+// substitutes the *Param that the callback returns.
+//
+// The session evaluates those subexpressions once per statement, with Env.Session set, so they must not read
+// columns. ParameterizeSession fails with 0A000 if a session function reads columns, or if it must be called for
+// each row, like nextval.
 func ParameterizeSession(stop Interrupter, e Expr, param func(part Expr) (Expr, error)) (Expr, error) {
 	switch t := traitsOf(e); {
 	case t&(hasStable|hasVolatile) == 0:

@@ -85,8 +85,11 @@ func FormatWindowCall(c *WindowCall) string {
 
 // NewRangeFrameCheck builds the condition that tests whether a row is within one bound of a RANGE frame. The
 // condition reads three columns: the ORDER BY value of the tested row, the ORDER BY value of the current row, and
-// the offset. The bound is the current value plus the offset, or minus the offset if subtract is true, computed in
-// the type value. The tested value must be <= the bound if less is true, and >= the bound otherwise.
+// the offset. The parameters column and offset give the types of those inputs, and value gives the type in which the
+// bound is computed.
+//
+// The bound is the current row's value plus the offset, or minus the offset if subtract is true. The tested value
+// must be <= the bound if less is true, and >= the bound otherwise.
 func NewRangeFrameCheck(column, offset, value datum.Type, subtract, less bool) (Expr, error) {
 	cast := func(i int, from, to datum.Type) (Expr, error) { return NewCast(NewColumn(i, from, ""), to) }
 	v, err := cast(0, column, value)
@@ -126,8 +129,8 @@ func NewRangeFrameCheck(column, offset, value datum.Type, subtract, less bool) (
 	if err != nil {
 		return nil, err
 	}
-	// If less, build: within AND (v <> NaN OR current = NaN). Otherwise build: within OR (sum = NaN AND current <>
-	// NaN).
+	// If less is true, build "within AND (v <> NaN OR current = NaN)". Otherwise build "within OR (sum = NaN AND
+	// current <> NaN)".
 	x, is, other, inner, outer := v, "<>", "=", NewOr, NewAnd
 	if !less {
 		x, is, other, inner, outer = sum, "=", "<>", NewAnd, NewOr

@@ -56,9 +56,9 @@ func Unmarshal(data []byte, v any) error {
 	return nil
 }
 
-// PeekVersion returns the number that a path of keys leads to in a JSON object, or 0 if there is
-// none. It ignores all other fields, so that a document of another version can be reported as
-// such before Unmarshal rejects its fields.
+// PeekVersion returns the version number that is stored under the nested keys in path in a JSON object, or 0 if
+// there is none. It ignores all other fields. Call it before Unmarshal, so that a document in another format version
+// is reported as a version mismatch instead of as having unknown fields.
 func PeekVersion(data []byte, path ...string) int {
 	for _, key := range path {
 		var fields map[string]json.RawMessage

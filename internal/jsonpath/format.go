@@ -44,8 +44,8 @@ func number(s string) string {
 	return d.Text('f')
 }
 
-// write prints n and the accessors that follow it. inside means that n follows another node. enclosed means that an
-// operator must be parenthesized.
+// write prints n and the accessors that follow it. The flag inside is true if n follows another node in a chain of
+// accessors. If the flag enclosed is true and n is an operator, the operation is printed in parentheses.
 func write(b *strings.Builder, n *Node, inside, enclosed bool) {
 	operand := func(x *Node) { write(b, x, false, x.Kind.precedence() <= n.Kind.precedence()) }
 	if op := n.Kind.Operator(); op != "" || n.Kind == LikeRegex {

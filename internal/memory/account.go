@@ -162,7 +162,8 @@ func (h *Reservation) ForceAdd(bytes int64) {
 // Set resizes the reservation to bytes. It waits and fails like Add.
 func (h *Reservation) Set(ctx context.Context, bytes int64) error { return h.Add(ctx, bytes-h.bytes) }
 
-// TakeOver moves all bytes of from into h. Both must belong to the same account.
+// TakeOver adds the bytes of another reservation to h, and leaves the other reservation empty. Both must belong to
+// the same account.
 func (h *Reservation) TakeOver(from *Reservation) {
 	h.bytes += from.bytes
 	from.bytes = 0

@@ -22,8 +22,7 @@ type Config struct {
 }
 
 const (
-	// SmallBytes is the size up to which an account can use the part of the budget that is reserved for small
-	// accounts.
+	// SmallBytes is the maximum size of a small account. One eighth of the budget is reserved for small accounts.
 	SmallBytes = 1 << 20
 
 	chunkBytes     = 64 << 10
@@ -75,8 +74,8 @@ func (b *Budget) Taken() int64 {
 	return b.taken
 }
 
-// fits reports whether an account that already has holds bytes can get wants more, given that all accounts together
-// have taken bytes.
+// fits reports whether an account may grow. holds is the account's current size, wants is the number of additional
+// bytes, and taken is the total size of all accounts.
 func (b *Budget) fits(holds, wants, taken int64) bool {
 	if holds+wants <= SmallBytes {
 		return taken+wants <= b.bytes
@@ -85,7 +84,8 @@ func (b *Budget) fits(holds, wants, taken int64) bool {
 	return holds+wants <= free
 }
 
-// withinOwnerQuota reports whether an owner whose accounts already have taken bytes can get wants more.
+// withinOwnerQuota reports whether an owner would stay within its quota after an allocation. taken is the total size
+// of the owner's accounts, and wants is the number of additional bytes.
 func (b *Budget) withinOwnerQuota(of Owner, taken, wants int64) bool {
 	return of == 0 || taken+wants <= b.bytes/4*3
 }
@@ -101,7 +101,8 @@ func (b *Budget) add(of Owner, bytes int64) {
 	}
 }
 
-// take charges wants more bytes to an account that already has holds bytes, waiting if necessary.
+// take charges additional memory to an account, waiting if necessary. holds is the account's current size, and wants
+// is the number of additional bytes.
 func (b *Budget) take(ctx context.Context, of Owner, holds, wants int64) error {
 	b.mu.Lock()
 	if b.withinOwnerQuota(of, b.owned[of], wants) && b.fits(holds, wants, b.taken) {
@@ -129,8 +130,8 @@ func (b *Budget) take(ctx context.Context, of Owner, holds, wants int64) error {
 	return b.wait(ctx, w)
 }
 
-// takeSpillable charges wants more bytes to an account without waiting. It only succeeds if no account is waiting
-// and this account could then still grow by another third.
+// takeSpillable is like take, but does not wait. It succeeds only if no account is waiting, and if this account
+// could still grow by another third after the charge.
 func (b *Budget) takeSpillable(of Owner, holds, wants int64) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -229,9 +229,10 @@ type Listener struct {
 	ended         bool
 }
 
-// Open returns the Listener for a session, which the caller must close. database is 0 for the initial database. The
-// Listener takes ownership of account, because the goroutines of senders charge notifications to it. wake is called
-// when notifications become pending. It must not block or call the Listener.
+// Open returns a new Listener for a session. The caller must close the Listener. database is 0 for the initial
+// database. The Listener takes ownership of account, because senders charge notifications to that account from their
+// own goroutines. The callback wake is called when notifications become pending. It must not block or call the
+// Listener.
 func (c *Broker) Open(pid uint32, database object.OID, account *memory.Account, wake func()) *Listener {
 	l := &Listener{
 		c: c, pid: pid, database: database, wake: wake, listening: make(map[string]uint64),
@@ -256,8 +257,8 @@ func (l *Listener) Close() {
 const (
 	// channelBytes is the memory overhead of listening on one channel, excluding its name.
 	channelBytes = 200
-	// guaranteedBytes is the memory that a session can use for its channels, and again for its pending
-	// notifications, even if the node's budget is exhausted.
+	// guaranteedBytes is the memory that a session can use for its channels even if the node's budget is exhausted.
+	// The session has a separate allowance of the same size for its pending notifications.
 	guaranteedBytes = 16 << 10
 )
 
@@ -322,8 +323,8 @@ func (l *Listener) Channels() []string {
 	return slices.SortedFunc(maps.Keys(l.listening), func(a, b string) int { return cmp.Compare(l.listening[a], l.listening[b]) })
 }
 
-// Take removes the pending notifications and calls each for them, in order. Their memory stays charged until Take
-// returns, because each can block on a client that does not read.
+// Take removes the pending notifications and passes them to the callback in order. Their memory stays charged until
+// Take returns, because the callback can block on a client that does not read.
 func (l *Listener) Take(each func(Notification)) {
 	l.c.mu.Lock()
 	runs, held := l.pending, memory.Reservation{Account: l.memory.Account}

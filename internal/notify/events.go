@@ -61,7 +61,8 @@ func (e *EventBuffer) Savepoint() { e.savepoints = append(e.savepoints, len(e.li
 // Release discards all but the first left savepoints.
 func (e *EventBuffer) Release(left int) { e.savepoints = e.savepoints[:left] }
 
-// RollbackTo keeps the first left savepoints and discards the events that were added after the last of them.
+// RollbackTo rolls back to a savepoint and discards the events that were added after it. left is the number of
+// savepoints that remain, and the last of those is the target.
 func (e *EventBuffer) RollbackTo(left int) {
 	e.Release(left)
 	e.list = e.list[:e.savepoints[left-1]]

@@ -22,8 +22,8 @@ type delivery struct {
 }
 
 const (
-	// maxDeliveryBytes limits the size of one delivery. maxQueued limits the bytes that are queued for one node. It
-	// fits the largest possible transaction plus concurrent small sends.
+	// maxDeliveryBytes limits the size of one delivery. maxQueued limits the bytes that are queued for one node, and
+	// is large enough for the largest possible transaction plus concurrent small sends.
 	maxDeliveryBytes  = 1 << 20
 	maxQueued         = 16 << 20
 	deliverTimeout    = 2 * time.Second

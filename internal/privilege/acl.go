@@ -21,7 +21,7 @@ type ACLItem struct {
 // ACL is an access control list. A shared ACL must never be modified.
 type ACL []ACLItem
 
-// PrivilegesOf returns the privileges that are granted to Public or to any role for which has returns true.
+// PrivilegesOf returns the privileges that are granted to Public or to any role for which has(role) is true.
 func (l ACL) PrivilegesOf(has func(object.RoleID) bool) (all Set) {
 	for i := range l {
 		if it := &l[i]; it.Grantee == Public || has(it.Grantee) {

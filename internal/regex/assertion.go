@@ -1,6 +1,7 @@
 package regex
 
-// holds reports whether an assertion is true at offset at, which lies between the characters before and after.
+// holds reports whether an assertion is true at the given offset of the input. The runes before and after are the
+// characters on either side of that offset.
 func (m *searcher) holds(c *assertion, before, after rune, at int) bool {
 	begins, ends := before < 0 || !wordRune(before), after < 0 || !wordRune(after)
 	switch {

@@ -74,8 +74,8 @@ func (a *automaton) startState(at int) *dfaState {
 	return a.state([]uint32{uint32(a.prog.Start)}, before, false)
 }
 
-// matchEnd returns the end of a match that starts at begin and ends between minEnd and maxEnd, or -1 if there is none.
-// It returns the shortest match if first is set, and otherwise the longest.
+// matchEnd returns the end of a match that starts at offset begin and ends between minEnd and maxEnd, or -1 if there
+// is none. If the parameter first is true, it prefers the shortest match, and otherwise the longest.
 func (a *automaton) matchEnd(begin, minEnd, maxEnd int, first bool) int {
 	found := -1
 	s := a.startState(begin)
@@ -94,7 +94,9 @@ func (a *automaton) matchEnd(begin, minEnd, maxEnd int, first bool) int {
 	return found
 }
 
-// nextMatchEnd returns the next candidate after last in matchEnd's order of preference, or -1 if there is none.
+// nextMatchEnd returns the next match end to try after the caller has rejected the end offset last, or -1 if there
+// is none. That is the end of the next longer match if the parameter first is true, and of the next shorter match
+// otherwise.
 func (a *automaton) nextMatchEnd(begin, last, maxEnd int, first bool) int {
 	switch {
 	case first && last < maxEnd:
@@ -154,7 +156,8 @@ func (a *automaton) firstVisit(pc uint32) bool {
 }
 
 // follow follows the empty transitions from pc and adds the character-consuming instructions that it reaches to
-// a.list. It reports whether a match ends at offset at, which lies between the characters before and after.
+// a.list. It reports whether a match ends at the given offset of the input. The runes before and after are the
+// characters on either side of that offset.
 func (a *automaton) follow(pc uint32, before, after rune, at int) (match bool) {
 	for a.firstVisit(pc) {
 		i := &a.prog.Inst[pc]

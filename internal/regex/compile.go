@@ -70,8 +70,9 @@ type compiler struct {
 	size int // total number of instructions so far
 }
 
-// node compiles n. It also compiles the children if they are needed to check back-references, or to locate capture
-// groups when dissected is set.
+// node compiles n. It also compiles n's children if they are needed to check back-references. If dissected is true,
+// the search will divide n's match among the children (see searcher.dissect), so they are also compiled if n
+// contains capture groups.
 func (c *compiler) node(n *syntaxNode, dissected bool) error {
 	if n.prog == nil {
 		var err error

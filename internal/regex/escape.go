@@ -89,7 +89,8 @@ func (p *parser) escapedChar() (rune, error) {
 	return r, nil
 }
 
-// number parses the code point of a character, which starts at offset at and has from minDigits to maxDigits digits.
+// number parses the digits of a numeric escape, which begin at p.src[at], and returns the character with that code
+// point. It reads at least minDigits and at most maxDigits digits.
 func (p *parser) number(at, minDigits, maxDigits, base int) (rune, error) {
 	s, n := p.src[at:], 0
 	for n < maxDigits && n < len(s) && strings.IndexByte("0123456789abcdefABCDEF"[:min(22, base+6*(base/16))], s[n]) >= 0 {

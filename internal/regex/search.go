@@ -117,8 +117,8 @@ func (m *searcher) findCaptures(begin, end int) bool {
 	return m.dissect(m.re.root, begin, end)
 }
 
-// findEarliestEnd scans for a match at or after from. last is the earliest offset at which any match ends, or -1 if
-// there is no match. No match starts before first.
+// findEarliestEnd scans the input from the given offset until some match ends. The result last is the offset at
+// which that match ends, or -1 if there is no match. The result first is a lower bound on the start of any match.
 func (m *searcher) findEarliestEnd(from int) (first, last int) {
 	a := m.anywhere
 	if a == nil {

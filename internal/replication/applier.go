@@ -23,8 +23,8 @@ const maxApplyBatchBytes = 4 << 20
 
 var keyApplied = []byte("applied") // a key of Space.Meta: index (8), term (8)
 
-// keyReceived is a key of Space.Meta. Its value is the applied index (8 bytes) of the state that was last received from
-// another replica. Only such a state may be ahead of the log.
+// keyReceived is a key of Space.Meta. Its value is the applied index (8 bytes) of the state that was last received
+// from another replica. The applied index may be beyond the end of the log only if it equals this value.
 var keyReceived = []byte("received")
 
 // applyResult is the response of a log entry's Raft future. It has one result for each proposal in the entry.

@@ -31,8 +31,8 @@ func noticeOf(req *raft.AppendEntriesRequest, sent time.Time) commitNotice {
 	return commitNotice{req.Term, req.PrevLogEntry, req.PrevLogTerm, req.LeaderCommitIndex, sent}
 }
 
-// isRedundant reports whether the follower recently acknowledged an identical message. Answering in the follower's
-// place then only repeats information that was true at that time.
+// isRedundant reports whether the follower recently acknowledged an identical message. If so, the transport can
+// safely report success without sending req, because that only repeats the follower's earlier answer.
 func (n *commitNotices) isRedundant(to MemberID, req *raft.AppendEntriesRequest) bool {
 	if len(req.Entries) > 0 || isHeartbeat(req) {
 		return false

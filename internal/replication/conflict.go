@@ -36,8 +36,9 @@ func (e *ConflictError) Error() string {
 // entryID identifies a log entry. The zero value means that there is no entry.
 type entryID struct {
 	index, term uint64
-	// appended is the time at which the leader appended the entry, in Unix nanoseconds, or zero if it is unknown. It tells
-	// entries apart if voters that forgot their term have elected a second leader for it.
+	// appended is the time at which the leader appended the entry, in Unix nanoseconds, or zero if it is unknown. It
+	// distinguishes two entries with the same index and term. Such entries can exist if voters have lost data and
+	// elected a second leader for the same term.
 	appended uint64
 }
 
@@ -94,7 +95,8 @@ func (g *RaftGroup) contains(id entryID) (bool, error) {
 	if own, found, err := g.logs.entryID(id.index); found || err != nil {
 		return own.term == id.term && (id.appended == 0 || own.appended == id.appended), err
 	}
-	// The applied index is read first: if a term ends between the two reads, it is then listed twice and not omitted.
+	// Read the applied index before the term history. If a term ends between the two reads, it then appears in both.
+	// In the opposite order it would appear in neither.
 	index, term, err := readApplied(g.space)
 	if err != nil {
 		return false, err

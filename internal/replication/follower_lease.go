@@ -28,8 +28,8 @@ func (g *visibilityGate) grantFollowerLease() bool {
 	return true
 }
 
-// assumeFollowerLease blocks commits as if a lease had just been granted. A previous leader or a previous process
-// may have granted one.
+// assumeFollowerLease blocks commits as if a follower lease had just been granted. This honors any lease that a
+// previous leader, or this node before a restart, may have granted.
 func (g *visibilityGate) assumeFollowerLease() {
 	g.mu.Lock()
 	defer g.mu.Unlock()

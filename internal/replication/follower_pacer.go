@@ -55,7 +55,8 @@ func (p *followerPacer) peer(node MemberID) *pacedPeer {
 }
 
 // delay waits before entries are sent to a follower that is not needed for the quorum, and reports whether it
-// waited. It returns after half the delay if the entries are not committed by then.
+// waited. Halfway through the delay, it checks whether the other followers have committed the entries, and stops
+// waiting if they have not.
 func (p *followerPacer) delay(ctx context.Context, to, self MemberID, voters []MemberID, committed func() bool) bool {
 	wait := p.allowedDelay(to, self, voters)
 	if wait == 0 {

@@ -82,8 +82,9 @@ func (g *RaftGroup) readAt(index uint64, fn func() error) error {
 	return err
 }
 
-// leaderReadIndex returns the index of the visible state if this replica holds the leader lease, and 0 otherwise.
-// It does not block. If granting is true it also tries to grant a follower lease, and given reports whether it did.
+// leaderReadIndex returns the index of the visible state if this replica holds the leader lease, and 0 otherwise. It
+// does not block. If the parameter granting is true, it also tries to grant a follower lease. The second result
+// reports whether it granted one.
 func (g *RaftGroup) leaderReadIndex(granting bool) (index uint64, given bool) {
 	role := g.role.Load()
 	if !role.Leading {

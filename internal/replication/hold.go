@@ -66,8 +66,8 @@ func (g *RaftGroup) Hold(ctx context.Context, limit time.Duration, fn func() err
 	}
 }
 
-// Release ends the hold. It reports whether the hold was continuously in effect from before fn until this call, and
-// whether this replica was the only leader throughout.
+// Release ends the hold. It returns true if the hold was in effect, and this replica was the only leader, for the
+// whole time from before RaftGroup.Hold ran its callback until this call.
 //
 // Without a valid leader lease, as with Timing.NoLease, confirming leadership takes a round of heartbeats. Writes
 // are not delayed by that round. Release returns false if ctx ends first. Repeated calls return the same result.

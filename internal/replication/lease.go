@@ -91,8 +91,8 @@ func (l *leaderLease) end(term uint64) {
 	}
 }
 
-// beginVote suspends the leases of all earlier terms, because this replica may be about to vote in term. The caller
-// must call endVote.
+// beginVote suspends the leader leases of all terms before the given term, because this replica may be about to vote
+// in that term. The caller must call endVote.
 func (l *leaderLease) beginVote(term uint64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -235,8 +235,9 @@ func (s *logStore) appendNewer(entries []*raft.Log, term uint64) []*raft.Log {
 	return entries
 }
 
-// lastApplied returns the last index at or before index that advances the applied index. Raft does not pass the
-// no-op and barrier entries that start a term to the FSM. Only cached entries are examined.
+// lastApplied returns the index of the newest entry, at or before the given index, that Raft passes to the FSM. It
+// skips the no-op and barrier entries that start a term, because they never advance the applied index. It examines
+// only cached entries.
 func (s *logStore) lastApplied(index uint64) uint64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()

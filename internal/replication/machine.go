@@ -103,8 +103,8 @@ func (m *Machine) begin(l *raft.Log, batch *storage.Batch) {
 	}
 }
 
-// execute executes a command immediately if the state machine is a SingleEntryParticipant, and otherwise collects
-// it for finish. at is the position of the command's result in out.
+// execute executes a command immediately if the state machine is a SingleEntryParticipant. Otherwise it queues the
+// command until m.finish is called. In both cases the command's result goes to out[at].
 func (m *Machine) execute(command []byte, at int, out []any) (err error) {
 	if m.participant != nil {
 		out[at], err = m.participant.Execute(command)

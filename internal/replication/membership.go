@@ -28,8 +28,9 @@ const (
 	changePromote                // make the new member a voter
 )
 
-// nextChange returns the next step in replacing the earlier members on next's node, and the member that the step
-// applies to. It depends only on the Raft configuration, so any leader can resume the replacement.
+// nextChange returns the next step in replacing a node's earlier members with its new member, and the member that
+// the step applies to. The parameter next is the new member. The result depends only on the Raft configuration, so
+// any leader can resume the replacement.
 func nextChange(c raft.Configuration, next MemberID) (membershipStep, MemberID) {
 	var earlier MemberID
 	present, votes := false, false
@@ -55,9 +56,10 @@ func nextChange(c raft.Configuration, next MemberID) (membershipStep, MemberID) 
 	return changeNone, ""
 }
 
-// ReplaceMember replaces any earlier members on next's node with next, and reports whether the replacement is
-// complete. It adds next as a non-voter, removes the old member, and promotes next once it has caught up. It
-// performs as many of these steps as are currently possible, and may be called again at any time.
+// ReplaceMember makes next, a node's new member, replace any earlier members on the same node. It reports whether
+// the replacement is complete. It adds the new member as a non-voter, removes the old member, and promotes the new
+// member once it has caught up. It performs as many of these steps as are currently possible, and may be called
+// again at any time.
 //
 // It must be called on the leader. It returns *cluster.NotLeader, ErrNoMajority, the context's error or a Raft
 // error.
@@ -104,8 +106,9 @@ func (g *RaftGroup) changeMembers(ctx context.Context, next MemberID) error {
 	}
 }
 
-// changeOnce performs one step and keeps the leader lease safe. The lease's configuration stays within one change
-// of any configuration that could elect another leader, so their quorums overlap.
+// changeOnce performs one step of a member replacement. It updates the leader lease's list of voters before and
+// after the step. That list is therefore at most one change away from any configuration that could elect another
+// leader, so the lease's quorum overlaps the quorum of any such election.
 func (g *RaftGroup) changeOnce(next MemberID) error {
 	role := g.Role()
 	if !role.Leading {

@@ -138,8 +138,8 @@ func (h *Host) newGroup(cfg RaftGroupConfig) (*RaftGroup, error) {
 	return g, g.snapshots.advance(g.applier.index, g.applier.term)
 }
 
-// checkContinuity returns an error if the log does not continue from the state. This happens if the directory of
-// one of the two stores was lost or restored from a copy.
+// checkContinuity returns an error if there is a gap between the state's applied index and the entries in the log.
+// This happens if the directory of the state store or of the log store was lost or restored from a copy.
 func (g *RaftGroup) checkContinuity() error {
 	first, last, _ := g.logs.extent()
 	snapshot, needed := g.snapshots.indexes()

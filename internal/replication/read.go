@@ -31,8 +31,9 @@ func (g *RaftGroup) Read(ctx context.Context, fn func() error) error {
 	return fnErr
 }
 
-// ConfirmMajority returns nil if this replica is the leader and a majority has answered it after the call began. Unlike Read,
-// it does not rely on the lease, which outlasts the members that granted it. Its errors are those of Read.
+// ConfirmMajority returns nil if this replica is the leader and a majority has answered it after the call began.
+// Unlike Read, it does not rely on the leader lease, because the lease stays valid for a while after the followers
+// have become unreachable. Its errors are those of Read.
 func (g *RaftGroup) ConfirmMajority(ctx context.Context) error {
 	role, err := g.waitUntilLeading(ctx)
 	if err != nil {

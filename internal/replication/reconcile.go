@@ -25,17 +25,20 @@ type ReconcileConfig struct {
 // ReconcileResult describes the data that remains of a Raft group after Reconcile.
 type ReconcileResult struct {
 	Group object.RaftGroupID
-	// LastIndex is the last log entry that is still in the log or in the state. Later entries are lost. It is zero if
-	// nothing is left, and the replica depends on its peers.
+	// LastIndex is the index of the newest entry that is still in the log or has been applied to the state. Later
+	// entries are lost. LastIndex is zero if nothing is left, in which case the replica must get all data from its
+	// peers.
 	LastIndex uint64
-	// LogKept is true if the log continues the state, so that none of its newest entries were discarded.
+	// LogKept is true if the newest entries of the log were kept, because they follow the state's applied index
+	// without a gap.
 	LogKept bool
 	// StateHasGaps is true if keys may be missing from the group's state, because the log could not rebuild it.
 	StateHasGaps bool
 }
 
-// Reconcile makes each group's log continue its state, so that the replica can start after either store has lost data.
-// It discards the log entries that cannot be applied. The replica may afterwards lack writes that it has acknowledged.
+// Reconcile repairs each Raft group so that its log follows the state's applied index without a gap. The replica can
+// then start even though the state store or the log store has lost data. Reconcile discards the log entries that
+// cannot be applied. The replica may afterwards lack writes that it has acknowledged.
 func Reconcile(cfg ReconcileConfig) ([]ReconcileResult, error) {
 	inState, stateErr := cfg.State.RaftGroups()
 	inLog, logErr := cfg.Log.RaftGroups()
@@ -87,7 +90,8 @@ func reconcileGroup(cfg ReconcileConfig, group object.RaftGroupID) (result Recon
 		result.StateHasGaps = cfg.StateHasGaps
 	}
 
-	// The log must continue from the state, or from a snapshot record that the state satisfies.
+	// The log must continue from the applied index without a gap. It may continue from the snapshot's index instead,
+	// if the state already contains everything that the snapshot covers.
 	base := applied
 	if index, needed := snapshots.indexes(); needed <= applied {
 		base = max(base, index)
@@ -117,8 +121,9 @@ func reconcileGroup(cfg ReconcileConfig, group object.RaftGroupID) (result Recon
 	return result, snapshots.recordState(applied, term)
 }
 
-// emptyReplica discards a replica's state and log, so that a leader sends it everything again. The replica keeps a term, which
-// prevents it from founding the group again. Without a list of members it can vote, but cannot become the leader.
+// emptyReplica discards a replica's state and log, so that a leader sends it everything again. The replica keeps a
+// nonzero term, which prevents it from bootstrapping the Raft group again. It no longer knows the group's members,
+// so it can vote but cannot become the leader.
 func emptyReplica(state, logSpace *storage.Space, term uint64) error {
 	b := logSpace.NewWriteBatch()
 	defer b.Close()
@@ -179,8 +184,8 @@ func (s *logStore) raiseTerm(term uint64) error {
 	return s.SetUint64(keyCurrentTerm, max(term, last.term, stored))
 }
 
-// recordState durably records a snapshot at the applied index. If no record of the group's members is left, the
-// snapshot store's node, if it has one, becomes the only member.
+// recordState durably records a snapshot at the applied index. If the Raft group's configuration has been lost,
+// s.node becomes the only member. In that case recordState fails if s.node is empty.
 func (s *snapshotStore) recordState(applied, term uint64) error {
 	record, err := s.recordAt(applied, term)
 	if err != nil {

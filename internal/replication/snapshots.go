@@ -176,8 +176,8 @@ func (s *snapshotSink) Close() error {
 	return nil
 }
 
-// commitReceived persists the received snapshot that has the given token, and deletes the log, which ends before
-// it. The caller has already replaced the state durably.
+// commitReceived persists the record of the received snapshot that has the given token. It also deletes the whole
+// log, because all of its entries are older than the snapshot. The caller has already replaced the state durably.
 func (s *snapshotStore) commitReceived(token []byte, state uint64) error {
 	s.mu.Lock()
 	var found *snapshotSink

@@ -97,9 +97,10 @@ func (t *transport) call(to raft.ServerID, method uint16, timeout time.Duration,
 	return t.network.Call(ctx, MemberID(to).Node(), method, addMemberIDs(req, t.self, MemberID(to)))
 }
 
-// AppendEntries sends entries or a heartbeat, and records the acknowledgement. If the node is unreachable, it
-// retries everything except heartbeats for as long as this replica still replicates to the node. Raft's own backoff
-// is up to ten seconds, which would leave a recovered node lagging for that long.
+// AppendEntries sends entries or a heartbeat, and records the acknowledgement. If the node is unreachable,
+// AppendEntries itself retries any message other than a heartbeat, for as long as this replica is the leader and the
+// node is a member. If it returned the error, Raft would back off for up to ten seconds, and a recovered node would
+// lag for that long.
 func (t *transport) AppendEntries(id raft.ServerID, _ raft.ServerAddress, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
 	var delay backoff.Exponential
 	for {
@@ -186,8 +187,8 @@ func (t *transport) paceEntries(to MemberID, req *raft.AppendEntriesRequest) {
 	}
 	req.Entries = t.log.appendNewer(req.Entries, req.Term)
 	last = req.Entries[len(req.Entries)-1].Index
-	// The term is checked after the commit index is read, so the index belongs to the request's term. It is capped
-	// at the last entry that the follower will have after this message.
+	// Read the commit index before checking the term, which ensures that the index belongs to the request's term.
+	// Cap the index at the last entry that the follower will have after this message.
 	committed := min(r.CommitIndex(), last)
 	if r.CurrentTerm() == req.Term {
 		req.LeaderCommitIndex = max(req.LeaderCommitIndex, committed)
@@ -355,12 +356,13 @@ func (t *transport) handleAppend(ctx context.Context, from MemberID, b []byte) (
 	return encodeAppendAnswer(resp, promise), nil
 }
 
-// candidateHeader returns the header with which a vote request is passed to Raft.
+// candidateHeader returns the header with which a vote request is passed to Raft. The header carries the ID of a
+// known voter in place of the candidate's own ID.
 //
 // Raft considers only candidates that it knows as voters. A replica that has not yet learned of a new member's
-// promotion would reject that member, even if the two are the only possible majority and only the new member can
-// win. The header therefore carries the ID of a known voter. The term and log checks still decide the vote, and
-// they keep out removed members.
+// promotion would reject that member. This would block the election if those two replicas are the only possible
+// majority and only the new member can win. Substituting the ID is safe because Raft's term and log checks still
+// decide the vote, and those checks reject removed members.
 func (t *transport) candidateHeader(from MemberID) raft.RPCHeader {
 	h := rpcHeader(from)
 	if r := t.raft.Load(); r != nil {

@@ -25,8 +25,8 @@ type visibilityGate struct {
 	changed     chan struct{}
 }
 
-// beginCommit waits until a batch may become visible. No follower lease is granted until endCommit, and no hold
-// starts between the return of beginCommit and endCommit.
+// beginCommit waits until a batch may become visible. No follower lease is granted from the start of the call until
+// endCommit. Holds may still start while beginCommit waits, but none starts between its return and endCommit.
 func (g *visibilityGate) beginCommit() {
 	g.mu.Lock()
 	defer g.mu.Unlock()

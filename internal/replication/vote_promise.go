@@ -87,8 +87,8 @@ func (p *votePromises) mayPreVote(candidate MemberID, term uint64) bool {
 	return p.mayVote(candidate, term, false)
 }
 
-// beginVote reports whether a vote request may be passed to Raft. If so, no promises are made to leaders of earlier
-// terms until endVote is called, or ever again if the vote is granted.
+// beginVote reports whether a vote request may be passed to Raft. If it returns true, the replica stops making
+// promises to leaders of earlier terms. It resumes at endVote, unless the vote was granted.
 func (p *votePromises) beginVote(candidate MemberID, term uint64, transfer bool) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()

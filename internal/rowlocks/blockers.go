@@ -37,8 +37,8 @@ func (t *Table) blockers(r *Request, each func(blocker) bool) {
 	}
 }
 
-// holders calls each for every held lock that conflicts with r. If each returns false, holders stops and returns
-// false.
+// holders calls the callback for every held lock that conflicts with r. If the callback returns false, holders stops
+// and returns false.
 func (t *Table) holders(r *Request, each func(blocker) bool) bool {
 	for _, id := range r.IDs {
 		table := t.tables[id.Table()]
@@ -62,7 +62,7 @@ func (t *Table) holders(r *Request, each func(blocker) bool) bool {
 	return true
 }
 
-// holders calls each for every conflicting lock on this table within r's key ranges.
+// holders calls the callback for every lock on this table that conflicts with r and overlaps r's key ranges.
 func (l *tableLocks) holders(r *Request, each func(blocker) bool) bool {
 	for id, o := range l.objects {
 		if r.covers(id) && !o.holders(r, each) {
@@ -94,8 +94,8 @@ func (l *objectLock) holders(r *Request, each func(blocker) bool) bool {
 	return true
 }
 
-// earlierWaiters calls each for the conflicting requests that were queued before r. It skips those that are
-// yielding, that wait for r's own transaction, or that wait for a Drain to end.
+// earlierWaiters calls the callback for every conflicting request that was queued before r. It skips requests that
+// are yielding, that wait for r's own transaction, or that wait for a Drain to end.
 func (t *Table) earlierWaiters(r *Request, each func(blocker) bool) {
 	ask := func(w *Request) (going bool) {
 		return w.yielding || !conflict(r.by, r.Mode, w.by, w.Mode) || t.blockedByDrain(w) || t.waitsFor(w, r.by) || each(blocker{waiting: w})

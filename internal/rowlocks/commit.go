@@ -28,9 +28,9 @@ func (t *Table) EndCommit(r *Request) {
 	r.commitOf.commits--
 }
 
-// Abandon releases the locks of a transaction whose session appears to be gone. If the transaction may still
-// commit, Abandon keeps them and returns false. To find that out for a transaction that has called BeginCommit or
-// was inherited, it calls undecided, which must not use the table.
+// Abandon releases the locks of a transaction whose session appears to be gone. If the transaction may still commit,
+// Abandon keeps the locks and returns false. If the transaction has called BeginCommit or was restored by Inherit,
+// the callback undecided tells whether it may still commit. The callback must not use the lock table.
 func (t *Table) Abandon(id object.TransactionID, undecided func() bool) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -14,8 +14,9 @@ type Wait struct {
 	Holder object.TransactionID
 }
 
-// waitEdge is an edge in the wait-for graph. The request from waits either for a lock held by the transaction by,
-// whose own request to is waiting, or directly behind to in a queue.
+// waitEdge is an edge e in the wait-for graph, between the waiting requests e.from and e.to. If e.by is set, e.from
+// waits for a lock that the transaction e.by holds, and e.to is a request of that transaction. Otherwise e.from is
+// queued behind e.to.
 type waitEdge struct {
 	from *Request
 	by   *lockOwner // nil if the edge is only due to queue order
@@ -23,8 +24,8 @@ type waitEdge struct {
 }
 
 // DetectDeadlock checks whether the waiting request r is part of a wait cycle. It first tries to break the cycle by
-// letting a request skip ahead of earlier waiters. If that is impossible, it cancels r and returns the cycle.
-// Otherwise it returns nil.
+// letting a request skip ahead of earlier waiters. If that is impossible, it cancels r and returns the cycle. It
+// returns nil if there was no cycle or the cycle was broken.
 func (t *Table) DetectDeadlock(r *Request) []Wait {
 	t.mu.Lock()
 	defer t.mu.Unlock()

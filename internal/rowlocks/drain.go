@@ -7,9 +7,11 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 )
 
-// Drain makes transactions that hold no lock yet wait until Resume, so that eventually no transaction holds any.
-// The returned channel is closed at that point. Try ignores a drain, so its callers first Acquire an empty request,
-// which is granted when the drain ends.
+// Drain blocks the requests of transactions that hold no lock yet, until Resume is called. The transactions that do
+// hold locks can finish, and the returned channel is closed once none of them is left.
+//
+// Try ignores a drain. Its callers therefore first call Acquire with an empty request, which waits until the drain
+// ends.
 func (t *Table) Drain() <-chan struct{} {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -46,8 +48,8 @@ func (t *Table) noteDrained() {
 func (t *Table) blockedByDrain(r *Request) bool { return t.draining && r.by != nil && !r.by.holds() }
 
 // Seize grants a command's request immediately, whether it is new or already waiting. Transactions lose their
-// conflicting locks on the objects, and their lock grants become invalid. A committing transaction keeps the locks
-// themselves, because its commit may already depend on them.
+// conflicting locks on the objects, and their lock grants become invalid. A committing transaction also loses its
+// lock grant, but keeps its locks, because its commit may already depend on them.
 func (t *Table) Seize(r *Request) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -68,8 +68,8 @@ func (t *Table) drop(o *lockOwner, ids []object.ID) {
 	}
 }
 
-// removeObjects removes ids from o.objects. It searches backwards from index end, because they are usually just
-// before it. It returns the index of the first removed element.
+// removeObjects removes ids from o.objects, and returns the index of the first removed element. The parameter end is
+// a hint: the IDs are usually just before that index, so the search runs backwards from there.
 func (o *lockOwner) removeObjects(ids []object.ID, end int) (first int) {
 	gone := make(map[object.ID]bool, len(ids))
 	for _, id := range ids {

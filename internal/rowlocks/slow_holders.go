@@ -21,9 +21,9 @@ func (t *Table) SkipHeld(r *Request) {
 	t.grant(r)
 }
 
-// SkipSlow removes from a command's request the objects and ranges that slow transactions have locked. Call it
-// before Acquire. That way each slow transaction blocks a command, and the requests queued behind that command,
-// only once.
+// SkipSlow removes from a command's request the objects and ranges that are locked by transactions that SkipHeld has
+// marked as slow. Call it before Acquire. A slow transaction has already blocked one command and the requests queued
+// behind it, and SkipSlow keeps it from doing so again.
 func (t *Table) SkipSlow(r *Request) {
 	defer t.throttleBulk(len(r.IDs))()
 	t.mu.Lock()
@@ -31,8 +31,8 @@ func (t *Table) SkipSlow(r *Request) {
 	t.skip(r, func(o *lockOwner) bool { return o.slow })
 }
 
-// skip removes from r the objects and ranges that have a conflicting holder for which counts returns true. It calls
-// counts for every conflicting holder.
+// skip removes from r the objects and ranges on which some owner o holds a conflicting lock and counts(o) is true.
+// The callback is called for every conflicting holder, even after it has returned true.
 func (t *Table) skip(r *Request, counts func(*lockOwner) bool) {
 	held := func(id object.ID) (held bool) {
 		t.holders(&Request{Mode: r.Mode, IDs: []object.ID{id}}, func(b blocker) bool {

@@ -126,8 +126,8 @@ func (t *Table) throttleBulk(objects int) (leave func()) {
 const fewObjects = 16
 
 // Begin tells the table the Raft term in which this node is the leader. It must be called before each use of the
-// table. If the term is new, all locks and waiting requests are discarded, and the requests that inherited returns
-// are granted (see Inherit).
+// table. If the term is new, Begin discards all locks and waiting requests. It then calls inherited() and grants the
+// returned requests, as Inherit does.
 func (t *Table) Begin(term uint64, inherited func() []*Request) {
 	if t.atomicTerm.Load() >= term {
 		return
@@ -162,8 +162,8 @@ func (t *Table) Acquire(r *Request) (granted bool) {
 	return true
 }
 
-// Try grants r without waiting, if none of its objects is blocked. Otherwise it returns the indexes of the blocked
-// objects in r.IDs. In that case it locks the remaining objects if skip is set, and nothing if not.
+// Try grants r without waiting if none of its objects is blocked. Otherwise it returns the indexes in r.IDs of the
+// blocked objects. It then locks the remaining objects if skip is true, and locks nothing if skip is false.
 func (t *Table) Try(r *Request, skip bool) (taken []int) {
 	defer t.throttleBulk(len(r.IDs))()
 	t.mu.Lock()

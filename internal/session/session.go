@@ -79,7 +79,7 @@ type Copier interface {
 
 // Listener is a Session that supports LISTEN and NOTIFY.
 type Listener interface {
-	// Notifications calls each for every notification that has arrived since the previous call.
+	// Notifications calls the callback for every notification that has arrived since the previous call.
 	Notifications(each func(notify.Notification))
 }
 

@@ -1,8 +1,8 @@
 // Package spelling computes edit distances, in order to suggest corrections for misspelled names.
 package spelling
 
-// Distance returns the Levenshtein distance in characters between wrong and name. It also returns, as beginning,
-// the smallest distance between wrong and any prefix of name.
+// Distance compares a misspelled word, wrong, with a candidate name. The result whole is their Levenshtein distance
+// in characters. The result beginning is the smallest distance between the misspelled word and any prefix of name.
 func Distance(wrong, name string) (whole, beginning int) {
 	from := []rune(wrong)
 	// row[i] is the distance between from[:i] and the prefix of name processed so far.

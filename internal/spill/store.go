@@ -84,8 +84,8 @@ type TempFile struct {
 	free    []int64             // blocks that belong to no run
 }
 
-// NewTempFile returns an empty TempFile, or nil if a is nil. The memory of its buffers is charged to held, which
-// may be nil.
+// NewTempFile returns an empty TempFile, or nil if the Account is nil. The memory of the file's buffers is charged
+// to the given reservation, which may be nil.
 func (a *Account) NewTempFile(held *memory.Reservation) *TempFile {
 	if a == nil {
 		return nil
@@ -93,8 +93,8 @@ func (a *Account) NewTempFile(held *memory.Reservation) *TempFile {
 	return &TempFile{account: a, held: held}
 }
 
-// asyncCloseBlocks is the file size from which Close closes the file in the background. The kernel needs one or two
-// milliseconds to free that many blocks.
+// asyncCloseBlocks is the minimum size, in blocks, of a file that Close closes in the background. The kernel needs
+// one or two milliseconds to free that many blocks.
 const asyncCloseBlocks = 256
 
 // Close deletes the file with all its runs. It is idempotent, and s may be nil.

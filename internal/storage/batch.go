@@ -27,9 +27,9 @@ type Batch struct {
 	part []byte
 }
 
-// batchState is the state that a Batch shares with the views that Batch.Part returns. Writes are kept in the hash
-// table changes until an operation needs them in key order, and in the Pebble batch b after that. Both are nil once
-// the batch is closed.
+// batchState is the state that a Batch shares with the views that Batch.Part returns. Writes are first collected in
+// a hash table, the field changes. Once an operation needs them in key order, they move to a Pebble batch, the field
+// b. Both fields are nil after the batch is closed.
 type batchState struct {
 	space          *Space
 	content        *bufferedContent
@@ -154,7 +154,8 @@ func (b *Batch) Get(dst, key []byte) (value []byte, found bool, err error) {
 	return b.read(dst, key, b.space.store.getStored)
 }
 
-// read looks for a key in the batch, then in the write buffer, and finally calls stored to read it from Pebble.
+// read looks for a key in the batch and then in the write buffer. If neither has the key, it reads it from Pebble
+// through the callback named stored.
 func (b *Batch) read(dst, key []byte, stored func(dst, key []byte, moves uint64) ([]byte, bool, error)) (value []byte, found bool, err error) {
 	if err := b.readable(); err != nil {
 		return dst, false, err

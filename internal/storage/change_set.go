@@ -183,8 +183,8 @@ func (c *changeSet) ordered(dst []uint32) []uint32 {
 	return dst
 }
 
-// firstIn returns the positions of the changes in r, unsorted. If there are many, it shrinks r to cover only the
-// first few hundred.
+// firstIn returns the indexes in c.list of the changes whose keys are in r, unsorted. If there are many, it returns
+// only the few hundred with the smallest keys, and lowers r.to so that r covers exactly those.
 func (c *changeSet) firstIn(r *keyRange) (numbers []uint32) {
 	const kept = 256
 	for n := range c.list {

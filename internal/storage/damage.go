@@ -60,8 +60,8 @@ type inspection struct {
 
 	recorded map[string]int64 // the sync points that were read
 	live     map[string]int64 // the sync points of the files that are still needed
-	// intact has, for each write-ahead log that can be replayed, the length of its valid records. Logs that follow
-	// a damaged or missing log are not included.
+	// intact maps each write-ahead log that can be replayed to the length of its valid records. Logs that follow a
+	// damaged or missing log are not included.
 	intact map[string]int64
 }
 
@@ -105,7 +105,8 @@ func inspect(files FS, dir string, opts Options) (*inspection, error) {
 	return in, in.checkWALs(slices.AppendSeq(names, maps.Keys(recorded)), oldestLive)
 }
 
-// checkWALs checks the write-ahead logs among the names that Pebble will replay, in order.
+// checkWALs checks the write-ahead logs that Pebble will replay, oldest first. These are the logs in names whose
+// number is at least oldestLive.
 func (in *inspection) checkWALs(names []string, oldestLive uint64) error {
 	live := make(map[uint64]string)
 	for _, name := range names {
@@ -159,7 +160,7 @@ func (in *inspection) checkFile(name string, fileNumber uint32, gapIsDamage bool
 // size. Pebble does not mark them as corruption.
 var tableProblem = regexp.MustCompile(`L\d+: (\d+): (?:object size mismatch \(.*\): (\d+) \(disk\)|file \d+ .* unknown to the objstorage provider)`)
 
-// tableDamage converts such an error to a *DamageError, and returns any other error unchanged.
+// tableDamage converts an error that matches tableProblem to a *DamageError, and returns any other error unchanged.
 func (s *Store) tableDamage(err error) error {
 	match := tableProblem.FindStringSubmatch(err.Error())
 	if match == nil {

@@ -22,9 +22,9 @@ func (l pebbleLogger) Errorf(format string, args ...any) {
 	l.s.opts.Logger.Warn("pebble", "message", fmt.Sprintf(format, args...))
 }
 
-// Fatalf fails the store and never returns. After a failed commit or during Open, it ends the goroutine and runs
-// its deferred functions. In other cases those functions would release locks that are not held, so the goroutine
-// blocks forever instead.
+// Fatalf fails the store and never returns. After a failed commit or during Open, it ends the goroutine with
+// runtime.Goexit, which runs Pebble's deferred functions. In all other cases it blocks forever, because those
+// deferred functions would unlock mutexes that are not held.
 func (l pebbleLogger) Fatalf(format string, args ...any) {
 	l.s.fail(fmt.Errorf(format, args...))
 	if !l.s.opened.Load() || strings.HasPrefix(format, "pebble: fatal commit error") {

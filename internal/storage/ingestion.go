@@ -11,13 +11,13 @@ import (
 )
 
 // Ingestion fills a key range of one space with ascending keys (see Batch.Ingest). The keys are written directly to
-// table files. They bypass Pebble's write-ahead log and memtables, and need no compaction afterwards. The zero
-// value is ready to use. Only the goroutine that writes to the space may use it.
+// table files. They bypass Pebble's write-ahead log and memtables, and need no compaction afterwards. The zero value
+// is ready to use. Only the goroutine that writes to the space may use it.
 //
-// Ingestion is invisible to readers, but it weakens crash recovery. In addition to a prefix of the commits, a crash
-// may preserve ingested keys from later commits. In that case the prefix always includes the first commit that used
-// the Ingestion. From that commit on, the caller must not write a key by other means if it will ingest that key
-// later.
+// Readers see ingested keys like any others, but crash recovery is weaker. Normally a crash preserves all commits up
+// to some point and nothing after it. With an Ingestion, ingested keys from later commits may survive too. If any
+// do, the first commit that used the Ingestion has survived as well. From that commit on, the caller must not write
+// a key by other means if it will ingest that key later.
 type Ingestion struct {
 	last  []byte // the greatest key so far
 	begun bool   // the first commit has reached Pebble
@@ -232,12 +232,13 @@ func (s *Store) finishIngested(list []*pendingIngestion, b *pebble.Batch) (err e
 	return s.ingest(files...)
 }
 
-// ingestPauseLength returns how many bytes of ingested keys are written normally after a reader has had to wait for
-// table files to be finished, which requires disk syncs. Each further reader renews the pause.
+// ingestPauseLength returns the length of an ingestion pause in bytes. During a pause, ingested keys are written
+// like ordinary keys. A pause starts when a reader has to wait for an ingestion's table files to be finished, which
+// is slow because it requires disk syncs. Each further reader restarts the pause.
 func (o *Options) ingestPauseLength() int64 { return int64(o.MemTableBytes) }
 
-// shouldPauseIngest reports whether the next bytes of an Ingestion must be written normally, and deducts them from
-// the pause.
+// shouldPauseIngest reports whether ingestion is paused, so that the next keys must be written like ordinary keys
+// (see ingestPauseLength). It deducts their size, given in bytes, from the remaining length of the pause.
 func (c *bufferedContent) shouldPauseIngest(bytes int) bool {
 	return c.ingestPauseBytes.Load() > 0 && c.ingestPauseBytes.Add(-int64(bytes)) > 0
 }

@@ -73,9 +73,9 @@ func pebbleChecksum(b []byte) uint32 {
 type recordScan struct {
 	// end is the offset at which the valid records end.
 	end int64
-	// closed is true if the end-of-file marker of a write-ahead log is at that offset.
+	// closed is true if the end-of-file marker of a write-ahead log directly follows the valid records.
 	closed bool
-	// partial is true if a recognizable part of a record is at that offset.
+	// partial is true if a recognizable part of another record directly follows the valid records.
 	partial bool
 	// validAfter is true if a valid record begins after that offset.
 	validAfter bool
@@ -152,9 +152,9 @@ func lastRecordStart(b []byte, fileNumber uint32) (offset int, found bool) {
 	return offset, found
 }
 
-// parseOldestLiveWAL extracts the number of the oldest write-ahead log that has not been flushed from the
-// start of a manifest record. The record is a list of tagged fields, and this field is the first one except
-// for the optional name of the comparer.
+// parseOldestLiveWAL returns the number of the oldest write-ahead log that has not been flushed. b is the start of a
+// manifest record, which is a list of tagged fields. Only the optional name of the comparer can precede the field
+// with the log number.
 func parseOldestLiveWAL(b []byte) (number uint64, found bool) {
 	const tagComparer, tagOldestLiveWAL = 1, 2
 	if len(b) > 1 && b[0] == tagComparer && 2+int(b[1]) <= len(b) {

@@ -150,7 +150,8 @@ type salvageFS struct {
 	walBytes map[string]int64
 }
 
-// List hides the record of Pebble's options, and makes up marker files that are missing.
+// List hides Pebble's OPTIONS files. If the marker file for the manifest or for the format version is missing, it
+// adds a name for that file to the listing.
 func (s *salvageFS) List(dir string) ([]string, error) {
 	names, err := s.FS.List(dir)
 	if err != nil {

@@ -114,8 +114,9 @@ func (s *Store) NodeRecord(name string) (value []byte, found bool, err error) {
 	return s.get(nil, keyNodeRecord(name))
 }
 
-// SetNodeRecord durably writes a value for NodeRecord. The write is never the final record of the write-ahead log,
-// so it is not discarded as a torn write.
+// SetNodeRecord durably writes a value for NodeRecord. It appends an empty record to the write-ahead log after the
+// value. If the value were the final record, recovery would mistake damage to it for a torn write and silently
+// discard it.
 func (s *Store) SetNodeRecord(name string, value []byte) error {
 	if err := s.enter(); err != nil {
 		return err

@@ -100,7 +100,7 @@ func Open(dir string, opts Options) (*Store, error) {
 	return s, nil
 }
 
-// openFiles checks the files for damage, and opens the database if there is none. The check comes first because
+// openFiles checks the files for damage, and opens the database if they are intact. The check comes first because
 // Pebble deletes the files that a damaged manifest does not mention.
 func (s *Store) openFiles() error {
 	checked, err := inspect(s.opts.FS, s.dir, s.opts)
@@ -219,8 +219,8 @@ func (s *Store) checkFormatVersion() error {
 	return format.Check("store "+s.dir, int(binary.BigEndian.Uint32(value)))
 }
 
-// removeLeftovers removes table files that a crash has kept from being ingested. It also removes Pebble's record
-// of its options, which Pebble writes again, so that damage to that file does no harm.
+// removeLeftovers removes table files that were never ingested because of a crash. It also removes Pebble's OPTIONS
+// files, so that a damaged one cannot keep the store from opening. Pebble writes a new one when it opens the store.
 func (s *Store) removeLeftovers() error {
 	names, err := s.opts.FS.List(s.dir)
 	if err != nil {
@@ -393,8 +393,9 @@ func (s *Store) Flush(ctx context.Context) error {
 	}
 }
 
-// After each range deletion, Pebble sorts all range tombstones in the memtable again. If there are many, the
-// memtable is therefore flushed soon. If there are few, it is flushed later, to reclaim disk space.
+// After each range deletion, Pebble sorts all range tombstones in the memtable again. A memtable with manyRanges
+// tombstones is therefore flushed after manyRangesDelay. A memtable with fewer is flushed after fewRangesDelay, only
+// to reclaim disk space.
 const (
 	manyRanges      = 256
 	manyRangesDelay = 10 * time.Second

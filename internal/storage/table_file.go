@@ -17,7 +17,8 @@ const tableFilePrefix = "replace-"
 
 var tableFileNumber atomic.Uint64
 
-// tableFile is an SSTable that is being written for ingestion into Pebble. Callers must have entered the store.
+// tableFile is an SSTable that is being written for ingestion into Pebble. Use it only between calls of Store.enter
+// and Store.leave.
 type tableFile struct {
 	store  *Store
 	path   string

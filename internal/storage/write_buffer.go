@@ -40,7 +40,8 @@ type writeBuffer struct {
 	runBytes int // total size of the in-memory runs in ingested
 }
 
-// size returns the size of the buffered keys and values, counting an average of at least minChangeBytes per change.
+// size returns the size of the buffered keys and values in bytes. The result is at least minChangeBytes times the
+// number of changes, even if the keys and values are shorter.
 func (c *writeBuffer) size() int {
 	return max(c.changes.size(), minChangeBytes*len(c.changes.list)) + c.runBytes
 }
@@ -56,7 +57,7 @@ func (c *writeBuffer) reset() {
 	c.ingested, c.runBytes = nil, 0
 }
 
-// mayHaveIngested reports whether a key is within the range of a buffered ingestion.
+// mayHaveIngested reports whether key is in the key range of one of the buffer's pending ingestions.
 func (c *writeBuffer) mayHaveIngested(key []byte) bool {
 	return slices.ContainsFunc(c.ingested, func(t *pendingIngestion) bool { return t.has(key) })
 }
@@ -69,9 +70,11 @@ func newBufferedContent(p *generationPrefix) *bufferedContent {
 	return &bufferedContent{generationPrefix: p, recent: new(writeBuffer), draining: new(writeBuffer)}
 }
 
-// lookup appends the value of a key to dst. If the key is not buffered, it calls stored to read from Pebble, and
-// passes the drain count. While that count is unchanged, all earlier commits are either in the buffer or in the
-// same view of Pebble. The caller has entered the store.
+// lookup appends the value of key to dst. The caller must have called s.enter.
+//
+// If the key is not buffered, lookup reads it from Pebble by calling the stored callback with the current
+// drainCount. As long as that count is unchanged, one view of Pebble contains every earlier commit that is not in
+// the buffer.
 func (c *bufferedContent) lookup(s *Store, dst, key []byte, stored func(dst, key []byte, moves uint64) ([]byte, bool, error)) (value []byte, found bool, err error) {
 	hash, ingested := hashOf(key), false
 	c.mu.RLock()
@@ -94,7 +97,7 @@ func (c *bufferedContent) lookup(s *Store, dst, key []byte, stored func(dst, key
 	return stored(dst, key, moves)
 }
 
-// commit adds writes to the buffer atomically, and takes ownership of runs. The caller has entered the store.
+// commit adds writes to the buffer atomically, and takes ownership of runs. The caller must have called s.enter.
 func (c *bufferedContent) commit(s *Store, writes *changeSet, runs []*sortedRun) error {
 	c.mu.Lock()
 	enough := s.opts.writeBufferBytes()
@@ -125,7 +128,7 @@ func (c *bufferedContent) drainInBackground(s *Store) {
 	_ = c.freeBufferSpace(s)
 }
 
-// freeBufferSpace moves buffered writes to ingestion files or to Pebble. The caller has entered the store.
+// freeBufferSpace moves buffered writes to ingestion files or to Pebble. The caller must have called s.enter.
 func (c *bufferedContent) freeBufferSpace(s *Store) error {
 	c.drainMu.Lock()
 	defer c.drainMu.Unlock()
@@ -160,8 +163,9 @@ func (c *bufferedContent) drainForRead(s *Store) error {
 	return c.drainAll(s)
 }
 
-// scan returns an iterator over r that merges Pebble's data with copies of the buffered changes and of the changes
-// in later. It may shrink r. The caller has entered the store.
+// scan returns an iterator over r that merges three sources, from oldest to newest: Pebble's data, a copy of the
+// buffered changes, and a copy of the change set passed as later. If r contains many changes, scan shrinks r to
+// limit the copying. The caller must have called s.enter.
 func (c *bufferedContent) scan(s *Store, later *changeSet, r *keyRange, part []byte) (*Iterator, error) {
 	c.drainMu.Lock() // keeps the draining buffer empty
 	defer c.drainMu.Unlock()
@@ -192,8 +196,8 @@ func (c *bufferedContent) scan(s *Store, later *changeSet, r *keyRange, part []b
 	return it, nil
 }
 
-// drainAll returns when Pebble has all writes that were committed before the call. The caller has entered the
-// store.
+// drainAll blocks until Pebble has all writes that were committed before the call. The caller must have called
+// s.enter.
 func (c *bufferedContent) drainAll(s *Store) error {
 	c.drainMu.Lock()
 	defer c.drainMu.Unlock()

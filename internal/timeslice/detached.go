@@ -55,9 +55,11 @@ func RunDetached[T any](stop Stopper, step func() (T, error)) (T, error) {
 	}
 }
 
-// Compile calls compile, whose running time may be superlinear in the length of source. Unless source is short, it
-// uses RunDetached with a copy of source. A source of LargeBytes or more is passed to compile directly, which must
-// reject it immediately.
+// Compile returns compile(source), for a function whose running time may be superlinear in the length of source. To
+// make the call cancellable, it uses RunDetached on a copy of source.
+//
+// It calls the function directly in two cases: if source is short, and if source has LargeBytes or more. The
+// function must reject such a large source immediately.
 func Compile[T any](stop Stopper, source string, compile func(string) (T, error)) (T, error) {
 	const short = 128
 	if len(source) < short || len(source) >= LargeBytes {

@@ -27,8 +27,9 @@ type Scheduler struct {
 // processors is GOMAXPROCS at process start. The process may raise GOMAXPROCS later.
 var processors = runtime.GOMAXPROCS(0)
 
-// New returns a Scheduler that uses all processors but one, and at least one. check is called before each time
-// slice except a computation's first. If it returns an error, the computation is aborted.
+// New returns a Scheduler that leaves one processor free, unless there is only one. The Scheduler calls the check
+// function before each time slice except a computation's first, and aborts the computation if that function returns
+// an error.
 func New(check func() error) *Scheduler {
 	return &Scheduler{make(chan struct{}, max(1, processors-1)), check}
 }
@@ -67,8 +68,8 @@ func (t *Scheduler) Next(slice *TimeSlice) error {
 	return nil
 }
 
-// Yield releases the rest of the current time slice to other computations, unless it is the first slice. The
-// following call of Next waits for a new slice.
+// Yield gives the rest of the current time slice to other computations, so that the next call of Next waits for a
+// new slice. It does nothing during a computation's first slice.
 func (t *Scheduler) Yield(slice *TimeSlice) {
 	if slice.timer != nil && slice.timer.Stop() {
 		slice.ends = slice.ends.Add(-SliceDuration)

@@ -15,8 +15,8 @@ type Access struct {
 	// Start and End delimit the range [Start, End). If both are empty, the access covers the whole table.
 	Start, End object.ID
 	Kind       AccessKind
-	// Values holds one value per Table.Columns for a create. For an update, it holds the new values of the columns
-	// that Set lists.
+	// Values holds the written column values. For a create, there is one for each of Table.Columns. For an update,
+	// there is one for each column listed in Set.
 	Values []datum.Datum
 	Set    []int
 }

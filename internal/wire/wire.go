@@ -44,7 +44,7 @@ type Reader struct {
 	malformed error
 }
 
-// NewReader returns a Reader for b. The errors that it reports for invalid input wrap malformed.
+// NewReader returns a Reader for b. Every error that the Reader reports for invalid input wraps the given error.
 func NewReader(b []byte, malformed error) Reader { return Reader{b: b, malformed: malformed} }
 
 // Err returns the first error.
@@ -78,8 +78,8 @@ func (r *Reader) Len() int { return len(r.b) }
 // Rest returns the unread input without consuming it.
 func (r *Reader) Rest() []byte { return r.b }
 
-// SkipTo consumes the input that precedes rest, which must be a suffix of Rest. Call it after another decoder has
-// read a value from Rest.
+// SkipTo advances the reader so that only rest remains unread. Call it after another decoder has read a value from
+// r.Rest(), and pass the bytes that the decoder left over. They must be a suffix of r.Rest().
 func (r *Reader) SkipTo(rest []byte) { r.Take(uint64(len(r.b) - len(rest))) }
 
 // Take reads n bytes. Appending to the result does not overwrite the input.

@@ -196,8 +196,8 @@ func (s *cacheShard) remove(at uint32) {
 	s.index[at] = 0
 }
 
-// Forget removes the cached location of an id unless its version is newer than clock. clock identifies an oracle
-// state in which the id had no directory entry.
+// Forget removes the cached location of an id that had no directory entry when the oracle's logical clock had the
+// given value. A cached location with a newer version is kept.
 func (l *Cache) Forget(id object.ID, clock object.LocationVersion) {
 	s, hash := l.shard(id)
 	s.mu.Lock()

@@ -76,7 +76,8 @@ func (t *applyContext) assign(c *AssignLocations) []AssignResult {
 	return answers
 }
 
-// assignOne assigns one item. next returns the location version that the whole command shares.
+// assignOne assigns a location to one item. The next callback returns the new location version, which is the same
+// for all items of the command.
 func (t *applyContext) assignOne(c *AssignLocations, item *catalog.LocationAssignment, next func() object.LocationVersion) AssignResult {
 	placing := t.assignabilityOf(item)
 	if placing == assignNoTable {
@@ -101,9 +102,9 @@ func (t *applyContext) assignOne(c *AssignLocations, item *catalog.LocationAssig
 	return AssignResult{Location: t.firstLocation(c, item, next())}
 }
 
-// mayDepart reports whether an in-flight batch may remove id from its current location. Copy and discard batches do
-// not. The batch that switches a placement group over is created later, so its version is newer than any assigned
-// now.
+// mayDepart reports whether an in-flight batch may remove id from its current location. Batches that only copy or
+// discard a placement group never do. An assignment can ignore the batch that will later switch the group over,
+// because that batch will get a newer version than any that is assigned now.
 func (t *applyContext) mayDepart(id object.ID) bool {
 	b := t.activeBatch(id)
 	return b != nil && b.Step == MoveStep

@@ -18,12 +18,12 @@ import (
 const (
 	// maxCatalogBytes limits the total size of the stored descriptors, which every node keeps in memory.
 	maxCatalogBytes = 128 << 20
-	// maxFencedBytes limits the descriptor size of the tables that one request drops or claims. The lower
-	// maxPublishedBytes applies to truncated tables and to tables referenced by new foreign keys, because one log
-	// entry rewrites their descriptors.
+	// maxFencedBytes limits the total descriptor size of the tables that one request drops or claims. For tables
+	// that a request truncates or references in new foreign keys, the lower limit maxPublishedBytes applies, because
+	// one log entry must rewrite all their descriptors.
 	maxFencedBytes = 4 << 20
-	// These constants limit the sequences that one statement drops with its tables, restarts, or creates for the
-	// columns of a table. At each limit, the log entry takes about 15 ms to apply.
+	// These constants limit how many sequences one statement may drop together with their tables, restart, or create
+	// for a table's columns. A log entry that reaches one of the limits takes about 15 ms to apply.
 	MaxDroppedSequences   = 6000
 	maxRestartedSequences = 2000
 	MaxNewSequences       = 250
@@ -86,8 +86,8 @@ func (s *state) usageOf(role object.RoleID) (h catalogUsage) {
 	return h
 }
 
-// add adds (sign 1) or subtracts (sign -1) the usage of the catalog object that e belongs to. described is the size
-// of the object's descriptor.
+// add adds the usage of the catalog object that e belongs to, or subtracts it if sign is -1 instead of 1. The
+// described argument is the size of the object's descriptor in bytes.
 func (h *catalogUsage) add(e *catalog.Entry, described, sign int) {
 	switch e.Class {
 	case catalog.TableClass:

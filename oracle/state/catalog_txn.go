@@ -25,7 +25,8 @@ type catalogTxnRecord struct {
 	Role object.RoleID `json:"role,omitempty"`
 	// Held references the tables that the transaction holds exclusively.
 	Held []*catalog.Table `json:"held,omitempty"`
-	// Names are the names reserved for new tables and, if Schema is 0, for new schemas.
+	// Names are the names reserved for new tables, definitions and schemas. In the name of a schema, the Schema
+	// field holds catalog.Schema.Database.
 	Names []catalog.QualifiedName `json:"names,omitempty"`
 	// OIDs are the OID ranges that the transaction may have used for new tables.
 	OIDs []oidRange `json:"oids,omitempty"`
@@ -51,8 +52,8 @@ type claimedOIDRange struct {
 // ClaimRequest reserves additional tables, names, OIDs and versions for a catalog transaction.
 type ClaimRequest struct {
 	Txn object.TransactionID `json:"draft"`
-	// First is set on a transaction's first claim. If it is not set and the oracle does not know the transaction,
-	// the transaction has timed out.
+	// First is set on a transaction's first claim. If a later claim names a transaction that the oracle does not
+	// know, that transaction has timed out.
 	First    bool                    `json:"first"`
 	Role     object.RoleID           `json:"role,omitempty"` // the role that runs the transaction
 	Tables   []catalog.TableRef      `json:"tables,omitempty"`
@@ -61,8 +62,8 @@ type ClaimRequest struct {
 	Versions uint64                  `json:"versions"` // number of versions to reserve
 }
 
-// IDCounters holds the OID and the clock value from which a catalog transaction allocates within its reserved
-// ranges.
+// IDCounters holds a catalog transaction's position in its reserved ranges of OIDs and versions. OID is the counter
+// for new OIDs, and Clock is the counter for new versions.
 type IDCounters struct {
 	OID   object.OID `json:"oid"`
 	Clock uint64     `json:"clock"`
@@ -179,8 +180,8 @@ func (s *state) reserved(name catalog.QualifiedName, by object.TransactionID) bo
 	return !s.reservedFor(name, by).IsZero()
 }
 
-// reservedFor returns the catalog transaction other than by that has reserved name, or the zero id if there is
-// none.
+// reservedFor returns the catalog transaction that has reserved name. It returns the zero id if the name is not
+// reserved, or is reserved by the given transaction itself.
 func (s *state) reservedFor(name catalog.QualifiedName, by object.TransactionID) object.TransactionID {
 	if holder := s.reservations[name]; holder != by {
 		return holder

@@ -100,8 +100,8 @@ type BeginMoves struct {
 	To  object.PartitionID
 	IDs []object.ID
 	At  int64 // Unix microseconds, for display
-	// AllOrNothing starts no move if any id is busy or the batch limit is reached. If it is false, as in older
-	// logs, each id is handled independently.
+	// AllOrNothing means that none of the moves starts if any id is busy or the batch limit is reached. If it is
+	// false, as in older logs, each id is handled independently.
 	AllOrNothing bool
 	// BatchSize limits the ids per batch; 0 means MaxBatchObjects. This field and the fields below apply only if
 	// AllOrNothing is set.
@@ -123,8 +123,8 @@ type CancelMoves struct {
 
 // BeginMoveResult is the result of BeginMoves for one id.
 type BeginMoveResult struct {
-	// Move identifies the batch that moves the id. If Busy is set, it identifies the batch that must finish first.
-	// It is then 0 if the batch limit is reached or other ids of the request are busy.
+	// Move identifies the batch that moves the id. If Busy is set, Move instead identifies the batch that must
+	// finish first, or is 0 if the id is blocked only by the batch limit or by other busy ids of the request.
 	Move object.LocationVersion
 	Busy bool
 	// Result is set if the id will not be moved.
@@ -242,9 +242,9 @@ type prepareCatalogTxn struct {
 	Preparation PreparedChanges `json:"preparation"`
 }
 
-// FinalizeCatalogTxn is the log command that commits or aborts a catalog transaction. Orphaned means that the
-// transaction's node is gone, so the tables that it created are unknown. Otherwise CreatedTables lists the new
-// tables that partitions may have seen.
+// FinalizeCatalogTxn is the log command that commits or aborts a catalog transaction. CreatedTables lists the
+// transaction's new tables, which partitions may have seen. Orphaned means that the transaction's node is gone, so
+// that this list is not available.
 type FinalizeCatalogTxn struct {
 	Txn           object.TransactionID `json:"draft"`
 	Commit        bool                 `json:"commit,omitempty"`

@@ -8,9 +8,9 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-// registerConstraints assigns OIDs to the new indexes and foreign keys of a table, and table ids to global indexes
-// that need new storage. It also fences the referenced tables, so that no statement changes their rows without
-// knowing about the foreign key. The job publishes them together with d.
+// registerConstraints assigns OIDs to the new indexes and foreign keys of d, and table ids to global indexes that
+// need new storage. It also fences the tables that the new foreign keys reference, so that no statement changes
+// their rows without knowing about the foreign key. Job j later publishes those tables together with d.
 func (t *applyContext) registerConstraints(j *SchemaJob, d *catalog.Table) {
 	d.Indexes, d.ForeignKeys = slices.Clone(d.Indexes), slices.Clone(d.ForeignKeys) // copy, because the command may be applied again
 	for i := range d.Indexes {
@@ -79,8 +79,8 @@ func (t *applyContext) checkConstraints(d *catalog.Table) (err *pgerror.Error, b
 	return nil, false
 }
 
-// takenIndexNames reports, for the name of each new index of a table, whether another table in the schema has an
-// index with that name.
+// takenIndexNames maps the name of each new index of table to true if another table in the same schema already has
+// an index with that name.
 func (t *applyContext) takenIndexNames(table *catalog.Table) map[string]bool {
 	taken := make(map[string]bool)
 	for i := range table.Indexes {

@@ -214,8 +214,9 @@ func (t *applyContext) checkDropDependencies(c *catalog.DropRequest) *pgerror.Er
 	return nil
 }
 
-// hasStaleDomainChecks reports whether applying set would leave a column whose check constraints differ from those
-// of its domain. A statement that alters a domain updates only the tables that it can see.
+// hasStaleDomainChecks reports whether storing the given definitions would leave a column whose check constraints
+// differ from those of its domain. This can happen because a statement that alters a domain updates only the tables
+// that it can see.
 func (t *applyContext) hasStaleDomainChecks(set []catalog.Definition) bool {
 	changed := make(map[object.OID]*catalog.Definition)
 	for i := range set {

@@ -124,8 +124,8 @@ func (d *directory) setPastPlacements(id object.ID, r *directoryEntry, past []ca
 	r.hasHistory = true
 }
 
-// purge deletes up to limit pages of a table and returns their number. If there were fewer, it also deletes the
-// table's placement histories.
+// purge deletes up to limit directory pages of a table and returns how many it deleted. If that is fewer than limit,
+// no pages are left, and it also deletes the table's placement histories.
 func (d *directory) purge(table object.TableID, limit int) (deleted int, err error) {
 	d.pageKey = d.pageKey[:0] // the open page may be deleted below
 	lower, upper := directoryRange(table)

@@ -108,8 +108,9 @@ func (p *directoryPage) append(dst []byte) []byte {
 	return dst
 }
 
-// append encodes a directory entry relative to the previous entry, before. origin is an index into the page's list
-// of origins.
+// append encodes a directory entry, omitting the fields that it shares with the previous entry in the page. The
+// before argument is that entry, or nil if there is none. The origin argument is an index into the page's list of
+// origins.
 func (r *directoryEntry) append(dst []byte, before *directoryEntry, origin int) []byte {
 	alike := before != nil && r.Version == before.Version && r.hasPlacement == before.hasPlacement &&
 		(!r.hasPlacement || codec.ToMicro(r.newest.At) == codec.ToMicro(before.newest.At) && r.newest.PlacementOrigin == before.newest.PlacementOrigin)
@@ -205,7 +206,8 @@ type rawPageEntry struct {
 	origin   uint64
 }
 
-// decode reads the next entry of a page into one, which must hold the previous entry or be zero for the first.
+// decode overwrites the receiver with the next entry of a page. The receiver must hold the previous entry, or be
+// zero if this is the page's first entry.
 func (one *rawPageEntry) decode(d *codec.Decoder) {
 	known := one.flags & entryHasPlacement
 	one.flags = d.Byte()

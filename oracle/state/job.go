@@ -63,8 +63,9 @@ func (t *applyContext) newJob(kind JobKind, p JobPhase, r RequestID) *SchemaJob 
 	return j
 }
 
-// saveJob stores a job, with only references for the descriptors in Tables and New. The catalog has those
-// descriptors, unless they were dropped or superseded and are therefore no longer needed.
+// saveJob stores a job. For j.Tables and j.New it stores only references instead of full descriptors. The
+// descriptors can be restored from the catalog, unless they were dropped or superseded, in which case the job no
+// longer needs them.
 func (t *applyContext) saveJob(j *SchemaJob) {
 	stored := *j
 	stored.Tables, stored.New = tableReferences(j.Tables), tableReferences(j.New)

@@ -61,9 +61,9 @@ func (t *applyContext) beginMoves(c *BeginMoves) []BeginMoveResult {
 	return answers
 }
 
-// batchBounds returns a function that computes the maximum number of ids per batch for a table id or placement
-// group id. The limit is lower for placement groups, because the partition scans every table that shares them for
-// each group, all within one log entry.
+// batchBounds returns a function that computes the maximum number of ids per batch for a table id or placement group
+// id. For placement groups, the limit is divided by the number of tables that share them. To move one group, the
+// partition scans each of those tables, and the whole batch must fit in one log entry.
 func (t *applyContext) batchBounds() func(object.TableID) int {
 	var members map[object.TableID]int // tables per placement group id; built on first use
 	return func(id object.TableID) int {
@@ -88,9 +88,11 @@ func reasonAt(reasons []string, n int) []string {
 	return reasons[n : n+1]
 }
 
-// canBeginAll reports whether all moves of a request can start: no id is busy and there is capacity for a batch. If
-// not, it fills in answers. A request may exceed the batch limit as long as one batch fits. Its own size is
-// bounded, and this saves it from waiting until many batch slots are free at the same time.
+// canBeginAll reports whether all moves of a request can start: no id is busy and there is capacity for at least one
+// more batch. If they cannot, answers holds the result for each id.
+//
+// A request that needs several batches may thus exceed the batch limit. The excess is bounded by the size of the
+// request, and the request does not have to wait until many batch slots are free at once.
 func (t *applyContext) canBeginAll(c *BeginMoves, answers []BeginMoveResult) bool {
 	hasCapacity := t.hasBatchCapacity()
 	waits := false
@@ -382,8 +384,8 @@ func (t *applyContext) removeCleanedUpMoves(c *RemoveCleanedUpMoves) {
 	}
 }
 
-// raiseFloor raises the version floor to the oldest move whose source has not cleaned up yet, or to a new version
-// if there is no such move.
+// raiseFloor raises the version floor to the version of the oldest move whose source has not cleaned up yet. If
+// there is no such move, it raises the floor to a new version.
 func (t *applyContext) raiseFloor() object.LocationVersion {
 	floor := object.LocationVersion(t.tick())
 	for move := range t.batches { // map order does not affect the minimum

@@ -114,8 +114,9 @@ func (t *applyContext) checkSchemaExists(id object.OID) *pgerror.Error {
 	return nil
 }
 
-// schemasToDrop returns the schemas that a drop removes. They must contain only objects that the same drop removes.
-// It reports busy if they contain a fenced table, which may be moving into or out of the schema.
+// schemasToDrop returns the schemas that a drop removes. It fails if one of them contains an object that the drop
+// does not remove. It reports busy if one of them contains a fenced table, because that table may be moving into or
+// out of the schema.
 func (t *applyContext) schemasToDrop(d *catalog.DropRequest) (schemas []object.OID, err *pgerror.Error, busy bool) {
 	if t.orphansSchema(d) {
 		return nil, errSchemaChanged(), false

@@ -10,9 +10,10 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-// The directory has entries for placement groups just as it has for objects. Their ids start with a placement group
-// id in place of a table id. That id resolves to the first table that uses the groups (state.placementDescriptor).
-// The groups follow that table's placement policy and the placement rules of all tables that share them.
+// The directory has entries for placement groups just as it has for objects. The id of such an entry starts with a
+// placement group id where an object's id has a table id. state.placementDescriptor resolves a placement group id to
+// the first table that uses it. The groups follow that table's placement policy, and must satisfy the placement
+// rules of all tables that share them.
 
 // inGroup reports whether id identifies an object in a placement group. Such an object has no location of its own,
 // even if a node with a stale catalog requests one.
@@ -35,12 +36,12 @@ func (s *state) deriveGroups() {
 	}
 }
 
-// joinGroup sets the placement group id of a new table to that of the tables in its schema that use the same group
-// name. If there are none, it sets the id to 0 and the caller allocates a new one.
+// joinGroup gives the new table d the placement group id of the tables in its schema that use the same group name.
+// If there are no such tables, it sets the id to 0 and the caller allocates a new one.
 //
-// The planner has checked privileges for the placement group id that d arrives with. If the name now refers to
-// different groups, the table joins them only if all their tables have the same owner as d. Otherwise the statement
-// is planned again.
+// On entry, d holds the placement group id for which the planner checked privileges. If the name now refers to a
+// different id, that check no longer applies. The table then joins only if all tables with that id have the same
+// owner as d. Otherwise joinGroup fails with 40001, and the statement is planned again.
 func (t *applyContext) joinGroup(d *catalog.Table, owner object.RoleID) *pgerror.Error {
 	g := &d.Placement.Group
 	checked := g.ID
@@ -103,8 +104,9 @@ func (t *applyContext) orphanedGroups(removed []*catalog.Table) []*catalog.Table
 	return gone
 }
 
-// groupDescriptor returns a pseudo table descriptor that represents the placement groups of last. Listing it among
-// dropped tables removes the groups' directory entries and move markers in the same way as those of objects.
+// groupDescriptor returns a pseudo table descriptor that stands for the placement groups of the given table. If it
+// is listed among the dropped tables, the groups' directory entries and move markers are removed in the same way as
+// those of a dropped table's objects.
 func groupDescriptor(last *catalog.Table) *catalog.Table {
 	d := *last
 	d.ID, d.OID, d.Placement.Group = last.Placement.Group.ID, 0, catalog.PlacementGroup{}

@@ -11,8 +11,9 @@ import (
 // Preview returns the catalog that results from applying the schema change c to snap, without storing anything or
 // contacting a partition. Catalog transactions use it to build their uncommitted catalogs.
 //
-// New OIDs and versions start at from, and to is the start for the next change. next has the version of snap. It is
-// nil if answer reports that the change is blocked or rejected.
+// New OIDs and versions are allocated from the given counters, and the advanced counters are returned for the next
+// change. The returned catalog keeps the version of snap. It is nil if answer reports that the change is blocked or
+// rejected.
 func Preview(snap *catalog.Snapshot, c Command, from IDCounters) (next *catalog.Snapshot, answer SchemaChangeResult, to IDCounters, err error) {
 	st := stateFromSnapshot(snap)
 	st.NextOID, st.Clock = from.OID, from.Clock

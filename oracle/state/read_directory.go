@@ -84,8 +84,8 @@ func (m *Machine) CurrentPlacement(id object.ID) (catalog.PlacementEvent, error)
 	return newest, err
 }
 
-// currentPlacement returns the latest placement record of an object, which is zero if the directory has no entry.
-// past reports whether earlier placements are stored.
+// currentPlacement returns the latest placement record of an object, or a zero record if the directory has no entry.
+// The boolean result is true if earlier placements are also stored.
 func currentPlacement(space *storage.Space, id object.ID) (newest catalog.PlacementEvent, past bool, err error) {
 	if space == nil {
 		return catalog.PlacementEvent{}, false, nil

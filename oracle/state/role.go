@@ -103,11 +103,11 @@ func (t *applyContext) prepareRoles(c *catalog.RoleChange) (install func(), fail
 	}, nil
 }
 
-// Settings refer to a database by name. No setting may remain when a database is renamed or dropped, because it
-// would apply to the next database with that name.
+// Settings refer to a database by name. When a database is renamed or dropped, no setting may be left under its old
+// name, because that setting would apply to the next database with the name.
 
-// databaseRenamedOrDropped reports whether the database that a setting is meant for no longer has the name in the
-// setting.
+// databaseRenamedOrDropped reports whether the database c.DatabaseOID has been dropped or is no longer called
+// c.Database.
 func (t *applyContext) databaseRenamedOrDropped(c catalog.SettingChange) bool {
 	return c.DatabaseOID != 0 && (t.definitions[c.DatabaseOID] == nil || t.definitions[c.DatabaseOID].Name != c.Database)
 }

@@ -319,8 +319,8 @@ func (t *applyContext) alterTable(c *alterTable) SchemaChangeResult {
 		}
 		j := t.newJob(JobAlter, PhaseFence, c.Request)
 		t.registerConstraints(j, &next)
-		// A table that has directory entries for all its objects keeps them. A static table whose placement changes
-		// needs its entries backfilled.
+		// A change of placement makes the table non-static. A table that was already non-static keeps its directory
+		// entries. A static table has none for most objects, so they must be backfilled.
 		if stays := sameStaticPlacement(&base.Placement, &next.Placement); !stays {
 			next.Placement.Static = false
 			next.Placement.Columns = nil

@@ -101,8 +101,8 @@ func checkCommand(c Command) error {
 // them, and should take no more than tens of milliseconds to apply.
 const maxPublishedBytes = 1 << 20
 
-// CheckSize rejects a request whose encoded size is too large for one log entry. Requests for a single table, role
-// or catalog entry are exempt, because they have their own limits.
+// CheckSize rejects a request whose encoded size is too large for one log entry. A request that changes only one
+// table, one role or one catalog entry is exempt, because each of those has its own size limit.
 func (m *SchemaRequest) CheckSize(bytes int) error {
 	switch {
 	case bytes <= maxPublishedBytes, m.Create != nil, m.Alter != nil, m.Entries != nil && len(m.Entries.Set) == 1,

@@ -131,8 +131,8 @@ func (t *applyContext) sequencesOf(table object.OID) (list []*catalog.Definition
 	return list
 }
 
-// syncOwnedSequences creates the sequences for a table's new serial columns, owned by owner. It also drops the
-// sequences of dropped columns and moves the others to the table's schema.
+// syncOwnedSequences creates the sequences for a table's new serial columns, with the given role as their owner. It
+// also drops the sequences of dropped columns, and moves the remaining sequences to the table's schema.
 func (t *applyContext) syncOwnedSequences(old, next *catalog.Table, owner object.RoleID) {
 	if old != nil {
 		t.updateExistingSequences(old, next)

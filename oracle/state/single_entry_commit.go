@@ -18,7 +18,8 @@ import (
 
 var _ replication.SingleEntryParticipant = (*Machine)(nil)
 
-// errNotAssign rejects other commands in a single-entry commit. They must never reach the log.
+// errNotAssign is the error for an oracle command other than an assignment in a single-entry commit. Such a command
+// must never reach the log.
 var errNotAssign = errors.New("only assignments can be part of a single-entry commit")
 
 // SingleEntryAssignment encodes the oracle's part of a single-entry commit: the ids to assign.

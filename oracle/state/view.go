@@ -27,8 +27,9 @@ func (t *applyContext) checkViewDependencies(d *catalog.Table) (err *pgerror.Err
 	return nil, false
 }
 
-// checkDependencies runs checkViewDependencies, and the same checks for the new dependencies of column defaults and
-// row security policies. base is the previous descriptor, or nil for a new table.
+// checkDependencies rejects a table if a column default or row security policy newly depends on something that has
+// been dropped. It reports busy if a job may be dropping the dependency. It then calls checkViewDependencies. base
+// is the previous descriptor, or nil for a new table.
 func (t *applyContext) checkDependencies(d, base *catalog.Table) (err *pgerror.Error, busy bool) {
 	base = cmp.Or(base, &catalog.Table{})
 	had := base.Dependencies()
@@ -91,8 +92,8 @@ func tableSet(refs []catalog.TableRef) map[object.TableID]bool {
 	return set
 }
 
-// checkColumnDependents rejects dropping or changing the type of columns that a view or another table's row
-// security policy reads. It also rejects changing a primary key that a view depends on.
+// checkColumnDependents rejects dropping a column or changing its type if the column is read by a view or by another
+// table's row security policy. It also rejects changing a primary key that a view depends on.
 func (t *applyContext) checkColumnDependents(base, next *catalog.Table) *pgerror.Error {
 	var changed []int
 	for i := range base.Columns {

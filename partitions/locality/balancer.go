@@ -24,8 +24,8 @@ const (
 	// maxTickGap is the longest acceptable gap between two ticks, which normally come once a second. A longer gap
 	// means that this node stalled, so the counts are unreliable and are discarded.
 	maxTickGap = 2500 * time.Millisecond
-	// minShare is the fraction of all commands that the other node must have sent. With one half,
-	// leadership would flap between two equally busy nodes. With two thirds, the traffic must really shift.
+	// minShare is the fraction of all commands that another node must have sent to become the leader. With one half,
+	// leadership would flap between two equally busy nodes. Two thirds requires a real shift in traffic.
 	minShare = 2.0 / 3
 	// minRate is how many commands per second the other node must have sent. The extra hop costs a few
 	// hundred microseconds per command, and a transfer stalls the Raft group for tens of milliseconds. At this
@@ -55,8 +55,8 @@ const (
 	// minutes. Failed transfers also count, because they disable lease reads for the rest of the term.
 	minCooldown = 30 * time.Second
 	maxCooldown = 5 * time.Minute
-	// cooldownResetAfter is the time without transfers after which the cooldown returns to minCooldown. It is long
-	// enough to cover this node's cooldown followed by the other node's.
+	// cooldownResetAfter is the time without transfers after which the cooldown returns to minCooldown. It is longer
+	// than two cooldowns, so two nodes that pass the leadership back and forth do not reset theirs.
 	cooldownResetAfter = 3 * maxCooldown
 	// maxOrigins limits the number of nodes that are counted separately. A Raft group has fewer voters than this.
 	maxOrigins = 64

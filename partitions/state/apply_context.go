@@ -88,8 +88,9 @@ func (x *applyContext) Object(id object.ID) (*writes.BufferedObject, error) {
 	return x.objectIncludingHidden(id)
 }
 
-// objectIncludingHidden is like Object, but also finds hidden objects. A caller that asks for a hidden object must
-// flush the write buffer before and afterwards.
+// objectIncludingHidden is like Object, but also finds hidden objects, which belong to a copy of a placement group
+// or to an uncommitted bulk load. The write buffer records hidden objects as absent, so a caller that asks for one
+// must flush the buffer before and after the call.
 func (x *applyContext) objectIncludingHidden(id object.ID) (*writes.BufferedObject, error) {
 	if c := x.objects[id]; c != nil {
 		return c, nil

@@ -23,8 +23,8 @@ const (
 	// maxUpdatedBytes limits the total size of the rows that a command updates. In addition, each row must be
 	// smaller than storage.LargeValue.
 	maxUpdatedBytes = 1 << 20
-	// maxCopiedBytes limits how much larger the written and returned rows may be than the rows that were stored or
-	// sent.
+	// maxCopiedBytes limits the bytes that a command may create by copying values. This is the amount by which the
+	// rows that it writes and returns may exceed its input, the stored rows and the rows sent with the command.
 	maxCopiedBytes = 4 << 20
 	// maxNodes limits the expression nodes that are evaluated, summed over all targets. It corresponds to a few
 	// milliseconds.
@@ -118,7 +118,8 @@ func (m *Machine) LimitCost(body command.Body) command.Body {
 const (
 	// readBytesPerCost is the number of row bytes that can be read for one cost unit.
 	readBytesPerCost = 512
-	// fewRows is the number of rows whose read cost is negligible. Only the summary of a large row is read.
+	// fewRows is the number of rows up to which the cost of reading them is negligible. This holds even for large
+	// rows, because only their summaries are read.
 	fewRows = 16
 )
 
@@ -137,9 +138,10 @@ func (m *Machine) writeCost(v *schema.Schema, id object.TableID, n, bytes, keys 
 	return n * cost
 }
 
-// largerRowSize returns the size of the new row or of the row that it overwrites, whichever is larger. It looks up
-// the old row only if many rows are overwritten and their index entries may be long. The lookup also warms the
-// cache for the apply goroutine.
+// largerRowSize returns the size of the new row or of the old row that it overwrites, whichever is larger. The
+// replaced argument is the number of rows that the command overwrites. The old row is looked up only if that number
+// exceeds fewRows and the table's index entries may be long. The lookup also warms the cache for the apply
+// goroutine.
 func (m *Machine) largerRowSize(t *schema.Table, replaced int, id object.ID, row []byte) int {
 	space := m.ReadSpace.Load()
 	if t == nil || t.MaxIndexesPerVarColumn == 0 || replaced <= fewRows || space == nil {
@@ -209,7 +211,8 @@ type writeBudget struct{ cost, bytes int }
 
 func (r *writeBudget) hasCapacity() bool { return r.cost > 0 && r.bytes > 0 }
 
-// charge deducts the cost of writing a row of the given size over a row of replaced bytes.
+// charge deducts the cost of writing one row. The bytes argument is the size of the new row, and replaced is the
+// size of the row that it overwrites.
 func (r *writeBudget) charge(t *schema.Table, bytes, replaced int) {
 	r.cost, r.bytes = r.cost-objectWriteCost(t, max(bytes, replaced)), r.bytes-bytes
 }

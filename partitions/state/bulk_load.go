@@ -49,9 +49,11 @@ const (
 	maxBulkLoadSpanBytes = 512
 )
 
-// inPlaceBulkLoad returns the bulk load into which the command's objects are written in place, or nil if they must
-// be staged. It starts an in-place bulk load only if the table is empty in this partition and nothing is derived
-// from its rows, so that an abort can roll back with one range deletion.
+// inPlaceBulkLoad returns the record of the bulk load whose objects the command writes in place, directly under
+// their final keys. It returns nil if the objects must be staged instead.
+//
+// A new in-place bulk load starts only if the table is empty in this partition and has neither local indexes nor
+// placement groups. An abort can then roll it back with one range deletion.
 func (p *prepareExecution) inPlaceBulkLoad(t *transaction) *stored.BulkLoad {
 	x, list := p.x, p.b.Part.Effects
 	if len(list) == 0 {

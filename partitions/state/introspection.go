@@ -15,7 +15,8 @@ import (
 type TransactionInfo struct {
 	ID    object.TransactionID
 	State command.TransactionState // TransactionUnknown if it is only waiting
-	// Owner is the session's transaction. Its row locks do not block this transaction.
+	// Owner is the session's transaction on whose behalf this transaction runs. The row locks of Owner do not block
+	// this transaction.
 	Owner        object.TransactionID
 	Participants []object.PartitionID
 	Objects      int // locked objects, excluding those in locked ranges
@@ -139,8 +140,8 @@ func (m *Machine) Locks(limit int) []locks.Info {
 	return list
 }
 
-// Fences reports whether installing the descriptor makes the partition reject statements that it has accepted so
-// far.
+// Fences reports whether b installs a new fenced descriptor for a table that the partition already has. The
+// partition then starts to reject statements on that table.
 func (m *Machine) Fences(b *command.InstallTable) bool {
 	v := m.PublishedSchema.Load()
 	if v == nil || !b.Table.Fenced {

@@ -54,10 +54,11 @@ const (
 	maxTransactionLocks = 1 << 18
 	// maxStagedBytes limits the bytes that one transaction stages in a partition. It does not apply to bulk loads.
 	maxStagedBytes = 1 << 30
-	// maxTransactions limits the transaction records: those that hold locks, are prepared, or are committed but not
-	// forgotten. Beyond it, new transactions with several participants are rejected with command.Busy. maxForgotten
-	// limits the records that a node other than the coordinator has reported as committed everywhere. The oldest of
-	// these are dropped first.
+	// maxTransactions limits the records of transactions that hold locks, are prepared, or are committed but not
+	// forgotten. Beyond it, new transactions with several participants are rejected with command.Busy.
+	//
+	// maxForgotten limits the records that are kept after a node other than the coordinator has asked to forget them
+	// (see applyContext.forgetTransaction). The oldest of these are dropped first.
 	maxTransactions = 1 << 16
 	maxForgotten    = 1 << 10
 	// maxAborted limits the aborted transactions that are recorded individually for one coordinator node. Beyond
@@ -67,8 +68,8 @@ const (
 	// participant's part.
 	maxParticipants = 1 << 12
 	maxPartWrites   = 1 << 10
-	// One command.Finalize applies at most this many effects, and stops after the row that reaches this many bytes.
-	// The next one continues with the rest.
+	// One command.Finalize applies at most maxFinalizeObjects effects, and stops after the row with which it reaches
+	// maxFinalizeBytes. The next command.Finalize continues with the rest.
 	maxFinalizeObjects = 16384
 	maxFinalizeBytes   = 8 << 20
 	// maxFinalizeLocks limits the object locks that one command.Finalize releases.

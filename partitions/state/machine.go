@@ -23,8 +23,8 @@ import (
 // Events holds optional callbacks that report what the machine has applied. They run on the apply goroutine and
 // must not block.
 type Events struct {
-	// Arrived is called once newly arrived objects, tables or slots can be read, or write intents were released.
-	// Requests that were waiting for them can then be retried.
+	// Arrived is called after objects, tables or hash slots that are new to the partition become readable, and after
+	// write intents are released. Requests that were waiting for either event can then be retried.
 	Arrived func()
 	// Lagging is called after each copy step if the copy of a placement group cannot catch up with the writes to
 	// it. spans covers the placement group's rows.
@@ -46,7 +46,8 @@ type Machine struct {
 	arrivals      bool           // call Events.Arrived after the next commit
 	// inFlightChanged is true if transactions or moves have changed since they were last published to readers.
 	inFlightChanged bool
-	// ownTables is true if the maps in live are not shared with readers.
+	// ownTables is true if the maps of the live schema are not shared with readers, so they can be modified in
+	// place.
 	ownTables       bool
 	sizes           tableSizes
 	outcomes        outcomes.DedupTable
@@ -330,8 +331,8 @@ func (x *applyContext) execute(body command.Body, by object.CommandID) (any, err
 	return nil, fmt.Errorf("unknown command %T", body)
 }
 
-// rejectCommand builds the answer to a command that is not executed. Commands whose own answer type cannot hold a
-// rejection (command.Finalize, command.Resolve) get a Result.
+// rejectCommand builds the answer to a command that is not executed. The usual answers to command.Finalize and
+// command.Resolve cannot hold a rejection, so those commands get a command.Result instead.
 func rejectCommand(body command.Body, reason command.RejectionReason) any {
 	rejection := &command.Rejection{Reason: reason}
 	switch b := body.(type) {

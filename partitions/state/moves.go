@@ -14,8 +14,9 @@ import (
 	"github.com/ssmr/ssmr/partitions/state/writes"
 )
 
-// depart removes the objects of a move from the source partition. It stores its result, for retries, until the move
-// is cleaned up or the version floor passes it. atOnce is true if the objects arrive in the same log entry.
+// depart removes the objects of a move from the source partition. It stores its result, so that a retry gets the
+// same answer. The result is kept until the move is cleaned up or the version floor passes the move's version.
+// atOnce is true if the objects arrive at their destination in the same log entry.
 func (x *applyContext) depart(b *command.Depart, atOnce bool) (*command.DepartResult, error) {
 	if b.Move < x.m.live.Floor {
 		return rejectCommand(b, command.Superseded).(*command.DepartResult), nil
@@ -92,7 +93,8 @@ func (m *Machine) addMoveInTransit(move object.LocationVersion, to object.Partit
 	m.movesInTransit[move] = true
 }
 
-// hasObjectsInTransit reports whether a move that is not known to have arrived has removed an object from spans.
+// hasObjectsInTransit reports whether an object has left one of the spans and is not yet known to have arrived at
+// its destination.
 func (x *applyContext) hasObjectsInTransit(spans []command.Span) (left bool, err error) {
 	for _, s := range spans {
 		if slices.ContainsFunc(x.m.hidden.Overlapping(s), func(h objects.HiddenSpan) bool { return x.m.movesInTransit[h.DepartedBy] }) {

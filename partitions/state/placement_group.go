@@ -10,10 +10,10 @@ import (
 	"github.com/ssmr/ssmr/partitions/state/writes"
 )
 
-// The rows of a placement group (catalog.PlacementGroup) have no ownership markers of their own. The marker of the placement
-// group's id decides for all of them. The owning partition marks that id as vacant, which means that it owns the id
-// but stores no object under it. With static placement, the home partition needs no marker, just as for single
-// objects.
+// The rows of a placement group (catalog.PlacementGroup) have no ownership markers of their own. A single marker,
+// stored under the placement group's id, determines the ownership of all its rows. In the owning partition that
+// marker is stored.Vacant, which means that the partition owns the id but stores no object under it. With static
+// placement, the home partition needs no marker, just as it needs none for single objects.
 
 // maxPlacementGroupObjects (see Limits.PlacementGroupObjects) and maxPlacementGroupBytes limit the placement group
 // rows that leave in one move step. Changing them would change the result of replaying existing logs.
@@ -22,7 +22,8 @@ const (
 	maxPlacementGroupBytes   = 1 << 20
 )
 
-// moveStepBudget returns the budget for placement group rows in one move step. rows has the meaning of Depart.Rows.
+// moveStepBudget returns the budget for the placement group rows that one move step may transfer. The argument is
+// the limit in command.Depart.Rows; 0 selects the maximum.
 func (x *applyContext) moveStepBudget(rows uint32) writeBudget {
 	bytes := maxPlacementGroupBytes
 	if rows > 0 {
@@ -208,8 +209,9 @@ func (x *applyContext) departedMembers(b *command.Depart) (members []command.Arr
 	return members, err
 }
 
-// receivePlacementGroup records that this partition now owns a placement group (which may have returned to its
-// home), or that the placement group is being copied here.
+// receivePlacementGroup handles the arrival of a placement group's id. If the placement group is still being copied
+// here, it makes sure that a hidden copy exists. Otherwise it records that this partition now owns the placement
+// group. That needs a vacant marker, unless this partition is the placement group's home.
 func (x *applyContext) receivePlacementGroup(move object.LocationVersion, a *command.ArrivingObject) error {
 	if x.m.copies[a.ID] != nil {
 		x.flush() // the write buffer has hidden rows as absent
@@ -225,8 +227,8 @@ func (x *applyContext) receivePlacementGroup(move object.LocationVersion, a *com
 	return x.Mark(a.ID, stored.Marker{Kind: stored.Vacant, Version: move})
 }
 
-// receivePlacementGroupRow stores an arriving row of a placement group. Unless it belongs to a hidden copy, the row
-// cannot exist here yet, because its placement group was elsewhere.
+// receivePlacementGroupRow stores an arriving row of a placement group. A row of a hidden copy may replace an
+// earlier version. Any other row is known to be new here, because its placement group was in another partition.
 func (x *applyContext) receivePlacementGroupRow(move object.LocationVersion, a *command.ArrivingObject) error {
 	if c := x.m.copyOfRow(a.ID); c != nil && c.Hidden {
 		return x.receiveCopiedRow(move, c, a)

@@ -177,9 +177,9 @@ func (x *applyContext) readRowForCopy(id object.ID) (command.ArrivingObject, err
 	return command.ArrivingObject{ID: id, Row: slices.Clone(r.Row), Revision: r.Revision}, err
 }
 
-// rereadCopiedRow reads a copied row again when a copy step is retried. It omits the row if it was written since,
-// because a later step will copy it. It omits every row if a later step has run, because that proves that this step
-// arrived.
+// rereadCopiedRow reads a copied row again, to rebuild the result of a copy step that is being retried. It returns
+// found = false if the row was written after that step, because a later step will copy the row. It also returns
+// false if a later step has already run, which proves that the destination received the rows of the retried step.
 func (x *applyContext) rereadCopiedRow(move object.LocationVersion, id object.ID) (a command.ArrivingObject, found bool, err error) {
 	if c := x.m.copyOfRow(id); c == nil || c.Move != move {
 		return a, false, nil
@@ -281,9 +281,10 @@ func (x *applyContext) removeHidden(c *stored.PlacementGroupCopy, budget *writeB
 	return nil
 }
 
-// dropCopies cleans up copy state after table t was dropped. It deletes the table's rewritten marks, the copies of
-// placement groups that no table uses any more, and hidden copies that have no table left. The source may have
-// forgotten such a hidden copy, so no Discard would come for it.
+// dropCopies cleans up the state of placement group copies after table t was dropped. It deletes t's rewritten marks
+// and the copies of placement groups that no table uses any more. It also deletes each hidden copy whose tables have
+// all been dropped, because the source partition may have forgotten that copy, and then no Discard would come for
+// it.
 func (x *applyContext) dropCopies(t object.TableID) {
 	if len(x.m.copies) > 0 {
 		x.batch.DeleteRange(stored.TableRange(stored.PrefixRewritten, t))

@@ -48,8 +48,8 @@ func (x *applyContext) prepare(b *command.Prepare) (*command.Vote, error) {
 	return p.stage()
 }
 
-// voteToAnswer converts a vote to the type that the sender expects. A sender whose Write the leader turned into a
-// Prepare gets a Result.
+// voteToAnswer converts a vote to the type that the sender expects. If the sender sent a Write that the leader
+// turned into a Prepare, the answer is a Result. Otherwise it is the vote itself.
 func voteToAnswer(b *command.Prepare, v *command.Vote) any {
 	if b.Evaluated == nil || !b.Evaluated.SingleWrite {
 		return v
@@ -181,9 +181,10 @@ func (p *prepareExecution) checkSchema() (*command.Vote, error) {
 func (p *prepareExecution) checkOwnership() (*command.Vote, error) {
 	part := &p.b.Part
 	var rejection *command.Rejection
-	// Reject an unknown target whose location version is below the floor, even if it is not being created. Since
-	// the sender asked the oracle, the object may have moved away and its marker may have expired. For a single
-	// command the sender checks with the oracle afterwards, but for a transaction that would be too late.
+	// Passing creating = true rejects a target that has no object here and whose location version is below the
+	// version floor, even if the transaction does not create it. The object may have moved away after the sender
+	// looked it up, and its marker may have expired. The sender of a single command detects this by asking the
+	// oracle afterwards, but for a transaction that would be too late.
 	const creating = true
 	resolveOwnership := func(target *command.Target) (version object.LocationVersion, err error) {
 		c, err := p.buffer.Object(target.ID)
@@ -472,8 +473,8 @@ func (p *prepareExecution) commitOnePhase() (*command.Vote, error) {
 	return &command.Vote{Results: p.results}, nil
 }
 
-// applyObject applies one buffered object directly. New objects of a large part bypass the cache, as those of a
-// bulk load do.
+// applyObject applies one buffered object directly, without staging it. If the part is large, its new objects bypass
+// the object cache, like the objects of a bulk load.
 func (p *prepareExecution) applyObject(c *stagingObject, budget *writeBudget) error {
 	x, e := p.x, c.effect(p.revision())
 	if p.validatedByLeader() && c.base == 0 && e.Creates() {

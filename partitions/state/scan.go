@@ -8,8 +8,8 @@ import (
 	"github.com/ssmr/ssmr/partitions/state/writes"
 )
 
-// Scan implements writes.Store. The write buffer must have been flushed. The old rows of changed objects point into
-// the iterator's memory, so the changes can be rolled back only with discardBuffer, not with undo.
+// Scan implements writes.Store. The write buffer must have been flushed. To roll back changes made during the scan,
+// call x.discardBuffer and not x.undo, because the old rows of the changed objects point into the iterator's memory.
 func (x *applyContext) Scan(s command.Span, each func(*writes.BufferedObject, int) (bool, error)) error {
 	return x.scanStored(x.batch.NewIterator, s, x.m.hidden, false, each)
 }

@@ -35,8 +35,9 @@ func CanUseSingleEntry(body command.Body) bool {
 	return false
 }
 
-// Consider votes on this partition's part of a single-entry commit; see replication.SingleEntryParticipant. If the vote is yes but
-// the part is not applied in the end, a rejection is returned and recorded instead.
+// Consider votes on this partition's part of a single-entry commit; see replication.SingleEntryParticipant. A yes
+// vote is provisional. If Decide later discards the part, it returns a rejection and saves that as the command's
+// outcome.
 func (m *Machine) Consider(encoded []byte, earlier []any) (vote any, agreed bool, err error) {
 	x := &m.applyCtx
 	c, err := m.decoder.Command(encoded)
@@ -52,8 +53,8 @@ func (m *Machine) Consider(encoded []byte, earlier []any) (vote any, agreed bool
 		return nil, false, x.wrapError(err)
 	}
 	if m.singleEntry.answer = answer; answer != nil {
-		// A recorded yes vote does not prove that the part was applied, so it must not allow the other partitions
-		// to apply theirs.
+		// The command is a duplicate or was rejected, so report agreed = false. Even a saved yes vote does not prove
+		// that this part was applied, so it must not let the other partitions apply their parts.
 		return answer, false, nil
 	}
 	m.singleEntry.c = c

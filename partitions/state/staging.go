@@ -111,7 +111,8 @@ func (g *stagingBuffer) Load(c *writes.BufferedObject) error {
 	return err
 }
 
-// Clone implements writes.Store. Staged rows are copied again before the log entry ends.
+// Clone implements writes.Store. The copy need only last until the current log entry ends, because a row is copied
+// again when it is staged.
 func (g *stagingBuffer) Clone(row []byte) []byte { return g.x.Clone(row) }
 
 // Reserve implements writes.Store. It does nothing, like applyContext.Reserve.

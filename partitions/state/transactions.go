@@ -35,8 +35,8 @@ type transaction struct {
 	// next is the store key at which the unapplied effects start, or nil if it is unknown. Seeking to it avoids
 	// skipping the tombstones of applied effects each time.
 	next []byte
-	// maxStagedID is the greatest staged id, so lookups of greater ids can be skipped. It is not valid if the
-	// transaction was restored from the store.
+	// maxStagedID is the greatest id that has a staged effect, so lookups of greater ids can be skipped. It is not
+	// valid if restored is true, which means that the transaction was loaded from the store.
 	maxStagedID object.ID
 	restored    bool
 	// weight is the largest costMultiplier among the objects staged since the replica was opened.

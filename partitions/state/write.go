@@ -45,8 +45,8 @@ func (x *applyContext) write(w *command.Write) (*command.Result, error) {
 	return &command.Result{Err: pgerror.From(err)}, nil
 }
 
-// checkHomePartition rejects a Write over spans that has Home set, unless all objects of the spans are in this
-// partition.
+// checkHomePartition applies to a Write over spans whose Home flag is set. It rejects the Write with
+// command.WrongPartition unless all objects of the spans are in this partition.
 func (x *applyContext) checkHomePartition(w *command.Write, t *schema.Table) (*command.Rejection, error) {
 	if !w.Home || len(w.Spans) == 0 {
 		return nil, nil

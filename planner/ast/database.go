@@ -15,8 +15,8 @@ type AlterDatabase struct {
 	Name   Ident
 	Owner  RoleName
 	Rename *Ident
-	// Unchanged is true if the statement only sets options to the values that every database has, such as
-	// CONNECTION LIMIT -1.
+	// Unchanged is true if the statement has no effect, because it only sets options to values that are fixed in
+	// ssmr, such as CONNECTION LIMIT -1.
 	Unchanged bool
 }
 

@@ -92,8 +92,9 @@ func (b *ExprBinder) aggregate(e *ast.Call, p *ClauseContext) (expr.Expr, error)
 	return x, nil
 }
 
-// newAggregate resolves an aggregate call. Like PostgreSQL, it looks up a function called with WITHIN GROUP by its
-// direct and ORDER BY arguments together, and only then reports that the function is of the wrong kind.
+// newAggregate resolves an aggregate call. If a function that does not accept WITHIN GROUP is called with it, the
+// errors follow PostgreSQL's order. The function is first looked up by its direct and ORDER BY arguments together.
+// Only if that succeeds does the error say that the function is of the wrong kind.
 func newAggregate(e *ast.Call, args []expr.Expr, order []expr.AggregateOrder, filter expr.Expr) (*expr.Aggregate, error) {
 	switch {
 	case !e.WithinGroup:

@@ -45,8 +45,8 @@ type Config struct {
 	TimeSlices *timeslice.Scheduler
 	// Database is the database name that a three-part name must start with. If it is empty, any name is accepted.
 	Database string
-	// InitialDatabase is the name of the database that the cluster started with. Sessions connected to other
-	// databases need it to recognize that name.
+	// InitialDatabase is the name of the database that the cluster started with. DDL needs it to recognize
+	// references to that database when the session is connected to another one.
 	InitialDatabase string
 	// SearchPath lists the schemas in which unqualified names are looked up, in order; nil means pg_catalog and
 	// public. CreationSchema is the schema for new objects with unqualified names, or 0 if there is none.
@@ -88,8 +88,9 @@ type PlacementPolicies interface {
 	Placement(ctx context.Context, t *catalog.Table, policy string, options map[string]string) (catalog.Placement, error)
 	// Builtin reports whether policy is the name of a built-in placement policy. Such names are reserved.
 	Builtin(policy string) bool
-	// Fallback checks that policy can place t's rows when t's own placement policy does not. A fallback must be
-	// built in and static for t. t.Placement must be complete.
+	// Fallback checks that the named policy is valid as t's fallback, which places rows when t's own placement
+	// policy fails. A fallback must be a built-in policy that places t's rows statically. t.Placement must be
+	// complete.
 	Fallback(t *catalog.Table, policy string) error
 }
 
@@ -128,8 +129,8 @@ func BindsAtExecution(stmt ast.Statement) bool {
 	return true
 }
 
-// Binder binds one statement. It connects the parts below, each of which owns its state, and dispatches the
-// statement to them. The exported parts serve package define.
+// Binder binds one statement. Its fields are specialized binders and helpers, each with its own state. Binder wires
+// them together and dispatches the statement to them. Some of them are exported for use by package define.
 type Binder struct {
 	Context context.Context // the context passed to New or Statement
 	Config  Config

@@ -147,8 +147,9 @@ func rewriteVariadic(e *ast.Call) ast.Expr {
 	return nil
 }
 
-// functionStyleCastType returns the type named by a call such as date('2024-02-29'). Such a call parses the literal
-// as that type, even if functions of the same name exist.
+// functionStyleCastType recognizes a cast of a string literal that is written as a function call, such as
+// date('2024-02-29'), and returns the target type. The literal is parsed as that type even if a function of the same
+// name exists.
 func functionStyleCastType(e *ast.Call) (datum.Type, bool) {
 	if len(e.Args) != 1 || e.Schema != "" || e.Name == "char" {
 		return datum.Type{}, false

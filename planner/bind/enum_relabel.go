@@ -19,8 +19,8 @@ type enumRelabeler struct {
 	found map[int][2]string // old and new label, keyed by text position
 }
 
-// watch makes n report its literals to r, but only for the text of r.table itself and not for the views and
-// policies that the text reads. r may be nil.
+// watch sets n.onLiteral so that r sees the literals of the stored text being bound, and returns n. It does so only
+// if that text belongs to r.table itself, rather than to a view or policy that r.table reads. r may be nil.
 func (r *enumRelabeler) watch(n *storedNames, expanding []*catalog.Table) *storedNames {
 	if r != nil && len(expanding) == 1 && expanding[0] == r.table {
 		n.onLiteral = r.note
@@ -65,8 +65,8 @@ func RelabelView(ctx context.Context, c Config, t *catalog.Table, enum *catalog.
 	return &v, nil
 }
 
-// HasOldLabel reports whether a row security condition of t, which must be one that has subqueries, contains a
-// literal whose label the new enum definition renames.
+// HasOldLabel reports whether a row security condition of t contains an enum literal whose label is renamed in the
+// new enum definition. The condition must contain subqueries, because only such conditions are stored as text.
 func HasOldLabel(ctx context.Context, c Config, t *catalog.Table, condition *catalog.StoredExpr, enum *catalog.Definition) (bool, error) {
 	b := newRelabelBinder(ctx, c, t, enum)
 	_, err := b.security.policyCondition(t, condition)

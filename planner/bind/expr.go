@@ -38,8 +38,8 @@ type ClauseContext struct {
 	// Sequences, if not nil, collects the string literals that name sequences in calls of nextval and related
 	// functions.
 	Sequences *[]*ast.Literal
-	// uncorrelatedOnly requires subqueries that run once per statement rather than once per row. IN and EXISTS are
-	// rewritten into that form if possible.
+	// uncorrelatedOnly restricts the clause to subqueries that run once per statement rather than once per row. IN
+	// and EXISTS are rewritten into that form if possible.
 	uncorrelatedOnly bool
 	// hintTable is a table whose columns are out of scope here but are likely to be referenced by mistake. It is
 	// used only for an error hint.
@@ -61,7 +61,8 @@ type ExprBinder struct {
 
 	format   datum.Format // the session's settings for parsing literals
 	rowTypes rowTypeRegistry
-	// A view query or row security condition has its own literals and params; see viewBinder.enterStoredText.
+	// The literals and params fields are replaced while a view query or row security condition is being bound; see
+	// viewBinder.enterStoredText.
 	literals *expr.LiteralParser
 	params   *expr.ParamTypes
 }
@@ -176,8 +177,8 @@ func (b *ExprBinder) list(list []ast.Expr, p *ClauseContext) ([]expr.Expr, error
 	return out, nil
 }
 
-// bindWithArgs binds args and passes them to make, which builds the expression for n. It attaches a position to any
-// error.
+// bindWithArgs binds args and passes the results to the make callback, which builds the expression for n. It
+// attaches a position to any error.
 func (b *ExprBinder) bindWithArgs(n ast.Expr, p *ClauseContext, args []ast.Expr, make func([]expr.Expr) (expr.Expr, error)) (expr.Expr, error) {
 	bound, err := b.list(args, p)
 	if err != nil {

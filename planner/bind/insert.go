@@ -163,8 +163,8 @@ type insertBinder struct {
 	target  *writeTarget // the table or view that the statement names
 	targets []int        // the table column for each supplied value, in order
 	reads   bool         // ON CONFLICT reads columns, because it has a conflict target
-	// viewChecks holds the WHERE conditions of the target's views, as checks on the existing row that ON CONFLICT
-	// DO UPDATE finds.
+	// viewChecks holds the WHERE conditions of the views that the INSERT writes through. ON CONFLICT DO UPDATE
+	// checks the existing row against them.
 	viewChecks []command.RowCheck
 	// defaults caches the decoded default expressions by column index.
 	defaults map[int]expr.Expr
@@ -238,8 +238,9 @@ func (n *insertBinder) subscripts(target int) []ast.Index {
 	return n.stmt.Parts[target]
 }
 
-// assign returns the value of a target's column after x is assigned to it. row holds the results of earlier
-// targets, which may have set other elements of the same column.
+// assign returns the new value of a column after x is assigned to the entry of the INSERT's column list at index
+// target. Several entries can set elements of the same array column, so row holds the column values that the earlier
+// entries produced.
 func (n *insertBinder) assign(target int, x expr.Expr, row []expr.Expr, value ast.Node, place *ClauseContext) (expr.Expr, error) {
 	col := n.targets[target]
 	c, part := &n.table.Columns[col], n.subscripts(target)
@@ -253,8 +254,8 @@ func (n *insertBinder) assign(target int, x expr.Expr, row []expr.Expr, value as
 	return n.binder.exprs.subscriptAssignment(c, n.stmt.Columns[target], part, whole, x, value, place)
 }
 
-// checkValueCount checks the number of values in a row against the target columns, and drops unused implicit
-// targets. at returns the text position of value i.
+// checkValueCount checks the number of values in a row against the target columns. If the INSERT has no column list,
+// it drops the trailing target columns that get no value. The callback at(i) returns the text position of value i.
 func (n *insertBinder) checkValueCount(values int, at func(i int) int) error {
 	switch {
 	case values > len(n.targets):

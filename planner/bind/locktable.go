@@ -32,7 +32,8 @@ func (b *Binder) lockTable(s *ast.LockTable) (*plan.Plan, error) {
 	case ast.RowExclusive:
 		rights |= privilege.Insert
 	}
-	// lock adds t and, if it is a view, the tables and views that it reads. owner is as in Privileges.actAsOwner.
+	// The function lock adds t to the plan and, if t is a view, also the tables and views that it reads. Its owner
+	// argument is the view whose owner needs the privileges on t, or 0 if the current role needs them.
 	seen, locked := make(map[[2]object.OID]bool), make(map[*catalog.Table]bool)
 	var lock func(t *catalog.Table, owner object.OID)
 	lock = func(t *catalog.Table, owner object.OID) {

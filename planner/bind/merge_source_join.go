@@ -5,8 +5,9 @@ import (
 	"github.com/ssmr/ssmr/planner/logical"
 )
 
-// mergeSourceJoin handles a MERGE source that is a join without an alias. The WHEN clauses refer to the joined
-// relations by their own names, but actually read from WITH queries in which all the columns form one row.
+// mergeSourceJoin handles a MERGE source that is a join without an alias. The MERGE rewrite passes the source
+// through WITH queries, which flatten the columns of all joined relations into one row. The WHEN clauses still refer
+// to those relations by name, so mergeSourceJoin maps the names to columns of that row.
 type mergeSourceJoin struct {
 	join      *ast.Join
 	relations []scopeRelation // the joined relations, with their columns in that row
@@ -36,7 +37,8 @@ func (m *mergeSourceJoin) bind(b *queryBinder, f *fromClause) (logical.Relation,
 	return rows, b.budget.reserveMemory(len(all.columns) * columnBytes)
 }
 
-// split adds the joined relations to f's scope under their own names, mapped to the leading columns of all.
+// split adds the joined relations to f's scope under their own names. The last argument is the relation that holds
+// the flattened row, whose leading columns are assigned to the joined relations in order.
 func (m *mergeSourceJoin) split(f *fromClause, all *scopeRelation) {
 	next := 0
 	for _, r := range m.relations {

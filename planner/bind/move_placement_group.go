@@ -13,8 +13,8 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// movePlacementGroups binds MOVE GROUP, which searches all tables that share the named placement groups. The plan
-// is not cacheable, because another table may join them later.
+// movePlacementGroups binds MOVE GROUP, which searches all tables that share the named placement groups. The plan is
+// not cacheable, because another table may be added to those placement groups later.
 func (b *dmlBinder) movePlacementGroups(s *ast.Move) (*plan.Plan, error) {
 	tables, err := b.placementGroupTables(s.Table.Name)
 	if err != nil {

@@ -38,8 +38,8 @@ func VisitParameterizableLiterals(stmt ast.Statement, visit func(slot *ast.Expr,
 
 type literalVisitor func(slot *ast.Expr, l *ast.Literal)
 
-// visitLiteral visits *slot if it is a numeric literal. It visits a string literal only if strings is true, which
-// means that the context determines its type.
+// visitLiteral visits *slot if it is a numeric literal. It visits a string literal only if the strings argument is
+// true, which the caller sets if the context determines the literal's type.
 func (v literalVisitor) visitLiteral(slot *ast.Expr, strings bool) {
 	l, ok := (*slot).(*ast.Literal)
 	if !ok {

@@ -22,7 +22,7 @@ type planBuilder struct {
 	optimizer      optimize.Planner
 	folder         expr.ConstantFolder
 	pendingQueries []pendingQuery
-	// Hidden parameters are numbered after the client's parameters, of which there are clientParams.
+	// clientParams is the number of parameters that the client supplies. Hidden parameters are numbered after them.
 	clientParams     int
 	hiddenParams     []plan.HiddenParam
 	hiddenParamIndex expr.PositionMap

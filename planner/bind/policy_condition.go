@@ -65,7 +65,8 @@ type policyConditionKey struct {
 	ownerView object.OID // see Privileges.ownerView
 }
 
-// setAsideConditions keeps the conditions bound so far from being reused, until restore is called.
+// setAsideConditions replaces the cache of bound row security conditions with an empty one, so that each condition
+// is bound again. The returned function restores the previous cache.
 func (b *rowSecurityBinder) setAsideConditions() (restore func()) {
 	around := b.conditions
 	b.conditions = nil

@@ -12,8 +12,8 @@ import (
 type Privileges struct {
 	config   *Config
 	required []catalog.RequiredPrivilege
-	// ownerView is the view whose owner's privileges apply to the text being bound, or 0 if the current role's
-	// apply.
+	// ownerView is the OID of a view if the text being bound uses the privileges of that view's owner. It is 0 if
+	// the text uses the privileges of the current role.
 	ownerView object.OID
 }
 

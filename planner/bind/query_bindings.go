@@ -171,7 +171,8 @@ func (m *QueryBindings) noteMerged(e *ast.Join, r *scopeRelation) {
 	}
 }
 
-// noteColumn records the column that ref denotes. For a *, before is the number of columns already recorded.
+// noteColumn records a column that ref denotes. A * denotes several columns and needs one call for each. The last
+// argument is the number of columns that earlier calls recorded for ref.
 func (m *QueryBindings) noteColumn(ref *ast.ColumnRef, r *scopeRelation, c scopeColumn, before int) {
 	if m != nil {
 		m.Columns[ref] = append(slices.Clip(m.Columns[ref][:before]), m.columnOrigin(r, c))

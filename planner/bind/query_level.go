@@ -77,8 +77,8 @@ func (b *columnBinder) findColumn(s *Scope, ref *ast.ColumnRef) (c scopeColumn, 
 	return c, nil, err
 }
 
-// correlate converts x, an expression over the columns of scope from, into one that the nested scope to can
-// evaluate.
+// correlate makes an outer query's expression x usable in a subquery, by replacing its columns with parameters. The
+// argument from is the scope whose columns x reads, and to is the subquery's scope, which is nested in it.
 func (b *columnBinder) correlate(x expr.Expr, from, to *Scope) (expr.Expr, error) {
 	if from == to {
 		return x, nil

@@ -109,8 +109,9 @@ func (b *queryBinder) lockedTables(l *ast.Locking, from *fromClause) ([]*logical
 	return tables, nil
 }
 
-// lockableTables returns the base tables that r's rows come from. If named is true, r appears in an OF list, and it
-// is an error if r cannot be locked. The required privilege is recorded for each view along the way.
+// lockableTables returns the base tables that r's rows come from. It also records the privilege that locking
+// requires on each view that the rows pass through. The named argument is true if r appears in the locking clause's
+// OF list; lockableTables then fails if r cannot be locked.
 func (b *queryBinder) lockableTables(r logical.Relation, words string, named bool) ([]*logical.Table, error) {
 	what := ""
 	switch r := r.(type) {

@@ -22,8 +22,8 @@ type Scope struct {
 	level     *queryLevel // link to the enclosing queries, or nil at the top level
 	// skipped temporarily hides this scope's relations from nested queries (see rebindCTE).
 	skipped bool
-	// subqueries holds the subqueries correlated with this scope, keyed by their encoded syntax trees. It is nil
-	// unless the query needs to detect identical subqueries (see dedupe).
+	// subqueries holds the correlated subqueries that read this scope's columns, keyed by their encoded syntax
+	// trees. It is nil unless the query needs to detect identical subqueries (see dedupe).
 	subqueries map[string]*expr.Subquery
 }
 
@@ -55,10 +55,11 @@ type scopeColumn struct {
 	// requirements lists the privileges needed to read the column, if it belongs to a view that the statement
 	// writes through.
 	requirements []catalog.RequiredPrivilege
-	// computedFrom is set for PostgreSQL's system columns (ctid, xmin and so on), which are not stored but computed
-	// from this row. Their index is -1.
+	// computedFrom is set only for PostgreSQL's system columns (ctid, xmin and so on), which are not stored. It
+	// identifies the table row from which the column is computed. The index field of these columns is -1.
 	computedFrom *tableRowRef
-	// derived is true for an output column of a subquery. Reading it requires no privileges on table.
+	// derived is true for an output column of a subquery. Reading the column requires no privileges, even if the
+	// table field is set.
 	derived bool
 }
 

@@ -74,7 +74,8 @@ func (m searchCycleRewriter) translateError(err error) error {
 	return err
 }
 
-// row builds a ROW expression from before, followed by the given columns of the relation named rows.
+// row builds ROW(before..., rows.c1, rows.c2, ...). The rows argument is the name of a relation, and c1, c2 and so
+// on are the given columns.
 func (m searchCycleRewriter) row(rows string, columns []ast.Ident, before ...ast.Expr) ast.Expr {
 	r := &ast.Row{Pos: m.Pos, Explicit: true, Args: before}
 	for _, c := range columns {
@@ -83,7 +84,7 @@ func (m searchCycleRewriter) row(rows string, columns []ast.Ident, before ...ast
 	return r
 }
 
-// cycleMark returns the value of the cycle mark column for a row that does or does not close a cycle.
+// cycleMark returns the value of the cycle mark column. The repeated argument is true for a row that closes a cycle.
 func (m searchCycleRewriter) cycleMark(repeated bool) ast.Expr {
 	switch {
 	case m.Cycle.To == nil && repeated:

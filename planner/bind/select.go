@@ -32,9 +32,9 @@ type queryBinder struct {
 	optimizer  *optimize.Planner
 	bindings   *QueryBindings // nil unless the caller asked for QueryBindings
 
-	// A locking clause is bound after the views in FROM have been left. viewLocks holds, for each view, the
-	// privilege that locking requires on it. tableOwnerViews holds, for each table that is read through a view, the
-	// view whose owner's privileges apply.
+	// The next two fields save information about the views in FROM, because the locking clause needs it after those
+	// views have been bound. viewLocks maps each view to the privilege that locking its rows requires.
+	// tableOwnerViews maps each table that is read through a view to the view whose owner's privileges apply.
 	viewLocks       map[*logical.Subquery]catalog.RequiredPrivilege
 	tableOwnerViews map[*logical.Table]object.OID
 }

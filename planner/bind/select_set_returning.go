@@ -189,8 +189,8 @@ func (sel *selectBuilder) withSeries(q *logical.Select) *logical.Select {
 	return outer
 }
 
-// join joins the output of the functions laterally to from, which is nil if the query has no FROM clause. number
-// maps the columns in their arguments to final column numbers.
+// join adds a lateral join of the functions' output to the relation from, which is nil if the query has no FROM
+// clause. The number callback maps the columns in the functions' arguments to their final column numbers.
 func (s *setReturningCalls) join(b *columnBinder, from logical.Relation, number func(int) int) logical.Relation {
 	for _, step := range s.levels {
 		outer := &outerRefs{lateral: true}

@@ -20,9 +20,9 @@ import (
 // names resolve to the recorded tables.
 type storedNames struct {
 	recording bool
-	// withinRecording is true if the text belongs to a view or policy that is read by a definition being recorded.
-	// That definition does not depend on the columns that this text reads, so they must not count as its own
-	// requirements.
+	// withinRecording is true if this text is bound indirectly, as a view or policy that a new definition reads
+	// while its names are being recorded. The new definition does not depend on the columns that this text reads, so
+	// those columns must not be recorded for it.
 	withinRecording bool
 	tables          []catalog.ReferencedTable // see catalog.StoredExpr.Names
 	edits           []textEdit                // changes to apply to the text before it is stored
@@ -63,9 +63,10 @@ func (n *storedNames) lookup(r *Resolver, name ast.TableName) (ResolvedRelation,
 	return found, nil
 }
 
-// systemRelation resolves an unqualified name in a stored query that is not one of the query's recorded tables.
-// Sequences are always qualified in stored queries, so the name must be a system relation. Other objects in the
-// search path are ignored, because the role that runs the query could have created them to change its meaning.
+// systemRelation resolves an unqualified name in a stored query if the name is not one of the query's recorded
+// tables. Sequences are always qualified in stored queries, so the name must be a system relation. Other objects in
+// the search path are ignored. Otherwise the role that runs the query could create an object with that name and
+// change the query's meaning.
 func (r *Resolver) systemRelation(name ast.TableName) (ResolvedRelation, error) {
 	for _, schema := range slices.Concat([]object.OID{catalog.CatalogSchema}, r.SearchPath(), []object.OID{catalog.InformationSchema, catalog.ServerSchema}) {
 		if t := r.Find(catalog.QualifiedName{Schema: schema, Name: name.Name}); t.Virtual != nil && t.Sequence == nil {
@@ -231,7 +232,8 @@ func (n *storedNames) splitText(ctx context.Context, text string, offset int) (p
 			}
 			part.WriteString(strings.Join(columns, ", "))
 		}
-		// psql would replace :name in the slice a[1:name] with the value of its variable.
+		// Put a space after a colon, unless a number follows. Otherwise psql would treat :name in the slice
+		// a[1:name] as one of its variables and substitute it.
 		done, separate = tokens[i].End, edited || source.at(i) == ":" && !source.isNumber(i+1)
 	}
 	return append(parts, part.String()+text[done:]), uses, nil

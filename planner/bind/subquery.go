@@ -21,7 +21,7 @@ type subqueryBinder struct {
 	optimizer *optimize.Planner
 }
 
-// query binds a query that is nested in an expression. known receives its references to outer queries.
+// query binds a query that is nested in an expression. It also returns the subquery's references to outer queries.
 func (b *subqueryBinder) query(s *ast.Select, n ast.Node, p *ClauseContext) (q boundQuery, known *outerRefs, err error) {
 	if p.NoSubqueries != nil {
 		rejection := *p.NoSubqueries
@@ -139,8 +139,8 @@ func (b *subqueryBinder) anyQuery(kind plan.SubqueryKind, op string, left ast.Ex
 	return x, At(err, n)
 }
 
-// compareColumns builds the test that compares values with q's columns by position. The values are passed to the
-// test as parameters, which the second result lists.
+// compareColumns builds a boolean expression that compares values with q's columns by position. The expression reads
+// each value through a parameter. The second result lists those parameters and their values.
 func (b *subqueryBinder) compareColumns(op string, values []expr.Expr, q *boundQuery, list []ast.Expr, n ast.Node) (expr.Expr, *outerRefs, error) {
 	switch {
 	case len(q.columns) > len(values):
@@ -304,7 +304,8 @@ func (b *subqueryBinder) uncorrelatedArray(q *logical.Select, element datum.Type
 	return b.subqueryExpr(logical.SubqueryExpr{Kind: plan.ArraySubquery, Query: q}, t, &outerRefs{}, nil)
 }
 
-// decorrelateExists binds EXISTS (SELECT ... WHERE x = column AND ...) as column = ANY (ARRAY(SELECT x ...)).
+// decorrelateExists turns a correlated EXISTS into an uncorrelated subquery. It binds EXISTS (SELECT ... WHERE x = y
+// AND ...), in which y is the only outer reference, as y = ANY (ARRAY(SELECT x ...)). It fails for any other form.
 func (b *subqueryBinder) decorrelateExists(q *boundQuery, known *outerRefs, n ast.Node) (expr.Expr, error) {
 	m := q.logical
 	if known.uses != 1 || m.Grouped || m.Limit != nil || m.Where == nil {

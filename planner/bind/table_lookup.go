@@ -249,8 +249,9 @@ func (r *Resolver) SchemaNamed(name string) *catalog.Schema {
 	return r.config.Catalog.Schema(name)
 }
 
-// lookupFillTarget finds the relation that CREATE TABLE AS or REFRESH populates. The caller has resolved the name
-// already, and the owner of a materialized view needs no USAGE privilege on its schema.
+// lookupFillTarget finds the relation that CREATE TABLE AS or REFRESH populates. The caller has already qualified
+// the name with its schema. The lookup does not require USAGE on that schema, because the owner of a materialized
+// view does not need it.
 func (r *Resolver) lookupFillTarget(n ast.TableName) (ResolvedRelation, error) {
 	if schema := r.SchemaNamed(n.Schema); schema != nil {
 		if t := r.config.Catalog.TablesByName[catalog.QualifiedName{Schema: schema.ID, Name: n.Name}]; t != nil {
@@ -260,7 +261,8 @@ func (r *Resolver) lookupFillTarget(n ast.TableName) (ResolvedRelation, error) {
 	return ResolvedRelation{}, undefinedTableError(n)
 }
 
-// CheckDatabase fails if name, the first part of the three-part name whole, is not the current database.
+// CheckDatabase fails if name, the database part of a three-part name, is not the current database. The second
+// argument is the complete name, for the error message.
 func (r *Resolver) CheckDatabase(name, whole string, at ast.Node) error {
 	if r.config.Database == "" || name == r.config.Database {
 		return nil

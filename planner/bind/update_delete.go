@@ -127,8 +127,8 @@ func (m *modifyBinder) plan(a *setClauseBinder) (*plan.Plan, error) {
 	return p, err
 }
 
-// root completes and returns out if the statement can be pushed down. Otherwise it returns a plan that finds the
-// rows with a query.
+// root returns the root node of the statement's plan. If the statement can be pushed down, it fills in the node
+// passed as out and returns that node. Otherwise it returns a plan that finds the rows with a query.
 func (m *modifyBinder) root(a *setClauseBinder, out *plan.Modify, secure expr.Expr) (root plan.Root, err error) {
 	volatile, err := a.generatedFromVolatile()
 	if err != nil {
@@ -194,8 +194,8 @@ func (m *modifyBinder) targetAccess() (*plan.Access, error) {
 	return m.binder.optimizer.ChooseAccess(&plan.PushdownExpr{}, m.table.Table, nil, where)
 }
 
-// fixesKeyColumn reports whether acc selects at most one row, and requires the primary key column at position key
-// to equal x.
+// fixesKeyColumn reports whether acc selects at most one row and constrains one of its primary key columns to equal
+// x. The key argument is that column's position in the primary key.
 func fixesKeyColumn(acc *plan.Access, key int, x expr.Expr) bool {
 	if !acc.IsSingleKey() || len(acc.Alternatives) == 0 {
 		return false
@@ -210,9 +210,9 @@ func fixesKeyColumn(acc *plan.Access, key int, x expr.Expr) bool {
 	return expr.Same(have, value) || ok && both && !c.Value.IsNull() && datum.Equal(c.Value, d.Value)
 }
 
-// needsCoordinator reports whether the assignments, or the statement's other expressions in others, need something
-// per row that partitions cannot evaluate: a subquery, a session function or a sequence value. Elements of others
-// may be nil.
+// needsCoordinator reports whether the coordinator must compute something for each row, because partitions cannot: a
+// subquery, a session function or a sequence value. It checks the assignments and the additional expressions passed
+// as arguments, which may be nil.
 func (a *setClauseBinder) needsCoordinator(others ...expr.Expr) bool {
 	byRow := func(x expr.Expr) bool { return x != nil && !optimize.CanPushDown(x) }
 	return slices.ContainsFunc(others, byRow) || slices.ContainsFunc(a.set, func(s boundAssignment) bool { return s.serial || byRow(s.Value) })
@@ -431,8 +431,9 @@ func (a *setClauseBinder) nonKeyAssignments() []command.Assignment {
 }
 
 // canUpdateInPlace reports whether partitions can apply the assignments of ON CONFLICT DO UPDATE themselves, which
-// requires that primary keys stay unchanged. excluded is the first column number of the row proposed for insertion.
-// That row equals the existing row in the arbiter columns.
+// requires that the primary key stays unchanged. The excluded argument is the number of the first column of the
+// EXCLUDED row. That row equals the existing row in the arbiter columns, so copying an arbiter column from it need
+// not change the key.
 func (a *setClauseBinder) canUpdateInPlace(arbiter []int, excluded int) (bool, error) {
 	if rekeys, err := plan.AffectsGeneratedKey(a.table, a.allAssignments()); rekeys || err != nil {
 		return false, err

@@ -12,10 +12,10 @@ import (
 	"github.com/ssmr/ssmr/planner/logical"
 )
 
-// viewBinder switches the other binders to SQL text that is stored in the catalog, and back.
+// viewBinder switches the other binders between the client's statement and SQL text that is stored in the catalog.
 //
-// A view is stored as text and bound again for each statement that reads it. Its query is treated like a subquery
-// in FROM. Privileges and row-level security on the underlying tables are checked for the view's owner, or for the
+// A view is stored as text and bound again for each statement that reads it. Its query is treated like a subquery in
+// FROM. Privileges and row-level security on the underlying tables are checked for the view's owner, or for the
 // current role if the view has security_invoker.
 type viewBinder struct {
 	ctx        context.Context
@@ -61,8 +61,8 @@ func (b *viewBinder) query(t *catalog.Table) (q boundQuery, err error) {
 	return q, checkViewColumns(t, &q)
 }
 
-// enter parses a view's query and switches the binder to the view's names, settings and owner. The caller must
-// call back to restore the previous state.
+// enter parses a view's query and switches the binder to the view's names, settings and owner. The caller must call
+// the returned function to restore the previous state.
 func (b *viewBinder) enter(t *catalog.Table) (s *ast.Select, back func(), err error) {
 	v := t.View
 	switch {
@@ -133,8 +133,8 @@ func checkViewColumns(t *catalog.Table, q *boundQuery) error {
 	return nil
 }
 
-// enterStoredText prepares to bind a view query or row security condition, in which the enclosing statement's WITH
-// queries and parameters are not visible. The returned function restores the previous state.
+// enterStoredText prepares to bind a view query or row security condition. It hides the enclosing statement's WITH
+// queries and parameters, which stored text must not see. The returned function restores the previous state.
 func (b *viewBinder) enterStoredText(n *storedNames, literals *expr.LiteralParser) (back func()) {
 	with, around, read, params := b.ctes.scope, b.names.stored, b.exprs.literals, b.exprs.params
 	n.withinRecording = around != nil && (around.recording || around.withinRecording)

@@ -286,8 +286,8 @@ func (b *cteBinder) bindRecursiveUnion(q *withQuery, s *ast.Select, l *queryLeve
 	return err
 }
 
-// markRecursive handles the first self-reference of q by fixing q's columns from the non-recursive term. It fails
-// if the reference is outside the recursive term.
+// markRecursive is called at the first self-reference of q. It takes q's column names and types from the
+// non-recursive term. It fails if the reference is outside the recursive term.
 func (q *withQuery) markRecursive() error {
 	if q.base == nil {
 		return q.selfReferenceErr

@@ -1,8 +1,9 @@
 package bind
 
-// A correlated WITH query receives the outer row's values as parameters of the query that the WITH clause belongs
-// to. A subquery that references the WITH query needs those values as its own parameters. Otherwise it would be
-// mistaken for an uncorrelated subquery.
+// A correlated WITH query reads the outer row through parameters. Those parameters belong to the query that has the
+// WITH clause. If a subquery references the WITH query, the subquery needs parameters of its own for the same
+// values, or it would be mistaken for an uncorrelated subquery. The WITH query is therefore bound again inside that
+// subquery.
 
 // rebindCTE binds a copy of the correlated WITH query q inside the subquery that references it. Names in q still
 // resolve as they do at its definition.

@@ -20,8 +20,8 @@ type writeTarget struct {
 	binder *dmlBinder
 	table  *catalog.Table
 	base   logical.ColumnID // number of the table's first column
-	// relation holds the columns as the statement sees them. writeTarget.where is the AND of the WHERE conditions
-	// of the views.
+	// The relation field holds the columns as the statement sees them. The where field is the AND of the views'
+	// WHERE conditions.
 	relation *scopeRelation
 	where    expr.Expr
 	barrier  bool // at least one of the views has security_barrier
@@ -45,8 +45,8 @@ type updatableView struct {
 // AS.
 const fillVerb = "fill"
 
-// resolveWriteTarget resolves the table or view that a statement writes to. begin returns the number to assign to
-// the base table's first column.
+// resolveWriteTarget resolves the table or view that a statement writes to. It calls the begin callback with the
+// base table to get the number of that table's first column.
 func (b *dmlBinder) resolveWriteTarget(ref *ast.Table, verb string, begin func(*catalog.Table) logical.ColumnID) (*writeTarget, error) {
 	lookup := b.names.Lookup
 	if verb == fillVerb {
@@ -96,8 +96,9 @@ func (b *dmlBinder) resolveUpdatableView(v *catalog.Table, ref *ast.Table, verb 
 	return w, w.applyView(s, ref)
 }
 
-// singleTable returns the only relation that s reads, if each result row corresponds to one of its rows. Otherwise
-// it returns the reason why a view with this query is not updatable.
+// singleTable checks whether a view with the query s is automatically updatable. That requires s to read exactly one
+// relation, and each result row to correspond to one row of that relation. It returns the relation, and a reason
+// that is empty if the view is updatable.
 func singleTable(s *ast.Select) (from *ast.Table, reason string) {
 	switch {
 	case s.Distinct:

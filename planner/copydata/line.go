@@ -107,7 +107,8 @@ func (r *Reader) peek(ctx context.Context, i int) (byte, bool, error) {
 	return r.buf[r.pos+i], true, nil
 }
 
-// takeLine makes the next length bytes the current line, and skips the end bytes of its terminator.
+// takeLine consumes a line from the buffer and makes it the current line. The first argument is the length of the
+// line, and the second is the length of its terminator, which is skipped.
 func (r *Reader) takeLine(length, end int) {
 	r.line = r.buf[r.pos : r.pos+length : r.pos+length]
 	r.pos += length + end
@@ -144,8 +145,8 @@ func (r *Reader) lineEnd(ctx context.Context, i int, c byte) (int, error) {
 		WithHint("Use \"\\%s\" to represent %s.", letter, name)
 }
 
-// endMarker is called after \. and reports whether the line ends at offset i, which makes it the end-of-data
-// marker. If the line continues, that is ordinary data in CSV format and an error in text format.
+// endMarker reports whether the \. just before offset i is the end-of-data marker, which it is if the line ends
+// there. If the line continues, the \. is ordinary data in CSV format and an error in text format.
 func (r *Reader) endMarker(ctx context.Context, i int) (bool, error) {
 	c, ok, err := r.peek(ctx, i)
 	if err != nil || !ok || c == '\n' || c == '\r' {
@@ -157,7 +158,8 @@ func (r *Reader) endMarker(ctx context.Context, i int) (bool, error) {
 	return false, pgerror.New(pgerror.BadCopyFileFormat, "end-of-copy marker corrupt")
 }
 
-// finish discards all input after the end-of-data marker. The length bytes before the marker become the last line.
+// finish discards all input after the end-of-data marker. The length argument is the number of bytes that precede
+// the marker on its line. If there are any, they become the last line and finish returns true.
 func (r *Reader) finish(ctx context.Context, length int) (bool, error) {
 	r.done = true
 	line := append([]byte(nil), r.buf[r.pos:r.pos+length]...)

@@ -172,7 +172,8 @@ func (r *Reader) matchHeader(ctx context.Context) error {
 	return err
 }
 
-// maxSharedLine is the maximum length of a line without escapes whose fields share a single string allocation.
+// maxSharedLine is the maximum length of a line whose fields share a single string allocation. Only lines in text
+// format without escapes are split that way.
 const maxSharedLine = 1 << 10
 
 // fields splits the current line into fields and calls use for each. Missing fields are an error, except in the

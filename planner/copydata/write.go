@@ -120,7 +120,8 @@ func (w *Writer) appendField(b []byte, s string, quote bool) []byte {
 	return append(b, s[from:]...)
 }
 
-// plainNumber reports whether a value is known to be an integer whose digits and sign cannot contain the delimiter.
+// plainNumber reports whether v can be written without escaping, because it is printed as an integer and the
+// delimiter is a tab.
 func (w *Writer) plainNumber(v *datum.Datum, column int) bool {
 	return w.Delimiter == '\t' && v.Kind() == datum.KindInt && !w.Columns[column].Type.IsOIDAlias()
 }

@@ -17,10 +17,10 @@ func (a *tableAlterer) inPrimaryKeyIndex(column int) bool {
 	return x != nil && slices.Contains(x.Columns(), column)
 }
 
-// replaceHiddenKey makes the primary key the storage key of a table that has a hidden key, and drops the primary
-// key's index. It does so only if the primary key is new or the rows are being reinserted anyway. A table that is
-// loaded first and gets its key later, as with pg_dump and pgbench, thus ends up like a table created with the key.
-// Tables with placement groups keep their storage key.
+// replaceHiddenKey replaces a table's hidden storage key with its primary key, and drops the primary key's index. It
+// does so only if the primary key is new or the rows are being reinserted anyway. pg_dump and pgbench load a table
+// first and add its key later, and the result is then the same as if the table had been created with the key. Tables
+// with placement groups keep their storage key.
 func (a *tableAlterer) replaceHiddenKey() error {
 	t := a.table
 	i := slices.IndexFunc(t.Indexes, func(x catalog.Index) bool {

@@ -91,8 +91,8 @@ func (a *tableAlterer) applyActions(list []ast.AlterAction) error {
 	return nil
 }
 
-// skipBuilds marks a new unique index or foreign key as valid immediately if it includes a new column that is NULL
-// in every row. The statement is then a single catalog change, which succeeds or fails atomically.
+// skipBuilds marks a new unique index or foreign key as valid without building it, if one of its columns is new and
+// NULL in every row. The statement is then a single catalog change, which succeeds or fails atomically.
 func (a *tableAlterer) skipBuilds() {
 	if a.plan.PlanRewrite != nil {
 		return

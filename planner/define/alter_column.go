@@ -104,8 +104,8 @@ func (a *tableAlterer) removeColumn(i int, cascade bool) error {
 	return a.reportCascade(list, cascade, what)
 }
 
-// reportCascade adds a notice that lists the dependents dropped with a part of the table. Without cascade it fails
-// instead if there are any. what describes the part in the error message.
+// reportCascade adds a notice that lists the dependents that are dropped along with a part of the table. If list is
+// not empty and cascade is false, it fails instead. The argument what names the part in the error message.
 func (a *tableAlterer) reportCascade(list []dependentObject, cascade bool, what string) error {
 	if len(list) > 0 && !cascade {
 		return a.binder.Privileges.ErrorOr(errHasDependents(what, list))
@@ -147,8 +147,9 @@ func (a *tableAlterer) removeColumnAndDependents(i int, cascade bool) (list []de
 	return list, nil
 }
 
-// dropColumnDependents drops the views and row security policies, of any table, that depend directly or indirectly
-// on a column. It returns those that were not already dropped with another column.
+// dropColumnDependents drops the views and row security policies that depend directly or indirectly on a column,
+// including the policies of other tables. It returns the dropped objects, except for any that were already dropped
+// with another column.
 func (a *tableAlterer) dropColumnDependents(column int) ([]dependentObject, error) {
 	if column >= len(a.base.Columns) { // added by this statement
 		return nil, nil

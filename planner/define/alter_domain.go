@@ -239,8 +239,8 @@ func castDomain(d *expr.Domain) *catalog.ColumnDomain {
 	return &catalog.ColumnDomain{OID: catalog.UserTypeOID(t), Array: t.IsArray()}
 }
 
-// updateDomainCasts installs the new constraints of the domains in the casts within t's defaults and check
-// constraints. It fails if another expression of t casts to one of the domains.
+// updateDomainCasts updates each cast to one of the domains with that domain's new constraints. It handles the casts
+// in t's defaults and check constraints, and fails if any other expression of t contains such a cast.
 func updateDomainCasts(t *catalog.Table, domains map[object.OID][]catalog.CheckConstraint) (err error) {
 	rest := *t
 	rest.Columns, rest.Checks = slices.Clone(t.Columns), nil

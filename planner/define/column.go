@@ -224,8 +224,8 @@ func (d *tableBuilder) setValueSource(c *catalog.Column, con *ast.Constraint) er
 	return err
 }
 
-// columnDefault binds a DEFAULT expression. It returns nil for DEFAULT NULL, which is the same as no default unless
-// it overrides the default of a domain.
+// columnDefault binds a DEFAULT expression. It returns nil for DEFAULT NULL, which is the same as having no default.
+// The exception is a column whose type is a domain, because DEFAULT NULL then overrides the domain's default.
 func (b *binder) columnDefault(c *catalog.Column, e ast.Expr, text string) (*catalog.DefaultExpr, error) {
 	p := &bind.ClauseContext{Name: "DEFAULT expressions", KeepsDomains: true, Sequences: &b.namedSequences,
 		NoSubqueries: pgerror.New(pgerror.FeatureNotSupported, "cannot use subquery in DEFAULT expression"),

@@ -136,8 +136,8 @@ func checkIndexKeyType(t datum.Type) error {
 	return nil
 }
 
-// completeStorageKey names the storage key and adds a hidden uuid key column if the table has no key. The uuid
-// starts with a timestamp, so new rows are stored next to each other in an empty key range.
+// completeStorageKey adds a hidden uuid key column if the table has no key, and names the storage key if it has no
+// name. The uuid starts with a timestamp, so new rows are stored next to each other in an empty key range.
 func (d *tableBuilder) completeStorageKey() error {
 	t := d.table
 	if t.PrimaryKey == nil {

@@ -31,8 +31,8 @@ type dependentObject struct {
 	// remove removes the part from its table. It is nil if the part disappears automatically with the object that
 	// it depends on.
 	remove func(*tableAlterer) error
-	// containedIn lists the objects that implicitly include this one. If one of them is dropped, messages do not
-	// list this object.
+	// containedIn lists the objects that this one is a part of, such as its table. If one of them is dropped, this
+	// object is dropped with it and is not mentioned in messages.
 	containedIn []dependentID
 	// viaArrayType is true if the dependency is on the array type of a type. PostgreSQL lists such dependents
 	// first.

@@ -148,7 +148,8 @@ func (b *binder) domainCheck(d *catalog.Definition, c *ast.Constraint, others []
 	return check, bind.At(err, c.Expr)
 }
 
-// domainSize estimates the bytes that a domain occupies in the catalog, and again in each column of that domain.
+// domainSize estimates the bytes that a domain occupies in the catalog. Each column of that domain takes up the same
+// amount again.
 func domainSize(d *catalog.Domain) int {
 	size := 0
 	if d.Default != nil {

@@ -93,7 +93,8 @@ func (a *tableAlterer) dropGeneratedFrom(column int) (list []dependentObject, er
 	return list, err
 }
 
-// ownedSequenceUsers returns the domains and the defaults of other columns that use a sequence owned by the column.
+// ownedSequenceUsers returns the objects that use a sequence owned by the given column. These objects are domains
+// and the defaults of other columns.
 func (a *tableAlterer) ownedSequenceUsers(column int) (list []dependentObject, err error) {
 	snap := a.binder.Config.Catalog
 	for _, seq := range snap.Sequences(a.base) {
@@ -126,7 +127,9 @@ func (a *tableAlterer) ownedSequenceUsers(column int) (list []dependentObject, e
 	return list, nil
 }
 
-// dropSequenceDefaults drops and returns the defaults of other columns that use a sequence owned by the column.
+// dropSequenceDefaults drops the defaults of other columns if they use a sequence owned by the given column. It
+// returns all users of those sequences (see ownedSequenceUsers). If cascade is true and one of the users is a
+// domain, it fails.
 func (a *tableAlterer) dropSequenceDefaults(column int, cascade bool) ([]dependentObject, error) {
 	list, err := a.ownedSequenceUsers(column)
 	for _, x := range list {

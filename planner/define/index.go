@@ -159,8 +159,8 @@ func (a *tableAlterer) noticeUnusedIndex(x *catalog.Index, why string) {
 		Message: fmt.Sprintf("index %q is in the catalog, but queries do not use it", x.Name), Detail: why})
 }
 
-// limitIndexCost stops maintaining entries for the newest local indexes if evaluating all index expressions would
-// take too long while a log entry is applied.
+// limitIndexCost bounds the time spent on evaluating index expressions while a log entry is applied. The indexes
+// share a budget, oldest first. An index that exceeds the remaining budget gets no local entries.
 func (a *tableAlterer) limitIndexCost() {
 	left := index.MaxNodes
 	for i := range a.table.Indexes {
@@ -257,8 +257,8 @@ func (d *tableBuilder) chooseIndexName(columns []string, label string) string {
 	return name
 }
 
-// maxIndexes is the maximum number of indexes per table. Applying a log entry writes a row and all its index
-// entries in one step, and a long entry takes about 10 microseconds.
+// maxIndexes is the maximum number of indexes per table. Applying a log entry writes a row and all its index entries
+// in one step, and a long index entry takes about 10 microseconds.
 const maxIndexes = 500
 
 // addIndex adds an index. A global index on an existing table is marked as still to be built.

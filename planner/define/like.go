@@ -60,8 +60,8 @@ func (d *tableBuilder) applyLike(l *ast.LikeTable) error {
 	return nil
 }
 
-// likeComment copies the comment on a column, constraint or index if INCLUDING COMMENTS is set. to holds the column
-// number or the name of the copy.
+// likeComment copies the comment on a column, constraint or index if INCLUDING COMMENTS is set. The argument part
+// identifies the original by column number or name, and the argument to identifies the copy.
 func (d *tableBuilder) likeComment(l *ast.LikeTable, from *catalog.Table, part, to catalog.Comment) {
 	if !l.Comments {
 		return

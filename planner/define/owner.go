@@ -260,8 +260,8 @@ func (b *binder) dropOwned(s *ast.DropOwned) (*plan.Plan, error) {
 	return p, err
 }
 
-// revokeAll revokes the privileges that roles have on an object. If the actor does not own the object, it revokes only
-// the privileges that its own REVOKE ALL would.
+// revokeAll revokes the privileges that roles have on an object. If the actor does not own the object, revokeAll
+// revokes only the privileges that the actor could revoke with REVOKE ALL.
 func (d *dropBuilder) revokeAll(actor *catalog.Actor, e *catalog.Entry, roles []object.RoleID) error {
 	if actor.Owns(e) {
 		next := *e
@@ -284,9 +284,9 @@ func (d *dropBuilder) revokeAll(actor *catalog.Actor, e *catalog.Entry, roles []
 	return nil
 }
 
-// removeRolesFromPolicies removes roles from the row security policies of the tables that root does not drop. A
-// policy with no other role is dropped. The policies of a table that the actor does not own stay unchanged, with a
-// warning. Otherwise a role could free itself from a restrictive policy.
+// removeRolesFromPolicies removes roles from the row security policies of all tables that the statement does not
+// drop. A policy that is left without roles is dropped. If the actor does not own a table, its policies stay
+// unchanged and a warning is issued, because a role must not be able to free itself from a restrictive policy.
 func (d *dropBuilder) removeRolesFromPolicies(actor *catalog.Actor, roles []object.RoleID, root *plan.Drop) {
 	ours := func(r object.RoleID) bool { return slices.Contains(roles, r) }
 	reduced := root.Reduced

@@ -114,12 +114,12 @@ func (d *tableBuilder) prefixKeyWithGroup(options map[string]string) error {
 	return d.addUniqueConstraint(&ast.Constraint{Kind: ast.PrimaryKeyConstraint, Name: name}, declared)
 }
 
-// joinPlacementGroups checks that t may share the placement groups that g names, if other tables already use them.
-// It returns g with the id of those groups. The oracle rejects the change if the name refers to other groups by
-// then. named is false if the name is just the default, the table's own name.
+// joinPlacementGroups checks that t may share the placement groups called g.Name, if other tables already use them.
+// It returns g with the id of those groups. The oracle rejects the change if the name has come to refer to other
+// groups in the meantime. The argument named is false if g.Name is just the default, which is the table's own name.
 //
-// A table constrains how the placement groups that it shares are placed and moved. The role must therefore own, or
-// have the MOVE privilege on, every table that uses them.
+// Every table that shares placement groups constrains how they are placed and moved. For each table that already
+// uses the groups, the role must therefore be its owner or have the MOVE privilege on it.
 func (b *binder) joinPlacementGroups(t *catalog.Table, g catalog.PlacementGroup, named bool) (catalog.PlacementGroup, error) {
 	if g.Columns == 0 || g.ID != 0 {
 		return g, nil

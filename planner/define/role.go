@@ -73,8 +73,9 @@ func (b *binder) roleID(name ast.RoleName) (object.RoleID, error) {
 	return 0, b.noRole(text)
 }
 
-// ownerOrGranteeID is roleID for a role that is to own an object or hold privileges. A client whose user name has
-// no role acts as another role, so its own name resolves to that role.
+// ownerOrGranteeID is like roleID, for a role that will own an object or hold privileges. If no role has the
+// client's user name, the client acts as another role, and ownerOrGranteeID resolves the user name to that other
+// role.
 func (b *binder) ownerOrGranteeID(name ast.RoleName) (object.RoleID, error) {
 	if text := b.roleName(name); text == b.Config.User && b.Config.Catalog.Role(text) == nil {
 		return b.Config.Role, nil
@@ -211,8 +212,8 @@ func (b *binder) alterRole(s *ast.AlterRole) (*plan.Plan, error) {
 	return r.plan("ALTER ROLE"), nil
 }
 
-// checkRoleOption fails if the current role may not name an option in ALTER ROLE, even with the value that it already has.
-// catalog.Snapshot.CheckRoleChange checks the resulting change.
+// checkRoleOption fails if the current role may not specify the option in ALTER ROLE, even if the option's value
+// would not change. The resulting change is checked separately, by catalog.Snapshot.CheckRoleChange.
 func (b *binder) checkRoleOption(role *catalog.Role, option ast.RoleOptionKind) error {
 	message := "permission denied"
 	switch by := b.actor(); {

@@ -53,7 +53,7 @@ func (a *tableAlterer) rewritePlanner() func(ctx context.Context, t, old *catalo
 }
 
 // changeStorageKey schedules the reinsert that a new storage key requires. It fails for a table with placement
-// groups. what describes the operation in the error message.
+// groups. The argument what names the operation in the error message.
 func (a *tableAlterer) changeStorageKey(what string) error {
 	t := a.table
 	if t.Placement.Group.Columns > 0 {

@@ -48,8 +48,8 @@ func View(ctx context.Context, view *catalog.Table, c bind.Config, names Names) 
 	return text, err == nil && withoutTextCasts.Replace(again) == withoutTextCasts.Replace(text) && slices.Equal(got, want)
 }
 
-// withoutTextCasts removes text casts before the round-trip comparison. They move when a list of varchar values is
-// parsed again, as they do in PostgreSQL.
+// withoutTextCasts removes casts to text types before View checks that its output survives being parsed and
+// formatted again. As in PostgreSQL, these casts change position when a list of varchar values is parsed again.
 var withoutTextCasts = strings.NewReplacer("::character varying", "", "::text[]", "", "::text", "")
 
 // lineBreak is a placeholder for a newline while the text is being built. Spaces before it are removed at the end.
@@ -115,7 +115,8 @@ func (w *queryWriter) line(more int) string {
 	return lineBreak + strings.Repeat(" ", n+more)
 }
 
-// clause starts a new line at the indentation of the current query's clauses, followed by text.
+// clause returns a line break followed by text. The new line has the indentation of the current query's clauses,
+// plus the number of spaces given by more.
 func (w *queryWriter) clause(more int, text string) string {
 	w.indent -= queryIndent
 	defer func() { w.indent += queryIndent }()

@@ -8,7 +8,8 @@ import (
 	"github.com/ssmr/ssmr/planner/ast"
 )
 
-// rebind binds an expression again, replacing the parts that this package formats with verbatim text.
+// rebind binds an expression again. Each subexpression that this package formats itself is replaced by a node that
+// holds its formatted text (see verbatimPart).
 func (w *queryWriter) rebind(e ast.Expr) expr.Expr {
 	x, err := w.m.Rebind(e, w.verbatimPart)
 	if err != nil {

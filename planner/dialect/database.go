@@ -53,7 +53,8 @@ func (p *parser) atAlterableOption() bool {
 	return name == "connection" || name == "allow_connections" || name == "is_template"
 }
 
-// databaseOption parses one database option. It accepts values that have no effect and rejects all others.
+// databaseOption parses one database option. ssmr ignores these options, so it accepts only the values that
+// databaseOptions allows.
 func (p *parser) databaseOption(verb string) error {
 	t := p.advance()
 	name := strings.ToLower(p.src[t.Start:t.End])

@@ -343,7 +343,7 @@ func (s *skeleton) target(into *ast.Table) error {
 	return nil
 }
 
-// modifiedTable parses [ONLY] name [*] [[AS] alias]. It does not take a bare SET for an alias.
+// modifiedTable parses [ONLY] name [*] [[AS] alias]. The word SET is not treated as an alias unless it follows AS.
 func (p *parser) modifiedTable() (*ast.Table, error) {
 	t, err := p.relation()
 	if err != nil {

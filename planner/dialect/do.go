@@ -200,8 +200,8 @@ func (r *plpgsqlParser) step() (s ast.BlockStep, err error) {
 	return s, err
 }
 
-// textUntil returns the source text up to end, which is a word or a semicolon, and consumes end. It ignores
-// occurrences of end inside parentheses.
+// textUntil consumes tokens through the next occurrence of the terminator end, which is a word or a semicolon. It
+// returns the source text before the terminator. Occurrences inside parentheses do not count.
 func (r *plpgsqlParser) textUntil(end string) (string, error) {
 	first, depth := r.i, 0
 	for ; ; r.i++ {

@@ -234,7 +234,7 @@ func (p *parser) qualifiedName() (ast.TableName, error) {
 	return name, nil
 }
 
-// listOf parses a non-empty, comma-separated list. It calls one to parse each item.
+// listOf parses a non-empty, comma-separated list. It calls one() to parse each item.
 func listOf[T any](p *parser, one func() (T, error)) (list []T, err error) {
 	for {
 		item, err := one()
@@ -308,7 +308,7 @@ func (p *parser) ifNotExists() (bool, error) {
 	return true, p.expectWord("if", "not", "exists")
 }
 
-// textSince returns the source text from the token at index from through the last consumed token.
+// textSince returns the source text from p.toks[from] through the last consumed token.
 func (p *parser) textSince(from int) string {
 	if from >= p.i {
 		return ""

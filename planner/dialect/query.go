@@ -72,7 +72,7 @@ func (p *parser) selectStatement() (*ast.Select, error) {
 }
 
 // query parses a query (WITH clause, body and trailing clauses) and adds it to the skeleton. If the query is the
-// right operand of a set operation, q holds that operation. defaults allows DEFAULT in VALUES.
+// right operand of a set operation, q holds that operation. If defaults is true, a VALUES list may contain DEFAULT.
 func (s *skeleton) query(q queryParts, defaults bool) (queryParts, error) {
 	if err := s.enter(1); err != nil {
 		return q, err
@@ -176,8 +176,8 @@ func (s *skeleton) body(q *queryParts, defaults bool) error {
 	return nil
 }
 
-// setOp parses a set operator and returns it as the queryParts of the right operand. The skeleton always gets UNION
-// ALL.
+// setOp parses a set operator and returns the initial queryParts of the right operand, which record the operator.
+// The skeleton text gets UNION ALL, whatever the real operator is.
 func (s *skeleton) setOp(op ast.SetOp) queryParts {
 	s.i++
 	q := queryParts{QueryParts: vitess.QueryParts{Op: op, All: s.acceptWord("all")}}

@@ -73,7 +73,8 @@ func (s *skeleton) expression(e ast.Expr) {
 	s.Exprs = append(s.Exprs, e)
 }
 
-// condition parses an expression and appends keyword and a placeholder for the expression.
+// condition parses an expression. It appends the given keyword to the skeleton, followed by a placeholder for the
+// expression.
 func (s *skeleton) condition(keyword string) error {
 	s.emit(keyword)
 	e, err := s.expr()

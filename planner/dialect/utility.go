@@ -182,8 +182,8 @@ func (p *parser) unsupportedObject(verb string) (ast.Statement, error) {
 	return nil, p.syntaxError()
 }
 
-// unsupportedAlter skips an unsupported ALTER action on a supported kind of object. It names the action after its
-// first words.
+// unsupportedAlter skips an unsupported ALTER action on a supported kind of object. The action is described by its
+// first one or two words.
 func (p *parser) unsupportedAlter(start ast.Pos, kind string) (ast.Statement, error) {
 	if p.tok().Kind == lexer.KindEnd {
 		return nil, p.syntaxError()

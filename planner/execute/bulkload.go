@@ -16,9 +16,9 @@ import (
 	"github.com/ssmr/ssmr/planner/execute/spilled"
 )
 
-// bulkLoad is a set of objects that a statement has created and that wait on disk for COMMIT. No id is in two bulk
-// loads. A write of the same id in the read/write set takes precedence. Code that reads or writes the table must
-// call readBackBulkLoads first.
+// bulkLoad is a set of objects that a statement has created and that are kept on disk until COMMIT. An id occurs in
+// at most one bulk load. If the read/write set has a write for the same id, that write takes precedence. Code that
+// reads or writes the table must call readBackBulkLoads first.
 type bulkLoad struct {
 	table       object.TableID
 	objectTable *catalog.Table // the table itself, or the entry table of one of its indexes
@@ -97,7 +97,8 @@ func (l *bulkLoadSet) byTable() map[object.TableID][]*spilled.Rows {
 	return sets
 }
 
-// spans returns one key range per table that covers its bulk loads, in ascending order.
+// spans returns one key range for each table, covering all of that table's bulk loads. The ranges are in ascending
+// order.
 func (l *bulkLoadSet) spans() (spans []command.Span) {
 	sets := l.byTable()
 	for _, table := range slices.Sorted(maps.Keys(sets)) {
@@ -133,8 +134,8 @@ func (t *Transaction) hasBulkLoad(table object.TableID) bool {
 	return t != nil && slices.ContainsFunc(t.bulkLoads.list, func(one *bulkLoad) bool { return one.objectTable.ID == table })
 }
 
-// maxSmallBulkLoads is the number of bulk loads of one table from which a small INSERT reads them back into memory,
-// if they fit, instead of adding another. Each bulk load has its own buffers.
+// maxSmallBulkLoads limits the bulk loads of one table, because each has its own buffers. Once a table has this
+// many, a small INSERT reads them back into memory, if they fit, instead of adding another.
 const maxSmallBulkLoads = 16
 
 // prefersBulkLoad reports whether a small INSERT into a table should add another bulk load instead of reading the
@@ -220,8 +221,8 @@ func (l *bulkLoadSet) lock(ctx context.Context) error {
 	return t.held.Set(ctx, t.bytes()+t.locks.bytes()+batchBytes)
 }
 
-// attach adds the bulk loads to a commit request, which makes every partition a participant. If staging
-// fails for any reason other than an unresponsive partition, the error is stored in failed.
+// attach adds the bulk loads to a commit request, which makes every partition a participant. If staging later fails,
+// the error is stored in *failed, unless the cause is an unresponsive partition.
 func (l *bulkLoadSet) attach(ctx context.Context, whole *command.Transaction, failed *error) {
 	for _, p := range l.tx.x.deps.Catalog.Catalog().Partitions {
 		if !slices.ContainsFunc(whole.Parts, func(s command.ParticipantPart) bool { return s.Partition == p.ID }) {
@@ -261,8 +262,9 @@ func repeatedRow(rows []spilled.Row, last *object.ID) *spilled.Row {
 	return nil
 }
 
-// await waits until the partitions have applied the committed bulk loads, or until a probe fails. Reads by
-// key block until then, and a client that has altered a table expects to be able to use it immediately.
+// await waits until the partitions have applied the committed bulk loads. It probes each partition with a read, and
+// gives up if a probe fails. The wait is needed because reads by key block until the bulk loads are applied, and a
+// client that has altered a table expects to use it immediately.
 func (l *bulkLoadSet) await(ctx context.Context) {
 	for _, one := range l.list {
 		if one.rows.Count() == 0 {

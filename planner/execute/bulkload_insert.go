@@ -16,7 +16,7 @@ import (
 )
 
 // An INSERT spills its rows to disk once they exceed bulkLoadBytes or a quarter of the transaction size limit. If
-// the session is short of memory, it spills from minBulkLoadBytes on.
+// the session is short of memory, the INSERT spills as soon as its rows reach minBulkLoadBytes.
 const (
 	bulkLoadBytes    = 16 << 20
 	minBulkLoadBytes = 1 << 20
@@ -61,8 +61,8 @@ func (l *bulkLoader) used() bool {
 	return l != nil && (l.loads != nil || l.in.e.tx.prefersBulkLoad(l.in.n.Table))
 }
 
-// defersDuplicateCheck reports whether detecting duplicate keys can be left to check, because the rows are only
-// written to disk.
+// defersDuplicateCheck reports whether the INSERT may leave the detection of duplicate keys to l.check. It may if
+// the rows are already spilling and nothing else, such as a placement policy or a constraint, needs their values.
 func (l *bulkLoader) defersDuplicateCheck() bool {
 	return l != nil && l.loads != nil && !l.in.keepsValues
 }
@@ -296,9 +296,9 @@ func (l *bulkLoader) occupied(ctx context.Context, one *bulkLoad) (bool, error) 
 	return false, nil
 }
 
-// createConflicting uses the ordinary INSERT path for those rows of bulk load i that already exist or that the
-// transaction has written. This fails unless the existing rows were deleted. Partitions are asked only if the range
-// is occupied.
+// createConflicting sends a row of bulk load i through the ordinary INSERT path if its id already exists or the
+// transaction has written that id. The insert fails unless the existing row was deleted. Partitions are asked which
+// ids exist only if occupied is true.
 func (l *bulkLoader) createConflicting(ctx context.Context, i int, rows []spilled.Row, occupied bool) error {
 	e, t := l.in.e.subExecution(ctx, l.in.e.tx), l.loads[i].objectTable
 	defer e.Close()

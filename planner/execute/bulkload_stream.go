@@ -13,8 +13,9 @@ import (
 	"github.com/ssmr/ssmr/planner/execute/spilled"
 )
 
-// A bulk load batch is normally one piece, as delivered by spilled.Each. If partitions write the rows in place,
-// processing a piece is faster than the round trip, so several pieces are combined within these limits.
+// A bulk load batch normally holds one piece, that is, the rows from one callback of spilled.Each. If partitions
+// write the rows in place, they process a piece in less time than the round trip takes, so a batch combines several
+// pieces, up to these limits.
 const (
 	maxPieces     = 4
 	maxBatchBytes = 2 << 20
@@ -73,8 +74,8 @@ func (l *bulkLoadSet) streamTable(ctx context.Context, table *catalog.Table, set
 type bulkLoadBatch struct {
 	t     *Transaction
 	table *catalog.Table
-	// direct holds the objects of a static table, by the partition that was chosen when they were inserted. pieces
-	// counts the calls of add.
+	// direct holds the objects of a static table, keyed by the partition that was chosen when they were inserted.
+	// pieces counts the calls of b.add that contributed to it.
 	direct map[object.PartitionID]*partitionEffects
 	pieces int
 	// txnRouter locates the objects of other tables, and objects that were rejected.

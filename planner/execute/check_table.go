@@ -23,10 +23,10 @@ import (
 const maxProblems = 100
 
 // CheckTable verifies that a table is consistent with its indexes and with the tables that its foreign keys
-// reference. It reads them from one snapshot and compares in both directions. It returns one line per
-// inconsistency, up to maxProblems. An index that is still being built is compared only as far as it exists.
+// reference. It reads them from one snapshot and compares in both directions. It returns one line per inconsistency,
+// up to maxProblems. For an index that is still being built, only the existing entries are checked.
 //
-// Only the table's owner may call it. The error may be routing.ErrReplan or routing.ErrRestart.
+// Only the table's owner may call CheckTable. The error may be routing.ErrReplan or routing.ErrRestart.
 func (x *Executor) CheckTable(ctx context.Context, table object.OID, settings *Settings) ([]string, error) {
 	t := x.deps.Catalog.Catalog().TableByOID(table)
 	if t == nil {
@@ -129,8 +129,8 @@ func (c *tableCheck) run(ctx context.Context) error {
 	return nil
 }
 
-// rows scans a table in key order and calls each with batches of a few hundred rows. Only the primary key and the
-// given columns are filled in. A key that occurs twice is recorded as a problem.
+// rows scans a table in key order and passes batches of a few hundred rows to the callback each. Only the primary
+// key and the given columns are filled in. A key that occurs twice is recorded as a problem.
 func (c *tableCheck) rows(ctx context.Context, t *catalog.Table, columns []int, each func(context.Context, [][]datum.Datum) error) error {
 	scan := &plan.Scan{Table: t, Access: &plan.Access{Table: t, All: true}, Order: make([]command.SortKey, len(t.PrimaryKey))}
 	for i := range scan.Order {

@@ -42,7 +42,7 @@ func (c rowChange) hadValues(columns []int, values []datum.Datum) bool {
 	return had && slices.EqualFunc(before, values, datum.Equal)
 }
 
-// anyAffected reports whether the plan's write affects a global index or a foreign key.
+// anyAffected reports whether the write that the plan performs affects a global index or a foreign key.
 func (ce *constraintEnforcer) anyAffected() bool {
 	return ce.affectedByRoot(ce.e.plan.ExecutedPlan().Root) != nil
 }
@@ -219,8 +219,8 @@ func (ce *constraintEnforcer) enforceForeignKeys(ctx context.Context) error {
 	return nil
 }
 
-// defersKey reports whether the check of a foreign key is deferred. A statement that is its own transaction defers
-// it only until its cascades have finished.
+// defersKey reports whether the check of a foreign key is deferred. If the statement is its own transaction, the
+// check is deferred only until the statement's cascades have finished.
 func (ce *constraintEnforcer) defersKey(k *catalog.ForeignKey) bool {
 	return ce.e.tx.deferred.defers(k.OID, k.Deferrable, k.Deferred) || ce.e.tx.singleStatement && k.Deferred && len(ce.unchecked) > 0
 }

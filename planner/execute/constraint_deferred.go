@@ -16,11 +16,13 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// A deferred constraint is checked at commit. Until then the transaction records the keys that were referenced or
-// removed (for a foreign key) or the rows that were written (for a unique constraint). The check looks only at the
-// final state. A key is valid if it has a parent row or no row references it, and a row is valid if it owns its
-// index entry. Records for writes that were rolled back to a savepoint are therefore harmless. Records that were
-// checked after a savepoint are kept, because a rollback may undo the write that made them valid.
+// A deferred constraint is checked at commit. Until then the transaction keeps records for it: the keys that were
+// referenced or removed (for a foreign key), or the rows that were written (for a unique constraint).
+//
+// The check looks only at the final state. A key is valid if it has a parent row or if no row references it. A row
+// is valid if it owns its index entry. It is therefore harmless to keep the record of a write that was rolled back
+// to a savepoint. A record that passes its check while a savepoint exists must be kept, because a rollback may undo
+// the write that made it valid.
 
 // deferredChecks holds the constraint checks that a transaction has deferred.
 type deferredChecks struct {
@@ -39,7 +41,8 @@ type deferredConstraint struct {
 	keys  map[deferredKey]struct{}
 }
 
-// checkedConstraint is a deferred constraint that passed its check while the given number of savepoints existed.
+// checkedConstraint is a deferred constraint that has passed its check. The field savepoints is the number of
+// savepoints that existed at that time.
 type checkedConstraint struct {
 	*deferredConstraint
 	id         object.OID
@@ -128,8 +131,8 @@ func (t *Transaction) SetConstraints(ctx context.Context, keys []object.OID, def
 	return t.deferred.check(ctx, false)
 }
 
-// check runs the pending checks of all deferred constraints, or, if all is false, of those that are no
-// longer deferred. It retries if the table at the other end of a foreign key has been altered.
+// check runs the pending checks of deferred constraints. If all is false, it runs only the checks of constraints
+// that are no longer deferred. It retries if the table at the other end of a foreign key has been altered.
 func (dc *deferredChecks) check(ctx context.Context, all bool) error {
 	t := dc.tx
 	for round := 1; ; round++ {
@@ -146,7 +149,7 @@ func (dc *deferredChecks) check(ctx context.Context, all bool) error {
 	}
 }
 
-// checkOnce is one attempt of check. On error it also returns the table of the failing constraint.
+// checkOnce makes one attempt for dc.check. On error it also returns the table of the failing constraint.
 func (dc *deferredChecks) checkOnce(ctx context.Context, all bool) (*catalog.Table, error) {
 	for _, id := range slices.Sorted(maps.Keys(dc.pending)) {
 		d := dc.pending[id]
@@ -169,8 +172,8 @@ func (dc *deferredChecks) checkOnce(ctx context.Context, all bool) (*catalog.Tab
 }
 
 // checkBeforeRewrite runs the pending checks of foreign keys whose columns are about to get new values or types,
-// which would make the recorded keys meaningless. It records a check even if no key is pending, so that ROLLBACK TO
-// discards keys recorded with the new types.
+// because the recorded keys would be meaningless afterwards. It marks each foreign key as checked even if nothing
+// was pending for it, so that ROLLBACK TO discards keys that are later recorded with the new types.
 func (dc *deferredChecks) checkBeforeRewrite(ctx context.Context, keys []object.OID) error {
 	for _, id := range keys {
 		d := cmp.Or(dc.pending[id], &deferredConstraint{})
@@ -198,8 +201,8 @@ func (dc *deferredChecks) forget(d *deferredConstraint) {
 	}
 }
 
-// releaseChecked adjusts the passed checks to the number of remaining savepoints. If none remains, it discards
-// them.
+// releaseChecked updates dc.checked after savepoints were released, so that no entry counts more savepoints than
+// remain. If no savepoint remains, it discards all entries.
 func (dc *deferredChecks) releaseChecked(savepoints int) {
 	if savepoints > 0 {
 		for i := len(dc.checked) - 1; i >= 0 && dc.checked[i].savepoints > savepoints; i-- {
@@ -222,8 +225,9 @@ func (dc *deferredChecks) release(savepoints int) {
 	dc.savedModes = dc.savedModes[:savepoints]
 }
 
-// rollbackTo handles a rollback to the given savepoint: checks that passed after the savepoint become pending
-// again. Checks recorded after those are discarded, because their writes were rolled back.
+// rollbackTo handles a rollback to the given savepoint. Checks that passed after the savepoint become pending again.
+// They replace any checks that were recorded later for the same constraint, because the writes behind those were
+// rolled back.
 func (dc *deferredChecks) rollbackTo(savepoints int) {
 	dc.savedModes = dc.savedModes[:savepoints]
 	dc.modes = dc.savedModes[savepoints-1]
@@ -316,8 +320,9 @@ func (dc *deferredChecks) checkKeys(ctx context.Context, child *catalog.Table, k
 	return nil
 }
 
-// rejectOrphans fails if any row references a key that has no parent row. It looks for the parent first, because
-// that is cheap, and because rows deleted together with the parent are gone by then.
+// rejectOrphans fails if key has no parent row and some row references it. It looks for the parent before it looks
+// for referencing rows. That lookup is cheap, and if the parent turns out to be deleted, the rows that were deleted
+// together with it are already gone when the search runs.
 func (ce *constraintEnforcer) rejectOrphans(ctx context.Context, child *catalog.Table, k *catalog.ForeignKey, key foreignKeyValue) error {
 	if has, err := ce.hasParent(ctx, child, k, key); has || err != nil {
 		return err

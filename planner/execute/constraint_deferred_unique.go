@@ -89,8 +89,8 @@ func (dc *deferredChecks) checkRows(ctx context.Context, table *catalog.Table, x
 		if err := interrupt.Poll(ctx, len(rows)); err != nil {
 			return err
 		}
-		// Skip rows that were rolled back to a savepoint, which are no longer locked, and rows of a rewritten
-		// table, which already has all its entries.
+		// Skip two kinds of rows. A row whose write was rolled back to a savepoint is no longer locked. A row of a
+		// table that has since been rewritten already has all its index entries.
 		if _, own := dc.tx.readWriteSet.OwnWrite(k.row); !own || k.row.Table() != table.ID {
 			continue
 		}

@@ -211,9 +211,9 @@ type removedParentKey struct {
 	neverExisted bool          // no parent is known to have had the key; old has the child's column types
 }
 
-// applyReferentialActions handles the child rows of parents that were deleted or got a new key. If restricting is true,
-// it runs the NO ACTION and RESTRICT checks. Otherwise it runs the actions that modify rows, and adds their changes
-// to unchecked.
+// applyReferentialActions handles the child rows of parents that were deleted or got a new key. If restricting is
+// true, it runs the NO ACTION and RESTRICT checks. Otherwise it runs the actions that modify rows, and adds their
+// changes to ce.unchecked.
 func (ce *constraintEnforcer) applyReferentialActions(ctx context.Context, rows pendingForeignKeyCheck, restricting bool) error {
 	for _, r := range rows.of.referrers {
 		list := removedParentKeys(rows.changes, r.Key)
@@ -247,9 +247,10 @@ func (ce *constraintEnforcer) applyReferentialActions(ctx context.Context, rows 
 	return nil
 }
 
-// orderCascades orders key changes so that child rows are cascaded to a new key only after the children of that
-// key's previous owner have left it (as in SET id = id - 1). Otherwise both sets of children would be merged and
-// cascaded together. Swapped keys have no such order, and are rejected as duplicates, as in PostgreSQL.
+// orderCascades orders the key changes for ON UPDATE CASCADE. If one parent takes over another's key, as in SET id =
+// id - 1, the children of the previous owner must leave that key first. Otherwise the two sets of children would be
+// merged and then cascaded together. No such order exists for swapped keys, so they are rejected as duplicates, as
+// in PostgreSQL.
 func (ce *constraintEnforcer) orderCascades(ctx context.Context, r catalog.ReferencingKey, list []removedParentKey) ([]removedParentKey, error) {
 	if !slices.ContainsFunc(list, func(k removedParentKey) bool { return k.new != nil }) {
 		return list, nil
@@ -444,9 +445,9 @@ func (ce *constraintEnforcer) actionAssignments(r catalog.ReferencingKey, action
 	return set, nil
 }
 
-// defaultOf returns a column's default in a form that partitions can evaluate. The default is the code of the
-// table's owner, and the role that changed the parent row may not even know the table, so session functions are
-// evaluated as the owner.
+// defaultOf returns a column's default in a form that partitions can evaluate. A default that depends on the session
+// is evaluated here, with the table's owner as the current role. The owner is responsible for that expression,
+// whereas the role that changed the parent row may not even know that the table exists.
 func (ce *constraintEnforcer) defaultOf(t *catalog.Table, c *catalog.Column) (expr.Expr, error) {
 	x, err := expr.Decode(ce.e.catalog().DefaultOf(c).Expr)
 	if err != nil || !expr.NeedsSession(x) {
@@ -471,8 +472,8 @@ func (ce *constraintEnforcer) asOwnerOf(t *catalog.Table, fn func() error) error
 	return ce.e.settings.RunAs(ce.e.catalog().Entry(t.OID, catalog.TableClass).Owner, fn)
 }
 
-// rejectReferencingRows fails if any row references a removed key. With NO ACTION this is allowed if another parent
-// row has the key now.
+// rejectReferencingRows fails if any row references a removed key. With NO ACTION it does not fail if another parent
+// row has that key now.
 func (ce *constraintEnforcer) rejectReferencingRows(ctx context.Context, parent *catalog.Table, r catalog.ReferencingKey, action catalog.ReferentialAction, lost removedParentKey, s *plan.Scan) error {
 	s.Program.Project, s.Columns = withKey(nil, r.Table), len(r.Table.PrimaryKey)
 	s.Program.Encoded = command.EncodePushdownExpr(&s.Program.PushdownExpr)

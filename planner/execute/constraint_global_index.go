@@ -243,9 +243,9 @@ func (ce *constraintEnforcer) writeEntries(ctx context.Context, kind command.Wri
 	return err
 }
 
-// indexEntryPlacer assigns locations to new index entries that belong to placement groups. Usually the row has
-// already given the group a location. A group without committed rows may have lost that location since, and is
-// assigned the row's location again.
+// indexEntryPlacer assigns locations to new index entries that belong to placement groups. Usually the group got its
+// location when the indexed row was placed. If the group has no committed rows, it may have lost that location
+// since, and it is then assigned the row's location again.
 type indexEntryPlacer struct {
 	w      *writeOperation
 	n      *globalIndex
@@ -293,8 +293,8 @@ func (n *globalIndex) rowColumns() []int {
 	return list
 }
 
-// rowsWithoutEntries returns the rows that have no entry in an index yet. If another row owns one of the entries,
-// taken is the unique violation.
+// rowsWithoutEntries returns the rows that have no entry in an index yet. If the entry that a row needs belongs to
+// another row, it instead returns a unique violation in the result taken.
 func (ce *constraintEnforcer) rowsWithoutEntries(ctx context.Context, t *catalog.Table, x *catalog.Index, rows []rowChange) (missing []rowChange, taken *pgerror.Error, err error) {
 	n, err := newGlobalIndex(t, x)
 	if err != nil {

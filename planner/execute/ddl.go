@@ -57,11 +57,15 @@ func ChangesSchema(root plan.Root) bool {
 	return false
 }
 
-// isMultiStepDDL reports whether a schema change must run in a transaction because it is more than one catalog
-// change. This includes a change that first verifies all rows, so that it stays invisible until they pass and can
-// be canceled without effect. It excludes such a change if it also builds an index or foreign key, which would be
-// too much for one transaction. It also includes a change that may wait for a name while holding tables, because
-// deadlocks are detected only between transactions.
+// isMultiStepDDL reports whether a schema change must run in a transaction because it consists of more than one
+// catalog change.
+//
+// A change that first verifies all rows also counts, so that it stays invisible until they pass and can be canceled
+// without effect. Verification alone does not count if the change also builds an index or foreign key, because the
+// build would be too large for one transaction.
+//
+// A change that may wait for a name while it holds tables counts too, because deadlocks are detected only between
+// transactions.
 func isMultiStepDDL(root plan.Root) bool {
 	switch r := root.(type) {
 	case *plan.CreateTable:
@@ -76,8 +80,8 @@ func isMultiStepDDL(root plan.Root) bool {
 	return false
 }
 
-// schema returns the target for the statement's DDL: the catalog transaction inside a transaction, and the Schema
-// dependency otherwise.
+// schema returns the object that executes the statement's DDL. Inside a transaction this is the transaction's
+// CatalogTxn, and otherwise it is Dependencies.Schema.
 func (dx *ddlExecutor) schema() TransactionalDDL {
 	e := dx.e
 	if e.tx == nil {
@@ -148,9 +152,10 @@ func (dx *ddlExecutor) createTable(ctx context.Context, c *plan.CreateTable) err
 	return dx.sendNotices(c.Notices)
 }
 
-// lockWithParents calls lockTablesExclusive for t (nil for a new table) and for the tables that new foreign keys in
-// wanted reference, because their descriptors also change. It returns ErrReplan if a referenced table has changed
-// since planning, or if an enum label that the descriptor may contain no longer exists.
+// lockWithParents calls lockTablesExclusive for t, which is nil for a new table. It also locks the parent tables of
+// the new foreign keys in the requested descriptor, wanted, because their descriptors change too. It returns
+// ErrReplan if a parent table has changed since planning. It also does so if an enum label was renamed, because the
+// descriptor may contain the old label.
 func (dx *ddlExecutor) lockWithParents(ctx context.Context, wanted, t *catalog.Table) (release func(), err error) {
 	e := dx.e
 	var parents []*catalog.Table

@@ -61,8 +61,9 @@ func waivesChecks(a *plan.AlterTable) bool {
 	return a.PlanRewrite != nil && slices.ContainsFunc(a.Spec.Table.Checks, func(c catalog.CheckConstraint) bool { return c.NotValid })
 }
 
-// changeDuringRewrite returns the table change with its NOT VALID check constraints replaced by true, if the table
-// is rewritten. completeTable restores them.
+// changeDuringRewrite returns the table change to install while the table is being rewritten. The expressions of NOT
+// VALID check constraints are replaced by the constant true, and completeTable restores them. If there is no
+// rewrite, the change is returned as it is.
 func changeDuringRewrite(a *plan.AlterTable) catalog.TableChange {
 	change := a.Spec
 	if waivesChecks(a) {

@@ -305,8 +305,8 @@ func (b *constraintBuilder) addMissingEntries(ctx context.Context, e *Execution,
 }
 
 // validateForeignKey checks that each foreign key value seen by the scan either has a parent row or is no longer
-// used by any row. It checks values instead of rows, because a row's primary key may have changed since the scan,
-// and such an update does not check the foreign key.
+// used by any row. It searches by value instead of rereading the scanned rows, because an update may have changed a
+// row's primary key since the scan without checking the foreign key.
 func (b *constraintBuilder) validateForeignKey(ctx context.Context, e *Execution, k *catalog.ForeignKey, rows []scannedRow) error {
 	changes := make([]rowChange, len(rows))
 	for i := range rows {

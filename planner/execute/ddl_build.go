@@ -119,8 +119,8 @@ func (dx *ddlExecutor) awaitUnfenced(ctx context.Context, id object.OID) (*catal
 	}
 }
 
-// unfinishedConstraints returns the indexes and foreign keys in own that still have to be built. gone is true if
-// one of them has been dropped from the table.
+// unfinishedConstraints takes a set of indexes and foreign keys, own, and returns those that still have to be built.
+// gone is true if any member of the set has been dropped from the table.
 func unfinishedConstraints(t *catalog.Table, own map[object.OID]bool) (left []object.OID, gone bool) {
 	found := 0
 	for i := range t.Indexes {
@@ -140,8 +140,8 @@ func unfinishedConstraints(t *catalog.Table, own map[object.OID]bool) (left []ob
 	return left, found < len(own)
 }
 
-// newConstraintOIDs returns the OIDs that t has assigned to the global indexes and foreign keys that are new in the
-// requested descriptor.
+// newConstraintOIDs returns the OIDs of the global indexes and foreign keys that a schema change added. wanted is
+// the requested descriptor, in which they have no OIDs yet, and t is the descriptor after the change.
 func newConstraintOIDs(wanted, t *catalog.Table) map[object.OID]bool {
 	own := make(map[object.OID]bool)
 	for _, x := range t.Indexes {
@@ -193,7 +193,7 @@ func (dx *ddlExecutor) buildOnce(ctx context.Context, t *catalog.Table, own map[
 	return dx.finish(ctx, err)
 }
 
-// markValid returns a copy of t in which the indexes and foreign keys in own are valid.
+// markValid returns a copy of t in which the given indexes and foreign keys are marked as valid.
 func markValid(t *catalog.Table, own map[object.OID]bool) *catalog.Table {
 	next := *t
 	next.Indexes, next.ForeignKeys = slices.Clone(t.Indexes), slices.Clone(t.ForeignKeys)

@@ -38,9 +38,10 @@ func (a *addedConstraints) removeFrom(t *catalog.Table) *catalog.Table {
 // this node had stopped.
 const maxRollbackTime = 24 * time.Hour
 
-// rollBackBuild removes the indexes and foreign keys that a failed statement added to a table, even if the table
-// has been altered since. It waits for the table's users only as long as the statement may wait. If a transaction
-// holds the table or the oracle is unreachable, the rollback continues in the background.
+// rollBackBuild removes the indexes and foreign keys that a failed statement added to a table, even if the table has
+// been altered since. It waits for the transactions that are using the table, but only until the statement is
+// canceled or times out. If a transaction holds the table or the oracle is unreachable, the rollback continues in
+// the background.
 func (dx *ddlExecutor) rollBackBuild(ctx context.Context, a *addedConstraints, failure error) {
 	x := dx.e.x
 	if t := dx.e.catalog().TableByOID(a.table); t != nil && a.removeFrom(t) != nil && !errors.Is(failure, routing.ErrLockTimeout) {

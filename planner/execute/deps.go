@@ -51,8 +51,8 @@ type Catalog interface {
 	// Refresh waits until Catalog is at least as new as the oracle's catalog was when Refresh was called (a
 	// linearizable read).
 	Refresh(ctx context.Context) error
-	// Current calls Refresh only if the node has not heard from the oracle for a few seconds. That is how long a
-	// privilege revoked on another node may remain usable on this one.
+	// Current calls Refresh only if the node has not heard from the oracle for a few seconds. A privilege that is
+	// revoked on another node may therefore remain usable on this one for those few seconds.
 	Current(ctx context.Context) error
 }
 
@@ -122,10 +122,10 @@ type CatalogTxn interface {
 	// returns a new mark that replaces the old one.
 	Mark() int
 	Undo(mark int) int
-	// Prepare ensures that the changes can be published. If alone is true, it also publishes them, which commits
-	// the transaction. Otherwise it returns a decision table. The transaction then commits by creating the object
-	// that catalog.Decision names in that table, atomically with its other writes. Any error other than 40003 means
-	// that the transaction is not committed.
+	// Prepare ensures that the changes can be published. If the argument alone is true, it also publishes them,
+	// which commits the transaction. Otherwise it returns a decision table, and the transaction commits by creating
+	// an object in that table, atomically with its other writes. catalog.Decision names that object. Any error other
+	// than 40003 means that the transaction is not committed.
 	Prepare(ctx context.Context, alone bool) (decision *catalog.Table, err error)
 	// Commit publishes the changes after the transaction has committed.
 	Commit(ctx context.Context)
@@ -161,8 +161,8 @@ type Partitions interface {
 	// transaction is committed if all votes are yes. Otherwise it has no effect in any partition, now or later.
 	//
 	// Transact itself handles locks held by other transactions. The caller handles all other rejections, failures
-	// and conflicts. If there are other negative votes, a vote rejected as Aborted comes from a partition whose
-	// prepare was cut short. A Write with Spans is executed completely, regardless of its size.
+	// and conflicts. If a vote is rejected as Aborted and other votes are negative too, the Aborted vote only means
+	// that its partition's prepare was cut short. A Write with Spans is executed completely, regardless of its size.
 	//
 	// Errors are the same as for Write. If ctx ends with a cause of SQLSTATE 55P03, such as ErrLockTimeout, the
 	// error is 55P03 and the transaction was not executed.
@@ -208,7 +208,7 @@ type ObjectAccess struct {
 	Span command.Span
 	Kind AccessKind
 	// For a created object, Values has one value for each of Table.Columns. For an updated object, it has the new
-	// values of the columns in Set, which are only those that the statement sets independently of the row.
+	// values of the columns in Set. Set lists only the columns whose new value does not depend on the row.
 	Values []datum.Datum
 	Set    []int // column indexes; only for an update
 }

@@ -167,9 +167,9 @@ type Settings struct {
 	LockTimeout time.Duration
 	// Restarts is the number of times that the statement or its transaction has been restarted.
 	Restarts int
-	// ReadCommitted runs a statement outside of a transaction at READ COMMITTED. It matters only if the statement
-	// writes or locks rows depending on other rows that it reads (plan.Plan.ReadsAndWrites); all other statements
-	// are linearizable at every level.
+	// ReadCommitted selects READ COMMITTED for a statement that runs outside a transaction. It matters only if the
+	// rows that the statement writes or locks depend on other rows that it reads (plan.Plan.ReadsAndWrites). All
+	// other statements are linearizable at every isolation level.
 	ReadCommitted bool
 	// SnapshotAtStart makes a READ COMMITTED query take its snapshot when it starts, even if it has only one scan.
 	// Cursors need this, because their scan may begin long after they were declared.

@@ -60,8 +60,8 @@ func (e *Execution) explain(ctx context.Context, x *plan.Explain) error {
 	return nil
 }
 
-// mayExplainLocations reports whether EXPLAIN may show keys and partitions. They can come from stored rows of any table
-// that the statement reads or writes, so the role must be able to read all of those tables.
+// mayExplainLocations reports whether EXPLAIN may show keys and partitions. These may be derived from the stored
+// rows of any table that the statement reads or writes, so the role must be allowed to read all of those tables.
 func (e *Execution) mayExplainLocations(objects []plan.ExplainedObject) bool {
 	actor := e.actor()
 	hidden := func(t *catalog.Table) bool { return t != nil && !t.IsView() && !actor.MayRead(t, catalog.WholeTable) }
@@ -183,7 +183,8 @@ func (e *Execution) explainStage(ctx context.Context, s plan.Stage) error {
 }
 
 // explainAccess resolves and locates the keys of an access. The keys stay unresolved if a prepared EXPLAIN lacks
-// parameter values. alone is true if the statement would ask only the home partition when all objects share one.
+// parameter values. The argument alone is true if the statement, given objects that share a home partition, would
+// ask only that partition.
 func (e *Execution) explainAccess(ctx context.Context, a *plan.Access, alone bool) error {
 	if a.Entries != nil && e.tx == nil && e.scanner.snapshot == nil && e.settings.MaxStaleness == 0 { // the statement would run in a transaction
 		e.tx = e.x.Begin(TransactionOptions{Memory: e.settings.Memory, Actor: e.settings.Actor})

@@ -36,8 +36,8 @@ type insertExecution struct {
 	// arbitrated is true if ON CONFLICT uses unique indexes as arbiters. Rows may then share a primary key until it
 	// is known which ones are new.
 	arbitrated bool
-	// former holds, by rank, the previous id and partition of rows whose primary key is being changed. It is nil
-	// for new rows.
+	// former holds the previous id and partition of each row, indexed by rank, if the rows are being created again
+	// under a new primary key. It is nil if the rows are new.
 	former []previousRowLocation
 	// groupFirstRow maps each placement group to the rank of the row that represents it in the policy request.
 	groupFirstRow map[object.ID]int
@@ -90,8 +90,8 @@ func (in *insertExecution) insertRows(ctx context.Context) error {
 	return in.writePass(ctx, c)
 }
 
-// resolvesConflicts reports whether this node, instead of the partitions, determines the rows to which ON CONFLICT
-// applies.
+// resolvesConflicts reports whether this node decides which rows ON CONFLICT applies to. If not, the partitions
+// decide.
 func (in *insertExecution) resolvesConflicts() bool { return in.arbitrated || in.n.Updates != nil }
 
 // writePass writes the rows in newRows.
@@ -231,8 +231,9 @@ func (in *insertExecution) findGroups(ctx context.Context, ids []object.ID) erro
 }
 
 // trackUpdates makes partitions return the rows that ON CONFLICT DO UPDATE wrote, if the update may require
-// relocation. Partitions do not say which rows were inserted. Those are recognized because they match the placement
-// that the policy has just chosen.
+// relocation. Partitions do not distinguish inserted rows from updated ones. A row needs no relocation if it is in
+// the partition that the policy has just chosen and has the values that the policy saw, which is true of every
+// inserted row.
 func (in *insertExecution) trackUpdates() {
 	n := in.n
 	in.updates.enabled = in.x.moves.TriggersRelocation(n.Table, n.Program.Set)

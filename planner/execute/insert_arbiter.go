@@ -23,8 +23,9 @@ type conflictArbiter struct {
 }
 
 // arbitrate resolves ON CONFLICT for each row against the arbiter indexes. A row is either skipped, used as the
-// EXCLUDED row of an existing row, or inserted. The primary key of an inserted row must be free, unless the primary
-// key is also an arbiter. It returns the number of rows resolved (see writeInPasses).
+// EXCLUDED row of an existing row, or inserted. If a row to be inserted has a primary key that is already taken,
+// arbitrate fails, unless the primary key is also an arbiter. It returns the number of rows resolved (see
+// writeInPasses).
 func (in *insertExecution) arbitrate(ctx context.Context, c *multiRowConstraints) (int, error) {
 	arbiters, err := in.arbiters(ctx, c)
 	if err != nil || len(in.newRows) == 0 {
@@ -218,7 +219,8 @@ func (n *globalIndex) candidateFilter(ctx context.Context, wanted map[object.ID]
 	return expr.NewCase(nil, []expr.When{{Cond: n.where, Then: all}}, expr.NewBool(false)) // key expressions may fail on rows outside the partial index
 }
 
-// oneOf returns the condition that key equals value i of one of the wanted entries. NULL matches NULL.
+// oneOf returns a condition that is true if key equals values[i] for any slice of values in the map wanted. NULL
+// matches NULL.
 func oneOf(ctx context.Context, key expr.Expr, wanted map[object.ID][]datum.Datum, i int) (expr.Expr, error) {
 	list, null := make([]expr.Expr, 0, len(wanted)), false
 	for _, values := range wanted {

@@ -11,9 +11,9 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// writeInPasses writes the rows of INSERT ... ON CONFLICT, usually in a single pass. PostgreSQL processes rows one
-// by one. A row that conflicts with the same row as an earlier one therefore waits for the next pass, because the
-// earlier write may free the key.
+// writeInPasses writes the rows of INSERT ... ON CONFLICT, usually in a single pass. The result must be the same as
+// in PostgreSQL, which processes the rows one by one. If two input rows conflict with the same row, the second one
+// therefore waits for the next pass, because writing the first may free the key.
 func (in *insertExecution) writeInPasses(ctx context.Context, c *multiRowConstraints) error {
 	e, rest := in.e, in.newRows
 	done, err := in.nextPass(ctx, c)
@@ -39,7 +39,8 @@ func (in *insertExecution) writeInPasses(ctx context.Context, c *multiRowConstra
 		if e.writer.affected, rest = affected, rest[done:]; len(rest) == 0 {
 			return nil
 		}
-		// Limit the pass, so that at most twice as many rows are examined in vain as are written.
+		// A pass may stop early, and the work on its remaining rows is wasted. Give it at most twice as many rows as
+		// the previous pass consumed, so that the waste stays proportional to the progress.
 		*in = insertExecution{e: e, n: n, newRows: rest[:min(2*done, len(rest))], arbitrated: in.arbitrated, notice: in.notice}
 		if done, err = in.nextPass(ctx, c); err != nil {
 			return err
@@ -60,8 +61,8 @@ func (in *insertExecution) nextPass(ctx context.Context, c *multiRowConstraints)
 	return len(in.newRows), nil
 }
 
-// rewritten reports whether a row conflicts with one that another pass or another part of the same statement has
-// created or updated.
+// rewritten reports whether the current statement has already created or updated a row with the same id, either in
+// another pass or in another part of the statement.
 func (wr *writer) rewritten(row plan.InsertedRow) bool {
 	o := wr.e.tx.readWriteSet.Object(row.ID)
 	return wr.e.tx.readWriteSet.WrittenByStatement(o) && o.Kind == command.EffectPut

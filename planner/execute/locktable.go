@@ -78,9 +78,9 @@ func (l *rowLocks) lockRangesIn(ctx context.Context, p object.PartitionID, spans
 	return l.recordGrant(p, answer.Grant)
 }
 
-// lockTablesExclusive prepares a schema change. It waits for the transactions that are using the tables, which can
-// continue and commit. No other transaction can start using the tables or lock their rows until release is called.
-// If the change is part of a transaction, the rows stay locked until that transaction ends.
+// lockTablesExclusive locks tables for a schema change. It waits for the transactions that are already using the
+// tables, and lets them continue and commit. No other transaction can start using the tables or lock their rows
+// until release is called. If the change is part of a transaction, the rows stay locked until that transaction ends.
 func (dx *ddlExecutor) lockTablesExclusive(ctx context.Context, tables []*catalog.Table) (release func(), err error) {
 	e := dx.e
 	var ids []object.TableID
@@ -179,9 +179,9 @@ func (x *Executor) ClaimTables(c tablelocks.Claim) []object.TransactionID {
 // TableLocks lists the claimed tables and the transactions that use them.
 func (x *Executor) TableLocks(node object.NodeID) []status.Lock { return x.tableLocks.List(node) }
 
-// useTables records that the transaction uses tables, and waits if another transaction is about to alter them. It
-// returns ErrReplan if a table has changed since planning. A node always learns of such a change before the claim
-// is released.
+// useTables records that the transaction uses the given tables. If another transaction has claimed them in order to
+// alter them, it waits until the claim is released. It returns ErrReplan if a table has changed since planning. A
+// node always learns of the change before the claim is released.
 func (t *Transaction) useTables(ctx context.Context, tables ...*catalog.Table) error {
 	if err := t.x.tableLocks.Use(ctx, t.locks.ownerID(), tables, t.Await); err != nil {
 		return err
@@ -195,11 +195,13 @@ func (t *Transaction) useTables(ctx context.Context, tables ...*catalog.Table) e
 	return nil
 }
 
-// deadlockCheckDelay is the polling interval from which a wait for a table also checks for deadlocks.
+// deadlockCheckDelay determines when a wait for a table starts to check for deadlocks: once its growing polling
+// interval has reached this value.
 const deadlockCheckDelay = 32 * time.Millisecond
 
 // useRelatedTable calls useTables for the table at the other end of a foreign key. The plan does not list that
-// table, so this also waits while another transaction holds it exclusively, subject to lock_timeout. t may be nil.
+// table, so useRelatedTable also waits, subject to lock_timeout, while another transaction holds the table
+// exclusively. t may be nil.
 func (t *Transaction) useRelatedTable(ctx context.Context, table *catalog.Table) error {
 	if t == nil || t.singleStatement {
 		return nil
@@ -225,8 +227,8 @@ func (t *Transaction) useRelatedTable(ctx context.Context, table *catalog.Table)
 	}
 }
 
-// claimTables waits until no other transaction uses the tables, and calls lock to lock their rows in parts. Other
-// transactions cannot use the tables until release is called.
+// claimTables waits until no other transaction uses the tables. It then calls the function lock, which must lock
+// their rows in the given partitions. Other transactions cannot use the tables until release is called.
 func (l *rowLocks) claimTables(ctx context.Context, tables []object.TableID, parts []object.PartitionID, lock func(context.Context) error) (release func(), err error) {
 	announce := l.tx.x.deps.ClaimTables
 	if announce == nil {

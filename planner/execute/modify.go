@@ -75,8 +75,8 @@ func (wr *writer) modifyObjects(ctx context.Context, m *plan.Modify, objects pla
 }
 
 // matchInSnapshot returns the ids of the objects in o that match a READ COMMITTED statement's filter. It reads the
-// snapshot that the statement's subqueries use, or the latest state if there is none. The filter is evaluated again
-// once the objects are locked.
+// snapshot that the statement's subqueries use, or the latest state if the statement has no snapshot. The filter is
+// evaluated again once the objects are locked.
 func (wr *writer) matchInSnapshot(ctx context.Context, m *plan.Modify, o plan.ResolvedKeys) (found plan.ResolvedKeys, err error) {
 	e := wr.e
 	if o = e.scanner.idsAsRanges(m.Table, o); len(o.Spans) == 0 {

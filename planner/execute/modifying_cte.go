@@ -51,8 +51,8 @@ func (r *modifyingCTERows) Close() {
 	}
 }
 
-// beginWithCTEs is the variant of begin for a statement with data-modifying CTEs. All of them are executed, whether
-// or not their rows are read.
+// beginWithCTEs is the variant of e.begin for a statement with data-modifying CTEs. Every such CTE is executed,
+// whether or not its rows are read.
 func (e *Execution) beginWithCTEs(ctx context.Context) error {
 	defer e.tx.readWriteSet.BeginStatementSnapshot()()
 	if err := e.executePlan(ctx); err != nil {

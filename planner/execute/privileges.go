@@ -52,8 +52,8 @@ func (e *Execution) missingPrivilege() *pgerror.Error {
 	return nil
 }
 
-// warnOfFallback tells the client that t's placement policy was not followed. The notice can quote an error of the
-// policy, and that can quote any row, so only a role that may read the table gets it in full.
+// warnOfFallback tells the client that t's placement policy was not followed. The notice can quote the policy's
+// error, which in turn can quote any row. Only a role that may read the table therefore gets the full notice.
 func (e *Execution) warnOfFallback(t *catalog.Table, notice string) {
 	if !e.actor().MayReadPlacement(t) {
 		notice = fmt.Sprintf("placement policy %q was not followed", t.Placement.Policy)

@@ -37,9 +37,9 @@ func (sc *scanner) openColocated(s *plan.Colocated) (operator.Rows, error) {
 	return r, err
 }
 
-// readsSeparately reports whether the join cannot be pushed down. That is the case if the reads of each table must
-// be recorded or traced, or if the transaction has written to one of the tables. It is also the case for stale
-// reads, which may see a partly completed move.
+// readsSeparately reports whether each table must be read separately, because the join cannot be pushed down.
+// Pushdown is impossible if the reads of each table must be recorded or traced, or if the transaction has written to
+// one of the tables. It is also impossible for stale reads, which may see a partly completed move.
 func (sc *scanner) readsSeparately(s *plan.Colocated) bool {
 	e := sc.e
 	if e.settings.MaxStaleness > 0 || e.traces() {

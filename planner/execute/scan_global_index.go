@@ -16,8 +16,9 @@ import (
 // that neither writes nor locks. The query is restarted on a snapshot.
 var errManyEntries = errors.New("execute: too many index entries for a lookup")
 
-// objects resolves an access to object ids or key ranges. It uses a global index if the access has one, except for
-// stale reads and while the index's maintenance is deferred. locks is true if the objects will be locked.
+// objects resolves an access path to object ids or key ranges. If the access path has a global index, the index is
+// used unless the read is stale or the index's maintenance is deferred. Set locks if the caller will lock the
+// objects.
 func (sc *scanner) objects(a *plan.Access, locks bool) (plan.ResolvedKeys, error) {
 	e := sc.e
 	if e.tx != nil && !e.tx.bulkLoads.none() {
@@ -96,8 +97,8 @@ func (sc *scanner) objectsBy(a *plan.Access, locks bool) (plan.ResolvedKeys, err
 	return plan.ResolvedKeys{IDs: ids}, nil
 }
 
-// findRange reads key ranges of a non-unique index from the state that the statement sees. It stops after
-// Config.LookUpRows+1 entries, and in that case adds nothing to the transaction's read set.
+// findRange reads key ranges of a non-unique index from the state that the statement sees. If it finds more than
+// Config.LookUpRows entries, it stops at the first extra entry and adds nothing to the transaction's read set.
 func (sc *scanner) findRange(ctx context.Context, t *catalog.Table, o *plan.ResolvedKeys, locks bool) (map[object.ID][]datum.Datum, error) {
 	program := projectKeyAndColumns(t, nil)
 	read := command.Read{Table: t.ID, Schema: t.Version, PushdownExpr: command.EncodePushdownExpr(&program), Limit: int64(sc.e.x.cfg.LookUpRows) + 1, ChunkBytes: sc.e.x.cfg.ChunkBytes, Spans: o.Spans}

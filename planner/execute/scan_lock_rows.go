@@ -16,10 +16,10 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// A join with a locking clause is computed without locks, and plan.LockRows then locks the objects behind the
-// result rows. If one of them has changed in between, the statement is restarted. It usually keeps its locks, so
-// that these objects cannot change again. Its reads are removed from the read set, because the client has not seen
-// them.
+// A join with a locking clause is computed without locks, and plan.LockRows then locks the objects that make up the
+// result rows. If an object changed before it was locked, the statement is restarted. The statement usually keeps
+// its locks across the restart, so that these objects cannot change again. The reads of the failed attempt are
+// removed from the read set, because the client has not seen them.
 
 // maxOptimisticAttempts is the number of attempts after which a statement's scans lock every row that they read, so
 // that concurrent writers cannot starve it.

@@ -195,7 +195,8 @@ func (r *lockingScan) lockByIDs(ctx context.Context) error {
 	return nil
 }
 
-// lockCandidates locks candidates and adds those that it gets to the result, in their state under the lock.
+// lockCandidates tries to lock the candidates. Each row that it locks is read again under the lock and added to the
+// result.
 func (r *lockingScan) lockCandidates(ctx context.Context, list []lockCandidate) error {
 	ids := make([]object.ID, len(list))
 	for i := range list {
@@ -223,8 +224,8 @@ func (r *lockingScan) lockCandidates(ctx context.Context, list []lockCandidate) 
 	return nil
 }
 
-// readLocked locks objects in order, using the scan's lock mode, and returns the locked rows in their state under
-// the lock. Each row has width columns, and its primary key starts at column key.
+// readLocked locks objects in order, using the scan's lock mode, and returns their rows as read under the lock. The
+// width argument is the number of columns in each row, and key is the position of the first primary key column.
 func (sc *scanner) readLocked(ctx context.Context, tx *Transaction, s *plan.Scan, ids []object.ID, read command.Read, width, key int) (map[object.ID][]datum.Datum, error) {
 	e := sc.e
 	lock := s.Lock
@@ -322,8 +323,8 @@ func (r *lockingScan) firstLimit() int64 {
 	return r.first + 64
 }
 
-// searchOnce runs one search with a row limit per partition. found is the number of rows examined, and seen is true
-// if it examined all the rows that the search returned.
+// searchOnce runs one search with a row limit per partition. It returns the number of rows examined as found. The
+// seen result is false if it stopped early because it had locked enough rows.
 func (r *lockingScan) searchOnce(ctx context.Context, limit int64, tried map[object.ID]bool) (found int64, seen bool, err error) {
 	input, scan, err := r.open(r.find, limit)
 	if err != nil {

@@ -16,9 +16,9 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// pointReadRows reads objects by id, all at one instant. It reads the latest state if they are in one partition,
-// and a snapshot otherwise. If an object has moved, or the oracle does not confirm its absence, all objects are
-// read again.
+// pointReadRows reads objects by id, all at one instant. It reads the latest state if the objects are in one
+// partition, and a snapshot otherwise. All objects are read again if one of them has moved, or if one seems to be
+// missing and the oracle does not confirm that.
 //
 // A read of a single object starts no goroutine and allocates only for the read itself.
 type pointReadRows struct {

@@ -56,11 +56,13 @@ type scanRows struct {
 	inPlace          bool               // see DecodeInPlace
 	// addsPartition appends a column with the source partition to each row.
 	addsPartition bool
-	// home and useAllPartitions are set if the objects may share a home partition. home finds that partition for
-	// the single stream, and useAllPartitions replaces the stream with one per partition.
+	// The home and useAllPartitions callbacks are set if the objects may share a home partition. The scan then
+	// starts with a single stream, and calls home to find its partition. If that does not work, useAllPartitions
+	// replaces the stream with one stream per partition.
 	home             func(context.Context) (at object.PartitionID, nowhere bool)
 	useAllPartitions func() error
-	// short is the plan's hint that the previous scan was short. It may be nil.
+	// short points to plan.Scan.RecentlyShort, a hint that the previous execution of this scan examined few objects.
+	// It may be nil.
 	short   *atomic.Bool
 	scanned atomic.Int64 // number of objects that partitions have examined
 

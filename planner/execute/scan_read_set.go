@@ -95,8 +95,8 @@ func (r *scanRows) rangeOf(s *partitionStream, chunk *command.ReadChunk) *rwset.
 	}}
 }
 
-// addToReadSet adds the ranges that a provisional scan has read so far to the read set, and validates them. last is
-// true if the transaction has read nothing else since the scan began.
+// addToReadSet adds the ranges that a provisional scan has read so far to the read set, and validates them. Set last
+// if this scan is the transaction's most recent read, so that its partitions need not be asked for changes again.
 func (r *scanRows) addToReadSet(ctx context.Context, last bool) error {
 	var parts []object.PartitionID
 	for _, s := range r.streams {

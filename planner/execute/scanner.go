@@ -137,7 +137,8 @@ func (sc *scanner) openScan(s *plan.Scan) (operator.Rows, error) {
 	return scan, nil
 }
 
-// partitions returns the ids of all partitions, and records a round to them in the statistics.
+// partitions returns the ids of all partitions. It also counts one round of requests to all of them in the execution
+// statistics.
 func (sc *scanner) partitions() ([]object.PartitionID, error) {
 	snap := sc.e.x.deps.Catalog.Catalog()
 	if len(snap.Partitions) == 0 {

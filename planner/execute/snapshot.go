@@ -97,8 +97,9 @@ func (sc *scanner) takeSnapshot(ctx context.Context) error {
 	return sc.takeStatementSnapshot(ctx)
 }
 
-// takeStatementSnapshot makes all later scans of the statement read one consistent state. The statement must not
-// have read anything yet, unless it already has such a state.
+// takeStatementSnapshot makes all later scans of the statement read one consistent state. It does nothing if the
+// statement already has a snapshot or its transaction keeps reads consistent. Otherwise it must be called before the
+// statement's first read.
 func (sc *scanner) takeStatementSnapshot(ctx context.Context) error {
 	e := sc.e
 	if sc.snapshot != nil || e.tx != nil && !e.tx.opts.ReadCommitted || e.tx == nil && e.settings.MaxStaleness > 0 {
@@ -160,9 +161,9 @@ func (sc *scanner) idsAsRanges(t *catalog.Table, o plan.ResolvedKeys) plan.Resol
 	return out
 }
 
-// lostSnapshot converts the error of a read from the transaction's snapshot. Restarting the statement would not
-// help. If the partition has no quorum, restarting the transaction would not help either, so that error is returned
-// instead.
+// lostSnapshot converts the error of a failed read from the transaction's snapshot. Restarting the statement would
+// not help, because it would use the same snapshot, so the client gets a serialization failure. If the partition has
+// no quorum, retrying the transaction would not help either, and the quorum error is returned instead.
 func (r *scanRows) lostSnapshot(ctx context.Context, p object.PartitionID, err error) error {
 	var again *routing.RestartError
 	switch {

@@ -63,8 +63,9 @@ type Transaction struct {
 	bulkLoads bulkLoadSet
 	events    notify.EventBuffer
 
-	// rekeyedIDs holds the new ids of rows whose primary key changed, because these ids may have inherited pins. It
-	// includes changes that were rolled back to a savepoint.
+	// rekeyedIDs holds the new ids of rows whose primary key changed, including changes that were rolled back to a
+	// savepoint. A new id may have inherited a pin, and thus a directory entry. When the transaction ends, the
+	// oracle is asked to drop the entries of the ids that have no row.
 	rekeyedIDs   []object.ID
 	rekeyedBytes int64
 
@@ -197,8 +198,8 @@ func (t *Transaction) Empty() bool {
 	return t.readWriteSet.Empty() && t.bulkLoads.none() && len(t.locks.grants) == 0 && t.reads.snapshot == nil && t.schema.catalogTxn == nil
 }
 
-// SetReadOnly sets whether the transaction is read-only from now on. If there is a savepoint, the change may be
-// rolled back later.
+// SetReadOnly sets whether the transaction is read-only from now on. If there is a savepoint, a rollback to it may
+// undo the change, so the transaction is not treated as permanently read-only.
 func (t *Transaction) SetReadOnly(on bool) {
 	t.opts.ReadOnly = on
 	if t.readWriteSet.Savepoints() == 0 {
@@ -243,8 +244,8 @@ func (t *Transaction) fail(err error) error {
 	return t.failed
 }
 
-// conflict fails the transaction because of a concurrent change. READ COMMITTED validates only rows that it has
-// locked and written, so there a conflict means that the locks were lost.
+// conflict fails the transaction because of a concurrent change. A READ COMMITTED transaction validates only rows
+// that it has locked and written, so its conflicts are reported as lost locks.
 func (t *Transaction) conflict(c *command.Conflict) error {
 	if t.opts.ReadCommitted {
 		return t.LocksLost()

@@ -16,9 +16,9 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// maxLocks limits the number of objects that a transaction locks for writing. Further writes are only validated at
-// COMMIT, unless the transaction must not fail there (see exceedsLimit). Each lock beyond maxLocks charges
-// lockBytes to the session's memory.
+// maxLocks limits the number of objects that a transaction locks for writing. Further objects are written without
+// locks and only validated at COMMIT. Transactions that must not fail that validation are exempt from the limit (see
+// exceedsLimit), and each of their locks beyond maxLocks charges lockBytes to the session's memory.
 const (
 	maxLocks  = 1 << 16
 	lockBytes = 256
@@ -34,8 +34,8 @@ type rowLocks struct {
 	order   []object.ID // locked objects, in order of first acquisition
 	// savepoints holds the length of order at each savepoint.
 	savepoints []int
-	// keptForRestart is the number of locks at the end of order that a statement keeps when it is restarted.
-	// keptFromLastAttempt is that number as seen by the next attempt.
+	// keptForRestart is the number of locks, at the end of l.order, that a statement keeps when it is restarted.
+	// When the next attempt begins, the number moves to keptFromLastAttempt.
 	keptForRestart, keptFromLastAttempt int
 	// kept holds the locks from the previous attempt that the current attempt has not requested yet.
 	kept map[object.ID]bool
@@ -86,8 +86,8 @@ func (l *rowLocks) rollbackTo(savepoints int) {
 // keepPastSavepoint makes the current locks survive a rollback to the latest savepoint.
 func (l *rowLocks) keepPastSavepoint() { l.savepoints[len(l.savepoints)-1] = len(l.order) }
 
-// unlockExcept releases the locks from position since in the acquisition order, except those for which keep returns
-// true. If ctx ends, it fails and the unprocessed locks stay held.
+// unlockExcept releases the locks in l.order[since:], except those for which keep returns true. If ctx ends, it
+// fails and the unprocessed locks stay held.
 func (l *rowLocks) unlockExcept(ctx context.Context, since int, keep func(object.ID) bool) (err error) {
 	var byPartition map[object.PartitionID][]object.ID
 	kept, rest := l.order[:since], l.order[since:]
@@ -107,8 +107,8 @@ func (l *rowLocks) unlockExcept(ctx context.Context, since int, keep func(object
 	return cmp.Or(l.unlockIn(ctx, byPartition), err)
 }
 
-// unlockKept releases locks that a statement kept from its previous attempt. They stay in the order slice, because
-// other code holds positions in it.
+// unlockKept releases locks that a statement kept from its previous attempt. Their ids stay in l.order, because
+// other code holds indexes into that slice.
 func (l *rowLocks) unlockKept(ctx context.Context, ids map[object.ID]bool) error {
 	byPartition := make(map[object.PartitionID][]object.ID)
 	for id := range ids {
@@ -156,8 +156,9 @@ func (l *rowLocks) unlockIn(ctx context.Context, byPartition map[object.Partitio
 	}
 }
 
-// dropGrant forgets a lock grant in every partition that no longer has any locks, because the next lock there may
-// come with a different grant. An object that has moved may have been locked in several of these partitions.
+// dropGrant forgets a lock grant for every partition in which the transaction no longer holds locks, because the
+// next lock in that partition may come with a different grant. Several partitions can be affected, since an object
+// that has moved may have been locked in each of them.
 func (l *rowLocks) dropGrant(grant command.LockGrant) {
 	maps.DeleteFunc(l.grants, func(p object.PartitionID, g command.LockGrant) bool { return g == grant && !l.hasIn(p) })
 }
@@ -255,8 +256,8 @@ func (t *Transaction) LocksLost() error {
 	return t.fail(errLocksLost())
 }
 
-// relyOn records that the transaction depends on a lock. A lock that is only implied by a write does not count,
-// because COMMIT validates the row anyway, except under READ COMMITTED.
+// relyOn records that the transaction must fail if the given lock is lost. A lock that is only implied by a write is
+// normally ignored, because COMMIT validates the row anyway. Under READ COMMITTED, implied locks count too.
 func (l *rowLocks) relyOn(lock *plan.Lock) {
 	l.clientRelies = l.clientRelies || !lock.Implied || l.tx.opts.ReadCommitted
 }
@@ -307,8 +308,8 @@ func (l *rowLocks) has(id object.ID, mode command.RowLockMode) bool {
 	return held != 0 && held.Stronger(mode) == held
 }
 
-// exceedsLimit reports whether count more objects would exceed maxLocks, and must be written without locks.
-// READ COMMITTED and replayed transactions have no limit.
+// exceedsLimit reports whether locking count additional objects would exceed maxLocks. If so, the objects must be
+// written without locks. READ COMMITTED and replayed transactions have no limit.
 func (l *rowLocks) exceedsLimit(count int) bool {
 	return len(l.objects)+count > maxLocks && !l.tx.opts.ReadCommitted && !l.tx.opts.Replay
 }
@@ -316,8 +317,9 @@ func (l *rowLocks) exceedsLimit(count int) bool {
 // bytes returns the approximate memory of the locks beyond maxLocks, on this node and on the leaders.
 func (l *rowLocks) bytes() int64 { return lockBytes * int64(max(0, len(l.objects)-maxLocks)) }
 
-// lockBatches locks items at their presumed locations, in ascending partition order. It is called before they are
-// read from a snapshot. If wait is LockSkips, skipped lists the objects that other transactions have locked.
+// lockBatches locks items at their presumed locations, in ascending partition order. Call it before reading the
+// items from a snapshot. If wait is LockSkips, the skipped result lists the objects that other transactions have
+// locked.
 func (l *rowLocks) lockBatches(ctx context.Context, items []routing.Item, batches []routing.Batch, mode command.RowLockMode, wait command.LockWaitPolicy) (skipped []object.ID, err error) {
 	batches = slices.Clone(batches)
 	slices.SortStableFunc(batches, func(a, b routing.Batch) int { return int(a.Partition) - int(b.Partition) })

@@ -19,12 +19,13 @@ type readView struct {
 	tx *Transaction
 	// catalogVersion is the version of the node's catalog when the latest statement began.
 	catalogVersion uint64
-	// neverWrites is true if the transaction cannot become writable again. It then reads snapshot, starting with
-	// its first statement.
+	// neverWrites is true if the transaction is read-only and cannot become writable again. If it is set before the
+	// first statement, all statements read the snapshot below.
 	neverWrites bool
 	snapshot    *SharedSnapshot
-	// readsNewest is true once a statement has started without a snapshot. That statement may be a cursor that has
-	// not read anything yet.
+	// readsNewest is true once a statement has started without a snapshot, after which the transaction must not take
+	// one. An empty read set does not prove that no statement has started, because a cursor may not have read
+	// anything yet.
 	readsNewest bool
 }
 
@@ -43,9 +44,10 @@ func (rv *readView) viewOf(ctx context.Context, batch routing.Batch, targets []c
 	return v, err
 }
 
-// rangeView returns the View for reading key ranges in partition p: the transaction's own writes and the earlier
-// reads to validate. If home is true, the view includes all own writes in spans, regardless of their presumed
-// location. objects is true if the caller will call noteRead for the objects in the ranges.
+// rangeView returns the command.StateView for reading key ranges in partition p: the transaction's own writes and
+// the earlier reads to validate. If home is true, the view includes all of the transaction's writes in spans,
+// regardless of their presumed location. Set objects if the caller will call noteRead for each object found in the
+// ranges.
 func (rv *readView) rangeView(ctx context.Context, p object.PartitionID, table *catalog.Table, spans []command.Span, home, objects bool) (v command.StateView, err error) {
 	shownIn := p
 	if home {
@@ -96,9 +98,9 @@ func (rv *readView) finishRead(ctx context.Context, stats *routing.Stats, parts 
 	return err
 }
 
-// advance is like finishRead, for a caller that keeps reading at the same instant. later is true if the
-// reads could only be validated at a later instant, so earlier reads may have been different at the caller's
-// instant.
+// advance is like finishRead, for a caller that will read more data from the same instant. The later result is true
+// if the read set could only be validated at a later instant. The data of earlier reads may then have been different
+// at the caller's instant.
 func (rv *readView) advance(ctx context.Context, stats *routing.Stats, parts []object.PartitionID) (later bool, err error) {
 	t := rv.tx
 	if err := t.chargeMemory(ctx); err != nil || t.opts.ReadCommitted {
@@ -135,14 +137,15 @@ func (rv *readView) finishPointRead(ctx context.Context, tr *routing.Tracker, ba
 // maxValidations limits the rounds of validation before falling back to a snapshot.
 const maxValidations = 5
 
-// validate proves that there was one instant at which all reads of the transaction were valid. held lists the
-// partitions that have just been read at a common instant.
+// validate proves that there was one instant at which all reads of the transaction were valid. The held argument
+// lists the partitions that have just been read at a common instant, which is the first candidate.
 //
-// That instant qualifies if the other partitions report no relevant changes. If data has changed but compares equal
-// to the earlier read, it may have differed in between. The candidate instant then moves to the time of the
-// comparison, and the other partitions are asked again. (An object with an unchanged revision never differed.) For
-// ids without a location, the oracle is asked before the partitions, and the time of its answer is the candidate
-// instant. later is true if the proven instant is not the one at which held was read.
+// The candidate is accepted if the other partitions report no relevant changes. Data that has changed but compares
+// equal to the earlier read may have differed in between. In that case the time of the comparison becomes the
+// candidate, and the other partitions are asked again. (An object with an unchanged revision never differed.) If
+// some ids have no location, the oracle is asked before the partitions, and the time of its answer is the candidate.
+//
+// The later result is true if the accepted instant is not the first candidate.
 func (rv *readView) validate(ctx context.Context, stats *routing.Stats, held []object.PartitionID) (later bool, err error) {
 	inDoubt := rv.tx.readWriteSet.InDoubt()
 	if inDoubt {
@@ -169,7 +172,8 @@ func (rv *readView) validate(ctx context.Context, stats *routing.Stats, held []o
 	return true, rv.compareInSnapshot(ctx, stats)
 }
 
-// compare asks partitions for their changes, and compares the reads that these may affect.
+// compare asks partitions which objects have changed, and checks that the reads that those changes may affect are
+// still valid.
 func (rv *readView) compare(ctx context.Context, stats *routing.Stats, u *rwset.PendingValidation) error {
 	p, err := rv.tx.newRouter(ctx, stats, u.Objects, u.Ranges, false)
 	if err != nil {

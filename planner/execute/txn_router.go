@@ -84,9 +84,9 @@ func (b *txnTableRouter) initLocation(cache Directory, it *routing.Item, o *rwse
 	}
 }
 
-// place locates all objects. An object that did not exist when it was read, and still has no location, is
-// unchanged. At commit such an object is assigned a location, either to write it or to prevent others from creating
-// it concurrently.
+// place locates all objects. If an object did not exist when it was read and still has no location, it counts as
+// unchanged. At commit, however, a missing object is assigned a location, so that the transaction can write it or
+// prevent others from creating it concurrently.
 func (p *txnRouter) place(ctx context.Context) error {
 	for _, b := range p.tables {
 		if p.write && !b.Table.Placement.Static {
@@ -210,9 +210,9 @@ func (p *txnRouter) processVotes(ctx context.Context, parts []command.Participan
 	return false, p.wait.Pause(ctx, "it is waiting for an object")
 }
 
-// rememberLocations stores the objects' locations in the read/write set. An object without a location keeps its
-// intended one, marked as unconfirmed. The transaction has written it or is about to, so some partition must be
-// able to return it.
+// rememberLocations stores the objects' locations in the read/write set. An object for which no location was found
+// keeps its intended location and is marked as in doubt. The transaction has written that object or is about to, so
+// later reads need a partition that can return it.
 func (p *txnRouter) rememberLocations() {
 	for _, b := range p.tables {
 		for i, o := range b.objects {
@@ -265,7 +265,8 @@ func (p *txnRouter) handleRejection(ctx context.Context, s *command.ParticipantP
 	}
 }
 
-// name returns a table name for an error about a part, preferring a table whose version has changed.
+// name returns the table name to use in an error about participant s. It prefers a table whose descriptor version
+// has changed.
 func (p *txnRouter) name(s *command.ParticipantPart) string {
 	snap := p.x.deps.Catalog.Catalog()
 	name := ""

@@ -53,9 +53,9 @@ func (t *Transaction) ownedTable(id object.TableID) *catalog.Table {
 }
 
 // installDescriptors sends all partitions the latest descriptors of the tables that the transaction has altered,
-// including the entry tables of their new indexes. It covers the given tables and those in the read/write set.
-// Other descriptors are sent when a partition reports them missing, but that is too late for a statement that reads
-// a snapshot.
+// including the entry tables of their new indexes. It considers only the given tables and those in the read/write
+// set. Any other descriptor is sent on demand, when a partition reports it missing. Sending on demand would be too
+// late for a statement that reads a snapshot.
 func (ts *txnSchema) installDescriptors(ctx context.Context, tables []*catalog.Table) error {
 	t := ts.tx
 	if ts.catalogTxn == nil {

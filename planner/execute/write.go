@@ -45,7 +45,8 @@ type singleWriteBuffers struct {
 
 // objectPlacer assigns locations to objects that are being created.
 type objectPlacer interface {
-	// assignPlaces assigns a location to each item that satisfies which. count is the number of such items.
+	// assignPlaces assigns a location to each item for which the predicate returns true. The count argument is the
+	// number of those items.
 	assignPlaces(ctx context.Context, count int, which func(*routing.Item) bool) error
 	// tryAtomicCreate tries to place and create all items in one step. If done is false, nothing was written.
 	tryAtomicCreate(ctx context.Context) (done bool, err error)
@@ -59,8 +60,8 @@ func (w *writeOperation) prepare(ctx context.Context, e *Execution, t *catalog.T
 	return w.Begin(ctx, e.x.router, e.stats, e.tx.writes(), t, ids)
 }
 
-// finish enforces constraints, sets the affected row count and queues relocations after a write. others lists rows
-// that the statement changed through other writes. c may be nil.
+// finish runs after a write. It enforces constraints, sets the affected row count and queues relocations. The others
+// argument lists the rows that the statement changed through other writes. c may be nil.
 func (w *writeOperation) finish(ctx context.Context, e *Execution, c *multiRowConstraints, others []rowChange) error {
 	if c != nil {
 		changes, err := c.changes(ctx, w)
@@ -135,10 +136,10 @@ func (w *writeOperation) writeByIDs(ctx context.Context) error {
 	}
 }
 
-// singleCommandSuffices reports whether a plain command to one partition is atomic for all objects of the write.
-// That holds for a single object, for creates, and for objects that are addressed at their home partition.
-// Otherwise an object may have moved since the oracle located it, and a plain command would still write the others.
-// A transaction is rejected as a whole in that case.
+// singleCommandSuffices reports whether a plain command to one partition is atomic for all objects of the write. It
+// is atomic for a single object, for creates, and for objects that are addressed at their home partition. In any
+// other case, one object may have moved since the oracle located it, and a plain command would still write the rest.
+// The write then needs a transaction, which the partition rejects as a whole if an object has moved.
 func (w *writeOperation) singleCommandSuffices() bool {
 	if len(w.Items) == 1 || w.cmd.Kind == command.Create {
 		return true

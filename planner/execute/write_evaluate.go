@@ -91,8 +91,9 @@ func (w *writeOperation) evaluateInTxn(ctx context.Context) error {
 	}
 }
 
-// endSearches prevents concurrent writers from starving a search. A statement that is its own transaction locks its
-// whole key ranges, as a single command would.
+// endSearches stops concurrent writers from starving a statement whose searches keep finding new rows. If
+// failsOnMoreRows is set, it returns errMoreRows. Otherwise, if the statement is the only one in its transaction, it
+// locks the statement's entire key ranges, as a single command would.
 func (w *writeOperation) endSearches(ctx context.Context, batches []routing.Batch) error {
 	switch {
 	case w.evaluation.failsOnMoreRows:
@@ -240,8 +241,9 @@ func (w *writeOperation) evaluateBatches(ctx context.Context, batches []routing.
 }
 
 // evaluateAtHome evaluates key ranges against the latest state of their home partition. This avoids a snapshot,
-// which would also pin the other participants of transactions prepared there. It returns false if a snapshot is
-// needed after all, because evaluation takes several calls or is blocked by a long transaction.
+// which would have to pin not only the home partition but also the other participants of every transaction prepared
+// on it. evaluateAtHome returns false if a snapshot is needed after all, because evaluation takes several calls or
+// is blocked by a long transaction.
 func (w *writeOperation) evaluateAtHome(ctx context.Context, batch routing.Batch, e *command.EvaluateRequest) (partitionEvaluation, bool) {
 	got, err := w.x.deps.Partitions.Evaluate(ctx, batch.Partition, e)
 	switch {
@@ -274,9 +276,9 @@ func (w *writeOperation) evaluateLocking(ctx context.Context, batch routing.Batc
 	return answers, w.tx.locks.record(batch, w.Items, mode, got.Grant)
 }
 
-// lockFound locks the objects that a range search found, in the partitions that returned them, since the directory
-// cache may not know their locations. again is true if some were not locked during the search. They may have
-// changed, so the search must be repeated.
+// lockFound locks the objects that a range search found. It locks each object in the partition that returned it,
+// since the directory cache may not know its location. The again result is true if some objects were not yet locked
+// during the search. Those objects may have changed since, so the search must be repeated.
 func (w *writeOperation) lockFound(ctx context.Context, answers []partitionEvaluation) (again bool, err error) {
 	mode, locks := w.cmd.Kind.WriteLock(), &w.tx.locks
 	var missing routing.Tracker

@@ -14,8 +14,8 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// writeOutput collects the rows that partitions return from a write. The RETURNING columns are followed by internal
-// columns, in the order of the fields that count them.
+// writeOutput collects the rows that partitions return from a write. Each row holds the RETURNING columns, followed
+// by the placement policy columns, the primary key columns and the columns needed for constraints.
 type writeOutput struct {
 	wanted            bool
 	placementColumns  int // number of placement policy columns (see relocationCandidates.asPlaced)
@@ -34,10 +34,12 @@ type returnedRow struct {
 	row  []byte
 }
 
-// collectOutput records the affected count and the rows that a partition returned. A row's position in the
-// statement is known if every object returned a row or the rows include their keys. Otherwise the rows stay in the
-// partition's order. The memory limit applies only in a transaction. Outside one, the statement has already taken
-// effect, and partitions limit the size of their results.
+// collectOutput records the affected count and the rows that a partition returned. It also records each row's
+// position in the statement, if every object returned a row or the rows include their keys. Otherwise the rows stay
+// in the partition's order.
+//
+// The memory limit applies only in a transaction. Outside a transaction the write has already taken effect and must
+// not fail, and partitions limit the size of their results.
 func (w *writeOperation) collectOutput(ctx context.Context, batch routing.Batch, result *command.Result) error {
 	w.affected += result.Affected
 	o := &w.output
@@ -116,8 +118,8 @@ type relocationCandidates struct {
 	enabled bool
 	// ids lists the updated objects. In a transaction they are tracked by the read/write set instead.
 	ids []object.ID
-	// asPlaced reports whether an object still matches the placement that the policy has just chosen for it, and so
-	// needs no relocation. values holds the placement policy columns. It may be nil.
+	// asPlaced, if not nil, reports whether an object still matches the placement that the policy has just chosen
+	// for it, and so needs no relocation. The values argument holds the object's placement policy columns.
 	asPlaced func(id object.ID, values []datum.Datum) bool
 }
 

@@ -18,8 +18,8 @@ type writer struct {
 	failedIn *catalog.Table // table of the first write that failed
 }
 
-// noteError records the table of a failed write and returns err. The table is needed later, because the error
-// names it without its schema.
+// noteError records the table of a failed write and returns err. The error names the table without its schema, so
+// failedTables needs this record to identify the table.
 func (wr *writer) noteError(t *catalog.Table, err error) error {
 	if err != nil && wr.failedIn == nil {
 		wr.failedIn = t

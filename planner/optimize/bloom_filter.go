@@ -10,9 +10,9 @@ import (
 )
 
 const (
-	// minBloomRows is the smallest scan for which it pays to send the partitions a filter that is expected to
-	// discard most rows. minSpeculativeBloomRows is the smallest scan for which it pays to prepare a filter that is
-	// not expected to.
+	// minBloomRows is the smallest scan that gets a Bloom filter if the filter is expected to discard most rows. A
+	// scan of at least minSpeculativeBloomRows is large enough that a filter is worth preparing even without that
+	// expectation.
 	minBloomRows            = 2000
 	minSpeculativeBloomRows = 50_000
 	// maxBloomMatchFraction is the largest fraction of left rows that may match for a filter to be worthwhile.
@@ -41,8 +41,9 @@ func (j *joinPlanner) filterableScans(stage plan.Stage, base logical.ColumnID, o
 	return all
 }
 
-// columnOrigin returns the scan and table column that supply a column of stage s. Removing the table rows with a
-// given value must remove exactly the stage's rows with that value. It returns nil if there is no such scan.
+// columnOrigin returns the scan and table column that supply a column of stage s, or nil if no scan qualifies. A
+// scan qualifies only if filtering out its rows with a given value removes exactly the rows of s that have that
+// value.
 func columnOrigin(s plan.Stage, column int) (*plan.Scan, int) {
 	var x expr.Expr
 	var input plan.Stage

@@ -184,7 +184,8 @@ func (j *joinPlanner) scanOf(t *logical.Table, where expr.Expr) (*plan.Scan, err
 	return scan, err
 }
 
-// projectScan makes a scan return the needed columns, and applies the conditions in here on the coordinator.
+// projectScan makes a scan return the needed columns, and adds a filter stage that evaluates the given conditions on
+// the coordinator.
 func (j *joinPlanner) projectScan(p *subplan, t *logical.Table, scan *plan.Scan, here []condition) error {
 	for i := range len(t.Table.Columns) + len(catalog.SystemColumns) {
 		if c := j.needed[t.Base+i]; c != nil {

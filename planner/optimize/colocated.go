@@ -53,7 +53,8 @@ type colocatedTable struct {
 	join  command.Join
 }
 
-// maxColocatedTables is the maximum number of inner-joined tables among which the first table is chosen.
+// maxColocatedTables is the maximum number of tables in an inner join for which addInnerJoin searches for the best
+// table to scan first. Larger joins that need this search are not pushed down.
 const maxColocatedTables = 8
 
 // add appends the tables of a join tree. It returns false if the partitions cannot join them.
@@ -266,7 +267,8 @@ func (c *colocatedJoin) samePlacementGroup(l *relationLeaf, on []condition) bool
 	return true
 }
 
-// impliedByGroup reports whether x is true for all rows of the same placement group.
+// impliedByGroup reports whether x equates a placement group column of l with the same column of the first table.
+// Rows of the same placement group always satisfy such a condition.
 func (c *colocatedJoin) impliedByGroup(x condition, l *relationLeaf) bool {
 	for k := range c.tables[0].table.Placement.Group.Columns {
 		if c.equatesGroupColumn(x, l, c.tables[0].relationLeaf, k) {

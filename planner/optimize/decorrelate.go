@@ -23,8 +23,8 @@ type decorrelator struct {
 	joins  int
 }
 
-// decorrelateSubqueries joins tree with the correlated subqueries in q's expressions and in late. late holds
-// conditions to apply after those joins.
+// decorrelateSubqueries turns the correlated subqueries in q's expressions, and in the conditions of the late
+// argument, into joins with tree. The late conditions are applied after those joins.
 func (j *joinPlanner) decorrelateSubqueries(tree joinNode, q *logical.Select, late []condition) (joinNode, *logical.Select, error) {
 	if len(late) == 0 && !hasSubqueryOrCoordinatorExpr(q) {
 		return tree, q, nil
@@ -311,8 +311,9 @@ func (p *Planner) hasDecorrelatableSubquery(x expr.Expr) bool {
 	return found
 }
 
-// lateConditions separates the conditions that must be evaluated after their subqueries have been joined. A bare
-// EXISTS, and aggregates that are NULL for empty input, are not late, because semiJoin and unnest handle them.
+// lateConditions separates the conditions that must be evaluated after their subqueries have been turned into joins.
+// Two kinds of condition are not late: a bare EXISTS, which semiJoin handles, and a condition on an aggregate that
+// is NULL for empty input, which unnest handles.
 func (j *joinPlanner) lateConditions(conds []condition) (rest, late []condition) {
 	if !slices.ContainsFunc(conds, func(c condition) bool { return expr.HasSubquery(c.Expr) }) {
 		return conds, nil
@@ -351,7 +352,8 @@ func (p *Planner) simplifyExists(q *logical.Select) *logical.Select {
 	return &any
 }
 
-// planAboveLimit plans the expressions in columns over the few rows that page, a query with LIMIT, returns.
+// planAboveLimit plans a query that evaluates the given column expressions over the result of page. The page query
+// has a LIMIT, so the expressions are evaluated for only a few rows.
 func (p *Planner) planAboveLimit(page *logical.Select, columns []expr.Expr) (plan.Stage, error) {
 	order := slices.Clone(page.Order)
 	for i, k := range order {

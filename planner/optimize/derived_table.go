@@ -101,8 +101,8 @@ func (p *Planner) setOperation(r *logical.SetOperation) (plan.Stage, error) {
 	return &plan.SetOperation{Op: r.Op, All: r.All, Left: left, Right: right}, nil
 }
 
-// shouldInlineCTE reports whether a WITH query is planned at each reference. It follows PostgreSQL's rule, and also
-// inlines a query that has no single result for all references to share.
+// shouldInlineCTE reports whether a WITH query is planned separately at each reference. It follows PostgreSQL's
+// rule, and also inlines every correlated query, because its result depends on the outer row and cannot be shared.
 func (p *Planner) shouldInlineCTE(w *logical.CTE) bool {
 	wanted := w.Hint == ast.MaterializedNever || w.Hint == ast.MaterializedDefault && w.References <= 1
 	return w.Correlated || wanted && !hasVolatileQuery(&logical.Subquery{Query: w.Query})

@@ -98,8 +98,8 @@ func countCalls(x expr.Expr) (n int) {
 	return min(n, maxTermCost)
 }
 
-// callCannotFail reports whether a call succeeds for all argument values. same reports whether an argument is the
-// same for all rows.
+// callCannotFail reports whether a call succeeds for all argument values. The callback reports whether an argument
+// has the same value for all rows.
 func callCannotFail(x *expr.Call, same func(expr.Expr) bool) bool {
 	switch x.Op {
 	case "":

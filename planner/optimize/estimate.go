@@ -16,15 +16,15 @@ import (
 const (
 	// defaultRelationRows is the assumed row count of a relation about which nothing is known.
 	defaultRelationRows = 1000
-	// minTableRows is the minimum assumed row count of a table without statistics. A cached plan is reused after
-	// the table has grown.
+	// minTableRows is the minimum assumed row count of a table without statistics. It is high because a cached plan
+	// may still be in use after the table has grown.
 	minTableRows = 10_000
 	// lookUpCost is the cost of fetching one row by its key, in scanned rows.
 	lookUpCost = 48
 	// indexLookUpCost is the cost of one lookup by index or by key prefix across all partitions, in scanned rows.
 	indexLookUpCost = 64
-	// cachedRows is roughly the number of rows that fit in the block cache. In a larger table every partition reads
-	// a block for each lookup, whereas a scan reads in-memory columns.
+	// cachedRows is roughly the number of rows that fit in the block cache. Lookups in a larger table are costed
+	// higher, because each lookup makes every partition read a block, whereas a scan reads in-memory columns.
 	cachedRows = 1 << 20
 )
 
@@ -60,9 +60,9 @@ func (p *Planner) fullScanCost(t *logical.Table) float64 {
 	return rows
 }
 
-// lockedReadCost returns the cost of reading rows of a table that the query locks, in rows scanned from an unlocked
-// table. Other transactions also write that table, and they conflict with every row that was read, including rows
-// that the join discards.
+// lockedReadCost returns the cost of reading rows from a table that the query locks. The unit is one row scanned
+// from an unlocked table. The cost is high because other transactions also write the table, and can conflict with
+// every row that was read, including rows that the join discards.
 func lockedReadCost(rows float64) float64 { return (rows/2 + min(rows, 1000)) * lookUpCost }
 
 // statistics returns the statistics of a table, or nil if there are none.
@@ -163,8 +163,8 @@ func (j *joinPlanner) relationRows(r logical.Relation) float64 {
 	return defaultRelationRows
 }
 
-// cteRows is queryRows for a WITH query. The result is memoized. If each query references the previous one twice,
-// the number of paths to the first is exponential.
+// cteRows is queryRows for a WITH query. The result is memoized, because a chain of queries that each reference the
+// previous one twice would otherwise take exponential time.
 func (j *joinPlanner) cteRows(q *logical.Select) float64 {
 	p := j.planner
 	rows, known := p.cteRowCache[q]

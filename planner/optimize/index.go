@@ -72,8 +72,9 @@ func candidateOrs(terms []expr.Expr) iter.Seq2[*expr.Or, []expr.Expr] {
 	}
 }
 
-// orLookup returns a union of index or primary key lookups, one per branch of an OR whose sibling terms must also
-// hold. It returns nil if a branch has no lookup, or if the lookups together find bestRows rows or more.
+// orLookup returns a union of index or primary key lookups, one for each branch of an OR. Each branch is analyzed
+// together with otherTerms, which are ANDed with the OR. It returns nil if a branch has no lookup, or if the lookups
+// together find at least bestRows rows.
 func (p *Planner) orLookup(t *catalog.Table, or *expr.Or, otherTerms []expr.Expr, rows, bestRows float64) *plan.IndexLookup {
 	all := &plan.IndexLookup{}
 	for _, x := range or.Args {
@@ -96,8 +97,9 @@ func (p *Planner) orLookup(t *catalog.Table, or *expr.Or, otherTerms []expr.Expr
 	return all
 }
 
-// orderLookup makes the partitions read the first rows of an order from an index with that order. It prefers the
-// index that the scan already uses. wanted is the estimated number of rows needed.
+// orderLookup looks for an index that provides the given sort order, so that the partitions can read just the first
+// rows from it. It prefers the index that the scan already uses. The wanted argument is the estimated number of rows
+// needed.
 func (p *Planner) orderLookup(s *plan.Scan, order []command.SortKey, wanted float64) {
 	a := s.Access
 	if !a.All {
@@ -129,8 +131,9 @@ func (p *Planner) orderLookup(s *plan.Scan, order []command.SortKey, wanted floa
 	}
 }
 
-// preferOrderedIndex reports whether reading in index order until wanted rows pass the filter is clearly cheaper
-// than examining all matching rows. Every partition searches for that many rows.
+// preferOrderedIndex reports whether it is clearly cheaper to read in index order, and stop once enough rows have
+// passed the filter, than to examine all matching rows. The wanted argument is the number of rows needed. Every
+// partition has to search for that many.
 func (p *Planner) preferOrderedIndex(s *plan.Scan, wanted float64) bool {
 	known := p.statistics(s.Table)
 	if known == nil {
@@ -141,8 +144,10 @@ func (p *Planner) preferOrderedIndex(s *plan.Scan, wanted float64) bool {
 	return margin*partitions*wanted/selectivity < p.tableRows(s.Table)*selectivity
 }
 
-// matchIndexOrder records in l how many leading index keys provide the order, forwards or backwards. These are the
-// keys fixed to one value and at least one more. The NULLs of the first unfixed key may sort at the opposite end.
+// matchIndexOrder checks whether l's index, read forwards or backwards, provides a prefix of the sort order. If so,
+// it sets l.Order to the number of leading index keys involved. That number includes the keys that the lookup fixes
+// to one value, and there must be at least one key after them. For that first unfixed key only, the index and the
+// query may sort NULLs at opposite ends.
 func matchIndexOrder(l *plan.IndexLookup, t *catalog.Table, keys []expr.Expr, order []command.SortKey) {
 	by, keys := indexAsTable(nil, t, l.Index, keys)
 	fixed := min(l.Keys.FixedColumns(), len(l.Index.Keys))
@@ -224,7 +229,7 @@ func stripColumnNames(stop expr.Interrupter, e expr.Expr) expr.Expr {
 }
 
 // predicateImplied reports whether terms imply the predicate of index x, so that the index contains every matching
-// row. given holds conditions on parameters that must be true for the implication to hold.
+// row. The implication may depend on conditions on parameters, which are returned as the first result.
 func predicateImplied(x *catalog.Index, terms []expr.Expr) (given []expr.Expr, ok bool) {
 	if x.Where == nil {
 		return nil, true
@@ -248,8 +253,9 @@ func predicateImplied(x *catalog.Index, terms []expr.Expr) (given []expr.Expr, o
 	return given, true
 }
 
-// implies reports whether term implies c, provided that the conditions in given are true. It recognizes comparisons
-// that differ only in a value, tests of boolean columns, and IS NOT NULL on a compared column.
+// implies reports whether term implies c. The implication may depend on conditions on parameters, which are returned
+// as the first result. It recognizes comparisons that differ only in a value, tests of boolean columns, and IS NOT
+// NULL on a compared column.
 func implies(term, c expr.Expr) (given []expr.Expr, ok bool) {
 	if equalIgnoringNames(term, c) {
 		return nil, true

@@ -44,7 +44,8 @@ type joinSearch struct {
 	// pairs that pass.
 	edges       []itemSet
 	selectivity []float64
-	// redundantWith holds, for each edge, an item whose presence makes the edge redundant, or 0 if there is none.
+	// redundantWith is 0 for an edge that comes from the query's own conditions. For an edge a = c that was derived
+	// from a = b and b = c, it is the item of b. The edge is ignored in any set that includes that item.
 	redundantWith []itemSet
 	// lookUps holds, for each item, the ways to look up its rows by key.
 	lookUps [][]lookUpPath

@@ -72,8 +72,8 @@ type joinPlanner struct {
 	conditionCount int // source of condition.rank
 }
 
-// buildTree builds the join tree of a relation. below is true if the relation is on the nullable side of an outer
-// join.
+// buildTree builds the join tree of a relation. The below argument is true if the relation is on the nullable side
+// of an outer join.
 func (j *joinPlanner) buildTree(r logical.Relation, below bool) (joinNode, error) {
 	switch r := r.(type) {
 	case *logical.Join:
@@ -236,9 +236,9 @@ func onlyFiltersAndProjects(q *logical.Select) bool {
 	return true
 }
 
-// canPullUp reports whether a subquery in FROM does nothing that must happen before the rest of the query. An
-// output column may contain a subquery if it is referenced only once, in the select list. It is then computed after
-// the join, for the remaining rows.
+// canPullUp reports whether a subquery in FROM can be merged into the enclosing query, because none of its work has
+// to happen first. An output column that contains a subquery is allowed if the enclosing query references it only
+// once, in the select list. That column is then computed after the join, only for the rows that survive it.
 func canPullUp(q *logical.Select, below bool, shownOnce func(column int) bool) bool {
 	if !onlyFiltersAndProjects(q) {
 		return false

@@ -18,8 +18,9 @@ const (
 	maxValuesWithArray    = 16      // values combined with an array of unknown length
 )
 
-// ChooseAccess derives the key or index access for a statement's conditions on t. It stores the conditions that the
-// access does not enforce in to.Filter. secure is the row security condition. Both secure and where may be nil.
+// ChooseAccess derives the key or index access path for a statement's conditions on t. The secure argument is the
+// row security condition, and where is the statement's own condition. Either may be nil. The conditions that the
+// access path does not enforce are stored in to.Filter.
 func (p *Planner) ChooseAccess(to *plan.PushdownExpr, t *catalog.Table, secure, where expr.Expr) (*plan.Access, error) {
 	guards, err := p.foldedConjuncts(secure)
 	if err != nil {
@@ -75,8 +76,8 @@ func (p *Planner) securedFilter(guard, filter []expr.Expr) (expr.Expr, error) {
 }
 
 // findGlobalIndex looks for a global index whose keys are all fixed by terms, and prefers a unique one. The terms
-// stay in the filter. An index that includes the placement group columns is skipped, because the group's partition
-// finds those rows in one step through the index's local entries.
+// stay in the filter. It skips an index that includes the placement group columns. All matching rows are then in one
+// group, whose partition can find them in one step through the index's local entries.
 func (p *Planner) findGlobalIndex(a *plan.Access, terms []expr.Expr) {
 	for i := range a.Table.Indexes {
 		x := &a.Table.Indexes[i]
@@ -124,9 +125,9 @@ func (p *Planner) findGlobalIndexesForOr(a *plan.Access, or *expr.Or, otherTerms
 	}
 }
 
-// findKeys derives a key access from the conjunction of terms. left holds the terms that still need a filter, with
-// nil in place of each term that the access fully enforces. nulls is true if rows with NULL key columns can also be
-// found, as in an index.
+// findKeys derives a key access path from the conjunction of terms. The second result is a copy of terms with nil in
+// place of each term that the access path fully enforces; the rest still need a filter. Set nulls if key columns can
+// be NULL, as in an index.
 func (p *Planner) findKeys(t *catalog.Table, terms []expr.Expr, nulls bool) (a *plan.Access, left []expr.Expr) {
 	if a, left = p.unconditionalKeys(t, terms, nulls); a.IsPointLookup() {
 		return a, left
@@ -336,8 +337,8 @@ func commuteOperator(op string) string {
 	return op
 }
 
-// compareOrNear is compare that also accepts a date or time value of a different type than the column. The range is
-// then approximate, and the filter rechecks it.
+// compareOrNear is like keyFinder.compare, but also accepts a date or time value whose type differs from the
+// column's. The range is then approximate, and the filter rechecks the condition.
 func (k *keyFinder) compareOrNear(column int, op string, value expr.Expr, term int) ([]keyConjunction, bool) {
 	switch {
 	case k.isLookUpValue(value, value.Type(), column):

@@ -88,7 +88,7 @@ func disjoint(a, b *plan.KeyValues) bool {
 	return true
 }
 
-// finish converts the conjunctions into alternatives of the access a. Each has values for a prefix of the key and
+// finish converts the conjunctions into a.Alternatives. Each alternative has values for a prefix of the key and
 // bounds for the next column. It returns false if a conjunction does not constrain the first column.
 func (k *keyFinder) finish(a *plan.Access, list []keyConjunction) bool {
 	for _, alt := range list {
@@ -137,8 +137,9 @@ func (k *keyFinder) finish(a *plan.Access, list []keyConjunction) bool {
 	return true
 }
 
-// bridgeNulls admits the NULLs that lie between the alternatives of (a, b) > (x, y). The alternatives then form one
-// contiguous range, which can be read in order. The lookup's filter discards the NULLs.
+// bridgeNulls widens the alternatives of a row comparison such as (a, b) > (x, y) to include the index entries with
+// NULLs that lie between them. The alternatives then form one contiguous range, which can be read in order. The
+// lookup's filter discards the extra entries.
 func bridgeNulls(alts []plan.KeyCondition) {
 	shortest := math.MaxInt
 	for _, alt := range alts {

@@ -22,9 +22,9 @@ func (l *relationLeaf) lockOf() *plan.Lock {
 	return nil
 }
 
-// tablesLockedAboveJoin returns the tables that a LockRows stage above the join must read again. provisional is the
-// subset whose scans are tentative (plan.Scan.Provisional), so that only the returned rows enter the read set. It returns
-// nil if the scans can do the locking themselves.
+// tablesLockedAboveJoin returns the tables that a LockRows stage above the join must read again, or nil if the scans
+// can do the locking themselves. The provisional result is the subset of tables for which only the returned rows
+// enter the read set (see plan.Scan.Provisional).
 func (j *joinPlanner) tablesLockedAboveJoin(tree joinNode, q *logical.Select) (tables []*relationLeaf, provisional relationSet) {
 	var skipping relationSet
 	drops := q.Limit != nil
@@ -51,8 +51,9 @@ func (j *joinPlanner) tablesLockedAboveJoin(tree joinNode, q *logical.Select) (t
 	return tables, provisional
 }
 
-// addUniquelyJoined adds to known the tables that are joined to it on a unique key, transitively. Each has exactly
-// one row per row of the known relations.
+// addUniquelyJoined extends the given set with every table that is joined on one of its unique keys to relations in
+// the set, and repeats until no table can be added. Each added table contributes exactly one row per row of the
+// original relations.
 func (j *joinPlanner) addUniquelyJoined(tree joinNode, known relationSet) relationSet {
 	conds := innerConditions(tree)
 	for more := !known.empty(); more; {

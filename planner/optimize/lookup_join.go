@@ -116,8 +116,8 @@ func (k *lookUpKey) prefixPosition(a *plan.Access) int {
 	return -1
 }
 
-// canUseKeyArrays reports whether the lookup values can be replaced with arrays. With several keys, every other
-// prefix column must have a single value.
+// canUseKeyArrays reports whether the lookup values can be replaced with arrays. If there are several lookup keys,
+// each column of the key prefix must be restricted to a single value.
 func canUseKeyArrays(a *plan.Access, keys []lookUpKey) bool {
 	for _, v := range a.Alternatives[0].Prefix {
 		if len(keys) > 1 && (v.Array != nil || len(v.Exprs) != 1) {

@@ -50,9 +50,9 @@ func (j *joinPlanner) minMaxJoin(kind plan.JoinKind, left *subplan, l *relationL
 	return both, nil
 }
 
-// worthMinMaxJoin reports whether the groups of l are large enough to justify one request for each of asking outer
-// rows. Without statistics it assumes so, because the join switches to reading the whole right side after too many
-// requests.
+// worthMinMaxJoin reports whether the groups of l are large enough to justify one request per outer row. The asking
+// argument is the number of outer rows. Without statistics the groups are assumed to be large enough. That is safe
+// because the join switches to reading the whole right side after too many requests.
 func (j *joinPlanner) worthMinMaxJoin(asking float64, l *relationLeaf) bool {
 	groups := l.rel.(*logical.Subquery).Query
 	t := groups.From.(*logical.Table)
@@ -74,11 +74,12 @@ func (j *joinPlanner) worthMinMaxJoin(asking float64, l *relationLeaf) bool {
 	return size >= minMaxRequestCost || size >= indexLookUpCost && asking <= fewMinMaxRequests
 }
 
-// minMaxGroupQuery returns a query for a single group of l. The group is selected by keys, which are equalities in
-// on between l and others. q is nil unless every aggregate can be read at one end of the group's key range.
+// minMaxGroupQuery returns a query for a single group of l. The returned keys select the group. They are the join
+// conditions that equate l's grouping columns with values from the other relations. q is nil unless every aggregate
+// can be read at one end of the group's key range.
 //
-// The query returns a row of NULL aggregates for a group that does not exist. l must therefore come from
-// decorrelateAggregate.
+// For a group that does not exist, the query returns a row of NULL aggregates instead of no row. That is correct
+// only if l comes from decorrelateAggregate.
 func (j *joinPlanner) minMaxGroupQuery(l *relationLeaf, others relationSet, on []condition) (q *logical.Select, keys []lookUpKey, rest []condition) {
 	r, ok := l.rel.(*logical.Subquery)
 	if !ok || !j.planner.decorrelated[r.Query] {

@@ -2,8 +2,8 @@ package optimize
 
 import "github.com/ssmr/ssmr/internal/expr"
 
-// rejectsNulls reports whether e cannot be true if all the columns that pick selects are NULL. An outer join that
-// NULL-extends those columns below such a condition is equivalent to an inner join.
+// rejectsNulls reports whether e is certain to be false or NULL when all the columns selected by the pick callback
+// are NULL. If so, an outer join below e that NULL-extends those columns is equivalent to an inner join.
 func rejectsNulls(e expr.Expr, pick func(column int) bool) bool {
 	switch e := e.(type) {
 	case *expr.And:

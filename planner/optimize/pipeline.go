@@ -284,8 +284,8 @@ func matchesKeyOrder(s *plan.Scan, order []command.SortKey) (reverse, ok bool) {
 	return reverse, true
 }
 
-// startsWithReverseKey reports whether an order that is not the key order begins with the reversed key order. A
-// partition that scans backwards can then stop early.
+// startsWithReverseKey reports whether order begins with the first unfixed primary key column, descending. It is
+// used for orders that do not fully match the key order. A partition that scans backwards can then stop early.
 func startsWithReverseKey(s *plan.Scan, order []command.SortKey) bool {
 	fixed := s.Access.FixedColumns()
 	for _, o := range order {

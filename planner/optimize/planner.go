@@ -29,7 +29,8 @@ type Planner struct {
 	// planning. This bounds the work, because a query can be planned many times and a condition can be pushed into
 	// many queries.
 	Grow func(nodes int) error
-	// HasJoins is set if a join order was chosen, so that the plan depends on the inputs above.
+	// HasJoins is set if a join order was chosen. The plan then depends on the estimates that Rows, Statistics and
+	// Peek supplied.
 	HasJoins bool
 	// Programs collects the pushed-down expressions of the stages created so far. The owner of the plan encodes
 	// them.
@@ -89,8 +90,8 @@ func (p *Planner) MarkSubqueryRepeated(number int) { p.subqueries[number].Repeat
 // SubqueryCount returns the number of registered subqueries.
 func (p *Planner) SubqueryCount() int { return len(p.subqueries) }
 
-// TruncateSubqueries discards all registered subqueries except the first but. Nothing may refer to the discarded
-// ones.
+// TruncateSubqueries keeps the given number of registered subqueries and discards all later ones. Nothing may refer
+// to the discarded subqueries.
 func (p *Planner) TruncateSubqueries(but int) { p.subqueries = p.subqueries[:but] }
 
 // Finish plans the subqueries in expressions and stores them in out. All parameters of the plan except the outer
@@ -113,7 +114,7 @@ func (p *Planner) Finish(out *plan.Plan) error {
 }
 
 // NumberOuterParams assigns final indexes to the outer parameters that are still in use, and returns those
-// parameters. The indexes start at others, the number of all other parameters.
+// parameters. They are numbered after the statement's other parameters, whose count is the second argument.
 func (p *Planner) NumberOuterParams(out *plan.Plan, others int) []plan.HiddenParam {
 	var hidden []plan.HiddenParam
 	number := func(x *expr.Param) int {

@@ -228,8 +228,8 @@ func (j *joinPlanner) propagateEqualities(g *innerJoin) error {
 	return nil
 }
 
-// maxImpliedConditions is the maximum number of conditions that a relation may have for further conditions to be
-// derived.
+// maxImpliedConditions limits the work of deriving conditions. No condition is derived from or for a relation that
+// already has more conditions than this.
 const maxImpliedConditions = 64
 
 // impliedConditions derives conditions from column equalities and the conditions on one of the columns. For
@@ -263,8 +263,9 @@ func equalColumns(x expr.Expr) (l, r *expr.Column) {
 	return l, r
 }
 
-// transferComparisons rewrites the comparisons between from and constants for the equal column to. It omits those
-// that to already has.
+// transferComparisons takes two columns that are known to be equal. For each condition that compares the first
+// column with constants, it returns the same condition on the second column, unless that column's relation already
+// has it.
 func (j *joinPlanner) transferComparisons(from, to *expr.Column) []condition {
 	known, other := j.leafOf(from.Index), j.leafOf(to.Index)
 	if known == nil || other == nil || known == other || max(len(known.conds), len(other.conds)) > maxImpliedConditions {

@@ -177,8 +177,9 @@ func onlyTable(n joinNode) *relationLeaf {
 	return l
 }
 
-// CanPushDown reports whether a partition can evaluate x. A subquery in x runs beforehand on the coordinator, so it
-// must be uncorrelated and evaluated unconditionally. The same applies to values that only the session can supply.
+// CanPushDown reports whether a partition can evaluate x. The coordinator computes subqueries and session-dependent
+// values once, before it sends x. Each subquery must therefore be uncorrelated and evaluated unconditionally, and x
+// must not need the session for each row.
 func CanPushDown(x expr.Expr) bool {
 	ok := !expr.NeedsSessionByRow(x) && !expr.HasVolatileSessionCall(x)
 	expr.Walk(x, func(e expr.Expr) bool {

@@ -50,8 +50,8 @@ func (j *joinPlanner) semiJoin(c condition) (*outerJoin, error) {
 	return out, nil
 }
 
-// innerOnly reports whether r consists only of tables, independent WITH queries and inner joins. Its conditions on
-// outer rows can then be pulled above it.
+// innerOnly reports whether r consists only of tables, uncorrelated WITH queries and inner joins. If so, conditions
+// in r that refer to the outer row can be pulled up above r.
 func innerOnly(r logical.Relation) bool {
 	switch r := r.(type) {
 	case *logical.Join:

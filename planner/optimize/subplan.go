@@ -17,7 +17,8 @@ type subplan struct {
 	// filterable lists the scans whose columns reach the output unchanged or as NULLs. A later join may filter
 	// their rows.
 	filterable []filterableScan
-	// lateralParams are the still unbound parameters through which the stages refer to rows of other subplans.
+	// lateralParams are the parameters through which the stages refer to rows of other subplans, and that no stage
+	// binds yet.
 	lateralParams []lateralParam
 }
 

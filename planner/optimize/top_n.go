@@ -165,7 +165,7 @@ func (j *joinPlanner) speculativeRowCount(tree joinNode, of *relationLeaf, q *lo
 	return rows
 }
 
-// inEveryRow reports whether every row of the join tree n includes a row of the relation of.
+// inEveryRow reports whether every row of the join tree n includes a row of the given relation.
 func inEveryRow(n joinNode, of *relationLeaf) bool {
 	switch n := n.(type) {
 	case *relationLeaf:
@@ -203,7 +203,7 @@ func (p *Planner) limitRows(l *plan.Limit) float64 {
 	return max(rows, 1)
 }
 
-// preservesRows reports whether every row of the relation of appears at least once in the result of the join tree
+// preservesRows reports whether every row of the given relation appears at least once in the result of the join tree
 // n.
 func (j *joinPlanner) preservesRows(n joinNode, of *relationLeaf) bool {
 	switch n := n.(type) {
@@ -265,8 +265,8 @@ func nonNullableRelations(n joinNode) (all relationSet) {
 	return all
 }
 
-// isForeignKeyParent reports whether a foreign key guarantees that every row of the kept relations has a matching
-// row in l. If so, it removes the corresponding join conditions from conds.
+// isForeignKeyParent reports whether a foreign key guarantees that every row of the relations in the kept set has a
+// matching row in l. If so, it removes the corresponding join conditions from conds.
 func (j *joinPlanner) isForeignKeyParent(l *relationLeaf, kept relationSet, conds *[]condition) bool {
 	t, ok := l.rel.(*logical.Table)
 	if !ok || t.Lock != nil || t.RowSecurityFilter != nil || len(l.lateralParams) > 0 {

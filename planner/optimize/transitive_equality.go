@@ -15,8 +15,8 @@ type transitiveEquality struct {
 	second int         // index of b = c in the inner join's conditions
 }
 
-// transitiveEqualities returns the equalities derived from columns of three different items of g that are equal to
-// each other and to no other column.
+// transitiveEqualities returns a = c for each pair of conditions a = b and b = c in g. The three columns must belong
+// to three different items and appear in no other column equality.
 func (j *joinPlanner) transitiveEqualities(g *innerJoin) (all []transitiveEquality) {
 	if len(g.items) < 3 || len(g.items) > maxExhaustiveRelations {
 		return nil

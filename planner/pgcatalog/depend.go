@@ -95,9 +95,11 @@ func (s *Source) defaultDependencies(class, object uint32, d *catalog.DefaultExp
 	return list
 }
 
-// serverDependencies returns the dependencies that involve extensions. It makes schema ssmr and its views members
-// of plpgsql, the extension that every database has. pg_dump omits the members of an extension (such as the type
-// citext), and another server could not restore these views.
+// serverDependencies returns the dependencies that involve extensions.
+//
+// It also lists schema ssmr and its views as members of plpgsql, the extension that every database has. This keeps
+// them out of dumps, because pg_dump omits the members of an extension. Another server could not restore these
+// views.
 func (s *Source) serverDependencies() []dependency {
 	extension := s.Extension("plpgsql")
 	member := func(class, oid uint32) dependency {

@@ -21,7 +21,8 @@ func (r *rowEmitter) isEnabledRole(role object.RoleID) bool {
 	return r.Actor == nil || r.Actor.Superuser || r.Actor.HasPrivilegesOf(role)
 }
 
-// grantsOf returns the grants in acl that the current role may see, limited to the privileges in the set among.
+// grantsOf returns the grants in acl that the current role may see. It considers only the privileges in the given
+// set.
 func (r *rowEmitter) grantsOf(acl privilege.ACL, among privilege.Set, owner object.RoleID) (list []grant) {
 	for _, it := range acl {
 		if it.Grantee != privilege.Public && !r.isEnabledRole(it.Grantee) && !r.isEnabledRole(it.Grantor) {
@@ -37,8 +38,8 @@ func (r *rowEmitter) grantsOf(acl privilege.ACL, among privilege.Set, owner obje
 // emitGrant sets the grantor, grantee and privilege columns and emits the row.
 func (r *rowEmitter) emitGrant(g grant) bool { return r.emitGrantAs(g, g.right.String()) }
 
-// emitGrantAs is like emitGrant, for a privilege that has a different name in the SQL standard. The role_* views
-// omit the privileges that other roles have granted to PUBLIC.
+// emitGrantAs is like emitGrant, for a privilege that has a different name in the SQL standard. For the role_*
+// views, it skips a grant to PUBLIC unless the grantor is one of the session's enabled roles.
 func (r *rowEmitter) emitGrantAs(g grant, name string) bool {
 	if strings.HasPrefix(r.relation.Name, "role_") && !r.isEnabledRole(g.grantor) && (g.grantee == privilege.Public || !r.isEnabledRole(g.grantee)) {
 		return !r.ended

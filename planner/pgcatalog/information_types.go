@@ -63,9 +63,9 @@ func typeMeasure(column string) catalogFunction {
 	}
 }
 
-// trueTypeFunction implements _pg_truetypid and _pg_truetypmod. The returned function takes a pg_attribute row and
-// a pg_type row. It returns the type's field ofDomain if the type is a domain, and the attribute's field ofColumn
-// otherwise.
+// trueTypeFunction implements _pg_truetypid and _pg_truetypmod. The returned function takes a pg_attribute row and a
+// pg_type row. For a domain, it returns the pg_type field named by ofDomain. For any other type, it returns the
+// pg_attribute field named by ofColumn.
 func trueTypeFunction(ofColumn, ofDomain string, result datum.Type) catalogFunction {
 	return func(_ *Source, a []datum.Datum) (datum.Datum, error) {
 		kind, err := recordField(a[1], "typtype", datum.QuotedChar)

@@ -298,8 +298,9 @@ func isOtherTemporary(s *Source, a []datum.Datum) (datum.Datum, error) {
 	return datum.NewBool(id != s.tempSchemaOID() && s.TemporarySchema(id)), nil
 }
 
-// ImplicitPrivileges returns the privileges that actor has on a system relation or an index, and those that it has with the
-// grant option. Such relations have no access control list. ok is false if name means no such relation.
+// ImplicitPrivileges returns the privileges that actor has on a system relation or an index, and the subset that
+// actor has with the grant option. The privileges are implicit because these relations have no access control list.
+// ok is false if name is neither a system relation nor an index.
 func (s *Source) ImplicitPrivileges(actor *catalog.Actor, name string) (has, grantable privilege.Set, ok bool) {
 	parts, err := SplitName(name)
 	if err != nil {

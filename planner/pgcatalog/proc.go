@@ -69,8 +69,8 @@ func pgProc(r *rowEmitter) {
 // anyType is the pseudo-type "any".
 const anyType = 2276
 
-// firstCustomFunctionOID is the first OID of the functions that PostgreSQL's pg_proc does not have by default,
-// because they are special syntax there or belong to an extension.
+// firstCustomFunctionOID starts the OID range for functions that are missing from PostgreSQL's default pg_proc,
+// because PostgreSQL implements them as special syntax or in an extension.
 const firstCustomFunctionOID = 90000
 
 // functions returns the functions that can be called by name and that are also in PostgreSQL's pg_proc.

@@ -74,8 +74,9 @@ func (k *relationSet) add(r *systemRelation) {
 	}
 }
 
-// secretRelations are the relations that only superusers may read, with their kinds. The binder enforces this, because
-// within a view the privileges are those of the view's owner.
+// secretRelations maps each relation that only superusers may read to its kind. The check is left to the binder,
+// because a relation that is read through a view must be checked against the view's owner instead of the session's
+// role.
 var secretRelations = map[string]string{
 	"pg_catalog.pg_authid":                    "table",
 	"pg_catalog.pg_config":                    "view",
@@ -183,9 +184,9 @@ type rowEmitter struct {
 	err      error // if set, returned to the consumer after the last row
 }
 
-// Rows returns the rows of a relation that Lookup returned. equal holds the query's equality filters by column
-// name. Rows may omit the rows that do not match them, but need not. Each row is valid only until the next one is
-// produced. ctx applies only until the first row.
+// Rows returns the rows of a relation that Lookup returned. The equal map holds the query's equality filters by
+// column name. It is only a hint, so the result may include rows that do not match. Each row is valid only until the
+// next one is produced. ctx is used only until the first row is produced.
 func (s *Source) Rows(ctx context.Context, t *plan.VirtualTable, equal map[string]datum.Datum) iter.Seq2[[]datum.Datum, error] {
 	r := relations().byName[t.Schema+"."+t.Name]
 	return func(yield func([]datum.Datum, error) bool) {

@@ -153,8 +153,8 @@ func (s *Source) tablespaceOf(t *catalog.Table) object.OID {
 // PlacementVisibility selects the tables whose placement the catalog shows to a session.
 type PlacementVisibility uint8
 
-// The values of PlacementVisibility. With AllPlacements, tools that generate DDL would name a tablespace for every
-// table, and those tablespaces do not exist in PostgreSQL.
+// The values of PlacementVisibility. AllPlacements is not the default, because tools that generate DDL would then
+// name a tablespace for every table, and those tablespaces do not exist in PostgreSQL.
 const (
 	ExplicitPlacements PlacementVisibility = iota // only tables with an explicit placement
 	NoPlacements

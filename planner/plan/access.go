@@ -37,8 +37,9 @@ type Access struct {
 	Optional []OptionalCondition
 }
 
-// OptionalCondition represents a condition such as "$1 IS NULL OR key > $1". Only Keys can match, except when the
-// parameters make Unless true.
+// OptionalCondition represents a condition such as "$1 IS NULL OR key > $1". The Unless field is the part that
+// depends only on parameters, and the Keys field is the access path for the rest. If Unless is true, the condition
+// restricts nothing. Otherwise only the objects that Keys selects can match.
 type OptionalCondition struct {
 	Unless expr.Expr
 	Keys   *Access

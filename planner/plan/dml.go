@@ -28,8 +28,8 @@ type Insert struct {
 	Security []command.RowCheck
 	// Conflict is the action for a row whose key already exists.
 	Conflict command.OnConflict
-	// Arbiters are the unique indexes that Conflict applies to instead of the primary key. With DO NOTHING and
-	// AnyKey, Conflict applies to the primary key and all unique indexes.
+	// Arbiters are the unique indexes that Conflict applies to instead of the primary key. AnyKey is set for DO
+	// NOTHING without a conflict target. Conflict then applies to the primary key and all unique indexes.
 	Arbiters []*catalog.Index
 	AnyKey   bool
 	// Program holds Set and ConflictFilter of DO UPDATE, and Project of RETURNING.
@@ -78,8 +78,9 @@ type Move struct {
 	Partition expr.Expr
 	// Pin is catalog.Pin or catalog.Unpin if Partition is set, and catalog.KeepPins or catalog.Unpin otherwise.
 	Pin catalog.PinMode
-	// Groups means that the placement groups of the matching rows are moved. If Partition is set, Program then
-	// projects the group's columns. Others search the other tables that share the placement groups.
+	// Groups means that the placement groups of the matching rows are moved. If Partition is also set, Program
+	// projects the group's columns. The Others field holds one Move for each further table that shares the placement
+	// groups and is searched for matching rows.
 	Groups bool
 	Others []*Move
 }
@@ -138,8 +139,8 @@ func KeyOrHex(t *catalog.Table, id object.ID) string {
 // all keep copies of keys in memory.
 const maxKeyBytes = 16 << 10
 
-// CheckKeyLength fails if the key of a new row or index entry is too long. of names the table or index in the
-// error.
+// CheckKeyLength fails if the key of a new row or index entry is too long. The second argument is the table or index
+// name to use in the error.
 func CheckKeyLength(id object.ID, of string) error {
 	if size := len(id.Key()); size > maxKeyBytes {
 		return pgerror.New(pgerror.ProgramLimitExceeded, "index row size %d exceeds maximum %d for \"%s\"", size, maxKeyBytes, of).

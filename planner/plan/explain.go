@@ -25,8 +25,8 @@ type ExecStats struct {
 	// LocalConstraints and CrossPartitionConstraints name the foreign keys and global indexes that a write affects.
 	// The former are enforced in each row's own partition. The latter may involve any other partition.
 	LocalConstraints, CrossPartitionConstraints []string
-	// ConcurrentPartitions is the number of partitions known to be contacted together. It is less than
-	// len(Partitions) if the statement had to search for objects.
+	// ConcurrentPartitions is the number of partitions contacted in parallel in the last round of requests. It can
+	// be less than len(Partitions) if the statement needed several rounds to find its objects.
 	ConcurrentPartitions int
 	// Prefix means that a key prefix determines the home partition of all objects, so only that partition is
 	// contacted.

@@ -76,8 +76,8 @@ const (
 	rowCost   = 0.01
 )
 
-// addCost adds the cost of processing rows. first means that all rows must be processed before the first one is
-// returned.
+// addCost adds the cost of processing the given number of rows. Set first if the node must process all rows before
+// it returns any, so that the cost also counts as startup cost.
 func (n *explainNode) addCost(rows float64, first bool) *explainNode {
 	if n.cost += rows * rowCost; first {
 		n.startup = n.cost
@@ -188,7 +188,8 @@ func (x *explainer) nodeOf(s Stage) *explainNode {
 	return x.leaf(s)
 }
 
-// leaf builds the node for a stage that does not scan a stored table, or that combines two queries.
+// leaf builds the node for a row source that is not a stored table. It also handles set operations, recursive CTEs
+// and data-modifying CTEs.
 func (x *explainer) leaf(s Stage) *explainNode {
 	n := &explainNode{stage: s, rows: 1, width: float64(8 * s.Width())}
 	switch s := s.(type) {

@@ -33,8 +33,8 @@ func keyType(t datum.Type) datum.Type {
 	return t.WithMod(-1)
 }
 
-// CanReference reports whether a foreign key column of type from can reference a key of type to. The types must be
-// in the same operator family or have an implicit cast that partitions can evaluate.
+// CanReference reports whether a foreign key column of the first type can reference a key of the second type. The
+// types must be in the same operator family or have an implicit cast that partitions can evaluate.
 func CanReference(from, to datum.Type) bool {
 	if _, array := to.Elem(); array || operatorFamily(from) == operatorFamily(to) {
 		return operatorFamily(from) == operatorFamily(to)
@@ -53,8 +53,8 @@ func RefersTo(value, key expr.Expr) (x expr.Expr, err error) {
 	return expr.NewOperator("=", value, key)
 }
 
-// ReferredKey returns an expression for the key of type to that value references. If no value of that type equals
-// value, the expression yields NULL or a cast error.
+// ReferredKey returns an expression that converts a foreign key value to the given type, which is that of the
+// referenced key. If the type has no equal value, the expression yields NULL or a cast error.
 func ReferredKey(value expr.Expr, to datum.Type) (expr.Expr, error) {
 	key, err := expr.Coerce(value, keyType(to), expr.Assignment)
 	if err != nil {

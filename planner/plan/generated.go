@@ -43,9 +43,9 @@ func readsAny(x expr.Expr, set []command.Assignment) bool {
 	return slices.ContainsFunc(set, func(s command.Assignment) bool { return used[s.Column] })
 }
 
-// WithGenerated returns set plus assignments for the generated columns that depend on it. The new values of the
-// assigned columns are substituted into the generation expressions, so partitions need no knowledge of generated
-// columns.
+// WithGenerated returns the given assignments, plus one for each generated column that depends on an assigned
+// column. The new values of the assigned columns are substituted into the generation expressions, so partitions need
+// no knowledge of generated columns.
 func WithGenerated(t *catalog.Table, set []command.Assignment) ([]command.Assignment, error) {
 	list, err := generatedOf(t)
 	if err != nil {
@@ -72,7 +72,7 @@ func WithGenerated(t *catalog.Table, set []command.Assignment) ([]command.Assign
 	return out, nil
 }
 
-// AffectedGeneratedColumns returns the generated columns that depend on a column that set assigns.
+// AffectedGeneratedColumns returns the generated columns that depend on any of the assigned columns.
 func AffectedGeneratedColumns(t *catalog.Table, set []command.Assignment) (columns []int, err error) {
 	list, err := generatedOf(t)
 	for _, g := range list {
@@ -83,7 +83,7 @@ func AffectedGeneratedColumns(t *catalog.Table, set []command.Assignment) (colum
 	return columns, err
 }
 
-// AffectsGeneratedKey reports whether a generated primary key column depends on a column that set assigns.
+// AffectsGeneratedKey reports whether a generated primary key column depends on any of the assigned columns.
 func AffectsGeneratedKey(t *catalog.Table, set []command.Assignment) (bool, error) {
 	columns, err := AffectedGeneratedColumns(t, set)
 	return slices.ContainsFunc(columns, func(c int) bool { return slices.Contains(t.PrimaryKey, c) }), err

@@ -74,7 +74,7 @@ func (l *IndexLookup) Resolve(env *expr.Env) *command.IndexLookup {
 	return found
 }
 
-// nulls returns the first index key that has the same Fixed columns as start and NULL in the next column.
+// nulls returns the first index key that matches start in its first l.Fixed columns and has NULL in the next column.
 func (l *IndexLookup) nulls(start object.ID) (object.ID, error) {
 	fixed := start.Key()
 	rest := []byte(fixed)

@@ -37,9 +37,9 @@ func (n *Insert) NewKeys() bool { return n.newKeys }
 
 // Build computes row i, fills in its serial values, and checks its NOT NULL and CHECK constraints.
 //
-// For INSERT ... SELECT, input is the source row and i is 0. Otherwise input is nil. values is nil or the Values of
-// an earlier row, which are overwritten. serial may be nil if the table has no serial columns. Build uses env.Row
-// and restores it.
+// For INSERT ... SELECT, input is the source row and i is 0. Otherwise input is nil. The values argument is an
+// optional buffer: pass the InsertedRow.Values of an earlier row to overwrite and reuse it. The serial callback may
+// be nil if the table has no serial columns. Build uses env.Row and restores it.
 //
 // Defaults and serial values are evaluated separately for each row, so volatile defaults differ between rows.
 func (n *Insert) Build(env *expr.Env, i int, input, values []datum.Datum, serial NextSerialFunc) (InsertedRow, error) {

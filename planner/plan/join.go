@@ -55,16 +55,17 @@ type Join struct {
 	// Filter, if not nil, is built from the right side before the left side is opened. The join must be an inner
 	// join or a semi-join.
 	Filter *JoinBloomFilter
-	// RightFilter, if not nil, filters in the opposite direction. The join reads ahead on the left side, and if
-	// that exhausts it, partitions use the filter to skip right rows. Filter is then nil.
+	// RightFilter, if not nil, is built from the left side, and partitions use it to skip right rows. The join first
+	// reads ahead on the left side, and builds the filter only if it reaches the end of that side. At most one of
+	// Filter and RightFilter is set.
 	RightFilter *JoinBloomFilter
 }
 
 // FullScanFallback is a plan that reads the whole right side of a lookup join.
 type FullScanFallback struct {
 	Stage Stage
-	// Table is the table that Stage reads. KeyCost is the number of its rows that cost as much to scan as one
-	// lookup.
+	// Table is the table that Stage reads. KeyCost is the cost of one lookup, measured in scanned rows of that
+	// table.
 	Table   *catalog.Table
 	KeyCost int64
 }

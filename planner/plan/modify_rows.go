@@ -71,9 +71,9 @@ type Upsert struct {
 	Visible []command.RowCheck
 }
 
-// UpsertRow computes the input row of n.Updates for a conflicting object. was holds the object's columns and system
-// columns, and excluded holds the columns of the row proposed for insertion. UpsertRow returns nil if the WHERE
-// clause of DO UPDATE is not satisfied.
+// UpsertRow computes the input row of n.Updates for a conflicting object. The was argument holds the existing
+// object's columns and system columns, and excluded holds the columns of the row proposed for insertion. UpsertRow
+// returns nil if the WHERE clause of DO UPDATE is not satisfied.
 func (n *Insert) UpsertRow(env *expr.Env, was, excluded []datum.Datum) ([]datum.Datum, error) {
 	outer := env.Row
 	defer func() { env.Row = outer }()

@@ -39,9 +39,9 @@ type Plan struct {
 	SharedNames []string
 	// Tables are the descriptors that the statement was planned against.
 	Tables []*catalog.Table
-	// Schemas are the schemas that the statement names, as of planning. ShadowingNames are the names that were
-	// tried on the search path before each match. If a table with one of those names is created, the statement's
-	// meaning changes.
+	// Schemas are the schemas that the statement names, as of planning. ShadowingNames are the qualified names that
+	// the search path tried without success before it found each table. Creating a table with one of those names
+	// changes the statement's meaning.
 	Schemas        []catalog.SchemaRef
 	ShadowingNames []catalog.QualifiedName
 	// Definitions are the sequences and types that the plan depends on.

@@ -9,8 +9,9 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 )
 
-// CreateTable creates a table. With Spec.IfNotExists, an existing table causes only an ExistsNotice, even if the
-// oracle is the first to detect it.
+// CreateTable creates a table. If Spec.IfNotExists is set and the table exists, the client gets an ExistsNotice
+// instead of an error. That also holds if the table was unknown at planning time and the oracle reports the
+// duplicate.
 type CreateTable struct {
 	Spec catalog.TableSpec
 	// Exists means that the table already existed at planning time and the statement has IF NOT EXISTS. Execution
@@ -23,7 +24,8 @@ type CreateTable struct {
 // Drop drops tables and schemas atomically.
 type Drop struct {
 	Spec catalog.DropRequest
-	// Altered lists tables to change before the drop, because their row security policies lose roles.
+	// Altered lists the tables whose row security policies name a role that must be removed from them. They are
+	// changed before the drop.
 	Altered []catalog.TableChange
 	// Reduced lists tables that lose columns or other parts before the drop. A table that loses its primary key is
 	// rewritten.
@@ -63,15 +65,16 @@ type Truncate struct {
 
 // AlterTable replaces a table's descriptor.
 type AlterTable struct {
-	// Atomic means that the statement must run in a transaction. This is needed if an index or constraint build may
-	// fail and undoing the build would not undo the statement's other changes, or if the statement may have to wait
-	// for a name.
+	// Atomic means that the statement must run in a transaction. One case is an index or constraint build that may
+	// fail, if undoing the build would leave the statement's other changes in place. Another is a rename, which may
+	// have to wait until the new name is free.
 	Atomic bool
 	Spec   catalog.TableChange
-	// Drop runs first. It drops the views that depend on a dropped column and updates the comments that follow a
-	// rename.
+	// Drop is executed before the table is changed. It drops the views that depend on a dropped column, and updates
+	// the comments on renamed objects.
 	Drop catalog.DropRequest
-	// Altered lists tables that first lose foreign keys or defaults whose dependencies are being dropped.
+	// Altered lists the tables that lose foreign keys or defaults because these depend on something that is being
+	// dropped. They are changed before this table.
 	Altered []catalog.TableChange
 	// PlanRewrite plans the table rewrite that converts the existing rows to the new descriptor t. The plan is an
 	// UPDATE or, if Spec.Rekeyed is set, an INSERT from the old table. PlanRewrite is nil if the rows do not
@@ -79,8 +82,8 @@ type AlterTable struct {
 	PlanRewrite func(ctx context.Context, t, old *catalog.Table) (*Plan, error)
 	// Validate lists foreign keys to mark as valid after checking that every row has its referenced row.
 	Validate []object.OID
-	// Recheck lists foreign keys from or to the table whose column values the rewrite changes. For a NOT VALID key,
-	// only the transaction's deferred checks are run.
+	// Recheck lists the foreign keys, from or to the table, that must be validated again because the rewrite changes
+	// the values in their columns. For a NOT VALID key, only the transaction's deferred checks are run.
 	Recheck []object.OID
 	// Definitions are changed after the table.
 	Definitions catalog.DefinitionChange

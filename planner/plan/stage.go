@@ -33,16 +33,16 @@ type Scan struct {
 	// Order is set if each partition returns its rows sorted by these columns and the coordinator must merge the
 	// streams. It is never set for a point lookup, whose few rows are sorted by a later stage.
 	Order []command.SortKey
-	// Limit, if not nil, means that at most limit plus offset rows are needed from each partition. If Order is nil,
-	// that is also the most needed in total.
+	// Limit, if not nil, means that each partition needs to return at most offset + count rows. If Order is nil,
+	// that many rows from all partitions together are enough.
 	Limit *Limit
 	// Lock, if not nil, locks the returned objects, as for FOR UPDATE or FOR SHARE. Program then has neither
 	// aggregates nor DISTINCT.
 	Lock *Lock
 	// LockedBy, if not nil, is the stage that rereads and locks the objects on behalf of this scan.
 	LockedBy *LockRows
-	// Provisional means that only the objects that LockedBy returns join the transaction's read set. SKIP LOCKED
-	// reveals nothing about the others.
+	// Provisional means that the scan's reads are not added to the transaction's read set, except for the objects
+	// that LockedBy returns. This is safe because SKIP LOCKED reveals nothing about the other objects.
 	Provisional bool
 	// Joined lists the tables of PushdownExpr.Joins. Their columns and system columns follow those of Table in the row.
 	Joined []*catalog.Table

@@ -32,8 +32,8 @@ func (k SubqueryKind) String() string {
 type Subquery struct {
 	Kind  SubqueryKind
 	Stage Stage // nil if no expression refers to it any more
-	// Params are the parameters that receive the expression's arguments, in order. Stage reads the first Outer of
-	// them. Only Test reads the others, such as x in x IN (SELECT ...).
+	// Params are the parameters that receive the expression's arguments, in order. Params[:Outer] are the outer
+	// references that Stage reads. The rest are read only by Test, such as x in x IN (SELECT ...).
 	Params []int
 	Outer  int
 	// Deterministic means that the same arguments always produce the same value.

@@ -27,9 +27,9 @@ type Key struct {
 	Params   string // the declared parameter types, encoded by ParamsKey
 	Settings Settings
 	Cursor   bool // true for DECLARE, whose rows carry their source keys
-	// Security is plan.Plan.SecurityKey if the plan uses row-level security. The entry with an empty Security field
-	// may hold a plan for any role. That plan identifies the statement's tables, from which the session computes
-	// its own security key.
+	// Security is plan.Plan.SecurityKey if the plan uses row-level security. A session first looks up the key with
+	// Security empty, and may find a plan that was built for another role. It then computes its own security key
+	// from that plan's tables and looks again.
 	Security string
 }
 

@@ -59,11 +59,13 @@ func Has(source *pgcatalog.Source, names Resolver, function string, given []datu
 	return datum.NewBool(has), err
 }
 
-// fixedPrivilege is the only privilege on a kind of object that GRANT does not support.
+// fixedPrivilege describes a kind of object that GRANT does not support. Such objects have a single privilege, and
+// the roles that hold it cannot be changed.
 type fixedPrivilege struct {
 	name   string
 	public bool // every role has it; otherwise only superusers do
-	// find reports whether an object has the given OID or name. It fails if none has the name.
+	// find reports whether the object with the given OID or name exists. An unknown OID yields false, whereas an
+	// unknown name is an error.
 	find func(*pgcatalog.Source, datum.Datum) (bool, error)
 }
 

@@ -215,8 +215,8 @@ func (c *Cache) store(t object.OID, s *Table) (gone []object.OID) {
 	return gone
 }
 
-// leastRecentlyUsed returns the least recently used table, ignoring the table but and any tables that are being
-// sampled. The caller holds mu.
+// leastRecentlyUsed returns the least recently used table. It skips the table whose OID is passed in, and any tables
+// that are being sampled. The caller holds mu.
 func (c *Cache) leastRecentlyUsed(but object.OID) (oldest object.OID, found bool) {
 	for id, known := range c.tables {
 		if id != but && !known.sampling && (!found || known.lastUsed < c.tables[oldest].lastUsed) {

@@ -71,8 +71,9 @@ type Sample struct {
 	Whole bool // the sample contains every row of the table
 }
 
-// Compute computes statistics from a sample of a table with count rows and the given number of columns. It calls
-// alive periodically and stops if that returns an error.
+// Compute computes a table's statistics from a sample. The count and columns arguments are the number of rows and of
+// columns in the whole table. Compute calls the alive callback periodically, and stops if the callback returns an
+// error.
 func Compute(s Sample, count float64, columns int, alive func() error) (*Table, error) {
 	t := &Table{Count: count, Columns: make([]Column, columns)}
 	total := 0

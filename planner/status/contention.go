@@ -14,9 +14,9 @@ const (
 	AccessExclusive = "ACCESS EXCLUSIVE"
 )
 
-// lockNames maps ssmr's lock modes to the names in pg_locks. table is for a lock on a whole table, intention is for
-// the table lock implied by a granted row lock, and row is for a row lock that is being waited for. Locks that are
-// held only during a commit are omitted.
+// lockNames maps ssmr's lock modes to the mode names in pg_locks. Each mode has up to three names: the table field
+// names a lock on a whole table, the intention field names the table lock that a granted row lock implies, and the
+// row field names a row lock that is being waited for. Locks that are held only during a commit are omitted.
 var lockNames = map[string]struct{ table, intention, row string }{
 	AccessShare:                     {table: "AccessShareLock"},
 	AccessExclusive:                 {table: "AccessExclusiveLock"},

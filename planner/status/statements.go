@@ -5,7 +5,8 @@ import (
 	"github.com/ssmr/ssmr/planner/pgcatalog"
 )
 
-// StatementRows returns the rows of ssmr.statements, with queries hidden if the session may not see them.
+// StatementRows returns the rows of ssmr.statements. It hides a statement's text and query ID unless the session may
+// monitor the role that ran the statement.
 func StatementRows(in *pgcatalog.Source) (out [][]datum.Datum) {
 	databases := in.DatabaseNames()
 	for _, st := range in.Statements() {

@@ -121,8 +121,8 @@ type Transaction struct {
 type Lock struct {
 	Partition object.PartitionID `json:"partition"` // 0 for a table-level lock, which nodes hold
 	Table     object.TableID     `json:"table"`
-	// Span is the locked key range. It is a single object if End is empty, and the whole table if Start is empty
-	// too.
+	// Span is the locked key range. If End is empty, the lock covers the single object at Start. If both Start and
+	// End are empty, it covers the whole table.
 	Span command.Span `json:"span"`
 	Mode string       `json:"mode"`
 	// Transaction holds or awaits the lock. It is zero if the waiter is a command outside any transaction.

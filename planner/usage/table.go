@@ -51,8 +51,9 @@ type statementEntry struct {
 		mu   sync.Mutex // guards sums
 		sums Totals
 	}
-	// weight is the entry's decayed call count; entries with the lowest weight are evicted first. It covers the
-	// first callsAtLastEviction calls. Table.mu guards both fields.
+	// weight is the entry's decayed call count as of the last eviction; entries with the lowest weight are evicted
+	// first. callsAtLastEviction is the number of calls that are already included in weight. Table.mu guards both
+	// fields.
 	weight              float64
 	callsAtLastEviction int64
 }

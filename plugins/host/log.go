@@ -12,8 +12,8 @@ import (
 	"github.com/hashicorp/go-hclog"
 )
 
-// goPluginLoggerName is the logger name of go-plugin's own messages. Lines from a plugin have a longer name that
-// starts with it.
+// goPluginLoggerName is the logger name of go-plugin's own messages. Lines that a plugin prints arrive under a
+// longer logger name, which has this one as a prefix.
 const goPluginLoggerName = "plugin"
 
 // newPluginLog returns a logger for go-plugin that forwards the plugin's standard error, and go-plugin's own

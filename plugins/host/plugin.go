@@ -125,8 +125,8 @@ func (p *Plugin) Status() Status {
 	return s
 }
 
-// TableCapabilities is a plugin's response to Configure: the optional features that it uses for a table whose
-// options it accepts.
+// TableCapabilities is a plugin's response to a successful Configure call. It lists the optional features that the
+// plugin uses for the table.
 type TableCapabilities struct {
 	// ReplaceColumns lists the columns whose update triggers a call to Replace.
 	ReplaceColumns []string
@@ -206,8 +206,8 @@ type PlaceRequest struct {
 	Options  placement.Options // the table's options
 	Batch    *placement.Batch
 	Relocate bool // call Replace for updated objects instead of Place
-	// Columns lists, in ascending order, the indexes of the columns to send. These are the columns that Process
-	// declared that it reads. nil means all columns.
+	// Columns lists, in ascending order, the indexes of the columns to send, or is nil to send all columns. The list
+	// comes from the ReadColumns that the plugin process declared (see the Process field).
 	Columns []int
 	// Process is the plugin process that the request was prepared for. 0 means any process.
 	Process ProcessID

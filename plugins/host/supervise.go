@@ -130,7 +130,8 @@ func (p *Plugin) start(spec Spec) (*pluginProcess, error) {
 	return p.host.start(ctx, spec, p.log)
 }
 
-// install makes proc the current process. It returns false if the current process is no longer old.
+// install replaces the current process with proc, provided that the current process is still the one passed as old.
+// It reports whether it did so.
 func (p *Plugin) install(old, proc *pluginProcess) bool {
 	if !p.proc.CompareAndSwap(old, proc) {
 		return false

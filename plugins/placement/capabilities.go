@@ -33,8 +33,8 @@ type Objectwise interface {
 // Neighbor is an optional interface of a Policy that places objects according to the locations of related placement
 // groups.
 type Neighbor interface {
-	// Near declares which placement groups are related to an object of the table. The server reports their
-	// partitions in Object.Near, in the same order.
+	// Near declares which placement groups are related to an object of the table. The server reports the partitions
+	// of those groups in Object.Near, in the order of the returned list.
 	Near(table Table) []Near
 }
 
@@ -49,8 +49,8 @@ type Near struct {
 // Rebalancer is an optional interface of a Policy that moves placement groups according to their traffic.
 type Rebalancer interface {
 	// Rebalance is called every few seconds, on one node, with the busiest placement groups. It returns the moves
-	// that it wants, most important first, because the table's move budget (move_limit, move_bytes_limit,
-	// move_cooldown) may not allow all of them.
+	// that the policy requests. List the most important moves first, because the table's move budget (move_limit,
+	// move_bytes_limit, move_cooldown) may not allow all of them.
 	Rebalance(ctx context.Context, balance *Balance) ([]Move, error)
 }
 

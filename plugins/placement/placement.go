@@ -77,8 +77,8 @@ func (t *Table) InKey(name string) bool {
 	return false
 }
 
-// Batch is the input of one Place call. Its objects all belong to one table. They are created by one statement or
-// by a few concurrent statements, or are being re-evaluated by MOVE <table> TO POLICY.
+// Batch is the input of one Place call. Its objects all belong to one table. They are either new objects from one
+// statement or a few concurrent statements, or existing objects that MOVE <table> TO POLICY is re-evaluating.
 //
 // A batch shares data with other batches. A policy may reorder or truncate the batch's slices, but must not modify
 // the table's columns or the partitions' labels.
@@ -86,8 +86,8 @@ type Batch struct {
 	Table *Table
 	// Objects lists the objects to place. An object is new if its Current is 0.
 	Objects []Object
-	// DryRun is true if the call comes from EXPLAIN and nothing will be stored. The effect of the earlier
-	// placements of the dry run is already included in Partitions.
+	// DryRun is true if the call comes from EXPLAIN and nothing will be stored. The sizes in Partitions are then
+	// adjusted as if the placements from earlier calls of the same dry run had been applied.
 	DryRun bool
 	// Partitions lists all partitions in ascending order of ID. It is never empty.
 	Partitions []Partition
@@ -96,8 +96,9 @@ type Batch struct {
 	Hint string
 }
 
-// Object is a row to place. If the table uses placement groups, the row represents its whole group. It is then
-// either the first row of a new group, or an existing row of a group that is in partition Current.
+// Object is a row to place. If the table uses placement groups, the row stands for its whole group: it is the first
+// row of the group if the group is new, and otherwise a row of the existing group, whose partition is in the Current
+// field.
 type Object struct {
 	// Values holds one value for each column of Batch.Table, in the same order. If the policy is a Reader, the
 	// columns that it did not name are NULL.

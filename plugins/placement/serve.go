@@ -60,12 +60,13 @@ func Serve(policy Policy) {
 	})
 }
 
-// pluginGCPercent is the default GOGC of a plugin. It costs a few megabytes and cuts the number of collections to a
-// fifth.
+// pluginGCPercent is the default GOGC of a plugin. Compared with Go's default of 100, it uses a few more megabytes
+// and runs a fifth as many garbage collections.
 const pluginGCPercent = 500
 
-// tuneRuntime configures the Go runtime for short requests on a machine whose CPUs the server needs. With
-// GOMAXPROCS=1 a request is handled without waking other threads, which would cost more than most requests do.
+// tuneRuntime configures the Go runtime for a plugin, which handles short requests and shares the machine's CPUs
+// with the server. It defaults GOMAXPROCS to 1, so that a request is handled without waking other threads. Waking a
+// thread costs more than most requests do.
 func tuneRuntime() {
 	if os.Getenv("GOMAXPROCS") == "" {
 		runtime.GOMAXPROCS(1)
@@ -281,7 +282,8 @@ func (s *policyServer) policyForRequest(options map[string]string, table Table) 
 	return policy, nil
 }
 
-// callPolicy runs ask (Place or Replace) on the batch and converts the result to a gRPC response.
+// callPolicy calls the given function, which invokes the policy's Place or Replace method on the batch, and converts
+// the result to a gRPC response.
 func callPolicy(ctx context.Context, policy Policy, batch *Batch, ask func(Policy, context.Context, *Batch) ([]Placement, error)) (*placementpb.PlaceResponse, error) {
 	if n, ok := policy.(Neighbor); ok { // pad Near: the server may not know yet that the policy needs it
 		for i, wants := 0, len(n.Near(*batch.Table)); i < len(batch.Objects); i++ {

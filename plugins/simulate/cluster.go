@@ -52,7 +52,7 @@ type placementUnit struct {
 	name           string
 	partition      uint32
 	objects, bytes int64
-	// Only for a placement group: its table, its key and its command rate.
+	// The following fields are set only for a placement group. They hold its table, its key and its command rate.
 	table *simulatedTable
 	key   []string
 	rate  decayingRate

@@ -37,8 +37,8 @@ type simulatedPolicy interface {
 
 // tablePolicy is a policy that has been configured for one table.
 type tablePolicy struct {
-	// static is true if objects are placed by hashing the key columns listed in columns (the whole key if it is
-	// empty). place is then never called.
+	// static is true if objects are placed by hashing key columns, in which case the place function is never called.
+	// The columns field names the hashed columns; if it is empty, the whole key is hashed.
 	static  bool
 	columns []string
 	place   func(context.Context, *placement.Batch) ([]placement.Placement, error)

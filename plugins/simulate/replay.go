@@ -71,8 +71,8 @@ func (w *simulatedCluster) drop(name string) {
 	}
 }
 
-// singleObjectKey returns the key of the accessed object if the access covers exactly one object. That includes a
-// range that fixes the whole key.
+// singleObjectKey returns the key of the accessed object, and reports whether the access covers exactly one object.
+// A range access also covers one object if its prefix includes every key column.
 func singleObjectKey(t *simulatedTable, touch *trace.AccessRecord) ([]string, bool) {
 	if touch.Key != nil {
 		return touch.Key, true
@@ -120,8 +120,8 @@ func (q *placementRequest) add(key []string, name string, o placement.Object) {
 	q.keys, q.names, q.objects = append(q.keys, key), append(q.names, name), append(q.objects, o)
 }
 
-// place assigns partitions to the objects that a command creates, and to pre-existing objects that it is the first
-// to touch.
+// place assigns partitions to the objects that a command creates. It also places objects that existed before the
+// trace began, when a command first touches them.
 func (w *simulatedCluster) place(ctx context.Context, l *trace.Line) error {
 	var created, met placementRequests
 	creates, asked := make(map[string]bool), make(map[string]bool)
@@ -170,7 +170,8 @@ func (w *simulatedCluster) place(ctx context.Context, l *trace.Line) error {
 	return nil
 }
 
-// addObjects adds the objects that a command creates, or is the first to touch, to their placement units.
+// addObjects adds objects to their placement units. It handles the objects that the command creates, and those that
+// no earlier command has touched.
 func (w *simulatedCluster) addObjects(l *trace.Line) {
 	for _, creating := range []bool{true, false} {
 		for i := range l.Touches {
@@ -238,8 +239,8 @@ func (w *simulatedCluster) placeUnits(ctx context.Context, q *placementRequest, 
 // maxObjectsPerCall is the most objects that a real database sends in one call.
 const maxObjectsPerCall = 4096
 
-// callPolicy calls f (Place or Replace) in batches of at most maxObjectsPerCall. counted is true if a real database
-// would also make these calls, so that they belong in the statistics.
+// callPolicy calls f (Place or Replace) in batches of at most maxObjectsPerCall. The calls are added to the
+// statistics only if the counted argument is true, which means that a real database would also make them.
 func (w *simulatedCluster) callPolicy(ctx context.Context, f func(context.Context, *placement.Batch) ([]placement.Placement, error), g *placementRequest, counted bool) ([]placement.Placement, error) {
 	batch := &placement.Batch{Table: &g.table.Table, Partitions: slices.Clone(w.partitions)}
 	for i := range batch.Partitions {

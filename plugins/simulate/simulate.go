@@ -22,8 +22,8 @@ type Config struct {
 	Candidate PolicyChoice
 	// Baseline is the policy to compare with. If it is nil, the policies recorded in the trace are used.
 	Baseline *PolicyChoice
-	// Tables names the tables that the two policies place; other tables keep their recorded policies. If it is
-	// empty, they place all tables.
+	// Tables names the tables on which the candidate and the baseline policy are compared; other tables keep their
+	// recorded policies. If it is empty, the policies are compared on all tables.
 	Tables []string
 	// Partitions is the number of partitions to simulate. 0 means the number in the trace.
 	Partitions int
@@ -115,8 +115,8 @@ func newSimulatedCluster(choose policySelector) *simulatedCluster {
 // policySelector returns the policy that places a table, and an optional note for the report.
 type policySelector func(ctx context.Context, t *trace.Table, described placement.Table) (chosen tablePolicy, p simulatedPolicy, note string, err error)
 
-// selectorFor returns a selector that places tables with policy p. A table whose options p rejects keeps its
-// recorded policy, unless Config.Tables names it explicitly.
+// selectorFor returns a selector that places tables with policy p. If p rejects a table's options, the table keeps
+// its recorded policy. The rejection is an error instead if Config.Tables names the table explicitly.
 func (r *replayer) selectorFor(c PolicyChoice, p simulatedPolicy, candidate bool) policySelector {
 	return func(ctx context.Context, t *trace.Table, described placement.Table) (tablePolicy, simulatedPolicy, string, error) {
 		if len(r.cfg.Tables) > 0 && !slices.Contains(r.cfg.Tables, t.Name) {
@@ -148,9 +148,9 @@ func (r *replayer) selectorFor(c PolicyChoice, p simulatedPolicy, candidate bool
 	}
 }
 
-// selectRecorded is the selector that uses the policy recorded in the trace. A trace does not contain plugins, so a
-// table that was placed by one is simulated with the hash policy. That is an error if the table is part of the
-// comparison.
+// selectRecorded is the selector that uses the policy recorded in the trace. A trace does not contain plugin
+// executables, so if the recorded policy is a plugin, the hash policy is used instead. If the table is part of the
+// comparison, selectRecorded returns an error rather than substituting a policy.
 func (r *replayer) selectRecorded(ctx context.Context, t *trace.Table, described placement.Table) (tablePolicy, simulatedPolicy, string, error) {
 	name, options, note := t.Placement.Policy, placement.Options(t.Placement.Options), ""
 	if t.Placement.Program {

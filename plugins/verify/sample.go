@@ -119,9 +119,10 @@ func unusualInputs(table placement.Table) []edgeCase {
 	}
 }
 
-// ParseTable builds a table from three comma-separated lists. columns holds column definitions, such as "id bigint,
-// total numeric(12,2)". key names the primary key columns; if it is empty, the group columns or else the first
-// column are used. group names the placement group columns, and is empty for a table without placement groups.
+// ParseTable builds a table from three comma-separated lists. The columns list holds column definitions, such as "id
+// bigint, total numeric(12,2)". The group list names the placement group columns, and is empty for a table without
+// placement groups. The key list names the primary key columns. It defaults to the group list or, if that is empty
+// too, to the first column.
 func ParseTable(columns, key, group string) (placement.Table, error) {
 	table := placement.Table{Schema: "public", Name: "verify"}
 	for _, column := range splitTopLevel(columns) {

@@ -208,8 +208,8 @@ func (t *verifier) run(ctx context.Context) {
 	t.check("exits with the server", "The plugin could outlive a server that was killed.", func() (string, error) { return t.checkExitsWithServer(ctx) })
 }
 
-// check runs one check, adds its result to the report and returns whether it passed. If the plugin crashed, check
-// waits for the restart, so that the next check does not fail too.
+// check runs one check by calling try, adds the result to the report and returns whether the check passed. If the
+// plugin crashed, it waits for the restart, so that the next check does not fail too.
 func (t *verifier) check(name, consequence string, try func() (string, error)) bool {
 	c := Check{Section: t.section, Name: name, Consequence: consequence}
 	running := host.ProcessID(0)

@@ -11,8 +11,9 @@ import (
 )
 
 const (
-	// maxCallsInFlight is the number of concurrent calls beyond which small requests are queued. With 16 clients, a
-	// value of 2 lowered throughput by a fifth, because the cost is per call rather than per object.
+	// maxCallsInFlight limits the concurrent calls that carry small requests; further small requests are queued and
+	// combined. The cost is per call rather than per object, so fewer, larger calls are faster: with 16 clients, a
+	// limit of 2 lowered throughput by a fifth.
 	maxCallsInFlight = 1
 	// maxBatchObjects and maxBatchBytes limit a combined call. A request larger than an eighth of either limit is
 	// sent immediately on its own. maxQueuedRequests limits the length of the queue.
@@ -73,7 +74,8 @@ func (b requestBatcher) do(ctx context.Context, q *pluginRequest) (answer host.P
 	return answer, err
 }
 
-// newBatchFilter chooses the oldest queued request, and as many compatible ones as fit.
+// newBatchFilter returns a function that selects queued requests for one call. The function accepts the oldest
+// request, and then every compatible request that still fits within maxBatchObjects and maxBatchBytes.
 func newBatchFilter() func(*pluginRequest) bool {
 	var first *pluginRequest
 	objects, size := 0, 0

@@ -25,8 +25,8 @@ type prestartedPlugin struct {
 }
 
 // Check validates a policy that is about to be created or altered. It starts the new plugin, without stopping the
-// current one, and has it validate all tables that use the policy. The process keeps running for a while, so that
-// it can be reused once the catalog changes.
+// current one, and asks the new plugin to validate all tables that use the policy. The new process keeps running for
+// prestartedTimeout, so that it can be reused once the catalog changes.
 func (r *Registry) Check(ctx context.Context, policy catalog.PlacementPolicy) error {
 	if r.builtin[policy.Name] != nil {
 		return pgerror.New(pgerror.DuplicateObject, "placement policy %q is built in", policy.Name)

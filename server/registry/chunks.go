@@ -18,11 +18,11 @@ const (
 	maxObjectTextBytes = 64 << 20
 	// valueOverheadBytes is the memory that a value needs in addition to its text.
 	valueOverheadBytes = 24
-	// textCopies is how many times a text's size is reserved: for the text itself and for the growing message
-	// buffer.
+	// textCopies is the number of bytes of memory to reserve per byte of text. It covers the text itself and the
+	// growing message buffer.
 	textCopies = 3
-	// backgroundEncodeBytes is the amount of text from which the conversion takes milliseconds. It then runs on a
-	// separate goroutine, so that the statement can still be cancelled.
+	// backgroundEncodeBytes is the text size at which converting the rows starts to take milliseconds. Conversions
+	// of at least this size run on a separate goroutine, so that the statement can still be cancelled.
 	backgroundEncodeBytes = 256 << 10
 )
 

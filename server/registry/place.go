@@ -138,8 +138,8 @@ func (c *placementRun) callPolicy(ctx context.Context, replace bool) ([]placemen
 	return c.callPlugin(ctx, p, &about, nil)
 }
 
-// callPlugin sends the rows at the given indexes (all rows if at is nil) to the plugin, in as many calls as the
-// size limits require.
+// callPlugin sends rows of the request to the plugin, in as many calls as the size limits require. The last argument
+// lists the indexes of the rows to send; nil means all rows.
 func (c *placementRun) callPlugin(ctx context.Context, p *managedPlugin, about *pluginRequest, at []int) ([]placement.Placement, error) {
 	objects, err := c.encodeObjects(ctx, about.Columns, at)
 	if err != nil {
@@ -206,8 +206,8 @@ func splitIntoCalls(objects []placement.Object) [][]placement.Object {
 
 // timedCall makes one policy call with a deadline and records it in the statistics.
 func (c *placementRun) timedCall(ctx context.Context, f func(context.Context) ([]placement.Placement, error)) ([]placement.Placement, error) {
-	// The host enforces the deadline of the plugin call itself, and counts a timeout against the plugin. This
-	// slightly longer deadline covers requests that are queued in the batcher.
+	// The plugin host enforces CallTimeout on the call itself, and counts a timeout as a failure of the plugin. The
+	// deadline here is slightly longer, so that it only ends requests that were also queued in the batcher.
 	limit := c.r.cfg.CallTimeout
 	limited, cancel := context.WithTimeout(ctx, limit+limit/4)
 	defer cancel()
@@ -290,8 +290,9 @@ func (c *placementRun) bytes(i int) int64 {
 	return c.request.Bytes[i]
 }
 
-// finish records which policy made the decision. If any placement was not used, it also sets the client's warning,
-// updates the statistics and logs the failure.
+// finish records which policy placed the objects: the table's policy, or its fallback if that placed all of them. If
+// the table's policy was not followed for some object, finish also sets the client's warning, updates the statistics
+// and logs the failure.
 func (c *placementRun) finish() {
 	c.out.Version = c.version
 	if c.invalidPartition {

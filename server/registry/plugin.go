@@ -149,8 +149,9 @@ func (p *managedPlugin) reconcile() error {
 	return err
 }
 
-// awaitReady waits for the first attempt to start the wanted definition. If that failed, it returns the error
-// together with the previous plugin, which is nil if none is running.
+// awaitReady waits until one attempt has been made to start the definition in p.wanted, and returns the running
+// plugin. If the attempt failed, it returns the error together with the previous plugin, which is nil if none is
+// running.
 func (p *managedPlugin) awaitReady(ctx context.Context) (*host.Plugin, error) {
 	p.neededOnce.Do(func() { close(p.needed) })
 	p.mu.Lock()
@@ -170,7 +171,8 @@ func (p *managedPlugin) awaitReady(ctx context.Context) (*host.Plugin, error) {
 	return p.plugin, p.err
 }
 
-// current returns the running plugin, or an error if there is none. It waits only if the plugin is started lazily.
+// current returns the running plugin, or an error if there is none. It does not block, except that with
+// Config.LazyStart it waits up to Config.CallTimeout for the plugin's first start.
 func (p *managedPlugin) current(ctx context.Context) (*host.Plugin, error) {
 	p.mu.Lock()
 	plugin, err := p.plugin, p.err

@@ -26,8 +26,8 @@ type policyStats struct {
 	lastInvalidPlacement string // message and time of the last unusable placement
 }
 
-// recordFailure records why a policy was not followed. silent is true if the call failed, and false if it returned
-// an unusable placement.
+// recordFailure records why a policy was not followed. The silent argument is true if the call to the policy failed,
+// and false if the call succeeded but returned an unusable placement.
 func (t *policyStats) recordFailure(now time.Time, silent bool, why string) {
 	t.logging.Lock()
 	defer t.logging.Unlock()

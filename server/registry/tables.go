@@ -86,8 +86,8 @@ func (r *Registry) builtinPlacement(policy placement.Policy, t *catalog.Table, o
 // Builtin reports whether the name belongs to a built-in policy.
 func (r *Registry) Builtin(policy string) bool { return r.builtin[policy] != nil }
 
-// Fallback returns an error unless the policy can serve as the table's fallback. A fallback must be built in, and
-// must be static without any options.
+// Fallback returns an error unless the policy can serve as the table's fallback. A fallback must be a built-in
+// policy that yields static placement when it is given no options.
 func (r *Registry) Fallback(t *catalog.Table, policy string) error {
 	if b := r.builtin[policy]; b != nil {
 		if placed, err := r.builtinPlacement(b.policy, t, nil); err == nil && placed.Static {
@@ -122,8 +122,8 @@ func (r *Registry) validateWithPlugin(ctx context.Context, t *catalog.Table, pol
 	return nil
 }
 
-// columnsOf resolves column names to indexes. For no names it returns an empty slice rather than nil, which would
-// mean all columns.
+// columnsOf resolves column names to indexes. If there are no names, it returns an empty, non-nil slice, because a
+// nil slice means all columns.
 func columnsOf(t *catalog.Table, names []string) ([]int, error) {
 	out := make([]int, 0, len(names))
 	for _, name := range names {
@@ -331,8 +331,8 @@ func (r *Registry) describeTable(t *catalog.Table) placement.Table {
 	return out
 }
 
-// describeObjects converts the rows of a request to the objects that policies receive. columns lists the column
-// indexes to include, in ascending order, and at lists the row indexes. For both, nil means all.
+// describeObjects converts the rows of a request to the objects that policies receive. The two index lists select
+// the columns, in ascending order, and the rows to include. A nil list selects all columns or all rows.
 func describeObjects(r *routing.PlacementRequest, columns, at []int) []placement.Object {
 	if columns == nil {
 		columns = allIndexes(len(r.Table.Columns))

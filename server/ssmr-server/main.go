@@ -36,7 +36,8 @@ func main() {
 	}
 	code := run(os.Args[1:], os.Environ(), os.Stdout, os.Stderr)
 	if code == exitRestart {
-		// A failed store cannot be closed, so only a new process image releases its files and goroutines.
+		// Restart by executing the program again. A failed store cannot be closed, so only a new process image
+		// releases its files and goroutines.
 		program, err := os.Executable()
 		if err == nil {
 			err = syscall.Exec(program, os.Args, os.Environ())

@@ -160,8 +160,8 @@ To record a workload, start the server with --trace-file.`,
 	return cmd
 }
 
-// addPluginProcessFlags defines the flags that control how a plugin process is run. After the
-// flags are parsed, logger returns the logger for the plugin's output, or nil to discard it.
+// addPluginProcessFlags defines the flags that control how a plugin process is run. Call the returned function after
+// the flags are parsed. It returns the logger for the plugin's output, or nil if the output should be discarded.
 func addPluginProcessFlags(cmd *cobra.Command, deadline *time.Duration, plainText *bool, env *[]string) (logger func() *slog.Logger) {
 	flags := cmd.Flags()
 	flags.DurationVar(deadline, "deadline", 50*time.Millisecond, "timeout of one call to a plugin")

@@ -14,8 +14,9 @@ const (
 	sampleInterval = 20 * time.Millisecond
 	// maxSchedulingDelay is the wakeup delay above which the processors count as saturated.
 	maxSchedulingDelay = 3 * time.Millisecond
-	// longRun is the average time per goroutine run above which CPU-bound work is assumed. A key
-	// lookup runs for about 30 µs, and a read of 100 rows for up to 400 µs on a slow machine.
+	// longRun is the threshold for detecting CPU-bound work: such work is assumed if goroutines run longer than
+	// this, on average, each time they are scheduled. For comparison, a key lookup runs for about 30 µs, and a read
+	// of 100 rows for up to 400 µs on a slow machine.
 	longRun = 500 * time.Microsecond
 	// minCPUTime is the CPU time that a sample must cover for its average to be meaningful.
 	minCPUTime = 2 * time.Millisecond
@@ -68,8 +69,8 @@ func shareProcessors(ctx context.Context) {
 	}
 }
 
-// addedThreads is the amount by which GOMAXPROCS exceeds its default. At 0, the runtime tracks
-// changes of the container's CPU limit again.
+// addedThreads is the amount by which GOMAXPROCS exceeds its default. Setting it to 0 restores the runtime's default
+// behaviour, in which GOMAXPROCS follows changes of the container's CPU limit.
 type addedThreads int
 
 func (a *addedThreads) set(n int) {

@@ -65,7 +65,7 @@ func (s *stallTracker) longestOverlap(other stall) (longest time.Duration) {
 	return longest
 }
 
-// longestNear returns the length of the longest stall that comes within one second of at.
+// longestNear returns the length of the longest stall that was in progress within one second of the given time.
 func (s *stallTracker) longestNear(at time.Time) (longest time.Duration) {
 	for _, p := range s.long {
 		if p.to.After(at.Add(-time.Second)) && p.from.Before(at.Add(time.Second)) {

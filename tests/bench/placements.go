@@ -165,7 +165,8 @@ func (p *placementBench) partitions() []int {
 const pauseBeforeRun = 2 * time.Second
 
 // compare measures the tables alternately and returns the mean result for each. Every round starts with a different
-// table. compare calls around before each measurement, and the function that around returns after it.
+// table. The around callback is called before each measurement and returns a function that is called after the
+// measurement.
 func (p *placementBench) compare(tables []string, measure func(at int) (result, error), around func(at int) (after func())) []result {
 	rounds := make([][]result, len(tables))
 	for round := range p.options.rounds {

@@ -6,10 +6,10 @@ import (
 	"strings"
 )
 
-// insertPlacements lists the placements that the insert benchmark compares. The built-in list policy needs a round
-// trip to the oracle but no plugin call. The difference between hash and list is therefore that round trip, and the
-// difference between list and home is the plugin call. In the last table, all rows of a statement belong to one
-// tenant and thus to one partition.
+// insertPlacements lists the placements that the insert benchmark compares. The built-in "list" policy needs a round
+// trip to the oracle but no plugin call. The difference between insert_hash and insert_list is therefore the cost of
+// that round trip, and the difference between insert_list and insert_home is the cost of the plugin call. In
+// insert_tenant, all rows of a statement belong to one tenant and thus to one partition.
 var insertPlacements = []struct {
 	table, policy, with string
 	tenant              bool

@@ -25,13 +25,13 @@ var scanTable = []string{
 const (
 	emptyCopy = "DROP TABLE IF EXISTS bench_copy; CREATE TABLE bench_copy " + scanColumns
 	insertAll = "INSERT INTO bench_copy SELECT * FROM bench_scan"
-	// readCopy blocks until the partitions have applied the bulk load, which they do after the INSERT is
-	// acknowledged.
+	// readCopy is a query that blocks until the partitions have applied the bulk load, which happens only after the
+	// INSERT has been acknowledged.
 	readCopy = "SELECT id FROM bench_copy WHERE id IN (499997, 499998, 499999, 500000)"
 )
 
-// scans lists the statements to time. The before statement is not measured. The behind statement runs afterwards
-// and counts only toward CPU time.
+// scans lists the statements to time. Only the statement in the sql field is timed. The one in the before field runs
+// first and is not measured. The one in the behind field runs last and counts only toward CPU time.
 var scans = []struct{ name, before, sql, behind string }{
 	{name: "count", sql: "SELECT count(*) FROM bench_scan"},
 	{name: "first 10", sql: "SELECT * FROM bench_scan ORDER BY n LIMIT 10"},

@@ -86,8 +86,9 @@ type clientSite struct {
 	tenants []int
 }
 
-// sites assigns each tenant's clients to a node. Hash placement spreads a tenant over all partitions, so with near
-// set it uses the same assignment as column placement.
+// sites assigns each tenant's clients to a node. If near is false, all clients use the same node. If it is true, the
+// node is chosen by the tenant's partition. Hash placement spreads a tenant over all partitions, so the hash-placed
+// table borrows the assignment of the column-placed table.
 func (p *placementBench) sites(table string, near bool) []clientSite {
 	if !near {
 		all := make([]int, tenantCount)
@@ -168,7 +169,8 @@ func chooseTenantObjects(tenants []int) string {
 	return b.String()
 }
 
-// pick returns a pgbench expression that evaluates to list[:i - first]. The list must be sorted.
+// pick returns a pgbench expression that evaluates to the element of list whose index is i-first, where i is the
+// pgbench variable :i. The list must be sorted.
 func pick(list []int, first int) string {
 	if list[len(list)-1]-list[0] == len(list)-1 { // the values are consecutive
 		return fmt.Sprintf(":i + %d", list[0]-first)

@@ -77,8 +77,8 @@ type writeInfo struct {
 // keyAccess summarises the operations of one visible transaction on one key.
 type keyAccess struct {
 	transaction int32
-	// external is true if the transaction read a state of the key that it had not written itself. The fields absent
-	// and value, or length for a list, describe that state.
+	// external is true if the transaction read a state of the key that it had not written itself. For a single
+	// value, the absent and value fields describe that state. For a list, the length field does.
 	external, absent bool
 	value            int64
 	length           int
@@ -130,7 +130,8 @@ func (c *analysis) indexOperation(i int32, o *Operation) string {
 	return ""
 }
 
-// reportAnomaly adds an anomaly to the report. The transactions are printed before the text.
+// reportAnomaly adds an anomaly to the report. When the report is printed, the listed transactions appear before the
+// anomaly's text.
 func (c *analysis) reportAnomaly(name string, transactions []int, text string) {
 	c.anomaly(Anomaly{Name: name, Transactions: transactions, Text: text})
 }

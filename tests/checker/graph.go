@@ -9,8 +9,8 @@ import (
 // edgeKinds is a bit set of edge kinds.
 type edgeKinds uint8
 
-// Edge kinds. An edge into an auxiliary node stands for an edge of the same kind to every transaction that is
-// reachable from that node through auxiliaryEdge edges.
+// Edge kinds. An edge into an auxiliary node is shorthand for many edges of the same kind: one to each transaction
+// that can be reached from the auxiliary node by following edges of kind auxiliaryEdge.
 const (
 	ww edgeKinds = 1 << iota
 	wr
@@ -21,8 +21,8 @@ const (
 	auxiliaryEdge
 )
 
-// edge records that one transaction precedes another because of a key. a is the value that the source wrote or
-// read, and b is the value that the target wrote.
+// edge records that one transaction precedes another because of a key. Field a is the value that the source wrote or
+// read, and field b is the value that the target wrote.
 type edge struct {
 	from, to int32
 	kind     edgeKinds
@@ -31,8 +31,8 @@ type edge struct {
 	a, b     int64
 }
 
-// graph is the dependency graph. Nodes numbered below transactions are transactions. The other nodes are auxiliary
-// and keep the number of edges linear.
+// graph is the dependency graph. The first g.transactions nodes represent transactions. The remaining nodes are
+// auxiliary and keep the number of edges linear.
 type graph struct {
 	transactions, nodes int32
 	edges               []edge
@@ -101,7 +101,7 @@ func (c *analysis) addRealTimeEdges() {
 }
 
 // cyclicComponents returns the strongly connected components that contain more than one transaction, considering
-// only the edge kinds in mask. The result named of maps each node to its component. This is an iterative version of
+// only the edge kinds in mask. The second result maps each node to its component. This is an iterative version of
 // Tarjan's algorithm (R. Tarjan, 1972).
 func (g *graph) cyclicComponents(mask edgeKinds) (components [][]int32, of []int32) {
 	const unseen = math.MaxInt32

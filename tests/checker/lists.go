@@ -5,8 +5,8 @@ import (
 	"slices"
 )
 
-// accessList fills in a from one transaction's operations on a list, and checks that they are consistent with each
-// other.
+// accessList fills in the keyAccess from one transaction's operations on a list, and checks that those operations
+// are consistent with each other.
 func (c *analysis) accessList(k int32, a *keyAccess, operations []Operation, order []int) {
 	var base []int64
 	for _, j := range order {

@@ -7,8 +7,8 @@ import (
 	"slices"
 )
 
-// accessValue fills in a from one transaction's operations on a single value, and checks that they are consistent
-// with each other.
+// accessValue fills in the keyAccess from one transaction's operations on a single value, and checks that those
+// operations are consistent with each other.
 func (c *analysis) accessValue(k int32, a *keyAccess, operations []Operation, order []int) {
 	known := false
 	var value int64
@@ -77,7 +77,8 @@ func (c *analysis) addValueEdges(k int32) {
 	}
 }
 
-// addEdgesFromVersion adds edges to a node from the writer and from all readers of a version.
+// addEdgesFromVersion adds an edge from the writer of version v, and from each of its readers, to the given node.
+// The last two arguments are the edge kinds to use for the writer and for the readers.
 func (c *analysis) addEdgesFromVersion(k int32, v *version, to int32, writer, reader edgeKinds) {
 	if v.writer >= 0 {
 		c.graph.add(edge{from: v.writer, to: to, kind: writer, key: k, a: v.value})
@@ -144,8 +145,8 @@ func (c *analysis) lastWrite(k, transaction int32) int64 {
 	return 0
 }
 
-// maxOverlaps limits how many versions are compared individually with one version. Only an invalid history has more
-// versions that overlap in time, and the versions that are compared are enough to show the anomaly.
+// maxOverlaps limits the edges that orderByTime adds one by one between a version and the versions that overlap it
+// in time. Only an invalid history exceeds the limit, and the edges within the limit are enough to show its anomaly.
 const maxOverlaps = 256
 
 // orderByTime adds the edges between versions that real time implies. Version a precedes version b if a writer or

@@ -62,8 +62,9 @@ func changePolicy(s *backgroundState) string {
 	return fmt.Sprintf("ALTER TABLE %s SET (placement = %s)", s.lastAltered, policies[s.rnd.IntN(len(policies))])
 }
 
-// changeIndexes returns a statement that creates an index on a random table or drops an index. A unique index is
-// either on values that are already unique or is rejected.
+// changeIndexes returns a statement that creates an index on a random table or drops an index. Its unique indexes
+// include the id column and are created only if that column is the whole primary key, so they never reject a
+// workload's writes.
 func changeIndexes(s *backgroundState) string {
 	if len(s.indexes) > 3 || len(s.indexes) > 0 && s.rnd.IntN(3) == 0 {
 		name := s.indexes[0]
@@ -121,8 +122,9 @@ func (b backgroundTask) run(stop context.Context, c *client, tables []table) {
 	}
 }
 
-// tolerateDDLError converts errors that a schema change can legitimately hit into ordinary rejections. They occur
-// if an earlier change with an unknown outcome has taken effect or is still in progress.
+// tolerateDDLError converts errors that a schema change can legitimately hit, such as a duplicate or missing column,
+// into an abandonedError. Such errors occur if an earlier change with an unknown outcome has taken effect or is
+// still in progress.
 func tolerateDDLError(err error) error {
 	pg, ok := err.(*pgconn.PgError)
 	if !ok {

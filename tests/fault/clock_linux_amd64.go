@@ -113,8 +113,8 @@ func vdso(pid int) (from, to int64, err error) {
 	return 0, 0, fmt.Errorf("process %d has no vDSO", pid)
 }
 
-// whileStopped stops the process at a moment when none of its threads is executing in the address range [from, to),
-// calls do, and resumes the process.
+// whileStopped stops the process at a moment when none of its threads is executing in the address range [from, to).
+// It then runs the callback and resumes the process.
 func whileStopped(pid int, from, to int64, do func() error) error {
 	for range 100 {
 		if err := syscall.Kill(pid, syscall.SIGSTOP); err != nil {

@@ -45,7 +45,8 @@ type node struct {
 
 	mu    sync.Mutex // guards the fields below
 	clock *clock
-	// mayExit is true if an exit of the process is not a violation, because it was killed or its disk is failing.
+	// mayExit is true if the process is expected to exit, because it was killed or its disk is failing. An exit is
+	// then not a violation.
 	mayExit bool
 }
 
@@ -224,8 +225,8 @@ func (s *testCluster) heal() {
 	}
 }
 
-// oracleLeader returns the node that leads the oracle, according to the first node that knows. It returns otherwise
-// if no node knows.
+// oracleLeader asks the nodes in turn which node leads the oracle, and returns the first answer. If no node knows,
+// it returns the node that was passed in.
 func (s *testCluster) oracleLeader(otherwise *node) *node {
 	for _, n := range s.nodes {
 		ctx, cancel := context.WithTimeout(context.Background(), 2*time.Second)

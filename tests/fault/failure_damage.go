@@ -83,8 +83,8 @@ func (s *injector) randomFile() (string, error) {
 	return paths[s.rnd.IntN(len(paths))], nil
 }
 
-// syncedBytes returns the length of the synced part of a file, in which the node can distinguish damage from a torn
-// write. The failure "torn" damages the rest.
+// syncedBytes returns the length of the synced prefix of a file. Only within that prefix can the node distinguish
+// damage from a torn write. Damage to the unsynced tail is tested separately, by tornLog.
 func syncedBytes(path string, content []byte) int {
 	points, _ := os.ReadFile(filepath.Join(filepath.Dir(path), "SYNCPOINTS"))
 	if _, rest, found := bytes.Cut(points, []byte(filepath.Base(path))); found && len(rest) >= 8 {
@@ -99,9 +99,9 @@ func rollBack(s *injector) {
 		return
 	}
 	n := s.victim
-	// The peers always notice if the copy is missing a restart. They may not notice if it is only missing the last
-	// moments of a running process. A copy of a running node is therefore restored only while the other replicas
-	// are up to date.
+	// The copy is taken either from a killed node or from a running one. A copy of a killed node lacks the restart
+	// that follows, which the peers always notice. A copy of a running node may lack only the latest writes, which
+	// they may not notice. It is therefore restored only while the other replicas are up to date.
 	running := s.rnd.IntN(2) == 0
 	if running {
 		n.Stop()
@@ -150,11 +150,11 @@ func directoryID(dir string) (id string) {
 	return id
 }
 
-// damageVictim stops the victim, calls damage, restarts the victim and waits until it is repaired.
+// damageVictim stops the victim, runs the damage callback, restarts the victim and waits until it is repaired.
 //
-// If unsafeVote is true, it first arranges the situation in which a vote by the victim would lose writes: a second
-// node lags, and all up-to-date nodes stay down while the victim and the lagging node run. Otherwise the other
-// replicas are up to date.
+// If unsafeVote is true, it arranges that a vote by the victim would lose writes. It kills other nodes early so that
+// they lag, and then runs only the victim and the lagging nodes for a while, with all up-to-date nodes down. If
+// unsafeVote is false, the other replicas are up to date.
 func (s *injector) damageVictim(unsafeVote bool, damage func() error) {
 	if !s.awaitRepaired() {
 		return

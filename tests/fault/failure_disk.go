@@ -55,7 +55,7 @@ func (n *node) logSize() int64 {
 	return info.Size()
 }
 
-// loggedSince reports whether the node's log file contains the given text after the byte offset since.
+// loggedSince reports whether the node's log file contains the given text after the given byte offset.
 func (n *node) loggedSince(since int64, what string) bool {
 	text, err := os.ReadFile(n.LogFile())
 	return err == nil && int64(len(text)) > since && bytes.Contains(text[since:], []byte(what))

@@ -46,7 +46,7 @@ func newNetwork(names []string) *network {
 	return n
 }
 
-// serve accepts connections on l and forwards them to the node named to, which listens at address.
+// serve accepts connections on l and forwards them to the node with the given name and address.
 func (n *network) serve(l net.Listener, to, address string) {
 	n.running.Go(func() {
 		defer context.AfterFunc(n.ctx, func() { _ = l.Close() })()

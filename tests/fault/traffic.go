@@ -40,12 +40,12 @@ type workloadEnv struct {
 type table struct {
 	name string
 	key  func(*rand.Rand) int64 // returns a random key or placement group key in use
-	// grouped is true if the table uses placement groups. They are keyed by the column that group names, or by id
-	// if group is empty.
+	// grouped is true if the table uses placement groups. The group field names the column that identifies a
+	// placement group; if the field is empty, that column is id.
 	grouped bool
 	group   string
-	// indexed is a column that the workload writes and on which background tasks create indexes. If it is empty, id
-	// is used.
+	// indexed names the column on which background tasks create indexes. It should be a column that the workload
+	// writes. If the field is empty, the id column is used.
 	indexed string
 	// compositeKey is true if the primary key has more columns than id.
 	compositeKey bool

@@ -15,8 +15,8 @@ import (
 const (
 	bankAccounts = 12
 	bankBalance  = 100 // initial balance of each account
-	// One in bankSlow READ COMMITTED transfers holds a lock for bankPause, which is longer than a move waits for a
-	// lock.
+	// One in every bankSlow transfers under READ COMMITTED is slow: it holds a lock for bankPause, which is longer
+	// than a move waits for a lock.
 	bankSlow  = 25
 	bankPause = 400 * time.Millisecond
 )
@@ -123,8 +123,8 @@ func (t *bankTransfer) readThenWrite(ctx context.Context, o *operation, lock str
 	})
 }
 
-// relativeUpdates adds to both balances without reading them, always in order of account ID. It sleeps for pause
-// after each update.
+// relativeUpdates adds to both balances without reading them, always in order of account ID. After each update, it
+// sleeps for the given duration.
 func (t *bankTransfer) relativeUpdates(ctx context.Context, o *operation, begin string, pause time.Duration) error {
 	return o.transaction(ctx, begin, func() error {
 		changes := [][2]int64{{t.from, -t.amount}, {t.to, t.amount}}
@@ -141,7 +141,8 @@ func (t *bankTransfer) relativeUpdates(ctx context.Context, o *operation, begin 
 	})
 }
 
-// read reads all accounts with the method that choice selects, and appends the result to into.
+// read reads all accounts, using the method that the choice argument selects, and appends the result to the given
+// slice.
 func (b *bankTraffic) read(c *client, choice int, into *[]bankRead) error {
 	r := bankRead{balances: make(map[int64]int64), how: [...]string{
 		"a scan", "keys", "a transaction", "a transaction that writes", "a statement of a READ COMMITTED transaction",

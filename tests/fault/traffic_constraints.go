@@ -16,10 +16,10 @@ const (
 	constraintLabels = 30 // also the number of owner names
 )
 
-// constraintTraffic exercises constraints on two tables. Each thing has a foreign key to its owner and lives in
-// that owner's placement group. Things have unique labels, enforced by two indexes, one of which is local to the
-// placement group. Every read must satisfy the constraints, and a client whose write is rejected must be able to
-// see the cause.
+// constraintTraffic exercises constraints on a table of owners and a table of things. Each thing has a foreign key
+// to its owner and lives in that owner's placement group. Things have unique labels, enforced by two indexes, one of
+// which is local to the placement group. Every read must satisfy the constraints, and a client whose write is
+// rejected must be able to see the cause.
 type constraintTraffic struct{}
 
 func newConstraints() *constraintTraffic { return &constraintTraffic{} }

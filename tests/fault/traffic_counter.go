@@ -122,8 +122,8 @@ func checkCounts(counts, finals []counterOp) []violation {
 	return out
 }
 
-// countsInOrder reports an increment that returned a lower value than another increment that was acknowledged
-// before it began.
+// countsInOrder checks that a row's values increase in real-time order. It reports a violation if one increment was
+// acknowledged before another began, but the later increment returned the lower value.
 func countsInOrder(key int64, values map[int64]*counterOp) []violation {
 	type made struct {
 		value int64

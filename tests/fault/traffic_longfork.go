@@ -137,8 +137,8 @@ func (f *longForkTraffic) check(v *verdict) {
 	}
 }
 
-// checkForks reports two reads of a key group of which neither contains the other. It also reports a read that
-// misses a row that was acknowledged or read before it began.
+// checkForks reports two reads of a key group if each found a row that the other missed. It also reports a read that
+// misses a row although, before the read began, the row's insert was acknowledged or another read had found the row.
 func checkForks(group int64, reads []forkRead, inserts map[int64]result) []violation {
 	bad := func(what string, lines ...string) []violation {
 		return []violation{{where: "longfork", what: what, text: explain(lines...)}}

@@ -142,8 +142,8 @@ func checkMonotonic(inserted, reads []monotonicOp) []violation {
 	return out
 }
 
-// inOrder returns a violation if an operation has a lower value than one that was acknowledged before it began.
-// Otherwise it returns nil.
+// inOrder checks that values never decrease in real-time order. It returns a violation if one operation was
+// acknowledged before another began, but the later operation has the lower value. Otherwise it returns nil.
 func inOrder(all []monotonicOp) *violation {
 	slices.SortFunc(all, func(a, b monotonicOp) int { return cmp.Compare(b.value, a.value) })
 	earliest := &monotonicOp{result: result{returned: math.MaxInt64}}

@@ -55,7 +55,8 @@ func (r *registerTraffic) step(c *client) {
 			return execute()
 		}
 		return o.transaction(ctx, beginReadCommitted, func() error {
-			// An earlier read of the row must not make the operation see an old value.
+			// Read the row first, to check that an earlier read in the same transaction does not make the operation
+			// see a stale value.
 			if _, err := (linearizability.Input{Key: in.Key, Kind: linearizability.Read}).Execute(ctx, o.conn); err != nil {
 				return err
 			}

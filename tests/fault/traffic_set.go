@@ -18,10 +18,10 @@ const setRows = 400
 // setRange is the width of a range of keys.
 const setRange = 1 << 20
 
-// setTraffic inserts rows and scans them. A scan must find every row that was acknowledged, or found by another
-// scan, before it began. It must find no row of a rejected insert, and either all or none of the rows of any other
-// insert. Half of the inserts are multi-statement READ COMMITTED transactions, so the scans also detect non-atomic
-// commits and dirty reads.
+// setTraffic inserts rows and scans them. A scan must find every row that, before the scan began, was acknowledged
+// or was found by another scan. It must find no row of a rejected insert, and either all or none of the rows of any
+// other insert. Half of the inserts are multi-statement READ COMMITTED transactions, so the scans also detect
+// non-atomic commits and dirty reads.
 type setTraffic struct {
 	mu      sync.Mutex // guards the fields below
 	next    int64
@@ -29,8 +29,8 @@ type setTraffic struct {
 	scans   []setScan
 }
 
-// setInsert is a statement or a transaction that inserts rows. The call time of a transaction is that of its COMMIT: a scan
-// that finds its rows earlier has made a dirty read.
+// setInsert is a statement or a transaction that inserts rows. For a transaction, the recorded call time is when it
+// sent COMMIT, so that a scan that finds the rows any earlier is reported as a dirty read.
 type setInsert struct {
 	result
 	ids []int64
@@ -40,8 +40,8 @@ type setScan struct {
 	result
 	from, to int64 // the key range
 	ids      []int64
-	// intermediate lists the rows that the scan saw with a value that their transaction overwrites before it
-	// commits.
+	// intermediate lists the rows in which the scan saw an intermediate value, that is, a value that the inserting
+	// transaction overwrites before it commits.
 	intermediate []int64
 }
 

@@ -19,8 +19,8 @@ func StepContext(t Reporter) context.Context {
 	return ctx
 }
 
-// Connect opens a connection to a node and closes it when the test ends. The functions in changes may modify the
-// connection's configuration first.
+// Connect opens a connection to a node and closes it when the test ends. The optional callbacks may modify the
+// configuration before the connection is opened.
 func Connect(t Reporter, n *Node, changes ...func(*pgx.ConnConfig)) *pgx.Conn {
 	t.Helper()
 	cfg, err := pgx.ParseConfig(n.DSN())

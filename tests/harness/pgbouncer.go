@@ -11,8 +11,8 @@ import (
 )
 
 // StartPgbouncer starts pgbouncer in front of a server from StartPostgres and returns pgbouncer's address. It uses
-// transaction pooling with pool connections. It returns "" if pgbouncer is not installed (Debian: apt-get install
-// pgbouncer).
+// transaction pooling, and the pool argument is the number of server connections. It returns "" if pgbouncer is not
+// installed (Debian: apt-get install pgbouncer).
 func StartPgbouncer(r Reporter, server string, pool int) string {
 	program, err := exec.LookPath("pgbouncer")
 	if err != nil {

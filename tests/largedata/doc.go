@@ -1,2 +1,3 @@
-// Package largedata has statements over much data, and loads more than the server may hold in memory.
+// Package largedata tests statements that process large amounts of data, including bulk loads, joins and sorts that
+// exceed the server's memory limit.
 package largedata

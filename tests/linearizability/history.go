@@ -108,8 +108,8 @@ func linearizable(ops []porcupine.Operation) bool {
 	return porcupine.CheckOperationsTimeout(model, ops, 5*time.Second) != porcupine.Illegal
 }
 
-// upTo returns the prefix of a history up to time end. Writes that have not returned by then get an unknown
-// outcome, and such reads are dropped.
+// upTo returns the prefix of a history up to the given end time. Writes that have not returned by then get an
+// unknown outcome, and reads that have not returned are dropped.
 func upTo(ops []porcupine.Operation, end int64) []porcupine.Operation {
 	var out []porcupine.Operation
 	for _, op := range ops {

@@ -1,5 +1,4 @@
-// Package protocol holds, message for message, what a client of the PostgreSQL
-// protocol gets. The cases were taken from PostgreSQL 15; with -postgres the same
-// scripts run against a real one, which must agree where the script does not say
-// "ssmr only".
+// Package protocol tests the exact sequence of messages that a client of the PostgreSQL protocol receives. The
+// expected messages were taken from PostgreSQL 15. With the flag -postgres, the same scripts run against a real
+// PostgreSQL server, which must send the same messages except where a script is marked "ssmr only".
 package protocol

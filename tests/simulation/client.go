@@ -194,8 +194,9 @@ func (w *world) writeCommand(op opKind, target command.Target, k int, value int6
 	return b
 }
 
-// writeOne writes an object, following redirects to its partition. effect is true if the write changed the object.
-// A create does so only if the object did not exist, and any other write only if it did.
+// writeOne writes an object, following redirects to its partition. The effect result is true if the write changed
+// the object. A create has an effect only if the object did not exist, and any other write only if the object
+// existed.
 func (c *client) writeOne(t *task, op opPlan, value int64) (effect bool, err error) {
 	r := &objectRef{key: op.Key}
 	for range maxRounds {

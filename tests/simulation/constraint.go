@@ -12,8 +12,9 @@ import "math/rand/v2"
 // reads its order, and one that deletes an order deletes its line. The lists of an order and of its index entry
 // start with the same value.
 
-// The keys starting at plan.Related are the orders, then the index entries of the labels, then one line of the
-// first order.
+// Numbers of the objects that are related by constraints. Their keys are consecutive, starting at plan.Related:
+// first the orders, then one index entry for each label, and finally one order line, which belongs to the first
+// order.
 const (
 	orders         = 2
 	labels         = 2
@@ -92,7 +93,8 @@ func (s *session) runConstrained(t *task, plan *transactionPlan) error {
 	return err
 }
 
-// deleteLabelEntry deletes an order's index entry, which it recognises by the first value of its list.
+// deleteLabelEntry deletes the index entry for an order's label. It reads the entries of all labels and deletes any
+// whose list starts with the given value, which identifies the order.
 func (s *session) deleteLabelEntry(step func(opKind, int, int64) (recordedOp, error), value int64) error {
 	for i := range labels {
 		key := s.c.node.w.plan.Related + orders + i
@@ -107,8 +109,8 @@ func (s *session) deleteLabelEntry(step func(opKind, int, int64) (recordedOp, er
 	return nil
 }
 
-// constraintError returns the error that ends a statement: err if a step failed, or errRolledBack if err is nil
-// because a constraint rejected the statement.
+// constraintError returns the error for a statement that ends early. If a step failed, err is that step's error and
+// is returned unchanged. A nil err means that a constraint rejected the statement, and the result is errRolledBack.
 func constraintError(err error) error {
 	if err == nil {
 		return errRolledBack

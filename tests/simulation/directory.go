@@ -155,8 +155,8 @@ func (n *node) handleRedirects(t *task, refs []*objectRef, rejection *command.Re
 	}
 }
 
-// learnRedirect updates the location cache from a redirect. A redirect for one row of a placement group may only
-// invalidate the cache entry, because the other rows may not have moved yet.
+// learnRedirect updates the location cache from a redirect. If the row belongs to a placement group, the group's
+// cache entry is invalidated rather than updated, because the group's other rows may not have moved yet.
 func (n *node) learnRedirect(r command.Redirect) {
 	t := n.w.tables.static
 	if r.ID.Table() == n.w.tables.directory.ID {
@@ -175,10 +175,11 @@ func (n *node) learnRedirect(r command.Redirect) {
 // confirmAbsent handles a partition's report that an object does not exist. It returns true if the report is final.
 // Otherwise the caller must request the object again.
 //
-// The report is final if the oracle still has the same location afterwards. Even a location that came from the
-// oracle may be stale by the time it is used, and the partition may have forgotten that the object moved away. The
-// report is also final if the location is newer than the oracle's. Such a location belongs to an unfinished move,
-// and the object cannot leave the destination until that move finishes.
+// The report alone is not enough, because even a location that came from the oracle may be stale by the time it is
+// used, and the partition may have forgotten that the object moved away. The report is final if a new lookup at the
+// oracle returns the location that was used. It is also final if the location that was used is newer than the
+// oracle's. Such a location belongs to an unfinished move, and the object cannot leave the destination until that
+// move finishes.
 func (n *node) confirmAbsent(t *task, r *objectRef) (final bool, err error) {
 	if r.from == fromHome {
 		return true, nil

@@ -30,7 +30,8 @@ func (c *client) runMultiObject(t *task, plan *transactionPlan) {
 	c.recordOutcome(t, err)
 }
 
-// errRolledBack ends a transaction that had no effect but whose recorded reads must be consistent.
+// errRolledBack is the outcome of a transaction that had no effect. Its recorded reads are still checked for
+// consistency.
 var errRolledBack = errors.New("rolled back")
 
 func (c *client) recordOutcome(t *task, err error) {
@@ -71,8 +72,8 @@ func (c *client) locateAll(t *task, refs []*objectRef, plan *transactionPlan) er
 		}
 		if before.needsLookup && before.part == r.part && before.version == r.version {
 			// The oracle confirmed a location that the partition rejected. Either the object is still moving there,
-			// or the partition has forgotten it and cannot confirm its absence. In the second case the location
-			// must be released and assigned again.
+			// or the partition has forgotten the object and cannot confirm its absence. In the second case the
+			// location must be released and assigned again, so request a release after a few tries.
 			if r.tries++; r.tries > 2 && r.from == fromOracle {
 				t.calls++
 				_, _ = c.node.askOracle(t, "release "+name(t.w, t.w.id(r.key)), releaseCommand(t.w.directoryID(r.key)))
@@ -94,8 +95,9 @@ func (c *client) locateAll(t *task, refs []*objectRef, plan *transactionPlan) er
 	return nil
 }
 
-// transactionTarget returns the object's target for use in a transaction. A cached location is marked as possibly
-// stale, so that the partition does not treat a missing object as absent.
+// transactionTarget returns the command.Target that addresses the object in a transaction. If the location came from
+// the cache, the target is marked as possibly stale. A partition that lacks the object then does not conclude that
+// the object does not exist.
 func (r *objectRef) transactionTarget(w *world) command.Target {
 	target := r.target(w)
 	target.MaybeStale = r.from == fromCache

@@ -28,10 +28,10 @@ type plan struct {
 	Locked float64 `json:"locked,omitempty"`
 	// Checkpoints lets a crash lose recently applied entries, which are then applied again.
 	Checkpoints bool `json:"checkpoints"`
-	// If Group is not 0, the tables use placement groups of up to four rows. Group is then the number of rows that
-	// move in one step.
+	// Group enables placement groups if it is not 0. Each placement group has up to four rows, and a move transfers
+	// Group of those rows in one step.
 	Group int `json:"group,omitempty"`
-	// If Related is not 0, it is the first key of the objects that are related by constraints.
+	// Related is the first key of the objects that are related by constraints, or 0 if the plan has no such objects.
 	Related int `json:"related,omitempty"`
 }
 

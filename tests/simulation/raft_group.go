@@ -33,8 +33,9 @@ type raftGroup struct {
 	log      []logEntry // the entry with index i is log[i-1]
 	term     uint64
 	leader   *replica // nil during an election
-	// queued holds the proposals that are not yet in an entry. inFlight holds those in the entry that is being
-	// replicated. waiting holds those that are in the log or in the state machine's queue.
+	// Proposals pass through three stages. They are in the queued list until they are batched into a log entry, and
+	// in the inFlight list while that entry is being replicated. They are in the waiting list while they are in the
+	// log or in the state machine's queue.
 	queued, inFlight []*proposal
 	waiting          []*proposal
 	machine          func(r *replica) stateMachine
@@ -409,7 +410,8 @@ func (r *replica) held() bool {
 	return false
 }
 
-// hold runs fn, which pins the state. It then pauses applying entries until release is called or limit has passed.
+// hold runs fn, which pins the state. It then stops the replica from applying entries until replica.release is
+// called or the time limit has passed.
 func (r *replica) hold(limit micros, fn func() error) (*applyPause, error) {
 	h := &applyPause{}
 	if err := r.read(fn); err != nil {

@@ -51,8 +51,8 @@ func (c *client) session(t *task, plan *transactionPlan) error {
 	if err == nil || errors.As(err, &u) && u.unknown || errors.Is(err, errResultLost) {
 		return err
 	}
-	// The transaction had no effect, but its reads must still be consistent. Keep those that did not follow one of
-	// its own writes.
+	// The transaction had no effect, but its reads must still be consistent. Keep the reads in the history, except
+	// for reads of keys that the transaction had already written.
 	t.w.tracef("client %d rolls back: %v", c.n, err)
 	var reads []recordedOp
 	wrote := make(map[int]bool)
@@ -92,8 +92,9 @@ func (s *session) statements(t *task, plan *transactionPlan) error {
 	return nil
 }
 
-// view returns the View for a statement on one object. It holds the session's own write of the object, and the
-// earlier reads in the same partition for validation.
+// view returns the command.StateView for a statement on one object. The view holds the session's own write of the
+// object, if any. It also holds the session's other reads in the object's partition, which the partition must
+// validate.
 func (s *session) view(t *task, r *objectRef) command.StateView {
 	v := command.StateView{Track: true}
 	if o := s.ownWrites[r.key]; o != nil {
@@ -103,8 +104,9 @@ func (s *session) view(t *task, r *objectRef) command.StateView {
 	return v
 }
 
-// checks returns the session's reads that partition p must validate, or nil if there are none. It includes the
-// selected objects that are currently believed to be in p.
+// checks returns the session's reads that partition p must validate, or nil if there are none. An object is included
+// if the selected callback accepts its key and it is currently believed to be in p. The range reads in p are
+// included if the ranges argument is true.
 func (s *session) checks(w *world, p object.PartitionID, selected func(k int) bool, ranges bool) *command.TransactionPart {
 	part := &command.TransactionPart{}
 	if ranges && len(s.ranges[p]) > 0 {
@@ -156,7 +158,8 @@ func (s *session) statement(t *task, plan *transactionPlan, op opPlan, value int
 		if again {
 			continue
 		}
-		// The earlier reads must still have been valid at the time of this read.
+		// If this is the session's first access to the object, check that its earlier reads were still valid at the
+		// time of this access.
 		if !before {
 			if err := s.validate(t, r); err != nil {
 				return err
@@ -185,8 +188,8 @@ func (s *session) recordRead(r *objectRef, revision object.Revision, entry uint6
 	return nil
 }
 
-// checkChangesReported checks that a partition that found a conflict on an object also lists that object among the
-// changes since the session's reads.
+// checkChangesReported checks that a partition's validation result is self-consistent. If the result reports a
+// conflict on an object, its list of changes since the session's reads must include that object.
 func (s *session) checkChangesReported(w *world, p object.PartitionID, out *command.ValidateResult) {
 	if out.Conflict == nil || s.since[p] == 0 || out.Changes.All || out.Changes.Index == 0 {
 		return
@@ -295,10 +298,12 @@ func (s *session) write(t *task, r *objectRef, op opPlan, value int64) (o record
 	return o, false, nil
 }
 
-// validate validates the earlier reads in all partitions except that of the last read, which validated its own as
-// part of the read. An object that was absent may have been created and deleted again in between. If the other
-// partitions have such reads or range reads, the partition of the last read is therefore validated again
-// afterwards.
+// validate validates the session's earlier reads. It skips the partition of the last read at first, because that
+// partition validated them as part of the read.
+//
+// A successful validation does not prove that an absent object was absent all along, because it may have been
+// created and deleted again. So if the session has read an absent object or a range in another partition, the
+// partition of the last read is validated once more at the end.
 func (s *session) validate(t *task, last *objectRef) error {
 	read := last.part
 	if err := s.validateIn(t, func(p object.PartitionID) bool { return p != read }); err != nil {

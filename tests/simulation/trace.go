@@ -10,7 +10,7 @@ import (
 	"github.com/ssmr/ssmr/partitions/state/locks"
 )
 
-// name returns the name of an object or placement group in the trace.
+// name returns the label by which the trace refers to an object or placement group.
 
 func name(w *world, id object.ID) string {
 	if len(id) <= 4 {

@@ -53,7 +53,7 @@ func shouldRetry(votes []*command.Vote) bool {
 	return again || slices.ContainsFunc(votes, func(v *command.Vote) bool { return !v.Yes() })
 }
 
-// coordinator runs one attempt at two-phase commit by performing the steps of an twophase.Attempt.
+// coordinator runs one attempt at two-phase commit by performing the steps of a twophase.Attempt.
 type coordinator struct {
 	n        *node
 	id       object.TransactionID

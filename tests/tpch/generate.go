@@ -126,7 +126,8 @@ func (w *rowGenerator) writeParts() {
 	}
 }
 
-// writeOrder generates order i. It writes the order's row if order is true, and its line items otherwise.
+// writeOrder generates order i. If the boolean argument is true, it writes the row of the orders table. Otherwise it
+// writes the order's line items.
 func (w *rowGenerator) writeOrder(i int, order bool) {
 	key := i/8*32 + i%8 + 1 // only 8 of every 32 keys are used
 	customer := w.between(1, w.customers)
@@ -172,7 +173,7 @@ func (w *rowGenerator) writeOrder(i int, order bool) {
 // price returns the retail price of a part.
 func price(part int) money { return money(90_000 + part/10%20_001 + 100*(part%1000)) }
 
-// supplierOf returns supplier i of a part's four suppliers. The four are distinct at any scale.
+// supplierOf returns the i-th of a part's four suppliers. The four are distinct at any scale.
 func (w *rowGenerator) supplierOf(part, i int) int {
 	s := w.suppliers
 	return (part+(part-1)/s+i*(s/4))%s + 1

@@ -118,9 +118,9 @@ var Aggregates = [...]Def{
 	{2820, "regr_syy", "float8,float8", "float8", regressionPartial, startRegression},
 }
 
-// Ordered-set aggregates are called with WITHIN GROUP (ORDER BY ...). Their Args are the direct arguments, which
-// are the same for all rows of a group, and OrderBy holds the aggregated arguments. They cannot be decoded, so they
-// are never pushed down, and partitions send the rows instead.
+// Ordered-set aggregates are called with WITHIN GROUP (ORDER BY ...). Their Args are the direct arguments, which are
+// the same for all rows of a group, and OrderBy holds the aggregated arguments. The decoder does not support these
+// aggregates, so they are never pushed down. Partitions send the input rows instead.
 
 // OrderedSets lists the ordered-set aggregates that take one ORDER BY column, with their PostgreSQL OIDs. The
 // argument types are those of the direct arguments, followed by that of the column.

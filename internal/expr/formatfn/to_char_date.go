@@ -200,7 +200,7 @@ var monthNames = [...]string{"January", "February", "March", "April", "May", "Ju
 
 var romanMonths = [...]string{"I", "II", "III", "IV", "V", "VI", "VII", "VIII", "IX", "X", "XI", "XII"}
 
-// caseLike returns name in the same letter case as the template field written.
+// caseLike converts a day or month name to the letter case in which the field is written in the template.
 func caseLike(name, written string) string {
 	switch {
 	case written == strings.ToUpper(written):
@@ -415,7 +415,8 @@ func (m *dateTimeParts) offsetText(digits int, minutes bool) string {
 	return s
 }
 
-// ordinal returns the English ordinal suffix for the number s, in the letter case of th.
+// ordinal returns the English ordinal suffix for the number s. The second argument is the template modifier: "TH"
+// for an uppercase suffix, "th" for a lowercase suffix, or "" for none.
 func ordinal(s, th string) string {
 	if th == "" || s == "" {
 		return ""

@@ -108,7 +108,8 @@ func roman(d *apd.Decimal) string {
 	return b.String()
 }
 
-// scientificFloat is like scientific for a float, whose exact value it rounds half to even.
+// scientificFloat is the float version of the function scientific. It rounds the exact value of f half to even,
+// keeping post digits after the decimal point.
 func scientificFloat(f float64, post int) string {
 	s := strconv.FormatFloat(f, 'e', post, 64)
 	if f >= 0 {

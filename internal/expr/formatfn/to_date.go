@@ -122,8 +122,8 @@ func separator(r rune) bool {
 	return r > 0x20 && r < 0x7f && !unicode.IsLetter(r) && !unicode.IsDigit(r)
 }
 
-// literal skips the input that corresponds to a literal of the template. extra counts the surplus characters
-// skipped so far, and the result is its new value.
+// literal skips the input that corresponds to a literal character of the template. extra is the number of characters
+// skipped since the last field beyond those that the template accounts for. literal returns the updated count.
 func (r *dateReader) literal(it *dateItem, extra int) int {
 	if r.s == "" {
 		return extra
@@ -152,7 +152,8 @@ func (r *dateReader) outOfRange() error {
 	return pgerror.New(pgerror.DatetimeFieldOverflow, "date/time field value out of range: \"%s\"", r.whole)
 }
 
-// nextEnds reports whether the digits of item i are delimited, because the next template item is not a digit.
+// nextEnds reports whether the number for template item i has a clear end in the input. That is the case if the item
+// has a TH suffix, if it is the last item, or if the next item is neither a numeric field nor a digit.
 func (r *dateReader) nextEnds(i int) bool {
 	if r.items[i].th != "" || i+1 == len(r.items) {
 		return true

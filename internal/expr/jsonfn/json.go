@@ -27,7 +27,7 @@ func WriteDocument(w *sqlfn.TextWriter, binary bool) (datum.Datum, error) {
 // viewJSON is like datum.ViewJSON, but reads through the view are charged to e.
 func viewJSON(e *sqlfn.Env, d datum.Datum) datum.JSONValue { return datum.ViewJSON(d).Metered(e) }
 
-// jsonDatumLike converts v to a datum of the same type (json or jsonb) as like.
+// jsonDatumLike converts v to a jsonb datum if the argument like is a jsonb value, and to a json datum otherwise.
 func jsonDatumLike(v datum.JSONValue, like datum.Datum) datum.Datum {
 	if like.Kind() == datum.KindJSONB {
 		return datum.NewJSONB(v.Raw())
@@ -35,8 +35,9 @@ func jsonDatumLike(v datum.JSONValue, like datum.Datum) datum.Datum {
 	return datum.NewJSON(v.Raw())
 }
 
-// jsonLookupResult returns the result of an extraction operator that looked up v in from. The result is NULL if ok
-// is false, text if asText is true, and otherwise has the type of from.
+// jsonLookupResult returns the SQL result of an extraction operator such as ->. from is the document, and v is the
+// value that was found in it. The result is NULL if ok is false, and text if asText is true. Otherwise it has the
+// document's type, json or jsonb.
 func jsonLookupResult(v datum.JSONValue, ok, asText bool, from datum.Datum) (datum.Datum, error) {
 	if !ok {
 		return datum.Datum{}, nil

@@ -221,8 +221,8 @@ func (s *pathEvaluator) predicate(n *jsonpath.Node, v datum.JSONValue) (predicat
 	return s.compareOperands(n, v)
 }
 
-// unknownOnPathError returns isUnknown if err is a pathError. Otherwise it returns its arguments, ignoring
-// errStopSearch.
+// unknownOnPathError converts a pathError to the result isUnknown with a nil error. In all other cases it returns
+// the given result and error, except that errStopSearch becomes nil.
 func (s *pathEvaluator) unknownOnPathError(is predicateResult, err error) (predicateResult, error) {
 	if _, ours := err.(pathError); ours {
 		return isUnknown, nil

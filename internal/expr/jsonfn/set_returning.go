@@ -15,9 +15,9 @@ const (
 	memberTexts
 )
 
-// jsonList returns a function that converts the members of a JSON array or object, depending on kind, to a SQL
-// array. ofScalar is the error message for a scalar argument, and otherwise is the message for the wrong kind of
-// container.
+// jsonList returns a function that converts the members of a JSON container to a SQL array. kind says whether the
+// container must be an array or an object. The last two parameters are error messages: ofScalar is used for a scalar
+// argument, and the other one for the wrong kind of container.
 func jsonList(kind datum.JSONKind, take jsonMemberPart, otherwise, ofScalar string) sqlfn.GeneralFn {
 	return func(env *sqlfn.Env, c sqlfn.Call, a []datum.Datum) (datum.Datum, error) {
 		v := viewJSON(env, a[0])

@@ -400,8 +400,8 @@ func numericTrunc(a, scale datum.Datum) (datum.Datum, error) {
 	return ScaledOf(a.Numeric()).trunc(boundScale(scale.Int())).Datum()
 }
 
-// boundScale clamps a scale to the maximum number of digits that a numeric can have on either side of the decimal
-// point.
+// boundScale clamps the scale n to the range of digit positions that a numeric can have. Negative scales are
+// positions before the decimal point.
 func boundScale(n int64) int { return int(min(max(n, -131073), 16383)) }
 
 func numericRound0(a datum.Datum) (datum.Datum, error) { return numericRound(a, datum.NewInt(0)) }
@@ -509,8 +509,9 @@ func gcd(a, b *big.Int) *big.Int {
 	return new(big.Int).GCD(nil, nil, new(big.Int).Abs(a), new(big.Int).Abs(b))
 }
 
-// intSqrt returns the same result as big.Int.Sqrt, which repeatedly divides full-length numbers. intSqrt instead
-// gets half of the digits from the root of the upper half, and the remainder from one Newton step.
+// intSqrt returns the same result as big.Int.Sqrt, but avoids that method's repeated divisions of full-length
+// numbers. It gets the leading half of the result's digits from the square root of the upper half of c, and the
+// remaining digits from one Newton step.
 func intSqrt(c *big.Int) *big.Int {
 	if c.BitLen() <= 4096 {
 		return new(big.Int).Sqrt(c)

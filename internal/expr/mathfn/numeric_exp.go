@@ -87,7 +87,7 @@ func lnOf(env *sqlfn.Env, x *big.Float, precision uint) *big.Float {
 	near := math.Log(m) + float64(exponent)*math.Ln2
 	precision += uint(max(math.Ilogb(near), 0))
 
-	// ln x = near + ln(x/e) = near + 2 artanh((x-e)/(x+e)), where e = e^near.
+	// ln x = near + ln(x/e) = near + 2 artanh((x-e)/(x+e)), where the variable e is exp(near).
 	new1 := func() *big.Float { return new(big.Float).SetPrec(precision) }
 	sum := new1().SetFloat64(near)
 	e := expOf(env, sum, precision)

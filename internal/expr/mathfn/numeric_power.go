@@ -56,7 +56,7 @@ func squareRoot(c *big.Int) *big.Int {
 	}
 }
 
-// maxExponent is the absolute value of x from which PostgreSQL no longer computes e^x.
+// maxExponent is PostgreSQL's limit for exp: it does not compute e^x if |x| >= maxExponent.
 const maxExponent = 6000
 
 func numericExp(env *sqlfn.Env, a datum.Datum) (datum.Datum, error) {
@@ -164,7 +164,8 @@ func numericLog(env *sqlfn.Env, b, a datum.Datum) (datum.Datum, error) {
 	divisor := lnWeight(ScaledOf(base))
 	weight := lnWeight(ScaledOf(x)) - divisor
 	scale := clampScale(MinSigDigits-weight, datum.Scale(base), datum.Scale(x))
-	// The smaller the divisor and the larger the result, the more an error in the divisor is amplified.
+	// The result is ln(x)/ln(base). An error in ln(base) is amplified if ln(base) is small or the result is large,
+	// so both cases need extra precision.
 	precision := bitsFor(scale + max(weight, 0) + max(-divisor, 0) + 1)
 	ln := func(d *apd.Decimal) *big.Float { return lnOf(env, ScaledOf(d).float(precision), precision) }
 	q := ln(base)

@@ -193,8 +193,8 @@ func inetDistance(a, b datum.Datum) (datum.Datum, error) {
 	return datum.NewInt(n.Int64()), nil
 }
 
-// inetWithin returns a containment operator. The operator is true if one network contains the other and masks
-// accepts their mask lengths.
+// inetWithin returns a containment operator such as << or >>=. The operator is true if the two networks overlap and
+// the function masks returns true for their mask lengths. masks thus decides which network must contain the other.
 func inetWithin(masks func(a, b int) bool) sqlfn.Fn2 {
 	return func(a, b datum.Datum) (datum.Datum, error) {
 		x, y := a.Inet(), b.Inet()

@@ -18,14 +18,16 @@ type Def struct {
 
 // The signatures of function implementations. Strict functions never receive NULL arguments.
 type (
-	// Fn1 is a function of one argument. The caller charges for the size of the argument and of the result.
+	// Fn1 is a function of one argument that does not meter its own work. The caller charges work in proportion to
+	// the sizes of the argument and the result.
 	Fn1 = func(a datum.Datum) (datum.Datum, error)
 	// Fn2 is like Fn1, with two arguments.
 	Fn2 = func(a, b datum.Datum) (datum.Datum, error)
 	// Fn3 is like Fn1, with three arguments.
 	Fn3 = func(a, b, c datum.Datum) (datum.Datum, error)
-	// MeteredFn1 is a function of one argument that charges its work to env as it does it. A function must be metered
-	// if its cost is not proportional to the size of its arguments and result, or if it iterates over large values.
+	// MeteredFn1 is a function of one argument that charges its own work to env while it runs. A function must be
+	// metered if its cost is not proportional to the size of its arguments and result, or if it iterates over large
+	// values.
 	MeteredFn1 = func(env *Env, a datum.Datum) (datum.Datum, error)
 	// MeteredFn2 is like MeteredFn1, with two arguments.
 	MeteredFn2 = func(env *Env, a, b datum.Datum) (datum.Datum, error)

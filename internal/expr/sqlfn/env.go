@@ -32,8 +32,9 @@ type Env struct {
 	// Smaller values are reserved in bulk, and are released by a call with a negative size. If Reserve is nil, the
 	// only limit is MaxValueBytes per value.
 	Reserve func(bytes int64) error
-	// TimeSlices makes a long evaluation run in time slices, so that it shares the processors with others. If it is
-	// nil, evaluation never waits. It is nil when a command is applied.
+	// TimeSlices makes a long evaluation run in time slices, so that it shares the processors with other
+	// evaluations. If TimeSlices is nil, evaluation never waits for a slice. It is nil while a partition applies a
+	// command from the Raft log.
 	TimeSlices *timeslice.Scheduler
 
 	limited        bool                // true if LimitWork is in effect

@@ -25,8 +25,9 @@ func TextPiece(s string) int {
 	return n
 }
 
-// Pieces splits s at character boundaries and charges cost for each byte. It stops early if evaluation must end,
-// and the next call of Spend returns the error.
+// Pieces iterates over s in pieces that end at character boundaries, and charges cost units of work per byte. If the
+// work budget runs out or evaluation is interrupted, the iteration ends early and the next call of Spend returns the
+// error.
 func (e *Env) Pieces(s string, cost int64) iter.Seq[string] {
 	return func(yield func(string) bool) {
 		for s != "" {

@@ -44,8 +44,9 @@ type Session struct {
 	Notify func(channel, payload string) error
 	// Channels returns the channels on which the session is listening.
 	Channels func() []string
-	// Signal implements pg_cancel_backend, or pg_terminate_backend if end is true. The latter waits up to wait for
-	// the session to end. If Signal is nil, the calls are rejected.
+	// Signal implements pg_cancel_backend if end is false, and pg_terminate_backend if end is true. wait is the
+	// longest time that pg_terminate_backend waits for the session to exit. If Signal is nil, calls of both
+	// functions are rejected.
 	Signal func(pid int32, end bool, wait time.Duration) (done bool, err error)
 	// CheckTable implements ssmr.check_table. It returns one line for each inconsistency in the table. If it is
 	// nil, the call is rejected.

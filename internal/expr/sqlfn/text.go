@@ -11,7 +11,7 @@ import (
 // MaxName is the maximum length of a value of type name, in bytes.
 const MaxName = 63
 
-// ApplyMod applies the type modifier of to, if it has one, to v.
+// ApplyMod applies the target type's modifier to v. It returns v unchanged if the type has no modifier.
 func ApplyMod(v datum.Datum, to datum.Type, explicit bool) (datum.Datum, error) {
 	if v.IsNull() || to.Mod < 0 {
 		return v, nil

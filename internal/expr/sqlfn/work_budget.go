@@ -87,8 +87,9 @@ func (e *Env) Interrupted() error {
 // Stopper returns Interrupt. It lets code that has the Env only as a datum.WorkMeter be interrupted while it waits.
 func (e *Env) Stopper() timeslice.Stopper { return e.Interrupt }
 
-// interruptMeter is a datum.WorkMeter that polls Interrupt but charges no work. It is for work that is done only once
-// per value, by whichever evaluation needs it first.
+// interruptMeter is a datum.WorkMeter that polls Interrupt but charges no work. It is for computing a result that is
+// cached in a value. Only the first evaluation that needs the result computes it, so a charge would depend on
+// earlier evaluations.
 type interruptMeter Env
 
 func (l *interruptMeter) Spend(int64) error { return (*Env)(l).Interrupted() }

@@ -67,7 +67,8 @@ func encode(env *sqlfn.Env, a, format datum.Datum) (datum.Datum, error) {
 	return w.Text()
 }
 
-// writeEncoded splits s into pieces of each bytes and writes f(piece) for every piece.
+// writeEncoded splits s into pieces and writes f(piece) for every piece. The parameter each is the size of a piece
+// in bytes.
 func writeEncoded(w *sqlfn.TextWriter, s string, each int, f func(piece string) string) {
 	for s != "" && w.Err == nil {
 		n := min(each, len(s))
@@ -238,7 +239,7 @@ func getByte(a, n datum.Datum) (datum.Datum, error) {
 	return datum.NewInt(int64(s[n.Int()])), nil
 }
 
-// withByte returns a copy of the bytea s with the byte at index at replaced by b.
+// withByte returns a copy of the bytea s in which s[at] is set to b.
 func withByte(e *sqlfn.Env, s string, at int64, b byte) (datum.Datum, error) {
 	out, err := e.Concat(s[:at], string([]byte{b}), s[at+1:])
 	return datum.NewByteString(out), err

@@ -49,8 +49,8 @@ func citextCompare(env *sqlfn.Env, _ sqlfn.Call, a []datum.Datum) (datum.Datum, 
 	return datum.NewInt(int64(env.Compare(a[0], a[1]))), nil
 }
 
-// caseInsensitive wraps a regular expression function so that it ignores case unless its flags contain c. flags is
-// the index of the optional flags argument.
+// caseInsensitive wraps a regular expression function so that it ignores case, unless the call passes the flag 'c'
+// (case-sensitive). The parameter flags is the index of the SQL function's optional flags argument.
 func caseInsensitive(f sqlfn.GeneralFn, flags int) sqlfn.GeneralFn {
 	return func(env *sqlfn.Env, c sqlfn.Call, a []datum.Datum) (datum.Datum, error) {
 		s := flagsArg(a, flags)

@@ -77,8 +77,8 @@ func (l *likeMatcher) match(s, pattern string) (bool, error) {
 	}
 }
 
-// checkTrailingEscape returns an error if matching has reached a dangling escape character at the end of the
-// pattern. That happens only if some text remains.
+// checkTrailingEscape returns an error if p ends with a dangling escape character and rest, the text that is still
+// unmatched, is not empty. If the text is exhausted, matching never reaches the escape character.
 func (p *likePart) checkTrailingEscape(rest string) error {
 	if !p.trailingEscape || rest == "" {
 		return nil
@@ -194,7 +194,8 @@ func (l *likeMatcher) search(s string, p *likePart) (rest string, n int) {
 	}
 }
 
-// like implements LIKE, or ILIKE if fold is true. If not is true, the result is negated.
+// like implements LIKE, or ILIKE if fold is true. The second parameter negates the result, for NOT LIKE and NOT
+// ILIKE.
 func like(fold, not bool) sqlfn.GeneralFn {
 	return func(env *sqlfn.Env, c sqlfn.Call, a []datum.Datum) (datum.Datum, error) {
 		s, err := padded(env, c, a[0])

@@ -136,7 +136,7 @@ func TimestampTZOf(ts int64, err error) (datum.Datum, error) {
 	return datum.NewTimestampTZ(ts), nil
 }
 
-// DateOf returns the date that is days after 2000-01-01, or fails if it is out of range.
+// DateOf converts a number of days since 2000-01-01 to a date. It fails if the date is out of range.
 func DateOf(days int64) (datum.Datum, error) {
 	if days < MinDate || days >= endDate {
 		return datum.Datum{}, dateRange()
@@ -257,10 +257,10 @@ func compareWithTimestampTZ(op sqlfn.Opcode) sqlfn.GeneralFn {
 	}
 }
 
-// TimeBound converts a range bound d, which is a date, timestamp or timestamptz, to another of those types. The
-// result is conservative. If lower is true, every value of type to that is >= d is also >= the result. Otherwise
-// every value that is <= d is also <= the result. TimeBound returns false if d is near either end of the timestamp
-// range.
+// TimeBound converts the range bound d to the target type. Both types must be date, timestamp or timestamptz. The
+// converted bound may admit more values than d, but never fewer. If lower is true, every value of the target type
+// that is >= d is also >= the result. Otherwise every value that is <= d is also <= the result. TimeBound returns
+// false if d is near either end of the timestamp range.
 func TimeBound(env *sqlfn.Env, d datum.Datum, to datum.Type, lower bool) (datum.Datum, bool) {
 	const margin = 10 * MicroDay // more than any zone's offset
 	ts := d.Int()

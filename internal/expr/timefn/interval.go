@@ -40,8 +40,8 @@ func intervalNeg(a datum.Datum) (datum.Datum, error) {
 // roundMicros rounds x to six decimal places, the precision of an interval's seconds.
 func roundMicros(x float64) float64 { return math.RoundToEven(x*MicroSecond) / MicroSecond }
 
-// scaleInterval applies the scaling function by to each field of an interval. Fractional months and days cascade to
-// the next smaller field.
+// scaleInterval scales an interval by applying the given function to each of its fields. Fractional months and days
+// cascade to the next smaller field.
 func scaleInterval(x datum.IntervalValue, by func(float64) float64) (datum.Datum, error) {
 	months, days := by(float64(x.Months)), by(float64(x.Days))
 	bad := func(f float64) bool { return math.IsNaN(f) || f > math.MaxInt32 || f < math.MinInt32 }

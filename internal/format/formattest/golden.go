@@ -130,8 +130,8 @@ func (g *File) Bytes(name string, b []byte) {
 	g.Lines(name, wrap(b)...)
 }
 
-// Changes adds an entry for the differences between two contents of a store, as Content returns them.
-// A long value is shown by its beginning, its length and its checksum.
+// Changes adds an entry that lists the keys that were set or deleted in a store. before and after are results of
+// Content. A long value is abbreviated to its beginning, its length and its checksum.
 func (g *File) Changes(name string, before, after map[string]string) {
 	g.t.Helper()
 	const shown = 600
@@ -248,7 +248,8 @@ func Binary[T any](g *File, name string, value T, encode func(T) []byte, decode 
 	b := slices.Clone(encode(value))
 	checkRoundTrip(g, name, value, b, decode)
 	lines := wrap(b)
-	// One value cannot tell two booleans apart, so each is also inverted on its own.
+	// Two booleans with the same value could swap places in the encoding without changing the bytes. To detect that,
+	// also record a checksum of the encoding with each boolean inverted in turn.
 	var sums []string
 	g.visit(reflect.ValueOf(&value).Elem(), func(flag reflect.Value) {
 		flag.SetBool(!flag.Bool())

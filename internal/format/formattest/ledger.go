@@ -12,9 +12,9 @@ import (
 // ledgerFile has one line for each format version: the version and the digest of its golden files.
 const ledgerFile = "versions.txt"
 
-// CheckLedger fails unless the last line of the ledger in dir names version and the digest of the
-// golden files in dir. If extend is set and version is new, it appends that line instead. It never
-// changes an existing line, so golden files cannot change unless the version does.
+// CheckLedger checks that the last line of the ledger in dir has the given version and the digest of the golden
+// files in dir. If extend is set and the version is new, it appends such a line instead of failing. It never changes
+// an existing line, so golden files cannot change unless the version does.
 func CheckLedger(dir string, version int, extend bool) error {
 	sum, err := digest(dir)
 	if err != nil {

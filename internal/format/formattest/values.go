@@ -20,9 +20,9 @@ type field struct {
 
 func (f field) String() string { return f.of.String() + "." + f.of.Field(f.index).Name }
 
-// Use makes Fill call sample for every value of type T; n differs from call to call. It is for
-// interfaces, for types whose values must be valid, and for large types that have an entry of their own.
-// The fields of T are not checked.
+// Use makes Fill get every value of type T from sample, passing a different n each time. Use it for interfaces, for
+// types whose values must be valid, and for large types that have their own golden entry. The fields of T are not
+// checked.
 func Use[T any](g *File, sample func(n int) T) {
 	g.samples[reflect.TypeFor[T]()] = func(n int) reflect.Value {
 		v := sample(n)
@@ -49,10 +49,12 @@ func Skip[T any](g *File, fields func(*T) []any) {
 	}
 }
 
-// Fill returns a value in which every field is non-zero, at any depth. A field with a JSON key gets a
-// value that is derived from the key. Other fields get ascending values in the order of their
-// declaration. Integers of one byte, which are enumerations as a rule, are 1. The edits then
-// adjust the value, if the format does not allow all of that at once.
+// Fill returns a value in which every field is non-zero, at any depth. A field with a JSON key gets a value that is
+// derived from the key. Other fields get ascending values in declaration order. One-byte integers are set to 1,
+// because they are usually enumerations.
+//
+// Fill then applies the functions in edits. Use them to fix the value if the format does not allow all fields to be
+// set at once.
 func Fill[T any](g *File, edits ...func(*T)) T {
 	g.t.Helper()
 	var v T
@@ -70,7 +72,8 @@ type filler struct {
 	structs []reflect.Type // that are being filled, to end recursion
 }
 
-// next returns the number and the text for a value that has the JSON key, if any.
+// next returns a sample number and a sample string for a field. They are derived from the field's JSON key, or from
+// a counter if key is empty.
 func (f *filler) next(key string) (int, string) {
 	if key != "" {
 		return 1 + int(crc32.ChecksumIEEE([]byte(key))%9999), key
@@ -167,7 +170,7 @@ func (f *filler) fillStruct(v reflect.Value, key string) {
 	f.structs = f.structs[:len(f.structs)-1]
 }
 
-// writable returns an addressable value such that it can be set, even if it is an unexported field.
+// writable returns a settable alias of v, even if v is an unexported field. v must be addressable.
 func writable(v reflect.Value) reflect.Value {
 	return reflect.NewAt(v.Type(), unsafe.Pointer(v.UnsafeAddr())).Elem()
 }
@@ -185,8 +188,8 @@ func hasKeys(t reflect.Type) bool {
 	return t.Kind() == reflect.Struct && t.NumField() > 0 && keyOf(t.Field(0)) != ""
 }
 
-// checkKeys reports the fields that are reachable from t and have no explicit JSON key. It
-// appends the struct types that it finds to structs.
+// checkKeys fails the test for each field that is reachable from t and has no explicit JSON key. It appends the
+// struct types that it visits to structs, and returns the result.
 func (g *File) checkKeys(t reflect.Type, structs []reflect.Type) []reflect.Type {
 	g.t.Helper()
 	p := reflect.PointerTo(t)
@@ -257,8 +260,8 @@ func (g *File) checkCoverage() {
 	}
 }
 
-// difference describes the first place at which two values differ, or returns "" if there is none.
-// Unlike reflect.DeepEqual it takes an empty slice for a nil slice, and ignores functions.
+// difference describes the first place at which two values differ, or returns "" if there is none. Unlike
+// reflect.DeepEqual, it treats empty and nil slices as equal, and ignores functions.
 func difference[T any](got, want T) string {
 	return differenceAt("value", reflect.ValueOf(&got).Elem(), reflect.ValueOf(&want).Elem())
 }

@@ -85,8 +85,8 @@ func (c *ExprCache) Borrow(ctx context.Context, b []byte) (*ExprHandle, error) {
 	return l, nil
 }
 
-// share adds a user to the handle for expression b. If there is no such handle, it registers own, or returns nil if
-// own is nil.
+// share adds a user to the registered handle for expression b, and returns that handle. If none is registered, it
+// registers and uses the handle passed as own. If own is also nil, it returns nil.
 func (c *ExprCache) share(b []byte, own *ExprHandle) *ExprHandle {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -114,7 +114,8 @@ func (l *ExprHandle) Return() {
 	}
 }
 
-// find looks up an expression in both generations. A borrowed expression counts as young.
+// find looks up an expression in both generations. It returns the expression as the first result if it is in the
+// young generation or is borrowed, and as the second result if it is only in the old generation.
 func (c *ExprCache) find(b []byte) (young, old *DecodedPushdownExpr) {
 	c.mu.RLock()
 	defer c.mu.RUnlock()

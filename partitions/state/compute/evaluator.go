@@ -159,7 +159,8 @@ func (w *Evaluator) ResetRow(width int) {
 	w.Env.Row = w.Row
 }
 
-// WithOld returns a copy of row followed by old. old is nil if there was no previous row.
+// WithOld returns one slice that holds the values of the new row followed by those of the old row. Pass nil for old
+// if there was no previous row.
 func (w *Evaluator) WithOld(row, old []datum.Datum) []datum.Datum {
 	w.newAndOld = Resize(w.newAndOld, 2*len(row))
 	copy(w.newAndOld, row)

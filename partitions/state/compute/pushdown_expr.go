@@ -25,9 +25,9 @@ type DecodedPushdownExpr struct {
 	Early datum.ColumnSet
 	// Conditions holds the conjuncts of Filter, for Evaluator.Select.
 	Conditions []FilterConjunct
-	// PlainColumns lists the projected columns if Project consists only of column references and the read sends
-	// every row that passes Filter. PassThrough holds the columns that may be sent in their stored encoding,
-	// without decoding. Decoded holds the columns that must be decoded.
+	// PlainColumns lists the projected columns. It is set only if Project consists of nothing but column references
+	// and the read sends every row that passes Filter. PassThrough holds the columns that may be sent in their
+	// stored encoding, without decoding. Decoded holds the columns that must be decoded.
 	PlainColumns         []int
 	PassThrough, Decoded datum.ColumnSet
 	// ProjectsPrefix is true if PlainColumns is a prefix of the table's columns, in order. A stored row with no
@@ -49,8 +49,9 @@ type DecodedPushdownExpr struct {
 	// then their total node count.
 	Nodes   int
 	Bounded bool
-	// Copies counts the variable-length values that a bounded Write sets or returns, excluding the first plain
-	// reference to each column. Each may be as long as a row, a parameter or a constant.
+	// Copies counts the variable-length values that a Write sets or returns, and is used to estimate how much the
+	// Write can amplify its input. Each value may be as long as a row, a parameter or a constant. The first plain
+	// reference to each column is not counted. Copies is set only if Bounded is true.
 	Copies int
 	bytes  int // estimated memory use, including the ExprCache key
 }
@@ -175,7 +176,8 @@ func (p *DecodedPushdownExpr) copies() (n int) {
 }
 
 // plainColumns returns the table columns that Project consists of. It returns nil if the read computes anything
-// else or sends a column twice, because the result could then be much larger than the row.
+// beyond column references. It also returns nil if the read sends a column twice, because the result could then be
+// much larger than the row.
 func (p *DecodedPushdownExpr) plainColumns() []int {
 	if p.aggregated || p.Distinct || len(p.Joins) > 0 { // a joined row is not a row of the table
 		return nil

@@ -152,12 +152,12 @@ func (g *ResultBuilder) MemoryBytes() int64 {
 	return int64(n)
 }
 
-// maxMapKeyBytes limits the rows and GROUP BY keys that are looked up in a map, because a map lookup cannot be
-// interrupted. Longer ones are treated as distinct, and the receiver compares them.
+// maxMapKeyBytes limits the size of the rows and GROUP BY keys that are looked up in a map, because a map lookup
+// cannot be interrupted. Larger ones are treated as distinct, and the node that receives the result compares them.
 const maxMapKeyBytes = 1 << 20
 
-// isDuplicate reports whether an equal row was already sent. If it cannot be sure, it disables the row limit, and
-// the receiver applies its own.
+// isDuplicate reports whether an equal row was already sent. If it may have missed a duplicate, it disables the row
+// limit, because duplicates must not count against it. The node that receives the result applies the limit anyway.
 func (g *ResultBuilder) isDuplicate(values []datum.Datum, row []byte) bool {
 	if len(row) > maxMapKeyBytes {
 		g.limit = -1

@@ -102,7 +102,8 @@ func (f *topNHeap) wants(values []datum.Datum) bool {
 	return false
 }
 
-// wantsRow is like wants for an unprojected table row. columns lists the positions of the sort keys.
+// wantsRow is like f.wants, but takes a table row that has not been projected. The columns argument lists the
+// positions of the sort keys in that row.
 func (f *topNHeap) wantsRow(row []datum.Datum, columns []int) bool {
 	if int64(len(f.rows)) < f.limit {
 		return true
@@ -121,7 +122,8 @@ func (r sortedRow) size() int {
 	return len(r.row) + int(datum.TupleBytes(r.keys)) + 64*len(r.keys) + 48
 }
 
-// insert adds a copy of a row that wants has accepted, and evicts the last row if the heap is full.
+// insert adds a copy of row, and evicts the row that sorts last if the heap is full. The caller must first check the
+// row with f.wants.
 func (f *topNHeap) insert(values []datum.Datum, row []byte) (err error) {
 	if f.distinct != nil {
 		if f.distinct[string(row)] {

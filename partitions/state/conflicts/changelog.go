@@ -137,8 +137,8 @@ func (l *ChangeLog) TableChangesAfter(t object.TableID, entry uint64, limit int)
 	return ids, true
 }
 
-// maxSearchedChanges limits the changes that are searched for one range, and maxSearchedSpans limits the range's
-// spans. Beyond these limits the range is scanned again instead.
+// maxSearchedChanges limits how many logged changes are examined to validate one range, and maxSearchedSpans limits
+// how many spans that range may have. Beyond either limit, the range is validated by scanning it again.
 const maxSearchedChanges, maxSearchedSpans = 1 << 10, 1 << 17
 
 // untouched reports whether the log proves that nothing in spans has changed after the given log entry.

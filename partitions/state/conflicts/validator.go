@@ -60,9 +60,9 @@ func (c *Validator) Validate(p *command.TransactionPart) (*command.Vote, error) 
 	return &command.Vote{Err: failure, Conflict: conflict}, err
 }
 
-// ValidateEarlierReads is like Validate, for the reads that a transaction made before the current statement. A
-// table that was altered or dropped since is reported as a conflict. A rejection would only cause the statement to
-// be replanned, which would not help.
+// ValidateEarlierReads is like Validate, for the reads that a transaction made before the current statement. If a
+// table was altered or dropped after it was read, the result is a conflict instead of a rejection. A rejection would
+// only replan the current statement, which cannot fix the earlier reads.
 func (c *Validator) ValidateEarlierReads(p *command.TransactionPart) (*command.Vote, error) {
 	for _, t := range p.Tables {
 		if _, rejection := c.Schema.TableAtVersion(t.Table, t.Schema); rejection != nil && rejection.Reason == command.SchemaOld {
@@ -99,8 +99,9 @@ func (c *Validator) validateRange(r *command.ReadRange) (same bool, failure *pge
 			return false, nil, err
 		}
 	}
-	// Each object that was read was either stored by a log entry up to Print.Index, or came from a staged effect or
-	// an outgoing move. The shortcuts below apply only if the current state has no such extra layers.
+	// Each object that was read was either stored by a log entry up to r.Fingerprint.Index, or came from a layer of
+	// staged effects or outgoing moves. The shortcuts below consider only stored objects, so they apply only if the
+	// current state has no such layers.
 	if c.VisibleState.HasNoLayers() {
 		if c.Ctx != nil && c.Changes.untouched(r.Fingerprint.Index, r.Spans) { // not usable in Apply: replicas' change logs differ
 			return true, nil, nil
@@ -262,8 +263,9 @@ func (c *Validator) validateObjects(effects []command.Effect) (*command.Rejectio
 	return rejection, conflict, nil
 }
 
-// ownership decides whether the partition owns an id for which it has no object. The sender does not check with the
-// oracle after a validation. As in a Prepare, a location version below the floor is therefore not trusted.
+// ownership decides whether the partition owns an id for which it has no object. As in a Prepare, it does not trust
+// a location whose version is below the version floor, because the sender will not confirm the result of a
+// validation with the oracle.
 func (c *Validator) ownership(target *command.Target) (schema.Ownership, object.Location, error) {
 	t := c.Schema.Tables[target.ID.Table()]
 	if t == nil {
@@ -272,8 +274,8 @@ func (c *Validator) ownership(target *command.Target) (schema.Ownership, object.
 	return c.Schema.ResolveOwnershipForRead(t, &c.VisibleState, target, true)
 }
 
-// InReadSet reports whether an object belongs to the read set of a range read, given the result of its filter. An
-// object on which the filter fails is included, because the client sees the error.
+// InReadSet reports whether an object belongs to the read set of a range read, given the result of evaluating the
+// filter on it. If the filter raised an SQL error, the object is included, because the client sees that error.
 func InReadSet(accepted bool, err error) bool {
 	return accepted || err != nil && pgerror.As(err) != nil
 }

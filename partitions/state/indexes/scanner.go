@@ -23,8 +23,9 @@ import (
 // performance: staged and outgoing objects are visited as they are without an index, and every object is still
 // filtered.
 
-// One point lookup costs as much as reading lookupCost objects sequentially. The index is abandoned for a full scan
-// if it matches more than 1/lookupCost of the table plus minMatchBudget objects, or more than maxMatches objects.
+// One point lookup costs as much as reading lookupCost objects sequentially. A read therefore abandons the index for
+// a full scan if the number of matches exceeds (objects in the table)/lookupCost + minMatchBudget, or exceeds
+// maxMatches.
 const (
 	lookupCost     = 8
 	minMatchBudget = 64
@@ -207,9 +208,11 @@ func closeAfter(it *storage.Iterator, err error) error {
 	return err
 }
 
-// CollectTopN collects objects in index order until accepts has accepted limit of them, and then adds all ties with
-// the last one. whole reports whether everything that had to be examined fit within the limits. looked holds the
-// index spans that were scanned, or nil if the whole lookup was.
+// CollectTopN collects objects in index order until limit of them have passed the accepts callback. It then adds all
+// objects that tie with the last one.
+//
+// The first result holds the index spans that were scanned, or is nil if the entire lookup was scanned. The second
+// result is false if the collected objects exceeded the scanner's limits.
 func (f *Scanner) CollectTopN(limit int64, accepts func(object.ID, objects.Record) (bool, error)) (looked []command.Span, whole bool, err error) {
 	whole = true
 	if err := f.scanEntries(f.unknownKeySpan(), false, func(e indexEntry, id object.ID) (bool, error) {

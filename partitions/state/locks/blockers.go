@@ -94,7 +94,8 @@ func (l *Table) visitObject(o Object, r *requester, each func(Blocker) bool) boo
 	return true
 }
 
-// visit calls each for the holders and earlier waiters of this object that block the request.
+// visit reports to the callback every holder and every earlier waiter of this object that blocks the request. It
+// stops and returns false as soon as the callback does.
 func (lock *objectLock) visit(id object.ID, mode command.LockMode, r *requester, each func(Blocker) bool) bool {
 	for _, h := range lock.holds {
 		if !compatible(h.mode, mode) && !r.isHolder(h.by) && !each(Blocker{id, h.by.Transaction}) {

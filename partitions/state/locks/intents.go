@@ -9,13 +9,13 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 )
 
-// WriteIntents holds the objects and spans that have staged changes in the state visible to readers. It is a
-// superset of the exclusive locks. A reader of the latest state must wait for these intents, because the change may
-// already have been acknowledged as committed.
+// WriteIntents holds the objects and spans that have staged changes in the state that readers see. Every exclusive
+// lock has an intent. A reader of the latest state must wait for the intents on the objects that it reads, because
+// their transaction may already have been acknowledged as committed.
 //
-// Apply adds an intent before the batch with the prepare is committed, and removes it after the batch with the
-// commit or abort is committed. A reader checks the intents before it reads the store. It therefore sees every
-// previously acknowledged transaction, either as an intent or as a value.
+// Apply adds an intent before it commits the storage batch that contains the prepare. It removes the intent after it
+// commits the storage batch that contains the transaction's commit or abort. A reader checks the intents before it
+// reads the store. It therefore sees every previously acknowledged transaction, either as an intent or as a value.
 type WriteIntents struct {
 	count atomic.Int64  // number of objects and spans; lets readers skip mu
 	added atomic.Uint64 // total number of intents ever added
@@ -122,8 +122,8 @@ func (s *WriteIntents) reset() {
 // cancelled.
 const maxCheckedSpans = 1 << 13
 
-// Overlaps reports whether any of the targets or spans has an intent. If there are very many spans, the gaps
-// between them are checked as well.
+// Overlaps reports whether any of the targets or spans has an intent. If there are more than maxCheckedSpans spans,
+// it checks a single span that covers them all, so it may also report an intent that lies between them.
 func (s *WriteIntents) Overlaps(targets []command.Target, spans []command.Span) bool {
 	if s.count.Load() == 0 {
 		return false

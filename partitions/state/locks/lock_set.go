@@ -130,7 +130,8 @@ func (f *LockSet) SetFrom(body command.Body) {
 	}
 }
 
-// addBulkLoad adds the ranges of a bulk load. They block readers only from the bulk load's last command onwards.
+// addBulkLoad adds the range locks of a bulk load. Only the bulk load's last command takes them in exclusive mode,
+// which blocks readers. Earlier commands use command.LockBulkLoad, which does not.
 func (f *LockSet) addBulkLoad(b *command.Prepare) {
 	mode := command.LockExclusive
 	if b.More {

@@ -225,9 +225,10 @@ func (l *Table) addCandidate(w *Waiter) {
 // Next returns the next command, in queue order, that can run now that locks were released or commands were
 // dequeued. It returns nil if there is none. The caller must execute the command and then dequeue it.
 //
-// Next checks only candidates. The first waiter for each released lock is a candidate. The waiter behind a
-// candidate becomes one if the candidate was executed or only reads. Every waiter that is not checked is behind a
-// command that is still blocked.
+// Next does not scan the whole queue; it checks only the waiters in l.candidates. Releasing a lock makes its first
+// waiter a candidate. If a candidate is executed, or needs only a shared lock, the next waiter for that lock becomes
+// a candidate too. The remaining waiters need no check, because each is queued behind a command that is still
+// blocked.
 func (l *Table) Next() *Waiter {
 	for len(l.candidates) > 0 {
 		w := heap.Pop(&l.candidates).(*Waiter)

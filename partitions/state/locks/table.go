@@ -93,7 +93,8 @@ func (l *Table) MayHold(by *Holder, id object.ID) bool {
 // isSoleUser reports whether all held locks belong to the given holder and no command waits.
 func (l *Table) isSoleUser(by *Holder) bool { return len(l.waiters) == 0 && l.held == by.Count() }
 
-// Acquire grants a transaction the locks in f. Locks that are new or upgraded are appended to fresh.
+// Acquire grants the locks in f to the transaction of the given holder. It appends the locks that are new or
+// upgraded to the LockSet fresh.
 func (l *Table) Acquire(by *Holder, f, fresh *LockSet) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -185,8 +186,10 @@ func (l *Table) Release(by *Holder) {
 	by.Objects, by.Ranges = nil, nil
 }
 
-// ReleaseFirst releases up to *budget object locks in acquisition order, and deducts them from *budget. It releases all
-// of the transaction's locks if that is equally fast. It returns the number of object locks still held.
+// ReleaseFirst releases up to *budget of a holder's object locks, in acquisition order, and deducts them from
+// *budget. It releases all of the holder's locks if the budget covers its object locks. It also does so if no other
+// transaction holds or waits for a lock, because that case is fast. It returns the number of object locks still
+// held.
 func (l *Table) ReleaseFirst(by *Holder, budget *int) (left int) {
 	if n := len(by.Objects); n <= *budget || l.isSoleUser(by) {
 		*budget = max(*budget-n, 0)

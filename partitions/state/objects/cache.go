@@ -148,12 +148,13 @@ func (c *Cache) Fill(id object.ID, r Record) {
 	}
 }
 
-// NoteUntrackedWrites declares that the current log entry creates objects without calling Write. Until the commit,
-// Fill does not expose records to readers, because they may be such uncommitted objects.
+// NoteUntrackedWrites declares that the current log entry creates objects without calling Write. The cache then
+// cannot tell which records are uncommitted, so Fill makes none visible to readers until Committed is called.
 func (c *Cache) NoteUntrackedWrites() { c.untrackedWrites = true }
 
-// Write notifies the cache that the current log entry writes an object. The new value is cached if the object was
-// cached before or if nothing has to be evicted for it. The row is copied.
+// Write notifies the cache that the current log entry writes an object, or deletes it if present is false. The
+// caller sets kept if the object was already cached, in which case the new value is always cached. Otherwise the
+// value is cached only if it fits without evicting anything. The row is copied.
 func (c *Cache) Write(id object.ID, r Record, present, kept bool) {
 	s := c.shard(id)
 	s.mu.Lock()

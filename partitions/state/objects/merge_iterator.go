@@ -57,7 +57,8 @@ func (s *mergeIterator) start(r storage.Reader, layers []Layer, span command.Spa
 	return nil
 }
 
-// loadHead makes the iterator's current key the next id of t. It returns false if the key is outside t's bounds.
+// loadHead records the storage iterator's current key as the next id of the input t. ok tells whether the iterator
+// is valid. loadHead returns false if it is not, or if the key is outside t's bounds.
 func (s *mergeIterator) loadHead(t *mergeInput, ok bool) bool {
 	s.positionedOn = nil
 	if !ok {

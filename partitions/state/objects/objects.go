@@ -114,8 +114,9 @@ func (s *LayeredView) Object(id object.ID) (Record, bool, error) {
 	return r, present, err
 }
 
-// find looks up an object in layers. known is true if a layer has a record for it. If mustBe is true, records of
-// absent objects are skipped.
+// find looks up an object in layers. The result known is true if a layer has a record for the object, and present is
+// false if that record says that the object is absent. If mustBe is true, find ignores records of absent objects and
+// continues with the next layer.
 func (s *LayeredView) find(layers []Layer, id object.ID, mustBe bool) (r Record, known, present bool, err error) {
 	var key []byte
 	for i := range layers {

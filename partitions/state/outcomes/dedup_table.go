@@ -77,21 +77,21 @@ func (w *DedupTable) Remember(id object.CommandID, outcome []byte) {
 	w.find(id.Node).remember(id.Sequence, outcome)
 }
 
-// InWindow reports whether the sender may still ask for the outcome of a command that is not in the current log
-// entry.
+// InWindow reports whether a command is still in its sender's window, which means that the sender may still ask for
+// its outcome. It is meant for commands that were admitted in an earlier log entry.
 func (w *DedupTable) InWindow(id object.CommandID) bool {
 	s := w.find(id.Node)
 	return s != nil && s.incarnation == id.Incarnation && s.base <= id.Sequence
 }
 
-// RememberDeferred is like Remember for a command that is not in the current log entry. InWindow must be true for
-// it.
+// RememberDeferred is like Remember, for a command that was admitted in an earlier log entry. The caller must first
+// check the command with InWindow.
 func (w *DedupTable) RememberDeferred(id object.CommandID, outcome []byte) {
 	w.touch(w.find(id.Node))
 	w.Remember(id, outcome)
 }
 
-// Has reports whether a command was executed. InWindow must be true for it.
+// Has reports whether a command was executed. The caller must first check the command with InWindow.
 func (w *DedupTable) Has(id object.CommandID) bool {
 	s := w.find(id.Node)
 	i := id.Sequence - s.base

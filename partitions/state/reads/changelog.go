@@ -4,8 +4,9 @@ import (
 	"github.com/ssmr/ssmr/internal/command"
 )
 
-// changes returns the changes to report to the caller, and is called after the read has finished. A staged change
-// is included, because it may already have been acknowledged as committed.
+// changes lists the objects that have changed since v.Since, for reporting to the caller. Call it after the read has
+// finished. Objects with staged changes are included, because their transaction may already have been acknowledged
+// as committed.
 func (c *readView) changes(v *command.StateView) command.ChangeList {
 	list := command.ChangeList{Index: c.index()}
 	if len(v.Outgoing) > 0 {

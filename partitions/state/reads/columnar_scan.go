@@ -18,8 +18,8 @@ const (
 	columnarWork = 16
 	// acceptedRowWork is the additional cost if the filter accepts the object.
 	acceptedRowWork = 64
-	// maxColumnarResultBytes limits the result rows that one column chunk may produce. They may exceed the size of
-	// a result chunk.
+	// maxColumnarResultBytes limits the total size of the result rows that one column chunk may produce. Those rows
+	// all go into one result chunk, even if that exceeds the requested chunk size.
 	maxColumnarResultBytes = 4 * columns.MaxBytes
 )
 
@@ -34,9 +34,10 @@ type columnarScan struct {
 	row          int                // the current row in chunk
 }
 
-// startColumns decides whether the query uses the column cache. The query must scan the whole table as it is
-// stored. It must also need few columns, or filter and need only some columns, or reduce many rows to a few by
-// aggregation or a top-N sort.
+// startColumns decides whether the query uses the column cache. Only a scan of the whole table, exactly as it is
+// stored, can do so. The cache must also pay off, which it does in three cases: the query needs at most half of the
+// columns; it has a filter and does not need every column; or it reduces many rows to a few by aggregation or a
+// top-N sort.
 func (q *Query) startColumns(presorted int) error {
 	p := q.prog
 	aggregates := len(p.Aggregates)+len(p.GroupBy) > 0
@@ -124,12 +125,13 @@ func (q *Query) visitChunks() error {
 	return nil
 }
 
-// columnsSuffice reports whether the cached columns are still enough to produce the result. A top-N sort caches
-// only some of the needed columns, which is no longer enough if it runs out of memory and falls back to sending all
-// rows.
+// columnsSuffice reports whether the result can still be produced from the cached columns. For a top-N sort, only
+// the filter columns, sort columns and keys are cached. They no longer suffice if the sort runs out of memory and
+// falls back to sending all rows.
 func (q *Query) columnsSuffice() bool { return !q.sortKeysOnly || q.results.FiltersBySortKey() }
 
-// skipSeen advances span s, which starts at the current chunk, to just after the current row.
+// skipSeen moves the start of span s past the rows that were already processed, up to and including q.row. On entry,
+// s must start at the first row of the current column chunk.
 func (q *Query) skipSeen(s *command.Span) error {
 	w, err := q.visibleState.Walk(*s, false)
 	if err != nil {

@@ -7,8 +7,8 @@ import (
 )
 
 // countFromTableSize answers a count(*) from the table's stored size, which every log entry keeps up to date. It
-// applies only to a plain scan of the whole table. A transaction that tracks its read set needs the objects
-// themselves.
+// applies only to a plain scan of the whole table. It does not apply if the transaction tracks its read set, because
+// that requires visiting each object.
 func (q *Query) countFromTableSize() error {
 	if !q.prog.CountOnly || !q.isPlainFullScan() {
 		return nil

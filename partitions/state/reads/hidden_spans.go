@@ -7,8 +7,9 @@ import (
 )
 
 // The hidden spans (objects.HiddenSpans) change a few times during a bulk load or the move of a large placement
-// group. Each reader needs the spans that match exactly the state that it reads. It loads Partition.hidden before
-// reading the store, and the value is valid if the pointer is unchanged afterwards.
+// group. A reader must use the hidden spans of exactly the state that it reads. It therefore loads the pointer
+// Partition.hidden both before and after it reads the store, and uses the value only if the pointer is the same and
+// not nil.
 
 // InvalidateHidden must be called before committing a batch that changes the hidden spans. Call PublishHidden after
 // the commit.

@@ -32,8 +32,9 @@ func NewInFlightTransaction(t *stored.Transaction) InFlightTransaction {
 	}
 }
 
-// inFlightTracker provides Pin with the open transactions and moves. While a log entry is being published, it can
-// only report whether there are none, which is the common case.
+// inFlightTracker provides Partition.Pin with the open transactions and moves. While a log entry is being published,
+// the published set may not match the store. Pin can then rely only on the none flag, which covers the common case
+// that nothing is in flight.
 type inFlightTracker struct {
 	published atomic.Pointer[InFlightSet]
 	none      atomic.Bool   // nothing was in flight at the last commit, and nothing was added since

@@ -135,12 +135,13 @@ func (q *Query) joinHasIntents() bool {
 	return q.latest.hasIntents(nil, spans)
 }
 
-// maxJoinedSpans is the approximate number of spans that joinHasIntents checks. Beyond it, spans are merged and
-// also cover the placement groups in between.
+// maxJoinedSpans is roughly the maximum number of spans that joinHasIntents checks. If there would be more,
+// neighbouring spans are merged, so the check also covers the placement groups between them.
 const maxJoinedSpans = 1 << 12
 
-// joinedTables returns the tables that the read may join. It does not decode a large pushed-down expression,
-// because decoding here could be neither cancelled nor charged to a budget.
+// joinedTables returns the tables that the read may join. If the pushed-down expression is large, it returns all
+// tables that share the placement groups instead of decoding the expression. Decoding here could be neither
+// cancelled nor charged to a budget.
 func (q *Query) joinedTables() (tables []object.TableID) {
 	if len(q.read.PushdownExpr) > compute.MaxBoundedBytes {
 		return q.schema.Members[q.t.Desc.Placement.Group.ID]
@@ -372,7 +373,8 @@ func (j *colocatedJoin) walk(t *joinedTable, key []byte, visit func(size int) (m
 	}
 }
 
-// keyOf evaluates the join keys into t.key. whole is false if one of them is NULL, which matches nothing.
+// keyOf evaluates the join keys and encodes them into t.key. It returns false if one of the keys is NULL, because
+// NULL matches nothing.
 func (t *joinedTable) keyOf(w *compute.Evaluator, keys []expr.Expr) (whole bool, err error) {
 	t.key = t.key[:0]
 	for i, x := range keys {

@@ -50,8 +50,9 @@ func (n *latestState) partHasIntents(p *command.TransactionPart) bool {
 	return false
 }
 
-// mayBePartial reports whether the store may contain a partly applied transaction. A large transaction is applied
-// over several log entries, so this is possible if anything was staged after the intents were checked.
+// mayBePartial reports whether the store may contain a partly applied transaction, which can happen because a large
+// transaction is applied over several log entries. It returns true if any intent was added after the read began. A
+// stale read does not wait for intents, so it also returns true for a stale read if any intent exists.
 func (n *latestState) mayBePartial() bool {
 	return n.stale && n.m.intents.Count() > 0 || n.m.intents.Added() != n.added
 }

@@ -5,9 +5,10 @@ import (
 )
 
 // PinTogether pins several partitions of one Raft group at the same instant. It must be called under the leader's
-// lease. One snapshot of the store suffices, because a log entry changes all of these partitions atomically. It
-// returns nil if a log entry is being published. It also returns nil if transactions or moves are in flight,
-// because their status must be checked at all their participants.
+// lease. One snapshot of the store suffices, because a log entry changes all of these partitions atomically.
+//
+// It returns nil if a log entry is being published. It also returns nil if a transaction or move is in flight,
+// because the caller must then check its status at every partition that takes part in it.
 func PinTogether(partitions []*Partition) ([]*PinnedState, error) {
 	pinned, spaces := make([]*PinnedState, len(partitions)), make([]*storage.Space, len(partitions))
 	seqs := make([]uint64, len(partitions))

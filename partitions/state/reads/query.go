@@ -72,8 +72,8 @@ type resolvedTarget struct {
 // maxChunkBytes limits the chunk size that a read may request.
 const maxChunkBytes = 16 << 20
 
-// maxResolvedRowBytes limits the rows of listed objects that are held in memory between looking them up and
-// visiting them.
+// maxResolvedRowBytes applies to a read that lists objects by id. It limits the total size of the rows that are kept
+// in memory after the initial lookup, until the query visits them.
 const maxResolvedRowBytes = 1 << 20
 
 var workspacePool = sync.Pool{New: func() any { return new(queryWorkspace) }}
@@ -147,8 +147,8 @@ func (q *Query) pinLatest(points int) error {
 }
 
 // placementGroupVersion returns the current location version of the single placement group that the query reads. It
-// returns 0 if the placement group is not here or that is unknown. It uses the cache, which is much faster than
-// finding the marker in a snapshot.
+// returns 0 if this partition does not own the placement group, or if ownership cannot be determined. It reads the
+// marker through the cache, which is much faster than finding it in a snapshot.
 func (q *Query) placementGroupVersion(space *storage.Space) object.LocationVersion {
 	if d := q.t.Desc; !q.read.Home || len(q.read.Spans) != 1 || !d.Grouped() || d.Placement.Static || q.read.Spans[0].Start.Table() != d.ID {
 		return 0

@@ -102,8 +102,8 @@ func (q *Query) resolveOne(i int, kept *int) error {
 	return nil
 }
 
-// resolveFromOverlay records the revision of target i. If the overlay has a version of the object, it uses that
-// version and returns true.
+// resolveFromOverlay records the stored revision of target i, which is in r. If the transaction has written or
+// deleted the object, resolveFromOverlay resolves the target from the overlay and returns true.
 func (q *Query) resolveFromOverlay(i int, r objects.Record) bool {
 	if q.revisions != nil {
 		q.revisions[i] = r.Revision

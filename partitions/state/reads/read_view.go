@@ -58,8 +58,8 @@ func countPointLookups(targets []command.Target, spans []command.Span, checks *c
 	return n
 }
 
-// pin fixes the latest state for a request with the given number of point lookups. If hasIntents reports that the
-// request must wait, pin records a rejection instead.
+// pin fixes the latest state for a request with the given number of point lookups. If the hasIntents callback
+// reports that the request must wait, pin sets c.rejection to command.NotArrived instead.
 func (c *readView) pin(points int, hasIntents func(*latestState) bool) error {
 	c.unpin()
 	c.rejection = nil
@@ -107,8 +107,8 @@ func (c *readView) torn() bool {
 	return c.lookups > 1 && (c.publishSeq%2 != 0 || c.m.publishSeq.Load() != c.publishSeq || c.latest.mayBePartial())
 }
 
-// readConsistently runs look on the pinned state. If the read was torn, it retries once optimistically and then on
-// a snapshot.
+// readConsistently calls the function look to read the pinned state. If the state changed during the call (see
+// readView.torn), it retries once without a snapshot, and then with one.
 func readConsistently[T any](c *readView, hasIntents func(*latestState) bool, look func() (*T, error)) (*T, error) {
 	out, err := look()
 	for points := c.pointCount; c.torn(); points = 0 {

@@ -76,7 +76,8 @@ func (s *scratchBuffer) Object(id object.ID) (*writes.BufferedObject, error) {
 // Load implements writes.Store. It does nothing, because rows in this buffer are always complete.
 func (s *scratchBuffer) Load(*writes.BufferedObject) error { return nil }
 
-// newScratchObject combines a stored object with its overlay version own, which may be nil.
+// newScratchObject combines a stored object with the transaction's uncommitted version of it. The parameter own
+// holds that version, or is nil if the overlay has none.
 func newScratchObject(id object.ID, found bool, r objects.Record, own *command.OverlayObject) *scratchObject {
 	c := &scratchObject{base: r.Revision}
 	if own != nil {
@@ -86,8 +87,8 @@ func newScratchObject(id object.ID, found bool, r objects.Record, own *command.O
 	return c
 }
 
-// spend charges work and fails if the context is cancelled. It is called even for the first object, because a
-// statement may reach many partitions.
+// spend charges the given amount of work, and fails if the context is cancelled. Even the first object of a Write is
+// charged, because a statement that touches few objects in each of many partitions must still be cancellable.
 func (s *scratchBuffer) spend(work int) error { return s.o.Evaluator.Env.Spend(int64(work)) }
 
 // Marker implements schema.MarkerSource. An id that the overlay has deleted counts as owned by this partition.

@@ -11,12 +11,13 @@ import (
 // HoldsAllObjects reports whether every existing object in spans is in this partition: static placement assigns the
 // objects here, and none has moved away. The sender guarantees that all objects of a span hash to the same slot.
 //
-// The markers at the home partition decide this. An object's marker is written by the log entry that moves it away,
-// and stays through all moves between other partitions. It is removed by the entry that brings the object back or
-// ends its placement exception. The rows and markers of one state therefore account for all objects. One such
-// marker is enough to return false, and a home partition keeps no markers of other kinds.
+// The home partition can decide this from its own markers. The log entry that moves an object away from its home
+// also writes a marker for it. The marker stays while the object moves between other partitions. It is removed by
+// the log entry that brings the object back or ends its placement exception. In any state of the home partition,
+// each object therefore has either a row or a marker. A home partition keeps no other kinds of marker, so any marker
+// in spans makes the result false.
 //
-// env is as for command.AllSpans.
+// The work is charged to env, which may be nil.
 func (v *Schema) HoldsAllObjects(env *expr.Env, r storage.Reader, t *Table, spans []command.Span) (bool, error) {
 	if t.Desc.Grouped() {
 		return command.AllSpans(env, spans, t.Desc.ID, func(s command.Span) (bool, error) { // each span lies within one placement group

@@ -90,8 +90,9 @@ func (v *Schema) ownershipAfterMove(src MarkerSource, move object.LocationVersio
 	return Awaited, nil
 }
 
-// ResolveOwnershipForRead is ResolveOwnership for requests outside the apply goroutine. If the sender is unsure of
-// the location, the result is Elsewhere, unless a marker proves that this partition owns the row's placement group.
+// ResolveOwnershipForRead is like ResolveOwnership, for requests outside the apply goroutine. If target.MaybeStale
+// is set, the sender's location may be out of date, so Owned is reported as Elsewhere. The exception is a row whose
+// placement group has a vacant marker here, which proves that this partition owns it.
 func (v *Schema) ResolveOwnershipForRead(t *Table, src MarkerSource, target *command.Target, creating bool) (Ownership, object.Location, error) {
 	st, where, _, err := v.ResolveOwnership(t, src, target, creating)
 	if st != Owned || !target.MaybeStale || err != nil {

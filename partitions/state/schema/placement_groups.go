@@ -39,7 +39,8 @@ func (v *Schema) removePlacementGroupMember(id object.TableID) {
 	}
 }
 
-// Knows reports whether id is a current or dropped table, or a set of placement groups that a current table uses.
+// Knows reports whether the schema recognizes id. That is the case for the id of a current or dropped table, and for
+// the id of a set of placement groups that a current table uses.
 func (v *Schema) Knows(id object.TableID) bool {
 	return v.Tables[id] != nil || v.Dropped.Has(id) || v.Members[id] != nil
 }
@@ -96,8 +97,9 @@ func (v *Schema) DepartCoversAllTables(b *command.Depart) bool {
 	return true
 }
 
-// PlacementGroupRange maps span s of table t to the span of another table (or of the directory) that covers the
-// same placement groups in full.
+// PlacementGroupRange finds the placement groups that span s of table t touches. It returns the span that covers
+// those placement groups in full in the table with the id other. That id may also identify the set of placement
+// groups, which yields a span of the directory.
 func PlacementGroupRange(t *catalog.Table, s command.Span, other object.TableID) command.Span {
 	edge := func(id object.ID) (key []byte, whole bool) {
 		if group := t.DirectoryID(id); group.Table() == t.Placement.Group.ID {

@@ -37,7 +37,8 @@ func (v *Schema) SetTable(id object.TableID, t *Table) {
 	}
 }
 
-// count adds n to the Indexed and Unbuilt counters that apply to t.
+// count adds n to Schema.Indexed if t has maintained indexes, and to Schema.Unbuilt if t has unbuilt ones. t may be
+// nil.
 func (v *Schema) count(t *Table, n int) {
 	if t != nil && len(t.Indexes) > 0 {
 		v.Indexed += n

@@ -15,8 +15,8 @@ type Effect struct {
 	Vacant  bool           // the id gets a vacant marker
 }
 
-// Creates reports whether the effect just writes a row that is not large, without changing a marker. For a new
-// object, such a row can be copied directly to the batch.
+// Creates reports whether the effect only writes a row: it changes no marker, and the row is smaller than
+// storage.LargeValue. If the object is new, the caller can then copy the row directly to the batch.
 func (e *Effect) Creates() bool {
 	return e.Present && !e.Unmark && !e.Vacant && len(e.Record.Row) < storage.LargeValue
 }

@@ -34,8 +34,8 @@ type Marker struct {
 	Version    object.LocationVersion
 	To         object.PartitionID
 	DepartedAt uint64 // log index at which the object left; 0 if it did not leave or this was not recorded
-	// Upto is set if the marker is on a row of a placement group. All of the placement group's rows from the
-	// marker's id up to Upto have left.
+	// Upto is set if the marker stands for a range of a placement group's rows. All rows from the marker's id up to,
+	// but not including, Upto have left the partition.
 	Upto object.ID
 }
 
@@ -72,8 +72,8 @@ func (m Marker) Location() object.Location {
 	return object.Location{}
 }
 
-// Expired reports whether the version floor has passed the marker. The floor alone then conveys the same
-// information.
+// Expired reports whether the marker is a Departed or Released marker whose version is below the version floor. It
+// is then redundant, because the floor already shows that a location of that age is out of date.
 func (m Marker) Expired(floor object.LocationVersion) bool {
 	return (m.Kind == Departed || m.Kind == Released) && m.Version < floor
 }

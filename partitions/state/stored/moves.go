@@ -9,8 +9,9 @@ import (
 	"github.com/ssmr/ssmr/partitions/state/objects"
 )
 
-// States of a move at its source, stored as the first byte of its value under PrefixMoves. Unless the move is
-// cleaned up, the destination partition follows. The values are stored on disk, so only append new ones.
+// States of a move at its source, stored as the first byte of the move's value under PrefixMoves. In every state but
+// MoveCleanedUp, the id of the destination partition follows that byte. The values are stored on disk, so only
+// append new ones.
 const (
 	MoveDeparted byte = iota + 1 // the objects are in outgoing markers
 	MoveCleanedUp

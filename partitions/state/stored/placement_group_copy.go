@@ -16,8 +16,9 @@ import (
 type PlacementGroupCopy struct {
 	Group object.ID
 	Move  object.LocationVersion // the move of the latest copy step
-	// Hidden is true if another partition owns the placement group. Its rows here are then invisible, and all of
-	// them sort before Upto. Otherwise this partition owns it, and the rows before Upto have been copied.
+	// Hidden is true if another partition owns the placement group. The rows stored here are then invisible, and all
+	// of them sort before Upto. If Hidden is false, this partition owns the placement group, and the rows before
+	// Upto have been copied to the destination.
 	Hidden bool
 	Upto   object.ID
 	// These fields are set only for a hidden copy. Tables lists, in ascending order, the tables that may have rows.
@@ -69,7 +70,8 @@ func ReadCopies(r storage.Reader) (PlacementGroupCopies, error) {
 	})
 }
 
-// Hidden appends the spans of the hidden copies to the bulk load spans in loaded, and returns the sorted result.
+// Hidden returns all hidden spans in sorted order. The argument holds the spans of the uncommitted bulk loads, to
+// which Hidden appends the spans of the hidden copies.
 func (all PlacementGroupCopies) Hidden(loaded objects.HiddenSpans) objects.HiddenSpans {
 	h := loaded
 	for _, c := range all {

@@ -27,7 +27,8 @@ type Transaction struct {
 	// acquisition order.
 	Released int
 	// Forgotten is true if a node other than the coordinator has reported that all participants committed. The
-	// record may then be dropped when space is needed.
+	// record is then kept only in case the coordinator still asks for the outcome, and may be dropped when space is
+	// needed.
 	Forgotten bool
 	// BulkLoads lists the ranges that the transaction has written in place. It is cleared at commit.
 	BulkLoads []BulkLoad

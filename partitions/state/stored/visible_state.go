@@ -17,8 +17,8 @@ type VisibleState struct {
 	objects.LayeredView
 	include  []object.TransactionID   // transactions whose staged effects are visible
 	Outgoing []object.LocationVersion // moves whose objects are still visible here, newest first
-	// PlacementGroups is keyed by the ids of the placement group sets, whose markers are cached. It is set only if
-	// the Store has a cache.
+	// PlacementGroups has one key for each set of placement groups. Marker reads the markers of those placement
+	// groups through the Store's cache, so the field is set only if the Store has a cache.
 	PlacementGroups map[object.TableID][]object.TableID
 }
 

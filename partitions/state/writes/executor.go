@@ -33,8 +33,9 @@ type Executor struct {
 	ownUsage ResourceUsage // backs Usage unless several Writes share their limits
 }
 
-// Begin prepares the executor to run w on a store. If it returns a rejection or an error, the Write cannot be
-// executed. Otherwise the executor uses wk until the caller releases it. An Executor may be reused.
+// Begin prepares the executor to run w on the given Store. If it returns a rejection or an error, the Write cannot
+// be executed. Otherwise the executor keeps using the evaluator wk, which the caller must release after the Write.
+// An Executor may be reused.
 func (o *Executor) Begin(w *command.Write, on Store, v *schema.Schema, c *compute.ExprCache, wk *compute.Evaluator) (*command.Rejection, *pgerror.Error) {
 	t, rejection := v.TableAtVersion(w.Table, w.Schema)
 	if rejection != nil {

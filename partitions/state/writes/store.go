@@ -18,9 +18,9 @@ type Store interface {
 	Object(id object.ID) (*BufferedObject, error)
 	// Load loads the complete row of an object that Object returned.
 	Load(c *BufferedObject) error
-	// Scan calls each for the objects in a span, in ascending order, until each returns false. bytes is the amount
-	// read for the object. An object that each changes stays in the buffer. Other objects, and all scanned rows,
-	// are valid only during the call.
+	// Scan visits the objects in a span in ascending order, until the callback returns false. The callback's bytes
+	// argument is the number of bytes read for the object. If the callback changes an object, the object stays in
+	// the buffer. Unchanged objects, and the scanned rows of all objects, are valid only during the callback.
 	Scan(s command.Span, each func(c *BufferedObject, bytes int) (more bool, err error)) error
 	// Clone returns a copy of row that stays valid as long as the Store's writes do.
 	Clone(row []byte) []byte

@@ -13,7 +13,7 @@ import (
 // Runner runs one input line of the command d. It returns the lines to print and the statement's error, if any.
 type Runner func(d *datadriven.TestData, line string) ([]string, error)
 
-// RunScripts runs each script in dir as a subtest, with a Runner of its own from start.
+// RunScripts runs each script in dir as a subtest. It calls start to create a new Runner for each script.
 func RunScripts(t *testing.T, dir string, start func(*testing.T) Runner) {
 	datadriven.Walk(t, dir, func(t *testing.T, path string) {
 		run := start(t)

@@ -49,7 +49,7 @@ func (l *lexer) step() error {
 }
 
 // has reports whether the text has a byte at offset. Once cancellation has been detected, the text appears to end,
-// and next returns an error.
+// and l.next returns an error.
 func (l *lexer) has(offset int) bool { return offset < l.limit || l.extendLimit(offset) }
 
 func (l *lexer) extendLimit(offset int) bool {

@@ -5,8 +5,9 @@ import (
 	"strings"
 )
 
-// Redact formats a statement on one line for display. It removes the comments and masks each string literal that
-// directly follows the keyword given in after. If after is empty, it masks all string literals.
+// Redact formats a statement on one line for display. It removes the comments and masks string literals. If the
+// argument after is a keyword, only the literals that directly follow that keyword are masked. If it is empty, all
+// are masked.
 func Redact(text, after string) string {
 	l := newLexer(context.Background(), text)
 	var b strings.Builder

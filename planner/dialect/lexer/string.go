@@ -314,8 +314,8 @@ func (l *lexer) unicodeIdent(t *Token) error {
 	return err
 }
 
-// uescape reads an optional UESCAPE clause and returns the escape character, which defaults to a backslash. It
-// never scans another U& literal, because that would look ahead recursively.
+// uescape reads an optional UESCAPE clause and returns the escape character, which defaults to a backslash. While
+// looking ahead, it avoids scanning another U& literal, because that would call uescape recursively.
 func (l *lexer) uescape() (byte, error) {
 	rest, word := *l, Token{}
 	defer func() { l.steps, l.canceled = rest.steps, rest.canceled }()

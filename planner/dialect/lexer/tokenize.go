@@ -97,7 +97,7 @@ func ScanBlock(ctx context.Context, text string) ([]Token, error) {
 }
 
 // appendToken appends t, the token that was just read, to toks. If the context is canceled while the slice grows,
-// it drops t, and the next call of next fails.
+// appendToken drops t, and the following call of l.next fails.
 func (l *lexer) appendToken(toks []Token, t Token) []Token {
 	if len(toks) < cap(toks) {
 		return append(toks, t)

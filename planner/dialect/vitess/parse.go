@@ -13,7 +13,7 @@ import (
 // length.
 const maxSkeleton = 256 << 10
 
-// ErrTooLong reports that the skeleton text is longer than the Vitess parser may be given.
+// ErrTooLong reports that the skeleton text is too long to be passed to the Vitess parser.
 var ErrTooLong = errors.New("skeleton is too long")
 
 // SyntaxError reports that the Vitess parser rejected the skeleton text.

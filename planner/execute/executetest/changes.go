@@ -8,7 +8,8 @@ import (
 // maxPastStates limits the past states that a partition remembers in order to report changes.
 const maxPastStates = 256
 
-// changes returns the changes in a partition for a reader of base, which is either the live state or a snapshot.
+// changes returns the objects of a partition that have changed since the applied index in the query. base is the
+// state that the request reads, which is either the live state or a snapshot.
 func (w *FakeCluster) changes(base *partition, since command.ChangeQuery) command.ChangeList {
 	live := w.partition(base.id)
 	list := command.ChangeList{Index: base.applied}
@@ -34,7 +35,7 @@ func (w *FakeCluster) changes(base *partition, since command.ChangeQuery) comman
 	return list
 }
 
-// changedSince returns the ids that differ between p and its earlier state was.
+// changedSince returns the ids of the objects that differ between p and the given earlier state.
 func (p *partition) changedSince(was *partition) []object.ID {
 	changed := make(map[object.ID]bool)
 	for id, o := range p.objects {

@@ -77,7 +77,8 @@ func (m *evaluator) project(row []datum.Datum) ([]byte, error) {
 	return datum.AppendTuple(nil, out), nil
 }
 
-// set applies the SET assignments, evaluated against over, to a copy of row and checks the new row's constraints.
+// set applies the SET assignments to a copy of row and checks the new row's constraints. The argument over is the
+// input row for the assignments' expressions.
 func (m *evaluator) set(over, row []datum.Datum) ([]datum.Datum, error) {
 	m.env.Row = over
 	out := slices.Clone(row)

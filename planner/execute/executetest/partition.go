@@ -22,8 +22,8 @@ type partition struct {
 	dropped    map[object.TableID]bool
 	cursors    map[uint64][]*command.ReadChunk
 	lastCursor uint64 // the last cursor id issued
-	// pastStates are copies of earlier states by applied index, without their own pastStates. outgoing is set in a
-	// snapshot that includes objects in transit to another partition.
+	// pastStates holds copies of the partition's earlier states, keyed by applied index. The copies have no
+	// pastStates of their own. outgoing is true in a snapshot that includes objects in transit to another partition.
 	pastStates map[uint64]*partition
 	outgoing   bool
 	// overlayIDs are the objects in a read's overlay, which the partition treats as its own.
@@ -111,8 +111,8 @@ func (w *FakeCluster) ownsAbsent(p *partition, t *catalog.Table, target *command
 	return 0, object.Location{}
 }
 
-// checkHome rejects a command that expects all objects in spans to be in their home partition, if p is not that
-// partition or some of the objects have moved away.
+// checkHome handles a command that expects p to be the home partition of all objects in spans and to store them all.
+// It returns a rejection if p is not their home or if some of the objects have moved away.
 func (w *FakeCluster) checkHome(p *partition, t *catalog.Table, spans []command.Span) *command.Rejection {
 	for _, s := range spans {
 		if !t.Placement.Static || w.home(t, s.Start) != p.id {

@@ -13,8 +13,9 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-// read computes the whole result of a read against base, which is the live state or a snapshot, and splits it into
-// chunks. It returns the first chunk. The cursor for the others is stored in live.
+// read computes the whole result of a read against base, which is the live state or a snapshot, and splits the
+// result into chunks. It returns the first chunk. The cursor for the remaining chunks is stored in the partition's
+// live state.
 func (w *FakeCluster) read(live, base *partition, r *command.Read) *command.ReadChunk {
 	t, rejection := base.checkSchema(r.Table, r.Schema)
 	conflict := (*command.Conflict)(nil)
@@ -76,8 +77,8 @@ func (w *FakeCluster) read(live, base *partition, r *command.Read) *command.Read
 	return live.openCursor(w.addFingerprints(base, t, r, chunks, of))
 }
 
-// addFingerprints sets the position and the cumulative fingerprint in each chunk of a tracked range read. of[i] is
-// the id of row i. of is nil if rows do not correspond to objects.
+// addFingerprints sets the position and the cumulative fingerprint in each chunk of a tracked range read. The slice
+// named of holds the object id of each row, and is nil if the rows do not correspond to objects.
 func (w *FakeCluster) addFingerprints(base *partition, t *catalog.Table, r *command.Read, chunks []*command.ReadChunk, of []object.ID) []*command.ReadChunk {
 	if !r.View.Track || r.Spans == nil {
 		return chunks
@@ -97,8 +98,8 @@ func (w *FakeCluster) addFingerprints(base *partition, t *catalog.Table, r *comm
 	return chunks
 }
 
-// fingerprint returns the fingerprint of the objects in spans that pass the filter or make it fail. It stops before
-// upto, unless upto is empty.
+// fingerprint returns the fingerprint of the objects in spans for which the filter is true or raises an error. If
+// upto is not empty, the scan stops before that id.
 func (m *evaluator) fingerprint(spans []command.Span, reverse bool, upto object.ID) command.Fingerprint {
 	print := command.Fingerprint{Index: m.p.applied}
 	for _, id := range m.p.within(spans, reverse) {

@@ -37,8 +37,8 @@ func (p *partition) clone() *partition {
 	return &c
 }
 
-// checkRead is like check, for the earlier reads that accompany a statement. It reports a changed descriptor as a
-// conflict instead of a rejection.
+// checkRead is like w.check, but validates the transaction's earlier reads, which are sent along with a statement.
+// It reports a changed descriptor as a conflict instead of a rejection.
 func (w *FakeCluster) checkRead(p *partition, part *command.TransactionPart) (*command.Rejection, *command.Conflict) {
 	for _, t := range part.Tables {
 		if _, rejection := p.checkSchema(t.Table, t.Schema); rejection != nil && rejection.Reason == command.SchemaOld {

@@ -88,8 +88,9 @@ type Statement struct {
 
 // Source reads the rows that a MOVE selects.
 type Source interface {
-	// Read returns the rows of m's pushed-down expression, each followed by a column with its current partition.
-	// Key ranges are searched only in parts, which Read may modify. Rows read by key are charged to held.
+	// Read returns the rows of m's pushed-down expression. Each row has an extra last column with its current
+	// partition. Key ranges are searched only in the partitions listed in parts, and Read may modify that slice.
+	// Rows that are read by key are charged to the reservation held.
 	Read(m *plan.Move, objects plan.ResolvedKeys, parts []object.PartitionID, held *memory.Reservation) (operator.Rows, error)
 	// ReleaseSnapshot makes later reads see the latest state, instead of the snapshot of the statement's subqueries.
 	ReleaseSnapshot()
@@ -160,8 +161,8 @@ func (svc *Service) DryRun(ctx context.Context, st *Statement, m *plan.Move) (pl
 	return planned, nil
 }
 
-// CheckDestination checks the destination of MOVE ... TO PARTITION. err is set if it is invalid, and barred if it
-// may not receive the table's objects.
+// CheckDestination checks the destination of MOVE ... TO PARTITION. It returns err if the destination is invalid. If
+// the destination is valid but may not receive the table's objects, it returns the reason in barred.
 func (svc *Service) CheckDestination(st *Statement, m *plan.Move) (barred *pgerror.Error, err error) {
 	s, err := svc.newSearch(st, m)
 	if err != nil {

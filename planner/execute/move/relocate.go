@@ -24,8 +24,8 @@ type relocator struct {
 	stop context.CancelFunc
 	done chan struct{} // closed when the worker exits; nil until it starts
 	wake chan struct{}
-	// copying maps each placement group that is still being moved, and has a row in the queue, to its destination.
-	// Only the worker accesses it.
+	// copying maps a placement group to its destination if the group is still being moved and one of its rows is in
+	// the queue. Only the worker accesses it.
 	copying map[object.ID]object.PartitionID
 
 	mu     sync.Mutex // guards stop, done and the fields below
@@ -234,8 +234,8 @@ func (r *relocator) relocate(ctx context.Context, batch []queuedRelocation) {
 	r.followCopies(t, batch, results)
 }
 
-// followCopies requeues one row of each placement group that is still being moved, until the move completes. The
-// row may be changed back during the move, so the policy has to be asked again. The caller must hold mu.
+// followCopies requeues one row of each placement group that is still being moved, until the move completes. A later
+// update may undo the change that caused the move, so the policy has to be asked again. The caller must hold mu.
 func (r *relocator) followCopies(t *catalog.Table, batch []queuedRelocation, results relocationResults) {
 	for _, w := range batch {
 		id := t.DirectoryID(w.id)

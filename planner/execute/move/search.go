@@ -79,8 +79,9 @@ func (svc *Service) newSearch(st *Statement, m *plan.Move) (*searcher, error) {
 	return s, nil
 }
 
-// resolve returns the ids or key ranges that the statement selects. If the statement gives both the exact objects
-// and their destination, they need not be read. resolve then processes them itself and sets all to true.
+// resolve returns the ids or key ranges that the statement selects. If the statement names both the exact objects
+// and their destination, the objects need not be read. In that case resolve processes them itself and returns all =
+// true.
 func (s *searcher) resolve(ctx context.Context) (objects plan.ResolvedKeys, all bool, err error) {
 	if objects, err = s.m.Access.Resolve(s.st.Env); err != nil {
 		return objects, false, err
@@ -116,7 +117,8 @@ func (s *searcher) search(ctx context.Context, objects plan.ResolvedKeys) error 
 	return s.askPolicy(ctx)
 }
 
-// gather is like search, but leaves the last objects in pending instead of calling the policy for them.
+// gather is like s.search, but does not call the policy for the last, incomplete batch of objects. They stay in
+// s.pending.
 func (s *searcher) gather(ctx context.Context, objects plan.ResolvedKeys) error {
 	var parts []object.PartitionID
 	for i := range s.snap.Partitions {

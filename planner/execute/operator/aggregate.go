@@ -273,9 +273,9 @@ func (r *aggregateRows) grow() {
 	}
 }
 
-// chargeGrowth charges the growth of a group's accumulators. Beyond work_mem, the inputs of ordered aggregates
-// spill to disk. Other accumulators hold the aggregates' values, which must stay in memory like the values of
-// expressions.
+// chargeGrowth charges the memory by which a group's accumulators have grown. If work_mem is exceeded, the buffered
+// inputs of ordered aggregates spill to disk. Other accumulators cannot spill: they hold the aggregate's value,
+// which must stay in memory like the value of any expression.
 func (r *aggregateRows) chargeGrowth(ctx context.Context, g *aggregateGroup) error {
 	size := g.accumulatorSize()
 	grown := size - g.size

@@ -19,7 +19,7 @@ type orderedInput struct {
 	merged *mergeRows // merges the runs; nil until all input has been read
 }
 
-// spillInputs writes the rows that the accumulators of ordered aggregates have buffered to disk.
+// spillInputs writes the buffered input rows of all ordered aggregates to disk.
 func (r *aggregateRows) spillInputs(ctx context.Context) error {
 	if r.inputs == nil {
 		r.inputs = make([]orderedInput, len(r.plan.Aggregates))

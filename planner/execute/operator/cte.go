@@ -150,8 +150,8 @@ func (r *recursiveRows) Next(ctx context.Context) ([]datum.Datum, bool, error) {
 	return nil, false, nil
 }
 
-// publishWorkTable makes the query's WorkingTable stages read this operator's rows. Other instances of the same
-// recursive query may be open at the same time.
+// publishWorkTable makes the query's WorkingTable stages read this operator's rows. This is needed because other
+// instances of the same recursive query may be open at the same time, and they all publish under the same number.
 func (r *recursiveRows) publishWorkTable() {
 	if r.run.working == nil {
 		r.run.working = make(map[int][][]datum.Datum)

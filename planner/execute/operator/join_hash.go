@@ -179,7 +179,8 @@ func (r *hashJoinRows) nextMatch() ([]datum.Datum, bool, error) {
 	return r.out, true, nil
 }
 
-// putRight copies the right row with index at into the output row, after the first width columns.
+// putRight copies the right row with the given hash table index into the output row. It skips the output row's
+// leading columns, whose number is width.
 func (r *hashJoinRows) putRight(at int32, width int) error {
 	row, err := r.right.row(at)
 	if err == nil {

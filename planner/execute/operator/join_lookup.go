@@ -13,8 +13,8 @@ const (
 	maxBatch   = 512
 	// batchBytes limits the size of a batch of large rows.
 	batchBytes = 2 << 20
-	// minLookupsToSwitch is the number of lookups below which checking for a cheaper strategy costs more than the
-	// lookups do.
+	// minLookupsToSwitch is the number of lookups that a join performs before it considers switching strategy. With
+	// fewer lookups, the check would cost more than the lookups themselves.
 	minLookupsToSwitch = 2 * maxBatch
 )
 

@@ -32,7 +32,7 @@ type joinMatcher interface {
 	close()
 }
 
-// openLoop returns a nested loop join. rows must be the open stream of the stage left.
+// openLoop returns a nested loop join. The argument rows must be the open stream of the left stage.
 func (r *Runtime) openLoop(rows Rows, kind plan.JoinKind, left, right plan.Stage, cond expr.Expr, c joinMatcher) (*loopJoinRows, error) {
 	out, err := r.newOutputRow(left.Width() + right.Width())
 	if err != nil {

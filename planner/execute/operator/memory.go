@@ -19,8 +19,8 @@ type Memory struct {
 	held     *memory.Reservation
 }
 
-// minSpillBytes is the usage below which an operator waits for memory instead of spilling when other sessions leave
-// little available.
+// minSpillBytes is the least memory that an operator must be using before it spills because other sessions have left
+// little available. An operator that uses less waits for memory instead.
 const minSpillBytes = 256 << 10
 
 // TryReserve reserves n bytes, or returns false if the operator must spill first. If spilling is disabled,

@@ -92,9 +92,9 @@ func (a *rowArena) clone(row []datum.Datum) []datum.Datum {
 // point into those buffers instead of being copied.
 type InPlaceDecoder interface{ DecodeInPlace() }
 
-// AllowInPlaceDecoding enables in-place decoding if rows supports it. Use it only if all rows are sent to the
-// client, all are copied, or all are retained. An operator that retained just some rows would keep their whole
-// buffers alive.
+// AllowInPlaceDecoding enables in-place decoding if the stream supports it. Use it only if the consumer treats all
+// rows alike: it sends them all to the client, copies them all, or retains them all. An operator that retained just
+// some rows would keep their whole buffers alive.
 func AllowInPlaceDecoding(rows Rows) {
 	if r, ok := rows.(InPlaceDecoder); ok {
 		r.DecodeInPlace()

@@ -172,7 +172,8 @@ func (r *Runtime) Close() {
 	r.space = nil
 }
 
-// Sort returns input in sorted order. Only the first first rows are needed; -1 means all rows.
+// Sort returns input in sorted order. The argument first is the number of leading rows that the caller needs, or -1
+// for all rows.
 func (r *Runtime) Sort(input Rows, order []command.SortKey, first int64) Rows {
 	if first < 0 {
 		AllowInPlaceDecoding(input)
@@ -180,7 +181,7 @@ func (r *Runtime) Sort(input Rows, order []command.SortKey, first int64) Rows {
 	return &sortRows{run: r, input: input, order: order, limit: first, memory: r.Memory("The sort")}
 }
 
-// Memory returns a new memory account for one operator. what names the operator in errors.
+// Memory returns a new memory account for one operator. The argument what names the operator in errors.
 func (r *Runtime) Memory(what string) Memory {
 	return Memory{what: what, limit: r.WorkMem, held: r.Held, canSpill: r.Disk != nil}
 }

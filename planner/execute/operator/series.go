@@ -145,8 +145,8 @@ func elements(elems []datum.Datum) valueIterator {
 	}
 }
 
-// unnest iterates over an array. It copies elements that are a small part of the array, because they could
-// otherwise keep the whole array's memory alive.
+// unnest iterates over an array. It copies an element that is less than half the size of the array, so that the
+// element does not keep the whole array's memory alive.
 func unnest(env *expr.Env, array datum.Datum) valueIterator {
 	next, half := elements(array.Array().Elems), array.MemoryBytes()/2
 	return func() (datum.Datum, bool, error) {

@@ -18,8 +18,8 @@ func (r *Runtime) newRun() *spill.Run {
 	return r.space.Run()
 }
 
-// fanIn returns how many runs may be read at once. Their buffers should fit into work_mem, and one row of each run
-// is in memory.
+// fanIn returns how many runs may be read at once. Each open run needs a read buffer and memory for one row. The
+// buffers together should fit into work_mem.
 func (r *Runtime) fanIn() int {
 	const rowsBytes = 4 << 20 // limit for those rows, which are not charged
 	n := min(max(r.WorkMem/spill.BufferBytes, 8), 256)
@@ -79,7 +79,7 @@ func (r *Runtime) reduceRuns(ctx context.Context, runs []*spill.Run, order []com
 	return runs, nil
 }
 
-// copy writes all rows of from to a run and finishes the run.
+// copy writes all rows of a stream to a run and finishes the run.
 func (r *Runtime) copy(ctx context.Context, to *spill.Run, from Rows) error {
 	for {
 		row, ok, err := from.Next(ctx)
@@ -95,7 +95,7 @@ func (r *Runtime) copy(ctx context.Context, to *spill.Run, from Rows) error {
 	}
 }
 
-// mergeRuns merges sorted runs into one stream of at most first rows. A first of -1 means no limit.
+// mergeRuns merges sorted runs into one stream. The argument first limits the number of rows, and -1 means no limit.
 func (r *Runtime) mergeRuns(runs []*spill.Run, order []command.SortKey, first int64) *mergeRows {
 	inputs := make([]Rows, len(runs))
 	for i, run := range runs {

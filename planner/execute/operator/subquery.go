@@ -87,7 +87,8 @@ func (r *Runtime) Subquery(x *expr.Subquery, args []datum.Datum) (datum.Datum, e
 }
 
 // cloneParams copies the parameters for a subplan that rebinds some of them, because partitions may still be using
-// the old slice. The copy is charged to m: a plan with thousands of such subplans has thousands of parameters.
+// the old slice. The copy is charged to m, because the copies can add up: a plan may have thousands of such
+// subplans, each of which copies thousands of parameters.
 func (r *Runtime) cloneParams(m *Memory) ([]datum.Datum, error) {
 	if err := m.hold(r.Context(), int64(len(r.Env.Params))*datum.SlotBytes); err != nil {
 		return nil, err

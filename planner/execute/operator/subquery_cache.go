@@ -15,7 +15,7 @@ type subqueryCache struct {
 	hits    int
 }
 
-// After cacheTrialLookups lookups, the cache turns itself off if fewer than one in maxLookupsPerHit were hits.
+// After cacheTrialLookups lookups, the cache turns itself off if its hit rate is below 1/maxLookupsPerHit.
 const (
 	cacheTrialLookups = 1024
 	maxLookupsPerHit  = 16
@@ -52,7 +52,8 @@ func (a *subqueryCache) find(s *plan.Subquery, args []datum.Datum) (datum.Datum,
 	return value, known
 }
 
-// add caches value under the key of the last find. If the entry does not fit, it empties the cache instead.
+// add caches value under the key from the last call of find. If the entry does not fit, add empties the cache
+// instead.
 func (a *subqueryCache) add(r *Runtime, value datum.Datum) {
 	if len(a.key) == 0 {
 		return

@@ -61,8 +61,8 @@ func (f *windowFrame) move(at int) error {
 	return err
 }
 
-// bound returns the index of the frame's first row or, if last is true, the index after its last row. from is the
-// same bound for the previous row.
+// bound returns the index of the frame's first row or, if last is true, the index after its last row. The argument
+// from is the index that bound returned for the same end of the previous row's frame.
 func (f *windowFrame) bound(at int, b *plan.FrameBound, offset datum.Datum, from int, last bool) (int, error) {
 	rows := f.part.rows.count
 	switch b.Kind {

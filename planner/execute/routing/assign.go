@@ -17,12 +17,13 @@ import (
 // node had not seen yet. After that the statement is replanned.
 const maxPlacementAttempts = 4
 
-// Assign asks the oracle to assign locations to items that have none. choose returns the proposed assignments and
-// the indexes of their items. It is called again, with the attempt number, if a partition may no longer receive
-// them. rejected is true if an item got the location at which it was just rejected, which means that the release of
-// that location is still in flight.
+// Assign asks the oracle to assign locations to items that have none. The callback choose returns the proposed
+// assignments and the indexes of their items. If a proposed partition may no longer receive its items, choose is
+// called again with the next attempt number. The result rejected is true if an item was assigned the same location
+// at which a partition has just rejected it, which means that the release of that location is still in flight.
 //
-// own is the table's uncommitted descriptor if the transaction holds the table exclusively, and nil otherwise.
+// The argument own is the table's uncommitted descriptor if the transaction holds the table exclusively, and nil
+// otherwise.
 func (tr *Tracker) Assign(ctx context.Context, own *catalog.Table, choose func(tries int) ([]catalog.LocationAssignment, []int, error)) (at []int, rejected bool, err error) {
 	for tries := 1; ; tries++ {
 		assignments, at, err := choose(tries)
@@ -91,9 +92,10 @@ func (tr *Tracker) refreshPlacement(ctx context.Context, own *catalog.Table, tri
 	return tr.Backoff.Pause(ctx, "the partitions that accept the objects keep changing")
 }
 
-// LocateExisting prepares the creation of objects whose partition a placement policy chooses. It gives the items
-// their cached locations, and returns the number of items that the oracle must assign a location to. Items with an
-// unconfirmed location are included, because the oracle returns the existing location if there is one.
+// LocateExisting is called before creating objects whose partition a placement policy chooses. It gives the items
+// their cached locations, and returns the number of items that still need an assignment from the oracle. That number
+// includes the items with an unconfirmed location, because an assignment returns the existing location if there is
+// one.
 func (tr *Tracker) LocateExisting(ctx context.Context) (missing int, err error) {
 	var old []int
 	for i := range tr.Items {
@@ -128,9 +130,9 @@ func (tr *Tracker) LocateExisting(ctx context.Context) (missing int, err error) 
 }
 
 // confirmOld asks the oracle about the items at the given indexes, whose cached location is older than the table's
-// descriptor. Such a location may date from when the table was static, so the directory may have no entry. Items
-// that do have an entry usually exist, and the policy is not asked about them. It returns the number of these
-// items.
+// descriptor. Such a location may date from when the table was static, so the directory may have no entry for the
+// item. If it does have one, the object usually exists, and the placement policy is not asked about it. confirmOld
+// returns the number of items that have an entry.
 func (tr *Tracker) confirmOld(ctx context.Context, at []int) (found int, err error) {
 	ids := make([]object.ID, len(at))
 	for n, i := range at {
@@ -149,9 +151,10 @@ func (tr *Tracker) confirmOld(ctx context.Context, at []int) (found int, err err
 	return found, nil
 }
 
-// AssignTemporaryLocations assigns a location to ids that have none, if the write also addresses objects that do.
-// All objects must be seen at one instant, and only a partition can verify that an object is absent. The ids are
-// appended to pinned even on failure, and the caller must release them. For own, see Assign.
+// AssignTemporaryLocations assigns a location to the ids that have none, if the write also addresses objects that
+// have one. The write must see all its objects at one instant, so a partition has to verify that these ids are
+// absent. The assigned ids are appended to the slice pinned. That slice is returned even on failure, and the caller
+// must release the ids in it. The argument own is the same as for Assign.
 func (tr *Tracker) AssignTemporaryLocations(ctx context.Context, own *catalog.Table, pinned []object.ID) ([]object.ID, error) {
 	var nowhere []int
 	live := false

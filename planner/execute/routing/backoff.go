@@ -29,8 +29,8 @@ const (
 	TransitPause = 5 * time.Millisecond
 )
 
-// Pause sleeps if ShouldWait is set. It fails if ctx ends or the retry budget is exhausted. why describes the
-// reason for waiting in the error message.
+// Pause sleeps if ShouldWait is set. It fails if ctx ends or the retry budget is exhausted. The argument why gives
+// the reason for waiting, for the error message.
 func (b *Backoff) Pause(ctx context.Context, why string) error {
 	if !b.ShouldWait {
 		return nil

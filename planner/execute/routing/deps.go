@@ -15,7 +15,8 @@ type Catalog interface {
 	// empty until the node has heard from the oracle.
 	Catalog() *catalog.Snapshot
 	// RefreshPlaces waits until the partitions and slots in Catalog are at least as new as the oracle's were when it
-	// was called. It does not wait for DDL transactions that are committing, so these can call it.
+	// was called. It does not wait for DDL transactions that are committing, so such a transaction can safely call
+	// it.
 	RefreshPlaces(ctx context.Context) error
 	// AwaitInstalled waits, for a short time at most, until all partitions have the descriptors in Catalog. It
 	// returns immediately if the catalog has not changed.
@@ -76,9 +77,9 @@ type Partitions interface {
 
 // Snapshot is the state of several partitions at one instant. It is safe for concurrent use.
 type Snapshot interface {
-	// Read and Evaluate are like the methods of Partitions, but use the snapshot's state. They fill in the View's
-	// fields for pinned states, included transactions and outgoing moves. A chunk's cursor is continued
-	// like any other.
+	// Read and Evaluate are like the methods of Partitions, but use the snapshot's state. They fill in the fields of
+	// the request's View that describe pinned states, included transactions and outgoing moves. A cursor that Read
+	// returns is continued in the same way as one from Partitions.Read.
 	Read(ctx context.Context, p object.PartitionID, r *command.Read) (*command.ReadChunk, error)
 	Evaluate(ctx context.Context, p object.PartitionID, e *command.EvaluateRequest) (*command.EvaluateResult, error)
 	// KeepAlive retains the snapshot until Close even if it is idle, but no longer than the given duration. After that

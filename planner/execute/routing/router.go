@@ -79,15 +79,16 @@ func (rt *Router) InstallDescriptor(ctx context.Context, p object.PartitionID, t
 // asked whether the object is being moved at all.
 const MaxArrivalWaits = 6
 
-// Answered reports whether a response should be returned to the caller instead of being retried here: it is
-// either not a rejection, or one that concerns the location of objects. A pinned state never changes, so waiting
-// for an object to arrive in it is pointless.
+// Answered reports whether a response should be returned to the caller instead of being retried here. That is the
+// case if r is nil or concerns the location of objects. A NotArrived rejection is first retried up to
+// MaxArrivalWaits times, unless the request reads a pinned state, which never changes.
 func Answered(r *command.Rejection, pinned bool, tries int) bool {
 	return r == nil || r.Reason == command.WrongPartition || r.Reason == command.GroupsMoving || r.Reason == command.NotArrived && (pinned || tries > MaxArrivalWaits)
 }
 
-// Read sends a read, retrying until it is answered or rejected because of an object's location. It reads the
-// snapshot from, or the latest state if from is nil. The statement's own error is returned in the chunk.
+// Read sends a read, and retries until it is answered or is rejected because of an object's location. It reads the
+// given snapshot, or the latest state if the snapshot is nil. An error that the statement itself raises in the
+// partition is returned in the chunk.
 func (rt *Router) Read(ctx context.Context, from Snapshot, p object.PartitionID, t *catalog.Table, r *command.Read, stats *Stats) (_ *command.ReadChunk, err error) {
 	defer rt.RecoverPanic(&err)
 	w := rt.NewBackoff()
@@ -116,7 +117,8 @@ func (rt *Router) Read(ctx context.Context, from Snapshot, p object.PartitionID,
 	}
 }
 
-// Evaluate is like Read, for an Evaluate request. The statement's own error is returned in the result.
+// Evaluate is like Read, for an Evaluate request. An error that the statement itself raises in the partition is
+// returned in the result.
 func (rt *Router) Evaluate(ctx context.Context, from Snapshot, p object.PartitionID, t *catalog.Table, e *command.EvaluateRequest, stats *Stats) (_ *command.EvaluateResult, err error) {
 	defer rt.RecoverPanic(&err)
 	w := rt.NewBackoff()
@@ -157,8 +159,9 @@ func (rt *Router) Snapshot(ctx context.Context, parts []object.PartitionID) (Sna
 	return s, nil
 }
 
-// Write sends a write, retrying until it is answered or rejected because of an object's location. The error is the
-// statement's own, or 40003 if the outcome is unknown, or ErrReplan or 40001 if the partition executed nothing.
+// Write sends a write, and retries until it is answered or is rejected because of an object's location. It may
+// return an error that the statement itself raised in the partition. It returns 40003 if the outcome is unknown, and
+// ErrReplan or 40001 if the partition executed nothing.
 func (rt *Router) Write(ctx context.Context, p object.PartitionID, t *catalog.Table, w *command.Write, stats *Stats) (*command.Result, error) {
 	wait := rt.NewBackoff()
 	for tries := 1; ; tries++ {

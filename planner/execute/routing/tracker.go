@@ -222,9 +222,9 @@ func (tr *Tracker) confirm(ctx context.Context, count int) error {
 		}
 	}
 	if len(unchanged) > 0 && tr.Round > 2 {
-		// Alternatively, the object was never created, and its location version is now below the partition's floor
-		// (the oldest version that it remembers). Release the location so that the object gets a new one. The
-		// oracle keeps the entries of existing objects.
+		// The disagreement may have another cause: the object was never created, and its location version is now
+		// below the partition's floor (the oldest version that the partition remembers). Release the location so
+		// that the object gets a new one. This is safe, because the oracle keeps the entries of existing objects.
 		tr.router.directory.Release(unchanged)
 	}
 	return nil
@@ -251,7 +251,7 @@ func (tr *Tracker) askOracleLeader(ctx context.Context, ids []object.ID) ([]cata
 	return located, nil
 }
 
-// Pick returns the ids and indexes of the unfinished items that satisfy which.
+// Pick returns the ids and indexes of the unfinished items for which the given predicate is true.
 func (tr *Tracker) Pick(count int, which func(*Item) bool) (ids []object.ID, at []int) {
 	ids, at = make([]object.ID, 0, count), make([]int, 0, count)
 	for i := range tr.Items {
@@ -303,8 +303,9 @@ func (tr *Tracker) HandleRedirects(batch Batch, redirects []command.Redirect) {
 	}
 }
 
-// HandleAbsent processes a partition's report that some items of a batch do not exist. absent holds indexes into
-// the batch. Items whose absence is not final stay unfinished, and again is true if any must be requested again.
+// HandleAbsent processes a partition's report that some items of a batch do not exist. absent holds indexes into the
+// batch. An item stays unfinished if it may exist in another partition. The result again is true if any item must be
+// requested once more.
 func (tr *Tracker) HandleAbsent(ctx context.Context, batch Batch, absent []int) (again bool, err error) {
 	count := 0
 	for _, n := range absent {
@@ -312,9 +313,9 @@ func (tr *Tracker) HandleAbsent(ctx context.Context, batch Batch, absent []int) 
 			return false, internalError("partition's answer refers to target %d of %d", n, len(batch.Items))
 		}
 		it := &tr.Items[batch.Items[n]]
-		// Even a location from the oracle may be outdated by the time it is used, and a partition forgets departed
-		// objects once its floor (the oldest location version that it remembers) has passed them. Only the home
-		// partition of a static object never forgets.
+		// The object may have moved, because even a location from the oracle can be outdated by the time it is used.
+		// The partition may not say so: it forgets a departed object once the object's location version is below its
+		// floor (the oldest version that it remembers). Only the home partition of a static object never forgets.
 		it.Done = it.From == plan.FromHome || it.OwnWrite
 		if !it.Done {
 			count++

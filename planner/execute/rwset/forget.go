@@ -13,8 +13,8 @@ type ReadMark struct{ objects, ranges int }
 func (f *ReadWriteSet) Mark() ReadMark { return ReadMark{len(f.order), len(f.ranges)} }
 
 // Forget removes the objects and ranges that were first read after a mark. The client must not have seen any result
-// of those reads, and no scan may extend the removed ranges. All remaining reads are validated again, because a
-// validation request for them may have gone unanswered.
+// of those reads, and no scan may extend the removed ranges. All remaining reads will have to be validated again,
+// because a validation request for them may have gone unanswered.
 func (f *ReadWriteSet) Forget(since ReadMark) {
 	f.ForgetObjects(since, func(object.ID) bool { return false })
 	gone := make(map[*TrackedRange]bool)
@@ -34,8 +34,8 @@ func (f *ReadWriteSet) Forget(since ReadMark) {
 	}
 }
 
-// ForgetObjects removes the objects that were first read after a mark, unless keep returns true for them or they
-// were ever written.
+// ForgetObjects removes the objects that were first read after a mark. An object stays if keep(id) is true or if the
+// transaction has ever written it.
 func (f *ReadWriteSet) ForgetObjects(since ReadMark, keep func(object.ID) bool) {
 	kept := slices.DeleteFunc(f.order[since.objects:], func(o *TrackedObject) bool {
 		if o.listed || keep(o.ID) {

@@ -11,8 +11,9 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 )
 
-// AddRange records a range read. If whole is true, the range will not be extended, and a repeat of an earlier range
-// read is not stored again. In that case AddRange returns false if the fingerprint has changed.
+// AddRange records a range read. The argument whole is true if the range will not be extended later. If such a read
+// repeats an earlier one, it is not stored again, and AddRange returns false if the two fingerprints differ. In all
+// other cases it returns true.
 func (f *ReadWriteSet) AddRange(r *TrackedRange, whole bool) bool {
 	in, question := f.readsIn(r.Partition), r.queryHash()
 	f.consistent = false
@@ -79,8 +80,8 @@ const (
 	longParam = 256 << 10
 )
 
-// countParams adds more (1 or -1) to the reference counts of params. A parameter's memory is counted once, however
-// many ranges reference it.
+// countParams adds 1 or -1, as given by the argument more, to the reference counts of params. A parameter's memory
+// is counted once, however many ranges reference it.
 func (f *ReadWriteSet) countParams(params []datum.Datum, more int) {
 	for _, p := range params {
 		size := p.MemoryBytes()
@@ -197,7 +198,7 @@ type PartsBuilder struct {
 	of map[object.PartitionID]*partBuilder
 }
 
-// Parts returns a builder that already has each of the ranges in its partition's part.
+// Parts returns a PartsBuilder in which each of the given ranges has been added to the part for its partition.
 func (f *ReadWriteSet) Parts(ranges []*TrackedRange) *PartsBuilder {
 	p := &PartsBuilder{f: f, of: make(map[object.PartitionID]*partBuilder)}
 	for _, r := range ranges {
@@ -215,7 +216,7 @@ func (p *PartsBuilder) at(id object.PartitionID) *partBuilder {
 	return b
 }
 
-// Add adds an object's check and write to the part for partition at.
+// Add adds an object's check and write to the part for the given partition.
 func (p *PartsBuilder) Add(at object.PartitionID, e command.Effect) { p.at(at).effect(e) }
 
 // Build returns the non-empty parts in ascending partition order.

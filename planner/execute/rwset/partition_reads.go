@@ -39,8 +39,8 @@ type partitionReads struct {
 }
 
 const (
-	// maxDirectChecks is the number of objects up to which validating all of them is cheaper than asking for
-	// changes. It is small because validating missing objects is slow.
+	// maxDirectChecks is the largest number of objects for which validating them all is cheaper than asking the
+	// partition for a list of changes. The limit is low because validating an object that does not exist is slow.
 	maxDirectChecks = 4
 	// maxDirectChecksForScan replaces maxDirectChecks before a range scan that may return objects that were read
 	// earlier. If such an object has changed, the scan alone cannot determine whether the change affects the
@@ -61,7 +61,8 @@ func (f *ReadWriteSet) readsIn(p object.PartitionID) *partitionReads {
 	return in
 }
 
-// locate sets the believed location of o. If due is true, o still has to be validated at that location.
+// locate records at as the presumed location of o. If due is true, it also marks o as pending, so that o will be
+// validated at that location.
 func (f *ReadWriteSet) locate(o *TrackedObject, at Place, due bool) {
 	o.Place = at
 	p := at.Partition
@@ -103,12 +104,12 @@ func (in *partitionReads) markPending(o *TrackedObject) {
 	}
 }
 
-// beginValidation returns the reads to validate in a partition and the query for its changes. Pass the response to
-// RecordChanges.
+// beginValidation returns the reads to validate in a partition, and the query that asks the partition for its
+// changes. Pass the response to RecordChanges.
 //
-// here means that the reads are validated against the same state that the new read sees, so it does not matter
-// whether they changed and changed back. A read set of up to limit objects is validated in full. Changes are then
-// requested as well if they may save requests to other partitions.
+// Set here if the earlier reads will be validated against the same state that a new read sees. It then does not
+// matter whether an object changed and changed back. A read set of up to limit objects is validated in full. The
+// list of changes is requested even then, if it may save requests to other partitions.
 func (f *ReadWriteSet) beginValidation(in *partitionReads, here bool, limit int) (objects []*TrackedObject, ranges []*TrackedRange, since command.ChangeQuery) {
 	in.inFlight, in.askedRanges = true, slices.Clone(in.pendingRanges)
 	for _, o := range in.pending {
@@ -200,13 +201,14 @@ func (r *TrackedRange) mayContain(id object.ID) bool {
 }
 
 // ChecksForObjects returns the checks and the change query to send with a point read of targets in partition p. The
-// partition validates the checks against the state that the read sees. It fails only if ctx is done.
+// partition validates the checks against the state that the read sees. ChecksForObjects fails only if ctx is done.
 func (f *ReadWriteSet) ChecksForObjects(ctx context.Context, p object.PartitionID, targets []command.Target) (*command.TransactionPart, command.ChangeQuery, error) {
 	f.MarkPending(p, targets)
 	return f.buildChecks(ctx, f.readsIn(p), maxDirectChecks)
 }
 
-// MarkPending makes the next request to partition p validate those targets that were read before.
+// MarkPending marks the targets that the transaction has read before, so that the next request to partition p
+// validates them.
 func (f *ReadWriteSet) MarkPending(p object.PartitionID, targets []command.Target) {
 	in := f.readsIn(p)
 	for i := range targets {
@@ -216,8 +218,8 @@ func (f *ReadWriteSet) MarkPending(p object.PartitionID, targets []command.Targe
 	}
 }
 
-// ChecksForRanges is like ChecksForObjects, for a range read. objects means that the caller will pass the objects
-// in the ranges to Read.
+// ChecksForRanges is like ChecksForObjects, for a range read. Set objects if the caller will call ReadWriteSet.Read
+// for each object found in the ranges.
 func (f *ReadWriteSet) ChecksForRanges(ctx context.Context, p object.PartitionID, objects bool) (*command.TransactionPart, command.ChangeQuery, error) {
 	if objects {
 		return f.buildChecks(ctx, f.readsIn(p), maxDirectChecksForScan)
@@ -251,14 +253,14 @@ type PendingValidation struct {
 	// have no reads to validate.
 	Partitions []object.PartitionID
 	Since      []command.ChangeQuery
-	// MayHaveReverted are the Partitions with a read to validate that may have changed and changed back since the
-	// read view.
+	// MayHaveReverted is the subset of Partitions in which validation cannot rule out that data changed and then
+	// changed back since the read view.
 	MayHaveReverted []object.PartitionID
 }
 
-// PendingValidation returns the validation that is still needed. held are the partitions whose reads are already
-// known to be valid, except for pending ones. If inDoubt is true, the result includes the objects that only the
-// oracle can locate.
+// PendingValidation returns the validation that is still needed. The held argument lists the partitions whose reads
+// are already known to be valid, except for pending reads. If inDoubt is true, the result includes the objects that
+// only the oracle can locate.
 func (f *ReadWriteSet) PendingValidation(held []object.PartitionID, inDoubt bool) (u PendingValidation) {
 	for _, p := range f.parts {
 		in := f.byPartition[p]
@@ -288,8 +290,8 @@ func (f *ReadWriteSet) MarkLocked(id object.ID) {
 	}
 }
 
-// AllReadsLocked reports whether the reads in partition p consist of a few validated objects, all of which are
-// locked.
+// AllReadsLocked reports whether the transaction has read only a few objects and no ranges in partition p, none of
+// those objects awaits validation, and the locked callback returns true for each of them.
 func (f *ReadWriteSet) AllReadsLocked(p object.PartitionID, locked func(object.ID) bool) bool {
 	in := f.byPartition[p]
 	return in != nil && !in.changesUnknown && len(in.ranges)+len(in.pending) == 0 && len(in.objects) <= maxDirectChecksForScan &&

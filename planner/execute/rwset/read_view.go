@@ -16,8 +16,8 @@ import (
 // has reported since then. (The lazy snapshot algorithm of Riegel, Felber and Fetzer, 2006, likewise extends a
 // snapshot only when it meets a newer version.)
 
-// changeHistory lists the objects that changed in a partition between a state no later than the read view and the
-// partition's last response.
+// changeHistory lists the objects that changed in a partition during an interval. The interval starts at or before
+// the read view and ends at the partition's last response.
 type changeHistory struct {
 	known   bool
 	changed []uint64 // hashes of ids
@@ -47,8 +47,8 @@ func (h *changeHistory) unchanged(id object.ID) bool {
 	return h.known && (len(h.changed) == 0 || !slices.Contains(h.changed, xxhash.Sum64String(string(id))))
 }
 
-// checkAgainstReadView clears f.consistent unless an object of the last response is known to have had the same
-// value in the read view.
+// checkAgainstReadView is called for each object in the last response. It clears f.consistent unless the object is
+// known to have had the same value in the read view.
 func (f *ReadWriteSet) checkAgainstReadView(id object.ID, at Place, revision object.Revision) {
 	in := f.responder
 	f.responseObjects++
@@ -57,8 +57,11 @@ func (f *ReadWriteSet) checkAgainstReadView(id object.ID, at Place, revision obj
 }
 
 // ownedThroughout reports whether the partition has owned the id of a missing object ever since the read view, so
-// that the object cannot have existed elsewhere. With static placement, the home partition reports a change when an
-// object returns to it. A placement group has not moved if one of its rows has stayed unchanged.
+// that the object cannot have existed elsewhere.
+//
+// With static placement, it is enough that this is the home partition, because an object that had moved back would
+// appear in the change history. With placement groups, another row of the same group must have stayed unchanged,
+// which proves that the group has not moved.
 func (f *ReadWriteSet) ownedThroughout(in *partitionReads, id object.ID, at Place) bool {
 	t := f.tables[id.Table()]
 	if t == nil {
@@ -75,15 +78,17 @@ func (f *ReadWriteSet) ownedThroughout(in *partitionReads, id object.ID, at Plac
 	})
 }
 
-// IsConsistent reports whether all reads are known to belong to the read view. Call it after RecordChanges and
-// after recording the objects of the response. catalog is the newest catalog version. It is compared because a
+// IsConsistent reports whether all reads are known to belong to the read view. Call it after RecordChanges and after
+// recording the objects of the response.
+//
+// The catalog argument is the newest catalog version, which must equal the version passed to MarkConsistent. A
 // schema change commits together with rows, and the responding partition may not have seen that commit.
 func (f *ReadWriteSet) IsConsistent(catalog uint64) bool {
 	f.responder = nil
 	return f.consistent && catalog == f.catalog
 }
 
-// AdvanceReadView abandons the read view in favor of one that is no earlier than any response so far. Call
+// AdvanceReadView starts a new read view, at or after the time of every response received so far. Call
 // MarkConsistent after the reads have been validated for the new read view.
 func (f *ReadWriteSet) AdvanceReadView() {
 	f.consistent, f.responder = false, nil

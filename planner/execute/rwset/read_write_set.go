@@ -180,8 +180,8 @@ func (f *ReadWriteSet) Read(id object.ID, at Place, revision object.Revision, us
 	return true
 }
 
-// reread records a repeated read and returns false on a conflict. checked means that the previously used columns
-// were validated against the same state that this read saw.
+// reread records a repeated read and returns false on a conflict. Set checked if the previously used columns were
+// validated against the same state that this read saw.
 func (o *TrackedObject) reread(revision object.Revision, used command.UsedColumns, checked bool) bool {
 	changed := slices.Equal(o.Used.Columns, used.Columns) && o.Used.Sum != used.Sum
 	if o.Revision != revision && (o.Used.Sum == 0 || revision == 0 || !checked || changed && used.Sum != 0) {
@@ -350,9 +350,9 @@ func (f *ReadWriteSet) MarkInDoubt(o *TrackedObject) {
 	f.locate(o, at, false)
 }
 
-// ConfirmLocation records the location at which an object was validated. If the object was expected elsewhere and
-// may have changed and changed back, it is validated once more: its state at the time when the other partitions
-// were asked is unknown.
+// ConfirmLocation records the location at which an object was validated. If the object was expected elsewhere, its
+// state at the time when the other partitions were validated is unknown. It is therefore marked for another
+// validation if it could have changed and changed back (see mayHaveReverted).
 func (f *ReadWriteSet) ConfirmLocation(o *TrackedObject, at Place) {
 	f.locate(o, at, o.mayHaveReverted() && (o.InDoubt || o.Partition != at.Partition))
 }
@@ -389,9 +389,9 @@ func searchByID(list []*TrackedObject, id object.ID) (at int, found bool) {
 // Wrote reports whether the transaction may have written objects of a table.
 func (f *ReadWriteSet) Wrote(t object.TableID) bool { return f.written[t] != nil }
 
-// Overlay returns the buffered writes that a range read in partition p must see instead of the stored state. An
-// object's row is included only if the object is believed to live in p. For other objects, the overlay entry hides
-// the stored object. Pass 0 for p if all objects live in the partition being read.
+// Overlay returns the buffered writes that a range read in partition p must see instead of the stored state. If an
+// object is believed to live in p, its entry carries the new row. Otherwise the entry has no row and only hides any
+// stored copy. Pass 0 for p to treat all objects as living in the partition being read.
 func (f *ReadWriteSet) Overlay(ctx context.Context, t object.TableID, spans []command.Span, p object.PartitionID) (out []command.OverlayObject, err error) {
 	w := f.written[t]
 	if w == nil {

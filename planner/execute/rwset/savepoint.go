@@ -70,9 +70,9 @@ type CreatedObject struct {
 	Row []byte
 }
 
-// CreateAtSavepoint is like Create for objects that were created when the transaction had the given number of
-// savepoints. Rolling back to a later savepoint does not undo them. Objects that already have a buffered write are
-// left unchanged.
+// CreateAtSavepoint is like Create, but backdates the writes to the time when the transaction had the given number
+// of savepoints. Rolling back to a savepoint established after that time does not undo them. Objects that already
+// have a buffered write are left unchanged.
 func (f *ReadWriteSet) CreateAtSavepoint(savepoints int, created []CreatedObject) {
 	var undos []undoRecord
 	for _, c := range created {

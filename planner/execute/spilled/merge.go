@@ -16,8 +16,8 @@ const (
 	batchBytes = 1 << 20
 )
 
-// Each merges the rows of all sets and passes them to use in batches, in ascending id order. use may modify the
-// slice and retain the rows in it.
+// Each merges the rows of all sets in ascending id order, and calls the use callback for each batch. The callback
+// may modify the slice and retain the rows in it.
 func Each(ctx context.Context, sets []*Rows, use func([]Row) error) error {
 	var runs []*sortedRun
 	for _, s := range sets {

@@ -149,7 +149,8 @@ func CoveringSpan(a, b command.Span) command.Span {
 	return command.Span{Start: min(a.Start, b.Start), End: max(a.End, b.End)}
 }
 
-// Ascending reports whether all ids are distinct and each Add had only ids greater than all earlier ones.
+// Ascending reports whether all ids are distinct and every call of Add passed only ids greater than those of the
+// earlier calls.
 func (s *Rows) Ascending() bool { return !s.unordered }
 
 // Count returns the number of rows.

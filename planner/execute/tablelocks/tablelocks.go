@@ -19,8 +19,8 @@ import (
 type Claim struct {
 	By     object.TransactionID `json:"by"`
 	Tables []object.TableID     `json:"tables"`
-	// Shuts blocks transactions that do not use the tables yet. It lasts until the claim is resent without Shuts or
-	// is not renewed within claimLease.
+	// Shuts, if true, blocks the transactions that do not use the tables yet. They stay blocked until the claim is
+	// resent with Shuts unset, or expires because it was not renewed within claimLease.
 	Shuts bool `json:"shuts"`
 	// Held means that the transaction holds the exclusive lock and no longer yields to other transactions.
 	Held bool `json:"held,omitempty"`
@@ -50,8 +50,8 @@ type receivedClaim struct {
 // wait ends with that error.
 type AwaitFunc func(context.Context, object.TransactionID) error
 
-// Use records that a transaction uses tables. It waits while another transaction claims any of them, unless that
-// claim is itself waiting for this transaction.
+// Use records that a transaction uses tables. If another transaction has claimed one of the tables, Use waits,
+// unless the claimant is itself waiting for this transaction.
 func (u *Locks) Use(ctx context.Context, by object.TransactionID, tables []*catalog.Table, await AwaitFunc) error {
 	for {
 		claim := u.tryUse(by, tables)
@@ -95,8 +95,8 @@ func (u *Locks) tryUse(by object.TransactionID, tables []*catalog.Table) *receiv
 	return nil
 }
 
-// UseNoWait is like Use but never waits. It is for a transaction that has locked all rows of the tables. A claimant
-// waits for those row locks, so waiting for the claim would deadlock.
+// UseNoWait is like Use but never waits. It is for a transaction that has locked all rows of the tables. Any
+// transaction that has claimed the tables must wait for those row locks, so waiting for its claim would deadlock.
 func (u *Locks) UseNoWait(by object.TransactionID, tables []*catalog.Table) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
@@ -181,12 +181,13 @@ const maxRetryPause = 100 * time.Millisecond
 // errYield interrupts the lock callback of Exclusive so that other transactions can proceed.
 var errYield = errors.New("yielding to other transactions")
 
-// Exclusive waits until no other transaction uses tables and lock has locked their rows. Transactions that arrive
-// later are blocked until release is called. While Exclusive is still waiting, it periodically lets them pass,
-// because an earlier user of the tables may be waiting for one of them.
+// Exclusive acquires an exclusive lock on tables. It waits until no other transaction uses them, and then calls the
+// lock callback to lock their rows. Transactions that arrive later are blocked until release is called. While
+// Exclusive is still waiting, it periodically lets those transactions pass, because an earlier user of the tables
+// may be waiting for one of them.
 //
-// announce must send a claim to all nodes and return the transactions that use its tables. lock must return the
-// context's cause if its context is done.
+// The announce callback must send a claim to all nodes and return the transactions that use its tables. The lock
+// callback must return the context's cause if its context is done.
 func Exclusive(ctx context.Context, by object.TransactionID, tables []object.TableID, announce func(context.Context, Claim) []object.TransactionID, await AwaitFunc, lock func(context.Context) error) (release func(), err error) {
 	claim, period := Claim{By: by, Tables: tables}, rowlocks.InitialYieldPeriod
 	over := func() { announce(context.WithoutCancel(ctx), Claim{By: by}) }

@@ -155,8 +155,8 @@ func (m *regionResolver) newTarget(region, why string) countryTarget {
 	return c
 }
 
-// place chooses the object's home partition if that is in the right region. Otherwise it uses the home, which is a
-// hash of the key, to pick one of the region's partitions.
+// place chooses the object's home partition if that partition is in the right region. Otherwise it picks one of the
+// region's partitions, using the home partition's ID as a hash of the object's key.
 func (m *regionResolver) place(o *placement.Object) placement.Placement {
 	c := m.targetFor(o)
 	if len(c.open) == 0 || slices.Contains(c.open, o.Home) {

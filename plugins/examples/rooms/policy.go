@@ -83,8 +83,8 @@ func lessBusyOfTwo(open []placement.Partition, hash uint64) placement.Placement 
 const imbalanceTolerance = 0.2
 
 // Rebalance moves placement groups to the least busy partition, taking them from the busiest partition first, as
-// long as each move narrows the gap between the two. A group whose traffic exceeds half of the gap stays in place,
-// and the other groups move away from it.
+// long as each move narrows the load gap between source and destination. A group whose traffic exceeds half of the
+// gap is not moved. The other groups of its partition are moved away instead.
 func (rooms) Rebalance(_ context.Context, b *placement.Balance) ([]placement.Move, error) {
 	s := rebalancePlan{Balance: b, load: make(map[uint32]float64), moved: make(map[int]bool)}
 	for _, p := range b.Partitions {

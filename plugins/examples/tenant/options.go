@@ -22,8 +22,8 @@ const newOption = "new"
 // dedicatedLabel is the partition label that dedicates a partition to one tenant.
 const dedicatedLabel = "tenant"
 
-// tenantPolicy implements the policy. main serves an unconfigured instance, and Configure returns a configured one
-// for each table.
+// tenantPolicy implements the policy. The main function serves an unconfigured instance, whose Configure method
+// returns a configured instance for each table.
 type tenantPolicy struct {
 	byLoad bool // consider partition sizes when placing a new tenant
 

@@ -68,8 +68,8 @@ func (t *tenantPolicy) buildPools(partitions []placement.Partition) partitionPoo
 	return out
 }
 
-// With new = 'load', a new tenant goes to its second candidate partition if the first one holds more than
-// loadFactor times the second's bytes plus loadBytes.
+// With the option new = 'load', a new tenant goes to its second candidate partition instead of its first if
+// first.Bytes > loadFactor*second.Bytes + loadBytes.
 const (
 	loadFactor = 2
 	loadBytes  = 1 << 20

@@ -23,8 +23,8 @@ import (
 // Prefix is the file name prefix of the executables that InstallPlugin creates.
 const Prefix = "policy-"
 
-// PluginName returns the name that was passed to InstallPlugin for the running executable. ok is false if the
-// binary was started to run tests.
+// PluginName reports whether the running test binary was started as a plugin rather than to run tests. If so, it
+// also returns the name under which InstallPlugin installed the binary.
 func PluginName() (name string, ok bool) {
 	name, ok = strings.CutPrefix(filepath.Base(os.Args[0]), Prefix)
 	return name, ok && os.Getenv(placement.Handshake.MagicCookieKey) != ""
