@@ -103,7 +103,7 @@ type Backend struct {
 	logins loginCounts
 
 	activities activity.Registry
-	usage      usage.Table
+	usage      usage.StatementStats
 	snapshots  exportedSnapshots
 	indexes    pgcatalog.SnapshotIndexCache
 	databases  databaseCatalogCache

@@ -45,7 +45,7 @@ type clusterAccess struct {
 	catalog  *catalogView
 	identity *identity
 
-	contention cachedContention
+	contention cachedLockState
 	sizes      statementTableSizes
 }
 
@@ -62,8 +62,8 @@ func (cl *clusterAccess) listLocks() ([]advisory.LockInfo, error) {
 	return cl.backend.deps.Locks.List(cl.frame.ctx)
 }
 
-// cachedContention caches the cluster's table and row locks for the duration of one statement.
-type cachedContention struct {
+// cachedLockState caches the cluster's table and row locks for the duration of one statement.
+type cachedLockState struct {
 	statementTime int64 // start time of the statement
 	pgcatalog.LockState
 }
@@ -87,12 +87,12 @@ func (cl *clusterAccess) listContention() (pgcatalog.LockState, error) {
 			c.PIDs[a.Transaction] = a.PID
 		}
 	}
-	cl.contention = cachedContention{cl.frame.statementTime(), c}
+	cl.contention = cachedLockState{cl.frame.statementTime(), c}
 	return c, nil
 }
 
 // forgetLocks discards the result that listContention has cached.
-func (cl *clusterAccess) forgetLocks() { cl.contention = cachedContention{} }
+func (cl *clusterAccess) forgetLocks() { cl.contention = cachedLockState{} }
 
 // statementTableSizes caches the table sizes that the partitions reported, for the duration of one statement.
 type statementTableSizes struct {

@@ -14,14 +14,14 @@ type Block struct {
 
 // BlockStep is one statement in a Block. The field that is set determines the kind of statement.
 type BlockStep struct {
-	SQL      string   // the source text of an SQL statement
-	Block    *Block   // a nested block
-	Branches []Branch // IF ... ELSIF ... ELSE
+	SQL      string     // the source text of an SQL statement
+	Block    *Block     // a nested block
+	Branches []IfBranch // IF ... ELSIF ... ELSE
 	Raise    *Raise
 }
 
-// Branch is one IF, ELSIF or ELSE branch of a PL/pgSQL IF statement.
-type Branch struct {
+// IfBranch is one IF, ELSIF or ELSE branch of a PL/pgSQL IF statement.
+type IfBranch struct {
 	Condition string // a query that returns one value; empty for ELSE
 	Steps     []BlockStep
 }

@@ -225,13 +225,13 @@ func (r *plpgsqlParser) textUntil(end string) (string, error) {
 }
 
 // branches parses an IF statement from after the IF through its END IF.
-func (r *plpgsqlParser) branches() (list []ast.Branch, err error) {
+func (r *plpgsqlParser) branches() (list []ast.IfBranch, err error) {
 	if r.depth++; r.depth > lexer.MaxDepth {
 		return nil, lexer.TooDeepError(int(r.tok().Char))
 	}
 	defer func() { r.depth-- }()
 	for more := true; more; more = r.accept("elsif") || r.accept("elseif") {
-		var b ast.Branch
+		var b ast.IfBranch
 		if b.Condition, err = r.textUntil("then"); err != nil {
 			return nil, err
 		}
@@ -242,7 +242,7 @@ func (r *plpgsqlParser) branches() (list []ast.Branch, err error) {
 		list = append(list, b)
 	}
 	if r.accept("else") {
-		var b ast.Branch
+		var b ast.IfBranch
 		if b.Steps, err = r.steps("end"); err != nil {
 			return nil, err
 		}

@@ -70,7 +70,7 @@ type Session struct {
 	// empty.
 	Now func() time.Time
 	// Usage holds this node's statement statistics, for pg_stat_statements. It is nil if they are not collected.
-	Usage *usage.Table
+	Usage *usage.StatementStats
 }
 
 // SnapshotIndex looks up the objects of a catalog snapshot by OID and by name.

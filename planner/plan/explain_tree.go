@@ -185,12 +185,12 @@ func (x *explainer) nodeOf(s Stage) *explainNode {
 		n.setJoinType(s.Kind, s.Cond)
 		return n
 	}
-	return x.leaf(s)
+	return x.otherStage(s)
 }
 
-// leaf builds the node for a row source that is not a stored table. It also handles set operations, recursive CTEs
+// otherStage builds the node for a row source that is not a stored table. It also handles set operations, recursive CTEs
 // and data-modifying CTEs.
-func (x *explainer) leaf(s Stage) *explainNode {
+func (x *explainer) otherStage(s Stage) *explainNode {
 	n := &explainNode{stage: s, rows: 1, width: float64(8 * s.Width())}
 	switch s := s.(type) {
 	case *VirtualScan:

@@ -45,7 +45,7 @@ const (
 // unmarshalPlaceRequest works like protobuf.Unmarshal, except that it discards unknown fields and does not check
 // that column values are valid UTF-8.
 func unmarshalPlaceRequest(b []byte, r *placementpb.PlaceRequest) error {
-	m := wireMessage{bytes: b}
+	m := messageDecoder{bytes: b}
 	var others []byte
 	var objects []wireField
 	err := m.fields(0, len(b), func(f wireField) error {
@@ -73,8 +73,8 @@ func unmarshalPlaceRequest(b []byte, r *placementpb.PlaceRequest) error {
 	return nil
 }
 
-// wireMessage is an encoded protobuf message that is being decoded.
-type wireMessage struct {
+// messageDecoder is an encoded protobuf message that is being decoded.
+type messageDecoder struct {
 	bytes []byte
 	// chunk is a string copy of bytes[begin:end], from which column values are sliced.
 	chunk      string
@@ -86,7 +86,7 @@ type wireMessage struct {
 const chunkBytes = 1 << 10
 
 // text returns bytes[from:to] as a string, sliced from the current chunk if possible.
-func (m *wireMessage) text(from, to int) string {
+func (m *messageDecoder) text(from, to int) string {
 	if from < m.begin || to > m.end {
 		m.begin, m.end = from, max(to, min(from+chunkBytes, len(m.bytes)))
 		m.chunk = string(m.bytes[m.begin:m.end])
@@ -102,7 +102,7 @@ type wireField struct {
 }
 
 // fields calls read for each field in bytes[from:to].
-func (m *wireMessage) fields(from, to int, read func(wireField) error) error {
+func (m *messageDecoder) fields(from, to int, read func(wireField) error) error {
 	for from < to {
 		f := wireField{begin: from}
 		var n int
@@ -126,7 +126,7 @@ func (m *wireMessage) fields(from, to int, read func(wireField) error) error {
 	return nil
 }
 
-func (m *wireMessage) objects(of wireField, o *placementpb.Objects) error {
+func (m *messageDecoder) objects(of wireField, o *placementpb.Objects) error {
 	return m.fields(of.from, of.to, func(f wireField) error {
 		switch {
 		case f.number == objectHomes:
@@ -153,7 +153,7 @@ func (m *wireMessage) objects(of wireField, o *placementpb.Objects) error {
 	})
 }
 
-func (m *wireMessage) values(of wireField, v *placementpb.Values) error {
+func (m *messageDecoder) values(of wireField, v *placementpb.Values) error {
 	return m.fields(of.from, of.to, func(f wireField) error {
 		switch {
 		case f.number == valuesColumn && f.kind == protowire.VarintType:
@@ -168,7 +168,7 @@ func (m *wireMessage) values(of wireField, v *placementpb.Values) error {
 }
 
 // numbers decodes a single varint or a packed list of varints, and calls add for each.
-func (m *wireMessage) numbers(f wireField, add func(uint64)) error {
+func (m *messageDecoder) numbers(f wireField, add func(uint64)) error {
 	if f.kind != protowire.VarintType && f.kind != protowire.BytesType {
 		return nil
 	}

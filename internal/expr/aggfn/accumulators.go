@@ -339,13 +339,13 @@ func (s *avgInterval) Size() int { return 64 }
 
 // stringAgg implements string_agg for text and bytea.
 type stringAgg struct {
-	w     sqlfn.TextWriter
+	w     sqlfn.TextBuilder
 	some  bool
 	bytea bool
 }
 
 func startStringAgg(env *sqlfn.Env, a Call) Accumulator {
-	return &stringAgg{w: sqlfn.TextWriter{Env: env}, bytea: a.Type().OID == datum.Bytea.OID}
+	return &stringAgg{w: sqlfn.TextBuilder{Env: env}, bytea: a.Type().OID == datum.Bytea.OID}
 }
 
 func (s *stringAgg) Add(args []datum.Datum) error {

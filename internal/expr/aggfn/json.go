@@ -8,19 +8,19 @@ import (
 
 // jsonAgg is the accumulator for json_agg, json_object_agg and their jsonb versions.
 type jsonAgg struct {
-	w      sqlfn.TextWriter
+	w      sqlfn.TextBuilder
 	types  [2]datum.Type
 	binary bool
 	object bool
 }
 
 func startJSONAgg(env *sqlfn.Env, a Call) Accumulator {
-	return &jsonAgg{w: sqlfn.TextWriter{Env: env}, types: [2]datum.Type{a.ArgType(0)}, binary: a.Type().OID == datum.JSONB.OID}
+	return &jsonAgg{w: sqlfn.TextBuilder{Env: env}, types: [2]datum.Type{a.ArgType(0)}, binary: a.Type().OID == datum.JSONB.OID}
 }
 
 func startJSONObjectAgg(env *sqlfn.Env, a Call) Accumulator {
 	return &jsonAgg{
-		w:      sqlfn.TextWriter{Env: env},
+		w:      sqlfn.TextBuilder{Env: env},
 		types:  [2]datum.Type{a.ArgType(0), a.ArgType(1)},
 		binary: a.Type().OID == datum.JSONB.OID, object: true,
 	}

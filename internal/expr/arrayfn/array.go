@@ -239,7 +239,7 @@ func arrayToString(env *sqlfn.Env, c sqlfn.Call, a []datum.Datum) (datum.Datum, 
 		return datum.Datum{}, nil
 	}
 	elem, _ := c.ArgType(0).Elem()
-	w := sqlfn.TextWriter{Env: env}
+	w := sqlfn.TextBuilder{Env: env}
 	some := false
 	for _, x := range a[0].Array().Elems {
 		missing := len(a) < 3 || a[2].IsNull()

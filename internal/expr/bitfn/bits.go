@@ -60,7 +60,7 @@ func Functions() []sqlfn.Def {
 // (n < 1).
 func FromInt(env *sqlfn.Env, v int64, n int) (datum.Datum, error) {
 	n = max(n, 1)
-	w := sqlfn.TextWriter{Env: env}
+	w := sqlfn.TextBuilder{Env: env}
 	w.EnsureCapacity(n)
 	w.Repeat(strconv.FormatInt(v>>63&1, 2), int64(n-64))
 	for i := min(n, 64) - 1; i >= 0; i-- {
@@ -125,7 +125,7 @@ func bitsNot(env *sqlfn.Env, a datum.Datum) (datum.Datum, error) {
 
 // bitsShift shifts a bit string left by n, or right if n is negative, and fills with zeros.
 func bitsShift(env *sqlfn.Env, a datum.Datum, n int64) (datum.Datum, error) {
-	s, w := a.ByteString(), sqlfn.TextWriter{Env: env}
+	s, w := a.ByteString(), sqlfn.TextBuilder{Env: env}
 	size := int64(len(s))
 	n = max(min(n, size), -size)
 	w.EnsureCapacity(len(s))

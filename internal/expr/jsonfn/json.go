@@ -13,7 +13,7 @@ import (
 
 // WriteDocument returns the written text, which must be valid JSON, as a json value, or as a jsonb value if
 // binary is true.
-func WriteDocument(w *sqlfn.TextWriter, binary bool) (datum.Datum, error) {
+func WriteDocument(w *sqlfn.TextBuilder, binary bool) (datum.Datum, error) {
 	s := w.String()
 	if w.Err != nil {
 		return datum.Datum{}, w.Err
@@ -260,7 +260,7 @@ func jsonExistsAll(env *sqlfn.Env, a, b datum.Datum) (datum.Datum, error) {
 }
 
 // WriteValue writes a value of type t as JSON.
-func WriteValue(w *sqlfn.TextWriter, v datum.Datum, t datum.Type) {
+func WriteValue(w *sqlfn.TextBuilder, v datum.Datum, t datum.Type) {
 	if v.IsNull() {
 		w.Write("null")
 		return
@@ -321,7 +321,7 @@ func isoText(env *sqlfn.Env, v datum.Datum, t datum.Type) string {
 	return s
 }
 
-func writeArray(w *sqlfn.TextWriter, a *datum.Array, t datum.Type, newline string) {
+func writeArray(w *sqlfn.TextBuilder, a *datum.Array, t datum.Type, newline string) {
 	elem, ok := t.Elem()
 	if !ok {
 		elem = a.Elem
@@ -346,7 +346,7 @@ func writeArray(w *sqlfn.TextWriter, a *datum.Array, t datum.Type, newline strin
 
 // writeDims writes a multidimensional array as nested JSON arrays. newline is written between the elements of the
 // outermost dimension.
-func writeDims(w *sqlfn.TextWriter, elem datum.Type, dims []datum.Dim, elems []datum.Datum, newline string) {
+func writeDims(w *sqlfn.TextBuilder, elem datum.Type, dims []datum.Dim, elems []datum.Datum, newline string) {
 	w.Byte('[')
 	n := int(dims[0].Len)
 	for i := 0; i < n && w.Err == nil; i++ {
@@ -367,21 +367,21 @@ func writeDims(w *sqlfn.TextWriter, elem datum.Type, dims []datum.Dim, elems []d
 
 func toJSON(binary bool) sqlfn.GeneralFn {
 	return func(env *sqlfn.Env, c sqlfn.Call, a []datum.Datum) (datum.Datum, error) {
-		w := sqlfn.TextWriter{Env: env}
+		w := sqlfn.TextBuilder{Env: env}
 		WriteValue(&w, a[0], c.ArgType(0))
 		return WriteDocument(&w, binary)
 	}
 }
 
 func arrayToJSON(env *sqlfn.Env, c sqlfn.Call, a []datum.Datum) (datum.Datum, error) {
-	w := sqlfn.TextWriter{Env: env}
+	w := sqlfn.TextBuilder{Env: env}
 	writeArray(&w, a[0].Array(), c.ArgType(0), lineBreak(a))
 	return WriteDocument(&w, false)
 }
 
 func jsonBuildArray(binary bool) sqlfn.GeneralFn {
 	return func(env *sqlfn.Env, c sqlfn.Call, a []datum.Datum) (datum.Datum, error) {
-		w := sqlfn.TextWriter{Env: env}
+		w := sqlfn.TextBuilder{Env: env}
 		w.Byte('[')
 		for i, v := range a {
 			if i > 0 {
@@ -404,7 +404,7 @@ func jsonBuildObject(binary bool) sqlfn.GeneralFn {
 			return datum.Datum{}, ErrInvalidArgument("argument list must have even number of elements").
 				WithHint("The arguments of %s() must consist of alternating keys and values.", name)
 		}
-		w := sqlfn.TextWriter{Env: env}
+		w := sqlfn.TextBuilder{Env: env}
 		w.Byte('{')
 		for i := 0; i < len(a); i += 2 {
 			if a[i].IsNull() {
@@ -424,7 +424,7 @@ func jsonBuildObject(binary bool) sqlfn.GeneralFn {
 }
 
 // WriteField writes a field of an object.
-func WriteField(w *sqlfn.TextWriter, name datum.Datum, nameType datum.Type, v datum.Datum, t datum.Type) {
+func WriteField(w *sqlfn.TextBuilder, name datum.Datum, nameType datum.Type, v datum.Datum, t datum.Type) {
 	s, err := w.Env.TextOf(name, nameType)
 	switch name.Kind() {
 	case datum.KindDate, datum.KindTimestamp, datum.KindTimestampTZ:
@@ -464,7 +464,7 @@ func jsonObject(binary bool) sqlfn.GeneralFn {
 			}
 			values, step = keys[min(1, len(keys)):], 2
 		}
-		w := sqlfn.TextWriter{Env: env}
+		w := sqlfn.TextBuilder{Env: env}
 		w.Byte('{')
 		for i := 0; i < len(keys); i += step {
 			k := keys[i]
@@ -498,12 +498,12 @@ func jsonObjectDims(a []datum.Datum) error {
 
 // rowToJSON implements row_to_json. In pretty mode it writes a line break between fields.
 func rowToJSON(env *sqlfn.Env, _ sqlfn.Call, a []datum.Datum) (datum.Datum, error) {
-	w := sqlfn.TextWriter{Env: env}
+	w := sqlfn.TextBuilder{Env: env}
 	writeRow(&w, a[0], lineBreak(a))
 	return WriteDocument(&w, false)
 }
 
-func writeRow(w *sqlfn.TextWriter, row datum.Datum, newline string) {
+func writeRow(w *sqlfn.TextBuilder, row datum.Datum, newline string) {
 	t, fields := row.Record()
 	w.Byte('{')
 	for i, v := range fields {

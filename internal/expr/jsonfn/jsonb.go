@@ -12,12 +12,12 @@ import (
 
 // jsonWriter writes objects and arrays in the text format of jsonb.
 type jsonWriter struct {
-	sqlfn.TextWriter
+	sqlfn.TextBuilder
 	first bool
 }
 
 func newJSONWriter(env *sqlfn.Env) *jsonWriter {
-	return &jsonWriter{TextWriter: sqlfn.TextWriter{Env: env}}
+	return &jsonWriter{TextBuilder: sqlfn.TextBuilder{Env: env}}
 }
 
 func (w *jsonWriter) open(c byte) {
@@ -53,7 +53,7 @@ func (w *jsonWriter) element(raw string) {
 	w.Write(raw)
 }
 
-func (w *jsonWriter) result() (datum.Datum, error) { return WriteDocument(&w.TextWriter, true) }
+func (w *jsonWriter) result() (datum.Datum, error) { return WriteDocument(&w.TextBuilder, true) }
 
 // jsonConcat implements jsonb || jsonb.
 func jsonConcat(env *sqlfn.Env, a, b datum.Datum) (datum.Datum, error) {
@@ -254,7 +254,7 @@ func (p *pathChange) write(v datum.JSONValue, level int) error {
 		return pgerror.New(pgerror.InvalidParameterValue, "cannot replace existing key").
 			WithDetail("The path assumes key is a composite object, but it is a scalar value.")
 	}
-	p.w.TextWriter.Write(v.Raw())
+	p.w.TextBuilder.Write(v.Raw())
 	p.w.first = false
 	return nil
 }
@@ -358,12 +358,12 @@ func (p *pathChange) element(e datum.JSONValue, level int, last bool) error {
 
 // jsonStripNulls removes all object fields whose value is null.
 func jsonStripNulls(env *sqlfn.Env, a datum.Datum) (datum.Datum, error) {
-	w := sqlfn.TextWriter{Env: env}
+	w := sqlfn.TextBuilder{Env: env}
 	writeWithoutNulls(&w, viewJSON(env, a))
 	return WriteDocument(&w, a.Kind() == datum.KindJSONB)
 }
 
-func writeWithoutNulls(w *sqlfn.TextWriter, v datum.JSONValue) {
+func writeWithoutNulls(w *sqlfn.TextBuilder, v datum.JSONValue) {
 	first := true
 	next := func() {
 		if !first {
@@ -397,12 +397,12 @@ func writeWithoutNulls(w *sqlfn.TextWriter, v datum.JSONValue) {
 }
 
 func jsonPretty(env *sqlfn.Env, a datum.Datum) (datum.Datum, error) {
-	w := sqlfn.TextWriter{Env: env}
+	w := sqlfn.TextBuilder{Env: env}
 	writePretty(&w, viewJSON(env, a), 0)
 	return w.Text()
 }
 
-func writePretty(w *sqlfn.TextWriter, v datum.JSONValue, level int) {
+func writePretty(w *sqlfn.TextBuilder, v datum.JSONValue, level int) {
 	line := func(level int) {
 		w.Byte('\n')
 		w.Repeat("    ", int64(level))

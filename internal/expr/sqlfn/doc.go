@@ -16,7 +16,7 @@
 // # Cost
 //
 // Every function must be cancellable. Functions report their work as they do it by calling Env.Spend, which is called
-// "charging" the work. They process large values in pieces (Env.Pieces, TextWriter), so Env.Interrupt is polled at
+// "charging" the work. They process large values in pieces (Env.Pieces, TextBuilder), so Env.Interrupt is polled at
 // intervals of less than a millisecond. If an evaluation cannot be cancelled, as when a log entry is applied,
 // Env.LimitWork limits the total work instead.
 //
@@ -24,6 +24,6 @@
 // MeteredFn1). It must call Spend in its loops. After Spend has failed, the function may return any value, because the
 // caller discards the value and returns the error.
 //
-// Call Env.ReserveValue before allocating a large value. TextWriter and Env.AllocElements do so themselves. The size of
+// Call Env.ReserveValue before allocating a large value. TextBuilder and Env.AllocElements do so themselves. The size of
 // an array includes every element, even if several elements share memory.
 package sqlfn

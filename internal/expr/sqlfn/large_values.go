@@ -45,7 +45,7 @@ func (e *Env) MapText(s string, cost int64, f func(piece string) string) (datum.
 	if len(s) <= PieceBytes {
 		return datum.NewText(f(s)), e.Spend(int64(len(s)) * cost)
 	}
-	w := TextWriter{Env: e}
+	w := TextBuilder{Env: e}
 	w.EnsureCapacity(len(s))
 	for piece := range e.Pieces(s, cost) {
 		if w.Write(f(piece)); w.Err != nil {
@@ -64,7 +64,7 @@ func (e *Env) Concat(parts ...string) (string, error) {
 	if n <= PieceBytes {
 		return strings.Join(parts, ""), nil
 	}
-	w := TextWriter{Env: e}
+	w := TextBuilder{Env: e}
 	w.EnsureCapacity(n)
 	for _, s := range parts {
 		w.Write(s)

@@ -27,7 +27,7 @@ func (e *Env) TextOf(v datum.Datum, t datum.Type) (string, error) {
 	if TextSize(v, t) <= PieceBytes {
 		return datum.TextOf(v, t, e.Format), nil
 	}
-	w := TextWriter{Env: e}
+	w := TextBuilder{Env: e}
 	w.value(v, t)
 	s := w.String()
 	return s, w.Err
@@ -71,7 +71,7 @@ func TextSize(v datum.Datum, t datum.Type) int {
 }
 
 // value writes the text form of a value.
-func (w *TextWriter) value(v datum.Datum, t datum.Type) {
+func (w *TextBuilder) value(v datum.Datum, t datum.Type) {
 	small := TextSize(v, t) <= PieceBytes
 	switch {
 	case small:
@@ -95,7 +95,7 @@ func (w *TextWriter) value(v datum.Datum, t datum.Type) {
 	}
 }
 
-func (w *TextWriter) bytea(s string) {
+func (w *TextBuilder) bytea(s string) {
 	prefix := ""
 	for at := 0; at < len(s) && w.Err == nil; at += PieceBytes {
 		piece := datum.TextOf(datum.NewByteString(s[at:min(at+PieceBytes, len(s))]), datum.Bytea, w.Env.Format)
@@ -108,7 +108,7 @@ func (w *TextWriter) bytea(s string) {
 }
 
 // array writes a large array in pieces. Runs of short elements are formatted by package datum.
-func (w *TextWriter) array(a *datum.Array, t datum.Type) {
+func (w *TextBuilder) array(a *datum.Array, t datum.Type) {
 	bounds := false
 	for _, d := range a.Dims {
 		bounds = bounds || d.Lower != 1
@@ -127,7 +127,7 @@ func (w *TextWriter) array(a *datum.Array, t datum.Type) {
 	w.level(a.Dims, a.Elems, elem)
 }
 
-func (w *TextWriter) level(dims []datum.Dim, elems []datum.Datum, elem datum.Type) {
+func (w *TextBuilder) level(dims []datum.Dim, elems []datum.Datum, elem datum.Type) {
 	w.Byte('{')
 	if len(dims) > 1 {
 		size := len(elems) / int(dims[0].Len)
@@ -164,7 +164,7 @@ func (w *TextWriter) level(dims []datum.Dim, elems []datum.Datum, elem datum.Typ
 }
 
 // record writes a large row.
-func (w *TextWriter) record(v datum.Datum) {
+func (w *TextBuilder) record(v datum.Datum) {
 	row, fields := v.Record()
 	w.Byte('(')
 	for i, x := range fields {
@@ -182,14 +182,14 @@ func (w *TextWriter) record(v datum.Datum) {
 }
 
 // element writes a large array element.
-func (w *TextWriter) element(v datum.Datum, t datum.Type) {
+func (w *TextBuilder) element(v datum.Datum, t datum.Type) {
 	w.part(v, t, func(piece string) bool { return strings.ContainsAny(piece, "\"\\{}, \t\n\r\v\f") }, func(piece string) string {
 		return strings.ReplaceAll(strings.ReplaceAll(piece, `\`, `\\`), `"`, `\"`)
 	})
 }
 
 // part writes an array element or a row field, quoted if necessary.
-func (w *TextWriter) part(v datum.Datum, t datum.Type, needsQuotes func(piece string) bool, escape func(piece string) string) {
+func (w *TextBuilder) part(v datum.Datum, t datum.Type, needsQuotes func(piece string) bool, escape func(piece string) string) {
 	s, err := w.Env.TextOf(v, t)
 	if err != nil {
 		w.Err = err
@@ -211,7 +211,7 @@ func (w *TextWriter) part(v datum.Datum, t datum.Type, needsQuotes func(piece st
 }
 
 // Escaped writes escape(piece) for each piece of s.
-func (w *TextWriter) Escaped(s string, escape func(piece string) string) {
+func (w *TextBuilder) Escaped(s string, escape func(piece string) string) {
 	for piece := range w.Env.Pieces(s, 4) {
 		if w.Write(escape(piece)); w.Err != nil {
 			return
@@ -220,7 +220,7 @@ func (w *TextWriter) Escaped(s string, escape func(piece string) string) {
 }
 
 // JSONString writes a text as a JSON string.
-func (w *TextWriter) JSONString(s string) {
+func (w *TextBuilder) JSONString(s string) {
 	w.Byte('"')
 	w.Escaped(s, func(piece string) string {
 		q := datum.QuoteJSON(piece)
@@ -230,7 +230,7 @@ func (w *TextWriter) JSONString(s string) {
 }
 
 // ConcatValue writes a value as concat does, with booleans as t and f.
-func (w *TextWriter) ConcatValue(v datum.Datum, t datum.Type) {
+func (w *TextBuilder) ConcatValue(v datum.Datum, t datum.Type) {
 	if v.Kind() == datum.KindText && t.OID != datum.Char.OID {
 		w.Write(v.Text())
 		return

@@ -44,7 +44,7 @@ func unknownEncoding(name string) error {
 // encode implements encode(bytea, format).
 func encode(env *sqlfn.Env, a, format datum.Datum) (datum.Datum, error) {
 	s := a.ByteString()
-	w := sqlfn.TextWriter{Env: env}
+	w := sqlfn.TextBuilder{Env: env}
 	switch sqlfn.FoldName(format.Text()) {
 	case "hex":
 		w.EnsureCapacity(2 * len(s))
@@ -69,7 +69,7 @@ func encode(env *sqlfn.Env, a, format datum.Datum) (datum.Datum, error) {
 
 // writeEncoded splits s into pieces and writes f(piece) for every piece. The parameter each is the size of a piece
 // in bytes.
-func writeEncoded(w *sqlfn.TextWriter, s string, each int, f func(piece string) string) {
+func writeEncoded(w *sqlfn.TextBuilder, s string, each int, f func(piece string) string) {
 	for s != "" && w.Err == nil {
 		n := min(each, len(s))
 		w.Write(f(s[:n]))
@@ -110,7 +110,7 @@ func blank(c rune) bool { return c == ' ' || c == '\n' || c == '\t' || c == '\r'
 
 // writeDigits writes s without its white space. It returns the first character for which ok is false, or 0 if there is
 // none.
-func writeDigits(w *sqlfn.TextWriter, s string, ok func(r rune) bool) (bad rune) {
+func writeDigits(w *sqlfn.TextBuilder, s string, ok func(r rune) bool) (bad rune) {
 	w.Escaped(s, func(piece string) string {
 		return strings.Map(func(r rune) rune {
 			switch {
@@ -126,7 +126,7 @@ func writeDigits(w *sqlfn.TextWriter, s string, ok func(r rune) bool) (bad rune)
 }
 
 func decodeHex(env *sqlfn.Env, s string) (datum.Datum, error) {
-	w := sqlfn.TextWriter{Env: env}
+	w := sqlfn.TextBuilder{Env: env}
 	if bad := writeDigits(&w, s, func(r rune) bool {
 		return r >= '0' && r <= '9' || r >= 'a' && r <= 'f' || r >= 'A' && r <= 'F'
 	}); bad != 0 {
@@ -136,7 +136,7 @@ func decodeHex(env *sqlfn.Env, s string) (datum.Datum, error) {
 		return datum.Datum{}, pgerror.New(pgerror.InvalidParameterValue, "invalid hexadecimal data: odd number of digits")
 	}
 	code := w.String()
-	out := sqlfn.TextWriter{Env: env, Err: w.Err}
+	out := sqlfn.TextBuilder{Env: env, Err: w.Err}
 	writeEncoded(&out, code, sqlfn.PieceBytes, func(piece string) string {
 		b, _ := hex.DecodeString(piece)
 		return string(b)
@@ -145,7 +145,7 @@ func decodeHex(env *sqlfn.Env, s string) (datum.Datum, error) {
 }
 
 func decodeBase64(env *sqlfn.Env, s string) (datum.Datum, error) {
-	w := sqlfn.TextWriter{Env: env}
+	w := sqlfn.TextBuilder{Env: env}
 	if bad := writeDigits(&w, s, func(r rune) bool {
 		return r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z' || r >= '0' && r <= '9' || r == '+' || r == '/' || r == '='
 	}); bad != 0 {
@@ -153,7 +153,7 @@ func decodeBase64(env *sqlfn.Env, s string) (datum.Datum, error) {
 	}
 	var err error
 	code := w.String()
-	out := sqlfn.TextWriter{Env: env, Err: w.Err}
+	out := sqlfn.TextBuilder{Env: env, Err: w.Err}
 	ended := false // true after the padding has been read
 	writeEncoded(&out, code, sqlfn.PieceBytes, func(piece string) string {
 		b, failed := base64.StdEncoding.DecodeString(piece)
@@ -171,7 +171,7 @@ func decodeBase64(env *sqlfn.Env, s string) (datum.Datum, error) {
 }
 
 func decodeEscape(env *sqlfn.Env, s string) (datum.Datum, error) {
-	w := sqlfn.TextWriter{Env: env}
+	w := sqlfn.TextBuilder{Env: env}
 	for s != "" && w.Err == nil {
 		i := env.Find(s, `\`)
 		if i < 0 {

@@ -91,7 +91,7 @@ func (l *likeMatcher) literal(p *likePart) string {
 	if !p.escapes {
 		return p.raw
 	}
-	w := sqlfn.TextWriter{Env: l.env}
+	w := sqlfn.TextBuilder{Env: l.env}
 	w.EnsureCapacity(len(p.raw))
 	for s := p.raw; s != "" && w.Err == nil; {
 		i := strings.IndexByte(s, '\\')

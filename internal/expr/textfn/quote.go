@@ -19,19 +19,19 @@ func QuoteLiteral(s string) string {
 }
 
 func quoteIdent(env *sqlfn.Env, a datum.Datum) (datum.Datum, error) {
-	w := sqlfn.TextWriter{Env: env}
+	w := sqlfn.TextBuilder{Env: env}
 	writeQuotedIdent(&w, a.Text())
 	return w.Text()
 }
 
 func quoteLiteral(env *sqlfn.Env, a datum.Datum) (datum.Datum, error) {
-	w := sqlfn.TextWriter{Env: env}
+	w := sqlfn.TextBuilder{Env: env}
 	writeQuotedLiteral(&w, a.Text())
 	return w.Text()
 }
 
 // writeQuotedIdent writes s as an identifier, quoted if necessary. It writes a long s in pieces.
-func writeQuotedIdent(w *sqlfn.TextWriter, s string) {
+func writeQuotedIdent(w *sqlfn.TextBuilder, s string) {
 	if len(s) <= sqlfn.PieceBytes {
 		if !IsPlainIdent(s) {
 			s = `"` + strings.ReplaceAll(s, `"`, `""`) + `"`
@@ -45,7 +45,7 @@ func writeQuotedIdent(w *sqlfn.TextWriter, s string) {
 }
 
 // writeQuotedLiteral writes QuoteLiteral(s), in pieces if s is long.
-func writeQuotedLiteral(w *sqlfn.TextWriter, s string) {
+func writeQuotedLiteral(w *sqlfn.TextBuilder, s string) {
 	if len(s) <= sqlfn.PieceBytes {
 		w.Write(QuoteLiteral(s))
 		return

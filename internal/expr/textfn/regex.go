@@ -227,7 +227,7 @@ func replaceMatches(env *sqlfn.Env, re *regex.Regexp, s, by string, start, nth i
 	if err != nil {
 		return datum.Datum{}, err
 	}
-	w := sqlfn.TextWriter{Env: env}
+	w := sqlfn.TextBuilder{Env: env}
 	last, count := 0, int64(0)
 	for _, m := range list {
 		if count++; nth > 0 && count != nth {
@@ -246,7 +246,7 @@ func replaceMatches(env *sqlfn.Env, re *regex.Regexp, s, by string, start, nth i
 
 // writeReplacement writes the replacement text for a match. \1 to \9 insert capture groups, and \& inserts the whole
 // match.
-func writeReplacement(w *sqlfn.TextWriter, s, by string, m []int) {
+func writeReplacement(w *sqlfn.TextBuilder, s, by string, m []int) {
 	for by != "" && w.Err == nil {
 		i := w.Env.Find(by, `\`)
 		if i < 0 || i+1 == len(by) {
@@ -407,7 +407,7 @@ func similarEscape(env *sqlfn.Env, a, esc datum.Datum) (datum.Datum, error) {
 			WithHint("Escape string must be empty or one character.")
 	}
 	escape, _ := utf8.DecodeRuneInString(e)
-	w := sqlfn.TextWriter{Env: env}
+	w := sqlfn.TextBuilder{Env: env}
 	w.Write("^(?:")
 	after, separators := false, 0
 	brackets, first := 0, 0 // bracket depth; first is 1 directly after [ and 2 directly after [^

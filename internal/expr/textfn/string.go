@@ -352,7 +352,7 @@ func pad(e *sqlfn.Env, s string, n int64, fill string, left bool) (datum.Datum, 
 	if times > int64(sqlfn.MaxValueBytes/len(fill)) {
 		return datum.Datum{}, sqlfn.ErrTooLarge()
 	}
-	w := sqlfn.TextWriter{Env: e}
+	w := sqlfn.TextBuilder{Env: e}
 	w.EnsureCapacity(len(s) + int(times)*len(fill) + len(rest))
 	if !left {
 		w.Write(s)
@@ -375,7 +375,7 @@ func replace(env *sqlfn.Env, a, from, to datum.Datum) (datum.Datum, error) {
 	if count == 0 {
 		return a, nil
 	}
-	w := sqlfn.TextWriter{Env: env}
+	w := sqlfn.TextBuilder{Env: env}
 	w.EnsureCapacity(len(s) + count*(len(t)-len(f)))
 	for w.Err == nil {
 		i := env.Find(s, f)
@@ -462,14 +462,14 @@ func splitPart(env *sqlfn.Env, a, sep, n datum.Datum) (datum.Datum, error) {
 }
 
 func repeat(env *sqlfn.Env, a, n datum.Datum) (datum.Datum, error) {
-	w := sqlfn.TextWriter{Env: env}
+	w := sqlfn.TextBuilder{Env: env}
 	w.Repeat(a.Text(), n.Int())
 	return w.Text()
 }
 
 func reverse(env *sqlfn.Env, a datum.Datum) (datum.Datum, error) {
 	s := a.Text()
-	w := sqlfn.TextWriter{Env: env}
+	w := sqlfn.TextBuilder{Env: env}
 	w.EnsureCapacity(len(s))
 	for count := 0; s != "" && w.Err == nil; count++ {
 		_, n := utf8.DecodeLastRuneInString(s)
@@ -556,7 +556,7 @@ func concatWS(env *sqlfn.Env, c sqlfn.Call, a []datum.Datum) (datum.Datum, error
 }
 
 func joinArgs(env *sqlfn.Env, c sqlfn.Call, a []datum.Datum, from int, between string) (datum.Datum, error) {
-	w := sqlfn.TextWriter{Env: env}
+	w := sqlfn.TextBuilder{Env: env}
 	some := false
 	for i := from; i < len(a) && w.Err == nil; i++ {
 		if a[i].IsNull() {

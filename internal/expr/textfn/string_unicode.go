@@ -14,7 +14,7 @@ import (
 // unistr replaces the escapes \XXXX, \+XXXXXX, \uXXXX and \UXXXXXXXX with the characters that they denote.
 func unistr(env *sqlfn.Env, a datum.Datum) (datum.Datum, error) {
 	s := a.Text()
-	w := sqlfn.TextWriter{Env: env}
+	w := sqlfn.TextBuilder{Env: env}
 	for s != "" && w.Err == nil {
 		i := env.Find(s, `\`)
 		if i < 0 {

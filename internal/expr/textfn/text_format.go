@@ -15,14 +15,14 @@ func textFormat(env *sqlfn.Env, c sqlfn.Call, a []datum.Datum) (datum.Datum, err
 	if a[0].IsNull() {
 		return datum.Datum{}, nil
 	}
-	f := &formatter{TextWriter: sqlfn.TextWriter{Env: env}, call: c, args: a, src: a[0].Text()}
+	f := &formatter{TextBuilder: sqlfn.TextBuilder{Env: env}, call: c, args: a, src: a[0].Text()}
 	for len(f.src) > 0 && f.Err == nil {
 		i := env.Find(f.src, "%")
 		if i < 0 {
-			f.TextWriter.Write(f.src)
+			f.TextBuilder.Write(f.src)
 			break
 		}
-		f.TextWriter.Write(f.src[:i])
+		f.TextBuilder.Write(f.src[:i])
 		f.src = f.src[i+1:]
 		if err := f.convert(); err != nil {
 			return datum.Datum{}, err
@@ -33,7 +33,7 @@ func textFormat(env *sqlfn.Env, c sqlfn.Call, a []datum.Datum) (datum.Datum, err
 }
 
 type formatter struct {
-	sqlfn.TextWriter
+	sqlfn.TextBuilder
 	call sqlfn.Call
 	args []datum.Datum
 	src  string
@@ -195,7 +195,7 @@ func (f *formatter) argumentAs(verb byte, i, width int, left bool) error {
 	if !left {
 		f.Repeat(" ", fill)
 	}
-	f.TextWriter.Write(s)
+	f.TextBuilder.Write(s)
 	if left {
 		f.Repeat(" ", fill)
 	}
@@ -214,7 +214,7 @@ func formatArgument(e *sqlfn.Env, v datum.Datum, t datum.Type, verb byte) (strin
 	if err != nil || verb == 's' {
 		return s, err
 	}
-	w := sqlfn.TextWriter{Env: e}
+	w := sqlfn.TextBuilder{Env: e}
 	if verb == 'I' {
 		writeQuotedIdent(&w, s)
 	} else {

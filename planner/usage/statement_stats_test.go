@@ -9,7 +9,7 @@ import (
 )
 
 func TestSumsOfAllSessions(t *testing.T) {
-	var table Table
+	var table StatementStats
 	var sessions sync.WaitGroup
 	for session, took := range []time.Duration{2, 4, 4, 4, 5, 5, 7, 9} {
 		sessions.Go(func() {
@@ -31,7 +31,7 @@ func TestSumsOfAllSessions(t *testing.T) {
 // TestMemoryLimit checks that one-off statements neither exceed the memory limit nor evict a frequently used statement.
 func TestMemoryLimit(t *testing.T) {
 	for _, text := range []string{"q", strings.Repeat("q", MaxText)} {
-		var table Table
+		var table StatementStats
 		used := Key{Query: -1}
 		for i := range int64(2 * MaxStatements) {
 			if i%20 == 0 {
@@ -54,7 +54,7 @@ func TestMemoryLimit(t *testing.T) {
 
 func TestReset(t *testing.T) {
 	for only, left := range map[Key]int{{}: 0, {Role: 1}: 1, {Database: 2}: 2, {Role: 1, Query: 7}: 2, {Query: 9}: 3} {
-		var table Table
+		var table StatementStats
 		for _, key := range []Key{{1, 1, 7}, {1, 2, 8}, {2, 1, 7}} {
 			table.Count(key, "q", 0, Call{})
 		}
@@ -66,7 +66,7 @@ func TestReset(t *testing.T) {
 }
 
 func TestKnownStatementAllocatesNothing(t *testing.T) {
-	var table Table
+	var table StatementStats
 	if n := testing.AllocsPerRun(10, func() { table.Count(Key{1000, 1000, 1000}, "q", 0, Call{}) }); n > 0 {
 		t.Errorf("%v allocations", n)
 	}

@@ -6,9 +6,9 @@ import (
 	"github.com/ssmr/ssmr/internal/datum"
 )
 
-// TextWriter builds a text of at most MaxValueBytes. It reserves memory before allocating it. After an error it
+// TextBuilder builds a text of at most MaxValueBytes. It reserves memory before allocating it. After an error it
 // ignores further writes.
-type TextWriter struct {
+type TextBuilder struct {
 	Env  *Env
 	Err  error
 	b    strings.Builder
@@ -16,17 +16,17 @@ type TextWriter struct {
 	size int      // total length of full
 }
 
-// chunkBytes is the size at which a TextWriter starts a new chunk instead of copying its buffer to grow it.
+// chunkBytes is the size at which a TextBuilder starts a new chunk instead of copying its buffer to grow it.
 const chunkBytes = 1 << 20
 
 // Len returns the number of bytes written.
-func (w *TextWriter) Len() int { return w.size + w.b.Len() }
+func (w *TextBuilder) Len() int { return w.size + w.b.Len() }
 
 // MemoryBytes returns the memory that the writer uses.
-func (w *TextWriter) MemoryBytes() int { return w.size + w.b.Cap() }
+func (w *TextBuilder) MemoryBytes() int { return w.size + w.b.Cap() }
 
 // EnsureCapacity makes space for n more bytes. On failure it sets w.Err and returns false.
-func (w *TextWriter) EnsureCapacity(n int) bool {
+func (w *TextBuilder) EnsureCapacity(n int) bool {
 	if w.Err != nil {
 		return false
 	}
@@ -55,11 +55,11 @@ func (w *TextWriter) EnsureCapacity(n int) bool {
 }
 
 // String returns the written text.
-func (w *TextWriter) String() string {
+func (w *TextBuilder) String() string {
 	if len(w.full) == 0 || w.Err != nil {
 		return w.b.String()
 	}
-	all := TextWriter{Env: w.Env}
+	all := TextBuilder{Env: w.Env}
 	all.EnsureCapacity(w.Len())
 	for _, s := range append(w.full, w.b.String()) {
 		all.Write(s)
@@ -70,7 +70,7 @@ func (w *TextWriter) String() string {
 
 // Write appends s. It charges work only for a long s, so a caller that writes many short strings must charge the
 // work itself.
-func (w *TextWriter) Write(s string) {
+func (w *TextBuilder) Write(s string) {
 	if !w.EnsureCapacity(len(s)) {
 		return
 	}
@@ -86,17 +86,17 @@ func (w *TextWriter) Write(s string) {
 }
 
 // WriteUnchecked appends s, for which EnsureCapacity has already made space. It charges no work.
-func (w *TextWriter) WriteUnchecked(s string) { w.b.WriteString(s) }
+func (w *TextBuilder) WriteUnchecked(s string) { w.b.WriteString(s) }
 
 // Byte appends c.
-func (w *TextWriter) Byte(c byte) {
+func (w *TextBuilder) Byte(c byte) {
 	if w.EnsureCapacity(1) {
 		w.b.WriteByte(c)
 	}
 }
 
 // Repeat writes s n times.
-func (w *TextWriter) Repeat(s string, n int64) {
+func (w *TextBuilder) Repeat(s string, n int64) {
 	if s == "" || n <= 0 {
 		return
 	}
@@ -116,19 +116,19 @@ func (w *TextWriter) Repeat(s string, n int64) {
 }
 
 // Text returns the written text as a text value.
-func (w *TextWriter) Text() (datum.Datum, error) {
+func (w *TextBuilder) Text() (datum.Datum, error) {
 	s := w.String()
 	return datum.NewText(s), w.Err
 }
 
 // Bytes returns the written text as a bytea value.
-func (w *TextWriter) Bytes() (datum.Datum, error) {
+func (w *TextBuilder) Bytes() (datum.Datum, error) {
 	s := w.String()
 	return datum.NewByteString(s), w.Err
 }
 
 // Spend calls Env.Spend and records any error in w.Err.
-func (w *TextWriter) Spend(units int64) {
+func (w *TextBuilder) Spend(units int64) {
 	if w.Err == nil {
 		w.Err = w.Env.Spend(units)
 	}

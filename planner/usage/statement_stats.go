@@ -9,14 +9,14 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 )
 
-// Size limits of a Table.
+// Size limits of a StatementStats.
 const (
 	MaxStatements     = 5000
 	MaxText           = 8 << 10 // maximum bytes per statement text; the caller truncates it
 	maxTotalTextBytes = 8 << 20 // maximum bytes of all statement texts together
 )
 
-// Key identifies an entry in a Table. Statements that differ only in their constants have the same Query.
+// Key identifies an entry in a StatementStats. Statements that differ only in their constants have the same Query.
 type Key struct {
 	Role     object.RoleID
 	Database object.OID
@@ -30,8 +30,8 @@ type Statement struct {
 	Totals
 }
 
-// Table accumulates statistics per statement. The zero value is an empty table that is ready to use.
-type Table struct {
+// StatementStats accumulates statistics per statement. The zero value is an empty table that is ready to use.
+type StatementStats struct {
 	entries sync.Map // maps Key to *statementEntry; writers hold mu
 
 	mu          sync.Mutex // guards the fields below
@@ -52,7 +52,7 @@ type statementEntry struct {
 		sums Totals
 	}
 	// weight is the entry's decayed call count as of the last eviction; entries with the lowest weight are evicted
-	// first. callsAtLastEviction is the number of calls that are already included in weight. Table.mu guards both
+	// first. callsAtLastEviction is the number of calls that are already included in weight. StatementStats.mu guards both
 	// fields.
 	weight              float64
 	callsAtLastEviction int64
@@ -70,7 +70,7 @@ func (e *statementEntry) sums() (all Totals) {
 
 // Count records one call. It stores text if the key is new. session is any number that identifies the session; it
 // selects the lock stripe.
-func (t *Table) Count(key Key, text string, session uint32, c Call) {
+func (t *StatementStats) Count(key Key, text string, session uint32, c Call) {
 	e, known := t.entries.Load(key)
 	if !known {
 		e = t.insert(key, text)
@@ -81,7 +81,7 @@ func (t *Table) Count(key Key, text string, session uint32, c Call) {
 	s.mu.Unlock()
 }
 
-func (t *Table) insert(key Key, text string) *statementEntry {
+func (t *StatementStats) insert(key Key, text string) *statementEntry {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if e, known := t.entries.Load(key); known {
@@ -101,7 +101,7 @@ func (t *Table) insert(key Key, text string) *statementEntry {
 const decayFactor = 0.99
 
 // evict frees 5% of the table's capacity, so that not every new statement causes an eviction. The caller holds mu.
-func (t *Table) evict() {
+func (t *StatementStats) evict() {
 	all := t.all()
 	for _, e := range all {
 		calls := e.sums().Calls
@@ -114,13 +114,13 @@ func (t *Table) evict() {
 	t.evictions++
 }
 
-func (t *Table) remove(e *statementEntry) {
+func (t *StatementStats) remove(e *statementEntry) {
 	t.entries.Delete(e.key)
 	t.size--
 	t.bytes -= len(e.text)
 }
 
-func (t *Table) all() (list []*statementEntry) {
+func (t *StatementStats) all() (list []*statementEntry) {
 	for _, e := range t.entries.Range {
 		list = append(list, e.(*statementEntry))
 	}
@@ -128,7 +128,7 @@ func (t *Table) all() (list []*statementEntry) {
 }
 
 // Statements returns the statistics of all statements, in order of decreasing total time.
-func (t *Table) Statements() (list []Statement) {
+func (t *StatementStats) Statements() (list []Statement) {
 	for _, e := range t.all() {
 		if sums := e.sums(); sums.Calls > 0 {
 			list = append(list, Statement{e.key, e.text, sums})
@@ -141,7 +141,7 @@ func (t *Table) Statements() (list []Statement) {
 }
 
 // Reset removes the statements whose keys match all non-zero fields of only.
-func (t *Table) Reset(only Key, now time.Time) {
+func (t *StatementStats) Reset(only Key, now time.Time) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for _, e := range t.all() {
@@ -155,7 +155,7 @@ func (t *Table) Reset(only Key, now time.Time) {
 }
 
 // History returns the number of evictions since the last full reset, and the time of that reset.
-func (t *Table) History() (evictions int64, reset time.Time) {
+func (t *StatementStats) History() (evictions int64, reset time.Time) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return t.evictions, t.reset
