@@ -177,9 +177,11 @@ func settingNames(spell func(string) string) []string {
 	return names
 }
 
-// suggest returns a hint for an unknown setting name. The hint gives the new name if the setting was renamed, and
-// otherwise the most similar known name, if any is similar enough. The spell function converts a setting's name to
-// the notation of the other two arguments, such as that of a flag.
+// suggest returns a hint for an unknown setting name. If the setting was renamed, the hint gives the new name.
+// Otherwise it gives the most similar known name, or points to the help if no name is similar enough.
+//
+// The unknown name and the known names use the same notation, such as that of flags or of environment variables. The
+// spell function converts a setting's name to that notation.
 func suggest(unknown string, known []string, spell func(string) string) string {
 	for old, current := range renamed {
 		if unknown == spell(old) && slices.Contains(known, spell(current)) {

@@ -61,7 +61,7 @@ func choiceValue(field func(*Config) *string, choices ...string) binding {
 	return b
 }
 
-// caseInsensitive makes b accept its lower-case values in any case.
+// caseInsensitive returns a binding that converts a string value to lower case before b parses it.
 func caseInsensitive(b binding) binding {
 	set := b.set
 	b.set = func(c *Config, raw any) error {

@@ -250,9 +250,9 @@ func (c *Cache) Assign(ctx context.Context, assignments []catalog.LocationAssign
 	return expandResults(locations, of, nil)
 }
 
-// Assigned caches the locations of assignments that the oracle granted as requested, all with the given version. The
-// assignments must be a result of Cache.Entries. If there are more than largeStatement, they do not evict other
-// cache entries.
+// Assigned caches new locations after the oracle has assigned every id to its requested partition, with the given
+// location version. The assignments must have been returned by Cache.Entries. If there are more than largeStatement
+// of them, they are cached only as far as they fit without evicting other entries.
 func (c *Cache) Assigned(assignments []catalog.LocationAssignment, version object.LocationVersion) {
 	admission := locationcache.AdmitAlways
 	if len(assignments) > largeStatement {
@@ -314,8 +314,8 @@ func (c *Cache) applyUpdates(updates []state.LocationUpdate) {
 			// entry to release.
 			c.locations.Learn(u.ID, u.Location, false, locationcache.AdmitAlways)
 		case t != nil && t.Placement.Static && snap.Home(t, u.ID).Partition == u.Location.Partition:
-			// The object is back at its home. Keeping a versioned location is still correct, and prevents older
-			// redirects from overriding it.
+			// The object is back at its home, so it need not be cached. If it is cached, update the entry instead of
+			// removing it. The entry's version then keeps an older redirect from being cached again.
 			c.locations.Learn(u.ID, u.Location, false, locationcache.AdmitNever)
 		default:
 			admission := locationcache.AdmitNever

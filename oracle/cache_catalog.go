@@ -255,8 +255,8 @@ func (c *Cache) cancelMoves(ctx context.Context, request *catalog.MoveRequest) {
 const cancelMoveTimeout = 2 * time.Second
 
 // learnMoved updates the cache for objects that this node has just moved, because the client's next statement may
-// run before the update stream delivers the new locations. It fetches the outdated locations from the oracle, unless
-// there are too many for one call.
+// run before the update stream delivers the new locations. If the cache does not reflect some of the moves yet,
+// learnMoved fetches those objects' new locations from the oracle, unless there are too many for one call.
 func (c *Cache) learnMoved(ctx context.Context, request *catalog.MoveRequest, results []catalog.MoveResult) {
 	snap := c.Catalog()
 	var behind []object.ID

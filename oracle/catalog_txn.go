@@ -37,8 +37,9 @@ type CatalogTxn struct {
 	createdTables []object.TableID // ids of all new tables, placement groups and grouped index tables, even if dropped since
 	// ownTables has the latest descriptors of the tables that this transaction holds exclusively.
 	ownTables map[object.TableID]*catalog.Table
-	// The OIDs and versions from next up to end are claimed but still unused. The changes field counts the table
-	// changes that the steps have made. One claimed version is kept in reserve for each, because Undo may need it.
+	// next and end delimit the OIDs and versions that the transaction has claimed but not used yet. The changes
+	// field counts the table changes that the steps have made. One unused version is kept in reserve for each table
+	// change, because Undo may have to give the table a new version.
 	next, end state.IDCounters
 	changes   int
 	bytes     int64
@@ -85,8 +86,8 @@ func (d *CatalogTxn) Failed() error {
 }
 
 // current returns the result of Catalog together with any error that prevents a commit. Callers must keep using the
-// returned snapshot. A second call to Catalog may return a newer one, and mixing the two would undo concurrent
-// changes.
+// returned snapshot instead of calling Catalog again, which may return a newer one. An operation that mixed the two
+// snapshots would undo the changes that other transactions committed in between.
 func (d *CatalogTxn) current() (*catalog.Snapshot, error) {
 	now := d.Catalog()
 	if d.expired.Load() {
@@ -265,7 +266,8 @@ const (
 	spareVersions = 64
 )
 
-// addStep appends a step to the transaction and makes next its catalog.
+// addStep appends the step s to the transaction. The next argument is the transaction's catalog after the step, and
+// the to argument holds the OID and version counters after the step.
 func (d *CatalogTxn) addStep(s catalogTxnStep, next *catalog.Snapshot, to state.IDCounters) {
 	d.steps, d.next = append(d.steps, s), to
 	d.changes += len(s.versions)

@@ -30,10 +30,12 @@ const (
 	maxPrepares = 100
 )
 
-// Prepare logs the transaction's catalog changes at the oracle, which guarantees that they can be published. If the
-// transaction writes nothing but catalog changes, pass true for alone, and Prepare also commits it. Otherwise
-// Prepare returns a decision table. The transaction commits by creating that table's object (catalog.Decision), and
-// the caller must then call Commit, Rollback or Abandon.
+// Prepare logs the transaction's catalog changes at the oracle, which guarantees that they can be published.
+//
+// Set alone if the transaction writes nothing but catalog changes. Prepare then also commits the transaction.
+// Otherwise Prepare returns a decision table, which records whether the transaction committed: the transaction
+// commits by creating the object catalog.Decision in that table. The caller must afterwards call Commit, Rollback or
+// Abandon.
 //
 // If the error is 40001 or the SQLSTATE of a rejected schema change, the transaction did not take effect and never
 // will.

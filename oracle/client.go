@@ -92,8 +92,8 @@ func (c *Client) target() object.NodeID {
 // errAmbiguousResult marks a call that received no reply but may have taken effect.
 var errAmbiguousResult = errors.New("the oracle may have executed the request")
 
-// Call invokes a method that another component serves on the node of the oracle's leader. It finds the leader and
-// retries like the client's other methods.
+// Call sends an RPC to the node of the oracle's leader. It is for methods that another component, not the oracle,
+// has registered on that node. It finds the leader and retries like the client's other methods.
 func (c *Client) Call(ctx context.Context, method uint16, req []byte) ([]byte, error) {
 	return c.call(ctx, method, req)
 }
@@ -240,8 +240,9 @@ func (c *Client) schema(ctx context.Context, m *state.SchemaRequest) (*schemaRep
 	}
 }
 
-// unknownOutcome returns 40003 if err leaves the outcome of an operation unknown, and otherwise returns err. Set
-// logged if the oracle has already started the operation. In that case 57P03 also leaves the outcome unknown.
+// unknownOutcome returns an error with SQLSTATE 40003 if err leaves the outcome of an operation unknown, and
+// otherwise returns err. The logged argument says that the operation is already in the oracle's log. In that case
+// even 57P03, which normally means that a call had no effect, leaves the outcome unknown.
 func unknownOutcome(err error, logged bool, what string) error {
 	if e := pgerror.As(err); e != nil && (e.Code != pgerror.CannotConnectNow || !logged && !errors.Is(err, errAmbiguousResult)) {
 		return err

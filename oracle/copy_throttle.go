@@ -25,9 +25,9 @@ const (
 	pauseHalfLife = 30 * time.Minute
 	maxStepGap    = time.Minute
 	// A placement group would also never arrive if its rows were updated faster than they are copied. Pauses
-	// therefore also halve after every stepsPerHalving catch-up steps. As long as the copy is making progress, they
-	// halve at most maxHalvingsWithProgress times, because back-to-back steps would make the group's writers queue
-	// up.
+	// therefore also halve after every stepsPerHalving catch-up steps, which are the steps that copy updated rows
+	// again. Unless the copy has stalled, this rule halves the pauses at most maxHalvingsWithProgress times, because
+	// back-to-back steps would make the group's writers queue up.
 	stepsPerHalving         = 16
 	maxHalvingsWithProgress = 2
 )
@@ -63,8 +63,9 @@ func (p *copyThrottle) copyRows() uint32 {
 	return stepRows
 }
 
-// pauseAfter records the duration of a step and the resulting state of its copy, and returns how long to wait
-// before the next step. The pauses of concurrently moving placement groups add up.
+// pauseAfter records the duration of a copy step and the copy's state after that step, and returns how long to wait
+// before the next step. All moving placement groups share the throttle, so a new pause begins only when the pauses
+// already handed out have ended.
 func (p *copyThrottle) pauseAfter(step time.Duration, state command.CopyState, now time.Time) time.Duration {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -8,8 +8,8 @@ import (
 )
 
 // Scheduler latency indicates CPU load. If this process or others keep the CPUs busy, runnable goroutines have to
-// wait, and so do client statements. Measured with three nodes on two cores, 2% of goroutines wait longer than
-// lateThreshold without clients, and 15% do with eight clients sending statements back to back.
+// wait, and so do client statements. In a measurement with three nodes on two cores, 2% of goroutines waited longer
+// than lateThreshold when there were no clients. With eight clients sending statements back to back, 15% did.
 const (
 	lateThreshold    = 0.0005 // scheduler latency in seconds
 	busyLateFraction = 0.1    // fraction of late goroutines at which the CPUs count as busy

@@ -107,9 +107,9 @@ func (g *departureGate) endPause(pause chan struct{}) {
 	}
 }
 
-// notifyArrival notifies the source that a batch has arrived, without waiting for the log entry that finishes the
-// batch. Range scans on the source are waiting only for this notification. If it fails, they wait for
-// cleanUpSource.
+// notifyArrival notifies the source partition that a batch has arrived, without waiting for the log entry that
+// finishes the batch. This lets the range scans on the source that are waiting for the batch continue sooner. If the
+// notification fails, those scans wait until cleanUpSource has run.
 func (d *driver) notifyArrival(from object.PartitionID, move object.LocationVersion) {
 	cleanUp := &command.CleanUpMove{Moves: []object.LocationVersion{move}, Arrived: true}
 	if _, err := d.execute(from, 0, cleanUp); err != nil {

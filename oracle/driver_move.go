@@ -217,8 +217,9 @@ func (d *driver) finish(name string, b *state.MoveBatch, departed *command.Depar
 	})
 }
 
-// release makes a partition relinquish the ids of a batch that have no object. For a static table, it then notifies
-// each id's home partition that the id may be created there again.
+// release executes a release batch. The source partition gives up ownership of those ids in the batch that have no
+// object. For a static table, release then notifies each such id's home partition that the id may be created there
+// again.
 func (d *driver) release(b state.MoveBatch) {
 	name := fmt.Sprintf("release %d", b.Move)
 	var departed *command.DepartResult

@@ -86,8 +86,10 @@ func (d *driver) fence(j *state.SchemaJob) bool {
 }
 
 // sendDescriptors installs the descriptors of tables on all partitions, and tells the partitions to drop the tables
-// listed in dropped. It also installs the hidden tables that store index entries. A query that found such a
-// descriptor missing could not restart if it had already returned rows.
+// listed in dropped.
+//
+// It also installs the descriptors of the hidden tables that store index entries. If those were installed only on
+// demand, a query might find one missing after it had already returned rows, when it can no longer restart.
 func (d *driver) sendDescriptors(what string, j *state.SchemaJob, tables, dropped []*catalog.Table) bool {
 	return d.forAllPartitions(what, d.liveJob(j), func(p object.PartitionID) error {
 		if err := forTablesConcurrently(tables, func(t *catalog.Table) error {
@@ -132,7 +134,8 @@ func (d *driver) isSuperseded(t *catalog.Table) bool {
 	return now == nil || now.Version > t.Version
 }
 
-// install sends the result of a job to all partitions.
+// install sends the changes that a job has made to all partitions: the hash slots, or the new descriptors and the
+// dropped tables.
 func (d *driver) install(j *state.SchemaJob) bool {
 	switch j.Kind {
 	case state.JobSlots:

@@ -20,8 +20,9 @@ const (
 	sweepRounds = 3
 )
 
-// directorySweeper scans the directory incrementally and releases ids that have a location but no object. These
-// arise if a create never arrived or a release was lost. It is not safe for concurrent use.
+// directorySweeper scans the directory incrementally and releases ids that have a location but no object. Such an id
+// is left behind if the command that creates the object never reached the partition, or if the release after a
+// delete was lost. A directorySweeper is not safe for concurrent use.
 type directorySweeper struct {
 	*driver
 	next   object.ID              // the id at which the next sweep starts

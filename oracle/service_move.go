@@ -105,8 +105,8 @@ func (w *pendingMoveRequest) skipBusy(busy func(n int) bool) bool {
 }
 
 // maxRequestBatches limits the number of batches that one request creates for a source partition, even if that makes
-// the batches exceed their target size in bytes. Objects that do not fit into a batch's departure move in a
-// follow-up batch.
+// the batches exceed their target size in bytes. Oversized batches are safe: the objects that do not fit into one
+// departure move in a follow-up batch.
 const maxRequestBatches = 64
 
 // proposeMoves logs the moves of the ids in w.todo. If any id is busy, no move starts. The exception is a request
@@ -166,9 +166,10 @@ func (s *Service) handleCancelMoves(ctx context.Context, req []byte) ([]byte, er
 	return nil, err
 }
 
-// verifyPinnedIDs cleans up after pins of objects that do not exist. It starts a release for each id whose directory
-// entry was just created by a pin. The release removes the entry only if the id has no object. If the release fails,
-// the sweeper eventually removes such entries.
+// verifyPinnedIDs removes the directory entries that were created by pinning objects that do not exist. The oracle
+// cannot tell whether an object exists, so it starts a release for every id whose entry a pin has just created. The
+// release removes the entry only if the id has no object. If the release fails, the sweeper eventually removes the
+// entry.
 func (s *Service) verifyPinnedIDs(ctx context.Context, ids []object.ID, answers []state.BeginMoveResult) {
 	var c state.BeginReleases
 	for n := range answers {

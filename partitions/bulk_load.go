@@ -57,8 +57,8 @@ func (x *txnCoordinator) lockBulkLoad() error {
 	return nil
 }
 
-// stageBulkLoad implements command.StageFunc. A node stages only one bulk load batch at a time, so that other commands
-// do not queue behind a batch from every bulk load.
+// stageBulkLoad implements command.StageFunc. A node stages only one batch of loaded rows at a time, across all of
+// its bulk loads. Otherwise, concurrent bulk loads would each queue a batch ahead of other commands.
 func (x *txnCoordinator) stageBulkLoad(parts []command.ParticipantPart) ([]*command.Vote, error) {
 	select {
 	case x.c.bulkLoadSlot <- struct{}{}:

@@ -63,8 +63,8 @@ func (c *Client) cancelIfQueued(ctx context.Context, p object.PartitionID, id ob
 	}
 }
 
-// cancelAsync removes an idempotent command from the lock queue in the background. The caller will resend the
-// command with a new ID.
+// cancelAsync removes a command from the lock queue in the background, without finding out whether the command has
+// already executed. It is only for idempotent commands, which the caller resends with a new ID.
 func (c *Client) cancelAsync(k *commandCall) {
 	body := &command.CancelCommand{Command: k.id}
 	p := k.p

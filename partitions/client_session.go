@@ -23,11 +23,12 @@ type clientSession struct {
 func newClientSession(limit int) *clientSession { return &clientSession{base: 1, limit: limit} }
 
 // begin assigns the next sequence number to a command. It also returns the acknowledged sequence number, below which
-// all commands have finished. The sender passes that number to the partition.
+// all commands have finished. The sender passes the acknowledged number to the partition.
 //
-// begin waits while the window of in-flight commands is full. If it is full only because a few old commands are
-// waiting for locks, begin advances the window past them. If one of those commands later has to be resent, the
-// partition reports that its outcome has expired.
+// The session's window runs from the oldest unfinished command to the newest command, and begin waits while the
+// window is full. If it is full only because a few old commands are waiting for locks, begin advances the window
+// past them. If one of those commands later has to be resent, the partition reports that the command's outcome has
+// expired.
 func (l *clientSession) begin(ctx context.Context) (sequence, acknowledged uint64, err error) {
 	for {
 		l.mu.Lock()

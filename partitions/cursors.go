@@ -34,8 +34,9 @@ type readCursor struct {
 	held         memory.Reservation // memory used by query in excess of unaccountedCursorBytes
 }
 
-// unaccountedCursorBytes is how much memory an idle cursor may use without charging the budget. Most cursors use
-// less, so a client that opens many of them reaches the limits of its own session before it exhausts the budget.
+// unaccountedCursorBytes is how much memory an idle cursor may use without charging the node's memory budget. Most
+// cursors use less and are not charged at all. A client that opens many cursors therefore reaches the limits of its
+// own session before it exhausts the budget.
 const unaccountedCursorBytes = 16 << 10
 
 // reserveMemory charges the budget for the memory that the query retains between chunks.

@@ -10,9 +10,9 @@ import (
 	"github.com/ssmr/ssmr/internal/replication"
 )
 
-// linearizableRead calls the pin callback once the replica has the latest state. If following is false, the replica
-// must be the leader, and the read relies on its lease. If following is true, the replica may be a follower that is
-// confirmed to be up to date.
+// linearizableRead calls the pin callback once the replica has the latest state. The argument named following allows
+// a follower read: the replica may then be a follower that is confirmed to be up to date. Otherwise the replica must
+// be the leader, and the read relies on the leader lease.
 func (r *replica) linearizableRead(ctx context.Context, following bool, pin func() error) error {
 	if following {
 		return r.group.ReadOnFollower(ctx, pin)

@@ -98,7 +98,9 @@ func (d *txnFinalizer) forget(id object.TransactionID) {
 	}
 }
 
-// start wakes the lingering worker, or starts another one if the limit allows. The caller holds d.mu.
+// start ensures that a worker will send the queued requests. If a worker is waiting for forgetDelay to pass, start
+// wakes it. Otherwise start launches a new worker, unless maxFinalizesInFlight workers are already running. The
+// caller holds d.mu.
 func (d *txnFinalizer) start() {
 	switch {
 	case d.lingering:

@@ -15,8 +15,9 @@ import (
 
 const (
 	// The result of an evaluation on the leader is proposed as one command if it is within maxEntryChanges and
-	// maxEntryBytes. A larger result is staged and applied in commands of at most maxStagedChanges. Each of those
-	// takes a few milliseconds, and other commands can run between them.
+	// maxEntryBytes. A larger result is staged and then applied by a series of commands, each with at most
+	// maxStagedChanges changes. Each of those commands takes a few milliseconds, and other commands can run between
+	// them.
 	maxEntryChanges  = 4096
 	maxEntryBytes    = 1 << 20
 	maxStagedChanges = 256
@@ -75,8 +76,9 @@ type evaluatedChange struct {
 // validatesOnLeader reports whether body has enough objects that the leader should validate them on behalf of all
 // replicas. commands is the number of commands in the log entry.
 //
-// The result is false unless the transaction commits within that entry. The leader removes validated objects from
-// the command, so no lock would protect them until a later commit.
+// The result is false unless the transaction commits within that entry. The leader removes the validated objects
+// from the command, so the state machine does not lock them. If the transaction committed in a later entry, the
+// objects could change in between.
 func validatesOnLeader(body command.Body, commands int) bool {
 	b, ok := body.(*command.Prepare)
 	if !ok || len(b.Part.Effects) < minLeaderValidated || len(b.Participants) != commands || b.More || b.Continues || b.Placed || len(b.Part.Writes)+len(b.BulkLoadSpans) > 0 {
@@ -91,7 +93,8 @@ func validatesOnLeader(body command.Body, commands int) bool {
 	return n >= minLeaderValidated
 }
 
-// onlyValidated reports whether a replica would look up the effect's object only to check its revision.
+// onlyValidated reports whether a replica would look up the effect's object only to check its revision. That is the
+// case if the transaction did not write the object, or if the object did not exist when the transaction read it.
 func onlyValidated(e *command.Effect) bool { return e.Kind == command.EffectNone || e.Revision == 0 }
 
 // extractValidated collects in v.validated the effects that the leader validates, and returns their IDs. It removes
@@ -168,8 +171,8 @@ func rangeLocks(set command.SpanSet) (ranges []command.ReadRange) {
 	return ranges
 }
 
-// changeLimit returns the maximum number of changes for this command if the log entry holds the given number of
-// commands.
+// changeLimit returns the maximum number of changes that this command may carry. The commands argument is the number
+// of commands in the log entry, which share the entry's limit equally.
 func (v *leaderEvaluation) changeLimit(commands int) int {
 	n := maxEntryChanges
 	if v.write != nil {
@@ -247,8 +250,9 @@ func (v *leaderEvaluation) validate(ctx context.Context, changed []object.ID) (*
 	return v.asLocked(&out.Vote), nil
 }
 
-// asLocked converts a command.NotArrived rejection to command.Locked if the command cannot be waiting for a move.
-// Evaluation on the leader also reports command.NotArrived for objects that another transaction is about to change.
+// asLocked converts a command.NotArrived rejection to command.Locked if a move cannot be the cause. Evaluation on
+// the leader reports command.NotArrived both for objects in transit and for objects that another transaction is
+// about to change. If mayAwait rules out the first cause for this command, the rejection must be a lock conflict.
 func (v *leaderEvaluation) asLocked(vote *command.Vote) *command.Vote {
 	if vote != nil && vote.Rejection != nil && vote.Rejection.Reason == command.NotArrived && !mayAwait(v.body) {
 		return rejectionVote(command.Locked)

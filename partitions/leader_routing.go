@@ -27,7 +27,7 @@ type leaderRouter struct {
 	c *Client
 	p object.PartitionID
 	l *clientSession
-	// noSideEffects means that a failed attempt is never reported as having an unknown outcome.
+	// noSideEffects means that the call changes no data, so its failure is never reported as an unknown outcome.
 	noSideEffects    bool
 	tried            int // failed attempts; selects the next replica in round-robin order
 	redirects        int

@@ -16,14 +16,16 @@ const (
 	// minStepCost is the minimum cost for a command to count as a step.
 	minStepCost = 500 * time.Microsecond
 	// stepSpacing is the interval between steps while other commands keep arriving, as a multiple of a step's
-	// duration. indexSpacing is larger for two reasons. Compacting the index entries takes as long as the steps
-	// themselves, and only the session that created the index waits for the build.
+	// duration. indexSpacing replaces it for the steps of an index build, and is larger for two reasons. Compacting
+	// the index entries takes as long as the steps themselves, and a slower build delays only the session that
+	// created the index.
 	stepSpacing  = 2
 	indexSpacing = 3
 	// pacingWindow is how long steps are paced after another client's command.
 	pacingWindow = time.Second
-	// maxStepDuration caps the measured duration of a step, which may include unrelated waits. maxStepDelay caps
-	// the delay of a step, however many large transactions are running. It must stay well below lockHolderTimeout.
+	// maxStepDuration caps the measured duration of a step, which may include unrelated waits. maxStepDelay caps the
+	// delay of a step, however many large transactions are running. maxStepDelay must stay well below
+	// lockHolderTimeout.
 	maxStepDuration = 25 * time.Millisecond
 	maxStepDelay    = 250 * time.Millisecond
 )
@@ -38,9 +40,10 @@ type stepPacer struct {
 	step          time.Duration // moving average of a step's duration
 }
 
-// reserve schedules a step and returns how long the step must wait. The others argument is the total number of small
-// commands so far. If it has grown since the previous call, the interval to the next step is a step's duration
-// multiplied by the times argument.
+// reserve schedules a step and returns how long the step must wait. The parameter others is the number of small
+// commands (see isSmall) admitted so far. If that number has grown since the previous call, the next step is
+// scheduled after a step's duration multiplied by the parameter times. Otherwise it is scheduled after one step's
+// duration. Steps do not wait if no small command has arrived for pacingWindow.
 func (p *stepPacer) reserve(now time.Time, others uint64, times time.Duration) time.Duration {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -9,9 +9,9 @@ import (
 	"github.com/ssmr/ssmr/internal/rowlocks"
 )
 
-// raftGroupLocks is the row lock table of a Raft group. It ensures that the locks which a prepared transaction
-// depends on stay held until that transaction is decided. If another transaction acquired one of the locks before
-// then, it might miss the prepared transaction's writes in other partitions.
+// raftGroupLocks is the row lock table of a Raft group. A prepared transaction may depend on row locks, and
+// raftGroupLocks keeps those locks held until the transaction is decided. A second transaction that acquired one of
+// them earlier might miss the prepared transaction's writes in other partitions.
 type raftGroupLocks struct {
 	rowlocks.Table
 
@@ -48,8 +48,9 @@ func (r *replica) preparedLocks() (requests []*rowlocks.Request) {
 	return requests
 }
 
-// withDependentLocks returns a copy of body that lists the row locks that it depends on, so that they survive a
-// leader change. It returns nil unless body is the final Prepare of a lock-dependent two-phase commit.
+// withDependentLocks returns a copy of body whose DependentLocks field lists the transaction's row locks, so that a
+// new leader can restore them. It returns nil unless body is the final Prepare of a two-phase commit and has a lock
+// grant.
 func (r *replica) withDependentLocks(body command.Body) command.Body {
 	b, ok := body.(*command.Prepare)
 	if !ok || b.Grant == (command.LockGrant{}) || b.More || len(b.Participants) == 1 {

@@ -13,7 +13,8 @@ import (
 // maxChangedIDs limits the changed IDs that a read set tracks individually.
 const maxChangedIDs = 1 << 16
 
-// noAge is the age of a command that holds no latch and therefore waits for all latches.
+// noAge is the age of a command that holds no latch. A command waits only for latches that are older than its own
+// age, and every latch is older than noAge.
 const noAge = ^uint64(0)
 
 // readSet holds the objects and key ranges of one partition that an evaluation on the leader depends on. Until it

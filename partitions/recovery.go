@@ -38,7 +38,8 @@ type txnObservation struct {
 	current          bool                // seen in the current scan
 }
 
-// scheduleCheck sets the time of the next check. The interval is constant for a session that holds locks.
+// scheduleCheck sets the time of the next check. The interval is constant while the transaction only holds row locks
+// for its session. In all other states it backs off exponentially.
 func (o *txnObservation) scheduleCheck(now time.Time, cfg *Config) {
 	if o.state == command.TransactionLocking {
 		o.next = now.Add(cfg.recoveryCheckInterval())
@@ -198,8 +199,8 @@ func (c *Client) queryCoordinator(node object.NodeID, list []object.TransactionI
 }
 
 // handleOverdue recovers an overdue transaction or releases its locks, if its node has abandoned it. The caller has
-// queried that node: asked is the time of the query, knows is the response, and silent is true if there was no
-// response.
+// already queried that node, and passes the time of the query as asked and the response as knows. It sets silent if
+// the node did not respond.
 func (c *Client) handleOverdue(t *overdueTxn, asked time.Time, knows byte, silent bool, slots chan struct{}) {
 	now := c.service.cfg.Clock.Now()
 	s := t.s

@@ -71,8 +71,9 @@ func (r *replica) propose(ctx context.Context, encoded []byte, body command.Body
 }
 
 // execute executes a command through the log. encoded is the complete encoded command, and body is its decoded
-// payload. conclusive means that an earlier attempt may already be in the log. In that case the leader must not
-// reject the command by itself, because only an outcome from the log is reliable.
+// payload. The caller sets conclusive if an earlier attempt may already be in the log. The leader must then not
+// reject the command without proposing it, because the earlier attempt may have taken effect and only the log can
+// tell.
 func (r *replica) execute(ctx context.Context, from object.NodeID, encoded []byte, body command.Body, conclusive bool) (any, error) {
 	if !r.group.IsLeader() {
 		return nil, r.notLeader()
@@ -244,7 +245,8 @@ func anyVersion(targets []command.Target) bool {
 	return false
 }
 
-// awaiting reports whether a command would be rejected with command.NotArrived.
+// awaiting reports whether a command would be rejected with command.NotArrived, because one of its objects is still
+// moving to this partition.
 func (r *replica) awaiting(body command.Body) (bool, error) {
 	switch b := body.(type) {
 	case *command.Write:
@@ -322,9 +324,9 @@ func (r *replica) readLocked(ctx context.Context, q *command.Read) (*command.Rea
 	return chunk, query, err
 }
 
-// read starts a read. If following is set, this replica need not be the leader, and replication.ErrBehind means
-// that the caller must ask the leader. If more chunks follow, the returned query is not nil, and the caller must
-// keep or close it.
+// read starts a read. The parameter following allows a follower to serve it; replication.ErrBehind then means that
+// the caller must ask the leader instead. If the result has more chunks, the returned query is not nil, and the
+// caller must keep or close it.
 func (r *replica) read(ctx context.Context, q *command.Read, following bool) (*command.ReadChunk, *reads.Query, error) {
 	chunk, query, err := r.begin(ctx, q, following)
 	if err == nil && chunk.Rejection != nil && chunk.Rejection.Reason == command.NotArrived {

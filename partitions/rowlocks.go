@@ -126,8 +126,8 @@ func (r *replica) lockTargets(ctx context.Context, l *command.LockRequest, targe
 	return r.lock(ctx, &command.LockRequest{Owner: l.Owner, Mode: l.Mode, Wait: l.Wait, IDs: ids})
 }
 
-// currentGrant returns the transaction's current lock grant, for use after a read. The granted argument is its grant
-// from before the read. If the transaction has lost all its locks in between, the two differ.
+// currentGrant returns the transaction's current lock grant. Call it after a read, and pass the grant from before
+// the read as granted. If the transaction has lost all its locks during the read, the result differs from granted.
 func (r *replica) currentGrant(owner object.TransactionID, granted command.LockGrant) (command.LockGrant, error) {
 	table, err := r.rowLocks()
 	if err != nil {
@@ -225,8 +225,9 @@ func (r *replica) leavesRaftGroup(b *command.Depart) bool {
 	return b.To != 0 && !b.CopyOnly && !r.inSameRaftGroup(b.To)
 }
 
-// acquireMoveLocks waits up to moveLockTimeout for the locks of a move to another Raft group. It then removes from q
-// the objects that other transactions still have locked. If conclusive is set, it removes them without waiting.
+// acquireMoveLocks acquires the locks for a move to another Raft group, waiting up to moveLockTimeout. If other
+// transactions still have some of the objects locked then, it removes those objects from q and grants the rest. It
+// does not wait if conclusive is set, which means that an earlier attempt may be in the log.
 func (r *replica) acquireMoveLocks(ctx context.Context, table *rowlocks.Table, q *rowlocks.Request, conclusive bool) error {
 	if !conclusive {
 		table.SkipSlow(q)
@@ -240,9 +241,9 @@ func (r *replica) acquireMoveLocks(ctx context.Context, table *rowlocks.Table, q
 	return nil
 }
 
-// excludeLockedObjects returns a copy of b that leaves behind the objects whose locks were not granted. A placement
-// group moves only if all its spans were granted. The command must still go through the log, because an earlier
-// attempt may already have moved those objects.
+// excludeLockedObjects returns a copy of b whose Locked field lists the objects whose locks were not granted, so
+// that they do not move. A placement group moves only if the locks on all its spans were granted. The command must
+// still go through the log, because an earlier attempt may already have moved the excluded objects.
 func excludeLockedObjects(b command.Depart, granted *rowlocks.Request) *command.Depart {
 	free := make(map[object.ID]bool)
 	for _, id := range granted.IDs {

@@ -20,8 +20,8 @@ import (
 // groups. The leader checks for a deadlock within its own Raft group earlier.
 const distributedDeadlockDelay = 100 * time.Millisecond
 
-// yieldingDeadlockDelay is used instead of distributedDeadlockDelay for a transaction that loses no work by
-// restarting. Such a transaction always makes itself the victim of a deadlock.
+// yieldingDeadlockDelay replaces distributedDeadlockDelay for a yielding transaction. A transaction yields if it
+// loses no work by restarting, and it then makes itself the victim of any deadlock that it finds.
 const yieldingDeadlockDelay = 5 * time.Millisecond
 
 // lockOwnerRegistry tracks the open transactions of this node's sessions, and the partitions in which each may hold
@@ -169,8 +169,9 @@ func (c *Client) lock(ctx context.Context, p object.PartitionID, l *command.Lock
 	return a, err
 }
 
-// watchDeadlock checks periodically for a deadlock across Raft groups, until stop is called. If owner is chosen as
-// the victim of one, the returned context is canceled. Use deadlockOf to get the error.
+// watchDeadlock checks periodically for a deadlock across Raft groups, until stop is called. If the transaction
+// owner is chosen as the victim, the returned context is canceled, and deadlockOf returns the error. See
+// checkDeadlock for the parameter yields.
 func (c *Client) watchDeadlock(ctx context.Context, owner object.TransactionID, yields bool) (watched context.Context, stop func()) {
 	if c.cfg.MultipleRaftGroups != nil && !c.cfg.MultipleRaftGroups() {
 		return ctx, func() {}
@@ -220,8 +221,9 @@ func (c *Client) multipleRaftGroups() bool {
 	return len(list) > 1 && (c.cfg.RaftGroup == nil || !c.sameRaftGroup(list))
 }
 
-// checkDeadlock returns an error if owner is in a wait cycle and is the victim. The victim is the youngest
-// transaction in the cycle. If yields is set, owner is always the victim.
+// checkDeadlock returns an error if the transaction owner is in a wait cycle and is the victim. The victim is
+// normally the youngest transaction in the cycle. If the parameter yields is true, owner is the victim regardless of
+// its age.
 func (c *Client) checkDeadlock(ctx context.Context, owner object.TransactionID, yields bool) *pgerror.Error {
 	cycle := findWaitCycle(c.waitsForGraph(ctx), owner)
 	if len(cycle) == 0 || !yields && slices.ContainsFunc(cycle, func(w rowlocks.Wait) bool { return isYounger(w.Waiter, owner) }) {
@@ -231,11 +233,11 @@ func (c *Client) checkDeadlock(ctx context.Context, owner object.TransactionID, 
 }
 
 // CheckDeadlockWith checks for a deadlock on behalf of owner, a transaction that is waiting for something other than
-// a partition's locks. The others map lists all waits of that kind, from each waiter to the transactions that it
-// waits for.
+// a partition's locks. The partitions do not know about such waits, so the caller lists all of them in the map
+// others, from each waiter to the transactions that it waits for.
 //
-// The result is a 40P01 error if owner is in a wait cycle and is the victim. The victim is the youngest transaction
-// whose wait in the cycle is listed in the map.
+// The result is a 40P01 error if owner is in a wait cycle and is the victim. Only the waits in that map are
+// considered when choosing the victim: it is the youngest transaction that has one of them in the cycle.
 func (c *Client) CheckDeadlockWith(ctx context.Context, owner object.TransactionID, others map[object.TransactionID][]object.TransactionID) *pgerror.Error {
 	waits := c.waitsForGraph(ctx)
 	for waiter, holders := range others {

@@ -342,9 +342,9 @@ func (s *Service) executeSingleEntry(ctx context.Context, from object.NodeID, as
 	return outcomes, nil
 }
 
-// evaluateAndPropose evaluates the commands of unbounded cost, then proposes all commands in one log entry. If the
-// late flag is set, it is too late to execute the commands, and evaluateAndPropose only fetches the outcome of an
-// earlier attempt.
+// evaluateAndPropose evaluates the commands of unbounded cost, then proposes all commands in one log entry. The
+// caller sets late if it has to reject the commands but an earlier attempt may be in the log. evaluateAndPropose
+// then executes nothing, and only fetches the outcome of that attempt (see toOutcomeProbes).
 func evaluateAndPropose(ctx context.Context, replicas []*replica, commands []partitionCommand, addressed []replication.AddressedCommand, conclusive, late bool) (any, error) {
 	bounded := !late
 	for i, r := range replicas {

@@ -84,7 +84,7 @@ func (c *Client) pinWithRetry(ctx context.Context, wanted []object.PartitionID) 
 }
 
 // pinAll makes one attempt to pin the partitions. If it returns neither a snapshot nor an error, the caller must
-// retry, and must add any partitions that pinAll returned to those that it pins.
+// retry. The result more then lists any further partitions that the next attempt must pin as well.
 func (c *Client) pinAll(ctx context.Context, wanted []object.PartitionID, routes map[object.PartitionID]*leaderRouter) (s *sharedSnapshot, more []object.PartitionID, err error) {
 	round := c.newPinRound(wanted, routes)
 	failed := round.pin(ctx)
@@ -137,8 +137,8 @@ func newSnapshotPartition(p *command.PinnedSnapshot) *snapshotPartition {
 }
 
 // resolvePrepared decides which prepared transactions are visible in the snapshot. A transaction is visible if all
-// its participants have prepared or committed it in their pinned states. It returns the participants that must also
-// be pinned to decide this.
+// its participants have prepared or committed it in their pinned states. If some participants are not pinned,
+// resolvePrepared cannot decide and returns them, so that the next attempt pins them too.
 func (s *sharedSnapshot) resolvePrepared() (more []object.PartitionID) {
 	for _, part := range s.parts {
 		for i := range part.pinned.Transactions {
@@ -166,8 +166,8 @@ func (s *sharedSnapshot) resolvePrepared() (more []object.PartitionID) {
 }
 
 // resolveMoves decides in which partition the objects of each unfinished move are visible. They are visible in the
-// destination if its pinned state has them, and otherwise in the source. It returns the destinations that must also
-// be pinned to decide this.
+// destination if its pinned state has them, and otherwise in the source. If some destinations are not pinned,
+// resolveMoves cannot decide and returns them, so that the next attempt pins them too.
 func (s *sharedSnapshot) resolveMoves(ctx context.Context, c *Client) (more []object.PartitionID, err error) {
 	type question struct{ from, to object.PartitionID }
 	moves := make(map[question][]object.LocationVersion)

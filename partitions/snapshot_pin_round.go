@@ -79,9 +79,9 @@ func (g *pinRound) pin(ctx context.Context) map[object.PartitionID]error {
 	return g.failed
 }
 
-// release lets all pinned partitions resume writes. The whole argument says whether every partition was pinned. If
-// not, the round has failed and release drops the pins. Otherwise the boolean result reports whether every partition
-// withheld writes for the entire round.
+// release lets all pinned partitions resume writes. The parameter whole tells whether every partition was pinned. If
+// it is false, the round has failed and release drops the pins. The result valid is true only if every partition was
+// pinned and withheld writes for the entire round.
 func (g *pinRound) release(ctx context.Context, whole bool) (list []*pinnedState, valid bool) {
 	if !whole {
 		for node, parts := range g.partitionsByNode {

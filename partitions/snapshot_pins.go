@@ -25,8 +25,8 @@ type pinRegistry struct {
 	closed bool
 }
 
-// pinEntry is the pinned state of one partition. It may start with a hold that withholds the Raft group's new
-// writes. The hold is released once, and the state can be read after that.
+// pinEntry is the pinned state of one partition. It may start with a visibility hold, which keeps the Raft group's
+// new writes invisible. The hold is released once, and the pinned state remains readable afterwards.
 type pinEntry struct {
 	partition object.PartitionID
 	pinned    *reads.PinnedState

@@ -133,9 +133,9 @@ func rowLockedVote(v *command.Vote) bool {
 	return v.Rejection != nil && v.Rejection.Reason == command.RowLocked
 }
 
-// commitLocks holds row locks on everything that a transaction writes, taken before it prepares in several Raft
-// groups. A prepared transaction must never wait for a session's row lock, because that session might be waiting
-// for it.
+// commitLocks holds row locks on everything that a transaction writes. They are taken before the transaction
+// prepares in several Raft groups, because once it is prepared anywhere it must never wait for a session's row lock.
+// That session might itself be waiting for the prepared transaction, which would be a deadlock.
 type commitLocks struct {
 	c       *Client
 	owner   object.TransactionID // transaction that owns the locks; zero if there is none yet
@@ -143,8 +143,8 @@ type commitLocks struct {
 }
 
 // acquire takes the locks in ascending partition order. After a deadlock it releases them and retries. If the locks
-// belong to a session's transaction, it returns the deadlock error instead, because that transaction may hold other
-// locks.
+// belong to a session's transaction, acquire returns the deadlock error instead of retrying, because that
+// transaction may hold other locks too.
 func (h *commitLocks) acquire(ctx context.Context, t *command.Transaction) error {
 	for tries := 0; ; tries++ {
 		if h.owner.IsZero() {

@@ -280,8 +280,8 @@ func (c *conn) handle(ctx context.Context, msg pgproto3.FrontendMessage) {
 	}
 }
 
-// handleSkipped reports the error for a message that the reader had to skip, as if executing the message had
-// failed.
+// handleSkipped reports the error for a message that the reader had to skip (see skippedMessageError). The
+// connection then continues as if executing that message had failed.
 func (c *conn) handleSkipped(err *skippedMessageError) {
 	if c.skipping {
 		return

@@ -80,9 +80,8 @@ func (c *conn) sendNotifications() {
 	l.Notifications(c.sendNotification)
 }
 
-// awaitInput blocks until the client sends data. If that takes longer than limit, it returns the timeout error that
-// the caller passed as the last argument. A limit of 0 means no limit. If idle is true, awaitInput delivers
-// notifications while it waits.
+// awaitInput blocks until the client sends data. If that takes longer than limit, it returns the error in the
+// parameter over. A limit of 0 means no limit. If idle is true, awaitInput delivers notifications while it waits.
 func (c *conn) awaitInput(idle bool, limit time.Duration, over *pgerror.Error) error {
 	for {
 		if limit > 0 { // must precede beginWait, or it could overwrite a wake-up

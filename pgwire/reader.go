@@ -76,9 +76,9 @@ func (r *messageReader) releaseLargeBuffer() {
 	}
 }
 
-// uncheckedMessages is the number of messages that skip the time slice check after the server has caught up with the
-// client's input. That is enough for one statement, from Parse to Sync. The check reads the clock, and doing that
-// for every message would add 5% to the cost of a point read.
+// uncheckedMessages is the number of messages that are processed without calling checkTimeSlice after the server has
+// caught up with the client's input. That is enough for one statement, from Parse to Sync. The check reads the
+// clock, and doing that for every message would add 5% to the cost of a point read.
 const uncheckedMessages = 5
 
 // checkTimeSlice is called before processing a message that was available without waiting, and yields if the time

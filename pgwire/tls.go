@@ -22,8 +22,8 @@ func (c *conn) offersTLS() bool {
 	return c.srv.cfg.TLS != nil && !already
 }
 
-// startTLS performs the TLS handshake. read holds the handshake bytes that were already consumed. If there are any,
-// the client is using direct TLS and must negotiate alpnProtocol.
+// startTLS performs the TLS handshake. The parameter read holds any handshake bytes that were already consumed from
+// the connection. If it is not empty, the client is using direct TLS and must negotiate alpnProtocol.
 func (c *conn) startTLS(ctx context.Context, read []byte) error {
 	if !c.offersTLS() {
 		return fmt.Errorf("TLS is not offered: %w", errCloseSilently)

@@ -10,7 +10,8 @@ import (
 )
 
 // advisoryLocks tracks the advisory locks of a session. A session may acquire the same lock several times, at
-// session level and at transaction level, but holder acquires it only once.
+// session level and at transaction level. advisoryLocks counts these acquisitions, and requests the lock from the
+// lock manager only once.
 type advisoryLocks struct {
 	manager  *advisory.Manager // nil if advisory locks are not available
 	conn     *connection
@@ -38,8 +39,8 @@ func (l *advisoryLocks) has(lock advisory.Lock) bool {
 //
 // A transaction keeps its advisory locks while it is replayed, and the replayed statements may acquire the same
 // transaction-level locks again. A session-level lock would be counted twice, so calling a session-level function
-// disables replay. The replay fails if it tries to acquire a new lock inside a savepoint, because that savepoint may
-// no longer exist.
+// disables replay. A replay fails if a statement that originally ran inside a savepoint asks for a lock that the
+// transaction does not hold yet, because that savepoint may no longer exist.
 func (l *advisoryLocks) call(function string, args []datum.Datum) (datum.Datum, error) {
 	if l.manager == nil && !strings.HasSuffix(function, "_unlock_all") {
 		return datum.Datum{}, pgerror.NotSupported("function %s here", function)

@@ -10,14 +10,16 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// BuildResumer resumes builds of unique indexes and foreign keys that were orphaned when their node stopped. A build
-// can look orphaned although its session is still running, if that session's node did not report it. Resuming the
-// build is then harmless: both builders check all rows in transactions, and the first to finish decides the outcome.
+// BuildResumer resumes builds of unique indexes and foreign keys that were orphaned when their node stopped.
+//
+// A build whose session is still running also looks orphaned if that session's node fails to report its activity.
+// Resuming such a build is harmless: both builders check all rows in transactions, and the first to finish decides
+// the outcome.
 type BuildResumer struct {
 	backend *Backend
-	// candidates maps each table that had an apparently orphaned build at the previous call of Resume to its
-	// descriptor version at that time. A build that is seen only once may have just been started by a session, so
-	// Resume waits until it sees the same version twice.
+	// candidates lists the tables whose builds looked orphaned in the previous call of Resume, with their descriptor
+	// versions at that time. A build that looks orphaned only once may have just been started by a session, so
+	// Resume acts only if it sees the same version in two consecutive calls.
 	candidates map[object.OID]object.SchemaVersion
 }
 

@@ -58,9 +58,9 @@ func (p *portal) materialize(ctx context.Context) error {
 	return nil
 }
 
-// bufferBeforeWrite is called before a statement that writes. A portal must show the rows that its
-// transaction saw when the portal started, but some plans start reads after they have returned their first row. If
-// the write could affect those reads, the portal's remaining rows are buffered now.
+// bufferBeforeWrite buffers the remaining rows of each open portal that the given write could affect. It is called
+// before every statement that writes. A portal must show the rows that its transaction saw when the portal started.
+// But some plans start new reads after they have returned their first row, and those reads would see the write.
 func (set *portalSet) bufferBeforeWrite(ctx context.Context, writes *plan.Plan) error {
 	for _, p := range set.byName {
 		r := &p.run

@@ -50,8 +50,8 @@ type catalogView struct {
 	tx      *transaction
 
 	database object.OID // the session's database, or 0 for the cluster's first database
-	// whole is the unfiltered catalog from the last call of v.current. filtered is the part of whole that belongs to
-	// the database.
+	// The whole field is the unfiltered catalog from the last call of catalogView.current. The filtered field is the
+	// part of that catalog that belongs to the session's database.
 	whole, filtered *catalog.Snapshot
 }
 

@@ -104,8 +104,8 @@ func (in blockInterpreter) doStep(ctx context.Context, step *ast.BlockStep) erro
 	return nil
 }
 
-// doSQL executes one SQL statement of a block. The result holds is true if the statement's last row is the single
-// value true, which is how conditions are evaluated.
+// doSQL executes one SQL statement of a block. The boolean result is true if the statement's last row consists of
+// the single value true. The interpreter uses this result to evaluate conditions.
 func (in blockInterpreter) doSQL(ctx context.Context, text string) (holds bool, err error) {
 	st := &statement{text: text}
 	if err := in.s.planner.analyze(ctx, st); err != nil {

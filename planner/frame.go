@@ -21,8 +21,9 @@ type statementFrame struct {
 	began  time.Time       // start time of the current call
 	alone  bool            // the statement is the only one in its implicit transaction
 	inStep bool            // the statement will be recorded as a replay step
-	// effects points to the side effects of the statementRun that is computing rows, or is nil if none is. The
-	// statementRun owns them, so a suspended portal keeps them between calls.
+	// effects points to the side effects of the statementRun that is currently computing rows. It is nil if no
+	// statement is computing rows. Each statementRun owns its statementEffects, so a suspended portal keeps them
+	// between calls.
 	effects *statementEffects
 
 	planningMemory   memory.Reservation // memory for parsing and planning the statement
@@ -68,8 +69,8 @@ type statementEffects struct {
 	notified      bool
 	events, steps int
 	parameters    settings.Undo // previous values of the parameters that set_config changed
-	// sequences is a copy of the session's sequence values from the first call of currval or lastval. Its map is nil
-	// if neither was called.
+	// sequences is a copy of the session's sequence values, taken when the statement first called currval or
+	// lastval. Its map is nil if the statement called neither function.
 	sequences sequenceValues
 	// signalled holds the signals that the statement sent to other sessions. They cannot be undone, so a restart
 	// does not send them again.

@@ -57,8 +57,9 @@ func checkNotification(e notify.Event) error {
 	return nil
 }
 
-// notify implements pg_notify. A transaction replay skips statements that use no table. If the calling statement is
-// one of those, the notification is recorded as a separate replay step.
+// notify implements pg_notify. A transaction replay skips statements that use no table, which would lose their
+// notifications. If the calling statement uses no table, the notification is therefore recorded as a separate replay
+// step.
 func (c *channels) notify(channel, payload string) error {
 	if c.broker == nil {
 		return pgerror.NotSupported("function pg_notify here")
@@ -99,7 +100,7 @@ func (c *channels) apply(events []notify.Event) {
 	}
 }
 
-// take calls each for every notification that has arrived since the previous call.
+// take passes every notification that has arrived since the previous call to the callback.
 func (c *channels) take(each func(notify.Notification)) {
 	if c.listener != nil {
 		c.listener.Take(each)

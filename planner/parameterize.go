@@ -75,7 +75,8 @@ func (f *fingerprintedStatement) findParameters(tree ast.Statement) {
 	for i := range literals {
 		l := &literals[i]
 		at[l.Position] = plancache.LiteralParam{Literal: i}
-		// 2147483648 is an int8, but -2147483648 is an int4.
+		// A literal can absorb its minus sign only if that does not change its type. For example, 2147483648 is an
+		// int8, but -2147483648 is an int4.
 		if l.Minus > 0 && l.Kind != ast.String && !l.Int8 {
 			at[l.Minus] = plancache.LiteralParam{Literal: i, Negative: true}
 		}

@@ -39,9 +39,9 @@ func participationOf(p *plan.Plan) txnParticipation {
 	return joinsTransaction
 }
 
-// execute starts a plan. joined reports whether the plan runs as part of the session's transaction. A statement
-// that is alone in its implicit transaction runs as a single command that is retried after conflicts, so it needs
-// none of the state of a multi-statement transaction.
+// execute starts a plan. The joined result reports whether the plan runs as part of the session's transaction. A
+// statement that is alone in its implicit transaction does not: it runs as a single command that is retried after
+// conflicts, so it needs none of the state of a multi-statement transaction.
 func (s *Session) execute(ctx context.Context, p *plan.Plan, params []datum.Datum, settings *execute.Settings) (e *execute.Execution, joined bool, err error) {
 	x, lock := s.backend.deps.Executor, lockOf(p)
 	if s.tx.modes.readOnly && (!p.ReadOnly || lock != nil) && !s.temporary.writesOnlyTempTables(p) {

@@ -234,7 +234,8 @@ func (pl *statementPlanner) bindTo(ctx context.Context, st *statement, snap *cat
 	})
 }
 
-// dependsOnCatalog reports whether an error may be gone with a newer catalog.
+// dependsOnCatalog reports whether a stale catalog could have caused the error, so that binding against a newer
+// catalog might succeed.
 func dependsOnCatalog(err error) bool {
 	e := pgerror.As(err)
 	if e == nil {

@@ -56,8 +56,8 @@ func (set *portalSet) drop(p *portal) {
 	set.spare = p
 }
 
-// closeTransactional closes the portals that end with the transaction. It keeps the active portal, and the WITH HOLD
-// cursors of earlier transactions.
+// closeTransactional closes the portals that end with the transaction. These are all portals except the active one
+// and the WITH HOLD cursors of earlier transactions.
 func (set *portalSet) closeTransactional() {
 	for _, p := range set.byName {
 		if p != set.active && !p.detached {
@@ -66,7 +66,7 @@ func (set *portalSet) closeTransactional() {
 	}
 }
 
-// closeAll closes all portals except the active portal, including held cursors.
+// closeAll closes all portals, including WITH HOLD cursors. Only the active portal stays open.
 func (set *portalSet) closeAll() {
 	for _, p := range set.byName {
 		if p != set.active {

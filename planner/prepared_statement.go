@@ -34,8 +34,8 @@ type statement struct {
 	cursor      bool                     // true for the query of a DECLARE
 	normal      plan.NormalizedStatement // cached result of normalized
 
-	// fingerprinted holds the statement's fingerprint if the statement has literals. literals holds their values if
-	// the statement uses the fingerprint's shared plan.
+	// fingerprinted holds the statement's fingerprint, if the statement contains literals. If the statement uses the
+	// fingerprint's shared plan, the literals field holds the values of that plan's parameters.
 	fingerprinted *fingerprintedStatement
 	literals      []datum.Datum
 	// peek is set only on the template statement from which a shared plan is built. It returns the value of the

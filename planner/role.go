@@ -27,8 +27,8 @@ type identity struct {
 	values  *settings.Values
 
 	login object.RoleID // role that logged in; 0 for a client without a role, which has all privileges
-	// assumedRoles maps the names used in SET ROLE and SET SESSION AUTHORIZATION to the role IDs that they had at
-	// that time.
+	// assumedRoles maps each role name used in SET ROLE or SET SESSION AUTHORIZATION to the ID that the name
+	// referred to when that statement ran.
 	assumedRoles  map[string]object.RoleID
 	security      securityContext // overrides the current role during Session.runAs
 	owner, acting roleIdentity    // the session user and the current role, as computed by refresh

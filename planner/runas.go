@@ -11,12 +11,12 @@ import (
 type securityMode uint8
 
 const (
-	// securityDefiner changes only the current role. The code cannot change the role again, but its changes of other
-	// settings persist.
+	// securityDefiner changes only the current role. The code that runs as that role cannot switch to another role,
+	// but its changes to other settings persist.
 	securityDefiner securityMode = iota
-	// securityRestricted is PostgreSQL's security-restricted operation. The code also cannot leave anything in the session
-	// that the caller might use later: its changes of settings are undone, and statements that create or drop session
-	// state are rejected.
+	// securityRestricted is PostgreSQL's security-restricted operation. It is like securityDefiner, but the code
+	// also cannot leave anything in the session that the caller might use later. Its changes to settings are undone,
+	// and statements that create or drop session state are rejected.
 	securityRestricted
 )
 

@@ -40,9 +40,10 @@ func (sq *sequences) note(seq object.OID, value int64) {
 	sq.setCurrval(seq, value)
 }
 
-// recordNextval remembers a result of nextval for currval and lastval. A transaction replay skips statements that
-// use no table, but repeats the other statements, which draw new values and would overwrite this one. If the calling
-// statement uses no table, the value is therefore recorded as a separate replay step.
+// recordNextval remembers a result of nextval for currval and lastval.
+//
+// If the calling statement uses no table, the value is also recorded as a separate replay step. A transaction replay
+// would skip that statement but repeat the others, whose calls of nextval would overwrite this value.
 func (sq *sequences) recordNextval(seq object.OID, value int64) error {
 	if sq.tx.txn == nil || sq.frame.inStep {
 		sq.note(seq, value)

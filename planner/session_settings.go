@@ -256,7 +256,8 @@ func (ss *sessionSettings) resetAll() {
 	}
 }
 
-// override changes a parameter temporarily. The caller must pass the result to restore.
+// override changes a parameter temporarily. To undo the change, the caller must pass the returned undo log to
+// ss.restore.
 func (ss *sessionSettings) override(key, value string) settings.Undo {
 	before := settings.Undo{key: ss.values.Save(key)}
 	ss.change(settings.ByKey(key), key, func() { ss.values.Set(key, value, true) })
@@ -412,9 +413,9 @@ func (ss *sessionSettings) list() []pgcatalog.Setting {
 	return list
 }
 
-// shownPlacements selects the tables whose placement options appear in pg_catalog. By default these are the tables
-// with an explicit placement. If the client is psql, they are all tables, because psql displays the options in \d.
-// If ssmr.show_placement is off, no table shows them.
+// shownPlacements selects the tables whose placement options appear in pg_catalog. By default, only tables with an
+// explicit placement show their options. If the client is psql, all tables do, because psql displays the options in
+// \d. If ssmr.show_placement is off, no table does.
 func (ss *sessionSettings) shownPlacements() pgcatalog.PlacementVisibility {
 	if shown, _ := ss.value("ssmr.show_placement"); shown == "off" {
 		return pgcatalog.NoPlacements

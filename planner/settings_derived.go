@@ -27,7 +27,8 @@ type derivedSettings struct {
 	modes             transactionModes   // defaults for new transactions
 }
 
-// derive recomputes the derived settings. x holds the fields of execute.Settings that do not depend on parameters.
+// derive recomputes the derived settings. The caller fills in the fields of x that do not depend on parameters.
+// derive fills in the rest and stores x in the derived settings.
 func (ss *sessionSettings) derive(names datum.CatalogNames, x *execute.Settings) {
 	get := ss.values.Get
 	number := func(key string) int64 { n, _ := strconv.ParseInt(get(key), 10, 64); return n }

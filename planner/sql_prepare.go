@@ -51,7 +51,7 @@ func (r *statementRun) resolvePrepared(ctx context.Context, x *ast.Execute) (*st
 		return nil, nil, errNoStatement(x.Name)
 	}
 	if _, nested := st.tree.(*ast.Execute); nested {
-		// The statement could execute itself recursively forever.
+		// Reject a prepared EXECUTE, because it could name itself and recurse forever.
 		return nil, nil, pgerror.NotSupported("EXECUTE of a statement that is an EXECUTE itself").At(x.Position())
 	}
 	if len(x.Args) != len(st.description.Params) {

@@ -90,9 +90,10 @@ type statementRun struct {
 }
 
 // Limits on statement restarts. A statement is restarted as often as necessary until restartTime has passed. After
-// that, a schema change still restarts it if it has had fewer than maxRestarts restarts. A deadlock is reported to
-// the client after maxDeadlockRestarts restarts, because other sessions may be waiting for something that a restart
-// does not release, such as an advisory lock.
+// that, only a schema change restarts it, and only until it has been restarted maxRestarts times in total.
+//
+// A deadlock is reported to the client sooner, after maxDeadlockRestarts restarts. Restarting may never resolve it,
+// because other sessions may be waiting for something that a restart does not release, such as an advisory lock.
 const (
 	maxRestarts         = 16
 	maxDeadlockRestarts = 8

@@ -240,8 +240,9 @@ func (tmp *temporaryObjects) tablesIn(name string) (tables []string) {
 	return tables
 }
 
-// DropTemporary drops orphaned temporary tables, whose sessions either were open when the node crashed or could not
-// drop the tables in time. The own callback reports whether a process ID belongs to this node.
+// DropTemporary drops orphaned temporary tables. A table is orphaned if its node crashed while the session was open,
+// or if the session could not drop it in time when closing. The callback reports whether a process ID belongs to
+// this node.
 func (b *Backend) DropTemporary(ctx context.Context, own func(pid uint32) bool) error {
 	schemas := b.deps.Catalog.Catalog().Schemas
 	open := b.activities.PIDs() // read after schemas, so a schema's session is listed unless it has ended

@@ -112,8 +112,8 @@ func (tx *transaction) performAndRecord(do func(*execute.Transaction) error) err
 	return nil
 }
 
-// add appends a replay step, or disables replay if that would exceed a limit. size approximates the bytes that
-// the client sent for the step, and weight is the memory that the step references.
+// add appends a replay step, or disables replay if that would exceed a limit. The size argument approximates the
+// bytes that the client sent for the step. The weight argument is the size of the memory that the step keeps alive.
 func (l *replayLog) add(one *replayStep, size int, weight int64) {
 	l.bytes += size
 	if len(l.steps) >= maxSteps || l.bytes > maxStepBytes || !l.reserve(weight+int64(unsafe.Sizeof(*one))+int64(len(one.errorText))) {
@@ -127,8 +127,8 @@ func (l *replayLog) add(one *replayStep, size int, weight int64) {
 	l.steps = append(l.steps, *one)
 }
 
-// reserve reserves memory for a step and reports whether it succeeded. A large transaction takes only spare memory,
-// to leave enough for its later statements.
+// reserve reserves memory for a step and reports whether it succeeded. Once the replay log has grown large, it uses
+// only spare memory, so that enough remains for the transaction's later statements.
 func (l *replayLog) reserve(bytes int64) bool {
 	if l.held.Bytes()+bytes <= memory.SmallBytes/2 {
 		return l.held.Try(bytes)
@@ -175,8 +175,8 @@ func (l *replayLog) disable() {
 
 // guardSideEffect is called by SQL functions whose side effects must not happen in a replay, because the effects
 // would persist without the client knowing. Outside a replay, it disables replay for the transaction. During a
-// replay, it returns an error. That case arises if changed rows make a statement call a function that its original
-// execution did not call.
+// replay, it returns an error. A replay can reach such a function if rows have changed, so that a statement now
+// calls a function that its original execution did not call.
 func (l *replayLog) guardSideEffect() error {
 	if l.running {
 		return errReplayDiverged

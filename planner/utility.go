@@ -112,8 +112,8 @@ func countsAsQuery(st ast.Statement) bool {
 // true if the transaction has already accessed tables.
 //
 // Transaction control statements always allow replay, because they are recorded as steps. Most other statements,
-// such as SET, allow it only before the first table access, because their effect then applies to the whole replay,
-// as it did to the original execution.
+// such as SET, are not repeated by a replay, but their effect persists and would apply to all of its steps. That
+// matches the original execution only if the statement ran before the first table access.
 func allowsReplay(st ast.Statement, begun bool) bool {
 	switch st.(type) {
 	case *ast.Show, *ast.Begin, *ast.Commit, *ast.Rollback, *ast.Savepoint, *ast.Release, *ast.RollbackTo, *ast.Channel:

@@ -218,7 +218,8 @@ func (n *Node) openNotifications(context.Context) error {
 // endSession terminates a session on this node.
 func (n *Node) endSession(pid uint32, reason *pgerror.Error) { n.pgwire.Terminate(pid, reason) }
 
-// nodeNumber returns the number that distinguishes this node in the process IDs of sessions.
+// nodeNumber returns this node's number, which is embedded in the process IDs of its sessions to distinguish them
+// from the sessions of other nodes.
 func (n *Node) nodeNumber() uint32 {
 	return uint32(slices.Index(n.sortedNodes(), n.cfg.Node)) % pgwire.NodeNumberLimit
 }
@@ -286,8 +287,9 @@ func (n *Node) serveClients(context.Context) error {
 	return nil
 }
 
-// watchLeadership logs the leadership changes that happen after startup. The greeting reports the initial leaders,
-// so this step first waits briefly for elections in progress. Clients are already being served during the wait.
+// watchLeadership logs the leadership changes that happen after startup. The initial leaders are reported in the
+// startup banner (see Greeting) instead, so watchLeadership first waits briefly for elections in progress to finish.
+// Clients are already being served during the wait.
 func (n *Node) watchLeadership(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
 	defer cancel()

@@ -67,9 +67,9 @@ func (n *Node) recordMismatches(id object.StateMachineID, replicas []replication
 	}
 }
 
-// differingChecksums returns a map from each index in sums to whether that checksum differs from the majority of the
-// known checksums. If there is no majority, every checksum counts as differing. Unknown checksums are omitted, and
-// the map is empty if only one checksum is known.
+// differingChecksums reports which replicas disagree with the majority of the known checksums. The result maps an
+// index in sums to true if that checksum differs from the majority, or if there is no majority. Unknown checksums
+// have no entry, and the map is empty if only one checksum is known.
 func differingChecksums(sums []replicaChecksum) map[int]bool {
 	known, counts := 0, make(map[uint64]int)
 	for _, s := range sums {

@@ -82,8 +82,8 @@ func (n *Node) recordFault(cause error) error {
 	}
 	fault := &dataFault{Reason: cause.Error(), Time: time.Now().UTC().Truncate(time.Second), Conflict: conflict, NextDataDirID: rand.Text()}
 	if len(n.nodes()) == 1 && n.sessions.planner.Load() == nil {
-		// A single node found the damage during startup and will find it again at every start, so do not record the
-		// fault. The node can then start as soon as the operator has restored the file.
+		// This is a single-node cluster, and the damage was found during startup, so every later start will find it
+		// too. Do not record the fault, so that the node can start as soon as the operator has restored the file.
 		return fault.startupError(n.dir.path)
 	}
 	if !n.dir.identity().Formed {
@@ -117,8 +117,8 @@ const (
 	rejoinLogInterval = 10 * time.Second
 )
 
-// rejoinAfterFault does nothing unless a fault is recorded. In that case it waits until the cluster has accepted this node as
-// a new, empty member, and then moves the old stores away.
+// rejoinAfterFault repairs a node whose identity file records a fault. It waits until the cluster has accepted this
+// node as a new, empty member, and then moves the old stores away. It does nothing if no fault is recorded.
 func (n *Node) rejoinAfterFault(ctx context.Context) error {
 	f, old := n.formation, n.dir.identity()
 	fault := old.Fault
@@ -128,7 +128,7 @@ func (n *Node) rejoinAfterFault(ctx context.Context) error {
 	if len(n.nodes()) == 1 || fault.Conflict && !fault.Accepted {
 		return fault.startupError(n.dir.path)
 	}
-	// Keep the new identity in memory only until the cluster has accepted it, so that accept-data-loss can still
+	// Do not write the new identity to disk until the cluster has accepted it, so that accept-data-loss can still
 	// restart the node under the old identity.
 	f.mu.Lock()
 	n.dir.assumeIdentity(nodeIdentity{Format: format.Version, Cluster: old.Cluster, Node: old.Node, Incarnation: 1, DataDirID: fault.NextDataDirID})
@@ -203,7 +203,7 @@ func (d *dataDir) setAside(dir string, names ...string) (string, error) {
 	if err := os.MkdirAll(into, 0o700); err != nil {
 		return "", err
 	}
-	// With its identity, the subdirectory is a complete data directory.
+	// Copy the identity file too, so that the subdirectory is a complete data directory.
 	text, err := os.ReadFile(filepath.Join(d.path, identityFile))
 	if err == nil {
 		err = writeSynced(filepath.Join(into, identityFile), text)

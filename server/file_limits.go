@@ -20,11 +20,11 @@ func (n *Node) applyFileLimits() {
 }
 
 // splitFileLimit divides the file descriptor limit. It returns the number of files for each store, and the number of
-// client connections, which is at most the requested number.
+// client sessions, which is at most the requested number.
 //
-// Each of the two stores gets an eighth of the limit. Five eighths go to clients, but only about half of those to
-// sessions, because pgwire also allows slightly more unauthenticated connections than sessions. The rest is for
-// peers, plugins and temporary files.
+// Each of the two stores gets an eighth of the limit. Five eighths go to client connections. Only about half of
+// those connections may be sessions, because pgwire accepts unauthenticated connections in addition, up to slightly
+// more than the session limit. The remaining eighth is for peers, plugins and temporary files.
 func splitFileLimit(limit, asked int) (store, connections int) {
 	return max(50, min(1000, limit/8)), max(1, min(asked, (limit/8*5-100)/2))
 }

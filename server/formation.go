@@ -109,7 +109,8 @@ func (f *clusterFormation) handleIntroduction(_ context.Context, from object.Nod
 		f.logMismatch(from, err)
 		return nil, err
 	}
-	// A new member may call before this node has learned of the replacement. That is not worth a warning.
+	// The caller may be a replacement member that this node has not heard of yet. Its identity then differs from the
+	// expected one, but that is not worth a warning.
 	successor := other.Members[from].Generation() > max(f.dir.identity().Members[from].Generation(), 1)
 	other.Members = nil                                                               // trust replacements only in responses, not in unsolicited requests
 	if err := f.checkAndRecordPeer(from, other); !isWrongDataDir(err) && !successor { // form reports a wrongDataDirError
@@ -238,9 +239,9 @@ func (f *clusterFormation) checkNotReplaced(ctx context.Context) error {
 	return nil
 }
 
-// introduceToAll introduces this node to each peer, and returns the peers that are still missing. It returns an
-// error for an incompatible peer. If a peer reports a formed cluster that includes this node, it joins that cluster
-// and returns early.
+// introduceToAll introduces this node to each peer, and returns the peers that are unreachable or are waiting to
+// rejoin. It returns an error for an incompatible peer. If a peer reports a formed cluster that includes this node,
+// this node joins that cluster and introduceToAll returns early.
 func (f *clusterFormation) introduceToAll(ctx context.Context) (missing []object.NodeID, err error) {
 	for _, n := range f.cfg.Cluster.Nodes {
 		if n.Name == f.cfg.Node {

@@ -131,10 +131,12 @@ func (n *Node) handleMembers(ctx context.Context, _ object.NodeID, _ []byte) ([]
 	return json.Marshal(n.ledRaftGroups(ctx))
 }
 
-// ledRaftGroups lists the Raft groups that this node leads, after confirming for each that a majority responds now.
+// ledRaftGroups lists the Raft groups that this node leads. It omits a Raft group unless a majority of its members
+// responds now.
 //
-// Holding the leader lease is not enough, because the lease may have been granted by members that have since asked
-// to be replaced. If the Raft group has no majority without those members, it can never change its membership again.
+// The result decides whether a node may be replaced, so holding the leader lease is not enough: the lease may have
+// been granted by members that have since asked to be replaced. A Raft group that has no majority without those
+// members could never change its membership again after the replacement.
 func (n *Node) ledRaftGroups(ctx context.Context) []raftGroupMembers {
 	var out []raftGroupMembers
 	for _, g := range n.host.RaftGroups() {
@@ -267,8 +269,9 @@ func (n *Node) introduceWithRetry(ctx context.Context, node object.NodeID) (node
 	}
 }
 
-// replacementStatus asks the leaders of all Raft groups on a member's node for the progress of its replacement. If
-// a Raft group has no leader, it waits briefly for an election.
+// replacementStatus reports the progress of the replacement member m. For each Raft group that has a replica on m's
+// node, it asks the leader whether m has fully replaced the old member. If a Raft group has no leader,
+// replacementStatus waits briefly for an election.
 func (n *Node) replacementStatus(ctx context.Context, m replication.MemberID) (*ReplacementStatus, error) {
 	groups := []object.RaftGroupID{object.OracleRaftGroup}
 	for _, p := range n.cache.Catalog().Partitions {

@@ -27,8 +27,8 @@ func heapAfterStores(s configs.Storage, limit int64) int64 {
 	return limit - storeBytes(s) - program - min(limit/16, 64<<20) // margin, because the garbage collector's limit is soft
 }
 
-// fitStorage returns the configured cache and memtable sizes, halved as often as needed to leave enough memory for
-// the Go heap. Enough means half of limits.memory, but no more than 1 GiB.
+// fitStorage returns the configured cache and memtable sizes, halved as often as needed to leave the Go heap half of
+// limits.memory or 1 GiB, whichever is smaller.
 func fitStorage(cfg *configs.Config) configs.Storage {
 	const minCache, minMemtable = 8 << 20, 4 << 20
 	s, limit := cfg.Storage, MemoryLimit(cfg)
@@ -51,9 +51,9 @@ func storeBytes(s configs.Storage) int64 {
 	return s.CacheBytes + logCache + 4*s.MemtableBytes // two memtables for each store
 }
 
-// columnBytes returns the total size of the partitions' column caches, which serve full table scans. The size grows
-// with the memory limit. The extra memory goes to these caches rather than to the block cache, because the operating
-// system's page cache can serve a block cache miss, whereas the column caches have no second level.
+// columnBytes returns the total size of the partitions' column caches, which serve full table scans. A higher memory
+// limit enlarges these caches rather than the block cache, because the operating system's page cache can serve a
+// block cache miss, whereas no other cache backs the column caches.
 func columnBytes(cfg *configs.Config) int64 {
 	limit := min(MemoryLimit(cfg), debug.SetMemoryLimit(-1)) // GOMEMLIMIT may be lower
 	return cfg.Storage.CacheBytes/4 + max(limit-1<<30, 0)/8

@@ -19,7 +19,7 @@ const methodAlive uint16 = 0x0305
 const peerPingInterval = time.Second
 
 // watchPeers logs when a peer or one of its replicas becomes unresponsive, and when it recovers. The cluster keeps
-// running during such an outage, but can tolerate one fewer additional failure.
+// running during such an outage, but its fault tolerance is reduced.
 func (n *Node) watchPeers(context.Context) error {
 	n.transport.HandleInline(methodAlive, func(context.Context, object.NodeID, []byte) ([]byte, error) { return nil, nil })
 	for _, node := range n.nodes() {

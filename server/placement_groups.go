@@ -57,8 +57,8 @@ func (m *clusterMonitor) busiestGroups(ctx context.Context) ([]status.PlacementG
 	return groups[:min(len(groups), maxReportedGroups)], nil
 }
 
-// fillGroupLocations sets the location of each placement group. It omits those that clients requested but that do
-// not exist.
+// fillGroupLocations sets the location of each placement group, and returns only the groups that exist. The input
+// may include others, because clients can send commands for a placement group that does not exist.
 func (m *clusterMonitor) fillGroupLocations(ctx context.Context, groups []status.PlacementGroup) ([]status.PlacementGroup, error) {
 	ids := make([]object.ID, len(groups))
 	for i := range groups {

@@ -17,8 +17,8 @@ import (
 const (
 	// salvageDir is the subdirectory in which AcceptDataLoss builds the new stores.
 	salvageDir = "salvage"
-	// incarnationSkip is added to the incarnation after a salvage. The data directory may have forgotten some of the
-	// node's starts, and the new incarnation must be higher than any that those starts used.
+	// incarnationSkip is added to the incarnation after a salvage. A damaged or outdated data directory may have no
+	// record of the node's latest starts, and the new incarnation must be higher than any that those starts used.
 	incarnationSkip = 1 << 16
 )
 

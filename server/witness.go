@@ -38,10 +38,11 @@ const (
 type historyPosition struct {
 	DataDirID   string `json:"folder"`      // nodeIdentity.DataDirID
 	Incarnation uint64 `json:"incarnation"` // nodeIdentity.Incarnation
-	// Token is generated randomly at each start. Two copies of a data directory reach the same incarnations, but
-	// have different tokens.
+	// Token is generated randomly at each start. If two copies of a data directory are both started, they count
+	// through the same incarnation numbers, and only the tokens tell them apart.
 	Token string `json:"token"`
-	// Progress grows during a start whenever the Raft logs have changed.
+	// Progress counts changes to the Raft logs within one incarnation. It is incremented when the position is about
+	// to be sent to a peer and the logs have changed since the last increment.
 	Progress uint64 `json:"progress"`
 }
 
@@ -49,8 +50,9 @@ type historyPosition struct {
 type witnessMessage struct {
 	// Seen is the newest position that the sender has stored for the receiver.
 	Seen historyPosition `json:"seen"`
-	// Own is the sender's position. The receiver stores it in place of the position that it reports as Seen. The
-	// sender therefore omits Own until it has checked that older position against its own history.
+	// Own is the sender's current position. Storing it overwrites the receiver's previous record of the sender,
+	// which is the evidence that could show the sender to be outdated. The sender therefore omits Own until it has
+	// received that record in the Seen field of a message and checked it against its own history.
 	Own *historyPosition `json:"own,omitempty"`
 }
 
@@ -115,8 +117,9 @@ func (n *Node) skipUsedIncarnations(used uint64) error {
 }
 
 // handleOutdatedData is called when a peer has shown that this node's data directory is an old copy. It normally
-// fails the node. But if the node has already caught up with the leaders of all its Raft groups, copying their data
-// would change nothing, so it only logs an error and returns nil.
+// fails the node, which then restarts and copies the data from its peers. If the node has already caught up with the
+// leaders of all its Raft groups, that repair would change nothing, so handleOutdatedData only logs an error and
+// returns nil.
 func (n *Node) handleOutdatedData(peer object.NodeID) error {
 	err := fmt.Errorf("data directory %s is outdated: node %s has seen a newer state of it, so it was probably restored from a copy", n.dir.path, peer)
 	if w := n.witness; w.replicasStarted.Load() &&
@@ -282,9 +285,9 @@ func (w *historyWitness) exchange(ctx context.Context, peer object.NodeID, timeo
 	}
 }
 
-// exchangeWithAll runs an exchange with every peer concurrently. It can ignore errors: no Raft messages are
-// exchanged with a peer until a later exchange succeeds, and if this node is outdated, onOutdated has already failed
-// it.
+// exchangeWithAll runs an exchange with every peer concurrently. It is safe to ignore the errors. A peer that has
+// not passed the check gets no Raft messages until a later exchange succeeds. If an exchange showed that this node
+// is outdated, onOutdated has already failed the node.
 func (w *historyWitness) exchangeWithAll(ctx context.Context, timeout time.Duration) {
 	var calls sync.WaitGroup
 	for _, peer := range w.peers {

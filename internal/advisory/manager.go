@@ -131,8 +131,9 @@ func (l *Manager) ask(ctx context.Context, method uint16, into any) error {
 	return format.Unmarshal(b, into)
 }
 
-// handleCollect answers a new leader's request for a report. From then on the node ignores grants from earlier
-// terms that are still in flight, because the report does not include them.
+// handleCollect answers a new leader's request for a report. From then on, the node ignores any lock grant that
+// arrives from an earlier term. The report does not include that lock, so the new leader would not know that it is
+// held.
 func (l *Manager) handleCollect(_ context.Context, _ object.NodeID, req []byte) ([]byte, error) {
 	var term uint64
 	if err := format.Unmarshal(req, &term); err != nil {
@@ -217,11 +218,12 @@ func (l *Manager) sendReport() {
 	}
 }
 
-// recordContact notes a successful call to the leader. The argument is the time at which the call was sent.
+// recordContact notes a successful call to the leader. The argument is the time at which the call was sent. The
+// caller must hold mu.
 //
 // If the previous contact was at least Config.Lease ago, for example because this process was suspended,
-// recordContact terminates all sessions that hold locks. Other sessions may have acquired and released these locks
-// during the gap. The caller must hold mu.
+// recordContact terminates all local sessions that hold locks. Their lease has expired, so the leader may have
+// granted their locks to other sessions during the gap, even if the locks are free again now.
 func (l *Manager) recordContact(asked time.Time) {
 	if time.Since(l.lastContact) >= l.cfg.Lease {
 		for _, h := range l.holders {

@@ -27,8 +27,8 @@ const (
 	Exclusive
 )
 
-// conflicts reports whether a lock that one session holds in mode m prevents another session from holding it in the
-// other mode.
+// conflicts reports whether two sessions are prevented from holding the same lock at once, one in mode m and one in
+// the mode given as the argument.
 func (m Mode) conflicts(other Mode) bool {
 	return m != 0 && other != 0 && (m|other)&Exclusive != 0
 }
@@ -105,8 +105,9 @@ func (t *lockTable) state(key Key) *lockState {
 	return l
 }
 
-// blocked reports whether the requested lock conflicts with another holder or with an earlier waiter. A session that
-// already holds the lock in another mode does not queue behind waiters.
+// blocked reports whether the session o must wait for a lock, because another session holds it in a conflicting mode
+// or is queued ahead of o for a conflicting mode. If o already holds the lock in any mode, only the holders can
+// block it.
 func (t *lockTable) blocked(o *lockOwner, want Lock) bool {
 	l := t.locks[want.Key]
 	if l == nil {

@@ -32,7 +32,8 @@ func (s *Snapshot) Actor(id object.RoleID) *Actor {
 // Is reports whether a was created for the role id from the snapshot s.
 func (a *Actor) Is(id object.RoleID, s *Snapshot) bool { return a.ID == id && a.snapshot == s }
 
-// inherit recursively adds the roles that r is a member of, unless r is NOINHERIT.
+// inherit gives the actor the privileges of each role that r is a member of, and recursively of the roles that they
+// are members of. It does not follow the memberships of a NOINHERIT role.
 func (a *Actor) inherit(r *Role) {
 	if r.NoInherit {
 		return
@@ -73,7 +74,8 @@ type RequiredPrivilege struct {
 	Columns []int
 	// Owner requires the actor to own the object. If the object is a role, the actor must be a member of it.
 	Owner bool
-	// View, if not 0, is the view whose owner must have the privileges, instead of the current role.
+	// View, if not 0, is the OID of a view. The privileges are then checked for the view's owner instead of the
+	// current role.
 	View object.OID
 	// OwningSchema, if not 0, is a schema whose owner also satisfies the Owner requirement.
 	OwningSchema object.OID

@@ -54,7 +54,8 @@ type DropRequest struct {
 	// Definitions lists the definitions to drop. The request must also include every object that depends on a
 	// dropped definition or table, or it fails with 40001.
 	Definitions []DefinitionRef `json:"definitions,omitempty"`
-	// Entries and Roles are replaced in the same step, as by an EntryChange and a RoleChange.
+	// Entries and Roles hold new versions of catalog entries and roles. The oracle stores them atomically with the
+	// drop, as it would for an EntryChange and a RoleChange.
 	Entries []Entry `json:"entries,omitempty"`
 	Roles   []Role  `json:"roles,omitempty"`
 	// DependentsRemovedLater allows the drop even if column defaults or row security policies still depend on the

@@ -38,8 +38,8 @@ func (s *Snapshot) Databases() (list []*Definition) {
 // DatabaseOID returns the OID of the database that the snapshot is restricted to.
 func (s *Snapshot) DatabaseOID() object.OID { return cmp.Or(s.Database, Database) }
 
-// DatabaseOf returns the database that a schema belongs to, in the form of Schema.Database. For a system schema or
-// a schema that does not exist, it returns the snapshot's own database.
+// DatabaseOf returns the OID of the database that a schema belongs to, or 0 for the initial database. For a system
+// schema or a schema that does not exist, it returns s.Database.
 func (s *Snapshot) DatabaseOf(schema object.OID) object.OID {
 	if found := cmp.Or(s.unrestricted, s).SchemaByID(schema); found != nil && s.SchemaByID(schema) == nil {
 		return found.Database

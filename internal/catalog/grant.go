@@ -77,9 +77,11 @@ func (a *Actor) Grant(e *Entry, g *Grant) (Entry, []*pgerror.Error, *pgerror.Err
 	return w.entry, w.warnings, nil
 }
 
-// applyToACL applies the GRANT or REVOKE to the access control list l. The list belongs to the given column, or to
-// the whole object if column is NoColumn. The valid argument holds the grants that determine what the actor may
-// grant. For a column, they include the grants on the whole object.
+// applyToACL applies the GRANT or REVOKE to the access control list l. That list belongs to the given column, or to
+// the whole object if column is NoColumn.
+//
+// The second list determines which privileges the actor may grant. For a column, it must include both the grants on
+// the column and those on the whole object.
 func (w *grantExecutor) applyToACL(l, valid privilege.ACL, rights privilege.Set, column int) (privilege.ACL, *pgerror.Error) {
 	as, may := w.grantor(valid, rights)
 	held := w.rights(&w.entry, valid)

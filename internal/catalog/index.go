@@ -189,8 +189,8 @@ func (s *Snapshot) RowTable(id object.TableID) *Table {
 	return nil
 }
 
-// EntryTables returns the entry tables of the table's global indexes. If the argument is not nil, the entry tables
-// that it shares with t are omitted.
+// EntryTables returns the entry tables of the global indexes of t. The argument is nil or another table descriptor.
+// Entry tables that this other descriptor also uses are omitted.
 func (t *Table) EntryTables(but *Table) (list []*Table) {
 	for i := range t.Indexes {
 		x := &t.Indexes[i]

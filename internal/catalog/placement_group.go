@@ -71,10 +71,13 @@ func (t *Table) PlacementOptions() map[string]string {
 	return options
 }
 
-// GroupsOf returns a synthetic descriptor for each PlacementGroup.ID, or nil if no table has placement groups. The
-// tables that share that ID are its members. The synthetic descriptor is a copy of the oldest member's descriptor
-// (the one with the lowest table ID), with PlacementGroup.ID as its ID. It is fenced if any member is fenced, and it
-// has a Holder if every fenced member has one. Its Rules combine the rules of all members.
+// GroupsOf returns one synthetic table descriptor for each PlacementGroup.ID, or nil if no table has placement
+// groups.
+//
+// The tables that share a PlacementGroup.ID are called its member tables. The synthetic descriptor is a copy of the
+// descriptor of the oldest member table (the one with the lowest table ID), with three changes. Its ID is the
+// PlacementGroup.ID. Its Rules combine the rules of all member tables. It is fenced if any member table is fenced,
+// and then has a Holder only if every fenced member table has one.
 func GroupsOf(tables map[object.TableID]*Table) map[object.TableID]*Table {
 	var groups map[object.TableID]*Table
 	var grouped []*Table
@@ -157,9 +160,12 @@ func GroupTables(tables map[object.TableID]*Table, group object.TableID) []*Tabl
 	return members
 }
 
-// TablesByGroupName returns the tables in a schema that share the placement groups with the given name, sorted by
-// ID. The last argument is the ID of a table to ignore. Concurrent transactions may have given the same name to
-// different placement groups. The name then refers to the groups of the oldest table.
+// TablesByGroupName returns the tables of a schema whose PlacementGroup has the given name, sorted by ID. The last
+// argument is the ID of a table to ignore.
+//
+// Concurrent transactions may have created tables with the same group name but different values of
+// PlacementGroup.ID. The result then includes only the tables that have the same PlacementGroup.ID as the oldest
+// one.
 func TablesByGroupName(tables map[object.TableID]*Table, schema object.OID, name string, except object.TableID) []*Table {
 	var oldest *Table
 	for _, t := range tables {

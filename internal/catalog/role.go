@@ -166,8 +166,9 @@ func (s roleSet) checkConflict(r *Role) *pgerror.Error {
 	return nil
 }
 
-// list returns the roles in the set, sorted by name. Every pointer in the set must point into one of the two slices,
-// which hold the original and the changed roles.
+// list returns the roles in the set, sorted by name. The arguments are the slices that hold the original and the
+// changed roles. list finds the roles by scanning these slices, so every pointer in the set must point into one of
+// them.
 func (s roleSet) list(were, changed []Role) []Role {
 	list := make([]Role, 0, len(s.byID))
 	for _, roles := range [][]Role{were, changed} {

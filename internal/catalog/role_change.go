@@ -9,8 +9,9 @@ import (
 )
 
 // CheckRoleChange returns an error if the acting role, given as the first argument, is not allowed to make the
-// change. Only a superuser can change a superuser role. Changing any other role requires CREATEROLE, with two
-// exceptions: the ADMIN OPTION is sufficient to change memberships, and every role can change its own password.
+// change. Only a superuser can change a superuser role. Changing any other role requires CREATEROLE, with these
+// exceptions: the ADMIN OPTION is sufficient to change memberships, and every role can change its own password and
+// its own settings.
 func (s *Snapshot) CheckRoleChange(by *Role, change *RoleChange) error {
 	if by.Superuser {
 		return nil
@@ -65,8 +66,9 @@ func (s *Snapshot) CheckRoleChange(by *Role, change *RoleChange) error {
 	return nil
 }
 
-// checkAlterRole returns an error if the acting role is not allowed to alter a role that is not a superuser. The
-// arguments after snap are the acting role, and the old and new versions of the altered role.
+// checkAlterRole returns an error if the acting role is not allowed to alter another role or itself. The altered
+// role must not be a superuser. The three role arguments are, in order, the acting role, the old version of the
+// altered role, and its new version.
 func checkAlterRole(snap *Snapshot, by, was, next *Role) error {
 	if err := checkMembershipChange(snap, by, was, next); err != nil || by.CreateRole {
 		return err

@@ -49,9 +49,9 @@ func (p *RowSecurityPolicy) Names() (list []ReferencedTable) {
 type StoredExpr struct {
 	Text string `json:"text"`
 	Expr []byte `json:"expr,omitempty"`
-	// Names is set if the condition of a row security policy contains subqueries, which cannot be encoded. Each
-	// statement then binds Text again. It looks up table names in this list, so that each name refers to the same
-	// table as when the policy was created.
+	// Names lists the tables that the condition of a row security policy refers to. It is only set if the condition
+	// contains subqueries. Subqueries cannot be encoded in Expr, so each statement binds Text again. The statement
+	// looks up table names in this list, so that each name refers to the same table as when the policy was created.
 	Names []ReferencedTable `json:"names,omitempty"`
 	// Parts and Uses hold the text of a condition with subqueries, split like View.Text and View.Uses.
 	Parts []string        `json:"parts,omitempty"`
@@ -77,8 +77,8 @@ type ReferencedTable struct {
 	GroupedByKey bool `json:"keyed,omitempty"`
 }
 
-// Reads reports whether a condition with subqueries depends on the given column of a table. If column is negative,
-// it reports whether the condition depends on the table at all.
+// Reads reports whether c contains subqueries and depends on the given column of a table. If column is negative, any
+// dependency on the table counts. The result is always false if c is nil or has no subqueries.
 func (c *StoredExpr) Reads(table object.OID, column int) bool {
 	return c != nil && slices.ContainsFunc(c.Names, func(n ReferencedTable) bool {
 		return n.Table == table && (column < 0 || slices.Contains(n.Used, column))

@@ -34,7 +34,8 @@ func NewSequence(t datum.Type) *Sequence {
 	return &Sequence{Type: t, Start: 1, Increment: 1, Min: 1, Max: MaxOf(t), Cache: 1, First: 1}
 }
 
-// SameValues reports whether values allocated under the definition s are also valid under o.
+// SameValues reports whether sequence values that were allocated with the parameters s may still be used after the
+// parameters have changed to o.
 func (s *Sequence) SameValues(o *Sequence) bool {
 	return s.State == o.State && s.Increment == o.Increment && s.Min == o.Min && s.Max == o.Max && s.Cycle == o.Cycle
 }

@@ -48,8 +48,8 @@ type Table struct {
 	// Fenced means that a schema change is in progress. No statement may start with this descriptor. Statements
 	// must wait until the next version is published.
 	Fenced bool `json:"fenced,omitempty"`
-	// Holder is the transaction that is changing a fenced table. It has exclusive access to the table until it
-	// ends. Holder is zero if the schema change runs as a transaction by itself.
+	// Holder is the transaction that is changing a fenced table. That transaction has exclusive access to the table
+	// until it commits or aborts. Holder is zero if the schema change is not part of a larger transaction.
 	Holder object.TransactionID `json:"holder,omitzero"`
 }
 
@@ -139,9 +139,11 @@ type Placement struct {
 	// IsPlugin means that the policy is a plugin (see Snapshot.Policies). Such a policy cannot be dropped while a
 	// table uses it.
 	IsPlugin bool `json:"program,omitempty"`
-	// Static means that the home partition of every object is computed from its key. The directory then only holds
-	// objects that were moved or pinned. Columns lists the positions in PrimaryKey whose values are hashed. If it
-	// is empty, the whole object ID is hashed.
+	// Static means that the home partition of every object is computed from its key. The directory then only lists
+	// objects that were moved or pinned.
+	//
+	// Columns selects the key columns that are hashed to compute the home partition, by their positions in
+	// Table.PrimaryKey. If Columns is empty, the whole object ID is hashed.
 	Static  bool  `json:"static,omitempty"`
 	Columns []int `json:"columns,omitempty"`
 	// Group is set if the table has placement groups. Columns then lists the group's columns.

@@ -50,8 +50,8 @@ type NameReference struct {
 	// sequence that is named in a FROM clause.
 	Class  object.OID `json:"class,omitempty"`
 	InFrom bool       `json:"in_from,omitempty"`
-	// Alias is the name by which the rest of the query refers to the table. It is empty if an explicit alias
-	// follows in the text.
+	// Alias is the name by which the rest of the query refers to the table. If the table is renamed, this name is
+	// printed in an AS clause. Alias is empty if the query text already gives the table an explicit alias.
 	Alias string `json:"called,omitempty"`
 }
 

@@ -14,7 +14,8 @@ type HandshakeLimiter struct{ slots chan struct{} }
 // handshakeInterval is how long a handshake occupies a slot. A handshake needs about a quarter of that in CPU time.
 const handshakeInterval = 2 * time.Millisecond
 
-// processors is GOMAXPROCS at process start. The setting may be raised later.
+// processors is GOMAXPROCS at process start. It is saved because the server may later raise GOMAXPROCS above the
+// number of CPUs.
 var processors = runtime.GOMAXPROCS(0)
 
 // NewHandshakeLimiter returns a limiter with one slot per CPU.

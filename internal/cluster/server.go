@@ -112,8 +112,9 @@ func (t *Transport) serveCalls(conn net.Conn, from object.NodeID) {
 					}
 					held.ForceAdd(int64(len(answer)))
 				}
-				// Send no reply, because the caller's deadline has also passed. If the caller received this error
-				// first, it could mistake the timeout for a failure of this node and retry.
+				// The call's deadline has passed, so the caller is about to time out by itself. Send no reply: if
+				// this error reached the caller before its own timeout, the caller could mistake it for a failure of
+				// this node and retry.
 				if errors.Is(err, context.DeadlineExceeded) && callCtx.Err() != nil {
 					return
 				}

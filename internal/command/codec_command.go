@@ -289,8 +289,8 @@ func (r *reader) arrivals() []ArrivingObject {
 	return objects
 }
 
-// appendArrivalRevisions encodes the revisions of the objects, or nothing if all are zero. They follow all of the
-// rows because they were added to the format later.
+// appendArrivalRevisions encodes the revisions of the objects, or nothing if all are zero. Revisions were added to
+// the format later, so they are written together after the last row instead of next to each row.
 func appendArrivalRevisions(dst []byte, objects []ArrivingObject) []byte {
 	if !slices.ContainsFunc(objects, func(a ArrivingObject) bool { return a.Revision != 0 }) {
 		return dst

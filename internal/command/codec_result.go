@@ -138,8 +138,8 @@ func AppendDepartResult(dst []byte, d *DepartResult) []byte {
 		dst = append(dst, departureFlags(&d.Objects[i]))
 		dst = appendNullableBytes(dst, d.Objects[i].Row)
 	}
-	// The revisions follow all of the rows because they were added to the format later. They are omitted if all are
-	// zero and no Members follow.
+	// Revisions were added to the format later, so they are written together after the last row instead of next to
+	// each row. They are omitted if all are zero and d.Members is empty.
 	if len(d.Members) > 0 || slices.ContainsFunc(d.Objects, func(o DepartedObject) bool { return o.Revision != 0 }) {
 		for i := range d.Objects {
 			dst = appendUint(dst, uint64(d.Objects[i].Revision))

@@ -199,8 +199,8 @@ type Depart struct {
 	Objects []object.ID
 	Spans   []Span
 	Rows    uint32
-	// CopyOnly means that no object leaves. The command only continues a copy that is in progress, and defers all
-	// other objects. It does not conflict with locks.
+	// CopyOnly means that no object leaves the partition. The command only continues to copy placement groups whose
+	// copy is already in progress, and reports all other objects as Deferred. Locks do not block such a command.
 	CopyOnly bool
 	// Locked lists the Objects that must stay because transactions have locked them. The partition's leader sets
 	// it.
@@ -236,8 +236,9 @@ type DepartResult struct {
 
 // DepartedObject is the outcome of a Depart for one object.
 type DepartedObject struct {
-	// Gone means that the partition no longer owns the object. It is false if a move finds no such object, or if a
-	// release (Depart.To is 0) finds that the object exists.
+	// Gone means that the partition no longer owns the object's ID. In a move, it is false if the object does not
+	// exist or has stayed. If the Depart only releases unused IDs (Depart.To is 0), Gone is false if the object
+	// exists.
 	Gone bool
 	Row  []byte // nil for a released ID
 	// Deferred means that the object stayed only because the response reached its size limit. A later Depart must
@@ -269,9 +270,12 @@ const (
 func (s CopyState) Incomplete() bool { return s == Copying || s == CatchingUp || s == Stalled }
 
 // Discard ends the copying of placement groups after their move has finished or was cancelled. The partition deletes
-// its hidden rows of these groups: the old rows at the source of a finished move, or the copied rows at the
-// destination of a cancelled one. If the partition still owns a group, it stops copying it. The sender repeats the
-// command while Result.Rest is set. Copies that started after Move are not affected.
+// the rows of these groups that it stores but does not serve: the old rows at the source of a finished move, or the
+// copied rows at the destination of a cancelled one. If the partition still owns a group, it keeps the rows and
+// stops copying them.
+//
+// Copies that were started by a move later than the one in the Move field are not affected. The sender repeats the
+// command as long as Result.Rest is set.
 type Discard struct {
 	Move   object.LocationVersion
 	Groups []object.ID
@@ -302,9 +306,9 @@ type ArrivingObject struct {
 // forwarding marker for as long as the object is in another partition.
 type CleanUpMove struct {
 	Moves []object.LocationVersion
-	// Arrived limits the command to informing the source that the objects have arrived. Nothing is deleted, so the
-	// Depart commands can still be repeated. Statements no longer wait for these moves before they access the key
-	// ranges that the objects have left.
+	// Arrived makes the command only tell the source partition that the objects have arrived at their destination.
+	// Statements then no longer wait for these moves before they access the key ranges that the objects have left.
+	// The outgoing markers are not deleted, so the Depart commands can still be repeated.
 	Arrived bool
 }
 
@@ -325,9 +329,10 @@ type InstallSlots struct {
 	Version object.LocationVersion
 }
 
-// RaiseVersionFloor makes the partition reject the creation of objects with a location version below Floor. It also
-// declares that all moves below Floor have been cleaned up, so the partition can delete the markers of IDs that left
-// in these moves. Each command deletes one batch of markers. Result.Affected is 0 if there were none to delete.
+// RaiseVersionFloor makes the partition reject any attempt to create an object with a location version below Floor.
+// It also declares that all moves whose version is below Floor have been cleaned up, so the partition can delete the
+// markers that it keeps for the IDs that left in these moves. Each command deletes one batch of markers.
+// Result.Affected is 0 if there were none to delete.
 type RaiseVersionFloor struct {
 	Floor object.LocationVersion
 }
@@ -341,9 +346,9 @@ type BuildIndex struct {
 	Index object.OID     `json:"index"`
 }
 
-// BuildPause is the pause between two BuildIndex steps, as a multiple of the last step's duration. Each step causes
-// about as much background work in the storage engine as it performs itself. The pause is long enough that other
-// commands still keep more than half of their throughput.
+// BuildPause is the pause between two BuildIndex steps, as a multiple of the last step's duration. A step costs
+// about twice its duration, because it causes as much work again in the storage engine's background tasks. With this
+// pause, other commands still keep more than half of their throughput.
 const BuildPause = 3
 
 func (*Write) body()             {}

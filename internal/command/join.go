@@ -45,8 +45,9 @@ type Join struct {
 	// Left and Right are the equijoin keys. Left refers to the row before this join, and Right to the joined
 	// table's columns. The types of each pair must encode equal values as equal keys (see datum.AppendKey).
 	Left, Right []expr.Expr
-	// Keys is the number of leading expressions in Right that match the joined table's primary key. The match starts
-	// at the first primary key column after the placement group columns.
+	// Keys is the number of leading expressions in Right that are primary key columns of the joined table, in key
+	// order, starting with the first column after the placement group columns. If Keys is not 0, the partition can
+	// look up the matching rows by key.
 	Keys int
 	Cond expr.Expr // condition on the combined row; nil means true
 	// Where filters the output of the join. If it is nil, all rows are kept.

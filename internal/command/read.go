@@ -30,8 +30,9 @@ type Read struct {
 	// Home has the same meaning as Write.Home. In addition, a read of the latest state is rejected instead of
 	// waiting if a transaction has staged a change to an object in Spans.
 	Home bool
-	// Lookup names the local index entries that lead to all objects in Spans that can pass the filter. If it is
-	// nil, the partition scans Spans.
+	// Lookup selects entries of a local index, so that the partition can find the objects without scanning Spans.
+	// The entries must cover every object in Spans that can pass the filter. If Lookup is nil, the partition scans
+	// Spans.
 	Lookup *IndexLookup
 	// CheckIndexes requests a consistency check instead of objects. The partition compares all its rows of the
 	// table with the entries of its local indexes. It returns one IndexMismatch per result row, up to Limit.
@@ -73,13 +74,14 @@ type IndexLookup struct {
 	// ID. If the spans refer to several indexes, the lookup is their union. A span that starts with the table's own
 	// ID selects a single object.
 	Spans []Span
-	// Order is the number of leading index keys by which a scan of Spans produces the order of PushdownExpr.OrderBy.
-	// If Reverse is set, the scan must run backwards to produce that order. If Order is not 0, the partition can
-	// find the first rows by scanning from one end of Spans.
+	// Order, if not 0, means that a scan of Spans returns objects in the order of PushdownExpr.OrderBy, so the
+	// partition can find the first rows by scanning from one end. Its value is the number of leading index keys that
+	// determine this order. If Reverse is set, the scan must run backwards.
 	Order   int
 	Reverse bool
-	// Nulls is set if PushdownExpr.OrderBy and the index disagree on whether the NULLs of a key sort first or last.
-	// It is the position in Spans at which the index entries with a NULL in that key start.
+	// Nulls is set if PushdownExpr.OrderBy wants the NULLs of a sort key at the opposite end from where the index
+	// scan returns them. It is the index key at which the entries with a NULL start. The partition splits the span
+	// at this key, and scans the two parts in swapped order.
 	Nulls object.ID
 	// Exact is only used in a ReadRange. It restricts the range to objects that have an index entry in Spans or
 	// whose index keys are unknown (see index.Unknown).

@@ -62,9 +62,11 @@ type LeaderEvaluation struct {
 	// another term is rejected with EvaluationStale. An evaluated command never waits for a lock either. If it
 	// conflicts with one, it is rejected with Locked.
 	Term uint64
-	// Results holds the results of the Writes. RowsOmitted is set on the last command of a series if earlier
-	// commands carried some of the result rows. Its own results are then incomplete, so the partition does not store
-	// the outcome for retries.
+	// Results holds the results of the Writes.
+	//
+	// RowsOmitted is set on the last Prepare of a series if earlier commands of the series carried some of the
+	// result rows. The Results of the last Prepare are then incomplete, so the partition does not store them to
+	// answer a retry.
 	Results     []*Result
 	RowsOmitted bool
 	// Exclusive makes the partition lock the Ranges in exclusive mode instead of shared mode. The leader sets it if
@@ -73,9 +75,10 @@ type LeaderEvaluation struct {
 	// SingleWrite means that the original command was a plain Write. It has no transaction ID, and its response is
 	// a Result.
 	SingleWrite bool
-	// Compared means that the leader has also validated the Effects that only read an object or that create one. The
-	// leader has removed the read-only Effects on existing objects from the command. For an Effect with revision 0,
-	// replicas skip the check that the object does not exist.
+	// Compared means that the leader has also validated two kinds of Effects: those that only read an object, and
+	// those that create one. Replicas do not repeat these checks. The leader has removed the Effects that only read
+	// an existing object from the command. For an Effect with revision 0, replicas assume that the object does not
+	// exist.
 	Compared bool
 }
 
@@ -130,8 +133,9 @@ type UsedColumns struct {
 	Sum     uint64
 }
 
-// UsedSum computes UsedColumns.Sum for a row whose unused columns are NULL. The outcome of a Prepare depends on it,
-// so it must be the same on every replica and in every version. buf is a scratch buffer for the encoded row.
+// UsedSum computes UsedColumns.Sum for a row. The caller must set the unused columns to NULL. Validation of a
+// Prepare compares this checksum, so its value must be the same on every replica and in every version of ssmr. buf
+// is a scratch buffer for the encoded row.
 func UsedSum(stop timeslice.Stopper, row []datum.Datum, buf []byte) (sum uint64, encoded []byte, err error) {
 	encoded, err = datum.AppendRowCancelable(stop, buf[:0], row)
 	return max(xxhash.Sum64(encoded), 1), encoded, err
@@ -368,8 +372,9 @@ type ChangeList struct {
 	// had applied before the read. It is 0 if the partition will not be able to report the changes that follow this
 	// read.
 	Index uint64
-	// All means that anything may have changed since ChangeQuery.Index. Otherwise Objects lists the objects that
-	// may have changed. An ID with an empty key stands for a whole table, or for all placement groups with that ID.
+	// All means that any object may have changed since ChangeQuery.Index. If All is false, Objects lists the objects
+	// that may have changed. An element of Objects with an empty key stands for all objects with its table ID: all
+	// rows of a table, or all placement groups with that PlacementGroup.ID.
 	All     bool
 	Objects []object.ID
 }

@@ -65,8 +65,8 @@ func badDigit(rest, base string) error {
 	return pgerror.New(pgerror.InvalidTextRepresentation, "\"%c\" is not a valid %s digit", c, base)
 }
 
-// fitBits applies the length in the type modifier to a bit string. An explicit cast truncates it or pads it with
-// zeros.
+// fitBits applies the length in the type modifier to a bit string. An explicit cast truncates a longer string, and
+// pads a shorter one with zeros if the type is bit(n). Without an explicit cast, both cases are errors.
 func fitBits(d Datum, t Type, explicit bool) (Datum, error) {
 	n := int(t.Mod)
 	switch {

@@ -2,8 +2,9 @@ package datum
 
 import "math"
 
-// The filter methods take a list of row indexes, and compact it in place to the rows that pass. They load each
-// value into *value and then call test, which must be deterministic.
+// The filter methods take a list of row indexes, remove the rows that do not pass, and return the shortened list,
+// which reuses the same memory. To check a row, they store its value in *value and call the test function, which
+// reads the value from there. The test function must be deterministic.
 
 // Filter returns the rows whose value passes test. If the vector has few distinct values, it tests each only once.
 func (v *ColumnVector) Filter(rows []uint16, value *Datum, test func() (bool, error)) ([]uint16, error) {
@@ -40,8 +41,9 @@ func (v *ColumnVector) ordered() bool {
 	return false
 }
 
-// FilterBound is like Filter for a monotonic test, such as a comparison with a constant. The test must reject NULL.
-// FilterBound finds the boundary by binary search, so it may test values that are not in the vector.
+// FilterBound is like Filter, for a test whose result changes at most once as the value increases, such as "value <
+// constant". The test must return false for NULL. FilterBound finds the point of change by binary search, so it may
+// call the test with values that are not in the vector.
 func (v *ColumnVector) FilterBound(rows []uint16, value *Datum, test func() (bool, error)) (_ []uint16, err error) {
 	if !v.ordered() {
 		return v.Filter(rows, value, test)

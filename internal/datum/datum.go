@@ -134,7 +134,8 @@ func NewChar(s string) Datum {
 	return Datum{kind: KindText, s: text, n: int64(len(s) - len(text))}
 }
 
-// BlankPadded converts a value of type t, a character(n), to a bpchar value that records its own padding.
+// BlankPadded converts d from the character(n) type t to bpchar without a length modifier. The new type no longer
+// determines the padding, so the result stores the number of trailing spaces itself (see NewChar).
 func (d Datum) BlankPadded(t Type) Datum {
 	if n, ok := t.MaxLen(); ok && d.kind == KindText {
 		_, missing := byteOffset(d.s, n)

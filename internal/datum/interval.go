@@ -27,8 +27,9 @@ const (
 	IntervalHour   = 1 << 10
 	IntervalMinute = 1 << 11
 	IntervalSecond = 1 << 12
-	// IntervalFull selects all fields. Pass it as ByName's first modifier if only a precision is given. Pass
-	// IntervalFullPrecision as the second if only fields are given.
+	// IntervalFull and IntervalFullPrecision are the defaults for the two interval modifiers that ByName takes: the
+	// set of fields and the precision. Pass IntervalFull if the type name does not restrict the fields, and
+	// IntervalFullPrecision if it has no precision.
 	IntervalFull          = 0x7fff
 	IntervalFullPrecision = 0xffff
 )

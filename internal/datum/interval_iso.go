@@ -90,7 +90,8 @@ func (d *intervalDecoder) isoUnit(date bool, letter byte, val int64, f float64) 
 	return d.add(unit, val, f)
 }
 
-// isoRest parses the second part and the optional third part of a date or time in the extended format.
+// isoRest parses the remainder of a date or time in the extended ISO 8601 format, after its first number: the month
+// and an optional day, or the minutes and optional seconds.
 func (d *intervalDecoder) isoRest(s string, separator byte, units ...int) (string, dateError) {
 	for i, unit := range units {
 		val, f, rest, e := isoNumber(s)

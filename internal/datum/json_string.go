@@ -77,7 +77,8 @@ func (l *jsonLexer) surrogate(which string) error {
 	return l.syntaxError("Unicode low surrogate must follow a high surrogate.")
 }
 
-// checkRune validates the code point of a \u escape. It reports whether a low surrogate must follow.
+// checkRune validates the code point r of a \u escape. The second argument is true if the previous escape was a high
+// surrogate. The result is true if r is itself a high surrogate, so that a low surrogate must follow.
 func (l *jsonLexer) checkRune(r rune, high bool) (bool, error) {
 	switch {
 	case r >= 0xd800 && r < 0xdc00:

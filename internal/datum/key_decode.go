@@ -107,7 +107,8 @@ func decodeKeyString(b []byte) (string, []byte, error) {
 	}
 }
 
-// decodeIntervalKey decodes an interval. It uses months only if the days do not fit in an int32.
+// decodeIntervalKey decodes an interval. The key stores months as days, so the result has zero months unless the
+// number of days overflows an int32.
 func decodeIntervalKey(b []byte) (Datum, []byte, error) {
 	days, b, err := decodeKeyInt(b)
 	if err != nil {

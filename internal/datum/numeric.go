@@ -18,8 +18,9 @@ const (
 	MaxNumericScale  = 16383  // digits after the decimal point
 )
 
-// setNumeric copies src to dst in canonical form, in which the exponent is the negated display scale, from 0 to
-// -MaxNumericScale. A value with too many digits before the decimal point becomes infinite (see CheckNumeric).
+// setNumeric copies src to dst in canonical form. In that form, the exponent is the negated display scale and lies
+// between -MaxNumericScale and 0. A value with too many digits before the decimal point becomes infinite (see
+// CheckNumeric).
 func setNumeric(dst, src *apd.Decimal) {
 	switch src.Form {
 	case apd.Finite:
@@ -416,9 +417,10 @@ func appendDigits(dst []byte, c *apd.BigInt, m WorkMeter) []byte {
 // needs to parse a string grows quadratically with its length.
 const chunkDigits = 1 << 10
 
-// setDigits sets x from a string of digits by divide and conquer. It splits off a tail of chunkDigits*2^k digits,
-// and computes head*power + tail with power = 10^len(tail). It returns power for reuse by its caller, or nil if it
-// did not split.
+// setDigits sets x from a string of digits by divide and conquer. It splits the string into a head and a tail of
+// chunkDigits*2^k digits, converts both recursively, and computes head*10^len(tail) + tail. It returns 10^len(tail),
+// which the next level of the recursion squares to get its own factor. It returns nil if the string was short enough
+// to convert directly.
 func setDigits(x *big.Int, digits string, m WorkMeter) (power *big.Int) {
 	if len(digits) <= chunkDigits {
 		x.SetString(digits, 10)

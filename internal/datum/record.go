@@ -14,9 +14,11 @@ type RowType struct {
 	Types []Type
 }
 
-// MaxRecordBytes limits the size of a row value. The size is roughly the value's memory, with shared data counted
-// each time, plus the escape characters in its text form. Each level of nesting doubles the number of quotes in the
-// text form, so a row within the limit cannot be nested deeper than maxRecordDepth.
+// MaxRecordBytes limits the size of a row value. The size is roughly the value's memory plus the escape characters
+// in its text form. Data that several fields share is counted once for each of them.
+//
+// Each level of nesting doubles the number of quotes in the text form, so a row within the limit cannot be nested
+// deeper than maxRecordDepth.
 const (
 	MaxRecordBytes = 64 << 20
 	maxRecordDepth = 30
@@ -43,7 +45,8 @@ func NewRecord(t *RowType, fields []Datum) (Datum, error) {
 	return Datum{kind: KindRecord, n: escaped, m: size, x: &outOfLineData{row: t, arr: Array{Elems: fields}}}, nil
 }
 
-// escapeCount estimates how many characters of the value's text must be doubled if it is a field of a row.
+// escapeCount estimates the number of quotes and backslashes in the value's text form. Each of them is doubled when
+// the value is printed as a field of a row.
 func (d *Datum) escapeCount() int64 {
 	switch d.kind {
 	case KindText, KindJSON, KindJSONB, KindBytes, KindEnum, KindCIText:

@@ -273,8 +273,8 @@ func AppendColumns(stop timeslice.Stopper, dst []byte, row []Datum, columns []in
 // rowFormat is the format version, stored as the first byte of every row.
 const rowFormat = 1
 
-// AppendRow appends the encoding of a stored row with the columns 0 to len(values)-1. A decoder treats any later
-// column as added after the row was written.
+// AppendRow appends the encoding of a stored row. Element i of values is the value of column i. If the table has
+// more columns when the row is decoded, the decoder treats them as added after the row was written (see DecodeRow).
 func AppendRow(dst []byte, values []Datum) []byte {
 	if dst == nil { // usually needs only one allocation
 		capacity := 4

@@ -280,8 +280,8 @@ func decodeArrayHead(b []byte) (a Array, elements int, rest []byte, err error) {
 	return a, int(total), b, nil
 }
 
-// decodeArray decodes an array's payload. If stop is not nil, it also computes the summary of a long array (see
-// Datum.CacheSize), because computing it later on demand could not be canceled.
+// decodeArray decodes an array's payload. If stop is not nil, it also calls Datum.CacheSize on the array. The size
+// of a long array would otherwise be computed on first use, when the computation cannot be canceled.
 func decodeArray(stop timeslice.Stopper, b []byte, how decodeFlags) (Datum, error) {
 	head, total, b, err := decodeArrayHead(b)
 	if err != nil {

@@ -62,9 +62,9 @@ type RowReader struct {
 	at          int       // index of the next column
 }
 
-// Start begins reading the row b. The second argument is the set of columns to pass through, and nil means all
-// columns. If such a column is not needed, Read returns it in undecoded form, as DecodeRowForUpdate does. Read
-// leaves the other unneeded columns unchanged.
+// Start begins reading the row b. The second argument is the set of pass-through columns, and nil means all columns.
+// It only affects columns that Read is not asked to decode. Read returns such a column in undecoded form if it is in
+// the set, as DecodeRowForUpdate does. Otherwise Read leaves the column's element of the output slice unchanged.
 func (r *RowReader) Start(b []byte, passed ColumnSet) error {
 	r.how, r.passThrough = inPlace, passed
 	return r.start(b)

@@ -65,9 +65,9 @@ func parseTimeTZ(s string, f *Format) (Datum, error) {
 	return NewTimeTZ(d.timeOfDay(), offset), nil
 }
 
-// OffsetToday returns the zone's offset, in seconds east of UTC, at the given time of day today. The second argument
-// is the current time as a timestamptz. If it is 0, the date is unknown, and ok is true only for a zone with a fixed
-// offset.
+// OffsetToday returns the zone's offset, in seconds east of UTC, on today's date at the time of day micros. The
+// second argument is the current time as a timestamptz, which determines today's date. If that argument is 0, the
+// date is unknown, and ok is true only for a zone with a fixed offset.
 func (z Zone) OffsetToday(micros, now int64) (offset int, ok bool) {
 	if now == 0 {
 		if z.abbreviation != "" || z.Location != time.UTC && !isFixed(z.Location) {

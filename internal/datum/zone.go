@@ -101,14 +101,17 @@ func (z Zone) UTC(local int64) int64 {
 	return UTCMicros(local, z.at(UTCMicros(local, z.Location)))
 }
 
-// at returns the location to use at the given time. For an abbreviation, the location has a fixed offset: the one
-// that the abbreviation had when it was last used up to that time, or else when it was first used afterwards. If the
-// zone never used the abbreviation, the result is z.Location.
+// at returns the location to use at the given time. For a plain time zone, that is z.Location.
+//
+// For an abbreviation, it is a location with a fixed offset, taken from the history of z.Location. The offset comes
+// from the latest period that uses the abbreviation and starts at or before the given time. If there is none, it
+// comes from the first such period after that time. If the zone never used the abbreviation, the result is
+// z.Location.
 func (z Zone) at(utc int64) *time.Location {
 	if z.abbreviation == "" || utc == TimestampInfinity || utc == TimestampMinusInfinity {
 		return z.Location
 	}
-	// The rules in effect in 2100 repeat forever.
+	// The rules in effect in 2100 repeat forever, so the search need not go beyond that year.
 	const last = 100 * 366 * 24 * 3600
 	t := time.Unix(min(utc/microsPerSecond, last)+unix2000, 0).In(z.Location)
 	for before := t; ; {
@@ -182,8 +185,9 @@ func posixZone(name string) *time.Location {
 	return posixDSTZone(name, winter, offset, rest)
 }
 
-// posixName splits the leading zone abbreviation off s. As in PostgreSQL, it ends where a number or a rule begins.
-// Thus '3.5' means offset 3, with a daylight saving zone named "." at offset 5.
+// posixName splits the leading zone abbreviation off s. As in PostgreSQL, an abbreviation that is not enclosed in <>
+// ends at the first digit, sign or comma, and may contain any other character. The POSIX zone '3.5' therefore has an
+// unnamed standard time with offset 3, and a daylight saving time named "." with offset 5.
 func posixName(s string) (name, rest string, ok bool) {
 	if strings.HasPrefix(s, "<") {
 		return strings.Cut(s[1:], ">")

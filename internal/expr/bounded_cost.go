@@ -225,5 +225,6 @@ func mayBeHugeNumeric(e Expr) bool {
 	return false
 }
 
-// Weight returns the approximate size of a value in bytes, for use together with the estimate of BoundedCost.
+// Weight returns the approximate size of a value in bytes. Callers use it to limit the size of the parameters of an
+// expression that BoundedCost has accepted.
 func Weight(d *datum.Datum) int { return int(sqlfn.Weight(d)) }

@@ -181,8 +181,8 @@ func commonType(types []datum.Type) (datum.Type, bool) {
 	return t, a == b
 }
 
-// findCommonType returns the common type t. If it succeeds, the results a and b are equal. If there is no common
-// type, a and b are two types that cannot be matched.
+// findCommonType implements CommonType. If a common type exists, it is t, and a equals b. Otherwise a and b differ,
+// and are two types that cannot be matched.
 func findCommonType(types []datum.Type) (t, a, b datum.Type) {
 	t = datum.Unknown
 	same := true
@@ -248,8 +248,9 @@ func unify(stop Interrupter, list []Expr, context string) (datum.Type, error) {
 }
 
 // pushdownEnumCast builds a cast from text to an enum, or from a text array to an enum array, that a partition can
-// evaluate without knowing the enum. The cast takes the enum's values and name as parameters. The param function
-// turns each of these two expressions into a parameter that the session computes.
+// evaluate without knowing the enum. The cast needs two inputs from the catalog: the enum's values and its name.
+// pushdownEnumCast builds an expression for each, and calls the callback param to replace it with a parameter that
+// the session computes.
 func pushdownEnumCast(arg Expr, to datum.Type, param func(Expr) (Expr, error)) (Expr, error) {
 	labels := datum.Text
 	if to.IsArray() {

@@ -35,8 +35,9 @@ type castEntry struct {
 
 type castKey struct{ from, to uint32 }
 
-// needsPadding reports whether a cast converts character(n) to bpchar without a length, or arrays of those types.
-// The padding blanks are implied by the source type, so the cast must add them to the value.
+// needsPadding reports whether a cast converts character(n) to bpchar without a length, or does so for the elements
+// of an array. The padding blanks of a character(n) are implied by its type's length. The target type has no length,
+// so the cast must add the blanks to the value.
 func needsPadding(from, to datum.Type) bool {
 	elem, _ := from.Elem()
 	return (from.OID == datum.Char.OID || elem.OID == datum.Char.OID) && from.OID == to.OID && from.Mod >= 0 && to.Mod < 0

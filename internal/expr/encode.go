@@ -122,7 +122,8 @@ func newDecoder(ctx context.Context, b []byte) decoder {
 	return decoder{Reader: wire.NewReader(b, errMalformed), ctx: ctx}
 }
 
-// errMalformed marks the errors of the wire.Reader, which decodingError replaces.
+// errMalformed is the sentinel that the decoder's wire.Reader reports for invalid input. decodingError converts it
+// to the error that clients see.
 var errMalformed = errors.New("malformed expression")
 
 // decodingError returns a decoding error in the form that is reported to clients.

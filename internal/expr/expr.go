@@ -288,8 +288,8 @@ func EvalBool(e Expr, env *Env) (isTrue, isNull bool, err error) {
 // at least this many nodes.
 const manyNodes = 64
 
-// spendOn charges one unit of work per node of a large expression. Nodes with an unbounded number of arguments call
-// it, because evaluating the arguments may not charge any work.
+// spendOn charges one unit of work per node of x if x has at least manyNodes nodes. Nodes that can have any number
+// of arguments call it, because their arguments might otherwise be evaluated without any work being charged.
 func (e *Env) spendOn(x *treeExtent) error {
 	if x.nodes < manyNodes {
 		return nil

@@ -121,7 +121,8 @@ func (p *printer) operands(list []Expr, between string, in Expr) {
 	}
 }
 
-// standsAlone reports whether PostgreSQL prints e without parentheses if its parent is the second argument.
+// standsAlone reports whether PostgreSQL prints e without parentheses when e is an operand of the given parent
+// expression.
 func standsAlone(e, in Expr) bool {
 	logic := func(e Expr) bool {
 		switch e.(type) {
@@ -497,8 +498,9 @@ func (e *In) format(p *printer) {
 	p.put("))")
 }
 
-// varchars returns the list with its literals retyped as varchar, which is how PostgreSQL reads them if the left
-// operand is a varchar. It returns nil if the left operand is not a varchar or an element is not a text literal.
+// varchars returns e.List with its text literals retyped as varchar, which is the type that PostgreSQL gives them if
+// the left operand is a varchar. It returns nil unless the left operand is a varchar and every element is a text
+// literal.
 func (e *In) varchars() (list []Expr) {
 	if base(stripImplicitCasts(e.Left).Type()) != datum.Varchar {
 		return nil

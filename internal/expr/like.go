@@ -28,8 +28,9 @@ func (c *Call) matches(env *Env) (isTrue, isNull bool, err error) {
 	return isTrue != (c.op == sqlfn.OpNotLike), false, env.Spend(sqlfn.CallWork + int64(len(s)+len(pattern)))
 }
 
-// isSubstringPattern reports whether a constant or parameter pattern has the form %text%, so that a plain substring
-// search suffices. The last pattern of that form is cached in e.
+// isSubstringPattern reports whether the LIKE pattern of c has the form %text%, so that a plain substring search
+// suffices. It analyzes only short patterns that come from a constant or a parameter, and caches the last one that
+// qualified in e.
 func (e *Env) isSubstringPattern(c *Call, pattern string) bool {
 	const limit = 128
 	n := len(pattern)

@@ -137,8 +137,8 @@ func (e *And) Eval(env *Env) (datum.Datum, error) { return evalConnective(env, &
 // Eval returns the disjunction.
 func (e *Or) Eval(env *Env) (datum.Datum, error) { return evalConnective(env, &e.ext, e.Args, true) }
 
-// evalConnective evaluates AND or OR. It stops at the first argument with the value decisive, which is false for
-// AND and true for OR.
+// evalConnective evaluates AND or OR. The parameter decisive is the argument value that determines the result and
+// ends the evaluation: false for AND and true for OR.
 func evalConnective(env *Env, ext *treeExtent, args []Expr, decisive bool) (datum.Datum, error) {
 	if err := env.spendOn(ext); err != nil {
 		return datum.Datum{}, err

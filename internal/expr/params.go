@@ -39,7 +39,8 @@ func (p *ParamTypes) Param(index int) (*Param, error) {
 func (p *ParamTypes) Types() []datum.Type { return p.types }
 
 // TypesWithModifiers is like Types, but includes the type modifier of the context that determined each type. For
-// example, it returns numeric(6, 2) for a parameter of type numeric that is assigned to such a column.
+// example, if a parameter is assigned to a numeric(6, 2) column, Types reports numeric and TypesWithModifiers
+// reports numeric(6, 2).
 func (p *ParamTypes) TypesWithModifiers() []datum.Type {
 	out := append([]datum.Type(nil), p.types...)
 	for i, t := range p.contextTypes {

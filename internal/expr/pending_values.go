@@ -53,8 +53,8 @@ func unreservedSize(x Expr, v *datum.Datum) int64 {
 	return 0
 }
 
-// evalAfter evaluates the operand x. v is the value of an earlier operand, the expression first, and is accounted
-// for as a pending value while x is evaluated.
+// evalAfter evaluates the operand x while the value of an earlier operand is pending. The parameter first is that
+// earlier operand, and v is its value. The memory of v is accounted for until evalAfter returns.
 func (e *Env) evalAfter(first Expr, v *datum.Datum, x Expr) (datum.Datum, error) {
 	if x.extent().depth <= shallowDepth {
 		return x.Eval(e)

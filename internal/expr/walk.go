@@ -39,8 +39,8 @@ func RewriteInterruptible(stop Interrupter, e Expr, change func(Expr) (Expr, err
 	return rewrite(stop, e, 0, change)
 }
 
-// rewrite implements Rewrite. If the trait set named only is not empty, rewrite skips the subtrees that have none of
-// its traits.
+// rewrite implements Rewrite. The parameter named only restricts the traversal: if it is nonzero, rewrite skips
+// every subtree that has none of those traits.
 func rewrite(stop Interrupter, e Expr, only traits, change func(Expr) (Expr, error)) (Expr, error) {
 	if e == nil || only != 0 && !hasTraits(e, only) {
 		return e, nil
@@ -201,7 +201,7 @@ func Fold(e Expr) (Expr, error) { return new(ConstantFolder).Fold(e) }
 // Subexpressions that exceed the budget are left for execution, which can be cancelled. The zero value is ready for
 // use.
 type ConstantFolder struct {
-	// Interrupt cancels folding, which then returns the error from Err. It may be nil.
+	// Interrupt cancels folding. Fold then returns the error from Interrupt.Err. Interrupt may be nil.
 	Interrupt Interrupter
 	// AllocatedBytes is the approximate memory of the constants that folding has created.
 	AllocatedBytes int64

@@ -85,8 +85,8 @@ func FormatWindowCall(c *WindowCall) string {
 
 // NewRangeFrameCheck builds the condition that tests whether a row is within one bound of a RANGE frame. The
 // condition reads three columns: the ORDER BY value of the tested row, the ORDER BY value of the current row, and
-// the offset. The parameters column and offset give the types of those inputs, and value gives the type in which the
-// bound is computed.
+// the offset. The first three arguments are, in order, the type of the ORDER BY column, the type of the offset, and
+// the type in which the bound is computed.
 //
 // The bound is the current row's value plus the offset, or minus the offset if subtract is true. The tested value
 // must be <= the bound if less is true, and >= the bound otherwise.

@@ -44,8 +44,8 @@ func number(s string) string {
 	return d.Text('f')
 }
 
-// write prints n and the accessors that follow it. The flag inside is true if n follows another node in a chain of
-// accessors. If the flag enclosed is true and n is an operator, the operation is printed in parentheses.
+// write prints n and the accessors that follow it. Pass true for the parameter inside if n follows another node in a
+// chain of accessors. Pass true for the parameter enclosed to put n in parentheses if it is an operator.
 func write(b *strings.Builder, n *Node, inside, enclosed bool) {
 	operand := func(x *Node) { write(b, x, false, x.Kind.precedence() <= n.Kind.precedence()) }
 	if op := n.Kind.Operator(); op != "" || n.Kind == LikeRegex {

@@ -20,8 +20,8 @@ type lexer struct {
 	src string
 	pos int
 	tok token
-	// prevEnd is the end offset of the previous token.
-	// tokens and digits are running totals, checked against maxTokens and maxDigits.
+	// tokens and digits count the tokens and the digits read so far. They are checked against maxTokens and
+	// maxDigits.
 	tokens, digits int
 }
 

@@ -35,8 +35,8 @@ type message struct {
 	text  string
 }
 
-// New returns a Handler that writes to next. For each distinct message, it passes on at most limit records per
-// interval. The parameter every is the length of the interval, and from is the lowest level that is rate-limited.
+// New returns a Handler that writes to next. For each distinct message, it passes on at most limit records in each
+// interval of the given duration. Records below the given level are not limited.
 func New(next slog.Handler, from slog.Level, limit int, every time.Duration) *Handler {
 	return &Handler{next, &rateLimiter{minLevel: from, maxRecords: limit, interval: every, root: next, seen: make(map[message]int)}}
 }

@@ -130,8 +130,8 @@ func (b *Budget) take(ctx context.Context, of Owner, holds, wants int64) error {
 	return b.wait(ctx, w)
 }
 
-// takeSpillable is like take, but does not wait. It succeeds only if no account is waiting, and if this account
-// could still grow by another third after the charge.
+// takeSpillable is like take, but does not wait. It succeeds only if no account is waiting, and if the limits would
+// still let this account grow by a third of its new size.
 func (b *Budget) takeSpillable(of Owner, holds, wants int64) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()

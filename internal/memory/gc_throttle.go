@@ -23,8 +23,9 @@ type gcThrottle struct {
 	collected chan struct{} // guarded by mu; closed when the running collection ends; nil if none is running
 }
 
-// await is called before bytes are allocated. If they would exceed the runtime's limit, it waits for one garbage
-// collection or until ctx is done.
+// await is called before an allocation of the given size. If the allocation would push the heap over the runtime's
+// limit, await waits for one garbage collection or until ctx is done. It checks the heap only once per
+// heapCheckBytes allocated.
 func (g *gcThrottle) await(ctx context.Context, bytes int64) {
 	if g.taken.Add(bytes) < heapCheckBytes {
 		return

@@ -43,8 +43,9 @@ func field(root fs.FS, file, label string) int64 {
 	return 0
 }
 
-// cgroupLimits returns the memory limits of the process's cgroup and all its ancestors. In a container, the cgroup
-// path may refer to the host and not exist. The root cgroup then has the container's limit.
+// cgroupLimits returns the memory limits of the process's cgroup and all its ancestors. Inside a container,
+// /proc/self/cgroup may name a path on the host, which does not exist in the container. In that case the container's
+// limit is found in the root cgroup.
 func cgroupLimits(root fs.FS) []int64 {
 	text, _ := fs.ReadFile(root, "proc/self/cgroup")
 	var limits []int64

@@ -58,11 +58,11 @@ func (e *EventBuffer) Add(ctx context.Context, event Event) error {
 // Savepoint marks a position that RollbackTo can return to.
 func (e *EventBuffer) Savepoint() { e.savepoints = append(e.savepoints, len(e.list)) }
 
-// Release discards all but the first left savepoints.
+// Release discards the newest savepoints. The argument is the number of savepoints to keep.
 func (e *EventBuffer) Release(left int) { e.savepoints = e.savepoints[:left] }
 
-// RollbackTo rolls back to a savepoint and discards the events that were added after it. left is the number of
-// savepoints that remain, and the last of those is the target.
+// RollbackTo rolls back to a savepoint, and discards the events and savepoints that were added after it. The
+// argument is the number of savepoints to keep, and the last of those is the target.
 func (e *EventBuffer) RollbackTo(left int) {
 	e.Release(left)
 	e.list = e.list[:e.savepoints[left-1]]
@@ -71,7 +71,8 @@ func (e *EventBuffer) RollbackTo(left int) {
 // Len returns the number of events.
 func (e *EventBuffer) Len() int { return len(e.list) }
 
-// Truncate discards all but the first n events. No savepoint may have been created since the buffer had n events.
+// Truncate discards all but the first n events. The caller must not have created a savepoint since the buffer had n
+// events.
 func (e *EventBuffer) Truncate(n int) { e.list = e.list[:min(n, len(e.list))] }
 
 // Take returns all events, omitting duplicate notifications, and empties the buffer.

@@ -31,8 +31,9 @@ func (u Units) Factor(unit, base string) (float64, bool) {
 	return f / b, ok && b > 0
 }
 
-// Parse parses a decimal number with an optional unit and converts it to the unit base, which is also the default
-// unit. ok is false if value is invalid. If the unit is unknown, hint lists the valid units.
+// Parse parses a decimal number with an optional unit, and converts it to the unit named by the parameter base. A
+// number without a unit is taken to be in that unit already. ok is false if value is invalid. If its unit is
+// unknown, hint lists the valid units.
 func (u Units) Parse(value, base string) (n float64, hint string, ok bool) {
 	v := strings.TrimSpace(value)
 	end := len(v)

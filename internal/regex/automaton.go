@@ -94,9 +94,9 @@ func (a *automaton) matchEnd(begin, minEnd, maxEnd int, first bool) int {
 	return found
 }
 
-// nextMatchEnd returns the next match end to try after the caller has rejected the end offset last, or -1 if there
-// is none. That is the end of the next longer match if the parameter first is true, and of the next shorter match
-// otherwise.
+// nextMatchEnd returns the next match end to try after the caller has rejected one, or -1 if there is none. The
+// parameter last is the rejected end offset. If the parameter first is true, the result is the end of the next
+// longer match. Otherwise it is the end of the next shorter match.
 func (a *automaton) nextMatchEnd(begin, last, maxEnd int, first bool) int {
 	switch {
 	case first && last < maxEnd:

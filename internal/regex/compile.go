@@ -70,9 +70,9 @@ type compiler struct {
 	size int // total number of instructions so far
 }
 
-// node compiles n. It also compiles n's children if they are needed to check back-references. If dissected is true,
-// the search will divide n's match among the children (see searcher.dissect), so they are also compiled if n
-// contains capture groups.
+// node compiles n. It also compiles n's children if the search will divide n's match among them (see
+// searcher.dissect). That is the case if n contains back-references, or if dissected is true and n contains capture
+// groups.
 func (c *compiler) node(n *syntaxNode, dissected bool) error {
 	if n.prog == nil {
 		var err error

@@ -6,8 +6,9 @@ import (
 	"strings"
 )
 
-// syntaxNode is a subexpression of a pattern. Its text is an equivalent pattern in the syntax of regexp/syntax. If
-// the node has back-references, text matches a superset.
+// syntaxNode is a subexpression of a pattern. Its text field is an equivalent pattern in the syntax of
+// regexp/syntax. That syntax has no back-references, so if the node contains any, text matches a superset of the
+// strings that the node matches.
 type syntaxNode struct {
 	kind     nodeKind
 	children []*syntaxNode
@@ -64,8 +65,8 @@ func (f nodeFlags) propagated() nodeFlags {
 	return f &^ preference
 }
 
-// with combines the flags of two adjacent nodes. The first node that has a greediness determines that of the
-// result.
+// with combines f with the flags of the node that follows. The result has f's greediness if f specifies one, and
+// otherwise that of the following node.
 func (f nodeFlags) with(next nodeFlags) nodeFlags {
 	prefer := f & preference
 	if prefer == 0 {
@@ -206,8 +207,8 @@ func (p *parser) repetition(n *syntaxNode, minCount, maxCount int, prefer nodeFl
 		flags: f, minRepeat: minCount, maxRepeat: maxCount})
 }
 
-// reference builds a back-reference. Its text is the referenced group's pattern without assertions, because they
-// need not hold at the reference.
+// reference builds the node for a back-reference. The node's text is the referenced group's pattern with its
+// assertions removed, because the assertions need not be true at the position of the back-reference.
 func (p *parser) reference(group int) (*syntaxNode, error) {
 	if group > len(p.groups) || p.groups[group-1] == nil || p.lookaroundDepth > 0 {
 		return nil, invalid("invalid backreference number")

@@ -170,8 +170,8 @@ func (p *parser) atom() (*syntaxNode, error) {
 	return p.plain(text)
 }
 
-// constraint builds a zero-width node from an anchor in Go syntax or from an assertion. It must not be followed by
-// a quantifier.
+// constraint builds a zero-width node from an anchor in Go syntax or from an assertion. It fails if a quantifier
+// comes next in the pattern.
 func (p *parser) constraint(text string, conditions ...assertion) (*syntaxNode, error) {
 	if p.skip(); p.atQuantifier() {
 		return nil, invalid("quantifier operand invalid")

@@ -17,7 +17,7 @@ type Regexp struct {
 	fold   bool
 	prefix string    // literal prefix of every match
 	idle   sync.Pool // reusable *searcher values with their cached DFA states
-	// idleBytes is roughly the largest DFA cache of any searcher in idle.
+	// idleBytes is roughly the size of the largest DFA cache among the searchers in the pool re.idle.
 	idleBytes atomic.Int64
 }
 

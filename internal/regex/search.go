@@ -97,8 +97,8 @@ func (m *searcher) match(from int) []int {
 				}
 			}
 		}
-		// All candidates failed on a back-reference. As in PostgreSQL, an empty match at the end of the input is
-		// then not tried.
+		// Every candidate match failed a back-reference check, so resume the search after them. As in PostgreSQL, do
+		// not resume at the very end of the input, even though an empty match might succeed there.
 		if from = last + 1; m.err != nil || from >= len(m.text) {
 			return nil
 		}

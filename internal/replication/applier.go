@@ -278,7 +278,8 @@ func (a *applier) executeSingleEntry(l *raft.Log, commands []AddressedCommand) (
 	return results, nil
 }
 
-// machineForEntry returns a state machine, and begins the log entry on it if it has not yet been begun.
+// machineForEntry returns the state machine with the given ID. On the first call for that state machine in log entry
+// l, it also calls Machine.begin.
 func (a *applier) machineForEntry(l *raft.Log, id object.StateMachineID) (*Machine, error) {
 	m, err := a.machine(id)
 	if err == nil && !m.touched {

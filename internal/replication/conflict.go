@@ -57,8 +57,9 @@ func (s *logStore) entryID(index uint64) (entryID, bool, error) {
 	return id, true, nil
 }
 
-// keyTerms is a key of Space.Meta. Its value is the term history, which outlives log truncation: for each earlier term
-// in which entries were applied, oldest first, the last applied index (8 bytes) and the term (8).
+// keyTerms is a key of Space.Meta. Its value is the term history, which outlives log truncation. The history has one
+// record for each earlier term in which entries were applied, oldest first. A record is the last index applied in
+// the term (8 bytes), followed by the term (8 bytes).
 var keyTerms = []byte("terms")
 
 const (
@@ -167,7 +168,8 @@ func (g *RaftGroup) checkHistory(member MemberID, term uint64) error {
 		g.histories.set(member, historyCheck{term: term, passed: true})
 		return nil
 	}
-	// A deposed leader may lack entries too. Only a leader that a majority still follows may report the member and stop it.
+	// A deposed leader can lack committed entries even though no data was lost. Confirm that a majority still
+	// follows this leader before reporting the conflict and stopping the member.
 	conflict := &ConflictError{Group: g.id, Index: committed.index, Leader: g.host.self}
 	ctx, cancel := context.WithTimeout(g.ctx, timeout)
 	defer cancel()

@@ -17,7 +17,8 @@ const (
 	paceFactor   = 8
 	// paceStuckTimeout is how long a follower may take to respond before another one replaces it in the quorum.
 	paceStuckTimeout = 50 * time.Millisecond
-	// A message with this many entries or bytes is never delayed, because the follower is lagging.
+	// A message with at least paceEntries entries or paceBytes bytes is never delayed, because its size shows that
+	// the follower is lagging.
 	paceEntries = entriesPerMessage / 2
 	paceBytes   = 256 << 10
 )
@@ -116,8 +117,9 @@ func (p *followerPacer) rank(node MemberID, voters []MemberID) int {
 	return speed*(len(voters)+1) + position
 }
 
-// shouldSendCommit reports whether the next entries for a follower should include the commit index. The follower
-// applies entries when it learns that they are committed, and applying several at once is cheaper.
+// shouldSendCommit reports whether the next message with entries for a follower should include the commit index. It
+// returns true at most once per minPaceDelay. The follower applies entries when it learns that they are committed,
+// so sending the index less often lets it apply several at once, which is cheaper.
 func (p *followerPacer) shouldSendCommit(to MemberID) bool {
 	now := p.clock.Now()
 	p.mu.Lock()

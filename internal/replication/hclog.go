@@ -8,8 +8,8 @@ import (
 	"github.com/hashicorp/go-hclog"
 )
 
-// raftLogger forwards Raft's log messages to slog, mostly at debug level. RaftGroup logs role changes itself, and
-// failures to reach a peer repeat on every attempt.
+// raftLogger forwards Raft's log messages to slog. It logs most of them at debug level, because they would be noise:
+// RaftGroup already logs role changes, and Raft reports an unreachable peer on every attempt.
 type raftLogger struct {
 	hclog.Logger // a no-op logger for the methods that Raft does not use
 	log          *slog.Logger

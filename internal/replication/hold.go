@@ -66,11 +66,12 @@ func (g *RaftGroup) Hold(ctx context.Context, limit time.Duration, fn func() err
 	}
 }
 
-// Release ends the hold. It returns true if the hold was in effect, and this replica was the only leader, for the
-// whole time from before RaftGroup.Hold ran its callback until this call.
+// Release ends the hold. It returns true if two conditions were met from before RaftGroup.Hold ran its callback
+// until this call: the hold was in effect, and this replica was the only leader.
 //
-// Without a valid leader lease, as with Timing.NoLease, confirming leadership takes a round of heartbeats. Writes
-// are not delayed by that round. Release returns false if ctx ends first. Repeated calls return the same result.
+// Without a valid leader lease, as with Timing.NoLease, Release confirms leadership with a round of heartbeats. The
+// hold ends before that round, so the round does not delay writes. Release returns false if ctx ends during the
+// round. Repeated calls return the same result.
 func (h *VisibilityHold) Release(ctx context.Context) bool {
 	h.once.Do(func() {
 		g := h.group

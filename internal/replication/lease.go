@@ -203,8 +203,8 @@ func (l *leaderLease) remaining() time.Duration {
 }
 
 // waitForQuorum waits until a quorum has acknowledged a message sent after the given time, which proves that there
-// was no other leader at that time. It calls ask to trigger heartbeats. It returns false if this replica no longer
-// leads the term.
+// was no other leader at that time. It triggers heartbeats by calling the callback ask. It returns false if this
+// replica is no longer the leader of the given term.
 func (l *leaderLease) waitForQuorum(ctx context.Context, term uint64, after time.Time, ask func()) (bool, error) {
 	for {
 		l.mu.Lock()

@@ -75,8 +75,8 @@ func (s *logStore) durableIndex() uint64 {
 	return s.durable
 }
 
-// waitDurable waits until an entry is on disk or has been removed from the log. The first caller waits for the sync
-// itself, which saves waking a helper goroutine.
+// waitDurable waits until an entry is on disk or has been removed from the log. If no goroutine is waiting for the
+// entry's sync yet, the caller claims and finishes the pending write, which avoids waking a helper goroutine.
 func (s *logStore) waitDurable(index uint64) error {
 	for {
 		s.mu.Lock()

@@ -43,8 +43,8 @@ type logStore struct {
 	fatal  func(error)
 	ready  atomic.Bool // the replica is running
 	onFull func()      // called when the log has grown enough for a snapshot
-	// canSyncAsync reports whether this replica is a leader with other voters. Its own sync of a command entry may
-	// then overlap with replication. See log_sync.go.
+	// canSyncAsync reports whether this replica is the leader of a Raft group that has other voters. If so, it may
+	// replicate a command entry while it is still syncing the entry to its own disk. See log_sync.go.
 	canSyncAsync func() bool
 
 	// configurations contains the indexes of the configuration entries that the log had when it was opened, in
@@ -71,7 +71,8 @@ type logStore struct {
 	synced    chan struct{}             // closed to wake waitDurable; nil if there is no waiter
 }
 
-// logRetention protects the entries from an index onward against truncation, up to a size limit.
+// logRetention prevents truncation of the entries from the given index onward. It is ignored once the log exceeds a
+// size limit.
 type logRetention struct{ from uint64 }
 
 var (
@@ -137,8 +138,8 @@ func logKey(index uint64) []byte {
 	return binary.BigEndian.AppendUint64(append(make([]byte, 0, 9), keyLog), index)
 }
 
-// failReplica stops the replica after an error on which Raft would panic. It returns only if the replica is not yet
-// running.
+// failReplica stops the replica after an error on which Raft would panic, and ends the calling goroutine with
+// runtime.Goexit. If the replica is not yet running, it returns the error instead.
 func (s *logStore) failReplica(what string, err error) error {
 	err = fmt.Errorf("%s: %w", what, err)
 	if !s.ready.Load() {
@@ -297,8 +298,8 @@ func (s *logStore) StoreLogs(logs []*raft.Log) error {
 	return nil
 }
 
-// recordStored updates the in-memory state after a write. early is the write's batch if its sync is still pending,
-// and nil otherwise.
+// recordStored updates the in-memory state after entries have been written. If the write's sync is still pending,
+// the last argument is the write's batch. Otherwise it is nil.
 func (s *logStore) recordStored(logs []*raft.Log, sizes []uint32, early *storage.Batch) {
 	s.mu.Lock()
 	if s.last == 0 {
@@ -345,8 +346,8 @@ func (s *logStore) snapshotTaken(index uint64) {
 	}
 }
 
-// retainFrom keeps the entries from the given index onward for a follower that is receiving a state transfer, until
-// release is called.
+// retainFrom prevents truncation of the entries from the given index onward, until the returned function is called.
+// A follower that is receiving a state transfer needs those entries afterwards.
 func (s *logStore) retainFrom(from uint64) (release func()) {
 	h := &logRetention{from: from}
 	s.mu.Lock()

@@ -23,7 +23,8 @@ type proposal struct {
 	checksum byte // if not zero, there is no command, and this is the kind of checksum entry
 	done     chan proposalResult
 
-	// These fields are guarded by the queue's mutex. Once a proposal is taken, it may be executed.
+	// These fields are guarded by the queue's mutex. Once a proposal has been taken from the queue for a log entry,
+	// it may be executed and can no longer be abandoned.
 	taken     bool
 	abandoned bool
 }
@@ -210,7 +211,8 @@ func (g *RaftGroup) enqueueOne(c AddressedCommand, cost time.Duration, checksum 
 	return g.enqueue(p)
 }
 
-// byteCost is the estimated CPU time to execute one byte of a command. It is used if the proposer provides no cost.
+// byteCost is the estimated CPU time to execute one byte of a command. Propose derives a command's cost from it,
+// whereas the callers of Enqueue supply their own estimate.
 const byteCost = 40 * time.Nanosecond
 
 // enqueue adds a new proposal to the queue. After an error the proposal is not queued, and has been freed.
@@ -242,8 +244,8 @@ func (g *RaftGroup) enqueue(p *proposal) (Proposal, error) {
 	return Proposal{p, g}, nil
 }
 
-// Result waits for the proposal's result. The errors are those of Machine.Propose. Result may be called again only
-// after ErrUndecided, because the proposal is otherwise recycled.
+// Result waits for the proposal's result. The errors are those of Machine.Propose. The caller may call Result again
+// only if it returned ErrUndecided. After any other outcome, the proposal may have been recycled.
 func (r Proposal) Result(ctx context.Context) (any, error) {
 	p, g := r.p, r.g
 	select {

@@ -155,7 +155,7 @@ func (s attemptSlot) begin(entry uint64) error {
 // end records that the entry finished without a crash.
 func (s attemptSlot) end() { s.set(slotExecuting, 0) }
 
-// setApplied records the applied index, so that the next process knows that this entry is committed.
+// setApplied records the applied index. After a restart, the record shows that this entry was committed.
 func (s attemptSlot) setApplied(entry uint64) {
 	s.set(slotApplied, entry)
 	s.set(slotAppliedCheck, ^entry)

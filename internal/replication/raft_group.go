@@ -52,7 +52,8 @@ type RaftGroup struct {
 	heartbeats heartbeatTrigger
 	checksums  checksumJobs
 	histories  historyChecks
-	// committedAtStart is the newest entry that the previous process had applied. The state may lack it after a crash.
+	// committedAtStart is the newest entry that this replica had applied before the process restarted. It is known
+	// to be committed, although a crash may have lost its effects on the state.
 	committedAtStart entryID
 
 	role    atomic.Pointer[Role]

@@ -45,8 +45,9 @@ func (r *readAheadCache) invalidate() {
 }
 
 // readAhead reads the entry at index into l and prefetches the following entries. If it returns false, the caller
-// must read the entry directly. cuts is the value that s.ahead.invalidations had when the caller checked that the
-// entry exists. If that counter has changed, the entries may be outdated, and readAhead returns false.
+// must read the entry directly. The parameter cuts is the value that s.ahead.invalidations had when the caller
+// checked that the entry exists. If that counter has changed since, the entries may be outdated, and readAhead
+// returns false.
 func (s *logStore) readAhead(index, cuts uint64, l *raft.Log) bool {
 	it, err := s.space.NewIterator(logKey(index), []byte{keyLog + 1})
 	if err != nil {

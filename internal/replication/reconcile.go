@@ -184,8 +184,8 @@ func (s *logStore) raiseTerm(term uint64) error {
 	return s.SetUint64(keyCurrentTerm, max(term, last.term, stored))
 }
 
-// recordState durably records a snapshot at the applied index. If the Raft group's configuration has been lost,
-// s.node becomes the only member. In that case recordState fails if s.node is empty.
+// recordState durably records a snapshot at the applied index. If the Raft group's configuration has been lost, it
+// makes s.node the only member, or fails if s.node is empty.
 func (s *snapshotStore) recordState(applied, term uint64) error {
 	record, err := s.recordAt(applied, term)
 	if err != nil {

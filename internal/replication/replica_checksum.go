@@ -34,7 +34,8 @@ type checksumJobs struct {
 
 	mu   sync.Mutex // guards the fields below
 	list []*checksumJob
-	// cancelBackground cancels the newest background checksum. A replica that replays its log would otherwise run many at once.
+	// cancelBackground cancels the newest background checksum. Starting a background checksum cancels the previous
+	// one, because a replica that replays its log would otherwise run many at once.
 	cancelBackground context.CancelFunc
 }
 

@@ -11,9 +11,9 @@ import (
 )
 
 const (
-	// A log entry is reported as slow if it uses slowCPUTime of CPU time, because it blocks its Raft group for that
-	// long. If CPU time was not measured, the threshold is slowWallTime of elapsed time, which also includes time
-	// spent waiting for a CPU.
+	// A log entry is reported as slow if it uses at least slowCPUTime of CPU time, because it blocks its Raft group
+	// for that long. If its CPU time was not measured, it is reported if its elapsed time reaches slowWallTime. That
+	// threshold is higher because elapsed time includes time spent waiting for a CPU.
 	slowCPUTime  = 20 * time.Millisecond
 	slowWallTime = 100 * time.Millisecond
 	// slowLogInterval is the minimum time between two warnings.

@@ -31,9 +31,9 @@ type snapshotStore struct {
 	number  int
 }
 
-// snapshotRecord is the metadata of a snapshot. Raft's Index may belong to an entry that state machines never see,
-// such as a barrier. State is the corresponding applied index. All entries between the two are invisible to state
-// machines.
+// snapshotRecord is the metadata of a snapshot. Index is the snapshot's position in Raft's log, and State is the
+// applied index of the state machines at that position. The two differ if the entries after State, up to Index, are
+// never passed to state machines. A barrier is one such entry.
 type snapshotRecord struct {
 	raft.SnapshotMeta
 	State uint64

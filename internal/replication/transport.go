@@ -21,8 +21,8 @@ import (
 const (
 	// maxAppendBytes limits the size of an AppendEntries message. The first entry is always included.
 	maxAppendBytes = 4 << 20
-	// appendTimeoutFactor is the timeout of a message with entries, in heartbeat timeouts. It allows for a follower
-	// with a slow disk.
+	// appendTimeoutFactor times the heartbeat timeout is the timeout of a message with entries. The longer timeout
+	// allows for a follower with a slow disk.
 	appendTimeoutFactor = 5
 	// initialAppendBackoff is the first delay before a message to an unreachable node is retried. The delay doubles
 	// up to half a heartbeat timeout.
@@ -359,10 +359,12 @@ func (t *transport) handleAppend(ctx context.Context, from MemberID, b []byte) (
 // candidateHeader returns the header with which a vote request is passed to Raft. The header carries the ID of a
 // known voter in place of the candidate's own ID.
 //
-// Raft considers only candidates that it knows as voters. A replica that has not yet learned of a new member's
-// promotion would reject that member. This would block the election if those two replicas are the only possible
-// majority and only the new member can win. Substituting the ID is safe because Raft's term and log checks still
-// decide the vote, and those checks reject removed members.
+// Raft votes only for candidates that it knows as voters. Without the substitution, a replica that has not yet
+// learned of a new member's promotion would reject that member. No leader could then be elected if the replica and
+// the new member are the only possible majority and only the new member can win.
+//
+// Substituting the ID is safe because Raft's term and log checks still decide the vote, and those checks reject
+// removed members.
 func (t *transport) candidateHeader(from MemberID) raft.RPCHeader {
 	h := rpcHeader(from)
 	if r := t.raft.Load(); r != nil {
@@ -469,9 +471,9 @@ func (t *transport) handleTimeoutNow(ctx context.Context, from MemberID, b []byt
 	return nil, err
 }
 
-// maxTermJump and maxIndexJump limit how far ahead a peer may claim to be. A correct peer never comes close to
-// them. The limits matter because a replica keeps the highest term that it has seen forever, and no leader can be
-// elected after the largest possible term.
+// maxTermJump and maxIndexJump limit how far a peer's term and log index may be ahead of this replica's. A correct
+// peer never comes close to the limits. Without them, one bad message could disable the Raft group for good: a
+// replica never lowers its term, and no election can follow the largest possible term.
 const (
 	maxTermJump  = 1 << 32
 	maxIndexJump = 1 << 48

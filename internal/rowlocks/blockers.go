@@ -95,7 +95,8 @@ func (l *objectLock) holders(r *Request, each func(blocker) bool) bool {
 }
 
 // earlierWaiters calls the callback for every conflicting request that was queued before r. It skips requests that
-// are yielding, that wait for r's own transaction, or that wait for a Drain to end.
+// let later ones pass (see SetYielding), requests that wait for a lock held by r's own transaction, and requests
+// that wait for a Drain to end.
 func (t *Table) earlierWaiters(r *Request, each func(blocker) bool) {
 	ask := func(w *Request) (going bool) {
 		return w.yielding || !conflict(r.by, r.Mode, w.by, w.Mode) || t.blockedByDrain(w) || t.waitsFor(w, r.by) || each(blocker{waiting: w})

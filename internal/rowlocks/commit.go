@@ -29,8 +29,10 @@ func (t *Table) EndCommit(r *Request) {
 }
 
 // Abandon releases the locks of a transaction whose session appears to be gone. If the transaction may still commit,
-// Abandon keeps the locks and returns false. If the transaction has called BeginCommit or was restored by Inherit,
-// the callback undecided tells whether it may still commit. The callback must not use the lock table.
+// Abandon keeps the locks and returns false.
+//
+// Between BeginCommit and EndCommit, the locks are always kept. After EndCommit, or if Inherit restored the locks,
+// they are kept if the undecided callback returns true. The callback must not use the lock table.
 func (t *Table) Abandon(id object.TransactionID, undecided func() bool) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()

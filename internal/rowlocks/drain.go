@@ -47,9 +47,10 @@ func (t *Table) noteDrained() {
 // blockedByDrain reports whether r must wait until the current Drain ends.
 func (t *Table) blockedByDrain(r *Request) bool { return t.draining && r.by != nil && !r.by.holds() }
 
-// Seize grants a command's request immediately, whether it is new or already waiting. Transactions lose their
-// conflicting locks on the objects, and their lock grants become invalid. A committing transaction also loses its
-// lock grant, but keeps its locks, because its commit may already depend on them.
+// Seize grants a command's request immediately, whether the request is new or already waiting. Other transactions,
+// except r.Exempt, lose their conflicting locks on the requested objects, and their lock grants become invalid. A
+// committing transaction keeps its locks, because its commit may already depend on them, but its lock grant becomes
+// invalid too.
 func (t *Table) Seize(r *Request) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -31,8 +31,9 @@ func (t *Table) SkipSlow(r *Request) {
 	t.skip(r, func(o *lockOwner) bool { return o.slow })
 }
 
-// skip removes from r the objects and ranges on which some owner o holds a conflicting lock and counts(o) is true.
-// The callback is called for every conflicting holder, even after it has returned true.
+// skip removes from r the objects and ranges on which a transaction holds a conflicting lock, but only if the counts
+// callback returns true for that transaction. The callback is called for every conflicting holder, even after it has
+// returned true for an earlier one.
 func (t *Table) skip(r *Request, counts func(*lockOwner) bool) {
 	held := func(id object.ID) (held bool) {
 		t.holders(&Request{Mode: r.Mode, IDs: []object.ID{id}}, func(b blocker) bool {

@@ -54,7 +54,8 @@ type Client interface {
 	ParameterStatus(name, value string)
 }
 
-// Meter is an optional interface of the datum.WorkMeter in Session.Format.
+// Meter extends datum.WorkMeter with a context. The work meter in the result of Session.Format may implement it, but
+// need not.
 type Meter interface {
 	datum.WorkMeter
 	// Context returns a context that is done when writing the statement's rows should stop. It returns nil before

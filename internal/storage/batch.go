@@ -154,8 +154,8 @@ func (b *Batch) Get(dst, key []byte) (value []byte, found bool, err error) {
 	return b.read(dst, key, b.space.store.getStored)
 }
 
-// read looks for a key in the batch and then in the write buffer. If neither has the key, it reads it from Pebble
-// through the callback named stored.
+// read looks for a key in the batch and then in the write buffer. If neither has the key, read calls its function
+// argument, stored, to fetch the key from Pebble.
 func (b *Batch) read(dst, key []byte, stored func(dst, key []byte, moves uint64) ([]byte, bool, error)) (value []byte, found bool, err error) {
 	if err := b.readable(); err != nil {
 		return dst, false, err

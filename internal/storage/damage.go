@@ -115,8 +115,9 @@ func (in *inspection) checkWALs(names []string, oldestLive uint64) error {
 		}
 	}
 	for _, number := range slices.Sorted(maps.Keys(live)) {
-		// A state store writes megabytes between two syncs, and after a power failure any subset of them may be on
-		// disk. Valid records after a gap are therefore no sign of damage, and the Raft log still has their content.
+		// Valid records after an invalid one count as damage only in a log store. A state store writes megabytes
+		// between two syncs, and a power failure may preserve any subset of those writes, which leaves gaps.
+		// Discarding the records after a gap is safe, because the Raft log still has their content.
 		end, err := in.checkFile(live[number], uint32(number), in.opts.ForLog, nil)
 		in.intact[live[number]] = end
 		if err != nil {
@@ -182,7 +183,8 @@ type tableFileReader struct {
 	path string
 }
 
-// minCheckedRead is larger than a table's footer, which is the only part that is not read as a block.
+// minCheckedRead is the size of the smallest read whose checksum tableFileReader verifies. It is chosen to exclude
+// reads of a table file's footer, which is the only part of the file that is not read as a block.
 const minCheckedRead = 512
 
 // ReadAt reads a block, which ends with its checksum.

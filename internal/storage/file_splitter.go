@@ -9,13 +9,17 @@ import (
 )
 
 // fileSplitter chooses the keys at which Pebble splits table files. New objects are often appended to several SQL
-// tables and parts at once. A file that contained the ends of two of them would overlap all data in between, and
-// every compaction of the file would rewrite that data. This accounted for half the cost of inserts in key order.
+// tables, in several parts of a space, at once. If one file held the newest keys of two SQL tables, it would overlap
+// all data between them, and every compaction of the file would rewrite that data. This accounted for half the cost
+// of inserts in key order.
 //
-// Files are split between regions. A region consists of the keys of one part that share their first five bytes,
-// which are a key kind and typically a table ID. Shorter keys of one kind form one region. Each flush creates a
-// file for each modified region, and each file is compacted separately. If too many regions are active, files are
-// therefore split only between key kinds, and fine splitting is retried periodically.
+// Files are normally split between regions, which is called fine splitting. A region consists of the keys of one
+// part that share their first five bytes: a key kind and typically a table ID. Shorter keys of one kind form one
+// region.
+//
+// Fine splitting has a cost: each flush creates a file for each modified region, and each file is compacted
+// separately. If too many regions are active, the splitter therefore switches to coarse mode, in which it splits
+// only between key kinds. It retries fine splitting periodically.
 type fileSplitter struct {
 	maxRegions int // limit on active regions for fine splitting
 

@@ -34,7 +34,7 @@ func (g *guardFS) check(what, name string, err error) error {
 	return err
 }
 
-// calledFrom reports whether a method of that name is among the callers.
+// calledFrom reports whether a method with the given name is on the current goroutine's call stack.
 func calledFrom(method string) bool {
 	var pcs [64]uintptr
 	frames := runtime.CallersFrames(pcs[:runtime.Callers(2, pcs[:])])
@@ -149,8 +149,9 @@ func (f *guardFile) synced(err error) error {
 // Sync syncs the file and records its sync point.
 func (f *guardFile) Sync() error { return f.synced(f.File.Sync()) }
 
-// SyncData yields to runnable goroutines and then syncs. A thread that blocks on the disk keeps its Go scheduler P
-// for milliseconds. The goroutines queued on that P would wait as well, unless another P became idle.
+// SyncData yields to runnable goroutines and then syncs. It yields first because a thread that blocks on the disk
+// keeps its processor (a P in Go's scheduler) for milliseconds. The goroutines queued on that processor would have
+// to wait too, unless an idle processor took them over.
 func (f *guardFile) SyncData() error {
 	runtime.Gosched()
 	return f.synced(f.File.SyncData())

@@ -15,9 +15,10 @@ import (
 // is ready to use. Only the goroutine that writes to the space may use it.
 //
 // Readers see ingested keys like any others, but crash recovery is weaker. Normally a crash preserves all commits up
-// to some point and nothing after it. With an Ingestion, ingested keys from later commits may survive too. If any
-// do, the first commit that used the Ingestion has survived as well. From that commit on, the caller must not write
-// a key by other means if it will ingest that key later.
+// to some point and nothing after it. With an Ingestion, keys that were ingested after that point may survive too.
+// The first commit that used the Ingestion is guaranteed to survive if any ingested key does.
+//
+// From that first commit on, the caller must not make an ordinary write to a key that it will ingest later.
 type Ingestion struct {
 	last  []byte // the greatest key so far
 	begun bool   // the first commit has reached Pebble
@@ -137,7 +138,7 @@ func (o *Options) ingestedFileBytes() (minBytes, maxBytes int) {
 	return o.writeBufferBytes() / maxIngestedFiles, o.MemTableBytes / 2
 }
 
-// addRuns takes ownership of a batch's runs. The caller holds mu.
+// addRuns adds a batch's sorted runs to the write buffer, which then owns them. The caller holds mu.
 func (c *bufferedContent) addRuns(runs []*sortedRun) {
 	for _, r := range runs {
 		first, last := r.bounds()

@@ -23,7 +23,8 @@ type Options struct {
 	// MemTableBytes is the size of one memtable. Default: 16 MiB.
 	MemTableBytes int
 	// MemTables limits the number of memtables that wait to be flushed. Writes stall at the limit. Memory for two
-	// memtables is reserved in addition to the block cache, and any others displace cached blocks. Default: 4.
+	// memtables is reserved in addition to the block cache. Further memtables take their memory from the block
+	// cache. Default: 4.
 	MemTables int
 	// MaxOpenFiles limits the number of open files. Default: 1000.
 	MaxOpenFiles int

@@ -77,7 +77,7 @@ type recordScan struct {
 	closed bool
 	// partial is true if a recognizable part of another record directly follows the valid records.
 	partial bool
-	// validAfter is true if a valid record begins after that offset.
+	// validAfter is true if another valid record begins somewhere after the invalid data at offset end.
 	validAfter bool
 }
 

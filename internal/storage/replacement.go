@@ -104,7 +104,7 @@ func (r *Replacement) Finish() error {
 	return r.space.dropOtherGenerations()
 }
 
-// Abort drops the new content, unless it was finished.
+// Abort discards the new content. It does nothing if the Replacement has already been finished or aborted.
 func (r *Replacement) Abort() {
 	if r.done {
 		return

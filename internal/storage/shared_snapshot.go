@@ -14,8 +14,8 @@ type sharedSnapshot struct {
 	idle  atomic.Pointer[meteredCursor]
 }
 
-// Snapshots takes a snapshot of each space. Spaces that are parts of the same whole as spaces[0] are captured at
-// the same instant.
+// Snapshots takes a snapshot of each space. The spaces that belong to the same Raft group as spaces[0] share one
+// Pebble snapshot, so they are captured at the same instant.
 func Snapshots(spaces []*Space) ([]*Snapshot, error) {
 	out := make([]*Snapshot, len(spaces))
 	for i, sp := range spaces {
@@ -82,8 +82,8 @@ func (h *sharedSnapshot) release() error {
 	return err
 }
 
-// ReleaseIdleIterator closes the snapshot's cached iterator, which speeds up the next read but pins memory. Call it
-// if the snapshot will not be read for a while.
+// ReleaseIdleIterator closes the snapshot's cached iterator. A cached iterator speeds up the next read but pins
+// memory, so call ReleaseIdleIterator if the snapshot will not be read for a while.
 func (s *Snapshot) ReleaseIdleIterator() {
 	if s.shared != nil {
 		_ = s.shared.closeIdleIterator() // its reads have already succeeded

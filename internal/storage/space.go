@@ -153,8 +153,8 @@ func (s *Store) RaftGroups() ([]object.RaftGroupID, error) {
 // Group returns the ID of the Raft group that owns the space.
 func (sp *Space) Group() object.RaftGroupID { return sp.group }
 
-// Part returns a subspace with its own keys. In the whole space, those keys are prefixed with the part number. A
-// caller that uses parts must not write to the whole space directly.
+// Part returns a subspace with its own keys. Seen through the parent space, those keys are prefixed with the part
+// number. A caller that uses parts must not write to the parent space directly.
 func (sp *Space) Part(number uint32) *Space {
 	return &Space{store: sp.store, group: sp.group, current: sp.current, part: binary.AppendUvarint(nil, uint64(number))}
 }

@@ -275,11 +275,12 @@ func (s *Store) enter() error {
 
 func (s *Store) leave() { s.closeMu.RUnlock() }
 
-// Close waits for running operations and for open iterators, snapshots and batches. It then drains the write
-// buffers and closes Pebble, without flushing the memtables. If handles stay open for longer than closeTimeout, it
-// returns an error and leaves the database open.
+// Close waits for running operations and for open iterators, snapshots and batches. It then drains the write buffers
+// and closes Pebble, without flushing the memtables. If an iterator, snapshot or batch is still open after
+// closeTimeout, Close returns an error and leaves the database open.
 //
-// Close is idempotent. If the store has failed, or fails during Close, it is left as it is.
+// Close is idempotent. If the store has failed, or fails during Close, Close returns that error without waiting for
+// the database to be closed.
 func (s *Store) Close() error {
 	if err := s.Err(); err != nil {
 		return err // operations may be stuck in the failed store

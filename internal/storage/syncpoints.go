@@ -113,8 +113,8 @@ func (p *syncPoints) set(name string, offset int64) {
 	}
 }
 
-// remove forgets a file that Pebble no longer needs. The entry may stay on disk for a while, because inspect
-// ignores the entries of obsolete files.
+// remove deletes the sync point of a file that Pebble no longer needs. The change reaches the disk only with the
+// next write of the sync points. That is harmless, because inspect ignores the sync points of obsolete files.
 func (p *syncPoints) remove(name string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -72,9 +72,9 @@ func newBufferedContent(p *generationPrefix) *bufferedContent {
 
 // lookup appends the value of key to dst. The caller must have called s.enter.
 //
-// If the key is not buffered, lookup reads it from Pebble by calling the stored callback with the current
-// drainCount. As long as that count is unchanged, one view of Pebble contains every earlier commit that is not in
-// the buffer.
+// If the key is not buffered, lookup reads it from Pebble by calling its function argument, stored, with the current
+// drainCount. That function may reuse a view of Pebble for as long as the count is unchanged, because the view then
+// still contains every earlier commit that is not in the buffer.
 func (c *bufferedContent) lookup(s *Store, dst, key []byte, stored func(dst, key []byte, moves uint64) ([]byte, bool, error)) (value []byte, found bool, err error) {
 	hash, ingested := hashOf(key), false
 	c.mu.RLock()

@@ -55,11 +55,11 @@ func RunDetached[T any](stop Stopper, step func() (T, error)) (T, error) {
 	}
 }
 
-// Compile returns compile(source), for a function whose running time may be superlinear in the length of source. To
-// make the call cancellable, it uses RunDetached on a copy of source.
+// Compile returns compile(source) and makes that call cancellable, by using RunDetached on a copy of source. It is
+// meant for compile functions whose running time may be superlinear in the length of source.
 //
-// It calls the function directly in two cases: if source is short, and if source has LargeBytes or more. The
-// function must reject such a large source immediately.
+// The compile function is called directly, and cannot be cancelled, if source is short or if it has LargeBytes or
+// more. The function must therefore reject a source of LargeBytes or more immediately.
 func Compile[T any](stop Stopper, source string, compile func(string) (T, error)) (T, error) {
 	const short = 128
 	if len(source) < short || len(source) >= LargeBytes {

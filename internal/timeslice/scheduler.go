@@ -44,8 +44,9 @@ type TimeSlice struct {
 // Next must be called by a computation several times per time slice. If the slice has ended, Next waits for another
 // one, in first-come, first-served order.
 //
-// Next returns the error of the check function that was passed to New. The error is sticky, because a caller that
-// could not propagate it immediately has continued with an invalid result.
+// Next returns the error of the check function that was passed to New, and every later call with the same slice
+// returns that error again. Some callers cannot propagate an error and continue with an invalid result, so a later
+// call must still be able to fail the computation.
 func (t *Scheduler) Next(slice *TimeSlice) error {
 	if t == nil || slice.err != nil {
 		return slice.err

@@ -86,8 +86,9 @@ func NewRecorder(cfg Config) (*Recorder, error) {
 	return r, nil
 }
 
-// Record records a command with n accesses, which it obtains by calling touch. It never blocks: if the writer
-// cannot keep up, the command is dropped and counted. touch is not called after Record returns.
+// Record records a command with n accesses. It obtains access i by calling touch(i), and does not call that function
+// after it has returned. Record never blocks: if the writer cannot keep up, the command is dropped and counted in
+// Dropped.
 func (r *Recorder) Record(n int, touch func(i int) Access) {
 	if n == 0 {
 		return

@@ -196,8 +196,9 @@ func (s *cacheShard) remove(at uint32) {
 	s.index[at] = 0
 }
 
-// Forget removes the cached location of an id that had no directory entry when the oracle's logical clock had the
-// given value. A cached location with a newer version is kept.
+// Forget removes the cached location of an id, after the oracle has reported that the id had no directory entry at
+// the logical time clock. If the cached location's version is greater than clock, the location is newer than that
+// report and is kept.
 func (l *Cache) Forget(id object.ID, clock object.LocationVersion) {
 	s, hash := l.shard(id)
 	s.mu.Lock()

@@ -122,8 +122,9 @@ func (t *applyContext) firstLocation(c *AssignLocations, item *catalog.LocationA
 	return r.Location
 }
 
-// inheritHistory copies the placement history of the object's previous id to its new directory entry. If the
-// previous id was pinned, the new entry also keeps its partition.
+// inheritHistory copies the placement history of the object's previous id to its new directory entry r. If the
+// previous id was pinned, r also gets that id's partition instead of the requested one, provided that the placement
+// rules allow it.
 func (t *applyContext) inheritHistory(item *catalog.LocationAssignment, r *directoryEntry) {
 	was := t.directory.entry(item.PreviousID)
 	if !was.hasPlacement {

@@ -312,8 +312,9 @@ func (s *state) newParents(d *catalog.Table) (refs []catalog.TableRef) {
 	return refs
 }
 
-// checkFencedBytes rejects a request that drops, truncates, claims or references more descriptor bytes than one log
-// entry can write quickly.
+// checkFencedBytes limits the total descriptor size of the tables that a request drops, truncates, claims or
+// references in new foreign keys, so that one log entry can write the descriptors quickly. It rejects a request that
+// exceeds the limit, unless only one table is affected.
 func (s *state) checkFencedBytes(r *SchemaRequest) *pgerror.Error {
 	var refs []catalog.TableRef
 	limit := maxFencedBytes

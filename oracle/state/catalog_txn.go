@@ -23,7 +23,8 @@ type catalogTxnRecord struct {
 	Number uint64               `json:"number"` // identifies the record's storage keys
 	// Role is the role that runs the transaction, or 0 if unknown.
 	Role object.RoleID `json:"role,omitempty"`
-	// Held references the tables that the transaction holds exclusively.
+	// Held lists the tables that the transaction holds exclusively. Each element is a reference with only the
+	// table's id and version (see tableReferences).
 	Held []*catalog.Table `json:"held,omitempty"`
 	// Names are the names reserved for new tables, definitions and schemas. In the name of a schema, the Schema
 	// field holds catalog.Schema.Database.
@@ -175,7 +176,8 @@ func (s *state) isClaimedOID(id object.OID) bool {
 	return found || at > 0 && id < s.claimedOIDs[at-1].End
 }
 
-// reserved reports whether a catalog transaction other than by has reserved name.
+// reserved reports whether a catalog transaction has reserved name. A reservation by the given transaction itself
+// does not count.
 func (s *state) reserved(name catalog.QualifiedName, by object.TransactionID) bool {
 	return !s.reservedFor(name, by).IsZero()
 }

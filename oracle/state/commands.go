@@ -243,8 +243,8 @@ type prepareCatalogTxn struct {
 }
 
 // FinalizeCatalogTxn is the log command that commits or aborts a catalog transaction. CreatedTables lists the
-// transaction's new tables, which partitions may have seen. Orphaned means that the transaction's node is gone, so
-// that this list is not available.
+// transaction's new tables, which partitions may have seen. Orphaned means that the transaction's node is gone and
+// could not supply CreatedTables.
 type FinalizeCatalogTxn struct {
 	Txn           object.TransactionID `json:"draft"`
 	Commit        bool                 `json:"commit,omitempty"`

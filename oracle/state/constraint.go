@@ -79,8 +79,8 @@ func (t *applyContext) checkConstraints(d *catalog.Table) (err *pgerror.Error, b
 	return nil, false
 }
 
-// takenIndexNames maps the name of each new index of table to true if another table in the same schema already has
-// an index with that name.
+// takenIndexNames reports, for the name of each new index of the given table, whether another table in the same
+// schema already has an index with that name.
 func (t *applyContext) takenIndexNames(table *catalog.Table) map[string]bool {
 	taken := make(map[string]bool)
 	for i := range table.Indexes {

@@ -131,8 +131,9 @@ func (t *applyContext) setDefinition(d *catalog.Definition) {
 	t.catalogChanged = true
 }
 
-// ensureSequenceState assigns a state OID to a sequence that has none, and removes the sequence's previous state if
-// it was replaced.
+// ensureSequenceState allocates d.Sequence.State, the OID under which the sequence's position is stored, if it is
+// not set yet. If the sequence previously had a different state OID, ensureSequenceState removes the old state and
+// invalidates the blocks that nodes reserved from it.
 func (t *applyContext) ensureSequenceState(d *catalog.Definition) {
 	if d.Sequence.State == 0 {
 		s := *d.Sequence

@@ -62,8 +62,9 @@ func (t *applyContext) beginMoves(c *BeginMoves) []BeginMoveResult {
 }
 
 // batchBounds returns a function that computes the maximum number of ids per batch for a table id or placement group
-// id. For placement groups, the limit is divided by the number of tables that share them. To move one group, the
-// partition scans each of those tables, and the whole batch must fit in one log entry.
+// id. For a table id, the maximum is MaxBatchObjects. For a placement group id, it is MaxBatchObjects divided by the
+// number of tables that share the groups. The reason is that the partition scans each of those tables for every
+// group that it moves, and the whole batch must fit in one log entry.
 func (t *applyContext) batchBounds() func(object.TableID) int {
 	var members map[object.TableID]int // tables per placement group id; built on first use
 	return func(id object.TableID) int {
@@ -89,10 +90,12 @@ func reasonAt(reasons []string, n int) []string {
 }
 
 // canBeginAll reports whether all moves of a request can start: no id is busy and there is capacity for at least one
-// more batch. If they cannot, answers holds the result for each id.
+// more batch. If the moves cannot start, answers holds the result for each id. As a side effect, a request to move
+// an id back to its source cancels that id's in-flight move.
 //
-// A request that needs several batches may thus exceed the batch limit. The excess is bounded by the size of the
-// request, and the request does not have to wait until many batch slots are free at once.
+// Only one free batch slot is required, so a request that needs several batches may exceed the batch limit. This
+// saves the request from waiting until many slots are free at once, and the excess is bounded by the size of the
+// request.
 func (t *applyContext) canBeginAll(c *BeginMoves, answers []BeginMoveResult) bool {
 	hasCapacity := t.hasBatchCapacity()
 	waits := false
@@ -318,8 +321,9 @@ func (t *applyContext) finish(c *FinishBatch) {
 	t.saveBatch(b)
 }
 
-// addToFollowUp adds an id to next, a follow-up batch of before, and returns next. It creates the batch if next is
-// nil.
+// addToFollowUp adds an id to a batch that continues the work of a finished batch. The before argument is the
+// finished batch. The next argument is the follow-up batch, or nil if it must be created. addToFollowUp returns the
+// follow-up batch.
 func (t *applyContext) addToFollowUp(next, before *MoveBatch, id object.ID, from, to object.PartitionID, s GroupMoveStep, reason ...string) *MoveBatch {
 	if next == nil {
 		next = t.makeBatch(batchSource{from, before.Table}, to)

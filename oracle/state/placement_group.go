@@ -28,8 +28,8 @@ func (t *applyContext) invalidateGroups(d *catalog.Table) {
 	t.groupsStale = t.groupsStale || d.Grouped()
 }
 
-// deriveGroups rebuilds placementGroups if it is stale, which requires exclusive access to the state. Between
-// commands the map is never stale, so readers may call it.
+// deriveGroups rebuilds placementGroups if the map is stale. Rebuilding requires exclusive access to the state.
+// Readers may nevertheless call deriveGroups, because they run between commands, when the map is never stale.
 func (s *state) deriveGroups() {
 	if s.groupsStale {
 		s.placementGroups, s.groupsStale = catalog.GroupsOf(s.tables), false
@@ -39,9 +39,10 @@ func (s *state) deriveGroups() {
 // joinGroup gives the new table d the placement group id of the tables in its schema that use the same group name.
 // If there are no such tables, it sets the id to 0 and the caller allocates a new one.
 //
-// On entry, d holds the placement group id for which the planner checked privileges. If the name now refers to a
-// different id, that check no longer applies. The table then joins only if all tables with that id have the same
-// owner as d. Otherwise joinGroup fails with 40001, and the statement is planned again.
+// When joinGroup is called, d holds the placement group id for which the planner checked privileges. If the group
+// name now refers to a different id, that check no longer applies. The table then joins the groups only if all their
+// tables have the same owner as d. If any has a different owner, joinGroup fails with 40001, and the statement is
+// planned again.
 func (t *applyContext) joinGroup(d *catalog.Table, owner object.RoleID) *pgerror.Error {
 	g := &d.Placement.Group
 	checked := g.ID
@@ -104,9 +105,9 @@ func (t *applyContext) orphanedGroups(removed []*catalog.Table) []*catalog.Table
 	return gone
 }
 
-// groupDescriptor returns a pseudo table descriptor that stands for the placement groups of the given table. If it
-// is listed among the dropped tables, the groups' directory entries and move markers are removed in the same way as
-// those of a dropped table's objects.
+// groupDescriptor returns a pseudo table descriptor that stands for the placement groups of the given table. A
+// caller adds the descriptor to a list of dropped tables in order to remove the groups' directory entries and move
+// markers, in the same way as those of a dropped table's objects.
 func groupDescriptor(last *catalog.Table) *catalog.Table {
 	d := *last
 	d.ID, d.OID, d.Placement.Group = last.Placement.Group.ID, 0, catalog.PlacementGroup{}

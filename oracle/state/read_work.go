@@ -133,8 +133,8 @@ func (m *Machine) GroupSpans(b *MoveBatch) []command.Span {
 	return spans
 }
 
-// DepartedByHome groups the departed ids of a batch by home partition. It omits ids that have no home or whose home
-// is the source.
+// DepartedByHome returns the departed ids of a batch, keyed by their home partition. It omits ids that have no home
+// and ids whose home is the batch's source partition.
 func (m *Machine) DepartedByHome(b *MoveBatch, departed *command.DepartResult) map[object.PartitionID][]object.ID {
 	m.mu.RLock()
 	defer m.mu.RUnlock()

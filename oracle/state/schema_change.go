@@ -459,8 +459,8 @@ func (t *applyContext) truncate(c *truncateTables) SchemaChangeResult {
 	})
 }
 
-// fenceAll fences tables and starts a job that drops or truncates them. The caller must save the job. It returns
-// nil if refs is empty, or after setting r.Err if a reference is outdated.
+// fenceAll fences the tables in refs and returns a new job that drops or truncates them. The caller must save the
+// job. If refs is empty, fenceAll returns nil. If a reference is outdated, it sets r.Err and returns nil.
 func (t *applyContext) fenceAll(kind JobKind, id RequestID, refs []catalog.TableRef, r *RequestRecord) *SchemaJob {
 	var tables []*catalog.Table
 	named := make(map[object.TableID]bool, len(refs))

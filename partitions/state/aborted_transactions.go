@@ -13,8 +13,8 @@ import (
 )
 
 // abortedTransactions holds the transactions that must never be prepared here, because recovery asked for their
-// status before they were prepared. For each coordinator node, the newest ones are listed individually. All
-// transactions up to that node's floor count as aborted.
+// status before they were prepared. For each coordinator node, the newest ones are listed individually. Older ones
+// are replaced by a floor: every transaction of that node with a number up to the floor counts as aborted.
 type abortedTransactions struct {
 	nodes map[object.NodeID]*nodeAborts
 }

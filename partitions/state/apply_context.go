@@ -89,8 +89,8 @@ func (x *applyContext) Object(id object.ID) (*writes.BufferedObject, error) {
 }
 
 // objectIncludingHidden is like Object, but also finds hidden objects, which belong to a copy of a placement group
-// or to an uncommitted bulk load. The write buffer records hidden objects as absent, so a caller that asks for one
-// must flush the buffer before and after the call.
+// or to an uncommitted bulk load. Both methods share the write buffer, in which Object records a hidden object as
+// absent. A caller that looks up a hidden object must therefore flush the buffer before and after the call.
 func (x *applyContext) objectIncludingHidden(id object.ID) (*writes.BufferedObject, error) {
 	if c := x.objects[id]; c != nil {
 		return c, nil
@@ -392,8 +392,8 @@ func (x *applyContext) noteChanges() {
 	x.changed = ids
 }
 
-// writeObject writes an object to the batch and updates everything derived from it: index entries, the row summary
-// and the rewritten mark.
+// writeObject writes an object to the batch and updates everything derived from it: index entries, the row summary,
+// and the mark that makes a running placement group copy send the row again (see noteRewritten).
 func (x *applyContext) writeObject(c *writes.BufferedObject) {
 	x.key = objects.AppendKey(x.key[:0], c.ID)
 	if c.Present {

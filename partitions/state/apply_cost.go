@@ -23,8 +23,9 @@ const (
 	// maxUpdatedBytes limits the total size of the rows that a command updates. In addition, each row must be
 	// smaller than storage.LargeValue.
 	maxUpdatedBytes = 1 << 20
-	// maxCopiedBytes limits the bytes that a command may create by copying values. This is the amount by which the
-	// rows that it writes and returns may exceed its input, the stored rows and the rows sent with the command.
+	// maxCopiedBytes limits the bytes that a command may create by copying values. The rows that the command writes
+	// and returns may be this much larger than its input, which consists of the stored rows and the rows sent with
+	// the command.
 	maxCopiedBytes = 4 << 20
 	// maxNodes limits the expression nodes that are evaluated, summed over all targets. It corresponds to a few
 	// milliseconds.
@@ -42,8 +43,8 @@ const (
 	// inPlaceCost replaces objectCost for a bulk load that is written in place.
 	inPlaceCost    = 1
 	indexEntryCost = 1
-	// indexBytesPerCost is the number of bytes in long index entries that cost as much as one additional index
-	// entry.
+	// indexBytesPerCost is the number of index key bytes that can be written for one cost unit, in addition to the
+	// fixed cost of each index entry.
 	indexBytesPerCost = 128
 	// cacheMissCost is the extra cost of overwriting an object in a large transaction, which has too many objects
 	// for the cache.
@@ -139,9 +140,9 @@ func (m *Machine) writeCost(v *schema.Schema, id object.TableID, n, bytes, keys 
 }
 
 // largerRowSize returns the size of the new row or of the old row that it overwrites, whichever is larger. The
-// replaced argument is the number of rows that the command overwrites. The old row is looked up only if that number
-// exceeds fewRows and the table's index entries may be long. The lookup also warms the cache for the apply
-// goroutine.
+// parameter replaced is the number of rows that the command overwrites. The old row is looked up only if that number
+// exceeds fewRows and the table's index entries may be long; otherwise the result is the size of the new row. The
+// lookup also warms the cache for the apply goroutine.
 func (m *Machine) largerRowSize(t *schema.Table, replaced int, id object.ID, row []byte) int {
 	space := m.ReadSpace.Load()
 	if t == nil || t.MaxIndexesPerVarColumn == 0 || replaced <= fewRows || space == nil {

@@ -82,8 +82,8 @@ func (p *prepareExecution) inPlaceBulkLoad(t *transaction) *stored.BulkLoad {
 // writeBulkLoadInPlace writes the new objects of a bulk load under their final keys. Their table has neither
 // placement groups nor local indexes.
 //
-// A crash may leave behind objects of log entries that are then applied again (see storage.Ingestion). This is
-// harmless, because the objects are hidden and are simply rewritten.
+// After a crash, the store may already contain objects from log entries that must be applied again (see
+// storage.Ingestion). This is harmless, because those objects are hidden, and applying the entries rewrites them.
 func (x *applyContext) writeBulkLoadInPlace(t *transaction, l *stored.BulkLoad, list []command.Effect, loaded []bulkLoadObject) {
 	if t.ingestions == nil {
 		t.ingestions = make(map[command.Span]*storage.Ingestion)

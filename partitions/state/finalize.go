@@ -220,9 +220,9 @@ func (x *applyContext) abort(t *transaction, locks *int) (done bool) {
 }
 
 // forgetTransaction drops the record of a transaction that all participants have committed. If the request comes
-// from the coordinator, the record is dropped at once. If another node recovered the transaction, the coordinator
-// may merely have been paused, and must still learn that the transaction committed. The record is then kept until
-// maxForgotten is exceeded or the coordinator has restarted.
+// from the coordinator, the record is dropped at once. If it comes from a node that recovered the transaction, the
+// coordinator may merely have been paused, and must still be able to learn that the transaction committed. The
+// record is then kept until there are more than maxForgotten such records or the coordinator has restarted.
 func (x *applyContext) forgetTransaction(id object.TransactionID, by object.CommandID) {
 	l := &x.m.transactions
 	t := l.byID[id]

@@ -15,8 +15,8 @@ import (
 type TransactionInfo struct {
 	ID    object.TransactionID
 	State command.TransactionState // TransactionUnknown if it is only waiting
-	// Owner is the session's transaction on whose behalf this transaction runs. The row locks of Owner do not block
-	// this transaction.
+	// Owner is the session's transaction on whose behalf the described transaction runs. Row locks that Owner holds
+	// do not block the described transaction.
 	Owner        object.TransactionID
 	Participants []object.PartitionID
 	Objects      int // locked objects, excluding those in locked ranges
@@ -140,8 +140,9 @@ func (m *Machine) Locks(limit int) []locks.Info {
 	return list
 }
 
-// Fences reports whether b installs a new fenced descriptor for a table that the partition already has. The
-// partition then starts to reject statements on that table.
+// Fences reports whether b installs a newer descriptor with Fenced set, which means that a schema change is in
+// progress, for a table that the partition already has. The partition then starts to reject statements on that
+// table.
 func (m *Machine) Fences(b *command.InstallTable) bool {
 	v := m.PublishedSchema.Load()
 	if v == nil || !b.Table.Fenced {

@@ -68,13 +68,14 @@ const (
 	// participant's part.
 	maxParticipants = 1 << 12
 	maxPartWrites   = 1 << 10
-	// One command.Finalize applies at most maxFinalizeObjects effects, and stops after the row with which it reaches
-	// maxFinalizeBytes. The next command.Finalize continues with the rest.
+	// One command.Finalize applies at most maxFinalizeObjects effects. It also stops as soon as the rows that it has
+	// written total maxFinalizeBytes or more. The next command.Finalize continues with the rest.
 	maxFinalizeObjects = 16384
 	maxFinalizeBytes   = 8 << 20
 	// maxFinalizeLocks limits the object locks that one command.Finalize releases.
 	maxFinalizeLocks = 16384
-	// finalizeBytesPerObject is the byte budget for each object that Finalize.Objects allows.
+	// finalizeBytesPerObject converts the object limit in Finalize.Objects to a byte limit: the command may write
+	// this many bytes per object.
 	finalizeBytesPerObject = 256
 	// maxPurgedMarkers limits the expired markers that one command.RaiseVersionFloor deletes. The remaining ones are
 	// ignored until a later command deletes them. One log entry may hold such commands for several partitions.

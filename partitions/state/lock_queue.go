@@ -89,8 +89,8 @@ func (x *applyContext) cancelCommand(b *command.CancelCommand, by object.Command
 	return &command.Result{Affected: 1}
 }
 
-// cancelInAdvance ensures that a command that has not been executed, but may still be in flight, is rejected with
-// command.Cancelled.
+// cancelInAdvance cancels a command that has not been executed but may still be in flight. It saves a
+// command.Cancelled rejection as the command's outcome, so that the command is rejected if it reaches the log later.
 func (x *applyContext) cancelInAdvance(id object.CommandID) {
 	if o := &x.m.outcomes; o.InWindow(id) && !o.Has(id) {
 		o.RememberDeferred(id, x.encodeOutcome(&command.Result{Rejection: &command.Rejection{Reason: command.Cancelled}}))

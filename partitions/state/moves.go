@@ -138,7 +138,8 @@ func (x *applyContext) departOne(b *command.Depart, id object.ID, budget *writeB
 			return stays, nil
 		}
 		if t != nil && x.m.live.IsHome(t, id) {
-			// Static placement immediately makes this partition the owner again.
+			// The id is being released at its home partition. Static placement makes this partition the owner again,
+			// so no marker is needed.
 			return command.DepartedObject{Gone: true}, x.Unmark(id)
 		}
 		return command.DepartedObject{Gone: true}, x.setExpiringMarker(id, stored.Marker{Kind: stored.Released, Version: b.Move})
@@ -280,8 +281,8 @@ func (x *applyContext) arriveOne(move object.LocationVersion, a *command.Arrivin
 	return a.Row != nil, nil
 }
 
-// cleanUpMoves deletes the outgoing markers of finished moves. If b.Arrived is set, it only records that the moves
-// have arrived.
+// cleanUpMoves deletes the outgoing markers of finished moves. If b.Arrived is set, it keeps the markers and only
+// records that the moves have arrived.
 func (x *applyContext) cleanUpMoves(b *command.CleanUpMove) (*command.Result, error) {
 	for _, move := range b.Moves {
 		x.key = stored.AppendVersionKey(x.key[:0], stored.PrefixMoves, move, "")

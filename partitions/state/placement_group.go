@@ -210,8 +210,9 @@ func (x *applyContext) departedMembers(b *command.Depart) (members []command.Arr
 }
 
 // receivePlacementGroup handles the arrival of a placement group's id. If the placement group is still being copied
-// here, it makes sure that a hidden copy exists. Otherwise it records that this partition now owns the placement
-// group. That needs a vacant marker, unless this partition is the placement group's home.
+// here, it makes sure that a hidden copy exists. Otherwise it sets a vacant marker to record that this partition now
+// owns the placement group. The home partition owns the placement group without a marker, so there it removes the
+// marker instead.
 func (x *applyContext) receivePlacementGroup(move object.LocationVersion, a *command.ArrivingObject) error {
 	if x.m.copies[a.ID] != nil {
 		x.flush() // the write buffer has hidden rows as absent

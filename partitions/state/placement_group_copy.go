@@ -133,9 +133,9 @@ var errBudgetExhausted = errors.New("write budget exhausted")
 // copyRewritten copies the rows of a placement group that were written after they were copied, as far as the budget
 // allows.
 //
-// The rewritten marks are removed with a range deletion only in key ranges that no earlier step has reached, and
-// individually elsewhere. Nested range tombstones would cost every reader of the store time quadratic in their
-// number.
+// It then removes the marks that noteRewritten set for those rows. It uses a range deletion only in key ranges that
+// no earlier step has reached, and deletes the other marks one by one. This avoids nested range tombstones, which
+// slow down every reader of the store quadratically in their number.
 func (x *applyContext) copyRewritten(c *stored.PlacementGroupCopy, budget *writeBudget, answer *command.DepartResult) (command.CopyState, error) {
 	for _, s := range x.m.live.PlacementGroupSpans(c.Group) {
 		before := len(answer.Members)

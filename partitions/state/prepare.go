@@ -182,9 +182,9 @@ func (p *prepareExecution) checkOwnership() (*command.Vote, error) {
 	part := &p.b.Part
 	var rejection *command.Rejection
 	// Passing creating = true rejects a target that has no object here and whose location version is below the
-	// version floor, even if the transaction does not create it. The object may have moved away after the sender
-	// looked it up, and its marker may have expired. The sender of a single command detects this by asking the
-	// oracle afterwards, but for a transaction that would be too late.
+	// version floor, even if the transaction does not create the object. The object may have moved away after the
+	// sender looked it up, and its marker may have expired. The sender of a single command detects such a move by
+	// asking the oracle afterwards, but a transaction may have committed by then.
 	const creating = true
 	resolveOwnership := func(target *command.Target) (version object.LocationVersion, err error) {
 		c, err := p.buffer.Object(target.ID)

@@ -33,7 +33,8 @@ func (x *applyContext) scanInPieces(s command.Span, each func(*writes.BufferedOb
 	}
 }
 
-// scanStored calls each for the stored objects in s that are not in hidden. It scans backwards if reverse is true.
+// scanStored passes the stored objects in s to the callback, except those in the given hidden spans. It scans
+// backwards if reverse is true.
 func (x *applyContext) scanStored(open func(lower, upper []byte) (*storage.Iterator, error), s command.Span, hidden objects.HiddenSpans, reverse bool,
 	each func(*writes.BufferedObject, int) (bool, error)) (err error) {
 	it, err := open(objects.AppendKey(nil, s.Start), objects.AppendKey(nil, s.End))

@@ -23,8 +23,8 @@ type singleEntryPart struct {
 var errNotSingleEntry = errors.New("command cannot be part of a single-entry commit")
 
 // CanUseSingleEntry reports whether a command can be part of a single-entry commit with commands of other
-// partitions. This holds for a Prepare that is complete in one command and does not wait for locks, and for a
-// Depart of placement groups, which the destination partition also receives.
+// partitions. Two kinds of command can. One is a Prepare that is complete in one command and does not wait for
+// locks. The other is a Depart of placement groups; the destination partition then receives the same Depart.
 func CanUseSingleEntry(body command.Body) bool {
 	switch b := body.(type) {
 	case *command.Prepare:

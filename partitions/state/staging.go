@@ -238,7 +238,7 @@ func visitOwn(c *stagingObject, each func(*writes.BufferedObject, int) (bool, er
 	return each(&c.BufferedObject, len(c.ID)+len(c.Record.Row))
 }
 
-// visit calls each for a scanned object that the Prepare has not changed.
+// visit passes a scanned object to the callback. The Prepare must not have changed the object.
 func (g *stagingBuffer) visit(id object.ID, r objects.Record, each func(*writes.BufferedObject, int) (bool, error)) (bool, error) {
 	c := g.buffered[id]
 	if c == nil {

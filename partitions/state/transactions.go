@@ -85,8 +85,8 @@ func (t *transaction) effect(r storage.Reader, id object.ID) (e stored.Effect, f
 	return e, err == nil, err
 }
 
-// stage stores the effect that committing t will have on an object. again is true if it replaces an effect that t
-// staged earlier.
+// stage stores the effect that committing t will have on an object. The parameter again is true if the effect
+// replaces one that t staged earlier.
 func (x *applyContext) stage(t *transaction, id object.ID, e stored.Effect, again bool) {
 	x.key = append(stored.AppendStagedPrefix(x.key[:0], t.ID), id...)
 	x.value = stored.AppendEffectHeader(x.value[:0], &e)

@@ -36,8 +36,8 @@ type DropIndex struct {
 	Cascade  bool
 }
 
-// AlterIndex is ALTER INDEX ... RENAME TO. If To is empty, it is a form of ALTER INDEX that only changes
-// PostgreSQL's storage settings.
+// AlterIndex is ALTER INDEX ... RENAME TO. It also represents the forms of ALTER INDEX that only change PostgreSQL's
+// storage settings. The To field is empty for those forms.
 type AlterIndex struct {
 	Pos
 	IfExists bool

@@ -61,12 +61,12 @@ type TypeName struct {
 	Pos
 	Schema string // empty if the name is unqualified
 	Name   string // "int4", "varchar", "bpchar", "timestamptz", "serial", "my_type", ...
-	// Mods holds the type modifiers in parentheses. char without a length has the modifier 1. float(n) has none,
-	// because it becomes float4 or float8.
+	// Mods holds the type modifiers in parentheses. The type char without a length gets the modifier 1. The type
+	// float(n) gets no modifier, because it becomes float4 or float8.
 	Mods []int32
 	// Fields holds an interval type's field restriction in lower case, such as "day to second".
 	Fields string
-	// Bounds has one element per dimension of an array type, which is -1 if the size was omitted. PostgreSQL
+	// Bounds holds the declared size of each dimension of an array type, or -1 for an omitted size. PostgreSQL
 	// ignores the sizes and the number of dimensions.
 	Bounds []int32
 }

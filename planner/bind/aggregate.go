@@ -13,8 +13,8 @@ import (
 // aggregateBase+i is the value of aggregateCollector.calls[i].
 const aggregateBase = 1 << 24
 
-// maxCalls limits the distinct aggregate calls in a query and, separately, its window function calls. It allows
-// three per column of the widest possible result.
+// maxCalls limits the number of distinct aggregate calls in a query. The same limit applies separately to window
+// function calls. It allows three calls per column in a result with the maximum number of columns.
 const maxCalls = 5000
 
 func errTooManyCalls(what string) error {

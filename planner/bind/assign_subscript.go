@@ -70,8 +70,8 @@ func subscriptType(c *catalog.Column, name ast.Ident, part []ast.Index) (datum.T
 }
 
 // subscriptAssignment returns an expression for the new value of column c after a subscripted assignment. The
-// parameter whole is the array before the assignment, and x replaces the element or slice that the subscripts
-// select. The parameter value is the syntax node that x was bound from.
+// argument named whole is the array before the assignment, and x replaces the element or slice that the subscripts
+// select. The argument named value is the syntax node that x was bound from, which supplies error positions.
 func (b *ExprBinder) subscriptAssignment(c *catalog.Column, name ast.Ident, part []ast.Index, whole, x expr.Expr, value ast.Node, place *ClauseContext) (expr.Expr, error) {
 	elem, err := subscriptType(c, name, part)
 	if err != nil {

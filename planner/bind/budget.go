@@ -76,7 +76,8 @@ func (b *Budget) countCopies(x expr.Expr, copies int) error {
 // query, even in a short statement.
 const maxReboundExprs = 1 << 15
 
-// startRebinding counts the following expressions against maxReboundExprs, until stop is called.
+// startRebinding makes all expressions that are bound from now on count against maxReboundExprs, until the caller
+// calls the returned function.
 func (b *Budget) startRebinding() (stop func()) {
 	was := b.rebindingCTE
 	b.rebindingCTE = true
@@ -132,7 +133,8 @@ func (b *Budget) checkNesting(levels int) error {
 	return nil
 }
 
-// measureNesting calls bind and returns the nesting depth of the expressions that it bound.
+// measureNesting calls the given function and returns the maximum nesting depth of the expressions that were bound
+// during the call, relative to the current depth.
 func (b *Budget) measureNesting(bind func() error) (int, error) {
 	around := b.maxDepth
 	b.maxDepth = b.depth

@@ -31,7 +31,8 @@ type dmlBinder struct {
 	builder    *planBuilder
 	optimizer  *optimize.Planner
 
-	// hasCheckOption is true if the view being written through, or a view above it, has a CHECK OPTION.
+	// hasCheckOption is true if a CHECK OPTION is set on the view that is being resolved as a write target, or on an
+	// enclosing view through which the write reached it.
 	hasCheckOption bool
 }
 

@@ -19,8 +19,9 @@ type enumRelabeler struct {
 	found map[int][2]string // old and new label, keyed by text position
 }
 
-// watch sets n.onLiteral so that r sees the literals of the stored text being bound, and returns n. It does so only
-// if that text belongs to r.table itself, rather than to a view or policy that r.table reads. r may be nil.
+// watch sets n.onLiteral so that r sees the literals of the stored text being bound. It leaves n unchanged if r is
+// nil, or if the text belongs to a view or policy that r.table reads rather than to r.table itself. It always
+// returns n.
 func (r *enumRelabeler) watch(n *storedNames, expanding []*catalog.Table) *storedNames {
 	if r != nil && len(expanding) == 1 && expanding[0] == r.table {
 		n.onLiteral = r.note

@@ -283,7 +283,8 @@ func (b *ExprBinder) columnRef(e *ast.ColumnRef, p *ClauseContext) (expr.Expr, e
 	return b.columns.correlate(b.columns.reference(c, e), in, s)
 }
 
-// Condition binds a boolean expression. what names the construct in error messages.
+// Condition binds a boolean expression. The string argument names the construct in error messages, for example
+// "WHERE".
 func (b *ExprBinder) Condition(e ast.Expr, what string, p *ClauseContext) (expr.Expr, error) {
 	x, err := b.Expr(e, p)
 	if err != nil {

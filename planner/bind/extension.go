@@ -32,9 +32,10 @@ func (r *Resolver) extensionView(n catalog.QualifiedName) *plan.VirtualTable {
 	return pgcatalog.Lookup("pg_catalog", n.Name)
 }
 
-// hasFunction reports whether the schema that a call names can contain the called function. Built-in functions are
-// in pg_catalog, and an extension's functions are also in the schema in which the extension was created. Functions
-// whose names start with _pg_ must be qualified with information_schema; all others may be unqualified.
+// hasFunction reports whether the schema qualifier of call e, or its absence, is valid for the called function.
+// Built-in functions are in pg_catalog, and an extension's functions are also in the schema in which the extension
+// was created. Functions whose names start with _pg_ must be qualified with information_schema; all others may be
+// unqualified.
 func (r *Resolver) hasFunction(e *ast.Call) bool {
 	if strings.HasPrefix(e.Name, "_pg_") {
 		return e.Schema == "information_schema"

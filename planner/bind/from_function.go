@@ -78,8 +78,9 @@ func (b *queryBinder) fromFunction(f *fromClause, e *ast.TableFunc) (logical.Rel
 	return f.add(r, &logical.ComputedRows{Base: first, Stage: rowsFromStage(rows), Outer: l.refs.Outer}), nil
 }
 
-// returnsComposite reports whether a function in FROM returns composite values, or must do so because it has a
-// column definition list.
+// returnsComposite reports whether a function in FROM returns composite values that must be expanded into columns.
+// Only unnest and json[b]_populate_record qualify. A call of unnest with a column definition list counts regardless
+// of its result type, because such a list requires a composite result.
 func returnsComposite(fn *ast.TableFunc, series []*plan.Series) bool {
 	call, ok := fn.Call.(*ast.Call)
 	if !ok || len(series) != 1 {
@@ -160,8 +161,8 @@ func rowsFromStage(rows *plan.RowsFrom) plan.Stage {
 	return &plan.Values{Rows: [][]expr.Expr{rows.Series[0].Args}, Columns: 1}
 }
 
-// functionSeries binds a function in FROM. It returns one plan.Series per output column, or a single one that
-// produces records whose fields are the columns.
+// functionSeries binds a function in FROM. It usually returns one plan.Series per output column. If the function
+// returns composite values, the result is a single plan.Series of records, whose fields are the output columns.
 func (b *queryBinder) functionSeries(fn *ast.TableFunc, p *ClauseContext) ([]*plan.Series, error) {
 	call, ok := fn.Call.(*ast.Call)
 	switch {

@@ -210,8 +210,8 @@ func (sel *selectBuilder) tableOf(column logical.ColumnID) *logical.Table {
 	return tables[i]
 }
 
-// groupBase is the first of the placeholder column numbers that represent grouping keys during the rewrite. They
-// lie above those of all aggregates.
+// groupBase is the first of the placeholder column numbers that represent grouping keys in groupByRewriter. These
+// numbers are higher than the placeholder numbers of all aggregates.
 const groupBase = aggregateBase << 1
 
 type groupByRewriter struct {

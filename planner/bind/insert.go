@@ -238,9 +238,9 @@ func (n *insertBinder) subscripts(target int) []ast.Index {
 	return n.stmt.Parts[target]
 }
 
-// assign returns the new value of a column after x is assigned to the entry of the INSERT's column list at index
-// target. Several entries can set elements of the same array column, so row holds the column values that the earlier
-// entries produced.
+// assign returns the new value of a column after x is assigned to it. The target argument is the index of an entry
+// in the INSERT's column list. Several entries can set elements of the same array column, so the row argument holds
+// the column values that the earlier entries produced.
 func (n *insertBinder) assign(target int, x expr.Expr, row []expr.Expr, value ast.Node, place *ClauseContext) (expr.Expr, error) {
 	col := n.targets[target]
 	c, part := &n.table.Columns[col], n.subscripts(target)

@@ -158,8 +158,9 @@ func (m *mergeRewriter) addQueries() error {
 	return nil
 }
 
-// clauseSelector returns a CASE expression that yields the number of the first WHEN clause that applies to a row.
-// It considers the NOT MATCHED clauses if isNew is true, and the MATCHED clauses otherwise.
+// clauseSelector returns a CASE expression that yields the 1-based number of the first WHEN clause that applies to a
+// row. It considers the NOT MATCHED clauses if isNew is true, and the MATCHED clauses otherwise. Any further
+// arguments become the first branches of the CASE.
 func (m *mergeRewriter) clauseSelector(isNew bool, before ...ast.When) ast.Expr {
 	c := &ast.Case{Pos: m.statement.Pos, Whens: before}
 	for i, clause := range m.statement.Clauses {

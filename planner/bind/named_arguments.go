@@ -29,9 +29,9 @@ var functionParamNames = map[string]string{
 	"pg_stat_statements_reset": "userid dbid queryid",
 }
 
-// toPositionalArgs converts a call with named arguments to one with positional arguments. An omitted argument that
-// precedes a supplied one needs a default. Defaults exist only for make_interval, pg_stat_statements_reset and the
-// vars parameter of the jsonpath functions.
+// toPositionalArgs converts a call with named arguments to one with positional arguments. If the call omits a
+// parameter but supplies a later one, the omitted parameter gets its default, and it is an error if there is none.
+// Defaults exist only for make_interval, pg_stat_statements_reset and the vars parameter of the jsonpath functions.
 func toPositionalArgs(e *ast.Call) (*ast.Call, error) {
 	if e.ArgNames == nil {
 		return e, nil

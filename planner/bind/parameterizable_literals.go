@@ -38,8 +38,8 @@ func VisitParameterizableLiterals(stmt ast.Statement, visit func(slot *ast.Expr,
 
 type literalVisitor func(slot *ast.Expr, l *ast.Literal)
 
-// visitLiteral visits *slot if it is a numeric literal. It visits a string literal only if the strings argument is
-// true, which the caller sets if the context determines the literal's type.
+// visitLiteral visits *slot if it is a numeric literal, or if it is a string literal and the strings argument is
+// true. Callers pass true if the context determines the type of a string literal.
 func (v literalVisitor) visitLiteral(slot *ast.Expr, strings bool) {
 	l, ok := (*slot).(*ast.Literal)
 	if !ok {
@@ -119,8 +119,9 @@ func (v literalVisitor) visitOperands(e ast.Expr) {
 	}
 }
 
-// literalOperators lists the operators whose literal operands are visited. The value is true for comparisons, which
-// parse a string as the type of the other operand.
+// literalOperators lists the operators whose literal operands can become parameters. An operator maps to true if
+// this includes string literals. That holds for comparisons, because they parse a string as the type of the other
+// operand.
 var literalOperators = map[string]bool{
 	"=": true, "<>": true, "<": true, "<=": true, ">": true, ">=": true,
 	"+": false, "-": false, "*": false, "/": false, "%": false,

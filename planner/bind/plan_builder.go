@@ -69,8 +69,8 @@ func (b *planBuilder) build(p *plan.Plan, clientParams int) error {
 		return err
 	}
 	p.ConstantBytes = b.budget.constantBytes + b.folder.AllocatedBytes
-	// Iterate backward: the pushed-down expressions of subqueries follow those of their outer queries, but their
-	// hidden parameters must be computed first.
+	// Iterate backward, because the hidden parameters of a subquery must be computed before those of its outer
+	// query, and the list has the outer query's pushed-down expressions first.
 	for _, prog := range slices.Backward(b.optimizer.Programs) {
 		if err := b.preparePushdown(prog); err != nil {
 			return err

@@ -12,8 +12,8 @@ import (
 type Privileges struct {
 	config   *Config
 	required []catalog.RequiredPrivilege
-	// ownerView is the OID of a view if the text being bound uses the privileges of that view's owner. It is 0 if
-	// the text uses the privileges of the current role.
+	// ownerView is the OID of the view whose owner's privileges apply to the text being bound. It is 0 if the
+	// current role's privileges apply.
 	ownerView object.OID
 }
 
@@ -36,8 +36,8 @@ func (p *Privileges) RequireOwnership(id object.OID, c catalog.ObjectClass) {
 	p.Require(catalog.RequiredPrivilege{OID: id, Class: c, Owner: true})
 }
 
-// RequireRoleMembership is like RequireRole, but also accepts a member that does not inherit the role's
-// privileges.
+// RequireRoleMembership records that the role executing the plan must be a member of the given role. Unlike with
+// RequireRole, the member need not inherit that role's privileges.
 func (p *Privileges) RequireRoleMembership(role object.RoleID) {
 	p.Require(catalog.RequiredPrivilege{OID: object.OID(role), Class: catalog.RoleClass, Owner: true, Any: true})
 }
@@ -112,8 +112,8 @@ func (p *Privileges) actAsOwner(view object.OID) (restore func()) {
 	return func() { p.ownerView = around }
 }
 
-// setAside starts a separate list of requirements, which does not become part of the plan. restore returns that
-// list and resumes the previous one.
+// setAside diverts newly recorded requirements to a separate list, which does not become part of the plan. The
+// returned function switches back to the previous list and returns the diverted requirements.
 func (p *Privileges) setAside() (restore func() []catalog.RequiredPrivilege) {
 	around := p.required
 	p.required = nil

@@ -17,7 +17,7 @@ import (
 type QueryBindings struct {
 	Query *ast.Select
 	// Bound maps each expression to its bound form. Columns maps each column reference to the columns that it
-	// denotes, of which a * has several.
+	// denotes. A * can denote several columns.
 	Bound   map[ast.Expr]expr.Expr
 	Columns map[*ast.ColumnRef][]ColumnOrigin
 	// Tables maps the table references in FROM clauses to their descriptors. It omits WITH queries and system
@@ -89,8 +89,8 @@ func (m *QueryBindings) Output(s *ast.Select) (names []string, types []datum.Typ
 	return names, types
 }
 
-// Rebind binds e again, without any columns in scope. It first calls replace for each subexpression. If replace
-// returns nil, the subexpression is bound normally.
+// Rebind binds e again, without any columns in scope. It first passes each subexpression to the replace callback. A
+// non-nil result is used as the subexpression's bound form. After a nil result, the subexpression is bound normally.
 func (m *QueryBindings) Rebind(e ast.Expr, replace func(ast.Expr) (expr.Expr, error)) (expr.Expr, error) {
 	around := m.replace
 	defer func() { m.replace = around }()

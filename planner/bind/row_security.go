@@ -33,7 +33,8 @@ type rowSecurityBinder struct {
 	conditions     map[policyConditionKey]expr.Expr // the conditions bound so far
 }
 
-// addDependencies stores in p which roles may reuse it.
+// addDependencies records in p which row security policies it was bound with, so that only roles subject to the same
+// policies reuse it. It makes p uncacheable if the policies were chosen for a view's owner.
 func (b *rowSecurityBinder) addDependencies(p *plan.Plan) {
 	if p.RowSecurityTables = b.tables; len(b.tables) > 0 {
 		p.SecurityKey = b.config.Catalog.Actor(b.config.Role).SecurityKey(b.tables)
@@ -153,8 +154,8 @@ func dedupeConditions(list []expr.Expr) []expr.Expr {
 // rowCheckSpec selects the row security policies that a written row must satisfy.
 type rowCheckSpec struct {
 	command catalog.RowSecurityCommand
-	// using selects the USING conditions instead of WITH CHECK. existing applies the check to the existing row
-	// instead of the new one.
+	// If the using field is true, the check takes the policies' USING conditions instead of WITH CHECK. If the
+	// existing field is true, the check applies to the existing row instead of the new one.
 	using, existing bool
 }
 

@@ -90,8 +90,8 @@ func (b *ExprBinder) row(e *ast.Row, p *ClauseContext) (expr.Expr, error) {
 	return b.newRow(names, fields, e)
 }
 
-// fieldList binds an expression list, expanding t.* and (x).* into their fields. at holds the syntax node that each
-// value came from.
+// fieldList binds an expression list, expanding t.* and (x).* into their fields. The second result holds the syntax
+// node that each value came from.
 func (b *ExprBinder) fieldList(list []ast.Expr, p *ClauseContext) (values []expr.Expr, at []ast.Expr, err error) {
 	for _, e := range list {
 		items, expanded, err := b.expandStar(e, p)

@@ -122,7 +122,8 @@ func ownColumns(t *catalog.Table, base logical.ColumnID) []scopeColumn {
 	return columns
 }
 
-// rename applies the column aliases of t AS a (x, y). what is "table" or "join" and selects the error message.
+// rename applies the column aliases of t AS a (x, y). The last argument is "table" or "join", and selects the error
+// message for too many aliases.
 func (r *scopeRelation) rename(names []ast.Ident, what string) error {
 	i := 0
 	for c := range r.columns {

@@ -84,8 +84,9 @@ type sortKey struct {
 	at         ast.Node
 }
 
-// query binds a query at nesting level l, which is nil at the top level. targets holds the types of the columns
-// that the result will be stored in. Untyped literals and parameters take those types instead of text.
+// query binds a query at nesting level l, which is nil at the top level. If the result will be stored in table
+// columns, the targets argument holds their types. Untyped literals and parameters in the select list then take
+// those types instead of text.
 func (b *queryBinder) query(s *ast.Select, targets []datum.Type, l *queryLevel) (boundQuery, error) {
 	sel, err := b.buildSelect(s, l)
 	if err != nil {
@@ -97,7 +98,8 @@ func (b *queryBinder) query(s *ast.Select, targets []datum.Type, l *queryLevel) 
 	return sel.query(), nil
 }
 
-// buildSelect binds a query, but leaves output columns of unknown type for resolveItems.
+// buildSelect binds a query, but does not assign types to output columns whose type is still unknown. The caller can
+// do that with resolveItems.
 func (b *queryBinder) buildSelect(s *ast.Select, l *queryLevel) (*selectBuilder, error) {
 	if err := b.budget.countNode(); err != nil {
 		return nil, err

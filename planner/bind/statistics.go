@@ -10,8 +10,9 @@ import (
 
 // statistics returns the statistics that the optimizer may use for t, or nil if there are none.
 //
-// The optimizer evaluates the statement's conditions on sampled values, and EXPLAIN shows the resulting estimates. If
-// rows of t are hidden from the statement, a client could use that to search for their values, so the values are withheld.
+// The sampled values are omitted if row-level security or a security_barrier view hides rows of t from the
+// statement. The optimizer evaluates the statement's conditions on those values, and EXPLAIN shows the resulting
+// estimates, so a client could otherwise probe for the values in hidden rows.
 func (b *rowSecurityBinder) statistics(t *catalog.Table) *statistics.Table {
 	if b.config.Statistics == nil {
 		return nil

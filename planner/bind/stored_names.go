@@ -20,9 +20,9 @@ import (
 // names resolve to the recorded tables.
 type storedNames struct {
 	recording bool
-	// withinRecording is true if this text is bound indirectly, as a view or policy that a new definition reads
-	// while its names are being recorded. The new definition does not depend on the columns that this text reads, so
-	// those columns must not be recorded for it.
+	// withinRecording is true if this text belongs to an existing view or policy, and is being bound because a new
+	// definition reads it while the new definition's names are recorded. The new definition does not depend on the
+	// columns that this text reads, so those columns must not be recorded as its dependencies.
 	withinRecording bool
 	tables          []catalog.ReferencedTable // see catalog.StoredExpr.Names
 	edits           []textEdit                // changes to apply to the text before it is stored

@@ -139,8 +139,9 @@ func (b *subqueryBinder) anyQuery(kind plan.SubqueryKind, op string, left ast.Ex
 	return x, At(err, n)
 }
 
-// compareColumns builds a boolean expression that compares values with q's columns by position. The expression reads
-// each value through a parameter. The second result lists those parameters and their values.
+// compareColumns builds a boolean expression that compares each of the given values with the column of q at the same
+// position. The expression reads each value through a parameter. The second result lists those parameters and their
+// values.
 func (b *subqueryBinder) compareColumns(op string, values []expr.Expr, q *boundQuery, list []ast.Expr, n ast.Node) (expr.Expr, *outerRefs, error) {
 	switch {
 	case len(q.columns) > len(values):
@@ -252,9 +253,10 @@ func (b *subqueryBinder) fieldsOfQuery(q *boundQuery, known *outerRefs) ([]expr.
 	return values, nil
 }
 
-// multiColumnSubquery binds the subquery of SET (a, b) = (SELECT ...) and returns one expression per column. Each
-// column becomes a scalar subquery of its own, which the optimizer can turn into a join. If separate evaluations
-// could return different rows, the subquery is evaluated once as a composite value instead.
+// multiColumnSubquery binds the subquery of SET (a, b) = (SELECT ...) and returns one expression per column.
+// Normally each column becomes a scalar subquery of its own, which the optimizer can turn into a join. But if two
+// evaluations of the subquery could return different rows, all columns come from a single evaluation that yields a
+// composite value.
 func (b *subqueryBinder) multiColumnSubquery(e *ast.Subquery, count int, p *ClauseContext, target *writeTarget) ([]expr.Expr, error) {
 	q, known, err := b.query(e.Query, e, p)
 	if err != nil {

@@ -15,8 +15,8 @@ import (
 // Resolver looks up the names of relations, types and schemas in the catalog. It records which catalog objects the
 // plan depends on.
 type Resolver struct {
-	// IsDrop is true if the statement drops the tables that it names. It may then name temporary tables that
-	// another session left behind.
+	// IsDrop is true if the statement drops the tables or indexes that it names. Lookups then also accept another
+	// session's temporary tables, so that leftover ones can be dropped.
 	IsDrop bool
 
 	config     *Config

@@ -194,8 +194,8 @@ func (m *modifyBinder) targetAccess() (*plan.Access, error) {
 	return m.binder.optimizer.ChooseAccess(&plan.PushdownExpr{}, m.table.Table, nil, where)
 }
 
-// fixesKeyColumn reports whether acc selects at most one row and constrains one of its primary key columns to equal
-// x. The key argument is that column's position in the primary key.
+// fixesKeyColumn reports whether acc selects at most one row and requires a given primary key column to equal x. The
+// key argument is that column's position in the primary key.
 func fixesKeyColumn(acc *plan.Access, key int, x expr.Expr) bool {
 	if !acc.IsSingleKey() || len(acc.Alternatives) == 0 {
 		return false
@@ -432,8 +432,10 @@ func (a *setClauseBinder) nonKeyAssignments() []command.Assignment {
 
 // canUpdateInPlace reports whether partitions can apply the assignments of ON CONFLICT DO UPDATE themselves, which
 // requires that the primary key stays unchanged. The excluded argument is the number of the first column of the
-// EXCLUDED row. That row equals the existing row in the arbiter columns, so copying an arbiter column from it need
-// not change the key.
+// EXCLUDED row.
+//
+// SET k = EXCLUDED.k leaves a key column k unchanged if k is an arbiter column, because the two rows are equal in
+// those columns. This holds only for types whose equal values are identical (see hasUniqueRepresentation).
 func (a *setClauseBinder) canUpdateInPlace(arbiter []int, excluded int) (bool, error) {
 	if rekeys, err := plan.AffectsGeneratedKey(a.table, a.allAssignments()); rekeys || err != nil {
 		return false, err

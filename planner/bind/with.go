@@ -24,8 +24,8 @@ type cteBinder struct {
 	hasModifying  bool
 	recursiveRefs int // counts references to rows that vary between recursive iterations
 	rebinds       int // counts the calls of rebindCTE
-	// recursionBarredBy names the construct being bound if it may not contain a recursive self-reference, for
-	// example "an outer join". Otherwise it is empty.
+	// recursionBarredBy is set while binding a construct in which a recursive self-reference is forbidden. It names
+	// that construct for the error message, for example "an outer join". At other times it is empty.
 	recursionBarredBy string
 	isMerge           bool             // the WITH clause is the rewritten form of a MERGE
 	mergeJoin         *mergeSourceJoin // the MERGE source, if it is a join without an alias

@@ -45,8 +45,8 @@ type updatableView struct {
 // AS.
 const fillVerb = "fill"
 
-// resolveWriteTarget resolves the table or view that a statement writes to. It calls the begin callback with the
-// base table to get the number of that table's first column.
+// resolveWriteTarget resolves the table or view that a statement writes to. It passes the base table to the begin
+// callback, which returns the column number to use for that table's first column.
 func (b *dmlBinder) resolveWriteTarget(ref *ast.Table, verb string, begin func(*catalog.Table) logical.ColumnID) (*writeTarget, error) {
 	lookup := b.names.Lookup
 	if verb == fillVerb {

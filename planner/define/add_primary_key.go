@@ -17,10 +17,12 @@ func (a *tableAlterer) inPrimaryKeyIndex(column int) bool {
 	return x != nil && slices.Contains(x.Columns(), column)
 }
 
-// replaceHiddenKey replaces a table's hidden storage key with its primary key, and drops the primary key's index. It
-// does so only if the primary key is new or the rows are being reinserted anyway. pg_dump and pgbench load a table
-// first and add its key later, and the result is then the same as if the table had been created with the key. Tables
-// with placement groups keep their storage key.
+// replaceHiddenKey makes a table's primary key its storage key in place of the hidden key, and drops the primary
+// key's index. It does so only if the primary key is new or the rows are being reinserted anyway. Tables with
+// placement groups keep their storage key.
+//
+// pg_dump and pgbench load a table first and add its primary key later. The replacement gives them the same table as
+// if it had been created with that key.
 func (a *tableAlterer) replaceHiddenKey() error {
 	t := a.table
 	i := slices.IndexFunc(t.Indexes, func(x catalog.Index) bool {
@@ -65,8 +67,8 @@ func (a *tableAlterer) addConstraintUsingIndex(con *ast.Constraint) error {
 		return pgerror.New(pgerror.UndefinedObject, "index %q does not exist", con.Index).At(con.Position())
 	}
 	x := &t.Indexes[i]
-	// Consult the original descriptor, because a change of the storage key in this statement marks the indexes for
-	// a rebuild.
+	// Use the original descriptor to decide whether the index is still being built. If this statement changes the
+	// storage key, the altered descriptor has its indexes marked for a rebuild.
 	if err := checkConstraintIndex(x, slices.Contains(a.base.BuildsInProgress(), x.OID)); err != nil {
 		return err.At(con.Position())
 	}

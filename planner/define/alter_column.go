@@ -104,8 +104,9 @@ func (a *tableAlterer) removeColumn(i int, cascade bool) error {
 	return a.reportCascade(list, cascade, what)
 }
 
-// reportCascade adds a notice that lists the dependents that are dropped along with a part of the table. If list is
-// not empty and cascade is false, it fails instead. The argument what names the part in the error message.
+// reportCascade adds a notice that lists the dependents that are dropped along with a part of the table, such as a
+// column. It fails instead if there are dependents and cascade is false. The last argument describes that part in
+// the error message.
 func (a *tableAlterer) reportCascade(list []dependentObject, cascade bool, what string) error {
 	if len(list) > 0 && !cascade {
 		return a.binder.Privileges.ErrorOr(errHasDependents(what, list))

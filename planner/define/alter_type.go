@@ -198,9 +198,9 @@ func (a *tableAlterer) conversionExpr(x *ast.AlterColumn, i int, to datum.Type) 
 	return expr.Fold(value)
 }
 
-// prepareColumnRewrite prepares for rewriting the values of column i. It schedules a recheck of the foreign keys
-// that use the column, unless equal is true, which means that the new values equal the old ones. If the column is
-// part of the storage key, it also schedules a reinsert of all rows.
+// prepareColumnRewrite prepares for rewriting the values of column i. The caller sets the equal argument if the new
+// values equal the old ones. If they may differ, prepareColumnRewrite schedules a recheck of the foreign keys that
+// use the column. If the column is part of the storage key, it schedules a reinsert of all rows in either case.
 func (a *tableAlterer) prepareColumnRewrite(i int, to datum.Type, equal bool) error {
 	recheck := func(k *catalog.ForeignKey, columns []int) {
 		if !equal && slices.Contains(columns, i) && !slices.Contains(a.plan.Recheck, k.OID) {

@@ -252,9 +252,9 @@ func (b *binder) columnDefault(c *catalog.Column, e ast.Expr, text string) (*cat
 	return &catalog.DefaultExpr{Text: strings.TrimSpace(text), Expr: encoded, Dependencies: b.dependencyOIDs(b.usedByExprs(encoded))}, err
 }
 
-// coerceDefault adds the assignment cast from a default expression to the column's type. Only a constant is folded
-// immediately. Other expressions keep their form, so that clients see what they wrote and the types they depend on
-// can be found.
+// coerceDefault adds the assignment cast from a default expression to the column's type. The cast is folded only if
+// the expression is a constant. Other expressions keep their form, so that clients see the default as they wrote it,
+// and so that the types that it uses can still be found.
 func (b *binder) coerceDefault(value expr.Expr, to datum.Type) (expr.Expr, error) {
 	x, err := expr.Coerce(value, to, expr.Assignment)
 	if err != nil {

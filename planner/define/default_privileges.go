@@ -84,8 +84,8 @@ func (b *binder) alterDefaultPrivileges(s *ast.AlterDefaults) (*plan.Plan, error
 	return &plan.Plan{Tag: "ALTER DEFAULT PRIVILEGES", Root: &plan.Grant{Defaults: catalog.RoleChange{Set: r.changed}}}, nil
 }
 
-// changeDefaultPrivileges returns l after granting or revoking rights on the objects that creator creates in the
-// future.
+// changeDefaultPrivileges applies the GRANT or REVOKE g to the access control list l and returns the result. The
+// list holds the default privileges for objects that the given creator role creates in the future.
 func (b *binder) changeDefaultPrivileges(creator *catalog.Role, l privilege.ACL, g *ast.Grant, to []object.RoleID, rights privilege.Set) (privilege.ACL, error) {
 	change := privilege.ACLEditor{Owner: creator.ID, HasPrivilegesOf: b.Config.Catalog.HasPrivileges(), Cascade: g.Cascade}
 	for _, role := range to {

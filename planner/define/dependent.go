@@ -25,7 +25,8 @@ type dependentObject struct {
 	table       *catalog.Table
 	definition  *catalog.Definition
 	parentTable *catalog.Table
-	// inDomain is true for a constraint or default of a domain. CASCADE does not drop these.
+	// inDomain is true for a constraint or default of a domain. CASCADE cannot drop such a dependent, so the
+	// statement fails.
 	inDomain bool
 
 	// remove removes the part from its table. It is nil if the part disappears automatically with the object that
@@ -129,8 +130,8 @@ type dependencyWalk struct {
 	*binder
 	seen  map[dependentID]bool
 	found []dependentObject // in post-order: each object follows its dependents
-	// users maps the OID of a type, a sequence or a table used as a regclass to the objects that use it. It is nil
-	// until the first call of usersOf.
+	// users maps the OID of a type or sequence to the objects that use it, and the OID of a table to the objects
+	// that name it as a regclass. It is nil until the first call of usersOf.
 	users map[object.OID][]dependentObject
 }
 

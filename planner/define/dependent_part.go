@@ -217,7 +217,8 @@ type objectUse struct {
 	array bool
 }
 
-// add records a user of each object in uses. The user is built lazily, because most objects use nothing.
+// add records one object as a user of every object in the uses list. The callback builds the dependentObject for
+// that user. It is called only when needed, because the list is usually empty.
 func (u definitionUsage) add(uses []objectUse, user func() dependentObject) {
 	for _, of := range uses {
 		if of.oid != 0 {

@@ -192,7 +192,8 @@ func (b *binder) dropType(s *ast.DropType) (*plan.Plan, error) {
 	return d.plan("DROP TYPE", s.Cascade)
 }
 
-// checkIsDomain fails if wanted is true and d is not a domain.
+// checkIsDomain fails if the statement requires a domain and d is not one. The wanted argument is true for ALTER
+// DOMAIN and DROP DOMAIN.
 func checkIsDomain(d *catalog.Definition, wanted bool) error {
 	if wanted && d.Domain == nil {
 		return pgerror.New(pgerror.WrongObjectType, "%q is not a domain", d.Name)

@@ -56,7 +56,8 @@ func (b *binder) renameEnumValue(d catalog.Definition, from, to string) (*plan.C
 	return &plan.ChangeDefinitions{Change: catalog.DefinitionChange{Set: []catalog.Definition{d}}, EnumRename: out}, nil
 }
 
-// domain adds d to the change if it is a domain whose expressions contain the value.
+// domain relabels the renamed enum value in the default and the check constraints of d, if d is a domain. If the
+// value occurs there, it adds the updated definition to change.Set.
 func (r *enumRenamer) domain(d catalog.Definition, change *catalog.DefinitionChange) error {
 	if d.Domain == nil {
 		return nil
@@ -70,7 +71,8 @@ func (r *enumRenamer) domain(d catalog.Definition, change *catalog.DefinitionCha
 	return err
 }
 
-// table adds a change for t to out if t may contain the value.
+// table relabels the renamed enum value in t's definition and schedules a rewrite of the affected rows. It appends
+// the resulting change to out.Tables, unless t cannot contain the value.
 func (r *enumRenamer) table(t *catalog.Table, out *plan.EnumRename) error {
 	a := newTableAlterer(r.binder, t)
 	r.found = false

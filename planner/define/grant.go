@@ -254,8 +254,8 @@ func (g *grantBinder) bindObject(id object.OID, c catalog.ObjectClass, name stri
 	return g.applyToEntry(id, c, name)
 }
 
-// parsePrivilege returns the privilege that p names, which must be in valid. on names the kind of object in the
-// error message.
+// parsePrivilege returns the privilege that p names, and fails unless it belongs to the given set of valid
+// privileges. For ALL, it returns that whole set. The last argument names the kind of object in the error message.
 func parsePrivilege(p *ast.Privilege, valid privilege.Set, on string) (privilege.Set, error) {
 	if p.Name == "" {
 		return valid, nil

@@ -159,8 +159,9 @@ func (a *tableAlterer) noticeUnusedIndex(x *catalog.Index, why string) {
 		Message: fmt.Sprintf("index %q is in the catalog, but queries do not use it", x.Name), Detail: why})
 }
 
-// limitIndexCost bounds the time spent on evaluating index expressions while a log entry is applied. The indexes
-// share a budget, oldest first. An index that exceeds the remaining budget gets no local entries.
+// limitIndexCost bounds the time spent on evaluating index expressions while a log entry is applied. The table's
+// indexes share one budget, index.MaxNodes, and are charged against it from oldest to newest. An index that exceeds
+// the remaining budget gets no local entries.
 func (a *tableAlterer) limitIndexCost() {
 	left := index.MaxNodes
 	for i := range a.table.Indexes {
@@ -257,8 +258,8 @@ func (d *tableBuilder) chooseIndexName(columns []string, label string) string {
 	return name
 }
 
-// maxIndexes is the maximum number of indexes per table. Applying a log entry writes a row and all its index entries
-// in one step, and a long index entry takes about 10 microseconds.
+// maxIndexes is the maximum number of indexes per table. It bounds the time to apply a log entry, which writes a row
+// and all its index entries in one step. Writing a long index entry takes about 10 microseconds.
 const maxIndexes = 500
 
 // addIndex adds an index. A global index on an existing table is marked as still to be built.

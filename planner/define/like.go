@@ -60,8 +60,8 @@ func (d *tableBuilder) applyLike(l *ast.LikeTable) error {
 	return nil
 }
 
-// likeComment copies the comment on a column, constraint or index if INCLUDING COMMENTS is set. The argument part
-// identifies the original by column number or name, and the argument to identifies the copy.
+// likeComment copies the comment on a column, constraint or index if INCLUDING COMMENTS is set. The last two
+// arguments identify the original and its copy in the new table, each by column number or by name.
 func (d *tableBuilder) likeComment(l *ast.LikeTable, from *catalog.Table, part, to catalog.Comment) {
 	if !l.Comments {
 		return
@@ -173,7 +173,8 @@ func (d *tableBuilder) likeIndexes(l *ast.LikeTable, from *catalog.Table, to map
 	return nil
 }
 
-// remapColumns renumbers the columns of an encoded expression according to the map to.
+// remapColumns renumbers the columns of an encoded expression. The map translates each old column number to the new
+// one.
 func remapColumns(encoded []byte, to map[int]int) ([]byte, error) {
 	x, err := expr.Decode(encoded)
 	if err != nil {

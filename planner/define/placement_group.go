@@ -76,7 +76,8 @@ func beginsWith(key, columns []int) bool {
 }
 
 // prefixKeyWithGroup makes the storage key begin with the placement group columns. If the declared primary key does
-// not begin with them, it becomes a unique index, whose entries identify each row's placement group.
+// not begin with those columns, the primary key is enforced by a unique index instead. The entries of that index
+// identify each row's placement group.
 func (d *tableBuilder) prefixKeyWithGroup(options map[string]string) error {
 	t := d.table
 	list, grouped := options[catalog.GroupOption]
@@ -115,11 +116,12 @@ func (d *tableBuilder) prefixKeyWithGroup(options map[string]string) error {
 }
 
 // joinPlacementGroups checks that t may share the placement groups called g.Name, if other tables already use them.
-// It returns g with the id of those groups. The oracle rejects the change if the name has come to refer to other
-// groups in the meantime. The argument named is false if g.Name is just the default, which is the table's own name.
+// It returns g with the ID of those groups. The oracle rejects the change if the name has come to refer to other
+// groups in the meantime. The last argument is true if the client chose g.Name, and false if the name defaulted to
+// the table's own name.
 //
-// Every table that shares placement groups constrains how they are placed and moved. For each table that already
-// uses the groups, the role must therefore be its owner or have the MOVE privilege on it.
+// Every table that shares placement groups constrains how they are placed and moved. The current role must therefore
+// own, or have the MOVE privilege on, each table that already uses the groups.
 func (b *binder) joinPlacementGroups(t *catalog.Table, g catalog.PlacementGroup, named bool) (catalog.PlacementGroup, error) {
 	if g.Columns == 0 || g.ID != 0 {
 		return g, nil

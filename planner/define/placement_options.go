@@ -179,8 +179,8 @@ func (b *binder) resolvePlacement(ctx context.Context, t *catalog.Table, policy 
 	return catalog.Placement{}, pgerror.New(pgerror.UndefinedObject, "placement policy %q does not exist", policy)
 }
 
-// checkPlacementRules checks that a table's placement rules are compatible with its placement. With static
-// placement, the key determines a row's home partition regardless of partition labels.
+// checkPlacementRules rejects the require option on a table with static placement, because the key alone then picks
+// a row's home partition, regardless of partition labels. It also validates the table's fallback policy.
 func (b *binder) checkPlacementRules(t *catalog.Table) error {
 	if len(t.Rules.Require) > 0 && t.Placement.Static {
 		return pgerror.NotSupported("option \"require\" on a table with static placement").

@@ -7,8 +7,8 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 )
 
-// dropReferencingKeys drops and returns each foreign key k that references the table, if needs(k) is true. The
-// argument on names, for messages, the part of the table that those keys depend on.
+// dropReferencingKeys drops and returns the foreign keys that reference the table and for which the callback returns
+// true. The last argument describes the part of the table that those keys depend on, for use in messages.
 func (a *tableAlterer) dropReferencingKeys(needs func(k *catalog.ForeignKey) bool, on string) (list []dependentObject) {
 	for _, r := range a.binder.Config.Catalog.ReferencingKeys(a.base) {
 		same := func(k catalog.ForeignKey) bool { return k.OID == r.Key.OID }

@@ -73,9 +73,9 @@ func (b *binder) roleID(name ast.RoleName) (object.RoleID, error) {
 	return 0, b.noRole(text)
 }
 
-// ownerOrGranteeID is like roleID, for a role that will own an object or hold privileges. If no role has the
-// client's user name, the client acts as another role, and ownerOrGranteeID resolves the user name to that other
-// role.
+// ownerOrGranteeID is like roleID, for a role that will own an object or hold privileges. A client can be logged in
+// under a user name for which no role exists, and then acts as another role. ownerOrGranteeID resolves that user
+// name to the role that the client acts as.
 func (b *binder) ownerOrGranteeID(name ast.RoleName) (object.RoleID, error) {
 	if text := b.roleName(name); text == b.Config.User && b.Config.Catalog.Role(text) == nil {
 		return b.Config.Role, nil

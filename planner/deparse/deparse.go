@@ -48,8 +48,9 @@ func View(ctx context.Context, view *catalog.Table, c bind.Config, names Names) 
 	return text, err == nil && withoutTextCasts.Replace(again) == withoutTextCasts.Replace(text) && slices.Equal(got, want)
 }
 
-// withoutTextCasts removes casts to text types before View checks that its output survives being parsed and
-// formatted again. As in PostgreSQL, these casts change position when a list of varchar values is parsed again.
+// withoutTextCasts removes casts to text types. View checks its output by parsing and formatting it again, and
+// compares the two texts without these casts. As in PostgreSQL, the casts change position when a list of varchar
+// values is parsed again.
 var withoutTextCasts = strings.NewReplacer("::character varying", "", "::text[]", "", "::text", "")
 
 // lineBreak is a placeholder for a newline while the text is being built. Spaces before it are removed at the end.
@@ -98,15 +99,15 @@ func (w *queryWriter) limitSize(text string) string {
 	return text
 }
 
-// queryIndent indents a query, and itemIndent indents a list item or a CASE branch. Beyond deepIndent, indentation
-// grows more slowly and wraps around.
+// queryIndent is the number of spaces by which a query is indented, and itemIndent is the number for a list item or
+// a CASE branch. Beyond deepIndent spaces, indentation grows more slowly and wraps around.
 const (
 	queryIndent = 8
 	itemIndent  = 4
 	deepIndent  = 40
 )
 
-// line starts a new line with the current indentation plus more spaces.
+// line returns a line break followed by the current indentation and the given number of extra spaces.
 func (w *queryWriter) line(more int) string {
 	n := max(w.indent, 0)
 	if n >= deepIndent {
@@ -116,7 +117,7 @@ func (w *queryWriter) line(more int) string {
 }
 
 // clause returns a line break followed by text. The new line has the indentation of the current query's clauses,
-// plus the number of spaces given by more.
+// plus the given number of extra spaces.
 func (w *queryWriter) clause(more int, text string) string {
 	w.indent -= queryIndent
 	defer func() { w.indent += queryIndent }()

@@ -205,8 +205,8 @@ func (p *parser) alterAction() (ast.AlterAction, error) {
 	return nil, p.syntaxError()
 }
 
-// unsupportedAction skips an ALTER TABLE action that ssmr does not support. The action is described by its leading
-// keywords, and the argument words limits how many of them are used.
+// unsupportedAction skips an ALTER TABLE action that ssmr does not support. The returned node describes the action
+// by its leading keywords. The argument is the maximum number of keywords in that description.
 func (p *parser) unsupportedAction(words int) (ast.AlterAction, error) {
 	a := &ast.UnsupportedAction{Pos: p.pos(), What: "ALTER TABLE ..."}
 	for n := 0; n < words && p.tok().Kind == lexer.KindKeyword; n++ {

@@ -72,7 +72,8 @@ func (p *parser) selectStatement() (*ast.Select, error) {
 }
 
 // query parses a query (WITH clause, body and trailing clauses) and adds it to the skeleton. If the query is the
-// right operand of a set operation, q holds that operation. If defaults is true, a VALUES list may contain DEFAULT.
+// right operand of a set operation, q holds the set operator. A VALUES list may contain DEFAULT only if the defaults
+// argument is true.
 func (s *skeleton) query(q queryParts, defaults bool) (queryParts, error) {
 	if err := s.enter(1); err != nil {
 		return q, err

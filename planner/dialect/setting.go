@@ -183,7 +183,8 @@ func (p *parser) setSpecial(s *ast.Set) (bool, error) {
 	return false, nil
 }
 
-// setString parses a string as the value of s. If word is true, it also accepts a non-reserved word.
+// setString parses a string literal as the value of s. If the second argument is true, it also accepts an identifier
+// or a non-reserved keyword.
 func (p *parser) setString(s *ast.Set, word bool) error {
 	t := p.tok()
 	if t.Kind != lexer.KindString && !(word && t.IsLabel() && !t.IsReserved()) {

@@ -58,8 +58,8 @@ func isTypeWord(w string) bool {
 	return false
 }
 
-// simpleType parses a type name without array bounds. constant is true for the type of a typed literal (type
-// 'string'); bit and char then have no default length.
+// simpleType parses a type name without array bounds. The argument is true if the type belongs to a typed literal
+// (type 'string'). In that case, bit and char have no default length.
 func (p *parser) simpleType(constant bool) (ast.TypeName, error) {
 	t := p.tok()
 	if t.Kind != lexer.KindKeyword || !isTypeWord(t.Text) || t.Text == "double" && !p.peek(1).IsWord("precision") {
@@ -170,7 +170,8 @@ func (p *parser) length(out *ast.TypeName) error {
 	return p.expectSymbol(")")
 }
 
-// lengthType parses [VARYING] [(n)]. If both are absent and constant is false, the length is 1.
+// lengthType parses the [VARYING] [(n)] after bit or char. If both parts are absent, the length defaults to 1,
+// except in a typed literal, which the constant argument indicates.
 func (p *parser) lengthType(out *ast.TypeName, varying string, constant bool) error {
 	fixed := !p.acceptWord("varying")
 	if !fixed {

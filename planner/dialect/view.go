@@ -209,8 +209,8 @@ func (p *parser) refreshView() (ast.Statement, error) {
 	return r, nil
 }
 
-// relationKind parses the statement's first keyword followed by TABLE, VIEW or MATERIALIZED VIEW. It returns false,
-// and consumes nothing, if none of them follows.
+// relationKind consumes the statement's first keyword and the TABLE, VIEW or MATERIALIZED VIEW that follows it. If
+// none of those three follows, it consumes nothing and returns false.
 func (p *parser) relationKind() (kind ast.RelationKind, ok bool) {
 	switch next := p.peek(1); {
 	case next.IsWord("table"):

@@ -57,7 +57,7 @@ func (l *bulkLoadSet) begin(disk *spill.Account, table, of *catalog.Table) *bulk
 
 func (l *bulkLoadSet) none() bool { return len(l.list) == 0 }
 
-// drop removes the bulk loads that satisfy which.
+// drop removes the bulk loads for which the predicate returns true.
 func (l *bulkLoadSet) drop(which func(*bulkLoad) bool) {
 	l.list = slices.DeleteFunc(l.list, func(one *bulkLoad) bool {
 		if !which(one) {
@@ -69,12 +69,14 @@ func (l *bulkLoadSet) drop(which func(*bulkLoad) bool) {
 	})
 }
 
-// rollbackTo drops the bulk loads that were created after the given savepoint.
+// rollbackTo drops the bulk loads that were created after the savepoint with the given number. Savepoints are
+// numbered from 1.
 func (l *bulkLoadSet) rollbackTo(savepoints int) {
 	l.drop(func(one *bulkLoad) bool { return one.savepoints >= savepoints })
 }
 
-// release adjusts the bulk loads to the number of remaining savepoints.
+// release is called after RELEASE SAVEPOINT, with the number of savepoints that remain. A bulk load that was created
+// after a released savepoint then belongs to the newest remaining one.
 func (l *bulkLoadSet) release(savepoints int) {
 	for _, one := range l.list {
 		one.savepoints = min(one.savepoints, savepoints)
@@ -221,8 +223,9 @@ func (l *bulkLoadSet) lock(ctx context.Context) error {
 	return t.held.Set(ctx, t.bytes()+t.locks.bytes()+batchBytes)
 }
 
-// attach adds the bulk loads to a commit request, which makes every partition a participant. If staging later fails,
-// the error is stored in *failed, unless the cause is an unresponsive partition.
+// attach adds the bulk loads to a commit request, and makes every partition a participant. The rows are staged
+// later, during the commit. If that fails, the error is stored in *failed, unless it came from the call to the
+// partitions, for example because one did not respond.
 func (l *bulkLoadSet) attach(ctx context.Context, whole *command.Transaction, failed *error) {
 	for _, p := range l.tx.x.deps.Catalog.Catalog().Partitions {
 		if !slices.ContainsFunc(whole.Parts, func(s command.ParticipantPart) bool { return s.Partition == p.ID }) {

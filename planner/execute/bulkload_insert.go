@@ -61,8 +61,9 @@ func (l *bulkLoader) used() bool {
 	return l != nil && (l.loads != nil || l.in.e.tx.prefersBulkLoad(l.in.n.Table))
 }
 
-// defersDuplicateCheck reports whether the INSERT may leave the detection of duplicate keys to l.check. It may if
-// the rows are already spilling and nothing else, such as a placement policy or a constraint, needs their values.
+// defersDuplicateCheck reports whether the INSERT may leave the detection of duplicate keys to l.check. That is
+// allowed once rows have spilled to disk, provided that no placement policy, constraint or tracer needs the rows'
+// decoded values.
 func (l *bulkLoader) defersDuplicateCheck() bool {
 	return l != nil && l.loads != nil && !l.in.keepsValues
 }
@@ -296,9 +297,10 @@ func (l *bulkLoader) occupied(ctx context.Context, one *bulkLoad) (bool, error) 
 	return false, nil
 }
 
-// createConflicting sends a row of bulk load i through the ordinary INSERT path if its id already exists or the
-// transaction has written that id. The insert fails unless the existing row was deleted. Partitions are asked which
-// ids exist only if occupied is true.
+// createConflicting handles the rows of bulk load i whose id already exists or was written by the transaction. It
+// sends them through the ordinary INSERT path, which fails unless the existing row was deleted. If the argument
+// occupied is false, the key range is known to have no stored objects, so the partitions are not asked which ids
+// exist.
 func (l *bulkLoader) createConflicting(ctx context.Context, i int, rows []spilled.Row, occupied bool) error {
 	e, t := l.in.e.subExecution(ctx, l.in.e.tx), l.loads[i].objectTable
 	defer e.Close()

@@ -13,9 +13,9 @@ import (
 	"github.com/ssmr/ssmr/planner/execute/spilled"
 )
 
-// A bulk load batch normally holds one piece, that is, the rows from one callback of spilled.Each. If partitions
-// write the rows in place, they process a piece in less time than the round trip takes, so a batch combines several
-// pieces, up to these limits.
+// A piece is the set of rows that spilled.Each passes to one call of its callback. A bulk load batch normally holds
+// one piece. If partitions write the rows in place, they process a piece in less time than the round trip takes, so
+// a batch then combines several pieces, up to these limits.
 const (
 	maxPieces     = 4
 	maxBatchBytes = 2 << 20
@@ -74,8 +74,8 @@ func (l *bulkLoadSet) streamTable(ctx context.Context, table *catalog.Table, set
 type bulkLoadBatch struct {
 	t     *Transaction
 	table *catalog.Table
-	// direct holds the objects of a static table, keyed by the partition that was chosen when they were inserted.
-	// pieces counts the calls of b.add that contributed to it.
+	// direct holds the objects of a table with static placement, keyed by the partition that was chosen when they
+	// were inserted. The field pieces counts the calls of b.add that have added objects to that map.
 	direct map[object.PartitionID]*partitionEffects
 	pieces int
 	// txnRouter locates the objects of other tables, and objects that were rejected.

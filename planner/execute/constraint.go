@@ -84,7 +84,9 @@ func (ce *constraintEnforcer) affectedBy(t *catalog.Table, kind command.WriteKin
 	}
 	triggers := !t.TriggersDisabled && !ce.e.settings.NoTriggers
 	for i := range t.ForeignKeys {
-		// As in PostgreSQL, a row that violates MATCH FULL by mixing NULLs and values cannot be updated at all.
+		// An update normally checks a foreign key only if it assigns one of the key's columns. A MATCH FULL key that
+		// has not been validated is always checked, because existing rows may mix NULLs and values. As in
+		// PostgreSQL, any update that leaves such a mix fails.
 		if k := &t.ForeignKeys[i]; triggers && kind != command.Delete && touches(k.Columns, k.MatchFull && !k.Valid()) {
 			c.keys = append(c.keys, k)
 		}
@@ -219,8 +221,9 @@ func (ce *constraintEnforcer) enforceForeignKeys(ctx context.Context) error {
 	return nil
 }
 
-// defersKey reports whether the check of a foreign key is deferred. If the statement is its own transaction, the
-// check is deferred only until the statement's cascades have finished.
+// defersKey reports whether the check of a foreign key is deferred. In a statement that is its own transaction, an
+// INITIALLY DEFERRED key counts as deferred only while other row changes, such as those of cascades, still await
+// enforcement.
 func (ce *constraintEnforcer) defersKey(k *catalog.ForeignKey) bool {
 	return ce.e.tx.deferred.defers(k.OID, k.Deferrable, k.Deferred) || ce.e.tx.singleStatement && k.Deferred && len(ce.unchecked) > 0
 }

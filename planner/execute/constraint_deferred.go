@@ -172,8 +172,9 @@ func (dc *deferredChecks) checkOnce(ctx context.Context, all bool) (*catalog.Tab
 }
 
 // checkBeforeRewrite runs the pending checks of foreign keys whose columns are about to get new values or types,
-// because the recorded keys would be meaningless afterwards. It marks each foreign key as checked even if nothing
-// was pending for it, so that ROLLBACK TO discards keys that are later recorded with the new types.
+// because the recorded key values would be meaningless afterwards. It marks each foreign key as checked even if
+// nothing was pending for it. That mark makes a ROLLBACK TO an earlier savepoint discard the key values that are
+// recorded after the rewrite, which have the new types.
 func (dc *deferredChecks) checkBeforeRewrite(ctx context.Context, keys []object.OID) error {
 	for _, id := range keys {
 		d := cmp.Or(dc.pending[id], &deferredConstraint{})
@@ -219,15 +220,16 @@ func (dc *deferredChecks) releaseChecked(savepoints int) {
 // savepoint records the constraint modes for a new savepoint.
 func (dc *deferredChecks) savepoint() { dc.savedModes = append(dc.savedModes, dc.modes) }
 
-// release adjusts the state to the number of remaining savepoints.
+// release is called after RELEASE SAVEPOINT, with the number of savepoints that remain. It discards the state that
+// was kept for the released savepoints.
 func (dc *deferredChecks) release(savepoints int) {
 	dc.releaseChecked(savepoints)
 	dc.savedModes = dc.savedModes[:savepoints]
 }
 
-// rollbackTo handles a rollback to the given savepoint. Checks that passed after the savepoint become pending again.
-// They replace any checks that were recorded later for the same constraint, because the writes behind those were
-// rolled back.
+// rollbackTo handles a rollback to the savepoint with the given number, counting from 1. Checks that passed after
+// the savepoint become pending again. If the same constraint has collected new pending checks since it passed, the
+// new ones are discarded, because the writes that caused them were rolled back.
 func (dc *deferredChecks) rollbackTo(savepoints int) {
 	dc.savedModes = dc.savedModes[:savepoints]
 	dc.modes = dc.savedModes[savepoints-1]
@@ -320,9 +322,10 @@ func (dc *deferredChecks) checkKeys(ctx context.Context, child *catalog.Table, k
 	return nil
 }
 
-// rejectOrphans fails if key has no parent row and some row references it. It looks for the parent before it looks
-// for referencing rows. That lookup is cheap, and if the parent turns out to be deleted, the rows that were deleted
-// together with it are already gone when the search runs.
+// rejectOrphans fails if key has no parent row and some row references it. It looks up the parent before it searches
+// for referencing rows, for two reasons. The lookup is cheaper than the search. And if the lookup finds that the
+// parent was deleted, a search that runs afterwards cannot find child rows that were deleted together with the
+// parent.
 func (ce *constraintEnforcer) rejectOrphans(ctx context.Context, child *catalog.Table, k *catalog.ForeignKey, key foreignKeyValue) error {
 	if has, err := ce.hasParent(ctx, child, k, key); has || err != nil {
 		return err

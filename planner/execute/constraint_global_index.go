@@ -294,7 +294,7 @@ func (n *globalIndex) rowColumns() []int {
 }
 
 // rowsWithoutEntries returns the rows that have no entry in an index yet. If the entry that a row needs belongs to
-// another row, it instead returns a unique violation in the result taken.
+// another row, it returns no rows, and its second result is the unique violation.
 func (ce *constraintEnforcer) rowsWithoutEntries(ctx context.Context, t *catalog.Table, x *catalog.Index, rows []rowChange) (missing []rowChange, taken *pgerror.Error, err error) {
 	n, err := newGlobalIndex(t, x)
 	if err != nil {

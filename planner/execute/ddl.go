@@ -57,15 +57,17 @@ func ChangesSchema(root plan.Root) bool {
 	return false
 }
 
-// isMultiStepDDL reports whether a schema change must run in a transaction because it consists of more than one
-// catalog change.
+// isMultiStepDDL reports whether a schema change must run in a transaction. There are three reasons why it may have
+// to.
 //
-// A change that first verifies all rows also counts, so that it stays invisible until they pass and can be canceled
-// without effect. Verification alone does not count if the change also builds an index or foreign key, because the
-// build would be too large for one transaction.
+// First, it consists of more than one catalog change.
 //
-// A change that may wait for a name while it holds tables counts too, because deadlocks are detected only between
-// transactions.
+// Second, it must verify all existing rows. The transaction keeps the change invisible until the rows pass, and lets
+// the client cancel it without effect. This reason does not apply if the change also builds an index or foreign key,
+// because the build would be too large for one transaction.
+//
+// Third, it may have to wait for a name that another transaction holds, while it holds tables itself. That can
+// deadlock, and deadlocks are detected only between transactions.
 func isMultiStepDDL(root plan.Root) bool {
 	switch r := root.(type) {
 	case *plan.CreateTable:
@@ -309,8 +311,8 @@ func (dx *ddlExecutor) changeDefinitions(ctx context.Context, c *plan.ChangeDefi
 	return dx.sendNotices(c.Notices)
 }
 
-// relabel renames an enum value. The enum is changed first. From then on, the catalog transaction fails if another
-// session creates a definition that may contain the old label.
+// relabel renames an enum value. It changes the enum before the tables and domains that use it. Once the enum is
+// changed, the catalog transaction fails if another session creates a definition that may contain the old label.
 func (dx *ddlExecutor) relabel(ctx context.Context, enum catalog.DefinitionChange, r *plan.EnumRename) error {
 	schema := dx.schema()
 	if dx.e.catalog().Version != r.Catalog {

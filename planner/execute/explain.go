@@ -183,8 +183,8 @@ func (e *Execution) explainStage(ctx context.Context, s plan.Stage) error {
 }
 
 // explainAccess resolves and locates the keys of an access. The keys stay unresolved if a prepared EXPLAIN lacks
-// parameter values. The argument alone is true if the statement, given objects that share a home partition, would
-// ask only that partition.
+// parameter values. Set the argument alone if this kind of statement contacts only the home partition when its key
+// ranges have one. Otherwise key ranges are reported as contacting all partitions.
 func (e *Execution) explainAccess(ctx context.Context, a *plan.Access, alone bool) error {
 	if a.Entries != nil && e.tx == nil && e.scanner.snapshot == nil && e.settings.MaxStaleness == 0 { // the statement would run in a transaction
 		e.tx = e.x.Begin(TransactionOptions{Memory: e.settings.Memory, Actor: e.settings.Actor})

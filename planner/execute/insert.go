@@ -135,7 +135,8 @@ func (in *insertExecution) create(ctx context.Context, c *multiRowConstraints) e
 	in.output.wanted = n.Returning || c != nil
 	program := n.Program.PushdownExpr
 	if n.Returning && len(in.Items) > 1 && (n.Conflict == command.ConflictSkips || program.ConflictFilter != nil) {
-		// Some rows may be skipped, so the keys are needed to restore the order of the returned rows.
+		// ON CONFLICT may skip some rows, so an output row's position does not identify its input row. Return the
+		// primary keys too, so that the RETURNING rows can be put in statement order.
 		program.Project, in.output.keyColumns = withKey(program.Project, n.Table), len(n.Table.PrimaryKey)
 		in.cmd.PushdownExpr = command.EncodePushdownExpr(&program)
 	}

@@ -153,8 +153,9 @@ func conflictingRow(arbiters []*conflictArbiter, i int) (object.ID, error) {
 	return "", nil
 }
 
-// searchRows scans the table for keys that have no index entry. While the index is being built, existing rows may
-// have these keys. The entries are locked, so no row can gain or lose the keys during the scan.
+// searchRows scans the table for rows with the new rows' keys, if those keys have no entry in the arbiter index.
+// This is needed while the index is being built, because an existing row may not have its entry yet. The missing
+// entries are locked, so no row can gain or lose one of these keys during the scan.
 func (a *conflictArbiter) searchRows(ctx context.Context, e *Execution, made []plan.InsertedRow) error {
 	wanted := make(map[object.ID][]datum.Datum)
 	for i, id := range a.ids {

@@ -81,9 +81,10 @@ func (in *insertExecution) tryAtomicCreate(ctx context.Context) (done bool, err 
 	return true, in.recordResults(ctx, batches, votes)
 }
 
-// allUnlocated returns the indexes of all items, provided that no item has a known location. It skips the cache
-// lookup for a key that a sequence generated, unless the key may belong to an existing placement group. Skipping is
-// safe because the oracle rejects the request if the key does have a location.
+// allUnlocated returns the indexes of all items if none of them has a known location. It returns false if an item
+// has one, or if there are more than maxAtomicCreates items. It does not consult the cache for a key that a sequence
+// generated, unless the table has placement groups, in which case the key may belong to an existing group. Skipping
+// the cache is safe because the oracle rejects the request if the key does have a location.
 func (in *insertExecution) allUnlocated() (at []int, all bool) {
 	if len(in.Items) > maxAtomicCreates {
 		return nil, false

@@ -116,8 +116,8 @@ func (in *insertExecution) rememberOrigins() {
 }
 
 // rejectClosedHome fails if a new object's home partition is closed to new objects. If no partition is closed, it
-// costs only one pass over the partitions. With ON CONFLICT the objects may already exist, so they are looked up
-// first. Index entries are never rejected, because their rows already have a location.
+// returns without looking at the objects. With ON CONFLICT an object may already exist, so it is looked up and
+// rejected only if it does not. Index entries are never rejected, because their rows already have a location.
 func (w *writeOperation) rejectClosedHome(ctx context.Context) error {
 	if w.Table.IndexEntries || !slices.ContainsFunc(w.Catalog.Partitions, func(p catalog.Partition) bool { return p.Closed }) {
 		return nil

@@ -153,9 +153,10 @@ func (dx *ddlExecutor) lockTablesWithoutTxn(ctx context.Context, ids []object.Ta
 // partialLockTimeout is how long a schema change that has locked a table in one Raft group waits for it in another.
 const partialLockTimeout = time.Second
 
-// lockRangesOrYield is like lockRanges, for a transaction that holds no other locks. It waits indefinitely only for
-// the first partition, because waiting for later ones while holding locks could deadlock. If a later partition
-// times out, n is its index, and the caller should retry with that partition first.
+// lockRangesOrYield is like lockRanges, for a transaction that holds no other locks. It waits indefinitely for the
+// first partition, but at most partialLockTimeout for the others, because waiting while it holds locks could
+// deadlock. After such a timeout, n is the index of the partition that it was waiting for, and the caller should
+// retry with that partition first.
 func (l *rowLocks) lockRangesOrYield(ctx context.Context, parts []object.PartitionID, spans []command.Span) (n int, err error) {
 	if err := l.lockRangesIn(ctx, parts[0], spans, command.ForUpdate); err != nil {
 		return 0, err
@@ -195,13 +196,13 @@ func (t *Transaction) useTables(ctx context.Context, tables ...*catalog.Table) e
 	return nil
 }
 
-// deadlockCheckDelay determines when a wait for a table starts to check for deadlocks: once its growing polling
-// interval has reached this value.
+// deadlockCheckDelay keeps short waits for a table from checking for deadlocks. A waiter polls at growing intervals,
+// and starts to check once the interval has reached this value.
 const deadlockCheckDelay = 32 * time.Millisecond
 
 // useRelatedTable calls useTables for the table at the other end of a foreign key. The plan does not list that
 // table, so useRelatedTable also waits, subject to lock_timeout, while another transaction holds the table
-// exclusively. t may be nil.
+// exclusively. It does nothing if the receiver is nil or is a single-statement transaction.
 func (t *Transaction) useRelatedTable(ctx context.Context, table *catalog.Table) error {
 	if t == nil || t.singleStatement {
 		return nil

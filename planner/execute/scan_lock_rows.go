@@ -93,8 +93,8 @@ func (sc *scanner) openLockRows(s *plan.LockRows) (operator.Rows, error) {
 	return &lockedRows{Rows: kept, tx: e.tx, tables: s.Tables[:s.NumLocked()], writeSeq: e.tx.readWriteSet.WriteSeq()}, nil
 }
 
-// lockedRows returns rows whose objects are locked. It skips rows that the transaction has modified before the
-// cursor reaches them.
+// lockedRows returns rows whose objects are already locked. The rows were all read in advance, so it skips any row
+// that the transaction has modified between that read and the fetch of the row.
 type lockedRows struct {
 	operator.Rows
 	tx       *Transaction

@@ -323,8 +323,8 @@ func (r *lockingScan) firstLimit() int64 {
 	return r.first + 64
 }
 
-// searchOnce runs one search with a row limit per partition. It returns the number of rows examined as found. The
-// seen result is false if it stopped early because it had locked enough rows.
+// searchOnce runs one search with a row limit per partition, and returns the number of rows that it examined. The
+// boolean result is false if it stopped early because it had locked enough rows.
 func (r *lockingScan) searchOnce(ctx context.Context, limit int64, tried map[object.ID]bool) (found int64, seen bool, err error) {
 	input, scan, err := r.open(r.find, limit)
 	if err != nil {

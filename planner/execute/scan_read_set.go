@@ -95,8 +95,9 @@ func (r *scanRows) rangeOf(s *partitionStream, chunk *command.ReadChunk) *rwset.
 	}}
 }
 
-// addToReadSet adds the ranges that a provisional scan has read so far to the read set, and validates them. Set last
-// if this scan is the transaction's most recent read, so that its partitions need not be asked for changes again.
+// addToReadSet adds the ranges that a provisional scan has read so far to the read set, and validates them. The
+// argument last should be true if this scan is the transaction's most recent read. The scan's partitions are then
+// not asked for their changes again.
 func (r *scanRows) addToReadSet(ctx context.Context, last bool) error {
 	var parts []object.PartitionID
 	for _, s := range r.streams {

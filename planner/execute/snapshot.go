@@ -82,9 +82,9 @@ func (x *Executor) newSharedSnapshot(ctx context.Context) (*SharedSnapshot, erro
 	return kept, nil
 }
 
-// takeSnapshot decides which state the statement reads. Outside a transaction and under READ COMMITTED, a statement
-// with several scans takes one snapshot for all of them. Other transactions have their own snapshot or validate
-// their reads.
+// takeSnapshot decides which state the statement reads. If the transaction has a snapshot, the statement uses it.
+// Outside a transaction and under READ COMMITTED, a statement with several scans takes one snapshot for all of them.
+// In all other transactions the statement needs no snapshot, because its reads are validated.
 func (sc *scanner) takeSnapshot(ctx context.Context) error {
 	e := sc.e
 	if e.tx != nil && e.tx.reads.snapshot != nil {

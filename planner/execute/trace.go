@@ -12,8 +12,8 @@ const maxTouches = 1 << 16
 // traces reports whether access tracing is enabled. All tracing work is guarded by this check.
 func (e *Execution) traces() bool { return e.x.deps.Trace != nil }
 
-// touch records an access to each of the objects and ranges. Each record is a copy of the like argument with the
-// table and the id or range filled in.
+// touch records an access to each of the objects and ranges. The last argument is a template: each record is a copy
+// of it, with the table and the id or range filled in.
 func (e *Execution) touch(t *catalog.Table, objects *plan.ResolvedKeys, like ObjectAccess) {
 	like.Table = t
 	for _, id := range objects.IDs {

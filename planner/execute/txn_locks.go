@@ -17,8 +17,9 @@ import (
 )
 
 // maxLocks limits the number of objects that a transaction locks for writing. Further objects are written without
-// locks and only validated at COMMIT. Transactions that must not fail that validation are exempt from the limit (see
-// exceedsLimit), and each of their locks beyond maxLocks charges lockBytes to the session's memory.
+// locks and only validated at COMMIT. READ COMMITTED and replayed transactions must not fail that validation, so
+// they are exempt from the limit (see exceedsLimit). Each lock beyond maxLocks charges lockBytes to the session's
+// memory.
 const (
 	maxLocks  = 1 << 16
 	lockBytes = 256
@@ -32,7 +33,7 @@ type rowLocks struct {
 	owner   object.TransactionID // zero until the transaction first needs an id
 	objects map[object.ID]heldLock
 	order   []object.ID // locked objects, in order of first acquisition
-	// savepoints holds the length of order at each savepoint.
+	// savepoints holds the length of l.order at each savepoint.
 	savepoints []int
 	// keptForRestart is the number of locks, at the end of l.order, that a statement keeps when it is restarted.
 	// When the next attempt begins, the number moves to keptFromLastAttempt.
@@ -46,8 +47,8 @@ type rowLocks struct {
 	grants       map[object.PartitionID]command.LockGrant
 	clientRelies bool
 	// foreignKeyRelies is true if a foreign key depends on the locks, so that COMMIT must fail if they were lost.
-	// READ COMMITTED searches for a parent's children only once, under the parent's lock, so a writer of a child
-	// row must hold a conflicting lock.
+	// For example, a READ COMMITTED transaction that deletes a parent row searches for its children only once. The
+	// lock on the parent is all that keeps another transaction from adding a child afterwards.
 	foreignKeyRelies bool
 	// lost is true if some of the locks in objects may have been lost.
 	lost bool
@@ -74,7 +75,8 @@ func (l *rowLocks) unlockAll() {
 // savepoint records the number of locks for a new savepoint.
 func (l *rowLocks) savepoint() { l.savepoints = append(l.savepoints, len(l.order)) }
 
-// release forgets all but the given number of savepoints.
+// release is called after RELEASE SAVEPOINT, with the number of savepoints that remain. It forgets the later
+// savepoints and releases no locks.
 func (l *rowLocks) release(savepoints int) { l.savepoints = l.savepoints[:savepoints] }
 
 // rollbackTo releases the locks that were acquired after the given savepoint.
@@ -156,9 +158,10 @@ func (l *rowLocks) unlockIn(ctx context.Context, byPartition map[object.Partitio
 	}
 }
 
-// dropGrant forgets a lock grant for every partition in which the transaction no longer holds locks, because the
-// next lock in that partition may come with a different grant. Several partitions can be affected, since an object
-// that has moved may have been locked in each of them.
+// dropGrant removes the given grant from l.grants for each partition in which the transaction no longer holds locks.
+// The next lock in such a partition may come with a different grant, which would otherwise look like a loss of
+// locks. Several partitions can have the same grant, because an object that has moved may have been locked in each
+// of them.
 func (l *rowLocks) dropGrant(grant command.LockGrant) {
 	maps.DeleteFunc(l.grants, func(p object.PartitionID, g command.LockGrant) bool { return g == grant && !l.hasIn(p) })
 }
@@ -256,8 +259,9 @@ func (t *Transaction) LocksLost() error {
 	return t.fail(errLocksLost())
 }
 
-// relyOn records that the transaction must fail if the given lock is lost. A lock that is only implied by a write is
-// normally ignored, because COMMIT validates the row anyway. Under READ COMMITTED, implied locks count too.
+// relyOn records that the transaction must fail if the given lock is lost. It normally ignores a lock that the
+// client did not request (plan.Lock.Implied), because COMMIT validates the written row anyway. Under READ COMMITTED,
+// losing such a lock fails the transaction too.
 func (l *rowLocks) relyOn(lock *plan.Lock) {
 	l.clientRelies = l.clientRelies || !lock.Implied || l.tx.opts.ReadCommitted
 }
@@ -318,8 +322,8 @@ func (l *rowLocks) exceedsLimit(count int) bool {
 func (l *rowLocks) bytes() int64 { return lockBytes * int64(max(0, len(l.objects)-maxLocks)) }
 
 // lockBatches locks items at their presumed locations, in ascending partition order. Call it before reading the
-// items from a snapshot. If wait is LockSkips, the skipped result lists the objects that other transactions have
-// locked.
+// items from a snapshot. With the wait policy LockSkips, it does not wait for objects that other transactions have
+// locked, and returns them instead.
 func (l *rowLocks) lockBatches(ctx context.Context, items []routing.Item, batches []routing.Batch, mode command.RowLockMode, wait command.LockWaitPolicy) (skipped []object.ID, err error) {
 	batches = slices.Clone(batches)
 	slices.SortStableFunc(batches, func(a, b routing.Batch) int { return int(a.Partition) - int(b.Partition) })

@@ -46,8 +46,8 @@ func (rv *readView) viewOf(ctx context.Context, batch routing.Batch, targets []c
 
 // rangeView returns the command.StateView for reading key ranges in partition p: the transaction's own writes and
 // the earlier reads to validate. If home is true, the view includes all of the transaction's writes in spans,
-// regardless of their presumed location. Set objects if the caller will call noteRead for each object found in the
-// ranges.
+// regardless of their presumed location. The argument objects must be true if the caller will call noteRead for each
+// object found in the ranges.
 func (rv *readView) rangeView(ctx context.Context, p object.PartitionID, table *catalog.Table, spans []command.Span, home, objects bool) (v command.StateView, err error) {
 	shownIn := p
 	if home {
@@ -98,9 +98,9 @@ func (rv *readView) finishRead(ctx context.Context, stats *routing.Stats, parts 
 	return err
 }
 
-// advance is like finishRead, for a caller that will read more data from the same instant. The later result is true
-// if the read set could only be validated at a later instant. The data of earlier reads may then have been different
-// at the caller's instant.
+// advance is like finishRead, for a caller that will read more data from the same instant as its last read. The
+// boolean result is true if the read set could be validated only at a later instant. The earlier reads are then not
+// proven to have been valid at the caller's instant.
 func (rv *readView) advance(ctx context.Context, stats *routing.Stats, parts []object.PartitionID) (later bool, err error) {
 	t := rv.tx
 	if err := t.chargeMemory(ctx); err != nil || t.opts.ReadCommitted {
@@ -137,15 +137,20 @@ func (rv *readView) finishPointRead(ctx context.Context, tr *routing.Tracker, ba
 // maxValidations limits the rounds of validation before falling back to a snapshot.
 const maxValidations = 5
 
-// validate proves that there was one instant at which all reads of the transaction were valid. The held argument
-// lists the partitions that have just been read at a common instant, which is the first candidate.
+// validate proves that there was one instant at which all reads of the transaction were valid. It tries a series of
+// candidate instants. The argument held lists partitions that have just been read at a common instant, and that
+// instant is the first candidate.
 //
-// The candidate is accepted if the other partitions report no relevant changes. Data that has changed but compares
-// equal to the earlier read may have differed in between. In that case the time of the comparison becomes the
-// candidate, and the other partitions are asked again. (An object with an unchanged revision never differed.) If
-// some ids have no location, the oracle is asked before the partitions, and the time of its answer is the candidate.
+// The candidate is accepted if the other partitions report no relevant changes. A partition may instead report a
+// change to data that still compares equal to the earlier read. Such data may have changed and changed back, so it
+// may have differed at the candidate instant. The time of the comparison then becomes the candidate, and the other
+// partitions are asked again. An object with an unchanged revision cannot have differed, so it needs no new
+// candidate.
 //
-// The later result is true if the accepted instant is not the first candidate.
+// If some ids have no location, the oracle is asked before the partitions, and the time of its answer is the
+// candidate.
+//
+// The boolean result is true if the accepted instant is later than the first candidate.
 func (rv *readView) validate(ctx context.Context, stats *routing.Stats, held []object.PartitionID) (later bool, err error) {
 	inDoubt := rv.tx.readWriteSet.InDoubt()
 	if inDoubt {

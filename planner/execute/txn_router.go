@@ -211,8 +211,8 @@ func (p *txnRouter) processVotes(ctx context.Context, parts []command.Participan
 }
 
 // rememberLocations stores the objects' locations in the read/write set. An object for which no location was found
-// keeps its intended location and is marked as in doubt. The transaction has written that object or is about to, so
-// later reads need a partition that can return it.
+// is marked as in doubt, but keeps its intended partition. If the transaction has written the object or is about to,
+// later reads need that partition, which returns the object from the overlay of buffered writes.
 func (p *txnRouter) rememberLocations() {
 	for _, b := range p.tables {
 		for i, o := range b.objects {

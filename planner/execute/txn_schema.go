@@ -53,9 +53,9 @@ func (t *Transaction) ownedTable(id object.TableID) *catalog.Table {
 }
 
 // installDescriptors sends all partitions the latest descriptors of the tables that the transaction has altered,
-// including the entry tables of their new indexes. It considers only the given tables and those in the read/write
-// set. Any other descriptor is sent on demand, when a partition reports it missing. Sending on demand would be too
-// late for a statement that reads a snapshot.
+// including the entry tables of their new indexes. This must happen before a statement takes a snapshot, because a
+// descriptor cannot be installed in a pinned state. It considers only the given tables and those in the read/write
+// set. Any other descriptor is sent on demand, when a partition reports it missing.
 func (ts *txnSchema) installDescriptors(ctx context.Context, tables []*catalog.Table) error {
 	t := ts.tx
 	if ts.catalogTxn == nil {
@@ -109,7 +109,8 @@ func (ts *txnSchema) rollbackTo(savepoints int) {
 	ts.marks[last] = ts.undo(ts.marks[last])
 }
 
-// release adjusts the marks to the number of remaining savepoints.
+// release is called after RELEASE SAVEPOINT, with the number of savepoints that remain. It discards the marks of the
+// released savepoints.
 func (ts *txnSchema) release(savepoints int) { ts.marks = ts.marks[:savepoints] }
 
 // undo undoes the schema changes made since a mark, and returns the mark that replaces it.

@@ -25,8 +25,8 @@ type partitionEvaluation struct {
 
 // evaluationState is the state of a write while partitions evaluate it for a transaction.
 type evaluationState struct {
-	// blocksCreates makes a delete also cover absent objects, so that no other transaction can create them before
-	// this one ends.
+	// blocksCreates makes the write buffer a delete even for a target that does not exist. No other transaction can
+	// then create that object before this transaction ends.
 	blocksCreates bool
 	// failsOnMoreRows makes the write fail with errMoreRows if it cannot lock all matching rows in its ranges.
 	failsOnMoreRows bool
@@ -40,8 +40,9 @@ type evaluationState struct {
 	held  memory.Reservation // memory for the answers; the transaction takes it over later
 }
 
-// maxSearches is how often a statement searches again for rows that appeared while it was locking the others. After
-// that, READ COMMITTED ignores newer rows, as PostgreSQL does from the start.
+// maxSearches limits how often a statement repeats its search for rows that appeared while it was locking the
+// others. After that, READ COMMITTED ignores newer rows. PostgreSQL never repeats the search, so it always ignores
+// them.
 const maxSearches = 2
 
 // errMoreRows means that every search for the rows to write found more rows that were not locked yet. Nothing was
@@ -277,8 +278,8 @@ func (w *writeOperation) evaluateLocking(ctx context.Context, batch routing.Batc
 }
 
 // lockFound locks the objects that a range search found. It locks each object in the partition that returned it,
-// since the directory cache may not know its location. The again result is true if some objects were not yet locked
-// during the search. Those objects may have changed since, so the search must be repeated.
+// since the directory cache may not know its location. The boolean result is true if some objects were not yet
+// locked during the search. Those objects may have changed since, so the search must be repeated.
 func (w *writeOperation) lockFound(ctx context.Context, answers []partitionEvaluation) (again bool, err error) {
 	mode, locks := w.cmd.Kind.WriteLock(), &w.tx.locks
 	var missing routing.Tracker

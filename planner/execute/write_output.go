@@ -38,8 +38,8 @@ type returnedRow struct {
 // position in the statement, if every object returned a row or the rows include their keys. Otherwise the rows stay
 // in the partition's order.
 //
-// The memory limit applies only in a transaction. Outside a transaction the write has already taken effect and must
-// not fail, and partitions limit the size of their results.
+// The memory limit applies only in a transaction. Outside a transaction the write has already taken effect, so
+// collectOutput must not fail. The memory is still bounded, because partitions limit the size of their results.
 func (w *writeOperation) collectOutput(ctx context.Context, batch routing.Batch, result *command.Result) error {
 	w.affected += result.Affected
 	o := &w.output

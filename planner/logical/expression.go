@@ -5,8 +5,8 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// SubqueryExpr is the query of an expr.Subquery. The expression's arguments supply the values of Params, followed
-// by those of Operands.
+// SubqueryExpr is the query of an expr.Subquery. The arguments of the expr.Subquery supply first the values of
+// Params and then the values of Operands.
 type SubqueryExpr struct {
 	Kind  plan.SubqueryKind
 	Query *Select

@@ -65,8 +65,8 @@ type Join struct {
 	On          expr.Expr // nil means always true
 }
 
-// Outer holds a relation's outer references: each of Params stands for the corresponding expression in Args. In
-// FROM, Args refer to the preceding items (LATERAL).
+// Outer holds a relation's outer references. Within the relation, Params[i] stands for the expression Args[i]. For a
+// LATERAL item in FROM, Args refer to the columns of the preceding items.
 type Outer struct {
 	Params []*expr.Param
 	Args   []expr.Expr

@@ -48,12 +48,14 @@ type SortKey struct {
 	NullsFirst bool
 }
 
-// RenumberColumns returns a copy of the query in which each reference to a column of From is mapped through number.
+// RenumberColumns returns a copy of the query in which each reference to a column of q.From has a new id. The number
+// callback maps an old id to the new one.
 func (q *Select) RenumberColumns(stop expr.Interrupter, number func(ColumnID) int) (*Select, error) {
 	return q.Rewrite(func(x expr.Expr) (expr.Expr, error) { return expr.MapColumnsInterruptible(stop, x, number) })
 }
 
-// Rewrite returns a copy of the query in which change has been applied to each expression over the columns of From.
+// Rewrite returns a copy of the query. Each expression that is evaluated on the rows of q.From is replaced with the
+// result of passing it to the change callback.
 func (q *Select) Rewrite(change func(expr.Expr) (expr.Expr, error)) (*Select, error) {
 	out := *q
 	r := rewriter{change: change}
@@ -79,7 +81,8 @@ func (q *Select) Rewrite(change func(expr.Expr) (expr.Expr, error)) (*Select, er
 	return &out, r.err
 }
 
-// AnyExpr reports whether holds returns true for any expression over the columns of From.
+// AnyExpr reports whether the holds callback returns true for any expression that is evaluated on the rows of
+// q.From.
 func (q *Select) AnyExpr(holds func(expr.Expr) bool) bool {
 	found := false
 	_, _ = q.Rewrite(func(x expr.Expr) (expr.Expr, error) {

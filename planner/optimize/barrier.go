@@ -5,9 +5,9 @@ import (
 	"github.com/ssmr/ssmr/planner/logical"
 )
 
-// An error message can reveal the contents of the row that caused it. A statement therefore evaluates only
-// leakproof conditions on rows that a security_barrier view hides. Leakproof conditions are sufficient for key and
-// index lookups.
+// An error message can reveal the contents of the row that caused it. On the rows that a security_barrier view
+// hides, a statement may therefore evaluate only leakproof conditions. This does not rule out key and index lookups,
+// because their conditions are leakproof.
 
 // leakproof reports whether a condition only compares columns and values, and so cannot fail.
 func leakproof(x expr.Expr) bool {

@@ -10,9 +10,9 @@ import (
 )
 
 const (
-	// minBloomRows is the smallest scan that gets a Bloom filter if the filter is expected to discard most rows. A
-	// scan of at least minSpeculativeBloomRows is large enough that a filter is worth preparing even without that
-	// expectation.
+	// minBloomRows and minSpeculativeBloomRows are the minimum row counts for a scan to get a Bloom filter. The
+	// first applies if the filter is expected to discard most rows. The second applies otherwise: on a scan that
+	// large, a filter is worth preparing in case it helps.
 	minBloomRows            = 2000
 	minSpeculativeBloomRows = 50_000
 	// maxBloomMatchFraction is the largest fraction of left rows that may match for a filter to be worthwhile.

@@ -9,8 +9,8 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// build creates the stages for the join tree n of query q. The output includes the columns that identify the rows
-// of the locked tables.
+// build creates the stages for the join tree n of query q. The locked argument lists the tables whose rows are
+// locked after the join. The output includes the columns that identify those rows.
 func (j *joinPlanner) build(n joinNode, q *logical.Select, locked []*relationLeaf) (*subplan, error) {
 	j.needed, j.scans = map[logical.ColumnID]*expr.Column{}, map[*logical.Table][]*plan.Scan{}
 	j.mayStopEarly = q.Limit != nil && !q.Grouped && len(q.Order) == 0
@@ -87,7 +87,8 @@ func (j *joinPlanner) planNode(n joinNode) (*subplan, error) {
 	return nil, nil
 }
 
-// planLeaf creates the stages for one relation. more holds conditions to apply in addition to the relation's own.
+// planLeaf creates the stages for one relation. It applies the relation's own conditions and also those in the more
+// argument.
 func (j *joinPlanner) planLeaf(l *relationLeaf, more []condition) (*subplan, error) {
 	p := &subplan{planner: j.planner, relations: l.self, lateralParams: slices.Clone(l.lateralParams)}
 	conds := append(l.conds[:len(l.conds):len(l.conds)], more...)

@@ -72,8 +72,9 @@ func (c *colocatedJoin) add(n joinNode) bool {
 	return false
 }
 
-// addInnerJoin appends the items of an inner join. It starts with the item that is not a plain table, if there is
-// one, and otherwise with the table that minimizes the rows examined.
+// addInnerJoin appends the items of an inner join, and returns false if the partitions cannot join them. At most one
+// item may be something other than a plain table, and that item is added first. If all items are plain tables, it
+// starts with the table that minimizes the rows examined.
 func (c *colocatedJoin) addInnerJoin(g *innerJoin) bool {
 	first := -1
 	for i, item := range g.items {
@@ -166,7 +167,8 @@ func (c *colocatedJoin) canInclude(l *relationLeaf) bool {
 		(len(c.tables) == 0 || c.tables[0].table.Placement.Group.ID == t.Table.Placement.Group.ID)
 }
 
-// canPushDownAll reports whether the partitions can evaluate all the conditions, any number of times.
+// canPushDownAll reports whether the partitions can evaluate all the conditions in a colocated join. It rejects
+// subqueries, and also volatile conditions, because the join may evaluate a condition any number of times.
 func canPushDownAll(conds []condition) bool {
 	return !slices.ContainsFunc(conds, func(x condition) bool {
 		return !CanPushDown(x.Expr) || expr.HasSubquery(x.Expr) || expr.VolatilityOf(x.Expr) == expr.Volatile
@@ -185,7 +187,8 @@ func (c *colocatedJoin) appendTable(l *relationLeaf, join command.Join) bool {
 	return true
 }
 
-// join appends a table if its rows can match only rows of the same placement group, and reports whether it did.
+// join appends table l, and reports whether it could. The join conditions must guarantee that a row of l matches
+// only rows of its own placement group.
 func (c *colocatedJoin) join(kind plan.JoinKind, l *relationLeaf, on []condition) bool {
 	if !c.canInclude(l) || !canPushDownAll(on) || !c.samePlacementGroup(l, on) {
 		return false
@@ -255,7 +258,9 @@ func (c *colocatedJoin) combineConditions(conds []condition) (expr.Expr, error) 
 	return expr.MapColumnsInterruptible(c.planner.Folder.Interrupt, x, c.position)
 }
 
-// samePlacementGroup reports whether rows that match under the conditions agree in every placement group column.
+// samePlacementGroup reports whether the conditions guarantee that a row of l is in the same placement group as the
+// rows that it is joined with. Each placement group column of l must be equated with the same column of an earlier
+// table, or with the same constant as that column of the first table.
 func (c *colocatedJoin) samePlacementGroup(l *relationLeaf, on []condition) bool {
 	for k := range l.rel.(*logical.Table).Table.Placement.Group.Columns {
 		if !slices.ContainsFunc(on, func(x condition) bool {

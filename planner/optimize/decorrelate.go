@@ -23,8 +23,9 @@ type decorrelator struct {
 	joins  int
 }
 
-// decorrelateSubqueries turns the correlated subqueries in q's expressions, and in the conditions of the late
-// argument, into joins with tree. The late conditions are applied after those joins.
+// decorrelateSubqueries turns correlated subqueries into joins with tree. It handles the subqueries in q's
+// expressions and those in late, the conditions that lateConditions has set aside. These conditions are applied
+// above the new joins. It returns the extended tree and the rewritten query.
 func (j *joinPlanner) decorrelateSubqueries(tree joinNode, q *logical.Select, late []condition) (joinNode, *logical.Select, error) {
 	if len(late) == 0 && !hasSubqueryOrCoordinatorExpr(q) {
 		return tree, q, nil
@@ -136,7 +137,7 @@ func (r *decorrelator) joinSubquery(x *expr.Subquery) (expr.Expr, error) {
 	return r.resolve(value)
 }
 
-// leftJoin joins a tree with a relation that has at most one match for each of its rows.
+// leftJoin returns the left join of two join trees. The right tree must have at most one match for each left row.
 func (j *joinPlanner) leftJoin(left, right joinNode, on []expr.Expr) (joinNode, error) {
 	out := &outerJoin{kind: plan.LeftJoin, left: left, right: right}
 	for _, c := range on {
@@ -153,8 +154,9 @@ func (j *joinPlanner) leftJoin(left, right joinNode, on []expr.Expr) (joinNode, 
 	return out, err
 }
 
-// uniqueKeyColumn returns a column of a unique key that limits q to at most one row of its table. It returns -1 if
-// q may find more rows.
+// uniqueKeyColumn checks whether q's WHERE clause fixes a unique key of its table, so that q finds at most one row.
+// If so, it returns one column of that key. It returns -1 if q may find more rows, or is too complex to be turned
+// into a join.
 func uniqueKeyColumn(q *logical.Select) int {
 	t, ok := q.From.(*logical.Table)
 	value := q.Output[0].Expr
@@ -311,9 +313,10 @@ func (p *Planner) hasDecorrelatableSubquery(x expr.Expr) bool {
 	return found
 }
 
-// lateConditions separates the conditions that must be evaluated after their subqueries have been turned into joins.
-// Two kinds of condition are not late: a bare EXISTS, which semiJoin handles, and a condition on an aggregate that
-// is NULL for empty input, which unnest handles.
+// lateConditions splits conds in two. The late result holds the conditions whose subqueries decorrelateSubqueries
+// will turn into joins, and which must be evaluated above those joins. Two kinds of condition stay in rest even
+// though they have a subquery: a bare EXISTS, which semiJoin handles, and a condition on an aggregate that is NULL
+// for empty input, which unnest handles.
 func (j *joinPlanner) lateConditions(conds []condition) (rest, late []condition) {
 	if !slices.ContainsFunc(conds, func(c condition) bool { return expr.HasSubquery(c.Expr) }) {
 		return conds, nil

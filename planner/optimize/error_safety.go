@@ -24,8 +24,8 @@ func (p *Planner) joinsCannotFail(r logical.Relation, outer []*expr.Param) bool 
 	return !ok || (join.On == nil || p.cannotFail(join.On, outer)) && p.joinsCannotFail(join.Left, outer) && p.joinsCannotFail(join.Right, outer)
 }
 
-// cannotFail reports whether x evaluates without error for every row. Subexpressions that are the same for all rows
-// are allowed to fail.
+// cannotFail reports whether no row can cause an error in x. It ignores subexpressions that are the same for all
+// rows, because their errors do not depend on which rows are evaluated.
 func (p *Planner) cannotFail(x expr.Expr, outer []*expr.Param) bool {
 	ok := true
 	expr.Walk(x, func(x expr.Expr) bool {

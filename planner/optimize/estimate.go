@@ -60,9 +60,9 @@ func (p *Planner) fullScanCost(t *logical.Table) float64 {
 	return rows
 }
 
-// lockedReadCost returns the cost of reading rows from a table that the query locks. The unit is one row scanned
-// from an unlocked table. The cost is high because other transactions also write the table, and can conflict with
-// every row that was read, including rows that the join discards.
+// lockedReadCost returns the cost of reading rows from a table that the query locks. The unit is the cost of
+// scanning one row of an unlocked table. The cost is high because other transactions are likely to write the table
+// too. Their writes can conflict with any row that the query read, even one that the join discards.
 func lockedReadCost(rows float64) float64 { return (rows/2 + min(rows, 1000)) * lookUpCost }
 
 // statistics returns the statistics of a table, or nil if there are none.

@@ -62,8 +62,8 @@ func (j *joinPlanner) groupedLookUpJoin(kind plan.JoinKind, left *subplan, l *re
 	return nil, nil
 }
 
-// worthArrayLookUp reports whether access path a looks up rows by the elements of array, and is likely to be cheaper
-// than a full scan. The array holds one value per left row.
+// worthArrayLookUp reports whether the access path looks up rows by the elements of the array parameter, and is
+// likely to be cheaper than a full scan. The array holds one value per left row.
 func (j *joinPlanner) worthArrayLookUp(left *subplan, a *plan.Access, array *expr.Param) bool {
 	if a.All {
 		return looksUpByArray(a, array) && j.planner.preferLookUps(left.rows*indexLookUpCost, j.planner.tableRows(a.Table))

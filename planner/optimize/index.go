@@ -14,7 +14,7 @@ import (
 )
 
 // findLookup returns the local index lookup that examines the fewest rows for the conjunction of terms. It returns
-// nil if no index is better than the key access a.
+// nil if no index is better than the given primary key access path.
 func (p *Planner) findLookup(a *plan.Access, terms []expr.Expr) (best *plan.IndexLookup) {
 	if a.Entries != nil || a.IsPointLookup() || len(terms) == 0 {
 		return nil
@@ -97,9 +97,9 @@ func (p *Planner) orLookup(t *catalog.Table, or *expr.Or, otherTerms []expr.Expr
 	return all
 }
 
-// orderLookup looks for an index that provides the given sort order, so that the partitions can read just the first
-// rows from it. It prefers the index that the scan already uses. The wanted argument is the estimated number of rows
-// needed.
+// orderLookup looks for an index that provides the given sort order and makes the scan use it, so that the
+// partitions can stop after the first rows. It prefers the index that the scan already uses. The wanted argument is
+// the estimated number of rows needed.
 func (p *Planner) orderLookup(s *plan.Scan, order []command.SortKey, wanted float64) {
 	a := s.Access
 	if !a.All {
@@ -144,10 +144,12 @@ func (p *Planner) preferOrderedIndex(s *plan.Scan, wanted float64) bool {
 	return margin*partitions*wanted/selectivity < p.tableRows(s.Table)*selectivity
 }
 
-// matchIndexOrder checks whether l's index, read forwards or backwards, provides a prefix of the sort order. If so,
-// it sets l.Order to the number of leading index keys involved. That number includes the keys that the lookup fixes
-// to one value, and there must be at least one key after them. For that first unfixed key only, the index and the
-// query may sort NULLs at opposite ends.
+// matchIndexOrder checks whether l's index, read forwards or backwards, provides a prefix of the sort order. Leading
+// index keys that the lookup fixes to one value are skipped, and at least one further key must match the sort order.
+// On a match, it sets l.Order to the number of fixed keys plus the number of matching keys.
+//
+// In the first key that is not fixed, the index and the query may sort NULLs at opposite ends. In later keys they
+// must agree.
 func matchIndexOrder(l *plan.IndexLookup, t *catalog.Table, keys []expr.Expr, order []command.SortKey) {
 	by, keys := indexAsTable(nil, t, l.Index, keys)
 	fixed := min(l.Keys.FixedColumns(), len(l.Index.Keys))
@@ -173,8 +175,10 @@ func matchIndexOrder(l *plan.IndexLookup, t *catalog.Table, keys []expr.Expr, or
 	}
 }
 
-// indexAsTable returns a copy of t whose primary key is the keys of index x followed by t's own key. Each
-// expression key becomes an extra column, which also replaces that expression in the returned terms.
+// indexAsTable describes index x as a table, so that the primary key analysis can be applied to it. It returns a
+// copy of t whose primary key consists of the index keys followed by t's own key. Each index key that is an
+// expression becomes an extra column. The second result is terms, with those expressions replaced by the extra
+// columns.
 func indexAsTable(stop expr.Interrupter, t *catalog.Table, x *catalog.Index, terms []expr.Expr) (*catalog.Table, []expr.Expr) {
 	by := *t
 	by.ID, by.PrimaryKey, by.Placement = object.TableID(x.OID), nil, catalog.Placement{}
@@ -229,7 +233,8 @@ func stripColumnNames(stop expr.Interrupter, e expr.Expr) expr.Expr {
 }
 
 // predicateImplied reports whether terms imply the predicate of index x, so that the index contains every matching
-// row. The implication may depend on conditions on parameters, which are returned as the first result.
+// row. The implication may hold only for some parameter values. The first result then lists the conditions that the
+// parameters must satisfy.
 func predicateImplied(x *catalog.Index, terms []expr.Expr) (given []expr.Expr, ok bool) {
 	if x.Where == nil {
 		return nil, true
@@ -253,9 +258,9 @@ func predicateImplied(x *catalog.Index, terms []expr.Expr) (given []expr.Expr, o
 	return given, true
 }
 
-// implies reports whether term implies c. The implication may depend on conditions on parameters, which are returned
-// as the first result. It recognizes comparisons that differ only in a value, tests of boolean columns, and IS NOT
-// NULL on a compared column.
+// implies reports whether term implies c. The implication may hold only for some parameter values. The first result
+// then lists the conditions that the parameters must satisfy. It recognizes comparisons that differ only in a value,
+// tests of boolean columns, and IS NOT NULL on a compared column.
 func implies(term, c expr.Expr) (given []expr.Expr, ok bool) {
 	if equalIgnoringNames(term, c) {
 		return nil, true

@@ -44,8 +44,9 @@ type joinSearch struct {
 	// pairs that pass.
 	edges       []itemSet
 	selectivity []float64
-	// redundantWith is 0 for an edge that comes from the query's own conditions. For an edge a = c that was derived
-	// from a = b and b = c, it is the item of b. The edge is ignored in any set that includes that item.
+	// redundantWith has one element for each edge. It is 0 if the edge comes from the query's own conditions. If the
+	// edge is a = c, derived from a = b and b = c, it is the item that column b belongs to. A set that includes that
+	// item ignores the edge, because the two original conditions already apply.
 	redundantWith []itemSet
 	// lookUps holds, for each item, the ways to look up its rows by key.
 	lookUps [][]lookUpPath
@@ -260,8 +261,8 @@ func (s *joinSearch) estimateRows(set itemSet) float64 {
 	return max(rows, 1)
 }
 
-// joinCost returns the cost of joining set, which has left rows, with item, using the method that the planner will
-// choose. out is the number of result rows.
+// joinCost returns the cost of joining one more item to a set of already joined items, using the method that the
+// planner will choose. The left argument is the row count of the set, and out is the row count of the result.
 func (s *joinSearch) joinCost(set itemSet, item int, left, out float64) float64 {
 	for _, k := range s.lookUps[item] {
 		if k.keySources&^set == 0 && left*k.cost < k.fullScanCost {

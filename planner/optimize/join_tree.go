@@ -236,9 +236,12 @@ func onlyFiltersAndProjects(q *logical.Select) bool {
 	return true
 }
 
-// canPullUp reports whether a subquery in FROM can be merged into the enclosing query, because none of its work has
-// to happen first. An output column that contains a subquery is allowed if the enclosing query references it only
-// once, in the select list. That column is then computed after the join, only for the rows that survive it.
+// canPullUp reports whether a subquery in FROM can be merged into the enclosing query. The subquery must only filter
+// and project. Its computed output columns must be small and not volatile, and are not allowed at all if it is on
+// the nullable side of an outer join (the below argument).
+//
+// An output column that contains a subquery is allowed if the enclosing query references it only once, in the select
+// list, as shownOnce reports. That column is then computed after the join, only for the rows that survive it.
 func canPullUp(q *logical.Select, below bool, shownOnce func(column int) bool) bool {
 	if !onlyFiltersAndProjects(q) {
 		return false
@@ -270,7 +273,7 @@ func fitsNodeLimit(x expr.Expr, limit int) bool {
 	return size <= limit
 }
 
-// truncateLeaves removes the relations numbered from and higher.
+// truncateLeaves removes all relations whose number is at least the given one.
 func (j *joinPlanner) truncateLeaves(from int) {
 	j.leaves = j.leaves[:from]
 	var kept columnOwners

@@ -56,8 +56,9 @@ func (p *Planner) ChooseAccess(to *plan.PushdownExpr, t *catalog.Table, secure, 
 	return a, err
 }
 
-// securedFilter returns the conjunction of the row security conditions in guard and the terms in filter. Evaluation
-// stops if guard is not true, so the client's expressions never run on a hidden row.
+// securedFilter returns the conjunction of the row security conditions (the guard argument) and the statement's own
+// terms (the filter argument). The row security conditions are evaluated first, and evaluation stops unless they are
+// true, so the client's expressions never run on a hidden row.
 func (p *Planner) securedFilter(guard, filter []expr.Expr) (expr.Expr, error) {
 	if len(guard) > 0 {
 		x, err := expr.NewAnd(guard...)
@@ -75,9 +76,11 @@ func (p *Planner) securedFilter(guard, filter []expr.Expr) (expr.Expr, error) {
 	return expr.NewAndInterruptible(p.Folder.Interrupt, filter)
 }
 
-// findGlobalIndex looks for a global index whose keys are all fixed by terms, and prefers a unique one. The terms
-// stay in the filter. It skips an index that includes the placement group columns. All matching rows are then in one
-// group, whose partition can find them in one step through the index's local entries.
+// findGlobalIndex looks for a global index whose keys are all fixed by terms, and stores it in the access path. It
+// prefers a unique index. The terms stay in the filter.
+//
+// It skips an index that includes the placement group columns. With such an index, all matching rows are in one
+// placement group, so that group's partition can find them in one step through the index's local entries.
 func (p *Planner) findGlobalIndex(a *plan.Access, terms []expr.Expr) {
 	for i := range a.Table.Indexes {
 		x := &a.Table.Indexes[i]
@@ -149,7 +152,8 @@ func (p *Planner) findKeys(t *catalog.Table, terms []expr.Expr, nulls bool) (a *
 	return a, left
 }
 
-// unconditionalKeys is findKeys without the accesses that apply only for certain parameter values.
+// unconditionalKeys is like findKeys, but does not derive the conditions that restrict the key only for some
+// parameter values (see plan.OptionalCondition).
 func (p *Planner) unconditionalKeys(t *catalog.Table, terms []expr.Expr, nulls bool) (a *plan.Access, left []expr.Expr) {
 	a = &plan.Access{Table: t}
 	k := keyFinder{planner: p, table: t, lossy: make([]bool, len(terms)), nullsIndexed: nulls}
@@ -393,7 +397,8 @@ func (k *keyFinder) nullTest(column int, not bool, term int) []keyConjunction {
 	return []keyConjunction{alt}
 }
 
-// patternOf returns the kind of pattern that c matches against, if such a pattern can fix a prefix of the text.
+// patternOf returns the kind of pattern if c is a LIKE, a regular expression match or a prefix test. These patterns
+// can fix a prefix of the text. For any other call, it returns plan.NoPattern.
 func patternOf(c *expr.Call) plan.PatternKind {
 	switch {
 	case len(c.Args) != 2:
@@ -464,7 +469,8 @@ func (k *keyFinder) rowComparison(e *expr.RowCompare, term int) ([]keyConjunctio
 	for i := range left {
 		column, ok := k.column(left[i])
 		if !ok || !k.isLookUpValue(right[i], right[i].Type(), column) || equal[0][column].values != nil {
-			// Rows that are equal in the preceding columns may or may not match, so the filter must recheck.
+			// This column cannot be looked up exactly. The key ranges therefore include rows that are equal in the
+			// preceding columns but may fail the comparison, so the filter must recheck it.
 			k.lossy[term] = true
 			if near, ok := k.comparison(op[:1]+"=", left[i], right[i], term); ok {
 				equal = k.intersect(equal, near)

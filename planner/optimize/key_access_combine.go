@@ -104,7 +104,8 @@ func (k *keyFinder) finish(a *plan.Access, list []keyConjunction) bool {
 			if arrays+array > 0 {
 				limit = maxValuesWithArray
 			}
-			// A single list may have any length.
+			// Stop extending the prefix at a second array, or if there would be too many combinations of values. The
+			// limit applies only to combinations, so a single list of values may have any length.
 			if arrays+array > 1 || i > 0 && product*more > max(limit, product) {
 				break
 			}
@@ -152,7 +153,8 @@ func bridgeNulls(alts []plan.KeyCondition) {
 	}
 }
 
-// markLossy leaves the terms that produced the bounds to the filter.
+// markLossy records that the access path does not enforce these bounds, so the terms that they came from must stay
+// in the filter.
 func (k *keyFinder) markLossy(list []termBound) {
 	for _, b := range list {
 		k.lossy[b.from] = true

@@ -23,8 +23,10 @@ func (l *relationLeaf) lockOf() *plan.Lock {
 }
 
 // tablesLockedAboveJoin returns the tables that a LockRows stage above the join must read again, or nil if the scans
-// can do the locking themselves. The provisional result is the subset of tables for which only the returned rows
-// enter the read set (see plan.Scan.Provisional).
+// can do the locking themselves.
+//
+// The provisional result holds the SKIP LOCKED tables and the tables that are joined to them on a unique key. Of
+// these tables, only the rows that LockRows returns enter the read set (see plan.Scan.Provisional).
 func (j *joinPlanner) tablesLockedAboveJoin(tree joinNode, q *logical.Select) (tables []*relationLeaf, provisional relationSet) {
 	var skipping relationSet
 	drops := q.Limit != nil

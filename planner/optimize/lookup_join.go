@@ -103,7 +103,8 @@ func (j *joinPlanner) keyScan(t *logical.Table, l *relationLeaf, keys []lookUpKe
 	return scan, nil
 }
 
-// prefixPosition returns the key column that the access a matches against k.value, or -1 if there is none.
+// prefixPosition returns the position of the key column that the access path equates with k.value, or -1 if there is
+// none.
 func (k *lookUpKey) prefixPosition(a *plan.Access) int {
 	for i, v := range a.Alternatives[0].Prefix {
 		if len(v.Exprs) != 1 {
@@ -275,7 +276,8 @@ func (j *joinPlanner) indexJoin(kind plan.JoinKind, left *subplan, l *relationLe
 	return nil, nil
 }
 
-// looksUpByArray reports whether a looks up rows in a local or global index by the elements of array.
+// looksUpByArray reports whether the access path looks up rows in a local or global index by the elements of the
+// array parameter.
 func looksUpByArray(a *plan.Access, array *expr.Param) bool {
 	keys := a.Entries
 	if a.Lookup != nil {

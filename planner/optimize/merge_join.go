@@ -9,8 +9,8 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// minMergeJoinRows is the row count from which a hash table costs more than merging the partitions' ordered
-// streams.
+// minMergeJoinRows is the smallest row count at which building a hash table costs more than merging the partitions'
+// ordered streams.
 const minMergeJoinRows = 50_000
 
 // mergeScans turns s into a merge join if both sides scan tables whose primary keys begin with the join keys. It
@@ -72,7 +72,8 @@ func ascendingOrder(keys []expr.Expr) (order []command.SortKey) {
 	return order
 }
 
-// scanBelow returns the scan that s consists of, ignoring filters, or nil if s is another kind of stage.
+// scanBelow returns s if it is a scan, or the scan below s if there are only filters above that scan. Otherwise it
+// returns nil.
 func scanBelow(s plan.Stage) *plan.Scan {
 	for {
 		filter, ok := s.(*plan.Filter)

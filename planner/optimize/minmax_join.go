@@ -15,7 +15,7 @@ import (
 const (
 	// minMaxRequestCost is the cost of one per-group request, in scanned rows.
 	minMaxRequestCost = 512
-	// fewMinMaxRequests is the number of requests up to which their cost is negligible.
+	// fewMinMaxRequests is the largest number of per-group requests whose total cost is negligible.
 	fewMinMaxRequests = 32
 )
 
@@ -74,9 +74,10 @@ func (j *joinPlanner) worthMinMaxJoin(asking float64, l *relationLeaf) bool {
 	return size >= minMaxRequestCost || size >= indexLookUpCost && asking <= fewMinMaxRequests
 }
 
-// minMaxGroupQuery returns a query for a single group of l. The returned keys select the group. They are the join
-// conditions that equate l's grouping columns with values from the other relations. q is nil unless every aggregate
-// can be read at one end of the group's key range.
+// minMaxGroupQuery returns a query that computes the aggregates of a single group of l. The keys result holds the
+// join conditions that select the group, by equating l's grouping columns with values from the other relations. The
+// remaining conditions are returned in rest. The query is nil unless every aggregate can be read at one end of the
+// group's key range.
 //
 // For a group that does not exist, the query returns a row of NULL aggregates instead of no row. That is correct
 // only if l comes from decorrelateAggregate.

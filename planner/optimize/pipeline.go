@@ -211,8 +211,9 @@ func (p *pipelineBuilder) sort(order []command.SortKey) {
 	}
 	s.Limit = p.countLimit()
 	if a, l := s.Access, s.Lock; l != nil && a.Entries != nil && !a.Index.Unique && (l.Wait == command.LockSkips || s.Limit != nil && len(order) > 0) {
-		// Do not use the index. It would lock every row that it finds instead of only the first ones, or add
-		// skipped rows to the read set.
+		// Do not use the non-unique global index. With ORDER BY and LIMIT, a scan through it would lock every row
+		// that it finds instead of only the first ones. With SKIP LOCKED, it would add the skipped rows to the read
+		// set.
 		a.Entries, a.Index = nil, nil
 	}
 	if len(order) == 0 || atMostOneRow(s) {

@@ -114,7 +114,8 @@ func (p *Planner) Finish(out *plan.Plan) error {
 }
 
 // NumberOuterParams assigns final indexes to the outer parameters that are still in use, and returns those
-// parameters. They are numbered after the statement's other parameters, whose count is the second argument.
+// parameters. The indexes start at the value of the others argument, which is the number of the statement's other
+// parameters.
 func (p *Planner) NumberOuterParams(out *plan.Plan, others int) []plan.HiddenParam {
 	var hidden []plan.HiddenParam
 	number := func(x *expr.Param) int {

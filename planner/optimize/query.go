@@ -178,8 +178,8 @@ func onlyTable(n joinNode) *relationLeaf {
 }
 
 // CanPushDown reports whether a partition can evaluate x. The coordinator computes subqueries and session-dependent
-// values once, before it sends x. Each subquery must therefore be uncorrelated and evaluated unconditionally, and x
-// must not need the session for each row.
+// values only once, before it sends x. A subquery in x must therefore be uncorrelated, and must not be inside a
+// CASE, COALESCE, AND or OR that might skip it. x must also not need the session for each row.
 func CanPushDown(x expr.Expr) bool {
 	ok := !expr.NeedsSessionByRow(x) && !expr.HasVolatileSessionCall(x)
 	expr.Walk(x, func(e expr.Expr) bool {

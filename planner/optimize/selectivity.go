@@ -176,8 +176,9 @@ func equalityColumn(x expr.Expr) (column int, values float64) {
 	return -1, 0
 }
 
-// equalitySelectivity estimates the fraction of rows whose column equals one of a number of values. If known is
-// true, x is evaluated on the column's most common values.
+// equalitySelectivity estimates the fraction of rows that satisfy x, which restricts a column to a list of values.
+// The values argument is the length of that list. If the known argument is true, x can be evaluated at planning
+// time, and is tested against the column's most common values.
 func equalitySelectivity(env *expr.Env, s *statistics.Table, column int, values float64, x expr.Expr, known bool) float64 {
 	c := &s.Columns[column]
 	if !known {

@@ -31,7 +31,7 @@ func (j *joinPlanner) semiJoin(c condition) (*outerJoin, error) {
 	if e.Kind == plan.ExistsSubquery && !q.Distinct && !q.Grouped {
 		q.Output = nil
 	}
-	// The subquery may refer to the outer row only in its conditions.
+	// The check after this one ensures that a correlated subquery refers to the outer row only in its conditions.
 	if err := j.planner.checkCancelled(); err != nil {
 		return nil, err
 	}
@@ -108,8 +108,8 @@ func ownConditions(n joinNode) *[]condition {
 	return nil
 }
 
-// pushJoin attaches a semi-join to the item that has all the left-side columns that it needs. It returns false if
-// there is no such item.
+// pushJoin applies a semi-join to a single item of g, and replaces that item with the semi-join. The item must
+// supply all the left-side columns that the semi-join uses. It returns false if there is no such item.
 func (g *innerJoin) pushJoin(semi *outerJoin) bool {
 	var left relationSet
 	for _, c := range semi.on {

@@ -18,9 +18,10 @@ import (
 // that pass the limit. If a query is ordered by the columns of one table and the joins preserve that table's rows,
 // only the first rows of the table are read.
 
-// postponeProjections moves the output columns that cannot be pushed down, such as correlated subqueries, above the
-// LIMIT of q. It returns q without those columns, and all original output expressions rewritten over the new
-// query's rows. It returns nil if there is nothing to postpone.
+// postponeProjections arranges for the output columns that cannot be pushed down, such as correlated subqueries, to
+// be computed after the LIMIT of q. The first result is a copy of q that outputs the inputs of those columns instead
+// of computing them. The second result holds the expressions that compute all of q's original output from the rows
+// of the copy. It returns nil if there is nothing to postpone.
 func postponeProjections(q *logical.Select) (*logical.Select, []expr.Expr, error) {
 	if q.Limit == nil || q.Limit.Count == nil || q.Grouped || q.Distinct || len(q.On) > 0 {
 		return nil, nil, nil
@@ -83,8 +84,8 @@ type topNLimit struct {
 }
 
 // planTopNJoin is planJoinQuery with an optimization for ORDER BY ... LIMIT. If the join preserves every row of the
-// ordering table, only that table's first rows are read. If the join may discard some, the plan first tries a
-// slightly larger number of rows and falls back to reading all of them.
+// table that the query is ordered by, only that table's first rows are read. If the join may discard rows, the plan
+// first tries with more rows than the LIMIT needs, and reads the whole table only if too few of them survive.
 func (j *joinPlanner) planTopNJoin(tree joinNode, q *logical.Select) (plan.Stage, error) {
 	of, order := j.orderingTable(q)
 	if of == nil {
@@ -265,8 +266,8 @@ func nonNullableRelations(n joinNode) (all relationSet) {
 	return all
 }
 
-// isForeignKeyParent reports whether a foreign key guarantees that every row of the relations in the kept set has a
-// matching row in l. If so, it removes the corresponding join conditions from conds.
+// isForeignKeyParent reports whether a foreign key guarantees that each row from the relations in the kept argument
+// has a matching row in l. If so, it removes the corresponding join conditions from conds.
 func (j *joinPlanner) isForeignKeyParent(l *relationLeaf, kept relationSet, conds *[]condition) bool {
 	t, ok := l.rel.(*logical.Table)
 	if !ok || t.Lock != nil || t.RowSecurityFilter != nil || len(l.lateralParams) > 0 {

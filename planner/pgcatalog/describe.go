@@ -32,7 +32,8 @@ func identityFunction(part func(objectIdentity) string) catalogFunction {
 	}
 }
 
-// identify describes the object with the given OID in the system catalog whose OID is relation.
+// identify describes the object with the given OID. The relation argument is the OID of the system catalog that
+// lists the object, such as pg_class.
 func (s *Source) identify(relation, oid uint32, column int) (objectIdentity, error) {
 	switch relation {
 	case classRelation:

@@ -24,8 +24,8 @@ var propertiesOf = map[string]string{
 	"brin":  " can_multi_col bitmap_scan search_nulls ",
 }
 
-// hasProperty reports whether an access method has the named property. The first argument is a space-delimited list
-// of the valid property names. For any other name, the result is NULL.
+// hasProperty reports whether an access method has the named property. The known argument is a space-delimited list
+// of the valid property names. If name is not in that list, the result is NULL.
 func hasProperty(known, method, name string) datum.Datum {
 	name = " " + strings.ToLower(name) + " "
 	if !strings.Contains(known, name) {

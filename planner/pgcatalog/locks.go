@@ -29,8 +29,8 @@ type LockState struct {
 	PIDs map[object.TransactionID]int32
 }
 
-// locks returns the advisory, table and row locks of all nodes, to the extent that the session's callbacks report
-// them.
+// locks returns the advisory, table and row locks of all nodes. If the session's AdvisoryLocks or LockState callback
+// is nil, the corresponding result is empty.
 func (s *Source) locks() (entries []advisory.LockInfo, c LockState, err error) {
 	if s.AdvisoryLocks != nil {
 		entries, err = s.AdvisoryLocks()

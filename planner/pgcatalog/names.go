@@ -199,8 +199,8 @@ func (s *Source) UncheckedOIDOf(t datum.Type, name string) (uint32, error) {
 	return found[0].oid, nil
 }
 
-// resolveOverload returns the OID of the function in named whose argument types match the comma-separated list
-// args.
+// resolveOverload picks one of the overloads of a function name, which are passed in the first argument. It returns
+// the OID of the overload whose argument types match args, a comma-separated list of type names.
 func resolveOverload(named []*function, name, args string, hasArgs bool) (uint32, error) {
 	if !hasArgs {
 		return 0, pgerror.New(pgerror.InvalidTextRepresentation, "expected a left parenthesis")
@@ -331,7 +331,8 @@ func (s *Source) HasTablespace(of datum.Datum) bool {
 		})
 }
 
-// identifies reports whether a function's argument is the given OID or name.
+// identifies reports whether arg, the argument of a SQL function, refers to the object with the given OID and name.
+// A text argument is compared with the name, and any other argument with the OID.
 func identifies(arg datum.Datum, oid uint32, name string) bool {
 	if arg.Kind() == datum.KindText {
 		return arg.Text() == name

@@ -221,8 +221,8 @@ func (r *rowEmitter) emit() bool {
 	return !r.ended
 }
 
-// filterValue returns the integer that the query requires column to equal. It returns false if there is no such
-// filter.
+// filterValue returns the value from the query's equality filter on the given column. It returns false if there is
+// no such filter or its value is not an integer.
 func (r *rowEmitter) filterValue(column string) (uint32, bool) {
 	v, ok := r.equal[column]
 	return uint32(v.Int()), ok && v.Kind() == datum.KindInt

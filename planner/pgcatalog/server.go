@@ -60,7 +60,8 @@ func pgInitPrivs(r *rowEmitter) {
 // pgDatabase computes pg_database.
 func pgDatabase(r *rowEmitter) { r.eachDatabase(r.database) }
 
-// eachDatabase calls pass for each database, starting with the current one, until pass returns false.
+// eachDatabase calls the callback for each database, starting with the current one, until the callback returns
+// false.
 func (s *Source) eachDatabase(pass func(object.OID, string) bool) {
 	if !pass(s.DatabaseOID(), s.Database) {
 		return

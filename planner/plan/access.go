@@ -37,9 +37,10 @@ type Access struct {
 	Optional []OptionalCondition
 }
 
-// OptionalCondition represents a condition such as "$1 IS NULL OR key > $1". The Unless field is the part that
-// depends only on parameters, and the Keys field is the access path for the rest. If Unless is true, the condition
-// restricts nothing. Otherwise only the objects that Keys selects can match.
+// OptionalCondition represents a condition such as "$1 IS NULL OR key > $1". The Unless field holds the part that
+// depends only on parameters ("$1 IS NULL"), and the Keys field holds the access path for the rest ("key > $1"). If
+// the Unless expression is true, the condition restricts nothing. Otherwise only the objects on that access path can
+// match.
 type OptionalCondition struct {
 	Unless expr.Expr
 	Keys   *Access
@@ -67,7 +68,7 @@ type KeyValues struct {
 	Type datum.Type
 	// Null means that the condition is IS NULL, which an index key can satisfy. Exprs then holds the NULL.
 	Null bool
-	// Range excludes the values that lie outside it.
+	// Range further restricts the column. Listed values that lie outside the range are ignored.
 	Range Range
 }
 

@@ -14,8 +14,8 @@ type Bound struct {
 	Expr      expr.Expr // may refer to parameters, but not to columns
 	Type      datum.Type
 	Inclusive bool
-	// Pattern, if set, means that Expr is a text pattern. The bound then encloses all strings that start with the
-	// pattern's literal prefix.
+	// Pattern, if set, means that Expr is a text pattern. A lower bound then lies before all strings that start with
+	// the pattern's literal prefix, and an upper bound lies after them.
 	Pattern PatternKind
 	// NotNull makes this the upper bound of all non-NULL values. Expr is then nil.
 	NotNull bool

@@ -1,8 +1,8 @@
 package plan
 
-// Colocated executes a query over colocated tables. Joined pushes the join down, so that each partition joins its
-// own rows. Separate is the same query with each table read separately. It is used in transactions, which track
-// their reads by table, and while a placement group is moving between partitions.
+// Colocated holds two alternative plans for a query over colocated tables. The Joined plan pushes the join down, so
+// that each partition joins its own rows. The Separate plan reads each table separately. Separate is used in
+// transactions, which track their reads by table, and while a placement group is moving between partitions.
 type Colocated struct {
 	Joined, Separate Stage
 }

@@ -28,11 +28,13 @@ type Insert struct {
 	Security []command.RowCheck
 	// Conflict is the action for a row whose key already exists.
 	Conflict command.OnConflict
-	// Arbiters are the unique indexes that Conflict applies to instead of the primary key. AnyKey is set for DO
-	// NOTHING without a conflict target. Conflict then applies to the primary key and all unique indexes.
+	// Arbiters are the unique indexes that the ON CONFLICT target selects. The Conflict action applies to them
+	// instead of the primary key. AnyKey is set for DO NOTHING without a conflict target, in which case the action
+	// applies to the primary key and all unique indexes.
 	Arbiters []*catalog.Index
 	AnyKey   bool
-	// Program holds Set and ConflictFilter of DO UPDATE, and Project of RETURNING.
+	// Program holds the pushed-down expressions: Program.Set and Program.ConflictFilter for DO UPDATE, and
+	// Program.Project for RETURNING.
 	Program PushdownExpr
 	// Updates is set if DO UPDATE may change an object's key or if partitions cannot compute its assignments.
 	// Program then has no Set.

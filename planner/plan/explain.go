@@ -7,8 +7,8 @@ import (
 )
 
 // ExecStats holds the run-time information that EXPLAIN shows in addition to the plan. Plain EXPLAIN resolves and
-// locates the keys and fills in the fields before Analyzed. EXPLAIN ANALYZE executes the statement and also fills
-// in the measurements.
+// locates the keys, and fills in the fields that are declared above the Analyzed field. EXPLAIN ANALYZE executes the
+// statement and also fills in the measurements.
 type ExecStats struct {
 	// Objects lists up to MaxExplainedObjects of the objects that the statement selects by key. Keys is their total
 	// number, and Ranges is the number of key ranges.

@@ -26,8 +26,9 @@ func (e *Explain) Text(stats *ExecStats) []string {
 	return lines
 }
 
-// TextWithLimit is like Text, but calls take to reserve memory and stops if take fails. The output can be far
-// larger than the plan, because lines are indented by depth and each sort repeats its key expressions.
+// TextWithLimit is like Explain.Text, but reserves memory for the output through the take callback, and stops if the
+// callback fails. The output can be far larger than the plan, because lines are indented by depth and each sort
+// repeats its key expressions.
 func (e *Explain) TextWithLimit(stats *ExecStats, take func(bytes int) error) ([]string, error) {
 	m := &memoryMeter{take: take}
 	x := &explainer{plan: e.Plan, execStats: stats, verbose: e.Verbose, meter: m}

@@ -76,8 +76,8 @@ const (
 	rowCost   = 0.01
 )
 
-// addCost adds the cost of processing the given number of rows. Set first if the node must process all rows before
-// it returns any, so that the cost also counts as startup cost.
+// addCost adds the cost of processing the given number of rows. The argument named first must be true if the node
+// processes all rows before it returns any. The cost then also counts as startup cost.
 func (n *explainNode) addCost(rows float64, first bool) *explainNode {
 	if n.cost += rows * rowCost; first {
 		n.startup = n.cost

@@ -54,7 +54,8 @@ func RefersTo(value, key expr.Expr) (x expr.Expr, err error) {
 }
 
 // ReferredKey returns an expression that converts a foreign key value to the given type, which is that of the
-// referenced key. If the type has no equal value, the expression yields NULL or a cast error.
+// referenced key. If the value cannot be represented exactly in that type, the expression yields NULL or raises a
+// cast error.
 func ReferredKey(value expr.Expr, to datum.Type) (expr.Expr, error) {
 	key, err := expr.Coerce(value, keyType(to), expr.Assignment)
 	if err != nil {

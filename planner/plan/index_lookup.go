@@ -47,7 +47,8 @@ func (l *IndexLookup) EstimateRows(rows float64) float64 {
 }
 
 // Resolve computes the index ranges for the parameters in env. It returns nil if l is nil or the index cannot be
-// used. Evaluation errors are ignored: the filter raises them again, unless there are no rows to filter.
+// used. It also returns nil if an expression fails. The error can be ignored because the filter contains the same
+// expression, and raises the error again if there is any row to filter.
 func (l *IndexLookup) Resolve(env *expr.Env) *command.IndexLookup {
 	if l == nil {
 		return nil
@@ -74,7 +75,8 @@ func (l *IndexLookup) Resolve(env *expr.Env) *command.IndexLookup {
 	return found
 }
 
-// nulls returns the first index key that matches start in its first l.Fixed columns and has NULL in the next column.
+// nulls returns the index key at which the entries with a NULL begin. The key consists of the first l.Fixed columns
+// of the start argument, followed by NULL in the next column.
 func (l *IndexLookup) nulls(start object.ID) (object.ID, error) {
 	fixed := start.Key()
 	rest := []byte(fixed)

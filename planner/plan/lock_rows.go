@@ -51,7 +51,8 @@ func (s *LockRows) Width() int { return s.Input.Width() }
 
 func (*LockRows) stage() {}
 
-// LocksFirst reports whether all rows of a query come from one LockRows.
+// LocksFirst reports whether s is a LockRows stage, or a chain of single-input stages above one. All rows of the
+// query then pass through that LockRows.
 func LocksFirst(s Stage) bool {
 	for {
 		if _, ok := s.(*LockRows); ok {

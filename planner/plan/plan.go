@@ -20,11 +20,11 @@ type Plan struct {
 	Columns []session.Column
 	// Params are the types of the client's parameters $1, $2, ...
 	Params []datum.Type
-	// ParamContextTypes is like Params, but with the type modifiers of the contexts in which the parameters appear,
-	// such as numeric(6, 2).
+	// ParamContextTypes is like Params, but each type includes the type modifier of the context in which the
+	// parameter appears. For example, it has numeric(6, 2) where Params has numeric.
 	ParamContextTypes []datum.Type
-	// ParamInputTypes are the types used to parse parameter values. They are like Params, but with the type
-	// modifiers of domains.
+	// ParamInputTypes are the types used to parse parameter values. They equal Params, except that a parameter of a
+	// domain type has the domain's base type, including its type modifier.
 	ParamInputTypes []datum.Type
 	// Hidden are parameters that follow the client's. The coordinator evaluates
 	// them once for each execution.
@@ -101,7 +101,8 @@ type Root interface{ root() }
 // Query returns rows.
 type Query struct {
 	Stage Stage
-	// Positions is set for a cursor. The key columns that it refers to follow the result columns in each row.
+	// Positions is set if the query belongs to a cursor. Each row then has extra primary key columns after the
+	// result columns, and Positions says where each table's key starts.
 	Positions []CursorPosition
 }
 

@@ -152,8 +152,8 @@ func (p *Plan) HasModifyingCTE() bool {
 	return false
 }
 
-// MayChange reports whether a writing statement may change rows of t, either because it names t or through a
-// foreign key action.
+// MayChange reports whether a writing statement may change rows of t. That is the case if the statement names t, or
+// if t has a foreign key with an action such as CASCADE.
 func (p *Plan) MayChange(t *catalog.Table) bool {
 	if slices.ContainsFunc(p.Tables, func(named *catalog.Table) bool { return named.ID == t.ID }) {
 		return true

@@ -24,8 +24,8 @@ type CreateTable struct {
 // Drop drops tables and schemas atomically.
 type Drop struct {
 	Spec catalog.DropRequest
-	// Altered lists the tables whose row security policies name a role that must be removed from them. They are
-	// changed before the drop.
+	// Altered lists the changes that remove a role from the row security policies of tables. They are applied before
+	// the drop.
 	Altered []catalog.TableChange
 	// Reduced lists tables that lose columns or other parts before the drop. A table that loses its primary key is
 	// rewritten.
@@ -65,9 +65,10 @@ type Truncate struct {
 
 // AlterTable replaces a table's descriptor.
 type AlterTable struct {
-	// Atomic means that the statement must run in a transaction. One case is an index or constraint build that may
-	// fail, if undoing the build would leave the statement's other changes in place. Another is a rename, which may
-	// have to wait until the new name is free.
+	// Atomic means that the statement must run in a transaction. One case is a statement that combines other changes
+	// with an index or constraint build that may fail. Outside a transaction, a failure would undo only the build
+	// and leave the other changes in place. Another case is a rename, which may have to wait until the new name is
+	// free.
 	Atomic bool
 	Spec   catalog.TableChange
 	// Drop is executed before the table is changed. It drops the views that depend on a dropped column, and updates
@@ -111,7 +112,8 @@ type EnumRename struct {
 	Keys    []object.OID // foreign keys on columns of the enum type
 }
 
-// AlteredTable is a table change, together with conditions that no existing row may satisfy afterwards.
+// AlteredTable is a table change, together with the queries that find existing rows that violate the new descriptor.
+// The statement fails if one of the queries finds a row.
 type AlteredTable struct {
 	catalog.TableChange
 	Violations []command.ViolationQuery

@@ -1,7 +1,8 @@
 package plan
 
-// SpeculativeLimit executes an ordered join with LIMIT. Fast reads only the first rows of the table that determines
-// the order. If too few of them survive the join, Fallback runs the query over all rows.
+// SpeculativeLimit executes an ordered join with LIMIT. It first runs the Fast plan, which reads only the first rows
+// of the table that determines the order. If too few of those rows survive the join, it runs the Fallback plan,
+// which reads all rows.
 type SpeculativeLimit struct {
 	Fast, Fallback Stage
 	Limit          *Limit

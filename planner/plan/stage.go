@@ -41,8 +41,9 @@ type Scan struct {
 	Lock *Lock
 	// LockedBy, if not nil, is the stage that rereads and locks the objects on behalf of this scan.
 	LockedBy *LockRows
-	// Provisional means that the scan's reads are not added to the transaction's read set, except for the objects
-	// that LockedBy returns. This is safe because SKIP LOCKED reveals nothing about the other objects.
+	// Provisional means that of the objects that the scan reads, only those that the LockedBy stage returns are
+	// added to the transaction's read set. It is set for queries with SKIP LOCKED. Such a query may skip any row, so
+	// its result reveals nothing about the objects that it does not return.
 	Provisional bool
 	// Joined lists the tables of PushdownExpr.Joins. Their columns and system columns follow those of Table in the row.
 	Joined []*catalog.Table
@@ -123,8 +124,9 @@ type Filter struct {
 // GROUP BY it returns exactly one row, even for empty input.
 type Aggregate struct {
 	Input Stage
-	// Groups are the GROUP BY expressions over the input. If Partial is set, the input is a Scan whose rows have
-	// GroupCount grouping values followed by the partial states, with PartialWidth columns for each aggregate.
+	// Groups are the GROUP BY expressions over the input. If Partial is set, the input is a Scan whose partitions
+	// have already aggregated their own rows. Each input row then has GroupCount grouping values, followed by the
+	// partial state of each aggregate, which takes expr.Aggregate.PartialWidth columns.
 	Groups     []expr.Expr
 	GroupCount int
 	Aggregates []*expr.Aggregate

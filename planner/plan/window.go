@@ -47,9 +47,9 @@ const (
 type FrameBound struct {
 	Kind   BoundKind
 	Offset expr.Expr // set only for OffsetPreceding and OffsetFollowing; may use parameters
-	// Within is set for a RANGE bound with an offset. It is evaluated on a row of three values: a candidate's ORDER
-	// BY value, the current row's ORDER BY value, and the offset. It is true if the candidate does not lie beyond
-	// this end of the frame.
+	// Within is set for a RANGE bound with an offset. The expression tests a candidate row, and is true if the
+	// candidate does not lie beyond this end of the frame. Its input has three columns: the candidate's ORDER BY
+	// value, the current row's ORDER BY value, and the offset.
 	Within expr.Expr
 }
 

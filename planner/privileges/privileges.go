@@ -116,8 +116,8 @@ func (q inquiry) hasFixedPrivilege(actor *catalog.Actor, kind fixedPrivilege, of
 	return datum.NewBool(has), nil
 }
 
-// hasPrivilegeByName implements Has after the role has been resolved and OIDs have been converted to
-// names. args[about] is the list of privileges.
+// hasPrivilegeByName implements Has after the role has been resolved and OIDs have been converted to names. The
+// about argument is the index in args of the comma-separated list of privileges.
 func (q inquiry) hasPrivilegeByName(snap *catalog.Snapshot, actor *catalog.Actor, function string, args []string, about int) (bool, error) {
 	if function == "pg_has_role" {
 		return q.hasRole(snap, actor, args[0], args[1])

@@ -70,7 +70,7 @@ type cacheEntry struct {
 	sampling    bool
 }
 
-// forDescriptor returns the statistics adapted to descriptor t, or nil if there are none. a may be nil.
+// forDescriptor returns the statistics adapted to descriptor t, or nil if there are none. The receiver may be nil.
 func (a *cacheEntry) forDescriptor(t *catalog.Table) *Table {
 	if a == nil {
 		return nil

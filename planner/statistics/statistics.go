@@ -20,7 +20,8 @@ type Table struct {
 	Bytes int64 `json:"bytes"`
 }
 
-// WithoutValues returns a copy that has the counts of t, but no values from the table's rows.
+// WithoutValues returns a copy of t that keeps the counts but omits all actual values: the sampled rows, the common
+// values and the histogram bounds.
 func (t *Table) WithoutValues() *Table {
 	out := &Table{ID: t.ID, Schema: t.Schema, Count: t.Count, Columns: slices.Clone(t.Columns)}
 	for i := range out.Columns {

@@ -140,7 +140,7 @@ func (t *StatementStats) Statements() (list []Statement) {
 	return list
 }
 
-// Reset removes the statements whose keys match all non-zero fields of only.
+// Reset removes the statements whose keys match the given key. A zero field in the given key matches any value.
 func (t *StatementStats) Reset(only Key, now time.Time) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

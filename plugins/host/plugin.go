@@ -207,7 +207,8 @@ type PlaceRequest struct {
 	Batch    *placement.Batch
 	Relocate bool // call Replace for updated objects instead of Place
 	// Columns lists, in ascending order, the indexes of the columns to send, or is nil to send all columns. The list
-	// comes from the ReadColumns that the plugin process declared (see the Process field).
+	// comes from TableCapabilities.ReadColumns, so it is valid only for the plugin process that the Process field
+	// identifies.
 	Columns []int
 	// Process is the plugin process that the request was prepared for. 0 means any process.
 	Process ProcessID

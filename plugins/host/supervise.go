@@ -130,8 +130,7 @@ func (p *Plugin) start(spec Spec) (*pluginProcess, error) {
 	return p.host.start(ctx, spec, p.log)
 }
 
-// install replaces the current process with proc, provided that the current process is still the one passed as old.
-// It reports whether it did so.
+// install makes proc the current process if p.proc still equals old. It reports whether it installed proc.
 func (p *Plugin) install(old, proc *pluginProcess) bool {
 	if !p.proc.CompareAndSwap(old, proc) {
 		return false

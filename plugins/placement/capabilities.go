@@ -19,10 +19,10 @@ type Reader interface {
 	ReadColumns(table Table) []string
 }
 
-// Objectwise is an optional interface of a Reader that lets the server cache the results of Place. By returning
-// true, the policy promises that an object's placement depends only on the table, the hint, the partitions, the
-// object's Home and the columns that the policy reads. It must not depend on other objects in the Batch or on
-// earlier calls.
+// Objectwise is an optional interface that lets the server cache the results of Place. The policy must also
+// implement Reader. By returning true, the policy promises that an object's placement depends only on the table, the
+// hint, the partitions, the object's Home and the columns that the policy reads. The placement must not depend on
+// other objects in the Batch or on earlier calls.
 //
 // The server discards the cache when the partition statistics change, which happens every few seconds. Caching
 // therefore helps most if the policy reads columns with few distinct values, rather than the primary key.

@@ -96,9 +96,9 @@ type Batch struct {
 	Hint string
 }
 
-// Object is a row to place. If the table uses placement groups, the row stands for its whole group: it is the first
-// row of the group if the group is new, and otherwise a row of the existing group, whose partition is in the Current
-// field.
+// Object is a row to place. If the table uses placement groups, the row stands for its whole group. For a new group,
+// it is the group's first row. For an existing group, it is one of the group's rows, and Current is the group's
+// partition.
 type Object struct {
 	// Values holds one value for each column of Batch.Table, in the same order. If the policy is a Reader, the
 	// columns that it did not name are NULL.

@@ -282,8 +282,8 @@ func (s *policyServer) policyForRequest(options map[string]string, table Table) 
 	return policy, nil
 }
 
-// callPolicy calls the given function, which invokes the policy's Place or Replace method on the batch, and converts
-// the result to a gRPC response.
+// callPolicy invokes a method of the policy on the batch, and converts the result to a gRPC response. The ask
+// callback selects the method, which is Place or Replace.
 func callPolicy(ctx context.Context, policy Policy, batch *Batch, ask func(Policy, context.Context, *Batch) ([]Placement, error)) (*placementpb.PlaceResponse, error) {
 	if n, ok := policy.(Neighbor); ok { // pad Near: the server may not know yet that the policy needs it
 		for i, wants := 0, len(n.Near(*batch.Table)); i < len(batch.Objects); i++ {

@@ -170,8 +170,8 @@ func (w *simulatedCluster) place(ctx context.Context, l *trace.Line) error {
 	return nil
 }
 
-// addObjects adds objects to their placement units. It handles the objects that the command creates, and those that
-// no earlier command has touched.
+// addObjects adds each object that the command touches to its placement unit, unless the cluster already has the
+// object. An added object is either created by the command or assumed to have existed before the trace began.
 func (w *simulatedCluster) addObjects(l *trace.Line) {
 	for _, creating := range []bool{true, false} {
 		for i := range l.Touches {

@@ -148,9 +148,9 @@ func (r *replayer) selectorFor(c PolicyChoice, p simulatedPolicy, candidate bool
 	}
 }
 
-// selectRecorded is the selector that uses the policy recorded in the trace. A trace does not contain plugin
-// executables, so if the recorded policy is a plugin, the hash policy is used instead. If the table is part of the
-// comparison, selectRecorded returns an error rather than substituting a policy.
+// selectRecorded is the selector that uses the policy recorded in the trace. A recorded plugin cannot be run,
+// because a trace does not contain executables. In that case selectRecorded returns an error if the table is part of
+// the comparison, and substitutes the hash policy otherwise.
 func (r *replayer) selectRecorded(ctx context.Context, t *trace.Table, described placement.Table) (tablePolicy, simulatedPolicy, string, error) {
 	name, options, note := t.Placement.Policy, placement.Options(t.Placement.Options), ""
 	if t.Placement.Program {

@@ -12,8 +12,8 @@ import (
 
 const (
 	// maxCallsInFlight limits the concurrent calls that carry small requests; further small requests are queued and
-	// combined. The cost is per call rather than per object, so fewer, larger calls are faster: with 16 clients, a
-	// limit of 2 lowered throughput by a fifth.
+	// combined. The cost is per call rather than per object, so fewer, larger calls are faster: with 16 clients,
+	// raising the limit from 1 to 2 lowered throughput by a fifth.
 	maxCallsInFlight = 1
 	// maxBatchObjects and maxBatchBytes limit a combined call. A request larger than an eighth of either limit is
 	// sent immediately on its own. maxQueuedRequests limits the length of the queue.

@@ -77,8 +77,8 @@ func (c *placementRun) callInChunks(ctx context.Context, replace bool) (all []pl
 	return all, err
 }
 
-// encodeObjects calls describeObjects after checking the size limit and reserving the memory. It records a failure
-// in c.fatalErr.
+// encodeObjects checks the size limit, reserves memory and then calls describeObjects. If the check or the
+// reservation fails, it also stores the error in c.fatalErr.
 func (c *placementRun) encodeObjects(ctx context.Context, columns, at []int) ([]placement.Object, error) {
 	r, bytes := c.request, len(c.request.Hint)
 	for i := range r.Rows {

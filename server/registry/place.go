@@ -207,7 +207,8 @@ func splitIntoCalls(objects []placement.Object) [][]placement.Object {
 // timedCall makes one policy call with a deadline and records it in the statistics.
 func (c *placementRun) timedCall(ctx context.Context, f func(context.Context) ([]placement.Placement, error)) ([]placement.Placement, error) {
 	// The plugin host enforces CallTimeout on the call itself, and counts a timeout as a failure of the plugin. The
-	// deadline here is slightly longer, so that it only ends requests that were also queued in the batcher.
+	// deadline here is slightly longer, so that the host's timeout normally fires first. This deadline matters only
+	// for a request that first spent time in the batcher's queue.
 	limit := c.r.cfg.CallTimeout
 	limited, cancel := context.WithTimeout(ctx, limit+limit/4)
 	defer cancel()

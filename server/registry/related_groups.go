@@ -44,7 +44,8 @@ func resolveRelatedGroups(snap *catalog.Snapshot, t *catalog.Table, near []place
 	return out, nil
 }
 
-// groupsNamed returns the descriptor for the named placement groups in t's schema, or nil if there is none.
+// groupsNamed returns the descriptor shared by the placement groups that have the given group name in t's schema, or
+// nil if there is none.
 func groupsNamed(snap *catalog.Snapshot, t *catalog.Table, name string) *catalog.Table {
 	for _, g := range snap.Groups {
 		if g.Schema == t.Schema && g.Placement.Group.Name == name {

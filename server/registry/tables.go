@@ -186,10 +186,10 @@ func (r *Registry) tableInfoFor(t *catalog.Table) (*tableInfo, error) {
 	return d, nil
 }
 
-// RelocateColumns returns the indexes of the columns whose update may relocate a row. It does not block: until the
-// plugin has been configured for this version of the table, it returns the columns of the previous version. If a
-// running plugin has not been configured for the table at all, it returns all columns and leaves the decision to
-// Relocate.
+// RelocateColumns returns the indexes of the columns whose update may relocate a row. It never waits for the
+// plugin's Configure call. Until that call has completed for this version of the table, RelocateColumns returns the
+// columns of the previous version. If the plugin has started but has not been configured for any version of the
+// table, RelocateColumns returns all columns, so that Relocate is called after every update.
 func (r *Registry) RelocateColumns(t *catalog.Table) []int {
 	if !t.Placement.IsPlugin {
 		return nil
@@ -331,8 +331,9 @@ func (r *Registry) describeTable(t *catalog.Table) placement.Table {
 	return out
 }
 
-// describeObjects converts the rows of a request to the objects that policies receive. The two index lists select
-// the columns, in ascending order, and the rows to include. A nil list selects all columns or all rows.
+// describeObjects converts the rows of a request to the objects that policies receive. The columns argument lists
+// the indexes of the columns to include, in ascending order. The argument named at lists the indexes of the rows. A
+// nil list selects all columns or all rows.
 func describeObjects(r *routing.PlacementRequest, columns, at []int) []placement.Object {
 	if columns == nil {
 		columns = allIndexes(len(r.Table.Columns))

@@ -69,8 +69,8 @@ func newCertClientCommand() *cobra.Command {
 	return cmd
 }
 
-// issueCertificates sets up cmd to issue one certificate per command-line argument, by calling the issue function.
-// filePrefix must be the prefix that this function adds to file names; it is used to print the names of the created
+// issueCertificates sets up cmd to issue one certificate per command-line argument, by calling the issue callback.
+// filePrefix must be the prefix that the callback adds to file names; it is used to print the names of the created
 // files.
 func issueCertificates(cmd *cobra.Command, filePrefix string, issue func(ca *certs.Authority, name string, expiry time.Time) error) {
 	withCertFlags(cmd, 730, func(dir string, expiry time.Time, names []string) error {

@@ -100,7 +100,8 @@ func newWorkMeter() *workMeter {
 	return m
 }
 
-// long reports whether the average run since the last call exceeded longRun.
+// long reports whether, since the previous call, goroutines ran for more than longRun on average each time they were
+// scheduled.
 func (m *workMeter) long() bool {
 	const counted = 8
 	metrics.Read(m.waits)

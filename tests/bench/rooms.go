@@ -62,8 +62,8 @@ func (p *placementBench) rooms() {
 	}
 }
 
-// roomsAt prints one line per table. A warm-up run first lets the nodes cache the locations of the placement groups
-// that their clients use.
+// roomsAt measures the chat workload on each table with the clients at the given sites, and prints one line per
+// table. A warm-up run first lets the nodes cache the locations of the placement groups that their clients use.
 func (p *placementBench) roomsAt(sites []clientSite, clients int, tables []string, directory []int64) {
 	for _, table := range tables {
 		if _, err := p.runAtSites(sites, clients, func(rooms []int) script { return roomScript(table, rooms) }, leaderMigrationTime); err != nil {

@@ -30,8 +30,8 @@ const (
 	readCopy = "SELECT id FROM bench_copy WHERE id IN (499997, 499998, 499999, 500000)"
 )
 
-// scans lists the statements to time. Only the statement in the sql field is timed. The one in the before field runs
-// first and is not measured. The one in the behind field runs last and counts only toward CPU time.
+// scans lists the cases of the scan benchmark. A case runs up to three statements in order: its "before" statement
+// is not measured, its "sql" statement is timed, and its "behind" statement counts only toward CPU time.
 var scans = []struct{ name, before, sql, behind string }{
 	{name: "count", sql: "SELECT count(*) FROM bench_scan"},
 	{name: "first 10", sql: "SELECT * FROM bench_scan ORDER BY n LIMIT 10"},

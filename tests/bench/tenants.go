@@ -12,8 +12,8 @@ import (
 	"github.com/jackc/pgx/v5"
 )
 
-// Sizes for the tenant benchmark. Each transaction updates five objects of one tenant. It consists of several
-// statements, sent one by one or in one message, or of a single statement.
+// Sizes for the tenant benchmark. Each transaction updates five objects of one tenant, in one of three forms:
+// several statements sent one by one, several statements sent in one message, or a single statement.
 const (
 	tenantCount           = 200
 	objectsPerTenant      = 100
@@ -169,8 +169,8 @@ func chooseTenantObjects(tenants []int) string {
 	return b.String()
 }
 
-// pick returns a pgbench expression that evaluates to the element of list whose index is i-first, where i is the
-// pgbench variable :i. The list must be sorted.
+// pick returns a pgbench expression that selects an element of list by the pgbench variable :i. It selects list[0]
+// if :i equals the argument named first, list[1] if :i is one higher, and so on. The list must be sorted.
 func pick(list []int, first int) string {
 	if list[len(list)-1]-list[0] == len(list)-1 { // the values are consecutive
 		return fmt.Sprintf(":i + %d", list[0]-first)

@@ -93,8 +93,8 @@ func (r *tpccRun) assignNodes(ctx context.Context, conn *pgx.Conn) error {
 	return err
 }
 
-// measureAlternately measures the systems round by round. It prints one line per system, including the ratio of the
-// first system's throughput to that system's.
+// measureAlternately measures the systems in turn, once in each round. It prints one line per system, which includes
+// the first system's throughput divided by the throughput of the system on that line.
 func (c *comparison) measureAlternately(clients int, runs ...tpccRun) {
 	counts, used := make([]tpccCounts, len(runs)), make([]time.Duration, len(runs))
 	for i := range counts {

@@ -198,8 +198,9 @@ func (c *analysis) summarise(i int32) {
 	}
 }
 
-// markRead records that a transaction read a value. It reports values that were never written or whose writer
-// failed, and it makes a writer with an unknown outcome visible.
+// markRead records that a transaction read a value. It reports an anomaly if the value was never written or its
+// writer failed. If the writer's outcome is unknown, the read proves that the writer took effect, so markRead marks
+// the writer as visible.
 func (c *analysis) markRead(reader, k int32, value int64) {
 	w, found := c.keys[k].written[value]
 	if !found {

@@ -145,15 +145,16 @@ func (c *analysis) lastWrite(k, transaction int32) int64 {
 	return 0
 }
 
-// maxOverlaps limits the edges that orderByTime adds one by one between a version and the versions that overlap it
-// in time. Only an invalid history exceeds the limit, and the edges within the limit are enough to show its anomaly.
+// maxOverlaps limits how many versions that overlap a given version in time get their own edge to it in orderByTime.
+// Only an invalid history exceeds the limit, and the edges within the limit are enough to show its anomaly.
 const maxOverlaps = 256
 
-// orderByTime adds the edges between versions that real time implies. Version a precedes version b if a writer or
-// reader of a completed before a writer or reader of b began.
+// orderByTime adds edges for the version order that real time implies. One version precedes another if a writer or
+// reader of the first completed before a writer or reader of the second began.
 //
-// Versions are sorted by their first completion time. Each node in a chain of auxiliary nodes represents a prefix
-// of that order.
+// To keep the number of edges linear, orderByTime sorts the versions by firstCompletion and builds a chain of
+// auxiliary nodes. The i-th node of the chain stands for all versions up to the i-th, so one edge from it orders all
+// of them before a later version.
 func (c *analysis) orderByTime(k int32, versions []version) {
 	order := make([]*version, 0, len(versions))
 	for i := range versions {

@@ -62,9 +62,9 @@ func changePolicy(s *backgroundState) string {
 	return fmt.Sprintf("ALTER TABLE %s SET (placement = %s)", s.lastAltered, policies[s.rnd.IntN(len(policies))])
 }
 
-// changeIndexes returns a statement that creates an index on a random table or drops an index. Its unique indexes
-// include the id column and are created only if that column is the whole primary key, so they never reject a
-// workload's writes.
+// changeIndexes returns a statement that creates an index on a random table or drops an index. It creates a unique
+// index only on a table whose whole primary key is the id column, and includes that column in the index. The index
+// therefore never rejects a workload's writes.
 func changeIndexes(s *backgroundState) string {
 	if len(s.indexes) > 3 || len(s.indexes) > 0 && s.rnd.IntN(3) == 0 {
 		name := s.indexes[0]

@@ -76,7 +76,8 @@ func (c *client) ensureConnected(ctx context.Context) bool {
 		return false
 	}
 	c.conn, c.node = conn, n
-	// Statements outside of transactions must keep the same invariants at both levels.
+	// Choose the default isolation level at random, because statements outside of explicit transactions must keep
+	// the same invariants under READ COMMITTED and SERIALIZABLE.
 	level := []string{"read committed", "serializable"}[c.rnd.IntN(2)]
 	if _, err := conn.Exec(ctx, "SET default_transaction_isolation = '"+level+"'"); err != nil {
 		c.close()
@@ -100,7 +101,7 @@ type operation struct {
 	conn            *pgx.Conn
 	steps           []string
 	usedTransaction bool // the operation began an explicit transaction
-	// readCommitted is true if that transaction ran at READ COMMITTED.
+	// readCommitted is true if the operation's explicit transaction ran at READ COMMITTED.
 	readCommitted bool
 }
 

@@ -99,9 +99,10 @@ func rollBack(s *injector) {
 		return
 	}
 	n := s.victim
-	// The copy is taken either from a killed node or from a running one. A copy of a killed node lacks the restart
-	// that follows, which the peers always notice. A copy of a running node may lack only the latest writes, which
-	// they may not notice. It is therefore restored only while the other replicas are up to date.
+	// The copy is taken either from a killed node or from a running one. A copy of a killed node has no record of
+	// the restart that follows, so the peers always detect that it is outdated. A copy of a running node may lack
+	// only the latest writes, and the peers may not detect that. A copy of a running node is therefore restored only
+	// while the other replicas are up to date.
 	running := s.rnd.IntN(2) == 0
 	if running {
 		n.Stop()
@@ -127,7 +128,8 @@ func rollBack(s *injector) {
 	})
 }
 
-// storedFiles hides the sockets of a data directory, which cannot be copied, and the files of earlier repairs.
+// storedFiles is a view of a data directory for copying. It omits sockets, which cannot be copied, and the files
+// that earlier repairs set aside.
 type storedFiles struct{ fs.FS }
 
 // ReadDir implements fs.ReadDirFS.
@@ -152,9 +154,10 @@ func directoryID(dir string) (id string) {
 
 // damageVictim stops the victim, runs the damage callback, restarts the victim and waits until it is repaired.
 //
-// If unsafeVote is true, it arranges that a vote by the victim would lose writes. It kills other nodes early so that
-// they lag, and then runs only the victim and the lagging nodes for a while, with all up-to-date nodes down. If
-// unsafeVote is false, the other replicas are up to date.
+// If unsafeVote is true, it sets up an election in which acknowledged writes would be lost if the damaged victim
+// voted. It kills some other nodes early so that they lag. After the damage, it runs only the victim and the lagging
+// nodes for a while, with all up-to-date nodes down. If unsafeVote is false, it applies the damage only after the
+// other replicas have caught up.
 func (s *injector) damageVictim(unsafeVote bool, damage func() error) {
 	if !s.awaitRepaired() {
 		return

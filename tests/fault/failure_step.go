@@ -6,7 +6,8 @@ import (
 	"time"
 )
 
-// The internal/crashpoint names of the steps that the oracle's leader drives.
+// The steps of moves and schema changes that the oracle's leader drives, under the names that internal/crashpoint
+// uses for them.
 var (
 	moveSteps         = []string{"Depart", "Arrive", "FinishBatch", "CleanUpMove", "RemoveCleanedUpMoves", "Discard"}
 	schemaChangeSteps = []string{"InstallTable", "AdvanceJob"}
@@ -57,8 +58,8 @@ func (s *injector) awaitCrashPoint(timeout time.Duration) *node {
 	return nil
 }
 
-// setCrashPoint sets the step before or after which the process is killed or paused. An empty text clears the crash
-// point.
+// setCrashPoint tells the process to kill or pause itself at a step. The text has the form "kill before Depart" or
+// "stop after Arrive". An empty text clears the crash point.
 func (n *node) setCrashPoint(text string) {
 	err := os.WriteFile(n.step, []byte(text), 0o600)
 	if text == "" {

@@ -12,9 +12,9 @@ import (
 	"github.com/jackc/pgx/v5"
 )
 
-// tornLog damages the end of the newest write-ahead log of one of the victim's stores, like a write that is in
-// flight during a power failure. The node cannot detect the loss of the final record, so this is done only while
-// the other replicas are up to date.
+// tornLog simulates a write that is torn by a power failure. It picks one of the victim's stores and damages the end
+// of that store's newest write-ahead log. The node cannot detect the loss of the final record, so tornLog does this
+// only while the other replicas are up to date.
 func tornLog(s *injector) {
 	store := "log"
 	if s.rnd.IntN(3) == 0 {

@@ -25,8 +25,8 @@ type graphTraffic struct {
 	begun atomic.Int64
 }
 
-// accessPattern performs and records the reads and writes of a transaction. Its argument named first is the lowest
-// key currently in use.
+// accessPattern performs and records the reads and writes of a transaction. In both methods, the parameter named
+// "first" is the lowest key currently in use.
 type accessPattern interface {
 	// randomAccess performs one random read or write.
 	randomAccess(ctx context.Context, c *client, o *operation, rec *checker.Recording, first int64) error

@@ -170,7 +170,7 @@ func checkForks(group int64, reads []forkRead, inserts map[int64]result) []viola
 	return nil
 }
 
-// missingFrom returns the elements of some that are not in others.
+// missingFrom returns the elements of its second argument that do not occur in its first.
 func missingFrom(others, some []int64) []int64 {
 	var out []int64
 	for _, n := range some {

@@ -101,8 +101,9 @@ func (s *setTraffic) insertInStatement(c *client, ids []int64) []setInsert {
 // errRolledBack is the outcome of writes that the client has rolled back on purpose.
 const errRolledBack = abandonedError("rolled back")
 
-// insertInTransaction inserts the rows one by one with an intermediate value, which it then overwrites. It also inserts
-// a row that it rolls back to a savepoint. One transaction in five is rolled back as a whole.
+// insertInTransaction inserts the rows one by one with an intermediate value, and then overwrites that value. It
+// also inserts an extra row and undoes that insert by rolling back to a savepoint. One transaction in five is rolled
+// back as a whole.
 func (s *setTraffic) insertInTransaction(c *client, ids []int64) []setInsert {
 	const insert = "INSERT INTO item (id, note) VALUES ($1, 'intermediate')"
 	discarded, committing := s.newIDs(1), int64(0)

@@ -5,8 +5,9 @@ import (
 	"os/exec"
 )
 
-// FaultTags are the build tags that compile in the fault injection hooks and the planted bugs. Both stay inactive
-// until an environment variable enables them. Tests use the same tags so that they share Go's build cache.
+// FaultTags are the build tags that compile in the fault injection hooks and the planted bugs. The hooks and the
+// bugs stay inactive until an environment variable enables them. All tests that need either use these same tags, so
+// that their builds share Go's build cache.
 const FaultTags = "fault,planted"
 
 // Build builds ssmr-server with the comma-separated build tags and writes it to file.

@@ -12,7 +12,7 @@ import "math/rand/v2"
 // reads its order, and one that deletes an order deletes its line. The lists of an order and of its index entry
 // start with the same value.
 
-// Numbers of the objects that are related by constraints. Their keys are consecutive, starting at plan.Related:
+// How many objects of each kind take part in constraints. Their keys are consecutive, starting at plan.Related:
 // first the orders, then one index entry for each label, and finally one order line, which belongs to the first
 // order.
 const (
@@ -21,7 +21,8 @@ const (
 	numRelatedKeys = orders + labels + 1
 )
 
-// addConstraintOps adds the related objects to the plan, with transactions that change and move them.
+// addConstraintOps adds the objects that take part in constraints (orders, label index entries and an order line) to
+// the plan, with transactions that change and move them.
 func (p *plan) addConstraintOps(r *rand.Rand) {
 	p.Related = len(p.Keys)
 	static := r.IntN(2) == 0

@@ -70,7 +70,8 @@ func (n *node) lookUpLocation(t *task, k int) (object.Location, error) {
 	return l, err
 }
 
-// locate determines an object's location, unless r already has one that is not in doubt.
+// locate determines the location of the object r. It does nothing if r already has a location and r.needsLookup is
+// false.
 func (n *node) locate(t *task, r *objectRef) error {
 	w := t.w
 	static := w.keys[r.key].Static

@@ -94,8 +94,8 @@ func (w *world) decodeRow(b []byte) (k int, list []int64) {
 	return int(values[0].Int()), list
 }
 
-// history returns the input for package checker, which consists of all operations on objects that are never
-// deleted. An append to such an object takes effect whenever its transaction does.
+// history returns the input for package checker. It includes only the reads of and appends to permanent objects. A
+// permanent object always exists, so an append to it takes effect whenever its transaction does.
 func (w *world) history() *checker.History {
 	h := &checker.History{}
 	for _, r := range w.records {

@@ -9,8 +9,8 @@ import (
 const maxTries = 600
 
 // minimise shrinks a plan for as long as it still fails. It removes clients, transactions, operations and faults,
-// and makes the network more reliable. The remaining clients and faults keep their positions, so that they behave
-// as before.
+// and makes the network more reliable. A removed client or fault leaves an empty element in the plan, so that the
+// remaining ones keep their indexes and behave as before.
 func minimise(p *plan, fails func(*plan) bool) *plan {
 	tries := 0
 	attempt := func(change func(q *plan) bool) bool {

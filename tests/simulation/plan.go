@@ -28,8 +28,8 @@ type plan struct {
 	Locked float64 `json:"locked,omitempty"`
 	// Checkpoints lets a crash lose recently applied entries, which are then applied again.
 	Checkpoints bool `json:"checkpoints"`
-	// Group enables placement groups if it is not 0. Each placement group has up to four rows, and a move transfers
-	// Group of those rows in one step.
+	// Group is the number of rows of a placement group that a move transfers in one step. Each placement group has
+	// up to four rows. If Group is 0, the tables do not use placement groups.
 	Group int `json:"group,omitempty"`
 	// Related is the first key of the objects that are related by constraints, or 0 if the plan has no such objects.
 	Related int `json:"related,omitempty"`

@@ -33,9 +33,9 @@ type raftGroup struct {
 	log      []logEntry // the entry with index i is log[i-1]
 	term     uint64
 	leader   *replica // nil during an election
-	// Proposals pass through three stages. They are in the queued list until they are batched into a log entry, and
-	// in the inFlight list while that entry is being replicated. They are in the waiting list while they are in the
-	// log or in the state machine's queue.
+	// A proposal passes through three lists. It is in "queued" until it is batched into a log entry, and in
+	// "inFlight" while that entry is being replicated. It is then in "waiting" while it is in the log or in the
+	// state machine's queue.
 	queued, inFlight []*proposal
 	waiting          []*proposal
 	machine          func(r *replica) stateMachine

@@ -13,7 +13,8 @@ import (
 )
 
 // runPartitionMaintenance runs for as long as the replica leads. It recovers transactions that have been prepared
-// for too long, finishes committed transactions that were never forgotten, and builds indexes.
+// for too long, finishes committed transactions whose records the partition has kept for too long, and builds
+// indexes.
 func runPartitionMaintenance(t *task, r *replica) {
 	term := r.g.term
 	type firstSeen struct {

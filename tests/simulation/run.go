@@ -131,7 +131,7 @@ func (w *world) quiesce() {
 		n.restart()
 	}
 	w.runUntilIdle()
-	// Raising the version floor removes the state that releases left behind.
+	// Raise the version floor, which removes the state that remains from releasing the locations of deleted objects.
 	if w.failure == nil {
 		w.oracleGroup().leader.propose(oraclestate.EncodeCommand(&oraclestate.RaiseFloor{}), func(any, error) {})
 		w.runUntilIdle()
@@ -216,7 +216,8 @@ func (w *world) check() {
 	}
 }
 
-// checkReplicas checks that replicas that have applied the same log hold the same bytes (invariant 5).
+// checkReplicas checks that replicas that have applied the same log hold the same bytes (invariant 5 in
+// ARCHITECTURE.md).
 func (w *world) checkReplicas() {
 	for _, g := range w.raftGroups {
 		a, b := g.replicas[0].content(), g.replicas[1].content()
@@ -266,8 +267,8 @@ func (w *world) checkLocks() {
 	}
 }
 
-// checkSingleCopy checks that each object exists in at most one partition (invariant 1). It returns the final list
-// of each object, indexed by key.
+// checkSingleCopy checks that each object exists in at most one partition (invariant 1 in ARCHITECTURE.md). It
+// returns the final list of each object, indexed by key.
 func (w *world) checkSingleCopy() [][]int64 {
 	final := make([][]int64, len(w.keys))
 	where := make([]object.PartitionID, len(w.keys))

@@ -298,12 +298,12 @@ func (s *session) write(t *task, r *objectRef, op opPlan, value int64) (o record
 	return o, false, nil
 }
 
-// validate validates the session's earlier reads. It skips the partition of the last read at first, because that
-// partition validated them as part of the read.
+// validate checks that the session's earlier reads are still valid. It first validates all partitions except that of
+// the latest read, which already validated its share as part of that read.
 //
-// A successful validation does not prove that an absent object was absent all along, because it may have been
-// created and deleted again. So if the session has read an absent object or a range in another partition, the
-// partition of the last read is validated once more at the end.
+// A successful validation does not prove that an absent object was absent all along, because the object may have
+// been created and deleted again. So if the session has read an absent object or a range in one of the other
+// partitions, validate finishes by validating the partition of the latest read once more.
 func (s *session) validate(t *task, last *objectRef) error {
 	read := last.part
 	if err := s.validateIn(t, func(p object.PartitionID) bool { return p != read }); err != nil {

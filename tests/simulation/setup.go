@@ -15,8 +15,8 @@ import (
 )
 
 // tables holds the two tables of the simulation, one with directory placement and one with static placement. Both
-// have the columns (id integer primary key, v text), and v holds a list of numbers. With placement groups, a third
-// column is the first column of the primary key.
+// have the columns (id integer primary key, v text), and v holds a list of numbers. If the plan uses placement
+// groups, the tables also have a column g that identifies the group, and the primary key is (g, id).
 type tables struct {
 	directory, static *catalog.Table
 	slots             []object.Location

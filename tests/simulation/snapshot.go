@@ -116,7 +116,8 @@ func (r *replica) pin(held bool) (*pinnedPartition, error) {
 	return part, nil
 }
 
-// release ends the pause. It reports whether the pinned state was still the partition's current state until now.
+// release lets the leader apply entries again. It reports whether the pinned state remained the partition's current
+// state from the pin until now.
 func (p *pinnedPartition) release() bool {
 	ok := p.available() && p.r.g.leader == p.r && p.r.g.term == p.term
 	if p.hold != nil {

@@ -18,7 +18,8 @@ var schema string
 //go:embed queries.sql
 var queries string
 
-// Queries returns the 22 queries in order. One query has a fraction parameter that shrinks as the scale grows.
+// Queries returns the 22 queries in order. They depend on the data set only because query 11 divides its threshold
+// fraction by the scale factor.
 func (d Data) Queries() []string {
 	var out []string
 	for text := range strings.SplitSeq(strings.ReplaceAll(queries, ":scale", fmt.Sprint(d.Scale)), ";\n") {

@@ -7,8 +7,9 @@ import (
 
 // Accumulator computes an aggregate over the rows of one GROUP BY group. It is not safe for concurrent use.
 type Accumulator interface {
-	// Add adds one row that passed the filter. args holds the values of Aggregate.Inputs. An aggregate that has a
-	// partial state clones the values that it retains (datum.Datum.Clone).
+	// Add adds one row that passed the filter. args holds the values of Aggregate.Inputs. If the aggregate supports
+	// partial states (Aggregate.PartialWidth is not 0), Add must clone any value that it retains
+	// (datum.Datum.Clone).
 	Add(args []datum.Datum) error
 	// AppendPartial appends the partial state, which consists of Aggregate.PartialWidth values, to dst. It fails if the
 	// state overflows its type.

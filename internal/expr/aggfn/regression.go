@@ -42,7 +42,7 @@ func (s *regressionAgg) Add(args []datum.Datum) error {
 	return s.check(sx, x, sy, y)
 }
 
-// addDeviations adds the deviations dx and dy to the sums of squares and products.
+// addDeviations adds dx*dx, dy*dy and dx*dy, each multiplied by factor/n, to the sums of squares and products.
 func (s *regressionAgg) addDeviations(dx, dy mathfn.DoubleDouble, factor, n float64) {
 	s.sxx = sumOrNonFinite(s.sxx, product(dx, dx, factor, n))
 	s.syy = sumOrNonFinite(s.syy, product(dy, dy, factor, n))

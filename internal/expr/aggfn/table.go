@@ -118,9 +118,10 @@ var Aggregates = [...]Def{
 	{2820, "regr_syy", "float8,float8", "float8", regressionPartial, startRegression},
 }
 
-// Ordered-set aggregates are called with WITHIN GROUP (ORDER BY ...). Their Args are the direct arguments, which are
-// the same for all rows of a group, and OrderBy holds the aggregated arguments. The decoder does not support these
-// aggregates, so they are never pushed down. Partitions send the input rows instead.
+// Ordered-set aggregates are called with WITHIN GROUP (ORDER BY ...). In an expr.Aggregate, Args holds the direct
+// arguments, which are the same for all rows of a group, and OrderBy holds the aggregated arguments.
+// expr.DecodeAggregate does not support these aggregates, so they are never pushed down. Partitions send the input
+// rows instead.
 
 // OrderedSets lists the ordered-set aggregates that take one ORDER BY column, with their PostgreSQL OIDs. The
 // argument types are those of the direct arguments, followed by that of the column.

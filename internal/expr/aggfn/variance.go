@@ -80,7 +80,8 @@ func (s *exactVarianceAgg) Merge(p []datum.Datum) error {
 	return nil
 }
 
-// Final computes (n*squares - sum^2) / (n*n or n*(n-1)) with the same result scale as PostgreSQL.
+// Final computes the variance as (n*squares - sum^2) / d, where d is n*n for a population and n*(n-1) for a sample.
+// For the standard deviation it returns the square root. The result has the same scale as in PostgreSQL.
 func (s *exactVarianceAgg) Final() (datum.Datum, error) {
 	if s.n == 0 || s.n == 1 && !s.population {
 		return datum.Datum{}, nil

@@ -43,8 +43,9 @@ func arrayWithLowerBound(t datum.Type, lower int32, elems []datum.Datum) (datum.
 	return datum.NewArrayDims(elem, []datum.Dim{{Len: int32(len(elems)), Lower: lower}}, elems), nil
 }
 
-// copyElements is like the built-in copy, but works in pieces. It stops early if evaluation must end, and the next
-// call of Spend returns the error.
+// copyElements is like the built-in copy, but charges its work to e as it goes. If e.Spend fails, for example
+// because the statement was canceled, the copy is incomplete. copyElements does not return that error, but the
+// caller's next call of e.Spend does.
 func copyElements(e *sqlfn.Env, dst, src []datum.Datum) int {
 	const piece = 4096
 	n := min(len(dst), len(src))
@@ -349,8 +350,8 @@ func membershipTest(e *sqlfn.Env, list []datum.Datum, calls int) (func(datum.Dat
 	}, err
 }
 
-// optionPart implements one column of pg_options_to_table, whose argument is an array of name=value strings. The
-// function returns the values if value is true, and the names otherwise.
+// optionPart returns the function that computes one output column of pg_options_to_table from an array of name=value
+// strings. That is the column of values if the argument is true, and the column of names otherwise.
 func optionPart(value bool) sqlfn.GeneralFn {
 	return func(env *sqlfn.Env, c sqlfn.Call, a []datum.Datum) (datum.Datum, error) {
 		list, err := env.AllocElements(len(a[0].Array().Elems))

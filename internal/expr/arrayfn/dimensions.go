@@ -118,7 +118,8 @@ func arrayFill(env *sqlfn.Env, c sqlfn.Call, a []datum.Datum) (datum.Datum, erro
 	return datum.NewArrayDims(elem, dims, list), nil
 }
 
-// CheckAccumulable returns an error if v cannot be combined with first into a multidimensional array.
+// CheckAccumulable returns an error if the array v is NULL or empty, or if its dimensions differ from those of the
+// first array. Arrays must pass this check to be stacked into a multidimensional array.
 func CheckAccumulable(first, v datum.Datum) error {
 	a := v.Array()
 	switch {

@@ -56,8 +56,8 @@ func Functions() []sqlfn.Def {
 	}
 }
 
-// FromInt returns the lowest n bits of v in two's complement. It returns one bit if the type specifies no length
-// (n < 1).
+// FromInt returns a bit string of the lowest n bits of v, in two's complement. If n < 1, which means that the target
+// type specifies no length, it returns one bit.
 func FromInt(env *sqlfn.Env, v int64, n int) (datum.Datum, error) {
 	n = max(n, 1)
 	w := sqlfn.TextBuilder{Env: env}

@@ -9,8 +9,8 @@ import (
 )
 
 // Functions returns the enum functions, with their OIDs, types and properties from PostgreSQL 15's pg_proc.
-// enum_labelled is specific to ssmr. It replaces a cast from text to an enum on partitions, which do not know the
-// enum type.
+// enum_labelled is specific to ssmr. Partitions do not know the enum types, so a pushed-down expression calls
+// enum_labelled instead of casting text to an enum.
 func Functions() []sqlfn.Def {
 	return []sqlfn.Def{
 		sqlfn.Define(3514, "enum_cmp", "anyenum,anyenum", "int4", "", sqlfn.CompareValues),

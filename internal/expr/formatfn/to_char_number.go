@@ -108,8 +108,8 @@ func roman(d *apd.Decimal) string {
 	return b.String()
 }
 
-// scientificFloat is the float version of the function scientific. It rounds the exact value of f half to even,
-// keeping post digits after the decimal point.
+// scientificFloat is like the function scientific, but formats a float. It rounds the exact value of f, with ties
+// going to the even digit. The parameter post is the number of digits after the decimal point.
 func scientificFloat(f float64, post int) string {
 	s := strconv.FormatFloat(f, 'e', post, 64)
 	if f >= 0 {

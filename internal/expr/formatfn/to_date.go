@@ -122,8 +122,9 @@ func separator(r rune) bool {
 	return r > 0x20 && r < 0x7f && !unicode.IsLetter(r) && !unicode.IsDigit(r)
 }
 
-// literal skips the input that corresponds to a literal character of the template. extra is the number of characters
-// skipped since the last field beyond those that the template accounts for. literal returns the updated count.
+// literal skips the input that corresponds to a literal character of the template. The parameter extra counts the
+// input characters that have been skipped since the last field, minus those that the template's literals account
+// for. The result is the new value of that count.
 func (r *dateReader) literal(it *dateItem, extra int) int {
 	if r.s == "" {
 		return extra
@@ -224,8 +225,8 @@ func nameLength(field string) int {
 	return 0
 }
 
-// calendarOf returns whether a field belongs to the Gregorian or the ISO week calendar, or "" if it can be used
-// with both.
+// calendarOf returns the calendar that a field belongs to: "Gregorian", "ISO" for the ISO week calendar, or "" if
+// the field can be used with both.
 func calendarOf(field string) string {
 	switch field {
 	case "IYYY", "IYY", "IY", "I", "IW", "ID", "IDDD":

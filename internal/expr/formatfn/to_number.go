@@ -88,8 +88,8 @@ func (r *numberReader) skipWords(n int) {
 	}
 }
 
-// place reads the digit or decimal point at the start of the input, with an optional sign before or after it. It
-// leaves the last character that it examined unconsumed.
+// place reads the input for one digit or decimal point position of the template, including an optional sign before
+// or after it. The last character that it examines stays in r.rest, and the caller skips it.
 func (r *numberReader) place(field string) {
 	r.rest = strings.TrimPrefix(r.rest, " ")
 	if r.sign == ' ' && field != "." && field != "D" && r.pre+r.post == 0 {

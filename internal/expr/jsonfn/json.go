@@ -27,7 +27,7 @@ func WriteDocument(w *sqlfn.TextBuilder, binary bool) (datum.Datum, error) {
 // viewJSON is like datum.ViewJSON, but reads through the view are charged to e.
 func viewJSON(e *sqlfn.Env, d datum.Datum) datum.JSONValue { return datum.ViewJSON(d).Metered(e) }
 
-// jsonDatumLike converts v to a jsonb datum if the argument like is a jsonb value, and to a json datum otherwise.
+// jsonDatumLike converts v to a datum of the same type as the second argument, which is either json or jsonb.
 func jsonDatumLike(v datum.JSONValue, like datum.Datum) datum.Datum {
 	if like.Kind() == datum.KindJSONB {
 		return datum.NewJSONB(v.Raw())

@@ -16,8 +16,8 @@ const (
 )
 
 // jsonList returns a function that converts the members of a JSON container to a SQL array. kind says whether the
-// container must be an array or an object. The last two parameters are error messages: ofScalar is used for a scalar
-// argument, and the other one for the wrong kind of container.
+// container must be an array or an object. If the argument is of another kind, the function fails. The error message
+// is ofScalar for a scalar, and the parameter named otherwise for the wrong kind of container.
 func jsonList(kind datum.JSONKind, take jsonMemberPart, otherwise, ofScalar string) sqlfn.GeneralFn {
 	return func(env *sqlfn.Env, c sqlfn.Call, a []datum.Datum) (datum.Datum, error) {
 		v := viewJSON(env, a[0])

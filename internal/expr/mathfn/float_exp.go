@@ -100,8 +100,8 @@ func lnFloat(x float64) float64 {
 	return l.Hi + l.Lo
 }
 
-// log10Float returns the base-10 logarithm of x. Like C libraries, it rounds the logarithms of the power of two and
-// of the mantissa separately and adds them.
+// log10Float returns the base-10 logarithm of x. Like C libraries, it splits x into a mantissa and a power of two,
+// computes a rounded logarithm of each, and adds them.
 func log10Float(x float64) float64 {
 	if !(x > 0) || math.IsInf(x, 0) {
 		return math.Log10(x)

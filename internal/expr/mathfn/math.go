@@ -9,7 +9,7 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-// intFn adapts a unary integer function so that it checks the range of the named integer type.
+// intFn adapts a unary integer function so that it fails if the result does not fit in the named integer type.
 
 func intFn(name string, f func(n int64) int64) sqlfn.Fn1 {
 	return func(a datum.Datum) (datum.Datum, error) {
@@ -46,8 +46,8 @@ func intXor(a, b datum.Datum) (datum.Datum, error) { return datum.NewInt(a.Int()
 
 func intNot(a datum.Datum) (datum.Datum, error) { return datum.NewInt(^a.Int()), nil }
 
-// Shifts take the count modulo the width of the register, as PostgreSQL does on
-// the usual processors.
+// The shift operators take the shift count modulo the width of the CPU register, as PostgreSQL does on common
+// processors. That width is 32 bits for smallint and integer, and 64 bits for bigint.
 
 func int2Shl(a, b datum.Datum) (datum.Datum, error) {
 	return datum.NewInt(int64(int16(int32(a.Int()) << (b.Int() & 31)))), nil

@@ -194,7 +194,7 @@ func inetDistance(a, b datum.Datum) (datum.Datum, error) {
 }
 
 // inetWithin returns a containment operator such as << or >>=. The operator is true if the two networks overlap and
-// the function masks returns true for their mask lengths. masks thus decides which network must contain the other.
+// their mask lengths pass the given test. The test thus decides which network must contain the other.
 func inetWithin(masks func(a, b int) bool) sqlfn.Fn2 {
 	return func(a, b datum.Datum) (datum.Datum, error) {
 		x, y := a.Inet(), b.Inet()

@@ -22,8 +22,8 @@ func ErrArrayTooLarge() error {
 	return pgerror.New(pgerror.ProgramLimitExceeded, "array size exceeds the maximum allowed (%d)", MaxValueBytes)
 }
 
-// CheckArray fails if the total size of an array's elements is too large. Elements that share memory are each
-// counted in full, because values derived from the array do not share it.
+// CheckArray fails if the total size of an array's elements exceeds MaxValueBytes. Elements that share memory are
+// each counted in full, because a value that is derived from the array holds a separate copy of each.
 func (e *Env) CheckArray(v *datum.Datum) error {
 	elems := v.Array().Elems
 	size := 0

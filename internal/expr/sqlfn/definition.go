@@ -43,7 +43,8 @@ type Implementation interface {
 	Fn1 | Fn2 | Fn3 | MeteredFn1 | MeteredFn2 | MeteredFn3 | GeneralFn | Opcode
 }
 
-// Define returns the definition of a function. Def describes the arguments.
+// Define returns the definition of a function. Its parameters correspond to the fields of Def, which document their
+// formats.
 func Define[I Implementation](id uint32, name, args, result, flags string, impl I) Def {
 	return Def{id, name, args, result, flags, impl}
 }

@@ -24,10 +24,10 @@ type Env struct {
 	// keep failing once it has failed. A context.Context can be used. If Interrupt is nil, evaluation cannot be
 	// cancelled.
 	Interrupt timeslice.Stopper
-	// Reserve is called with the size in bytes before a value or temporary copy of more than 64 KiB is allocated.
-	// If it returns an error, evaluation fails with that error. These reservations are never released. The values
-	// become garbage together with the row that they were computed for, so the owner should reset its count for
-	// each row.
+	// Reserve is called with the size in bytes before a value or temporary copy of more than 64 KiB is allocated. If
+	// it returns an error, evaluation fails with that error. Evaluation never releases these reservations. The
+	// values become garbage together with the row that they were computed for, so the code that supplies Reserve
+	// should reset its count of reserved bytes for each row.
 	//
 	// Smaller values are reserved in bulk, and are released by a call with a negative size. If Reserve is nil, the
 	// only limit is MaxValueBytes per value.

@@ -93,7 +93,7 @@ func (e *Env) Find(s, sub string) int {
 	return -1
 }
 
-// findLong implements find for a long substring with a rolling hash (Rabin-Karp).
+// findLong implements Find for a long substring, using a rolling hash (Rabin-Karp).
 func (e *Env) findLong(s, sub string) int {
 	const base = 0x9e3779b97f4a7c15
 	if len(sub) > len(s) {

@@ -38,7 +38,7 @@ const (
 	OpLe
 	OpGt
 	OpGe
-	// Arithmetic: the result must fit in the type.
+	// Arithmetic operators. They fail if the result does not fit in the type that the opcode names.
 	OpInt2Add
 	OpInt2Sub
 	OpInt2Mul

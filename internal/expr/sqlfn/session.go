@@ -60,7 +60,7 @@ type Session struct {
 	Sleep func(seconds float64) error
 }
 
-// WithSession adapts a function that requires Env.Session. The result fails if there is no session.
+// WithSession adapts a function that requires Env.Session. The returned function fails if Env.Session is nil.
 func WithSession(f func(env *Env, s *Session, a []datum.Datum) (datum.Datum, error)) GeneralFn {
 	return func(env *Env, c Call, a []datum.Datum) (datum.Datum, error) {
 		if env.Session == nil {

@@ -87,9 +87,9 @@ func (e *Env) Interrupted() error {
 // Stopper returns Interrupt. It lets code that has the Env only as a datum.WorkMeter be interrupted while it waits.
 func (e *Env) Stopper() timeslice.Stopper { return e.Interrupt }
 
-// interruptMeter is a datum.WorkMeter that polls Interrupt but charges no work. It is for computing a result that is
-// cached in a value. Only the first evaluation that needs the result computes it, so a charge would depend on
-// earlier evaluations.
+// interruptMeter is a datum.WorkMeter that polls Interrupt but charges no work. It is used to compute results that
+// are cached inside a value, such as the value's size. Only the first evaluation that needs a cached result computes
+// it. Charging for that would make the work of an evaluation depend on earlier evaluations.
 type interruptMeter Env
 
 func (l *interruptMeter) Spend(int64) error { return (*Env)(l).Interrupted() }
@@ -105,8 +105,8 @@ func (e *Env) ReserveValue(bytes int64) error {
 	return e.Reserve(bytes)
 }
 
-// ChargeCopies charges the work and reserves the memory for n copies of the given size in bytes. Call it before
-// making the copies.
+// ChargeCopies charges the work and reserves the memory for n copies of a value whose size is given in bytes. It
+// does nothing if that size is at most SmallValue. Call it before making the copies.
 func (e *Env) ChargeCopies(n, bytes int64) error {
 	if bytes <= SmallValue {
 		return nil

@@ -108,8 +108,8 @@ func decode(env *sqlfn.Env, a, format datum.Datum) (datum.Datum, error) {
 
 func blank(c rune) bool { return c == ' ' || c == '\n' || c == '\t' || c == '\r' }
 
-// writeDigits writes s without its white space. It returns the first character for which ok is false, or 0 if there is
-// none.
+// writeDigits writes s without its white space. The callback ok reports whether a character is a valid digit.
+// writeDigits returns the first invalid character, or 0 if there is none.
 func writeDigits(w *sqlfn.TextBuilder, s string, ok func(r rune) bool) (bad rune) {
 	w.Escaped(s, func(piece string) string {
 		return strings.Map(func(r rune) rune {

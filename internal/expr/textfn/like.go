@@ -77,8 +77,9 @@ func (l *likeMatcher) match(s, pattern string) (bool, error) {
 	}
 }
 
-// checkTrailingEscape returns an error if p ends with a dangling escape character and rest, the text that is still
-// unmatched, is not empty. If the text is exhausted, matching never reaches the escape character.
+// checkTrailingEscape returns an error if p ends with a dangling escape character while some text remains to be
+// matched. The parameter rest is that text. If rest is empty, there is no error, because matching never reaches the
+// escape character.
 func (p *likePart) checkTrailingEscape(rest string) error {
 	if !p.trailingEscape || rest == "" {
 		return nil
@@ -209,7 +210,7 @@ func like(fold, not bool) sqlfn.GeneralFn {
 	}
 }
 
-// ILike implements ILIKE, or NOT ILIKE if not is true.
+// ILike implements ILIKE. If the last argument is true, it implements NOT ILIKE instead.
 func ILike(e *sqlfn.Env, s, pattern datum.Datum, not bool) (datum.Datum, error) {
 	s, err := lower(e, s)
 	if err == nil {
@@ -221,7 +222,7 @@ func ILike(e *sqlfn.Env, s, pattern datum.Datum, not bool) (datum.Datum, error) 
 	return Like(e, s.Text(), pattern.Text(), not)
 }
 
-// Like implements LIKE, or NOT LIKE if not is true.
+// Like implements LIKE. If the last argument is true, it implements NOT LIKE instead.
 func Like(e *sqlfn.Env, s, pattern string, not bool) (datum.Datum, error) {
 	ok, err := MatchLike(e, s, pattern)
 	return datum.NewBool(ok != not), err

@@ -93,7 +93,7 @@ func FloorDiv64(a, b int64) int64 {
 	return q
 }
 
-// FloorMod64 returns the remainder that belongs to FloorDiv64.
+// FloorMod64 returns the remainder of the division FloorDiv64(a, b). A nonzero result has the sign of b.
 func FloorMod64(a, b int64) int64 { return a - FloorDiv64(a, b)*b }
 
 // ToUTC converts a timestamp from the session's time zone to UTC. Like ToLocal, it leaves infinite values
@@ -128,7 +128,7 @@ func timestampOf(ts int64, err error) (datum.Datum, error) {
 	return datum.NewTimestamp(ts), nil
 }
 
-// TimestampTZOf returns ts as a timestamptz value, unless err is not nil.
+// TimestampTZOf returns ts as a timestamptz value. If err is not nil, it returns err instead.
 func TimestampTZOf(ts int64, err error) (datum.Datum, error) {
 	if err != nil {
 		return datum.Datum{}, err

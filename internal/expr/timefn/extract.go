@@ -43,7 +43,8 @@ func badUnit(name string, t datum.Type) error {
 	return pgerror.New(pgerror.FeatureNotSupported, "unit \"%s\" not supported for type %s", sqlfn.FoldName(name), t)
 }
 
-// badTruncUnit is badUnit for date_trunc, which does not recognize units that are not durations, such as dow.
+// badTruncUnit is like badUnit, but for date_trunc. It reports units that are not durations, such as dow, as
+// unrecognized.
 func badTruncUnit(name string, t datum.Type) error {
 	switch canonicalUnit(name) {
 	case "dow", "doy", "epoch", "isodow", "isoyear", "julian":

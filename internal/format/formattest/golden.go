@@ -179,7 +179,8 @@ func (g *File) Content(it Iterator, err error) map[string]string {
 	return content
 }
 
-// Names maps labels to the values of constants. A label stays as it is if the constant is renamed.
+// Names maps labels to the values of constants. The labels appear in the golden file, so do not change a label when
+// its Go constant is renamed.
 type Names map[string]any
 
 // Constants adds an entry for constants whose values are stored or sent: integers or strings.

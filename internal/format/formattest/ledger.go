@@ -13,8 +13,9 @@ import (
 const ledgerFile = "versions.txt"
 
 // CheckLedger checks that the last line of the ledger in dir has the given version and the digest of the golden
-// files in dir. If extend is set and the version is new, it appends such a line instead of failing. It never changes
-// an existing line, so golden files cannot change unless the version does.
+// files in dir. If the version is newer than the last line and extend is true, it appends a line with that version
+// and digest instead of failing. It never changes an existing line, so golden files cannot change unless the version
+// does.
 func CheckLedger(dir string, version int, extend bool) error {
 	sum, err := digest(dir)
 	if err != nil {

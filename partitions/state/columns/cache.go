@@ -98,9 +98,9 @@ type TableScan struct {
 	chunks  []*Chunk
 }
 
-// Read starts a scan of a table at the given version. desc is the table's descriptor at that version. The changed
-// callback must return the objects that have changed since the version passed to it, or false if there are more than
-// limit. It may include changes that are newer than the scan.
+// Read starts a scan of a table at the given version. desc is the table's descriptor at that version. The callback
+// named changed must return the objects that have changed after the version since, or false if there are more than
+// limit. Its result may include changes that are newer than the scan.
 //
 // Read returns nil if caching is not worthwhile: on the first scan of the table, on the first scan after many
 // changes, and for a version older than the cached one.

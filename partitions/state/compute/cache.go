@@ -52,9 +52,9 @@ type ExprHandle struct {
 // goroutine calls Borrow before Get, and Return when it no longer needs the expression. For a small expression the
 // handle is nil.
 //
-// Only one expression is decoded at a time. The partitions that serve one statement therefore decode it only once,
-// and at most one decoded expression is not charged to a budget. The error is either ctx's error or an error for
-// the client.
+// Borrow decodes only one expression at a time. The partitions that serve one statement therefore decode its
+// expression only once. Memory is reserved after decoding, so this also ensures that at most one decoded expression
+// is not yet charged to a budget. The error is either ctx's error or an error for the client.
 func (c *ExprCache) Borrow(ctx context.Context, b []byte) (*ExprHandle, error) {
 	if len(b) <= MaxBoundedBytes {
 		return nil, nil
@@ -85,8 +85,8 @@ func (c *ExprCache) Borrow(ctx context.Context, b []byte) (*ExprHandle, error) {
 	return l, nil
 }
 
-// share adds a user to the registered handle for expression b, and returns that handle. If none is registered, it
-// registers and uses the handle passed as own. If own is also nil, it returns nil.
+// share adds a user to the registered handle for expression b, and returns that handle. If b has no handle yet,
+// share first registers the caller's handle, own. It returns nil if b has no handle and the caller passed nil.
 func (c *ExprCache) share(b []byte, own *ExprHandle) *ExprHandle {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -49,9 +49,9 @@ type DecodedPushdownExpr struct {
 	// then their total node count.
 	Nodes   int
 	Bounded bool
-	// Copies counts the variable-length values that a Write sets or returns, and is used to estimate how much the
-	// Write can amplify its input. Each value may be as long as a row, a parameter or a constant. The first plain
-	// reference to each column is not counted. Copies is set only if Bounded is true.
+	// Copies counts the variable-length values that a Write sets or returns. It is used to estimate how much larger
+	// the Write's output can be than its input, since each value may be as long as a row, a parameter or a constant.
+	// The first plain reference to each column is not counted. Copies is set only if Bounded is true.
 	Copies int
 	bytes  int // estimated memory use, including the ExprCache key
 }

@@ -112,7 +112,8 @@ func (g *ResultBuilder) full() error {
 	return nil
 }
 
-// fewRows is a row count small enough to preallocate for, and too small for removing duplicates to pay off.
+// fewRows is the size of a small result. Space for this many rows is preallocated. A read without a row limit does
+// not check its first fewRows rows for duplicates, because that would not pay off.
 const fewRows = 32
 
 // maxChunkRows limits the number of rows in a chunk.
@@ -156,8 +157,9 @@ func (g *ResultBuilder) MemoryBytes() int64 {
 // cannot be interrupted. Larger ones are treated as distinct, and the node that receives the result compares them.
 const maxMapKeyBytes = 1 << 20
 
-// isDuplicate reports whether an equal row was already sent. If it may have missed a duplicate, it disables the row
-// limit, because duplicates must not count against it. The node that receives the result applies the limit anyway.
+// isDuplicate reports whether an equal row was already sent. It can miss a duplicate, for example if the row is very
+// large or memory runs out. In that case it disables the row limit, because duplicates must not count toward the
+// limit. The node that receives the result applies the limit anyway.
 func (g *ResultBuilder) isDuplicate(values []datum.Datum, row []byte) bool {
 	if len(row) > maxMapKeyBytes {
 		g.limit = -1

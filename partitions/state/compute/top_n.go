@@ -163,7 +163,7 @@ func (g *ResultBuilder) FiltersBySortKey() bool { return g.topN != nil && g.prog
 // SetLateDecoder sets the function that decodes the remaining columns of a row that enters the top N.
 func (g *ResultBuilder) SetLateDecoder(rest func() error) { g.topN.decode = rest }
 
-// SetPresorted declares that the input is already sorted by the first terms of the ORDER BY.
+// SetPresorted declares that the input is already sorted by the given number of leading ORDER BY terms.
 func (g *ResultBuilder) SetPresorted(terms int) {
 	if g.topN != nil {
 		g.topN.presorted = terms

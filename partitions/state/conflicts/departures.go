@@ -11,13 +11,13 @@ import (
 	"github.com/ssmr/ssmr/partitions/state/stored"
 )
 
-// DepartureTracker records, for each table, the log index since which the markers account for every object that has
-// moved away.
+// DepartureTracker records, for each table, a log index after which every object that has moved away still has its
+// marker.
 //
-// Validation outside the log holds no range locks and checks different partitions at different times. An object
-// could enter a range, leave it before this partition is checked, and arrive in another partition after that one
-// was checked. Any departure since the range was read must therefore count as a conflict. The object's marker
-// reveals the departure, but only until the marker is removed.
+// Validation outside the log holds no range locks and checks different partitions at different times. It could
+// therefore miss an object that enters a range and then moves: the object may leave this partition before it is
+// checked, and arrive in another partition that was already checked. Any departure since the range was read must
+// therefore count as a conflict. The object's marker reveals the departure, but only until the marker is removed.
 type DepartureTracker struct {
 	mu     sync.Mutex
 	opened uint64                    // log index at which the partition was opened; applies to all tables

@@ -99,9 +99,9 @@ func (c *Validator) validateRange(r *command.ReadRange) (same bool, failure *pge
 			return false, nil, err
 		}
 	}
-	// Each object that was read was either stored by a log entry up to r.Fingerprint.Index, or came from a layer of
-	// staged effects or outgoing moves. The shortcuts below consider only stored objects, so they apply only if the
-	// current state has no such layers.
+	// The shortcuts below detect changes only to stored objects. The transaction may also have read objects from a
+	// layer of staged effects or outgoing moves, in addition to those stored by log entries up to
+	// r.Fingerprint.Index. The shortcuts therefore apply only if the current state has no such layers.
 	if c.VisibleState.HasNoLayers() {
 		if c.Ctx != nil && c.Changes.untouched(r.Fingerprint.Index, r.Spans) { // not usable in Apply: replicas' change logs differ
 			return true, nil, nil
@@ -263,9 +263,9 @@ func (c *Validator) validateObjects(effects []command.Effect) (*command.Rejectio
 	return rejection, conflict, nil
 }
 
-// ownership decides whether the partition owns an id for which it has no object. As in a Prepare, it does not trust
-// a location whose version is below the version floor, because the sender will not confirm the result of a
-// validation with the oracle.
+// ownership decides whether the partition owns an id for which it has no object. Like a Prepare, it does not trust a
+// location whose version is below the version floor. The sender's location may be out of date, and the sender does
+// not check it with the oracle after a validation.
 func (c *Validator) ownership(target *command.Target) (schema.Ownership, object.Location, error) {
 	t := c.Schema.Tables[target.ID.Table()]
 	if t == nil {

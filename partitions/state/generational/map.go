@@ -17,7 +17,8 @@ func New[K ~string, V any](maxBytes, maxEntries int, size func(K, V) int) Map[K,
 	return Map[K, V]{maxBytes: maxBytes, maxEntries: maxEntries, size: size, young: make(map[K]V)}
 }
 
-// Get returns the value of key. old reports that the entry is in the old generation, and must be put again to survive.
+// Get returns the value of key. The result old is true if the entry is in the old generation. The caller must then
+// Put it again to keep it from being evicted.
 func (m *Map[K, V]) Get(key K) (value V, found, old bool) {
 	if value, found = m.young[key]; found {
 		return value, true, false

@@ -60,7 +60,8 @@ type indexChecker struct {
 	seen      int
 }
 
-// interrupted is called at every step, and checks the context every 256 calls.
+// interrupted returns an error if the context is cancelled. It is called at every step, so it checks the context
+// only on every 256th call.
 func (c *indexChecker) interrupted() error {
 	if c.seen++; c.seen%256 == 0 && c.ctx.Err() != nil {
 		return context.Cause(c.ctx)

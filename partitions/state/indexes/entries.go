@@ -103,9 +103,9 @@ func cutEntry(b []byte) (e indexEntry, rest []byte) {
 	return e, b[end:]
 }
 
-// Replace updates an object's index entries in the batch. The old argument holds the previous entries, and is empty
-// if the object had none. The entries argument starts with the new entries, one for each index of t. Replace returns
-// whatever follows them.
+// Replace updates an object's index entries in the batch. The parameter old holds the previous entries, and is empty
+// if the object had none. The parameter entries starts with the new entries, one for each index of t. Replace
+// returns the remaining bytes of that parameter.
 func (d *Writer) Replace(b *storage.Batch, t *schema.Table, id object.ID, old, entries []byte) (rest []byte) {
 	for _, n := range t.Indexes {
 		var was, is indexEntry

@@ -168,8 +168,8 @@ func (f *Scanner) keyBounds(s command.Span) (lower, upper []byte) {
 	return append(slices.Clip(f.keyPrefix), start...), append(slices.Clip(f.keyPrefix), end...)
 }
 
-// scanEntries calls each for the index entries in a span, forwards or backwards, until each returns false. An entry
-// is valid only during the call.
+// scanEntries passes the index entries in a span to the callback, forwards or backwards, until the callback returns
+// false. An entry is valid only during the callback.
 func (f *Scanner) scanEntries(s command.Span, reverse bool, each func(e indexEntry, id object.ID) (more bool, err error)) (err error) {
 	if err := f.env.Spend(command.SeekWork); err != nil {
 		return err
@@ -208,7 +208,7 @@ func closeAfter(it *storage.Iterator, err error) error {
 	return err
 }
 
-// CollectTopN collects objects in index order until limit of them have passed the accepts callback. It then adds all
+// CollectTopN collects objects in index order until the callback has accepted as many as the limit. It then adds all
 // objects that tie with the last one.
 //
 // The first result holds the index spans that were scanned, or is nil if the entire lookup was scanned. The second
@@ -259,8 +259,8 @@ func (f *Scanner) CollectTopN(limit int64, accepts func(object.ID, objects.Recor
 	return looked, whole, err
 }
 
-// scannedPart returns the part of span s that a scan from one end covered, given the key prefix at which it
-// stopped.
+// scannedPart returns the part of span s that was covered by a scan that stopped at the key prefix last. The scan
+// began at the start of s, or at its end if reverse is true.
 func scannedPart(s command.Span, last []byte, reverse bool) command.Span {
 	index := s.Start.Table()
 	if reverse {

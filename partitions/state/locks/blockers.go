@@ -51,7 +51,7 @@ type Blocker struct {
 	By object.TransactionID
 }
 
-// visitBlockers calls each for every blocker of f, until each returns false.
+// visitBlockers passes every blocker of f to the callback, until the callback returns false.
 func (l *Table) visitBlockers(f *LockSet, r *requester, each func(Blocker) bool) bool {
 	if f.all && !l.visitAll(r, each) {
 		return false

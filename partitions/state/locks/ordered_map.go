@@ -94,8 +94,8 @@ func (o *orderedMap[V]) remove(id object.ID) {
 	}
 }
 
-// ascend calls each for the elements starting at from, until each returns false. The map must not be modified
-// during the iteration.
+// ascend passes the elements to the callback in key order, starting at the given id, until the callback returns
+// false. The map must not be modified during the iteration.
 func (o *orderedMap[V]) ascend(from object.ID, each func(object.ID, V) bool) {
 	if o.size == 0 {
 		return

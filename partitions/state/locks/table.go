@@ -93,8 +93,8 @@ func (l *Table) MayHold(by *Holder, id object.ID) bool {
 // isSoleUser reports whether all held locks belong to the given holder and no command waits.
 func (l *Table) isSoleUser(by *Holder) bool { return len(l.waiters) == 0 && l.held == by.Count() }
 
-// Acquire grants the locks in f to the transaction of the given holder. It appends the locks that are new or
-// upgraded to the LockSet fresh.
+// Acquire grants the locks in f to the transaction of the given holder. The locks that are new or upgraded are also
+// appended to the output parameter fresh.
 func (l *Table) Acquire(by *Holder, f, fresh *LockSet) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -67,7 +67,8 @@ func (c *Cache) shard(id object.ID) *cacheShard {
 	return &c.shards[maphash.String(c.seed, string(id))%cacheShards]
 }
 
-// Get returns a cached object. The caller must not modify its row. On a miss, pass the ticket to put.
+// Get returns a cached object. The caller must not modify its row. On a miss, the caller reads the object from the
+// store and passes it to put, along with the returned ticket. The ticket lets put detect a concurrent write.
 func (c *Cache) Get(id object.ID) (r Record, found bool, ticket uint64) {
 	s := c.shard(id)
 	s.mu.Lock()
@@ -103,8 +104,8 @@ func copyContiguous(id object.ID, r Record) (object.ID, Record) {
 	return object.ID(unsafe.String(unsafe.SliceData(both), len(id))), r
 }
 
-// put caches a record that was read from the store after Get returned the ticket. It does nothing if the ticket is
-// stale.
+// put caches a record that was read from the store after Get returned the ticket. It does nothing if the object may
+// have been written since that call of Get, because the record could then be out of date.
 func (c *Cache) put(id object.ID, r Record, ticket uint64) {
 	if ticket == noTicket {
 		return
@@ -152,9 +153,9 @@ func (c *Cache) Fill(id object.ID, r Record) {
 // cannot tell which records are uncommitted, so Fill makes none visible to readers until Committed is called.
 func (c *Cache) NoteUntrackedWrites() { c.untrackedWrites = true }
 
-// Write notifies the cache that the current log entry writes an object, or deletes it if present is false. The
-// caller sets kept if the object was already cached, in which case the new value is always cached. Otherwise the
-// value is cached only if it fits without evicting anything. The row is copied.
+// Write notifies the cache that the current log entry writes an object, or deletes it if the parameter present is
+// false. The caller sets the parameter kept if the object was already cached, and the new value is then always
+// cached. Otherwise the value is cached only if it fits without evicting anything. The row is copied.
 func (c *Cache) Write(id object.ID, r Record, present, kept bool) {
 	s := c.shard(id)
 	s.mu.Lock()

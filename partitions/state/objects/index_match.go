@@ -16,8 +16,8 @@ type IndexMatch struct {
 	Row []byte // the needed columns, built from the index entry; nil if the object must be read
 }
 
-// RestrictTo makes iterators skip all stored objects except those in list. Sorting the list is charged to m, and so
-// are later seeks for objects that do not exist.
+// RestrictTo makes iterators skip all stored objects except those in list. The meter m is charged for sorting the
+// list, and later for each seek to an object that does not exist.
 func (s *LayeredView) RestrictTo(m datum.WorkMeter, list []IndexMatch) error {
 	compare := func(a, b IndexMatch) int { return strings.Compare(string(a.ID), string(b.ID)) }
 	if len(list) <= 1<<12 {

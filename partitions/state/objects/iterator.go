@@ -73,7 +73,7 @@ func (w *Iterator) Next() (bool, error) {
 	return true, w.decode()
 }
 
-// err returns the error, if any, that made move return false.
+// err returns the error, if any, that made w.move return false.
 func (w *Iterator) err() error { return cmp.Or(w.meterErr, w.it.Err()) }
 
 // move advances to the next visible stored object.

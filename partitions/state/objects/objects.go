@@ -114,9 +114,9 @@ func (s *LayeredView) Object(id object.ID) (Record, bool, error) {
 	return r, present, err
 }
 
-// find looks up an object in layers. The result known is true if a layer has a record for the object, and present is
-// false if that record says that the object is absent. If mustBe is true, find ignores records of absent objects and
-// continues with the next layer.
+// find looks up an object in layers. The result known is true if a layer has a record for the object, and the result
+// present is false if that record says that the object is absent. If the parameter mustBe is true, find skips such
+// records and continues with the next layer.
 func (s *LayeredView) find(layers []Layer, id object.ID, mustBe bool) (r Record, known, present bool, err error) {
 	var key []byte
 	for i := range layers {

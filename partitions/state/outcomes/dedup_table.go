@@ -49,8 +49,8 @@ func (w *DedupTable) find(node object.NodeID) *senderWindow {
 	return w.last
 }
 
-// Admit returns the verdict for a command, and for Repeat also the saved outcome. It forgets the outcomes with
-// sequence numbers below acknowledged, which the sender has received.
+// Admit returns the verdict for a command. If the verdict is Repeat, it also returns the saved outcome. The sender
+// has received all outcomes with sequence numbers below the parameter acknowledged, so Admit forgets those.
 func (w *DedupTable) Admit(id object.CommandID, acknowledged uint64) (v Verdict, outcome []byte) {
 	s := w.find(id.Node)
 	if s == nil {

@@ -15,9 +15,9 @@ import (
 //
 //	prefix + len(node) node slot -> index, incarnation, base, (sequence, outcome)...
 
-// recordRef identifies a stored record, which holds one sender's outcomes from one log entry. The slot field is part
-// of the record's key. Keys are reused, so slot is the index of the first log entry that used this key. The last
-// field is the highest sequence number in the record, or 0 if the record has no outcomes.
+// recordRef identifies a stored record, which holds one sender's outcomes from one log entry. The field slot is part
+// of the record's key. Keys are reused, so slot is the index of the first log entry that used this key. The field
+// named last is the highest sequence number in the record, or 0 if the record has no outcomes.
 type recordRef struct{ slot, last uint64 }
 
 // Store writes to the batch the changes made by the log entry at index.

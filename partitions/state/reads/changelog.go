@@ -4,9 +4,9 @@ import (
 	"github.com/ssmr/ssmr/internal/command"
 )
 
-// changes lists the objects that have changed since v.Since, for reporting to the caller. Call it after the read has
-// finished. Objects with staged changes are included, because their transaction may already have been acknowledged
-// as committed.
+// changes lists the objects that have changed after the log entry v.Since.Index, for reporting to the sender of the
+// request. Call it after the read has finished. Objects with staged changes are included, because their transaction
+// may already have been acknowledged as committed.
 func (c *readView) changes(v *command.StateView) command.ChangeList {
 	list := command.ChangeList{Index: c.index()}
 	if len(v.Outgoing) > 0 {

@@ -230,8 +230,9 @@ func (q *Query) nextChunk(s command.Span) error {
 	return err
 }
 
-// makeChunk returns a copy of old with the missing columns read from the store. If old has no rows, the new chunk
-// takes as many rows as the limits allow. makeChunk returns nil if the values do not fit into a vector.
+// makeChunk returns a copy of the column chunk old, and adds the columns that the query needs but that chunk lacks,
+// reading them from the store. If old has no rows, the new chunk takes as many rows as the limits allow. makeChunk
+// returns nil if the values do not fit into a vector.
 func (q *Query) makeChunk(s command.Span, old *columns.Chunk) (*columns.Chunk, error) {
 	w, err := q.visibleState.Walk(s, false)
 	if err != nil {

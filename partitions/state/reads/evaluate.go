@@ -30,8 +30,8 @@ func (m *Partition) Evaluate(e *command.EvaluateRequest, held *memory.Reservatio
 	return newWriteEvaluation(readView{m: m}, e, held)
 }
 
-// EvaluateLocked is like Evaluate for a Write over spans that its own transaction has locked exclusively and has
-// not yet changed.
+// EvaluateLocked is like Evaluate, but ignores write intents in the Write's spans. The Write's own transaction must
+// hold exclusive locks on those spans, and must not have changed any objects in them yet.
 func (m *Partition) EvaluateLocked(e *command.EvaluateRequest, held *memory.Reservation) *WriteEvaluation {
 	q := m.Evaluate(e, held)
 	q.locked = true

@@ -33,8 +33,8 @@ func NewInFlightTransaction(t *stored.Transaction) InFlightTransaction {
 }
 
 // inFlightTracker provides Partition.Pin with the open transactions and moves. While a log entry is being published,
-// the published set may not match the store. Pin can then rely only on the none flag, which covers the common case
-// that nothing is in flight.
+// the published InFlightSet may not match the store. Pin can then rely only on the field named none, which covers
+// the common case that nothing is in flight.
 type inFlightTracker struct {
 	published atomic.Pointer[InFlightSet]
 	none      atomic.Bool   // nothing was in flight at the last commit, and nothing was added since

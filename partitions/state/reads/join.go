@@ -332,8 +332,9 @@ func (t *joinedTable) dropHashTable(held *memory.Reservation) {
 	t.first, t.next, t.values, t.hashed, t.bytes = nil, nil, nil, false, 0
 }
 
-// walk scans t's objects in the current placement group whose keys continue with the given prefix. For each object
-// that passes the filter, it decodes the object into the joined row and calls visit with its size.
+// walk scans t's objects in the current placement group whose keys consist of the placement group's prefix, then
+// key, and then any remaining bytes. For each object that passes the filter, it decodes the object into the joined
+// row and calls visit with the object's size.
 func (j *colocatedJoin) walk(t *joinedTable, key []byte, visit func(size int) (more bool, err error)) (err error) {
 	if err := j.q.evaluator.Env.Spend(command.SeekWork); err != nil {
 		return err

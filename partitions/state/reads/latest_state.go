@@ -51,8 +51,8 @@ func (n *latestState) partHasIntents(p *command.TransactionPart) bool {
 }
 
 // mayBePartial reports whether the store may contain a partly applied transaction, which can happen because a large
-// transaction is applied over several log entries. It returns true if any intent was added after the read began. A
-// stale read does not wait for intents, so it also returns true for a stale read if any intent exists.
+// transaction is applied over several log entries. It returns true if any intent was added after the read began. For
+// a stale read, which does not wait for intents, it also returns true if any intent exists at all.
 func (n *latestState) mayBePartial() bool {
 	return n.stale && n.m.intents.Count() > 0 || n.m.intents.Added() != n.added
 }

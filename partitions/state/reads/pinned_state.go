@@ -40,8 +40,8 @@ type PinnedState struct {
 	err          error
 }
 
-// Pin pins the current state. The caller must hold the leader's lease and keep replication from publishing newer
-// entries, so that the snapshot's instant is known.
+// Pin pins the current state. The caller must hold the leader's lease. It must also keep replication from publishing
+// newer log entries during the call, so that it knows which instant the snapshot represents.
 func (m *Partition) Pin() (*PinnedState, error) {
 	space := m.ReadSpace.Load()
 	if space == nil {
@@ -125,7 +125,8 @@ func (p *PinnedState) Begin(r *command.Read) (*Query, error) {
 	return q, nil
 }
 
-// newReadView returns a read view of the pinned state. The view holds the caller's reference until unpin.
+// newReadView returns a read view of the pinned state. The caller must first call p.retain. The view takes over that
+// reference and releases it in readView.unpin.
 func (p *PinnedState) newReadView() readView {
 	return readView{m: p.m, schema: p.schema, snap: p.snap, pinned: p}
 }

@@ -102,7 +102,7 @@ func (q *Query) resolveOne(i int, kept *int) error {
 	return nil
 }
 
-// resolveFromOverlay records the stored revision of target i, which is in r. If the transaction has written or
+// resolveFromOverlay records the revision of r, the stored record of target i. If the transaction has written or
 // deleted the object, resolveFromOverlay resolves the target from the overlay and returns true.
 func (q *Query) resolveFromOverlay(i int, r objects.Record) bool {
 	if q.revisions != nil {

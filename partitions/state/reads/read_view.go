@@ -107,8 +107,8 @@ func (c *readView) torn() bool {
 	return c.lookups > 1 && (c.publishSeq%2 != 0 || c.m.publishSeq.Load() != c.publishSeq || c.latest.mayBePartial())
 }
 
-// readConsistently calls the function look to read the pinned state. If the state changed during the call (see
-// readView.torn), it retries once without a snapshot, and then with one.
+// readConsistently reads the pinned state by calling the callback, look. If an optimistic read was torn by a
+// concurrent change (see readView.torn), it retries once more optimistically, and then on a snapshot.
 func readConsistently[T any](c *readView, hasIntents func(*latestState) bool, look func() (*T, error)) (*T, error) {
 	out, err := look()
 	for points := c.pointCount; c.torn(); points = 0 {

@@ -230,7 +230,8 @@ func (s *scratchBuffer) Mark(object.ID, stored.Marker) error { return nil }
 // Unmark implements writes.Store.
 func (s *scratchBuffer) Unmark(object.ID) error { return nil }
 
-// readOnlyEffects returns the effects of a failed Write, which record only the targets that it read.
+// readOnlyEffects returns the effects to report for a failed Write. They record the targets that the Write read, and
+// none of its changes.
 func (s *scratchBuffer) readOnlyEffects() []command.Effect {
 	s.changed = nil
 	effects := s.effects()

@@ -83,7 +83,8 @@ func (v *Schema) ownershipAfterMove(src MarkerSource, move object.LocationVersio
 	if err != nil || arrived {
 		return Owned, err
 	}
-	// If the rest of the move's batch has arrived, this object was left out and is still at its old location.
+	// If the rest of the move's batch has arrived, the move did not include this object, which is therefore still at
+	// its old location.
 	if arrived, err = src.Arrived(move, ""); err != nil || arrived {
 		return Elsewhere, err
 	}
@@ -106,8 +107,9 @@ func (v *Schema) ResolveOwnershipForRead(t *Table, src MarkerSource, target *com
 	return Elsewhere, object.Location{}, nil
 }
 
-// AddToRejection adds a target that the partition does not own to the rejection r, which may be nil, and returns
-// the result. Elsewhere takes precedence over Awaited.
+// AddToRejection adds a target that the partition does not own to the rejection r, which may be nil, and returns the
+// result. The reason is command.WrongPartition if any target is Elsewhere, and command.NotArrived if all are
+// Awaited.
 func AddToRejection(r *command.Rejection, st Ownership, id object.ID, where object.Location) *command.Rejection {
 	switch st {
 	case Elsewhere:

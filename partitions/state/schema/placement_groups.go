@@ -97,9 +97,9 @@ func (v *Schema) DepartCoversAllTables(b *command.Depart) bool {
 	return true
 }
 
-// PlacementGroupRange finds the placement groups that span s of table t touches. It returns the span that covers
-// those placement groups in full in the table with the id other. That id may also identify the set of placement
-// groups, which yields a span of the directory.
+// PlacementGroupRange finds the placement groups that span s of table t touches. It returns a span of another table,
+// identified by the parameter other, that covers those placement groups in full. The parameter may also be the id of
+// the set of placement groups, in which case the result is a span of the directory.
 func PlacementGroupRange(t *catalog.Table, s command.Span, other object.TableID) command.Span {
 	edge := func(id object.ID) (key []byte, whole bool) {
 		if group := t.DirectoryID(id); group.Table() == t.Placement.Group.ID {

@@ -20,7 +20,8 @@ type Schema struct {
 	Unbuilt   int // number of tables with local indexes that are not fully built
 }
 
-// CloneMaps gives a shallow copy of a published schema its own maps, which may then be modified.
+// CloneMaps replaces the schema's maps with copies. Call it on a shallow copy of a published schema before modifying
+// the maps.
 func (v *Schema) CloneMaps() {
 	v.Tables, v.Dropped, v.Members = maps.Clone(v.Tables), maps.Clone(v.Dropped), maps.Clone(v.Members)
 }

@@ -93,8 +93,9 @@ func DecodeDeparture(b []byte) (d command.DepartedObject, err error) {
 	return d, nil
 }
 
-// DecodeOutgoing returns the object in an outgoing marker. gone is false if the marker holds no object. The
-// record's Version is not set, because it equals the move's version. The row aliases b.
+// DecodeOutgoing returns the object in an outgoing marker. The result gone is true if an object has left with the
+// move, and false if the marker holds no object. The record's Version is not set, because it equals the move's
+// version. The row aliases b.
 func DecodeOutgoing(b []byte) (r objects.Record, gone bool, err error) {
 	d, err := DecodeDeparture(b)
 	if err != nil || !d.Gone || d.Row == nil {
@@ -103,8 +104,8 @@ func DecodeOutgoing(b []byte) (r objects.Record, gone bool, err error) {
 	return objects.Record{Revision: d.Revision, Row: d.Row}, true, nil
 }
 
-// ReadOutgoing calls each, in ascending order, for the moves that have departed and are not cleaned up yet. to is 0
-// for a release, which carries no rows.
+// ReadOutgoing passes to the callback, in ascending order, the moves that have departed and are not cleaned up yet.
+// The destination partition is 0 for a move that only releases ids and carries no rows.
 func ReadOutgoing(r storage.Reader, each func(move object.LocationVersion, to object.PartitionID) error) error {
 	return Scan(r, PrefixMoves, func(key, value []byte) error {
 		state, to, err := DecodeMove(value)

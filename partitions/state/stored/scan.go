@@ -4,13 +4,13 @@ import (
 	"github.com/ssmr/ssmr/internal/storage"
 )
 
-// Scan calls each for every key under prefix, with the prefix removed. The key and value are valid only during the
-// call.
+// Scan calls the callback for every key under prefix, with the prefix removed. The key and value are valid only
+// during the callback.
 func Scan(r storage.Reader, prefix byte, each func(key, value []byte) error) error {
 	return ScanRange(r, []byte{prefix}, []byte{prefix + 1}, func(key, value []byte) error { return each(key[1:], value) })
 }
 
-// ScanRange calls each for the keys in a range.
+// ScanRange calls the callback for every key in a range.
 func ScanRange(r storage.Reader, lower, upper []byte, each func(key, value []byte) error) (err error) {
 	it, err := r.NewIterator(lower, upper)
 	if err != nil {

@@ -141,8 +141,8 @@ func DecodeTransaction(key, b []byte) (*Transaction, error) {
 	return t, nil
 }
 
-// ReadTransactions calls each for every transaction record, in key order. The callback may retain the record,
-// except for its Locks field.
+// ReadTransactions passes every transaction record to the callback, in key order. The callback may retain the
+// record, except for its Locks field.
 func ReadTransactions(r storage.Reader, each func(*Transaction) error) error {
 	return Scan(r, PrefixTransactions, func(key, value []byte) error {
 		t, err := DecodeTransaction(key, value)

@@ -17,8 +17,9 @@ type VisibleState struct {
 	objects.LayeredView
 	include  []object.TransactionID   // transactions whose staged effects are visible
 	Outgoing []object.LocationVersion // moves whose objects are still visible here, newest first
-	// PlacementGroups has one key for each set of placement groups. Marker reads the markers of those placement
-	// groups through the Store's cache, so the field is set only if the Store has a cache.
+	// PlacementGroups is keyed by the id of each set of placement groups. For the placement groups in those sets,
+	// VisibleState.Marker reads the marker through the Store's cache. The field must therefore be set only if the
+	// Store has a cache.
 	PlacementGroups map[object.TableID][]object.TableID
 }
 

@@ -22,7 +22,8 @@ func (o *Executor) create(i int, c *BufferedObject) error {
 		return err
 	}
 	if !c.Present {
-		// The new object's version takes over the role of the vacant marker.
+		// The new object's location version now shows that this partition owns the id, so the vacant marker is no
+		// longer needed.
 		if vacant, err := o.Table.IsVacant(o.buffer, c.ID); err != nil {
 			return StorageError(err)
 		} else if vacant {

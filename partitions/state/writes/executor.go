@@ -271,7 +271,8 @@ func (o *Executor) writeUpdatedRow(c *BufferedObject, version object.LocationVer
 }
 
 const (
-	// minPartialDecodeBytes is the row size from which only the columns that are read get decoded.
+	// minPartialDecodeBytes is the minimum size of a row that is decoded partially. In such a row, only the columns
+	// that the Write's expressions and the table's constraints read are decoded.
 	minPartialDecodeBytes = 16 << 10
 	// rowGrowth is the spare capacity allocated for a large row, which covers the growth from a typical update.
 	rowGrowth = 4 << 10
@@ -282,7 +283,8 @@ func (o *Executor) decodesPartially(r objects.Record) bool {
 	return len(r.Row) >= minPartialDecodeBytes && o.Write.Conflict != command.ConflictUpdates && !o.returnsOld()
 }
 
-// decode decodes a row that is about to be written into the evaluator's Row.
+// decode decodes the record r into the evaluator's Row, in preparation for writing the object. A large row may be
+// decoded only partially; see decodesPartially.
 func (o *Executor) decode(r objects.Record) error {
 	row := o.Evaluator.Row
 	if !o.decodesPartially(r) {

@@ -5,8 +5,8 @@ import "github.com/ssmr/ssmr/internal/object"
 // Limits on a single Write. They affect the result of replaying the log, so changing one requires a new kind of
 // command.
 const (
-	// The MaxSpan and maxSpan constants limit the objects and bytes that a Write over spans changes, scans and
-	// returns. When the Write reaches one of the limits, it stops and sets Result.Rest.
+	// The constants whose names start with MaxSpan or maxSpan limit the objects and bytes that a Write over spans
+	// changes, scans and returns. When the Write reaches one of the limits, it stops and sets Result.Rest.
 	MaxSpanChanges      = 16384
 	maxSpanChangedBytes = 8 << 20
 	maxSpanScanned      = 65536

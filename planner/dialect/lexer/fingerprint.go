@@ -24,8 +24,8 @@ type Literal struct {
 	Kind ast.LiteralKind // Integer, Numeric or String
 	Text string          // as in ast.Literal, but without a minus sign
 	Int8 bool            // true for an integer that does not fit in int4
-	// Position is the 1-based character position of the literal. Minus is the position of a minus directly before
-	// the literal, which may be its sign, or 0 if there is none.
+	// Position is the 1-based character position of the literal. Minus is the position of a "-" directly before the
+	// literal, or 0 if there is none. That "-" may be either the literal's sign or a subtraction.
 	Position, Minus int
 
 	start, end int32

@@ -57,7 +57,8 @@ type normalizer struct {
 
 	first, last Token
 	depth       int // nesting depth of parentheses and brackets
-	// keyListDepth is 1 plus the nesting depth of the current ORDER BY or GROUP BY list, or 0 outside such a list.
+	// keyListDepth is 0 outside an ORDER BY or GROUP BY list. Inside one, it is 1 plus the value that the depth
+	// field had at the start of the list.
 	keyListDepth int
 	// inTypeModifiers is true inside the modifiers of a type, such as the 20 in varchar(20).
 	inTypeModifiers bool

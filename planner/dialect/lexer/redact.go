@@ -6,8 +6,8 @@ import (
 )
 
 // Redact formats a statement on one line for display. It removes the comments and masks string literals. If the
-// argument after is a keyword, only the literals that directly follow that keyword are masked. If it is empty, all
-// are masked.
+// second argument is a keyword, only the literals that directly follow that keyword are masked. If that argument is
+// empty, all string literals are masked.
 func Redact(text, after string) string {
 	l := newLexer(context.Background(), text)
 	var b strings.Builder

@@ -77,8 +77,8 @@ func (w *FakeCluster) read(live, base *partition, r *command.Read) *command.Read
 	return live.openCursor(w.addFingerprints(base, t, r, chunks, of))
 }
 
-// addFingerprints sets the position and the cumulative fingerprint in each chunk of a tracked range read. The slice
-// named of holds the object id of each row, and is nil if the rows do not correspond to objects.
+// addFingerprints sets the position and the cumulative fingerprint in each chunk of a tracked range read. The last
+// argument holds the object id of each row, and is nil if the rows do not correspond to objects.
 func (w *FakeCluster) addFingerprints(base *partition, t *catalog.Table, r *command.Read, chunks []*command.ReadChunk, of []object.ID) []*command.ReadChunk {
 	if !r.View.Track || r.Spans == nil {
 		return chunks

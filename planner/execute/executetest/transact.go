@@ -38,7 +38,8 @@ func (p *partition) clone() *partition {
 }
 
 // checkRead is like w.check, but validates the transaction's earlier reads, which are sent along with a statement.
-// It reports a changed descriptor as a conflict instead of a rejection.
+// If a table's descriptor has changed since those reads, checkRead returns a conflict, whereas w.check would return
+// a rejection.
 func (w *FakeCluster) checkRead(p *partition, part *command.TransactionPart) (*command.Rejection, *command.Conflict) {
 	for _, t := range part.Tables {
 		if _, rejection := p.checkSchema(t.Table, t.Schema); rejection != nil && rejection.Reason == command.SchemaOld {

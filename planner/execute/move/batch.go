@@ -22,8 +22,8 @@ type batchMover struct {
 	batches       map[object.PartitionID]*moveBatch
 	waitsForLocks bool        // wait for locked objects, as a MOVE statement does
 	locked        []object.ID // objects that were not moved because they were locked
-	// copying maps each placement group that is being copied to its destination. If such a group should stay after
-	// all, the oracle must be asked to stop the copy.
+	// copying maps each placement group that is being copied to its destination. If the policy now wants such a
+	// group in its current partition, a move request is sent anyway, so that the oracle stops the copy.
 	copying map[object.ID]object.PartitionID
 }
 

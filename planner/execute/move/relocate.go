@@ -34,8 +34,8 @@ type relocator struct {
 	bytes  int                // total size of the queued ids
 	ready  []queuedRelocation // objects that are due, in arrival order
 	later  []queuedRelocation // objects to retry, sorted by due time
-	// budgetFreeAt is, for each table with a move budget, the time at which the budget allows one more move after
-	// those already queued.
+	// budgetFreeAt holds a time for each table with a move budget: the time at which the budget will have covered
+	// the moves that are already queued and will allow one more.
 	budgetFreeAt map[object.TableID]time.Time
 
 	asked, moved, deferred, dropped atomic.Int64

@@ -80,8 +80,8 @@ func (svc *Service) newSearch(st *Statement, m *plan.Move) (*searcher, error) {
 }
 
 // resolve returns the ids or key ranges that the statement selects. If the statement names both the exact objects
-// and their destination, the objects need not be read. In that case resolve processes them itself and returns all =
-// true.
+// and their destination, the objects need not be read. In that case resolve passes them to s.consider itself and
+// returns true, and the caller has nothing left to search.
 func (s *searcher) resolve(ctx context.Context) (objects plan.ResolvedKeys, all bool, err error) {
 	if objects, err = s.m.Access.Resolve(s.st.Env); err != nil {
 		return objects, false, err

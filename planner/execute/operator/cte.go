@@ -150,8 +150,9 @@ func (r *recursiveRows) Next(ctx context.Context) ([]datum.Datum, bool, error) {
 	return nil, false, nil
 }
 
-// publishWorkTable makes the query's WorkingTable stages read this operator's rows. This is needed because other
-// instances of the same recursive query may be open at the same time, and they all publish under the same number.
+// publishWorkTable stores this operator's previous iteration in the Runtime, where the query's WorkingTable stages
+// find it by the query's number. Several instances of the same recursive query may be open at once and share that
+// number, so an instance must publish its own rows before its stages need them.
 func (r *recursiveRows) publishWorkTable() {
 	if r.run.working == nil {
 		r.run.working = make(map[int][][]datum.Datum)

@@ -32,8 +32,8 @@ const (
 	rightSide
 )
 
-// Each split produces 1<<batchBits batches, and splits nest at most maxSpillDepth deep. A batch that is still too
-// large then consists of keys with the same hash.
+// Each split produces 1<<batchBits batches, and splits nest at most maxSpillDepth deep. If a batch is still too
+// large at that depth, its keys have the same hash, so another split would not help.
 const (
 	batchBits     = 5
 	maxSpillDepth = 8

@@ -179,8 +179,8 @@ func (r *hashJoinRows) nextMatch() ([]datum.Datum, bool, error) {
 	return r.out, true, nil
 }
 
-// putRight copies the right row with the given hash table index into the output row. It skips the output row's
-// leading columns, whose number is width.
+// putRight copies the right row with the given hash table index into the output row, starting at the column index
+// given by the argument width. The columns before that index belong to the left row.
 func (r *hashJoinRows) putRight(at int32, width int) error {
 	row, err := r.right.row(at)
 	if err == nil {

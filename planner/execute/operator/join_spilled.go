@@ -229,7 +229,8 @@ func (l *spilledProbe) hasMatched() bool {
 	return l.at/64 < len(l.matched) && l.matched[l.at/64]>>(l.at%64)&1 == 1
 }
 
-// undecided reports whether the current left row matched in an earlier pass or may still match in a later one.
+// undecided reports whether the current left row must not be treated as unmatched in this pass, because it matched
+// in an earlier pass or may still match in a later one.
 func (l *spilledProbe) undecided() bool { return l.remainingRight != nil || l.hasMatched() }
 
 // end releases the current batch.

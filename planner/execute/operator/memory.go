@@ -19,8 +19,9 @@ type Memory struct {
 	held     *memory.Reservation
 }
 
-// minSpillBytes is the least memory that an operator must be using before it spills because other sessions have left
-// little available. An operator that uses less waits for memory instead.
+// minSpillBytes applies when memory is short although an operator is still within work_mem, for example because
+// other sessions use most of it. An operator that holds at least this many bytes spills. One that holds fewer waits
+// for memory instead.
 const minSpillBytes = 256 << 10
 
 // TryReserve reserves n bytes, or returns false if the operator must spill first. If spilling is disabled,
@@ -93,8 +94,8 @@ func (v *rowMemory) keep() {
 	}
 }
 
-// maxUnchargedBytes is the size up to which a row's values are not charged. The operator itself is about that
-// large.
+// maxUnchargedBytes is the size up to which rowMemory.hold does not charge a row's values. Such a row is no larger
+// than the operator's own state.
 const maxUnchargedBytes = 1 << 10
 
 // hold charges values that were allocated without reserving memory first.

@@ -39,7 +39,8 @@ type sortRow struct {
 	position int64
 }
 
-// sortRowBytes is twice the size of a sortRow, excluding the row itself, because sorting needs a second slice.
+// sortRowBytes is the memory that the sort needs for each row in addition to the row's values. It is twice the size
+// of a sortRow, because sorting needs a second slice.
 const sortRowBytes = 2 * 32
 
 func (r *sortRows) Next(ctx context.Context) ([]datum.Datum, bool, error) {

@@ -29,9 +29,10 @@ type windowAggregate struct {
 	buf    []datum.Datum
 }
 
-// slidingAggregate maintains the aggregate of a sliding span with the two-stacks algorithm. The front part stores
-// the partial state of each of its suffixes, so rows can leave the span. New rows are added to the back part. When
-// the front part is empty, it is rebuilt from the current span.
+// slidingAggregate maintains the aggregate of a sliding span of rows with the two-stacks algorithm. The span is
+// split into a front part (older rows) and a back part (newer rows). For each row of the front part, it stores the
+// partial state from that row to the end of the front part, so removing the oldest row needs no recomputation. New
+// rows are added to the back part. When the front part is empty, it is rebuilt from the current span.
 type slidingAggregate struct {
 	front                 [][]datum.Datum   // front[i] is the partial state of rows [middle-1-i, middle)
 	back                  aggfn.Accumulator // accumulates rows [middle, upto)
@@ -94,7 +95,7 @@ func (w *windowAggregate) growing(to int) (datum.Datum, error) {
 	return p.back.Final()
 }
 
-// extend adds the rows before index to to the back part.
+// extend adds rows to the back part, from p.upto up to but excluding the given index.
 func (w *windowAggregate) extend(p *slidingAggregate, to int) error {
 	if p.back == nil {
 		p.back = w.call.New(w.run.Env)

@@ -19,8 +19,11 @@ const maxPlacementAttempts = 4
 
 // Assign asks the oracle to assign locations to items that have none. The callback choose returns the proposed
 // assignments and the indexes of their items. If a proposed partition may no longer receive its items, choose is
-// called again with the next attempt number. The result rejected is true if an item was assigned the same location
-// at which a partition has just rejected it, which means that the release of that location is still in flight.
+// called again with the next attempt number.
+//
+// The boolean result is true if the oracle returned the same location for an item at which a partition has just
+// rejected that item. The release of that location is then still in flight, and the caller should pause before it
+// retries.
 //
 // The argument own is the table's uncommitted descriptor if the transaction holds the table exclusively, and nil
 // otherwise.
@@ -93,9 +96,9 @@ func (tr *Tracker) refreshPlacement(ctx context.Context, own *catalog.Table, tri
 }
 
 // LocateExisting is called before creating objects whose partition a placement policy chooses. It gives the items
-// their cached locations, and returns the number of items that still need an assignment from the oracle. That number
-// includes the items with an unconfirmed location, because an assignment returns the existing location if there is
-// one.
+// their cached locations, and returns the number of items that still need an assignment from the oracle. Items with
+// NeedsConfirm set are included in that number. They need no separate lookup, because the oracle answers an
+// assignment with the existing location if there is one.
 func (tr *Tracker) LocateExisting(ctx context.Context) (missing int, err error) {
 	var old []int
 	for i := range tr.Items {
@@ -130,9 +133,9 @@ func (tr *Tracker) LocateExisting(ctx context.Context) (missing int, err error) 
 }
 
 // confirmOld asks the oracle about the items at the given indexes, whose cached location is older than the table's
-// descriptor. Such a location may date from when the table was static, so the directory may have no entry for the
-// item. If it does have one, the object usually exists, and the placement policy is not asked about it. confirmOld
-// returns the number of items that have an entry.
+// descriptor. Such a location may date from when the table had static placement, so the directory may have no entry
+// for the item. An item that has an entry gets that location. Its object usually exists, and the placement policy is
+// not asked about it. confirmOld returns the number of items that have an entry.
 func (tr *Tracker) confirmOld(ctx context.Context, at []int) (found int, err error) {
 	ids := make([]object.ID, len(at))
 	for n, i := range at {
@@ -151,10 +154,12 @@ func (tr *Tracker) confirmOld(ctx context.Context, at []int) (found int, err err
 	return found, nil
 }
 
-// AssignTemporaryLocations assigns a location to the ids that have none, if the write also addresses objects that
-// have one. The write must see all its objects at one instant, so a partition has to verify that these ids are
-// absent. The assigned ids are appended to the slice pinned. That slice is returned even on failure, and the caller
-// must release the ids in it. The argument own is the same as for Assign.
+// AssignTemporaryLocations handles a write in which some ids have a location and others have none. The write must
+// see all its objects at one instant, so a partition has to verify that the ids without a location are absent.
+// AssignTemporaryLocations therefore assigns each of them a location.
+//
+// It appends the assigned ids to its last argument and returns the resulting slice, even on failure. The caller must
+// release the ids in that slice. The argument own is the same as for Assign.
 func (tr *Tracker) AssignTemporaryLocations(ctx context.Context, own *catalog.Table, pinned []object.ID) ([]object.ID, error) {
 	var nowhere []int
 	live := false
@@ -213,8 +218,8 @@ func temporaryAssignment(snap *catalog.Snapshot, t *catalog.Table, id object.ID)
 	return a, nil
 }
 
-// Reassignment assigns id to the partition that was chosen for o, or to a substitute if that partition may no
-// longer receive it.
+// Reassignment returns an assignment of id to the partition that was chosen earlier for the tracked object o. If
+// that partition may no longer receive objects of t, the assignment names a substitute.
 func Reassignment(snap *catalog.Snapshot, t *catalog.Table, id object.ID, o *rwset.TrackedObject) (catalog.LocationAssignment, error) {
 	wanted := catalog.LocationAssignment{ID: id, Partition: o.Partition}
 	if o.Origin != nil {

@@ -9,8 +9,8 @@ import (
 	"github.com/ssmr/ssmr/planner/execute/interrupt"
 )
 
-// Backoff implements exponential backoff with jitter. Each pause is limited to about 100 ms (or PauseLimit),
-// and their sum to budget.
+// Backoff implements exponential backoff with jitter. Each pause lasts at most about 100 ms, or PauseLimit if that
+// is set. The sum of all pauses is limited by the retry budget.
 type Backoff struct {
 	budget     time.Duration
 	rand       func() uint64
@@ -24,8 +24,8 @@ type Backoff struct {
 const (
 	firstPause = 500 * time.Microsecond
 	maxPause   = 100 * time.Millisecond
-	// TransitPause is the longest pause for a range statement that is waiting for moves to finish. It is short
-	// because the statement has to hit a gap between two moves.
+	// TransitPause is the longest pause for a write to key ranges that is waiting for moves to finish. The write can
+	// succeed only between one move and the next, so it must retry often.
 	TransitPause = 5 * time.Millisecond
 )
 

@@ -62,8 +62,8 @@ func (rt *Router) HandleRejection(ctx context.Context, p object.PartitionID, t *
 	return internalError("partition %d rejected the request with unexpected reason %d", p, r.Reason)
 }
 
-// InstallDescriptor sends a table's descriptor to a partition. Even if the outcome is unknown, the statement itself
-// has had no effect.
+// InstallDescriptor sends a table's descriptor to a partition. If it is unknown whether the partition installed the
+// descriptor, the error is restartable rather than 40003, because the statement itself has had no effect.
 func (rt *Router) InstallDescriptor(ctx context.Context, p object.PartitionID, t *catalog.Table) error {
 	_, err := rt.partitions.Execute(ctx, p, &command.InstallTable{Table: t})
 	if e := pgerror.As(err); e != nil && e.Code == pgerror.StatementCompletionUnknown && ctx.Err() == nil {
@@ -75,8 +75,8 @@ func (rt *Router) InstallDescriptor(ctx context.Context, p object.PartitionID, t
 	return nil
 }
 
-// MaxArrivalWaits is how often a partition may report that an object has not arrived yet, before the oracle is
-// asked whether the object is being moved at all.
+// MaxArrivalWaits is the number of times that a request is retried while a partition reports that an object has not
+// arrived yet. After that, the oracle is asked whether the object is being moved at all.
 const MaxArrivalWaits = 6
 
 // Answered reports whether a response should be returned to the caller instead of being retried here. That is the

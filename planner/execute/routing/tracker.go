@@ -294,7 +294,8 @@ func (tr *Tracker) HandleRedirects(batch Batch, redirects []command.Redirect) {
 		switch {
 		case !ok:
 		case l.Partition == 0 || l.Version <= it.Version:
-			// The transaction's own write exists regardless of the location that the oracle has for it.
+			// The redirect gives no newer location, so ask the oracle. That is unnecessary if the transaction has
+			// written the object, because the buffered write is valid whichever location the oracle has.
 			it.NeedsConfirm = !it.OwnWrite
 		default:
 			tr.newRedirects, it.redirected = tr.newRedirects || !it.redirected, true
@@ -314,8 +315,9 @@ func (tr *Tracker) HandleAbsent(ctx context.Context, batch Batch, absent []int) 
 		}
 		it := &tr.Items[batch.Items[n]]
 		// The object may have moved, because even a location from the oracle can be outdated by the time it is used.
-		// The partition may not say so: it forgets a departed object once the object's location version is below its
-		// floor (the oldest version that it remembers). Only the home partition of a static object never forgets.
+		// The partition may then report the object as absent instead of redirecting: it forgets a departed object
+		// once the object's location version is below the partition's floor (the oldest version that it remembers).
+		// Only the home partition under static placement never forgets, so only its answer is final.
 		it.Done = it.From == plan.FromHome || it.OwnWrite
 		if !it.Done {
 			count++
@@ -340,8 +342,8 @@ func (tr *Tracker) HandleAbsent(ctx context.Context, batch Batch, absent []int) 
 		case l.Partition == it.Partition && l.Version == it.Version:
 			it.Done, it.From = true, plan.FromOracle
 		case l.Partition != 0 && l.Version < it.Version:
-			// The directory learns of a move only when it has finished. Until then the object cannot leave the
-			// destination.
+			// The item's location is newer than the directory's, which is updated only when a move has finished.
+			// Until then the object cannot leave the move's destination, so the partition's answer is final.
 			it.Done = true
 		case l.Partition != 0:
 			it.SetLocation(l, plan.FromOracle, located[n].Arriving)

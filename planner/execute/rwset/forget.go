@@ -12,9 +12,9 @@ type ReadMark struct{ objects, ranges int }
 // Mark returns the current position, for use with Forget and ForgetObjects.
 func (f *ReadWriteSet) Mark() ReadMark { return ReadMark{len(f.order), len(f.ranges)} }
 
-// Forget removes the objects and ranges that were first read after a mark. The client must not have seen any result
-// of those reads, and no scan may extend the removed ranges. All remaining reads will have to be validated again,
-// because a validation request for them may have gone unanswered.
+// Forget removes the objects and ranges that were first read after a mark. The caller must ensure that the client
+// has seen no result of those reads, and that no open scan will extend the removed ranges. Forget also marks all
+// remaining reads for validation, because a validation request for them may have gone unanswered.
 func (f *ReadWriteSet) Forget(since ReadMark) {
 	f.ForgetObjects(since, func(object.ID) bool { return false })
 	gone := make(map[*TrackedRange]bool)

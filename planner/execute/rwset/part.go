@@ -72,7 +72,8 @@ func (f *ReadWriteSet) resize(r *TrackedRange) {
 }
 
 const (
-	// shortParam is the size, excluding its slot, up to which a parameter is not accounted for individually.
+	// shortParam is the number of bytes that a range is charged for each of its parameters, in addition to
+	// datum.SlotBytes. Only a parameter that is larger than this flat charge is also counted by countParams.
 	shortParam = 32
 	paramBytes = 64 // size of an entry in ReadWriteSet.params
 	// longParam is the size above which parameters are not compared by value. Two such parameters are equal only if
@@ -80,8 +81,8 @@ const (
 	longParam = 256 << 10
 )
 
-// countParams adds 1 or -1, as given by the argument more, to the reference counts of params. A parameter's memory
-// is counted once, however many ranges reference it.
+// countParams adds its last argument, which is 1 or -1, to the reference counts of params. A parameter's memory is
+// counted once, however many ranges reference it.
 func (f *ReadWriteSet) countParams(params []datum.Datum, more int) {
 	for _, p := range params {
 		size := p.MemoryBytes()

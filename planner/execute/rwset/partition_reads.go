@@ -61,8 +61,8 @@ func (f *ReadWriteSet) readsIn(p object.PartitionID) *partitionReads {
 	return in
 }
 
-// locate records at as the presumed location of o. If due is true, it also marks o as pending, so that o will be
-// validated at that location.
+// locate sets the presumed location of o. If the argument due is true, it also marks o as pending, so that o will be
+// validated at the new location.
 func (f *ReadWriteSet) locate(o *TrackedObject, at Place, due bool) {
 	o.Place = at
 	p := at.Partition
@@ -107,9 +107,13 @@ func (in *partitionReads) markPending(o *TrackedObject) {
 // beginValidation returns the reads to validate in a partition, and the query that asks the partition for its
 // changes. Pass the response to RecordChanges.
 //
-// Set here if the earlier reads will be validated against the same state that a new read sees. It then does not
-// matter whether an object changed and changed back. A read set of up to limit objects is validated in full. The
-// list of changes is requested even then, if it may save requests to other partitions.
+// The argument named here must be true only if the earlier reads will be validated against the same state that a new
+// read sees. It then does not matter whether an object changed and changed back.
+//
+// Normally only the pending reads are returned. All reads are returned if the partition's changes are unknown. They
+// are also returned if they consist of at most limit objects and no ranges, unless an object that changed and
+// changed back could be missed. The query may ask for changes even if all reads are returned, because the answer can
+// save requests to other partitions.
 func (f *ReadWriteSet) beginValidation(in *partitionReads, here bool, limit int) (objects []*TrackedObject, ranges []*TrackedRange, since command.ChangeQuery) {
 	in.inFlight, in.askedRanges = true, slices.Clone(in.pendingRanges)
 	for _, o := range in.pending {
@@ -171,8 +175,8 @@ func (f *ReadWriteSet) RecordChanges(p object.PartitionID, changes *command.Chan
 	in.askedRanges = nil
 }
 
-// markChanged marks the reads affected by a change of id as pending. An id without a key stands for a whole table
-// or for all tables that share placement groups.
+// markChanged marks the reads affected by a change of id as pending. An id without a key stands for a whole table,
+// or for all tables that share one set of placement groups.
 func (f *ReadWriteSet) markChanged(in *partitionReads, id object.ID) {
 	if id.Key() == "" {
 		for _, o := range in.objects {
@@ -218,8 +222,8 @@ func (f *ReadWriteSet) MarkPending(p object.PartitionID, targets []command.Targe
 	}
 }
 
-// ChecksForRanges is like ChecksForObjects, for a range read. Set objects if the caller will call ReadWriteSet.Read
-// for each object found in the ranges.
+// ChecksForRanges is like ChecksForObjects, for a range read. The argument objects must be true if the caller will
+// call ReadWriteSet.Read for each object found in the ranges.
 func (f *ReadWriteSet) ChecksForRanges(ctx context.Context, p object.PartitionID, objects bool) (*command.TransactionPart, command.ChangeQuery, error) {
 	if objects {
 		return f.buildChecks(ctx, f.readsIn(p), maxDirectChecksForScan)

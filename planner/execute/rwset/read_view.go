@@ -59,9 +59,9 @@ func (f *ReadWriteSet) checkAgainstReadView(id object.ID, at Place, revision obj
 // ownedThroughout reports whether the partition has owned the id of a missing object ever since the read view, so
 // that the object cannot have existed elsewhere.
 //
-// With static placement, it is enough that this is the home partition, because an object that had moved back would
-// appear in the change history. With placement groups, another row of the same group must have stayed unchanged,
-// which proves that the group has not moved.
+// With static placement, it is enough that the partition is the id's home: if the object had been elsewhere and then
+// moved back, it would appear in the change history. With placement groups, the transaction must have read another
+// row of the same group in this partition, and that row must be unchanged. This proves that the group has not moved.
 func (f *ReadWriteSet) ownedThroughout(in *partitionReads, id object.ID, at Place) bool {
 	t := f.tables[id.Table()]
 	if t == nil {
@@ -81,8 +81,9 @@ func (f *ReadWriteSet) ownedThroughout(in *partitionReads, id object.ID, at Plac
 // IsConsistent reports whether all reads are known to belong to the read view. Call it after RecordChanges and after
 // recording the objects of the response.
 //
-// The catalog argument is the newest catalog version, which must equal the version passed to MarkConsistent. A
-// schema change commits together with rows, and the responding partition may not have seen that commit.
+// The catalog argument is the newest catalog version. The result is false if it differs from the version passed to
+// MarkConsistent, because a schema change commits together with rows, and the responding partition may not have seen
+// that commit.
 func (f *ReadWriteSet) IsConsistent(catalog uint64) bool {
 	f.responder = nil
 	return f.consistent && catalog == f.catalog

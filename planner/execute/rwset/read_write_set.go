@@ -180,8 +180,8 @@ func (f *ReadWriteSet) Read(id object.ID, at Place, revision object.Revision, us
 	return true
 }
 
-// reread records a repeated read and returns false on a conflict. Set checked if the previously used columns were
-// validated against the same state that this read saw.
+// reread records a repeated read and returns false on a conflict. The argument checked must be true only if the
+// previously used columns were validated against the same state that this read saw.
 func (o *TrackedObject) reread(revision object.Revision, used command.UsedColumns, checked bool) bool {
 	changed := slices.Equal(o.Used.Columns, used.Columns) && o.Used.Sum != used.Sum
 	if o.Revision != revision && (o.Used.Sum == 0 || revision == 0 || !checked || changed && used.Sum != 0) {
@@ -330,8 +330,8 @@ func (f *ReadWriteSet) RelocationCandidates() (ids []object.ID) {
 	return ids
 }
 
-// UpdateLocation records an object's location if it is newer than the known one. If at has no partition, the object
-// is marked as in doubt.
+// UpdateLocation records an object's location if it is newer than the known one, or if the known one is in doubt. If
+// the given location has no partition, the object is marked as in doubt.
 func (f *ReadWriteSet) UpdateLocation(id object.ID, at Place) {
 	o := f.objects[id]
 	switch {
@@ -350,9 +350,9 @@ func (f *ReadWriteSet) MarkInDoubt(o *TrackedObject) {
 	f.locate(o, at, false)
 }
 
-// ConfirmLocation records the location at which an object was validated. If the object was expected elsewhere, its
-// state at the time when the other partitions were validated is unknown. It is therefore marked for another
-// validation if it could have changed and changed back (see mayHaveReverted).
+// ConfirmLocation records the location at which an object was validated. If the object was not in the expected
+// partition, it was validated later than the other reads, and may have had another value when those were validated.
+// It is then marked for another validation, unless its revision rules that out (see mayHaveReverted).
 func (f *ReadWriteSet) ConfirmLocation(o *TrackedObject, at Place) {
 	f.locate(o, at, o.mayHaveReverted() && (o.InDoubt || o.Partition != at.Partition))
 }

@@ -19,8 +19,9 @@ import (
 type Claim struct {
 	By     object.TransactionID `json:"by"`
 	Tables []object.TableID     `json:"tables"`
-	// Shuts, if true, blocks the transactions that do not use the tables yet. They stay blocked until the claim is
-	// resent with Shuts unset, or expires because it was not renewed within claimLease.
+	// Shuts, if true, keeps transactions from starting to use the tables. Until Held is set, a transaction that
+	// already uses one of the tables may still start using the others. The blocked transactions wait until the claim
+	// is resent with Shuts unset, or expires because it was not renewed within claimLease.
 	Shuts bool `json:"shuts"`
 	// Held means that the transaction holds the exclusive lock and no longer yields to other transactions.
 	Held bool `json:"held,omitempty"`

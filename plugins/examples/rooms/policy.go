@@ -82,9 +82,10 @@ func lessBusyOfTwo(open []placement.Partition, hash uint64) placement.Placement 
 // as a fraction of the mean partition load.
 const imbalanceTolerance = 0.2
 
-// Rebalance moves placement groups to the least busy partition, taking them from the busiest partition first, as
-// long as each move narrows the load gap between source and destination. A group whose traffic exceeds half of the
-// gap is not moved. The other groups of its partition are moved away instead.
+// Rebalance repeatedly moves a placement group to the least busy partition, preferring groups from the busiest
+// partition. It never moves a group whose traffic exceeds half of the load gap between source and destination,
+// because the destination would become the busier of the two. A very busy group therefore stays in place while the
+// other groups leave its partition.
 func (rooms) Rebalance(_ context.Context, b *placement.Balance) ([]placement.Move, error) {
 	s := rebalancePlan{Balance: b, load: make(map[uint32]float64), moved: make(map[int]bool)}
 	for _, p := range b.Partitions {

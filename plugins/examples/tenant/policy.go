@@ -37,7 +37,7 @@ func (t *tenantPolicy) Place(_ context.Context, b *placement.Batch) ([]placement
 	return placed, nil
 }
 
-// partitionPools sorts the partitions that accept objects into dedicated and shared ones.
+// partitionPools holds the partitions that accept objects, divided into dedicated and shared ones.
 type partitionPools struct {
 	dedicated map[string][]placement.Partition // by the tenant named in the partition's label
 	shared    []placement.Partition            // for tenants without a dedicated partition
