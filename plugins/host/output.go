@@ -122,14 +122,11 @@ func (w *lineWriter) Write(b []byte) (int, error) {
 	w.throttle.take(len(b))
 	w.rest = append(w.rest, b...)
 	for {
-		i := bytes.IndexByte(w.rest, '\n')
-		if i < 0 && len(w.rest) < maxLogLine {
+		line, rest, found := bytes.Cut(w.rest, []byte("\n"))
+		if !found && len(line) < maxLogLine {
 			return len(b), nil
 		}
-		if i < 0 {
-			i = len(w.rest) - 1
-		}
-		w.line(string(w.rest[:i]))
-		w.rest = append(w.rest[:0], w.rest[i+1:]...)
+		w.line(string(line))
+		w.rest = append(w.rest[:0], rest...)
 	}
 }
