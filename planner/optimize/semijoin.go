@@ -31,10 +31,10 @@ func (j *joinPlanner) semiJoin(c condition) (*outerJoin, error) {
 	if e.Kind == plan.ExistsSubquery && !q.Distinct && !q.Grouped {
 		q.Output = nil
 	}
-	// The check after this one ensures that a correlated subquery refers to the outer row only in its conditions.
 	if err := j.planner.checkCancelled(); err != nil {
 		return nil, err
 	}
+	// The subquery may refer to the outer row only in its conditions.
 	if len(e.Params) > 0 && !(canPullUp(&q, false, func(int) bool { return false }) && innerOnly(q.From)) {
 		return nil, nil
 	}

@@ -43,7 +43,6 @@ func (s *Source) defaultOf(t *catalog.Table, column int) string {
 
 // nodeTree returns the pg_node_tree value for an expression. In ssmr, a pg_node_tree is either an opening brace
 // followed by the encoded expression in hexadecimal, or the expression's SQL text.
-
 func nodeTree(encoded []byte, given string) string {
 	if _, err := strconv.ParseFloat(given, 64); err == nil {
 		return formatNumber(given) // use the original text; the encoded value was rounded to the column type
