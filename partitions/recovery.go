@@ -27,9 +27,9 @@ const (
 	forgetCommittedAfter = 3 * resolveTimeout
 )
 
-// txnObservation is a leader's record of a pending transaction, used to schedule recovery. Its times come from the
+// txnRecoverySchedule is a leader's record of a pending transaction, used to schedule recovery. Its times come from the
 // leader's clock.
-type txnObservation struct {
+type txnRecoverySchedule struct {
 	since            time.Time // when the transaction was first seen in this state
 	state            command.TransactionState
 	next             time.Time           // time of the next check
@@ -40,7 +40,7 @@ type txnObservation struct {
 
 // scheduleCheck sets the time of the next check. The interval is constant while the transaction only holds row locks
 // for its session. In all other states it backs off exponentially.
-func (o *txnObservation) scheduleCheck(now time.Time, cfg *Config) {
+func (o *txnRecoverySchedule) scheduleCheck(now time.Time, cfg *Config) {
 	if o.state == command.TransactionLocking {
 		o.next = now.Add(cfg.recoveryCheckInterval())
 	} else {
@@ -51,7 +51,7 @@ func (o *txnObservation) scheduleCheck(now time.Time, cfg *Config) {
 // overdueTxn is a transaction that has been pending for so long that the leader must check on it.
 type overdueTxn struct {
 	r    *replica
-	s    *txnObservation
+	s    *txnRecoverySchedule
 	info state.TransactionInfo
 }
 
@@ -117,7 +117,7 @@ func (r *replica) overdueTxns(due []overdueTxn, now time.Time) []overdueTxn {
 		t := &infos[i]
 		seen := r.observations[t.ID]
 		if seen == nil || seen.state != t.State {
-			seen = &txnObservation{since: now, state: t.State}
+			seen = &txnRecoverySchedule{since: now, state: t.State}
 			seen.scheduleCheck(now, r.cfg)
 			seen.delay.Reset() // the first two intervals are equal
 			r.observations[t.ID] = seen

@@ -56,7 +56,7 @@ type replica struct {
 	inheritedTerm uint64 // last term in which inheritQueue ran; guarded by inheritMu
 
 	observationsMu sync.Mutex
-	observations   map[object.TransactionID]*txnObservation // guarded by observationsMu; see recovery.go
+	observations   map[object.TransactionID]*txnRecoverySchedule // guarded by observationsMu; see recovery.go
 
 	blockedWriters atomic.Bool // writers are or were recently blocked for a move; see move_backpressure.go
 	parked         atomic.Int64

@@ -94,7 +94,7 @@ func (s *Service) StateMachine(id object.StateMachineID) (replication.StateMachi
 }
 
 func (s *Service) newReplica(p object.PartitionID) *replica {
-	r := &replica{id: p, cfg: &s.cfg, lockWaits: &s.queued, observations: make(map[object.TransactionID]*txnObservation)}
+	r := &replica{id: p, cfg: &s.cfg, lockWaits: &s.queued, observations: make(map[object.TransactionID]*txnRecoverySchedule)}
 	r.machine = state.New(p, s.cfg.State, state.Events{
 		Arrived: r.arrived.Wake,
 		Lagging: func(spans []command.Span) { go s.onCopyLagging(p, spans) },

@@ -183,9 +183,9 @@ func (w *historyWitness) storePosition(node object.NodeID, p historyPosition) er
 	return nil
 }
 
-// hasForgotten reports whether a position that a peer has seen is missing from this node's history, whose last
-// element is the current position. It returns false for a position that cannot be judged, because it belongs to
-// another data directory or is older than the whole history.
+// hasForgotten reports whether this node's data directory is an old copy, because a peer has seen the node at a
+// position that is not in its history. The last element of history is the current position. The result is false if
+// seen belongs to another data directory or is older than the whole history.
 func hasForgotten(history []historyPosition, seen historyPosition) bool {
 	if seen.DataDirID != history[len(history)-1].DataDirID || seen.Incarnation < history[0].Incarnation {
 		return false

@@ -51,7 +51,7 @@ type applier struct {
 	batch             *storage.Batch
 	entries           uint64 // log entries in the batch
 	count             uint64 // commands in the batch
-	attempt           attemptSlot
+	attempt           applyCrashRecord
 	remainingCommands int // unexecuted commands of the entry, including the current one
 	slow              slowEntryLog
 	stopped           error

@@ -72,9 +72,9 @@ func OpenApplyAttempts(path string) (*ApplyAttempts, error) {
 }
 
 // forEachSlot calls f for each slot that is in use.
-func (a *ApplyAttempts) forEachSlot(f func(s attemptSlot)) {
+func (a *ApplyAttempts) forEachSlot(f func(s applyCrashRecord)) {
 	for at := 0; at < len(a.mem); at += slotBytes {
-		if s := attemptSlot(a.mem[at : at+slotBytes]); s.get(slotGroup) != 0 {
+		if s := applyCrashRecord(a.mem[at : at+slotBytes]); s.get(slotGroup) != 0 {
 			f(s)
 		}
 	}
@@ -82,7 +82,7 @@ func (a *ApplyAttempts) forEachSlot(f func(s attemptSlot)) {
 
 // Quarantined returns the quarantined log entries.
 func (a *ApplyAttempts) Quarantined() (list []QuarantinedEntry) {
-	a.forEachSlot(func(s attemptSlot) {
+	a.forEachSlot(func(s applyCrashRecord) {
 		entry, times := s.get(slotSuspect), s.get(slotCrashes)
 		if executing := s.get(slotExecuting); executing != 0 && executing == entry {
 			times++ // a crash that start has not counted yet
@@ -96,7 +96,7 @@ func (a *ApplyAttempts) Quarantined() (list []QuarantinedEntry) {
 
 // Retry lifts all quarantines. The entries are executed again when their replicas next start.
 func (a *ApplyAttempts) Retry() {
-	a.forEachSlot(func(s attemptSlot) {
+	a.forEachSlot(func(s applyCrashRecord) {
 		s.set(slotExecuting, 0)
 		s.set(slotCrashes, 0)
 	})
@@ -104,20 +104,20 @@ func (a *ApplyAttempts) Retry() {
 
 // start returns the slot for a replica that is starting. If the previous run died while executing an entry, it
 // counts a crash for that entry.
-func (a *ApplyAttempts) start(group object.RaftGroupID) (attemptSlot, error) {
+func (a *ApplyAttempts) start(group object.RaftGroupID) (applyCrashRecord, error) {
 	if a == nil {
-		return make(attemptSlot, slotBytes), nil
+		return make(applyCrashRecord, slotBytes), nil
 	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	var s attemptSlot
-	a.forEachSlot(func(used attemptSlot) {
+	var s applyCrashRecord
+	a.forEachSlot(func(used applyCrashRecord) {
 		if used.get(slotGroup) == uint64(group)+1 {
 			s = used
 		}
 	})
 	for at := 0; s == nil && at < len(a.mem); at += slotBytes {
-		if free := attemptSlot(a.mem[at : at+slotBytes]); free.get(slotGroup) == 0 {
+		if free := applyCrashRecord(a.mem[at : at+slotBytes]); free.get(slotGroup) == 0 {
 			free.set(slotGroup, uint64(group)+1)
 			s = free
 		}
@@ -136,15 +136,15 @@ func (a *ApplyAttempts) start(group object.RaftGroupID) (attemptSlot, error) {
 	return s, nil
 }
 
-// attemptSlot is the record of one Raft group. Each field is written with a single store, so a crash leaves either
+// applyCrashRecord is the record of one Raft group. Each field is written with a single store, so a crash leaves either
 // the old or the new value.
-type attemptSlot []byte
+type applyCrashRecord []byte
 
-func (s attemptSlot) get(at int) uint64    { return binary.LittleEndian.Uint64(s[at:]) }
-func (s attemptSlot) set(at int, v uint64) { binary.LittleEndian.PutUint64(s[at:], v) }
+func (s applyCrashRecord) get(at int) uint64    { return binary.LittleEndian.Uint64(s[at:]) }
+func (s applyCrashRecord) set(at int, v uint64) { binary.LittleEndian.PutUint64(s[at:], v) }
 
 // begin records that an entry is executing. It returns an error if the entry is quarantined.
-func (s attemptSlot) begin(entry uint64) error {
+func (s applyCrashRecord) begin(entry uint64) error {
 	if times := s.get(slotCrashes); times >= maxAttempts && entry == s.get(slotSuspect) {
 		return &quarantinedError{entry: entry, times: times}
 	}
@@ -153,16 +153,16 @@ func (s attemptSlot) begin(entry uint64) error {
 }
 
 // end records that the entry finished without a crash.
-func (s attemptSlot) end() { s.set(slotExecuting, 0) }
+func (s applyCrashRecord) end() { s.set(slotExecuting, 0) }
 
 // setApplied records the applied index. After a restart, the record shows that this entry was committed.
-func (s attemptSlot) setApplied(entry uint64) {
+func (s applyCrashRecord) setApplied(entry uint64) {
 	s.set(slotApplied, entry)
 	s.set(slotAppliedCheck, ^entry)
 }
 
 // applied returns the index that setApplied recorded, or zero if there is none or the slot is damaged.
-func (s attemptSlot) applied() uint64 {
+func (s applyCrashRecord) applied() uint64 {
 	if entry := s.get(slotApplied); entry == ^s.get(slotAppliedCheck) {
 		return entry
 	}

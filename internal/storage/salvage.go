@@ -180,13 +180,14 @@ func (s *salvageFS) Open(name string, opts ...vfs.OpenOption) (vfs.File, error) 
 	if err != nil || s.walBytes == nil || !isWALFile(name) {
 		return f, err
 	}
-	return &limitedFile{File: f, reader: io.LimitReader(f, s.walBytes[s.PathBase(name)])}, nil
+	return &truncatedWALFile{File: f, reader: io.LimitReader(f, s.walBytes[s.PathBase(name)])}, nil
 }
 
-type limitedFile struct {
+// truncatedWALFile is a write-ahead log whose reads stop after its last valid record.
+type truncatedWALFile struct {
 	vfs.File
 	reader io.Reader
 }
 
 // Read reads up to the limit.
-func (f *limitedFile) Read(p []byte) (int, error) { return f.reader.Read(p) }
+func (f *truncatedWALFile) Read(p []byte) (int, error) { return f.reader.Read(p) }

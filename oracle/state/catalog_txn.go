@@ -26,8 +26,8 @@ type catalogTxnRecord struct {
 	// Held lists the tables that the transaction holds exclusively. Each element is a reference with only the
 	// table's id and version (see tableReferences).
 	Held []*catalog.Table `json:"held,omitempty"`
-	// Names are the names reserved for new tables, definitions and schemas. In the name of a schema, the Schema
-	// field holds catalog.Schema.Database.
+	// Names are the names reserved for new tables, definitions and schemas. A schema is qualified by its database,
+	// so its QualifiedName.Schema holds catalog.Schema.Database.
 	Names []catalog.QualifiedName `json:"names,omitempty"`
 	// OIDs are the OID ranges that the transaction may have used for new tables.
 	OIDs []oidRange `json:"oids,omitempty"`

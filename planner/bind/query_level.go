@@ -90,7 +90,8 @@ func (b *columnBinder) correlate(x expr.Expr, from, to *Scope) (expr.Expr, error
 	return b.capture(to.level.refs, x)
 }
 
-// capture replaces the outer columns and outer parameters in x with parameters of the subquery that o belongs to.
+// capture rewrites x, an expression of the enclosing query, for use in a subquery. Each column or correlation
+// parameter in x becomes a parameter of the subquery, and is recorded in o.
 func (b *columnBinder) capture(o *outerRefs, x expr.Expr) (expr.Expr, error) {
 	return expr.RewriteInterruptible(b.ctx, x, func(n expr.Expr) (expr.Expr, error) {
 		switch n := n.(type) {

@@ -114,7 +114,8 @@ func (w *writeOperation) unlockUnmodified(ctx context.Context, since int) error 
 	return w.tx.locks.unlockExcept(ctx, since, func(id object.ID) bool { _, own := w.tx.readWriteSet.OwnWrite(id); return own })
 }
 
-// evaluateOnce runs one round of evaluation. again is true if another round is needed.
+// evaluateOnce asks the partitions to compute the write's effects without applying them. again is true if a
+// partition rejected its batch or an object lives elsewhere, so that the caller must retry.
 func (w *writeOperation) evaluateOnce(ctx context.Context) (batches []routing.Batch, answers []partitionEvaluation, again bool, err error) {
 	if w.cmd.Home {
 		batches = []routing.Batch{{Partition: w.ranges.home}}

@@ -284,7 +284,7 @@ func pgAttrdef(r *rowEmitter) {
 			if def == "" {
 				continue
 			}
-			r.set("oid", integer(partOID(c.table, firstDefault+tablePart(i))))
+			r.set("oid", integer(partOID(c.table, firstDefault+subobjectNumber(i))))
 			r.set("adrelid", integer(c.oid))
 			r.set("adnum", integer(i+1))
 			r.set("adbin", text(def))

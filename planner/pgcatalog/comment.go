@@ -79,7 +79,7 @@ func (s *Source) commentOf(e *catalog.Entry, c *catalog.Comment) (x comment, ok 
 		return x, false
 	case catalog.RowSecurityPolicyComment:
 		i, found := t.Security.Policy(c.Name)
-		x.class, x.object = policyRelation, partOID(t, firstPolicy+tablePart(i))
+		x.class, x.object = policyRelation, partOID(t, firstPolicy+subobjectNumber(i))
 		return x, found
 	}
 	return x, x.object != 0

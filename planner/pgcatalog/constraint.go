@@ -103,7 +103,7 @@ func pgConstraint(r *rowEmitter) {
 		}
 		for i := range t.Checks {
 			check := &t.Checks[i]
-			r.setTableConstraint(t, firstCheck+tablePart(i), check.Name, "c", expr.StoredColumns(check.Expr))
+			r.setTableConstraint(t, firstCheck+subobjectNumber(i), check.Name, "c", expr.StoredColumns(check.Expr))
 			r.set("conbin", text(nodeTree(check.Expr, "")))
 			r.set("convalidated", datum.NewBool(!check.NotValid))
 			r.set("connoinherit", datum.NewBool(check.NoInherit))
@@ -125,7 +125,7 @@ func constraintsOf(s *catalog.Snapshot, t *catalog.Table) iter.Seq2[uint32, stri
 			return
 		}
 		for i := range t.Checks {
-			if !yield(partOID(t, firstCheck+tablePart(i)), t.Checks[i].Name) {
+			if !yield(partOID(t, firstCheck+subobjectNumber(i)), t.Checks[i].Name) {
 				return
 			}
 		}
@@ -143,7 +143,7 @@ func constraintsOf(s *catalog.Snapshot, t *catalog.Table) iter.Seq2[uint32, stri
 }
 
 // setTableConstraint sets the pg_constraint columns that are common to all table constraints.
-func (r *rowEmitter) setTableConstraint(t *catalog.Table, p tablePart, name, kind string, columns []int) {
+func (r *rowEmitter) setTableConstraint(t *catalog.Table, p subobjectNumber, name, kind string, columns []int) {
 	r.setConstraint(partOID(t, p), t.Schema, name, kind)
 	r.set("conrelid", integer(t.OID))
 	r.set("conkey", attnumArray(columns))

@@ -212,7 +212,7 @@ func (s *Source) dependencies(t *catalog.Table) []dependency {
 		if s.defaultOf(t, i) == "" {
 			continue
 		}
-		def := partOID(t, firstDefault+tablePart(i))
+		def := partOID(t, firstDefault+subobjectNumber(i))
 		list = append(list, dependency{attrdefRelation, def, 0, classRelation, table, i + 1, "a"})
 		if c.Serial {
 			list = append(list, dependency{attrdefRelation, def, 0, classRelation, uint32(c.Sequence), 0, "n"})
@@ -244,7 +244,7 @@ func (s *Source) dependencies(t *catalog.Table) []dependency {
 	}
 	for i := range t.Checks {
 		for _, kind := range [...]string{"a", "n"} {
-			list = append(list, columnDependencies(constraintRelation, partOID(t, firstCheck+tablePart(i)), table, expr.StoredColumns(t.Checks[i].Expr), kind)...)
+			list = append(list, columnDependencies(constraintRelation, partOID(t, firstCheck+subobjectNumber(i)), table, expr.StoredColumns(t.Checks[i].Expr), kind)...)
 		}
 	}
 	for i := range t.Security.Policies {

@@ -146,7 +146,7 @@ func (s *Source) identifyPart(relation, oid uint32) objectIdentity {
 	if t == nil {
 		return x
 	}
-	c, p, name := s.class(uint32(t.OID)), tablePart(oid-partOID(t, 0)), ""
+	c, p, name := s.class(uint32(t.OID)), subobjectNumber(oid-partOID(t, 0)), ""
 	switch column := int(p - firstDefault); {
 	case relation == attrdefRelation && p >= firstDefault && column < len(t.Columns) && s.defaultOf(t, column) != "":
 		of := s.identifyClass(c, column+1)

@@ -268,7 +268,7 @@ func constraintDefinition(s *Source, a []datum.Datum) (datum.Datum, error) {
 		return text("PRIMARY KEY (" + columnNames(t, t.PrimaryKey) + ")"), nil
 	}
 	for i := range t.Checks {
-		if oid == partOID(t, firstCheck+tablePart(i)) {
+		if oid == partOID(t, firstCheck+subobjectNumber(i)) {
 			d := "CHECK (" + s.encodedExprText(t.Checks[i].Expr, pretty(a, 1)) + ")"
 			if t.Checks[i].NoInherit {
 				d += " NO INHERIT"

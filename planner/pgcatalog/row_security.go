@@ -16,7 +16,7 @@ func pgPolicy(r *rowEmitter) {
 		}
 		for i := range c.table.Security.Policies {
 			p := &c.table.Security.Policies[i]
-			r.set("oid", integer(partOID(c.table, firstPolicy+tablePart(i))))
+			r.set("oid", integer(partOID(c.table, firstPolicy+subobjectNumber(i))))
 			r.set("polname", text(p.Name))
 			r.set("polrelid", integer(c.oid))
 			r.set("polcmd", text([...]string{"*", "r", "a", "w", "d"}[p.Command]))
@@ -86,7 +86,7 @@ func (s *Source) roleNames(roles []object.RoleID) datum.Datum {
 // policyDependencies returns the dependencies of row security policy i of t: the table itself, and the tables and
 // columns that its conditions read.
 func policyDependencies(t *catalog.Table, i int) []dependency {
-	p, oid := &t.Security.Policies[i], partOID(t, firstPolicy+tablePart(i))
+	p, oid := &t.Security.Policies[i], partOID(t, firstPolicy+subobjectNumber(i))
 	list := []dependency{{policyRelation, oid, 0, classRelation, uint32(t.OID), 0, "a"}}
 	for _, c := range [...]*catalog.StoredExpr{p.Using, p.Check} {
 		if c == nil {

@@ -63,7 +63,7 @@ func roleDependencies(e *catalog.Entry, t *catalog.Table) (list []dependency) {
 		}
 	}
 	for i, p := range t.Security.Policies {
-		add(policyRelation, partOID(t, firstPolicy+tablePart(i)), 0, "r", p.Roles...)
+		add(policyRelation, partOID(t, firstPolicy+subobjectNumber(i)), 0, "r", p.Roles...)
 	}
 	return list
 }

@@ -121,35 +121,37 @@ const (
 	sequenceKind = 'S'
 )
 
-// tablePart identifies an object that belongs to a table but has no OID in ssmr's catalog, such as a check
+// subobjectNumber identifies an object that belongs to a table but has no OID in ssmr's catalog, such as a check
 // constraint.
-type tablePart uint32
+type subobjectNumber uint32
 
 // These numbers identify the objects that belong to a table, and are used to derive their OIDs from the table's. Check
 // constraints, column defaults and row security policies are numbered by their position in the table,
 // starting at firstCheck, firstDefault and firstPolicy.
 const (
-	keyIndex tablePart = iota
+	keyIndex subobjectNumber = iota
 	keyConstraint
 	viewRule
 	rowType
-	firstCheck tablePart = 16
+	firstCheck subobjectNumber = 16
 	// firstDefault leaves room for as many check constraints as a table can reasonably have.
-	firstDefault tablePart = 2048
+	firstDefault subobjectNumber = 2048
 	// firstPolicy leaves room for the defaults of the maximum number of columns.
-	firstPolicy tablePart = 3700
+	firstPolicy subobjectNumber = 3700
 )
 
-// partBits is the number of bits that a tablePart occupies in an OID.
+// partBits is the number of bits that a subobjectNumber occupies in an OID.
 const partBits = 12
 
 // partOID derives the OID of a table part from the table's OID. The result is at least 2^30, a range that is never
 // assigned to other objects. Tables whose OIDs differ by a multiple of 2^18 get the same part OIDs, which affects
 // only lookups by those OIDs.
-func partOID(t *catalog.Table, p tablePart) uint32 { return p.of(uint32(t.OID)) }
+func partOID(t *catalog.Table, p subobjectNumber) uint32 { return p.of(uint32(t.OID)) }
 
 // of is like partOID, but takes the OID of the relation.
-func (p tablePart) of(class uint32) uint32 { return 1<<30 | (class<<partBits|uint32(p))&(1<<30-1) }
+func (p subobjectNumber) of(class uint32) uint32 {
+	return 1<<30 | (class<<partBits|uint32(p))&(1<<30-1)
+}
 
 // build builds the index on first use.
 func (x *SnapshotIndex) build() {

@@ -16,8 +16,8 @@ import (
 
 const listKeys = 10
 
-// listAccess is the accessPattern that appends to lists and reads them.
-type listAccess struct {
+// listAppendPattern is the accessPattern that appends to lists and reads them.
+type listAppendPattern struct {
 	table string
 	value atomic.Int64
 }
@@ -33,11 +33,11 @@ func newCommitted() *graphTraffic {
 func listsIn(name, table string) *graphTraffic {
 	return &graphTraffic{
 		name: name, table: table, columns: "id bigint PRIMARY KEY, v text NOT NULL",
-		keys: listKeys, ops: 300, access: &listAccess{table: table}, // keeps the lists short
+		keys: listKeys, ops: 300, access: &listAppendPattern{table: table}, // keeps the lists short
 	}
 }
 
-func (l *listAccess) randomAccess(ctx context.Context, c *client, o *operation, rec *checker.Recording, first int64) error {
+func (l *listAppendPattern) randomAccess(ctx context.Context, c *client, o *operation, rec *checker.Recording, first int64) error {
 	key := first + c.rnd.Int64N(listKeys)
 	n := c.rnd.IntN(10)
 	if o.usedTransaction && c.rnd.IntN(4) == 0 {
@@ -58,7 +58,7 @@ func (l *listAccess) randomAccess(ctx context.Context, c *client, o *operation, 
 	return l.read(ctx, o, rec, first+c.rnd.Int64N(3), first+3+c.rnd.Int64N(3), first+6+c.rnd.Int64N(3))
 }
 
-func (l *listAccess) readAll(ctx context.Context, o *operation, rec *checker.Recording, first int64) error {
+func (l *listAppendPattern) readAll(ctx context.Context, o *operation, rec *checker.Recording, first int64) error {
 	var keys []int64
 	for i := range int64(listKeys) {
 		keys = append(keys, first+i)
@@ -67,13 +67,13 @@ func (l *listAccess) readAll(ctx context.Context, o *operation, rec *checker.Rec
 }
 
 // append appends a unique value to a list and records the append.
-func (l *listAccess) append(ctx context.Context, o *operation, rec *checker.Recording, key int64) error {
+func (l *listAppendPattern) append(ctx context.Context, o *operation, rec *checker.Recording, key int64) error {
 	value := l.value.Add(1)
 	rec.Append(strconv.FormatInt(key, 10), value)
 	return l.put(ctx, o, key, value)
 }
 
-func (l *listAccess) put(ctx context.Context, o *operation, key, value int64) error {
+func (l *listAppendPattern) put(ctx context.Context, o *operation, key, value int64) error {
 	o.note("append %d to %d", value, key)
 	_, err := o.conn.Exec(ctx, "INSERT INTO "+l.table+" (id, v) VALUES ($1, $2) ON CONFLICT (id) DO UPDATE SET v = "+l.table+".v || ',' || EXCLUDED.v",
 		key, strconv.FormatInt(value, 10))
@@ -82,12 +82,12 @@ func (l *listAccess) put(ctx context.Context, o *operation, key, value int64) er
 
 // appendAndRollBack appends a value and rolls back to a savepoint. The append is not recorded, so the checker
 // reports any read of the value as an unwritten value.
-func (l *listAccess) appendAndRollBack(ctx context.Context, o *operation, key int64) error {
+func (l *listAppendPattern) appendAndRollBack(ctx context.Context, o *operation, key int64) error {
 	return o.withSavepointRollback(ctx, func() error { return l.put(ctx, o, key, l.value.Add(1)) })
 }
 
 // readByError reads a list from the error message of a failing cast, and then rolls back to a savepoint.
-func (l *listAccess) readByError(ctx context.Context, o *operation, rec *checker.Recording, key int64) error {
+func (l *listAppendPattern) readByError(ctx context.Context, o *operation, rec *checker.Recording, key int64) error {
 	var found []int64
 	err := o.withSavepointRollback(ctx, func() error {
 		var n int64
@@ -112,7 +112,7 @@ func (l *listAccess) readByError(ctx context.Context, o *operation, rec *checker
 }
 
 // read reads lists in one statement.
-func (l *listAccess) read(ctx context.Context, o *operation, rec *checker.Recording, keys ...int64) error {
+func (l *listAppendPattern) read(ctx context.Context, o *operation, rec *checker.Recording, keys ...int64) error {
 	if len(keys) == 1 {
 		return l.query(ctx, o, rec, "SELECT id, v FROM "+l.table+" WHERE id = $1", keys[0])
 	}
@@ -120,7 +120,7 @@ func (l *listAccess) read(ctx context.Context, o *operation, rec *checker.Record
 }
 
 // query reads lists with a query whose only parameter is a single key or an array of keys.
-func (l *listAccess) query(ctx context.Context, o *operation, rec *checker.Recording, sql string, keys ...int64) error {
+func (l *listAppendPattern) query(ctx context.Context, o *operation, rec *checker.Recording, sql string, keys ...int64) error {
 	var which any = keys
 	if len(keys) == 1 {
 		which = keys[0]

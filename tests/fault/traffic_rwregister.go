@@ -10,17 +10,17 @@ import (
 
 const valueKeys = 8
 
-// valueAccess is the accessPattern that reads and writes single values.
-type valueAccess struct{ value atomic.Int64 }
+// registerPattern is the accessPattern that reads and writes single values.
+type registerPattern struct{ value atomic.Int64 }
 
 func newValues() *graphTraffic {
 	return &graphTraffic{
 		name: "rwregister", table: "rw", columns: "id bigint PRIMARY KEY, v bigint NOT NULL",
-		keys: valueKeys, ops: 600, access: &valueAccess{},
+		keys: valueKeys, ops: 600, access: &registerPattern{},
 	}
 }
 
-func (l *valueAccess) randomAccess(ctx context.Context, c *client, o *operation, rec *checker.Recording, first int64) error {
+func (l *registerPattern) randomAccess(ctx context.Context, c *client, o *operation, rec *checker.Recording, first int64) error {
 	key := first + c.rnd.Int64N(valueKeys)
 	switch n := c.rnd.IntN(10); {
 	case n < 4:
@@ -31,12 +31,12 @@ func (l *valueAccess) randomAccess(ctx context.Context, c *client, o *operation,
 	return l.readAll(ctx, o, rec, first)
 }
 
-func (l *valueAccess) readAll(ctx context.Context, o *operation, rec *checker.Recording, first int64) error {
+func (l *registerPattern) readAll(ctx context.Context, o *operation, rec *checker.Recording, first int64) error {
 	return l.read(ctx, o, rec, first, first+valueKeys)
 }
 
 // write writes a unique value to a key and records the write.
-func (l *valueAccess) write(ctx context.Context, o *operation, rec *checker.Recording, key int64) error {
+func (l *registerPattern) write(ctx context.Context, o *operation, rec *checker.Recording, key int64) error {
 	value := l.value.Add(1)
 	rec.Write(strconv.FormatInt(key, 10), value)
 	o.note("write %d to %d", value, key)
@@ -45,7 +45,7 @@ func (l *valueAccess) write(ctx context.Context, o *operation, rec *checker.Reco
 }
 
 // read reads the keys in [from, to).
-func (l *valueAccess) read(ctx context.Context, o *operation, rec *checker.Recording, from, to int64) error {
+func (l *registerPattern) read(ctx context.Context, o *operation, rec *checker.Recording, from, to int64) error {
 	found := make(map[int64]int64)
 	var err error
 	if to == from+1 {
