@@ -52,8 +52,8 @@ func (p *copyThrottle) switched() {
 }
 
 // copyRows returns the row limit for the next copy step. A catch-up step reads each row from a different block,
-// possibly from disk, and blocks the log meanwhile. Catch-up steps therefore get a lower limit, unless the copy has
-// stalled repeatedly.
+// possibly from disk, and no other log entry is applied while it runs. Catch-up steps therefore get a lower limit,
+// unless the copy has stalled repeatedly.
 func (p *copyThrottle) copyRows() uint32 {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -72,8 +72,8 @@ func (a *logAdmission) propose(ctx context.Context, g raftGroupHandle, p object.
 }
 
 // proposeSingleEntry is like propose, for commands that execute atomically in one log entry. The commands argument
-// is used to wait for latches and to track the commands while they are in flight. The addressed argument is what
-// goes into the log: the same commands, optionally preceded by a command for the oracle.
+// is used to wait for latches and to track the commands while they are in flight. The addressed argument holds
+// the log entry's contents: the same commands, optionally preceded by a command for the oracle.
 func (a *logAdmission) proposeSingleEntry(ctx context.Context, g raftGroupHandle, commands []partitionCommand, addressed []replication.AddressedCommand, cost time.Duration) (admittedEntry, error) {
 	a.mu.Lock()
 	defer a.mu.Unlock()

@@ -137,9 +137,9 @@ func toOutcomeProbes(commands []partitionCommand) []partitionCommand {
 	return out
 }
 
-// stageRest stages the changes that did not fit in the first command. The locks that the first command took keep
-// other writers out meanwhile. If staging fails, the transaction is aborted in this partition and the command must
-// not be resent.
+// stageRest stages the changes that did not fit in the first command. While it runs, other writers are blocked by
+// the locks that the first command took. If staging fails, the transaction is aborted in this partition and the
+// command must not be resent.
 func (v *leaderEvaluation) stageRest(ctx context.Context, term uint64, first *command.Prepare, encoded []byte) (any, error) {
 	v.reads.close()
 	v.staged = true

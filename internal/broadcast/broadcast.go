@@ -1,4 +1,4 @@
-// Package broadcast lets any number of goroutines Wait for the next change of some state, in a select statement.
+// Package broadcast lets any number of goroutines wait for the next change of some state, in a select statement.
 package broadcast
 
 import "sync"

@@ -214,7 +214,7 @@ func (tr *Tracker) confirm(ctx context.Context, count int) error {
 			continue
 		}
 		if before.Partition == it.Partition && before.Version == it.Version {
-			// The partition and the oracle disagree for now, because slots or an object are being moved.
+			// The partition and the oracle disagree until the move of the hash slots or of the object finishes.
 			tr.Backoff.ShouldWait = true
 			if !tr.Table.Placement.Static {
 				unchanged = append(unchanged, it.ID)
