@@ -98,7 +98,7 @@ nightly:
 
 # Not part of CI. Each fuzz target of FUZZPACKAGES whose name matches FUZZ runs for FUZZTIME, in processes that cannot get
 # more than FUZZMEMORY bytes: an input that takes more is a finding. The default is what strangers can reach, and the log.
-FUZZPACKAGES ?= ./pgwire ./tests/protocol ./internal/cluster ./internal/replication ./internal/wire ./internal/command ./partitions ./partitions/state ./oracle ./oracle/state
+FUZZPACKAGES ?= ./pgwire ./tests/protocol ./internal/cluster ./internal/replication ./internal/wire ./internal/command ./partitions ./partitions/state ./oracle ./oracle/state ./internal/backup
 FUZZ ?= Fuzz
 FUZZTIME ?= 1m
 FUZZMEMORY ?= 1073741824

@@ -17,7 +17,7 @@ const module = "github.com/ssmr/ssmr/"
 var owners = map[string][]string{
 	"github.com/hashicorp/raft":           {"internal/replication"},
 	"github.com/cockroachdb/pebble/v2":    {"internal/storage"},
-	"github.com/klauspost/compress":       {"internal/replication"},
+	"github.com/klauspost/compress":       {"internal/replication", "internal/backup"},
 	"vitess.io/vitess":                    {"planner/dialect/vitess"},
 	"github.com/spf13/viper":              {"configs"},
 	"github.com/spf13/pflag":              {"configs", "server/ssmr-server"},

@@ -1,0 +1,178 @@
+package backup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"slices"
+	"time"
+)
+
+// Destination is a directory, or a prefix in a bucket, that holds backups. It is safe for
+// concurrent use, and several processes may use the same one.
+type Destination struct {
+	url   URL
+	store store
+}
+
+// Open returns the destination at u. It does no I/O. The caller must call Close.
+func Open(u URL) (*Destination, error) {
+	switch {
+	case u.IsZero():
+		return nil, errors.New("no backup URL was given")
+	case u.IsLocal():
+		return &Destination{url: u, store: localStore(u.path)}, nil
+	}
+	if _, err := u.withDefaults(os.Getenv); err != nil {
+		return nil, err
+	}
+	return nil, errors.ErrUnsupported
+}
+
+// Close closes the destination's idle network connections.
+func (d *Destination) Close() { d.store.Close() }
+
+// Summary describes a backup in a listing.
+type Summary struct {
+	ID      string
+	Started time.Time
+	// Err is nil if the backup has a valid manifest. Otherwise it wraps ErrIncomplete, ErrDamaged or
+	// ErrVersion, and the remaining fields are zero.
+	Err error
+	Source
+	Finished         time.Time
+	Size, StoredSize int64
+}
+
+// List returns all backups, oldest first. It reads their manifests, but not their files.
+func (d *Destination) List(ctx context.Context) ([]Summary, error) {
+	ids, err := d.ids(ctx)
+	if err != nil {
+		return nil, err
+	}
+	list := make([]Summary, len(ids))
+	for i, id := range ids {
+		switch m, err := d.manifest(ctx, id); {
+		case err == nil:
+			list[i] = Summary{ID: id, Started: m.Started, Source: m.Source, Finished: m.Finished, Size: m.Files.Size(), StoredSize: m.Files.StoredSize()}
+		case errors.Is(err, ErrIncomplete), errors.Is(err, ErrDamaged), errors.Is(err, ErrVersion):
+			started, _ := parseID(id)
+			list[i] = Summary{ID: id, Started: started, Err: err}
+		default:
+			return nil, err
+		}
+	}
+	return list, nil
+}
+
+// Backup opens the backup with the given ID. If id is empty, it opens the latest complete backup.
+func (d *Destination) Backup(ctx context.Context, id string) (*Reader, error) {
+	if id == "" {
+		return d.Latest(ctx, nil)
+	}
+	ids, err := d.ids(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if !slices.Contains(ids, id) {
+		return nil, fmt.Errorf("backup %.40q was %w in %s", id, ErrNotFound, d.url)
+	}
+	m, err := d.manifest(ctx, id)
+	if err != nil {
+		return nil, err
+	}
+	return newReader(d.store, m)
+}
+
+// Latest opens the newest complete backup that match accepts. A nil match accepts any backup.
+//
+// Latest skips incomplete backups. It fails at a manifest that it cannot read, because falling back
+// to an older backup would lose data silently.
+func (d *Destination) Latest(ctx context.Context, match func(*Manifest) bool) (*Reader, error) {
+	ids, err := d.ids(ctx)
+	if err != nil {
+		return nil, err
+	}
+	wanted := "complete"
+	for _, id := range slices.Backward(ids) {
+		switch m, err := d.manifest(ctx, id); {
+		case errors.Is(err, ErrIncomplete):
+		case err != nil:
+			return nil, err
+		case match == nil || match(m):
+			return newReader(d.store, m)
+		default:
+			wanted = "matching"
+		}
+	}
+	return nil, fmt.Errorf("a %s backup was %w in %s", wanted, ErrNotFound, d.url)
+}
+
+// ids returns the sorted IDs of all backups. It ignores anything else in the destination.
+func (d *Destination) ids(ctx context.Context) ([]string, error) {
+	dirs, err := d.store.Dirs(ctx)
+	if err != nil {
+		return nil, fmt.Errorf("could not list the backups in %s: %w", d.url, err)
+	}
+	ids := slices.DeleteFunc(dirs, func(dir string) bool {
+		_, ok := parseID(dir)
+		return !ok
+	})
+	slices.Sort(ids)
+	return ids, nil
+}
+
+func (d *Destination) manifest(ctx context.Context, id string) (*Manifest, error) {
+	if err := ctx.Err(); err != nil {
+		return nil, err
+	}
+	var data []byte
+	f, err := d.store.Open(ctx, id, manifestName)
+	if err == nil {
+		defer f.Close()
+		data, err = io.ReadAll(io.LimitReader(f, maxManifestSize+1))
+	}
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, fmt.Errorf("backup %s is %w: file %q is missing", id, ErrIncomplete, manifestName)
+	} else if err != nil {
+		return nil, storageError("read", id, manifestName, err)
+	}
+	return decodeManifest(id, data)
+}
+
+// remove deletes a backup. The manifest goes first, so that an interruption leaves an incomplete
+// backup rather than a damaged one.
+func (d *Destination) remove(ctx context.Context, id string) error {
+	err := d.store.Remove(ctx, id, manifestName)
+	if err == nil {
+		err = d.store.RemoveDir(ctx, id)
+	}
+	if err != nil {
+		return fmt.Errorf("could not remove backup %s from %s: %w", id, d.url, err)
+	}
+	return nil
+}
+
+// checkSizes checks that the files of m exist and have the right sizes, without reading them.
+func checkSizes(ctx context.Context, s store, m *Manifest) error {
+	stored, err := s.Files(ctx, m.ID)
+	if err != nil {
+		return fmt.Errorf("could not list the files of backup %s: %w", m.ID, err)
+	}
+	sizes := make(map[string]int64, len(stored))
+	for _, info := range stored {
+		sizes[info.Name()] = info.Size()
+	}
+	for _, f := range m.Files {
+		name := f.Name + fileSuffix
+		if size, ok := sizes[name]; !ok {
+			return damagedError(m.ID, name, "it is missing")
+		} else if size != f.StoredSize {
+			return damagedError(m.ID, name, "it has %d bytes instead of %d", size, f.StoredSize)
+		}
+	}
+	return nil
+}

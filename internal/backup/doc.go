@@ -1,0 +1,46 @@
+// Package backup stores backups in a directory or in S3-compatible storage. It knows nothing of
+// SQL or the catalog: to this package, a backup is a set of named files and a manifest.
+//
+// # Layout
+//
+// A [Destination] holds any number of backups, each under its own ID. IDs sort by start time.
+//
+//	20260314-020000.000-5f3a9c/started        an empty file, written first
+//	20260314-020000.000-5f3a9c/NAME.zst       one for each file of the backup
+//	20260314-020000.000-5f3a9c/manifest.json  written last
+//
+// A backup is complete if and only if it has a manifest. A writer touches nothing outside its
+// own ID, so a failed backup leaves the others intact.
+//
+// # Writing
+//
+//	u, err := backup.ParseURL(text)
+//	dest, err := backup.Open(u)
+//	defer dest.Close()
+//	w, err := dest.Create(ctx, backup.Source{Cluster: clusterID}, time.Now)
+//	defer w.Abort(ctx)                        // does nothing after Commit
+//	f, err := w.Create(ctx, "table-17")       // several files may be open at once
+//	_, err = f.Write(rows)
+//	err = f.Close()                           // the file is now durable
+//	manifest, err := w.Commit(ctx, contents)  // contents is the caller's own JSON
+//
+// # Reading
+//
+//	r, err := dest.Backup(ctx, id)            // or dest.Latest(ctx, nil)
+//	err = r.Verify(ctx, nil)                  // reads every file
+//	f, err := r.Open(ctx, "table-17")         // an io.ReadCloser
+//
+// A file is a sequence of compressed blocks, and each block is checked before any of its bytes
+// are returned. The checksums detect damage. They do not authenticate a backup, so callers must
+// still validate the data that they decode. No manifest or file can make a reader leave the
+// backup's directory or exceed its memory bound.
+//
+// An open file uses at most [FileMemory] bytes, whatever its size. The caller charges that amount
+// to its memory budget.
+//
+// # Errors and credentials
+//
+// Errors name the backup and the file. Use errors.Is with [ErrNotFound], [ErrIncomplete],
+// [ErrDamaged] and [ErrVersion] to classify them. Any other error comes from the storage or the context.
+// Neither an error nor a printed [URL] contains credentials.
+package backup

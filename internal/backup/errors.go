@@ -1,0 +1,27 @@
+package backup
+
+import (
+	"errors"
+	"fmt"
+)
+
+var (
+	// ErrNotFound means that the destination has no such backup, or that the backup has no such file.
+	ErrNotFound = errors.New("not found")
+	// ErrIncomplete means that a backup has no manifest. It has failed or is still running.
+	ErrIncomplete = errors.New("incomplete")
+	// ErrDamaged means that a file is missing, or differs from the file that was written.
+	ErrDamaged = errors.New("damaged")
+	// ErrVersion means that a manifest has a version that this program cannot read.
+	ErrVersion = errors.New("unsupported format version")
+)
+
+// damagedError returns an ErrDamaged for the stored file with the given name.
+func damagedError(id, name, reason string, args ...any) error {
+	return fmt.Errorf("file %q of backup %s is %w: %s", name, id, ErrDamaged, fmt.Sprintf(reason, args...))
+}
+
+// storageError wraps an error that the storage returned for an action on a stored file.
+func storageError(action, id, name string, err error) error {
+	return fmt.Errorf("could not %s file %q of backup %s: %w", action, name, id, err)
+}
