@@ -8,6 +8,7 @@
 node: n1
 data-dir: ./ssmr-data-n1
 listen: 127.0.0.1:5433        # for PostgreSQL clients
+http-listen: 127.0.0.1:8433   # for metrics, probes and the console
 partitions: 4
 
 cluster:

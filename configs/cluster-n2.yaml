@@ -8,6 +8,7 @@
 node: n2
 data-dir: ./ssmr-data-n2
 listen: 127.0.0.1:5434        # for PostgreSQL clients
+http-listen: 127.0.0.1:8434   # for metrics, probes and the console
 partitions: 4
 
 cluster:

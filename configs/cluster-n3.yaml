@@ -8,6 +8,7 @@
 node: n3
 data-dir: ./ssmr-data-n3
 listen: 127.0.0.1:5435        # for PostgreSQL clients
+http-listen: 127.0.0.1:8435   # for metrics, probes and the console
 partitions: 4
 
 cluster:

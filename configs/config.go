@@ -17,6 +17,11 @@ type Config struct {
 	// the cluster gets the minimum number of Raft groups for its number of nodes.
 	Partitions int
 	RaftGroups int
+	// HTTPListen is the address of the metrics, the probes and the console. If it is empty, they are disabled.
+	HTTPListen string
+	// HTTPListenIsDefault is true if the operator did not choose HTTPListen. The node then starts even if it cannot
+	// bind the address.
+	HTTPListenIsDefault bool
 	// DebugListen is the address of the pprof server. If it is empty, profiling is disabled.
 	DebugListen string
 	// Database is the name of the initial database. If it is empty, a client that asks for an unknown database is

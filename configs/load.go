@@ -117,6 +117,7 @@ func parseSettings(v *viper.Viper, maps map[string]*yaml.Node, sources map[strin
 			return nil, fmt.Errorf("%s: setting %q: %w", source, s.name, err)
 		}
 	}
+	c.HTTPListenIsDefault = sources[httpListen] == ""
 	if err := c.validate(); err != nil {
 		return nil, err
 	}

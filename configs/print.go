@@ -20,6 +20,9 @@ func (c *Config) Write(w io.Writer) error {
 			}
 			indent, name = "  ", inner
 		}
+		if s.name == httpListen && c.HTTPListenIsDefault {
+			name = "# " + name
+		}
 		if _, err := fmt.Fprintf(w, "%s# %s (%s)\n%s%s: %s\n", indent, s.help, s.allowed, indent, name, s.format(c)); err != nil {
 			return err
 		}

@@ -21,6 +21,9 @@ type section struct {
 
 const maxPartitions = 1024
 
+// httpListen names the only setting that behaves differently if it is set to its default than if it is not set.
+const httpListen = "http-listen"
+
 // renamed maps former names of settings to their current names.
 var renamed = map[string]string{"groups": "raft-groups"}
 
@@ -33,6 +36,8 @@ var sections = []section{
 			bind("path", "a path", func(c *Config) *string { return &c.DataDir }, setText, strconv.Quote)},
 		{"listen", "127.0.0.1:5433", "address on which to accept PostgreSQL clients",
 			bind("host:port", "host:port, where port 0 selects a free port", func(c *Config) *string { return &c.Listen }, setAddress, unquoted)},
+		{httpListen, "127.0.0.1:8433", "address on which to serve metrics, health probes and the console; disabled if empty; if this is not set and the default port is taken, the node runs without them",
+			optionalAddressValue(func(c *Config) *string { return &c.HTTPListen })},
 		{"debug-listen", "", "address on which to serve Go profiles (net/http/pprof); profiling uses extra memory and is disabled if this is empty",
 			optionalAddressValue(func(c *Config) *string { return &c.DebugListen })},
 		{"database", "", "name of the initial database; if empty, clients reach it under any name that no other database has",

@@ -6,6 +6,7 @@
 node: n1
 data-dir: ./ssmr-data
 listen: 127.0.0.1:5433        # for PostgreSQL clients
+# http-listen: 127.0.0.1:8433 # for metrics, probes and the console; if set, the port must be free
 isolation: read committed     # use serializable if your applications retry after error 40001
 
 # These two are only used when the database is created.

@@ -104,6 +104,7 @@ type Backend struct {
 
 	activities activity.Registry
 	usage      usage.StatementStats
+	workload   usage.Workload
 	snapshots  exportedSnapshots
 	indexes    pgcatalog.SnapshotIndexCache
 	databases  databaseCatalogCache
@@ -141,6 +142,9 @@ func New(cfg Config, deps Dependencies) (*Backend, error) {
 	}
 	return b, nil
 }
+
+// Workload returns the counts and latencies of the statements that clients have run on this node.
+func (b *Backend) Workload() usage.WorkloadTotals { return b.workload.Totals() }
 
 // openInternal starts a session for the node's background work in a database. The session acts as the bootstrap
 // role without logging in, so per-role and per-database settings do not apply to it.

@@ -284,6 +284,7 @@ func (n *Node) settings() map[string]string {
 // serveClients starts accepting client sessions.
 func (n *Node) serveClients(context.Context) error {
 	n.sessions.planner.Store(n.planner)
+	n.health.setServing(n.checkLeaders)
 	return nil
 }
 

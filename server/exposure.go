@@ -30,7 +30,7 @@ func (p listenPort) listen() (net.Listener, error) {
 func (p listenPort) exposed() bool { return p.address != nil && !p.address.IP.IsLoopback() }
 
 // listenPorts contains all TCP ports of a node.
-type listenPorts struct{ sql, cluster, debug listenPort }
+type listenPorts struct{ sql, cluster, http, debug listenPort }
 
 // resolvePorts resolves the addresses that a configuration asks the node to listen on.
 func resolvePorts(cfg *configs.Config) (p listenPorts, err error) {
@@ -51,13 +51,17 @@ func resolvePorts(cfg *configs.Config) (p listenPorts, err error) {
 	default:
 		p.cluster = resolve("cluster port", "cluster.nodes", nodeAddresses(cfg)[cfg.Node])
 	}
+	if cfg.HTTPListen != "" {
+		p.http = resolve("HTTP port", "http-listen", cfg.HTTPListen)
+	}
 	if cfg.DebugListen != "" {
 		p.debug = resolve("address for profiles", "debug-listen", cfg.DebugListen)
 	}
 	return p, err
 }
 
-// risks describes each way in which other machines could use the node without authentication.
+// risks describes each way in which other machines could use the node without authentication. The HTTP port adds
+// none, because its metrics and probes contain no user data, and everything else on it requires a login.
 func (p listenPorts) risks(rules auth.Rules, certificates bool) (risks []string) {
 	for i := range rules {
 		if r := &rules[i]; p.sql.exposed() && r.TrustsRemoteClients() {

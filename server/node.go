@@ -50,6 +50,8 @@ type Node struct {
 	dir           *dataDir
 	ports         listenPorts
 	sql           net.Listener
+	http          httpPort
+	health        nodeHealth
 	maxStoreFiles int // open file limit of each store
 	transport     *cluster.Transport
 	formation     *clusterFormation
@@ -105,7 +107,7 @@ func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 		}
 	}()
 	for _, step := range []func(context.Context) error{
-		n.openAudit, n.openCertificates, n.checkExposure, n.listen, n.openDataDir, n.serveProfiles, n.openClusterPort, n.openFormation, n.rejoinAfterFault, n.openState, n.openLog,
+		n.openAudit, n.openCertificates, n.checkExposure, n.listen, n.openDataDir, n.serveHTTP, n.serveProfiles, n.openClusterPort, n.openFormation, n.rejoinAfterFault, n.openState, n.openLog,
 		n.startReplicas, n.openPlacementPolicies, n.openAdvisoryLocks, n.openNotifications, n.startPlanner, n.serveClients, n.startTempTableSweeper, n.watchPeers, n.watchMembers, n.watchLeadership, n.startRebalancer, n.watchOrphanedBuilds, n.watchChecksums,
 	} {
 		if err := n.runStep(func() error { return step(ctx) }); err != nil {
@@ -151,6 +153,7 @@ func (n *Node) runOnOracleLeader(what string, interval time.Duration, f func(con
 // fail reports a fatal error. Only the first one is kept.
 func (n *Node) fail(err error) {
 	n.failOnce.Do(func() {
+		n.health.failed.Store(true)
 		n.failed <- n.recordFault(err)
 		n.abortStart()
 	})
@@ -205,6 +208,7 @@ func runWithHangTimeout(step func() error, state, logs <-chan struct{}) error {
 }
 
 func (n *Node) stop(ctx context.Context) error {
+	n.health.draining.Store(true)
 	drained := n.pgwire.Shutdown(ctx)
 	_ = n.leadershipLog.close() // leadership changes during shutdown are expected
 	n.service.StopLeaderTransfers()
@@ -236,10 +240,7 @@ func (n *Node) closeAll() error {
 
 // Greeting returns the startup banner, which includes a command for connecting to the server.
 func (n *Node) Greeting() string {
-	host, port, _ := net.SplitHostPort(n.Addr().String())
-	if ip := net.ParseIP(host); ip != nil && ip.IsUnspecified() {
-		host = "127.0.0.1"
-	}
+	host, port := connectAddress(n.Addr())
 	which := "none yet"
 	if leads := n.ledPartitions(); len(leads) > 0 {
 		which = strings.ReplaceAll(strings.Trim(fmt.Sprint(leads), "[]"), " ", ", ")
@@ -247,16 +248,17 @@ func (n *Node) Greeting() string {
 	return fmt.Sprintf(`ssmr %s, node %s of %d
 
   connect     psql "host=%s port=%s user=me dbname=%s"
+  web         %s
   data        %s
   partitions  %d; this node leads: %s
 
-`, Version(), n.cfg.Node, len(n.nodes()), host, port, cmp.Or(n.cfg.Database, "app"), n.dir.path, len(n.cache.Catalog().Partitions), which)
+`, Version(), n.cfg.Node, len(n.nodes()), host, port, cmp.Or(n.cfg.Database, "app"), cmp.Or(n.HTTPURL(), "off"), n.dir.path, len(n.cache.Catalog().Partitions), which)
 }
 
 // LogGreeting logs the information in Greeting. Use it if all output must be log records.
 func (n *Node) LogGreeting() {
 	n.log.Info("serving clients", "version", Version(), "nodes", len(n.nodes()), "address", n.Addr().String(),
-		"data", n.dir.path, "partitions", len(n.cache.Catalog().Partitions), "leads", n.ledPartitions())
+		"web", n.HTTPURL(), "data", n.dir.path, "partitions", len(n.cache.Catalog().Partitions), "leads", n.ledPartitions())
 }
 
 // ledPartitions returns the partitions that this node leads.

@@ -5,4 +5,6 @@
 //
 // The table is limited by number of entries and by total text size. When it is full, it evicts the least frequently
 // called statements. Recent calls have more weight than old calls.
+//
+// A [Workload] counts all statements of the node by kind and latency, for metrics.
 package usage

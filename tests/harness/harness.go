@@ -88,6 +88,7 @@ type Node struct {
 	t    Reporter
 	Name string
 	SQL  string // host:port for PostgreSQL clients
+	HTTP string // host:port for metrics, probes and the console
 	Dir  string // data directory
 	args []string
 	log  *logFile
@@ -127,18 +128,19 @@ func Prepare(t Reporter, n int, extra ...string) *Cluster {
 	var peers []string
 	sql := FreePorts(t, n)
 	ports := FreePorts(t, n)
+	web := FreePorts(t, n)
 	for i := range n {
 		peers = append(peers, fmt.Sprintf("n%d=%s", i+1, ports[i]))
 	}
 	dir := t.TempDir()
 	for i := range n {
 		name := fmt.Sprintf("n%d", i+1)
-		args := []string{"--node", name, "--data-dir", filepath.Join(dir, name), "--listen", sql[i]}
+		args := []string{"--node", name, "--data-dir", filepath.Join(dir, name), "--listen", sql[i], "--http-listen", web[i]}
 		if n > 1 {
 			args = append(args, "--cluster-nodes", strings.Join(peers, ","))
 		}
 		c.Nodes = append(c.Nodes, &Node{
-			t: t, Name: name, SQL: sql[i], Dir: filepath.Join(dir, name), args: append(args, extra...),
+			t: t, Name: name, SQL: sql[i], HTTP: web[i], Dir: filepath.Join(dir, name), args: append(args, extra...),
 			log: &logFile{path: filepath.Join(dir, name+".log")},
 		})
 	}

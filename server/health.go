@@ -1,0 +1,116 @@
+package server
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/ssmr/ssmr/internal/object"
+)
+
+const (
+	// leaderCheckTimeout limits a check of the leaders. It is below the default timeout of a Kubernetes probe.
+	leaderCheckTimeout = 800 * time.Millisecond
+	// leaderCheckReuse is how long the result of a check is reused. Probes need no login, so the work that they cause
+	// must not depend on their number.
+	leaderCheckReuse = 500 * time.Millisecond
+)
+
+var (
+	errStarting = errors.New("the node is starting")
+	errDraining = errors.New("the node is shutting down")
+	// The cause of a failure is only logged, because it may name files and tables.
+	errFailed = errors.New("the node has failed; see its log")
+)
+
+// nodeHealth answers the liveness and readiness probes. The zero value describes a node that is starting.
+type nodeHealth struct {
+	failed, draining atomic.Bool
+
+	mu           sync.Mutex                  // guards the fields below; held during a check, which concurrent probes share
+	checkLeaders func(context.Context) error // nil until the node serves clients
+	checkedAt    time.Time
+	result       error
+}
+
+// setServing ends the startup phase. From now on, checkLeaders decides whether the node is ready.
+func (h *nodeHealth) setServing(checkLeaders func(context.Context) error) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.checkLeaders = checkLeaders
+}
+
+// ready returns nil if the node can serve reads and writes, and otherwise the reason why it cannot.
+func (h *nodeHealth) ready() error {
+	switch {
+	case h.failed.Load():
+		return errFailed
+	case h.draining.Load():
+		return errDraining
+	}
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if h.checkLeaders == nil {
+		return errStarting
+	}
+	if time.Since(h.checkedAt) >= leaderCheckReuse {
+		ctx, cancel := context.WithTimeout(context.Background(), leaderCheckTimeout)
+		defer cancel()
+		h.result = h.checkLeaders(ctx)
+		h.checkedAt = time.Now()
+	}
+	return h.result
+}
+
+// serveLiveness answers /healthz. The answer does not depend on other nodes, because restarting this node would not
+// bring them back.
+func (h *nodeHealth) serveLiveness(w http.ResponseWriter, _ *http.Request) {
+	var err error
+	if h.failed.Load() {
+		err = errFailed
+	}
+	answerProbe(w, err)
+}
+
+// serveReadiness answers /readyz.
+func (h *nodeHealth) serveReadiness(w http.ResponseWriter, _ *http.Request) {
+	answerProbe(w, h.ready())
+}
+
+func answerProbe(w http.ResponseWriter, problem error) {
+	w.Header().Set("Cache-Control", "no-store")
+	if problem != nil {
+		http.Error(w, problem.Error(), http.StatusServiceUnavailable)
+		return
+	}
+	fmt.Fprintln(w, "ok")
+}
+
+// checkLeaders fails unless this node reaches the leader of the oracle and of every other Raft group. A leader that
+// has lost its majority steps down within a heartbeat timeout.
+func (n *Node) checkLeaders(ctx context.Context) error {
+	if n.cache.RefreshPlaces(ctx) != nil {
+		return errors.New("the oracle has no reachable leader")
+	}
+	checked := map[object.RaftGroupID]bool{object.OracleRaftGroup: true}
+	var all sync.WaitGroup
+	partitions := n.cache.Catalog().Partitions
+	problems := make([]error, len(partitions))
+	for i, p := range partitions {
+		if checked[p.RaftGroup] {
+			continue
+		}
+		checked[p.RaftGroup] = true
+		all.Go(func() {
+			if _, err := n.client.Status(ctx, p.ID); err != nil {
+				problems[i] = fmt.Errorf("partition %d has no reachable leader", p.ID)
+			}
+		})
+	}
+	all.Wait()
+	return errors.Join(problems...)
+}
