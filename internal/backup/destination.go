@@ -9,6 +9,8 @@ import (
 	"os"
 	"slices"
 	"time"
+
+	"github.com/ssmr/ssmr/internal/backup/s3"
 )
 
 // Destination is a directory, or a prefix in a bucket, that holds backups. It is safe for
@@ -26,10 +28,18 @@ func Open(u URL) (*Destination, error) {
 	case u.IsLocal():
 		return &Destination{url: u, store: localStore(u.path)}, nil
 	}
-	if _, err := u.withDefaults(os.Getenv); err != nil {
+	full, err := u.withDefaults(os.Getenv)
+	if err != nil {
 		return nil, err
 	}
-	return nil, errors.ErrUnsupported
+	c := full.credentials()
+	bucket, err := s3.New(s3.Config{
+		Endpoint: full.endpoint, Region: full.region, Bucket: u.bucket, Prefix: u.path, KeyID: c.keyID, Secret: c.secret, SessionToken: c.token,
+	})
+	if err != nil {
+		return nil, fmt.Errorf("could not open %s: %w", u, err)
+	}
+	return &Destination{url: u, store: bucket}, nil
 }
 
 // Close closes the destination's idle network connections.

@@ -1,0 +1,208 @@
+// Package s3 stores the files of backups in S3-compatible object storage. It is the only importer of
+// the S3 client library.
+//
+// A [Store] presents the keys PREFIX/DIR/NAME as one level of directories. Files are transferred in
+// parts of 8 MiB. Each request has a timeout and is retried on its own, so a transfer has bounded
+// memory, survives a broken connection, and does not depend on the pace of its caller.
+//
+// The credentials need the permissions s3:ListBucket, s3:GetObject and s3:PutObject. Removing files also needs
+// s3:DeleteObject, s3:ListBucketMultipartUploads and s3:AbortMultipartUpload.
+package s3
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"net/http"
+	"net/url"
+	"path"
+	"strings"
+	"time"
+
+	"github.com/minio/minio-go/v7"
+	"github.com/minio/minio-go/v7/pkg/credentials"
+)
+
+const (
+	// requestTimeout limits one request, including its retries.
+	requestTimeout = 5 * time.Minute
+	// maxAttempts limits the attempts of one request.
+	maxAttempts = 10
+	// maxListed limits the number of keys in a listing.
+	maxListed = 200_000
+)
+
+// Config locates a store.
+type Config struct {
+	// Endpoint is scheme://host[:port], or empty for Amazon S3.
+	Endpoint string
+	// Region is the region of the bucket. If it is empty, the server is asked.
+	Region         string
+	Bucket, Prefix string
+	// If KeyID is empty, requests are anonymous.
+	KeyID, Secret, SessionToken string
+}
+
+// Store is a prefix in a bucket. It is safe for concurrent use. A missing file is reported as fs.ErrNotExist.
+type Store struct {
+	cfg       Config
+	client    *minio.Core
+	transport *http.Transport
+}
+
+// New returns a store. It does no I/O.
+func New(cfg Config) (*Store, error) {
+	scheme, host, ok := strings.Cut(cfg.Endpoint, "://")
+	if !ok {
+		scheme, host = "https", "s3.amazonaws.com"
+	}
+	secure := scheme == "https"
+	transport, err := minio.DefaultTransport(secure)
+	if err != nil {
+		return nil, err
+	}
+	client, err := minio.NewCore(host, &minio.Options{
+		Creds:  credentials.NewStaticV4(cfg.KeyID, cfg.Secret, cfg.SessionToken),
+		Region: cfg.Region, Secure: secure, Transport: transport, MaxRetries: maxAttempts,
+	})
+	if err != nil {
+		return nil, err
+	}
+	return &Store{cfg: cfg, client: client, transport: transport}, nil
+}
+
+// Close closes the idle connections.
+func (s *Store) Close() { s.transport.CloseIdleConnections() }
+
+// dirKey returns the prefix of the keys in dir. If dir is empty, it returns the prefix of all keys.
+func (s *Store) dirKey(dir string) string {
+	return strings.TrimPrefix(path.Join(s.cfg.Prefix, dir)+"/", "/")
+}
+
+// request calls send with a timeout, and translates its error.
+func (s *Store) request(ctx context.Context, send func(context.Context) error) error {
+	limited, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	switch err := send(limited); {
+	case err == nil:
+		return nil
+	case ctx.Err() != nil:
+		return ctx.Err()
+	default:
+		return s.translate(err)
+	}
+}
+
+// translate returns an error that is fit for a log. It does not wrap err, because servers repeat
+// credentials in their error responses.
+func (s *Store) translate(err error) error {
+	text := err.Error()
+	if failed, ok := errors.AsType[*url.Error](err); ok {
+		text = failed.Err.Error()
+	}
+	if response, ok := errors.AsType[minio.ErrorResponse](err); ok {
+		if response.Code == "NoSuchKey" {
+			return fs.ErrNotExist
+		}
+		text = fmt.Sprintf("%s (%s)", strings.TrimSuffix(text, "."), response.Code)
+		if response.StatusCode == http.StatusForbidden && s.cfg.KeyID == "" {
+			text += "; neither the URL nor the environment sets AWS_ACCESS_KEY_ID"
+		}
+	}
+	for _, secret := range []string{s.cfg.SessionToken, s.cfg.Secret, s.cfg.KeyID} {
+		if secret != "" {
+			text = strings.ReplaceAll(text, secret, "[redacted]")
+		}
+	}
+	return fmt.Errorf("%.500s", text)
+}
+
+// list returns the files and directories in dir. The keys are relative to dir, and those of directories end in a slash.
+func (s *Store) list(ctx context.Context, dir string) (entries []fileInfo, err error) {
+	prefix := s.dirKey(dir)
+	err = s.request(ctx, func(ctx context.Context) error {
+		for object := range s.client.ListObjectsIter(ctx, s.cfg.Bucket, minio.ListObjectsOptions{Prefix: prefix}) {
+			if object.Err != nil {
+				return object.Err
+			} else if len(entries) == maxListed {
+				return fmt.Errorf("the prefix has more than %d entries", maxListed)
+			}
+			entries = append(entries, fileInfo{strings.TrimPrefix(object.Key, prefix), object.Size, object.LastModified})
+		}
+		return ctx.Err() // the iterator stops without an error when ctx is done
+	})
+	return entries, err
+}
+
+// Dirs returns the names of the directories.
+func (s *Store) Dirs(ctx context.Context) (names []string, err error) {
+	entries, err := s.list(ctx, "")
+	for _, e := range entries {
+		if name, isDir := strings.CutSuffix(e.name, "/"); isDir {
+			names = append(names, name)
+		}
+	}
+	return names, err
+}
+
+// Files returns the files in a directory.
+func (s *Store) Files(ctx context.Context, dir string) (files []fs.FileInfo, err error) {
+	entries, err := s.list(ctx, dir)
+	for _, e := range entries {
+		if e.name != "" && !strings.Contains(e.name, "/") {
+			files = append(files, e)
+		}
+	}
+	return files, err
+}
+
+// Remove removes a file, if it exists.
+func (s *Store) Remove(ctx context.Context, dir, name string) error {
+	return s.remove(ctx, s.dirKey(dir)+name)
+}
+
+func (s *Store) remove(ctx context.Context, key string) error {
+	return s.request(ctx, func(ctx context.Context) error {
+		return s.client.RemoveObject(ctx, s.cfg.Bucket, key, minio.RemoveObjectOptions{})
+	})
+}
+
+// RemoveDir removes the unfinished uploads and the files of a directory.
+func (s *Store) RemoveDir(ctx context.Context, dir string) error {
+	err := s.request(ctx, func(ctx context.Context) error {
+		// One page is enough, because a backup has few files open at a time.
+		page, err := s.client.ListMultipartUploads(ctx, s.cfg.Bucket, s.dirKey(dir), "", "", "", 1000)
+		for _, upload := range page.Uploads {
+			if strings.HasPrefix(upload.Key, s.dirKey(dir)) {
+				err = errors.Join(err, s.client.AbortMultipartUpload(ctx, s.cfg.Bucket, upload.Key, upload.UploadID))
+			}
+		}
+		return err
+	})
+	files, listErr := s.Files(ctx, dir)
+	if listErr != nil {
+		return listErr
+	}
+	for _, f := range files {
+		if err := s.Remove(ctx, dir, f.Name()); err != nil {
+			return err
+		}
+	}
+	// Servers that are built on a file system keep an empty directory until it is removed by its key.
+	return errors.Join(err, s.remove(ctx, s.dirKey(dir)))
+}
+
+// fileInfo implements fs.FileInfo.
+type fileInfo struct {
+	name     string
+	size     int64
+	modified time.Time
+}
+
+func (f fileInfo) Name() string       { return f.name }
+func (f fileInfo) Size() int64        { return f.size }
+func (f fileInfo) ModTime() time.Time { return f.modified }
+func (fileInfo) Mode() fs.FileMode    { return 0 }
+func (fileInfo) IsDir() bool          { return false }
+func (fileInfo) Sys() any             { return nil }
