@@ -53,11 +53,13 @@ ssmr-server --config configs/cluster-n1.yaml`,
 	})
 	root.AddCommand(
 		newAcceptDataLossCommand(environ),
+		newBackupCommand(environ),
 		newCertCommand(),
 		newConfigCommand(environ),
 		newPluginCommand(),
 		newQuarantineCommand(environ),
 		newReplaceCommand(environ),
+		newRestoreCommand(environ),
 		&cobra.Command{Use: "version", Short: "Print the version", Args: noArguments, RunE: printVersion},
 	)
 	addCompletionCommand(root)

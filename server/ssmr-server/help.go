@@ -49,7 +49,7 @@ func description(cmd *cobra.Command) string {
 
 // usageLines returns the ways to invoke cmd.
 func usageLines(cmd *cobra.Command) (lines []string) {
-	if !cmd.HasAvailableSubCommands() || cmd.Flags().Lookup("config") != nil {
+	if !cmd.HasAvailableSubCommands() || cmd.Flags().Lookup("config") != nil || cmd.Use != cmd.Name() {
 		lines = append(lines, cmd.UseLine())
 	}
 	if cmd.HasAvailableSubCommands() {
