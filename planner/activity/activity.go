@@ -49,7 +49,7 @@ func (r *Registry) PIDs() map[uint32]bool {
 	return open
 }
 
-// List returns the current activity of all sessions, with passwords redacted from the queries.
+// List returns the current activity of all sessions, with passwords and credentials redacted from the queries.
 func (r *Registry) List() []pgcatalog.Activity {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -58,7 +58,7 @@ func (r *Registry) List() []pgcatalog.Activity {
 		e.mu.Lock()
 		info := e.info
 		e.mu.Unlock()
-		if info.Query = strings.ToValidUTF8(info.Query, ""); strings.Contains(strings.ToLower(info.Query), "password") {
+		if info.Query = strings.ToValidUTF8(info.Query, ""); strings.Contains(strings.ToLower(info.Query), "password") || lexer.MayHoldCredentials(info.Query) {
 			info.Query = lexer.Redact(info.Query, "password")
 		}
 		list = append(list, info)
@@ -116,6 +116,14 @@ func (e *Entry) SetBuildProgress(b *pgcatalog.BuildProgress) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	e.info.Building = b
+}
+
+// SetBackupProgress records the progress of the session's BACKUP or RESTORE. The zero value means that the statement
+// has ended.
+func (e *Entry) SetBackupProgress(p pgcatalog.BackupProgress) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	e.info.Backup = p
 }
 
 // SetCopyProgress records the progress of the session's COPY. The zero value means that the COPY has ended.

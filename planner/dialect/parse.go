@@ -47,6 +47,9 @@ func (p *parser) statement() (ast.Statement, error) {
 		}
 		return stmt, err
 	}
+	if p.atAnyWord("backup", "restore") {
+		return p.backupOrRestore()
+	}
 	t := p.tok()
 	if t.Kind != lexer.KindKeyword {
 		return nil, p.syntaxError()

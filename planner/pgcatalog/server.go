@@ -248,6 +248,20 @@ type Activity struct {
 	Building *BuildProgress `json:"building"`
 	// Copying is the progress of the session's COPY, or the zero value if none is running.
 	Copying CopyProgress `json:"copying,omitzero"`
+	// Backup is the progress of the session's BACKUP or RESTORE, or the zero value if none is running.
+	Backup BackupProgress `json:"backup,omitzero"`
+}
+
+// BackupProgress is the progress of a BACKUP or RESTORE.
+type BackupProgress struct {
+	Command string `json:"command"` // BACKUP or RESTORE
+	ID      string `json:"id"`      // the backup's ID; empty until it is known
+	Phase   string `json:"phase"`
+	// Done and Total measure the work of the current phase in Unit, which is "rows" or "bytes". Total is an estimate.
+	// Unit is empty if the phase is not measured.
+	Unit  string `json:"unit"`
+	Done  int64  `json:"done"`
+	Total int64  `json:"total"`
 }
 
 // BuildProgress is the progress of building an index, or validating a constraint, over existing rows.

@@ -116,13 +116,17 @@ var virtualTables = map[string]*VirtualTable{
 		{Name: "max_latency", Type: datum.Float8},
 	}},
 	"jobs": {Kind: JobsTable, Schema: VirtualSchema, Name: "jobs", Columns: []VirtualColumn{
-		{Name: "job", Type: datum.Text},  // CREATE INDEX, ADD CONSTRAINT
-		{Name: "name", Type: datum.Text}, // name of the index or constraint
+		{Name: "job", Type: datum.Text},  // CREATE INDEX, ADD CONSTRAINT, BACKUP, RESTORE
+		{Name: "name", Type: datum.Text}, // name of the index or constraint, or ID of the backup
 		{Name: "table_name", Type: datum.Text},
 		{Name: "schema", Type: datum.Text},
 		{Name: "partitions", Type: datum.Int4},
 		{Name: "partitions_done", Type: datum.Int4}, // NULL if the job does not run partition by partition
 		{Name: "pid", Type: datum.Int4},             // the session that waits for the job; NULL if none
+		{Name: "phase", Type: datum.Text},           // NULL except for BACKUP and RESTORE
+		{Name: "done", Type: datum.Int8},            // work of the phase so far; NULL if it is not measured
+		{Name: "total", Type: datum.Int8},           // estimate of all work of the phase
+		{Name: "unit", Type: datum.Text},            // rows or bytes
 	}},
 	"cache": {Kind: CacheTable, Schema: VirtualSchema, Name: "cache", Columns: []VirtualColumn{
 		{Name: "node", Type: datum.Text},

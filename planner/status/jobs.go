@@ -13,7 +13,8 @@ import (
 	"github.com/ssmr/ssmr/planner/pgcatalog"
 )
 
-// jobRows returns the rows of ssmr.jobs, which lists the indexes and constraints that are still being built.
+// jobRows returns the rows of ssmr.jobs, which lists the indexes and constraints that are still being built, and the
+// running backups and restores.
 func jobRows(ctx context.Context, in Source, snap *catalog.Snapshot, sessions func() ([]pgcatalog.Activity, error)) ([][]datum.Datum, error) {
 	partitions, err := in.Partitions(ctx)
 	if err != nil {
@@ -30,14 +31,19 @@ func jobRows(ctx context.Context, in Source, snap *catalog.Snapshot, sessions fu
 	if err != nil {
 		return nil, err
 	}
-	for _, s := range list {
+	var out [][]datum.Datum
+	for i := range list {
+		s := &list[i]
 		if s.Building != nil {
 			building[s.Building.Index] = s.PID
 		}
+		if s.Backup.Command != "" {
+			out = append(out, backupJobRow(s))
+		}
 	}
-	var out [][]datum.Datum
 	add := func(t *catalog.Table, job string, id object.OID, name string, done datum.Datum) {
-		row := []datum.Datum{text(job), text(name), text(t.Name), text(snap.SchemaName(t.Schema)), integer(len(partitions)), done, datum.Null}
+		row := []datum.Datum{text(job), text(name), text(t.Name), text(snap.SchemaName(t.Schema)), integer(len(partitions)), done,
+			datum.Null, datum.Null, datum.Null, datum.Null, datum.Null}
 		if pid, ok := building[uint32(id)]; ok {
 			row[6] = integer(pid)
 		}
@@ -70,4 +76,17 @@ func jobRows(ctx context.Context, in Source, snap *catalog.Snapshot, sessions fu
 		return cmp.Or(strings.Compare(a[3].Text(), b[3].Text()), strings.Compare(a[2].Text(), b[2].Text()), strings.Compare(a[1].Text(), b[1].Text()))
 	})
 	return out, nil
+}
+
+// backupJobRow returns the row of a session that runs BACKUP or RESTORE.
+func backupJobRow(s *pgcatalog.Activity) []datum.Datum {
+	p := &s.Backup
+	name, done, total, unit := datum.Null, datum.Null, datum.Null, datum.Null
+	if p.ID != "" {
+		name = text(p.ID)
+	}
+	if p.Unit != "" {
+		done, total, unit = datum.NewInt(p.Done), datum.NewInt(max(p.Total, p.Done)), text(p.Unit)
+	}
+	return []datum.Datum{text(p.Command), name, datum.Null, datum.Null, datum.Null, datum.Null, integer(s.PID), text(p.Phase), done, total, unit}
 }

@@ -1,0 +1,20 @@
+package ast
+
+// Backup is BACKUP [DATABASE <name>] TO '<url>'.
+type Backup struct {
+	Pos
+	Database string // empty for the whole cluster
+	URL      string // may contain credentials
+}
+
+// Restore is RESTORE [DATABASE <name> [AS <new name>]] FROM '<url>' [BACKUP '<id>'].
+type Restore struct {
+	Pos
+	Database string // empty for everything in the backup
+	NewName  string
+	URL      string // may contain credentials
+	ID       string // empty for the latest backup
+}
+
+func (*Backup) statement()  {}
+func (*Restore) statement() {}
