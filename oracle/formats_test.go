@@ -35,6 +35,7 @@ func TestFormatOfMessages(t *testing.T) {
 		"sequence": methodSequence, "schema": methodSchema, "catalog": methodCatalog, "initialise": methodInitialise,
 		"moves": methodMoves, "history": methodHistory, "conclude": methodFinalize, "renew": methodRenew,
 		"await": methodFenceWait, "places": methodPlaces, "cancel moves": methodCancelMoves, "installed": methodInstalled,
+		"explicit placements": methodExplicitPlacements,
 	})
 	g.Constants("frames of the update stream", formattest.Names{
 		"hello": frameHello, "updates": frameUpdates, "catalog": frameCatalog, "heartbeat": frameHeartbeat,
@@ -59,6 +60,7 @@ func TestFormatOfMessages(t *testing.T) {
 	formattest.Binary(g, "sequence reply", formattest.Fill[state.SequenceAllocation](g), formattest.Appender(appendSequenceAllocation), decodeSequenceAllocation)
 	formattest.Binary(g, "location updates", formattest.Fill[[]state.LocationUpdate](g), formattest.Appender(appendUpdates), decodeUpdates)
 	formattest.Binary(g, "placement history", formattest.Fill[[]catalog.PlacementEvent](g), formattest.Appender(codec.AppendPlacements), codec.DecodePlacements)
+	formattest.Binary(g, "explicit placements", formattest.Fill[explicitPlacementsReply](g), formattest.Appender(appendExplicitPlacements), decodeExplicitPlacements)
 	g.Bytes("catalog reply: ask again", askAgain)
 
 	// These requests have no separate encoder, so capture the bytes that a client sends.

@@ -31,6 +31,7 @@ const (
 	methodPlaces
 	methodCancelMoves
 	methodInstalled
+	methodExplicitPlacements
 )
 
 // streamUpdates names the stream on which nodes receive location and catalog updates.

@@ -106,7 +106,7 @@ func NewService(cfg ServiceConfig, machine *state.Machine, group RaftGroup, part
 		methodMove: s.handleMove, methodSequence: s.handleSequence, methodSchema: s.handleSchema,
 		methodCatalog: s.handleCatalog, methodInitialise: s.handleInitialise, methodMoves: s.handleMoves,
 		methodHistory: s.handleHistory, methodFinalize: s.handleFinalize, methodRenew: s.handleRenew, methodFenceWait: s.handleFenceWait, methodPlaces: s.handlePlaces,
-		methodCancelMoves: s.handleCancelMoves, methodInstalled: s.handleInstalled,
+		methodCancelMoves: s.handleCancelMoves, methodInstalled: s.handleInstalled, methodExplicitPlacements: s.handleExplicitPlacements,
 	} {
 		cfg.Transport.Handle(method, func(ctx context.Context, _ object.NodeID, req []byte) ([]byte, error) {
 			return h(ctx, req)

@@ -16,6 +16,7 @@ import (
 	"github.com/ssmr/ssmr/internal/spill"
 	"github.com/ssmr/ssmr/internal/timeslice"
 	"github.com/ssmr/ssmr/planner/activity"
+	"github.com/ssmr/ssmr/planner/backups"
 	"github.com/ssmr/ssmr/planner/bind"
 	"github.com/ssmr/ssmr/planner/execute"
 	"github.com/ssmr/ssmr/planner/pgcatalog"
@@ -93,6 +94,8 @@ type Dependencies struct {
 	// Peers provides access to the sessions of all nodes. If it is nil, only this node's sessions are visible, and
 	// no session can be signaled.
 	Peers ClusterSessions
+	// Backups executes BACKUP and RESTORE. If it is nil, those statements are rejected.
+	Backups *backups.Engine
 }
 
 // Backend opens sessions. It implements session.Backend.

@@ -16,6 +16,8 @@ func (pl *statementPlanner) utilityColumns(tree ast.Statement) []session.Column 
 	switch u := tree.(type) {
 	case *ast.Show:
 		return showColumns(u.Name)
+	case *ast.Backup, *ast.Restore:
+		return backupColumns()
 	case *ast.Execute:
 		if st := pl.statements.get(u.Name); st != nil {
 			return st.description.Columns
@@ -78,6 +80,10 @@ func (r *statementRun) utility(ctx context.Context, u *plan.Utility) error {
 		tag, err = "REINDEX", newMaintenance(s).reindex(st)
 	case *ast.Cluster:
 		tag, err = "CLUSTER", newMaintenance(s).cluster(st)
+	case *ast.Backup:
+		return r.backup(ctx, st)
+	case *ast.Restore:
+		return r.restore(ctx, st)
 	case *ast.Do:
 		tag, err = "DO", s.do(ctx, st)
 	case *ast.DeclareCursor:

@@ -258,7 +258,7 @@ func (n *Node) startPlanner(context.Context) error {
 	n.planner, err = planner.New(planner.Config{
 		Version: Version(), Database: n.cfg.Database, TimeSlices: n.timeSlices, Logger: n.log.With("part", "planner"), Audit: n.audit, MaxWorkMem: n.cfg.Limits.SortBytes, Disk: disk,
 		Settings: n.settings(), Access: n.cfg.Access,
-	}, planner.Dependencies{Executor: executor, Catalog: n.cache, Policies: n.policies, Locks: n.locks, Channels: n.channels, Peers: clusterSessions{n}})
+	}, planner.Dependencies{Executor: executor, Backups: n.newBackupEngine(), Catalog: n.cache, Policies: n.policies, Locks: n.locks, Channels: n.channels, Peers: clusterSessions{n}})
 	if err == nil {
 		n.serveSessions()
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/ssmr/ssmr/oracle"
 	oraclestate "github.com/ssmr/ssmr/oracle/state"
 	"github.com/ssmr/ssmr/partitions"
+	"github.com/ssmr/ssmr/planner/backups"
 	"github.com/ssmr/ssmr/planner/execute"
 	"github.com/ssmr/ssmr/planner/execute/routing"
 )
@@ -45,6 +46,14 @@ func (c partitionsAdapter) Snapshot(ctx context.Context, parts []object.Partitio
 		return nil, err
 	}
 	return s, nil
+}
+
+// newBackupEngine connects the engine of BACKUP and RESTORE to the node's executor and oracle cache.
+func (n *Node) newBackupEngine() *backups.Engine {
+	return backups.New(backups.Config{Cluster: n.cfg.Cluster.Name, Now: time.Now, Logger: n.log.With("part", "backup")}, backups.Dependencies{
+		Executor: n.executor, Oracle: n.cache, Policies: n.policies,
+		BeginRestore: func() backups.RestoreTxn { return n.cache.BeginRestore(n.client.NewTransaction()) },
+	})
 }
 
 // recordSchemaWait records that the waiter transaction is waiting for the holder transaction, which is changing the

@@ -14,6 +14,9 @@ func (r *decoder) head(tag byte) func([]Expr) (Expr, error) {
 	case tagConst:
 		t := r.typ()
 		v := r.datum()
+		if r.oids != nil {
+			v = r.oids.constant(v, t)
+		}
 		if !v.IsNull() && v.Kind() != t.Kind() || v.Kind() == datum.KindArray && !arrayFits(v, t) {
 			r.Fail(malformed())
 		}

@@ -134,5 +134,5 @@ func (r *decoder) domainHead() func([]Expr) (Expr, error) {
 			return nil
 		}
 	}
-	return withChildCount(1, func(k []Expr) (Expr, error) { return NewDomain(k[0], uint32(oid), checks) })
+	return withChildCount(1, func(k []Expr) (Expr, error) { return NewDomain(k[0], r.oids.oid(uint32(oid)), checks) })
 }

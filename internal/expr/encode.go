@@ -115,7 +115,8 @@ type decoder struct {
 	nodes int
 	ctx   context.Context // nil if decoding cannot be interrupted
 
-	inDomain bool // true while decoding a domain constraint
+	inDomain bool   // true while decoding a domain constraint
+	oids     OIDMap // applied to types and constants; may be nil
 }
 
 func newDecoder(ctx context.Context, b []byte) decoder {
@@ -142,7 +143,7 @@ func (r *decoder) typ() datum.Type {
 		r.Fail(malformed())
 		return datum.Type{}
 	}
-	t := datum.Type{OID: oid, Mod: int32(mod)}
+	t := r.oids.Type(datum.Type{OID: oid, Mod: int32(mod)})
 	if _, ok := datum.ByOID(t.OID); !ok {
 		r.Fail(pgerror.New(pgerror.DataCorrupted, "unknown type %d in a stored expression", t.OID))
 	}

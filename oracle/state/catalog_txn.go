@@ -34,6 +34,8 @@ type catalogTxnRecord struct {
 	// Prepared holds the changes to publish if the transaction commits. It is nil until the transaction is
 	// prepared.
 	Prepared *PreparedChanges `json:"prepared,omitempty"`
+	// Staged means that the transaction is a restore that has published staged schemas.
+	Staged bool `json:"staged,omitempty"`
 
 	parts int `json:"-"` // number of stored parts; each claim adds one
 }
@@ -82,6 +84,8 @@ type PreparedChanges struct {
 	// Decision is the table that records whether the transaction committed (catalog.DecisionTable). It is 0 if the
 	// transaction writes nothing else, in which case preparing also commits it.
 	Decision object.TableID `json:"decision,omitempty"`
+	// Restore is set if the changes are a step of a restore. Decision is then 0.
+	Restore RestorePhase `json:"restore,omitempty"`
 }
 
 // SequenceStart is the position at which a private sequence continues after the commit.
@@ -122,6 +126,7 @@ func (s *state) addClaims(part *catalogTxnRecord) {
 		s.catalogTxns[c.Txn] = c
 	}
 	c.parts++
+	c.Staged = c.Staged || part.Staged
 	c.Held = append(c.Held, part.Held...)
 	c.Names = append(c.Names, part.Names...)
 	for _, name := range part.Names {
@@ -171,9 +176,17 @@ func (t *applyContext) releaseClaims(c *catalogTxnRecord) {
 }
 
 // isClaimedOID reports whether an OID is in a range reserved by an open catalog transaction.
-func (s *state) isClaimedOID(id object.OID) bool {
-	at, found := slices.BinarySearchFunc(s.claimedOIDs, id, comparePrivate)
-	return found || at > 0 && id < s.claimedOIDs[at-1].End
+func (s *state) isClaimedOID(id object.OID) bool { return !s.claimerOf(id).IsZero() }
+
+// claimerOf returns the open catalog transaction that has reserved an OID, or the zero id if there is none.
+func (s *state) claimerOf(id object.OID) object.TransactionID {
+	switch at, found := slices.BinarySearchFunc(s.claimedOIDs, id, comparePrivate); {
+	case found:
+		return s.claimedOIDs[at].txn
+	case at > 0 && id < s.claimedOIDs[at-1].End:
+		return s.claimedOIDs[at-1].txn
+	}
+	return object.TransactionID{}
 }
 
 // reserved reports whether a catalog transaction has reserved name. A reservation by the given transaction itself
@@ -283,6 +296,10 @@ func (t *applyContext) prepare(c *prepareCatalogTxn) SchemaChangeResult {
 				return true
 			}
 		}
+		if p.Restore == RestoreStage {
+			t.stage(known, p, r)
+			return false
+		}
 		if p.Decision == 0 {
 			known.Prepared = p
 			t.finalize(&FinalizeCatalogTxn{Txn: p.Txn, Commit: true})
@@ -323,7 +340,10 @@ func (t *applyContext) finalize(c *FinalizeCatalogTxn) {
 				discarded = append(discarded, g)
 			}
 		}
-	case c.Orphaned:
+	case c.Orphaned || known.Staged:
+		if known.Staged {
+			t.dropStaged(known)
+		}
 		for _, r := range known.OIDs {
 			for id := r.Start; id < r.End; id++ {
 				discarded = append(discarded, object.TableID(id))
@@ -366,6 +386,7 @@ func (t *applyContext) publishAll(p *PreparedChanges) (changed, gone []*catalog.
 	}
 	gone = append(gone, t.orphanedGroups(gone)...)
 	t.publishNamespace(d)
+	t.publishPlacement(d)
 	for _, s := range p.Sequences {
 		t.setSequence(s.State, SequenceState{SequencePosition: s.At})
 	}

@@ -144,12 +144,12 @@ func checkTable(t *catalog.Table) error {
 	return nil
 }
 
-// maxClaim limits the OIDs, names and tables that one statement of a catalog transaction may claim.
-const maxClaim = 1 << 16
+// MaxClaim limits the OIDs, names and tables that one statement of a catalog transaction may claim.
+const MaxClaim = 1 << 16
 
 // checkClaim rejects claims that are malformed or too large to store.
 func checkClaim(c *ClaimRequest) error {
-	if c.Txn.IsZero() || c.OIDs > maxClaim || c.Versions > 64*maxClaim || len(c.Names)+len(c.Tables) > maxClaim {
+	if c.Txn.IsZero() || c.OIDs > MaxClaim || c.Versions > 64*MaxClaim || len(c.Names)+len(c.Tables) > MaxClaim {
 		return pgerror.New(pgerror.ProgramLimitExceeded, "too many schema changes in one statement of a transaction")
 	}
 	return nil
@@ -164,7 +164,12 @@ func checkPreparation(p *PreparedChanges) error {
 			return err
 		}
 	}
-	if len(p.Delta.Slots) > 0 || p.Delta.Policies != nil || slices.ContainsFunc(p.Delta.Entries, func(e *catalog.Entry) bool { return e == nil }) {
+	switch {
+	case slices.Contains(p.Delta.Entries, nil), slices.Contains(p.Delta.Definitions, nil), p.Restore != NoRestore && p.Decision != 0:
+		return codec.ErrMalformed
+	case p.Restore == RestoreCommit:
+		return checkRestoreCommit(p.Delta)
+	case len(p.Delta.Slots) > 0 || p.Delta.Policies != nil:
 		return codec.ErrMalformed
 	}
 	return nil

@@ -331,12 +331,13 @@ func (s *state) partition(p object.PartitionID) *catalog.Partition {
 	return nil
 }
 
-// allowed reports whether the placement rules of t allow new objects in partition p.
+// allowed reports whether the placement rules of t allow new objects in partition p. The rules do not apply to a
+// staged table, because the partitions get their restored labels only when the restore commits.
 func (s *state) allowed(t *catalog.Table, p object.PartitionID) bool {
 	described := s.partition(p)
 	if described == nil {
 		return false
 	}
 	_, ok := t.Rules.Allows(p, &described.PartitionLimits)
-	return ok
+	return ok || s.isStaged(t.ID)
 }

@@ -8,7 +8,7 @@ import (
 
 // backupOrRestore parses BACKUP or RESTORE. Its syntax errors do not quote a URL that may hold credentials.
 func (p *parser) backupOrRestore() (stmt ast.Statement, err error) {
-	if p.atWord("backup") {
+	if p.atSoftKeyword("backup") {
 		stmt, err = p.backup()
 	} else {
 		stmt, err = p.restore()
@@ -45,7 +45,7 @@ func (p *parser) restore() (_ *ast.Restore, err error) {
 	if err := p.expectWord("from"); err != nil {
 		return nil, err
 	}
-	if r.URL, err = p.stringLiteral(); err == nil && p.acceptWord("backup") {
+	if r.URL, err = p.stringLiteral(); err == nil && p.acceptSoftKeyword("backup") {
 		r.ID, err = p.stringLiteral()
 	}
 	return r, err

@@ -47,7 +47,7 @@ func (p *parser) statement() (ast.Statement, error) {
 		}
 		return stmt, err
 	}
-	if p.atAnyWord("backup", "restore") {
+	if p.atSoftKeyword("backup") || p.atSoftKeyword("restore") {
 		return p.backupOrRestore()
 	}
 	t := p.tok()

@@ -1,0 +1,30 @@
+package catalog
+
+import "github.com/ssmr/ssmr/internal/object"
+
+// RestoreStep is a change that a restore makes to the catalog. Its objects already have their final OIDs.
+type RestoreStep struct {
+	// Tables, Definitions and Entries are added to the catalog. An entry may also replace an existing one.
+	Tables         []*Table
+	Definitions    []*Definition
+	Entries        []*Entry
+	RemovedEntries []object.OID
+	// Positions holds the positions of the sequences in Definitions, keyed by the OID of the sequence.
+	Positions map[object.OID]SequencePosition
+	// Each of these lists replaces the catalog's list, unless it is nil. A role is stored only if its Version differs
+	// from the catalog's.
+	Schemas  []Schema
+	Roles    []Role
+	Settings []Setting
+	// Policies lists placement policies to add. Partitions lists partitions whose limits are replaced.
+	Policies   []PlacementPolicy
+	Partitions []Partition
+}
+
+// ExplicitPlacement is a directory entry that cannot be derived from the location of the rows: a pin, or an exception
+// to static placement.
+type ExplicitPlacement struct {
+	ID        object.ID // of an object or a placement group
+	Partition object.PartitionID
+	Pinned    bool
+}

@@ -1,0 +1,139 @@
+package oracle
+
+import (
+	"context"
+	"encoding/binary"
+
+	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/internal/wire"
+	"github.com/ssmr/ssmr/oracle/codec"
+	"github.com/ssmr/ssmr/oracle/state"
+)
+
+// Restore is the catalog transaction of a RESTORE. Unlike a CatalogTxn, it publishes its tables early, in schemas that
+// no session sees. The oracle drops those schemas if the restore is aborted or its node stops sending heartbeats.
+//
+// A Restore is used by one goroutine, which must call Close.
+type Restore struct{ txn *CatalogTxn }
+
+// BeginRestore starts the catalog transaction of a restore. It does not contact the oracle.
+func (c *Cache) BeginRestore(id object.TransactionID) *Restore {
+	return &Restore{c.BeginCatalogTxn(id, 0)}
+}
+
+// Reserve returns n unused OIDs in ascending order, and a version for new descriptors.
+func (r *Restore) Reserve(ctx context.Context, n int) (oids []object.OID, version uint64, err error) {
+	for len(oids) < n {
+		want := state.ClaimRequest{First: !r.txn.claimed.Load(), OIDs: uint32(min(n-len(oids), state.MaxClaim))}
+		if err := r.txn.claim(ctx, want); err != nil {
+			return nil, 0, err
+		}
+		for id := r.txn.next.OID; id < r.txn.end.OID; id++ {
+			oids = append(oids, id)
+		}
+	}
+	return oids, r.txn.next.Clock, nil
+}
+
+// Stage adds schemas with reserved OIDs to the catalog, or objects in such schemas. It returns when all partitions
+// have the new descriptors. build is called again if the catalog changes in the meantime.
+func (r *Restore) Stage(ctx context.Context, build func(*catalog.Snapshot) (*catalog.RestoreStep, error)) error {
+	if err := r.apply(ctx, state.RestoreStage, build); err != nil {
+		return err
+	}
+	return r.txn.c.Refresh(ctx)
+}
+
+// Commit atomically applies the last step and ends the transaction, so that the staged objects stay. Any error other
+// than 40003 means that the restore is not committed.
+func (r *Restore) Commit(ctx context.Context, build func(*catalog.Snapshot) (*catalog.RestoreStep, error)) error {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), finalizeTimeout)
+	defer cancel()
+	if err := r.apply(ctx, state.RestoreCommit, build); err != nil {
+		return err
+	}
+	r.txn.c.catalogTxns.unregister(r.txn)
+	_ = r.txn.c.Refresh(ctx) // already committed; readers that need the latest catalog refresh it themselves
+	return nil
+}
+
+func (r *Restore) apply(ctx context.Context, phase state.RestorePhase, build func(*catalog.Snapshot) (*catalog.RestoreStep, error)) error {
+	c := r.txn.c
+	for range maxPrepares {
+		if err := c.Refresh(ctx); err != nil {
+			return err
+		}
+		base := c.Catalog()
+		step, err := build(base)
+		if err != nil {
+			return err
+		}
+		reply, err := c.client.schema(ctx, &state.SchemaRequest{Prepare: state.RestoreChanges(r.txn.id, phase, base, step)})
+		if err != nil || !reply.Stale {
+			return err
+		}
+	}
+	return pgerror.New(pgerror.SerializationFailure, "could not serialize access due to repeated concurrent schema changes")
+}
+
+// Close drops the staged objects, unless the restore has committed. It works even if ctx is done. If the oracle is
+// unreachable, it drops them itself when it misses the heartbeats.
+func (r *Restore) Close(ctx context.Context) {
+	c := r.txn.c
+	if !c.catalogTxns.unregister(r.txn) {
+		return
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), finalizeTimeout)
+	defer cancel()
+	if _, err := c.finalize(ctx, &state.FinalizeCatalogTxn{Txn: r.txn.id}); err == nil {
+		_ = c.Refresh(ctx)
+	}
+}
+
+// explicitPlacementPages is the number of directory pages that one call of ExplicitPlacements examines.
+const explicitPlacementPages = 4096
+
+// ExplicitPlacements returns a part of the pins and the exceptions to static placement of one table, or of its
+// placement groups. The first call passes an ID with an empty key. next is the argument for the following call, or ""
+// at the end. Each call is linearizable.
+func (c *Cache) ExplicitPlacements(ctx context.Context, from object.ID) (list []catalog.ExplicitPlacement, next object.ID, err error) {
+	b, err := c.client.call(ctx, methodExplicitPlacements, []byte(from))
+	if err != nil {
+		return nil, "", err
+	}
+	reply, err := decodeExplicitPlacements(b)
+	return reply.List, reply.Next, err
+}
+
+func (s *Service) handleExplicitPlacements(ctx context.Context, req []byte) ([]byte, error) {
+	var reply explicitPlacementsReply
+	err := s.group.Read(ctx, func() (err error) {
+		reply.List, reply.Next, err = s.machine.ExplicitPlacements(object.ID(req), explicitPlacementPages)
+		return err
+	})
+	return appendExplicitPlacements(nil, reply), err
+}
+
+type explicitPlacementsReply struct {
+	List []catalog.ExplicitPlacement
+	Next object.ID
+}
+
+func appendExplicitPlacements(dst []byte, m explicitPlacementsReply) []byte {
+	dst = wire.AppendBytes(dst, m.Next)
+	for _, p := range m.List {
+		dst = wire.AppendBool(binary.AppendUvarint(wire.AppendBytes(dst, p.ID), uint64(p.Partition)), p.Pinned)
+	}
+	return dst
+}
+
+func decodeExplicitPlacements(b []byte) (explicitPlacementsReply, error) {
+	d := codec.NewDecoder(b)
+	m := explicitPlacementsReply{Next: object.ID(d.Bytes())}
+	for d.Len() > 0 && d.Err() == nil {
+		m.List = append(m.List, catalog.ExplicitPlacement{ID: object.ID(d.Bytes()), Partition: object.PartitionID(d.Uvarint32()), Pinned: d.Flag()})
+	}
+	return m, d.Done()
+}

@@ -1,0 +1,72 @@
+package planner
+
+import (
+	"context"
+
+	"github.com/ssmr/ssmr/internal/datum"
+	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/internal/session"
+	"github.com/ssmr/ssmr/planner/ast"
+	"github.com/ssmr/ssmr/planner/backups"
+	"github.com/ssmr/ssmr/planner/plan"
+)
+
+// backupColumns returns the result columns of BACKUP and RESTORE.
+func backupColumns() []session.Column {
+	return []session.Column{
+		{Name: "backup_id", Type: datum.Text}, {Name: "tables", Type: datum.Int8}, {Name: "rows", Type: datum.Int8}, {Name: "bytes", Type: datum.Int8},
+	}
+}
+
+// backup executes BACKUP.
+func (r *statementRun) backup(ctx context.Context, st *ast.Backup) error {
+	return r.runBackupEngine(ctx, "BACKUP", func(e *backups.Engine, s backups.Session) (backups.Result, error) {
+		if r.s.catalog.database == 0 && st.Database == r.s.conn.Database { // clients may use any name for the initial database
+			s.InitialDatabase = st.Database
+		}
+		return e.Backup(ctx, s, st.URL, st.Database)
+	})
+}
+
+// restore executes RESTORE.
+func (r *statementRun) restore(ctx context.Context, st *ast.Restore) error {
+	return r.runBackupEngine(ctx, "RESTORE", func(e *backups.Engine, s backups.Session) (backups.Result, error) {
+		if r.s.tx.modes.readOnly {
+			return backups.Result{}, errReadOnly(&plan.Plan{Tag: "RESTORE"}, nil)
+		}
+		return e.Restore(ctx, s, backups.RestoreRequest{URL: st.URL, ID: st.ID, Database: st.Database, NewName: st.NewName})
+	})
+}
+
+// runBackupEngine checks that the session may run BACKUP or RESTORE, calls run and sets the statement's result.
+func (r *statementRun) runBackupEngine(ctx context.Context, tag string, run func(*backups.Engine, backups.Session) (backups.Result, error)) (err error) {
+	s := r.s
+	defer func() { r.audit(&plan.Plan{Tag: tag}, err) }()
+	engine := s.backend.deps.Backups
+	if engine == nil {
+		return pgerror.NotSupported("%s here", tag)
+	}
+	if err := s.tx.rejectInBlock(tag); err != nil {
+		return err
+	}
+	if err := s.catalog.refresh(ctx); err != nil { // the role may have just lost its privileges
+		return err
+	}
+	if !s.identity.actor().Superuser {
+		return pgerror.New(pgerror.InsufficientPrivilege, "must be superuser to run %s", tag)
+	}
+	if err := s.commitEarly(ctx); err != nil {
+		return err
+	}
+	result, err := run(engine, backups.Session{
+		User: s.identity.acting.name, InitialDatabase: s.backend.firstDatabase(),
+		Settings: s.settings.derived.execution, Progress: s.conn.activity.SetBackupProgress,
+	})
+	if err != nil {
+		return err
+	}
+	s.batch.committed = s.batch.executed + 1
+	row := []datum.Datum{datum.NewText(result.ID), datum.NewInt(result.Tables), datum.NewInt(result.Rows), datum.NewInt(result.Bytes)}
+	r.result, r.columns = &staticResult{tag: tag, rows: [][]datum.Datum{row}}, backupColumns()
+	return nil
+}

@@ -1,0 +1,261 @@
+package backups
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"reflect"
+	"slices"
+	"time"
+
+	"github.com/ssmr/ssmr/internal/backoff"
+	"github.com/ssmr/ssmr/internal/backup"
+	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/format"
+	"github.com/ssmr/ssmr/internal/memory"
+	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/planner/execute"
+	"github.com/ssmr/ssmr/planner/execute/routing"
+	"github.com/ssmr/ssmr/planner/pgcatalog"
+)
+
+// maxBackupAttempts limits how often a backup starts, because a snapshot is lost with any node that holds a part of it.
+const maxBackupAttempts = 5
+
+// Backup writes a backup of one database, or of the whole cluster if database is empty.
+func (e *Engine) Backup(ctx context.Context, s Session, url, database string) (Result, error) {
+	dest, u, err := openDestination(url)
+	if err != nil {
+		return Result{}, err
+	}
+	defer dest.Close()
+	held := memory.Reservation{Account: s.Settings.Memory}
+	defer held.Release()
+	if err := held.Add(ctx, backup.FileMemory+2*execute.ExportChunkBytes); err != nil {
+		return Result{}, err
+	}
+	b := &backupRun{Engine: e, session: s, database: database, progress: progress{s.Progress, pgcatalog.BackupProgress{Command: "BACKUP"}}}
+	defer b.progress.end()
+	for attempt := 1; ; attempt++ {
+		result, err := b.attempt(ctx, dest)
+		if err == nil {
+			e.cfg.Logger.Info("backup complete", "id", result.ID, "url", u, "database", database, "rows", result.Rows, "bytes", result.Bytes)
+			return result, nil
+		}
+		if ctx.Err() != nil || !interrupted(err) || attempt == maxBackupAttempts {
+			return Result{}, clientError(ctx, "BACKUP", err)
+		}
+		e.cfg.Logger.Info("restarting backup", "url", u, "reason", err)
+	}
+}
+
+// backupRun is one BACKUP statement.
+type backupRun struct {
+	*Engine
+	session  Session
+	database string
+	progress progress
+}
+
+func (b *backupRun) attempt(ctx context.Context, dest *backup.Destination) (Result, error) {
+	if _, err := b.latestImage(ctx); err != nil { // reject an unknown database before anything is written
+		return Result{}, err
+	}
+	w, err := dest.Create(ctx, backup.Source{Cluster: b.cfg.Cluster, Database: b.database}, b.cfg.Now)
+	if err != nil {
+		return Result{}, err
+	}
+	defer func() {
+		if err := w.Abort(ctx); err != nil {
+			b.cfg.Logger.Warn("could not remove the files of a failed backup", "id", w.ID(), "error", err)
+		}
+	}()
+	b.progress.now.ID = w.ID()
+	img, export, err := b.pin(ctx)
+	if err != nil {
+		return Result{}, err
+	}
+	defer export.Close()
+	if err := b.readSequences(ctx, img); err != nil {
+		return Result{}, err
+	}
+	if err := b.writePlacements(ctx, w, img); err != nil {
+		return Result{}, err
+	}
+	if err := b.writeRows(ctx, w, img, export); err != nil {
+		return Result{}, err
+	}
+	manifest, err := commit(ctx, w, img)
+	if err != nil {
+		return Result{}, err
+	}
+	return img.result(manifest), nil
+}
+
+// latestImage returns the part of the oracle's current catalog that is being backed up.
+func (b *backupRun) latestImage(ctx context.Context) (*image, error) {
+	if err := b.deps.Oracle.Refresh(ctx); err != nil {
+		return nil, err
+	}
+	img := newImage(b.deps.Oracle.Catalog(), b.session.InitialDatabase)
+	if b.database == "" {
+		return img, nil
+	}
+	db := img.database(b.database)
+	if db == nil {
+		return nil, errNoDatabase(b.database)
+	}
+	return img.only(db), nil
+}
+
+// pin takes a snapshot of the partitions and returns it with the catalog of the same instant. The oracle is not part of
+// a snapshot, so pin retries until the catalog is the same before and after, and no table is being changed.
+func (b *backupRun) pin(ctx context.Context) (*image, *execute.Export, error) {
+	b.progress.begin("waiting for schema changes", "", 0)
+	ctx, stop := routing.WithLockTimeout(ctx, b.session.Settings.LockTimeout)
+	defer stop()
+	for delay := new(backoff.Exponential); ; {
+		img, export, err := b.tryPin(ctx)
+		if export != nil || err != nil && ctx.Err() == nil {
+			return img, export, err
+		}
+		if !backoff.Sleep(ctx, delay.Next(time.Millisecond, 50*time.Millisecond)) {
+			return nil, nil, context.Cause(ctx)
+		}
+	}
+}
+
+// tryPin is one attempt of pin. It returns only nils if a schema change has interfered.
+func (b *backupRun) tryPin(ctx context.Context) (*image, *execute.Export, error) {
+	before, err := b.latestImage(ctx)
+	if err != nil || slices.ContainsFunc(before.Tables, func(t *catalog.Table) bool { return t.Fenced }) {
+		return nil, nil, err
+	}
+	export, err := b.deps.Executor.BeginExport(ctx)
+	if err != nil {
+		return nil, nil, err
+	}
+	after, err := b.latestImage(ctx)
+	if err != nil || !reflect.DeepEqual(before, after) {
+		export.Close()
+		return nil, nil, err
+	}
+	return after, export, nil
+}
+
+// readSequences records the positions of the sequences. They are read after the snapshot, so no restored sequence
+// repeats a value that is in a row.
+func (b *backupRun) readSequences(ctx context.Context, img *image) error {
+	img.Positions = make(map[object.OID]catalog.SequencePosition)
+	var failure error
+	for _, d := range img.Definitions {
+		if d.Sequence != nil && failure == nil {
+			img.Positions[d.OID], failure = b.deps.Oracle.SequencePosition(ctx, d.OID)
+		}
+	}
+	if err := b.deps.Oracle.Refresh(ctx); err != nil {
+		return errors.Join(failure, err)
+	}
+	snap := b.deps.Oracle.Catalog()
+	for _, d := range img.Definitions {
+		if now := snap.Definitions[d.OID]; d.Sequence != nil && (now == nil || now.Sequence.State != d.Sequence.State) {
+			return pgerror.New(pgerror.SerializationFailure, "sequence \"%s\" was dropped or restarted", d.Name)
+		}
+	}
+	return failure
+}
+
+// writePlacements copies the pins and the exceptions to static placement.
+func (b *backupRun) writePlacements(ctx context.Context, w *backup.Writer, img *image) error {
+	b.progress.begin("copying placements", "", 0)
+	out := recordWriter{backup: w, name: placementsFile}
+	copied := make(map[object.TableID]bool)
+	for _, t := range img.Tables {
+		id := directoryTable(t)
+		if t.IsView() || copied[id] {
+			continue
+		}
+		copied[id] = true
+		for from := object.NewID(id, nil); from != ""; {
+			list, next, err := b.deps.Oracle.ExplicitPlacements(ctx, from)
+			if err != nil {
+				return err
+			}
+			for _, p := range list {
+				payload := append([]byte{0}, p.ID...)
+				if p.Pinned {
+					payload[0] = 1
+				}
+				if err := out.write(ctx, p.Partition, payload); err != nil {
+					return err
+				}
+			}
+			from = next
+		}
+	}
+	img.Placements = out.count
+	return out.close()
+}
+
+// directoryTable returns the ID with which the directory entries of a table's rows begin.
+func directoryTable(t *catalog.Table) object.TableID {
+	if t.Grouped() {
+		return t.Placement.Group.ID
+	}
+	return t.ID
+}
+
+func (b *backupRun) writeRows(ctx context.Context, w *backup.Writer, img *image, export *execute.Export) error {
+	sizes, _ := b.deps.Executor.TableSizes(ctx) // only for the estimate
+	var total int64
+	for _, t := range img.Tables {
+		total += sizes[t.ID].Objects
+	}
+	b.progress.begin("copying rows", "rows", total)
+	img.Rows = make(map[object.OID]int64)
+	for _, t := range img.Tables {
+		if t.IsView() {
+			continue
+		}
+		out := recordWriter{backup: w, name: rowsFile(t.OID)}
+		for _, p := range img.Partitions {
+			err := export.Scan(ctx, t, p.ID, func(rows [][]byte) error {
+				for _, row := range rows {
+					if err := out.write(ctx, p.ID, row); err != nil {
+						return err
+					}
+				}
+				b.progress.add(len(rows))
+				return nil
+			})
+			if err != nil {
+				return err
+			}
+		}
+		if err := out.close(); err != nil {
+			return err
+		}
+		img.Rows[t.OID] = out.count
+	}
+	return nil
+}
+
+// commit writes the catalog file and then the manifest.
+func commit(ctx context.Context, w *backup.Writer, img *image) (*backup.Manifest, error) {
+	file, err := w.Create(ctx, catalogFile)
+	if err != nil {
+		return nil, err
+	}
+	if err := json.NewEncoder(file).Encode(img); err != nil {
+		return nil, err
+	}
+	if err := file.Close(); err != nil {
+		return nil, err
+	}
+	text, err := json.Marshal(contents{Format: format.Version})
+	if err != nil {
+		return nil, err
+	}
+	return w.Commit(ctx, text)
+}

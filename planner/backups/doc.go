@@ -1,0 +1,10 @@
+// Package backups executes BACKUP and RESTORE. Package internal/backup stores the files; this package decides what is
+// in them. DESIGN.md explains the protocols.
+//
+//	engine := backups.New(backups.Config{Cluster: id}, backups.Dependencies{...})
+//	result, err := engine.Backup(ctx, session, url, "")
+//	result, err = engine.Restore(ctx, session, backups.RestoreRequest{URL: url, Database: "shop", NewName: "copy"})
+//
+// The caller checks that the user is a superuser. Errors are meant for the client and contain no credentials. A failed
+// call leaves nothing behind, except that SQLSTATE 40003 from Restore means that the restore may have committed.
+package backups

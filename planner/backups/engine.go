@@ -1,0 +1,162 @@
+package backups
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"syscall"
+	"time"
+
+	"github.com/ssmr/ssmr/internal/backup"
+	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/planner/execute"
+	"github.com/ssmr/ssmr/planner/execute/routing"
+	"github.com/ssmr/ssmr/planner/pgcatalog"
+)
+
+// Config configures an Engine. All fields are required.
+type Config struct {
+	Cluster string // the cluster's name, which is recorded in each backup
+	Now     func() time.Time
+	Logger  *slog.Logger
+}
+
+// Dependencies are the services that an Engine calls. All are required.
+type Dependencies struct {
+	Executor *execute.Executor
+	Oracle   Oracle
+	Policies Policies
+	// BeginRestore starts the catalog transaction of a restore.
+	BeginRestore func() RestoreTxn
+}
+
+// Oracle is the node's view of the oracle.
+type Oracle interface {
+	Catalog() *catalog.Snapshot
+	// Refresh waits until Catalog is at least as new as the oracle's catalog. It also waits for any transaction that is
+	// committing a change to the catalog.
+	Refresh(ctx context.Context) error
+	SequencePosition(ctx context.Context, sequence object.OID) (catalog.SequencePosition, error)
+	// ExplicitPlacements scans the directory entries of the table or placement groups that from belongs to. next is the
+	// argument for the following call, or "" at the end.
+	ExplicitPlacements(ctx context.Context, from object.ID) (list []catalog.ExplicitPlacement, next object.ID, err error)
+	Move(ctx context.Context, request catalog.MoveRequest) ([]catalog.MoveResult, error)
+}
+
+// Policies checks that placement policies are usable in this cluster.
+type Policies interface {
+	// Check fails if the policy's plugin does not start on this node.
+	Check(ctx context.Context, policy catalog.PlacementPolicy) error
+	// Placement fails if the policy rejects the options for t.
+	Placement(ctx context.Context, t *catalog.Table, policy string, options map[string]string) (catalog.Placement, error)
+}
+
+// RestoreTxn is the catalog transaction of a restore. Each step is built from the latest catalog, and is built again if
+// that catalog changes before the step is applied.
+type RestoreTxn interface {
+	// Reserve returns n unused OIDs in ascending order, and a version for new descriptors.
+	Reserve(ctx context.Context, n int) (oids []object.OID, version uint64, err error)
+	// Stage adds schemas with reserved OIDs, or objects in them. The oracle drops them unless Commit succeeds.
+	Stage(ctx context.Context, build func(*catalog.Snapshot) (*catalog.RestoreStep, error)) error
+	// Commit applies the last step. It cannot be canceled.
+	Commit(ctx context.Context, build func(*catalog.Snapshot) (*catalog.RestoreStep, error)) error
+	// Close aborts the transaction unless it has committed.
+	Close(ctx context.Context)
+}
+
+// Engine executes the backups and restores of a node. It is safe for concurrent use.
+type Engine struct {
+	cfg  Config
+	deps Dependencies
+}
+
+// New returns an Engine. It runs no background work.
+func New(cfg Config, deps Dependencies) *Engine { return &Engine{cfg, deps} }
+
+// Session describes the session that runs a statement.
+type Session struct {
+	User string
+	// InitialDatabase is the name of the cluster's initial database.
+	InitialDatabase string
+	// Settings provides the memory account, the temporary files and the channel for notices.
+	Settings *execute.Settings
+	// Progress is called whenever the statement advances, and with the zero value at the end.
+	Progress func(pgcatalog.BackupProgress)
+}
+
+// Result summarizes a backup that was written or restored.
+type Result struct {
+	ID           string
+	Tables, Rows int64
+	Bytes        int64 // size of the backup's files after compression
+}
+
+// progress reports the progress of one statement.
+type progress struct {
+	report func(pgcatalog.BackupProgress)
+	now    pgcatalog.BackupProgress
+}
+
+// begin starts a phase. unit is empty if the phase is not measured.
+func (p *progress) begin(phase, unit string, total int64) {
+	p.now.Phase, p.now.Unit, p.now.Total = phase, unit, total
+	p.set(0)
+}
+
+func (p *progress) set(done int64) {
+	p.now.Done = done
+	p.report(p.now)
+}
+
+func (p *progress) add(n int) { p.set(p.now.Done + int64(n)) }
+
+func (p *progress) end() { p.report(pgcatalog.BackupProgress{}) }
+
+func openDestination(text string) (*backup.Destination, backup.URL, error) {
+	u, err := backup.ParseURL(text)
+	if err == nil {
+		var dest *backup.Destination
+		if dest, err = backup.Open(u); err == nil {
+			return dest, u, nil
+		}
+	}
+	return nil, u, pgerror.New(pgerror.InvalidParameterValue, "%v", err)
+}
+
+// interrupted reports whether err comes from a concurrent change or a failure in the cluster, so that another attempt
+// may succeed.
+func interrupted(err error) bool {
+	e := pgerror.As(err)
+	return errors.Is(err, routing.ErrReplan) || errors.Is(err, routing.ErrRestart) || errors.Is(err, routing.ErrSnapshotTooOld) ||
+		e != nil && (e.Code == pgerror.SerializationFailure || e.Code == pgerror.StatementCompletionUnknown)
+}
+
+// clientError converts the error of a statement that has had no effect. The result never asks the session to restart
+// the statement.
+func clientError(ctx context.Context, command string, err error) error {
+	code := pgerror.IOError
+	switch {
+	case ctx.Err() != nil:
+		return context.Cause(ctx)
+	case interrupted(err):
+		return pgerror.New(pgerror.SerializationFailure, "%s was interrupted by a failure or a concurrent change in the cluster", command).
+			WithDetail("%v", err).WithHint("The statement did not take effect and can be retried.")
+	case pgerror.As(err) != nil:
+		return err
+	case errors.Is(err, backup.ErrNotFound):
+		code = pgerror.UndefinedFile
+	case errors.Is(err, backup.ErrDamaged), errors.Is(err, backup.ErrIncomplete):
+		code = pgerror.DataCorrupted
+	case errors.Is(err, backup.ErrVersion):
+		code = pgerror.FeatureNotSupported
+	case errors.Is(err, syscall.ENOSPC):
+		code = pgerror.DiskFull
+	}
+	return pgerror.New(code, "%v", err)
+}
+
+func errNoDatabase(name string) *pgerror.Error {
+	return pgerror.New(pgerror.InvalidCatalogName, "database \"%s\" does not exist", name)
+}

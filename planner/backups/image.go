@@ -1,0 +1,247 @@
+package backups
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"io"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/ssmr/ssmr/internal/backup"
+	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/format"
+	"github.com/ssmr/ssmr/internal/memory"
+	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/pgerror"
+)
+
+// image is the catalog of a backup, with the OIDs of the cluster that it was taken from. It omits temporary objects,
+// the objects of unfinished restores, and indexes and constraints that are still being built.
+type image struct {
+	// Databases includes the initial database, with the OID catalog.Database. Its schemas have that OID instead of 0 too.
+	Databases   []*catalog.Definition `json:"databases"`
+	Schemas     []catalog.Schema      `json:"schemas"`
+	Tables      []*catalog.Table      `json:"tables"`      // sorted by OID
+	Definitions []*catalog.Definition `json:"definitions"` // sequences, types and extensions, sorted by OID
+	// Entries has an entry for each database, schema, table, definition and placement policy.
+	Entries    map[object.OID]*catalog.Entry `json:"entries"`
+	Roles      []catalog.Role                `json:"roles"`
+	Settings   []catalog.Setting             `json:"settings"`
+	Policies   []catalog.PlacementPolicy     `json:"policies"`
+	Partitions []catalog.Partition           `json:"partitions"` // only their IDs and limits
+
+	Positions  map[object.OID]catalog.SequencePosition `json:"positions"`
+	Rows       map[object.OID]int64                    `json:"rows"`       // number of records in each table's file
+	Placements int64                                   `json:"placements"` // number of records in placementsFile
+}
+
+// newImage returns the image of a whole catalog. It shares memory with snap, and lacks the positions and counts.
+func newImage(snap *catalog.Snapshot, initialDatabase string) *image {
+	img := &image{Entries: make(map[object.OID]*catalog.Entry), Roles: snap.Roles, Settings: snap.Settings, Policies: snap.Policies}
+	addEntry := func(id object.OID, c catalog.ObjectClass) { img.Entries[id] = snap.Entry(id, c) }
+	img.Databases = append(snap.Databases(), &catalog.Definition{OID: catalog.Database, Class: catalog.DatabaseClass, Name: initialDatabase})
+	for _, d := range img.Databases {
+		addEntry(d.OID, d.Class)
+	}
+	for _, s := range snap.Schemas {
+		s.Database = cmp.Or(s.Database, catalog.Database)
+		if isPermanent(&s) && img.Entries[s.Database] != nil {
+			img.Schemas = append(img.Schemas, s)
+			addEntry(s.ID, catalog.SchemaClass)
+		}
+	}
+	for _, id := range slices.Sorted(maps.Keys(snap.TablesByOID)) {
+		if t := snap.TablesByOID[id]; img.Entries[t.Schema] != nil {
+			img.Tables = append(img.Tables, withoutBuilds(snap, t))
+			addEntry(id, catalog.TableClass)
+		}
+	}
+	for _, id := range slices.Sorted(maps.Keys(snap.Definitions)) {
+		if d := snap.Definitions[id]; img.Entries[d.Schema] != nil || isSystemSchema(d.Schema) {
+			img.Definitions = append(img.Definitions, d)
+			addEntry(id, d.Class)
+		}
+	}
+	for _, p := range snap.Policies {
+		addEntry(p.OID, catalog.PlacementPolicyClass)
+	}
+	for _, p := range snap.Partitions {
+		img.Partitions = append(img.Partitions, catalog.Partition{ID: p.ID, PartitionLimits: p.PartitionLimits})
+	}
+	return img
+}
+
+// isSystemSchema reports whether a schema is one that all databases share. Such a schema can hold extensions.
+func isSystemSchema(id object.OID) bool {
+	return id != 0 && id < catalog.FirstOID && id != catalog.PublicSchema
+}
+
+// isPermanent reports whether s belongs to one database and outlives sessions.
+func isPermanent(s *catalog.Schema) bool {
+	return !isSystemSchema(s.ID) && !strings.HasPrefix(s.Name, catalog.TemporaryPrefix)
+}
+
+// withoutBuilds returns t as it would be if its unfinished builds were rolled back. Existing rows may violate them.
+func withoutBuilds(snap *catalog.Snapshot, t *catalog.Table) *catalog.Table {
+	d := *t
+	d.Indexes = slices.DeleteFunc(slices.Clone(t.Indexes), func(x catalog.Index) bool { return x.Building })
+	d.ForeignKeys = slices.DeleteFunc(snap.LiveForeignKeys(t), func(k catalog.ForeignKey) bool { return k.Building && !k.NotValid })
+	for i := range d.ForeignKeys {
+		d.ForeignKeys[i].Building = false
+	}
+	return &d
+}
+
+// database returns the database with the given name, or nil if there is none.
+func (img *image) database(name string) *catalog.Definition {
+	if i := slices.IndexFunc(img.Databases, func(d *catalog.Definition) bool { return d.Name == name }); i >= 0 {
+		return img.Databases[i]
+	}
+	return nil
+}
+
+// only returns the part of the image that belongs to one database. Of the roles it keeps only the names and the default
+// privileges in that database, and of the placement policies only those in use.
+func (img *image) only(db *catalog.Definition) *image {
+	part := &image{
+		Databases: []*catalog.Definition{db}, Entries: map[object.OID]*catalog.Entry{db.OID: img.Entries[db.OID]},
+		Partitions: img.Partitions, Positions: img.Positions, Rows: img.Rows, Placements: img.Placements,
+	}
+	keep := func(id object.OID) { part.Entries[id] = img.Entries[id] }
+	for _, s := range img.Schemas {
+		if s.Database == db.OID {
+			part.Schemas = append(part.Schemas, s)
+			keep(s.ID)
+		}
+	}
+	policies := make(map[string]bool)
+	for _, t := range img.Tables {
+		if part.Entries[t.Schema] != nil {
+			part.Tables = append(part.Tables, t)
+			policies[t.Placement.Policy] = true
+			keep(t.OID)
+		}
+	}
+	for _, d := range img.Definitions {
+		if part.Entries[d.Schema] != nil || isSystemSchema(d.Schema) {
+			part.Definitions = append(part.Definitions, d)
+			keep(d.OID)
+		}
+	}
+	for _, p := range img.Policies {
+		if policies[p.Name] {
+			part.Policies = append(part.Policies, p)
+			keep(p.OID)
+		}
+	}
+	for _, r := range img.Roles {
+		defaults := slices.DeleteFunc(slices.Clone(r.DefaultPrivileges), func(d catalog.DefaultPrivileges) bool {
+			return cmp.Or(d.Database, catalog.Database) != db.OID
+		})
+		part.Roles = append(part.Roles, catalog.Role{ID: r.ID, Name: r.Name, DefaultPrivileges: defaults})
+	}
+	part.Settings = slices.DeleteFunc(slices.Clone(img.Settings), func(s catalog.Setting) bool { return s.Database != db.Name })
+	return part
+}
+
+// result summarizes the part of a backup that the image describes.
+func (img *image) result(m *backup.Manifest) Result {
+	r := Result{ID: m.ID, Bytes: m.Files.StoredSize()}
+	for _, t := range img.Tables {
+		if !t.IsView() {
+			r.Tables, r.Rows = r.Tables+1, r.Rows+img.Rows[t.OID]
+		}
+	}
+	return r
+}
+
+// imageExpansion is the approximate ratio of an image's memory to its size in JSON.
+const imageExpansion = 5
+
+// readImage reads and validates the catalog of a backup, and charges its memory to held.
+func readImage(ctx context.Context, r *backup.Reader, held *memory.Reservation) (*image, error) {
+	var c contents
+	if err := json.Unmarshal(r.Manifest.Contents, &c); err != nil || c.Format != format.Version {
+		return nil, pgerror.New(pgerror.FeatureNotSupported, "backup %s has format version %d, but this server requires format version %d", r.Manifest.ID, c.Format, format.Version).
+			WithHint("Restore it with the ssmr-server that wrote it, and copy the data with pg_dump.")
+	}
+	for _, f := range r.Manifest.Files {
+		if f.Name != catalogFile {
+			continue
+		}
+		if f.Size > maxPayloadBytes {
+			return nil, errDamaged(r, catalogFile, "it is too large")
+		}
+		if err := held.Add(ctx, imageExpansion*f.Size); err != nil {
+			return nil, err
+		}
+	}
+	file, err := r.Open(ctx, catalogFile)
+	if err != nil {
+		return nil, err
+	}
+	defer file.Close()
+	text, err := io.ReadAll(file)
+	if err != nil {
+		return nil, err
+	}
+	img := new(image)
+	if err := format.Unmarshal(text, img); err != nil {
+		return nil, errDamaged(r, catalogFile, "%.200v", err)
+	}
+	if !img.valid() {
+		return nil, errDamaged(r, catalogFile, "its descriptors are inconsistent")
+	}
+	return img, nil
+}
+
+// valid reports whether each object has an entry and a container, and each table refers only to its own columns.
+// Checksums detect accidents, but not a file that another program has written.
+func (img *image) valid() bool {
+	if len(img.Databases) == 0 || slices.Contains(img.Databases, nil) || slices.Contains(img.Tables, nil) || slices.Contains(img.Definitions, nil) {
+		return false
+	}
+	ok, seen := true, make(map[object.OID]catalog.ObjectClass)
+	define := func(id object.OID, c catalog.ObjectClass, sound bool) {
+		e := img.Entries[id]
+		ok = ok && sound && id != 0 && seen[id] == 0 && e != nil && e.OID == id && e.Class == c
+		seen[id] = c
+	}
+	for _, d := range img.Databases {
+		define(d.OID, catalog.DatabaseClass, d.Name != "" && d.Class == catalog.DatabaseClass)
+	}
+	for _, s := range img.Schemas {
+		define(s.ID, catalog.SchemaClass, seen[s.Database] == catalog.DatabaseClass && isPermanent(&s) && !s.Dropped)
+	}
+	for _, t := range img.Tables {
+		define(t.OID, catalog.TableClass, seen[t.Schema] == catalog.SchemaClass && validTable(t))
+	}
+	for _, d := range img.Definitions {
+		contained := seen[d.Schema] == catalog.SchemaClass || isSystemSchema(d.Schema) && d.Class == catalog.ExtensionClass
+		define(d.OID, d.Class, contained && (d.Sequence == nil || d.Sequence.Increment != 0))
+	}
+	for _, p := range img.Policies {
+		define(p.OID, catalog.PlacementPolicyClass, true)
+	}
+	return ok && len(seen) == len(img.Entries)
+}
+
+func validTable(t *catalog.Table) bool {
+	columns := slices.Clone(t.PrimaryKey)
+	for i := range t.Indexes {
+		x := &t.Indexes[i]
+		columns = slices.Concat(columns, x.Include, x.Reads)
+		for _, k := range x.Keys {
+			if k.Value == nil || k.Column >= 0 {
+				columns = append(columns, k.Column)
+			}
+		}
+	}
+	for i := range t.ForeignKeys {
+		columns = slices.Concat(columns, t.ForeignKeys[i].Columns, t.ForeignKeys[i].SetColumns)
+	}
+	return len(t.PrimaryKey) > 0 && !t.Fenced && (t.View == nil || len(t.View.Names) > 0) &&
+		!slices.ContainsFunc(columns, func(c int) bool { return c < 0 || c >= len(t.Columns) })
+}

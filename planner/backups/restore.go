@@ -1,0 +1,284 @@
+package backups
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/ssmr/ssmr/internal/backup"
+	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/expr"
+	"github.com/ssmr/ssmr/internal/memory"
+	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/planner/pgcatalog"
+	"github.com/ssmr/ssmr/planner/plan"
+)
+
+// RestoreRequest holds the clauses of a RESTORE statement.
+type RestoreRequest struct {
+	URL      string
+	ID       string // empty for the latest backup that contains the data
+	Database string // empty for everything in the backup
+	NewName  string // empty if the database keeps its name
+}
+
+// Restore restores a backup, or one database of it. Other sessions see either all restored objects or none.
+func (e *Engine) Restore(ctx context.Context, s Session, req RestoreRequest) (Result, error) {
+	dest, u, err := openDestination(req.URL)
+	if err != nil {
+		return Result{}, err
+	}
+	defer dest.Close()
+	r := &restoreRun{
+		Engine: e, session: s, held: memory.Reservation{Account: s.Settings.Memory},
+		progress: progress{s.Progress, pgcatalog.BackupProgress{Command: "RESTORE"}},
+	}
+	defer r.held.Release()
+	defer r.progress.end()
+	if err := r.check(ctx, dest, req); err != nil {
+		return Result{}, clientError(ctx, "RESTORE", err)
+	}
+	result := r.img.result(r.reader.Manifest)
+	txn := e.deps.BeginRestore()
+	defer txn.Close(ctx)
+	if err := r.fill(ctx, txn, result.Rows); err != nil {
+		return Result{}, clientError(ctx, "RESTORE", err)
+	}
+	r.progress.begin("committing", "", 0)
+	if err := txn.Commit(ctx, func(snap *catalog.Snapshot) (*catalog.RestoreStep, error) { return r.commitStep(snap, r.newRoles) }); err != nil {
+		return Result{}, err
+	}
+	e.cfg.Logger.Info("restore complete", "id", result.ID, "url", u, "database", req.Database, "rows", result.Rows)
+	return result, nil
+}
+
+// restoreRun is one RESTORE statement.
+type restoreRun struct {
+	*Engine
+	target
+	session  Session
+	progress progress
+	held     memory.Reservation
+	reader   *backup.Reader
+
+	numbers  renumbering
+	newRoles map[object.RoleID]bool
+	tables   []restoredTable
+}
+
+// restoredTable is a table that stores rows, with the names that it has in the backup's files.
+type restoredTable struct {
+	*catalog.Table
+	file           string
+	rows           int64
+	directoryTable object.TableID
+	partitions     partitionMap
+}
+
+// check selects the backup and makes every check that is possible without changing the cluster.
+func (r *restoreRun) check(ctx context.Context, dest *backup.Destination, req RestoreRequest) error {
+	r.progress.begin("checking", "", 0)
+	if err := r.held.Add(ctx, backup.FileMemory); err != nil {
+		return err
+	}
+	var err error
+	if r.reader, err = selectBackup(ctx, dest, req); err != nil {
+		return err
+	}
+	r.progress.now.ID = r.reader.Manifest.ID
+	if r.img, err = readImage(ctx, r.reader, &r.held); err != nil {
+		return err
+	}
+	if err := r.deps.Oracle.Refresh(ctx); err != nil {
+		return err
+	}
+	snap := r.deps.Oracle.Catalog()
+	if err := r.selectDatabases(snap, req); err != nil {
+		return err
+	}
+	if err := r.checkDatabases(snap); err != nil {
+		return err
+	}
+	if err := r.checkPrerequisites(ctx, snap, r.deps.Policies); err != nil {
+		return err
+	}
+	if err := r.checkPlacement(ctx, snap, r.deps.Policies); err != nil {
+		return err
+	}
+	r.progress.begin("verifying files", "bytes", r.reader.Manifest.Files.Size())
+	if err := r.reader.Verify(ctx, r.progress.set); err != nil {
+		return err
+	}
+	if r.missingPartitions(snap) > 0 {
+		r.session.Settings.Notice(plan.Notice{
+			Code:    pgerror.Warning,
+			Message: fmt.Sprintf("the backup has %d partitions, but this cluster has only %d", len(r.img.Partitions), len(snap.Partitions)),
+			Detail:  "The rows and pins of the missing partitions go to the existing ones, and their options are not restored.",
+			Hint:    fmt.Sprintf("To keep all placements, restore into a cluster that was started with --partitions %d.", len(r.img.Partitions)),
+		})
+	}
+	return nil
+}
+
+// selectBackup opens the requested backup. Without an ID or a database, it prefers the latest backup of a whole
+// cluster to a later one of a single database.
+func selectBackup(ctx context.Context, dest *backup.Destination, req RestoreRequest) (*backup.Reader, error) {
+	if req.ID != "" {
+		return dest.Backup(ctx, req.ID)
+	}
+	reader, err := dest.Latest(ctx, func(m *backup.Manifest) bool { return m.Database == "" || m.Database == req.Database })
+	if req.Database == "" && errors.Is(err, backup.ErrNotFound) {
+		return dest.Latest(ctx, nil)
+	}
+	return reader, err
+}
+
+// selectDatabases reduces the image to the requested databases, and gives them their names in this cluster.
+func (r *restoreRun) selectDatabases(snap *catalog.Snapshot, req RestoreRequest) error {
+	r.initialDatabase = r.session.InitialDatabase
+	name := cmp.Or(req.Database, r.reader.Manifest.Database)
+	if r.wholeCluster = name == ""; r.wholeCluster {
+		if i := slices.IndexFunc(r.img.Databases, func(d *catalog.Definition) bool { return d.OID == catalog.Database }); i >= 0 {
+			r.toInitial = r.img.Databases[i]
+			if other := r.img.database(r.initialDatabase); other != nil && other != r.toInitial {
+				return pgerror.New(pgerror.DuplicateDatabase, "database \"%s\" of the backup has the name of this cluster's initial database", other.Name).
+					WithHint("Start the cluster with --database %s, or restore the databases one by one.", r.toInitial.Name)
+			}
+			r.img.rename(r.toInitial, r.initialDatabase)
+		}
+		return nil
+	}
+	db := r.img.database(name)
+	if db == nil {
+		return pgerror.New(pgerror.InvalidCatalogName, "backup %s does not contain database \"%s\"", r.reader.Manifest.ID, name)
+	}
+	r.img = r.img.only(db)
+	r.img.dropUnusedRoles()
+	r.img.rename(db, cmp.Or(req.NewName, name))
+	if db.Name == catalog.EmptyDatabase {
+		return pgerror.New(pgerror.DuplicateDatabase, "database \"%s\" already exists", db.Name)
+	}
+	if db.Name == r.initialDatabase && snap.DatabaseNamed(db.Name) == nil {
+		r.toInitial = db
+	}
+	return nil
+}
+
+// rename renames a database of the image. Settings refer to databases by name.
+func (img *image) rename(db *catalog.Definition, name string) {
+	for i := range img.Settings {
+		if s := &img.Settings[i]; s.Database == db.Name {
+			s.Database = name
+		}
+	}
+	db.Name = name
+}
+
+// fill stages the objects and loads their rows.
+func (r *restoreRun) fill(ctx context.Context, txn RestoreTxn, rows int64) error {
+	r.progress.begin("creating tables", "", 0)
+	if err := r.renumber(ctx, txn); err != nil {
+		return err
+	}
+	if err := r.stage(ctx, txn); err != nil {
+		return err
+	}
+	r.progress.begin("loading rows", "rows", rows)
+	for i := range r.tables {
+		if err := r.loadTable(ctx, &r.tables[i]); err != nil {
+			return err
+		}
+	}
+	r.progress.begin("placing rows", "rows", r.img.Placements)
+	if err := r.restorePlacements(ctx); err != nil {
+		return err
+	}
+	return context.Cause(ctx)
+}
+
+// renumber reserves new OIDs for the objects in the image, and applies them to it.
+func (r *restoreRun) renumber(ctx context.Context, txn RestoreTxn) error {
+	snap, img := r.deps.Oracle.Catalog(), r.img
+	for _, t := range img.Tables {
+		if t.IsView() {
+			continue
+		}
+		partitions, err := r.partitionMap(snap, t)
+		if err != nil {
+			return err
+		}
+		r.tables = append(r.tables, restoredTable{t, rowsFile(t.OID), img.Rows[t.OID], directoryTable(t), partitions})
+	}
+	own := img.ownOIDs()
+	reserved, version, err := txn.Reserve(ctx, len(own)+len(img.Roles))
+	if err != nil {
+		return err
+	}
+	r.numbers, r.newRoles = renumbering{oids: make(expr.OIDMap), version: version}, make(map[object.RoleID]bool)
+	for i, old := range own {
+		r.numbers.define(old, reserved[i])
+	}
+	for i := range img.Roles {
+		id := reserved[len(own)+i]
+		if existing := counterpart(snap, &img.Roles[i]); existing != nil {
+			id = object.OID(existing.ID)
+		} else {
+			r.newRoles[object.RoleID(id)] = r.wholeCluster
+		}
+		r.numbers.define(object.OID(img.Roles[i].ID), id)
+	}
+	positions := make(map[object.OID]catalog.SequencePosition)
+	for old, at := range img.Positions {
+		positions[r.numbers.oid(old)] = at
+	}
+	img.Positions = positions
+	if err := r.numbers.apply(img); err != nil {
+		return errDamaged(r.reader, catalogFile, "%s", message(err))
+	}
+	return nil
+}
+
+// stageBytes is the approximate size of the descriptors that one entry of the oracle's log stages.
+const stageBytes = 256 << 10
+
+// stage adds the schemas to the catalog, and then their contents in batches. No session sees them, because their
+// databases do not exist.
+func (r *restoreRun) stage(ctx context.Context, txn RestoreTxn) error {
+	err := txn.Stage(ctx, func(snap *catalog.Snapshot) (*catalog.RestoreStep, error) {
+		step := &catalog.RestoreStep{Schemas: snap.Schemas}
+		for _, s := range r.img.Schemas {
+			step.Schemas, step.Entries = catalog.WithSchema(step.Schemas, s), append(step.Entries, r.img.Entries[s.ID])
+		}
+		return step, nil
+	})
+	step, bytes := &catalog.RestoreStep{Positions: r.img.Positions}, 0
+	flush := func() {
+		if err == nil && bytes > 0 {
+			err = txn.Stage(ctx, func(*catalog.Snapshot) (*catalog.RestoreStep, error) { return step, nil })
+		}
+		step, bytes = &catalog.RestoreStep{Positions: r.img.Positions}, 0
+	}
+	added := func(id object.OID, descriptor any) {
+		step.Entries = append(step.Entries, r.img.Entries[id])
+		text, _ := json.Marshal([]any{descriptor, r.img.Entries[id]}) // both were decoded from JSON
+		if bytes += len(text); bytes >= stageBytes {
+			flush()
+		}
+	}
+	for _, d := range r.img.Definitions {
+		if !isSystemSchema(d.Schema) {
+			step.Definitions = append(step.Definitions, d)
+			added(d.OID, d)
+		}
+	}
+	for _, t := range r.img.Tables {
+		step.Tables = append(step.Tables, t)
+		added(t.OID, t)
+	}
+	flush()
+	return err
+}

@@ -1,0 +1,316 @@
+package backups
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/pgerror"
+)
+
+// target decides how an image fits into the cluster that it is restored to. Its checks run before the restore changes
+// anything, and checkDatabases runs again for the catalog on which the restore commits.
+type target struct {
+	img *image
+	// wholeCluster means that roles, global settings and partition options are restored too.
+	wholeCluster    bool
+	initialDatabase string // the name of this cluster's initial database
+	// toInitial is the database of the image that is restored into the initial database, or nil.
+	toInitial *catalog.Definition
+}
+
+// existing returns the OID of the cluster's database that db is restored into, or 0 if the restore creates it.
+func (t *target) existing(snap *catalog.Snapshot, db *catalog.Definition) object.OID {
+	if db == t.toInitial {
+		return catalog.Database
+	}
+	if d := snap.DatabaseNamed(db.Name); d != nil {
+		return d.OID
+	}
+	return 0
+}
+
+// checkDatabases fails unless each database that the restore fills is absent or empty. Restoring a whole cluster
+// requires all databases to be empty.
+func (t *target) checkDatabases(snap *catalog.Snapshot) error {
+	now := newImage(snap, t.initialDatabase)
+	for _, db := range now.Databases {
+		filled := slices.ContainsFunc(t.img.Databases, func(d *catalog.Definition) bool { return t.existing(snap, d) == db.OID })
+		if !filled && !t.wholeCluster {
+			continue
+		}
+		switch found := now.only(db).anyObject(); {
+		case found == "":
+		case t.wholeCluster:
+			return pgerror.New(pgerror.ObjectNotInPrerequisiteState, "cannot restore a whole cluster because this cluster is not empty").
+				WithDetail("Database \"%s\" contains %s.", db.Name, found).
+				WithHint("Start a new cluster, or use RESTORE DATABASE name AS new_name.")
+		default:
+			return pgerror.New(pgerror.DuplicateDatabase, "database \"%s\" already exists and is not empty", db.Name).
+				WithDetail("It contains %s.", found).WithHint("Use RESTORE DATABASE name AS new_name, or drop the database first.")
+		}
+	}
+	return nil
+}
+
+// anyObject describes an object in the image that a new database would not have. It returns "" if there is none.
+func (img *image) anyObject() string {
+	if len(img.Tables) > 0 {
+		return fmt.Sprintf("%s \"%s\"", img.Tables[0].Kind(), img.Tables[0].Name)
+	}
+	for _, d := range img.Definitions {
+		if !isSystemSchema(d.Schema) {
+			return fmt.Sprintf("%s \"%s\"", d.Class, d.Name)
+		}
+	}
+	for _, s := range img.Schemas {
+		if s.Name != "public" {
+			return fmt.Sprintf("schema \"%s\"", s.Name)
+		}
+	}
+	return ""
+}
+
+// counterpart returns the cluster's role that stands for a role of the image, or nil if there is none.
+func counterpart(snap *catalog.Snapshot, r *catalog.Role) *catalog.Role {
+	if object.OID(r.ID) < catalog.FirstOID {
+		return snap.RoleByID(r.ID)
+	}
+	return snap.Role(r.Name)
+}
+
+// dropUnusedRoles removes the roles that nothing else in the image refers to.
+func (img *image) dropUnusedRoles() {
+	used := make(map[object.RoleID]bool)
+	img.eachRoleReference(func(r *object.RoleID) { used[*r] = true })
+	img.Roles = slices.DeleteFunc(img.Roles, func(r catalog.Role) bool { return !used[r.ID] && len(r.DefaultPrivileges) == 0 })
+}
+
+// checkPrerequisites reports all missing roles and unusable plugins in one error. It removes the placement policies
+// that the cluster already has from the image.
+func (t *target) checkPrerequisites(ctx context.Context, snap *catalog.Snapshot, policies Policies) error {
+	var missing []string
+	for i := range t.img.Roles {
+		if r := &t.img.Roles[i]; !t.wholeCluster && counterpart(snap, r) == nil {
+			missing = append(missing, fmt.Sprintf("Role \"%s\" does not exist.", r.Name))
+		}
+	}
+	t.img.Policies = slices.DeleteFunc(t.img.Policies, func(p catalog.PlacementPolicy) bool {
+		if !hasPolicy(snap, p.Name) {
+			return false
+		}
+		delete(t.img.Entries, p.OID)
+		return true
+	})
+	for _, p := range t.img.Policies {
+		if err := policies.Check(ctx, p); err != nil {
+			missing = append(missing, fmt.Sprintf("Placement policy \"%s\" needs plugin \"%s\": %s.", p.Name, p.Plugin, message(err)))
+		}
+	}
+	if len(missing) == 0 {
+		return nil
+	}
+	return pgerror.New(pgerror.UndefinedObject, "the backup needs roles or plugins that this cluster lacks").
+		WithDetail("%s", strings.Join(missing, "\n")).WithHint("Create the roles, install the plugins on every node, and restore again.")
+}
+
+func hasPolicy(snap *catalog.Snapshot, name string) bool {
+	return slices.ContainsFunc(snap.Policies, func(p catalog.PlacementPolicy) bool { return p.Name == name })
+}
+
+func message(err error) string {
+	if e := pgerror.As(err); e != nil {
+		return e.Message
+	}
+	return err.Error()
+}
+
+// partitions returns the cluster's partitions with the options that they have after the restore.
+func (t *target) partitions(snap *catalog.Snapshot) []catalog.Partition {
+	list := slices.Clone(snap.Partitions)
+	for _, p := range t.img.Partitions {
+		if i := slices.IndexFunc(list, func(own catalog.Partition) bool { return own.ID == p.ID }); i >= 0 && t.wholeCluster {
+			list[i].PartitionLimits = p.PartitionLimits
+		}
+	}
+	return list
+}
+
+// missingPartitions returns the number of the image's partitions that the cluster lacks.
+func (t *target) missingPartitions(snap *catalog.Snapshot) (n int) {
+	for _, p := range t.img.Partitions {
+		if snap.Partition(p.ID) == nil {
+			n++
+		}
+	}
+	return n
+}
+
+// partitionMap maps the partitions of a backup to those of the cluster, for one table.
+type partitionMap map[object.PartitionID]object.PartitionID
+
+// partitionMap decides where the rows of a table go. They stay in the partition with the same number if possible.
+// Otherwise they go to a partition that the table's rules allow.
+func (t *target) partitionMap(snap *catalog.Snapshot, table *catalog.Table) (partitionMap, error) {
+	var allowed []object.PartitionID
+	var why string
+	for _, p := range t.partitions(snap) {
+		if reason, ok := table.Rules.Allows(p.ID, &p.PartitionLimits); ok {
+			allowed = append(allowed, p.ID)
+		} else {
+			why = cmp.Or(why, reason)
+		}
+	}
+	m := make(partitionMap)
+	for i, p := range t.img.Partitions {
+		switch {
+		case slices.Contains(allowed, p.ID), t.wholeCluster && snap.Partition(p.ID) != nil:
+			m[p.ID] = p.ID
+		case len(allowed) > 0:
+			m[p.ID] = allowed[i%len(allowed)]
+		default:
+			return nil, pgerror.New(pgerror.ObjectNotInPrerequisiteState, "no partition of this cluster may hold the rows of table \"%s\"", table.Name).
+				WithDetail("For example, %s.", why).
+				WithHint("Use ALTER PARTITION to set the labels, or restore the whole backup into a cluster that was started with --partitions %d.", len(t.img.Partitions))
+		}
+	}
+	return m, nil
+}
+
+// checkPlacement fails if the rows of a table have nowhere to go, or if its options name a missing partition.
+func (t *target) checkPlacement(ctx context.Context, snap *catalog.Snapshot, policies Policies) error {
+	fewer := t.missingPartitions(snap) > 0
+	for _, table := range t.img.Tables {
+		if table.IsView() {
+			continue
+		}
+		if _, err := t.partitionMap(snap, table); err != nil {
+			return err
+		}
+		if p := &table.Placement; fewer && !p.IsPlugin {
+			if _, err := policies.Placement(ctx, table, p.Policy, p.Options); err != nil {
+				return pgerror.New(pgerror.ObjectNotInPrerequisiteState, "the placement of table \"%s\" does not fit this cluster: %s", table.Name, message(err)).
+					WithHint("Restore into a cluster that was started with --partitions %d.", len(t.img.Partitions))
+			}
+		}
+	}
+	return nil
+}
+
+// commitStep returns the step that makes the staged objects of the renumbered image visible in the catalog snap.
+// newRoles holds the IDs of the roles that the restore creates.
+func (t *target) commitStep(snap *catalog.Snapshot, newRoles map[object.RoleID]bool) (*catalog.RestoreStep, error) {
+	if err := t.checkDatabases(snap); err != nil {
+		return nil, err
+	}
+	step := &catalog.RestoreStep{Schemas: slices.Clone(snap.Schemas), Settings: snap.Settings}
+	databases := make(map[object.OID]object.OID) // from the staged OID to the final Schema.Database
+	for _, db := range t.img.Databases {
+		databases[db.OID] = t.publishDatabase(snap, db, step)
+	}
+	slices.SortFunc(step.Schemas, func(a, b catalog.Schema) int {
+		return cmp.Or(strings.Compare(a.Name, b.Name), cmp.Compare(a.Database, b.Database))
+	})
+	for _, d := range t.img.Definitions {
+		if isSystemSchema(d.Schema) && snap.Definition(d.FullName()) == nil {
+			step.Definitions, step.Entries = append(step.Definitions, d), append(step.Entries, t.img.Entries[d.OID])
+		}
+	}
+	for _, p := range t.img.Policies {
+		if !hasPolicy(snap, p.Name) {
+			step.Policies, step.Entries = append(step.Policies, p), append(step.Entries, t.img.Entries[p.OID])
+		}
+	}
+	for _, table := range t.img.Tables {
+		p := &table.Placement
+		if p.IsPlugin && !hasPolicy(snap, p.Policy) && !slices.ContainsFunc(step.Policies, func(added catalog.PlacementPolicy) bool { return added.Name == p.Policy }) {
+			return nil, pgerror.New(pgerror.SerializationFailure, "placement policy \"%s\" was dropped during the restore", p.Policy)
+		}
+	}
+	for _, s := range t.img.Settings {
+		var failure *pgerror.Error
+		if step.Settings, failure = (&catalog.SettingChange{Setting: s}).Apply(step.Settings); failure != nil {
+			return nil, failure
+		}
+	}
+	if t.wholeCluster {
+		step.Partitions = t.partitions(snap)
+	}
+	var err error
+	step.Roles, err = t.mergeRoles(snap, newRoles, databases)
+	return step, err
+}
+
+// publishDatabase adds the changes for one database to step, and returns the database's value for Schema.Database. If
+// the database exists, the staged schemas replace its empty public schema.
+func (t *target) publishDatabase(snap *catalog.Snapshot, db *catalog.Definition, step *catalog.RestoreStep) object.OID {
+	entry := *t.img.Entries[db.OID]
+	step.Entries = append(step.Entries, &entry)
+	final := t.existing(snap, db)
+	if final == 0 {
+		step.Definitions = append(step.Definitions, db)
+		return db.OID
+	}
+	if entry.OID = final; final == catalog.Database {
+		final = 0
+	}
+	step.Schemas = slices.DeleteFunc(step.Schemas, func(s catalog.Schema) bool {
+		replaced := s.Database == final && isPermanent(&s)
+		if replaced {
+			step.RemovedEntries = append(step.RemovedEntries, s.ID)
+		}
+		return replaced
+	})
+	for i := range step.Schemas {
+		if step.Schemas[i].Database == db.OID {
+			step.Schemas[i].Database = final
+		}
+	}
+	return final
+}
+
+// mergeRoles returns the cluster's roles after the restore. An existing role keeps its attributes and its password, so
+// that a restore cannot lock out the operator.
+func (t *target) mergeRoles(snap *catalog.Snapshot, newRoles map[object.RoleID]bool, databases map[object.OID]object.OID) ([]catalog.Role, error) {
+	filled := slices.Collect(maps.Values(databases))
+	roles := make(map[object.RoleID]catalog.Role)
+	for _, r := range snap.Roles {
+		kept := slices.DeleteFunc(slices.Clone(r.DefaultPrivileges), func(d catalog.DefaultPrivileges) bool { return slices.Contains(filled, d.Database) })
+		if len(kept) < len(r.DefaultPrivileges) {
+			r.DefaultPrivileges, r.Version = kept, changedVersion
+		}
+		roles[r.ID] = r
+	}
+	for _, restored := range t.img.Roles {
+		r, exists := roles[restored.ID]
+		switch {
+		case newRoles[restored.ID] && snap.Role(restored.Name) == nil:
+			r = restored
+			r.DefaultPrivileges = nil
+		case !exists:
+			return nil, pgerror.New(pgerror.SerializationFailure, "role \"%s\" was created or dropped during the restore", restored.Name)
+		default:
+			r.Secret, r.Comment = cmp.Or(r.Secret, restored.Secret), cmp.Or(r.Comment, restored.Comment)
+			for _, m := range restored.MemberOf {
+				if !slices.ContainsFunc(r.MemberOf, func(own catalog.Membership) bool { return own.Role == m.Role }) {
+					r.MemberOf = append(slices.Clip(r.MemberOf), m)
+				}
+			}
+		}
+		for _, d := range restored.DefaultPrivileges {
+			d.Database = databases[d.Database]
+			r.DefaultPrivileges = append(slices.Clip(r.DefaultPrivileges), d)
+		}
+		r.Version = changedVersion
+		roles[r.ID] = r
+	}
+	return slices.SortedFunc(maps.Values(roles), func(a, b catalog.Role) int { return strings.Compare(a.Name, b.Name) }), nil
+}
+
+// changedVersion differs from the version of every role, so it makes the oracle store the role.
+const changedVersion = 1<<64 - 1

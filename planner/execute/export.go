@@ -1,0 +1,76 @@
+package execute
+
+import (
+	"context"
+
+	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/datum"
+	"github.com/ssmr/ssmr/internal/expr"
+	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/planner/execute/routing"
+)
+
+// ExportChunkBytes is the approximate size of the rows that Export.Scan passes to one call of its callback.
+const ExportChunkBytes = 512 << 10
+
+// Export reads whole tables from one snapshot of all partitions, without checking privileges or row security. It is
+// safe for concurrent use.
+type Export struct {
+	x        *Executor
+	snapshot *SharedSnapshot
+}
+
+// BeginExport takes a snapshot, which lasts until Close but no longer than Config.SnapshotAge.
+func (x *Executor) BeginExport(ctx context.Context) (*Export, error) {
+	s, err := x.newSharedSnapshot(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return &Export{x, s}, nil
+}
+
+// Close releases the snapshot.
+func (e *Export) Close() { e.snapshot.Snapshot.Close() }
+
+// Scan passes the rows of t that are in partition p to use, in key order. Each row is a datum.AppendTuple encoding with
+// one value for each of t.Columns. Dropped columns are NULL.
+//
+// The error is routing.ErrReplan or routing.ErrSnapshotTooOld if the snapshot has another version of the descriptor. It
+// is routing.ErrRestart if the snapshot was lost.
+func (e *Export) Scan(ctx context.Context, t *catalog.Table, p object.PartitionID, use func(rows [][]byte) error) error {
+	var program command.PushdownExpr
+	for i := range t.Columns {
+		if c := &t.Columns[i]; c.Dropped {
+			program.Project = append(program.Project, expr.NewConst(datum.Null, datum.Bool))
+		} else {
+			program.Project = append(program.Project, expr.NewColumn(i, c.Type, c.Name))
+		}
+	}
+	chunk, err := e.x.router.Read(ctx, e.snapshot, p, t, &command.Read{
+		Table: t.ID, Schema: t.Version, Spans: []command.Span{{Start: object.NewID(t.ID, nil), End: object.NewID(t.ID+1, nil)}},
+		PushdownExpr: command.EncodePushdownExpr(&program), Limit: -1, ChunkBytes: ExportChunkBytes,
+	}, nil)
+	if err != nil {
+		return err
+	}
+	for {
+		switch {
+		case chunk.Err != nil:
+			return chunk.Err
+		case chunk.Rejection != nil:
+			return internalError("partition %d rejected a scan of a snapshot with reason %d", p, chunk.Rejection.Reason)
+		}
+		cursor := chunk.Cursor
+		if err := use(chunk.Rows); cursor.IsZero() {
+			return err
+		} else if err != nil {
+			e.x.deps.Partitions.CloseCursor(p, cursor)
+			return err
+		}
+		if chunk, err = e.x.deps.Partitions.Next(ctx, p, cursor); err != nil {
+			e.x.deps.Partitions.CloseCursor(p, cursor)
+			return routing.ReadError(ctx, err)
+		}
+	}
+}

@@ -1,0 +1,182 @@
+package execute
+
+import (
+	"context"
+
+	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/datum"
+	"github.com/ssmr/ssmr/internal/expr"
+	"github.com/ssmr/ssmr/internal/memory"
+	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/planner/execute/spilled"
+	"github.com/ssmr/ssmr/planner/plan"
+)
+
+const (
+	// loaderBufferBytes limits the memory of the rows that a TableLoader has not spilled yet.
+	loaderBufferBytes = 4 << 20
+	// loaderRowOverhead is the approximate memory that a buffered object needs in addition to its id and values.
+	loaderRowOverhead = 256
+	// A TableLoader commits after this many bytes, which bounds its temporary files. The limit is lower if the table is
+	// not static, so that the rows are committed before the oracle's sweep finds their directory entries unused.
+	loaderCommitBytes         = 1 << 30
+	loaderAssignedCommitBytes = 64 << 20
+)
+
+// TableLoader fills a table that no session uses, through a series of bulk loads. Each bulk load commits separately.
+//
+// It creates the entries of global indexes and rejects duplicate keys. It checks no other constraint, computes no
+// default or generated column, and calls no placement policy.
+type TableLoader struct {
+	x        *Executor
+	table    *catalog.Table
+	settings *Settings
+	origin   catalog.PlacementOrigin
+	env      expr.Env
+	indexes  []*globalIndex
+
+	// buffers holds the rows that are not spilled yet, followed by their entries in each of the indexes.
+	buffers     [][]spilled.Row
+	bufferBytes int64
+	// tx is nil until the first spill after a commit. loads then has one bulk load for each buffer.
+	tx          *Transaction
+	loads       []*bulkLoad
+	uncommitted int64 // bytes
+	held        memory.Reservation
+}
+
+// NewTableLoader returns a loader for t, which the caller must close. settings.Disk is required. origin is recorded in
+// the directory entries that the loader creates.
+func (x *Executor) NewTableLoader(t *catalog.Table, settings *Settings, origin catalog.PlacementOrigin) (*TableLoader, error) {
+	l := &TableLoader{x: x, table: t, settings: settings, origin: origin, held: memory.Reservation{Account: settings.Memory}}
+	l.env.Format, l.env.Reserve, l.env.TimeSlices = settings.Format, settings.Reserve, settings.TimeSlices
+	for i := range t.Indexes {
+		if t.Indexes[i].Entries == 0 {
+			continue
+		}
+		n, err := newGlobalIndex(t, &t.Indexes[i])
+		if err != nil {
+			return nil, err
+		}
+		l.indexes = append(l.indexes, n)
+	}
+	l.buffers = make([][]spilled.Row, 1+len(l.indexes))
+	return l, nil
+}
+
+// Add adds a row, which has one value for each column. It does not retain the values. The row goes to its home
+// partition if the table is static. Otherwise it goes to partition p, unless its placement group already exists.
+func (l *TableLoader) Add(ctx context.Context, row []datum.Datum, p object.PartitionID) error {
+	var keyBuf [4]datum.Datum
+	key := keyBuf[:0]
+	for _, c := range l.table.PrimaryKey {
+		key = append(key, row[c])
+	}
+	id, err := plan.KeyOf(l.table, key)
+	if err != nil {
+		return err
+	}
+	l.buffer(0, id, row, p)
+	l.env.Interrupt = ctx
+	for i, n := range l.indexes {
+		l.settings.Values.Release()
+		id, values, err := n.entry(&l.env, row)
+		if err != nil {
+			return err
+		}
+		if id != "" {
+			l.buffer(1+i, id, values, p)
+		}
+	}
+	if l.bufferBytes < loaderBufferBytes {
+		return nil
+	}
+	if err := l.spill(ctx); err != nil {
+		return err
+	}
+	if l.uncommitted >= loaderCommitBytes || l.uncommitted >= loaderAssignedCommitBytes && !l.table.Placement.Static {
+		return l.Commit(ctx)
+	}
+	return nil
+}
+
+func (l *TableLoader) buffer(i int, id object.ID, values []datum.Datum, p object.PartitionID) {
+	r := spilled.Row{ID: id, At: object.Location{Partition: p}, Row: datum.AppendRow(nil, values)}
+	l.buffers[i] = append(l.buffers[i], r)
+	size := int64(len(r.ID) + len(r.Row))
+	l.bufferBytes += size + loaderRowOverhead
+	l.uncommitted += size
+}
+
+// spill gives the buffered objects their locations and writes them to temporary files.
+func (l *TableLoader) spill(ctx context.Context) error {
+	if l.tx == nil {
+		l.tx = l.x.Begin(TransactionOptions{Memory: l.settings.Memory})
+		l.loads = []*bulkLoad{l.tx.bulkLoads.begin(l.settings.Disk, l.table, l.table)}
+		for _, n := range l.indexes {
+			one := l.tx.bulkLoads.begin(l.settings.Disk, l.table, n.entryTable)
+			one.index, l.loads = n, append(l.loads, one)
+		}
+	}
+	bytes := int64(loaderBufferBytes)
+	for i, one := range l.loads {
+		if err := l.locate(ctx, one.objectTable, l.buffers[i]); err != nil {
+			return err
+		}
+		if err := one.rows.Add(ctx, l.buffers[i]); err != nil {
+			return err
+		}
+		clear(l.buffers[i])
+		l.buffers[i], bytes = l.buffers[i][:0], bytes+one.rows.Memory()
+	}
+	l.bufferBytes = 0
+	return l.held.Set(ctx, bytes)
+}
+
+// locate replaces the requested partition of each object of t with its location.
+func (l *TableLoader) locate(ctx context.Context, t *catalog.Table, rows []spilled.Row) error {
+	if t.Placement.Static || len(rows) == 0 {
+		snap := l.x.deps.Catalog.Catalog()
+		for i := range rows {
+			rows[i].At.Partition = snap.Home(t, rows[i].ID).Partition
+		}
+		return nil
+	}
+	assignments := make([]catalog.LocationAssignment, len(rows))
+	for i := range rows {
+		assignments[i] = catalog.LocationAssignment{ID: rows[i].ID, Partition: rows[i].At.Partition, Origin: l.origin}
+	}
+	locations, err := l.x.deps.Directory.Assign(ctx, assignments)
+	if err != nil {
+		return l.x.router.OracleError(ctx, err)
+	}
+	for i := range rows {
+		rows[i].At = locations[i]
+	}
+	return nil
+}
+
+// Commit commits the rows that are not committed yet. Its errors are those of Transaction.Commit.
+func (l *TableLoader) Commit(ctx context.Context) error {
+	if l.uncommitted == 0 {
+		return nil
+	}
+	if err := l.spill(ctx); err != nil {
+		return err
+	}
+	defer l.Close()
+	l.held.Release() // the transaction takes over the charge for the bulk loads
+	if err := l.tx.bulkLoads.adopt(ctx, l.loads); err != nil {
+		return err
+	}
+	return l.tx.Commit(ctx)
+}
+
+// Close discards the rows that were spilled but not committed.
+func (l *TableLoader) Close() {
+	if l.tx != nil {
+		l.tx.Rollback()
+	}
+	l.tx, l.loads, l.uncommitted = nil, nil, 0
+	l.held.Release()
+}

@@ -1,0 +1,261 @@
+//go:build cluster
+
+package restore
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgconn"
+
+	"github.com/ssmr/ssmr/tests/harness"
+)
+
+func expect(t *testing.T, conn *pgx.Conn, sql, want string) {
+	t.Helper()
+	if got := query(t, conn, "%s", sql); got != want {
+		t.Errorf("%s\ngot:\n%s\nwant:\n%s", sql, got, want)
+	}
+}
+
+// expectError checks the SQLSTATE of a statement, and that its message or detail contains each of the texts.
+func expectError(t *testing.T, conn *pgx.Conn, sql, code string, texts ...string) {
+	t.Helper()
+	_, err := conn.Exec(harness.StepContext(t), sql)
+	e, ok := errors.AsType[*pgconn.PgError](err)
+	if !ok || e.Code != code {
+		t.Fatalf("%s: got %v, want SQLSTATE %s", sql, err, code)
+	}
+	for _, text := range texts {
+		if !strings.Contains(e.Message+e.Detail, text) {
+			t.Errorf("%s: the error %q with the detail %q lacks %q", sql, e.Message, e.Detail, text)
+		}
+	}
+}
+
+func waitFor(t *testing.T, conn *pgx.Conn, sql, want string) {
+	t.Helper()
+	for deadline := time.Now().Add(time.Minute); query(t, conn, "%s", sql) != want; time.Sleep(5 * time.Millisecond) {
+		if time.Now().After(deadline) {
+			t.Fatalf("%s returns %s, want %s", sql, query(t, conn, "%s", sql), want)
+		}
+	}
+}
+
+// checkObjects uses the objects of testdata/objects.sql in the ways that depend on their OIDs.
+func checkObjects(t *testing.T, conn *pgx.Conn) {
+	t.Helper()
+	expect(t, conn, "INSERT INTO person (email) VALUES ('new') RETURNING id > 50, ticket >= 1500, mood, history, wish, level, favorite, added",
+		"[t t fine {sad,happy} happy 5 ticket {fine}]")
+	expect(t, conn, "SELECT history || 'fine'::mood, pg_typeof(history), added, favorite FROM person WHERE email = 'p7@EXAMPLE.com'", "[{sad,happy,fine} mood[] {fine} ticket]")
+	expect(t, conn, "SELECT count(*) FROM person WHERE history = '{sad,happy}'", "[51]")
+	expect(t, conn, "SELECT count(*), min(source::text) FROM happy", "[35 person]")
+	expect(t, conn, "SELECT nextval('unused')", "[7]")
+	expectError(t, conn, "INSERT INTO person (email) VALUES ('p1@example.com')", "23505")
+	expectError(t, conn, "INSERT INTO person (email, wish) VALUES ('x', 'sad')", "23514", "good_mood")
+	expectError(t, conn, "INSERT INTO person (email, level) VALUES ('x', 0)", "23514", "small")
+	expectError(t, conn, "INSERT INTO app.room (tenant, name) VALUES (3, 'room 3')", "23505")
+	expectError(t, conn, "DELETE FROM app.room WHERE tenant = 3", "23503")
+	expectError(t, conn, "DROP TYPE mood", "2BP01")
+	expect(t, conn, "SET ROLE alice; SELECT count(*) FROM app.message", "[20]")
+	expect(t, conn, "RESET ROLE; REFRESH MATERIALIZED VIEW moods; SELECT * FROM moods ORDER BY 1", "[sad 16]\n[fine 35]")
+	for _, table := range []string{"person", "app.room", "app.message", "hashed_groups", "moods"} {
+		expect(t, conn, fmt.Sprintf("SELECT * FROM ssmr.check_table('%s')", table), "")
+	}
+}
+
+// placements lists the locations that a restore into enough partitions preserves.
+const placements = `SELECT 'room', tenant, _partition FROM app.room UNION SELECT 'message', tenant, _partition FROM app.message
+	UNION SELECT 'pinned', id, _partition FROM pinned WHERE id <= 10 UNION SELECT 'european', id, _partition FROM european
+	UNION SELECT 'hashed', tenant, _partition FROM hashed_groups WHERE tenant < 3 ORDER BY 1, 2, 3`
+
+func TestRestoreCluster(t *testing.T) {
+	source, url := connect(t, startSource(t), "postgres"), "file://"+t.TempDir()
+	query(t, source, "ALTER PARTITION 3 SET (accepting = false)")
+	query(t, source, "BACKUP TO '%s'", url)
+	expectError(t, source, "RESTORE FROM '"+url+"'", "55000", "not empty")
+	const options = "SELECT partition, labels, capacity, accepting FROM ssmr.partitions WHERE partition BETWEEN 1 AND 4 ORDER BY 1"
+
+	t.Run("more partitions", func(t *testing.T) {
+		nodes := harness.Start(t, 3, "--partitions", "6").Nodes
+		query(t, connect(t, nodes[0], "postgres"), "RESTORE FROM '%s'", url)
+		conn := connect(t, nodes[1], "postgres")
+		waitFor(t, conn, "SELECT count(*) FROM pg_roles WHERE rolname = 'alice'", "[1]")
+		expect(t, conn, options, query(t, source, options))
+		expect(t, conn, placements, query(t, source, placements))
+		query(t, conn, "ALTER PARTITION 3 RESET (accepting)")
+		query(t, conn, "MOVE pinned TO POLICY; MOVE GROUP app.tenants TO POLICY")
+		expect(t, conn, "SELECT DISTINCT _partition FROM pinned WHERE id <= 10", "[3]")
+		expect(t, conn, "SELECT DISTINCT _partition FROM app.message WHERE tenant = 3", "[4]")
+		checkObjects(t, conn)
+		shop := connect(t, nodes[2], "shop")
+		expect(t, shop, "SHOW lock_timeout", "[9s]")
+		checkObjects(t, shop)
+	})
+	t.Run("fewer partitions", func(t *testing.T) {
+		n := harness.Start(t, 1, "--partitions", "2").Nodes[0]
+		query(t, connect(t, n, "postgres"), "RESTORE FROM '%s'", url)
+		n.Kill()
+		n.Start()
+		n.WaitReady(time.Minute)
+		conn := connect(t, n, "postgres")
+		expect(t, conn, "SELECT DISTINCT _partition FROM european", "[2]")
+		checkObjects(t, conn)
+	})
+	t.Run("no partition with the required label", func(t *testing.T) {
+		conn := connect(t, harness.Start(t, 1, "--partitions", "1").Nodes[0], "postgres")
+		expectError(t, conn, "RESTORE FROM '"+url+"'", "55000", "european", "region=eu")
+	})
+}
+
+func TestRestoreDatabase(t *testing.T) {
+	n, url := startSource(t), "file://"+t.TempDir()
+	conn := connect(t, n, "shop")
+	id := strings.Fields(query(t, conn, "BACKUP DATABASE shop TO '%s'", url))[0][1:]
+	query(t, conn, "DELETE FROM keyless")
+	query(t, conn, "BACKUP DATABASE shop TO '%s'", url)
+
+	expectError(t, conn, "BACKUP DATABASE nowhere TO '"+url+"'", "3D000")
+	expectError(t, conn, "RESTORE DATABASE shop FROM '"+url+"'", "42P04")
+	expectError(t, conn, "RESTORE DATABASE postgres AS other FROM '"+url+"' BACKUP '"+id+"'", "3D000")
+	query(t, conn, "RESTORE DATABASE shop AS latest FROM '%s'", url)
+	expect(t, connect(t, n, "latest"), "SELECT count(*) FROM keyless", "[0]")
+	query(t, conn, "RESTORE DATABASE shop AS earlier FROM '%s' BACKUP '%s'", url, id)
+	restored := connect(t, n, "earlier")
+	expect(t, restored, "SELECT count(*) FROM keyless", "[3]")
+	expect(t, restored, "SHOW lock_timeout", "[9s]")
+	expect(t, restored, placements, query(t, conn, placements))
+	checkObjects(t, restored)
+	checkObjects(t, conn) // the original shares nothing with its copy
+	query(t, conn, "DROP DATABASE latest WITH (FORCE)")
+
+	other := connect(t, harness.Start(t, 1, "--partitions", "4").Nodes[0], "postgres")
+	query(t, other, "CREATE ROLE staff")
+	expectError(t, other, "RESTORE FROM '"+url+"'", "42704", `"alice"`, `"auditor"`)
+}
+
+func TestRestorePlugin(t *testing.T) {
+	plugins, url := t.TempDir(), "file://"+t.TempDir()
+	if out, err := exec.Command("go", "build", "-o", filepath.Join(plugins, "tenant"), "../../plugins/examples/tenant").CombinedOutput(); err != nil {
+		t.Fatalf("%v\n%s", err, out)
+	}
+	source := connect(t, harness.Start(t, 1, "--plugins-dir", plugins).Nodes[0], "postgres")
+	query(t, source, "CREATE PLACEMENT POLICY tenants FROM 'tenant'")
+	query(t, source, "CREATE TABLE t (id integer PRIMARY KEY, tenant text) WITH (placement = 'tenants')")
+	query(t, source, "INSERT INTO t SELECT i, 't' || i %% 5 FROM generate_series(1, 20) i")
+	query(t, source, "BACKUP TO '%s'", url)
+
+	without := connect(t, harness.Start(t, 1, "--plugins-dir", t.TempDir()).Nodes[0], "postgres")
+	expectError(t, without, "RESTORE FROM '"+url+"'", "42704", `plugin "tenant"`)
+	with := connect(t, harness.Start(t, 1, "--plugins-dir", plugins).Nodes[0], "postgres")
+	query(t, with, "RESTORE FROM '%s'", url)
+	const rows = "SELECT id, _partition FROM t ORDER BY id"
+	expect(t, with, rows, query(t, source, rows))
+	query(t, with, "INSERT INTO t VALUES (21, 'new')")
+	if history := query(t, with, "SHOW PLACEMENT HISTORY FOR t WHERE id = 21"); !strings.Contains(history, "tenants") {
+		t.Errorf("the restored policy did not place the new row: %s", history)
+	}
+}
+
+func TestRejectedStatements(t *testing.T) {
+	n, dir := harness.Start(t, 1).Nodes[0], t.TempDir()
+	conn, from := connect(t, n, "postgres"), "RESTORE DATABASE postgres AS copy FROM 'file://"+dir+"'"
+	expectError(t, conn, from, "58P01")
+	query(t, conn, "CREATE ROLE plain CREATEDB; CREATE TABLE t AS SELECT generate_series(1, 1000) id")
+	id := strings.Fields(query(t, conn, "BACKUP TO 'file://%s'", dir))[0][1:]
+	for _, sql := range []string{"BACKUP TO 'file://" + dir + "'", from} {
+		query(t, conn, "SET ROLE plain")
+		expectError(t, conn, sql, "42501")
+		query(t, conn, "RESET ROLE; BEGIN")
+		expectError(t, conn, sql, "25001")
+		query(t, conn, "ROLLBACK")
+	}
+
+	files, _ := filepath.Glob(filepath.Join(dir, id, "*.zst"))
+	if len(files) != 2 {
+		t.Fatalf("the backup has the files %v, want the catalog and one table", files)
+	}
+	for _, file := range files {
+		intact, _ := os.ReadFile(file)
+		damaged := []byte(string(intact))
+		damaged[len(damaged)/2]++
+		for _, content := range [][]byte{damaged, intact[:len(intact)-1], intact} {
+			if err := os.WriteFile(file, content, 0o600); err != nil {
+				t.Fatal(err)
+			}
+			if string(content) != string(intact) {
+				expectError(t, conn, from, "XX001", filepath.Base(file))
+			}
+		}
+	}
+	if err := os.Remove(filepath.Join(dir, id, "manifest.json")); err != nil {
+		t.Fatal(err)
+	}
+	expectError(t, conn, from+" BACKUP '"+id+"'", "XX001", "manifest.json")
+	expect(t, conn, "SELECT count(*) FROM pg_database WHERE datname = 'copy'", "[0]")
+}
+
+func TestCredentialsAreHidden(t *testing.T) {
+	n := harness.Start(t, 1).Nodes[0]
+	conn, observer := connect(t, n, "postgres"), connect(t, n, "postgres")
+	query(t, conn, "SET statement_timeout = '300ms'")
+	const url = "'s3://bucket/x?AWS_ENDPOINT_URL=http://127.0.0.1:1&AWS_ACCESS_KEY_ID=id&AWS_SECRET_ACCESS_KEY=hunter2'"
+	for _, sql := range []string{"BACKUP TO " + url, "RESTORE FROM " + url, "BACKUP " + url, "BACKUP TO 'x' " + url, "BACKUP TO " + url[:len(url)-1] + "&x'"} {
+		_, err := conn.Exec(harness.StepContext(t), sql)
+		if err == nil {
+			t.Fatalf("%s succeeded", sql)
+		}
+		shown := fmt.Sprintf("%#v", errors.Unwrap(err)) + fmt.Sprintf("%#v", err) +
+			query(t, observer, "SELECT query FROM pg_stat_activity UNION ALL SELECT query FROM ssmr.statements") + n.Log(1000)
+		if strings.Contains(shown, "hunter2") {
+			t.Errorf("%s reveals the secret:\n%s", sql, shown)
+		}
+	}
+}
+
+// TestInterruptedRestore cancels one restore and kills the node of another, while they are loading rows.
+func TestInterruptedRestore(t *testing.T) {
+	nodes, url := harness.Start(t, 3).Nodes, "file://"+t.TempDir()
+	observer := connect(t, nodes[1], "postgres")
+	query(t, observer, "CREATE TABLE small (id serial PRIMARY KEY); INSERT INTO small SELECT generate_series(1, 2000)")
+	query(t, observer, "CREATE TABLE large (id integer PRIMARY KEY, note text)")
+	query(t, observer, "INSERT INTO large SELECT i, repeat('x', 100) FROM generate_series(1, 200000) i")
+	query(t, observer, "BACKUP TO '%s'", url)
+	const objects = "SELECT sum(objects) FROM ssmr.partitions"
+	waitFor(t, observer, objects, "[202000]")
+
+	restore := "RESTORE DATABASE postgres AS copy FROM '" + url + "'"
+	for _, crash := range []bool{false, true} {
+		conn, done := connect(t, nodes[0], "postgres"), make(chan error, 1)
+		go func() {
+			_, err := conn.Exec(context.Background(), restore)
+			done <- err
+		}()
+		waitFor(t, observer, "SELECT job, total, unit FROM ssmr.jobs WHERE phase = 'loading rows' AND done > 2000", "[RESTORE 202000 rows]")
+		if crash {
+			nodes[0].Kill()
+			<-done
+			nodes[0].Start()
+			nodes[0].WaitReady(time.Minute)
+		} else {
+			expect(t, observer, "SELECT pg_cancel_backend(pid) FROM ssmr.jobs", "[t]")
+			if err := <-done; harness.SQLState(err) != "57014" {
+				t.Fatalf("the canceled restore returned %v", err)
+			}
+		}
+		waitFor(t, observer, objects, "[202000]")
+		expect(t, observer, "SELECT count(*) FROM pg_database WHERE datname = 'copy'", "[0]")
+		expect(t, observer, "SELECT count(*) FROM ssmr.jobs", "[0]")
+	}
+	query(t, observer, "%s", restore)
+	expect(t, connect(t, nodes[1], "copy"), "SELECT count(*) FROM large", "[200000]")
+	waitFor(t, observer, objects, "[404000]")
+}
