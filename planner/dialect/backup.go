@@ -8,7 +8,7 @@ import (
 
 // backupOrRestore parses BACKUP or RESTORE. Its syntax errors do not quote a URL that may hold credentials.
 func (p *parser) backupOrRestore() (stmt ast.Statement, err error) {
-	if p.atSoftKeyword("backup") {
+	if p.isSoftKeyword(p.tok(), "backup") {
 		stmt, err = p.backup()
 	} else {
 		stmt, err = p.restore()

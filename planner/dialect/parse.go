@@ -47,7 +47,7 @@ func (p *parser) statement() (ast.Statement, error) {
 		}
 		return stmt, err
 	}
-	if p.atSoftKeyword("backup") || p.atSoftKeyword("restore") {
+	if p.isSoftKeyword(p.tok(), "backup") || p.isSoftKeyword(p.tok(), "restore") {
 		return p.backupOrRestore()
 	}
 	t := p.tok()

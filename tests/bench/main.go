@@ -40,13 +40,14 @@ var scripts = []script{
 }
 
 type options struct {
-	clients []int
-	time    time.Duration
-	rounds  int
-	only    []string
-	nodes   int
-	groups  int
-	size    int // megabytes in the placement group that groupmove moves
+	backupMegabytes int
+	clients         []int
+	time            time.Duration
+	rounds          int
+	only            []string
+	nodes           int
+	groups          int
+	size            int // megabytes in the placement group that groupmove moves
 	// protocol is the query protocol, as for pgbench -M.
 	protocol string
 	// isolation is the default isolation level of every server that is started.
@@ -67,7 +68,8 @@ func main() {
 	flag.StringVar(&clients, "clients", "", "comma-separated client counts (default 1,16,64,256; for tpcb 1,8,64)")
 	flag.DurationVar(&o.time, "time", 5*time.Second, "duration of one measurement")
 	flag.IntVar(&o.rounds, "rounds", 2, "number of measurements per system; the systems alternate")
-	flag.StringVar(&only, "only", "read,update,hot,insert", "comma-separated workloads. Others are:\n  read_only, read_write: sysbench OLTP\n  tpcc: TPC-C transactions\n  tpcb: pgbench's tpcb-like at scales 1 and 10\n  transfer1, transfer2: transactions on one partition and on two\n  transfer1s, transfer2s: the same as a single statement\n  contended, contendeds: transfers among 10 accounts\n  shares: varying percentages of two-partition transfers\n  tls: reads with and without TLS, for each system\nThese must be given alone:\n  tpch: TPC-H queries\n  copy: COPY of 1,000,000 rows, in and out\n  scans: statements that read 500,000 rows\n  indexbuilds: index builds on 1,000,000 rows under load (ssmr only)\nThese run without PostgreSQL:\n  policyinserts: inserts, by placement policy\n  tenants, tenantsnear: transactions on five objects of a tenant, with all clients on one node or near their tenants\n  rooms: a chat application, by placement policy\n  joins: orders and their lines, by placement policy\n  indexes: overhead of a local index\n  groupmove: moving a large placement group under load\n")
+	flag.IntVar(&o.backupMegabytes, "backup-megabytes", 1000, "size of the table in the backup benchmark")
+	flag.StringVar(&only, "only", "read,update,hot,insert", "comma-separated workloads. Others are:\n  read_only, read_write: sysbench OLTP\n  tpcc: TPC-C transactions\n  tpcb: pgbench's tpcb-like at scales 1 and 10\n  transfer1, transfer2: transactions on one partition and on two\n  transfer1s, transfer2s: the same as a single statement\n  contended, contendeds: transfers among 10 accounts\n  shares: varying percentages of two-partition transfers\n  tls: reads with and without TLS, for each system\nThese must be given alone:\n  tpch: TPC-H queries\n  copy: COPY of 1,000,000 rows, in and out\n  backup: BACKUP and RESTORE against pg_dump and pg_restore\n  scans: statements that read 500,000 rows\n  indexbuilds: index builds on 1,000,000 rows under load (ssmr only)\nThese run without PostgreSQL:\n  policyinserts: inserts, by placement policy\n  tenants, tenantsnear: transactions on five objects of a tenant, with all clients on one node or near their tenants\n  rooms: a chat application, by placement policy\n  joins: orders and their lines, by placement policy\n  indexes: overhead of a local index\n  groupmove: moving a large placement group under load\n")
 	flag.IntVar(&o.size, "size", 64, "size in megabytes of the placement group that groupmove moves")
 	flag.IntVar(&o.nodes, "nodes", 3, "number of ssmr nodes and of PostgreSQL servers")
 	flag.IntVar(&o.groups, "raft-groups", 0, "number of Raft groups that ssmr's partitions share; 0 uses as few as possible")
@@ -105,6 +107,10 @@ func main() {
 	}
 	if slices.Equal(o.only, []string{"copy"}) {
 		runCopy(r, o)
+		return
+	}
+	if slices.Equal(o.only, []string{"backup"}) {
+		runBackup(r, o)
 		return
 	}
 	if slices.Equal(o.only, []string{"scans"}) {

@@ -64,8 +64,8 @@ type testRun struct {
 	transactions bool
 }
 
-// start performs a complete run and returns its verdict. It prints progress through logf.
-func start(cfg config, report harness.Reporter, logf func(string, ...any)) (*verdict, error) {
+// newTestRun starts a cluster and creates the workloads' tables. The caller must close the run's log.
+func newTestRun(cfg config, report harness.Reporter, logf func(string, ...any)) (*testRun, error) {
 	log, err := newHistory(cfg.history)
 	if err != nil {
 		return nil, err
@@ -75,6 +75,15 @@ func start(cfg config, report harness.Reporter, logf func(string, ...any)) (*ver
 		cfg.seed, cfg.duration, cfg.nodes, cfg.groups, cfg.clients, cfg.history)
 	if err := r.prepare(); err != nil {
 		_ = log.close()
+		return nil, err
+	}
+	return r, nil
+}
+
+// start performs a complete run and returns its verdict. It prints progress through logf.
+func start(cfg config, report harness.Reporter, logf func(string, ...any)) (*verdict, error) {
+	r, err := newTestRun(cfg, report, logf)
+	if err != nil {
 		return nil, err
 	}
 	watching, stop := context.WithCancel(context.Background())
@@ -88,7 +97,7 @@ func start(cfg config, report harness.Reporter, logf func(string, ...any)) (*ver
 	for _, l := range r.workloads {
 		l.check(r.verdict)
 	}
-	return r.verdict, log.close()
+	return r.verdict, r.log.close()
 }
 
 // rand returns one of the run's streams of random numbers.
