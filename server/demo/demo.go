@@ -1,0 +1,113 @@
+package demo
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"log"
+	"os"
+	"strings"
+	"sync"
+	"text/tabwriter"
+	"time"
+)
+
+// Config configures a demo.
+type Config struct {
+	// Command is the program and the arguments that run a node. Run appends the path of the node's configuration
+	// file. The node must write to its standard output when it serves clients, and not earlier.
+	Command []string
+	// Environ is the environment of the nodes. Run removes the SSMR_ variables from it.
+	Environ []string
+	// Port and HTTPPort are the first ports to try for PostgreSQL clients and for HTTP. Ports in use are skipped.
+	Port, HTTPPort int
+	// Rate is the number of requests per second. If it is 0, the demo sends no traffic.
+	Rate int
+	// RestartAfter is how long a node stays down after its process has exited.
+	RestartAfter time.Duration
+}
+
+// dirPrefix starts the name of every demo's temporary directory.
+const dirPrefix = "ssmr-demo-"
+
+// Run runs a demo until ctx ends, and prints instructions and events to out. It stops all nodes and removes their
+// data before it returns. The end of ctx is not an error, even during startup.
+func Run(ctx context.Context, cfg Config, out io.Writer) (err error) {
+	dir, err := os.MkdirTemp("", dirPrefix)
+	if err != nil {
+		return fmt.Errorf("could not create the demo's directory: %w", err)
+	}
+	events := log.New(out, "", 0) // serializes the output of several goroutines
+	defer func() {
+		if ctx.Err() != nil {
+			err = nil
+		}
+		if removeErr := os.RemoveAll(dir); removeErr != nil {
+			err = errors.Join(err, removeErr)
+			return
+		}
+		events.Printf("\nStopped the nodes and removed %s.", dir)
+	}()
+	return runIn(ctx, dir, cfg, events)
+}
+
+// runIn runs the demo in dir. All processes have exited when it returns.
+func runIn(ctx context.Context, dir string, cfg Config, events *log.Logger) error {
+	nodes, err := configureNodes(dir, cfg)
+	if err != nil {
+		return err
+	}
+	events.Printf("Starting %d nodes in %s ...", len(nodes), dir)
+	ctx, stop := context.WithCancel(ctx)
+	var running sync.WaitGroup
+	defer func() {
+		stop()
+		running.Wait()
+		for _, n := range nodes {
+			n.kill()
+		}
+	}()
+	if err := startNodes(ctx, nodes); err != nil {
+		return err
+	}
+	events.Printf("Loading %d online shops ...", len(tenants))
+	if err := loadShops(ctx, nodes[0]); err != nil {
+		return fmt.Errorf("could not load the sample data: %w", err)
+	}
+	events.Print(instructions(cfg, nodes))
+	for _, n := range nodes {
+		running.Go(func() { n.supervise(ctx, cfg.RestartAfter, events) })
+	}
+	if cfg.Rate > 0 {
+		running.Go(func() { sendTraffic(ctx, nodes, cfg.Rate, events) })
+	}
+	<-ctx.Done()
+	return nil
+}
+
+// instructions returns the text that tells the user how to connect and what to try.
+func instructions(cfg Config, nodes []*node) string {
+	first, last := nodes[0], nodes[len(nodes)-1]
+	var b strings.Builder
+	fmt.Fprintf(&b, "\n  console  http://%s/\n  connect  psql %q\n\n", loopback(first.httpPort), first.dsn(superuser))
+	table := tabwriter.NewWriter(&b, 0, 0, 2, ' ', 0)
+	fmt.Fprintln(table, "  node\tSQL port\tHTTP port\tprocess\tlog")
+	for _, n := range nodes {
+		fmt.Fprintf(table, "  %s\t%d\t%d\t%d\t%s\n", n.name, n.sqlPort, n.httpPort, n.process.pid(), n.logFile())
+	}
+	_ = table.Flush() // writing to a strings.Builder cannot fail
+	fmt.Fprintf(&b, `
+Each shop is a tenant, whose rows form one placement group. Shoppers send %[1]d requests per second.
+
+  1. Find the busiest tenants, in the console or in psql. The top three share partition %[2]d.
+       SELECT key, partition, commands_per_second FROM ssmr.groups ORDER BY 3 DESC LIMIT 5;
+  2. Move one of them while it takes orders.
+       MOVE GROUP tenants WHERE tenant = '%[3]s' TO PARTITION %[4]d;
+  3. Kill a node from another shell. Orders keep arriving, and the node restarts after %[5]s.
+       kill -9 %[6]d
+
+Press Ctrl-C to stop the demo and delete its data.`,
+		cfg.Rate, hotPartition, tenants[0], partitions, cfg.RestartAfter, last.process.pid())
+	return b.String()
+}
