@@ -17,5 +17,6 @@
 //	go test ./configs -run TestSettingsReference -rewrite
 //
 // This directory also contains example files: single.yaml for a single node, and
-// cluster-n1.yaml to cluster-n3.yaml for three nodes on one machine.
+// cluster-n1.yaml to cluster-n3.yaml for three nodes on one machine. The subdirectories docker,
+// systemd and kubernetes hold the files of docs/guides/deployment.md.
 package configs

@@ -1,0 +1,24 @@
+# Builds an image of ssmr-server. See docs/guides/deployment.md.
+FROM golang:1.26-bookworm AS build
+WORKDIR /src
+COPY go.mod go.sum ./
+RUN go mod download
+COPY . .
+RUN go build -trimpath -o /usr/local/bin/ssmr-server ./server/ssmr-server
+
+FROM debian:bookworm-slim
+# psql sets the first password, curl runs health checks, and ca-certificates verifies backup destinations.
+RUN apt-get update \
+ && apt-get install -y --no-install-recommends ca-certificates curl postgresql-client \
+ && rm -rf /var/lib/apt/lists/* \
+ && useradd --uid 10001 --user-group --home-dir /var/lib/ssmr ssmr \
+ && install -d -o ssmr -g ssmr /var/lib/ssmr /etc/ssmr/certs
+COPY --from=build /usr/local/bin/ssmr-server /usr/local/bin/ssmr-server
+USER 10001:10001
+WORKDIR /var/lib/ssmr
+VOLUME /var/lib/ssmr
+# PostgreSQL clients, other nodes, and HTTP.
+EXPOSE 5433 5441 8433
+ENTRYPOINT ["ssmr-server"]
+# A single node. These are not environment variables, because those would override a configuration file.
+CMD ["--data-dir=/var/lib/ssmr/data", "--listen=:5433", "--http-listen=:8433"]
