@@ -93,6 +93,8 @@ func (c *Config) TLSFiles() (ca, certificate, key string, ok bool) {
 type Log struct {
 	Format string // text or json
 	Level  string // debug, info, warn or error
+	// MinDurationStatement is the default of log_min_duration_statement. It is negative if the log is off.
+	MinDurationStatement time.Duration
 }
 
 // Limits restricts the resources that the node and its clients may use.

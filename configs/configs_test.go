@@ -230,3 +230,17 @@ func TestMemory(t *testing.T) {
 		}
 	}
 }
+
+// A node may run without the default HTTP port, but not without one that the operator chose, even if it is the same.
+func TestHTTPListenIsDefault(t *testing.T) {
+	for yaml, want := range map[string]bool{"": true, "node: n1\n": true, "http-listen: 127.0.0.1:8433\n": false} {
+		c, err := load(t, yaml, nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		again, err := load(t, printed(t, c), nil)
+		if err != nil || c.HTTPListenIsDefault != want || again.HTTPListenIsDefault != want {
+			t.Errorf("%q: HTTPListenIsDefault is not %t before and after printing (error %v)", yaml, want, err)
+		}
+	}
+}

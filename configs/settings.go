@@ -79,6 +79,8 @@ var sections = []section{
 			choiceValue(func(c *Config) *string { return &c.Log.Format }, "text", "json")},
 		{"log.level", "info", "minimum severity of logged messages",
 			choiceValue(func(c *Config) *string { return &c.Log.Level }, "debug", "info", "warn", "error")},
+		{"log.min-duration-statement", "off", "log each statement that takes at least this long, with what it waited for; the default of log_min_duration_statement",
+			bind("duration", "off, or a duration from 0s to 24h", func(c *Config) *time.Duration { return &c.Log.MinDurationStatement }, setThreshold, formatThreshold)},
 		{"audit", "off", "destination of the audit log (off, log or a file), which records logins, failed logins, schema changes and role changes",
 			bind("string", "off, log (the server log), or the path of a file", func(c *Config) *string { return &c.Audit }, setAudit, strconv.Quote)},
 	}},

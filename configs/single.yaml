@@ -20,6 +20,7 @@ access:                       # authentication rules as in pg_hba.conf; the firs
 log:
   format: text                # text or json
   level: info                 # debug, info, warn or error
+  min-duration-statement: off # or a duration; logs slower statements with what they waited for
 
 limits:
   memory: 50%                 # a size, or a percentage of the memory of the machine or cgroup

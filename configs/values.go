@@ -241,6 +241,22 @@ func setDuration(dst *time.Duration, raw any, low, high time.Duration) error {
 	return nil
 }
 
+// setThreshold parses a duration, or "off", which it stores as a negative duration.
+func setThreshold(dst *time.Duration, raw any) error {
+	if raw == "off" || raw == false {
+		*dst = -time.Millisecond
+		return nil
+	}
+	return setDuration(dst, raw, 0, 24*time.Hour)
+}
+
+func formatThreshold(d time.Duration) string {
+	if d < 0 {
+		return "off"
+	}
+	return d.String()
+}
+
 // sizeUnits lists the units that a size may have. The order matters: formatSize uses the first unit that divides the
 // size evenly.
 var sizeUnits = []struct {

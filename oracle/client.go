@@ -17,6 +17,7 @@ import (
 	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/internal/waits"
 	"github.com/ssmr/ssmr/oracle/codec"
 	"github.com/ssmr/ssmr/oracle/state"
 )
@@ -102,6 +103,7 @@ func (c *Client) Call(ctx context.Context, method uint16, req []byte) ([]byte, e
 // context's error, or 57P03 after LeaderTimeout. The 57P03 error also wraps errAmbiguousResult if an attempt may
 // have taken effect.
 func (c *Client) call(ctx context.Context, method uint16, req []byte) ([]byte, error) {
+	defer waits.Begin(ctx, waits.Oracle).End()
 	var delay backoff.Exponential
 	redirected, maybe := false, false
 	for began := time.Now(); ; {

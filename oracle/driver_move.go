@@ -24,6 +24,7 @@ func (d *driver) move(b state.MoveBatch) {
 	if departed := d.transfer(&b); departed != nil {
 		d.throttleAfter(departed, time.Since(began))
 		d.finish(name, &b, departed, missingReason(departed))
+		d.countMoved(departed)
 		return
 	}
 	inTransit := b.Step != state.CopyStep // a copy-only step puts no object in transit
@@ -46,6 +47,7 @@ func (d *driver) move(b state.MoveBatch) {
 	if departed != nil {
 		d.throttleAfter(departed, step)
 		d.finish(name, &b, departed, reason)
+		d.countMoved(departed)
 	}
 }
 
@@ -156,6 +158,29 @@ func (s *Service) setActive(move object.LocationVersion, active bool) {
 		s.active[move] = true
 	} else {
 		delete(s.active, move)
+	}
+}
+
+// MoveStats describes the moves that a node has executed as the oracle's leader.
+type MoveStats struct {
+	Moved         int64 // objects and placement groups, since the node started
+	ActiveBatches int
+}
+
+// MoveStats returns the statistics of this node's moves.
+func (s *Service) MoveStats() MoveStats {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return MoveStats{Moved: s.moved, ActiveBatches: len(s.active)}
+}
+
+func (s *Service) countMoved(departed *command.DepartResult) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for i := range departed.Objects {
+		if o := &departed.Objects[i]; o.Gone || o.Copy == command.Switched {
+			s.moved++
+		}
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 	"github.com/ssmr/ssmr/internal/batch"
 	"github.com/ssmr/ssmr/internal/cluster"
 	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/internal/waits"
 	"github.com/ssmr/ssmr/oracle/codec"
 )
 
@@ -40,6 +41,7 @@ func newRequestBatcher[Q, A any](ctx context.Context, limits batchLimits, call f
 // do submits items and returns one result per item. More than maxItems items are sent in consecutive calls. The
 // caller must not modify items afterwards.
 func (b *requestBatcher[Q, A]) do(ctx context.Context, items []Q) (answers []A, err error) {
+	defer waits.Begin(ctx, waits.Oracle).End()
 	for part := range slices.Chunk(items, b.maxItems) {
 		if err := b.ctx.Err(); err != nil {
 			return nil, err

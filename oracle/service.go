@@ -87,6 +87,7 @@ type Service struct {
 
 	mu     sync.Mutex
 	active map[object.LocationVersion]bool // guarded by mu; batches that the driver is working on
+	moved  int64                           // guarded by mu; see MoveStats
 	closed bool                            // guarded by mu
 }
 

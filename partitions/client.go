@@ -15,6 +15,7 @@ import (
 	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/internal/waits"
 )
 
 // Client sends commands and reads to partition leaders. It is safe for concurrent use. Each node has one Client.
@@ -81,7 +82,7 @@ func NewClient(cfg ClientConfig, network Network, service *Service) (*Client, er
 		return nil, errors.New("partitions: no network")
 	}
 	c := &Client{
-		cfg: cfg.withDefaults(), network: network, service: service, node: network.Node(),
+		cfg: cfg.withDefaults(), network: waitReportingNetwork{network}, service: service, node: network.Node(),
 		clientSessions: make(map[object.PartitionID]*clientSession), peerMonitors: make(map[object.NodeID]*peerMonitor),
 		finalizers: make(map[object.PartitionID]*txnFinalizer), asyncCallSlots: make(chan struct{}, maxAsyncCalls),
 		bulkLoadSlot: make(chan struct{}, 1),
@@ -175,6 +176,7 @@ func (c *Client) sendWithLockTimeout(ctx context.Context, p object.PartitionID, 
 }
 
 func (c *Client) sendToLeader(ctx context.Context, r *leaderRouter, k *commandCall) (any, error) {
+	defer waits.Begin(ctx, waits.Replication).End()
 	return callLeader(ctx, r, func(node object.NodeID) (any, error) { return c.sendToNode(ctx, node, k, r.outcomeUnknown) })
 }
 

@@ -50,6 +50,7 @@ func TestFormats(t *testing.T) {
 		"nothing": coordinatorUnaware, "undecided": coordinatorDeciding, "session": coordinatorSessionOpen,
 	})
 	g.Constants("flags of an execute request", formattest.Names{"conclusive": resentFlag, "assign": assignFlag})
+	g.Constants("flags of a partition method", formattest.Names{"report waits": reportWaitsFlag})
 	formattest.JSON[Status](g, "partition status")
 	formattest.JSON[inspectResponse](g, "transactions and locks of a partition")
 

@@ -10,6 +10,7 @@ import (
 	"github.com/ssmr/ssmr/internal/cluster"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/internal/waits"
 )
 
 // Bounds of the backoff after all replicas have been tried without success.
@@ -136,6 +137,7 @@ func (r *leaderRouter) wait(ctx context.Context) error {
 		return nil
 	}
 	r.redirects = 0
+	defer waits.Begin(ctx, waits.Leader).End()
 	return r.c.sleepWithJitter(ctx, r.delay.Next(minRouteBackoff, maxRouteBackoff))
 }
 

@@ -15,6 +15,7 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/internal/replication"
+	"github.com/ssmr/ssmr/internal/waits"
 	"github.com/ssmr/ssmr/partitions/locality"
 	"github.com/ssmr/ssmr/partitions/state"
 	"github.com/ssmr/ssmr/partitions/state/reads"
@@ -176,6 +177,7 @@ func (r *replica) recordExecuted(outcome any) {
 // awaitQueued waits for the outcome of a command in the lock queue. An error means that the outcome is unknown: the
 // command may still be queued, or the caller may have to fetch its outcome from another replica.
 func (r *replica) awaitQueued(ctx context.Context, pending *state.PendingCommand) (any, error) {
+	defer waits.Begin(ctx, waits.RowLock).End()
 	r.lockWaits.Add(1)
 	roles, stop := r.group.Roles()
 	defer stop()
@@ -284,9 +286,9 @@ func (r *replica) park(ctx context.Context, awaiting func() (bool, error)) (read
 	var timeout <-chan time.Time
 	for {
 		arrived := r.arrived.Wait()
-		waits, err := awaiting()
-		if err != nil || !waits {
-			return !waits, err
+		blocked, err := awaiting()
+		if err != nil || !blocked {
+			return !blocked, err
 		}
 		if timeout == nil {
 			if r.parked.Add(1) > int64(r.cfg.MaxParked) {
@@ -294,6 +296,7 @@ func (r *replica) park(ctx context.Context, awaiting func() (bool, error)) (read
 				return false, nil
 			}
 			defer r.parked.Add(-1)
+			defer waits.Begin(ctx, waits.Move).End()
 			timer := time.NewTimer(r.cfg.ParkedTime)
 			defer timer.Stop()
 			timeout = timer.C

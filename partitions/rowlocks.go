@@ -13,6 +13,7 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/internal/rowlocks"
+	"github.com/ssmr/ssmr/internal/waits"
 	"github.com/ssmr/ssmr/partitions/state"
 )
 
@@ -41,6 +42,7 @@ func (r *replica) awaitLock(ctx context.Context, table *rowlocks.Table, q *rowlo
 		return nil
 	}
 	r.lockWaits.Add(1)
+	defer waits.Begin(ctx, waits.RowLock).End()
 	roles, stop := r.group.Roles()
 	defer stop()
 	var delay backoff.Exponential

@@ -57,6 +57,7 @@ func NewService(cfg Config, network Network) (*Service, error) {
 		admissions: make(map[object.RaftGroupID]*logAdmission), rowLocks: make(map[object.RaftGroupID]*raftGroupLocks), stop: make(chan struct{}),
 	}
 	s.balancer = locality.NewBalancer(s.node, cfg.Logger)
+	network = waitReportingNetwork{network}
 	network.Handle(methodExecute, s.handleExecute)
 	network.Handle(methodSingleEntry, s.handleSingleEntry)
 	network.Handle(methodRead, s.handleRead)

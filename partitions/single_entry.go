@@ -11,6 +11,7 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/internal/replication"
+	"github.com/ssmr/ssmr/internal/waits"
 	"github.com/ssmr/ssmr/internal/wire"
 	"github.com/ssmr/ssmr/partitions/state"
 )
@@ -162,6 +163,7 @@ func (j *singleEntryCall) send(ctx context.Context) ([]any, error) {
 }
 
 func (j *singleEntryCall) sendToLeader(ctx context.Context, r *leaderRouter) ([]any, error) {
+	defer waits.Begin(ctx, waits.Replication).End()
 	return callLeader(ctx, r, func(node object.NodeID) ([]any, error) {
 		outcomes, err := j.sendToNode(ctx, node, r.outcomeUnknown)
 		if err == nil {

@@ -11,6 +11,7 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/internal/rowlocks"
+	"github.com/ssmr/ssmr/internal/waits"
 	"github.com/ssmr/ssmr/partitions/twophase"
 )
 
@@ -276,6 +277,7 @@ func (r *retryState) shouldRetry(votes []*command.Vote) (again, wait bool) {
 
 // pause backs off. It returns false if ctx ends or the client is closed.
 func (r *retryState) pause(ctx context.Context) bool {
+	defer waits.Begin(ctx, waits.Retry).End()
 	return r.c.sleepWithJitter(ctx, r.delay.Next(minRetryBackoff, maxRetryBackoff)) == nil
 }
 

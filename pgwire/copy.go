@@ -10,6 +10,7 @@ import (
 	"github.com/jackc/pgproto3/v2"
 
 	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/internal/waits"
 )
 
 // errOutOfSync closes the connection if the client sends an unexpected message during COPY, as PostgreSQL does.
@@ -60,6 +61,9 @@ func (c *conn) WriteCopy(ctx context.Context, minBytes int64, f func([]byte) []b
 		c.w.buf = c.w.buf[:start]
 		return errRowTooLarge(int64(size))
 	}
+	if len(c.w.buf) >= flushAtBytes {
+		defer waits.Begin(ctx, waits.Client).End()
+	}
 	return c.w.flushIfFull()
 }
 
@@ -72,6 +76,7 @@ func (c *conn) CopyDone() error {
 // ReadCopy implements session.Copier. It returns the payload of the next CopyData message, or io.EOF after
 // CopyDone.
 func (c *conn) ReadCopy(ctx context.Context) ([]byte, error) {
+	defer waits.Begin(ctx, waits.Client).End()
 	for {
 		msg, err := c.nextCopyMessage(ctx)
 		if err != nil {

@@ -1,9 +1,11 @@
 package pgwire
 
 import (
+	"context"
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/internal/session"
+	"github.com/ssmr/ssmr/internal/waits"
 )
 
 // rowSink is the session.RowSink of one statement. It streams result rows to the client.
@@ -36,5 +38,18 @@ func (r *rowSink) Row(values []datum.Datum) error {
 	if err := r.c.w.dataRow(r.c.ctx, values, r.cols, r.formats, r.format); err != nil {
 		return err
 	}
+	if len(r.c.w.buf) >= flushAtBytes {
+		defer waits.Begin(statementContext(r.format), waits.Client).End()
+	}
 	return r.c.w.flushIfFull()
+}
+
+// statementContext returns the context of the statement whose rows are being written in the given format.
+func statementContext(format *datum.Format) context.Context {
+	if format != nil {
+		if m, ok := format.Meter.(session.Meter); ok && m.Context() != nil {
+			return m.Context()
+		}
+	}
+	return context.Background()
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/internal/waits"
 )
 
 // advisoryLocks tracks the advisory locks of a session. A session may acquire the same lock several times, at
@@ -119,6 +120,7 @@ func (l *advisoryLocks) acquire(lock advisory.Lock, try bool) (granted bool, err
 	}
 	ctx, stop := l.settings.withLockTimeout(l.frame.ctx)
 	defer stop()
+	defer waits.Begin(ctx, waits.AdvisoryLock).End()
 	err = l.holder.Lock(ctx, lock)
 	return err == nil, err
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/notify"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/internal/session"
 	"github.com/ssmr/ssmr/internal/spill"
 	"github.com/ssmr/ssmr/internal/timeslice"
@@ -54,6 +55,8 @@ type Config struct {
 	Logger   *slog.Logger // nil discards log output
 	// Audit logs changes to the schema and to roles. If it is nil, auditing is off.
 	Audit *slog.Logger
+	// SlowStatements receives the statements that exceed log_min_duration_statement. The default is Logger.
+	SlowStatements *slog.Logger
 	// TimeSlices schedules the time slices of CPU-intensive statements. If it is nil, statements never wait for a time
 	// slice.
 	TimeSlices *timeslice.Scheduler
@@ -68,6 +71,7 @@ func (c Config) withDefaults() (Config, error) {
 	c.Statements = cmp.Or(c.Statements, 4096)
 	c.Portals = cmp.Or(c.Portals, 1024)
 	c.Logger = cmp.Or(c.Logger, slog.New(slog.DiscardHandler))
+	c.SlowStatements = cmp.Or(c.SlowStatements, c.Logger)
 	c.Version = cmp.Or(c.Version, "development")
 	return c, nil
 }
@@ -185,7 +189,11 @@ func (b *Backend) Open(ctx context.Context, start session.Startup) (session.Sess
 		_ = s.settings.applyStartupOption(name, value)
 	}
 	for name, value := range start.Options {
-		if err := s.settings.applyStartupOption(name, value); err != nil {
+		err := s.settings.applyStartupOption(name, value)
+		if name == settings.LogMinDuration && !s.identity.loginIsSuperuser() {
+			err = pgerror.New(pgerror.InsufficientPrivilege, "permission denied to set parameter \"%s\"", name)
+		}
+		if err != nil {
 			s.identity.logOut()
 			b.activities.Unregister(s.conn.activity)
 			return nil, err

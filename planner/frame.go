@@ -9,6 +9,7 @@ import (
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/memory"
 	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/internal/waits"
 	"github.com/ssmr/ssmr/planner/execute/interrupt"
 	"github.com/ssmr/ssmr/planner/settings"
 )
@@ -55,6 +56,7 @@ func (f *statementFrame) sleep(seconds float64) error {
 	if seconds <= 0 || f.ctx == nil {
 		return nil
 	}
+	defer waits.Begin(f.ctx, waits.Sleep).End()
 	return interrupt.Sleep(f.ctx, time.Duration(min(seconds, 1e9)*float64(time.Second)))
 }
 

@@ -11,6 +11,7 @@ import (
 	"github.com/ssmr/ssmr/internal/expr/sqlfn"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/internal/waits"
 	"github.com/ssmr/ssmr/planner/ast"
 	"github.com/ssmr/ssmr/planner/bind"
 	"github.com/ssmr/ssmr/planner/define"
@@ -274,6 +275,7 @@ func exclusiveHolder(p *plan.Plan) (id object.TransactionID) {
 // with a fenced descriptor. This is a wait for a lock: it ends with the schema change, a deadlock, lock_timeout or
 // the end of ctx.
 func (pl *statementPlanner) waitForSchemaChange(ctx context.Context, p *plan.Plan, snap *catalog.Snapshot) error {
+	defer waits.Begin(ctx, waits.TableLock).End()
 	ctx, stop := pl.settings.withLockTimeout(ctx)
 	defer stop()
 	var delay backoff.Exponential

@@ -36,9 +36,16 @@ type portal struct {
 
 // Bind creates a portal from a prepared statement and parameter values.
 func (s *Session) Bind(ctx context.Context, name, statement string, params []datum.Datum, formats []int16) error {
+	if st := s.statements.get(statement); st != nil && s.settings.derived.logMinDuration >= 0 { // Bind can wait for a schema change
+		var timer statementTimer
+		ctx, timer = s.startTimer(ctx)
+		timer.began = s.backend.deps.Clock.Now()
+		defer timer.logStep("bind", st.text)
+	}
 	err := s.bindPortal(ctx, name, statement, params, formats)
 	if err != nil {
 		err = s.clientError(ctx, err)
+		s.countFailure(0, err)
 		s.abortOnError()
 	}
 	return err
@@ -138,19 +145,22 @@ func (s *Session) ClosePortal(name string) {
 
 // Execute runs a portal or resumes a suspended one.
 func (s *Session) Execute(ctx context.Context, name string, maxRows int64, last bool, sink session.RowSink) (session.Completion, error) {
-	ctx, end := s.beginCall(ctx)
+	ctx, timer, end := s.beginStatement(ctx)
 	defer end()
 	p := s.portals.get(name)
 	if p == nil {
 		err := s.clientError(ctx, errNoPortal(name))
+		timer.failed("", err)
 		s.abortOnError()
 		return session.Completion{}, err
 	}
-	s.conn.activity.SetActive(p.run.st.text, s.functions.StatementTime, s.functions.TransactionTime)
+	text := p.run.st.text
+	s.conn.activity.SetActive(text, s.functions.StatementTime, s.functions.TransactionTime)
 	s.frame.alone, s.portals.active = last, p
 	done, err := p.execute(ctx, maxRows, sink)
 	s.portals.active = nil
 	if err == nil {
+		timer.succeeded(text, done)
 		if !done.Suspended {
 			s.batch.executed++
 		}
@@ -162,6 +172,7 @@ func (s *Session) Execute(ctx context.Context, name string, maxRows int64, last 
 	p.done = true
 	p.run.close()
 	err = s.clientError(ctx, err)
+	timer.failed(text, err)
 	s.abortOnError()
 	return session.Completion{}, err
 }

@@ -53,12 +53,15 @@ type statement struct {
 
 // Parse prepares a statement.
 func (s *Session) Parse(ctx context.Context, name, query string, paramTypes []uint32) error {
-	ctx, end := s.beginCall(ctx)
+	ctx, timer, end := s.beginStatement(ctx)
 	defer end()
 	err := s.parse(ctx, name, query, paramTypes)
 	if err != nil {
 		err = s.clientError(ctx, err)
+		timer.failed(query, err)
 		s.abortOnError()
+	} else {
+		timer.logStep("parse", query)
 	}
 	return err
 }

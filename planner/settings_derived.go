@@ -22,6 +22,7 @@ type derivedSettings struct {
 	timeout           time.Duration      // statement_timeout
 	idle              time.Duration      // idle_session_timeout
 	idleInTransaction time.Duration      // idle_in_transaction_session_timeout
+	logMinDuration    time.Duration      // log_min_duration_statement; negative if the log is off
 	plan              plancache.Settings // without the search path; see statementPlanner.planSettings
 	noRowSecurity     bool               // row_security is off, so queries that it would filter are rejected
 	modes             transactionModes   // defaults for new transactions
@@ -56,6 +57,7 @@ func (ss *sessionSettings) derive(names datum.CatalogNames, x *execute.Settings)
 		timeout:           milliseconds("statement_timeout"),
 		idle:              milliseconds("idle_session_timeout"),
 		idleInTransaction: milliseconds("idle_in_transaction_session_timeout"),
+		logMinDuration:    milliseconds(settings.LogMinDuration),
 		modes: transactionModes{
 			isolation:  get("default_transaction_isolation"),
 			readOnly:   get("default_transaction_read_only") == "on",

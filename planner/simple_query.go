@@ -13,6 +13,14 @@ import (
 // Split splits a simple query into statements. If there are several, it parses all of them first, so that a syntax
 // error in any statement prevents all of them from running.
 func (s *Session) Split(ctx context.Context, query string) ([]session.StatementText, error) {
+	texts, err := s.split(ctx, query)
+	if err != nil {
+		s.countFailure(0, err)
+	}
+	return texts, err
+}
+
+func (s *Session) split(ctx context.Context, query string) ([]session.StatementText, error) {
 	s.statements.drop("")
 	s.ClosePortal("")
 	s.batch.preparsed = s.batch.preparsed[:0]
@@ -49,7 +57,7 @@ const maxPreparsedStatements = 64
 
 // Query executes one statement of a simple query.
 func (s *Session) Query(ctx context.Context, text session.StatementText, index, count int, sink session.RowSink) (session.Completion, error) {
-	ctx, end := s.beginCall(ctx)
+	ctx, timer, end := s.beginStatement(ctx)
 	defer end()
 	s.conn.activity.SetActive(text.SQL, s.functions.StatementTime, s.functions.TransactionTime)
 	if count > 1 && s.tx.block == implicitBlock {
@@ -76,9 +84,11 @@ func (s *Session) Query(ctx context.Context, text session.StatementText, index, 
 	}
 	if err == nil {
 		s.batch.executed++
+		timer.succeeded(text.SQL, done)
 		return done, nil
 	}
 	err = s.clientError(ctx, err)
+	timer.failed(text.SQL, err)
 	s.abortOnError()
 	return session.Completion{}, err
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/ssmr/ssmr/internal/expr/sqlfn"
 	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/internal/session"
+	"github.com/ssmr/ssmr/internal/waits"
 	"github.com/ssmr/ssmr/planner/ast"
 	"github.com/ssmr/ssmr/planner/execute"
 	"github.com/ssmr/ssmr/planner/execute/interrupt"
@@ -237,8 +238,9 @@ func (r *statementRun) prepareRestart(ctx context.Context, err error) error {
 	if err := r.undoEffects(); err != nil {
 		return err
 	}
+	r.s.backend.workload.CountRestart()
 	if r.restarts > 1 {
-		if err := interrupt.Sleep(ctx, r.delay.Next(time.Millisecond, maxRetryDelay)); err != nil {
+		if err := pauseBeforeRetry(ctx, r.delay.Next(time.Millisecond, maxRetryDelay)); err != nil {
 			return err
 		}
 	}
@@ -246,6 +248,11 @@ func (r *statementRun) prepareRestart(ctx context.Context, err error) error {
 		return r.s.catalog.refresh(ctx)
 	}
 	return nil
+}
+
+func pauseBeforeRetry(ctx context.Context, d time.Duration) error {
+	defer waits.Begin(ctx, waits.Retry).End()
+	return interrupt.Sleep(ctx, d)
 }
 
 func deadlocked(err error) bool {

@@ -228,9 +228,15 @@ func (s *Session) commitImplicit(ctx context.Context) error {
 	if s.tx.txn == nil {
 		return s.commit(ctx)
 	}
-	ctx, end := s.beginCall(ctx)
+	ctx, timer, end := s.beginStatement(ctx)
 	defer end()
-	return s.clientError(ctx, s.commit(ctx))
+	err := s.clientError(ctx, s.commit(ctx))
+	if err != nil {
+		timer.failed("COMMIT", err)
+	} else {
+		timer.logStep("sync", "COMMIT")
+	}
+	return err
 }
 
 // commitEarly commits the current implicit transaction and starts a new one. It is called before a statement that

@@ -17,7 +17,6 @@ import (
 	"github.com/ssmr/ssmr/internal/timeslice"
 	"github.com/ssmr/ssmr/planner/dialect/lexer"
 	"github.com/ssmr/ssmr/planner/execute"
-	"github.com/ssmr/ssmr/planner/execute/interrupt"
 )
 
 // A transaction that hits a conflict is replayed, because applications written for PostgreSQL do not expect error
@@ -211,6 +210,7 @@ func (s *Session) replay(ctx context.Context, conflict error) error {
 	defer cancel()
 	for {
 		s.tx.replay.attempts++
+		s.backend.workload.CountReplay()
 		err := s.replayOnce(ctx)
 		if err == nil {
 			was.Rollback()
@@ -235,7 +235,7 @@ func (s *Session) replay(ctx context.Context, conflict error) error {
 func (s *Session) replayOnce(ctx context.Context) error {
 	s.tx.txn = nil
 	work := s.tx.ensure() // even without steps, because later statements need a transaction
-	if err := interrupt.Sleep(ctx, s.tx.replay.delay.Next(time.Millisecond, maxReplayDelay)); err != nil {
+	if err := pauseBeforeRetry(ctx, s.tx.replay.delay.Next(time.Millisecond, maxReplayDelay)); err != nil {
 		return err
 	}
 	for i := range s.tx.replay.steps {

@@ -6,6 +6,7 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"log/slog"
 	"math"
 	"net"
 	"path/filepath"
@@ -18,6 +19,7 @@ import (
 	"github.com/ssmr/ssmr/internal/backoff"
 	"github.com/ssmr/ssmr/internal/certs"
 	"github.com/ssmr/ssmr/internal/cluster"
+	"github.com/ssmr/ssmr/internal/loglimit"
 	"github.com/ssmr/ssmr/internal/notify"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
@@ -257,7 +259,7 @@ func (n *Node) startPlanner(context.Context) error {
 	n.serveTableLocks()
 	n.planner, err = planner.New(planner.Config{
 		Version: Version(), Database: n.cfg.Database, TimeSlices: n.timeSlices, Logger: n.log.With("part", "planner"), Audit: n.audit, MaxWorkMem: n.cfg.Limits.SortBytes, Disk: disk,
-		Settings: n.settings(), Access: n.cfg.Access,
+		SlowStatements: slog.New(loglimit.Unlimited(n.log.Handler())), Settings: n.settings(), Access: n.cfg.Access,
 	}, planner.Dependencies{Executor: executor, Backups: n.newBackupEngine(), Catalog: n.cache, Policies: n.policies, Locks: n.locks, Channels: n.channels, Peers: clusterSessions{n}})
 	if err == nil {
 		n.serveSessions()
@@ -272,6 +274,7 @@ func (n *Node) settings() map[string]string {
 	return map[string]string{
 		"work_mem":                       fmt.Sprintf("%dkB", n.cfg.Limits.SortBytes>>10),
 		"default_transaction_isolation":  n.cfg.Isolation,
+		"log_min_duration_statement":     strconv.FormatInt(n.cfg.Log.MinDurationStatement.Milliseconds(), 10),
 		"max_connections":                strconv.Itoa(n.cfg.Limits.Connections),
 		"superuser_reserved_connections": strconv.Itoa(reservedConnections),
 		"shared_buffers":                 fmt.Sprintf("%dkB", min(n.cfg.Storage.CacheBytes>>10, math.MaxInt32)),

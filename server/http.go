@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"golang.org/x/net/netutil"
+
+	"github.com/ssmr/ssmr/server/metrics"
 )
 
 // Limits of the HTTP port. A client beyond maxHTTPConnections waits until another connection closes.
@@ -38,6 +40,7 @@ func (n *Node) serveHTTP(context.Context) error {
 	n.http.mux = http.NewServeMux()
 	n.http.mux.HandleFunc("GET /healthz", n.health.serveLiveness)
 	n.http.mux.HandleFunc("GET /readyz", n.health.serveReadiness)
+	n.http.mux.Handle("GET /metrics", metrics.Handler(n.metricsSnapshot, n.log.With("part", "metrics")))
 	if n.ports.http.address == nil {
 		return nil
 	}

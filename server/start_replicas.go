@@ -41,6 +41,7 @@ func (n *Node) startReplicas(ctx context.Context) error {
 	}
 	n.onClose("replicas", n.host.Close)
 	n.witness.host.Store(n.host)
+	n.addMetrics(n.readReplicaMetrics)
 	n.service, err = partitions.NewService(partitions.Config{
 		State: state.Limits{ObjectCacheBytes: n.objectCacheBytes(), ColumnCacheBytes: int(columnBytes(&n.cfg.Config)) / max(n.cfg.Partitions, 1), Memory: n.budget, TimeSlices: n.timeSlices}, DisableLeaderLocality: n.cfg.Cluster.Leadership == "stay", CheckAssign: oraclestate.CheckSingleEntryAssignment, Memory: n.budget,
 		Logger: n.log.With("part", "partitions"),

@@ -47,7 +47,8 @@ type Reloader struct {
 type certBundle struct {
 	own         tls.Certificate
 	roots       *x509.CertPool
-	fingerprint string // Files.fingerprint at the time of loading
+	rootsExpiry time.Time // when the last of the roots expires
+	fingerprint string    // Files.fingerprint at the time of loading
 }
 
 // Load reads the certificate files and returns a Reloader for them. A nil logger discards log output.
@@ -103,6 +104,9 @@ func (k *Reloader) read() (*certBundle, error) {
 	l.roots = x509.NewCertPool()
 	for _, c := range roots {
 		l.roots.AddCert(c)
+		if c.NotAfter.After(l.rootsExpiry) {
+			l.rootsExpiry = c.NotAfter
+		}
 	}
 	return l, nil
 }
@@ -135,6 +139,13 @@ func (k *Reloader) warnIfExpiring() {
 		k.lastWarning = time.Now()
 		k.log.Warn("certificate expires soon", "file", k.files.Certificate, "until", until)
 	}
+}
+
+// Expiry returns when the certificate expires, and when the last of the authorities does. The CA file may still contain
+// an older authority after a rotation. authority is zero if there is no CA file.
+func (k *Reloader) Expiry() (own, authority time.Time) {
+	now := k.current()
+	return now.own.Leaf.NotAfter, now.rootsExpiry
 }
 
 // ServerConfig returns the server-side TLS configuration for a new connection. If a CA is configured, the argument

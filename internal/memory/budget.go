@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/internal/waits"
 )
 
 // Config configures a Budget. Zero values select the defaults.
@@ -144,6 +145,7 @@ func (b *Budget) takeSpillable(of Owner, holds, wants int64) bool {
 }
 
 func (b *Budget) wait(ctx context.Context, w *waiter) error {
+	defer waits.Begin(ctx, waits.Memory).End()
 	timer := time.NewTimer(b.timeout)
 	defer timer.Stop()
 	err := error(nil)

@@ -12,6 +12,7 @@ import (
 	"github.com/ssmr/ssmr/internal/backoff"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/planted"
+	"github.com/ssmr/ssmr/internal/waits"
 )
 
 const (
@@ -53,7 +54,9 @@ func (g *RaftGroup) ReadOnFollower(ctx context.Context, fn func() error) error {
 			return err
 		}
 	}
+	call := waits.Begin(ctx, waits.OtherNode)
 	grant, err := g.host.readIndexClientFor(leader).readIndex(ctx, g.id)
+	call.End()
 	if err != nil {
 		return err
 	}

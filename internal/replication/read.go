@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/ssmr/ssmr/internal/waits"
 )
 
 // Read runs fn, which reads the state machine, and confirms that fn saw every write that was acknowledged before
@@ -44,6 +46,7 @@ func (g *RaftGroup) ConfirmMajority(ctx context.Context) error {
 
 // confirmSince waits until a majority has acknowledged a message that the leader of the term sent after the given time.
 func (g *RaftGroup) confirmSince(ctx context.Context, term uint64, since time.Time) error {
+	defer waits.Begin(ctx, waits.OtherNode).End()
 	ok, err := g.lease.waitForQuorum(ctx, term, since, g.heartbeats.trigger)
 	if err == nil && !ok {
 		return g.notLeader()

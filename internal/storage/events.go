@@ -49,6 +49,7 @@ func (s *Store) eventListener() pebble.EventListener {
 			s.fail(damage)
 		},
 		WriteStallBegin: func(info pebble.WriteStallBeginInfo) {
+			s.writeStalls.Add(1)
 			s.opts.Logger.Warn("writes are stalled waiting for the disk", "dir", s.dir, "reason", info.Reason)
 		},
 		DiskSlow: func(info pebble.DiskSlowInfo) {
@@ -59,8 +60,12 @@ func (s *Store) eventListener() pebble.EventListener {
 
 // Stats is a snapshot of a store's metrics.
 type Stats struct {
-	Flushes     int64
-	OpenHandles int64 // open iterators, snapshots and batches
+	Flushes, Compactions   int64
+	CacheHits, CacheMisses int64 // of the block cache
+	WriteStalls            int64
+	DiskBytes              int64
+	CompactionDebt         int64 // estimated bytes that compactions still have to rewrite
+	OpenHandles            int64 // open iterators, snapshots and batches
 }
 
 // Stats returns the store's metrics, or the zero value after Close.
@@ -69,5 +74,10 @@ func (s *Store) Stats() Stats {
 		return Stats{}
 	}
 	defer s.leave()
-	return Stats{Flushes: s.db.Metrics().Flush.Count, OpenHandles: s.handles.Load()}
+	m := s.db.Metrics()
+	return Stats{
+		Flushes: m.Flush.Count, Compactions: m.Compact.Count, CacheHits: m.BlockCache.Hits, CacheMisses: m.BlockCache.Misses,
+		WriteStalls: s.writeStalls.Load(), DiskBytes: int64(m.DiskSpaceUsage()), CompactionDebt: int64(m.Compact.EstimatedDebt),
+		OpenHandles: s.handles.Load(),
+	}
 }

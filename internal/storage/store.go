@@ -54,6 +54,8 @@ type Store struct {
 	closed  bool // guarded by closeMu
 	handles atomic.Int64
 
+	writeStalls atomic.Int64
+
 	failOnce sync.Once
 	failed   chan struct{}
 	failure  error // written before failed is closed

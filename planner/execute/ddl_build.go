@@ -12,6 +12,7 @@ import (
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/index"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/waits"
 	"github.com/ssmr/ssmr/planner/execute/interrupt"
 	"github.com/ssmr/ssmr/planner/execute/routing"
 	"github.com/ssmr/ssmr/planner/plan"
@@ -100,6 +101,7 @@ func (dx *ddlExecutor) buildWithRetry(ctx context.Context, t *catalog.Table, own
 // awaitUnfenced waits, subject to lock_timeout, until no schema change is in progress on a table, and returns its
 // descriptor.
 func (dx *ddlExecutor) awaitUnfenced(ctx context.Context, id object.OID) (*catalog.Table, error) {
+	defer waits.Begin(ctx, waits.TableLock).End()
 	e := dx.e
 	for since := time.Now(); ; {
 		if err := interrupt.Sleep(ctx, schemaPollInterval); err != nil {

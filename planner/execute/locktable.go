@@ -11,6 +11,7 @@ import (
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/internal/waits"
 	"github.com/ssmr/ssmr/planner/execute/interrupt"
 	"github.com/ssmr/ssmr/planner/execute/routing"
 	"github.com/ssmr/ssmr/planner/execute/tablelocks"
@@ -219,7 +220,9 @@ func (t *Transaction) useRelatedTable(ctx context.Context, table *catalog.Table)
 				return err
 			}
 		}
-		if err := interrupt.Sleep(ctx, delay.Next(2*time.Millisecond, schemaPollInterval)); err != nil {
+		fenced := waits.Begin(ctx, waits.TableLock)
+		err := interrupt.Sleep(ctx, delay.Next(2*time.Millisecond, schemaPollInterval))
+		if fenced.End(); err != nil {
 			return err
 		}
 		if err := t.x.deps.Catalog.Refresh(ctx); err != nil {

@@ -51,7 +51,6 @@ var ignoredSettings = []Setting{
 	{Name: "log_duration", kind: boolSetting, Boot: "off"},
 	{Name: "log_error_verbosity", kind: enumSetting, Boot: "default", options: []string{"terse", "default", "verbose"}},
 	{Name: "log_lock_waits", kind: boolSetting, Boot: "off"},
-	{Name: "log_min_duration_statement", kind: intSetting, Boot: "-1", unit: "ms", min: -1, max: maxInt},
 	{Name: "log_min_error_statement", kind: enumSetting, Boot: "error", options: []string{"debug5", "debug4", "debug3", "debug2", "debug1", "info", "notice", "warning", "error", "log", "fatal", "panic"}},
 	{Name: "log_min_messages", kind: enumSetting, Boot: "warning", options: []string{"debug5", "debug4", "debug3", "debug2", "debug1", "info", "notice", "warning", "error", "log", "fatal", "panic"}},
 	{Name: "log_statement", kind: enumSetting, Boot: "none", options: []string{"none", "ddl", "mod", "all"}},

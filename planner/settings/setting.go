@@ -19,6 +19,9 @@ const NoRole = "none"
 // ReplicationRole is the parameter that turns triggers off.
 const ReplicationRole = catalog.ReplicationSetting
 
+// LogMinDuration is the parameter that controls the slow statement log.
+const LogMinDuration = "log_min_duration_statement"
+
 // valueKind determines how a parameter's values are parsed.
 type valueKind uint8
 
@@ -102,6 +105,7 @@ var byKey = index([]Setting{
 	{Name: "lc_numeric", Boot: "C", Description: "Sets the locale for formatting numbers."},
 	{Name: "lc_time", Boot: "C", Description: "Sets the locale for formatting date and time values."},
 	{Name: "lock_timeout", kind: intSetting, Boot: "0", unit: "ms", max: maxInt, Description: "Sets the maximum allowed duration of any wait for a lock."},
+	{Name: LogMinDuration, kind: intSetting, Boot: "-1", unit: "ms", min: -1, max: maxInt, Description: "Sets the duration from which statements are logged with their waits; -1 turns this off."},
 	{Name: "maintenance_work_mem", kind: intSetting, Boot: "65536", unit: "kB", min: 1024, max: maxInt, Description: "Sets the maximum memory to be used for maintenance operations."},
 	{Name: "max_connections", kind: intSetting, context: serverContext, Boot: "1000", min: 1, max: maxInt, Description: "Shows how many clients a node serves at a time."},
 	{Name: "max_identifier_length", kind: intSetting, context: internalContext, Boot: "63", Description: "Shows the maximum identifier length."},

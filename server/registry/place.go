@@ -11,6 +11,7 @@ import (
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/internal/waits"
 	"github.com/ssmr/ssmr/planner/execute/routing"
 	"github.com/ssmr/ssmr/plugins/host"
 	"github.com/ssmr/ssmr/plugins/placement"
@@ -61,6 +62,7 @@ type placementRun struct {
 }
 
 func (r *Registry) choose(ctx context.Context, request *routing.PlacementRequest, replace bool) (routing.PlacementResult, error) {
+	defer waits.Begin(ctx, waits.Placement).End()
 	c := &placementRun{r: r, request: request, view: r.partitionViewFor(request)}
 	n := len(request.Rows)
 	c.out = routing.PlacementResult{Partitions: make([]object.PartitionID, n), Reasons: make([]string, n), Policy: request.Table.Placement.Policy}

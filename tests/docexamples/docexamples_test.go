@@ -66,6 +66,7 @@ func TestDocuments(t *testing.T) {
 	for _, page := range []string{
 		"getting-started.md",
 		"concepts/transactions.md",
+		"guides/monitoring.md",
 		"guides/operations.md",
 		"guides/placement.md",
 		"guides/security.md",

@@ -26,7 +26,7 @@ var owners = map[string][]string{
 	"github.com/jackc/pgproto3/v2":        {"pgwire"},
 	"github.com/xdg-go/scram":             {"internal/auth"},
 	"github.com/hashicorp/go-plugin":      {"plugins"},
-	"github.com/prometheus/client_golang": {"server"},
+	"github.com/prometheus/client_golang": {"server/metrics"},
 }
 
 // siblings are the components that must not import each other. Package server wires them together.

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/ssmr/ssmr/internal/backoff"
+	"github.com/ssmr/ssmr/internal/waits"
 	"github.com/ssmr/ssmr/planner/execute/interrupt"
 )
 
@@ -41,6 +42,7 @@ func (b *Backoff) Pause(ctx context.Context, why string) error {
 	if b.waited += d; b.waited > b.budget {
 		return ErrRetryBudgetExhausted(why)
 	}
+	defer waits.Begin(ctx, waits.Retry).End()
 	return interrupt.Sleep(ctx, d)
 }
 

@@ -11,6 +11,7 @@ import (
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/rowlocks"
+	"github.com/ssmr/ssmr/internal/waits"
 	"github.com/ssmr/ssmr/planner/execute/interrupt"
 	"github.com/ssmr/ssmr/planner/status"
 )
@@ -54,11 +55,12 @@ type AwaitFunc func(context.Context, object.TransactionID) error
 // Use records that a transaction uses tables. If another transaction has claimed one of the tables, Use waits,
 // unless the claimant is itself waiting for this transaction.
 func (u *Locks) Use(ctx context.Context, by object.TransactionID, tables []*catalog.Table, await AwaitFunc) error {
-	for {
-		claim := u.tryUse(by, tables)
-		if claim == nil {
-			return nil
-		}
+	claim := u.tryUse(by, tables)
+	if claim == nil {
+		return nil
+	}
+	defer waits.Begin(ctx, waits.TableLock).End()
+	for ; claim != nil; claim = u.tryUse(by, tables) {
 		if claim.Held {
 			if err := await(ctx, claim.By); err != nil {
 				return cmp.Or(context.Cause(ctx), err)
@@ -74,6 +76,7 @@ func (u *Locks) Use(ctx context.Context, by object.TransactionID, tables []*cata
 		}
 		expired.Stop()
 	}
+	return nil
 }
 
 // tryUse records the use of tables and returns nil, or returns the claim that blocks it.
@@ -190,6 +193,7 @@ var errYield = errors.New("yielding to other transactions")
 // The announce callback must send a claim to all nodes and return the transactions that use its tables. The lock
 // callback must return the context's cause if its context is done.
 func Exclusive(ctx context.Context, by object.TransactionID, tables []object.TableID, announce func(context.Context, Claim) []object.TransactionID, await AwaitFunc, lock func(context.Context) error) (release func(), err error) {
+	defer waits.Begin(ctx, waits.TableLock).End()
 	claim, period := Claim{By: by, Tables: tables}, rowlocks.InitialYieldPeriod
 	over := func() { announce(context.WithoutCancel(ctx), Claim{By: by}) }
 	var schedule rowlocks.YieldSchedule

@@ -1,0 +1,148 @@
+# Prometheus alert rules for ssmr. They assume one scrape job per cluster, with a name that starts with "ssmr".
+# Each alert has an entry in the runbook, docs/guides/monitoring.md.
+groups:
+  - name: ssmr
+    rules:
+      - alert: SsmrNodeDown
+        expr: up{job=~"ssmr.*"} == 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "Prometheus cannot reach {{ $labels.instance }}"
+          runbook: docs/guides/monitoring.md#ssmrnodedown
+
+      - alert: SsmrNodeNotReady
+        expr: ssmr_ready == 0
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} cannot serve clients"
+          runbook: docs/guides/monitoring.md#ssmrnodenotready
+
+      - alert: SsmrRaftGroupHasNoLeader
+        expr: max by (job, raft_group) (ssmr_raft_is_leader) == 0
+        for: 30s
+        labels: {severity: critical}
+        annotations:
+          summary: "Raft group {{ $labels.raft_group }} has no leader"
+          runbook: docs/guides/monitoring.md#ssmrraftgrouphasnoleader
+
+      - alert: SsmrRaftGroupDegraded
+        expr: ssmr_raft_live_voters < ssmr_raft_members
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Raft group {{ $labels.raft_group }} is missing a replica"
+          runbook: docs/guides/monitoring.md#ssmrraftgroupdegraded
+
+      - alert: SsmrReplicaLagging
+        expr: ssmr_raft_follower_lag_entries > 10000 or ssmr_raft_apply_lag_entries > 10000
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "A replica of Raft group {{ $labels.raft_group }} is {{ $value }} entries behind"
+          runbook: docs/guides/monitoring.md#ssmrreplicalagging
+
+      - alert: SsmrReplicaFaulty
+        expr: ssmr_raft_replica_problems > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "A replica of Raft group {{ $labels.raft_group }} has stopped or differs from the others"
+          runbook: docs/guides/monitoring.md#ssmrreplicafaulty
+
+      - alert: SsmrFrequentElections
+        expr: max by (job, raft_group) (increase(ssmr_raft_elections_total[15m])) > 10
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Raft group {{ $labels.raft_group }} keeps changing its leader"
+          runbook: docs/guides/monitoring.md#ssmrfrequentelections
+
+      - alert: SsmrServerErrors
+        expr: sum by (job, instance, class) (rate(ssmr_statement_errors_total{class=~"53|58|XX"}[5m])) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "Statements on {{ $labels.instance }} keep failing with SQLSTATE class {{ $labels.class }}"
+          runbook: docs/guides/monitoring.md#ssmrservererrors
+
+      - alert: SsmrTransactionsFailing
+        expr: sum by (job) (rate(ssmr_statement_errors_total{class="40"}[5m])) / sum by (job) (rate(ssmr_statements_total[5m])) > 0.05
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value | humanizePercentage }} of statements fail with conflicts or unknown outcomes"
+          runbook: docs/guides/monitoring.md#ssmrtransactionsfailing
+
+      - alert: SsmrStatementsSlow
+        expr: histogram_quantile(0.99, sum by (job, instance, le) (rate(ssmr_statement_duration_seconds_bucket{kind!="other"}[5m]))) > 1
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "1% of the statements on {{ $labels.instance }} take longer than {{ $value | humanizeDuration }}"
+          runbook: docs/guides/monitoring.md#ssmrstatementsslow
+
+      - alert: SsmrPluginFailing
+        expr: ssmr_plugins{state="failed"} > 0 or rate(ssmr_placement_fallbacks_total[5m]) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "A placement policy is failing on {{ $labels.instance }}"
+          runbook: docs/guides/monitoring.md#ssmrpluginfailing
+
+      - alert: SsmrDiskAlmostFull
+        expr: ssmr_disk_available_bytes / ssmr_disk_size_bytes < 0.1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} has {{ $value | humanizePercentage }} of its disk left"
+          runbook: docs/guides/monitoring.md#ssmrdiskalmostfull
+
+      - alert: SsmrDiskFillingUp
+        expr: predict_linear(ssmr_disk_available_bytes[6h], 24 * 3600) < 0 and ssmr_disk_available_bytes / ssmr_disk_size_bytes < 0.4
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: "The disk of {{ $labels.instance }} will be full within a day"
+          runbook: docs/guides/monitoring.md#ssmrdiskfillingup
+
+      - alert: SsmrWritesStalled
+        expr: rate(ssmr_storage_write_stalls_total[5m]) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "The disk of {{ $labels.instance }} cannot keep up with writes"
+          runbook: docs/guides/monitoring.md#ssmrwritesstalled
+
+      - alert: SsmrMemoryBudgetExhausted
+        expr: ssmr_memory_reserved_bytes / ssmr_memory_budget_bytes > 0.8
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "Sessions on {{ $labels.instance }} use {{ $value | humanizePercentage }} of their memory"
+          runbook: docs/guides/monitoring.md#ssmrmemorybudgetexhausted
+
+      - alert: SsmrConnectionsExhausted
+        expr: ssmr_connections / ssmr_connections_limit > 0.9
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} uses {{ $value | humanizePercentage }} of its connections"
+          runbook: docs/guides/monitoring.md#ssmrconnectionsexhausted
+
+      - alert: SsmrBackupTooOld
+        expr: time() - max by (job) (ssmr_backup_last_success_timestamp_seconds) > 2 * max by (job) (ssmr_backup_interval_seconds > 0)
+        for: 1h
+        labels: {severity: critical}
+        annotations:
+          summary: "Scheduled backups are not succeeding"
+          runbook: docs/guides/monitoring.md#ssmrbackuptooold
+
+      - alert: SsmrCertificateExpiring
+        expr: ssmr_certificate_expiry_timestamp_seconds - time() < 14 * 86400
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The {{ $labels.certificate }} certificate of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}"
+          runbook: docs/guides/monitoring.md#ssmrcertificateexpiring

@@ -1,0 +1,72 @@
+package partitions
+
+import (
+	"context"
+	"encoding/binary"
+	"time"
+
+	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/waits"
+)
+
+// reportWaitsFlag is set in the method number of a call whose statement records its waits. Only the leader knows
+// whether a request has waited for a lock, so it then appends a report to its response: for each of reportedWaits, a
+// duration in nanoseconds as eight big-endian bytes. The flag and the report are part of the wire format.
+const reportWaitsFlag uint16 = 0x0080
+
+var reportedWaits = [...]waits.Event{waits.RowLock, waits.Move}
+
+// reportsWaits reports whether a method accepts reportWaitsFlag.
+func reportsWaits(method uint16) bool {
+	switch method {
+	case methodExecute, methodSingleEntry, methodRead, methodEvaluate, methodLock:
+		return true
+	}
+	return false
+}
+
+// waitReportingNetwork adds reports of waits to the calls and handlers of a Network.
+type waitReportingNetwork struct{ Network }
+
+// Handle registers h, and also a variant with reportWaitsFlag if the method accepts it.
+func (n waitReportingNetwork) Handle(method uint16, h func(context.Context, object.NodeID, []byte) ([]byte, error)) {
+	n.Network.Handle(method, h)
+	if !reportsWaits(method) {
+		return
+	}
+	n.Network.Handle(method|reportWaitsFlag, func(ctx context.Context, from object.NodeID, req []byte) ([]byte, error) {
+		ctx, recorder := waits.Record(ctx)
+		answer, err := h(ctx, from, req)
+		if err != nil {
+			return nil, err
+		}
+		for _, event := range reportedWaits {
+			answer = binary.BigEndian.AppendUint64(answer, uint64(recorder.Total(event)))
+		}
+		return answer, nil
+	})
+}
+
+// Call records the call as a wait if ctx has a recorder, together with the waits that the other node reports.
+func (n waitReportingNetwork) Call(ctx context.Context, to object.NodeID, method uint16, req []byte) ([]byte, error) {
+	recorder := waits.From(ctx)
+	if recorder == nil || to == n.Node() {
+		return n.Network.Call(ctx, to, method, req)
+	}
+	defer waits.Begin(ctx, waits.OtherNode).End()
+	if !reportsWaits(method) {
+		return n.Network.Call(ctx, to, method, req)
+	}
+	answer, err := n.Network.Call(ctx, to, method|reportWaitsFlag, req)
+	if err != nil {
+		return nil, err
+	}
+	end := len(answer) - 8*len(reportedWaits)
+	if end < 0 {
+		return nil, errMalformed
+	}
+	for i, event := range reportedWaits {
+		recorder.AddRemote(event, time.Duration(binary.BigEndian.Uint64(answer[end+8*i:])))
+	}
+	return answer[:end], nil
+}

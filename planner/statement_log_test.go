@@ -1,0 +1,91 @@
+package planner
+
+import (
+	"log/slog"
+	"strings"
+	"testing"
+
+	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/internal/session"
+	"github.com/ssmr/ssmr/planner/execute/executetest"
+	"github.com/ssmr/ssmr/planner/usage"
+)
+
+func TestSlowStatementLog(t *testing.T) {
+	var log strings.Builder
+	b := newBackend(t, executetest.New(1), Config{SlowStatements: slog.New(slog.NewTextHandler(&log, nil))})
+	c := connect(t, b, nil)
+	c.do(t, "SELECT 1; SET log_min_duration_statement = '1h'; SELECT 2; SET log_min_duration_statement = 0")
+	if log.Len() > 0 {
+		t.Errorf("logged a statement below the threshold: %s", &log)
+	}
+	for _, tt := range []struct{ sql, want string }{
+		{"SELECT pg_sleep(0.002)", "pg_sleep "},
+		{"SELECT /* secret */ 'secret' -- secret", `statement="SELECT $1" user=tester`},
+		{"CREATE ROLE r PASSWORD 'secret'", `statement="CREATE ROLE r PASSWORD $1"`},
+		{"ALTER ROLE r PASSWORD $$secret$$", `statement="ALTER ROLE r PASSWORD $1"`},
+		{"SELECT '" + strings.Repeat("secret", 3*maxLoggedBytes) + "'", `statement=SELECT `},
+		{"SELECT 'secret'::int", "sqlstate=22P02"},
+		{"SELECT s3://key:secret@host", ""},
+	} {
+		log.Reset()
+		_ = c.query(t.Context(), tt.sql)
+		if got := log.String(); !strings.Contains(got, tt.want) || strings.Contains(got, "secret") {
+			t.Errorf("%.40s: logged %q, want %q and no secret", tt.sql, got, tt.want)
+		}
+	}
+	log.Reset()
+	_ = c.query(t.Context(), "BACKUP TO 's3://key:secret@host/bucket'")
+	if strings.Contains(log.String(), "secret") {
+		t.Errorf("logged credentials: %s", &log)
+	}
+}
+
+// A user must not be able to evade or flood the log with a startup option.
+func TestOnlySuperusersChooseSlowStatementThreshold(t *testing.T) {
+	b := newBackend(t, executetest.New(1), Config{})
+	connect(t, b, nil).do(t, "CREATE USER eve")
+	for user, want := range map[string]string{"eve": pgerror.InsufficientPrivilege, "tester": ""} {
+		s, err := b.Open(t.Context(), session.Startup{User: user, Database: "d", Options: map[string]string{"log_min_duration_statement": "-1"}})
+		got := ""
+		if err != nil {
+			got = pgerror.As(err).Code
+		} else {
+			s.Close()
+		}
+		if got != want {
+			t.Errorf("%s: got %v, want SQLSTATE %q", user, err, want)
+		}
+	}
+}
+
+func TestWorkloadCountsEachStatementOnce(t *testing.T) {
+	b := newBackend(t, executetest.New(2), Config{})
+	c := connect(t, b, nil)
+	c.do(t, "CREATE TABLE t (a int PRIMARY KEY, b int)")
+	c.do(t, "BEGIN; INSERT INTO t VALUES (1), (2); UPDATE t SET b = 1; DELETE FROM t WHERE a = 2; COMMIT")
+	for _, sql := range []string{"SELECT * FROM t", "INSERT INTO t VALUES (1)", "SELEC", "SELECT 1; SELEC"} {
+		_ = c.query(t.Context(), sql)
+	}
+	s, err := b.Open(t.Context(), session.Startup{User: "tester", Database: "d"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer s.Close()
+	if err := s.Parse(t.Context(), "s", "SELECT * FROM t", nil); err != nil {
+		t.Fatal(err)
+	}
+	runPrepared(t, s, nil)
+	if s.Parse(t.Context(), "", "SELECT * FROM missing", nil) == nil {
+		t.Fatal("prepared a query on a missing table")
+	}
+	got := b.Workload()
+	for kind, want := range map[usage.Kind]uint64{usage.Select: 2, usage.Insert: 1, usage.Update: 1, usage.Delete: 1, usage.Commit: 1, usage.Other: 2, usage.Failed: 4} {
+		if n := got.ByKind[kind].Count(); n != want {
+			t.Errorf("%s: %d statements, want %d", kind, n, want)
+		}
+	}
+	if got.Errors["23"] != 1 || got.Errors["42"] != 3 {
+		t.Errorf("errors: %v", got.Errors)
+	}
+}
