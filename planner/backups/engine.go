@@ -49,8 +49,6 @@ type Oracle interface {
 type Policies interface {
 	// Check fails if the policy's plugin does not start on this node.
 	Check(ctx context.Context, policy catalog.PlacementPolicy) error
-	// Placement fails if the policy rejects the options for t.
-	Placement(ctx context.Context, t *catalog.Table, policy string, options map[string]string) (catalog.Placement, error)
 }
 
 // RestoreTxn is the catalog transaction of a restore. Each step is built from the latest catalog, and is built again if

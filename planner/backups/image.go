@@ -52,6 +52,11 @@ func newImage(snap *catalog.Snapshot, initialDatabase string) *image {
 			addEntry(s.ID, catalog.SchemaClass)
 		}
 	}
+	if e := img.Entries[catalog.PublicSchema]; e != nil && len(e.Comments) == 0 { // the built-in comment is tied to the OID
+		commented := *e
+		commented.SetComment(catalog.Comment{Text: "standard public schema"})
+		img.Entries[e.OID] = &commented
+	}
 	for _, id := range slices.Sorted(maps.Keys(snap.TablesByOID)) {
 		if t := snap.TablesByOID[id]; img.Entries[t.Schema] != nil {
 			img.Tables = append(img.Tables, withoutBuilds(snap, t))

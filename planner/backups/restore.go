@@ -49,8 +49,11 @@ func (e *Engine) Restore(ctx context.Context, s Session, req RestoreRequest) (Re
 		return Result{}, clientError(ctx, "RESTORE", err)
 	}
 	r.progress.begin("committing", "", 0)
-	if err := txn.Commit(ctx, func(snap *catalog.Snapshot) (*catalog.RestoreStep, error) { return r.commitStep(snap, r.newRoles) }); err != nil {
+	err = txn.Commit(ctx, func(snap *catalog.Snapshot) (*catalog.RestoreStep, error) { return r.commitStep(snap, r.newRoles) })
+	if pgerror.As(err) != nil {
 		return Result{}, err
+	} else if err != nil {
+		return Result{}, pgerror.New(pgerror.SerializationFailure, "could not commit the restore: %v", err).WithDetail("The statement did not take effect.")
 	}
 	e.cfg.Logger.Info("restore complete", "id", result.ID, "url", u, "database", req.Database, "rows", result.Rows)
 	return result, nil
@@ -106,7 +109,7 @@ func (r *restoreRun) check(ctx context.Context, dest *backup.Destination, req Re
 	if err := r.checkPrerequisites(ctx, snap, r.deps.Policies); err != nil {
 		return err
 	}
-	if err := r.checkPlacement(ctx, snap, r.deps.Policies); err != nil {
+	if err := r.planTables(snap); err != nil {
 		return err
 	}
 	r.progress.begin("verifying files", "bytes", r.reader.Manifest.Files.Size())
@@ -178,6 +181,21 @@ func (img *image) rename(db *catalog.Definition, name string) {
 	db.Name = name
 }
 
+// planTables lists the tables that store rows, and fails if the rows of one have no partition to go to.
+func (r *restoreRun) planTables(snap *catalog.Snapshot) error {
+	for _, t := range r.img.Tables {
+		if t.IsView() {
+			continue
+		}
+		partitions, err := r.partitionMap(snap, t)
+		if err != nil {
+			return err
+		}
+		r.tables = append(r.tables, restoredTable{t, rowsFile(t.OID), r.img.Rows[t.OID], directoryTable(t), partitions})
+	}
+	return nil
+}
+
 // fill stages the objects and loads their rows.
 func (r *restoreRun) fill(ctx context.Context, txn RestoreTxn, rows int64) error {
 	r.progress.begin("creating tables", "", 0)
@@ -203,16 +221,6 @@ func (r *restoreRun) fill(ctx context.Context, txn RestoreTxn, rows int64) error
 // renumber reserves new OIDs for the objects in the image, and applies them to it.
 func (r *restoreRun) renumber(ctx context.Context, txn RestoreTxn) error {
 	snap, img := r.deps.Oracle.Catalog(), r.img
-	for _, t := range img.Tables {
-		if t.IsView() {
-			continue
-		}
-		partitions, err := r.partitionMap(snap, t)
-		if err != nil {
-			return err
-		}
-		r.tables = append(r.tables, restoredTable{t, rowsFile(t.OID), img.Rows[t.OID], directoryTable(t), partitions})
-	}
 	own := img.ownOIDs()
 	reserved, version, err := txn.Reserve(ctx, len(own)+len(img.Roles))
 	if err != nil {

@@ -182,26 +182,6 @@ func (t *target) partitionMap(snap *catalog.Snapshot, table *catalog.Table) (par
 	return m, nil
 }
 
-// checkPlacement fails if the rows of a table have nowhere to go, or if its options name a missing partition.
-func (t *target) checkPlacement(ctx context.Context, snap *catalog.Snapshot, policies Policies) error {
-	fewer := t.missingPartitions(snap) > 0
-	for _, table := range t.img.Tables {
-		if table.IsView() {
-			continue
-		}
-		if _, err := t.partitionMap(snap, table); err != nil {
-			return err
-		}
-		if p := &table.Placement; fewer && !p.IsPlugin {
-			if _, err := policies.Placement(ctx, table, p.Policy, p.Options); err != nil {
-				return pgerror.New(pgerror.ObjectNotInPrerequisiteState, "the placement of table \"%s\" does not fit this cluster: %s", table.Name, message(err)).
-					WithHint("Restore into a cluster that was started with --partitions %d.", len(t.img.Partitions))
-			}
-		}
-	}
-	return nil
-}
-
 // commitStep returns the step that makes the staged objects of the renumbered image visible in the catalog snap.
 // newRoles holds the IDs of the roles that the restore creates.
 func (t *target) commitStep(snap *catalog.Snapshot, newRoles map[object.RoleID]bool) (*catalog.RestoreStep, error) {

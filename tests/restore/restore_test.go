@@ -174,7 +174,8 @@ func TestRejectedStatements(t *testing.T) {
 	for _, sql := range []string{"BACKUP TO 'file://" + dir + "'", from} {
 		query(t, conn, "SET ROLE plain")
 		expectError(t, conn, sql, "42501")
-		query(t, conn, "RESET ROLE; BEGIN")
+		query(t, conn, "RESET ROLE")
+		query(t, conn, "BEGIN")
 		expectError(t, conn, sql, "25001")
 		query(t, conn, "ROLLBACK")
 	}
