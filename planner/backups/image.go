@@ -3,7 +3,6 @@ package backups
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"io"
 	"maps"
 	"slices"
@@ -168,7 +167,7 @@ const imageExpansion = 5
 // readImage reads and validates the catalog of a backup, and charges its memory to held.
 func readImage(ctx context.Context, r *backup.Reader, held *memory.Reservation) (*image, error) {
 	var c contents
-	if err := json.Unmarshal(r.Manifest.Contents, &c); err != nil || c.Format != format.Version {
+	if err := format.Unmarshal(r.Manifest.Contents, &c); err != nil || c.Format != format.Version {
 		return nil, pgerror.New(pgerror.FeatureNotSupported, "backup %s has format version %d, but this server requires format version %d", r.Manifest.ID, c.Format, format.Version).
 			WithHint("Restore it with the ssmr-server that wrote it, and copy the data with pg_dump.")
 	}
