@@ -41,13 +41,12 @@ func (c *conn) login(ctx context.Context, start *session.Startup) error {
 	secured, _ := c.net.(*tls.Conn)
 	client.Encrypted = secured != nil
 	rule := c.srv.cfg.Access.Rule(&client)
-	if rule == nil || rule.Method == auth.Reject {
-		return c.accessRuleError(&client, rule)
+	var state *tls.ConnectionState
+	if secured != nil {
+		state = new(secured.ConnectionState())
 	}
-	if rule.RequireCert {
-		if err := checkCertificate(secured, rule, start.User); err != nil {
-			return err
-		}
+	if err := rule.Admit(&client, state); err != nil {
+		return err
 	}
 	start.Authenticated = rule.RequireCertName || rule.Method != auth.Trust
 	if rule.Method != auth.Password {
@@ -62,32 +61,6 @@ func hostOf(a net.Addr) string {
 		return a.String()
 	}
 	return host
-}
-
-// accessRuleError returns the error for a client that matches a reject rule or, if rule is nil, no rule at all.
-func (c *conn) accessRuleError(client *auth.Client, rule *auth.Rule) error {
-	encryption := "no encryption"
-	if client.Encrypted {
-		encryption = "SSL encryption"
-	}
-	if rule != nil {
-		return pgerror.New(pgerror.InvalidAuthorization, "access rules reject connection for host \"%s\", user \"%s\", database \"%s\", %s",
-			client.Address, client.User, client.Database, encryption)
-	}
-	return pgerror.New(pgerror.InvalidAuthorization, "no access rule for host \"%s\", user \"%s\", database \"%s\", %s",
-		client.Address, client.User, client.Database, encryption)
-}
-
-// checkCertificate checks that the client presented a certificate and, if the rule requires it, that its common
-// name is the user name. The TLS handshake has already verified the certificate chain.
-func checkCertificate(secured *tls.Conn, rule *auth.Rule, user string) error {
-	if secured == nil || len(secured.ConnectionState().VerifiedChains) == 0 {
-		return pgerror.New(pgerror.InvalidAuthorization, "connection requires a valid client certificate")
-	}
-	if name := secured.ConnectionState().PeerCertificates[0].Subject.CommonName; rule.RequireCertName && name != user {
-		return pgerror.New(pgerror.InvalidAuthorization, "certificate authentication failed for user \"%s\"", user)
-	}
-	return nil
 }
 
 // authenticateSCRAM verifies the user's password with a SCRAM exchange.

@@ -33,22 +33,41 @@ func NewSecret(password string) (string, error) {
 	if _, err := parseSecret(password); err == nil {
 		return password, nil
 	}
-	client, err := scram.SHA256.NewClient("", password, "")
-	if err != nil { // SASLprep failed: use the raw bytes, as clients do
-		if client, err = scram.SHA256.NewClientUnprepped("", password, ""); err != nil {
-			return "", err
-		}
-	}
 	salt := make([]byte, saltBytes)
 	if _, err := rand.Read(salt); err != nil {
 		return "", err
 	}
-	kept, err := client.GetStoredCredentialsWithError(scram.KeyFactors{Salt: string(salt), Iters: iterations})
+	kept, err := deriveKeys(password, scram.KeyFactors{Salt: string(salt), Iters: iterations})
 	if err != nil {
 		return "", err
 	}
 	text := base64.StdEncoding.EncodeToString
 	return fmt.Sprintf("%s$%d:%s$%s:%s", Mechanism, iterations, text(salt), text(kept.StoredKey), text(kept.ServerKey)), nil
+}
+
+func deriveKeys(password string, factors scram.KeyFactors) (scram.StoredCredentials, error) {
+	client, err := scram.SHA256.NewClient("", password, "")
+	if err != nil { // SASLprep failed: use the raw bytes, as clients do
+		if client, err = scram.SHA256.NewClientUnprepped("", password, ""); err != nil {
+			return scram.StoredCredentials{}, err
+		}
+	}
+	return client.GetStoredCredentialsWithError(factors)
+}
+
+// maxVerifyIterations limits the work of Verify. A role can store a secret with any iteration count.
+const maxVerifyIterations = 1_000_000
+
+// Verify reports whether a clear-text password matches a secret. If the secret is empty or invalid, or has more than
+// a million iterations, Verify takes the usual time and returns false.
+func Verify(secret, password string) bool {
+	kept, err := parseSecret(secret)
+	usable := err == nil && kept.Iters <= maxVerifyIterations
+	if !usable {
+		kept.KeyFactors = scram.KeyFactors{Salt: string(make([]byte, saltBytes)), Iters: iterations}
+	}
+	derived, err := deriveKeys(password, kept.KeyFactors)
+	return err == nil && hmac.Equal(derived.StoredKey, kept.StoredKey) && usable
 }
 
 var errSecret = errors.New("not a SCRAM-SHA-256 secret")

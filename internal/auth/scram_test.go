@@ -103,3 +103,21 @@ func TestUnknownUserGetsStableSalt(t *testing.T) {
 		t.Error("an unknown user's salt does not look like a stored salt")
 	}
 }
+
+func TestVerify(t *testing.T) {
+	for _, password := range []string{"pencil", "\u0007 is prohibited by SASLprep"} {
+		secret, err := NewSecret(password)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if !Verify(secret, password) {
+			t.Errorf("%q does not match its secret", password)
+		}
+		costly := strings.Replace(secret, "$4096:", "$2000000000:", 1)
+		for _, wrong := range [][2]string{{secret, "pen"}, {secret, ""}, {secret, secret}, {"", ""}, {password, password}, {costly, password}} {
+			if Verify(wrong[0], wrong[1]) {
+				t.Errorf("%q matches %q", wrong[1], wrong[0])
+			}
+		}
+	}
+}
