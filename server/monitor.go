@@ -129,6 +129,10 @@ func (m *clusterMonitor) Partitions(ctx context.Context) ([]status.Partition, er
 		if s := statuses[i]; s != nil {
 			out[i].Known, out[i].Leader, out[i].Applied = true, s.Leader, s.Applied
 			out[i].Size, out[i].CommandsPerSecond, out[i].Unbuilt = status.Size(s.Size), s.CommandsPerSecond, s.UnbuiltIndexes
+			out[i].TableObjects = make(map[object.TableID]int64, len(s.Tables))
+			for id, size := range s.Tables {
+				out[i].TableObjects[id] = size.Objects
+			}
 		}
 	}
 	return out, nil

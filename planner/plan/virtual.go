@@ -82,6 +82,7 @@ var virtualTables = map[string]*VirtualTable{
 		{Name: "objects", Type: datum.Int8}, // NULL if a leader could not be reached
 		{Name: "bytes", Type: datum.Int8},
 		{Name: "schema", Type: datum.Text},
+		{Name: "objects_by_partition", Type: datum.JSONB}, // NULL unless the role may read the table
 	}},
 	"moves": {Kind: MovesTable, Schema: VirtualSchema, Name: "moves", Columns: []VirtualColumn{
 		{Name: "move", Type: datum.Int8}, // location version that the objects get

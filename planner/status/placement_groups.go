@@ -17,17 +17,17 @@ func placementGroupRows(ctx context.Context, in Source, snap *catalog.Snapshot, 
 	out := make([][]datum.Datum, 0, len(list))
 	for i := range list {
 		s := &list[i]
-		g := snap.Groups[s.ID.Table()]
-		if !isVisible(snap, g) {
+		g, ok := DescribePlacementGroup(snap, actor, s.ID)
+		if !ok {
 			continue
 		}
 		row := []datum.Datum{
-			text(g.Placement.Group.Name), text(strings.Join(PlacementGroupKey(g, s.ID), ", ")), integer(s.Placed.To), datum.TimestampTZOf(s.Placed.At),
-			datum.Null, datum.Null, datum.NewFloat(s.CommandsPerSecond), datum.NewBool(s.Placed.Pinned), textOrNull(s.Placed.Reason),
-			text(snap.SchemaName(g.Schema)),
+			text(g.Name), datum.Null, integer(s.Placed.To), datum.TimestampTZOf(s.Placed.At),
+			datum.Null, datum.Null, datum.NewFloat(s.CommandsPerSecond), datum.NewBool(s.Placed.Pinned), datum.Null,
+			text(g.Schema),
 		}
-		if !actor.MayReadPlacement(g) {
-			row[1], row[8] = datum.Null, datum.Null // hide the key and the reason
+		if g.Readable {
+			row[1], row[8] = text(g.Key), textOrNull(s.Placed.Reason)
 		}
 		if s.Size != nil {
 			row[4], row[5] = datum.NewInt(s.Size.Objects), datum.NewInt(s.Size.Bytes)
@@ -35,6 +35,28 @@ func placementGroupRows(ctx context.Context, in Source, snap *catalog.Snapshot, 
 		out = append(out, row)
 	}
 	return out, nil
+}
+
+// PlacementGroupDescription identifies a placement group to one role.
+type PlacementGroupDescription struct {
+	Schema, Name string
+	// Readable is true if the role may see the key, and the reason for the placement. Otherwise Key is empty.
+	Readable bool
+	Key      string
+}
+
+// DescribePlacementGroup returns what actor may know about a placement group. It reports false if the placement
+// group's tables do not exist in snap's database.
+func DescribePlacementGroup(snap *catalog.Snapshot, actor *catalog.Actor, id object.ID) (d PlacementGroupDescription, ok bool) {
+	g := snap.Groups[id.Table()]
+	if !isVisible(snap, g) {
+		return d, false
+	}
+	d = PlacementGroupDescription{Schema: snap.SchemaName(g.Schema), Name: g.Placement.Group.Name, Readable: actor.MayReadPlacement(g)}
+	if d.Readable {
+		d.Key = strings.Join(PlacementGroupKey(g, id), ", ")
+	}
+	return d, true
 }
 
 // PlacementGroupKey returns the key columns of a placement group as text. t is one of the tables that use the

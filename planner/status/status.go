@@ -58,6 +58,8 @@ type Partition struct {
 	Size              Size
 	CommandsPerSecond float64
 	Applied           uint64 // index of the last log entry that the leader applied
+	// TableObjects is the number of objects of each table.
+	TableObjects map[object.TableID]int64
 	// Unbuilt lists the local indexes that the partition has not built yet.
 	Unbuilt []command.BuildIndex
 }

@@ -27,7 +27,7 @@ func Rows(ctx context.Context, t *plan.VirtualTable, in Source, snap *catalog.Sn
 	case plan.PartitionsTable:
 		return partitionRows(ctx, in, snap)
 	case plan.TablesTable:
-		return tableRows(ctx, in, snap)
+		return tableRows(ctx, in, snap, actor)
 	case plan.MovesTable:
 		return moveRows(ctx, in, snap)
 	case plan.PoliciesTable:
@@ -137,10 +137,16 @@ func replicaRows(ctx context.Context, in Source) ([][]datum.Datum, error) {
 	return out, nil
 }
 
-func tableRows(ctx context.Context, in Source, snap *catalog.Snapshot) ([][]datum.Datum, error) {
+func tableRows(ctx context.Context, in Source, snap *catalog.Snapshot, actor *catalog.Actor) ([][]datum.Datum, error) {
 	sizes, err := in.TableSizes(ctx)
 	if err != nil {
 		return nil, err
+	}
+	var partitions []Partition
+	if sizes != nil { // do not wait for an unreachable leader twice
+		if partitions, err = in.Partitions(ctx); err != nil {
+			return nil, err
+		}
 	}
 	out := make([][]datum.Datum, 0, len(snap.Tables))
 	for _, t := range snap.Tables {
@@ -159,11 +165,14 @@ func tableRows(ctx context.Context, in Source, snap *catalog.Snapshot) ([][]datu
 		}
 		row := []datum.Datum{
 			text(t.Name), integer(t.ID), integer(t.Version), integer(columns), texts(key),
-			text(t.Placement.Policy), optionsJSON(t.PlacementOptions()), datum.NewBool(t.Placement.Static),
-			datum.Null, datum.Null, text(snap.SchemaName(t.Schema)),
+			text(t.Placement.Policy), jsonObject(t.PlacementOptions()), datum.NewBool(t.Placement.Static),
+			datum.Null, datum.Null, text(snap.SchemaName(t.Schema)), datum.Null,
 		}
 		if s, ok := sizes[t.ID]; ok {
 			row[8], row[9] = datum.NewInt(s.Objects), datum.NewInt(s.Bytes)
+			if actor.MayRead(t, catalog.WholeTable) { // the counts can reveal the values that a policy places by
+				row[11] = objectsByPartition(t.ID, partitions)
+			}
 		}
 		out = append(out, row)
 	}
@@ -173,16 +182,31 @@ func tableRows(ctx context.Context, in Source, snap *catalog.Snapshot) ([][]datu
 	return out, nil
 }
 
+// objectsByPartition returns a JSON object with the number of a table's objects in each partition that has any. It
+// returns NULL if a partition did not respond.
+func objectsByPartition(table object.TableID, partitions []Partition) datum.Datum {
+	counts := make(map[object.PartitionID]int64)
+	for _, p := range partitions {
+		if !p.Known {
+			return datum.Null
+		}
+		if n := p.TableObjects[table]; n > 0 {
+			counts[p.Partition] = n
+		}
+	}
+	return jsonObject(counts)
+}
+
 // isVisible reports whether t is not nil and belongs to the session's database.
 func isVisible(snap *catalog.Snapshot, t *catalog.Table) bool {
 	return t != nil && snap.SchemaByID(t.Schema) != nil
 }
 
-func optionsJSON(options map[string]string) datum.Datum {
-	if len(options) == 0 {
+func jsonObject[K comparable, V any](members map[K]V) datum.Datum {
+	if len(members) == 0 {
 		return datum.NewJSONB("{}")
 	}
-	b, err := json.Marshal(options)
+	b, err := json.Marshal(members)
 	if err != nil {
 		return datum.Null
 	}

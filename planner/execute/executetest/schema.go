@@ -348,7 +348,11 @@ func (v statusSource) Partitions(context.Context) ([]status.Partition, error) {
 	defer v.w.mu.Unlock()
 	var out []status.Partition
 	for _, p := range v.w.partitions {
-		out = append(out, status.Partition{Partition: p.id, Leader: "one", Known: true,
+		tables := make(map[object.TableID]int64)
+		for id := range v.w.catalog.Tables {
+			tables[id] = int64(p.count(id))
+		}
+		out = append(out, status.Partition{Partition: p.id, Leader: "one", Known: true, TableObjects: tables,
 			Size: status.Size{Objects: int64(len(p.objects))}, Applied: p.applied})
 	}
 	return out, nil
