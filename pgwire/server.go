@@ -158,16 +158,29 @@ func (s *Server) register(c *conn) bool {
 		return false
 	}
 	c.reserved = len(s.conns) >= s.cfg.MaxConnections
-	for {
-		s.lastPID = (s.lastPID + 1) % pidsPerNode
-		c.pid = s.cfg.NodeNumber*pidsPerNode + s.lastPID
-		if _, taken := s.conns[c.pid]; !taken && s.lastPID > 0 {
-			break
-		}
-	}
+	c.pid = s.nextPID()
 	c.secret = binary.BigEndian.Uint32(secret[:])
 	s.conns[c.pid] = c
 	return true
+}
+
+// NewPID returns a process ID for a short session that has no connection. The ID is not assigned again until the
+// node's range of IDs wraps around.
+func (s *Server) NewPID() uint32 {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.nextPID()
+}
+
+// nextPID returns the next process ID that no connection has. The caller must hold mu.
+func (s *Server) nextPID() uint32 {
+	for {
+		s.lastPID = (s.lastPID + 1) % pidsPerNode
+		pid := s.cfg.NodeNumber*pidsPerNode + s.lastPID
+		if _, taken := s.conns[pid]; !taken && s.lastPID > 0 {
+			return pid
+		}
+	}
 }
 
 func (s *Server) unregister(c *conn) {

@@ -49,7 +49,9 @@ func (t statementTimer) succeeded(text string, done session.Completion) {
 		kind = usage.Select
 	}
 	took := t.elapsed()
-	t.s.backend.workload.Count(t.s.conn.PID, kind, took)
+	if !t.s.conn.Untracked {
+		t.s.backend.workload.Count(t.s.conn.PID, kind, took)
+	}
 	if t.isSlow(took) {
 		t.log(text, took)
 	}
@@ -81,8 +83,10 @@ func (s *Session) countFailure(took time.Duration, err error) (sqlstate string) 
 	if e := pgerror.As(err); e != nil {
 		sqlstate = e.Code
 	}
-	s.backend.workload.Count(s.conn.PID, usage.Failed, took)
-	s.backend.workload.CountError(sqlstate)
+	if !s.conn.Untracked {
+		s.backend.workload.Count(s.conn.PID, usage.Failed, took)
+		s.backend.workload.CountError(sqlstate)
+	}
 	return sqlstate
 }
 

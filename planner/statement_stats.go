@@ -33,6 +33,9 @@ func (st *statement) normalized(ctx context.Context) plan.NormalizedStatement {
 // statement that it runs.
 func (r *statementRun) recordUsage(ctx context.Context, tag string, took time.Duration) {
 	s := r.s
+	if s.conn.Untracked {
+		return
+	}
 	switch r.st.tree.(type) {
 	case *ast.Prepare, *ast.Deallocate: // applications generate an unbounded number of statement names
 		return

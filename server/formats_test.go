@@ -21,7 +21,7 @@ func TestFormats(t *testing.T) {
 		"meet": methodIntroduce, "group traffic": methodGroupTraffic, "members": methodMembers, "replace": methodReplace,
 		"alive": methodAlive, "policies": methodPolicies, "counters": methodCounters, "checksums": methodChecksums,
 		"replica problems": methodProblems, "activity": methodActivity, "signal": methodSignal, "claim tables": methodClaimTables,
-		"table locks": methodTableLocks, "witness": methodWitness,
+		"table locks": methodTableLocks, "witness": methodWitness, "workload": methodWorkload,
 	})
 	g.Constants("files of the data directory", formattest.Names{
 		"identity": identityFile, "copy of the identity": identityCopyFile, "lock": lockFile, "attempts": attemptsFile,
@@ -42,6 +42,7 @@ func TestFormats(t *testing.T) {
 	formattest.JSON[[]replicaProblem](g, "replica problems")
 	formattest.JSON[sessionSignal](g, "signal to a session")
 	formattest.JSON[[]pgcatalog.Activity](g, "session activity")
+	formattest.JSON[[]nodeWorkload](g, "workload of a node")
 	formattest.JSON[[]status.Counter](g, "counters of a node")
 	formattest.JSON[[]status.PlacementPolicy](g, "placement policies of a node")
 	formattest.JSON[[]status.Lock](g, "table locks of a node")

@@ -11,6 +11,7 @@ import (
 
 	"golang.org/x/net/netutil"
 
+	"github.com/ssmr/ssmr/server/console"
 	"github.com/ssmr/ssmr/server/metrics"
 )
 
@@ -31,8 +32,9 @@ const (
 // The port opens before the stores and closes after them, so that it answers during startup and shutdown. A later
 // step of Start may add handlers to mux. Such handlers can be called after the components of that step have closed.
 type httpPort struct {
-	mux *http.ServeMux
-	url string // empty if the port is not open
+	mux     *http.ServeMux
+	url     string           // empty if the port is not open
+	console *console.Console // nil if the port is not open
 }
 
 // serveHTTP opens the HTTP port, unless it is disabled, or it is the default port and cannot be bound.

@@ -37,7 +37,10 @@ type Startup struct {
 	// Reserved is true if the connection uses a slot that is reserved for superusers, because all regular slots are
 	// taken.
 	Reserved bool
-	Client   Client
+	// Untracked leaves the session's statements out of statement statistics and metrics. It is set for the sessions
+	// that display them.
+	Untracked bool
+	Client    Client
 	// Wake prompts the connection to call Listener.Notifications as soon as the client is idle. It does not block
 	// and may be called from any goroutine.
 	Wake func()

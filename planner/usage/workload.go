@@ -58,8 +58,8 @@ var LatencyBounds = [...]time.Duration{
 type Histogram struct {
 	// Buckets holds one count per element of LatencyBounds, followed by the count of longer statements. The counts
 	// are not cumulative.
-	Buckets [len(LatencyBounds) + 1]uint64
-	Seconds float64 // sum of the latencies
+	Buckets [len(LatencyBounds) + 1]uint64 `json:"buckets"`
+	Seconds float64                        `json:"seconds"` // sum of the latencies
 }
 
 // Count returns the number of statements.

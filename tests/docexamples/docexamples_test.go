@@ -68,6 +68,7 @@ func TestDocuments(t *testing.T) {
 		"concepts/transactions.md",
 		"guides/monitoring.md",
 		"guides/operations.md",
+		"guides/console.md",
 		"guides/placement.md",
 		"guides/security.md",
 		"reference/sql.md",

@@ -1,0 +1,84 @@
+package server
+
+import (
+	"context"
+	"encoding/json"
+
+	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/session"
+	"github.com/ssmr/ssmr/planner/usage"
+	"github.com/ssmr/ssmr/server/console"
+)
+
+// methodWorkload requests the totals of a node's statements. Method numbers are part of the wire format, so never
+// change them.
+const methodWorkload uint16 = 0x0320
+
+// nodeWorkload is an element of the response to methodWorkload.
+type nodeWorkload struct {
+	Node    object.NodeID   `json:"node"`
+	Errors  uint64          `json:"errors"`
+	Latency usage.Histogram `json:"latency"`
+}
+
+// mountConsole adds the console to the HTTP port. Until the node serves clients, the console reports that it is
+// starting.
+func (n *Node) mountConsole(context.Context) error {
+	if n.http.url == "" {
+		return nil
+	}
+	n.http.console = console.New(console.Config{
+		Loopback: !n.ports.http.exposed(), Insecure: n.cfg.Insecure, Database: n.cfg.Database, Memory: n.budget,
+		Logger: n.log.With("part", "console"), Audit: n.audit,
+	}, console.Dependencies{
+		Access: authBackend{n}, Sessions: consoleSessions{n}, Sample: n.sampleTraffic,
+		Catalog: func() *catalog.Snapshot {
+			if n.sessions.planner.Load() == nil {
+				return nil
+			}
+			return n.cache.Catalog()
+		},
+	})
+	n.http.mux.Handle("/", n.http.console)
+	return nil
+}
+
+// startConsole starts recording the console's history. It also makes the console close before the components that
+// its sessions use.
+func (n *Node) startConsole(context.Context) error {
+	n.transport.Handle(methodWorkload, func(context.Context, object.NodeID, []byte) ([]byte, error) {
+		return json.Marshal(n.workload())
+	})
+	if c := n.http.console; c != nil {
+		n.runUntilClosed("console history", c.Record)
+		n.onClose("console", func() error { c.Close(); return nil })
+	}
+	return nil
+}
+
+// consoleSessions opens sessions that have no client connection.
+type consoleSessions struct{ n *Node }
+
+func (s consoleSessions) Open(ctx context.Context, start session.Startup) (session.Session, error) {
+	start.PID = s.n.pgwire.NewPID()
+	return s.n.sessions.Open(ctx, start)
+}
+
+func (n *Node) workload() []nodeWorkload {
+	totals := n.planner.Workload()
+	return []nodeWorkload{{Node: n.cfg.Node, Errors: totals.ByKind[usage.Failed].Count(), Latency: totals.All()}}
+}
+
+// sampleTraffic measures the traffic of all nodes. It omits the parts that it cannot get before ctx is done.
+func (n *Node) sampleTraffic(ctx context.Context) console.Sample {
+	s := console.Sample{Nodes: make(map[object.NodeID]console.Totals)}
+	workloads, _ := gatherFromNodes(ctx, n.monitor, methodWorkload, n.workload, func(*nodeWorkload, object.NodeID) {})
+	for _, w := range workloads {
+		s.Nodes[w.Node] = console.Totals{Errors: w.Errors, Latency: w.Latency}
+	}
+	if groups, _ := n.monitor.busiestGroups(ctx); len(groups) > 0 {
+		s.Groups, _ = n.monitor.fillGroupLocations(ctx, groups[:min(len(groups), console.MaxSampledGroups)])
+	}
+	return s
+}

@@ -1,0 +1,72 @@
+// The Activity view.
+
+import {Panel, badge, bar, empty, h, table} from './dom.js';
+import * as format from './format.js';
+
+const statementText = text => h('code.statement', {title: text ?? ''}, text);
+
+const statementColumns = longest => [
+  ['Statement', s => statementText(s.query), 'wide'],
+  ['Role', s => s.role],
+  ['Total time', s => h('.measure', format.latency(s.total_exec_time), bar(s.total_exec_time / longest))],
+  ['Calls', s => format.count(s.calls), 'number'],
+  ['Mean', s => format.latency(s.mean_exec_time), 'number'],
+  ['Max', s => format.latency(s.max_exec_time), 'number'],
+  ['Rows/call', s => format.count(s.rows / s.calls), 'number'],
+  ['Partitions/call', s => format.count(s.partitions / s.calls), 'number'],
+];
+
+const sessionColumns = now => [
+  ['PID', s => s.pid],
+  ['Role', s => s.usename],
+  ['Database', s => s.datname],
+  ['Client', s => [s.application_name, ' ', h('small', s.client)]],
+  ['State', s => s.state && badge({active: 'busy', idle: 'plain'}[s.state] ?? 'warn', s.state)],
+  ['For', s => format.duration(s.state_change && now - s.state_change), 'number'],
+  ['Latest statement', s => statementText(s.query), 'wide'],
+];
+
+function waitColumns({awaited_keys: keys}) {
+  const keyOf = wait => keys.rows.find(k => k.transaction === wait.transaction && k.table_name === wait.table_name)?.key;
+  return [
+    ['Waiting PID', w => w.pid ?? h('small', 'single statement')],
+    ['Lock on', w => [h('strong', w.table_name ?? w.locktype), ' ', h('span.key', keyOf(w))]],
+    ['Mode', w => h('small', w.mode)],
+    ['Blocked by', w => w.blockers?.join(', ') || '–'],
+  ];
+}
+
+function progress(job) {
+  const [done, total, unit] = job.unit ? [job.done, job.total, job.unit] : [job.partitions_done, job.partitions, 'partitions'];
+  if (done === null) return badge('busy', job.phase ?? 'running');
+  const amount = unit === 'bytes' ? format.bytes(done) : `${format.count(done)} ${unit}`;
+  return [total > 0 && h('.measure', format.percent(Math.min(done / total, 1)), bar(Math.min(done / total, 1))), h('small', job.phase && `${job.phase}: `, amount)];
+}
+
+const jobColumns = [
+  ['Job', j => [h('strong', j.job), ' ', j.name]],
+  ['Table', j => format.qualified(j.schema, j.table_name) ?? '–'],
+  ['Progress', progress],
+  ['PID', j => j.pid ?? '–', 'number'],
+];
+
+export function activityView() {
+  const statements = new Panel('statements', 'Top statements', 'By total time on this node, since it started');
+  const waits = new Panel('waits', 'Lock waits', 'Statements that are blocked right now');
+  const jobs = new Panel('jobs', 'Jobs', 'Backups, restores, and builds of indexes and constraints');
+  const sessions = new Panel('sessions', 'Sessions', 'Up to 100 clients of all nodes, busy ones first');
+
+  function update(data) {
+    statements.showSection(data.statements,
+      empty('No statements yet', 'Statements appear after a client runs them on this node. Those of other roles need ', h('code', 'pg_monitor'), '.'),
+      rows => table(statementColumns(rows[0].total_exec_time || 1), rows));
+    waits.showSection(data.waits, empty('Nobody is waiting', 'A blocked statement appears here with the session that blocks it.'),
+      rows => table(waitColumns(data), rows));
+    jobs.showSection(data.jobs, empty('No jobs are running', h('code', 'BACKUP'), ' and ', h('code', 'CREATE INDEX'), ' show their progress here.'),
+      rows => table(jobColumns, rows));
+    sessions.showSection(data.sessions, empty('No clients are connected', 'Connect with psql or any PostgreSQL driver.'),
+      rows => table(sessionColumns(data.now), rows));
+  }
+
+  return {elements: [statements.element, h('.columns', waits.element, jobs.element), sessions.element], update};
+}

@@ -1,0 +1,77 @@
+// The Placement view.
+
+import {heatMap} from './charts.js';
+import {Panel, badge, empty, h, partitionChip, partitionColor, table, withTooltip} from './dom.js';
+import * as format from './format.js';
+import {keySearch} from './search.js';
+
+function spread({objects, objects_by_partition: counts}) {
+  if (objects === null) return h('small', 'A partition does not answer');
+  if (counts === null) return h('small', 'Your role may not read this table');
+  const total = format.sum(Object.values(counts));
+  if (total === 0) return h('small', 'No rows');
+  return h('.spread', Object.entries(counts).map(([partition, n]) => withTooltip(
+    h('span', {'--color': partitionColor(partition), '--objects': n}, n / total >= 0.12 && `P${partition} · ${format.percent(n / total)}`),
+    () => `Partition ${partition}: ${format.plural(n, 'row')} (${format.percent(n / total)})`)));
+}
+
+function policy({placement, options}) {
+  const {'placement.group': group, 'placement.group_name': name, ...others} = options;
+  const details = [group && `grouped by ${group} as ${name}`, ...Object.entries(others).map(([option, value]) => `${option} = ${value}`)];
+  return [badge('plain', placement), ' ', h('small', details.filter(Boolean).join(' · '))];
+}
+
+const tableColumns = [
+  ['Table', t => h('strong', format.qualified(t.schema, t.name))],
+  ['Policy', policy],
+  ['Rows', t => format.count(t.objects), 'number'],
+  ['Size', t => format.bytes(t.bytes), 'number'],
+  ['Spread over partitions', spread, 'wide'],
+];
+
+const moveColumns = now => [
+  ['Subject', m => [h('strong', format.qualified(m.schema, m.table_name)), m.error && h('small.block', m.error)]],
+  ['Route', m => h('span.route', partitionChip(m.source), h(m.finished ? 'span.link' : 'span.link.right'), partitionChip(m.destination))],
+  ['State', m => badge({done: 'good', failed: 'bad'}[m.state] ?? 'busy', m.state)],
+  ['Moved', m => `${format.count(m.moved)} of ${format.count(m.objects)}`, 'number'],
+  ['Started', m => m.started && `${format.duration(now - m.started)} ago`, 'number'],
+];
+
+const pluginColumns = [
+  ['Policy', p => [h('strong', p.name), ' ', h('small', p.program, ' ', p.version)]],
+  ['Node', p => p.node],
+  ['State', p => [badge({ready: 'good', failed: 'bad'}[p.state] ?? 'busy', p.state), p.error && h('small.block', p.error)]],
+  ['Calls', p => format.count(p.calls), 'number'],
+  ['Errors', p => format.count(p.errors), 'number'],
+  ['Fallbacks', p => format.count(p.fall_backs), 'number'],
+  ['Restarts', p => format.count(p.restarts), 'number'],
+  ['Mean latency', p => format.latency(p.mean_latency), 'number'],
+];
+
+export function placementView() {
+  const heat = new Panel('heat', 'Busiest placement groups', 'Commands per second, for up to 15 minutes. A white line marks a move.');
+  const tables = new Panel('tables', 'Tables', 'The placement policy of each table, and where its rows are');
+  const moves = new Panel('moves', 'Moves', 'Running moves, then the most recent ones');
+  const plugins = new Panel('plugins', 'Plugins', 'Each node runs its own process for each plugin');
+  const search = keySearch();
+
+  function update(data) {
+    heat.aside.replaceChildren();
+    heat.showSection(data.heat,
+      empty('No traffic on placement groups', 'Tables with the option ', h('code', "'placement.group'"), ' appear here a few seconds after clients use them.'),
+      () => {
+        const {map, scale} = heatMap(data.heat);
+        heat.aside.append(scale);
+        return map;
+      });
+    tables.showSection(data.tables, empty('No tables in this database', 'Run ', h('code', 'CREATE TABLE'), ', or log in to another database.'),
+      rows => table(tableColumns, rows));
+    moves.showSection(data.moves, empty('Nothing has moved recently', 'Try ', h('code', 'MOVE GROUP name WHERE … TO PARTITION 2'), '.'),
+      rows => table(moveColumns(data.now), rows));
+    plugins.showSection(data.plugins, empty('No plugins', 'All tables use built-in policies. ', h('code', 'CREATE PLACEMENT POLICY'), ' loads your own.'),
+      rows => table(pluginColumns, rows));
+    search.update(data.tables);
+  }
+
+  return {elements: [heat.element, tables.element, h('.columns', moves.element, search.element), plugins.element], update};
+}

@@ -1,0 +1,122 @@
+package console
+
+import (
+	"cmp"
+	"net/http"
+	"strings"
+
+	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/pgerror"
+)
+
+// response maps the names of a view's sections to their contents.
+type response map[string]any
+
+// view returns a handler that calls f with a session of the logged-in role.
+func (c *Console) view(f func(*sqlSession) (response, error)) http.Handler {
+	return c.endpoint(func(r *request) (any, error) {
+		l, err := c.authorize(r)
+		if err != nil {
+			return nil, err
+		}
+		s, err := c.openSession(r, l)
+		if err != nil {
+			return nil, err
+		}
+		defer s.close()
+		out, err := f(s)
+		if err != nil {
+			return nil, err
+		}
+		out["now"] = c.cfg.Now().UnixMilli() // the browser's clock may differ
+		return out, nil
+	})
+}
+
+// cluster reads only views that are available without a majority.
+func (c *Console) cluster(s *sqlSession) (response, error) {
+	return response{
+		"nodes":      s.query(`SELECT * FROM ssmr.nodes ORDER BY node`),
+		"partitions": s.query(`SELECT * FROM ssmr.partitions ORDER BY partition`),
+		"traffic":    c.history.traffic(),
+	}, nil
+}
+
+func (c *Console) placement(s *sqlSession) (response, error) {
+	return response{
+		"tables": s.query(`SELECT schema, name, key, placement, options, objects, bytes, objects_by_partition
+			FROM ssmr.tables ORDER BY bytes DESC NULLS LAST, schema, name`),
+		"moves":   s.query(`SELECT * FROM ssmr.moves WHERE table_name IS NOT NULL ORDER BY finished IS NULL DESC, move DESC LIMIT 12`),
+		"plugins": s.query(`SELECT * FROM ssmr.policies WHERE kind = 'plugin' ORDER BY name, node`),
+		"heat":    c.heatMap(s),
+	}, nil
+}
+
+// heatMap returns the heat map as the session's role may see it.
+func (c *Console) heatMap(s *sqlSession) any {
+	// The database decides whether the role may monitor placement groups at all. EXPLAIN checks the privileges
+	// without computing the view.
+	if probe := s.query(`EXPLAIN SELECT 1 FROM ssmr.groups`); probe.Error != nil {
+		return probe
+	}
+	snap := c.deps.Catalog()
+	var database object.OID // the first database
+	if d := snap.DatabaseNamed(s.login.database); d != nil {
+		database = d.OID
+	}
+	snap = snap.ForDatabase(database)
+	return c.history.heatMap(snap, snap.Actor(cmp.Or(s.login.role, catalog.BootstrapRole)))
+}
+
+func activity(s *sqlSession) (response, error) {
+	return response{
+		"statements": s.query(`SELECT query, role, calls, total_exec_time, mean_exec_time, max_exec_time, rows, partitions
+			FROM ssmr.statements WHERE queryid IS NOT NULL ORDER BY total_exec_time DESC LIMIT 20`),
+		"sessions": s.query(`SELECT pid, usename, datname, application_name, host(client_addr) AS client, state, state_change, query
+			FROM pg_stat_activity WHERE pid <> pg_backend_pid() ORDER BY state = 'idle', state_change, pid LIMIT 100`),
+		"waits": s.query(`SELECT w.*, pg_blocking_pids(w.pid) AS blockers FROM (
+				SELECT l.pid, l.locktype, l.mode, l.virtualtransaction AS transaction, c.relname AS table_name
+				FROM pg_locks l LEFT JOIN pg_class c ON c.oid = l.relation WHERE NOT l.granted ORDER BY l.pid LIMIT 50) w`),
+		"awaited_keys": s.query(`SELECT transaction, table_name, key FROM ssmr.locks WHERE NOT granted AND key IS NOT NULL LIMIT 200`),
+		"jobs":         s.query(`SELECT * FROM ssmr.jobs LIMIT 100`),
+	}, nil
+}
+
+// keySearch is the body of a request to locate a row or a placement group.
+type keySearch struct {
+	Schema string `json:"schema"`
+	Table  string `json:"table"`
+	Key    []struct {
+		Column string `json:"column"`
+		Value  string `json:"value"`
+	} `json:"key"`
+}
+
+func locate(s *sqlSession) (response, error) {
+	var search keySearch
+	if err := s.request.decode(&search); err != nil {
+		return nil, err
+	}
+	var conditions []string
+	for _, k := range search.Key {
+		conditions = append(conditions, quoteName(k.Column)+" = "+quoteLiteral(k.Value))
+	}
+	target := quoteName(search.Schema) + "." + quoteName(search.Table) + " WHERE " + strings.Join(conditions, " AND ")
+	if len(conditions) == 0 || strings.ContainsRune(target, 0) {
+		return nil, pgerror.New(pgerror.ProtocolViolation, "key must have at least one column, and no zero bytes")
+	}
+	history := s.query("SHOW PLACEMENT HISTORY FOR " + target)
+	if history.Error != nil { // the condition may not be a key, so do not scan for it
+		return response{"history": history}, nil
+	}
+	// Static placement gives a partition even for a key that has no rows.
+	return response{"history": history, "found": s.query("SELECT _partition AS partition FROM " + target + " LIMIT 1")}, nil
+}
+
+func quoteName(name string) string { return `"` + strings.ReplaceAll(name, `"`, `""`) + `"` }
+
+// quoteLiteral returns an untyped literal, which takes the type of the column that it is compared with.
+func quoteLiteral(value string) string {
+	return "E'" + strings.NewReplacer(`\`, `\\`, `'`, `''`).Replace(value) + "'"
+}
