@@ -41,6 +41,7 @@ type Config struct {
 	Audit   string
 	Limits  Limits
 	Storage Storage
+	Backup  Backup
 	Timing  Timing
 	Plugins Plugins
 	Trace   Trace

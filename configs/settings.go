@@ -3,6 +3,8 @@ package configs
 import (
 	"strconv"
 	"time"
+
+	"github.com/ssmr/ssmr/internal/backup"
 )
 
 // setting defines one configuration setting.
@@ -109,6 +111,15 @@ var sections = []section{
 			sizeValue(func(c *Config) *int64 { return &c.Storage.MemtableBytes }, 1<<20, 1<<30)},
 		{"storage.compare-interval", "10m", "pause between background comparisons of the replicas' checksums; extended if a comparison takes more than a tenth of it",
 			durationValue(func(c *Config) *time.Duration { return &c.Storage.CompareInterval }, 100*time.Millisecond, 8760*time.Hour)},
+	}},
+	{"Backup", []setting{
+		{"backup.url", "", "destination of scheduled backups; if empty, this node takes none",
+			bind("url", "file:///PATH or s3://BUCKET/PREFIX, or empty", func(c *Config) *backup.URL { return &c.Backup.URL }, setBackupURL, formatBackupURL)},
+		{"backup.schedule", "@daily", "when to back up the cluster to backup.url",
+			bind("cron", "a cron expression in UTC such as \"30 2 * * *\", or @hourly, @daily, @weekly or @every DURATION", func(c *Config) *Schedule { return &c.Backup.Schedule },
+				setSchedule, func(s Schedule) string { return strconv.Quote(s.text) })},
+		{"backup.retention", "forever", "how long this cluster's backups are kept in backup.url; the newest one is always kept",
+			bind("duration", "a duration such as 36h or 14d, or forever", func(c *Config) *time.Duration { return &c.Backup.Retention }, setRetention, formatRetention)},
 	}},
 	{"Timing", []setting{
 		{"timing.heartbeat", "700ms", "how long a follower waits without hearing from the leader before it starts an election",

@@ -32,6 +32,7 @@ const (
 	methodCancelMoves
 	methodInstalled
 	methodExplicitPlacements
+	methodBackupStatus
 )
 
 // streamUpdates names the stream on which nodes receive location and catalog updates.

@@ -49,6 +49,7 @@ const (
 	kindChangeDefinitions
 	kindCancelMoves
 	kindUnfence
+	kindSwapBackupStatus
 )
 
 // RequestID is a random id that makes a schema change safe to retry. The oracle remembers the outcomes of recent
@@ -436,6 +437,8 @@ func DecodeCommand(b []byte) (Command, error) {
 		return decodeJSON(b[1:], new(claimForCatalogTxn))
 	case kindPrepareCatalogTxn:
 		return decodeJSON(b[1:], new(prepareCatalogTxn))
+	case kindSwapBackupStatus:
+		return decodeJSON(b[1:], new(SwapBackupStatus))
 	case kindFinalizeCatalogTxn:
 		return decodeJSON(b[1:], new(FinalizeCatalogTxn))
 	}

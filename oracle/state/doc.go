@@ -21,6 +21,7 @@
 //	FinalizeCatalogTxn           uint64, see RequestRecord.Voided
 //	PurgeDirectory               int, the next value of From, or PurgeDone
 //	RaiseFloor                   object.LocationVersion, the version floor
+//	SwapBackupStatus             BackupStatus, the resulting record
 //	all others                   nil
 //
 // Before proposing a schema change, call Machine.CheckCatalogLimits, because Apply does not enforce quotas. Preview

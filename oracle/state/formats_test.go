@@ -35,7 +35,7 @@ func TestFormatOfCommands(t *testing.T) {
 		"restart sequence": kindRestartSequence, "change roles": kindChangeRoles, "change entries": kindChangeEntries,
 		"change schema": kindChangeSchema, "claim draft": kindClaimForCatalogTxn, "prepare draft": kindPrepareCatalogTxn,
 		"conclude draft": kindFinalizeCatalogTxn, "clean from": kindPurgeDirectoryRange, "change definitions": kindChangeDefinitions,
-		"cancel moves": kindCancelMoves, "unfence": kindUnfence,
+		"cancel moves": kindCancelMoves, "unfence": kindUnfence, "swap backup status": kindSwapBackupStatus,
 	})
 	g.Constants("results of moving an object", formattest.Names{
 		"stays": OutcomeStayed, "gone": OutcomeDeparted, "deferred": OutcomeDeferred, "follows": OutcomeNextBatch, "copying": OutcomeCopying, "switched": OutcomeSwitched,
@@ -57,6 +57,7 @@ func TestFormatOfCommands(t *testing.T) {
 	jsonCommand[claimForCatalogTxn](g, "claim")
 	jsonCommand[prepareCatalogTxn](g, "prepare")
 	jsonCommand[FinalizeCatalogTxn](g, "conclude")
+	jsonCommand[SwapBackupStatus](g, "swap backup status")
 
 	binaryCommand[AssignLocations](g, "assign")
 	binaryCommand(g, "assign without origins", func(c *AssignLocations) {
@@ -86,6 +87,7 @@ func TestFormatOfRecords(t *testing.T) {
 		"directory": keyDirectory, "busy": keyBusy, "batch": keyBatch, "history": keyMoveHistory, "job": keyJob,
 		"request": keyRequest, "policy": keyPolicy, "role": keyRole, "settings": keySettings, "past": keyPlacementHistory,
 		"entry": keyEntry, "schema": keySchema, "draft": keyCatalogTxn, "definition": keyDefinition, "standing": keyFenceState,
+		"backup status": keyBackupStatus,
 	})
 	g.Constants("job kinds", formattest.Names{
 		"slots": JobSlots, "create": JobCreate, "alter": JobAlter, "drop": JobDrop, "truncate": JobTruncate,
@@ -172,10 +174,11 @@ func TestFormatOfTheState(t *testing.T) {
 	step("claim a table", &claimForCatalogTxn{Request: RequestID{5}, Claim: ClaimRequest{
 		Txn: object.TransactionID{Node: "a", Incarnation: 1, Sequence: 2}, First: true, Tables: []catalog.TableRef{{ID: d.ID, Version: d.Version, Name: d.Name}}, OIDs: 1, Versions: 1,
 	}})
+	step("swap the backup status", &SwapBackupStatus{Next: BackupStatus{Version: 1, Runner: "a"}})
 
 	for _, prefix := range []byte{
 		keyCounters, keyCluster, keyTable, keySequence, keyDirectory, keyBusy, keyBatch, keyMoveHistory, keyJob, keyRequest,
-		keyPolicy, keyRole, keySettings, keyPlacementHistory, keyEntry, keySchema, keyCatalogTxn, keyDefinition, keyFenceState,
+		keyPolicy, keyRole, keySettings, keyPlacementHistory, keyEntry, keySchema, keyCatalogTxn, keyDefinition, keyFenceState, keyBackupStatus,
 	} {
 		if !prefixes[prefix] {
 			t.Errorf("no step writes a key with prefix %q", prefix)

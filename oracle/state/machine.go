@@ -213,6 +213,8 @@ func (t *applyContext) execute(c Command) any {
 		return t.purgeDirectory(c)
 	case *RaiseFloor:
 		return t.raiseFloor()
+	case *SwapBackupStatus:
+		return t.swapBackupStatus(c)
 	case *UnfenceTables:
 		t.unfence()
 	}

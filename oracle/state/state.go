@@ -33,6 +33,7 @@ const (
 	keyCatalogTxn       = 'x' // number -> claims of a catalog transaction
 	keyDefinition       = 'f' // oid -> definition
 	keyFenceState       = 'w' // table id -> version and fence, overriding the stored descriptor
+	keyBackupStatus     = 'b' // BackupStatus
 )
 
 // Limits on the oracle's state, other than the directory.
@@ -166,6 +167,7 @@ type state struct {
 	reservations map[catalog.QualifiedName]object.TransactionID // names reserved by catalog transactions
 	claimedOIDs  []claimedOIDRange                              // OID ranges of all catalog transactions, ascending
 	prepared     *catalogTxnRecord                              // the catalog transaction that is committing, or nil
+	backupStatus BackupStatus
 }
 
 func newState() state {
