@@ -36,7 +36,7 @@ func TestFormatOfMessages(t *testing.T) {
 		"moves": methodMoves, "history": methodHistory, "conclude": methodFinalize, "renew": methodRenew,
 		"await": methodFenceWait, "places": methodPlaces, "cancel moves": methodCancelMoves, "installed": methodInstalled,
 		"explicit placements": methodExplicitPlacements,
-		"backup status": methodBackupStatus,
+		"backup status":       methodBackupStatus,
 	})
 	g.Constants("frames of the update stream", formattest.Names{
 		"hello": frameHello, "updates": frameUpdates, "catalog": frameCatalog, "heartbeat": frameHeartbeat,

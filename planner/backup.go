@@ -2,6 +2,7 @@ package planner
 
 import (
 	"context"
+	"strings"
 
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/pgerror"
@@ -70,3 +71,18 @@ func (r *statementRun) runBackupEngine(ctx context.Context, tag string, run func
 	r.result, r.columns = &staticResult{tag: tag, rows: [][]datum.Datum{row}}, backupColumns()
 	return nil
 }
+
+// BackUpCluster runs BACKUP in an internal session. Like a client's statement, it is audited and appears in ssmr.jobs.
+func (b *Backend) BackUpCluster(ctx context.Context, url string) error {
+	return b.withInternalSession(0, func(s *Session) error {
+		text := session.StatementText{SQL: "BACKUP TO '" + strings.ReplaceAll(url, "'", "''") + "'"}
+		_, err := s.Query(ctx, text, 0, 1, ignoredRows{})
+		return err
+	})
+}
+
+// ignoredRows is a session.RowSink that discards a result.
+type ignoredRows struct{}
+
+func (ignoredRows) Columns([]session.Column) error { return nil }
+func (ignoredRows) Row([]datum.Datum) error        { return nil }

@@ -50,8 +50,8 @@ func (c partitionsAdapter) Snapshot(ctx context.Context, parts []object.Partitio
 
 // newBackupEngine connects the engine of BACKUP and RESTORE to the node's executor and oracle cache.
 func (n *Node) newBackupEngine() *backups.Engine {
-	return backups.New(backups.Config{Cluster: n.cfg.Cluster.Name, Now: time.Now, Logger: n.log.With("part", "backup")}, backups.Dependencies{
-		Executor: n.executor, Oracle: n.cache, Policies: n.policies,
+	return backups.New(backups.Config{Cluster: backupSource{n}.ID(), Now: time.Now, Logger: n.log.With("part", "backup")}, backups.Dependencies{
+		Executor: n.executor, Oracle: n.cache, Policies: n.policies, ClusterBackedUp: n.recordBackup,
 		BeginRestore: func() backups.RestoreTxn { return n.cache.BeginRestore(n.client.NewTransaction()) },
 	})
 }

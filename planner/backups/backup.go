@@ -41,6 +41,9 @@ func (e *Engine) Backup(ctx context.Context, s Session, url, database string) (R
 		result, err := b.attempt(ctx, dest)
 		if err == nil {
 			e.cfg.Logger.Info("backup complete", "id", result.ID, "url", u, "database", database, "rows", result.Rows, "bytes", result.Bytes)
+			if database == "" {
+				e.deps.ClusterBackedUp(ctx)
+			}
 			return result, nil
 		}
 		if ctx.Err() != nil || !interrupted(err) || attempt == maxBackupAttempts {

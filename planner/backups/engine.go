@@ -18,7 +18,7 @@ import (
 
 // Config configures an Engine. All fields are required.
 type Config struct {
-	Cluster string // the cluster's name, which is recorded in each backup
+	Cluster string // the cluster's ID, which is recorded in each backup
 	Now     func() time.Time
 	Logger  *slog.Logger
 }
@@ -30,6 +30,8 @@ type Dependencies struct {
 	Policies Policies
 	// BeginRestore starts the catalog transaction of a restore.
 	BeginRestore func() RestoreTxn
+	// ClusterBackedUp is called after each successful backup of the whole cluster.
+	ClusterBackedUp func(context.Context)
 }
 
 // Oracle is the node's view of the oracle.

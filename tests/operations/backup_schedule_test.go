@@ -1,0 +1,63 @@
+//go:build cluster
+
+package operations
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/ssmr/ssmr/internal/backup"
+	"github.com/ssmr/ssmr/tests/harness"
+)
+
+// TestBackupSchedule checks that three nodes take each scheduled backup once, while they stop and start in turn.
+func TestBackupSchedule(t *testing.T) {
+	t.Parallel()
+	const interval = 2 * time.Second
+	text, began := "file://"+t.TempDir(), time.Now()
+	cluster := harness.Start(t, 3, "--backup-url", text, "--backup-schedule", "@every "+interval.String())
+	u, _ := backup.ParseURL(text)
+	dest, _ := backup.Open(u)
+	complete := func() []backup.Summary {
+		list, err := dest.List(t.Context())
+		if err != nil {
+			t.Fatal(err)
+		}
+		return slices.DeleteFunc(list, func(b backup.Summary) bool { return b.Err != nil })
+	}
+	await := func(what string, done func() bool) {
+		t.Helper()
+		for deadline := time.Now().Add(3 * time.Minute); !done(); time.Sleep(50 * time.Millisecond) {
+			if time.Now().After(deadline) {
+				t.Fatalf("timed out waiting for %s", what)
+			}
+		}
+	}
+	for _, node := range cluster.Nodes {
+		node.Terminate()
+		before := len(complete())
+		await("more backups", func() bool { return len(complete()) >= before+2 })
+		node.Start()
+		node.WaitReady(time.Minute)
+	}
+	taken := complete()
+	if due := int(time.Since(began)/interval) + 2; len(taken) > due {
+		t.Errorf("%d backups were taken, but at most %d were due", len(taken), due)
+	}
+	for i := 1; i < len(taken); i++ {
+		if taken[i].Started.Before(taken[i-1].Finished) || taken[i].Cluster != taken[0].Cluster {
+			t.Errorf("backups overlap or name different clusters:\n%+v\n%+v", taken[i-1], taken[i])
+		}
+	}
+
+	for _, node := range cluster.Nodes {
+		node.Terminate()
+		node.Configure("--backup-retention", "1s")
+	}
+	cluster.Start()
+	await("the removal of the old backups", func() bool {
+		list := complete()
+		return len(list) > 0 && list[0].ID > taken[len(taken)-1].ID
+	})
+}
