@@ -33,7 +33,7 @@ func TestHostileManifests(t *testing.T) {
 		data []byte
 		want string
 	}{
-		{nil, "unexpected end"},
+		{nil, "unexpected EOF"},
 		{[]byte("null"), "invalid version 0"},
 		{bytes.Replace(valid, []byte(`"size":1`), []byte(`"size":2`), 1), "checksum mismatch"},
 		{seal([]byte(`{"id":"other"}`)), "belongs to backup"},
@@ -43,7 +43,7 @@ func TestHostileManifests(t *testing.T) {
 		{seal(manifestWithFiles(fileEntry("a", -1))), "invalid size"},
 		{seal(manifestWithFiles(fileEntry("a", 1<<62))), "invalid size"},
 		{seal(manifestWithFiles(fileEntry("a", 1) + "," + fileEntry("a", 1))), "repeated"},
-		{seal(manifestWithFiles(strings.Repeat("{},", 1000) + "{}")), "invalid file name"},
+		{seal(manifestWithFiles(strings.Repeat("{},", 5*MaxFiles) + "{}")), "more than"},
 		{make([]byte, maxManifestSize+1), "larger than"},
 	} {
 		_, err := decodeManifest(testID, c.data)

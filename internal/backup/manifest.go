@@ -6,9 +6,9 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"regexp"
+	"strconv"
 	"time"
 
 	"github.com/ssmr/ssmr/internal/format"
@@ -34,9 +34,10 @@ const (
 )
 
 var (
-	idPattern     = regexp.MustCompile(`^[0-9]{8}-[0-9]{6}\.[0-9]{3}-[0-9a-f]{6}$`)
-	namePattern   = regexp.MustCompile(`^[a-z0-9][a-z0-9._-]{0,99}$`)
-	sha256Pattern = regexp.MustCompile(`^[0-9a-f]{64}$`)
+	idPattern      = regexp.MustCompile(`^[0-9]{8}-[0-9]{6}\.[0-9]{3}-[0-9a-f]{6}$`)
+	namePattern    = regexp.MustCompile(`^[a-z0-9][a-z0-9._-]{0,99}$`)
+	sha256Pattern  = regexp.MustCompile(`^[0-9a-f]{64}$`)
+	versionPattern = regexp.MustCompile(`^\{"version":([0-9]{1,9}),`)
 )
 
 // Source says what a backup is a copy of.
@@ -86,22 +87,19 @@ func (files Files) StoredSize() (total int64) {
 	return total
 }
 
-// UnmarshalJSON validates each file as it is decoded, so that a long list of empty objects cannot
-// exhaust memory.
+// UnmarshalJSON validates the list. It limits the length before decoding, so that a long list of
+// empty objects cannot exhaust memory.
 func (files *Files) UnmarshalJSON(data []byte) error {
-	d := json.NewDecoder(bytes.NewReader(data))
-	d.DisallowUnknownFields()
-	if token, err := d.Token(); err != nil || token != json.Delim('[') {
-		return errors.New("the list of files is not an array")
+	const commasPerFile = 4
+	if bytes.Count(data, []byte(",")) > commasPerFile*MaxFiles {
+		return fmt.Errorf("it lists more than %d files", MaxFiles)
 	}
-	list, previous := Files{}, ""
-	for d.More() {
-		var f File
-		switch err := d.Decode(&f); {
-		case err != nil:
-			return err
-		case len(list) == MaxFiles:
-			return fmt.Errorf("it lists more than %d files", MaxFiles)
+	if err := format.Unmarshal(data, (*[]File)(files)); err != nil {
+		return err
+	}
+	previous := ""
+	for _, f := range *files {
+		switch {
 		case !namePattern.MatchString(f.Name):
 			return fmt.Errorf("invalid file name %.100q", f.Name)
 		case f.Name <= previous:
@@ -109,13 +107,12 @@ func (files *Files) UnmarshalJSON(data []byte) error {
 		case min(f.Size, f.StoredSize) < 0 || max(f.Size, f.StoredSize) > maxFileSize || !sha256Pattern.MatchString(f.SHA256):
 			return fmt.Errorf("file %q has an invalid size or checksum", f.Name)
 		}
-		list, previous = append(list, f), f.Name
+		previous = f.Name
 	}
-	*files = list
 	return nil
 }
 
-// envelope is the stored form of a manifest. Its version key must never change.
+// envelope is the stored form of a manifest. In all versions, it must begin with the version key.
 type envelope struct {
 	Version int             `json:"version"`
 	SHA256  string          `json:"sha256"` // of the bytes of Backup
@@ -141,14 +138,10 @@ func decodeManifest(id string, data []byte) (*Manifest, error) {
 	if len(data) > maxManifestSize {
 		return nil, damaged("it is larger than %d bytes", maxManifestSize)
 	}
-	var header struct {
-		Version int `json:"version"`
-	}
-	if err := json.Unmarshal(data, &header); err != nil {
-		return nil, damaged("%.200v", err)
-	}
-	if header.Version > Version {
-		return nil, fmt.Errorf("file %q of backup %s has %w %d; this program reads version %d", manifestName, id, ErrVersion, header.Version, Version)
+	if match := versionPattern.FindSubmatch(data); match != nil {
+		if version, _ := strconv.Atoi(string(match[1])); version > Version {
+			return nil, fmt.Errorf("file %q of backup %s has %w %d; this program reads version %d", manifestName, id, ErrVersion, version, Version)
+		}
 	}
 	var e envelope
 	if err := format.Unmarshal(data, &e); err != nil {

@@ -55,8 +55,8 @@ func TestCommandRoundTrip(t *testing.T) {
 			}
 		}
 	}
-	if n := len(sampleCommands()); n != int(kindBeginMovesWithOrigin)+3 { // plus kindPurgeDirectoryRange, kindCancelMoves and kindUnfence
-		t.Errorf("%d samples of %d kinds", n, kindBeginMovesWithOrigin+3)
+	if n := len(sampleCommands()); n != int(kindBeginMovesWithOrigin)+4 { // plus kindPurgeDirectoryRange, kindCancelMoves, kindUnfence and kindSwapBackupStatus
+		t.Errorf("%d samples of %d kinds", n, kindBeginMovesWithOrigin+4)
 	}
 }
 
