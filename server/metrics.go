@@ -100,12 +100,16 @@ func raftGroupMetrics(s replication.Status, self object.NodeID, liveSince time.T
 
 // exportServingMetrics adds the metrics of the components that serve clients.
 func (n *Node) exportServingMetrics(context.Context) error {
+	var backupInterval time.Duration
+	if b := n.cfg.Backup; !b.URL.IsZero() {
+		backupInterval = b.Schedule.LongestGap(n.started)
+	}
 	n.addMetrics(func(s *metrics.Snapshot) {
 		s.Serving = &metrics.Serving{
 			Workload: n.planner.Workload(), Cache: n.cache.CacheStats(), Moves: n.oracle.MoveStats(),
 			Counters: make(map[string]int64), Plugins: map[string]int{"ready": 0, "starting": 0, "failed": 0},
 		}
-		s.Backups = &metrics.Backups{}
+		s.Backups = &metrics.Backups{LastSuccess: time.UnixMicro(n.oracleClient.BackupStatus().LastSuccess), Interval: backupInterval}
 		for _, c := range n.counters() {
 			s.Serving.Counters[c.Name] = c.Value
 		}

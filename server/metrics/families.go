@@ -132,9 +132,9 @@ var sections = []struct {
 		{"ssmr_storage_write_stalls_total", counter, "store", "Times that writes were blocked until flushes or compactions had caught up.", stores(func(s storage.Stats) int64 { return s.WriteStalls })},
 	}},
 	{"Backups", []family{
-		{"ssmr_backup_last_success_timestamp_seconds", gauge, "", "Time of the last successful backup that this node knows of, or 0. Subtract the maximum over all nodes from time() to get the backup's age.",
+		{"ssmr_backup_last_success_timestamp_seconds", gauge, "", "Time of the last successful backup of the whole cluster, or 0. Subtract it from time() to get the backup's age.",
 			backups(func(b *Backups) float64 { return float64(max(0, b.LastSuccess.Unix())) })},
-		{"ssmr_backup_interval_seconds", gauge, "", "Interval between scheduled backups, or 0 if this node has no schedule.",
+		{"ssmr_backup_interval_seconds", gauge, "", "Longest interval between scheduled backups, or 0 if this node has no schedule.",
 			backups(func(b *Backups) float64 { return b.Interval.Seconds() })},
 	}},
 }

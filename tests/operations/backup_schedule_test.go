@@ -3,7 +3,11 @@
 package operations
 
 import (
+	"fmt"
+	"io"
+	"net/http"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -52,6 +56,13 @@ func TestBackupSchedule(t *testing.T) {
 	}
 
 	for _, node := range cluster.Nodes {
+		await("the metrics of "+node.Name, func() bool {
+			return gauge(t, node, "ssmr_backup_last_success_timestamp_seconds") >= float64(taken[len(taken)-1].Finished.Unix()) &&
+				gauge(t, node, "ssmr_backup_interval_seconds") == interval.Seconds()
+		})
+	}
+
+	for _, node := range cluster.Nodes {
 		node.Terminate()
 		node.Configure("--backup-retention", "1s")
 	}
@@ -60,4 +71,18 @@ func TestBackupSchedule(t *testing.T) {
 		list := complete()
 		return len(list) > 0 && list[0].ID > taken[len(taken)-1].ID
 	})
+}
+
+// gauge returns the value of a node's metric that has no labels, or 0 if it is missing.
+func gauge(t *testing.T, node *harness.Node, name string) (value float64) {
+	t.Helper()
+	response, err := http.Get("http://" + node.HTTP + "/metrics")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer response.Body.Close()
+	body, _ := io.ReadAll(response.Body)
+	_, rest, _ := strings.Cut(string(body), "\n"+name+" ")
+	_, _ = fmt.Sscan(rest, &value)
+	return value
 }
