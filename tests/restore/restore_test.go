@@ -205,9 +205,9 @@ func TestRejectedStatements(t *testing.T) {
 }
 
 func TestCredentialsAreHidden(t *testing.T) {
-	n := harness.Start(t, 1).Nodes[0]
+	n := harness.Start(t, 1, "--audit", "log").Nodes[0]
 	conn, observer := connect(t, n, "postgres"), connect(t, n, "postgres")
-	query(t, conn, "SET statement_timeout = '300ms'")
+	query(t, conn, "SET statement_timeout = '300ms'; SET log_min_duration_statement = 0")
 	const url = "'s3://bucket/x?AWS_ENDPOINT_URL=http://127.0.0.1:1&AWS_ACCESS_KEY_ID=id&AWS_SECRET_ACCESS_KEY=hunter2'"
 	for _, sql := range []string{"BACKUP TO " + url, "RESTORE FROM " + url, "BACKUP " + url, "BACKUP TO 'x' " + url, "BACKUP TO " + url[:len(url)-1] + "&x'"} {
 		_, err := conn.Exec(harness.StepContext(t), sql)
@@ -219,6 +219,9 @@ func TestCredentialsAreHidden(t *testing.T) {
 		if strings.Contains(shown, "hunter2") {
 			t.Errorf("%s reveals the secret:\n%s", sql, shown)
 		}
+	}
+	if log := n.Log(1000); !strings.Contains(log, "BACKUP TO '...'") || !strings.Contains(log, "BACKUP TO $1") {
+		t.Errorf("the audit log or the slow statement log lacks the masked statement:\n%s", log)
 	}
 }
 
