@@ -3,9 +3,7 @@
 package main
 
 import (
-	"cmp"
 	"context"
-	"flag"
 	"fmt"
 	"io"
 	"path/filepath"
@@ -15,8 +13,6 @@ import (
 
 	"github.com/ssmr/ssmr/tests/harness"
 )
-
-var backupURL = flag.String("backup-url", "", "destination for TestBackupUnderTraffic; the default is a temporary directory")
 
 // takenBackup is a backup and the time span of its statement.
 type takenBackup struct {
@@ -28,7 +24,18 @@ type takenBackup struct {
 // cluster of another size. The checkers treat the restored rows as the result of a read that ran during the backup. It
 // must therefore contain every write that was acknowledged before the backup began, and satisfy all invariants.
 func TestBackupUnderTraffic(t *testing.T) {
-	program, url := build(t), cmp.Or(*backupURL, "file://"+t.TempDir())
+	program := build(t)
+	t.Run("directory", func(t *testing.T) { backUpAndRestore(t, program, "file://"+t.TempDir()) })
+	t.Run("S3", func(t *testing.T) {
+		if !harness.HasS3() {
+			t.Skip("SeaweedFS (weed) is not installed")
+		}
+		backUpAndRestore(t, program, fmt.Sprintf("s3://backups/traffic?AWS_ENDPOINT_URL=%s&AWS_ACCESS_KEY_ID=%s&AWS_SECRET_ACCESS_KEY=%s",
+			harness.StartS3(t), harness.S3KeyID, harness.S3Secret))
+	})
+}
+
+func backUpAndRestore(t *testing.T, program, url string) {
 	cfg, err := parse([]string{"-traffic", "set,bank,orders,constraints", "-clients", "2", "-raft-groups", "4", "-failure", "none",
 		"-moves", "-policies", "-schema", "-indexes", "-duration", (*duration / 2).String(), "-server", program,
 		"-history", filepath.Join(t.TempDir(), "history.jsonl"), "-seed", fmt.Sprint(*seed)}, io.Discard)
