@@ -147,11 +147,11 @@ func TestDemo(t *testing.T) {
 		becomes("true", fmt.Sprintf("SELECT max(id) > %d + 5 FROM orders WHERE tenant = 'acme'", last))
 	}
 
-	response, err := http.Get(find(t, out, `console +(\S+)`) + "readyz")
+	response, err := http.Get(find(t, out, `console +(\S+)`))
 	check(t, err)
 	check(t, response.Body.Close())
 	if response.StatusCode != http.StatusOK {
-		t.Errorf("the console's port returned %s", response.Status)
+		t.Errorf("the console returned %s", response.Status)
 	}
 	becomes("4", "SELECT count(DISTINCT _partition) FROM shop")
 	becomes("acme 1,bluebird 1,copperleaf 1",
