@@ -108,7 +108,7 @@ func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 		}
 	}()
 	for _, step := range []func(context.Context) error{
-		n.openAudit, n.openCertificates, n.checkExposure, n.listen, n.openDataDir, n.serveHTTP, n.mountConsole, n.watchDiskSpace, n.serveProfiles, n.openClusterPort, n.openFormation, n.rejoinAfterFault, n.openState, n.openLog,
+		n.openAudit, n.openCertificates, n.checkExposure, n.listen, n.openDataDir, n.serveHTTP, n.mountConsole, n.serveProfiles, n.openClusterPort, n.watchDiskSpace, n.openFormation, n.rejoinAfterFault, n.openState, n.openLog,
 		n.startReplicas, n.openPlacementPolicies, n.openAdvisoryLocks, n.openNotifications, n.startPlanner, n.exportServingMetrics, n.startConsole, n.serveClients, n.startTempTableSweeper, n.watchPeers, n.watchMembers, n.watchLeadership, n.startRebalancer, n.watchOrphanedBuilds, n.watchChecksums, n.startBackupScheduler,
 	} {
 		if err := n.runStep(func() error { return step(ctx) }); err != nil {
