@@ -78,8 +78,12 @@ func activity(s *sqlSession) (response, error) {
 		"waits": s.query(`SELECT w.*, pg_blocking_pids(w.pid) AS blockers FROM (
 				SELECT l.pid, l.locktype, l.mode, l.virtualtransaction AS transaction, c.relname AS table_name
 				FROM pg_locks l LEFT JOIN pg_class c ON c.oid = l.relation WHERE NOT l.granted ORDER BY l.pid LIMIT 50) w`),
-		"awaited_keys": s.query(`SELECT transaction, table_name, key FROM ssmr.locks WHERE NOT granted AND key IS NOT NULL LIMIT 200`),
-		"jobs":         s.query(`SELECT * FROM ssmr.jobs LIMIT 100`),
+		// A statement outside a transaction block has no PID in pg_locks, so its blockers are found by the key.
+		"awaited_keys": s.query(`SELECT DISTINCT w.transaction, w.table_name, w.key, p.pid AS holder
+			FROM (SELECT * FROM ssmr.locks WHERE NOT granted AND key IS NOT NULL LIMIT 200) w
+			LEFT JOIN ssmr.locks h ON h.granted AND h.schema = w.schema AND h.table_name = w.table_name AND h.key = w.key
+			LEFT JOIN pg_locks p ON p.virtualtransaction = h.transaction`),
+		"jobs": s.query(`SELECT * FROM ssmr.jobs LIMIT 100`),
 	}, nil
 }
 

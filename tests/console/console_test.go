@@ -109,12 +109,15 @@ func TestConsole(t *testing.T) {
 	b.open("activity")
 	b.see("#statements", `UPDATE orders SET total = total \+ \$`)
 	b.see("#waits", "Nobody is waiting")
-	holder, waiter := harness.Connect(t, c.Nodes[1]), harness.Connect(t, c.Nodes[2])
-	const update = "BEGIN; UPDATE customers SET name = 'x' WHERE tenant = 'acme' AND id = 1"
-	harness.MustExec(t, holder, update)
+	holder, waiter, single := harness.Connect(t, c.Nodes[1]), harness.Connect(t, c.Nodes[2]), harness.Connect(t, c.Nodes[0])
+	harness.MustExec(t, holder, "BEGIN; UPDATE customers SET name = 'x' WHERE tenant = 'acme' AND id = 1; UPDATE warehouses SET region = 'eu' WHERE id = 1")
 	var waiting sync.WaitGroup
 	waiterPID := waiter.PgConn().PID()
-	waiting.Go(func() { _, _ = waiter.Exec(t.Context(), update+"; COMMIT") })
+	waiting.Go(func() {
+		_, _ = waiter.Exec(t.Context(), "BEGIN; UPDATE customers SET name = 'y' WHERE tenant = 'acme' AND id = 1; COMMIT")
+	})
+	waiting.Go(func() { _, _ = single.Exec(t.Context(), "DELETE FROM warehouses WHERE id = 1") })
+	b.see("#waits", fmt.Sprintf(`warehouses \(1\) \w+ %d`, holder.PgConn().PID()))
 	b.see("#waits", fmt.Sprintf(`%d customers \('acme'.*, 1\) .* %d`, waiterPID, holder.PgConn().PID()))
 	b.see("#sessions", "idle in transaction")
 	b.screenshot("activity")
@@ -137,7 +140,8 @@ func TestConsole(t *testing.T) {
 	time.Sleep(*warmUp / 10)
 	b.screenshot("majority-lost")
 	b.open("placement")
-	b.see("#moves .failure", ".")
+	b.find("orders", "acme") // needs the oracle
+	b.see("#search .failure", ".")
 	b.screenshot("errors")
 	c.Nodes[0].Kill()
 	b.see("#offline", "This node does not respond")
@@ -212,4 +216,22 @@ func TestHostileDataAndPrivileges(t *testing.T) {
 
 	harness.MustExec(t, admin, "ALTER ROLE ada PASSWORD 'new'; DROP ROLE watcher")
 	b.see("#login-error", "your login has ended")
+}
+
+// TestJobProgress passes rows of ssmr.jobs directly to the Activity view, because a real job may end between two
+// refreshes.
+func TestJobProgress(t *testing.T) {
+	b := openBrowser(t, "http://"+harness.Start(t, 1).Nodes[0].HTTP+"/")
+	b.see("#health", "healthy")
+	b.evaluate(`import('./activity.js').then(({activityView}) => {
+		const view = activityView(), none = {rows: []};
+		const job = {schema: null, table_name: null, partitions: null, partitions_done: null, pid: 7, phase: null, done: null, total: null, unit: null};
+		view.update({statements: none, sessions: none, waits: none, jobs: {rows: [
+			{...job, job: 'BACKUP', name: 'b1', phase: 'copying rows', done: 500, total: 2000, unit: 'rows'},
+			{...job, job: 'CREATE INDEX', name: 'i', schema: 'public', table_name: 't', partitions: 4, partitions_done: 2},
+			{...job, job: 'ADD CONSTRAINT', name: 'k', schema: 's', table_name: 't', partitions: 4},
+		]}});
+		document.body.append(...view.elements);
+	})`)
+	b.see("#jobs", `BACKUP b1 – 25% copying rows: 500 rows 7 CREATE INDEX i t 50% 2 partitions 7 ADD CONSTRAINT k s\.t running 7`)
 }

@@ -27,12 +27,13 @@ const sessionColumns = now => [
 ];
 
 function waitColumns({awaited_keys: keys}) {
-  const keyOf = wait => keys.rows.find(k => k.transaction === wait.transaction && k.table_name === wait.table_name)?.key;
+  const valuesOf = (wait, column) => [...new Set(keys.rows
+    .filter(k => k.transaction === wait.transaction && k.table_name === wait.table_name && k[column] !== null).map(k => k[column]))];
   return [
-    ['Waiting PID', w => w.pid ?? h('small', 'single statement')],
-    ['Lock on', w => [h('strong', w.table_name ?? w.locktype), ' ', h('span.key', keyOf(w))]],
+    ['Waiting PID', w => w.pid ?? h('small', w.transaction ? 'unknown' : 'autocommit')],
+    ['Lock on', w => [h('strong', w.table_name ?? w.locktype), ' ', h('span.key', valuesOf(w, 'key').slice(0, 3).join(', '))]],
     ['Mode', w => h('small', w.mode)],
-    ['Blocked by', w => w.blockers?.join(', ') || '–'],
+    ['Blocked by', w => (w.blockers ?? valuesOf(w, 'holder')).join(', ') || '–'],
   ];
 }
 
