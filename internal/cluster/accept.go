@@ -56,8 +56,8 @@ func (t *Transport) serve(raw net.Conn, slots chan struct{}) {
 	}
 	t.track(conn, h.from)
 	defer t.untrack(conn)
-	if h.purpose == purposeCalls {
-		t.serveCalls(conn, h.from)
+	if purpose, epoch := splitEpoch(h.purpose); purpose == purposeCalls {
+		t.serveCalls(conn, h.from, epoch)
 		return
 	}
 	defer func() {
@@ -103,8 +103,12 @@ func (t *Transport) acceptHandshake(raw net.Conn) (net.Conn, handshakeRequest, S
 		_ = writeShortString(conn, err.Error())
 		return nil, h, nil
 	}
+	purpose, epoch := splitEpoch(h.purpose)
 	t.mu.RLock()
-	stream := t.streams[h.purpose]
+	stream := t.streams[purpose]
+	if epoch != t.epoch {
+		stream = nil
+	}
 	allowed := t.allow == nil || t.allow(h.from)
 	_, known := t.cfg.Peers[h.from]
 	t.mu.RUnlock()
@@ -127,9 +131,9 @@ func (t *Transport) acceptHandshake(raw net.Conn) (net.Conn, handshakeRequest, S
 		rejection = t.verifyPeerIdentity(conn, h.from).Error()
 	case !allowed:
 		return nil, h, nil
-	case h.purpose != purposeCalls && stream == nil:
+	case purpose != purposeCalls && stream == nil:
 		rejection = fmt.Sprintf("this node has no handler for stream %q", h.purpose)
-		level = slog.LevelDebug // this node is still starting, and the caller will retry
+		level = slog.LevelDebug // one of the nodes is still starting or is in another epoch, and the caller will retry
 	}
 	if rejection != "" {
 		t.logRejection(level, raw, h.from, rejection)

@@ -142,7 +142,6 @@ func (p *peerClient) dialSlot(slot *connSlot, done chan struct{}) {
 	var c *callConn
 	if err == nil {
 		c = &callConn{out: newFrameWriter(conn), node: p.node, waiting: make(map[uint64]chan callResult)}
-		p.t.track(conn, p.node)
 		if !p.t.spawn(c.out.run) || !p.t.spawn(func() {
 			defer p.t.untrack(conn)
 			c.receive(conn)

@@ -34,7 +34,7 @@ type registeredMethod struct {
 }
 
 // serveCalls handles the calls of one connection until it is closed.
-func (t *Transport) serveCalls(conn net.Conn, from object.NodeID) {
+func (t *Transport) serveCalls(conn net.Conn, from object.NodeID, epoch string) {
 	ctx, stop := context.WithCancel(t.ctx)
 	defer stop()
 	out := newFrameWriter(conn)
@@ -81,7 +81,7 @@ func (t *Transport) serveCalls(conn net.Conn, from object.NodeID) {
 				return
 			}
 			number := binary.BigEndian.Uint16(body)
-			m := t.method(number)
+			m := t.methodFor(number, epoch)
 			if m.inline {
 				answer, err := t.dispatch(ctx, from, number, m.handle, body[10:])
 				out.reply(ctx, id, answer, err)

@@ -28,6 +28,10 @@ type Config struct {
 	// there is no limit.
 	Memory *memory.Budget
 	Logger *slog.Logger // nil disables logging
+	// CrossEpochMethods lists the methods that are served to callers in any epoch; see Transport.SetEpoch.
+	CrossEpochMethods []uint16
+	// Proxy is true in a program that acts in the name of Node without being it. Its calls to Node use the network.
+	Proxy bool
 }
 
 // StreamHandler serves a stream that a peer opened. It owns the connection.
@@ -50,6 +54,7 @@ type Transport struct {
 	// handshaking lists the accepted connections that have not completed the handshake, oldest first.
 	handshaking []net.Conn
 	allow       func(object.NodeID) bool
+	epoch       string
 	closed      bool
 }
 
@@ -68,7 +73,7 @@ func Listen(listener net.Listener, cfg Config) (*Transport, error) {
 		open:    make(map[net.Conn]object.NodeID),
 	}
 	for node := range cfg.Peers {
-		if node != cfg.Node {
+		if node != cfg.Node || cfg.Proxy {
 			t.peers[node] = &peerClient{t: t, node: node}
 		}
 	}
@@ -132,7 +137,7 @@ func (t *Transport) HandleStream(name string, h func(ctx context.Context, from o
 //   - ErrUnreachable, ErrOverloaded or ErrClosed: the request was not executed.
 //   - ErrInterrupted: the request may have been executed.
 func (t *Transport) Call(ctx context.Context, to object.NodeID, method uint16, req []byte) ([]byte, error) {
-	if to == t.cfg.Node {
+	if to == t.cfg.Node && !t.cfg.Proxy {
 		return t.dispatch(ctx, to, method, t.method(method).handle, req)
 	}
 	t.mu.RLock()
@@ -153,7 +158,6 @@ func (t *Transport) DialStream(ctx context.Context, to object.NodeID, name strin
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w: %v", to, ErrUnreachable, err)
 	}
-	t.track(conn, to)
 	return &trackedConn{Conn: conn, t: t}, nil
 }
 
@@ -169,11 +173,12 @@ func (c *trackedConn) Close() error {
 	return c.Conn.Close()
 }
 
+// dial opens a connection and registers it. The caller must unregister it with untrack.
 func (t *Transport) dial(ctx context.Context, to object.NodeID, purpose string) (net.Conn, error) {
 	t.mu.RLock()
 	addr, known := t.cfg.Peers[to]
 	allowed := t.allow == nil || t.allow(to)
-	closed := t.closed
+	closed, epoch := t.closed, t.epoch
 	t.mu.RUnlock()
 	switch {
 	case closed:
@@ -195,12 +200,19 @@ func (t *Transport) dial(ctx context.Context, to object.NodeID, purpose string) 
 	if err != nil {
 		return nil, err
 	}
-	if err := clientHandshake(conn, handshakeRequest{cluster: t.cfg.Cluster, from: t.cfg.Node, to: to, purpose: purpose}); err != nil {
+	if err := clientHandshake(conn, handshakeRequest{cluster: t.cfg.Cluster, from: t.cfg.Node, to: to, purpose: joinEpoch(purpose, epoch)}); err != nil {
 		_ = conn.Close()
 		if ctx.Err() != nil {
 			err = ctx.Err()
 		}
 		return nil, err
+	}
+	// Register the connection before checking the epoch again, so that a concurrent SetEpoch cannot miss it.
+	t.track(conn, to)
+	t.mu.RLock()
+	defer t.mu.RUnlock()
+	if t.epoch != epoch {
+		_ = conn.Close()
 	}
 	return conn, nil
 }
