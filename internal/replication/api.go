@@ -178,6 +178,9 @@ type RaftGroupConfig struct {
 	Peers []object.NodeID
 	// Join makes the replica wait for an existing leader to contact it, instead of bootstrapping the Raft group.
 	Join bool
+	// ReplayCommitted makes Start apply the entries whose effects a crash has removed from the state. Otherwise the
+	// replica applies them when it hears from a leader.
+	ReplayCommitted bool
 	// Machine creates a state machine. It is called on first use, either by RaftGroup.Machine or when a log entry
 	// contains a command for the state machine. In the second case an error stops the replica. It is never called
 	// concurrently.

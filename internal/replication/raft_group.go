@@ -136,7 +136,30 @@ func (h *Host) newGroup(cfg RaftGroupConfig) (*RaftGroup, error) {
 		return nil, err
 	}
 	g.applier.attempt.setApplied(g.committedAtStart.index) // the log may have lost the entry, and will reuse its index
+	if cfg.ReplayCommitted {
+		if err := g.replayLog(g.committedAtStart.index); err != nil {
+			return g, err
+		}
+	}
 	return g, g.snapshots.advance(g.applier.index, g.applier.term)
+}
+
+// replayLog applies the entries of the log up to an index. Raft must not be running.
+func (g *RaftGroup) replayLog(upto uint64) error {
+	first, last, _ := g.logs.extent()
+	for index := max(first, g.applier.index+1); index <= min(last, upto); index++ {
+		l := new(raft.Log)
+		if err := g.logs.GetLog(index, l); err != nil {
+			return fmt.Errorf("could not read log entry %d: %w", index, err)
+		}
+		if l.Type == raft.LogCommand && len(l.Data) > 0 && (l.Data[0] == entryChecksum || l.Data[0] == entryBackgroundChecksum) {
+			l.Type = raft.LogNoop // no leader is waiting for the checksum
+		}
+		if result, _ := g.applier.Apply(l).(*applyResult); result != nil && result.err != nil {
+			return result.err
+		}
+	}
+	return nil
 }
 
 // checkContinuity returns an error if there is a gap between the state's applied index and the entries in the log.
@@ -172,7 +195,7 @@ func (g *RaftGroup) start(cfg RaftGroupConfig) (err error) {
 	if err != nil {
 		return err
 	}
-	voters := len(cfg.Peers)
+	members := len(cfg.Peers)
 	g.lease = newLease(h.cfg.Clock, h.member, h.cfg.Timing.NoLease)
 	g.transport = &transport{
 		group: g.id, self: h.member, network: h.cfg.Network, clock: h.cfg.Clock, timing: h.cfg.Timing,
@@ -186,9 +209,11 @@ func (g *RaftGroup) start(cfg RaftGroupConfig) (err error) {
 	config := g.raftConfig()
 	switch {
 	case exists:
-		if voters, err = g.storedVoters(); err != nil {
+		configuration, err := g.storedConfiguration()
+		if err != nil {
 			return err
 		}
+		members = len(configuration.Servers)
 	case !cfg.Join:
 		configuration, err := initialConfiguration(cfg.Peers, h.self)
 		if err != nil {
@@ -198,8 +223,9 @@ func (g *RaftGroup) start(cfg RaftGroupConfig) (err error) {
 			return err
 		}
 	}
-	if voters == 1 {
-		// A sole voter can elect itself without waiting.
+	if members == 1 {
+		// A sole member can elect itself without waiting. A sole voter with non-voters keeps the usual timeouts,
+		// because it will need them after a promotion.
 		config.HeartbeatTimeout, config.ElectionTimeout = 20*time.Millisecond, 20*time.Millisecond
 		config.LeaderLeaseTimeout = 20 * time.Millisecond
 	}
@@ -256,22 +282,6 @@ func initialConfiguration(peers []object.NodeID, self object.NodeID) (raft.Confi
 // voter returns the Raft configuration entry of a founding member.
 func voter(node object.NodeID) raft.Server {
 	return raft.Server{Suffrage: raft.Voter, ID: raft.ServerID(node), Address: raft.ServerAddress(node)}
-}
-
-// storedVoters returns the number of voters in the newest configuration on disk.
-func (g *RaftGroup) storedVoters() (int, error) {
-	var c raft.Configuration
-	if list, _ := g.snapshots.List(); len(list) > 0 {
-		c = list[0].Configuration
-	}
-	newest, at, err := g.logs.configurationAt(math.MaxUint64)
-	if err != nil {
-		return 0, err
-	}
-	if at != 0 {
-		c = newest
-	}
-	return len(votersOf(c)), nil
 }
 
 // enter registers a task that stop must wait for. It returns false if the replica is stopping. Otherwise the caller
