@@ -1,0 +1,17 @@
+// Package recovery builds the stores of a working cluster from the replicas that have survived the loss of a
+// majority. It works offline, on copies of the stores. Package server owns the data directories and the membership.
+//
+// Rebuild takes the most advanced replica of each Raft group, applies its whole log, and makes one node the only
+// voter. It then skips the versions, OIDs and sequence values that lost log entries may have issued.
+//
+// With one Raft group, the result is a state that the cluster really had. Several Raft groups have lost different
+// suffixes of their logs, so their states may contradict each other. Rebuild resolves that in three steps:
+//
+//  1. It finishes all two-phase commits. A transaction commits if a participant has committed it or if all have
+//     prepared it. Writes that a participant has lost cannot be recovered, so a transaction may survive in part.
+//  2. It makes the partitions' descriptors agree with the oracle's catalog.
+//  3. It abandons all moves and derives the directory from the stored objects. A departure that did not arrive is
+//     undone if the source still has the rows. Of several copies, the one with the newest location version is kept.
+//
+// Afterwards each object has exactly one owner, and the directory names it.
+package recovery
