@@ -29,6 +29,21 @@ func (c *Cache) Refresh(ctx context.Context) error {
 	return err
 }
 
+// Seed installs a catalog that may be stale, unless the cache has a newer one. It is for a node that starts while the
+// oracle has no leader. Current does not trust the catalog until the oracle has answered.
+func (c *Cache) Seed(snap *catalog.Snapshot) {
+	c.snapshotMu.Lock()
+	defer c.snapshotMu.Unlock()
+	if snap.Version > c.Catalog().Version {
+		c.lastContact.Store(min(c.lastContact.Load(), monotonicNow()-int64(maxCatalogStaleness)))
+		c.snapshot.Store(snap)
+		c.catalogChanged.Wake()
+	}
+}
+
+// LocalCatalog returns the catalog of this node's replica, which may be stale.
+func (s *Service) LocalCatalog() *catalog.Snapshot { return s.machine.Snapshot() }
+
 // maxCatalogStaleness is how long a node trusts its catalog without contact with the oracle.
 const maxCatalogStaleness = 5 * time.Second
 

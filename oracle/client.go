@@ -40,6 +40,8 @@ type ClientConfig struct {
 	// LeaderTimeout is how long a call retries while the oracle has no reachable leader. The call then fails, with
 	// 57P03 if it had no effect. Default: 10 s.
 	LeaderTimeout time.Duration
+	// CurrentLeaderTimeout overrides LeaderTimeout if it is not nil. It is called after each failed attempt.
+	CurrentLeaderTimeout func() time.Duration
 }
 
 // Client sends requests to the oracle's current leader. Its calls are idempotent, so it retries until the context
@@ -57,6 +59,9 @@ func NewClient(cfg ClientConfig) (*Client, error) {
 	}
 	if cfg.LeaderTimeout == 0 {
 		cfg.LeaderTimeout = 10 * time.Second
+	}
+	if cfg.CurrentLeaderTimeout == nil {
+		cfg.CurrentLeaderTimeout = func() time.Duration { return cfg.LeaderTimeout }
 	}
 	c := &Client{cfg: cfg}
 	if i := slices.Index(cfg.Replicas, cfg.Transport.Node()); i > 0 {
@@ -138,7 +143,7 @@ func (c *Client) call(ctx context.Context, method uint16, req []byte) ([]byte, e
 		default:
 			return nil, err
 		}
-		if time.Since(began) > c.cfg.LeaderTimeout {
+		if time.Since(began) > c.cfg.CurrentLeaderTimeout() {
 			unavailable := error(pgerror.Unavailable("the oracle"))
 			if maybe {
 				unavailable = fmt.Errorf("%w: %w", unavailable, errAmbiguousResult)

@@ -108,6 +108,9 @@ type ClientConfig struct {
 	// LeaderTimeout is how long a partition may be without a responsive leader before calls to it fail. Calls that
 	// had no effect fail with 57P03. It should be longer than an election takes. Default: 10 s.
 	LeaderTimeout time.Duration
+	// CurrentLeaderTimeout overrides LeaderTimeout for a partition if it is not nil. It is called after each failed
+	// attempt.
+	CurrentLeaderTimeout func(object.PartitionID) time.Duration
 	// GracePeriod limits how long a call continues after its context has ended, to find out whether its command
 	// took effect. Default: 2 s.
 	GracePeriod time.Duration

@@ -114,7 +114,7 @@ func (r *leaderRouter) handleError(ctx context.Context, node object.NodeID, err 
 		}
 		r.l.setLeader("")
 	}
-	if now.Sub(r.since) > r.c.cfg.LeaderTimeout {
+	if now.Sub(r.since) > r.c.cfg.CurrentLeaderTimeout(r.p) {
 		return r.noResponse(ctx, errors.Join(errLeaderTimeout, err))
 	}
 	r.tried++

@@ -41,6 +41,9 @@ func (n *Node) openDataDir(context.Context) error {
 		n.log.Warn("restored the identity file from its copy", "reason", dir.identityDamage)
 	}
 	n.onClose("data directory", dir.close)
+	if dir.identity().Superseded {
+		return errSuperseded(dir.path, n.cfg.Node)
+	}
 	return nil
 }
 
@@ -129,11 +132,12 @@ func (n *Node) openClusterPort(context.Context) error {
 	}
 	t, err := cluster.Listen(listener, cluster.Config{
 		Node: n.cfg.Node, Cluster: n.cfg.Cluster.Name, Peers: peers, Certificates: n.certs, Memory: n.budget,
-		Logger: n.log.With("part", "cluster"),
+		Logger: n.log.With("part", "cluster"), CrossEpochMethods: []uint16{methodIntroduce, methodAlive, methodReplace},
 	})
 	if err != nil {
 		return err
 	}
+	t.SetEpoch(n.dir.identity().epoch())
 	n.transport = t
 	n.onClose("cluster port", t.Close)
 	return nil

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"os"
 	"path/filepath"
 	"strings"
@@ -131,12 +132,17 @@ func (n *Node) rejoinAfterFault(ctx context.Context) error {
 	// Do not write the new identity to disk until the cluster has accepted it, so that accept-data-loss can still
 	// restart the node under the old identity.
 	f.mu.Lock()
-	n.dir.assumeIdentity(nodeIdentity{Format: format.Version, Cluster: old.Cluster, Node: old.Node, Incarnation: 1, DataDirID: fault.NextDataDirID})
+	n.dir.assumeIdentity(nodeIdentity{Format: format.Version, Cluster: old.Cluster, Node: old.Node, Incarnation: 1, DataDirID: fault.NextDataDirID, Recoveries: old.Recoveries})
 	f.rejoining = true
 	f.mu.Unlock()
 	n.sessions.setStartupStatus("waiting to copy its damaged or outdated data from the other nodes")
 	n.log.Warn("this node does not vote; it will rejoin as a new member and copy its data from the other nodes", "reason", fault.Reason)
-	for logged := time.Now(); !f.acceptedByCluster(ctx); {
+	for logged := time.Now(); ; {
+		if accepted, err := f.acceptedByCluster(ctx, old); err != nil {
+			return err
+		} else if accepted {
+			break
+		}
 		r, err := requestReplace(ctx, n.transport, &n.cfg.Config, n.cfg.Node)
 		if err == nil && r.Rejected != "" {
 			err = errors.New(r.Rejected)
@@ -162,16 +168,21 @@ func (n *Node) rejoinAfterFault(ctx context.Context) error {
 	return n.dir.updateIdentity(func(*nodeIdentity) {}) // writes the assumed identity
 }
 
-// acceptedByCluster reports whether a member of the cluster knows this node by its present identity.
-func (f *clusterFormation) acceptedByCluster(ctx context.Context) bool {
+// acceptedByCluster reports whether a member of the cluster knows this node by its present identity. It returns an
+// error if the cluster was recovered without the node's old identity. The old stores may then hold the only copy of
+// some writes, so an automatic repair must not give them up.
+func (f *clusterFormation) acceptedByCluster(ctx context.Context, old nodeIdentity) (bool, error) {
 	for _, peer := range f.cfg.Cluster.Nodes {
 		if peer.Name != f.cfg.Node {
-			if other, err := f.introduceTo(ctx, peer.Name); err == nil && other.Formed {
-				return true
+			switch other, err := f.introduceTo(ctx, peer.Name); {
+			case maps.Equal(old.Founders, other.Founders) && predates(old.Recoveries, other.Recoveries):
+				return false, errSuperseded(f.dir.path, f.cfg.Node)
+			case err == nil && other.Formed:
+				return true, nil
 			}
 		}
 	}
-	return false
+	return false, nil
 }
 
 // Name prefixes of the subdirectories that setAside creates. An automatic repair uses repairedPrefix and deletes the

@@ -49,6 +49,13 @@ type nodeIdentity struct {
 	Members map[object.NodeID]replication.MemberID `json:"members,omitempty"`
 	// Fault is set if the stores must not be used.
 	Fault *dataFault `json:"fault,omitempty"`
+	// Recoveries lists a random ID for each time that the cluster was rebuilt with Recover, oldest first.
+	Recoveries []string `json:"recoveries,omitempty"`
+	// Superseded is true if the cluster was recovered without this data directory.
+	Superseded bool `json:"superseded,omitempty"`
+	// Installing is set while the stores of a recovery are being moved into place. It names the subdirectory that
+	// receives the old stores.
+	Installing string `json:"installing,omitempty"`
 	// Checksum is the CRC-32 of the compact JSON encoding of the identity without this field.
 	Checksum uint32 `json:"checksum,omitempty"`
 }
@@ -177,7 +184,19 @@ func openDataDir(cfg *configs.Config) (*dataDir, error) {
 		d.close()
 		return nil, err
 	}
+	if err := d.installRecovery(); err != nil {
+		d.close()
+		return nil, fmt.Errorf("could not complete an interrupted recovery: %w", err)
+	}
 	return d, nil
+}
+
+// openExistingDataDir is like openDataDir, but does not create a data directory.
+func openExistingDataDir(cfg *configs.Config) (*dataDir, error) {
+	if entries, _ := filepath.Glob(filepath.Join(cfg.DataDir, identityFile+"*")); len(entries) == 0 {
+		return nil, fmt.Errorf("%s is not the data directory of a node, because it has no %s; give the node's --config or --data-dir", cfg.DataDir, identityFile)
+	}
+	return openDataDir(cfg)
 }
 
 func lockDir(path string) (*os.File, error) {

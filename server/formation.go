@@ -47,6 +47,16 @@ type nodeIntroduction struct {
 	// Rejoining is true if the node has discarded its data and is waiting to rejoin as a new member. Such a node
 	// takes no part in forming a new cluster.
 	Rejoining bool `json:"rejoining,omitempty"`
+	// Recoveries is a copy of nodeIdentity.Recoveries.
+	Recoveries []string `json:"recoveries,omitempty"`
+}
+
+// introduction returns the parts of a node's introduction that do not depend on its process.
+func (id nodeIdentity) introduction(cfg *configs.Config) nodeIntroduction {
+	return nodeIntroduction{
+		Version: format.Version, Node: cfg.Node, DataDirID: id.DataDirID, Formed: id.Formed, Founders: id.Founders,
+		Partitions: cfg.Partitions, Nodes: nodeAddresses(cfg), Release: Version(), Members: id.Members, Recoveries: id.Recoveries,
+	}
 }
 
 // decodeIntroduction decodes the introduction of a node, which must have this node's format version.
@@ -91,12 +101,9 @@ func newClusterFormation(cfg *configs.Config, dir *dataDir, t *cluster.Transport
 func (f *clusterFormation) ownIntroduction() nodeIntroduction {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	id := f.dir.identity()
-	return nodeIntroduction{
-		Version: format.Version, Node: f.cfg.Node, DataDirID: id.DataDirID, Formed: id.Formed, Founders: id.Founders,
-		Partitions: f.cfg.Partitions, Nodes: nodeAddresses(f.cfg), Release: Version(), Started: f.started,
-		Members: id.Members, Rejoining: f.rejoining && !id.Formed,
-	}
+	own := f.dir.identity().introduction(f.cfg)
+	own.Started, own.Rejoining = f.started, f.rejoining && !own.Formed
+	return own
 }
 
 // handleIntroduction checks a peer's introduction and replies with this node's.
@@ -139,6 +146,8 @@ func (f *clusterFormation) checkAndRecordPeer(from object.NodeID, other nodeIntr
 	own := f.dir.identity()
 	formed := nodeIdentity{Founders: other.Founders, Members: other.Members}
 	switch {
+	case own.Formed && other.Formed && !slices.Equal(own.Recoveries, other.Recoveries):
+		return fmt.Errorf("node %q and this node are on different sides of a recovery; see the log of the node that was left behind", from)
 	case own.Formed && other.Formed && own.Founders[f.cfg.Node] == other.Founders[f.cfg.Node]:
 		if err := f.updateMembers(other.Members); err != nil {
 			return err
@@ -263,8 +272,9 @@ func (f *clusterFormation) introduceToAll(ctx context.Context) (missing []object
 
 // join adopts the membership of an already formed cluster from a peer's introduction.
 func (f *clusterFormation) join(other nodeIntroduction) error {
+	defer func() { f.transport.SetEpoch(f.dir.identity().epoch()) }()
 	return f.dir.updateIdentity(func(own *nodeIdentity) {
-		own.Founders, own.Formed = other.Founders, true
+		own.Founders, own.Formed, own.Recoveries = other.Founders, true, other.Recoveries
 		own.mergeMembers(other.Members)
 		if generation := own.member(f.cfg.Node).Generation(); generation > 1 {
 			// Partitions remember the previous member's incarnation and reject commands that carry a lower one, so
@@ -293,7 +303,22 @@ func (f *clusterFormation) introduceTo(ctx context.Context, node object.NodeID) 
 	if other, err = decodeIntroduction(node, answer); err != nil {
 		return other, err
 	}
+	if err := f.checkNotSuperseded(other); err != nil {
+		return other, err
+	}
 	return other, f.checkAndRecordPeer(node, other)
+}
+
+// checkNotSuperseded stops this node for good if a peer's response shows that the cluster was recovered without it.
+// The node could otherwise form a majority with other nodes that were left behind, and accept writes.
+func (f *clusterFormation) checkNotSuperseded(other nodeIntroduction) error {
+	own := f.dir.identity()
+	if !own.Formed || !maps.Equal(own.Founders, other.Founders) || !predates(own.Recoveries, other.Recoveries) {
+		return nil
+	}
+	err := errors.Join(errSuperseded(f.dir.path, f.cfg.Node), f.dir.updateIdentity(func(id *nodeIdentity) { id.Superseded = true }))
+	f.onReplaced(err)
+	return err
 }
 
 // markFormed persists the founding members, so that later starts do not wait for peers.

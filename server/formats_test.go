@@ -25,7 +25,7 @@ func TestFormats(t *testing.T) {
 	})
 	g.Constants("files of the data directory", formattest.Names{
 		"identity": identityFile, "copy of the identity": identityCopyFile, "lock": lockFile, "attempts": attemptsFile,
-		"state": stateDir, "log": logDir, "statistics": statisticsDir,
+		"state": stateDir, "log": logDir, "statistics": statisticsDir, "recovery": recoveryDir,
 	})
 	g.Constants("records of the log store", formattest.Names{"starts": startsRecord, "positions": positionsRecord})
 	formattest.JSON[nodeIdentity](g, "ssmr.json")

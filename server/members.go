@@ -233,12 +233,12 @@ func (n *Node) replaceMember(ctx context.Context, oracle *replication.RaftGroup,
 	switch {
 	case err != nil:
 		return nil, err
-	case !silent && other.DataDirID == dataDirID, silent && current.Generation() > 1 && !now.Done():
+	case !silent && other.DataDirID == dataDirID, silent && current.Generation() > 1 && dataDirID != lostDataDirID && !now.Done():
 		return now, nil
 	case silent:
 		return nil, rejectReplace("node %q does not answer at %s; start it there with an empty data directory, and then run this command again",
 			node, nodeAddresses(&n.cfg.Config)[node])
-	case other.Formed:
+	case other.Formed, other.Rejoining && !slices.Equal(other.Recoveries, n.dir.identity().Recoveries):
 		return nil, rejectReplace("the data directory of node %q is not empty; start the node with an empty one", node)
 	case !maps.Equal(other.Nodes, nodeAddresses(&n.cfg.Config)):
 		return nil, rejectReplace("node configurations differ: on %q, cluster.nodes are %v, but on the other nodes they are %v", node, other.Nodes, nodeAddresses(&n.cfg.Config))

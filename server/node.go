@@ -75,6 +75,7 @@ type Node struct {
 	pgwire        *pgwire.Server
 	sessions      sessionOpener
 	witness       *historyWitness
+	outages       leaderOutages
 	mismatches    checksumMismatches
 	failed        chan error
 	failOnce      sync.Once
@@ -94,8 +95,8 @@ type closer struct {
 
 // Start boots a node and returns once it serves clients. It opens the client port, the data directory, the cluster
 // port, the stores, the oracle, the partitions, the placement policies and the planner, in that order. It waits
-// until the cluster is formed and the oracle has a leader, or until ctx ends. After an error nothing is left open.
-// See also ErrRestart.
+// until the cluster is formed, or until ctx ends. A node that has a copy of the catalog waits only briefly for the
+// oracle's leader. After an error nothing is left open. See also ErrRestart.
 func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
 	n := &Node{cfg: cfg, log: cfg.Logger.With("node", string(cfg.Node)), started: time.Now(), failed: make(chan error, 1)}

@@ -11,8 +11,8 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 )
 
-// methodAlive is a ping, which a node answers once it serves clients. Method numbers are part of the wire format,
-// so never change them.
+// methodAlive is a ping, which a node answers with its epoch once it serves clients. Method numbers are part of the
+// wire format, so never change them.
 const methodAlive uint16 = 0x0305
 
 // peerPingInterval is the interval between pings to each peer.
@@ -21,7 +21,8 @@ const peerPingInterval = time.Second
 // watchPeers logs when a peer or one of its replicas becomes unresponsive, and when it recovers. The cluster keeps
 // running during such an outage, but its fault tolerance is reduced.
 func (n *Node) watchPeers(context.Context) error {
-	n.transport.HandleInline(methodAlive, func(context.Context, object.NodeID, []byte) ([]byte, error) { return nil, nil })
+	epoch := n.dir.identity().epoch()
+	n.transport.HandleInline(methodAlive, func(context.Context, object.NodeID, []byte) ([]byte, error) { return []byte(epoch), nil })
 	for _, node := range n.nodes() {
 		if node != n.cfg.Node {
 			p := &peerHealthLog{log: n.log.With("peer", string(node)), lastResponse: time.Now(), leaderSince: make(map[object.RaftGroupID]time.Time)}
@@ -36,16 +37,17 @@ func (n *Node) watchPeer(ctx context.Context, node object.NodeID, p *peerHealthL
 	defer ticker.Stop()
 	for {
 		callCtx, cancel := context.WithTimeout(ctx, 2*peerPingInterval)
-		_, err := n.transport.Call(callCtx, node, methodAlive, nil)
+		epoch, err := n.transport.Call(callCtx, node, methodAlive, nil)
 		cancel()
 		if ctx.Err() != nil {
 			return
 		}
-		if err == nil && !p.introduced {
+		sameEpoch := string(epoch) == n.dir.identity().epoch()
+		if err == nil && (!p.introduced || !sameEpoch) {
 			_, visit := n.formation.introduceTo(ctx, node) // the peer may know that this node has been replaced
 			p.introduced = !errors.Is(visit, errPeerUnreachable)
 		}
-		p.observeNode(time.Now(), err == nil)
+		p.observeNode(time.Now(), err == nil && sameEpoch)
 		p.observeReplicas(time.Now(), n.replicaContacts(node))
 		select {
 		case <-ticker.C:

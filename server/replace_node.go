@@ -27,22 +27,13 @@ const (
 
 // Replace asks the cluster to replace a node that has lost its data directory with an empty node, and prints the
 // progress until the replacement is complete. cfg may be the configuration of any node, and Replace connects to the
-// others under that node's name. If Replace is interrupted, the cluster completes the replacement by itself.
+// nodes under that node's name. If Replace is interrupted, the cluster completes the replacement by itself.
 // Replace may be called again at any time.
 func Replace(ctx context.Context, cfg *configs.Config, node object.NodeID, out io.Writer) error {
 	if len(cfg.Cluster.Nodes) == 0 {
 		return errors.New("cannot replace a node outside a cluster: the configuration has no cluster.nodes")
 	}
-	var reloader *certs.Reloader
-	if ca, certificate, key, ok := cfg.TLSFiles(); ok {
-		var err error
-		if reloader, err = certs.Load(certs.Files{CA: ca, Certificate: certificate, Key: key}, slog.New(slog.DiscardHandler)); err != nil {
-			return fmt.Errorf("could not load TLS certificates (settings \"tls\"): %w", err)
-		}
-	}
-	t, err := cluster.Listen(newNullListener(), cluster.Config{
-		Node: cfg.Node, Cluster: cfg.Cluster.Name, Peers: nodeAddresses(cfg), Certificates: reloader,
-	})
+	t, err := dialCluster(cfg)
 	if err != nil {
 		return err
 	}
@@ -75,6 +66,20 @@ func Replace(ctx context.Context, cfg *configs.Config, node object.NodeID, out i
 	}
 }
 
+// dialCluster returns a transport with which a command calls the nodes, under the name of the configured node.
+func dialCluster(cfg *configs.Config) (*cluster.Transport, error) {
+	var reloader *certs.Reloader
+	if ca, certificate, key, ok := cfg.TLSFiles(); ok {
+		var err error
+		if reloader, err = certs.Load(certs.Files{CA: ca, Certificate: certificate, Key: key}, slog.New(slog.DiscardHandler)); err != nil {
+			return nil, fmt.Errorf("could not load TLS certificates (settings \"tls\"): %w", err)
+		}
+	}
+	return cluster.Listen(newNullListener(), cluster.Config{
+		Node: cfg.Node, Cluster: cfg.Cluster.Name, Peers: nodeAddresses(cfg), Certificates: reloader, Proxy: true,
+	})
+}
+
 // String describes the progress of the replacement.
 func (r *ReplacementStatus) String() string {
 	node := r.Member.Node()
@@ -88,7 +93,9 @@ func (r *ReplacementStatus) String() string {
 	}
 }
 
-// requestReplace sends methodReplace to each other node in turn until one responds.
+var errNoMajority = errors.New(`the oracle has no leader; replacing a node requires a majority of the nodes. If that is permanently lost, see "ssmr-server help recover"`)
+
+// requestReplace sends methodReplace to each node but the lost one in turn, until one responds.
 func requestReplace(ctx context.Context, t *cluster.Transport, cfg *configs.Config, node object.NodeID) (r *ReplacementStatus, err error) {
 	ctx, cancel := context.WithTimeout(ctx, replaceRequestTimeout)
 	defer cancel()
@@ -96,8 +103,9 @@ func requestReplace(ctx context.Context, t *cluster.Transport, cfg *configs.Conf
 	if err != nil {
 		return nil, err
 	}
+	leaderless := false
 	for _, n := range cfg.Cluster.Nodes {
-		if n.Name == cfg.Node || n.Name == node {
+		if n.Name == node {
 			continue
 		}
 		var answer []byte
@@ -106,8 +114,12 @@ func requestReplace(ctx context.Context, t *cluster.Transport, cfg *configs.Conf
 			return r, format.Unmarshal(answer, r)
 		}
 		if errors.As(err, new(*cluster.NotLeader)) {
-			err = errors.New("the oracle has no leader; replacing a node requires a majority of the nodes")
+			err = errNoMajority
 		}
+		leaderless = leaderless || err == errNoMajority
+	}
+	if leaderless {
+		return nil, errNoMajority
 	}
 	return nil, cmp.Or(err, errors.New("there is no other node to ask"))
 }

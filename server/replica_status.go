@@ -170,7 +170,9 @@ func (m *clusterMonitor) replicasOf(ctx context.Context, p object.PartitionID, n
 		out[i] = status.Replica{
 			Partition: p, Node: node, Leads: r.IsLeader, Known: r.Known, Applied: r.Applied, Checksum: r.Hash, Bytes: int64(r.Bytes),
 		}
-		if r.NonVoter {
+		if m.node.dir.identity().dataDirIDOf(node) == lostDataDirID {
+			out[i].Error = fmt.Sprintf("left behind by a recovery; start the node with an empty data directory and run \"ssmr-server replace %s\"", node)
+		} else if r.NonVoter {
 			out[i].Error = "copying data from the leader; does not vote yet"
 		}
 	}

@@ -29,10 +29,7 @@ const (
 // the node votes again although it may have forgotten acknowledged writes. If the node holds writes that the cluster
 // has lost, it will give them up and rejoin. In both cases the old files are kept in a subdirectory.
 func AcceptDataLoss(cfg *configs.Config, out io.Writer) error {
-	if entries, _ := filepath.Glob(filepath.Join(cfg.DataDir, identityFile+"*")); len(entries) == 0 {
-		return fmt.Errorf("%s is not the data directory of a node, because it has no %s; give the node's --config or --data-dir", cfg.DataDir, identityFile)
-	}
-	d, err := openDataDir(cfg)
+	d, err := openExistingDataDir(cfg)
 	if err != nil {
 		return err
 	}
@@ -42,7 +39,8 @@ func AcceptDataLoss(cfg *configs.Config, out io.Writer) error {
 	case sole && len(d.identity().Founders) > 1:
 		return errors.New("the data directory belongs to a cluster of several nodes; run the command with that node's configuration")
 	case fault == nil && !sole:
-		return errors.New("this node has not found its data damaged or outdated, so there is no loss to accept")
+		return errors.New("this node has not found its data damaged or outdated, so there is no loss to accept; " +
+			`if a majority of the nodes is permanently lost, see "ssmr-server help recover"`)
 	case fault != nil && fault.Conflict:
 		accepted := *fault
 		accepted.Accepted = true
@@ -74,33 +72,57 @@ func AcceptDataLoss(cfg *configs.Config, out io.Writer) error {
 	return nil
 }
 
-// salvageStores builds consistent copies of both stores in the directory work.
-func salvageStores(d *dataDir, work string, sole bool, out io.Writer) (err error) {
-	var cfg replication.ReconcileConfig
-	if sole {
-		cfg.SoleNode = d.identity().Node
-	}
-	damaged := make(map[string]bool)
+// storeCopies holds open copies of the readable data of a node's stores.
+type storeCopies struct {
+	replication.ReconcileConfig
+	damaged map[string]bool // by the name of the store's directory
+}
+
+// copyStores copies the readable data of the stores in one directory into another, and describes any damage on out.
+func copyStores(from, to string, out io.Writer) (*storeCopies, error) {
+	c := &storeCopies{damaged: make(map[string]bool)}
 	for _, name := range []string{stateDir, logDir} {
 		opts := storage.Options{ForLog: name == logDir}
-		result, salvageErr := storage.Salvage(filepath.Join(d.path, name), filepath.Join(work, name), opts)
-		if salvageErr != nil {
-			return salvageErr
+		result, err := storage.Salvage(filepath.Join(from, name), filepath.Join(to, name), opts)
+		if err != nil {
+			return nil, errors.Join(err, c.close())
 		}
 		for _, damage := range result.Damage {
 			fmt.Fprintf(out, "%v.\n", damage)
-			damaged[name] = true
+			c.damaged[name] = true
 		}
-		store, openErr := storage.Open(filepath.Join(work, name), opts)
-		if openErr != nil {
-			return openErr
+		store, err := storage.Open(filepath.Join(to, name), opts)
+		if err != nil {
+			return nil, errors.Join(err, c.close())
 		}
-		defer func() { err = errors.Join(err, store.Close()) }()
 		if opts.ForLog {
-			cfg.Log = store
+			c.Log = store
 		} else {
-			cfg.State, cfg.StateHasGaps = store, result.Gaps
+			c.State, c.StateHasGaps = store, result.Gaps
 		}
+	}
+	return c, nil
+}
+
+func (c *storeCopies) close() (err error) {
+	for _, store := range []*storage.Store{c.State, c.Log} {
+		if store != nil {
+			err = errors.Join(err, store.Close())
+		}
+	}
+	return err
+}
+
+// salvageStores builds consistent copies of both stores in the directory work.
+func salvageStores(d *dataDir, work string, sole bool, out io.Writer) (err error) {
+	copies, err := copyStores(d.path, work, out)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, copies.close()) }()
+	cfg, damaged := copies.ReconcileConfig, copies.damaged
+	if sole {
+		cfg.SoleNode = d.identity().Node
 	}
 	if len(damaged) == 0 {
 		fmt.Fprintln(out, "No file is damaged.")

@@ -42,6 +42,7 @@ func (n *Node) startReplicas(ctx context.Context) error {
 	n.onClose("replicas", n.host.Close)
 	n.witness.host.Store(n.host)
 	n.addMetrics(n.readReplicaMetrics)
+	n.watchOutages()
 	n.service, err = partitions.NewService(partitions.Config{
 		State: state.Limits{ObjectCacheBytes: n.objectCacheBytes(), ColumnCacheBytes: int(columnBytes(&n.cfg.Config)) / max(n.cfg.Partitions, 1), Memory: n.budget, TimeSlices: n.timeSlices}, DisableLeaderLocality: n.cfg.Cluster.Leadership == "stay", CheckAssign: oraclestate.CheckSingleEntryAssignment, Memory: n.budget,
 		Logger: n.log.With("part", "partitions"),
@@ -52,7 +53,7 @@ func (n *Node) startReplicas(ctx context.Context) error {
 	n.onClose("partitions", n.service.Close)
 	n.client, err = partitions.NewClient(partitions.ClientConfig{
 		Incarnation: n.dir.identity().Incarnation, Replicas: n.replicas, RaftGroup: n.raftGroupOf, Partitions: n.partitionIDs, MultipleRaftGroups: n.hasMultipleRaftGroups,
-		LeaderTimeout: n.leaderWait(), Logger: n.log.With("part", "partitions"),
+		LeaderTimeout: n.leaderWait(), CurrentLeaderTimeout: n.partitionLeaderWait, Logger: n.log.With("part", "partitions"),
 	}, n.transport, n.service)
 	if err != nil {
 		return err
@@ -141,7 +142,9 @@ func (n *Node) startOracle(nodes []object.NodeID) error {
 	log := n.log.With("part", "oracle")
 	machine := oraclestate.NewMachine()
 	group, err := n.host.Start(replication.RaftGroupConfig{
-		ID: object.OracleRaftGroup, Peers: nodes, Join: n.isReplacement(), Machine: func(id object.StateMachineID) (replication.StateMachine, error) {
+		ID: object.OracleRaftGroup, Peers: nodes, Join: n.isReplacement(),
+		ReplayCommitted: len(nodes) > 1, // for startWithoutMajority
+		Machine: func(id object.StateMachineID) (replication.StateMachine, error) {
 			if id == object.OracleMachine {
 				return machine, nil
 			}
@@ -160,7 +163,10 @@ func (n *Node) startOracle(nodes []object.NodeID) error {
 		return err
 	}
 	n.onClose("oracle", func() error { n.oracle.Close(); return nil })
-	n.oracleClient, err = oracle.NewClient(oracle.ClientConfig{Transport: n.transport, Replicas: nodes, Local: n.oracle, LeaderTimeout: n.leaderWait()})
+	n.oracleClient, err = oracle.NewClient(oracle.ClientConfig{
+		Transport: n.transport, Replicas: nodes, Local: n.oracle,
+		CurrentLeaderTimeout: func() time.Duration { return n.leaderWaitFor(object.OracleRaftGroup) },
+	})
 	if err != nil {
 		return err
 	}
@@ -176,6 +182,9 @@ func (n *Node) startOracle(nodes []object.NodeID) error {
 // openPartitions starts this node's replicas of the partitions in the catalog, and waits until all partitions are
 // initialized. In a new cluster, the first node to reach the oracle supplies the partition layout.
 func (n *Node) openPartitions(ctx context.Context, nodes []object.NodeID) error {
+	if n.startWithoutMajority(ctx) {
+		return n.openOwnPartitions()
+	}
 	described := initialPartitionLayout(nodes, n.cfg.Partitions, n.cfg.RaftGroups)
 	ctx, cancel := context.WithCancel(ctx)
 	initialised := make(chan error, 1)
@@ -193,16 +202,26 @@ func (n *Node) openPartitions(ctx context.Context, nodes []object.NodeID) error 
 		}
 		return nil
 	})
-	for _, p := range n.cache.Catalog().Partitions {
-		if err == nil && slices.Contains(p.Replicas, n.cfg.Node) {
-			err = n.openPartition(&p)
-		}
+	if err == nil {
+		err = n.openOwnPartitions()
 	}
 	if err != nil {
 		cancel()
 	}
 	defer cancel()
 	return errors.Join(err, <-initialised)
+}
+
+// openOwnPartitions starts the replicas that the catalog assigns to this node.
+func (n *Node) openOwnPartitions() error {
+	for _, p := range n.cache.Catalog().Partitions {
+		if slices.Contains(p.Replicas, n.cfg.Node) {
+			if err := n.openPartition(&p); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
 }
 
 func (n *Node) openPartition(p *catalog.Partition) error {

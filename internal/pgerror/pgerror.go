@@ -129,7 +129,8 @@ const NoLeaderDetail = "No leader is available: a majority of the nodes that hol
 func Unavailable(what string) *Error {
 	return New(CannotConnectNow, "%s is not available", what).
 		WithDetail(NoLeaderDetail + " The statement took no effect.").
-		WithHint("Run SELECT * FROM ssmr.nodes to see which nodes are reachable from this one.")
+		WithHint("Run SELECT * FROM ssmr.nodes to see which nodes are reachable from this one. " +
+			"Restart the nodes that are down; if their data is permanently lost, see \"ssmr-server help recover\".")
 }
 
 // NotSupported returns the error for a PostgreSQL feature that ssmr lacks: SQLSTATE 0A000, "<feature> is not

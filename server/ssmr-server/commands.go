@@ -59,6 +59,7 @@ ssmr-server --config configs/cluster-n1.yaml`,
 		newDemoCommand(environ),
 		newPluginCommand(),
 		newQuarantineCommand(environ),
+		newRecoverCommand(environ),
 		newReplaceCommand(environ),
 		newRestoreCommand(environ),
 		&cobra.Command{Use: "version", Short: "Print the version", Args: noArguments, RunE: printVersion},
@@ -106,7 +107,9 @@ func newReplaceCommand(environ []string) *cobra.Command {
 
 First start NODE with an empty data directory. Then run this command with the configuration
 of any node. It waits until the new node has copied all data. If the command is interrupted,
-the cluster continues the replacement, and you can safely run the command again.`,
+the cluster continues the replacement, and you can safely run the command again.
+
+A majority of the nodes must be running. If it is lost, see "ssmr-server help recover".`,
 		Example: "ssmr-server replace n3 --config ssmr.yaml",
 		Args:    oneArgument("the name of a node"),
 	}
@@ -126,6 +129,7 @@ func newAcceptDataLossCommand(environ []string) *cobra.Command {
 		Long: `Let a node with damaged or outdated data start again. Acknowledged writes may be lost.
 Use this command only if the node's log or error message tells you to. A single damaged node
 in a cluster of three or more repairs itself, and a backup may contain more data.
+If the data directories of most nodes are gone, see "ssmr-server help recover".
 
 Stop the node first, and pass the flags or the --config file that it runs with.
 The command copies the readable data into new stores and prints what is lost. It needs

@@ -6,6 +6,7 @@ import (
 	"bufio"
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"net"
@@ -272,7 +273,11 @@ func (n *Node) ping() error {
 	}
 	defer conn.Close(ctx)
 	var count int64
-	return conn.QueryRow(ctx, "SELECT count(*) FROM ssmr.partitions WHERE leader IS NOT NULL").Scan(&count)
+	err = conn.QueryRow(ctx, "SELECT count(*) FROM ssmr.partitions WHERE leader IS NOT NULL").Scan(&count)
+	if err == nil && count == 0 {
+		return errors.New("no partition has a leader")
+	}
+	return err
 }
 
 // Kill sends SIGKILL to the process and waits for it to exit.

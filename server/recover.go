@@ -1,0 +1,342 @@
+package server
+
+import (
+	"context"
+	"crypto/rand"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"github.com/ssmr/ssmr/configs"
+	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/replication"
+	"github.com/ssmr/ssmr/internal/storage"
+	"github.com/ssmr/ssmr/server/recovery"
+)
+
+// A recovery rebuilds the cluster on one node after a majority is lost. It prepares new stores in recoveryDir, and
+// commits with one write of the identity file. That write starts a new epoch, which cuts the cluster off from all
+// older data directories (see cluster.Transport.SetEpoch). Each other node remains in its Raft groups as a
+// non-voting placeholder, which "ssmr-server replace" replaces like any lost member.
+
+const (
+	recoveryDir = "recovery"
+	// lostDataDirID is the data directory ID of a placeholder. No random ID equals it.
+	lostDataDirID = "lost"
+)
+
+// RecoverOptions configures Recover.
+type RecoverOptions struct {
+	// From lists the data directories of other surviving nodes, or copies of them. Their data is not changed.
+	From []string
+	// SequenceGap is the number of values that each sequence skips.
+	SequenceGap int64
+	// Confirm is called after the losses have been printed. If it returns an error, nothing is changed.
+	Confirm func() error
+}
+
+// Recover rebuilds a cluster that has permanently lost a majority of its nodes. The stopped node that cfg describes
+// becomes the only voter of all Raft groups, and every other node must then be replaced. If Recover is interrupted,
+// it has either changed nothing, or is completed by the next call or by the node's next start.
+func Recover(ctx context.Context, cfg *configs.Config, opts RecoverOptions, out io.Writer) error {
+	d, err := openExistingDataDir(cfg)
+	if err != nil {
+		return err
+	}
+	defer d.close()
+	id := d.identity()
+	nodes := slices.Sorted(maps.Keys(id.Founders))
+	switch {
+	case !id.Formed:
+		return fmt.Errorf("data directory %s has not joined a cluster, so it has no data; run the command on a node that has kept its data", d.path)
+	case len(nodes) == 1:
+		return errors.New(`a single node has no majority to lose; if its data is damaged, run "ssmr-server accept-data-loss"`)
+	case !slices.Equal(nodes, slices.Sorted(maps.Keys(nodeAddresses(cfg)))):
+		return fmt.Errorf("the data directory belongs to a cluster of the nodes %v; run the command with this node's configuration, including the lost nodes", nodes)
+	case id.awaitsAllReplacements() && id.Fault == nil && !id.Superseded:
+		fmt.Fprintf(out, "The cluster has already been recovered on node %s.\n", cfg.Node)
+		printNextSteps(out, id, false)
+		return nil
+	}
+	if err := checkPeersStopped(ctx, cfg, id); err != nil {
+		return err
+	}
+
+	work := filepath.Join(d.path, recoveryDir)
+	fmt.Fprintf(out, "Preparing the recovery in %s.\n", work)
+	report, members, err := prepareRecovery(d, work, opts, out)
+	if errors.As(err, new(*recovery.NoSurvivorError)) {
+		err = fmt.Errorf("%w. Pass the data directory of one of them with --from, or restore a backup into a new cluster", err)
+	}
+	if err == nil {
+		printLosses(out, report, id, opts.SequenceGap)
+		err = opts.Confirm()
+	}
+	saved := asideDirName(savedPrefix, time.Now().UTC(), rand.Text())
+	if err == nil {
+		_, err = d.setAside(saved) // saves the old identity
+	}
+	if err != nil {
+		return errors.Join(fmt.Errorf("nothing was changed: %w", err), os.RemoveAll(work))
+	}
+	err = d.updateIdentity(func(id *nodeIdentity) {
+		id.mergeMembers(members)
+		id.Recoveries = append(slices.Clip(id.Recoveries), rand.Text())
+		id.Fault, id.Superseded, id.Installing = nil, false, saved
+		id.Incarnation += incarnationSkip
+	})
+	if err == nil {
+		err = d.installRecovery()
+	}
+	if err != nil {
+		return fmt.Errorf("could not complete the recovery; run the command again: %w", err)
+	}
+	fmt.Fprintf(out, "The cluster has been recovered on node %s. The old files are in %s.\n", cfg.Node, filepath.Join(d.path, saved))
+	printNextSteps(out, d.identity(), len(report.Groups) > 1)
+	return nil
+}
+
+// checkPeersStopped returns an error if another node of the cluster is running on its data. That node would lose
+// its data needlessly, and might still be part of a majority.
+func checkPeersStopped(ctx context.Context, cfg *configs.Config, own nodeIdentity) error {
+	t, err := dialCluster(cfg)
+	if err != nil {
+		return err
+	}
+	defer t.Close()
+	req, err := json.Marshal(own.introduction(cfg))
+	if err != nil {
+		return err
+	}
+	for _, peer := range cfg.Cluster.Nodes {
+		if peer.Name == cfg.Node {
+			continue
+		}
+		call, cancel := context.WithTimeout(ctx, introduceTimeout)
+		answer, err := t.Call(call, peer.Name, methodIntroduce, req)
+		cancel()
+		if err != nil {
+			continue
+		}
+		if other, err := decodeIntroduction(peer.Name, answer); err != nil || other.Formed {
+			return fmt.Errorf("node %s is running at %s. If a majority of the nodes still has its data, start them and use \"ssmr-server replace\" for the others. "+
+				"Otherwise stop all nodes, and pass the data directories of the other survivors with --from", peer.Name, peer.Address)
+		}
+	}
+	return nil
+}
+
+// prepareRecovery builds the new stores in the directory work. It returns the members of the recovered cluster.
+func prepareRecovery(d *dataDir, work string, opts RecoverOptions, out io.Writer) (_ *recovery.Report, members map[object.NodeID]replication.MemberID, err error) {
+	own := d.identity()
+	dirs := []*dataDir{d}
+	for _, path := range opts.From {
+		other, err := openSurvivor(path, own)
+		if err != nil {
+			return nil, nil, err
+		}
+		defer other.close()
+		dirs = append(dirs, other)
+	}
+	cfg := recovery.Config{Nodes: slices.Sorted(maps.Keys(own.Founders)), SequenceGap: opts.SequenceGap}
+	temporary := filepath.Join(work, "temporary")
+	defer func() { err = errors.Join(err, os.RemoveAll(temporary), syncDir(work), syncDir(d.path)) }()
+	if cfg.Scratch, err = storage.Open(filepath.Join(temporary, "scratch"), storage.Options{}); err != nil {
+		return nil, nil, err
+	}
+	defer func() { err = errors.Join(err, cfg.Scratch.Close()) }()
+	var known []replication.MemberID
+	for i, dir := range dirs {
+		into := work
+		if dir != d {
+			into = filepath.Join(temporary, fmt.Sprint(i))
+		}
+		copies, copyErr := copyStores(dir.path, into, out)
+		if copyErr == nil {
+			defer func() { err = errors.Join(err, copies.close()) }()
+			_, copyErr = replication.Reconcile(copies.ReconcileConfig)
+		}
+		if copyErr != nil {
+			return nil, nil, fmt.Errorf("could not copy data directory %s: %w", dir.path, copyErr)
+		}
+		cfg.Survivors = append(cfg.Survivors, recovery.Survivor{Node: dir.identity().Node, State: copies.State, Log: copies.Log})
+		known = slices.AppendSeq(known, maps.Values(dir.identity().Members))
+	}
+	cfg.Members = func(inLogs []replication.MemberID) map[object.NodeID]replication.MemberID {
+		members = membersAfterRecovery(own, append(known, inLogs...))
+		return members
+	}
+	report, err := recovery.Rebuild(cfg)
+	if err != nil {
+		return nil, nil, err
+	}
+	return report, members, forgetStarts(cfg.Survivors[0].Log)
+}
+
+// membersAfterRecovery returns this node's member, and for each other node a placeholder that is newer than all of
+// its known members.
+func membersAfterRecovery(own nodeIdentity, known []replication.MemberID) map[object.NodeID]replication.MemberID {
+	members := make(map[object.NodeID]replication.MemberID)
+	for node := range own.Founders {
+		newest := own.member(node)
+		for _, m := range known {
+			if m.Node() == node && m.Generation() > newest.Generation() {
+				newest = m
+			}
+		}
+		members[node] = newest.Successor(lostDataDirID)
+	}
+	members[own.Node] = own.member(own.Node)
+	return members
+}
+
+// openSurvivor locks another node's data directory, and verifies that it has the same history as this node's.
+func openSurvivor(path string, own nodeIdentity) (*dataDir, error) {
+	d := &dataDir{path: path}
+	id, err := d.readIdentityFile(identityFile)
+	if err != nil {
+		var copyErr error
+		if id, copyErr = d.readIdentityFile(identityCopyFile); copyErr != nil {
+			return nil, err
+		}
+	}
+	switch {
+	case id.DataDirID == own.DataDirID:
+		return nil, fmt.Errorf("%s is this node's own data directory or a copy of it; --from takes those of other nodes", path)
+	case !maps.Equal(id.Founders, own.Founders):
+		return nil, fmt.Errorf("data directory %s belongs to another cluster", path)
+	case !slices.Equal(id.Recoveries, own.Recoveries) || id.Installing != "":
+		return nil, fmt.Errorf("data directory %s is separated from this node's by an earlier recovery, so their data cannot be combined", path)
+	}
+	d.id = id
+	d.lock, err = lockDir(path)
+	return d, err
+}
+
+// installRecovery replaces the stores with those of a committed recovery. It is safe to repeat after a crash. If no
+// recovery is committed, it deletes the files of an interrupted one.
+func (d *dataDir) installRecovery() error {
+	if d.identity().Installing == "" {
+		return os.RemoveAll(filepath.Join(d.path, recoveryDir))
+	}
+	work, saved := filepath.Join(d.path, recoveryDir), filepath.Join(d.path, d.identity().Installing)
+	move := func(from, to, name string) error {
+		if err := os.Rename(filepath.Join(from, name), filepath.Join(to, name)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return err
+		}
+		return errors.Join(syncDir(to), syncDir(from))
+	}
+	if err := errors.Join(os.MkdirAll(saved, 0o700), move(d.path, saved, attemptsFile)); err != nil {
+		return err
+	}
+	for _, name := range []string{stateDir, logDir} {
+		_, err := os.Stat(filepath.Join(work, name))
+		if errors.Is(err, fs.ErrNotExist) {
+			continue // already installed
+		}
+		if err == nil {
+			err = move(d.path, saved, name)
+		}
+		if err == nil {
+			err = move(work, d.path, name)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	if err := os.RemoveAll(work); err != nil {
+		return err
+	}
+	return d.updateIdentity(func(id *nodeIdentity) { id.Installing = "" })
+}
+
+// epoch returns the ID of the latest recovery, or "" if there was none.
+func (id nodeIdentity) epoch() string {
+	if len(id.Recoveries) == 0 {
+		return ""
+	}
+	return id.Recoveries[len(id.Recoveries)-1]
+}
+
+// otherNodes returns the other nodes of the cluster in order.
+func (id nodeIdentity) otherNodes() []object.NodeID {
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(id.Founders)), func(node object.NodeID) bool { return node == id.Node })
+}
+
+// awaitsAllReplacements reports whether the cluster was recovered on this node, and no other node has joined since.
+func (id nodeIdentity) awaitsAllReplacements() bool {
+	return !slices.ContainsFunc(id.otherNodes(), func(node object.NodeID) bool { return id.dataDirIDOf(node) != lostDataDirID })
+}
+
+// predates reports whether a data directory with the first list of recoveries was left behind by one in the second.
+func predates(recoveries, others []string) bool {
+	return len(recoveries) < len(others) && slices.Equal(recoveries, others[:len(recoveries)])
+}
+
+// errSuperseded returns the error for a data directory that a recovery has left behind.
+func errSuperseded(path string, node object.NodeID) error {
+	return &wrongDataDirError{fmt.Sprintf("the cluster was recovered without data directory %s, which cannot be used again; "+
+		"start the node with an empty directory and run \"ssmr-server replace %s\"", path, node)}
+}
+
+// printLosses tells the operator what the recovery keeps and what it gives up.
+func printLosses(out io.Writer, r *recovery.Report, id nodeIdentity, sequenceGap int64) {
+	fmt.Fprintln(out, "\nThe recovery keeps:")
+	for _, g := range r.Groups {
+		contents := fmt.Sprintf("partitions %v", g.Partitions)
+		if g.ID == object.OracleRaftGroup && len(g.Partitions) == 0 {
+			contents = "the catalog"
+		} else if g.ID == object.OracleRaftGroup {
+			contents = "the catalog and " + contents
+		}
+		fmt.Fprintf(out, "  Raft group %d (%s) from node %s, up to log entry %d", g.ID, contents, g.From, g.Index)
+		if !g.Appended.IsZero() {
+			fmt.Fprint(out, " of ", g.Appended.UTC().Format("2006-01-02 15:04:05.000 MST"))
+		}
+		fmt.Fprintln(out)
+	}
+	fmt.Fprintln(out, "\nWhat may be lost:")
+	fmt.Fprintln(out, "  All later writes, even if they were acknowledged. Only the lost nodes knew whether there were any.")
+	if len(r.Groups) > 1 {
+		fmt.Fprintln(out, "  Parts of the last transactions that wrote to several Raft groups, including their index entries.")
+	}
+	for _, name := range r.Reverted {
+		fmt.Fprintf(out, "  Table %q loses a schema change that may have changed its rows. Dump it and load it again.\n", name)
+	}
+	for _, name := range slices.Sorted(maps.Keys(r.LostInMoves)) {
+		fmt.Fprintf(out, "  Table %q loses rows or placement groups that had just moved (at most %d).\n", name, r.LostInMoves[name])
+	}
+	fmt.Fprintln(out, "\nWhat changes:")
+	if r.Committed+r.Aborted > 0 {
+		fmt.Fprintf(out, "  Of the unfinished transactions, %d are committed and %d are aborted; %d of them may survive only in part.\n", r.Committed, r.Aborted, r.Doubtful)
+	}
+	if r.Duplicates > 0 {
+		fmt.Fprintf(out, "  Rows or placement groups that were in several partitions (%d) keep their newest copy.\n", r.Duplicates)
+	}
+	if sequenceGap > 0 {
+		fmt.Fprintf(out, "  Each sequence skips up to %d values, which may have been used already.\n", sequenceGap)
+	}
+	for _, g := range r.Groups {
+		if g.Adopted {
+			fmt.Fprintf(out, "  Node %s takes the place of node %s in Raft group %d.\n", id.Node, g.From, g.ID)
+		}
+	}
+	fmt.Fprintf(out, "  The data directories of nodes %v can never rejoin, even if they are intact.\n\n", id.otherNodes())
+}
+
+func printNextSteps(out io.Writer, id nodeIdentity, checkTables bool) {
+	fmt.Fprintf(out, "\nNext steps:\n  Start node %s. It serves clients alone, and holds the only copy of the data.\n", id.Node)
+	if checkTables {
+		fmt.Fprintln(out, "  Run SELECT * FROM ssmr.check_table('name') for each table. It returns no rows if the table is consistent.")
+	}
+	for _, node := range id.otherNodes() {
+		fmt.Fprintf(out, "  Start node %s with an empty data directory, and run \"ssmr-server replace %[1]s\".\n", node)
+	}
+}
