@@ -56,9 +56,6 @@ const (
 
 func (c ClientConfig) withDefaults() ClientConfig {
 	c.LeaderTimeout = cmp.Or(c.LeaderTimeout, 10*time.Second)
-	if timeout := c.LeaderTimeout; c.CurrentLeaderTimeout == nil {
-		c.CurrentLeaderTimeout = func(object.PartitionID) time.Duration { return timeout }
-	}
 	c.GracePeriod = cmp.Or(c.GracePeriod, 2*time.Second)
 	c.Outstanding = cmp.Or(c.Outstanding, 1<<16)
 	c.Logger = cmp.Or(c.Logger, slog.New(slog.DiscardHandler))

@@ -114,7 +114,7 @@ func (r *leaderRouter) handleError(ctx context.Context, node object.NodeID, err 
 		}
 		r.l.setLeader("")
 	}
-	if now.Sub(r.since) > r.c.cfg.CurrentLeaderTimeout(r.p) {
+	if now.Sub(r.since) > r.leaderTimeout() {
 		return r.noResponse(ctx, errors.Join(errLeaderTimeout, err))
 	}
 	r.tried++
@@ -196,4 +196,12 @@ func (e *NoResponseError) postgres() *pgerror.Error {
 		return pgerror.Unavailable(fmt.Sprintf("partition %d", e.Partition))
 	}
 	return pgerror.New(pgerror.SerializationFailure, "partition %d did not answer; the statement took no effect there", e.Partition)
+}
+
+// leaderTimeout returns how long the partition may be without a responsive leader before the call fails.
+func (r *leaderRouter) leaderTimeout() time.Duration {
+	if current := r.c.cfg.CurrentLeaderTimeout; current != nil {
+		return current(r.p)
+	}
+	return r.c.cfg.LeaderTimeout
 }
