@@ -80,7 +80,7 @@ func parseFileURL(rest string) (URL, error) {
 func parseS3URL(rest string) (URL, error) {
 	location, query, _ := strings.Cut(rest, "?")
 	if strings.ContainsAny(location, "@&") || strings.Contains(strings.ToUpper(location), paramSecret) {
-		return URL{}, fmt.Errorf("credentials must follow a question mark, as in s3://bucket/prefix?%s=...&%s=...", paramKeyID, paramSecret)
+		return URL{}, fmt.Errorf("credentials must follow a question mark, as in s3://bucket/prefix?%s=ID&%s=SECRET", paramKeyID, paramSecret)
 	}
 	bucket, prefix, _ := strings.Cut(location, "/")
 	if !bucketPattern.MatchString(bucket) {
