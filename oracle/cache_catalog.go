@@ -213,6 +213,13 @@ func (c *Cache) ChangePartition(ctx context.Context, change catalog.PartitionCha
 	return err
 }
 
+// AddPartitions adds partitions to the existing Raft groups until the cluster has at least total, and returns when they
+// are ready for use. It waits for open catalog transactions, and fails with 55000 if the cluster has tables.
+func (c *Cache) AddPartitions(ctx context.Context, total int) error {
+	_, err := c.changeCatalog(ctx, &state.SchemaRequest{AddPartitions: &state.PartitionCount{Total: total}})
+	return err
+}
+
 // changeCatalog submits a schema change and refreshes this node's catalog. It also refreshes after a rejected
 // change, which may have left new table versions in the catalog.
 func (c *Cache) changeCatalog(ctx context.Context, m *state.SchemaRequest) (*schemaReply, error) {

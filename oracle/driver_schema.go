@@ -138,7 +138,7 @@ func (d *driver) isSuperseded(t *catalog.Table) bool {
 // dropped tables.
 func (d *driver) install(j *state.SchemaJob) bool {
 	switch j.Kind {
-	case state.JobSlots:
+	case state.JobSlots, state.JobAddPartitions:
 		return d.installSlots(j)
 	case state.JobDrop, state.JobTruncate:
 		return d.sendDescriptors("drop", j, j.New, j.Tables)

@@ -138,6 +138,21 @@ func (s *Service) Open(p object.PartitionID, g *replication.RaftGroup) error {
 	return nil
 }
 
+// IsOpen reports whether this node serves a replica of partition p.
+func (s *Service) IsOpen(p object.PartitionID) bool {
+	_, err := s.replica(p)
+	return err == nil
+}
+
+// ResizeCaches sets the limits of each open replica's object cache and column cache, in bytes.
+func (s *Service) ResizeCaches(objectBytes, columnBytes int) {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	for _, r := range s.replicas {
+		r.machine.ResizeCaches(objectBytes, columnBytes)
+	}
+}
+
 // locksOf returns the lock table of a Raft group, creating it if necessary.
 func (s *Service) locksOf(g object.RaftGroupID) *raftGroupLocks {
 	s.mu.Lock()

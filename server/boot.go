@@ -306,12 +306,8 @@ func (n *Node) watchLeadership(ctx context.Context) error {
 	}
 	n.leadershipLog = newLeadershipLogger(n.log, n.cfg.Node)
 	n.onClose("leadership logger", n.leadershipLog.close)
-	members := make(map[object.RaftGroupID][]object.PartitionID)
-	for _, p := range n.cache.Catalog().Partitions {
-		members[p.RaftGroup] = append(members[p.RaftGroup], p.ID)
-	}
 	for _, g := range n.host.RaftGroups() {
-		n.leadershipLog.watch(g, members[g.ID()])
+		n.leadershipLog.watch(g, n.partitionsOf)
 	}
 	return nil
 }

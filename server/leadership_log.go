@@ -36,29 +36,34 @@ func (r *leadershipLogger) close() error {
 	return nil
 }
 
-// watch starts logging the leader changes of a Raft group. members lists the partitions in the Raft group.
-func (r *leadershipLogger) watch(g *replication.RaftGroup, members []object.PartitionID) {
-	log, what := r.log, "the oracle"
+// describe returns a logger for the leader changes of a Raft group with the given partitions, and the name of the Raft
+// group in its messages.
+func (r *leadershipLogger) describe(g object.RaftGroupID, members []object.PartitionID) (_ *slog.Logger, what string) {
 	switch {
-	case g.ID() != object.OracleRaftGroup && len(members) == 1:
-		log, what = log.With("partition", members[0]), "the partition"
-	case g.ID() != object.OracleRaftGroup:
-		log, what = log.With("partitions", members), "the Raft group of the partitions"
+	case g != object.OracleRaftGroup && len(members) == 1:
+		return r.log.With("partition", members[0]), "the partition"
+	case g != object.OracleRaftGroup:
+		return r.log.With("partitions", members), "the Raft group of the partitions"
 	case len(members) > 0:
-		log, what = log.With("partitions", members), "the Raft group of the oracle and the partitions"
+		return r.log.With("partitions", members), "the Raft group of the oracle and the partitions"
 	}
+	return r.log, "the oracle"
+}
+
+// watch starts logging the leader changes of a Raft group. members returns the current partitions of a Raft group.
+func (r *leadershipLogger) watch(g *replication.RaftGroup, members func(object.RaftGroupID) []object.PartitionID) {
+	describe := func() (*slog.Logger, string) { return r.describe(g.ID(), members(g.ID())) }
 	changes, stop := g.Roles()
 	r.running.Go(func() {
 		defer stop()
 		role := g.Role()
-		(&raftGroupLeaderLog{log: log, what: what, self: r.self, loggedLeader: role.Leader, term: role.Term}).follow(r.ctx, changes)
+		(&raftGroupLeaderLog{describe: describe, self: r.self, loggedLeader: role.Leader, term: role.Term}).follow(r.ctx, changes)
 	})
 }
 
 // raftGroupLeaderLog logs the leader changes of one Raft group.
 type raftGroupLeaderLog struct {
-	log          *slog.Logger
-	what         string
+	describe     func() (log *slog.Logger, what string)
 	self         object.NodeID
 	loggedLeader object.NodeID // the last logged leader; empty if there is none
 	term         uint64        // the term of loggedLeader
@@ -77,7 +82,8 @@ func (l *raftGroupLeaderLog) follow(ctx context.Context, changes <-chan replicat
 			}
 		case <-leaderless:
 			if l.loggedLeader != "" {
-				l.log.Warn(l.what + " has no leader")
+				log, what := l.describe()
+				log.Warn(what + " has no leader")
 				l.loggedLeader = ""
 			}
 		case <-ctx.Done():
@@ -87,15 +93,16 @@ func (l *raftGroupLeaderLog) follow(ctx context.Context, changes <-chan replicat
 }
 
 func (l *raftGroupLeaderLog) logLeader(role replication.Role) {
+	log, what := l.describe()
 	switch {
 	case role.Leader == l.loggedLeader && (!role.Leading || role.Term == l.term): // re-election is logged, because a new term loses the transactions' locks
 		return
 	case role.Leading:
-		l.log.Info("this node leads "+l.what, "term", role.Term)
+		log.Info("this node leads "+what, "term", role.Term)
 	case role.Leader == l.self:
 		return // elected, but not yet caught up
 	default:
-		l.log.Info(l.what+" has a new leader", "leader", role.Leader, "term", role.Term)
+		log.Info(what+" has a new leader", "leader", role.Leader, "term", role.Term)
 	}
 	l.loggedLeader, l.term = role.Leader, role.Term
 }

@@ -100,10 +100,9 @@ func (m *clusterMonitor) fillNodeStatus(ctx context.Context, node object.NodeID,
 	status.Alive, status.Version, status.Started = true, other.Release, other.Started
 }
 
-// partitionStatuses requests the status of each partition from its leader. An element is nil if the leader does not
-// respond.
-func (m *clusterMonitor) partitionStatuses(ctx context.Context) []*partitions.Status {
-	all := m.node.cache.Catalog().Partitions
+// partitionStatuses requests the status of each partition in all from its leader. An element is nil if the leader does
+// not respond.
+func (m *clusterMonitor) partitionStatuses(ctx context.Context, all []catalog.Partition) []*partitions.Status {
 	out := make([]*partitions.Status, len(all))
 	ctx, cancel := context.WithTimeout(ctx, peerQueryTimeout)
 	defer cancel()
@@ -122,7 +121,7 @@ func (m *clusterMonitor) partitionStatuses(ctx context.Context) []*partitions.St
 // Partitions returns the status of every partition.
 func (m *clusterMonitor) Partitions(ctx context.Context) ([]status.Partition, error) {
 	all := m.node.cache.Catalog().Partitions
-	statuses := m.partitionStatuses(ctx)
+	statuses := m.partitionStatuses(ctx, all)
 	out := make([]status.Partition, len(all))
 	for i, p := range all {
 		out[i] = status.Partition{Partition: p.ID}
@@ -145,7 +144,7 @@ func (m *clusterMonitor) TableSizes(ctx context.Context) (map[object.TableID]sta
 	for id := range m.node.cache.Catalog().Tables {
 		out[id] = status.Size{}
 	}
-	for _, s := range m.partitionStatuses(ctx) {
+	for _, s := range m.partitionStatuses(ctx, m.node.cache.Catalog().Partitions) {
 		if s == nil {
 			return nil, nil // a partial sum would be misleading
 		}
@@ -183,7 +182,7 @@ func (m *clusterMonitor) partitionLoad() []placement.Partition {
 
 func (m *clusterMonitor) refreshLoad() {
 	all := m.node.cache.Catalog().Partitions
-	statuses := m.partitionStatuses(m.ctx)
+	statuses := m.partitionStatuses(m.ctx, all)
 	load := make([]placement.Partition, len(all))
 	for i, p := range all {
 		load[i] = placement.Partition{ID: uint32(p.ID)}

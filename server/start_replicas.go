@@ -44,7 +44,7 @@ func (n *Node) startReplicas(ctx context.Context) error {
 	n.addMetrics(n.readReplicaMetrics)
 	n.watchOutages()
 	n.service, err = partitions.NewService(partitions.Config{
-		State: state.Limits{ObjectCacheBytes: n.objectCacheBytes(), ColumnCacheBytes: int(columnBytes(&n.cfg.Config)) / max(n.cfg.Partitions, 1), Memory: n.budget, TimeSlices: n.timeSlices}, DisableLeaderLocality: n.cfg.Cluster.Leadership == "stay", CheckAssign: oraclestate.CheckSingleEntryAssignment, Memory: n.budget,
+		State: state.Limits{Memory: n.budget, TimeSlices: n.timeSlices}, DisableLeaderLocality: n.cfg.Cluster.Leadership == "stay", CheckAssign: oraclestate.CheckSingleEntryAssignment, Memory: n.budget,
 		Logger: n.log.With("part", "partitions"),
 	}, n.transport)
 	if err != nil {
@@ -67,6 +67,7 @@ func (n *Node) startReplicas(ctx context.Context) error {
 	if err := n.openPartitions(ctx, nodes); err != nil {
 		return err
 	}
+	n.runUntilClosed("partition opener", n.openAddedPartitions)
 	n.witness.replicasStarted.Store(true)
 	n.monitor = newClusterMonitor(n)
 	n.transport.Handle(methodChecksums, n.handleChecksums)
@@ -136,6 +137,16 @@ func (n *Node) raftGroupOf(p object.PartitionID) (object.RaftGroupID, bool) {
 		return d.RaftGroup, true
 	}
 	return 0, false
+}
+
+// partitionsOf returns the partitions of a Raft group.
+func (n *Node) partitionsOf(g object.RaftGroupID) (list []object.PartitionID) {
+	for _, p := range n.cache.Catalog().Partitions {
+		if p.RaftGroup == g {
+			list = append(list, p.ID)
+		}
+	}
+	return list
 }
 
 func (n *Node) startOracle(nodes []object.NodeID) error {
@@ -212,16 +223,38 @@ func (n *Node) openPartitions(ctx context.Context, nodes []object.NodeID) error 
 	return errors.Join(err, <-initialised)
 }
 
-// openOwnPartitions starts the replicas that the catalog assigns to this node.
+// openOwnPartitions starts the replicas that the catalog assigns to this node, unless they are open already. It also
+// divides the cache memory among the partitions. Their object caches together are half as large as the block cache.
 func (n *Node) openOwnPartitions() error {
-	for _, p := range n.cache.Catalog().Partitions {
-		if slices.Contains(p.Replicas, n.cfg.Node) {
+	all := n.cache.Catalog().Partitions
+	for _, p := range all {
+		if slices.Contains(p.Replicas, n.cfg.Node) && !n.service.IsOpen(p.ID) {
 			if err := n.openPartition(&p); err != nil {
 				return err
 			}
 		}
 	}
+	n.service.ResizeCaches(int(n.cfg.Storage.CacheBytes)/2/len(all), int(columnBytes(&n.cfg.Config))/len(all))
 	return nil
+}
+
+// openAddedPartitions opens new partitions as they appear in the catalog, until ctx ends.
+func (n *Node) openAddedPartitions(ctx context.Context) {
+	for known := 0; ; {
+		changed := n.cache.Changed()
+		if count := len(n.cache.Catalog().Partitions); count > known {
+			if err := n.openOwnPartitions(); err != nil {
+				n.fail(err)
+				return
+			}
+			known = count
+		}
+		select {
+		case <-changed:
+		case <-ctx.Done():
+			return
+		}
+	}
 }
 
 func (n *Node) openPartition(p *catalog.Partition) error {
@@ -293,10 +326,4 @@ func chooseReplicaNodes(nodes []object.NodeID, i int) []object.NodeID {
 		out = append(out, nodes[(i+j)%len(nodes)])
 	}
 	return out
-}
-
-// objectCacheBytes returns the size of each partition's cache of recent objects. The caches together are half as
-// large as the block cache.
-func (n *Node) objectCacheBytes() int {
-	return int(n.cfg.Storage.CacheBytes) / 2 / max(n.cfg.Partitions, 1)
 }

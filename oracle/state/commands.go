@@ -50,6 +50,7 @@ const (
 	kindCancelMoves
 	kindUnfence
 	kindSwapBackupStatus
+	kindAddPartitions
 )
 
 // RequestID is a random id that makes a schema change safe to retry. The oracle remembers the outcomes of recent
@@ -437,6 +438,8 @@ func DecodeCommand(b []byte) (Command, error) {
 		return decodeJSON(b[1:], new(claimForCatalogTxn))
 	case kindPrepareCatalogTxn:
 		return decodeJSON(b[1:], new(prepareCatalogTxn))
+	case kindAddPartitions:
+		return decodeJSON(b[1:], new(addPartitions))
 	case kindSwapBackupStatus:
 		return decodeJSON(b[1:], new(SwapBackupStatus))
 	case kindFinalizeCatalogTxn:

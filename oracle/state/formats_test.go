@@ -36,6 +36,7 @@ func TestFormatOfCommands(t *testing.T) {
 		"change schema": kindChangeSchema, "claim draft": kindClaimForCatalogTxn, "prepare draft": kindPrepareCatalogTxn,
 		"conclude draft": kindFinalizeCatalogTxn, "clean from": kindPurgeDirectoryRange, "change definitions": kindChangeDefinitions,
 		"cancel moves": kindCancelMoves, "unfence": kindUnfence, "swap backup status": kindSwapBackupStatus,
+		"add partitions": kindAddPartitions,
 	})
 	g.Constants("results of moving an object", formattest.Names{
 		"stays": OutcomeStayed, "gone": OutcomeDeparted, "deferred": OutcomeDeferred, "follows": OutcomeNextBatch, "copying": OutcomeCopying, "switched": OutcomeSwitched,
@@ -57,6 +58,7 @@ func TestFormatOfCommands(t *testing.T) {
 	jsonCommand[claimForCatalogTxn](g, "claim")
 	jsonCommand[prepareCatalogTxn](g, "prepare")
 	jsonCommand[FinalizeCatalogTxn](g, "conclude")
+	jsonCommand[addPartitions](g, "add partitions")
 	jsonCommand[SwapBackupStatus](g, "swap backup status")
 
 	binaryCommand[AssignLocations](g, "assign")
@@ -91,7 +93,7 @@ func TestFormatOfRecords(t *testing.T) {
 	})
 	g.Constants("job kinds", formattest.Names{
 		"slots": JobSlots, "create": JobCreate, "alter": JobAlter, "drop": JobDrop, "truncate": JobTruncate,
-		"hold": JobHold,
+		"hold": JobHold, "add partitions": JobAddPartitions,
 	})
 	g.Constants("job phases", formattest.Names{
 		"fence": PhaseFence, "adopt": PhaseBackfill, "verify": PhaseVerify, "install": PhaseInstall, "clean": PhasePurge,

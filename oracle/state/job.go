@@ -13,12 +13,13 @@ import (
 type JobKind uint8
 
 const (
-	JobSlots    JobKind = iota + 1 // sends each partition the slots that it owns
-	JobCreate                      // creates a table
-	JobAlter                       // replaces a table's descriptor
-	JobDrop                        // drops tables
-	JobTruncate                    // replaces tables with empty ones
-	JobHold                        // fences tables for a catalog transaction
+	JobSlots         JobKind = iota + 1 // sends each partition the slots that it owns
+	JobCreate                           // creates a table
+	JobAlter                            // replaces a table's descriptor
+	JobDrop                             // drops tables
+	JobTruncate                         // replaces tables with empty ones
+	JobHold                             // fences tables for a catalog transaction
+	JobAddPartitions                    // like JobSlots, but blocks all other schema changes
 )
 
 // JobPhase is the current phase of a job. The values are stored on disk, so add new ones only at the end.

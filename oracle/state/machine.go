@@ -186,6 +186,8 @@ func (t *applyContext) execute(c Command) any {
 		return t.truncate(c)
 	case *changePolicy:
 		return t.changePolicy(c)
+	case *addPartitions:
+		return t.addPartitions(c)
 	case *changePartition:
 		return t.changePartition(c)
 	case *restartSequence:

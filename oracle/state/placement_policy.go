@@ -179,9 +179,7 @@ func (t *applyContext) changePartition(c *changePartition) SchemaChangeResult {
 			return false
 		}
 		next[i].PartitionLimits = c.Change.Limits
-		t.partitions = next
-		t.catalogChanged = true
-		t.store.set([]byte{keyCluster}, appendCluster(nil, t.partitions, t.slots))
+		t.setLayout(next, t.slots)
 		return false
 	})
 }

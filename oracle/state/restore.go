@@ -83,13 +83,13 @@ func (t *applyContext) publishPlacement(d *CatalogDelta) {
 		return
 	}
 	restored, _, _ := decodeCluster(d.Slots) // checkRestoreCommit has accepted it
-	t.partitions, t.catalogChanged = slices.Clone(t.partitions), true
+	t.partitions = slices.Clone(t.partitions)
 	for i := range restored {
 		if p := t.partition(restored[i].ID); p != nil {
 			p.PartitionLimits = restored[i].PartitionLimits
 		}
 	}
-	t.store.set([]byte{keyCluster}, appendCluster(nil, t.partitions, t.slots))
+	t.setLayout(t.partitions, t.slots)
 }
 
 // dropStaged removes the schemas that an aborted restore has staged, and everything in them.

@@ -42,7 +42,7 @@ func (t *applyContext) schemaChange(id RequestID, fn func(r *RequestRecord) (bus
 		return SchemaChangeResult{Request: *r}
 	}
 	r := &RequestRecord{ID: id}
-	if len(t.jobs) >= maxJobs || t.inDoubt() || fn(r) {
+	if len(t.jobs) >= maxJobs || t.inDoubt() || t.addingPartitions() || fn(r) {
 		return SchemaChangeResult{Busy: true}
 	}
 	r.Done, r.Voided = r.Job == 0, t.invalidated
@@ -147,15 +147,8 @@ func (t *applyContext) initialise(c *InitialiseCluster) *pgerror.Error {
 	if err := checkPartitions(c.Partitions); err != nil {
 		return err
 	}
-	version := object.LocationVersion(t.tick())
-	slots := make([]object.Location, object.NumHashSlots)
-	for i := range slots {
-		slots[i] = object.Location{Partition: c.Partitions[i%len(c.Partitions)].ID, Version: version}
-	}
-	t.partitions, t.slots = c.Partitions, slots
+	t.setLayout(c.Partitions, spreadSlots(c.Partitions, object.LocationVersion(t.tick())))
 	t.Initialised = true
-	t.catalogChanged = true
-	t.store.set([]byte{keyCluster}, appendCluster(nil, t.partitions, t.slots))
 	t.saveJob(t.newJob(JobSlots, PhaseInstall, RequestID{}))
 	return nil
 }

@@ -42,6 +42,9 @@ func (e *Engine) Restore(ctx context.Context, s Session, req RestoreRequest) (Re
 	if err := r.check(ctx, dest, req); err != nil {
 		return Result{}, clientError(ctx, "RESTORE", err)
 	}
+	if err := r.addPartitions(ctx); err != nil {
+		return Result{}, clientError(ctx, "RESTORE", err)
+	}
 	result := r.img.result(r.reader.Manifest)
 	txn := e.deps.BeginRestore()
 	defer txn.Close(ctx)
@@ -109,21 +112,36 @@ func (r *restoreRun) check(ctx context.Context, dest *backup.Destination, req Re
 	if err := r.checkPrerequisites(ctx, snap, r.deps.Policies); err != nil {
 		return err
 	}
+	r.addsPartitions = r.wholeCluster || len(snap.Tables) == 0
 	if err := r.planTables(snap); err != nil {
 		return err
 	}
 	r.progress.begin("verifying files", "bytes", r.reader.Manifest.Files.Size())
-	if err := r.reader.Verify(ctx, r.progress.set); err != nil {
-		return err
+	return r.reader.Verify(ctx, r.progress.set)
+}
+
+// addPartitions creates the backup's partitions that the cluster lacks, or warns that it cannot. Partitions cannot be
+// removed, so it must run after all checks. Their options are set by the commit.
+func (r *restoreRun) addPartitions(ctx context.Context) error {
+	has, needs := len(r.deps.Oracle.Catalog().Partitions), len(r.img.Partitions)
+	if has >= needs {
+		return nil
 	}
-	if r.missingPartitions(snap) > 0 {
+	if !r.addsPartitions {
 		r.session.Settings.Notice(plan.Notice{
 			Code:    pgerror.Warning,
-			Message: fmt.Sprintf("the backup has %d partitions, but this cluster has only %d", len(r.img.Partitions), len(snap.Partitions)),
-			Detail:  "The rows and pins of the missing partitions go to the existing ones, and their options are not restored.",
-			Hint:    fmt.Sprintf("To keep all placements, restore into a cluster that was started with --partitions %d.", len(r.img.Partitions)),
+			Message: fmt.Sprintf("the backup has %d partitions, but this cluster has only %d", needs, has),
+			Detail:  "Partitions cannot be added to a cluster that has tables. The rows and pins of the missing partitions go to the existing ones.",
+			Hint:    "To keep all placements, restore into an empty cluster.",
 		})
+		return nil
 	}
+	r.progress.begin("adding partitions", "", 0)
+	if err := r.deps.Oracle.AddPartitions(ctx, needs); err != nil {
+		return err
+	}
+	r.cfg.Logger.Info("added partitions for a restore", "before", has, "after", needs)
+	r.session.Settings.Notice(plan.Notice{Code: "00000", Message: fmt.Sprintf("the cluster now has %d partitions, like the backup", needs)})
 	return nil
 }
 

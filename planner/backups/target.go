@@ -18,7 +18,9 @@ import (
 type target struct {
 	img *image
 	// wholeCluster means that roles, global settings and partition options are restored too.
-	wholeCluster    bool
+	wholeCluster bool
+	// addsPartitions means that the restore creates the partitions of the image that the cluster lacks.
+	addsPartitions  bool
 	initialDatabase string // the name of this cluster's initial database
 	// toInitial is the database of the image that is restored into the initial database, or nil.
 	toInitial *catalog.Definition
@@ -130,25 +132,18 @@ func message(err error) string {
 	return err.Error()
 }
 
-// partitions returns the cluster's partitions with the options that they have after the restore.
+// partitions returns the partitions that the cluster has after the restore, with their options.
 func (t *target) partitions(snap *catalog.Snapshot) []catalog.Partition {
 	list := slices.Clone(snap.Partitions)
+	for t.addsPartitions && len(list) < len(t.img.Partitions) {
+		list = append(list, catalog.Partition{ID: list[len(list)-1].ID + 1})
+	}
 	for _, p := range t.img.Partitions {
 		if i := slices.IndexFunc(list, func(own catalog.Partition) bool { return own.ID == p.ID }); i >= 0 && t.wholeCluster {
 			list[i].PartitionLimits = p.PartitionLimits
 		}
 	}
 	return list
-}
-
-// missingPartitions returns the number of the image's partitions that the cluster lacks.
-func (t *target) missingPartitions(snap *catalog.Snapshot) (n int) {
-	for _, p := range t.img.Partitions {
-		if snap.Partition(p.ID) == nil {
-			n++
-		}
-	}
-	return n
 }
 
 // partitionMap maps the partitions of a backup to those of the cluster, for one table.
@@ -169,14 +164,14 @@ func (t *target) partitionMap(snap *catalog.Snapshot, table *catalog.Table) (par
 	m := make(partitionMap)
 	for i, p := range t.img.Partitions {
 		switch {
-		case slices.Contains(allowed, p.ID), t.wholeCluster && snap.Partition(p.ID) != nil:
+		case slices.Contains(allowed, p.ID), t.wholeCluster:
 			m[p.ID] = p.ID
 		case len(allowed) > 0:
 			m[p.ID] = allowed[i%len(allowed)]
 		default:
 			return nil, pgerror.New(pgerror.ObjectNotInPrerequisiteState, "no partition of this cluster may hold the rows of table \"%s\"", table.Name).
 				WithDetail("For example, %s.", why).
-				WithHint("Use ALTER PARTITION to set the labels, or restore the whole backup into a cluster that was started with --partitions %d.", len(t.img.Partitions))
+				WithHint("Use ALTER PARTITION to set the labels, or restore a backup of the whole cluster.")
 		}
 	}
 	return m, nil

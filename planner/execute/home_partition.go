@@ -2,6 +2,7 @@ package execute
 
 import (
 	"context"
+	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
@@ -20,11 +21,16 @@ func (sc *scanner) home(ctx context.Context, t *catalog.Table, o *plan.ResolvedK
 	if !sc.hasHome(o) {
 		return 0
 	}
+	var home object.PartitionID
 	if t.Grouped() {
-		home, _ := sc.e.x.router.LocatePlacementGroup(ctx, t, o.Spans[0].Start)
-		return home
+		home, _ = sc.e.x.router.LocatePlacementGroup(ctx, t, o.Spans[0].Start)
+	} else {
+		home = sc.e.x.deps.Catalog.Catalog().Home(t, o.Spans[0].Start).Partition
 	}
-	return sc.e.x.deps.Catalog.Catalog().Home(t, o.Spans[0].Start).Partition
+	if from := sc.snapshotOf(t); from != nil && !slices.Contains(from.parts, home) {
+		return 0 // the partition was added after the snapshot was taken
+	}
+	return home
 }
 
 // hasHome reports whether the objects share a home partition and the cluster has more than one partition.

@@ -2,6 +2,7 @@ package execute
 
 import (
 	"context"
+	"errors"
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
@@ -236,7 +237,9 @@ func (p *txnRouter) handleRejection(ctx context.Context, s *command.ParticipantP
 	case command.SchemaNew:
 		for _, tv := range s.Part.Tables {
 			if t := p.t.readWriteSet.Table(tv.Table); t != nil {
-				if err := p.x.router.InstallDescriptor(ctx, s.Partition, t); err != nil {
+				if err := p.x.router.InstallDescriptor(ctx, s.Partition, t); errors.Is(err, routing.ErrReplan) {
+					return p.t.fail(errTableChanged(t.Name))
+				} else if err != nil {
 					return err
 				}
 			}

@@ -100,19 +100,22 @@ func TestRestoreCluster(t *testing.T) {
 		expect(t, shop, "SHOW lock_timeout", "[9s]")
 		checkObjects(t, shop)
 	})
-	t.Run("fewer partitions", func(t *testing.T) {
+	t.Run("one database into fewer partitions", func(t *testing.T) {
 		n := harness.Start(t, 1, "--partitions", "2").Nodes[0]
-		query(t, connect(t, n, "postgres"), "RESTORE FROM '%s'", url)
+		conn, restore := connect(t, n, "postgres"), "RESTORE DATABASE shop FROM '"+url+"'"
+		query(t, conn, "CREATE ROLE staff; CREATE ROLE alice IN ROLE staff; CREATE ROLE auditor")
+		expectError(t, conn, restore, "55000", "european", "region=eu")
+		expect(t, conn, partitionCount, "[2]")
+		query(t, conn, "ALTER PARTITION 2 SET (labels = 'region=eu')")
+		query(t, conn, "CREATE TABLE occupant (id integer)")
+		query(t, conn, "%s", restore)
 		n.Kill()
 		n.Start()
 		n.WaitReady(time.Minute)
-		conn := connect(t, n, "postgres")
+		conn = connect(t, n, "shop")
+		expect(t, conn, partitionCount, "[2]")
 		expect(t, conn, "SELECT DISTINCT _partition FROM european", "[2]")
 		checkObjects(t, conn)
-	})
-	t.Run("no partition with the required label", func(t *testing.T) {
-		conn := connect(t, harness.Start(t, 1, "--partitions", "1").Nodes[0], "postgres")
-		expectError(t, conn, "RESTORE FROM '"+url+"'", "55000", "european", "region=eu")
 	})
 }
 

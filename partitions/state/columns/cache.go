@@ -24,9 +24,8 @@ const (
 
 // Cache holds cached columns for the tables of one partition.
 type Cache struct {
-	limit int
-
 	mu     sync.Mutex // guards the fields below
+	limit  int
 	tables map[object.TableID]*cachedTable
 	bytes  int
 	reads  uint64
@@ -79,6 +78,16 @@ func (c *Cache) Reset() {
 	defer c.mu.Unlock()
 	clear(c.tables)
 	c.bytes = 0
+}
+
+// Resize changes the size limit in bytes. It empties the cache if the contents no longer fit.
+func (c *Cache) Resize(limit int) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.limit = limit; c.bytes > limit {
+		clear(c.tables)
+		c.bytes = 0
+	}
 }
 
 // Forget removes a table that is empty or dropped. This also releases the reference to its descriptor, which may be

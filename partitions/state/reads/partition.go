@@ -46,14 +46,15 @@ type Partition struct {
 	hidden          atomic.Pointer[objects.HiddenSpans] // nil during a change, and a new pointer after each change
 	inFlight        inFlightTracker
 
-	mu    sync.Mutex
-	sizes map[object.TableID]stored.Size // guarded by mu
+	mu               sync.Mutex
+	sizes            map[object.TableID]stored.Size // guarded by mu
+	objectCacheBytes int                            // the current limit of Cache; guarded by mu
 }
 
 // Configure initializes the partition and must be called before Reset. intents holds the write intents of in-flight
 // transactions.
 func (m *Partition) Configure(c Config, intents *locks.WriteIntents) {
-	m.Config, m.intents = c, intents
+	m.Config, m.intents, m.objectCacheBytes = c, intents, c.ObjectCacheBytes
 	m.ExprCache, m.columns = c.ExprCache, columns.New(c.ColumnCacheBytes)
 }
 
@@ -63,8 +64,21 @@ func (m *Partition) Reset() {
 	m.BeginPublish()
 	m.InvalidateHidden()
 	m.Changes.Reset()
-	m.Cache.Reset(m.Config.ObjectCacheBytes)
 	m.columns.Reset()
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.Cache.Reset(m.objectCacheBytes)
+}
+
+// ResizeCaches replaces the configured limits of the object cache and the column cache. It is safe to call at any time.
+func (m *Partition) ResizeCaches(objectBytes, columnBytes int) {
+	m.columns.Resize(columnBytes)
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.objectCacheBytes != objectBytes {
+		m.objectCacheBytes = objectBytes
+		m.Cache.Resize(objectBytes)
+	}
 }
 
 // Start publishes the state in space to readers. index must be at least the index of the last log entry that

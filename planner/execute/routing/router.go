@@ -62,9 +62,20 @@ func (rt *Router) HandleRejection(ctx context.Context, p object.PartitionID, t *
 	return internalError("partition %d rejected the request with unexpected reason %d", p, r.Reason)
 }
 
+// predatesLayout reports whether a descriptor is older than the assignment of the hash slots. Slots are assigned only
+// while no table exists, so its table was dropped. A partition that was added later does not know that, and would accept
+// the descriptor. The hidden tables of index entries and commit decisions are exempt, because they all have version 1.
+func predatesLayout(snap *catalog.Snapshot, t *catalog.Table) bool {
+	return len(snap.Slots) > 0 && t.Version > 1 && uint64(t.Version) < uint64(snap.Slots[0].Version)
+}
+
 // InstallDescriptor sends a table's descriptor to a partition. If it is unknown whether the partition installed the
-// descriptor, the error is restartable rather than 40003, because the statement itself has had no effect.
+// descriptor, the error is restartable rather than 40003, because the statement itself has had no effect. It
+// returns ErrReplan for a table that was dropped before partitions were added.
 func (rt *Router) InstallDescriptor(ctx context.Context, p object.PartitionID, t *catalog.Table) error {
+	if predatesLayout(rt.catalog.Catalog(), t) {
+		return ErrReplan
+	}
 	_, err := rt.partitions.Execute(ctx, p, &command.InstallTable{Table: t})
 	if e := pgerror.As(err); e != nil && e.Code == pgerror.StatementCompletionUnknown && ctx.Err() == nil {
 		return MarkRestartable(ErrRetryBudgetExhausted("it has not received the table's descriptor"))

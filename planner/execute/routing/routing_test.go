@@ -115,3 +115,17 @@ func TestWriteErrorsShowWhetherTheWriteTookEffect(t *testing.T) {
 		t.Errorf("old descriptor: got %v, want ErrReplan", err)
 	}
 }
+
+// layoutCatalog is a catalog whose hash slots were assigned at version 10.
+type layoutCatalog struct{ emptyCatalog }
+
+func (layoutCatalog) Catalog() *catalog.Snapshot {
+	return &catalog.Snapshot{Slots: []object.Location{{Partition: 1, Version: 10}}}
+}
+
+func TestDroppedTableIsNotInstalledOnAddedPartition(t *testing.T) {
+	router := routing.New(routing.Config{}, layoutCatalog{}, nil, nil)
+	if err := router.InstallDescriptor(t.Context(), 2, &catalog.Table{ID: table.ID, Version: 9}); !errors.Is(err, routing.ErrReplan) {
+		t.Errorf("got %v, want ErrReplan", err)
+	}
+}
