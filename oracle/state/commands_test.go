@@ -56,8 +56,8 @@ func TestCommandRoundTrip(t *testing.T) {
 			}
 		}
 	}
-	if n := len(sampleCommands()); n != int(kindBeginMovesWithOrigin)+4 { // plus kindPurgeDirectoryRange, kindCancelMoves, kindUnfence and kindSwapBackupStatus
-		t.Errorf("%d samples of %d kinds", n, kindBeginMovesWithOrigin+4)
+	if n := len(sampleCommands()); n != int(kindBeginMovesWithOrigin)+5 { // plus kindPurgeDirectoryRange, kindCancelMoves, kindUnfence, kindSwapBackupStatus and kindAddPartitions
+		t.Errorf("%d samples of %d kinds", n, kindBeginMovesWithOrigin+5)
 	}
 }
 
