@@ -195,6 +195,10 @@ func (d *tableBuilder) addQueryColumn(c session.Column) error {
 	if c.Type.IsPseudo() {
 		return pgerror.New(pgerror.InvalidTableDefinition, "column %q has pseudo-type %s", c.Name, c.Type)
 	}
+	// Some columns of the system catalogs have a type only by name. No partition could read a table with such a column.
+	if _, ok := datum.ByOID(c.Type.OID); !ok && !d.table.IsView() {
+		return pgerror.NotSupported("storing the type of column %q", c.Name).WithHint("Omit the column, or cast it to text.")
+	}
 	d.table.Columns = append(d.table.Columns, catalog.Column{Name: c.Name, Type: c.Type})
 	d.inheritDomainAndCollation(len(d.table.Columns)-1, c)
 	return nil
