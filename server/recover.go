@@ -307,8 +307,11 @@ func printLosses(out io.Writer, r *recovery.Report, id nodeIdentity, sequenceGap
 	if len(r.Groups) > 1 {
 		fmt.Fprintln(out, "  Parts of the last transactions that wrote to several Raft groups, including their index entries.")
 	}
-	for _, name := range r.Reverted {
-		fmt.Fprintf(out, "  Table %q loses a schema change that may have changed its rows. Dump it and load it again.\n", name)
+	for _, name := range r.Altered {
+		fmt.Fprintf(out, "  Table %q loses part of a schema change, so its rows may not match its columns. Restore it from a backup, or check and reload it.\n", name)
+	}
+	for _, name := range r.Emptied {
+		fmt.Fprintf(out, "  Table %q loses some or all of its rows, however old they are. It was being rewritten, truncated or dropped. Restore it from a backup.\n", name)
 	}
 	for _, name := range slices.Sorted(maps.Keys(r.LostInMoves)) {
 		fmt.Fprintf(out, "  Table %q loses rows or placement groups that had just moved (at most %d).\n", name, r.LostInMoves[name])

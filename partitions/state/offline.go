@@ -74,18 +74,31 @@ func (o *Offline) Finalize(id object.TransactionID, commit bool) (err error) {
 	return err
 }
 
+// TableDamage lists the tables of the catalog whose rows in one partition do not belong to their descriptors, because
+// only the oracle or only the partition remembers a schema change.
+type TableDamage struct {
+	// Altered lists the tables whose rows may have been written for another version of the descriptor.
+	Altered []object.TableID
+	// Emptied lists the tables whose rows are gone. The change has dropped them, or has replaced them with new tables.
+	Emptied []object.TableID
+}
+
 // ResetTables makes the partition's tables agree with the oracle's. tables holds the catalog's descriptors, including
 // those of entry tables. inUse reports whether the oracle knows a table, in the catalog or in an unfinished change.
 // clock is the newest descriptor version that the oracle remembers.
-//
-// It returns the tables of the catalog that this partition had altered or dropped after that version.
-func (o *Offline) ResetTables(tables []*catalog.Table, inUse func(object.TableID) bool, clock object.SchemaVersion) (reverted []object.TableID, err error) {
+func (o *Offline) ResetTables(tables []*catalog.Table, inUse func(object.TableID) bool, clock object.SchemaVersion) (damage TableDamage, err error) {
+	current := make(map[object.OID]*catalog.Table)
+	for _, t := range tables {
+		if !t.IndexEntries {
+			current[t.OID] = t
+		}
+	}
 	err = o.edit(func(x *applyContext) error {
 		return stored.Scan(o.space, stored.PrefixDropped, func(key, _ []byte) error {
 			id, err := stored.TableOfKey(key)
 			if err == nil && inUse(id) {
 				x.batch.Delete(stored.AppendTableKey(nil, stored.PrefixDropped, id))
-				reverted = append(reverted, id)
+				damage.Emptied = append(damage.Emptied, id)
 			}
 			return err
 		})
@@ -94,12 +107,17 @@ func (o *Offline) ResetTables(tables []*catalog.Table, inUse func(object.TableID
 		err = o.m.Open(o.space)
 	}
 	if err != nil {
-		return nil, err
+		return damage, err
 	}
-	return reverted, o.edit(func(x *applyContext) error {
+	err = o.edit(func(x *applyContext) error {
 		for id, t := range maps.Clone(x.m.live.Tables) {
+			now := current[t.Desc.OID]
+			hasRows := now != nil && !t.Desc.IndexEntries && x.m.sizes.byTable[id].Objects > 0
 			switch {
 			case !inUse(id):
+				if hasRows {
+					damage.Emptied = append(damage.Emptied, now.ID)
+				}
 				if _, err := x.dropTable(&command.DropTable{Table: id}); err != nil {
 					return err
 				}
@@ -113,7 +131,9 @@ func (o *Offline) ResetTables(tables []*catalog.Table, inUse func(object.TableID
 				}
 				x.batch.Set(stored.AppendTableKey(nil, stored.PrefixTables, id), text)
 				x.m.mutableSchemaMaps().SetTable(id, &table)
-				reverted = append(reverted, id)
+				damage.Altered = append(damage.Altered, id)
+			case hasRows && now.ID == id && t.Desc.Version < now.Version:
+				damage.Altered = append(damage.Altered, id)
 			}
 		}
 		for _, t := range tables {
@@ -125,6 +145,7 @@ func (o *Offline) ResetTables(tables []*catalog.Table, inUse func(object.TableID
 		}
 		return nil
 	})
+	return damage, err
 }
 
 // ArrivalCheck reports whether a move has arrived at its destination.

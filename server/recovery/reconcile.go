@@ -84,20 +84,27 @@ func (r *rebuilder) finishTransactions() error {
 // recovery.
 func (r *rebuilder) resetTables(clock object.SchemaVersion) error {
 	tables, inUse := r.oracle.Tables()
-	names := make(map[string]bool)
+	var altered, emptied []object.TableID
 	for _, p := range r.partitions {
-		reverted, err := p.ResetTables(tables, inUse, clock)
+		damage, err := p.ResetTables(tables, inUse, clock)
 		if err != nil {
 			return err
 		}
-		for _, id := range reverted {
-			if t := r.oracle.Snapshot().RowTable(id); t != nil {
-				names[t.Name] = true
-			}
+		altered, emptied = append(altered, damage.Altered...), append(emptied, damage.Emptied...)
+	}
+	r.report.Altered, r.report.Emptied = r.tableNames(altered), r.tableNames(emptied)
+	return nil
+}
+
+// tableNames returns the sorted names of the catalog's tables with the given IDs. It ignores entry tables.
+func (r *rebuilder) tableNames(ids []object.TableID) []string {
+	names := make(map[string]bool)
+	for _, id := range ids {
+		if t := r.oracle.Snapshot().Tables[id]; t != nil {
+			names[t.Name] = true
 		}
 	}
-	r.report.Reverted = slices.Sorted(maps.Keys(names))
-	return nil
+	return slices.Sorted(maps.Keys(names))
 }
 
 // rebuildDirectory gives each stored object or placement group one owner, and records it in the directory and in

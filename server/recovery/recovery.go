@@ -50,8 +50,9 @@ type Report struct {
 	// Committed and Aborted count the unfinished transactions by their outcome. Doubtful counts those among them that
 	// a participant has no record of. Such a transaction may have taken effect in only some partitions.
 	Committed, Aborted, Doubtful int
-	// Reverted names the tables whose newest schema change was lost, although a partition had executed it.
-	Reverted []string
+	// Altered and Emptied name the tables with a schema change that only some Raft groups remember. See
+	// state.TableDamage.
+	Altered, Emptied []string
 	// Duplicates counts the objects and placement groups that several partitions had.
 	Duplicates int
 	// LostInMoves counts, for each table, the objects or placement groups that had left one partition and whose

@@ -283,6 +283,8 @@ func TestRecoverUnevenRaftGroups(t *testing.T) {
 	createMovableTables(t, conn)
 	harness.MustExec(t, conn, "INSERT INTO grouped SELECT 1, n, n FROM generate_series(1001, 4000) n") // moves in several steps
 	harness.MustExec(t, conn, "CREATE TABLE altered (id int PRIMARY KEY); CREATE TABLE truncated (id int PRIMARY KEY)")
+	harness.MustExec(t, conn, "CREATE TABLE retyped (id int PRIMARY KEY, v int); CREATE TABLE rekeyed (id int PRIMARY KEY)")
+	harness.MustExec(t, conn, "INSERT INTO retyped SELECT n, n FROM generate_series(1, 50) n; INSERT INTO rekeyed SELECT id FROM retyped")
 	older := stopAndCopy()
 	survivor.Start()
 	survivor.WaitReady(startLimit)
@@ -292,7 +294,8 @@ func TestRecoverUnevenRaftGroups(t *testing.T) {
 		}
 		harness.MustExec(t, conn, "UPDATE "+table+" SET v = 1")
 	}
-	for _, sql := range []string{"ALTER TABLE altered ADD v int", "TRUNCATE truncated", "CREATE TABLE created AS SELECT generate_series(1, 50) id"} {
+	for _, sql := range []string{"ALTER TABLE altered ADD v int", "TRUNCATE truncated", "CREATE TABLE created AS SELECT generate_series(1, 50) id",
+		"ALTER TABLE retyped ALTER v TYPE text", "ALTER TABLE rekeyed ALTER id TYPE text"} {
 		harness.MustExec(t, conn, sql)
 	}
 	newer := stopAndCopy()
@@ -314,9 +317,18 @@ func TestRecoverUnevenRaftGroups(t *testing.T) {
 		conn := harness.Connect(t, survivor)
 		for _, table := range []string{"altered", "truncated"} {
 			harness.MustExec(t, conn, "INSERT INTO "+table+" SELECT generate_series(1, 50)")
-			if reported := strings.Contains(output, fmt.Sprintf("Table %q loses a schema change", table)); reported != (group == 0) {
+			if reported := strings.Contains(output, fmt.Sprintf("Table %q loses", table)); reported != (group == 0) {
 				t.Errorf("Raft group %d lags, and a lost schema change of %s is reported: %t", group, table, reported)
 			}
+		}
+		// Whichever Raft group lags, these tables lose rows that are older than the lost log entries.
+		for _, want := range []string{`Table "retyped" loses part of a schema change`, `Table "rekeyed" loses some or all of its rows`} {
+			if !strings.Contains(output, want) {
+				t.Errorf("Raft group %d lags, and the output lacks %q:\n%s", group, want, output)
+			}
+		}
+		if strings.Count(output, "loses part of a schema change") > 2 {
+			t.Errorf("Raft group %d lags, and unchanged tables are reported:\n%s", group, output)
 		}
 		harness.MustExec(t, conn, "CREATE TABLE fresh (id int PRIMARY KEY)")
 		if got := queryInt(t, survivor, "SELECT count(*) FROM fresh"); got != 0 {
