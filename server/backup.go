@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/ssmr/ssmr/internal/backup"
+	"github.com/ssmr/ssmr/planner/backups"
 	"github.com/ssmr/ssmr/server/autobackup"
 )
 
@@ -42,7 +43,7 @@ func (s backupSource) ID() string {
 	return fmt.Sprintf("%s-%x", s.n.cfg.Cluster.Name, sum[:4])
 }
 
-func (s backupSource) IsEmpty() bool { return len(s.n.cache.Catalog().Tables) == 0 }
+func (s backupSource) IsEmpty() bool { return !backups.HasTables(s.n.cache.Catalog()) }
 
 func (s backupSource) Backup(ctx context.Context, to backup.URL) error {
 	return s.n.planner.BackUpCluster(ctx, to.WithCredentials())

@@ -80,6 +80,9 @@ func (b *backupRun) attempt(ctx context.Context, dest *backup.Destination) (Resu
 		return Result{}, err
 	}
 	defer export.Close()
+	if !img.valid() { // a restore would reject the backup
+		return Result{}, pgerror.New(pgerror.InternalError, "cannot back up the catalog because its descriptors are inconsistent")
+	}
 	if err := b.readSequences(ctx, img); err != nil {
 		return Result{}, err
 	}

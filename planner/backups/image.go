@@ -24,7 +24,8 @@ type image struct {
 	Schemas     []catalog.Schema      `json:"schemas"`
 	Tables      []*catalog.Table      `json:"tables"`      // sorted by OID
 	Definitions []*catalog.Definition `json:"definitions"` // sequences, types and extensions, sorted by OID
-	// Entries has an entry for each database, schema, table, definition and placement policy.
+	// Entries has an entry for each database, schema, table, definition and placement policy. The image of a whole
+	// cluster also has one for each system schema whose owner, privileges or comment were changed.
 	Entries    map[object.OID]*catalog.Entry `json:"entries"`
 	Roles      []catalog.Role                `json:"roles"`
 	Settings   []catalog.Setting             `json:"settings"`
@@ -49,6 +50,8 @@ func newImage(snap *catalog.Snapshot, initialDatabase string) *image {
 		if isPermanent(&s) && img.Entries[s.Database] != nil {
 			img.Schemas = append(img.Schemas, s)
 			addEntry(s.ID, catalog.SchemaClass)
+		} else if isSystemSchema(s.ID) && snap.Entries[s.ID] != nil {
+			addEntry(s.ID, catalog.SchemaClass)
 		}
 	}
 	if e := img.Entries[catalog.PublicSchema]; e != nil && len(e.Comments) == 0 { // the built-in comment is tied to the OID
@@ -57,7 +60,7 @@ func newImage(snap *catalog.Snapshot, initialDatabase string) *image {
 		img.Entries[e.OID] = &commented
 	}
 	for _, id := range slices.Sorted(maps.Keys(snap.TablesByOID)) {
-		if t := snap.TablesByOID[id]; img.Entries[t.Schema] != nil {
+		if t := snap.TablesByOID[id]; img.Entries[t.Schema] != nil && !isSystemSchema(t.Schema) {
 			img.Tables = append(img.Tables, withoutBuilds(snap, t))
 			addEntry(id, catalog.TableClass)
 		}
@@ -76,6 +79,10 @@ func newImage(snap *catalog.Snapshot, initialDatabase string) *image {
 	}
 	return img
 }
+
+// HasTables reports whether a backup of the whole cluster would contain any table or view. Temporary tables and the
+// tables of an unfinished restore do not count.
+func HasTables(snap *catalog.Snapshot) bool { return len(newImage(snap, "").Tables) > 0 }
 
 // isSystemSchema reports whether a schema is one that all databases share. Such a schema can hold extensions.
 func isSystemSchema(id object.OID) bool {
@@ -228,6 +235,11 @@ func (img *image) valid() bool {
 	}
 	for _, p := range img.Policies {
 		define(p.OID, catalog.PlacementPolicyClass, true)
+	}
+	for _, s := range catalog.SystemSchemas() {
+		if _, changed := img.Entries[s.ID]; changed && isSystemSchema(s.ID) {
+			define(s.ID, catalog.SchemaClass, true)
+		}
 	}
 	return ok && len(seen) == len(img.Entries)
 }

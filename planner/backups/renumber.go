@@ -14,8 +14,10 @@ import (
 // ownOIDs returns the OIDs and table IDs of the image's objects other than roles, in the order of their allocation.
 // Table.ID is not among them, because a restored table uses its new OID as its ID.
 func (img *image) ownOIDs() (list []object.OID) {
-	for id := range img.Entries {
-		list = append(list, id)
+	for id, e := range img.Entries {
+		if e.Class != catalog.SchemaClass || !isSystemSchema(id) {
+			list = append(list, id)
+		}
 	}
 	for _, t := range img.Tables {
 		list = append(list, object.OID(t.Placement.Group.ID))
@@ -190,7 +192,11 @@ func (n *renumbering) table(t *catalog.Table) {
 
 func (n *renumbering) column(c *catalog.Column) {
 	c.Type, c.Sequence = n.oids.Type(c.Type), n.oid(c.Sequence)
-	c.Missing = nil // restored rows have all columns
+	if v, _, err := datum.DecodeDatum(c.Missing); err == nil && !c.Dropped {
+		c.Missing = datum.AppendDatum(nil, n.oids.Value(v, c.Type))
+	} else {
+		c.Missing = nil
+	}
 	if c.Domain != nil {
 		c.Domain.OID = n.oid(c.Domain.OID)
 		n.checks(c.Domain.Checks)

@@ -96,6 +96,11 @@ func (r *restoreRun) check(ctx context.Context, dest *backup.Destination, req Re
 		return err
 	}
 	r.progress.now.ID = r.reader.Manifest.ID
+	if req.ID == "" {
+		if err := r.warnAboutOtherClusters(ctx, dest); err != nil {
+			return err
+		}
+	}
 	if r.img, err = readImage(ctx, r.reader, &r.held); err != nil {
 		return err
 	}
@@ -158,6 +163,25 @@ func selectBackup(ctx context.Context, dest *backup.Destination, req RestoreRequ
 	return reader, err
 }
 
+// warnAboutOtherClusters warns if the destination has backups of several clusters. The latest one may then be that of
+// a test cluster with a copy of the configuration.
+func (r *restoreRun) warnAboutOtherClusters(ctx context.Context, dest *backup.Destination) error {
+	list, err := dest.List(ctx)
+	m := r.reader.Manifest
+	for _, b := range slices.Backward(list) {
+		if b.Err == nil && b.Cluster != m.Cluster {
+			r.session.Settings.Notice(plan.Notice{
+				Code:    pgerror.Warning,
+				Message: fmt.Sprintf("restoring backup %s of cluster %q, but the destination also has backups of other clusters", m.ID, m.Cluster),
+				Detail:  fmt.Sprintf("The latest of those is backup %s of cluster %q.", b.ID, b.Cluster),
+				Hint:    "To restore another backup, cancel the restore and specify its ID.",
+			})
+			break
+		}
+	}
+	return err
+}
+
 // selectDatabases reduces the image to the requested databases, and gives them their names in this cluster.
 func (r *restoreRun) selectDatabases(snap *catalog.Snapshot, req RestoreRequest) error {
 	r.initialDatabase = r.session.InitialDatabase
@@ -175,7 +199,8 @@ func (r *restoreRun) selectDatabases(snap *catalog.Snapshot, req RestoreRequest)
 	}
 	db := r.img.database(name)
 	if db == nil {
-		return pgerror.New(pgerror.InvalidCatalogName, "backup %s does not contain database \"%s\"", r.reader.Manifest.ID, name)
+		return pgerror.New(pgerror.InvalidCatalogName, "backup %s does not contain database \"%s\"", r.reader.Manifest.ID, name).
+			WithHint("If the database was dropped or renamed, choose an earlier backup. \"ssmr-server backup list\" shows their IDs.")
 	}
 	r.img = r.img.only(db)
 	r.img.dropUnusedRoles()
@@ -248,9 +273,12 @@ func (r *restoreRun) renumber(ctx context.Context, txn RestoreTxn) error {
 	for i, old := range own {
 		r.numbers.define(old, reserved[i])
 	}
+	for _, t := range img.Tables { // a value of type regclass can name this index
+		r.numbers.define(pgcatalog.KeyIndexOID(t.OID), pgcatalog.KeyIndexOID(r.numbers.oid(t.OID)))
+	}
 	for i := range img.Roles {
 		id := reserved[len(own)+i]
-		if existing := counterpart(snap, &img.Roles[i]); existing != nil {
+		if existing := r.counterpart(snap, &img.Roles[i]); existing != nil {
 			id = object.OID(existing.ID)
 		} else {
 			r.newRoles[object.RoleID(id)] = r.wholeCluster

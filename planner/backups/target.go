@@ -78,12 +78,14 @@ func (img *image) anyObject() string {
 	return ""
 }
 
-// counterpart returns the cluster's role that stands for a role of the image, or nil if there is none.
-func counterpart(snap *catalog.Snapshot, r *catalog.Role) *catalog.Role {
-	if object.OID(r.ID) < catalog.FirstOID {
-		return snap.RoleByID(r.ID)
+// counterpart returns the cluster's role that stands for a role of the image, or nil if there is none. The
+// bootstrap role may have been renamed. Clients log in under that name, so restoring a whole cluster creates it.
+func (t *target) counterpart(snap *catalog.Snapshot, r *catalog.Role) *catalog.Role {
+	named := snap.Role(r.Name)
+	if object.OID(r.ID) >= catalog.FirstOID || r.ID == catalog.BootstrapRole && (named != nil || t.wholeCluster) {
+		return named
 	}
-	return snap.Role(r.Name)
+	return snap.RoleByID(r.ID)
 }
 
 // dropUnusedRoles removes the roles that nothing else in the image refers to.
@@ -98,7 +100,7 @@ func (img *image) dropUnusedRoles() {
 func (t *target) checkPrerequisites(ctx context.Context, snap *catalog.Snapshot, policies Policies) error {
 	var missing []string
 	for i := range t.img.Roles {
-		if r := &t.img.Roles[i]; !t.wholeCluster && counterpart(snap, r) == nil {
+		if r := &t.img.Roles[i]; !t.wholeCluster && t.counterpart(snap, r) == nil {
 			missing = append(missing, fmt.Sprintf("Role \"%s\" does not exist.", r.Name))
 		}
 	}
@@ -191,6 +193,11 @@ func (t *target) commitStep(snap *catalog.Snapshot, newRoles map[object.RoleID]b
 	slices.SortFunc(step.Schemas, func(a, b catalog.Schema) int {
 		return cmp.Or(strings.Compare(a.Name, b.Name), cmp.Compare(a.Database, b.Database))
 	})
+	for _, s := range catalog.SystemSchemas() {
+		if e := t.img.Entries[s.ID]; e != nil && isSystemSchema(s.ID) {
+			step.Entries = append(step.Entries, e)
+		}
+	}
 	for _, d := range t.img.Definitions {
 		if isSystemSchema(d.Schema) && snap.Definition(d.FullName()) == nil {
 			step.Definitions, step.Entries = append(step.Definitions, d), append(step.Entries, t.img.Entries[d.OID])

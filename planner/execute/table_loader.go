@@ -1,9 +1,11 @@
 package execute
 
 import (
+	"bytes"
 	"context"
 
 	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/expr"
 	"github.com/ssmr/ssmr/internal/memory"
@@ -76,7 +78,7 @@ func (l *TableLoader) Add(ctx context.Context, row []datum.Datum, p object.Parti
 	if err != nil {
 		return err
 	}
-	l.buffer(0, id, row, p)
+	l.buffer(0, id, l.encodeRow(row), p)
 	l.env.Interrupt = ctx
 	for i, n := range l.indexes {
 		l.settings.Values.Release()
@@ -85,7 +87,7 @@ func (l *TableLoader) Add(ctx context.Context, row []datum.Datum, p object.Parti
 			return err
 		}
 		if id != "" {
-			l.buffer(1+i, id, values, p)
+			l.buffer(1+i, id, datum.AppendRow(nil, values), p)
 		}
 	}
 	if l.bufferBytes < loaderBufferBytes {
@@ -100,8 +102,25 @@ func (l *TableLoader) Add(ctx context.Context, row []datum.Datum, p object.Parti
 	return nil
 }
 
-func (l *TableLoader) buffer(i int, id object.ID, values []datum.Datum, p object.PartitionID) {
-	r := spilled.Row{ID: id, At: object.Location{Partition: p}, Row: datum.AppendRow(nil, values)}
+// encodeRow returns the stored form of a row. ADD COLUMN with a default can take a row over the size limit, because it
+// does not store the value. Such a row omits its last columns again, if they equal catalog.Column.Missing.
+func (l *TableLoader) encodeRow(row []datum.Datum) []byte {
+	encoded := datum.AppendRow(nil, row)
+	if len(encoded) <= command.MaxRowBytes {
+		return encoded
+	}
+	n := len(row)
+	for ; n > 0; n-- {
+		v, missing := row[n-1], l.table.Columns[n-1].Missing
+		if missing == nil && !v.IsNull() || missing != nil && !bytes.Equal(datum.AppendDatum(encoded[:0], v), missing) {
+			break
+		}
+	}
+	return datum.AppendRow(encoded[:0], row[:n])
+}
+
+func (l *TableLoader) buffer(i int, id object.ID, row []byte, p object.PartitionID) {
+	r := spilled.Row{ID: id, At: object.Location{Partition: p}, Row: row}
 	l.buffers[i] = append(l.buffers[i], r)
 	size := int64(len(r.ID) + len(r.Row))
 	l.bufferBytes += size + loaderRowOverhead
@@ -118,7 +137,7 @@ func (l *TableLoader) spill(ctx context.Context) error {
 			one.index, l.loads = n, append(l.loads, one)
 		}
 	}
-	bytes := int64(loaderBufferBytes)
+	used := int64(loaderBufferBytes)
 	for i, one := range l.loads {
 		if err := l.locate(ctx, one.objectTable, l.buffers[i]); err != nil {
 			return err
@@ -127,10 +146,10 @@ func (l *TableLoader) spill(ctx context.Context) error {
 			return err
 		}
 		clear(l.buffers[i])
-		l.buffers[i], bytes = l.buffers[i][:0], bytes+one.rows.Memory()
+		l.buffers[i], used = l.buffers[i][:0], used+one.rows.Memory()
 	}
 	l.bufferBytes = 0
-	return l.held.Set(ctx, bytes)
+	return l.held.Set(ctx, used)
 }
 
 // locate replaces the requested partition of each object of t with its location.

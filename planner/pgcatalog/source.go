@@ -148,6 +148,9 @@ const partBits = 12
 // only lookups by those OIDs.
 func partOID(t *catalog.Table, p subobjectNumber) uint32 { return p.of(uint32(t.OID)) }
 
+// KeyIndexOID returns the OID of the index of a table's primary key, which is derived from the table's OID.
+func KeyIndexOID(table object.OID) object.OID { return object.OID(keyIndex.of(uint32(table))) }
+
 // of is like partOID, but takes the OID of the relation.
 func (p subobjectNumber) of(class uint32) uint32 {
 	return 1<<30 | (class<<partBits|uint32(p))&(1<<30-1)

@@ -39,7 +39,7 @@ type Config struct {
 type Cluster interface {
 	// ID returns the value of backup.Source.Cluster in the cluster's backups.
 	ID() string
-	// IsEmpty reports whether the cluster has no tables.
+	// IsEmpty reports whether a backup of the cluster would contain no tables.
 	IsEmpty() bool
 	// Backup takes a backup of the whole cluster.
 	Backup(ctx context.Context, to backup.URL) error
@@ -154,21 +154,27 @@ func (s *Scheduler) backUp(ctx context.Context, due time.Time) (covered time.Tim
 		return covered, err
 	}
 	defer dest.Close()
+	if s.cluster.IsEmpty() {
+		// The operator may be about to restore the latest backup, which must not become an empty one.
+		switch latest, err := dest.Latest(ctx, nil); {
+		case errors.Is(err, backup.ErrNotFound):
+		case err != nil:
+			return covered, err
+		case latest.Manifest.Cluster != s.cluster.ID():
+			s.cfg.Logger.Warn("skipping scheduled backup: this cluster has no tables, and the destination has backups of another cluster", "url", s.cfg.URL)
+			return time.Now(), nil
+		}
+	}
 	// If the latest backup cannot be read, a new one is needed all the more.
 	latest, err := dest.Latest(ctx, func(m *backup.Manifest) bool { return m.Database == "" })
 	own := err == nil && latest.Manifest.Cluster == s.cluster.ID()
 	covered = time.Now()
-	switch {
-	case err == nil && !own && s.cluster.IsEmpty():
-		// The operator is probably about to restore the latest backup, which must not become an empty one.
-		s.cfg.Logger.Warn("skipping scheduled backup: this cluster has no tables, and the destination has backups of another cluster", "url", s.cfg.URL)
-		return covered, nil
-	case own && !latest.Manifest.Started.Before(due) && !latest.Manifest.Started.After(covered):
+	if own && !latest.Manifest.Started.Before(due) && !latest.Manifest.Started.After(covered) {
 		covered = latest.Manifest.Started
 		if err := RecordSuccess(ctx, s.oracle, latest.Manifest.Finished); err != nil {
 			return covered, err
 		}
-	default:
+	} else {
 		s.cfg.Logger.Info("starting scheduled backup", "url", s.cfg.URL, "due", due)
 		if err := s.cluster.Backup(ctx, s.cfg.URL); err != nil {
 			return covered, err

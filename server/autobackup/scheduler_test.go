@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"os"
+	"path/filepath"
 	"slices"
 	"sync"
 	"testing"
@@ -199,6 +201,34 @@ func TestFailuresAreRetriedAndRemoveNothing(t *testing.T) {
 		w.sleepUntil(170)
 		w.want(1, 60, 120, 121, 123, 127, 135)
 	})
+}
+
+// TestEmptyClusterAndUnusualBackups covers the backups of another cluster that the search for the latest backup of a
+// whole cluster does not return.
+func TestEmptyClusterAndUnusualBackups(t *testing.T) {
+	for _, damaged := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			w, dir := newWorld(t), t.TempDir()
+			w.url, _ = backup.ParseURL("file://" + dir)
+			dest, _ := backup.Open(w.url)
+			other, err := dest.Create(t.Context(), backup.Source{Cluster: "other", Database: "shop"}, time.Now)
+			if err == nil {
+				_, err = other.Commit(t.Context(), nil)
+			}
+			if err == nil && damaged {
+				err = os.Truncate(filepath.Join(dir, other.ID(), "manifest.json"), 10)
+			}
+			if err != nil {
+				t.Fatal(err)
+			}
+			w.empty = true
+			w.start("a")
+			w.sleepUntil(70)
+			if list, err := dest.List(t.Context()); err != nil || len(list) != 1 {
+				t.Errorf("damaged=%t: the destination has the backups %v: %v", damaged, list, err)
+			}
+		})
+	}
 }
 
 func TestEmptyClusterDoesNotSupersedeAnother(t *testing.T) {

@@ -58,6 +58,7 @@ func checkObjects(t *testing.T, conn *pgx.Conn) {
 	expect(t, conn, "SELECT history || 'fine'::mood, pg_typeof(history), added, favorite FROM person WHERE email = 'p7@EXAMPLE.com'", "[{sad,happy,fine} mood[] {fine} ticket]")
 	expect(t, conn, "SELECT count(*) FROM person WHERE history = '{sad,happy}'", "[51]")
 	expect(t, conn, "SELECT count(*), min(source::text) FROM happy", "[35 person]")
+	expect(t, conn, "SELECT * FROM bookmark", "[person_pkey]")
 	expect(t, conn, "SELECT nextval('unused')", "[7]")
 	expectError(t, conn, "INSERT INTO person (email) VALUES ('p1@example.com')", "23505")
 	expectError(t, conn, "INSERT INTO person (email, wish) VALUES ('x', 'sad')", "23514", "good_mood")
@@ -143,6 +144,64 @@ func TestRestoreDatabase(t *testing.T) {
 	other := connect(t, harness.Start(t, 1, "--partitions", "4").Nodes[0], "postgres")
 	query(t, other, "CREATE ROLE staff")
 	expectError(t, other, "RESTORE FROM '"+url+"'", "42704", `"alice"`, `"auditor"`)
+}
+
+// TestRestoreOversizedRow restores a row that exceeds the size limit only with the default of a column added later.
+func TestRestoreOversizedRow(t *testing.T) {
+	n, url := harness.Start(t, 1).Nodes[0], "file://"+t.TempDir()
+	conn := connect(t, n, "postgres")
+	query(t, conn, "CREATE TYPE mood AS ENUM ('fine'); CREATE TABLE t (id integer PRIMARY KEY, body text)")
+	query(t, conn, "INSERT INTO t VALUES (1, repeat('x', 8380000)), (2, '')")
+	query(t, conn, "ALTER TABLE t ADD note text DEFAULT repeat('y', 20000), ADD moods mood[] DEFAULT '{fine}', ADD unset integer")
+	query(t, conn, "UPDATE t SET note = NULL, moods = NULL WHERE id = 2")
+	query(t, conn, "BACKUP TO '%s'", url)
+	query(t, conn, "RESTORE DATABASE postgres AS copy FROM '%s'", url)
+	const rows = "SELECT id, md5(body), md5(note), moods, moods = '{fine}', unset FROM t ORDER BY id"
+	expect(t, connect(t, n, "copy"), rows, query(t, conn, rows))
+}
+
+// TestRestoreBuiltInObjects checks that changes to the system schemas and to the bootstrap role survive.
+func TestRestoreBuiltInObjects(t *testing.T) {
+	n, url := harness.Start(t, 1).Nodes[0], "file://"+t.TempDir()
+	query(t, connect(t, n, "postgres"), "CREATE ROLE monitor; CREATE ROLE operator SUPERUSER LOGIN")
+	source := harness.Connect(t, n, func(c *pgx.ConnConfig) { c.User = "operator" })
+	query(t, source, "REVOKE USAGE ON SCHEMA ssmr FROM PUBLIC; GRANT USAGE ON SCHEMA ssmr TO monitor")
+	query(t, source, "ALTER ROLE postgres RENAME TO boss")
+	query(t, source, "CREATE TABLE t (); ALTER TABLE t OWNER TO boss")
+	query(t, source, "BACKUP TO '%s'", url)
+
+	conn := connect(t, harness.Start(t, 1).Nodes[0], "postgres")
+	query(t, conn, "RESTORE DATABASE postgres AS copy FROM '%s'", url)
+	query(t, conn, "DROP DATABASE copy")
+	query(t, conn, "RESTORE FROM '%s'", url)
+	for _, sql := range []string{
+		"SELECT nspacl FROM pg_namespace WHERE nspname = 'ssmr'", "SELECT tableowner FROM pg_tables WHERE tablename = 't'",
+		"SELECT rolsuper, rolcanlogin FROM pg_roles WHERE rolname = 'boss'",
+	} {
+		expect(t, conn, sql, query(t, source, "%s", sql))
+	}
+}
+
+func TestRestoreWarnsAboutOtherClusters(t *testing.T) {
+	url, notices := "file://"+t.TempDir(), ""
+	for i := range 2 {
+		conn := harness.Connect(t, harness.Start(t, 1).Nodes[0], func(c *pgx.ConnConfig) {
+			c.OnNotice = func(_ *pgconn.PgConn, n *pgconn.Notice) { notices += n.Message }
+		})
+		query(t, conn, "BACKUP TO '%s'", url)
+		query(t, conn, "RESTORE FROM '%s'", url)
+		if warned := strings.Contains(notices, "other clusters"); warned != (i == 1) {
+			t.Errorf("with backups of %d clusters, the notices are %q", i+1, notices)
+		}
+	}
+}
+
+// TestUnstorableColumn checks that a user cannot create a table that no backup could read.
+func TestUnstorableColumn(t *testing.T) {
+	conn := connect(t, harness.Start(t, 1).Nodes[0], "postgres")
+	for _, kind := range []string{"TABLE", "MATERIALIZED VIEW"} {
+		expectError(t, conn, "CREATE "+kind+" t AS SELECT * FROM pg_attribute", "0A000", "attmissingval")
+	}
 }
 
 func TestRestorePlugin(t *testing.T) {

@@ -61,3 +61,5 @@ CREATE MATERIALIZED VIEW moods AS SELECT mood, count(*) FROM person GROUP BY moo
 CREATE UNIQUE INDEX ON moods (mood);
 CREATE MATERIALIZED VIEW later AS SELECT id FROM person WITH NO DATA;
 ALTER TABLE person RENAME COLUMN doc TO document;
+CREATE TABLE bookmark (index regclass DEFAULT 'person_pkey'::regclass);
+INSERT INTO bookmark DEFAULT VALUES;
