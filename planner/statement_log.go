@@ -61,7 +61,9 @@ func (t statementTimer) succeeded(text string, done session.Completion) {
 func (t statementTimer) failed(text string, err error) {
 	took := t.elapsed()
 	code := t.s.countFailure(took, err)
-	if t.isSlow(took) && code != pgerror.SyntaxError { // a malformed statement may contain a secret outside a string constant
+	// These errors can occur before the whole text is parsed, so it may contain a secret outside a string constant.
+	unparsed := code == pgerror.SyntaxError || code == pgerror.FeatureNotSupported || code == pgerror.InFailedSQLTransaction
+	if t.isSlow(took) && !unparsed {
 		t.log(text, took, "sqlstate", code)
 	}
 }
@@ -95,6 +97,9 @@ func (s *Session) countFailure(took time.Duration, err error) (sqlstate string) 
 func (t statementTimer) log(text string, took time.Duration, details ...any) {
 	about := append([]any{"duration", waits.Round(took), "waits", t.waits.String()}, details...)
 	normal, _ := lexer.Normalize(context.Background(), text[:min(len(text), 16*maxLoggedBytes)], maxLoggedBytes)
+	if lexer.MayHoldCredentials(normal) { // a URL in double quotes is an identifier, not a constant
+		normal = lexer.Redact(normal, "")
+	}
 	c := &t.s.conn
 	t.s.backend.cfg.SlowStatements.Warn("slow statement", append(about, "statement", normal, "user", c.User, "database", c.Database, "client", c.Remote, "pid", c.PID)...)
 }

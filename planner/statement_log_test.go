@@ -27,6 +27,11 @@ func TestSlowStatementLog(t *testing.T) {
 		{"SELECT '" + strings.Repeat("secret", 3*maxLoggedBytes) + "'", `statement=SELECT `},
 		{"SELECT 'secret'::int", "sqlstate=22P02"},
 		{"SELECT s3://key:secret@host", ""},
+		{`SELECT "s3://key:secret@host"`, "sqlstate=42703"},
+		{`CREATE USER MAPPING FOR r SERVER s OPTIONS (password "secret")`, ""},
+		{"BEGIN; SELECT 1/0", "sqlstate=22012"},
+		{`CREATE SUBSCRIPTION s CONNECTION password=secret`, ""},
+		{"ROLLBACK", "statement=ROLLBACK"},
 	} {
 		log.Reset()
 		_ = c.query(t.Context(), tt.sql)
@@ -55,6 +60,26 @@ func TestOnlySuperusersChooseSlowStatementThreshold(t *testing.T) {
 		}
 		if got != want {
 			t.Errorf("%s: got %v, want SQLSTATE %q", user, err, want)
+		}
+	}
+}
+
+func TestResetAllKeepsSuperuserSettings(t *testing.T) {
+	cluster := executetest.New(1)
+	b := newBackend(t, cluster, Config{})
+	c := connect(t, b, nil)
+	c.do(t, "CREATE USER eve")
+	c.do(t, "CREATE DATABASE hers OWNER eve")
+	for _, of := range []string{"ROLE eve", "DATABASE hers", "ROLE eve IN DATABASE hers"} {
+		c.do(t, "ALTER "+of+" SET log_min_duration_statement = 5")
+		c.do(t, "ALTER "+of+" SET work_mem = '2MB'")
+		c.do(t, "SET ROLE eve; ALTER "+of+" RESET ALL; RESET ROLE")
+		if left := cluster.Catalog().Settings; len(left) != 1 || left[0].Name != "log_min_duration_statement" || left[0].Value != "5" {
+			t.Errorf("%s: eve left %v", of, left)
+		}
+		c.do(t, "ALTER "+of+" RESET ALL")
+		if left := cluster.Catalog().Settings; len(left) != 0 {
+			t.Errorf("%s: a superuser left %v", of, left)
 		}
 	}
 }

@@ -250,10 +250,12 @@ func (b *binder) alterSettings(s *ast.AlterSettings) (*plan.Plan, error) {
 		change.Role = id
 	}
 	var err error
+	var kept []catalog.SettingChange
 	switch {
 	case s.Reset != nil && s.Reset.Name == "all":
 		if change.Remove = true; !b.Config.Catalog.Actor(b.Config.Role).Superuser {
 			change.Keep = catalog.ReplicationSetting
+			kept = b.protectedSettings(change)
 		}
 	case s.Reset != nil:
 		change.Name, _, err = b.Config.ParseSetting(&ast.Set{Name: s.Reset.Name})
@@ -265,7 +267,22 @@ func (b *binder) alterSettings(s *ast.AlterSettings) (*plan.Plan, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &plan.Plan{Tag: tag, Root: &plan.ChangeRoles{Change: catalog.RoleChange{Settings: []catalog.SettingChange{change}}}}, nil
+	return &plan.Plan{Tag: tag, Root: &plan.ChangeRoles{Change: catalog.RoleChange{Settings: append([]catalog.SettingChange{change}, kept...)}}}, nil
+}
+
+// protectedSettings returns the changes that restore the settings that a RESET ALL removes, but that the current role
+// may not reset by name. As in PostgreSQL, a role cannot escape a superuser's log_min_duration_statement that way.
+func (b *binder) protectedSettings(reset catalog.SettingChange) (restore []catalog.SettingChange) {
+	for _, s := range b.Config.Catalog.Settings {
+		if s.Role != reset.Role || s.Database != reset.Database || s.Name == reset.Keep || s.Name == catalog.QuotaSetting {
+			continue
+		}
+		_, _, err := b.Config.ParseSetting(&ast.Set{Name: s.Name})
+		if e := pgerror.As(err); e != nil && e.Code == pgerror.InsufficientPrivilege {
+			restore = append(restore, catalog.SettingChange{Setting: s, DatabaseOID: reset.DatabaseOID})
+		}
+	}
+	return restore
 }
 
 // dropRole binds DROP ROLE.
