@@ -50,12 +50,23 @@ func (s *Store) eventListener() pebble.EventListener {
 		},
 		WriteStallBegin: func(info pebble.WriteStallBeginInfo) {
 			s.writeStalls.Add(1)
+			s.stalledSince.Store(new(time.Now()))
 			s.opts.Logger.Warn("writes are stalled waiting for the disk", "dir", s.dir, "reason", info.Reason)
 		},
+		WriteStallEnd: func() { s.stalledSince.Store(nil) },
 		DiskSlow: func(info pebble.DiskSlowInfo) {
 			s.opts.Logger.Warn("disk is slow", "dir", s.dir, "operation", info.String())
 		},
 	}
+}
+
+// Stalled returns how long writes have been waiting for a flush or a compaction, or 0 if they are not. A full disk can
+// stall writes indefinitely without failing the store.
+func (s *Store) Stalled() time.Duration {
+	if since := s.stalledSince.Load(); since != nil {
+		return time.Since(*since)
+	}
+	return 0
 }
 
 // Stats is a snapshot of a store's metrics.

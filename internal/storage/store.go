@@ -54,7 +54,8 @@ type Store struct {
 	closed  bool // guarded by closeMu
 	handles atomic.Int64
 
-	writeStalls atomic.Int64
+	writeStalls  atomic.Int64
+	stalledSince atomic.Pointer[time.Time] // nil unless writes are stalled
 
 	failOnce sync.Once
 	failed   chan struct{}

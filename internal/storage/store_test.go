@@ -696,3 +696,35 @@ func TestFailureDuringOpen(t *testing.T) {
 		t.Fatal("Open hangs")
 	}
 }
+
+func TestFailingFlushesStallWrites(t *testing.T) {
+	disk := storagetest.NewDisk()
+	s, err := storage.Open("store", storage.Options{FS: disk.FS(), MemTableBytes: 1 << 20})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer s.Close()
+	sp := space(t, s, 1)
+	disk.FailIn(".sst", storagetest.Write, errors.New("no space left on device"))
+	var stop atomic.Bool
+	written := make(chan error, 1)
+	go func() {
+		var err error
+		for i := 0; err == nil && !stop.Load(); i++ {
+			b := sp.NewBatch()
+			b.Set(fmt.Appendf(nil, "%d", i), make([]byte, 64<<10))
+			err = b.Commit(storage.NoSync)
+			b.Close()
+		}
+		written <- err
+	}()
+	for deadline := time.Now().Add(time.Minute); s.Stalled() == 0 && len(written) == 0 && time.Now().Before(deadline); {
+		time.Sleep(time.Millisecond)
+	}
+	stalled := s.Stalled()
+	stop.Store(true)
+	disk.Fail(storagetest.Write, nil)
+	if err := <-written; err != nil || stalled == 0 || s.Stalled() != 0 {
+		t.Errorf("error %v; stalled for %s while flushes failed, and for %s afterwards", err, stalled, s.Stalled())
+	}
+}
