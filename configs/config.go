@@ -34,7 +34,8 @@ type Config struct {
 	TLS     TLS
 	// Access holds the client authentication rules.
 	Access auth.Rules
-	// Insecure lets the node start even if other machines could connect without authentication.
+	// Insecure lets the node start even if other machines could connect without authentication. It also lets the
+	// console accept passwords without TLS.
 	Insecure bool
 	Log      Log
 	// Audit is the destination of the audit log: "off", "log" for the server log, or a file path.

@@ -73,7 +73,7 @@ var sections = []section{
 		{"access", "host all all localhost trust; host all all all scram-sha-256", "client authentication rules in the format of PostgreSQL's pg_hba.conf; the first matching rule applies",
 			binding{typeName: "rules", set: setAccess, format: formatAccess,
 				allowed: "a list of rules, or rules separated by semicolons; a rule is host|hostssl|hostnossl DATABASE USER ADDRESS trust|reject|scram-sha-256|cert"}},
-		{"insecure", "false", "start even if other machines could connect without authentication",
+		{"insecure", "false", "start even if other machines could connect without authentication, and let the console accept passwords without TLS",
 			bind("bool", "true or false", func(c *Config) *bool { return &c.Insecure }, setBool, strconv.FormatBool)},
 	}},
 	{"Logging", []setting{

@@ -19,8 +19,9 @@ import (
 
 // AccessControl supplies the rules and secrets for authenticating clients.
 type AccessControl interface {
-	// Rule returns the access rule that applies to a client. If it returns nil, the client is rejected.
-	Rule(c *auth.Client) *auth.Rule
+	// Rule returns the access rule that applies to a client. If it returns nil, the client is rejected. An error is
+	// sent to the client.
+	Rule(c *auth.Client) (*auth.Rule, error)
 	// Secret returns a user's SCRAM secret (see auth.NewSecret), or "" if the user has no password or it has
 	// expired. An error is sent to the client.
 	Secret(ctx context.Context, user string) (string, error)
@@ -40,7 +41,10 @@ func (c *conn) login(ctx context.Context, start *session.Startup) error {
 	client.Address, _ = netip.ParseAddr(hostOf(c.net.RemoteAddr()))
 	secured, _ := c.net.(*tls.Conn)
 	client.Encrypted = secured != nil
-	rule := c.srv.cfg.Access.Rule(&client)
+	rule, err := c.srv.cfg.Access.Rule(&client)
+	if err != nil {
+		return err
+	}
 	var state *tls.ConnectionState
 	if secured != nil {
 		state = new(secured.ConnectionState())

@@ -51,7 +51,9 @@ func TestIdleConnectionFloodDoesNotBlockClients(t *testing.T) {
 // passwords is an Access that requires a password from every client.
 type passwords struct{}
 
-func (passwords) Rule(*auth.Client) *auth.Rule                   { return &auth.Rule{Method: auth.Password} }
+func (passwords) Rule(*auth.Client) (*auth.Rule, error) {
+	return &auth.Rule{Method: auth.Password}, nil
+}
 func (passwords) Secret(context.Context, string) (string, error) { return "", nil }
 func (passwords) ClusterSecret() []byte                          { return []byte("c") }
 

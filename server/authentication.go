@@ -9,42 +9,38 @@ import (
 	"time"
 
 	"github.com/ssmr/ssmr/internal/auth"
-	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
 // authBackend provides pgwire with the data for client authentication: the configured access rules and the
 // catalog's roles.
 type authBackend struct{ n *Node }
 
-// catalog returns the current catalog snapshot, or nil early during startup.
-func (g authBackend) catalog() *catalog.Snapshot {
-	if cache := g.n.cacheIfReady.Load(); cache != nil {
-		return cache.Catalog()
-	}
-	return nil
-}
-
-// Rule returns the access rule that matches a client.
-func (g authBackend) Rule(c *auth.Client) *auth.Rule {
-	if snap := g.catalog(); snap != nil {
-		if role := snap.Role(c.User); role != nil {
-			c.Member = func(of string) bool {
-				group := snap.Role(of)
-				return group != nil && snap.IsMember(role.ID, group.ID)
-			}
+// Rule returns the access rule that matches a client. During startup the roles are unknown, so it fails if the
+// answer depends on a role's memberships.
+func (g authBackend) Rule(c *auth.Client) (rule *auth.Rule, err error) {
+	if !g.n.sessions.serving() {
+		c.Member = func(string) bool {
+			err = errStartingUp()
+			return false
+		}
+	} else if snap := g.n.cache.Catalog(); snap.Role(c.User) != nil {
+		c.Member = func(of string) bool {
+			group := snap.Role(of)
+			return group != nil && snap.IsMember(snap.Role(c.User).ID, group.ID)
 		}
 	}
-	return g.n.cfg.Access.Match(c)
+	rule = g.n.cfg.Access.Match(c)
+	return rule, err
 }
 
 // Secret returns a user's password verifier, or "" if the role does not exist or has expired. It first refreshes
-// the catalog from the oracle. If the oracle is unreachable, it uses the cached catalog.
+// the catalog from the oracle. If the oracle is unreachable, it uses the cached catalog. It fails during startup,
+// when the catalog may be empty and a correct password would appear to be wrong.
 func (g authBackend) Secret(ctx context.Context, user string) (string, error) {
-	cache := g.n.cacheIfReady.Load()
-	if cache == nil {
-		return "", pgerror.New(pgerror.CannotConnectNow, "the database system is starting up")
+	if !g.n.sessions.serving() {
+		return "", errStartingUp()
 	}
+	cache := g.n.cache
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
 	if err := cache.Refresh(ctx); err != nil && ctx.Err() == nil {

@@ -108,15 +108,22 @@ type sessionOpener struct {
 // setStartupStatus records why startup is waiting. Rejected clients see the text in the error detail.
 func (s *sessionOpener) setStartupStatus(what string) { s.startupStatus.Store(&what) }
 
+// serving reports whether startup has reached the point at which clients can log in.
+func (s *sessionOpener) serving() bool { return s.planner.Load() != nil }
+
 func (s *sessionOpener) Open(ctx context.Context, start session.Startup) (session.Session, error) {
 	if p := s.planner.Load(); p != nil {
 		return p.Open(ctx, start)
 	}
-	e := pgerror.New(pgerror.CannotConnectNow, "the database system is starting up")
+	e := errStartingUp()
 	if what := s.startupStatus.Load(); what != nil {
 		e.Detail = "The node is " + *what + "."
 	}
 	return nil, e
+}
+
+func errStartingUp() *pgerror.Error {
+	return pgerror.New(pgerror.CannotConnectNow, "the database system is starting up")
 }
 
 // openClusterPort starts the cluster transport. A single node opens no port, because it only calls itself.
@@ -291,7 +298,7 @@ func (n *Node) settings() map[string]string {
 // serveClients starts accepting client sessions.
 func (n *Node) serveClients(context.Context) error {
 	n.sessions.planner.Store(n.planner)
-	n.health.setServing(n.checkLeaders)
+	n.health.setServing(n.checkReadiness)
 	return nil
 }
 

@@ -3,6 +3,7 @@ package server
 import (
 	"context"
 	"encoding/json"
+	"net/http"
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/object"
@@ -24,9 +25,21 @@ type nodeWorkload struct {
 
 // mountConsole adds the console to the HTTP port. Until the node serves clients, the console reports that it is
 // starting.
+//
+// Without TLS, other machines get no login form unless the node is insecure. Nobody could log in, and an attacker on the
+// network could alter the form so that it sends the password.
 func (n *Node) mountConsole(context.Context) error {
 	if n.http.url == "" {
 		return nil
+	}
+	if n.ports.http.exposed() && n.certs == nil {
+		address := n.ports.http.address.String()
+		if !n.cfg.Insecure {
+			n.log.Warn("the console is off, because other machines can reach the HTTP port and it has no certificate (see --tls-dir)", "address", address)
+			n.http.mux.HandleFunc("/", rejectConsole)
+			return nil
+		}
+		n.log.Warn("insecure: the console accepts passwords in clear text from other machines (see --tls-dir)", "address", address)
 	}
 	n.http.console = console.New(console.Config{
 		Loopback: !n.ports.http.exposed(), Insecure: n.cfg.Insecure, Database: n.cfg.Database, Memory: n.budget,
@@ -34,7 +47,7 @@ func (n *Node) mountConsole(context.Context) error {
 	}, console.Dependencies{
 		Access: authBackend{n}, Sessions: consoleSessions{n}, Sample: n.sampleTraffic,
 		Catalog: func() *catalog.Snapshot {
-			if n.sessions.planner.Load() == nil {
+			if !n.sessions.serving() {
 				return nil
 			}
 			return n.cache.Catalog()
@@ -42,6 +55,12 @@ func (n *Node) mountConsole(context.Context) error {
 	})
 	n.http.mux.Handle("/", n.http.console)
 	return nil
+}
+
+func rejectConsole(w http.ResponseWriter, _ *http.Request) {
+	http.Error(w, "The console is off, because other machines can reach this port and it does not use TLS.\n"+
+		"Give the node a certificate with --tls-dir, bind --http-listen to a loopback address, or accept the risk with --insecure.\n"+
+		"/metrics, /healthz and /readyz are available.", http.StatusForbidden)
 }
 
 // startConsole starts recording the console's history. It also makes the console close before the components that

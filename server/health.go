@@ -18,10 +18,13 @@ const (
 	// leaderCheckReuse is how long the result of a check is reused. Probes need no login, so the work that they cause
 	// must not depend on their number.
 	leaderCheckReuse = 500 * time.Millisecond
+	// maxWriteStall is the duration of a write stall from which the node is not ready. Heavy load causes shorter ones.
+	maxWriteStall = 10 * time.Second
 )
 
 var (
 	errStarting = errors.New("the node is starting")
+	errStalled  = errors.New("writes are stalled, because the disk is full or too slow")
 	errDraining = errors.New("the node is shutting down")
 	// The cause of a failure is only logged, because it may name files and tables.
 	errFailed = errors.New("the node has failed; see its log")
@@ -31,17 +34,17 @@ var (
 type nodeHealth struct {
 	failed, draining atomic.Bool
 
-	mu           sync.Mutex                  // guards the fields below; held during a check, which concurrent probes share
-	checkLeaders func(context.Context) error // nil until the node serves clients
-	checkedAt    time.Time
-	result       error
+	mu        sync.Mutex                  // guards the fields below; held during a check, which concurrent probes share
+	check     func(context.Context) error // nil until the node serves clients
+	checkedAt time.Time
+	result    error
 }
 
-// setServing ends the startup phase. From now on, checkLeaders decides whether the node is ready.
-func (h *nodeHealth) setServing(checkLeaders func(context.Context) error) {
+// setServing ends the startup phase. From now on, check decides whether the node is ready.
+func (h *nodeHealth) setServing(check func(context.Context) error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.checkLeaders = checkLeaders
+	h.check = check
 }
 
 // ready returns nil if the node can serve reads and writes, and otherwise the reason why it cannot.
@@ -54,13 +57,13 @@ func (h *nodeHealth) ready() error {
 	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if h.checkLeaders == nil {
+	if h.check == nil {
 		return errStarting
 	}
 	if time.Since(h.checkedAt) >= leaderCheckReuse {
 		ctx, cancel := context.WithTimeout(context.Background(), leaderCheckTimeout)
 		defer cancel()
-		h.result = h.checkLeaders(ctx)
+		h.result = h.check(ctx)
 		h.checkedAt = time.Now()
 	}
 	return h.result
@@ -88,6 +91,14 @@ func answerProbe(w http.ResponseWriter, problem error) {
 		return
 	}
 	fmt.Fprintln(w, "ok")
+}
+
+// checkReadiness fails if the node cannot serve reads and writes.
+func (n *Node) checkReadiness(ctx context.Context) error {
+	if max(n.state.Stalled(), n.logs.Stalled()) >= maxWriteStall {
+		return errStalled
+	}
+	return n.checkLeaders(ctx)
 }
 
 // checkLeaders fails unless this node reaches the leader of the oracle and of every other Raft group. A leader that

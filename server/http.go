@@ -9,13 +9,11 @@ import (
 	"net/http"
 	"time"
 
-	"golang.org/x/net/netutil"
-
 	"github.com/ssmr/ssmr/server/console"
 	"github.com/ssmr/ssmr/server/metrics"
 )
 
-// Limits of the HTTP port. A client beyond maxHTTPConnections waits until another connection closes.
+// Limits of the HTTP port.
 const (
 	maxHTTPConnections = 128
 	maxHTTPHeaderBytes = 32 << 10
@@ -34,7 +32,7 @@ const (
 type httpPort struct {
 	mux     *http.ServeMux
 	url     string           // empty if the port is not open
-	console *console.Console // nil if the port is not open
+	console *console.Console // nil if the port is not open, or serves no console
 }
 
 // serveHTTP opens the HTTP port, unless it is disabled, or it is the default port and cannot be bound.
@@ -53,15 +51,12 @@ func (n *Node) serveHTTP(context.Context) error {
 	} else if err != nil {
 		return err
 	}
-	l = netutil.LimitListener(l, maxHTTPConnections)
 	scheme := "http"
 	if n.certs != nil {
 		scheme = "https"
 		l = tls.NewListener(l, &tls.Config{GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) {
 			return n.certs.ServerConfig(tls.VerifyClientCertIfGiven), nil
 		}})
-	} else if n.ports.http.exposed() {
-		n.log.Warn("other machines can reach the HTTP port, and it has no certificate (see --tls-dir)", "address", n.ports.http.address.String())
 	}
 	n.http.url = scheme + "://" + net.JoinHostPort(connectAddress(l.Addr()))
 
@@ -70,7 +65,7 @@ func (n *Node) serveHTTP(context.Context) error {
 		Handler:           http.MaxBytesHandler(n.http.mux, maxHTTPBodyBytes),
 		BaseContext:       func(net.Listener) context.Context { return requests },
 		ReadHeaderTimeout: httpHeaderTimeout, ReadTimeout: httpReadTimeout, WriteTimeout: httpWriteTimeout, IdleTimeout: httpIdleTimeout,
-		MaxHeaderBytes: maxHTTPHeaderBytes,
+		MaxHeaderBytes: maxHTTPHeaderBytes, ConnState: newHTTPConnections(maxHTTPConnections).track,
 		// Any client can cause these messages, for example with a failed TLS handshake.
 		ErrorLog: slog.NewLogLogger(n.log.With("part", "http").Handler(), slog.LevelDebug),
 	}

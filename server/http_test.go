@@ -159,3 +159,41 @@ func TestDiskSpaceWarnings(t *testing.T) {
 		}
 	}
 }
+
+func httpGet(t *testing.T, url string) (status int, body string) {
+	t.Helper()
+	client := http.Client{Transport: &http.Transport{DisableKeepAlives: true}}
+	response, err := client.Get(url)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer response.Body.Close()
+	text, err := io.ReadAll(response.Body)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return response.StatusCode, string(text)
+}
+
+func TestExposedPortWithoutTLS(t *testing.T) {
+	t.Parallel()
+	for _, tt := range []struct {
+		insecure bool
+		status   int
+		warning  string
+	}{{false, http.StatusForbidden, "the console is off"}, {true, http.StatusOK, "insecure: the console accepts passwords"}} {
+		var log strings.Builder
+		n := &Node{log: slog.New(slog.NewTextHandler(&log, nil)), http: httpPort{mux: http.NewServeMux(), url: "http://192.0.2.1"}}
+		n.cfg.Insecure, n.ports.http.address = tt.insecure, &net.TCPAddr{IP: net.ParseIP("192.0.2.1")}
+		n.http.mux.HandleFunc("GET /healthz", n.health.serveLiveness)
+		if err := n.mountConsole(t.Context()); err != nil || !strings.Contains(log.String(), tt.warning) {
+			t.Errorf("insecure %t: error %v, log:\n%s", tt.insecure, err, &log)
+		}
+		for path, want := range map[string]int{"/": tt.status, "/main.js": tt.status, "/healthz": http.StatusOK} {
+			got := httptest.NewRecorder()
+			if n.http.mux.ServeHTTP(got, httptest.NewRequest("GET", path, nil)); got.Code != want {
+				t.Errorf("insecure %t: %s gave %d, want %d", tt.insecure, path, got.Code, want)
+			}
+		}
+	}
+}

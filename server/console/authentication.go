@@ -91,7 +91,10 @@ func (c *Console) admit(r *request, given credentials) (l login, token string, e
 // It verifies any client certificate that the rule requires.
 func (c *Console) requiredMethod(r *http.Request, user, database string) (auth.Method, error) {
 	client := auth.Client{User: user, Database: database, Address: clientAddress(r), Encrypted: r.TLS != nil}
-	rule := c.deps.Access.Rule(&client)
+	rule, err := c.deps.Access.Rule(&client)
+	if err != nil {
+		return "", err
+	}
 	if err := rule.Admit(&client, r.TLS); err != nil {
 		return "", err
 	}
@@ -112,10 +115,11 @@ func (c *Console) requiredMethod(r *http.Request, user, database string) (auth.M
 func (c *Console) acceptsPasswords(r *http.Request) bool { return r.TLS != nil || c.cfg.Insecure }
 
 // isLocal reports whether a request comes directly from a browser on this machine. A proxy on this machine also
-// connects from a loopback address, but it adds forwarding headers. A browser that a hostile site has
-// directed here by DNS rebinding sends that site's name as the host.
+// connects from a loopback address, but it adds forwarding headers. Some proxies add none by default, but use
+// HTTP/1.0, which no browser does. A browser that a hostile site has directed here by DNS rebinding sends that site's
+// name as the host.
 func (c *Console) isLocal(r *http.Request) bool {
-	if !c.cfg.Loopback {
+	if !c.cfg.Loopback || !r.ProtoAtLeast(1, 1) {
 		return false
 	}
 	for name := range r.Header {
@@ -129,7 +133,7 @@ func (c *Console) isLocal(r *http.Request) bool {
 
 func isForwardingHeader(name string) bool {
 	name = strings.ToLower(name)
-	return strings.Contains(name, "forwarded") || name == "via" ||
+	return strings.Contains(name, "forwarded") || name == "via" || strings.HasPrefix(name, "x-envoy-") || strings.HasPrefix(name, "x-original-") ||
 		strings.HasSuffix(name, "-real-ip") || strings.HasSuffix(name, "client-ip") || strings.HasSuffix(name, "-connecting-ip")
 }
 

@@ -37,6 +37,8 @@ func TestLoginRules(t *testing.T) {
 		{"trust, empty X-Forwarded-For", local, trust, "ada", "", []option{header("X-Forwarded-For", "")}, noTLS},
 		{"trust, X-Real-IP", local, trust, "ada", "", []option{header("X-Real-IP", "10.0.0.1")}, noTLS},
 		{"trust, Via", local, trust, "ada", "", []option{header("Via", "1.1 proxy")}, noTLS},
+		{"trust, Envoy", local, trust, "ada", "", []option{header("X-Envoy-External-Address", "10.0.0.1")}, noTLS},
+		{"trust, HTTP/1.0", local, trust, "ada", "", []option{func(r *http.Request) { r.ProtoMinor = 0 }}, noTLS},
 		{"trust that does not count, no password", Config{Insecure: true}, trust, "ada", "", nil, refused},
 		{"trust that does not count, no such role", Config{}, trust, "me", "", []option{encrypted}, refused},
 		{"trust that does not count, password", Config{}, trust, "ada", "secret", []option{encrypted}, ok},

@@ -17,6 +17,7 @@ import (
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/memory"
+	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/internal/session"
 )
@@ -40,7 +41,7 @@ type Config struct {
 // AccessControl supplies the rules and secrets for authenticating users.
 type AccessControl interface {
 	// Rule returns the access rule that applies to a client, or nil if there is none.
-	Rule(c *auth.Client) *auth.Rule
+	Rule(c *auth.Client) (*auth.Rule, error)
 	// Secret returns a user's current SCRAM secret, or "" if the user has no password or it has expired.
 	Secret(ctx context.Context, user string) (string, error)
 }
@@ -62,6 +63,8 @@ const (
 	// queueTimeout, and then fail with 53300.
 	maxRequests  = 8
 	queueTimeout = 3 * time.Second
+	// maxRequestsPerRole keeps a role that is not a superuser from occupying all slots. Further requests fail at once.
+	maxRequestsPerRole = maxRequests / 2
 	// requestTimeout limits the work for one request. transferTimeout limits reading its body, and writing its
 	// response.
 	requestTimeout  = 12 * time.Second
@@ -86,6 +89,7 @@ type Console struct {
 	close   context.CancelFunc
 
 	logins           loginTable
+	running          roleRequests
 	guessesByAddress throttle
 	guessesByUser    throttle
 	history          history
@@ -145,6 +149,7 @@ type request struct {
 	catalog *catalog.Snapshot
 	memory  *memory.Account // closed after the response is written
 	results memory.Reservation
+	counted object.RoleID // the role that Console.running counts the request for; 0 if none
 }
 
 // decode parses the request's body.
@@ -179,6 +184,7 @@ func (c *Console) endpoint(f func(*request) (any, error)) http.Handler {
 		defer r.memory.Close()
 		r.results.Account = r.memory
 		defer r.results.Release()
+		defer c.running.leave(r) // after the response, which a client may read slowly
 		if r.catalog == nil {
 			c.respond(w, nil, pgerror.New(pgerror.CannotConnectNow, "the database system is starting up"))
 			return

@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -78,7 +79,7 @@ func (f *fixture) catalog() *catalog.Snapshot {
 	return &snap
 }
 
-func (f *fixture) Rule(c *auth.Client) *auth.Rule { return f.rules.Match(c) }
+func (f *fixture) Rule(c *auth.Client) (*auth.Rule, error) { return f.rules.Match(c), nil }
 
 func (f *fixture) Secret(_ context.Context, user string) (string, error) {
 	if role := f.cluster.Catalog().Role(user); role != nil {
@@ -223,4 +224,38 @@ func TestBusyAndClosed(t *testing.T) {
 	if e := member[pgerror.Error](t, f.send("GET", "/api/login", nil), "error"); e.Code != pgerror.CannotConnectNow {
 		t.Errorf("after Close: got %v", e)
 	}
+}
+
+// slowReader is a client that does not read its response until resume is closed.
+type slowReader struct {
+	*httptest.ResponseRecorder
+	blocked chan<- struct{}
+	resume  <-chan struct{}
+}
+
+func (r slowReader) Write(b []byte) (int, error) {
+	r.blocked <- struct{}{}
+	<-r.resume
+	return r.ResponseRecorder.Write(b)
+}
+
+func TestOneRoleCannotOccupyAllSlots(t *testing.T) {
+	f := newFixture(t, Config{Loopback: true})
+	ada, admin := f.as("ada", ""), f.as("postgres", "")
+	blocked, resume := make(chan struct{}), make(chan struct{})
+	var readers sync.WaitGroup
+	for range maxRequestsPerRole {
+		r := httptest.NewRequest("GET", "http://localhost/api/cluster", nil)
+		ada(r)
+		readers.Go(func() { f.ServeHTTP(slowReader{httptest.NewRecorder(), blocked, resume}, r) })
+		<-blocked
+	}
+	rejected, other := f.send("GET", "/api/cluster", nil, ada), f.send("GET", "/api/cluster", nil, admin)
+	close(resume)
+	readers.Wait()
+	if e := member[pgerror.Error](t, rejected, "error"); e.Code != pgerror.TooManyConnections {
+		t.Errorf("got %v", e)
+	}
+	member[section](t, other, "nodes")
+	member[section](t, f.send("GET", "/api/cluster", nil, ada), "nodes")
 }

@@ -17,6 +17,9 @@ type response map[string]any
 func (c *Console) view(f func(*sqlSession) (response, error)) http.Handler {
 	return c.endpoint(func(r *request) (any, error) {
 		l, err := c.authorize(r)
+		if err == nil {
+			err = c.running.enter(r, r.catalog.RoleByID(l.role))
+		}
 		if err != nil {
 			return nil, err
 		}

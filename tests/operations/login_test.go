@@ -4,6 +4,7 @@ package operations
 
 import (
 	"errors"
+	"net/http"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -83,4 +84,59 @@ func TestPublicListenerNeedsAuthentication(t *testing.T) {
 	if log := node.Log(20); !strings.Contains(log, "insecure:") {
 		t.Errorf("the log does not warn that the node is exposed: %s", log)
 	}
+}
+
+// TestPasswordLoginWithoutMajority checks that an operator can log in with a password, over SQL and to the console,
+// while the other nodes are down. A node that is starting must not claim that the password is wrong.
+func TestPasswordLoginWithoutMajority(t *testing.T) {
+	t.Parallel()
+	rules := "host all test localhost trust; host all ada all scram-sha-256; host all +staff all scram-sha-256"
+	cluster := harness.Start(t, 3, "--timing-leader-wait", "4s", "--access", rules, "--insecure")
+	left := cluster.Nodes[0]
+	harness.MustExec(t, harness.Connect(t, left), "CREATE USER ada PASSWORD 'right'; CREATE ROLE staff; CREATE USER bob PASSWORD 'right' IN ROLE staff")
+	queryInt(t, left, "SELECT count(checksum) FROM ssmr.replicas") // waits until this node's replica has the roles
+	logIn := func(credentials string) error {
+		conn, err := pgx.Connect(harness.StepContext(t), "postgres://"+credentials+"@"+left.SQL+"/postgres?sslmode=disable")
+		if err != nil {
+			return err
+		}
+		defer conn.Close(t.Context())
+		_, err = conn.Exec(harness.StepContext(t), "SELECT * FROM ssmr.nodes")
+		return err
+	}
+	check := func(when string) {
+		t.Helper()
+		for credentials, want := range map[string]string{"ada:right": "", "bob:right": "", "ada:wrong": "28P01", "nobody:right": "28000"} {
+			if err := logIn(credentials); (err == nil) != (want == "") || err != nil && harness.SQLState(err) != want {
+				t.Errorf("%s, %s: got %v, want %q", when, credentials, err, want)
+			}
+		}
+		for password, want := range map[string]int{"right": http.StatusOK, "wrong": http.StatusUnauthorized} {
+			response, err := http.Post("http://"+left.HTTP+"/api/login", "application/json", strings.NewReader(`{"user": "bob", "password": "`+password+`"}`))
+			if err != nil {
+				t.Fatal(err)
+			}
+			if response.Body.Close(); response.StatusCode != want {
+				t.Errorf("%s, the console answered the %s password with %s", when, password, response.Status)
+			}
+		}
+	}
+	cluster.Nodes[1].Kill()
+	cluster.Nodes[2].Kill()
+	check("after losing the majority")
+
+	left.Kill()
+	left.Start()
+	for deadline := time.Now().Add(startLimit); ; time.Sleep(20 * time.Millisecond) {
+		ada, bob := logIn("ada:right"), logIn("bob:right")
+		if ada == nil && bob == nil {
+			break
+		}
+		for _, err := range []error{ada, bob} {
+			if e, _ := errors.AsType[*pgconn.PgError](err); e != nil && e.Code != "57P03" || time.Now().After(deadline) {
+				t.Fatalf("during startup: %v", err)
+			}
+		}
+	}
+	check("after a restart")
 }
