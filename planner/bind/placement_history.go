@@ -41,7 +41,7 @@ func (b *Binder) placementHistory(s *ast.ShowPlacementHistory) (*plan.Plan, erro
 	if h.Access, err = b.builder.optimizer.ChooseAccess(&left, t, secure, where); err != nil {
 		return nil, err
 	}
-	if left.LeaderOnly {
+	if left.LeaderOnly || secure != nil && left.Filter != nil {
 		return nil, pgerror.NotSupported("SHOW PLACEMENT HISTORY of a table whose row-level security applies to the current user")
 	}
 	if left.Filter != nil || !h.Access.IsSingleKey() && !(t.Grouped() && h.Access.SinglePartition()) {

@@ -44,10 +44,10 @@ func (c *Console) openSession(r *request, l login) (*sqlSession, error) {
 		User: l.user, Database: l.database, Authenticated: l.method != auth.Trust, Remote: r.RemoteAddr,
 		Client: silentClient{}, Wake: func() {}, Memory: r.memory, Untracked: true,
 		// These options override the settings of the role and the database. The search path keeps other users'
-		// objects out of the console's queries.
+		// objects out of the console's queries, and a database's owner cannot make them time out or run as another role.
 		Options: map[string]string{
 			"application_name": "ssmr console", "default_transaction_read_only": "on", "default_transaction_isolation": "read committed",
-			"role": "none", "search_path": "pg_catalog",
+			"role": "none", "session_authorization": l.user, "search_path": "pg_catalog", "statement_timeout": "0", "lock_timeout": "0",
 		},
 	}
 	if r.TLS != nil {

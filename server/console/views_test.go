@@ -128,6 +128,33 @@ func TestLocate(t *testing.T) {
 	}
 }
 
+func TestLocateRespectsRowSecurity(t *testing.T) {
+	f := newFixture(t, Config{Loopback: true})
+	f.exec("CREATE TABLE orders (tenant text PRIMARY KEY, id int)", "INSERT INTO orders VALUES ('acme', 1)", "MOVE orders WHERE true TO PARTITION 3",
+		"GRANT SELECT ON orders TO ada", "ALTER TABLE orders ENABLE ROW LEVEL SECURITY", "CREATE POLICY p ON orders USING (true)")
+	ada := f.as("ada", "")
+	for _, policy := range []string{"false", "id = 2", "tenant = 'other'", "tenant = current_user", "current_user = 'bob'", "tenant IN (SELECT 'other')"} {
+		f.exec("ALTER POLICY p ON orders USING (" + policy + ")")
+		r := f.send("POST", "/api/locate", json.RawMessage(`{"schema": "public", "table": "orders", "key": [{"column": "tenant", "value": "acme"}]}`), ada)
+		if s := member[section](t, r, "history"); len(s.Rows) > 0 || s.Error != nil && !strings.Contains(s.Error.Message, "row-level security") {
+			t.Errorf("%s: got %s", policy, r.Body)
+		}
+	}
+}
+
+func TestDatabaseSettingsDoNotAffectQueries(t *testing.T) {
+	f := newFixture(t, Config{Loopback: true})
+	f.exec("ALTER DATABASE postgres SET statement_timeout = '1h'", "ALTER DATABASE postgres SET session_authorization = ada")
+	f.handler = f.view(func(s *sqlSession) (response, error) {
+		return response{"got": s.query("SELECT current_user AS role, current_setting('statement_timeout') AS timeout")}, nil
+	})
+	token, _ := f.logins.add(login{user: "me", database: "postgres", method: "trust"}, f.now)
+	r := f.send("GET", "/", nil, header("Authorization", "Bearer "+token))
+	if got := string(member[json.RawMessage](t, r, "got")); got != `{"rows":[{"role":"me","timeout":"0"}]}` {
+		t.Errorf("got %s", got)
+	}
+}
+
 func TestSessionsAreReadOnlyAndBounded(t *testing.T) {
 	f := newFixture(t, Config{Loopback: true})
 	f.exec(createOrders, "ALTER ROLE ALL SET default_transaction_read_only = off")
