@@ -11,6 +11,7 @@ import (
 	"github.com/ssmr/ssmr/oracle"
 	oraclestate "github.com/ssmr/ssmr/oracle/state"
 	"github.com/ssmr/ssmr/partitions"
+	"github.com/ssmr/ssmr/partitions/state/schema"
 	"github.com/ssmr/ssmr/planner/backups"
 	"github.com/ssmr/ssmr/planner/execute"
 	"github.com/ssmr/ssmr/planner/execute/routing"
@@ -52,6 +53,10 @@ func (c partitionsAdapter) Snapshot(ctx context.Context, parts []object.Partitio
 func (n *Node) newBackupEngine() *backups.Engine {
 	return backups.New(backups.Config{Cluster: backupSource{n}.ID(), Now: time.Now, Logger: n.log.With("part", "backup")}, backups.Dependencies{
 		Executor: n.executor, Oracle: n.cache, Policies: n.policies, ClusterBackedUp: n.recordBackup,
+		CheckTable: func(t *catalog.Table) error {
+			_, err := schema.NewTable(t)
+			return err
+		},
 		BeginRestore: func() backups.RestoreTxn { return n.cache.BeginRestore(n.client.NewTransaction()) },
 	})
 }

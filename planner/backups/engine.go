@@ -28,6 +28,8 @@ type Dependencies struct {
 	Executor *execute.Executor
 	Oracle   Oracle
 	Policies Policies
+	// CheckTable fails if a partition would reject a descriptor. The oracle would try forever to install it.
+	CheckTable func(*catalog.Table) error
 	// BeginRestore starts the catalog transaction of a restore.
 	BeginRestore func() RestoreTxn
 	// ClusterBackedUp is called after each successful backup of the whole cluster.

@@ -111,6 +111,9 @@ func (r *restoreRun) check(ctx context.Context, dest *backup.Destination, req Re
 	if err := r.selectDatabases(snap, req); err != nil {
 		return err
 	}
+	if err := r.checkDescriptors(); err != nil {
+		return err
+	}
 	if err := r.checkDatabases(snap); err != nil {
 		return err
 	}
@@ -161,6 +164,18 @@ func selectBackup(ctx context.Context, dest *backup.Destination, req RestoreRequ
 		return dest.Latest(ctx, nil)
 	}
 	return reader, err
+}
+
+// checkDescriptors fails unless the partitions can install the image's tables and their entry tables.
+func (r *restoreRun) checkDescriptors() error {
+	for _, t := range r.img.Tables {
+		for _, d := range append(t.EntryTables(nil), t) {
+			if err := r.deps.CheckTable(d); err != nil {
+				return errDamaged(r.reader, catalogFile, "the descriptor of table \"%s\" is invalid: %s", t.Name, message(err))
+			}
+		}
+	}
+	return nil
 }
 
 // warnAboutOtherClusters warns if the destination has backups of several clusters. The latest one may then be that of
