@@ -244,6 +244,8 @@ func TestChoosingABackup(t *testing.T) {
 	}
 	_, err = d.Backup(t.Context(), "../backups/"+cluster.ID)
 	wantError(t, err, ErrNotFound, "")
+	_, err = d.Latest(t.Context(), func(*Manifest) bool { return false })
+	wantError(t, err, ErrNotFound, incomplete.ID()+` is incomplete: file "manifest.json" is missing`)
 
 	check(t, os.Truncate(filepath.Join(dir, database.ID, manifestName), 100))
 	_, err = d.Backup(t.Context(), "")

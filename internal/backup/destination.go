@@ -1,12 +1,14 @@
 package backup
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"io/fs"
 	"os"
+	"path"
 	"slices"
 	"time"
 
@@ -107,9 +109,11 @@ func (d *Destination) Latest(ctx context.Context, match func(*Manifest) bool) (*
 		return nil, err
 	}
 	wanted := "complete"
+	var incomplete error // of the newest incomplete backup
 	for _, id := range slices.Backward(ids) {
 		switch m, err := d.manifest(ctx, id); {
 		case errors.Is(err, ErrIncomplete):
+			incomplete = cmp.Or(incomplete, err)
 		case err != nil:
 			return nil, err
 		case match == nil || match(m):
@@ -117,6 +121,9 @@ func (d *Destination) Latest(ctx context.Context, match func(*Manifest) bool) (*
 		default:
 			wanted = "matching"
 		}
+	}
+	if incomplete != nil {
+		return nil, fmt.Errorf("a %s backup was %w in %s; %v", wanted, ErrNotFound, d.url, incomplete)
 	}
 	return nil, fmt.Errorf("a %s backup was %w in %s", wanted, ErrNotFound, d.url)
 }
@@ -131,6 +138,9 @@ func (d *Destination) ids(ctx context.Context) ([]string, error) {
 		_, ok := parseID(dir)
 		return !ok
 	})
+	if _, isBackup := parseID(path.Base(d.url.path)); isBackup && len(ids) == 0 {
+		return nil, fmt.Errorf("backups were %w in %s, which is the directory of one backup; remove the backup's ID from the URL", ErrNotFound, d.url)
+	}
 	slices.Sort(ids)
 	return ids, nil
 }
