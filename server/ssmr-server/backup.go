@@ -109,7 +109,7 @@ func printBackups(out io.Writer, list []backup.Summary) error {
 			if b.Database != "" {
 				contents = "database " + strconv.Quote(b.Database)
 			}
-			fmt.Fprintf(w, "%s\t%s\t%s\t%s\tcomplete\n", b.Finished.Sub(b.Started).Round(time.Second), formatBytes(b.StoredSize),
+			fmt.Fprintf(w, "%s\t%s\t%s\t%s\tcomplete\n", formatDuration(b.Finished.Sub(b.Started)), formatBytes(b.StoredSize),
 				strings.Trim(strconv.Quote(b.Cluster), `"`), contents)
 		case errors.Is(b.Err, backup.ErrIncomplete):
 			fmt.Fprint(w, "-\t-\t-\t-\tincomplete\n")

@@ -5,6 +5,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -21,13 +23,24 @@ const jobPollInterval = 250 * time.Millisecond
 
 func addConnectFlag(cmd *cobra.Command) *string {
 	return cmd.Flags().String("connect", "",
-		"PostgreSQL connection `string` of a node; PGHOST, PGUSER, PGPASSWORD and the like also apply, and the default is 127.0.0.1:5433")
+		"PostgreSQL connection `string` of a node; PGHOST, PGPASSWORD and the like also apply, and the defaults are host=127.0.0.1 port=5433 user=postgres dbname=postgres")
 }
 
-// connectionConfig parses a connection string. Unless it is a URL, the defaults are those of a local node.
+// connectionDefaults maps environment variables to the settings that apply in their absence. Every cluster accepts this
+// database name, and starts with this superuser.
+var connectionDefaults = map[string]string{
+	"PGHOST": "host=127.0.0.1", "PGPORT": "port=5433", "PGUSER": "user=postgres", "PGDATABASE": "dbname=postgres",
+	"PGCONNECT_TIMEOUT": "connect_timeout=30",
+}
+
+var serviceKeyword = regexp.MustCompile(`(^|\s)service\s*=`)
+
+// connectionConfig parses a connection string. It adds connectionDefaults unless the string is a URL or a connection
+// service is used, whose settings they would override.
 func connectionConfig(connect string, environ []string) (*pgconn.Config, error) {
-	if !strings.HasPrefix(connect, "postgres://") && !strings.HasPrefix(connect, "postgresql://") {
-		for variable, setting := range map[string]string{"PGHOST": "host=127.0.0.1", "PGPORT": "port=5433", "PGCONNECT_TIMEOUT": "connect_timeout=30"} {
+	isURL := strings.HasPrefix(connect, "postgres://") || strings.HasPrefix(connect, "postgresql://")
+	if !isURL && !serviceKeyword.MatchString(connect) && getenv(environ, "PGSERVICE") == "" {
+		for variable, setting := range connectionDefaults {
 			if getenv(environ, variable) == "" {
 				connect = setting + " " + connect
 			}
@@ -56,7 +69,7 @@ func runJob(ctx context.Context, cmd *cobra.Command, environ []string, connect, 
 	}
 	conn, err := pgconn.ConnectConfig(ctx, cfg)
 	if err != nil {
-		return err
+		return connectError(cfg, err)
 	}
 	uncanceled := context.WithoutCancel(ctx)
 	defer conn.Close(uncanceled)
@@ -83,8 +96,19 @@ func runJob(ctx context.Context, cmd *cobra.Command, environ []string, connect, 
 	}
 	row := results[0].Rows[0]
 	fmt.Fprintf(cmd.OutOrStdout(), "%s backup %s: %s, %s, %s in %s\n", verb, row[0],
-		count(integer(row[1]), "table"), count(integer(row[2]), "row"), formatBytes(integer(row[3])), time.Since(began).Round(100*time.Millisecond))
+		count(integer(row[1]), "table"), count(integer(row[2]), "row"), formatBytes(integer(row[3])), formatDuration(time.Since(began)))
 	return nil
+}
+
+// connectError shortens an error of pgconn, which reports each address twice: with TLS and without.
+func connectError(cfg *pgconn.Config, err error) error {
+	var reason string
+	if rejection, ok := errors.AsType[*pgconn.PgError](err); ok {
+		reason = serverMessage(rejection)
+	} else {
+		reason = strings.Join(slices.Compact(strings.Split(cmp.Or(errors.Unwrap(err), err).Error(), "\n")), "; ")
+	}
+	return fmt.Errorf("could not connect as user %q: %s\nUse --connect to choose the node and a superuser, and PGPASSWORD or ~/.pgpass for the password", cfg.User, reason)
 }
 
 // forwardCancel cancels the statement on conn once interrupted ends. It repeats the request until running ends,

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
@@ -59,12 +60,33 @@ func TestBackupListAndVerify(t *testing.T) {
 		{[]string{"backup", "s3://bucket?AWS_ACCESS_KEY_ID=HIDDEN"}, exitUsage, "invalid backup URL"},
 		{[]string{"backup", "lst", "s3://bucket?AWS_ACCESS_KEY_ID=HIDDEN"}, exitUsage, "too many arguments"},
 		{[]string{"restore", "--as", "copy"}, exitUsage, "--as requires --database"},
-		{[]string{"restore", "--connect", "port=1 password=HIDDEN"}, exitFailure, "127.0.0.1:1"},
+		{[]string{"restore", "--connect", "port=1 password=HIDDEN"}, exitFailure, `could not connect as user "postgres": 127.0.0.1:1`},
+		{[]string{"backup", "list", url + "/" + intact}, exitFailure, "remove the backup's ID from the URL"},
 	} {
 		o := call(t, []string{"SSMR_BACKUP_URL=" + url}, c.args...)
 		output := strings.Join(strings.Fields(o.stdout+o.stderr), " ")
 		if o.code != c.code || !strings.Contains(output, c.want) || strings.Contains(output, "HIDDEN") {
 			t.Errorf("%v: exit code %d, want %d and %q in:\n%s", c.args, o.code, c.code, c.want, output)
+		}
+	}
+}
+
+func TestConnectionDefaults(t *testing.T) {
+	services := filepath.Join(t.TempDir(), "services")
+	if err := os.WriteFile(services, []byte("[prod]\nhost=db1\nport=6000\nuser=admin\ndbname=shop\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	for connect, want := range map[string]string{
+		"":                  "postgres@127.0.0.1:5433/postgres",
+		"host=db2 user=ada": "ada@db2:5433/postgres",
+		"service=prod servicefile='" + services + "'": "admin@db1:6000/shop",
+	} {
+		cfg, err := connectionConfig(connect, nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := fmt.Sprintf("%s@%s:%d/%s", cfg.User, cfg.Host, cfg.Port, cfg.Database); got != want {
+			t.Errorf("%q connects to %s, want %s", connect, got, want)
 		}
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"os"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/mattn/go-isatty"
 )
@@ -74,6 +75,19 @@ func formatBytes(n int64) string {
 		value /= 1024
 	}
 	return fmt.Sprintf("%.1f %s", value, units[0])
+}
+
+// formatDuration rounds d to a precision that suits its size.
+func formatDuration(d time.Duration) string {
+	switch {
+	case d < time.Second:
+		d = d.Round(time.Millisecond)
+	case d < time.Minute:
+		d = d.Round(100 * time.Millisecond)
+	default:
+		d = d.Round(time.Second)
+	}
+	return d.String()
 }
 
 // count returns n followed by noun, in the plural if necessary.
