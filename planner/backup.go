@@ -22,7 +22,7 @@ func backupColumns() []session.Column {
 // backup executes BACKUP.
 func (r *statementRun) backup(ctx context.Context, st *ast.Backup) error {
 	return r.runBackupEngine(ctx, "BACKUP", func(e *backups.Engine, s backups.Session) (backups.Result, error) {
-		if r.s.catalog.database == 0 && st.Database == r.s.conn.Database { // clients may use any name for the initial database
+		if st.Database != "" && st.Database == s.Alias {
 			s.InitialDatabase = st.Database
 		}
 		return e.Backup(ctx, s, st.URL, st.Database)
@@ -59,8 +59,12 @@ func (r *statementRun) runBackupEngine(ctx context.Context, tag string, run func
 	if err := s.commitEarly(ctx); err != nil {
 		return err
 	}
+	var alias string
+	if s.catalog.database == 0 {
+		alias = s.conn.Database
+	}
 	result, err := run(engine, backups.Session{
-		User: s.identity.acting.name, InitialDatabase: s.backend.firstDatabase(),
+		User: s.identity.acting.name, InitialDatabase: s.backend.firstDatabase(), Alias: alias,
 		Settings: s.settings.derived.execution, Progress: s.conn.activity.SetBackupProgress,
 	})
 	if err != nil {

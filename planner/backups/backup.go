@@ -110,7 +110,7 @@ func (b *backupRun) latestImage(ctx context.Context) (*image, error) {
 	}
 	db := img.database(b.database)
 	if db == nil {
-		return nil, errNoDatabase(b.database)
+		return nil, errNoDatabase(b.database).WithDetail("%s", img.describeDatabases())
 	}
 	return img.only(db), nil
 }

@@ -84,6 +84,9 @@ type Session struct {
 	User string
 	// InitialDatabase is the name of the cluster's initial database.
 	InitialDatabase string
+	// Alias is the name under which the client reached the initial database, or "" if it is in another database. An
+	// initial database without a configured name accepts any name.
+	Alias string
 	// Settings provides the memory account, the temporary files and the channel for notices.
 	Settings *execute.Settings
 	// Progress is called whenever the statement advances, and with the zero value at the end.

@@ -113,6 +113,31 @@ func (img *image) database(name string) *catalog.Definition {
 	return nil
 }
 
+// initialDatabase returns the initial database, or nil if the image lacks it.
+func (img *image) initialDatabase() *catalog.Definition {
+	if i := slices.IndexFunc(img.Databases, func(d *catalog.Definition) bool { return d.OID == catalog.Database }); i >= 0 {
+		return img.Databases[i]
+	}
+	return nil
+}
+
+// describeDatabases returns the detail of an error about a database that the image lacks.
+func (img *image) describeDatabases() string {
+	const maxNames = 20
+	var names []string
+	for _, d := range img.Databases {
+		names = append(names, `"`+d.Name+`"`)
+	}
+	if slices.Sort(names); len(names) > maxNames {
+		names = append(names[:maxNames], "...")
+	}
+	text := "The databases are: " + strings.Join(names, ", ") + "."
+	if d := img.initialDatabase(); d != nil && d.Name == catalog.MaintenanceDatabase {
+		text += ` The initial database is called "postgres" here, even if clients reach it under other names.`
+	}
+	return text
+}
+
 // only returns the part of the image that belongs to one database. Of the roles it keeps only the names and the default
 // privileges in that database, and of the placement policies only those in use.
 func (img *image) only(db *catalog.Definition) *image {

@@ -202,12 +202,8 @@ func (r *restoreRun) selectDatabases(snap *catalog.Snapshot, req RestoreRequest)
 	r.initialDatabase = r.session.InitialDatabase
 	name := cmp.Or(req.Database, r.reader.Manifest.Database)
 	if r.wholeCluster = name == ""; r.wholeCluster {
-		if i := slices.IndexFunc(r.img.Databases, func(d *catalog.Definition) bool { return d.OID == catalog.Database }); i >= 0 {
-			r.toInitial = r.img.Databases[i]
-			if other := r.img.database(r.initialDatabase); other != nil && other != r.toInitial {
-				return pgerror.New(pgerror.DuplicateDatabase, "database \"%s\" of the backup has the name of this cluster's initial database", other.Name).
-					WithHint("Start the cluster with --database %s, or restore the databases one by one.", r.toInitial.Name)
-			}
+		// If a database of the backup has the name of this cluster's initial database, all databases keep their names.
+		if r.toInitial = cmp.Or(r.img.database(r.initialDatabase), r.img.initialDatabase()); r.toInitial != nil {
 			r.img.rename(r.toInitial, r.initialDatabase)
 		}
 		return nil
@@ -215,6 +211,7 @@ func (r *restoreRun) selectDatabases(snap *catalog.Snapshot, req RestoreRequest)
 	db := r.img.database(name)
 	if db == nil {
 		return pgerror.New(pgerror.InvalidCatalogName, "backup %s does not contain database \"%s\"", r.reader.Manifest.ID, name).
+			WithDetail("%s", r.img.describeDatabases()).
 			WithHint("If the database was dropped or renamed, choose an earlier backup. \"ssmr-server backup list\" shows their IDs.")
 	}
 	r.img = r.img.only(db)
@@ -223,8 +220,9 @@ func (r *restoreRun) selectDatabases(snap *catalog.Snapshot, req RestoreRequest)
 	if db.Name == catalog.EmptyDatabase {
 		return pgerror.New(pgerror.DuplicateDatabase, "database \"%s\" already exists", db.Name)
 	}
-	if db.Name == r.initialDatabase && snap.DatabaseNamed(db.Name) == nil {
-		r.toInitial = db
+	// A new database with the session's alias would hide the initial database from its clients.
+	if (db.Name == r.initialDatabase || db.Name == r.session.Alias) && snap.DatabaseNamed(db.Name) == nil {
+		r.toInitial, r.initialDatabase = db, db.Name
 	}
 	return nil
 }

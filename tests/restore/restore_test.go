@@ -204,6 +204,38 @@ func TestUnstorableColumn(t *testing.T) {
 	}
 }
 
+// TestInitialDatabase covers the names of the initial database, which accepts any name unless one is configured.
+func TestInitialDatabase(t *testing.T) {
+	n, url := harness.Start(t, 1).Nodes[0], "file://"+t.TempDir()
+	app := connect(t, n, "app")
+	query(t, app, "CREATE TABLE t AS SELECT 1 id")
+	query(t, app, "BACKUP TO '%s'", url)
+	const detail = `initial database is called "postgres"`
+	expectError(t, app, "RESTORE DATABASE app AS copy FROM '"+url+"'", "3D000", detail)
+	expectError(t, connect(t, n, "postgres"), "BACKUP DATABASE app TO '"+url+"'", "3D000", detail)
+	query(t, app, "BACKUP DATABASE app TO '%s'", url)
+	expectError(t, app, "RESTORE DATABASE app FROM '"+url+"'", "42P04")
+	query(t, app, "DROP TABLE t")
+	query(t, app, "RESTORE DATABASE app FROM '%s'", url)
+	expect(t, app, "SELECT id FROM t", "[1]")
+
+	// The command connects to the database postgres, which is separate in a cluster with a configured name.
+	named, url := harness.Start(t, 1, "--database", "shop").Nodes[0], "file://"+t.TempDir()
+	shop := connect(t, named, "shop")
+	query(t, shop, "CREATE TABLE t AS SELECT 2 id")
+	cmd := exec.Command(harness.Binary(t), "backup", url, "--connect", fmt.Sprint("port=", shop.Config().Port))
+	cmd.Env = harness.Environ()
+	if out, err := cmd.CombinedOutput(); err != nil {
+		t.Fatalf("%v\n%s", err, out)
+	}
+	for _, args := range [][]string{nil, {"--database", "shop"}} {
+		target := harness.Start(t, 1, args...).Nodes[0]
+		query(t, connect(t, target, "postgres"), "RESTORE FROM '%s'", url)
+		expect(t, connect(t, target, "shop"), "SELECT id FROM t", "[2]")
+		expectError(t, connect(t, target, "postgres"), "SELECT id FROM t", "42P01")
+	}
+}
+
 func TestRestorePlugin(t *testing.T) {
 	plugins, url := t.TempDir(), "file://"+t.TempDir()
 	if out, err := exec.Command("go", "build", "-o", filepath.Join(plugins, "tenant"), "../../plugins/examples/tenant").CombinedOutput(); err != nil {
