@@ -89,12 +89,14 @@ func (m *clusterMonitor) Nodes(ctx context.Context) ([]status.Node, error) {
 	return out, nil
 }
 
-// fillNodeStatus asks a node for the status fields that only it knows.
+// fillNodeStatus asks a node for the status fields that only it knows. A node that does not answer is not reported as a
+// leader, although it remains the last known one until an election succeeds.
 func (m *clusterMonitor) fillNodeStatus(ctx context.Context, node object.NodeID, status *status.Node) {
 	ctx, cancel := context.WithTimeout(ctx, peerQueryTimeout)
 	defer cancel()
 	other, err := m.node.formation.introduceTo(ctx, node)
 	if err != nil {
+		status.Leads, status.LeadsOracle = 0, false
 		return
 	}
 	status.Alive, status.Version, status.Started = true, other.Release, other.Started

@@ -147,6 +147,38 @@ func TestConsole(t *testing.T) {
 	b.see("#offline", "This node does not respond")
 }
 
+// TestRecoveredCluster loses the leader and a follower, and then recovers the cluster on the third node.
+func TestRecoveredCluster(t *testing.T) {
+	c := harness.Start(t, 3)
+	var name string
+	if err := harness.Connect(t, c.Nodes[0]).QueryRow(harness.StepContext(t), "SELECT min(node) FROM ssmr.nodes WHERE NOT leads_oracle").Scan(&name); err != nil {
+		t.Fatal(err)
+	}
+	survivor := c.Nodes[slices.IndexFunc(c.Nodes, func(n *harness.Node) bool { return n.Name == name })]
+	conn := harness.Connect(t, survivor)
+	harness.MustExec(t, conn, "CREATE TABLE t AS SELECT generate_series(1, 100) id")
+	for _, n := range c.Nodes {
+		if n != survivor {
+			n.Kill()
+		}
+	}
+	var leaders int
+	if err := conn.QueryRow(harness.StepContext(t), "SELECT count(*) FROM ssmr.nodes WHERE NOT alive AND (leads > 0 OR leads_oracle)").Scan(&leaders); err != nil || leaders > 0 {
+		t.Errorf("%d dead nodes are shown as leaders; error %v", leaders, err)
+	}
+	survivor.Kill()
+	cmd := exec.Command(harness.Binary(t), "recover", "--yes", "--node", name, "--data-dir", survivor.Dir, "--cluster-nodes", survivor.Argument("--cluster-nodes"))
+	cmd.Env = harness.Environ()
+	if out, err := cmd.CombinedOutput(); err != nil {
+		t.Fatalf("%v\n%s", err, out)
+	}
+	survivor.Start()
+	survivor.WaitReady(time.Minute)
+	b := openBrowser(t, "http://"+survivor.HTTP+"/")
+	b.see("#health", "are unreachable All data can still be read and written.*ssmr-server replace")
+	b.see("#map", "1 of 3 replicas.*Leader")
+}
+
 // TestHostileDataAndPrivileges logs in with passwords over TLS, as a superuser and as roles that may not read keys.
 func TestHostileDataAndPrivileges(t *testing.T) {
 	config := filepath.Join(t.TempDir(), "ssmr.yaml")

@@ -19,7 +19,7 @@ function raftGroups(nodes, partitions) {
   for (const group of groups.values()) {
     group.alive = group.replicas.filter(node => alive.has(node)).length;
     group.spare = group.alive - Math.floor(group.replicas.length / 2) - 1; // further failures that it survives
-    if (group.spare < 0 || !alive.has(group.leader)) group.leader = null;
+    if (!alive.has(group.leader)) group.leader = null;
   }
   return [...groups.values()].sort((a, b) => a.id - b.id);
 }
@@ -29,15 +29,18 @@ function health(nodes, groups) {
   const down = nodes.filter(n => !n.alive).map(n => n.node);
   const unreachable = `${down.length === 1 ? 'Node' : 'Nodes'} ${format.list(down)} ${down.length === 1 ? 'is' : 'are'} unreachable`;
   const names = list => `${list.length === 1 ? 'Raft group' : 'Raft groups'} ${format.list(list.map(g => g.id))}`;
-  const lost = groups.filter(g => g.spare < 0);
+  const lost = groups.filter(g => g.spare < 0 && !g.leader);
   const electing = groups.filter(g => !g.leader);
   const spare = Math.min(...groups.map(g => g.spare));
   if (lost.length > 0) {
     return ['bad', `${unreachable}, and the majority is lost`,
-      `This node cannot read or write the data in ${names(lost)}. Restart the missing nodes, or repair the network. If their disks are lost, see "ssmr-server recover".`];
+      `This node cannot read or write the data in ${names(lost)}. Restart the missing nodes, or repair the network. If their disks are lost, see "ssmr-server help recover".`];
   }
   if (electing.length > 0) {
     return ['warn', down.length > 0 ? unreachable : 'An election is in progress', `Statements wait until a leader is elected for ${names(electing)}. This usually takes a second or two.`];
+  }
+  if (spare < 0) { // the nodes that a recovery has left behind do not vote, so a leader needs no majority of all nodes
+    return ['warn', unreachable, 'All data can still be read and written, but it has too few copies. After a recovery, start each missing node with an empty data directory and run "ssmr-server replace".'];
   }
   if (down.length > 0) {
     return ['warn', unreachable, `All data can still be read and written, ${spare > 0 ? 'even if another node fails' : 'but one more failure could stop that'}. Restart or replace ${format.list(down)}.`];
