@@ -12,6 +12,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/ssmr/ssmr/configs"
@@ -290,7 +291,7 @@ func errSuperseded(path string, node object.NodeID) error {
 func printLosses(out io.Writer, r *recovery.Report, id nodeIdentity, sequenceGap int64) {
 	fmt.Fprintln(out, "\nThe recovery keeps:")
 	for _, g := range r.Groups {
-		contents := fmt.Sprintf("partitions %v", g.Partitions)
+		contents := "partitions " + commaSeparated(g.Partitions)
 		if g.ID == object.OracleRaftGroup && len(g.Partitions) == 0 {
 			contents = "the catalog"
 		} else if g.ID == object.OracleRaftGroup {
@@ -331,7 +332,7 @@ func printLosses(out io.Writer, r *recovery.Report, id nodeIdentity, sequenceGap
 			fmt.Fprintf(out, "  Node %s takes the place of node %s in Raft group %d.\n", id.Node, g.From, g.ID)
 		}
 	}
-	fmt.Fprintf(out, "  The data directories of nodes %v can never rejoin, even if they are intact.\n\n", id.otherNodes())
+	fmt.Fprintf(out, "  The data directories of the other nodes (%s) can never rejoin, even if they are intact.\n\n", commaSeparated(id.otherNodes()))
 }
 
 func printNextSteps(out io.Writer, id nodeIdentity, checkTables bool) {
@@ -340,6 +341,14 @@ func printNextSteps(out io.Writer, id nodeIdentity, checkTables bool) {
 		fmt.Fprintln(out, "  Run SELECT * FROM ssmr.check_table('name') for each table. It returns no rows if the table is consistent.")
 	}
 	for _, node := range id.otherNodes() {
-		fmt.Fprintf(out, "  Start node %s with an empty data directory, and run \"ssmr-server replace %[1]s\".\n", node)
+		fmt.Fprintf(out, "  Start node %s with an empty data directory, and run \"ssmr-server replace %[1]s\" with this configuration.\n", node)
 	}
+}
+
+func commaSeparated[T any](list []T) string {
+	texts := make([]string, len(list))
+	for i, item := range list {
+		texts[i] = fmt.Sprint(item)
+	}
+	return strings.Join(texts, ", ")
 }

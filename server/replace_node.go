@@ -31,7 +31,7 @@ const (
 // Replace may be called again at any time.
 func Replace(ctx context.Context, cfg *configs.Config, node object.NodeID, out io.Writer) error {
 	if len(cfg.Cluster.Nodes) == 0 {
-		return errors.New("cannot replace a node outside a cluster: the configuration has no cluster.nodes")
+		return errors.New("the configuration has no cluster.nodes; pass the --config file or the flags that a node of the cluster runs with")
 	}
 	t, err := dialCluster(cfg)
 	if err != nil {

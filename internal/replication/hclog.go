@@ -3,9 +3,11 @@ package replication
 import (
 	"fmt"
 	"log/slog"
+	"slices"
 	"strings"
 
 	"github.com/hashicorp/go-hclog"
+	"github.com/hashicorp/raft"
 )
 
 // raftLogger forwards Raft's log messages to slog. It logs most of them at debug level, because they would be noise:
@@ -38,6 +40,10 @@ func (l raftLogger) Error(msg string, args ...any) {
 			l.log.Debug("raft: "+msg, formatLogArgs(args)...)
 			return
 		}
+	}
+	if msg == "failed to get log" && slices.Contains(args, any(raft.ErrLogNotFound)) { // a state transfer follows
+		l.log.Debug("raft: "+msg, formatLogArgs(args)...)
+		return
 	}
 	l.log.Warn("raft: "+msg, formatLogArgs(args)...)
 }
