@@ -61,7 +61,8 @@ func TestSQL(t *testing.T) {
 	becomes(t, cluster, "eu 1,us 2", "SELECT string_agg(region || ' ' || _partition, ',' ORDER BY id) FROM customer")
 }
 
-// TestDocuments pastes the SQL of each page into psql, on a new server.
+// TestDocuments pastes the SQL of each page into psql, on a new server. A block can ask for another new server in its
+// first line. Backups go to a temporary directory.
 func TestDocuments(t *testing.T) {
 	for _, page := range []string{
 		"getting-started.md",
@@ -75,7 +76,14 @@ func TestDocuments(t *testing.T) {
 		"reference/system-views.md",
 	} {
 		t.Run(page, func(t *testing.T) {
-			paste(t, harness.Start(t, 1), blocksOf(t, filepath.Join(root, "docs", page), "sql"))
+			cluster, backups := harness.Start(t, 1), t.TempDir()
+			for _, block := range blocksOf(t, filepath.Join(root, "docs", page), "sql") {
+				target := cluster
+				if strings.HasPrefix(block, "-- in a new cluster\n") {
+					target = harness.Start(t, 1)
+				}
+				paste(t, target, []string{strings.ReplaceAll(block, "/var/backups/ssmr", backups)})
+			}
 		})
 	}
 }
