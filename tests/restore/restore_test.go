@@ -220,18 +220,18 @@ func TestInitialDatabase(t *testing.T) {
 	expect(t, app, "SELECT id FROM t", "[1]")
 
 	// The command connects to the database postgres, which is separate in a cluster with a configured name.
-	named, url := harness.Start(t, 1, "--database", "shop").Nodes[0], "file://"+t.TempDir()
-	shop := connect(t, named, "shop")
-	query(t, shop, "CREATE TABLE t AS SELECT 2 id")
-	cmd := exec.Command(harness.Binary(t), "backup", url, "--connect", fmt.Sprint("port=", shop.Config().Port))
+	named, url := harness.Start(t, 1, "--database", "test").Nodes[0], "file://"+t.TempDir()
+	source := connect(t, named, "test")
+	query(t, source, "CREATE TABLE t AS SELECT 2 id")
+	cmd := exec.Command(harness.Binary(t), "backup", url, "--connect", fmt.Sprint("port=", source.Config().Port))
 	cmd.Env = harness.Environ()
 	if out, err := cmd.CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
-	for _, args := range [][]string{nil, {"--database", "shop"}} {
+	for _, args := range [][]string{nil, {"--database", "test"}} {
 		target := harness.Start(t, 1, args...).Nodes[0]
 		query(t, connect(t, target, "postgres"), "RESTORE FROM '%s'", url)
-		expect(t, connect(t, target, "shop"), "SELECT id FROM t", "[2]")
+		expect(t, connect(t, target, "test"), "SELECT id FROM t", "[2]")
 		expectError(t, connect(t, target, "postgres"), "SELECT id FROM t", "42P01")
 	}
 }
