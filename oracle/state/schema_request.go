@@ -104,6 +104,10 @@ func checkCommand(c Command) error {
 // them, and should take no more than tens of milliseconds to apply.
 const maxPublishedBytes = 1 << 20
 
+// maxRestoreStepBytes replaces maxPublishedBytes for a restore. A restore publishes all schemas in one step and all
+// roles in another, and must succeed for a catalog that has the maximum number of each.
+const maxRestoreStepBytes = 16 << 20
+
 // CheckSize rejects a request whose encoded size is too large for one log entry. A request that changes only one
 // table, one role or one catalog entry is exempt, because each of those has its own size limit.
 func (m *SchemaRequest) CheckSize(bytes int) error {
@@ -111,6 +115,12 @@ func (m *SchemaRequest) CheckSize(bytes int) error {
 	case bytes <= maxPublishedBytes, m.Create != nil, m.Alter != nil, m.Entries != nil && len(m.Entries.Set) == 1,
 		m.Roles != nil && len(m.Roles.Set)+len(m.Roles.Drop) == 1:
 		return nil
+	case m.Prepare != nil && m.Prepare.Restore != NoRestore:
+		if bytes <= maxRestoreStepBytes {
+			return nil
+		}
+		return pgerror.New(pgerror.ProgramLimitExceeded, "too many schemas, roles and settings for one restore: %d bytes", bytes).
+			WithDetail("The limit is %d bytes.", maxRestoreStepBytes).WithHint("Restore the databases one by one.")
 	case m.Prepare != nil:
 		return pgerror.New(pgerror.ProgramLimitExceeded, "too many schema changes in one transaction: %d bytes of descriptors", bytes).
 			WithDetail("A transaction can commit at most %d bytes of descriptors, which is enough for a thousand tables or more.", maxPublishedBytes).

@@ -182,6 +182,18 @@ func TestRestoreBuiltInObjects(t *testing.T) {
 	}
 }
 
+// TestRestoreLargeCatalog restores schemas whose comments are larger than what one ordinary transaction could create.
+func TestRestoreLargeCatalog(t *testing.T) {
+	source, url := connect(t, harness.Start(t, 1).Nodes[0], "postgres"), "file://"+t.TempDir()
+	for i := range 200 {
+		query(t, source, "CREATE SCHEMA s%d; COMMENT ON SCHEMA s%[1]d IS '%s'", i, strings.Repeat("x", 6000))
+	}
+	query(t, source, "BACKUP TO '%s'", url)
+	conn := connect(t, harness.Start(t, 1).Nodes[0], "postgres")
+	query(t, conn, "RESTORE FROM '%s'", url)
+	expect(t, conn, "SELECT count(*) FROM pg_namespace WHERE length(obj_description(oid, 'pg_namespace')) = 6000", "[200]")
+}
+
 func TestRestoreWarnsAboutOtherClusters(t *testing.T) {
 	url, notices := "file://"+t.TempDir(), ""
 	for i := range 2 {
