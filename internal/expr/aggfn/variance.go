@@ -8,6 +8,7 @@ import (
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/expr/mathfn"
 	"github.com/ssmr/ssmr/internal/expr/sqlfn"
+	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
 // exactVarianceAgg computes the variance and standard deviation of integers and numerics from exact sums.
@@ -55,12 +56,15 @@ func plus(a, b mathfn.ScaledInt) mathfn.ScaledInt {
 }
 
 func (s *exactVarianceAgg) AppendPartial(dst []datum.Datum) ([]datum.Datum, error) {
-	sum, _ := s.sum.Datum() // NULL if the sum is too large for a numeric
-	squares, _ := s.squares.Datum()
-	if s.nonFinite {
-		sum = mathfn.NumericNaN()
+	if s.nonFinite { // the result is NaN, however large the sums are
+		return append(dst, datum.NewInt(s.n), mathfn.NumericNaN(), mathfn.NumericNaN()), nil
 	}
-	return append(dst, datum.NewInt(s.n), sum, squares), nil
+	sum, err := s.sum.Datum()
+	if err != nil {
+		return dst, err
+	}
+	squares, err := s.squares.Datum()
+	return append(dst, datum.NewInt(s.n), sum, squares), err
 }
 
 func (s *exactVarianceAgg) Merge(p []datum.Datum) error {
@@ -68,7 +72,7 @@ func (s *exactVarianceAgg) Merge(p []datum.Datum) error {
 		return nil
 	}
 	if p[1].Numeric() == nil || p[2].Numeric() == nil {
-		return mathfn.NumericOverflow()
+		return pgerror.New(pgerror.InternalError, "partial state of a variance is malformed")
 	}
 	s.n += p[0].Int()
 	if mathfn.IsNonFinite(p[1].Numeric()) {

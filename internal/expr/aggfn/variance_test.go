@@ -4,7 +4,9 @@ import (
 	"testing"
 
 	"github.com/ssmr/ssmr/internal/datum"
+	"github.com/ssmr/ssmr/internal/expr/mathfn"
 	"github.com/ssmr/ssmr/internal/expr/sqlfn"
+	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
 // Variance aggregates must account for the time and memory that squaring long numerics takes.
@@ -25,5 +27,34 @@ func TestVarianceOfLongNumericsIsCharged(t *testing.T) {
 	}
 	if s.Size() < 100_000 {
 		t.Errorf("the sums take %d bytes", s.Size())
+	}
+}
+
+// AppendPartial reports a sum that is too large for a numeric, unless a NaN has made the sums irrelevant.
+func TestPartialVarianceOverflow(t *testing.T) {
+	long, err := datum.ParseText("1e131000", datum.Numeric, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	start := startExactVariance(true, false)
+	part, total := start(&sqlfn.Env{}, nil), start(&sqlfn.Env{}, nil)
+	if err := part.Add([]datum.Datum{long}); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := part.AppendPartial(nil); err == nil || pgerror.As(err).Code != pgerror.NumericValueOutOfRange {
+		t.Errorf("got %v, want an overflow", err)
+	}
+	if err := part.Add([]datum.Datum{mathfn.NumericNaN()}); err != nil {
+		t.Fatal(err)
+	}
+	partial, err := part.AppendPartial(nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := total.Merge(partial); err != nil {
+		t.Fatal(err)
+	}
+	if v, err := total.Final(); err != nil || !mathfn.IsNonFinite(v.Numeric()) {
+		t.Errorf("got %v, %v, want NaN", v, err)
 	}
 }
