@@ -83,7 +83,7 @@ func New(cfg Config) (*Broker, error) {
 	c.ctx, c.stop = context.WithCancel(context.Background())
 	for _, node := range cfg.Nodes {
 		if node != cfg.Transport.Node() {
-			c.peers = append(c.peers, &peer{node: node, acknowledged: make(chan struct{})})
+			c.peers = append(c.peers, &peer{node: node})
 		}
 	}
 	cfg.Transport.Handle(methodDeliver, c.handleDeliver)

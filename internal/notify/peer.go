@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/ssmr/ssmr/internal/backoff"
+	"github.com/ssmr/ssmr/internal/broadcast"
 	"github.com/ssmr/ssmr/internal/object"
 )
 
@@ -37,8 +38,8 @@ type peer struct {
 	mu           sync.Mutex // guards the fields below
 	queue        []Notification
 	bytes        int
-	last         uint64        // sequence number of the last queued notification
-	acknowledged chan struct{} // closed and replaced after each delivery attempt
+	last         uint64           // sequence number of the last queued notification
+	acknowledged broadcast.Signal // woken after each delivery attempt
 	unreachable  bool
 	running      bool
 }
@@ -87,8 +88,7 @@ func (p *peer) run(c *Broker) {
 		if first := p.last - uint64(len(p.queue)) + 1; err == nil && first == d.First { // otherwise the queue has overflowed in the meantime
 			p.queue, p.bytes = p.queue[n:], p.bytes-bytes
 		}
-		close(p.acknowledged)
-		p.acknowledged = make(chan struct{})
+		p.acknowledged.Wake()
 		p.mu.Unlock()
 		if err != nil {
 			backoff.Sleep(c.ctx, deliverRetryDelay)
@@ -112,7 +112,7 @@ func (p *peer) wait(ctx context.Context, number uint64) {
 	for {
 		p.mu.Lock()
 		done := p.unreachable || p.last-uint64(len(p.queue)) >= number
-		next := p.acknowledged
+		next := p.acknowledged.Wait()
 		p.mu.Unlock()
 		if done {
 			return

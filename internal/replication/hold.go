@@ -96,7 +96,7 @@ func (g *visibilityGate) acquireHold(limit time.Duration) (epoch uint64, wait <-
 	defer g.mu.Unlock()
 	now := g.clock.Now()
 	if g.committing || g.batchPending && now.Sub(g.batchArrived) >= holdStarvationLimit {
-		return 0, g.changeSignal()
+		return 0, g.changed.Wait()
 	}
 	if expires := now.Add(limit); g.holds == 0 || expires.After(g.holdsExpire) {
 		g.holdsExpire = expires
@@ -113,7 +113,7 @@ func (g *visibilityGate) releaseHold(epoch uint64) bool {
 		return false
 	}
 	if g.holds--; g.holds == 0 {
-		g.wake()
+		g.changed.Wake()
 	}
 	return true
 }
@@ -124,5 +124,5 @@ func (g *visibilityGate) breakHolds() {
 	defer g.mu.Unlock()
 	g.holds = 0
 	g.epoch++
-	g.wake()
+	g.changed.Wake()
 }

@@ -6,6 +6,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/ssmr/ssmr/internal/broadcast"
 )
 
 // leaseFraction is the fraction of a follower's vote promise that the leader relies on. The rest is a margin for
@@ -18,7 +20,8 @@ type leaderLease struct {
 	clock    Clock
 	disabled bool // leases are off, so reads wait for heartbeats
 
-	state atomic.Pointer[leaseState] // replaced under mu
+	state   atomic.Pointer[leaseState] // replaced under mu
+	changed broadcast.Signal           // woken after state is replaced
 
 	mu              sync.Mutex // guards the fields below
 	self            MemberID
@@ -28,7 +31,6 @@ type leaderLease struct {
 	voting          map[uint64]int // number of votes in progress on this replica, by term
 	revokedBelow    uint64         // this replica's vote has ended the leases of lower terms
 	transferredTerm uint64         // the last term in which a leadership transfer began
-	changed         chan struct{}
 }
 
 type followerAck struct {
@@ -47,7 +49,7 @@ type leaseState struct {
 }
 
 func newLease(clock Clock, self MemberID, off bool) *leaderLease {
-	l := &leaderLease{clock: clock, self: self, disabled: off, voting: make(map[uint64]int), changed: make(chan struct{})}
+	l := &leaderLease{clock: clock, self: self, disabled: off, voting: make(map[uint64]int)}
 	l.state.Store(new(leaseState))
 	return l
 }
@@ -145,7 +147,7 @@ func (l *leaderLease) recordAck(member MemberID, term uint64, sent time.Time, pr
 
 // update recomputes the lease state from the followers' acknowledgements. The caller holds mu.
 func (l *leaderLease) update() {
-	defer l.wake()
+	defer l.changed.Wake()
 	if l.term == 0 || l.term < l.revokedBelow {
 		l.state.Store(new(leaseState))
 		return
@@ -181,12 +183,6 @@ func (l *leaderLease) update() {
 	l.state.Store(s)
 }
 
-// wake wakes the goroutines that are blocked in waitForQuorum. The caller holds mu.
-func (l *leaderLease) wake() {
-	close(l.changed)
-	l.changed = make(chan struct{})
-}
-
 // isValid reports whether the lease for term is valid now, which guarantees that there is no other leader.
 func (l *leaderLease) isValid(term uint64) bool {
 	s := l.state.Load()
@@ -207,10 +203,8 @@ func (l *leaderLease) remaining() time.Duration {
 // replica is no longer the leader of the given term.
 func (l *leaderLease) waitForQuorum(ctx context.Context, term uint64, after time.Time, ask func()) (bool, error) {
 	for {
-		l.mu.Lock()
-		s, changed := l.state.Load(), l.changed
-		l.mu.Unlock()
-		switch {
+		changed := l.changed.Wait()
+		switch s := l.state.Load(); {
 		case s.term != term:
 			return false, nil
 		case s.voting: // wait for the vote to finish

@@ -142,9 +142,7 @@ func (p *heartbeatTrigger) trigger() {
 func (p *heartbeatTrigger) run() {
 	defer p.g.running.Done()
 	for {
-		p.g.lease.mu.Lock()
-		changed := p.g.lease.changed
-		p.g.lease.mu.Unlock()
+		changed := p.g.lease.changed.Wait()
 		// VerifyLeader is called only to make Raft send heartbeats. Its result is ignored, because it may be based
 		// on responses to older messages. The lease tracks the actual send times.
 		p.g.raft.VerifyLeader()

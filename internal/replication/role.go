@@ -11,6 +11,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/ssmr/ssmr/internal/backoff"
+	"github.com/ssmr/ssmr/internal/broadcast"
 	"github.com/ssmr/ssmr/internal/object"
 )
 
@@ -223,21 +224,14 @@ func (g *RaftGroup) drain(ctx context.Context) error {
 type appliedWatch struct {
 	index   atomic.Uint64
 	waiters atomic.Int32
-	mu      sync.Mutex // guards changed
-	changed chan struct{}
+	changed broadcast.Signal
 }
 
 func (g *RaftGroup) setApplied(index uint64) {
 	w := &g.applied
 	w.index.Store(index)
-	if w.waiters.Load() == 0 {
-		return
-	}
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if w.changed != nil {
-		close(w.changed)
-		w.changed = nil
+	if w.waiters.Load() > 0 {
+		w.changed.Wake()
 	}
 }
 
@@ -253,12 +247,7 @@ func (g *RaftGroup) WaitApplied(ctx context.Context, index uint64) error {
 	w.waiters.Add(1)
 	defer w.waiters.Add(-1)
 	for {
-		w.mu.Lock()
-		if w.changed == nil {
-			w.changed = make(chan struct{})
-		}
-		changed := w.changed
-		w.mu.Unlock()
+		changed := w.changed.Wait()
 		if w.index.Load() >= index {
 			return nil
 		}

@@ -3,6 +3,8 @@ package replication
 import (
 	"sync"
 	"time"
+
+	"github.com/ssmr/ssmr/internal/broadcast"
 )
 
 // visibilityGate delays the commit of an applied batch while the leader has guaranteed that its visible state will
@@ -22,7 +24,7 @@ type visibilityGate struct {
 	holds       int       // number of active holds
 	holdsExpire time.Time // when the last active hold expires
 	epoch       uint64    // incremented by each commit and by breakHolds
-	changed     chan struct{}
+	changed     broadcast.Signal
 }
 
 // beginCommit waits until a batch may become visible. No follower lease is granted from the start of the call until
@@ -51,7 +53,7 @@ func (g *visibilityGate) remainingDelay() time.Duration {
 
 // await waits for a state change or a timeout. The caller holds mu, which is released during the wait.
 func (g *visibilityGate) await(left time.Duration) {
-	changed := g.changeSignal()
+	changed := g.changed.Wait()
 	g.mu.Unlock()
 	timer := time.NewTimer(left)
 	select {
@@ -62,26 +64,10 @@ func (g *visibilityGate) await(left time.Duration) {
 	g.mu.Lock()
 }
 
-// changeSignal returns a channel that is closed at the next state change. The caller holds mu.
-func (g *visibilityGate) changeSignal() <-chan struct{} {
-	if g.changed == nil {
-		g.changed = make(chan struct{})
-	}
-	return g.changed
-}
-
-// wake wakes all goroutines that wait for a state change. The caller holds mu.
-func (g *visibilityGate) wake() {
-	if g.changed != nil {
-		close(g.changed)
-		g.changed = nil
-	}
-}
-
 // endCommit records that the batch is visible.
 func (g *visibilityGate) endCommit() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.batchPending, g.committing, g.lastCommit = false, false, g.clock.Now()
-	g.wake()
+	g.changed.Wake()
 }
