@@ -54,7 +54,6 @@ type queryWorkspace struct {
 // queryScope holds the state that a query sees and the read set that it reports along with its rows.
 type queryScope struct {
 	visibleState stored.VisibleState
-	metered      storage.MeteredReader // wraps the Reader of visibleState
 	overlay      writeOverlay
 	revisions    []object.Revision
 	used         []command.UsedColumns // column checksums, parallel to revisions
@@ -294,8 +293,7 @@ func (q *Query) start(ctx context.Context, chunk *command.ReadChunk) error {
 	if q.visibleState, err = q.visibleStateOf(&q.read.View); err != nil {
 		return err
 	}
-	q.metered = storage.MeteredReader{Reader: q.visibleState.Reader, Meter: &q.evaluator.Env}
-	q.visibleState.Reader = &q.metered
+	q.meter(&q.visibleState, &q.evaluator.Env)
 	if q.read.Home && len(q.read.Spans) > 0 && !q.home {
 		home, err := q.schema.HoldsAllObjects(&q.evaluator.Env, q.visibleState.Reader, q.t, q.read.Spans)
 		if err != nil || !home {

@@ -25,7 +25,8 @@ type readView struct {
 	rejection *command.Rejection
 	snap      *storage.Snapshot
 	latest    latestState
-	pinned    *PinnedState // owner of snap; nil if the request has its own snapshot
+	pinned    *PinnedState          // owner of snap; nil if the request has its own snapshot
+	metered   storage.MeteredReader // see meter
 
 	space      *storage.Space // set only for an optimistic read, which has no snapshot
 	publishSeq uint64         // Partition.publishSeq when the optimistic read began
@@ -154,11 +155,11 @@ func (c *readView) newValidator(ctx context.Context, s stored.VisibleState, w *c
 	}
 }
 
-// meter charges the iterators of s to m, so that a seek over many tombstones can be cancelled.
+// meter charges the iterators of s to m, so that a seek over many tombstones can be cancelled. s is valid only until
+// the next call.
 func (c *readView) meter(s *stored.VisibleState, m storage.Meter) {
-	if c.space == nil { // an optimistic read makes only a few lookups
-		s.Reader = &storage.MeteredReader{Reader: s.Reader, Meter: m}
-	}
+	c.metered = storage.MeteredReader{Reader: s.Reader, Meter: m}
+	s.Reader = &c.metered
 }
 
 // index returns the index of a log entry that the state is known to contain.
