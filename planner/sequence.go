@@ -162,6 +162,15 @@ func (sq *sequences) checkPrivilege(seq *catalog.Definition, any privilege.Set) 
 	return pgerror.New(pgerror.InsufficientPrivilege, "permission denied for sequence %s", seq.Name)
 }
 
+// checkSchemaUsage fails if a sequence name is qualified with a schema on which the current role lacks USAGE.
+func (sq *sequences) checkSchemaUsage(name string) error {
+	if sq.names.source().CheckUsage(name) == nil {
+		return nil
+	}
+	_ = sq.backend.deps.Catalog.Refresh(sq.frame.ctx) // the privilege may have just been granted
+	return sq.names.source().CheckUsage(name)
+}
+
 func (sq *sequences) checkWritable(function string, seq *catalog.Definition) error {
 	if own := sq.catalog.current().Schema(sq.names.tempSchema); sq.tx.modes.readOnly && (own == nil || seq.Schema != own.ID) {
 		return pgerror.New(pgerror.ReadOnlySQLTransaction, "cannot execute %s() in a read-only transaction", function)

@@ -244,6 +244,9 @@ func SplitName(name string) (parts []string, err error) {
 func (s *Source) CheckUsage(name string) error {
 	bare, _, _ := strings.Cut(name, "(")
 	parts, err := SplitName(bare)
+	if err != nil { // the parenthesis may be part of a quoted identifier
+		parts, err = SplitName(name)
+	}
 	if err != nil || len(parts) < 2 || s.Actor == nil {
 		return nil
 	}

@@ -31,6 +31,9 @@ type Session struct {
 	// either is nil, the corresponding call is rejected.
 	SetSequence    func(name string, value int64, taken bool) (int64, error)
 	SerialSequence func(table, column string) (string, error)
+	// CheckSchemaUsage fails if a name is qualified with a schema on which the current role lacks USAGE. If it is
+	// nil, every name is accepted.
+	CheckSchemaUsage func(name string) error
 	// Privilege implements has_table_privilege and the other privilege inquiry functions. If it is nil, the calls
 	// are rejected.
 	Privilege func(function string, args []datum.Datum) (datum.Datum, error)

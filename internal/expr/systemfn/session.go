@@ -85,7 +85,10 @@ func sequence(function string) sqlfn.GeneralFn {
 		}
 		name := ""
 		if len(a) > 0 {
-			name = relationName(env, a[0])
+			var err error
+			if name, err = sequenceName(env, s, a[0]); err != nil {
+				return datum.Datum{}, err
+			}
 		}
 		n, err := s.Sequence(function, name)
 		if err != nil {
@@ -95,19 +98,27 @@ func sequence(function string) sqlfn.GeneralFn {
 	})
 }
 
-// relationName returns the name of a relation that is given as text or as a regclass.
-func relationName(env *sqlfn.Env, a datum.Datum) string {
-	if a.Kind() == datum.KindInt {
-		return sqlfn.ShortText(env, a, datum.RegClass)
+// sequenceName returns the name of a sequence that is given as text or as a regclass. As in PostgreSQL, only a lookup
+// by name requires USAGE on the schema.
+func sequenceName(env *sqlfn.Env, s *sqlfn.Session, a datum.Datum) (string, error) {
+	switch {
+	case a.Kind() == datum.KindInt:
+		return sqlfn.ShortText(env, a, datum.RegClass), nil
+	case s.CheckSchemaUsage == nil:
+		return a.Text(), nil
 	}
-	return a.Text()
+	return a.Text(), s.CheckSchemaUsage(a.Text())
 }
 
 func setSequence(env *sqlfn.Env, s *sqlfn.Session, a []datum.Datum) (datum.Datum, error) {
 	if s.SetSequence == nil {
 		return datum.Datum{}, pgerror.NotSupported("function setval here")
 	}
-	n, err := s.SetSequence(relationName(env, a[0]), a[1].Int(), len(a) < 3 || a[2].Bool())
+	name, err := sequenceName(env, s, a[0])
+	if err != nil {
+		return datum.Datum{}, err
+	}
+	n, err := s.SetSequence(name, a[1].Int(), len(a) < 3 || a[2].Bool())
 	if err != nil {
 		return datum.Datum{}, err
 	}
