@@ -60,7 +60,7 @@ func (r *nameResolver) constraintsNamed(n ast.TableName) (list []namedConstraint
 	for _, schema := range schemas {
 		for _, t := range snap.Tables {
 			if t.Schema == schema {
-				list = append(list, constraintsOf(snap, t, n.Name)...)
+				list = append(list, constraintsOf(t, n.Name)...)
 			}
 		}
 		for _, d := range snap.Definitions {
@@ -75,7 +75,7 @@ func (r *nameResolver) constraintsNamed(n ast.TableName) (list []namedConstraint
 	return nil, pgerror.New(pgerror.UndefinedObject, "constraint \"%s\" does not exist", n.Name)
 }
 
-func constraintsOf(snap *catalog.Snapshot, t *catalog.Table, name string) (list []namedConstraint) {
+func constraintsOf(t *catalog.Table, name string) (list []namedConstraint) {
 	if t.KeyName == name && !t.HiddenKey() {
 		list = append(list, namedConstraint{})
 	}
@@ -89,7 +89,7 @@ func constraintsOf(snap *catalog.Snapshot, t *catalog.Table, name string) (list 
 			list = append(list, namedConstraint{x.OID, x.Deferrable})
 		}
 	}
-	for _, k := range snap.LiveForeignKeys(t) {
+	for _, k := range t.ForeignKeys {
 		if k.Name == name {
 			list = append(list, namedConstraint{k.OID, k.Deferrable})
 		}

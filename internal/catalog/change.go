@@ -47,7 +47,8 @@ type TableChange struct {
 func (c *TableChange) NeedsValidation() bool { return len(c.NotNull)+len(c.Checks)+len(c.Empty) > 0 }
 
 // DropRequest asks the oracle to drop tables, schemas and definitions atomically. It must include the whole
-// contents of each dropped schema, or it fails with a serialization failure (40001).
+// contents of each dropped schema, or it fails with a serialization failure (40001). The oracle removes the foreign
+// keys that reference a dropped table from the remaining tables.
 type DropRequest struct {
 	Tables  []TableRef  `json:"tables"`
 	Schemas []SchemaRef `json:"schemas,omitempty"`

@@ -304,14 +304,6 @@ type ReferencingKey struct {
 	Key   *ForeignKey
 }
 
-// LiveForeignKeys returns a copy of the foreign keys of t, without those whose referenced table was dropped. DROP
-// TABLE ... CASCADE leaves such a key in the descriptor of t, and the next ALTER TABLE of t removes it.
-func (s *Snapshot) LiveForeignKeys(t *Table) []ForeignKey {
-	return slices.DeleteFunc(slices.Clone(t.ForeignKeys), func(k ForeignKey) bool {
-		return k.Parent != 0 && k.Parent != t.OID && s.TableByOID(k.Parent) == nil
-	})
-}
-
 // ReferencingKeys returns the foreign keys that reference t.
 func (s *Snapshot) ReferencingKeys(t *Table) (list []ReferencingKey) {
 	for _, id := range t.Referrers {

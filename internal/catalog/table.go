@@ -28,7 +28,7 @@ type Table struct {
 	// Indexes lists the secondary indexes, oldest first. If a row violates several of them, the error names the
 	// first.
 	Indexes []Index `json:"indexes,omitempty"`
-	// ForeignKeys may include keys whose referenced table was dropped; see Snapshot.LiveForeignKeys.
+	// ForeignKeys reference only tables of the same catalog version, because dropping a table removes the keys to it.
 	ForeignKeys []ForeignKey `json:"foreignKeys,omitempty"`
 	// Referrers lists the tables that have or once had a foreign key to this table, in ascending order. Adding a
 	// referrer creates a new version of this descriptor. A statement that was planned before the foreign key existed

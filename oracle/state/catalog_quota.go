@@ -312,14 +312,19 @@ func (s *state) newParents(d *catalog.Table) (refs []catalog.TableRef) {
 	return refs
 }
 
-// checkFencedBytes limits the total descriptor size of the tables that a request drops, truncates, claims or
-// references in new foreign keys, so that one log entry can write the descriptors quickly. It rejects a request that
-// exceeds the limit, unless only one table is affected.
+// checkFencedBytes limits the total descriptor size of the tables that a request drops, truncates, claims, references
+// in new foreign keys or removes foreign keys from, so that one log entry can write the descriptors quickly.
 func (s *state) checkFencedBytes(r *SchemaRequest) *pgerror.Error {
 	var refs []catalog.TableRef
 	limit := maxFencedBytes
 	switch {
 	case r.Drop != nil:
+		for _, d := range s.withoutKeysTo(r.Drop.Tables) {
+			refs = append(refs, catalog.TableRef{ID: d.ID})
+		}
+		if err := s.checkDescriptorBytes(refs, maxPublishedBytes); err != nil {
+			return err
+		}
 		refs = r.Drop.Tables
 	case r.Truncate != nil:
 		refs, limit = r.Truncate.Tables, maxPublishedBytes
@@ -330,6 +335,11 @@ func (s *state) checkFencedBytes(r *SchemaRequest) *pgerror.Error {
 	case r.Alter != nil:
 		refs, limit = s.newParents(r.Alter.Table), maxPublishedBytes
 	}
+	return s.checkDescriptorBytes(refs, limit)
+}
+
+// checkDescriptorBytes fails if the descriptors of the tables together exceed limit. It accepts any single table.
+func (s *state) checkDescriptorBytes(refs []catalog.TableRef, limit int) *pgerror.Error {
 	bytes := 0
 	for _, ref := range refs {
 		if t := s.tables[ref.ID]; t != nil {

@@ -47,7 +47,7 @@ func withOID(list []object.OID, id object.OID) []object.OID {
 	return list
 }
 
-func (t *applyContext) tableByOID(id object.OID) *catalog.Table { return t.tables[t.tableIDsByOID[id]] }
+func (s *state) tableByOID(id object.OID) *catalog.Table { return s.tables[s.tableIDsByOID[id]] }
 
 // checkConstraints rejects new indexes whose names are taken, and new foreign keys whose referenced table or unique
 // key no longer exists. It reports busy if a referenced table is being changed.
@@ -112,6 +112,28 @@ func (t *applyContext) publishParents(j *SchemaJob) {
 		t.setTable(&public)
 		j.Parents[i] = &public
 	}
+}
+
+// withoutKeysTo returns new descriptors for the tables that remain after a drop and reference a dropped table. The
+// descriptors lack those foreign keys, and still have their old versions.
+func (s *state) withoutKeysTo(drop []catalog.TableRef) (children []*catalog.Table) {
+	dropped := make(map[object.OID]bool, len(drop))
+	var referrers []object.OID
+	for _, ref := range drop {
+		if d := s.tables[ref.ID]; d != nil && !dropped[d.OID] {
+			dropped[d.OID], referrers = true, append(referrers, d.Referrers...)
+		}
+	}
+	slices.Sort(referrers)
+	toDropped := func(k catalog.ForeignKey) bool { return dropped[k.Parent] }
+	for _, id := range slices.Compact(referrers) {
+		if d := s.tableByOID(id); d != nil && !dropped[id] && slices.ContainsFunc(d.ForeignKeys, toDropped) {
+			next := *d
+			next.ForeignKeys = slices.DeleteFunc(slices.Clone(d.ForeignKeys), toDropped)
+			children = append(children, &next)
+		}
+	}
+	return children
 }
 
 // emptyIndexes assigns new, empty index entry tables to the global indexes of a truncated table.

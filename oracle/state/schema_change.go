@@ -416,6 +416,10 @@ func (t *applyContext) dropTables(c *dropTables) SchemaChangeResult {
 		if err == nil {
 			err = t.checkNoDependentViews(c.Drop.Tables)
 		}
+		children := t.withoutKeysTo(c.Drop.Tables)
+		if err == nil && slices.ContainsFunc(children, func(d *catalog.Table) bool { return d.Fenced }) {
+			busy = true // the change in progress would publish the foreign key again
+		}
 		changeRoles := func() {}
 		if err == nil && !busy && len(c.Drop.Roles) > 0 {
 			changeRoles, err = t.prepareRoles(&catalog.RoleChange{Set: c.Drop.Roles})
@@ -426,6 +430,11 @@ func (t *applyContext) dropTables(c *dropTables) SchemaChangeResult {
 		j := t.fenceAll(JobDrop, c.Request, c.Drop.Tables, r)
 		if r.Err != nil {
 			return false
+		}
+		for _, d := range children { // the dropped tables are fenced, so they cannot gain new foreign keys
+			d.Version = object.SchemaVersion(t.tick())
+			t.setTable(d)
+			j.New = append(j.New, d)
 		}
 		for _, ref := range c.Drop.Definitions {
 			t.removeDefinition(ref.OID)

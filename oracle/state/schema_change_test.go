@@ -107,3 +107,49 @@ func TestFencingDoesNotRewriteDescriptors(t *testing.T) {
 		t.Errorf("%d entries of dropped tables remain: %v", left, err)
 	}
 }
+
+// Dropping a table gives each table that references it a new version without the foreign key. The drop waits for a
+// change of such a table.
+func TestDropRemovesReferencingKeys(t *testing.T) {
+	g := newGroup(t)
+	g.apply(&InitialiseCluster{Partitions: fourPartitions()})
+	table := func(name string) *catalog.Table { return g.machine.Snapshot().Relation("public", name) }
+	finish := func(result any) {
+		t.Helper()
+		r := result.(SchemaChangeResult)
+		if r.Busy || r.Request.Err != nil {
+			t.Fatalf("%+v", r)
+		}
+		for j := g.machine.st.jobs[r.Request.Job]; j != nil; j = g.machine.st.jobs[j.ID] {
+			g.apply(&AdvanceJob{Job: j.ID, From: j.Phase})
+		}
+	}
+	spec := tableSpec("child", true)
+	for i, name := range []string{"dropped", "kept"} {
+		finish(g.apply(&CreateTable{Request: RequestID{1, byte(i)}, Spec: tableSpec(name, true)})[0])
+		spec.Table.ForeignKeys = append(spec.Table.ForeignKeys, catalog.ForeignKey{Name: name, Parent: table(name).OID, Columns: []int{0}, ParentColumns: []int{0}})
+	}
+	finish(g.apply(&CreateTable{Request: RequestID{2}, Spec: spec})[0])
+
+	drop := &dropTables{Request: RequestID{3}, Drop: catalog.DropRequest{Tables: []catalog.TableRef{refOf(table("dropped"))}}}
+	renaming := g.apply(&alterTable{Request: RequestID{4}, Change: alter(table("child"))})[0]
+	if got := g.apply(drop)[0].(SchemaChangeResult); !got.Busy {
+		t.Fatalf("drop during a change of the child: %+v, want busy", got)
+	}
+	finish(renaming)
+
+	before := table("renamed")
+	dropping := g.apply(drop)[0]
+	g.restart()
+	after := table("renamed")
+	if len(before.ForeignKeys) != 2 || len(after.ForeignKeys) != 1 || after.ForeignKeys[0].Name != "kept" || after.Version <= before.Version {
+		t.Errorf("the child was %+v and is %+v", before, after)
+	}
+	if sent := g.machine.st.jobs[dropping.(SchemaChangeResult).Request.Job].New; len(sent) != 1 || sent[0] != after {
+		t.Errorf("the job sends %+v to the partitions", sent)
+	}
+	finish(dropping)
+	if table("dropped") != nil {
+		t.Error("the table was not dropped")
+	}
+}

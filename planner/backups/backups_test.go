@@ -106,7 +106,7 @@ func TestImageOmitsUnfinishedWork(t *testing.T) {
 	snap.SetTables(map[object.TableID]*catalog.Table{
 		1: {ID: 1, OID: 20010, Schema: 20000}, 2: {ID: 2, OID: 20011, Schema: 20001},
 		3: {ID: 3, OID: 20012, Schema: catalog.PublicSchema, Indexes: []catalog.Index{{Name: "built"}, {Building: true}},
-			ForeignKeys: []catalog.ForeignKey{{Building: true}, {Parent: 20099}, {Name: "validating", Building: true, NotValid: true}}},
+			ForeignKeys: []catalog.ForeignKey{{Building: true}, {Name: "validating", Building: true, NotValid: true}}},
 	})
 	img := newImage(snap, "postgres")
 	if len(img.Schemas) != 1 || len(img.Tables) != 1 {

@@ -61,7 +61,7 @@ func newImage(snap *catalog.Snapshot, initialDatabase string) *image {
 	}
 	for _, id := range slices.Sorted(maps.Keys(snap.TablesByOID)) {
 		if t := snap.TablesByOID[id]; img.Entries[t.Schema] != nil && !isSystemSchema(t.Schema) {
-			img.Tables = append(img.Tables, withoutBuilds(snap, t))
+			img.Tables = append(img.Tables, withoutBuilds(t))
 			addEntry(id, catalog.TableClass)
 		}
 	}
@@ -95,10 +95,10 @@ func isPermanent(s *catalog.Schema) bool {
 }
 
 // withoutBuilds returns t as it would be if its unfinished builds were rolled back. Existing rows may violate them.
-func withoutBuilds(snap *catalog.Snapshot, t *catalog.Table) *catalog.Table {
+func withoutBuilds(t *catalog.Table) *catalog.Table {
 	d := *t
 	d.Indexes = slices.DeleteFunc(slices.Clone(t.Indexes), func(x catalog.Index) bool { return x.Building })
-	d.ForeignKeys = slices.DeleteFunc(snap.LiveForeignKeys(t), func(k catalog.ForeignKey) bool { return k.Building && !k.NotValid })
+	d.ForeignKeys = slices.DeleteFunc(slices.Clone(t.ForeignKeys), func(k catalog.ForeignKey) bool { return k.Building && !k.NotValid })
 	for i := range d.ForeignKeys {
 		d.ForeignKeys[i].Building = false
 	}

@@ -232,19 +232,12 @@ func cloneTable(t *catalog.Table) *catalog.Table {
 	return &c
 }
 
-// cloneLiveTable is like cloneTable, but omits the foreign keys whose referenced table was dropped.
-func (b *binder) cloneLiveTable(t *catalog.Table) *catalog.Table {
-	c := cloneTable(t)
-	c.ForeignKeys = b.Config.Catalog.LiveForeignKeys(t)
-	return c
-}
-
 func skipNotice(format string, args ...any) plan.Notice {
 	return plan.Notice{Code: pgerror.SuccessfulCompletion, Message: fmt.Sprintf(format, args...) + ", skipping"}
 }
 
 func newTableAlterer(b *binder, base *catalog.Table) *tableAlterer {
-	return &tableAlterer{tableBuilder: tableBuilder{binder: b, table: b.cloneLiveTable(base), hasPrimaryKey: !base.HiddenKey() || base.PrimaryKeyIndex() != nil, newChecks: map[string]bool{}}, base: base, plan: &plan.AlterTable{}}
+	return &tableAlterer{tableBuilder: tableBuilder{binder: b, table: cloneTable(base), hasPrimaryKey: !base.HiddenKey() || base.PrimaryKeyIndex() != nil, newChecks: map[string]bool{}}, base: base, plan: &plan.AlterTable{}}
 }
 
 // tableAlterer applies ALTER TABLE actions to a copy of the descriptor base.

@@ -315,8 +315,8 @@ func (a *tableAlterer) checkForeignKeyTypes(of typeChange) error {
 		return checkReferenceTypes(name, parent, child)
 	}
 	for _, k := range t.ForeignKeys {
-		parent := a.binder.Config.Catalog.TableByOID(k.Parent)
-		if at := slices.Index(k.Columns, i); at >= 0 && parent != nil && parent.OID != t.OID {
+		if at := slices.Index(k.Columns, i); at >= 0 && k.Parent != t.OID {
+			parent := a.binder.Config.Catalog.TableByOID(k.Parent)
 			if err := fits(k.Name, parent, &parent.Columns[k.ParentColumns[at]], &t.Columns[i]); err != nil {
 				return err
 			}

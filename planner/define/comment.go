@@ -122,7 +122,7 @@ func (b *binder) resolveTablePart(t *catalog.Table, s *ast.Comment, c *catalog.C
 		}
 		c.Target, c.Name, c.Column = catalog.ColumnComment, "", i+1
 	case "constraint":
-		c.Target, exists, missing = catalog.ConstraintComment, hasConstraint(b.cloneLiveTable(t), s.Part.Name), "constraint %q for table %q does not exist"
+		c.Target, exists, missing = catalog.ConstraintComment, hasConstraint(t, s.Part.Name), "constraint %q for table %q does not exist"
 	case "policy":
 		_, exists = t.Security.Policy(s.Part.Name)
 		c.Target, missing = catalog.RowSecurityPolicyComment, "policy %q for table %q does not exist"

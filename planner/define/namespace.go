@@ -198,6 +198,7 @@ func (d *dropBuilder) plan(tag string, cascade bool) (*plan.Plan, error) {
 		}
 		return nil, d.Privileges.ErrorOr(err)
 	}
+	var referencing []catalog.TableRef
 	for _, x := range list {
 		if x.inDomain {
 			return nil, d.Privileges.ErrorOr(errUsedByDomain(x))
@@ -206,12 +207,16 @@ func (d *dropBuilder) plan(tag string, cascade bool) (*plan.Plan, error) {
 			d.spec.Tables = append(d.spec.Tables, tableRefOf(x.table))
 			d.Names.DependOnTable(x.table)
 		}
+		if x.parentTable != nil && x.remove == nil {
+			referencing = addRef(referencing, x.parentTable)
+			d.Names.DependOnTable(x.parentTable)
+		}
 		if x.definition != nil {
 			d.spec.Definitions = append(d.spec.Definitions, x.definition.Ref())
 		}
 	}
 	altered, err := d.alterTables(list)
-	return &plan.Plan{Tag: tag, Root: &plan.Drop{Spec: d.spec, Reduced: altered, Notices: append(d.notices, cascadeNotices(list)...)}}, err
+	return &plan.Plan{Tag: tag, Root: &plan.Drop{Spec: d.spec, Reduced: altered, Referencing: referencing, Notices: append(d.notices, cascadeNotices(list)...)}}, err
 }
 
 // errHasDependents returns the error for dropping an object that has dependents without CASCADE.

@@ -258,7 +258,7 @@ func (dc *deferredChecks) constraint(id, table object.OID) (_ *catalog.Table, x 
 		}
 	}
 	for i := range in.ForeignKeys {
-		if k := &in.ForeignKeys[i]; k.OID == id && dc.tx.Catalog().TableByOID(k.Parent) != nil {
+		if k := &in.ForeignKeys[i]; k.OID == id {
 			return in, nil, k
 		}
 	}

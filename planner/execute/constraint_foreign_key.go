@@ -28,8 +28,8 @@ type parentKeyResolver struct {
 	env         *expr.Env
 }
 
-// newParentKeyResolver returns the resolver for foreign key k of table t, or nil if the parent table has been
-// dropped.
+// newParentKeyResolver returns the resolver for foreign key k of table t, or nil if the parent table was dropped
+// after the statement obtained t.
 func (ce *constraintEnforcer) newParentKeyResolver(t *catalog.Table, k *catalog.ForeignKey) (*parentKeyResolver, error) {
 	parent := t
 	if k.Parent != t.OID {

@@ -73,7 +73,7 @@ func isMultiStepDDL(root plan.Root) bool {
 	case *plan.CreateTable:
 		return !r.Exists && slices.ContainsFunc(r.Spec.Table.ForeignKeys, func(k catalog.ForeignKey) bool { return k.Parent != 0 })
 	case *plan.Drop:
-		return len(r.Altered)+len(r.Reduced)+len(r.Settings) > 0
+		return len(r.Altered)+len(r.Reduced)+len(r.Referencing)+len(r.Settings) > 0
 	case *plan.ChangeDefinitions:
 		return r.EnumRename != nil || r.CreatesDatabase() || len(r.Altered)+len(r.Settings) > 0
 	case *plan.AlterTable:
@@ -218,11 +218,12 @@ func (dx *ddlExecutor) alterAll(ctx context.Context, changes []catalog.TableChan
 	return nil
 }
 
-func (dx *ddlExecutor) remove(ctx context.Context, spec catalog.DropRequest) error {
+// remove drops the objects in spec. referencing lists the tables that lose foreign keys as a result.
+func (dx *ddlExecutor) remove(ctx context.Context, spec catalog.DropRequest, referencing ...catalog.TableRef) error {
 	if spec.IsEmpty() {
 		return nil
 	}
-	release, err := dx.lockTablesExclusive(ctx, dx.tablesOf(spec.Tables))
+	release, err := dx.lockTablesExclusive(ctx, dx.tablesOf(slices.Concat(spec.Tables, referencing)))
 	if err != nil {
 		return err
 	}
@@ -242,7 +243,7 @@ func (dx *ddlExecutor) drop(ctx context.Context, d *plan.Drop) error {
 	if err := dx.changeSettings(ctx, d.Settings); err != nil {
 		return err
 	}
-	if err := dx.remove(ctx, d.Spec); err != nil {
+	if err := dx.remove(ctx, d.Spec, d.Referencing...); err != nil {
 		return err
 	}
 	return dx.sendNotices(d.Notices)

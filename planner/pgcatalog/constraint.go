@@ -134,7 +134,7 @@ func constraintsOf(s *catalog.Snapshot, t *catalog.Table) iter.Seq2[uint32, stri
 				return
 			}
 		}
-		for _, k := range s.LiveForeignKeys(t) {
+		for _, k := range t.ForeignKeys {
 			if !yield(uint32(k.OID), k.Name) {
 				return
 			}

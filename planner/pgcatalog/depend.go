@@ -235,7 +235,7 @@ func (s *Source) dependencies(t *catalog.Table) []dependency {
 		}
 		list = append(list, columnDependencies(class, object, table, x.Reads, "a")...)
 	}
-	for _, k := range s.LiveForeignKeys(t) {
+	for _, k := range t.ForeignKeys {
 		for n, c := range k.Columns {
 			list = append(list, dependency{constraintRelation, uint32(k.OID), 0, classRelation, table, c + 1, "a"},
 				dependency{constraintRelation, uint32(k.OID), 0, classRelation, uint32(k.Parent), k.ParentColumns[n] + 1, "n"})

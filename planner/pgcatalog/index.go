@@ -273,22 +273,12 @@ func (s *Source) multiRowConstraintDefinition(oid uint32) datum.Datum {
 			return text(kind + deferrableClause(x.Deferrable, x.Deferred))
 		}
 	}
-	for _, k := range s.foreignKeys(t) {
+	for _, k := range t.ForeignKeys {
 		if uint32(k.OID) == oid {
-			return text(s.foreignKeyDefinition(t, k))
+			return text(s.foreignKeyDefinition(t, &k))
 		}
 	}
 	return datum.Null
-}
-
-// foreignKeys returns the foreign keys of t whose referenced tables exist.
-func (s *Source) foreignKeys(t *catalog.Table) (list []*catalog.ForeignKey) {
-	for i := range t.ForeignKeys {
-		if k := &t.ForeignKeys[i]; s.TableByOID(k.Parent) != nil {
-			list = append(list, k)
-		}
-	}
-	return list
 }
 
 // constraintKind returns the SQL name of the kind of constraint that a unique index enforces.
@@ -324,7 +314,7 @@ func (r *rowEmitter) emitMultiRowConstraints(t *catalog.Table) (more bool) {
 			return false
 		}
 	}
-	for _, k := range r.foreignKeys(t) {
+	for _, k := range t.ForeignKeys {
 		r.setTableConstraint(t, 0, k.Name, "f", k.Columns)
 		parent := r.TableByOID(k.Parent)
 		r.set("oid", integer(k.OID))
@@ -340,7 +330,7 @@ func (r *rowEmitter) emitMultiRowConstraints(t *catalog.Table) (more bool) {
 		}
 		r.set("confmatchtype", text(map[bool]string{true: "f", false: "s"}[k.MatchFull]))
 		r.set("connoinherit", yes)
-		r.set("conindid", integer(referencedIndex(parent, k)))
+		r.set("conindid", integer(referencedIndex(parent, &k)))
 		if !r.emit() {
 			return false
 		}

@@ -228,7 +228,8 @@ func (r *rowEmitter) constraints() (list []infoConstraint) {
 				list = append(list, infoConstraint{c, x.Name, constraintKind(x), x.Columns(), "", nil, x})
 			}
 		}
-		for _, k := range r.foreignKeys(c.table) {
+		for i := range c.table.ForeignKeys {
+			k := &c.table.ForeignKeys[i]
 			list = append(list, infoConstraint{c, k.Name, "FOREIGN KEY", k.Columns, "", k, nil})
 		}
 		for i := range c.table.Checks {

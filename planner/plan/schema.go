@@ -30,6 +30,9 @@ type Drop struct {
 	// Reduced lists tables that lose columns or other parts before the drop. A table that loses its primary key is
 	// rewritten.
 	Reduced []*AlterTable
+	// Referencing lists the tables that lose a foreign key because the table that it references is dropped. The oracle
+	// changes their descriptors, so they are locked together with the dropped tables.
+	Referencing []catalog.TableRef
 	// Settings removes the settings of a dropped database.
 	Settings []catalog.SettingChange
 	// Notices are sent to the client after the drop. They report cascaded drops and missing objects that IF EXISTS

@@ -93,7 +93,13 @@ func (c *Catalog) Run(sql string, params []datum.Type) ([]string, error) {
 		}
 		for _, ref := range r.Spec.Tables {
 			lines = append(lines, fmt.Sprintf("drop %s %d", ref.Name, ref.ID))
-			c.Snapshot.RemoveTable(c.Snapshot.Tables[ref.ID])
+			t := c.Snapshot.Tables[ref.ID]
+			c.Snapshot.RemoveTable(t)
+			for _, key := range c.Snapshot.ReferencingKeys(t) {
+				child := *key.Table
+				child.ForeignKeys = slices.DeleteFunc(slices.Clone(child.ForeignKeys), func(k catalog.ForeignKey) bool { return k.Parent == t.OID })
+				c.Snapshot.PutTable(&child)
+			}
 		}
 		return lines, nil
 	case *plan.Truncate:

@@ -240,9 +240,17 @@ func (w *FakeCluster) Drop(_ context.Context, d catalog.DropRequest) error {
 }
 
 func dropEdit(d catalog.DropRequest) catalogEdit {
-	return func(s *catalog.Snapshot, _ func() uint64) error {
+	return func(s *catalog.Snapshot, number func() uint64) error {
 		if err := checkTableVersions(s, d.Tables...); err != nil {
 			return err
+		}
+		for _, ref := range d.Tables {
+			for _, r := range s.ReferencingKeys(s.Tables[ref.ID]) {
+				child := *s.Tables[r.Table.ID]
+				child.ForeignKeys = slices.DeleteFunc(slices.Clone(child.ForeignKeys), func(k catalog.ForeignKey) bool { return k.OID == r.Key.OID })
+				child.Version = object.SchemaVersion(number())
+				s.PutTable(&child)
+			}
 		}
 		for _, ref := range d.Tables {
 			t := s.Tables[ref.ID]

@@ -78,3 +78,49 @@ ALTER TABLE gone_child ADD CONSTRAINT gone_child_p_fkey FOREIGN KEY (p) REFERENC
 COMMIT;
 INSERT INTO gone_child VALUES (1, 1);
 DROP TABLE gone_child, gone_parent;
+
+-- Dropping a table removes the foreign keys that reference it. PostgreSQL clears hastriggers only in ANALYZE.
+CREATE TABLE gone_parent (id int PRIMARY KEY);
+CREATE TABLE gone_child (id int PRIMARY KEY, p int CONSTRAINT to_parent REFERENCES gone_parent);
+INSERT INTO gone_child VALUES (1, NULL) ON CONFLICT ON CONSTRAINT to_parent DO NOTHING;
+BEGIN;
+INSERT INTO gone_child VALUES (1, NULL);
+SAVEPOINT s;
+DROP TABLE gone_parent CASCADE;
+INSERT INTO gone_child VALUES (2, 2);
+ROLLBACK TO s;
+INSERT INTO gone_child VALUES (2, 2);
+ROLLBACK TO s;
+COMMIT;
+SELECT hastriggers FROM pg_tables WHERE tablename = 'gone_child';
+DROP TABLE gone_parent CASCADE;
+ANALYZE gone_child;
+SELECT hastriggers FROM pg_tables WHERE tablename = 'gone_child';
+SELECT relhastriggers FROM pg_class WHERE relname = 'gone_child';
+INSERT INTO gone_child VALUES (2, 2) ON CONFLICT ON CONSTRAINT to_parent DO NOTHING;
+INSERT INTO gone_child VALUES (2, 2);
+CREATE TABLE gone_parent (id int PRIMARY KEY);
+ALTER TABLE gone_child ADD q int REFERENCES gone_parent;
+BEGIN;
+INSERT INTO gone_child VALUES (3, 3);
+DROP TABLE gone_parent CASCADE;
+INSERT INTO gone_child VALUES (4, 4, 4);
+COMMIT;
+SELECT * FROM gone_child ORDER BY id;
+
+-- DROP SCHEMA and DROP OWNED do so too, even if they change the referencing table in other ways.
+CREATE ROLE gone_owner;
+CREATE SCHEMA gone_schema;
+CREATE TYPE gone_schema.mood AS ENUM ('ok');
+CREATE TABLE gone_schema.parent (id int PRIMARY KEY);
+CREATE TABLE gone_parent (id int PRIMARY KEY);
+ALTER TABLE gone_parent OWNER TO gone_owner;
+ALTER TABLE gone_child ADD a int REFERENCES gone_schema.parent, ADD b int REFERENCES gone_parent, ADD m gone_schema.mood;
+CREATE POLICY for_owner ON gone_child TO gone_owner USING (true);
+DROP SCHEMA gone_schema CASCADE;
+SELECT conname FROM pg_constraint WHERE conrelid = 'gone_child'::regclass ORDER BY 1;
+DROP OWNED BY gone_owner CASCADE;
+SELECT conname FROM pg_constraint WHERE conrelid = 'gone_child'::regclass ORDER BY 1;
+INSERT INTO gone_child VALUES (5, 5, 5, 5, 5);
+DROP TABLE gone_child;
+DROP ROLE gone_owner;
