@@ -122,7 +122,7 @@ func TestBusyIDDoesNotBlockPolicyMoves(t *testing.T) {
 		return nil
 	}
 	o.partitions.mu.Unlock()
-	o.group.apply(&state.BeginMoves{To: 3, IDs: ids[:1], AllOrNothing: true})
+	o.group.apply(&state.BeginMoves{To: 3, IDs: ids[:1]})
 	if got := o.ask(catalog.MoveRequest{To: 2, IDs: ids, Origin: byGeo}); !slices.Equal(got, []catalog.MoveResult{catalog.Locked, catalog.Moved}) {
 		t.Errorf("the policy got %v", got)
 	}

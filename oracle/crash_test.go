@@ -340,32 +340,3 @@ func TestLeaderLostAtEveryStepOfAdoption(t *testing.T) {
 		}
 	})
 }
-
-// A new leader removes orphaned fences. Tables that a catalog transaction still holds stay fenced.
-func TestNewLeaderRemovesOrphanedFences(t *testing.T) {
-	o := startOracle(t)
-	table, held := o.createTable("t", true), o.createTable("held", true)
-	d := o.newCatalogTxn(1)
-	if _, err := d.AlterTable(o.ctx(), alter(held)); err != nil {
-		t.Fatal(err)
-	}
-	o.quiet()
-	o.group.lose()
-	// Begin to drop the table, which fences it, and then lose the job.
-	o.group.applySchemaChange(state.SchemaRequest{Request: state.RequestID{1}, Drop: &catalog.DropRequest{Tables: []catalog.TableRef{refOf(table)}}})
-	if !o.group.machine.Snapshot().Tables[table.ID].Fenced {
-		t.Fatal("the table is not fenced")
-	}
-	o.group.erase(jobPrefix)
-	o.changeLeader()
-	eventually(t, "the table can be used", func() bool { return !o.group.machine.Snapshot().Tables[table.ID].Fenced })
-	if now := o.group.machine.Snapshot().Tables[held.ID]; !now.Fenced || now.Holder != transaction(1) {
-		t.Errorf("the table held by a transaction is %+v", now)
-	}
-	if err := o.cache.Refresh(o.ctx()); err != nil {
-		t.Fatal(err)
-	}
-	if err := o.cache.Drop(o.ctx(), catalog.DropRequest{Tables: []catalog.TableRef{refOf(o.cache.Catalog().Tables[table.ID])}}); err != nil {
-		t.Error(err)
-	}
-}

@@ -96,7 +96,6 @@ func (d *driver) run() {
 		sweep = ticker.C
 	}
 	sweeper := &directorySweeper{driver: d}
-	d.start('u', "unfence", 1, func() { d.retry("unfence", nil, d.unfence) })
 	for {
 		changed := d.machine.Changed()
 		d.startTasks()

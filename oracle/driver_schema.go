@@ -330,16 +330,3 @@ func isDataError(e *pgerror.Error) bool {
 	}
 	return false
 }
-
-// unfence proposes to unfence the tables that no job or catalog transaction holds, if there are any.
-func (d *driver) unfence() error {
-	found := false
-	err := d.group.Read(d.ctx, func() error {
-		found = d.machine.HasOrphanedFences()
-		return nil
-	})
-	if err == nil && found {
-		_, err = d.propose(d.ctx, &state.UnfenceTables{})
-	}
-	return err
-}

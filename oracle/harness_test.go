@@ -343,10 +343,8 @@ var errInjected = fmt.Errorf("injected failure: %w", cluster.ErrInterrupted)
 
 // Prefixes of the oracle's stored keys. TestFormatOfRecords in package state ensures that they never change.
 const (
-	batchPrefix            = 'm'
 	catalogEntryPrefix     = 'e'
 	directoryPrefix        = 'd'
-	jobPrefix              = 'j'
 	placementHistoryPrefix = 'p'
 )
 

@@ -3,7 +3,6 @@ package oracle
 import (
 	"encoding/binary"
 	"math"
-	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/object"
@@ -113,21 +112,15 @@ func decodeAssigned(b []byte) ([]state.AssignResult, error) {
 	return answers, d.Done()
 }
 
-// appendAssignRequest encodes assignments, followed by their origins if any assignment has one.
+// appendAssignRequest encodes assignments, followed by their origins.
 func appendAssignRequest(dst []byte, items []catalog.LocationAssignment) []byte {
-	dst = codec.AppendAssignments(dst, items)
-	if !slices.ContainsFunc(items, codec.HasOrigin) {
-		return dst
-	}
-	return codec.AppendOrigins(dst, items)
+	return codec.AppendOrigins(codec.AppendAssignments(dst, items), items)
 }
 
 func decodeAssignRequest(b []byte) ([]catalog.LocationAssignment, error) {
 	d := codec.NewDecoder(b)
 	items := d.Assignments()
-	if d.Len() > 0 {
-		d.Origins(items)
-	}
+	d.Origins(items)
 	return items, d.Done()
 }
 

@@ -124,7 +124,7 @@ func TestCooldown(t *testing.T) {
 	a := w.group.apply(&state.AssignLocations{At: began.UnixMicro(), Items: []catalog.LocationAssignment{{ID: id, Partition: 1, Origin: byAnn}}})[0].([]state.AssignResult)[0]
 	w.put(id, a.Location)
 	begin := func(to object.PartitionID, after time.Duration, origin catalog.PlacementOrigin) state.BeginMoveResult {
-		c := &state.BeginMoves{To: to, IDs: []object.ID{id}, AllOrNothing: true, At: began.Add(after).UnixMicro(), Origin: origin}
+		c := &state.BeginMoves{To: to, IDs: []object.ID{id}, At: began.Add(after).UnixMicro(), Origin: origin}
 		return w.group.apply(c)[0].([]state.BeginMoveResult)[0]
 	}
 	end := func(move object.LocationVersion, after time.Duration) {

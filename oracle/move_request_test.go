@@ -13,7 +13,7 @@ import (
 )
 
 func (w *world) whole(to object.PartitionID, each int, ids ...object.ID) []state.BeginMoveResult {
-	return w.group.apply(&state.BeginMoves{To: to, IDs: ids, AllOrNothing: true, BatchSize: each})[0].([]state.BeginMoveResult)
+	return w.group.apply(&state.BeginMoves{To: to, IDs: ids, BatchSize: each})[0].([]state.BeginMoveResult)
 }
 
 // begun returns the move batches in flight, each formatted as "from>to:number of ids".

@@ -1,7 +1,6 @@
 package oracle
 
 import (
-	"encoding/json"
 	"testing"
 
 	"github.com/ssmr/ssmr/internal/catalog"
@@ -71,9 +70,8 @@ func TestTablesHaveOwners(t *testing.T) {
 	}
 }
 
-// Objects that were created before ownership was introduced belong to the bootstrap role, and can be transferred to
-// other roles.
-func TestLegacyObjectsBelongToBootstrapRole(t *testing.T) {
+// An object without a catalog entry belongs to the bootstrap role, and can be transferred to another role.
+func TestObjectsWithoutEntriesBelongToBootstrapRole(t *testing.T) {
 	o := startOracle(t)
 	ann, d := o.createRole("ann"), o.createTable("t", true)
 	o.group.erase(catalogEntryPrefix)
@@ -88,10 +86,6 @@ func TestLegacyObjectsBelongToBootstrapRole(t *testing.T) {
 	}
 	if got := o.cache.Catalog().Entry(d.OID, catalog.TableClass).Owner; got != ann {
 		t.Errorf("it is %d's, not %d's", got, ann)
-	}
-	var old catalog.TableSpec // as encoded in old logs
-	if err := json.Unmarshal([]byte(`{"table":{"name":"u"}}`), &old); err != nil || old.Owner != 0 || old.Table.Schema != catalog.PublicSchema {
-		t.Errorf("%+v, %v", old, err)
 	}
 }
 

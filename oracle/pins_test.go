@@ -206,7 +206,7 @@ func TestSweepKeepsPins(t *testing.T) {
 	lives, not := w.ids[0], w.ids[1]
 	w.put(lives, w.home(lives))
 	for _, id := range []object.ID{lives, not} {
-		c := &state.BeginMoves{To: w.home(id).Partition, IDs: []object.ID{id}, AllOrNothing: true, Pin: catalog.Pin, Origin: byAnn}
+		c := &state.BeginMoves{To: w.home(id).Partition, IDs: []object.ID{id}, Pin: catalog.Pin, Origin: byAnn}
 		if got := w.group.apply(c)[0].([]state.BeginMoveResult)[0]; got.Result != catalog.AlreadyThere || !got.EntryCreated {
 			t.Fatalf("pinned: %+v", got)
 		}
@@ -240,7 +240,7 @@ func TestRacePinAndPolicyMove(t *testing.T) {
 	id := w.directoryID()
 	w.put(id, w.assign(id, 1).Location)
 	begin := func(to object.PartitionID, pin catalog.PinMode, origin catalog.PlacementOrigin) state.BeginMoveResult {
-		return w.group.apply(&state.BeginMoves{To: to, IDs: []object.ID{id}, AllOrNothing: true, Pin: pin, Origin: origin, At: 1})[0].([]state.BeginMoveResult)[0]
+		return w.group.apply(&state.BeginMoves{To: to, IDs: []object.ID{id}, Pin: pin, Origin: origin, At: 1})[0].([]state.BeginMoveResult)[0]
 	}
 	moves := begin(2, catalog.KeepPins, byGeo)
 	if got := begin(2, catalog.Pin, byAnn); !got.Busy || got.Move != moves.Move {
@@ -307,7 +307,7 @@ func TestFollowUpBatchKeepsPins(t *testing.T) {
 	w.parts.maximum = 1
 	ids := w.directory(1, 1, 1)
 	reasons := []string{"one", "two", "three"}
-	w.group.apply(&state.BeginMoves{To: 2, IDs: ids, AllOrNothing: true, Pin: catalog.Pin, Origin: byAnn, Reasons: reasons})
+	w.group.apply(&state.BeginMoves{To: 2, IDs: ids, Pin: catalog.Pin, Origin: byAnn, Reasons: reasons})
 	rounds := 0
 	for ; len(w.group.machine.Work().Batches) > 0; rounds++ {
 		w.group.restart()

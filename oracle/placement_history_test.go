@@ -1,7 +1,6 @@
 package oracle
 
 import (
-	"encoding/binary"
 	"fmt"
 	"slices"
 	"testing"
@@ -9,7 +8,6 @@ import (
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
-	"github.com/ssmr/ssmr/internal/wire"
 	"github.com/ssmr/ssmr/oracle/state"
 )
 
@@ -85,42 +83,6 @@ func TestBatchedAssignmentsKeepOrigins(t *testing.T) {
 	for _, it := range items[2900:] {
 		o.wantHistory(it.ID, catalog.PlacementEvent{To: it.Partition, PlacementOrigin: it.Origin})
 	}
-}
-
-// Data that was stored before origins and pins were introduced can still be read.
-func TestLegacyDirectoryEntries(t *testing.T) {
-	w := newWorld(t)
-	id, other := w.directoryID(), w.ids[5]
-	at := w.assign(id, 1) // without an origin, this uses the old encoding
-	w.put(id, at.Location)
-	places, err := w.group.machine.History(id)
-	if err != nil || !slices.Equal(places, []catalog.PlacementEvent{{To: 1}}) {
-		t.Errorf("history %+v, %v", places, err)
-	}
-	// A move batch in the old encoding.
-	w.put(other, w.assign(other, 1).Location)
-	move := w.move(other, 2).Move
-	b := w.task(move).b
-	old := binary.AppendUvarint(nil, uint64(b.Move))
-	old = wire.AppendBool(wire.AppendBool(old, b.Release), false) // not done
-	old = binary.AppendUvarint(old, uint64(b.Table))
-	old = binary.AppendUvarint(binary.AppendUvarint(old, uint64(b.From)), uint64(b.To))
-	old = binary.AppendVarint(wire.AppendStrings(old, b.IDs), 0) // no start time
-	if got, _, err := w.group.space.Get(nil, binary.BigEndian.AppendUint64([]byte{batchPrefix}, uint64(move))); err != nil || !slices.Equal(got, old) {
-		t.Errorf("the batch is stored as %x, want %x (%v)", got, old, err)
-	}
-	w.group.restart()
-	w.newDriver()
-	for k := w.task(move); w.advance(k); {
-	}
-	begin := &state.BeginMoves{To: 3, IDs: []object.ID{id}, AllOrNothing: true, Pin: catalog.Pin, Origin: byAnn}
-	for k := w.task(w.group.apply(begin)[0].([]state.BeginMoveResult)[0].Move); w.advance(k); {
-	}
-	places, err = w.group.machine.History(id)
-	if err != nil || len(places) != 1 || places[0].From != 1 || places[0].To != 3 || !places[0].Pinned {
-		t.Errorf("history after a move %+v, %v", places, err)
-	}
-	w.check()
 }
 
 // Applying the same log produces the same stored bytes, even on a replica that restarts between entries.

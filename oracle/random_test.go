@@ -188,7 +188,7 @@ func (w *world) step() {
 // placement policy must not move pinned objects.
 func (w *world) beginMoves() {
 	c := &state.BeginMoves{To: w.target(), IDs: w.some(), At: int64(1 + len(w.history))}
-	if c.AllOrNothing = w.rng.IntN(3) > 0; c.AllOrNothing {
+	if w.rng.IntN(3) > 0 {
 		c.IDs, c.BatchSize = append(c.IDs, w.some()...), w.rng.IntN(3)
 		c.Pin, c.Origin = catalog.PinMode(w.rng.IntN(3)), byAnn
 		if c.Pin == catalog.KeepPins {

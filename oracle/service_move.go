@@ -118,7 +118,7 @@ func (s *Service) proposeMoves(ctx context.Context, w *pendingMoveRequest) error
 	todo := w.todo
 	wanted := w.request.Subset(todo)
 	c := &state.BeginMoves{
-		To: w.request.To, IDs: wanted.IDs, At: time.Now().UnixMicro(), AllOrNothing: true, BatchSize: s.cfg.MoveBatch,
+		To: w.request.To, IDs: wanted.IDs, At: time.Now().UnixMicro(), BatchSize: s.cfg.MoveBatch,
 		Pin: wanted.Pin, Origin: wanted.Origin, Reasons: wanted.Reasons,
 	}
 	for n, id := range c.IDs {

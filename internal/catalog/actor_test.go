@@ -1,7 +1,6 @@
 package catalog
 
 import (
-	"encoding/json"
 	"testing"
 
 	"github.com/ssmr/ssmr/internal/object"
@@ -80,15 +79,4 @@ func TestActorPrivileges(t *testing.T) {
 	s.Entries[Database] = &Entry{OID: Database, Class: DatabaseClass, Owner: ann, ACL: privilege.ACL{}}
 	check("temporary tables", bob, RequiredPrivilege{OID: Database, Class: DatabaseClass, Rights: privilege.Temporary}, `permission denied to create temporary tables in database "" (SQLSTATE 42501)`)
 	check("in pg_catalog", bob, RequiredPrivilege{OID: CatalogSchema, Class: SchemaClass, Rights: privilege.Create}, "permission denied for schema pg_catalog (SQLSTATE 42501)")
-}
-
-// A table descriptor that was stored before schemas were introduced is decoded as belonging to the public schema.
-func TestOldDescriptors(t *testing.T) {
-	var old Table
-	if err := json.Unmarshal([]byte(`{"id":16400,"version":3,"name":"t"}`), &old); err != nil {
-		t.Fatal(err)
-	}
-	if old.Schema != PublicSchema || old.OID != 16400 || old.Name != "t" {
-		t.Errorf("decoded as %+v", old)
-	}
 }

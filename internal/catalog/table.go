@@ -2,7 +2,6 @@ package catalog
 
 import (
 	"github.com/ssmr/ssmr/internal/datum"
-	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/object"
 )
 
@@ -51,21 +50,6 @@ type Table struct {
 	// Holder is the transaction that is changing a fenced table. That transaction has exclusive access to the table
 	// until it commits or aborts. Holder is zero if the schema change is not part of a larger transaction.
 	Holder object.TransactionID `json:"holder,omitzero"`
-}
-
-// UnmarshalJSON decodes a descriptor. A missing schema defaults to public, and a missing OID to the table's ID.
-func (t *Table) UnmarshalJSON(b []byte) error {
-	type plain Table
-	if err := format.Unmarshal(b, (*plain)(t)); err != nil {
-		return err
-	}
-	if t.Schema == 0 {
-		t.Schema = PublicSchema
-	}
-	if t.OID == 0 {
-		t.OID = object.OID(t.ID)
-	}
-	return nil
 }
 
 // Column describes one column.

@@ -2,7 +2,6 @@ package command
 
 import (
 	"encoding/json"
-	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/object"
@@ -121,7 +120,10 @@ func AppendBody(dst []byte, body Body) []byte {
 		}
 		dst = appendUint(dst, uint64(b.Move))
 		dst = appendArrivals(dst, b.Objects)
-		return appendArrivalRevisions(dst, b.Objects)
+		for i := range b.Objects {
+			dst = appendUint(dst, uint64(b.Objects[i].Revision))
+		}
+		return dst
 	case *CleanUpMove:
 		if b.Arrived {
 			dst = append(dst, kindArrived)
@@ -259,10 +261,8 @@ func (r *reader) depart(kind byte) *Depart {
 
 func (r *reader) arrive() *Arrive {
 	b := &Arrive{Move: r.version(), Objects: r.arrivals()}
-	if r.Len() > 0 {
-		for i := range b.Objects {
-			b.Objects[i].Revision = object.Revision(r.Uvarint())
-		}
+	for i := range b.Objects {
+		b.Objects[i].Revision = object.Revision(r.Uvarint())
 	}
 	return b
 }
@@ -287,18 +287,6 @@ func (r *reader) arrivals() []ArrivingObject {
 		objects[i] = ArrivingObject{ID: object.ID(r.Text()), Row: r.nullableBytes()}
 	}
 	return objects
-}
-
-// appendArrivalRevisions encodes the revisions of the objects, or nothing if all are zero. Revisions were added to
-// the format later, so they are written together after the last row instead of next to each row.
-func appendArrivalRevisions(dst []byte, objects []ArrivingObject) []byte {
-	if !slices.ContainsFunc(objects, func(a ArrivingObject) bool { return a.Revision != 0 }) {
-		return dst
-	}
-	for i := range objects {
-		dst = appendUint(dst, uint64(objects[i].Revision))
-	}
-	return dst
 }
 
 // writeHome is the bit that encodes Write.Home. It shares a byte with Write.Conflict.

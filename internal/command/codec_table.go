@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/format"
 )
 
 // EncodeTable encodes a table descriptor for storage in a partition's state.
@@ -14,7 +15,7 @@ func EncodeTable(t *catalog.Table) ([]byte, error) { return json.Marshal(t) }
 // positions of the primary key and the placement without bounds checks.
 func DecodeTable(b []byte) (*catalog.Table, error) {
 	t := new(catalog.Table)
-	if err := t.UnmarshalJSON(b); err != nil { // json.Unmarshal would scan the input two more times
+	if err := format.Unmarshal(b, t); err != nil {
 		return nil, fmt.Errorf("%w: %v", ErrMalformed, err)
 	}
 	if t.ID == 0 || len(t.PrimaryKey) == 0 {

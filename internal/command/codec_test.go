@@ -109,7 +109,7 @@ func TestCommandRoundTrip(t *testing.T) {
 			t.Errorf("%T decoded into a reused value: %v\n%+v\n%+v", body, err, got.Body, c.Body)
 		}
 		for i := range b {
-			if _, err := DecodeCommand(b[:i]); !errors.Is(err, ErrMalformed) && i != withoutRevisions(c) {
+			if _, err := DecodeCommand(b[:i]); !errors.Is(err, ErrMalformed) {
 				t.Errorf("%T cut at %d: %v", body, i, err)
 				break
 			}
@@ -118,20 +118,6 @@ func TestCommandRoundTrip(t *testing.T) {
 			t.Errorf("%T with a trailing byte: %v", body, err)
 		}
 	}
-}
-
-// withoutRevisions returns the length of an Arrive in the older encoding, which has no revisions. It returns 0 for
-// other commands.
-func withoutRevisions(c *Command) int {
-	a, ok := c.Body.(*Arrive)
-	if !ok {
-		return 0
-	}
-	old := &Arrive{Move: a.Move}
-	for _, o := range a.Objects {
-		old.Objects = append(old.Objects, ArrivingObject{ID: o.ID, Row: o.Row})
-	}
-	return len(AppendCommand(nil, &Command{ID: c.ID, Acknowledged: c.Acknowledged, Body: old}))
 }
 
 func TestResponseRoundTrip(t *testing.T) {

@@ -144,25 +144,6 @@ func examplePinned() *PinnedSnapshot {
 	}
 }
 
-// Targets and moves that were encoded before transactions were introduced still decode correctly.
-func TestOldEncodingsDecode(t *testing.T) {
-	old := []byte{1, 'n', 2, 3, 1, 1, 2, 0, 1, 2, 1, 2, 'a', 'b', 5, 1, 0, 0, 1, 7, 0, 0, 0}
-	c, err := DecodeCommand(old)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if target := c.Body.(*Write).Targets[0]; !target.Arriving || target.MaybeStale {
-		t.Errorf("%+v", target)
-	}
-	old = []byte{1, 'n', 2, 3, 1, 3, 5, 1, 1, 'a', 2, 'r'}
-	if c, err = DecodeCommand(old); err != nil {
-		t.Fatal(err)
-	}
-	if a := c.Body.(*Arrive).Objects[0]; a.ID != "a" || a.Revision != 0 {
-		t.Errorf("%+v", a)
-	}
-}
-
 // The decoder rejects a Prepare that a replica could not apply.
 func TestDecodeRejectsInvalidPrepare(t *testing.T) {
 	for _, p := range []*Prepare{

@@ -28,11 +28,6 @@ func (d *Decoder) Assignments() []catalog.LocationAssignment {
 	return items
 }
 
-// HasOrigin reports whether AppendOrigins has anything to encode for a.
-func HasOrigin(a catalog.LocationAssignment) bool {
-	return a.Origin != catalog.PlacementOrigin{} || a.PreviousID != ""
-}
-
 // AppendOrigins encodes the origins of assignments, followed by the objects' previous ids if any object has one. It
 // must be the last part of a message.
 func AppendOrigins(dst []byte, items []catalog.LocationAssignment) []byte {

@@ -22,7 +22,7 @@ func (m *Machine) Estimate(b []byte) time.Duration {
 		return 0
 	}
 	switch b[0] {
-	case kindBeginAllMoves, kindBeginMovesWithOrigin, kindBeginReleases, kindFinish, kindBackfillDirectory, kindAdvance, kindFinalizeCatalogTxn:
+	case kindBeginMoves, kindBeginReleases, kindFinish, kindBackfillDirectory, kindAdvance, kindFinalizeCatalogTxn:
 	default:
 		return 0
 	}

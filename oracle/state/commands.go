@@ -33,11 +33,8 @@ const (
 	kindBackfillDirectory
 	kindPurgeDirectory
 	kindRaiseFloor
-	kindBeginAllMoves
 	kindChangePolicy
 	kindChangePartition
-	kindAssignWithOrigin
-	kindBeginMovesWithOrigin
 	kindRestartSequence
 	kindChangeRoles
 	kindChangeEntries
@@ -45,10 +42,8 @@ const (
 	kindClaimForCatalogTxn
 	kindPrepareCatalogTxn
 	kindFinalizeCatalogTxn
-	kindPurgeDirectoryRange
 	kindChangeDefinitions
 	kindCancelMoves
-	kindUnfence
 	kindSwapBackupStatus
 	kindAddPartitions
 )
@@ -97,17 +92,13 @@ type AssignResult struct {
 	Disallowed bool
 }
 
-// BeginMoves is the log command that records the intent to move ids to a partition.
+// BeginMoves is the log command that records the intent to move ids to a partition. None of the moves starts if any
+// id is busy or the batch limit is reached.
 type BeginMoves struct {
-	To  object.PartitionID
-	IDs []object.ID
-	At  int64 // Unix microseconds, for display
-	// AllOrNothing means that none of the moves starts if any id is busy or the batch limit is reached. If it is
-	// false, as in older logs, each id is handled independently.
-	AllOrNothing bool
-	// BatchSize limits the ids per batch; 0 means MaxBatchObjects. This field and the fields below apply only if
-	// AllOrNothing is set.
-	BatchSize int
+	To        object.PartitionID
+	IDs       []object.ID
+	At        int64 // Unix microseconds, for display
+	BatchSize int   // limits the ids per batch; 0 means MaxBatchObjects
 	Pin       catalog.PinMode
 	Origin    catalog.PlacementOrigin
 	Reasons   []string // one per id; if nil, Origin's reason applies
@@ -276,14 +267,11 @@ type PurgeDirectory struct {
 	Job    uint64
 	Limit  int
 	From   int
-	Tables int // number of tables to examine; 0 means all
+	Tables int // number of tables to examine
 }
 
 // RaiseFloor is the log command that raises the version floor as far as possible.
 type RaiseFloor struct{}
-
-// UnfenceTables is the log command that unfences tables that no job or catalog transaction holds.
-type UnfenceTables struct{}
 
 func appendJSON(dst []byte, kind byte, v any) []byte {
 	text, err := json.Marshal(v)
@@ -321,33 +309,15 @@ func (c *FinalizeCatalogTxn) append(dst []byte) []byte {
 }
 
 func (c *AssignLocations) append(dst []byte) []byte {
-	if c.At == 0 && !slices.ContainsFunc(c.Items, codec.HasOrigin) {
-		return codec.AppendAssignments(append(dst, kindAssign), c.Items)
-	}
-	dst = binary.AppendVarint(append(dst, kindAssignWithOrigin), c.At)
+	dst = binary.AppendVarint(append(dst, kindAssign), c.At)
 	return codec.AppendOrigins(codec.AppendAssignments(dst, c.Items), c.Items)
 }
 
 func (c *BeginMoves) append(dst []byte) []byte {
-	plain := c.Pin == catalog.KeepPins && c.Origin == catalog.PlacementOrigin{} && c.Reasons == nil && c.OverBudget == 0
-	switch {
-	case !c.AllOrNothing:
-		dst = append(dst, kindBeginMoves)
-	case plain:
-		dst = binary.AppendUvarint(append(dst, kindBeginAllMoves), uint64(c.BatchSize))
-	default:
-		dst = binary.AppendUvarint(append(dst, kindBeginMovesWithOrigin), uint64(c.BatchSize))
-	}
+	dst = binary.AppendUvarint(append(dst, kindBeginMoves), uint64(c.BatchSize))
 	dst = binary.AppendUvarint(dst, uint64(c.To))
 	dst = binary.AppendVarint(wire.AppendStrings(dst, c.IDs), c.At)
-	if !c.AllOrNothing || plain {
-		return dst
-	}
 	return codec.AppendMoveOptions(binary.AppendUvarint(dst, uint64(c.OverBudget)), c.Pin, &c.Origin, c.Reasons)
-}
-
-func decodeBeginMoves(d *codec.Decoder) *BeginMoves {
-	return &BeginMoves{To: object.PartitionID(d.Uvarint32()), IDs: d.IDs(), At: d.Varint()}
 }
 
 func (c *BeginReleases) append(dst []byte) []byte {
@@ -385,19 +355,13 @@ func (c *BackfillDirectory) append(dst []byte) []byte {
 }
 
 func (c *PurgeDirectory) append(dst []byte) []byte {
-	if c.Tables == 0 {
-		dst = binary.AppendUvarint(append(dst, kindPurgeDirectory), c.Job)
-		return binary.AppendUvarint(dst, uint64(c.Limit))
-	}
-	dst = binary.AppendUvarint(append(dst, kindPurgeDirectoryRange), c.Job)
+	dst = binary.AppendUvarint(append(dst, kindPurgeDirectory), c.Job)
 	dst = binary.AppendUvarint(dst, uint64(c.Limit))
 	dst = binary.AppendUvarint(dst, uint64(c.From))
 	return binary.AppendUvarint(dst, uint64(c.Tables))
 }
 
 func (c *RaiseFloor) append(dst []byte) []byte { return append(dst, kindRaiseFloor) }
-
-func (c *UnfenceTables) append(dst []byte) []byte { return append(dst, kindUnfence) }
 
 // EncodeCommand returns the encoding of c, which is proposed to the oracle's Raft group.
 func EncodeCommand(c Command) []byte { return c.append(nil) }
@@ -467,22 +431,13 @@ func decodeJSON[C Command](text []byte, c C) (Command, error) {
 func decodeBinary(kind byte, d *codec.Decoder) (Command, error) {
 	switch kind {
 	case kindAssign:
-		return &AssignLocations{Items: d.Assignments()}, nil
-	case kindBeginMoves:
-		return decodeBeginMoves(d), nil
-	case kindAssignWithOrigin:
 		at := d.Varint()
 		c := &AssignLocations{Items: d.Assignments(), At: at}
 		d.Origins(c.Items)
 		return c, nil
-	case kindBeginAllMoves, kindBeginMovesWithOrigin:
-		each := int(d.Uvarint32())
-		c := decodeBeginMoves(d)
-		c.AllOrNothing, c.BatchSize = true, each
-		if kind == kindBeginMovesWithOrigin {
-			c.OverBudget = int(d.Uvarint32())
-			c.Pin, c.Origin, c.Reasons = d.MoveOptions(len(c.IDs))
-		}
+	case kindBeginMoves:
+		c := &BeginMoves{BatchSize: int(d.Uvarint32()), To: object.PartitionID(d.Uvarint32()), IDs: d.IDs(), At: d.Varint(), OverBudget: int(d.Uvarint32())}
+		c.Pin, c.Origin, c.Reasons = d.MoveOptions(len(c.IDs))
 		return c, nil
 	case kindBeginReleases:
 		return &BeginReleases{IDs: d.IDs()}, nil
@@ -507,13 +462,9 @@ func decodeBinary(kind byte, d *codec.Decoder) (Command, error) {
 	case kindBackfillDirectory:
 		return &BackfillDirectory{Job: d.Uvarint(), Partition: object.PartitionID(d.Uvarint32()), IDs: d.IDs()}, nil
 	case kindPurgeDirectory:
-		return &PurgeDirectory{Job: d.Uvarint(), Limit: int(d.Uvarint32())}, nil
-	case kindPurgeDirectoryRange:
 		return &PurgeDirectory{Job: d.Uvarint(), Limit: int(d.Uvarint32()), From: int(d.Uvarint32()), Tables: int(d.Uvarint32())}, nil
 	case kindRaiseFloor:
 		return &RaiseFloor{}, nil
-	case kindUnfence:
-		return &UnfenceTables{}, nil
 	}
 	return nil, fmt.Errorf("%w: command kind %d", codec.ErrMalformed, kind)
 }

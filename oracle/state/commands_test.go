@@ -8,6 +8,7 @@ import (
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/oracle/codec"
 )
 
 func sampleCommands() []Command {
@@ -17,8 +18,7 @@ func sampleCommands() []Command {
 	return []Command{
 		&InitialiseCluster{Partitions: fourPartitions()},
 		&AssignLocations{Items: []catalog.LocationAssignment{{ID: "\x00\x00\x40\x00a", Partition: 3}, {ID: "b"}}},
-		&BeginMoves{To: 2, IDs: []object.ID{"a", "b"}, At: -5},
-		&BeginMoves{To: 2, IDs: []object.ID{"a", "b"}, At: -5, AllOrNothing: true, BatchSize: 77},
+		&BeginMoves{To: 2, IDs: []object.ID{"a", "b"}, At: -5, BatchSize: 77},
 		&BeginReleases{IDs: []object.ID{"a"}},
 		&FinishBatch{Move: 300, Outcomes: []MoveOutcome{OutcomeDeparted, OutcomeStayed, OutcomeDeferred, OutcomeNextBatch, OutcomeCopying, OutcomeSwitched}, reason: "some", at: 1 << 50},
 		&RemoveCleanedUpMoves{Moves: []object.LocationVersion{1, 2}},
@@ -29,15 +29,13 @@ func sampleCommands() []Command {
 		&truncateTables{Request: RequestID{4}, Truncate: catalog.TruncateRequest{Tables: []catalog.TableRef{ref}, RestartIdentity: true}},
 		&AdvanceJob{Job: 5, From: PhaseVerify, Err: pgerror.New(pgerror.CheckViolation, "no")},
 		&BackfillDirectory{Job: 6, Partition: 1, IDs: []object.ID{"a"}},
-		&PurgeDirectory{Job: 7, Limit: 100},
 		&PurgeDirectory{Job: 7, Limit: 100, From: 300, Tables: 64},
 		&RaiseFloor{},
 		&changePolicy{Request: RequestID{5}, Change: catalog.PlacementPolicyChange{Base: 3, Policy: geoPolicy(), Drop: true}},
 		&changePartition{Request: RequestID{6}, Change: catalog.PartitionChange{Partition: 2, Limits: catalog.PartitionLimits{Capacity: 5}}},
 		&AssignLocations{At: 1 << 50, Items: []catalog.LocationAssignment{{ID: "a", Partition: 3, Origin: someone("x")}, {ID: "b", Partition: 1}, {ID: "c", Partition: 2, Origin: someone("x")}}},
-		&BeginMoves{To: 2, IDs: []object.ID{"a", "b"}, At: 5, AllOrNothing: true, BatchSize: 77, Pin: catalog.Unpin, Origin: someone("x"), Reasons: []string{"x", "y"}, OverBudget: 1},
+		&BeginMoves{To: 2, IDs: []object.ID{"a", "b"}, At: 5, BatchSize: 77, Pin: catalog.Unpin, Origin: someone("x"), Reasons: []string{"x", "y"}, OverBudget: 1},
 		&CancelMoves{To: 2, IDs: []object.ID{"a", "b"}},
-		&UnfenceTables{},
 		&addPartitions{Request: RequestID{7}, Count: PartitionCount{Total: 8}},
 		&SwapBackupStatus{Next: BackupStatus{Version: 1, Runner: "a"}},
 	}
@@ -56,8 +54,15 @@ func TestCommandRoundTrip(t *testing.T) {
 			}
 		}
 	}
-	if n := len(sampleCommands()); n != int(kindBeginMovesWithOrigin)+5 { // plus kindPurgeDirectoryRange, kindCancelMoves, kindUnfence, kindSwapBackupStatus and kindAddPartitions
-		t.Errorf("%d samples of %d kinds", n, kindBeginMovesWithOrigin+5)
+	kinds := make(map[byte]bool)
+	for _, c := range sampleCommands() {
+		kinds[c.append(nil)[0]] = true
+	}
+	for kind := range byte(255) {
+		d := codec.NewDecoder(nil)
+		if _, err := decodeBinary(kind, &d); err == nil && !kinds[kind] {
+			t.Errorf("binary command kind %d has no sample", kind)
+		}
 	}
 }
 

@@ -23,8 +23,8 @@ type directory struct {
 // directoryEntry records the location of an object and how the object got there.
 type directoryEntry struct {
 	object.Location
-	// hasPlacement means that newest is valid. It is false for entries written before placements were recorded, and
-	// for entries backfilled when a table stopped being static.
+	// hasPlacement means that newest is valid. It is false for entries that were backfilled when a table stopped
+	// being static.
 	hasPlacement bool
 	newest       catalog.PlacementEvent // the current placement; also holds the pin flag
 	hasHistory   bool                   // earlier placements are stored under keyPlacementHistory

@@ -30,12 +30,12 @@ func TestFormatOfCommands(t *testing.T) {
 		"begin releases": kindBeginReleases, "finish": kindFinish, "settled": kindSettled, "sequence": kindSequence,
 		"create table": kindCreateTable, "alter table": kindAlterTable, "drop tables": kindDropTables,
 		"truncate": kindTruncate, "advance": kindAdvance, "adopt": kindBackfillDirectory, "clean": kindPurgeDirectory,
-		"raise floor": kindRaiseFloor, "begin whole": kindBeginAllMoves, "change policy": kindChangePolicy,
-		"change partition": kindChangePartition, "assign from": kindAssignWithOrigin, "begin from": kindBeginMovesWithOrigin,
+		"raise floor": kindRaiseFloor, "change policy": kindChangePolicy,
+		"change partition": kindChangePartition,
 		"restart sequence": kindRestartSequence, "change roles": kindChangeRoles, "change entries": kindChangeEntries,
 		"change schema": kindChangeSchema, "claim draft": kindClaimForCatalogTxn, "prepare draft": kindPrepareCatalogTxn,
-		"conclude draft": kindFinalizeCatalogTxn, "clean from": kindPurgeDirectoryRange, "change definitions": kindChangeDefinitions,
-		"cancel moves": kindCancelMoves, "unfence": kindUnfence, "swap backup status": kindSwapBackupStatus,
+		"conclude draft": kindFinalizeCatalogTxn, "change definitions": kindChangeDefinitions,
+		"cancel moves": kindCancelMoves, "swap backup status": kindSwapBackupStatus,
 		"add partitions": kindAddPartitions,
 	})
 	g.Constants("results of moving an object", formattest.Names{
@@ -62,14 +62,7 @@ func TestFormatOfCommands(t *testing.T) {
 	jsonCommand[SwapBackupStatus](g, "swap backup status")
 
 	binaryCommand[AssignLocations](g, "assign")
-	binaryCommand(g, "assign without origins", func(c *AssignLocations) {
-		*c = AssignLocations{Items: []catalog.LocationAssignment{{ID: "id", Partition: 1}}}
-	})
 	binaryCommand(g, "begin moves", func(c *BeginMoves) { c.Reasons[1] = c.Origin.User }) // a repeated string is encoded as an index
-	binaryCommand(g, "begin moves without an origin", func(c *BeginMoves) {
-		*c = BeginMoves{To: c.To, IDs: c.IDs, At: c.At, AllOrNothing: true, BatchSize: c.BatchSize}
-	})
-	binaryCommand(g, "begin single moves", func(c *BeginMoves) { *c = BeginMoves{To: c.To, IDs: c.IDs, At: c.At} })
 	binaryCommand[CancelMoves](g, "cancel moves")
 	binaryCommand[BeginReleases](g, "begin releases")
 	binaryCommand[FinishBatch](g, "finish")
@@ -77,9 +70,7 @@ func TestFormatOfCommands(t *testing.T) {
 	binaryCommand[AllocateSequence](g, "allocate")
 	binaryCommand[BackfillDirectory](g, "adopt")
 	binaryCommand[PurgeDirectory](g, "clean")
-	binaryCommand(g, "clean all tables", func(c *PurgeDirectory) { c.From, c.Tables = 0, 0 })
 	binaryCommand[RaiseFloor](g, "raise floor")
-	binaryCommand[UnfenceTables](g, "unfence")
 }
 
 func TestFormatOfRecords(t *testing.T) {
@@ -161,7 +152,7 @@ func TestFormatOfTheState(t *testing.T) {
 	ids := []object.ID{idOf(t, table, 17)}
 	origin := catalog.PlacementOrigin{User: "user", Policy: "policy", Version: "version", Reason: "reason"}
 	step("assign", &AssignLocations{Items: []catalog.LocationAssignment{{ID: ids[0], Partition: 1, Origin: origin}}, At: 1000})
-	move := step("begin a move", &BeginMoves{To: 2, IDs: ids, At: 2000, AllOrNothing: true, Pin: catalog.Pin, Origin: origin}).([]BeginMoveResult)[0].Move
+	move := step("begin a move", &BeginMoves{To: 2, IDs: ids, At: 2000, Pin: catalog.Pin, Origin: origin}).([]BeginMoveResult)[0].Move
 	step("finish the move", &FinishBatch{Move: move, Outcomes: []MoveOutcome{OutcomeDeparted}, at: 3000})
 	step("settle the move", &RemoveCleanedUpMoves{Moves: []object.LocationVersion{move}})
 	step("raise the floor", &RaiseFloor{})

@@ -102,7 +102,7 @@ func (w *world) move(id object.ID, to object.PartitionID) BeginMoveResult {
 }
 
 func (w *world) whole(to object.PartitionID, each int, ids ...object.ID) []BeginMoveResult {
-	return w.group.apply(&BeginMoves{To: to, IDs: ids, AllOrNothing: true, BatchSize: each})[0].([]BeginMoveResult)
+	return w.group.apply(&BeginMoves{To: to, IDs: ids, BatchSize: each})[0].([]BeginMoveResult)
 }
 
 func fourPartitions() []catalog.Partition {

@@ -64,6 +64,16 @@ func (t *applyContext) newJob(kind JobKind, p JobPhase, r RequestID) *SchemaJob 
 	return j
 }
 
+// announce creates a job that sends changed and dropped tables to the partitions.
+func (t *applyContext) announce(changed, gone []*catalog.Table) {
+	if len(changed)+len(gone) == 0 {
+		return
+	}
+	j := t.newJob(JobDrop, PhaseInstall, RequestID{})
+	j.New, j.Tables = changed, gone
+	t.saveJob(j)
+}
+
 // saveJob stores a job. For j.Tables and j.New it stores only references instead of full descriptors. The
 // descriptors can be restored from the catalog, unless they were dropped or superseded, in which case the job no
 // longer needs them.
@@ -214,7 +224,7 @@ func (t *applyContext) purgeDirectory(c *PurgeDirectory) (next int) {
 	}
 	left := c.Limit
 	for at := c.From; at < len(j.Tables); at++ {
-		if c.Tables > 0 && at == c.From+c.Tables {
+		if at == c.From+c.Tables {
 			return at
 		}
 		deleted, err := t.directory.purge(j.Tables[at].ID, left)

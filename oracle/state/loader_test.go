@@ -54,7 +54,7 @@ func (w *world) randomCommand(random *rand.Rand, n int) Command {
 		}
 		return NewFinishBatch(b.Move, departed, "", int64(n))
 	case kind < 5:
-		return &BeginMoves{To: p, IDs: ids, At: int64(n), AllOrNothing: true, Pin: catalog.PinMode(random.IntN(3)), Origin: someone("x"), Reasons: []string{"x", "y"}}
+		return &BeginMoves{To: p, IDs: ids, At: int64(n), Pin: catalog.PinMode(random.IntN(3)), Origin: someone("x"), Reasons: []string{"x", "y"}}
 	case kind == 5:
 		return &AssignLocations{Items: []catalog.LocationAssignment{{ID: ids[0], Partition: p}}}
 	case kind == 6:

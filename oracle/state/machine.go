@@ -217,8 +217,6 @@ func (t *applyContext) execute(c Command) any {
 		return t.raiseFloor()
 	case *SwapBackupStatus:
 		return t.swapBackupStatus(c)
-	case *UnfenceTables:
-		t.unfence()
 	}
 	return nil
 }

@@ -20,14 +20,12 @@ type batchSource struct {
 // exceed the batch size.
 func (t *applyContext) beginMoves(c *BeginMoves) []BeginMoveResult {
 	answers := make([]BeginMoveResult, len(c.IDs))
+	if !t.canBeginAll(c, answers) {
+		return answers
+	}
 	each := MaxBatchObjects
-	if c.AllOrNothing {
-		if !t.canBeginAll(c, answers) {
-			return answers
-		}
-		if c.BatchSize > 0 {
-			each = min(each, c.BatchSize)
-		}
+	if c.BatchSize > 0 {
+		each = min(each, c.BatchSize)
 	}
 	batches := make(map[batchSource]*MoveBatch)
 	var order []*MoveBatch
@@ -37,13 +35,8 @@ func (t *applyContext) beginMoves(c *BeginMoves) []BeginMoveResult {
 		if from != 0 {
 			key := batchSource{from, id.Table()}
 			b := batches[key]
-			switch {
-			case c.AllOrNothing && (b == nil || len(b.IDs) >= min(each, bounds(key.table))):
+			if b == nil || len(b.IDs) >= min(each, bounds(key.table)) {
 				b = t.makeBatch(key, c.To)
-			case b == nil:
-				b = t.newBatch(key, c.To)
-			}
-			if b != nil && b != batches[key] {
 				b.started, b.pin, b.origin = c.At, c.Pin, c.Origin
 				batches[key] = b
 				order = append(order, b)

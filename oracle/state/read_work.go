@@ -155,14 +155,6 @@ func (m *Machine) JobInPhase(id uint64, phase JobPhase) bool {
 	return j != nil && j.Phase == phase
 }
 
-// HasOrphanedFences reports whether a table is fenced although no job or catalog transaction would unfence it. The
-// command UnfenceTables repairs this.
-func (m *Machine) HasOrphanedFences() bool {
-	m.mu.RLock()
-	defer m.mu.RUnlock()
-	return len(m.st.orphanedFences()) > 0
-}
-
 // SlotsInstalled reports whether the cluster is initialised and all partitions have received their hash slots.
 func (m *Machine) SlotsInstalled() bool {
 	m.mu.RLock()

@@ -273,7 +273,7 @@ func (x *applyContext) arriveOne(move object.LocationVersion, a *command.Arrivin
 	}
 	if a.Row != nil {
 		revision := a.Revision
-		if revision == 0 { // sent by an older release that omitted revisions
+		if revision == 0 { // never stored, because in a read set it means that the object is absent
 			revision = x.revision()
 		}
 		x.Put(c, objects.Record{Version: move, Revision: revision, Row: a.Row})

@@ -107,7 +107,7 @@ func TestFaultsAtEveryStepOfGroupMove(t *testing.T) {
 					strike(w, to)
 				}
 			}
-			move := &oraclestate.BeginMoves{To: to, IDs: []object.ID{w.directoryID(0)}, AllOrNothing: true}
+			move := &oraclestate.BeginMoves{To: to, IDs: []object.ID{w.directoryID(0)}}
 			w.after(5*millisecond, func() { w.sendToOracle(move) })
 			o = w.simulate(nil)
 			return steps, o

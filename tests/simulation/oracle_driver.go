@@ -216,7 +216,7 @@ func (c *client) move(t *task, plan *transactionPlan) {
 		}
 	}
 	pin := catalog.PinMode(t.rng.IntN(int(catalog.Unpin) + 1))
-	begin := &oraclestate.BeginMoves{To: object.PartitionID(to), IDs: ids, AllOrNothing: true, Pin: pin}
+	begin := &oraclestate.BeginMoves{To: object.PartitionID(to), IDs: ids, Pin: pin}
 	if _, err := c.node.askOracle(t, fmt.Sprintf("move %s to p%d (pins %d)", names(t.w, ids), to, pin), begin); err != nil {
 		t.w.tracef("client %d: move: %v", c.n, err)
 	}

@@ -179,7 +179,7 @@ func (w *world) bootstrap() {
 	machine := o.leader.machine.(*oraclestate.Machine)
 	make := func(name string, static bool) *catalog.Table {
 		spec := &catalog.Table{
-			Name: name, KeyName: name + "_pkey", PrimaryKey: []int{0}, Placement: catalog.Placement{Policy: name, Static: static},
+			Schema: catalog.PublicSchema, Name: name, KeyName: name + "_pkey", PrimaryKey: []int{0}, Placement: catalog.Placement{Policy: name, Static: static},
 			Columns: []catalog.Column{{Name: "id", Type: datum.Int4, NotNull: true}, {Name: "v", Type: datum.Text}},
 			Indexes: []catalog.Index{{Name: name + "_v", Method: "btree", Keys: []catalog.IndexKey{{Column: 1, Type: datum.Text}}, Reads: []int{1}}},
 		}
