@@ -22,7 +22,7 @@ type Destination struct {
 	store store
 }
 
-// Open returns the destination at u. It does no I/O. The caller must call Close.
+// Open returns the destination at u. It does not access it yet. The caller must call Close.
 func Open(u URL) (*Destination, error) {
 	switch {
 	case u.IsZero():
@@ -37,6 +37,7 @@ func Open(u URL) (*Destination, error) {
 	c := full.credentials()
 	bucket, err := s3.New(s3.Config{
 		Endpoint: full.endpoint, Region: full.region, Bucket: u.bucket, Prefix: u.path, KeyID: c.keyID, Secret: c.secret, SessionToken: c.token,
+		CABundle: os.Getenv("AWS_CA_BUNDLE"),
 	})
 	if err != nil {
 		return nil, fmt.Errorf("could not open %s: %w", u, err)

@@ -4,11 +4,15 @@ package backup
 
 import (
 	"bytes"
+	"encoding/pem"
+	"fmt"
 	"io"
 	"net/http"
 	"net/http/httptest"
 	"net/http/httputil"
 	"net/url"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -65,6 +69,25 @@ func TestS3(t *testing.T) {
 		write(t, open(t, "s3://backups/credentials"), wholeCluster, epoch, nil)
 		_, err := open(t, "s3://no-such-bucket").List(t.Context())
 		wantError(t, err, nil, "NoSuchBucket")
+	})
+
+	t.Run("HTTPS and an instance role", func(t *testing.T) {
+		secure := httptest.NewTLSServer(httputil.NewSingleHostReverseProxy(must(url.Parse(endpoint))))
+		defer secure.Close()
+		metadata := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			if strings.HasSuffix(r.URL.Path, "/node") {
+				fmt.Fprintf(w, `{"Code": "Success", "AccessKeyId": %q, "SecretAccessKey": %q, "Expiration": "2200-01-01T00:00:00Z"}`, harness.S3KeyID, harness.S3Secret)
+			} else {
+				fmt.Fprint(w, "node")
+			}
+		}))
+		defer metadata.Close()
+		bundle := filepath.Join(t.TempDir(), "ca.pem")
+		check(t, os.WriteFile(bundle, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: secure.Certificate().Raw}), 0o600))
+		t.Setenv("AWS_CA_BUNDLE", bundle)
+		t.Setenv("AWS_EC2_METADATA_SERVICE_ENDPOINT", metadata.URL)
+		t.Setenv(paramKeyID, "")
+		testRoundTrip(t, open(t, "s3://backups/secure?AWS_ENDPOINT_URL="+secure.URL))
 	})
 
 	t.Run("broken connections", func(t *testing.T) {

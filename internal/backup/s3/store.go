@@ -11,11 +11,13 @@ package s3
 
 import (
 	"context"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"io/fs"
 	"net/http"
 	"net/url"
+	"os"
 	"path"
 	"strings"
 	"time"
@@ -40,8 +42,11 @@ type Config struct {
 	// Region is the region of the bucket. If it is empty, the server is asked.
 	Region         string
 	Bucket, Prefix string
-	// If KeyID is empty, requests are anonymous.
+	// If KeyID is empty, the store uses the IAM role that the process's environment provides: a web identity, a
+	// container role or an instance role. Without one, requests are anonymous.
 	KeyID, Secret, SessionToken string
+	// CABundle is the path of a PEM file with certificate authorities to trust in addition to the system's, or empty.
+	CABundle string
 }
 
 // Store is a prefix in a bucket. It is safe for concurrent use. A missing file is reported as fs.ErrNotExist.
@@ -49,27 +54,53 @@ type Store struct {
 	cfg       Config
 	client    *minio.Core
 	transport *http.Transport
+	role      *role // nil if the credentials are those in cfg
 }
 
-// New returns a store. It does no I/O.
+// New returns a store. It does not use the network.
 func New(cfg Config) (*Store, error) {
 	scheme, host, ok := strings.Cut(cfg.Endpoint, "://")
 	if !ok {
 		scheme, host = "https", "s3.amazonaws.com"
 	}
-	secure := scheme == "https"
-	transport, err := minio.DefaultTransport(secure)
+	transport, err := newTransport(cfg.CABundle)
 	if err != nil {
 		return nil, err
 	}
-	client, err := minio.NewCore(host, &minio.Options{
-		Creds:  credentials.NewStaticV4(cfg.KeyID, cfg.Secret, cfg.SessionToken),
-		Region: cfg.Region, Secure: secure, Transport: transport, MaxRetries: maxAttempts,
+	s := &Store{cfg: cfg, transport: transport}
+	keys := credentials.NewStaticV4(cfg.KeyID, cfg.Secret, cfg.SessionToken)
+	if cfg.KeyID == "" {
+		if s.role = findRole(cfg, transport); s.role != nil {
+			keys = credentials.New(s.role)
+		}
+	}
+	s.client, err = minio.NewCore(host, &minio.Options{
+		Creds: keys, Region: cfg.Region, Secure: scheme == "https", Transport: transport, MaxRetries: maxAttempts,
 	})
 	if err != nil {
 		return nil, err
 	}
-	return &Store{cfg: cfg, client: client, transport: transport}, nil
+	return s, nil
+}
+
+func newTransport(caBundle string) (*http.Transport, error) {
+	transport, err := minio.DefaultTransport(true)
+	if err != nil || caBundle == "" {
+		return transport, err
+	}
+	bundle, err := os.ReadFile(caBundle)
+	if err != nil {
+		return nil, fmt.Errorf("could not read AWS_CA_BUNDLE: %w", err)
+	}
+	roots, err := x509.SystemCertPool()
+	if err != nil {
+		roots = x509.NewCertPool()
+	}
+	if !roots.AppendCertsFromPEM(bundle) {
+		return nil, fmt.Errorf("file %q of AWS_CA_BUNDLE contains no certificate in PEM format", caBundle)
+	}
+	transport.TLSClientConfig.RootCAs = roots
+	return transport, nil
 }
 
 // Close closes the idle connections.
@@ -84,7 +115,14 @@ func (s *Store) dirKey(dir string) string {
 func (s *Store) request(ctx context.Context, send func(context.Context) error) error {
 	limited, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	switch err := send(limited); {
+	var err error
+	if s.role != nil {
+		err = s.role.renew(limited)
+	}
+	if err == nil {
+		err = send(limited)
+	}
+	switch {
 	case err == nil:
 		return nil
 	case ctx.Err() != nil:
@@ -97,25 +135,40 @@ func (s *Store) request(ctx context.Context, send func(context.Context) error) e
 // translate returns an error that is fit for a log. It does not wrap err, because servers repeat
 // credentials in their error responses.
 func (s *Store) translate(err error) error {
-	text := err.Error()
-	if failed, ok := errors.AsType[*url.Error](err); ok {
-		text = failed.Err.Error()
+	keys := &roleCredentials{Value: credentials.Value{AccessKeyID: s.cfg.KeyID, SecretAccessKey: s.cfg.Secret, SessionToken: s.cfg.SessionToken}}
+	if s.role != nil {
+		keys = s.role.latest.Load()
 	}
+	text := describe(err)
 	if response, ok := errors.AsType[minio.ErrorResponse](err); ok {
 		if response.Code == "NoSuchKey" {
 			return fs.ErrNotExist
 		}
 		text = fmt.Sprintf("%s (%s)", strings.TrimSuffix(text, "."), response.Code)
-		if response.StatusCode == http.StatusForbidden && s.cfg.KeyID == "" {
+		if response.StatusCode == http.StatusForbidden && keys.AccessKeyID == "" {
 			text += "; neither the URL nor the environment sets AWS_ACCESS_KEY_ID"
+			if keys.missing != nil {
+				text += "; " + keys.missing.Error()
+			}
 		}
 	}
-	for _, secret := range []string{s.cfg.SessionToken, s.cfg.Secret, s.cfg.KeyID} {
+	for _, secret := range []string{keys.SessionToken, keys.SecretAccessKey, keys.AccessKeyID} {
 		if secret != "" {
 			text = strings.ReplaceAll(text, secret, "[redacted]")
 		}
 	}
 	return fmt.Errorf("%.500s", text)
+}
+
+// describe returns the text of an error without the URL of the request.
+func describe(err error) string {
+	if failed, ok := errors.AsType[*url.Error](err); ok {
+		err = failed.Err
+	}
+	if _, ok := errors.AsType[x509.UnknownAuthorityError](err); ok {
+		return err.Error() + "; set the environment variable AWS_CA_BUNDLE to trust a private certificate authority"
+	}
+	return err.Error()
 }
 
 // list returns the files and directories in dir. The keys are relative to dir, and those of directories end in a slash.
