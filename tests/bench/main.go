@@ -220,6 +220,7 @@ func startCluster(r *reporter, o options, program string, flags ...string) syste
 	for _, n := range cluster.Nodes {
 		if program != "" {
 			n.UseBinary(program)
+			n.Unconfigure("--http-listen") // older versions reject the flag, and also its environment variable
 			name = "other"
 		}
 		n.Start()

@@ -320,6 +320,13 @@ func (n *Node) WaitExit(limit time.Duration) int {
 // Configure appends command-line arguments, which take effect at the next start.
 func (n *Node) Configure(args ...string) { n.args = append(n.args, args...) }
 
+// Unconfigure removes a flag and its value from the arguments of later starts.
+func (n *Node) Unconfigure(flag string) {
+	for i := slices.Index(n.args, flag); i >= 0; i = slices.Index(n.args, flag) {
+		n.args = slices.Delete(n.args, i, i+2)
+	}
+}
+
 // Argument returns the value that a flag will have at the next start, or "" if the flag is not set.
 func (n *Node) Argument(flag string) string {
 	for i := len(n.args) - 2; i >= 0; i-- {
