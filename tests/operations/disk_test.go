@@ -4,6 +4,7 @@ package operations
 
 import (
 	"bytes"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"os"
@@ -373,20 +374,27 @@ func TestDamagedSingleNode(t *testing.T) {
 	})
 }
 
-// TestTornFinalRecords truncates the last log record on all nodes, as a power failure would. The nodes must restart
-// without operator intervention.
+// TestTornFinalRecords leaves an incomplete last log record on all nodes, as a power failure would. The nodes must
+// restart without operator intervention.
 func TestTornFinalRecords(t *testing.T) {
 	t.Parallel()
-	for _, nodes := range []int{1, 3} {
-		cluster := harness.Start(t, nodes)
-		insertMarks(t, cluster.Nodes[0], 0, 20)
-		insertMarks(t, cluster.Nodes[0], 20, 21)
+	for _, c := range []struct {
+		nodes, minRows int
+		tear           func(wal []byte) []byte
+	}{
+		{1, 20, func(wal []byte) []byte { return wal[:len(bytes.TrimRight(wal, "\x00"))-2] }},
+		// A power failure cannot tear a record that was acknowledged. If a majority lost one, a replica that still had
+		// it would stop, as in TestUndetectedRestoreFromOldCopy.
+		{3, 21, appendTornRecord},
+	} {
+		cluster := harness.Start(t, c.nodes)
+		insertMarks(t, cluster.Nodes[0], 0, 21)
 		for _, n := range cluster.Nodes {
 			n.Kill()
 			paths, _ := filepath.Glob(filepath.Join(n.Dir, "log", "*.log"))
 			content, err := os.ReadFile(paths[len(paths)-1])
 			if err == nil {
-				err = os.Truncate(paths[len(paths)-1], int64(len(bytes.TrimRight(content, "\x00"))-2))
+				err = os.WriteFile(paths[len(paths)-1], c.tear(content), 0o600)
 			}
 			if err != nil {
 				t.Fatal(err)
@@ -395,11 +403,30 @@ func TestTornFinalRecords(t *testing.T) {
 		cluster.Start()
 		for _, n := range cluster.Nodes {
 			awaitLog(t, n, "discarding an incomplete write")
-			if got := queryInt(t, n, "SELECT count(*) FROM t"); got < 20 || strings.Contains(n.Log(100), "damaged") {
+			if got := queryInt(t, n, "SELECT count(*) FROM t"); got < c.minRows || strings.Contains(n.Log(100), "damaged") {
 				t.Errorf("%s has %d rows:\n%s", n.Name, got, n.Log(100))
 			}
 		}
 	}
+}
+
+// appendTornRecord adds the beginning of a record after the last record of a write-ahead log. The format is described
+// in package storage.
+func appendTornRecord(wal []byte) []byte {
+	const blockBytes, maxHeaderBytes = 32 << 10, 19
+	headerBytes := 11
+	if wal[6] > 8 { // the type of the first chunk gives the encoding
+		headerBytes = maxHeaderBytes
+	}
+	wal = append(wal, make([]byte, blockBytes)...)
+	end := 0
+	for wal[end+6] != 0 {
+		end += headerBytes + int(binary.LittleEndian.Uint16(wal[end+4:]))
+		if rest := blockBytes - end%blockBytes; rest < headerBytes {
+			end += rest
+		}
+	}
+	return append(wal[:end], wal[:maxHeaderBytes+1]...)
 }
 
 // TestChecksumMismatchIsReported changes a replica's data in a way that leaves all files valid.
