@@ -261,8 +261,12 @@ func TestRestorePlugin(t *testing.T) {
 
 	without := connect(t, harness.Start(t, 1, "--plugins-dir", t.TempDir()).Nodes[0], "postgres")
 	expectError(t, without, "RESTORE FROM '"+url+"'", "42704", `plugin "tenant"`)
-	with := connect(t, harness.Start(t, 1, "--plugins-dir", plugins).Nodes[0], "postgres")
+	target := harness.Prepare(t, 3, "--plugins-dir", plugins)
+	target.Nodes[2].Configure("--plugins-dir", t.TempDir())
+	target.Start()
+	with := connect(t, target.Nodes[0], "postgres")
 	query(t, with, "RESTORE FROM '%s'", url)
+	waitFor(t, with, "SELECT node, state FROM ssmr.policies WHERE name = 'tenants' ORDER BY 1", "[n1 ready]\n[n2 ready]\n[n3 failed]")
 	const rows = "SELECT id, _partition FROM t ORDER BY id"
 	expect(t, with, rows, query(t, source, rows))
 	query(t, with, "INSERT INTO t VALUES (21, 'new')")
