@@ -57,9 +57,16 @@ func StartS3(r Reporter) (endpoint string) {
 		response, err := (&http.Client{Timeout: 5 * time.Second}).Do(request)
 		return err == nil && response.Body.Close() == nil && response.StatusCode == status
 	}
-	endpoint = "http://" + addresses[0]
+	// After a new server has assigned space for its first file, it blocks writes for about 15 seconds. That would delay
+	// a test's backup until its traffic has ended.
+	assigns := func() bool {
+		return answers("GET", "http://"+addresses[2]+"/dir/assign?collection=backups", http.StatusOK)
+	}
+	endpoint, assigned := "http://"+addresses[0], false
 	for deadline := time.Now().Add(2 * time.Minute); time.Now().Before(deadline); time.Sleep(200 * time.Millisecond) {
-		if answers("GET", endpoint+"/status", http.StatusOK) && answers("POST", "http://"+addresses[1]+"/buckets/backups/", http.StatusCreated) {
+		if !assigned {
+			assigned = answers("GET", endpoint+"/status", http.StatusOK) && assigns()
+		} else if assigns() && answers("POST", "http://"+addresses[1]+"/buckets/backups/", http.StatusCreated) {
 			return endpoint
 		}
 	}
