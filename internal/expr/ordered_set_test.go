@@ -10,6 +10,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/expr/aggfn"
+	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
 // TestOrderedSets checks ordered-set aggregates over the values 1, 3, 3, 10 and NULL against PostgreSQL 15's
@@ -78,8 +79,8 @@ func TestRegressionAggregatesWithInfinity(t *testing.T) {
 	}
 }
 
-// Merging a partial state whose sum of squares overflows numeric must fail. The state must not be silently ignored.
-func TestVarianceMergeOverflow(t *testing.T) {
+// A partial state whose sum of squares overflows numeric must be an error, so that no merge silently ignores it.
+func TestVariancePartialOverflow(t *testing.T) {
 	a, err := NewAggregate("stddev", false, []Expr{NewColumn(0, datum.Numeric, "x")}, nil, false, nil)
 	if err != nil {
 		t.Fatal(err)
@@ -88,8 +89,8 @@ func TestVarianceMergeOverflow(t *testing.T) {
 	if err := part.Add([]datum.Datum{datum.NewNumeric(apd.New(1, 70000))}); err != nil {
 		t.Fatal(err)
 	}
-	if err := a.New(&Env{}).Merge(PartialOf(t, part)); err == nil {
-		t.Error("the merge succeeded")
+	if _, err := part.AppendPartial(nil); err == nil || pgerror.As(err).Code != pgerror.NumericValueOutOfRange {
+		t.Errorf("got %v, want an overflow", err)
 	}
 }
 
