@@ -1,9 +1,11 @@
 package oracle
 
 import (
+	"bufio"
 	"context"
 	"errors"
 	"maps"
+	"net"
 	"slices"
 	"sync"
 	"testing"
@@ -213,6 +215,27 @@ func TestCatalogIsPushed(t *testing.T) {
 	}
 	if got := slices.Collect(maps.Keys(o.cache.Catalog().TablesByName)); !slices.Equal(got, []catalog.QualifiedName{{Schema: catalog.PublicSchema, Name: "u"}}) {
 		t.Errorf("tables %v", got)
+	}
+}
+
+// An answer from a replica that is not the leader must not make the catalog count as current, or an isolated node would
+// honor revoked privileges forever.
+func TestFollowerDoesNotRenewCatalog(t *testing.T) {
+	o := startOracle(t)
+	o.cache.Close()
+	o.cache.lastContact.Store(0)
+	subscriber, follower := net.Pipe()
+	go func() {
+		defer follower.Close()
+		if _, _, err := readStreamFrame(bufio.NewReader(follower)); err == nil {
+			_ = writeStreamFrame(follower, frameNotLeader, nil)
+		}
+	}()
+	if err := o.cache.receive(o.ctx(), subscriber, time.Minute); !errors.Is(err, errNotLeader) {
+		t.Fatalf("got %v, want %v", err, errNotLeader)
+	}
+	if o.cache.lastContact.Load() != 0 {
+		t.Error("the follower's answer counts as contact with the oracle")
 	}
 }
 

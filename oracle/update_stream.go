@@ -194,7 +194,6 @@ func (c *Cache) receive(ctx context.Context, conn net.Conn, silence time.Duratio
 		if err != nil {
 			return err
 		}
-		c.lastContact.Store(monotonicNow())
 		switch kind {
 		case frameUpdates:
 			updates, err := decodeUpdates(payload)
@@ -210,5 +209,7 @@ func (c *Cache) receive(ctx context.Context, conn net.Conn, silence time.Duratio
 			c.client.setLeader(object.NodeID(payload))
 			return errNotLeader
 		}
+		// Only the leader vouches for the catalog. An isolated node still gets frameNotLeader from its own replica.
+		c.lastContact.Store(monotonicNow())
 	}
 }
