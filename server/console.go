@@ -26,8 +26,8 @@ type nodeWorkload struct {
 // mountConsole adds the console to the HTTP port. Until the node serves clients, the console reports that it is
 // starting.
 //
-// Without TLS, other machines get no login form unless the node is insecure. Nobody could log in, and an attacker on the
-// network could alter the form so that it sends the password.
+// Without TLS or --insecure, the login form is not served to other machines. The node would reject their passwords, and
+// an attacker on the network could alter the form to steal them.
 func (n *Node) mountConsole(context.Context) error {
 	if n.http.url == "" {
 		return nil

@@ -54,7 +54,7 @@ func (n *Node) partitionLeaderWait(p object.PartitionID) time.Duration {
 
 // startWithoutMajority waits for the oracle's leader for half of timing.leader-wait. If there is none, it loads the
 // catalog from this node's replica, so that operators can log in and read the status views, and returns true. It
-// returns false if startup should go on as usual.
+// returns false if startup should continue normally.
 func (n *Node) startWithoutMajority(ctx context.Context) bool {
 	if len(n.nodes()) == 1 || len(n.oracle.LocalCatalog().Partitions) == 0 {
 		return false

@@ -75,7 +75,7 @@ func CheckConfigFile(file string) error {
 // the demo's directory, and the caller must exit. configFile must have passed CheckConfigFile.
 func AwaitParentExit(stdin io.Reader, configFile string) {
 	_, _ = io.Copy(io.Discard, stdin)
-	// An attempt fails if a node that is still running creates a file meanwhile.
+	// An attempt fails if a node that is still running creates a file during the removal.
 	const attempts = 10
 	for range attempts {
 		if os.RemoveAll(filepath.Dir(configFile)) == nil {
