@@ -187,10 +187,10 @@ func (c *Client) subscribe(ctx context.Context) (net.Conn, error) {
 	return conn, err
 }
 
-// Initialise registers the partitions of a new cluster and returns once they know their slots. A cluster that is
+// Initialise registers the partitions and nodes of a new cluster and returns once the partitions know their slots. A cluster that is
 // already initialised keeps its partitions.
-func (c *Client) Initialise(ctx context.Context, partitions []catalog.Partition) error {
-	req, err := json.Marshal(state.InitialiseCluster{Partitions: partitions})
+func (c *Client) Initialise(ctx context.Context, partitions []catalog.Partition, cluster catalog.Cluster) error {
+	req, err := json.Marshal(state.InitialiseCluster{Partitions: partitions, Cluster: cluster})
 	if err != nil {
 		return err
 	}

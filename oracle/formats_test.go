@@ -37,6 +37,7 @@ func TestFormatOfMessages(t *testing.T) {
 		"await": methodFenceWait, "places": methodPlaces, "cancel moves": methodCancelMoves, "installed": methodInstalled,
 		"explicit placements": methodExplicitPlacements,
 		"backup status":       methodBackupStatus,
+		"swap cluster":        methodSwapCluster,
 	})
 	g.Constants("frames of the update stream", formattest.Names{
 		"hello": frameHello, "updates": frameUpdates, "catalog": frameCatalog, "heartbeat": frameHeartbeat,
@@ -94,7 +95,7 @@ func TestFormatOfMessages(t *testing.T) {
 	invalidated, finalizeErr := c.finalize(ctx, &state.FinalizeCatalogTxn{Txn: txn.id})
 	_, historyErr := c.History(ctx, "object")
 	_, placesErr := c.Places(ctx, []object.ID{"object"})
-	err = errors.Join(sequenceErr, finalizeErr, historyErr, placesErr, c.fetchCatalog(ctx, true), client.Initialise(ctx, nil))
+	err = errors.Join(sequenceErr, finalizeErr, historyErr, placesErr, c.fetchCatalog(ctx, true), client.Initialise(ctx, nil, catalog.Cluster{}))
 	if err != nil || invalidated != 7 || !txn.expired.Load() {
 		t.Errorf("the replies decode to voided = %d, lost = %t, %v", invalidated, txn.expired.Load(), err)
 	}

@@ -256,7 +256,7 @@ func startOracle(t testing.TB) *oracleUnderTest {
 	}
 	t.Cleanup(func() { o.cache.Close(); o.service.Close() })
 	ctx := o.ctx()
-	if err := o.client.Initialise(ctx, fourPartitions()); err != nil {
+	if err := o.client.Initialise(ctx, fourPartitions(), catalog.Cluster{}); err != nil {
 		t.Fatal(err)
 	}
 	if err := o.cache.Refresh(ctx); err != nil {

@@ -32,6 +32,7 @@ const (
 	methodInstalled
 	methodExplicitPlacements
 	methodBackupStatus
+	methodSwapCluster
 )
 
 // streamUpdates names the stream on which nodes receive location and catalog updates.

@@ -108,7 +108,7 @@ func NewService(cfg ServiceConfig, machine *state.Machine, group RaftGroup, part
 		methodCatalog: s.handleCatalog, methodInitialise: s.handleInitialise, methodMoves: s.handleMoves,
 		methodHistory: s.handleHistory, methodFinalize: s.handleFinalize, methodRenew: s.handleRenew, methodFenceWait: s.handleFenceWait, methodPlaces: s.handlePlaces,
 		methodCancelMoves: s.handleCancelMoves, methodInstalled: s.handleInstalled, methodExplicitPlacements: s.handleExplicitPlacements,
-		methodBackupStatus: s.handleBackupStatus,
+		methodBackupStatus: s.handleBackupStatus, methodSwapCluster: s.handleSwapCluster,
 	} {
 		cfg.Transport.Handle(method, func(ctx context.Context, _ object.NodeID, req []byte) ([]byte, error) {
 			return h(ctx, req)

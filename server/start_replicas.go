@@ -201,7 +201,7 @@ func (n *Node) openPartitions(ctx context.Context, nodes []object.NodeID) error 
 	initialised := make(chan error, 1)
 	go func() {
 		initialised <- n.retryDuringStartup(ctx, "waiting for the oracle and the partitions", func(ctx context.Context) error {
-			return n.oracleClient.Initialise(ctx, described)
+			return n.oracleClient.Initialise(ctx, described, n.initialCluster(described))
 		})
 	}()
 	err := n.retryDuringStartup(ctx, "waiting for the oracle's leader", func(ctx context.Context) error {

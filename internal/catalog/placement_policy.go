@@ -45,6 +45,8 @@ type PlacementPolicyChange struct {
 type PartitionLimits struct {
 	// Labels holds arbitrary name-value pairs for use by PlacementRules.Require and by placement policies.
 	Labels map[string]string `json:"labels,omitempty"`
+	// Require lists the labels that a node must have to hold a replica of the partition.
+	Require map[string]string `json:"require,omitempty"`
 	// Capacity is the maximum total size of the partition's objects in bytes, or 0 for no limit. It is compared
 	// with the size that the partition last reported.
 	Capacity int64 `json:"capacity,omitempty"`
@@ -63,7 +65,7 @@ type PartitionChange struct {
 
 // Equal reports whether l and other specify the same limits.
 func (l *PartitionLimits) Equal(other *PartitionLimits) bool {
-	return maps.Equal(l.Labels, other.Labels) && l.Capacity == other.Capacity && l.Closed == other.Closed
+	return maps.Equal(l.Labels, other.Labels) && maps.Equal(l.Require, other.Require) && l.Capacity == other.Capacity && l.Closed == other.Closed
 }
 
 // PlacementRules constrains the placement of a table's objects, regardless of its placement policy.

@@ -177,6 +177,7 @@ type Snapshot struct {
 	// these OIDs.
 	Definitions    map[object.OID]*Definition
 	DefinitionOIDs map[QualifiedName]object.OID
+	Cluster        Cluster           // nodes, Raft groups and cluster settings
 	Partitions     []Partition       // sorted by ID
 	Policies       []PlacementPolicy // placement policy plugins, sorted by name
 	Roles          []Role            // sorted by name

@@ -12,7 +12,7 @@ import (
 
 // Version identifies the formats of the data directory and of the messages between nodes. It must
 // be raised whenever one of them changes. The cluster handshake sends it as one byte.
-const Version = 6
+const Version = 7
 
 // VersionError reports a peer or stored data whose format version is not Version.
 type VersionError struct {

@@ -18,7 +18,8 @@ type CatalogDelta struct {
 	Full    bool             `json:"full,omitempty"` // the delta replaces the whole catalog
 	Tables  []*catalog.Table `json:"tables,omitempty"`
 	Removed []object.TableID `json:"removed,omitempty"`
-	Slots   []byte           `json:"slots,omitempty"` // partitions and slots, encoded by appendCluster
+	Slots   []byte           `json:"slots,omitempty"`   // partitions and slots, encoded by appendCluster
+	Cluster *catalog.Cluster `json:"cluster,omitempty"` // nil if unchanged
 	// Policies is the complete list of placement policies, or nil if the list is unchanged.
 	Policies []catalog.PlacementPolicy `json:"policies,omitzero"`
 	Roles    []catalog.Role            `json:"roles,omitzero"`    // complete list; nil if unchanged
@@ -52,6 +53,9 @@ func DiffCatalogs(old, next *catalog.Snapshot) *CatalogDelta {
 	}
 	if len(next.Slots) > 0 && (old == nil || len(old.Slots) == 0 || &old.Slots[0] != &next.Slots[0] || &old.Partitions[0] != &next.Partitions[0]) {
 		d.Slots = appendCluster(nil, next.Partitions, next.Slots)
+	}
+	if old == nil || old.Cluster.Revision != next.Cluster.Revision {
+		d.Cluster = &next.Cluster
 	}
 	if old == nil || !slices.EqualFunc(old.Policies, next.Policies, samePolicy) {
 		d.Policies = append([]catalog.PlacementPolicy{}, next.Policies...)
@@ -101,7 +105,7 @@ func sameRole(a, b catalog.Role) bool { return a.ID == b.ID && a.Version == b.Ve
 // Apply returns the catalog that results from applying the delta to old.
 func (d *CatalogDelta) Apply(old *catalog.Snapshot) (*catalog.Snapshot, error) {
 	next := &catalog.Snapshot{
-		Version: d.Version, Partitions: old.Partitions, Slots: old.Slots, Policies: old.Policies, Roles: old.Roles, Schemas: old.Schemas, Settings: old.Settings,
+		Version: d.Version, Cluster: old.Cluster, Partitions: old.Partitions, Slots: old.Slots, Policies: old.Policies, Roles: old.Roles, Schemas: old.Schemas, Settings: old.Settings,
 		Entries:     make(map[object.OID]*catalog.Entry),
 		Definitions: make(map[object.OID]*catalog.Definition), DefinitionOIDs: make(map[catalog.QualifiedName]object.OID),
 	}
@@ -137,6 +141,9 @@ func (d *CatalogDelta) Apply(old *catalog.Snapshot) (*catalog.Snapshot, error) {
 	}
 	next.SetTables(tables)
 	next.Groups, next.GroupedEntries = catalog.GroupsOf(next.Tables), catalog.GroupedEntriesOf(next.Tables)
+	if d.Cluster != nil {
+		next.Cluster = *d.Cluster
+	}
 	if d.Policies != nil {
 		next.Policies = d.Policies
 	}

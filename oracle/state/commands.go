@@ -46,6 +46,7 @@ const (
 	kindCancelMoves
 	kindSwapBackupStatus
 	kindAddPartitions
+	kindSwapCluster
 )
 
 // RequestID is a random id that makes a schema change safe to retry. The oracle remembers the outcomes of recent
@@ -70,9 +71,10 @@ type Command interface {
 	append(dst []byte) []byte
 }
 
-// InitialiseCluster is the log command that registers the partitions of a new cluster.
+// InitialiseCluster is the log command that registers the nodes and partitions of a new cluster.
 type InitialiseCluster struct {
 	Partitions []catalog.Partition `json:"partitions"`
+	Cluster    catalog.Cluster     `json:"cluster"`
 }
 
 // AssignLocations is the log command that assigns locations to ids that have none. An item with partition 0 never
@@ -402,6 +404,8 @@ func DecodeCommand(b []byte) (Command, error) {
 		return decodeJSON(b[1:], new(claimForCatalogTxn))
 	case kindPrepareCatalogTxn:
 		return decodeJSON(b[1:], new(prepareCatalogTxn))
+	case kindSwapCluster:
+		return decodeJSON(b[1:], new(SwapCluster))
 	case kindAddPartitions:
 		return decodeJSON(b[1:], new(addPartitions))
 	case kindSwapBackupStatus:

@@ -37,6 +37,7 @@ func sampleCommands() []Command {
 		&BeginMoves{To: 2, IDs: []object.ID{"a", "b"}, At: 5, BatchSize: 77, Pin: catalog.Unpin, Origin: someone("x"), Reasons: []string{"x", "y"}, OverBudget: 1},
 		&CancelMoves{To: 2, IDs: []object.ID{"a", "b"}},
 		&addPartitions{Request: RequestID{7}, Count: PartitionCount{Total: 8}},
+		&SwapCluster{Next: catalog.Cluster{Revision: 2}},
 		&SwapBackupStatus{Next: BackupStatus{Version: 1, Runner: "a"}},
 	}
 }

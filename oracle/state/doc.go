@@ -21,6 +21,7 @@
 //	FinalizeCatalogTxn           uint64, see RequestRecord.Voided
 //	PurgeDirectory               int, the next value of From, or PurgeDone
 //	RaiseFloor                   object.LocationVersion, the version floor
+//	SwapCluster                  SwapClusterResult
 //	SwapBackupStatus             BackupStatus, the resulting record
 //	all others                   nil
 //

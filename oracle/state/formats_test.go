@@ -36,7 +36,7 @@ func TestFormatOfCommands(t *testing.T) {
 		"change schema": kindChangeSchema, "claim draft": kindClaimForCatalogTxn, "prepare draft": kindPrepareCatalogTxn,
 		"conclude draft": kindFinalizeCatalogTxn, "change definitions": kindChangeDefinitions,
 		"cancel moves": kindCancelMoves, "swap backup status": kindSwapBackupStatus,
-		"add partitions": kindAddPartitions,
+		"add partitions": kindAddPartitions, "swap cluster": kindSwapCluster,
 	})
 	g.Constants("results of moving an object", formattest.Names{
 		"stays": OutcomeStayed, "gone": OutcomeDeparted, "deferred": OutcomeDeferred, "follows": OutcomeNextBatch, "copying": OutcomeCopying, "switched": OutcomeSwitched,
@@ -59,6 +59,7 @@ func TestFormatOfCommands(t *testing.T) {
 	jsonCommand[prepareCatalogTxn](g, "prepare")
 	jsonCommand[FinalizeCatalogTxn](g, "conclude")
 	jsonCommand[addPartitions](g, "add partitions")
+	jsonCommand[SwapCluster](g, "swap cluster")
 	jsonCommand[SwapBackupStatus](g, "swap backup status")
 
 	binaryCommand[AssignLocations](g, "assign")
@@ -80,7 +81,7 @@ func TestFormatOfRecords(t *testing.T) {
 		"directory": keyDirectory, "busy": keyBusy, "batch": keyBatch, "history": keyMoveHistory, "job": keyJob,
 		"request": keyRequest, "policy": keyPolicy, "role": keyRole, "settings": keySettings, "past": keyPlacementHistory,
 		"entry": keyEntry, "schema": keySchema, "draft": keyCatalogTxn, "definition": keyDefinition, "standing": keyFenceState,
-		"backup status": keyBackupStatus,
+		"backup status": keyBackupStatus, "cluster record": keyClusterRecord,
 	})
 	g.Constants("job kinds", formattest.Names{
 		"slots": JobSlots, "create": JobCreate, "alter": JobAlter, "drop": JobDrop, "truncate": JobTruncate,
@@ -171,7 +172,7 @@ func TestFormatOfTheState(t *testing.T) {
 
 	for _, prefix := range []byte{
 		keyCounters, keyCluster, keyTable, keySequence, keyDirectory, keyBusy, keyBatch, keyMoveHistory, keyJob, keyRequest,
-		keyPolicy, keyRole, keySettings, keyPlacementHistory, keyEntry, keySchema, keyCatalogTxn, keyDefinition, keyFenceState, keyBackupStatus,
+		keyPolicy, keyRole, keySettings, keyPlacementHistory, keyEntry, keySchema, keyCatalogTxn, keyDefinition, keyFenceState, keyBackupStatus, keyClusterRecord,
 	} {
 		if !prefixes[prefix] {
 			t.Errorf("no step writes a key with prefix %q", prefix)

@@ -39,7 +39,7 @@ func loadState(space *storage.Space) (state, error) {
 		{keyTable, s.loadTable}, {keyFenceState, s.loadFenceState}, {keySequence, s.loadSequence}, {keyBatch, s.loadBatch},
 		{keyMoveHistory, s.loadHistory}, {keyJob, s.loadJob}, {keyRequest, s.loadRequest},
 		{keyPolicy, s.loadPolicy}, {keyRole, s.loadRole}, {keySettings, s.loadSettings}, {keyEntry, s.loadEntry}, {keySchema, s.loadSchema}, {keyCatalogTxn, s.loadCatalogTxn},
-		{keyDefinition, s.loadDefinition}, {keyBackupStatus, s.loadBackupStatus},
+		{keyDefinition, s.loadDefinition}, {keyBackupStatus, s.loadBackupStatus}, {keyClusterRecord, s.loadCluster},
 	} {
 		if err := scanPrefix(space, l.kind, l.load); err != nil {
 			return s, fmt.Errorf("oracle: load state (%c): %w", l.kind, err)

@@ -215,6 +215,8 @@ func (t *applyContext) execute(c Command) any {
 		return t.purgeDirectory(c)
 	case *RaiseFloor:
 		return t.raiseFloor()
+	case *SwapCluster:
+		return t.swapCluster(c)
 	case *SwapBackupStatus:
 		return t.swapBackupStatus(c)
 	}
@@ -245,7 +247,7 @@ func (m *Machine) Committed(uint64) {
 // snapshot returns an immutable copy of the catalog.
 func (s *state) snapshot() *catalog.Snapshot {
 	snap := &catalog.Snapshot{
-		Version:    s.Catalog,
+		Version: s.Catalog, Cluster: s.cluster,
 		Partitions: s.partitions, Slots: s.slots, Policies: s.policies, Roles: s.roles,
 		Settings: s.settings, Schemas: s.schemas, Entries: maps.Clone(s.entries), Groups: s.placementGroups,
 		GroupedEntries: catalog.GroupedEntriesOf(s.tables),

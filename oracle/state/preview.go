@@ -42,7 +42,7 @@ func stateFromSnapshot(snap *catalog.Snapshot) state {
 	s := newState()
 	s.Initialised, s.Catalog = true, snap.Version
 	s.partitions, s.slots, s.policies, s.roles = snap.Partitions, snap.Slots, snap.Policies, snap.Roles
-	s.settings, s.schemas = snap.Settings, snap.Schemas
+	s.cluster, s.settings, s.schemas = snap.Cluster, snap.Settings, snap.Schemas
 	s.entries, s.tables = maps.Clone(snap.Entries), maps.Clone(snap.Tables)
 	s.placementGroups = snap.Groups
 	s.definitions, s.definitionsByName = maps.Clone(snap.Definitions), maps.Clone(snap.DefinitionOIDs)

@@ -144,10 +144,11 @@ func (t *applyContext) initialise(c *InitialiseCluster) *pgerror.Error {
 	if t.Initialised {
 		return nil
 	}
-	if err := checkPartitions(c.Partitions); err != nil {
+	if err := cmp.Or(checkPartitions(c.Partitions), checkCluster(&c.Cluster)); err != nil {
 		return err
 	}
 	t.setLayout(c.Partitions, spreadSlots(c.Partitions, object.LocationVersion(t.tick())))
+	t.setCluster(c.Cluster)
 	t.Initialised = true
 	t.saveJob(t.newJob(JobSlots, PhaseInstall, RequestID{}))
 	return nil

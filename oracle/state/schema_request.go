@@ -178,7 +178,7 @@ func checkPreparation(p *PreparedChanges) error {
 		}
 	}
 	switch {
-	case slices.Contains(p.Delta.Entries, nil), slices.Contains(p.Delta.Definitions, nil), p.Restore != NoRestore && p.Decision != 0:
+	case p.Delta.Cluster != nil, slices.Contains(p.Delta.Entries, nil), slices.Contains(p.Delta.Definitions, nil), p.Restore != NoRestore && p.Decision != 0:
 		return codec.ErrMalformed
 	case p.Restore == RestoreCommit:
 		return checkRestoreCommit(p.Delta)

@@ -34,6 +34,7 @@ const (
 	keyDefinition       = 'f' // oid -> definition
 	keyFenceState       = 'w' // table id -> version and fence, overriding the stored descriptor
 	keyBackupStatus     = 'b' // BackupStatus
+	keyClusterRecord    = 'l' // catalog.Cluster
 )
 
 // Limits on the oracle's state, other than the directory.
@@ -140,6 +141,7 @@ func (b *MoveBatch) originOf(i int) catalog.PlacementOrigin {
 // it, under Machine.mu.
 type state struct {
 	counters
+	cluster           catalog.Cluster           // copy-on-write
 	partitions        []catalog.Partition       // copy-on-write
 	slots             []object.Location         // copy-on-write
 	policies          []catalog.PlacementPolicy // sorted by name; copy-on-write
