@@ -23,6 +23,8 @@ type Cluster struct {
 	RaftGroups []RaftGroup `json:"raft_groups"`
 	// LastReplicaID is the highest ID that a replica has ever had.
 	LastReplicaID ReplicaID `json:"last_replica_id"`
+	// SlotSplit is the addition of a partition that is in progress, or nil. Only the oracle changes it.
+	SlotSplit *SlotSplit `json:"slot_split,omitempty"`
 }
 
 // ClusterSettings holds the parameters of ALTER CLUSTER.
@@ -200,6 +202,10 @@ func (c *Cluster) RaftGroup(id object.RaftGroupID) *RaftGroup {
 func (c *Cluster) Clone() *Cluster {
 	next := *c
 	next.Nodes, next.RaftGroups = slices.Clone(c.Nodes), slices.Clone(c.RaftGroups)
+	if c.SlotSplit != nil {
+		split := *c.SlotSplit
+		split.Slots, next.SlotSplit = slices.Clone(split.Slots), &split
+	}
 	for i := range next.Nodes {
 		next.Nodes[i].Labels = maps.Clone(next.Nodes[i].Labels)
 	}

@@ -34,6 +34,7 @@ const (
 	kindArriveSpans // Arrive with Spans, which is encoded first
 	kindDiscard
 	kindDepartLocked // Depart.Locked, followed by a Depart with its own tag
+	kindSplitSlots
 )
 
 // AppendCommand encodes a command.
@@ -139,6 +140,9 @@ func AppendBody(dst []byte, body Body) []byte {
 		dst = append(dst, kindInstallSlots)
 		dst = wire.AppendUvarints(dst, b.Slots)
 		return appendUint(dst, uint64(b.Version))
+	case *SplitSlots:
+		dst = appendUint(append(dst, kindSplitSlots, byte(b.Step)), uint64(b.Version))
+		return wire.AppendUvarints(appendUint(dst, uint64(b.To)), b.Slots)
 	case *RaiseVersionFloor:
 		return appendUint(append(dst, kindRaiseVersionFloor), uint64(b.Floor))
 	case *Discard:
@@ -207,18 +211,12 @@ func (r *reader) body() Body {
 	case kindDropTable:
 		return &DropTable{Table: object.TableID(r.Uvarint32())}
 	case kindInstallSlots:
-		b := new(InstallSlots)
-		if n := r.Count(1); n > 0 {
-			b.Slots = make([]object.HashSlot, n)
-			for i := range b.Slots {
-				s := r.Uvarint()
-				if s >= object.NumHashSlots {
-					r.Reject("slot is out of range")
-				}
-				b.Slots[i] = object.HashSlot(s)
-			}
+		return &InstallSlots{Slots: r.slots(), Version: r.version()}
+	case kindSplitSlots:
+		b := &SplitSlots{Step: SplitStep(r.Byte()), Version: r.version(), To: object.PartitionID(r.Uvarint32()), Slots: r.slots()}
+		if b.Step < SplitBegin || b.Step > SplitPurge || b.To == 0 {
+			r.Reject("invalid step of a slot split")
 		}
-		b.Version = r.version()
 		return b
 	case kindRaiseVersionFloor:
 		return &RaiseVersionFloor{Floor: r.version()}
@@ -244,6 +242,17 @@ func (r *reader) body() Body {
 }
 
 func (r *reader) version() object.LocationVersion { return object.LocationVersion(r.Uvarint()) }
+
+func (r *reader) slots() (slots []object.HashSlot) {
+	for range r.Count(1) {
+		s := r.Uvarint()
+		if s >= object.NumHashSlots {
+			r.Reject("slot is out of range")
+		}
+		slots = append(slots, object.HashSlot(s))
+	}
+	return slots
+}
 
 func (r *reader) depart(kind byte) *Depart {
 	b := &Depart{Move: r.version(), To: object.PartitionID(r.Uvarint32()), Objects: r.ids(), CopyOnly: kind == kindDepartCopy}
@@ -289,15 +298,21 @@ func (r *reader) arrivals() []ArrivingObject {
 	return objects
 }
 
-// writeHome is the bit that encodes Write.Home. It shares a byte with Write.Conflict.
-const writeHome = 0x80
+// Flag bits of an encoded Write. They share a byte with Write.Conflict.
+const (
+	writeHome   = 0x80
+	writeLayout = 0x40 // Write.Layout follows
+)
 
 func appendWrite(stop timeslice.Stopper, dst []byte, w *Write) []byte {
 	conflict := byte(w.Conflict)
 	if w.Home {
 		conflict |= writeHome
 	}
-	dst = append(dst, byte(w.Kind), conflict)
+	dst = append(dst, byte(w.Kind), conflict|flag(w.Layout != 0, writeLayout))
+	if w.Layout != 0 {
+		dst = appendUint(dst, uint64(w.Layout))
+	}
 	dst = appendUint(dst, uint64(w.Table))
 	dst = appendUint(dst, uint64(w.Schema))
 	dst = appendTargets(dst, w.Targets)
@@ -315,7 +330,10 @@ func (r *reader) write() *Write {
 	targets, params := w.Targets, w.Context.Params
 	*w = Write{Kind: WriteKind(r.Byte())}
 	conflict := r.Byte()
-	w.Conflict, w.Home = OnConflict(conflict&^writeHome), conflict&writeHome != 0
+	w.Conflict, w.Home = OnConflict(conflict&^(writeHome|writeLayout)), conflict&writeHome != 0
+	if conflict&writeLayout != 0 {
+		w.Layout = object.PartitionID(r.Uvarint32())
+	}
 	if w.Kind < Create || w.Kind > Delete || w.Conflict > ConflictUpdates {
 		r.Reject("unknown kind of write")
 	}

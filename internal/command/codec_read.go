@@ -14,6 +14,7 @@ const (
 	readHome
 	readLookup
 	readCheckIndexes
+	readLayout // Read.Layout follows
 )
 
 // AppendRead encodes a Read. stop may be nil. If stop reports an error, the result is invalid.
@@ -23,7 +24,10 @@ func AppendRead(stop timeslice.Stopper, dst []byte, q *Read) []byte {
 	dst = appendTargets(dst, q.Targets)
 	dst = appendSpans(dst, q.Spans)
 	flags := flag(q.Reverse, readReverse) | flag(q.Home, readHome) | flag(q.Lookup != nil, readLookup) | flag(q.CheckIndexes, readCheckIndexes)
-	dst = append(dst, flags)
+	dst = append(dst, flags|flag(q.Layout != 0, readLayout))
+	if q.Layout != 0 {
+		dst = appendUint(dst, uint64(q.Layout))
+	}
 	dst = wire.AppendBytes(dst, q.PushdownExpr)
 	dst = appendContext(stop, dst, &q.Context)
 	dst = binary.AppendVarint(dst, q.Limit)
@@ -48,8 +52,11 @@ func DecodeRead(b []byte) (*Read, error) {
 		Spans:   r.spans(),
 	}
 	flags := r.Byte()
-	if flags > readReverse|readHome|readLookup|readCheckIndexes {
+	if flags > readReverse|readHome|readLookup|readCheckIndexes|readLayout {
 		r.Reject("unknown read flags")
+	}
+	if flags&readLayout != 0 {
+		q.Layout = object.PartitionID(r.Uvarint32())
 	}
 	q.Reverse, q.Home, q.CheckIndexes = flags&readReverse != 0, flags&readHome != 0, flags&readCheckIndexes != 0
 	q.PushdownExpr = r.Bytes()

@@ -21,6 +21,7 @@ const (
 	outcomeResolution
 	_ // retired; was used for session locks
 	outcomeAssigned
+	outcomeSplit
 )
 
 // Flag bits in the first byte of a response. Only append new ones.
@@ -40,7 +41,7 @@ const (
 
 // AppendOutcome encodes the outcome of a command. The outcome is a *DepartResult for a Depart, a *Vote for a
 // Prepare, a *FinalizeResult for a Finalize, a *ResolveResult for a Resolve, an *AssignResult for the oracle's part
-// of a single-entry commit, and a *Result for everything else.
+// of a single-entry commit, a *SplitResult for a SplitSlots that is not rejected, and a *Result for everything else.
 func AppendOutcome(dst []byte, outcome any) []byte {
 	switch o := outcome.(type) {
 	case *Result:
@@ -55,6 +56,8 @@ func AppendOutcome(dst []byte, outcome any) []byte {
 		return append(dst, outcomeResolution, byte(o.State))
 	case *AssignResult:
 		return appendUint(append(dst, outcomeAssigned), uint64(o.Version))
+	case *SplitResult:
+		return append(dst, outcomeSplit, byte(o.State))
 	}
 	return append(dst, 0) // an invalid tag, which every decoder rejects
 }
@@ -75,6 +78,8 @@ func DecodeOutcome(b []byte) (any, error) {
 			return asOutcome(decodeResolution(b[1:]))
 		case outcomeAssigned:
 			return asOutcome(decodeAssigned(b[1:]))
+		case outcomeSplit:
+			return asOutcome(decodeSplitResult(b[1:]))
 		}
 	}
 	r := newReader(b)
@@ -96,6 +101,15 @@ func decodeAssigned(b []byte) (*AssignResult, error) {
 		return nil, err
 	}
 	return a, nil
+}
+
+func decodeSplitResult(b []byte) (*SplitResult, error) {
+	r := newReader(b)
+	result := &SplitResult{State: SplitState(r.Byte())}
+	if result.State < SplitCopying || result.State > SplitDone {
+		r.Reject("unknown state of a slot split")
+	}
+	return result, r.Done()
 }
 
 // AppendResult encodes a result.
@@ -227,6 +241,7 @@ func appendRejection(dst []byte, rejection *Rejection) []byte {
 	}
 	dst = append(dst, byte(rejection.Reason))
 	dst = appendUint(dst, uint64(rejection.Schema))
+	dst = appendUint(dst, uint64(rejection.Layout))
 	dst = appendUint(dst, uint64(len(rejection.Objects)))
 	for _, o := range rejection.Objects {
 		dst = wire.AppendBytes(dst, o.ID)
@@ -237,7 +252,7 @@ func appendRejection(dst []byte, rejection *Rejection) []byte {
 }
 
 func (r *reader) rejection() *Rejection {
-	rejected := &Rejection{Reason: RejectionReason(r.Byte()), Schema: object.SchemaVersion(r.Uvarint())}
+	rejected := &Rejection{Reason: RejectionReason(r.Byte()), Schema: object.SchemaVersion(r.Uvarint()), Layout: object.PartitionID(r.Uvarint32())}
 	if n := r.Count(3); n > 0 {
 		rejected.Objects = make([]Redirect, n)
 		for i := range rejected.Objects {

@@ -194,7 +194,7 @@ func DecodeEvaluateResult(b []byte) (*EvaluateResult, error) {
 // AppendPinnedSnapshot encodes a PinnedSnapshot.
 func AppendPinnedSnapshot(dst []byte, p *PinnedSnapshot) []byte {
 	dst = appendPin(dst, p.Pin)
-	dst = appendUint(dst, p.Index)
+	dst = appendUint(appendUint(dst, p.Index), uint64(p.Layout))
 	dst = appendUint(dst, uint64(len(p.Transactions)))
 	for i := range p.Transactions {
 		t := &p.Transactions[i]
@@ -212,7 +212,7 @@ func AppendPinnedSnapshot(dst []byte, p *PinnedSnapshot) []byte {
 // DecodePinnedSnapshot is the inverse of AppendPinnedSnapshot.
 func DecodePinnedSnapshot(b []byte) (*PinnedSnapshot, error) {
 	r := newReader(b)
-	p := &PinnedSnapshot{Pin: r.pin(), Index: r.Uvarint()}
+	p := &PinnedSnapshot{Pin: r.pin(), Index: r.Uvarint(), Layout: object.PartitionID(r.Uvarint32())}
 	if n := r.Count(5); n > 0 {
 		p.Transactions = make([]PinnedTransaction, n)
 		for i := range p.Transactions {

@@ -21,7 +21,7 @@ type Command struct {
 
 // Body is the operation that a command performs. It is one of *Write, *Depart, *Arrive, *CleanUpMove,
 // *InstallTable, *DropTable, *InstallSlots, *RaiseVersionFloor, *Prepare, *Finalize, *Resolve, *BuildIndex,
-// *Discard and *CancelCommand.
+// *Discard, *SplitSlots and *CancelCommand.
 type Body interface{ body() }
 
 // WriteKind specifies whether a Write creates, updates or deletes objects.
@@ -61,6 +61,10 @@ type Write struct {
 	// receiver to be that partition. If the receiver is not, or if an object in Spans has moved away, it rejects the
 	// command with WrongPartition and leaves Rejection.Objects empty.
 	Home bool
+	// Layout must be set if the sender covers Spans by sending the command to all partitions. It is the
+	// catalog.Snapshot.Layout from which the sender listed them. A partition that has given hash slots to a newer
+	// partition rejects the command with LayoutOld.
+	Layout object.PartitionID
 	// Lookup has the same meaning as Read.Lookup.
 	Lookup *IndexLookup
 }
@@ -160,6 +164,9 @@ const (
 	// GroupsMoving means that a Read with joins involves placement groups that are moving between partitions. The
 	// sender must read the tables and perform the join itself.
 	GroupsMoving
+	// LayoutOld means that a request for key ranges was sent to a list of partitions that is incomplete. The sender
+	// must wait until its catalog has the partition Rejection.Layout.
+	LayoutOld
 )
 
 // Rejection explains why a partition did not execute a command. It includes the locations that the partition knows
@@ -170,6 +177,8 @@ type Rejection struct {
 	// Schema is the partition's descriptor version of the table, or 0 if it has none. It is set for SchemaOld and
 	// SchemaNew.
 	Schema object.SchemaVersion
+	// Layout is the partition that the sender does not know. It is set for LayoutOld.
+	Layout object.PartitionID
 }
 
 // Redirect is the location of an object as far as the rejecting partition knows. A nonzero location is the
@@ -364,7 +373,7 @@ func (*Discard) body()           {}
 
 // String returns a short label for the reason.
 func (r RejectionReason) String() string {
-	names := [...]string{"none", "elsewhere", "awaited", "schema old", "schema new", "expired", "busy", "superseded", "locked", "aborted", "withdrawn", "outdated", "row locked", "unlocked", "apart"}
+	names := [...]string{"none", "elsewhere", "awaited", "schema old", "schema new", "expired", "busy", "superseded", "locked", "aborted", "withdrawn", "outdated", "row locked", "unlocked", "apart", "layout old"}
 	if int(r) < len(names) {
 		return names[r]
 	}

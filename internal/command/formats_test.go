@@ -53,7 +53,7 @@ func TestFormatOfCommands(t *testing.T) {
 		"withdraw": kindCancelCommand, "arrived": kindArrived, "conclude some": kindFinalizeLimited,
 		"withdraw waiting": kindCancelWaiting, "depart groups": kindDepartGroups, "build index": kindBuildIndex,
 		"depart rows": kindDepartRows, "depart copy": kindDepartCopy, "arrive spans": kindArriveSpans,
-		"discard": kindDiscard, "depart locked": kindDepartLocked,
+		"discard": kindDiscard, "depart locked": kindDepartLocked, "split slots": kindSplitSlots,
 	})
 	g.Constants("flags of a prepare", formattest.Names{
 		"waits": prepareWaits, "more": prepareMore, "continues": prepareContinues, "placed": preparePlaced,
@@ -85,6 +85,8 @@ func TestFormatOfCommands(t *testing.T) {
 	logged[InstallTable](g, "install table")
 	logged[DropTable](g, "drop table")
 	logged[InstallSlots](g, "install slots")
+	logged(g, "split slots", func(s *SplitSlots) { s.Step = SplitBegin })
+	g.Constants("steps of a slot split", formattest.Names{"begin": SplitBegin, "copy": SplitCopy, "switch": SplitSwitch, "purge": SplitPurge})
 	logged[RaiseVersionFloor](g, "raise floor")
 	logged[BuildIndex](g, "build index")
 	logged(g, "prepare", func(p *Prepare) { p.Evaluated.SingleWrite = false })
@@ -104,12 +106,13 @@ func TestFormatOfOutcomes(t *testing.T) {
 	g := openFormats(t, "outcome")
 	g.Constants("outcome kinds", formattest.Names{
 		"result": outcomeResult, "departed": outcomeDeparted, "vote": outcomeVote, "concluded": outcomeFinalizeResult,
-		"resolution": outcomeResolution, "assigned": outcomeAssigned,
+		"resolution": outcomeResolution, "assigned": outcomeAssigned, "split": outcomeSplit,
 	})
 	g.Constants("rejection reasons", formattest.Names{
 		"elsewhere": WrongPartition, "awaited": NotArrived, "schema old": SchemaOld, "schema new": SchemaNew, "expired": Expired,
 		"busy": Busy, "superseded": Superseded, "locked": Locked, "aborted": Aborted, "withdrawn": Cancelled,
 		"outdated": EvaluationStale, "row locked": RowLocked, "unlocked": LocksLost, "apart": GroupsMoving,
+		"layout old": LayoutOld,
 	})
 	g.Constants("copy states", formattest.Names{
 		"not copied": NotCopied, "copying": Copying, "catching up": CatchingUp, "caught up": CaughtUp,
@@ -128,6 +131,11 @@ func TestFormatOfOutcomes(t *testing.T) {
 	answered[FinalizeResult](g, "concluded")
 	answered[ResolveResult](g, "resolution")
 	answered[AssignResult](g, "assigned")
+	answered(g, "split", func(s *SplitResult) { s.State = SplitCopying })
+	g.Constants("states of a slot split", formattest.Names{
+		"copying": SplitCopying, "catching up": SplitCatchingUp, "caught up": SplitCaughtUp, "switched": SplitSwitched,
+		"handed over": SplitHandedOver, "purging": SplitPurging, "done": SplitDone,
+	})
 }
 
 func TestFormatOfReads(t *testing.T) {

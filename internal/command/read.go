@@ -30,6 +30,8 @@ type Read struct {
 	// Home has the same meaning as Write.Home. In addition, a read of the latest state is rejected instead of
 	// waiting if a transaction has staged a change to an object in Spans.
 	Home bool
+	// Layout has the same meaning as Write.Layout.
+	Layout object.PartitionID
 	// Lookup selects entries of a local index, so that the partition can find the objects without scanning Spans.
 	// The entries must cover every object in Spans that can pass the filter. If Lookup is nil, the partition scans
 	// Spans.

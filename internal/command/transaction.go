@@ -433,6 +433,8 @@ type SnapshotPin struct {
 type PinnedSnapshot struct {
 	Pin   SnapshotPin
 	Index uint64 // the last log entry that the snapshot contains
+	// Layout is the newest partition to which this one has given hash slots, or 0.
+	Layout object.PartitionID
 	// Transactions lists the transactions that are prepared in the snapshot, or committed and not yet forgotten.
 	Transactions []PinnedTransaction
 	// Outgoing lists the moves whose objects have left the partition and that have not been cleaned up yet.

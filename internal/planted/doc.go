@@ -31,4 +31,8 @@ const (
 	DeadlyEntry Bug = "deadly-entry"
 	// NoDedup executes a retried command a second time.
 	NoDedup Bug = "no-dedup"
+	// LostRewrite makes a slot split miss the writes to rows that it has already copied.
+	LostRewrite Bug = "lost-rewrite"
+	// StaleLayout lets the source of a slot split answer a request for key ranges that was not sent to the new partition.
+	StaleLayout Bug = "stale-layout"
 )
