@@ -65,8 +65,8 @@ func TestDataDirErrors(t *testing.T) {
 		t.Fatal(err)
 	}
 	for content, want := range map[string]string{
-		`{"format": 999, "unknown": true}`:                             fmt.Sprintf("has format version 999, of a newer ssmr-server; this server requires format version %d", format.Version),
-		`{"format": 3, "unknown": true}`:                               fmt.Sprintf("has format version 3, of an older ssmr-server; this server requires format version %d", format.Version),
+		`{"format": 999, "unknown": true}`:                             fmt.Sprintf("has format version 999, of a newer ssmr-server; this server supports format %s", format.Supported()),
+		`{"format": 3, "unknown": true}`:                               fmt.Sprintf("has format version 3, of an older ssmr-server; this server supports format %s", format.Supported()),
 		fmt.Sprintf(`{"format": %d, "unknown": true}`, format.Version): `damaged: json: unknown field "unknown"`,
 		`{"format": `: "damaged",
 		`{}`:          "damaged",

@@ -14,10 +14,9 @@ import (
 // is evaluated when its log entry is applied. That happens on every replica and again on replay at startup, and it
 // cannot be cancelled.
 //
-// The results of these operators are therefore part of the format: every server with the same format.Version must
-// compute the same results. testdata/frozen.txt records them. To correct a result, raise the version (see
-// docs/formats.md) and run the tests with -freeze. Do not add operators that need more than arithmetic, such as
-// time zones, case mapping or pattern matching.
+// The results of these operators are therefore part of the format: all versions must compute the same results.
+// testdata/frozen.txt records them. To correct a result, add a function with a new OID (see docs/formats.md). Do not
+// add operators that need more than arithmetic, such as time zones, case mapping or pattern matching.
 var boundedOperators = [...]struct{ operators, types string }{
 	{"= <> < <= > >= + - * / % @ & | # ~ << >>", "int2 int4 int8"},
 	{"= <> < <= > >= + - * / @", "float4 float8"},

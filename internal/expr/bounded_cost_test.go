@@ -12,7 +12,7 @@ import (
 	"github.com/ssmr/ssmr/internal/datum"
 )
 
-var freeze = flag.Bool("freeze", false, "regenerate testdata/frozen.txt; use only after adding an operator or raising format.Version")
+var freeze = flag.Bool("freeze", false, "regenerate testdata/frozen.txt; use only after adding an operator")
 
 // frozenValues lists, by type, the operands with which the operators in boundedOperators are tested.
 var frozenValues = map[string][]string{

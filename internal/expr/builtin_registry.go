@@ -28,7 +28,7 @@ func functionTables() [][]sqlfn.Def {
 	return [][]sqlfn.Def{
 		mathfn.Functions(), textfn.Functions(), timefn.Functions(), formatfn.Functions(), jsonfn.Functions(),
 		arrayfn.Functions(), systemfn.Functions(), enumfn.Functions(), rowfn.Functions(), netfn.Functions(),
-		bitfn.Functions(), contribfn.Functions(), bloomFunctions(),
+		bitfn.Functions(), contribfn.Functions(), bloomFunctions(), pretendFunctions(),
 	}
 }
 

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/ssmr/ssmr/internal/datum"
@@ -97,9 +98,31 @@ func TestFormatOfFunctions(t *testing.T) {
 			functions = append(functions, fmt.Sprintf("%d %s%v %d", id, fn.Name, args, fn.Result.OID))
 		}
 	}
-	for _, a := range aggfn.Aggregates {
+	for _, a := range slices.Concat(aggfn.Aggregates[:], aggfn.OrderedSets[:]) {
 		aggregates = append(aggregates, fmt.Sprintf("%d %s(%s) state (%s)", a.ID, a.Name, a.Args, a.Partial))
 	}
 	g.Lines("functions", functions...)
 	g.Lines("aggregates", aggregates...)
+
+	var types []string
+	for oid := range uint32(10000) { // the range of PostgreSQL's built-in objects
+		if typ, ok := datum.ByOID(oid); ok {
+			types = append(types, fmt.Sprint(oid, " ", typ.Name()))
+		}
+	}
+	g.Lines("built-in types", types...)
+	checkAdditions(t, "functions", functions, addedBuiltins().functions)
+	checkAdditions(t, "aggregates", aggregates, addedBuiltins().functions)
+	checkAdditions(t, "built-in types", types, addedBuiltins().types)
+}
+
+// checkAdditions checks that each line of an entry, which begins with an OID, is gated by the version that added it.
+func checkAdditions(t *testing.T, entry string, lines []string, gates map[uint32]int) {
+	addedIn := formattest.AddedIn(t, entry)
+	for _, line := range lines {
+		oid, _, _ := strings.Cut(line, " ")
+		if got, want := gates[tableNumber(oid)], addedIn(line); got != want {
+			t.Errorf("%s: additions.go has version %d for %q, want %d", entry, got, line, want)
+		}
+	}
 }

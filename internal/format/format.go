@@ -1,4 +1,4 @@
-// Package format holds the version of everything that ssmr stores or sends between nodes, and the
+// Package format holds the versions of everything that ssmr stores or sends between nodes, and the
 // decoder for the formats that are JSON. docs/formats.md lists the formats and says how to change one.
 package format
 
@@ -9,33 +9,6 @@ import (
 	"fmt"
 	"io"
 )
-
-// Version identifies the formats of the data directory and of the messages between nodes. It must
-// be raised whenever one of them changes. The cluster handshake sends it as one byte.
-const Version = 7
-
-// VersionError reports a peer or stored data whose format version is not Version.
-type VersionError struct {
-	Subject string // what has the other version, such as `node "n2"`
-	Version int
-}
-
-// Error names both versions.
-func (e *VersionError) Error() string {
-	age := "an older"
-	if e.Version > Version {
-		age = "a newer"
-	}
-	return fmt.Sprintf("%s has format version %d, of %s ssmr-server; this server requires format version %d", e.Subject, e.Version, age, Version)
-}
-
-// Check returns a *VersionError if version is not Version.
-func Check(subject string, version int) error {
-	if version != Version {
-		return &VersionError{Subject: subject, Version: version}
-	}
-	return nil
-}
 
 // Unmarshal is like json.Unmarshal, but fails if data has a field that v lacks. Ignoring the
 // field would lose stored data silently, or let replicas diverge.

@@ -52,7 +52,7 @@ func FuzzUnmarshal(f *testing.F) {
 
 // "make formats" runs this test last, when the golden files have been written.
 func TestVersionMatchesGoldenFiles(t *testing.T) {
-	if err := formattest.CheckLedger(formattest.Dir(t), format.Version, formattest.Updating()); err != nil {
+	if err := formattest.CheckLedger(formattest.Dir(t), format.Supported(), formattest.Updating()); err != nil {
 		t.Fatal(err)
 	}
 }

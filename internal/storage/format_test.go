@@ -18,7 +18,7 @@ func TestNewerFormats(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := s.set(keyFormat, binary.BigEndian.AppendUint32(nil, formatVersion+1)); err != nil {
+	if err := s.set(keyFormat, binary.BigEndian.AppendUint32(nil, format.Version+1)); err != nil {
 		t.Fatal(err)
 	}
 	if err := s.Close(); err != nil {

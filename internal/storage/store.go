@@ -33,9 +33,10 @@ var (
 	ErrNewerFormat = errors.New("storage: directory was written by a newer version")
 )
 
-// formatVersion is the version of the key layout. formatMajor is the version of Pebble's file format.
+// formatVersion is the version of the key layout, which has not changed since the baseline. formatMajor is the version
+// of Pebble's file format.
 const (
-	formatVersion = format.Version
+	formatVersion = format.MinVersion
 	formatMajor   = pebble.FormatValueSeparation
 )
 

@@ -101,6 +101,12 @@ func (s *state) checkClusterChange(next *catalog.Cluster) *pgerror.Error {
 	if next.Version < s.cluster.Version || next.LastReplicaID < s.cluster.LastReplicaID {
 		return errInvalidCluster("the version or the last replica ID would decrease")
 	}
+	for _, n := range next.Nodes {
+		if n.State != catalog.NodeRemoved && n.MaxVersion != 0 && n.MaxVersion < next.Version {
+			return pgerror.New(pgerror.ObjectNotInPrerequisiteState, "node %q does not support format version %d", n.Name, next.Version).
+				WithHint("Upgrade ssmr-server on that node.")
+		}
+	}
 	for i := range s.cluster.RaftGroups {
 		old := &s.cluster.RaftGroups[i]
 		g := next.RaftGroup(old.ID)

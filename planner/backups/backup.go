@@ -11,7 +11,6 @@ import (
 	"github.com/ssmr/ssmr/internal/backoff"
 	"github.com/ssmr/ssmr/internal/backup"
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/memory"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
@@ -92,7 +91,7 @@ func (b *backupRun) attempt(ctx context.Context, dest *backup.Destination) (Resu
 	if err := b.writeRows(ctx, w, img, export); err != nil {
 		return Result{}, err
 	}
-	manifest, err := commit(ctx, w, img)
+	manifest, err := commit(ctx, w, img, b.deps.Oracle.Catalog().Cluster.Version)
 	if err != nil {
 		return Result{}, err
 	}
@@ -247,8 +246,9 @@ func (b *backupRun) writeRows(ctx context.Context, w *backup.Writer, img *image,
 	return nil
 }
 
-// commit writes the catalog file and then the manifest.
-func commit(ctx context.Context, w *backup.Writer, img *image) (*backup.Manifest, error) {
+// commit writes the catalog file and then the manifest. version is the cluster's format version, read after the
+// data.
+func commit(ctx context.Context, w *backup.Writer, img *image, version int) (*backup.Manifest, error) {
 	file, err := w.Create(ctx, catalogFile)
 	if err != nil {
 		return nil, err
@@ -259,7 +259,7 @@ func commit(ctx context.Context, w *backup.Writer, img *image) (*backup.Manifest
 	if err := file.Close(); err != nil {
 		return nil, err
 	}
-	text, err := json.Marshal(contents{Format: format.Version})
+	text, err := json.Marshal(contents{Format: version})
 	if err != nil {
 		return nil, err
 	}

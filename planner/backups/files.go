@@ -28,7 +28,7 @@ func rowsFile(table object.OID) string { return fmt.Sprintf("table-%d", table) }
 
 // contents is the value of backup.Manifest.Contents.
 type contents struct {
-	// Format is the format.Version of the descriptors and values in the files. Its key never changes.
+	// Format is the format version of the cluster that was backed up. Its key never changes.
 	Format int `json:"format"`
 }
 

@@ -196,13 +196,25 @@ func (img *image) result(m *backup.Manifest) Result {
 // imageExpansion is the approximate ratio of an image's memory to its size in JSON.
 const imageExpansion = 5
 
+// checkVersion rejects a backup that this binary cannot read, or that may contain something that the cluster's version
+// does not allow yet.
+func checkVersion(m *backup.Manifest, cluster *catalog.Cluster) error {
+	version := format.PeekVersion(m.Contents, "format")
+	if err := format.Check("backup "+m.ID, version); err != nil {
+		hint := "Restore it with the ssmr-server that wrote it, and copy the data with pg_dump."
+		if version > format.Supported().Max {
+			hint = "Restore it with a newer ssmr-server."
+		}
+		return pgerror.New(pgerror.FeatureNotSupported, "%v", err).WithHint("%s", hint)
+	}
+	if err := cluster.Require(version, "backup %s", m.ID); err != nil {
+		return err
+	}
+	return nil
+}
+
 // readImage reads and validates the catalog of a backup, and charges its memory to held.
 func readImage(ctx context.Context, r *backup.Reader, held *memory.Reservation) (*image, error) {
-	var c contents
-	if err := format.Unmarshal(r.Manifest.Contents, &c); err != nil || c.Format != format.Version {
-		return nil, pgerror.New(pgerror.FeatureNotSupported, "backup %s has format version %d, but this server requires format version %d", r.Manifest.ID, c.Format, format.Version).
-			WithHint("Restore it with the ssmr-server that wrote it, and copy the data with pg_dump.")
-	}
 	for _, f := range r.Manifest.Files {
 		if f.Name != catalogFile {
 			continue

@@ -101,13 +101,16 @@ func (r *restoreRun) check(ctx context.Context, dest *backup.Destination, req Re
 			return err
 		}
 	}
-	if r.img, err = readImage(ctx, r.reader, &r.held); err != nil {
-		return err
-	}
 	if err := r.deps.Oracle.Refresh(ctx); err != nil {
 		return err
 	}
 	snap := r.deps.Oracle.Catalog()
+	if err := checkVersion(r.reader.Manifest, &snap.Cluster); err != nil {
+		return err
+	}
+	if r.img, err = readImage(ctx, r.reader, &r.held); err != nil {
+		return err
+	}
 	if err := r.selectDatabases(snap, req); err != nil {
 		return err
 	}

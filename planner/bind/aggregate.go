@@ -85,6 +85,9 @@ func (b *ExprBinder) aggregate(e *ast.Call, p *ClauseContext) (expr.Expr, error)
 		}
 		return nil, withErrorPosition(err, e, e.Args)
 	}
+	if err := b.names.checkFunctionVersion(a.Fn.ID, a.Fn.Name); err != nil {
+		return nil, At(err, e)
+	}
 	x := p.aggregates.add(a)
 	if len(p.aggregates.calls) > maxCalls {
 		return nil, errTooManyCalls("aggregates")

@@ -65,6 +65,8 @@ type ExprBinder struct {
 	// viewBinder.enterStoredText.
 	literals *expr.LiteralParser
 	params   *expr.ParamTypes
+
+	versionChecked map[expr.Expr]bool // the subexpressions that checkVersion has visited
 }
 
 // Expr binds an expression. The result has type unknown if it is a literal or parameter whose type the context has
@@ -74,10 +76,17 @@ func (b *ExprBinder) Expr(e ast.Expr, p *ClauseContext) (expr.Expr, error) {
 		return nil, err
 	}
 	defer b.budget.leaveExpr()
+	var x expr.Expr
+	var err error
 	if b.bindings != nil {
-		return b.bindings.expr(e, p)
+		x, err = b.bindings.expr(e, p)
+	} else {
+		x, err = b.expr(e, p)
 	}
-	return b.expr(e, p)
+	if err != nil {
+		return x, err
+	}
+	return x, b.checkVersion(x, e)
 }
 
 func (b *ExprBinder) expr(e ast.Expr, p *ClauseContext) (expr.Expr, error) {

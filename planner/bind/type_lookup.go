@@ -39,6 +39,9 @@ func (r *Resolver) TypeOrDomain(n ast.TypeName) (datum.Type, *catalog.ColumnDoma
 	if !own {
 		t, err := BuiltinType(n)
 		r.warnReducedPrecision(n, t)
+		if err == nil {
+			err = At(r.checkTypeVersion(t), n)
+		}
 		if e := pgerror.As(err); e == nil || e.Code != pgerror.UndefinedObject || n.Schema != "" {
 			return t, nil, err
 		}

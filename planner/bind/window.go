@@ -76,7 +76,7 @@ func (b *ExprBinder) overWindow(e *ast.Call, p *ClauseContext) (expr.Expr, error
 		if call.Aggregate, err = b.windowAggregate(e, args, p); err != nil {
 			return nil, err
 		}
-		value = expr.NewColumn(0, call.Aggregate.Type(), e.Name)
+		value, err = expr.NewColumn(0, call.Aggregate.Type(), e.Name), b.names.checkFunctionVersion(call.Aggregate.Fn.ID, e.Name)
 	} else {
 		if err := checkWindowCall(e, args); err != nil {
 			return nil, err
@@ -84,7 +84,10 @@ func (b *ExprBinder) overWindow(e *ast.Call, p *ClauseContext) (expr.Expr, error
 		if call.Call, err = expr.NewWindowCall(e.Name, args); err != nil {
 			return nil, withErrorPosition(err, e, e.Args)
 		}
-		value = expr.NewColumn(0, call.Call.Typ, e.Name)
+		value, err = expr.NewColumn(0, call.Call.Typ, e.Name), b.names.checkFunctionVersion(call.Call.Fn.ID, e.Name)
+	}
+	if err != nil {
+		return nil, At(err, e)
 	}
 	if err := b.window(e.Over, &call, p); err != nil {
 		return nil, err

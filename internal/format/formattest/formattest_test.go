@@ -7,6 +7,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/ssmr/ssmr/internal/format"
 )
 
 // recorder collects the failures that a File reports.
@@ -88,7 +90,7 @@ func TestLedger(t *testing.T) {
 	}
 	check := func(version int, extend bool, want string) {
 		t.Helper()
-		if err := CheckLedger(dir, version, extend); (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), want) {
+		if err := CheckLedger(dir, format.Range{Min: 2, Max: version}, extend); (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), want) {
 			t.Errorf("got %v, want %q", err, want)
 		}
 	}
@@ -107,4 +109,20 @@ func TestLedger(t *testing.T) {
 	check(2, true, "")
 	check(2, false, "")
 	check(1, true, "already has version 2")
+
+	// Version 2 is the baseline.
+	for text, want := range map[string]string{
+		"== one\n\tother\n":     `"one" of version 2 has lost "changed"`,
+		"== one\n\tchanged2\n":  `"one" of version 2 has lost "changed"`,
+		"== other\n\tchanged\n": `"one" of version 2 has lost "one"`,
+	} {
+		write("b.golden", text)
+		check(3, true, want)
+	}
+	write("b.golden", "== one\n\tbefore\n\tchanged,\n\tafter\n== new\n\t3\n")
+	check(3, true, "")
+	write("b.golden", "== one\n\tbefore\n\tchanged,\n\tafter\n")
+	check(4, true, `"new" of version 3 has lost`)
+	write("version-2.txt", "== two\n\t2\n")
+	check(4, true, "must never change")
 }

@@ -1,0 +1,52 @@
+package bind
+
+import (
+	"github.com/ssmr/ssmr/internal/datum"
+	"github.com/ssmr/ssmr/internal/expr"
+	"github.com/ssmr/ssmr/planner/ast"
+)
+
+// checkVersion rejects an expression that has a built-in function or type that is newer than the cluster's version. It
+// does no work unless an upgrade is waiting to be finalized.
+func (b *ExprBinder) checkVersion(x expr.Expr, at ast.Expr) (err error) {
+	if expr.NewestBuiltinVersion() == 0 || b.config.Catalog.Cluster.Version >= expr.NewestBuiltinVersion() {
+		return nil
+	}
+	if b.versionChecked == nil {
+		b.versionChecked = make(map[expr.Expr]bool)
+	}
+	expr.Walk(x, func(x expr.Expr) bool {
+		if err != nil || b.versionChecked[x] {
+			return false
+		}
+		b.versionChecked[x] = true
+		err = b.names.checkTypeVersion(x.Type())
+		for _, fn := range expr.OverloadsOf(x) {
+			if err == nil && fn != nil {
+				err = b.names.checkFunctionVersion(fn.ID, fn.Name)
+			}
+		}
+		return err == nil
+	})
+	return At(err, at)
+}
+
+// checkFunctionVersion rejects a built-in function or aggregate that is newer than the cluster's version.
+func (r *Resolver) checkFunctionVersion(oid uint32, name string) error {
+	if version := expr.FunctionVersion(oid); version > 0 {
+		if err := r.config.Catalog.Cluster.Require(version, "function %s", name); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// checkTypeVersion rejects a built-in type that is newer than the cluster's version.
+func (r *Resolver) checkTypeVersion(t datum.Type) error {
+	if version := expr.TypeVersion(t); version > 0 {
+		if err := r.config.Catalog.Cluster.Require(version, "type %s", t); err != nil {
+			return err
+		}
+	}
+	return nil
+}
