@@ -14,9 +14,9 @@ import (
 // maxAuditedBytes is the length at which statements are truncated in the audit log.
 const maxAuditedBytes = 2000
 
-// audit logs the outcome of MOVE, BACKUP, RESTORE, or a statement that changes the schema, roles or privileges. It
-// redacts passwords, S3 URLs and the options of placement policies, which may contain secrets. p is nil if planning
-// failed.
+// audit logs the outcome of MOVE, BACKUP, RESTORE, or a statement that changes the cluster, the schema, roles or
+// privileges. It redacts passwords, S3 URLs and the options of placement policies, which may contain secrets. p is nil
+// if planning failed.
 func (r *statementRun) audit(p *plan.Plan, err error) {
 	s, st := r.s, r.st
 	log := s.backend.cfg.Audit
@@ -38,6 +38,8 @@ func (r *statementRun) audit(p *plan.Plan, err error) {
 		message = "backup"
 	case *ast.Restore:
 		message = "restore"
+	case *ast.AlterCluster, *ast.FinalizeUpgrade, *ast.AlterNode:
+		message = "cluster change"
 	case *ast.Grant, *ast.AlterDefaults:
 		message = "privilege change"
 	case *ast.CreatePlacementPolicy, *ast.AlterPlacementPolicy, *ast.DropPlacementPolicy:

@@ -100,6 +100,8 @@ type Dependencies struct {
 	Peers ClusterSessions
 	// Backups executes BACKUP and RESTORE. If it is nil, those statements are rejected.
 	Backups *backups.Engine
+	// Admin executes ALTER CLUSTER and ALTER NODE. If it is nil, those statements are rejected.
+	Admin ClusterAdmin
 }
 
 // Backend opens sessions. It implements session.Backend.

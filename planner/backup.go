@@ -47,16 +47,7 @@ func (r *statementRun) runBackupEngine(ctx context.Context, tag string, run func
 	if engine == nil {
 		return pgerror.NotSupported("%s here", tag)
 	}
-	if err := s.tx.rejectInBlock(tag); err != nil {
-		return err
-	}
-	if err := s.catalog.refresh(ctx); err != nil { // the role may have just lost its privileges
-		return err
-	}
-	if !s.identity.actor().Superuser {
-		return pgerror.New(pgerror.InsufficientPrivilege, "must be superuser to run %s", tag)
-	}
-	if err := s.commitEarly(ctx); err != nil {
+	if err := s.beginSuperuserStatement(ctx, tag); err != nil {
 		return err
 	}
 	var alias string

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/ssmr/ssmr/internal/datum"
+	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/internal/session"
 	"github.com/ssmr/ssmr/planner/ast"
 	"github.com/ssmr/ssmr/planner/bind"
@@ -84,6 +85,12 @@ func (r *statementRun) utility(ctx context.Context, u *plan.Utility) error {
 		return r.backup(ctx, st)
 	case *ast.Restore:
 		return r.restore(ctx, st)
+	case *ast.AlterCluster:
+		tag, err = "ALTER CLUSTER", r.alterCluster(ctx, st)
+	case *ast.FinalizeUpgrade:
+		tag, err = "ALTER CLUSTER", r.finalizeUpgrade(ctx)
+	case *ast.AlterNode:
+		tag, err = "ALTER NODE", r.alterNode(ctx, st)
 	case *ast.Do:
 		tag, err = "DO", s.do(ctx, st)
 	case *ast.DeclareCursor:
@@ -102,6 +109,21 @@ func (r *statementRun) utility(ctx context.Context, u *plan.Utility) error {
 	}
 	r.result, r.columns = &staticResult{tag: tag}, nil
 	return nil
+}
+
+// beginSuperuserStatement prepares for a statement that only a superuser may run, and only outside a transaction block.
+// It commits the preceding statements of an implicit transaction.
+func (s *Session) beginSuperuserStatement(ctx context.Context, tag string) error {
+	if err := s.tx.rejectInBlock(tag); err != nil {
+		return err
+	}
+	if err := s.catalog.refresh(ctx); err != nil { // the role may have just lost its privileges
+		return err
+	}
+	if !s.identity.actor().Superuser {
+		return pgerror.New(pgerror.InsufficientPrivilege, "must be superuser to run %s", tag)
+	}
+	return s.commitEarly(ctx)
 }
 
 // countsAsQuery reports whether a utility statement counts as a query for the rule that transaction modes must be

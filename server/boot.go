@@ -29,6 +29,7 @@ import (
 	"github.com/ssmr/ssmr/pgwire"
 	"github.com/ssmr/ssmr/planner"
 	"github.com/ssmr/ssmr/planner/execute"
+	"github.com/ssmr/ssmr/server/admin"
 )
 
 func (n *Node) openDataDir(context.Context) error {
@@ -267,11 +268,15 @@ func (n *Node) startPlanner(context.Context) error {
 	n.executor = executor
 	n.transport.Handle(methodCounters, n.handleCounters)
 	n.transport.Handle(methodGroupTraffic, n.handleGroupTraffic)
+	n.transport.Handle(methodLeadership, n.handleLeadership)
 	n.serveTableLocks()
 	n.planner, err = planner.New(planner.Config{
 		Version: Version(), Database: n.cfg.Database, TimeSlices: n.timeSlices, Logger: n.log.With("part", "planner"), Audit: n.audit, MaxWorkMem: n.cfg.Limits.SortBytes, Disk: disk,
 		SlowStatements: slog.New(loglimit.Unlimited(n.log.Handler())), Settings: n.settings(), Access: n.cfg.Access,
-	}, planner.Dependencies{Executor: executor, Backups: n.newBackupEngine(), Catalog: n.cache, Policies: n.policies, Locks: n.locks, Channels: n.channels, Peers: clusterSessions{n}})
+	}, planner.Dependencies{
+		Executor: executor, Backups: n.newBackupEngine(), Catalog: n.cache, Policies: n.policies, Locks: n.locks, Channels: n.channels, Peers: clusterSessions{n},
+		Admin: &admin.Admin{Record: n.cache},
+	})
 	if err == nil {
 		n.serveSessions()
 	}

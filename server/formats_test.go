@@ -20,7 +20,7 @@ func TestFormats(t *testing.T) {
 	g.Constants("server methods", formattest.Names{
 		"meet": methodIntroduce, "group traffic": methodGroupTraffic, "members": methodMembers, "replace": methodReplace,
 		"alive": methodAlive, "policies": methodPolicies, "counters": methodCounters, "checksums": methodChecksums,
-		"replica problems": methodProblems, "activity": methodActivity, "signal": methodSignal, "claim tables": methodClaimTables,
+		"replica problems": methodProblems, "leadership": methodLeadership, "activity": methodActivity, "signal": methodSignal, "claim tables": methodClaimTables,
 		"table locks": methodTableLocks, "witness": methodWitness, "workload": methodWorkload,
 	})
 	g.Constants("files of the data directory", formattest.Names{
@@ -43,6 +43,7 @@ func TestFormats(t *testing.T) {
 	formattest.JSON[sessionSignal](g, "signal to a session")
 	formattest.JSON[[]pgcatalog.Activity](g, "session activity")
 	formattest.JSON[[]nodeWorkload](g, "workload of a node")
+	formattest.JSON[leadership](g, "leadership of a node")
 	formattest.JSON[[]status.Counter](g, "counters of a node")
 	formattest.JSON[[]status.PlacementPolicy](g, "placement policies of a node")
 	formattest.JSON[[]status.Lock](g, "table locks of a node")

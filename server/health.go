@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/object"
 )
 
@@ -93,8 +94,11 @@ func answerProbe(w http.ResponseWriter, problem error) {
 	fmt.Fprintln(w, "ok")
 }
 
-// checkReadiness fails if the node cannot serve reads and writes.
+// checkReadiness fails if the node cannot serve reads and writes, or if an operator has taken it out of service.
 func (n *Node) checkReadiness(ctx context.Context) error {
+	if self := n.cache.Catalog().Cluster.Node(n.cfg.Node); self != nil && self.State != catalog.NodeActive {
+		return fmt.Errorf("the node is %s", self.State)
+	}
 	if max(n.state.Stalled(), n.logs.Stalled()) >= maxWriteStall {
 		return errStalled
 	}

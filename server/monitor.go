@@ -2,7 +2,6 @@ package server
 
 import (
 	"context"
-	"slices"
 	"sync"
 	"time"
 
@@ -57,49 +56,6 @@ func (m *clusterMonitor) CacheStats() catalog.CacheStats { return m.node.cache.C
 // Moves returns the moves that the oracle has on record.
 func (m *clusterMonitor) Moves(ctx context.Context) ([]catalog.Move, error) {
 	return m.node.cache.Moves(ctx)
-}
-
-// Nodes returns the status of every node.
-func (m *clusterMonitor) Nodes(ctx context.Context) ([]status.Node, error) {
-	nodes := m.node.nodes()
-	addresses := nodeAddresses(&m.node.cfg.Config)
-	snapshot := m.node.cache.Catalog()
-	out := make([]status.Node, len(nodes))
-	var callCtx sync.WaitGroup
-	for i, node := range nodes {
-		out[i] = status.Node{Node: node, Address: addresses[node]}
-		for _, p := range snapshot.Partitions {
-			if slices.Contains(p.Replicas, node) {
-				out[i].Replicas++
-			}
-			if m.node.client.Leader(p.ID) == node {
-				out[i].Leads++
-			}
-		}
-		if g := m.node.host.RaftGroup(object.OracleRaftGroup); g != nil {
-			out[i].LeadsOracle = g.Leader() == node
-		}
-		if node == m.Self() {
-			out[i].Alive, out[i].Version, out[i].Started = true, Version(), m.node.started
-			continue
-		}
-		callCtx.Go(func() { m.fillNodeStatus(ctx, node, &out[i]) })
-	}
-	callCtx.Wait()
-	return out, nil
-}
-
-// fillNodeStatus asks a node for the status fields that only it knows. A node that does not answer is not reported as a
-// leader, although it remains the last known one until an election succeeds.
-func (m *clusterMonitor) fillNodeStatus(ctx context.Context, node object.NodeID, status *status.Node) {
-	ctx, cancel := context.WithTimeout(ctx, peerQueryTimeout)
-	defer cancel()
-	other, err := m.node.formation.introduceTo(ctx, node)
-	if err != nil {
-		status.Leads, status.LeadsOracle = 0, false
-		return
-	}
-	status.Alive, status.Version, status.Started = true, other.Release, other.Started
 }
 
 // partitionStatuses requests the status of each partition in all from its leader. An element is nil if the leader does

@@ -70,9 +70,23 @@ func (o *optionItem) nonNegativeInt() (int64, error) {
 	return v.Int(), nil
 }
 
+func (o *optionItem) intBetween(low, high int) (int, error) {
+	v, err := datum.ParseText(o.text, datum.Int8, nil)
+	if err != nil {
+		return 0, o.errInvalid("integer ")
+	}
+	if v.Int() < int64(low) || v.Int() > int64(high) {
+		return 0, o.errOutOfBounds().WithDetail(`Valid values are between "%d" and "%d".`, low, high)
+	}
+	return int(v.Int()), nil
+}
+
+func (o *optionItem) errOutOfBounds() *pgerror.Error {
+	return pgerror.New(pgerror.InvalidParameterValue, "value %s out of bounds for option %q", o.text, o.Name).At(o.Position())
+}
+
 func (o *optionItem) errNegative() error {
-	return pgerror.New(pgerror.InvalidParameterValue, "value %s out of bounds for option %q", o.text, o.Name).
-		WithDetail("The value must not be negative. Zero means no limit.").At(o.Position())
+	return o.errOutOfBounds().WithDetail("The value must not be negative. Zero means no limit.")
 }
 
 // bytes parses a size in bytes, with an optional unit.
@@ -91,8 +105,25 @@ func (o *optionItem) bytes() (int64, error) {
 	return int64(math.Round(n)), nil
 }
 
-// duration parses an interval, such as "1min", or a number of seconds.
+// duration parses an interval that is not negative.
 func (o *optionItem) duration() (time.Duration, error) {
+	d, err := o.signedDuration()
+	if d < 0 {
+		return 0, o.errNegative()
+	}
+	return d, err
+}
+
+func (o *optionItem) durationAtLeast(low time.Duration) (time.Duration, error) {
+	d, err := o.signedDuration()
+	if err == nil && d < low {
+		return 0, o.errOutOfBounds().WithDetail("The minimum is %s.", low)
+	}
+	return d, err
+}
+
+// signedDuration parses an interval, such as "1min", or a number of seconds.
+func (o *optionItem) signedDuration() (time.Duration, error) {
 	v, err := datum.ParseText(o.text, datum.Interval, nil)
 	if err != nil {
 		return 0, o.errInvalid("").WithHint("Specify an interval, such as '1 minute' or '1min'.")
@@ -103,9 +134,7 @@ func (o *optionItem) duration() (time.Duration, error) {
 	switch {
 	case i.Months != 0:
 		return 0, o.errInvalid("").WithDetail("Months and years have no fixed length.")
-	case micros < 0:
-		return 0, o.errNegative()
-	case micros > float64(math.MaxInt64/time.Microsecond):
+	case math.Abs(micros) > float64(math.MaxInt64/time.Microsecond):
 		return 0, o.errInvalid("").WithDetail("The interval is too long.")
 	}
 	return time.Duration(int64(i.Days)*day+i.Micros) * time.Microsecond, nil

@@ -79,6 +79,10 @@ func (p *parser) alter() (ast.Statement, error) {
 		return p.alterExtension()
 	case next.IsWord("partition"):
 		return p.alterPartition()
+	case next.IsWord("cluster"):
+		return p.alterCluster()
+	case p.isSoftKeyword(next, "node"):
+		return p.alterNode()
 	case next.IsWord("sequence"):
 		return p.alterSequence()
 	case next.IsWord("type"):

@@ -26,6 +26,8 @@ const (
 	GroupsTable
 	JobsTable
 	StatementsTable
+	RaftGroupsTable
+	ClusterTable
 	// CatalogRelation is any relation in pg_catalog or information_schema (see package pgcatalog).
 	CatalogRelation
 	// SequenceRelation is a sequence (see SequenceTable).
@@ -48,13 +50,46 @@ var virtualTables = map[string]*VirtualTable{
 	"nodes": {Kind: NodesTable, Schema: VirtualSchema, Name: "nodes", Columns: []VirtualColumn{
 		{Name: "node", Type: datum.Text},
 		{Name: "address", Type: datum.Text},        // address of the cluster port
-		{Name: "alive", Type: datum.Bool},          // as seen from the queried node
+		{Name: "alive", Type: datum.Bool},          // as seen from the queried node; NULL if it was removed
 		{Name: "self", Type: datum.Bool},           // whether this is the queried node
 		{Name: "replicas", Type: datum.Int4},       // partitions that it holds a replica of
 		{Name: "leads", Type: datum.Int4},          // partitions that it leads
 		{Name: "leads_oracle", Type: datum.Bool},   //
 		{Name: "version", Type: datum.Text},        // ssmr version
 		{Name: "started", Type: datum.TimestampTZ}, // NULL if unknown
+		{Name: "state", Type: datum.Text},          // active, draining, decommissioning, removed
+		{Name: "labels", Type: datum.Text},         // "region=eu, zone=a"; NULL if none
+		{Name: "raft_groups", Type: datum.Int4},    // Raft groups that it holds a replica of
+		{Name: "leads_raft_groups", Type: datum.Int4},
+		{Name: "min_version", Type: datum.Int4}, // cluster versions that its binary supports
+		{Name: "max_version", Type: datum.Int4},
+		{Name: "joined", Type: datum.TimestampTZ},
+	}},
+	"raft_groups": {Kind: RaftGroupsTable, Schema: VirtualSchema, Name: "raft_groups", Columns: []VirtualColumn{
+		{Name: "raft_group", Type: datum.Int4},    // 0 has the oracle
+		{Name: "replicas", Type: datum.TextArray}, // names of nodes, including those in adding and removing
+		{Name: "leader", Type: datum.Text},        // NULL during an election
+		{Name: "preferred_leader", Type: datum.Text},
+		{Name: "partitions", Type: datum.Int4Array},
+		{Name: "operation", Type: datum.Text}, // add replica, remove replica, move replica, split; NULL if none
+		{Name: "adding", Type: datum.TextArray},
+		{Name: "removing", Type: datum.TextArray},
+		{Name: "child", Type: datum.Int4},  // the Raft group that a split in progress creates
+		{Name: "reason", Type: datum.Text}, // why the operation was started
+		{Name: "started", Type: datum.TimestampTZ},
+		{Name: "parent", Type: datum.Int4}, // the Raft group that it was split from
+	}},
+	"cluster": {Kind: ClusterTable, Schema: VirtualSchema, Name: "cluster", Columns: []VirtualColumn{
+		{Name: "version", Type: datum.Int4},
+		{Name: "replication_factor", Type: datum.Int4},
+		{Name: "partitions", Type: datum.Int4}, // as requested
+		{Name: "allocator", Type: datum.Text},  // on, paused
+		{Name: "max_replica_moves", Type: datum.Int4},
+		{Name: "dead_node_timeout", Type: datum.Interval},
+		{Name: "auto_split", Type: datum.Bool},
+		{Name: "auto_split_delay", Type: datum.Interval},
+		{Name: "current_partitions", Type: datum.Int4},
+		{Name: "settled", Type: datum.Bool}, // whether all requested changes are complete
 	}},
 	"partitions": {Kind: PartitionsTable, Schema: VirtualSchema, Name: "partitions", Columns: []VirtualColumn{
 		{Name: "partition", Type: datum.Int4},

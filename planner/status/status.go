@@ -11,7 +11,8 @@ import (
 
 // Source provides the data for the tables in schema ssmr.
 type Source interface {
-	Nodes(ctx context.Context) ([]Node, error)
+	// Nodes returns the status of the nodes that respond.
+	Nodes(ctx context.Context) (map[object.NodeID]Node, error)
 	Partitions(ctx context.Context) ([]Partition, error)
 	// Replicas computes a checksum of every replica, using the same log index for all replicas of a partition. The
 	// result is sorted by partition (0 is the oracle) and node. It is as expensive as reading all data.
@@ -35,18 +36,6 @@ type Source interface {
 	CacheStats() catalog.CacheStats
 	// Self returns the name of this node.
 	Self() object.NodeID
-}
-
-// Node is a row of ssmr.nodes.
-type Node struct {
-	Node        object.NodeID
-	Address     string // address of the cluster port
-	Alive       bool   // as seen from this node
-	Replicas    int    // number of partitions that have a replica on the node
-	Leads       int    // number of partitions that the node leads, as seen from this node
-	LeadsOracle bool
-	Version     string    // ssmr version; empty if unknown
-	Started     time.Time // zero if unknown
 }
 
 // Partition is a row of ssmr.partitions.

@@ -23,7 +23,11 @@ import (
 func Rows(ctx context.Context, t *plan.VirtualTable, in Source, snap *catalog.Snapshot, actor *catalog.Actor, sessions func() ([]pgcatalog.Activity, error)) ([][]datum.Datum, error) {
 	switch t.Kind {
 	case plan.NodesTable:
-		return nodeRows(ctx, in)
+		return nodeRows(ctx, in, snap)
+	case plan.RaftGroupsTable:
+		return raftGroupRows(ctx, in, snap)
+	case plan.ClusterTable:
+		return [][]datum.Datum{clusterRow(snap)}, nil
 	case plan.PartitionsTable:
 		return partitionRows(ctx, in, snap)
 	case plan.TablesTable:
@@ -72,21 +76,6 @@ func texts[S ~string](list []S) datum.Datum {
 		elems[i] = text(s)
 	}
 	return datum.NewArray(datum.Text, elems)
-}
-
-func nodeRows(ctx context.Context, in Source) ([][]datum.Datum, error) {
-	nodes, err := in.Nodes(ctx)
-	if err != nil {
-		return nil, err
-	}
-	out := make([][]datum.Datum, len(nodes))
-	for i, n := range nodes {
-		out[i] = []datum.Datum{
-			text(n.Node), textOrNull(n.Address), datum.NewBool(n.Alive), datum.NewBool(n.Node == in.Self()),
-			integer(n.Replicas), integer(n.Leads), datum.NewBool(n.LeadsOracle), textOrNull(n.Version), datum.TimestampTZOf(n.Started),
-		}
-	}
-	return out, nil
 }
 
 func partitionRows(ctx context.Context, in Source, snap *catalog.Snapshot) ([][]datum.Datum, error) {
@@ -294,7 +283,7 @@ func transactionRows(ctx context.Context, in Source) ([][]datum.Datum, error) {
 			row[4] = datum.NewArray(datum.Int4, elems)
 		}
 		if t.Age >= 0 {
-			row[5] = datum.NewInterval(datum.IntervalValue{Micros: t.Age.Microseconds()})
+			row[5] = interval(t.Age)
 		}
 		out[i] = row
 	}

@@ -40,7 +40,7 @@ func (c *Console) view(f func(*sqlSession) (response, error)) http.Handler {
 // cluster reads only views that are available without a majority.
 func (c *Console) cluster(s *sqlSession) (response, error) {
 	return response{
-		"nodes":      s.query(`SELECT * FROM ssmr.nodes ORDER BY node`),
+		"nodes":      s.query(`SELECT * FROM ssmr.nodes WHERE state <> 'removed' ORDER BY node`),
 		"partitions": s.query(`SELECT * FROM ssmr.partitions ORDER BY partition`),
 		"traffic":    c.history.traffic(),
 	}, nil

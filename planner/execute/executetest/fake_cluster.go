@@ -87,6 +87,11 @@ func New(partitions int) *FakeCluster {
 		w.partitions = append(w.partitions, newPartition(id))
 		s.Partitions = append(s.Partitions, catalog.Partition{ID: id, Replicas: []object.NodeID{"one"}})
 	}
+	s.Cluster = catalog.Cluster{
+		Revision: 1, Version: 1, Settings: catalog.DefaultClusterSettings(partitions),
+		Nodes:      []catalog.Node{{Name: "one", Address: "127.0.0.1:7000", State: catalog.NodeActive, MinVersion: 1, MaxVersion: 1}},
+		RaftGroups: []catalog.RaftGroup{{Replicas: []catalog.Replica{{Node: "one", State: catalog.ReplicaActive}}}},
+	}
 	s.Slots = make([]object.Location, object.NumHashSlots)
 	for i := range s.Slots {
 		s.Slots[i] = object.Location{Partition: object.PartitionID(i%partitions + 1), Version: 1}

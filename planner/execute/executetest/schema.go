@@ -346,9 +346,8 @@ func changeRolesEdit(c catalog.RoleChange) catalogEdit {
 // statusSource supplies the data for the tables in schema ssmr.
 type statusSource struct{ w *FakeCluster }
 
-func (v statusSource) Nodes(context.Context) ([]status.Node, error) {
-	return []status.Node{{Node: "one", Address: "127.0.0.1:7000", Alive: true, Replicas: len(v.w.partitions),
-		Leads: len(v.w.partitions), LeadsOracle: true, Version: "test"}}, nil
+func (statusSource) Nodes(context.Context) (map[object.NodeID]status.Node, error) {
+	return map[object.NodeID]status.Node{"one": {Version: "test", Leads: map[object.RaftGroupID]uint64{object.OracleRaftGroup: 1}}}, nil
 }
 
 func (v statusSource) Partitions(context.Context) ([]status.Partition, error) {

@@ -1,0 +1,22 @@
+package ast
+
+// AlterCluster is ALTER CLUSTER SET (...) | RESET (...).
+type AlterCluster struct {
+	Pos
+	Reset   bool
+	Options []Option // for RESET, the options have no values
+}
+
+// FinalizeUpgrade is ALTER CLUSTER FINALIZE UPGRADE.
+type FinalizeUpgrade struct{ Pos }
+
+// AlterNode is ALTER NODE <name> DRAIN | RESUME | DECOMMISSION.
+type AlterNode struct {
+	Pos
+	Name   Ident
+	Action string // "drain", "resume" or "decommission"
+}
+
+func (*AlterCluster) statement()    {}
+func (*FinalizeUpgrade) statement() {}
+func (*AlterNode) statement()       {}

@@ -1,0 +1,84 @@
+package define
+
+import (
+	"time"
+
+	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/planner/ast"
+)
+
+// Limits of the options of ALTER CLUSTER.
+const (
+	maxRequestedPartitions = 1024
+	maxReplicaMoves        = 100
+	minDeadNodeTimeout     = time.Second
+)
+
+// ClusterSettings returns the settings that result from applying ALTER CLUSTER to those in snap.
+func ClusterSettings(snap *catalog.Snapshot, st *ast.AlterCluster) (catalog.ClusterSettings, error) {
+	s, partitions := snap.Cluster.Settings, len(snap.Partitions)
+	err := eachOption(st.Options, func(o *optionItem) error {
+		if st.Reset {
+			return resetClusterSetting(&s, o, catalog.DefaultClusterSettings(partitions))
+		}
+		return setClusterSetting(&s, o, partitions)
+	})
+	return s, err
+}
+
+func setClusterSetting(s *catalog.ClusterSettings, o *optionItem, partitions int) (err error) {
+	switch o.Name {
+	case "replication_factor":
+		if s.ReplicationFactor, err = o.intBetween(3, 5); err != nil || s.ReplicationFactor == 4 {
+			return o.errInvalid("").WithDetail("Valid values are 3 and 5.")
+		}
+	case "partitions":
+		if s.Partitions, err = o.intBetween(1, maxRequestedPartitions); err == nil && s.Partitions < partitions {
+			return pgerror.New(pgerror.FeatureNotSupported, "merging partitions is not supported").
+				WithDetail("The cluster already has %d partitions.", partitions).At(o.Position())
+		}
+	case "allocator":
+		if s.AllocatorPaused = o.text == "paused"; !s.AllocatorPaused && o.text != "on" {
+			return o.errInvalid("").WithDetail(`Valid values are "on" and "paused".`)
+		}
+	case "max_replica_moves":
+		s.MaxReplicaMoves, err = o.intBetween(1, maxReplicaMoves)
+	case "dead_node_timeout":
+		s.DeadNodeTimeout, err = o.durationAtLeast(minDeadNodeTimeout)
+	case "auto_split":
+		s.AutoSplit, err = o.bool()
+	case "auto_split_delay":
+		s.AutoSplitDelay, err = o.durationAtLeast(0)
+	default:
+		err = unknownClusterOption(o)
+	}
+	return err
+}
+
+func resetClusterSetting(s *catalog.ClusterSettings, o *optionItem, defaults catalog.ClusterSettings) error {
+	switch o.Name {
+	case "replication_factor":
+		s.ReplicationFactor = defaults.ReplicationFactor
+	case "partitions":
+		s.Partitions = defaults.Partitions
+	case "allocator":
+		s.AllocatorPaused = defaults.AllocatorPaused
+	case "max_replica_moves":
+		s.MaxReplicaMoves = defaults.MaxReplicaMoves
+	case "dead_node_timeout":
+		s.DeadNodeTimeout = defaults.DeadNodeTimeout
+	case "auto_split":
+		s.AutoSplit = defaults.AutoSplit
+	case "auto_split_delay":
+		s.AutoSplitDelay = defaults.AutoSplitDelay
+	default:
+		return unknownClusterOption(o)
+	}
+	return nil
+}
+
+func unknownClusterOption(o *optionItem) error {
+	return o.errUnknown().WithHint("Valid cluster options are replication_factor, partitions, allocator, max_replica_moves, " +
+		"dead_node_timeout, auto_split and auto_split_delay.")
+}

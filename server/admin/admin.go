@@ -1,0 +1,191 @@
+package admin
+
+import (
+	"context"
+	"reflect"
+	"slices"
+
+	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/pgerror"
+)
+
+// Record stores the cluster record. See oracle.Cache.UpdateCluster.
+type Record interface {
+	UpdateCluster(ctx context.Context, edit func(snap *catalog.Snapshot, next *catalog.Cluster) error) error
+}
+
+// Admin implements planner.ClusterAdmin.
+type Admin struct {
+	Record Record
+	// Finalize raises the cluster's version as far as all nodes support, and returns the old and the new version.
+	Finalize func(context.Context) (from, to int, err error)
+}
+
+// ChangeSettings stores the settings that derive returns for the latest catalog.
+func (a *Admin) ChangeSettings(ctx context.Context, derive func(*catalog.Snapshot) (catalog.ClusterSettings, error)) (notices []*pgerror.Error, err error) {
+	err = a.update(ctx, func(snap *catalog.Snapshot, next *catalog.Cluster) (err error) {
+		if next.Settings, err = derive(snap); err == nil {
+			notices = settingsNotices(snap, next)
+		}
+		return err
+	})
+	return notices, err
+}
+
+// settingsNotices describes the work that a change of the settings starts.
+func settingsNotices(snap *catalog.Snapshot, next *catalog.Cluster) (notices []*pgerror.Error) {
+	old, s := snap.Cluster.Settings, next.Settings
+	if s.ReplicationFactor != old.ReplicationFactor {
+		if nodes := stayingNodes(next); nodes < s.ReplicationFactor {
+			notices = append(notices, notice("Raft groups will have %d replicas after more nodes have joined", s.ReplicationFactor).
+				WithDetail("A node holds one replica of a Raft group, and the number of nodes is %d.", nodes))
+		} else {
+			notices = append(notices, notice("changing the Raft groups to %d replicas in the background", s.ReplicationFactor).
+				WithHint("Watch ssmr.raft_groups and ssmr.allocator. The change is complete when ssmr.cluster.settled is true."))
+		}
+	}
+	if s.Partitions != old.Partitions && s.Partitions > len(snap.Partitions) {
+		notices = append(notices, notice("splitting %d partitions into %d in the background", len(snap.Partitions), s.Partitions).
+			WithHint("Watch ssmr.partitions. The change is complete when ssmr.cluster.settled is true."))
+	}
+	if s.AllocatorPaused && (!old.AllocatorPaused || s.ReplicationFactor != old.ReplicationFactor) {
+		notices = append(notices, pausedNotice())
+	}
+	return notices
+}
+
+// stayingNodes returns the number of nodes that are not leaving the cluster.
+func stayingNodes(c *catalog.Cluster) (count int) {
+	for _, n := range c.Nodes {
+		if n.State == catalog.NodeActive || n.State == catalog.NodeDraining {
+			count++
+		}
+	}
+	return count
+}
+
+// SetNodeState makes a node active, draining or decommissioning.
+func (a *Admin) SetNodeState(ctx context.Context, name object.NodeID, state catalog.NodeState) (notices []*pgerror.Error, err error) {
+	err = a.update(ctx, func(snap *catalog.Snapshot, next *catalog.Cluster) error {
+		node := next.Node(name)
+		switch {
+		case node == nil:
+			return pgerror.New(pgerror.UndefinedObject, "node %q does not exist", name).WithHint("Use SELECT node FROM ssmr.nodes to list the nodes.")
+		case node.State == catalog.NodeRemoved && state == catalog.NodeDecommissioning:
+			notices = []*pgerror.Error{notice("node %q has already been removed", name)}
+			return nil
+		case node.State != state:
+			if err := checkTransition(snap, node, state); err != nil {
+				return err
+			}
+		}
+		notices = stateNotices(next, node, state)
+		node.State = state
+		return nil
+	})
+	return notices, err
+}
+
+// checkTransition fails if a node may not change to a different state.
+func checkTransition(snap *catalog.Snapshot, node *catalog.Node, to catalog.NodeState) error {
+	switch {
+	case node.State == catalog.NodeRemoved:
+		return pgerror.New(pgerror.ObjectNotInPrerequisiteState, "node %q has been removed from the cluster", node.Name).
+			WithHint("To use its machine again, start a node with --join and an empty data directory.")
+	case node.State == catalog.NodeDecommissioning && to == catalog.NodeDraining:
+		return pgerror.New(pgerror.ObjectNotInPrerequisiteState, "node %q is being decommissioned", node.Name).
+			WithHint("Use ALTER NODE ... RESUME to cancel the decommission.")
+	case to == catalog.NodeDraining:
+		return checkDrain(&snap.Cluster, node.Name)
+	case to == catalog.NodeDecommissioning:
+		return checkDecommission(snap, node.Name)
+	}
+	return nil
+}
+
+// checkDrain fails unless each Raft group of a node has another replica that may lead it.
+func checkDrain(c *catalog.Cluster, name object.NodeID) error {
+	mayLead := func(r catalog.Replica) bool {
+		return r.Node != name && r.State != catalog.ReplicaRemoving && c.Node(r.Node).State == catalog.NodeActive
+	}
+	for i := range c.RaftGroups {
+		if g := &c.RaftGroups[i]; g.Replica(name) != nil && !slices.ContainsFunc(g.Replicas, mayLead) {
+			return pgerror.New(pgerror.ObjectNotInPrerequisiteState, "cannot drain node %q", name).
+				WithDetail("Raft group %d has no replica on another active node.", g.ID).
+				WithHint("Resume or add another node first.")
+		}
+	}
+	return nil
+}
+
+// checkDecommission fails if too few nodes would remain.
+func checkDecommission(snap *catalog.Snapshot, name object.NodeID) error {
+	c := &snap.Cluster
+	if left := stayingNodes(c) - 1; left < c.Settings.ReplicationFactor {
+		return pgerror.New(pgerror.ObjectNotInPrerequisiteState, "cannot decommission node %q", name).
+			WithDetail("The replication factor is %d, but only %d nodes would remain.", c.Settings.ReplicationFactor, left).
+			WithHint("Add another node first.")
+	}
+	return nil
+}
+
+// stateNotices describes the work that starts when a node gets a state.
+func stateNotices(c *catalog.Cluster, node *catalog.Node, to catalog.NodeState) []*pgerror.Error {
+	var n *pgerror.Error
+	switch {
+	case to == catalog.NodeDraining:
+		n = notice("node %q is draining", node.Name).
+			WithHint("Stop it when ssmr.nodes.leads_raft_groups is 0. It stays drained, even after a restart, until ALTER NODE ... RESUME.")
+	case to == catalog.NodeDecommissioning:
+		n = notice("moving the replicas of node %q to other nodes in the background", node.Name).
+			WithHint("Watch ssmr.nodes and ssmr.allocator. Keep the node running until its state is \"removed\".")
+		if c.Settings.AllocatorPaused {
+			return []*pgerror.Error{n, pausedNotice()}
+		}
+	case node.State == catalog.NodeDecommissioning:
+		n = notice("the decommission of node %q is canceled", node.Name).WithDetail("Replica moves that have started still finish.")
+	default:
+		return nil
+	}
+	return []*pgerror.Error{n}
+}
+
+// FinalizeUpgrade raises the cluster's version to the highest one that all nodes support.
+func (a *Admin) FinalizeUpgrade(ctx context.Context) ([]*pgerror.Error, error) {
+	if a.Finalize == nil {
+		return nil, pgerror.NotSupported("ALTER CLUSTER FINALIZE UPGRADE")
+	}
+	switch from, to, err := a.Finalize(ctx); {
+	case err != nil:
+		return nil, err
+	case from == to:
+		return []*pgerror.Error{notice("the cluster already has version %d", to)}, nil
+	default:
+		return []*pgerror.Error{notice("raised the cluster's version from %d to %d", from, to)}, nil
+	}
+}
+
+// update edits the record. Once a change may have reached the oracle, every error is reported as an unknown outcome.
+func (a *Admin) update(ctx context.Context, edit func(*catalog.Snapshot, *catalog.Cluster) error) error {
+	inDoubt := false
+	err := a.Record.UpdateCluster(ctx, func(snap *catalog.Snapshot, next *catalog.Cluster) error {
+		err := edit(snap, next)
+		inDoubt = err == nil && !reflect.DeepEqual(next, &snap.Cluster)
+		return err
+	})
+	if err != nil && inDoubt {
+		return pgerror.New(pgerror.StatementCompletionUnknown, "the change of the cluster may or may not have been recorded").
+			WithDetail("The request to the oracle failed: %s.", pgerror.From(err).Message).WithHint("It is safe to repeat the statement.")
+	}
+	return err
+}
+
+func pausedNotice() *pgerror.Error {
+	return notice("the allocator is paused, so it will not move or repair replicas").
+		WithHint("Use ALTER CLUSTER SET (allocator = 'on') to let it continue.")
+}
+
+func notice(format string, args ...any) *pgerror.Error {
+	return pgerror.New(pgerror.SuccessfulCompletion, format, args...)
+}
