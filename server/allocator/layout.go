@@ -1,0 +1,201 @@
+package allocator
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+
+	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/object"
+)
+
+// layout indexes a State. Its nodes and Raft groups point into the cluster record.
+type layout struct {
+	nodes  []*node // the nodes that are not removed, by name
+	byName map[object.NodeID]*node
+	groups []*raftGroup // by ID
+}
+
+type node struct {
+	*catalog.Node
+	Liveness
+	region, zone string
+	// dead means that the node has been silent for DeadNodeTimeout and is not draining.
+	dead bool
+	// stored is the total weight of the Raft groups that the node will hold after the operations in progress.
+	stored int
+	// led is the total weight of the Raft groups that prefer the node as their leader.
+	led int
+}
+
+// stays reports whether the node is expected to remain a member.
+func (n *node) stays() bool { return n.State != catalog.NodeDecommissioning }
+
+// available reports whether the node can take a new replica.
+func (n *node) available() bool { return n.Live && n.State == catalog.NodeActive }
+
+type raftGroup struct {
+	*catalog.RaftGroup
+	partitions []partition // by ID
+	weight     int
+	// requirements lists the distinct label requirements of the partitions. It has at least one element, which may be
+	// empty.
+	requirements []map[string]string
+	leader       Leader
+	// queued means that the Raft group's next step has been chosen, but cannot start yet.
+	queued bool
+}
+
+type partition struct {
+	*catalog.Partition
+	// weight estimates the partition's share of the data. It is the number of its hash slots, but at least 1.
+	weight int
+}
+
+func newLayout(s State) *layout {
+	l := &layout{byName: make(map[object.NodeID]*node)}
+	for i := range s.Cluster.Nodes {
+		record := &s.Cluster.Nodes[i]
+		if record.State == catalog.NodeRemoved {
+			continue
+		}
+		n := &node{Node: record, region: record.Labels["region"], zone: record.Labels["zone"]}
+		var known bool
+		if n.Liveness, known = s.Liveness[n.Name]; !known {
+			n.Since = s.Now
+		}
+		n.dead = known && !n.Live && n.State != catalog.NodeDraining && s.Now.Sub(n.Since) >= s.Cluster.Settings.DeadNodeTimeout
+		l.nodes, l.byName[n.Name] = append(l.nodes, n), n
+	}
+	slots := make(map[object.PartitionID]int)
+	for _, slot := range s.Slots {
+		slots[slot.Partition]++
+	}
+	partitions := make(map[object.RaftGroupID][]partition)
+	for i := range s.Partitions {
+		p := &s.Partitions[i]
+		partitions[p.RaftGroup] = append(partitions[p.RaftGroup], partition{p, max(slots[p.ID], 1)})
+	}
+	for i := range s.Cluster.RaftGroups {
+		record := &s.Cluster.RaftGroups[i]
+		g := &raftGroup{RaftGroup: record, partitions: partitions[record.ID], leader: s.Leaders[record.ID]}
+		for _, p := range g.partitions {
+			g.weight += p.weight
+			if !slices.ContainsFunc(g.requirements, func(r map[string]string) bool { return maps.Equal(r, p.Require) }) {
+				g.requirements = append(g.requirements, p.Require)
+			}
+		}
+		if len(g.partitions) == 0 {
+			g.weight, g.requirements = 1, []map[string]string{nil}
+		}
+		l.groups = append(l.groups, g)
+		l.addStored(g, g.weight)
+	}
+	return l
+}
+
+// addStored adds weight to the members of g.
+func (l *layout) addStored(g *raftGroup, weight int) {
+	for _, n := range l.members(g) {
+		n.stored += weight
+	}
+}
+
+// members returns the nodes that will hold g after its operation.
+func (l *layout) members(g *raftGroup) []*node {
+	members := make([]*node, 0, len(g.Replicas))
+	for _, r := range g.Replicas {
+		if r.State != catalog.ReplicaRemoving {
+			members = append(members, l.byName[r.Node])
+		}
+	}
+	return members
+}
+
+// replicasIn returns the nodes whose replicas of g are in the given state.
+func (l *layout) replicasIn(g *raftGroup, state catalog.ReplicaState) (nodes []*node) {
+	for _, r := range g.Replicas {
+		if r.State == state {
+			nodes = append(nodes, l.byName[r.Node])
+		}
+	}
+	return nodes
+}
+
+func (l *layout) count(matches func(*node) bool) int { return countFunc(l.nodes, matches) }
+
+func countFunc[T any](list []T, matches func(T) bool) (n int) {
+	for _, v := range list {
+		if matches(v) {
+			n++
+		}
+	}
+	return n
+}
+
+// allows reports whether n meets the requirements of all partitions of g.
+func (g *raftGroup) allows(n *node) bool { return g.unmetRequirement(n) == nil }
+
+// unmetRequirement returns a requirement of g that n does not meet, or nil if there is none.
+func (g *raftGroup) unmetRequirement(n *node) map[string]string {
+	for _, require := range g.requirements {
+		if !n.Satisfies(require) {
+			return require
+		}
+	}
+	return nil
+}
+
+// candidates returns the nodes that can take a new replica of g.
+func (l *layout) candidates(g *raftGroup) (nodes []*node) {
+	for _, n := range l.nodes {
+		if n.available() && g.Replica(n.Name) == nil && g.allows(n) {
+			nodes = append(nodes, n)
+		}
+	}
+	return nodes
+}
+
+// sameRegionCost exceeds the number of other replicas, so that sharing a region counts more than sharing zones.
+const sameRegionCost = 100
+
+// overlap measures how many failure domains n shares with the other members, ignoring the member except. Nodes that
+// lack a label are taken to share that domain. Zone names are local to their region.
+func overlap(n *node, members []*node, except *node) (cost int) {
+	for _, m := range members {
+		if m != n && m != except && m.region == n.region {
+			cost += sameRegionCost
+			if m.zone == n.zone {
+				cost++
+			}
+		}
+	}
+	return cost
+}
+
+// chooseNodes returns the count best candidates to add to members. It prefers new failure domains, and then nodes that
+// store little. There must be enough candidates.
+func chooseNodes(candidates, members []*node, count int) []*node {
+	all := slices.Clone(members)
+	for range count {
+		best := slices.MinFunc(candidates, func(a, b *node) int {
+			return cmp.Or(cmp.Compare(overlap(a, all, nil), overlap(b, all, nil)), cmp.Compare(a.stored, b.stored))
+		})
+		all, candidates = append(all, best), without(candidates, best)
+	}
+	return all[len(members):]
+}
+
+func without(nodes []*node, n *node) []*node {
+	return slices.DeleteFunc(slices.Clone(nodes), func(m *node) bool { return m == n })
+}
+
+// usefulReplicas returns the number of replicas that a Raft group should grow to on the given number of nodes. The
+// number is odd, because one more replica would tolerate no more failures and would be one more that can fail.
+func usefulReplicas(nodes, factor int) int {
+	n := min(nodes, factor)
+	return n - (n+1)%2
+}
+
+// clearlyLess reports whether a load of after is more than 5% below a load of before. Smaller gains are not worth a step.
+func clearlyLess(after, before int) bool { return 20*after < 19*before }

@@ -1,0 +1,232 @@
+package allocator
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/object"
+)
+
+// State is the input of Decide.
+type State struct {
+	Cluster    *catalog.Cluster
+	Partitions []catalog.Partition
+	Slots      []object.Location
+	// Liveness describes the nodes. A node that is missing is neither live nor dead.
+	Liveness map[object.NodeID]Liveness
+	// Leaders omits the Raft groups that have no leader.
+	Leaders map[object.RaftGroupID]Leader
+	Now     time.Time
+}
+
+// Liveness says whether a node responds, and since when it has been responding or silent.
+type Liveness struct {
+	Live  bool
+	Since time.Time
+}
+
+// Leader is a node's report about a Raft group that it leads.
+type Leader struct {
+	RaftGroup object.RaftGroupID `json:"raft_group"`
+	Node      object.NodeID      `json:"node"`
+	Term      uint64             `json:"term"`
+	// Progress says what the Raft group's operation is waiting for. It may be empty.
+	Progress string `json:"progress,omitempty"`
+}
+
+// Plan is the result of Decide.
+type Plan struct {
+	// Next is the cluster record after the steps in Started. Its revision is unchanged.
+	Next    *catalog.Cluster
+	Started []Step
+	// Pending lists the steps that are running in Next, and the steps that are needed but cannot start.
+	Pending []Step
+}
+
+// Step describes a change to the cluster.
+type Step struct {
+	Action string `json:"action"`
+	// RaftGroup is nil if the step does not concern one Raft group.
+	RaftGroup *object.RaftGroupID `json:"raft_group,omitempty"`
+	State     string              `json:"state"`
+	// Description says what the step does, and Reason why it is needed.
+	Description string `json:"description"`
+	Reason      string `json:"reason"`
+	// Detail says what the step is waiting for. It may be empty if the step is running.
+	Detail string `json:"detail,omitempty"`
+	// Since is when the step was started or first wanted. Decide leaves it zero if the cluster record does not say.
+	Since time.Time `json:"since"`
+}
+
+// The values of Step.Action.
+const (
+	AddReplica     = "add replica"
+	RemoveReplica  = "remove replica"
+	MoveReplica    = "move replica"
+	CancelMove     = "cancel move"
+	SplitRaftGroup = "split raft group"
+	AddPartitions  = "add partitions"
+	MoveLeader     = "move leader"
+	RemoveNode     = "remove node"
+)
+
+// The values of Step.State.
+const (
+	Running = "running"
+	// Waiting is the state of a step that will proceed by itself, or when the allocator is resumed.
+	Waiting = "waiting"
+	// Blocked is the state of a step that cannot proceed until a node returns or an operator acts.
+	Blocked = "blocked"
+)
+
+// An obstacle keeps a step from proceeding. The zero value means that there is none.
+type obstacle struct{ state, detail string }
+
+func waiting(format string, args ...any) obstacle {
+	return obstacle{Waiting, fmt.Sprintf(format, args...)}
+}
+func blocked(format string, args ...any) obstacle {
+	return obstacle{Blocked, fmt.Sprintf(format, args...)}
+}
+
+// decision holds the state of one call to Decide. Its layout points into plan.Next.
+type decision struct {
+	*layout
+	plan       Plan
+	settings   *catalog.ClusterSettings
+	partitions int
+	now        time.Time
+}
+
+// Decide returns the next steps for a cluster. It is a pure function, and does not modify s.
+func Decide(s State) Plan {
+	s.Cluster = s.Cluster.Clone()
+	d := &decision{layout: newLayout(s), plan: Plan{Next: s.Cluster}, settings: &s.Cluster.Settings, partitions: len(s.Partitions), now: s.Now}
+	for _, g := range d.groups {
+		d.reviseOperation(g)
+		d.replaceDead(g)
+	}
+	// Each rule sees all Raft groups before the next rule does, so that urgent steps get the limited moves first.
+	for _, rule := range []func(*raftGroup){
+		d.addMissing, d.removeSurplus, d.separateRequirements, d.meetRequirement, d.diversify, d.decommission,
+	} {
+		for _, g := range d.groups {
+			if g.idle() {
+				rule(g)
+			}
+		}
+	}
+	d.grow()
+	d.balanceReplicas()
+	d.balanceLeaders()
+	d.removeEmptyNodes()
+	d.reportRunning()
+	return d.plan
+}
+
+func (g *raftGroup) idle() bool { return !g.queued && !g.Busy() }
+
+// start reports whether the caller may make the change that s describes, and records s accordingly.
+func (d *decision) start(s Step, obstacles ...obstacle) bool {
+	if d.settings.AllocatorPaused {
+		obstacles = append(obstacles, waiting("the allocator is paused"))
+	}
+	for _, o := range obstacles {
+		if o != (obstacle{}) {
+			d.report(s, o)
+			return false
+		}
+	}
+	s.State, s.Since = Running, d.now
+	d.plan.Started = append(d.plan.Started, s)
+	return true
+}
+
+// report adds a pending step, which is running unless there is an obstacle.
+func (d *decision) report(s Step, o obstacle) {
+	s.State = Running
+	if o != (obstacle{}) {
+		s.State, s.Detail = o.state, o.detail
+	}
+	d.plan.Pending = append(d.plan.Pending, s)
+}
+
+func (g *raftGroup) step(action, description, reason string) Step {
+	id := g.ID
+	return Step{Action: action, RaftGroup: &id, Description: description, Reason: reason}
+}
+
+// beginOperation records that the caller starts or revises an operation on g.
+func (d *decision) beginOperation(g *raftGroup, reason string) {
+	g.Epoch++
+	g.Reason, g.Started = reason, d.now.UnixMicro()
+}
+
+// quorumObstacle returns an obstacle unless g can commit log entries.
+func (d *decision) quorumObstacle(g *raftGroup) obstacle {
+	silent := slices.DeleteFunc(g.Nodes(), func(name object.NodeID) bool { return d.byName[name].Live })
+	hasLeader := g.leader.Node != ""
+	switch {
+	case hasLeader && g.Busy(): // only the leader knows which replicas vote
+	case 2*len(silent) >= len(g.Replicas):
+		return blocked("the Raft group has no majority without %s", listed("node", silent))
+	case !hasLeader:
+		return waiting("the Raft group has no leader")
+	}
+	return obstacle{}
+}
+
+// operationObstacle returns an obstacle if the operation of g is known to make no progress.
+func (d *decision) operationObstacle(g *raftGroup) obstacle {
+	if o := d.quorumObstacle(g); o != (obstacle{}) {
+		return o
+	}
+	for _, n := range d.replicasIn(g, catalog.ReplicaAdding) {
+		if !n.Live {
+			return waiting("node %s is not responding; the step is canceled after %s of silence", n.Name, d.settings.DeadNodeTimeout)
+		}
+	}
+	return obstacle{}
+}
+
+// removeEmptyNodes completes the decommissioning of the nodes that no longer have replicas.
+func (d *decision) removeEmptyNodes() {
+	for _, n := range d.nodes {
+		if n.stays() || slices.ContainsFunc(d.groups, func(g *raftGroup) bool { return g.Replica(n.Name) != nil }) {
+			continue
+		}
+		if d.start(Step{Action: RemoveNode, Description: fmt.Sprintf("remove node %s", n.Name), Reason: "the node is being decommissioned and has no replicas"}) {
+			n.State = catalog.NodeRemoved
+		}
+	}
+}
+
+// reportRunning puts the steps that are in progress before the other pending steps.
+func (d *decision) reportRunning() {
+	others := d.plan.Pending
+	d.plan.Pending = nil
+	for _, g := range d.groups {
+		if !g.Busy() {
+			continue
+		}
+		s := d.operation(g)
+		s.Since, s.Detail = time.UnixMicro(g.Started), g.leader.Progress
+		d.report(s, d.operationObstacle(g))
+	}
+	if d.partitions < d.settings.Partitions {
+		s := addPartitionsStep(d.settings.Partitions, "the cluster has fewer partitions than its setting")
+		s.Detail = fmt.Sprintf("%d of %d partitions exist", d.partitions, d.settings.Partitions)
+		d.report(s, obstacle{})
+	}
+	d.plan.Pending = append(d.plan.Pending, others...)
+}
+
+// operation describes the operation that is in progress on g.
+func (d *decision) operation(g *raftGroup) Step {
+	if g.Split != nil {
+		return g.splitStep(g.Split.Partitions, g.Reason)
+	}
+	return replicaChange{d.replicasIn(g, catalog.ReplicaAdding), d.replicasIn(g, catalog.ReplicaRemoving), g.Reason}.step(g)
+}
