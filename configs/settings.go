@@ -58,7 +58,7 @@ var sections = []section{
 			binding{typeName: "list", allowed: "a list of {name: ..., address: host:port}, or n1=host:port,n2=host:port", set: setNodes, format: formatNodes}},
 		{"cluster.listen", "", "address on which to accept other nodes; if empty, this node's address in cluster.nodes is used",
 			optionalAddressValue(func(c *Config) *string { return &c.Cluster.Listen })},
-		{"cluster.leadership", "follow", "whether Raft leadership moves to the node that sends the most commands",
+		{"cluster.leadership", "follow", "whether Raft leadership moves to the node that sends the most commands; with stay, it moves only to spread the leaders and to drain a node",
 			choiceValue(func(c *Config) *string { return &c.Cluster.Leadership }, "follow", "stay")},
 	}},
 	{"Security", []setting{

@@ -7,6 +7,7 @@ import (
 	"math/rand/v2"
 	"time"
 
+	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/memory"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/partitions/state"
@@ -78,11 +79,12 @@ type Config struct {
 	// Client.AssignAndCreate). If CheckAssign is nil, requests from other nodes that contain an oracle command are
 	// rejected.
 	CheckAssign func(command []byte) error
-	// DisableLeaderLocality keeps Raft groups with their current leader. By default, a leader transfers leadership
-	// to the node that sends most commands.
+	// DisableLeaderLocality keeps leadership from moving to the node that sends most commands.
 	DisableLeaderLocality bool
-	Logger                *slog.Logger // nil discards the log
-	Clock                 Clock        // nil selects the system clock
+	// Cluster returns the current cluster record. If it is nil, no Raft group has a preferred leader and no node drains.
+	Cluster func() *catalog.Cluster
+	Logger  *slog.Logger // nil discards the log
+	Clock   Clock        // nil selects the system clock
 }
 
 // Clock provides the current time.

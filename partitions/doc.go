@@ -118,7 +118,8 @@
 // with the other Raft groups that the node leads. A transfer happens after a few seconds, and does not follow
 // traffic that alternates between nodes. Because row locks would be lost, the transfer waits until no session holds
 // any. If that takes more than half a second, the leader stays. A node that is shutting down transfers leadership
-// regardless. Package locality decides on the transfers.
+// regardless, and so does a draining node. If no node dominates the traffic, leadership returns to the Raft group's
+// preferred leader. Package locality decides on the transfers.
 //
 // # Recovery
 //

@@ -56,7 +56,7 @@ func NewService(cfg Config, network Network) (*Service, error) {
 		created: make(map[object.PartitionID]*replica), replicas: make(map[object.PartitionID]*replica),
 		admissions: make(map[object.RaftGroupID]*logAdmission), rowLocks: make(map[object.RaftGroupID]*raftGroupLocks), stop: make(chan struct{}),
 	}
-	s.balancer = locality.NewBalancer(s.node, cfg.Logger)
+	s.balancer = locality.NewBalancer(locality.Config{Self: s.node, IgnoreTraffic: cfg.DisableLeaderLocality, Cluster: cfg.Cluster, Logger: cfg.Logger})
 	network = waitReportingNetwork{network}
 	network.Handle(methodExecute, s.handleExecute)
 	network.Handle(methodSingleEntry, s.handleSingleEntry)
@@ -239,7 +239,7 @@ func (s *Service) Close() error {
 	return nil
 }
 
-// StopLeaderTransfers permanently stops traffic-based leadership transfers, and waits for a running transfer to
+// StopLeaderTransfers permanently stops automatic leadership transfers, and waits for a running transfer to
 // end. It is idempotent.
 func (s *Service) StopLeaderTransfers() { s.balancer.Close() }
 
@@ -280,9 +280,7 @@ func (s *Service) maintenanceLoop() {
 		now := s.cfg.Clock.Now()
 		s.cursors.endIdle(now.Add(-s.cfg.CursorIdle))
 		s.pins.endIdle(now.Add(-s.cfg.PinIdle))
-		if !s.cfg.DisableLeaderLocality {
-			s.balancer.Tick(now)
-		}
+		s.balancer.Tick(now)
 		s.mu.RLock()
 		for _, r := range s.replicas {
 			r.rate.sample(now, r.answered.Load())

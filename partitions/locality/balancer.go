@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/ssmr/ssmr/internal/backoff"
+	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/replication"
 	"github.com/ssmr/ssmr/internal/rowlocks"
@@ -58,6 +59,14 @@ const (
 	// cooldownResetAfter is the time without transfers after which the cooldown returns to minCooldown. It is longer
 	// than two cooldowns, so two nodes that pass the leadership back and forth do not reset theirs.
 	cooldownResetAfter = 3 * maxCooldown
+	// dominanceMemory is how long a leader stays away from the preferred node after one node has sent most commands.
+	// Short pauses of that node's clients therefore cause no transfer.
+	dominanceMemory = 30 * time.Second
+	// minReadyTicks is for how many ticks the preferred leader must have kept up. A node that has just restarted may
+	// still be applying its log.
+	minReadyTicks = 3
+	// evacuationInterval is the time between two attempts of a draining node to give up its leadership.
+	evacuationInterval = 3 * time.Second
 	// maxOrigins limits the number of nodes that are counted separately. A Raft group has fewer voters than this.
 	maxOrigins = 64
 )
@@ -69,11 +78,20 @@ type RaftGroup interface {
 	TransferLeadership(ctx context.Context, to object.NodeID) error
 }
 
-// Balancer tracks which nodes send commands to the Raft groups that this node leads. It transfers the
-// leadership of a Raft group to the node that sends the most.
+// Config configures a Balancer.
+type Config struct {
+	Self object.NodeID
+	// IgnoreTraffic keeps leadership from moving to the node that sends the most commands.
+	IgnoreTraffic bool
+	// Cluster returns the current cluster record, which has the preferred leaders and the states of the nodes. It may
+	// be nil.
+	Cluster func() *catalog.Cluster
+	Logger  *slog.Logger
+}
+
+// Balancer tracks which nodes send commands to the Raft groups that this node leads, and transfers their leadership.
 type Balancer struct {
-	self object.NodeID
-	log  *slog.Logger
+	cfg Config
 
 	ctx     context.Context // canceled by Close
 	stop    context.CancelFunc
@@ -86,8 +104,8 @@ type Balancer struct {
 
 // NewBalancer returns a balancer without Raft groups. The caller must call Tick once a second from a single
 // goroutine, and Close when done.
-func NewBalancer(self object.NodeID, log *slog.Logger) *Balancer {
-	l := &Balancer{self: self, log: log, raftGroups: make(map[object.RaftGroupID]*leadershipTracker)}
+func NewBalancer(cfg Config) *Balancer {
+	l := &Balancer{cfg: cfg, raftGroups: make(map[object.RaftGroupID]*leadershipTracker)}
 	l.ctx, l.stop = context.WithCancel(context.Background())
 	return l
 }
@@ -110,11 +128,15 @@ func (l *Balancer) Tick(now time.Time) {
 	l.mu.Lock()
 	trackers := slices.Collect(maps.Values(l.raftGroups))
 	l.mu.Unlock()
+	cluster := new(catalog.Cluster)
+	if l.cfg.Cluster != nil {
+		cluster = l.cfg.Cluster()
+	}
 	for _, s := range trackers {
 		if !s.observe(now) {
 			continue
 		}
-		if p, transfer := chooseTransfer(s.transferInputs(l.self, now)); transfer && !s.transferring.Load() {
+		if p, transfer := chooseTransfer(s.transferInputs(&l.cfg, cluster, now)); transfer && !s.transferring.Load() {
 			l.startTransfer(s, p, now)
 		}
 	}
@@ -131,18 +153,27 @@ func (l *Balancer) startTransfer(s *leadershipTracker, p transferCandidate, now 
 	s.transferring.Store(true)
 	l.running.Go(func() {
 		defer s.transferring.Store(false)
-		log := l.log.With("group", s.id, "to", p.node)
+		log := l.cfg.Logger.With("group", s.id, "to", p.node)
 		defer s.locks.Resume()
 		select {
 		case <-s.locks.Drain():
 		case <-time.After(LockDrainTimeout):
-			log.Info("leadership transfer skipped because transactions hold locks")
-			return
+			if p.cause != evacuation { // as at shutdown, the transactions lose their locks
+				log.Info("leadership transfer skipped because transactions hold locks")
+				return
+			}
 		case <-l.ctx.Done():
 			return
 		}
-		log.Info("transferring leadership to the node that sends most commands",
-			"share", math.Round(p.share*100)/100, "per_second", math.Round(p.perSecond))
+		switch p.cause {
+		case traffic:
+			log.Info("transferring leadership to the node that sends most commands",
+				"share", math.Round(p.share*100)/100, "per_second", math.Round(p.perSecond))
+		case preference:
+			log.Info("transferring leadership to the preferred leader")
+		case evacuation:
+			log.Info("transferring leadership because this node is draining or being decommissioned")
+		}
 		ctx, cancel := context.WithTimeout(l.ctx, leaderTransferTimeout)
 		defer cancel()
 		if err := s.group.TransferLeadership(ctx, p.node); err != nil && l.ctx.Err() == nil {
@@ -176,6 +207,10 @@ type leadershipTracker struct {
 	window   trafficWindow // recent traffic in this term
 	last     uint64        // last log index at the previous tick
 	cooldown transferCooldown
+	// dominated is the last time at which one node sent most commands.
+	dominated time.Time
+	// preferredReady is the number of consecutive ticks at which the preferred leader could have taken over.
+	preferredReady int
 }
 
 // observe adds the traffic since the previous tick to the window. It returns false if this node does not lead.
@@ -199,9 +234,23 @@ func (s *leadershipTracker) observe(now time.Time) bool {
 	return true
 }
 
-func (s *leadershipTracker) transferInputs(self object.NodeID, now time.Time) transferInputs {
-	o := transferInputs{self: self, now: now, since: s.since, window: s.window, cooldown: s.cooldown, status: s.group.Status()}
+// transferInputs must be called once for each tick at which this node leads.
+func (s *leadershipTracker) transferInputs(cfg *Config, cluster *catalog.Cluster, now time.Time) transferInputs {
+	o := transferInputs{
+		self: cfg.Self, now: now, since: s.since, window: s.window, cooldown: s.cooldown, status: s.group.Status(),
+		ignoreTraffic: cfg.IgnoreTraffic, cluster: *cluster,
+	}
 	o.newEntries, s.last = o.status.LastIndex-s.last, o.status.LastIndex
+	if g := cluster.RaftGroup(s.id); g != nil {
+		o.preferred = g.PreferredLeader
+	}
+	if s.preferredReady++; !o.ready(o.preferred) {
+		s.preferredReady = 0
+	}
+	if p := s.window.busiestNode(); !cfg.IgnoreTraffic && p.dominates() && (p.node == o.self || o.ready(p.node)) {
+		s.dominated = now
+	}
+	o.dominated, o.preferredReady = s.dominated, s.preferredReady
 	return o
 }
 
@@ -214,27 +263,72 @@ type transferInputs struct {
 	cooldown   transferCooldown
 	status     replication.Status
 	newEntries uint64 // log entries appended in the last second
+
+	ignoreTraffic  bool
+	cluster        catalog.Cluster
+	preferred      object.NodeID // may be empty
+	preferredReady int           // see leadershipTracker
+	dominated      time.Time     // see leadershipTracker
 }
+
+// transferCause is the reason for a leadership transfer.
+type transferCause uint8
+
+const (
+	traffic    transferCause = iota // the other node sends most commands
+	preference                      // the other node is the preferred leader
+	evacuation                      // this node should not lead
+)
 
 // transferCandidate is a possible new leader, with its share and rate of the commands in a window.
 type transferCandidate struct {
 	node      object.NodeID
 	share     float64
 	perSecond float64
+	cause     transferCause
 }
+
+func (p transferCandidate) dominates() bool { return p.share >= minShare && p.perSecond >= minRate }
 
 // chooseTransfer reports whether leadership should be transferred, and to which node.
 func chooseTransfer(o transferInputs) (transferCandidate, bool) {
+	if !o.mayLead(o.self) {
+		to := o.successor()
+		return transferCandidate{node: to, cause: evacuation}, to != "" && o.now.Sub(o.cooldown.last) >= evacuationInterval
+	}
 	if o.now.Sub(o.since) < minTenure || !o.cooldown.over(o.now) || o.window.took() < windowLength {
 		return transferCandidate{}, false
 	}
-	p := o.window.busiestNode()
-	wants := p.node != o.self && p.share >= minShare && p.perSecond >= minRate && o.window.steady(p.node)
-	return p, wants && o.ready(p.node)
+	if p := o.window.busiestNode(); !o.ignoreTraffic && p.dominates() && o.window.steady(p.node) && o.ready(p.node) {
+		return p, true
+	}
+	return transferCandidate{node: o.preferred, cause: preference}, o.preferredReady >= minReadyTicks && o.now.Sub(o.dominated) >= dominanceMemory
 }
 
-// ready reports whether node is a responsive, up-to-date voter that could take over immediately.
+// mayLead reports whether a node is neither draining nor leaving the cluster.
+func (o *transferInputs) mayLead(node object.NodeID) bool {
+	n := o.cluster.Node(node)
+	return n == nil || n.State == catalog.NodeActive
+}
+
+// successor returns a node that could take over, if possible the preferred leader. It returns "" if there is none.
+func (o *transferInputs) successor() object.NodeID {
+	if o.ready(o.preferred) {
+		return o.preferred
+	}
+	for _, r := range o.status.Replicas {
+		if o.ready(r.Node) {
+			return r.Node
+		}
+	}
+	return ""
+}
+
+// ready reports whether node is another responsive, up-to-date voter that may lead and could take over immediately.
 func (o *transferInputs) ready(node object.NodeID) bool {
+	if node == o.self || !o.mayLead(node) {
+		return false
+	}
 	behind := max(uint64(maxLagFraction*float64(o.newEntries)), lagAllowance)
 	for _, r := range o.status.Replicas {
 		if r.Node == node {

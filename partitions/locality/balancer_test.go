@@ -221,7 +221,7 @@ func newBench(hand func(context.Context, object.NodeID) error) *bench {
 	b := &bench{time: time.Unix(1000, 0), t: new(rowlocks.Table)}
 	b.g = &fakeGroup{self: "a", others: []object.NodeID{"b", "c"}, now: func() time.Time { return b.time }, hand: hand}
 	b.g.term.Store(1)
-	b.Balancer = NewBalancer("a", slog.New(slog.NewTextHandler(&b.out, nil)))
+	b.Balancer = NewBalancer(Config{Self: "a", Logger: slog.New(slog.NewTextHandler(&b.out, nil))})
 	b.o = b.Add(7, b.g, b.t)
 	return b
 }
