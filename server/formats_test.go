@@ -13,6 +13,7 @@ import (
 	"github.com/ssmr/ssmr/planner/execute/traffic"
 	"github.com/ssmr/ssmr/planner/pgcatalog"
 	"github.com/ssmr/ssmr/planner/status"
+	"github.com/ssmr/ssmr/server/allocator"
 )
 
 func TestFormats(t *testing.T) {
@@ -23,6 +24,7 @@ func TestFormats(t *testing.T) {
 		"replica problems": methodProblems, "leadership": methodLeadership, "activity": methodActivity, "signal": methodSignal, "claim tables": methodClaimTables,
 		"table locks": methodTableLocks, "witness": methodWitness, "workload": methodWorkload,
 	})
+	g.Constants("allocator methods", formattest.Names{"led groups": methodLedGroups, "steps": methodAllocatorSteps})
 	g.Constants("files of the data directory", formattest.Names{
 		"identity": identityFile, "copy of the identity": identityCopyFile, "lock": lockFile, "attempts": attemptsFile,
 		"state": stateDir, "log": logDir, "statistics": statisticsDir, "recovery": recoveryDir,
@@ -40,6 +42,8 @@ func TestFormats(t *testing.T) {
 	formattest.JSON[ReplacementStatus](g, "replace reply")
 	formattest.JSON[[]replicaChecksum](g, "replica checksums")
 	formattest.JSON[[]replicaProblem](g, "replica problems")
+	formattest.JSON[[]allocator.Leader](g, "Raft groups that a node leads")
+	formattest.JSON[[]allocator.Step](g, "steps of the allocator")
 	formattest.JSON[sessionSignal](g, "signal to a session")
 	formattest.JSON[[]pgcatalog.Activity](g, "session activity")
 	formattest.JSON[[]nodeWorkload](g, "workload of a node")

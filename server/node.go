@@ -110,7 +110,7 @@ func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 	}()
 	for _, step := range []func(context.Context) error{
 		n.openAudit, n.openCertificates, n.checkExposure, n.listen, n.openDataDir, n.serveHTTP, n.mountConsole, n.serveProfiles, n.openClusterPort, n.watchDiskSpace, n.openFormation, n.rejoinAfterFault, n.openState, n.openLog,
-		n.startReplicas, n.openPlacementPolicies, n.openAdvisoryLocks, n.openNotifications, n.startPlanner, n.exportServingMetrics, n.startConsole, n.serveClients, n.startTempTableSweeper, n.watchPeers, n.watchMembers, n.watchLeadership, n.startRebalancer, n.watchOrphanedBuilds, n.watchChecksums, n.startBackupScheduler,
+		n.startReplicas, n.openPlacementPolicies, n.openAdvisoryLocks, n.openNotifications, n.startPlanner, n.startAllocator, n.exportServingMetrics, n.startConsole, n.serveClients, n.startTempTableSweeper, n.watchPeers, n.watchMembers, n.watchLeadership, n.startRebalancer, n.watchOrphanedBuilds, n.watchChecksums, n.startBackupScheduler,
 	} {
 		if err := n.runStep(func() error { return step(ctx) }); err != nil {
 			n.fail(cmp.Or(storeFailure(n.state), storeFailure(n.logs), err))

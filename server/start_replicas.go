@@ -45,7 +45,7 @@ func (n *Node) startReplicas(ctx context.Context) error {
 	n.watchOutages()
 	n.service, err = partitions.NewService(partitions.Config{
 		State: state.Limits{Memory: n.budget, TimeSlices: n.timeSlices}, DisableLeaderLocality: n.cfg.Cluster.Leadership == "stay", CheckAssign: oraclestate.CheckSingleEntryAssignment, Memory: n.budget,
-		Logger: n.log.With("part", "partitions"),
+		Cluster: n.clusterRecord, Logger: n.log.With("part", "partitions"),
 	}, n.transport)
 	if err != nil {
 		return err

@@ -25,6 +25,7 @@ const (
 	CountersTable
 	GroupsTable
 	JobsTable
+	AllocatorTable
 	StatementsTable
 	RaftGroupsTable
 	ClusterTable
@@ -163,6 +164,15 @@ var virtualTables = map[string]*VirtualTable{
 		{Name: "done", Type: datum.Int8},            // work of the phase so far; NULL if it is not measured
 		{Name: "total", Type: datum.Int8},           // estimate of all work of the phase
 		{Name: "unit", Type: datum.Text},            // rows or bytes
+	}},
+	"allocator": {Kind: AllocatorTable, Schema: VirtualSchema, Name: "allocator", Columns: []VirtualColumn{
+		{Name: "raft_group", Type: datum.Int4}, // NULL if the step does not concern one Raft group
+		{Name: "action", Type: datum.Text},     // such as move replica
+		{Name: "state", Type: datum.Text},      // running, waiting, blocked
+		{Name: "step", Type: datum.Text},       // what the step does
+		{Name: "reason", Type: datum.Text},     // why it is needed
+		{Name: "detail", Type: datum.Text},     // what it is waiting for; may be NULL if it is running
+		{Name: "since", Type: datum.TimestampTZ},
 	}},
 	"cache": {Kind: CacheTable, Schema: VirtualSchema, Name: "cache", Columns: []VirtualColumn{
 		{Name: "node", Type: datum.Text},

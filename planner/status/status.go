@@ -32,6 +32,8 @@ type Source interface {
 	Groups(ctx context.Context) ([]PlacementGroup, error)
 	// Counters returns the counters of all reachable nodes, accumulated since each node started.
 	Counters(ctx context.Context) ([]Counter, error)
+	// AllocatorSteps returns the steps that the allocator is executing or cannot start.
+	AllocatorSteps(ctx context.Context) ([]AllocatorStep, error)
 	// CacheStats returns the statistics of this node's location cache.
 	CacheStats() catalog.CacheStats
 	// Self returns the name of this node.

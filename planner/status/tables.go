@@ -46,6 +46,8 @@ func Rows(ctx context.Context, t *plan.VirtualTable, in Source, snap *catalog.Sn
 		return placementGroupRows(ctx, in, snap, actor)
 	case plan.JobsTable:
 		return jobRows(ctx, in, snap, sessions)
+	case plan.AllocatorTable:
+		return allocatorRows(ctx, in)
 	case plan.CountersTable:
 		return counterRows(ctx, in)
 	case plan.CacheTable:

@@ -120,6 +120,22 @@ var sections = []struct {
 				}
 			})},
 	}},
+	{"Allocator", []family{
+		{"ssmr_allocator_steps", gauge, "state", "Rows of ssmr.allocator that are running, waiting or blocked. It is 0 except on the oracle's leader.",
+			allocator(func(a *Allocator, out series) {
+				for state, n := range a.Steps {
+					out.add(float64(n), state)
+				}
+			})},
+		{"ssmr_allocator_longest_step_seconds", gauge, "", "Age of the oldest running step. It is 0 except on the oracle's leader.",
+			allocator(func(a *Allocator, out series) { out.add(a.LongestRunning.Seconds()) })},
+		{"ssmr_allocator_steps_started_total", counter, "action", "Steps that this node has started as the oracle's leader.",
+			allocator(func(a *Allocator, out series) {
+				for action, n := range a.Started {
+					out.add(float64(n), action)
+				}
+			})},
+	}},
 	{"Storage", []family{
 		{"ssmr_disk_size_bytes", gauge, "", "Size of the file system that holds the data directory.", disk(func(d *Disk) int64 { return d.Size })},
 		{"ssmr_disk_available_bytes", gauge, "", "Free space in that file system.", disk(func(d *Disk) int64 { return d.Available })},
@@ -187,6 +203,14 @@ func stores(value func(storage.Stats) int64) func(*Snapshot, series) {
 	return func(s *Snapshot, out series) {
 		for name, stats := range s.Stores {
 			out.add(float64(value(stats)), name)
+		}
+	}
+}
+
+func allocator(collect func(*Allocator, series)) func(*Snapshot, series) {
+	return func(s *Snapshot, out series) {
+		if s.Allocator != nil {
+			collect(s.Allocator, out)
 		}
 	}
 }

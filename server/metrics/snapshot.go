@@ -19,6 +19,7 @@ type Snapshot struct {
 	RaftGroups []RaftGroup
 	Serving    *Serving
 	Backups    *Backups
+	Allocator  *Allocator
 }
 
 // Process holds the values that are known from the start.
@@ -56,6 +57,14 @@ type Serving struct {
 	Cache    catalog.CacheStats
 	Moves    oracle.MoveStats
 	Plugins  map[string]int // number of plugins by state
+}
+
+// Allocator describes this node's allocator, which has steps only while the node leads the oracle.
+type Allocator struct {
+	Steps   map[string]int   // pending steps by state
+	Started map[string]int64 // by action
+	// LongestRunning is the age of the oldest running step, or 0 if there is none.
+	LongestRunning time.Duration
 }
 
 // Backups describes the backups that this node knows of.

@@ -398,6 +398,10 @@ func (v statusSource) Moves(context.Context) ([]catalog.Move, error) {
 	return append([]catalog.Move(nil), v.w.moves...), nil
 }
 
+func (v statusSource) AllocatorSteps(context.Context) ([]status.AllocatorStep, error) {
+	return nil, nil
+}
+
 func (v statusSource) Policies(context.Context) ([]status.PlacementPolicy, error) {
 	return []status.PlacementPolicy{{Name: "hash", Kind: "builtin", Static: true, State: "ready"},
 		{Name: "chosen", Kind: "builtin", State: "failed", Error: fmt.Sprintf("%d partitions only", len(v.w.partitions))}}, nil
