@@ -27,6 +27,7 @@ func newPlay() *play {
 	for i, id := range ids {
 		b := newBench(nil)
 		b.cfg.Self, b.g.self = id, id
+		b.g.term.Store(0)
 		b.g.others = append(append(b.g.others[:0:0], ids[:i]...), ids[i+1:]...)
 		b.g.hand = func(_ context.Context, to object.NodeID) error {
 			p.moves[i] = append(p.moves[i], b.time)
