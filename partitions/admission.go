@@ -274,6 +274,8 @@ func writeSetOf(body command.Body) (w writeSet) {
 		w.spans = []command.Span{command.TableSpan(b.Table)}
 	case *command.InstallSlots:
 		w.all = true
+	case *command.SplitSlots:
+		w.all = b.Step == command.SplitSwitch
 	}
 	return w
 }

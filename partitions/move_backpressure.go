@@ -10,7 +10,7 @@ import (
 
 // The copy of a large, moving placement group never catches up if writers change more rows than each copy step
 // transfers. The leader then blocks those writers until the final switch is in the log, for at most maxWriterBlock.
-// If the move still has not finished, the writers run unblocked for writerBlockGap.
+// If the move still has not finished, the writers run unblocked for writerBlockGap. The same applies to a slot split.
 const (
 	maxWriterBlock = time.Second
 	writerBlockGap = 4 * maxWriterBlock
@@ -38,17 +38,25 @@ func (a *logAdmission) blockWriters(p object.PartitionID, spans []command.Span) 
 	return s
 }
 
-// moveLatchFor looks in commands for a command.Depart that may move a placement group whose writers were blocked by
+// moveLatchFor looks in commands for the switchover of a placement group or of slots whose writers were blocked by
 // blockWriters. It returns the read set that holds that latch, or nil if there is none. The caller holds a.mu.
 func (a *logAdmission) moveLatchFor(commands []partitionCommand) *readSet {
 	for _, c := range commands {
-		if b, ok := c.body.(*command.Depart); ok && !b.CopyOnly {
-			for _, s := range a.readSets {
-				if s.forMove && s.latched != nil && s.partition == c.partition && slices.ContainsFunc(b.Spans, s.overlaps) {
-					return s
-				}
+		for _, s := range a.readSets {
+			if s.forMove && s.latched != nil && s.partition == c.partition && switchesOver(c.body, s) {
+				return s
 			}
 		}
 	}
 	return nil
+}
+
+func switchesOver(body command.Body, blocked *readSet) bool {
+	switch b := body.(type) {
+	case *command.Depart:
+		return !b.CopyOnly && slices.ContainsFunc(b.Spans, blocked.overlaps)
+	case *command.SplitSlots:
+		return b.Step == command.SplitSwitch
+	}
+	return false
 }

@@ -79,6 +79,9 @@ func (r *replica) execute(ctx context.Context, from object.NodeID, encoded []byt
 	if !r.group.IsLeader() {
 		return nil, r.notLeader()
 	}
+	if b, ok := body.(*command.SplitSlots); ok && b.Step == command.SplitCopy {
+		return r.copySlots(ctx, encoded, b)
+	}
 	r.origins.Record(from)
 	if ready, err := r.awaitMovingObjects(ctx, body); err != nil {
 		return nil, err

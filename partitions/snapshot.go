@@ -201,6 +201,20 @@ func (s *sharedSnapshot) resolveMoves(ctx context.Context, c *Client) (more []ob
 	return nil, nil
 }
 
+// Layout returns the newest partition to which one of the snapshot's partitions had given hash slots, or 0. A snapshot
+// of all partitions is incomplete if the caller did not know that partition.
+func (s *Snapshot) Layout() (newest object.PartitionID) {
+	for _, part := range s.parts {
+		newest = max(newest, part.pinned.Layout)
+	}
+	if s.local != nil {
+		for _, state := range s.local.states {
+			newest = max(newest, state.Layout())
+		}
+	}
+	return newest
+}
+
 // Includes reports whether the snapshot covers partition p.
 func (s *Snapshot) Includes(p object.PartitionID) bool {
 	return s.parts[p] != nil || s.local.stateOf(p) != nil

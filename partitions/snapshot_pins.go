@@ -204,7 +204,7 @@ func (s *Service) describe(p object.PartitionID, id command.SnapshotPin) (*comma
 	if err != nil {
 		return nil, err
 	}
-	pinned := &command.PinnedSnapshot{Pin: id, Index: one.pinned.Index()}
+	pinned := &command.PinnedSnapshot{Pin: id, Index: one.pinned.Index(), Layout: one.pinned.Layout()}
 	if pinned.Transactions, err = one.pinned.Transactions(); err == nil {
 		pinned.Outgoing, err = one.pinned.Outgoing()
 	}

@@ -47,6 +47,7 @@ type applyContext struct {
 	indexWriter indexes.Writer
 	// indexesUnaffected is true if the current command changes no column that a local index reads.
 	indexesUnaffected bool
+	splitChanged      bool // Machine.split must be stored
 }
 
 type bufferedMarker struct {
@@ -393,7 +394,7 @@ func (x *applyContext) noteChanges() {
 }
 
 // writeObject writes an object to the batch and updates everything derived from it: index entries, the row summary,
-// and the mark that makes a running placement group copy send the row again (see noteRewritten).
+// and the mark that makes a running placement group copy or slot split send the row again.
 func (x *applyContext) writeObject(c *writes.BufferedObject) {
 	x.key = objects.AppendKey(x.key[:0], c.ID)
 	if c.Present {
@@ -403,6 +404,7 @@ func (x *applyContext) writeObject(c *writes.BufferedObject) {
 		x.batch.Delete(x.key)
 	}
 	x.noteRewritten(c.ID)
+	x.noteSplitChange(c)
 	t := x.m.live.Tables[c.ID.Table()]
 	headed := t != nil && c.Present && len(c.Record.Row) >= indexes.MinSummarizedRowBytes
 	var entries []byte
@@ -440,6 +442,7 @@ const maxRetainedRowBytes = 1 << 20
 // batch.
 func (x *applyContext) finish() {
 	x.flush()
+	x.saveSplit()
 	for _, t := range x.m.sizes.changed {
 		x.key = stored.AppendTableKey(x.key[:0], stored.PrefixSizes, t)
 		s := x.m.sizes.byTable[t]

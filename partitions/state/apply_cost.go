@@ -292,6 +292,8 @@ func (m *Machine) Cost(body command.Body) time.Duration {
 		for _, id := range b.Objects {
 			cost += cacheMissCost + objectWriteCost(v.Tables[id.Table()], 0) + extraIndexCost(v.Tables[id.Table()], len(id))
 		}
+	case *command.SplitSlots:
+		cost = 2 * objectCost * m.limits.stepRows(splitStepRows)
 	case *command.Discard:
 		cost = objectCost * m.limits.stepRows(0)
 	case *command.Arrive:

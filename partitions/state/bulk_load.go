@@ -53,7 +53,8 @@ const (
 // their final keys. It returns nil if the objects must be staged instead.
 //
 // A new in-place bulk load starts only if the table is empty in this partition and has neither local indexes nor
-// placement groups. An abort can then roll it back with one range deletion.
+// placement groups. An abort can then roll it back with one range deletion. A slot split would not notice such
+// writes, so it rules them out for hash-placed tables.
 func (p *prepareExecution) inPlaceBulkLoad(t *transaction) *stored.BulkLoad {
 	x, list := p.x, p.b.Part.Effects
 	if len(list) == 0 {
@@ -69,6 +70,7 @@ func (p *prepareExecution) inPlaceBulkLoad(t *transaction) *stored.BulkLoad {
 	}
 	table, all := x.m.live.Tables[id.Table()], command.TableSpan(id.Table())
 	if x.m.sizes.byTable[id.Table()] != (stored.Size{}) || table.Desc.Grouped() || len(table.Indexes)+len(table.Unbuilt) > 0 ||
+		x.m.split != nil && table.Desc.Placement.Static ||
 		span.Start < all.Start || span.End > all.End || len(t.BulkLoads) == maxBulkLoads || len(span.Start)+len(span.End) > maxBulkLoadSpanBytes {
 		return nil
 	}

@@ -57,6 +57,8 @@ type fixture struct {
 	singleEntry map[uint64]decisions // single-entry commit decisions, by log index
 	// unacknowledged keeps the sender from acknowledging the outcomes that it has received.
 	unacknowledged bool
+	// beforePublish is called when a log entry is in the store but not published yet. It may be nil.
+	beforePublish func()
 }
 
 func openStore(t testing.TB) *storage.Store {
@@ -136,6 +138,9 @@ func (f *fixture) raw(encoded [][]byte) []any {
 	}
 	if err := batch.Commit(storage.NoSync); err != nil {
 		f.t.Fatal(err)
+	}
+	if f.beforePublish != nil {
+		f.beforePublish()
 	}
 	f.m.Committed(e.Index)
 	return results

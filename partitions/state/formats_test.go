@@ -85,7 +85,17 @@ func TestFormatOfTheState(t *testing.T) {
 	f.write(&command.Write{Kind: command.Delete, Table: groupTable, Targets: []command.Target{{ID: memberID(t, groupTable, 7, 0), Version: 10}}})
 	record("write a row that was copied")
 
-	for prefix := stored.PrefixSlots; prefix <= stored.PrefixRewritten; prefix++ {
+	s := newSplit(t, 8)
+	f = s.source
+	before = content(t, f.space)
+	s.step(command.SplitBegin)
+	s.copyUntil(command.SplitCaughtUp)
+	f.write(increment(staticTable, s.key(true), 0))
+	record("write a row that a slot split has copied")
+	s.step(command.SplitSwitch)
+	record("switch slots")
+
+	for prefix := stored.PrefixSlots; prefix <= stored.PrefixSplitChanges; prefix++ {
 		if !prefixes[prefix] {
 			t.Errorf("no step writes a key with prefix %d", prefix)
 		}

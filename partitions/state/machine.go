@@ -26,8 +26,8 @@ type Events struct {
 	// Arrived is called after objects, tables or hash slots that are new to the partition become readable, and after
 	// write intents are released. Requests that were waiting for either event can then be retried.
 	Arrived func()
-	// Lagging is called after each copy step if the copy of a placement group cannot catch up with the writes to
-	// it. spans covers the placement group's rows.
+	// Lagging is called after each copy step if the copy of a placement group or of hash slots cannot catch up with
+	// the writes to it. spans covers the rows.
 	Lagging func(spans []command.Span)
 	// Panicked is called when evaluating a statement's expressions panics. The statement fails.
 	Panicked func(cause any, stack []byte)
@@ -65,7 +65,8 @@ type Machine struct {
 	// goroutine.
 	movesInTransit map[object.LocationVersion]bool
 	copies         stored.PlacementGroupCopies // large placement groups that are being moved
-	hidden         objects.HiddenSpans         // spans hidden by copies and by bulk loads
+	hidden         objects.HiddenSpans         // spans hidden by copies, bulk loads and the slot split
+	split          *stored.SlotSplit           // the slot split whose source is this partition, or nil
 
 	outgoing atomic.Int64
 	applied  atomic.Uint64 // commands executed since start
@@ -107,8 +108,8 @@ func (m *Machine) Open(space *storage.Space) error {
 	if err := m.load(space); err != nil {
 		return fmt.Errorf("partition %d: %w", m.partition, err)
 	}
-	m.PublishHidden(m.hidden)
 	m.Start(space, m.live, m.sizes.newest(), m.sizes.byTable, m.collectInFlight())
+	m.PublishHidden(m.hidden)
 	m.schemaChanged, m.arrivals, m.ownTables = false, false, false
 	if m.events.Arrived != nil {
 		m.events.Arrived()
@@ -164,12 +165,12 @@ func (m *Machine) Committed(index uint64) {
 		m.schemaChanged, m.ownTables = false, false
 		changed = m.live
 	}
-	m.PublishHidden(m.hidden)
 	var inFlight *reads.InFlightSet
 	if m.inFlightChanged {
 		inFlight = m.collectInFlight()
 	}
 	m.Publish(index, changed, inFlight)
+	m.PublishHidden(m.hidden) // after the schema; see reads.Partition.schemaOf
 	if len(m.dequeued) > 0 {
 		for i, f := range m.dequeued {
 			m.pendingCommands.finish(f.id, f.outcome)
@@ -283,13 +284,18 @@ func (x *applyContext) executeOrEnqueue(c *command.Command, raw []byte) (any, er
 // mustWait reports whether a command conflicts with a lock. It covers only the kinds of command that always wait on
 // a conflict. A Prepare does its own check.
 func (x *applyContext) mustWait(body command.Body) bool {
-	switch body.(type) {
+	switch b := body.(type) {
 	case *command.Write, *command.Depart, *command.Arrive, *command.InstallTable, *command.DropTable, *command.InstallSlots:
-		x.lockSet.SetFrom(body)
-		_, blocked := x.m.locks.FindBlocker(&x.lockSet, body)
-		return blocked
+	case *command.SplitSlots:
+		if !x.m.maySwitch(b) {
+			return false
+		}
+	default:
+		return false
 	}
-	return false
+	x.lockSet.SetFrom(body)
+	_, blocked := x.m.locks.FindBlocker(&x.lockSet, body)
+	return blocked
 }
 
 // execute dispatches a command to its handler.
@@ -323,6 +329,8 @@ func (x *applyContext) execute(body command.Body, by object.CommandID) (any, err
 		return x.dropTable(b)
 	case *command.InstallSlots:
 		return x.installSlots(b)
+	case *command.SplitSlots:
+		return x.splitSlots(b)
 	case *command.RaiseVersionFloor:
 		return x.raiseFloor(b)
 	case *command.BuildIndex:

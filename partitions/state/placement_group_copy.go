@@ -50,6 +50,11 @@ func (x *applyContext) rebuildHiddenSpans() {
 	for _, t := range x.m.transactions.byID {
 		loaded = t.AppendHidden(loaded)
 	}
+	if x.m.split.Switched() {
+		for _, t := range x.m.live.Tables {
+			loaded = x.m.split.AppendHidden(loaded, t.Desc)
+		}
+	}
 	x.m.hidden = x.m.copies.Hidden(loaded)
 }
 

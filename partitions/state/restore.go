@@ -28,6 +28,9 @@ func (m *Machine) load(r storage.Reader) error {
 	if m.copies, err = stored.ReadCopies(r); err != nil {
 		return err
 	}
+	if m.split, err = stored.ReadSlotSplit(r); err != nil {
+		return err
+	}
 	if m.hidden, err = stored.ReadHidden(r); err != nil {
 		return err
 	}

@@ -3,6 +3,7 @@ package state
 import (
 	"encoding/binary"
 
+	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/partitions/state/indexes"
@@ -20,6 +21,9 @@ func (x *applyContext) installTable(b *command.InstallTable) (*command.Result, e
 	}
 	if old := live.Tables[desc.ID]; old != nil && old.Desc.Version >= desc.Version {
 		return &command.Result{}, nil
+	}
+	if x.m.handsOverSchema() {
+		return &command.Result{Rejection: &command.Rejection{Reason: command.Busy}}, nil
 	}
 	x.flush()
 	t, err := schema.NewTable(desc)
@@ -46,6 +50,9 @@ func (x *applyContext) dropTable(b *command.DropTable) (*command.Result, error) 
 	live := x.m.live
 	if live.Dropped.Has(b.Table) {
 		return &command.Result{}, nil
+	}
+	if x.m.handsOverSchema() {
+		return &command.Result{Rejection: &command.Rejection{Reason: command.Busy}}, nil
 	}
 	x.flush()
 	size := x.m.sizes.byTable[b.Table]
@@ -82,12 +89,18 @@ func (x *applyContext) installSlots(b *command.InstallSlots) (*command.Result, e
 	if b.Version <= x.m.live.Slots.Version {
 		return &command.Result{}, nil
 	}
-	slots := schema.NewSlots(b.Slots, b.Version)
+	slots := *x.m.live.Slots
+	slots.Version, slots.Owned = b.Version, catalog.NewSlotSet(b.Slots)
+	x.setSlots(slots)
+	return &command.Result{}, nil
+}
+
+func (x *applyContext) setSlots(slots schema.Slots) {
 	x.batch.Set([]byte{stored.PrefixSlots}, slots.Encode())
-	x.m.mutableSchema().Slots = slots
+	x.m.mutableSchema().Slots = &slots
+	x.rebuildHiddenSpans() // also keeps readers from combining the old slots with the new state
 	x.m.arrivals = true
 	x.m.Changes.ChangedAll(x.index)
-	return &command.Result{}, nil
 }
 
 // raiseFloor raises the version floor and deletes the move records and expired markers below it.

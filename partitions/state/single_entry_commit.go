@@ -41,6 +41,11 @@ func CanUseSingleEntry(body command.Body) bool {
 func (m *Machine) Consider(encoded []byte, earlier []any) (vote any, agreed bool, err error) {
 	x := &m.applyCtx
 	c, err := m.decoder.Command(encoded)
+	if err == nil {
+		if b, ok := c.Body.(*command.SplitSlots); ok && b.Step == command.SplitCopy {
+			return x.considerCopy(c, b, earlier)
+		}
+	}
 	if err == nil && !CanUseSingleEntry(c.Body) {
 		err = errNotSingleEntry
 	}
@@ -112,6 +117,9 @@ func (m *Machine) Decide(commit bool, earlier []any) (vote any, err error) {
 	m.singleEntry = singleEntryPart{}
 	if j.c == nil {
 		return j.answer, nil
+	}
+	if h, ok := j.answer.(*slotHandover); ok {
+		return x.decideCopy(h, commit)
 	}
 	move, isMove := j.c.Body.(*command.Depart)
 	switch {

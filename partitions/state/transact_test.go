@@ -87,6 +87,8 @@ func answer(o any) string {
 		return fmt.Sprintf("rest %d", len(a.Rest))
 	case *command.ResolveResult:
 		return a.State.String()
+	case *command.SplitResult:
+		return fmt.Sprintf("split state %d", a.State)
 	case nil:
 		return "nothing"
 	}

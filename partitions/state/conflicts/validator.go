@@ -98,6 +98,8 @@ func (c *Validator) validateRange(r *command.ReadRange) (same bool, failure *pge
 		if home, err := c.Schema.HoldsAllObjects(c.env(), c.VisibleState.Reader, t, r.Spans); err != nil || !home {
 			return false, nil, err
 		}
+	} else if r.Fingerprint.Index < c.Schema.Slots.SplitAt { // the transaction has not read the range in the new partition
+		return false, nil, nil
 	}
 	// The shortcuts below detect changes only to stored objects. The transaction may also have read objects from a
 	// layer of staged effects or outgoing moves, in addition to those stored by log entries up to

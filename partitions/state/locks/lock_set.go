@@ -127,6 +127,8 @@ func (f *LockSet) SetFrom(body command.Body) {
 		f.Ranges = append(f.Ranges, Range{command.TableSpan(b.Table), command.LockExclusive})
 	case *command.InstallSlots:
 		f.all = true
+	case *command.SplitSlots:
+		f.all = b.Step == command.SplitSwitch
 	}
 }
 

@@ -4,22 +4,32 @@ import (
 	"slices"
 	"sort"
 
+	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/storage"
 )
 
 // HiddenSpans lists key spans whose objects are stored but invisible: copies of placement groups that another
-// partition owns, and uncommitted bulk loads. The spans are sorted and do not overlap. The list is immutable.
+// partition owns, uncommitted bulk loads, and the rows that a slot split has handed over. The spans are sorted and do
+// not overlap. The list is immutable.
 type HiddenSpans []HiddenSpan
 
-// HiddenSpan is the part of one table that belongs to a hidden placement group copy or to an uncommitted bulk load.
+// HiddenSpan is the part of one table that has hidden objects.
 type HiddenSpan struct {
 	command.Span
 	// BulkLoadTxn is the transaction that wrote the objects. It is zero for a placement group.
 	BulkLoadTxn object.TransactionID
 	// DepartedBy is the move that took the placement group away, or 0 if this partition did not own it before.
 	DepartedBy object.LocationVersion
+	// Only selects the hidden objects. If it is nil, all objects of the span are hidden.
+	Only *SlotFilter
+}
+
+// SlotFilter selects the objects of a table that hash to one of a set of slots.
+type SlotFilter struct {
+	Table *catalog.Table
+	Slots *catalog.SlotSet
 }
 
 // Has reports whether an id is hidden.
@@ -27,7 +37,9 @@ func (h HiddenSpans) Has(id object.ID) bool { return len(h) > 0 && h.find(id) !=
 
 func (h HiddenSpans) find(id object.ID) *HiddenSpan {
 	if i := sort.Search(len(h), func(i int) bool { return id < h[i].End }); i < len(h) && h[i].Start <= id {
-		return &h[i]
+		if f := h[i].Only; f == nil || f.Slots.Has(f.Table.Slot(id)) {
+			return &h[i]
+		}
 	}
 	return nil
 }
@@ -44,7 +56,7 @@ func (h HiddenSpans) Except(loads []object.TransactionID, moves []object.Locatio
 		return h
 	}
 	return slices.DeleteFunc(slices.Clone(h), func(s HiddenSpan) bool {
-		return slices.Contains(loads, s.BulkLoadTxn) || slices.Contains(moves, s.DepartedBy)
+		return s.Only == nil && (slices.Contains(loads, s.BulkLoadTxn) || slices.Contains(moves, s.DepartedBy))
 	})
 }
 
@@ -56,6 +68,10 @@ func (h HiddenSpans) Skip(it *storage.Iterator, reverse bool) bool {
 		switch {
 		case s == nil:
 			return true
+		case s.Only != nil && reverse:
+			ok = it.Prev()
+		case s.Only != nil:
+			ok = it.Next()
 		case reverse:
 			ok = it.SeekLT(AppendKey(nil, s.Start))
 		default:

@@ -3,6 +3,7 @@ package reads
 import (
 	"github.com/ssmr/ssmr/internal/storage"
 	"github.com/ssmr/ssmr/partitions/state/objects"
+	"github.com/ssmr/ssmr/partitions/state/schema"
 	"github.com/ssmr/ssmr/partitions/state/stored"
 )
 
@@ -37,4 +38,18 @@ func (m *Partition) hiddenIn(snap storage.Reader, before *objects.HiddenSpans) (
 func (m *Partition) unpinnedState(space *storage.Space) (stored.VisibleState, error) {
 	hidden, err := m.hiddenIn(space, m.hidden.Load())
 	return stored.NewVisibleState(space, hidden, nil, nil), err
+}
+
+// schemaOf returns the published schema, with the hash slots of exactly the given snapshot. Otherwise a reader could take
+// a row that a slot split has hidden for one that does not exist. before is as for hiddenIn, and every change of the
+// slots invalidates it until the schema is published.
+func (m *Partition) schemaOf(snap storage.Reader, before *objects.HiddenSpans) (*schema.Schema, error) {
+	published := m.PublishedSchema.Load()
+	if before != nil && before == m.hidden.Load() {
+		return published, nil
+	}
+	exact := *published
+	var err error
+	exact.Slots, err = schema.LoadSlots(snap)
+	return &exact, err
 }

@@ -58,9 +58,15 @@ func (m *Partition) Pin() (*PinnedState, error) {
 	if seq%2 != 0 || m.publishSeq.Load() != seq {
 		p.inFlight = nil
 	}
-	p.schema = m.PublishedSchema.Load()
+	if p.schema, err = m.schemaOf(p.snap, p.hidden); err != nil {
+		p.Close()
+		return nil, err
+	}
 	return p, nil
 }
+
+// Layout returns the newest partition to which this one has given hash slots in the pinned state, or 0.
+func (p *PinnedState) Layout() object.PartitionID { return p.schema.Slots.Layout }
 
 // Index returns a log index up to which the state contains all entries. It may also contain a few later ones.
 func (p *PinnedState) Index() uint64 { return p.index }

@@ -273,6 +273,9 @@ func (q *Query) startConsistent(ctx context.Context, chunk *command.ReadChunk) e
 // that the read lists.
 func (q *Query) start(ctx context.Context, chunk *command.ReadChunk) error {
 	q.started = true
+	if q.rejection = q.schema.Slots.CheckLayout(q.read.Layout); q.rejection != nil {
+		return nil
+	}
 	if q.exprHandle == nil {
 		var err error
 		if q.exprHandle, err = q.m.ExprCache.Borrow(ctx, q.read.PushdownExpr); err != nil {

@@ -88,12 +88,15 @@ func (c *readView) pinState(space *storage.Space, points int) (err error) {
 		if !c.optimistic {
 			c.optimistic, c.firstPublishSeq = true, seq
 		}
-	} else if c.snap, err = c.latest.snapshot(space); err != nil {
+		c.schema = c.m.PublishedSchema.Load()
+		return nil
+	}
+	if c.snap, err = c.latest.snapshot(space); err != nil {
 		return err
 	}
 	// The snapshot contains everything that was published before it was taken.
-	c.schema = c.m.PublishedSchema.Load()
-	return nil
+	c.schema, err = c.m.schemaOf(c.snap, c.latest.hidden)
+	return err
 }
 
 // torn reports whether an optimistic read may have seen more than one state, in which case its result must be

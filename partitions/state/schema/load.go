@@ -11,12 +11,9 @@ import (
 
 // Load reads a partition's schema from the store.
 func Load(r storage.Reader, partition object.PartitionID) (*Schema, error) {
-	v := &Schema{Partition: partition, Slots: &Slots{}, Tables: make(map[object.TableID]*Table), Dropped: TableSet{}}
-	b, found, err := r.Get(nil, []byte{stored.PrefixSlots})
-	if err == nil && found {
-		v.Slots, err = decodeSlots(b)
-	}
-	if err != nil {
+	v := &Schema{Partition: partition, Tables: make(map[object.TableID]*Table), Dropped: TableSet{}}
+	var err error
+	if v.Slots, err = LoadSlots(r); err != nil {
 		return nil, err
 	}
 	if v.Floor, err = stored.NewLookup(r).Floor(); err != nil {

@@ -55,6 +55,9 @@ func (v *Schema) ResolveOwnership(t *Table, src MarkerSource, target *command.Ta
 		return Owned, where, 0, nil
 	case target.Version == 0:
 		return Elsewhere, where, 0, nil
+	case v.Slots.Layout != 0 && t.Desc.Placement.Static && target.Version < v.Slots.Version:
+		// The object may have come home with that move, and then left with its slot, which leaves no marker.
+		return Elsewhere, where, 0, nil
 	case target.Version < v.Floor:
 		if creating || found {
 			return Elsewhere, where, 0, nil

@@ -54,6 +54,8 @@ func (v *Schema) count(t *Table, n int) {
 func (v *Schema) TableAtVersion(id object.TableID, version object.SchemaVersion) (*Table, *command.Rejection) {
 	t := v.Tables[id]
 	switch {
+	case v.Slots.Pending != 0 && v.Slots.Pending == v.Partition: // a stale read on a replica whose copy is incomplete
+		return nil, &command.Rejection{Reason: command.Busy}
 	case v.Dropped.Has(id):
 		return nil, &command.Rejection{Reason: command.SchemaOld}
 	case t == nil:

@@ -1,6 +1,12 @@
 package schema
 
-import "github.com/ssmr/ssmr/internal/object"
+import (
+	"maps"
+	"math/bits"
+	"slices"
+
+	"github.com/ssmr/ssmr/internal/object"
+)
 
 // TableSet is a bitmap of table ids, stored in immutable pages. A shallow copy of the map is therefore an
 // independent set, and is cheap even after millions of tables have been created and dropped.
@@ -22,4 +28,22 @@ func (s TableSet) Add(id object.TableID) {
 	}
 	page[id%pageTables/64] |= 1 << (id % 64)
 	s[id/pageTables] = &page
+}
+
+// Without returns, in ascending order, up to limit tables that are in s but not in other.
+func (s TableSet) Without(other TableSet, limit int) (ids []object.TableID) {
+	for _, n := range slices.Sorted(maps.Keys(s)) {
+		for i, word := range s[n] {
+			if page := other[n]; page != nil {
+				word &^= page[i]
+			}
+			for ; word != 0; word &= word - 1 {
+				if len(ids) == limit {
+					return ids
+				}
+				ids = append(ids, n*pageTables+object.TableID(64*i+bits.TrailingZeros64(word)))
+			}
+		}
+	}
+	return ids
 }

@@ -10,7 +10,7 @@ import (
 // The key layout of a partition's storage space. The first byte of a key identifies its kind. The prefixes are
 // stored on disk, so only append new ones.
 //
-//	slots                                    -> version, bitmap
+//	slots                                    -> see schema.Slots
 //	floor                                    -> location version
 //	tables + table                           -> descriptor (command.EncodeTable)
 //	dropped + table                          -> empty
@@ -33,6 +33,8 @@ import (
 //	row summaries + object id                -> summary of a large row; see indexes.RowSummary
 //	copies + placement group id              -> copy progress, and whether the rows are hidden
 //	rewritten + object id                    -> empty; the row was written after it was copied
+//	split                                    -> SlotSplit
+//	split changes + round + object id        -> empty; the round of the slot split must copy the row
 //
 // A transaction id in a key is encoded as len(node), node, incarnation, sequence.
 const (
@@ -59,6 +61,8 @@ const (
 	PrefixRowSummaries
 	PrefixCopies
 	PrefixRewritten
+	PrefixSplit
+	PrefixSplitChanges
 )
 
 // AppendObjectKey appends the key made of prefix and an object id.

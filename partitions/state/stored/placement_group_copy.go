@@ -70,7 +70,7 @@ func ReadCopies(r storage.Reader) (PlacementGroupCopies, error) {
 	})
 }
 
-// Hidden returns all hidden spans in sorted order. The argument holds the spans of the uncommitted bulk loads, to
+// Hidden returns all hidden spans in sorted order. The argument holds the spans of bulk loads and of a slot split, to
 // which Hidden appends the spans of the hidden copies.
 func (all PlacementGroupCopies) Hidden(loaded objects.HiddenSpans) objects.HiddenSpans {
 	h := loaded
@@ -89,7 +89,10 @@ func ReadHidden(r storage.Reader) (objects.HiddenSpans, error) {
 	if err != nil {
 		return nil, err
 	}
-	var loaded objects.HiddenSpans
+	loaded, err := appendHiddenBySplit(nil, r)
+	if err != nil {
+		return nil, err
+	}
 	err = ReadTransactions(r, func(t *Transaction) error {
 		loaded = t.AppendHidden(loaded)
 		return nil

@@ -38,6 +38,9 @@ type Executor struct {
 // An Executor may be reused.
 func (o *Executor) Begin(w *command.Write, on Store, v *schema.Schema, c *compute.ExprCache, wk *compute.Evaluator) (*command.Rejection, *pgerror.Error) {
 	t, rejection := v.TableAtVersion(w.Table, w.Schema)
+	if rejection == nil {
+		rejection = v.Slots.CheckLayout(w.Layout)
+	}
 	if rejection != nil {
 		return rejection, nil
 	}
