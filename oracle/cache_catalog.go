@@ -213,10 +213,27 @@ func (c *Cache) ChangePartition(ctx context.Context, change catalog.PartitionCha
 	return err
 }
 
-// AddPartitions adds partitions to the existing Raft groups until the cluster has at least total, and returns when they
-// are ready for use. It waits for open catalog transactions, and fails with 55000 if the cluster has tables.
+// AddPartitions raises the requested number of partitions to total, and returns when the cluster has them. The partitions
+// are still added if ctx ends.
 func (c *Cache) AddPartitions(ctx context.Context, total int) error {
-	_, err := c.changeCatalog(ctx, &state.SchemaRequest{AddPartitions: &state.PartitionCount{Total: total}})
+	if total > catalog.MaxPartitions {
+		return pgerror.New(pgerror.ProgramLimitExceeded, "a cluster cannot have more than %d partitions", catalog.MaxPartitions)
+	}
+	err := c.UpdateCluster(ctx, func(_ *catalog.Snapshot, next *catalog.Cluster) error {
+		next.Settings.Partitions = max(next.Settings.Partitions, total)
+		return nil
+	})
+	for err == nil {
+		changed := c.Changed()
+		if snap := c.Catalog(); len(snap.Partitions) > total || len(snap.Partitions) == total && snap.Cluster.SlotSplit == nil {
+			break
+		}
+		select {
+		case <-changed:
+		case <-ctx.Done():
+			err = context.Cause(ctx)
+		}
+	}
 	return err
 }
 

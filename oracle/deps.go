@@ -12,8 +12,8 @@ import (
 // Partitions is the oracle's interface to the partitions. Its methods find the partition's leader and retry until
 // ctx ends. Each call executes its command at most once.
 type Partitions interface {
-	// Execute sends a command to a partition. It returns a *command.DepartResult for a *command.Depart, and a
-	// *command.Result or nil for all other commands.
+	// Execute sends a command to a partition. It returns a *command.DepartResult for a *command.Depart, a
+	// *command.SplitResult for a *command.SplitSlots that it has executed, and a *command.Result or nil otherwise.
 	Execute(ctx context.Context, p object.PartitionID, body command.Body) (any, error)
 	// MoveInOneEntry moves placement groups from one partition to another in a single step, if the partitions
 	// support it. It returns the result of the Depart, without rows.

@@ -6,8 +6,8 @@
 //
 //   - Service runs on each node that holds a replica. It serves requests from other nodes (cluster methods 0x02..)
 //     and streams updates to them. While its replica is the leader, it also executes the work recorded in the log:
-//     moves, releases, schema changes and raising the version floor. Every step is idempotent, so a new leader
-//     resumes where the previous one stopped.
+//     moves, releases, schema changes, slot splits and raising the version floor. Every step is idempotent, so a new
+//     leader resumes where the previous one stopped.
 //   - Client finds the oracle's leader from any node and retries failed calls.
 //   - Cache is the interface for a node's executor. It provides an immutable catalog snapshot and a bounded cache
 //     of locations whose versions never decrease. It also handles batched assignments, releases, sequence blocks,

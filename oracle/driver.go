@@ -155,6 +155,7 @@ func (d *driver) startTasks() {
 		d.start('j', fmt.Sprintf("job %d", j.ID), parallelJobs, func() { d.runJobPhase(&j) })
 	}
 	d.resolveOrphanedTxns()
+	d.startSlotSplit()
 	switch {
 	case uint64(w.Floor) > d.announcedFloor.Load():
 		d.start('f', "floor", 1, func() { d.announceFloor(w.Floor) })

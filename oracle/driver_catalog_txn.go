@@ -60,7 +60,7 @@ func (d *driver) forceDecision(table object.TableID) (committed bool, err error)
 func (d *driver) readDecision(ctx context.Context, home object.PartitionID, t *catalog.Table) (committed bool, err error) {
 	found := false
 	program := &command.PushdownExpr{Project: []expr.Expr{expr.NewColumn(1, datum.Bool, "committed")}}
-	err = d.scan(ctx, home, t, program, -1, func(rows [][]byte) (bool, error) {
+	err = d.scan(ctx, home, 0, t, program, -1, func(rows [][]byte) (bool, error) {
 		for _, row := range rows {
 			values, err := datum.DecodeTuple(row, nil)
 			if err != nil || len(values) != 1 {

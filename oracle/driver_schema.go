@@ -33,14 +33,14 @@ const (
 // already have done any part of the work.
 func (d *driver) runJobPhase(j *state.SchemaJob) {
 	var failure *pgerror.Error
-	ok := false
+	ok, layout := false, d.machine.Snapshot().Layout()
 	switch j.Phase {
 	case state.PhaseFence:
 		ok = d.fence(j)
 	case state.PhaseBackfill:
 		ok = d.backfillTable(j)
 	case state.PhaseVerify:
-		failure, ok = d.verify(j)
+		failure, ok = d.verify(j, layout)
 	case state.PhaseInstall:
 		ok = d.install(j)
 	case state.PhasePurge:
@@ -50,7 +50,7 @@ func (d *driver) runJobPhase(j *state.SchemaJob) {
 		return
 	}
 	d.retry(fmt.Sprintf("schema change %d", j.ID), d.liveJob(j), func() error {
-		_, err := d.propose(d.ctx, &state.AdvanceJob{Job: j.ID, From: j.Phase, Err: failure})
+		_, err := d.propose(d.ctx, &state.AdvanceJob{Job: j.ID, From: j.Phase, Err: failure, Layout: layout})
 		return err
 	})
 }
@@ -138,7 +138,7 @@ func (d *driver) isSuperseded(t *catalog.Table) bool {
 // dropped tables.
 func (d *driver) install(j *state.SchemaJob) bool {
 	switch j.Kind {
-	case state.JobSlots, state.JobAddPartitions:
+	case state.JobSlots, state.JobSpreadSlots:
 		return d.installSlots(j)
 	case state.JobDrop, state.JobTruncate:
 		return d.sendDescriptors("drop", j, j.New, j.Tables)
@@ -186,9 +186,10 @@ func wholeTableSpan(t object.TableID) []command.Span {
 }
 
 // scan reads the objects of a fenced table in one partition, filtered and projected by the given pushed-down
-// expression. It passes each chunk to the rows callback, and stops early if the callback returns false.
-func (d *driver) scan(ctx context.Context, p object.PartitionID, t *catalog.Table, program *command.PushdownExpr, limit int64, rows func(rows [][]byte) (bool, error)) error {
-	read := &command.Read{Table: t.ID, Schema: t.Version, Spans: wholeTableSpan(t.ID), PushdownExpr: command.EncodePushdownExpr(program), Limit: limit}
+// expression. It passes each chunk to the rows callback, and stops early if the callback returns false. For
+// layout, see command.Read.Layout.
+func (d *driver) scan(ctx context.Context, p, layout object.PartitionID, t *catalog.Table, program *command.PushdownExpr, limit int64, rows func(rows [][]byte) (bool, error)) error {
+	read := &command.Read{Table: t.ID, Schema: t.Version, Spans: wholeTableSpan(t.ID), PushdownExpr: command.EncodePushdownExpr(program), Limit: limit, Layout: layout}
 	chunk, err := d.partitions.Read(ctx, p, read)
 	for {
 		switch {
@@ -239,7 +240,7 @@ func (d *driver) backfillTable(j *state.SchemaJob) bool {
 			c.IDs = c.IDs[:0]
 			return err
 		}
-		err := d.scan(d.ctx, p, t, program, -1, func(rows [][]byte) (bool, error) {
+		err := d.scan(d.ctx, p, 0, t, program, -1, func(rows [][]byte) (bool, error) {
 			for _, row := range rows {
 				id, err := idOfRow(t.ID, row, types)
 				if err != nil {
@@ -280,7 +281,7 @@ func idOfRow(table object.TableID, row []byte, types []datum.Type) (object.ID, e
 
 // verify scans for rows that violate the new descriptor. A non-nil failure makes the schema change fail. Evaluating
 // a constraint can take arbitrarily long, so the scan is cancelled when the client stops waiting.
-func (d *driver) verify(j *state.SchemaJob) (failure *pgerror.Error, ok bool) {
+func (d *driver) verify(j *state.SchemaJob, layout object.PartitionID) (failure *pgerror.Error, ok bool) {
 	t := d.machine.Table(j.Base.ID)
 	if t == nil {
 		return nil, false
@@ -291,12 +292,14 @@ func (d *driver) verify(j *state.SchemaJob) (failure *pgerror.Error, ok bool) {
 	}
 	ctx, stop := d.requestLiveness.watch(d.ctx, j.Request)
 	defer stop()
+	inPhase := d.liveJob(j)
+	live := func() bool { return inPhase() && d.machine.Snapshot().Layout() == layout } // otherwise the phase is repeated
 	for _, v := range list {
 		program := &command.PushdownExpr{Filter: v.Filter}
 		for _, p := range d.machine.PartitionIDs() {
-			if !d.retry("verify", d.liveJob(j), func() error {
+			if !d.retry("verify", live, func() error {
 				failure = nil
-				err := d.scan(ctx, p, t, program, 1, func(rows [][]byte) (bool, error) {
+				err := d.scan(ctx, p, layout, t, program, 1, func(rows [][]byte) (bool, error) {
 					if len(rows) > 0 {
 						failure = v.Err
 						return false, nil

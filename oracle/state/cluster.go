@@ -2,6 +2,7 @@ package state
 
 import (
 	"cmp"
+	"reflect"
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
@@ -14,6 +15,7 @@ import (
 // Schema changes do not block it, because they may be waiting for the repair that it starts.
 //
 // If Next no longer has the split of a Raft group but lists its child, the split's partitions are assigned to the child.
+// Settings.Partitions is never set below the actual number of partitions.
 type SwapCluster struct {
 	Next catalog.Cluster `json:"next"`
 }
@@ -33,8 +35,20 @@ func (t *applyContext) swapCluster(c *SwapCluster) SwapClusterResult {
 	if err := cmp.Or(checkCluster(&c.Next), t.checkClusterChange(&c.Next)); err != nil {
 		return SwapClusterResult{Err: err}
 	}
-	t.setCluster(c.Next)
+	next := c.Next
+	if next.Settings.Partitions != t.cluster.Settings.Partitions {
+		next.Settings.Partitions = min(max(next.Settings.Partitions, t.leastPartitions()), maxPartitions)
+	}
+	t.setCluster(next)
 	return SwapClusterResult{Swapped: true}
+}
+
+// leastPartitions returns the number of partitions, including one that is being added.
+func (s *state) leastPartitions() int {
+	if split := s.cluster.SlotSplit; split != nil && s.partition(split.New) == nil {
+		return len(s.partitions) + 1
+	}
+	return len(s.partitions)
 }
 
 // setCluster publishes and stores the cluster record, and updates the Raft groups and replicas of the partitions.
@@ -107,6 +121,9 @@ func (s *state) checkClusterChange(next *catalog.Cluster) *pgerror.Error {
 				WithHint("Upgrade ssmr-server on that node.")
 		}
 	}
+	if !reflect.DeepEqual(next.SlotSplit, s.cluster.SlotSplit) {
+		return errInvalidCluster("the slot split would change")
+	}
 	for i := range s.cluster.RaftGroups {
 		old := &s.cluster.RaftGroups[i]
 		g := next.RaftGroup(old.ID)
@@ -117,6 +134,8 @@ func (s *state) checkClusterChange(next *catalog.Cluster) *pgerror.Error {
 			return errInvalidCluster("Raft group %d would change without a new epoch", g.ID)
 		case old.Split != nil && next.RaftGroup(old.Split.Child) == nil && !sameSplit(old.Split, g.Split):
 			return errInvalidCluster("the split of Raft group %d would be cancelled", g.ID)
+		case g.Split != nil && next.AddsPartitionTo(g.ID):
+			return errInvalidCluster("Raft group %d would be split while a partition is being added to it", g.ID)
 		case g.Split != nil && slices.ContainsFunc(g.Split.Partitions, func(id object.PartitionID) bool {
 			p := s.partition(id)
 			return p == nil || p.RaftGroup != g.ID

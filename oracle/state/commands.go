@@ -45,8 +45,9 @@ const (
 	kindChangeDefinitions
 	kindCancelMoves
 	kindSwapBackupStatus
-	kindAddPartitions
+	kindBeginSlotSplit
 	kindSwapCluster
+	kindAdvanceSlotSplit
 )
 
 // RequestID is a random id that makes a schema change safe to retry. The oracle remembers the outcomes of recent
@@ -253,6 +254,9 @@ type AdvanceJob struct {
 	Job  uint64         `json:"job"`
 	From JobPhase       `json:"from"`
 	Err  *pgerror.Error `json:"err,omitempty"` // set if verification failed, to roll the job back
+	// Layout is the catalog.Snapshot.Layout at the start of the phase. If a partition was added since, the command does
+	// nothing and the phase is repeated. 0 skips this check.
+	Layout object.PartitionID `json:"layout,omitempty"`
 }
 
 // BackfillDirectory is the log command that creates directory entries for the existing objects of a table that
@@ -406,8 +410,10 @@ func DecodeCommand(b []byte) (Command, error) {
 		return decodeJSON(b[1:], new(prepareCatalogTxn))
 	case kindSwapCluster:
 		return decodeJSON(b[1:], new(SwapCluster))
-	case kindAddPartitions:
-		return decodeJSON(b[1:], new(addPartitions))
+	case kindBeginSlotSplit:
+		return decodeJSON(b[1:], new(BeginSlotSplit))
+	case kindAdvanceSlotSplit:
+		return decodeJSON(b[1:], new(AdvanceSlotSplit))
 	case kindSwapBackupStatus:
 		return decodeJSON(b[1:], new(SwapBackupStatus))
 	case kindFinalizeCatalogTxn:

@@ -36,7 +36,7 @@ func TestFormatOfCommands(t *testing.T) {
 		"change schema": kindChangeSchema, "claim draft": kindClaimForCatalogTxn, "prepare draft": kindPrepareCatalogTxn,
 		"conclude draft": kindFinalizeCatalogTxn, "change definitions": kindChangeDefinitions,
 		"cancel moves": kindCancelMoves, "swap backup status": kindSwapBackupStatus,
-		"add partitions": kindAddPartitions, "swap cluster": kindSwapCluster,
+		"begin slot split": kindBeginSlotSplit, "advance slot split": kindAdvanceSlotSplit, "swap cluster": kindSwapCluster,
 	})
 	g.Constants("results of moving an object", formattest.Names{
 		"stays": OutcomeStayed, "gone": OutcomeDeparted, "deferred": OutcomeDeferred, "follows": OutcomeNextBatch, "copying": OutcomeCopying, "switched": OutcomeSwitched,
@@ -58,7 +58,8 @@ func TestFormatOfCommands(t *testing.T) {
 	jsonCommand[claimForCatalogTxn](g, "claim")
 	jsonCommand[prepareCatalogTxn](g, "prepare")
 	jsonCommand[FinalizeCatalogTxn](g, "conclude")
-	jsonCommand[addPartitions](g, "add partitions")
+	jsonCommand[BeginSlotSplit](g, "begin slot split")
+	jsonCommand[AdvanceSlotSplit](g, "advance slot split")
 	jsonCommand[SwapCluster](g, "swap cluster")
 	jsonCommand[SwapBackupStatus](g, "swap backup status")
 
@@ -85,7 +86,7 @@ func TestFormatOfRecords(t *testing.T) {
 	})
 	g.Constants("job kinds", formattest.Names{
 		"slots": JobSlots, "create": JobCreate, "alter": JobAlter, "drop": JobDrop, "truncate": JobTruncate,
-		"hold": JobHold, "add partitions": JobAddPartitions,
+		"hold": JobHold, "spread slots": JobSpreadSlots,
 	})
 	g.Constants("job phases", formattest.Names{
 		"fence": PhaseFence, "adopt": PhaseBackfill, "verify": PhaseVerify, "install": PhaseInstall, "clean": PhasePurge,

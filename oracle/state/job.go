@@ -13,13 +13,13 @@ import (
 type JobKind uint8
 
 const (
-	JobSlots         JobKind = iota + 1 // sends each partition the slots that it owns
-	JobCreate                           // creates a table
-	JobAlter                            // replaces a table's descriptor
-	JobDrop                             // drops tables
-	JobTruncate                         // replaces tables with empty ones
-	JobHold                             // fences tables for a catalog transaction
-	JobAddPartitions                    // like JobSlots, but blocks all other schema changes
+	JobSlots       JobKind = iota + 1 // sends each partition the slots that it owns
+	JobCreate                         // creates a table
+	JobAlter                          // replaces a table's descriptor
+	JobDrop                           // drops tables
+	JobTruncate                       // replaces tables with empty ones
+	JobHold                           // fences tables for a catalog transaction
+	JobSpreadSlots                    // like JobSlots, but blocks all other schema changes
 )
 
 // JobPhase is the current phase of a job. The values are stored on disk, so add new ones only at the end.
@@ -86,7 +86,7 @@ func (t *applyContext) saveJob(j *SchemaJob) {
 // advance moves a job to its next phase. It does nothing if the job has already left the phase c.From.
 func (t *applyContext) advance(c *AdvanceJob) {
 	j := t.jobs[c.Job]
-	if j == nil || j.Phase != c.From {
+	if j == nil || j.Phase != c.From || c.Layout != 0 && c.Layout != t.partitions[len(t.partitions)-1].ID {
 		return
 	}
 	t.changed = true

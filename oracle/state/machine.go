@@ -186,8 +186,10 @@ func (t *applyContext) execute(c Command) any {
 		return t.truncate(c)
 	case *changePolicy:
 		return t.changePolicy(c)
-	case *addPartitions:
-		return t.addPartitions(c)
+	case *BeginSlotSplit:
+		t.beginSlotSplit(c)
+	case *AdvanceSlotSplit:
+		t.advanceSlotSplit(c)
 	case *changePartition:
 		return t.changePartition(c)
 	case *restartSequence:

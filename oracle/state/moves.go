@@ -131,6 +131,8 @@ func (t *applyContext) moveSource(c *BeginMoves, n int) (object.PartitionID, Beg
 	switch {
 	case from == 0:
 		return 0, BeginMoveResult{Result: catalog.NotFound}
+	case t.heldBySplit(table, from, c.To) && (from != c.To || c.Pin != catalog.KeepPins):
+		return 0, BeginMoveResult{Busy: true}
 	case from == c.To:
 		return 0, BeginMoveResult{Result: catalog.AlreadyThere}
 	case c.Pin == catalog.KeepPins && r.pinned():
@@ -227,7 +229,7 @@ func (t *applyContext) beginReleases(c *BeginReleases) int {
 			continue
 		}
 		from := t.directory.locationOf(id).Partition
-		if from == 0 {
+		if from == 0 || t.heldBySplit(table, from, t.home(id)) {
 			continue
 		}
 		key := batchSource{from, id.Table()}

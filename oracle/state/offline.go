@@ -84,6 +84,19 @@ func (o *Offline) SetReplicas(group object.RaftGroupID, nodes []object.NodeID) e
 	})
 }
 
+// SetLayout replaces the partitions, assigns each hash slot to its element of owners, and forgets any slot split.
+func (o *Offline) SetLayout(partitions []catalog.Partition, owners []object.PartitionID) error {
+	return o.edit(func(t *applyContext) {
+		slots, version := make([]object.Location, len(owners)), object.LocationVersion(t.tick())
+		for i, p := range owners {
+			slots[i] = object.Location{Partition: p, Version: version}
+		}
+		t.setLayout(partitions, slots)
+		t.cluster.Settings.Partitions = max(t.cluster.Settings.Partitions, len(partitions))
+		t.setSlotSplit(nil)
+	})
+}
+
 // Tables returns the descriptors of all tables in the catalog and of their entry tables. inUse reports whether a
 // table is among them, or belongs to an unfinished schema change.
 func (o *Offline) Tables() (tables []*catalog.Table, inUse func(object.TableID) bool) {

@@ -42,7 +42,7 @@ func (t *applyContext) schemaChange(id RequestID, fn func(r *RequestRecord) (bus
 		return SchemaChangeResult{Request: *r}
 	}
 	r := &RequestRecord{ID: id}
-	if len(t.jobs) >= maxJobs || t.inDoubt() || t.addingPartitions() || fn(r) {
+	if len(t.jobs) >= maxJobs || t.inDoubt() || t.spreadingSlots() || fn(r) {
 		return SchemaChangeResult{Busy: true}
 	}
 	r.Done, r.Voided = r.Job == 0, t.invalidated
@@ -294,6 +294,10 @@ func (t *applyContext) alterTable(c *alterTable) SchemaChangeResult {
 		next.ID, next.OID, next.Fenced = base.ID, base.OID, true
 		if r.Err = t.checkSharedPlacement(base, &next); r.Err != nil {
 			return false
+		}
+		// A slot split relies on which tables are static. In a transaction, Preview rejects such a change anyway.
+		if t.cluster.SlotSplit != nil && t.store.b != nil && base.Placement.Static && !sameStaticPlacement(&base.Placement, &next.Placement) {
+			return true
 		}
 		if name := next.FullName(); name != base.FullName() {
 			if r.Err = t.checkSchemaExists(name.Schema); r.Err != nil {

@@ -11,21 +11,20 @@ import (
 
 // SchemaRequest requests a schema change. Exactly one of its pointer fields is set.
 type SchemaRequest struct {
-	Request       RequestID                      `json:"request"`
-	Create        *catalog.TableSpec             `json:"create,omitempty"`
-	Alter         *catalog.TableChange           `json:"alter,omitempty"`
-	Drop          *catalog.DropRequest           `json:"drop,omitempty"`
-	Truncate      *catalog.TruncateRequest       `json:"truncate,omitempty"`
-	Policy        *catalog.PlacementPolicyChange `json:"policy,omitempty"`
-	Partition     *catalog.PartitionChange       `json:"partition,omitempty"`
-	AddPartitions *PartitionCount                `json:"add_partitions,omitempty"`
-	Sequence      *catalog.SequenceRestart       `json:"sequence,omitempty"`
-	Roles         *catalog.RoleChange            `json:"roles,omitempty"`
-	Entries       *catalog.EntryChange           `json:"entries,omitempty"`
-	Schema        *catalog.SchemaChange          `json:"schema,omitempty"`
-	Definitions   *catalog.DefinitionChange      `json:"definitions,omitempty"`
-	Claim         *ClaimRequest                  `json:"claim,omitempty"`
-	Prepare       *PreparedChanges               `json:"prepare,omitempty"`
+	Request     RequestID                      `json:"request"`
+	Create      *catalog.TableSpec             `json:"create,omitempty"`
+	Alter       *catalog.TableChange           `json:"alter,omitempty"`
+	Drop        *catalog.DropRequest           `json:"drop,omitempty"`
+	Truncate    *catalog.TruncateRequest       `json:"truncate,omitempty"`
+	Policy      *catalog.PlacementPolicyChange `json:"policy,omitempty"`
+	Partition   *catalog.PartitionChange       `json:"partition,omitempty"`
+	Sequence    *catalog.SequenceRestart       `json:"sequence,omitempty"`
+	Roles       *catalog.RoleChange            `json:"roles,omitempty"`
+	Entries     *catalog.EntryChange           `json:"entries,omitempty"`
+	Schema      *catalog.SchemaChange          `json:"schema,omitempty"`
+	Definitions *catalog.DefinitionChange      `json:"definitions,omitempty"`
+	Claim       *ClaimRequest                  `json:"claim,omitempty"`
+	Prepare     *PreparedChanges               `json:"prepare,omitempty"`
 }
 
 // Command validates the request and returns its log command.
@@ -48,8 +47,6 @@ func (m *SchemaRequest) unchecked() Command {
 		return &changePolicy{Request: m.Request, Change: *m.Policy}
 	case m.Partition != nil:
 		return &changePartition{Request: m.Request, Change: *m.Partition}
-	case m.AddPartitions != nil:
-		return &addPartitions{Request: m.Request, Count: *m.AddPartitions}
 	case m.Sequence != nil:
 		return &restartSequence{Request: m.Request, Restart: *m.Sequence}
 	case m.Roles != nil:

@@ -39,7 +39,7 @@ const (
 
 // Limits on the oracle's state, other than the directory.
 const (
-	maxPartitions      = object.NumHashSlots
+	maxPartitions      = catalog.MaxPartitions
 	MaxTables          = 10000
 	maxPolicies        = 1000
 	maxRoles           = 10000

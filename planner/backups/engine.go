@@ -46,7 +46,7 @@ type Oracle interface {
 	// ExplicitPlacements scans the directory entries of the table or placement groups that from belongs to. next is the
 	// argument for the following call, or "" at the end.
 	ExplicitPlacements(ctx context.Context, from object.ID) (list []catalog.ExplicitPlacement, next object.ID, err error)
-	// AddPartitions grows a cluster that has no tables to at least total partitions. It cannot be undone.
+	// AddPartitions grows the cluster to at least total partitions. It cannot be undone.
 	AddPartitions(ctx context.Context, total int) error
 	Move(ctx context.Context, request catalog.MoveRequest) ([]catalog.MoveResult, error)
 }

@@ -142,8 +142,8 @@ func (r *restoreRun) addPartitions(ctx context.Context) error {
 		r.session.Settings.Notice(plan.Notice{
 			Code:    pgerror.Warning,
 			Message: fmt.Sprintf("the backup has %d partitions, but this cluster has only %d", needs, has),
-			Detail:  "Partitions cannot be added to a cluster that has tables. The rows and pins of the missing partitions go to the existing ones.",
-			Hint:    "To keep all placements, restore into an empty cluster.",
+			Detail:  "The rows and pins of the missing partitions go to the existing ones, because adding partitions would also move the rows of other databases.",
+			Hint:    fmt.Sprintf("To keep all placements, run ALTER CLUSTER SET (partitions = %d) before the restore.", needs),
 		})
 		return nil
 	}

@@ -2,6 +2,7 @@ package execute
 
 import (
 	"context"
+	"errors"
 	"maps"
 	"slices"
 
@@ -223,11 +224,15 @@ func (l *bulkLoadSet) lock(ctx context.Context) error {
 	return t.held.Set(ctx, t.bytes()+t.locks.bytes()+batchBytes)
 }
 
+// errPartitionAdded ends an attempt to commit a bulk load whose rows belong to a partition that is not a participant.
+var errPartitionAdded = errors.New("execute: a partition was added during a bulk load")
+
 // attach adds the bulk loads to a commit request, and makes every partition a participant. The rows are staged
 // later, during the commit. If that fails, the error is stored in *failed, unless it came from the call to the
 // partitions, for example because one did not respond.
 func (l *bulkLoadSet) attach(ctx context.Context, whole *command.Transaction, failed *error) {
-	for _, p := range l.tx.x.deps.Catalog.Catalog().Partitions {
+	snap := l.tx.x.deps.Catalog.Catalog()
+	for _, p := range snap.Partitions {
 		if !slices.ContainsFunc(whole.Parts, func(s command.ParticipantPart) bool { return s.Partition == p.ID }) {
 			whole.Parts = append(whole.Parts, command.ParticipantPart{Partition: p.ID})
 		}
@@ -243,6 +248,11 @@ func (l *bulkLoadSet) attach(ctx context.Context, whole *command.Transaction, fa
 	whole.BulkLoad = &command.BulkLoad{Spans: l.spans(), Stream: func(stage command.StageFunc) error {
 		var lost error
 		err := l.stream(ctx, func(parts []command.ParticipantPart) (votes []*command.Vote, _ error) {
+			for i := range parts {
+				if parts[i].Partition > snap.Layout() {
+					return nil, errPartitionAdded
+				}
+			}
 			votes, lost = stage(parts)
 			return votes, lost
 		})

@@ -46,6 +46,7 @@ func (sc *scanner) scanHome(t *catalog.Table, read command.Read, width int, orde
 		if err != nil {
 			return nil, err
 		}
+		read.Layout = slices.Max(parts)
 		return sc.scan(t, read, width, order, parts), nil
 	}
 	r := sc.scan(t, read, width, order, []object.PartitionID{0}) // atHome fills in the partition
@@ -59,7 +60,9 @@ func (sc *scanner) scanHome(t *catalog.Table, read command.Read, width int, orde
 	r.useAllPartitions = func() error {
 		parts, err := sc.readable(t)
 		if err == nil {
-			r.streams = sc.scan(t, read, width, order, parts).streams
+			all := read
+			all.Layout = slices.Max(parts)
+			r.streams = sc.scan(t, all, width, order, parts).streams
 		}
 		return err
 	}

@@ -52,7 +52,7 @@ type moveSource struct{ e *Execution }
 
 func (s moveSource) ReleaseSnapshot() { s.e.scanner.releaseSnapshot() }
 
-func (s moveSource) Read(m *plan.Move, objects plan.ResolvedKeys, parts []object.PartitionID, held *memory.Reservation) (operator.Rows, error) {
+func (s moveSource) Read(m *plan.Move, objects plan.ResolvedKeys, parts []object.PartitionID, layout object.PartitionID, held *memory.Reservation) (operator.Rows, error) {
 	e, t, p := s.e, m.Table, m.Program.PushdownExpr
 	c := &catalog.SystemColumns[catalog.PartitionColumn]
 	p.Project = append(slices.Clip(p.Project), expr.NewColumn(len(t.Columns)+catalog.PartitionColumn, c.Type, c.Name))
@@ -64,6 +64,7 @@ func (s moveSource) Read(m *plan.Move, objects plan.ResolvedKeys, parts []object
 	if from != nil { // read the same snapshot as the subqueries
 		objects = e.scanner.idsAsRanges(t, objects)
 		parts = slices.DeleteFunc(parts, func(id object.PartitionID) bool { return !slices.Contains(from.parts, id) })
+		layout = min(layout, slices.Max(from.parts))
 	}
 	if objects.Spans == nil {
 		if len(objects.IDs) == 0 {
@@ -75,7 +76,7 @@ func (s moveSource) Read(m *plan.Move, objects plan.ResolvedKeys, parts []object
 		}
 		return r, nil
 	}
-	read.Spans = objects.Spans
+	read.Spans, read.Layout = objects.Spans, layout
 	e.stats.RecordPartitions(parts)
 	scan := e.scanner.scan(t, read, len(p.Project), nil, parts)
 	scan.useSnapshot(from)

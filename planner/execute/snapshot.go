@@ -65,21 +65,30 @@ func (rv *readView) takeSnapshot(ctx context.Context) error {
 
 // newSharedSnapshot takes a snapshot of all partitions.
 func (x *Executor) newSharedSnapshot(ctx context.Context) (*SharedSnapshot, error) {
-	snap := x.deps.Catalog.Catalog()
-	if len(snap.Partitions) == 0 {
-		return nil, routing.ErrNotFormed()
+	for {
+		snap := x.deps.Catalog.Catalog()
+		if len(snap.Partitions) == 0 {
+			return nil, routing.ErrNotFormed()
+		}
+		kept := &SharedSnapshot{}
+		for i := range snap.Partitions {
+			kept.parts = append(kept.parts, snap.Partitions[i].ID)
+		}
+		s, err := x.router.Snapshot(ctx, kept.parts)
+		if err != nil {
+			return nil, err
+		}
+		layout := s.Layout()
+		if layout <= snap.Layout() {
+			s.KeepAlive(x.cfg.SnapshotAge)
+			kept.Snapshot = s
+			return kept, nil
+		}
+		s.Close() // it lacks a new partition
+		if err := x.router.AwaitLayout(ctx, layout); err != nil {
+			return nil, err
+		}
 	}
-	kept := &SharedSnapshot{}
-	for i := range snap.Partitions {
-		kept.parts = append(kept.parts, snap.Partitions[i].ID)
-	}
-	s, err := x.router.Snapshot(ctx, kept.parts)
-	if err != nil {
-		return nil, err
-	}
-	s.KeepAlive(x.cfg.SnapshotAge)
-	kept.Snapshot = s
-	return kept, nil
 }
 
 // takeSnapshot decides which state the statement reads. If the transaction has a snapshot, the statement uses it.

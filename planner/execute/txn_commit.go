@@ -2,6 +2,7 @@ package execute
 
 import (
 	"context"
+	"errors"
 
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
@@ -91,6 +92,9 @@ func (t *Transaction) commit(ctx context.Context) error {
 			t.bulkLoads.attach(ctx, whole, &failed)
 		}
 		votes, err := t.x.deps.Partitions.Transact(ctx, whole)
+		if errors.Is(failed, errPartitionAdded) {
+			continue
+		}
 		if failed != nil {
 			return failed
 		}

@@ -2,7 +2,6 @@ package execute
 
 import (
 	"context"
-	"errors"
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
@@ -202,6 +201,10 @@ func (p *txnRouter) processVotes(ctx context.Context, parts []command.Participan
 		p.freeRounds++
 		return false, p.wait.Pause(ctx, "it is waiting for an object")
 	}
+	if p.awaitsSplit() {
+		p.wait.ShouldWait = true
+		return false, p.wait.Pause(ctx, "it is being split")
+	}
 	if p.round++; p.round > p.x.cfg.MaxRounds {
 		return false, p.t.fail(routing.ErrCannotLocate("an object of the transaction"))
 	}
@@ -209,6 +212,14 @@ func (p *txnRouter) processVotes(ctx context.Context, parts []command.Participan
 		p.wait.ShouldWait = true
 	}
 	return false, p.wait.Pause(ctx, "it is waiting for an object")
+}
+
+// awaitsSplit returns and clears routing.Tracker.AwaitsSplit of all tables.
+func (p *txnRouter) awaitsSplit() (awaits bool) {
+	for _, b := range p.tables {
+		awaits, b.AwaitsSplit = awaits || b.AwaitsSplit, false
+	}
+	return awaits
 }
 
 // rememberLocations stores the objects' locations in the read/write set. An object for which no location was found
@@ -237,9 +248,7 @@ func (p *txnRouter) handleRejection(ctx context.Context, s *command.ParticipantP
 	case command.SchemaNew:
 		for _, tv := range s.Part.Tables {
 			if t := p.t.readWriteSet.Table(tv.Table); t != nil {
-				if err := p.x.router.InstallDescriptor(ctx, s.Partition, t); errors.Is(err, routing.ErrReplan) {
-					return p.t.fail(errTableChanged(t.Name))
-				} else if err != nil {
+				if err := p.x.router.InstallDescriptor(ctx, s.Partition, t); err != nil {
 					return err
 				}
 			}

@@ -158,6 +158,7 @@ func (w *writeOperation) allPartitionBatches() []routing.Batch {
 	for i := range w.Catalog.Partitions {
 		batches = append(batches, routing.Batch{Partition: w.Catalog.Partitions[i].ID})
 	}
+	w.cmd.Layout = w.Catalog.Layout()
 	w.Stats.RecordRound(w.Table, nil, batches)
 	return batches
 }

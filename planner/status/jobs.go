@@ -3,6 +3,7 @@ package status
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"slices"
 	"strings"
 
@@ -13,8 +14,8 @@ import (
 	"github.com/ssmr/ssmr/planner/pgcatalog"
 )
 
-// jobRows returns the rows of ssmr.jobs, which lists the indexes and constraints that are still being built, and the
-// running backups and restores.
+// jobRows returns the rows of ssmr.jobs, which lists the indexes and constraints that are still being built, the
+// running backups and restores, and the addition of partitions.
 func jobRows(ctx context.Context, in Source, snap *catalog.Snapshot, sessions func() ([]pgcatalog.Activity, error)) ([][]datum.Datum, error) {
 	partitions, err := in.Partitions(ctx)
 	if err != nil {
@@ -40,6 +41,9 @@ func jobRows(ctx context.Context, in Source, snap *catalog.Snapshot, sessions fu
 		if s.Backup.Command != "" {
 			out = append(out, backupJobRow(s))
 		}
+	}
+	if row := splitJobRow(snap); row != nil {
+		out = append(out, row)
 	}
 	add := func(t *catalog.Table, job string, id object.OID, name string, done datum.Datum) {
 		row := []datum.Datum{text(job), text(name), text(t.Name), text(snap.SchemaName(t.Schema)), integer(len(partitions)), done,
@@ -89,4 +93,16 @@ func backupJobRow(s *pgcatalog.Activity) []datum.Datum {
 		done, total, unit = datum.NewInt(p.Done), datum.NewInt(max(p.Total, p.Done)), text(p.Unit)
 	}
 	return []datum.Datum{text(p.Command), name, datum.Null, datum.Null, datum.Null, datum.Null, integer(s.PID), text(p.Phase), done, total, unit}
+}
+
+// splitJobRow returns the row for the partitions that are being added, or nil if there are none.
+func splitJobRow(snap *catalog.Snapshot) []datum.Datum {
+	has, wants := len(snap.Partitions), snap.Cluster.Settings.Partitions
+	name, phase := datum.Null, text("waiting")
+	if s := snap.Cluster.SlotSplit; s != nil {
+		name, phase = text(fmt.Sprintf("partition %d from partition %d", s.New, s.Source)), text(string(s.Phase))
+	} else if has >= wants {
+		return nil
+	}
+	return []datum.Datum{text("ADD PARTITIONS"), name, datum.Null, datum.Null, integer(wants), integer(has), datum.Null, phase, datum.Null, datum.Null, datum.Null}
 }

@@ -3,12 +3,9 @@
 package restore
 
 import (
-	"context"
 	"fmt"
 	"testing"
 	"time"
-
-	"github.com/jackc/pgx/v5"
 
 	"github.com/ssmr/ssmr/tests/harness"
 )
@@ -87,53 +84,25 @@ func TestAddingPartitionsWithOtherSessions(t *testing.T) {
 	query(t, source, "CREATE TABLE t (id integer PRIMARY KEY); INSERT INTO t SELECT generate_series(1, 100)")
 	query(t, source, "MOVE t WHERE id = 1 TO PARTITION 4")
 	query(t, source, "BACKUP TO '%s'", url)
-	restoreCluster, restoreDatabase := "RESTORE FROM '"+url+"'", "RESTORE DATABASE postgres AS copy FROM '"+url+"'"
+	restoreDatabase := "RESTORE DATABASE postgres AS copy FROM '" + url + "'"
 
-	// start runs a statement in the background, until it waits to add the partitions.
-	start := func(n *harness.Node, observer *pgx.Conn, sql string) <-chan error {
-		conn, done := connect(t, n, "postgres"), make(chan error, 1)
-		go func() {
-			_, err := conn.Exec(context.Background(), sql)
-			done <- err
-		}()
-		waitFor(t, observer, "SELECT phase FROM ssmr.jobs", "[adding partitions]")
-		return done
-	}
 	nodes := harness.Start(t, 3, "--partitions", "1").Nodes
-	observer, other := connect(t, nodes[0], "postgres"), connect(t, nodes[1], "postgres")
+	observer, other, reader := connect(t, nodes[0], "postgres"), connect(t, nodes[1], "postgres"), connect(t, nodes[0], "postgres")
 
-	query(t, other, "CREATE TEMPORARY TABLE scratch (id integer)")
-	expectError(t, observer, restoreCluster, "55000", "scratch")
-	query(t, other, "DROP TABLE scratch")
-
-	query(t, other, "BEGIN; CREATE TABLE mine (id integer PRIMARY KEY); INSERT INTO mine SELECT generate_series(1, 100)")
-	done := start(nodes[0], observer, restoreCluster)
-	expect(t, observer, "SELECT pg_cancel_backend(pid) FROM ssmr.jobs", "[t]")
-	if err := <-done; harness.SQLState(err) != "57014" {
-		t.Fatalf("the canceled restore returned %v", err)
-	}
-	done = start(nodes[0], observer, restoreCluster)
-	query(t, other, "COMMIT")
-	if err := <-done; harness.SQLState(err) != "55000" {
-		t.Fatalf("the restore into a cluster with a new table returned %v", err)
-	}
-	expect(t, observer, partitionCount, "[1]")
-
+	query(t, other, "CREATE TABLE mine (id integer PRIMARY KEY)")
 	query(t, other, "%s", restoreDatabase) // the cluster has a table, so the rows go to the existing partition
 	expect(t, connect(t, nodes[1], "copy"), "SELECT count(*), max(_partition) FROM t", "[100 1]")
+	expect(t, observer, partitionCount, "[1]")
 	query(t, other, "DROP DATABASE copy WITH (FORCE)")
 	query(t, other, "DROP TABLE mine")
 
-	reader := connect(t, nodes[0], "postgres")
 	query(t, reader, "BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY; SELECT pg_export_snapshot()")
-	query(t, other, "BEGIN; CREATE TABLE mine (id integer PRIMARY KEY)")
-	done = start(nodes[0], observer, restoreDatabase)
-	query(t, other, "ROLLBACK")
-	if err := <-done; err != nil {
-		t.Fatal(err)
-	}
+	query(t, other, "BEGIN; CREATE TABLE mine (id integer PRIMARY KEY); INSERT INTO mine SELECT generate_series(1, 100)")
+	query(t, observer, "%s", restoreDatabase)
+	query(t, other, "COMMIT")
 	expect(t, observer, partitionCount, "[4]")
 	expect(t, connect(t, nodes[0], "copy"), "SELECT count(*), min(_partition) FILTER (WHERE id = 1) FROM t", "[100 4]")
+	expect(t, other, "SELECT count(*), count(DISTINCT _partition) FROM mine", "[100 4]")
 
 	query(t, observer, "CREATE TABLE later (id integer PRIMARY KEY); INSERT INTO later SELECT generate_series(1, 100)")
 	id := query(t, observer, "SELECT min(id) FROM later WHERE _partition = 4")

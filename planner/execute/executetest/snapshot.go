@@ -72,6 +72,9 @@ func (s *snapshot) Evaluate(ctx context.Context, id object.PartitionID, e *comma
 // KeepAlive does nothing, because a fake snapshot lives until Close.
 func (s *snapshot) KeepAlive(time.Duration) {}
 
+// Layout returns 0, because the partitions never split.
+func (s *snapshot) Layout() object.PartitionID { return 0 }
+
 // Close releases the snapshot.
 func (s *snapshot) Close() {
 	s.w.mu.Lock()

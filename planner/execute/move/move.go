@@ -91,7 +91,8 @@ type Source interface {
 	// Read returns the rows of m's pushed-down expression. Each row has an extra last column with its current
 	// partition. Key ranges are searched only in the partitions listed in parts, and Read may modify that slice.
 	// Rows that are read by key are charged to the reservation held.
-	Read(m *plan.Move, objects plan.ResolvedKeys, parts []object.PartitionID, held *memory.Reservation) (operator.Rows, error)
+	// layout is the catalog.Snapshot.Layout from which the partitions were listed.
+	Read(m *plan.Move, objects plan.ResolvedKeys, parts []object.PartitionID, layout object.PartitionID, held *memory.Reservation) (operator.Rows, error)
 	// ReleaseSnapshot makes later reads see the latest state, instead of the snapshot of the statement's subqueries.
 	ReleaseSnapshot()
 }

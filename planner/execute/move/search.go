@@ -126,7 +126,7 @@ func (s *searcher) gather(ctx context.Context, objects plan.ResolvedKeys) error 
 			parts = append(parts, id)
 		}
 	}
-	input, err := s.st.Source.Read(s.m, objects, parts, &s.memory)
+	input, err := s.st.Source.Read(s.m, objects, parts, s.snap.Layout(), &s.memory)
 	if err != nil {
 		return err
 	}

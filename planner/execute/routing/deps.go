@@ -82,6 +82,8 @@ type Snapshot interface {
 	// returns is continued in the same way as one from Partitions.Read.
 	Read(ctx context.Context, p object.PartitionID, r *command.Read) (*command.ReadChunk, error)
 	Evaluate(ctx context.Context, p object.PartitionID, e *command.EvaluateRequest) (*command.EvaluateResult, error)
+	// Layout returns the newest partition to which one of the snapshot's partitions had given hash slots, or 0.
+	Layout() object.PartitionID
 	// KeepAlive retains the snapshot until Close even if it is idle, but no longer than the given duration. After that
 	// its methods fail with 72000.
 	KeepAlive(timeout time.Duration)

@@ -10,9 +10,9 @@ import (
 	"github.com/ssmr/ssmr/planner/execute/interrupt"
 )
 
-// ErrReplan is returned if a partition has a newer table descriptor than the plan was made for. The statement has
-// had no effect and has returned no row. The caller must refresh the catalog, plan the statement again and
-// restart it.
+// ErrReplan is returned if a partition has a newer table descriptor than the plan was made for, or if the statement
+// has missed a new partition. The statement has had no effect and has returned no row. The caller must refresh the
+// catalog, plan the statement again and restart it.
 var ErrReplan = errors.New("the plan is older than the schema")
 
 // ErrRestart is returned if a read was interrupted before it returned a row. The caller should restart the

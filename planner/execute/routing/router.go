@@ -1,6 +1,7 @@
 package routing
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
 	"time"
@@ -41,6 +42,8 @@ func (rt *Router) HandleRejection(ctx context.Context, p object.PartitionID, t *
 	switch r.Reason {
 	case command.SchemaOld:
 		return ErrReplan
+	case command.LayoutOld:
+		return cmp.Or(rt.AwaitLayout(ctx, r.Layout), ErrReplan)
 	case command.SchemaNew:
 		if r.Schema == t.Version {
 			return internalError("partition %d rejected version %d of table %q as unknown although it has that version", p, t.Version, t.Name)
@@ -62,20 +65,23 @@ func (rt *Router) HandleRejection(ctx context.Context, p object.PartitionID, t *
 	return internalError("partition %d rejected the request with unexpected reason %d", p, r.Reason)
 }
 
-// predatesLayout reports whether a descriptor is older than the assignment of the hash slots. Slots are assigned only
-// while no table exists, so its table was dropped. A partition that was added later does not know that, and would accept
-// the descriptor. The hidden tables of index entries and commit decisions are exempt, because they all have version 1.
-func predatesLayout(snap *catalog.Snapshot, t *catalog.Table) bool {
-	return len(snap.Slots) > 0 && t.Version > 1 && uint64(t.Version) < uint64(snap.Slots[0].Version)
+// AwaitLayout waits until the node's catalog has the given partition. The source of a slot split knows the new partition
+// slightly before the oracle does.
+func (rt *Router) AwaitLayout(ctx context.Context, layout object.PartitionID) error {
+	for w := rt.NewBackoff(); rt.catalog.Catalog().Layout() < layout; w.ShouldWait = true {
+		if err := w.Pause(ctx, "it is being split"); err != nil {
+			return err
+		}
+		if err := rt.catalog.RefreshPlaces(ctx); err != nil {
+			return rt.OracleError(ctx, err)
+		}
+	}
+	return nil
 }
 
 // InstallDescriptor sends a table's descriptor to a partition. If it is unknown whether the partition installed the
-// descriptor, the error is restartable rather than 40003, because the statement itself has had no effect. It
-// returns ErrReplan for a table that was dropped before partitions were added.
+// descriptor, the error is restartable rather than 40003, because the statement itself has had no effect.
 func (rt *Router) InstallDescriptor(ctx context.Context, p object.PartitionID, t *catalog.Table) error {
-	if predatesLayout(rt.catalog.Catalog(), t) {
-		return ErrReplan
-	}
 	_, err := rt.partitions.Execute(ctx, p, &command.InstallTable{Table: t})
 	if e := pgerror.As(err); e != nil && e.Code == pgerror.StatementCompletionUnknown && ctx.Err() == nil {
 		return MarkRestartable(ErrRetryBudgetExhausted("it has not received the table's descriptor"))

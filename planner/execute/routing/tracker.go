@@ -66,7 +66,10 @@ type Tracker struct {
 	// rounds.
 	newRedirects bool
 	freeRounds   int
-	one          [1]Item // backing array for items, to avoid an allocation for a single object
+	// AwaitsSplit is true if the round was sent to the source of a slot split, although the source had rejected the
+	// objects before. It has probably given up their slots, so only Config.RetryBudget limits such rounds.
+	AwaitsSplit bool
+	one         [1]Item // backing array for items, to avoid an allocation for a single object
 }
 
 // Begin initializes the tracker for the given ids. writes is the transaction's read/write set, or nil outside a
@@ -218,6 +221,8 @@ func (tr *Tracker) confirm(ctx context.Context, count int) error {
 			tr.Backoff.ShouldWait = true
 			if !tr.Table.Placement.Static {
 				unchanged = append(unchanged, it.ID)
+			} else if s := tr.Catalog.Cluster.SlotSplit; s != nil && s.Phase == catalog.SplitCopying && s.Source == it.Partition {
+				tr.AwaitsSplit = true
 			}
 		}
 	}
@@ -402,6 +407,10 @@ func (tr *Tracker) NextRound(ctx context.Context) error {
 		tr.newRedirects = false
 		tr.freeRounds++
 		return context.Cause(ctx)
+	}
+	if tr.AwaitsSplit {
+		tr.AwaitsSplit, tr.Backoff.ShouldWait = false, true
+		return tr.Backoff.Pause(ctx, "it is being split")
 	}
 	tr.Round++
 	if tr.Round > tr.router.cfg.MaxRounds {

@@ -1,0 +1,170 @@
+package oracle
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/ssmr/ssmr/internal/backoff"
+	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/crashpoint"
+	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/oracle/state"
+)
+
+const (
+	// splitGap is the pause before a slot split, in which the moves and schema changes that have waited for the previous
+	// one can start.
+	splitGap = 20 * time.Millisecond
+	// switchTimeout limits the wait for the source's locks, during which its other writers wait too. The pause before
+	// the next attempt grows from initialTaskBackoff to maxSwitchBackoff.
+	switchTimeout    = 500 * time.Millisecond
+	maxSwitchBackoff = 5 * time.Second
+	// splitPause is the pause after a step, as a multiple of its duration.
+	splitPause = 2
+)
+
+// startSlotSplit starts a task for the next phase of the slot split, or for beginning one if the cluster needs more
+// partitions.
+func (d *driver) startSlotSplit() {
+	snap := d.machine.Snapshot()
+	switch s := snap.Cluster.SlotSplit; {
+	case s != nil && (s.Phase != catalog.SplitDraining || d.machine.SplitDrained()):
+		d.start('p', "slot split", 1, func() { d.runSplitPhase(s) })
+	case s == nil && len(snap.Partitions) < min(snap.Cluster.Settings.Partitions, catalog.MaxPartitions):
+		d.start('p', "slot split", 1, d.beginSlotSplit)
+	}
+}
+
+func (d *driver) beginSlotSplit() {
+	d.sleep(splitGap)
+	snap := d.machine.Snapshot()
+	pinned, err := d.machine.PinnedSlots(d.ctx, snap)
+	if err == nil {
+		for _, source := range state.SplitSources(snap, &pinned) {
+			if d.machine.MaySplit(source) {
+				_, _ = d.propose(d.ctx, &state.BeginSlotSplit{Source: source, New: snap.Layout() + 1}) // the next task retries
+				return
+			}
+		}
+	}
+	d.sleep(10 * splitGap) // a Raft group is being split, or a table is changing its placement
+}
+
+// runSplitPhase executes the current phase of a slot split and advances the split. A previous leader may already have
+// done any part of the work.
+func (d *driver) runSplitPhase(s *catalog.SlotSplit) {
+	t := &splitTask{driver: d, split: s, name: fmt.Sprintf("add partition %d", s.New)}
+	advance := &state.AdvanceSlotSplit{New: s.New, From: s.Phase}
+	ok := false
+	switch s.Phase {
+	case catalog.SplitDraining:
+		ok = d.retry(t.name, t.live, func() (err error) {
+			advance.Slots, err = t.chooseSlots()
+			return err
+		})
+	case catalog.SplitCopying:
+		ok = t.copy()
+	case catalog.SplitCleaningUp:
+		ok = t.purge()
+	}
+	ok = ok && d.retry(t.name, t.live, func() error {
+		_, err := d.propose(d.ctx, advance)
+		return err
+	})
+	if ok && s.Phase == catalog.SplitCopying {
+		d.logger.Info("added a partition", "partition", s.New, "source", s.Source, "slots", len(s.Slots))
+	}
+}
+
+// splitTask executes one phase of a slot split.
+type splitTask struct {
+	*driver
+	split *catalog.SlotSplit
+	name  string
+	state command.SplitState // as the source last reported it
+}
+
+func (t *splitTask) live() bool {
+	now := t.machine.Snapshot().Cluster.SlotSplit
+	return now != nil && now.New == t.split.New && now.Phase == t.split.Phase
+}
+
+func (t *splitTask) chooseSlots() ([]object.HashSlot, error) {
+	// The last move may have pinned an object, and the store may not have its log entry yet. This command only
+	// waits for that.
+	if _, err := t.propose(t.ctx, &state.AdvanceSlotSplit{}); err != nil {
+		return nil, err
+	}
+	snap := t.machine.Snapshot()
+	pinned, err := t.machine.PinnedSlots(t.ctx, snap)
+	return state.ChooseSlots(snap, &pinned, t.split.Source), err
+}
+
+// copy returns true once the new partition is complete and the source has given up the slots.
+func (t *splitTask) copy() bool {
+	if !t.step(command.SplitBegin) {
+		return false
+	}
+	var delay backoff.Exponential
+	var nextSwitch time.Time
+	for t.state < command.SplitHandedOver {
+		if t.state == command.SplitCaughtUp && !time.Now().Before(nextSwitch) {
+			t.trySwitch()
+			nextSwitch = time.Now().Add(delay.Next(initialTaskBackoff, maxSwitchBackoff))
+		}
+		began := time.Now()
+		if !t.step(command.SplitCopy) {
+			return false
+		}
+		switch t.state {
+		case command.SplitCopying:
+			t.sleep(min(splitPause*time.Since(began), maxCopyPause))
+		case command.SplitCaughtUp:
+			t.sleep(min(time.Until(nextSwitch), initialTaskBackoff))
+		}
+	}
+	return true
+}
+
+// trySwitch asks the source to give up the slots. The next copy step reports whether it has.
+func (t *splitTask) trySwitch() {
+	ctx, cancel := context.WithTimeout(t.ctx, switchTimeout)
+	defer cancel()
+	b := t.command(command.SplitSwitch)
+	crashpoint.Before(b)
+	_, _ = t.partitions.Execute(ctx, t.split.Source, b)
+	crashpoint.After(b)
+}
+
+func (t *splitTask) purge() bool {
+	for {
+		began := time.Now()
+		if ok := t.step(command.SplitPurge); !ok || t.state == command.SplitDone {
+			return ok
+		}
+		t.sleep(min(splitPause*time.Since(began), maxCopyPause))
+	}
+}
+
+func (t *splitTask) command(step command.SplitStep) *command.SplitSlots {
+	b := &command.SplitSlots{Step: step, Version: t.split.Version, To: t.split.New}
+	if step == command.SplitBegin {
+		b.Slots = t.split.Slots
+	}
+	return b
+}
+
+// step executes one step at the source and updates t.state. It returns false if the task is no longer needed.
+func (t *splitTask) step(step command.SplitStep) bool {
+	return t.ctx.Err() == nil && t.live() && t.retry(t.name, t.live, func() error {
+		outcome, err := t.execute(t.split.Source, 0, t.command(step))
+		if result, ok := outcome.(*command.SplitResult); ok {
+			t.state = result.State
+		} else if err == nil {
+			err = fmt.Errorf("oracle: unexpected reply %T to a step of a slot split", outcome)
+		}
+		return err
+	})
+}
