@@ -166,6 +166,8 @@ func (c *client) handleRejection(t *task, refs []*objectRef, rejection *command.
 		}
 	case command.NotArrived, command.Busy, command.Locked:
 		t.sleep(between(t.rng, 300, 3000))
+	case command.LayoutOld:
+		c.node.refreshCatalog(t)
 	case command.Expired:
 		return false, &noResponseError{unknown: true}
 	default:

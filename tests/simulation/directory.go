@@ -53,11 +53,12 @@ func (n *node) askOracle(t *task, what string, c oraclestate.Command) (any, erro
 // directory entry.
 func (n *node) lookUpLocation(t *task, k int) (object.Location, error) {
 	id := t.w.directoryID(k)
+	var snap *catalog.Snapshot
 	l, _, err := callLeader(t, n, t.w.oracleGroup(), "confirm", commandTimeout, func(s *task, r *replica, _ bool) (l object.Location, err error) {
 		err = r.read(func() error {
 			list, _, err := r.machine.(*oraclestate.Machine).Locate([]object.ID{id})
 			if err == nil {
-				l = list[0]
+				l, snap = list[0], oracleCatalog(r)
 			}
 			return err
 		})
@@ -66,6 +67,7 @@ func (n *node) lookUpLocation(t *task, k int) (object.Location, error) {
 	if err == nil {
 		t.w.tracef("%s: the oracle says that x%d is at %s", n, k, l)
 		n.learn(id, l, false)
+		n.learnCatalog(snap)
 	}
 	return l, err
 }
@@ -86,7 +88,7 @@ func (n *node) locate(t *task, r *objectRef) error {
 		return nil
 	}
 	if static {
-		r.follow(object.Location{Partition: w.home(r.key)}, fromHome, false)
+		r.follow(object.Location{Partition: n.home(r.key)}, fromHome, false)
 		return nil
 	}
 	return n.resolveDoubt(t, r)
@@ -107,7 +109,7 @@ func (n *node) applyLookup(t *task, r *objectRef, l object.Location) {
 	case l.Partition != 0:
 		r.follow(l, fromOracle, false)
 	case t.w.keys[r.key].Static:
-		r.follow(object.Location{Partition: t.w.home(r.key)}, fromHome, false)
+		r.follow(object.Location{Partition: n.home(r.key)}, fromHome, false)
 	default:
 		*r = objectRef{key: r.key, unassigned: true, from: fromOracle}
 	}

@@ -17,7 +17,7 @@
 // in-memory stores, the real command encodings, and the real core of the coordinator (partitions/twophase).
 //
 // Components that depend on goroutines and clocks are reimplemented on top of the same commands. These are the
-// oracle's move driver, the partition client (sequence numbers, retries, transactions, snapshots), transaction
+// oracle's driver of moves and slot splits, the partition client (sequence numbers, retries, transactions, snapshots), transaction
 // recovery, and a small executor that follows object locations and buffers a session's writes.
 //
 // Replication is modelled. Each Raft group has one log, which two replicas apply at their own pace, one entry at a

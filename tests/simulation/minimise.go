@@ -117,7 +117,7 @@ func (p *plan) reductions() []func(q *plan) bool {
 
 // validate rejects a plan that refers to nodes, partitions or keys that do not exist.
 func (p *plan) validate() error {
-	if p.Partitions < 1 || p.Partitions > 64 || p.Nodes < 2 || p.Nodes > 64 {
+	if p.Partitions < 1 || p.SlotSplits < 0 || p.Partitions+p.SlotSplits > 64 || p.Nodes < 2 || p.Nodes > 64 {
 		return fmt.Errorf("invalid plan size: %d partitions on %d nodes", p.Partitions, p.Nodes)
 	}
 	if p.Related < 0 || p.Related > 0 && p.Related+numRelatedKeys > len(p.Keys) {
@@ -132,7 +132,7 @@ func (p *plan) validate() error {
 				return fmt.Errorf("client %d has a transaction without operations", i)
 			}
 			for _, o := range t.Ops {
-				if o.Key < 0 || o.Key >= len(p.Keys) || o.To < 0 || o.To > p.Partitions || o.Label < 0 || o.Label >= labels || t.Way == wayRelated && p.Related == 0 {
+				if o.Key < 0 || o.Key >= len(p.Keys) || o.To < 0 || o.To > p.Partitions+p.SlotSplits || o.Label < 0 || o.Label >= labels || t.Way == wayRelated && p.Related == 0 {
 					return fmt.Errorf("client %d: invalid operation %+v", i, o)
 				}
 			}

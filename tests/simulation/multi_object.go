@@ -194,15 +194,6 @@ func (c *client) handleVotes(t *task, parts []command.ParticipantPart, of map[ob
 // errConflict corresponds to SQLSTATE 40001: an object that the transaction read has changed.
 var errConflict = errors.New("conflict")
 
-// allPartitions returns the IDs of all partitions.
-func (w *world) allPartitions() []object.PartitionID {
-	var ids []object.PartitionID
-	for _, g := range w.raftGroups[1:] {
-		ids = append(ids, object.PartitionID(g.id))
-	}
-	return ids
-}
-
 // appendToAll runs one statement that appends to every object in the table of key k.
 func (c *client) appendToAll(t *task, k int) error {
 	table, value := t.w.table(k), c.nextValue()
@@ -215,9 +206,9 @@ func (c *client) appendToAll(t *task, k int) error {
 	}
 	for range maxRounds {
 		var parts []command.ParticipantPart
-		for _, p := range t.w.allPartitions() {
+		for _, p := range c.node.allPartitions() {
 			parts = append(parts, command.ParticipantPart{Partition: p, Part: command.TransactionPart{Writes: []*command.Write{{
-				Kind: command.Update, Table: table.ID, Schema: table.Version, Spans: t.w.spans(table),
+				Kind: command.Update, Table: table.ID, Schema: table.Version, Spans: t.w.spans(table), Layout: c.node.catalog.Layout(),
 				PushdownExpr: programs.append, Context: command.EvalContext{Params: []datum.Datum{datum.NewText(element(value))}},
 			}}}})
 		}
@@ -384,16 +375,20 @@ func (c *client) recordScan(t *task, k int, found map[int][]int64) {
 // scanAll reads a table from a snapshot of all partitions. found is nil if the scan must be retried. If track is
 // true, it also returns each partition's range fingerprint for later validation.
 func (c *client) scanAll(t *task, k int, track bool) (found map[int][]int64, prints map[object.PartitionID]command.Fingerprint, err error) {
-	s, err := c.node.snapshot(t, t.w.allPartitions())
+	all := c.node.allPartitions()
+	s, err := c.node.snapshot(t, all)
 	if err != nil {
 		return nil, nil, err
 	}
 	defer s.close()
 	found, prints = make(map[int][]int64), make(map[object.PartitionID]command.Fingerprint)
-	for _, p := range t.w.allPartitions() {
+	for _, p := range all {
 		q := t.w.scan(t.w.keys[k].Static)
-		q.View.Track = track
+		q.View.Track, q.Layout = track, slices.Max(all)
 		chunk, err := s.read(t, p, q)
+		if err == nil && chunk.Rejection != nil && chunk.Rejection.Reason == command.LayoutOld {
+			c.node.refreshCatalog(t)
+		}
 		if err != nil || chunk.Rejection != nil {
 			return nil, nil, nil
 		}

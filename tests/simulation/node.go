@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 
+	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
 )
@@ -19,6 +20,7 @@ type node struct {
 	incarnation uint64
 	sessions    map[object.PartitionID]*clientSession
 	cache       map[object.ID]cachedLocation
+	catalog     *catalog.Snapshot             // its partitions and slots; refreshed only by lookups
 	tasks       []*task                       // killed when the process crashes
 	next        uint64                        // counter for transaction sequence numbers
 	undecided   map[object.TransactionID]bool // transactions that this node is still coordinating

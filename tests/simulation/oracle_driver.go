@@ -46,12 +46,15 @@ func runOracleDriver(t *task, r *replica) {
 			moves := slices.Sorted(slices.Values(work.Cleanups[from]))
 			start(fmt.Sprintf("settle %d", from), func(s *task) error { return driveCleanUp(s, r, from, moves) })
 		}
+		if needsSlotSplit(oracleCatalog(r)) && t.w.now >= micros(t.w.plan.SlotSplitAt) {
+			start("slot split", func(s *task) error { return driveSlotSplit(s, r) })
+		}
 		switch {
 		case work.Floor > announced:
 			floor := work.Floor
 			start("floor", func(s *task) error {
-				for _, g := range s.w.raftGroups[1:] {
-					if _, err := driveExecute(s, r, object.PartitionID(g.id), &command.RaiseVersionFloor{Floor: floor}); err != nil {
+				for _, p := range oracleCatalog(r).Partitions {
+					if _, err := driveExecute(s, r, p.ID, &command.RaiseVersionFloor{Floor: floor}); err != nil {
 						return err
 					}
 				}

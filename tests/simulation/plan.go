@@ -33,6 +33,9 @@ type plan struct {
 	Group int `json:"group,omitempty"`
 	// Related is the first key of the objects that are related by constraints, or 0 if the plan has no such objects.
 	Related int `json:"related,omitempty"`
+	// SlotSplits is the number of partitions that the cluster adds, starting at SlotSplitAt microseconds.
+	SlotSplits  int   `json:"slotSplits,omitempty"`
+	SlotSplitAt int64 `json:"slotSplitAt,omitempty"`
 }
 
 // keyPlan describes an object that the clients use.
@@ -162,6 +165,9 @@ func newPlan(seed uint64) *plan {
 		p.addConstraintOps(r)
 	}
 	p.Locked = []float64{0, 0.2, 0.4}[r.IntN(3)]
+	if r.IntN(4) == 0 {
+		p.addSlotSplits(r)
+	}
 	return p
 }
 
@@ -284,6 +290,9 @@ func (p *plan) faults(r *rand.Rand) {
 func (p *plan) String() string {
 	s := fmt.Sprintf("seed %d: %d partitions, %d nodes, loss %v, duplication %v, slow %v, coordinator crash %v, checkpoints %v, group %d\n",
 		p.Seed, p.Partitions, p.Nodes, p.Loss, p.Duplication, p.Slow, p.CoordinatorCrash, p.Checkpoints, p.Group)
+	if p.SlotSplits > 0 {
+		s += fmt.Sprintf("  %d slot splits from %.3f ms on\n", p.SlotSplits, float64(p.SlotSplitAt)/1000)
+	}
 	for k, key := range p.Keys {
 		s += fmt.Sprintf("  object %d: static %v, permanent %v\n", k, key.Static, key.Permanent)
 	}

@@ -70,6 +70,7 @@ type replica struct {
 	g              *raftGroup
 	node           *node
 	space          *storage.Space
+	addedSpace     *storage.Space // holds the new partition of a slot split; nil if the plan has none
 	machine        stateMachine
 	applied        uint64
 	down           bool
@@ -84,6 +85,7 @@ type replica struct {
 type checkpoint struct {
 	index   uint64
 	content map[string]string
+	added   map[string]string // the content of replica.addedSpace
 }
 
 func (g *raftGroup) String() string {
@@ -184,7 +186,7 @@ func (r *replica) step() {
 		return
 	}
 	if r.g.w.plan.Checkpoints && g.rng.IntN(8) == 0 {
-		r.lastCheckpoint = &checkpoint{index: r.applied, content: r.content()}
+		r.lastCheckpoint = r.checkpoint()
 	}
 	batch := r.space.NewBatch()
 	defer batch.Close()
@@ -192,7 +194,7 @@ func (r *replica) step() {
 	for n := 1 + g.rng.IntN(3); n > 0 && r.applied < uint64(len(g.log)); n-- {
 		e := &g.log[r.applied]
 		r.applied++
-		out, err := r.machine.Apply(replication.Entry{Index: r.applied, Term: e.term, Commands: e.commands}, batch)
+		out, err := r.applyEntry(replication.Entry{Index: r.applied, Term: e.term, Commands: e.commands}, batch)
 		if err == nil && len(out) != len(e.commands) {
 			err = fmt.Errorf("%d results for %d commands", len(out), len(e.commands))
 		}
@@ -340,18 +342,31 @@ func (r *replica) restart() {
 	}
 }
 
+func (r *replica) checkpoint() *checkpoint {
+	return &checkpoint{index: r.applied, content: r.content(), added: r.g.w.contentOf(r.addedSpace)}
+}
+
 // restoreCheckpoint replaces the content of the store with a checkpoint.
 func (r *replica) restoreCheckpoint(k *checkpoint) {
-	batch := r.space.NewBatch()
+	r.g.w.replaceContent(r.space, k.content)
+	r.g.w.replaceContent(r.addedSpace, k.added)
+	r.applied = k.index
+}
+
+// replaceContent replaces all keys and values of a space, unless it is nil.
+func (w *world) replaceContent(space *storage.Space, content map[string]string) {
+	if space == nil {
+		return
+	}
+	batch := space.NewBatch()
 	defer batch.Close()
 	batch.DeleteRange(nil, nil)
-	for key, v := range k.content {
+	for key, v := range content {
 		batch.Set([]byte(key), []byte(v))
 	}
 	if err := batch.Commit(storage.NoSync); err != nil {
-		r.g.w.fail("%s: %v", r, err)
+		w.fail("%v", err)
 	}
-	r.applied = k.index
 }
 
 // install copies another replica's state to a follower, as replication does when a follower lags too far.
@@ -360,7 +375,7 @@ func (r *replica) install(from *replica) {
 		return
 	}
 	r.g.w.tracef("%s installs the state of %s", r, from.node)
-	r.restoreCheckpoint(&checkpoint{index: from.applied, content: from.content()})
+	r.restoreCheckpoint(from.checkpoint())
 	r.lastCheckpoint = nil
 	if err := r.machine.Open(r.space); err != nil {
 		r.g.w.fail("%s: open: %v", r, err)
@@ -369,10 +384,16 @@ func (r *replica) install(from *replica) {
 }
 
 // content returns all keys and values in the replica's store.
-func (r *replica) content() map[string]string {
-	it, err := r.space.NewIterator(nil, nil)
+func (r *replica) content() map[string]string { return r.g.w.contentOf(r.space) }
+
+// contentOf returns all keys and values of a space, which may be nil.
+func (w *world) contentOf(space *storage.Space) map[string]string {
+	if space == nil {
+		return nil
+	}
+	it, err := space.NewIterator(nil, nil)
 	if err != nil {
-		r.g.w.fail("%s: %v", r, err)
+		w.fail("%v", err)
 		return nil
 	}
 	defer it.Close()

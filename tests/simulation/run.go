@@ -50,10 +50,8 @@ func (w *world) close() {
 	}
 	for _, g := range w.raftGroups {
 		for _, r := range g.replicas {
-			batch := r.space.NewBatch()
-			batch.DeleteRange(nil, nil)
-			_ = batch.Commit(storage.NoSync)
-			batch.Close()
+			w.replaceContent(r.space, nil)
+			w.replaceContent(r.addedSpace, nil)
 		}
 	}
 }
@@ -179,7 +177,7 @@ func (w *world) idle() bool {
 		}
 	}
 	work := w.oracleGroup().leader.machine.(*oraclestate.Machine).Work()
-	return len(work.Batches) == 0 && len(work.Cleanups) == 0
+	return len(work.Batches) == 0 && len(work.Cleanups) == 0 && !needsSlotSplit(oracleCatalog(w.oracleGroup().leader))
 }
 
 // check verifies the final state and the clients' history.
@@ -293,6 +291,7 @@ func (w *world) checkSingleCopy() [][]int64 {
 			}
 		}
 	}
+	w.checkHomes(where)
 	return final
 }
 

@@ -133,6 +133,12 @@ func (w *world) addRaftGroup(id object.RaftGroupID) {
 			return
 		}
 		r := &replica{g: g, node: w.nodes[(int(id)+i)%len(w.nodes)], space: space}
+		if w.plan.SlotSplits > 0 {
+			if r.addedSpace, err = w.store.Space(object.RaftGroupID(spaces.Add(1))); err != nil {
+				w.fail("%v", err)
+				return
+			}
+		}
 		g.replicas = append(g.replicas, r)
 		r.open()
 	}
@@ -175,7 +181,8 @@ func (w *world) bootstrap() {
 		partitions = append(partitions, catalog.Partition{ID: object.PartitionID(g.id), Replicas: []object.NodeID{"n1"}})
 	}
 	o := w.oracleGroup()
-	o.applyNow(oraclestate.EncodeCommand(&oraclestate.InitialiseCluster{Partitions: partitions}))
+	record := catalog.Cluster{Settings: catalog.ClusterSettings{Partitions: len(partitions) + w.plan.SlotSplits}}
+	o.applyNow(oraclestate.EncodeCommand(&oraclestate.InitialiseCluster{Partitions: partitions, Cluster: record}))
 	machine := o.leader.machine.(*oraclestate.Machine)
 	make := func(name string, static bool) *catalog.Table {
 		spec := &catalog.Table{
@@ -197,6 +204,13 @@ func (w *world) bootstrap() {
 	}
 	w.tables.directory, w.tables.static = make("directory", false), make("hash", true)
 	w.tables.slots = machine.Snapshot().Slots
+	for _, n := range w.nodes {
+		n.catalog = machine.Snapshot()
+	}
+	if w.plan.SlotSplits > 0 { // splits wait until the partitions have their first slots
+		first := machine.Work().Jobs[0]
+		o.applyNow(oraclestate.EncodeCommand(&oraclestate.AdvanceJob{Job: first.ID, From: first.Phase}))
+	}
 	for _, g := range w.raftGroups[1:] {
 		p := object.PartitionID(g.id)
 		slots := &command.InstallSlots{Version: w.tables.slots[0].Version}
@@ -211,7 +225,7 @@ func (w *world) bootstrap() {
 	}
 }
 
-// home returns the partition that static placement assigns to key k.
+// home returns the partition that static placement assigns to key k before any slot split.
 func (w *world) home(k int) object.PartitionID {
 	return w.tables.slots[w.table(k).Slot(w.id(k))].Partition
 }

@@ -114,6 +114,8 @@ func describe(w *world, body command.Body) string {
 		return fmt.Sprint(b.Moves)
 	case *command.Discard:
 		return fmt.Sprintf("move %d: %s", b.Move, names(w, b.Groups))
+	case *command.SplitSlots:
+		return fmt.Sprintf("step %d of the split into p%d", b.Step, b.To)
 	case *command.BuildIndex:
 		return fmt.Sprintf("index %d of table %d", b.Index, b.Table)
 	case *command.RaiseVersionFloor:
