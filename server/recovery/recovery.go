@@ -79,8 +79,15 @@ func Rebuild(cfg Config) (*Report, error) {
 		return nil, err
 	}
 	if len(r.report.Groups) > 1 {
+		all, err := r.openAddedPartitions()
+		if err != nil {
+			return nil, fmt.Errorf("could not open the newest partitions: %w", err)
+		}
 		if err := r.finishTransactions(); err != nil {
 			return nil, fmt.Errorf("could not finish the prepared transactions: %w", err)
+		}
+		if err := r.resetSlots(all); err != nil {
+			return nil, fmt.Errorf("could not assign the hash slots: %w", err)
 		}
 		if err := r.resetTables(clock); err != nil {
 			return nil, fmt.Errorf("could not install the catalog's tables: %w", err)
