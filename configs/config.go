@@ -1,6 +1,7 @@
 package configs
 
 import (
+	"cmp"
 	"path/filepath"
 	"time"
 
@@ -13,10 +14,16 @@ type Config struct {
 	Node    object.NodeID
 	DataDir string
 	Listen  string // host:port for PostgreSQL clients
-	// Partitions and RaftGroups are only used when the cluster is created. If RaftGroups is 0,
-	// the cluster gets the minimum number of Raft groups for its number of nodes.
+	// Partitions and RaftGroups describe a new cluster. If RaftGroups is 0, the cluster gets the minimum number of
+	// Raft groups for its number of nodes.
 	Partitions int
 	RaftGroups int
+	// PartitionsIsDefault is true if the operator did not choose Partitions, which then cannot contradict the cluster.
+	PartitionsIsDefault bool
+	// Join lists cluster addresses of nodes of the cluster that this node joins, if it is not a member yet.
+	Join []string
+	// Labels describe the node's location. They are nil if the operator did not set them.
+	Labels map[string]string
 	// HTTPListen is the address of the metrics, the probes and the console. If it is empty, they are disabled.
 	HTTPListen string
 	// HTTPListenIsDefault is true if the operator did not choose HTTPListen. The node then starts even if it cannot
@@ -51,14 +58,27 @@ type Config struct {
 // Cluster describes the cluster that the node belongs to.
 type Cluster struct {
 	Name string
-	// Nodes lists all nodes, including this one. It is empty for a single-node database.
+	// Nodes lists the nodes that create the cluster together, including this one. It is empty for a node that starts
+	// alone or joins.
 	Nodes []Node
-	// Listen is the address on which this node accepts other nodes. It defaults to the node's
-	// address in Nodes. Set it if the other nodes connect through a proxy or NAT.
+	// Listen is the address on which this node accepts other nodes. It defaults to Config.ClusterAddress.
 	Listen string
+	// Advertise is the address at which the other nodes reach this node. Use Config.ClusterAddress to apply the default.
+	Advertise string
 	// Leadership is "follow" if Raft leadership moves to the node that sends the most commands,
 	// and "stay" if it does not.
 	Leadership string
+}
+
+// ClusterAddress returns the address at which the other nodes reach this node. It is empty if the node has no cluster
+// port.
+func (c *Config) ClusterAddress() string {
+	for _, n := range c.Cluster.Nodes {
+		if n.Name == c.Node {
+			return n.Address
+		}
+	}
+	return cmp.Or(c.Cluster.Advertise, c.Cluster.Listen)
 }
 
 // Node is a cluster member and the address at which the other nodes reach it.

@@ -117,7 +117,14 @@ func parseSettings(v *viper.Viper, maps map[string]*yaml.Node, sources map[strin
 			return nil, fmt.Errorf("%s: setting %q: %w", source, s.name, err)
 		}
 	}
-	c.HTTPListenIsDefault = sources[httpListen] == ""
+	c.HTTPListenIsDefault, c.PartitionsIsDefault = sources[httpListen] == "", sources["partitions"] == ""
+	if sources["labels"] == "" {
+		c.Labels = nil
+	}
+	if len(c.Join) > 0 && sources["node"] == "" {
+		return nil, errors.New(`setting "join" requires "node", because each node needs a name of its own, as in --node n2`)
+	}
+	c.applyLocalDefaults(sources)
 	if err := c.validate(); err != nil {
 		return nil, err
 	}
@@ -141,11 +148,11 @@ func (c *Config) validate() error {
 		return errors.New(`settings "tls.certificate" and "tls.key" must be set together`)
 	case certificate == "" && ca != "":
 		return errors.New(`setting "tls.ca" requires "tls.certificate" and "tls.key"`)
-	case certificate != "" && ca == "" && len(c.Cluster.Nodes) > 0:
+	case certificate != "" && ca == "" && c.ClusterAddress() != "":
 		return errors.New(`setting "tls.ca" is required if a node of a cluster has a certificate`)
 	}
 	if len(c.Cluster.Nodes) == 0 {
-		return nil
+		return c.validateClusterAddress()
 	}
 	var names, addresses []string
 	for _, n := range c.Cluster.Nodes {
@@ -162,6 +169,9 @@ func (c *Config) validate() error {
 	}
 	if !slices.Contains(names, string(c.Node)) {
 		return fmt.Errorf(`setting "node": %q is not listed in "cluster.nodes" (%s)`, c.Node, strings.Join(names, ", "))
+	}
+	if a := c.Cluster.Advertise; a != "" && a != c.ClusterAddress() {
+		return fmt.Errorf(`setting "cluster.advertise": %s is not the address of node %q in "cluster.nodes", %s`, a, c.Node, c.ClusterAddress())
 	}
 	if slices.Contains(addresses, c.Listen) {
 		return fmt.Errorf(`setting "listen": %s is already a cluster port in "cluster.nodes"; choose a different address for clients`, c.Listen)

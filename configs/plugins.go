@@ -11,7 +11,7 @@ import (
 )
 
 // mapSettings lists the settings whose values are maps with user-defined, case-sensitive keys.
-var mapSettings = []string{"plugins.sha256", "plugins.options"}
+var mapSettings = []string{"labels", "plugins.sha256", "plugins.options"}
 
 // insideMapSetting reports whether a dotted YAML path points into the value of a map setting.
 func insideMapSetting(path string) bool {
@@ -27,7 +27,11 @@ func readMapSettings(text []byte) (map[string]*yaml.Node, error) {
 	}
 	out := make(map[string]*yaml.Node)
 	for _, key := range mapSettings {
-		outer, inner, _ := strings.Cut(key, ".")
+		outer, inner, nested := strings.Cut(key, ".")
+		if node, ok := file[outer]; ok && !nested {
+			out[key] = &node
+			continue
+		}
 		var section map[string]yaml.Node
 		if node, ok := file[outer]; !ok || node.Decode(&section) != nil {
 			continue

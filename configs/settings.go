@@ -23,7 +23,7 @@ type section struct {
 
 const maxPartitions = 1024
 
-// httpListen names the only setting that behaves differently if it is set to its default than if it is not set.
+// httpListen behaves differently if it is set to its default than if it is not set, as do partitions and labels.
 const httpListen = "http-listen"
 
 // renamed maps former names of settings to their current names.
@@ -48,16 +48,22 @@ var sections = []section{
 			caseInsensitive(choiceValue(func(c *Config) *string { return &c.Isolation }, "read committed", "repeatable read", "serializable", "read uncommitted"))},
 	}},
 	{"Cluster", []setting{
-		{"partitions", "4", "number of partitions; only used when the cluster is created",
+		{"partitions", "4", "number of partitions of a new cluster; an existing cluster rejects a value that contradicts it",
 			intValue(func(c *Config) *int { return &c.Partitions }, 1, maxPartitions)},
-		{"raft-groups", "0", "number of Raft groups that replicate the partitions, at most one per partition; 0, the default, selects the minimum for the number of nodes; only used when the cluster is created",
+		{"raft-groups", "0", "number of Raft groups of a new cluster, at most one per partition; 0, the default, selects the minimum for the number of nodes; an existing cluster rejects a value that contradicts it",
 			intValue(func(c *Config) *int { return &c.RaftGroups }, 0, maxPartitions)},
+		{"join", "", "cluster addresses of one or more nodes of a running cluster, which this node joins if it is not a member yet; if all are loopback addresses, nodes n2 to n8 get their own default ports and data directories",
+			binding{typeName: "list", allowed: "a list of host:port, or host:port,host:port", set: setJoin, format: formatJoin}},
+		{"labels", "", "location of this node, as in region=eu,zone=a; if this is not set, the node keeps the labels that it had",
+			binding{typeName: "map", allowed: "a map {name: value}, or name=value,name=value; names and values have up to 63 letters, digits, '-', '_' and '.'", set: setLabels, format: formatLabels}},
 		{"cluster.name", "ssmr", "name of the cluster; nodes with a different cluster name are rejected",
 			nameValue(func(c *Config) *string { return &c.Cluster.Name })},
-		{"cluster.nodes", "", "names and cluster addresses of all nodes, as in n1=host:port,n2=host:port; empty for a single node",
+		{"cluster.nodes", "", "names and cluster addresses of the nodes that create the cluster together, as in n1=host:port,n2=host:port; empty for a node that starts alone or joins",
 			binding{typeName: "list", allowed: "a list of {name: ..., address: host:port}, or n1=host:port,n2=host:port", set: setNodes, format: formatNodes}},
-		{"cluster.listen", "", "address on which to accept other nodes; if empty, this node's address in cluster.nodes is used",
+		{"cluster.listen", "", "address on which to accept other nodes; if empty, this node's address in cluster.nodes or cluster.advertise is used, and without those no node can join",
 			optionalAddressValue(func(c *Config) *string { return &c.Cluster.Listen })},
+		{"cluster.advertise", "", "address at which the other nodes reach this node; if empty, this node's address in cluster.nodes or cluster.listen is used",
+			optionalAddressValue(func(c *Config) *string { return &c.Cluster.Advertise })},
 		{"cluster.leadership", "follow", "whether Raft leadership moves to the node that sends the most commands; with stay, it moves only to spread the leaders and to drain a node",
 			choiceValue(func(c *Config) *string { return &c.Cluster.Leadership }, "follow", "stay")},
 	}},

@@ -13,20 +13,17 @@ import (
 )
 
 const (
-	// NodeNumberLimit is the exclusive upper limit of Config.NodeNumber.
+	// NodeNumberLimit is the exclusive upper limit of the argument of Server.SetNodeNumber.
 	NodeNumberLimit = 1 << 7
 	// pidsPerNode is the size of each node's range of backend process IDs.
 	pidsPerNode = 1 << 31 / NodeNumberLimit
 )
 
-// NodeOfPID returns the NodeNumber of the node that owns a backend process ID.
+// NodeOfPID returns the number of the node that owns a backend process ID.
 func NodeOfPID(pid uint32) uint32 { return pid / pidsPerNode }
 
 // Config configures a Server. Zero values select the defaults.
 type Config struct {
-	// NodeNumber identifies this node within the cluster and must be less than NodeNumberLimit. It is part of every
-	// backend process ID, which makes the IDs unique across nodes.
-	NodeNumber uint32
 	// MaxConnections limits the number of concurrent sessions. Further clients get SQLSTATE 53300. Default: 1000.
 	MaxConnections int
 	// ReservedConnections is the number of extra connections beyond MaxConnections that are reserved for

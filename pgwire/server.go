@@ -36,13 +36,14 @@ type Server struct {
 	// cancelTimeout is how long Shutdown waits for statements to stop after cancelling them.
 	cancelTimeout time.Duration
 
-	mu        sync.Mutex // guards the fields below
-	listeners map[net.Listener]struct{}
-	conns     map[uint32]*conn // by process id
-	pending   []*pendingConn   // connections not yet authenticated, oldest first
-	lastPID   uint32           // last assigned process ID, modulo pidsPerNode
-	draining  bool
-	watching  bool
+	mu         sync.Mutex // guards the fields below
+	listeners  map[net.Listener]struct{}
+	conns      map[uint32]*conn // by process id
+	pending    []*pendingConn   // connections not yet authenticated, oldest first
+	lastPID    uint32           // last assigned process ID, modulo pidsPerNode
+	nodeNumber uint32
+	draining   bool
+	watching   bool
 }
 
 // New returns a Server that opens its sessions on backend.
@@ -164,6 +165,14 @@ func (s *Server) register(c *conn) bool {
 	return true
 }
 
+// SetNodeNumber sets the number that identifies this node within the cluster. It must be less than NodeNumberLimit. It
+// is part of every later backend process ID, which makes the IDs unique across nodes.
+func (s *Server) SetNodeNumber(number uint32) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.nodeNumber = number
+}
+
 // NewPID returns a process ID for a short session that has no connection. The ID is not assigned again until the
 // node's range of IDs wraps around.
 func (s *Server) NewPID() uint32 {
@@ -176,7 +185,7 @@ func (s *Server) NewPID() uint32 {
 func (s *Server) nextPID() uint32 {
 	for {
 		s.lastPID = (s.lastPID + 1) % pidsPerNode
-		pid := s.cfg.NodeNumber*pidsPerNode + s.lastPID
+		pid := s.nodeNumber*pidsPerNode + s.lastPID
 		if _, taken := s.conns[pid]; !taken && s.lastPID > 0 {
 			return pid
 		}

@@ -2,10 +2,6 @@ package server
 
 import (
 	"context"
-	"crypto/sha256"
-	"fmt"
-	"maps"
-	"slices"
 	"time"
 
 	"github.com/ssmr/ssmr/internal/auth"
@@ -53,13 +49,5 @@ func (g authBackend) Secret(ctx context.Context, user string) (string, error) {
 	return role.Secret, nil
 }
 
-// ClusterSecret returns a value that is unique to this cluster. It is a hash of the founding nodes' data directory IDs,
-// which are random.
-func (g authBackend) ClusterSecret() []byte {
-	sum := sha256.New()
-	founders := g.n.dir.identity().Founders
-	for _, node := range slices.Sorted(maps.Keys(founders)) {
-		fmt.Fprintf(sum, "%s=%s;", node, founders[node])
-	}
-	return sum.Sum(nil)
-}
+// ClusterSecret returns a value that is unique to this cluster.
+func (g authBackend) ClusterSecret() []byte { return g.n.dir.identity().clusterID() }

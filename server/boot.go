@@ -10,7 +10,6 @@ import (
 	"math"
 	"net"
 	"path/filepath"
-	"slices"
 	"strconv"
 	"sync/atomic"
 	"time"
@@ -37,7 +36,7 @@ func (n *Node) openDataDir(context.Context) error {
 	if err != nil {
 		return err
 	}
-	n.dir = dir
+	n.dir, n.members = dir, initialMembers(&n.cfg.Config, dir.identity())
 	if dir.identityDamage != nil {
 		n.log.Warn("restored the identity file from its copy", "reason", dir.identityDamage)
 	}
@@ -74,7 +73,6 @@ func (n *Node) listen(context.Context) error {
 		return err
 	}
 	config := pgwire.Config{
-		NodeNumber:     n.nodeNumber(),
 		MaxConnections: n.cfg.Limits.Connections, ReservedConnections: reservedConnections, MaxMessageBytes: int(n.cfg.Limits.MessageBytes), Memory: n.budget, TimeSlices: n.timeSlices, Access: authBackend{n},
 		Logger: n.log.With("part", "pgwire"), Audit: n.audit,
 	}
@@ -127,9 +125,8 @@ func errStartingUp() *pgerror.Error {
 	return pgerror.New(pgerror.CannotConnectNow, "the database system is starting up")
 }
 
-// openClusterPort starts the cluster transport. A single node opens no port, because it only calls itself.
+// openClusterPort starts the cluster transport. A single node needs no port, because it only calls itself.
 func (n *Node) openClusterPort(context.Context) error {
-	peers := nodeAddresses(&n.cfg.Config)
 	listener := net.Listener(newNullListener())
 	if n.ports.cluster.address != nil {
 		l, err := n.ports.cluster.listen()
@@ -139,13 +136,15 @@ func (n *Node) openClusterPort(context.Context) error {
 		listener = l
 	}
 	t, err := cluster.Listen(listener, cluster.Config{
-		Node: n.cfg.Node, Cluster: n.cfg.Cluster.Name, Peers: peers, Certificates: n.certs, Memory: n.budget,
-		Logger: n.log.With("part", "cluster"), CrossEpochMethods: []uint16{methodIntroduce, methodAlive, methodReplace},
+		Node: n.cfg.Node, Cluster: n.cfg.Cluster.Name, Peers: n.members.Addresses(), Certificates: n.certs, Memory: n.budget,
+		Logger: n.log.With("part", "cluster"), CrossEpochMethods: []uint16{methodIntroduce, methodAlive},
+		GuestMethods: []uint16{methodIntroduce, methodJoin, methodReplace},
 	})
 	if err != nil {
 		return err
 	}
 	t.SetEpoch(n.dir.identity().epoch())
+	n.members.Watch(func() { t.SetPeers(n.members.Addresses()) })
 	n.transport = t
 	n.onClose("cluster port", t.Close)
 	return nil
@@ -153,9 +152,24 @@ func (n *Node) openClusterPort(context.Context) error {
 
 // openFormation starts answering the introductions of other nodes.
 func (n *Node) openFormation(context.Context) error {
-	replaced := func(err error) { go n.fail(err) } // the caller may hold a lock that fail needs
-	n.formation = newClusterFormation(&n.cfg.Config, n.dir, n.transport, n.log, n.started, replaced)
-	n.formation.setStartupStatus = n.sessions.setStartupStatus
+	n.formation = &clusterFormation{
+		cfg: &n.cfg.Config, dir: n.dir, members: n.members, transport: n.transport, log: n.log, started: n.started,
+		setStartupStatus: n.sessions.setStartupStatus, mismatchReasons: make(map[object.NodeID]string),
+		onExpelled: func(err error) { go n.fail(err) }, // the caller may hold a lock that fail needs
+	}
+	if err := n.formation.assumeNextIdentity(); err != nil {
+		return err
+	}
+	n.transport.Handle(methodIntroduce, n.formation.handleIntroduction)
+	return nil
+}
+
+// formCluster waits until this node is a member of a cluster.
+func (n *Node) formCluster(ctx context.Context) error {
+	if err := n.formation.form(ctx); err != nil {
+		return err
+	}
+	n.pgwire.SetNodeNumber(n.members.Record().Node(n.cfg.Node).Number)
 	return nil
 }
 
@@ -194,7 +208,7 @@ func (n *Node) openAdvisoryLocks(context.Context) error {
 	group := n.host.RaftGroup(object.OracleRaftGroup)
 	var err error
 	n.locks, err = advisory.New(advisory.Config{
-		Transport: n.transport, Incarnation: n.dir.identity().Incarnation, Nodes: n.nodes,
+		Transport: n.transport, Incarnation: n.dir.identity().Incarnation, Nodes: n.lockHolders,
 		Leads: func() (uint64, bool) {
 			role := group.Role()
 			return role.Term, role.Leading
@@ -216,14 +230,24 @@ func (n *Node) openAdvisoryLocks(context.Context) error {
 	return err
 }
 
+// lockHolders returns the nodes whose sessions may hold advisory locks. A new leader of the oracle has every member in
+// its replica, even if the member list has not caught up yet.
+func (n *Node) lockHolders() []object.NodeID {
+	if record := &n.oracle.LocalCatalog().Cluster; record.Revision > n.members.Record().Revision {
+		return record.Members()
+	}
+	return n.nodes()
+}
+
 // openNotifications starts the LISTEN/NOTIFY service.
 func (n *Node) openNotifications(context.Context) error {
 	var err error
 	n.channels, err = notify.New(notify.Config{
-		Transport: n.transport, Incarnation: n.dir.identity().Incarnation, Nodes: n.nodes(), Terminate: n.endSession,
+		Transport: n.transport, Incarnation: n.dir.identity().Incarnation, Informed: n.formation.informed, Terminate: n.endSession,
 		Logger: n.log.With("part", "notifications"),
 	})
 	if err == nil {
+		n.members.Watch(func() { n.channels.SetNodes(n.nodes()) })
 		n.onClose("notifications", func() error { n.channels.Close(); return nil })
 	}
 	return err
@@ -231,14 +255,6 @@ func (n *Node) openNotifications(context.Context) error {
 
 // endSession terminates a session on this node.
 func (n *Node) endSession(pid uint32, reason *pgerror.Error) { n.pgwire.Terminate(pid, reason) }
-
-// nodeNumber returns this node's number, which is embedded in the process IDs of its sessions to distinguish them
-// from the sessions of other nodes.
-func (n *Node) nodeNumber() uint32 {
-	return uint32(slices.Index(n.sortedNodes(), n.cfg.Node)) % pgwire.NodeNumberLimit
-}
-
-func (n *Node) sortedNodes() []object.NodeID { return slices.Sorted(slices.Values(n.nodes())) }
 
 // startPlanner creates the planner and the executor.
 func (n *Node) startPlanner(context.Context) error {

@@ -23,13 +23,13 @@ const (
 // watchChecksums periodically compares the replicas of the state machines that this node leads, one state machine at
 // a time. A checksum reads all data, so it also finds damaged blocks that no statement reads.
 func (n *Node) watchChecksums(context.Context) error {
-	if len(n.nodes()) == 1 {
-		return nil
-	}
 	n.runUntilClosed("replica comparison", func(ctx context.Context) {
 		for pause := n.cfg.Storage.CompareInterval; ; {
 			if !backoff.Sleep(ctx, pause) {
 				return
+			}
+			if len(n.nodes()) == 1 {
+				continue
 			}
 			started := time.Now()
 			n.compareInBackground(ctx, object.OracleMachine)

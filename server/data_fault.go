@@ -9,13 +9,14 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/ssmr/ssmr/internal/backoff"
-	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/replication"
 	"github.com/ssmr/ssmr/internal/storage"
+	"github.com/ssmr/ssmr/server/membership"
 )
 
 // A node whose data is damaged or outdated may have forgotten log entries that it acknowledged and votes that it gave, so
@@ -118,23 +119,34 @@ const (
 	rejoinLogInterval = 10 * time.Second
 )
 
-// rejoinAfterFault repairs a node whose identity file records a fault. It waits until the cluster has accepted this
-// node as a new, empty member, and then moves the old stores away. It does nothing if no fault is recorded.
-func (n *Node) rejoinAfterFault(ctx context.Context) error {
-	f, old := n.formation, n.dir.identity()
-	fault := old.Fault
-	if fault == nil {
+// assumeNextIdentity begins the repair of a node whose identity file records a fault. It must be called before the node
+// answers introductions.
+func (f *clusterFormation) assumeNextIdentity() error {
+	old := f.dir.identity()
+	if old.Fault == nil {
 		return nil
 	}
-	if len(n.nodes()) == 1 || fault.Conflict && !fault.Accepted {
-		return fault.startupError(n.dir.path)
+	if len(f.members.Names()) == 1 || old.Fault.Conflict && !old.Fault.Accepted {
+		return old.Fault.startupError(f.dir.path)
 	}
 	// Do not write the new identity to disk until the cluster has accepted it, so that accept-data-loss can still
 	// restart the node under the old identity.
-	f.mu.Lock()
-	n.dir.assumeIdentity(nodeIdentity{Format: format.Version, Cluster: old.Cluster, Node: old.Node, Incarnation: 1, DataDirID: fault.NextDataDirID, Recoveries: old.Recoveries})
-	f.rejoining = true
-	f.mu.Unlock()
+	f.damaged = &old
+	f.dir.assumeIdentity(nodeIdentity{
+		Format: old.Format, Cluster: old.Cluster, Node: old.Node, Incarnation: 1, DataDirID: old.Fault.NextDataDirID,
+		Founders: old.Founders, Accepted: old.Accepted, Record: old.Record, Recoveries: old.Recoveries,
+	})
+	return nil
+}
+
+// rejoinAfterFault completes a repair. It waits until the cluster has accepted this node as a new, empty member, and then
+// moves the old stores away. It does nothing if no fault is recorded.
+func (n *Node) rejoinAfterFault(ctx context.Context) error {
+	f := n.formation
+	if f.damaged == nil {
+		return nil
+	}
+	old, fault := *f.damaged, f.damaged.Fault
 	n.sessions.setStartupStatus("waiting to copy its damaged or outdated data from the other nodes")
 	n.log.Warn("this node does not vote; it will rejoin as a new member and copy its data from the other nodes", "reason", fault.Reason)
 	for logged := time.Now(); ; {
@@ -143,7 +155,7 @@ func (n *Node) rejoinAfterFault(ctx context.Context) error {
 		} else if accepted {
 			break
 		}
-		r, err := requestReplace(ctx, n.transport, &n.cfg.Config, n.cfg.Node)
+		r, err := requestReplace(ctx, n.transport, f.peerAddresses(), n.cfg.Node)
 		if err == nil && r.Rejected != "" {
 			err = errors.New(r.Rejected)
 		}
@@ -165,24 +177,40 @@ func (n *Node) rejoinAfterFault(ctx context.Context) error {
 		return err
 	}
 	n.log.Info("the cluster has accepted this node as a new member; its old files can be deleted when they are no longer needed", "old_files", kept)
-	return n.dir.updateIdentity(func(*nodeIdentity) {}) // writes the assumed identity
+	return n.dir.updateIdentity(func(id *nodeIdentity) { id.Record = *n.members.Record() }) // writes the assumed identity
 }
 
 // acceptedByCluster reports whether a member of the cluster knows this node by its present identity. It returns an
-// error if the cluster was recovered without the node's old identity. The old stores may then hold the only copy of
-// some writes, so an automatic repair must not give them up.
+// error if the node was removed, or if the cluster was recovered without the node's old identity. The old stores may
+// then hold the only copy of some writes, so an automatic repair must not give them up.
 func (f *clusterFormation) acceptedByCluster(ctx context.Context, old nodeIdentity) (bool, error) {
-	for _, peer := range f.cfg.Cluster.Nodes {
-		if peer.Name != f.cfg.Node {
-			switch other, err := f.introduceTo(ctx, peer.Name); {
-			case maps.Equal(old.Founders, other.Founders) && predates(old.Recoveries, other.Recoveries):
-				return false, errSuperseded(f.dir.path, f.cfg.Node)
-			case err == nil && other.Formed:
-				return true, nil
-			}
+	for _, peer := range f.members.Peers() {
+		other, err := f.introduceTo(ctx, peer)
+		switch {
+		case err != nil || other.Record == nil || !maps.Equal(old.Founders, other.Founders):
+			continue
+		case predates(old.Recoveries, other.Recoveries):
+			return false, errSuperseded(f.dir.path, f.cfg.Node)
+		case !slices.Equal(old.Recoveries, other.Recoveries):
+			continue
+		case f.checkListed(other) == nil:
+			return true, nil
+		}
+		// The peer may know members that this node does not, and only they may still be running.
+		if f.members.Adopt(other.Record) && membership.Member(other.Record, f.cfg.Node) == nil {
+			return false, errRemoved(f.dir.path, f.cfg.Node)
 		}
 	}
 	return false, nil
+}
+
+// peerAddresses returns the addresses of the other members.
+func (f *clusterFormation) peerAddresses() (list []string) {
+	addresses := f.members.Addresses()
+	for _, peer := range f.members.Peers() {
+		list = append(list, addresses[peer])
+	}
+	return list
 }
 
 // Name prefixes of the subdirectories that setAside creates. An automatic repair uses repairedPrefix and deletes the

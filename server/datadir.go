@@ -2,6 +2,8 @@ package server
 
 import (
 	"crypto/rand"
+	"crypto/sha256"
+	"encoding/hex"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -10,13 +12,15 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 	"sync"
 	"syscall"
 
 	"github.com/ssmr/ssmr/configs"
+	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/replication"
+	"github.com/ssmr/ssmr/server/membership"
 )
 
 const (
@@ -41,12 +45,17 @@ type nodeIdentity struct {
 	Incarnation uint64 `json:"incarnation"`
 	// DataDirID is a random ID that is assigned when the data directory is created.
 	DataDirID string `json:"folder"`
-	// Formed is true once the cluster has been formed, after which the node no longer waits for its peers at
-	// startup. Founders maps each founding node to its data directory ID.
-	Formed   bool                     `json:"formed"`
+	// Formed is true once the data directory is a member of a cluster, after which the node no longer waits for its
+	// peers at startup. Until then, Join is set if it has asked to join a cluster.
+	Formed bool      `json:"formed"`
+	Join   joinState `json:"join,omitempty"`
+	// Founders identifies the cluster. It maps each founding node to its first data directory ID, and never changes.
 	Founders map[object.NodeID]string `json:"founders,omitempty"`
-	// Members contains the latest known replacement member of each node that has been replaced.
-	Members map[object.NodeID]replication.MemberID `json:"members,omitempty"`
+	// Founding holds the settings that the cluster was founded with, and Accepted those of this node's last start.
+	Founding membership.Settings `json:"founding"`
+	Accepted membership.Settings `json:"accepted"`
+	// Record is the newest cluster record that the node has seen.
+	Record catalog.Cluster `json:"record"`
 	// Fault is set if the stores must not be used.
 	Fault *dataFault `json:"fault,omitempty"`
 	// Recoveries lists a random ID for each time that the cluster was rebuilt with Recover, oldest first.
@@ -95,35 +104,46 @@ func (d *dataDir) readIdentityFile(name string) (id nodeIdentity, err error) {
 	return id, nil
 }
 
-// member returns the current member ID of a node.
-func (id nodeIdentity) member(node object.NodeID) replication.MemberID {
-	if m := id.Members[node]; m != "" {
-		return m
+// memberNames returns the members of the cluster in ascending order.
+func (id nodeIdentity) memberNames() []object.NodeID { return id.Record.Members() }
+
+// raiseIncarnation moves the incarnation above those of the node's earlier generations. Partitions remember the last
+// incarnation, and reject commands that carry a lower one.
+func (id *nodeIdentity) raiseIncarnation() {
+	if generation := id.Record.Node(id.Node).Generation; generation > 1 && id.Incarnation>>32 < generation {
+		id.Incarnation = generation<<32 + 1
 	}
-	return replication.MemberID(node)
 }
 
-// dataDirIDOf returns the data directory ID that the cluster expects a node to have.
-func (id nodeIdentity) dataDirIDOf(node object.NodeID) string {
-	if m := id.Members[node]; m != "" {
-		return m.DataDirID()
+// clusterID returns a secret that is unique to the cluster. It is a hash of the founders' data directory IDs, which are
+// random.
+func (id nodeIdentity) clusterID() []byte {
+	sum := sha256.New()
+	for _, node := range slices.Sorted(maps.Keys(id.Founders)) {
+		fmt.Fprintf(sum, "%s=%s;", node, id.Founders[node])
 	}
-	return id.Founders[node]
+	return sum.Sum(nil)
 }
 
-// mergeMembers records any members that are newer than the known ones, and reports whether there were any. It
-// replaces the Members map instead of modifying it.
-func (id *nodeIdentity) mergeMembers(members map[object.NodeID]replication.MemberID) (changed bool) {
-	for node, m := range members {
-		if m.Node() != node || m.Generation() <= id.member(node).Generation() {
-			continue
-		}
-		merged := make(map[object.NodeID]replication.MemberID)
-		maps.Copy(merged, id.Members)
-		merged[node] = m
-		id.Members, changed = merged, true
+// epoch returns the transport's epoch, which identifies the cluster and its latest recovery. It is empty if the node is
+// not a member.
+func (id nodeIdentity) epoch() string {
+	if !id.Formed {
+		return ""
 	}
-	return changed
+	sum := sha256.Sum256(fmt.Append(id.clusterID(), id.Recoveries))
+	return hex.EncodeToString(sum[:8])
+}
+
+// checkMembership returns an error unless a record lists the data directory with the given identity and path.
+func checkMembership(record *catalog.Cluster, id nodeIdentity, path string) error {
+	switch n := membership.Member(record, id.Node); {
+	case n == nil:
+		return errRemoved(path, id.Node)
+	case n.DataDirID != id.DataDirID:
+		return errReplaced(path, id.Node)
+	}
+	return nil
 }
 
 // dataDir is an open data directory, locked against other processes.
@@ -229,12 +249,16 @@ func (d *dataDir) readIdentity(cfg *configs.Config) error {
 	switch {
 	case err != nil:
 		return err
+	case got.Join == joinRejected:
+		got.Cluster, got.Node = own.Cluster, own.Node
 	case got.Cluster != own.Cluster:
 		return fmt.Errorf("data directory %s belongs to cluster %q, but this server is configured for cluster %q", d.path, got.Cluster, own.Cluster)
 	case got.Node != own.Node:
 		return fmt.Errorf("data directory %s belongs to node %q, but this server is node %q", d.path, got.Node, own.Node)
-	case got.Formed && got.dataDirIDOf(own.Node) != got.DataDirID:
-		return errReplaced(d.path, own.Node)
+	case got.Formed:
+		if err := checkMembership(&got.Record, got, d.path); err != nil {
+			return err
+		}
 	}
 	d.id = got
 	return nil
@@ -252,6 +276,12 @@ func isWrongDataDir(err error) bool { return errors.As(err, new(*wrongDataDirErr
 func errReplaced(path string, node object.NodeID) error {
 	return &wrongDataDirError{fmt.Sprintf("data directory %s has been replaced by another one, in a repair or replacement of node %q, and cannot be used again; "+
 		"start the node with its newest data directory, or start it with an empty directory and run \"ssmr-server replace %s\"", path, node, node)}
+}
+
+// errRemoved returns the error for the data directory of a node that has been decommissioned.
+func errRemoved(path string, node object.NodeID) error {
+	return &wrongDataDirError{fmt.Sprintf("node %q has been removed from the cluster, so data directory %s cannot be used again and may be deleted; "+
+		"to add the node again, start it with an empty data directory and --join", node, path)}
 }
 
 // claim initializes the identity of an empty data directory. It rejects a directory that contains other files.

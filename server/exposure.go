@@ -45,11 +45,12 @@ func resolvePorts(cfg *configs.Config) (p listenPorts, err error) {
 	}
 	p.sql = resolve("address for clients", "listen", cfg.Listen)
 	switch {
-	case len(cfg.Cluster.Nodes) == 0: // a single node has no cluster port
 	case cfg.Cluster.Listen != "":
 		p.cluster = resolve("cluster port", "cluster.listen", cfg.Cluster.Listen)
-	default:
-		p.cluster = resolve("cluster port", "cluster.nodes", nodeAddresses(cfg)[cfg.Node])
+	case len(cfg.Cluster.Nodes) > 0:
+		p.cluster = resolve("cluster port", "cluster.nodes", cfg.ClusterAddress())
+	case cfg.Cluster.Advertise != "":
+		p.cluster = resolve("cluster port", "cluster.advertise", cfg.Cluster.Advertise)
 	}
 	if cfg.HTTPListen != "" {
 		p.http = resolve("HTTP port", "http-listen", cfg.HTTPListen)

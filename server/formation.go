@@ -2,7 +2,6 @@ package server
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -13,65 +12,21 @@ import (
 
 	"github.com/ssmr/ssmr/configs"
 	"github.com/ssmr/ssmr/internal/backoff"
+	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/cluster"
-	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/replication"
+	"github.com/ssmr/ssmr/server/membership"
 )
-
-// methodIntroduce exchanges introductions between two nodes. Method numbers are part of the wire format, so never
-// change them.
-const methodIntroduce uint16 = 0x0301
 
 const (
-	introduceInterval    = 200 * time.Millisecond
-	confirmTimeout       = 500 * time.Millisecond
-	introduceTimeout     = 2 * time.Second
+	introduceInterval = 200 * time.Millisecond
+	// greetTimeout limits how long a restarting node waits for its peers' introductions.
+	greetTimeout         = 500 * time.Millisecond
 	formationLogInterval = 10 * time.Second
-	maxIntroductionBytes = 1 << 20
 )
 
-// nodeIntroduction describes a node's identity and configuration to a peer.
-type nodeIntroduction struct {
-	Version    int                      `json:"version"`
-	Node       object.NodeID            `json:"node"`
-	DataDirID  string                   `json:"folder"` // nodeIdentity.DataDirID
-	Formed     bool                     `json:"formed"`
-	Founders   map[object.NodeID]string `json:"founders,omitempty"`
-	Partitions int                      `json:"partitions"`
-	Nodes      map[object.NodeID]string `json:"nodes"`
-	Release    string                   `json:"release"`
-	Started    time.Time                `json:"started"`
-	// Members is a copy of nodeIdentity.Members.
-	Members map[object.NodeID]replication.MemberID `json:"members,omitempty"`
-	// Rejoining is true if the node has discarded its data and is waiting to rejoin as a new member. Such a node
-	// takes no part in forming a new cluster.
-	Rejoining bool `json:"rejoining,omitempty"`
-	// Recoveries is a copy of nodeIdentity.Recoveries.
-	Recoveries []string `json:"recoveries,omitempty"`
-}
-
-// introduction returns the parts of a node's introduction that do not depend on its process.
-func (id nodeIdentity) introduction(cfg *configs.Config) nodeIntroduction {
-	return nodeIntroduction{
-		Version: format.Version, Node: cfg.Node, DataDirID: id.DataDirID, Formed: id.Formed, Founders: id.Founders,
-		Partitions: cfg.Partitions, Nodes: nodeAddresses(cfg), Release: Version(), Members: id.Members, Recoveries: id.Recoveries,
-	}
-}
-
-// decodeIntroduction decodes the introduction of a node, which must have this node's format version.
-func decodeIntroduction(node object.NodeID, b []byte) (other nodeIntroduction, err error) {
-	if err := format.Check(fmt.Sprintf("node %q", node), format.PeekVersion(b, "version")); err != nil {
-		return other, err
-	}
-	if err := format.Unmarshal(b, &other); err != nil {
-		return other, fmt.Errorf("invalid introduction from node %q: %w", node, err)
-	}
-	return other, nil
-}
-
-// clusterFormation forms a new cluster once all configured nodes have exchanged introductions, and afterwards
-// reports the membership to peers.
+// clusterFormation makes this node a member of a cluster, by founding one with the nodes in cluster.nodes or by joining
+// one. Afterwards it exchanges the member list with peers. See membership/DESIGN.md.
 //
 // A node is rejected if its data directory is not the one that the cluster knows. With an empty directory it has
 // forgotten the writes that it acknowledged, and its vote could cause them to be lost. Such a node waits until an
@@ -79,146 +34,92 @@ func decodeIntroduction(node object.NodeID, b []byte) (other nodeIntroduction, e
 type clusterFormation struct {
 	cfg              *configs.Config
 	dir              *dataDir
+	members          *membership.List
 	transport        *cluster.Transport
 	log              *slog.Logger
 	started          time.Time
-	setStartupStatus func(what string) // receives the reason why form is waiting; may be nil
-	onReplaced       func(error)       // called if this node has been replaced
+	setStartupStatus func(what string) // receives the reason why form is waiting
+	onExpelled       func(error)       // called if this node has been replaced or removed
 
-	mu              sync.Mutex // guards the fields below
-	rejoining       bool       // this start began with a repair; see nodeIntroduction.Rejoining
-	met             map[object.NodeID]nodeIntroduction
+	damaged *nodeIdentity // the identity that this start gives up in a repair, or nil; see rejoinAfterFault
+	// informed lists the peers that had this node in their member lists when form returned.
+	informed []object.NodeID
+
+	mu              sync.Mutex               // guards mismatchReasons
 	mismatchReasons map[object.NodeID]string // last logged reason why each peer was rejected
 }
 
-func newClusterFormation(cfg *configs.Config, dir *dataDir, t *cluster.Transport, log *slog.Logger, started time.Time, replaced func(error)) *clusterFormation {
-	f := &clusterFormation{onReplaced: replaced, cfg: cfg, dir: dir, transport: t, log: log, started: started, met: make(map[object.NodeID]nodeIntroduction), mismatchReasons: make(map[object.NodeID]string)}
-	t.Handle(methodIntroduce, f.handleIntroduction)
-	return f
-}
-
-// ownIntroduction returns this node's introduction.
-func (f *clusterFormation) ownIntroduction() nodeIntroduction {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	own := f.dir.identity().introduction(f.cfg)
-	own.Started, own.Rejoining = f.started, f.rejoining && !own.Formed
-	return own
-}
-
-// handleIntroduction checks a peer's introduction and replies with this node's.
-func (f *clusterFormation) handleIntroduction(_ context.Context, from object.NodeID, req []byte) ([]byte, error) {
-	if len(req) > maxIntroductionBytes {
-		return nil, fmt.Errorf("introduction of %d bytes is too large", len(req))
+// initialMembers returns the member list with which a node starts. Before the node belongs to a cluster, that has only
+// the names and addresses in its configuration.
+func initialMembers(cfg *configs.Config, id nodeIdentity) *membership.List {
+	if len(id.Record.Nodes) > 0 {
+		return membership.NewList(cfg.Node, &id.Record)
 	}
-	other, err := decodeIntroduction(from, req)
-	if err != nil {
-		f.logMismatch(from, err)
-		return nil, err
-	}
-	// The caller may be a replacement member that this node has not heard of yet. Its identity then differs from the
-	// expected one, but that is not worth a warning.
-	successor := other.Members[from].Generation() > max(f.dir.identity().Members[from].Generation(), 1)
-	other.Members = nil                                                               // trust replacements only in responses, not in unsolicited requests
-	if err := f.checkAndRecordPeer(from, other); !isWrongDataDir(err) && !successor { // form reports a wrongDataDirError
-		f.logMismatch(from, err)
-	}
-	return json.Marshal(f.ownIntroduction())
-}
-
-// logMismatch logs why a peer is rejected. Each reason is logged only once, because the peer keeps retrying.
-func (f *clusterFormation) logMismatch(from object.NodeID, err error) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	if err == nil {
-		delete(f.mismatchReasons, from)
-	} else if f.mismatchReasons[from] != err.Error() {
-		f.mismatchReasons[from] = err.Error()
-		f.log.Warn("peer cannot take part in the cluster", "peer", from, "reason", err)
-	}
-}
-
-// checkAndRecordPeer records a peer's introduction. It returns an error if the peer's identity or configuration
-// conflicts with this node's.
-func (f *clusterFormation) checkAndRecordPeer(from object.NodeID, other nodeIntroduction) error {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	own := f.dir.identity()
-	formed := nodeIdentity{Founders: other.Founders, Members: other.Members}
-	switch {
-	case own.Formed && other.Formed && !slices.Equal(own.Recoveries, other.Recoveries):
-		return fmt.Errorf("node %q and this node are on different sides of a recovery; see the log of the node that was left behind", from)
-	case own.Formed && other.Formed && own.Founders[f.cfg.Node] == other.Founders[f.cfg.Node]:
-		if err := f.updateMembers(other.Members); err != nil {
-			return err
-		}
-		own = f.dir.identity()
-	case other.Formed && formed.dataDirIDOf(f.cfg.Node) != own.DataDirID:
-		return &wrongDataDirError{fmt.Sprintf("the cluster expects node %q to have a different data directory than %s, which is new or outdated; "+
-			"start the node with its previous data directory, or, if that is permanently lost, run \"ssmr-server replace %s\" with this configuration",
-			f.cfg.Node, f.dir.path, f.cfg.Node)}
-	}
-	switch {
-	case other.Rejoining && own.dataDirIDOf(from) != other.DataDirID:
-		return fmt.Errorf("the data of node %q is damaged or outdated; it will rejoin as a new member", from)
-	case own.Formed && own.dataDirIDOf(from) != other.DataDirID && !other.Formed:
-		return fmt.Errorf("node %q has an empty data directory; if its previous one is permanently lost, run \"ssmr-server replace %s\"", from, from)
-	case own.Formed && own.dataDirIDOf(from) != other.DataDirID:
-		return fmt.Errorf("node %q has a different data directory than the cluster expects; see that node's log", from)
-	case !maps.Equal(other.Nodes, nodeAddresses(f.cfg)):
-		return fmt.Errorf("node configurations differ: on %q, cluster.nodes are %v, but here they are %v", from, other.Nodes, nodeAddresses(f.cfg))
-	case !own.Formed && !other.Formed && other.Partitions != f.cfg.Partitions:
-		return fmt.Errorf("node configurations differ: on %q, partitions is %d, but here it is %d", from, other.Partitions, f.cfg.Partitions)
-	}
-	f.met[from] = other
-	return nil
-}
-
-// updateMembers persists newly learned replacement members. It returns an error if this node has been replaced.
-func (f *clusterFormation) updateMembers(members map[object.NodeID]replication.MemberID) error {
-	own := f.dir.identity()
-	if own.mergeMembers(members) {
-		if err := f.dir.updateIdentity(func(id *nodeIdentity) { id.mergeMembers(members) }); err != nil {
-			return err
+	expected := []membership.Applicant{id.applicant(cfg)}
+	for _, n := range cfg.Cluster.Nodes {
+		if n.Name != cfg.Node {
+			expected = append(expected, membership.Applicant{Name: n.Name, Address: n.Address})
 		}
 	}
-	if own.dataDirIDOf(f.cfg.Node) != own.DataDirID {
-		err := errReplaced(f.dir.path, f.cfg.Node)
-		f.onReplaced(err)
-		return err
-	}
-	return nil
+	return membership.NewList(cfg.Node, &catalog.Cluster{Nodes: membership.Found(expected, time.Now())})
 }
 
-// form waits until the cluster is formed and this node is a member. It does not wait for peers if the cluster was
-// formed earlier or has only this node.
+// form waits until this node is a member of a cluster, introduces it to the other members, and checks its settings. It
+// does not wait for peers if the node was a member before.
 func (f *clusterFormation) form(ctx context.Context) error {
 	if f.dir.identity().Formed {
-		return f.checkNotReplaced(ctx)
+		if err := f.checkSeeds(ctx); err != nil {
+			return err
+		}
+		return f.greetPeers(ctx, greetTimeout)
 	}
-	logged, rejected := time.Now(), false
+	if err := f.becomeMember(ctx); err != nil {
+		return err
+	}
+	return f.greetPeers(ctx, introduceTimeout)
+}
+
+// waitingError says why an attempt to become a member has to be repeated.
+type waitingError struct {
+	what   string
+	reason error
+}
+
+func (e *waitingError) Error() string { return fmt.Sprintf("%s: %v", e.what, e.reason) }
+
+// becomeMember waits until this node has founded or entered a cluster.
+func (f *clusterFormation) becomeMember(ctx context.Context) error {
+	attempt, failure := f.meetPeers, "could not form the cluster"
+	if id := f.dir.identity(); len(f.cfg.Join) > 0 && len(id.Founders) == 0 {
+		attempt, failure = f.requestJoin, "could not join the cluster"
+	} else if id.Join == joinPending {
+		return fmt.Errorf("data directory %s has asked to join a cluster, which may have admitted it; start the node with --join again", f.dir.path)
+	}
+	nextLog, rejected := time.Now().Add(formationLogInterval), false
+	if len(f.cfg.Join) > 0 {
+		nextLog = time.Now()
+	}
 	for {
-		missing, err := f.introduceToAll(ctx)
-		waits, pause := fmt.Sprintf("waiting for the other nodes to form the cluster: %v", missing), introduceInterval
-		switch {
-		case f.dir.identity().Formed:
+		err, pause := attempt(ctx), introduceInterval
+		switch waiting, waits := errors.AsType[*waitingError](err); {
+		case err == nil:
 			return nil
+		case ctx.Err() != nil:
+			return ctx.Err()
 		case isWrongDataDir(err):
-			waits, pause = fmt.Sprintf("waiting to replace the lost node (ssmr-server replace %s)", f.cfg.Node), time.Second
-			if !rejected {
+			f.setStartupStatus(fmt.Sprintf("waiting to replace the lost node (ssmr-server replace %s)", f.cfg.Node))
+			if pause = time.Second; !rejected {
 				f.log.Warn("the cluster has rejected this node", "reason", err)
 				rejected = true
 			}
-		case err != nil:
-			return err
-		case len(missing) == 0:
-			return f.markFormed()
-		case time.Since(logged) > formationLogInterval:
-			f.log.Info("waiting for the other nodes to form the cluster", "missing", missing)
-			logged = time.Now()
-		}
-		if f.setStartupStatus != nil {
-			f.setStartupStatus(waits)
+		case !waits:
+			return fmt.Errorf("%s: %w", failure, err)
+		default:
+			f.setStartupStatus(waiting.Error())
+			if time.Now().After(nextLog) {
+				f.log.Info(waiting.what, "reason", waiting.reason)
+				nextLog = time.Now().Add(formationLogInterval)
+			}
 		}
 		if !backoff.Sleep(ctx, pause) {
 			return ctx.Err()
@@ -226,123 +127,155 @@ func (f *clusterFormation) form(ctx context.Context) error {
 	}
 }
 
-// checkNotReplaced asks the reachable peers whether this node has been replaced, and returns an error if so.
-func (f *clusterFormation) checkNotReplaced(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, confirmTimeout)
-	defer cancel()
-	answers := make(chan error, len(f.cfg.Cluster.Nodes))
-	for _, n := range f.cfg.Cluster.Nodes {
-		go func() {
-			var err error
-			if n.Name != f.cfg.Node {
-				_, err = f.introduceTo(ctx, n.Name)
-			}
-			answers <- err
-		}()
-	}
-	for range f.cfg.Cluster.Nodes {
-		if err := <-answers; isWrongDataDir(err) {
+// meetPeers introduces this node, which is not formed, to each peer. It enters their cluster if they have one, and
+// founds one if all of them are new.
+func (f *clusterFormation) meetPeers(ctx context.Context) error {
+	var missing []object.NodeID
+	var rejection error
+	founders := []membership.Applicant{f.dir.identity().applicant(f.cfg)}
+	for _, peer := range f.members.Peers() {
+		switch other, err := f.introduceTo(ctx, peer); {
+		case errors.Is(err, errPeerUnreachable), other.Joining:
+			missing = append(missing, peer)
+		case err != nil:
 			return err
+		case !other.Formed:
+			founders = append(founders, other.Node)
+		default:
+			if rejection = f.enter(other); !isWrongDataDir(rejection) { // otherwise another peer may have a newer record
+				return rejection
+			}
 		}
 	}
-	return nil
+	switch {
+	case rejection != nil:
+		return rejection
+	case len(missing) > 0 || f.introductionFor(nil).Joining:
+		return &waitingError{"waiting for the other nodes to form the cluster", fmt.Errorf("%v missing", missing)}
+	}
+	return f.found(founders)
 }
 
-// introduceToAll introduces this node to each peer, and returns the peers that are unreachable or are waiting to
-// rejoin. It returns an error for an incompatible peer. If a peer reports a formed cluster that includes this node,
-// this node joins that cluster and introduceToAll returns early.
-func (f *clusterFormation) introduceToAll(ctx context.Context) (missing []object.NodeID, err error) {
-	for _, n := range f.cfg.Cluster.Nodes {
-		if n.Name == f.cfg.Node {
-			continue
-		}
-		switch other, met := f.introduceTo(ctx, n.Name); {
-		case met == nil && other.Formed:
-			return nil, f.join(other)
-		case errors.Is(met, errPeerUnreachable), other.Rejoining:
-			missing = append(missing, n.Name)
-		case isWrongDataDir(met):
-			err = met // another peer may have newer membership
-		case met != nil:
-			return nil, met
-		}
+// found stores the founders of a new cluster, so that later starts do not wait for peers.
+func (f *clusterFormation) found(founders []membership.Applicant) error {
+	if len(founders) > membership.MaxMembers {
+		return fmt.Errorf("a cluster can have at most %d nodes", membership.MaxMembers)
 	}
-	return missing, err
-}
-
-// join adopts the membership of an already formed cluster from a peer's introduction.
-func (f *clusterFormation) join(other nodeIntroduction) error {
-	defer func() { f.transport.SetEpoch(f.dir.identity().epoch()) }()
-	return f.dir.updateIdentity(func(own *nodeIdentity) {
-		own.Founders, own.Formed, own.Recoveries = other.Founders, true, other.Recoveries
-		own.mergeMembers(other.Members)
-		if generation := own.member(f.cfg.Node).Generation(); generation > 1 {
-			// Partitions remember the previous member's incarnation and reject commands that carry a lower one, so
-			// the new member must start above it.
-			own.Incarnation += generation << 32
-			f.log.Info("this node has joined as a new member and is copying the data", "member", own.member(f.cfg.Node))
-		}
-	})
-}
-
-// errPeerUnreachable is returned by introduceTo if the call to the peer fails.
-var errPeerUnreachable = errors.New("peer is unreachable")
-
-// introduceTo sends this node's introduction to a peer, and returns the peer's introduction.
-func (f *clusterFormation) introduceTo(ctx context.Context, node object.NodeID) (other nodeIntroduction, err error) {
-	ctx, cancel := context.WithTimeout(ctx, introduceTimeout)
-	defer cancel()
-	req, err := json.Marshal(f.ownIntroduction())
-	if err != nil {
-		return other, err
+	ids := make(map[object.NodeID]string)
+	for _, a := range founders {
+		ids[a.Name] = a.DataDirID
 	}
-	answer, err := f.transport.Call(ctx, node, methodIntroduce, req)
-	if err != nil {
-		return other, errPeerUnreachable
-	}
-	if other, err = decodeIntroduction(node, answer); err != nil {
-		return other, err
-	}
-	if err := f.checkNotSuperseded(other); err != nil {
-		return other, err
-	}
-	return other, f.checkAndRecordPeer(node, other)
-}
-
-// checkNotSuperseded stops this node for good if a peer's response shows that the cluster was recovered without it.
-// The node could otherwise form a majority with other nodes that were left behind, and accept writes.
-func (f *clusterFormation) checkNotSuperseded(other nodeIntroduction) error {
-	own := f.dir.identity()
-	if !own.Formed || !maps.Equal(own.Founders, other.Founders) || !predates(own.Recoveries, other.Recoveries) {
-		return nil
-	}
-	err := errors.Join(errSuperseded(f.dir.path, f.cfg.Node), f.dir.updateIdentity(func(id *nodeIdentity) { id.Superseded = true }))
-	f.onReplaced(err)
-	return err
-}
-
-// markFormed persists the founding members, so that later starts do not wait for peers.
-func (f *clusterFormation) markFormed() error {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	founders := map[object.NodeID]string{f.cfg.Node: f.dir.identity().DataDirID}
-	for node, other := range f.met {
-		founders[node] = other.DataDirID
-	}
-	if err := f.dir.updateIdentity(func(id *nodeIdentity) { id.Founders, id.Formed = founders, true }); err != nil {
+	record := &catalog.Cluster{Nodes: membership.Found(founders, time.Now())}
+	if err := f.markFormed(nodeIntroduction{Founders: ids, Settings: foundingSettings(f.cfg), Record: record}); err != nil {
 		return err
 	}
 	if len(founders) > 1 {
-		f.log.Info("cluster formed", "nodes", slices.Sorted(maps.Keys(founders)))
+		f.log.Info("cluster formed", "nodes", slices.Sorted(maps.Keys(ids)))
 	}
 	return nil
 }
 
-// nodeAddresses returns the cluster address of each configured node.
-func nodeAddresses(cfg *configs.Config) map[object.NodeID]string {
-	out := make(map[object.NodeID]string, len(cfg.Cluster.Nodes))
-	for _, n := range cfg.Cluster.Nodes {
-		out[n.Name] = n.Address
+// checkListed returns an error unless the record in a member's response lists this node with its data directory.
+func (f *clusterFormation) checkListed(other nodeIntroduction) error {
+	own := f.dir.identity()
+	if other.Record == nil || len(own.Founders) > 0 && !maps.Equal(own.Founders, other.Founders) {
+		return &waitingError{"waiting for the other nodes", fmt.Errorf("node %q %w", other.Node.Name, errOtherCluster)}
 	}
-	return out
+	switch n := other.Record.Node(f.cfg.Node); {
+	case n != nil && n.State == catalog.NodeRemoved && n.DataDirID == own.DataDirID:
+		return errors.New(errRemoved(f.dir.path, f.cfg.Node).Error()) // not a wrongDataDirError, for which the node would wait
+	case n == nil || n.State == catalog.NodeRemoved:
+		return fmt.Errorf("node %q belongs to a running cluster of the nodes %v; to add this node, start it with --join %s and without cluster.nodes",
+			other.Node.Name, other.Record.Members(), other.Node.Address)
+	case n.DataDirID != own.DataDirID:
+		return &wrongDataDirError{fmt.Sprintf("the cluster expects node %q to have a different data directory than %s, which is new or outdated; "+
+			"start the node with its previous data directory, or, if that is permanently lost, run \"ssmr-server replace %s\" with this configuration",
+			f.cfg.Node, f.dir.path, f.cfg.Node)}
+	}
+	return nil
+}
+
+// enter makes this node a member of a peer's cluster, if the peer's record lists it.
+func (f *clusterFormation) enter(other nodeIntroduction) error {
+	if err := f.checkListed(other); err != nil {
+		return err
+	}
+	if err := f.markFormed(other); err != nil {
+		return err
+	}
+	if other.Founders[f.cfg.Node] != f.dir.identity().DataDirID {
+		f.log.Info("this node has joined as a new member", "nodes", len(f.members.Names()), "generation", other.Record.Node(f.cfg.Node).Generation)
+	}
+	return nil
+}
+
+// markFormed stores the cluster that an introduction describes as this node's.
+func (f *clusterFormation) markFormed(of nodeIntroduction) error {
+	f.members.Reset(of.Record, func(*catalog.Cluster) bool { return true })
+	err := f.dir.updateIdentity(func(id *nodeIdentity) {
+		id.Formed, id.Join, id.Founders, id.Founding, id.Recoveries, id.Record = true, "", of.Founders, of.Settings, of.Recoveries, *of.Record
+		id.raiseIncarnation()
+	})
+	f.transport.SetEpoch(f.dir.identity().epoch())
+	return err
+}
+
+// greetPeers exchanges introductions with the members that answer in time. It returns an error if this node is no
+// longer a member, or if its settings contradict the cluster.
+func (f *clusterFormation) greetPeers(ctx context.Context, timeout time.Duration) error {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	peers := f.members.Peers()
+	others, errs := make([]nodeIntroduction, len(peers)), make([]error, len(peers))
+	var all sync.WaitGroup
+	for i, peer := range peers {
+		all.Go(func() { others[i], errs[i] = f.introduceTo(ctx, peer) })
+	}
+	all.Wait()
+	id, settings, foreign := f.dir.identity(), chosenSettings(f.cfg), 0
+	var contradiction error
+	for i, err := range errs {
+		switch {
+		case isWrongDataDir(err):
+			return err
+		case errors.Is(err, errOtherCluster):
+			foreign++
+		case err == nil:
+			f.informed = append(f.informed, peers[i])
+			if contradiction == nil {
+				contradiction = settings.CheckAddress(peers[i], others[i].Node.Address, id.Founding, id.Accepted)
+			}
+		}
+	}
+	if 2*foreign > len(peers)+1 {
+		return fmt.Errorf("data directory %s and most of the nodes %v belong to different clusters of the same name; start the node with its own data directory", f.dir.path, peers)
+	}
+	if err := settings.Check(f.members.Record(), id.Founding, id.Accepted); err != nil {
+		return err
+	} else if contradiction != nil {
+		return contradiction
+	}
+	if err := membership.Register(f.members.Record().Clone(), id.applicant(f.cfg)); err != nil {
+		return err
+	}
+	return f.dir.updateIdentity(func(id *nodeIdentity) { id.Accepted = settings })
+}
+
+// adopt makes a record this node's member list if it is newer. It returns an error if the node is no longer a member.
+func (f *clusterFormation) adopt(record *catalog.Cluster) error {
+	if f.members.Adopt(record) {
+		f.storeMembers()
+	}
+	err := checkMembership(f.members.Record(), f.dir.identity(), f.dir.path)
+	if err != nil {
+		f.onExpelled(err)
+	}
+	return err
+}
+
+// storeMembers copies the member list to the identity file. A failure is harmless, because peers update a stale list.
+func (f *clusterFormation) storeMembers() {
+	if err := f.dir.updateIdentity(func(id *nodeIdentity) { id.Record = *f.members.Record() }); err != nil {
+		f.log.Warn("could not record the cluster's members", "reason", err)
+	}
 }

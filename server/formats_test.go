@@ -22,7 +22,7 @@ func TestFormats(t *testing.T) {
 		"meet": methodIntroduce, "group traffic": methodGroupTraffic, "members": methodMembers, "replace": methodReplace,
 		"alive": methodAlive, "policies": methodPolicies, "counters": methodCounters, "checksums": methodChecksums,
 		"replica problems": methodProblems, "leadership": methodLeadership, "activity": methodActivity, "signal": methodSignal, "claim tables": methodClaimTables,
-		"table locks": methodTableLocks, "witness": methodWitness, "workload": methodWorkload,
+		"table locks": methodTableLocks, "witness": methodWitness, "workload": methodWorkload, "join": methodJoin,
 	})
 	g.Constants("allocator methods", formattest.Names{"led groups": methodLedGroups, "steps": methodAllocatorSteps})
 	g.Constants("files of the data directory", formattest.Names{
@@ -38,6 +38,8 @@ func TestFormats(t *testing.T) {
 	formattest.JSON[witnessMessage](g, "witness message")
 	formattest.JSON[nodeIntroduction](g, "introduction")
 	formattest.JSON[[]raftGroupMembers](g, "members of Raft groups")
+	formattest.JSON[joinRequest](g, "join request")
+	formattest.JSON[joinReply](g, "join reply")
 	formattest.JSON[replaceRequest](g, "replace request")
 	formattest.JSON[ReplacementStatus](g, "replace reply")
 	formattest.JSON[[]replicaChecksum](g, "replica checksums")

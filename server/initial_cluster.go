@@ -3,7 +3,6 @@ package server
 import (
 	"cmp"
 	"slices"
-	"time"
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/format"
@@ -13,13 +12,7 @@ import (
 // initialCluster returns the cluster record of a new cluster that has the given partitions.
 func (n *Node) initialCluster(partitions []catalog.Partition) catalog.Cluster {
 	c := catalog.Cluster{Revision: 1, Version: format.Version, Settings: catalog.DefaultClusterSettings(len(partitions))}
-	addresses, id := nodeAddresses(&n.cfg.Config), n.dir.identity()
-	for i, name := range n.sortedNodes() {
-		c.Nodes = append(c.Nodes, catalog.Node{
-			Name: name, Number: uint32(i), Address: addresses[name], State: catalog.NodeActive,
-			DataDirID: id.Founders[name], Generation: 1, MinVersion: format.Version, MaxVersion: format.Version, Joined: time.Now().UnixMicro(),
-		})
-	}
+	c.Nodes = n.members.Record().Nodes
 	addRaftGroup := func(id object.RaftGroupID, nodes []object.NodeID) {
 		if slices.ContainsFunc(c.RaftGroups, func(g catalog.RaftGroup) bool { return g.ID == id }) {
 			return

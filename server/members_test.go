@@ -1,68 +1,95 @@
 package server
 
 import (
-	"maps"
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
+	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/replication"
+	"github.com/ssmr/ssmr/pgwire"
+	"github.com/ssmr/ssmr/server/membership"
 )
 
-// TestSuccessors checks that node replacements are derived from the membership of the oracle's Raft group. A
-// replacement is not final while the old member is still listed, because a leader change could still undo the
-// addition of the new member.
-func TestSuccessors(t *testing.T) {
-	type ids = map[object.NodeID]replication.MemberID
+func TestEveryMemberHasProcessIDs(t *testing.T) {
+	if membership.MaxMembers > pgwire.NodeNumberLimit {
+		t.Errorf("%d members share %d ranges of process IDs", membership.MaxMembers, pgwire.NodeNumberLimit)
+	}
+}
+
+// TestReplacementProgress checks that a replacement is complete only when the new member votes and the old one is gone.
+func TestReplacementProgress(t *testing.T) {
+	members := func(text string) (list []replication.MemberID) {
+		for id := range strings.FieldsSeq(text) {
+			list = append(list, replication.MemberID(id))
+		}
+		return list
+	}
 	for _, c := range []struct {
-		members         string
-		wanted, decided ids
+		voters, nonVoters string
+		done              bool
 	}{
-		{"n1 n2 n3", ids{}, ids{}},
-		{"n1 n2 n3 n3@2.F", ids{"n3": "n3@2.F"}, ids{}},
-		{"n1 n2 n3@2.F", ids{"n3": "n3@2.F"}, ids{"n3": "n3@2.F"}},
-		{"n1 n2@4.G n3@3.H n3@2.F", ids{"n2": "n2@4.G", "n3": "n3@3.H"}, ids{"n2": "n2@4.G"}},
+		{"n1 n2 n3", "", false},
+		{"n1 n2 n3", "n3@3.F", false},
+		{"n1 n2", "n3@3.F", false},
+		{"n1 n2 n3@2.E", "", false},
+		{"n1 n2 n3@3.F", "n3@2.E", false},
+		{"n1 n2 n3@3.F", "n2@2.G", true},
 	} {
-		var list []replication.Replica
-		for id := range strings.FieldsSeq(c.members) {
-			m := replication.MemberID(id)
-			list = append(list, replication.Replica{Member: m, Node: m.Node()})
-		}
-		if got := replacementMembers(list, false); !maps.Equal(got, c.wanted) {
-			t.Errorf("%s: wanted %v, got %v", c.members, c.wanted, got)
-		}
-		if got := replacementMembers(list, true); !maps.Equal(got, c.decided) {
-			t.Errorf("%s: decided %v, got %v", c.members, c.decided, got)
+		g := raftGroupMembers{Voters: members(c.voters), NonVoters: members(c.nonVoters)}
+		if got := g.hasFullyReplaced(&catalog.Node{Name: "n3", Generation: 3, DataDirID: "F"}); got != c.done {
+			t.Errorf("%+v: got %t", c, got)
 		}
 	}
 }
 
-// TestReplacedDataDir checks that a node rejects a data directory that is marked as replaced.
-func TestReplacedDataDir(t *testing.T) {
-	cfg := testConfig(t, "--data-dir", filepath.Join(t.TempDir(), "data"))
-	d, err := openDataDir(cfg)
-	if err != nil {
-		t.Fatal(err)
-	}
-	d.id.Formed, d.id.Founders = true, map[object.NodeID]string{"n1": d.id.DataDirID, "n2": "OTHER"}
-	if d.id.mergeMembers(map[object.NodeID]replication.MemberID{"n2": "n2", "n3": "n2@2.X"}) {
-		t.Errorf("derived from an empty membership: %+v", d.id)
-	}
-	for _, m := range []replication.MemberID{"n2@2.NEW", "n1@2.NEW"} {
-		if !d.id.mergeMembers(map[object.NodeID]replication.MemberID{m.Node(): m}) || d.id.dataDirIDOf(m.Node()) != "NEW" {
-			t.Errorf("after %s: %+v", m, d.id)
-		}
-		if err := d.writeIdentity(); err != nil {
+// TestExpelledDataDir checks that a node rejects a data directory that knows that it was replaced or removed.
+func TestExpelledDataDir(t *testing.T) {
+	for _, c := range []struct {
+		node   object.NodeID
+		change func(*catalog.Node)
+		want   string
+	}{
+		{"n2", func(n *catalog.Node) { n.DataDirID = "NEW" }, ""},
+		{"n2", func(n *catalog.Node) { n.State = catalog.NodeRemoved }, ""},
+		{"n1", func(n *catalog.Node) { n.DataDirID = "NEW" }, "has been replaced"},
+		{"n1", func(n *catalog.Node) { n.State = catalog.NodeRemoved }, "has been removed"},
+	} {
+		cfg := testConfig(t, "--data-dir", filepath.Join(t.TempDir(), "data"))
+		d, err := openDataDir(cfg)
+		if err != nil {
 			t.Fatal(err)
 		}
-		d.close()
-		again, err := openDataDir(cfg)
-		if replaced := m.Node() == cfg.Node; replaced != isWrongDataDir(err) || !replaced && err != nil {
-			t.Errorf("after %s: %v", m, err)
+		err = d.updateIdentity(func(id *nodeIdentity) {
+			id.Formed, id.Record.Nodes = true, membership.Found([]membership.Applicant{id.applicant(cfg), {Name: "n2", DataDirID: "OTHER"}}, time.Now())
+			c.change(id.Record.Node(c.node))
+		})
+		if d.close(); err != nil {
+			t.Fatal(err)
 		}
-		if err == nil {
-			d = again
+		if d, err = openDataDir(cfg); err == nil {
+			d.close()
+		}
+		if (err == nil) != (c.want == "") || err != nil && !strings.Contains(err.Error(), c.want) {
+			t.Errorf("after a change of %s: got %v, want %q", c.node, err, c.want)
+		}
+	}
+}
+
+// TestIncarnationsOfGenerations checks that each generation of a node starts above all incarnations of the earlier ones.
+func TestIncarnationsOfGenerations(t *testing.T) {
+	last := uint64(0)
+	for generation := uint64(1); generation < 4; generation++ {
+		id := nodeIdentity{Node: "n1", Incarnation: 1, Record: catalog.Cluster{Nodes: []catalog.Node{{Name: "n1", Generation: generation}}}}
+		if id.raiseIncarnation(); id.Incarnation <= last {
+			t.Errorf("generation %d starts at incarnation %d, after %d", generation, id.Incarnation, last)
+		}
+		id.Incarnation += 1000 * incarnationSkip
+		last = id.Incarnation
+		if id.raiseIncarnation(); id.Incarnation != last {
+			t.Errorf("generation %d moves from incarnation %d to %d", generation, last, id.Incarnation)
 		}
 	}
 }

@@ -28,6 +28,7 @@ import (
 	"github.com/ssmr/ssmr/pgwire"
 	"github.com/ssmr/ssmr/planner"
 	"github.com/ssmr/ssmr/planner/execute"
+	"github.com/ssmr/ssmr/server/membership"
 	"github.com/ssmr/ssmr/server/registry"
 )
 
@@ -55,6 +56,7 @@ type Node struct {
 	metrics       metricSources
 	maxStoreFiles int // open file limit of each store
 	transport     *cluster.Transport
+	members       *membership.List
 	formation     *clusterFormation
 	state         *storage.Store
 	logs          *storage.Store
@@ -109,8 +111,8 @@ func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 		}
 	}()
 	for _, step := range []func(context.Context) error{
-		n.openAudit, n.openCertificates, n.checkExposure, n.listen, n.openDataDir, n.serveHTTP, n.mountConsole, n.serveProfiles, n.openClusterPort, n.watchDiskSpace, n.openFormation, n.rejoinAfterFault, n.openState, n.openLog,
-		n.startReplicas, n.openPlacementPolicies, n.openAdvisoryLocks, n.openNotifications, n.startPlanner, n.startAllocator, n.exportServingMetrics, n.startConsole, n.serveClients, n.startTempTableSweeper, n.watchPeers, n.watchMembers, n.watchLeadership, n.startRebalancer, n.watchOrphanedBuilds, n.watchChecksums, n.startBackupScheduler,
+		n.openAudit, n.openCertificates, n.checkExposure, n.listen, n.openDataDir, n.serveHTTP, n.mountConsole, n.serveProfiles, n.openClusterPort, n.watchDiskSpace, n.openFormation, n.rejoinAfterFault, n.openState, n.openLog, n.formCluster,
+		n.startReplicas, n.followMembers, n.openPlacementPolicies, n.openAdvisoryLocks, n.openNotifications, n.startPlanner, n.startAllocator, n.exportServingMetrics, n.startConsole, n.serveClients, n.startTempTableSweeper, n.watchPeers, n.watchMembers, n.watchLeadership, n.startRebalancer, n.watchOrphanedBuilds, n.watchChecksums, n.startBackupScheduler,
 	} {
 		if err := n.runStep(func() error { return step(ctx) }); err != nil {
 			n.fail(cmp.Or(storeFailure(n.state), storeFailure(n.logs), err))

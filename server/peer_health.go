@@ -23,16 +23,12 @@ const peerPingInterval = time.Second
 func (n *Node) watchPeers(context.Context) error {
 	epoch := n.dir.identity().epoch()
 	n.transport.HandleInline(methodAlive, func(context.Context, object.NodeID, []byte) ([]byte, error) { return []byte(epoch), nil })
-	for _, node := range n.nodes() {
-		if node != n.cfg.Node {
-			p := &peerHealthLog{log: n.log.With("peer", string(node)), lastResponse: time.Now(), leaderSince: make(map[object.RaftGroupID]time.Time)}
-			n.runUntilClosed("peer watcher", func(ctx context.Context) { n.watchPeer(ctx, node, p) })
-		}
-	}
+	n.runUntilClosed("peer watchers", func(ctx context.Context) { n.members.ForEachPeer(ctx, n.watchPeer) })
 	return nil
 }
 
-func (n *Node) watchPeer(ctx context.Context, node object.NodeID, p *peerHealthLog) {
+func (n *Node) watchPeer(ctx context.Context, node object.NodeID) {
+	p := &peerHealthLog{log: n.log.With("peer", string(node)), lastResponse: time.Now(), leaderSince: make(map[object.RaftGroupID]time.Time)}
 	ticker := time.NewTicker(peerPingInterval)
 	defer ticker.Stop()
 	for {
@@ -43,12 +39,12 @@ func (n *Node) watchPeer(ctx context.Context, node object.NodeID, p *peerHealthL
 			return
 		}
 		sameEpoch := string(epoch) == n.dir.identity().epoch()
-		if err == nil && (!p.introduced || !sameEpoch) {
-			_, visit := n.formation.introduceTo(ctx, node) // the peer may know that this node has been replaced
-			p.introduced = !errors.Is(visit, errPeerUnreachable)
-		}
 		p.observeNode(time.Now(), err == nil && sameEpoch)
 		p.observeReplicas(time.Now(), n.replicaContacts(node))
+		if err != nil || !p.introduced || !sameEpoch { // one of the two member lists may be stale
+			_, visit := n.formation.introduceTo(ctx, node)
+			p.introduced = !errors.Is(visit, errPeerUnreachable)
+		}
 		select {
 		case <-ticker.C:
 		case <-ctx.Done():
@@ -80,7 +76,7 @@ type peerHealthLog struct {
 	lastResponse time.Time                        // when the peer last responded
 	recoveredAt  time.Time                        // when the peer last recovered
 	loggedDown   bool                             // the peer was logged as unresponsive
-	introduced   bool                             // introductions were exchanged since this node started
+	introduced   bool                             // the last attempt to exchange introductions has succeeded
 	leaderSince  map[object.RaftGroupID]time.Time // when this node began to lead each Raft group that includes the peer
 	lastContacts map[object.RaftGroupID]time.Time // the contacts of the previous call to observeReplicas
 	silent       []object.RaftGroupID             // replicas that were logged as unresponsive

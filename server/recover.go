@@ -16,9 +16,11 @@ import (
 	"time"
 
 	"github.com/ssmr/ssmr/configs"
+	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/replication"
 	"github.com/ssmr/ssmr/internal/storage"
+	"github.com/ssmr/ssmr/server/membership"
 	"github.com/ssmr/ssmr/server/recovery"
 )
 
@@ -27,11 +29,7 @@ import (
 // older data directories (see cluster.Transport.SetEpoch). Each other node remains in its Raft groups as a
 // non-voting placeholder, which "ssmr-server replace" replaces like any lost member.
 
-const (
-	recoveryDir = "recovery"
-	// lostDataDirID is the data directory ID of a placeholder. No random ID equals it.
-	lostDataDirID = "lost"
-)
+const recoveryDir = "recovery"
 
 // RecoverOptions configures Recover.
 type RecoverOptions struct {
@@ -53,14 +51,11 @@ func Recover(ctx context.Context, cfg *configs.Config, opts RecoverOptions, out 
 	}
 	defer d.close()
 	id := d.identity()
-	nodes := slices.Sorted(maps.Keys(id.Founders))
 	switch {
 	case !id.Formed:
 		return fmt.Errorf("data directory %s has not joined a cluster, so it has no data; run the command on a node that has kept its data", d.path)
-	case len(nodes) == 1:
+	case len(id.memberNames()) == 1:
 		return errors.New(`a single node has no majority to lose; if its data is damaged, run "ssmr-server accept-data-loss"`)
-	case !slices.Equal(nodes, slices.Sorted(maps.Keys(nodeAddresses(cfg)))):
-		return fmt.Errorf("the data directory belongs to a cluster of the nodes %v; run the command with this node's configuration, including the lost nodes", nodes)
 	case id.awaitsAllReplacements() && id.Fault == nil && !id.Superseded:
 		fmt.Fprintf(out, "The cluster has already been recovered on node %s.\n", cfg.Node)
 		printNextSteps(out, id, false)
@@ -72,11 +67,12 @@ func Recover(ctx context.Context, cfg *configs.Config, opts RecoverOptions, out 
 
 	work := filepath.Join(d.path, recoveryDir)
 	fmt.Fprintf(out, "Preparing the recovery in %s.\n", work)
-	report, members, err := prepareRecovery(d, work, opts, out)
+	report, err := prepareRecovery(d, work, opts, out)
 	if errors.As(err, new(*recovery.NoSurvivorError)) {
 		err = fmt.Errorf("%w. Pass the data directory of one of them with --from, or restore a backup into a new cluster", err)
 	}
 	if err == nil {
+		id.Record = *report.Cluster
 		printLosses(out, report, id, opts.SequenceGap)
 		err = opts.Confirm()
 	}
@@ -88,7 +84,8 @@ func Recover(ctx context.Context, cfg *configs.Config, opts RecoverOptions, out 
 		return errors.Join(fmt.Errorf("nothing was changed: %w", err), os.RemoveAll(work))
 	}
 	err = d.updateIdentity(func(id *nodeIdentity) {
-		id.mergeMembers(members)
+		id.Record = *report.Cluster
+		id.raiseIncarnation()
 		id.Recoveries = append(slices.Clip(id.Recoveries), rand.Text())
 		id.Fault, id.Superseded, id.Installing = nil, false, saved
 		id.Incarnation += incarnationSkip
@@ -107,53 +104,52 @@ func Recover(ctx context.Context, cfg *configs.Config, opts RecoverOptions, out 
 // checkPeersStopped returns an error if another node of the cluster is running on its data. That node would lose
 // its data needlessly, and might still be part of a majority.
 func checkPeersStopped(ctx context.Context, cfg *configs.Config, own nodeIdentity) error {
-	t, err := dialCluster(cfg)
+	addresses := initialMembers(cfg, own).Addresses()
+	t, err := dialCluster(cfg, addresses)
 	if err != nil {
 		return err
 	}
 	defer t.Close()
-	req, err := json.Marshal(own.introduction(cfg))
+	introduction := own.introduction(cfg)
+	introduction.Node.Address = addresses[cfg.Node] // the command's flags may lack it
+	req, err := json.Marshal(introduction)
 	if err != nil {
 		return err
 	}
-	for _, peer := range cfg.Cluster.Nodes {
-		if peer.Name == cfg.Node {
-			continue
-		}
+	for _, peer := range own.otherNodes() {
 		call, cancel := context.WithTimeout(ctx, introduceTimeout)
-		answer, err := t.Call(call, peer.Name, methodIntroduce, req)
+		answer, err := t.Visit(call, peer, addresses[peer], methodIntroduce, req)
 		cancel()
 		if err != nil {
 			continue
 		}
-		if other, err := decodeIntroduction(peer.Name, answer); err != nil || other.Formed {
+		if other, err := decodeIntroduction(peer, answer); err != nil || other.Formed {
 			return fmt.Errorf("node %s is running at %s. If a majority of the nodes still has its data, start them and use \"ssmr-server replace\" for the others. "+
-				"Otherwise stop all nodes, and pass the data directories of the other survivors with --from", peer.Name, peer.Address)
+				"Otherwise stop all nodes, and pass the data directories of the other survivors with --from", peer, addresses[peer])
 		}
 	}
 	return nil
 }
 
-// prepareRecovery builds the new stores in the directory work. It returns the members of the recovered cluster.
-func prepareRecovery(d *dataDir, work string, opts RecoverOptions, out io.Writer) (_ *recovery.Report, members map[object.NodeID]replication.MemberID, err error) {
+// prepareRecovery builds the new stores in the directory work.
+func prepareRecovery(d *dataDir, work string, opts RecoverOptions, out io.Writer) (_ *recovery.Report, err error) {
 	own := d.identity()
 	dirs := []*dataDir{d}
 	for _, path := range opts.From {
 		other, err := openSurvivor(path, own)
 		if err != nil {
-			return nil, nil, err
+			return nil, err
 		}
 		defer other.close()
 		dirs = append(dirs, other)
 	}
-	cfg := recovery.Config{Nodes: slices.Sorted(maps.Keys(own.Founders)), SequenceGap: opts.SequenceGap}
+	cfg := recovery.Config{DataDirID: own.DataDirID, MemberID: func(c *catalog.Cluster, r catalog.Replica) replication.MemberID { return memberOf(c.Node(r.Node)) }, SequenceGap: opts.SequenceGap}
 	temporary := filepath.Join(work, "temporary")
 	defer func() { err = errors.Join(err, os.RemoveAll(temporary), syncDir(work), syncDir(d.path)) }()
 	if cfg.Scratch, err = storage.Open(filepath.Join(temporary, "scratch"), storage.Options{}); err != nil {
-		return nil, nil, err
+		return nil, err
 	}
 	defer func() { err = errors.Join(err, cfg.Scratch.Close()) }()
-	var known []replication.MemberID
 	for i, dir := range dirs {
 		into := work
 		if dir != d {
@@ -165,37 +161,16 @@ func prepareRecovery(d *dataDir, work string, opts RecoverOptions, out io.Writer
 			_, copyErr = replication.Reconcile(copies.ReconcileConfig)
 		}
 		if copyErr != nil {
-			return nil, nil, fmt.Errorf("could not copy data directory %s: %w", dir.path, copyErr)
+			return nil, fmt.Errorf("could not copy data directory %s: %w", dir.path, copyErr)
 		}
-		cfg.Survivors = append(cfg.Survivors, recovery.Survivor{Node: dir.identity().Node, State: copies.State, Log: copies.Log})
-		known = slices.AppendSeq(known, maps.Values(dir.identity().Members))
-	}
-	cfg.Members = func(inLogs []replication.MemberID) map[object.NodeID]replication.MemberID {
-		members = membersAfterRecovery(own, append(known, inLogs...))
-		return members
+		id := dir.identity()
+		cfg.Survivors = append(cfg.Survivors, recovery.Survivor{Node: id.Node, Record: &id.Record, State: copies.State, Log: copies.Log})
 	}
 	report, err := recovery.Rebuild(cfg)
 	if err != nil {
-		return nil, nil, err
+		return nil, err
 	}
-	return report, members, forgetStarts(cfg.Survivors[0].Log)
-}
-
-// membersAfterRecovery returns this node's member, and for each other node a placeholder that is newer than all of
-// its known members.
-func membersAfterRecovery(own nodeIdentity, known []replication.MemberID) map[object.NodeID]replication.MemberID {
-	members := make(map[object.NodeID]replication.MemberID)
-	for node := range own.Founders {
-		newest := own.member(node)
-		for _, m := range known {
-			if m.Node() == node && m.Generation() > newest.Generation() {
-				newest = m
-			}
-		}
-		members[node] = newest.Successor(lostDataDirID)
-	}
-	members[own.Node] = own.member(own.Node)
-	return members
+	return report, forgetStarts(cfg.Survivors[0].Log)
 }
 
 // openSurvivor locks another node's data directory, and verifies that it has the same history as this node's.
@@ -258,22 +233,14 @@ func (d *dataDir) installRecovery() error {
 	return d.updateIdentity(func(id *nodeIdentity) { id.Installing = "" })
 }
 
-// epoch returns the ID of the latest recovery, or "" if there was none.
-func (id nodeIdentity) epoch() string {
-	if len(id.Recoveries) == 0 {
-		return ""
-	}
-	return id.Recoveries[len(id.Recoveries)-1]
-}
-
 // otherNodes returns the other nodes of the cluster in order.
 func (id nodeIdentity) otherNodes() []object.NodeID {
-	return slices.DeleteFunc(slices.Sorted(maps.Keys(id.Founders)), func(node object.NodeID) bool { return node == id.Node })
+	return slices.DeleteFunc(id.memberNames(), func(node object.NodeID) bool { return node == id.Node })
 }
 
 // awaitsAllReplacements reports whether the cluster was recovered on this node, and no other node has joined since.
 func (id nodeIdentity) awaitsAllReplacements() bool {
-	return !slices.ContainsFunc(id.otherNodes(), func(node object.NodeID) bool { return id.dataDirIDOf(node) != lostDataDirID })
+	return !slices.ContainsFunc(id.otherNodes(), func(node object.NodeID) bool { return !membership.IsLost(&id.Record, node) })
 }
 
 // predates reports whether a data directory with the first list of recoveries was left behind by one in the second.
@@ -341,7 +308,8 @@ func printNextSteps(out io.Writer, id nodeIdentity, checkTables bool) {
 		fmt.Fprintln(out, "  Run SELECT * FROM ssmr.check_table('name') for each table. It returns no rows if the table is consistent.")
 	}
 	for _, node := range id.otherNodes() {
-		fmt.Fprintf(out, "  Start node %s with an empty data directory, and run \"ssmr-server replace %[1]s\" with this configuration.\n", node)
+		fmt.Fprintf(out, "  Start node %s at %s with an empty data directory and --join %s, and run \"ssmr-server replace %[1]s\" with this configuration.\n",
+			node, id.Record.Node(node).Address, id.Record.Node(id.Node).Address)
 	}
 }
 

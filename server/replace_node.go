@@ -30,10 +30,11 @@ const (
 // nodes under that node's name. If Replace is interrupted, the cluster completes the replacement by itself.
 // Replace may be called again at any time.
 func Replace(ctx context.Context, cfg *configs.Config, node object.NodeID, out io.Writer) error {
-	if len(cfg.Cluster.Nodes) == 0 {
-		return errors.New("the configuration has no cluster.nodes; pass the --config file or the flags that a node of the cluster runs with")
+	addresses := contactAddresses(cfg, node)
+	if len(addresses) == 0 {
+		return errors.New("the configuration has no address of another node; pass the --config file or the flags that a node of the cluster runs with")
 	}
-	t, err := dialCluster(cfg)
+	t, err := dialCluster(cfg, nil)
 	if err != nil {
 		return err
 	}
@@ -46,7 +47,7 @@ func Replace(ctx context.Context, cfg *configs.Config, node object.NodeID, out i
 		}
 	}
 	for {
-		r, err := requestReplace(ctx, t, cfg, node)
+		r, err := requestReplace(ctx, t, addresses, node)
 		switch {
 		case err != nil && time.Since(lastResponse) > replaceRetryTimeout:
 			return err
@@ -66,8 +67,21 @@ func Replace(ctx context.Context, cfg *configs.Config, node object.NodeID, out i
 	}
 }
 
-// dialCluster returns a transport with which a command calls the nodes, under the name of the configured node.
-func dialCluster(cfg *configs.Config) (*cluster.Transport, error) {
+// contactAddresses returns the cluster addresses in a configuration, except those that are known to be the lost node's.
+func contactAddresses(cfg *configs.Config, lost object.NodeID) (list []string) {
+	if len(cfg.Cluster.Nodes) == 0 && cfg.Node != lost && cfg.ClusterAddress() != "" {
+		list = append(list, cfg.ClusterAddress())
+	}
+	for _, n := range cfg.Cluster.Nodes {
+		if n.Name != lost {
+			list = append(list, n.Address)
+		}
+	}
+	return append(list, cfg.Join...)
+}
+
+// dialCluster returns a transport with which a command visits the nodes, under the name of the configured node.
+func dialCluster(cfg *configs.Config, peers map[object.NodeID]string) (*cluster.Transport, error) {
 	var reloader *certs.Reloader
 	if ca, certificate, key, ok := cfg.TLSFiles(); ok {
 		var err error
@@ -75,14 +89,12 @@ func dialCluster(cfg *configs.Config) (*cluster.Transport, error) {
 			return nil, fmt.Errorf("could not load TLS certificates (settings \"tls\"): %w", err)
 		}
 	}
-	return cluster.Listen(newNullListener(), cluster.Config{
-		Node: cfg.Node, Cluster: cfg.Cluster.Name, Peers: nodeAddresses(cfg), Certificates: reloader, Proxy: true,
-	})
+	return cluster.Listen(newNullListener(), cluster.Config{Node: cfg.Node, Cluster: cfg.Cluster.Name, Peers: peers, Certificates: reloader})
 }
 
 // String describes the progress of the replacement.
 func (r *ReplacementStatus) String() string {
-	node := r.Member.Node()
+	node := r.Node
 	switch all := len(r.Voting) + len(r.Copying) + len(r.Leaderless); {
 	case r.Done():
 		return fmt.Sprintf("node %s has replaced the lost node and has all of its data", node)
@@ -95,8 +107,8 @@ func (r *ReplacementStatus) String() string {
 
 var errNoMajority = errors.New(`the oracle has no leader; replacing a node requires a majority of the nodes. If that is permanently lost, see "ssmr-server help recover"`)
 
-// requestReplace sends methodReplace to each node but the lost one in turn, until one responds.
-func requestReplace(ctx context.Context, t *cluster.Transport, cfg *configs.Config, node object.NodeID) (r *ReplacementStatus, err error) {
+// requestReplace sends methodReplace to each address in turn, until one responds.
+func requestReplace(ctx context.Context, t *cluster.Transport, addresses []string, node object.NodeID) (r *ReplacementStatus, err error) {
 	ctx, cancel := context.WithTimeout(ctx, replaceRequestTimeout)
 	defer cancel()
 	req, err := json.Marshal(replaceRequest{Node: node})
@@ -104,12 +116,9 @@ func requestReplace(ctx context.Context, t *cluster.Transport, cfg *configs.Conf
 		return nil, err
 	}
 	leaderless := false
-	for _, n := range cfg.Cluster.Nodes {
-		if n.Name == node {
-			continue
-		}
+	for _, address := range addresses {
 		var answer []byte
-		if answer, err = t.Call(ctx, n.Name, methodReplace, req); err == nil {
+		if answer, err = t.Visit(ctx, "", address, methodReplace, req); err == nil {
 			r = new(ReplacementStatus)
 			return r, format.Unmarshal(answer, r)
 		}

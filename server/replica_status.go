@@ -17,6 +17,7 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/replication"
 	"github.com/ssmr/ssmr/planner/status"
+	"github.com/ssmr/ssmr/server/membership"
 )
 
 // methodChecksums asks the leader of a state machine to compare its replicas. methodProblems requests the replica
@@ -170,7 +171,7 @@ func (m *clusterMonitor) replicasOf(ctx context.Context, p object.PartitionID, n
 		out[i] = status.Replica{
 			Partition: p, Node: node, Leads: r.IsLeader, Known: r.Known, Applied: r.Applied, Checksum: r.Hash, Bytes: int64(r.Bytes),
 		}
-		if m.node.dir.identity().dataDirIDOf(node) == lostDataDirID {
+		if membership.IsLost(m.node.members.Record(), node) {
 			out[i].Error = fmt.Sprintf("left behind by a recovery; start the node with an empty data directory and run \"ssmr-server replace %s\"", node)
 		} else if r.NonVoter {
 			out[i].Error = "copying data from the leader; does not vote yet"

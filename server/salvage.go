@@ -34,10 +34,8 @@ func AcceptDataLoss(cfg *configs.Config, out io.Writer) error {
 		return err
 	}
 	defer d.close()
-	sole := len(cfg.Cluster.Nodes) <= 1
+	sole := len(d.identity().memberNames()) <= 1
 	switch fault := d.identity().Fault; {
-	case sole && len(d.identity().Founders) > 1:
-		return errors.New("the data directory belongs to a cluster of several nodes; run the command with that node's configuration")
 	case fault == nil && !sole:
 		return errors.New("this node has not found its data damaged or outdated, so there is no loss to accept; " +
 			`if a majority of the nodes is permanently lost, see "ssmr-server help recover"`)

@@ -10,6 +10,7 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/pgwire"
 	"github.com/ssmr/ssmr/planner/pgcatalog"
+	"github.com/ssmr/ssmr/server/membership"
 )
 
 // methodActivity requests the activity of a node's sessions. methodSignal cancels a session's statement or
@@ -57,38 +58,39 @@ func (p clusterSessions) Activity(ctx context.Context) ([]pgcatalog.Activity, er
 // whether the session exists.
 func (p clusterSessions) Signal(ctx context.Context, pid uint32, end bool) (exists bool, err error) {
 	s := sessionSignal{pid, end}
-	for i, node := range p.sortedNodes() {
-		if uint32(i)%pgwire.NodeNumberLimit != pgwire.NodeOfPID(pid) {
-			continue
-		}
-		if node == p.cfg.Node {
-			return p.signalLocalSession(s), nil
-		}
-		req, err := json.Marshal(s)
-		if err != nil {
-			return false, err
-		}
-		ctx, cancel := context.WithTimeout(ctx, peerQueryTimeout)
-		defer cancel()
-		answer, err := p.transport.Call(ctx, node, methodSignal, req)
-		if err != nil {
-			return false, err
-		}
-		err = format.Unmarshal(answer, &exists)
-		return exists, err
+	node := membership.MemberWithNumber(p.members.Record(), pgwire.NodeOfPID(pid))
+	if node == nil {
+		return false, nil
+	} else if node.Name == p.cfg.Node {
+		return p.signalLocalSession(s), nil
 	}
-	return false, nil
+	req, err := json.Marshal(s)
+	if err != nil {
+		return false, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, peerQueryTimeout)
+	defer cancel()
+	answer, err := p.transport.Call(ctx, node.Name, methodSignal, req)
+	if err != nil {
+		return false, err
+	}
+	err = format.Unmarshal(answer, &exists)
+	return exists, err
 }
 
 // tempTableSweepInterval is the interval between searches for orphaned temporary tables.
 const tempTableSweepInterval = time.Minute
 
 // startTempTableSweeper periodically drops the temporary tables that this node's sessions have left behind,
-// including those from before the last restart. Dropping them requires other nodes, so a failed sweep is retried
-// soon.
+// including those from before the last restart, and those of removed nodes. Dropping them requires other nodes, so a
+// failed sweep is retried soon.
 func (n *Node) startTempTableSweeper(context.Context) error {
 	n.runUntilClosed("temporary table sweeper", func(ctx context.Context) {
-		own := func(pid uint32) bool { return pgwire.NodeOfPID(pid) == n.nodeNumber() }
+		own := func(pid uint32) bool {
+			// A catalog that has a session's temporary tables also has the session's node.
+			node := membership.MemberWithNumber(&n.cache.Catalog().Cluster, pgwire.NodeOfPID(pid))
+			return node == nil || node.Name == n.cfg.Node
+		}
 		for ctx.Err() == nil {
 			pause := tempTableSweepInterval
 			if n.planner.DropTemporary(ctx, own) != nil {

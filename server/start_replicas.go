@@ -3,7 +3,6 @@ package server
 import (
 	"context"
 	"errors"
-	"fmt"
 	"path/filepath"
 	"slices"
 	"time"
@@ -18,12 +17,8 @@ import (
 	"github.com/ssmr/ssmr/partitions/state"
 )
 
-// startReplicas forms the cluster and starts this node's replicas of the oracle
-// and of the partitions.
+// startReplicas starts this node's replicas of the oracle and of the partitions.
 func (n *Node) startReplicas(ctx context.Context) error {
-	if err := n.formation.form(ctx); err != nil {
-		return fmt.Errorf("could not form the cluster: %w", err)
-	}
 	if err := n.openWitness(ctx); err != nil {
 		return err
 	}
@@ -32,7 +27,7 @@ func (n *Node) startReplicas(ctx context.Context) error {
 		return err
 	}
 	n.host, err = replication.NewHost(replication.Config{
-		Network: n.transport, Member: n.dir.identity().member(n.cfg.Node), State: n.state, Log: n.logs, Attempts: attempts,
+		Network: n.transport, Member: memberOf(n.members.Record().Node(n.cfg.Node)), State: n.state, Log: n.logs, Attempts: attempts,
 		Admit: n.witness.admit, ReplicaFailed: n.replicaFailed,
 		Timing: replication.Timing{Heartbeat: n.cfg.Timing.Heartbeat}, Logger: n.log.With("part", "replication"),
 	})
@@ -80,24 +75,17 @@ func (n *Node) startReplicas(ctx context.Context) error {
 
 // isReplacement reports whether this node replaced an earlier member. Such a node joins existing Raft groups and
 // never bootstraps them.
-func (n *Node) isReplacement() bool { return n.dir.identity().Members[n.cfg.Node] != "" }
+func (n *Node) isReplacement() bool {
+	return n.dir.identity().Founders[n.cfg.Node] != n.dir.identity().DataDirID
+}
 
 // leaderWait returns how long statements wait for a leader. It is always longer than an election takes.
 func (n *Node) leaderWait() time.Duration {
 	return max(n.cfg.Timing.LeaderWait, 5*n.cfg.Timing.Heartbeat)
 }
 
-// nodes returns all nodes of the cluster.
-func (n *Node) nodes() []object.NodeID {
-	if len(n.cfg.Cluster.Nodes) == 0 {
-		return []object.NodeID{n.cfg.Node}
-	}
-	var out []object.NodeID
-	for _, node := range n.cfg.Cluster.Nodes {
-		out = append(out, node.Name)
-	}
-	return out
-}
+// nodes returns the members of the cluster in ascending order.
+func (n *Node) nodes() []object.NodeID { return n.members.Names() }
 
 // partition returns a partition's catalog entry, or nil if this node does not know it.
 func (n *Node) partition(p object.PartitionID) *catalog.Partition {

@@ -17,6 +17,7 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/replication"
 	"github.com/ssmr/ssmr/internal/storage"
+	"github.com/ssmr/ssmr/server/membership"
 )
 
 // methodWitness exchanges history positions between two nodes. Method numbers are part of the wire format, so never
@@ -64,7 +65,7 @@ type witnessMessage struct {
 // from after the node's latest start.
 type historyWitness struct {
 	self      object.NodeID
-	peers     []object.NodeID
+	members   *membership.List
 	store     *storage.Store
 	transport *cluster.Transport
 	// onOutdated is called if a peer has seen a position that this node has forgotten. If it returns nil, the
@@ -85,7 +86,7 @@ type historyWitness struct {
 // openWitness records this start, and checks the data directory against all peers that can be reached.
 func (n *Node) openWitness(ctx context.Context) error {
 	w := &historyWitness{
-		self: n.cfg.Node, peers: slices.DeleteFunc(n.nodes(), func(node object.NodeID) bool { return node == n.cfg.Node }),
+		self: n.cfg.Node, members: n.members,
 		store: n.logs, transport: n.transport, onOutdated: n.handleOutdatedData, peerSeen: make(map[object.NodeID]historyPosition),
 	}
 	if err := errors.Join(readRecord(w.store, startsRecord, &w.starts), readRecord(w.store, positionsRecord, &w.positions)); err != nil {
@@ -100,9 +101,7 @@ func (n *Node) openWitness(ctx context.Context) error {
 	n.witness = w
 	n.transport.HandleCritical(methodWitness, w.handle)
 	w.exchangeWithAll(ctx, introduceTimeout)
-	for _, peer := range w.peers {
-		n.runUntilClosed("witness", func(ctx context.Context) { w.exchangeLoop(ctx, peer) })
-	}
+	n.runUntilClosed("witness", func(ctx context.Context) { n.members.ForEachPeer(ctx, w.exchangeLoop) })
 	return ctx.Err()
 }
 
@@ -290,7 +289,7 @@ func (w *historyWitness) exchange(ctx context.Context, peer object.NodeID, timeo
 // is outdated, onOutdated has already failed the node.
 func (w *historyWitness) exchangeWithAll(ctx context.Context, timeout time.Duration) {
 	var calls sync.WaitGroup
-	for _, peer := range w.peers {
+	for _, peer := range w.members.Peers() {
 		calls.Go(func() { _ = w.exchange(ctx, peer, timeout) })
 	}
 	calls.Wait()

@@ -54,8 +54,15 @@ func (t *Transport) serve(raw net.Conn, slots chan struct{}) {
 		t.cfg.Logger.Warn("cluster port: too many connections", "from", h.from)
 		return
 	}
+	if h.purpose == purposeVisit {
+		t.serveVisit(conn, h.from)
+		return
+	}
 	t.track(conn, h.from)
 	defer t.untrack(conn)
+	if !t.isPeer(h.from) { // SetPeers has dropped it since the handshake
+		return
+	}
 	if purpose, epoch := splitEpoch(h.purpose); purpose == purposeCalls {
 		t.serveCalls(conn, h.from, epoch)
 		return
@@ -93,7 +100,7 @@ func (t *Transport) removeHandshaking(conn net.Conn) {
 // acceptHandshake performs the server side of the handshake. It returns a nil connection if the caller is rejected.
 func (t *Transport) acceptHandshake(raw net.Conn) (net.Conn, handshakeRequest, StreamHandler) {
 	_ = raw.SetDeadline(time.Now().Add(handshakeTimeout))
-	conn, err := t.startTLS(raw, "")
+	conn, err := t.serverTLS(raw)
 	if err != nil {
 		t.logRejection(slog.LevelWarn, raw, "", err.Error())
 		return nil, handshakeRequest{}, nil
@@ -110,8 +117,10 @@ func (t *Transport) acceptHandshake(raw net.Conn) (net.Conn, handshakeRequest, S
 		stream = nil
 	}
 	allowed := t.allow == nil || t.allow(h.from)
-	_, known := t.cfg.Peers[h.from]
+	address := t.addresses[h.from]
 	t.mu.RUnlock()
+	visit := h.purpose == purposeVisit
+	identityErr := t.verifyPeerIdentity(conn, h.from, address)
 
 	var rejection string
 	level := slog.LevelWarn
@@ -123,15 +132,16 @@ func (t *Transport) acceptHandshake(raw net.Conn) (net.Conn, handshakeRequest, S
 			h.version, handshakeVersion, h.from, t.cfg.Node)
 	case h.cluster != t.cfg.Cluster:
 		rejection = fmt.Sprintf("this node belongs to cluster %q, but the caller belongs to %q", t.cfg.Cluster, h.cluster)
-	case h.to != t.cfg.Node:
+	case h.to != t.cfg.Node && (h.to != "" || !visit):
 		rejection = fmt.Sprintf("this is node %q, not %q", t.cfg.Node, h.to)
-	case !known:
-		rejection = fmt.Sprintf("node %q is not in this node's configuration", h.from)
-	case t.verifyPeerIdentity(conn, h.from) != nil:
-		rejection = t.verifyPeerIdentity(conn, h.from).Error()
+	case identityErr != nil:
+		rejection = identityErr.Error()
+	case address == "" && !visit:
+		rejection = notMemberRejection
+		level = slog.LevelDebug // one of the member lists is stale, and a visit will update it
 	case !allowed:
 		return nil, h, nil
-	case purpose != purposeCalls && stream == nil:
+	case purpose != purposeCalls && !visit && stream == nil:
 		rejection = fmt.Sprintf("this node has no handler for stream %q", h.purpose)
 		level = slog.LevelDebug // one of the nodes is still starting or is in another epoch, and the caller will retry
 	}
@@ -143,6 +153,13 @@ func (t *Transport) acceptHandshake(raw net.Conn) (net.Conn, handshakeRequest, S
 	}
 	_ = conn.SetDeadline(time.Time{})
 	return conn, h, stream
+}
+
+// isPeer reports whether a node has an address in the member list.
+func (t *Transport) isPeer(node object.NodeID) bool {
+	t.mu.RLock()
+	defer t.mu.RUnlock()
+	return t.addresses[node] != ""
 }
 
 func (t *Transport) logRejection(level slog.Level, conn net.Conn, from object.NodeID, reason string) {

@@ -28,7 +28,7 @@ type peerClient struct {
 	next atomic.Uint32
 	conn [connectionsPerPeer]connSlot
 
-	rejection atomic.Pointer[rejectedError] // from the last handshake; nil if it succeeded
+	rejection atomic.Pointer[RejectedError] // from the last handshake; nil if it succeeded
 }
 
 // connSlot holds one pooled connection. The connection is dialed on first use, and again after it is lost.
@@ -167,9 +167,9 @@ func (p *peerClient) dialSlot(slot *connSlot, done chan struct{}) {
 func (p *peerClient) logRejection(err error) {
 	if err == nil {
 		p.rejection.Store(nil)
-	} else if rejection, ok := errors.AsType[*rejectedError](err); ok {
+	} else if rejection, ok := errors.AsType[*RejectedError](err); ok && rejection.Reason != notMemberRejection {
 		if last := p.rejection.Swap(rejection); last == nil || *last != *rejection {
-			p.t.cfg.Logger.Warn("a peer rejected this node", "peer", p.node, "reason", rejection.reason)
+			p.t.cfg.Logger.Warn("a peer rejected this node", "peer", p.node, "reason", rejection.Reason)
 		}
 	}
 }

@@ -12,6 +12,9 @@
 // call to the local node bypasses the network. Calls to one peer are multiplexed over a few connections, and frames
 // that are queued during a write are sent together in the next write.
 //
+// Transport.SetPeers changes the member list at run time. A node that is not in the list of the node that it calls
+// can only use Transport.Visit.
+//
 // If Config.Certificates is set, all connections use mutual TLS, and only a peer with a certificate of the cluster
 // reaches the handshake. Otherwise there is no authentication, and the cluster port must be on a trusted network.
 package cluster

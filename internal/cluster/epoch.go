@@ -5,10 +5,10 @@ import (
 	"strings"
 )
 
-// An epoch separates a cluster that was rebuilt from a minority of its nodes from the nodes that were left behind.
-// Both have the same cluster name, node names and certificates. A connection belongs to the epoch of the node that
-// dialed it. A node serves no streams to another epoch, and only the methods in Config.CrossEpochMethods. For any
-// other method the caller gets ErrUnreachable.
+// An epoch separates nodes that have the same cluster name, node names and certificates, but not the same history. For
+// example, it separates a cluster that was rebuilt from a minority of its nodes from the nodes that were left behind.
+// A connection belongs to the epoch of the node that dialed it. A node serves no streams to another epoch, and only
+// the methods in Config.CrossEpochMethods. For any other method the caller gets ErrUnreachable.
 
 // epochSeparator precedes the epoch in the purpose of a handshake, whose layout cannot gain a field. The empty epoch
 // is omitted.

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"strings"
 	"time"
 
 	"github.com/ssmr/ssmr/internal/format"
@@ -25,6 +26,9 @@ const (
 	handshakeTimeout = 5 * time.Second
 
 	purposeCalls = "calls"
+	purposeVisit = "visit"
+
+	notMemberRejection = "the caller is not in this node's member list"
 )
 
 type handshakeRequest struct {
@@ -87,13 +91,13 @@ func writeShortString(w io.Writer, s string) error {
 	return err
 }
 
-// rejectedError reports that a node rejected the handshake.
-type rejectedError struct {
-	node   object.NodeID
-	reason string
+// RejectedError reports that a node was reached, but that one side of the connection did not accept the other.
+type RejectedError struct {
+	Reason string
 }
 
-func (e *rejectedError) Error() string { return fmt.Sprintf("rejected by %s: %s", e.node, e.reason) }
+// Error returns the reason.
+func (e *RejectedError) Error() string { return "rejected: " + e.Reason }
 
 // clientHandshake performs the dialing side of the handshake.
 func clientHandshake(conn net.Conn, h handshakeRequest) error {
@@ -104,8 +108,10 @@ func clientHandshake(conn net.Conn, h handshakeRequest) error {
 	if err != nil {
 		return errors.Join(err, unsent)
 	}
-	if rejection != "" {
-		return &rejectedError{node: h.to, reason: rejection}
+	if strings.ContainsRune(rejection, 0) {
+		return errors.New("the address is not a cluster port")
+	} else if rejection != "" {
+		return &RejectedError{Reason: rejection}
 	}
 	return nil
 }

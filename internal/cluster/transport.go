@@ -19,7 +19,7 @@ import (
 type Config struct {
 	Node    object.NodeID
 	Cluster string // nodes of other clusters are rejected
-	// Peers maps each node, including this one, to its address.
+	// Peers is the initial argument of Transport.SetPeers.
 	Peers map[object.NodeID]string
 	// Certificates authenticate this node and its peers. If it is nil, connections are neither authenticated nor
 	// encrypted.
@@ -30,8 +30,8 @@ type Config struct {
 	Logger *slog.Logger // nil disables logging
 	// CrossEpochMethods lists the methods that are served to callers in any epoch; see Transport.SetEpoch.
 	CrossEpochMethods []uint16
-	// Proxy is true in a program that acts in the name of Node without being it. Its calls to Node use the network.
-	Proxy bool
+	// GuestMethods lists the methods that are served to visitors, in any epoch; see Transport.Visit.
+	GuestMethods []uint16
 }
 
 // StreamHandler serves a stream that a peer opened. It owns the connection.
@@ -50,7 +50,9 @@ type Transport struct {
 	methods map[uint16]registeredMethod
 	streams map[string]StreamHandler
 	peers   map[object.NodeID]*peerClient
-	open    map[net.Conn]object.NodeID
+	// addresses is the argument of the last SetPeers.
+	addresses map[object.NodeID]string
+	open      map[net.Conn]object.NodeID
 	// handshaking lists the accepted connections that have not completed the handshake, oldest first.
 	handshaking []net.Conn
 	allow       func(object.NodeID) bool
@@ -69,16 +71,34 @@ func Listen(listener net.Listener, cfg Config) (*Transport, error) {
 		cfg: cfg, listener: listener, ctx: ctx, stop: stop, gate: certs.NewHandshakeLimiter(),
 		methods: make(map[uint16]registeredMethod),
 		streams: make(map[string]StreamHandler),
-		peers:   make(map[object.NodeID]*peerClient),
 		open:    make(map[net.Conn]object.NodeID),
 	}
-	for node := range cfg.Peers {
-		if node != cfg.Node || cfg.Proxy {
-			t.peers[node] = &peerClient{t: t, node: node}
-		}
-	}
+	t.SetPeers(cfg.Peers)
 	t.running.Go(t.accept)
 	return t, nil
+}
+
+// SetPeers replaces the nodes that this node talks to, and closes the connections of those that are gone or have a
+// new address. The map contains each node's address, and must not be modified afterwards. A node with an empty address
+// is not a peer, but its certificate is still valid only for its own name.
+func (t *Transport) SetPeers(addresses map[object.NodeID]string) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	peers := make(map[object.NodeID]*peerClient, len(addresses))
+	for node, address := range addresses {
+		if node == t.cfg.Node || address == "" {
+			continue
+		}
+		if peers[node] = t.peers[node]; address != t.addresses[node] {
+			peers[node] = &peerClient{t: t, node: node}
+		}
+	}
+	for conn, node := range t.open {
+		if old := t.peers[node]; old != nil && old != peers[node] {
+			_ = conn.Close()
+		}
+	}
+	t.peers, t.addresses = peers, addresses
 }
 
 // spawn runs f on a goroutine that Close waits for. It reports false after Close.
@@ -137,7 +157,7 @@ func (t *Transport) HandleStream(name string, h func(ctx context.Context, from o
 //   - ErrUnreachable, ErrOverloaded or ErrClosed: the request was not executed.
 //   - ErrInterrupted: the request may have been executed.
 func (t *Transport) Call(ctx context.Context, to object.NodeID, method uint16, req []byte) ([]byte, error) {
-	if to == t.cfg.Node && !t.cfg.Proxy {
+	if to == t.cfg.Node {
 		return t.dispatch(ctx, to, method, t.method(method).handle, req)
 	}
 	t.mu.RLock()
@@ -147,7 +167,7 @@ func (t *Transport) Call(ctx context.Context, to object.NodeID, method uint16, r
 		return nil, ErrClosed
 	}
 	if p == nil {
-		return nil, fmt.Errorf("node %q is not in the configuration: %w", to, ErrUnreachable)
+		return nil, fmt.Errorf("node %q is not in the member list: %w", to, ErrUnreachable)
 	}
 	return p.call(ctx, method, req)
 }
@@ -173,46 +193,54 @@ func (c *trackedConn) Close() error {
 	return c.Conn.Close()
 }
 
-// dial opens a connection and registers it. The caller must unregister it with untrack.
+// dial opens a connection to a peer and registers it. The caller must unregister it with untrack.
 func (t *Transport) dial(ctx context.Context, to object.NodeID, purpose string) (net.Conn, error) {
 	t.mu.RLock()
-	addr, known := t.cfg.Peers[to]
-	allowed := t.allow == nil || t.allow(to)
-	closed, epoch := t.closed, t.epoch
+	address, epoch := t.addresses[to], t.epoch
+	t.mu.RUnlock()
+	if address == "" {
+		return nil, fmt.Errorf("node %q is not in the member list", to)
+	}
+	conn, err := t.connect(ctx, to, address, joinEpoch(purpose, epoch))
+	if err != nil {
+		return nil, err
+	}
+	// Register the connection before checking again, so that a concurrent SetEpoch or SetPeers cannot miss it.
+	t.track(conn, to)
+	t.mu.RLock()
+	defer t.mu.RUnlock()
+	if t.epoch != epoch || t.addresses[to] != address {
+		_ = conn.Close()
+	}
+	return conn, nil
+}
+
+// connect opens a connection and performs the handshakes. If to is empty, any node of the cluster may answer.
+func (t *Transport) connect(ctx context.Context, to object.NodeID, address, purpose string) (net.Conn, error) {
+	t.mu.RLock()
+	allowed, closed := t.allow == nil || t.allow(to), t.closed
 	t.mu.RUnlock()
 	switch {
 	case closed:
 		return nil, ErrClosed
-	case !known:
-		return nil, fmt.Errorf("node %q is not in the configuration", to)
 	case !allowed:
 		return nil, errors.New("cut off by a netsplit")
 	}
 	d := net.Dialer{Timeout: dialTimeout}
-	raw, err := d.DialContext(ctx, "tcp", addr)
+	raw, err := d.DialContext(ctx, "tcp", address)
 	if err != nil {
 		return nil, err
 	}
 	stop := context.AfterFunc(ctx, func() { _ = raw.Close() })
 	defer stop()
 	_ = raw.SetDeadline(time.Now().Add(handshakeTimeout))
-	conn, err := t.startTLS(raw, to)
+	conn, err := t.clientTLS(raw, to, address)
+	if err == nil {
+		err = clientHandshake(conn, handshakeRequest{cluster: t.cfg.Cluster, from: t.cfg.Node, to: to, purpose: purpose})
+	}
 	if err != nil {
-		return nil, err
-	}
-	if err := clientHandshake(conn, handshakeRequest{cluster: t.cfg.Cluster, from: t.cfg.Node, to: to, purpose: joinEpoch(purpose, epoch)}); err != nil {
-		_ = conn.Close()
-		if ctx.Err() != nil {
-			err = ctx.Err()
-		}
-		return nil, err
-	}
-	// Register the connection before checking the epoch again, so that a concurrent SetEpoch cannot miss it.
-	t.track(conn, to)
-	t.mu.RLock()
-	defer t.mu.RUnlock()
-	if t.epoch != epoch {
-		_ = conn.Close()
+		_ = raw.Close()
+		return nil, cmp.Or(ctx.Err(), err)
 	}
 	return conn, nil
 }

@@ -38,11 +38,14 @@ type Transport interface {
 	Call(ctx context.Context, to object.NodeID, method uint16, req []byte) ([]byte, error)
 }
 
-// Config configures a Broker. All fields except Logger are required.
+// Config configures a Broker. Transport and Terminate are required.
 type Config struct {
 	Transport   Transport
 	Incarnation uint64 // increases with each restart of this node
-	Nodes       []object.NodeID
+	// Nodes is the initial argument of Broker.SetNodes.
+	Nodes []object.NodeID
+	// Informed lists the nodes that are known to have had this node in their member lists when it started.
+	Informed []object.NodeID
 	// Terminate terminates a local session that has missed notifications.
 	Terminate func(pid uint32, reason *pgerror.Error)
 	Logger    *slog.Logger // if nil, log output is discarded
@@ -55,11 +58,14 @@ type Broker struct {
 	ctx        context.Context
 	stop       context.CancelFunc
 	running    sync.WaitGroup
-	peers      []*peer // the other nodes
-	queueLimit int     // maximum queued bytes per peer; normally maxQueued
+	queueLimit int // maximum queued bytes per peer; normally maxQueued
 
 	largeSendMu sync.Mutex // serializes large sends, so that they fit into the peers' queues
 	sendMu      sync.Mutex // makes all nodes see sends in the same order; acquired before mu
+
+	// sendMu guards these fields.
+	peers []*peer // the other nodes; replaced, never modified
+	sent  uint64  // number of notifications that this node has sent
 
 	mu           sync.Mutex // guards the fields below and the state of all Listeners
 	channels     map[topic][]*Listener
@@ -81,18 +87,41 @@ func New(cfg Config) (*Broker, error) {
 		cfg: cfg, queueLimit: maxQueued, channels: make(map[topic][]*Listener), listeners: make(map[*Listener]struct{}), lastReceived: make(map[object.NodeID]streamPosition),
 	}
 	c.ctx, c.stop = context.WithCancel(context.Background())
-	for _, node := range cfg.Nodes {
-		if node != cfg.Transport.Node() {
-			c.peers = append(c.peers, &peer{node: node})
-		}
-	}
+	c.SetNodes(cfg.Nodes)
 	cfg.Transport.Handle(methodDeliver, c.handleDeliver)
 	return c, nil
 }
 
+// SetNodes replaces the nodes that receive this node's notifications. If notifications were sent before, a new node is
+// told that it has missed them.
+func (c *Broker) SetNodes(nodes []object.NodeID) {
+	c.sendMu.Lock()
+	defer c.sendMu.Unlock()
+	var peers []*peer
+	for _, p := range c.peers {
+		if slices.Contains(nodes, p.node) {
+			peers = append(peers, p)
+		} else {
+			p.remove()
+		}
+	}
+	for _, node := range nodes {
+		if node == c.cfg.Transport.Node() || slices.ContainsFunc(peers, func(p *peer) bool { return p.node == node }) {
+			continue
+		}
+		p := &peer{node: node, last: c.sent, late: c.sent > 0}
+		if peers = append(peers, p); p.late {
+			p.add(c, nil)
+		}
+	}
+	c.peers = peers
+}
+
 // Close stops the background goroutines. All Listeners must be closed first.
 func (c *Broker) Close() {
+	c.sendMu.Lock() // SetNodes starts no goroutine after this
 	c.stop()
+	c.sendMu.Unlock()
 	c.running.Wait()
 }
 
@@ -124,13 +153,14 @@ func (c *Broker) Send(list []Notification) {
 	c.mu.Lock()
 	c.deliver(list)
 	c.mu.Unlock()
-	last := make([]uint64, len(c.peers))
-	for i, p := range c.peers {
-		last[i] = p.add(c, list)
+	c.sent += uint64(len(list))
+	peers, last := c.peers, c.sent
+	for _, p := range peers {
+		p.add(c, list)
 	}
 	c.sendMu.Unlock()
-	for i, p := range c.peers {
-		p.wait(ctx, last[i])
+	for _, p := range peers {
+		p.wait(ctx, last)
 	}
 }
 
@@ -189,6 +219,8 @@ func (c *Broker) handleDeliver(_ context.Context, from object.NodeID, req []byte
 		}
 		d.List = d.List[min(uint64(len(d.List)), max(last.Number+1, d.First)-d.First):]
 		next.Number = max(next.Number, last.Number)
+	} else if d.Late && !slices.Contains(c.cfg.Informed, from) {
+		c.terminateListeners()
 	}
 	c.lastReceived[from] = next
 	c.deliver(d.List)

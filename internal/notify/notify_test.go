@@ -7,6 +7,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/ssmr/ssmr/internal/cluster"
@@ -287,5 +288,38 @@ func TestListenersShareNotifications(t *testing.T) {
 	list := slices.Repeat([]Notification{{Channel: "c"}}, 1000)
 	if n := testing.AllocsPerRun(1, func() { all["n1"].Send(list) }); n > 3*listeners {
 		t.Errorf("%v allocations", n)
+	}
+}
+
+// A node that joins receives the later notifications. If the sender has not learned of it before its sessions began to
+// listen, they are terminated.
+func TestNodeJoinsAndLeaves(t *testing.T) {
+	for _, informed := range [][]object.NodeID{{"n1"}, nil} {
+		synctest.Test(t, func(t *testing.T) {
+			n, all := start(t, "n1", "n2")
+			sender, joiner := all["n1"], all["n2"]
+			joiner.cfg.Informed = informed
+			l := joiner.Open(2, 0, nil, func() {})
+			defer l.Close()
+			l.Listen("c")
+			sender.SetNodes([]object.NodeID{"n1"})
+			sender.Send([]Notification{{Channel: "c", Payload: "missed"}})
+			sender.SetNodes([]object.NodeID{"n1", "n2"})
+			synctest.Wait()
+			if n.ended[2] != (informed == nil) {
+				t.Fatalf("informed %v, terminated %t", informed, n.ended[2])
+			} else if informed == nil {
+				return
+			}
+			sender.Send([]Notification{{Channel: "c", Payload: "joined"}})
+			if got := take(t, l, 1); !slices.Equal(got, []string{"joined"}) {
+				t.Errorf("got %v", got)
+			}
+
+			n.cut["n2"] = true
+			sender.Send([]Notification{{Channel: "c", Payload: "queued"}})
+			sender.SetNodes([]object.NodeID{"n1"})
+			sender.running.Wait() // it stops retrying
+		})
 	}
 }

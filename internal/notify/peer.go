@@ -20,6 +20,9 @@ type delivery struct {
 	Incarnation uint64         `json:"incarnation"`
 	First       uint64         `json:"first"`
 	List        []Notification `json:"list"`
+	// Late means that the sender had sent notifications before it learned that the receiver is a member. List may then
+	// be empty.
+	Late bool `json:"late,omitempty"`
 }
 
 const (
@@ -42,13 +45,15 @@ type peer struct {
 	acknowledged broadcast.Signal // woken after each delivery attempt
 	unreachable  bool
 	running      bool
+	late         bool // the node has not acknowledged a delivery with Late yet
+	removed      bool // the node is no longer a member
 }
 
 func size(n *Notification) int { return eventBytes + len(n.Channel) + len(n.Payload) }
 
-// add queues notifications and returns the sequence number of the last one. If the queue overflows, add drops all
-// of it. The receiver detects that from the gap in the sequence numbers.
-func (p *peer) add(c *Broker, list []Notification) uint64 {
+// add queues notifications. If the queue overflows, add drops all of it. The receiver detects that from the gap in the
+// sequence numbers.
+func (p *peer) add(c *Broker, list []Notification) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for i := range list {
@@ -62,14 +67,21 @@ func (p *peer) add(c *Broker, list []Notification) uint64 {
 		p.running = true
 		c.running.Go(func() { p.run(c) })
 	}
-	return p.last
+}
+
+// remove stops the deliveries to a node that has left the cluster.
+func (p *peer) remove() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.removed = true
+	p.acknowledged.Wake()
 }
 
 // run sends the queued notifications until the queue is empty.
 func (p *peer) run(c *Broker) {
 	for {
 		p.mu.Lock()
-		if len(p.queue) == 0 || c.ctx.Err() != nil {
+		if len(p.queue) == 0 && !p.late || p.removed || c.ctx.Err() != nil {
 			p.running = false
 			p.mu.Unlock()
 			return
@@ -79,12 +91,12 @@ func (p *peer) run(c *Broker) {
 			bytes += size(&p.queue[n])
 			n++
 		}
-		d := delivery{Incarnation: c.cfg.Incarnation, First: p.last - uint64(len(p.queue)) + 1, List: p.queue[:n:n]}
+		d := delivery{Incarnation: c.cfg.Incarnation, First: p.last - uint64(len(p.queue)) + 1, List: p.queue[:n:n], Late: p.late}
 		p.mu.Unlock()
 
 		err := p.deliver(c, &d)
 		p.mu.Lock()
-		p.unreachable = err != nil
+		p.unreachable, p.late = err != nil, p.late && err != nil
 		if first := p.last - uint64(len(p.queue)) + 1; err == nil && first == d.First { // otherwise the queue has overflowed in the meantime
 			p.queue, p.bytes = p.queue[n:], p.bytes-bytes
 		}
@@ -111,7 +123,7 @@ func (p *peer) deliver(c *Broker, d *delivery) error {
 func (p *peer) wait(ctx context.Context, number uint64) {
 	for {
 		p.mu.Lock()
-		done := p.unreachable || p.last-uint64(len(p.queue)) >= number
+		done := p.unreachable || p.removed || p.last-uint64(len(p.queue)) >= number
 		next := p.acknowledged.Wait()
 		p.mu.Unlock()
 		if done {

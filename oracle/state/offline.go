@@ -3,7 +3,6 @@ package state
 import (
 	"maps"
 	"math"
-	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/object"
@@ -71,17 +70,12 @@ func (o *Offline) SkipIssued(sequenceGap int64) error {
 	})
 }
 
-// SetReplicas records the nodes that hold the partitions of a Raft group.
-func (o *Offline) SetReplicas(group object.RaftGroupID, nodes []object.NodeID) error {
-	return o.edit(func(t *applyContext) {
-		t.partitions, t.catalogChanged = slices.Clone(t.partitions), true
-		for i := range t.partitions {
-			if t.partitions[i].RaftGroup == group {
-				t.partitions[i].Replicas = nodes
-			}
-		}
-		t.store.set([]byte{keyCluster}, appendCluster(nil, t.partitions, t.slots))
-	})
+// SetCluster replaces the cluster record, and updates the replicas of the partitions.
+func (o *Offline) SetCluster(c *catalog.Cluster) error {
+	if err := checkCluster(c); err != nil {
+		return err
+	}
+	return o.edit(func(t *applyContext) { t.setCluster(*c) })
 }
 
 // SetLayout replaces the partitions, assigns each hash slot to its element of owners, and forgets any slot split.

@@ -6,16 +6,19 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/replication"
 	"github.com/ssmr/ssmr/internal/storage"
 	oraclestate "github.com/ssmr/ssmr/oracle/state"
 	"github.com/ssmr/ssmr/partitions/state"
+	"github.com/ssmr/ssmr/server/membership"
 )
 
 // Survivor holds the stores of a surviving node, after replication.Reconcile.
 type Survivor struct {
 	Node       object.NodeID
+	Record     *catalog.Cluster // the copy in its identity file
 	State, Log *storage.Store
 }
 
@@ -23,10 +26,10 @@ type Survivor struct {
 type Config struct {
 	// Survivors lists the surviving nodes. The first one receives the result. Rebuild changes the stores of all.
 	Survivors []Survivor
-	// Nodes lists all nodes of the cluster.
-	Nodes []object.NodeID
-	// Members returns the new member ID of each node, given the IDs that occur in the surviving replicas.
-	Members func(known []replication.MemberID) map[object.NodeID]replication.MemberID
+	// DataDirID identifies the first survivor's data directory.
+	DataDirID string
+	// MemberID returns the Raft member ID of a replica.
+	MemberID func(*catalog.Cluster, catalog.Replica) replication.MemberID
 	// SequenceGap is the number of values that each sequence skips.
 	SequenceGap int64
 	// Scratch is an empty store for temporary data.
@@ -46,7 +49,8 @@ type Group struct {
 
 // Report describes what Rebuild kept and lost.
 type Report struct {
-	Groups []Group // ordered by ID
+	Cluster *catalog.Cluster // the new cluster record
+	Groups  []Group          // ordered by ID
 	// Committed and Aborted count the unfinished transactions by their outcome. Doubtful counts those among them that
 	// a participant has no record of. Such a transaction may have taken effect in only some partitions.
 	Committed, Aborted, Doubtful int
@@ -110,7 +114,10 @@ func (g *Group) recoveryEntry() replication.Entry {
 
 // restoreGroups gives the first survivor the newest state of each Raft group, and opens the state machines.
 func (r *rebuilder) restoreGroups() error {
-	first := Group{ID: object.OracleRaftGroup, Replicas: r.Nodes}
+	first := Group{ID: object.OracleRaftGroup}
+	if g := r.Survivors[0].Record.RaftGroup(first.ID); g != nil {
+		first.Replicas = g.Nodes()
+	}
 	space, err := r.restoreGroup(&first)
 	if err != nil {
 		return err
@@ -122,6 +129,7 @@ func (r *rebuilder) restoreGroups() error {
 	if len(all) == 0 {
 		return errors.New("the cluster was never initialized, so it has no data")
 	}
+	first.Replicas = r.oracle.Snapshot().Cluster.RaftGroup(first.ID).Nodes()
 	groups := map[object.RaftGroupID]*Group{first.ID: &first}
 	for _, p := range all {
 		g := groups[p.RaftGroup]
@@ -188,30 +196,38 @@ func (r *rebuilder) restoreGroup(g *Group) (*storage.Space, error) {
 	return own.State.Space(g.ID)
 }
 
-// restartGroups gives each Raft group an empty log, and the first survivor as its only voter.
+// restartGroups rewrites the cluster record. It gives each Raft group an empty log, and the first survivor as its only
+// voter.
 func (r *rebuilder) restartGroups() error {
 	own := r.Survivors[0]
-	var known []replication.MemberID
-	for i := range r.report.Groups {
-		g := &r.report.Groups[i]
-		known = append(known, g.Members...)
-		if g.Adopted = !slices.Contains(g.Replicas, own.Node); g.Adopted {
-			g.Replicas = slices.Clone(g.Replicas)
-			g.Replicas[max(slices.Index(g.Replicas, g.From), 0)] = own.Node
-			if err := r.oracle.SetReplicas(g.ID, g.Replicas); err != nil {
-				return err
-			}
+	known := membership.Survivors{
+		Node: own.Node, DataDirID: r.DataDirID, Generations: make(map[object.NodeID]uint64), Sources: make(map[object.RaftGroupID]object.NodeID),
+	}
+	for _, s := range r.Survivors {
+		known.Records = append(known.Records, s.Record)
+	}
+	for _, g := range r.report.Groups {
+		known.Sources[g.ID] = g.From
+		for _, m := range g.Members {
+			known.Generations[m.Node()] = max(known.Generations[m.Node()], m.Generation())
 		}
 	}
-	members := r.Members(known)
-	for _, g := range r.report.Groups {
+	c := membership.Recover(&r.oracle.Snapshot().Cluster, known)
+	if err := r.oracle.SetCluster(c); err != nil {
+		return fmt.Errorf("could not rewrite the cluster record: %w", err)
+	}
+	r.report.Cluster = c
+	for i := range r.report.Groups {
+		g := &r.report.Groups[i]
+		listed := c.RaftGroup(g.ID)
+		g.Adopted, g.Replicas = !slices.Contains(g.Replicas, own.Node), listed.Nodes()
 		var others []replication.MemberID
-		for _, node := range g.Replicas {
-			if node != own.Node {
-				others = append(others, members[node])
+		for _, replica := range listed.Replicas {
+			if replica.Node != own.Node {
+				others = append(others, r.MemberID(c, replica))
 			}
 		}
-		if err := own.replica(g.ID).Restart(g.recoveryEntry(), members[own.Node], others); err != nil {
+		if err := own.replica(g.ID).Restart(g.recoveryEntry(), r.MemberID(c, *listed.Replica(own.Node)), others); err != nil {
 			return fmt.Errorf("could not restart Raft group %d: %w", g.ID, err)
 		}
 	}

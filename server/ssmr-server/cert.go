@@ -47,7 +47,7 @@ func newCertNodeCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "node NODE...",
 		Short: "Create certificates for nodes",
-		Long:  "Create NODE.crt and NODE.key for each node. Use the names from the setting cluster.nodes.",
+		Long:  "Create NODE.crt and NODE.key for each node. Use the names that the nodes have in the setting node.",
 		Args:  someArguments("the name of a node"),
 	}
 	hosts := cmd.Flags().StringArray("host", []string{"localhost", "127.0.0.1", "::1"},

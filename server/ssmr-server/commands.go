@@ -118,7 +118,7 @@ A majority of the nodes must be running. If it is lost, see "ssmr-server help re
 		defer stop()
 		return server.Replace(ctx, cfg, object.NodeID(args[0]), cmd.OutOrStdout())
 	})
-	showOnlySettings(cmd, "node", "cluster-name", "cluster-nodes", "tls-dir", "tls-ca", "tls-certificate", "tls-key")
+	showOnlySettings(cmd, "node", "join", "cluster-name", "cluster-nodes", "cluster-listen", "cluster-advertise", "tls-dir", "tls-ca", "tls-certificate", "tls-key")
 	return cmd
 }
 

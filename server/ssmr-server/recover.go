@@ -55,6 +55,6 @@ ssmr-server recover --config ssmr.yaml --from /mnt/n3 --yes`,
 		}
 		return server.Recover(cmd.Context(), cfg, opts, cmd.OutOrStdout())
 	})
-	showOnlySettings(cmd, "node", "data-dir", "cluster-name", "cluster-nodes", "tls-dir", "tls-ca", "tls-certificate", "tls-key")
+	showOnlySettings(cmd, "node", "data-dir", "cluster-name", "tls-dir", "tls-ca", "tls-certificate", "tls-key")
 	return cmd
 }

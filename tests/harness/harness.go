@@ -80,8 +80,13 @@ type Reporter interface {
 
 // Cluster is a set of nodes on this machine.
 type Cluster struct {
-	t     Reporter
+	t Reporter
+	// Nodes lists the founders, and then the nodes that have joined. Remove deletes a node from it.
 	Nodes []*Node
+
+	dir   string
+	extra []string // arguments of every node
+	all   []*Node  // includes the removed nodes
 }
 
 // Node is one server process.
@@ -125,28 +130,33 @@ func (c *Cluster) Start() {
 // Prepare configures a cluster like Start, but does not start any process.
 func Prepare(t Reporter, n int, extra ...string) *Cluster {
 	t.Helper()
-	c := &Cluster{t: t}
+	c := &Cluster{t: t, dir: t.TempDir(), extra: extra}
 	var peers []string
-	sql := FreePorts(t, n)
-	ports := FreePorts(t, n)
-	web := FreePorts(t, n)
-	for i := range n {
-		peers = append(peers, fmt.Sprintf("n%d=%s", i+1, ports[i]))
+	for i, port := range FreePorts(t, n) {
+		peers = append(peers, fmt.Sprintf("n%d=%s", i+1, port))
 	}
-	dir := t.TempDir()
-	for i := range n {
-		name := fmt.Sprintf("n%d", i+1)
-		args := []string{"--node", name, "--data-dir", filepath.Join(dir, name), "--listen", sql[i], "--http-listen", web[i]}
+	for range n {
 		if n > 1 {
-			args = append(args, "--cluster-nodes", strings.Join(peers, ","))
+			c.addNode("--cluster-nodes", strings.Join(peers, ","))
+		} else {
+			c.addNode()
 		}
-		c.Nodes = append(c.Nodes, &Node{
-			t: t, Name: name, SQL: sql[i], HTTP: web[i], Dir: filepath.Join(dir, name), args: append(args, extra...),
-			log: &logFile{path: filepath.Join(dir, name+".log")},
-		})
 	}
 	t.Cleanup(c.stop)
 	return c
+}
+
+// addNode configures a node with the next unused name. The cluster's extra arguments override args.
+func (c *Cluster) addNode(args ...string) *Node {
+	c.t.Helper()
+	name, ports := fmt.Sprintf("n%d", len(c.all)+1), FreePorts(c.t, 2)
+	dir := filepath.Join(c.dir, name)
+	n := &Node{
+		t: c.t, Name: name, SQL: ports[0], HTTP: ports[1], Dir: dir, log: &logFile{path: dir + ".log"},
+		args: slices.Concat([]string{"--node", name, "--data-dir", dir, "--listen", ports[0], "--http-listen", ports[1]}, args, c.extra),
+	}
+	c.Nodes, c.all = append(c.Nodes, n), append(c.all, n)
+	return n
 }
 
 // Server ports lie below the ephemeral port range, so that an outgoing connection cannot take the port of a node
@@ -200,7 +210,7 @@ func reservePortRange() bool {
 func loopback(port int) string { return fmt.Sprintf("127.0.0.1:%d", port) }
 
 func (c *Cluster) stop() {
-	for _, n := range c.Nodes {
+	for _, n := range c.all {
 		n.Kill()
 		if c.t.Failed() {
 			c.t.Logf("end of the log of %s:\n%s", n.Name, n.log.tail(60))

@@ -1,0 +1,262 @@
+package server
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/ssmr/ssmr/configs"
+	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/cluster"
+	"github.com/ssmr/ssmr/internal/format"
+	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/server/membership"
+)
+
+// methodIntroduce exchanges introductions between two nodes. Method numbers are part of the wire format, so never
+// change them.
+const methodIntroduce uint16 = 0x0301
+
+const (
+	introduceTimeout     = 2 * time.Second
+	maxIntroductionBytes = 4 << 20
+)
+
+// nodeIntroduction describes a node's identity and configuration to a peer.
+type nodeIntroduction struct {
+	Version int                  `json:"version"`
+	Node    membership.Applicant `json:"node"`
+	Release string               `json:"release"`
+	Started time.Time            `json:"started"`
+	// Formed, Founders and Recoveries are copies of the fields of nodeIdentity.
+	Formed     bool                     `json:"formed"`
+	Founders   map[object.NodeID]string `json:"founders,omitempty"`
+	Recoveries []string                 `json:"recoveries,omitempty"`
+	// Settings is nodeIdentity.Founding if the node is formed, and otherwise its own configuration.
+	Settings membership.Settings `json:"settings"`
+	// Revision is the revision of the node's cluster record. Record is omitted unless the receiver is known to need it.
+	Revision uint64           `json:"revision"`
+	Record   *catalog.Cluster `json:"record,omitempty"`
+	// Joining is true if the node is not formed, and takes no part in founding a cluster. Rejoining is true in addition
+	// if that is because the node has discarded its damaged data.
+	Joining   bool `json:"joining,omitempty"`
+	Rejoining bool `json:"rejoining,omitempty"`
+}
+
+// introduction returns the parts of a node's introduction that do not depend on its process.
+func (id nodeIdentity) introduction(cfg *configs.Config) nodeIntroduction {
+	own := nodeIntroduction{
+		Version: format.Version, Node: id.applicant(cfg), Release: Version(),
+		Formed: id.Formed, Founders: id.Founders, Recoveries: id.Recoveries, Settings: id.Founding, Revision: id.Record.Revision,
+	}
+	if !id.Formed {
+		own.Settings = foundingSettings(cfg)
+	}
+	return own
+}
+
+// applicant describes the node as it is configured. If the configuration has no labels, the node keeps its recorded ones.
+func (id nodeIdentity) applicant(cfg *configs.Config) membership.Applicant {
+	a := membership.Applicant{
+		Name: cfg.Node, Address: cfg.ClusterAddress(), Labels: cfg.Labels, DataDirID: id.DataDirID,
+		MinVersion: format.Supported().Min, MaxVersion: format.Supported().Max,
+	}
+	if n := id.Record.Node(cfg.Node); n != nil && a.Labels == nil {
+		a.Labels = n.Labels
+	}
+	return a
+}
+
+// foundingSettings returns the settings with which the node would found a cluster.
+func foundingSettings(cfg *configs.Config) membership.Settings {
+	s := membership.Settings{Partitions: cfg.Partitions, RaftGroups: cfg.RaftGroups}
+	for _, n := range cfg.Cluster.Nodes {
+		if s.Nodes == nil {
+			s.Nodes = make(map[object.NodeID]string)
+		}
+		s.Nodes[n.Name] = n.Address
+	}
+	return s
+}
+
+// chosenSettings is like foundingSettings, but omits the defaults.
+func chosenSettings(cfg *configs.Config) membership.Settings {
+	s := foundingSettings(cfg)
+	if cfg.PartitionsIsDefault {
+		s.Partitions = 0
+	}
+	return s
+}
+
+// decodeIntroduction decodes the introduction of a node, which must have this node's format version.
+func decodeIntroduction(node object.NodeID, b []byte) (other nodeIntroduction, err error) {
+	if len(b) > maxIntroductionBytes {
+		return other, fmt.Errorf("introduction of %d bytes is too large", len(b))
+	}
+	if err := format.Check(fmt.Sprintf("node %q", node), format.PeekVersion(b, "version")); err != nil {
+		return other, err
+	}
+	if err := format.Unmarshal(b, &other); err != nil {
+		return other, fmt.Errorf("invalid introduction from node %q: %w", node, err)
+	}
+	return other, nil
+}
+
+// sharesHistory reports whether two nodes belong to the same cluster, and to the same side of its recoveries.
+func (own *nodeIntroduction) sharesHistory(other *nodeIntroduction) bool {
+	return own.Formed && other.Formed && maps.Equal(own.Founders, other.Founders) && slices.Equal(own.Recoveries, other.Recoveries)
+}
+
+// introductionFor returns this node's introduction. It includes the cluster record if other, which may be nil, needs it.
+func (f *clusterFormation) introductionFor(other *nodeIntroduction) nodeIntroduction {
+	id := f.dir.identity()
+	own := id.introduction(f.cfg)
+	if own.Started = f.started; !own.Formed {
+		own.Joining, own.Rejoining = len(f.cfg.Join) > 0 || len(id.Founders) > 0, f.damaged != nil
+		return own
+	}
+	record := f.members.Record()
+	if own.Revision = record.Revision; other != nil && (!other.Formed || own.sharesHistory(other) && other.Revision < own.Revision) {
+		own.Record = record
+	}
+	return own
+}
+
+// handleIntroduction checks a peer's introduction and replies with this node's.
+func (f *clusterFormation) handleIntroduction(_ context.Context, from object.NodeID, req []byte) ([]byte, error) {
+	other, err := decodeIntroduction(from, req)
+	if err != nil {
+		f.logMismatch(from, err)
+		return nil, err
+	}
+	err = f.checkPeer(from, other)
+	// A caller with a newer record may be a member that this node has not heard of yet, and will send the record next.
+	if !isWrongDataDir(err) && other.Revision <= f.members.Record().Revision {
+		f.logMismatch(from, err)
+	}
+	return json.Marshal(f.introductionFor(&other))
+}
+
+// logMismatch logs why a member is rejected. Each reason is logged only once, because the peer keeps retrying.
+func (f *clusterFormation) logMismatch(from object.NodeID, err error) {
+	if membership.Member(f.members.Record(), from) == nil {
+		return // the caller logs the reason
+	}
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if err == nil {
+		delete(f.mismatchReasons, from)
+	} else if f.mismatchReasons[from] != err.Error() {
+		f.mismatchReasons[from] = err.Error()
+		f.log.Warn("peer cannot take part in the cluster", "peer", from, "reason", err)
+	}
+}
+
+// errOtherCluster is wrapped by the error for a peer whose cluster has the same name as this node's, but other founders.
+var errOtherCluster = errors.New("belongs to another cluster of the same name")
+
+// checkPeer adopts the record and the address in a peer's introduction. It returns an error if the peer's identity or
+// configuration conflicts with this node's.
+func (f *clusterFormation) checkPeer(from object.NodeID, other nodeIntroduction) error {
+	own := f.introductionFor(nil)
+	switch {
+	case other.Node.Name != from:
+		return fmt.Errorf("node %q has introduced itself as %q", from, other.Node.Name)
+	case !own.Formed && (other.Formed || own.Joining || other.Joining):
+		return nil // see enter
+	case !own.Formed:
+		return own.Settings.CheckEqual(from, other.Settings)
+	case other.Formed && !maps.Equal(own.Founders, other.Founders):
+		return fmt.Errorf("node %q at %s %w; if it has lost its data directory, start it with an empty one and with --join", from, other.Node.Address, errOtherCluster)
+	case other.Formed && !own.sharesHistory(&other):
+		return fmt.Errorf("node %q and this node are on different sides of a recovery; see the log of the node that was left behind", from)
+	case other.Formed && other.Record != nil:
+		if err := f.adopt(other.Record); err != nil {
+			return err
+		}
+	}
+	switch n := membership.Member(f.members.Record(), from); {
+	case n == nil:
+		return fmt.Errorf("node %q is not a member of the cluster", from)
+	case n.DataDirID == other.Node.DataDirID:
+		f.members.Move(from, other.Node.Address)
+		return nil
+	case other.Rejoining:
+		return fmt.Errorf("the data of node %q is damaged or outdated; it will rejoin as a new member", from)
+	case !other.Formed:
+		return fmt.Errorf("node %q has an empty data directory; if its previous one is permanently lost, run \"ssmr-server replace %s\"", from, from)
+	}
+	return fmt.Errorf("node %q has a different data directory than the cluster expects; see that node's log", from)
+}
+
+// errPeerUnreachable is returned by introduceTo if the call to the peer fails.
+var errPeerUnreachable = errors.New("peer is unreachable")
+
+// introduceTo exchanges introductions with a peer, and returns the peer's. Afterwards both nodes have the newer of their
+// cluster records. The introduction is also returned with an error, unless that is errPeerUnreachable.
+func (f *clusterFormation) introduceTo(ctx context.Context, node object.NodeID) (other nodeIntroduction, err error) {
+	ctx, cancel := context.WithTimeout(ctx, introduceTimeout)
+	defer cancel()
+	own := f.introductionFor(nil)
+	if other, err = f.sendIntroduction(ctx, node, own); err != nil {
+		return other, err
+	}
+	if err := f.checkNotSuperseded(other); err != nil {
+		return other, err
+	}
+	err = f.checkPeer(node, other)
+	if own = f.introductionFor(&other); other.Formed && own.Record != nil {
+		if _, err := f.sendIntroduction(ctx, node, own); err != nil {
+			return nodeIntroduction{}, err
+		}
+	}
+	return other, err
+}
+
+// sendIntroduction calls a peer. If that fails, it visits the peer, which may not know this node, and then the address
+// in cluster.nodes, to which the peer may have moved.
+func (f *clusterFormation) sendIntroduction(ctx context.Context, node object.NodeID, own nodeIntroduction) (nodeIntroduction, error) {
+	req, err := json.Marshal(own)
+	if err != nil {
+		return nodeIntroduction{}, err
+	}
+	addresses := slices.Compact([]string{f.members.Addresses()[node], foundingSettings(f.cfg).Nodes[node]})
+	addresses = slices.DeleteFunc(addresses, func(address string) bool { return address == "" })
+	share := func(parts int) (context.Context, context.CancelFunc) { // leaves time for the second address
+		deadline, _ := ctx.Deadline()
+		return context.WithTimeout(ctx, time.Until(deadline)/time.Duration(max(parts, 1)))
+	}
+	for i, address := range addresses {
+		attempt, cancel := share(len(addresses) - i)
+		answer, err := []byte(nil), cluster.ErrUnreachable
+		if i == 0 && own.Formed {
+			answer, err = f.transport.Call(attempt, node, methodIntroduce, req)
+		}
+		if err != nil && attempt.Err() == nil {
+			answer, err = f.transport.Visit(attempt, node, address, methodIntroduce, req)
+		}
+		cancel()
+		if err == nil {
+			return decodeIntroduction(node, answer)
+		} else if !own.Formed && errors.As(err, new(*cluster.RejectedError)) { // the transport logs the rejections of calls
+			f.logMismatch(node, err)
+		}
+	}
+	return nodeIntroduction{}, errPeerUnreachable
+}
+
+// checkNotSuperseded stops this node for good if a peer's response shows that the cluster was recovered without it.
+// The node could otherwise form a majority with other nodes that were left behind, and accept writes.
+func (f *clusterFormation) checkNotSuperseded(other nodeIntroduction) error {
+	own := f.dir.identity()
+	if !own.Formed || !maps.Equal(own.Founders, other.Founders) || !predates(own.Recoveries, other.Recoveries) {
+		return nil
+	}
+	err := errors.Join(errSuperseded(f.dir.path, f.cfg.Node), f.dir.updateIdentity(func(id *nodeIdentity) { id.Superseded = true }))
+	f.onExpelled(err)
+	return err
+}
