@@ -71,6 +71,7 @@ func (n *Node) startConsole(context.Context) error {
 	})
 	if c := n.http.console; c != nil {
 		n.runUntilClosed("console history", c.Record)
+		n.runUntilClosed("console changes", func(ctx context.Context) { c.RecordChanges(ctx, n.cache.Catalog, n.cache.Changed) })
 		n.onClose("console", func() error { c.Close(); return nil })
 	}
 	return nil

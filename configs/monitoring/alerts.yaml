@@ -12,7 +12,7 @@ groups:
           runbook: docs/guides/monitoring.md#ssmrnodedown
 
       - alert: SsmrNodeNotReady
-        expr: ssmr_ready == 0
+        expr: ssmr_ready == 0 unless ssmr_node_active == 0
         for: 2m
         labels: {severity: critical}
         annotations:
@@ -34,6 +34,36 @@ groups:
         annotations:
           summary: "Raft group {{ $labels.raft_group }} is missing a replica"
           runbook: docs/guides/monitoring.md#ssmrraftgroupdegraded
+
+      - alert: SsmrRaftGroupUnderReplicated
+        expr: max by (job, raft_group) (ssmr_raft_live_voters) < on (job) group_left max by (job) (ssmr_cluster_target_replicas)
+        for: 30m
+        labels: {severity: critical}
+        annotations:
+          summary: "Raft group {{ $labels.raft_group }} has had only {{ $value }} working replicas for 30 minutes"
+          runbook: docs/guides/monitoring.md#ssmrraftgroupunderreplicated
+
+      - alert: SsmrOperationStuck
+        # A Raft group's operation does not end, a decommission starts no move, or no requested partition appears.
+        expr: >-
+          count by (job) (
+            ssmr_cluster_oldest_operation_seconds > 1800
+            or ssmr_cluster_nodes{state="decommissioning"} > 0 and on (job, instance) ssmr_cluster_oldest_operation_seconds == 0
+            or ssmr_cluster_requested_partitions > ssmr_cluster_partitions and changes(ssmr_cluster_partitions[30m]) == 0
+          ) > 0
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: "A replica move, a split or a decommission makes no progress"
+          runbook: docs/guides/monitoring.md#ssmroperationstuck
+
+      - alert: SsmrMaintenanceNotEnded
+        expr: count by (job) (ssmr_cluster_nodes{state="draining"} > 0 or ssmr_cluster_allocator_paused == 1) > 0
+        for: 6h
+        labels: {severity: warning}
+        annotations:
+          summary: "A node has been drained, or the allocator paused, for six hours"
+          runbook: docs/guides/monitoring.md#ssmrmaintenancenotended
 
       - alert: SsmrReplicaLagging
         expr: ssmr_raft_follower_lag_entries > 10000 or ssmr_raft_apply_lag_entries > 10000

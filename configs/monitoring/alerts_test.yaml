@@ -34,3 +34,50 @@ tests:
       - expr: count by (alertname, job) (ALERTS{alertstate="firing"})
         eval_time: 4h
         exp_samples: [{labels: '{alertname="SsmrBackupTooOld", job="ssmr-failing"}', value: 1}]
+
+  - name: a drained node is not an outage, but it must not be forgotten
+    interval: 1m
+    input_series:
+      - {series: 'ssmr_ready{job="ssmr", instance="drained"}', values: "0x400"}
+      - {series: 'ssmr_node_active{job="ssmr", instance="drained"}', values: "0x400"}
+      - {series: 'ssmr_cluster_nodes{job="ssmr", instance="drained", state="draining"}', values: "1x400"}
+      - {series: 'ssmr_ready{job="ssmr", instance="starting"}', values: "0x20 1x380"}
+    promql_expr_test:
+      - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+        eval_time: 10m
+        exp_samples: [{labels: '{alertname="SsmrNodeNotReady", instance="starting"}', value: 1}]
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 390m
+        exp_samples: [{labels: '{alertname="SsmrMaintenanceNotEnded"}', value: 1}]
+
+  - name: a Raft group stays under-replicated although its leader changes
+    interval: 1m
+    input_series:
+      - {series: 'ssmr_cluster_target_replicas{job="ssmr", instance="a"}', values: "5x40"}
+      - {series: 'ssmr_raft_live_voters{job="ssmr", instance="a", raft_group="0"}', values: "5x40"}
+      - {series: 'ssmr_raft_live_voters{job="ssmr", instance="a", raft_group="1"}', values: "3x20 stale"}
+      - {series: 'ssmr_raft_live_voters{job="ssmr", instance="b", raft_group="1"}', values: "_x20 3x20"}
+    promql_expr_test:
+      - expr: count by (alertname, raft_group) (ALERTS{alertstate="firing"})
+        eval_time: 35m
+        exp_samples: [{labels: '{alertname="SsmrRaftGroupUnderReplicated", raft_group="1"}', value: 1}]
+
+  - name: only operations without progress are stuck
+    interval: 1m
+    input_series:
+      - {series: 'ssmr_cluster_oldest_operation_seconds{job="ssmr-move", instance="a"}', values: "0+60x90"}
+      - {series: 'ssmr_cluster_nodes{job="ssmr-blocked", instance="a", state="decommissioning"}', values: "1x90"}
+      - {series: 'ssmr_cluster_oldest_operation_seconds{job="ssmr-blocked", instance="a"}', values: "0x90"}
+      - {series: 'ssmr_cluster_requested_partitions{job="ssmr-split", instance="a"}', values: "8x90"}
+      - {series: 'ssmr_cluster_partitions{job="ssmr-split", instance="a"}', values: "4x90"}
+      - {series: 'ssmr_cluster_nodes{job="ssmr-working", instance="a", state="decommissioning"}', values: "1x90"}
+      - {series: 'ssmr_cluster_oldest_operation_seconds{job="ssmr-working", instance="a"}', values: "100x90"}
+      - {series: 'ssmr_cluster_requested_partitions{job="ssmr-working", instance="a"}', values: "200x90"}
+      - {series: 'ssmr_cluster_partitions{job="ssmr-working", instance="a"}', values: "4+1x90"}
+    promql_expr_test:
+      - expr: count by (job) (ALERTS{alertstate="firing", alertname="SsmrOperationStuck"})
+        eval_time: 80m
+        exp_samples:
+          - {labels: '{job="ssmr-move"}', value: 1}
+          - {labels: '{job="ssmr-blocked"}', value: 1}
+          - {labels: '{job="ssmr-split"}', value: 1}

@@ -93,6 +93,7 @@ type Console struct {
 	guessesByAddress throttle
 	guessesByUser    throttle
 	history          history
+	changes          changeHistory
 }
 
 // New returns a Console. Its charts stay empty unless Record is running.

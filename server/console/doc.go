@@ -3,6 +3,7 @@
 //
 //	c := console.New(cfg, deps)
 //	go c.Record(ctx) // collects the history for the charts and the heat map
+//	go c.RecordChanges(ctx, cache.Catalog, cache.Changed)
 //	mux.Handle("/", c)
 //	...
 //	c.Close()
@@ -29,7 +30,7 @@
 //	GET    /api/login      the login methods that are available to this request
 //	POST   /api/login      log in
 //	DELETE /api/login      log out
-//	GET    /api/cluster    nodes, partitions and the traffic history
+//	GET    /api/cluster    nodes, Raft groups, partitions, recent changes and the traffic history
 //	GET    /api/placement  tables, the heat map, moves and plugins
 //	GET    /api/activity   statements, sessions, lock waits and jobs
 //	POST   /api/locate     the placement history of one key

@@ -40,9 +40,12 @@ func (c *Console) view(f func(*sqlSession) (response, error)) http.Handler {
 // cluster reads only views that are available without a majority.
 func (c *Console) cluster(s *sqlSession) (response, error) {
 	return response{
-		"nodes":      s.query(`SELECT * FROM ssmr.nodes WHERE state <> 'removed' ORDER BY node`),
-		"partitions": s.query(`SELECT * FROM ssmr.partitions ORDER BY partition`),
-		"traffic":    c.history.traffic(),
+		"nodes":       s.query(`SELECT * FROM ssmr.nodes WHERE state <> 'removed' ORDER BY node`),
+		"raft_groups": s.query(`SELECT * FROM ssmr.raft_groups ORDER BY raft_group`),
+		"partitions":  s.query(`SELECT * FROM ssmr.partitions ORDER BY partition`),
+		"cluster":     s.query(`SELECT replication_factor, partitions, current_partitions, allocator FROM ssmr.cluster`),
+		"traffic":     c.history.traffic(),
+		"changes":     c.changes.latest(),
 	}, nil
 }
 

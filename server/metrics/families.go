@@ -96,6 +96,31 @@ var sections = []struct {
 				}
 			})},
 	}},
+	{"Cluster", []family{
+		{"ssmr_node_active", gauge, "", "1 if this node's state is active, and 0 if it is draining or being decommissioned.",
+			clusterValue(func(c *Cluster) int { return int(oneIf(c.Active)) })},
+		{"ssmr_cluster_nodes", gauge, "state", "Members of the cluster, by their state in ssmr.nodes. Every node reports this and the following metrics for the whole cluster.",
+			cluster(func(c *Cluster, out series) {
+				for state, n := range c.Nodes {
+					out.add(float64(n), string(state))
+				}
+			})},
+		{"ssmr_cluster_target_replicas", gauge, "", "Replicas that each Raft group should have: the replication factor, or the highest odd number that the nodes allow.",
+			clusterValue(func(c *Cluster) int { return c.TargetReplicas })},
+		{"ssmr_cluster_raft_groups", gauge, "", "Raft groups that exist.", clusterValue(func(c *Cluster) int { return c.RaftGroups })},
+		{"ssmr_cluster_partitions", gauge, "", "Partitions that exist.", clusterValue(func(c *Cluster) int { return c.Partitions })},
+		{"ssmr_cluster_requested_partitions", gauge, "", "Partitions that will exist when all requested splits are complete.",
+			clusterValue(func(c *Cluster) int { return c.RequestedPartitions })},
+		{"ssmr_cluster_allocator_paused", gauge, "", "1 if the allocator is paused, and 0 otherwise.",
+			clusterValue(func(c *Cluster) int { return int(oneIf(c.AllocatorPaused)) })},
+		{"ssmr_cluster_operations", gauge, "operation", "Raft groups that are changing their replicas (replicas) or splitting (split).",
+			cluster(func(c *Cluster, out series) {
+				out.add(float64(c.ReplicaChanges), "replicas")
+				out.add(float64(c.Splits), "split")
+			})},
+		{"ssmr_cluster_oldest_operation_seconds", gauge, "", "Age of the oldest of those operations, or 0 if there is none.",
+			cluster(func(c *Cluster, out series) { out.add(c.OldestOperation.Seconds()) })},
+	}},
 	{"Raft", []family{
 		{"ssmr_raft_has_leader", gauge, "raft_group", "1 if this node knows a leader of the Raft group, and 0 otherwise.",
 			replicas(func(g *RaftGroup) int64 { return oneIf(g.HasLeader) })},
@@ -171,6 +196,18 @@ func serving(collect func(*Serving, series)) func(*Snapshot, series) {
 
 func fromCounter(name string) func(*Snapshot, series) {
 	return serving(func(s *Serving, out series) { addCounter(s, out, name) })
+}
+
+func cluster(collect func(*Cluster, series)) func(*Snapshot, series) {
+	return func(s *Snapshot, out series) {
+		if s.Cluster != nil {
+			collect(s.Cluster, out)
+		}
+	}
+}
+
+func clusterValue(value func(*Cluster) int) func(*Snapshot, series) {
+	return cluster(func(c *Cluster, out series) { out.add(float64(value(c))) })
 }
 
 func replicas(value func(*RaftGroup) int64) func(*Snapshot, series) {

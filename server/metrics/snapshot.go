@@ -18,6 +18,7 @@ type Snapshot struct {
 	Stores     map[string]storage.Stats // by the store's name
 	RaftGroups []RaftGroup
 	Serving    *Serving
+	Cluster    *Cluster
 	Backups    *Backups
 	Allocator  *Allocator
 }

@@ -15,7 +15,7 @@ import (
 type progress struct {
 	phase       string
 	done, total int64
-	unit        string // "bytes", "rows", or "" if the phase is not measured
+	unit        string // "bytes", a plural noun, or "" if the phase is not measured
 }
 
 // String returns a line that fits a terminal of 80 columns.

@@ -1,34 +1,15 @@
 // The Cluster view.
 
-import {legendItem, logScale, sparkline, timeChart} from './charts.js';
-import {Panel, badge, bar, empty, failure, h, partitionChip, partitionColor, seriesColor, withTooltip} from './dom.js';
+import {legendItem, logScale, timeChart} from './charts.js';
+import {Panel, badge, bar, empty, failure, h, partitionChip, partitionColor, seriesColor, table, withTooltip} from './dom.js';
 import * as format from './format.js';
-
-const oracleGroup = 0;
-
-/** Returns the Raft groups as {id, replicas, leader, partitions, alive, spare}. The oracle's group spans all nodes. */
-function raftGroups(nodes, partitions) {
-  const alive = new Set(nodes.filter(n => n.alive).map(n => n.node));
-  const groups = new Map([[oracleGroup, {id: oracleGroup, replicas: nodes.map(n => n.node), leader: nodes.find(n => n.leads_oracle)?.node, partitions: []}]]);
-  for (const p of partitions) {
-    if (!groups.has(p.raft_group)) groups.set(p.raft_group, {id: p.raft_group, replicas: p.replicas, partitions: []});
-    const group = groups.get(p.raft_group);
-    group.partitions.push(p);
-    group.leader = p.leader ?? group.leader;
-  }
-  for (const group of groups.values()) {
-    group.alive = group.replicas.filter(node => alive.has(node)).length;
-    group.spare = group.alive - Math.floor(group.replicas.length / 2) - 1; // further failures that it survives
-    if (!alive.has(group.leader)) group.leader = null;
-  }
-  return [...groups.values()].sort((a, b) => a.id - b.id);
-}
+import {arrangeNodes, assessGroups, describeOperation, showTopology} from './topology.js';
 
 /** Returns the cluster's health as [tone, headline, explanation]. */
 function health(nodes, groups) {
   const down = nodes.filter(n => !n.alive).map(n => n.node);
   const unreachable = `${down.length === 1 ? 'Node' : 'Nodes'} ${format.list(down)} ${down.length === 1 ? 'is' : 'are'} unreachable`;
-  const names = list => `${list.length === 1 ? 'Raft group' : 'Raft groups'} ${format.list(list.map(g => g.id))}`;
+  const names = list => `${list.length === 1 ? 'Raft group' : 'Raft groups'} ${format.list(list.map(g => g.raft_group))}`;
   const lost = groups.filter(g => g.spare < 0 && !g.leader);
   const electing = groups.filter(g => !g.leader);
   const spare = Math.min(...groups.map(g => g.spare));
@@ -50,40 +31,27 @@ function health(nodes, groups) {
     `Every Raft group has a leader. ${spare > 0 ? `The cluster survives the loss of any ${spare === 1 ? 'one node' : `${spare} nodes`}.` : 'It needs all of its nodes to keep a majority.'}`];
 }
 
-function nodeCard(node, color, {traffic, now}) {
-  const rates = traffic.map(p => p.statements[node.node]);
-  return h(node.alive ? '.node' : '.node.down', {'data-node': node.node, '--color': color, title: node.version ? `ssmr ${node.version}` : ''},
-    h('.pair', h('h3', node.node), node.alive ? badge('good', `up ${format.duration(node.started && now - node.started)}`) : badge('bad', 'unreachable')),
-    h('.pair', h('small', [node.address, node.self && 'this node'].filter(Boolean).join(' · ')), h('small', node.alive && `${format.count(rates.at(-1))} statements/s`)),
-    sparkline(traffic.map(p => p.at), rates, color));
+/** Returns the work in progress as a list of {subject, text, note, share}. */
+function workInProgress(nodes, groups, cluster, now) {
+  const {current_partitions: current, partitions: requested} = cluster;
+  const leaving = nodes.filter(n => n.state === 'decommissioning'), drained = nodes.filter(n => n.state === 'draining');
+  return [
+    cluster.allocator === 'paused' && {subject: 'Allocator', text: 'Paused', note: 'It starts no move, split or repair.'},
+    leaving.map(n => ({subject: `Node ${n.node}`, text: 'Decommissioning', note: `${format.plural(n.raft_groups, 'replica')} left`})),
+    drained.map(n => ({subject: `Node ${n.node}`, text: n.leads_raft_groups > 0 ? 'Draining' : 'Drained', note: `It leads ${format.plural(n.leads_raft_groups, 'Raft group')}.`})),
+    current < requested && {subject: 'Partitions', text: `Splitting: ${current} of ${requested}`, share: current / requested},
+    groups.filter(g => g.operation).map(g => ({
+      subject: `Raft group ${g.raft_group}`, text: describeOperation(g), note: [g.reason, g.started && format.duration(now - g.started)].filter(Boolean).join(' · '),
+    })),
+  ].flat().filter(Boolean);
 }
 
-function replica(group, node) {
-  if (!group.replicas.includes(node.node)) return h('.slot');
-  const role = !node.alive ? 'down' : group.leader === node.node ? 'leader' : 'follower';
-  const shown = group.partitions.slice(0, 12);
-  return h('.slot', h(`.replica.${role}`,
-    h('small', {down: 'No contact', leader: '★ Leader', follower: group.leader ? 'Follower' : 'No leader'}[role]),
-    h('.chips', group.id === oracleGroup && h('span.chip', {'--color': 'var(--muted)'}, 'Oracle'), shown.map(p => partitionChip(p.partition)),
-      shown.length < group.partitions.length && h('small', `+${group.partitions.length - shown.length}`))));
-}
+const workColumns = [
+  ['Subject', w => h('strong', w.subject)],
+  ['Operation', w => [w.text, w.note && h('small.block', w.note), w.share && bar(w.share)]],
+];
 
-function clusterMap(nodes, groups, data) {
-  const lanes = groups.map(group => h('.lane',
-    h('.lane-name', h('strong', `Raft group ${group.id}`), h(group.alive < group.replicas.length ? 'small.warn' : 'small', `${group.alive} of ${format.plural(group.replicas.length, 'replica')}`)),
-    nodes.map((node, i) => {
-      const slot = replica(group, node);
-      const members = nodes.flatMap((n, k) => (group.replicas.includes(n.node) ? [k] : []));
-      const leader = nodes.findIndex(n => n.node === group.leader);
-      // The link between this column and the next shows the direction of replication.
-      if (i >= members[0] && i < members.at(-1)) {
-        const served = members.filter(k => (i < leader ? k <= i : k > i)).some(k => nodes[k].alive);
-        slot.append(h(leader < 0 || !served ? '.link' : i < leader ? '.link.left' : '.link.right'));
-      }
-      return slot;
-    })));
-  return h('.map', {'--nodes': nodes.length}, h('.lane', h('span'), nodes.map((node, i) => nodeCard(node, seriesColor(i), data))), lanes);
-}
+const changeList = changes => h('ol.timeline', changes.map(c => h('li', h('small', format.clock(c.at)), ' ', c.text)));
 
 function partitionTiles(partitions) {
   const busiest = Math.max(...partitions.map(p => p.commands_per_second ?? 0)) || 1;
@@ -101,6 +69,9 @@ const figure = (value, label) => h('.figure', h('strong', value), h('small', lab
 export function clusterView() {
   const summary = h('section.summary', {id: 'health'});
   const map = new Panel('map', 'Nodes and Raft groups', 'Each leader replicates its partitions to the followers in its row.');
+  const work = new Panel('work', 'In progress', 'Drains, decommissions, replica moves and splits');
+  const changes = new Panel('changes', 'Recent changes', 'Since this node started, newest first');
+  const scaling = h('.columns', {hidden: ''}, work.element, changes.element);
   const throughput = new Panel('throughput', 'Throughput', 'Statements per second, by the node that received them');
   const latency = new Panel('latency', 'Latency', 'Duration of statements on all nodes, on a logarithmic scale');
   const load = new Panel('partitions', 'Partitions', 'Commands per second, and size');
@@ -114,11 +85,14 @@ export function clusterView() {
 
   function update(data) {
     const {traffic} = data;
-    const nodes = data.nodes.rows, partitions = data.partitions.rows;
+    const nodes = arrangeNodes(data.nodes.rows), partitions = data.partitions.rows;
     const times = traffic.map(p => p.at), latest = traffic.at(-1);
     showChart(throughput, {
       label: 'Throughput', times, unit: format.count, stacked: true,
-      series: nodes.map((n, i) => ({name: n.node, color: seriesColor(i), values: traffic.map(p => p.statements[n.node])})),
+      series: [...Map.groupBy(nodes, n => n.series)].map(([name, members]) => ({
+        name, color: members[0].color,
+        values: traffic.map(p => (members.some(n => n.node in p.statements) ? format.sum(members.map(n => p.statements[n.node])) : undefined)),
+      })),
     });
     showChart(latency, {
       label: 'Latency', times, unit: format.latency, scaleOf: logScale,
@@ -126,10 +100,15 @@ export function clusterView() {
     });
     load.showSection(data.partitions, empty('No partitions', 'The cluster is still being formed.'), partitionTiles);
 
-    const error = data.nodes.error ?? data.partitions.error;
-    const groups = raftGroups(nodes, partitions);
+    const error = data.nodes.error ?? data.raft_groups.error ?? data.cluster.error ?? data.partitions.error;
+    const groups = assessGroups(nodes, data.raft_groups.rows);
     const [tone, headline, explanation] = error ? ['bad', 'The state of the cluster is unknown', error.message] : health(nodes, groups);
-    map.show(error ? failure(error) : clusterMap(nodes, groups, data));
+    if (error) map.show(failure(error));
+    else showTopology(map, nodes, groups, data);
+    const running = error ? [] : workInProgress(nodes, groups, data.cluster.rows[0], data.now);
+    scaling.hidden = running.length === 0 && data.changes.length === 0;
+    work.show(running.length > 0 ? table(workColumns, running) : empty('Nothing is in progress', 'No replica is moving, and nothing is splitting.'));
+    changes.show(data.changes.length > 0 ? changeList(data.changes) : empty('No changes yet', 'Joins, replica moves and splits appear here.'));
     summary.className = `summary ${tone}`;
     summary.replaceChildren(
       h('.verdict', h('span.light'), h('div', h('h1', headline), h('p', explanation))),
@@ -139,5 +118,5 @@ export function clusterView() {
       figure(format.bytes(error || partitions.some(p => p.bytes === null) ? null : format.sum(partitions.map(p => p.bytes))), 'data'));
   }
 
-  return {elements: [summary, map.element, h('.columns', throughput.element, latency.element), load.element], update};
+  return {elements: [summary, map.element, scaling, h('.columns', throughput.element, latency.element), load.element], update};
 }

@@ -1,0 +1,178 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/jackc/pgx/v5/pgconn"
+)
+
+// statusQuery reads only views that are available without a majority.
+const statusQuery = `
+	SELECT node, state, alive, self, address, labels, raft_groups, leads_raft_groups, version FROM ssmr.nodes ORDER BY node;
+	SELECT raft_group, leader, array_to_string(replicas, ','), array_to_string(adding, ','), array_to_string(removing, ','), child, reason
+		FROM ssmr.raft_groups ORDER BY raft_group;
+	SELECT allocator = 'paused', settled, current_partitions, partitions FROM ssmr.cluster`
+
+// clusterStatus is the result of statusQuery.
+type clusterStatus struct {
+	nodes                           []nodeStatus
+	groups                          []raftGroupStatus
+	paused, settled                 bool
+	partitions, requestedPartitions int64
+}
+
+type nodeStatus struct {
+	name, state, address, labels, version string
+	alive, self                           bool
+	replicas, leads                       int64 // numbers of Raft groups
+}
+
+type raftGroupStatus struct {
+	id, leader, child, reason  string
+	replicas, adding, removing []string
+}
+
+func parseClusterStatus(results []*pgconn.Result) (*clusterStatus, error) {
+	if len(results) != 3 || len(results[2].Rows) != 1 {
+		return nil, errors.New("the node returned an unexpected result")
+	}
+	isTrue := func(column []byte) bool { return string(column) == "t" }
+	names := func(column []byte) []string {
+		return strings.FieldsFunc(string(column), func(r rune) bool { return r == ',' })
+	}
+	r := results[2].Rows[0]
+	s := &clusterStatus{paused: isTrue(r[0]), settled: isTrue(r[1]), partitions: integer(r[2]), requestedPartitions: integer(r[3])}
+	for _, r := range results[0].Rows {
+		s.nodes = append(s.nodes, nodeStatus{
+			name: string(r[0]), state: string(r[1]), alive: isTrue(r[2]), self: isTrue(r[3]), address: string(r[4]), labels: string(r[5]),
+			replicas: integer(r[6]), leads: integer(r[7]), version: string(r[8]),
+		})
+	}
+	for _, r := range results[1].Rows {
+		s.groups = append(s.groups, raftGroupStatus{
+			id: string(r[0]), leader: string(r[1]), replicas: names(r[2]), adding: names(r[3]), removing: names(r[4]), child: string(r[5]), reason: string(r[6]),
+		})
+	}
+	return s, nil
+}
+
+// node returns the status of a node, or the zero value if there is none.
+func (s *clusterStatus) node(name string) nodeStatus {
+	if i := slices.IndexFunc(s.nodes, func(n nodeStatus) bool { return n.name == name }); i >= 0 {
+		return s.nodes[i]
+	}
+	return nodeStatus{}
+}
+
+// operations describes the operations in progress.
+func (s *clusterStatus) operations() (lines []string) {
+	for _, g := range s.groups {
+		line, to, from := "Raft group "+g.id+": ", strings.Join(g.adding, ", "), strings.Join(g.removing, ", ")
+		switch {
+		case g.child != "":
+			line += "splitting off Raft group " + g.child
+		case to != "" && from != "":
+			line += "moving a replica from " + from + " to " + to
+		case to != "":
+			line += "adding a replica on " + to
+		case from != "":
+			line += "removing the replica on " + from
+		default:
+			continue
+		}
+		if g.reason != "" {
+			line += " (" + g.reason + ")"
+		}
+		lines = append(lines, line)
+	}
+	if s.partitions < s.requestedPartitions {
+		lines = append(lines, fmt.Sprintf("splitting partitions until there are %d", s.requestedPartitions))
+	}
+	return lines
+}
+
+// obstacles describes what keeps replicas from moving.
+func (s *clusterStatus) obstacles() (lines []string) {
+	if s.paused {
+		lines = append(lines, "the allocator is paused; ALTER CLUSTER SET (allocator = 'on') lets it continue")
+	}
+	for _, g := range s.groups {
+		if g.leader == "" {
+			lines = append(lines, "Raft group "+g.id+" has no leader")
+		}
+		for _, name := range g.adding {
+			if !s.node(name).alive {
+				lines = append(lines, "Raft group "+g.id+" cannot copy its data to "+name+", which does not respond")
+			}
+		}
+	}
+	return lines
+}
+
+// goal assesses how far the cluster is from the state that a command waits for. It fails if waiting is pointless.
+type goal func(*clusterStatus) (assessment, error)
+
+type assessment struct {
+	reached   bool
+	progress  progress
+	obstacles []string
+}
+
+// drained is reached when stopping a node would cause neither an election nor the loss of a majority.
+func drained(name string) goal {
+	return func(s *clusterStatus) (a assessment, err error) {
+		if state := s.node(name).state; state != "draining" {
+			return a, fmt.Errorf("node %s is no longer draining; its state is %s", name, state)
+		}
+		for _, g := range s.groups {
+			if !slices.Contains(g.replicas, name) {
+				continue
+			}
+			voters, remaining := 0, 0
+			for _, other := range g.replicas {
+				if !slices.Contains(g.adding, other) {
+					if voters++; other != name && s.node(other).alive {
+						remaining++
+					}
+				}
+			}
+			switch {
+			case remaining <= voters/2:
+				a.obstacles = append(a.obstacles, fmt.Sprintf("Raft group %s needs %s for a majority; without it, %d of %d replicas respond", g.id, name, remaining, voters))
+			case g.leader == "":
+				a.obstacles = append(a.obstacles, "Raft group "+g.id+" has no leader")
+			case g.leader == name:
+				a.obstacles = append(a.obstacles, name+" still leads Raft group "+g.id)
+			case len(g.adding)+len(g.removing) > 0: // the size of the majority is about to change
+				a.obstacles = append(a.obstacles, "the replicas of Raft group "+g.id+" are changing")
+			}
+		}
+		total := s.node(name).replicas
+		a.reached, a.progress = a.obstacles == nil, progress{"draining " + name, total - int64(len(a.obstacles)), total, "Raft groups"}
+		return a, nil
+	}
+}
+
+// removed is reached when a node, which began with the given number of replicas, has left the cluster.
+func removed(name string, replicas int64) goal {
+	return func(s *clusterStatus) (assessment, error) {
+		n := s.node(name)
+		if n.state != "decommissioning" && n.state != "removed" {
+			return assessment{}, fmt.Errorf("the decommission of node %s was canceled", name)
+		}
+		total := max(replicas, n.replicas)
+		return assessment{n.state == "removed", progress{"decommissioning " + name, total - n.replicas, total, "replicas"}, s.obstacles()}, nil
+	}
+}
+
+// settled is reached when ssmr.cluster says so.
+func settled(s *clusterStatus) (assessment, error) {
+	a := assessment{s.settled, progress{phase: "changing replicas"}, s.obstacles()}
+	if s.partitions < s.requestedPartitions {
+		a.progress = progress{"splitting", s.partitions, s.requestedPartitions, "partitions"}
+	}
+	return a, nil
+}

@@ -1,0 +1,63 @@
+package main
+
+import (
+	"slices"
+	"strings"
+	"testing"
+	"time"
+)
+
+// drainingCluster returns a cluster whose only Raft group is on n1, n2 and n3. n1 is draining, and n2 leads.
+func drainingCluster() *clusterStatus {
+	s := &clusterStatus{groups: []raftGroupStatus{{id: "0", leader: "n2", replicas: []string{"n1", "n2", "n3"}}}}
+	for _, name := range []string{"n1", "n2", "n3", "n4"} {
+		s.nodes = append(s.nodes, nodeStatus{name: name, state: "active", alive: true, replicas: 1})
+	}
+	s.nodes[0].state = "draining"
+	return s
+}
+
+func TestDrainWaitsUntilNodeCanBeStopped(t *testing.T) {
+	addN4 := func(s *clusterStatus) {
+		s.groups[0].replicas, s.groups[0].adding = []string{"n1", "n2", "n3", "n4"}, []string{"n4"}
+	}
+	for _, c := range []struct {
+		change   func(*clusterStatus)
+		obstacle string
+	}{
+		{func(*clusterStatus) {}, ""},
+		{func(s *clusterStatus) { s.nodes[0].alive = false }, ""},
+		{func(s *clusterStatus) { s.nodes[3].alive = false }, ""},
+		{func(s *clusterStatus) { s.groups[0].leader = "n1" }, "n1 still leads Raft group 0"},
+		{func(s *clusterStatus) { s.groups[0].leader = "" }, "has no leader"},
+		{func(s *clusterStatus) { s.nodes[2].alive = false }, "needs n1 for a majority; without it, 1 of 3"},
+		{func(s *clusterStatus) { addN4(s); s.nodes[2].alive = false }, "needs n1 for a majority; without it, 1 of 3"},
+		{addN4, "are changing"},
+	} {
+		s := drainingCluster()
+		c.change(s)
+		a, err := drained("n1")(s)
+		if err != nil || a.reached != (c.obstacle == "") || !strings.Contains(strings.Join(a.obstacles, "\n"), c.obstacle) {
+			t.Errorf("got %+v and %v, want obstacle %q", a, err, c.obstacle)
+		}
+	}
+}
+
+func TestWaitingEndsIfNodeIsResumed(t *testing.T) {
+	for _, g := range []goal{drained("n2"), removed("n2", 1)} {
+		if a, err := g(drainingCluster()); err == nil {
+			t.Errorf("got %+v for an active node", a)
+		}
+	}
+}
+
+func TestChangeLogPrintsLastingLinesOnce(t *testing.T) {
+	var log changeLog
+	var got []string
+	for i, report := range []string{"a b", "a", "a b", "a b", "b", "a b", "a", "a"} {
+		got = append(got, strings.Join(log.update(time.Unix(int64(i), 0), 2*time.Second, strings.Fields(report)), " "))
+	}
+	if want := []string{"", "", "a", "", "b", "", "", "a"}; !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
