@@ -67,7 +67,7 @@ metadata:
   name: ssmr
 spec:
   serviceName: ssmr-nodes
-  # This must match cluster.nodes. Changing it does not add or remove nodes.
+  # A new cluster needs the pods in cluster.nodes. Before you change this, read "Add and remove nodes" in the guide.
   replicas: 3
   # By default, Kubernetes would wait for ssmr-0 to be ready, and ssmr-0 would wait for the other pods.
   podManagementPolicy: Parallel

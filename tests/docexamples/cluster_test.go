@@ -24,17 +24,22 @@ func TestThreeNodes(t *testing.T) {
 		t.Fatalf("the README has %d blocks of shell lines", len(lines))
 	}
 	build, rest, _ := strings.Cut(lines[0], "\n")
-	shell(t, lines[0])
-	shell(t, build+"\n"+lines[1]+"\nexport PGSSLMODE=verify-full PGSSLROOTCERT=certs/ca.crt\n"+rest)
+	withTLS := build + "\n" + lines[1] + "\nexport PGSSLMODE=verify-full PGSSLROOTCERT=certs/ca.crt\n" + rest
+	for _, script := range []string{lines[0], withTLS} {
+		if !strings.Contains(shell(t, script), "written through n2") {
+			t.Error("a write through n2 is not visible through n3")
+		}
+	}
 }
 
-func shell(t *testing.T, lines string) {
+// shell runs commands in a stand-in for a clone of the repository, and returns their output.
+func shell(t *testing.T, lines string) string {
 	t.Helper()
 	dir := t.TempDir()
 	ctx, cancel := context.WithTimeout(context.Background(), 4*time.Minute)
 	defer cancel()
 	// Enable job control (%1), as in an interactive shell.
-	cmd := exec.CommandContext(ctx, "bash", "-c", "set -m\nset -e\n"+inClone(t, dir, lines)+"\nwait")
+	cmd := exec.CommandContext(ctx, "bash", "-c", "set -m\nset -e\ntrap 'kill $(jobs -p) 2> /dev/null || true' EXIT\n"+inClone(t, dir, lines)+"\nwait")
 	cmd.Dir, cmd.Env = dir, harness.Environ()
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
 	cmd.WaitDelay = 5 * time.Second
@@ -46,9 +51,7 @@ func shell(t *testing.T, lines string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if !strings.Contains(string(out), "written through n2") {
-		t.Error("a write through n2 is not visible through n3")
-	}
+	return string(out)
 }
 
 // inClone sets up dir as a stand-in for a clone of the repository, so that the commands leave no files in the real
