@@ -109,7 +109,7 @@ func (n *Node) exportServingMetrics(context.Context) error {
 			Workload: n.planner.Workload(), Cache: n.cache.CacheStats(), Moves: n.oracle.MoveStats(),
 			Counters: make(map[string]int64), Plugins: map[string]int{"ready": 0, "starting": 0, "failed": 0},
 		}
-		s.Cluster = metrics.NewCluster(n.cache.Catalog(), n.cfg.Node, time.Now())
+		s.Cluster = metrics.NewCluster(n.cache.Catalog(), n.cfg.Node)
 		s.Backups = &metrics.Backups{LastSuccess: time.UnixMicro(n.oracleClient.BackupStatus().LastSuccess), Interval: backupInterval}
 		for _, c := range n.counters() {
 			s.Serving.Counters[c.Name] = c.Value

@@ -44,13 +44,7 @@ groups:
           runbook: docs/guides/monitoring.md#ssmrraftgroupunderreplicated
 
       - alert: SsmrOperationStuck
-        # A Raft group's operation does not end, a decommission starts no move, or no requested partition appears.
-        expr: >-
-          count by (job) (
-            ssmr_cluster_oldest_operation_seconds > 1800
-            or ssmr_cluster_nodes{state="decommissioning"} > 0 and on (job, instance) ssmr_cluster_oldest_operation_seconds == 0
-            or ssmr_cluster_requested_partitions > ssmr_cluster_partitions and changes(ssmr_cluster_partitions[30m]) == 0
-          ) > 0
+        expr: count by (job) (ssmr_allocator_longest_step_seconds > 1800 or ssmr_allocator_steps{state="blocked"} > 0) > 0
         for: 30m
         labels: {severity: warning}
         annotations:

@@ -65,19 +65,14 @@ tests:
   - name: only operations without progress are stuck
     interval: 1m
     input_series:
-      - {series: 'ssmr_cluster_oldest_operation_seconds{job="ssmr-move", instance="a"}', values: "0+60x90"}
-      - {series: 'ssmr_cluster_nodes{job="ssmr-blocked", instance="a", state="decommissioning"}', values: "1x90"}
-      - {series: 'ssmr_cluster_oldest_operation_seconds{job="ssmr-blocked", instance="a"}', values: "0x90"}
-      - {series: 'ssmr_cluster_requested_partitions{job="ssmr-split", instance="a"}', values: "8x90"}
-      - {series: 'ssmr_cluster_partitions{job="ssmr-split", instance="a"}', values: "4x90"}
-      - {series: 'ssmr_cluster_nodes{job="ssmr-working", instance="a", state="decommissioning"}', values: "1x90"}
-      - {series: 'ssmr_cluster_oldest_operation_seconds{job="ssmr-working", instance="a"}', values: "100x90"}
-      - {series: 'ssmr_cluster_requested_partitions{job="ssmr-working", instance="a"}', values: "200x90"}
-      - {series: 'ssmr_cluster_partitions{job="ssmr-working", instance="a"}', values: "4+1x90"}
+      - {series: 'ssmr_allocator_longest_step_seconds{job="ssmr-move", instance="a"}', values: "0+60x90"}
+      - {series: 'ssmr_allocator_steps{job="ssmr-blocked", instance="a", state="blocked"}', values: "1x60 0x30"}
+      - {series: 'ssmr_allocator_steps{job="ssmr-blocked", instance="b", state="blocked"}', values: "0x60 1x30"}
+      - {series: 'ssmr_allocator_longest_step_seconds{job="ssmr-working", instance="a"}', values: "100x90"}
+      - {series: 'ssmr_allocator_steps{job="ssmr-working", instance="a", state="waiting"}', values: "5x90"}
     promql_expr_test:
       - expr: count by (job) (ALERTS{alertstate="firing", alertname="SsmrOperationStuck"})
         eval_time: 80m
         exp_samples:
           - {labels: '{job="ssmr-move"}', value: 1}
           - {labels: '{job="ssmr-blocked"}', value: 1}
-          - {labels: '{job="ssmr-split"}', value: 1}

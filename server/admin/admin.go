@@ -8,6 +8,7 @@ import (
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/server/allocator"
 )
 
 // Record stores the cluster record. See oracle.Cache.UpdateCluster.
@@ -25,25 +26,21 @@ type Admin struct {
 // ChangeSettings stores the settings that derive returns for the latest catalog.
 func (a *Admin) ChangeSettings(ctx context.Context, derive func(*catalog.Snapshot) (catalog.ClusterSettings, error)) (notices []*pgerror.Error, err error) {
 	err = a.update(ctx, func(snap *catalog.Snapshot, next *catalog.Cluster) (err error) {
-		if next.Settings, err = derive(snap); err == nil {
-			notices = settingsNotices(snap, next)
+		if next.Settings, err = derive(snap); err != nil {
+			return err
 		}
-		return err
+		notices = settingsNotices(snap, next.Settings)
+		return allocator.CheckReplicationFactor(&snap.Cluster, snap.Partitions, next.Settings.ReplicationFactor)
 	})
 	return notices, err
 }
 
 // settingsNotices describes the work that a change of the settings starts.
-func settingsNotices(snap *catalog.Snapshot, next *catalog.Cluster) (notices []*pgerror.Error) {
-	old, s := snap.Cluster.Settings, next.Settings
+func settingsNotices(snap *catalog.Snapshot, s catalog.ClusterSettings) (notices []*pgerror.Error) {
+	old := snap.Cluster.Settings
 	if s.ReplicationFactor != old.ReplicationFactor {
-		if nodes := stayingNodes(next); nodes < s.ReplicationFactor {
-			notices = append(notices, notice("Raft groups will have %d replicas after more nodes have joined", s.ReplicationFactor).
-				WithDetail("A node holds one replica of a Raft group, and the number of nodes is %d.", nodes))
-		} else {
-			notices = append(notices, notice("changing the Raft groups to %d replicas in the background", s.ReplicationFactor).
-				WithHint("Watch ssmr.raft_groups and ssmr.allocator. The change is complete when ssmr.cluster.settled is true."))
-		}
+		notices = append(notices, notice("changing the Raft groups to %d replicas in the background", s.ReplicationFactor).
+			WithHint("Watch ssmr.raft_groups and ssmr.allocator. The change is complete when ssmr.cluster.settled is true."))
 	}
 	if s.Partitions != old.Partitions && s.Partitions > len(snap.Partitions) {
 		notices = append(notices, notice("splitting %d partitions into %d in the background", len(snap.Partitions), s.Partitions).
@@ -53,16 +50,6 @@ func settingsNotices(snap *catalog.Snapshot, next *catalog.Cluster) (notices []*
 		notices = append(notices, pausedNotice())
 	}
 	return notices
-}
-
-// stayingNodes returns the number of nodes that are not leaving the cluster.
-func stayingNodes(c *catalog.Cluster) (count int) {
-	for _, n := range c.Nodes {
-		if n.State == catalog.NodeActive || n.State == catalog.NodeDraining {
-			count++
-		}
-	}
-	return count
 }
 
 // SetNodeState makes a node active, draining or decommissioning.
@@ -99,7 +86,7 @@ func checkTransition(snap *catalog.Snapshot, node *catalog.Node, to catalog.Node
 	case to == catalog.NodeDraining:
 		return checkDrain(&snap.Cluster, node.Name)
 	case to == catalog.NodeDecommissioning:
-		return checkDecommission(snap, node.Name)
+		return allocator.CheckDecommission(&snap.Cluster, snap.Partitions, node.Name)
 	}
 	return nil
 }
@@ -115,17 +102,6 @@ func checkDrain(c *catalog.Cluster, name object.NodeID) error {
 				WithDetail("Raft group %d has no replica on another active node.", g.ID).
 				WithHint("Resume or add another node first.")
 		}
-	}
-	return nil
-}
-
-// checkDecommission fails if too few nodes would remain.
-func checkDecommission(snap *catalog.Snapshot, name object.NodeID) error {
-	c := &snap.Cluster
-	if left := stayingNodes(c) - 1; left < c.Settings.ReplicationFactor {
-		return pgerror.New(pgerror.ObjectNotInPrerequisiteState, "cannot decommission node %q", name).
-			WithDetail("The replication factor is %d, but only %d nodes would remain.", c.Settings.ReplicationFactor, left).
-			WithHint("Add another node first.")
 	}
 	return nil
 }

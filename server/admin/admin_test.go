@@ -122,13 +122,13 @@ func TestOutcomeIsUnknownOnlyAfterAChangeWasSent(t *testing.T) {
 	}
 }
 
-func TestSettingsNotices(t *testing.T) {
+func TestChangeSettings(t *testing.T) {
 	for _, c := range []struct {
 		nodes  int
 		change func(*catalog.ClusterSettings)
 		want   string
 	}{
-		{3, func(s *catalog.ClusterSettings) { s.ReplicationFactor = 5 }, "after more nodes have joined"},
+		{3, func(s *catalog.ClusterSettings) { s.ReplicationFactor = 5 }, "55000 cannot raise the replication factor"},
 		{5, func(s *catalog.ClusterSettings) { s.ReplicationFactor = 5 }, "to 5 replicas in the background"},
 		{3, func(s *catalog.ClusterSettings) { s.Partitions = 4 }, "in the background"},
 		{3, func(s *catalog.ClusterSettings) { s.AllocatorPaused = true }, "is paused"},
@@ -137,7 +137,7 @@ func TestSettingsNotices(t *testing.T) {
 		want := r.snap.Cluster.Settings
 		c.change(&want)
 		got := outcome(a.ChangeSettings(t.Context(), func(*catalog.Snapshot) (catalog.ClusterSettings, error) { return want, nil }))
-		if !strings.Contains(got, c.want) || r.snap.Cluster.Settings != want {
+		if !strings.Contains(got, c.want) || (r.snap.Cluster.Settings == want) != strings.HasPrefix(got, pgerror.SuccessfulCompletion) {
 			t.Errorf("%+v: got %q and %+v", want, got, r.snap.Cluster.Settings)
 		}
 	}

@@ -2,6 +2,7 @@ package console
 
 import (
 	"cmp"
+	"encoding/json"
 	"net/http"
 	"strings"
 
@@ -37,11 +38,17 @@ func (c *Console) view(f func(*sqlSession) (response, error)) http.Handler {
 	})
 }
 
-// cluster reads only views that are available without a majority.
+// cluster must not wait for a majority, so it reads ssmr.allocator only if the oracle has a leader.
 func (c *Console) cluster(s *sqlSession) (response, error) {
+	groups, steps := s.query(`SELECT * FROM ssmr.raft_groups ORDER BY raft_group`), section{Rows: []json.RawMessage{}}
+	var oracle struct{ Leader string }
+	if len(groups.Rows) > 0 && json.Unmarshal(groups.Rows[0], &oracle) == nil && oracle.Leader != "" {
+		steps = s.query(`SELECT * FROM ssmr.allocator`)
+	}
 	return response{
 		"nodes":       s.query(`SELECT * FROM ssmr.nodes WHERE state <> 'removed' ORDER BY node`),
-		"raft_groups": s.query(`SELECT * FROM ssmr.raft_groups ORDER BY raft_group`),
+		"raft_groups": groups,
+		"steps":       steps,
 		"partitions":  s.query(`SELECT * FROM ssmr.partitions ORDER BY partition`),
 		"cluster":     s.query(`SELECT replication_factor, partitions, current_partitions, allocator FROM ssmr.cluster`),
 		"traffic":     c.history.traffic(),

@@ -1,8 +1,6 @@
 package metrics
 
 import (
-	"time"
-
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/planner/status"
@@ -16,12 +14,10 @@ type Cluster struct {
 	Partitions, RequestedPartitions int
 	RaftGroups                      int
 	AllocatorPaused                 bool
-	ReplicaChanges, Splits          int           // Raft groups with such an operation in progress
-	OldestOperation                 time.Duration // 0 if there is none
 }
 
-// NewCluster summarizes the cluster record in snap, as node self sees it at the given time.
-func NewCluster(snap *catalog.Snapshot, self object.NodeID, now time.Time) *Cluster {
+// NewCluster summarizes the cluster record in snap, as node self sees it.
+func NewCluster(snap *catalog.Snapshot, self object.NodeID) *Cluster {
 	c := &snap.Cluster
 	m := &Cluster{
 		Nodes:          map[catalog.NodeState]int{catalog.NodeActive: 0, catalog.NodeDraining: 0, catalog.NodeDecommissioning: 0},
@@ -35,19 +31,6 @@ func NewCluster(snap *catalog.Snapshot, self object.NodeID, now time.Time) *Clus
 		}
 		if n.Name == self {
 			m.Active = n.State == catalog.NodeActive
-		}
-	}
-	for _, g := range c.RaftGroups {
-		switch {
-		case !g.Busy():
-			continue
-		case g.Split != nil:
-			m.Splits++
-		default:
-			m.ReplicaChanges++
-		}
-		if g.Started != 0 {
-			m.OldestOperation = max(m.OldestOperation, now.Sub(time.UnixMicro(g.Started)))
 		}
 	}
 	return m

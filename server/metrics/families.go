@@ -113,13 +113,6 @@ var sections = []struct {
 			clusterValue(func(c *Cluster) int { return c.RequestedPartitions })},
 		{"ssmr_cluster_allocator_paused", gauge, "", "1 if the allocator is paused, and 0 otherwise.",
 			clusterValue(func(c *Cluster) int { return int(oneIf(c.AllocatorPaused)) })},
-		{"ssmr_cluster_operations", gauge, "operation", "Raft groups that are changing their replicas (replicas) or splitting (split).",
-			cluster(func(c *Cluster, out series) {
-				out.add(float64(c.ReplicaChanges), "replicas")
-				out.add(float64(c.Splits), "split")
-			})},
-		{"ssmr_cluster_oldest_operation_seconds", gauge, "", "Age of the oldest of those operations, or 0 if there is none.",
-			cluster(func(c *Cluster, out series) { out.add(c.OldestOperation.Seconds()) })},
 	}},
 	{"Raft", []family{
 		{"ssmr_raft_has_leader", gauge, "raft_group", "1 if this node knows a leader of the Raft group, and 0 otherwise.",

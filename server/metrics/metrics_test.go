@@ -63,21 +63,14 @@ func TestHistogramIsCumulative(t *testing.T) {
 }
 
 func TestClusterMetrics(t *testing.T) {
-	now := time.Unix(1000, 0)
 	snap := &catalog.Snapshot{Partitions: make([]catalog.Partition, 2), Cluster: catalog.Cluster{
 		Settings: catalog.DefaultClusterSettings(8),
 		Nodes:    []catalog.Node{{Name: "a", State: catalog.NodeDraining}, {Name: "b", State: catalog.NodeActive}, {Name: "c", State: catalog.NodeRemoved}},
-		RaftGroups: []catalog.RaftGroup{
-			{Started: 1}, // its operation is complete
-			{Started: now.Add(-time.Minute).UnixMicro(), Replicas: []catalog.Replica{{State: catalog.ReplicaAdding}}},
-			{Started: now.Add(-time.Second).UnixMicro(), Split: &catalog.RaftGroupSplit{}},
-		},
 	}}
-	got := scrape(t, &Snapshot{Cluster: NewCluster(snap, "a", now)})
+	got := scrape(t, &Snapshot{Cluster: NewCluster(snap, "a")})
 	for _, want := range []string{
 		"node_active 0", `cluster_nodes{state="draining"} 1`, `cluster_nodes{state="decommissioning"} 0`, "cluster_target_replicas 1",
-		"cluster_partitions 2", "cluster_requested_partitions 8", `cluster_operations{operation="replicas"} 1`,
-		`cluster_operations{operation="split"} 1`, "cluster_oldest_operation_seconds 60",
+		"cluster_partitions 2", "cluster_requested_partitions 8",
 	} {
 		if !strings.Contains(got, "\nssmr_"+want+"\n") {
 			t.Errorf("no line is ssmr_%s", want)

@@ -148,7 +148,8 @@ func newWaitCommand(environ []string) *cobra.Command {
 		Use:   "wait",
 		Short: "Wait until the cluster has completed the requested changes",
 		Long: `Wait until ssmr.cluster.settled is true: the requested partitions and replicas exist, no node
-is being decommissioned, and no Raft group has an operation in progress.
+is being decommissioned, and no Raft group has an operation in progress. The command also
+waits while the allocator balances replicas, but not for auto_split_delay.
 
 ` + nodeWaitHelp,
 		Example: "ssmr-server node wait --timeout 1h",
@@ -156,7 +157,7 @@ is being decommissioned, and no Raft group has an operation in progress.
 	}
 	wait := addWaitFlags(cmd, false)
 	withClusterClient(cmd, environ, func(ctx context.Context, c *clusterClient, _ []string) error {
-		return c.await(ctx, wait, settled, "the cluster has settled")
+		return c.await(ctx, wait, settled(), "the cluster has settled")
 	})
 	return cmd
 }

@@ -66,7 +66,17 @@ func (c *clusterClient) status(ctx context.Context) (*clusterStatus, error) {
 	if err != nil {
 		return nil, err
 	}
-	return parseClusterStatus(results)
+	s, err := parseClusterStatus(results)
+	if err != nil || len(s.groups) == 0 || s.groups[0].leader == "" {
+		return s, err
+	}
+	if results, err = c.exec(ctx, stepsQuery); err != nil {
+		return nil, err
+	}
+	for _, r := range results[0].Rows {
+		s.steps = append(s.steps, allocatorStep{string(r[0]), string(r[1]), string(r[2]), string(r[3])})
+	}
+	return s, nil
 }
 
 // waitOptions holds the flags of the commands that wait.

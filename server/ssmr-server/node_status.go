@@ -7,6 +7,8 @@ import (
 	"strings"
 
 	"github.com/jackc/pgx/v5/pgconn"
+
+	"github.com/ssmr/ssmr/server/allocator"
 )
 
 // statusQuery reads only views that are available without a majority.
@@ -16,10 +18,14 @@ const statusQuery = `
 		FROM ssmr.raft_groups ORDER BY raft_group;
 	SELECT allocator = 'paused', settled, current_partitions, partitions FROM ssmr.cluster`
 
-// clusterStatus is the result of statusQuery.
+// stepsQuery needs the oracle's leader.
+const stepsQuery = `SELECT action, state, step, detail FROM ssmr.allocator`
+
+// clusterStatus is the result of statusQuery and stepsQuery.
 type clusterStatus struct {
 	nodes                           []nodeStatus
 	groups                          []raftGroupStatus
+	steps                           []allocatorStep
 	paused, settled                 bool
 	partitions, requestedPartitions int64
 }
@@ -33,6 +39,14 @@ type nodeStatus struct {
 type raftGroupStatus struct {
 	id, leader, child, reason  string
 	replicas, adding, removing []string
+}
+
+type allocatorStep struct{ action, state, step, detail string }
+
+// isOptional reports whether the step is one that no command waits for: a transfer of leadership, or an automatic split
+// that is not due yet.
+func (s allocatorStep) isOptional() bool {
+	return s.action == allocator.MoveLeader || s.state == allocator.Waiting && (s.action == allocator.AddPartitions || s.action == allocator.SplitRaftGroup)
 }
 
 func parseClusterStatus(results []*pgconn.Result) (*clusterStatus, error) {
@@ -103,10 +117,10 @@ func (s *clusterStatus) obstacles() (lines []string) {
 		if g.leader == "" {
 			lines = append(lines, "Raft group "+g.id+" has no leader")
 		}
-		for _, name := range g.adding {
-			if !s.node(name).alive {
-				lines = append(lines, "Raft group "+g.id+" cannot copy its data to "+name+", which does not respond")
-			}
+	}
+	for _, step := range s.steps {
+		if step.detail != "" && !step.isOptional() {
+			lines = append(lines, step.step+": "+step.detail)
 		}
 	}
 	return lines
@@ -168,11 +182,23 @@ func removed(name string, replicas int64) goal {
 	}
 }
 
-// settled is reached when ssmr.cluster says so.
-func settled(s *clusterStatus) (assessment, error) {
-	a := assessment{s.settled, progress{phase: "changing replicas"}, s.obstacles()}
-	if s.partitions < s.requestedPartitions {
-		a.progress = progress{"splitting", s.partitions, s.requestedPartitions, "partitions"}
+// settlePolls is the number of consecutive polls that must find the cluster idle. They span several decisions of the
+// allocator, which may not have reacted to a new node or to the end of its last step yet.
+const settlePolls = 7
+
+// settled is reached when ssmr.cluster says so, and the allocator has stopped starting steps.
+func settled() goal {
+	idlePolls := 0
+	return func(s *clusterStatus) (assessment, error) {
+		busy := slices.ContainsFunc(s.steps, func(step allocatorStep) bool { return step.state != allocator.Blocked && !step.isOptional() })
+		leaderless := slices.ContainsFunc(s.groups, func(g raftGroupStatus) bool { return g.leader == "" })
+		if idlePolls++; busy || leaderless || !s.settled {
+			idlePolls = 0
+		}
+		a := assessment{idlePolls >= settlePolls, progress{phase: "waiting for the cluster to settle"}, s.obstacles()}
+		if s.partitions < s.requestedPartitions {
+			a.progress = progress{"splitting", s.partitions, s.requestedPartitions, "partitions"}
+		}
+		return a, nil
 	}
-	return a, nil
 }

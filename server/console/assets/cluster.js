@@ -31,8 +31,9 @@ function health(nodes, groups) {
     `Every Raft group has a leader. ${spare > 0 ? `The cluster survives the loss of any ${spare === 1 ? 'one node' : `${spare} nodes`}.` : 'It needs all of its nodes to keep a majority.'}`];
 }
 
-/** Returns the work in progress as a list of {subject, text, note, share}. */
-function workInProgress(nodes, groups, cluster, now) {
+/** Returns the work in progress as a list of {subject, state, text, note, share}. */
+function workInProgress(nodes, groups, {cluster: {rows: [cluster]}, steps: {rows: steps}, now}) {
+  const detail = group => steps.find(s => s.state === 'running' && s.raft_group === group.raft_group)?.detail;
   const {current_partitions: current, partitions: requested} = cluster;
   const leaving = nodes.filter(n => n.state === 'decommissioning'), drained = nodes.filter(n => n.state === 'draining');
   return [
@@ -41,14 +42,17 @@ function workInProgress(nodes, groups, cluster, now) {
     drained.map(n => ({subject: `Node ${n.node}`, text: n.leads_raft_groups > 0 ? 'Draining' : 'Drained', note: `It leads ${format.plural(n.leads_raft_groups, 'Raft group')}.`})),
     current < requested && {subject: 'Partitions', text: `Splitting: ${current} of ${requested}`, share: current / requested},
     groups.filter(g => g.operation).map(g => ({
-      subject: `Raft group ${g.raft_group}`, text: describeOperation(g), note: [g.reason, g.started && format.duration(now - g.started)].filter(Boolean).join(' · '),
+      subject: `Raft group ${g.raft_group}`, text: describeOperation(g), note: [g.reason, g.started && format.duration(now - g.started), detail(g)].filter(Boolean).join(' · '),
+    })),
+    steps.filter(s => s.state !== 'running').map(s => ({
+      subject: s.raft_group === null ? 'Cluster' : `Raft group ${s.raft_group}`, state: s.state, text: s.step, note: [s.reason, s.detail].filter(Boolean).join(' · '),
     })),
   ].flat().filter(Boolean);
 }
 
 const workColumns = [
   ['Subject', w => h('strong', w.subject)],
-  ['Operation', w => [w.text, w.note && h('small.block', w.note), w.share && bar(w.share)]],
+  ['Operation', w => [w.state && [badge(w.state === 'blocked' ? 'bad' : 'plain', w.state), ' '], w.text, w.note && h('small.block', w.note), w.share && bar(w.share)]],
 ];
 
 const changeList = changes => h('ol.timeline', changes.map(c => h('li', h('small', format.clock(c.at)), ' ', c.text)));
@@ -105,7 +109,7 @@ export function clusterView() {
     const [tone, headline, explanation] = error ? ['bad', 'The state of the cluster is unknown', error.message] : health(nodes, groups);
     if (error) map.show(failure(error));
     else showTopology(map, nodes, groups, data);
-    const running = error ? [] : workInProgress(nodes, groups, data.cluster.rows[0], data.now);
+    const running = error ? [] : workInProgress(nodes, groups, data);
     scaling.hidden = running.length === 0 && data.changes.length === 0;
     work.show(running.length > 0 ? table(workColumns, running) : empty('Nothing is in progress', 'No replica is moving, and nothing is splitting.'));
     changes.show(data.changes.length > 0 ? changeList(data.changes) : empty('No changes yet', 'Joins, replica moves and splits appear here.'));
