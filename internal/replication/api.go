@@ -112,13 +112,10 @@ type Clock interface {
 // Config configures a Host.
 type Config struct {
 	Network Network
-	// Member is this node's ID in all Raft groups. The default is the node's name, which is the ID of a founding
-	// member.
-	Member MemberID
-	State  *storage.Store // stores the state machines' data
-	Log    *storage.Store // stores the Raft logs; opened with ForLog
-	Timing Timing
-	Limits Limits
+	State   *storage.Store // stores the state machines' data
+	Log     *storage.Store // stores the Raft logs; opened with ForLog
+	Timing  Timing
+	Limits  Limits
 	// Attempts records log entries that crash the process. If it is nil, no entry is quarantined.
 	Attempts *ApplyAttempts
 	// Admit, if not nil, is called for each Raft message to or from a node. If it returns an error, the message is dropped.
@@ -173,11 +170,13 @@ type Limits struct {
 // RaftGroupConfig describes the Raft group of a replica.
 type RaftGroupConfig struct {
 	ID object.RaftGroupID
-	// Peers lists the initial members of a new Raft group, including this node. It must be the same on all of them.
-	// An existing Raft group uses the configuration in its log instead.
+	// Member is the replica's ID in the Raft group. The default is the node's name, which is the ID of a founding
+	// member.
+	Member MemberID
+	// Peers lists the founding members of a new Raft group, including this node. It must be the same on all of them.
+	// It is ignored if the replica has been started before. If it is empty, a new replica waits for a leader to
+	// contact it.
 	Peers []object.NodeID
-	// Join makes the replica wait for an existing leader to contact it, instead of bootstrapping the Raft group.
-	Join bool
 	// ReplayCommitted makes Start apply the entries whose effects a crash has removed from the state. Otherwise the
 	// replica applies them when it hears from a leader.
 	ReplayCommitted bool

@@ -14,8 +14,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hashicorp/raft"
-
 	"github.com/ssmr/ssmr/internal/cluster"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/storage"
@@ -193,7 +191,7 @@ func newStableLeaderCluster(t testing.TB, config func(object.NodeID, *Config)) *
 // elect makes a replica start an election immediately.
 func elect(t testing.TB, g *RaftGroup) {
 	t.Helper()
-	if _, err := g.transport.handle(t.Context(), &raft.TimeoutNowRequest{RPCHeader: rpcHeader(g.host.member)}, nil); err != nil {
+	if err := g.campaign(); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -219,7 +217,6 @@ func (c *testCluster) start(id object.NodeID) *replica {
 		Network: r.node, State: r.state, Log: r.log, Logger: log,
 		Timing: Timing{Heartbeat: testHeartbeat, Commit: 10 * time.Millisecond},
 	}
-	cfg.Member = r.member
 	if c.config != nil {
 		c.config(id, &cfg)
 	}
@@ -228,7 +225,11 @@ func (c *testCluster) start(id object.NodeID) *replica {
 	}
 	r.machine = new(counters)
 	r.others.Clear()
-	if r.group, err = start(r.host, RaftGroupConfig{ID: 7, Peers: c.peers, Join: r.member != ""}, r.machine, &r.others); err != nil {
+	group := RaftGroupConfig{ID: 7, Member: r.member}
+	if r.member == "" {
+		group.Peers = c.peers
+	}
+	if r.group, err = start(r.host, group, r.machine, &r.others); err != nil {
 		c.t.Fatal(err)
 	}
 	return r

@@ -59,6 +59,13 @@
 //
 // ReadStale reads from any replica, with bounded staleness.
 //
+// # Membership
+//
+// The founding members start a Raft group with RaftGroupConfig.Peers. Any later replica starts empty, under a MemberID
+// that has never been used, and waits for a leader. RaftGroup.Converge, on the leader, adds, promotes and removes members
+// until the Raft group has the wanted ones. Host.Delete erases a replica that has been removed. Host.StoredMembers
+// lists the replicas that a restarted node must start.
+//
 // # Failures
 //
 // A replica stops if its state machine returns an error or panics, or if its storage fails. RaftGroup.Done is then

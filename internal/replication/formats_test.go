@@ -29,7 +29,9 @@ func TestFormatOfTheLog(t *testing.T) {
 	g.Bytes("key of the applied index", keyApplied)
 	g.Bytes("key of the term history", keyTerms)
 	g.Bytes("key of the received index", keyReceived)
-	g.Bytes("member id", []byte(MemberID("node").Successor("DIRECTORY")))
+	g.Bytes("member id", []byte(NewMemberID("node", 2, "DIRECTORY", 7)))
+	g.Constants("records of the log store", formattest.Names{"replicas": replicasRecord})
+	formattest.JSON[[]storedReplica](g, "replicas of a node")
 
 	log := formattest.Fill[raft.Log](g)
 	formattest.Binary(g, "log entry", &log, formattest.Appender(appendLog), func(b []byte) (*raft.Log, error) {

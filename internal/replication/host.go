@@ -18,7 +18,7 @@ import (
 type Host struct {
 	cfg              Config
 	self             object.NodeID
-	member           MemberID // this node's ID in all of its Raft groups
+	stored           *replicaList
 	log              *slog.Logger
 	ctx              context.Context // canceled by Close
 	stop             context.CancelFunc
@@ -49,10 +49,6 @@ func NewHost(cfg Config) (*Host, error) {
 	case len(cfg.Network.Node()) == 0 || len(cfg.Network.Node()) > 255:
 		return nil, fmt.Errorf("replication: node name has %d bytes, but must have 1 to 255", len(cfg.Network.Node()))
 	}
-	cfg.Member = cmp.Or(cfg.Member, MemberID(cfg.Network.Node()))
-	if cfg.Member.Node() != cfg.Network.Node() {
-		return nil, fmt.Errorf("replication: node %s cannot be member %q", cfg.Network.Node(), cfg.Member)
-	}
 	if cfg.Clock == nil {
 		cfg.Clock = systemClock{}
 	}
@@ -68,9 +64,13 @@ func NewHost(cfg Config) (*Host, error) {
 	if err := cfg.validate(); err != nil {
 		return nil, err
 	}
+	stored, err := openReplicaList(cfg.State, cfg.Log)
+	if err != nil {
+		return nil, err
+	}
 	ctx, stop := context.WithCancel(context.Background())
 	h := &Host{
-		cfg: cfg, self: cfg.Network.Node(), member: cfg.Member, log: cfg.Logger, ctx: ctx, stop: stop,
+		cfg: cfg, self: cfg.Network.Node(), stored: stored, log: cfg.Logger, ctx: ctx, stop: stop,
 		transferSlots: make(chan struct{}, maxStateTransfers),
 		groups:        make(map[object.RaftGroupID]*RaftGroup), starting: make(map[object.RaftGroupID]bool),
 		machines: make(map[object.StateMachineID]*Machine),
@@ -126,14 +126,19 @@ func (c Config) validate() error {
 func (h *Host) registerHandlers() {
 	handleInGroup := func(method uint16, f func(g *RaftGroup, ctx context.Context, from MemberID, b []byte) ([]byte, error)) {
 		h.cfg.Network.HandleCritical(method, func(ctx context.Context, from object.NodeID, req []byte) ([]byte, error) {
-			id, sender, b, err := parseMessageHeader(from, h.member, req)
+			header, b, err := parseMessageHeader(from, h.self, req)
 			if err != nil {
 				return nil, err
 			}
 			if err := h.cfg.Admit(from); err != nil {
 				return nil, err
 			}
-			return h.withRaftGroup(id, func(g *RaftGroup) ([]byte, error) { return f(g, ctx, sender, b) })
+			return h.withRaftGroup(header.group, func(g *RaftGroup) ([]byte, error) {
+				if header.to != g.member {
+					return nil, errNoMember
+				}
+				return f(g, ctx, header.from, b)
+			})
 		})
 	}
 	handle := func(method uint16, f func(t *transport, ctx context.Context, from MemberID, b []byte) ([]byte, error)) {
@@ -163,7 +168,7 @@ func (h *Host) registerHandlers() {
 func (h *Host) withRaftGroup(id object.RaftGroupID, f func(*RaftGroup) ([]byte, error)) ([]byte, error) {
 	g := h.RaftGroup(id)
 	if g == nil {
-		return nil, fmt.Errorf("no replica of Raft group %d is on node %s", id, h.self)
+		return nil, errNoMember
 	}
 	if !g.enter() {
 		return nil, ErrStopped
@@ -203,7 +208,8 @@ func (h *Host) watchStores() {
 	}
 }
 
-// Start starts this node's replica of a Raft group. Open its state machines with RaftGroup.Machine.
+// Start starts this node's replica of a Raft group. Open its state machines with RaftGroup.Machine. It returns
+// ErrDeleted if the member has a tombstone.
 func (h *Host) Start(cfg RaftGroupConfig) (*RaftGroup, error) {
 	if !h.enter() {
 		return nil, ErrStopped
@@ -212,10 +218,17 @@ func (h *Host) Start(cfg RaftGroupConfig) (*RaftGroup, error) {
 	if cfg.Machine == nil {
 		return nil, fmt.Errorf("replication: Raft group %d has no Machine function", cfg.ID)
 	}
+	if cfg.Member = cmp.Or(cfg.Member, MemberID(h.self)); cfg.Member.Node() != h.self {
+		return nil, fmt.Errorf("replication: node %s cannot be member %q", h.self, cfg.Member)
+	}
 	if err := h.reserve(cfg.ID); err != nil {
 		return nil, fmt.Errorf("could not start Raft group %d: %w", cfg.ID, err)
 	}
-	g, err := h.newGroup(cfg)
+	var g *RaftGroup
+	err := h.stored.checkStart(cfg.ID, cfg.Member)
+	if err == nil {
+		g, err = h.newGroup(cfg)
+	}
 	if err == nil {
 		err = g.start(cfg)
 	}

@@ -417,7 +417,7 @@ func TestReadStaleNeedsTheCommitIndex(t *testing.T) {
 		t.Fatal(err)
 	}
 	before := time.Now()
-	if _, err := g.transport.handleAppend(t.Context(), leader.group.host.member, b); err != nil {
+	if _, err := g.transport.handleAppend(t.Context(), leader.group.member, b); err != nil {
 		t.Fatal(err)
 	}
 	if g.currentAsOf().After(before) {

@@ -2,33 +2,49 @@ package replication
 
 import (
 	"encoding/binary"
-	"errors"
 	"fmt"
 	"strconv"
 	"strings"
 
+	"github.com/ssmr/ssmr/internal/cluster"
 	"github.com/ssmr/ssmr/internal/object"
 )
 
-// MemberID identifies a member of a Raft group, which is a node together with one particular data directory. A node
-// that loses its data directory has forgotten its acknowledgements and votes, so it rejoins as a different member.
+// MemberID identifies a member of a Raft group, which is one replica in one data directory of a node. A node that loses
+// its data directory or deletes a replica has forgotten its acknowledgements and votes, so it rejoins as a different
+// member.
 //
-// A founding member's ID is its node name. A replacement's ID also contains a generation and the data directory ID.
-// For example, "n3@2.DIRID" is the second member on node n3.
+// A founding member's ID is its node name. A node's later data directories add a generation and the data directory
+// ID, and later replicas add the replica ID. For example, "n3@2.DIRID#7" is replica 7 in the second data directory of
+// node n3.
 type MemberID string
+
+// NewMemberID returns the ID of a replica in a data directory. The generation of a node's first data directory is 1.
+func NewMemberID(node object.NodeID, generation uint64, dirID string, replica uint64) MemberID {
+	id := string(node)
+	if generation > 1 {
+		id += fmt.Sprintf("@%d.%s", generation, dirID)
+	}
+	if replica > 0 {
+		id += fmt.Sprintf("#%d", replica)
+	}
+	return MemberID(id)
+}
 
 // Successor returns the ID of the member that replaces m and uses the data directory with the given ID.
 func (m MemberID) Successor(dirID string) MemberID {
-	return MemberID(fmt.Sprintf("%s@%d.%s", m.Node(), m.Generation()+1, dirID))
+	return NewMemberID(m.Node(), m.Generation()+1, dirID, m.ReplicaID())
 }
 
 // Node returns the member's node.
 func (m MemberID) Node() object.NodeID {
-	node, _, _ := strings.Cut(string(m), "@")
-	return object.NodeID(node)
+	if i := strings.IndexAny(string(m), "@#"); i >= 0 {
+		return object.NodeID(m[:i])
+	}
+	return object.NodeID(m)
 }
 
-// Generation returns 1 for a founding member and one more for each replacement. It returns 0 for an empty ID.
+// Generation returns 1 for a node's first data directory and one more for each replacement. It returns 0 for an empty ID.
 func (m MemberID) Generation() uint64 {
 	_, rest, replaced := strings.Cut(string(m), "@")
 	if !replaced {
@@ -39,14 +55,22 @@ func (m MemberID) Generation() uint64 {
 	return n
 }
 
-// DataDirID returns the ID of the member's data directory. It is empty for a founding member.
+// DataDirID returns the ID of the member's data directory. It is empty for a node's first data directory.
 func (m MemberID) DataDirID() string {
 	_, rest, _ := strings.Cut(string(m), "@")
-	_, dirID, _ := strings.Cut(rest, ".")
+	_, rest, _ = strings.Cut(rest, ".")
+	dirID, _, _ := strings.Cut(rest, "#")
 	return dirID
 }
 
-func (m MemberID) isFounder() bool { return !strings.Contains(string(m), "@") }
+// ReplicaID returns the member's replica ID. A later replica of a Raft group on the same node has a higher one.
+func (m MemberID) ReplicaID() uint64 {
+	_, number, _ := strings.Cut(string(m), "#")
+	n, _ := strconv.ParseUint(number, 10, 64)
+	return n
+}
+
+func (m MemberID) isFounder() bool { return m == MemberID(m.Node()) }
 
 // memberIDsBit is set in a message's Raft group ID if the member IDs of the sender and recipient follow. Messages
 // between founding members omit them, because the node names are sufficient.
@@ -63,22 +87,26 @@ func addMemberIDs(b []byte, from, to MemberID) []byte {
 	return append(out, b[4:]...)
 }
 
-// errOtherMember is returned if a message is addressed to a different member than the one that received it.
-var errOtherMember = errors.New("message is for another member")
+// messageHeader identifies the Raft group, the sender and the recipient of a message.
+type messageHeader struct {
+	group    object.RaftGroupID
+	from, to MemberID
+}
 
-// parseMessageHeader decodes the header of a message from node, and verifies that it is addressed to self.
-func parseMessageHeader(node object.NodeID, self MemberID, b []byte) (group object.RaftGroupID, from MemberID, rest []byte, err error) {
+// parseMessageHeader decodes the header of a message that node self has received from the node sender.
+func parseMessageHeader(sender, self object.NodeID, b []byte) (h messageHeader, rest []byte, err error) {
 	r := newMessageReader(b)
 	number := r.Fixed32()
-	from, to := MemberID(node), MemberID(self.Node())
+	h = messageHeader{group: object.RaftGroupID(number &^ memberIDsBit), from: MemberID(sender), to: MemberID(self)}
 	if number&memberIDsBit != 0 {
-		from, to = MemberID(r.bytes32()), MemberID(r.bytes32())
+		h.from, h.to = MemberID(r.bytes32()), MemberID(r.bytes32())
 	}
-	switch {
-	case r.Err() != nil || from.Node() != node:
-		return 0, "", nil, errMalformedMessage
-	case to != self:
-		return 0, "", nil, fmt.Errorf("%w, %q: this is %q", errOtherMember, to, self)
+	if r.Err() != nil || h.from.Node() != sender {
+		return h, nil, errMalformedMessage
 	}
-	return object.RaftGroupID(number &^ memberIDsBit), from, r.Rest(), nil
+	return h, r.Rest(), nil
 }
+
+// errNoMember is returned for a message to a member that does not run on the receiving node. It may not have been
+// started yet, or may have been replaced or deleted.
+var errNoMember = fmt.Errorf("the member is not on this node: %w", &cluster.NotLeader{})

@@ -3,76 +3,91 @@ package replication
 import (
 	"context"
 	"errors"
+	"fmt"
+	"slices"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/hashicorp/raft"
 
+	"github.com/ssmr/ssmr/internal/backoff"
 	"github.com/ssmr/ssmr/internal/cluster"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/storage/storagetest"
 )
 
 func TestMemberIDs(t *testing.T) {
-	founder := MemberID("n3")
-	second := founder.Successor("FOLDER")
-	third := second.Successor("OTHER")
 	for _, c := range []struct {
-		id         MemberID
-		text       string
-		generation uint64
-		dirID      string
-	}{{"", "", 0, ""}, {founder, "n3", 1, ""}, {second, "n3@2.FOLDER", 2, "FOLDER"}, {third, "n3@3.OTHER", 3, "OTHER"}} {
-		if string(c.id) != c.text || c.id.Generation() != c.generation || c.id.DataDirID() != c.dirID || c.text != "" && c.id.Node() != "n3" {
-			t.Errorf("%q: node %q, generation %d, directory %q", c.id, c.id.Node(), c.id.Generation(), c.id.DataDirID())
+		text                string
+		generation, replica uint64
+		dirID               string
+	}{{"n3", 1, 0, ""}, {"n3#12", 1, 12, ""}, {"n3@2.DIR", 2, 0, "DIR"}, {"n3@3.OTHER#7", 3, 7, "OTHER"}} {
+		id := NewMemberID("n3", c.generation, c.dirID, c.replica)
+		if string(id) != c.text || id.Node() != "n3" || id.Generation() != c.generation || id.DataDirID() != c.dirID || id.ReplicaID() != c.replica {
+			t.Errorf("%q: node %q, generation %d, directory %q, replica %d", id, id.Node(), id.Generation(), id.DataDirID(), id.ReplicaID())
 		}
 	}
 }
 
 func TestMessagesNameMembers(t *testing.T) {
 	message := appendU64(startMessage(9, 8), 77)
-	second := MemberID("b").Successor("F")
 	for _, c := range []struct {
-		from, to, self MemberID
-		want           error
+		from, to MemberID
+		want     error
 	}{
-		{"a", "b", "b", nil},
-		{"a", second, second, nil},
-		{MemberID("a").Successor("G"), "b", "b", nil},
-		{"a", "b", second, errOtherMember},
-		{"a", second, "b", errOtherMember},
-		{"c", second, second, errMalformedMessage}, // claims to be from c, but comes from node a
+		{"a", "b", nil},
+		{"a", "b@2.F", nil},
+		{"a", "b#4", nil},
+		{"a@2.G", "b", nil},
+		{"c", "b@2.F", errMalformedMessage}, // claims to be from c, but comes from node a
 	} {
-		group, from, rest, err := parseMessageHeader("a", c.self, addMemberIDs(message, c.from, c.to))
-		if !errors.Is(err, c.want) || err == nil && (group != 9 || from != c.from || len(rest) != 8) {
-			t.Errorf("%+v: group %d, from %q, %d bytes, %v", c, group, from, len(rest), err)
+		h, rest, err := parseMessageHeader("a", "b", addMemberIDs(message, c.from, c.to))
+		if !errors.Is(err, c.want) || err == nil && (h != messageHeader{9, c.from, c.to} || len(rest) != 8) {
+			t.Errorf("%+v: %+v, %d bytes, %v", c, h, len(rest), err)
 		}
 	}
 	for n := range 12 {
-		if _, _, _, err := parseMessageHeader("a", second, addMemberIDs(message, "a", second)[:n]); err == nil {
+		if _, _, err := parseMessageHeader("a", "b", addMemberIDs(message, "a", "b@2.F")[:n]); err == nil {
 			t.Errorf("%d bytes were accepted as a message", n)
 		}
 	}
 }
 
+func memberIDs(list string) (ids []MemberID) {
+	for id := range strings.FieldsSeq(list) {
+		ids = append(ids, MemberID(id))
+	}
+	return ids
+}
+
 func TestNextMembershipChange(t *testing.T) {
-	second := MemberID("c").Successor("F")
 	for _, c := range []struct {
-		members string // a + marks a voter
-		next    MemberID
-		want    membershipStep
-		of      MemberID
+		members, wanted string // a + marks a voter, and a is the leader
+		want            membershipStep
+		of              string
 	}{
-		{"a+ b+ c+", second, changeAdd, second},
-		{"a+ b+ c+ c@2.F", second, changeRemove, "c"},
-		{"a+ b+ c@2.F", second, changePromote, second},
-		{"a+ b+ c@2.F+", second, changeNone, ""},
-		{"a+ b+", second, changeNone, ""},
-		{"a+ b+ c@2.F c@3.G", second, changeNone, ""},
-		{"a+ b+ c@2.F c@3.G", "c@3.G", changeRemove, second},
-		{"a+ b+ c@3.G", second, changeNone, ""},
-		{"a+ b+ c@2.F+", "c", changeNone, ""},
+		{"a+ b+ c+", "c b a", changeNone, ""},
+		// A node has a new data directory.
+		{"a+ b+ c+", "a b c@2.F", changeAdd, "c@2.F"},
+		{"a+ b+ c+ c@2.F", "a b c@2.F", changeRemove, "c"},
+		{"a+ b+ c@2.F", "a b c@2.F", changePromote, "c@2.F"},
+		{"a+ b+ c@2.F c@3.G", "a b c@3.G", changeRemove, "c@2.F"},
+		// A replica moves.
+		{"a+ b+ c+", "a b d#1", changeAdd, "d#1"},
+		{"a+ b+ c+ d#1", "a b d#1", changePromote, "d#1"},
+		{"a+ b+ c+ d#1+", "a b d#1", changeRemove, "c"},
+		{"a+ b+ c+ d#1", "a b c", changeRemove, "d#1"},
+		{"a+ b+ c+ d#1+", "d#1 b c", changeHandOver, "d#1 b c"},
+		{"a+ b+ c+ d#1+ e#2", "b d#1 e#2", changeRemove, "c"},
+		{"a+ b+ d#1+ e#2", "b d#1 e#2", changePromote, "e#2"},
+		{"a+ d#1", "d#1", changePromote, "d#1"},
+		// The replication factor changes.
+		{"a+", "a b#1 c#2", changeAdd, "b#1 c#2"},
+		{"a+ b#1+ c#2", "a b#1 c#2", changePromote, "c#2"},
+		{"a+ b+ c+ d+ e+", "b c d", changeRemove, "e"},
 	} {
 		var configuration raft.Configuration
 		for _, m := range strings.Fields(c.members) {
@@ -83,24 +98,136 @@ func TestNextMembershipChange(t *testing.T) {
 			}
 			configuration.Servers = append(configuration.Servers, s)
 		}
-		if got, of := nextChange(configuration, c.next); got != c.want || of != c.of {
-			t.Errorf("%s, next %s: %s %q, want %s %q", c.members, c.next, got, of, c.want, c.of)
+		if got, of := nextChange(configuration, memberIDs(c.wanted), "a"); got != c.want || !slices.Equal(of, memberIDs(c.of)) {
+			t.Errorf("%s toward %s: %s %q, want %s %q", c.members, c.wanted, got, of, c.want, c.of)
 		}
 	}
 }
 
-// replace asks the leader to replace a node's current member with next, and retries until that is done.
-func (c *testCluster) replace(next MemberID) {
+func fixedTarget(wanted ...MemberID) Target {
+	return Target{Voters: func(context.Context) ([]MemberID, error) { return wanted, nil }}
+}
+
+// converge retries until a leader reports that the Raft group consists of the replicas on the given nodes.
+func (c *testCluster) converge(nodes ...object.NodeID) {
 	c.t.Helper()
-	c.wait("member "+string(next), func() bool {
+	var wanted []MemberID
+	for _, id := range nodes {
+		wanted = append(wanted, c.replicas[id].group.Member())
+	}
+	c.wait(fmt.Sprint("members ", wanted), func() bool {
 		ctx, cancel := context.WithTimeout(c.t.Context(), 5*time.Second)
 		defer cancel()
-		done, err := c.leader(next.Node()).group.ReplaceMember(ctx, next)
-		if err != nil && !errors.As(err, new(*cluster.NotLeader)) && !errors.Is(err, ErrNoMajority) {
-			c.t.Logf("replace: %v", err)
+		leader := c.leader().group
+		err := leader.Converge(ctx, fixedTarget(wanted...))
+		if err != nil && !errors.As(err, new(*cluster.NotLeader)) && !errors.As(err, new(*BlockedError)) {
+			c.t.Logf("converge: %v", err)
 		}
-		return done && err == nil
+		if err == nil && (!leader.HasVoters(wanted) || len(leader.Members()) != len(wanted)) {
+			c.t.Fatalf("members are %+v, want %v", leader.Members(), wanted)
+		}
+		return err == nil
 	})
+}
+
+// join starts an empty replica on a new node.
+func (c *testCluster) join(member MemberID) *replica {
+	c.t.Helper()
+	id := member.Node()
+	c.replicas[id] = &replica{id: id, disk: storagetest.NewDisk(), member: member}
+	c.t.Cleanup(func() { c.stop(id) })
+	return c.start(id)
+}
+
+// A Raft group grows from one voter to five and shrinks to another single voter, while a client increments a counter.
+func TestMembersGrowAndShrink(t *testing.T) {
+	t.Parallel()
+	c := newTestCluster(t, 1, func(_ object.NodeID, cfg *Config) {
+		cfg.Timing.Heartbeat = 5 * testHeartbeat
+		cfg.Limits.TrailingEntries, cfg.Limits.TrailingBytes = 1, 1
+	})
+	c.add("y 1")
+	if err := c.leader().group.Compact(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	for _, m := range memberIDs("b#1 c#2 d#3 e#4") {
+		c.join(m)
+	}
+	var acknowledged, unknown atomic.Int64
+	ctx, stop := context.WithCancel(t.Context())
+	var client sync.WaitGroup
+	defer client.Wait()
+	defer stop()
+	client.Go(func() {
+		for backoff.Sleep(ctx, time.Millisecond) {
+			for _, r := range c.replicas {
+				if _, err := r.group.Propose(ctx, []byte("x 1")); err == nil {
+					acknowledged.Add(1)
+				} else if errors.Is(err, cluster.ErrInterrupted) {
+					unknown.Add(1)
+				}
+			}
+		}
+	})
+	for _, nodes := range [][]object.NodeID{{"a", "b", "c"}, {"a", "b", "c", "d", "e"}, {"c", "d", "e"}, {"e"}} {
+		c.converge(nodes...)
+		if before := acknowledged.Load(); c.get("x") < before {
+			t.Fatalf("on %v, x is below %d", nodes, before)
+		}
+	}
+	stop()
+	client.Wait()
+	if x, least := c.get("x"), acknowledged.Load(); least == 0 || x < least || x > least+unknown.Load() || c.get("y") != 1 {
+		t.Errorf("x is %d after %d increments and %d unknown outcomes", x, least, unknown.Load())
+	}
+	if leader := c.leader(); leader.id != "e" {
+		t.Errorf("%s leads", leader.id)
+	}
+}
+
+// A sole voter elects itself without a timeout, but has the configured timeouts when it gains a voter.
+func TestSoleVoterStartsImmediately(t *testing.T) {
+	t.Parallel()
+	c := newTestCluster(t, 1, func(_ object.NodeID, cfg *Config) { cfg.Timing.Heartbeat = time.Hour })
+	c.add("x 1")
+	c.crash("a")
+	if got := c.start("a").group.raft.ReloadableConfig().HeartbeatTimeout; got != time.Hour {
+		t.Errorf("the heartbeat timeout is %s", got)
+	}
+	if got := c.add("x 1"); got != 2 {
+		t.Errorf("x is %d", got)
+	}
+}
+
+// A member that does not run is not promoted, and the member that it is to replace is not removed.
+func TestConvergeWaitsForNewMember(t *testing.T) {
+	t.Parallel()
+	c := newStableLeaderCluster(t, nil)
+	c.join("d#1") // an earlier replica must not answer for its successor
+	leader := c.leader().group
+	err := leader.Converge(t.Context(), fixedTarget("a", "b", "d#2"))
+	if !errors.As(err, new(*BlockedError)) || err.Error() != "waiting for d to respond" {
+		t.Errorf("got %v", err)
+	}
+	if voters := leader.voters(); !slices.Equal(voters, memberIDs("a b c")) || c.replicas["d"].group.AppliedIndex() != 0 {
+		t.Errorf("voters are %v, and d has applied %d", voters, c.replicas["d"].group.AppliedIndex())
+	}
+	c.converge("a", "b", "c")
+}
+
+// A deposed leader's configuration may equal the target although the Raft group has gained a voter. If it reported
+// success, that voter would be deleted.
+func TestDeposedLeaderDoesNotConverge(t *testing.T) {
+	t.Parallel()
+	c := newStableLeaderCluster(t, nil)
+	old := c.leader()
+	err := old.group.Converge(t.Context(), Target{Voters: func(context.Context) ([]MemberID, error) {
+		c.net.split(old.id, true)
+		return memberIDs("a b c"), nil
+	}})
+	if !errors.As(err, new(*cluster.NotLeader)) {
+		t.Errorf("got %v", err)
+	}
 }
 
 // Each member in turn loses its disk and is replaced by an empty member, and then another member crashes. No
@@ -133,7 +260,7 @@ func TestMembersReplaced(t *testing.T) {
 				}
 				lost.disk, lost.member = storagetest.NewDisk(), MemberID(id).Successor("F")
 				c.start(id)
-				c.replace(lost.member)
+				c.converge(c.peers...)
 				add()
 				another := c.peers[(i+1)%3]
 				if i == 0 {
@@ -184,7 +311,8 @@ func TestReplaceKeepsAMajority(t *testing.T) {
 	c.wait("a response", func() bool { return leader.group.isResponsive(MemberID(followers[0])) })
 	c.stop(followers[0])
 	c.wait("silence", func() bool { return !leader.group.isResponsive(MemberID(followers[0])) })
-	if _, err := leader.group.ReplaceMember(t.Context(), MemberID(followers[1]).Successor("F")); !errors.Is(err, ErrNoMajority) {
+	target := fixedTarget(MemberID(leader.id), MemberID(followers[0]), MemberID(followers[1]).Successor("F"))
+	if err := leader.group.Converge(t.Context(), target); !errors.As(err, new(*BlockedError)) || !strings.Contains(err.Error(), "no majority") {
 		t.Errorf("replace gave %v", err)
 	}
 	if got := c.add("x 1"); got != 2 {

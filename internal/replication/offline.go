@@ -39,12 +39,16 @@ func (e LogEnd) Compare(other LogEnd) int {
 
 // open opens the replica without starting Raft. The caller must stop the result.
 func (r OfflineReplica) open(machine func(object.StateMachineID) (StateMachine, error)) (*RaftGroup, error) {
+	stored, err := openReplicaList(r.State, r.Log)
+	if err != nil {
+		return nil, err
+	}
 	h := &Host{
 		cfg: Config{
 			State: r.State, Log: r.Log, Clock: systemClock{}, Timing: Timing{}.withDefaults(), Limits: Limits{}.withDefaults(),
 			ReplicaFailed: func(error) {},
 		},
-		log: slog.New(slog.DiscardHandler), ctx: context.Background(),
+		log: slog.New(slog.DiscardHandler), ctx: context.Background(), stored: stored,
 	}
 	return h.newGroup(RaftGroupConfig{ID: r.Group, Machine: machine})
 }
@@ -143,7 +147,11 @@ func (r OfflineReplica) Restart(at Entry, voter MemberID, others []MemberID) err
 	if err := (&snapshotStore{group: r.Group, log: log}).record(record, true); err != nil {
 		return err
 	}
-	return log.raiseTerm(at.Term)
+	stored, err := openReplicaList(r.State, r.Log)
+	if err != nil {
+		return err
+	}
+	return errors.Join(log.raiseTerm(at.Term), stored.put(storedReplica{Group: r.Group, Member: voter, HasData: true}))
 }
 
 // storedConfiguration returns the newest configuration on disk.

@@ -152,6 +152,9 @@ func (s applyCrashRecord) begin(entry uint64) error {
 	return nil
 }
 
+// reset discards everything but the Raft group's ID.
+func (s applyCrashRecord) reset() { clear(s[slotExecuting:]) }
+
 // end records that the entry finished without a crash.
 func (s applyCrashRecord) end() { s.set(slotExecuting, 0) }
 

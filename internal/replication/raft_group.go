@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"math"
 	"runtime/debug"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -36,6 +37,7 @@ const (
 type RaftGroup struct {
 	host   *Host
 	id     object.RaftGroupID
+	member MemberID
 	limits Limits
 	log    *slog.Logger
 	ctx    context.Context // canceled when the replica begins to stop
@@ -94,7 +96,7 @@ type RaftGroup struct {
 // newGroup opens a replica's log and state on disk.
 func (h *Host) newGroup(cfg RaftGroupConfig) (*RaftGroup, error) {
 	g := &RaftGroup{
-		host: h, id: cfg.ID, limits: h.cfg.Limits,
+		host: h, id: cfg.ID, member: cfg.Member, limits: h.cfg.Limits,
 		log:           h.log.With("group", uint32(cfg.ID)),
 		compactNeeded: make(chan struct{}, 1),
 		notify:        make(chan bool, 16),
@@ -125,6 +127,9 @@ func (h *Host) newGroup(cfg RaftGroupConfig) (*RaftGroup, error) {
 	g.applier = &applier{g: g, space: g.space, newMachine: cfg.Machine, machines: make(map[object.StateMachineID]*Machine)}
 	if g.applier.attempt, err = h.cfg.Attempts.start(cfg.ID); err != nil {
 		return nil, err
+	}
+	if r, _ := h.stored.get(cfg.ID); r.Deleted {
+		g.applier.attempt.reset() // the record belongs to the deleted replica
 	}
 	if err := g.applier.open(); err != nil {
 		return nil, err
@@ -195,10 +200,9 @@ func (g *RaftGroup) start(cfg RaftGroupConfig) (err error) {
 	if err != nil {
 		return err
 	}
-	members := len(cfg.Peers)
-	g.lease = newLease(h.cfg.Clock, h.member, h.cfg.Timing.NoLease)
+	g.lease = newLease(h.cfg.Clock, g.member, h.cfg.Timing.NoLease)
 	g.transport = &transport{
-		group: g.id, self: h.member, network: h.cfg.Network, clock: h.cfg.Clock, timing: h.cfg.Timing,
+		group: g.id, self: g.member, network: h.cfg.Network, clock: h.cfg.Clock, timing: h.cfg.Timing,
 		lease: g.lease, gate: &g.gate, log: g.logs, logger: g.log, staleness: new(stalenessTracker), waitForBacklog: g.waitForApplyBacklog,
 		admit: h.cfg.Admit, checkHistory: g.checkHistory,
 		promises: newVotePromises(h.cfg.Clock, h.cfg.Timing.Heartbeat, !exists, g.lease),
@@ -207,15 +211,8 @@ func (g *RaftGroup) start(cfg RaftGroupConfig) (err error) {
 		incoming: make(chan raft.RPC), ctx: g.ctx,
 	}
 	config := g.raftConfig()
-	switch {
-	case exists:
-		configuration, err := g.storedConfiguration()
-		if err != nil {
-			return err
-		}
-		members = len(configuration.Servers)
-	case !cfg.Join:
-		configuration, err := initialConfiguration(cfg.Peers, h.self)
+	if _, known := h.stored.get(g.id); !known && !exists && len(cfg.Peers) > 0 {
+		configuration, err := initialConfiguration(cfg.Peers, g.member)
 		if err != nil {
 			return err
 		}
@@ -223,11 +220,8 @@ func (g *RaftGroup) start(cfg RaftGroupConfig) (err error) {
 			return err
 		}
 	}
-	if members == 1 {
-		// A sole member can elect itself without waiting. A sole voter with non-voters keeps the usual timeouts,
-		// because it will need them after a promotion.
-		config.HeartbeatTimeout, config.ElectionTimeout = 20*time.Millisecond, 20*time.Millisecond
-		config.LeaderLeaseTimeout = 20 * time.Millisecond
+	if err := h.stored.put(storedReplica{Group: g.id, Member: g.member, HasData: true}); err != nil {
+		return err
 	}
 	if g.raft, err = raft.NewRaft(config, g.applier, g.logs, g.logs, g.snapshots, g.transport); err != nil {
 		return err
@@ -242,13 +236,22 @@ func (g *RaftGroup) start(cfg RaftGroupConfig) (err error) {
 	g.running.Go(g.proposeLoop)
 	g.running.Go(g.watchLeadership)
 	g.running.Go(g.compactLoop)
+	if slices.Equal(g.voters(), []MemberID{g.member}) {
+		return g.campaign() // no other member can be the leader, so there is nothing to wait for
+	}
 	return nil
+}
+
+// campaign starts an election without waiting for the heartbeat timeout.
+func (g *RaftGroup) campaign() error {
+	_, err := g.transport.handle(g.ctx, &raft.TimeoutNowRequest{RPCHeader: rpcHeader(g.member)}, nil)
+	return err
 }
 
 func (g *RaftGroup) raftConfig() *raft.Config {
 	t := g.host.cfg.Timing
 	config := raft.DefaultConfig()
-	config.LocalID = raft.ServerID(g.host.member)
+	config.LocalID = raft.ServerID(g.member)
 	config.HeartbeatTimeout, config.ElectionTimeout = t.Heartbeat, t.Election
 	config.LeaderLeaseTimeout = t.Heartbeat
 	config.CommitTimeout = t.Commit
@@ -266,15 +269,15 @@ func (g *RaftGroup) raftConfig() *raft.Config {
 }
 
 // initialConfiguration returns the Raft configuration of a new Raft group.
-func initialConfiguration(peers []object.NodeID, self object.NodeID) (raft.Configuration, error) {
+func initialConfiguration(peers []object.NodeID, self MemberID) (raft.Configuration, error) {
 	var c raft.Configuration
 	member := false
 	for _, p := range peers {
-		member = member || p == self
+		member = member || MemberID(p) == self
 		c.Servers = append(c.Servers, voter(p))
 	}
 	if !member {
-		return c, fmt.Errorf("node %s is not among the peers of the new Raft group", self)
+		return c, fmt.Errorf("member %q is not among the peers of the new Raft group", self)
 	}
 	return c, nil
 }

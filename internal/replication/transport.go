@@ -97,15 +97,16 @@ func (t *transport) call(to raft.ServerID, method uint16, timeout time.Duration,
 	return t.network.Call(ctx, MemberID(to).Node(), method, addMemberIDs(req, t.self, MemberID(to)))
 }
 
-// AppendEntries sends entries or a heartbeat, and records the acknowledgement. If the node is unreachable,
-// AppendEntries itself retries any message other than a heartbeat, for as long as this replica is the leader and the
-// node is a member. If it returned the error, Raft would back off for up to ten seconds, and a recovered node would
-// lag for that long.
+// AppendEntries sends entries or a heartbeat, and records the acknowledgement. If the node is unreachable or has not
+// started the replica, AppendEntries itself retries any message other than a heartbeat, for as long as this replica is
+// the leader and the recipient is a member. If it returned the error, Raft would back off for up to ten seconds, and a
+// recovered node would lag for that long.
 func (t *transport) AppendEntries(id raft.ServerID, _ raft.ServerAddress, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
 	var delay backoff.Exponential
 	for {
 		err := t.sendAppend(id, req, resp)
-		if err == nil || isHeartbeat(req) || !errors.Is(err, cluster.ErrUnreachable) || !t.stillReplicatesTo(id, req.Term) {
+		absent := errors.Is(err, cluster.ErrUnreachable) || errors.As(err, new(*cluster.NotLeader))
+		if !absent || isHeartbeat(req) || !t.stillReplicatesTo(id, req.Term) {
 			return err
 		}
 		if !backoff.Sleep(t.ctx, delay.Next(initialAppendBackoff, t.timing.Heartbeat/2)) {
