@@ -6,8 +6,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"net"
-	"slices"
 	"sync/atomic"
 	"time"
 
@@ -33,10 +31,9 @@ const (
 // ClientConfig configures a Client.
 type ClientConfig struct {
 	Transport Transport
-	// Replicas are the nodes that hold a replica of the oracle.
-	Replicas []object.NodeID
-	// Local is this node's Service, or nil if the node holds no replica of the oracle.
-	Local *Service
+	// Nodes returns the nodes that were last known to hold a replica of the oracle, and all nodes of the cluster. Either
+	// list may be stale or empty. The client does not modify them.
+	Nodes func() (replicas, all []object.NodeID)
 	// LeaderTimeout is how long a call retries while the oracle has no reachable leader. The call then fails, with
 	// 57P03 if it had no effect. Default: 10 s.
 	LeaderTimeout time.Duration
@@ -48,14 +45,18 @@ type ClientConfig struct {
 // ends or the oracle has had no leader for ClientConfig.LeaderTimeout.
 type Client struct {
 	cfg    ClientConfig
+	local  atomic.Pointer[Service]       // nil if the node holds no replica
 	leader atomic.Pointer[object.NodeID] // last known leader; nil if unknown
 	next   atomic.Uint32                 // replica to try next if the leader is unknown
+
+	outage       atomic.Pointer[time.Time]          // see OutageSince; nil if the last attempt succeeded
+	backupStatus atomic.Pointer[state.BackupStatus] // from the last reply; may be nil
 }
 
 // NewClient creates a client. The client runs no background work.
 func NewClient(cfg ClientConfig) (*Client, error) {
-	if cfg.Transport == nil || len(cfg.Replicas) == 0 {
-		return nil, errors.New("oracle: client requires a transport and the names of the oracle's replicas")
+	if cfg.Transport == nil || cfg.Nodes == nil {
+		return nil, errors.New("oracle: client requires a transport and a list of nodes")
 	}
 	if cfg.LeaderTimeout == 0 {
 		cfg.LeaderTimeout = 10 * time.Second
@@ -63,36 +64,7 @@ func NewClient(cfg ClientConfig) (*Client, error) {
 	if cfg.CurrentLeaderTimeout == nil {
 		cfg.CurrentLeaderTimeout = func() time.Duration { return cfg.LeaderTimeout }
 	}
-	c := &Client{cfg: cfg}
-	if i := slices.Index(cfg.Replicas, cfg.Transport.Node()); i > 0 {
-		c.next.Store(uint32(i))
-	}
-	return c, nil
-}
-
-// Leader returns the last known leader of the oracle, or an empty id if the leader is unknown.
-func (c *Client) Leader() object.NodeID {
-	if p := c.leader.Load(); p != nil {
-		return *p
-	}
-	return ""
-}
-
-// setLeader records the oracle's leader. An empty id means that the leader is unknown.
-func (c *Client) setLeader(leader object.NodeID) {
-	if leader == "" || !slices.Contains(c.cfg.Replicas, leader) {
-		c.leader.Store(nil)
-		return
-	}
-	c.leader.Store(&leader)
-}
-
-// target returns the node to call: the known leader, or else the next replica in round-robin order.
-func (c *Client) target() object.NodeID {
-	if p := c.leader.Load(); p != nil {
-		return *p
-	}
-	return c.cfg.Replicas[int(c.next.Add(1)-1)%len(c.cfg.Replicas)]
+	return &Client{cfg: cfg}, nil
 }
 
 // errAmbiguousResult marks a call that received no reply but may have taken effect.
@@ -120,6 +92,9 @@ func (c *Client) call(ctx context.Context, method uint16, req []byte) ([]byte, e
 			if p := c.leader.Load(); p == nil || *p != node {
 				c.setLeader(node)
 			}
+			if c.outage.Load() != nil {
+				c.outage.Store(nil)
+			}
 			return answer, nil
 		}
 		if ctx.Err() != nil {
@@ -143,6 +118,7 @@ func (c *Client) call(ctx context.Context, method uint16, req []byte) ([]byte, e
 		default:
 			return nil, err
 		}
+		c.outage.CompareAndSwap(nil, new(time.Now()))
 		if time.Since(began) > c.cfg.CurrentLeaderTimeout() {
 			unavailable := error(pgerror.Unavailable("the oracle"))
 			if maybe {
@@ -163,28 +139,6 @@ func attemptTimeoutFor(method uint16) time.Duration {
 		return longPollTimeout + attemptTimeout
 	}
 	return attemptTimeout
-}
-
-// forgetLeader clears the known leader if it is node.
-func (c *Client) forgetLeader(node object.NodeID) {
-	if p := c.leader.Load(); p != nil && *p == node {
-		c.leader.CompareAndSwap(p, nil)
-	}
-}
-
-// subscribe opens an update stream to the presumed leader.
-func (c *Client) subscribe(ctx context.Context) (net.Conn, error) {
-	node := c.target()
-	if c.cfg.Local != nil && node == c.cfg.Transport.Node() {
-		near, far := net.Pipe()
-		go c.cfg.Local.serveUpdates(context.Background(), node, far) // runs until near is closed
-		return near, nil
-	}
-	conn, err := c.cfg.Transport.DialStream(ctx, node, streamUpdates)
-	if err != nil {
-		c.forgetLeader(node)
-	}
-	return conn, err
 }
 
 // Initialise registers the partitions and nodes of a new cluster and returns once the partitions know their slots. A cluster that is

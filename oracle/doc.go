@@ -119,11 +119,12 @@
 //	group, err := host.Start(replication.RaftGroupConfig{ID: object.OracleRaftGroup, ...}) // with machine
 //	replica, err := group.Machine(object.OracleMachine)
 //	service, err := oracle.NewService(oracle.ServiceConfig{Transport: t, ...}, machine, replica, partitions)
-//	client, err := oracle.NewClient(oracle.ClientConfig{Transport: t, Replicas: nodes, Local: service})
+//	client, err := oracle.NewClient(oracle.ClientConfig{Transport: t, Nodes: nodes})
+//	client.SetLocal(service)
 //	cache, err := oracle.NewCache(oracle.CacheConfig{}, client)
 //	...
 //	cache.Close(); service.Close()
 //
-// A node without a replica of the oracle needs only the client and the cache. Call Client.Initialise once to
-// register the partitions of a new cluster.
+// A node without a replica of the oracle needs only the client and the cache, and calls SetLocal with nil. A node may
+// gain or lose its replica while the client runs. Call Client.Initialise once to register the partitions of a new cluster.
 package oracle

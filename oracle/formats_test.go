@@ -80,7 +80,7 @@ func TestFormatOfMessages(t *testing.T) {
 	record("history", methodHistory, codec.AppendPlacements(nil, nil))
 	record("places", methodPlaces, codec.AppendPlacements(nil, make([]catalog.PlacementEvent, 1)))
 	record("initialise", methodInitialise, []byte{1})
-	client, err := NewClient(ClientConfig{Transport: transport, Replicas: []object.NodeID{"a"}})
+	client, err := NewClient(ClientConfig{Transport: transport, Nodes: onlyNodeA})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -248,7 +248,7 @@ func startOracle(t testing.TB) *oracleUnderTest {
 	o := &oracleUnderTest{t: t, group: newGroup(t), partitions: newPartitions(4), transport: newTransport()}
 	o.startService()
 	var err error
-	if o.client, err = NewClient(ClientConfig{Transport: o.transport, Replicas: []object.NodeID{"a"}}); err != nil {
+	if o.client, err = NewClient(ClientConfig{Transport: o.transport, Nodes: onlyNodeA}); err != nil {
 		t.Fatal(err)
 	}
 	if o.cache, err = NewCache(CacheConfig{}, o.client); err != nil {
@@ -385,3 +385,5 @@ func (g *memoryGroup) applySchemaChange(r state.SchemaRequest) {
 	}
 	g.apply(c)
 }
+
+func onlyNodeA() (replicas, all []object.NodeID) { return []object.NodeID{"a"}, nil }

@@ -102,14 +102,7 @@ func NewService(cfg ServiceConfig, machine *state.Machine, group RaftGroup, part
 		active: make(map[object.LocationVersion]bool),
 	}
 	s.ctx, s.stop = context.WithCancel(context.Background())
-	for method, h := range map[uint16]func(context.Context, []byte) ([]byte, error){
-		methodLocate: s.handleLocate, methodAssign: s.handleAssign, methodRelease: s.handleRelease,
-		methodMove: s.handleMove, methodSequence: s.handleSequence, methodSchema: s.handleSchema,
-		methodCatalog: s.handleCatalog, methodInitialise: s.handleInitialise, methodMoves: s.handleMoves,
-		methodHistory: s.handleHistory, methodFinalize: s.handleFinalize, methodRenew: s.handleRenew, methodFenceWait: s.handleFenceWait, methodPlaces: s.handlePlaces,
-		methodCancelMoves: s.handleCancelMoves, methodInstalled: s.handleInstalled, methodExplicitPlacements: s.handleExplicitPlacements,
-		methodBackupStatus: s.handleBackupStatus, methodSwapCluster: s.handleSwapCluster,
-	} {
+	for method, h := range s.handlers() {
 		cfg.Transport.Handle(method, func(ctx context.Context, _ object.NodeID, req []byte) ([]byte, error) {
 			return h(ctx, req)
 		})
@@ -119,8 +112,20 @@ func NewService(cfg ServiceConfig, machine *state.Machine, group RaftGroup, part
 	return s, nil
 }
 
-// Close stops the driver and the update streams and waits for them. It is idempotent. The transport must not call
-// the handlers afterwards.
+// handlers returns the handler of each of the oracle's methods.
+func (s *Service) handlers() map[uint16]func(context.Context, []byte) ([]byte, error) {
+	return map[uint16]func(context.Context, []byte) ([]byte, error){
+		methodLocate: s.handleLocate, methodAssign: s.handleAssign, methodRelease: s.handleRelease,
+		methodMove: s.handleMove, methodSequence: s.handleSequence, methodSchema: s.handleSchema,
+		methodCatalog: s.handleCatalog, methodInitialise: s.handleInitialise, methodMoves: s.handleMoves,
+		methodHistory: s.handleHistory, methodFinalize: s.handleFinalize, methodRenew: s.handleRenew, methodFenceWait: s.handleFenceWait, methodPlaces: s.handlePlaces,
+		methodCancelMoves: s.handleCancelMoves, methodInstalled: s.handleInstalled, methodExplicitPlacements: s.handleExplicitPlacements,
+		methodBackupStatus: s.handleBackupStatus, methodSwapCluster: s.handleSwapCluster,
+	}
+}
+
+// Close stops the driver and the update streams and waits for them. It is idempotent. See Client.SetLocal for
+// a node that keeps running afterwards.
 func (s *Service) Close() {
 	s.mu.Lock()
 	s.closed = true

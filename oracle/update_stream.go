@@ -2,6 +2,7 @@ package oracle
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"encoding/binary"
 	"encoding/json"
@@ -96,6 +97,16 @@ type subscription struct {
 	sentCatalog *catalog.Snapshot // the subscriber's catalog; nil if it needs the full catalog
 }
 
+// readHello reads the first frame of a subscriber, and returns its catalog version.
+func readHello(conn net.Conn) (uint64, error) {
+	_ = conn.SetReadDeadline(time.Now().Add(streamWriteTimeout))
+	kind, payload, err := readStreamFrame(bufio.NewReaderSize(conn, 64))
+	if err != nil || kind != frameHello || len(payload) != 8 {
+		return 0, cmp.Or(err, codec.ErrMalformed)
+	}
+	return binary.BigEndian.Uint64(payload), nil
+}
+
 // serveUpdates streams updates to a subscriber while this replica is the leader. A slow subscriber may miss
 // location updates, but never catalog changes.
 func (s *Service) serveUpdates(ctx context.Context, from object.NodeID, conn net.Conn) {
@@ -107,12 +118,11 @@ func (s *Service) serveUpdates(ctx context.Context, from object.NodeID, conn net
 	stop := context.AfterFunc(s.ctx, func() { _ = conn.Close() })
 	defer stop()
 	sub := &subscription{}
-	_ = conn.SetReadDeadline(time.Now().Add(streamWriteTimeout))
-	kind, payload, err := readStreamFrame(bufio.NewReaderSize(conn, 64))
-	if err != nil || kind != frameHello || len(payload) != 8 {
+	version, err := readHello(conn)
+	if err != nil {
 		return
 	}
-	if snap := s.machine.Snapshot(); snap.Version == binary.BigEndian.Uint64(payload) {
+	if snap := s.machine.Snapshot(); snap.Version == version {
 		sub.sentCatalog = snap
 	}
 	sub.position = s.machine.Updates().Position()

@@ -1,6 +1,7 @@
 package partitions
 
 import (
+	"cmp"
 	"context"
 	"encoding/binary"
 
@@ -51,7 +52,7 @@ func computeOnLatestState[T any](ctx context.Context, r *replica, following, noW
 		if out, err = q.Run(ctx); err == nil && q.MayBeNewerThanPin() {
 			err = r.confirmLeadership(ctx, following)
 		}
-		if err != nil {
+		if err = cmp.Or(err, r.checkOpen()); err != nil {
 			return false, err
 		}
 		rejection := getRejection(out)

@@ -59,6 +59,7 @@ type replica struct {
 	observationsMu sync.Mutex
 	observations   map[object.TransactionID]*txnRecoverySchedule // guarded by observationsMu; see recovery.go
 
+	closed         atomic.Bool // see Service.CloseRaftGroup
 	blockedWriters atomic.Bool // writers are or were recently blocked for a move; see move_backpressure.go
 	parked         atomic.Int64
 	answered       atomic.Uint64
@@ -374,6 +375,9 @@ func (r *replica) begin(ctx context.Context, q *command.Read, following bool) (*
 	chunk, err := query.Next(ctx)
 	if err == nil && q.MaxStaleness == 0 && query.MayBeNewerThanPin() {
 		err = r.confirmLeadership(ctx, following)
+	}
+	if err == nil {
+		err = r.checkOpen()
 	}
 	if err != nil || query.Done() {
 		query.Free()

@@ -51,9 +51,10 @@ func (n *Node) startAllocator(context.Context) error {
 }
 
 func (n *Node) ledGroups() (led []allocator.Leader) {
+	blocked := n.replicaManager.Blocked()
 	for _, g := range n.host.RaftGroups() {
 		if g.IsLeader() {
-			led = append(led, allocator.Leader{RaftGroup: g.ID(), Node: n.cfg.Node, Term: g.Role().Term})
+			led = append(led, allocator.Leader{RaftGroup: g.ID(), Node: n.cfg.Node, Term: g.Role().Term, Progress: blocked[g.ID()]})
 		}
 	}
 	return led

@@ -205,15 +205,23 @@ func (n *Node) openStore(what, dir string, opts storage.Options) (*storage.Store
 // openAdvisoryLocks starts the advisory lock service. It tracks the locks of this node's sessions, and manages the
 // locks of all nodes while this node leads the oracle.
 func (n *Node) openAdvisoryLocks(context.Context) error {
-	group := n.host.RaftGroup(object.OracleRaftGroup)
 	var err error
 	n.locks, err = advisory.New(advisory.Config{
 		Transport: n.transport, Incarnation: n.dir.identity().Incarnation, Nodes: n.lockHolders,
 		Leads: func() (uint64, bool) {
+			group := n.host.RaftGroup(object.OracleRaftGroup)
+			if group == nil {
+				return 0, false
+			}
 			role := group.Role()
 			return role.Term, role.Leading
 		},
-		Confirm:   func(ctx context.Context) error { return group.Read(ctx, func() error { return nil }) },
+		Confirm: func(ctx context.Context) error {
+			if group := n.host.RaftGroup(object.OracleRaftGroup); group != nil {
+				return group.Read(ctx, func() error { return nil })
+			}
+			return &cluster.NotLeader{}
+		},
 		AskLeader: n.oracleClient.Call,
 		Deadlock: func(ctx context.Context, waiter object.TransactionID, waits []advisory.Wait) error {
 			fences, err := n.cache.ReportFenceWait(ctx, object.TransactionID{}, object.TransactionID{})
@@ -233,8 +241,10 @@ func (n *Node) openAdvisoryLocks(context.Context) error {
 // lockHolders returns the nodes whose sessions may hold advisory locks. A new leader of the oracle has every member in
 // its replica, even if the member list has not caught up yet.
 func (n *Node) lockHolders() []object.NodeID {
-	if record := &n.oracle.LocalCatalog().Cluster; record.Revision > n.members.Record().Revision {
-		return record.Members()
+	if local := n.oracleClient.Local(); local != nil {
+		if record := &local.LocalCatalog().Cluster; record.Revision > n.members.Record().Revision {
+			return record.Members()
+		}
 	}
 	return n.nodes()
 }
@@ -334,9 +344,7 @@ func (n *Node) watchLeadership(ctx context.Context) error {
 	}
 	n.leadershipLog = newLeadershipLogger(n.log, n.cfg.Node)
 	n.onClose("leadership logger", n.leadershipLog.close)
-	for _, g := range n.host.RaftGroups() {
-		n.leadershipLog.watch(g, n.partitionsOf)
-	}
+	n.leadershipLog.watchAll(n.host, n.partitionsOf)
 	return nil
 }
 

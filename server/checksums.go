@@ -45,14 +45,13 @@ func (n *Node) watchChecksums(context.Context) error {
 func (n *Node) compareInBackground(ctx context.Context, id object.StateMachineID) {
 	if machine := n.host.Machine(id); machine != nil && machine.IsLeader() {
 		if own, err := machine.TakeBackgroundChecksum(ctx); err == nil {
-			n.compareChecksums(ctx, id, own, backgroundFollowerWait)
+			n.compareChecksums(ctx, machine, id, own, backgroundFollowerWait)
 		}
 	}
 }
 
 // recordMismatches logs and remembers which replicas differ from the others. sums has one element for each replica.
-func (n *Node) recordMismatches(id object.StateMachineID, replicas []replication.Replica, sums []replicaChecksum) {
-	group := n.host.Machine(id).RaftGroup.ID()
+func (n *Node) recordMismatches(group object.RaftGroupID, id object.StateMachineID, replicas []replication.Replica, sums []replicaChecksum) {
 	for i, differs := range differingChecksums(sums) {
 		var problem *replicaProblem
 		if differs {

@@ -30,6 +30,7 @@ func TestFormats(t *testing.T) {
 		"state": stateDir, "log": logDir, "statistics": statisticsDir, "recovery": recoveryDir,
 	})
 	g.Constants("records of the log store", formattest.Names{"starts": startsRecord, "positions": positionsRecord})
+	g.Constants("records of the state store", formattest.Names{"catalog": catalogRecord})
 	formattest.JSON[nodeIdentity](g, "ssmr.json")
 	sum, err := formattest.Fill[nodeIdentity](g).computeChecksum()
 	g.Lines("checksum of ssmr.json", fmt.Sprint(sum, err))

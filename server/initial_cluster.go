@@ -23,7 +23,7 @@ func (n *Node) initialCluster(partitions []catalog.Partition) catalog.Cluster {
 		}
 		c.RaftGroups = append(c.RaftGroups, g)
 	}
-	addRaftGroup(object.OracleRaftGroup, n.nodes())
+	addRaftGroup(object.OracleRaftGroup, chooseReplicaNodes(n.nodes(), 0))
 	for _, p := range partitions {
 		addRaftGroup(p.RaftGroup, p.Replicas)
 	}

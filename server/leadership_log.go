@@ -3,9 +3,11 @@ package server
 import (
 	"context"
 	"log/slog"
+	"slices"
 	"sync"
 	"time"
 
+	"github.com/ssmr/ssmr/internal/backoff"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/replication"
 )
@@ -50,6 +52,26 @@ func (r *leadershipLogger) describe(g object.RaftGroupID, members []object.Parti
 	return r.log, "the oracle"
 }
 
+// watchAll starts logging the leader changes of the host's current and future Raft groups.
+func (r *leadershipLogger) watchAll(host *replication.Host, members func(object.RaftGroupID) []object.PartitionID) {
+	var known []*replication.RaftGroup
+	watchNew := func() {
+		running := host.RaftGroups()
+		for _, g := range running {
+			if !slices.Contains(known, g) {
+				r.watch(g, members)
+			}
+		}
+		known = running
+	}
+	watchNew()
+	r.running.Go(func() {
+		for backoff.Sleep(r.ctx, time.Second) {
+			watchNew()
+		}
+	})
+}
+
 // watch starts logging the leader changes of a Raft group. members returns the current partitions of a Raft group.
 func (r *leadershipLogger) watch(g *replication.RaftGroup, members func(object.RaftGroupID) []object.PartitionID) {
 	describe := func() (*slog.Logger, string) { return r.describe(g.ID(), members(g.ID())) }
@@ -57,7 +79,7 @@ func (r *leadershipLogger) watch(g *replication.RaftGroup, members func(object.R
 	r.running.Go(func() {
 		defer stop()
 		role := g.Role()
-		(&raftGroupLeaderLog{describe: describe, self: r.self, loggedLeader: role.Leader, term: role.Term}).follow(r.ctx, changes)
+		(&raftGroupLeaderLog{describe: describe, self: r.self, loggedLeader: role.Leader, term: role.Term}).follow(r.ctx, changes, g.Done())
 	})
 }
 
@@ -69,7 +91,7 @@ type raftGroupLeaderLog struct {
 	term         uint64        // the term of loggedLeader
 }
 
-func (l *raftGroupLeaderLog) follow(ctx context.Context, changes <-chan replication.Role) {
+func (l *raftGroupLeaderLog) follow(ctx context.Context, changes <-chan replication.Role, stopped <-chan struct{}) {
 	var leaderless <-chan time.Time // runs while there is no leader
 	for {
 		select {
@@ -86,6 +108,8 @@ func (l *raftGroupLeaderLog) follow(ctx context.Context, changes <-chan replicat
 				log.Warn(what + " has no leader")
 				l.loggedLeader = ""
 			}
+		case <-stopped:
+			return
 		case <-ctx.Done():
 			return
 		}

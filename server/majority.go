@@ -6,16 +6,18 @@ import (
 	"time"
 
 	"github.com/ssmr/ssmr/internal/backoff"
+	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/object"
 )
 
 const (
 	outagePollInterval = 100 * time.Millisecond
+	oraclePollInterval = 2 * time.Second
 	// outageLeaderWait replaces timing.leader-wait during an outage. It is long enough to ask each replica once.
 	outageLeaderWait = 500 * time.Millisecond
 )
 
-// leaderOutages records since when each of this node's replicas has been without a leader. After an outage has lasted
+// leaderOutages records since when the oracle and each of this node's replicas has been without a leader. After an outage has lasted
 // longer than an election takes, a majority is down and statements need not wait for it.
 type leaderOutages struct {
 	since sync.Map // object.RaftGroupID -> time.Time
@@ -25,15 +27,52 @@ type leaderOutages struct {
 func (n *Node) watchOutages() {
 	n.runUntilClosed("outage watcher", func(ctx context.Context) {
 		for backoff.Sleep(ctx, outagePollInterval) {
+			down := make(map[object.RaftGroupID]bool)
 			for _, g := range n.host.RaftGroups() {
-				if g.Leader() == "" && g.Err() == nil { // a stopped replica knows nothing about the others
+				// A replica that has stopped or does not vote may have no leader although the others do.
+				if g.Leader() == "" && g.Err() == nil && g.IsVoter() {
 					n.outages.since.LoadOrStore(g.ID(), time.Now())
-				} else {
-					n.outages.since.Delete(g.ID())
+					down[g.ID()] = true
+				}
+			}
+			if since, failing := n.oracleClient.OutageSince(); failing && !n.votesIn(object.OracleRaftGroup) {
+				n.outages.since.Store(object.OracleRaftGroup, since)
+				down[object.OracleRaftGroup] = true
+			}
+			for id := range n.outages.since.Range {
+				if !down[id.(object.RaftGroupID)] {
+					n.outages.since.Delete(id)
 				}
 			}
 		}
 	})
+}
+
+// pollOracle calls the oracle periodically while this node does not vote in its Raft group. The node thereby learns the
+// oracle's leader, its outages and the backup status.
+func (n *Node) pollOracle(ctx context.Context) {
+	for {
+		if !n.votesIn(object.OracleRaftGroup) {
+			_ = n.oracleClient.RefreshBackupStatus(ctx) // the client records a failure as an outage
+		}
+		if !backoff.Sleep(ctx, oraclePollInterval) {
+			return
+		}
+	}
+}
+
+// votesIn reports whether this node has a voting replica of a Raft group.
+func (n *Node) votesIn(id object.RaftGroupID) bool {
+	g := n.host.RaftGroup(id)
+	return g != nil && g.IsVoter()
+}
+
+// oracleLeader returns the last known leader of the oracle, or "" if there is none.
+func (n *Node) oracleLeader() object.NodeID {
+	if g := n.host.RaftGroup(object.OracleRaftGroup); g != nil {
+		return g.Leader()
+	}
+	return n.oracleClient.Leader()
 }
 
 // leaderWaitFor returns how long a call waits for the leader of a Raft group.
@@ -52,20 +91,26 @@ func (n *Node) partitionLeaderWait(p object.PartitionID) time.Duration {
 	return n.leaderWait()
 }
 
-// startWithoutMajority waits for the oracle's leader for half of timing.leader-wait. If there is none, it loads the
-// catalog from this node's replica, so that operators can log in and read the status views, and returns true. It
-// returns false if startup should continue normally.
-func (n *Node) startWithoutMajority(ctx context.Context) bool {
-	if len(n.nodes()) == 1 || len(n.oracle.LocalCatalog().Partitions) == 0 {
+// startWithoutMajority waits for the oracle's leader for half of timing.leader-wait. If there is none, it uses the
+// catalog in this node's replica or the saved one, so that operators can log in and read the status views, and returns
+// true. It returns false if startup should go on as usual.
+func (n *Node) startWithoutMajority(ctx context.Context, saved *catalog.Snapshot) bool {
+	newest := func() *catalog.Snapshot {
+		if local := n.oracleClient.Local(); local != nil && local.LocalCatalog().Version > saved.Version {
+			return local.LocalCatalog()
+		}
+		return saved
+	}
+	if len(n.nodes()) == 1 || len(newest().Partitions) == 0 {
 		return false
 	}
 	n.sessions.setStartupStatus("waiting for the oracle's leader")
 	waiting, cancel := context.WithTimeout(ctx, n.leaderWait()/2)
 	defer cancel()
-	if n.cache.Refresh(waiting) == nil || ctx.Err() != nil || n.host.RaftGroup(object.OracleRaftGroup).Leader() != "" {
+	if n.cache.Refresh(waiting) == nil || ctx.Err() != nil || n.votesIn(object.OracleRaftGroup) && n.oracleLeader() != "" {
 		return false
 	}
 	n.log.Warn("this node cannot reach a majority; it accepts connections, but can answer only the status views until other nodes are back")
-	n.cache.Seed(n.oracle.LocalCatalog())
+	n.cache.Seed(newest())
 	return true
 }

@@ -29,76 +29,12 @@ const (
 )
 
 const (
-	memberSyncInterval    = time.Second
-	memberSyncLogInterval = 10 * time.Second
-	// memberChangeTimeout limits the wait for a membership change. The change continues in the background
-	// afterwards.
-	memberChangeTimeout = 5 * time.Second
 	// introduceRetryTimeout limits how long introduceWithRetry tries to reach a replacement node.
 	introduceRetryTimeout  = time.Second
 	introduceRetryInterval = 100 * time.Millisecond
 	// replaceOracleTimeout is how long a request to replace a node waits for the oracle.
 	replaceOracleTimeout = 3 * time.Second
 )
-
-// memberOf returns the ID of a node's members in its Raft groups.
-func memberOf(n *catalog.Node) replication.MemberID {
-	if n.Generation == 1 {
-		return replication.MemberID(n.Name)
-	}
-	return replication.MemberID(fmt.Sprintf("%s@%d.%s", n.Name, n.Generation, n.DataDirID))
-}
-
-// watchMembers keeps the membership of the Raft groups that this node leads in sync with the cluster record.
-func (n *Node) watchMembers(context.Context) error {
-	copying := !n.votesEverywhere()
-	n.runUntilClosed("membership watcher", func(ctx context.Context) {
-		ticker := time.NewTicker(memberSyncInterval)
-		defer ticker.Stop()
-		var logged time.Time
-		for {
-			if err := n.syncRaftMembers(ctx); err != nil && ctx.Err() == nil && time.Since(logged) > memberSyncLogInterval {
-				n.log.Warn("could not replace a replica; retrying", "reason", err)
-				logged = time.Now()
-			}
-			if copying && n.votesEverywhere() {
-				n.log.Info("this node has caught up, and votes in all of its Raft groups")
-				copying = false
-			}
-			select {
-			case <-ticker.C:
-			case <-ctx.Done():
-				return
-			}
-		}
-	})
-	return nil
-}
-
-// votesEverywhere reports whether this node is a voter in all of its Raft groups.
-func (n *Node) votesEverywhere() bool {
-	self := memberOf(n.members.Record().Node(n.cfg.Node))
-	return !slices.ContainsFunc(n.host.RaftGroups(), func(g *replication.RaftGroup) bool {
-		return !slices.ContainsFunc(g.Members(), func(r replication.Replica) bool { return r.Member == self && r.Voter })
-	})
-}
-
-func (n *Node) syncRaftMembers(ctx context.Context) (failure error) {
-	for _, g := range n.host.RaftGroups() {
-		if !g.IsLeader() {
-			continue
-		}
-		for _, node := range n.members.Record().Nodes {
-			next := memberOf(&node)
-			changing, cancel := context.WithTimeout(ctx, memberChangeTimeout)
-			if _, err := g.ReplaceMember(changing, next); err != nil && !errors.As(err, new(*cluster.NotLeader)) {
-				failure = err
-			}
-			cancel()
-		}
-	}
-	return failure
-}
 
 // raftGroupMembers describes one Raft group in the response to methodMembers.
 type raftGroupMembers struct {

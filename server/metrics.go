@@ -106,10 +106,13 @@ func (n *Node) exportServingMetrics(context.Context) error {
 	}
 	n.addMetrics(func(s *metrics.Snapshot) {
 		s.Serving = &metrics.Serving{
-			Workload: n.planner.Workload(), Cache: n.cache.CacheStats(), Moves: n.oracle.MoveStats(),
+			Workload: n.planner.Workload(), Cache: n.cache.CacheStats(),
 			Counters: make(map[string]int64), Plugins: map[string]int{"ready": 0, "starting": 0, "failed": 0},
 		}
 		s.Cluster = metrics.NewCluster(n.cache.Catalog(), n.cfg.Node)
+		if local := n.oracleClient.Local(); local != nil {
+			s.Serving.Moves = local.MoveStats()
+		}
 		s.Backups = &metrics.Backups{LastSuccess: time.UnixMicro(n.oracleClient.BackupStatus().LastSuccess), Interval: backupInterval}
 		for _, c := range n.counters() {
 			s.Serving.Counters[c.Name] = c.Value

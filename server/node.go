@@ -30,6 +30,7 @@ import (
 	"github.com/ssmr/ssmr/planner/execute"
 	"github.com/ssmr/ssmr/server/membership"
 	"github.com/ssmr/ssmr/server/registry"
+	"github.com/ssmr/ssmr/server/replicas"
 )
 
 // Config contains a node's configuration and its logger.
@@ -63,7 +64,6 @@ type Node struct {
 	host          *replication.Host
 	service       *partitions.Service
 	client        *partitions.Client
-	oracle        *oracle.Service
 	oracleClient  *oracle.Client
 	cache         *oracle.Cache
 	cacheIfReady  atomic.Pointer[oracle.Cache] // same as cache, for components that start before it
@@ -81,6 +81,8 @@ type Node struct {
 	mismatches    checksumMismatches
 	failed        chan error
 	failOnce      sync.Once
+	// replicaManager starts and deletes the replicas in host.
+	replicaManager *replicas.Manager
 	// abortStart cancels the steps of Start if the node fails during startup.
 	abortStart context.CancelFunc
 
@@ -112,7 +114,7 @@ func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 	}()
 	for _, step := range []func(context.Context) error{
 		n.openAudit, n.openCertificates, n.checkExposure, n.listen, n.openDataDir, n.serveHTTP, n.mountConsole, n.serveProfiles, n.openClusterPort, n.watchDiskSpace, n.openFormation, n.rejoinAfterFault, n.openState, n.openLog, n.formCluster,
-		n.startReplicas, n.followMembers, n.openPlacementPolicies, n.openAdvisoryLocks, n.openNotifications, n.startPlanner, n.startAllocator, n.exportServingMetrics, n.startConsole, n.serveClients, n.startTempTableSweeper, n.watchPeers, n.watchMembers, n.watchLeadership, n.startRebalancer, n.watchOrphanedBuilds, n.watchChecksums, n.startBackupScheduler,
+		n.startReplicas, n.followMembers, n.openPlacementPolicies, n.openAdvisoryLocks, n.openNotifications, n.startPlanner, n.startAllocator, n.exportServingMetrics, n.startConsole, n.serveClients, n.startTempTableSweeper, n.watchPeers, n.watchLeadership, n.startRebalancer, n.watchOrphanedBuilds, n.watchChecksums, n.startBackupScheduler,
 	} {
 		if err := n.runStep(func() error { return step(ctx) }); err != nil {
 			n.fail(cmp.Or(storeFailure(n.state), storeFailure(n.logs), err))

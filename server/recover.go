@@ -16,12 +16,12 @@ import (
 	"time"
 
 	"github.com/ssmr/ssmr/configs"
-	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/replication"
 	"github.com/ssmr/ssmr/internal/storage"
 	"github.com/ssmr/ssmr/server/membership"
 	"github.com/ssmr/ssmr/server/recovery"
+	"github.com/ssmr/ssmr/server/replicas"
 )
 
 // A recovery rebuilds the cluster on one node after a majority is lost. It prepares new stores in recoveryDir, and
@@ -143,7 +143,7 @@ func prepareRecovery(d *dataDir, work string, opts RecoverOptions, out io.Writer
 		defer other.close()
 		dirs = append(dirs, other)
 	}
-	cfg := recovery.Config{DataDirID: own.DataDirID, MemberID: func(c *catalog.Cluster, r catalog.Replica) replication.MemberID { return memberOf(c.Node(r.Node)) }, SequenceGap: opts.SequenceGap}
+	cfg := recovery.Config{DataDirID: own.DataDirID, MemberID: replicas.MemberID, SequenceGap: opts.SequenceGap}
 	temporary := filepath.Join(work, "temporary")
 	defer func() { err = errors.Join(err, os.RemoveAll(temporary), syncDir(work), syncDir(d.path)) }()
 	if cfg.Scratch, err = storage.Open(filepath.Join(temporary, "scratch"), storage.Options{}); err != nil {

@@ -67,13 +67,12 @@ func (n *Node) handleChecksums(ctx context.Context, _ object.NodeID, req []byte)
 	if err != nil {
 		return nil, err
 	}
-	return json.Marshal(n.compareChecksums(ctx, id, own, followerChecksumWait))
+	return json.Marshal(n.compareChecksums(ctx, machine, id, own, followerChecksumWait))
 }
 
 // compareChecksums collects each follower's checksum of a state machine, computed at the same log index as the
 // leader's checksum, and records any mismatches. It waits for the followers for at most the given duration.
-func (n *Node) compareChecksums(ctx context.Context, id object.StateMachineID, own replication.Checksum, wait time.Duration) []replicaChecksum {
-	machine := n.host.Machine(id)
+func (n *Node) compareChecksums(ctx context.Context, machine *replication.Machine, id object.StateMachineID, own replication.Checksum, wait time.Duration) []replicaChecksum {
 	ctx, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()
 	replicas := machine.Status().Replicas
@@ -92,17 +91,18 @@ func (n *Node) compareChecksums(ctx context.Context, id object.StateMachineID, o
 		})
 	}
 	callCtx.Wait()
-	n.recordMismatches(id, replicas, out)
+	n.recordMismatches(machine.RaftGroup.ID(), id, replicas, out)
 	return out
 }
 
 // Replicas returns the checksum and status of every replica of the oracle and of each partition. All replicas of
 // one state machine are hashed at the same log index.
 func (m *clusterMonitor) Replicas(ctx context.Context) ([]status.Replica, error) {
-	all := m.node.cache.Catalog().Partitions
+	snap := m.node.cache.Catalog()
+	all := snap.Partitions
 	machines := make([][]status.Replica, len(all)+1)
 	var callCtx sync.WaitGroup
-	callCtx.Go(func() { machines[0] = m.replicasOf(ctx, 0, m.node.nodes()) })
+	callCtx.Go(func() { machines[0] = m.replicasOf(ctx, 0, snap.Cluster.RaftGroup(object.OracleRaftGroup).Nodes()) })
 	for i, p := range all {
 		callCtx.Go(func() { machines[i+1] = m.replicasOf(ctx, p.ID, p.Replicas) })
 	}

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"path/filepath"
-	"slices"
 	"time"
 
 	"github.com/ssmr/ssmr/internal/backoff"
@@ -15,6 +14,7 @@ import (
 	oraclestate "github.com/ssmr/ssmr/oracle/state"
 	"github.com/ssmr/ssmr/partitions"
 	"github.com/ssmr/ssmr/partitions/state"
+	"github.com/ssmr/ssmr/server/replicas"
 )
 
 // startReplicas starts this node's replicas of the oracle and of the partitions.
@@ -27,17 +27,16 @@ func (n *Node) startReplicas(ctx context.Context) error {
 		return err
 	}
 	n.host, err = replication.NewHost(replication.Config{
-		Network: n.transport, Member: memberOf(n.members.Record().Node(n.cfg.Node)), State: n.state, Log: n.logs, Attempts: attempts,
+		Network: n.transport, State: n.state, Log: n.logs, Attempts: attempts,
 		Admit: n.witness.admit, ReplicaFailed: n.replicaFailed,
 		Timing: replication.Timing{Heartbeat: n.cfg.Timing.Heartbeat}, Logger: n.log.With("part", "replication"),
 	})
 	if err != nil {
-		return err
+		return asDamage(err)
 	}
 	n.onClose("replicas", n.host.Close)
 	n.witness.host.Store(n.host)
 	n.addMetrics(n.readReplicaMetrics)
-	n.watchOutages()
 	n.service, err = partitions.NewService(partitions.Config{
 		State: state.Limits{Memory: n.budget, TimeSlices: n.timeSlices}, DisableLeaderLocality: n.cfg.Cluster.Leadership == "stay", CheckAssign: oraclestate.CheckSingleEntryAssignment, Memory: n.budget,
 		Cluster: n.clusterRecord, Logger: n.log.With("part", "partitions"),
@@ -55,14 +54,27 @@ func (n *Node) startReplicas(ctx context.Context) error {
 	}
 	n.onClose("partition client", n.client.Close)
 
-	nodes := n.nodes()
-	if err := n.startOracle(nodes); err != nil {
+	saved, err := loadSavedCatalog(n.state)
+	if err != nil {
+		return asDamage(err)
+	}
+	if err := n.startOracleClient(); err != nil {
 		return err
 	}
-	if err := n.openPartitions(ctx, nodes); err != nil {
+	if err := n.bootReplicas(); err != nil {
+		return asDamage(err)
+	}
+	n.watchOutages()
+	if err := n.openPartitions(ctx, saved); err != nil {
 		return err
 	}
-	n.runUntilClosed("partition opener", n.openAddedPartitions)
+	n.runUntilClosed("replica manager", func(ctx context.Context) {
+		if err := n.replicaManager.Run(ctx); err != nil {
+			n.fail(asDamage(err))
+		}
+	})
+	n.runUntilClosed("catalog saver", func(ctx context.Context) { n.keepCatalogSaved(ctx, saved) })
+	n.runUntilClosed("oracle poller", n.pollOracle)
 	n.witness.replicasStarted.Store(true)
 	n.monitor = newClusterMonitor(n)
 	n.transport.Handle(methodChecksums, n.handleChecksums)
@@ -71,12 +83,6 @@ func (n *Node) startReplicas(ctx context.Context) error {
 	n.transport.Handle(methodReplace, n.handleReplace)
 	n.onClose("monitor", n.monitor.close)
 	return nil
-}
-
-// isReplacement reports whether this node replaced an earlier member. Such a node joins existing Raft groups and
-// never bootstraps them.
-func (n *Node) isReplacement() bool {
-	return n.dir.identity().Founders[n.cfg.Node] != n.dir.identity().DataDirID
 }
 
 // leaderWait returns how long statements wait for a leader. It is always longer than an election takes.
@@ -137,39 +143,23 @@ func (n *Node) partitionsOf(g object.RaftGroupID) (list []object.PartitionID) {
 	return list
 }
 
-func (n *Node) startOracle(nodes []object.NodeID) error {
-	log := n.log.With("part", "oracle")
-	machine := oraclestate.NewMachine()
-	group, err := n.host.Start(replication.RaftGroupConfig{
-		ID: object.OracleRaftGroup, Peers: nodes, Join: n.isReplacement(),
-		ReplayCommitted: len(nodes) > 1, // for startWithoutMajority
-		Machine: func(id object.StateMachineID) (replication.StateMachine, error) {
-			if id == object.OracleMachine {
-				return machine, nil
-			}
-			return n.service.StateMachine(id)
-		},
-	})
-	if err != nil {
-		return asDamage(err)
-	}
-	replica, err := group.Machine(object.OracleMachine)
-	if err != nil {
-		return err
-	}
-	n.oracle, err = oracle.NewService(oracle.ServiceConfig{Transport: n.transport, Logger: log}, machine, replica, n.client)
-	if err != nil {
-		return err
-	}
-	n.onClose("oracle", func() error { n.oracle.Close(); return nil })
+// startOracleClient starts the oracle's client and cache.
+func (n *Node) startOracleClient() (err error) {
 	n.oracleClient, err = oracle.NewClient(oracle.ClientConfig{
-		Transport: n.transport, Replicas: nodes, Local: n.oracle,
+		Transport: n.transport,
+		Nodes: func() (replicas, all []object.NodeID) {
+			if g := n.members.Record().RaftGroup(object.OracleRaftGroup); g != nil {
+				replicas = g.Nodes()
+			}
+			return replicas, n.nodes()
+		},
 		CurrentLeaderTimeout: func() time.Duration { return n.leaderWaitFor(object.OracleRaftGroup) },
 	})
 	if err != nil {
 		return err
 	}
-	n.cache, err = oracle.NewCache(oracle.CacheConfig{Bytes: n.cfg.Limits.LocationCacheBytes, Logger: log}, n.oracleClient)
+	n.oracleClient.SetLocal(nil)
+	n.cache, err = oracle.NewCache(oracle.CacheConfig{Bytes: n.cfg.Limits.LocationCacheBytes, Logger: n.log.With("part", "oracle")}, n.oracleClient)
 	if err != nil {
 		return err
 	}
@@ -178,13 +168,32 @@ func (n *Node) startOracle(nodes []object.NodeID) error {
 	return nil
 }
 
-// openPartitions starts this node's replicas of the partitions in the catalog, and waits until all partitions are
-// initialized. In a new cluster, the first node to reach the oracle supplies the partition layout.
-func (n *Node) openPartitions(ctx context.Context, nodes []object.NodeID) error {
-	if n.startWithoutMajority(ctx) {
-		return n.openOwnPartitions()
+// bootReplicas starts the replicas that this node had when it stopped, or founds the oracle of a new cluster.
+func (n *Node) bootReplicas() error {
+	services := &replicaServices{
+		host: n.host, transport: n.transport, partitions: n.service, partitionClient: n.client,
+		oracleClient: n.oracleClient, oracleLog: n.log.With("part", "oracle"),
+		objectCacheBytes: int(n.cfg.Storage.CacheBytes) / 2, columnCacheBytes: int(columnBytes(&n.cfg.Config)),
 	}
-	described := initialPartitionLayout(nodes, n.cfg.Partitions, n.cfg.RaftGroups)
+	n.onClose("oracle", func() error { services.closeOracle(); return nil })
+	n.replicaManager = replicas.NewManager(replicas.Config{
+		Node: n.cfg.Node, DataDirID: n.dir.identity().DataDirID, Host: n.host, Catalog: n.cache, Services: services, Logger: n.log.With("part", "replicas"),
+		ReplayOracle: len(n.nodes()) > 1, // for startWithoutMajority
+	})
+	record := n.members.Record()
+	if record.Revision == 0 { // this node is a founder, and has not seen the oracle yet
+		record = new(n.initialCluster(initialPartitionLayout(n.nodes(), n.cfg.Partitions, n.cfg.RaftGroups)))
+	}
+	return n.replicaManager.Boot(record)
+}
+
+// openPartitions serves this node's replicas of the partitions in the catalog, and waits until all partitions are
+// initialized. In a new cluster, the first node to reach the oracle supplies the partition layout.
+func (n *Node) openPartitions(ctx context.Context, saved *catalog.Snapshot) error {
+	if n.startWithoutMajority(ctx, saved) {
+		return asDamage(n.replicaManager.Sync())
+	}
+	described := initialPartitionLayout(n.nodes(), n.cfg.Partitions, n.cfg.RaftGroups)
 	ctx, cancel := context.WithCancel(ctx)
 	initialised := make(chan error, 1)
 	go func() {
@@ -202,58 +211,13 @@ func (n *Node) openPartitions(ctx context.Context, nodes []object.NodeID) error 
 		return nil
 	})
 	if err == nil {
-		err = n.openOwnPartitions()
+		err = asDamage(n.replicaManager.Sync())
 	}
 	if err != nil {
 		cancel()
 	}
 	defer cancel()
 	return errors.Join(err, <-initialised)
-}
-
-// openOwnPartitions starts the replicas that the catalog assigns to this node, unless they are open already. It also
-// divides the cache memory among the partitions. Their object caches together are half as large as the block cache.
-func (n *Node) openOwnPartitions() error {
-	all := n.cache.Catalog().Partitions
-	for _, p := range all {
-		if slices.Contains(p.Replicas, n.cfg.Node) && !n.service.IsOpen(p.ID) {
-			if err := n.openPartition(&p); err != nil {
-				return err
-			}
-		}
-	}
-	n.service.ResizeCaches(int(n.cfg.Storage.CacheBytes)/2/len(all), int(columnBytes(&n.cfg.Config))/len(all))
-	return nil
-}
-
-// openAddedPartitions opens new partitions as they appear in the catalog, until ctx ends.
-func (n *Node) openAddedPartitions(ctx context.Context) {
-	for known := 0; ; {
-		changed := n.cache.Changed()
-		if count := len(n.cache.Catalog().Partitions); count > known {
-			if err := n.openOwnPartitions(); err != nil {
-				n.fail(err)
-				return
-			}
-			known = count
-		}
-		select {
-		case <-changed:
-		case <-ctx.Done():
-			return
-		}
-	}
-}
-
-func (n *Node) openPartition(p *catalog.Partition) error {
-	g := n.host.RaftGroup(p.RaftGroup)
-	if g == nil {
-		var err error
-		if g, err = n.host.Start(replication.RaftGroupConfig{ID: p.RaftGroup, Peers: p.Replicas, Join: n.isReplacement(), Machine: n.service.StateMachine}); err != nil {
-			return asDamage(err)
-		}
-	}
-	return n.service.Open(p.ID, g)
 }
 
 // errNotInitialised is returned while the oracle has no partition layout.
@@ -291,7 +255,7 @@ const replicationFactor = 3
 func initialPartitionLayout(nodes []object.NodeID, partitions, groups int) []catalog.Partition {
 	first := object.OracleRaftGroup
 	if len(nodes) > replicationFactor {
-		first++ // the oracle's Raft group spans all nodes, so partitions cannot share it
+		first++ // the oracle's nodes would otherwise carry more load than the others
 	}
 	if groups == 0 && len(nodes) <= replicationFactor {
 		groups = 1

@@ -31,11 +31,6 @@ func NewMemberID(node object.NodeID, generation uint64, dirID string, replica ui
 	return MemberID(id)
 }
 
-// Successor returns the ID of the member that replaces m and uses the data directory with the given ID.
-func (m MemberID) Successor(dirID string) MemberID {
-	return NewMemberID(m.Node(), m.Generation()+1, dirID, m.ReplicaID())
-}
-
 // Node returns the member's node.
 func (m MemberID) Node() object.NodeID {
 	if i := strings.IndexAny(string(m), "@#"); i >= 0 {
@@ -53,14 +48,6 @@ func (m MemberID) Generation() uint64 {
 	number, _, _ := strings.Cut(rest, ".")
 	n, _ := strconv.ParseUint(number, 10, 32)
 	return n
-}
-
-// DataDirID returns the ID of the member's data directory. It is empty for a node's first data directory.
-func (m MemberID) DataDirID() string {
-	_, rest, _ := strings.Cut(string(m), "@")
-	_, rest, _ = strings.Cut(rest, ".")
-	dirID, _, _ := strings.Cut(rest, "#")
-	return dirID
 }
 
 // ReplicaID returns the member's replica ID. A later replica of a Raft group on the same node has a higher one.

@@ -26,8 +26,8 @@ func TestMemberIDs(t *testing.T) {
 		dirID               string
 	}{{"n3", 1, 0, ""}, {"n3#12", 1, 12, ""}, {"n3@2.DIR", 2, 0, "DIR"}, {"n3@3.OTHER#7", 3, 7, "OTHER"}} {
 		id := NewMemberID("n3", c.generation, c.dirID, c.replica)
-		if string(id) != c.text || id.Node() != "n3" || id.Generation() != c.generation || id.DataDirID() != c.dirID || id.ReplicaID() != c.replica {
-			t.Errorf("%q: node %q, generation %d, directory %q, replica %d", id, id.Node(), id.Generation(), id.DataDirID(), id.ReplicaID())
+		if string(id) != c.text || id.Node() != "n3" || id.Generation() != c.generation || id.ReplicaID() != c.replica {
+			t.Errorf("%q: node %q, generation %d, replica %d", id, id.Node(), id.Generation(), id.ReplicaID())
 		}
 	}
 }
@@ -258,7 +258,7 @@ func TestMembersReplaced(t *testing.T) {
 				if err := c.leader(id).group.Compact(t.Context()); err != nil {
 					t.Fatal(err)
 				}
-				lost.disk, lost.member = storagetest.NewDisk(), MemberID(id).Successor("F")
+				lost.disk, lost.member = storagetest.NewDisk(), NewMemberID(id, 2, "F", 0)
 				c.start(id)
 				c.converge(c.peers...)
 				add()
@@ -284,7 +284,7 @@ func TestMembersReplaced(t *testing.T) {
 					t.Errorf("a replaced member advanced from %d: %+v", behind, s)
 				}
 				c.stop(id)
-				lost.disk, lost.member = kept, MemberID(id).Successor("F")
+				lost.disk, lost.member = kept, NewMemberID(id, 2, "F", 0)
 				c.start(id)
 				add()
 				c.equal()
@@ -311,7 +311,7 @@ func TestReplaceKeepsAMajority(t *testing.T) {
 	c.wait("a response", func() bool { return leader.group.isResponsive(MemberID(followers[0])) })
 	c.stop(followers[0])
 	c.wait("silence", func() bool { return !leader.group.isResponsive(MemberID(followers[0])) })
-	target := fixedTarget(MemberID(leader.id), MemberID(followers[0]), MemberID(followers[1]).Successor("F"))
+	target := fixedTarget(MemberID(leader.id), MemberID(followers[0]), NewMemberID(followers[1], 2, "F", 0))
 	if err := leader.group.Converge(t.Context(), target); !errors.As(err, new(*BlockedError)) || !strings.Contains(err.Error(), "no majority") {
 		t.Errorf("replace gave %v", err)
 	}

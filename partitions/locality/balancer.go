@@ -123,6 +123,13 @@ func (l *Balancer) Add(id object.RaftGroupID, g RaftGroup, t *rowlocks.Table) *C
 	return &s.origins
 }
 
+// Remove forgets a Raft group.
+func (l *Balancer) Remove(id object.RaftGroupID) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	delete(l.raftGroups, id)
+}
+
 // Tick decides, for each Raft group that this node leads, whether to transfer leadership.
 func (l *Balancer) Tick(now time.Time) {
 	l.mu.Lock()

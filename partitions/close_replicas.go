@@ -1,0 +1,56 @@
+package partitions
+
+import (
+	"context"
+
+	"github.com/ssmr/ssmr/internal/cluster"
+	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/partitions/locality"
+)
+
+// CloseRaftGroup stops serving the partitions of a Raft group, so that the caller can delete the node's replica of it.
+// Later requests get *cluster.NotLeader, and commands that are waiting get cluster.ErrInterrupted. Cursors and pinned
+// states stay readable, because they have their own snapshots. Open may then serve a new replica of the Raft group.
+func (s *Service) CloseRaftGroup(g object.RaftGroupID) {
+	var closed []*replica
+	s.mu.Lock()
+	for _, r := range s.replicas {
+		if r.group.ID() == g {
+			closed = append(closed, r)
+			delete(s.replicas, r.id)
+			if s.created[r.id] == r {
+				delete(s.created, r.id)
+			}
+		}
+	}
+	delete(s.admissions, g)
+	delete(s.rowLocks, g)
+	s.mu.Unlock()
+	s.balancer.Remove(g)
+	for _, r := range closed {
+		r.closed.Store(true)
+		r.machine.Close()
+	}
+}
+
+// checkOpen must be called after a read that has no snapshot. It fails if the replica has been closed, because the
+// read may then have missed rows that were being erased.
+func (r *replica) checkOpen() error {
+	if r.closed.Load() {
+		return &cluster.NotLeader{}
+	}
+	return nil
+}
+
+// PauseLocks prepares a leadership transfer of one Raft group, as DrainLocks does for all. Transactions that hold no
+// row locks are not granted any until resume is called.
+func (s *Service) PauseLocks(ctx context.Context, g object.RaftGroupID) (resume func()) {
+	ctx, cancel := context.WithTimeout(ctx, locality.LockDrainTimeout)
+	defer cancel()
+	locks := s.locksOf(g)
+	select {
+	case <-locks.Drain():
+	case <-ctx.Done():
+	}
+	return locks.Resume
+}

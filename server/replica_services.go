@@ -1,0 +1,107 @@
+package server
+
+import (
+	"context"
+	"log/slog"
+	"slices"
+	"sync/atomic"
+
+	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/replication"
+	"github.com/ssmr/ssmr/oracle"
+	oraclestate "github.com/ssmr/ssmr/oracle/state"
+	"github.com/ssmr/ssmr/partitions"
+)
+
+// replicaServices connects the node's replicas to the oracle's and the partitions' services. It implements
+// replicas.Services.
+type replicaServices struct {
+	host            *replication.Host
+	transport       oracle.Transport
+	partitions      *partitions.Service
+	partitionClient *partitions.Client
+	oracleClient    *oracle.Client
+	oracleLog       *slog.Logger
+	// objectCacheBytes and columnCacheBytes are divided among the open partitions.
+	objectCacheBytes, columnCacheBytes int
+
+	oracleMachine atomic.Pointer[oraclestate.Machine] // of the newest replica of the oracle
+	open          int                                 // partitions among which the caches were last divided
+}
+
+// StateMachine creates the state machine of the oracle or of a partition.
+func (s *replicaServices) StateMachine(id object.StateMachineID) (replication.StateMachine, error) {
+	if id != object.OracleMachine {
+		return s.partitions.StateMachine(id)
+	}
+	machine := oraclestate.NewMachine()
+	s.oracleMachine.Store(machine)
+	return machine, nil
+}
+
+// MayStart reports whether no other replica on this node has a partition of the Raft group.
+func (s *replicaServices) MayStart(snap *catalog.Snapshot, g *catalog.RaftGroup) bool {
+	return !slices.ContainsFunc(snap.Partitions, func(p catalog.Partition) bool {
+		return p.RaftGroup == g.ID && s.host.Machine(p.ID.Machine()) != nil
+	})
+}
+
+// Serve opens the oracle and the partitions whose Raft groups run on this node.
+func (s *replicaServices) Serve(snap *catalog.Snapshot) error {
+	if g := s.host.RaftGroup(object.OracleRaftGroup); g != nil && s.oracleClient.Local() == nil {
+		if err := s.serveOracle(g); err != nil {
+			return err
+		}
+	}
+	open, opened := 0, false
+	for _, p := range snap.Partitions {
+		g := s.host.RaftGroup(p.RaftGroup)
+		if g == nil {
+			continue
+		}
+		if open++; !s.partitions.IsOpen(p.ID) {
+			if err := s.partitions.Open(p.ID, g); err != nil {
+				return err
+			}
+			opened = true
+		}
+	}
+	if open > 0 && (opened || open != s.open) {
+		s.partitions.ResizeCaches(s.objectCacheBytes/open, s.columnCacheBytes/open)
+	}
+	s.open = open
+	return nil
+}
+
+func (s *replicaServices) serveOracle(g *replication.RaftGroup) error {
+	replica, err := g.Machine(object.OracleMachine)
+	if err != nil {
+		return err
+	}
+	service, err := oracle.NewService(oracle.ServiceConfig{Transport: s.transport, Logger: s.oracleLog}, s.oracleMachine.Load(), replica, s.partitionClient)
+	if err == nil {
+		s.oracleClient.SetLocal(service)
+	}
+	return err
+}
+
+// Withdraw closes the oracle and the partitions of a Raft group.
+func (s *replicaServices) Withdraw(g *replication.RaftGroup) {
+	if g.ID() == object.OracleRaftGroup {
+		s.closeOracle()
+	}
+	s.partitions.CloseRaftGroup(g.ID())
+}
+
+func (s *replicaServices) closeOracle() {
+	if service := s.oracleClient.Local(); service != nil {
+		s.oracleClient.SetLocal(nil)
+		service.Close()
+	}
+}
+
+// Quiesce lets the transactions that hold row locks finish, because a leadership transfer loses the locks.
+func (s *replicaServices) Quiesce(ctx context.Context, g object.RaftGroupID) (resume func()) {
+	return s.partitions.PauseLocks(ctx, g)
+}
