@@ -13,7 +13,8 @@ partitions: 4
 
 cluster:
   name: demo
-  # This list must be the same on all nodes. The addresses are for traffic between nodes.
+  # This list must be the same on the nodes that create the cluster. Later nodes use "join" instead.
+  # The addresses are for traffic between nodes.
   # Nodes on different machines also need certificates; see docs/guides/security.md.
   nodes:
     - name: n1

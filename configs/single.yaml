@@ -9,8 +9,8 @@ listen: 127.0.0.1:5433        # for PostgreSQL clients
 # http-listen: 127.0.0.1:8433 # for metrics, probes and the console; if set, the port must be free
 isolation: read committed     # use serializable if your applications retry after error 40001
 
-# These two are only used when the database is created.
-partitions: 4
+# These two describe a new database. An existing one rejects values that contradict it.
+# partitions: 4
 raft-groups: 0                # 0 selects the minimum for the number of nodes
 
 access:                       # authentication rules as in pg_hba.conf; the first match applies

@@ -1,0 +1,3 @@
+// Package scaleout tests clusters of real processes that grow, shrink, split and upgrade. The tests need the build tag
+// cluster.
+package scaleout
