@@ -76,7 +76,7 @@ func newDrainCommand(environ []string) *cobra.Command {
 		Use:   "drain NODE",
 		Short: "Prepare a node to be stopped for maintenance",
 		Long: `Run ALTER NODE ... DRAIN, and wait until NODE can be stopped: it leads no Raft group, and
-each of its Raft groups has a majority without it.
+each of its Raft groups has a majority without it and the other draining nodes.
 
 The node keeps its replicas and its sessions, but fails /readyz. It stays drained, even
 after a restart, until "ssmr-server node resume".

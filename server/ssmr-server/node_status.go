@@ -135,7 +135,8 @@ type assessment struct {
 	obstacles []string
 }
 
-// drained is reached when stopping a node would cause neither an election nor the loss of a majority.
+// drained is reached when stopping a node would cause neither an election nor the loss of a majority. Other
+// draining nodes count as stopped, because someone may have been told that they can be.
 func drained(name string) goal {
 	return func(s *clusterStatus) (a assessment, err error) {
 		if state := s.node(name).state; state != "draining" {
@@ -148,14 +149,14 @@ func drained(name string) goal {
 			voters, remaining := 0, 0
 			for _, other := range g.replicas {
 				if !slices.Contains(g.adding, other) {
-					if voters++; other != name && s.node(other).alive {
+					if voters++; s.node(other).alive && s.node(other).state != "draining" {
 						remaining++
 					}
 				}
 			}
 			switch {
 			case remaining <= voters/2:
-				a.obstacles = append(a.obstacles, fmt.Sprintf("Raft group %s needs %s for a majority; without it, %d of %d replicas respond", g.id, name, remaining, voters))
+				a.obstacles = append(a.obstacles, fmt.Sprintf("Raft group %s needs %s for a majority; only %d of its %d replicas are on nodes that respond and are not draining", g.id, name, remaining, voters))
 			case g.leader == "":
 				a.obstacles = append(a.obstacles, "Raft group "+g.id+" has no leader")
 			case g.leader == name:

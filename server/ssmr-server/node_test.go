@@ -30,8 +30,9 @@ func TestDrainWaitsUntilNodeCanBeStopped(t *testing.T) {
 		{func(s *clusterStatus) { s.nodes[3].alive = false }, ""},
 		{func(s *clusterStatus) { s.groups[0].leader = "n1" }, "n1 still leads Raft group 0"},
 		{func(s *clusterStatus) { s.groups[0].leader = "" }, "has no leader"},
-		{func(s *clusterStatus) { s.nodes[2].alive = false }, "needs n1 for a majority; without it, 1 of 3"},
-		{func(s *clusterStatus) { addN4(s); s.nodes[2].alive = false }, "needs n1 for a majority; without it, 1 of 3"},
+		{func(s *clusterStatus) { s.nodes[2].alive = false }, "needs n1 for a majority; only 1 of its 3"},
+		{func(s *clusterStatus) { addN4(s); s.nodes[2].alive = false }, "needs n1 for a majority; only 1 of its 3"},
+		{func(s *clusterStatus) { s.nodes[2].state = "draining" }, "needs n1 for a majority"},
 		{addN4, "are changing"},
 	} {
 		s := drainingCluster()

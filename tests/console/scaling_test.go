@@ -72,7 +72,7 @@ func TestLargeCluster(t *testing.T) {
 		document.getElementById('view').replaceChildren(...view.elements);
 	})`)
 	b.see("#map", `ap eu us n3 a leaving n6 b 259/s .* n7 c down n10 d draining .* Raft group 2 3 of 3 replicas P3 P15 P27 − \+ ★ ● .*Raft group 4 splitting`)
-	b.see("#work", "Node n3 Decommissioning.*Splitting: 30 of 32.*Moving a replica from n3 to n12 .*42 s.*n12 is copying.*Splitting off Raft group 12.*blocked.*no node has region=ap")
+	b.see("#work", "blocked.*no node has region=ap Node n3 Decommissioning.*Splitting: 30 of 32.*Moving a replica from n3 to n12 .*42 s.*n12 is copying.*Splitting off Raft group 12")
 	b.see("#throughput", "ap eu us")
 	if b.evaluate("[document.querySelector('#map .body')].map(e => e.scrollWidth > e.clientWidth)") != "false" {
 		t.Error("the map needs horizontal scrolling")

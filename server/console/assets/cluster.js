@@ -34,19 +34,21 @@ function health(nodes, groups) {
 /** Returns the work in progress as a list of {subject, state, text, note, share}. */
 function workInProgress(nodes, groups, {cluster: {rows: [cluster]}, steps: {rows: steps}, now}) {
   const detail = group => steps.find(s => s.state === 'running' && s.raft_group === group.raft_group)?.detail;
+  const pending = state => steps.filter(s => s.state === state).map(s => ({
+    subject: s.raft_group === null ? 'Cluster' : `Raft group ${s.raft_group}`, state, text: s.step, note: [s.reason, s.detail].filter(Boolean).join(' · '),
+  }));
   const {current_partitions: current, partitions: requested} = cluster;
   const leaving = nodes.filter(n => n.state === 'decommissioning'), drained = nodes.filter(n => n.state === 'draining');
   return [
     cluster.allocator === 'paused' && {subject: 'Allocator', text: 'Paused', note: 'It starts no move, split or repair.'},
+    pending('blocked'),
     leaving.map(n => ({subject: `Node ${n.node}`, text: 'Decommissioning', note: `${format.plural(n.raft_groups, 'replica')} left`})),
-    drained.map(n => ({subject: `Node ${n.node}`, text: n.leads_raft_groups > 0 ? 'Draining' : 'Drained', note: `It leads ${format.plural(n.leads_raft_groups, 'Raft group')}.`})),
+    drained.map(n => ({subject: `Node ${n.node}`, text: n.leads_raft_groups > 0 ? 'Draining' : 'Drained', note: 'It takes no leadership until it is resumed.'})),
     current < requested && {subject: 'Partitions', text: `Splitting: ${current} of ${requested}`, share: current / requested},
     groups.filter(g => g.operation).map(g => ({
       subject: `Raft group ${g.raft_group}`, text: describeOperation(g), note: [g.reason, g.started && format.duration(now - g.started), detail(g)].filter(Boolean).join(' · '),
     })),
-    steps.filter(s => s.state !== 'running').map(s => ({
-      subject: s.raft_group === null ? 'Cluster' : `Raft group ${s.raft_group}`, state: s.state, text: s.step, note: [s.reason, s.detail].filter(Boolean).join(' · '),
-    })),
+    pending('waiting'),
   ].flat().filter(Boolean);
 }
 
