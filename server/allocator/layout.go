@@ -64,7 +64,7 @@ func newLayout(s State) *layout {
 		if n.Liveness, known = s.Liveness[n.Name]; !known {
 			n.Since = s.Now
 		}
-		n.dead = known && !n.Live && n.State != catalog.NodeDraining && s.Now.Sub(n.Since) >= s.Cluster.Settings.DeadNodeTimeout
+		n.dead = known && !n.Live && n.State != catalog.NodeDraining && s.Now.Sub(n.Since) >= max(s.Cluster.Settings.DeadNodeTimeout, silenceThreshold)
 		l.nodes, l.byName[n.Name] = append(l.nodes, n), n
 	}
 	slots := make(map[object.PartitionID]int)
