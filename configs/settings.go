@@ -48,9 +48,9 @@ var sections = []section{
 			caseInsensitive(choiceValue(func(c *Config) *string { return &c.Isolation }, "read committed", "repeatable read", "serializable", "read uncommitted"))},
 	}},
 	{"Cluster", []setting{
-		{"partitions", "4", "number of partitions of a new cluster; an existing cluster rejects a value that contradicts it",
+		{"partitions", "4", "number of partitions of a new cluster; if this is not set, more than four nodes get more, so that each has a share; an existing cluster rejects a value that contradicts it",
 			intValue(func(c *Config) *int { return &c.Partitions }, 1, maxPartitions)},
-		{"raft-groups", "0", "number of Raft groups of a new cluster, at most one per partition; 0, the default, selects the minimum for the number of nodes; an existing cluster rejects a value that contradicts it",
+		{"raft-groups", "0", "number of Raft groups of a new cluster, at most one per partition; 0, the default, selects one for up to three nodes, and otherwise one per node; an existing cluster rejects a value that contradicts it",
 			intValue(func(c *Config) *int { return &c.RaftGroups }, 0, maxPartitions)},
 		{"join", "", "cluster addresses of one or more nodes of a running cluster, which this node joins if it is not a member yet; if all are loopback addresses, nodes n2 to n8 get their own default ports and data directories",
 			binding{typeName: "list", allowed: "a list of host:port, or host:port,host:port", set: setJoin, format: formatJoin}},

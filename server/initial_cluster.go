@@ -1,32 +1,16 @@
 package server
 
 import (
-	"cmp"
-	"slices"
-
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/format"
-	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/server/allocator"
 )
 
-// initialCluster returns the cluster record of a new cluster that has the given partitions.
-func (n *Node) initialCluster(partitions []catalog.Partition) catalog.Cluster {
-	c := catalog.Cluster{Revision: 1, Version: format.Version, Settings: catalog.DefaultClusterSettings(len(partitions))}
-	c.Nodes = n.members.Record().Nodes
-	addRaftGroup := func(id object.RaftGroupID, nodes []object.NodeID) {
-		if slices.ContainsFunc(c.RaftGroups, func(g catalog.RaftGroup) bool { return g.ID == id }) {
-			return
-		}
-		g := catalog.RaftGroup{ID: id, Epoch: 1}
-		for _, node := range nodes {
-			g.Replicas = append(g.Replicas, catalog.Replica{Node: node, State: catalog.ReplicaActive})
-		}
-		c.RaftGroups = append(c.RaftGroups, g)
-	}
-	addRaftGroup(object.OracleRaftGroup, chooseReplicaNodes(n.nodes(), 0))
-	for _, p := range partitions {
-		addRaftGroup(p.RaftGroup, p.Replicas)
-	}
-	slices.SortFunc(c.RaftGroups, func(a, b catalog.RaftGroup) int { return cmp.Compare(a.ID, b.ID) })
-	return c
+// initialCluster returns the cluster record and the partitions of a new cluster.
+func (n *Node) initialCluster() (*catalog.Cluster, []catalog.Partition) {
+	c := &catalog.Cluster{Revision: 1, Version: format.Version, Settings: catalog.DefaultClusterSettings(0), Nodes: n.members.Record().Nodes}
+	// The founders start the oracle before they share a record, so its nodes depend on nothing but their names.
+	names := c.Members()
+	oracle := names[:min(len(names), c.Settings.ReplicationFactor)]
+	return c, allocator.InitialLayout(c, oracle, chosenSettings(&n.cfg.Config).Partitions, n.cfg.RaftGroups)
 }

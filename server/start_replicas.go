@@ -182,7 +182,7 @@ func (n *Node) bootReplicas() error {
 	})
 	record := n.members.Record()
 	if record.Revision == 0 { // this node is a founder, and has not seen the oracle yet
-		record = new(n.initialCluster(initialPartitionLayout(n.nodes(), n.cfg.Partitions, n.cfg.RaftGroups)))
+		record, _ = n.initialCluster()
 	}
 	return n.replicaManager.Boot(record)
 }
@@ -193,12 +193,12 @@ func (n *Node) openPartitions(ctx context.Context, saved *catalog.Snapshot) erro
 	if n.startWithoutMajority(ctx, saved) {
 		return asDamage(n.replicaManager.Sync())
 	}
-	described := initialPartitionLayout(n.nodes(), n.cfg.Partitions, n.cfg.RaftGroups)
+	record, layout := n.initialCluster()
 	ctx, cancel := context.WithCancel(ctx)
 	initialised := make(chan error, 1)
 	go func() {
 		initialised <- n.retryDuringStartup(ctx, "waiting for the oracle and the partitions", func(ctx context.Context) error {
-			return n.oracleClient.Initialise(ctx, described, n.initialCluster(described))
+			return n.oracleClient.Initialise(ctx, layout, *record)
 		})
 	}()
 	err := n.retryDuringStartup(ctx, "waiting for the oracle's leader", func(ctx context.Context) error {
@@ -243,39 +243,4 @@ func (n *Node) retryDuringStartup(ctx context.Context, what string, f func(conte
 			return ctx.Err()
 		}
 	}
-}
-
-// replicationFactor is the number of replicas of each partition, if the cluster has that many nodes.
-const replicationFactor = 3
-
-// initialPartitionLayout assigns the partitions of a new cluster to Raft groups and nodes. Each Raft group costs
-// messages and disk syncs regardless of its load, so the default (groups == 0) uses as few as possible. If every
-// node holds all data, there is one Raft group, which the oracle shares. Otherwise there is one Raft group per
-// node.
-func initialPartitionLayout(nodes []object.NodeID, partitions, groups int) []catalog.Partition {
-	first := object.OracleRaftGroup
-	if len(nodes) > replicationFactor {
-		first++ // the oracle's nodes would otherwise carry more load than the others
-	}
-	if groups == 0 && len(nodes) <= replicationFactor {
-		groups = 1
-	} else if groups == 0 {
-		groups = len(nodes)
-	}
-	out := make([]catalog.Partition, partitions)
-	for i := range out {
-		g := i % groups
-		out[i] = catalog.Partition{ID: object.PartitionID(i + 1), Replicas: chooseReplicaNodes(nodes, g), RaftGroup: first + object.RaftGroupID(g)}
-	}
-	return out
-}
-
-// chooseReplicaNodes returns the nodes of the i-th Raft group: up to replicationFactor consecutive nodes, starting
-// at the i-th.
-func chooseReplicaNodes(nodes []object.NodeID, i int) []object.NodeID {
-	out := make([]object.NodeID, 0, replicationFactor)
-	for j := range min(replicationFactor, len(nodes)) {
-		out = append(out, nodes[(i+j)%len(nodes)])
-	}
-	return out
 }
