@@ -12,7 +12,8 @@
 //
 // A TempFile is unlinked as soon as it is created, so it disappears when it is closed or when the process ends for
 // any reason. It is divided into blocks, which are allocated to its Runs. Runs are not durable, and other processes
-// cannot read them.
+// cannot read them. The blocks are encrypted with a key that is never stored, because a statement may process rows that
+// must not be stored in this node's region.
 //
 // A write fails with 53400 if it would exceed the store's limit, or if one session would use more than half of that
 // limit. It fails with 53100 if the disk is full.

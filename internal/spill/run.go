@@ -192,8 +192,8 @@ func (r *Reader) load(number int) error {
 	}
 	r.loaded = 0
 	block := r.block[:min(BufferBytes, r.run.size-int64(number)*BufferBytes)]
-	if _, err := r.run.space.file.ReadAt(block, r.run.blocks[number]*BufferBytes); err != nil {
-		return fileError("read", err)
+	if err := r.run.space.read(block, r.run.blocks[number]); err != nil {
+		return err
 	}
 	r.loaded = number + 1
 	return nil

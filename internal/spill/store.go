@@ -21,8 +21,9 @@ type Config struct {
 
 // Store manages the temporary files of a node. It is safe for concurrent use.
 type Store struct {
-	cfg  Config
-	used atomic.Int64
+	cfg    Config
+	used   atomic.Int64
+	cipher *blockCipher
 }
 
 // Open returns a Store. It first deletes any files that an earlier process left in cfg.Dir.
@@ -33,7 +34,11 @@ func Open(cfg Config) (*Store, error) {
 	if err := os.MkdirAll(cfg.Dir, 0o700); err != nil {
 		return nil, fmt.Errorf("could not create directory for temporary files: %w", err)
 	}
-	return &Store{cfg: cfg}, nil
+	cipher, err := newBlockCipher()
+	if err != nil {
+		return nil, fmt.Errorf("could not create the key for temporary files: %w", err)
+	}
+	return &Store{cfg: cfg, cipher: cipher}, nil
 }
 
 // Used returns the total size of all temporary files in bytes.
@@ -82,6 +87,7 @@ type TempFile struct {
 	file    *os.File            // nil until the first write
 	blocks  int64               // size of the file in blocks
 	free    []int64             // blocks that belong to no run
+	nonces  []uint64            // for each block of the file
 }
 
 // NewTempFile returns an empty TempFile, or nil if the Account is nil. The memory of the file's buffers is charged
@@ -108,7 +114,7 @@ func (s *TempFile) Close() {
 		go s.file.Close()
 	}
 	_ = s.account.take(-s.blocks * BufferBytes)
-	s.file, s.blocks, s.free = nil, 0, nil
+	s.file, s.blocks, s.free, s.nonces = nil, 0, nil, nil
 }
 
 // Err returns the result of Interrupt, or nil if Interrupt is not set.
@@ -133,15 +139,27 @@ func (s *TempFile) write(block []byte) (int64, error) {
 		if err := s.account.take(BufferBytes); err != nil {
 			return 0, err
 		}
-		s.free = append(s.free, s.blocks)
+		s.free, s.nonces = append(s.free, s.blocks), append(s.nonces, 0)
 		s.blocks++
 	}
 	at := s.free[len(s.free)-1]
-	if _, err := s.file.WriteAt(block, at*BufferBytes); err != nil {
+	buf := cipherBuffers.Get().(*[BufferBytes]byte)
+	defer cipherBuffers.Put(buf)
+	s.nonces[at] = s.account.store.cipher.encrypt(buf[:], block)
+	if _, err := s.file.WriteAt(buf[:len(block)], at*BufferBytes); err != nil {
 		return 0, fileError("write", err)
 	}
 	s.free = s.free[:len(s.free)-1]
 	return at, nil
+}
+
+// read fills block from the start of the block with the given number.
+func (s *TempFile) read(block []byte, at int64) error {
+	if _, err := s.file.ReadAt(block, at*BufferBytes); err != nil {
+		return fileError("read", err)
+	}
+	s.account.store.cipher.decrypt(block, s.nonces[at])
+	return nil
 }
 
 func (s *TempFile) open() error {
