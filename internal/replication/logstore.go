@@ -61,6 +61,7 @@ type logStore struct {
 	recentBytes          int64
 	ahead                readAheadCache
 	retentions           map[*logRetention]struct{}
+	discardThrough       uint64 // no entry up to this index is kept as a trailing entry
 	closed               bool
 
 	// durable is the last index that is known to be on disk. It is less than last only while a leader's command

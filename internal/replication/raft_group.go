@@ -204,7 +204,7 @@ func (g *RaftGroup) start(cfg RaftGroupConfig) (err error) {
 	g.transport = &transport{
 		group: g.id, self: g.member, network: h.cfg.Network, clock: h.cfg.Clock, timing: h.cfg.Timing,
 		lease: g.lease, gate: &g.gate, log: g.logs, logger: g.log, staleness: new(stalenessTracker), waitForBacklog: g.waitForApplyBacklog,
-		admit: h.cfg.Admit, checkHistory: g.checkHistory,
+		admit: h.cfg.Admit, checkHistory: g.checkHistory, discardLog: g.DiscardLog,
 		promises: newVotePromises(h.cfg.Clock, h.cfg.Timing.Heartbeat, !exists, g.lease),
 		pace:     newFollowerPacer(h.cfg.Clock, g.id),
 		notices:  newCommitNotices(h.cfg.Clock, h.cfg.Timing.Heartbeat/4),

@@ -55,6 +55,7 @@ type transport struct {
 	admit          func(object.NodeID) error   // Config.Admit
 	// checkHistory must return nil before a leader sends entries, heartbeats or snapshots to a member.
 	checkHistory func(member MemberID, term uint64) error
+	discardLog   func(ctx context.Context, through uint64) error // RaftGroup.DiscardLog
 
 	incoming  chan raft.RPC
 	ctx       context.Context // canceled when the replica stops
@@ -124,6 +125,9 @@ func (t *transport) stillReplicatesTo(id raft.ServerID, term uint64) bool {
 
 func (t *transport) sendAppend(id raft.ServerID, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
 	if err := t.checkHistory(MemberID(id), req.Term); err != nil {
+		return err
+	}
+	if err := t.checkFirstEntries(id, req); err != nil {
 		return err
 	}
 	if t.notices.isRedundant(MemberID(id), req) {
@@ -230,6 +234,9 @@ func (t *transport) RequestPreVote(id raft.ServerID, _ raft.ServerAddress, req *
 // InstallSnapshot sends a snapshot token. The follower then fetches the state itself.
 func (t *transport) InstallSnapshot(id raft.ServerID, _ raft.ServerAddress, req *raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse, data io.Reader) error {
 	if err := t.checkHistory(MemberID(id), req.Term); err != nil {
+		return err
+	}
+	if err := t.checkSnapshotAge(id, req); err != nil {
 		return err
 	}
 	token, err := io.ReadAll(io.LimitReader(data, tokenBytes))

@@ -1,10 +1,21 @@
 package replication
 
 import (
+	"context"
 	"fmt"
 
 	"github.com/ssmr/ssmr/internal/storage"
 )
+
+// DiscardLog is like Compact, but keeps no trailing entry up to the given index, which must be applied. It still keeps
+// the log's last entry and the entries that a state transfer needs. A follower that lacks a discarded entry gets a state
+// transfer.
+func (g *RaftGroup) DiscardLog(ctx context.Context, through uint64) error {
+	g.logs.mu.Lock()
+	g.logs.discardThrough = max(g.logs.discardThrough, through)
+	g.logs.mu.Unlock()
+	return g.Compact(ctx)
+}
 
 // DeleteRange removes a suffix that conflicts with the leader's log, the whole log, or a prefix that a snapshot
 // covers. When it removes a prefix, it keeps the trailing entries that Limits specifies and the entries retained
@@ -56,7 +67,7 @@ func (s *logStore) truncatable(to uint64) uint64 {
 	trailing := s.bytes
 	last := uint64(0)
 	for index := s.first; index <= to && index < s.last; index++ {
-		if trailing <= s.limits.TrailingBytes && s.last-index < s.limits.TrailingEntries {
+		if index > s.discardThrough && trailing <= s.limits.TrailingBytes && s.last-index < s.limits.TrailingEntries {
 			break
 		}
 		trailing -= int64(s.sizes[index-s.first])

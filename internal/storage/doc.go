@@ -30,7 +30,8 @@
 // Damage is reported by an error that matches ErrCorrupt, and is a *DamageError if the file is known. Damage that
 // is found after Open fails the store. Salvage copies the keys of a damaged store that can still be read.
 //
-// Disk space: Pebble keeps up to MemTables+1 obsolete write-ahead logs for reuse.
+// Disk space: Pebble keeps up to MemTables+1 obsolete write-ahead logs for reuse. They and the table files hold deleted
+// data for an unlimited time, unless Purge is called.
 //
 // Compaction: a state store splits its table files at key prefix boundaries (file_splitter.go). Appending to
 // several SQL tables therefore does not cause the data between their ends to be rewritten.

@@ -58,8 +58,14 @@ func (g *guardFS) Create(name string, category vfs.DiskWriteCategory) (vfs.File,
 	return g.wrap("create", name, f, err)
 }
 
-// ReuseForWrite renames an existing file and opens it for overwriting.
+// ReuseForWrite renames an existing file and opens it for overwriting. During a purge it replaces the file instead.
 func (g *guardFS) ReuseForWrite(oldname, newname string, category vfs.DiskWriteCategory) (vfs.File, error) {
+	if g.s.purges.Load() > 0 {
+		if err := g.Remove(oldname); err != nil {
+			return g.wrap("create", newname, nil, err)
+		}
+		return g.Create(newname, category)
+	}
 	g.s.points.remove(g.PathBase(oldname))
 	f, err := g.FS.ReuseForWrite(oldname, newname, category)
 	return g.wrap("create", newname, f, err)

@@ -69,6 +69,7 @@ type Store struct {
 	syncs          *batch.Queue[struct{}, struct{}]
 	points         *syncPoints
 	rangeDeletions atomic.Int64 // see countRangeDeletion
+	purges         atomic.Int32 // running calls of Purge
 }
 
 // Open opens or creates the store in a directory. Callers can test the error for ErrLocked, *format.VersionError,
