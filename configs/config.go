@@ -162,6 +162,8 @@ type Storage struct {
 	MemtableBytes int64
 	// CompareInterval is the pause between background comparisons of the replicas' checksums.
 	CompareInterval time.Duration
+	// PurgeInterval is the time between two purges of deleted data, in a cluster whose nodes have regions.
+	PurgeInterval time.Duration
 }
 
 // Timing holds the node's timeouts.

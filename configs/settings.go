@@ -117,6 +117,8 @@ var sections = []section{
 			sizeValue(func(c *Config) *int64 { return &c.Storage.MemtableBytes }, 1<<20, 1<<30)},
 		{"storage.compare-interval", "10m", "pause between background comparisons of the replicas' checksums; extended if a comparison takes more than a tenth of it",
 			durationValue(func(c *Config) *time.Duration { return &c.Storage.CompareInterval }, 100*time.Millisecond, 8760*time.Hour)},
+		{"storage.purge-interval", "24h", "time between purges of deleted and moved rows from the node's files, if nodes have regions; a purge may rewrite all of the node's data",
+			durationValue(func(c *Config) *time.Duration { return &c.Storage.PurgeInterval }, time.Second, 8760*time.Hour)},
 	}},
 	{"Backup", []setting{
 		{"backup.url", "", "destination of scheduled backups; if empty, this node takes none",

@@ -443,6 +443,11 @@ func (s *Service) handleSchema(ctx context.Context, req []byte) ([]byte, error) 
 			if err := s.machine.CheckCatalogLimits(m); err != nil {
 				return json.Marshal(schemaReply{Err: err})
 			}
+			if err := s.machine.CheckVacant(ctx, c); pgerror.As(err) != nil {
+				return json.Marshal(schemaReply{Err: pgerror.As(err)})
+			} else if err != nil {
+				return nil, err
+			}
 			result, err := s.propose(ctx, c)
 			if err != nil {
 				return nil, err

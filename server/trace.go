@@ -1,17 +1,32 @@
 package server
 
 import (
+	"cmp"
 	"fmt"
+	"slices"
 
+	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/trace"
 	"github.com/ssmr/ssmr/planner/execute"
 )
 
 // traceAdapter adapts a trace.Recorder to execute.AccessTracer.
-type traceAdapter struct{ recorder *trace.Recorder }
+type traceAdapter struct {
+	recorder *trace.Recorder
+	node     object.NodeID
+	catalog  func() *catalog.Snapshot
+}
 
-// Touched records the objects that a command accessed.
+// Touched records the objects that a command accessed, except those that require another region than the node's.
 func (t traceAdapter) Touched(touches []execute.ObjectAccess) {
+	cluster := &t.catalog().Cluster
+	foreign := func(a execute.ObjectAccess) bool {
+		return !cluster.MayRecord(t.node, a.Table, cmp.Or(a.ID, a.Span.Start))
+	}
+	if slices.ContainsFunc(touches, foreign) {
+		touches = slices.DeleteFunc(slices.Clone(touches), foreign)
+	}
 	t.recorder.Record(len(touches), func(i int) trace.Access {
 		touch := &touches[i]
 		return trace.Access{
@@ -42,5 +57,5 @@ func (n *Node) openTrace() (execute.AccessTracer, error) {
 		}
 		return r.Close()
 	})
-	return traceAdapter{r}, nil
+	return traceAdapter{r, n.cfg.Node, n.cache.Catalog}, nil
 }

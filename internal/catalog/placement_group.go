@@ -133,17 +133,18 @@ func (r *PlacementRules) merge(other *PlacementRules) {
 		}
 		r.Require = both
 	}
+	r.RegionKey = cmp.Or(r.RegionKey, other.RegionKey)
 	lower := func(a, b int64) int64 { return cmp.Or(min(a, b), a, b) } // 0 means unlimited
 	a, b := r.Budget, other.Budget
 	r.Budget = MoveBudget{Moves: lower(a.Moves, b.Moves), Bytes: lower(a.Bytes, b.Bytes), Cooldown: max(a.Cooldown, b.Cooldown)}
 }
 
-// Allows is like PlacementRules.Allows, but checks the rules of t and of all tables that share its placement
+// Allows is like Cluster.Allows, but checks the rules of t and of all tables that share its placement
 // groups. t may contain uncommitted changes that are not in s.
-func (s *Snapshot) Allows(t *Table, p *Partition) (why string, ok bool) {
-	why, ok = t.Rules.Allows(p.ID, &p.PartitionLimits)
+func (s *Snapshot) Allows(t *Table, id object.ID, p *Partition) (why string, ok bool) {
+	why, ok = s.Cluster.Allows(t, id, p)
 	if g := s.Groups[t.Placement.Group.ID]; ok && g != nil {
-		return g.Rules.Allows(p.ID, &p.PartitionLimits)
+		return s.Cluster.Allows(g, id, p)
 	}
 	return why, ok
 }

@@ -86,7 +86,7 @@ func TestSharedPlacementGroupCombinesRules(t *testing.T) {
 	first.Rules.Require = map[string]string{"region": "us"}
 	s := &Snapshot{Groups: GroupsOf(tables)}
 	for _, table := range tables {
-		if _, ok := s.Allows(table, &Partition{PartitionLimits: PartitionLimits{Labels: table.Rules.Require}}); ok {
+		if _, ok := s.Allows(table, "", &Partition{PartitionLimits: PartitionLimits{Labels: table.Rules.Require}}); ok {
 			t.Errorf("a partition accepts placement groups that only table %d allows there", table.ID)
 		}
 	}

@@ -43,7 +43,8 @@ type PlacementPolicyChange struct {
 
 // PartitionLimits holds the placement restrictions and labels that an operator has set on a partition.
 type PartitionLimits struct {
-	// Labels holds arbitrary name-value pairs for use by PlacementRules.Require and by placement policies.
+	// Labels holds arbitrary name-value pairs for use by PlacementRules.Require and by placement policies. See also
+	// AllLabels.
 	Labels map[string]string `json:"labels,omitempty"`
 	// Require lists the labels that a node must have to hold a replica of the partition.
 	Require map[string]string `json:"require,omitempty"`
@@ -72,6 +73,9 @@ func (l *PartitionLimits) Equal(other *PartitionLimits) bool {
 type PlacementRules struct {
 	// Require lists the labels that a partition must have to receive objects of the table.
 	Require map[string]string `json:"require,omitempty"`
+	// RegionKey is the position in the primary key, counting from 1, of the column that names each object's region. It
+	// is 0 if there is no such column. In a table with placement groups, it is one of their columns.
+	RegionKey int `json:"region_key,omitempty"`
 	// Fallback is the policy that places objects if the table's own policy fails. It must be a built-in static
 	// policy. The default is the hash policy.
 	Fallback string `json:"fallback,omitempty"`
@@ -86,8 +90,16 @@ type MoveBudget struct {
 	Cooldown time.Duration `json:"cooldown,omitempty"` // minimum time between two moves of one object
 }
 
-// Allows reports whether the rules permit placing objects in partition p, whose limits are l. If not, it also
-// returns the reason.
+// Restricts reports whether the rules exclude partitions by their labels. The table's placement cannot be static then.
+func (r *PlacementRules) Restricts() bool { return len(r.Require) > 0 || r.RegionKey != 0 }
+
+// SameRegions reports whether r and other require the same region for each key.
+func (r *PlacementRules) SameRegions(other *PlacementRules) bool {
+	return r.RegionKey == other.RegionKey && r.Require[RegionLabel] == other.Require[RegionLabel]
+}
+
+// Allows reports whether partition p, whose limits are l, is open and has the required labels. If not, it also returns
+// the reason. Cluster.Allows also checks the partition's replicas.
 func (r *PlacementRules) Allows(p object.PartitionID, l *PartitionLimits) (why string, ok bool) {
 	if l.Closed {
 		return fmt.Sprintf("partition %d accepts no objects", p), false
@@ -98,7 +110,11 @@ func (r *PlacementRules) Allows(p object.PartitionID, l *PartitionLimits) (why s
 	}
 	slices.Sort(names)
 	for _, name := range names {
-		if l.Labels[name] != r.Require[name] {
+		has := l.Labels[name]
+		if name == RegionLabel {
+			has = l.Region()
+		}
+		if has != r.Require[name] {
 			return fmt.Sprintf("partition %d does not have the label %s=%s that the table requires", p, name, r.Require[name]), false
 		}
 	}

@@ -132,7 +132,7 @@ func describeTable(snap *catalog.Snapshot, t *catalog.Table) *Table {
 func describePartitions(all []catalog.Partition) []Partition {
 	out := make([]Partition, len(all))
 	for i, p := range all {
-		out[i] = Partition{ID: uint32(p.ID), Labels: p.Labels, Closed: p.Closed}
+		out[i] = Partition{ID: uint32(p.ID), Labels: p.AllLabels(), Closed: p.Closed}
 	}
 	return out
 }

@@ -52,7 +52,7 @@ func (t *applyContext) assignabilityOf(item *catalog.LocationAssignment) assigna
 		return assignNoPartition
 	case table.Placement.Static:
 		return assignStatic
-	case !t.allowed(table, item.Partition):
+	case !t.allowed(table, item.ID, item.Partition):
 		return assignDisallowed
 	}
 	return assignAllowed
@@ -135,7 +135,7 @@ func (t *applyContext) inheritHistory(item *catalog.LocationAssignment, r *direc
 		t.directory.setPastPlacements(item.ID, r, past)
 	}
 	r.newest, r.hasPlacement = was.newest, true
-	if was.Partition == item.Partition || was.pinned() && t.allowed(t.descriptorForAssign(item.ID.Table()), was.Partition) {
+	if was.Partition == item.Partition || was.pinned() && t.allowed(t.descriptorForAssign(item.ID.Table()), item.ID, was.Partition) {
 		r.Partition = was.Partition
 		return
 	}

@@ -32,7 +32,7 @@ func (t *applyContext) swapCluster(c *SwapCluster) SwapClusterResult {
 	if !t.Initialised || c.Next.Revision != t.cluster.Revision+1 {
 		return SwapClusterResult{}
 	}
-	if err := cmp.Or(checkCluster(&c.Next), t.checkClusterChange(&c.Next)); err != nil {
+	if err := cmp.Or(checkCluster(&c.Next), t.checkClusterChange(&c.Next), t.checkRegionsKept(&c.Next)); err != nil {
 		return SwapClusterResult{Err: err}
 	}
 	next := c.Next

@@ -206,6 +206,9 @@ type changePolicy struct {
 type changePartition struct {
 	Request RequestID               `json:"request"`
 	Change  catalog.PartitionChange `json:"change"`
+	// VacantAt is the catalog version at which the partition was closed and had no object that requires its region. It
+	// is 0 if that was not checked. See Machine.CheckVacant.
+	VacantAt uint64 `json:"vacant_at,omitempty"`
 }
 
 type changeRoles struct {

@@ -137,7 +137,7 @@ func (t *applyContext) moveSource(c *BeginMoves, n int) (object.PartitionID, Beg
 		return 0, BeginMoveResult{Result: catalog.AlreadyThere}
 	case c.Pin == catalog.KeepPins && r.pinned():
 		return 0, BeginMoveResult{Result: catalog.Pinned}
-	case !t.allowed(table, c.To):
+	case !t.allowed(table, id, c.To):
 		return 0, BeginMoveResult{Result: catalog.Barred}
 	case n >= len(c.IDs)-c.OverBudget, c.inCooldown(table, &r):
 		return 0, BeginMoveResult{Result: catalog.Deferred}

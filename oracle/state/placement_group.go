@@ -86,7 +86,7 @@ func canShareGroups(a, b *catalog.Table) bool {
 	p, q := &a.Placement, &b.Placement
 	n := p.Group.Columns
 	return n == q.Group.Columns && p.Policy == q.Policy && p.IsPlugin == q.IsPlugin && p.Static == q.Static && maps.Equal(p.Options, q.Options) &&
-		maps.Equal(a.Rules.Require, b.Rules.Require) && slices.Equal(a.KeyTypes()[:n], b.KeyTypes()[:n])
+		maps.Equal(a.Rules.Require, b.Rules.Require) && a.Rules.RegionKey == b.Rules.RegionKey && slices.Equal(a.KeyTypes()[:n], b.KeyTypes()[:n])
 }
 
 // orphanedGroups returns a groupDescriptor for each placement group id that no table uses after the given tables

@@ -38,10 +38,14 @@ func checkLimits(l *catalog.PartitionLimits) error {
 	if l.Capacity < 0 {
 		return pgerror.New(pgerror.InvalidParameterValue, "the capacity of a partition cannot be %d bytes", l.Capacity)
 	}
-	if len(l.Labels) > maxLabels {
-		return pgerror.New(pgerror.ProgramLimitExceeded, "a partition can have at most %d labels, not %d", maxLabels, len(l.Labels))
+	return cmp.Or(checkLabels(l.Labels), checkLabels(l.Require))
+}
+
+func checkLabels(labels map[string]string) error {
+	if len(labels) > maxLabels {
+		return pgerror.New(pgerror.ProgramLimitExceeded, "a partition can have at most %d labels, not %d", maxLabels, len(labels))
 	}
-	for name, value := range l.Labels {
+	for name, value := range labels {
 		if len(name) > maxLabelLength || len(value) > maxLabelLength {
 			return pgerror.New(pgerror.ProgramLimitExceeded, "label names and values can have at most %d bytes, not %d", maxLabelLength, max(len(name), len(value)))
 		}
@@ -178,7 +182,15 @@ func (t *applyContext) changePartition(c *changePartition) SchemaChangeResult {
 			r.Err = pgerror.New(pgerror.SerializationFailure, "partition %d was changed by another statement", c.Change.Partition)
 			return false
 		}
-		next[i].PartitionLimits = c.Change.Limits
+		if r.Err = t.cluster.CheckLimits(next[i].ID, &next[i].PartitionLimits, &c.Change.Limits); r.Err != nil {
+			return false
+		}
+		if !t.mayLeaveRegion(&next[i], c) {
+			return true
+		}
+		if next[i].PartitionLimits = c.Change.Limits; next[i].Require[catalog.RegionLabel] != "" {
+			next[i].RequireRegion()
+		}
 		t.setLayout(next, t.slots)
 		return false
 	})

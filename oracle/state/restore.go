@@ -86,7 +86,12 @@ func (t *applyContext) publishPlacement(d *CatalogDelta) {
 	t.partitions = slices.Clone(t.partitions)
 	for i := range restored {
 		if p := t.partition(restored[i].ID); p != nil {
-			p.PartitionLimits = restored[i].PartitionLimits
+			limits := restored[i].PartitionLimits
+			if limits.Require = p.Require; t.cluster.HasRegions() { // the restore has set the requirements before it loaded rows
+				limits.Labels = maps.Clone(limits.Labels)
+				delete(limits.Labels, catalog.RegionLabel)
+			}
+			p.PartitionLimits = limits
 		}
 	}
 	t.setLayout(t.partitions, t.slots)

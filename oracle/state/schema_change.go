@@ -271,6 +271,9 @@ func (t *applyContext) alterTable(c *alterTable) SchemaChangeResult {
 			err = checkChange(base, &c.Change)
 		}
 		if err == nil {
+			err = t.checkRegionChange(base, c.Change.Table)
+		}
+		if err == nil {
 			err = t.checkColumnTypes(c.Change.Table, base)
 		}
 		if err == nil {

@@ -146,6 +146,9 @@ func checkTable(t *catalog.Table) error {
 	if g := &t.Placement.Group; g.Columns < 0 || g.Columns > len(t.PrimaryKey) || g.Columns > 0 && g.Name == "" {
 		return pgerror.New(pgerror.InternalError, "invalid placement group with %d of %d primary key columns", g.Columns, len(t.PrimaryKey))
 	}
+	if n := t.Rules.RegionKey; n < 0 || n > cmp.Or(t.Placement.Group.Columns, len(t.PrimaryKey)) {
+		return pgerror.New(pgerror.InternalError, "region refers to key column %d, which does not determine the location", n)
+	}
 	for i := range t.Indexes {
 		if x := &t.Indexes[i]; x.InGroup && !t.HasGroupColumns(x) {
 			return pgerror.New(pgerror.InternalError, "key of an index stored in placement groups does not determine the group")

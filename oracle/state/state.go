@@ -335,13 +335,17 @@ func (s *state) partition(p object.PartitionID) *catalog.Partition {
 	return nil
 }
 
-// allowed reports whether the placement rules of t allow new objects in partition p. The rules do not apply to a
-// staged table, because the partitions get their restored labels only when the restore commits.
-func (s *state) allowed(t *catalog.Table, p object.PartitionID) bool {
+// allowed reports whether the placement rules of t allow partition p to receive id. A staged table is bound only to the
+// regions of the nodes, because the partitions get their other restored options only when the restore commits.
+func (s *state) allowed(t *catalog.Table, id object.ID, p object.PartitionID) bool {
 	described := s.partition(p)
 	if described == nil {
 		return false
 	}
-	_, ok := t.Rules.Allows(p, &described.PartitionLimits)
-	return ok || s.isStaged(t.ID)
+	_, ok := s.cluster.Allows(t, id, described)
+	if ok || !s.isStaged(t.ID) {
+		return ok
+	}
+	_, ok = s.cluster.AllowsRegion(t, id, described)
+	return ok || !s.cluster.HasRegions()
 }

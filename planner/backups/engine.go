@@ -48,6 +48,7 @@ type Oracle interface {
 	ExplicitPlacements(ctx context.Context, from object.ID) (list []catalog.ExplicitPlacement, next object.ID, err error)
 	// AddPartitions grows the cluster to at least total partitions. It cannot be undone.
 	AddPartitions(ctx context.Context, total int) error
+	ChangePartition(ctx context.Context, change catalog.PartitionChange) error
 	Move(ctx context.Context, request catalog.MoveRequest) ([]catalog.MoveResult, error)
 }
 

@@ -45,6 +45,9 @@ func (e *Engine) Restore(ctx context.Context, s Session, req RestoreRequest) (Re
 	if err := r.addPartitions(ctx); err != nil {
 		return Result{}, clientError(ctx, "RESTORE", err)
 	}
+	if err := r.placeReplicas(ctx); err != nil {
+		return Result{}, clientError(ctx, "RESTORE", err)
+	}
 	result := r.img.result(r.reader.Manifest)
 	txn := e.deps.BeginRestore()
 	defer txn.Close(ctx)
@@ -82,7 +85,7 @@ type restoredTable struct {
 	file           string
 	rows           int64
 	directoryTable object.TableID
-	partitions     partitionMap
+	partitions     map[string]partitionMap // by region; see target.partitionMaps
 }
 
 // check selects the backup and makes every check that is possible without changing the cluster.
@@ -124,6 +127,9 @@ func (r *restoreRun) check(ctx context.Context, dest *backup.Destination, req Re
 		return err
 	}
 	r.addsPartitions = r.wholeCluster || len(snap.Tables) == 0
+	if err := r.checkRequirements(snap); err != nil {
+		return err
+	}
 	if err := r.planTables(snap); err != nil {
 		return err
 	}
@@ -246,7 +252,7 @@ func (r *restoreRun) planTables(snap *catalog.Snapshot) error {
 		if t.IsView() {
 			continue
 		}
-		partitions, err := r.partitionMap(snap, t)
+		partitions, err := r.partitionMaps(snap, t)
 		if err != nil {
 			return err
 		}

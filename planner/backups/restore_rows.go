@@ -37,7 +37,14 @@ func (r *restoreRun) loadTable(ctx context.Context, t *restoredTable) error {
 			r.progress.add(progressRows)
 		}
 		row, ok := decoder.decode(payload)
-		to := t.partitions[p]
+		region := t.RegionOf("")
+		if c := t.RegionColumn(); ok && c >= 0 && row[c].Kind() == datum.KindText {
+			region = row[c].Text()
+		}
+		to, err := t.destination(region, p)
+		if ok && err != nil {
+			return err
+		}
 		if !ok || to == 0 {
 			return errDamaged(r.reader, t.file, "record %d is not a row of table \"%s\"", count, t.Name)
 		}
@@ -125,7 +132,11 @@ func (r *restoreRun) restorePlacements(ctx context.Context) error {
 			return nil
 		}
 		id, err := r.numbers.directoryID(t.Table, old)
-		target := moveTarget{to: t.partitions[p]}
+		target := moveTarget{to: t.partitions[t.RegionOf(id)][p]}
+		if err == nil && t.partitions[t.RegionOf(id)] == nil { // the entry has no rows, or loading them would have failed
+			r.progress.add(1)
+			return nil
+		}
 		if err != nil || target.to == 0 {
 			return errDamaged(r.reader, placementsFile, "a record for table \"%s\" is invalid", t.Name)
 		}

@@ -142,7 +142,9 @@ func (t *target) partitions(snap *catalog.Snapshot) []catalog.Partition {
 	}
 	for _, p := range t.img.Partitions {
 		if i := slices.IndexFunc(list, func(own catalog.Partition) bool { return own.ID == p.ID }); i >= 0 && t.wholeCluster {
-			list[i].PartitionLimits = p.PartitionLimits
+			if list[i].PartitionLimits = p.PartitionLimits; snap.Cluster.HasRegions() {
+				list[i].RequireRegion()
+			}
 		}
 	}
 	return list
@@ -151,32 +153,49 @@ func (t *target) partitions(snap *catalog.Snapshot) []catalog.Partition {
 // partitionMap maps the partitions of a backup to those of the cluster, for one table.
 type partitionMap map[object.PartitionID]object.PartitionID
 
-// partitionMap decides where the rows of a table go. They stay in the partition with the same number if possible.
-// Otherwise they go to a partition that the table's rules allow.
-func (t *target) partitionMap(snap *catalog.Snapshot, table *catalog.Table) (partitionMap, error) {
-	var allowed []object.PartitionID
+// partitionMaps decides where the rows of a table go, for each region that they may require. The key is "" if the table
+// requires no region. Rows stay in the partition with the same number if possible. Otherwise they go to a partition that
+// the table's rules allow.
+func (t *target) partitionMaps(snap *catalog.Snapshot, table *catalog.Table) (map[string]partitionMap, error) {
+	allowed, regional := make(map[string][]object.PartitionID), table.Rules.RequiresRegion()
 	var why string
 	for _, p := range t.partitions(snap) {
-		if reason, ok := table.Rules.Allows(p.ID, &p.PartitionLimits); ok {
-			allowed = append(allowed, p.ID)
+		var region string
+		if regional {
+			region = p.Region()
+		}
+		p.Replicas = nil // the restore waits until they have moved
+		reason, ok := snap.Cluster.Allows(table, "", &p)
+		if !ok && t.wholeCluster { // the partition had these rows, whatever its other options are
+			if _, ok = snap.Cluster.AllowsRegion(table, "", &p); !ok && !snap.Cluster.HasRegions() && table.Rules.RegionKey == 0 {
+				region, ok = table.RegionOf(""), true
+			}
+		}
+		if ok {
+			allowed[region] = append(allowed[region], p.ID)
 		} else {
 			why = cmp.Or(why, reason)
 		}
 	}
-	m := make(partitionMap)
-	for i, p := range t.img.Partitions {
-		switch {
-		case slices.Contains(allowed, p.ID), t.wholeCluster:
-			m[p.ID] = p.ID
-		case len(allowed) > 0:
-			m[p.ID] = allowed[i%len(allowed)]
-		default:
-			return nil, pgerror.New(pgerror.ObjectNotInPrerequisiteState, "no partition of this cluster may hold the rows of table \"%s\"", table.Name).
-				WithDetail("For example, %s.", why).
-				WithHint("Use ALTER PARTITION to set the labels, or restore a backup of the whole cluster.")
+	if len(allowed) == 0 {
+		return nil, errNoPartition(table, why)
+	}
+	all := make(map[string]partitionMap)
+	for region, list := range allowed {
+		all[region] = make(partitionMap)
+		for i, p := range t.img.Partitions {
+			if all[region][p.ID] = p.ID; !slices.Contains(list, p.ID) {
+				all[region][p.ID] = list[i%len(list)]
+			}
 		}
 	}
-	return m, nil
+	return all, nil
+}
+
+func errNoPartition(table *catalog.Table, why string) error {
+	return pgerror.New(pgerror.ObjectNotInPrerequisiteState, "no partition of this cluster may hold the rows of table \"%s\"", table.Name).
+		WithDetail("For example, %s.", why).
+		WithHint("Use ALTER PARTITION to set the requirements and labels, or restore a backup of the whole cluster.")
 }
 
 // commitStep returns the step that makes the staged objects of the renumbered image visible in the catalog snap.

@@ -248,6 +248,7 @@ type tableAlterer struct {
 	changed          bool
 	recheckPlacement bool // the placement must be validated again
 	placementChanged bool // the statement changed the placement options
+	newRegionColumn  *int // set if the statement has SET or RESET; see regionColumn
 	// rewriteValues lists the columns that a table rewrite sets to new values. If rewriteFilter is not nil, only
 	// the rows that match it are rewritten.
 	rewriteValues []bind.ColumnRewrite
@@ -313,6 +314,9 @@ func (a *tableAlterer) finish(ctx context.Context) error {
 		if err := a.completeStorageKey(); err != nil {
 			return err
 		}
+	}
+	if err := a.applyRequirements(); err != nil {
+		return err
 	}
 	if a.recheckPlacement {
 		p := a.table.Placement
@@ -446,6 +450,9 @@ func (a *tableAlterer) setOptions(x *ast.SetOptions) error {
 	}
 	old := a.table.Placement
 	o := placementOptions{policy: old.Policy, options: a.table.PlacementOptions(), rules: a.table.Rules}
+	if c := a.regionColumn(); c >= 0 {
+		o.regionColumn = a.table.Columns[c].Name
+	}
 	change := o.set
 	if x.Reset {
 		change = o.reset
@@ -453,7 +460,11 @@ func (a *tableAlterer) setOptions(x *ast.SetOptions) error {
 	if err := change(x.Options); err != nil {
 		return err
 	}
-	a.changed, a.table.Rules = true, o.rules
+	column, err := findRegionColumn(a.table, o.regionColumn)
+	if err != nil {
+		return err
+	}
+	a.changed, a.table.Rules, a.newRegionColumn = true, o.rules, &column
 	if o.policyChanged {
 		if err := a.regroup(&o); err != nil {
 			return err

@@ -79,8 +79,7 @@ func (b *binder) createTable(ctx context.Context, s *ast.CreateTable) (*plan.Pla
 	if err := d.addPendingKeys(); err != nil {
 		return nil, err
 	}
-	d.table.Rules = o.rules
-	if err := b.setPlacement(ctx, d.table, o.policy, o.options); err != nil {
+	if err := b.place(ctx, d.table, &o); err != nil {
 		return nil, err
 	}
 	d.table.ColocateIndexEntries()

@@ -18,11 +18,12 @@ type placementOptions struct {
 	policy        string
 	options       map[string]string // cloned before each change
 	rules         catalog.PlacementRules
-	policyChanged bool // the placement policy or its options were changed
+	regionColumn  string // the value of require_column
+	policyChanged bool   // the placement policy or its options were changed
 }
 
 // ruleOptionNames lists the options that apply regardless of the placement policy, in display order.
-var ruleOptionNames = []string{"require", "fallback", "move_limit", "move_bytes_limit", "move_cooldown"}
+var ruleOptionNames = []string{"require", "require_column", "fallback", "move_limit", "move_bytes_limit", "move_cooldown"}
 
 // isIgnoredStorageOption reports whether name is a PostgreSQL storage parameter, which ssmr accepts and ignores.
 func isIgnoredStorageOption(name string) bool {
@@ -86,6 +87,8 @@ func (p *placementOptions) setRule(o *optionItem) (err error) {
 	switch o.Name {
 	case "require":
 		p.rules.Require, err = o.labels()
+	case "require_column":
+		p.regionColumn = o.text
 	case "fallback":
 		p.rules.Fallback = o.text
 	case "move_limit":
@@ -122,6 +125,8 @@ func (p *placementOptions) reset(list []ast.Option) error {
 			p.clearPolicyOptions()
 		case "require":
 			p.rules.Require = nil
+		case "require_column":
+			p.regionColumn = ""
 		case "fallback":
 			p.rules.Fallback = ""
 		case "move_limit":
@@ -146,6 +151,15 @@ func (p *placementOptions) reset(list []ast.Option) error {
 	})
 }
 
+// place validates the options of a new table, and sets t.Rules and t.Placement.
+func (b *binder) place(ctx context.Context, t *catalog.Table, o *placementOptions) error {
+	t.Rules = o.rules
+	if err := setRegionColumn(t, o.regionColumn); err != nil {
+		return err
+	}
+	return b.setPlacement(ctx, t, o.policy, o.options)
+}
+
 // setPlacement validates a table's placement policy, options and rules, and sets t.Placement.
 func (b *binder) setPlacement(ctx context.Context, t *catalog.Table, policy string, options map[string]string) error {
 	if len(options) == 0 {
@@ -163,6 +177,9 @@ func (b *binder) setPlacement(ctx context.Context, t *catalog.Table, policy stri
 	if t.Placement, err = b.resolvePlacement(ctx, t, policy, options); err != nil {
 		return err
 	}
+	if t.Rules.Restricts() { // the key's home may be a partition that the rules exclude
+		t.Placement.Static, t.Placement.Columns = false, nil
+	}
 	if err := setPlacementGroup(t, group); err != nil {
 		return err
 	}
@@ -179,12 +196,10 @@ func (b *binder) resolvePlacement(ctx context.Context, t *catalog.Table, policy 
 	return catalog.Placement{}, pgerror.New(pgerror.UndefinedObject, "placement policy %q does not exist", policy)
 }
 
-// checkPlacementRules rejects the require option on a table with static placement, because the key alone then picks
-// a row's home partition, regardless of partition labels. It also validates the table's fallback policy.
+// checkPlacementRules validates a table's region column and its fallback policy.
 func (b *binder) checkPlacementRules(t *catalog.Table) error {
-	if len(t.Rules.Require) > 0 && t.Placement.Static {
-		return pgerror.NotSupported("option \"require\" on a table with static placement").
-			WithHint("Use a placement policy that chooses a partition for each row, such as placement = 'least_loaded'.")
+	if err := checkRegionColumn(t); err != nil {
+		return err
 	}
 	if t.Rules.Fallback != "" && b.Config.PlacementPolicies != nil {
 		return b.Config.PlacementPolicies.Fallback(t, t.Rules.Fallback)

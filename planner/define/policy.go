@@ -166,6 +166,8 @@ func setPartitionLimit(l *catalog.PartitionLimits, o *optionItem) (err error) {
 	switch o.Name {
 	case "labels":
 		l.Labels, err = o.labels()
+	case "require":
+		l.Require, err = o.labels()
 	case "capacity":
 		l.Capacity, err = o.bytes()
 	case "accepting":
@@ -182,6 +184,8 @@ func resetPartitionLimit(l *catalog.PartitionLimits, o *optionItem) error {
 	switch o.Name {
 	case "labels":
 		l.Labels = nil
+	case "require":
+		l.Require = nil
 	case "capacity":
 		l.Capacity = 0
 	case "accepting":
@@ -193,5 +197,5 @@ func resetPartitionLimit(l *catalog.PartitionLimits, o *optionItem) error {
 }
 
 func unknownPartitionOption(o *optionItem) error {
-	return o.errUnknown().WithHint("Valid partition options are labels, capacity and accepting.")
+	return o.errUnknown().WithHint("Valid partition options are require, labels, capacity and accepting.")
 }

@@ -180,8 +180,7 @@ func (b *binder) relationFromQuery(ctx context.Context, t *catalog.Table, column
 	if err := o.set(options); err != nil {
 		return nil, err
 	}
-	t.Rules = o.rules
-	if err := b.setPlacement(ctx, t, o.policy, o.options); err != nil {
+	if err := b.place(ctx, t, &o); err != nil {
 		return nil, err
 	}
 	return &plan.CreateTable{Spec: catalog.TableSpec{Table: t, Owner: b.Config.Role}}, b.checkTableSize(t)

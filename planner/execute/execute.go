@@ -119,9 +119,16 @@ func New(cfg Config, deps Dependencies) (*Executor, error) {
 	x.statistics = statistics.NewCache(statistics.Config{
 		Sample: x.statisticsOf, Dir: cfg.StatisticsDir, Now: deps.Clock.Now, Logger: cfg.Logger,
 		Exists: func(table object.OID) bool { return deps.Catalog.Catalog().TableByOID(table) != nil },
+		MemoryOnly: func(table object.OID) bool {
+			t := deps.Catalog.Catalog().TableByOID(table)
+			return t != nil && t.Rules.RequiresRegion()
+		},
 	})
 	return x, nil
 }
+
+// PurgeStatistics removes the saved statistics of tables that were dropped or have come to require a region.
+func (x *Executor) PurgeStatistics() { x.statistics.Purge() }
 
 // GroupTraffic returns the placement groups that this node's clients access most often, in no particular order.
 // Each access of a statement to a table counts as one command.

@@ -2,6 +2,7 @@ package pgcatalog
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -90,7 +91,14 @@ func (r *rowEmitter) tableClass(c *classRow) {
 // placementOptions returns a table's placement options as they are written in CREATE TABLE ... WITH. It returns
 // NULL if the table has the default placement.
 func placementOptions(t *catalog.Table) datum.Datum {
-	options := t.PlacementOptions()
+	options := make(map[string]string)
+	maps.Copy(options, t.PlacementOptions())
+	if len(t.Rules.Require) > 0 { // a dump must not lose the requirements
+		options["require"] = catalog.FormatLabels(t.Rules.Require)
+	}
+	if c := t.RegionColumn(); c >= 0 {
+		options["require_column"] = t.Columns[c].Name
+	}
 	if t.Placement.Policy == "hash" && len(options) == 0 {
 		return datum.Null
 	}

@@ -29,6 +29,7 @@ const (
 	StatementsTable
 	RaftGroupsTable
 	ClusterTable
+	ResidencyTable
 	// CatalogRelation is any relation in pg_catalog or information_schema (see package pgcatalog).
 	CatalogRelation
 	// SequenceRelation is a sequence (see SequenceTable).
@@ -236,6 +237,16 @@ var virtualTables = map[string]*VirtualTable{
 		{Name: "role", Type: datum.Text},       // NULL if the role has been dropped
 		{Name: "database", Type: datum.Text},
 		{Name: "queryid", Type: datum.Int8}, // the same on all nodes
+	}},
+	"residency": {Kind: ResidencyTable, Schema: VirtualSchema, Name: "residency", Columns: []VirtualColumn{
+		{Name: "kind", Type: datum.Text},    // violation, unknown, global
+		{Name: "subject", Type: datum.Text}, // replicas, rows, directory, index
+		{Name: "schema", Type: datum.Text},
+		{Name: "table_name", Type: datum.Text}, // NULL for replicas
+		{Name: "region", Type: datum.Text},     // NULL if a column names the region
+		{Name: "partition", Type: datum.Int4},
+		{Name: "objects", Type: datum.Int8}, // misplaced rows; NULL unless the role may read the table
+		{Name: "detail", Type: datum.Text},
 	}},
 	"counters": {Kind: CountersTable, Schema: VirtualSchema, Name: "counters", Columns: []VirtualColumn{
 		{Name: "node", Type: datum.Text},

@@ -36,6 +36,9 @@ type Config struct {
 	// Exists reports whether a table still exists. The statistics of dropped tables are removed at startup and
 	// after each sample.
 	Exists func(object.OID) bool
+	// MemoryOnly reports whether the statistics of a table must not be saved, because they contain its values. If it is
+	// nil, all may be saved.
+	MemoryOnly func(object.OID) bool
 	// Dir is the directory in which statistics are saved across restarts. If it is empty, they are not saved.
 	Dir    string
 	Now    func() time.Time
@@ -96,7 +99,21 @@ func NewCache(cfg Config) *Cache {
 			c.files.remove(table)
 		}
 	}
+	c.Purge()
 	return c
+}
+
+// Purge removes the files of the tables that were dropped, or whose statistics may no longer be saved.
+func (c *Cache) Purge() {
+	for _, table := range c.files.list() {
+		if !c.cfg.Exists(table) || c.memoryOnly(table) {
+			c.files.remove(table)
+		}
+	}
+}
+
+func (c *Cache) memoryOnly(table object.OID) bool {
+	return c.cfg.MemoryOnly != nil && c.cfg.MemoryOnly(table)
 }
 
 // Close cancels background sampling and waits for it to stop.
@@ -171,7 +188,9 @@ func (c *Cache) Refresh(ctx context.Context, t *catalog.Table, rows float64, sta
 	for _, table := range c.store(t.OID, s) {
 		c.files.remove(table)
 	}
-	if err := c.files.write(t.OID, s); err != nil {
+	if t.Rules.RequiresRegion() || c.memoryOnly(t.OID) { // t may be uncommitted
+		c.files.remove(t.OID)
+	} else if err := c.files.write(t.OID, s); err != nil {
 		c.cfg.Logger.Warn("could not save statistics to disk", "table", t.Name, "error", err)
 	}
 	return nil

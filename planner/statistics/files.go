@@ -39,16 +39,22 @@ func (f statsDirectory) remove(table object.OID) {
 	}
 }
 
+// list returns the tables that have a file.
+func (f statsDirectory) list() (tables []object.OID) {
+	files, _ := os.ReadDir(string(f)) // the directory does not exist before the first sample
+	for _, file := range files {
+		if oid, err := strconv.ParseUint(file.Name(), 10, 32); err == nil {
+			tables = append(tables, object.OID(oid))
+		}
+	}
+	return tables
+}
+
 // read returns the statistics from all valid files and removes the damaged files.
 func (f statsDirectory) read() map[object.OID]*Table {
 	all := make(map[object.OID]*Table)
-	files, _ := os.ReadDir(string(f)) // the directory does not exist before the first sample
-	for _, file := range files {
-		oid, err := strconv.ParseUint(file.Name(), 10, 32)
-		if err != nil {
-			continue
-		}
-		table, t := object.OID(oid), new(Table)
+	for _, table := range f.list() {
+		t := new(Table)
 		b, _ := os.ReadFile(f.path(table))
 		end := len(b) - crc32.Size
 		if end < 0 || crc32.ChecksumIEEE(b[:end]) != binary.BigEndian.Uint32(b[end:]) || format.Unmarshal(b[:end], t) != nil {

@@ -48,6 +48,8 @@ func Rows(ctx context.Context, t *plan.VirtualTable, in Source, snap *catalog.Sn
 		return jobRows(ctx, in, snap, sessions)
 	case plan.AllocatorTable:
 		return allocatorRows(ctx, in)
+	case plan.ResidencyTable:
+		return residencyRows(ctx, in, snap, actor)
 	case plan.CountersTable:
 		return counterRows(ctx, in)
 	case plan.CacheTable:
@@ -99,7 +101,7 @@ func partitionRows(ctx context.Context, in Source, snap *catalog.Snapshot) ([][]
 		row := []datum.Datum{
 			integer(p.ID), textOrNull(s.Leader), texts(p.Replicas), integer(slots[p.ID]),
 			datum.Null, datum.Null, datum.Null, datum.Null,
-			textOrNull(catalog.FormatLabels(p.Labels)), datum.Null, datum.NewBool(!p.Closed), integer(p.RaftGroup),
+			textOrNull(catalog.FormatLabels(p.AllLabels())), datum.Null, datum.NewBool(!p.Closed), integer(p.RaftGroup),
 		}
 		if p.Capacity > 0 {
 			row[9] = datum.NewInt(p.Capacity)

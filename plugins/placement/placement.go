@@ -103,7 +103,8 @@ type Object struct {
 	// Values holds one value for each column of Batch.Table, in the same order. If the policy is a Reader, the
 	// columns that it did not name are NULL.
 	Values []Value
-	// Home is the partition that static (hash) placement would choose for the object.
+	// Home is the partition that static (hash) placement would choose for the object. If the table's requirements
+	// exclude that partition, Home is an allowed one, chosen by the same key.
 	Home uint32
 	// Current is the partition that holds the object, or 0 if the object is new. Return this partition to leave the
 	// object in place.

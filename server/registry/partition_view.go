@@ -3,7 +3,6 @@ package registry
 import (
 	"cmp"
 	"fmt"
-	"hash/fnv"
 	"slices"
 	"strings"
 
@@ -23,11 +22,14 @@ type partitionView struct {
 	// objects of the table are marked Closed.
 	partitions []placement.Partition
 	load       *placement.Partition // first element of the reported statistics, for cacheEpoch; nil if there are none
+	// If regional is set, only the partitions of the region may receive objects.
+	regional bool
+	region   string
 }
 
 // partitionViewFor combines the catalog's partitions with their reported statistics.
-func (r *Registry) partitionViewFor(request *routing.PlacementRequest) *partitionView {
-	v := &partitionView{snap: r.deps.Catalog.Catalog(), table: request.Table}
+func (r *Registry) partitionViewFor(snap *catalog.Snapshot, request *routing.PlacementRequest) *partitionView {
+	v := &partitionView{snap: snap, table: request.Table}
 	load := r.deps.PartitionStats()
 	if len(load) > 0 {
 		v.load = &load[0]
@@ -37,7 +39,7 @@ func (r *Registry) partitionViewFor(request *routing.PlacementRequest) *partitio
 		if j, ok := slices.BinarySearchFunc(load, uint32(p.ID), func(l placement.Partition, id uint32) int { return cmp.Compare(l.ID, id) }); ok {
 			v.partitions[i] = load[j]
 		}
-		v.partitions[i].ID, v.partitions[i].Labels = uint32(p.ID), p.Labels
+		v.partitions[i].ID, v.partitions[i].Labels = uint32(p.ID), p.AllLabels()
 	}
 	for i := range v.partitions {
 		p := &v.partitions[i]
@@ -46,6 +48,15 @@ func (r *Registry) partitionViewFor(request *routing.PlacementRequest) *partitio
 		p.Closed = !ok
 	}
 	return v
+}
+
+// restrictTo closes the partitions that are not in a region.
+func (v *partitionView) restrictTo(region string) {
+	v.regional, v.region = true, region
+	for i := range v.partitions {
+		_, ok := v.allowsAt(i, 0)
+		v.partitions[i].Closed = !ok
+	}
 }
 
 // allows reports whether a partition may receive an object of the given approximate size, and returns the reason if
@@ -61,8 +72,11 @@ func (v *partitionView) allows(id object.PartitionID, bytes int64) (why string, 
 // allowsAt is like allows, but takes an index into v.partitions.
 func (v *partitionView) allowsAt(i int, bytes int64) (why string, ok bool) {
 	p := &v.snap.Partitions[i]
-	if why, ok := v.snap.Allows(v.table, p); !ok {
+	if why, ok := v.snap.Allows(v.table, "", p); !ok {
 		return why, false
+	}
+	if v.regional && p.Region() != v.region {
+		return v.snap.Cluster.InRegion(p, v.region)
 	}
 	if held := v.partitions[i].Bytes; p.Capacity > 0 && held+max(bytes, 1) > p.Capacity {
 		return fmt.Sprintf("partition %d is full: it holds %d of %d bytes", p.ID, held, p.Capacity), false
@@ -82,17 +96,54 @@ func (v *partitionView) fallBack(request *routing.PlacementRequest, i int) (obje
 	for i, p := range v.snap.Partitions {
 		if why, ok := v.allowsAt(i, 0); ok {
 			may = append(may, p.ID)
+		} else if v.regional && p.Region() == v.region { // the most useful reason, so it comes first
+			reasons = slices.Insert(reasons[:min(len(reasons), 4)], 0, why)
 		} else if len(reasons) < 5 {
 			reasons = append(reasons, why)
 		}
 	}
+	if len(may) > 0 {
+		return v.byKey(request.Rows[i], may), nil
+	}
+	detail := sentence(strings.Join(reasons, "; "))
+	if v.regional {
+		return 0, pgerror.New(pgerror.ObjectNotInPrerequisiteState, "no partition in region %q can accept objects of table %q", v.region, v.table.Name).
+			WithDetail("%s", detail).WithHint("Use ALTER PARTITION ... SET (require = ...) to assign a partition to the region. ssmr.residency lists the replicas that still have to move.")
+	}
+	return 0, pgerror.New(pgerror.ObjectNotInPrerequisiteState, "no partition can accept objects of table %q", v.table.Name).WithDetail("%s", detail)
+}
+
+// byKey picks one of the partitions by a hash of the row's key, or of the key of its placement group.
+func (v *partitionView) byKey(row []datum.Datum, partitions []object.PartitionID) object.PartitionID {
+	key := v.table.PrimaryKey
+	if v.table.Grouped() {
+		key = key[:v.table.Placement.Group.Columns]
+	}
+	var encoded []byte
+	for _, c := range key {
+		encoded = datum.AppendDatum(encoded, row[c])
+	}
+	return partitions[int(catalog.HashSlot(string(encoded)))%len(partitions)]
+}
+
+// withAllowedHomes returns a request in which each home that may not receive objects is replaced by an allowed
+// partition. Policies that place by hash then respect the table's requirements without knowing them.
+func (v *partitionView) withAllowedHomes(request *routing.PlacementRequest) *routing.PlacementRequest {
+	var may []object.PartitionID
+	for i := range v.partitions {
+		if !v.partitions[i].Closed {
+			may = append(may, object.PartitionID(v.partitions[i].ID))
+		}
+	}
 	if len(may) == 0 {
-		return 0, pgerror.New(pgerror.ObjectNotInPrerequisiteState, "no partition can accept objects of table %q", v.table.Name).
-			WithDetail("%s", sentence(strings.Join(reasons, "; ")))
+		return request
 	}
-	h := fnv.New64a()
-	for _, c := range v.table.PrimaryKey {
-		_, _ = h.Write(datum.AppendDatum(nil, request.Rows[i][c]))
+	adapted := *request
+	adapted.Homes = slices.Clone(request.Homes)
+	for i, home := range adapted.Homes {
+		if _, allowed := slices.BinarySearch(may, home); !allowed {
+			adapted.Homes[i] = v.byKey(request.Rows[i], may)
+		}
 	}
-	return may[h.Sum64()%uint64(len(may))], nil
+	return &adapted
 }

@@ -63,7 +63,19 @@ type placementRun struct {
 
 func (r *Registry) choose(ctx context.Context, request *routing.PlacementRequest, replace bool) (routing.PlacementResult, error) {
 	defer waits.Begin(ctx, waits.Placement).End()
-	c := &placementRun{r: r, request: request, view: r.partitionViewFor(request)}
+	snap := r.deps.Catalog.Catalog()
+	if regional := snap.RegionTable(request.Table); regional.Rules.RequiresRegion() {
+		return r.chooseByRegion(ctx, snap, regional, request, replace)
+	}
+	return r.chooseIn(ctx, r.partitionViewFor(snap, request), request, replace)
+}
+
+// chooseIn places the rows of a request in the partitions that a view allows.
+func (r *Registry) chooseIn(ctx context.Context, view *partitionView, request *routing.PlacementRequest, replace bool) (routing.PlacementResult, error) {
+	if view.regional || request.Table.Rules.Restricts() {
+		request = view.withAllowedHomes(request)
+	}
+	c := &placementRun{r: r, request: request, view: view}
 	n := len(request.Rows)
 	c.out = routing.PlacementResult{Partitions: make([]object.PartitionID, n), Reasons: make([]string, n), Policy: request.Table.Placement.Policy}
 	answers, err := c.callInChunks(ctx, replace)
@@ -323,7 +335,11 @@ func (c *placementRun) finish() {
 	c.stats.fallBacks.Add(int64(c.fallbackCount))
 	c.stats.recordFailure(time.Now(), c.noResponse, c.firstFailure)
 	if since, ok := c.stats.mayLog(time.Now(), c.fallbackCount+c.stayed); ok {
-		c.r.log.Warn("placement policy was not followed", "policy", policy, "table", c.request.Table.Name, "reason", c.firstFailure, "objects", since)
+		reason := c.firstFailure
+		if c.view.regional && c.noResponse { // the plugin's error may quote a row
+			reason = "see ssmr.policies"
+		}
+		c.r.log.Warn("placement policy was not followed", "policy", policy, "table", c.request.Table.Name, "reason", reason, "objects", since)
 	}
 }
 
@@ -344,7 +360,7 @@ func fallback(t *catalog.Table) string {
 
 // Allowed returns an error unless partition p may receive objects of table t with the given approximate size.
 func (r *Registry) Allowed(t *catalog.Table, p object.PartitionID, bytes int64) error {
-	v := r.partitionViewFor(&routing.PlacementRequest{Table: t})
+	v := r.partitionViewFor(r.deps.Catalog.Catalog(), &routing.PlacementRequest{Table: t})
 	if why, ok := v.allows(p, bytes); !ok {
 		return pgerror.New(pgerror.ObjectNotInPrerequisiteState, "objects of table %q cannot be placed in partition %d", t.Name, p).
 			WithDetail("%s", sentence(why))

@@ -49,7 +49,7 @@ func (r *Registry) Rebalance(ctx context.Context, t *catalog.Table, groups []sta
 	if err != nil {
 		return nil, err
 	}
-	v := r.partitionViewFor(&routing.PlacementRequest{Table: t})
+	v := r.partitionViewFor(r.deps.Catalog.Catalog(), &routing.PlacementRequest{Table: t})
 	balance := &placement.Balance{Table: &d.table, Partitions: v.partitions, Groups: make([]placement.Group, len(groups))}
 	for i := range groups {
 		g := &groups[i]
@@ -79,6 +79,13 @@ func (r *Registry) Rebalance(ctx context.Context, t *catalog.Table, groups []sta
 		to, asked := object.PartitionID(m.Partition), &balance.Groups[m.Group]
 		if _, ok := v.allows(to, asked.Bytes); !ok || asked.Pinned || asked.Partition == m.Partition {
 			continue
+		}
+		if regional := v.snap.RegionTable(t); regional.Rules.RequiresRegion() {
+			region := regional.RegionOf(groups[m.Group].ID)
+			if _, ok := v.snap.Cluster.InRegion(v.snap.Partition(to), region); !ok {
+				continue
+			}
+			m.Reason = regionReason(region)
 		}
 		out = append(out, PlacementGroupMove{Group: groups[m.Group].ID, To: to, Bytes: asked.Bytes,
 			Origin: catalog.PlacementOrigin{Policy: t.Placement.Policy, Version: version, Reason: m.Reason}})

@@ -75,6 +75,7 @@ func TestPolicies(t *testing.T) {
 		"all 28 checks passed",
 		`tenant is "acme"`,
 		"shop 0.2.0   shop 0.1.0", "shop 0.2.0       hash 1",
+		"requires region eu",
 		"does not have the label region=eu that the table requires",
 		"because it is pinned by an earlier manual move",
 		"fall-back hash, for policy shop",

@@ -71,6 +71,9 @@ func DescribeTable(t *catalog.Table) []string {
 	if r := t.Rules; len(r.Require) > 0 || r.Fallback != "" || r.Budget != (catalog.MoveBudget{}) {
 		lines = append(lines, fmt.Sprintf("require %v fallback %q budget %+v", r.Require, r.Fallback, r.Budget))
 	}
+	if c := t.RegionColumn(); c >= 0 {
+		lines = append(lines, fmt.Sprintf("region in column %d", c))
+	}
 	return lines
 }
 

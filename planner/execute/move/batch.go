@@ -145,7 +145,7 @@ func (mv *batchMover) flush(ctx context.Context, to object.PartitionID) error {
 	case err != nil:
 		return interrupt.Cause(ctx, err)
 	case barred:
-		return mv.errDestinationRejected(ctx, to)
+		return mv.errDestinationRejected(ctx, to, ids)
 	}
 	for i, r := range results {
 		if r == catalog.Locked {
@@ -208,15 +208,22 @@ func (s *searcher) allowed(to object.PartitionID, bytes []int64) error {
 	return s.svc.deps.Policies.Allowed(s.m.Table, to, sum)
 }
 
-// errDestinationRejected returns the error for a batch that the oracle rejected because of limits that this node
-// had not seen yet.
-func (mv *batchMover) errDestinationRejected(ctx context.Context, to object.PartitionID) error {
+// errDestinationRejected returns the error for a batch that the oracle rejected, because of the region that one of the
+// ids requires or because of limits that this node had not seen yet.
+func (mv *batchMover) errDestinationRejected(ctx context.Context, to object.PartitionID, ids []object.ID) error {
 	if err := mv.svc.deps.Catalog.Refresh(ctx); err != nil {
 		return mv.svc.deps.Router.OracleError(ctx, err)
 	}
 	if err := mv.svc.deps.Policies.Allowed(mv.m.Table, to, 0); err != nil {
 		return err
 	}
-	return pgerror.New(pgerror.ObjectNotInPrerequisiteState, "partition %d cannot accept objects of table %q", to, mv.m.Table.Name).
-		WithHint("The restriction applied at the time of the move. Try again.")
+	rejected := pgerror.New(pgerror.ObjectNotInPrerequisiteState, "partition %d cannot accept objects of table %q", to, mv.m.Table.Name)
+	snap := mv.svc.deps.Catalog.Catalog()
+	t, p := snap.RegionTable(mv.m.Table), snap.Partition(to)
+	for _, id := range ids {
+		if region := t.RegionOf(id); region != "" && p != nil && region != p.Region() {
+			return rejected.WithDetail("The partition is in region %s, but some of the rows require another region.", p.Region())
+		}
+	}
+	return rejected.WithHint("The restriction applied at the time of the move. Try again.")
 }

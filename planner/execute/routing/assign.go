@@ -201,13 +201,13 @@ func temporaryAssignment(snap *catalog.Snapshot, t *catalog.Table, id object.ID)
 	if home == nil {
 		return a, ErrNotFormed()
 	}
-	why, ok := snap.Allows(t, home)
+	why, ok := snap.Allows(t, id, home)
 	if ok {
 		return a, nil
 	}
 	var others []object.PartitionID
 	for i := range snap.Partitions {
-		if p := &snap.Partitions[i]; allows(snap, t, p) {
+		if p := &snap.Partitions[i]; allows(snap, t, id, p) {
 			others = append(others, p.ID)
 		}
 	}
@@ -226,7 +226,7 @@ func Reassignment(snap *catalog.Snapshot, t *catalog.Table, id object.ID, o *rws
 		wanted.Origin = *o.Origin
 	}
 	to := snap.Partition(o.Partition)
-	if to != nil && allows(snap, t, to) {
+	if to != nil && allows(snap, t, id, to) {
 		return wanted, nil
 	}
 	a, err := temporaryAssignment(snap, t, id)
@@ -236,7 +236,7 @@ func Reassignment(snap *catalog.Snapshot, t *catalog.Table, id object.ID, o *rws
 	return a, err
 }
 
-func allows(snap *catalog.Snapshot, t *catalog.Table, p *catalog.Partition) bool {
-	_, ok := snap.Allows(t, p)
+func allows(snap *catalog.Snapshot, t *catalog.Table, id object.ID, p *catalog.Partition) bool {
+	_, ok := snap.Allows(t, id, p)
 	return ok
 }

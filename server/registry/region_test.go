@@ -1,0 +1,64 @@
+package registry
+
+import (
+	"context"
+	"strings"
+	"testing"
+
+	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/datum"
+	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/pgerror"
+)
+
+// TestRowsStayInTheirRegion checks that neither a policy's choice, its failure nor a row's current partition takes a row
+// out of the region that its column names.
+func TestRowsStayInTheirRegion(t *testing.T) {
+	f := newFixture(t, nil)
+	in := func(region string) map[string]string { return map[string]string{"region": region} }
+	f.catalog.change(func(next *catalog.Snapshot) {
+		next.Cluster.Nodes = []catalog.Node{{Name: "e", Labels: in("eu")}, {Name: "u", Labels: in("us")}}
+		for i, p := range []struct {
+			region string
+			node   object.NodeID
+		}{{"eu", "e"}, {"ap", "u"}, {"us", "u"}} { // the replica of partition 2 has yet to move
+			next.Partitions[i].Require, next.Partitions[i].Replicas = in(p.region), []object.NodeID{p.node}
+		}
+	})
+	var version object.SchemaVersion
+	regional := func(policy string) *catalog.Table {
+		version++
+		return table(policy, func(t *catalog.Table) { t.Version, t.PrimaryKey, t.Rules.RegionKey = version, []int{0, 1}, 2 })
+	}
+	for _, c := range []struct {
+		policy, hint string
+		current      []object.PartitionID
+	}{
+		{policy: "hash"}, {policy: "least_loaded"}, {policy: "local"}, {policy: "local", hint: "error"}, {policy: "local", hint: "unknown"},
+		{policy: "local", hint: "error", current: []object.PartitionID{3, 1, 1}},
+		{policy: "least_loaded", current: []object.PartitionID{3, 1, 1}},
+	} {
+		r := request(regional(c.policy), c.hint, 2, 1, 3)
+		if r.Current = c.current; c.current != nil {
+			r.Bytes = make([]int64, 3)
+		}
+		for i, region := range []string{"eu", "us", "eu"} {
+			r.Rows[i][1] = datum.NewText(region)
+		}
+		got, err := f.Place(context.Background(), r)
+		if err != nil || got.Partitions[0] != 1 || got.Partitions[1] != 3 || got.Partitions[2] != 1 {
+			t.Fatalf("%+v: got %+v, %v", c, got, err)
+		}
+		if got.Reasons[1] != "requires region us" || (got.Notice != "") != (c.policy == "local") {
+			t.Errorf("%+v: got reason %q and notice %q", c, got.Reasons[1], got.Notice)
+		}
+	}
+	for region, detail := range map[string]string{"ap": "still has a replica on node u", "EU": `not in region "EU"`, "": `not in region ""`} {
+		r := request(regional("hash"), "", 1)
+		r.Rows[0][1] = datum.NewText(region)
+		got, err := f.Place(context.Background(), r)
+		if e := pgerror.As(err); e == nil || e.Code != "55000" || !strings.Contains(e.Detail, detail) {
+			t.Errorf("region %q: got %+v, %#v", region, got, err)
+		}
+	}
+}
