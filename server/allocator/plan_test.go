@@ -99,6 +99,12 @@ func TestDecide(t *testing.T) {
 			c.addPartition(0, "eu")
 		}, `
 			start 0: give partitions 1, 3 a new Raft group | only some partitions of the Raft group require region=eu`},
+		{"a Raft group does not split during a slot split", "a/eu b/eu c/us d/eu", "a b c", func(c *testCluster) {
+			c.require(1, "eu")
+			c.addPartition(0, "")
+			c.Cluster.SlotSplit = &catalog.SlotSplit{Source: 1, New: 3}
+		}, `
+			waiting 0: give partition 1 a new Raft group | only some partitions of the Raft group require region=eu | a partition is being added to the Raft group`},
 		{"zones", "a/r/1 b/r/1 c/r/2 d/r/3", "a b c", nil, `
 			start 0: move the replica on node a to node d | node a shares its zone with another replica`},
 		{"regions come before zones", "a/eu/1 b/eu/1 c/eu/2 d/eu/3 e/us/1", "a b c", nil, `

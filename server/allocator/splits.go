@@ -29,6 +29,9 @@ func addPartitionsStep(total int, reason string) Step {
 
 // split starts to move some partitions of g to a new Raft group, or reports why it cannot.
 func (d *decision) split(g *raftGroup, partitions []object.PartitionID, reason string, o obstacle) {
+	if d.plan.Next.AddsPartitionTo(g.ID) {
+		o = cmp.Or(o, waiting("a partition is being added to the Raft group"))
+	}
 	if !d.start(g.splitStep(partitions, reason), o) {
 		return
 	}
