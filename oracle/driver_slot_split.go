@@ -3,6 +3,7 @@ package oracle
 import (
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/ssmr/ssmr/internal/backoff"
@@ -41,15 +42,12 @@ func (d *driver) beginSlotSplit() {
 	d.sleep(splitGap)
 	snap := d.machine.Snapshot()
 	pinned, err := d.machine.PinnedSlots(d.ctx, snap)
-	if err == nil {
-		for _, source := range state.SplitSources(snap, &pinned) {
-			if d.machine.MaySplit(source) {
-				_, _ = d.propose(d.ctx, &state.BeginSlotSplit{Source: source, New: snap.Layout() + 1}) // the next task retries
-				return
-			}
-		}
+	sources := state.SplitSources(snap, &pinned)
+	if i := slices.IndexFunc(sources, d.machine.MaySplit); err == nil && i >= 0 {
+		_, _ = d.propose(d.ctx, &state.BeginSlotSplit{Source: sources[i], New: snap.Layout() + 1}) // the next task retries
+		return
 	}
-	d.sleep(10 * splitGap) // a Raft group is being split, or a table is changing its placement
+	d.sleep(maxTaskBackoff) // a Raft group is being split, or a table is changing its placement
 }
 
 // runSplitPhase executes the current phase of a slot split and advances the split. A previous leader may already have

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"slices"
 	"testing"
 	"time"
 
@@ -116,16 +117,60 @@ func TestWriteErrorsShowWhetherTheWriteTookEffect(t *testing.T) {
 	}
 }
 
-// layoutCatalog is a catalog whose hash slots were assigned at version 10.
-type layoutCatalog struct{ emptyCatalog }
-
-func (layoutCatalog) Catalog() *catalog.Snapshot {
-	return &catalog.Snapshot{Slots: []object.Location{{Partition: 1, Version: 10}}}
+// splittingCluster is a catalog and a directory in which partition 1 has given its slots to partition 2. The catalog
+// shows that only after some refreshes.
+type splittingCluster struct {
+	emptyCatalog
+	routing.Directory
+	refreshesLeft int
 }
 
-func TestDroppedTableIsNotInstalledOnAddedPartition(t *testing.T) {
-	router := routing.New(routing.Config{}, layoutCatalog{}, nil, nil)
-	if err := router.InstallDescriptor(t.Context(), 2, &catalog.Table{ID: table.ID, Version: 9}); !errors.Is(err, routing.ErrReplan) {
-		t.Errorf("got %v, want ErrReplan", err)
+func (c *splittingCluster) Catalog() *catalog.Snapshot {
+	snap := &catalog.Snapshot{Partitions: []catalog.Partition{{ID: 1}, {ID: 2}}}
+	if c.refreshesLeft > 0 {
+		snap.Partitions, snap.Cluster.SlotSplit = snap.Partitions[:1], &catalog.SlotSplit{Source: 1, New: 2, Phase: catalog.SplitCopying}
+	}
+	snap.Slots = slices.Repeat([]object.Location{{Partition: snap.Layout(), Version: 1}}, object.NumHashSlots)
+	return snap
+}
+
+func (c *splittingCluster) RefreshPlaces(context.Context) error {
+	c.refreshesLeft--
+	return nil
+}
+
+func (*splittingCluster) Lookup(object.ID) (catalog.LocationInfo, bool) {
+	return catalog.LocationInfo{}, false
+}
+
+func (*splittingCluster) Learn([]command.Redirect) {}
+
+func (*splittingCluster) Confirm(_ context.Context, ids []object.ID) ([]catalog.LocationInfo, error) {
+	return make([]catalog.LocationInfo, len(ids)), nil
+}
+
+// Between the switch of a slot split and its publication, requests wait for up to the retry budget.
+func TestRequestsWaitForNewPartition(t *testing.T) {
+	ctx, static := t.Context(), &catalog.Table{ID: 1, Name: "t", Placement: catalog.Placement{Static: true}}
+	for refreshes, state := range map[int]string{2 * maxRounds: "", 1000: "40001"} {
+		c := &splittingCluster{refreshesLeft: refreshes}
+		router := routing.New(routing.Config{MaxRounds: maxRounds, RetryBudget: 100 * time.Millisecond, Rand: func() uint64 { return 0 }}, c, c, nil)
+		var tr routing.Tracker
+		err := tr.Begin(ctx, router, nil, nil, static, []object.ID{object.NewID(static.ID, []byte{1})})
+		for err == nil {
+			if err = tr.Locate(ctx); err != nil || tr.Items[0].Partition == 2 {
+				break
+			}
+			tr.HandleRejection(routing.Batch{Partition: 1, Items: []int{0}}, &command.Rejection{Reason: command.WrongPartition})
+			err = tr.NextRound(ctx)
+		}
+		if sqlState(err) != state {
+			t.Errorf("request by key, %d refreshes: %v", refreshes, err)
+		}
+		c.refreshesLeft = refreshes
+		err = router.HandleRejection(ctx, 1, static, &command.Rejection{Reason: command.LayoutOld, Layout: 2}, nil)
+		if sqlState(err) != state || errors.Is(err, routing.ErrReplan) != (c.refreshesLeft <= 0) {
+			t.Errorf("request for a range, %d refreshes: %v", refreshes, err)
+		}
 	}
 }
