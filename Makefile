@@ -28,12 +28,12 @@ staticcheck:
 imports:
 	$(GO) test -count=1 ./tests/imports
 
-# Rewrites the golden files of stored and sent formats, then records their digest for a new format version. See docs/formats.md.
+# Rewrites the golden files of stored and sent formats, then records them for a new format version. See docs/formats.md.
 formats:
 	$(GO) test -vet=off $$(find . -name formats_test.go -exec dirname {} +) -run '^TestFormat' -update-formats
 	$(GO) test ./internal/format -update-formats
 
-# Writes the data directory that tests/datadir opens.
+# Writes the data directory and the backup of the current format version, which tests/datadir opens and restores.
 formats-fixture:
 	$(GO) test ./tests/datadir -regenerate
 

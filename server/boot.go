@@ -136,7 +136,7 @@ func (n *Node) openClusterPort(context.Context) error {
 		listener = l
 	}
 	t, err := cluster.Listen(listener, cluster.Config{
-		Node: n.cfg.Node, Cluster: n.cfg.Cluster.Name, Peers: n.members.Addresses(), Certificates: n.certs, Memory: n.budget,
+		Node: n.cfg.Node, Cluster: n.cfg.Cluster.Name, Peers: n.members.Addresses(), Certificates: n.certs, Memory: n.budget, MinVersion: n.dir.identity().Format,
 		Logger: n.log.With("part", "cluster"), CrossEpochMethods: []uint16{methodIntroduce, methodAlive},
 		GuestMethods: []uint16{methodIntroduce, methodJoin, methodReplace},
 	})
@@ -301,7 +301,7 @@ func (n *Node) startPlanner(context.Context) error {
 		SlowStatements: slog.New(loglimit.Unlimited(n.log.Handler())), Settings: n.settings(), Access: n.cfg.Access,
 	}, planner.Dependencies{
 		Executor: executor, Backups: n.newBackupEngine(), Catalog: n.cache, Policies: n.policies, Locks: n.locks, Channels: n.channels, Peers: clusterSessions{n},
-		Admin: &admin.Admin{Record: n.cache},
+		Admin: &admin.Admin{Finalize: n.upgrades.Finalize, Record: n.cache},
 	})
 	if err == nil {
 		n.serveSessions()

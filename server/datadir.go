@@ -38,6 +38,7 @@ const (
 
 // nodeIdentity is the content of the identity file. It records which node and cluster own a data directory.
 type nodeIdentity struct {
+	// Format is the lowest format version that a binary must support to use the data directory; see package upgrade.
 	Format  int           `json:"format"`
 	Cluster string        `json:"cluster"`
 	Node    object.NodeID `json:"node"`
@@ -91,9 +92,8 @@ func (d *dataDir) readIdentityFile(name string) (id nodeIdentity, err error) {
 	if err != nil {
 		return id, fmt.Errorf("data directory: %w", err)
 	}
-	if version := format.PeekVersion(text, "format"); version != 0 && version != format.Version {
-		return id, fmt.Errorf("%w. Use the ssmr-server that wrote the directory; to change versions, run pg_dump against it and load the dump into a new data directory",
-			&format.VersionError{Subject: "data directory " + d.path, Version: version})
+	if version := format.PeekVersion(text, "format"); version != 0 && !format.Supported().Contains(version) {
+		return id, errDataDirVersion(d.path, version)
 	}
 	if err := format.Unmarshal(text, &id); err != nil {
 		return id, fmt.Errorf("data directory %s: %s is damaged: %w", d.path, name, err)
@@ -236,7 +236,7 @@ func lockDir(path string) (*os.File, error) {
 
 // readIdentity loads the identity, and rejects a data directory that belongs to another node or cluster.
 func (d *dataDir) readIdentity(cfg *configs.Config) error {
-	own := nodeIdentity{Format: format.Version, Cluster: cfg.Cluster.Name, Node: cfg.Node}
+	own := nodeIdentity{Format: format.MinVersion, Cluster: cfg.Cluster.Name, Node: cfg.Node}
 	got, err := d.readIdentityFile(identityFile)
 	if err != nil && !errors.As(err, new(*format.VersionError)) {
 		var copyErr error

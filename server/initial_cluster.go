@@ -8,7 +8,10 @@ import (
 
 // initialCluster returns the cluster record and the partitions of a new cluster.
 func (n *Node) initialCluster() (*catalog.Cluster, []catalog.Partition) {
-	c := &catalog.Cluster{Revision: 1, Version: format.Version, Settings: catalog.DefaultClusterSettings(0), Nodes: n.members.Record().Nodes}
+	c := &catalog.Cluster{Revision: 1, Version: format.Supported().Max, Settings: catalog.DefaultClusterSettings(0), Nodes: n.members.Record().Nodes}
+	for _, founder := range c.Nodes {
+		c.Version = min(c.Version, founder.MaxVersion)
+	}
 	// The founders start the oracle before they share a record, so its nodes depend on nothing but their names.
 	names := c.Members()
 	oracle := names[:min(len(names), c.Settings.ReplicationFactor)]

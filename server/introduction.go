@@ -28,7 +28,7 @@ const (
 
 // nodeIntroduction describes a node's identity and configuration to a peer.
 type nodeIntroduction struct {
-	Version int                  `json:"version"`
+	Version int                  `json:"version"` // nodeIdentity.Format
 	Node    membership.Applicant `json:"node"`
 	Release string               `json:"release"`
 	Started time.Time            `json:"started"`
@@ -50,7 +50,7 @@ type nodeIntroduction struct {
 // introduction returns the parts of a node's introduction that do not depend on its process.
 func (id nodeIdentity) introduction(cfg *configs.Config) nodeIntroduction {
 	own := nodeIntroduction{
-		Version: format.Version, Node: id.applicant(cfg), Release: Version(),
+		Version: id.Format, Node: id.applicant(cfg), Release: Version(),
 		Formed: id.Formed, Founders: id.Founders, Recoveries: id.Recoveries, Settings: id.Founding, Revision: id.Record.Revision,
 	}
 	if !id.Formed {
@@ -92,7 +92,7 @@ func chosenSettings(cfg *configs.Config) membership.Settings {
 	return s
 }
 
-// decodeIntroduction decodes the introduction of a node, which must have this node's format version.
+// decodeIntroduction decodes the introduction of a node, whose format version this node must support.
 func decodeIntroduction(node object.NodeID, b []byte) (other nodeIntroduction, err error) {
 	if len(b) > maxIntroductionBytes {
 		return other, fmt.Errorf("introduction of %d bytes is too large", len(b))

@@ -234,7 +234,7 @@ func (n *Node) followMembers(ctx context.Context) error {
 	return nil
 }
 
-// register stores this node's address and labels in the cluster record, if they have changed.
+// register stores this node's address, labels and versions in the cluster record, if they have changed.
 func (n *Node) register(ctx context.Context, own membership.Applicant) error {
 	before := n.members.Record()
 	err := n.cache.UpdateCluster(ctx, func(snap *catalog.Snapshot, next *catalog.Cluster) error {

@@ -31,6 +31,7 @@ import (
 	"github.com/ssmr/ssmr/server/membership"
 	"github.com/ssmr/ssmr/server/registry"
 	"github.com/ssmr/ssmr/server/replicas"
+	"github.com/ssmr/ssmr/server/upgrade"
 )
 
 // Config contains a node's configuration and its logger.
@@ -74,6 +75,7 @@ type Node struct {
 	leadershipLog *leadershipLogger
 	executor      *execute.Executor
 	planner       *planner.Backend
+	upgrades      *upgrade.Service
 	pgwire        *pgwire.Server
 	sessions      sessionOpener
 	witness       *historyWitness
@@ -114,7 +116,7 @@ func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 	}()
 	for _, step := range []func(context.Context) error{
 		n.openAudit, n.openCertificates, n.checkExposure, n.listen, n.openDataDir, n.serveHTTP, n.mountConsole, n.serveProfiles, n.openClusterPort, n.watchDiskSpace, n.openFormation, n.rejoinAfterFault, n.openState, n.openLog, n.formCluster,
-		n.startReplicas, n.followMembers, n.openPlacementPolicies, n.openAdvisoryLocks, n.openNotifications, n.startPlanner, n.startAllocator, n.exportServingMetrics, n.startConsole, n.serveClients, n.startTempTableSweeper, n.watchPeers, n.watchLeadership, n.startRebalancer, n.watchOrphanedBuilds, n.watchChecksums, n.startPurger, n.startBackupScheduler,
+		n.startReplicas, n.followMembers, n.openUpgrades, n.openPlacementPolicies, n.openAdvisoryLocks, n.openNotifications, n.startPlanner, n.startAllocator, n.exportServingMetrics, n.startConsole, n.serveClients, n.startTempTableSweeper, n.watchPeers, n.watchLeadership, n.startRebalancer, n.watchOrphanedBuilds, n.watchChecksums, n.startPurger, n.startBackupScheduler,
 	} {
 		if err := n.runStep(func() error { return step(ctx) }); err != nil {
 			n.fail(cmp.Or(storeFailure(n.state), storeFailure(n.logs), err))

@@ -125,11 +125,8 @@ func (t *Transport) acceptHandshake(raw net.Conn) (net.Conn, handshakeRequest, S
 	var rejection string
 	level := slog.LevelWarn
 	switch {
-	case h.version != handshakeVersion:
-		// Both nodes log this message, so it identifies each node by name. The version numbers come first, because a
-		// long message is truncated.
-		rejection = fmt.Sprintf("format versions %d and %d do not match: node %q has version %[1]d, node %[4]q has version %[2]d",
-			h.version, handshakeVersion, h.from, t.cfg.Node)
+	case !h.versions.Overlaps(t.acceptedVersions()):
+		rejection = t.versionMismatch(h)
 	case h.cluster != t.cfg.Cluster:
 		rejection = fmt.Sprintf("this node belongs to cluster %q, but the caller belongs to %q", t.cfg.Cluster, h.cluster)
 	case h.to != t.cfg.Node && (h.to != "" || !visit):

@@ -49,10 +49,14 @@ func TestFormats(t *testing.T) {
 	defer conn.Close()
 	var seen bytes.Buffer
 	in := bufio.NewReader(io.TeeReader(conn, &seen))
-	if h, err := readHandshake(in); err != nil || h != (handshakeRequest{format.Version, "test", "a", "b", purposeCalls}) {
+	if h, err := readHandshake(in); err != nil || h != (handshakeRequest{format.Supported(), "test", "a", "b", purposeCalls}) {
 		t.Fatalf("the handshake decodes to %+v, %v", h, err)
 	}
-	g.Bytes("handshake, with V for the version", bytes.Replace(seen.Bytes(), []byte{format.Version}, []byte("V"), 1))
+	for _, versions := range []format.Range{{Min: 7, Max: 7}, {Min: 7, Max: 12}} {
+		seen.Reset()
+		_ = handshakeRequest{versions, "test", "a", "b", purposeCalls}.write(&seen)
+		g.Bytes(fmt.Sprint("handshake with ", versions), seen.Bytes())
+	}
 	seen.Reset()
 	_, _ = conn.Write([]byte{0}) // accept the handshake
 	_, id, _, err := readFrame(in)

@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"bufio"
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -18,11 +19,10 @@ import (
 // name, the target node name and the purpose. Each string has a one-byte length prefix. The other side replies with
 // one string, which is empty to accept the connection and otherwise is the reason for rejecting it.
 //
-// The version is format.Version. The layout of the handshake must be the same in all versions, so that nodes of
-// different versions can report the mismatch.
+// The version is the lowest format version that the caller accepts; see version.go. The layout of the handshake must
+// be the same in all versions, so that nodes of different versions can report the mismatch.
 const (
 	handshakeMagic   = "SSMR"
-	handshakeVersion = byte(format.Version)
 	handshakeTimeout = 5 * time.Second
 
 	purposeCalls = "calls"
@@ -32,16 +32,17 @@ const (
 )
 
 type handshakeRequest struct {
-	version byte // set by readHandshake; write always sends handshakeVersion
-	cluster string
-	from    object.NodeID
-	to      object.NodeID
-	purpose string
+	versions format.Range // the zero value means all supported versions
+	cluster  string
+	from     object.NodeID
+	to       object.NodeID
+	purpose  string
 }
 
 func (h handshakeRequest) write(w io.Writer) error {
-	b := append([]byte(handshakeMagic), handshakeVersion)
-	for _, s := range []string{h.cluster, string(h.from), string(h.to), h.purpose} {
+	h.versions = cmp.Or(h.versions, format.Supported())
+	b := append([]byte(handshakeMagic), byte(h.versions.Min))
+	for _, s := range []string{h.cluster, string(h.from), string(h.to), joinVersions(h.purpose, h.versions)} {
 		if len(s) > 255 {
 			return fmt.Errorf("handshake: %q is longer than 255 bytes", s)
 		}
@@ -69,7 +70,8 @@ func readHandshake(r io.Reader) (handshakeRequest, error) {
 		}
 		fields[i] = s
 	}
-	h = handshakeRequest{version: head[len(handshakeMagic)], cluster: fields[0], from: object.NodeID(fields[1]), to: object.NodeID(fields[2]), purpose: fields[3]}
+	h = handshakeRequest{cluster: fields[0], from: object.NodeID(fields[1]), to: object.NodeID(fields[2])}
+	h.purpose, h.versions = splitVersions(fields[3], int(head[len(handshakeMagic)]))
 	return h, nil
 }
 

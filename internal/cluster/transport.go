@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/ssmr/ssmr/internal/certs"
+	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/memory"
 	"github.com/ssmr/ssmr/internal/object"
 )
@@ -28,6 +29,8 @@ type Config struct {
 	// there is no limit.
 	Memory *memory.Budget
 	Logger *slog.Logger // nil disables logging
+	// MinVersion is a format version that peers must support; see Transport.RequireVersion.
+	MinVersion int
 	// CrossEpochMethods lists the methods that are served to callers in any epoch; see Transport.SetEpoch.
 	CrossEpochMethods []uint16
 	// GuestMethods lists the methods that are served to visitors, in any epoch; see Transport.Visit.
@@ -58,6 +61,7 @@ type Transport struct {
 	allow       func(object.NodeID) bool
 	epoch       string
 	closed      bool
+	versions    format.Range // see RequireVersion
 }
 
 // Listen starts serving peers on listener, and takes ownership of it.
@@ -68,12 +72,13 @@ func Listen(listener net.Listener, cfg Config) (*Transport, error) {
 	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
 	ctx, stop := context.WithCancel(context.Background())
 	t := &Transport{
-		cfg: cfg, listener: listener, ctx: ctx, stop: stop, gate: certs.NewHandshakeLimiter(),
+		cfg: cfg, listener: listener, ctx: ctx, stop: stop, gate: certs.NewHandshakeLimiter(), versions: format.Supported(),
 		methods: make(map[uint16]registeredMethod),
 		streams: make(map[string]StreamHandler),
 		open:    make(map[net.Conn]object.NodeID),
 	}
 	t.SetPeers(cfg.Peers)
+	t.RequireVersion(cfg.MinVersion)
 	t.running.Go(t.accept)
 	return t, nil
 }
@@ -236,7 +241,7 @@ func (t *Transport) connect(ctx context.Context, to object.NodeID, address, purp
 	_ = raw.SetDeadline(time.Now().Add(handshakeTimeout))
 	conn, err := t.clientTLS(raw, to, address)
 	if err == nil {
-		err = clientHandshake(conn, handshakeRequest{cluster: t.cfg.Cluster, from: t.cfg.Node, to: to, purpose: purpose})
+		err = clientHandshake(conn, handshakeRequest{versions: t.acceptedVersions(), cluster: t.cfg.Cluster, from: t.cfg.Node, to: to, purpose: purpose})
 	}
 	if err != nil {
 		_ = raw.Close()

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/ssmr/ssmr/internal/certs"
+	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/object"
 )
 
@@ -24,7 +25,7 @@ func FuzzUnauthenticatedPeer(f *testing.F) {
 		ways
 	)
 	greeting := func(purpose string) []byte {
-		b := []byte(handshakeMagic + string(rune(handshakeVersion)))
+		b := []byte(handshakeMagic + string(rune(format.Version)))
 		for _, s := range []string{"test", "a", "b", purpose} {
 			b = append(append(b, byte(len(s))), s...)
 		}

@@ -69,6 +69,23 @@ func TestOnlyTheStrictDecoderIsUsed(t *testing.T) {
 	})
 }
 
+// A binary's version says nothing about what the other nodes can read, and replicas with different binaries must stay
+// identical.
+func TestProgramsDoNotConsultTheBinaryVersion(t *testing.T) {
+	stateMachines := []string{"oracle/state", "partitions/state", "internal/replication", "internal/command"}
+	eachFile(t, isProgram, func(path string, file *ast.File) {
+		if strings.HasPrefix(path, "internal/format/") {
+			return
+		}
+		ast.Inspect(file, func(node ast.Node) bool {
+			if isName(node, "format", "Version") || isName(node, "format", "Supported") && slices.Contains(stateMachines, filepath.Dir(path)) {
+				t.Errorf("%s depends on the binary's format version; use the cluster's (see docs/formats.md)", path)
+			}
+			return true
+		})
+	})
+}
+
 // formattest.JSON checks the types that have golden bytes. This test also covers those that lack them.
 func TestEveryJSONTagHasAKey(t *testing.T) {
 	eachFile(t, isProgram, func(path string, file *ast.File) {

@@ -129,9 +129,6 @@ func stateNotices(c *catalog.Cluster, node *catalog.Node, to catalog.NodeState) 
 
 // FinalizeUpgrade raises the cluster's version to the highest one that all nodes support.
 func (a *Admin) FinalizeUpgrade(ctx context.Context) ([]*pgerror.Error, error) {
-	if a.Finalize == nil {
-		return nil, pgerror.NotSupported("ALTER CLUSTER FINALIZE UPGRADE")
-	}
 	switch from, to, err := a.Finalize(ctx); {
 	case err != nil:
 		return nil, err

@@ -124,7 +124,7 @@ func MemberWithNumber(c *catalog.Cluster, number uint32) *catalog.Node {
 	return nil
 }
 
-// Register records the address and the labels with which a member has started.
+// Register records the address, the labels and the versions with which a member has started.
 func Register(c *catalog.Cluster, a Applicant) error {
 	n := Member(c, a.Name)
 	switch {
@@ -136,7 +136,6 @@ func Register(c *catalog.Cluster, a Applicant) error {
 	if err := a.checkAddress(c); err != nil {
 		return err
 	}
-	a.MinVersion, a.MaxVersion = n.MinVersion, n.MaxVersion // package upgrade reports them
 	a.describe(n)
 	return nil
 }

@@ -63,6 +63,7 @@ ssmr-server --config configs/cluster-n1.yaml`,
 		newRecoverCommand(environ),
 		newReplaceCommand(environ),
 		newRestoreCommand(environ),
+		newUpgradeCommand(environ),
 		&cobra.Command{Use: "version", Short: "Print the version", Args: noArguments, RunE: printVersion},
 	)
 	addCompletionCommand(root)

@@ -1,5 +1,5 @@
-// Package datadir opens a data directory that was written earlier and is checked in, to show that the
-// current code still reads it. See docs/formats.md.
+// Package datadir opens a data directory and restores a backup of each format version. They were written earlier and
+// are checked in, to show that the current code still reads them. See docs/formats.md.
 package datadir
 
 import (
@@ -30,9 +30,10 @@ import (
 	"github.com/ssmr/ssmr/tests/harness"
 )
 
-var regenerate = flag.Bool("regenerate", false, "write "+fixture+" again, from the SQL scripts")
+var regenerate = flag.Bool("regenerate", false, "write the fixtures of the current format version, from the SQL scripts")
 
-const fixture = "testdata/datadir.tar.gz"
+func dataDirFixture(version int) string { return fmt.Sprintf("testdata/datadir-%d.tar.gz", version) }
+func backupFixture(version int) string  { return fmt.Sprintf("testdata/backup-%d.tar.gz", version) }
 
 // lastPartition is the placement plugin of the fixture. The test binary serves it.
 type lastPartition struct{}
@@ -67,7 +68,11 @@ func prepareNode(t *testing.T) *harness.Cluster {
 // the rows.
 func start(t *testing.T, cluster *harness.Cluster) {
 	cluster.Start()
-	conn := harness.Connect(t, cluster.Nodes[0])
+	awaitPlugin(t, cluster.Nodes[0])
+}
+
+func awaitPlugin(t *testing.T, node *harness.Node) {
+	conn := harness.Connect(t, node)
 	defer conn.Close(t.Context())
 	for ctx := harness.StepContext(t); ; time.Sleep(20 * time.Millisecond) {
 		var ready bool
@@ -79,32 +84,59 @@ func start(t *testing.T, cluster *harness.Cluster) {
 	}
 }
 
-func TestFixture(t *testing.T) {
+func TestFixtures(t *testing.T) {
 	if *regenerate {
-		writeFixture(t)
+		writeFixtures(t)
 	}
-	checkUnappliedEntries(t)
-
-	cluster := prepareNode(t)
-	node := cluster.Nodes[0]
-	extract(t, node.Dir)
-	start(t, cluster)
-	check := func(script string) {
-		datadriven.RunTest(t, script, func(t *testing.T, d *datadriven.TestData) string {
-			conn := harness.Connect(t, node, func(c *pgx.ConnConfig) {
-				d.MaybeScanArgs(t, "user", &c.User)
-				d.MaybeScanArgs(t, "database", &c.Database)
-			})
-			defer conn.Close(t.Context())
-			out := run(t, conn, d.Input)
-			if d.HasArg("hide-times") {
-				out = leadingTime.ReplaceAllString(out, "(time)")
+	for version := format.MinVersion; version <= format.Version; version++ {
+		t.Run(fmt.Sprint("data directory of version ", version), func(t *testing.T) {
+			checkUnappliedEntries(t, version)
+			cluster := prepareNode(t)
+			node := cluster.Nodes[0]
+			extract(t, dataDirFixture(version), node.Dir)
+			start(t, cluster)
+			conn := harness.Connect(t, node)
+			if got, want := run(t, conn, "SELECT version FROM ssmr.cluster"), fmt.Sprintln(version); got != want {
+				t.Fatalf("the cluster has version %q, want %q", got, want)
 			}
-			return out
+			check(t, node, "testdata/contents", version, false)
+			harness.MustExec(t, conn, "ALTER CLUSTER FINALIZE UPGRADE")
+			check(t, node, "testdata/writes", version, false)
+		})
+		t.Run(fmt.Sprint("backup of version ", version), func(t *testing.T) {
+			cluster, dir := prepareNode(t), t.TempDir()
+			node := cluster.Nodes[0]
+			extract(t, backupFixture(version), dir)
+			start(t, cluster)
+			conn := harness.Connect(t, node)
+			harness.MustExec(t, conn, "RESTORE FROM 'file://"+dir+"'")
+			harness.MustExec(t, conn, "ANALYZE shop.purchase") // a backup has no statistics
+			awaitPlugin(t, node)
+			check(t, node, "testdata/contents", version, true)
+			check(t, node, "testdata/writes", version, true)
 		})
 	}
-	check("testdata/contents")
-	check("testdata/writes")
+}
+
+// check runs a script against the fixture of a version. It skips the directives whose argument "since" is a later
+// version. If the fixture was restored, it also skips the placement history, which a backup lacks.
+func check(t *testing.T, node *harness.Node, script string, version int, restored bool) {
+	datadriven.RunTest(t, script, func(t *testing.T, d *datadriven.TestData) string {
+		var since int
+		if d.MaybeScanArgs(t, "since", &since); since > version || restored && strings.HasPrefix(d.Input, "SHOW PLACEMENT HISTORY") {
+			return d.Expected
+		}
+		conn := harness.Connect(t, node, func(c *pgx.ConnConfig) {
+			d.MaybeScanArgs(t, "user", &c.User)
+			d.MaybeScanArgs(t, "database", &c.Database)
+		})
+		defer conn.Close(t.Context())
+		out := run(t, conn, d.Input)
+		if d.HasArg("hide-times") {
+			out = leadingTime.ReplaceAllString(out, "(time)")
+		}
+		return out
+	})
 }
 
 // leadingTime matches a timestamp in the first column of a row.
@@ -138,9 +170,10 @@ func run(t *testing.T, conn *pgx.Conn, script string) string {
 // statements splits a script after each line that ends with a semicolon.
 func statements(script string) []string { return strings.SplitAfter(strings.TrimSpace(script), ";\n") }
 
-// writeFixture runs flushed.sql and stops the server cleanly, which writes its state to disk. Then it
-// runs logged.sql and kills the server, so that the log has entries that the stored state lacks.
-func writeFixture(t *testing.T) {
+// writeFixtures runs flushed.sql and stops the server cleanly, which writes its state to disk. Then it
+// runs logged.sql and kills the server, so that the log has entries that the stored state lacks. The backup has
+// the effects of both scripts.
+func writeFixtures(t *testing.T) {
 	cluster := prepareNode(t)
 	node := cluster.Nodes[0]
 	execute := func(path string) {
@@ -170,11 +203,24 @@ func writeFixture(t *testing.T) {
 	node.Kill()
 
 	// The sockets of plugins cannot be archived, and a starting server makes new ones.
-	err := os.RemoveAll(filepath.Join(node.Dir, "sockets"))
+	if err := os.RemoveAll(filepath.Join(node.Dir, "sockets")); err != nil {
+		t.Fatal(err)
+	}
+	pack(t, dataDirFixture(format.Version), node.Dir)
+
+	start(t, cluster)
+	backups := t.TempDir()
+	harness.MustExec(t, harness.Connect(t, node), "BACKUP TO 'file://"+backups+"'")
+	pack(t, backupFixture(format.Version), backups)
+	node.Kill()
+}
+
+// pack writes the contents of dir to a fixture.
+func pack(t *testing.T, fixture, dir string) {
 	var archive bytes.Buffer
 	compressed, _ := gzip.NewWriterLevel(&archive, gzip.BestCompression) // the level is valid
 	files := tar.NewWriter(compressed)
-	if err := errors.Join(err, files.AddFS(os.DirFS(node.Dir)), files.Close(), compressed.Close()); err != nil {
+	if err := errors.Join(files.AddFS(os.DirFS(dir)), files.Close(), compressed.Close()); err != nil {
 		t.Fatal(err)
 	}
 	if err := os.WriteFile(fixture, archive.Bytes(), 0o644); err != nil {
@@ -182,8 +228,8 @@ func writeFixture(t *testing.T) {
 	}
 }
 
-// extract unpacks the fixture into dir.
-func extract(t *testing.T, dir string) {
+// extract unpacks a fixture into dir.
+func extract(t *testing.T, fixture, dir string) {
 	must := func(err error) {
 		t.Helper()
 		if err != nil {
@@ -191,7 +237,9 @@ func extract(t *testing.T, dir string) {
 		}
 	}
 	archive, err := os.ReadFile(fixture)
-	must(err)
+	if err != nil {
+		t.Fatalf("%v; run \"make formats-fixture\"", err)
+	}
 	compressed, err := gzip.NewReader(bytes.NewReader(archive))
 	must(err)
 	must(os.MkdirAll(dir, 0o700))
@@ -209,18 +257,13 @@ func extract(t *testing.T, dir string) {
 		content, err := io.ReadAll(files)
 		must(errors.Join(err, os.WriteFile(path, content, 0o600)))
 	}
-	identity, err := os.ReadFile(filepath.Join(dir, "ssmr.json"))
-	must(err)
-	if err := format.Check(fixture, format.PeekVersion(identity, "format")); err != nil {
-		t.Fatalf("%v; run \"make formats-fixture\"", err)
-	}
 }
 
 // checkUnappliedEntries checks that the fixture's state has the effects of flushed.sql but not those of
 // logged.sql. Opening the fixture therefore decodes both stored state and log entries.
-func checkUnappliedEntries(t *testing.T) {
+func checkUnappliedEntries(t *testing.T, version int) {
 	dir := t.TempDir()
-	extract(t, dir)
+	extract(t, dataDirFixture(version), dir)
 	store, err := storage.Open(filepath.Join(dir, "state"), storage.Options{})
 	if err != nil {
 		t.Fatal(err)
