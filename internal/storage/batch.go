@@ -2,6 +2,7 @@ package storage
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -24,7 +25,8 @@ const (
 // writes. A Batch is not safe for concurrent use. The first write error is saved and returned by Commit.
 type Batch struct {
 	*batchState
-	part []byte
+	prefix *generationPrefix
+	part   []byte
 }
 
 // batchState is the state that a Batch shares with the views that Batch.Part returns. Writes are first collected in
@@ -57,8 +59,9 @@ func (sp *Space) NewWriteBatch() *Batch { return sp.newBatch(false) }
 var changesPool = sync.Pool{New: func() any { return new(changeSet) }}
 
 func (sp *Space) newBatch(reads bool) *Batch {
-	b := &Batch{batchState: &batchState{space: sp, content: sp.current.Load(), allowReads: reads}, part: sp.part}
-	if b.err = sp.store.enter(); b.err != nil {
+	b := (&batchState{space: sp, content: sp.current.Load(), allowReads: reads}).view(sp.part)
+	if err := sp.store.enter(); err != nil {
+		b.err = err
 		return b
 	}
 	defer sp.store.leave()
@@ -72,7 +75,16 @@ func (sp *Space) newBatch(reads bool) *Batch {
 }
 
 // Part returns a view of the batch whose keys belong to a part of its space (see Space.Part).
-func (b *Batch) Part(of *Space) *Batch { return &Batch{batchState: b.batchState, part: of.part} }
+func (b *Batch) Part(of *Space) *Batch { return b.view(of.part) }
+
+// view returns a Batch for the keys of a part. If the part has moved, the batch can no longer be read or committed.
+func (b *batchState) view(part []byte) *Batch {
+	prefix, err := b.content.prefixOf(part)
+	if err != nil {
+		prefix, b.err = b.content.generationPrefix, cmp.Or(b.err, err)
+	}
+	return &Batch{batchState: b, prefix: prefix, part: part}
+}
 
 // convertToPebble moves the writes into a Pebble batch, for operations that need them in order. The Pebble batch is
 // indexed only if toRead is true.
@@ -165,7 +177,7 @@ func (b *Batch) read(dst, key []byte, stored func(dst, key []byte, moves uint64)
 		return dst, false, err
 	}
 	defer store.leave()
-	b.buf = b.content.key(b.buf[:0], kindUser, b.part, key)
+	b.buf = b.prefix.key(b.buf[:0], kindUser, b.part, key)
 	if b.b != nil {
 		if err := b.content.drainForRead(store); err != nil {
 			return dst, false, err
@@ -233,7 +245,7 @@ func (b *batchState) endProbe() error {
 // NewIterator returns an iterator over the committed data and the batch's writes so far. It does not see later
 // writes to the batch. See Reader.
 func (b *Batch) NewIterator(lower, upper []byte) (*Iterator, error) {
-	if err := b.readable(); err != nil {
+	if err := cmp.Or(b.readable(), b.content.checkIterable(b.part)); err != nil {
 		return nil, err
 	}
 	store := b.space.store
@@ -243,17 +255,17 @@ func (b *Batch) NewIterator(lower, upper []byte) (*Iterator, error) {
 	defer store.leave()
 	b.mergeRunsIntoChanges()
 	r := keyRange{}
-	r.from, r.to = iteratorBounds(b.content.generationPrefix, b.part, lower, upper)
+	r.from, r.to = iteratorBounds(b.prefix, b.part, lower, upper)
 	if !b.mayOverlap(r) { // the iterator does not see later writes, so they can stay unordered
 		if err := b.content.drainForRead(store); err != nil {
 			return nil, err
 		}
-		return newIterator(store, store.db, b.content.generationPrefix, b.part, lower, upper)
+		return newIterator(store, store.db, b.prefix, b.part, lower, upper)
 	}
 	if err := b.bypassBuffer(true); err != nil {
 		return nil, err
 	}
-	return newIterator(store, b.b, b.content.generationPrefix, b.part, lower, upper)
+	return newIterator(store, b.b, b.prefix, b.part, lower, upper)
 }
 
 // NewScan is like NewIterator, for callers that read a range in chunks and write heavily elsewhere between the
@@ -263,7 +275,7 @@ func (b *Batch) NewIterator(lower, upper []byte) (*Iterator, error) {
 // If many buffered keys are in the range, the iterator ends early, and rest is the key at which the next scan
 // should start. Otherwise rest is nil.
 func (b *Batch) NewScan(lower, upper []byte) (_ *Iterator, rest []byte, err error) {
-	if err := b.readable(); err != nil {
+	if err := cmp.Or(b.readable(), b.content.checkIterable(b.part)); err != nil {
 		return nil, nil, err
 	}
 	if len(b.runs) > 0 || !b.isBuffered() {
@@ -275,9 +287,9 @@ func (b *Batch) NewScan(lower, upper []byte) (_ *Iterator, rest []byte, err erro
 		return nil, nil, err
 	}
 	defer store.leave()
-	from, to := iteratorBounds(b.content.generationPrefix, b.part, lower, upper)
+	from, to := iteratorBounds(b.prefix, b.part, lower, upper)
 	r := keyRange{from, to}
-	it, err := b.content.scan(store, b.changes, &r, b.part)
+	it, err := b.content.scan(store, b.changes, &r, b.prefix, b.part)
 	if err == nil && !bytes.Equal(r.to, to) {
 		rest = r.to[maxKeyPrefixLen+len(b.part):]
 	}
@@ -321,7 +333,7 @@ func (b *Batch) set(kind byte, key, value, tail []byte, deleted bool) {
 	if b.closed() {
 		return
 	}
-	b.buf = b.content.key(b.buf[:0], kind, b.part, key)
+	b.buf = b.prefix.key(b.buf[:0], kind, b.part, key)
 	switch {
 	case b.b != nil && deleted:
 		b.recordError(b.b.Delete(b.buf, nil))
@@ -339,10 +351,10 @@ func (b *Batch) DeleteRange(lower, upper []byte) {
 	if b.closed() {
 		return
 	}
-	from := b.content.key(nil, kindUser, b.part, lower)
-	to := b.content.end(kindUser, b.part)
+	from := b.prefix.key(nil, kindUser, b.part, lower)
+	to := b.prefix.end(kindUser, b.part)
 	if upper != nil {
-		to = b.content.key(nil, kindUser, b.part, upper)
+		to = b.prefix.key(nil, kindUser, b.part, upper)
 	}
 	b.space.store.countRangeDeletion()
 	b.mergeRunsIntoChanges()

@@ -12,6 +12,10 @@
 //	b.Set(key, value)              // immediately visible to b.Get and b.NewIterator
 //	err = b.Commit(storage.NoSync) // atomically visible to all other readers
 //
+// Splits: each state machine of a Raft group has a part of its Space (Space.Part). A part's key prefix does not depend
+// on the Raft group that owns it, so Batch.CommitSplit moves parts to another Space without copying a key. Every
+// key range has one owner, and replacing or clearing a Space deletes only the ranges that it owns (layout.go).
+//
 // Durability: Commit(Sync) returns when the batch is on disk. After Commit(NoSync), a later Sync, Flush or Close
 // makes the batch durable. After a crash, a space always contains a prefix of its commits.
 //

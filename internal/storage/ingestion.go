@@ -29,7 +29,7 @@ func (b *Batch) Ingest(in *Ingestion, key, value, tail []byte) {
 	if b.closed() {
 		return
 	}
-	b.buf = b.content.key(b.buf[:0], kindUser, b.part, key)
+	b.buf = b.prefix.key(b.buf[:0], kindUser, b.part, key)
 	ascends := bytes.Compare(b.buf, in.last) > 0
 	if ascends {
 		in.last = append(in.last[:0], b.buf...)

@@ -2,7 +2,6 @@ package storage
 
 import (
 	"bytes"
-	"encoding/binary"
 	"errors"
 )
 
@@ -25,12 +24,16 @@ type Replacement struct {
 // Replace starts replacing the entire content of the space, which must not be a part. The caller must call Finish
 // or Abort. A crash before Finish leaves the old content.
 func (sp *Space) Replace() (*Replacement, error) {
-	if err := sp.dropOtherGenerations(); err != nil {
+	if err := sp.dropObsolete(); err != nil {
 		return nil, err
 	}
-	p := makePrefix(sp.group, sp.current.Load().generation()+1)
-	r := &Replacement{space: sp, next: newBufferedContent(p), meta: sp.NewWriteBatch()}
-	r.meta.content = r.next
+	p, err := sp.unusedPrefix()
+	if err != nil {
+		return nil, err
+	}
+	next := newBufferedContent(&spaceLayout{generationPrefix: p, obsolete: sp.current.Load().adopted()})
+	r := &Replacement{space: sp, next: next, meta: sp.NewWriteBatch()}
+	r.meta.content, r.meta.prefix = next, p
 	return r, r.meta.err
 }
 
@@ -90,8 +93,7 @@ func (r *Replacement) Finish() error {
 			return err
 		}
 	}
-	generation := binary.BigEndian.AppendUint16(nil, r.next.generation())
-	if err := r.meta.b.Set(keyGeneration(r.space.group), generation, nil); err != nil {
+	if err := r.meta.b.Set(keyLayout(r.space.group), r.next.encode(), nil); err != nil {
 		return translateError(err)
 	}
 	if err := r.space.store.commit(r.meta.b, Sync); err != nil {
@@ -101,7 +103,7 @@ func (r *Replacement) Finish() error {
 	old := r.space.current.Swap(r.next)
 	old.drop()
 	r.meta.Close()
-	return r.space.dropOtherGenerations()
+	return r.space.dropObsolete()
 }
 
 // Abort discards the new content. It does nothing if the Replacement has already been finished or aborted.
@@ -114,23 +116,18 @@ func (r *Replacement) Abort() {
 		r.file.discard()
 	}
 	r.meta.Close()
-	if err := r.space.dropOtherGenerations(); err != nil && r.space.store.Err() == nil && !errors.Is(err, ErrClosed) {
+	if err := r.space.dropObsolete(); err != nil && r.space.store.Err() == nil && !errors.Is(err, ErrClosed) {
 		r.space.store.opts.Logger.Warn("could not delete the data of an aborted state transfer; it will be deleted at the next start", "group", r.space.group, "error", err)
 	}
 }
 
-// dropOtherGenerations deletes all generations of the Raft group's data except the current one.
-func (sp *Space) dropOtherGenerations() error {
-	p := sp.current.Load().generationPrefix
-	first := makePrefix(sp.group, 0)
-	end := binary.BigEndian.AppendUint32(nil, uint32(sp.group)+1)
-	for _, span := range [][2][]byte{{first[:], p[:]}, {p.end(0xfe, nil), end}} {
-		if bytes.Compare(span[0], span[1]) >= 0 {
-			continue
-		}
-		if err := sp.store.deleteSpan(span[0], span[1]); err != nil {
-			return err
-		}
+// Clear durably deletes the keys and metadata of the space, which must not be a part. It leaves the parts that the
+// space has passed to other spaces. The rules of Replace apply.
+func (sp *Space) Clear() error {
+	empty, err := sp.Replace()
+	if err != nil {
+		return err
 	}
-	return nil
+	defer empty.Abort()
+	return empty.Finish()
 }

@@ -21,8 +21,11 @@ func Snapshots(spaces []*Space) ([]*Snapshot, error) {
 	for i, sp := range spaces {
 		var err error
 		if i > 0 && sp.current == spaces[0].current {
-			out[i] = out[0].shareWith(sp)
-		} else if out[i], err = sp.Snapshot(); err != nil {
+			out[i], err = out[0].shareWith(sp)
+		} else {
+			out[i], err = sp.Snapshot()
+		}
+		if err != nil {
 			for _, s := range out[:i] {
 				_ = s.Close()
 			}
@@ -34,14 +37,18 @@ func Snapshots(spaces []*Space) ([]*Snapshot, error) {
 
 // shareWith returns a snapshot of another part of the same space, backed by the same Pebble snapshot. s must not
 // have been read yet.
-func (s *Snapshot) shareWith(part *Space) *Snapshot {
+func (s *Snapshot) shareWith(part *Space) (*Snapshot, error) {
+	prefix, err := s.layout.prefixOf(part.part)
+	if err != nil {
+		return nil, err
+	}
 	if s.shared == nil {
 		s.shared = &sharedSnapshot{snap: s.snap}
 		s.shared.users.Store(1)
 	}
 	s.shared.users.Add(1)
 	s.space.store.handles.Add(1)
-	return &Snapshot{space: part, prefix: s.prefix, snap: s.snap, shared: s.shared}
+	return &Snapshot{space: part, layout: s.layout, prefix: prefix, snap: s.snap, shared: s.shared}, nil
 }
 
 func (h *sharedSnapshot) newIterator(s *Snapshot, lower, upper []byte) (*Iterator, error) {

@@ -1,6 +1,7 @@
 package storage
 
 import (
+	"cmp"
 	"encoding/binary"
 	"fmt"
 	"sync"
@@ -11,9 +12,10 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 )
 
-// A Pebble key consists of the Raft group ID (4 bytes), the generation (2 bytes), the kind (1 byte), the part
-// number (a uvarint, omitted for the whole space) and the caller's key. The generation changes when a Raft group's
-// entire content is replaced. IDs from firstReserved upward are reserved for the store itself.
+// A Pebble key consists of a prefix (6 bytes), the kind (1 byte), the part number (a uvarint, omitted for the whole
+// space) and the caller's key. The prefix is the ID of the Raft group that created the part (4 bytes) and a generation
+// (2 bytes), which changes when a Raft group's entire content is replaced. The prefix does not tell which Raft group
+// owns the part now; see spaceLayout. IDs from firstReserved upward are reserved for the store itself.
 const (
 	prefixLen            = 4 + 2
 	kindMeta        byte = 0
@@ -24,8 +26,8 @@ const (
 
 var keyFormat = []byte{0xff, 0xff, 0xff, 0xff, 'v'}
 
-// keyGeneration returns the key that stores the current generation of a Raft group.
-func keyGeneration(group object.RaftGroupID) []byte {
+// keyLayout returns the key that stores the spaceLayout of a Raft group.
+func keyLayout(group object.RaftGroupID) []byte {
 	return binary.BigEndian.AppendUint32([]byte{0xff, 0xff, 0xff, 0xff, 'g'}, uint32(group))
 }
 
@@ -36,6 +38,10 @@ func makePrefix(group object.RaftGroupID, generation uint16) *generationPrefix {
 	binary.BigEndian.PutUint32(p[:4], uint32(group))
 	binary.BigEndian.PutUint16(p[4:], generation)
 	return p
+}
+
+func (p *generationPrefix) group() object.RaftGroupID {
+	return object.RaftGroupID(binary.BigEndian.Uint32(p[:]))
 }
 
 func (p *generationPrefix) generation() uint16 { return binary.BigEndian.Uint16(p[4:]) }
@@ -86,20 +92,13 @@ func (s *Store) Space(group object.RaftGroupID) (*Space, error) {
 	if sp := s.spaces[group]; sp != nil {
 		return sp, nil
 	}
-	value, found, err := s.get(nil, keyGeneration(group))
+	layout, err := s.readLayout(group)
 	if err != nil {
 		return nil, err
 	}
-	var generation uint16
-	if found {
-		if len(value) != 2 {
-			return nil, fmt.Errorf("%w: generation of Raft group %d has invalid length %d", ErrCorrupt, group, len(value))
-		}
-		generation = binary.BigEndian.Uint16(value)
-	}
 	sp := &Space{store: s, group: group, current: new(atomic.Pointer[bufferedContent])}
-	sp.current.Store(newBufferedContent(makePrefix(group, generation)))
-	if err := sp.dropOtherGenerations(); err != nil {
+	sp.current.Store(newBufferedContent(layout))
+	if err := sp.dropObsolete(); err != nil {
 		return nil, err
 	}
 	s.spaces[group] = sp
@@ -133,8 +132,28 @@ func (s *Store) SetNodeRecord(name string, value []byte) error {
 	return s.syncLog()
 }
 
-// RaftGroups lists, in ascending order, the Raft groups for which the store has keys on disk.
-func (s *Store) RaftGroups() ([]object.RaftGroupID, error) {
+// RaftGroups lists, in ascending order, the Raft groups whose spaces have keys on disk.
+func (s *Store) RaftGroups() (groups []object.RaftGroupID, err error) {
+	candidates, err := s.prefixGroups()
+	if err != nil {
+		return nil, err
+	}
+	for _, group := range candidates {
+		l, err := s.readLayout(group)
+		if err != nil {
+			return nil, err
+		}
+		if empty, err := s.spanIsEmpty(l.generationPrefix[:], l.end(kindUser, nil)); err != nil {
+			return nil, err
+		} else if !empty { // otherwise, its keys are obsolete or belong to other spaces
+			groups = append(groups, group)
+		}
+	}
+	return groups, nil
+}
+
+// prefixGroups lists, in ascending order, the Raft groups that occur in the prefixes of keys.
+func (s *Store) prefixGroups() ([]object.RaftGroupID, error) {
 	if err := s.enter(); err != nil {
 		return nil, err
 	}
@@ -155,8 +174,9 @@ func (sp *Space) Group() object.RaftGroupID { return sp.group }
 
 // Part returns a subspace with its own keys. Seen through the parent space, those keys are prefixed with the part
 // number. A caller that uses parts must not write to the parent space directly.
+// A part can move to another space; see Batch.CommitSplit.
 func (sp *Space) Part(number uint32) *Space {
-	return &Space{store: sp.store, group: sp.group, current: sp.current, part: binary.AppendUvarint(nil, uint64(number))}
+	return &Space{store: sp.store, group: sp.group, current: sp.current, part: encodePart(number)}
 }
 
 // Get reads the newest committed value of a key; see Reader.
@@ -179,7 +199,11 @@ func (sp *Space) get(dst []byte, kind byte, key []byte) (value []byte, found boo
 	defer keyBuffers.Put(buf)
 	for {
 		c := sp.current.Load()
-		*buf = c.key((*buf)[:0], kind, sp.part, key)
+		prefix, err := c.prefixOf(sp.part)
+		if err != nil {
+			return dst, false, err
+		}
+		*buf = prefix.key((*buf)[:0], kind, sp.part, key)
 		value, found, err = c.lookup(sp.store, dst, *buf, sp.store.getStored)
 		if sp.current.Load() == c {
 			return value, found, err
@@ -196,10 +220,11 @@ func (sp *Space) NewIterator(lower, upper []byte) (*Iterator, error) {
 	defer sp.store.leave()
 	for {
 		c := sp.current.Load()
-		if err := c.drainForRead(sp.store); err != nil {
+		prefix, err := c.prefixOf(sp.part)
+		if err := cmp.Or(err, c.checkIterable(sp.part), c.drainForRead(sp.store)); err != nil {
 			return nil, err
 		}
-		it, err := newIterator(sp.store, sp.store.db, c.generationPrefix, sp.part, lower, upper)
+		it, err := newIterator(sp.store, sp.store.db, prefix, sp.part, lower, upper)
 		if err != nil {
 			return nil, err
 		}
@@ -214,7 +239,8 @@ func (sp *Space) NewIterator(lower, upper []byte) (*Iterator, error) {
 // prevents old data from being reclaimed.
 type Snapshot struct {
 	space  *Space
-	prefix *generationPrefix
+	layout *spaceLayout
+	prefix *generationPrefix // of the part
 	snap   *pebble.Snapshot
 	shared *sharedSnapshot // nil if snap is not shared
 	close  sync.Once
@@ -228,13 +254,14 @@ func (sp *Space) Snapshot() (*Snapshot, error) {
 	defer sp.store.leave()
 	for {
 		c := sp.current.Load()
-		if err := c.drainForRead(sp.store); err != nil {
+		prefix, err := c.prefixOf(sp.part)
+		if err := cmp.Or(err, c.drainForRead(sp.store)); err != nil {
 			return nil, err
 		}
 		snap := sp.store.db.NewSnapshot()
 		if sp.current.Load() == c {
 			sp.store.handles.Add(1)
-			return &Snapshot{space: sp, prefix: c.generationPrefix, snap: snap}, nil
+			return &Snapshot{space: sp, layout: c.spaceLayout, prefix: prefix, snap: snap}, nil
 		}
 		if err := snap.Close(); err != nil {
 			return nil, translateError(err)
@@ -269,6 +296,9 @@ func (s *Snapshot) NewIterator(lower, upper []byte) (*Iterator, error) {
 		return nil, err
 	}
 	defer s.space.store.leave()
+	if err := s.layout.checkIterable(s.space.part); err != nil {
+		return nil, err
+	}
 	if s.shared != nil {
 		return s.shared.newIterator(s, lower, upper)
 	}

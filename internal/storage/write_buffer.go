@@ -10,14 +10,14 @@ import (
 )
 
 // bufferedContent is one generation of a Raft group's data, with a write buffer in front of Pebble. A Replacement
-// starts a new generation.
+// starts a new generation, and a split starts a new bufferedContent of the same generation.
 //
 // Recent commits are deduplicated by key in the buffer, and later drained to Pebble as one sorted batch. The buffer
 // is drained when it is full, when an operation needs key order (an iterator, a snapshot or a range deletion), and
 // when durability is requested. A frequently updated key therefore reaches Pebble only once. Sorted inserts are
 // also cheaper than small commits, for which Pebble must search for the position of each key.
 type bufferedContent struct {
-	*generationPrefix
+	*spaceLayout
 
 	drainMu sync.Mutex // held while writing to Pebble or to ingestion files
 	order   []uint32   // sort buffer, guarded by drainMu
@@ -66,8 +66,8 @@ func (c *writeBuffer) mayHaveIngested(key []byte) bool {
 // the drain.
 func (o *Options) writeBufferBytes() int { return o.MemTableBytes / 16 }
 
-func newBufferedContent(p *generationPrefix) *bufferedContent {
-	return &bufferedContent{generationPrefix: p, recent: new(writeBuffer), draining: new(writeBuffer)}
+func newBufferedContent(l *spaceLayout) *bufferedContent {
+	return &bufferedContent{spaceLayout: l, recent: new(writeBuffer), draining: new(writeBuffer)}
 }
 
 // lookup appends the value of key to dst. The caller must have called s.enter.
@@ -166,7 +166,7 @@ func (c *bufferedContent) drainForRead(s *Store) error {
 // scan returns an iterator over r that merges three sources, from oldest to newest: Pebble's data, a copy of the
 // buffered changes, and a copy of the change set passed as later. If r contains many changes, scan shrinks r to
 // limit the copying. The caller must have called s.enter.
-func (c *bufferedContent) scan(s *Store, later *changeSet, r *keyRange, part []byte) (*Iterator, error) {
+func (c *bufferedContent) scan(s *Store, later *changeSet, r *keyRange, prefix *generationPrefix, part []byte) (*Iterator, error) {
 	c.drainMu.Lock() // keeps the draining buffer empty
 	defer c.drainMu.Unlock()
 	c.mu.RLock()
@@ -186,7 +186,7 @@ func (c *bufferedContent) scan(s *Store, later *changeSet, r *keyRange, part []b
 	}
 	var it *Iterator
 	if err == nil {
-		it, err = iterate(s, copied, c.generationPrefix, part, *r)
+		it, err = iterate(s, copied, prefix, part, *r)
 	}
 	if err != nil {
 		_ = copied.Close()
