@@ -35,4 +35,10 @@ const (
 	LostRewrite Bug = "lost-rewrite"
 	// StaleLayout lets the source of a slot split answer a request for key ranges that was not sent to the new partition.
 	StaleLayout Bug = "stale-layout"
+	// SplitRead lets the leader of a Raft group serve reads of the partitions that it is splitting off, until it has
+	// applied the split itself.
+	SplitRead Bug = "split-read"
+	// SplitRetry repeats a single-entry commit whose reply was lost with two-phase commit, if a split has separated its
+	// participants.
+	SplitRetry Bug = "split-retry"
 )

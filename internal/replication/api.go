@@ -122,8 +122,11 @@ type Config struct {
 	Admit func(object.NodeID) error
 	// ReplicaFailed, if not nil, receives the error that stops a replica, such as a *ConflictError. It must not block.
 	ReplicaFailed func(error)
-	Clock         Clock        // nil means the system clock
-	Logger        *slog.Logger // nil disables logging
+	// SplitApplied, if not nil, is called when RaftGroup.Splits may have changed. StoredMembers may then list a new
+	// replica, which the caller must start. It must not block.
+	SplitApplied func()
+	Clock        Clock        // nil means the system clock
+	Logger       *slog.Logger // nil disables logging
 }
 
 // Timing configures elections and leases. Zero values select the defaults. All nodes of a cluster should use the

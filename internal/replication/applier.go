@@ -80,6 +80,9 @@ func (a *applier) open() (err error) {
 	if a.terms, _, err = a.space.Meta(keyTerms); err != nil {
 		return err
 	}
+	if err := a.openSplits(); err != nil {
+		return err
+	}
 	for _, m := range a.machines {
 		if err := m.open(); err != nil {
 			return err
@@ -166,7 +169,7 @@ func (a *applier) applyAll(logs []*raft.Log, results []any) error {
 			return err
 		}
 		results[i] = &applyResult{results: out}
-		if a.batch.Bytes() >= maxApplyBatchBytes {
+		if a.batch != nil && a.batch.Bytes() >= maxApplyBatchBytes {
 			if err := a.commit(); err != nil {
 				return err
 			}
@@ -177,11 +180,16 @@ func (a *applier) applyAll(logs []*raft.Log, results []any) error {
 
 // applyEntry applies an entry to the batch, and returns the results of its proposals.
 func (a *applier) applyEntry(l *raft.Log) (out []any, err error) {
-	sum := l.Type == raft.LogCommand && len(l.Data) > 0 && (l.Data[0] == entryChecksum || l.Data[0] == entryBackgroundChecksum)
-	if sum { // before the index advances, so that its waiters find the checksum job
-		if out, err = a.startChecksum(l); err != nil {
-			return nil, err
-		}
+	kind := entryKind(l)
+	sum := kind == entryChecksum || kind == entryBackgroundChecksum
+	switch {
+	case sum: // before the index advances, so that its waiters find the checksum job
+		out, err = a.startChecksum(l)
+	case kind == entrySplit:
+		err = a.commit()
+	}
+	if err != nil {
+		return nil, err
 	}
 	if a.batch == nil {
 		a.batch = a.space.NewBatch()
@@ -191,8 +199,11 @@ func (a *applier) applyEntry(l *raft.Log) (out []any, err error) {
 	}
 	a.index, a.term = l.Index, l.Term
 	a.entries++
-	if sum || l.Type != raft.LogCommand {
+	switch {
+	case sum || l.Type != raft.LogCommand:
 		return out, nil
+	case kind == entrySplit:
+		return a.applySplit(l)
 	}
 	return a.execute(l)
 }
@@ -222,9 +233,12 @@ func (a *applier) executeAll(l *raft.Log) ([]any, error) {
 	commands := a.commands
 	for i, n := range a.sizes {
 		a.remainingCommands = len(commands)
-		if n == 1 {
+		switch {
+		case a.hasMoved(commands[:n]...):
+			out[i] = notExecuted{ErrMoved}
+		case n == 1:
 			err = a.executeOne(l, commands[0], i, out)
-		} else {
+		default:
 			out[i], err = a.executeSingleEntry(l, commands[:n])
 		}
 		if err != nil {
@@ -295,6 +309,9 @@ func (a *applier) startChecksum(l *raft.Log) ([]any, error) {
 	if err != nil {
 		return nil, err
 	}
+	if a.hasMoved(AddressedCommand{To: id}) {
+		return []any{notExecuted{ErrMoved}}, nil
+	}
 	if err := a.commit(); err != nil {
 		return nil, err
 	}
@@ -306,6 +323,9 @@ func (a *applier) startChecksum(l *raft.Log) ([]any, error) {
 func (a *applier) machine(id object.StateMachineID) (*Machine, error) {
 	if m := a.machines[id]; m != nil {
 		return m, nil
+	}
+	if _, moved := a.g.ChildOf(id); moved {
+		return nil, ErrMoved
 	}
 	sm, err := a.newMachine(id)
 	if err != nil {
@@ -329,10 +349,15 @@ func (a *applier) commit() error {
 	if a.batch == nil {
 		return nil
 	}
+	return a.commitWith(func() error { return a.batch.Commit(storage.NoSync) })
+}
+
+// commitWith is like commit, but calls write to store the batch.
+func (a *applier) commitWith(write func() error) error {
 	a.batch.SetMeta(keyApplied, appendU64(make([]byte, 0, 16), a.index, a.term))
 	a.g.gate.beginCommit()
 	a.g.publishedIndex.Store(a.index) // before the writes become readable
-	if err := a.batch.Commit(storage.NoSync); err != nil {
+	if err := write(); err != nil {
 		return err
 	}
 	a.discardBatch()
@@ -424,5 +449,6 @@ func (a *applier) fetch(t snapshotToken) error {
 		}
 		return a.open()
 	})
+	a.g.host.cfg.SplitApplied() // the new state may include splits
 	return a.stopped
 }

@@ -66,6 +66,11 @@
 // until the Raft group has the wanted ones. Host.Delete erases a replica that has been removed. Host.StoredMembers
 // lists the replicas that a restarted node must start.
 //
+// # Splits
+//
+// RaftGroup.Split moves state machines to a new Raft group with the same members, without copying their data. Each node
+// is told by Config.SplitApplied, starts the new Raft group and opens new Machines in it. The old ones return ErrMoved.
+//
 // # Failures
 //
 // A replica stops if its state machine returns an error or panics, or if its storage fails. RaftGroup.Done is then

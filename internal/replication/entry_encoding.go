@@ -24,7 +24,16 @@ const (
 	entryCompressed byte = 3 // an entryCommands entry, compressed as one S2 block
 	// entryBackgroundChecksum is like entryChecksum, but the checksum is computed at a limited rate.
 	entryBackgroundChecksum byte = 4
+	entrySplit              byte = 5 // followed by a splitEntry, as JSON
 )
+
+// entryKind returns the kind of a log entry, or 0 for the entries that Raft itself appends.
+func entryKind(l *raft.Log) byte {
+	if l.Type != raft.LogCommand || len(l.Data) == 0 {
+		return 0
+	}
+	return l.Data[0]
+}
 
 // maxEntryCommands limits the counts that the decoder accepts, which bounds its allocations.
 const maxEntryCommands = 1 << 20

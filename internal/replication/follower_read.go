@@ -85,17 +85,19 @@ func (g *RaftGroup) readAt(index uint64, fn func() error) error {
 	return err
 }
 
-// leaderReadIndex returns the index of the visible state if this replica holds the leader lease, and 0 otherwise. It
-// does not block. If the parameter granting is true, it also tries to grant a follower lease. The second result
+// leaderReadIndex returns the index of the visible state if this replica holds the leader lease and is not
+// splitting the Raft group, and 0 otherwise. It does not block.
+//
+// If the parameter granting is true, it also tries to grant a follower lease. The second result
 // reports whether it granted one.
 func (g *RaftGroup) leaderReadIndex(granting bool) (index uint64, given bool) {
 	role := g.role.Load()
-	if !role.Leading {
+	if !role.Leading || g.leaving.Load() != nil {
 		return 0, false
 	}
 	index = g.AppliedIndex()
 	given = granting && g.gate.grantFollowerLease()
-	if g.publishedIndex.Load() != index || !g.lease.isValid(role.Term) {
+	if g.leaving.Load() != nil || g.publishedIndex.Load() != index || !g.lease.isValid(role.Term) {
 		return 0, false
 	}
 	return index, given

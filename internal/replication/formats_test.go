@@ -22,6 +22,7 @@ func TestFormatOfTheLog(t *testing.T) {
 	g := formattest.Open(t, "raft-log")
 	g.Constants("log entry kinds", formattest.Names{
 		"commands": entryCommands, "checksum": entryChecksum, "compressed": entryCompressed, "background checksum": entryBackgroundChecksum,
+		"split": entrySplit,
 	})
 	g.Constants("key prefixes of the log", formattest.Names{"entry": keyLog, "stable": keyStable, "snapshot": keySnapshot})
 	g.Constants("Raft group and machine of the oracle", formattest.Names{"group": object.OracleRaftGroup, "machine": object.OracleMachine})
@@ -29,6 +30,8 @@ func TestFormatOfTheLog(t *testing.T) {
 	g.Bytes("key of the applied index", keyApplied)
 	g.Bytes("key of the term history", keyTerms)
 	g.Bytes("key of the received index", keyReceived)
+	g.Bytes("key of the splits", keySplits)
+	g.Bytes("key of a child's origin", keyOrigin)
 	g.Bytes("member id", []byte(NewMemberID("node", 2, "DIRECTORY", 7)))
 	g.Constants("records of the log store", formattest.Names{"replicas": replicasRecord})
 	formattest.JSON[[]storedReplica](g, "replicas of a node")
@@ -57,6 +60,8 @@ func TestFormatOfTheLog(t *testing.T) {
 
 	formattest.Skip(g, func(m *raft.SnapshotMeta) []any { return []any{&m.Peers} }) // used only by old versions of the Raft library
 	formattest.JSON[storedSnapshot](g, "snapshot record")
+	formattest.JSON[splitEntry](g, "split entry")
+	formattest.JSON[childOrigin](g, "origin of a child")
 	formattest.Binary(g, "snapshot record from raft's types", new(formattest.Fill[snapshotRecord](g)), func(r *snapshotRecord) []byte {
 		b, _ := r.encode()
 		return b

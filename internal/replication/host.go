@@ -25,6 +25,9 @@ type Host struct {
 	transferSlots    chan struct{} // semaphore for outgoing state transfers
 	readIndexClients sync.Map      // object.NodeID -> *readIndexClient
 
+	creatingChild sync.Mutex // keeps a replica from starting while a split creates it
+	newChildren   sync.Map   // object.RaftGroupID -> MemberID of the parent's leader, until the child starts
+
 	mu       sync.RWMutex // guards the fields below
 	groups   map[object.RaftGroupID]*RaftGroup
 	machines map[object.StateMachineID]*Machine // open state machines of all Raft groups
@@ -58,6 +61,9 @@ func NewHost(cfg Config) (*Host, error) {
 	}
 	if cfg.ReplicaFailed == nil {
 		cfg.ReplicaFailed = func(error) {}
+	}
+	if cfg.SplitApplied == nil {
+		cfg.SplitApplied = func() {}
 	}
 	cfg.Timing = cfg.Timing.withDefaults()
 	cfg.Limits = cfg.Limits.withDefaults()
@@ -252,6 +258,8 @@ func (h *Host) Start(cfg RaftGroupConfig) (*RaftGroup, error) {
 
 // reserve marks a Raft group as starting, so that it cannot be started twice.
 func (h *Host) reserve(id object.RaftGroupID) error {
+	h.creatingChild.Lock()
+	defer h.creatingChild.Unlock()
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	switch {

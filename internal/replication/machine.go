@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"runtime/debug"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -21,6 +22,7 @@ type Machine struct {
 	committer   CommitListener         // nil unless sm implements it
 	participant SingleEntryParticipant // nil unless sm implements it
 	space       *storage.Space
+	moved       atomic.Bool // a split has taken the state machine from the Raft group
 
 	// State for the log entry that is being applied, guarded by applier.mu.
 	batch           *storage.Batch // nil between batches
@@ -29,7 +31,8 @@ type Machine struct {
 	resultPositions []int          // position of each command among the entry's proposals
 }
 
-// Machine returns the replica of one of the Raft group's state machines, and opens it on first use.
+// Machine returns the replica of one of the Raft group's state machines, and opens it on first use. It returns
+// ErrMoved if a split has taken the state machine.
 func (g *RaftGroup) Machine(id object.StateMachineID) (*Machine, error) {
 	g.applier.mu.Lock()
 	m, err := g.applier.machine(id)
@@ -39,12 +42,15 @@ func (g *RaftGroup) Machine(id object.StateMachineID) (*Machine, error) {
 	}
 	g.host.mu.Lock()
 	defer g.host.mu.Unlock()
-	if other := g.host.machines[id]; other != nil && other != m {
+	if other := g.host.machines[id]; other != nil && other.RaftGroup.id > g.id { // a lower ID is a parent that lags
 		return nil, fmt.Errorf("state machine %d already belongs to Raft group %d", id, other.RaftGroup.id)
 	}
 	g.host.machines[id] = m
 	return m, nil
 }
+
+// StateMachine returns the state machine that RaftGroupConfig.Machine created for m.
+func (m *Machine) StateMachine() StateMachine { return m.sm }
 
 // Space returns the storage space that holds the state machine's data.
 func (m *Machine) Space() *storage.Space { return m.space }
@@ -135,3 +141,33 @@ func (m *Machine) finish(l *raft.Log, out []any) error {
 	m.commands, m.resultPositions = m.commands[:0], m.resultPositions[:0]
 	return nil
 }
+
+// Read is like RaftGroup.Read, but may also return ErrMoved.
+func (m *Machine) Read(ctx context.Context, fn func() error) error {
+	return m.RaftGroup.Read(ctx, func() error { return m.readOwned(fn) })
+}
+
+// ReadOnFollower is like RaftGroup.ReadOnFollower, but may also return ErrMoved.
+func (m *Machine) ReadOnFollower(ctx context.Context, fn func() error) error {
+	return m.RaftGroup.ReadOnFollower(ctx, func() error { return m.readOwned(fn) })
+}
+
+// ReadStale is like RaftGroup.ReadStale, but may also return ErrMoved.
+func (m *Machine) ReadStale(maxStaleness time.Duration, fn func() error) error {
+	return m.RaftGroup.ReadStale(maxStaleness, func() error { return m.readOwned(fn) })
+}
+
+// Hold is like RaftGroup.Hold, but may also return ErrMoved.
+func (m *Machine) Hold(ctx context.Context, limit time.Duration, fn func() error) (*VisibilityHold, error) {
+	return m.RaftGroup.Hold(ctx, limit, func() error { return m.readOwned(fn) })
+}
+
+// Role is like RaftGroup.Role, but a state machine that has moved to another Raft group is never leading.
+func (m *Machine) Role() Role {
+	role := m.RaftGroup.Role()
+	role.Leading = role.Leading && !m.moved.Load()
+	return role
+}
+
+// IsLeader is like RaftGroup.IsLeader, but is false for a state machine that has moved to another Raft group.
+func (m *Machine) IsLeader() bool { return m.RaftGroup.IsLeader() && !m.moved.Load() }

@@ -3,10 +3,12 @@ package replication
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"log/slog"
 	"math"
+	"slices"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -46,7 +48,7 @@ func (r OfflineReplica) open(machine func(object.StateMachineID) (StateMachine, 
 	h := &Host{
 		cfg: Config{
 			State: r.State, Log: r.Log, Clock: systemClock{}, Timing: Timing{}.withDefaults(), Limits: Limits{}.withDefaults(),
-			ReplicaFailed: func(error) {},
+			ReplicaFailed: func(error) {}, SplitApplied: func() {},
 		},
 		log: slog.New(slog.DiscardHandler), ctx: context.Background(), stored: stored,
 	}
@@ -99,16 +101,16 @@ func (r OfflineReplica) CopyStateFrom(other OfflineReplica) error {
 		return err
 	}
 	defer replacement.Abort()
-	it, err := from.NewIterator(nil, nil)
+	snap, err := from.Snapshot()
 	if err != nil {
 		return err
 	}
-	for ok := it.First(); ok && err == nil; ok = it.Next() {
-		err = replacement.Add(it.Key(), it.Value())
-	}
-	if err := errors.Join(err, it.Err(), it.Close()); err != nil {
+	defer snap.Close()
+	splits, _, err := snap.Meta(keySplits)
+	if err := errors.Join(err, snap.ForEach(replacement.Add)); err != nil {
 		return err
 	}
+	replacement.SetMeta(keySplits, splits)
 	return replacement.Finish()
 }
 
@@ -164,4 +166,45 @@ func (g *RaftGroup) storedConfiguration() (c raft.Configuration, err error) {
 		c = newest
 	}
 	return c, err
+}
+
+// Splits returns the splits that the replica's state has applied.
+func (r OfflineReplica) Splits() ([]Split, error) {
+	space, err := r.State.Space(r.Group)
+	if err != nil {
+		return nil, err
+	}
+	text, _, err := space.Meta(keySplits)
+	if err != nil {
+		return nil, err
+	}
+	return decodeSplits(text)
+}
+
+// ForceSplit applies a split whose log entry is lost, and does nothing if the state already has it. If keep is true, the
+// data of the state machines replaces this node's state of the child. Otherwise it is deleted. Call Restart for both Raft
+// groups afterwards.
+func (r OfflineReplica) ForceSplit(s Split, keep bool) error {
+	splits, err := r.Splits()
+	if err != nil || slices.ContainsFunc(splits, func(other Split) bool { return other.Child == s.Child }) {
+		return err
+	}
+	parent, parentErr := r.State.Space(r.Group)
+	child, childErr := r.State.Space(s.Child)
+	text, err := json.Marshal(append(splits, s))
+	if err := errors.Join(parentErr, childErr, err, s.check(r.Group, splits)); err != nil {
+		return err
+	}
+	from := parent.NewWriteBatch()
+	defer from.Close()
+	from.SetMeta(keySplits, text)
+	if !keep {
+		return from.CommitSplit(s.parts(), nil)
+	}
+	if err := child.Clear(); err != nil {
+		return err
+	}
+	to := child.NewWriteBatch()
+	defer to.Close()
+	return from.CommitSplit(s.parts(), to)
 }

@@ -20,7 +20,7 @@ type proposal struct {
 	single   [1]AddressedCommand // backing array that avoids an allocation for one command
 	bytes    int
 	cost     time.Duration
-	checksum byte // if not zero, there is no command, and this is the kind of checksum entry
+	kind     byte // if not zero, the proposal is a checksum or a split, and gets its own log entry of this kind
 	done     chan proposalResult
 
 	// These fields are guarded by the queue's mutex. Once a proposal has been taken from the queue for a log entry,
@@ -131,7 +131,7 @@ func (q *proposalQueue) takeBatch() []*proposal {
 	size, cost, n := 0, time.Duration(0), 0
 	for _, p := range q.list {
 		if !p.abandoned {
-			if len(batch) > 0 && (p.checksum != 0 || batch[0].checksum != 0 || len(batch) >= q.limits.BatchCommands ||
+			if len(batch) > 0 && (p.kind != 0 || batch[0].kind != 0 || len(batch) >= q.limits.BatchCommands ||
 				size+p.bytes > q.limits.BatchBytes || cost+p.cost > q.limits.BatchCost) {
 				break
 			}
@@ -195,18 +195,18 @@ func (g *RaftGroup) EnqueueSingleEntry(commands []AddressedCommand, cost time.Du
 	return g.enqueue(p)
 }
 
-// propose replicates a command or a checksum request, and returns the result.
-func (g *RaftGroup) propose(ctx context.Context, c AddressedCommand, checksum byte) (any, error) {
-	p, err := g.enqueueOne(c, time.Duration(len(c.Command))*byteCost, checksum)
+// propose replicates a command, a checksum request or a split, and returns the result.
+func (g *RaftGroup) propose(ctx context.Context, c AddressedCommand, kind byte) (any, error) {
+	p, err := g.enqueueOne(c, time.Duration(len(c.Command))*byteCost, kind)
 	if err != nil {
 		return nil, err
 	}
 	return p.Result(ctx)
 }
 
-func (g *RaftGroup) enqueueOne(c AddressedCommand, cost time.Duration, checksum byte) (Proposal, error) {
+func (g *RaftGroup) enqueueOne(c AddressedCommand, cost time.Duration, kind byte) (Proposal, error) {
 	p := proposalPool.Get().(*proposal)
-	p.single[0], p.cost, p.checksum = c, cost, checksum
+	p.single[0], p.cost, p.kind = c, cost, kind
 	p.commands = p.single[:]
 	return g.enqueue(p)
 }
@@ -360,8 +360,11 @@ func (g *RaftGroup) resolveOwnEntry(logs []*raft.Log) (*inFlightEntry, int) {
 }
 
 func encodeEntry(batch []*proposal) []byte {
-	if batch[0].checksum != 0 {
-		return appendChecksumEntry(nil, batch[0].checksum, batch[0].commands[0].To)
+	switch kind := batch[0].kind; kind {
+	case entryChecksum, entryBackgroundChecksum:
+		return appendChecksumEntry(nil, kind, batch[0].commands[0].To)
+	case entrySplit:
+		return append([]byte{kind}, batch[0].commands[0].Command...)
 	}
 	size := 1 + commandOverhead
 	for _, p := range batch {
@@ -403,7 +406,11 @@ func (f *inFlightEntry) sendResults(result any) {
 		return
 	}
 	for i, p := range f.batch {
-		p.done <- proposalResult{result: done.results[i]}
+		if rejected, ok := done.results[i].(notExecuted); ok {
+			p.done <- proposalResult{err: rejected.err}
+		} else {
+			p.done <- proposalResult{result: done.results[i]}
+		}
 	}
 }
 

@@ -74,7 +74,10 @@ type RaftGroup struct {
 
 	membershipSlot chan struct{} // semaphore held during a membership change
 
-	// stateSwap is locked for writing while a state transfer replaces the content of the space.
+	splits  atomic.Pointer[[]Split]                 // written by the applier; never nil
+	leaving atomic.Pointer[[]object.StateMachineID] // state machines of the split that this leader is proposing
+
+	// stateSwap is locked for writing while a state transfer or a split replaces the content of the space.
 	stateSwap sync.RWMutex
 
 	commandsProposed atomic.Uint64
@@ -157,7 +160,7 @@ func (g *RaftGroup) replayLog(upto uint64) error {
 		if err := g.logs.GetLog(index, l); err != nil {
 			return fmt.Errorf("could not read log entry %d: %w", index, err)
 		}
-		if l.Type == raft.LogCommand && len(l.Data) > 0 && (l.Data[0] == entryChecksum || l.Data[0] == entryBackgroundChecksum) {
+		if kind := entryKind(l); kind == entryChecksum || kind == entryBackgroundChecksum {
 			l.Type = raft.LogNoop // no leader is waiting for the checksum
 		}
 		if result, _ := g.applier.Apply(l).(*applyResult); result != nil && result.err != nil {
@@ -200,12 +203,13 @@ func (g *RaftGroup) start(cfg RaftGroupConfig) (err error) {
 	if err != nil {
 		return err
 	}
+	parentLeader, newChild := h.newChildren.LoadAndDelete(g.id) // a new child has made no promises that it could have forgotten
 	g.lease = newLease(h.cfg.Clock, g.member, h.cfg.Timing.NoLease)
 	g.transport = &transport{
 		group: g.id, self: g.member, network: h.cfg.Network, clock: h.cfg.Clock, timing: h.cfg.Timing,
 		lease: g.lease, gate: &g.gate, log: g.logs, logger: g.log, staleness: new(stalenessTracker), waitForBacklog: g.waitForApplyBacklog,
 		admit: h.cfg.Admit, checkHistory: g.checkHistory, discardLog: g.DiscardLog,
-		promises: newVotePromises(h.cfg.Clock, h.cfg.Timing.Heartbeat, !exists, g.lease),
+		promises: newVotePromises(h.cfg.Clock, h.cfg.Timing.Heartbeat, !exists || newChild, g.lease),
 		pace:     newFollowerPacer(h.cfg.Clock, g.id),
 		notices:  newCommitNotices(h.cfg.Clock, h.cfg.Timing.Heartbeat/4),
 		incoming: make(chan raft.RPC), ctx: g.ctx,
@@ -238,6 +242,9 @@ func (g *RaftGroup) start(cfg RaftGroupConfig) (err error) {
 	g.running.Go(g.compactLoop)
 	if slices.Equal(g.voters(), []MemberID{g.member}) {
 		return g.campaign() // no other member can be the leader, so there is nothing to wait for
+	}
+	if parentLeader == g.member {
+		g.running.Go(g.campaignInChild)
 	}
 	return nil
 }

@@ -333,7 +333,7 @@ func TestEntriesAreBoundedByCost(t *testing.T) {
 func TestQueue(t *testing.T) {
 	q := newProposalQueue(Limits{BatchBytes: 10, BatchCommands: 3, BatchCost: 10, QueueBytes: 100, QueueCommands: 5})
 	add := func(size int, checksum bool) *proposal {
-		p := &proposal{bytes: size, checksum: bitIf(checksum, entryChecksum), done: make(chan proposalResult, 1)}
+		p := &proposal{bytes: size, kind: bitIf(checksum, entryChecksum), done: make(chan proposalResult, 1)}
 		next, err := q.add(p)
 		if err != nil {
 			t.Fatal(err)

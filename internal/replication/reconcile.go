@@ -40,7 +40,7 @@ type ReconcileResult struct {
 // then start even though the state store or the log store has lost data. Reconcile discards the log entries that
 // cannot be applied. The replica may afterwards lack writes that it has acknowledged.
 func Reconcile(cfg ReconcileConfig) ([]ReconcileResult, error) {
-	if _, err := openReplicaList(cfg.State, cfg.Log); err != nil { // finishes interrupted deletions
+	if _, err := openReplicaList(cfg.State, cfg.Log); err != nil { // finishes interrupted deletions and splits
 		return nil, err
 	}
 	inState, stateErr := cfg.State.RaftGroups()
@@ -80,7 +80,7 @@ func reconcileGroup(cfg ReconcileConfig, group object.RaftGroupID) (result Recon
 	}
 	switch completeLog := len(runs) > 0 && runs[0].first == 1 && runs[0].last >= applied; {
 	case cfg.StateHasGaps && completeLog:
-		if err := clearState(state); err != nil {
+		if err := state.Clear(); err != nil {
 			return result, err
 		}
 		applied, term = 0, 0
@@ -132,7 +132,7 @@ func emptyReplica(state, logSpace *storage.Space, term uint64) error {
 	defer b.Close()
 	b.DeleteRange([]byte{keyLog}, []byte{keyLog + 1})
 	b.Delete([]byte{keySnapshot})
-	if err := errors.Join(b.Commit(storage.Sync), clearState(state)); err != nil {
+	if err := errors.Join(b.Commit(storage.Sync), state.Clear()); err != nil {
 		return err
 	}
 	log, err := openLog(logSpace, Limits{}.withDefaults(), nil, nil)
@@ -160,15 +160,6 @@ func logRuns(space *storage.Space) ([]logRun, error) {
 		}
 	}
 	return runs, it.Close()
-}
-
-func clearState(state *storage.Space) error {
-	empty, err := state.Replace()
-	if err != nil {
-		return err
-	}
-	defer empty.Abort()
-	return empty.Finish()
 }
 
 // keyCurrentTerm is the key under which hashicorp/raft stores its term.

@@ -21,7 +21,8 @@ import (
 // The response is a sequence of frames. Each frame has the body length (4 bytes), the body's CRC-32C (4 bytes), the
 // kind (1 byte) and the body. The kinds are:
 //
-//   - frameState, which comes first: the applied index, the applied term and the length-prefixed term history.
+//   - frameState, which comes first: the applied index, the applied term, and the term history and the list of splits,
+//     each with a length prefix.
 //   - frameKeys: pairs of a key and a value, each with a 4-byte length prefix.
 //   - frameEnd, which ends a successful transfer: the number of keys.
 //   - frameRejected, which ends a failed transfer: an error message.
@@ -80,18 +81,19 @@ func receiveState(conn net.Conn, atLeast uint64, into *storage.Replacement) (ind
 		case kind == frameState:
 			m := newMessageReader(body)
 			index = m.Fixed64()
-			term, terms := m.Fixed64(), m.bytes32()
+			term, terms, splits := m.Fixed64(), m.bytes32(), m.bytes32()
 			if err := m.Done(); err != nil {
 				return 0, 0, err
 			}
 			if index < atLeast {
 				return 0, 0, fmt.Errorf("received state is at index %d, but at least %d is required", index, atLeast)
 			}
-			if len(terms)%termRecordBytes != 0 || len(terms) > maxTermHistoryBytes {
+			if _, err := decodeSplits(splits); err != nil || len(terms)%termRecordBytes != 0 || len(terms) > maxTermHistoryBytes {
 				return 0, 0, errMalformedMessage
 			}
 			into.SetMeta(keyApplied, appendU64(nil, index, term))
 			into.SetMeta(keyTerms, terms)
+			into.SetMeta(keySplits, splits)
 			into.SetMeta(keyReceived, appendU64(nil, index))
 		case kind == frameKeys:
 			m := newMessageReader(body)
@@ -199,7 +201,9 @@ func (h *Host) sendState(ctx context.Context, conn net.Conn, w *streamWriter, fr
 	if err := g.WaitApplied(waiting, index); err != nil {
 		return fmt.Errorf("could not reach index %d: %w", index, err)
 	}
+	g.stateSwap.RLock()
 	snap, err := g.space.Snapshot()
+	g.stateSwap.RUnlock()
 	if err != nil {
 		return err
 	}
@@ -217,31 +221,25 @@ func sendSnapshot(w *streamWriter, snap *storage.Snapshot) error {
 	if err != nil {
 		return err
 	}
-	if err := w.write(frameState, appendBytes32(appendU64(nil, index, term), terms)); err != nil {
-		return err
-	}
-	it, err := snap.NewIterator(nil, nil)
+	splits, _, err := snap.Meta(keySplits)
 	if err != nil {
 		return err
 	}
-	defer it.Close()
+	if err := w.write(frameState, appendBytes32(appendBytes32(appendU64(nil, index, term), terms), splits)); err != nil {
+		return err
+	}
 	keys := uint64(0)
 	body := make([]byte, 0, frameKeysBytes+4096)
-	for ok := it.First(); ok; ok = it.Next() {
-		body = appendBytes32(body, it.Key())
-		body = appendBytes32(body, it.Value())
-		if it.Err() != nil {
-			break
-		}
+	err = snap.ForEach(func(key, value []byte) error {
 		keys++
-		if len(body) >= frameKeysBytes {
-			if err := w.write(frameKeys, body); err != nil {
-				return err
-			}
-			body = body[:0]
+		if body = appendBytes32(appendBytes32(body, key), value); len(body) < frameKeysBytes {
+			return nil
 		}
-	}
-	if err := it.Err(); err != nil {
+		full := body
+		body = body[:0]
+		return w.write(frameKeys, full)
+	})
+	if err != nil {
 		return err
 	}
 	if len(body) > 0 {

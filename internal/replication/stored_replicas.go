@@ -38,12 +38,12 @@ type replicaList struct {
 	records map[object.RaftGroupID]storedReplica
 }
 
-// openReplicaList reads the list, and finishes the deletions that a crash has interrupted.
+// openReplicaList reads the list, and finishes the deletions and splits that a crash has interrupted.
 func openReplicaList(state, log *storage.Store) (*replicaList, error) {
 	l := &replicaList{state: state, log: log, records: make(map[object.RaftGroupID]storedReplica)}
 	text, found, err := log.NodeRecord(replicasRecord)
 	if err != nil || !found {
-		return l, err
+		return l, cmp.Or(err, l.finishChildren())
 	}
 	var records []storedReplica
 	if err := format.Unmarshal(text, &records); err != nil {
@@ -59,7 +59,7 @@ func openReplicaList(state, log *storage.Store) (*replicaList, error) {
 			}
 		}
 	}
-	return l, nil
+	return l, l.finishChildren()
 }
 
 func (l *replicaList) get(group object.RaftGroupID) (r storedReplica, found bool) {
@@ -106,7 +106,7 @@ func (l *replicaList) erase(tombstone storedReplica) error {
 	for _, store := range []*storage.Store{l.state, l.log} {
 		space, err := store.Space(tombstone.Group)
 		if err == nil {
-			err = clearState(space)
+			err = space.Clear()
 		}
 		if err != nil {
 			return fmt.Errorf("could not erase the replica of Raft group %d: %w", tombstone.Group, err)
@@ -116,7 +116,8 @@ func (l *replicaList) erase(tombstone storedReplica) error {
 	return l.put(tombstone)
 }
 
-// StoredMembers returns the members whose replicas this node has started and not deleted, also in earlier processes.
+// StoredMembers returns the members whose replicas this node has started or split off and not deleted, also in earlier
+// processes.
 func (h *Host) StoredMembers() map[object.RaftGroupID]MemberID {
 	h.stored.mu.Lock()
 	defer h.stored.mu.Unlock()
