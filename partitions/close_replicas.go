@@ -18,9 +18,6 @@ func (s *Service) CloseRaftGroup(g object.RaftGroupID) {
 		if r.group.ID() == g {
 			closed = append(closed, r)
 			delete(s.replicas, r.id)
-			if s.created[r.id] == r {
-				delete(s.created, r.id)
-			}
 		}
 	}
 	delete(s.admissions, g)
@@ -28,18 +25,17 @@ func (s *Service) CloseRaftGroup(g object.RaftGroupID) {
 	s.mu.Unlock()
 	s.balancer.Remove(g)
 	for _, r := range closed {
-		r.closed.Store(true)
-		r.machine.Close()
+		r.close()
 	}
 }
 
-// checkOpen must be called after a read that has no snapshot. It fails if the replica has been closed, because the
-// read may then have missed rows that were being erased.
+// checkOpen must be called after a read that has no snapshot. It fails if the replica has been closed or the
+// partition has left its Raft group, because the read may then have missed rows that were being erased.
 func (r *replica) checkOpen() error {
 	if r.closed.Load() {
 		return &cluster.NotLeader{}
 	}
-	return nil
+	return r.group.CheckOwned()
 }
 
 // PauseLocks prepares a leadership transfer of one Raft group, as DrainLocks does for all. Transactions that hold no

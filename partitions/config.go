@@ -103,10 +103,6 @@ type ClientConfig struct {
 	// Partitions lists all partitions, for deadlock detection. If it is nil, only the partitions that this node has
 	// contacted are checked.
 	Partitions func() []object.PartitionID
-	// MultipleRaftGroups reports whether the partitions are spread over several Raft groups. If they are not,
-	// distributed deadlock detection is skipped. If it is nil, the client assumes that they may be. It must be
-	// cheap.
-	MultipleRaftGroups func() bool
 	// LeaderTimeout is how long a partition may be without a responsive leader before calls to it fail. Calls that
 	// had no effect fail with 57P03. It should be longer than an election takes. Default: 10 s.
 	LeaderTimeout time.Duration

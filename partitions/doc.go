@@ -121,6 +121,13 @@
 // regardless, and so does a draining node. If no node dominates the traffic, leadership returns to the Raft group's
 // preferred leader. Package locality decides on the transfers.
 //
+// # Splits
+//
+// Service.SplitRaftGroup moves partitions to a new Raft group, and Service.Open then serves them from there. Clients
+// see the same as in an election: requests get cluster.NotLeader until the new Raft group has a leader, row locks are
+// drained or lost, and everything else moves with the partition's state. A single-entry commit whose participants have
+// been separated falls back to two-phase commit, but first looks up the outcome of any attempt whose reply was lost.
+//
 // # Recovery
 //
 // A partition's leader checks on transactions that have been pending for longer than Config.RecoverAfter. It first

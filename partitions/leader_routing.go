@@ -105,7 +105,7 @@ func (r *leaderRouter) handleError(ctx context.Context, node object.NodeID, err 
 	case errors.Is(err, cluster.ErrOverloaded):
 	case errors.Is(err, context.Canceled), errors.Is(err, context.DeadlineExceeded):
 		return r.noResponse(ctx, err)
-	case pgerror.As(err) != nil:
+	case pgerror.As(err) != nil, errors.Is(err, errSeparated):
 		return err
 	default:
 		r.outcomeUnknown = true

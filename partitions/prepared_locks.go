@@ -29,6 +29,13 @@ func (g *raftGroupLocks) add(r *replica) {
 	}
 }
 
+// remove forgets a replica that is no longer served.
+func (g *raftGroupLocks) remove(r *replica) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.replicas = slices.DeleteFunc(g.replicas, func(other *replica) bool { return other == r })
+}
+
 // preparedLocks returns requests for all locks that the Raft group's prepared transactions depend on.
 func (g *raftGroupLocks) preparedLocks() (requests []*rowlocks.Request) {
 	g.mu.Lock()
@@ -64,7 +71,12 @@ func (r *replica) withDependentLocks(body command.Body) command.Body {
 // releaseOrphanedLocks releases the locks of a transaction whose session appears to be gone. It keeps them and
 // returns false if the transaction may still commit.
 func (r *replica) releaseOrphanedLocks(owner object.TransactionID) bool {
-	return r.locks.Abandon(owner, func() bool { // check in-flight commands first, because they become prepared ones
-		return r.admission.hasLockDependent(owner) || slices.ContainsFunc(r.locks.preparedLocks(), func(q *rowlocks.Request) bool { return q.Owner == owner })
+	return r.locks.abandon(owner, r.admission)
+}
+
+// abandon releases the locks of a transaction, unless one of its commands is in flight or prepared and depends on them.
+func (g *raftGroupLocks) abandon(owner object.TransactionID, admission *logAdmission) bool {
+	return g.Abandon(owner, func() bool { // check in-flight commands first, because they become prepared ones
+		return admission.hasLockDependent(owner) || slices.ContainsFunc(g.preparedLocks(), func(q *rowlocks.Request) bool { return q.Owner == owner })
 	})
 }

@@ -31,6 +31,7 @@ type raftGroupHandle interface {
 	ReadStale(maxStaleness time.Duration, fn func() error) error
 	Hold(ctx context.Context, limit time.Duration, fn func() error) (*replication.VisibilityHold, error)
 	Roles() (roles <-chan replication.Role, stop func())
+	CheckOwned() error
 	IsLeader() bool
 	Role() replication.Role
 	Leader() object.NodeID

@@ -108,6 +108,9 @@ func (r *replica) lock(ctx context.Context, l *command.LockRequest) (*command.Lo
 	} else if answer.Skipped = table.Try(q, l.Wait == command.LockSkips); len(answer.Skipped) > 0 && l.Wait == command.LockFails {
 		return &command.LockResponse{Err: pgerror.New(pgerror.LockNotAvailable, "could not obtain lock on row")}, nil
 	}
+	if err := r.checkLocksUsable(l.Owner); err != nil {
+		return nil, err
+	}
 	if len(l.IDs)+len(l.Spans) > 0 {
 		answer.Grant = q.IssuedGrant()
 		return answer, nil
@@ -299,6 +302,9 @@ func (r *replica) releaseCommandLocks(q *rowlocks.Request, committed bool) {
 			r.locks.Release(q.Owner)
 		case q.Grant != (command.LockGrant{}):
 			r.locks.EndCommit(q)
+		}
+		if !committed {
+			_ = r.checkLocksUsable(q.Owner)
 		}
 		return // do not recycle q: the lock table may still refer to it
 	}

@@ -32,7 +32,6 @@ type Service struct {
 	queued   atomic.Int64 // commands that had to wait for locks
 
 	mu         sync.RWMutex                    // guards the fields below
-	created    map[object.PartitionID]*replica // all replicas that StateMachine has created
 	replicas   map[object.PartitionID]*replica // replicas that are open and serve requests
 	admissions map[object.RaftGroupID]*logAdmission
 	rowLocks   map[object.RaftGroupID]*raftGroupLocks
@@ -51,9 +50,9 @@ func NewService(cfg Config, network Network) (*Service, error) {
 	cfg = cfg.withDefaults()
 	s := &Service{
 		cfg: cfg, node: network.Node(),
-		cursors: cursorRegistry{node: network.Node(), limit: cfg.MaxCursors, budget: cfg.Memory, open: make(map[uint64]*readCursor)},
-		pins:    pinRegistry{node: network.Node(), limit: cfg.MaxPins, open: make(map[uint64]*pinEntry)},
-		created: make(map[object.PartitionID]*replica), replicas: make(map[object.PartitionID]*replica),
+		cursors:    cursorRegistry{node: network.Node(), limit: cfg.MaxCursors, budget: cfg.Memory, open: make(map[uint64]*readCursor)},
+		pins:       pinRegistry{node: network.Node(), limit: cfg.MaxPins, open: make(map[uint64]*pinEntry)},
+		replicas:   make(map[object.PartitionID]*replica),
 		admissions: make(map[object.RaftGroupID]*logAdmission), rowLocks: make(map[object.RaftGroupID]*raftGroupLocks), stop: make(chan struct{}),
 	}
 	s.balancer = locality.NewBalancer(locality.Config{Self: s.node, IgnoreTraffic: cfg.DisableLeaderLocality, Cluster: cfg.Cluster, Logger: cfg.Logger})
@@ -90,8 +89,14 @@ func (s *Service) StateMachine(id object.StateMachineID) (replication.StateMachi
 	if s.closed {
 		return nil, cluster.ErrClosed
 	}
-	s.created[r.id] = r
-	return r.machine, nil
+	return replicaMachine{r.machine, r}, nil
+}
+
+// replicaMachine is a partition's state machine, together with the replica that serves it. After a split, a node can
+// have one partition's state machine in two Raft groups, because a new replica of the parent replays its log.
+type replicaMachine struct {
+	*state.Machine
+	replica *replica
 }
 
 func (s *Service) newReplica(p object.PartitionID) *replica {
@@ -107,28 +112,28 @@ func (s *Service) newReplica(p object.PartitionID) *replica {
 }
 
 // Open starts serving this node's replica of partition p, which belongs to Raft group g. The Raft group must be
-// configured to create its state machines with StateMachine.
+// configured to create its state machines with StateMachine. Open does nothing if the partition is already served from
+// g, and closes the old replica if a split has moved it to g. It must not be called concurrently for one partition.
 func (s *Service) Open(p object.PartitionID, g *replication.RaftGroup) error {
+	if s.IsOpen(p, g.ID()) {
+		return nil
+	}
 	m, err := g.Machine(p.Machine())
 	if err != nil {
 		return fmt.Errorf("partition %d: %w", p, err)
 	}
-	s.mu.Lock()
-	r, a := s.created[p], s.admissions[g.ID()]
-	if a == nil {
-		a = new(logAdmission)
-		s.admissions[g.ID()] = a
-	}
-	s.mu.Unlock()
-	if r == nil {
+	created, ok := m.StateMachine().(replicaMachine)
+	if !ok {
 		return fmt.Errorf("partition %d: state machine was not created by this service", p)
 	}
-	r.group, r.admission, r.locks = m, a, s.locksOf(g.ID())
+	s.ClosePartition(p)
+	r := created.replica
+	r.group, r.admission, r.locks = m, s.admissionOf(g.ID()), s.locksOf(g.ID())
 	r.origins = s.balancer.Add(g.ID(), g, &r.locks.Table)
 	r.locks.add(r)
 	r.inSameRaftGroup = func(p object.PartitionID) bool {
 		other, err := s.replica(p)
-		return err == nil && other.group.ID() == r.group.ID()
+		return err == nil && other.group.ID() == r.group.ID() && other.group.CheckOwned() == nil
 	}
 	g.OnReadIndexRequest(r.origins.Record)
 	if err := s.serve(r); err != nil {
@@ -138,10 +143,10 @@ func (s *Service) Open(p object.PartitionID, g *replication.RaftGroup) error {
 	return nil
 }
 
-// IsOpen reports whether this node serves a replica of partition p.
-func (s *Service) IsOpen(p object.PartitionID) bool {
-	_, err := s.replica(p)
-	return err == nil
+// IsOpen reports whether this node serves partition p from its replica of Raft group g.
+func (s *Service) IsOpen(p object.PartitionID, g object.RaftGroupID) bool {
+	r, err := s.replica(p)
+	return err == nil && r.group.ID() == g
 }
 
 // ResizeCaches sets the limits of each open replica's object cache and column cache, in bytes.
@@ -151,6 +156,16 @@ func (s *Service) ResizeCaches(objectBytes, columnBytes int) {
 	for _, r := range s.replicas {
 		r.machine.ResizeCaches(objectBytes, columnBytes)
 	}
+}
+
+// admissionOf returns the admission point of a Raft group's log, creating it if necessary.
+func (s *Service) admissionOf(g object.RaftGroupID) *logAdmission {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.admissions[g] == nil {
+		s.admissions[g] = new(logAdmission)
+	}
+	return s.admissions[g]
 }
 
 // locksOf returns the lock table of a Raft group, creating it if necessary.
@@ -171,9 +186,6 @@ func (s *Service) serve(r *replica) error {
 	defer s.mu.Unlock()
 	if s.closed {
 		return cluster.ErrClosed
-	}
-	if s.replicas[r.id] != nil {
-		return fmt.Errorf("partition %d is already open", r.id)
 	}
 	s.replicas[r.id] = r
 	return nil

@@ -123,7 +123,8 @@ func (c *Client) trackLocks(owner object.TransactionID, p object.PartitionID) er
 }
 
 // untrackLocks is called after a transaction has committed in one log entry. The leader has already released its
-// locks in that Raft group, so Unlock can skip those partitions.
+// locks in that Raft group, so Unlock can skip those partitions. If the catalog lacks a split, Unlock skips too many,
+// and the leader's recovery releases those locks.
 func (c *Client) untrackLocks(owner object.TransactionID, participants []object.PartitionID) {
 	c.lockOwners.mu.Lock()
 	defer c.lockOwners.mu.Unlock()
@@ -173,9 +174,6 @@ func (c *Client) lock(ctx context.Context, p object.PartitionID, l *command.Lock
 // owner is chosen as the victim, the returned context is canceled, and deadlockOf returns the error. See
 // checkDeadlock for the parameter yields.
 func (c *Client) watchDeadlock(ctx context.Context, owner object.TransactionID, yields bool) (watched context.Context, stop func()) {
-	if c.cfg.MultipleRaftGroups != nil && !c.cfg.MultipleRaftGroups() {
-		return ctx, func() {}
-	}
 	watched, cancel := context.WithCancelCause(ctx)
 	after := distributedDeadlockDelay
 	if yields {
@@ -184,10 +182,12 @@ func (c *Client) watchDeadlock(ctx context.Context, owner object.TransactionID, 
 	timer := time.AfterFunc(after, func() {
 		c.startBackground(func() {
 			var delay backoff.Exponential
-			for watched.Err() == nil && c.multipleRaftGroups() {
-				if e := c.checkDeadlock(watched, owner, yields); e != nil {
-					cancel(e)
-					return
+			for watched.Err() == nil {
+				if c.multipleRaftGroups() { // may become true during the wait, if the catalog lacked a split
+					if e := c.checkDeadlock(watched, owner, yields); e != nil {
+						cancel(e)
+						return
+					}
 				}
 				select {
 				case <-time.After(delay.Next(after, maxDeadlockCheckDelay)):

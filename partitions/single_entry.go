@@ -81,7 +81,7 @@ func (c *Client) AssignAndCreate(ctx context.Context, t *command.Transaction, as
 
 // commitSingleEntry makes one single-entry attempt, which includes the oracle if assign is not nil. It returns the
 // votes in the order of the parts. The transaction is committed if all are yes. A command.Cancelled rejection means
-// that the transaction does not fit in one log entry.
+// that the transaction does not fit in one log entry, or that a split has separated its participants.
 func (x *txnCoordinator) commitSingleEntry(ctx context.Context, assign []byte) (*command.AssignResult, []*command.Vote, error) {
 	j := singleEntryCall{c: x.c, assign: assign, calls: make([]commandCall, 0, len(x.states))}
 	defer j.end()
@@ -164,7 +164,10 @@ func (j *singleEntryCall) send(ctx context.Context) ([]any, error) {
 
 func (j *singleEntryCall) sendToLeader(ctx context.Context, r *leaderRouter) ([]any, error) {
 	defer waits.Begin(ctx, waits.Replication).End()
-	return callLeader(ctx, r, func(node object.NodeID) ([]any, error) {
+	outcomes, err := callLeader(ctx, r, func(node object.NodeID) ([]any, error) {
+		if j.separated() {
+			return nil, errSeparated
+		}
 		outcomes, err := j.sendToNode(ctx, node, r.outcomeUnknown)
 		if err == nil {
 			for i := range j.calls[1:] {
@@ -173,16 +176,25 @@ func (j *singleEntryCall) sendToLeader(ctx context.Context, r *leaderRouter) ([]
 		}
 		return outcomes, err
 	})
+	if errors.Is(err, errSeparated) {
+		return j.resolveSeparated(ctx, r.outcomeUnknown)
+	}
+	return outcomes, err
+}
+
+// commands returns the participants' commands.
+func (j *singleEntryCall) commands() []partitionCommand {
+	commands := make([]partitionCommand, len(j.calls))
+	for i := range j.calls {
+		commands[i] = partitionCommand{j.calls[i].p, j.calls[i].request, j.calls[i].body}
+	}
+	return commands
 }
 
 // sendToNode sends the commands to one node. See Client.sendToNode.
 func (j *singleEntryCall) sendToNode(ctx context.Context, node object.NodeID, conclusive bool) ([]any, error) {
 	if node == j.c.node && j.c.service != nil {
-		commands := make([]partitionCommand, len(j.calls))
-		for i := range j.calls {
-			commands[i] = partitionCommand{j.calls[i].p, j.calls[i].request, j.calls[i].body}
-		}
-		return j.c.service.executeSingleEntry(ctx, node, j.assign, commands, conclusive)
+		return j.c.service.executeSingleEntry(ctx, node, j.assign, j.commands(), conclusive)
 	}
 	if j.request == nil {
 		j.request = []byte{0}
@@ -201,6 +213,9 @@ func (j *singleEntryCall) sendToNode(ctx context.Context, node object.NodeID, co
 	answer, err := j.c.call(ctx, node, methodSingleEntry, request)
 	if err != nil {
 		return nil, err
+	}
+	if len(answer) == 0 {
+		return nil, errSeparated
 	}
 	count := len(j.calls)
 	if j.assign != nil {
@@ -259,7 +274,9 @@ func (s *Service) handleSingleEntry(ctx context.Context, from object.NodeID, req
 		commands = append(commands, partitionCommand{p, piece, c.Body})
 	}
 	outcomes, err := s.executeSingleEntry(ctx, from, assign, commands, req[0]&resentFlag != 0)
-	if err != nil {
+	if errors.Is(err, errSeparated) {
+		return nil, nil
+	} else if err != nil {
 		return nil, err
 	}
 	var answer, piece []byte
@@ -286,14 +303,17 @@ func (s *Service) executeSingleEntry(ctx context.Context, from object.NodeID, as
 		if err != nil {
 			return nil, err
 		}
-		if i > 0 && r.group.ID() != replicas[0].group.ID() || !state.CanUseSingleEntry(c.body) {
+		if !state.CanUseSingleEntry(c.body) {
 			return nil, errMalformed
+		}
+		if i > 0 && r.group.ID() != replicas[0].group.ID() {
+			return nil, errSeparated
 		}
 		replicas[i] = r
 		addressed = append(addressed, replication.AddressedCommand{To: c.partition.Machine(), Command: c.encoded})
 	}
 	if assign != nil && replicas[0].group.ID() != object.OracleRaftGroup {
-		return nil, errMalformed
+		return nil, errSeparated
 	}
 	if !replicas[0].group.IsLeader() {
 		return nil, replicas[0].notLeader()

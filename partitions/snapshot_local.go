@@ -1,6 +1,7 @@
 package partitions
 
 import (
+	"cmp"
 	"context"
 	"slices"
 
@@ -21,18 +22,18 @@ func (c *Client) tryLocalSnapshot(ctx context.Context, wanted []object.Partition
 		return nil
 	}
 	pinned := make([]*reads.Partition, len(wanted))
-	var first *replica
+	replicas := make([]*replica, len(wanted))
 	for i, p := range wanted {
 		r, err := c.service.replica(p)
-		if err != nil || i > 0 && r.group.ID() != first.group.ID() || !r.group.IsLeader() {
+		if err != nil || i > 0 && r.group.ID() != replicas[0].group.ID() || !r.group.IsLeader() {
 			return nil
 		}
-		first, pinned[i] = r, &r.machine.Partition
+		replicas[i], pinned[i] = r, &r.machine.Partition
 	}
 	h := &localSnapshot{parts: wanted}
-	err := first.group.Read(ctx, func() (err error) {
+	err := replicas[0].group.Read(ctx, func() (err error) {
 		h.states, err = reads.PinTogether(pinned)
-		return err
+		return cmp.Or(err, checkOwned(replicas))
 	})
 	if err != nil {
 		h.close()

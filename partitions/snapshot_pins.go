@@ -1,6 +1,7 @@
 package partitions
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"sync"
@@ -147,11 +148,11 @@ func (s *Service) pinRaftGroup(ctx context.Context, replicas []*replica, held bo
 		for _, r := range replicas {
 			p, err := r.machine.Pin()
 			if err != nil {
-				return err
+				return cmp.Or(checkOwned(replicas), err)
 			}
 			pinned = append(pinned, p)
 		}
-		return nil
+		return checkOwned(replicas)
 	}
 	var hold *replication.VisibilityHold
 	var err error

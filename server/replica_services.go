@@ -2,8 +2,8 @@ package server
 
 import (
 	"context"
+	"errors"
 	"log/slog"
-	"slices"
 	"sync/atomic"
 
 	"github.com/ssmr/ssmr/internal/catalog"
@@ -12,6 +12,7 @@ import (
 	"github.com/ssmr/ssmr/oracle"
 	oraclestate "github.com/ssmr/ssmr/oracle/state"
 	"github.com/ssmr/ssmr/partitions"
+	"github.com/ssmr/ssmr/server/replicas"
 )
 
 // replicaServices connects the node's replicas to the oracle's and the partitions' services. It implements
@@ -40,11 +41,14 @@ func (s *replicaServices) StateMachine(id object.StateMachineID) (replication.St
 	return machine, nil
 }
 
-// MayStart reports whether no other replica on this node has a partition of the Raft group.
+// MayStart reports whether this node need not wait for a split to create its replica of the Raft group.
 func (s *replicaServices) MayStart(snap *catalog.Snapshot, g *catalog.RaftGroup) bool {
-	return !slices.ContainsFunc(snap.Partitions, func(p catalog.Partition) bool {
-		return p.RaftGroup == g.ID && s.host.Machine(p.ID.Machine()) != nil
-	})
+	return !replicas.AwaitsSplit(s.host, &snap.Cluster, g, s.transport.Node())
+}
+
+// Split drains the row locks of a Raft group and splits it.
+func (s *replicaServices) Split(ctx context.Context, g *replication.RaftGroup, split *catalog.RaftGroupSplit) error {
+	return s.partitions.SplitRaftGroup(ctx, g, split.Child, split.Partitions)
 }
 
 // Serve opens the oracle and the partitions whose Raft groups run on this node.
@@ -56,12 +60,13 @@ func (s *replicaServices) Serve(snap *catalog.Snapshot) error {
 	}
 	open, opened := 0, false
 	for _, p := range snap.Partitions {
-		g := s.host.RaftGroup(p.RaftGroup)
+		g := s.host.RaftGroupOf(p.ID.Machine(), p.RaftGroup)
 		if g == nil {
+			s.partitions.ClosePartition(p.ID)
 			continue
 		}
-		if open++; !s.partitions.IsOpen(p.ID) {
-			if err := s.partitions.Open(p.ID, g); err != nil {
+		if open++; !s.partitions.IsOpen(p.ID, g.ID()) {
+			if err := s.partitions.Open(p.ID, g); err != nil && !errors.Is(err, replication.ErrMoved) { // a split wakes the manager again
 				return err
 			}
 			opened = true

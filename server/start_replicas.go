@@ -28,7 +28,7 @@ func (n *Node) startReplicas(ctx context.Context) error {
 	}
 	n.host, err = replication.NewHost(replication.Config{
 		Network: n.transport, State: n.state, Log: n.logs, Attempts: attempts,
-		Admit: n.witness.admit, ReplicaFailed: n.replicaFailed,
+		Admit: n.witness.admit, ReplicaFailed: n.replicaFailed, SplitApplied: func() { n.replicaManager.Wake() },
 		Timing: replication.Timing{Heartbeat: n.cfg.Timing.Heartbeat}, Logger: n.log.With("part", "replication"),
 	})
 	if err != nil {
@@ -46,7 +46,7 @@ func (n *Node) startReplicas(ctx context.Context) error {
 	}
 	n.onClose("partitions", n.service.Close)
 	n.client, err = partitions.NewClient(partitions.ClientConfig{
-		Incarnation: n.dir.identity().Incarnation, Replicas: n.replicas, RaftGroup: n.raftGroupOf, Partitions: n.partitionIDs, MultipleRaftGroups: n.hasMultipleRaftGroups,
+		Incarnation: n.dir.identity().Incarnation, Replicas: n.replicas, RaftGroup: n.raftGroupOf, Partitions: n.partitionIDs,
 		LeaderTimeout: n.leaderWait(), CurrentLeaderTimeout: n.partitionLeaderWait, Logger: n.log.With("part", "partitions"),
 	}, n.transport, n.service)
 	if err != nil {
@@ -108,21 +108,6 @@ func (n *Node) replicas(p object.PartitionID) []object.NodeID {
 		return d.Replicas
 	}
 	return nil
-}
-
-// hasMultipleRaftGroups reports whether the partitions are spread over more than one Raft group.
-func (n *Node) hasMultipleRaftGroups() bool {
-	cache := n.cacheIfReady.Load()
-	if cache == nil {
-		return false
-	}
-	all := cache.Catalog().Partitions
-	for i := range all {
-		if all[i].RaftGroup != all[0].RaftGroup {
-			return true
-		}
-	}
-	return false
 }
 
 // raftGroupOf returns the Raft group of a partition.

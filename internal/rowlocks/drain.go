@@ -15,18 +15,34 @@ import (
 func (t *Table) Drain() <-chan struct{} {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	drained := make(chan struct{})
-	t.draining, t.drained = true, drained
+	if t.drains++; t.drained == nil {
+		t.drained = make(chan struct{})
+	}
+	drained := t.drained
 	t.noteDrained()
 	return drained
 }
 
-// Resume ends a Drain.
+// Resume ends one Drain. Drains may overlap.
 func (t *Table) Resume() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.draining, t.drained = false, nil
-	t.wake(nil, true)
+	if t.drains--; t.drains == 0 {
+		t.drained = nil
+		t.wake(nil, true)
+	}
+}
+
+// Holders returns the transactions that hold locks.
+func (t *Table) Holders() (ids []object.TransactionID) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for id, o := range t.owners {
+		if o.holds() {
+			ids = append(ids, id)
+		}
+	}
+	return ids
 }
 
 // noteDrained closes the channel of Drain if no transaction holds a lock. It is called whenever a transaction
@@ -45,7 +61,7 @@ func (t *Table) noteDrained() {
 }
 
 // blockedByDrain reports whether r must wait until the current Drain ends.
-func (t *Table) blockedByDrain(r *Request) bool { return t.draining && r.by != nil && !r.by.holds() }
+func (t *Table) blockedByDrain(r *Request) bool { return t.drains > 0 && r.by != nil && !r.by.holds() }
 
 // Seize grants a command's request immediately, whether the request is new or already waiting. Other transactions,
 // except r.Exempt, lose their conflicting locks on the requested objects, and their lock grants become invalid. A

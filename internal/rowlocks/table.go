@@ -29,8 +29,8 @@ type Table struct {
 	freeObjectLocks []*objectLock // free list
 	freeTableLocks  []*tableLocks // free list
 
-	draining bool          // true between Drain and Resume
-	drained  chan struct{} // the channel that Drain returned; nil once it is closed
+	drains  int           // number of Drain calls without a Resume
+	drained chan struct{} // the channel that Drain returned; nil once it is closed
 }
 
 // tableLocks holds the locks on one SQL table, so that a range request does not have to examine the locks on other

@@ -93,6 +93,8 @@ func checkCluster(c *catalog.Cluster) *pgerror.Error {
 			return errInvalidCluster("Raft group %d would have no replica", g.ID)
 		case g.Split != nil && c.RaftGroup(g.Split.Child) != nil:
 			return errInvalidCluster("Raft group %d already exists", g.Split.Child)
+		case g.Split != nil && !isExecutableSplit(c, g):
+			return errInvalidCluster("the split of Raft group %d needs distinct partitions, and a higher ID that no other split uses", g.ID)
 		}
 		for j, r := range g.Replicas {
 			switch n := c.Node(r.Node); {
@@ -108,6 +110,15 @@ func checkCluster(c *catalog.Cluster) *pgerror.Error {
 		}
 	}
 	return nil
+}
+
+// isExecutableSplit reports whether the leader of a Raft group would accept its split, which cannot be cancelled.
+func isExecutableSplit(c *catalog.Cluster, g *catalog.RaftGroup) bool {
+	distinct := slices.Compact(slices.Sorted(slices.Values(g.Split.Partitions)))
+	return g.Split.Child > g.ID && len(distinct) > 0 && len(distinct) == len(g.Split.Partitions) &&
+		!slices.ContainsFunc(c.RaftGroups, func(other catalog.RaftGroup) bool {
+			return other.ID != g.ID && other.Split != nil && other.Split.Child == g.Split.Child
+		})
 }
 
 // checkClusterChange rejects a cluster record that cannot follow the current one.

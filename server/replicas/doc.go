@@ -2,7 +2,7 @@
 //
 // A Manager starts the replicas that the record lists for its node, and deletes those that it no longer lists. For
 // each Raft group that the node leads, it also changes the Raft membership to match the record, and then records that
-// the operation is complete.
+// the operation is complete. It executes splits of these Raft groups in the same way, and lists their children.
 //
 //	m := replicas.NewManager(cfg)
 //	err := m.Boot(record) // does not need the oracle
@@ -21,6 +21,9 @@
 //
 // Only founders bootstrap a Raft group, and only with the members that it was created with. A founder that comes later,
 // after an operation has begun, starts empty like a new replica.
+//
+// The child of a split starts as soon as this node has applied the split, whether or not the record lists it. A node
+// that has yet to apply the split waits for it instead of starting an empty replica (AwaitsSplit).
 //
 // A failed replica stays as it is until the node restarts or the replica is removed.
 package replicas

@@ -29,8 +29,7 @@ type Catalog interface {
 type Services interface {
 	// StateMachine is replication.RaftGroupConfig.Machine.
 	StateMachine(object.StateMachineID) (replication.StateMachine, error)
-	// MayStart reports whether an empty replica of a Raft group may start now. It must return false while another
-	// replica on this node still has some of the group's partitions, because that replica has yet to apply a split.
+	// MayStart reports whether an empty replica of a Raft group may start now. See AwaitsSplit.
 	MayStart(*catalog.Snapshot, *catalog.RaftGroup) bool
 	// Serve serves the state machines that a catalog assigns to the running replicas. It is idempotent.
 	Serve(*catalog.Snapshot) error
@@ -38,6 +37,8 @@ type Services interface {
 	Withdraw(*replication.RaftGroup)
 	// Quiesce is replication.Target.Quiesce.
 	Quiesce(context.Context, object.RaftGroupID) (resume func())
+	// Split executes a split on the leader of a Raft group. See replication.RaftGroup.Split.
+	Split(context.Context, *replication.RaftGroup, *catalog.RaftGroupSplit) error
 }
 
 // Config configures a Manager.
@@ -105,6 +106,9 @@ func (m *Manager) start(id object.RaftGroupID, member replication.MemberID, foun
 	if errors.Is(err, replication.ErrDeleted) {
 		return nil
 	}
+	if stored, found := m.cfg.Host.StoredMembers()[id]; err != nil && found && stored.ReplicaID() < member.ReplicaID() {
+		return nil // a split has just created an outdated replica, which the next Sync deletes
+	}
 	return err
 }
 
@@ -114,6 +118,9 @@ func (m *Manager) Sync() error {
 	c := &snap.Cluster
 	if !m.isMember(c) {
 		return nil
+	}
+	if err := m.startChildren(); err != nil {
+		return err
 	}
 	for _, g := range m.cfg.Host.RaftGroups() {
 		if isRemoved(c, g.ID(), g.Member()) {

@@ -79,13 +79,20 @@ func (lastCommand) Apply(e replication.Entry, b *storage.Batch) ([]any, error) {
 	return make([]any, len(e.Commands)), nil
 }
 
-type fakeServices struct{ splitPending atomic.Bool }
+type fakeServices struct {
+	splitPending atomic.Bool
+	host         *replication.Host
+	node         object.NodeID
+}
 
 func (*fakeServices) StateMachine(object.StateMachineID) (replication.StateMachine, error) {
 	return lastCommand{}, nil
 }
-func (s *fakeServices) MayStart(*catalog.Snapshot, *catalog.RaftGroup) bool {
-	return !s.splitPending.Load()
+func (s *fakeServices) MayStart(snap *catalog.Snapshot, g *catalog.RaftGroup) bool {
+	return !s.splitPending.Load() && !AwaitsSplit(s.host, &snap.Cluster, g, s.node)
+}
+func (*fakeServices) Split(ctx context.Context, g *replication.RaftGroup, s *catalog.RaftGroupSplit) error {
+	return g.Split(ctx, g.Role().Term, replication.Split{Child: s.Child, Machines: []object.StateMachineID{s.Partitions[0].Machine()}})
 }
 func (*fakeServices) Serve(*catalog.Snapshot) error                      { return nil }
 func (*fakeServices) Withdraw(*replication.RaftGroup)                    {}
@@ -140,6 +147,7 @@ func (n *testNode) restart(c Catalog) {
 	if err != nil {
 		n.t.Fatal(err)
 	}
+	n.services.host, n.services.node = host, n.cfg.Network.Node()
 	m := NewManager(Config{Node: n.cfg.Network.Node(), DataDirID: "DIR", Host: host, Catalog: c, Services: &n.services, Logger: slog.New(slog.DiscardHandler)})
 	if err := errors.Join(m.Boot(&c.Catalog().Cluster), m.Sync()); err != nil {
 		n.t.Fatal(err)

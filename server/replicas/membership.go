@@ -43,8 +43,8 @@ func (m *Manager) setBlocked(id object.RaftGroupID, err error) {
 	}
 }
 
-// watchMembers keeps the members of a Raft group equal to the cluster record whenever this replica leads it. It returns
-// when the replica stops or ctx ends.
+// watchMembers keeps the members of a Raft group equal to the cluster record, and executes its splits, whenever this
+// replica leads it. It returns when the replica stops or ctx ends.
 func (m *Manager) watchMembers(ctx context.Context, g *replication.RaftGroup) {
 	roles, stop := g.Roles()
 	defer stop()
@@ -55,6 +55,9 @@ func (m *Manager) watchMembers(ctx context.Context, g *replication.RaftGroup) {
 	for {
 		changed, pause := m.cfg.Catalog.Changed(), syncInterval
 		err := m.converge(ctx, g)
+		if err == nil {
+			err = m.split(ctx, g)
+		}
 		if err != nil {
 			pause = retryInterval
 		}
@@ -66,7 +69,7 @@ func (m *Manager) watchMembers(ctx context.Context, g *replication.RaftGroup) {
 			unblocked, logged = time.Now(), ""
 		} else if time.Since(unblocked) > blockedLogDelay && err.Error() != logged {
 			logged = err.Error()
-			log.Info("the change of the Raft group's members is delayed", "reason", err)
+			log.Info("the Raft group's operation is delayed", "reason", err)
 		}
 		if catchingUp && g.IsVoter() {
 			log.Info("this node's new replica has caught up, and votes")

@@ -1,0 +1,257 @@
+package partitions
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/ssmr/ssmr/internal/cluster"
+	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/internal/replication"
+)
+
+// splitCluster has partitions 1 and 2 in the oracle's Raft group, until split moves partition 2 to Raft group 5.
+type splitCluster struct {
+	t      *testing.T
+	nodes  []*node
+	listed atomic.Bool // the clients' catalogs have the split
+}
+
+const childGroup object.RaftGroupID = 5
+
+func newSplitCluster(t *testing.T, nodes, objects int) *splitCluster {
+	c := &splitCluster{t: t}
+	c.nodes = newClusterIn(t, nodes, 2, func(p object.PartitionID) object.RaftGroupID {
+		if p == 2 && c.listed.Load() {
+			return childGroup
+		}
+		return object.OracleRaftGroup
+	}, func(cfg *Config) { acceptAll(cfg); cfg.RecoverAfter = time.Second })
+	fill(t, c.nodes[0].client, 2, objects)
+	return c
+}
+
+func (c *splitCluster) attempt() error {
+	leader := leaderOf(c.t, c.nodes)
+	return leader.service.SplitRaftGroup(c.t.Context(), leader.host.RaftGroup(object.OracleRaftGroup), childGroup, []object.PartitionID{2})
+}
+
+// split splits the Raft group, and serves the child on all nodes.
+func (c *splitCluster) split() {
+	eventually(c.t, "the split", func() bool { return c.attempt() == nil })
+	for _, n := range c.nodes {
+		eventually(c.t, "the split on each node", func() bool { return n.host.RaftGroup(object.OracleRaftGroup).HasSplit(childGroup) })
+		if err := n.service.Open(2, must(n.host.Start(replication.RaftGroupConfig{ID: childGroup, Machine: n.machine}))); err != nil {
+			c.t.Fatal(err)
+		}
+	}
+}
+
+func (c *splitCluster) expect(first, second int64) {
+	c.t.Helper()
+	if a, b := valueOf(c.t, c.nodes[0].client, 1, 1000), valueOf(c.t, c.nodes[0].client, 2, 2000); a != first || b != second {
+		c.t.Errorf("the values are %d and %d, want %d and %d", a, b, first, second)
+	}
+}
+
+// Transfers between the partitions run before, during and after the split, at first with a stale catalog. Each one is
+// executed once, and snapshots never see half of one.
+func TestTransfersThroughSplit(t *testing.T) {
+	t.Parallel()
+	c := newSplitCluster(t, 3, 1)
+	ctx, stop := context.WithCancel(t.Context())
+	var transfers atomic.Int64
+	var clients sync.WaitGroup
+	for _, n := range c.nodes {
+		clients.Go(func() {
+			for ctx.Err() == nil {
+				mustTransact(t, n.client, transactionOf(addTo(1000, -1), addTo(2000, 1)))
+				transfers.Add(1)
+			}
+		})
+		clients.Go(func() {
+			for ctx.Err() == nil && sumOf(t, n.client, 2) {
+				time.Sleep(time.Millisecond)
+			}
+		})
+	}
+	for _, step := range []func(){c.split, func() { c.listed.Store(true) }, stop} {
+		before := transfers.Load()
+		eventually(t, "transfers", func() bool { return transfers.Load() > before+30 })
+		step()
+	}
+	clients.Wait()
+	c.expect(-transfers.Load(), transfers.Load())
+	checkNoLeftovers(t, c.nodes, 2)
+}
+
+// lostReply makes the first single-entry commit fail with an unknown outcome, and calls then before the client retries.
+type lostReply struct {
+	Network
+	delivered bool
+	then      func()
+	done      atomic.Bool
+}
+
+func (n *lostReply) Call(ctx context.Context, to object.NodeID, method uint16, req []byte) ([]byte, error) {
+	if method != methodSingleEntry || n.done.Load() {
+		return n.Network.Call(ctx, to, method, req)
+	}
+	if n.delivered {
+		if _, err := n.Network.Call(ctx, to, method, req); err != nil {
+			return nil, err
+		}
+	}
+	n.done.Store(true)
+	n.then()
+	return nil, cluster.ErrInterrupted
+}
+
+// The participants of a single-entry commit are separated before the client has learned its outcome. Whether the client
+// or the leader notices that, the transaction is executed exactly once.
+func TestSingleEntryCommitWithLostReplyAcrossSplit(t *testing.T) {
+	t.Parallel()
+	for name, test := range map[string]struct{ delivered, listed, assign bool }{
+		"executed, stale catalog":     {delivered: true},
+		"executed, current catalog":   {delivered: true, listed: true},
+		"not executed, stale catalog": {},
+		"executed with the oracle":    {delivered: true, assign: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			c := newSplitCluster(t, 1, 1)
+			own := c.nodes[0].client
+			network := &lostReply{Network: own.network, delivered: test.delivered, then: func() { c.split(); c.listed.Store(test.listed) }}
+			cfg := own.cfg
+			cfg.Incarnation, cfg.Rand = 2, nil
+			client := must(NewClient(cfg, withoutHandlers{network}, nil))
+			defer client.Close()
+			if test.assign {
+				_, votes, err := client.AssignAndCreate(testContext(t), transactionOf(nil, createOf(0, 7)), assignmentOf(7))
+				if err != nil || !votes[0].Yes() {
+					t.Errorf("the executed command returned %+v, %v", votes, err)
+				}
+				return
+			}
+			votes := mustTransact(t, client, transactionOf(addTo(1000, -1), addTo(2000, 1)))
+			if got := number(t, votes[1].Results[0].Rows); got != 1 || !network.done.Load() {
+				t.Errorf("the transaction returned %d", got)
+			}
+			c.expect(-1, 1)
+		})
+	}
+}
+
+// withoutHandlers lets a second client use a node's transport.
+type withoutHandlers struct{ Network }
+
+func (withoutHandlers) Handle(uint16, func(context.Context, object.NodeID, []byte) ([]byte, error)) {}
+
+// dependentWrite returns a transaction that increments an object that owner has locked.
+func dependentWrite(t *testing.T, c *Client, owner object.TransactionID, p object.PartitionID) *command.Transaction {
+	id := 1000 * int(p)
+	answer := must(c.Lock(testContext(t), p, lockOf(owner, id)))
+	return &command.Transaction{Owner: owner, Parts: []command.ParticipantPart{
+		{Partition: p, Grant: answer.Grant, Part: command.TransactionPart{Writes: []*command.Write{addTo(id, 1)}}},
+	}}
+}
+
+// Transactions that outlast the drain lose their locks in both Raft groups, and cannot commit on the strength of them. A
+// request that arrives during the drain gets its lock from the child.
+func TestSplitRevokesRowLocks(t *testing.T) {
+	t.Parallel()
+	c := newSplitCluster(t, 1, 2)
+	client := c.nodes[0].client
+	staying, leaving := dependentWrite(t, client, client.NewTransaction(), 1), dependentWrite(t, client, client.NewTransaction(), 2)
+	parent := c.nodes[0].service.locksOf(object.OracleRaftGroup)
+	waiter := make(chan *command.Transaction)
+	go func() { waiter <- dependentWrite(t, client, client.NewTransaction(), 2) }()
+	eventually(t, "the waiter", func() bool { return len(parent.Waits()) > 0 })
+	c.split()
+
+	later := <-waiter
+	if holders := parent.Holders(); len(holders) > 0 {
+		t.Errorf("%v hold locks in the parent", holders)
+	}
+	for _, x := range []*command.Transaction{staying, leaving} {
+		if vote := must(client.Transact(testContext(t), x))[0]; vote.Rejection == nil || vote.Rejection.Reason != command.LocksLost {
+			t.Errorf("the commit in partition %d returned %+v", x.Parts[0].Partition, vote)
+		}
+	}
+	mustTransact(t, client, later)
+	c.expect(0, 1)
+}
+
+// The locks of a commit in progress cannot be revoked, so the split waits for it.
+func TestSplitWaitsForUndecidedCommit(t *testing.T) {
+	t.Parallel()
+	c := newSplitCluster(t, 1, 1)
+	client := c.nodes[0].client
+	x := dependentWrite(t, client, client.NewTransaction(), 2)
+	r := must(c.nodes[0].service.replica(2))
+	pass := must(r.acquireCommandLocks(t.Context(), false, &command.Prepare{Owner: x.Owner, Grant: x.Parts[0].Grant, Part: x.Parts[0].Part}))
+	if err := c.attempt(); !errors.Is(err, ErrLocksInUse) {
+		t.Fatalf("the split returned %v", err)
+	}
+	mustLock(t, client, client.NewTransaction(), 1, 1000) // the drain has ended
+	r.releaseCommandLocks(pass, true)
+	c.split()
+}
+
+// A write that waits for a prepared transaction, and an open snapshot, both outlive the split.
+func TestPreparedTransactionMovesWithPartition(t *testing.T) {
+	t.Parallel()
+	c := newSplitCluster(t, 1, 1)
+	client := c.nodes[0].client
+	snapshot := mustSnapshot(t, client, 1, 2)
+	id := client.nextTransaction()
+	client.undecided.Store(id.Sequence, true) // keeps recovery from deciding it
+	for _, part := range transactionOf(addTo(1000, -1), addTo(2000, 1)).Parts {
+		must(client.send(testContext(t), part.Partition, &command.Prepare{Transaction: id, Participants: []object.PartitionID{1, 2}, Part: part.Part}))
+	}
+	written := make(chan *command.Result)
+	go func() { written <- must(client.Write(testContext(t), 2, addTo(2000, 10))) }()
+	eventually(t, "the queued write", func() bool { return len(must(c.nodes[0].service.replica(2)).machine.Waiting()) > 0 })
+	c.split()
+	client.undecided.Delete(id.Sequence)
+	if got := number(t, (<-written).Rows); got != 11 {
+		t.Errorf("the queued write returned %d", got)
+	}
+	c.expect(-1, 11)
+	if got := valuesIn(t, snapshot, 2); got[2000] != 0 || len(got) != 1 {
+		t.Errorf("the snapshot has %v", got)
+	}
+}
+
+// A node whose catalog lacks the split finds a deadlock across the Raft groups once the catalog arrives. The locks that
+// it forgets meanwhile are released by recovery.
+func TestRowLocksWithStaleCatalog(t *testing.T) {
+	t.Parallel()
+	c := newSplitCluster(t, 1, 1)
+	c.split()
+	client := c.nodes[0].client
+	owner := client.NewTransaction()
+	mustLock(t, client, owner, 2, 2000)
+	mustTransact(t, client, dependentWrite(t, client, owner, 1))
+	client.Unlock(owner)
+
+	owners := []object.TransactionID{client.NewTransaction(), client.NewTransaction()}
+	mustLock(t, client, owners[0], 1, 1000)
+	mustLock(t, client, owners[1], 2, 2000)
+	failures := make(chan *pgerror.Error, 2)
+	for i, p := range []object.PartitionID{2, 1} {
+		go func() {
+			defer client.Unlock(owners[i])
+			failures <- must(client.Lock(testContext(t), p, lockOf(owners[i], 1000*int(p)))).Err
+		}()
+	}
+	time.Sleep(2 * distributedDeadlockDelay) // lets the first check pass
+	c.listed.Store(true)
+	if victim, other := <-failures, <-failures; victim == nil || victim.Code != pgerror.DeadlockDetected || other != nil {
+		t.Errorf("the requests returned %v and %v", victim, other)
+	}
+}
