@@ -1,6 +1,7 @@
 package recovery
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -125,21 +126,28 @@ func (r *rebuilder) restoreGroups() error {
 	if r.oracle, err = oraclestate.OpenOffline(space.Part(uint32(object.OracleMachine)), first.recoveryEntry()); err != nil {
 		return err
 	}
-	all := r.oracle.Snapshot().Partitions
-	if len(all) == 0 {
+	if len(r.oracle.Snapshot().Partitions) == 0 {
 		return errors.New("the cluster was never initialized, so it has no data")
 	}
-	first.Replicas = r.oracle.Snapshot().Cluster.RaftGroup(first.ID).Nodes()
 	groups := map[object.RaftGroupID]*Group{first.ID: &first}
-	for _, p := range all {
-		g := groups[p.RaftGroup]
-		if g == nil {
-			g = &Group{ID: p.RaftGroup, Replicas: p.Replicas}
-			groups[g.ID] = g
-			if _, err := r.restoreGroup(g); err != nil {
-				return err
-			}
+	for i := 0; i < len(r.oracle.Snapshot().Cluster.RaftGroups); i++ { // a child follows its parent, which may add it
+		listed := r.oracle.Snapshot().Cluster.RaftGroups[i]
+		g := cmp.Or(groups[listed.ID], &Group{ID: listed.ID})
+		groups[g.ID], g.Replicas = g, listed.Nodes()
+		if listed.Parent != nil {
+			err = r.restoreChild(g, groups[*listed.Parent])
+		} else if g != &first {
+			_, err = r.restoreGroup(g)
 		}
+		if err != nil {
+			return err
+		}
+		if err := r.listSplits(g.ID); err != nil {
+			return fmt.Errorf("could not record the splits of Raft group %d: %w", g.ID, err)
+		}
+	}
+	for _, p := range r.oracle.Snapshot().Partitions {
+		g := groups[p.RaftGroup]
 		g.Partitions = append(g.Partitions, p.ID)
 		if space, err = r.Survivors[0].State.Space(g.ID); err != nil {
 			return err
