@@ -79,8 +79,9 @@ queries:
 # Bugs that are planted are found by the simulation; tests/fault plants them in processes,
 # and one that the simulation has no part of (stale-read).
 planted:
-	@for bug in lost-release double-move left-entry duplicate missing-prepare no-dedup lost-rewrite stale-layout; do \
+	@for bug in lost-release double-move left-entry duplicate missing-prepare no-dedup lost-rewrite stale-layout split-read; do \
 		FAULT_PLANT=$$bug $(GO) test -count=1 -vet=off -tags fault,planted -run Planted ./tests/simulation || exit 1; done
+	@FAULT_PLANT=split-retry $(GO) test -count=1 -vet=off -tags fault,planted -run LostReplyAcrossSplit ./partitions | grep -q 'the values are -2 and 2'
 
 # Under the race detector, these tests would take many minutes each or exceed their memory limits.
 UNFIT_FOR_RACE = TestEveryFunctionRespectsResourceLimits|TestImmutableFunctionsIgnoreSettings|TestFunctionsNeverPanic|TestDamageIsNeverSilent|TestTooLong|TestParsingMemoryPerByte

@@ -24,7 +24,7 @@
 // time or in batches. Leaders change. A proposal may be lost, or it may be applied although its response is lost.
 // Messages are lost, delayed or duplicated, and netsplits cut nodes off from each other. Nodes crash at any time,
 // including between any two steps of a coordinator. A replica restarts from its stored state, from an older state,
-// or from the state of another replica.
+// or from the state of another replica. Splits give partitions to new Raft groups at any time (raft_group_split.go).
 //
 // # Checks
 //

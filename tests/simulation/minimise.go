@@ -140,10 +140,10 @@ func (p *plan) validate() error {
 	}
 	for _, f := range p.Faults {
 		bound := p.Nodes
-		if f.Kind == faultElection || f.Kind == faultInstall {
+		if f.Kind == faultElection || f.Kind == faultInstall || f.Kind == faultSplit {
 			bound = p.Partitions + 1
 		}
-		if f.A < 0 || f.A >= bound || f.At < 0 || f.For < 0 {
+		if f.A < 0 || f.A >= bound || f.At < 0 || f.For < 0 || f.Kind == faultSplit && f.A == 0 {
 			return fmt.Errorf("invalid fault %+v", f)
 		}
 	}

@@ -102,7 +102,7 @@ func (n *node) pause(d micros) {
 	n.w.tracef("%s is paused for %.3f ms", n, float64(d)/1000)
 	n.w.eventCounts["pauses"]++
 	n.pausedUntil = n.w.now + d
-	for _, g := range n.w.raftGroups {
+	for _, g := range n.w.allRaftGroups() {
 		if g.leader != nil && g.leader.node == n {
 			g.elect(nil)
 			g.campaign()
@@ -138,7 +138,7 @@ func (n *node) crash() {
 		t.kill()
 	}
 	n.tasks = nil
-	for _, g := range n.w.raftGroups {
+	for _, g := range n.w.allRaftGroups() {
 		for _, r := range g.replicas {
 			if r.node == n {
 				r.crash()
@@ -154,7 +154,7 @@ func (n *node) restart() {
 	}
 	n.start()
 	n.w.tracef("%s starts again, incarnation %d", n, n.incarnation)
-	for _, g := range n.w.raftGroups {
+	for _, g := range n.w.allRaftGroups() {
 		for _, r := range g.replicas {
 			if r.node == n {
 				r.restart()

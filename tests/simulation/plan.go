@@ -117,6 +117,7 @@ const (
 	faultInstall  faultKind = "install"  // a follower of Raft group A installs another replica's state
 	faultPause    faultKind = "pause"    // node A is paused
 	faultAll      faultKind = "all"      // all nodes crash
+	faultSplit    faultKind = "split"    // partition A moves to a new Raft group, and the old leader lags
 	faultNone     faultKind = "none"     // the fault was removed during minimisation
 )
 
@@ -168,6 +169,7 @@ func newPlan(seed uint64) *plan {
 	if r.IntN(4) == 0 {
 		p.addSlotSplits(r)
 	}
+	p.addRaftGroupSplits()
 	return p
 }
 

@@ -39,6 +39,7 @@ type raftGroup struct {
 	queued, inFlight []*proposal
 	waiting          []*proposal
 	machine          func(r *replica) stateMachine
+	split            *raftGroupSplit // the latest split that was proposed
 }
 
 type logEntry struct {
@@ -49,6 +50,7 @@ type logEntry struct {
 // proposal is a command that has been proposed and not yet answered.
 type proposal struct {
 	command []byte
+	split   bool   // the proposal is a split, and has no command
 	index   uint64 // index of the log entry, once committed
 	n       int    // position of the command in the entry
 	queued  pendingOutcome
@@ -69,7 +71,7 @@ func (*notLeaderError) Error() string { return "not the leader" }
 type replica struct {
 	g              *raftGroup
 	node           *node
-	space          *storage.Space
+	whole, space   *storage.Space // of the Raft group, and of the state machine
 	addedSpace     *storage.Space // holds the new partition of a slot split; nil if the plan has none
 	machine        stateMachine
 	applied        uint64
@@ -79,6 +81,9 @@ type replica struct {
 	holds          []*applyPause
 	lastCheckpoint *checkpoint
 	arrived        []waiter
+	parent         *replica // not nil until this replica is created by that replica's split
+	moved          bool     // the replica has applied a split, and has no state machine
+	stalledUntil   micros   // the replica applies no entry before this time
 }
 
 // checkpoint is the content of a replica's store at a log index. A crash may roll the store back to it.
@@ -143,11 +148,15 @@ func (g *raftGroup) replicate() {
 // commit appends the in-flight entry to the log.
 func (g *raftGroup) commit() {
 	e := logEntry{term: g.term}
-	for n, p := range g.inFlight {
-		p.index, p.n = uint64(len(g.log)+1), n
-		e.commands = append(e.commands, p.command)
+	for _, p := range g.inFlight {
+		if p.split { // it gets its own entry
+			g.log, e.commands = append(g.log, e), nil
+			g.commitSplit()
+			continue
+		}
+		p.index, p.n = uint64(len(g.log)+1), len(e.commands)
+		e.commands, g.waiting = append(e.commands, p.command), append(g.waiting, p)
 	}
-	g.waiting = append(g.waiting, g.inFlight...)
 	g.inFlight = nil
 	g.log = append(g.log, e)
 	for _, r := range g.replicas {
@@ -170,7 +179,7 @@ func (r *replica) schedule() {
 		if r.down || r.held() {
 			return
 		}
-		if left := r.node.remainingPause(); left > 0 {
+		if left := max(r.node.remainingPause(), r.stalledUntil-r.g.w.now); left > 0 {
 			r.g.w.after(left, r.schedule)
 			return
 		}
@@ -185,13 +194,17 @@ func (r *replica) step() {
 	if r.applied == uint64(len(g.log)) {
 		return
 	}
+	if r.atSplit() {
+		r.applySplit()
+		return
+	}
 	if r.g.w.plan.Checkpoints && g.rng.IntN(8) == 0 {
 		r.lastCheckpoint = r.checkpoint()
 	}
 	batch := r.space.NewBatch()
 	defer batch.Close()
 	results := make(map[uint64][]any)
-	for n := 1 + g.rng.IntN(3); n > 0 && r.applied < uint64(len(g.log)); n-- {
+	for n := 1 + g.rng.IntN(3); n > 0 && r.applied < uint64(len(g.log)) && !r.atSplit(); n-- {
 		e := &g.log[r.applied]
 		r.applied++
 		out, err := r.applyEntry(replication.Entry{Index: r.applied, Term: e.term, Commands: e.commands}, batch)
@@ -293,6 +306,9 @@ func (r *replica) read(fn func() error) error {
 	if r.g.leader != r || !r.ready || r.down {
 		return r.redirectError()
 	}
+	if r.isLeaving() {
+		return &notLeaderError{}
+	}
 	return fn()
 }
 
@@ -334,8 +350,12 @@ func (r *replica) restart() {
 	if k := r.lastCheckpoint; k != nil && r.g.rng.IntN(2) == 0 && k.index <= r.applied {
 		r.restoreCheckpoint(k)
 	}
-	r.down = false
-	r.open()
+	if r.down = r.parent != nil; r.down {
+		return
+	}
+	if !r.moved {
+		r.open()
+	}
 	r.schedule()
 	if r.g.leader == nil {
 		r.g.campaign()
@@ -375,6 +395,10 @@ func (r *replica) install(from *replica) {
 		return
 	}
 	r.g.w.tracef("%s installs the state of %s", r, from.node)
+	if from.moved {
+		r.skipSplit(from)
+		return
+	}
 	r.restoreCheckpoint(from.checkpoint())
 	r.lastCheckpoint = nil
 	if err := r.machine.Open(r.space); err != nil {

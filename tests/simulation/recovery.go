@@ -23,7 +23,7 @@ func runPartitionMaintenance(t *task, r *replica) {
 	}
 	seen := make(map[object.TransactionID]firstSeen)
 	busy := make(map[object.TransactionID]bool)
-	for r.g.leader == r && r.g.term == term {
+	for r.g.leader == r && r.g.term == term && !r.moved {
 		now := make(map[object.TransactionID]firstSeen)
 		for _, info := range transactionsOf(r) {
 			s, known := seen[info.ID]

@@ -107,12 +107,17 @@ func (w *world) inject(f *fault, draw func(int) int) {
 			g.elect(r)
 		}
 	case faultInstall:
-		g := w.raftGroups[f.A]
-		a, b := g.replicas[0], g.replicas[1]
-		if a == g.leader {
-			a, b = b, a
+		for _, g := range w.allRaftGroups() {
+			a, b := g.replicas[0], g.replicas[1]
+			if a == g.leader {
+				a, b = b, a
+			}
+			if int(g.id) == f.A {
+				a.install(b)
+			}
 		}
-		a.install(b)
+	case faultSplit:
+		w.raftGroups[f.A].proposeSplit(micros(f.For))
 	case faultNetsplit:
 		w.tracef("%s is cut off from %d for %.3f ms, one way %v", w.nodes[f.A], f.B+1, float64(f.For)/1000, f.OneWay)
 	}

@@ -49,7 +49,7 @@ func callLeader[T any](t *task, n *node, g *raftGroup, what string, limit micros
 		}
 		before := unknown
 		answer, err = call(t, n, to, what, callTimeout, func(s *task) (T, error) {
-			r := to.replicaOf(g)
+			r := to.serving(g.id)
 			if r == nil || r.down {
 				var zero T
 				return zero, &notLeaderError{}
@@ -161,7 +161,7 @@ func waitForArrivals(t *task, r *replica, w *command.Write) (bool, error) {
 			return waits, err
 		}
 		r.awaitArrival(t, deadline-t.w.now)
-		if r.down {
+		if r.down || r.moved {
 			return false, errInterrupted
 		}
 		m = r.machine.(*state.Machine)
@@ -190,15 +190,18 @@ func (n *node) read(t *task, p object.PartitionID, q *command.Read) (*command.Re
 // index that the leader reports. It returns nil if the read must go to the leader, including when an object has not
 // arrived yet.
 func (n *node) followerRead(t *task, p object.PartitionID, q *command.Read) *command.ReadChunk {
-	own := n.replicaOf(t.w.partition(p))
+	own := n.serving(object.RaftGroupID(p))
 	if own == nil || own.g.leader == own || t.rng.IntN(2) == 0 {
 		return nil
 	}
 	index, _, err := callLeader(t, n, own.g, "index", callTimeout, func(_ *task, r *replica, _ bool) (index uint64, err error) {
+		if r.g != own.g {
+			return 0, nil // the node no longer leads the Raft group that was asked for
+		}
 		err = r.read(func() error { index = r.applied; return nil })
 		return index, err
 	})
-	if err != nil || own.down || own.applied != index {
+	if err != nil || own.down || own.moved || own.applied != index {
 		return nil
 	}
 	query := own.machine.(*state.Machine).Begin(q)

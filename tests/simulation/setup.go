@@ -127,17 +127,10 @@ func (w *world) addRaftGroup(id object.RaftGroupID) {
 		return state.New(object.PartitionID(id), state.Limits{PlacementGroupObjects: w.plan.Group}, state.Events{Arrived: r.wakeArrived})
 	}
 	for i := range 2 {
-		space, err := w.store.Space(object.RaftGroupID(spaces.Add(1)))
-		if err != nil {
-			w.fail("%v", err)
-			return
-		}
-		r := &replica{g: g, node: w.nodes[(int(id)+i)%len(w.nodes)], space: space}
+		r := &replica{g: g, node: w.nodes[(int(id)+i)%len(w.nodes)]}
+		r.createSpace()
 		if w.plan.SlotSplits > 0 {
-			if r.addedSpace, err = w.store.Space(object.RaftGroupID(spaces.Add(1))); err != nil {
-				w.fail("%v", err)
-				return
-			}
+			r.addedSpace = w.newSpace()
 		}
 		g.replicas = append(g.replicas, r)
 		r.open()

@@ -28,6 +28,7 @@ type world struct {
 
 	nodes      []*node
 	raftGroups []*raftGroup // the oracle's Raft group, then those of partitions 1, 2, ...
+	parents    []*raftGroup // Raft groups whose partitions have been split off
 	keys       []keyPlan
 	tables     tables
 
