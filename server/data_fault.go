@@ -83,8 +83,9 @@ func (n *Node) recordFault(cause error) error {
 		return cause
 	}
 	fault := &dataFault{Reason: cause.Error(), Time: time.Now().UTC().Truncate(time.Second), Conflict: conflict, NextDataDirID: rand.Text()}
-	if len(n.nodes()) == 1 && n.sessions.planner.Load() == nil {
-		// This is a single-node cluster, and the damage was found during startup, so every later start will find it
+	sole := membership.HoldsOnlyCopy(n.members.Record(), n.cfg.Node)
+	if sole && n.sessions.planner.Load() == nil {
+		// No other node has the data, and the damage was found during startup, so every later start will find it
 		// too. Do not record the fault, so that the node can start as soon as the operator has restored the file.
 		return fault.startupError(n.dir.path)
 	}
@@ -94,7 +95,7 @@ func (n *Node) recordFault(cause error) error {
 	if err := n.dir.updateIdentity(func(id *nodeIdentity) { id.Fault = fault }); err != nil {
 		return errors.Join(cause, err)
 	}
-	if conflict || len(n.nodes()) == 1 {
+	if conflict || sole {
 		n.log.Error("this node stops serving its data", "reason", cause)
 		return fault.startupError(n.dir.path)
 	}
@@ -126,7 +127,7 @@ func (f *clusterFormation) assumeNextIdentity() error {
 	if old.Fault == nil {
 		return nil
 	}
-	if len(f.members.Names()) == 1 || old.Fault.Conflict && !old.Fault.Accepted {
+	if membership.HoldsOnlyCopy(&old.Record, old.Node) || old.Fault.Conflict && !old.Fault.Accepted {
 		return old.Fault.startupError(f.dir.path)
 	}
 	// Do not write the new identity to disk until the cluster has accepted it, so that accept-data-loss can still

@@ -115,7 +115,7 @@ func (f *clusterFormation) becomeMember(ctx context.Context) error {
 		case !waits:
 			return fmt.Errorf("%s: %w", failure, err)
 		default:
-			f.setStartupStatus(waiting.Error())
+			f.setStartupStatus(waiting.what) // clients have not logged in, so the reason is only logged
 			if time.Now().After(nextLog) {
 				f.log.Info(waiting.what, "reason", waiting.reason)
 				nextLog = time.Now().Add(formationLogInterval)
@@ -151,7 +151,7 @@ func (f *clusterFormation) meetPeers(ctx context.Context) error {
 	case rejection != nil:
 		return rejection
 	case len(missing) > 0 || f.introductionFor(nil).Joining:
-		return &waitingError{"waiting for the other nodes to form the cluster", fmt.Errorf("%v missing", missing)}
+		return &waitingError{"waiting for the other nodes to form the cluster", fmt.Errorf("nodes %v are missing", missing)}
 	}
 	return f.found(founders)
 }

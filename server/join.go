@@ -262,11 +262,11 @@ func (n *Node) logMemberChanges() {
 			name := record.Nodes[i].Name
 			switch was, is := membership.Member(last, name), membership.Member(record, name); {
 			case was == nil && is != nil:
-				n.log.Info("node has joined the cluster", "peer", name, "address", is.Address, "labels", is.Labels)
+				n.log.Info("node has joined the cluster", "peer", name, "address", is.Address, "labels", catalog.FormatLabels(is.Labels))
 			case was != nil && is == nil:
 				n.log.Info("node has been removed from the cluster", "peer", name)
 			case was != nil && (was.Address != is.Address || !maps.Equal(was.Labels, is.Labels)):
-				n.log.Info("node has a new address or new labels", "peer", name, "address", is.Address, "labels", is.Labels)
+				n.log.Info("node has a new address or new labels", "peer", name, "address", is.Address, "labels", catalog.FormatLabels(is.Labels))
 			}
 		}
 		last = record

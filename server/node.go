@@ -253,14 +253,18 @@ func (n *Node) Greeting() string {
 	if leads := n.ledPartitions(); len(leads) > 0 {
 		which = strings.ReplaceAll(strings.Trim(fmt.Sprint(leads), "[]"), " ", ", ")
 	}
+	join := ""
+	if address := n.cfg.ClusterAddress(); address != "" {
+		join = "  cluster     " + address + " (for --join)\n"
+	}
 	return fmt.Sprintf(`ssmr %s, node %s of %d
 
   connect     psql "host=%s port=%s user=me dbname=%s"
   web         %s
-  data        %s
+%s  data        %s
   partitions  %d; this node leads: %s
 
-`, Version(), n.cfg.Node, len(n.nodes()), host, port, cmp.Or(n.cfg.Database, "app"), cmp.Or(n.HTTPURL(), "off"), n.dir.path, len(n.cache.Catalog().Partitions), which)
+`, Version(), n.cfg.Node, len(n.nodes()), host, port, cmp.Or(n.cfg.Database, "app"), cmp.Or(n.HTTPURL(), "off"), join, n.dir.path, len(n.cache.Catalog().Partitions), which)
 }
 
 // LogGreeting logs the information in Greeting. Use it if all output must be log records.

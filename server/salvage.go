@@ -12,6 +12,7 @@ import (
 	"github.com/ssmr/ssmr/configs"
 	"github.com/ssmr/ssmr/internal/replication"
 	"github.com/ssmr/ssmr/internal/storage"
+	"github.com/ssmr/ssmr/server/membership"
 )
 
 const (
@@ -34,7 +35,7 @@ func AcceptDataLoss(cfg *configs.Config, out io.Writer) error {
 		return err
 	}
 	defer d.close()
-	sole := len(d.identity().memberNames()) <= 1
+	sole := membership.HoldsOnlyCopy(new(d.identity().Record), cfg.Node)
 	switch fault := d.identity().Fault; {
 	case fault == nil && !sole:
 		return errors.New("this node has not found its data damaged or outdated, so there is no loss to accept; " +

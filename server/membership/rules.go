@@ -67,6 +67,12 @@ func Member(c *catalog.Cluster, name object.NodeID) *catalog.Node {
 	return nil
 }
 
+// HoldsOnlyCopy reports whether no other node has a replica of any Raft group.
+func HoldsOnlyCopy(c *catalog.Cluster, name object.NodeID) bool {
+	shared := func(g catalog.RaftGroup) bool { return !slices.Equal(g.Nodes(), []object.NodeID{name}) }
+	return len(c.Members()) <= 1 || len(c.RaftGroups) > 0 && !slices.ContainsFunc(c.RaftGroups, shared)
+}
+
 // Found returns the nodes of a new cluster, in the order of a cluster record.
 func Found(founders []Applicant, now time.Time) []catalog.Node {
 	nodes := make([]catalog.Node, len(founders))

@@ -198,6 +198,22 @@ func TestJoinInterrupted(t *testing.T) {
 	awaitMembers(t, n2, "n1 n2")
 }
 
+// TestDamagedOnlyCopy damages the first of two nodes. The second has no replicas, so the first must salvage its own data.
+func TestDamagedOnlyCopy(t *testing.T) {
+	t.Parallel()
+	cluster := harness.Start(t, 1)
+	n1, n2 := cluster.Nodes[0], cluster.Join()
+	harness.MustExec(t, harness.Connect(t, n2), "CREATE TABLE t AS SELECT generate_series(1, 100) id")
+	n1.Terminate()
+	if err := os.RemoveAll(filepath.Join(n1.Dir, "log")); err != nil {
+		t.Fatal(err)
+	}
+	wantStartError(t, n1, "accept-data-loss")
+	runServerCommand(t, "accept-data-loss", "--data-dir", n1.Dir)
+	n1.Start()
+	awaitAnswer(t, n2, "SELECT count(*) FROM t", "100")
+}
+
 // TestSettingsContradictCluster changes a founder's settings as if that could change the cluster.
 func TestSettingsContradictCluster(t *testing.T) {
 	t.Parallel()
