@@ -272,8 +272,8 @@ func TestTwoDamagedNodes(t *testing.T) {
 	wantRows(t, 50, n1, n2, n3) // n1 had all writes
 }
 
-// TestTwoDamagedNodesOfFive damages two nodes so that the oracle keeps its majority, but the Raft group on n3, n4
-// and n5 does not. If both nodes were replaced automatically, that Raft group could never elect a leader again.
+// TestTwoDamagedNodesOfFive damages two nodes so that the oracle keeps its majority, but the Raft groups on both n4
+// and n5 do not. If both nodes were replaced automatically, those Raft groups could never elect a leader again.
 func TestTwoDamagedNodesOfFive(t *testing.T) {
 	t.Parallel()
 	cluster := harness.Start(t, 5)

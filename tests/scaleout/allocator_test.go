@@ -114,6 +114,21 @@ func TestDeadNodeIsRepaired(t *testing.T) {
 	a.await(n4, "SELECT state FROM ssmr.allocator WHERE raft_group = 0 AND action = 'move replica'", "blocked")
 }
 
+// The allocator resumes before it can notice that n4, its first choice, has died. It must then revise the move.
+func TestMoveToADeadNodeIsRevised(t *testing.T) {
+	t.Parallel()
+	a := newAllocatorTest(t, harness.Start(t, 3))
+	n4, n5 := a.Join(), a.Join()
+	a.exec(n5, "ALTER CLUSTER SET (dead_node_timeout = '6s', allocator = 'paused', auto_split = false)")
+	a.exec(n5, "ALTER NODE n3 DECOMMISSION")
+	a.await(n5, "SELECT step FROM ssmr.allocator WHERE action = 'move replica'", "move the replica on node n3 to node n4")
+	n4.Kill()
+	a.exec(n5, "ALTER CLUSTER SET (allocator = 'on')")
+	a.await(n5, "SELECT state FROM ssmr.nodes WHERE node = 'n3'", "removed")
+	a.awaitCopies(n5, 3)
+	a.checkAvailable(n5)
+}
+
 func TestFactorFiveSurvivesTwoFailures(t *testing.T) {
 	t.Parallel()
 	a := newAllocatorTest(t, harness.Start(t, 5))
