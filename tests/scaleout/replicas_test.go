@@ -97,7 +97,8 @@ func TestOracleMovesAway(t *testing.T) {
 
 	successors[0].Kill()
 	successors[1].Kill()
-	restartWith(absent)
+	absent.Terminate()
+	absent.Start()
 	awaitMembers(t, absent, "n4 n5? n6? n7")
 	successors[0].Start()
 	awaitAnswer(t, absent, "SELECT count(*) FROM later", "1")
