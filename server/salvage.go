@@ -10,9 +10,11 @@ import (
 	"time"
 
 	"github.com/ssmr/ssmr/configs"
+	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/replication"
 	"github.com/ssmr/ssmr/internal/storage"
 	"github.com/ssmr/ssmr/server/membership"
+	"github.com/ssmr/ssmr/server/replicas"
 )
 
 const (
@@ -121,7 +123,7 @@ func salvageStores(d *dataDir, work string, sole bool, out io.Writer) (err error
 	defer func() { err = errors.Join(err, copies.close()) }()
 	cfg, damaged := copies.ReconcileConfig, copies.damaged
 	if sole {
-		cfg.SoleNode = d.identity().Node
+		cfg.SoleMember = d.identity().ownMember
 	}
 	if len(damaged) == 0 {
 		fmt.Fprintln(out, "No file is damaged.")
@@ -148,4 +150,15 @@ func salvageStores(d *dataDir, work string, sole bool, out io.Writer) (err error
 		}
 	}
 	return forgetStarts(cfg.Log)
+}
+
+// ownMember returns the node's member of a Raft group, according to its copy of the cluster record. A Raft group that
+// the copy does not list has a founding member.
+func (id nodeIdentity) ownMember(group object.RaftGroupID) replication.MemberID {
+	for _, g := range id.Record.RaftGroups {
+		if r := g.Replica(id.Node); r != nil && (g.ID == group || g.Split != nil && g.Split.Child == group) {
+			return replicas.MemberID(&id.Record, *r)
+		}
+	}
+	return replication.MemberID(id.Node)
 }

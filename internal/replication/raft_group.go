@@ -281,7 +281,7 @@ func initialConfiguration(peers []object.NodeID, self MemberID) (raft.Configurat
 	member := false
 	for _, p := range peers {
 		member = member || MemberID(p) == self
-		c.Servers = append(c.Servers, voter(p))
+		c.Servers = append(c.Servers, voter(MemberID(p)))
 	}
 	if !member {
 		return c, fmt.Errorf("member %q is not among the peers of the new Raft group", self)
@@ -289,9 +289,9 @@ func initialConfiguration(peers []object.NodeID, self MemberID) (raft.Configurat
 	return c, nil
 }
 
-// voter returns the Raft configuration entry of a founding member.
-func voter(node object.NodeID) raft.Server {
-	return raft.Server{Suffrage: raft.Voter, ID: raft.ServerID(node), Address: raft.ServerAddress(node)}
+// voter returns the Raft configuration entry of a voting member.
+func voter(m MemberID) raft.Server {
+	return raft.Server{Suffrage: raft.Voter, ID: raft.ServerID(m), Address: raft.ServerAddress(m)}
 }
 
 // enter registers a task that stop must wait for. It returns false if the replica is stopping. Otherwise the caller

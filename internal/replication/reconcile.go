@@ -18,8 +18,8 @@ type ReconcileConfig struct {
 	State, Log *storage.Store
 	// StateHasGaps is true if keys may be missing from the state store.
 	StateHasGaps bool
-	// SoleNode is the name of the node if it has no peers, and empty otherwise.
-	SoleNode object.NodeID
+	// SoleMember returns the node's member of a Raft group if the node has no peers. It is nil otherwise.
+	SoleMember func(object.RaftGroupID) MemberID
 }
 
 // ReconcileResult describes the data that remains of a Raft group after Reconcile.
@@ -70,7 +70,11 @@ func reconcileGroup(cfg ReconcileConfig, group object.RaftGroupID) (result Recon
 	if err != nil {
 		return result, err
 	}
-	snapshots, err := openSnapshots(group, cfg.SoleNode, &logStore{space: logSpace})
+	var sole MemberID
+	if cfg.SoleMember != nil {
+		sole = cfg.SoleMember(group)
+	}
+	snapshots, err := openSnapshots(group, sole.Node(), &logStore{space: logSpace})
 	if err != nil {
 		return result, err
 	}
@@ -84,7 +88,7 @@ func reconcileGroup(cfg ReconcileConfig, group object.RaftGroupID) (result Recon
 			return result, err
 		}
 		applied, term = 0, 0
-	case cfg.SoleNode == "" && (cfg.StateHasGaps || applied == 0 && !completeLog):
+	case sole == "" && (cfg.StateHasGaps || applied == 0 && !completeLog):
 		// An incomplete state would differ from that of the other replicas.
 		return result, emptyReplica(state, logSpace, term)
 	case applied == 0 && !completeLog:
@@ -121,7 +125,7 @@ func reconcileGroup(cfg ReconcileConfig, group object.RaftGroupID) (result Recon
 	if err := snapshots.log.raiseTerm(term); err != nil || applied == 0 || base > applied {
 		return result, err
 	}
-	return result, snapshots.recordState(applied, term)
+	return result, snapshots.recordState(applied, term, sole)
 }
 
 // emptyReplica discards a replica's state and log, so that a leader sends it everything again. The replica keeps a
@@ -179,17 +183,17 @@ func (s *logStore) raiseTerm(term uint64) error {
 }
 
 // recordState durably records a snapshot at the applied index. If the Raft group's configuration has been lost, it
-// makes s.node the only member, or fails if s.node is empty.
-func (s *snapshotStore) recordState(applied, term uint64) error {
+// makes sole the only member, or fails if sole is empty.
+func (s *snapshotStore) recordState(applied, term uint64, sole MemberID) error {
 	record, err := s.recordAt(applied, term)
 	if err != nil {
 		return err
 	}
 	if len(record.Configuration.Servers) == 0 {
-		if s.node == "" {
+		if sole == "" {
 			return errors.New("the list of the group's members is lost")
 		}
-		record.Configuration = raft.Configuration{Servers: []raft.Server{voter(s.node)}}
+		record.Configuration = raft.Configuration{Servers: []raft.Server{voter(sole)}}
 	}
 	record.ConfigurationIndex = min(max(record.ConfigurationIndex, 1), applied)
 	return s.record(record, false)

@@ -55,7 +55,7 @@ func TestReconcile(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			r.disk, r.logDisk = disks[test.state].Copy(), disks[test.log].Copy()
 			state, log := openStores(t, r.disk, r.logDisk)
-			groups, err := Reconcile(ReconcileConfig{State: state, Log: log, StateHasGaps: test.gaps, SoleNode: "a"})
+			groups, err := Reconcile(ReconcileConfig{State: state, Log: log, StateHasGaps: test.gaps, SoleMember: func(object.RaftGroupID) MemberID { return r.group.Member() }})
 			if err := errors.Join(state.Close(), log.Close()); err != nil {
 				t.Fatal(err)
 			}
@@ -111,4 +111,25 @@ func TestReconcileEmptiesAReplicaThatHasPeers(t *testing.T) {
 		t.Errorf("x is %d, want 21", got)
 	}
 	c.equal()
+}
+
+// A cluster has shrunk to a node that was not a founder, which then loses its log store.
+func TestReconcileLaterMember(t *testing.T) {
+	t.Parallel()
+	c := newTestCluster(t, 1, nil)
+	r := c.join("b#1")
+	c.converge("b")
+	c.add("x 1")
+	c.stop("a")
+	c.stop("b")
+	r.logDisk = storagetest.NewDisk()
+	state, log := openStores(t, r.disk, r.logDisk)
+	_, err := Reconcile(ReconcileConfig{State: state, Log: log, SoleMember: func(object.RaftGroupID) MemberID { return "b#1" }})
+	if err := errors.Join(err, state.Close(), log.Close()); err != nil {
+		t.Fatal(err)
+	}
+	c.start("b")
+	if got := c.add("x 1"); got != 2 {
+		t.Errorf("x is %d", got)
+	}
 }

@@ -158,6 +158,11 @@ func (s *state) checkClusterChange(next *catalog.Cluster) *pgerror.Error {
 				return errInvalidCluster("replica ID %d would be reused", r.ID)
 			}
 		}
+		for _, was := range old.Replicas { // a node deletes its replica as soon as it is not listed
+			if r := g.Replica(was.Node); (r == nil || r.ID != was.ID) && was.State != catalog.ReplicaRemoving {
+				return errInvalidCluster("the replica of Raft group %d on node %q would be dropped before its removal", g.ID, was.Node)
+			}
+		}
 	}
 	return nil
 }
