@@ -124,3 +124,28 @@ func TestReplicationFactorChanges(t *testing.T) {
 	cluster.Nodes[1].Start()
 	awaitEqualReplicas(t, n, 5)
 }
+
+// The receiving node is killed during a move, and then all nodes are. The move completes after they restart.
+func TestMoveSurvivesCrashes(t *testing.T) {
+	t.Parallel()
+	cluster := harness.Start(t, 3)
+	n1, n2 := cluster.Nodes[0], cluster.Nodes[1]
+	harness.MustExec(t, harness.Connect(t, n2), "CREATE TABLE t AS SELECT id, repeat(md5(id::text), 10) filler FROM generate_series(1, 50000) id")
+	n4 := cluster.Join()
+	harness.MustExec(t, harness.Connect(t, n2), "ALTER NODE n1 DECOMMISSION")
+	awaitMessage(t, n4, "receiving state transfer")
+	n4.Kill()
+	// The move is blocked, unless it was faster than the signal.
+	awaitAnswer(t, n2, `EXISTS (SELECT FROM ssmr.allocator a WHERE a::text LIKE '%n4%respond%')
+		OR NOT EXISTS (SELECT FROM ssmr.partitions WHERE 'n1' = ANY (replicas))`, "true")
+	for _, n := range cluster.Nodes[:3] {
+		n.Kill()
+	}
+	for _, n := range cluster.Nodes {
+		n.Start()
+	}
+	n1.WaitExit(joinLimit)
+	awaitMembers(t, n4, "n2 n3 n4")
+	awaitEqualReplicas(t, n4, 3)
+	awaitAnswer(t, n4, "SELECT count(*) FROM t", "50000")
+}
