@@ -34,7 +34,7 @@ func TestTracer(t *testing.T) {
 	}
 	prefix := key("x")
 	x, y := datum.NewText("x"), datum.NewText("y")
-	traceAdapter{r}.Touched([]execute.ObjectAccess{
+	traceAdapter{r, "n1", func() *catalog.Snapshot { return new(catalog.Snapshot) }}.Touched([]execute.ObjectAccess{
 		{Table: table, Kind: execute.AccessRead, Span: command.Span{Start: prefix, End: object.ID(datum.PrefixEnd([]byte(prefix)))}},
 		{Table: table, Kind: execute.AccessCreate, ID: key("x", "y"), Values: []datum.Datum{x, y}},
 		{Table: table, Kind: execute.AccessUpdate, ID: key("x", "y"), Values: []datum.Datum{x}, Set: []int{1}},
