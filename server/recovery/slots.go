@@ -15,11 +15,11 @@ func (r *rebuilder) openAddedPartitions() ([]catalog.Partition, error) {
 	all := slices.Clone(snap.Partitions)
 	for id := snap.Layout() + 1; id <= r.newestPartition(); id++ {
 		// If its Raft group has lost it too, an empty partition keeps the IDs consecutive.
-		group, err := r.openAdded(id)
+		group, err := r.openAdded(id, all[0].RaftGroup)
 		if err != nil {
 			return nil, err
 		}
-		added := all[slices.IndexFunc(all, func(p catalog.Partition) bool { return p.RaftGroup == group })]
+		added := all[max(slices.IndexFunc(all, func(p catalog.Partition) bool { return p.RaftGroup == group }), 0)]
 		owned := r.partitions[id].Slots().Owned
 		for slot, l := range snap.Slots {
 			if owned.Has(object.HashSlot(slot)) {
@@ -27,7 +27,7 @@ func (r *rebuilder) openAddedPartitions() ([]catalog.Partition, error) {
 				break
 			}
 		}
-		added.ID = id
+		added.ID, added.RaftGroup = id, group
 		all = append(all, added)
 	}
 	return all, nil
@@ -42,25 +42,26 @@ func (r *rebuilder) newestPartition() (newest object.PartitionID) {
 	return newest
 }
 
-// openAdded opens a partition in the Raft group that has its state, or else in any Raft group that has partitions.
-func (r *rebuilder) openAdded(id object.PartitionID) (group object.RaftGroupID, err error) {
+// openAdded opens a partition in the Raft group that has its state, or else in fallback, and returns that Raft group.
+func (r *rebuilder) openAdded(id object.PartitionID, fallback object.RaftGroupID) (object.RaftGroupID, error) {
 	for _, g := range r.report.Groups {
-		if len(g.Partitions) == 0 {
-			continue
-		}
 		space, err := r.Survivors[0].State.Space(g.ID)
 		if err != nil {
 			return 0, err
 		}
-		if r.partitions[id], err = state.OpenOffline(id, space.Part(uint32(id.Machine())), g.recoveryEntry()); err != nil {
+		p, err := state.OpenOffline(id, space.Part(uint32(id.Machine())), g.recoveryEntry())
+		if err != nil {
 			return 0, err
 		}
-		group = g.ID
-		if slots := r.partitions[id].Slots(); slots.Version != 0 || slots.Pending != 0 {
-			break
+		if slots := p.Slots(); slots.Version != 0 || slots.Pending != 0 {
+			r.partitions[id] = p
+			return g.ID, nil
+		}
+		if g.ID == fallback {
+			r.partitions[id] = p
 		}
 	}
-	return group, nil
+	return fallback, nil
 }
 
 // resetSlots ends all slot splits, and gives each hash slot to the partition that claims it with the newest version.

@@ -130,7 +130,7 @@ func TestRecoveryOfSlotSplit(t *testing.T) {
 			}
 
 			group := Group{ID: 1, LogEnd: replication.LogEnd{Index: s.index}, Partitions: []object.PartitionID{1}}
-			r := &rebuilder{Config: Config{Survivors: []Survivor{{State: store}}}, report: Report{Groups: []Group{group}}, partitions: make(map[object.PartitionID]*state.Offline)}
+			r := &rebuilder{Config: Config{Survivors: []Survivor{{State: store}}}, report: Report{Groups: []Group{{ID: object.OracleRaftGroup}, group}}, partitions: make(map[object.PartitionID]*state.Offline)}
 			r.oracle, err = oraclestate.OpenOffline(s.space(object.OracleMachine), group.recoveryEntry())
 			s.must(err)
 			for _, id := range r.oracle.PartitionIDs() {
