@@ -77,7 +77,7 @@ queries:
 	$(GO) test -count=1 -vet=off -timeout 15m -tags integration ./tests/pgcompare -run TestRandomQueries -v -seed $(SEED) -queries 4000 -agreeing 200
 
 # Bugs that are planted are found by the simulation; tests/fault plants them in processes,
-# and one that the simulation has no part of (stale-read).
+# and one that the simulation has no part of (stale-read). The simulation has no single-entry commits either (split-retry).
 planted:
 	@for bug in lost-release double-move left-entry duplicate missing-prepare no-dedup lost-rewrite stale-layout split-read; do \
 		FAULT_PLANT=$$bug $(GO) test -count=1 -vet=off -tags fault,planted -run Planted ./tests/simulation || exit 1; done

@@ -92,8 +92,8 @@ func (s *Service) StateMachine(id object.StateMachineID) (replication.StateMachi
 	return replicaMachine{r.machine, r}, nil
 }
 
-// replicaMachine is a partition's state machine, together with the replica that serves it. After a split, a node can
-// have one partition's state machine in two Raft groups, because a new replica of the parent replays its log.
+// replicaMachine is a partition's state machine, together with the replica that serves it. A node can have one
+// partition's state machine in two Raft groups, if its replica of the parent has yet to apply a split.
 type replicaMachine struct {
 	*state.Machine
 	replica *replica
