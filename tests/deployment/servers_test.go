@@ -167,7 +167,10 @@ func TestServersAcceptPublicAddresses(t *testing.T) {
 	forEachPlatform(t, func(t *testing.T, d deployment) {
 		cluster, _ := prepare(t, d)
 		server := cluster.Nodes[0]
-		server.Configure("--listen", remoteHost+":5433", "--http-listen", remoteHost+":8433", "--cluster-listen", remoteHost+":5441")
+		server.Configure("--listen", remoteHost+":5433", "--http-listen", remoteHost+":8433")
+		if server.ClusterAddress() != "" { // the flag would give a single node a port that its deployment does not open
+			server.Configure("--cluster-listen", remoteHost+":5441")
+		}
 		failsWith := func(want string) {
 			t.Helper()
 			server.Start()
