@@ -1,6 +1,7 @@
 package replication
 
 import (
+	"errors"
 	"fmt"
 	"log/slog"
 	"slices"
@@ -42,6 +43,10 @@ func (l raftLogger) Error(msg string, args ...any) {
 		}
 	}
 	if msg == "failed to get log" && slices.Contains(args, any(raft.ErrLogNotFound)) { // a state transfer follows
+		l.log.Debug("raft: "+msg, formatLogArgs(args)...)
+		return
+	}
+	if slices.ContainsFunc(args, func(a any) bool { err, _ := a.(error); return errors.Is(err, errPrecedesMember) }) { // a newer snapshot follows
 		l.log.Debug("raft: "+msg, formatLogArgs(args)...)
 		return
 	}
