@@ -16,6 +16,8 @@
 //	go run ./tests/bench -only scans -rounds 5  # statements that read 500,000 rows, on one server each
 //	go run ./tests/bench -clients 8 -nodes 1 -only joins
 //	go run ./tests/bench -clients 16 -only tls  # each system with and without TLS
+//	go run ./tests/bench -only scaleout         # CPU time per transaction on 3, 6 and 12 nodes
+//	go run ./tests/bench -only pauses           # the longest client pause during a join, splits and an election
 //
 // It needs pgbench and a PostgreSQL server (Debian: postgresql, postgresql-contrib). All systems in a run use the
 // same isolation level, which is printed on the first line. It is READ COMMITTED unless -isolation serializable is
@@ -44,4 +46,14 @@
 //
 // With -raft-groups 4, each partition has its own Raft group. If partitions share a Raft group, even a transaction that
 // spans them commits in a single log entry.
+//
+// The workloads scaleout and pauses need neither PostgreSQL nor pgbench. scaleout reads or updates random keys on
+// clusters with the default layout. One machine cannot show how throughput grows, so it reports the CPU time of the
+// busiest node, and of all nodes, per transaction of the whole cluster. "per log entry" is the mean number of
+// transactions that share a log entry. In the variants multi1 and multi10, 1 or 10 percent of the updates also change
+// a row in another partition. In the variants that end in -leader, each client uses the node that leads its rows. To
+// see where the time goes:
+//
+//	go run ./tests/bench -only scaleout -cluster-sizes 12 -variant update -time 20s -rounds 1 -profile-dir /tmp
+//	go tool pprof -top -cum /tmp/update.12.*.pprof
 package main

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"flag"
 	"fmt"
@@ -56,6 +57,11 @@ type options struct {
 	against string
 	scale   float64 // TPC-H scale factor
 	query   int     // the only TPC-H query to run; 0 runs all
+
+	// These options apply only to the scale-out benchmark.
+	clusterSizes []int
+	variant      string // the only variant to run; empty runs all
+	profileDir   string // if not empty, the directory that receives CPU profiles
 }
 
 func main() {
@@ -63,13 +69,13 @@ func main() {
 		placement.Serve(homePolicy{})
 		return
 	}
-	var clients, only string
+	var clients, only, clusterSizes string
 	var o options
-	flag.StringVar(&clients, "clients", "", "comma-separated client counts (default 1,16,64,256; for tpcb 1,8,64)")
-	flag.DurationVar(&o.time, "time", 5*time.Second, "duration of one measurement")
+	flag.StringVar(&clients, "clients", "", "comma-separated client counts (default 1,16,64,256; for tpcb 1,8,64); for scaleout, the clients per node (default 64)")
+	flag.DurationVar(&o.time, "time", 0, "duration of one measurement (default 5s; for scaleout 3s)")
 	flag.IntVar(&o.rounds, "rounds", 2, "number of measurements per system; the systems alternate")
 	flag.IntVar(&o.backupMegabytes, "backup-megabytes", 1000, "size of the table in the backup benchmark")
-	flag.StringVar(&only, "only", "read,update,hot,insert", "comma-separated workloads. Others are:\n  read_only, read_write: sysbench OLTP\n  tpcc: TPC-C transactions\n  tpcb: pgbench's tpcb-like at scales 1 and 10\n  transfer1, transfer2: transactions on one partition and on two\n  transfer1s, transfer2s: the same as a single statement\n  contended, contendeds: transfers among 10 accounts\n  shares: varying percentages of two-partition transfers\n  tls: reads with and without TLS, for each system\nThese must be given alone:\n  tpch: TPC-H queries\n  copy: COPY of 1,000,000 rows, in and out\n  backup: BACKUP and RESTORE against pg_dump and pg_restore\n  scans: statements that read 500,000 rows\n  indexbuilds: index builds on 1,000,000 rows under load (ssmr only)\nThese run without PostgreSQL:\n  policyinserts: inserts, by placement policy\n  tenants, tenantsnear: transactions on five objects of a tenant, with all clients on one node or near their tenants\n  rooms: a chat application, by placement policy\n  joins: orders and their lines, by placement policy\n  indexes: overhead of a local index\n  groupmove: moving a large placement group under load\n")
+	flag.StringVar(&only, "only", "read,update,hot,insert", "comma-separated workloads. Others are:\n  read_only, read_write: sysbench OLTP\n  tpcc: TPC-C transactions\n  tpcb: pgbench's tpcb-like at scales 1 and 10\n  transfer1, transfer2: transactions on one partition and on two\n  transfer1s, transfer2s: the same as a single statement\n  contended, contendeds: transfers among 10 accounts\n  shares: varying percentages of two-partition transfers\n  tls: reads with and without TLS, for each system\nThese must be given alone:\n  tpch: TPC-H queries\n  copy: COPY of 1,000,000 rows, in and out\n  backup: BACKUP and RESTORE against pg_dump and pg_restore\n  scans: statements that read 500,000 rows\n  indexbuilds: index builds on 1,000,000 rows under load (ssmr only)\n  scaleout: CPU time per transaction on 3, 6 and 12 nodes (ssmr only)\n  pauses: the longest client pause during a join, splits and an election (ssmr only)\nThese run without PostgreSQL:\n  policyinserts: inserts, by placement policy\n  tenants, tenantsnear: transactions on five objects of a tenant, with all clients on one node or near their tenants\n  rooms: a chat application, by placement policy\n  joins: orders and their lines, by placement policy\n  indexes: overhead of a local index\n  groupmove: moving a large placement group under load\n")
 	flag.IntVar(&o.size, "size", 64, "size in megabytes of the placement group that groupmove moves")
 	flag.IntVar(&o.nodes, "nodes", 3, "number of ssmr nodes and of PostgreSQL servers")
 	flag.IntVar(&o.groups, "raft-groups", 0, "number of Raft groups that ssmr's partitions share; 0 uses as few as possible")
@@ -78,21 +84,21 @@ func main() {
 	flag.StringVar(&o.against, "against", "", "path of another ssmr-server binary to compare with instead of PostgreSQL")
 	flag.Float64Var(&o.scale, "scale", 0.1, "scale factor for -only tpch; scale 1 has 6,000,000 line items")
 	flag.IntVar(&o.query, "query", 0, "run only this TPC-H query; 0 runs all")
+	flag.StringVar(&clusterSizes, "cluster-sizes", "3,6,12", "comma-separated numbers of nodes for -only scaleout; ratios refer to the first")
+	flag.StringVar(&o.variant, "variant", "", "run only this variant of -only scaleout: read, update, multi1 or multi10, optionally followed by -leader")
+	flag.StringVar(&o.profileDir, "profile-dir", "", "existing directory in which -only scaleout saves a CPU profile of each node and variant")
 	flag.Parse()
 	o.only = strings.Split(only, ",")
-	if clients == "" {
-		if clients = "1,16,64,256"; slices.Equal(o.only, []string{"tpcb"}) {
-			clients = "1,8,64"
-		}
+	defaultClients, defaultTime := "1,16,64,256", 5*time.Second
+	switch only {
+	case "tpcb":
+		defaultClients = "1,8,64"
+	case "scaleout":
+		defaultClients, defaultTime = "64", 3*time.Second
 	}
-	for c := range strings.SplitSeq(clients, ",") {
-		n, err := strconv.Atoi(c)
-		if err != nil || n < 1 {
-			fmt.Fprintf(os.Stderr, "bench: %q is not a number of clients\n", c)
-			os.Exit(2)
-		}
-		o.clients = append(o.clients, n)
-	}
+	o.time = cmp.Or(o.time, defaultTime)
+	o.clients = parseCounts(cmp.Or(clients, defaultClients), "clients")
+	o.clusterSizes = parseCounts(clusterSizes, "nodes")
 	// REPEATABLE READ is left out because the two systems give it different guarantees.
 	if o.isolation != "read committed" && o.isolation != "serializable" {
 		fmt.Fprintf(os.Stderr, "bench: -isolation must be 'read committed' or 'serializable', not %q\n", o.isolation)
@@ -121,6 +127,14 @@ func main() {
 		runIndexBuilds(r, o)
 		return
 	}
+	if slices.Equal(o.only, []string{"scaleout"}) {
+		runScaleOut(r, o)
+		return
+	}
+	if slices.Equal(o.only, []string{"pauses"}) {
+		runPauses(r, o)
+		return
+	}
 	if wantsPostgres(o.only) {
 		run(r, o)
 	}
@@ -133,6 +147,19 @@ func main() {
 	if slices.Contains(o.only, groupMoves) {
 		runGroupMove(r, o)
 	}
+}
+
+// parseCounts parses a comma-separated list of positive numbers, and exits if it is invalid.
+func parseCounts(list, unit string) (counts []int) {
+	for text := range strings.SplitSeq(list, ",") {
+		n, err := strconv.Atoi(text)
+		if err != nil || n < 1 {
+			fmt.Fprintf(os.Stderr, "bench: %q is not a number of %s\n", text, unit)
+			os.Exit(2)
+		}
+		counts = append(counts, n)
+	}
+	return counts
 }
 
 func run(r *reporter, o options) {

@@ -1,0 +1,66 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/ssmr/ssmr/tests/harness"
+)
+
+// Statements on the table of a keyCluster.
+const (
+	readKey       = "SELECT payload FROM bench WHERE id = $1"
+	updateKey     = "UPDATE bench SET n = n + 1 WHERE id = $1"
+	updateTwoKeys = "UPDATE bench SET n = n + 1 WHERE id IN ($1, $2)"
+)
+
+// balanced is true if the allocator has nothing left to do and every Raft group is led by its preferred leader.
+const balanced = `SELECT bool_and(operation IS NULL AND leader IS NOT NULL AND (groups = 1 OR leader IS NOT DISTINCT FROM preferred_leader))
+	AND NOT EXISTS (SELECT FROM ssmr.allocator) FROM (SELECT *, count(*) OVER () AS groups FROM ssmr.raft_groups) g`
+
+// awaitLimit limits the wait for a cluster to reach a state.
+const awaitLimit = 2 * time.Minute
+
+// keyCluster is a cluster with a hash-placed table whose keys are 1 to rows.
+type keyCluster struct {
+	*harness.Cluster
+	r     *reporter
+	admin *pgx.Conn // connected to the first node
+}
+
+// loadKeys creates and fills the table in a running cluster.
+func loadKeys(r *reporter, cluster *harness.Cluster) *keyCluster {
+	c := &keyCluster{cluster, r, harness.Connect(r, cluster.Nodes[0])}
+	c.exec("CREATE TABLE bench (id bigint PRIMARY KEY, n bigint NOT NULL, payload text NOT NULL)")
+	c.exec(fmt.Sprintf("INSERT INTO bench SELECT g, 0, repeat('x', 100) FROM generate_series(1, %d) g", rows))
+	return c
+}
+
+func (c *keyCluster) exec(sql string) { harness.MustExec(c.r, c.admin, sql) }
+
+// scan runs a query that returns one row.
+func (c *keyCluster) scan(query string, into ...any) {
+	if err := c.admin.QueryRow(harness.StepContext(c.r), query).Scan(into...); err != nil {
+		c.r.Fatalf("%s: %v", query, err)
+	}
+}
+
+// await waits until a query returns true.
+func (c *keyCluster) await(query string) {
+	ctx, cancel := context.WithTimeout(context.Background(), awaitLimit)
+	defer cancel()
+	for {
+		var done bool
+		err := c.admin.QueryRow(ctx, query).Scan(&done)
+		if err == nil && done {
+			return
+		}
+		if ctx.Err() != nil {
+			c.r.Fatalf("the cluster of %d nodes did not reach this state within %s: %s", len(c.Nodes), awaitLimit, query)
+		}
+		time.Sleep(100 * time.Millisecond)
+	}
+}
