@@ -193,8 +193,8 @@ func (p *prepareExecution) checkOwnership() (*command.Vote, error) {
 		}
 		t := p.x.m.live.Tables[target.ID.Table()]
 		st, where, version, err := p.x.m.live.ResolveOwnership(t, p.buffer, target, creating)
-		if st == schema.Owned && target.MaybeStale {
-			st = schema.Elsewhere
+		if err == nil {
+			st, err = t.ConfirmOwnership(st, p.buffer, target)
 		}
 		rejection = schema.AddToRejection(rejection, st, target.ID, where)
 		return version, err

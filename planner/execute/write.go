@@ -183,7 +183,7 @@ func (w *writeOperation) place(ctx context.Context) error {
 func (w *writeOperation) writePart(ctx context.Context, batch routing.Batch) error {
 	cmd := &w.cmd
 	if len(w.Items) == 1 {
-		w.single.target[0] = w.Items[0].Target
+		w.single.target[0] = w.target(0)
 		cmd.Targets = w.single.target[:]
 	} else {
 		part, err := w.commandFor(ctx, batch)
@@ -208,6 +208,14 @@ func (w *writeOperation) writePart(ctx context.Context, batch routing.Batch) err
 	return w.recordResult(ctx, batch, result)
 }
 
+// target returns the target of item i. A create never reports an object as absent, so it needs no proof of that.
+func (w *writeOperation) target(i int) command.Target {
+	if w.cmd.Kind == command.Create {
+		return w.Items[i].Target
+	}
+	return w.Target(i)
+}
+
 // commandFor builds the command for one batch.
 func (w *writeOperation) commandFor(ctx context.Context, batch routing.Batch) (*command.Write, error) {
 	part := w.cmd
@@ -221,7 +229,7 @@ func (w *writeOperation) commandFor(ctx context.Context, batch routing.Batch) (*
 		if err := interrupt.Poll(ctx, n); err != nil {
 			return nil, err
 		}
-		part.Targets[n] = w.Items[i].Target
+		part.Targets[n] = w.target(i)
 		// If one object is not at its cached location, the others must not be written.
 		part.Targets[n].MaybeStale = w.cmd.Kind != command.Create && w.Items[i].From == plan.FromCache && !w.Items[i].OwnWrite
 	}

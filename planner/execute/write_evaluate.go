@@ -313,8 +313,8 @@ func (w *writeOperation) request(ctx context.Context, batch routing.Batch) (*com
 		e.View, err = w.tx.reads.rangeView(ctx, batch.Partition, w.Table, w.ranges.spans, w.cmd.Home, true)
 		return e, err
 	}
-	for i := range cmd.Targets {
-		cmd.Targets[i].MaybeStale = false // evaluation has no effect, and reports absent objects
+	for n, i := range batch.Items {
+		cmd.Targets[n] = w.target(i) // evaluation has no effect, so it may report any object as absent
 	}
 	e.View, err = w.tx.reads.viewOf(ctx, batch, cmd.Targets)
 	return e, err

@@ -94,20 +94,28 @@ func (v *Schema) ownershipAfterMove(src MarkerSource, move object.LocationVersio
 	return Awaited, nil
 }
 
-// ResolveOwnershipForRead is like ResolveOwnership, for requests outside the apply goroutine. If target.MaybeStale
-// is set, the sender's location may be out of date, so Owned is reported as Elsewhere. The exception is a row whose
-// placement group has a vacant marker here, which proves that this partition owns it.
+// ResolveOwnershipForRead is like ResolveOwnership, but also applies ConfirmOwnership.
 func (v *Schema) ResolveOwnershipForRead(t *Table, src MarkerSource, target *command.Target, creating bool) (Ownership, object.Location, error) {
 	st, where, _, err := v.ResolveOwnership(t, src, target, creating)
-	if st != Owned || !target.MaybeStale || err != nil {
-		return st, where, err
+	if err == nil {
+		st, err = t.ConfirmOwnership(st, src, target)
+	}
+	return st, where, err
+}
+
+// ConfirmOwnership corrects the result of ResolveOwnership for a target that has MaybeStale set. The sender's location
+// may be out of date, so Owned becomes Elsewhere. The exception is a row whose placement group has a vacant marker here,
+// which proves that this partition owns it.
+func (t *Table) ConfirmOwnership(st Ownership, src MarkerSource, target *command.Target) (Ownership, error) {
+	if st != Owned || !target.MaybeStale {
+		return st, nil
 	}
 	if t.Desc.Grouped() {
 		if m, found, err := src.Marker(t.Desc.DirectoryID(target.ID)); found && m.Kind == stored.Vacant || err != nil {
-			return Owned, where, err
+			return Owned, err
 		}
 	}
-	return Elsewhere, object.Location{}, nil
+	return Elsewhere, nil
 }
 
 // AddToRejection adds a target that the partition does not own to the rejection r, which may be nil, and returns the

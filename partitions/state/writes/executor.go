@@ -131,11 +131,11 @@ func (o *Executor) checkOwnership() (*command.Rejection, error) {
 			continue
 		}
 		st, where, version, err := o.Schema.ResolveOwnership(o.Table, o.buffer, target, creating)
+		if err == nil {
+			st, err = o.Table.ConfirmOwnership(st, o.buffer, target)
+		}
 		if err != nil {
 			return nil, err
-		}
-		if st == schema.Owned && target.MaybeStale {
-			st = schema.Elsewhere
 		}
 		if creating {
 			o.Versions[i] = version

@@ -9,6 +9,7 @@ import (
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/planner/execute/interrupt"
+	"github.com/ssmr/ssmr/planner/plan"
 )
 
 // Batch lists the items that are sent to one partition in one request, as indexes into Tracker.Items.
@@ -78,10 +79,24 @@ func PartitionsOf(batches []Batch) []object.PartitionID {
 	return parts
 }
 
+// Target returns the target of item i for a read, an update or a delete.
+//
+// If the oracle may be in another region, the target of a row in a placement group has MaybeStale set. The partition then
+// reports the row as absent only if it owns the placement group, so the oracle need not confirm that. This costs an extra
+// round if the placement group has no committed row yet.
+func (tr *Tracker) Target(i int) command.Target {
+	it := &tr.Items[i]
+	target := it.Target
+	if it.provesAbsence = tr.Table.Grouped() && it.From == plan.FromCache && !it.OwnWrite && tr.Catalog.Cluster.HasRegions(); it.provesAbsence {
+		target.MaybeStale = true
+	}
+	return target
+}
+
 // Targets appends the targets of a batch to dst.
 func (tr *Tracker) Targets(dst []command.Target, batch Batch) []command.Target {
 	for _, i := range batch.Items {
-		dst = append(dst, tr.Items[i].Target)
+		dst = append(dst, tr.Target(i))
 	}
 	return dst
 }

@@ -31,6 +31,8 @@ type Item struct {
 	NoLocation bool
 	// redirected is true if a partition has redirected the request for this object at least once.
 	redirected bool
+	// provesAbsence is true if the object's latest target came from Tracker.Target with MaybeStale set.
+	provesAbsence bool
 	// OwnWrite is true if the transaction has written the object, so the partition's version is irrelevant.
 	OwnWrite bool
 }
@@ -38,7 +40,7 @@ type Item struct {
 // SetLocation sets the object's presumed location.
 func (it *Item) SetLocation(l object.Location, from plan.LocationSource, arriving bool) {
 	it.Partition, it.Version, it.Arriving, it.From, it.NeedsConfirm = l.Partition, l.Version, arriving, from, false
-	it.NoLocation = false
+	it.NoLocation, it.provesAbsence = false, false
 }
 
 // markNoLocation records that the directory has no entry for the object.
@@ -322,8 +324,9 @@ func (tr *Tracker) HandleAbsent(ctx context.Context, batch Batch, absent []int) 
 		// The object may have moved, because even a location from the oracle can be outdated by the time it is used.
 		// The partition may then report the object as absent instead of redirecting: it forgets a departed object
 		// once the object's location version is below the partition's floor (the oldest version that it remembers).
-		// Only the home partition under static placement never forgets, so only its answer is final.
-		it.Done = it.From == plan.FromHome || it.OwnWrite
+		// The answer is final if the partition is the home under static placement, which never forgets, or if it has
+		// checked that it owns the object's placement group.
+		it.Done = it.From == plan.FromHome || it.OwnWrite || it.provesAbsence
 		if !it.Done {
 			count++
 		}
