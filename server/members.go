@@ -82,7 +82,7 @@ func (n *Node) ledRaftGroups(ctx context.Context) []raftGroupMembers {
 
 // ReplacementStatus reports the progress of replacing a lost node.
 type ReplacementStatus struct {
-	Rejected string        `json:"refused,omitempty"` // why the request was rejected; if set, the other fields are empty
+	Rejected string        `json:"refused,omitempty"` // why the request was rejected; temporary if Leaderless is not empty
 	Node     object.NodeID `json:"node"`
 	// Voting lists the Raft groups in which the node has caught up and votes. Copying lists those in which it is
 	// still catching up. Leaderless lists those whose progress is unknown because they have no leader.
@@ -150,17 +150,18 @@ func (n *Node) replaceMember(ctx context.Context, from, node object.NodeID) (*Re
 	case other.Formed, other.Rejoining && !slices.Equal(other.Recoveries, n.dir.identity().Recoveries):
 		return nil, membership.Rejectf("the data directory of node %q is not empty; start the node with an empty one, and with --join unless it has cluster.nodes", node)
 	case len(now.Leaderless) > 0:
-		return nil, membership.Rejectf("Raft groups %v have no majority, and the disk of node %q may hold the only copy of their data; start their other nodes first, because a replaced disk can never rejoin",
+		now.Rejected = fmt.Sprintf("Raft groups %v have no majority, and the disk of node %q may hold the only copy of their data; start their other nodes first, because a replaced disk can never rejoin",
 			now.Leaderless, node)
+		return now, nil
 	}
 	if other.Node.Labels == nil {
 		other.Node.Labels = current.Labels
 	}
-	n.log.Info("replacing a member whose data is lost or damaged", "peer", node, "generation", current.Generation+1)
 	err = n.cache.UpdateCluster(ctx, func(_ *catalog.Snapshot, next *catalog.Cluster) error {
 		return membership.Replace(next, other.Node, current.Generation)
 	})
 	if err == nil {
+		n.log.Info("replacing a member whose data is lost or damaged", "peer", node, "generation", current.Generation+1)
 		err = n.formation.adopt(&n.cache.Catalog().Cluster)
 	}
 	if err != nil {

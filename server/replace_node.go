@@ -48,6 +48,9 @@ func Replace(ctx context.Context, cfg *configs.Config, node object.NodeID, out i
 	}
 	for {
 		r, err := requestReplace(ctx, t, addresses, node)
+		if err == nil && r.Rejected != "" && len(r.Leaderless) > 0 { // another node may be restarting
+			err = errors.New(r.Rejected)
+		}
 		switch {
 		case err != nil && time.Since(lastResponse) > replaceRetryTimeout:
 			return err
