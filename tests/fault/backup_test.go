@@ -67,6 +67,7 @@ func backUpAndRestore(t *testing.T, program, url string) {
 		target.Nodes[0].UseBinary(program)
 		target.Start()
 		r.cluster.nodes = []*node{{Node: target.Nodes[0], cluster: r.cluster}}
+		r.cluster.all = r.cluster.nodes
 		if err := runOnce(r.cluster.nodes[0], "RESTORE FROM '"+url+"' BACKUP '"+b.id+"'", new(string)); err != nil {
 			t.Fatal(err)
 		}

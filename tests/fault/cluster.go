@@ -24,7 +24,11 @@ const (
 
 // testCluster is the cluster under test, with the controls for injecting failures.
 type testCluster struct {
-	nodes   []*node
+	// all lists every node that is a member at some time, and never changes. nodes lists the current members, and spare
+	// the nodes that have yet to join. While the clients run, only the injector may use those two.
+	all, nodes, spare []*node
+	partitions        atomic.Int64 // number of partitions that are known to exist
+
 	network *network
 	log     *history
 	verdict *verdict
@@ -42,6 +46,8 @@ type node struct {
 	cluster *testCluster
 	disk    string // path of the file that sets the disk's failure mode
 	step    string // path of the file that sets the crash point
+	// leaving is true once the node is to be decommissioned. Its process may then exit at any time.
+	leaving atomic.Bool
 
 	mu    sync.Mutex // guards the fields below
 	clock *clock
@@ -53,6 +59,7 @@ type node struct {
 // clusterConfig configures a testCluster.
 type clusterConfig struct {
 	nodes   int
+	spare   int // number of nodes that join later
 	groups  int
 	program string   // path of the ssmr-server binary
 	env     []string // extra environment for all nodes
@@ -64,20 +71,13 @@ type clusterConfig struct {
 func newTestCluster(r harness.Reporter, cfg clusterConfig, log *history, v *verdict, logf func(string, ...any)) (*testCluster, error) {
 	s := &testCluster{log: log, verdict: v, logf: logf, hooks: cfg.hooks, clocks: cfg.clocks}
 	cluster := harness.Prepare(r, cfg.nodes, "--raft-groups", strconv.Itoa(cfg.groups))
-	var names, addresses []string
-	if cfg.nodes > 1 {
-		for part := range strings.SplitSeq(cluster.Nodes[0].Argument("--cluster-nodes"), ",") {
-			name, address, _ := strings.Cut(part, "=")
-			names, addresses = append(names, name), append(addresses, address)
-		}
-		s.network = newNetwork(names)
-		r.Cleanup(s.network.close)
-		proxied, err := s.network.startProxies(names, addresses)
-		if err != nil {
+	s.partitions.Store(partitions)
+	for range cfg.spare {
+		cluster.PrepareJoin()
+	}
+	if len(cluster.Nodes) > 1 {
+		if err := s.interposeProxies(r, cluster.Nodes, cfg.nodes); err != nil {
 			return nil, err
-		}
-		for i, n := range cluster.Nodes {
-			n.Configure("--cluster-nodes", strings.Join(proxied, ","), "--cluster-listen", addresses[i])
 		}
 	}
 	for _, n := range cluster.Nodes {
@@ -87,10 +87,11 @@ func newTestCluster(r harness.Reporter, cfg clusterConfig, log *history, v *verd
 		if cfg.hooks {
 			n.Setenv("FAULT_DISK="+member.disk, "FAULT_STEP="+member.step)
 		}
-		s.nodes = append(s.nodes, member)
+		s.all = append(s.all, member)
 	}
+	s.nodes, s.spare = s.all[:cfg.nodes], s.all[cfg.nodes:]
 	r.Cleanup(func() { // runs before the harness kills the processes
-		for _, n := range s.nodes {
+		for _, n := range s.all {
 			n.allowExit(true)
 		}
 	})
@@ -101,6 +102,36 @@ func newTestCluster(r harness.Reporter, cfg clusterConfig, log *history, v *verd
 		n.WaitReady(readyLimit)
 	}
 	return s, nil
+}
+
+// interposeProxies makes the nodes reach each other through proxies. The first nodes are the founders.
+func (s *testCluster) interposeProxies(r harness.Reporter, nodes []*harness.Node, founders int) error {
+	var names, addresses, entries []string
+	for _, n := range nodes {
+		names, addresses = append(names, n.Name), append(addresses, n.ClusterAddress())
+	}
+	s.network = newNetwork(names)
+	r.Cleanup(s.network.close)
+	proxies, err := s.network.startProxies(names, addresses)
+	if err != nil {
+		return err
+	}
+	for i := range founders {
+		entries = append(entries, names[i]+"="+proxies[i])
+	}
+	for i, n := range nodes {
+		n.Configure("--cluster-listen", addresses[i])
+		if i < founders && founders > 1 {
+			n.Configure("--cluster-nodes", strings.Join(entries, ","))
+		} else {
+			n.Configure("--cluster-advertise", proxies[i])
+		}
+		if i >= founders {
+			n.Unconfigure("--join")
+			n.Configure("--join", strings.Join(proxies[:i], ","))
+		}
+	}
+	return nil
 }
 
 // start starts the process and watches it. An unexpected exit is a violation.
@@ -114,7 +145,7 @@ func (n *node) start() {
 		<-exited
 		n.mu.Lock()
 		defer n.mu.Unlock()
-		if !n.mayExit {
+		if !n.mayExit && !n.leaving.Load() {
 			n.cluster.verdict.add(violation{where: n.Name, what: "the process exited unexpectedly", text: n.Log(15)})
 		}
 	}()
@@ -152,7 +183,7 @@ func (n *node) terminate() {
 	n.Signal(syscall.SIGTERM)
 	select {
 	case <-n.Exited():
-		if code := n.Terminate(); code != 0 {
+		if code := n.Terminate(); code != 0 && !n.leaving.Load() {
 			n.cluster.verdict.add(violation{where: n.Name, what: fmt.Sprintf("exit code %d after SIGTERM", code), text: n.Log(15)})
 		}
 	case <-time.After(exitTimeout + 10*time.Second):
@@ -175,8 +206,12 @@ func (n *node) setDisk(mode string) {
 
 // ensureServing waits until the node serves queries. It restarts the process if it has exited or exits during the
 // wait. It also resumes all nodes, because they may have suspended themselves at a crash point.
+// A leaving node is only restarted, because it may have been removed.
 func (n *node) ensureServing() {
-	for deadline := time.Now().Add(readyLimit); ; {
+	if n.leaving.Load() && !n.alive() {
+		n.start()
+	}
+	for deadline := time.Now().Add(readyLimit); !n.leaving.Load(); {
 		if !n.alive() {
 			n.start()
 		}
@@ -261,7 +296,7 @@ func (s *testCluster) dumpLocks(why string) {
 	if now-last < int64(2*time.Second) || !s.lastLockDump.CompareAndSwap(last, now) {
 		return
 	}
-	for _, n := range s.nodes {
+	for _, n := range s.all {
 		ctx, cancel := context.WithTimeout(context.Background(), 3*time.Second)
 		found, err := listTransactionsAndLocks(ctx, n)
 		cancel()

@@ -17,6 +17,8 @@ type failure struct {
 	// needsHooks is true if the failure needs a binary with fault injection hooks. needsSeveralNodes is true if it
 	// needs more than one node.
 	needsHooks, needsSeveralNodes bool
+	// losesData is true if the failure destroys data, and relies on all other nodes having a copy.
+	losesData bool
 }
 
 // failures lists all kinds of failure.
@@ -34,11 +36,11 @@ var failures = []failure{
 	{name: "fsync", help: "fsync fails and drops the unsynced data", inject: fsyncFails, needsHooks: true},
 	{name: "slow-disk", help: "fsync takes up to 200 ms", inject: slowDisk, needsHooks: true},
 	{name: "power", help: "power failure on some or all nodes: unsynced data is lost", inject: powerLost, needsHooks: true},
-	{name: "torn", help: "a stopped node's newest write-ahead log is cut short or ends in garbage", inject: tornLog, needsSeveralNodes: true},
-	{name: "flip", help: "a byte is flipped in any file of a stopped node", inject: flipByte, needsSeveralNodes: true},
-	{name: "truncate", help: "any file of a stopped node is truncated", inject: truncateFile, needsSeveralNodes: true},
-	{name: "missing", help: "any file of a stopped node, or a whole store, is removed", inject: removeFile, needsSeveralNodes: true},
-	{name: "rollback", help: "a node's data directory, or a part of it, is replaced with an older copy", inject: rollBack, needsSeveralNodes: true},
+	{name: "torn", help: "a stopped node's newest write-ahead log is cut short or ends in garbage", inject: tornLog, needsSeveralNodes: true, losesData: true},
+	{name: "flip", help: "a byte is flipped in any file of a stopped node", inject: flipByte, needsSeveralNodes: true, losesData: true},
+	{name: "truncate", help: "any file of a stopped node is truncated", inject: truncateFile, needsSeveralNodes: true, losesData: true},
+	{name: "missing", help: "any file of a stopped node, or a whole store, is removed", inject: removeFile, needsSeveralNodes: true, losesData: true},
+	{name: "rollback", help: "a node's data directory, or a part of it, is replaced with an older copy", inject: rollBack, needsSeveralNodes: true, losesData: true},
 }
 
 // failureNamed looks up a failure by name.
@@ -54,6 +56,8 @@ func failureNamed(name string) (failure, bool) {
 // injector gives a failure access to the cluster and to a source of randomness.
 type injector struct {
 	*testCluster
+	chosen []failure
+	counts map[string]int // how often each kind of failure was injected
 	rnd    *rand.Rand
 	stop   context.Context // cancelled when the run ends; a failure in progress is still undone
 	tables []table         // the workloads' tables
@@ -101,17 +105,26 @@ func namesOf(nodes []*node) string {
 	return text
 }
 
-// injectFailures injects random failures one at a time until the run ends. It returns how often it injected each
-// kind.
-func injectFailures(s *injector, chosen []failure) map[string]int {
-	counts := make(map[string]int)
+// run takes the cluster through the steps and then calls scaled. It injects random failures one at a time until the
+// run ends.
+func (s *injector) run(steps []scaleStep, scaled func()) {
 	s.victim = s.randomNode()
-	for s.wait(s.maxGap/8, s.maxGap/2); s.stop.Err() == nil; s.wait(s.maxGap/4, s.maxGap) {
-		f := chosen[s.rnd.IntN(len(chosen))]
-		counts[f.name]++
-		began := s.log.now()
-		f.inject(s)
-		s.losses.addWindow(began, s.log.now()+int64(failureGracePeriod))
+	s.wait(s.maxGap/8, s.maxGap/2)
+	s.scale(steps)
+	scaled()
+	for ; len(s.chosen) > 0 && s.stop.Err() == nil; s.wait(s.maxGap/4, s.maxGap) {
+		s.injectOne()
 	}
-	return counts
+}
+
+// injectOne injects a random failure.
+func (s *injector) injectOne() {
+	f := s.chosen[s.rnd.IntN(len(s.chosen))]
+	if f.needsSeveralNodes && len(s.nodes) < 2 {
+		return
+	}
+	s.counts[f.name]++
+	began := s.log.now()
+	f.inject(s)
+	s.losses.addWindow(began, s.log.now()+int64(failureGracePeriod))
 }

@@ -75,6 +75,13 @@ func TestFailures(t *testing.T) {
 	}
 }
 
+// TestGrowAndShrink takes a cluster from one node to three and to seven, from 4 to 16 partitions, and back to three
+// nodes. All kinds of traffic, moves, schema changes and kills run concurrently. No checker may report a violation.
+func TestGrowAndShrink(t *testing.T) {
+	hold(t, mix(t, build(t), *duration, "-nodes", "1", "-raft-groups", "1", "-scale", "nodes=3,nodes=7+partitions=16,nodes=3",
+		"-traffic", "all", "-clients", "1", "-failure", "kill,oracle", "-moves", "-policies", "-schema", "-indexes"))
+}
+
 // TestReadCommitted checks that no READ COMMITTED transaction fails with 40001 when no faults are injected, even
 // while tables are altered and rows move between Raft groups.
 func TestReadCommitted(t *testing.T) {

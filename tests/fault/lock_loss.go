@@ -72,7 +72,7 @@ func (s *testCluster) watchElections(ctx context.Context) {
 }
 
 func (s *testCluster) elections() (n int) {
-	for _, node := range s.nodes {
+	for _, node := range s.all {
 		text, _ := os.ReadFile(node.LogFile())
 		n += bytes.Count(text, []byte("this node leads "))
 	}

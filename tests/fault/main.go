@@ -40,14 +40,15 @@ func main() {
 // parse builds a config from the command-line arguments.
 func parse(args []string, w io.Writer) (config, error) {
 	var cfg config
-	var traffic, chosen string
+	var traffic, chosen, scale string
 	flags := flag.NewFlagSet("fault", flag.ContinueOnError)
 	flags.SetOutput(w)
 	flags.StringVar(&traffic, "traffic", "all", "comma-separated workloads, or all")
 	flags.StringVar(&chosen, "failure", "kill,pause,netsplit", "comma-separated kinds of failure, or all, or none")
 	flags.DurationVar(&cfg.duration, "duration", time.Minute, "length of the run, excluding startup and the final checks")
 	flags.Uint64Var(&cfg.seed, "seed", 0, "seed for all random choices; 0 picks a random seed")
-	flags.IntVar(&cfg.nodes, "nodes", 3, "number of nodes in the cluster")
+	flags.IntVar(&cfg.nodes, "nodes", 3, "number of nodes that the cluster starts with")
+	flags.StringVar(&scale, "scale", "", "comma-separated sizes that the cluster reaches in turn, such as nodes=7+partitions=16,nodes=3; the run lasts until it has")
 	flags.IntVar(&cfg.groups, "raft-groups", 0, "number of Raft groups that the four partitions share, 1 to 4; 0 uses 1 for odd seeds and 4 for even seeds")
 	flags.IntVar(&cfg.clients, "clients", 4, "number of clients per workload")
 	flags.StringVar(&cfg.program, "server", "", "path of an ssmr-server built with -tags fault; if empty, one is built")
@@ -68,6 +69,10 @@ func parse(args []string, w io.Writer) (config, error) {
 	}
 	if cfg.nodes < 1 || cfg.clients < 1 || cfg.duration <= 0 {
 		return cfg, fmt.Errorf("-nodes, -clients and -duration must be positive")
+	}
+	var err error
+	if cfg.scale, err = parseScale(scale); err != nil {
+		return cfg, err
 	}
 	for _, b := range backgroundTasks {
 		if *with[b.name] {
@@ -112,7 +117,7 @@ func (cfg *config) choose(traffic, chosen string) error {
 	case "none":
 		return nil
 	case "all":
-		cfg.failures = slices.DeleteFunc(slices.Clone(failures), func(f failure) bool { return f.needsSeveralNodes && cfg.nodes < 2 })
+		cfg.failures = slices.DeleteFunc(slices.Clone(failures), func(f failure) bool { return cfg.checkFailure(f) != nil })
 		return nil
 	}
 	for name := range strings.SplitSeq(chosen, ",") {
@@ -120,7 +125,21 @@ func (cfg *config) choose(traffic, chosen string) error {
 		if !ok {
 			return fmt.Errorf("unknown failure %q", name)
 		}
+		if err := cfg.checkFailure(f); err != nil {
+			return err
+		}
 		cfg.failures = append(cfg.failures, f)
+	}
+	return nil
+}
+
+// checkFailure returns an error if a failure cannot be injected into the configured cluster.
+func (cfg *config) checkFailure(f failure) error {
+	switch {
+	case f.losesData && len(cfg.scale) > 0:
+		return fmt.Errorf("failure %s cannot be combined with -scale", f.name)
+	case f.needsSeveralNodes && cfg.nodes+joiningNodes(cfg.scale, cfg.nodes) < 2:
+		return fmt.Errorf("failure %s needs several nodes", f.name)
 	}
 	return nil
 }

@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"fmt"
 	"io"
 	"net"
 	"sync"
@@ -238,8 +237,7 @@ func (n *network) close() {
 	n.running.Wait()
 }
 
-// startProxies starts a proxy for each node. It returns their addresses in the name=address form that the nodes'
-// configuration uses.
+// startProxies starts a proxy for each node. It returns their addresses.
 func (n *network) startProxies(names, addresses []string) ([]string, error) {
 	var out []string
 	for i, name := range names {
@@ -248,7 +246,7 @@ func (n *network) startProxies(names, addresses []string) ([]string, error) {
 			return nil, err
 		}
 		n.serve(l, name, addresses[i])
-		out = append(out, fmt.Sprintf("%s=%s", name, l.Addr()))
+		out = append(out, l.Addr().String())
 	}
 	return out, nil
 }

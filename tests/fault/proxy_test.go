@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"net"
-	"strings"
 	"testing"
 	"time"
 
@@ -32,8 +31,8 @@ func TestNetsplitsInOneDirection(t *testing.T) {
 		t.Fatal(err)
 	}
 	peers := make(map[object.NodeID]string)
-	for _, p := range proxied {
-		name, address, _ := strings.Cut(p, "=")
+	for i, address := range proxied {
+		name := names[i]
 		peers[object.NodeID(name)] = address
 	}
 	var nodes []*cluster.Transport

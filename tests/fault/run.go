@@ -25,6 +25,7 @@ type config struct {
 	duration   time.Duration
 	seed       uint64
 	nodes      int
+	scale      []scaleStep
 	groups     int    // number of Raft groups for the partitions
 	clients    int    // per workload
 	program    string // path of a prebuilt ssmr-server; empty to build one
@@ -114,16 +115,13 @@ func (r *testRun) prepare() error {
 			return err
 		}
 	}
-	sc := clusterConfig{nodes: r.cfg.nodes, groups: r.cfg.groups, program: program}
+	sc := clusterConfig{nodes: r.cfg.nodes, spare: joiningNodes(r.cfg.scale, r.cfg.nodes), groups: r.cfg.groups, program: program}
 	if r.cfg.plant != "" {
 		sc.env = append(sc.env, "FAULT_PLANT="+r.cfg.plant)
 	}
 	for _, f := range r.cfg.failures {
 		sc.hooks = sc.hooks || f.needsHooks
 		sc.clocks = sc.clocks || f.name == "clock"
-		if f.needsSeveralNodes && r.cfg.nodes < 2 {
-			return fmt.Errorf("failure %s needs several nodes", f.name)
-		}
 	}
 	var err error
 	if r.cluster, err = newTestCluster(r.report, sc, r.log, r.verdict, r.logf); err != nil {
@@ -136,6 +134,11 @@ func (r *testRun) prepare() error {
 		return err
 	}
 	defer conn.Close(ctx)
+	if len(r.cfg.scale) > 0 {
+		if _, err := conn.Exec(ctx, "ALTER CLUSTER SET (auto_split_delay = '1s')"); err != nil {
+			return err
+		}
+	}
 	return r.makeTables(ctx, conn)
 }
 
@@ -165,7 +168,7 @@ func (r *testRun) makeTables(ctx context.Context, conn *pgx.Conn) error {
 
 func (r *testRun) client(who string, id int, stream uint64, t *outcomeCounts) *client {
 	return &client{
-		id: id, traffic: who, nodes: r.cluster.nodes, rnd: r.rand(stream), log: r.log, tally: t, verdict: r.verdict,
+		id: id, traffic: who, nodes: r.cluster.all, rnd: r.rand(stream), log: r.log, tally: t, verdict: r.verdict,
 		transactions: r.transactions,
 	}
 }
@@ -177,7 +180,7 @@ func (r *testRun) tables() []table {
 		out = append(out, l.tables()...)
 	}
 	for i := range out {
-		out[i].grouped = r.grouped[out[i].name]
+		out[i].grouped, out[i].partitions = r.grouped[out[i].name], &r.cluster.partitions
 	}
 	return out
 }
@@ -186,9 +189,10 @@ func (r *testRun) tables() []table {
 func (r *testRun) drive() {
 	stop, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup
+	scaled := make(chan struct{})
 	running.Go(func() {
 		defer cancel()
-		r.awaitEnd()
+		r.awaitEnd(scaled)
 	})
 	for i, l := range r.workloads {
 		for j := range r.cfg.clients {
@@ -212,14 +216,13 @@ func (r *testRun) drive() {
 		c := r.client(b.name, 0, streamBackground+uint64(i), t)
 		running.Go(func() { b.run(stop, c, r.tables()) })
 	}
-	var injected map[string]int
-	running.Go(func() {
-		if len(r.cfg.failures) > 0 {
-			injected = injectFailures(&injector{testCluster: r.cluster, rnd: r.rand(streamFailures), stop: stop, tables: r.tables(), maxGap: min(r.cfg.duration/8, maxFailureGap)}, r.cfg.failures)
-		}
-	})
+	failures := &injector{
+		testCluster: r.cluster, chosen: r.cfg.failures, counts: make(map[string]int),
+		rnd: r.rand(streamFailures), stop: stop, tables: r.tables(), maxGap: min(r.cfg.duration/8, maxFailureGap),
+	}
+	running.Go(func() { failures.run(r.cfg.scale, func() { close(scaled) }) })
 	running.Wait()
-	r.summary(injected)
+	r.summary(failures.counts)
 }
 
 const (
@@ -228,10 +231,11 @@ const (
 	maxOvertime = 2 * time.Minute
 )
 
-// awaitEnd returns when the run should end. It extends the run until every workload has minSuccesses successful
-// operations, which can take longer on a slow machine or with frequent failures.
-func (r *testRun) awaitEnd() {
+// awaitEnd returns when the run should end. It extends the run until scaled is closed, and until every workload has
+// minSuccesses successful operations, which can take longer on a slow machine or with frequent failures.
+func (r *testRun) awaitEnd(scaled <-chan struct{}) {
 	time.Sleep(r.cfg.duration)
+	<-scaled
 	for end := time.Now().Add(maxOvertime); time.Now().Before(end); time.Sleep(100 * time.Millisecond) {
 		if !slices.ContainsFunc(r.workloads, func(l activeWorkload) bool { return l.tally.done() < minSuccesses }) {
 			return
@@ -265,6 +269,7 @@ const finishLimit = 30 * time.Second
 // finish undoes all failures, reads all data through every node, and runs the final checks of the cluster's state.
 func (r *testRun) finish() {
 	r.logf("undoing all failures and reading the final state through every node")
+	r.cluster.nodes = r.cluster.stayingNodes() // a violation may have interrupted a decommission
 	r.cluster.heal()
 	for j, l := range r.workloads {
 		for i, n := range r.cluster.nodes {
@@ -286,7 +291,7 @@ func (r *testRun) finish() {
 	r.checkDuplicateRows()
 	r.checkTables()
 	r.checkReplicas()
-	for _, n := range r.cluster.nodes {
+	for _, n := range r.cluster.all {
 		if text, err := os.ReadFile(n.LogFile()); err == nil {
 			checkLog(r.verdict, n.Name, string(text))
 		}

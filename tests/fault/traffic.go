@@ -6,11 +6,12 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"strings"
+	"sync/atomic"
 
 	"github.com/jackc/pgx/v5"
 )
 
-// partitions is the number of partitions in the test cluster.
+// partitions is the number of partitions that the test cluster starts with.
 const partitions = 4
 
 // traffic is a workload together with its invariants. Clients call step concurrently. All other methods are called
@@ -49,11 +50,12 @@ type table struct {
 	indexed string
 	// compositeKey is true if the primary key has more columns than id.
 	compositeKey bool
+	partitions   *atomic.Int64 // see testCluster.partitions
 }
 
 // move returns a statement that moves a few random rows to a random partition.
 func (t table) move(rnd *rand.Rand) string {
-	return fmt.Sprintf("MOVE %s WHERE %s TO PARTITION %d", t.moveTarget(), t.randomPredicate(rnd), 1+rnd.IntN(partitions))
+	return fmt.Sprintf("MOVE %s WHERE %s TO PARTITION %d", t.moveTarget(), t.randomPredicate(rnd), 1+rnd.Int64N(t.partitions.Load()))
 }
 
 // moveTarget returns the table as a MOVE statement must name it.

@@ -1,0 +1,172 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+)
+
+// scaleStep is the size that the cluster is asked to reach. A zero field leaves that size as it is.
+type scaleStep struct{ nodes, partitions int }
+
+// parseScale parses the flag -scale, such as "nodes=3,nodes=7+partitions=16".
+func parseScale(text string) (steps []scaleStep, err error) {
+	for part := range strings.FieldsFuncSeq(text, func(r rune) bool { return r == ',' }) {
+		var step scaleStep
+		for setting := range strings.SplitSeq(part, "+") {
+			name, value, _ := strings.Cut(setting, "=")
+			size := map[string]*int{"nodes": &step.nodes, "partitions": &step.partitions}[name]
+			if n, _ := strconv.Atoi(value); size != nil && n > 0 {
+				*size = n
+			} else {
+				return nil, fmt.Errorf("invalid step %q of -scale; expected nodes=N or partitions=N", setting)
+			}
+		}
+		steps = append(steps, step)
+	}
+	return steps, nil
+}
+
+// joiningNodes returns how many nodes the steps add to a cluster that starts with the given number.
+func joiningNodes(steps []scaleStep, nodes int) (joining int) {
+	for _, step := range steps {
+		if step.nodes > 0 {
+			joining, nodes = joining+max(step.nodes-nodes, 0), step.nodes
+		}
+	}
+	return joining
+}
+
+const (
+	// scaleFailurePeriod is how long failures are injected during a step. Frequent failures can keep the allocator
+	// waiting, so the step must finish only after they have ended.
+	scaleFailurePeriod = 15 * time.Second
+	// scaleStepLimit bounds a step.
+	scaleStepLimit = 3 * time.Minute
+)
+
+// scale takes the cluster through the steps, and injects failures while each is in progress. It stops at the first
+// violation.
+func (s *injector) scale(steps []scaleStep) {
+	for _, step := range steps {
+		if s.verdict.code() == exitViolation {
+			return
+		}
+		began := time.Now()
+		requests := s.beginStep(step)
+		for obstacle := "it has not begun"; obstacle != ""; {
+			switch age := time.Since(began); {
+			case s.verdict.code() == exitViolation:
+				return
+			case age > scaleStepLimit:
+				s.verdict.addf("scale", "the step to %+v has not finished after %s: %s", step, scaleStepLimit, obstacle)
+				return
+			}
+			requests = slices.DeleteFunc(requests, s.request)
+			if len(s.chosen) > 0 && time.Since(began) < scaleFailurePeriod {
+				s.wait(time.Millisecond, s.maxGap/2)
+				s.injectOne()
+			}
+			s.wait(200*time.Millisecond, 500*time.Millisecond)
+			if len(requests) > 0 {
+				obstacle = "the cluster has not accepted " + requests[0]
+			} else {
+				obstacle = s.stepObstacle(step)
+			}
+		}
+		for _, n := range s.nodes {
+			if n.leaving.Load() {
+				n.kill() // it may have been down when it was removed
+			}
+		}
+		s.nodes = s.stayingNodes()
+		s.announce("the cluster has %d nodes and %d partitions after %s", len(s.nodes), s.partitions.Load(), time.Since(began).Round(time.Second))
+	}
+}
+
+// beginStep starts the nodes that a step adds, and returns the statements that request the rest of it.
+func (s *injector) beginStep(step scaleStep) (requests []string) {
+	if step.partitions > 0 {
+		s.announce("split into %d partitions", step.partitions)
+		requests = append(requests, fmt.Sprintf("ALTER CLUSTER SET (partitions = %d)", step.partitions))
+	}
+	if added := step.nodes - len(s.nodes); added > 0 {
+		joining := s.spare[:added]
+		s.announce("join %s", namesOf(joining))
+		s.nodes, s.spare = slices.Concat(s.nodes, joining), s.spare[added:]
+		for _, n := range joining {
+			n.start()
+		}
+	} else if step.nodes > 0 {
+		for _, i := range s.rnd.Perm(len(s.nodes))[:-added] {
+			s.announce("decommission %s", s.nodes[i].Name)
+			s.nodes[i].leaving.Store(true)
+			requests = append(requests, "ALTER NODE "+s.nodes[i].Name+" DECOMMISSION")
+		}
+	}
+	return requests
+}
+
+// stayingNodes returns the nodes that are not being decommissioned.
+func (s *testCluster) stayingNodes() []*node {
+	return slices.DeleteFunc(slices.Clone(s.nodes), func(n *node) bool { return n.leaving.Load() })
+}
+
+// onAnyNode calls f with a connection to a random node that stays in the cluster.
+func (s *injector) onAnyNode(f func(context.Context, *pgx.Conn) error) error {
+	ctx, cancel := context.WithTimeout(context.Background(), operationTimeout)
+	defer cancel()
+	nodes := s.stayingNodes()
+	conn, err := nodes[s.rnd.IntN(len(nodes))].Connect(ctx)
+	if err != nil {
+		return err
+	}
+	defer conn.Close(ctx)
+	return f(ctx, conn)
+}
+
+// request executes an idempotent statement, and reports whether it succeeded.
+func (s *injector) request(sql string) bool {
+	err := s.onAnyNode(func(ctx context.Context, conn *pgx.Conn) error {
+		_, err := conn.Exec(ctx, sql)
+		return err
+	})
+	if err != nil {
+		s.announce("%s: %s", sql, describeError(err))
+	}
+	if why := violationOf(err, false); why != "" {
+		s.verdict.add(violation{where: "scale", what: why, text: sql + ": " + describeError(err)})
+	}
+	return err == nil
+}
+
+// stepObstacle says why a step has not finished, or returns "" if it has.
+func (s *injector) stepObstacle(step scaleStep) string {
+	var settled bool
+	var partitions, members, used, groups int
+	var operations string
+	err := s.onAnyNode(func(ctx context.Context, conn *pgx.Conn) error {
+		return conn.QueryRow(ctx, `SELECT settled, current_partitions,
+			(SELECT count(*) FROM ssmr.nodes WHERE state <> 'removed'),
+			(SELECT count(*) FROM ssmr.nodes WHERE state <> 'removed' AND raft_groups > 0),
+			(SELECT count(*) FROM ssmr.raft_groups),
+			(SELECT coalesce(string_agg(concat_ws(' ', raft_group, operation, replicas, 'led by', leader, 'for', reason), '; '), 'none')
+				FROM ssmr.raft_groups WHERE operation IS NOT NULL)
+			FROM ssmr.cluster`).Scan(&settled, &partitions, &members, &used, &groups, &operations)
+	})
+	if err != nil {
+		return describeError(err)
+	}
+	s.partitions.Store(max(s.partitions.Load(), int64(partitions)))
+	// Every node must have a replica. A cluster that has outgrown its replication factor must therefore have split its
+	// Raft group.
+	if nodes := len(s.stayingNodes()); !settled || members != nodes || used != nodes || partitions < step.partitions {
+		return fmt.Sprintf("%d nodes, of which %d have replicas; %d partitions in %d Raft groups; operations: %s", members, used, partitions, groups, operations)
+	}
+	return ""
+}
