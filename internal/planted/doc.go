@@ -41,4 +41,6 @@ const (
 	// SplitRetry repeats a single-entry commit whose reply was lost with two-phase commit, if a split has separated its
 	// participants.
 	SplitRetry Bug = "split-retry"
+	// PhantomReplica makes a leader record that replicas were added to its Raft group, although it is the only voter.
+	PhantomReplica Bug = "phantom-replica"
 )

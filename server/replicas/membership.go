@@ -12,6 +12,7 @@ import (
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/cluster"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/planted"
 	"github.com/ssmr/ssmr/internal/replication"
 )
 
@@ -105,6 +106,9 @@ func (m *Manager) converge(ctx context.Context, g *replication.RaftGroup) error 
 			c := &m.cfg.Catalog.Catalog().Cluster
 			listed := c.RaftGroup(g.ID())
 			epoch.Store(listed.Epoch)
+			if planted.Is(planted.PhantomReplica) {
+				return []replication.MemberID{g.Member()}, nil
+			}
 			return wantedVoters(c, listed), nil
 		},
 		Quiesce: func(ctx context.Context) func() { return m.cfg.Services.Quiesce(ctx, g.ID()) },

@@ -97,10 +97,7 @@ func TestCheckersFindPlantedBugs(t *testing.T) {
 			if p.bug == "" {
 				p = plantedBug{traffic: "register,bank", failure: "none"}
 			}
-			args := []string{"-traffic", p.traffic, "-failure", p.failure, "-plant", string(p.bug), "-clients", "6"}
-			if p.background != "" {
-				args = append(args, "-"+p.background)
-			}
+			args := append([]string{"-traffic", p.traffic, "-failure", p.failure, "-plant", string(p.bug), "-clients", "6"}, p.flags...)
 			if p.bug == "" {
 				hold(t, mix(t, program, *duration/4, args...))
 				return
@@ -128,7 +125,7 @@ func TestCheckersFindPlantedBugs(t *testing.T) {
 func TestEveryPlantedBugParses(t *testing.T) {
 	var out bytes.Buffer
 	for _, p := range plantedBugs {
-		if _, err := parse([]string{"-traffic", p.traffic, "-failure", p.failure, "-plant", string(p.bug)}, &out); err != nil {
+		if _, err := parse(append([]string{"-traffic", p.traffic, "-failure", p.failure, "-plant", string(p.bug)}, p.flags...), &out); err != nil {
 			t.Errorf("%s: %v", p.bug, err)
 		}
 	}

@@ -5,18 +5,19 @@ import "github.com/ssmr/ssmr/internal/planted"
 // plantedBug is a deliberate bug that can be enabled in a binary built with the tag planted, together with the
 // workloads and failures that expose it.
 type plantedBug struct {
-	bug        planted.Bug
-	traffic    string
-	failure    string
-	background string
+	bug     planted.Bug
+	traffic string
+	failure string
+	flags   []string // other flags that the run needs
 }
 
 // plantedBugs lists all planted bugs.
 var plantedBugs = []plantedBug{
-	{planted.StaleRead, "register,counter,longfork", "netsplit,pause", ""},
-	{planted.LostRelease, "bank", "none", ""},
-	{planted.DoubleMove, "register,counter", "none", "moves"},
-	{planted.LeftEntry, "orders", "none", "moves"},
-	{planted.MissingPrepare, "bank,append", "none", ""},
-	{planted.NoDedup, "register,counter", "kill,pause,netsplit", ""},
+	{planted.StaleRead, "register,counter,longfork", "netsplit,pause", nil},
+	{planted.LostRelease, "bank", "none", nil},
+	{planted.DoubleMove, "register,counter", "none", []string{"-moves"}},
+	{planted.LeftEntry, "orders", "none", []string{"-moves"}},
+	{planted.MissingPrepare, "bank,append", "none", nil},
+	{planted.NoDedup, "register,counter", "kill,pause,netsplit", nil},
+	{planted.PhantomReplica, "register,bank", "none", []string{"-nodes", "1", "-raft-groups", "1", "-scale", "nodes=3"}},
 }

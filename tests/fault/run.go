@@ -269,7 +269,7 @@ const finishLimit = 30 * time.Second
 // finish undoes all failures, reads all data through every node, and runs the final checks of the cluster's state.
 func (r *testRun) finish() {
 	r.logf("undoing all failures and reading the final state through every node")
-	r.cluster.nodes = r.cluster.stayingNodes() // a violation may have interrupted a decommission
+	r.cluster.nodes = staying(r.cluster.nodes) // a violation may have interrupted a decommission
 	r.cluster.heal()
 	for j, l := range r.workloads {
 		for i, n := range r.cluster.nodes {

@@ -46,8 +46,10 @@ const (
 	// scaleFailurePeriod is how long failures are injected during a step. Frequent failures can keep the allocator
 	// waiting, so the step must finish only after they have ended.
 	scaleFailurePeriod = 15 * time.Second
-	// scaleStepLimit bounds a step.
-	scaleStepLimit = 3 * time.Minute
+	// scaleStallLimit is how long a step may go without reaching a new state. The total depends on the machine's load,
+	// and scaleStepLimit bounds it only in case the cluster thrashes.
+	scaleStallLimit = 2 * time.Minute
+	scaleStepLimit  = 15 * time.Minute
 )
 
 // scale takes the cluster through the steps, and injects failures while each is in progress. It stops at the first
@@ -58,16 +60,21 @@ func (s *injector) scale(steps []scaleStep) {
 			return
 		}
 		began := time.Now()
+		members := s.nodes
 		requests := s.beginStep(step)
+		seen, progressed := make(map[string]bool), began
 		for obstacle := "it has not begun"; obstacle != ""; {
-			switch age := time.Since(began); {
+			if !seen[obstacle] {
+				seen[obstacle], progressed = true, time.Now()
+			}
+			switch {
 			case s.verdict.code() == exitViolation:
 				return
-			case age > scaleStepLimit:
-				s.verdict.addf("scale", "the step to %+v has not finished after %s: %s", step, scaleStepLimit, obstacle)
+			case time.Since(progressed) > scaleStallLimit, time.Since(began) > scaleStepLimit:
+				s.verdict.addf("scale", "the step to %+v has not finished after %s: %s", step, time.Since(began).Round(time.Second), obstacle)
 				return
 			}
-			requests = slices.DeleteFunc(requests, s.request)
+			requests = slices.DeleteFunc(requests, func(sql string) bool { return s.request(members, sql) })
 			if len(s.chosen) > 0 && time.Since(began) < scaleFailurePeriod {
 				s.wait(time.Millisecond, s.maxGap/2)
 				s.injectOne()
@@ -76,7 +83,7 @@ func (s *injector) scale(steps []scaleStep) {
 			if len(requests) > 0 {
 				obstacle = "the cluster has not accepted " + requests[0]
 			} else {
-				obstacle = s.stepObstacle(step)
+				obstacle = s.stepObstacle(members, step)
 			}
 		}
 		for _, n := range s.nodes {
@@ -84,7 +91,7 @@ func (s *injector) scale(steps []scaleStep) {
 				n.kill() // it may have been down when it was removed
 			}
 		}
-		s.nodes = s.stayingNodes()
+		s.nodes = staying(s.nodes)
 		s.announce("the cluster has %d nodes and %d partitions after %s", len(s.nodes), s.partitions.Load(), time.Since(began).Round(time.Second))
 	}
 }
@@ -112,16 +119,16 @@ func (s *injector) beginStep(step scaleStep) (requests []string) {
 	return requests
 }
 
-// stayingNodes returns the nodes that are not being decommissioned.
-func (s *testCluster) stayingNodes() []*node {
-	return slices.DeleteFunc(slices.Clone(s.nodes), func(n *node) bool { return n.leaving.Load() })
+// staying returns the nodes that are not being decommissioned.
+func staying(nodes []*node) []*node {
+	return slices.DeleteFunc(slices.Clone(nodes), func(n *node) bool { return n.leaving.Load() })
 }
 
-// onAnyNode calls f with a connection to a random node that stays in the cluster.
-func (s *injector) onAnyNode(f func(context.Context, *pgx.Conn) error) error {
+// onAnyNode calls f with a connection to a random one of the members that stay in the cluster.
+func (s *injector) onAnyNode(members []*node, f func(context.Context, *pgx.Conn) error) error {
 	ctx, cancel := context.WithTimeout(context.Background(), operationTimeout)
 	defer cancel()
-	nodes := s.stayingNodes()
+	nodes := staying(members)
 	conn, err := nodes[s.rnd.IntN(len(nodes))].Connect(ctx)
 	if err != nil {
 		return err
@@ -131,14 +138,14 @@ func (s *injector) onAnyNode(f func(context.Context, *pgx.Conn) error) error {
 }
 
 // request executes an idempotent statement, and reports whether it succeeded.
-func (s *injector) request(sql string) bool {
-	err := s.onAnyNode(func(ctx context.Context, conn *pgx.Conn) error {
+func (s *injector) request(members []*node, sql string) bool {
+	err := s.onAnyNode(members, func(ctx context.Context, conn *pgx.Conn) error {
 		_, err := conn.Exec(ctx, sql)
+		if err != nil {
+			s.announce("%s: %s", sql, describeError(err))
+		}
 		return err
 	})
-	if err != nil {
-		s.announce("%s: %s", sql, describeError(err))
-	}
 	if why := violationOf(err, false); why != "" {
 		s.verdict.add(violation{where: "scale", what: why, text: sql + ": " + describeError(err)})
 	}
@@ -146,18 +153,18 @@ func (s *injector) request(sql string) bool {
 }
 
 // stepObstacle says why a step has not finished, or returns "" if it has.
-func (s *injector) stepObstacle(step scaleStep) string {
+func (s *injector) stepObstacle(members []*node, step scaleStep) string {
 	var settled bool
-	var partitions, members, used, groups int
+	var partitions, listed, used, groups int
 	var operations string
-	err := s.onAnyNode(func(ctx context.Context, conn *pgx.Conn) error {
+	err := s.onAnyNode(members, func(ctx context.Context, conn *pgx.Conn) error {
 		return conn.QueryRow(ctx, `SELECT settled, current_partitions,
 			(SELECT count(*) FROM ssmr.nodes WHERE state <> 'removed'),
 			(SELECT count(*) FROM ssmr.nodes WHERE state <> 'removed' AND raft_groups > 0),
 			(SELECT count(*) FROM ssmr.raft_groups),
-			(SELECT coalesce(string_agg(concat_ws(' ', raft_group, operation, replicas, 'led by', leader, 'for', reason), '; '), 'none')
+			(SELECT coalesce(string_agg(concat_ws(' ', raft_group, operation, replicas, 'because', reason), '; '), 'none')
 				FROM ssmr.raft_groups WHERE operation IS NOT NULL)
-			FROM ssmr.cluster`).Scan(&settled, &partitions, &members, &used, &groups, &operations)
+			FROM ssmr.cluster`).Scan(&settled, &partitions, &listed, &used, &groups, &operations)
 	})
 	if err != nil {
 		return describeError(err)
@@ -165,8 +172,8 @@ func (s *injector) stepObstacle(step scaleStep) string {
 	s.partitions.Store(max(s.partitions.Load(), int64(partitions)))
 	// Every node must have a replica. A cluster that has outgrown its replication factor must therefore have split its
 	// Raft group.
-	if nodes := len(s.stayingNodes()); !settled || members != nodes || used != nodes || partitions < step.partitions {
-		return fmt.Sprintf("%d nodes, of which %d have replicas; %d partitions in %d Raft groups; operations: %s", members, used, partitions, groups, operations)
+	if nodes := len(staying(s.nodes)); !settled || listed != nodes || used != nodes || partitions < step.partitions {
+		return fmt.Sprintf("%d nodes, of which %d have replicas; %d partitions in %d Raft groups; operations: %s", listed, used, partitions, groups, operations)
 	}
 	return ""
 }

@@ -156,7 +156,7 @@ func (u *rollingUpgrade) checkBackups(oldBackup, newBackup string) {
 	old.UseBinary(u.newBinary)
 	old.Start()
 	old.WaitReady(time.Minute)
-	const restoreCopy = "RESTORE DATABASE test AS copy FROM "
+	const restoreCopy = "RESTORE DATABASE postgres AS copy FROM "
 	u.wantError(old, restoreCopy+newBackup, "55000", "FINALIZE UPGRADE")
 	u.mustExec(old, "ALTER CLUSTER FINALIZE UPGRADE")
 	u.mustExec(old, restoreCopy+newBackup)
