@@ -121,6 +121,9 @@ func (c *client) run(what string, f func(ctx context.Context, o *operation) erro
 	r := result{client: c.id, call: c.log.now()}
 	r.err = f(ctx, o)
 	r.returned, r.steps = c.log.now(), o.steps
+	if ctx.Err() != nil && !c.conn.IsClosed() && c.conn.PgConn().TxStatus() != 'I' {
+		_ = c.conn.Close(context.Background()) // the timeout has kept ROLLBACK from being sent
+	}
 	r.outcome = outcomeOf(r.err)
 	c.tally.count(r, o.usedTransaction)
 	l := historyEntry{Who: c.traffic, Client: c.id, Node: c.node.Name, From: r.call, To: r.returned, Do: what, Outcome: r.outcome.String(), Steps: o.steps}
