@@ -87,7 +87,7 @@ func (in *insertExecution) choose(ctx context.Context, at []int) error {
 	if len(ranks) == 0 {
 		return nil
 	}
-	places, err := routing.ChoosePlaces(ctx, in.Catalog, in.x.deps.Policies.Place, request)
+	places, err := routing.ChoosePlaces(ctx, in.x.deps.Catalog.Catalog, in.x.deps.Policies.Place, request)
 	if err != nil {
 		return err
 	}

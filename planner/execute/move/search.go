@@ -237,7 +237,7 @@ func (s *searcher) askPolicy(ctx context.Context) error {
 		request.Current = append(request.Current, c.from)
 		request.Bytes = append(request.Bytes, c.bytes)
 	}
-	places, err := routing.ChoosePlaces(ctx, s.snap, s.policy, request)
+	places, err := routing.ChoosePlaces(ctx, s.svc.deps.Catalog.Catalog, s.policy, request)
 	if err != nil {
 		return err
 	}

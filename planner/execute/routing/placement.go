@@ -50,9 +50,9 @@ func (p *PlacementResult) Origin(user string, n int) catalog.PlacementOrigin {
 	return o
 }
 
-// ChoosePlaces calls a placement policy and checks the answer. A partition that is missing from the statement's
-// catalog snapshot is an internal error.
-func ChoosePlaces(ctx context.Context, snap *catalog.Snapshot, ask func(context.Context, PlacementRequest) (PlacementResult, error), request PlacementRequest) (PlacementResult, error) {
+// ChoosePlaces calls a placement policy and checks the answer. A partition that is missing from the latest catalog is
+// an internal error. The statement's snapshot may lack it, because the policy sees partitions as soon as they are added.
+func ChoosePlaces(ctx context.Context, latest func() *catalog.Snapshot, ask func(context.Context, PlacementRequest) (PlacementResult, error), request PlacementRequest) (PlacementResult, error) {
 	places, err := ask(ctx, request)
 	if ctx.Err() != nil {
 		return PlacementResult{}, context.Cause(ctx)
@@ -63,6 +63,7 @@ func ChoosePlaces(ctx context.Context, snap *catalog.Snapshot, ask func(context.
 	if n := len(request.Homes); len(places.Partitions) != n || places.Reasons != nil && len(places.Reasons) != n {
 		return PlacementResult{}, internalError("a policy answered %d of %d objects", len(places.Partitions), n)
 	}
+	snap := latest()
 	for _, p := range places.Partitions {
 		if snap.Partition(p) == nil {
 			return PlacementResult{}, internalError("a policy chose partition %d, which does not exist", p)
