@@ -89,15 +89,16 @@ func TestDocuments(t *testing.T) {
 	}
 }
 
-// TestRegions follows the guide to regions, on two nodes with a replication factor of 1. It waits for the replicas after
-// the first block, as the guide tells its reader to.
+// TestRegions follows the guide to regions, on six nodes. It waits for the replicas after the first block, as the guide
+// tells its reader to.
 func TestRegions(t *testing.T) {
-	cluster := harness.Prepare(t, 2)
-	cluster.Nodes[0].Configure("--labels", "region=eu")
-	cluster.Nodes[1].Configure("--labels", "region=us")
+	cluster := harness.Prepare(t, 6, "--partitions", "4")
+	for i, n := range cluster.Nodes {
+		n.Configure("--labels", []string{"region=eu", "region=us"}[i%2])
+	}
 	cluster.Start()
 	list := blocksOf(t, filepath.Join(root, "docs/guides/regions.md"), "sql")
-	paste(t, cluster, []string{"ALTER CLUSTER SET (replication_factor = 1)", list[0]})
+	paste(t, cluster, list[:1])
 	becomes(t, cluster, "0", "SELECT count(*)::text FROM ssmr.residency")
 	paste(t, cluster, list[1:])
 }
