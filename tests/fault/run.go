@@ -453,7 +453,16 @@ func (r *testRun) checkReplicas() {
 			return
 		}
 	}
-	r.verdict.addf("replicas", "not all replicas responded: %v %+v", err, found)
+	var silent []string
+	for _, s := range found {
+		if s.Applied == nil || s.Checksum == nil {
+			silent = append(silent, fmt.Sprintf("partition %d on %s %s", s.Partition, s.Node, s.Error))
+		}
+	}
+	if err != nil {
+		silent = append(silent, err.Error())
+	}
+	r.verdict.add(violation{where: "replicas", what: "not all replicas responded", text: explain(silent...)})
 }
 
 // checkLog reports the first panic, fatal error or data race in a node's log.
