@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
@@ -41,8 +42,8 @@ func (c *Console) view(f func(*sqlSession) (response, error)) http.Handler {
 // cluster must not wait for a majority, so it reads ssmr.allocator only if the oracle has a leader.
 func (c *Console) cluster(s *sqlSession) (response, error) {
 	groups, steps := s.query(`SELECT * FROM ssmr.raft_groups ORDER BY raft_group`), section{Rows: []json.RawMessage{}}
-	var oracle struct{ Leader string }
-	if len(groups.Rows) > 0 && json.Unmarshal(groups.Rows[0], &oracle) == nil && oracle.Leader != "" {
+	var oracle map[string]any
+	if len(groups.Rows) > 0 && format.Unmarshal(groups.Rows[0], &oracle) == nil && oracle["leader"] != nil {
 		steps = s.query(`SELECT * FROM ssmr.allocator`)
 	}
 	return response{

@@ -19,6 +19,7 @@ func TestFormats(t *testing.T) {
 		"sizes": PrefixSizes, "results": PrefixResults, "markers": PrefixMarkers, "expiries": PrefixExpiries,
 		"moves": PrefixMoves, "outgoing": PrefixOutgoing, "arrivals": PrefixArrivals, "transactions": PrefixTransactions,
 		"locks": PrefixLocks, "staged": PrefixStaged, "queue": PrefixQueue, "aborted": PrefixAborted,
+		"split": PrefixSplit, "split changes": PrefixSplitChanges,
 		"aborts": PrefixAbortFloors, "indexes": PrefixIndexes, "entries": PrefixIndexEntries, "heads": PrefixRowSummaries,
 		"copies": PrefixCopies, "rewritten": PrefixRewritten,
 	})
