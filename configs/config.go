@@ -129,6 +129,8 @@ type Limits struct {
 	SortBytes int64
 	// TemporaryBytes limits the total size of the temporary files of all statements.
 	TemporaryBytes int64
+	// TransferBytes limits the bytes per second that the node sends to new replicas.
+	TransferBytes int64
 	// TransactionBytes limits the memory that a transaction uses on the node that its client
 	// is connected to. It also applies to implicit transactions.
 	TransactionBytes int64

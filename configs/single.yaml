@@ -29,6 +29,7 @@ limits:
   sort-memory: 64MiB          # per sort, aggregation or join; larger ones spill to disk
   temporary-files: 16GiB      # disk space for spilled data; one session may use at most half
   transaction: 512MiB         # for the read set and the writes of one transaction
+  transfer-rate: 64MiB        # bytes per second that this node sends to new replicas
   location-cache: 64MiB       # cache of object locations
   snapshot-age: 4h            # how long a READ ONLY transaction may use its snapshot
 

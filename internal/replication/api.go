@@ -168,6 +168,9 @@ type Limits struct {
 	// slightly. Defaults: 16 MiB and 10000.
 	TrailingBytes   int64
 	TrailingEntries uint64
+	// TransferBytesPerSecond limits the combined rate at which the node sends state to new replicas. Voters are exempt,
+	// because a majority may need them. Default: no limit.
+	TransferBytesPerSecond int64
 }
 
 // RaftGroupConfig describes the Raft group of a replica.

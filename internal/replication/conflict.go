@@ -109,13 +109,23 @@ func (g *RaftGroup) contains(id entryID) (bool, error) {
 	if len(history)%termRecordBytes != 0 {
 		return false, fmt.Errorf("%w: term history of %d bytes", storage.ErrCorrupt, len(history))
 	}
-	truncated := len(history) == maxTermHistoryBytes
-	for r := newMessageReader(appendU64(history, index, term)); r.Len() > 0; truncated = false {
-		if last, term := r.Fixed64(), r.Fixed64(); term == id.term && id.index <= last || truncated && id.term < term {
-			return true, nil
+	return historyContains(appendU64(history, index, term), len(history) == maxTermHistoryBytes, id), nil
+}
+
+// historyContains reports whether an entry lies within its term in a term history, or is older than a truncated history.
+func historyContains(history []byte, truncated bool, id entryID) bool {
+	var earlier, previous entryID // the ends of the preceding term and of the preceding record, which may be of the same term
+	for r := newMessageReader(history); r.Len() > 0; truncated = false {
+		end := entryID{index: r.Fixed64(), term: r.Fixed64()}
+		if previous.term < end.term {
+			earlier = previous
 		}
+		if end.term == id.term && earlier.index < id.index && id.index <= end.index || truncated && id.term < end.term {
+			return true
+		}
+		previous = end
 	}
-	return false, nil
+	return false
 }
 
 // historyChecks holds the results of a leader's checks of its members.

@@ -211,3 +211,19 @@ func TestDeposedLeaderReportsNoConflict(t *testing.T) {
 		t.Errorf("the new leader has stopped: %v", err)
 	}
 }
+
+// An old copy of a sole voter elects itself in a term that the Raft group has reached at a later index.
+func TestHistoryContainsOnlyEntriesWithinTheirTerm(t *testing.T) {
+	history := appendU64(nil, 10, 2, 20, 3, 20, 3, 30, 5)
+	for id, want := range map[entryID]bool{
+		{index: 1, term: 2}: true, {index: 11, term: 3}: true, {index: 20, term: 3}: true, {index: 30, term: 5}: true,
+		{index: 10, term: 3}: false, {index: 21, term: 3}: false, {index: 25, term: 4}: false, {index: 1, term: 1}: false,
+	} {
+		if got := historyContains(history, false, id); got != want {
+			t.Errorf("%+v: got %t", id, got)
+		}
+	}
+	if !historyContains(history, true, entryID{index: 1, term: 1}) {
+		t.Error("an entry that is older than a truncated history is missing")
+	}
+}

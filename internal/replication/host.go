@@ -23,7 +23,8 @@ type Host struct {
 	ctx              context.Context // canceled by Close
 	stop             context.CancelFunc
 	transferSlots    chan struct{} // semaphore for outgoing state transfers
-	readIndexClients sync.Map      // object.NodeID -> *readIndexClient
+	transferPacer    transferPacer
+	readIndexClients sync.Map // object.NodeID -> *readIndexClient
 
 	creatingChild sync.Mutex // keeps a replica from starting while a split creates it
 	newChildren   sync.Map   // object.RaftGroupID -> MemberID of the parent's leader, until the child starts
@@ -78,6 +79,7 @@ func NewHost(cfg Config) (*Host, error) {
 	h := &Host{
 		cfg: cfg, self: cfg.Network.Node(), stored: stored, log: cfg.Logger, ctx: ctx, stop: stop,
 		transferSlots: make(chan struct{}, maxStateTransfers),
+		transferPacer: transferPacer{bytesPerSecond: cfg.Limits.TransferBytesPerSecond},
 		groups:        make(map[object.RaftGroupID]*RaftGroup), starting: make(map[object.RaftGroupID]bool),
 		machines: make(map[object.StateMachineID]*Machine),
 	}
@@ -122,7 +124,7 @@ func (c Config) validate() error {
 		return fmt.Errorf("replication: BatchBytes is %d, but must be between 1 byte and 24 MiB", l.BatchBytes)
 	case l.BatchCommands < 1 || l.BatchCommands > maxEntryCommands:
 		return fmt.Errorf("replication: BatchCommands is %d, but must be between 1 and %d", l.BatchCommands, maxEntryCommands)
-	case l.BatchCost < 0 || l.QueueBytes < 1 || l.QueueCommands < 1 || l.SnapshotBytes < 1 || l.TrailingBytes < 1:
+	case l.BatchCost < 0 || l.QueueBytes < 1 || l.QueueCommands < 1 || l.SnapshotBytes < 1 || l.TrailingBytes < 1 || l.TransferBytesPerSecond < 0:
 		return errors.New("replication: a limit is negative")
 	}
 	return nil

@@ -230,6 +230,29 @@ func TestDeposedLeaderDoesNotConverge(t *testing.T) {
 	}
 }
 
+// A step can reach Raft in a later term than the one that it was chosen in. It may then remove a wanted member, or give
+// a vote to a deleted one.
+func TestLateStepIsUndone(t *testing.T) {
+	t.Parallel()
+	c := newStableLeaderCluster(t, nil)
+	c.add("x 1")
+	for i, step := range []membershipStep{changePromote, changeRemove} {
+		leader := c.leader().group
+		member := MemberID("d#1")
+		if step == changeRemove {
+			member = slices.DeleteFunc(leader.voters(), func(m MemberID) bool { return m == leader.member })[0]
+		}
+		if err := leader.changeOnce(leader.Role().Term, step, member); err != nil || leader.HasVoters(memberIDs("a b c")) {
+			t.Fatalf("%s: %v, and the voters are %v", step, err, leader.voters())
+		}
+		if got := c.add("x 1"); got != int64(i+2) {
+			t.Errorf("x is %d", got)
+		}
+		c.converge("a", "b", "c")
+		c.equal()
+	}
+}
+
 // Each member in turn loses its disk and is replaced by an empty member, and then another member crashes. No
 // acknowledged write may be lost.
 func TestMembersReplaced(t *testing.T) {

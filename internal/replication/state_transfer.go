@@ -9,6 +9,7 @@ import (
 	"hash/crc32"
 	"io"
 	"net"
+	"slices"
 	"time"
 
 	"github.com/ssmr/ssmr/internal/object"
@@ -149,9 +150,15 @@ func readStreamFrame(r io.Reader, buf []byte) (kind byte, body []byte, err error
 type streamWriter struct {
 	conn net.Conn
 	head [frameHead]byte
+	pace func(bytes int) error // if not nil, it is called before each frame of keys
 }
 
 func (w *streamWriter) write(kind byte, body []byte) error {
+	if w.pace != nil && kind == frameKeys {
+		if err := w.pace(len(body)); err != nil {
+			return err
+		}
+	}
 	_ = w.conn.SetDeadline(time.Now().Add(streamTimeout))
 	binary.BigEndian.PutUint32(w.head[:], uint32(len(body)))
 	binary.BigEndian.PutUint32(w.head[4:], crc32.Checksum(body, castagnoli))
@@ -209,6 +216,9 @@ func (h *Host) sendState(ctx context.Context, conn net.Conn, w *streamWriter, fr
 	}
 	defer snap.Close()
 	g.log.Info("sending state transfer", "to", from)
+	if !slices.ContainsFunc(g.voters(), func(m MemberID) bool { return m.Node() == from }) {
+		w.pace = func(bytes int) error { return h.transferPacer.wait(h.ctx, bytes) }
+	}
 	return sendSnapshot(w, snap)
 }
 
