@@ -14,7 +14,7 @@ import (
 	"github.com/ssmr/ssmr/server/metrics"
 )
 
-// methodLedGroups is the allocator's probe, which a node answers with the Raft groups that it leads.
+// methodLedGroups is the allocator's probe, which a node answers with an allocator.Report.
 // methodAllocatorSteps asks the oracle's leader for the rows of ssmr.allocator. Method numbers are part of the wire
 // format, so never change them.
 const (
@@ -33,8 +33,9 @@ func (n *Node) startAllocator(context.Context) error {
 			}
 			return g.Role().Term, g.IsLeader()
 		},
+		FollowsOracle: func() bool { return n.votesIn(object.OracleRaftGroup) && n.oracleLeader() != "" },
 	})
-	n.transport.Handle(methodLedGroups, func(context.Context, object.NodeID, []byte) ([]byte, error) { return json.Marshal(n.ledGroups()) })
+	n.transport.Handle(methodLedGroups, func(context.Context, object.NodeID, []byte) ([]byte, error) { return json.Marshal(n.allocatorReport()) })
 	n.transport.Handle(methodAllocatorSteps, func(context.Context, object.NodeID, []byte) ([]byte, error) {
 		if steps, ok := runner.Steps(); ok {
 			return json.Marshal(steps)
@@ -50,24 +51,24 @@ func (n *Node) startAllocator(context.Context) error {
 	return nil
 }
 
-func (n *Node) ledGroups() (led []allocator.Leader) {
+func (n *Node) allocatorReport() (r allocator.Report) {
 	blocked := n.replicaManager.Blocked()
 	for _, g := range n.host.RaftGroups() {
-		if g.IsLeader() {
-			led = append(led, allocator.Leader{RaftGroup: g.ID(), Node: n.cfg.Node, Term: g.Role().Term, Progress: blocked[g.ID()]})
+		if g.Err() != nil {
+			r.Failed = append(r.Failed, g.ID())
+		} else if g.IsLeader() {
+			r.Leads = append(r.Leads, allocator.Leader{RaftGroup: g.ID(), Node: n.cfg.Node, Term: g.Role().Term, Progress: blocked[g.ID()]})
 		}
 	}
-	return led
+	return r
 }
 
-func (n *Node) probe(ctx context.Context, node object.NodeID) ([]allocator.Leader, error) {
+func (n *Node) probe(ctx context.Context, node object.NodeID) (r allocator.Report, err error) {
 	answer, err := n.transport.Call(ctx, node, methodLedGroups, nil)
-	if err != nil {
-		return nil, err
+	if err == nil {
+		err = format.Unmarshal(answer, &r)
 	}
-	var led []allocator.Leader
-	err = format.Unmarshal(answer, &led)
-	return led, err
+	return r, err
 }
 
 // clusterRecord returns the cluster record as this node knows it. The record is empty early in startup.

@@ -45,7 +45,7 @@ func TestFormats(t *testing.T) {
 	formattest.JSON[ReplacementStatus](g, "replace reply")
 	formattest.JSON[[]replicaChecksum](g, "replica checksums")
 	formattest.JSON[[]replicaProblem](g, "replica problems")
-	formattest.JSON[[]allocator.Leader](g, "Raft groups that a node leads")
+	formattest.JSON[allocator.Report](g, "report to the allocator")
 	formattest.JSON[[]allocator.Step](g, "steps of the allocator")
 	formattest.JSON[sessionSignal](g, "signal to a session")
 	formattest.JSON[[]pgcatalog.Activity](g, "session activity")

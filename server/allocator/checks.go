@@ -28,11 +28,22 @@ func CheckDecommission(c *catalog.Cluster, partitions []catalog.Partition, name 
 				return pgerror.New(pgerror.ObjectNotInPrerequisiteState, "cannot decommission node \"%s\"", name).
 					WithDetail("Raft group %d needs %s%s, but %d would remain. The replication factor is %d.",
 						g.ID, counted(needed, "node"), withLabels(require), remaining, c.Settings.ReplicationFactor).
-					WithHint("Add a node%s first.", withLabels(require))
+					WithHint("Add a node%s first%s.", withLabels(require), decommissionAlternative(remaining, require))
 			}
 		}
 	}
 	return nil
+}
+
+// decommissionAlternative continues the hint for a decommission that would leave too few nodes.
+func decommissionAlternative(remaining int, require map[string]string) string {
+	switch {
+	case remaining >= 3:
+		return ", or run ALTER CLUSTER SET (replication_factor = 3)"
+	case len(require) == 0 && remaining > 0:
+		return ". A cluster cannot shrink below three nodes; to return to a single node, restore a backup into a new cluster"
+	}
+	return ""
 }
 
 // CheckReplicationFactor returns an error unless factor is 3 or 5. It also rejects an increase that some Raft group has

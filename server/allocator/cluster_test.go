@@ -9,6 +9,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/server/membership"
 )
 
 // testCluster is a model of a cluster, which can also execute the allocator's steps.
@@ -91,6 +92,19 @@ func (c *testCluster) silence(node object.NodeID, d time.Duration) {
 }
 
 func (c *testCluster) kill(node object.NodeID) { c.silence(node, c.Cluster.Settings.DeadNodeTimeout) }
+
+// fail stops a node's replica of the first Raft group.
+func (c *testCluster) fail(node object.NodeID, ago time.Duration) {
+	c.Failed = map[Replica]time.Time{{0, node}: c.Now.Add(-ago)}
+}
+
+// lose makes the nodes dead members that a recovery has left behind.
+func (c *testCluster) lose(nodes ...object.NodeID) {
+	for _, node := range nodes {
+		c.kill(node)
+		c.Cluster.Node(node).DataDirID = membership.LostDataDirID
+	}
+}
 
 func (c *testCluster) setState(node object.NodeID, state catalog.NodeState) {
 	c.Cluster.Node(node).State = state

@@ -4,9 +4,11 @@ import (
 	"cmp"
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/server/membership"
 )
 
 // layout indexes a State. Its nodes and Raft groups point into the cluster record.
@@ -31,6 +33,9 @@ type node struct {
 // stays reports whether the node is expected to remain a member.
 func (n *node) stays() bool { return n.State != catalog.NodeDecommissioning }
 
+// lost reports whether a recovery has left the node behind. Its replicas are listed, but do not vote.
+func (n *node) lost() bool { return n.DataDirID == membership.LostDataDirID }
+
 // available reports whether the node can take a new replica.
 func (n *node) available() bool { return n.Live && n.State == catalog.NodeActive }
 
@@ -42,6 +47,8 @@ type raftGroup struct {
 	// empty.
 	requirements []map[string]string
 	leader       Leader
+	// failed says since when the replicas that have stopped with an error have been in that state.
+	failed map[*node]time.Time
 	// queued means that the Raft group's next step has been chosen, but cannot start yet.
 	queued bool
 }
@@ -88,6 +95,14 @@ func newLayout(s State) *layout {
 		if len(g.partitions) == 0 {
 			g.weight, g.requirements = 1, []map[string]string{nil}
 		}
+		for _, r := range g.Replicas {
+			if since, failed := s.Failed[Replica{g.ID, r.Node}]; failed {
+				if g.failed == nil {
+					g.failed = make(map[*node]time.Time)
+				}
+				g.failed[l.byName[r.Node]] = since
+			}
+		}
 		l.groups = append(l.groups, g)
 		l.addStored(g, g.weight)
 	}
@@ -132,6 +147,9 @@ func countFunc[T any](list []T, matches func(T) bool) (n int) {
 	}
 	return n
 }
+
+// runsOn reports whether the replica of g on n is running.
+func (g *raftGroup) runsOn(n *node) bool { return n.Live && g.failed[n].IsZero() }
 
 // allows reports whether n meets the requirements of all partitions of g.
 func (g *raftGroup) allows(n *node) bool { return g.unmetRequirement(n) == nil }

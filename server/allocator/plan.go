@@ -18,7 +18,15 @@ type State struct {
 	Liveness map[object.NodeID]Liveness
 	// Leaders omits the Raft groups that have no leader.
 	Leaders map[object.RaftGroupID]Leader
-	Now     time.Time
+	// Failed says since when each replica that has stopped with an error has been in that state.
+	Failed map[Replica]time.Time
+	Now    time.Time
+}
+
+// Replica identifies a node's replica of a Raft group.
+type Replica struct {
+	RaftGroup object.RaftGroupID
+	Node      object.NodeID
 }
 
 // Liveness says whether a node responds, and since when it has been responding or silent.
@@ -166,11 +174,12 @@ func (d *decision) beginOperation(g *raftGroup, reason string) {
 
 // quorumObstacle returns an obstacle unless g can commit log entries.
 func (d *decision) quorumObstacle(g *raftGroup) obstacle {
-	silent := slices.DeleteFunc(g.Nodes(), func(name object.NodeID) bool { return d.byName[name].Live })
+	voters := slices.DeleteFunc(g.Nodes(), func(name object.NodeID) bool { return d.byName[name].lost() })
+	silent := slices.DeleteFunc(slices.Clone(voters), func(name object.NodeID) bool { return g.runsOn(d.byName[name]) })
 	hasLeader := g.leader.Node != ""
 	switch {
 	case hasLeader && g.Busy(): // only the leader knows which replicas vote
-	case 2*len(silent) >= len(g.Replicas):
+	case 2*len(silent) >= len(voters):
 		return blocked("the Raft group has no majority without %s", listed("node", silent))
 	case !hasLeader:
 		return waiting("the Raft group has no leader")
@@ -186,6 +195,8 @@ func (d *decision) operationObstacle(g *raftGroup) obstacle {
 	for _, n := range d.replicasIn(g, catalog.ReplicaAdding) {
 		if !n.Live {
 			return waiting("node %s is not responding; the step is canceled after %s of silence", n.Name, d.settings.DeadNodeTimeout)
+		} else if !g.runsOn(n) {
+			return waiting("the replica on node %s has failed; the step is canceled after %s", n.Name, d.settings.DeadNodeTimeout)
 		}
 	}
 	return obstacle{}

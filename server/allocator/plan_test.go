@@ -60,6 +60,21 @@ func TestDecide(t *testing.T) {
 			blocked 0: move the replica on node c to another node | node c has not responded for 5m0s | node d could take a replica, but is draining`},
 		{"no majority", "a b c d", "a b c", func(c *testCluster) { c.kill("b"); c.kill("c") }, `
 			blocked 0: move the replica on node b to node d | node b has not responded for 5m0s | the Raft group has no majority without nodes b, c`},
+		{"nodes that a recovery has left behind do not vote", "a b c d e", "a b c", func(c *testCluster) { c.lose("b", "c") }, `
+			start 0: move the replica on node b to node d | node b has not responded for 5m0s
+			start 0: move the replica on node c to node e | node c has not responded for 5m0s`},
+		{"a replica dies during a move", "a b c d e", "a b -c +d", func(c *testCluster) { c.kill("b") }, `
+			start 0: move the replica on node b to node e | node b has not responded for 5m0s`},
+		{"a replica has just failed", "a/r/1 b/r/1 c/r/2 d/r/3", "a b c", func(c *testCluster) { c.fail("c", time.Minute) }, `
+			waiting 0: move the replica on node c to another node | the replica on node c has failed | the replica is replaced after 5m0s, unless a restart of its node repairs it`},
+		{"a failed replica is replaced", "a b c d", "a b c", func(c *testCluster) { c.fail("c", time.Hour) }, `
+			start 0: move the replica on node c to node d | the replica on node c has failed`},
+		{"a failed replica does not vote", "a b c d", "a b c", func(c *testCluster) { c.kill("b"); c.fail("c", time.Hour) }, `
+			blocked 0: move the replica on node b to node d | node b has not responded for 5m0s | the Raft group has no majority without nodes b, c`},
+		{"a failed replica is the surplus", "a b c d", "a b c d", func(c *testCluster) { c.fail("c", 0) }, `
+			start 0: remove the replica on node c | the Raft group has 4 replicas, and the replication factor is 3`},
+		{"a new replica fails", "a b c d", "a b -c +d", func(c *testCluster) { c.fail("d", time.Hour) }, `
+			start 0: cancel the step to move the replica on node c to node d | the replica on node d has failed`},
 		{"no leader", "a b c d", "a b c", func(c *testCluster) { c.kill("c"); clear(c.Leaders) }, `
 			waiting 0: move the replica on node c to node d | node c has not responded for 5m0s | the Raft group has no leader`},
 		{"paused", "a b c d", "a b c", func(c *testCluster) { c.kill("c"); c.Cluster.Settings.AllocatorPaused = true }, `
@@ -198,6 +213,16 @@ func TestCheckDecommission(t *testing.T) {
 		}
 		if got := detail(CheckDecommission(c.Cluster, c.Partitions, test.node)); got != test.want {
 			t.Errorf("%+v: got %q", test, got)
+		}
+	}
+}
+
+func TestDecommissionHint(t *testing.T) {
+	for nodes, want := range map[string]string{"a b c": "cannot shrink below three nodes", "a b c d e": "replication_factor = 3"} {
+		c := newTestCluster(nodes, nodes)
+		c.Cluster.Settings.ReplicationFactor = len(c.Cluster.Nodes)
+		if e := pgerror.As(CheckDecommission(c.Cluster, c.Partitions, "a")); e == nil || !strings.Contains(e.Hint, want) {
+			t.Errorf("%s: got %#v", nodes, e)
 		}
 	}
 }

@@ -60,10 +60,9 @@ func (d *decision) moveLimitObstacle(next *raftGroup) obstacle {
 // another node.
 func (d *decision) reviseOperation(g *raftGroup) {
 	for _, n := range d.replicasIn(g, catalog.ReplicaAdding) {
-		var reason string
+		reason := d.deadReason(g, n)
 		switch {
-		case n.dead:
-			reason = d.deadReason(n)
+		case reason != "":
 		case n.State != catalog.NodeActive:
 			reason = fmt.Sprintf("node %s is %s", n.Name, n.State)
 		case !g.allows(n):
@@ -92,9 +91,18 @@ func (d *decision) cancelOperation(g *raftGroup, reason string) {
 	d.addStored(g, g.weight)
 }
 
-func (d *decision) deadReason(n *node) string {
-	return fmt.Sprintf("node %s has not responded for %s", n.Name, d.settings.DeadNodeTimeout)
+// deadReason says why the replica of g on n is given up. It returns "" if the replica runs or may still return.
+func (d *decision) deadReason(g *raftGroup, n *node) string {
+	if n.dead {
+		return fmt.Sprintf("node %s has not responded for %s", n.Name, d.settings.DeadNodeTimeout)
+	}
+	if since, failed := g.failed[n]; failed && n.State != catalog.NodeDraining && d.now.Sub(since) >= d.settings.DeadNodeTimeout {
+		return failedReason(n)
+	}
+	return ""
 }
+
+func failedReason(n *node) string { return fmt.Sprintf("the replica on node %s has failed", n.Name) }
 
 func requirementReason(g *raftGroup, n *node) string {
 	return fmt.Sprintf("node %s lacks the required labels %s", n.Name, labelText(g.unmetRequirement(n)))
@@ -103,7 +111,7 @@ func requirementReason(g *raftGroup, n *node) string {
 // replace moves the replica on node n to the best other node. Without such a node the replica stays, because dropping it
 // would not let g tolerate more failures. If g has too many replicas, removeSurplus deals with it instead.
 func (d *decision) replace(g *raftGroup, n *node, reason string) {
-	if !d.mayReplace(g) {
+	if !d.mayReplace(g, n) {
 		return
 	}
 	if candidates := d.candidates(g); len(candidates) > 0 {
@@ -113,10 +121,12 @@ func (d *decision) replace(g *raftGroup, n *node, reason string) {
 	d.report(g.replaceStep(n, reason), cmp.Or(d.quorumObstacle(g), d.noCandidateObstacle(g)))
 }
 
-// mayReplace reports whether a replica of g can be replaced now. That may extend an operation that only removes replicas,
-// because such an operation cannot complete if it needs a dead replica back as a voter.
-func (d *decision) mayReplace(g *raftGroup) bool {
-	return !g.queued && g.Split == nil && len(d.replicasIn(g, catalog.ReplicaAdding)) == 0 && len(d.members(g)) <= d.settings.ReplicationFactor
+// mayReplace reports whether the replica of g on n can be replaced now. Replacing a dead replica may extend the operation
+// in progress, which cannot complete if it needs that replica to catch up and become a voter.
+func (d *decision) mayReplace(g *raftGroup, n *node) bool {
+	adding := d.replicasIn(g, catalog.ReplicaAdding)
+	return !g.queued && g.Split == nil && len(d.members(g)) <= d.settings.ReplicationFactor &&
+		(len(adding) == 0 || d.deadReason(g, n) != "" && countFunc(adding, g.runsOn) == len(adding))
 }
 
 func (g *raftGroup) replaceStep(n *node, reason string) Step {
@@ -142,10 +152,15 @@ func (d *decision) noCandidateObstacle(g *raftGroup) obstacle {
 
 func (d *decision) replaceDead(g *raftGroup) {
 	for _, n := range d.members(g) {
-		switch {
-		case n.dead:
-			d.replace(g, n, d.deadReason(n))
-		case !n.Live && n.State == catalog.NodeActive && d.mayReplace(g):
+		switch reason := d.deadReason(g, n); {
+		case reason != "":
+			d.replace(g, n, reason)
+		case g.runsOn(n) || n.State != catalog.NodeActive || !d.mayReplace(g, n):
+		case n.Live:
+			s := g.replaceStep(n, failedReason(n))
+			s.Since = g.failed[n]
+			d.report(s, cmp.Or(d.quorumObstacle(g), waiting("the replica is replaced after %s, unless a restart of its node repairs it", d.settings.DeadNodeTimeout)))
+		default:
 			s := g.replaceStep(n, fmt.Sprintf("node %s is not responding", n.Name))
 			s.Since = n.Since
 			d.report(s, cmp.Or(d.quorumObstacle(g), waiting("the node's replicas are replaced after %s of silence", d.settings.DeadNodeTimeout)))
@@ -201,7 +216,7 @@ func (d *decision) removeSurplus(g *raftGroup) {
 	}
 	worst := slices.MaxFunc(members, func(a, b *node) int {
 		return cmp.Or(
-			compareBool(!a.Live, !b.Live), compareBool(!g.allows(a), !g.allows(b)), compareBool(!a.stays(), !b.stays()),
+			compareBool(!g.runsOn(a), !g.runsOn(b)), compareBool(!g.allows(a), !g.allows(b)), compareBool(!a.stays(), !b.stays()),
 			cmp.Compare(overlap(a, members, nil), overlap(b, members, nil)),
 			compareBool(a.Name != g.leader.Node, b.Name != g.leader.Node), cmp.Compare(a.stored, b.stored))
 	})
@@ -222,7 +237,7 @@ func compareBool(a, b bool) int {
 
 // healthy reports whether g needs no repair and none of its nodes is in maintenance. Optional steps require this.
 func (l *layout) healthy(g *raftGroup) bool {
-	return g.idle() && g.leader.Node != "" && len(g.requirements) == 1 &&
+	return g.idle() && g.leader.Node != "" && len(g.requirements) == 1 && len(g.failed) == 0 &&
 		!slices.ContainsFunc(l.members(g), func(n *node) bool { return !n.available() || !g.allows(n) })
 }
 
@@ -269,7 +284,7 @@ func (d *decision) diversify(g *raftGroup) {
 }
 
 // balancingMove returns the move that evens out the stored weights most without reducing diversity. It never moves the
-// oracle, whose new leader would have to observe all nodes again.
+// oracle, because a change of its leader affects all nodes.
 func (l *layout) balancingMove() (best move, found bool) {
 	for _, g := range l.groups {
 		if g.ID == object.OracleRaftGroup || !l.healthy(g) {

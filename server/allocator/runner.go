@@ -1,6 +1,7 @@
 package allocator
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"log/slog"
@@ -14,8 +15,10 @@ import (
 
 const (
 	roundInterval = time.Second
-	probeTimeout  = 2 * time.Second
-	updateTimeout = 5 * time.Second
+	// followerRoundInterval is the pause between the probes of a node that follows the oracle's leader.
+	followerRoundInterval = 3 * time.Second
+	probeTimeout          = 2 * time.Second
+	updateTimeout         = 5 * time.Second
 	// blockedLogDelay is how long a step must be blocked before a warning is logged. Nodes that start together need a
 	// moment until all of them respond.
 	blockedLogDelay = 10 * time.Second
@@ -32,9 +35,18 @@ type Config struct {
 	Catalog Catalog
 	// LeadsOracle reports whether this node leads the oracle, and in which term.
 	LeadsOracle func() (term uint64, leading bool)
-	// Probe asks a node, which may be this one, for the Raft groups that it leads.
-	Probe  func(ctx context.Context, node object.NodeID) ([]Leader, error)
+	// FollowsOracle reports whether this node has a replica of the oracle that is in contact with a leader.
+	FollowsOracle func() bool
+	// Probe asks a node, which may be this one, for its report.
+	Probe  func(ctx context.Context, node object.NodeID) (Report, error)
 	Logger *slog.Logger
+}
+
+// Report is a node's answer to a probe.
+type Report struct {
+	Leads []Leader `json:"leads"`
+	// Failed lists the Raft groups whose replicas on the node have stopped with an error.
+	Failed []object.RaftGroupID `json:"failed,omitempty"`
 }
 
 // Runner applies Decide to the cluster while this node leads the oracle. It is safe for concurrent use.
@@ -43,6 +55,7 @@ type Runner struct {
 
 	// Only Run uses these fields.
 	liveness livenessTracker
+	failed   map[Replica]time.Time // as of the latest probes
 	pending  map[stepKey]pendingStep
 
 	mu      sync.Mutex // guards the fields below
@@ -73,7 +86,8 @@ func NewRunner(cfg Config) *Runner {
 	return r
 }
 
-// Run probes the nodes and starts steps once a second, until ctx ends.
+// Run probes the nodes and starts steps once a second, until ctx ends. A node that only follows the oracle's leader also
+// probes, so that changes of the leader do not postpone repairs.
 func (r *Runner) Run(ctx context.Context) {
 	ticker := time.NewTicker(roundInterval)
 	defer ticker.Stop()
@@ -85,10 +99,13 @@ func (r *Runner) Run(ctx context.Context) {
 		}
 		term, leading := r.cfg.LeadsOracle()
 		if !leading {
+			if r.cfg.FollowsOracle() && time.Since(r.liveness.lastRound) >= followerRoundInterval {
+				r.observe(ctx)
+			}
 			continue
 		}
 		if term != lastTerm {
-			lastTerm, r.liveness, r.pending = term, livenessTracker{}, nil
+			lastTerm, r.pending = term, nil
 		}
 		r.round(ctx, term)
 	}
@@ -121,11 +138,10 @@ func (r *Runner) leads(term uint64) bool {
 var errNotLeader = errors.New("this node no longer leads the oracle")
 
 func (r *Runner) round(ctx context.Context, term uint64) {
-	responded, leaders := r.probe(ctx, r.cfg.Catalog.Catalog().Cluster.Members())
-	now := time.Now()
-	liveness := r.liveness.observe(now, responded)
+	s := r.observe(ctx)
 	decide := func(snap *catalog.Snapshot) Plan {
-		return Decide(State{Cluster: &snap.Cluster, Partitions: snap.Partitions, Slots: snap.Slots, Liveness: liveness, Leaders: leaders, Now: now})
+		s.Cluster, s.Partitions, s.Slots = &snap.Cluster, snap.Partitions, snap.Slots
+		return Decide(s)
 	}
 	plan := decide(r.cfg.Catalog.Catalog())
 	if len(plan.Started) > 0 {
@@ -146,29 +162,36 @@ func (r *Runner) round(ctx context.Context, term uint64) {
 			return
 		}
 	}
-	r.publish(term, plan, now)
+	r.publish(term, plan, s.Now)
 }
 
-// probe calls all nodes concurrently. If two nodes claim to lead a Raft group, the higher term wins.
-func (r *Runner) probe(ctx context.Context, nodes []object.NodeID) (responded map[object.NodeID]bool, leaders map[object.RaftGroupID]Leader) {
+// observe probes all nodes concurrently, and returns the fields of a State that are not in the catalog. If two nodes claim
+// to lead a Raft group, the higher term wins.
+func (r *Runner) observe(ctx context.Context) State {
+	nodes := r.cfg.Catalog.Catalog().Cluster.Members()
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
-	reports, errs := make([][]Leader, len(nodes)), make([]error, len(nodes))
+	reports, errs := make([]Report, len(nodes)), make([]error, len(nodes))
 	var calls sync.WaitGroup
 	for i, node := range nodes {
 		calls.Go(func() { reports[i], errs[i] = r.cfg.Probe(ctx, node) })
 	}
 	calls.Wait()
-	responded, leaders = make(map[object.NodeID]bool), make(map[object.RaftGroupID]Leader)
+	s := State{Leaders: make(map[object.RaftGroupID]Leader), Failed: make(map[Replica]time.Time), Now: time.Now()}
+	responded := make(map[object.NodeID]bool)
 	for i, node := range nodes {
 		responded[node] = errs[i] == nil
-		for _, l := range reports[i] {
-			if l.Term >= leaders[l.RaftGroup].Term {
-				leaders[l.RaftGroup] = l
+		for _, l := range reports[i].Leads {
+			if l.Term >= s.Leaders[l.RaftGroup].Term {
+				s.Leaders[l.RaftGroup] = l
 			}
 		}
+		for _, g := range reports[i].Failed {
+			s.Failed[Replica{g, node}] = cmp.Or(r.failed[Replica{g, node}], s.Now)
+		}
 	}
-	return responded, leaders
+	s.Liveness, r.failed = r.liveness.observe(s.Now, responded), s.Failed
+	return s
 }
 
 // publish logs the changes in a plan that has been recorded, and makes it the result of Steps.

@@ -15,7 +15,7 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 )
 
-// runnerFixture runs a Runner on node a, which leads the only Raft group. Node c is silent.
+// runnerFixture runs a Runner on node a, which leads the only Raft group. That is on the first three nodes. Node c is silent.
 type runnerFixture struct {
 	*Runner
 	stop func()
@@ -24,11 +24,13 @@ type runnerFixture struct {
 	mu           sync.Mutex
 	snap         *catalog.Snapshot
 	term         uint64 // 0 if a does not lead the oracle
+	cutOff       bool   // a neither leads nor follows
+	failedOnB    []object.RaftGroupID
 	beforeUpdate func()
 }
 
 func startRunner(nodes string) *runnerFixture {
-	c := newTestCluster(nodes, "a b c")
+	c := newTestCluster(nodes, strings.Join(strings.Fields(nodes)[:3], " "))
 	f := &runnerFixture{snap: &catalog.Snapshot{Cluster: *c.Cluster, Partitions: c.Partitions}, term: 1}
 	f.Runner = NewRunner(Config{
 		Catalog: f, Logger: slog.New(slog.NewTextHandler(&f.log, nil)),
@@ -37,17 +39,21 @@ func startRunner(nodes string) *runnerFixture {
 			defer f.mu.Unlock()
 			return f.term, f.term != 0
 		},
-		Probe: func(ctx context.Context, node object.NodeID) ([]Leader, error) {
+		FollowsOracle: func() (follows bool) {
+			f.locked(func() { follows = !f.cutOff })
+			return follows
+		},
+		Probe: func(ctx context.Context, node object.NodeID) (r Report, err error) {
 			switch node {
 			case "a":
-				return []Leader{{Node: "a", Term: 2}}, nil
+				r.Leads = []Leader{{Node: "a", Term: 2}}
 			case "b": // a deposed leader
-				return []Leader{{Node: "b", Term: 1, Progress: "outdated"}}, nil
+				f.locked(func() { r = Report{[]Leader{{Node: "b", Term: 1, Progress: "outdated"}}, f.failedOnB} })
 			case "c":
 				<-ctx.Done()
-				return nil, errors.New("no response")
+				err = errors.New("no response")
 			}
-			return nil, nil
+			return r, err
 		},
 	})
 	ctx, cancel := context.WithCancel(context.Background())
@@ -87,18 +93,54 @@ func (f *runnerFixture) locked(change func()) {
 
 func (f *runnerFixture) repairing() bool { return f.Catalog().Cluster.RaftGroups[0].Busy() }
 
-func TestNewLeaderRestartsTheDeadNodeTimeout(t *testing.T) {
+// Leadership of the oracle may follow the clients every half minute.
+func TestLeaderChangesDoNotPostponeRepair(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := startRunner("a b c d")
+		defer f.stop()
+		for minute := range uint64(7) {
+			if f.repairing() != (minute > 5) {
+				t.Fatalf("after %d minutes, repairing is %t", minute, f.repairing())
+			}
+			f.locked(func() { f.term = 0 })
+			time.Sleep(30 * time.Second)
+			f.locked(func() { f.term = minute + 2 })
+			time.Sleep(30 * time.Second)
+		}
+	})
+}
+
+func TestFailedReplicaIsReplaced(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := startRunner("a b d e")
+		defer f.stop()
+		for _, failed := range [][]object.RaftGroupID{{0}, nil, {0}} { // a restart repairs the replica for a while
+			f.locked(func() { f.failedOnB = failed })
+			if time.Sleep(4 * time.Minute); f.repairing() {
+				t.Fatal("the replica was given up early")
+			}
+		}
+		if time.Sleep(2 * time.Minute); f.Catalog().Cluster.RaftGroups[0].Replica("b").State != catalog.ReplicaRemoving {
+			t.Error("the replica is not replaced")
+		}
+	})
+}
+
+// A node that was cut off has not observed the other nodes.
+func TestIsolationRestartsTheDeadNodeTimeout(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := startRunner("a b c d")
 		defer f.stop()
 		time.Sleep(4 * time.Minute)
-		f.locked(func() { f.term++ })
+		f.locked(func() { f.term, f.cutOff = 0, true })
+		time.Sleep(time.Minute)
+		f.locked(func() { f.term = 2 })
 		if _, ok := f.Steps(); ok {
 			t.Error("the steps of an earlier term are still shown")
 		}
 		time.Sleep(4 * time.Minute)
 		if f.repairing() {
-			t.Fatal("the silence of an earlier term was counted")
+			t.Fatal("the silence before the isolation was counted")
 		}
 		time.Sleep(70 * time.Second)
 		steps, _ := f.Steps()

@@ -25,5 +25,5 @@
 // The child of a split starts as soon as this node has applied the split, whether or not the record lists it. A node
 // that has yet to apply the split waits for it instead of starting an empty replica (AwaitsSplit).
 //
-// A failed replica stays as it is until the node restarts or the replica is removed.
+// A failed replica stays as it is until the node restarts or the allocator replaces it.
 package replicas

@@ -18,6 +18,7 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/replication"
 	"github.com/ssmr/ssmr/internal/storage"
+	"github.com/ssmr/ssmr/server/membership"
 )
 
 const group object.RaftGroupID = 1
@@ -237,6 +238,21 @@ func TestBlockedOperationIsRevised(t *testing.T) {
 	if members := nodes["a"].host.RaftGroup(group).Members(); len(members) != 2 || nodes["b"].host.RaftGroup(group) != nil {
 		t.Errorf("members are %+v", members)
 	}
+}
+
+// A recovery has left two nodes behind, and only one of them has a successor.
+func TestOperationDoesNotWaitForLostNode(t *testing.T) {
+	t.Parallel()
+	nodes, o := newNodes(t, "a", "b", "c", "d")
+	nodes["a"].restart(o)
+	nodes["d"].restart(o)
+	_ = o.UpdateCluster(t.Context(), func(_ *catalog.Snapshot, c *catalog.Cluster) error {
+		c.Node("b").DataDirID, c.Node("c").DataDirID = membership.LostDataDirID, membership.LostDataDirID
+		return nil
+	})
+	o.change(states{"b": catalog.ReplicaRemoving, "c": catalog.ReplicaActive, "d": catalog.ReplicaAdding})
+	awaitReplicas(t, o, "a", "c", "d")
+	eventually(t, "the new replica votes", func() bool { return nodes["d"].host.RaftGroup(group).IsVoter() })
 }
 
 func TestCompleteIgnoresRevisedOperation(t *testing.T) {

@@ -14,6 +14,7 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/planted"
 	"github.com/ssmr/ssmr/internal/replication"
+	"github.com/ssmr/ssmr/server/membership"
 )
 
 const (
@@ -128,10 +129,11 @@ func (m *Manager) converge(ctx context.Context, g *replication.RaftGroup) error 
 func isChanging(g *catalog.RaftGroup) bool { return g.Busy() && g.Split == nil }
 
 // wantedVoters returns the members that a Raft group has once its operation is complete, the preferred leader first.
+// An operation does not wait for the nodes that a recovery has left behind, because they may never be replaced.
 func wantedVoters(c *catalog.Cluster, g *catalog.RaftGroup) (wanted []replication.MemberID) {
 	for _, r := range g.Replicas {
 		switch {
-		case r.State == catalog.ReplicaRemoving:
+		case r.State == catalog.ReplicaRemoving, g.Busy() && membership.IsLost(c, r.Node):
 		case r.Node == g.PreferredLeader:
 			wanted = slices.Insert(wanted, 0, MemberID(c, r))
 		default:
