@@ -93,11 +93,16 @@ func (c *Cache) refreshCatalog(ctx context.Context, items []struct{}) ([]struct{
 	return items, err
 }
 
+// ErrRolledBack is returned by Refresh and RefreshPlaces if the oracle's catalog is older than the cache's. The oracle has
+// then lost committed writes, and the cache cannot be used any more.
+var ErrRolledBack = errors.New("the oracle has lost changes of the catalog that this node has seen")
+
 // fetchCatalog fetches and applies the oracle's catalog changes. If noWait is set, it does not wait for
 // committing transactions that change the catalog.
 func (c *Cache) fetchCatalog(ctx context.Context, noWait bool) error {
 	for {
-		req := binary.AppendUvarint(nil, c.Catalog().Version)
+		has := c.Catalog().Version
+		req := binary.AppendUvarint(nil, has)
 		if noWait {
 			req = wire.AppendBool(req, true)
 		}
@@ -108,20 +113,22 @@ func (c *Cache) fetchCatalog(ctx context.Context, noWait bool) error {
 		if bytes.Equal(b, askAgain) {
 			continue
 		}
-		if err := c.applyCatalogDelta(b); !errors.Is(err, errCatalogGap) { // on a gap, the stream delivered part of the delta first: retry
+		d, err := state.DecodeDelta(b)
+		if err != nil {
+			return err
+		} else if d.Version < has {
+			return ErrRolledBack
+		}
+		if err := c.applyCatalogDelta(d); !errors.Is(err, errCatalogGap) { // on a gap, the stream delivered part of the delta first: retry
 			return err
 		}
 	}
 }
 
-// applyCatalogDelta applies an encoded delta to the node's catalog snapshot. It ignores a delta that is not newer.
+// applyCatalogDelta applies a delta to the node's catalog snapshot. It ignores a delta that is not newer.
 // It returns errCatalogGap if the delta is based on a different version; the next subscription then delivers the
 // full catalog.
-func (c *Cache) applyCatalogDelta(b []byte) error {
-	d, err := state.DecodeDelta(b)
-	if err != nil {
-		return err
-	}
+func (c *Cache) applyCatalogDelta(d *state.CatalogDelta) error {
 	c.snapshotMu.Lock()
 	defer c.snapshotMu.Unlock()
 	old := c.snapshot.Load()

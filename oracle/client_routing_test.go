@@ -2,6 +2,7 @@ package oracle
 
 import (
 	"context"
+	"errors"
 	"testing"
 
 	"github.com/ssmr/ssmr/internal/cluster"
@@ -52,5 +53,15 @@ func TestClientFindsMovedOracle(t *testing.T) {
 		if _, down := client.OutageSince(); down || client.Leader() != "new" || client.BackupStatus().Version != 7 {
 			t.Errorf("%s: outage %t, leader %q, status %+v", c.self, down, client.Leader(), client.BackupStatus())
 		}
+	}
+}
+
+func TestCacheNoticesRolledBackOracle(t *testing.T) {
+	o := startOracle(t)
+	ahead := *o.cache.Catalog()
+	ahead.Version += 100
+	o.cache.Seed(&ahead)
+	if err := o.cache.Refresh(o.ctx()); !errors.Is(err, ErrRolledBack) {
+		t.Errorf("got %v", err)
 	}
 }

@@ -212,7 +212,11 @@ func (c *Cache) receive(ctx context.Context, conn net.Conn, silence time.Duratio
 			}
 			c.applyUpdates(updates)
 		case frameCatalog:
-			if err := c.applyCatalogDelta(payload); err != nil {
+			d, err := state.DecodeDelta(payload)
+			if err == nil {
+				err = c.applyCatalogDelta(d)
+			}
+			if err != nil {
 				return err
 			}
 		case frameNotLeader:

@@ -40,7 +40,7 @@ func (n *Node) openDataDir(context.Context) error {
 	if dir.identityDamage != nil {
 		n.log.Warn("restored the identity file from its copy", "reason", dir.identityDamage)
 	}
-	n.onClose("data directory", dir.close)
+	n.onClose("data directory", func() error { return errors.Join(dir.eraseIfRemoved(), dir.close()) })
 	if dir.identity().Superseded {
 		return errSuperseded(dir.path, n.cfg.Node)
 	}

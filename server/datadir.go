@@ -137,8 +137,10 @@ func (id nodeIdentity) epoch() string {
 
 // checkMembership returns an error unless a record lists the data directory with the given identity and path.
 func checkMembership(record *catalog.Cluster, id nodeIdentity, path string) error {
-	switch n := membership.Member(record, id.Node); {
+	switch n := record.Node(id.Node); {
 	case n == nil:
+		return errForgotten(path, id.Node)
+	case n.State == catalog.NodeRemoved:
 		return errRemoved(path, id.Node)
 	case n.DataDirID != id.DataDirID:
 		return errReplaced(path, id.Node)
@@ -265,22 +267,30 @@ func (d *dataDir) readIdentity(cfg *configs.Config) error {
 }
 
 // wrongDataDirError reports that the cluster expects this node to have a different data directory.
-type wrongDataDirError struct{ text string }
+type wrongDataDirError struct {
+	text  string
+	cause error // may be nil
+}
 
 func (e *wrongDataDirError) Error() string { return e.text }
+
+func (e *wrongDataDirError) Unwrap() error { return e.cause }
+
+// ErrRemoved means that the node has been decommissioned. Test for it with errors.Is.
+var ErrRemoved = errors.New("the node has been removed from the cluster")
 
 func isWrongDataDir(err error) bool { return errors.As(err, new(*wrongDataDirError)) }
 
 // errReplaced returns the error for a data directory that has been permanently replaced. The directory lacks the
 // writes that the cluster has acknowledged since then.
 func errReplaced(path string, node object.NodeID) error {
-	return &wrongDataDirError{fmt.Sprintf("data directory %s has been replaced by another one, in a repair or replacement of node %q, and cannot be used again; "+
+	return &wrongDataDirError{text: fmt.Sprintf("data directory %s has been replaced by another one, in a repair or replacement of node %q, and cannot be used again; "+
 		"start the node with its newest data directory, or start it with an empty directory and run \"ssmr-server replace %s\"", path, node, node)}
 }
 
 // errRemoved returns the error for the data directory of a node that has been decommissioned.
 func errRemoved(path string, node object.NodeID) error {
-	return &wrongDataDirError{fmt.Sprintf("node %q has been removed from the cluster, so data directory %s cannot be used again and may be deleted; "+
+	return &wrongDataDirError{cause: ErrRemoved, text: fmt.Sprintf("node %q has been removed from the cluster, so data directory %s cannot be used again and may be deleted; "+
 		"to add the node again, start it with an empty data directory and --join", node, path)}
 }
 
@@ -351,6 +361,20 @@ func (d *dataDir) socketDir() string {
 		return path
 	}
 	return filepath.Join(os.TempDir(), "ssmr-"+d.identity().DataDirID)
+}
+
+// eraseIfRemoved deletes the stores, which must be closed, if the node has been decommissioned. The node may not have
+// had the time to delete its last replicas, and deleted rows remain in the files. The identity stays, so that later
+// starts are rejected.
+func (d *dataDir) eraseIfRemoved() (err error) {
+	id := d.identity()
+	if n := id.Record.Node(id.Node); n == nil || n.State != catalog.NodeRemoved || n.DataDirID != id.DataDirID || id.Fault != nil {
+		return nil
+	}
+	for _, name := range []string{stateDir, logDir, attemptsFile, statisticsDir} {
+		err = errors.Join(err, os.RemoveAll(filepath.Join(d.path, name)))
+	}
+	return err
 }
 
 func (d *dataDir) close() error { return d.lock.Close() }

@@ -188,7 +188,7 @@ func (f *clusterFormation) checkListed(other nodeIntroduction) error {
 		return fmt.Errorf("node %q belongs to a running cluster of the nodes %v; to add this node, start it with --join %s and without cluster.nodes",
 			other.Node.Name, other.Record.Members(), other.Node.Address)
 	case n.DataDirID != own.DataDirID:
-		return &wrongDataDirError{fmt.Sprintf("the cluster expects node %q to have a different data directory than %s, which is new or outdated; "+
+		return &wrongDataDirError{text: fmt.Sprintf("the cluster expects node %q to have a different data directory than %s, which is new or outdated; "+
 			"start the node with its previous data directory, or, if that is permanently lost, run \"ssmr-server replace %s\" with this configuration",
 			f.cfg.Node, f.dir.path, f.cfg.Node)}
 	}
@@ -220,18 +220,24 @@ func (f *clusterFormation) markFormed(of nodeIntroduction) error {
 	return err
 }
 
-// greetPeers exchanges introductions with the members that answer in time. It returns an error if this node is no
-// longer a member, or if its settings contradict the cluster.
-func (f *clusterFormation) greetPeers(ctx context.Context, timeout time.Duration) error {
+// introduceToAll calls introduceTo for all peers concurrently, and returns the results in the order of the peers.
+func (f *clusterFormation) introduceToAll(ctx context.Context, timeout time.Duration) (peers []object.NodeID, others []nodeIntroduction, errs []error) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	peers := f.members.Peers()
-	others, errs := make([]nodeIntroduction, len(peers)), make([]error, len(peers))
+	peers = f.members.Peers()
+	others, errs = make([]nodeIntroduction, len(peers)), make([]error, len(peers))
 	var all sync.WaitGroup
 	for i, peer := range peers {
 		all.Go(func() { others[i], errs[i] = f.introduceTo(ctx, peer) })
 	}
 	all.Wait()
+	return peers, others, errs
+}
+
+// greetPeers exchanges introductions with the members that answer in time. It returns an error if this node is no
+// longer a member, or if its settings contradict the cluster.
+func (f *clusterFormation) greetPeers(ctx context.Context, timeout time.Duration) error {
+	peers, others, errs := f.introduceToAll(ctx, timeout)
 	id, settings, foreign := f.dir.identity(), chosenSettings(f.cfg), 0
 	var contradiction error
 	for i, err := range errs {

@@ -206,6 +206,7 @@ func (n *Node) followMembers(ctx context.Context) error {
 			}
 		}
 	})
+	n.runUntilClosed("rollback watcher", n.watchForRollback)
 	n.logMemberChanges()
 	n.transport.Handle(methodJoin, n.handleJoin)
 
@@ -238,9 +239,8 @@ func (n *Node) followMembers(ctx context.Context) error {
 func (n *Node) register(ctx context.Context, own membership.Applicant) error {
 	before := n.members.Record()
 	err := n.cache.UpdateCluster(ctx, func(snap *catalog.Snapshot, next *catalog.Cluster) error {
-		// The oracle has just confirmed snap. If it is older than the copy from before, the oracle has lost writes.
-		if n.members.Reset(&snap.Cluster, func(old *catalog.Cluster) bool { return old == before && old.Revision > snap.Cluster.Revision }) {
-			n.formation.storeMembers()
+		if err := n.rollBackMembers(before, &snap.Cluster); err != nil {
+			return err
 		}
 		if err := n.formation.adopt(&snap.Cluster); err != nil {
 			return err

@@ -250,7 +250,7 @@ func predates(recoveries, others []string) bool {
 
 // errSuperseded returns the error for a data directory that a recovery has left behind.
 func errSuperseded(path string, node object.NodeID) error {
-	return &wrongDataDirError{fmt.Sprintf("the cluster was recovered without data directory %s, which cannot be used again; "+
+	return &wrongDataDirError{text: fmt.Sprintf("the cluster was recovered without data directory %s, which cannot be used again; "+
 		"start the node with an empty directory and run \"ssmr-server replace %s\"", path, node)}
 }
 

@@ -30,6 +30,7 @@ func (n *Node) startReplicas(ctx context.Context) error {
 		Network: n.transport, State: n.state, Log: n.logs, Attempts: attempts,
 		Admit: n.witness.admit, ReplicaFailed: n.replicaFailed, SplitApplied: func() { n.replicaManager.Wake() },
 		Timing: replication.Timing{Heartbeat: n.cfg.Timing.Heartbeat}, Logger: n.log.With("part", "replication"),
+		Limits: replication.Limits{TransferBytesPerSecond: n.cfg.Limits.TransferBytes},
 	})
 	if err != nil {
 		return asDamage(err)
@@ -223,6 +224,7 @@ func (n *Node) retryDuringStartup(ctx context.Context, what string, f func(conte
 		if time.Since(logged) > logs {
 			n.log.Info(what, "reason", err)
 			logged = time.Now()
+			n.formation.introduceToAll(ctx, introduceTimeout) // peers reject a node that they no longer list, and do not visit it
 		}
 		if !backoff.Sleep(ctx, pause) {
 			return ctx.Err()

@@ -116,18 +116,30 @@ func (n *Node) skipUsedIncarnations(used uint64) error {
 }
 
 // handleOutdatedData is called when a peer has shown that this node's data directory is an old copy. It normally
-// fails the node, which then restarts and copies the data from its peers. If the node has already caught up with the
-// leaders of all its Raft groups, that repair would change nothing, so handleOutdatedData only logs an error and
-// returns nil.
+// fails the node, which then restarts and copies the data from its peers. If that repair would change nothing,
+// handleOutdatedData only logs an error and returns nil.
 func (n *Node) handleOutdatedData(peer object.NodeID) error {
 	err := fmt.Errorf("data directory %s is outdated: node %s has seen a newer state of it, so it was probably restored from a copy", n.dir.path, peer)
-	if w := n.witness; w.replicasStarted.Load() &&
-		!slices.ContainsFunc(w.host.Load().RaftGroups(), func(g *replication.RaftGroup) bool { return !g.HasCaughtUp() }) {
+	if n.hasCaughtUpWithCluster(peer) {
 		n.log.Error("this node has voted with outdated data, so acknowledged writes may be lost; a node that still has them will stop and say so", "reason", err)
 		return nil
 	}
+	n.transport.SetEpoch("outdated") // no peer may mistake this node for a leader while it stops
 	n.fail(damageError{err})
 	return err
+}
+
+// hasCaughtUpWithCluster reports whether this node has caught up with the leaders of all its Raft groups, and those belong
+// to the same cluster as a peer. A copy from before the cluster grew or changed fails one of these conditions. It may be
+// its own majority, follow an oracle that has never heard of the peer, or lack replicas that the node has had since.
+func (n *Node) hasCaughtUpWithCluster(peer object.NodeID) bool {
+	if !n.witness.replicasStarted.Load() || n.clusterRecord().Node(peer) == nil {
+		return false
+	}
+	groups := n.host.RaftGroups()
+	return len(groups) > 0 && !slices.ContainsFunc(groups, func(g *replication.RaftGroup) bool {
+		return !g.HasCaughtUp() || !slices.ContainsFunc(g.Members(), func(r replication.Replica) bool { return r.Voter && r.Node != n.cfg.Node })
+	})
 }
 
 func readRecord(store *storage.Store, name string, into any) error {

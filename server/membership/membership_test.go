@@ -219,3 +219,18 @@ func TestList(t *testing.T) {
 		want("map[n1:a:1 n2:b:2 n3:]", "-n3")
 	})
 }
+
+// The configuration rejects such nodes, but a request to join does not come from this node's configuration.
+func TestMalformedApplicantsAreRejected(t *testing.T) {
+	huge := applicant("n4", "d:1", "D")
+	huge.Labels = map[string]string{"zone": strings.Repeat("x", 1<<20)}
+	for i, a := range []Applicant{
+		applicant("", "d:1", "D"), applicant("n1#7", "d:1", "D"), applicant("n1@2.A", "d:1", "D"),
+		applicant("n2", "d:1", "D#7"), applicant("n4", "d:1", ""), applicant("n4", "d:1", LostDataDirID), huge,
+	} {
+		c := testCluster()
+		if err := Admit(c, a, time.Now()); err == nil || len(c.Members()) != 2 {
+			t.Errorf("applicant %d was admitted", i)
+		}
+	}
+}

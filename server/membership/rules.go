@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/ssmr/ssmr/internal/catalog"
@@ -12,6 +13,9 @@ import (
 
 // MaxMembers limits the members of a cluster. Each one needs its own range of process IDs.
 const MaxMembers = 128
+
+// maxApplicantBytes exceeds the size of the texts in any valid configuration.
+const maxApplicantBytes = 4096
 
 // RejectedError explains to an operator why the member list cannot be changed as requested.
 type RejectedError struct{ Reason string }
@@ -43,11 +47,23 @@ func (a Applicant) describe(n *catalog.Node) {
 
 // check returns an error if a new data directory conflicts with the cluster's version or with another member.
 func (a Applicant) check(c *catalog.Cluster) error {
+	if !a.isWellFormed() {
+		return Rejectf("node %.64q has an invalid name, address, label or data directory ID", a.Name)
+	}
 	if c.Version < a.MinVersion || c.Version > a.MaxVersion {
 		return Rejectf("the cluster has format version %d, but the ssmr-server of node %q supports versions %d to %d; run the same ssmr-server as the other nodes",
 			c.Version, a.Name, a.MinVersion, a.MaxVersion)
 	}
 	return a.checkAddress(c)
+}
+
+// isWellFormed reports whether the applicant can be part of a Raft member ID, and of a record that every node stores.
+func (a Applicant) isWellFormed() bool {
+	size := len(a.Name) + len(a.Address) + len(a.DataDirID)
+	for name, value := range a.Labels {
+		size += len(name) + len(value) + 1
+	}
+	return a.Name != "" && a.DataDirID != "" && a.DataDirID != LostDataDirID && !strings.ContainsAny(string(a.Name)+a.DataDirID, "@#") && size <= maxApplicantBytes
 }
 
 func (a Applicant) checkAddress(c *catalog.Cluster) error {

@@ -110,6 +110,10 @@ func serve(cfg *configs.Config, stdout, stderr io.Writer) error {
 		log.Info("stopping", "grace", cfg.Timing.Drain.String())
 	case err := <-node.Failed():
 		shutdown(node, time.Second, log)
+		if errors.Is(err, server.ErrRemoved) {
+			log.Info("decommission is complete; this node has been removed from the cluster, and its data directory can be deleted")
+			return nil
+		}
 		if len(signals) > 0 && errors.Is(err, server.ErrRestart) {
 			return nil // a stop signal arrived during the shutdown, so do not restart
 		}

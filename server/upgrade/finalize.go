@@ -50,7 +50,7 @@ func (s *Service) Finalize(ctx context.Context) (from, to int, err error) {
 	case err == nil:
 		s.cfg.Logger.Info("finalized the upgrade", "old_version", from, "version", to)
 		return from, to, nil
-	case ctx.Err() != nil:
+	case ctx.Err() != nil && !committed:
 		return 0, 0, context.Cause(ctx)
 	}
 	return 0, 0, finalizeError(err, to, committed)

@@ -162,3 +162,13 @@ func TestAdopt(t *testing.T) {
 		t.Error("an old binary runs in a cluster with a later version")
 	}
 }
+
+// A cancellation must not suggest that the nodes can still be rolled back.
+func TestCanceledFinalizationHasUnknownOutcome(t *testing.T) {
+	c := newFakeCluster(newBinary, newBinary, newBinary)
+	ctx, cancel := context.WithCancel(t.Context())
+	c.beforeRequire = func() { cancel(); delete(c.running, "c") }
+	if _, _, err := c.running["a"].Finalize(ctx); pgerror.From(err).Code != pgerror.StatementCompletionUnknown {
+		t.Errorf("got %v", err)
+	}
+}

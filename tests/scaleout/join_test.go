@@ -264,9 +264,16 @@ func TestRemovedNode(t *testing.T) {
 	harness.MustExec(t, harness.Connect(t, n3), "INSERT INTO t VALUES (2)")
 	cluster.Join()
 	cluster.Remove(n3)
-	awaitMessage(t, n3, `node "n3" has been removed from the cluster`)
-	wantStartError(t, n3, "has been removed")
-	wantStartError(t, n3, "has been removed", "--data-dir", unaware)
+	awaitMessage(t, n3, "decommission is complete")
+	if code := n3.WaitExit(joinLimit); code != 0 {
+		t.Errorf("the removed node has exited with status %d", code)
+	}
+	for _, dir := range []string{n3.Dir, unaware} {
+		wantStartError(t, n3, "has been removed", "--data-dir", dir)
+		if _, err := os.Stat(filepath.Join(dir, "state")); !errors.Is(err, os.ErrNotExist) {
+			t.Errorf("%s still has its data: %v", dir, err)
+		}
+	}
 	restartWith(n1)
 
 	again := cluster.Join("--node", "n3")
