@@ -8,6 +8,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/ssmr/ssmr/configs"
@@ -44,6 +45,8 @@ type clusterFormation struct {
 	damaged *nodeIdentity // the identity that this start gives up in a repair, or nil; see rejoinAfterFault
 	// informed lists the peers that had this node in their member lists when form returned.
 	informed []object.NodeID
+	// lostRevision is the revision of the last record that the oracle turned out to have lost, or 0.
+	lostRevision atomic.Uint64
 
 	mu              sync.Mutex               // guards mismatchReasons
 	mismatchReasons map[object.NodeID]string // last logged reason why each peer was rejected

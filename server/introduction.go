@@ -174,6 +174,8 @@ func (f *clusterFormation) checkPeer(from object.NodeID, other nodeIntroduction)
 		return fmt.Errorf("node %q at %s %w; if it has lost its data directory, start it with an empty one and with --join", from, other.Node.Address, errOtherCluster)
 	case other.Formed && !own.sharesHistory(&other):
 		return fmt.Errorf("node %q and this node are on different sides of a recovery; see the log of the node that was left behind", from)
+	case other.Record != nil && other.Record.Revision <= f.lostRevision.Load() && membership.Member(f.members.Record(), from) != nil:
+		// The members would otherwise keep returning a lost record to each other.
 	case other.Formed && other.Record != nil:
 		if err := f.adopt(other.Record); err != nil {
 			return err

@@ -166,10 +166,13 @@ func (n *Node) admit(ctx context.Context, req joinRequest) error {
 		verified = true
 		return n.callBack(ctx, req.Node)
 	})
-	if err != nil {
-		return err
+	if err == nil {
+		err = n.formation.adopt(&n.cache.Catalog().Cluster)
 	}
-	return n.formation.adopt(&n.cache.Catalog().Cluster)
+	if err == nil && n.members.Record().Node(req.Node.Name) == nil { // see watchForRollback
+		err = errors.New("the member list does not match the oracle's yet")
+	}
+	return err
 }
 
 // callBack verifies that an applicant answers at its address, with a certificate that is valid for it.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/ssmr/ssmr/internal/backoff"
@@ -35,13 +36,19 @@ func (n *Node) watchForRollback(ctx context.Context) {
 			n.log.Error("restarting to reload the catalog", "reason", err)
 			n.fail(fmt.Errorf("%w: %w", ErrRestart, err))
 			return
-		case err != nil || own.Revision <= confirmed.Revision:
+		case err != nil || !isRolledBack(own, confirmed):
 		case own != ahead:
 			ahead, since = own, time.Now()
 		case time.Since(since) >= rollbackGrace:
 			_ = n.rollBackMembers(own, confirmed) // it has failed the node, or the next check repeats it
 		}
 	}
+}
+
+// isRolledBack reports whether the oracle has lost a record, given the one that it has confirmed since. It may have reused
+// the revision.
+func isRolledBack(own, confirmed *catalog.Cluster) bool {
+	return own.Revision > confirmed.Revision || own.Revision == confirmed.Revision && !slices.Equal(own.Members(), confirmed.Members())
 }
 
 // checkOracleLeader fails unless the oracle's leader has passed the history check. Until then it may be an old copy that
@@ -53,10 +60,10 @@ func (n *Node) checkOracleLeader() error {
 	return nil
 }
 
-// rollBackMembers replaces the member list own with the record that the oracle has confirmed since, if that is older. If
-// the older record lacks this node or one of its replicas, the node fails and keeps its data.
+// rollBackMembers replaces the member list own with the record that the oracle has confirmed since, if own was lost. If
+// the confirmed record lacks this node or one of its replicas, the node fails and keeps its data.
 func (n *Node) rollBackMembers(own, confirmed *catalog.Cluster) error {
-	if own.Revision <= confirmed.Revision {
+	if !isRolledBack(own, confirmed) {
 		return nil
 	}
 	if err := n.checkOracleLeader(); err != nil {
@@ -71,6 +78,7 @@ func (n *Node) rollBackMembers(own, confirmed *catalog.Cluster) error {
 		n.fail(err)
 		return err
 	}
+	n.formation.lostRevision.Store(own.Revision)
 	if n.members.Reset(confirmed, func(old *catalog.Cluster) bool { return old == own }) {
 		n.log.Warn("the oracle has lost changes of the member list", "revision", confirmed.Revision, "lost_revision", own.Revision)
 		n.formation.storeMembers()
