@@ -119,6 +119,15 @@ func (c *Client) CloseCursor(p object.PartitionID, cursor command.Cursor) {
 
 // callAsync sends an RPC without waiting for the response. It drops the RPC if maxAsyncCalls are already in flight.
 func (c *Client) callAsync(node object.NodeID, method uint16, request []byte) {
+	c.runAsync(func() {
+		ctx, cancel := context.WithTimeout(c.closingContext, closeTimeout)
+		defer cancel()
+		_, _ = c.call(ctx, node, method, request)
+	})
+}
+
+// runAsync runs a function that frees a remote resource in the background, unless too many are running.
+func (c *Client) runAsync(free func()) {
 	select {
 	case c.asyncCallSlots <- struct{}{}:
 	default:
@@ -126,9 +135,7 @@ func (c *Client) callAsync(node object.NodeID, method uint16, request []byte) {
 	}
 	if !c.startBackground(func() {
 		defer func() { <-c.asyncCallSlots }()
-		ctx, cancel := context.WithTimeout(c.closingContext, closeTimeout)
-		defer cancel()
-		_, _ = c.call(ctx, node, method, request)
+		free()
 	}) {
 		<-c.asyncCallSlots
 	}

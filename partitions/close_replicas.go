@@ -1,11 +1,8 @@
 package partitions
 
 import (
-	"context"
-
 	"github.com/ssmr/ssmr/internal/cluster"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/partitions/locality"
 )
 
 // CloseRaftGroup stops serving the partitions of a Raft group, so that the caller can delete the node's replica of it.
@@ -36,17 +33,4 @@ func (r *replica) checkOpen() error {
 		return &cluster.NotLeader{}
 	}
 	return r.group.CheckOwned()
-}
-
-// PauseLocks prepares a leadership transfer of one Raft group, as DrainLocks does for all. Transactions that hold no
-// row locks are not granted any until resume is called.
-func (s *Service) PauseLocks(ctx context.Context, g object.RaftGroupID) (resume func()) {
-	ctx, cancel := context.WithTimeout(ctx, locality.LockDrainTimeout)
-	defer cancel()
-	locks := s.locksOf(g)
-	select {
-	case <-locks.Drain():
-	case <-ctx.Done():
-	}
-	return locks.Resume
 }

@@ -35,6 +35,7 @@ const (
 	methodLock                uint16 = 0x0111
 	methodUnlock              uint16 = 0x0112
 	methodPlacementGroupSizes uint16 = 0x0113
+	methodHandOverLocks       uint16 = 0x0114
 )
 
 // Network is the subset of cluster.Transport that this package uses.

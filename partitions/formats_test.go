@@ -10,6 +10,7 @@ import (
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/format/formattest"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/rowlocks"
 	"github.com/ssmr/ssmr/internal/wire"
 )
 
@@ -44,7 +45,7 @@ func TestFormats(t *testing.T) {
 		"ping": methodPing, "evaluate": methodEvaluate, "validate": methodValidate, "pin": methodPin,
 		"release": methodRelease, "unpin": methodUnpin, "arrived": methodArrived, "knows": methodCoordinatorStatus,
 		"transactions": methodTransactions, "joint": methodSingleEntry, "lock": methodLock, "unlock": methodUnlock,
-		"group sizes": methodPlacementGroupSizes,
+		"group sizes": methodPlacementGroupSizes, "hand over locks": methodHandOverLocks,
 	})
 	g.Constants("what a coordinator knows of a transaction", formattest.Names{
 		"nothing": coordinatorUnaware, "undecided": coordinatorDeciding, "session": coordinatorSessionOpen,
@@ -83,6 +84,11 @@ func TestFormats(t *testing.T) {
 	check("read", command.AppendChunk(nil, chunk), chunk, func() (any, error) {
 		return c.Read(ctx, p, &command.Read{Table: 1, Spans: []command.Span{command.TableSpan(1)}})
 	})
+	carried := []*rowlocks.Request{{
+		Owner: owner, Partition: p, Grant: command.LockGrant{Term: 3, Number: 1<<63 | 4}, Mode: command.ForShare,
+		IDs: []object.ID{object.NewID(1, []byte("k"))}, Spans: []command.Span{command.TableSpan(2)},
+	}}
+	check("hand over locks", appendLocks(nil, carried), carried, func() (any, error) { return fetchLocks(ctx, network, "b", 9, 5) })
 	check("next", command.AppendChunk(nil, chunk), chunk, func() (any, error) { return c.Next(ctx, p, cursor) })
 	check("close", nil, nil, func() (any, error) { c.CloseCursor(p, cursor); return nil, nil })
 	check("status", []byte("{}"), Status{}, func() (any, error) { return c.Status(ctx, p) })

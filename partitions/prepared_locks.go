@@ -3,9 +3,11 @@ package partitions
 import (
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/replication"
 	"github.com/ssmr/ssmr/internal/rowlocks"
 )
 
@@ -14,6 +16,12 @@ import (
 // them earlier might miss the prepared transaction's writes in other partitions.
 type raftGroupLocks struct {
 	rowlocks.Table
+	service *Service
+	group   atomic.Pointer[replication.RaftGroup] // nil until a partition is opened
+
+	beginning  sync.Mutex                  // makes requests wait while a new leader gets the locks of its predecessor
+	parent     atomic.Pointer[parentLocks] // set for a child, from the split until this node leads it
+	handedOver atomic.Uint64               // the last term whose locks a successor has copied
 
 	mu       sync.Mutex
 	replicas []*replica // the Raft group's replicas on this node; guarded by mu
@@ -34,6 +42,21 @@ func (g *raftGroupLocks) remove(r *replica) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.replicas = slices.DeleteFunc(g.replicas, func(other *replica) bool { return other == r })
+}
+
+// ownersIn returns the transactions that have requested locks in a partition. The first partition also gets those that
+// have only used partitions of other Raft groups, so that its recovery releases their locks.
+func (g *raftGroupLocks) ownersIn(r *replica) []rowlocks.OwnerInfo {
+	var all []object.PartitionID
+	g.mu.Lock()
+	for _, other := range g.replicas {
+		all = append(all, other.id)
+	}
+	g.mu.Unlock()
+	if len(all) > 0 && all[0] == r.id {
+		return append(g.Owners(r.id), g.OwnersOutside(all)...)
+	}
+	return g.Owners(r.id)
 }
 
 // preparedLocks returns requests for all locks that the Raft group's prepared transactions depend on.
@@ -71,12 +94,7 @@ func (r *replica) withDependentLocks(body command.Body) command.Body {
 // releaseOrphanedLocks releases the locks of a transaction whose session appears to be gone. It keeps them and
 // returns false if the transaction may still commit.
 func (r *replica) releaseOrphanedLocks(owner object.TransactionID) bool {
-	return r.locks.abandon(owner, r.admission)
-}
-
-// abandon releases the locks of a transaction, unless one of its commands is in flight or prepared and depends on them.
-func (g *raftGroupLocks) abandon(owner object.TransactionID, admission *logAdmission) bool {
-	return g.Abandon(owner, func() bool { // check in-flight commands first, because they become prepared ones
-		return admission.hasLockDependent(owner) || slices.ContainsFunc(g.preparedLocks(), func(q *rowlocks.Request) bool { return q.Owner == owner })
+	return r.locks.Abandon(owner, func() bool { // check in-flight commands first, because they become prepared ones
+		return r.admission.hasLockDependent(owner) || slices.ContainsFunc(r.locks.preparedLocks(), func(q *rowlocks.Request) bool { return q.Owner == owner })
 	})
 }

@@ -27,6 +27,17 @@ func transferLeadership(t *testing.T, nodes []*node, p object.PartitionID) {
 	})
 }
 
+// changeLeaderLosingLocks gives a partition a new leader that does not get the row locks, as after an election.
+func changeLeaderLosingLocks(t *testing.T, nodes []*node, p object.PartitionID) {
+	t.Helper()
+	for _, n := range nodes {
+		n.transport.Handle(methodHandOverLocks, func(context.Context, object.NodeID, []byte) ([]byte, error) { return nil, errMalformed })
+		defer n.transport.Handle(methodHandOverLocks, n.service.handleHandOverLocks)
+	}
+	transferLeadership(t, nodes, p)
+	must(nodes[0].client.Lock(testContext(t), p, &command.LockRequest{Owner: nodes[0].client.NewTransaction(), Mode: command.ForUpdate})) // waits for the term to begin
+}
+
 // TestCommitNeedsItsLocks commits lock-dependent transactions while the lock is held, and after it was lost through
 // a leader change or because the session seemed to have ended. It covers a lock in a partition that the transaction
 // writes, and in one that it does not.
@@ -39,7 +50,7 @@ func TestCommitNeedsItsLocks(t *testing.T) {
 		sum := int64(0)
 		for what, lose := range map[string]func(object.TransactionID){
 			"kept":       nil,
-			"new leader": func(object.TransactionID) { transferLeadership(t, nodes, 1) },
+			"new leader": func(object.TransactionID) { changeLeaderLosingLocks(t, nodes, 1) },
 			"given up":   func(owner object.TransactionID) { abandonEverywhere(nodes, owner) },
 		} {
 			for _, writes := range []object.PartitionID{1, 2} {
@@ -134,11 +145,15 @@ func TestLocksSurviveBetweenPrepares(t *testing.T) {
 		name string
 		lose func(owner object.TransactionID)
 	}{
-		{"new leader", func(object.TransactionID) { transferLeadership(t, nodes, 1) }},
-		{"given up", func(owner object.TransactionID) { abandonEverywhere(nodes, owner) }},
-		{"given up by a new leader", func(owner object.TransactionID) {
+		{"new leader", func(object.TransactionID) { changeLeaderLosingLocks(t, nodes, 1) }},
+		{"given up after a transfer", func(owner object.TransactionID) {
 			transferLeadership(t, nodes, 1)
 			isLocked(t, c, 1001, command.ForUpdate) // waits for the new leader's term to begin
+			abandonEverywhere(nodes, owner)
+		}},
+		{"given up", func(owner object.TransactionID) { abandonEverywhere(nodes, owner) }},
+		{"given up by a new leader", func(owner object.TransactionID) {
+			changeLeaderLosingLocks(t, nodes, 1)
 			abandonEverywhere(nodes, owner)
 		}},
 		{"schema change", func(object.TransactionID) {

@@ -2,29 +2,18 @@ package partitions
 
 import (
 	"context"
-	"errors"
 	"slices"
-	"time"
 
 	"github.com/ssmr/ssmr/internal/cluster"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/replication"
-	"github.com/ssmr/ssmr/partitions/locality"
 )
 
-// ErrLocksInUse is returned by SplitRaftGroup if undecided commits depend on row locks. Nothing was changed.
-var ErrLocksInUse = errors.New("waiting for commits that depend on row locks")
-
-// revokeInterval is how often SplitRaftGroup retries revoking the locks of undecided commits.
-const revokeInterval = 10 * time.Millisecond
-
-// SplitRaftGroup assigns partitions of a Raft group that this node leads to a new Raft group. Its errors are
-// ErrLocksInUse and those of replication.RaftGroup.Split. Every node must then start its replica of the child, and call
-// Open for the partitions.
+// SplitRaftGroup assigns partitions of a Raft group that this node leads to a new Raft group. Its errors are those of
+// replication.RaftGroup.Split. Every node must then start its replica of the child, and call Open for the partitions.
 //
-// No row lock survives a split. The lock table belongs to the whole Raft group, and a lock stays in it when its row
-// moves to another partition, so the table cannot be divided. Transactions get locality.LockDrainTimeout to finish.
-// Those that take longer lose their locks, as they would in an election.
+// The child gets a copy of the whole lock table if this node wins its first election. The table cannot be divided,
+// because a lock does not follow its row from one partition to another.
 func (s *Service) SplitRaftGroup(ctx context.Context, g *replication.RaftGroup, child object.RaftGroupID, moving []object.PartitionID) error {
 	role := g.Role()
 	if !role.Leading {
@@ -33,55 +22,16 @@ func (s *Service) SplitRaftGroup(ctx context.Context, g *replication.RaftGroup, 
 	if g.HasSplit(child) {
 		return nil
 	}
-	locks, admission := s.locksOf(g.ID()), s.admissionOf(g.ID())
-	locks.Begin(role.Term, locks.preparedLocks)
-	drained := locks.Drain()
-	defer locks.Resume()
-	if err := awaitDrain(ctx, drained, func() { locks.revokeAll(admission) }); err != nil {
-		return err
-	}
+	locks := s.locksOf(g.ID())
+	locks.begin(role.Term)
+	defer s.PauseLocks(ctx, g.ID())()
+	defer locks.BeginSplit()()
+	s.locksOf(child).parent.Store(&parentLocks{&locks.Table, role.Term})
 	split := replication.Split{Child: child}
 	for _, p := range moving {
 		split.Machines = append(split.Machines, p.Machine())
 	}
-	defer locks.revokeAll(admission) // a request that does not wait may have passed the drain as it began
 	return g.Split(ctx, role.Term, split)
-}
-
-// awaitDrain waits until drained is closed. After locality.LockDrainTimeout it calls revoke repeatedly, and after twice
-// that time it gives up.
-func awaitDrain(ctx context.Context, drained <-chan struct{}, revoke func()) error {
-	deadline := time.Now().Add(2 * locality.LockDrainTimeout)
-	for pause := locality.LockDrainTimeout; ; pause = revokeInterval {
-		select {
-		case <-drained:
-			return nil
-		case <-ctx.Done():
-			return ctx.Err()
-		case <-time.After(pause):
-		}
-		if time.Now().After(deadline) && pause == revokeInterval {
-			return ErrLocksInUse
-		}
-		revoke()
-	}
-}
-
-// revokeAll releases the locks of all transactions, except for those that may still commit.
-func (g *raftGroupLocks) revokeAll(admission *logAdmission) {
-	for _, owner := range g.Holders() {
-		g.abandon(owner, admission)
-	}
-}
-
-// checkLocksUsable must be called after a transaction has taken row locks. If the partition is leaving its Raft group, the
-// transaction would release them in the wrong lock table, so checkLocksUsable releases them now and fails.
-func (r *replica) checkLocksUsable(owner object.TransactionID) error {
-	err := r.group.CheckOwned()
-	if err != nil {
-		r.releaseOrphanedLocks(owner)
-	}
-	return err
 }
 
 // checkOwned fails if any of the partitions is leaving its Raft group. See replication.Machine.CheckOwned.

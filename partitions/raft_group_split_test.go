@@ -2,7 +2,6 @@ package partitions
 
 import (
 	"context"
-	"errors"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -13,6 +12,7 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/internal/replication"
+	"github.com/ssmr/ssmr/internal/rowlocks"
 )
 
 // splitCluster has partitions 1 and 2 in the oracle's Raft group, until split moves partition 2 to Raft group 5.
@@ -160,46 +160,51 @@ func dependentWrite(t *testing.T, c *Client, owner object.TransactionID, p objec
 	}}
 }
 
-// Transactions that outlast the drain lose their locks in both Raft groups, and cannot commit on the strength of them. A
-// request that arrives during the drain gets its lock from the child.
-func TestSplitRevokesRowLocks(t *testing.T) {
+// Transactions that outlast the drain keep their locks in both Raft groups. A request that was waiting gets its lock from
+// the child, and the copies that no transaction releases are recovered.
+func TestSplitKeepsRowLocks(t *testing.T) {
 	t.Parallel()
 	c := newSplitCluster(t, 1, 2)
 	client := c.nodes[0].client
 	staying, leaving := dependentWrite(t, client, client.NewTransaction(), 1), dependentWrite(t, client, client.NewTransaction(), 2)
-	parent := c.nodes[0].service.locksOf(object.OracleRaftGroup)
-	waiter := make(chan *command.Transaction)
+	parent, child := c.nodes[0].service.locksOf(object.OracleRaftGroup), c.nodes[0].service.locksOf(childGroup)
+	waiter := make(chan *command.Transaction, 1)
 	go func() { waiter <- dependentWrite(t, client, client.NewTransaction(), 2) }()
 	eventually(t, "the waiter", func() bool { return len(parent.Waits()) > 0 })
 	c.split()
-
-	later := <-waiter
-	if holders := parent.Holders(); len(holders) > 0 {
-		t.Errorf("%v hold locks in the parent", holders)
+	c.listed.Store(true)
+	eventually(t, "the waiter in the child", func() bool { return len(child.Waits()) > 0 })
+	if !isLocked(t, client, 1000, command.ForShare) {
+		t.Error("the lock in the parent is gone")
 	}
-	for _, x := range []*command.Transaction{staying, leaving} {
-		if vote := must(client.Transact(testContext(t), x))[0]; vote.Rejection == nil || vote.Rejection.Reason != command.LocksLost {
-			t.Errorf("the commit in partition %d returned %+v", x.Parts[0].Partition, vote)
+	for _, locks := range []*raftGroupLocks{parent, child} {
+		if now := locks.GrantOf(leaving.Owner); !rowlocks.SameGrant(now, leaving.Parts[0].Grant) || !rowlocks.IsCopied(now) {
+			t.Errorf("the grant %+v became %+v", leaving.Parts[0].Grant, now)
 		}
 	}
-	mustTransact(t, client, later)
-	c.expect(0, 1)
+	commit := func(x *command.Transaction) {
+		mustTransact(t, client, x)
+		client.Unlock(x.Owner)
+	}
+	commit(staying)
+	commit(leaving)
+	commit(<-waiter)
+	c.expect(1, 2)
+	eventually(t, "the release of all copies", func() bool { return len(parent.Holders())+len(child.Holders()) == 0 })
 }
 
-// The locks of a commit in progress cannot be revoked, so the split waits for it.
-func TestSplitWaitsForUndecidedCommit(t *testing.T) {
+// A transaction with locks on both sides of a split commits in two phases, although its catalog lacks the split.
+func TestSplitBetweenLocksOfTransaction(t *testing.T) {
 	t.Parallel()
 	c := newSplitCluster(t, 1, 1)
 	client := c.nodes[0].client
-	x := dependentWrite(t, client, client.NewTransaction(), 2)
-	r := must(c.nodes[0].service.replica(2))
-	pass := must(r.acquireCommandLocks(t.Context(), false, &command.Prepare{Owner: x.Owner, Grant: x.Parts[0].Grant, Part: x.Parts[0].Part}))
-	if err := c.attempt(); !errors.Is(err, ErrLocksInUse) {
-		t.Fatalf("the split returned %v", err)
-	}
-	mustLock(t, client, client.NewTransaction(), 1, 1000) // the drain has ended
-	r.releaseCommandLocks(pass, true)
+	x := dependentWrite(t, client, client.NewTransaction(), 1)
+	x.Parts = append(x.Parts, dependentWrite(t, client, x.Owner, 2).Parts...)
 	c.split()
+	mustTransact(t, client, x)
+	client.Unlock(x.Owner)
+	c.expect(1, 1)
+	checkNoLeftovers(t, c.nodes, 2)
 }
 
 // A write that waits for a prepared transaction, and an open snapshot, both outlive the split.

@@ -106,6 +106,9 @@ func (r *replica) execute(ctx context.Context, from object.NodeID, encoded []byt
 		body = excludeLockedObjects(*b, pass)
 		encoded = command.WithBody(encoded, body)
 	}
+	if with := withCurrentGrant(body, pass); with != nil {
+		encoded, body = command.WithBody(encoded, with), with
+	}
 	if with := r.withDependentLocks(body); with != nil {
 		encoded, body = command.WithBody(encoded, with), with
 	}

@@ -31,12 +31,12 @@ func (r *replica) rowLocks() (*rowlocks.Table, error) {
 	if !role.Leading {
 		return nil, r.notLeader()
 	}
-	r.locks.Begin(role.Term, r.locks.preparedLocks)
+	r.locks.begin(role.Term)
 	return &r.locks.Table, nil
 }
 
-// awaitLock waits until q is granted. It fails if ctx ends, if it detects a deadlock (40P01), or if this node loses
-// leadership. After an error, q holds no locks.
+// awaitLock waits until q is granted. It fails if ctx ends, if it detects a deadlock (40P01), if this node loses
+// leadership, or if the partition leaves the Raft group. After an error, q holds no locks.
 func (r *replica) awaitLock(ctx context.Context, table *rowlocks.Table, q *rowlocks.Request) error {
 	if table.Acquire(q) {
 		return nil
@@ -58,6 +58,9 @@ func (r *replica) awaitLock(ctx context.Context, table *rowlocks.Table, q *rowlo
 			}
 			return r.notLeader()
 		case <-timer.C:
+			if err := r.group.CheckOwned(); err != nil && table.Cancel(q) {
+				return err
+			}
 			if cycle := table.DetectDeadlock(q); cycle != nil {
 				return errDeadlock(cycle)
 			}
@@ -104,11 +107,11 @@ func (r *replica) lock(ctx context.Context, l *command.LockRequest) (*command.Lo
 			return nil, err
 		}
 	} else if err = r.awaitLock(ctx, table, &rowlocks.Request{Owner: l.Owner, Partition: r.id}); err != nil {
-		return nil, err // the empty request only waits out a leadership transfer, which would lose the lock
+		return nil, err // the empty request only waits out a drain
 	} else if answer.Skipped = table.Try(q, l.Wait == command.LockSkips); len(answer.Skipped) > 0 && l.Wait == command.LockFails {
 		return &command.LockResponse{Err: pgerror.New(pgerror.LockNotAvailable, "could not obtain lock on row")}, nil
 	}
-	if err := r.checkLocksUsable(l.Owner); err != nil {
+	if err := r.checkLocksUsable(q); err != nil {
 		return nil, err
 	}
 	if len(l.IDs)+len(l.Spans) > 0 {
@@ -193,7 +196,7 @@ func (r *replica) acquireCommandLocks(ctx context.Context, conclusive bool, comm
 			addPrepareLocks(q, b)
 			spansRaftGroups = spansRaftGroups || len(b.Participants) > len(commands)
 			if b.Grant != (command.LockGrant{}) {
-				sameGrant = sameGrant && (q.Grant == command.LockGrant{} || q.Grant == b.Grant)
+				sameGrant = sameGrant && (q.Grant == command.LockGrant{} || rowlocks.SameGrant(q.Grant, b.Grant))
 				q.Grant = b.Grant
 			}
 		}
@@ -303,9 +306,6 @@ func (r *replica) releaseCommandLocks(q *rowlocks.Request, committed bool) {
 		case q.Grant != (command.LockGrant{}):
 			r.locks.EndCommit(q)
 		}
-		if !committed {
-			_ = r.checkLocksUsable(q.Owner)
-		}
 		return // do not recycle q: the lock table may still refer to it
 	}
 	r.locks.Done(q)
@@ -325,7 +325,7 @@ func (r *replica) lockingTransactions() []state.TransactionInfo {
 		waits[w.Waiter] = append(waits[w.Waiter], w.Holder)
 	}
 	var list []state.TransactionInfo
-	for _, o := range table.Owners(r.id) {
+	for _, o := range r.locks.ownersIn(r) {
 		info := state.TransactionInfo{ID: o.ID, State: command.TransactionLocking, Waiting: o.Waiting}
 		if o.Waiting {
 			info.WaitsFor = waits[o.ID]

@@ -26,6 +26,7 @@ import (
 type Service struct {
 	cfg      Config
 	node     object.NodeID
+	network  Network
 	cursors  cursorRegistry
 	pins     pinRegistry
 	balancer *locality.Balancer
@@ -49,7 +50,7 @@ func NewService(cfg Config, network Network) (*Service, error) {
 	}
 	cfg = cfg.withDefaults()
 	s := &Service{
-		cfg: cfg, node: network.Node(),
+		cfg: cfg, node: network.Node(), network: network,
 		cursors:    cursorRegistry{node: network.Node(), limit: cfg.MaxCursors, budget: cfg.Memory, open: make(map[uint64]*readCursor)},
 		pins:       pinRegistry{node: network.Node(), limit: cfg.MaxPins, open: make(map[uint64]*pinEntry)},
 		replicas:   make(map[object.PartitionID]*replica),
@@ -72,6 +73,7 @@ func NewService(cfg Config, network Network) (*Service, error) {
 	network.Handle(methodTransactions, s.handleTransactions)
 	network.Handle(methodLock, s.handleLock)
 	network.Handle(methodUnlock, s.handleUnlock)
+	network.Handle(methodHandOverLocks, s.handleHandOverLocks)
 	network.Handle(methodPlacementGroupSizes, s.handlePlacementGroupSizes)
 	network.Handle(methodPing, func(context.Context, object.NodeID, []byte) ([]byte, error) { return nil, nil })
 	s.running.Go(s.maintenanceLoop)
@@ -130,13 +132,14 @@ func (s *Service) Open(p object.PartitionID, g *replication.RaftGroup) error {
 	r := created.replica
 	r.group, r.admission, r.locks = m, s.admissionOf(g.ID()), s.locksOf(g.ID())
 	r.origins = s.balancer.Add(g.ID(), g, &r.locks.Table)
+	first := r.locks.group.Swap(g) != g
 	r.locks.add(r)
 	r.inSameRaftGroup = func(p object.PartitionID) bool {
 		other, err := s.replica(p)
 		return err == nil && other.group.ID() == r.group.ID() && other.group.CheckOwned() == nil
 	}
 	g.OnReadIndexRequest(r.origins.Record)
-	if err := s.serve(r); err != nil {
+	if err := s.serve(r, first); err != nil {
 		return err
 	}
 	s.cfg.Logger.Debug("opened partition", "partition", p, "group", g.ID())
@@ -174,20 +177,23 @@ func (s *Service) locksOf(g object.RaftGroupID) *raftGroupLocks {
 	defer s.mu.Unlock()
 	t := s.rowLocks[g]
 	if t == nil {
-		t = &raftGroupLocks{Table: rowlocks.Table{Base: uint64(g) << 40}}
+		t = &raftGroupLocks{Table: rowlocks.Table{Base: uint64(g) << 40}, service: s}
 		s.rowLocks[g] = t
 	}
 	return t
 }
 
-// serve makes a replica available to requests.
-func (s *Service) serve(r *replica) error {
+// serve makes a replica available to requests. The caller sets first for the first replica of a Raft group.
+func (s *Service) serve(r *replica, first bool) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.closed {
 		return cluster.ErrClosed
 	}
 	s.replicas[r.id] = r
+	if first {
+		s.running.Go(func() { r.locks.followLeadership(r.locks.group.Load()) })
+	}
 	return nil
 }
 
@@ -254,29 +260,6 @@ func (s *Service) Close() error {
 // StopLeaderTransfers permanently stops automatic leadership transfers, and waits for a running transfer to
 // end. It is idempotent.
 func (s *Service) StopLeaderTransfers() { s.balancer.Close() }
-
-// DrainLocks waits until no transaction holds row locks in the Raft groups that this node leads, for at most
-// locality.LockDrainTimeout. Call it before giving up leadership, which would lose the locks. From this call on,
-// transactions that hold no locks yet are not granted any.
-func (s *Service) DrainLocks(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, locality.LockDrainTimeout)
-	defer cancel()
-	s.mu.RLock()
-	led := make(map[*rowlocks.Table]bool)
-	for _, r := range s.replicas {
-		if t, err := r.rowLocks(); err == nil {
-			led[t] = true
-		}
-	}
-	s.mu.RUnlock()
-	for t := range led {
-		select {
-		case <-t.Drain():
-		case <-ctx.Done():
-			return
-		}
-	}
-}
 
 // maintenanceLoop runs once a second. It closes idle cursors and pins, samples request rates, and checks whether to
 // transfer leadership.

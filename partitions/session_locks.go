@@ -60,7 +60,11 @@ func (c *Client) Unlock(owner object.TransactionID) {
 	c.lockOwners.mu.Lock()
 	delete(c.lockOwners.locked, owner.Sequence)
 	c.lockOwners.mu.Unlock()
-	c.unlock(owner, locked)
+	for p := range locked {
+		if c.service == nil || c.service.unlock(p, owner, nil) != nil {
+			c.runAsync(func() { c.UnlockObjects(p, owner, nil) }) // if this fails, the leader's recovery releases them
+		}
+	}
 }
 
 // take returns the partitions in which owner may hold locks, and clears that set.
@@ -74,7 +78,8 @@ func (s *lockOwnerRegistry) take(owner object.TransactionID) map[object.Partitio
 	return locked
 }
 
-// unlock asks the leaders of the given partitions to release the locks of owner.
+// unlock asks the known leaders of the given partitions to release the locks of owner. It does not retry, because
+// owner may be about to lock the same objects again.
 func (c *Client) unlock(owner object.TransactionID, in map[object.PartitionID]struct{}) {
 	for p := range in {
 		if c.service != nil && c.service.unlock(p, owner, nil) == nil {
@@ -86,8 +91,8 @@ func (c *Client) unlock(owner object.TransactionID, in map[object.PartitionID]st
 	}
 }
 
-// UnlockObjects releases the locks on the given objects while the transaction continues. It waits up to
-// closeTimeout for the leader's response.
+// UnlockObjects releases the locks on the given objects while the transaction continues, or all locks if ids is
+// nil. It waits up to closeTimeout for the leader's response.
 func (c *Client) UnlockObjects(p object.PartitionID, owner object.TransactionID, ids []object.ID) {
 	ctx, cancel := context.WithTimeout(c.closingContext, closeTimeout)
 	defer cancel()
@@ -333,7 +338,7 @@ func (s *Service) unlock(p object.PartitionID, owner object.TransactionID, ids [
 	} else {
 		table.ReleaseObjects(owner, ids)
 	}
-	return nil
+	return r.group.CheckOwned() // otherwise a child may have copied the locks
 }
 
 func (s *Service) handleUnlock(_ context.Context, _ object.NodeID, req []byte) ([]byte, error) {

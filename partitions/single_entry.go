@@ -342,6 +342,13 @@ func (s *Service) executeSingleEntry(ctx context.Context, from object.NodeID, as
 	}
 	committed := false
 	defer func() { replicas[0].releaseCommandLocks(pass, committed) }()
+	for i, c := range commands {
+		if with := withCurrentGrant(c.body, pass); with != nil {
+			commands = slices.Clone(commands) // a local client may send the slice again
+			commands[i].encoded, commands[i].body = command.WithBody(c.encoded, with), with
+			addressed[len(addressed)-len(commands)+i].Command = commands[i].encoded
+		}
+	}
 	result, err := evaluateAndPropose(ctx, replicas, commands, addressed, conclusive, why != 0)
 	if errors.Is(err, replication.ErrTooLarge) {
 		return singleEntryRejection(assign, commands, 0, command.Cancelled), nil

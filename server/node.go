@@ -220,7 +220,7 @@ func (n *Node) stop(ctx context.Context) error {
 	drained := n.pgwire.Shutdown(ctx)
 	_ = n.leadershipLog.close() // leadership changes during shutdown are expected
 	n.service.StopLeaderTransfers()
-	n.service.DrainLocks(context.WithoutCancel(ctx))
+	awaitLockHandover := n.service.DrainLocks(context.WithoutCancel(ctx))
 	// Transfer leadership even if the grace period has expired. A transfer is faster than the election that the
 	// other nodes would otherwise wait for.
 	handover, cancel := context.WithTimeout(context.WithoutCancel(ctx), 3*time.Second)
@@ -228,6 +228,7 @@ func (n *Node) stop(ctx context.Context) error {
 	if err := n.host.Drain(handover); err != nil {
 		n.log.Info("could not transfer leadership", "reason", err)
 	}
+	awaitLockHandover(handover)
 	n.witness.publishFinal()
 	if errors.Is(drained, pgwire.ErrStatementStuck) {
 		return drained // a hung session may still use the components

@@ -106,7 +106,7 @@ func (s *replicaServices) closeOracle() {
 	}
 }
 
-// Quiesce lets the transactions that hold row locks finish, because a leadership transfer loses the locks.
+// Quiesce lets the transactions that hold row locks finish before a leadership transfer.
 func (s *replicaServices) Quiesce(ctx context.Context, g object.RaftGroupID) (resume func()) {
 	return s.partitions.PauseLocks(ctx, g)
 }

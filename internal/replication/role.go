@@ -203,6 +203,15 @@ func (g *RaftGroup) TransferLeadership(ctx context.Context, to object.NodeID) er
 	return fmt.Errorf("node %s has no voting replica of Raft group %d", to, g.id)
 }
 
+// TransferredBy returns the leader of the term before the given one, if it has asked this replica to take over.
+// Otherwise it returns "".
+func (g *RaftGroup) TransferredBy(term uint64) object.NodeID {
+	if last := g.transport.lastTransfer.Load(); last != nil && last.Term+1 == term {
+		return last.Leader
+	}
+	return ""
+}
+
 // drain transfers leadership to another voter, and retries until ctx ends.
 func (g *RaftGroup) drain(ctx context.Context) error {
 	for g.raft.State() == raft.Leader && len(g.voters()) > 1 {

@@ -61,6 +61,8 @@ type transport struct {
 	ctx       context.Context // canceled when the replica stops
 	heartbeat atomic.Pointer[func(raft.RPC)]
 	raft      atomic.Pointer[raft.Raft] // nil until Raft has started
+
+	lastTransfer atomic.Pointer[Role] // the last leader that asked this replica to take over, and its term
 }
 
 var (
@@ -475,6 +477,7 @@ func (t *transport) handleTimeoutNow(ctx context.Context, from MemberID, b []byt
 		return nil, fmt.Errorf("leadership transfer of term %d arrived in term %d", term, now)
 	}
 	t.promises.recordTransfer(term)
+	t.lastTransfer.Store(&Role{Leader: from.Node(), Term: term})
 	_, err := t.handle(ctx, &raft.TimeoutNowRequest{RPCHeader: rpcHeader(from)}, nil)
 	return nil, err
 }

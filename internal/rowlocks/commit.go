@@ -13,13 +13,16 @@ func (t *Table) BeginCommit(r *Request) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	o := t.owners[r.Owner]
-	if t.grantOf(o) != r.Grant {
+	if !SameGrant(t.grantOf(o), r.Grant) {
 		return false
 	}
 	o.commits++
-	o.lockDependent, r.commitOf = true, o
+	o.lockDependent, r.commitOf, r.commitTerm = true, o, t.term
 	return true
 }
+
+// CommitTerm returns the term in which BeginCommit accepted the request.
+func (r *Request) CommitTerm() uint64 { return r.commitTerm }
 
 // EndCommit must be called after each BeginCommit that returned true.
 func (t *Table) EndCommit(r *Request) {
@@ -44,8 +47,9 @@ func (t *Table) Abandon(id object.TransactionID, undecided func() bool) bool {
 	return true
 }
 
-// Inherit restores the locks that committing transactions held under an earlier leader. It grants the requests even
-// if they conflict with existing locks.
+// Inherit restores locks that transactions held under an earlier leader. It grants the requests even if they conflict
+// with existing locks. The owner of a request with a Grant keeps that lock grant. A request without one belongs to a
+// committing transaction.
 func (t *Table) Inherit(requests []*Request) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -56,7 +60,11 @@ func (t *Table) inherit(requests []*Request) {
 	for _, r := range requests {
 		t.enter(r)
 		t.grant(r)
-		r.by.lockDependent = true
+		if r.Grant == (command.LockGrant{}) {
+			r.by.lockDependent = true
+		} else {
+			r.by.carried = r.Grant
+		}
 		t.forget(r.by)
 	}
 }
@@ -81,21 +89,12 @@ func (t *Table) HeldBy(id object.TransactionID) []command.RowLocks {
 		return []command.RowLocks{{Mode: command.ForUpdate, Spans: o.tableSpans()}}
 	}
 	var list []command.RowLocks
-	of := func(mode command.RowLockMode) *command.RowLocks {
-		i := slices.IndexFunc(list, func(l command.RowLocks) bool { return l.Mode == mode })
+	for _, r := range t.requestsOf(o) {
+		i := slices.IndexFunc(list, func(l command.RowLocks) bool { return l.Mode == r.Mode })
 		if i < 0 {
-			i, list = len(list), append(list, command.RowLocks{Mode: mode})
+			i, list = len(list), append(list, command.RowLocks{Mode: r.Mode})
 		}
-		return &list[i]
-	}
-	for _, id := range o.objects {
-		holds := t.object(id).holds
-		l := of(holds[slices.IndexFunc(holds, func(h lockHolder) bool { return h.by == o })].mode)
-		l.IDs = append(l.IDs, id)
-	}
-	for _, r := range o.ranges {
-		l := of(r.Mode)
-		l.Spans = append(l.Spans, r.Spans...)
+		list[i].IDs, list[i].Spans = append(list[i].IDs, r.IDs...), append(list[i].Spans, r.Spans...)
 	}
 	return list
 }

@@ -222,3 +222,16 @@ func (t *Table) Owners(in object.PartitionID) []OwnerInfo {
 	}
 	return out
 }
+
+// OwnersOutside returns the transactions that have requested locks in none of the given partitions. A split leaves them
+// in the tables of both Raft groups.
+func (t *Table) OwnersOutside(partitions []object.PartitionID) (out []OwnerInfo) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for _, o := range t.owners {
+		if !slices.ContainsFunc(o.asked, func(p object.PartitionID) bool { return slices.Contains(partitions, p) }) {
+			out = append(out, OwnerInfo{ID: o.id})
+		}
+	}
+	return out
+}

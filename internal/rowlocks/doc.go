@@ -16,5 +16,5 @@
 //
 // Once a commit depends on a transaction's locks (BeginCommit), only three things release them: Release, Abandon
 // after the outcome is decided, and a change of the Raft term. HeldBy lists the locks so that the next leader can
-// inherit them.
+// inherit them. After a leadership transfer or a split, the successor inherits all locks instead (Export).
 package rowlocks

@@ -95,7 +95,7 @@ func (t *Table) Seize(r *Request) {
 	}
 	for o, ids := range lost {
 		t.tickets++
-		o.number = t.tickets
+		o.number, o.carried = t.tickets, command.LockGrant{}
 		if !o.lockDependent {
 			o.removeObjects(ids, len(o.objects))
 		}

@@ -4,6 +4,7 @@ import (
 	"math"
 	"slices"
 
+	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
 )
 
@@ -23,7 +24,7 @@ func (t *Table) release(o *lockOwner) {
 		return
 	}
 	t.tickets++
-	o.number = t.tickets // invalidates the transaction's lock grant
+	o.number, o.carried = t.tickets, command.LockGrant{} // invalidates the transaction's lock grant
 	o.released = true
 	delete(t.owners, o.id)
 	for len(o.waiting) > 0 {

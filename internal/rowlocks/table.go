@@ -1,6 +1,7 @@
 package rowlocks
 
 import (
+	"cmp"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -29,6 +30,7 @@ type Table struct {
 	freeObjectLocks []*objectLock // free list
 	freeTableLocks  []*tableLocks // free list
 
+	splits  int           // number of BeginSplit calls that have not ended
 	drains  int           // number of Drain calls without a Resume
 	drained chan struct{} // the channel that Drain returned; nil once it is closed
 }
@@ -59,6 +61,8 @@ type lockHolder struct {
 type lockOwner struct {
 	id            object.TransactionID
 	number        uint64
+	carried       command.LockGrant // the grant that an earlier leader issued; if not zero, it overrides number
+	copied        bool              // see BeginSplit
 	objects       []object.ID
 	ranges        []*Request // its granted range requests, which are also in tableLocks.ranges
 	waiting       []*Request
@@ -81,17 +85,18 @@ type Request struct {
 	Spans []command.Span // each span must lie within the table of its Start
 	// Partition is the partition in which the locks are requested. It is used to list locks by partition.
 	Partition object.PartitionID
-	// Grant, if not zero, identifies locks that Owner must still hold. See BeginCommit.
+	// Grant, if not zero, identifies locks that Owner must still hold. See BeginCommit and Inherit.
 	Grant command.LockGrant
 	// Exempt is a transaction that keeps its locks when the request is passed to Seize.
 	Exempt object.TransactionID
 
-	by       *lockOwner      // nil for a command
-	commitOf *lockOwner      // set by BeginCommit for EndCommit
-	ranges   command.SpanSet // Spans, sorted and merged
-	state    requestState
-	ticket   uint64
-	term     uint64
+	by         *lockOwner      // nil for a command
+	commitOf   *lockOwner      // set by BeginCommit for EndCommit
+	commitTerm uint64          // set by BeginCommit
+	ranges     command.SpanSet // Spans, sorted and merged
+	state      requestState
+	ticket     uint64
+	term       uint64
 	// skipsQueue lets this request pass queued waiters, to break a wait cycle.
 	skipsQueue bool
 	// yielding lets later requests pass this one while it waits. See SetYielding.
@@ -147,6 +152,9 @@ func (t *Table) Begin(term uint64, inherited func() []*Request) {
 	t.noteDrained()
 }
 
+// Term returns the term that was last passed to Begin.
+func (t *Table) Term() uint64 { return t.atomicTerm.Load() }
+
 // Acquire grants r and returns true if nothing blocks it. Otherwise it queues r and returns false, and the caller
 // must wait for r.Ready or call Cancel.
 func (t *Table) Acquire(r *Request) (granted bool) {
@@ -195,7 +203,7 @@ func (t *Table) enter(r *Request) {
 		return
 	}
 	if r.by = t.owners[r.Owner]; r.by == nil {
-		r.by = &lockOwner{id: r.Owner, number: t.tickets}
+		r.by = &lockOwner{id: r.Owner, number: t.tickets, copied: t.splits > 0}
 		if t.owners == nil {
 			t.owners = make(map[object.TransactionID]*lockOwner)
 		}
@@ -370,6 +378,9 @@ func (r *Request) Ready() <-chan struct{} { return r.ready }
 // IssuedGrant returns the lock grant that the transaction had when the request was granted.
 func (r *Request) IssuedGrant() command.LockGrant { return r.issuedGrant }
 
+// Term returns the term in which the table received the request.
+func (r *Request) Term() uint64 { return r.term }
+
 // Granted reports whether r was granted and has not been lost in a change of term.
 func (t *Table) Granted(r *Request) bool {
 	t.mu.Lock()
@@ -464,5 +475,9 @@ func (t *Table) grantOf(o *lockOwner) command.LockGrant {
 	if o == nil || !o.holds() {
 		return command.LockGrant{}
 	}
-	return command.LockGrant{Term: t.term, Number: t.Base + o.number}
+	g := cmp.Or(o.carried, command.LockGrant{Term: t.term, Number: t.Base + o.number})
+	if o.copied {
+		g.Number |= copiedBit
+	}
+	return g
 }

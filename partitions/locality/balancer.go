@@ -44,9 +44,9 @@ const (
 	// no commands are accepted until then.
 	maxLagFraction = 0.1
 	lagAllowance   = 16
-	// LockDrainTimeout is how long a leadership transfer waits for transactions to release their row locks, which
-	// the transfer would lose. New transactions wait during that time. After a timeout the transfer is canceled,
-	// because an extra hop is better than lost locks.
+	// LockDrainTimeout is how long a leadership transfer waits for transactions to release their row locks. New
+	// transactions wait during that time. After a timeout an optional transfer is canceled, because the new leader may
+	// fail to copy the locks, and an extra hop is better than that.
 	LockDrainTimeout = 500 * time.Millisecond
 	// leaderTransferTimeout limits one leadership transfer. Raft itself gives up after an election timeout.
 	leaderTransferTimeout = 5 * time.Second
@@ -165,7 +165,7 @@ func (l *Balancer) startTransfer(s *leadershipTracker, p transferCandidate, now 
 		select {
 		case <-s.locks.Drain():
 		case <-time.After(LockDrainTimeout):
-			if p.cause != evacuation { // as at shutdown, the transactions lose their locks
+			if p.cause != evacuation { // the new leader copies the remaining locks
 				log.Info("leadership transfer skipped because transactions hold locks")
 				return
 			}

@@ -11,6 +11,7 @@ import (
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/internal/rowlocks"
 	"github.com/ssmr/ssmr/planner/execute/interrupt"
 	"github.com/ssmr/ssmr/planner/execute/routing"
 	"github.com/ssmr/ssmr/planner/plan"
@@ -163,7 +164,9 @@ func (l *rowLocks) unlockIn(ctx context.Context, byPartition map[object.Partitio
 // locks. Several partitions can have the same grant, because an object that has moved may have been locked in each
 // of them.
 func (l *rowLocks) dropGrant(grant command.LockGrant) {
-	maps.DeleteFunc(l.grants, func(p object.PartitionID, g command.LockGrant) bool { return g == grant && !l.hasIn(p) })
+	maps.DeleteFunc(l.grants, func(p object.PartitionID, g command.LockGrant) bool {
+		return rowlocks.SameGrant(g, grant) && !l.hasIn(p)
+	})
 }
 
 func (l *rowLocks) hasIn(p object.PartitionID) bool {
@@ -226,7 +229,7 @@ func (l *rowLocks) record(batch routing.Batch, items []routing.Item, mode comman
 // fullyLockedPartitions returns the partitions in which every object that the transaction read is locked under the
 // given grant. Those reads cannot have changed while the grant was valid.
 func (l *rowLocks) fullyLockedPartitions(validGrant command.LockGrant) (parts []object.PartitionID) {
-	if validGrant == (command.LockGrant{}) || l.lost {
+	if validGrant == (command.LockGrant{}) || l.lost || rowlocks.IsCopied(validGrant) {
 		return nil
 	}
 	for p, grant := range l.grants {
@@ -242,7 +245,7 @@ func (l *rowLocks) fullyLockedPartitions(validGrant command.LockGrant) (parts []
 func (l *rowLocks) recordGrant(p object.PartitionID, grant command.LockGrant) error {
 	before := l.grants[p]
 	l.grants[p] = grant
-	if before == (command.LockGrant{}) || before == grant {
+	if before == (command.LockGrant{}) || rowlocks.SameGrant(before, grant) {
 		return nil
 	}
 	if l.lost = true; l.clientRelies {

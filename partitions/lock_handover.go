@@ -1,0 +1,217 @@
+package partitions
+
+import (
+	"context"
+	"encoding/binary"
+	"time"
+
+	"github.com/ssmr/ssmr/internal/backoff"
+	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/replication"
+	"github.com/ssmr/ssmr/internal/rowlocks"
+	"github.com/ssmr/ssmr/internal/wire"
+	"github.com/ssmr/ssmr/partitions/locality"
+)
+
+// Row locks survive a leadership transfer and a split, because the new leader copies the lock table of its predecessor.
+// Three rules make the copy as good as the original:
+//
+//   - The predecessor led the term just before, so no other leader has served the rows in between.
+//   - The new leader serves no request until it has the copy or has given up on it.
+//   - The predecessor exports its table after it has stopped serving the rows. It checks after each lock request that it
+//     still serves them (checkLocksUsable), so the copy has every lock that a transaction knows of.
+//
+// The copy may also have locks of transactions that have just ended. Recovery releases them.
+
+const (
+	// handoverTimeout is how long a new leader waits for the locks of its predecessor, and the reverse.
+	handoverTimeout      = 2 * time.Second
+	handoverPollInterval = 2 * time.Millisecond
+)
+
+// parentLocks is the lock table of the Raft group that this node has split, and the term of the split.
+type parentLocks struct {
+	table *rowlocks.Table
+	term  uint64
+}
+
+// begin prepares the table for a term in which this node leads. It must be called before each use of the table.
+func (g *raftGroupLocks) begin(term uint64) {
+	if g.Term() >= term {
+		return
+	}
+	g.beginning.Lock()
+	defer g.beginning.Unlock()
+	if g.Term() < term {
+		carried := g.predecessorLocks(term)
+		g.Begin(term, func() []*rowlocks.Request { return append(carried, g.preparedLocks()...) })
+	}
+}
+
+// predecessorLocks returns the locks of the leader before the given term. It returns nil after an ordinary election.
+func (g *raftGroupLocks) predecessorLocks(term uint64) []*rowlocks.Request {
+	if parent := g.parent.Swap(nil); parent != nil && parent.term+1 == term {
+		return parent.table.Export(parent.term)
+	}
+	group := g.group.Load()
+	if group == nil {
+		return nil
+	}
+	from := group.TransferredBy(term)
+	if from == "" {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), handoverTimeout)
+	defer cancel()
+	list, err := fetchLocks(ctx, g.service.network, from, group.ID(), term-1)
+	if err != nil {
+		g.service.cfg.Logger.Warn("could not get the row locks of the previous leader; their transactions will fail", "group", group.ID(), "peer", from, "error", err)
+	}
+	return list
+}
+
+// followLeadership begins each term at once, because the predecessor may be about to stop.
+func (g *raftGroupLocks) followLeadership(group *replication.RaftGroup) {
+	roles, stop := group.Roles()
+	defer stop()
+	for {
+		select {
+		case role := <-roles:
+			if role.Leading {
+				g.begin(role.Term)
+			}
+		case <-group.Done():
+			return
+		case <-g.service.stop:
+			return
+		}
+	}
+}
+
+// fetchLocks asks a node for the locks that it had as the leader of a Raft group in a term.
+func fetchLocks(ctx context.Context, network Network, from object.NodeID, group object.RaftGroupID, term uint64) ([]*rowlocks.Request, error) {
+	answer, err := network.Call(ctx, from, methodHandOverLocks, binary.AppendUvarint(binary.AppendUvarint(nil, uint64(group)), term))
+	if err != nil {
+		return nil, err
+	}
+	return decodeLocks(answer)
+}
+
+func (s *Service) handleHandOverLocks(ctx context.Context, _ object.NodeID, req []byte) ([]byte, error) {
+	in := newWireDecoder(req)
+	id, term := object.RaftGroupID(in.Uvarint32()), in.Uvarint()
+	if err := in.Done(); err != nil {
+		return nil, err
+	}
+	s.mu.RLock()
+	locks := s.rowLocks[id]
+	s.mu.RUnlock()
+	if locks == nil {
+		return nil, nil
+	}
+	for locks.leads(term) { // this node has yet to notice its successor
+		if !backoff.Sleep(ctx, handoverPollInterval) {
+			return nil, ctx.Err()
+		}
+	}
+	answer := appendLocks(nil, locks.Export(term))
+	locks.handedOver.Store(term)
+	return answer, nil
+}
+
+// leads reports whether this node leads the Raft group in the given term.
+func (g *raftGroupLocks) leads(term uint64) bool {
+	group := g.group.Load()
+	if group == nil {
+		return false
+	}
+	role := group.Role()
+	return role.Leading && role.Term == term
+}
+
+func appendLocks(dst []byte, list []*rowlocks.Request) []byte {
+	for _, q := range list {
+		dst = appendTransaction(binary.AppendUvarint(dst, uint64(q.Partition)), q.Owner)
+		dst = binary.AppendUvarint(binary.AppendUvarint(dst, q.Grant.Term), q.Grant.Number)
+		dst = wire.AppendBytes(dst, command.AppendRowLocks(nil, []command.RowLocks{{Mode: q.Mode, IDs: q.IDs, Spans: q.Spans}}))
+	}
+	return dst
+}
+
+func decodeLocks(b []byte) (list []*rowlocks.Request, err error) {
+	for in := newWireDecoder(b); in.Len() > 0; {
+		q := &rowlocks.Request{Partition: in.partition(), Owner: in.transaction(), Grant: command.LockGrant{Term: in.Uvarint(), Number: in.Uvarint()}}
+		locks, err := command.DecodeRowLocks(in.Bytes())
+		if in.Err() != nil || err != nil || len(locks) != 1 || q.Owner.IsZero() {
+			return nil, errMalformed
+		}
+		q.Mode, q.IDs, q.Spans = locks[0].Mode, locks[0].IDs, locks[0].Spans
+		list = append(list, q)
+	}
+	return list, nil
+}
+
+// checkLocksUsable must be called after q was granted. It fails if a successor may have copied the lock table before.
+func (r *replica) checkLocksUsable(q *rowlocks.Request) error {
+	if !r.locks.leads(q.Term()) {
+		return r.notLeader()
+	}
+	return r.group.CheckOwned()
+}
+
+// withCurrentGrant returns a copy of a Prepare whose lock grant names the term in which this leader has verified it, as
+// the state machine requires. It returns nil unless the grant is from a predecessor.
+func withCurrentGrant(body command.Body, pass *rowlocks.Request) command.Body {
+	b, ok := body.(*command.Prepare)
+	if !ok || b.Grant == (command.LockGrant{}) || pass.Grant == (command.LockGrant{}) || b.Grant.Term == pass.CommitTerm() {
+		return nil
+	}
+	with := *b
+	with.Grant.Term = pass.CommitTerm()
+	return &with
+}
+
+// PauseLocks prepares a leadership transfer or a split. It lets the transactions that hold row locks in a Raft group
+// finish, for at most locality.LockDrainTimeout, so that few locks are left to copy. Transactions that hold no row locks
+// are not granted any until resume is called.
+func (s *Service) PauseLocks(ctx context.Context, g object.RaftGroupID) (resume func()) {
+	ctx, cancel := context.WithTimeout(ctx, locality.LockDrainTimeout)
+	defer cancel()
+	locks := s.locksOf(g)
+	select {
+	case <-locks.Drain():
+	case <-ctx.Done():
+	}
+	return locks.Resume
+}
+
+// DrainLocks is like PauseLocks, for all Raft groups that this node leads and without an end. Call it before the node
+// gives up its leadership to shut down. Then call awaitHandover, which waits briefly for the new leaders to copy the
+// remaining locks.
+func (s *Service) DrainLocks(ctx context.Context) (awaitHandover func(context.Context)) {
+	led := make(map[*raftGroupLocks]uint64)
+	s.mu.RLock()
+	for _, r := range s.replicas {
+		if role := r.group.Role(); role.Leading {
+			led[r.locks] = role.Term
+		}
+	}
+	s.mu.RUnlock()
+	ctx, cancel := context.WithTimeout(ctx, locality.LockDrainTimeout)
+	defer cancel()
+	for locks := range led {
+		select {
+		case <-locks.Drain():
+		case <-ctx.Done():
+		}
+	}
+	return func(ctx context.Context) {
+		ctx, cancel := context.WithTimeout(ctx, handoverTimeout)
+		defer cancel()
+		for locks, term := range led {
+			for !locks.group.Load().IsLeader() && locks.handedOver.Load() < term && len(locks.Holders()) > 0 && backoff.Sleep(ctx, handoverPollInterval) {
+			}
+		}
+	}
+}
