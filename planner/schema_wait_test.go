@@ -91,3 +91,34 @@ func TestFailedIndexWaitsForTransactions(t *testing.T) {
 	}
 	committing.Wait()
 }
+
+// TestCanceledIndexWaitsForTransactions checks that the removal of a canceled index waits for a transaction that began
+// during the build. The transaction commits once the removal has claimed the table.
+func TestCanceledIndexWaitsForTransactions(t *testing.T) {
+	j := newJobs(t, "READ COMMITTED")
+	x, changer, reader := j.started(), j.connect(), j.connect()
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	var committing sync.WaitGroup
+	var begun, returned atomic.Bool
+	j.world.SetHook(func(step string, _ object.PartitionID) error {
+		if step == "read" && begun.CompareAndSwap(false, true) {
+			x.do(t, "SELECT FROM queue FOR UPDATE; INSERT INTO job VALUES (7, 0, 7)")
+			cancel()
+			committing.Go(func() {
+				for !returned.Load() && reader.query(context.Background(), "SET lock_timeout = '10ms'; SELECT FROM job") == nil {
+				}
+				if err := x.query(context.Background(), "COMMIT"); err != nil {
+					t.Error(err)
+				}
+			})
+		}
+		return nil
+	})
+	if err := changer.query(ctx, "CREATE UNIQUE INDEX made ON job (n, id)"); err == nil || !begun.Load() {
+		t.Errorf("the index: %v", err)
+	}
+	returned.Store(true)
+	committing.Wait()
+	j.want(reader, "SELECT '<' || count(*) || '>' FROM pg_class WHERE relname = 'made'", "<0>")
+}

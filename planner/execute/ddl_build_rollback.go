@@ -38,14 +38,19 @@ func (a *addedConstraints) removeFrom(t *catalog.Table) *catalog.Table {
 // this node had stopped.
 const maxRollbackTime = 24 * time.Hour
 
+// rollbackGrace is how long a canceled statement lets other transactions finish before it removes its index or constraint.
+const rollbackGrace = 2 * time.Second
+
 // rollBackBuild removes the indexes and foreign keys that a failed statement added to a table, even if the table has
-// been altered since. It waits for the transactions that are using the table, but only until the statement is
-// canceled or times out. If a transaction holds the table or the oracle is unreachable, the rollback continues in
-// the background.
+// been altered since. It waits for the transactions that are using the table, because the removal makes them fail.
+// After the statement is canceled or times out, it waits only for rollbackGrace. If a transaction holds the table or the
+// oracle is unreachable, the rollback continues in the background.
 func (dx *ddlExecutor) rollBackBuild(ctx context.Context, a *addedConstraints, failure error) {
 	x := dx.e.x
 	if t := dx.e.catalog().TableByOID(a.table); t != nil && a.removeFrom(t) != nil && !errors.Is(failure, routing.ErrLockTimeout) {
-		if release, err := dx.lockTablesExclusive(ctx, []*catalog.Table{t}); err == nil {
+		waiting, stop := interrupt.WithGracePeriod(ctx, rollbackGrace)
+		defer stop()
+		if release, err := dx.lockTablesExclusive(waiting, []*catalog.Table{t}); err == nil {
 			defer release()
 		}
 	}
