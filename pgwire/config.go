@@ -2,6 +2,7 @@ package pgwire
 
 import (
 	"cmp"
+	"context"
 	"crypto/tls"
 	"errors"
 	"fmt"
@@ -41,6 +42,9 @@ type Config struct {
 	// Access supplies the authentication rules and password secrets. If it is nil, every client is admitted without
 	// authentication.
 	Access AccessControl
+	// ForwardCancel receives the cancel requests for the process IDs of other nodes, which a load balancer may send
+	// here. It should pass them to Server.CancelWithKey there. If it is nil, they are ignored.
+	ForwardCancel func(ctx context.Context, pid, secret uint32)
 	// TLS returns the TLS configuration for a new connection. If it is nil, TLS is not offered.
 	TLS    func() *tls.Config
 	Logger *slog.Logger // nil discards log output

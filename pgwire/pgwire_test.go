@@ -359,7 +359,7 @@ func TestShutdown(t *testing.T) {
 		t.Fatalf("shutdown did not wait for the running statement: %v", err)
 	default:
 	}
-	srv.cancel(key.ProcessID, key.SecretKey)
+	srv.CancelWithKey(key.ProcessID, key.SecretKey)
 	if got := busy.until(1); !strings.Contains(got, "57014") {
 		t.Errorf("the busy client got %s", got)
 	}

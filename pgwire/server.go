@@ -198,8 +198,20 @@ func (s *Server) unregister(c *conn) {
 	delete(s.conns, c.pid)
 }
 
-// cancel handles a CancelRequest. A wrong key is silently ignored, as the protocol requires.
-func (s *Server) cancel(pid, secret uint32) {
+// handleCancelRequest handles a CancelRequest for a session on any node.
+func (s *Server) handleCancelRequest(ctx context.Context, pid, secret uint32) {
+	s.mu.Lock()
+	own := NodeOfPID(pid) == s.nodeNumber
+	s.mu.Unlock()
+	if own {
+		s.CancelWithKey(pid, secret)
+	} else if s.cfg.ForwardCancel != nil {
+		s.cfg.ForwardCancel(ctx, pid, secret)
+	}
+}
+
+// CancelWithKey cancels the statement of a local session. A wrong key is silently ignored, as the protocol requires.
+func (s *Server) CancelWithKey(pid, secret uint32) {
 	if c := s.connection(pid); c != nil && c.secret == secret {
 		c.cancelRunning(errCancelRequest)
 	}

@@ -139,7 +139,7 @@ func (c *conn) startup(ctx context.Context) (session.Startup, error) {
 			}
 		case codeCancel:
 			if len(body) >= 8 {
-				c.srv.cancel(binary.BigEndian.Uint32(body), binary.BigEndian.Uint32(body[4:]))
+				c.srv.handleCancelRequest(ctx, binary.BigEndian.Uint32(body), binary.BigEndian.Uint32(body[4:]))
 			}
 			return session.Startup{}, errCloseSilently
 		default:

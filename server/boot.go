@@ -74,7 +74,7 @@ func (n *Node) listen(context.Context) error {
 	}
 	config := pgwire.Config{
 		MaxConnections: n.cfg.Limits.Connections, ReservedConnections: reservedConnections, MaxMessageBytes: int(n.cfg.Limits.MessageBytes), Memory: n.budget, TimeSlices: n.timeSlices, Access: authBackend{n},
-		Logger: n.log.With("part", "pgwire"), Audit: n.audit,
+		Logger: n.log.With("part", "pgwire"), Audit: n.audit, ForwardCancel: n.forwardCancel,
 	}
 	if n.certs != nil {
 		config.TLS = func() *tls.Config { return n.certs.ServerConfig(tls.VerifyClientCertIfGiven) }

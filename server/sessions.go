@@ -24,6 +24,8 @@ const (
 type sessionSignal struct {
 	PID uint32 `json:"pid"`
 	End bool   `json:"end"`
+	// Key is the secret key of a client's cancel request. It is nil if the sender has checked the privileges.
+	Key *uint32 `json:"key,omitempty"`
 }
 
 // clusterSessions implements planner.ClusterSessions, which provides access to the sessions of all nodes.
@@ -43,6 +45,10 @@ func (n *Node) serveSessions() {
 }
 
 func (n *Node) signalLocalSession(s sessionSignal) (exists bool) {
+	if s.Key != nil {
+		n.pgwire.CancelWithKey(s.PID, *s.Key)
+		return false // the client gets no answer
+	}
 	if s.End {
 		return n.pgwire.Terminate(s.PID, nil)
 	}
@@ -57,12 +63,22 @@ func (p clusterSessions) Activity(ctx context.Context) ([]pgcatalog.Activity, er
 // Signal cancels the statement of a session on any node, or terminates the session if end is true. It reports
 // whether the session exists.
 func (p clusterSessions) Signal(ctx context.Context, pid uint32, end bool) (exists bool, err error) {
-	s := sessionSignal{pid, end}
-	node := membership.MemberWithNumber(p.members.Record(), pgwire.NodeOfPID(pid))
+	return p.signal(ctx, sessionSignal{PID: pid, End: end})
+}
+
+// forwardCancel passes a client's cancel request to the session's node.
+func (n *Node) forwardCancel(ctx context.Context, pid, key uint32) {
+	if n.sessions.serving() {
+		_, _ = n.signal(ctx, sessionSignal{PID: pid, Key: &key})
+	}
+}
+
+func (n *Node) signal(ctx context.Context, s sessionSignal) (exists bool, err error) {
+	node := membership.MemberWithNumber(n.members.Record(), pgwire.NodeOfPID(s.PID))
 	if node == nil {
 		return false, nil
-	} else if node.Name == p.cfg.Node {
-		return p.signalLocalSession(s), nil
+	} else if node.Name == n.cfg.Node {
+		return n.signalLocalSession(s), nil
 	}
 	req, err := json.Marshal(s)
 	if err != nil {
@@ -70,7 +86,7 @@ func (p clusterSessions) Signal(ctx context.Context, pid uint32, end bool) (exis
 	}
 	ctx, cancel := context.WithTimeout(ctx, peerQueryTimeout)
 	defer cancel()
-	answer, err := p.transport.Call(ctx, node.Name, methodSignal, req)
+	answer, err := n.transport.Call(ctx, node.Name, methodSignal, req)
 	if err != nil {
 		return false, err
 	}
