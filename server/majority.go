@@ -2,7 +2,6 @@ package server
 
 import (
 	"context"
-	"sync"
 	"time"
 
 	"github.com/ssmr/ssmr/internal/backoff"
@@ -11,41 +10,21 @@ import (
 )
 
 const (
-	outagePollInterval = 100 * time.Millisecond
 	oraclePollInterval = 2 * time.Second
 	// outageLeaderWait replaces timing.leader-wait during an outage. It is long enough to ask each replica once.
 	outageLeaderWait = 500 * time.Millisecond
 )
 
-// leaderOutages records since when the oracle and each of this node's replicas has been without a leader. After an outage has lasted
-// longer than an election takes, a majority is down and statements need not wait for it.
-type leaderOutages struct {
-	since sync.Map // object.RaftGroupID -> time.Time
-}
-
-// watchOutages keeps n.outages up to date.
-func (n *Node) watchOutages() {
-	n.runUntilClosed("outage watcher", func(ctx context.Context) {
-		for backoff.Sleep(ctx, outagePollInterval) {
-			down := make(map[object.RaftGroupID]bool)
-			for _, g := range n.host.RaftGroups() {
-				// A replica that has stopped or does not vote may have no leader although the others do.
-				if g.Leader() == "" && g.Err() == nil && g.IsVoter() {
-					n.outages.since.LoadOrStore(g.ID(), time.Now())
-					down[g.ID()] = true
-				}
-			}
-			if since, failing := n.oracleClient.OutageSince(); failing && !n.votesIn(object.OracleRaftGroup) {
-				n.outages.since.Store(object.OracleRaftGroup, since)
-				down[object.OracleRaftGroup] = true
-			}
-			for id := range n.outages.since.Range {
-				if !down[id.(object.RaftGroupID)] {
-					n.outages.since.Delete(id)
-				}
-			}
-		}
-	})
+// outage returns how long a Raft group has had no leader, as far as this node can tell.
+func (n *Node) outage(id object.RaftGroupID) time.Duration {
+	// A replica that has stopped or does not vote may have no leader although the others do.
+	if g := n.host.RaftGroup(id); g != nil && g.Err() == nil && g.IsVoter() {
+		return g.LeaderlessFor()
+	}
+	if since, down := n.oracleClient.OutageSince(); down && id == object.OracleRaftGroup {
+		return time.Since(since)
+	}
+	return 0
 }
 
 // pollOracle calls the oracle periodically while this node does not vote in its Raft group. The node thereby learns the
@@ -75,9 +54,10 @@ func (n *Node) oracleLeader() object.NodeID {
 	return n.oracleClient.Leader()
 }
 
-// leaderWaitFor returns how long a call waits for the leader of a Raft group.
+// leaderWaitFor returns how long a call waits for the leader of a Raft group. After an outage has lasted longer than an
+// election takes, a majority is down and statements need not wait for it.
 func (n *Node) leaderWaitFor(group object.RaftGroupID) time.Duration {
-	if since, down := n.outages.since.Load(group); down && time.Since(since.(time.Time)) > n.leaderWait() {
+	if n.outage(group) > n.leaderWait() {
 		return min(outageLeaderWait, n.leaderWait())
 	}
 	return n.leaderWait()

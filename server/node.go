@@ -79,7 +79,6 @@ type Node struct {
 	pgwire        *pgwire.Server
 	sessions      sessionOpener
 	witness       *historyWitness
-	outages       leaderOutages
 	mismatches    checksumMismatches
 	failed        chan error
 	failOnce      sync.Once

@@ -65,7 +65,6 @@ func (n *Node) startReplicas(ctx context.Context) error {
 	if err := n.bootReplicas(); err != nil {
 		return asDamage(err)
 	}
-	n.watchOutages()
 	if err := n.openPartitions(ctx, saved); err != nil {
 		return err
 	}

@@ -113,6 +113,7 @@ func (h *Host) newGroup(cfg RaftGroupConfig) (*RaftGroup, error) {
 	g.gate.clock, g.readBackoff.epoch = h.cfg.Clock, h.cfg.Clock.Now()
 	g.gate.assumeFollowerLease() // leases granted before a restart are not persisted
 	g.role.Store(new(Role))
+	g.roles.leaderless = time.Now()
 	g.queue = newProposalQueue(g.limits)
 	logSpace, err := h.cfg.Log.Space(cfg.ID)
 	if err != nil {

@@ -19,9 +19,10 @@ import (
 type roleWatch struct {
 	g *RaftGroup
 
-	mu       sync.Mutex // guards the fields below and writes to g.role
-	watchers map[chan Role]struct{}
-	leading  uint64 // the term in which this replica is the Raft leader, or 0
+	mu         sync.Mutex // guards the fields below and writes to g.role
+	watchers   map[chan Role]struct{}
+	leading    uint64    // the term in which this replica is the Raft leader, or 0
+	leaderless time.Time // when the role last lost its leader
 }
 
 // set changes the role and notifies the subscribers. The caller holds mu.
@@ -31,6 +32,9 @@ func (w *roleWatch) set(role Role) {
 		return
 	}
 	w.g.role.Store(&role)
+	if old.Leader != "" && role.Leader == "" {
+		w.leaderless = time.Now()
+	}
 	if old.Leading != role.Leading || old.Leader != role.Leader {
 		w.g.log.Debug("role changed", "leading", role.Leading, "leader", role.Leader, "term", role.Term)
 	}
@@ -56,6 +60,16 @@ func sendLatestRole(c chan Role, role Role) {
 
 // Role returns the replica's current role.
 func (g *RaftGroup) Role() Role { return *g.role.Load() }
+
+// LeaderlessFor returns how long the replica has known no leader, or 0 if it knows one.
+func (g *RaftGroup) LeaderlessFor() time.Duration {
+	g.roles.mu.Lock()
+	defer g.roles.mu.Unlock()
+	if g.Role().Leader != "" {
+		return 0
+	}
+	return time.Since(g.roles.leaderless)
+}
 
 // Roles returns a channel that delivers the current role and then each change. A slow receiver may miss
 // intermediate roles, but never the latest. Call stop to unsubscribe.
