@@ -330,6 +330,7 @@ func (n *Node) settings() map[string]string {
 func (n *Node) serveClients(context.Context) error {
 	n.sessions.planner.Store(n.planner)
 	n.health.setServing(n.checkReadiness)
+	n.runUntilClosed("readiness check", n.health.checkPeriodically)
 	return nil
 }
 

@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/ssmr/ssmr/internal/backoff"
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/object"
 )
@@ -19,6 +20,9 @@ const (
 	// leaderCheckReuse is how long the result of a check is reused. Probes need no login, so the work that they cause
 	// must not depend on their number.
 	leaderCheckReuse = 500 * time.Millisecond
+	// The background check repeats after readyCheckInterval, or after notReadyCheckInterval if it has failed.
+	readyCheckInterval    = 5 * time.Second
+	notReadyCheckInterval = time.Second
 	// maxWriteStall is the duration of a write stall from which the node is not ready. Heavy load causes shorter ones.
 	maxWriteStall = 10 * time.Second
 )
@@ -34,6 +38,7 @@ var (
 // nodeHealth answers the liveness and readiness probes. The zero value describes a node that is starting.
 type nodeHealth struct {
 	failed, draining atomic.Bool
+	passed           atomic.Bool // the last check has succeeded
 
 	mu        sync.Mutex                  // guards the fields below; held during a check, which concurrent probes share
 	check     func(context.Context) error // nil until the node serves clients
@@ -49,7 +54,7 @@ func (h *nodeHealth) setServing(check func(context.Context) error) {
 }
 
 // ready returns nil if the node can serve reads and writes, and otherwise the reason why it cannot.
-func (h *nodeHealth) ready() error {
+func (h *nodeHealth) ready(ctx context.Context) error {
 	switch {
 	case h.failed.Load():
 		return errFailed
@@ -62,12 +67,27 @@ func (h *nodeHealth) ready() error {
 		return errStarting
 	}
 	if time.Since(h.checkedAt) >= leaderCheckReuse {
-		ctx, cancel := context.WithTimeout(context.Background(), leaderCheckTimeout)
+		ctx, cancel := context.WithTimeout(ctx, leaderCheckTimeout)
 		defer cancel()
 		h.result = h.check(ctx)
 		h.checkedAt = time.Now()
+		h.passed.Store(h.result == nil)
 	}
 	return h.result
+}
+
+// wasReady is like ready, but uses the last check and never waits.
+func (h *nodeHealth) wasReady() bool {
+	return h.passed.Load() && !h.failed.Load() && !h.draining.Load()
+}
+
+// checkPeriodically keeps wasReady current until ctx ends, even if no probes arrive.
+func (h *nodeHealth) checkPeriodically(ctx context.Context) {
+	for pause := time.Duration(0); backoff.Sleep(ctx, pause); {
+		if pause = readyCheckInterval; h.ready(ctx) != nil {
+			pause = notReadyCheckInterval
+		}
+	}
 }
 
 // serveLiveness answers /healthz. The answer does not depend on other nodes, because restarting this node would not
@@ -82,7 +102,7 @@ func (h *nodeHealth) serveLiveness(w http.ResponseWriter, _ *http.Request) {
 
 // serveReadiness answers /readyz.
 func (h *nodeHealth) serveReadiness(w http.ResponseWriter, _ *http.Request) {
-	answerProbe(w, h.ready())
+	answerProbe(w, h.ready(context.Background())) // other probes share the result, so the request must not cancel it
 }
 
 func answerProbe(w http.ResponseWriter, problem error) {

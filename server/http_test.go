@@ -16,6 +16,7 @@ import (
 	"regexp"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -137,6 +138,33 @@ func TestProbes(t *testing.T) {
 		expect(200, "shutting down")
 		h.failed.Store(true)
 		expect(503, "failed")
+	})
+}
+
+// The metric follows the readiness without any probe, and does not wait for a check that hangs.
+func TestReadinessMetric(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var h nodeHealth
+		var hangs atomic.Bool
+		h.setServing(func(ctx context.Context) error {
+			if hangs.Load() {
+				<-ctx.Done()
+			}
+			return ctx.Err()
+		})
+		go h.checkPeriodically(t.Context())
+		for i, step := range []struct {
+			hangs bool
+			wait  time.Duration
+			want  bool
+		}{{false, 0, true}, {true, readyCheckInterval, true}, {true, leaderCheckTimeout, false}, {false, notReadyCheckInterval, true}} {
+			hangs.Store(step.hangs)
+			time.Sleep(step.wait)
+			synctest.Wait()
+			if h.wasReady() != step.want {
+				t.Errorf("step %d: the metric is not %v", i, step.want)
+			}
+		}
 	})
 }
 

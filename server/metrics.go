@@ -37,7 +37,7 @@ func (n *Node) addMetrics(read func(*metrics.Snapshot)) {
 // metricsSnapshot reads the node's metrics for one scrape.
 func (n *Node) metricsSnapshot() *metrics.Snapshot {
 	s := &metrics.Snapshot{Process: metrics.Process{
-		Version: Version(), Node: n.cfg.Node, Ready: n.health.ready() == nil,
+		Version: Version(), Node: n.cfg.Node, Ready: n.health.wasReady(),
 		Connections: n.pgwire.Connections(), MaxConnections: n.cfg.Limits.Connections,
 		MemoryLimit: MemoryLimit(&n.cfg.Config), MemoryBudget: n.budget.Bytes(), MemoryReserved: n.budget.Taken(),
 	}}

@@ -15,7 +15,7 @@ var sections = []struct {
 	{"Node", []family{
 		{"ssmr_node_info", gauge, "node version", "Always 1. The labels give the node's name and its version of ssmr.",
 			func(s *Snapshot, out series) { out.add(1, string(s.Process.Node), s.Process.Version) }},
-		{"ssmr_ready", gauge, "", "1 if /readyz succeeds, and 0 otherwise.",
+		{"ssmr_ready", gauge, "", "1 if the last check of /readyz has succeeded, and 0 otherwise. The node repeats it every five seconds.",
 			process(func(p *Process) int64 { return oneIf(p.Ready) })},
 		{"ssmr_connections", gauge, "", "Open client connections.",
 			process(func(p *Process) int64 { return int64(p.Connections) })},
