@@ -15,6 +15,7 @@ import (
 
 	"github.com/ssmr/ssmr/configs"
 	"github.com/ssmr/ssmr/internal/advisory"
+	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/certs"
 	"github.com/ssmr/ssmr/internal/cluster"
 	"github.com/ssmr/ssmr/internal/memory"
@@ -264,7 +265,7 @@ func (n *Node) Greeting() string {
 %s  data        %s
   partitions  %d; this node leads: %s
 
-`, Version(), n.cfg.Node, len(n.nodes()), host, port, cmp.Or(n.cfg.Database, "app"), cmp.Or(n.HTTPURL(), "off"), join, n.dir.path, len(n.cache.Catalog().Partitions), which)
+`, Version(), n.cfg.Node, len(n.nodes()), host, port, cmp.Or(n.cfg.Database, catalog.MaintenanceDatabase), cmp.Or(n.HTTPURL(), "off"), join, n.dir.path, len(n.cache.Catalog().Partitions), which)
 }
 
 // LogGreeting logs the information in Greeting. Use it if all output must be log records.
