@@ -34,10 +34,10 @@ func TestSessionsOfNodeWithoutReplicas(t *testing.T) {
 	t.Parallel()
 	cluster := harness.Start(t, 3, "--raft-groups", "2")
 	n1 := cluster.Nodes[0]
-	harness.MustExec(t, harness.Connect(t, n1), "ALTER CLUSTER SET (allocator = off)")
+	harness.MustExec(t, harness.Connect(t, n1), "ALTER CLUSTER SET (allocator = 'paused')")
 	n4 := cluster.Join()
 	conn, other := harness.Connect(t, n4), harness.Connect(t, n1)
-	pid, key := conn.PgConn().PID(), secretKey(conn)
+	pid, key := conn.PgConn().PID(), binary.BigEndian.Uint32(conn.PgConn().SecretKey())
 	states := make(chan string, 2)
 	go func() {
 		_, err := conn.Exec(t.Context(), "SELECT pg_sleep(600)")
@@ -70,7 +70,7 @@ func TestSessionsOfNodeWithoutReplicas(t *testing.T) {
 	harness.MustExec(t, conn, "CREATE TEMPORARY TABLE scratch (id int)")
 	harness.MustExec(t, conn, "SELECT pg_advisory_lock(1)")
 	n4.Kill()
-	harness.MustExec(t, other, "ALTER CLUSTER SET (allocator = on)")
+	harness.MustExec(t, other, "ALTER CLUSTER SET (allocator = 'on')")
 	harness.MustExec(t, other, "ALTER NODE n4 DECOMMISSION")
 	awaitAnswer(t, n1, "pg_try_advisory_lock(1)", "true")
 	awaitAnswer(t, n1, "SELECT count(*) FROM pg_namespace WHERE nspname LIKE 'pg_temp%'", "0")
