@@ -35,7 +35,10 @@ func changeLeaderLosingLocks(t *testing.T, nodes []*node, p object.PartitionID) 
 		defer n.transport.Handle(methodHandOverLocks, n.service.handleHandOverLocks)
 	}
 	transferLeadership(t, nodes, p)
-	must(nodes[0].client.Lock(testContext(t), p, &command.LockRequest{Owner: nodes[0].client.NewTransaction(), Mode: command.ForUpdate})) // waits for the term to begin
+	c := nodes[0].client
+	owner := c.NewTransaction()
+	defer c.Unlock(owner)
+	must(c.Lock(testContext(t), p, &command.LockRequest{Owner: owner, Mode: command.ForUpdate})) // waits for the term to begin
 }
 
 // TestCommitNeedsItsLocks commits lock-dependent transactions while the lock is held, and after it was lost through
