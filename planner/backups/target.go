@@ -177,7 +177,7 @@ func (t *target) partitionMaps(snap *catalog.Snapshot, table *catalog.Table) (ma
 			why = cmp.Or(why, reason)
 		}
 	}
-	if len(allowed) == 0 {
+	if len(allowed) == 0 && t.img.Rows[table.OID] > 0 { // an empty table may require labels that no partition has
 		return nil, errNoPartition(table, why)
 	}
 	all := make(map[string]partitionMap)

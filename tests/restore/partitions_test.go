@@ -108,3 +108,23 @@ func TestAddingPartitionsWithOtherSessions(t *testing.T) {
 	id := query(t, observer, "SELECT min(id) FROM later WHERE _partition = 4")
 	expectError(t, reader, "SELECT * FROM later WHERE id = "+id[1:len(id)-1], "40001") // its snapshot lacks the partition
 }
+
+// TestEmptyTableNeedsNoPartition restores tables whose requirement no partition meets, as after a misspelled label.
+func TestEmptyTableNeedsNoPartition(t *testing.T) {
+	node, url := harness.Start(t, 1, "--labels", "region=eu").Nodes[0], "file://"+t.TempDir()
+	conn := connect(t, node, "postgres")
+	query(t, conn, "ALTER PARTITION 1 SET (require = 'region=eu')")
+	query(t, conn, "CREATE TABLE patient (id integer PRIMARY KEY) WITH (require = 'region=eu'); INSERT INTO patient VALUES (1)")
+	query(t, conn, "CREATE TABLE misspelled (id integer PRIMARY KEY, name text UNIQUE) WITH (require = 'region=ue')")
+	query(t, conn, "CREATE TABLE gold (id integer PRIMARY KEY) WITH (require = 'tier=gold')")
+	query(t, conn, "BACKUP TO '%s'", url)
+
+	query(t, conn, "RESTORE DATABASE postgres AS copy FROM '%s'", url)
+	fresh := connect(t, harness.Start(t, 1, "--labels", "region=eu").Nodes[0], "postgres")
+	expectError(t, fresh, "RESTORE DATABASE postgres AS copy FROM '"+url+"'", "55000") // the row of patient needs its region
+	query(t, fresh, "RESTORE FROM '%s'", url)
+
+	expect(t, connect(t, node, "copy"), "SELECT id, _partition FROM patient", "[1 1]")
+	expect(t, fresh, "SELECT id, _partition FROM patient", "[1 1]")
+	expectError(t, fresh, "INSERT INTO misspelled VALUES (1)", "55000")
+}
