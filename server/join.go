@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"net"
 	"slices"
 	"sync"
 	"time"
@@ -75,6 +76,7 @@ func (f *clusterFormation) requestJoin(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	_, _, _, hasTLS := f.cfg.TLSFiles()
 	var failures []error
 	for _, seed := range f.seeds() {
 		call, cancel := context.WithTimeout(ctx, joinTimeout)
@@ -88,15 +90,32 @@ func (f *clusterFormation) requestJoin(ctx context.Context) error {
 		}
 		switch {
 		case err != nil:
-			failures = append(failures, err)
+			failures = append(failures, explainJoinFailure(err, hasTLS))
 		case reply.Rejected != "":
-			return errors.Join(fmt.Errorf("the node at %s rejected this node: %s", seed, reply.Rejected),
+			return errors.Join(fmt.Errorf("the member at %s replied: %s", seed, reply.Rejected),
 				f.dir.updateIdentity(func(id *nodeIdentity) { id.Join = joinRejected }))
 		default:
 			return f.enter(reply.Member)
 		}
 	}
-	return &waitingError{"waiting to join the cluster", fmt.Errorf("%w (--join takes the address that a member has in --cluster-listen or cluster.nodes)", failures[len(failures)-1])}
+	return &waitingError{"waiting to join the cluster", errors.Join(failures...)}
+}
+
+// explainJoinFailure adds the likely cause to the error of a request that no member has answered. hasTLS says whether
+// this node has a certificate.
+func explainJoinFailure(err error, hasTLS bool) error {
+	var hint string
+	switch op, _ := errors.AsType[*net.OpError](err); {
+	case !errors.Is(err, cluster.ErrUnreachable):
+		return err
+	case op != nil && op.Op == "dial":
+		hint = "--join takes the address that a running member has in --cluster-listen or cluster.nodes"
+	case hasTLS:
+		hint = "the address must be a cluster port, and all nodes need certificates from the same authority"
+	default:
+		hint = "the address must be a cluster port; if the members have certificates, this node needs one in --tls-dir"
+	}
+	return fmt.Errorf("%w (%s)", err, hint)
 }
 
 // checkSeeds returns an error if this node is a member of another cluster than the one that the setting join names.
