@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"os/signal"
+	"slices"
 	"syscall"
 	"text/tabwriter"
 
@@ -55,7 +56,7 @@ func printNodes(out io.Writer, s *clusterStatus, all bool) error {
 		}
 		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%d\t%d\t%s\n", n.name, n.state, alive, orDash(n.address), orDash(n.labels), n.replicas, n.leads, orDash(n.version))
 	}
-	for i, line := range append(s.operations(), s.obstacles()...) {
+	for i, line := range slices.Concat(s.operations(), s.obstacles(), s.notices()) {
 		if i == 0 {
 			fmt.Fprintln(w)
 		}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/jackc/pgx/v5/pgconn"
 
+	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/server/allocator"
 )
 
@@ -46,7 +47,11 @@ type allocatorStep struct{ action, state, step, detail string }
 // isOptional reports whether the step is one that no command waits for: a transfer of leadership, or an automatic split
 // that is not due yet.
 func (s allocatorStep) isOptional() bool {
-	return s.action == allocator.MoveLeader || s.state == allocator.Waiting && (s.action == allocator.AddPartitions || s.action == allocator.SplitRaftGroup)
+	return s.action == allocator.MoveLeader || s.isDeferredSplit()
+}
+
+func (s allocatorStep) isDeferredSplit() bool {
+	return s.state == allocator.Waiting && (s.action == allocator.AddPartitions || s.action == allocator.SplitRaftGroup)
 }
 
 func parseClusterStatus(results []*pgconn.Result) (*clusterStatus, error) {
@@ -121,6 +126,32 @@ func (s *clusterStatus) obstacles() (lines []string) {
 	for _, step := range s.steps {
 		if step.detail != "" && !step.isOptional() {
 			lines = append(lines, step.step+": "+step.detail)
+		}
+	}
+	return lines
+}
+
+// notices describes what needs no waiting, but may surprise an operator: an automatic split that is not due yet, and
+// nodes without a label that the allocator uses on other nodes.
+func (s *clusterStatus) notices() (lines []string) {
+	if i := slices.IndexFunc(s.steps, allocatorStep.isDeferredSplit); i >= 0 {
+		lines = append(lines, "planned: "+s.steps[i].step+"; "+s.steps[i].detail)
+	}
+	for _, label := range []string{catalog.RegionLabel, "zone"} {
+		var without []string
+		used := false
+		for _, n := range s.nodes {
+			if n.state == "removed" {
+				continue
+			}
+			if labels, _ := catalog.ParseLabels(n.labels); labels[label] == "" {
+				without = append(without, n.name)
+			} else {
+				used = true
+			}
+		}
+		if used && without != nil {
+			lines = append(lines, fmt.Sprintf("warning: the label %q is missing on %s; the allocator treats that as a separate %[1]s", label, strings.Join(without, ", ")))
 		}
 	}
 	return lines

@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/ssmr/ssmr/server/allocator"
 )
 
 // drainingCluster returns a cluster whose only Raft group is on n1, n2 and n3. n1 is draining, and n2 leads.
@@ -60,5 +62,21 @@ func TestChangeLogPrintsLastingLinesOnce(t *testing.T) {
 	}
 	if want := []string{"", "", "a", "", "b", "", "", "a"}; !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
+func TestNodeListShowsPlannedSplitsAndMissingLabels(t *testing.T) {
+	s := drainingCluster()
+	if got := s.notices(); got != nil {
+		t.Errorf("a cluster without labels has the notices %q", got)
+	}
+	s.nodes[0].labels, s.nodes[1].labels, s.nodes[2].labels = "region=eu, zone=a", "region=eu, zone=b", "regoin=eu, zone=c"
+	s.nodes[3].state = "removed"
+	s.steps = []allocatorStep{{allocator.AddPartitions, allocator.Waiting, "split partitions", "not due"}}
+	var out strings.Builder
+	want := "\n\nplanned: split partitions; not due\n" +
+		`warning: the label "region" is missing on n3; the allocator treats that as a separate region` + "\n"
+	if err := printNodes(&out, s, false); err != nil || !strings.HasSuffix(out.String(), want) {
+		t.Errorf("got %q, %v; want the suffix %q", out.String(), err, want)
 	}
 }
