@@ -83,11 +83,13 @@ func TestStatementsWithOldLayout(t *testing.T) {
 		{sql: "UPDATE t SET n = 0", check: has("0", "SELECT sum(n) FROM t")},
 		{sql: "BEGIN; DELETE FROM t; COMMIT", check: has("0", "SELECT count(*) FROM t")},
 		{sql: "MOVE t WHERE true TO PARTITION 1", check: has("1", "SELECT max(_partition) FROM t")},
+		{sql: "MOVE chosen WHERE id = 1 TO POLICY", check: has("2", "SELECT _partition FROM chosen")},
 		{sql: "CREATE UNIQUE INDEX ON t (n)", check: has("0", "SELECT count(*) FROM ssmr.check_table('t')")},
 		{sql: "INSERT INTO t SELECT generate_series(1, 100)", state: "23505"},
 		{sql: "INSERT INTO loaded SELECT i, repeat('x', 1000) FROM generate_series(1, 3000) i", check: has("3000", "SELECT count(*) FROM loaded")},
 	} {
 		w := &splitCluster{FakeCluster: executetest.New(2)}
+		w.Choose = func(routing.PlacementRequest) ([]object.PartitionID, error) { return []object.PartitionID{1}, nil }
 		deps := w.Dependencies()
 		deps.Catalog, deps.Partitions = w, w
 		x, err := execute.New(execute.Config{TransactionBytes: 2 << 20}, deps)
@@ -99,9 +101,14 @@ func TestStatementsWithOldLayout(t *testing.T) {
 			t.Fatal(err)
 		}
 		c := connect(t, b, nil)
-		if err := c.query(t.Context(), "CREATE TABLE t (id int PRIMARY KEY, n int); CREATE TABLE loaded (id int PRIMARY KEY, s text); COMMIT; "+
-			"INSERT INTO t SELECT i, i FROM generate_series(1, 100) i"); err != nil {
+		if err := c.query(t.Context(), "CREATE TABLE t (id int PRIMARY KEY, n int); CREATE TABLE loaded (id int PRIMARY KEY, s text); "+
+			"CREATE TABLE chosen (id int PRIMARY KEY) WITH (placement = 'chosen'); COMMIT; "+
+			"INSERT INTO t SELECT i, i FROM generate_series(1, 100) i; INSERT INTO chosen VALUES (1)"); err != nil {
 			t.Fatal(err)
+		}
+		w.Choose = func(routing.PlacementRequest) ([]object.PartitionID, error) { // the partition appears during the statement
+			w.stale.Store(false)
+			return []object.PartitionID{2}, nil
 		}
 		w.stale.Store(true)
 		err = c.query(t.Context(), test.sql)

@@ -3,6 +3,8 @@ package move
 import (
 	"cmp"
 	"context"
+	"maps"
+	"slices"
 	"time"
 
 	"github.com/ssmr/ssmr/internal/catalog"
@@ -112,8 +114,8 @@ func (mv *batchMover) add(ctx context.Context, c moveCandidate, to object.Partit
 }
 
 func (mv *batchMover) flushAll(ctx context.Context) error {
-	for i := range mv.snap.Partitions {
-		if err := mv.flush(ctx, mv.snap.Partitions[i].ID); err != nil {
+	for _, to := range slices.Sorted(maps.Keys(mv.batches)) { // a policy may have chosen a partition that mv.snap lacks
+		if err := mv.flush(ctx, to); err != nil {
 			return err
 		}
 	}
