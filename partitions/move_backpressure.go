@@ -23,6 +23,9 @@ func (s *Service) onCopyLagging(p object.PartitionID, spans []command.Span) {
 	if err != nil || !r.group.IsLeader() || !r.blockedWriters.CompareAndSwap(false, true) {
 		return
 	}
+	if r.machine.AwaitsSwitch() {
+		r.switchGate.close(time.Now())
+	}
 	time.AfterFunc(maxWriterBlock, r.admission.blockWriters(p, spans).close)
 	time.AfterFunc(maxWriterBlock+writerBlockGap, func() { r.blockedWriters.Store(false) })
 }

@@ -60,6 +60,7 @@ type replica struct {
 	observationsMu sync.Mutex
 	observations   map[object.TransactionID]*txnRecoverySchedule // guarded by observationsMu; see recovery.go
 
+	switchGate     switchGate
 	closed         atomic.Bool // see Service.CloseRaftGroup
 	blockedWriters atomic.Bool // writers are or were recently blocked for a move; see move_backpressure.go
 	parked         atomic.Int64
@@ -83,6 +84,10 @@ func (r *replica) execute(ctx context.Context, from object.NodeID, encoded []byt
 	}
 	if b, ok := body.(*command.SplitSlots); ok && b.Step == command.SplitCopy {
 		return r.copySlots(ctx, encoded, b)
+	}
+	if !conclusive && r.postponesForSplit(body) {
+		r.rejected.Add(1)
+		return rejectedOutcome(body, &command.Rejection{Reason: command.Locked}), nil
 	}
 	r.origins.Record(from)
 	if ready, err := r.awaitMovingObjects(ctx, body); err != nil {

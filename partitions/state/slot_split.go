@@ -40,6 +40,27 @@ func (m *Machine) SplitsInto() object.PartitionID {
 	return 0
 }
 
+// AwaitsSwitch reports whether this partition is the source of a slot split and still has the slots. It is safe for
+// concurrent use.
+func (m *Machine) AwaitsSwitch() bool {
+	v := m.PublishedSchema.Load()
+	return v != nil && v.Slots.Pending != m.partition && v.Slots.Layout < v.Slots.Pending
+}
+
+// LargeTransactions returns the transactions that are being staged in several commands, or that have more effects left to
+// apply than the switch of a slot split could wait for. It is safe for concurrent use.
+func (m *Machine) LargeTransactions() (ids []object.TransactionID) {
+	l := &m.transactions
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for id, t := range l.byID {
+		if t.State == command.TransactionPreparing && t.held.Count() > 0 || t.Staged > maxSwitchBacklog {
+			ids = append(ids, id)
+		}
+	}
+	return ids
+}
+
 // splitFor returns the split that b is a step of, or nil if that split is not in progress.
 func (m *Machine) splitFor(b *command.SplitSlots) *stored.SlotSplit {
 	if s := m.split; s != nil && s.Version == b.Version && s.To == b.To {

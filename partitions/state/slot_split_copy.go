@@ -130,6 +130,7 @@ func (x *applyContext) sendSlots(h *slotHandover) (err error) {
 	} else {
 		done, err = x.sendChanges(h)
 	}
+	growing := s.Backlog > caughtUpBacklog && s.NextBacklog >= s.Backlog // this step may be the only one of its round
 	if done {
 		if s.Backlog > 0 {
 			x.batch.DeleteRange(stored.SplitChangeKey(s.Round, ""), stored.SplitChangeKey(s.Round+1, ""))
@@ -144,7 +145,7 @@ func (x *applyContext) sendSlots(h *slotHandover) (err error) {
 		s.State = command.SplitCaughtUp
 	default:
 		s.State = command.SplitCatchingUp
-		if s.Round >= laggingRound && s.NextBacklog >= s.Backlog && x.m.events.Lagging != nil {
+		if s.Round >= laggingRound && growing && x.m.events.Lagging != nil {
 			x.m.events.Lagging(x.m.staticSpans())
 		}
 	}

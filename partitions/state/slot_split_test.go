@@ -327,6 +327,44 @@ func TestSlotSplitOfPlacementGroups(t *testing.T) {
 	}
 }
 
+// A scan seeks over the hidden rows of a large placement group, in both directions.
+func TestScanSeeksOverDepartedPlacementGroups(t *testing.T) {
+	s, desc := newSplit(t, 0), groupedTable(t, groupTable, true)
+	s.source.do(&command.InstallTable{Table: desc})
+	var want []string
+	for g := range 12 {
+		for n := range 5 * g {
+			if s.source.createMember(groupTable, g, n, 0); desc.Slot(groupID(t, g))%2 == 0 {
+				want = append(want, fmt.Sprintf("%d,%d,x", g, n))
+			}
+		}
+	}
+	s.handOver()
+	s.source.expect("forward", s.source.allRows(groupTable, 0), strings.Join(want, " "))
+	slices.Reverse(want)
+	s.source.expect("reverse", chunkOutcome(t, s.source.read(&command.Read{Table: groupTable, Spans: wholeTable(groupTable), Reverse: true})), strings.Join(want, " "))
+}
+
+// A copy lags if each round has to copy a large row again, although a round then takes only one step. One burst of
+// writes is no reason to block writers.
+func TestLaggingSlotSplitIsReported(t *testing.T) {
+	s, reported := newSplit(t, 20), 0
+	s.source.m.events.Lagging = func([]command.Span) { reported++ }
+	s.step(command.SplitBegin)
+	for range 2 * laggingRound {
+		s.step(command.SplitCopy)
+	}
+	for round := range 2 {
+		w := create(staticTable, s.key(true), 0, 0)
+		w.Targets[0].Row = rowOf(s.key(true), 0, strings.Repeat("x", (caughtUpBacklog+round)<<10))
+		s.source.write(remove(staticTable, s.key(true), 0))
+		s.source.write(w)
+		if s.step(command.SplitCopy); reported != round {
+			t.Errorf("round %d: lag was reported %d times", round, reported)
+		}
+	}
+}
+
 // The new partition gets the schema changes that the source has executed, in bounded steps. The source rejects further
 // changes from the switch until the new partition is in the catalog.
 func TestSlotSplitCopiesSchema(t *testing.T) {

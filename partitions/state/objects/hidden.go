@@ -6,6 +6,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/storage"
 )
@@ -60,23 +61,50 @@ func (h HiddenSpans) Except(loads []object.TransactionID, moves []object.Locatio
 	})
 }
 
+// stepsBeforeSeek is the number of hidden objects that Skip steps over before it tries a seek, which costs about as much.
+const stepsBeforeSeek = 8
+
 // Skip advances a valid iterator over stored objects until it is at an object that is not hidden. It reports
 // whether there is one.
 func (h HiddenSpans) Skip(it *storage.Iterator, reverse bool) bool {
-	for ok := true; ok; {
-		s := h.find(object.ID(it.Key()[1:]))
-		switch {
-		case s == nil:
+	for ok, steps := true, 1; ok; steps++ {
+		id := object.ID(it.Key()[1:])
+		s := h.find(id)
+		if s == nil {
 			return true
-		case s.Only != nil && reverse:
+		}
+		run := s.Span
+		if s.Only != nil {
+			if run = (command.Span{}); steps%stepsBeforeSeek == 0 {
+				run = s.Only.sameSlot(id)
+			}
+		}
+		switch {
+		case run.End == "" && reverse:
 			ok = it.Prev()
-		case s.Only != nil:
+		case run.End == "":
 			ok = it.Next()
 		case reverse:
-			ok = it.SeekLT(AppendKey(nil, s.Start))
+			ok = it.SeekLT(AppendKey(nil, run.Start))
 		default:
-			ok = it.SeekGE(AppendKey(nil, s.End))
+			ok = it.SeekGE(AppendKey(nil, run.End))
 		}
 	}
 	return false
+}
+
+// sameSlot returns the span of the ids that equal id up to the last placement column, such as the rows of a placement
+// group. It may hold millions of objects. The span is zero if the whole key determines the slot.
+func (f *SlotFilter) sameSlot(id object.ID) command.Span {
+	t, rest := f.Table, []byte(id.Key())
+	if len(t.Placement.Columns) == 0 || slices.Max(t.Placement.Columns) >= len(t.PrimaryKey)-1 {
+		return command.Span{}
+	}
+	for _, c := range t.PrimaryKey[:slices.Max(t.Placement.Columns)+1] {
+		var err error
+		if _, rest, err = datum.DecodeKeyPart(rest, t.Columns[c].Type); err != nil {
+			return command.Span{}
+		}
+	}
+	return command.GroupSpan(t.ID, id[:len(id)-len(rest)])
 }
