@@ -195,6 +195,21 @@ func TestGrowOneNodeAtATimeAndShrink(t *testing.T) {
 	}
 }
 
+// Partitions are unequal if an operator has chosen a number that is not a multiple of the old one.
+func TestGrowFromUnequalPartitions(t *testing.T) {
+	for _, partitions := range []int{5, 6, 7, 12} {
+		for nodes := 4; nodes <= 12; nodes++ {
+			s := newSimulation(t, newTestCluster(nodesInZones(1, 3)).found(0, 0))
+			s.Cluster.Settings.Partitions = partitions
+			s.splitPartitions()
+			s.join(nodesInZones(4, nodes))
+			if s.converge(); s.spread().maxLed > maxLeaderShare+0.01 {
+				t.Errorf("%d nodes, from %d to %d partitions: %+v", nodes, partitions, len(s.Partitions), s.spread())
+			}
+		}
+	}
+}
+
 func TestRestartsChangeNothing(t *testing.T) {
 	s := newSimulation(t, newTestCluster(nodesInZones(1, 8)).found(0, 0))
 	s.converge()

@@ -128,7 +128,7 @@ func (d *decision) grow() {
 		o = waiting("splits cannot be undone, so they start after the nodes have been live for %s", delay)
 	}
 	g, reason := next.group, fmt.Sprintf("each of the %d nodes should lead a share of the data", next.nodes)
-	if total := partitionsFor(d.partitions, next.nodes); total > d.partitions {
+	if total := d.partitionsNeeded(next.nodes); total > d.partitions {
 		if d.start(addPartitionsStep(total, reason), o) {
 			d.settings.Partitions = total
 		}
@@ -138,6 +138,22 @@ func (d *decision) grow() {
 		}
 		d.split(g, splitOff(g, next.share), reason, o)
 	}
+}
+
+// partitionsNeeded is like partitionsFor, but allows for unequal partitions, which an operator gets by asking for a number
+// that is not a multiple of the old one. It treats them as if all were as large as the largest.
+func (d *decision) partitionsNeeded(nodes int) int {
+	total, largest := 0, 1
+	for _, g := range d.groups {
+		for _, p := range g.partitions {
+			total, largest = total+p.weight, max(largest, p.weight)
+		}
+	}
+	equal, needed := max((total+largest/2)/largest, 1), d.partitions
+	for wanted := partitionsFor(equal, nodes); equal < wanted && 2*needed <= maxAutomaticPartitions; equal *= 2 {
+		needed *= 2
+	}
+	return needed
 }
 
 // partitionsFor doubles a number of equal partitions until they can be divided among the nodes within maxLeaderShare.
