@@ -18,8 +18,8 @@ const (
 	// splitGap is the pause before a slot split, in which the moves and schema changes that have waited for the previous
 	// one can start.
 	splitGap = 20 * time.Millisecond
-	// switchTimeout limits the wait for the source's locks, during which its other writers wait too. The pause before
-	// the next attempt grows from initialTaskBackoff to maxSwitchBackoff.
+	// switchTimeout limits the wait for the source's locks, during which its other writers wait too. After a timeout,
+	// the pause before the next attempt grows from initialTaskBackoff to maxSwitchBackoff.
 	switchTimeout    = 500 * time.Millisecond
 	maxSwitchBackoff = 5 * time.Second
 	// splitPause is the pause after a step, as a multiple of its duration.
@@ -41,9 +41,8 @@ func (d *driver) startSlotSplit() {
 func (d *driver) beginSlotSplit() {
 	d.sleep(splitGap)
 	snap := d.machine.Snapshot()
-	pinned, err := d.machine.PinnedSlots(d.ctx, snap)
-	sources := state.SplitSources(snap, &pinned)
-	if i := slices.IndexFunc(sources, d.machine.MaySplit); err == nil && i >= 0 {
+	sources := state.SplitSources(snap)
+	if i := slices.IndexFunc(sources, d.machine.MaySplit); i >= 0 {
 		_, _ = d.propose(d.ctx, &state.BeginSlotSplit{Source: sources[i], New: snap.Layout() + 1}) // the next task retries
 		return
 	}
@@ -65,7 +64,7 @@ func (d *driver) runSplitPhase(s *catalog.SlotSplit) {
 	case catalog.SplitCopying:
 		ok = t.copy()
 	case catalog.SplitCleaningUp:
-		ok = t.purge()
+		ok = t.movePinned(false) && t.purge() && t.movePinned(true)
 	}
 	ok = ok && d.retry(t.name, t.live, func() error {
 		_, err := d.propose(d.ctx, advance)
@@ -109,8 +108,11 @@ func (t *splitTask) copy() bool {
 	var nextSwitch time.Time
 	for t.state < command.SplitHandedOver {
 		if t.state == command.SplitCaughtUp && !time.Now().Before(nextSwitch) {
-			t.trySwitch()
-			nextSwitch = time.Now().Add(delay.Next(initialTaskBackoff, maxSwitchBackoff))
+			pause := initialTaskBackoff
+			if timedOut := t.trySwitch(); timedOut {
+				pause = delay.Next(initialTaskBackoff, maxSwitchBackoff)
+			}
+			nextSwitch = time.Now().Add(pause)
 		}
 		began := time.Now()
 		if !t.step(command.SplitCopy) {
@@ -127,13 +129,29 @@ func (t *splitTask) copy() bool {
 }
 
 // trySwitch asks the source to give up the slots. The next copy step reports whether it has.
-func (t *splitTask) trySwitch() {
+func (t *splitTask) trySwitch() (timedOut bool) {
 	ctx, cancel := context.WithTimeout(t.ctx, switchTimeout)
 	defer cancel()
 	b := t.command(command.SplitSwitch)
 	crashpoint.Before(b)
 	_, _ = t.partitions.Execute(ctx, t.split.Source, b)
 	crashpoint.After(b)
+	return ctx.Err() != nil
+}
+
+// movePinned proposes state.MovePinned for all pinned objects whose slots have moved.
+func (t *splitTask) movePinned(back bool) bool {
+	return t.retry(t.name, t.live, func() error {
+		return t.machine.PinnedCommands(t.ctx, t.split, back, func(c *state.MovePinned) error {
+			for {
+				c.At = time.Now().UnixMicro()
+				if done, err := t.propose(t.ctx, c); err != nil || done.(bool) {
+					return err
+				}
+				t.sleep(maxCopyPause) // other moves are in flight, or the table is being altered
+			}
+		})
+	})
 }
 
 func (t *splitTask) purge() bool {

@@ -48,6 +48,7 @@ const (
 	kindBeginSlotSplit
 	kindSwapCluster
 	kindAdvanceSlotSplit
+	kindMovePinned
 )
 
 // RequestID is a random id that makes a schema change safe to retry. The oracle remembers the outcomes of recent
@@ -454,6 +455,8 @@ func decodeBinary(kind byte, d *codec.Decoder) (Command, error) {
 		return c, nil
 	case kindBeginReleases:
 		return &BeginReleases{IDs: d.IDs()}, nil
+	case kindMovePinned:
+		return &MovePinned{New: object.PartitionID(d.Uvarint32()), Back: d.Byte() != 0, IDs: d.IDs(), At: d.Varint()}, nil
 	case kindCancelMoves:
 		return &CancelMoves{To: object.PartitionID(d.Uvarint32()), IDs: d.IDs()}, nil
 	case kindFinish:

@@ -36,6 +36,7 @@ func sampleCommands() []Command {
 		&AssignLocations{At: 1 << 50, Items: []catalog.LocationAssignment{{ID: "a", Partition: 3, Origin: someone("x")}, {ID: "b", Partition: 1}, {ID: "c", Partition: 2, Origin: someone("x")}}},
 		&BeginMoves{To: 2, IDs: []object.ID{"a", "b"}, At: 5, BatchSize: 77, Pin: catalog.Unpin, Origin: someone("x"), Reasons: []string{"x", "y"}, OverBudget: 1},
 		&CancelMoves{To: 2, IDs: []object.ID{"a", "b"}},
+		&MovePinned{New: 5, Back: true, IDs: []object.ID{"a", "b"}, At: 7},
 		&BeginSlotSplit{Source: 1, New: 5},
 		&AdvanceSlotSplit{New: 5, From: catalog.SplitDraining, Slots: []object.HashSlot{4}},
 		&SwapCluster{Next: catalog.Cluster{Revision: 2}},

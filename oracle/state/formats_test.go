@@ -37,6 +37,7 @@ func TestFormatOfCommands(t *testing.T) {
 		"conclude draft": kindFinalizeCatalogTxn, "change definitions": kindChangeDefinitions,
 		"cancel moves": kindCancelMoves, "swap backup status": kindSwapBackupStatus,
 		"begin slot split": kindBeginSlotSplit, "advance slot split": kindAdvanceSlotSplit, "swap cluster": kindSwapCluster,
+		"move pinned": kindMovePinned,
 	})
 	g.Constants("results of moving an object", formattest.Names{
 		"stays": OutcomeStayed, "gone": OutcomeDeparted, "deferred": OutcomeDeferred, "follows": OutcomeNextBatch, "copying": OutcomeCopying, "switched": OutcomeSwitched,
@@ -66,6 +67,7 @@ func TestFormatOfCommands(t *testing.T) {
 	binaryCommand[AssignLocations](g, "assign")
 	binaryCommand(g, "begin moves", func(c *BeginMoves) { c.Reasons[1] = c.Origin.User }) // a repeated string is encoded as an index
 	binaryCommand[CancelMoves](g, "cancel moves")
+	binaryCommand[MovePinned](g, "move pinned")
 	binaryCommand[BeginReleases](g, "begin releases")
 	binaryCommand[FinishBatch](g, "finish")
 	binaryCommand[RemoveCleanedUpMoves](g, "settled")

@@ -190,6 +190,8 @@ func (t *applyContext) execute(c Command) any {
 		t.beginSlotSplit(c)
 	case *AdvanceSlotSplit:
 		t.advanceSlotSplit(c)
+	case *MovePinned:
+		return t.movePinned(c)
 	case *changePartition:
 		return t.changePartition(c)
 	case *restartSequence:

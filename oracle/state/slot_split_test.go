@@ -1,8 +1,10 @@
 package state
 
 import (
+	"cmp"
 	"maps"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/ssmr/ssmr/internal/catalog"
@@ -68,7 +70,7 @@ func (w *world) advanceSplit() {
 // splitAll adds all missing partitions and returns the number of slots of each partition.
 func (w *world) splitAll() map[object.PartitionID]int {
 	for w.group.machine.st.needsPartition() {
-		if !w.beginSplit(SplitSources(w.group.machine.Snapshot(), w.pinnedSlots())[0]) {
+		if !w.beginSplit(SplitSources(w.group.machine.Snapshot())[0]) {
 			w.t.Fatal("the split did not begin")
 		}
 		for range 3 {
@@ -207,6 +209,75 @@ func TestPinnedObjectsKeepTheirSlots(t *testing.T) {
 	}
 }
 
+// If too many slots have pinned objects, those objects go with their slots and then move back, also to a closed
+// partition. Objects that were moved or unpinned meanwhile do not.
+func TestPinnedObjectsReturnAfterSplit(t *testing.T) {
+	w := newSplitWorld(t, 5, false)
+	m, table := func() *Machine { return w.group.machine }, w.group.machine.Table(w.staticID().Table())
+	var ids []object.ID
+	for key := range int64(20_000) {
+		if id := idOf(t, table.ID, key); m().Home(id) == 1 {
+			ids = append(ids, id)
+		}
+	}
+	for some := range slices.Chunk(ids, 1000) {
+		w.group.apply(&BeginMoves{To: 1, IDs: some, Pin: catalog.Pin})
+	}
+	w.beginSplit(1)
+	w.advanceSplit()
+	w.advanceSplit()
+	s := w.split()
+	if len(s.Slots) != 512 {
+		t.Fatalf("the new partition has %d slots", len(s.Slots))
+	}
+	movePinned := func(back bool) (done bool) {
+		done = true
+		if err := m().PinnedCommands(t.Context(), s, back, func(c *MovePinned) error {
+			done = w.group.apply(c, c)[1].(bool) && done
+			return nil
+		}); err != nil {
+			t.Fatal(err)
+		}
+		w.group.restart()
+		return done
+	}
+	expect := func(what string, want func(object.ID) object.PartitionID) {
+		for _, id := range ids {
+			if l, _, err := m().Locate([]object.ID{id}); err != nil || cmp.Or(l[0].Partition, m().Home(id)) != want(id) {
+				t.Fatalf("%s: an object with home %d is at %v (%v)", what, m().Home(id), l, err)
+			}
+		}
+	}
+	finishMoves := func() {
+		for _, b := range m().Work().Batches {
+			w.group.apply(&FinishBatch{Move: b.Move, Outcomes: slices.Repeat([]MoveOutcome{OutcomeDeparted}, len(b.IDs))})
+		}
+	}
+	movePinned(false)
+	expect("after the switch", m().Home)
+
+	left := slices.DeleteFunc(slices.Clone(ids), func(id object.ID) bool { return m().Home(id) != 5 })
+	unpinned, moved := left[0], left[1]
+	w.group.apply(&BeginMoves{To: 5, IDs: []object.ID{unpinned}, Pin: catalog.Unpin}, &BeginMoves{To: 2, IDs: []object.ID{moved}, Pin: catalog.Pin})
+	w.schemaChange(&changePartition{Request: RequestID{2}, Change: catalog.PartitionChange{Partition: 1, Limits: catalog.PartitionLimits{Closed: true}}})
+	if movePinned(true) {
+		t.Error("the return has not waited for a move in flight")
+	}
+	for range 2 { // a new leader repeats both commands
+		finishMoves()
+		if !movePinned(false) || !movePinned(true) {
+			t.Fatal("the return has not begun")
+		}
+	}
+	expect("after the return", func(id object.ID) object.PartitionID {
+		return cmp.Or(map[object.ID]object.PartitionID{unpinned: 5, moved: 2}[id], 1)
+	})
+	w.advanceSplit()
+	if r := w.move(left[2], 3); r.Result != catalog.Pinned {
+		t.Errorf("an object that has returned is not pinned: %+v", r)
+	}
+}
+
 // A schema change runs during a split, but repeats a phase that has missed the new partition. A change of placement and
 // a split wait for each other.
 func TestSlotSplitWithSchemaChanges(t *testing.T) {
@@ -266,5 +337,45 @@ func TestSlotSplitExcludesRaftGroupSplit(t *testing.T) {
 	}
 	if w.swap(func(c *catalog.Cluster) { c.Settings.Partitions = 6 }); w.beginSplit(4) || !w.beginSplit(2) {
 		t.Errorf("the split is %+v", w.split())
+	}
+}
+
+// A split of a Raft group cannot be cancelled, so the oracle accepts only one that its leader can execute.
+func TestInvalidRaftGroupSplits(t *testing.T) {
+	split := func(g int, child object.RaftGroupID, partitions ...object.PartitionID) func(*catalog.Cluster) {
+		return func(c *catalog.Cluster) {
+			c.RaftGroups[g].Epoch++
+			c.RaftGroups[g].Split = &catalog.RaftGroupSplit{Child: child, Partitions: partitions}
+		}
+	}
+	w := newSplitWorld(t, 4, false)
+	if r := w.swap(split(0, 2, 2)); !r.Swapped {
+		t.Fatal(r.Err)
+	}
+	for i, test := range []struct {
+		edit func(*catalog.Cluster)
+		want string
+	}{
+		{split(1, 0, 3), "already exists"},
+		{split(1, 2, 3), "no other split uses"},
+		{split(1, 3), "distinct partitions"},
+		{split(1, 3, 3, 3), "distinct partitions"},
+		{split(1, 3, 1), "another Raft group"},
+		{split(1, 3, 9), "another Raft group"},
+		{split(0, 3, 2), "cancelled"},
+		{split(0, 2, 1), "cancelled"},
+		{func(c *catalog.Cluster) { c.RaftGroups[0].Epoch, c.RaftGroups[0].Split = 9, nil }, "cancelled"},
+		{func(c *catalog.Cluster) { split(1, 3, 3)(c); c.RaftGroups[1].Epoch-- }, "without a new epoch"},
+		{func(c *catalog.Cluster) { c.RaftGroups[0].Replicas[0].State = catalog.ReplicaAdding }, "two operations"},
+	} {
+		if r := w.swap(test.edit); r.Err == nil || !strings.Contains(r.Err.Message, test.want) {
+			t.Errorf("edit %d: got %+v, want %q", i, r, test.want)
+		}
+	}
+	if r := w.swap(func(c *catalog.Cluster) { c.CompleteSplit(0, 2) }); !r.Swapped {
+		t.Fatal(r.Err)
+	}
+	if snap := w.group.machine.Snapshot(); snap.Partition(1).RaftGroup != 0 || snap.Partition(2).RaftGroup != 2 {
+		t.Errorf("the partitions are %+v", snap.Partitions)
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -20,6 +21,7 @@ import (
 const (
 	ledgerAccounts = 4000
 	ledgerTenants  = 50
+	ledgerPins     = 8000 // a quarter of them pin most slots of one partition
 )
 
 // ledger is traffic whose results can be checked at any time. Transfers keep the sum of all balances at 0, and each
@@ -49,6 +51,11 @@ func newLedger(t *testing.T, nodes []*harness.Node, faults bool) *ledger {
 		"ALTER PARTITION 2 SET (labels = 'tier=gold')",
 		"CREATE TABLE gold (id bigint PRIMARY KEY) WITH (placement = 'least_loaded', require = 'tier=gold')",
 		"MOVE account WHERE id <= 20 TO PARTITION 3",
+		"CREATE TABLE pinned (id integer PRIMARY KEY, n integer)",
+		fmt.Sprintf("INSERT INTO pinned SELECT i, 0 FROM generate_series(1, %d) i", ledgerPins),
+		"MOVE pinned WHERE _partition = 4 TO PARTITION 4",
+		"CREATE TABLE pin AS SELECT id FROM pinned WHERE _partition = 4",
+		"CREATE TABLE loaded (batch bigint, n integer, account integer REFERENCES account, filler text, PRIMARY KEY (batch, n))",
 	} {
 		harness.MustExec(t, conn, sql)
 	}
@@ -128,6 +135,28 @@ func (l *ledger) insert(ctx context.Context, conn *pgx.Conn) error {
 	return expectRow(ctx, conn, "1 1", "SELECT (SELECT count(*) FROM event WHERE tenant = $1 AND id + 0 = $2), (SELECT count(*) FROM placed WHERE id + 0 = $2)", id%ledgerTenants, id)
 }
 
+// updatePinned updates a row that may have to follow its slot and move back.
+func (l *ledger) updatePinned(ctx context.Context, conn *pgx.Conn) error {
+	return expectAffected(ctx, conn, 1, "UPDATE pinned SET n = n + 1 WHERE id = $1", 1+rand.IntN(ledgerPins))
+}
+
+// load copies a batch that is staged in several commands, finds its duplicates rejected, and deletes it.
+func (l *ledger) load(ctx context.Context, conn *pgx.Conn) error {
+	const rows = 3000
+	batch, filler := l.nextEvent.Add(1), strings.Repeat("x", 1500)
+	_, err := conn.CopyFrom(ctx, pgx.Identifier{"loaded"}, []string{"batch", "n", "account", "filler"},
+		pgx.CopyFromSlice(rows, func(n int) ([]any, error) { return []any{batch, n, 1 + n%10, filler}, nil }))
+	if err != nil {
+		return err
+	}
+	if _, err = conn.Exec(ctx, "INSERT INTO loaded VALUES ($1, $2)", batch, rand.IntN(rows)); err == nil {
+		return wrongAnswer{fmt.Errorf("a duplicate was inserted into batch %d", batch)}
+	} else if harness.SQLState(err) != "23505" {
+		return err
+	}
+	return expectAffected(ctx, conn, rows, "DELETE FROM loaded WHERE batch = $1", batch)
+}
+
 func (l *ledger) move(ctx context.Context, conn *pgx.Conn) error {
 	var to int
 	if err := conn.QueryRow(ctx, "SELECT _partition FROM account WHERE id = $1", 1+rand.IntN(ledgerAccounts)).Scan(&to); err != nil {
@@ -173,7 +202,7 @@ func (l *ledger) start() (stop func()) {
 	var stopped atomic.Bool
 	for name, operation := range map[string]func(context.Context, *pgx.Conn) error{
 		"transfer": l.transfer, "other transfer": l.transfer, "audit": l.audit, "other audit": l.audit, "insert": l.insert,
-		"move": l.move, "schema change": l.changeSchema,
+		"move": l.move, "schema change": l.changeSchema, "update pinned": l.updatePinned, "load": l.load,
 	} {
 		clients.Go(func() {
 			for !stopped.Load() && !l.t.Failed() {
@@ -243,6 +272,7 @@ func (l *ledger) check() {
 	l.eventually("0", "SELECT count(*) FROM ssmr.jobs WHERE job = 'ADD PARTITIONS'")
 	l.eventually("16 256 256", "SELECT count(*), min(slots), max(slots) FROM ssmr.partitions WHERE partition > 0")
 	l.eventually("0", "SELECT count(*) FROM (SELECT 1 FROM ssmr.replicas GROUP BY partition HAVING count(DISTINCT checksum) <> 1) differing")
+	l.eventually("0", "SELECT count(*) FROM pinned JOIN pin USING (id) WHERE pinned._partition <> 4")
 	for _, n := range l.nodes {
 		conn := harness.Connect(l.t, n)
 		expect := func(want, sql string, args ...any) {
@@ -251,6 +281,7 @@ func (l *ledger) check() {
 			}
 		}
 		expect(fmt.Sprint(ledgerAccounts, " 0 16"), "SELECT count(*), sum(balance)::bigint, count(DISTINCT _partition) FROM account")
+		expect(fmt.Sprint(ledgerPins, " true"), "SELECT count(*), sum(n) >= $1 FROM pinned", l.succeeded["update pinned"])
 		expect("20", "SELECT count(*) FROM account WHERE id <= 20 AND _partition = 3")
 		expect("0", "SELECT count(*) FROM gold WHERE _partition NOT IN (SELECT partition FROM ssmr.partitions WHERE labels::text LIKE '%gold%')")
 		expect("4", "SELECT count(*) FROM ssmr.partitions WHERE labels::text LIKE '%gold%'")

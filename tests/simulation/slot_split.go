@@ -83,13 +83,12 @@ func needsSlotSplit(snap *catalog.Snapshot) bool {
 // driveSlotSplit begins a slot split, or executes its current phase.
 func driveSlotSplit(t *task, r *replica) error {
 	m, snap := r.machine.(*oraclestate.Machine), oracleCatalog(r)
-	pinned, err := m.PinnedSlots(context.Background(), snap)
 	s := snap.Cluster.SlotSplit
 	switch {
-	case err != nil || !needsSlotSplit(snap):
-		return err
+	case !needsSlotSplit(snap):
+		return nil
 	case s == nil:
-		return drivePropose(t, r, &oraclestate.BeginSlotSplit{Source: oraclestate.SplitSources(snap, &pinned)[0], New: snap.Layout() + 1})
+		return drivePropose(t, r, &oraclestate.BeginSlotSplit{Source: oraclestate.SplitSources(snap)[0], New: snap.Layout() + 1})
 	}
 	advance := &oraclestate.AdvanceSlotSplit{New: s.New, From: s.Phase}
 	var reached command.SplitState
@@ -100,12 +99,16 @@ func driveSlotSplit(t *task, r *replica) error {
 		}
 		return err
 	}
+	movePinned := func(back bool) error {
+		return m.PinnedCommands(context.Background(), s, back, func(c *oraclestate.MovePinned) error { return drivePropose(t, r, c) })
+	}
+	var err error
 	switch s.Phase {
 	case catalog.SplitDraining:
 		if !m.SplitDrained() {
 			return nil
 		}
-		advance.Slots = oraclestate.ChooseSlots(snap, &pinned, s.Source)
+		advance.Slots = oraclestate.ChooseSlots(snap, new(catalog.SlotSet), s.Source) // including pinned slots
 	case catalog.SplitCopying:
 		for err = step(command.SplitBegin, s.Slots...); err == nil && reached < command.SplitHandedOver; {
 			if reached == command.SplitCaughtUp && t.rng.IntN(3) > 0 {
@@ -115,8 +118,11 @@ func driveSlotSplit(t *task, r *replica) error {
 			}
 		}
 	case catalog.SplitCleaningUp:
-		for err == nil && reached < command.SplitDone {
+		for err = movePinned(false); err == nil && reached < command.SplitDone; {
 			err = step(command.SplitPurge)
+		}
+		if err == nil {
+			err = movePinned(true)
 		}
 	}
 	if err != nil {

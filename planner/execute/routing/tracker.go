@@ -223,7 +223,7 @@ func (tr *Tracker) confirm(ctx context.Context, count int) error {
 			tr.Backoff.ShouldWait = true
 			if !tr.Table.Placement.Static {
 				unchanged = append(unchanged, it.ID)
-			} else if s := tr.Catalog.Cluster.SlotSplit; s != nil && s.Phase == catalog.SplitCopying && s.Source == it.Partition {
+			} else if s := tr.Catalog.Cluster.SlotSplit; s != nil && s.Phase != catalog.SplitDraining && s.Source == it.Partition {
 				tr.AwaitsSplit = true
 			}
 		}
