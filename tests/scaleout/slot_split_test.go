@@ -218,8 +218,11 @@ func (l *ledger) start() (stop func()) {
 
 // session repeats an operation on a random node until it fails.
 func (l *ledger) session(name string, operation func(context.Context, *pgx.Conn) error, stopped *atomic.Bool) {
-	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Minute)
+	const operationTimeout = 2 * time.Minute
+	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
+	timeout := time.AfterFunc(operationTimeout, cancel)
+	defer timeout.Stop()
 	conn, err := l.nodes[rand.IntN(len(l.nodes))].Connect(ctx)
 	if err != nil {
 		time.Sleep(100 * time.Millisecond)
@@ -227,6 +230,7 @@ func (l *ledger) session(name string, operation func(context.Context, *pgx.Conn)
 	}
 	defer conn.Close(ctx)
 	for n := 0; n < 50 && err == nil && !stopped.Load(); n++ {
+		timeout.Reset(operationTimeout)
 		err = operation(ctx, conn)
 		l.mu.Lock()
 		if err == nil {
