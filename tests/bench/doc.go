@@ -51,9 +51,10 @@
 // clusters with the default layout. One machine cannot show how throughput grows, so it reports the CPU time of the
 // busiest node, and of all nodes, per transaction of the whole cluster. "per log entry" is the mean number of
 // transactions that share a log entry. In the variants multi1 and multi10, 1 or 10 percent of the updates also change
-// a row in another partition. In the variants that end in -leader, each client uses the node that leads its rows. To
-// see where the time goes:
+// a row in another partition. In the variants that end in -leader, each client uses the node that leads its rows.
+// Three nodes have a single leader by default, so a cluster with three leaders, "3-spread", is a second baseline. With
+// -against, every cluster is also run with the other binary. To see where the time goes:
 //
-//	go run ./tests/bench -only scaleout -cluster-sizes 12 -variant update -time 20s -rounds 1 -profile-dir /tmp
+//	go run ./tests/bench -only scaleout -cluster-sizes 12 -variants update -time 20s -rounds 1 -profile-dir /tmp
 //	go tool pprof -top -cum /tmp/update.12.*.pprof
 package main

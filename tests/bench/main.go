@@ -60,7 +60,7 @@ type options struct {
 
 	// These options apply only to the scale-out benchmark.
 	clusterSizes []int
-	variant      string // the only variant to run; empty runs all
+	variants     string // the comma-separated variants to run; empty runs all
 	profileDir   string // if not empty, the directory that receives CPU profiles
 }
 
@@ -85,7 +85,7 @@ func main() {
 	flag.Float64Var(&o.scale, "scale", 0.1, "scale factor for -only tpch; scale 1 has 6,000,000 line items")
 	flag.IntVar(&o.query, "query", 0, "run only this TPC-H query; 0 runs all")
 	flag.StringVar(&clusterSizes, "cluster-sizes", "3,6,12", "comma-separated numbers of nodes for -only scaleout; ratios refer to the first")
-	flag.StringVar(&o.variant, "variant", "", "run only this variant of -only scaleout: read, update, multi1 or multi10, optionally followed by -leader")
+	flag.StringVar(&o.variants, "variants", "", "comma-separated variants for -only scaleout (default all): read, update, multi1 or multi10, each optionally followed by -leader")
 	flag.StringVar(&o.profileDir, "profile-dir", "", "existing directory in which -only scaleout saves a CPU profile of each node and variant")
 	flag.Parse()
 	o.only = strings.Split(only, ",")

@@ -5,12 +5,14 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"math/rand/v2"
 	"net/http"
 	"os"
 	"path/filepath"
 	"runtime"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -45,46 +47,69 @@ var scaleOutVariants = []scaleOutVariant{
 // runScaleOut prints the CPU time per transaction on clusters of several sizes. All clusters run at the same time and
 // are measured in turn, so that a change in the machine's speed affects them alike.
 func runScaleOut(r *reporter, o options) {
-	variants := slices.DeleteFunc(slices.Clone(scaleOutVariants), func(v scaleOutVariant) bool { return o.variant != "" && v.name != o.variant })
+	variants := slices.DeleteFunc(slices.Clone(scaleOutVariants), func(v scaleOutVariant) bool {
+		return o.variants != "" && !slices.Contains(strings.Split(o.variants, ","), v.name)
+	})
 	if len(variants) == 0 {
-		r.Fatalf("the scale-out benchmark has no variant %q", o.variant)
+		r.Fatalf("the scale-out benchmark has no variant %q", o.variants)
 	}
-	var clusters []*scaleOutCluster
-	for _, nodes := range o.clusterSizes {
-		clusters = append(clusters, startScaleOutCluster(r, o, nodes))
+	clusters := startScaleOutClusters(r, o, "")
+	if o.against != "" {
+		clusters = append(clusters, startScaleOutClusters(r, o, o.against)...)
 	}
 	fmt.Printf("# This measures CPU time, not throughput: all nodes and clients share the %d CPUs of this machine.\n", runtime.NumCPU())
-	fmt.Printf("# \"ratio\" is the busiest node's CPU time per transaction on %d nodes, divided by that of this line. It estimates\n", o.clusterSizes[0])
+	fmt.Printf("# The ratios divide the busiest node's CPU time per transaction on %d nodes by that of this line. They estimate\n", o.clusterSizes[0])
 	fmt.Printf("# the gain in throughput if each node had its own machine and CPU were the only limit.\n")
-	fmt.Printf("# \"vs any\" is the same ratio, but the clients of the %d nodes use any node.\n", o.clusterSizes[0])
+	fmt.Printf("# \"vs default\": the %d nodes have the default layout, and their clients use any node.\n", o.clusterSizes[0])
+	fmt.Printf("# \"vs spread\": each of the %d nodes leads a Raft group, and their clients choose nodes as in this line.\n", o.clusterSizes[0])
 	fmt.Printf("# %d rows of 100 bytes, %d clients per node, %s per measurement, sum of %d\n", rows, o.clients[0], o.time, o.rounds)
 	for _, c := range clusters {
-		var partitions, groups int
-		c.scan("SELECT count(*), count(DISTINCT raft_group) FROM ssmr.partitions", &partitions, &groups)
-		fmt.Printf("# nodes: %d, partitions: %d, Raft groups: %d\n", len(c.Nodes), partitions, groups)
+		c.printLayout()
 	}
-	fmt.Printf("%-15s %6s %13s %11s %9s %7s %7s %14s\n", "variant", "nodes", "transactions", "busiest µs", "total µs", "ratio", "vs any", "per log entry")
-	baselines := make(map[string]float64) // the busiest node of the first cluster, by variant
+	fmt.Printf("%-15s %-16s %12s %11s %9s %10s %10s %14s\n", "variant", "nodes", "transactions", "busiest µs", "total µs", "vs default", "vs spread", "per log entry")
+	baselines := make(map[baseline]float64)
 	for _, v := range variants {
-		costs := make([]cpuCost, len(clusters))
+		// If one node leads all rows, it would have all clients, and the other nodes would be idle.
+		measured := slices.DeleteFunc(slices.Clone(clusters), func(c *scaleOutCluster) bool { return v.atLeader && c.raftGroups < len(c.Nodes) })
+		costs := make([]cpuCost, len(measured))
 		for range o.rounds {
-			for i, c := range clusters {
+			for i, c := range measured {
 				costs[i].add(c.measure(v))
 			}
 		}
-		baselines[v.name] = costs[0].busiest()
-		for i, cost := range costs {
-			toAny, perEntry := "-", "-"
-			if base, found := baselines[strings.TrimSuffix(v.name, "-leader")]; found && v.atLeader {
-				toAny = fmt.Sprintf("%.2f", base/cost.busiest())
-			}
-			if v.statement != readKey {
-				perEntry = fmt.Sprintf("%.1f", float64(cost.logged)/float64(cost.entries))
-			}
-			fmt.Printf("%-15s %6d %13d %11.1f %9.1f %7.2f %7s %14s\n", v.name, len(clusters[i].Nodes), cost.transactions,
-				cost.busiest(), cost.total(), baselines[v.name]/cost.busiest(), toAny, perEntry)
+		for i, c := range measured {
+			c.printCost(v, costs[i], baselines)
 		}
 	}
+}
+
+// baseline identifies a measurement of the first cluster size.
+type baseline struct {
+	program, variant string
+	spread           bool // every node leads a Raft group; otherwise the layout is the default
+}
+
+// printCost prints one line of results. baselines has the busiest node's CPU time in the earlier lines of the first
+// cluster size, and printCost adds to it.
+func (c *scaleOutCluster) printCost(v scaleOutVariant, cost cpuCost, baselines map[baseline]float64) {
+	if len(c.Nodes) == c.options.clusterSizes[0] {
+		baselines[baseline{c.program, v.name, c.spread}] = cost.busiest()
+		if c.raftGroups >= len(c.Nodes) {
+			baselines[baseline{c.program, v.name, true}] = cost.busiest()
+		}
+	}
+	ratio := func(variant string, spread bool) string {
+		if base, found := baselines[baseline{c.program, variant, spread}]; found {
+			return fmt.Sprintf("%.2f", base/cost.busiest())
+		}
+		return "-"
+	}
+	perEntry := "-"
+	if v.statement != readKey {
+		perEntry = fmt.Sprintf("%.1f", float64(cost.logged)/float64(cost.entries))
+	}
+	fmt.Printf("%-15s %-16s %12d %11.1f %9.1f %10s %10s %14s\n", v.name, c.name(), cost.transactions, cost.busiest(), cost.total(),
+		ratio(strings.TrimSuffix(v.name, "-leader"), false), ratio(v.name, true), perEntry)
 }
 
 // cpuCost holds the counts of one or more measurements.
@@ -125,27 +150,110 @@ func (c *cpuCost) total() float64 {
 type scaleOutCluster struct {
 	*keyCluster
 	options     options
+	program     string // the server binary; empty for that of this checkout
+	spread      bool   // the cluster has a Raft group for each node, although by default it would have fewer
+	raftGroups  int
 	partitionOf map[int64]int // by key
 	conns       map[*harness.Node][]*pgx.Conn
 }
 
-func startScaleOutCluster(r *reporter, o options, nodes int) *scaleOutCluster {
+// startScaleOutClusters starts a cluster of each size. If some nodes of the first one lead nothing, it is followed by a
+// spread cluster of the same size.
+func startScaleOutClusters(r *reporter, o options, program string) (clusters []*scaleOutCluster) {
+	for i, nodes := range o.clusterSizes {
+		c := startScaleOutCluster(r, o, program, nodes, false)
+		clusters = append(clusters, c)
+		if i == 0 && c.raftGroups < nodes {
+			clusters = append(clusters, startScaleOutCluster(r, o, program, nodes, true))
+		}
+	}
+	return clusters
+}
+
+func startScaleOutCluster(r *reporter, o options, program string, nodes int, spread bool) *scaleOutCluster {
 	r.Logf("starting and loading %d nodes", nodes)
-	cluster := harness.Prepare(r, nodes, o.serverFlags()...)
-	if o.profileDir != "" {
-		for _, n := range cluster.Nodes {
+	flags := o.serverFlags()
+	if spread {
+		flags = append(flags, "--raft-groups", strconv.Itoa(nodes), "--partitions", strconv.Itoa(2*nodes))
+	}
+	cluster := harness.Prepare(r, nodes, flags...)
+	for _, n := range cluster.Nodes {
+		n.UseBinary(program)
+		if o.profileDir != "" {
 			n.Configure("--debug-listen", harness.FreePorts(r, 1)[0])
 		}
 	}
 	cluster.Start()
-	c := &scaleOutCluster{loadKeys(r, cluster), o, make(map[int64]int), make(map[*harness.Node][]*pgx.Conn)}
+	c := &scaleOutCluster{
+		keyCluster: loadKeys(r, cluster), options: o, program: program, spread: spread,
+		partitionOf: make(map[int64]int), conns: make(map[*harness.Node][]*pgx.Conn),
+	}
+	c.scan("SELECT count(DISTINCT raft_group) FROM ssmr.partitions", &c.raftGroups)
 	var keys []int64
 	var partitions []int
 	c.scan("SELECT array_agg(id), array_agg(_partition) FROM bench", &keys, &partitions)
 	for i, key := range keys {
 		c.partitionOf[key] = partitions[i]
 	}
+	c.warmCaches()
 	return c
+}
+
+// warmCaches updates every row by its key, which puts it into the object caches of its replicas. The measurements are
+// too short for that, so their results would depend on how many transactions came before.
+func (c *scaleOutCluster) warmCaches() {
+	const keysPerStatement = 200
+	keysOf := make(map[int][]int64)
+	for key, partition := range c.partitionOf {
+		keysOf[partition] = append(keysOf[partition], key)
+	}
+	for _, keys := range keysOf {
+		for some := range slices.Chunk(keys, keysPerStatement) {
+			if _, err := c.admin.Exec(harness.StepContext(c.r), "UPDATE bench SET n = n + 1 WHERE id = ANY($1)", some); err != nil {
+				c.r.Fatalf("warming up %s nodes: %v", c.name(), err)
+			}
+		}
+	}
+}
+
+// name returns the number of nodes, followed by words that distinguish clusters of that size.
+func (c *scaleOutCluster) name() string {
+	name := strconv.Itoa(len(c.Nodes))
+	if c.spread {
+		name += "-spread"
+	}
+	if c.program != "" {
+		name += "-other"
+	}
+	return name
+}
+
+// awaitBalance waits until the leaders are spread over the nodes.
+func (c *scaleOutCluster) awaitBalance() {
+	if c.raftGroups > 1 {
+		c.await(balanced)
+	}
+}
+
+// printLayout prints how evenly the rows are divided among the nodes.
+func (c *scaleOutCluster) printLayout() {
+	c.awaitBalance()
+	leaders := c.leaders()
+	var replicas []string
+	c.scan("SELECT array_agg(array_to_string(replicas, ',') ORDER BY partition) FROM ssmr.partitions", &replicas)
+	led, stored, copies := make(map[string]int), make(map[string]int), 0
+	for _, partition := range c.partitionOf {
+		led[leaders[partition-1]]++
+		for node := range strings.SplitSeq(replicas[partition-1], ",") {
+			stored[node]++
+			copies++
+		}
+	}
+	excess := func(byNode map[string]int, total int) float64 {
+		return float64(slices.Max(slices.Collect(maps.Values(byNode)))*len(c.Nodes)) / float64(total)
+	}
+	fmt.Printf("# nodes: %s, partitions: %d, Raft groups: %d; a node leads at most %.2f and stores at most %.2f times the mean\n",
+		c.name(), len(leaders), c.raftGroups, excess(led, rows), excess(stored, copies))
 }
 
 // leaders returns the name of each partition's leader. The leader of partition p has the index p-1.
@@ -166,8 +274,7 @@ type keyClient struct {
 	keys []int64
 }
 
-// clients divides the clients evenly among the nodes. If the variant uses leaders, it omits the nodes that lead
-// nothing, so a cluster with one Raft group has all clients at one node.
+// clients divides the clients evenly among the nodes. If the variant uses leaders, it omits the nodes that lead nothing.
 func (c *scaleOutCluster) clients(v scaleOutVariant, leaders []string) (clients []keyClient) {
 	keysAt := make(map[*harness.Node][]int64)
 	for key, partition := range c.partitionOf {
@@ -211,7 +318,7 @@ func (c *scaleOutCluster) transact(client keyClient, v scaleOutVariant) error {
 func (c *scaleOutCluster) measure(v scaleOutVariant) cpuCost {
 	const attempts = 3
 	for range attempts {
-		c.await(balanced)
+		c.awaitBalance()
 		leaders := c.leaders()
 		cost, err := c.run(v, c.clients(v, leaders))
 		if err != nil {
@@ -281,5 +388,5 @@ func (c *scaleOutCluster) saveProfile(n *harness.Node, v scaleOutVariant) error 
 	if response.StatusCode != http.StatusOK {
 		return fmt.Errorf("could not profile %s: %s", n.Name, profile)
 	}
-	return os.WriteFile(filepath.Join(c.options.profileDir, fmt.Sprintf("%s.%d.%s.pprof", v.name, len(c.Nodes), n.Name)), profile, 0o644)
+	return os.WriteFile(filepath.Join(c.options.profileDir, fmt.Sprintf("%s.%s.%s.pprof", v.name, c.name(), n.Name)), profile, 0o644)
 }
