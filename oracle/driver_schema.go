@@ -307,7 +307,7 @@ func (d *driver) verify(j *state.SchemaJob, layout object.PartitionID) (failure 
 					return true, nil
 				})
 				if e := pgerror.As(err); e != nil && isDataError(e) {
-					failure, err = e, nil
+					failure, err = withoutValues(t, e), nil
 				}
 				if errors.Is(context.Cause(ctx), errRequesterGone) {
 					failure, err = errRequesterGone, nil
@@ -322,6 +322,17 @@ func (d *driver) verify(j *state.SchemaJob, layout object.PartitionID) (failure 
 		}
 	}
 	return nil, true
+}
+
+// withoutValues returns the error that the oracle may store for a failed expression on a row of t. The original message
+// may quote the row, and the oracle's replicas are in all regions.
+func withoutValues(t *catalog.Table, e *pgerror.Error) *pgerror.Error {
+	if !t.Rules.RequiresRegion() {
+		return e
+	}
+	return pgerror.New(e.Code, "could not evaluate the new constraint for some row of table \"%s\"", t.Name).
+		WithDetail("The cause is omitted, because it may quote a row that requires a region.").
+		WithHint("Use the expression in a query to see the cause.")
 }
 
 // isDataError reports whether an error came from evaluating an expression on a row, so that a retry would fail

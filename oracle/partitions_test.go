@@ -122,6 +122,7 @@ func (p *memoryPartition) execute(body command.Body) any {
 		for _, s := range b.Slots {
 			p.slots[s] = true
 		}
+	case *command.ForgetResults:
 	case *command.RaiseVersionFloor:
 		p.raise(b.Floor)
 	case *command.Write: // only used to record a commit decision

@@ -12,6 +12,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/cluster"
+	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
@@ -447,6 +448,11 @@ func (s *Service) handleSchema(ctx context.Context, req []byte) ([]byte, error) 
 				return json.Marshal(schemaReply{Err: pgerror.As(err)})
 			} else if err != nil {
 				return nil, err
+			}
+			if p, leaves := s.machine.LeavesRegion(c); leaves { // a state transfer would take the saved results along
+				if _, err := s.partitions.Execute(ctx, p, &command.ForgetResults{}); err != nil {
+					return nil, err
+				}
 			}
 			result, err := s.propose(ctx, c)
 			if err != nil {

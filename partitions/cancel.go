@@ -25,7 +25,7 @@ const (
 func (c *Client) resolveAmbiguous(ctx context.Context, r *leaderRouter, k *commandCall, unanswered error) (any, error) {
 	switch k.body.(type) {
 	case *command.Write, *command.Prepare:
-	case *command.Finalize, *command.Resolve, *command.CancelCommand, *command.CleanUpMove, *command.RaiseVersionFloor, *command.BuildIndex, *command.Discard:
+	case *command.Finalize, *command.Resolve, *command.CancelCommand, *command.CleanUpMove, *command.RaiseVersionFloor, *command.BuildIndex, *command.Discard, *command.ForgetResults:
 		return nil, unanswered // these commands never wait for locks
 	default:
 		c.cancelAsync(k)

@@ -59,6 +59,9 @@ func (u *BuildResumer) Resume(ctx context.Context) {
 			for _, id := range t.BuildsInProgress() {
 				b.cfg.Logger.Info("resuming orphaned index or constraint build", "table", t.Name, "oid", id)
 				if err := b.finishBuild(ctx, t, id); err != nil {
+					if e := pgerror.As(err); e != nil && t.Rules.RequiresRegion() {
+						err = pgerror.New(e.Code, "message omitted, because it may quote a row")
+					}
 					b.cfg.Logger.Warn("could not complete index or constraint build", "table", t.Name, "oid", id, "reason", err)
 				}
 			}

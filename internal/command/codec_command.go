@@ -35,6 +35,7 @@ const (
 	kindDiscard
 	kindDepartLocked // Depart.Locked, followed by a Depart with its own tag
 	kindSplitSlots
+	kindForgetResults
 )
 
 // AppendCommand encodes a command.
@@ -145,6 +146,8 @@ func AppendBody(dst []byte, body Body) []byte {
 		return wire.AppendUvarints(appendUint(dst, uint64(b.To)), b.Slots)
 	case *RaiseVersionFloor:
 		return appendUint(append(dst, kindRaiseVersionFloor), uint64(b.Floor))
+	case *ForgetResults:
+		return append(dst, kindForgetResults)
 	case *Discard:
 		return wire.AppendStrings(appendUint(append(dst, kindDiscard), uint64(b.Move)), b.Groups)
 	case *BuildIndex:
@@ -220,6 +223,8 @@ func (r *reader) body() Body {
 		return b
 	case kindRaiseVersionFloor:
 		return &RaiseVersionFloor{Floor: r.version()}
+	case kindForgetResults:
+		return &ForgetResults{}
 	case kindBuildIndex:
 		return &BuildIndex{Table: object.TableID(r.Uvarint32()), Index: object.OID(r.Uvarint32())}
 	case kindPrepare:

@@ -44,6 +44,7 @@ func exampleBodies() []Body {
 		&DropTable{Table: 1<<32 - 1},
 		&InstallSlots{Slots: []object.HashSlot{0, object.NumHashSlots - 1}, Version: 4},
 		&RaiseVersionFloor{Floor: 1<<64 - 1},
+		&ForgetResults{},
 	)
 }
 

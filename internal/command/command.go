@@ -21,7 +21,7 @@ type Command struct {
 
 // Body is the operation that a command performs. It is one of *Write, *Depart, *Arrive, *CleanUpMove,
 // *InstallTable, *DropTable, *InstallSlots, *RaiseVersionFloor, *Prepare, *Finalize, *Resolve, *BuildIndex,
-// *Discard, *SplitSlots and *CancelCommand.
+// *Discard, *SplitSlots, *ForgetResults and *CancelCommand.
 type Body interface{ body() }
 
 // WriteKind specifies whether a Write creates, updates or deletes objects.
@@ -346,6 +346,10 @@ type RaiseVersionFloor struct {
 	Floor object.LocationVersion
 }
 
+// ForgetResults makes the partition delete the results that it has saved for deduplication, because they may contain
+// rows. It still knows which commands it has executed, and rejects their duplicates with Expired.
+type ForgetResults struct{}
+
 // BuildIndex performs one step of building a local index, limited to the work allowed for one log entry. From the
 // first step on, writes maintain the index. Result.Rest holds the key ranges that remain to be scanned, and the
 // sender repeats the command until it is empty. The command does nothing if the index is already built or does not
@@ -370,6 +374,7 @@ func (*InstallSlots) body()      {}
 func (*RaiseVersionFloor) body() {}
 func (*BuildIndex) body()        {}
 func (*Discard) body()           {}
+func (*ForgetResults) body()     {}
 
 // String returns a short label for the reason.
 func (r RejectionReason) String() string {

@@ -53,7 +53,7 @@ func TestFormatOfCommands(t *testing.T) {
 		"withdraw": kindCancelCommand, "arrived": kindArrived, "conclude some": kindFinalizeLimited,
 		"withdraw waiting": kindCancelWaiting, "depart groups": kindDepartGroups, "build index": kindBuildIndex,
 		"depart rows": kindDepartRows, "depart copy": kindDepartCopy, "arrive spans": kindArriveSpans,
-		"discard": kindDiscard, "depart locked": kindDepartLocked, "split slots": kindSplitSlots,
+		"discard": kindDiscard, "depart locked": kindDepartLocked, "split slots": kindSplitSlots, "forget results": kindForgetResults,
 	})
 	g.Constants("flags of a prepare", formattest.Names{
 		"waits": prepareWaits, "more": prepareMore, "continues": prepareContinues, "placed": preparePlaced,
@@ -88,6 +88,7 @@ func TestFormatOfCommands(t *testing.T) {
 	logged(g, "split slots", func(s *SplitSlots) { s.Step = SplitBegin })
 	g.Constants("steps of a slot split", formattest.Names{"begin": SplitBegin, "copy": SplitCopy, "switch": SplitSwitch, "purge": SplitPurge})
 	logged[RaiseVersionFloor](g, "raise floor")
+	logged[ForgetResults](g, "forget results")
 	logged[BuildIndex](g, "build index")
 	logged(g, "prepare", func(p *Prepare) { p.Evaluated.SingleWrite = false })
 	logged(g, "evaluated write", func(p *Prepare) {

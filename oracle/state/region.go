@@ -70,13 +70,34 @@ func (s *state) regionDependents(p *catalog.Partition, next *catalog.PartitionLi
 
 // mayLeaveRegion reports whether partition p may get the limits of c now. If p leaves a region that tables require,
 // the leader must have found it vacant in the current catalog. Open catalog transactions may have tables that the
-// oracle does not know.
+// oracle does not know, and the partition may still store the tables that jobs are dropping.
 func (t *applyContext) mayLeaveRegion(p *catalog.Partition, c *changePartition) bool {
 	if p.Region() == "" || p.Region() == c.Change.Limits.Region() {
 		return true
 	}
+	for _, j := range t.jobs {
+		if len(j.Tables) > 0 {
+			return false
+		}
+	}
 	vacant := c.VacantAt == t.Catalog && !t.catalogChanged
 	return len(t.catalogTxns) == 0 && (vacant || len(t.regionDependents(p, &c.Change.Limits)) == 0)
+}
+
+// LeavesRegion reports whether a command would end the confinement of a partition to its region, and returns that
+// partition.
+func (m *Machine) LeavesRegion(command Command) (object.PartitionID, bool) {
+	c, ok := command.(*changePartition)
+	if !ok {
+		return 0, false
+	}
+	snap := m.Snapshot()
+	p := snap.Partition(c.Change.Partition)
+	if p == nil || p.Region() == c.Change.Limits.Region() || snap.Cluster.CheckLimits(p.ID, &p.PartitionLimits, &c.Change.Limits) != nil {
+		return 0, false
+	}
+	_, confined := snap.Cluster.Confines(p)
+	return p.ID, confined
 }
 
 // CheckVacant must be called on the leader before each proposal of a schema change. If the command takes a partition out

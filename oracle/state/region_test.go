@@ -186,6 +186,11 @@ func TestPartitionLeavesItsRegionOnlyIfVacant(t *testing.T) {
 	w.set(3, catalog.PartitionLimits{}, "busy")
 	w.group.apply(&FinalizeCatalogTxn{Txn: txn})
 	w.set(3, catalog.PartitionLimits{}, "")
+
+	// The catalog loses a table before the partitions do.
+	w.set(4, catalog.PartitionLimits{Require: inRegion("us"), Closed: true}, "")
+	w.group.apply(&dropTables{Request: w.request(), Drop: catalog.DropRequest{Tables: []catalog.TableRef{refOf(w.group.machine.Table(w.keyed))}}})
+	w.set(4, catalog.PartitionLimits{}, "busy")
 }
 
 func TestTableGetsARegionOnlyByARewrite(t *testing.T) {

@@ -335,6 +335,9 @@ func (x *applyContext) execute(body command.Body, by object.CommandID) (any, err
 		return x.raiseFloor(b)
 	case *command.BuildIndex:
 		return x.buildIndex(b)
+	case *command.ForgetResults:
+		x.m.outcomes.ForgetOutcomes()
+		return &command.Result{}, nil
 	}
 	return nil, fmt.Errorf("unknown command %T", body)
 }

@@ -311,6 +311,36 @@ func TestCommandsAreExecutedOnce(t *testing.T) {
 	f.expect("newer, again", values(t, f.entry(newer)[0].(*command.Result).Rows), "3")
 }
 
+// ForgetResults removes the rows in saved outcomes from the store, and still lets no command be executed twice.
+func TestForgetResults(t *testing.T) {
+	f := newFixture(t, 1)
+	f.write(create(directoryTable, 7, 1, 10))
+	w := increment(directoryTable, 7, 10)
+	w.Schema = schemaVersion
+	from := func(sequence uint64) *command.Command {
+		return &command.Command{ID: object.CommandID{Node: "other", Incarnation: 1, Sequence: sequence}, Body: w}
+	}
+	returned := string(command.AppendOutcome(nil, f.entry(from(2))[0]))
+	saved := func() bool {
+		for key, value := range content(t, f.space) {
+			if key[0] == stored.PrefixResults && strings.Contains(value, returned) {
+				return true
+			}
+		}
+		return false
+	}
+	if !saved() {
+		t.Fatal("the search does not find the saved row")
+	}
+	if f.do(&command.ForgetResults{}); saved() {
+		t.Error("the row is still saved")
+	}
+	f.expect("a duplicate", outcome(f.entry(from(2))[0].(*command.Result)), "expired")
+	f.reopen()
+	f.expect("after a restart", outcome(f.entry(from(2))[0].(*command.Result)), "expired")
+	f.expect("an overtaken command", values(t, f.entry(from(1))[0].(*command.Result).Rows), "3")
+}
+
 // The window of saved outcomes is bounded. A command that has dropped out of it is rejected as Expired on every
 // replica.
 func TestOutcomeWindowIsBounded(t *testing.T) {

@@ -77,6 +77,19 @@ func (w *DedupTable) Remember(id object.CommandID, outcome []byte) {
 	w.find(id.Node).remember(id.Sequence, outcome)
 }
 
+// ForgetOutcomes deletes all saved outcomes, and keeps only the facts of execution.
+func (w *DedupTable) ForgetOutcomes() {
+	for _, s := range w.bySender {
+		w.touch(s)
+		s.fresh, s.freshLast, s.bytes, s.obsolete = s.fresh[:0], 0, 0, true
+		for i, r := range s.results {
+			if r.executed {
+				s.remember(s.base+uint64(i), nil)
+			}
+		}
+	}
+}
+
 // InWindow reports whether a command is still in its sender's window, which means that the sender may still ask for
 // its outcome. It is meant for commands that were admitted in an earlier log entry.
 func (w *DedupTable) InWindow(id object.CommandID) bool {

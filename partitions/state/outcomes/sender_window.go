@@ -21,7 +21,7 @@ type senderWindow struct {
 	touched   bool
 	fresh     []byte // encoded (sequence, outcome) pairs to store
 	freshLast uint64 // the highest sequence number in fresh
-	restarted bool   // a newer incarnation appeared, so the stored records are obsolete
+	obsolete  bool   // the stored records must be deleted
 }
 
 // savedOutcome is the outcome of one command. If executed is true and outcome is nil, the outcome was too large to
@@ -46,7 +46,7 @@ func (s *senderWindow) admit(id object.CommandID, acknowledged uint64) (Verdict,
 		return Expired, nil
 	}
 	if id.Incarnation > s.incarnation {
-		*s = senderWindow{node: s.node, incarnation: id.Incarnation, stored: s.stored, touched: s.touched, restarted: true}
+		*s = senderWindow{node: s.node, incarnation: id.Incarnation, stored: s.stored, touched: s.touched, obsolete: true}
 	}
 	if acknowledged > s.base {
 		s.forget(acknowledged)

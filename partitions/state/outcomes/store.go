@@ -24,7 +24,7 @@ type recordRef struct{ slot, last uint64 }
 func (w *DedupTable) Store(b *storage.Batch, index uint64) {
 	for _, s := range w.touched {
 		w.store(b, s, index)
-		s.fresh, s.freshLast, s.touched, s.restarted = s.fresh[:0], 0, false, false
+		s.fresh, s.freshLast, s.touched, s.obsolete = s.fresh[:0], 0, false, false
 	}
 	w.touched = w.touched[:0]
 }
@@ -32,11 +32,11 @@ func (w *DedupTable) Store(b *storage.Batch, index uint64) {
 // store writes one record with the current log entry's changes to a sender's window. If an older record holds only
 // forgotten outcomes, its key is reused.
 func (w *DedupTable) store(b *storage.Batch, s *senderWindow, index uint64) {
-	if len(s.fresh) == 0 && !s.restarted && s.base == s.storedBase && len(s.stored) > 0 {
+	if len(s.fresh) == 0 && !s.obsolete && s.base == s.storedBase && len(s.stored) > 0 {
 		return // nothing changed
 	}
 	forgotten := 0
-	for forgotten < len(s.stored) && (s.restarted || s.stored[forgotten].last < s.base) {
+	for forgotten < len(s.stored) && (s.obsolete || s.stored[forgotten].last < s.base) {
 		forgotten++
 	}
 	slot := index
