@@ -16,7 +16,16 @@ import (
 // needsEvaluation reports whether the leader must evaluate body before proposing it. commands is the number of
 // commands in the log entry.
 func (r *replica) needsEvaluation(body command.Body, commands int) bool {
-	return !r.machine.HasBoundedCost(body) || validatesOnLeader(body, commands)
+	return !r.machine.HasBoundedCost(body) || validatesOnLeader(body, commands) || r.mayCarryOtherRegions(body, commands)
+}
+
+// mayCarryOtherRegions reports whether body may contain the values of another region's rows, which must not be logged.
+// All participants of a write get the same expression, with all parameters of the statement.
+func (r *replica) mayCarryOtherRegions(body command.Body, commands int) bool {
+	b, ok := body.(*command.Prepare)
+	return ok && len(b.Participants) > commands && slices.ContainsFunc(b.Part.Writes, func(w *command.Write) bool {
+		return len(w.PushdownExpr) > 0 && r.machine.MaySpanRegions(w.Table)
+	})
 }
 
 // inheritQueue registers the commands in the state machine's lock queue as in flight, once per term. A previous

@@ -5,12 +5,20 @@ import (
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/partitions/state/indexes"
 	"github.com/ssmr/ssmr/partitions/state/objects"
 	"github.com/ssmr/ssmr/partitions/state/schema"
 	"github.com/ssmr/ssmr/partitions/state/stored"
 )
+
+// MaySpanRegions reports whether the rows of a table may require different regions. It returns true if the partition does
+// not know the table.
+func (m *Machine) MaySpanRegions(id object.TableID) bool {
+	v := m.PublishedSchema.Load()
+	return v != nil && (v.Tables[id] == nil || v.Tables[id].Desc.Rules.RegionKey != 0)
+}
 
 // installTable stores a table descriptor if it is newer than the current one.
 func (x *applyContext) installTable(b *command.InstallTable) (*command.Result, error) {
