@@ -103,15 +103,26 @@ func (l *bulkLoadSet) byTable() map[object.TableID][]*spilled.Rows {
 // spans returns one key range for each table, covering all of that table's bulk loads. The ranges are in ascending
 // order.
 func (l *bulkLoadSet) spans() (spans []command.Span) {
-	sets := l.byTable()
-	for _, table := range slices.Sorted(maps.Keys(sets)) {
-		var span command.Span
-		for _, rows := range sets[table] {
-			span = spilled.CoveringSpan(span, rows.Span())
+	byTable := make(map[object.TableID]command.Span)
+	for _, one := range l.list {
+		if one.rows.Count() > 0 {
+			byTable[one.objectTable.ID] = spilled.CoveringSpan(byTable[one.objectTable.ID], one.span())
 		}
-		spans = append(spans, span)
+	}
+	for _, table := range slices.Sorted(maps.Keys(byTable)) {
+		spans = append(spans, byTable[table])
 	}
 	return spans
+}
+
+// span returns the key range to lock for a bulk load that is not empty. All partitions log it. If the table requires a
+// region, the range therefore consists of whole placement groups, whose keys are stored in all regions anyway.
+func (l *bulkLoad) span() command.Span {
+	t, s := l.objectTable, l.rows.Span()
+	if !t.Grouped() || !t.Rules.RequiresRegion() {
+		return s
+	}
+	return command.Span{Start: t.GroupPrefix(s.Start), End: command.GroupSpan(t.ID, t.GroupPrefix(s.End)).End}
 }
 
 // adopt takes ownership of a statement's bulk loads.
