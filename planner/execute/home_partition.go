@@ -21,13 +21,17 @@ func (sc *scanner) home(ctx context.Context, t *catalog.Table, o *plan.ResolvedK
 	if !sc.hasHome(o) {
 		return 0
 	}
+	from := sc.snapshotOf(t)
+	if from != nil && from.homeOnly {
+		return from.parts[0] // the cache may have a newer location
+	}
 	var home object.PartitionID
 	if t.Grouped() {
 		home, _ = sc.e.x.router.LocatePlacementGroup(ctx, t, o.Spans[0].Start)
 	} else {
 		home = sc.e.x.deps.Catalog.Catalog().Home(t, o.Spans[0].Start).Partition
 	}
-	if from := sc.snapshotOf(t); from != nil && !slices.Contains(from.parts, home) {
+	if from != nil && !slices.Contains(from.parts, home) {
 		return 0 // the partition was added after the snapshot was taken
 	}
 	return home

@@ -71,6 +71,8 @@ func (sc *scanner) objectsBy(a *plan.Access, locks bool) (plan.ResolvedKeys, err
 			}
 			return a.Resolve(&e.env)
 		}
+	case sc.snapshot == nil && sc.defersSnapshot():
+		existing, err = sc.findInPlacementGroup(ctx, n, named.IDs)
 	case sc.snapshotOf(n.entryTable) != nil && !locks:
 		existing, err = sc.findInSnapshot(ctx, n.entryTable, n.rowColumns(), named.IDs)
 	default:
@@ -116,6 +118,26 @@ func (sc *scanner) findRange(ctx context.Context, t *catalog.Table, o *plan.Reso
 		return existing, err
 	}
 	return existing, scan.addToReadSet(ctx, true)
+}
+
+// findInPlacementGroup takes the statement's snapshot and reads index entries from it. If the entries are in one placement
+// group, so are their rows, and the snapshot needs only that group's partition. The statement then does not wait for
+// partitions in other regions.
+func (sc *scanner) findInPlacementGroup(ctx context.Context, n *globalIndex, ids []object.ID) (map[object.ID][]datum.Datum, error) {
+	ranges := sc.idsAsRanges(n.entryTable, plan.ResolvedKeys{IDs: ids})
+	if home := sc.home(ctx, n.entryTable, &ranges); home != 0 {
+		if err := sc.takeHomeSnapshot(ctx, home); err != nil {
+			return nil, err
+		}
+		if found, err := sc.findInSnapshot(ctx, n.entryTable, n.rowColumns(), ids); !errors.Is(err, errNotAtHome) {
+			return found, err
+		}
+		sc.releaseSnapshot()
+	}
+	if err := sc.takeStatementSnapshot(ctx); err != nil {
+		return nil, err
+	}
+	return sc.findInSnapshot(ctx, n.entryTable, n.rowColumns(), ids)
 }
 
 // findInSnapshot is like readByIDs, but reads the statement's snapshot. Empty ids are ignored.

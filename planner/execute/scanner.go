@@ -158,6 +158,9 @@ func (sc *scanner) readable(t *catalog.Table) ([]object.PartitionID, error) {
 	if from == nil {
 		return sc.partitions()
 	}
+	if from.homeOnly {
+		return nil, errNotAtHome
+	}
 	sc.e.stats.RecordPartitions(from.parts)
 	return from.parts, nil
 }

@@ -24,7 +24,11 @@ type SharedSnapshot struct {
 	parts        []object.PartitionID
 	users        atomic.Int32 // reference count
 	perStatement bool         // true if it belongs to one statement, which can be restarted
+	homeOnly     bool         // true if it has only the presumed partition of one placement group
 }
+
+// errNotAtHome means that a snapshot with homeOnly set does not have its placement group.
+var errNotAtHome = errors.New("execute: the placement group is not in the snapshot")
 
 // Close does nothing.
 func (*SharedSnapshot) Close() {}
@@ -100,10 +104,35 @@ func (sc *scanner) takeSnapshot(ctx context.Context) error {
 		sc.snapshot = e.tx.reads.snapshot
 		return nil
 	}
-	if !e.plan.HasMultipleReads() && !sc.readsByIndex() && !e.settings.SnapshotAtStart {
+	if !e.plan.HasMultipleReads() && !sc.readsByIndex() && !e.settings.SnapshotAtStart || sc.defersSnapshot() {
 		return nil
 	}
 	return sc.takeStatementSnapshot(ctx)
+}
+
+// defersSnapshot reports whether the statement is a READ COMMITTED query whose only read is a lookup in a unique index
+// that is stored in placement groups. findInPlacementGroup then takes the snapshot.
+func (sc *scanner) defersSnapshot() bool {
+	e := sc.e
+	query, ok := e.plan.Root.(*plan.Query)
+	if !ok || e.tx == nil || !e.tx.opts.ReadCommitted || e.settings.SnapshotAtStart || !e.plan.ByGlobalIndex() || e.plan.ReadsAndWrites() || e.plan.HasMultipleReads() {
+		return false
+	}
+	scan, _ := plan.FirstScan(query.Stage)
+	return scan.Access.Index.InGroup && len(scan.Access.Or) == 0 && scan.Lock == nil && scan.LockedBy == nil && scan.Joined == nil
+}
+
+// takeHomeSnapshot makes the statement read a snapshot of one partition. A scan fails with errNotAtHome if it needs more.
+func (sc *scanner) takeHomeSnapshot(ctx context.Context, home object.PartitionID) error {
+	kept := &SharedSnapshot{parts: []object.PartitionID{home}, perStatement: true, homeOnly: true}
+	s, err := sc.e.x.router.Snapshot(ctx, kept.parts)
+	if err != nil {
+		return err
+	}
+	s.KeepAlive(sc.e.x.cfg.SnapshotAge)
+	kept.Snapshot, sc.snapshot = s, kept
+	kept.users.Add(1)
+	return nil
 }
 
 // takeStatementSnapshot makes all later scans of the statement read one consistent state. It does nothing if the

@@ -450,3 +450,45 @@ func TestUniqueEntriesLiveInGroups(t *testing.T) {
 		t.Errorf("28 groups have %d first rows, %v", first, err)
 	}
 }
+
+// TestLookupInGroupReadsOneSnapshot checks that a READ COMMITTED lookup in a unique index of a placement group finds its
+// row exactly once, while the row changes its key and the placement group moves.
+func TestLookupInGroupReadsOneSnapshot(t *testing.T) {
+	cluster := harness.Start(t, 3, "--raft-groups", "2")
+	reader, writer := harness.Connect(t, cluster.Nodes[0]), harness.Connect(t, cluster.Nodes[1])
+	for _, placement := range []string{"hash", "least_loaded"} {
+		harness.MustExec(t, writer, "CREATE TABLE g (tenant int, id int, a int, PRIMARY KEY (tenant, id), UNIQUE (tenant, a)) WITH (placement = '"+placement+"', 'placement.group' = 'tenant')")
+		harness.MustExec(t, writer, "INSERT INTO g VALUES (1, 1, 1), (1, 2, 2), (2, 1, 1)")
+		ended := make(chan error, 1)
+		go func() {
+			var err error
+			for i := 0; i < 200 && err == nil; i++ {
+				sql := "UPDATE g SET id = id + 10 WHERE tenant = 1"
+				if i%4 == 0 {
+					sql = fmt.Sprintf("MOVE GROUP g WHERE tenant = 1 TO PARTITION %d", i/4%4+1)
+				}
+				_, err = writer.Exec(t.Context(), sql)
+			}
+			ended <- err
+		}()
+		for len(ended) == 0 {
+			harness.MustExec(t, reader, "BEGIN ISOLATION LEVEL READ COMMITTED")
+			for where, want := range map[string]int{"tenant = 1 AND a = 1": 1, "tenant = 1 AND a IN (1, 2, 3)": 2, "tenant IN (1, 2) AND a = 1": 2, "tenant = 3 AND a = 1": 0} {
+				var got int
+				if err := reader.QueryRow(t.Context(), "SELECT count(*) FROM g WHERE "+where).Scan(&got); err != nil || got != want {
+					t.Errorf("%s, %s: found %d rows, %v", placement, where, got, err)
+				}
+			}
+			harness.MustExec(t, reader, "ROLLBACK")
+		}
+		if err := <-ended; err != nil {
+			t.Fatal(err)
+		}
+		harness.MustExec(t, reader, "BEGIN; UPDATE g SET a = a + 10 WHERE tenant = 1 AND a = 1")
+		var a int
+		if err := reader.QueryRow(t.Context(), "SELECT a FROM g WHERE tenant = 1 AND a IN (1, 11)").Scan(&a); err != nil || a != 11 {
+			t.Errorf("%s: the transaction's own write is %d, %v", placement, a, err)
+		}
+		harness.MustExec(t, reader, "DROP TABLE g; COMMIT")
+	}
+}
