@@ -78,6 +78,9 @@ func (p *balancing) Rebalance(_ context.Context, b *placement.Balance) ([]placem
 			to = 99
 		}
 		moves = append(moves, placement.Move{Group: i, Partition: to, Reason: g.Key[0] + " is busy"})
+		if len(b.Partitions) > 2 && b.Partitions[1].Closed { // in addition to the invalid move
+			moves = append(moves, placement.Move{Group: i, Partition: 3, Reason: "partition 2 is closed"})
+		}
 	}
 	return moves, nil
 }

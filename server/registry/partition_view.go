@@ -75,8 +75,10 @@ func (v *partitionView) allowsAt(i int, bytes int64) (why string, ok bool) {
 	if why, ok := v.snap.Allows(v.table, "", p); !ok {
 		return why, false
 	}
-	if v.regional && p.Region() != v.region {
-		return v.snap.Cluster.InRegion(p, v.region)
+	if v.regional { // the table may have the requirement only from other tables of its placement groups
+		if why, ok := v.snap.Cluster.InRegion(p, v.region); !ok {
+			return why, false
+		}
 	}
 	if held := v.partitions[i].Bytes; p.Capacity > 0 && held+max(bytes, 1) > p.Capacity {
 		return fmt.Sprintf("partition %d is full: it holds %d of %d bytes", p.ID, held, p.Capacity), false

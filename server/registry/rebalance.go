@@ -2,6 +2,8 @@ package registry
 
 import (
 	"context"
+	"maps"
+	"slices"
 	"time"
 
 	"github.com/ssmr/ssmr/internal/catalog"
@@ -36,7 +38,34 @@ func (r *Registry) Rebalances(t *catalog.Table) bool {
 
 // Rebalance asks the table's policy which of the given placement groups to move. groups must be sorted busiest
 // first. The returned moves are validated like the results of Place; the caller executes them.
-func (r *Registry) Rebalance(ctx context.Context, t *catalog.Table, groups []status.PlacementGroup) ([]PlacementGroupMove, error) {
+//
+// If the table requires regions, the policy is asked once for each region, and sees all other partitions as closed.
+func (r *Registry) Rebalance(ctx context.Context, t *catalog.Table, groups []status.PlacementGroup) (moves []PlacementGroupMove, _ error) {
+	snap, request := r.deps.Catalog.Catalog(), &routing.PlacementRequest{Table: t}
+	regional := snap.RegionTable(t)
+	if !regional.Rules.RequiresRegion() {
+		return r.rebalanceIn(ctx, r.partitionViewFor(snap, request), groups)
+	}
+	byRegion := make(map[string][]status.PlacementGroup)
+	for _, g := range groups {
+		region := regional.RegionOf(g.ID)
+		byRegion[region] = append(byRegion[region], g)
+	}
+	for _, region := range slices.Sorted(maps.Keys(byRegion)) {
+		view := r.partitionViewFor(snap, request)
+		view.restrictTo(region)
+		more, err := r.rebalanceIn(ctx, view, byRegion[region])
+		if err != nil {
+			return nil, err
+		}
+		moves = append(moves, more...)
+	}
+	return moves, nil
+}
+
+// rebalanceIn asks for moves to the partitions that a view allows.
+func (r *Registry) rebalanceIn(ctx context.Context, v *partitionView, groups []status.PlacementGroup) ([]PlacementGroupMove, error) {
+	t := v.table
 	p := r.lookupPlugin(t.Placement.Policy)
 	if p == nil {
 		return nil, r.unknownPolicyError(t.Placement.Policy)
@@ -49,7 +78,6 @@ func (r *Registry) Rebalance(ctx context.Context, t *catalog.Table, groups []sta
 	if err != nil {
 		return nil, err
 	}
-	v := r.partitionViewFor(r.deps.Catalog.Catalog(), &routing.PlacementRequest{Table: t})
 	balance := &placement.Balance{Table: &d.table, Partitions: v.partitions, Groups: make([]placement.Group, len(groups))}
 	for i := range groups {
 		g := &groups[i]
@@ -80,12 +108,8 @@ func (r *Registry) Rebalance(ctx context.Context, t *catalog.Table, groups []sta
 		if _, ok := v.allows(to, asked.Bytes); !ok || asked.Pinned || asked.Partition == m.Partition {
 			continue
 		}
-		if regional := v.snap.RegionTable(t); regional.Rules.RequiresRegion() {
-			region := regional.RegionOf(groups[m.Group].ID)
-			if _, ok := v.snap.Cluster.InRegion(v.snap.Partition(to), region); !ok {
-				continue
-			}
-			m.Reason = regionReason(region)
+		if v.regional {
+			m.Reason = regionReason(v.region)
 		}
 		out = append(out, PlacementGroupMove{Group: groups[m.Group].ID, To: to, Bytes: asked.Bytes,
 			Origin: catalog.PlacementOrigin{Policy: t.Placement.Policy, Version: version, Reason: m.Reason}})

@@ -9,6 +9,7 @@ import (
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/planner/status"
 )
 
 // TestRowsStayInTheirRegion checks that neither a policy's choice, its failure nor a row's current partition takes a row
@@ -60,5 +61,26 @@ func TestRowsStayInTheirRegion(t *testing.T) {
 		if e := pgerror.As(err); e == nil || e.Code != "55000" || !strings.Contains(e.Detail, detail) {
 			t.Errorf("region %q: got %+v, %#v", region, got, err)
 		}
+	}
+}
+
+// TestRebalanceByRegion checks that a policy balances each region by itself, and cannot move a placement group out of it.
+func TestRebalanceByRegion(t *testing.T) {
+	f := newFixture(t, nil)
+	of := rooms()
+	of.Rules.RegionKey = 1
+	f.catalog.change(func(next *catalog.Snapshot) {
+		next.Tables[of.ID] = of
+		for i, region := range []string{"eu", "us", "eu"} {
+			next.Partitions[i].Labels = map[string]string{"region": region}
+		}
+	})
+	f.catalog.policies(catalog.PlacementPolicy{Name: "remote", Plugin: f.program("balances")})
+	until(t, "the plugin declares that it rebalances", func() bool { return f.Rebalances(of) })
+	moves, err := f.Rebalance(context.Background(), of, []status.PlacementGroup{
+		{ID: groupOf(t, of, "us"), Placed: catalog.PlacementEvent{To: 2}}, {ID: groupOf(t, of, "eu"), Placed: catalog.PlacementEvent{To: 1}},
+	})
+	if err != nil || len(moves) != 1 || moves[0].Group != groupOf(t, of, "eu") || moves[0].To != 3 || moves[0].Origin.Reason != "requires region eu" {
+		t.Errorf("got %+v, %v", moves, err)
 	}
 }
