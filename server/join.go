@@ -16,6 +16,7 @@ import (
 	"github.com/ssmr/ssmr/internal/cluster"
 	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/server/membership"
 )
 
@@ -269,7 +270,9 @@ func (n *Node) register(ctx context.Context, own membership.Applicant) error {
 		}
 		return membership.Register(next, own)
 	})
-	if err != nil {
+	if e := pgerror.As(err); e != nil && e.Code == pgerror.ObjectNotInPrerequisiteState { // the oracle has rejected the record
+		return membership.Rejectf("%s. %s", e.Message, e.Hint)
+	} else if err != nil {
 		return err
 	}
 	return n.formation.adopt(&n.cache.Catalog().Cluster)
