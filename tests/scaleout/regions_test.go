@@ -143,6 +143,44 @@ func (m regionMarkers) inStores(t *testing.T, n *harness.Node) map[string]bool {
 	return found
 }
 
+// writeBothRegions runs statements whose commands go to the partitions of both regions.
+func (c *regionCluster) writeBothRegions(eu regionMarkers) {
+	c.t.Helper()
+	c.exec("CREATE TABLE visit (region text, id int, note text, n int, PRIMARY KEY (region, id)) WITH (require_column = 'region')")
+	harness.MustExec(c.t, c.conn, "INSERT INTO visit VALUES ('eu', 1, $1, 0), ('us', 1, '', 0), ('eu', 2, '', 0) ON CONFLICT (region, id) DO UPDATE SET n = $2",
+		eu.add("a parameter of an upsert"), 1)
+	c.exec("UPDATE visit SET note = CASE region WHEN 'eu' THEN '%s' END WHERE region IN ('eu', 'us') AND id = 2 OR region = 'us' AND id = 1", eu.add("an expression over a range"))
+	c.exec("INSERT INTO visit VALUES ('eu', 3, '', 0), ('us', 3, '', 0)")
+	c.exec("UPDATE visit SET note = CASE region WHEN 'eu' THEN '%s' END WHERE region IN ('eu', 'us') AND id = 3", eu.add("an expression by key"))
+
+	// A bulk load locks its key ranges in all partitions.
+	c.exec(`CREATE TABLE document (tenant int, name text, title text, body text, PRIMARY KEY (tenant, name), UNIQUE (tenant, title))
+		WITH ('placement.group' = 'tenant', require = 'region=eu')`)
+	c.exec("INSERT INTO document SELECT 1, '%s' || g, '%s' || g, repeat('.', 100000) FROM generate_series(1, 200) g",
+		eu.add("a key of a bulk load"), eu.add("an index key of a bulk load"))
+}
+
+// replaceTables runs the statements that replace a table's storage, and then writes to the new storage.
+func (c *regionCluster) replaceTables(eu regionMarkers) {
+	c.t.Helper()
+	const create = "CREATE TABLE %s (tenant int, id int, note text, PRIMARY KEY (tenant, id)) WITH ('placement.group' = 'tenant'%s)"
+	for i, step := range []struct{ options, replace string }{
+		{"", "ALTER TABLE $t SET (require = 'region=eu')"},
+		{", require = 'region=us'", "ALTER TABLE $t SET (require = 'region=eu')"},
+		{", require = 'region=us'", "TRUNCATE $t; ALTER TABLE $t SET (require = 'region=eu')"},
+		{", require = 'region=us'", "DROP TABLE $t; " + fmt.Sprintf(create, "$t", ", require = 'region=eu'")},
+		{", require = 'region=eu'", "TRUNCATE $t"},
+	} {
+		table := fmt.Sprint("replaced", i)
+		c.exec(create, table, step.options)
+		c.exec("INSERT INTO %s SELECT g, 1, '' FROM generate_series(1, 20) g", table)
+		c.exec("%s; INSERT INTO %s SELECT g, 2, '%s' FROM generate_series(1, 20) g", strings.ReplaceAll(step.replace, "$t", table), table, eu.add(table+" in the transaction"))
+		c.exec("INSERT INTO %s SELECT g, 3, '%s' FROM generate_series(1, 20) g", table, eu.add(table+" afterwards"))
+	}
+	c.exec("CREATE MATERIALIZED VIEW names WITH (require = 'region=eu') AS SELECT name FROM patient WHERE id <= 50")
+	c.exec("REFRESH MATERIALIZED VIEW names")
+}
+
 // TestRowsStayInTheirRegion writes rows of region eu in every way, through a node in region us. It then searches the
 // files of all nodes. No purge runs, so a value that was ever written to a node's log is still there.
 func TestRowsStayInTheirRegion(t *testing.T) {
@@ -181,6 +219,12 @@ func TestRowsStayInTheirRegion(t *testing.T) {
 		eu.add("two-phase commit"))
 	c.exec("UPDATE account SET region = 'eu', tenant = 100, note = '%s' WHERE region = 'us' AND tenant = 2", eu.add("UPDATE of the region"))
 	c.fails("55000", "INSERT INTO account VALUES ('mars', 1, 1, '')")
+	c.writeBothRegions(eu)
+	c.replaceTables(eu)
+	c.fails("22P02", "ALTER TABLE patient ADD CHECK (name::int > 0)") // the error quotes a row
+	c.fails("23505", "INSERT INTO account SELECT region, tenant, id + 1000, note FROM account")
+	c.exec("CREATE TABLE copied WITH (require = 'region=eu') AS SELECT name FROM patient WHERE id <= 50")
+	c.exec("UPDATE ordinary SET note = note WHERE id = 1 AND note <> ALL (SELECT name FROM patient WHERE id <= 50)")
 	c.exec("INSERT INTO customer SELECT g, '%s' FROM generate_series(1, 20) g", eu.add("a plugin that prefers another region"))
 
 	if err := os.Remove(filepath.Join(plugins, "geo")); err != nil {
@@ -227,6 +271,59 @@ func TestRowsStayInTheirRegion(t *testing.T) {
 		if len(everywhere.inFiles(n)) == 0 || len(everywhere.inStores(t, n)) == 0 {
 			t.Errorf("the search does not find the ordinary rows on %s", n.Name)
 		}
+		if files, stores := eu.inFiles(n), eu.inStores(t, n); len(files)+len(stores) > 0 {
+			t.Errorf("%s has rows of region eu: %v in its files, %v in its stores", n.Name, files, stores)
+		}
+	}
+}
+
+// TestReplicasTakeNoRowsAlong grows a cluster in region eu into region us. The Raft groups that move there have had rows
+// of region eu in their logs and in their saved results.
+func TestReplicasTakeNoRowsAlong(t *testing.T) {
+	c := &regionCluster{Cluster: harness.Start(t, 3, "--partitions", "4", "--raft-groups", "1", "--labels", "region=eu", "--storage-purge-interval", "8760h"), t: t}
+	c.nodes, c.conn = map[string][]*harness.Node{"eu": slices.Clone(c.Nodes)}, harness.Connect(t, c.Nodes[0])
+	eu := regionMarkers{}
+	for p := 1; p <= 3; p++ {
+		c.exec("ALTER PARTITION %d SET (require = 'region=eu')", p)
+	}
+	c.exec("CREATE TABLE patient (id bigint PRIMARY KEY, name text CHECK (name NOT LIKE '%%!')) WITH (require = 'region=eu')")
+	c.exec("INSERT INTO patient SELECT g, '%s' FROM generate_series(1, 50) g", eu.add("a row that is moved"))
+	c.exec("MOVE patient WHERE id <= 2 TO PARTITION 3")
+	harness.MustExec(t, harness.Connect(t, c.Nodes[1]), fmt.Sprintf("UPDATE patient SET name = '%s' WHERE id = 1 RETURNING name", eu.add("RETURNING")))
+	if _, err := harness.Connect(t, c.Nodes[2]).Exec(harness.StepContext(t), "UPDATE patient SET name = name || '!' WHERE id = 2"); harness.SQLState(err) != "23514" {
+		t.Fatal(err)
+	}
+	for range 3 {
+		c.nodes["us"] = append(c.nodes["us"], c.Join("--labels", "region=us"))
+	}
+	c.exec("ALTER PARTITION 4 SET (require = 'region=us')")
+	c.exec("ALTER PARTITION 3 SET (accepting = false)")
+	c.exec("MOVE patient WHERE _partition = 3 TO PARTITION 1")
+	c.await("the moves have been cleaned up", func() bool {
+		_, err := c.conn.Exec(harness.StepContext(t), "ALTER PARTITION 3 SET (require = 'region=us', accepting = true)")
+		return err == nil
+	})
+	c.exec("ALTER CLUSTER SET (partitions = 8)")
+	c.await("the cluster has settled", func() bool {
+		return c.value("SELECT settled AND NOT EXISTS (SELECT FROM ssmr.residency WHERE kind <> 'global') FROM ssmr.cluster") == "true"
+	})
+	if got := c.value("SELECT count(*) FROM ssmr.partitions WHERE labels = 'region=eu'"); got != "4" {
+		t.Errorf("region eu has %s of 8 partitions", got)
+	}
+	c.exec("INSERT INTO patient SELECT g, '%s' FROM generate_series(51, 100) g", eu.add("a new partition"))
+
+	// A node cannot take its replicas to another region, and a dead node is not replaced there.
+	c.exec("ALTER CLUSTER SET (dead_node_timeout = '1s')")
+	c.Nodes[2].Terminate()
+	wantStartError(t, c.Nodes[2], "must be in region eu", "--labels", "region=us")
+	c.await("the repair is blocked", func() bool {
+		return c.value("SELECT count(*) FROM ssmr.allocator WHERE detail LIKE '%add a node with region=eu%'") != "0"
+	})
+	if found := eu.inFiles(c.Nodes[0]); len(found) != len(eu) {
+		t.Errorf("%s has only %v", c.Nodes[0].Name, found)
+	}
+	for _, n := range c.nodes["us"] {
+		n.Terminate()
 		if files, stores := eu.inFiles(n), eu.inStores(t, n); len(files)+len(stores) > 0 {
 			t.Errorf("%s has rows of region eu: %v in its files, %v in its stores", n.Name, files, stores)
 		}
@@ -286,6 +383,8 @@ func TestLocalStatementsStayInTheirRegion(t *testing.T) {
 	for i, region := range []string{"eu", "eu", "us", "us"} {
 		c.exec("MOVE GROUP regional WHERE region = '%s' AND tenant = %d TO PARTITION %d", region, i%2+1, i+1)
 	}
+	c.exec("CREATE TABLE person (region text, id int, n int, PRIMARY KEY (region, id)) WITH (require_column = 'region')")
+	c.exec("INSERT INTO person VALUES ('eu', 1, 0), ('us', 1, 0)")
 	statements := []string{
 		"SELECT * FROM account WHERE region = $r AND tenant = 1 AND id = 1",
 		"SELECT * FROM account WHERE region = $r AND tenant = 1 AND id = -1",
@@ -302,18 +401,30 @@ func TestLocalStatementsStayInTheirRegion(t *testing.T) {
 		"DELETE FROM account WHERE region = $r AND tenant = 1 AND id = $n",
 		"BEGIN; SELECT * FROM account WHERE region = $r AND tenant = 1 AND id = 1 FOR UPDATE; UPDATE account SET n = n + 1 WHERE region = $r AND tenant = 1 AND id = 1; " +
 			"UPDATE account SET n = n + 1 WHERE region = $r AND tenant = 2 AND id = 1; COMMIT",
+		"SELECT * FROM account WHERE region = $r AND tenant IN (1, 2) AND id = 1",
+		"UPDATE account SET n = n + 1 WHERE region = $r AND tenant IN (1, 2) AND id = 1",
+		"UPDATE entry SET account = 1 WHERE region = $r AND tenant IN (1, 2) AND id = 1",
+		"BEGIN; INSERT INTO account VALUES ($r, 2, $n, -$n); SELECT * FROM account WHERE region = $r AND tenant = 2 AND n = -$n; SELECT * FROM entry WHERE region = $r AND tenant = 1; " +
+			"DELETE FROM account WHERE region = $r AND tenant = 2 AND n = -$n; UPDATE entry SET account = 1 WHERE region = $r AND tenant = 1; COMMIT",
+		"UPDATE person SET n = n + 1 WHERE region = $r AND id = 1",
+		"SELECT * FROM person WHERE region = $r AND id = 1",
 		"BEGIN ISOLATION LEVEL SERIALIZABLE; SELECT * FROM account WHERE region = $r AND tenant = 1 AND id IN (1, -1); INSERT INTO entry VALUES ($r, 2, $n, 1); COMMIT",
 	}
-	const attempts = 4 // a slow machine can make a stopped region look like a slow statement, but never the reverse
+	local, remote := "eu", "us"
+	if c.value("SELECT count(*) FROM ssmr.replicas WHERE partition = 0 AND node IN ('n1', 'n3', 'n5')") >= "2" {
+		local, remote = remote, local
+	}
 	serial := 1
-	// run returns the first statement that fails while the other region is stopped, after the same ones have warmed the caches.
-	run := func(local, remote string, warm, list []string) (failed string) {
-		conn := harness.Connect(t, c.nodes[local][0])
+	// run returns the first statement that fails on a node while the other region is stopped, after all statements have
+	// warmed the node's caches.
+	run := func(through *harness.Node, list []string) (failed string) {
+		c.moveOracleLeader(remote)
+		conn := harness.Connect(t, through)
 		expand := func(sql string) string {
 			return strings.NewReplacer("$r", "'"+local+"'", "$n", fmt.Sprint(serial)).Replace(sql)
 		}
 		serial++
-		for _, sql := range warm {
+		for _, sql := range statements {
 			harness.MustExec(t, conn, expand(sql))
 		}
 		for _, n := range c.nodes[remote] {
@@ -330,32 +441,30 @@ func TestLocalStatementsStayInTheirRegion(t *testing.T) {
 		}
 		return ""
 	}
-	local, remote := "eu", "us"
-	if c.value("SELECT count(*) FROM ssmr.replicas WHERE partition = 0 AND node IN ('n1', 'n3', 'n5')") >= "2" {
-		local, remote = remote, local
-	}
-	for attempt := 1; ; attempt++ {
-		for range 10 {
-			if c.value("SELECT labels FROM ssmr.nodes WHERE leads_oracle") == "region="+remote {
+	// The region has at most one replica of the oracle, so the nodes cover the cases with and without one.
+	for _, n := range c.nodes[local] {
+		const attempts = 4 // a slow machine can make a statement look as if it needed the stopped region, but never the reverse
+		for attempt := 1; ; attempt++ {
+			failed := run(n, statements)
+			if failed == "" {
 				break
+			} else if t.Log(failed); attempt == attempts {
+				t.Fatalf("on %s, a statement needs the other region: %s", n.Name, failed)
 			}
-			leader := c.value("SELECT node FROM ssmr.nodes WHERE leads_oracle")
-			i := slices.IndexFunc(c.Nodes, func(n *harness.Node) bool { return n.Name == leader })
-			if i >= 0 { // force an election, so that not even reads of the oracle are local
-				c.Nodes[i].Terminate()
-				c.Nodes[i].Start()
-				c.Nodes[i].WaitReady(time.Minute)
-				c.conn = harness.Connect(t, c.nodes["us"][0])
-			}
-		}
-		failed := run(local, remote, statements, statements)
-		if failed == "" {
-			break
-		} else if t.Log(failed); attempt == attempts {
-			t.Fatalf("a statement needs the other region: %s", failed)
 		}
 	}
-	if run(local, remote, statements, []string{"SELECT * FROM account WHERE region = $r AND tenant = 99 AND id = 1"}) == "" {
+	if run(c.nodes[local][0], []string{"SELECT * FROM account WHERE region = $r AND tenant = 99 AND id = 1"}) == "" {
 		t.Error("a lookup in the directory succeeded although the oracle's leader was stopped")
 	}
+}
+
+// moveOracleLeader drains the oracle's leader until a node of the region leads it. Those nodes stay drained.
+func (c *regionCluster) moveOracleLeader(region string) {
+	c.t.Helper()
+	c.await("the oracle's leader is in region "+region, func() bool {
+		if other := c.value("SELECT min(node) FROM ssmr.nodes WHERE leads_oracle AND labels <> 'region=" + region + "'"); other != "" {
+			c.exec("ALTER NODE %s DRAIN", other)
+		}
+		return c.value("SELECT min(labels) FROM ssmr.nodes WHERE leads_oracle") == "region="+region
+	})
 }
