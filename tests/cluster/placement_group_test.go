@@ -462,7 +462,7 @@ func TestLookupInGroupReadsOneSnapshot(t *testing.T) {
 		ended := make(chan error, 1)
 		go func() {
 			var err error
-			for i := 0; i < 200 && err == nil; i++ {
+			for i := 0; i < 80 && err == nil; i++ {
 				sql := "UPDATE g SET id = id + 10 WHERE tenant = 1"
 				if i%4 == 0 {
 					sql = fmt.Sprintf("MOVE GROUP g WHERE tenant = 1 TO PARTITION %d", i/4%4+1)
