@@ -26,10 +26,6 @@ const methodWitness uint16 = 0x030e
 
 const (
 	witnessInterval = 250 * time.Millisecond
-	// slowWitnessInterval applies to peers that share no Raft group with this node, as long as each of the others has
-	// completed an exchange within neighborTimeout. See historyWitness.isDue.
-	slowWitnessInterval = 5 * time.Second
-	neighborTimeout     = time.Second
 	// finalWitnessTimeout bounds how long a node that shuts down waits for its peers.
 	finalWitnessTimeout = 300 * time.Millisecond
 	maxRecordedStarts   = 256
@@ -85,15 +81,13 @@ type historyWitness struct {
 	positions map[object.NodeID]historyPosition
 	logsAt    uint64                            // logsVersion at the last change of Progress
 	peerSeen  map[object.NodeID]historyPosition // for each peer that was checked, its last Seen
-	exchanged map[object.NodeID]time.Time       // when the last exchange with each peer began; absent if it failed
 }
 
 // openWitness records this start, and checks the data directory against all peers that can be reached.
 func (n *Node) openWitness(ctx context.Context) error {
 	w := &historyWitness{
 		self: n.cfg.Node, members: n.members,
-		store: n.logs, transport: n.transport, onOutdated: n.handleOutdatedData,
-		peerSeen: make(map[object.NodeID]historyPosition), exchanged: make(map[object.NodeID]time.Time),
+		store: n.logs, transport: n.transport, onOutdated: n.handleOutdatedData, peerSeen: make(map[object.NodeID]historyPosition),
 	}
 	if err := errors.Join(readRecord(w.store, startsRecord, &w.starts), readRecord(w.store, positionsRecord, &w.positions)); err != nil {
 		return asDamage(err)
@@ -319,47 +313,10 @@ func (w *historyWitness) exchangeLoop(ctx context.Context, peer object.NodeID) {
 	for {
 		select {
 		case <-ticker.C:
-			if now := time.Now(); w.isDue(peer, now) {
-				w.recordExchange(peer, now, w.exchange(ctx, peer, introduceTimeout))
-			}
+			_ = w.exchange(ctx, peer, introduceTimeout) // the next tick tries again
 		case <-ctx.Done():
 			return
 		}
-	}
-}
-
-// isDue reports whether to exchange positions with a peer at this tick.
-//
-// A node can vote only with its neighbors, the nodes that share a Raft group with it, and each neighbor checks it first.
-// The records of the other peers therefore matter only if a neighbor has missed a position. They are refreshed rarely
-// while all neighbors respond, because each exchange costs several disk syncs and a large cluster has many peers.
-func (w *historyWitness) isDue(peer object.NodeID, now time.Time) bool {
-	var neighbors []object.NodeID
-	for _, g := range w.members.Record().RaftGroups {
-		if g.Replica(w.self) != nil {
-			for _, r := range g.Replicas {
-				neighbors = append(neighbors, r.Node)
-			}
-		}
-	}
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if w.admit(peer) != nil || slices.Contains(neighbors, peer) || now.Sub(w.exchanged[peer]) >= slowWitnessInterval {
-		return true
-	}
-	return slices.ContainsFunc(neighbors, func(n object.NodeID) bool {
-		return n != w.self && now.Sub(w.exchanged[n]) > neighborTimeout
-	})
-}
-
-// recordExchange records the outcome of an exchange that began at the given time.
-func (w *historyWitness) recordExchange(peer object.NodeID, began time.Time, err error) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if err != nil {
-		delete(w.exchanged, peer)
-	} else {
-		w.exchanged[peer] = began
 	}
 }
 
