@@ -152,12 +152,6 @@ func (c *regionCluster) writeBothRegions(eu regionMarkers) {
 	c.exec("UPDATE visit SET note = CASE region WHEN 'eu' THEN '%s' END WHERE region IN ('eu', 'us') AND id = 2 OR region = 'us' AND id = 1", eu.add("an expression over a range"))
 	c.exec("INSERT INTO visit VALUES ('eu', 3, '', 0), ('us', 3, '', 0)")
 	c.exec("UPDATE visit SET note = CASE region WHEN 'eu' THEN '%s' END WHERE region IN ('eu', 'us') AND id = 3", eu.add("an expression by key"))
-
-	// A bulk load locks its key ranges in all partitions.
-	c.exec(`CREATE TABLE document (tenant int, name text, title text, body text, PRIMARY KEY (tenant, name), UNIQUE (tenant, title))
-		WITH ('placement.group' = 'tenant', require = 'region=eu')`)
-	c.exec("INSERT INTO document SELECT 1, '%s' || g, '%s' || g, repeat('.', 100000) FROM generate_series(1, 200) g",
-		eu.add("a key of a bulk load"), eu.add("an index key of a bulk load"))
 }
 
 // replaceTables runs the statements that replace a table's storage, and then writes to the new storage.
@@ -207,7 +201,7 @@ func TestRowsStayInTheirRegion(t *testing.T) {
 
 	c.exec("INSERT INTO patient SELECT g, '%s' FROM generate_series(1, 50) g", eu.add("INSERT"))
 	var rows strings.Builder
-	for i, marker := 1000, eu.add("COPY"); i < 31_000; i++ { // enough for a bulk load
+	for i, marker := 1000, eu.add("COPY"); i < 31_000; i++ {
 		fmt.Fprintf(&rows, "%d\t%s%s\n", i, marker, strings.Repeat(".", 100))
 	}
 	if _, err := c.conn.PgConn().CopyFrom(harness.StepContext(t), strings.NewReader(rows.String()), "COPY patient FROM STDIN"); err != nil {
@@ -311,6 +305,12 @@ func TestReplicasTakeNoRowsAlong(t *testing.T) {
 		t.Errorf("region eu has %s of 8 partitions", got)
 	}
 	c.exec("INSERT INTO patient SELECT g, '%s' FROM generate_series(51, 100) g", eu.add("a new partition"))
+
+	// A bulk load locks its key ranges in all partitions. A node that records a trace makes no bulk loads.
+	c.exec(`CREATE TABLE document (tenant int, name text, title text, body text, PRIMARY KEY (tenant, name), UNIQUE (tenant, title))
+		WITH ('placement.group' = 'tenant', require = 'region=eu')`)
+	c.exec("INSERT INTO document SELECT 1, '%s' || g, '%s' || g, repeat('.', 100000) FROM generate_series(1, 200) g",
+		eu.add("a key of a bulk load"), eu.add("an index key of a bulk load"))
 
 	// A node cannot take its replicas to another region, and a dead node is not replaced there.
 	c.exec("ALTER CLUSTER SET (dead_node_timeout = '1s')")
