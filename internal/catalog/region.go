@@ -78,7 +78,7 @@ func (c *Cluster) CheckLimits(id object.PartitionID, old, next *PartitionLimits)
 	}
 	if needed := max(1, min(c.Settings.ReplicationFactor, members)); matching < needed {
 		return pgerror.New(pgerror.ObjectNotInPrerequisiteState, "too few nodes satisfy the requirement \"%s\" of partition %d", FormatLabels(next.Require), id).
-			WithDetail("The partition needs %d such nodes, but the cluster has %d.", needed, matching).
+			WithDetail("The number of nodes with these labels is %d, but must be at least %d.", matching, needed).
 			WithHint("Add nodes that have these labels (--labels). ssmr.nodes lists the labels of each node.")
 	}
 	return nil
