@@ -188,8 +188,10 @@ func TestOverlappingLargeTransactionsLetSwitchPass(t *testing.T) {
 	}
 	abort := func(txn object.TransactionID) { s.execute(&command.Finalize{Abort: []object.TransactionID{txn}}) }
 	first, _ := begin(0)
-	if s.step(command.SplitSwitch) || s.step(command.SplitSwitch) {
-		t.Fatal("the switch has not waited")
+	for range 2 {
+		if s.step(command.SplitSwitch) {
+			t.Fatal("the switch has not waited")
+		}
 	}
 	second, ok := begin(1)
 	if abort(first); !ok || s.step(command.SplitSwitch) {
