@@ -73,7 +73,7 @@ func (n *Node) partitionLeaderWait(p object.PartitionID) time.Duration {
 
 // startWithoutMajority waits for the oracle's leader for half of timing.leader-wait. If there is none, it uses the
 // catalog in this node's replica or the saved one, so that operators can log in and read the status views, and returns
-// true. It returns false if startup should go on as usual.
+// true. It returns false if startup should continue normally.
 func (n *Node) startWithoutMajority(ctx context.Context, saved *catalog.Snapshot) bool {
 	newest := func() *catalog.Snapshot {
 		if local := n.oracleClient.Local(); local != nil && local.LocalCatalog().Version > saved.Version {

@@ -19,8 +19,9 @@ import (
 
 const (
 	rollbackCheckInterval = 2 * time.Second
-	// rollbackGrace is how long a member list may be ahead of the oracle before it is discarded. Meanwhile the peers that
-	// only this list has can show that this node is outdated, or can learn from the oracle that they were left behind.
+	// rollbackGrace is how long a member list may be ahead of the oracle before it is discarded. The delay is for
+	// peers that are in this list but not in the oracle's. They can show that this node is outdated, or can learn from the
+	// oracle that it no longer lists them.
 	rollbackGrace = 5 * time.Second
 )
 

@@ -69,7 +69,8 @@
 // # Splits
 //
 // RaftGroup.Split moves state machines to a new Raft group with the same members, without copying their data. Each node
-// is told by Config.SplitApplied, starts the new Raft group and opens new Machines in it. The old ones return ErrMoved.
+// calls Config.SplitApplied after it has applied the split. The caller then starts the new Raft group and opens new
+// Machines in it. The old Machines return ErrMoved.
 //
 // # Failures
 //

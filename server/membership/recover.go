@@ -16,7 +16,7 @@ func IsLost(c *catalog.Cluster, name object.NodeID) bool {
 	return n != nil && n.DataDirID == LostDataDirID
 }
 
-// Survivors is what the surviving nodes know besides the cluster record that has survived in the oracle.
+// Survivors holds the surviving nodes' membership data, which supplements the oracle's cluster record.
 type Survivors struct {
 	// Node and DataDirID identify the data directory on which the cluster is recovered.
 	Node      object.NodeID
