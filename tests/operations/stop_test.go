@@ -5,6 +5,7 @@ package operations
 import (
 	"context"
 	"encoding/json"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -152,6 +153,8 @@ func TestSessions(t *testing.T) {
 			t.Errorf("not JSON: %q", line)
 		}
 	}
+	// Warnings about the machine, such as an almost full disk, may precede the first informational message.
+	lines = slices.DeleteFunc(lines, func(line string) bool { return strings.Contains(line, `"level":"WARN"`) })
 	if len(lines) < 3 || !strings.Contains(lines[0], `"serving clients"`) {
 		t.Errorf("log is %q", lines)
 	}
