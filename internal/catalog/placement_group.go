@@ -26,6 +26,19 @@ const (
 	GroupNameOption = "placement.group_name" // tables with the same name share placement groups
 )
 
+// FollowOption is the table option that names the foreign key of Placement.Follow.
+const FollowOption = "placement.follow"
+
+// FollowedKey returns the foreign key along which the table's rows follow their parents, or nil if there is none.
+func (t *Table) FollowedKey() *ForeignKey {
+	for i := range t.ForeignKeys {
+		if k := &t.ForeignKeys[i]; t.Placement.Follow != 0 && k.OID == t.Placement.Follow {
+			return k
+		}
+	}
+	return nil
+}
+
 // Grouped reports whether the table's rows are stored in placement groups.
 func (t *Table) Grouped() bool { return t.Placement.Group.ID != 0 }
 

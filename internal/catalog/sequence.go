@@ -19,6 +19,9 @@ type Sequence struct {
 	Max       int64      `json:"max"`
 	Cache     int64      `json:"cache"`
 	Cycle     bool       `json:"cycle,omitempty"`
+	// BlockPerGroup means that each placement group of the owning table draws its values from blocks of its own. The
+	// primary key's index entries for a block are then stored in the partition of that placement group.
+	BlockPerGroup bool `json:"block_per_group,omitempty"`
 	// Owner is the column that owns the sequence (OWNED BY), or zero if there is none.
 	Owner ColumnRef `json:"owner,omitzero"`
 	// Identity means that the sequence belongs to an identity column and cannot be removed from it.

@@ -132,6 +132,11 @@ type Placement struct {
 	Columns []int `json:"columns,omitempty"`
 	// Group is set if the table has placement groups. Columns then lists the group's columns.
 	Group PlacementGroup `json:"group,omitzero"`
+	// Follow is the foreign key along which each row joins the placement group of its parent row, or 0. The group
+	// columns are then hidden copies of the parent's.
+	Follow object.OID `json:"follow,omitempty"`
+	// Replicated means that every partition has a copy of the table's rows.
+	Replicated bool `json:"replicated,omitempty"`
 }
 
 // The system columns, which are hidden but can be selected by name. In a row they follow the table's own columns,

@@ -1,0 +1,79 @@
+package workload
+
+import (
+	"context"
+	"time"
+
+	"github.com/ssmr/ssmr/internal/object"
+)
+
+// Sample describes one committed transaction or standalone statement that accessed a user table. It is immutable.
+type Sample struct {
+	At   time.Time     `json:"at"`
+	Node object.NodeID `json:"node"` // the node of the client's session
+	// Weight is the number of transactions that the sample stands for. It is at least 1.
+	Weight float64 `json:"weight"`
+	// Statements has the transaction's distinct statements, in the order of their first execution.
+	Statements []Statement `json:"statements"`
+	// Accesses has the distinct accesses, in the order in which they first happened.
+	Accesses []Access `json:"accesses"`
+	// Truncated means that the transaction made more accesses than a sample can hold. Partitions is still complete.
+	Truncated bool `json:"truncated,omitempty"`
+	// Partitions lists the partitions that the transaction really used, in ascending order.
+	Partitions []object.PartitionID `json:"partitions"`
+}
+
+// Statement identifies a statement without its constants.
+type Statement struct {
+	Text     string        `json:"text"` // as in ssmr.statements
+	Role     object.RoleID `json:"role"`
+	Database object.OID    `json:"database,omitempty"`
+}
+
+// Access describes a statement's use of one row, of one global index entry, or of the rows that a search finds.
+type Access struct {
+	Statement int `json:"statement"` // index into Sample.Statements
+	// Table is the user table. For an index entry it is the indexed table, and for a foreign key check the table in
+	// which the check looks.
+	Table object.OID `json:"table"`
+	Kind  Kind       `json:"kind"`
+	// Index is the global index if the object is an index entry, and otherwise 0.
+	Index object.OID `json:"index,omitempty"`
+	// ForeignKey is the constraint whose check or action made the access, or 0.
+	ForeignKey object.OID `json:"foreign_key,omitempty"`
+	// ID is the object's ID. For a search it is the common prefix of the keys searched, or empty if there is none.
+	ID     []byte `json:"id,omitempty"`
+	Search bool   `json:"search,omitempty"`
+	// Keys has those values of the row's primary key, unique key and foreign key columns that the statement knew. For a
+	// search, these are the values that it required.
+	Keys []ColumnValue `json:"keys,omitempty"`
+	// Joined lists the other tables of the statement whose rows a join reaches from these along a foreign key, in
+	// either direction.
+	Joined []object.OID `json:"joined,omitempty"`
+	// Partition is the partition that served the access, or 0 if all partitions were asked.
+	Partition object.PartitionID `json:"partition"`
+}
+
+// ColumnValue is the value of one column.
+type ColumnValue struct {
+	Column int    `json:"column"` // index into catalog.Table.Columns
+	Value  []byte `json:"value"`  // encoded by datum.AppendDatum
+}
+
+// Kind is the operation of an Access.
+type Kind uint8
+
+// The values are sent between nodes, so only append new ones.
+const (
+	Read Kind = iota
+	Create
+	Update
+	Delete
+)
+
+// Source provides the samples of the whole cluster.
+type Source interface {
+	// Samples returns the samples that the reachable nodes have taken since the given time, oldest first. If there are
+	// more than limit, it returns a uniform subset with correspondingly greater weights.
+	Samples(ctx context.Context, since time.Time, limit int) ([]Sample, error)
+}
