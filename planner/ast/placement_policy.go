@@ -33,6 +33,14 @@ type AlterPartition struct {
 	Options   []Option // for RESET, the options have no values
 }
 
+// ShowPlacementAdvice is SHOW PLACEMENT ADVICE [STATEMENTS].
+type ShowPlacementAdvice struct {
+	Pos
+	StatementsOnly bool
+}
+
+func (*ShowPlacementAdvice) statement() {}
+
 // ShowPlacementHistory is SHOW PLACEMENT HISTORY FOR <table> WHERE ...
 type ShowPlacementHistory struct {
 	Pos

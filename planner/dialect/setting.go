@@ -16,6 +16,10 @@ func (p *parser) setting() (ast.Statement, error) {
 		p.i += 2
 		return p.placementHistory(t)
 	}
+	if t.Text == "show" && p.isSoftKeyword(p.tok(), "placement") && p.isSoftKeyword(p.peek(1), "advice") {
+		p.i += 2
+		return &ast.ShowPlacementAdvice{Pos: at(t), StatementsOnly: p.acceptWord("statements")}, nil
+	}
 	name, ok := p.specialSetting()
 	if !ok {
 		if p.acceptWord("all") {
