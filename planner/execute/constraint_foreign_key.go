@@ -129,37 +129,69 @@ func (ce *constraintEnforcer) hasParent(ctx context.Context, t *catalog.Table, k
 	return orphan < 0, err
 }
 
-// lockParents locks the parent rows of n keys, and returns the index of the first key without a parent, or -1.
-// Until this transaction ends, others can update the parents but cannot delete them or change their keys.
+// lockParents calls lockParentRows and returns only the index of the first key without a parent, or -1.
 func (ce *constraintEnforcer) lockParents(ctx context.Context, t *catalog.Table, k *catalog.ForeignKey, n int, key func(int) foreignKeyValue) (orphan int, err error) {
+	_, orphan, err = ce.lockParentRows(ctx, t, k, n, key)
+	return orphan, err
+}
+
+// lockParentRows finds and locks the parent rows of n values of foreign key k of table t. Until this transaction
+// ends, others can update the parents but cannot delete them, change their keys or give them another placement group.
+//
+// orphan is the index of the first value without a parent, or -1. If it is -1 and the parent table has placement
+// groups, storageKeys[i] holds the values of the PrimaryKey columns of parent i, which begin with the group columns.
+// It is nil for a value that needs no check.
+func (ce *constraintEnforcer) lockParentRows(ctx context.Context, t *catalog.Table, k *catalog.ForeignKey, n int, key func(int) foreignKeyValue) (storageKeys [][]datum.Datum, orphan int, err error) {
 	e := ce.e
 	p, err := ce.newParentKeyResolver(t, k)
 	if p == nil || err != nil {
-		return -1, err
+		return nil, -1, err
 	}
 	if err := e.tx.useRelatedTable(ctx, p.table); err != nil {
-		return -1, err
+		return nil, -1, err
 	}
 	ids, wanted := make([]object.ID, n), make([]object.ID, 0, n)
 	for i := range n {
 		if err := interrupt.Poll(ctx, i); err != nil {
-			return -1, err
+			return nil, -1, err
 		}
 		r := key(i)
 		if r.values == nil {
 			continue
 		}
 		if ids[i], err = p.id(r); ids[i] == "" || err != nil {
-			return i, err
+			return nil, i, err
 		}
 		wanted = append(wanted, ids[i])
 	}
 	e.tx.locks.foreignKeyRelies = e.tx.locks.foreignKeyRelies || len(wanted) > 0
-	existing, err := e.scanner.readByIDs(ctx, p.lookupTable, nil, wanted, command.ForKeyShare)
+	existing, err := ce.lockParentObjects(ctx, p, wanted)
 	if err != nil {
-		return -1, err
+		return nil, -1, err
 	}
-	return slices.IndexFunc(ids, func(id object.ID) bool { return id != "" && existing[id] == nil }), nil
+	orphan = slices.IndexFunc(ids, func(id object.ID) bool { return id != "" && existing[id] == nil })
+	if orphan >= 0 || !p.table.Grouped() {
+		return nil, orphan, nil
+	}
+	storageKeys = make([][]datum.Datum, n)
+	for i, id := range ids {
+		if values := existing[id]; values != nil {
+			storageKeys[i] = values[len(values)-len(p.table.PrimaryKey):]
+		}
+	}
+	return storageKeys, -1, nil
+}
+
+// lockParentObjects locks the objects of p.lookupTable with the given ids, and returns those that exist. If the parent
+// table has placement groups, the values of each object end with the storage key of the parent row.
+func (ce *constraintEnforcer) lockParentObjects(ctx context.Context, p *parentKeyResolver, ids []object.ID) (map[object.ID][]datum.Datum, error) {
+	var rowColumns []int
+	if p.table.Grouped() && p.lookupTable != p.table {
+		for i := range p.table.PrimaryKey {
+			rowColumns = append(rowColumns, len(p.columns)+i)
+		}
+	}
+	return ce.e.scanner.readByIDs(ctx, p.lookupTable, rowColumns, ids, command.ForKeyShare)
 }
 
 // valuesOf returns the values of the given columns. It returns false if row is nil or one of the values is NULL.

@@ -34,6 +34,8 @@ type Execution struct {
 	ownStats routing.Stats
 	touches  []ObjectAccess // accesses to report to Dependencies.Trace
 
+	ownLocality locality // used only outside a transaction; see Execution.locality
+
 	rows         operator.Rows // nil if the statement returns no rows
 	rowsReturned int64         // number of rows returned so far
 	ended        bool

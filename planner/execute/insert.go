@@ -179,6 +179,7 @@ func (in *insertExecution) prepareCreate(ctx context.Context) error {
 	if !n.Table.Placement.Static {
 		in.placer = in
 	}
+	e.locality().noteKeys(n.Table, &plan.ResolvedKeys{IDs: ids})
 	e.stats.Resolved(len(ids), 0)
 	e.x.traffic.RecordIDs(n.Table, ids)
 	return in.findGroups(ctx, ids)

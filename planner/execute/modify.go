@@ -47,6 +47,7 @@ func (wr *writer) modifyObjects(ctx context.Context, m *plan.Modify, objects pla
 		c.requestColumns(w, m.Program.PushdownExpr)
 	}
 	w.output.wanted = m.Returning || c != nil
+	e.locality().noteKeys(m.Table, &objects)
 	e.stats.Resolved(len(objects.IDs), len(objects.Spans))
 	e.x.traffic.Record(m.Table, &objects)
 	if e.traces() {

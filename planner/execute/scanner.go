@@ -76,6 +76,7 @@ func (sc *scanner) openScan(s *plan.Scan) (operator.Rows, error) {
 	if err != nil {
 		return nil, err
 	}
+	e.locality().noteKeys(s.Table, &objects)
 	e.stats.Resolved(len(objects.IDs), len(objects.Spans))
 	e.x.traffic.Record(s.Table, &objects)
 	if e.traces() {

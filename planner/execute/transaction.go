@@ -62,6 +62,7 @@ type Transaction struct {
 	deferred  deferredChecks
 	bulkLoads bulkLoadSet
 	events    notify.EventBuffer
+	locality  locality
 
 	// rekeyedIDs holds the new ids of rows whose primary key changed, including changes that were rolled back to a
 	// savepoint. A new id may have inherited a pin, and thus a directory entry. When the transaction ends, the
