@@ -155,7 +155,7 @@ func (t *Table) EntryTable(x *Index) *Table {
 		ID: x.Entries, OID: object.OID(x.Entries), Schema: t.Schema, Version: 1, IndexEntries: true,
 		Name: "index entries " + strconv.Itoa(int(x.Entries)), Placement: Placement{Policy: "hash", Static: true},
 	}
-	e.KeyName = e.Name
+	e.KeyName, e.Placement.Replicated = e.Name, t.Placement.Replicated
 	if x.InGroup {
 		e.Placement, e.Rules = t.Placement, t.Rules
 	}
@@ -175,9 +175,10 @@ func (t *Table) EntryTable(x *Index) *Table {
 	return e
 }
 
-// RowTable returns the table with the given id. For the id of a global index's entry table it returns the indexed table.
-// It returns nil if there is neither.
+// RowTable returns the table with the given id. For the id of a global index's entry table it returns the indexed table,
+// and for that of a copy table the reference table. It returns nil for other ids.
 func (s *Snapshot) RowTable(id object.TableID) *Table {
+	id = id.Original()
 	if t := s.Tables[id]; t != nil {
 		return t
 	}

@@ -74,6 +74,9 @@ func (t *Table) KeyTypes() []datum.Type {
 // Home returns the partition that static placement assigns to an object, with the version of that assignment. It
 // returns the zero Location until the cluster is initialized.
 func (s *Snapshot) Home(t *Table, id object.ID) object.Location {
+	if t.ID.HoldsCopies() {
+		return object.Location{Partition: id.CopyPartition()}
+	}
 	slot := int(t.Slot(id))
 	if slot >= len(s.Slots) {
 		return object.Location{}

@@ -135,7 +135,7 @@ type Placement struct {
 	// Follow is the foreign key along which each row joins the placement group of its parent row, or 0. The group
 	// columns are then hidden copies of the parent's.
 	Follow object.OID `json:"follow,omitempty"`
-	// Replicated means that every partition has a copy of the table's rows.
+	// Replicated means that every partition has a copy of the table's rows. See Table.CopyTable.
 	Replicated bool `json:"replicated,omitempty"`
 }
 

@@ -35,6 +35,9 @@ func (k JoinKind) LeftOnly() bool { return k == SemiJoin || k == AntiJoin }
 //
 // Rows match if Left[i] = Right[i] for all i and Cond is true. NULL does not equal anything. In the combined row,
 // the joined table's columns start at index Base, after those of all preceding tables.
+//
+// Table may also be the copy table of a reference table (object.TableID.Copies). Each row is then joined with all rows
+// of the partition's own copy, and the first table need not have placement groups.
 type Join struct {
 	Kind   JoinKind
 	Table  object.TableID

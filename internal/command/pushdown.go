@@ -1,6 +1,7 @@
 package command
 
 import (
+	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/expr"
 )
@@ -73,6 +74,17 @@ func (p *PushdownExpr) Reads() datum.ColumnSet {
 		refer(a.Exprs()...)
 	}
 	return datum.ColumnSetOf(used)
+}
+
+// ReadsSystemColumns reports whether Reads includes a system column of t, whose columns start at position base.
+func (p *PushdownExpr) ReadsSystemColumns(t *catalog.Table, base int) bool {
+	used := p.Reads()
+	for i := range catalog.SystemColumns {
+		if used.Has(base + len(t.Columns) + i) {
+			return true
+		}
+	}
+	return false
 }
 
 // Assignment sets a column of the table.

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"sort"
 
+	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/expr"
 	"github.com/ssmr/ssmr/internal/object"
@@ -24,6 +25,28 @@ func TableSpan(t object.TableID) Span {
 		return Span{Start: start, End: start + "\xff\xff\xff\xff\xff\xff\xff\xff"}
 	}
 	return Span{Start: start, End: object.NewID(t+1, nil)}
+}
+
+// CopySpan returns the span that covers the copies of a reference table's rows in partition p.
+func CopySpan(t object.TableID, p object.PartitionID) Span {
+	table := object.NewID(t, nil)
+	return Span{Start: table.CopyIn(p), End: table.CopyIn(p + 1)}
+}
+
+// CopyIn returns the span that covers the copies in partition p of the objects in s, which must be within one table.
+func (s Span) CopyIn(p object.PartitionID) Span {
+	if s.End.Table() != s.Start.Table() {
+		return Span{Start: s.Start.CopyIn(p), End: CopySpan(s.Start.Table(), p).End}
+	}
+	return Span{Start: s.Start.CopyIn(p), End: s.End.CopyIn(p)}
+}
+
+// TableSpans returns the span of a table, followed by the span of all its copies if it is a reference table.
+func TableSpans(t *catalog.Table) []Span {
+	if t.Placement.Replicated {
+		return []Span{TableSpan(t.ID), TableSpan(t.ID.Copies())}
+	}
+	return []Span{TableSpan(t.ID)}
 }
 
 // GroupSpan returns the span that covers the rows of a placement group in table t.

@@ -116,7 +116,8 @@ const (
 )
 
 // Effect records a transaction's read of one object and its write, if any. Revision is the revision that the
-// transaction read, or 0 if the object did not exist.
+// transaction read, or 0 if the object did not exist. It is object.AnyRevision for a write to a copy of a reference
+// table's row that the transaction has not read.
 type Effect struct {
 	Target
 	Kind     EffectKind

@@ -23,7 +23,7 @@ type RoleID uint32
 
 // ID identifies an object (a row). It consists of a 4-byte big-endian table ID followed by the primary key in the
 // order-preserving encoding of internal/datum, so IDs sort in key order. An ID is immutable and can be used as a
-// map key.
+// map key. The copy of a reference table's row also has a partition in its ID; see CopyIn.
 type ID string
 
 // NewID builds an ID from a table and an encoded primary key.
@@ -44,10 +44,14 @@ func (id ID) Table() TableID {
 
 // Key returns the encoded primary key, or "" if the ID is malformed.
 func (id ID) Key() string {
-	if len(id) < 4 {
+	prefix := 4
+	if id.Table().HoldsCopies() {
+		prefix = copyPrefixBytes
+	}
+	if len(id) < prefix {
 		return ""
 	}
-	return string(id[4:])
+	return string(id[prefix:])
 }
 
 // PartitionID identifies a partition. IDs start at 1, and 0 means no partition.
@@ -71,6 +75,9 @@ type LocationVersion uint64
 // it never repeats for the same ID. It encodes the partition and log index of the write (see NewRevision). 0 means
 // no revision.
 type Revision uint64
+
+// AnyRevision takes the place of the revision that a transaction has read, if it writes an object without reading it.
+const AnyRevision Revision = 1<<64 - 1
 
 // NewRevision returns the revision of a value written by the given log entry of a partition. staged is true if the
 // entry prepared a transaction that staged the value. The flag is needed because the same log entry may also have

@@ -35,6 +35,10 @@ const (
 	LostRewrite Bug = "lost-rewrite"
 	// StaleLayout lets the source of a slot split answer a request for key ranges that was not sent to the new partition.
 	StaleLayout Bug = "stale-layout"
+	// StaleCopy lets the source of a slot split accept a write to a reference table that omits the new partition's copy.
+	StaleCopy Bug = "stale-copy"
+	// UnlockedCopy deletes rows of a reference table without locking their copies, on which foreign key checks rely.
+	UnlockedCopy Bug = "unlocked-copy"
 	// SplitRead lets the leader of a Raft group serve reads of the partitions that it is splitting off, until it has
 	// applied the split itself.
 	SplitRead Bug = "split-read"
