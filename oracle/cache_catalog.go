@@ -220,6 +220,12 @@ func (c *Cache) ChangePartition(ctx context.Context, change catalog.PartitionCha
 	return err
 }
 
+// ChangePlacementGroup atomically replaces the placement of the tables that share placement groups.
+func (c *Cache) ChangePlacementGroup(ctx context.Context, change catalog.PlacementGroupChange) error {
+	_, err := c.changeCatalog(ctx, &state.SchemaRequest{Group: &change})
+	return err
+}
+
 // AddPartitions raises the requested number of partitions to total, and returns when the cluster has them. The partitions
 // are still added if ctx ends.
 func (c *Cache) AddPartitions(ctx context.Context, total int) error {

@@ -38,7 +38,11 @@ func (d *driver) runJobPhase(j *state.SchemaJob) {
 	case state.PhaseFence:
 		ok = d.fence(j)
 	case state.PhaseBackfill:
-		ok = d.backfillTable(j)
+		if j.Kind == state.JobPlacementGroup {
+			ok = d.backfillGroups(j)
+		} else {
+			ok = d.backfillTable(j)
+		}
 	case state.PhaseVerify:
 		failure, ok = d.verify(j, layout)
 	case state.PhaseInstall:
@@ -64,6 +68,9 @@ func (d *driver) liveJob(j *state.SchemaJob) func() bool {
 // fence makes all partitions reject statements planned against older descriptors. If the job will backfill the
 // directory, fence also waits until no object of the table is in transit.
 func (d *driver) fence(j *state.SchemaJob) bool {
+	if j.Kind == state.JobPlacementGroup { // the job starts only if no move is in flight
+		return d.sendDescriptors("fence", j, j.New, nil)
+	}
 	tables := j.Tables
 	if j.Kind == state.JobAlter {
 		tables = []*catalog.Table{d.machine.Table(j.Base.ID)}
@@ -140,6 +147,8 @@ func (d *driver) install(j *state.SchemaJob) bool {
 	switch j.Kind {
 	case state.JobSlots, state.JobSpreadSlots:
 		return d.installSlots(j)
+	case state.JobPlacementGroup:
+		return d.sendDescriptors("install", j, j.New, nil)
 	case state.JobDrop, state.JobTruncate:
 		return d.sendDescriptors("drop", j, j.New, j.Tables)
 	}

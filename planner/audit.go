@@ -44,7 +44,7 @@ func (r *statementRun) audit(p *plan.Plan, err error) {
 		message = "privilege change"
 	case *ast.CreatePlacementPolicy, *ast.AlterPlacementPolicy, *ast.DropPlacementPolicy:
 		secret = ""
-	case *ast.CreateRowSecurityPolicy, *ast.AlterRowSecurityPolicy, *ast.DropRowSecurityPolicy, *ast.CreateTable, *ast.CreateView, *ast.CreateTableAs, *ast.DropTable, *ast.AlterTable, *ast.AlterPartition,
+	case *ast.CreateRowSecurityPolicy, *ast.AlterRowSecurityPolicy, *ast.DropRowSecurityPolicy, *ast.CreateTable, *ast.CreateView, *ast.CreateTableAs, *ast.DropTable, *ast.AlterTable, *ast.AlterPlacementGroup, *ast.AlterPartition,
 		*ast.Comment, *ast.CreateExtension, *ast.DropExtension, *ast.CreateEnum, *ast.CreateDomain, *ast.AlterType, *ast.AlterDomain, *ast.DropType, *ast.CreateSequence, *ast.AlterSequence, *ast.DropSequence,
 		*ast.Truncate, *ast.CreateDatabase, *ast.AlterDatabase, *ast.DropDatabase, *ast.CreateSchema, *ast.DropSchema, *ast.AlterSchema, *ast.ReassignOwned, *ast.DropOwned:
 	default:

@@ -24,7 +24,7 @@ const (
 
 func participationOf(p *plan.Plan) txnParticipation {
 	switch root := p.Root.(type) {
-	case *plan.Move, *plan.ChangePlacementPolicy, *plan.ChangePartition:
+	case *plan.Move, *plan.ChangePlacementPolicy, *plan.ChangePlacementGroup, *plan.ChangePartition:
 		return standaloneTransaction
 	case *plan.Explain:
 		if !root.Analyze {

@@ -204,7 +204,7 @@ func (pl *statementPlanner) bind(ctx context.Context, st *statement) (*plan.Plan
 // The statement must be bound against the latest catalog, or it could lose a recent change from another node.
 func needsLatestCatalog(tree ast.Statement) bool {
 	switch tree.(type) {
-	case *ast.CreatePlacementPolicy, *ast.AlterPlacementPolicy, *ast.DropPlacementPolicy, *ast.AlterPartition,
+	case *ast.CreatePlacementPolicy, *ast.AlterPlacementPolicy, *ast.DropPlacementPolicy, *ast.AlterPlacementGroup, *ast.AlterPartition,
 		*ast.CreateRole, *ast.AlterRole, *ast.AlterSettings, *ast.DropRole, *ast.GrantRole, *ast.Grant, *ast.AlterDefaults,
 		*ast.CreateDatabase, *ast.AlterDatabase, *ast.DropDatabase, *ast.CreateSchema, *ast.DropSchema, *ast.AlterSchema, *ast.Comment, *ast.AlterType, *ast.AlterDomain, *ast.AlterSequence, *ast.ReassignOwned, *ast.DropOwned:
 		return true

@@ -89,3 +89,16 @@ type SequenceRestart struct {
 type EntryChange struct {
 	Set []Entry `json:"set"`
 }
+
+// PlacementGroupChange asks the oracle to replace the placement of all tables that share one set of placement groups.
+// The change fails with 40001 unless Tables lists exactly those tables, at their current versions and sorted by ID.
+type PlacementGroupChange struct {
+	Tables []TablePlacement `json:"tables"`
+}
+
+// TablePlacement holds the new placement and rules of one table.
+type TablePlacement struct {
+	Base      TableRef       `json:"base"`
+	Placement Placement      `json:"placement"`
+	Rules     PlacementRules `json:"rules,omitzero"`
+}

@@ -45,6 +45,8 @@ type Index struct {
 	// Entries is the ID of the hidden table that holds the entries of a global index. It is 0 for a local index,
 	// and before that table is created.
 	Entries object.TableID `json:"entries,omitempty"`
+	// EntriesRevision counts the changes of that table's descriptor. See EntryTable.
+	EntriesRevision object.SchemaVersion `json:"entries_revision,omitempty"`
 	// InGroup means that the keys include the table's placement group columns, and that each index entry is stored
 	// in the placement group of its row.
 	InGroup bool `json:"inGroup,omitempty"`
@@ -149,10 +151,11 @@ func (t *Table) EntryKeys(x *Index) []int {
 // For a unique index, the hidden table's primary key consists of the index keys. For a non-unique index, it consists
 // of all columns, and entries with equal index keys are placed in the same partition.
 //
-// The descriptor is derived from x on each call. The fields that partitions use never change.
+// The descriptor is derived from x on each call. The fields that partitions use change only if the entries are stored
+// in placement groups that stop being static. The oracle then increments x.EntriesRevision.
 func (t *Table) EntryTable(x *Index) *Table {
 	e := &Table{
-		ID: x.Entries, OID: object.OID(x.Entries), Schema: t.Schema, Version: 1, IndexEntries: true,
+		ID: x.Entries, OID: object.OID(x.Entries), Schema: t.Schema, Version: 1 + x.EntriesRevision, IndexEntries: true,
 		Name: "index entries " + strconv.Itoa(int(x.Entries)), Placement: Placement{Policy: "hash", Static: true},
 	}
 	e.KeyName, e.Placement.Replicated = e.Name, t.Placement.Replicated

@@ -291,8 +291,8 @@ func (t *applyContext) prepare(c *prepareCatalogTxn) SchemaChangeResult {
 			r.Stale = true
 			return false
 		}
-		for _, j := range t.jobs { // wait for jobs that will change names
-			if j.Phase < PhaseInstall && (len(j.Schemas) > 0 || j.Kind == JobAlter && j.Table.FullName() != j.Base.FullName()) {
+		for _, j := range t.jobs { // wait for jobs that will change names, or the placement groups that a new table may join
+			if j.Phase < PhaseInstall && (len(j.Schemas) > 0 || j.Kind == JobPlacementGroup || j.Kind == JobAlter && j.Table.FullName() != j.Base.FullName()) {
 				return true
 			}
 		}

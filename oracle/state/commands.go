@@ -49,6 +49,7 @@ const (
 	kindSwapCluster
 	kindAdvanceSlotSplit
 	kindMovePinned
+	kindChangePlacementGroup
 )
 
 // RequestID is a random id that makes a schema change safe to retry. The oracle remembers the outcomes of recent
@@ -264,7 +265,8 @@ type AdvanceJob struct {
 }
 
 // BackfillDirectory is the log command that creates directory entries for the existing objects of a table that
-// stops being static.
+// stops being static. In a JobPlacementGroup, the ids are those of placement groups, and the result is their
+// object.LocationVersion, or 0 if the phase has ended.
 type BackfillDirectory struct {
 	Job       uint64
 	Partition object.PartitionID
@@ -398,6 +400,8 @@ func DecodeCommand(b []byte) (Command, error) {
 		return decodeJSON(b[1:], new(changePolicy))
 	case kindChangePartition:
 		return decodeJSON(b[1:], new(changePartition))
+	case kindChangePlacementGroup:
+		return decodeJSON(b[1:], new(changePlacementGroup))
 	case kindRestartSequence:
 		return decodeJSON(b[1:], new(restartSequence))
 	case kindChangeRoles:

@@ -37,7 +37,7 @@ func TestFormatOfCommands(t *testing.T) {
 		"conclude draft": kindFinalizeCatalogTxn, "change definitions": kindChangeDefinitions,
 		"cancel moves": kindCancelMoves, "swap backup status": kindSwapBackupStatus,
 		"begin slot split": kindBeginSlotSplit, "advance slot split": kindAdvanceSlotSplit, "swap cluster": kindSwapCluster,
-		"move pinned": kindMovePinned,
+		"move pinned": kindMovePinned, "change placement group": kindChangePlacementGroup,
 	})
 	g.Constants("results of moving an object", formattest.Names{
 		"stays": OutcomeStayed, "gone": OutcomeDeparted, "deferred": OutcomeDeferred, "follows": OutcomeNextBatch, "copying": OutcomeCopying, "switched": OutcomeSwitched,
@@ -63,6 +63,7 @@ func TestFormatOfCommands(t *testing.T) {
 	jsonCommand[AdvanceSlotSplit](g, "advance slot split")
 	jsonCommand[SwapCluster](g, "swap cluster")
 	jsonCommand[SwapBackupStatus](g, "swap backup status")
+	jsonCommand[changePlacementGroup](g, "change placement group")
 
 	binaryCommand[AssignLocations](g, "assign")
 	binaryCommand(g, "begin moves", func(c *BeginMoves) { c.Reasons[1] = c.Origin.User }) // a repeated string is encoded as an index
@@ -88,7 +89,7 @@ func TestFormatOfRecords(t *testing.T) {
 	})
 	g.Constants("job kinds", formattest.Names{
 		"slots": JobSlots, "create": JobCreate, "alter": JobAlter, "drop": JobDrop, "truncate": JobTruncate,
-		"hold": JobHold, "spread slots": JobSpreadSlots,
+		"hold": JobHold, "spread slots": JobSpreadSlots, "placement group": JobPlacementGroup,
 	})
 	g.Constants("job phases", formattest.Names{
 		"fence": PhaseFence, "adopt": PhaseBackfill, "verify": PhaseVerify, "install": PhaseInstall, "clean": PhasePurge,

@@ -13,13 +13,14 @@ import (
 type JobKind uint8
 
 const (
-	JobSlots       JobKind = iota + 1 // sends each partition the slots that it owns
-	JobCreate                         // creates a table
-	JobAlter                          // replaces a table's descriptor
-	JobDrop                           // drops tables
-	JobTruncate                       // replaces tables with empty ones
-	JobHold                           // fences tables for a catalog transaction
-	JobSpreadSlots                    // like JobSlots, but blocks all other schema changes
+	JobSlots          JobKind = iota + 1 // sends each partition the slots that it owns
+	JobCreate                            // creates a table
+	JobAlter                             // replaces a table's descriptor
+	JobDrop                              // drops tables
+	JobTruncate                          // replaces tables with empty ones
+	JobHold                              // fences tables for a catalog transaction
+	JobSpreadSlots                       // like JobSlots, but blocks all other schema changes
+	JobPlacementGroup                    // replaces the placement of the tables that share placement groups
 )
 
 // JobPhase is the current phase of a job. The values are stored on disk, so add new ones only at the end.
@@ -101,6 +102,8 @@ func (t *applyContext) advance(c *AdvanceJob) {
 		return
 	case j.Kind == JobAlter:
 		t.advanceAlter(j, c.Err)
+	case j.Kind == JobPlacementGroup:
+		t.advancePlacementGroup(j)
 	case j.Kind == JobCreate:
 		t.publish(j, j.Table)
 	default:

@@ -194,6 +194,8 @@ func (t *applyContext) execute(c Command) any {
 		return t.movePinned(c)
 	case *changePartition:
 		return t.changePartition(c)
+	case *changePlacementGroup:
+		return t.changePlacementGroup(c)
 	case *restartSequence:
 		return t.restartSequence(c)
 	case *changeRoles:
@@ -214,6 +216,9 @@ func (t *applyContext) execute(c Command) any {
 	case *AdvanceJob:
 		t.advance(c)
 	case *BackfillDirectory:
+		if j := t.jobs[c.Job]; j != nil && j.Kind == JobPlacementGroup {
+			return t.backfillGroups(j, c)
+		}
 		t.backfillDirectory(c)
 	case *PurgeDirectory:
 		return t.purgeDirectory(c)

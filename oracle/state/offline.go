@@ -132,7 +132,7 @@ func (o *Offline) ForgetMoves() (version, floor object.LocationVersion, err erro
 func (o *Offline) SetLocations(items []DirectoryItem) error {
 	backfilled := make(map[object.TableID]bool) // static tables that are getting an entry for each object
 	for _, j := range o.st.jobs {
-		if j.Backfill {
+		if j.Backfill && j.Kind == JobAlter {
 			backfilled[j.Table.ID] = true
 		}
 	}

@@ -91,7 +91,11 @@ func (m *Machine) BatchPartitions(moves iter.Seq[object.LocationVersion]) (list 
 func (m *Machine) HasMovesInFlight(table object.TableID) bool {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
-	for _, b := range m.st.batches {
+	return m.st.hasMovesInFlight(table)
+}
+
+func (s *state) hasMovesInFlight(table object.TableID) bool {
+	for _, b := range s.batches {
 		if b.Table == table && !b.done {
 			return true
 		}

@@ -207,6 +207,9 @@ func (t *applyContext) createTable(c *CreateTable) SchemaChangeResult {
 		if r.Err = t.checkPolicyExists(&d.Placement); r.Err != nil {
 			return false
 		}
+		if t.placementGroupsChanging(&d) {
+			return true
+		}
 		if r.Err = t.joinGroup(&d, cmp.Or(c.Spec.Owner, catalog.BootstrapRole)); r.Err != nil {
 			return false
 		}

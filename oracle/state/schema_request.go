@@ -25,6 +25,7 @@ type SchemaRequest struct {
 	Definitions *catalog.DefinitionChange      `json:"definitions,omitempty"`
 	Claim       *ClaimRequest                  `json:"claim,omitempty"`
 	Prepare     *PreparedChanges               `json:"prepare,omitempty"`
+	Group       *catalog.PlacementGroupChange  `json:"placement_group,omitempty"`
 }
 
 // Command validates the request and returns its log command.
@@ -47,6 +48,8 @@ func (m *SchemaRequest) unchecked() Command {
 		return &changePolicy{Request: m.Request, Change: *m.Policy}
 	case m.Partition != nil:
 		return &changePartition{Request: m.Request, Change: *m.Partition}
+	case m.Group != nil:
+		return &changePlacementGroup{Request: m.Request, Change: *m.Group}
 	case m.Sequence != nil:
 		return &restartSequence{Request: m.Request, Restart: *m.Sequence}
 	case m.Roles != nil:

@@ -25,6 +25,14 @@ type DropPlacementPolicy struct {
 	Name     Ident
 }
 
+// AlterPlacementGroup is ALTER PLACEMENT GROUP <name> SET (...) | RESET (...).
+type AlterPlacementGroup struct {
+	Pos
+	Name    TableName
+	Reset   bool
+	Options []Option // for RESET, the options have no values
+}
+
 // AlterPartition is ALTER PARTITION <n> SET (...) | RESET (...).
 type AlterPartition struct {
 	Pos
@@ -51,5 +59,6 @@ type ShowPlacementHistory struct {
 func (*CreatePlacementPolicy) statement() {}
 func (*AlterPlacementPolicy) statement()  {}
 func (*DropPlacementPolicy) statement()   {}
+func (*AlterPlacementGroup) statement()   {}
 func (*AlterPartition) statement()        {}
 func (*ShowPlacementHistory) statement()  {}

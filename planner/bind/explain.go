@@ -66,12 +66,17 @@ func (b *Binder) explain(ctx context.Context, s *ast.Explain) (*plan.Plan, error
 	if BindsAtExecution(s.Statement) {
 		return nil, pgerror.New(pgerror.FeatureNotSupported, "EXPLAIN of this statement is not supported").At(s.Statement.Position())
 	}
+	return b.Explain(s, func() (*plan.Plan, error) { return b.Statement(ctx, s.Statement) })
+}
+
+// Explain binds EXPLAIN. It calls bindInner to bind the explained statement.
+func (b *Binder) Explain(s *ast.Explain, bindInner func() (*plan.Plan, error)) (*plan.Plan, error) {
 	root := &plan.Explain{Analyze: s.Analyze, Verbose: s.Verbose}
 	if err := explainOptions(root, s.Options); err != nil {
 		return nil, err
 	}
 	b.builder.optimizer.Estimates = make(map[plan.Stage]float64)
-	inner, err := b.Statement(ctx, s.Statement)
+	inner, err := bindInner()
 	if err != nil {
 		return nil, err
 	}

@@ -16,7 +16,7 @@ import (
 // movePlacementGroups binds MOVE GROUP, which searches all tables that share the named placement groups. The plan is
 // not cacheable, because another table may be added to those placement groups later.
 func (b *dmlBinder) movePlacementGroups(s *ast.Move) (*plan.Plan, error) {
-	tables, err := b.placementGroupTables(s.Table.Name)
+	tables, err := b.names.PlacementGroupTables(s.Table.Name)
 	if err != nil {
 		return nil, err
 	}
@@ -82,24 +82,24 @@ func (b *dmlBinder) requireConditionColumns(t *catalog.Table, where expr.Expr) {
 	}
 }
 
-// placementGroupTables returns the tables that share the placement groups named n. It looks in n's schema or, if n
+// PlacementGroupTables returns the tables that share the placement groups named n. It looks in n's schema or, if n
 // is unqualified, in the first schema of the search path that has such tables.
-func (b *dmlBinder) placementGroupTables(n ast.TableName) ([]*catalog.Table, error) {
-	path := b.names.SearchPath()
+func (r *Resolver) PlacementGroupTables(n ast.TableName) ([]*catalog.Table, error) {
+	path := r.SearchPath()
 	if n.Schema != "" {
-		schema := b.names.LookupSchema(n.Schema)
+		schema := r.LookupSchema(n.Schema)
 		if schema == nil {
 			return nil, UndefinedSchemaError(n.Schema).At(n.Position())
 		}
 		path = []object.OID{schema.ID}
 	}
 	for _, schema := range path {
-		if tables := catalog.TablesByGroupName(b.config.Catalog.Tables, schema, n.Name, 0); tables != nil {
+		if tables := catalog.TablesByGroupName(r.config.Catalog.Tables, schema, n.Name, 0); tables != nil {
 			return tables, nil
 		}
 	}
 	err := pgerror.New(pgerror.UndefinedObject, "placement group %q does not exist", QualifiedName(n)).At(n.Position())
-	if found, failed := b.names.Lookup(n); failed == nil && found.Table != nil && found.Table.Grouped() {
+	if found, failed := r.Lookup(n); failed == nil && found.Table != nil && found.Table.Grouped() {
 		return nil, err.WithHint("The placement group of table \"%s\" is named %s.", found.Table.Name, found.Table.Placement.Group.Name)
 	}
 	return nil, err.WithHint("Use the table option %q to define placement groups.", catalog.GroupOption)

@@ -326,6 +326,12 @@ func (a *tableAlterer) finish(ctx context.Context) error {
 			}
 			return err
 		}
+		if a.base.Grouped() && !a.base.Placement.Static && !a.placementChanged && !a.plan.Spec.Rekeyed {
+			a.table.Placement.Static = false // ALTER PLACEMENT GROUP may have kept the directory entries
+		}
+		if err := a.checkSharedPlacement(); err != nil {
+			return err
+		}
 		if a.base.Grouped() && a.base.Placement.Static != a.table.Placement.Static { // the home partitions of the placement groups change
 			a.scheduleReinsert()
 		}

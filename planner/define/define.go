@@ -100,6 +100,12 @@ func (b *binder) statement(ctx context.Context, stmt ast.Statement) (*plan.Plan,
 		return b.createPolicy(s)
 	case *ast.AlterPlacementPolicy:
 		return b.alterPolicy(s)
+	case *ast.Explain:
+		if alter, ok := s.Statement.(*ast.AlterPlacementPolicy); ok {
+			return b.explainAlterPolicy(s, alter)
+		}
+	case *ast.AlterPlacementGroup:
+		return b.alterPlacementGroup(ctx, s)
 	case *ast.DropPlacementPolicy:
 		return b.dropPolicy(s)
 	case *ast.CreateRowSecurityPolicy:

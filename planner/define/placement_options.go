@@ -183,6 +183,9 @@ func (b *binder) setPlacement(ctx context.Context, t *catalog.Table, policy stri
 	if err := setPlacementGroup(t, group); err != nil {
 		return err
 	}
+	if other := b.otherGroupMember(t); other != nil && !other.Placement.Static { // the groups have directory entries
+		t.Placement.Static = false
+	}
 	return b.checkPlacementRules(t)
 }
 

@@ -69,6 +69,18 @@ func (b *binder) alterPolicy(s *ast.AlterPlacementPolicy) (*plan.Plan, error) {
 	return &plan.Plan{Tag: "ALTER PLACEMENT POLICY", Root: &plan.ChangePlacementPolicy{Change: catalog.PlacementPolicyChange{Base: base.Version, Policy: p}}}, nil
 }
 
+// explainAlterPolicy binds EXPLAIN ALTER PLACEMENT POLICY, which needs the same privileges as the statement itself.
+func (b *binder) explainAlterPolicy(s *ast.Explain, alter *ast.AlterPlacementPolicy) (*plan.Plan, error) {
+	if s.Analyze {
+		return nil, pgerror.NotSupported("EXPLAIN ANALYZE of ALTER PLACEMENT POLICY").WithHint("EXPLAIN without ANALYZE tries the new version and changes nothing.")
+	}
+	p, err := b.Explain(s, func() (*plan.Plan, error) { return b.alterPolicy(alter) })
+	if err == nil {
+		p.Root.(*plan.Explain).NoCosts = true
+	}
+	return p, err
+}
+
 // dropPolicy binds DROP PLACEMENT POLICY. The oracle checks whether any table still uses the policy.
 func (b *binder) dropPolicy(s *ast.DropPlacementPolicy) (*plan.Plan, error) {
 	b.Privileges.RequireRole(catalog.Admin)

@@ -67,6 +67,8 @@ func (p *parser) alter() (ast.Statement, error) {
 	switch next := p.peek(1); {
 	case p.atPolicy():
 		return p.alterPolicy()
+	case p.isSoftKeyword(next, "placement") && p.peek(2).IsWord("group"):
+		return p.alterPlacementGroup()
 	case p.atRole():
 		return p.alterRole()
 	case next.IsWord("default") && p.peek(2).IsWord("privileges"):

@@ -23,6 +23,13 @@ func (p *parser) explain() (ast.Statement, error) {
 		e.Statement, err = p.statement()
 	case p.atWord("move") && p.movesObjects():
 		e.Statement, err = p.move()
+	case p.atWord("alter") && p.atPolicy():
+		start := p.i
+		e.Statement, err = p.alterPolicy()
+		if _, placement := e.Statement.(*ast.AlterPlacementPolicy); err == nil && !placement {
+			p.i = start
+			return nil, p.syntaxError()
+		}
 	case p.atWord("execute"):
 		e.Statement, err = p.prepared()
 	case p.atWord("declare"):

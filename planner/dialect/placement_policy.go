@@ -106,6 +106,17 @@ func (p *parser) alterPolicy() (ast.Statement, error) {
 	return a, err
 }
 
+// alterPlacementGroup parses ALTER PLACEMENT GROUP.
+func (p *parser) alterPlacementGroup() (_ ast.Statement, err error) {
+	a := &ast.AlterPlacementGroup{Pos: p.pos()}
+	p.i += 3
+	if a.Name, err = p.qualifiedName(); err != nil {
+		return nil, err
+	}
+	a.Reset, a.Options, err = p.setOrReset()
+	return a, err
+}
+
 // setOrReset parses SET (name = value, ...) or RESET (name, ...).
 func (p *parser) setOrReset() (reset bool, options []ast.Option, err error) {
 	if reset = p.acceptWord("reset"); !reset && !p.acceptWord("set") {

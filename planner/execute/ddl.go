@@ -37,6 +37,8 @@ func (dx *ddlExecutor) execute(ctx context.Context, root plan.Root) error {
 		return dx.changeDefinitions(ctx, r)
 	case *plan.ChangePlacementPolicy:
 		return dx.changePolicy(ctx, r)
+	case *plan.ChangePlacementGroup:
+		return dx.changePlacementGroup(ctx, r)
 	case *plan.ChangePartition:
 		return dx.changePartition(ctx, r)
 	case *plan.ChangeRoles:
@@ -364,6 +366,15 @@ func (dx *ddlExecutor) changePolicy(ctx context.Context, c *plan.ChangePlacement
 		}
 	}
 	return schemaError(ctx, dx.e.x.deps.Schema.ChangePolicy(ctx, c.Change))
+}
+
+func (dx *ddlExecutor) changePlacementGroup(ctx context.Context, c *plan.ChangePlacementGroup) error {
+	release, err := dx.lockTablesExclusive(ctx, dx.e.plan.Tables)
+	if err != nil {
+		return err
+	}
+	defer release()
+	return schemaError(ctx, dx.e.x.deps.Schema.ChangePlacementGroup(ctx, c.Change))
 }
 
 func (dx *ddlExecutor) changePartition(ctx context.Context, c *plan.ChangePartition) error {

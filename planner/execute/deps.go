@@ -76,6 +76,8 @@ type Schema interface {
 	// policy. ChangePartition replaces the limits of a partition. Neither change has to reach the partitions.
 	ChangePolicy(ctx context.Context, change catalog.PlacementPolicyChange) error
 	ChangePartition(ctx context.Context, change catalog.PartitionChange) error
+	// ChangePlacementGroup atomically replaces the placement of the tables that share placement groups.
+	ChangePlacementGroup(ctx context.Context, change catalog.PlacementGroupChange) error
 }
 
 // TransactionalDDL contains the schema changes that can be part of a transaction.

@@ -203,16 +203,23 @@ const deadlockCheckDelay = 32 * time.Millisecond
 
 // useRelatedTable calls useTables for the table at the other end of a foreign key. The plan does not list that
 // table, so useRelatedTable also waits, subject to lock_timeout, while another transaction holds the table
-// exclusively. It does nothing if the receiver is nil or is a single-statement transaction.
+// exclusively. It does nothing if the receiver is nil.
+//
+// A single-statement transaction does not register. It waits only if the oracle may be creating the table's directory
+// entries, because a row without an entry would seem not to exist.
 func (t *Transaction) useRelatedTable(ctx context.Context, table *catalog.Table) error {
-	if t == nil || t.singleStatement {
+	if t == nil || t.singleStatement && (!table.Fenced || !table.Holder.IsZero() || table.Placement.Static) {
 		return nil
 	}
 	ctx, stop := routing.WithLockTimeout(ctx, t.locks.timeout)
 	defer stop()
 	var delay backoff.Exponential
 	for {
-		if err := t.useTables(ctx, table); err != nil || !table.Fenced {
+		if t.singleStatement {
+			if now := t.Catalog().Tables[table.ID]; now == nil || now.Version != table.Version {
+				return routing.ErrReplan
+			}
+		} else if err := t.useTables(ctx, table); err != nil || !table.Fenced {
 			return err
 		}
 		if delay.Last() >= deadlockCheckDelay {

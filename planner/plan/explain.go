@@ -49,6 +49,8 @@ type ExecStats struct {
 	Stages       map[Stage]StageStats
 	// Moves is the result of a dry run of MOVE, by source and destination.
 	Moves []PlannedMove
+	// Trial is the result of a dry run of ALTER PLACEMENT POLICY.
+	Trial *PolicyTrial
 }
 
 // OmitLocations removes the objects' keys and everything that reveals their locations.

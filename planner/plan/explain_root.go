@@ -26,6 +26,8 @@ func (x *explainer) root(root Root) *explainNode {
 		return x.modifyTableNode(r.Kind, r.Table, x.stage(r.Source))
 	case *Move:
 		return x.move(r)
+	case *ChangePlacementPolicy:
+		return x.changePolicy(r)
 	}
 	return &explainNode{kind: "Result"}
 }

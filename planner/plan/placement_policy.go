@@ -14,6 +14,9 @@ type ChangePlacementPolicy struct {
 	Missing bool
 }
 
+// ChangePlacementGroup replaces the placement of all tables that share one set of placement groups.
+type ChangePlacementGroup struct{ Change catalog.PlacementGroupChange }
+
 // ChangePartition replaces the limits of a partition.
 type ChangePartition struct{ Change catalog.PartitionChange }
 

@@ -95,7 +95,7 @@ type HiddenParam struct {
 
 // Root is the top-level operation of a plan: *Query, *Insert, *Modify, *ModifyRows, *Move, *Explain, *CreateTable,
 // *Drop, *Truncate, *LockTable, *AlterTable, *ChangeSchema, *ChangePrivileges, *ChangeDefinitions,
-// *ChangePlacementPolicy, *ChangePartition, *ChangeRoles, *Grant or *Utility.
+// *ChangePlacementPolicy, *ChangePlacementGroup, *ChangePartition, *ChangeRoles, *Grant or *Utility.
 type Root interface{ root() }
 
 // Query returns rows.
@@ -178,6 +178,7 @@ func (*LockTable) root()             {}
 func (*ChangeDefinitions) root()     {}
 func (*AlterTable) root()            {}
 func (*ChangePlacementPolicy) root() {}
+func (*ChangePlacementGroup) root()  {}
 func (*ChangeRoles) root()           {}
 func (*Grant) root()                 {}
 func (*ChangePartition) root()       {}

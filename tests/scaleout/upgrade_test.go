@@ -23,7 +23,11 @@ import (
 
 // gatedStatements lists, for each format version after the baseline, statements that need that version. They run in
 // order, and may use the table "ledger".
-var gatedStatements = map[int][]string{}
+var gatedStatements = map[int][]string{
+	8: {
+		"CREATE TABLE IF NOT EXISTS shared (id integer PRIMARY KEY) WITH ('placement.group' = 'id'); ALTER PLACEMENT GROUP shared SET (placement = 'least_loaded')",
+	},
+}
 
 // pretendStatements need the version that harness.BuildNextVersion pretends to have.
 var pretendStatements = []string{

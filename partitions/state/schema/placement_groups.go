@@ -47,14 +47,19 @@ func (v *Schema) Knows(id object.TableID) bool {
 
 // PlacementTable returns a table whose descriptor defines the placement of id, which may be an object id or a
 // placement group id. It returns nil if there is none.
+//
+// After placement groups have stopped being static, the partition may still know a static member table that is
+// uncommitted or being dropped. Such a table does not count.
 func (v *Schema) PlacementTable(id object.ID) *Table {
 	if t := v.Tables[id.Table()]; t != nil {
 		return t
 	}
-	if members := v.Members[id.Table()]; members != nil {
-		return v.Tables[members[0]]
+	members := v.Members[id.Table()]
+	if members == nil {
+		return nil
 	}
-	return nil
+	dynamic := slices.IndexFunc(members, func(m object.TableID) bool { return !v.Tables[m].Desc.Placement.Static })
+	return v.Tables[members[max(dynamic, 0)]]
 }
 
 // ownsPlacementGroup reports whether this partition owns a placement group. id is the id of the placement group or

@@ -106,6 +106,15 @@ func (c *Catalog) Run(sql string, params []datum.Type) ([]string, error) {
 		return []string{fmt.Sprintf("truncate %v, restart %v", r.Spec.Tables, r.Spec.RestartIdentity)}, nil
 	case *plan.ChangePlacementPolicy:
 		return c.changePolicy(r), nil
+	case *plan.ChangePlacementGroup:
+		var lines []string
+		for _, change := range r.Change.Tables {
+			t := *c.Snapshot.Tables[change.Base.ID]
+			t.Placement, t.Rules = change.Placement, change.Rules
+			c.put(&t)
+			lines = append(lines, fmt.Sprintf("%s: placement %s %v static %v rules %v", t.Name, t.Placement.Policy, t.Placement.Options, t.Placement.Static, t.Rules))
+		}
+		return lines, nil
 	case *plan.ChangePartition:
 		c.Snapshot.Partition(r.Change.Partition).PartitionLimits = r.Change.Limits
 		l := r.Change.Limits

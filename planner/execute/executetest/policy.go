@@ -218,6 +218,11 @@ func (w *FakeCluster) ChangePartition(_ context.Context, change catalog.Partitio
 	return nil
 }
 
+// ChangePlacementGroup fails, because the fake cannot create the directory entries of placement groups.
+func (*FakeCluster) ChangePlacementGroup(context.Context, catalog.PlacementGroupChange) error {
+	return pgerror.NotSupported("ALTER PLACEMENT GROUP in a fake cluster")
+}
+
 // History returns an object's placement history.
 func (w *FakeCluster) History(_ context.Context, id object.ID) ([]catalog.PlacementEvent, error) {
 	w.mu.Lock()
