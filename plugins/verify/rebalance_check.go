@@ -18,6 +18,9 @@ func (t *verifier) checkRebalance(ctx context.Context) (string, error) {
 	if !t.rebalances {
 		return "not implemented", nil
 	}
+	if len(t.cfg.Table.Group) == 0 { // a database would not call Rebalance
+		return "not checked, because the table has no placement groups; name their columns with --group", nil
+	}
 	b := sampleBalance(t.cfg.Table)
 	moved := 0
 	for range maxRebalanceRounds {

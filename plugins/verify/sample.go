@@ -1,9 +1,7 @@
 package verify
 
 import (
-	"cmp"
 	"fmt"
-	"slices"
 	"strings"
 
 	"github.com/ssmr/ssmr/plugins/placement"
@@ -117,56 +115,4 @@ func unusualInputs(table placement.Table) []edgeCase {
 		})},
 		{"a long hint", each(1, func(b *placement.Batch) { b.Hint = strings.Repeat("hint ", 10_000) })},
 	}
-}
-
-// ParseTable builds a table from three comma-separated lists. The columns list holds column definitions, such as "id
-// bigint, total numeric(12,2)". The group list names the placement group columns, and is empty for a table without
-// placement groups. The key list names the primary key columns. It defaults to the group list or, if that is empty
-// too, to the first column.
-func ParseTable(columns, key, group string) (placement.Table, error) {
-	table := placement.Table{Schema: "public", Name: "verify"}
-	for _, column := range splitTopLevel(columns) {
-		name, typ, ok := strings.Cut(strings.TrimSpace(column), " ")
-		if !ok {
-			return table, fmt.Errorf("column definition %q has no type", strings.TrimSpace(column))
-		}
-		table.Columns = append(table.Columns, placement.Column{Name: name, Type: strings.TrimSpace(typ)})
-	}
-	if key == "" {
-		key = cmp.Or(group, table.Columns[0].Name)
-	}
-	for name := range strings.SplitSeq(key, ",") {
-		if name = strings.TrimSpace(name); table.Column(name) < 0 {
-			return table, fmt.Errorf("key column %q does not exist", name)
-		}
-		table.Key = append(table.Key, name)
-	}
-	if group == "" {
-		return table, nil
-	}
-	for name := range strings.SplitSeq(group, ",") {
-		table.Group = append(table.Group, strings.TrimSpace(name))
-	}
-	if n := len(table.Group); n > len(table.Key) || !slices.Equal(table.Group, table.Key[:n]) {
-		return table, fmt.Errorf("group columns must be a prefix of the key (%s), got %s", strings.Join(table.Key, ", "), group)
-	}
-	table.GroupName = table.Name
-	return table, nil
-}
-
-// splitTopLevel splits s at the commas that are not inside parentheses.
-func splitTopLevel(s string) []string {
-	var parts []string
-	depth, start := 0, 0
-	for i, c := range s {
-		switch {
-		case c == '(':
-			depth++
-		case c == ')':
-			depth--
-		case c == ',' && depth == 0:
-			parts, start = append(parts, s[start:i]), i+1
-		}
-	}
-	return append(parts, s[start:])
 }

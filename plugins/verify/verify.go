@@ -14,6 +14,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/plugins/host"
 	"github.com/ssmr/ssmr/plugins/placement"
 )
@@ -24,7 +25,8 @@ type Config struct {
 	Program string
 	// Options are the policy-wide options (CREATE PLACEMENT POLICY ... WITH). Table is the table to test with, and
 	// TableOptions are its options (CREATE TABLE ... WITH). The zero Table selects a default with the key id and
-	// the columns country, tenant and amount.
+	// the columns country, tenant and amount. That table is grouped by tenant if the policy needs placement groups
+	// or rebalances them.
 	Options      map[string]string
 	Table        placement.Table
 	TableOptions map[string]string
@@ -99,6 +101,7 @@ func (r *Report) Print(w io.Writer) {
 // verifier runs the checks against one plugin and collects the report.
 type verifier struct {
 	cfg             Config
+	ownTable        bool // the user has described the table
 	host            *host.Host
 	spec            host.Spec
 	plugin          *host.Plugin
@@ -124,10 +127,9 @@ func Run(ctx context.Context, cfg Config) (*Report, error) {
 	if cfg.Deadline == 0 {
 		cfg.Deadline = 50 * time.Millisecond
 	}
-	if cfg.Table.Name == "" {
-		cfg.Table = placement.Table{Schema: "public", Name: "verify", Key: []string{"id"}, Columns: []placement.Column{
-			{Name: "id", Type: "bigint"}, {Name: "country", Type: "text"}, {Name: "tenant", Type: "text"}, {Name: "amount", Type: "numeric"},
-		}}
+	ownTable := cfg.Table.Name != ""
+	if err := cfg.resolveTable(); err != nil {
+		return nil, err
 	}
 	sockets, err := os.MkdirTemp("", "ssmr-verify-")
 	if err != nil {
@@ -144,11 +146,11 @@ func Run(ctx context.Context, cfg Config) (*Report, error) {
 		return nil, err
 	}
 	defer h.Close()
-	t := &verifier{cfg: cfg, host: h, panics: seen, spec: host.Spec{
+	t := &verifier{cfg: cfg, ownTable: ownTable, host: h, panics: seen, spec: host.Spec{
 		Name: strings.TrimSuffix(filepath.Base(path), filepath.Ext(path)), Program: filepath.Base(path), Options: cfg.Options, PlainText: cfg.PlainText,
 	}}
-	t.report.Table = describe(cfg.Table, cfg.TableOptions)
 	t.run(ctx)
+	t.report.Table = describe(t.cfg.Table, cfg.TableOptions)
 	return &t.report, ctx.Err()
 }
 
@@ -249,14 +251,25 @@ func (t *verifier) checkStart(ctx context.Context) (string, error) {
 // addFlagHint extends an option error with the flag of "ssmr-server plugin verify" that sets the option.
 func addFlagHint(err error, flag string) error {
 	var wrong *placement.OptionError
-	if !errors.As(err, &wrong) {
+	switch {
+	case !errors.As(err, &wrong):
 		return err
+	case wrong.Option == catalog.GroupOption:
+		return fmt.Errorf("%w; name the columns with --group", err)
 	}
 	return fmt.Errorf("%w; set it with %s %s=<value>", err, flag, wrong.Option)
 }
 
 func (t *verifier) checkConfigure(ctx context.Context) (string, error) {
 	accepted, err := t.plugin.Configure(ctx, t.cfg.TableOptions, t.cfg.Table)
+	if !t.ownTable && len(t.cfg.Table.Group) == 0 && (needsGroups(err) || err == nil && accepted.Rebalances) {
+		if t.cfg.Table, err = withGroups(t.cfg.Table, defaultGroup, t.cfg.Table.Name); err == nil {
+			return t.checkConfigure(ctx)
+		}
+	}
+	if wrong, ok := errors.AsType[*placement.OptionError](err); ok && strings.Contains(wrong.Allowed, "column of the table") {
+		return "", fmt.Errorf("%w, or describe the table with --columns", addFlagHint(err, "--table-option"))
+	}
 	if err != nil {
 		return "", addFlagHint(err, "--table-option")
 	}

@@ -65,27 +65,59 @@ func TestNoPolicyFails(t *testing.T) {
 	}
 }
 
-// TestRoomsPasses checks that a policy that requires placement groups passes with a table that has them, and fails
-// with a table that does not.
+// TestRoomsPasses checks that a policy that requires placement groups passes with each way to get them, and fails
+// with a table that the user has described without them.
 func TestRoomsPasses(t *testing.T) {
-	table, err := ParseTable("room text, id bigint, body text", "room, id", "room")
-	if err != nil {
-		t.Fatal(err)
-	}
-	program := build(t, "github.com/ssmr/ssmr/plugins/examples/rooms")
-	for _, c := range []struct {
-		table placement.Table
-		ok    bool
-	}{{table, true}, {placement.Table{}, false}} {
-		report, err := Run(context.Background(), Config{Program: program, Deadline: 5 * time.Second, Table: c.table})
+	parse := func(columns, key, group string) placement.Table {
+		table, err := ParseTable(columns, key, group)
 		if err != nil {
 			t.Fatal(err)
 		}
+		return table
+	}
+	program := build(t, "github.com/ssmr/ssmr/plugins/examples/rooms")
+	for _, c := range []struct {
+		cfg  Config
+		ok   bool
+		want string
+	}{
+		{Config{Table: parse("room text, id bigint, body text", "room, id", "room")}, true, "its key is room, id; rows with the same room"},
+		{Config{}, true, "its key is tenant, id; rows with the same tenant"},
+		{Config{TableOptions: map[string]string{"placement.group": "room", "placement.group_name": "rooms"}}, true, "room text; its key is room, id"},
+		{Config{Table: parse("id bigint, room text", "", "")}, false, "name the columns with --group"},
+	} {
+		c.cfg.Program, c.cfg.Deadline = program, 5*time.Second
+		report, err := Run(context.Background(), c.cfg)
+		if err != nil {
+			t.Fatal(err)
+		}
+		var b strings.Builder
+		report.Print(&b)
 		balanced := slices.ContainsFunc(report.Checks, func(k Check) bool { return strings.Contains(k.Detail, "moves among") })
-		if report.OK() != c.ok || balanced != c.ok {
-			var b strings.Builder
-			report.Print(&b)
-			t.Errorf("with groups %v: %s", c.table.Group, b.String())
+		if report.OK() != c.ok || balanced != c.ok || !strings.Contains(b.String(), c.want) {
+			t.Errorf("want %q in:\n%s", c.want, b.String())
+		}
+	}
+}
+
+func TestParseTable(t *testing.T) {
+	for _, c := range []struct{ columns, key, group, want string }{
+		{"", "", "room", "amount numeric, room text; its key is room, id; rows with the same room"},
+		{"", "tenant, id", "", "amount numeric; its key is tenant, id"},
+		{"id bigint, total numeric(12,2), shop text", "", "shop", "numeric(12,2), shop text; its key is shop, id;"},
+		{"a text, b text", "a, b", "b", "its key is b, a;"},
+		{"id bigint", "", "room", `placement group column "room" does not exist`},
+		{"id bigint", "id, id", "", "more than once"},
+		{"", "", ",", "is empty"},
+		{"id", "", "", "has no type"},
+	} {
+		table, err := ParseTable(c.columns, c.key, c.group)
+		got := describe(table, nil)
+		if err != nil {
+			got = err.Error()
+		}
+		if !strings.Contains(got, c.want) {
+			t.Errorf("%+v: got %q", c, got)
 		}
 	}
 }

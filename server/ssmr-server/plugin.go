@@ -76,7 +76,8 @@ func newPluginVerifyCommand() *cobra.Command {
 		Use:   "verify EXECUTABLE",
 		Short: "Check that a plugin follows the protocol",
 		Long: `Start a plugin, call it as a server would, and check its answers.
-The exit code is 1 if a check fails.`,
+The default test table has the columns id, country, tenant and amount. It is grouped by tenant
+if the plugin needs placement groups or rebalances them. The exit code is 1 if a check fails.`,
 		Example: "ssmr-server plugin verify ./shop-policy --table-option shop.column=tenant",
 		Args:    oneArgument("the path of a plugin"),
 	}
@@ -87,7 +88,7 @@ The exit code is 1 if a check fails.`,
 	flags.Var(optionsFlag(cfg.TableOptions), "table-option", "placement option of the test table, as in CREATE TABLE; may be repeated")
 	columns := flags.String("columns", "", "`columns` of the test table, as in \"id bigint, tenant text\"")
 	key := flags.String("key", "", "primary key `columns` of the test table; defaults to the first column")
-	group := flags.String("group", "", "leading primary key `columns` that define placement groups; by default, the table has no placement groups")
+	group := flags.String("group", "", "`columns` that define placement groups, like the table option placement.group")
 	logger := addPluginProcessFlags(cmd, &cfg.Deadline, &cfg.PlainText, &cfg.Env)
 	cmd.RunE = func(cmd *cobra.Command, args []string) (err error) {
 		cfg.Program, cfg.Logger = args[0], logger()
