@@ -248,14 +248,15 @@ func (p *Plugin) Send(ctx context.Context, q PlaceRequest) (answer PlaceResponse
 	return answer, err
 }
 
-// Rebalance asks the policy which of the busiest placement groups to move. No statement waits for this call, so its
-// deadline is the longer Config.StartTimeout.
+// Rebalance asks the policy which placement groups to move, and sets b.Status. No statement waits for this call, so
+// its deadline is the longer Config.StartTimeout.
 func (p *Plugin) Rebalance(ctx context.Context, options placement.Options, b *placement.Balance) (moves []placement.Move, version string, err error) {
 	err = p.call(ctx, p.host.cfg.StartTimeout, func(ctx context.Context, proc *pluginProcess) error {
 		resp, err := proc.policy.Rebalance(ctx, b.Message(options))
 		if err != nil {
 			return err
 		}
+		b.Status = truncateReason(resp.GetStatus())
 		moves, version = placement.MovesOf(resp, truncateReason), proc.description.GetVersion()
 		if slices.ContainsFunc(moves, func(m placement.Move) bool { return m.Group >= len(b.Groups) }) {
 			return &invalidResponseError{fmt.Sprintf("move refers to a group that is not among the %d in the request", len(b.Groups))}

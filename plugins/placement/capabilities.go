@@ -46,41 +46,6 @@ type Near struct {
 	Columns []string
 }
 
-// Rebalancer is an optional interface of a Policy that moves placement groups according to their traffic.
-type Rebalancer interface {
-	// Rebalance is called every few seconds, on one node, with the busiest placement groups. It returns the moves
-	// that the policy requests. List the most important moves first, because the table's move budget (move_limit,
-	// move_bytes_limit, move_cooldown) may not allow all of them.
-	Rebalance(ctx context.Context, balance *Balance) ([]Move, error)
-}
-
-// Balance is the input of one Rebalance call. It covers the placement groups that share one group name.
-type Balance struct {
-	Table *Table // the first table that uses this group name
-	// Partitions lists all partitions in ascending order of ID. It is never empty.
-	Partitions []Partition
-	// Groups lists the placement groups that receive the most commands, busiest first.
-	Groups []Group
-}
-
-// Group describes the location, size and traffic of a placement group that is in use.
-type Group struct {
-	Key       []string // values of the Table.Group columns, in PostgreSQL's text format
-	Partition uint32   // the partition that currently holds the group
-	// Objects and Bytes are the group's size across all of its tables. Both are 0 if the group was too large to
-	// count.
-	Objects, Bytes    int64
-	CommandsPerSecond float64
-	Pinned            bool // a user moved the group manually, so the policy cannot move it
-}
-
-// Move asks the server to move a placement group to another partition.
-type Move struct {
-	Group     int // index into Balance.Groups
-	Partition uint32
-	Reason    string // human-readable explanation, kept in the placement history
-}
-
 // Initializer is an optional interface of a Policy that accepts policy-wide options. They come from CREATE
 // PLACEMENT POLICY ... WITH (...) and from the configuration file.
 type Initializer interface {

@@ -81,7 +81,7 @@ func partitionsOf(sent []*placementpb.Partition) []Partition {
 	for i, p := range sent {
 		partitions[i] = Partition{
 			ID: p.GetId(), Objects: p.GetObjects(), Bytes: p.GetBytes(), CommandsPerSecond: p.GetCommandsPerSecond(),
-			Labels: p.GetLabels(), Closed: p.GetClosed(), Leader: p.GetLeader(),
+			Labels: p.GetLabels(), Closed: p.GetClosed(), Leader: p.GetLeader(), RaftGroup: p.GetRaftGroup(), Capacity: p.GetCapacity(),
 		}
 	}
 	return partitions
@@ -103,7 +103,7 @@ func partitionsMessage(partitions []Partition) []*placementpb.Partition {
 	for i, p := range partitions {
 		m[i] = &placementpb.Partition{
 			Id: p.ID, Objects: p.Objects, Bytes: p.Bytes, CommandsPerSecond: p.CommandsPerSecond, Labels: p.Labels, Closed: p.Closed,
-			Leader: p.Leader,
+			Leader: p.Leader, RaftGroup: p.RaftGroup, Capacity: p.Capacity,
 		}
 	}
 	return m

@@ -18,7 +18,7 @@ var people = Table{Schema: "public", Name: "people", Key: []string{"id"}, Column
 func sample(objects int, living bool) *Batch {
 	b := &Batch{
 		Table: &people, Hint: "hint", DryRun: true,
-		Partitions: []Partition{{ID: 1, Objects: 2, Bytes: 3, CommandsPerSecond: 4.5, Labels: map[string]string{"region": "eu"}}, {ID: 7, Closed: true, Leader: "n1"}},
+		Partitions: []Partition{{ID: 1, Objects: 2, Bytes: 3, CommandsPerSecond: 4.5, Labels: map[string]string{"region": "eu"}}, {ID: 7, Closed: true, Leader: "n1", RaftGroup: 2, Capacity: 9}},
 	}
 	for i := range objects {
 		o := Object{Values: []Value{{Text: fmt.Sprint(i)}, {Text: "de"}, {Text: "ä"}}, Home: uint32(i%2*6 + 1)}
@@ -135,8 +135,9 @@ func TestRebalanceRoundTrip(t *testing.T) {
 	table := people
 	table.Group, table.GroupName = []string{"id"}, "person"
 	b := &Balance{Table: &table, Partitions: sample(0, false).Partitions, Groups: []Group{
-		{Key: []string{"1"}, Partition: 7, Objects: 3, Bytes: 4, CommandsPerSecond: 1.5, Pinned: true}, {Key: []string{"2"}, Partition: 1},
-	}}
+		{Key: []string{"1"}, Partition: 7, Objects: 3, Bytes: 4, CommandsPerSecond: 1.5, Pinned: true},
+		{Key: []string{"2"}, Partition: 1, Regions: map[string]float64{"eu": 2}, InCooldown: true},
+	}, Samples: []Sample{{Groups: []int{1, 0}, Weight: 1}, {Groups: []int{0}, OtherPartitions: []uint32{7}, Weight: 2.5}}}
 	if got := balanceOf(b.Message(Options{"a": "b"})); !reflect.DeepEqual(got, b) {
 		t.Errorf("%+v\nis not\n%+v", got, b)
 	}
@@ -147,6 +148,9 @@ func TestRebalanceRoundTrip(t *testing.T) {
 	}
 	if got := MovesOf(answer, strings.ToUpper); !reflect.DeepEqual(got, []Move{{Group: 1, Partition: 7, Reason: "BUSY"}}) {
 		t.Errorf("%+v", got)
+	}
+	if answer.Status != "2 samples" {
+		t.Errorf("status %q", answer.Status)
 	}
 	if _, err := s.Rebalance(context.Background(), (&Balance{Table: &table}).Message(nil)); err == nil {
 		t.Error("a placement group that was not in the request was moved")
@@ -159,6 +163,7 @@ type mover struct{}
 func (mover) Name() string                                       { return "mover" }
 func (mover) Version() string                                    { return "1" }
 func (mover) Place(context.Context, *Batch) ([]Placement, error) { return nil, nil }
-func (mover) Rebalance(context.Context, *Balance) ([]Move, error) {
+func (mover) Rebalance(_ context.Context, b *Balance) ([]Move, error) {
+	b.Status = fmt.Sprint(len(b.Samples), " samples")
 	return []Move{{Group: 1, Partition: 7, Reason: "busy"}}, nil
 }

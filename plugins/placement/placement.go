@@ -136,6 +136,11 @@ type Partition struct {
 	Closed bool
 	// Leader is the name of the node that was last reported as the partition's Raft leader, or empty if unknown.
 	Leader string
+	// RaftGroup identifies the Raft group that replicates the partition; 0 is a valid ID. Partitions of one Raft
+	// group commit a transaction with one log entry, while several Raft groups need two-phase commit.
+	RaftGroup uint32
+	// Capacity is the maximum for Bytes that an operator has set, or 0 if there is none.
+	Capacity int64
 }
 
 // Placement is the policy's decision for one object.

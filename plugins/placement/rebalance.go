@@ -15,7 +15,15 @@ func (b *Balance) Message(options Options) *placementpb.RebalanceRequest {
 	for _, g := range b.Groups {
 		m.Groups = append(m.Groups, &placementpb.Group{
 			Key: g.Key, Partition: g.Partition, Objects: g.Objects, Bytes: g.Bytes, CommandsPerSecond: g.CommandsPerSecond, Pinned: g.Pinned,
+			Regions: g.Regions, InCooldown: g.InCooldown,
 		})
+	}
+	for _, s := range b.Samples {
+		groups := make([]uint32, len(s.Groups))
+		for i, g := range s.Groups {
+			groups[i] = uint32(g)
+		}
+		m.Samples = append(m.Samples, &placementpb.Sample{Groups: groups, OtherPartitions: s.OtherPartitions, Weight: s.Weight})
 	}
 	return m
 }
@@ -27,8 +35,15 @@ func balanceOf(r *placementpb.RebalanceRequest) *Balance {
 	for i, g := range r.GetGroups() {
 		b.Groups[i] = Group{
 			Key: g.GetKey(), Partition: g.GetPartition(), Objects: g.GetObjects(), Bytes: g.GetBytes(),
-			CommandsPerSecond: g.GetCommandsPerSecond(), Pinned: g.GetPinned(),
+			CommandsPerSecond: g.GetCommandsPerSecond(), Pinned: g.GetPinned(), Regions: g.GetRegions(), InCooldown: g.GetInCooldown(),
 		}
+	}
+	for _, s := range r.GetSamples() {
+		groups := make([]int, len(s.GetGroups()))
+		for i, g := range s.GetGroups() {
+			groups[i] = int(g)
+		}
+		b.Samples = append(b.Samples, Sample{Groups: groups, OtherPartitions: s.GetOtherPartitions(), Weight: s.GetWeight()})
 	}
 	return b
 }
@@ -58,7 +73,7 @@ func (s *policyServer) Rebalance(ctx context.Context, r *placementpb.RebalanceRe
 	if err != nil {
 		return nil, toStatusError(err)
 	}
-	answer := &placementpb.RebalanceResponse{}
+	answer := &placementpb.RebalanceResponse{Status: b.Status}
 	for _, m := range moves {
 		if m.Group < 0 || m.Group >= len(b.Groups) {
 			return nil, status.Errorf(codes.Internal, "policy returned a move for group index %d, but the request has %d groups", m.Group, len(b.Groups))

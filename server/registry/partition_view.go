@@ -40,6 +40,7 @@ func (r *Registry) partitionViewFor(snap *catalog.Snapshot, request *routing.Pla
 			v.partitions[i] = load[j]
 		}
 		v.partitions[i].ID, v.partitions[i].Labels = uint32(p.ID), p.AllLabels()
+		v.partitions[i].RaftGroup, v.partitions[i].Capacity = uint32(p.RaftGroup), p.Capacity
 	}
 	for i := range v.partitions {
 		p := &v.partitions[i]
