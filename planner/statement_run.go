@@ -188,9 +188,9 @@ func (r *statementRun) startOnce(ctx context.Context) error {
 		copied.ReadCommitted = true
 		settings = &copied
 	}
-	if r.st.cursor && len(p.Tables) > 0 && p.ReadsAfterFirstRow() && lockOf(p) == nil {
+	if r.st.cursor {
 		copied := *settings
-		copied.SnapshotAtStart = true
+		copied.Cursor, copied.SnapshotAtStart = true, len(p.Tables) > 0 && p.ReadsAfterFirstRow() && lockOf(p) == nil
 		settings = &copied
 	}
 	s.frame.effects = &r.effects

@@ -179,7 +179,7 @@ func New(ctx context.Context, c Config) *Binder {
 		builder: builder, optimizer: optimizer}
 	*builder = planBuilder{ctx: ctx, budget: budget, folder: expr.ConstantFolder{Interrupt: ctx}}
 	*optimizer = optimize.Planner{Folder: folder, Rows: c.Rows, Statistics: security.statistics, Peek: c.Peek,
-		Disabled: c.Disabled, Grow: budget.reserveNodes}
+		Disabled: c.Disabled, Grow: budget.reserveNodes, UsesFollowedKeys: true}
 
 	if c.Format != nil {
 		exprs.format = *c.Format
@@ -247,7 +247,7 @@ func (b *Binder) finish(p *plan.Plan) error {
 	}
 	b.Names.addDependencies(p)
 	b.security.addDependencies(p)
-	p.RequiredPrivileges = b.Privileges.required
+	p.RequiredPrivileges, p.CallsSession = b.Privileges.required, b.Exprs.callsSession
 	p.Cacheable = p.Cacheable && !b.Exprs.literals.DependsOnTimeOrCatalog()
 	return nil
 }

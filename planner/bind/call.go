@@ -70,7 +70,9 @@ func (b *ExprBinder) call(e *ast.Call, p *ClauseContext) (expr.Expr, error) {
 				return expr.NewConst(datum.NewInt(int64(domain.Type().OID)), datum.RegType), nil
 			}
 		}
-		return expr.NewFunction(e.Name, slices.DeleteFunc(x, isOutParameter)...)
+		call, err := expr.NewFunction(e.Name, slices.DeleteFunc(x, isOutParameter)...)
+		b.callsSession = b.callsSession || err == nil && expr.HasVolatileSessionCall(call)
+		return call, err
 	})
 }
 

@@ -59,6 +59,8 @@ type ExprBinder struct {
 	optimizer  *optimize.Planner
 	bindings   *QueryBindings // nil unless the caller asked for QueryBindings
 
+	callsSession bool // see plan.Plan.CallsSession
+
 	format   datum.Format // the session's settings for parsing literals
 	rowTypes rowTypeRegistry
 	// The literals and params fields are replaced while a view query or row security condition is being bound; see

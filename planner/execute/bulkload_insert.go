@@ -167,6 +167,7 @@ func (l *bulkLoader) spillEntries(ctx context.Context, n *globalIndex, to *bulkL
 				at = object.Location{Partition: snap.Home(n.entryTable, id).Partition}
 			}
 			l.rows = append(l.rows, spilled.Row{ID: id, At: at, Row: datum.AppendRow(nil, values)})
+			e.x.hints.remember(n, id, values)
 		}
 		if bytes += len(id); bytes >= entryRunBytes {
 			if err := to.rows.Add(ctx, l.rows); err != nil {

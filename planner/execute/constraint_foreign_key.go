@@ -22,6 +22,7 @@ import (
 type parentKeyResolver struct {
 	key         *catalog.ForeignKey
 	table       *catalog.Table
+	index       *catalog.Index // the parent's unique index; nil if the key is its storage key
 	lookupTable *catalog.Table // the parent table, or the entry table of its unique index
 	columns     []int          // parent columns that form the key of lookupTable
 	casts       []expr.Expr    // one per foreign key column; nil if plan.ConvertExact is sufficient
@@ -41,7 +42,7 @@ func (ce *constraintEnforcer) newParentKeyResolver(t *catalog.Table, k *catalog.
 	if !ok {
 		return nil, internalError("foreign key %q references columns that are not unique", k.Name)
 	}
-	p := &parentKeyResolver{key: k, table: parent, lookupTable: parent, columns: parent.PrimaryKey, casts: make([]expr.Expr, len(k.Columns)), env: &ce.e.env}
+	p := &parentKeyResolver{key: k, table: parent, index: x, lookupTable: parent, columns: parent.PrimaryKey, casts: make([]expr.Expr, len(k.Columns)), env: &ce.e.env}
 	if x != nil {
 		p.lookupTable, p.columns = parent.EntryTable(x), parent.EntryKeys(x)
 		for i, at := range p.columns {
@@ -185,6 +186,9 @@ func (ce *constraintEnforcer) lockParentRows(ctx context.Context, t *catalog.Tab
 // lockParentObjects locks the objects of p.lookupTable with the given ids, and returns those that exist. If the parent
 // table has placement groups, the values of each object end with the storage key of the parent row.
 func (ce *constraintEnforcer) lockParentObjects(ctx context.Context, p *parentKeyResolver, ids []object.ID) (map[object.ID][]datum.Datum, error) {
+	if plan.UsesGroupHints(p.table, p.index) {
+		return idLookup{ce.e, p.table, p.index}.lockParents(ctx, ids)
+	}
 	var rowColumns []int
 	if p.table.Grouped() && p.lookupTable != p.table {
 		for i := range p.table.PrimaryKey {
@@ -327,8 +331,8 @@ func (ce *constraintEnforcer) orderCascades(ctx context.Context, r catalog.Refer
 
 func (ce *constraintEnforcer) errSwapped(p *parentKeyResolver, values []datum.Datum) error {
 	name := p.table.KeyName
-	if x, _ := p.table.UniqueKey(p.key.ParentColumns); x != nil {
-		name = x.Name
+	if p.index != nil {
+		name = p.index.Name
 	}
 	failed := command.ConstraintError(pgerror.UniqueViolation, p.table, name, "duplicate key value violates unique constraint %q", name)
 	failed.Schema, failed.Detail = ce.e.catalog().SchemaName(p.table.Schema), ce.keyDetail(p.table, p.key.ParentColumns, values)+" already exists."

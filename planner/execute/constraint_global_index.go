@@ -156,6 +156,7 @@ func (ce *constraintEnforcer) maintainIndexEntries(ctx context.Context, t *catal
 			return n.duplicate(values)
 		}
 		made[id] = values
+		ce.e.x.hints.remember(n, id, values)
 	}
 	if err := ce.deleteEntries(ctx, n, gone); err != nil {
 		return err

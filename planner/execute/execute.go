@@ -6,6 +6,7 @@ import (
 	"errors"
 	"log/slog"
 	"math/rand/v2"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -17,6 +18,7 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/spill"
 	"github.com/ssmr/ssmr/internal/timeslice"
+	"github.com/ssmr/ssmr/planner/execute/grouphints"
 	"github.com/ssmr/ssmr/planner/execute/move"
 	"github.com/ssmr/ssmr/planner/execute/operator"
 	"github.com/ssmr/ssmr/planner/execute/routing"
@@ -88,6 +90,7 @@ type Executor struct {
 	// statistics caches the planner's column statistics.
 	statistics *statistics.Cache
 	traffic    *traffic.Counter
+	hints      groupHints
 	tableLocks tablelocks.Locks
 	background backgroundTasks
 
@@ -109,6 +112,7 @@ func New(cfg Config, deps Dependencies) (*Executor, error) {
 		deps.Clock = systemClock{}
 	}
 	x := &Executor{cfg: cfg, deps: deps, traffic: traffic.New(deps.Clock.Now)}
+	x.hints.Cache = grouphints.New(groupHintBytes)
 	x.router = routing.New(routing.Config{MaxRounds: cfg.MaxRounds, RetryBudget: cfg.RetryBudget, Logger: cfg.Logger, Rand: cfg.Rand},
 		deps.Catalog, deps.Directory, deps.Partitions)
 	x.moves = move.New(move.Config{RelocateQueue: cfg.RelocateQueue, Logger: cfg.Logger, Now: deps.Clock.Now}, move.Dependencies{
@@ -181,6 +185,8 @@ type Settings struct {
 	// SnapshotAtStart makes a READ COMMITTED query take its snapshot when it starts, even if it has only one scan.
 	// Cursors need this, because their scan may begin long after they were declared.
 	SnapshotAtStart bool
+	// Cursor is true if the statement belongs to a cursor. No row is then computed or locked before it is fetched.
+	Cursor bool
 	// MoveRate limits MOVE to this many objects per second. 0 means no limit.
 	MoveRate int64
 	// Hint is passed to placement policies.
@@ -247,11 +253,11 @@ func (b *backgroundTasks) close() {
 	b.running.Wait()
 }
 
-// Counters returns the executor's counters since it was created: those of move.Service.Counters, and
-// transactions_locks_lost, the number of transactions that failed because they lost their locks, usually through a
-// leader change. The caller fills in Node.
+// Counters returns the executor's counters since it was created: those of move.Service.Counters and of the
+// placement group hints, and transactions_locks_lost, the number of transactions that failed because they lost
+// their locks, usually through a leader change. The caller fills in Node.
 func (x *Executor) Counters() []status.Counter {
-	return append([]status.Counter{{Name: "transactions_locks_lost", Value: x.locksLost.Load()}}, x.moves.Counters()...)
+	return slices.Concat([]status.Counter{{Name: "transactions_locks_lost", Value: x.locksLost.Load()}}, x.hints.counters(), x.moves.Counters())
 }
 
 // Close stops the executor's background work and waits for it. Objects that are queued for relocation stay in

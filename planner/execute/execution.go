@@ -106,7 +106,16 @@ func (e *Execution) dispatch(ctx context.Context) error {
 		}
 	}
 	e.prepare()
-	if e.tx == nil && (isMultiStepDDL(e.plan.Root) || e.plan.ReadsAndWrites() || e.constraints.anyAffected() || e.plan.ByGlobalIndex() && e.settings.MaxStaleness == 0) {
+	if done, err := e.tryLocally(ctx); done {
+		return err
+	}
+	return e.beginWithReadView(ctx)
+}
+
+// beginWithReadView calls begin with the transaction or the snapshot that the statement needs for consistent reads.
+func (e *Execution) beginWithReadView(ctx context.Context) error {
+	byIndex := e.plan.ByGlobalIndex() && e.settings.MaxStaleness == 0 && !e.scanner.attempt.isOneCommand()
+	if e.tx == nil && (isMultiStepDDL(e.plan.Root) || e.plan.ReadsAndWrites() || e.constraints.anyAffected() || byIndex) {
 		return e.runInOwnTxn(ctx)
 	}
 	if err := e.scanner.takeSnapshot(ctx); err != nil {

@@ -193,6 +193,9 @@ func (e *Execution) explainAccess(ctx context.Context, a *plan.Access, alone boo
 			e.tx = nil
 		}()
 	}
+	if a.ByHintedKey() || a.ParentKeys != nil {
+		e.scanner.attempt = localAttempt{access: a} // show the guess that an execution would start with
+	}
 	objects, err := e.scanner.objects(a, false)
 	if err != nil {
 		if p := pgerror.As(err); p != nil && p.Code == pgerror.UndefinedParameter {

@@ -22,7 +22,7 @@ func (sc *scanner) home(ctx context.Context, t *catalog.Table, o *plan.ResolvedK
 		return 0
 	}
 	from := sc.snapshotOf(t)
-	if from != nil && from.homeOnly {
+	if from != nil && from.homeOnly && !sc.attempt.homeSnapshot {
 		return from.parts[0] // the cache may have a newer location
 	}
 	var home object.PartitionID
@@ -32,7 +32,7 @@ func (sc *scanner) home(ctx context.Context, t *catalog.Table, o *plan.ResolvedK
 		home = sc.e.x.deps.Catalog.Catalog().Home(t, o.Spans[0].Start).Partition
 	}
 	if from != nil && !slices.Contains(from.parts, home) {
-		return 0 // the partition was added after the snapshot was taken
+		return 0 // the snapshot has only another partition, or is older than this one
 	}
 	return home
 }

@@ -54,7 +54,7 @@ func (wr *writer) modifyObjects(ctx context.Context, m *plan.Modify, objects pla
 		wr.traceModify(m, &objects)
 	}
 	if len(objects.IDs) == 0 && len(objects.Spans) == 0 {
-		return nil
+		return e.scanner.attempt.check(m.Access, 0)
 	}
 	if len(objects.Spans) > 0 {
 		w.cmd.Lookup = m.Access.Lookup.Resolve(&e.env)
@@ -64,6 +64,9 @@ func (wr *writer) modifyObjects(ctx context.Context, m *plan.Modify, objects pla
 		e.stats.RecordHomeOnly(w.ranges.home)
 	}
 	if err := w.run(ctx); err != nil {
+		return err
+	}
+	if err := e.scanner.attempt.check(m.Access, w.affected); err != nil {
 		return err
 	}
 	if err := w.finish(ctx, e, c, nil); err != nil {

@@ -26,6 +26,14 @@ func (sc *scanner) objects(a *plan.Access, locks bool) (plan.ResolvedKeys, error
 			return plan.ResolvedKeys{}, err
 		}
 	}
+	if sc.attempt.homeSnapshot && sc.snapshot == nil {
+		if err := sc.takeGuessedSnapshot(e.run.Context(), a); err != nil {
+			return plan.ResolvedKeys{}, err
+		}
+	}
+	if a.ParentKeys != nil {
+		return sc.childrenOf(e.run.Context(), a)
+	}
 	o, err := sc.objectsBy(a, locks)
 	for _, other := range a.Or {
 		if err != nil || len(o.Spans) > 0 {
@@ -47,7 +55,7 @@ func (sc *scanner) objects(a *plan.Access, locks bool) (plan.ResolvedKeys, error
 // objectsBy resolves a single access path, ignoring a.Or.
 func (sc *scanner) objectsBy(a *plan.Access, locks bool) (plan.ResolvedKeys, error) {
 	e := sc.e
-	if a.Entries == nil || e.tx == nil && sc.snapshot == nil || e.tx != nil && e.tx.deferred.pending[a.Index.OID] != nil {
+	if a.Entries == nil || e.tx == nil && sc.snapshot == nil && sc.attempt.access != a || e.tx != nil && e.tx.deferred.pending[a.Index.OID] != nil {
 		return a.Resolve(&e.env)
 	}
 	ctx, ok := e.env.Interrupt.(context.Context)
@@ -57,6 +65,9 @@ func (sc *scanner) objectsBy(a *plan.Access, locks bool) (plan.ResolvedKeys, err
 	named, err := a.Entries.Resolve(&e.env)
 	if err != nil || len(named.IDs)+len(named.Spans) == 0 {
 		return plan.ResolvedKeys{}, err
+	}
+	if plan.UsesGroupHints(a.Table, a.Index) {
+		return idLookup{e, a.Table, a.Index}.resolve(ctx, a, named.IDs, locks)
 	}
 	n, err := newGlobalIndex(a.Table, a.Index)
 	if err != nil {

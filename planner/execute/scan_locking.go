@@ -109,6 +109,9 @@ func (r *lockingScan) Next(ctx context.Context) ([]datum.Datum, bool, error) {
 		if err := r.unlockUnreturned(ctx, locked); err != nil {
 			return nil, false, err
 		}
+		if err := r.e.scanner.attempt.check(r.s.Access, int64(len(r.kept.Rows))); err != nil {
+			return nil, false, err
+		}
 		r.writeSeq = r.tx.readWriteSet.WriteSeq()
 	}
 	for {

@@ -31,6 +31,7 @@ type pointReadRows struct {
 	lock  *plan.Lock          // lock to take on the objects; nil for none
 
 	inPlace bool // see DecodeInPlace
+	guessed bool // the single object's placement group is a guess, so its absence gives errNotAtHome
 
 	begun   bool
 	batches []routing.Batch
@@ -61,6 +62,9 @@ func (r *pointReadRows) Next(ctx context.Context) ([]datum.Datum, bool, error) {
 		r.begun = true
 		if err := r.fetch(ctx); err != nil {
 			return nil, false, err
+		}
+		if r.guessed && (r.Items[0].NoLocation || len(r.answers[0].chunk.Absent) > 0) {
+			return nil, false, errNotAtHome
 		}
 	}
 	for len(r.answers) > 0 {

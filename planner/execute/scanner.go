@@ -25,6 +25,8 @@ type scanner struct {
 	snapshot *SharedSnapshot
 	source   *pgcatalog.Source // source of pg_catalog relations; nil until one is read
 
+	attempt localAttempt
+
 	outdated bool // a row read without a lock has since changed (plan.Lock, plan.LockRows)
 	// restartLocksOtherRows is true if a restart would probably lock different rows, because a LIMIT would select
 	// the first rows that remain.
@@ -110,7 +112,7 @@ func (sc *scanner) openScan(s *plan.Scan) (operator.Rows, error) {
 		if err := r.begin(e.env.Interrupt, e.x, e.stats, e.tx, s.Table, objects.IDs); err != nil {
 			return nil, err
 		}
-		r.read, r.width, r.held = read, s.Columns, &e.held
+		r.read, r.width, r.held, r.guessed = read, s.Columns, &e.held, sc.attempt.expects(s.Access)
 		return r, nil
 	case len(objects.Spans) == 0:
 		return operator.EmptyRows{}, nil

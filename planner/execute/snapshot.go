@@ -27,8 +27,8 @@ type SharedSnapshot struct {
 	homeOnly     bool         // true if it has only the presumed partition of one placement group
 }
 
-// errNotAtHome means that a snapshot with homeOnly set does not have its placement group.
-var errNotAtHome = errors.New("execute: the placement group is not in the snapshot")
+// errNotAtHome means that a snapshot with homeOnly set lacks a placement group, or that a localAttempt has failed.
+var errNotAtHome = errors.New("execute: the rows are not in the presumed placement group or partition")
 
 // Close does nothing.
 func (*SharedSnapshot) Close() {}
@@ -140,6 +140,9 @@ func (sc *scanner) takeHomeSnapshot(ctx context.Context, home object.PartitionID
 // statement's first read.
 func (sc *scanner) takeStatementSnapshot(ctx context.Context) error {
 	e := sc.e
+	if sc.attempt.access != nil || sc.attempt.homeSnapshot { // a local attempt needs none, or takes its own
+		return nil
+	}
 	if sc.snapshot != nil || e.tx != nil && !e.tx.opts.ReadCommitted || e.tx == nil && e.settings.MaxStaleness > 0 {
 		return nil
 	}

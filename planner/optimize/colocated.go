@@ -25,7 +25,7 @@ func (j *joinPlanner) planColocated(n joinNode, q *logical.Select) (plan.Stage, 
 		return nil, err
 	}
 	scan, err := c.scan()
-	if err != nil {
+	if err != nil || c.prefersIndexJoin(scan) {
 		return nil, err
 	}
 	j.planner.Programs = append(j.planner.Programs, &scan.Program)
@@ -260,8 +260,12 @@ func (c *colocatedJoin) combineConditions(conds []condition) (expr.Expr, error) 
 
 // samePlacementGroup reports whether the conditions guarantee that a row of l is in the same placement group as the
 // rows that it is joined with. Each placement group column of l must be equated with the same column of an earlier
-// table, or with the same constant as that column of the first table.
+// table, or with the same constant as that column of the first table. A join along a followed foreign key also
+// qualifies.
 func (c *colocatedJoin) samePlacementGroup(l *relationLeaf, on []condition) bool {
+	if c.followsOrLeads(l, on) {
+		return true
+	}
 	for k := range l.rel.(*logical.Table).Table.Placement.Group.Columns {
 		if !slices.ContainsFunc(on, func(x condition) bool {
 			return slices.ContainsFunc(c.tables, func(other colocatedTable) bool { return c.equatesGroupColumn(x, l, other.relationLeaf, k) })

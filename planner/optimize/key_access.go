@@ -39,6 +39,9 @@ func (p *Planner) ChooseAccess(to *plan.PushdownExpr, t *catalog.Table, secure, 
 				p.findGlobalIndexesForOr(a, or, otherTerms)
 			}
 		}
+		if a.Entries == nil {
+			a.ParentKeys = p.findParentKeys(t, terms)
+		}
 	}
 	a.Lookup = p.findLookup(a, all)
 	guard, filter := make([]expr.Expr, 0, len(guards)), make([]expr.Expr, 0, len(terms))

@@ -23,6 +23,9 @@ type Planner struct {
 	Peek func(*expr.Param) (datum.Datum, bool)
 	// Disabled lists the join methods to use only if no other method applies.
 	Disabled DisabledJoins
+	// UsesFollowedKeys lets access paths assume that each row of a follower is in its parent's placement group. That is
+	// true between statements, but not while a statement enforces its constraints.
+	UsesFollowedKeys bool
 	// Estimates, if not nil, receives the estimated row count of each stage.
 	Estimates map[plan.Stage]float64
 	// Grow, if not nil, is called with the number of expression nodes that are about to be copied. An error aborts

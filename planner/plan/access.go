@@ -30,6 +30,10 @@ type Access struct {
 	// Or lists further access paths whose results are united with those of Entries. Each uses a unique global index
 	// or the primary key.
 	Or []*Access
+	// ParentKeys, if not nil, lists the values that the table's followed foreign key can have. The matching objects are
+	// in the placement groups of those parent rows. ParentKeys.Table describes the table as if the foreign key were its
+	// primary key. All is set, and the filter checks the same conditions.
+	ParentKeys *Access
 	// Lookup, if not nil, lets partitions find the objects through a local index.
 	Lookup *IndexLookup
 	// Optional lists conditions that narrow the key ranges for some parameter values. The filter checks the same

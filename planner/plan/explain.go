@@ -22,6 +22,9 @@ type ExecStats struct {
 	Partitions []object.PartitionID
 	// IndexPartitions lists the Partitions that hold the global index entries used to find the objects.
 	IndexPartitions []object.PartitionID
+	// HintedKeys and UnhintedKeys count the primary key values whose placement group was guessed, and those that were
+	// looked up in the global index.
+	HintedKeys, UnhintedKeys int
 	// LocalConstraints and CrossPartitionConstraints name the foreign keys and global indexes that a write affects.
 	// The former are enforced in each row's own partition. The latter may involve any other partition.
 	LocalConstraints, CrossPartitionConstraints []string

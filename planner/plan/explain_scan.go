@@ -129,6 +129,9 @@ func (x *explainer) accessNode(a *Access, p *PushdownExpr, reverse bool) *explai
 	default:
 		n.byIndex(a.Table.KeyName, a, reverse)
 	}
+	if a.ParentKeys != nil {
+		n.addField("Placement Group Of Parent", a.ParentKeys.condition())
+	}
 	n.addStructuredField("Relation Name", a.Table.Name)
 	if a.Alias != "" && a.Alias != a.Table.Name {
 		if n.on != "" {

@@ -34,6 +34,9 @@ func (p *Plan) summary(f *ExecStats, verbose, times bool) explainFields {
 	if f.Ranges > 0 {
 		add("Key Range Count", int64(f.Ranges))
 	}
+	if f.HintedKeys+f.UnhintedKeys > 0 {
+		add("Placement Group Lookups", fmt.Sprintf("%d by hint, %d in the global index", f.HintedKeys, f.UnhintedKeys))
+	}
 	if len(f.IndexPartitions) > 0 {
 		add("Index Partition IDs", partitionList(f.IndexPartitions))
 	}

@@ -53,6 +53,18 @@ func (s *Stats) Resolved(keys, ranges int) {
 	s.explain.Ranges += ranges
 }
 
+// RecordGroupHints records the number of primary key values whose placement group was guessed, and the number that
+// were looked up in the global index.
+func (s *Stats) RecordGroupHints(hinted, unhinted int) {
+	if !s.explains() {
+		return
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.explain.HintedKeys += hinted
+	s.explain.UnhintedKeys += unhinted
+}
+
 // timeLocate measures time spent on locating objects, until the returned function is called.
 func (s *Stats) timeLocate() func() {
 	if !s.explains() {

@@ -1,0 +1,258 @@
+package execute
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+	"sync/atomic"
+
+	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/datum"
+	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/planner/execute/grouphints"
+	"github.com/ssmr/ssmr/planner/execute/interrupt"
+	"github.com/ssmr/ssmr/planner/plan"
+	"github.com/ssmr/ssmr/planner/status"
+)
+
+// groupHintBytes is the capacity of a node's hints. It suffices for about 200,000 integer keys.
+const groupHintBytes = 16 << 20
+
+// maxCurrentGroupKeys is the largest number of keys for which a lookup tries the current placement group. More keys
+// probably belong to many groups.
+const maxCurrentGroupKeys = 256
+
+// groupHints holds a node's hints and counts their use.
+type groupHints struct {
+	*grouphints.Cache
+	hits   atomic.Int64 // keys whose rows were found without the global index
+	misses atomic.Int64 // keys that were looked up in the global index
+}
+
+func (h *groupHints) counters() []status.Counter {
+	return []status.Counter{
+		{Name: "group_hint_hits", Value: h.hits.Load()},
+		{Name: "group_hint_misses", Value: h.misses.Load()},
+		{Name: "group_hint_bytes", Value: h.Bytes()},
+	}
+}
+
+// remember records the placement group of an index entry that is being created, if its index uses hints.
+func (h *groupHints) remember(n *globalIndex, entry object.ID, values []datum.Datum) {
+	if !plan.UsesGroupHints(n.table, n.index) {
+		return
+	}
+	if row, err := n.rowOf(values); err == nil {
+		h.Put(entry, n.table.DirectoryID(row))
+	}
+}
+
+// idLookup finds rows by a declared primary key for which plan.UsesGroupHints is true. It identifies a key by the ID
+// of its index entry. See DESIGN.md for why a row that is found in a guessed placement group is the right one.
+type idLookup struct {
+	e     *Execution
+	table *catalog.Table
+	index *catalog.Index
+}
+
+// rowsByKey maps keys to the IDs of their rows.
+type rowsByKey map[object.ID]object.ID
+
+// ids returns the IDs of the rows in ascending order.
+func (r rowsByKey) ids() []object.ID { return slices.Sorted(maps.Values(r)) }
+
+// missing returns the keys that have no row in r.
+func (r rowsByKey) missing(keys []object.ID) (rest []object.ID) {
+	for _, key := range keys {
+		if r[key] == "" {
+			rest = append(rest, key)
+		}
+	}
+	return rest
+}
+
+// objectReader reads objects by ID, like scanner.readByIDs.
+type objectReader func(ctx context.Context, t *catalog.Table, columns []int, ids []object.ID) (map[object.ID][]datum.Datum, error)
+
+// reader returns an objectReader for the latest state, which takes locks in the given mode unless it is 0.
+func (sc *scanner) reader(mode command.RowLockMode) objectReader {
+	return func(ctx context.Context, t *catalog.Table, columns []int, ids []object.ID) (map[object.ID][]datum.Datum, error) {
+		return sc.readByIDs(ctx, t, columns, ids, mode)
+	}
+}
+
+// consistentReader returns an objectReader whose results are still valid when the statement reads t afterwards. It
+// returns nil if the statement has no snapshot and its reads are not validated.
+func (sc *scanner) consistentReader(t *catalog.Table) objectReader {
+	switch tx := sc.e.tx; {
+	case sc.snapshotOf(t) != nil:
+		return sc.findInSnapshot
+	case tx != nil && !tx.opts.ReadCommitted:
+		return sc.reader(0)
+	}
+	return nil
+}
+
+// rowIn returns the ID that the row with the given key has if it is in the given placement group. It returns "" if the
+// table cannot have rows in that group, as after a change of its placement.
+func (l idLookup) rowIn(group, key object.ID) object.ID {
+	if group == "" || group.Table() != l.table.Placement.Group.ID {
+		return ""
+	}
+	prefix := object.NewID(l.table.ID, []byte(group.Key()))
+	if l.table.GroupPrefix(prefix) != prefix {
+		return ""
+	}
+	return prefix + object.ID(key.Key())
+}
+
+// guess returns the probable rows of the keys, from the node's hints or else from the current placement group.
+func (l idLookup) guess(ctx context.Context, keys []object.ID) (rowsByKey, error) {
+	rows := make(rowsByKey)
+	for i, key := range keys {
+		if err := interrupt.Poll(ctx, i); err != nil {
+			return nil, err
+		}
+		row := l.rowIn(l.e.x.hints.Get(key), key)
+		if row == "" && len(keys) <= maxCurrentGroupKeys {
+			row = l.rowIn(l.e.locality().group(), key)
+		}
+		if row != "" {
+			rows[key] = row
+		}
+	}
+	return rows, nil
+}
+
+// confirmed records that guessed rows exist.
+func (l idLookup) confirmed(rows rowsByKey) {
+	for key, row := range rows {
+		l.e.x.hints.Put(key, l.table.DirectoryID(row))
+	}
+	l.e.x.hints.hits.Add(int64(len(rows)))
+}
+
+// probe reads the guessed rows of the keys, and returns those that exist.
+func (l idLookup) probe(ctx context.Context, keys []object.ID, read objectReader) (rowsByKey, error) {
+	rows, err := l.guess(ctx, keys)
+	if err == nil {
+		err = l.keepExisting(ctx, rows, read)
+	}
+	if err != nil {
+		return nil, err
+	}
+	l.confirmed(rows)
+	l.e.stats.RecordGroupHints(len(rows), 0)
+	return rows, nil
+}
+
+// keepExisting reads the rows, and removes those that do not exist.
+func (l idLookup) keepExisting(ctx context.Context, rows rowsByKey, read objectReader) error {
+	existing, err := read(ctx, l.table, nil, slices.Collect(maps.Values(rows)))
+	maps.DeleteFunc(rows, func(_, row object.ID) bool { return existing[row] == nil })
+	return err
+}
+
+// readIndex looks up keys in the global index, and updates their hints.
+func (l idLookup) readIndex(ctx context.Context, keys []object.ID, read objectReader) (rowsByKey, error) {
+	if len(keys) == 0 {
+		return nil, nil
+	}
+	n, err := newGlobalIndex(l.table, l.index)
+	if err != nil {
+		return nil, err
+	}
+	entries, err := read(ctx, n.entryTable, n.rowColumns(), keys)
+	if err != nil {
+		return nil, err
+	}
+	l.e.x.hints.misses.Add(int64(len(keys)))
+	l.e.stats.RecordGroupHints(0, len(keys))
+	rows := make(rowsByKey, len(entries))
+	for i, key := range keys {
+		if err := interrupt.Poll(ctx, i); err != nil {
+			return nil, err
+		}
+		var group object.ID
+		if values := entries[key]; values != nil {
+			if rows[key], err = n.rowOf(values); err != nil {
+				return nil, err
+			}
+			group = l.table.DirectoryID(rows[key])
+		}
+		l.e.x.hints.Put(key, group)
+	}
+	return rows, nil
+}
+
+// find returns the rows of the keys that exist. read must come from consistentReader.
+func (l idLookup) find(ctx context.Context, keys []object.ID, read objectReader) (rowsByKey, error) {
+	rows, err := l.probe(ctx, keys, read)
+	if err != nil {
+		return nil, err
+	}
+	others, err := l.readIndex(ctx, rows.missing(keys), read)
+	maps.Copy(rows, others)
+	return rows, err
+}
+
+// resolve returns the IDs of the rows that an access selects by the given keys. Set locks if the caller will lock the
+// rows.
+func (l idLookup) resolve(ctx context.Context, a *plan.Access, keys []object.ID, locks bool) (o plan.ResolvedKeys, err error) {
+	sc := &l.e.scanner
+	var rows rowsByKey
+	switch read := sc.consistentReader(l.table); {
+	case sc.attempt.access == a:
+		rows, err = sc.attempt.guess(ctx, l, keys)
+		sc.attempt.expected = len(rows)
+	case read != nil && (!locks || sc.snapshotOf(l.table) == nil):
+		rows, err = l.find(ctx, keys, read)
+	default: // READ COMMITTED would not notice if an entry changed before its row was locked
+		rows, err = l.readIndex(ctx, keys, sc.reader(command.ForKeyShare))
+		l.e.stats.EndIndexLookup()
+	}
+	return plan.ResolvedKeys{IDs: rows.ids()}, err
+}
+
+// lockParents locks the rows with the given keys FOR KEY SHARE, and returns the storage keys of those that exist.
+func (l idLookup) lockParents(ctx context.Context, keys []object.ID) (map[object.ID][]datum.Datum, error) {
+	sc, locks := &l.e.scanner, &l.e.tx.locks
+	keys, err := interrupt.Sorted(ctx, slices.Values(keys), cmp.Compare[object.ID])
+	if err != nil {
+		return nil, err
+	}
+	keys = slices.Compact(keys)
+	locked := make(map[object.ID][]datum.Datum, len(keys))
+	lockRows := func(ctx context.Context, t *catalog.Table, _ []int, ids []object.ID) (map[object.ID][]datum.Datum, error) {
+		since := len(locks.order)
+		existing, err := sc.readByIDs(ctx, t, nil, ids, command.ForKeyShare)
+		if err == nil && len(existing) < len(ids) {
+			err = locks.unlockExcept(ctx, since, func(id object.ID) bool { return existing[id] != nil })
+		}
+		maps.Copy(locked, existing)
+		return existing, err
+	}
+	rows, err := l.probe(ctx, keys, lockRows)
+	if err != nil {
+		return nil, err
+	}
+	// The first pass does not lock the entries. A DELETE locks the row and then its entry, so the opposite order could
+	// deadlock. The second pass is for parents that do not exist or have just changed their placement group.
+	for _, mode := range []command.RowLockMode{0, command.ForKeyShare} {
+		indexed, err := l.readIndex(ctx, rows.missing(keys), sc.reader(mode))
+		if err == nil && len(indexed) > 0 {
+			err = l.keepExisting(ctx, indexed, lockRows)
+		}
+		if err != nil {
+			return nil, err
+		}
+		maps.Copy(rows, indexed)
+	}
+	storageKeys := make(map[object.ID][]datum.Datum, len(rows))
+	for key, row := range rows {
+		storageKeys[key] = locked[row]
+	}
+	return storageKeys, nil
+}

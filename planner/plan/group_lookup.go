@@ -1,0 +1,50 @@
+package plan
+
+import (
+	"slices"
+
+	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/expr"
+)
+
+// UsesGroupHints reports whether a row can be found without the global index x if its placement group is known. That
+// is the case if x enforces the declared primary key at all times, and the storage key consists of the placement group
+// columns followed by the keys of x. x may be nil.
+func UsesGroupHints(t *catalog.Table, x *catalog.Index) bool {
+	if x == nil || !x.Primary || x.Building || x.Deferrable || x.InGroup || !t.Grouped() || t.Placement.Replicated {
+		return false
+	}
+	return slices.EqualFunc(t.PrimaryKey[t.Placement.Group.Columns:], x.Keys, func(column int, k catalog.IndexKey) bool { return column == k.Column })
+}
+
+// ByHintedKey reports whether the access selects rows only by a declared primary key for which UsesGroupHints is true.
+func (a *Access) ByHintedKey() bool {
+	return a.Entries != nil && len(a.Or) == 0 && UsesGroupHints(a.Table, a.Index)
+}
+
+// ResolveWithin is like Resolve for an access with All set, if all matching objects are known to lie in the given
+// spans. These must be disjoint and in ascending order, and each must cover one placement group.
+func (a *Access) ResolveWithin(env *expr.Env, groups []command.Span) ResolvedKeys {
+	spans := a.narrow(env, groups)
+	return ResolvedKeys{Spans: spans, Home: len(groups) == 1 && len(spans) > 0}
+}
+
+// OnlyAccess returns the access path of a statement that reads a single table once, or nil for any other statement.
+// locks is true if the statement locks or writes the rows that it finds. filter is the rest of its condition.
+func (p *Plan) OnlyAccess() (a *Access, locks bool, filter expr.Expr) {
+	p = p.ExecutedPlan()
+	source, ok := p.source()
+	if !ok || p.LocksRows || !p.isLinear(source) {
+		return nil, false, nil
+	}
+	switch r := p.Root.(type) {
+	case *Modify:
+		return r.Access, true, r.Program.Filter
+	case *Query, *ModifyRows:
+		if s, ok := FirstScan(source); ok && s.Joined == nil {
+			return s.Access, s.Lock != nil, s.Program.Filter
+		}
+	}
+	return nil, false, nil
+}
