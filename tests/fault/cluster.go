@@ -7,7 +7,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strconv"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -29,7 +28,7 @@ type testCluster struct {
 	all, nodes, spare []*node
 	partitions        atomic.Int64 // number of partitions that are known to exist
 
-	network *network
+	network *harness.Network
 	log     *history
 	verdict *verdict
 	losses  lockLossChecker
@@ -68,7 +67,7 @@ type clusterConfig struct {
 }
 
 // newTestCluster starts a cluster and waits until it is ready.
-func newTestCluster(r harness.Reporter, cfg clusterConfig, log *history, v *verdict, logf func(string, ...any)) (*testCluster, error) {
+func newTestCluster(r harness.Reporter, cfg clusterConfig, log *history, v *verdict, logf func(string, ...any)) *testCluster {
 	s := &testCluster{log: log, verdict: v, logf: logf, hooks: cfg.hooks, clocks: cfg.clocks}
 	cluster := harness.Prepare(r, cfg.nodes, "--raft-groups", strconv.Itoa(cfg.groups))
 	s.partitions.Store(partitions)
@@ -76,9 +75,7 @@ func newTestCluster(r harness.Reporter, cfg clusterConfig, log *history, v *verd
 		cluster.PrepareJoin()
 	}
 	if len(cluster.Nodes) > 1 {
-		if err := s.interposeProxies(r, cluster.Nodes, cfg.nodes); err != nil {
-			return nil, err
-		}
+		s.network = harness.Interpose(r, cluster.Nodes, cfg.nodes)
 	}
 	for _, n := range cluster.Nodes {
 		member := &node{Node: n, cluster: s, disk: n.Dir + ".disk", step: n.Dir + ".step"}
@@ -101,37 +98,7 @@ func newTestCluster(r harness.Reporter, cfg clusterConfig, log *history, v *verd
 	for _, n := range s.nodes {
 		n.WaitReady(readyLimit)
 	}
-	return s, nil
-}
-
-// interposeProxies makes the nodes reach each other through proxies. The first nodes are the founders.
-func (s *testCluster) interposeProxies(r harness.Reporter, nodes []*harness.Node, founders int) error {
-	var names, addresses, entries []string
-	for _, n := range nodes {
-		names, addresses = append(names, n.Name), append(addresses, n.ClusterAddress())
-	}
-	s.network = newNetwork(names)
-	r.Cleanup(s.network.close)
-	proxies, err := s.network.startProxies(names, addresses)
-	if err != nil {
-		return err
-	}
-	for i := range founders {
-		entries = append(entries, names[i]+"="+proxies[i])
-	}
-	for i, n := range nodes {
-		n.Configure("--cluster-listen", addresses[i])
-		if i < founders && founders > 1 {
-			n.Configure("--cluster-nodes", strings.Join(entries, ","))
-		} else {
-			n.Configure("--cluster-advertise", proxies[i])
-		}
-		if i >= founders {
-			n.Unconfigure("--join")
-			n.Configure("--join", strings.Join(proxies[:i], ","))
-		}
-	}
-	return nil
+	return s
 }
 
 // start starts the process and watches it. An unexpected exit is a violation.
@@ -248,7 +215,7 @@ func (n *node) serves() bool {
 // heal undoes all failures and waits until all nodes serve.
 func (s *testCluster) heal() {
 	if s.network != nil {
-		s.network.heal(false)
+		s.network.Heal(false)
 	}
 	for _, n := range s.nodes {
 		n.setDisk("")

@@ -8,7 +8,7 @@ import (
 // netsplit cuts nodes off from each other for a while.
 func netsplit(s *injector) {
 	isolated := s.randomNode()
-	cut := func(from, to *node) { s.network.cut(from.Name, to.Name) }
+	cut := func(from, to *node) { s.network.Cut(from.Name, to.Name) }
 	what := ""
 	switch kind := s.rnd.IntN(5); kind {
 	case 0, 1: // isolate one node in both directions
@@ -44,7 +44,7 @@ func netsplit(s *injector) {
 	}
 	s.announce("netsplit: %s", what)
 	s.wait(300*time.Millisecond, 8*time.Second)
-	s.network.heal(s.rnd.IntN(2) == 0)
+	s.network.Heal(s.rnd.IntN(2) == 0)
 }
 
 // slowNet delays the messages between some pairs of nodes.
@@ -54,10 +54,10 @@ func slowNet(s *injector) {
 	for _, from := range s.nodes {
 		for _, to := range s.nodes {
 			if from != to && s.rnd.IntN(2) == 0 {
-				s.network.slow(from.Name, to.Name, s.between(time.Millisecond, maxDelay))
+				s.network.Slow(from.Name, to.Name, s.between(time.Millisecond, maxDelay))
 			}
 		}
 	}
 	s.wait(time.Second, 6*time.Second)
-	s.network.heal(false)
+	s.network.Heal(false)
 }

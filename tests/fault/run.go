@@ -123,10 +123,7 @@ func (r *testRun) prepare() error {
 		sc.hooks = sc.hooks || f.needsHooks
 		sc.clocks = sc.clocks || f.name == "clock"
 	}
-	var err error
-	if r.cluster, err = newTestCluster(r.report, sc, r.log, r.verdict, r.logf); err != nil {
-		return err
-	}
+	r.cluster = newTestCluster(r.report, sc, r.log, r.verdict, r.logf)
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
 	conn, err := r.cluster.nodes[0].Connect(ctx)

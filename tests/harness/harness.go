@@ -1,5 +1,5 @@
 // Package harness starts clusters of ssmr-server processes for tests, and can kill, suspend, resume and restart
-// their nodes. It can also start PostgreSQL and pgbouncer for comparisons.
+// their nodes, and delay or cut the links between them. It can also start PostgreSQL and pgbouncer for comparisons.
 package harness
 
 import (

@@ -1,4 +1,4 @@
-package main
+package harness
 
 import (
 	"context"
@@ -62,7 +62,7 @@ func TestNetsplitsInOneDirection(t *testing.T) {
 		}
 		<-heard
 	}
-	n.cut("a", "b")
+	n.Cut("a", "b")
 	if err := call(nodes[0], "b", 50*time.Millisecond); !errors.Is(err, context.DeadlineExceeded) {
 		t.Errorf("a call through a cut link: %v", err)
 	}
@@ -82,7 +82,7 @@ func TestNetsplitsInOneDirection(t *testing.T) {
 	case <-time.After(60 * time.Second):
 		t.Error("b was not received although its link is intact")
 	}
-	n.heal(false)
+	n.Heal(false)
 	if err := call(nodes[0], "b", 10*time.Second); err != nil {
 		t.Errorf("a call through a restored link: %v", err)
 	}

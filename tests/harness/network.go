@@ -1,9 +1,10 @@
-package main
+package harness
 
 import (
 	"context"
 	"io"
 	"net"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -11,10 +12,10 @@ import (
 	"github.com/ssmr/ssmr/internal/backoff"
 )
 
-// network routes the traffic between nodes through proxies, one in front of each node's cluster port. A proxy
+// Network routes the traffic between nodes through proxies, one in front of each node's cluster port. A proxy
 // identifies the calling node from the connection's handshake, so it can block or delay each direction between two
 // nodes separately.
-type network struct {
+type Network struct {
 	ctx     context.Context
 	stop    context.CancelFunc
 	running sync.WaitGroup
@@ -31,8 +32,40 @@ type link struct {
 	conns map[net.Conn]bool
 }
 
-func newNetwork(names []string) *network {
-	n := &network{links: make(map[string]map[string]*link)}
+// Interpose makes nodes that have not been started yet reach each other through proxies. The first nodes are the
+// founders of the cluster, and the others join it. The proxies stop when the test ends.
+func Interpose(t Reporter, nodes []*Node, founders int) *Network {
+	t.Helper()
+	var names, addresses, entries []string
+	for _, n := range nodes {
+		names, addresses = append(names, n.Name), append(addresses, n.ClusterAddress())
+	}
+	network := newNetwork(names)
+	t.Cleanup(network.close)
+	proxies, err := network.startProxies(names, addresses)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for i := range founders {
+		entries = append(entries, names[i]+"="+proxies[i])
+	}
+	for i, n := range nodes {
+		n.Configure("--cluster-listen", addresses[i])
+		if i < founders && founders > 1 {
+			n.Configure("--cluster-nodes", strings.Join(entries, ","))
+		} else {
+			n.Configure("--cluster-advertise", proxies[i])
+		}
+		if i >= founders {
+			n.Unconfigure("--join")
+			n.Configure("--join", strings.Join(proxies[:i], ","))
+		}
+	}
+	return network
+}
+
+func newNetwork(names []string) *Network {
+	n := &Network{links: make(map[string]map[string]*link)}
 	n.ctx, n.stop = context.WithCancel(context.Background())
 	for _, from := range names {
 		n.links[from] = make(map[string]*link)
@@ -46,7 +79,7 @@ func newNetwork(names []string) *network {
 }
 
 // serve accepts connections on l and forwards them to the node with the given name and address.
-func (n *network) serve(l net.Listener, to, address string) {
+func (n *Network) serve(l net.Listener, to, address string) {
 	n.running.Go(func() {
 		defer context.AfterFunc(n.ctx, func() { _ = l.Close() })()
 		for {
@@ -60,7 +93,7 @@ func (n *network) serve(l net.Listener, to, address string) {
 }
 
 // forward proxies one connection.
-func (n *network) forward(conn net.Conn, to, address string) {
+func (n *Network) forward(conn net.Conn, to, address string) {
 	defer conn.Close()
 	greeting, from, err := readGreeting(conn)
 	if err != nil || n.links[from] == nil {
@@ -131,7 +164,7 @@ const (
 )
 
 // relay copies one direction of a connection, applying the link's delay, until either side closes.
-func (n *network) relay(to, from net.Conn, l *link) {
+func (n *Network) relay(to, from net.Conn, l *link) {
 	chunks := make(chan chunk, chunksAhead)
 	n.running.Go(func() {
 		defer close(chunks)
@@ -194,9 +227,9 @@ func (l *link) track(c net.Conn, open bool) {
 	}
 }
 
-// cut blocks the traffic from one node to another. The blocked data is delivered after the link heals, as TCP's
+// Cut blocks the traffic from one node to another. The blocked data is delivered after the link heals, as TCP's
 // retransmission would do.
-func (n *network) cut(from, to string) {
+func (n *Network) Cut(from, to string) {
 	l := n.links[from][to]
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -205,9 +238,9 @@ func (n *network) cut(from, to string) {
 	}
 }
 
-// heal restores all links and removes their delays. If reset is true, it closes the connections on links that were
+// Heal restores all links and removes their delays. If reset is true, it closes the connections on links that were
 // cut.
-func (n *network) heal(reset bool) {
+func (n *Network) Heal(reset bool) {
 	for _, to := range n.links {
 		for _, l := range to {
 			l.delay.Store(0)
@@ -226,19 +259,28 @@ func (n *network) heal(reset bool) {
 	}
 }
 
-// slow delays the traffic from one node to another.
-func (n *network) slow(from, to string, delay time.Duration) {
+// Slow delays the traffic from one node to another.
+func (n *Network) Slow(from, to string, delay time.Duration) {
 	n.links[from][to].delay.Store(int64(delay))
 }
 
-func (n *network) close() {
+// SetRoundTrip delays the traffic between all nodes by half of the given time in each direction.
+func (n *Network) SetRoundTrip(d time.Duration) {
+	for from, links := range n.links {
+		for to := range links {
+			n.Slow(from, to, d/2)
+		}
+	}
+}
+
+func (n *Network) close() {
 	n.stop()
-	n.heal(true)
+	n.Heal(true)
 	n.running.Wait()
 }
 
 // startProxies starts a proxy for each node. It returns their addresses.
-func (n *network) startProxies(names, addresses []string) ([]string, error) {
+func (n *Network) startProxies(names, addresses []string) ([]string, error) {
 	var out []string
 	for i, name := range names {
 		l, err := net.Listen("tcp", "127.0.0.1:0")
