@@ -39,6 +39,9 @@
 // Objects in several partitions are read from a snapshot (Partitions.Snapshot). If one of them has moved, all are
 // read again from a new snapshot.
 //
+// A grouped table may enforce its declared primary key with a global index. Its rows are first sought in a guessed
+// placement group (lookup_*.go; see DESIGN.md).
+//
 // # Range scans
 //
 // A scan reads all partitions in parallel from one snapshot. The snapshot is released once every partition has sent

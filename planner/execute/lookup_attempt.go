@@ -51,7 +51,7 @@ func (e *Execution) planLocalAttempt() (attempt localAttempt, ok bool) {
 	}
 	first, reads := plan.FirstScan(query.Stage)
 	return localAttempt{homeSnapshot: true}, reads && (first.Access.ByHintedKey() || first.Access.ParentKeys != nil) &&
-		!slices.ContainsFunc(e.plan.Tables, func(t *catalog.Table) bool { return !t.Grouped() && !t.IsView() })
+		!slices.ContainsFunc(e.plan.Tables, func(t *catalog.Table) bool { return !t.Grouped() && !t.Placement.Replicated && !t.IsView() })
 }
 
 // tryLocally makes a local attempt, if one suits the statement. If done is false, the statement must still be executed.

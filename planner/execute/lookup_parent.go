@@ -24,7 +24,7 @@ func (sc *scanner) childrenOf(ctx context.Context, a *plan.Access) (plan.Resolve
 	if group == "" {
 		return a.Resolve(&sc.e.env)
 	}
-	return a.ResolveWithin(&sc.e.env, []command.Span{command.GroupSpan(a.Table.ID, group)}), nil
+	return plan.ResolvedKeys{Spans: []command.Span{command.GroupSpan(a.Table.ID, group)}, Home: true}, nil
 }
 
 // groupOfParents returns the directory ID of the placement group that holds all parents of an access, or "" if there

@@ -4,7 +4,6 @@ import (
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/expr"
 )
 
@@ -12,7 +11,7 @@ import (
 // is the case if x enforces the declared primary key at all times, and the storage key consists of the placement group
 // columns followed by the keys of x. x may be nil.
 func UsesGroupHints(t *catalog.Table, x *catalog.Index) bool {
-	if x == nil || !x.Primary || x.Building || x.Deferrable || x.InGroup || !t.Grouped() || t.Placement.Replicated {
+	if x == nil || !x.Primary || x.Building || x.Deferrable || x.InGroup || !t.Grouped() {
 		return false
 	}
 	return slices.EqualFunc(t.PrimaryKey[t.Placement.Group.Columns:], x.Keys, func(column int, k catalog.IndexKey) bool { return column == k.Column })
@@ -21,13 +20,6 @@ func UsesGroupHints(t *catalog.Table, x *catalog.Index) bool {
 // ByHintedKey reports whether the access selects rows only by a declared primary key for which UsesGroupHints is true.
 func (a *Access) ByHintedKey() bool {
 	return a.Entries != nil && len(a.Or) == 0 && UsesGroupHints(a.Table, a.Index)
-}
-
-// ResolveWithin is like Resolve for an access with All set, if all matching objects are known to lie in the given
-// spans. These must be disjoint and in ascending order, and each must cover one placement group.
-func (a *Access) ResolveWithin(env *expr.Env, groups []command.Span) ResolvedKeys {
-	spans := a.narrow(env, groups)
-	return ResolvedKeys{Spans: spans, Home: len(groups) == 1 && len(spans) > 0}
 }
 
 // OnlyAccess returns the access path of a statement that reads a single table once, or nil for any other statement.

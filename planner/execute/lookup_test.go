@@ -1,0 +1,283 @@
+package execute_test
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/planner/execute"
+)
+
+// tenants is a fixture with eight tenants. Tenant n has the projects 10n+1 to 10n+3, whose column n is 0.
+type tenants struct {
+	*fixture
+	other *fixture // another node, whose writes make this node's hints stale
+	// options is nil for statements outside a transaction.
+	options *execute.TransactionOptions
+}
+
+// withTenants runs a test outside a transaction and at both isolation levels, with a static and a dynamic policy.
+func withTenants(t *testing.T, test func(t *testing.T, f *tenants)) {
+	for _, policy := range []string{"hash", "chosen"} {
+		for level, options := range map[string]*execute.TransactionOptions{"autocommit": nil, "read committed": {ReadCommitted: true}, "serializable": {}} {
+			t.Run(policy+"/"+level, func(t *testing.T) {
+				f := &tenants{fixture: newFixture(t), options: options}
+				x, err := execute.New(execute.Config{}, f.w.Dependencies())
+				if err != nil {
+					t.Fatal(err)
+				}
+				t.Cleanup(x.Close)
+				f.other = &fixture{t: t, w: f.w, x: x, s: f.s}
+				with := " WITH (placement = '" + policy + "', 'placement.group' = 'tenant', 'placement.group_name' = 'tenants')"
+				f.run("CREATE TABLE project (id int PRIMARY KEY, tenant int NOT NULL, n int NOT NULL DEFAULT 0)" + with)
+				f.run("CREATE TABLE note (tenant int, id int, project int REFERENCES project, PRIMARY KEY (tenant, id))" + with)
+				f.run("INSERT INTO project SELECT 10 * t + p, t FROM generate_series(1, 8) t, generate_series(1, 3) p")
+				test(t, f)
+				f.clean()
+			})
+		}
+	}
+}
+
+func (f *tenants) begin() *execute.Transaction {
+	if f.options == nil {
+		return nil
+	}
+	return f.x.Begin(*f.options)
+}
+
+// do runs statements at the fixture's isolation level. It returns the rows of the last one, and the partitions that
+// were read, locked or written, once for each request.
+func (f *tenants) do(statements ...string) (rows string, requests []object.PartitionID) {
+	f.t.Helper()
+	var mu sync.Mutex
+	f.w.SetHook(func(step string, p object.PartitionID) error {
+		mu.Lock()
+		defer mu.Unlock()
+		if step == "read" || step == "evaluate" || step == "write" {
+			requests = append(requests, p)
+		}
+		return nil
+	})
+	defer f.w.SetHook(nil)
+	tx := f.begin()
+	for _, sql := range statements {
+		rows = f.must(tx, sql)
+	}
+	if tx != nil {
+		f.commit(tx)
+	}
+	return rows, requests
+}
+
+// local checks a statement's result, and that it uses one partition.
+func (f *tenants) local(sql, want string) {
+	f.t.Helper()
+	rows, requests := f.do(sql)
+	if rows != want || len(slices.Compact(slices.Clone(requests))) != 1 {
+		f.t.Errorf("%s: %q from partitions %v, want %q from one", sql, rows, requests, want)
+	}
+}
+
+func (f *tenants) counter(name string) int64 {
+	for _, c := range f.x.Counters() {
+		if c.Name == name {
+			return c.Value
+		}
+	}
+	f.t.Fatalf("there is no counter %s", name)
+	return 0
+}
+
+func TestLookupByIDIsOneRequest(t *testing.T) {
+	withTenants(t, func(t *testing.T, f *tenants) {
+		for _, c := range [][2]string{
+			{"SELECT tenant FROM project WHERE id = 21", "2"},
+			{"SELECT tenant FROM project WHERE id = 21 AND n = 5", ""},
+			{"SELECT count(*) FROM project WHERE id = 21", "1"},
+			{"SELECT tenant FROM project WHERE id = 31 FOR UPDATE", "3"},
+			{"UPDATE project SET n = n + 1 WHERE id = 41 RETURNING n", "1"},
+		} {
+			if rows, requests := f.do(c[0]); rows != c[1] || len(requests) != 1 {
+				t.Errorf("%s: %q from partitions %v, want %q from one request", c[0], rows, requests, c[1])
+			}
+		}
+		if hits := f.counter("group_hint_hits"); hits != 5 {
+			t.Errorf("%d hits, want 5", hits)
+		}
+	})
+}
+
+func TestLookupsStayInThePlacementGroup(t *testing.T) {
+	withTenants(t, func(t *testing.T, f *tenants) {
+		for tenant := 1; tenant <= 8; tenant++ {
+			ids := fmt.Sprintf("(%d1, %[1]d2, %[1]d3)", tenant)
+			f.local("SELECT count(*) FROM project WHERE id IN "+ids, "3")
+			f.local("SELECT n FROM project WHERE id IN "+ids+" ORDER BY id DESC FOR UPDATE", "0 0 0")
+			f.local("UPDATE project SET n = 1 WHERE id IN "+ids+" RETURNING n", "1 1 1")
+			f.local(fmt.Sprintf("INSERT INTO note VALUES (%d, 1, %[1]d2)", tenant), "")
+			f.local(fmt.Sprintf("SELECT a.n + b.n FROM project a JOIN project b ON b.id = a.id + 1 WHERE a.id = %d1", tenant), "2")
+		}
+		if misses := f.counter("group_hint_misses"); misses != 0 {
+			t.Errorf("%d keys were looked up in the index", misses)
+		}
+	})
+}
+
+// TestHintsAreLearned checks that a node without hints reads the index once, and then tries the transaction's current
+// placement group for other keys.
+func TestHintsAreLearned(t *testing.T) {
+	withTenants(t, func(t *testing.T, f *tenants) {
+		f.fixture = f.other
+		f.do("SELECT n FROM project WHERE id = 21", "UPDATE project SET n = 1 WHERE id = 22")
+		f.do("SELECT n FROM project WHERE id = 21", "SELECT n FROM project WHERE id = 22")
+		want := int64(1)
+		if f.options == nil {
+			want = 2
+		}
+		if misses := f.counter("group_hint_misses"); misses != want {
+			t.Errorf("%d keys were looked up in the index, want %d", misses, want)
+		}
+		if rows, _ := f.do("SELECT n FROM project WHERE id = 21", "SELECT tenant FROM project WHERE id = 51"); rows != "5" {
+			t.Errorf("a row outside the current placement group: %q", rows)
+		}
+	})
+}
+
+// TestStaleHints runs each statement with a hint that another node has just invalidated.
+func TestStaleHints(t *testing.T) {
+	withTenants(t, func(t *testing.T, f *tenants) {
+		statements := []struct{ sql, moved, deleted string }{
+			{"SELECT tenant FROM project WHERE id = 21", "7", ""},
+			{"SELECT count(*) FROM project WHERE id = 21", "1", "0"},
+			{"SELECT tenant FROM project WHERE id IN (21, 22) ORDER BY id", "7 2", "2"},
+			{"SELECT tenant FROM project WHERE id = 21 FOR UPDATE", "7", ""},
+			{"SELECT tenant FROM project WHERE id = 21 FOR UPDATE SKIP LOCKED", "7", ""},
+			{"SELECT tenant FROM project WHERE id IN (21, 22) ORDER BY id LIMIT 1 FOR UPDATE", "7", "2"},
+			{"SELECT count(*) FROM (SELECT 1 FROM project WHERE id IN (21, 22) FOR SHARE) s", "2", "1"},
+			{"SELECT b.tenant FROM project a JOIN project b ON b.id = a.id - 1 WHERE a.id = 22", "7", ""},
+			{"SELECT (SELECT tenant FROM project WHERE id = 21) FROM project WHERE id = 22", "7", "NULL"},
+			{"UPDATE project SET n = n + 1 WHERE id = 21 RETURNING n", "1", ""},
+			{"UPDATE project SET n = n + 1 WHERE id IN (21, 22) RETURNING n", "1 1", "1"},
+			{"UPDATE project SET tenant = tenant + 1 WHERE id = 21 RETURNING tenant", "8", ""},
+			{"DELETE FROM project WHERE id = 21 RETURNING tenant", "7", ""},
+		}
+		for _, s := range statements {
+			for change, want := range map[string]string{"UPDATE project SET tenant = 7 WHERE id = 21": s.moved, "DELETE FROM project WHERE id = 21": s.deleted} {
+				f.must(nil, "DELETE FROM project WHERE id IN (21, 22)")
+				f.must(nil, "INSERT INTO project VALUES (21, 2), (22, 2)")
+				f.other.must(nil, change)
+				if rows, _ := f.do(s.sql); rows != want {
+					t.Errorf("after %s: %s: %q, want %q", change, s.sql, rows, want)
+				}
+			}
+		}
+		f.checked("project")
+	})
+}
+
+func TestForeignKeyCheckWithStaleHint(t *testing.T) {
+	withTenants(t, func(t *testing.T, f *tenants) {
+		f.other.must(nil, "UPDATE project SET tenant = 7 WHERE id = 21")
+		f.other.must(nil, "DELETE FROM project WHERE id = 22")
+		f.do("INSERT INTO note VALUES (2, 1, 21)")
+		tx := f.begin()
+		if f.fails(tx, "INSERT INTO note VALUES (2, 2, 22)", "23503"); tx != nil {
+			tx.Rollback()
+		}
+	})
+}
+
+// TestParentRowLockBlocksWriters checks that a foreign key check, which does not lock the parent's index entry, still
+// excludes every statement that removes the parent's key.
+func TestParentRowLockBlocksWriters(t *testing.T) {
+	withTenants(t, func(t *testing.T, f *tenants) {
+		if f.options == nil {
+			return
+		}
+		tx := f.begin()
+		f.must(tx, "INSERT INTO note VALUES (2, 1, 21)")
+		f.other.s.LockTimeout = 20 * time.Millisecond
+		for _, sql := range []string{
+			"DELETE FROM project WHERE id = 21",
+			"DELETE FROM project WHERE tenant = 2",
+			"UPDATE project SET id = 29 WHERE id = 21",
+			"UPDATE project SET tenant = 7 WHERE id = 21",
+			"INSERT INTO project VALUES (21, 2) ON CONFLICT (id) DO UPDATE SET id = 29",
+		} {
+			f.other.fails(nil, sql, "55P03")
+		}
+		f.other.s.LockTimeout = 0
+		f.other.must(nil, "UPDATE project SET n = 1 WHERE id = 21")
+		f.commit(tx)
+	})
+}
+
+// TestLookupSeesOwnWritesAndRollbacks checks hints that the transaction itself makes stale.
+func TestLookupSeesOwnWritesAndRollbacks(t *testing.T) {
+	withTenants(t, func(t *testing.T, f *tenants) {
+		if f.options == nil {
+			return
+		}
+		tx := f.begin()
+		f.must(tx, "UPDATE project SET tenant = 7 WHERE id = 21")
+		f.want(tx, "SELECT tenant FROM project WHERE id = 21", "7")
+		f.want(nil, "SELECT tenant FROM project WHERE id = 21", "2") // restores the old hint
+		f.want(tx, "UPDATE project SET n = 1 WHERE id = 21 RETURNING tenant", "7")
+		tx.Rollback()
+		f.want(nil, "SELECT tenant, n FROM project WHERE id = 21", "2,0")
+	})
+}
+
+func TestLookupInSnapshotIgnoresNewerHint(t *testing.T) {
+	withTenants(t, func(t *testing.T, f *tenants) {
+		tx := f.x.Begin(execute.TransactionOptions{ReadOnly: true})
+		f.want(tx, "SELECT count(*) FROM project", "24")
+		f.must(nil, "UPDATE project SET tenant = 7 WHERE id = 21")
+		f.must(nil, "INSERT INTO project VALUES (99, 1)")
+		f.want(tx, "SELECT tenant FROM project WHERE id IN (21, 99)", "2")
+		f.commit(tx)
+	})
+}
+
+// TestLookupDuringChangeOfGroup moves a row to another placement group before each read of a statement in turn. The
+// row exists at all times, so the statement must find it once.
+func TestLookupDuringChangeOfGroup(t *testing.T) {
+	withTenants(t, func(t *testing.T, f *tenants) {
+		for _, sql := range []string{"SELECT count(*) FROM project WHERE id = 21", "SELECT count(*) - 1 FROM project WHERE id IN (21, 22)"} {
+			for nth := int64(1); nth <= 4; nth++ {
+				const change = "UPDATE project SET tenant = tenant % 8 + 1 WHERE id = 21"
+				f.other.must(nil, change)
+				f.other.beforeRead(nth, change)
+				tx := f.begin()
+				rows, _, err := f.in(tx, sql)
+				if f.w.SetHook(nil); tx != nil {
+					tx.Rollback()
+				}
+				if mayConflict := tx != nil && !f.options.ReadCommitted; strings.Join(rows, " ") != "1" && (!mayConflict || code(err) != "40001") {
+					t.Errorf("%s, with a change before read %d: %q, %v", sql, nth, rows, err)
+				}
+			}
+		}
+	})
+}
+
+func TestHintsAfterMoveAndRegrouping(t *testing.T) {
+	withTenants(t, func(t *testing.T, f *tenants) {
+		for p := 1; p <= 4; p++ {
+			f.other.must(nil, fmt.Sprintf("MOVE GROUP tenants WHERE tenant = 2 TO PARTITION %d", p))
+			if rows, _ := f.do("UPDATE project SET n = n + 1 WHERE id = 21 RETURNING n"); rows != fmt.Sprint(p) {
+				t.Errorf("after a move to partition %d: %q", p, rows)
+			}
+			f.local("SELECT _partition FROM project WHERE id = 21", fmt.Sprint(p))
+		}
+		f.other.must(nil, "ALTER TABLE project SET ('placement.group' = 'n', 'placement.group_name' = 'counts')")
+		if rows, _ := f.do("SELECT tenant, n FROM project WHERE id = 21"); rows != "2,4" {
+			t.Errorf("after regrouping: %q", rows)
+		}
+	})
+}
