@@ -17,6 +17,7 @@
 //	go run ./tests/bench -clients 8 -nodes 1 -only joins
 //	go run ./tests/bench -clients 16 -only tls  # each system with and without TLS
 //	go run ./tests/bench -only scaleout         # CPU time per transaction on 3, 6 and 12 nodes
+//	go run ./tests/bench -only placement        # an ORM's transaction, with round trips of 0, 2 and 20 ms between nodes
 //	go run ./tests/bench -only pauses           # the longest client pause during a join, splits and an election
 //
 // It needs pgbench and a PostgreSQL server (Debian: postgresql, postgresql-contrib). All systems in a run use the

@@ -72,10 +72,10 @@ func main() {
 	var clients, only, clusterSizes string
 	var o options
 	flag.StringVar(&clients, "clients", "", "comma-separated client counts (default 1,16,64,256; for tpcb 1,8,64); for scaleout, the clients per node (default 64)")
-	flag.DurationVar(&o.time, "time", 0, "duration of one measurement (default 5s; for scaleout 3s)")
+	flag.DurationVar(&o.time, "time", 0, "duration of one measurement (default 5s; for scaleout and placement 3s)")
 	flag.IntVar(&o.rounds, "rounds", 2, "number of measurements per system; the systems alternate")
 	flag.IntVar(&o.backupMegabytes, "backup-megabytes", 1000, "size of the table in the backup benchmark")
-	flag.StringVar(&only, "only", "read,update,hot,insert", "comma-separated workloads. Others are:\n  read_only, read_write: sysbench OLTP\n  tpcc: TPC-C transactions\n  tpcb: pgbench's tpcb-like at scales 1 and 10\n  transfer1, transfer2: transactions on one partition and on two\n  transfer1s, transfer2s: the same as a single statement\n  contended, contendeds: transfers among 10 accounts\n  shares: varying percentages of two-partition transfers\n  tls: reads with and without TLS, for each system\nThese must be given alone:\n  tpch: TPC-H queries\n  copy: COPY of 1,000,000 rows, in and out\n  backup: BACKUP and RESTORE against pg_dump and pg_restore\n  scans: statements that read 500,000 rows\n  indexbuilds: index builds on 1,000,000 rows under load (ssmr only)\n  scaleout: CPU time per transaction on 3, 6 and 12 nodes (ssmr only)\n  pauses: the longest client pause during a join, splits and an election (ssmr only)\nThese run without PostgreSQL:\n  policyinserts: inserts, by placement policy\n  tenants, tenantsnear: transactions on five objects of a tenant, with all clients on one node or near their tenants\n  rooms: a chat application, by placement policy\n  joins: orders and their lines, by placement policy\n  indexes: overhead of a local index\n  groupmove: moving a large placement group under load\n")
+	flag.StringVar(&only, "only", "read,update,hot,insert", "comma-separated workloads. Others are:\n  read_only, read_write: sysbench OLTP\n  tpcc: TPC-C transactions\n  tpcb: pgbench's tpcb-like at scales 1 and 10\n  transfer1, transfer2: transactions on one partition and on two\n  transfer1s, transfer2s: the same as a single statement\n  contended, contendeds: transfers among 10 accounts\n  shares: varying percentages of two-partition transfers\n  tls: reads with and without TLS, for each system\nThese must be given alone:\n  tpch: TPC-H queries\n  copy: COPY of 1,000,000 rows, in and out\n  backup: BACKUP and RESTORE against pg_dump and pg_restore\n  scans: statements that read 500,000 rows\n  indexbuilds: index builds on 1,000,000 rows under load (ssmr only)\n  scaleout: CPU time per transaction on 3, 6 and 12 nodes (ssmr only)\n  pauses: the longest client pause during a join, splits and an election (ssmr only)\n  placement: the latency of an ORM's transaction with and without placement, at several round-trip times (ssmr only)\nThese run without PostgreSQL:\n  policyinserts: inserts, by placement policy\n  tenants, tenantsnear: transactions on five objects of a tenant, with all clients on one node or near their tenants\n  rooms: a chat application, by placement policy\n  joins: orders and their lines, by placement policy\n  indexes: overhead of a local index\n  groupmove: moving a large placement group under load\n")
 	flag.IntVar(&o.size, "size", 64, "size in megabytes of the placement group that groupmove moves")
 	flag.IntVar(&o.nodes, "nodes", 3, "number of ssmr nodes and of PostgreSQL servers")
 	flag.IntVar(&o.groups, "raft-groups", 0, "number of Raft groups that ssmr's partitions share; 0 uses as few as possible")
@@ -95,6 +95,8 @@ func main() {
 		defaultClients = "1,8,64"
 	case "scaleout":
 		defaultClients, defaultTime = "64", 3*time.Second
+	case "placement":
+		defaultTime = 3 * time.Second
 	}
 	o.time = cmp.Or(o.time, defaultTime)
 	o.clients = parseCounts(cmp.Or(clients, defaultClients), "clients")
@@ -129,6 +131,10 @@ func main() {
 	}
 	if slices.Equal(o.only, []string{"scaleout"}) {
 		runScaleOut(r, o)
+		return
+	}
+	if slices.Equal(o.only, []string{"placement"}) {
+		runPlacementLatency(r, o)
 		return
 	}
 	if slices.Equal(o.only, []string{"pauses"}) {
