@@ -26,6 +26,8 @@ type statementFrame struct {
 	// statement is computing rows. Each statementRun owns its statementEffects, so a suspended portal keeps them
 	// between calls.
 	effects *statementEffects
+	// starting is the statement whose execution is being started. It is nil at other times.
+	starting *statement
 
 	planningMemory   memory.Reservation // memory for parsing and planning the statement
 	planGrowthMemory memory.Reservation // additional memory that binding the statement needed

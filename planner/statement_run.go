@@ -193,9 +193,9 @@ func (r *statementRun) startOnce(ctx context.Context) error {
 		copied.Cursor, copied.SnapshotAtStart = true, len(p.Tables) > 0 && p.ReadsAfterFirstRow() && lockOf(p) == nil
 		settings = &copied
 	}
-	s.frame.effects = &r.effects
+	s.frame.effects, s.frame.starting = &r.effects, r.st
 	x, joined, err := s.execute(ctx, p, params, settings)
-	s.frame.effects = nil
+	s.frame.effects, s.frame.starting = nil, nil
 	r.audit(p, err)
 	if r.joined = joined; r.joined {
 		r.checksum.sorted = hasOrderedOutput(p)

@@ -11,6 +11,7 @@ import (
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/internal/workload"
 	"github.com/ssmr/ssmr/planner/ast"
 	"github.com/ssmr/ssmr/planner/dialect/lexer"
 	"github.com/ssmr/ssmr/planner/plan"
@@ -58,6 +59,15 @@ func (r *statementRun) recordUsage(ctx context.Context, tag string, took time.Du
 	s.backend.usage.Count(key, normal.Text, s.conn.PID, call)
 }
 
+// startingStatement identifies the statement that is being started, for the samples of the workload.
+func (s *Session) startingStatement() workload.Statement {
+	out := workload.Statement{Role: s.identity.role(), Database: cmp.Or(s.catalog.database, catalog.Database)}
+	if st := s.frame.starting; st != nil {
+		out.Text = st.normalized(cmp.Or(s.frame.ctx, context.Background())).Text
+	}
+	return out
+}
+
 // rowsOf returns the row count at the end of a command tag, or 0 if there is none.
 func rowsOf(tag string) int64 {
 	last := tag[strings.LastIndexByte(tag, ' ')+1:]
@@ -69,7 +79,7 @@ func rowsOf(tag string) int64 {
 }
 
 // resetUsage implements pg_stat_statements_reset. Its optional arguments select a role, a database and a query.
-// Zero matches everything.
+// Zero matches everything. A complete reset also discards the samples of all nodes.
 func (s *Session) resetUsage(args []datum.Datum) (datum.Datum, error) {
 	if !s.identity.actor().Superuser {
 		return datum.Null, pgerror.New(pgerror.InsufficientPrivilege, "permission denied for function pg_stat_statements_reset")
@@ -82,5 +92,10 @@ func (s *Session) resetUsage(args []datum.Datum) (datum.Datum, error) {
 		only[i] = args[i].Int()
 	}
 	s.backend.usage.Reset(usage.Key{Role: object.RoleID(only[0]), Database: object.OID(only[1]), Query: only[2]}, s.backend.deps.Clock.Now())
+	if only == [3]int64{} {
+		if err := s.backend.deps.Executor.ResetSamples(cmp.Or(s.frame.ctx, context.Background())); err != nil {
+			return datum.Null, err
+		}
+	}
 	return datum.NewText(""), nil
 }

@@ -276,6 +276,7 @@ func (n *Node) startPlanner(context.Context) error {
 	if err != nil {
 		return err
 	}
+	n.startSampling()
 	executor, err := execute.New(execute.Config{
 		TransactionBytes: n.cfg.Limits.TransactionBytes, SnapshotAge: n.cfg.Limits.SnapshotAge, Logger: n.log.With("part", "execute"),
 		StatisticsDir: filepath.Join(n.dir.path, statisticsDir),
@@ -286,6 +287,7 @@ func (n *Node) startPlanner(context.Context) error {
 			return n.cache.BeginCatalogTxn(id, role)
 		},
 		Await: n.recordSchemaWait, ClaimTables: n.claimTables,
+		Sampler: n.samples.own, Samples: n.samples, ResetSamples: n.samples.Reset,
 	})
 	if err != nil {
 		return err

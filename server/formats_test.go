@@ -5,10 +5,12 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/format/formattest"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/workload"
 	"github.com/ssmr/ssmr/planner/execute/tablelocks"
 	"github.com/ssmr/ssmr/planner/execute/traffic"
 	"github.com/ssmr/ssmr/planner/pgcatalog"
@@ -25,6 +27,7 @@ func TestFormats(t *testing.T) {
 		"table locks": methodTableLocks, "witness": methodWitness, "workload": methodWorkload, "join": methodJoin,
 	})
 	g.Constants("allocator methods", formattest.Names{"led groups": methodLedGroups, "steps": methodAllocatorSteps})
+	g.Constants("sampling methods", formattest.Names{"size": methodSampleSize, "page": methodSamplePage, "reset": methodResetSamples})
 	g.Constants("files of the data directory", formattest.Names{
 		"identity": identityFile, "copy of the identity": identityCopyFile, "lock": lockFile, "attempts": attemptsFile,
 		"state": stateDir, "log": logDir, "statistics": statisticsDir, "recovery": recoveryDir,
@@ -56,6 +59,17 @@ func TestFormats(t *testing.T) {
 	formattest.JSON[[]status.Lock](g, "table locks of a node")
 	formattest.JSON[tablelocks.Claim](g, "table lock request")
 	formattest.JSON[[]traffic.Group](g, "traffic of placement groups")
+	formattest.JSON[sampleSizeRequest](g, "request for the size of the samples")
+	formattest.JSON[workload.Size](g, "size of the samples")
+	formattest.JSON[workload.PageRequest](g, "request for a page of samples")
+	formattest.JSON[workload.Page](g, "page of samples")
+	g.Lines("encoded sample", fmt.Sprintf("%x", workload.AppendSample(nil, &workload.Sample{
+		At: time.UnixMicro(1), Weight: 2, Truncated: true, Partitions: []object.PartitionID{3, 4},
+		Accesses: []workload.Access{{
+			Table: 5, Storage: 6, Version: 7, Kind: workload.Update, Index: 8, ForeignKey: 9, ID: []byte("id"), Search: true,
+			Keys: []workload.ColumnValue{{Column: 10, Value: []byte("value")}}, Joined: []object.OID{11}, Partition: 4,
+		}},
+	}, []int{12})))
 }
 
 func TestIntroductionFromAnotherVersion(t *testing.T) {

@@ -75,6 +75,7 @@ type Node struct {
 	channels      *notify.Broker
 	leadershipLog *leadershipLogger
 	executor      *execute.Executor
+	samples       *clusterSamples
 	planner       *planner.Backend
 	upgrades      *upgrade.Service
 	pgwire        *pgwire.Server

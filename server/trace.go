@@ -8,40 +8,38 @@ import (
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/trace"
-	"github.com/ssmr/ssmr/planner/execute"
+	"github.com/ssmr/ssmr/internal/workload"
 )
 
-// traceAdapter adapts a trace.Recorder to execute.AccessTracer.
+// traceAdapter adapts a trace.Recorder to workload.Tracer.
 type traceAdapter struct {
 	recorder *trace.Recorder
 	node     object.NodeID
 	catalog  func() *catalog.Snapshot
 }
 
-// Touched records the objects that a command accessed, except those that require another region than the node's.
-func (t traceAdapter) Touched(touches []execute.ObjectAccess) {
+// Trace records the rows that a transaction accessed, except those that require another region than the node's.
+func (t traceAdapter) Trace(traced *workload.Trace) {
 	cluster := &t.catalog().Cluster
-	foreign := func(a execute.ObjectAccess) bool {
-		return !cluster.MayRecord(t.node, a.Table, cmp.Or(a.ID, a.Span.Start))
-	}
-	if slices.ContainsFunc(touches, foreign) {
-		touches = slices.DeleteFunc(slices.Clone(touches), foreign)
-	}
-	t.recorder.Record(len(touches), func(i int) trace.Access {
-		touch := &touches[i]
-		return trace.Access{
-			Table: touch.Table, ID: touch.ID, Start: touch.Span.Start, End: touch.Span.End,
-			Kind: traceKinds[touch.Kind], Values: touch.Values, Set: touch.Set,
+	accesses := slices.DeleteFunc(traced.Accesses, func(a workload.TracedAccess) bool {
+		return a.Index != 0 || !cluster.MayRecord(t.node, a.Descriptor, cmp.Or(object.ID(a.ID), a.Span.Start))
+	})
+	t.recorder.Record(len(accesses), func(i int) trace.Access {
+		a := &accesses[i]
+		out := trace.Access{Table: a.Descriptor, Start: a.Span.Start, End: a.Span.End, Kind: traceKinds[a.Kind], Values: a.Values, Set: a.Set}
+		if !a.Search {
+			out.ID = object.ID(a.ID)
 		}
+		return out
 	})
 }
 
 var traceKinds = [...]trace.AccessKind{
-	execute.AccessRead: trace.Read, execute.AccessCreate: trace.Create, execute.AccessUpdate: trace.Update, execute.AccessDelete: trace.Delete,
+	workload.Read: trace.Read, workload.Create: trace.Create, workload.Update: trace.Update, workload.Delete: trace.Delete,
 }
 
 // openTrace starts recording the objects that commands access. It returns nil if tracing is not configured.
-func (n *Node) openTrace() (execute.AccessTracer, error) {
+func (n *Node) openTrace() (workload.Tracer, error) {
 	if n.cfg.Trace.File == "" {
 		return nil, nil
 	}

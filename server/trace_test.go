@@ -12,7 +12,7 @@ import (
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/trace"
-	"github.com/ssmr/ssmr/planner/execute"
+	"github.com/ssmr/ssmr/internal/workload"
 )
 
 // TestTracer checks that the object accesses reported by the executor are written to the trace file.
@@ -32,14 +32,14 @@ func TestTracer(t *testing.T) {
 		}
 		return object.NewID(3, b)
 	}
-	prefix := key("x")
+	prefix, id := key("x"), []byte(key("x", "y"))
 	x, y := datum.NewText("x"), datum.NewText("y")
-	traceAdapter{r, "n1", func() *catalog.Snapshot { return new(catalog.Snapshot) }}.Touched([]execute.ObjectAccess{
-		{Table: table, Kind: execute.AccessRead, Span: command.Span{Start: prefix, End: object.ID(datum.PrefixEnd([]byte(prefix)))}},
-		{Table: table, Kind: execute.AccessCreate, ID: key("x", "y"), Values: []datum.Datum{x, y}},
-		{Table: table, Kind: execute.AccessUpdate, ID: key("x", "y"), Values: []datum.Datum{x}, Set: []int{1}},
-		{Table: table, Kind: execute.AccessDelete, ID: key("x", "y")},
-	})
+	traceAdapter{r, "n1", func() *catalog.Snapshot { return new(catalog.Snapshot) }}.Trace(&workload.Trace{Accesses: []workload.TracedAccess{
+		{Descriptor: table, Access: workload.Access{Search: true}, Span: command.Span{Start: prefix, End: object.ID(datum.PrefixEnd([]byte(prefix)))}},
+		{Descriptor: table, Access: workload.Access{Kind: workload.Create, ID: id}, Values: []datum.Datum{x, y}},
+		{Descriptor: table, Access: workload.Access{Kind: workload.Update, ID: id}, Values: []datum.Datum{x}, Set: []int{1}},
+		{Descriptor: table, Access: workload.Access{Kind: workload.Delete, ID: id}},
+	}})
 	if err := r.Close(); err != nil {
 		t.Fatal(err)
 	}

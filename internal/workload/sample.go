@@ -19,7 +19,8 @@ type Sample struct {
 	Accesses []Access `json:"accesses"`
 	// Truncated means that the transaction made more accesses than a sample can hold. Partitions is still complete.
 	Truncated bool `json:"truncated,omitempty"`
-	// Partitions lists the partitions that the transaction really used, in ascending order.
+	// Partitions lists the partitions in which the transaction read, locked or wrote, in ascending order. It omits
+	// partitions that only redirected a request, or that a snapshot included although nothing was read from them.
 	Partitions []object.PartitionID `json:"partitions"`
 }
 
@@ -36,7 +37,11 @@ type Access struct {
 	// Table is the user table. For an index entry it is the indexed table, and for a foreign key check the table in
 	// which the check looks.
 	Table object.OID `json:"table"`
-	Kind  Kind       `json:"kind"`
+	// Storage and Version identify the table's descriptor at the time of the access. If they differ from the current
+	// catalog.Table.ID and Version, the placement may have changed since.
+	Storage object.TableID       `json:"storage,omitempty"`
+	Version object.SchemaVersion `json:"version,omitempty"`
+	Kind    Kind                 `json:"kind"`
 	// Index is the global index if the object is an index entry, and otherwise 0.
 	Index object.OID `json:"index,omitempty"`
 	// ForeignKey is the constraint whose check or action made the access, or 0.
@@ -45,7 +50,8 @@ type Access struct {
 	ID     []byte `json:"id,omitempty"`
 	Search bool   `json:"search,omitempty"`
 	// Keys has those values of the row's primary key, unique key and foreign key columns that the statement knew. For a
-	// search, these are the values that it required.
+	// search, these are the values that it required, and a list of alternatives gives one access each. The values
+	// that an UPDATE assigns, NULLs and long values are omitted. The storage key counts as the primary key.
 	Keys []ColumnValue `json:"keys,omitempty"`
 	// Joined lists the other tables of the statement whose rows a join reaches from these along a foreign key, in
 	// either direction.

@@ -9,7 +9,9 @@ import (
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/memory"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/workload"
 	"github.com/ssmr/ssmr/planner/execute/interrupt"
+	"github.com/ssmr/ssmr/planner/execute/recording"
 	"github.com/ssmr/ssmr/planner/execute/routing"
 	"github.com/ssmr/ssmr/planner/execute/spilled"
 	"github.com/ssmr/ssmr/planner/plan"
@@ -42,7 +44,7 @@ type bulkLoader struct {
 func (in *insertExecution) enableBulkLoad(c *multiRowConstraints) {
 	e, n := in.e, in.n
 	switch {
-	case n.Source == nil || e.settings.Disk == nil || e.traces() || e.tx != nil && (e.tx.opts.ReadOnly || e.tx.reads.neverWrites):
+	case n.Source == nil || e.settings.Disk == nil || e.tx != nil && (e.tx.opts.ReadOnly || e.tx.reads.neverWrites):
 	case n.Returning || n.Conflict != command.ConflictFails || n.Updates != nil || e.plan.HasModifyingCTE():
 		in.noSpillReason = "With ON CONFLICT, RETURNING or a data-modifying WITH clause, all rows are kept in memory."
 	case c != nil && slices.ContainsFunc(c.keys, func(k *catalog.ForeignKey) bool { return k.Parent == n.Table.OID }):
@@ -62,8 +64,8 @@ func (l *bulkLoader) used() bool {
 }
 
 // defersDuplicateCheck reports whether the INSERT may leave the detection of duplicate keys to l.check. That is
-// allowed once rows have spilled to disk, provided that no placement policy, constraint or tracer needs the rows'
-// decoded values.
+// allowed once rows have spilled to disk, provided that no placement policy or constraint needs the rows' decoded
+// values.
 func (l *bulkLoader) defersDuplicateCheck() bool {
 	return l != nil && l.loads != nil && !l.in.keepsValues
 }
@@ -140,6 +142,7 @@ func (l *bulkLoader) spillRows(ctx context.Context) error {
 	if err := in.place(ctx); err != nil {
 		return err
 	}
+	in.record()
 	l.rows = l.rows[:0]
 	for i := range in.Items {
 		it := &in.Items[i]
@@ -153,6 +156,7 @@ func (l *bulkLoader) spillEntries(ctx context.Context, n *globalIndex, to *bulkL
 	snap := e.x.deps.Catalog.Catalog()
 	l.rows = l.rows[:0]
 	bytes := 0
+	recorded := e.stats.Recording().Begin(recording.Command{Table: n.entryTable, Kind: workload.Create})
 	for i := range l.in.newRows {
 		if err := interrupt.Poll(ctx, i); err != nil {
 			return err
@@ -168,6 +172,7 @@ func (l *bulkLoader) spillEntries(ctx context.Context, n *globalIndex, to *bulkL
 			}
 			l.rows = append(l.rows, spilled.Row{ID: id, At: at, Row: datum.AppendRow(nil, values)})
 			e.x.hints.remember(n, id, values)
+			recorded.Object(id, l.rows[len(l.rows)-1].Row, at.Partition)
 		}
 		if bytes += len(id); bytes >= entryRunBytes {
 			if err := to.rows.Add(ctx, l.rows); err != nil {

@@ -269,6 +269,7 @@ func (dc *deferredChecks) constraint(id, table object.OID) (_ *catalog.Table, x 
 func (dc *deferredChecks) newCheckExecution(ctx context.Context, tables ...*catalog.Table) (*Execution, error) {
 	e := dc.tx.x.execution(ctx, &plan.Plan{Tables: tables}, dc.settings, dc.tx)
 	e.prepare()
+	e.recordDeferredCheck()
 	if err := dc.tx.schema.installDescriptors(ctx, tables); err != nil {
 		e.Close()
 		return nil, err

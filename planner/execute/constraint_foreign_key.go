@@ -144,6 +144,7 @@ func (ce *constraintEnforcer) lockParents(ctx context.Context, t *catalog.Table,
 // It is nil for a value that needs no check.
 func (ce *constraintEnforcer) lockParentRows(ctx context.Context, t *catalog.Table, k *catalog.ForeignKey, n int, key func(int) foreignKeyValue) (storageKeys [][]datum.Datum, orphan int, err error) {
 	e := ce.e
+	defer e.stats.Recording().ForForeignKey(k)()
 	p, err := ce.newParentKeyResolver(t, k)
 	if p == nil || err != nil {
 		return nil, -1, err
@@ -390,6 +391,7 @@ func (k *removedParentKey) referredBy(parent *catalog.Table, r catalog.Referenci
 // applyReferentialAction applies a foreign key's action to the child rows that reference one removed key.
 func (ce *constraintEnforcer) applyReferentialAction(ctx context.Context, parent *catalog.Table, r catalog.ReferencingKey, action catalog.ReferentialAction, lost removedParentKey) error {
 	e := ce.e
+	defer e.stats.Recording().ForForeignKey(r.Key)()
 	e.tx.locks.foreignKeyRelies = e.tx.locks.foreignKeyRelies || e.tx.opts.ReadCommitted
 	sub := e.subExecution(ctx, e.tx)
 	defer sub.Close()

@@ -6,8 +6,8 @@ import (
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
-	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/workload"
 	"github.com/ssmr/ssmr/planner/execute/move"
 	"github.com/ssmr/ssmr/planner/execute/routing"
 	"github.com/ssmr/ssmr/planner/execute/tablelocks"
@@ -37,8 +37,13 @@ type Dependencies struct {
 	Policies    PlacementPolicies
 	// AtomicCreator assigns locations and creates objects in one round trip. If it is nil, that takes two.
 	AtomicCreator AtomicCreator
-	// Trace records the objects that commands access. It may be nil.
-	Trace AccessTracer
+	// Sampler receives the accesses of the transactions that it selects, and Trace those of all transactions. Both
+	// may be nil.
+	Sampler *workload.Sampler
+	Trace   workload.Tracer
+	// Samples provides the samples of all nodes, and ResetSamples discards them. Both may be nil.
+	Samples      workload.Source
+	ResetSamples func(context.Context) error
 	// Status provides the tables of schema ssmr. Nil fields in its results become NULL.
 	Status status.Source
 	// Clock provides the time for now() and for timeouts. If it is nil, the system clock is used.
@@ -193,38 +198,6 @@ type PlacementPolicies interface {
 	// the tables that use the policy. The error is meant for the client.
 	Check(ctx context.Context, policy catalog.PlacementPolicy) error
 }
-
-// AccessTracer records the objects that commands access, for simulating placement policies.
-type AccessTracer interface {
-	// Touched is called once for each transaction or standalone statement that took effect, with its first 65,536
-	// accesses. It must not block or retain the slice. A row of INSERT ... ON CONFLICT is reported as created even
-	// if it existed. An update or delete by key may report objects that did not exist.
-	Touched(touches []ObjectAccess)
-}
-
-// ObjectAccess describes a command's access to one object or key range.
-type ObjectAccess struct {
-	Table *catalog.Table
-	ID    object.ID // empty for a key range
-	// Span is the key range. The zero value means the whole table.
-	Span command.Span
-	Kind AccessKind
-	// For a created object, Values has one value for each of Table.Columns. For an updated object, it has the new
-	// values of the columns in Set. Set lists only the columns whose new value does not depend on the row.
-	Values []datum.Datum
-	Set    []int // column indexes; only for an update
-}
-
-// AccessKind is the operation of an ObjectAccess.
-type AccessKind uint8
-
-// The values of AccessKind.
-const (
-	AccessRead AccessKind = iota
-	AccessCreate
-	AccessUpdate
-	AccessDelete
-)
 
 // Clock provides the current time.
 type Clock interface {

@@ -137,6 +137,12 @@
 //
 // Package move executes MOVE and relocates updated rows in the background.
 //
+// # Samples and traces
+//
+// The three operations that reach partitions (pointReadRows, scanRows and writeOperation) report their commands to
+// package recording once they know which partitions serve them (record.go). Nothing else depends on whether a
+// statement is recorded.
+//
 // # Errors
 //
 // Every error indicates whether the statement took effect. See the documentation of package planner.

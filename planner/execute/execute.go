@@ -19,6 +19,7 @@ import (
 	"github.com/ssmr/ssmr/internal/spill"
 	"github.com/ssmr/ssmr/internal/timeslice"
 	"github.com/ssmr/ssmr/planner/execute/grouphints"
+	"github.com/ssmr/ssmr/internal/workload"
 	"github.com/ssmr/ssmr/planner/execute/move"
 	"github.com/ssmr/ssmr/planner/execute/operator"
 	"github.com/ssmr/ssmr/planner/execute/routing"
@@ -189,6 +190,11 @@ type Settings struct {
 	Cursor bool
 	// MoveRate limits MOVE to this many objects per second. 0 means no limit.
 	MoveRate int64
+	// Statement identifies the statement that is starting. It is called only for sampled and traced statements, and may
+	// be nil.
+	Statement func() workload.Statement
+	// Untracked excludes the statement from the samples and the trace.
+	Untracked bool
 	// Hint is passed to placement policies.
 	Hint string
 	// NoTriggers disables foreign key checks and referential actions (session_replication_role).

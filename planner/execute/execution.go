@@ -12,6 +12,7 @@ import (
 	"github.com/ssmr/ssmr/internal/expr/sqlfn"
 	"github.com/ssmr/ssmr/internal/memory"
 	"github.com/ssmr/ssmr/planner/execute/operator"
+	"github.com/ssmr/ssmr/planner/execute/recording"
 	"github.com/ssmr/ssmr/planner/execute/routing"
 	"github.com/ssmr/ssmr/planner/plan"
 )
@@ -22,17 +23,17 @@ import (
 // An Execution holds the state that all parts of a statement share, and delegates the work to four components. An
 // internal statement, such as a referential action, gets an Execution of its own (see subExecution).
 type Execution struct {
-	x        *Executor
-	plan     *plan.Plan
-	settings *Settings
-	tx       *Transaction // nil outside a transaction
-	env      expr.Env
-	seed     uint64 // chosen when a pushed-down expression first needs random values
-	run      operator.Runtime
-	held     memory.Reservation // memory charged by all stages, released by Close
-	stats    *routing.Stats     // points to ownStats, or to the parent's stats in a sub-execution
-	ownStats routing.Stats
-	touches  []ObjectAccess // accesses to report to Dependencies.Trace
+	x         *Executor
+	plan      *plan.Plan
+	settings  *Settings
+	tx        *Transaction // nil outside a transaction
+	env       expr.Env
+	seed      uint64 // chosen when a pushed-down expression first needs random values
+	run       operator.Runtime
+	held      memory.Reservation // memory charged by all stages, released by Close
+	stats     *routing.Stats     // points to ownStats, or to the parent's stats in a sub-execution
+	ownStats  routing.Stats
+	recording *recording.Transaction // nil unless the statement is its own transaction and is sampled or traced
 
 	ownLocality locality // used only outside a transaction; see Execution.locality
 
@@ -54,8 +55,9 @@ type Execution struct {
 func (x *Executor) Start(ctx context.Context, p *plan.Plan, params []datum.Datum, settings *Settings, tx *Transaction) (*Execution, error) {
 	e := x.execution(ctx, p, settings, tx)
 	e.env.Params, e.ddl.startCatalog = params, x.deps.Catalog.Catalog()
+	e.beginRecording()
 	if err := e.start(ctx); err != nil {
-		e.touches = nil
+		e.recording = nil
 		e.Close()
 		return nil, e.toClient(err)
 	}
@@ -193,6 +195,7 @@ func (e *Execution) runInOwnTxn(ctx context.Context) (err error) {
 // or is chosen as the victim of a deadlock, it is restarted, because the client has seen nothing of it yet.
 func (e *Execution) runInOwnReadCommittedTxn(ctx context.Context) error {
 	e.tx = e.x.Begin(TransactionOptions{ReadCommitted: true, Memory: e.settings.Memory, Actor: e.settings.Actor})
+	e.tx.recording.accesses = e.recording
 	defer e.endOwnTxn()
 	err := e.dispatch(ctx)
 	if err == nil {
@@ -221,6 +224,7 @@ func (e *Execution) commitOwnTxn(ctx context.Context) error {
 func (e *Execution) beginOwnTxn() {
 	e.tx = e.x.Begin(TransactionOptions{Memory: e.settings.Memory, Actor: e.settings.Actor})
 	e.tx.singleStatement, e.tx.locks.timeout = true, e.settings.LockTimeout
+	e.tx.recording.accesses = e.recording
 }
 
 func (e *Execution) endOwnTxn() {
@@ -323,7 +327,7 @@ func (e *Execution) Next(ctx context.Context) ([]datum.Datum, bool, error) {
 		err = e.env.Spend(1) // an interrupted comparison or hash returns no error itself
 	}
 	if err != nil {
-		e.ended, e.touches = true, nil
+		e.ended, e.recording = true, nil
 		return nil, false, e.toClient(e.streamError(err))
 	}
 	if !ok {
@@ -401,8 +405,9 @@ func (e *Execution) Close() {
 	e.scanner.releaseSnapshot()
 	e.env.LimitWork(0) // drops cached values
 	e.held.Release()
-	if e.touches != nil {
-		e.flushTrace()
+	if e.recording != nil {
+		e.recording.Commit()
+		e.recording = nil
 	}
 }
 

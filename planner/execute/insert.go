@@ -29,7 +29,7 @@ type insertExecution struct {
 	ascending   int
 	seen        map[object.ID]struct{}
 	size        int64
-	keepsValues bool              // keep decoded values in newRows, for policies, tracing or constraints
+	keepsValues bool              // keep decoded values in newRows, for policies or constraints
 	values      []datum.Datum     // reusable buffer for the latest row, unless keepsValues is set
 	chosen      []placementChoice // indexed by rank; nil until the placement policy is called
 	notice      string            // why the fallback policy was used; empty if it was not
@@ -68,7 +68,7 @@ func (in *insertExecution) insertRows(ctx context.Context) error {
 	}
 	c := e.constraints.affectedBy(n.Table, command.Create, n.Program.Set)
 	in.arbitrated = c != nil && slices.ContainsFunc(c.indexes, n.IsArbiter)
-	in.keepsValues = !n.Table.Placement.Static || e.traces() || c != nil || n.Updates != nil
+	in.keepsValues = !n.Table.Placement.Static || c != nil || n.Updates != nil
 	if in.enableBulkLoad(c); in.loader != nil {
 		defer in.loader.close()
 	}
@@ -99,11 +99,6 @@ func (in *insertExecution) writePass(ctx context.Context, c *multiRowConstraints
 	e, n := in.e, in.n
 	if n.Conflict == command.ConflictUpdates && e.tx != nil && slices.ContainsFunc(in.newRows, e.writer.rewritten) {
 		return command.UpdatedTwice()
-	}
-	if e.traces() {
-		for i := range in.newRows {
-			e.touched(ObjectAccess{Table: n.Table, ID: in.newRows[i].ID, Kind: AccessCreate, Values: in.newRows[i].Values})
-		}
 	}
 	if n.Updates != nil {
 		return in.upsert(ctx)
@@ -203,6 +198,7 @@ func (in *insertExecution) createNew(ctx context.Context) error {
 		return err
 	}
 	in.Stats.RecordRound(in.Table, in.Items, batches)
+	in.record()
 	if _, err := in.tx.locks.lockBatches(ctx, in.Items, batches, in.cmd.Kind.WriteLock(), command.LockWaits); err != nil {
 		return err
 	}

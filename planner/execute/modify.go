@@ -50,9 +50,6 @@ func (wr *writer) modifyObjects(ctx context.Context, m *plan.Modify, objects pla
 	e.locality().noteKeys(m.Table, &objects)
 	e.stats.Resolved(len(objects.IDs), len(objects.Spans))
 	e.x.traffic.Record(m.Table, &objects)
-	if e.traces() {
-		wr.traceModify(m, &objects)
-	}
 	if len(objects.IDs) == 0 && len(objects.Spans) == 0 {
 		return e.scanner.attempt.check(m.Access, 0)
 	}

@@ -35,7 +35,7 @@ func (found *rowsToModify) write(ctx context.Context) error {
 		return err
 	}
 	if m.Kind == command.Update { // sent as an upsert: the row exists, so it is updated from the new values
-		w.cmd.Kind, w.cmd.Conflict = command.Create, command.ConflictUpdates
+		w.cmd.Kind, w.cmd.Conflict, w.isUpdate = command.Create, command.ConflictUpdates, true
 		w.updates.enabled = e.x.moves.TriggersRelocation(m.Table, m.Program.Set)
 		for i := range w.Items {
 			w.Items[i].Row = found.rows[i]

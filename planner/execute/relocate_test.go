@@ -15,6 +15,7 @@ import (
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/expr/sqlfn"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/workload"
 	"github.com/ssmr/ssmr/planner/execute"
 	"github.com/ssmr/ssmr/planner/execute/executetest"
 	"github.com/ssmr/ssmr/planner/execute/routing"
@@ -339,21 +340,19 @@ func TestMoveLimitsPolicyBatchBytes(t *testing.T) {
 }
 
 // traces records the object accesses that the executor reports.
-type traces struct{ recorded [][]execute.ObjectAccess }
+type traces struct{ recorded [][]workload.TracedAccess }
 
-func (s *traces) Touched(touches []execute.ObjectAccess) {
-	s.recorded = append(s.recorded, slices.Clone(touches))
-}
+func (s *traces) Trace(t *workload.Trace) { s.recorded = append(s.recorded, t.Accesses) }
 
 // texts formats the recorded accesses, one string per command.
 func (s *traces) texts() (out []string) {
-	kinds := map[execute.AccessKind]string{execute.AccessRead: "read", execute.AccessCreate: "create", execute.AccessUpdate: "update", execute.AccessDelete: "delete"}
+	kinds := map[workload.Kind]string{workload.Read: "read", workload.Create: "create", workload.Update: "update", workload.Delete: "delete"}
 	for _, command := range s.recorded {
 		var parts []string
 		for _, t := range command {
 			text := kinds[t.Kind]
-			switch key, _ := datum.DecodeKey([]byte(t.ID.Key()), t.Table.KeyTypes()); {
-			case t.ID != "":
+			switch key, _ := datum.DecodeKey([]byte(object.ID(t.ID).Key()), t.Descriptor.KeyTypes()); {
+			case !t.Search:
 				text += fmt.Sprintf(" %d", key[0].Int())
 			case t.Span.Start != "":
 				text += " some"
@@ -363,7 +362,7 @@ func (s *traces) texts() (out []string) {
 			for i, c := range t.Set {
 				text += fmt.Sprintf(" [%d]=%d", c, t.Values[i].Int())
 			}
-			if t.Kind == execute.AccessCreate {
+			if t.Kind == workload.Create {
 				text += fmt.Sprintf(" n=%d", t.Values[1].Int())
 			}
 			parts = append(parts, text)

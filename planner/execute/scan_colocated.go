@@ -38,11 +38,11 @@ func (sc *scanner) openColocated(s *plan.Colocated) (operator.Rows, error) {
 }
 
 // readsSeparately reports whether each table must be read separately, because the join cannot be pushed down.
-// Pushdown is impossible if the reads of each table must be recorded or traced, or if the transaction has written to
+// Pushdown is impossible if the reads of each table must enter the read set, or if the transaction has written to
 // one of the tables. It is also impossible for stale reads, which may see a partly completed move.
 func (sc *scanner) readsSeparately(s *plan.Colocated) bool {
 	e := sc.e
-	if e.settings.MaxStaleness > 0 || e.traces() {
+	if e.settings.MaxStaleness > 0 {
 		return true
 	}
 	if e.tx == nil {

@@ -105,6 +105,7 @@ func (r *pointReadRows) fetch(ctx context.Context) error {
 			}
 		}
 		if err == nil && !again {
+			r.record()
 			if err := r.hold(ctx); err != nil {
 				return err
 			}

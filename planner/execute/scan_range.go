@@ -115,6 +115,7 @@ func (r *scanRows) begin(ctx context.Context) error {
 	if len(r.streams) == 0 {
 		return nil
 	}
+	defer r.record()
 	if r.useAllPartitions != nil {
 		if err := r.atHome(ctx); err != nil || len(r.streams) <= 1 {
 			return err

@@ -73,6 +73,9 @@ func (sc *scanner) virtual(ctx context.Context, t *plan.VirtualTable) ([][]datum
 	if e.settings.Catalog != nil {
 		snap = snap.ForDatabase(e.settings.Catalog().Snapshot.Database)
 	}
+	if t.Kind == plan.CrossingsTable || t.Kind == plan.LocalityTable {
+		return sc.sampledRows(ctx, t, snap)
+	}
 	return status.Rows(ctx, t, e.x.deps.Status, snap, e.actor(), sc.sessions)
 }
 

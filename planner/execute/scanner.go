@@ -81,9 +81,6 @@ func (sc *scanner) openScan(s *plan.Scan) (operator.Rows, error) {
 	e.locality().noteKeys(s.Table, &objects)
 	e.stats.Resolved(len(objects.IDs), len(objects.Spans))
 	e.x.traffic.Record(s.Table, &objects)
-	if e.traces() {
-		e.touch(s.Table, &objects, ObjectAccess{Kind: AccessRead})
-	}
 	from := sc.snapshotOf(s.Table)
 	if from != nil || s.Joined != nil || provisional || locks && s.Order != nil {
 		objects = sc.idsAsRanges(s.Table, objects)

@@ -70,8 +70,8 @@ type Transaction struct {
 	rekeyedIDs   []object.ID
 	rekeyedBytes int64
 
-	touches []ObjectAccess     // accesses to report to Dependencies.Trace
-	held    memory.Reservation // memory charged for readWriteSet
+	recording txnRecording
+	held      memory.Reservation // memory charged for readWriteSet
 }
 
 // Events returns the LISTEN and NOTIFY actions that take effect when the transaction commits.
@@ -120,7 +120,7 @@ func (t *Transaction) end() {
 		t.x.deps.Directory.Release(t.rekeyedIDs)
 		t.rekeyedIDs, t.rekeyedBytes = nil, 0
 	}
-	t.readWriteSet, t.touches = rwset.New(t.opts.MaxBytes), nil
+	t.readWriteSet, t.recording = rwset.New(t.opts.MaxBytes), txnRecording{}
 	t.deferred.pending, t.deferred.checked, t.deferred.bytes = nil, nil, 0
 	t.bulkLoads.close()
 	t.held.Release()

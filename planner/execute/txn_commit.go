@@ -40,9 +40,7 @@ func (t *Transaction) Commit(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if len(t.touches) > 0 {
-		t.x.deps.Trace.Touched(t.touches)
-	}
+	t.recording.commit()
 	return nil
 }
 

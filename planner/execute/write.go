@@ -23,6 +23,7 @@ type writeOperation struct {
 	lockTimeout time.Duration // limit for lock waits; 0 means no limit
 	ranges      keyRanges     // used instead of items for a write by key range
 	placer      objectPlacer  // places new objects; nil if their key determines their partition
+	isUpdate    bool          // the command is an upsert of rows that are known to exist
 
 	affected   int64
 	output     writeOutput
@@ -79,6 +80,7 @@ func (w *writeOperation) finish(ctx context.Context, e *Execution, c *multiRowCo
 
 // run executes the write, or buffers it if there is a transaction.
 func (w *writeOperation) run(ctx context.Context) error {
+	defer w.record()
 	if w.tx != nil {
 		return w.evaluateInTxn(ctx)
 	}

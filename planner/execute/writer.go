@@ -5,10 +5,6 @@ import (
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/command"
-	"github.com/ssmr/ssmr/internal/datum"
-	"github.com/ssmr/ssmr/internal/expr"
-	"github.com/ssmr/ssmr/planner/plan"
 )
 
 // writer executes the statements that change rows or their locations: INSERT, UPDATE, DELETE and MOVE.
@@ -38,32 +34,4 @@ func (wr *writer) failedTables(name string) []*catalog.Table {
 	}
 	// The plan does not list the tables that the actions of foreign keys change.
 	return slices.DeleteFunc(slices.Collect(maps.Values(wr.e.catalog().Tables)), other)
-}
-
-// constantAssignments returns the columns that an update sets to values that do not depend on the row, and those
-// values.
-func (wr *writer) constantAssignments(p *plan.PushdownExpr) (columns []int, values []datum.Datum) {
-	if p.Volatile {
-		return nil, nil
-	}
-	for _, s := range p.Set {
-		if expr.HasColumns(s.Value) {
-			continue
-		}
-		v, err := s.Value.Eval(&wr.e.env)
-		if err != nil {
-			continue // the partition will report the error
-		}
-		columns, values = append(columns, s.Column), append(values, v)
-	}
-	return columns, values
-}
-
-func (wr *writer) traceModify(m *plan.Modify, objects *plan.ResolvedKeys) {
-	like := ObjectAccess{Kind: AccessDelete}
-	if m.Kind == command.Update {
-		like.Kind = AccessUpdate
-		like.Set, like.Values = wr.constantAssignments(&m.Program)
-	}
-	wr.e.touch(m.Table, objects, like)
 }

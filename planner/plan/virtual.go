@@ -30,6 +30,8 @@ const (
 	RaftGroupsTable
 	ClusterTable
 	ResidencyTable
+	CrossingsTable
+	LocalityTable
 	// CatalogRelation is any relation in pg_catalog or information_schema (see package pgcatalog).
 	CatalogRelation
 	// SequenceRelation is a sequence (see SequenceTable).
@@ -247,6 +249,24 @@ var virtualTables = map[string]*VirtualTable{
 		{Name: "partition", Type: datum.Int4},
 		{Name: "objects", Type: datum.Int8}, // misplaced rows; NULL unless the role may read the table
 		{Name: "detail", Type: datum.Text},
+	}},
+	"crossings": {Kind: CrossingsTable, Schema: VirtualSchema, Name: "crossings", Columns: []VirtualColumn{
+		{Name: "query", Type: datum.Text}, // as in ssmr.statements
+		{Name: "table_name", Type: datum.Text},
+		{Name: "cause", Type: datum.Text},                // row, search, index, foreign key
+		{Name: "name", Type: datum.Text},                 // the index or foreign key; NULL for other causes
+		{Name: "transactions", Type: datum.Int8},         // transactions that ran the statement
+		{Name: "crossings", Type: datum.Int8},            // those in which this access left the main partition
+		{Name: "raft_group_crossings", Type: datum.Int8}, // those in which it also left that partition's Raft group
+		{Name: "schema", Type: datum.Text},
+		{Name: "role", Type: datum.Text}, // NULL if the role has been dropped
+	}},
+	"locality": {Kind: LocalityTable, Schema: VirtualSchema, Name: "locality", Columns: []VirtualColumn{
+		{Name: "transactions", Type: datum.Int8},
+		{Name: "single_partition", Type: datum.Float8}, // share between 0 and 1; NULL without transactions
+		{Name: "single_raft_group", Type: datum.Float8},
+		{Name: "samples", Type: datum.Int8},
+		{Name: "since", Type: datum.TimestampTZ}, // time of the oldest sample
 	}},
 	"counters": {Kind: CountersTable, Schema: VirtualSchema, Name: "counters", Columns: []VirtualColumn{
 		{Name: "node", Type: datum.Text},

@@ -57,10 +57,16 @@ var sections = []struct {
 			serving(func(s *Serving, out series) { out.add(float64(s.Workload.Restarts)) })},
 	}},
 	{"Transactions", []family{
-		{"ssmr_transactions_total", counter, "partitions", "Writes and commits that this node has coordinated, by whether they involved a single partition or multiple ones. A retry after a conflict counts again.",
+		{"ssmr_transactions_total", counter, "partitions", "Writes and commits that this node has coordinated, by whether they involved a single partition or multiple ones. Reads count only if the commit validates them. A retry after a conflict counts again.",
 			serving(func(s *Serving, out series) {
 				addCounter(s, out, "commands_one_partition", "single")
 				addCounter(s, out, "commands_several_partitions", "multiple")
+			})},
+		{"ssmr_transaction_locality_total", counter, "scope", "Committed transactions of this node's clients, including read-only ones, by whether they used one partition (partition), several partitions of one Raft group (raft_group), or several Raft groups (cluster). Above 1,000 transactions per second, it is estimated from samples.",
+			serving(func(s *Serving, out series) {
+				addCounter(s, out, "transactions_one_partition", "partition")
+				addCounter(s, out, "transactions_one_raft_group", "raft_group")
+				addCounter(s, out, "transactions_several_raft_groups", "cluster")
 			})},
 		{"ssmr_transaction_single_entry_commits_total", counter, "", "Commits of multiple partitions that took one log entry instead of two-phase commit.", fromCounter("commands_one_entry")},
 		{"ssmr_transaction_conflicts_total", counter, "", "Commits that failed because rows that the transaction had read had changed.", fromCounter("conflicts")},

@@ -11,6 +11,7 @@ import (
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/planner/execute/recording"
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
@@ -19,6 +20,19 @@ import (
 type Stats struct {
 	counter         roundCounter
 	*explainDetails // nil except under EXPLAIN
+	recording       *recording.Statement
+}
+
+// SetRecording sets the recording of the statement's accesses. It must be called before the first request.
+func (s *Stats) SetRecording(r *recording.Statement) { s.recording = r }
+
+// Recording returns the recording of the statement's accesses, or nil if it is neither sampled nor traced. Only the
+// statement's own goroutine may use it.
+func (s *Stats) Recording() *recording.Statement {
+	if s == nil {
+		return nil
+	}
+	return s.recording
 }
 
 // explainDetails holds the statistics that are collected only for EXPLAIN.

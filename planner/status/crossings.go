@@ -1,0 +1,70 @@
+package status
+
+import (
+	"math"
+
+	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/datum"
+	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/workload"
+	"github.com/ssmr/ssmr/planner/pgcatalog"
+	"github.com/ssmr/ssmr/planner/usage"
+)
+
+// LocalityRow returns the row of ssmr.locality.
+func LocalityRow(s *workload.Summary) []datum.Datum {
+	row := []datum.Datum{rounded(s.Transactions), datum.Null, datum.Null, integer(s.Samples), datum.Null}
+	if s.Samples > 0 {
+		share := func(n float64) datum.Datum { return datum.NewFloat(math.Round(n/s.Transactions*1000) / 1000) }
+		row[1], row[2], row[4] = share(s.SinglePartition), share(s.SingleRaftGroup), datum.TimestampTZOf(s.Since)
+	}
+	return row
+}
+
+// CrossingRows returns the rows of ssmr.crossings. It hides the text of a statement as ssmr.statements does.
+func CrossingRows(s *workload.Summary, snap *catalog.Snapshot, in *pgcatalog.Source) (out [][]datum.Datum) {
+	foreignKeys := make(map[object.OID]string)
+	for _, t := range snap.Tables {
+		for i := range t.ForeignKeys {
+			foreignKeys[t.ForeignKeys[i].OID] = t.ForeignKeys[i].Name
+		}
+	}
+	for _, c := range s.Crossings {
+		t := snap.TableByOID(c.Table)
+		if !isVisible(snap, t) {
+			continue
+		}
+		cause, name := "row", ""
+		switch {
+		case c.ForeignKey != 0:
+			cause, name = "foreign key", foreignKeys[c.ForeignKey]
+		case c.Index != 0:
+			cause, name = "index", indexName(t, c.Index)
+		case c.Search:
+			cause = "search"
+		}
+		st := usage.Statement{Text: c.Statement.Text}
+		st.Role = c.Statement.Role
+		_, query := in.ShownQuery(&st)
+		role := datum.Null
+		if r := in.RoleByID(st.Role); r != nil {
+			role = text(r.Name)
+		}
+		out = append(out, []datum.Datum{
+			query, text(t.Name), text(cause), textOrNull(name), rounded(c.Transactions), rounded(c.Partitions), rounded(c.RaftGroups),
+			text(snap.SchemaName(t.Schema)), role,
+		})
+	}
+	return out
+}
+
+func indexName(t *catalog.Table, index object.OID) string {
+	for i := range t.Indexes {
+		if t.Indexes[i].OID == index {
+			return t.Indexes[i].Name
+		}
+	}
+	return ""
+}
+
+func rounded(n float64) datum.Datum { return datum.NewInt(int64(math.Round(n))) }
