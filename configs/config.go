@@ -134,6 +134,8 @@ type Limits struct {
 	// TransactionBytes limits the memory that a transaction uses on the node that its client
 	// is connected to. It also applies to implicit transactions.
 	TransactionBytes int64
+	// ReferenceRows limits the rows of a table with placement = 'replicated'.
+	ReferenceRows int
 	// LocationCacheBytes is the size of the node's cache of object locations.
 	LocationCacheBytes int64
 	// SnapshotAge is how long a READ ONLY transaction may use its snapshot.

@@ -147,7 +147,7 @@ func (c *Cache) Lookup(id object.ID) (catalog.LocationInfo, bool) {
 // countMiss counts a cache miss. Ids of static tables are not counted, because objects at their home partition need
 // not be cached.
 func (c *Cache) countMiss(id object.ID) {
-	if t := c.Catalog().PlacementDescriptor(id.Table()); t == nil || !t.Placement.Static {
+	if t := c.Catalog().PlacementDescriptor(id.Table()); !id.Table().HoldsCopies() && (t == nil || !t.Placement.Static) {
 		c.misses.Add(1)
 	}
 }

@@ -269,9 +269,9 @@ func writeSetOf(body command.Body) (w writeSet) {
 			w.objects = append(w.objects, b.Objects[i].ID)
 		}
 	case *command.InstallTable:
-		w.spans = []command.Span{command.TableSpan(b.Table.ID)}
+		w.spans = command.TableSpans(b.Table)
 	case *command.DropTable:
-		w.spans = []command.Span{command.TableSpan(b.Table)}
+		w.spans = []command.Span{command.TableSpan(b.Table), command.TableSpan(b.Table.Copies())}
 	case *command.InstallSlots:
 		w.all = true
 	case *command.SplitSlots:

@@ -186,7 +186,7 @@ func (r *replica) acquireCommandLocks(ctx context.Context, conclusive bool, comm
 			}
 		case *command.InstallTable:
 			if r.machine.Fences(b) {
-				q.Spans, q.Mode, q.Exempt = append(q.Spans, command.TableSpan(b.Table.ID)), command.ForUpdate, b.Table.Holder
+				q.Spans, q.Mode, q.Exempt = append(q.Spans, command.TableSpans(b.Table)...), command.ForUpdate, b.Table.Holder
 				table.Seize(q)
 			}
 			return q, nil

@@ -400,6 +400,9 @@ func checkChange(base *catalog.Table, c *catalog.TableChange) *pgerror.Error {
 	if len(next.Columns) < len(base.Columns) || !slices.Equal(next.PrimaryKey, base.PrimaryKey) {
 		return pgerror.NotSupported("changing the primary key or the column positions of a table")
 	}
+	if next.Placement.Replicated != base.Placement.Replicated {
+		return pgerror.NotSupported("adding or removing the copies of a table without rewriting it")
+	}
 	for _, list := range [][]int{c.NotNull, c.Empty} {
 		for _, i := range list {
 			if i < 0 || i >= len(next.Columns) {

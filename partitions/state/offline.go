@@ -96,9 +96,9 @@ func (o *Offline) ResetTables(tables []*catalog.Table, inUse func(object.TableID
 	err = o.edit(func(x *applyContext) error {
 		return stored.Scan(o.space, stored.PrefixDropped, func(key, _ []byte) error {
 			id, err := stored.TableOfKey(key)
-			if err == nil && inUse(id) {
+			if err == nil && inUse(id.Original()) {
 				x.batch.Delete(stored.AppendTableKey(nil, stored.PrefixDropped, id))
-				damage.Emptied = append(damage.Emptied, id)
+				damage.Emptied = append(damage.Emptied, id.Original())
 			}
 			return err
 		})
@@ -114,7 +114,7 @@ func (o *Offline) ResetTables(tables []*catalog.Table, inUse func(object.TableID
 			now := current[t.Desc.OID]
 			hasRows := now != nil && !t.Desc.IndexEntries && x.m.sizes.byTable[id].Objects > 0
 			switch {
-			case !inUse(id):
+			case !inUse(id.Original()):
 				if hasRows {
 					damage.Emptied = append(damage.Emptied, now.ID)
 				}
@@ -131,7 +131,7 @@ func (o *Offline) ResetTables(tables []*catalog.Table, inUse func(object.TableID
 				}
 				x.batch.Set(stored.AppendTableKey(nil, stored.PrefixTables, id), text)
 				x.m.mutableSchemaMaps().SetTable(id, &table)
-				damage.Altered = append(damage.Altered, id)
+				damage.Altered = append(damage.Altered, id.Original())
 			case hasRows && now.ID == id && t.Desc.Version < now.Version:
 				damage.Altered = append(damage.Altered, id)
 			}
@@ -229,7 +229,7 @@ func (o *Offline) Holdings(each func(Holding) error) error {
 		id := object.ID(key)
 		r, err := objects.Decode(value)
 		t := o.m.live.Tables[id.Table()]
-		if err != nil || t == nil {
+		if err != nil || t == nil || t.Desc.ID.HoldsCopies() { // a copy cannot move
 			return err
 		}
 		h := Holding{ID: t.Desc.DirectoryID(id), Hidden: o.m.hidden.Has(id), Version: r.Version}

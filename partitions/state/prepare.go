@@ -65,7 +65,7 @@ func voteToAnswer(b *command.Prepare, v *command.Vote) any {
 func (p *prepareExecution) evaluate() (*command.Vote, error) {
 	p.buffer.reset(p.x, p.t)
 	for _, step := range [...]func() (*command.Vote, error){
-		p.admit, p.checkSchema, p.checkOwnership, p.checkLocks, p.validateReads, p.bufferEffects, p.runWrites,
+		p.admit, p.checkSchema, p.checkCopies, p.checkOwnership, p.checkLocks, p.validateReads, p.bufferEffects, p.runWrites,
 	} {
 		vote, err := step()
 		if vote == nil && err == nil {
@@ -172,6 +172,22 @@ func (p *prepareExecution) checkSchema() (*command.Vote, error) {
 	for i := range part.Ranges {
 		if !named(part.Ranges[i].Table) {
 			return malformedPrepare("range of a table without a version"), nil
+		}
+	}
+	return nil, nil
+}
+
+// checkCopies rejects a write to a reference table whose sender does not know the partition that has most recently been
+// split off this one. That partition has taken its copy from here, and would miss the write.
+func (p *prepareExecution) checkCopies() (*command.Vote, error) {
+	live := p.x.m.live
+	layout := live.Slots.Layout
+	if layout == 0 || live.Copied == 0 || slices.Contains(p.b.Participants, layout) || planted.Is(planted.StaleCopy) {
+		return nil, nil
+	}
+	for i := range p.b.Part.Effects {
+		if e := &p.b.Part.Effects[i]; e.Kind != command.EffectNone && e.ID.Table().HoldsCopies() {
+			return &command.Vote{Rejection: &command.Rejection{Reason: command.LayoutOld, Layout: layout}}, nil
 		}
 	}
 	return nil, nil
@@ -324,7 +340,7 @@ func (p *prepareExecution) validateReads() (*command.Vote, error) {
 		if err != nil {
 			return nil, err
 		}
-		same := c.base == e.Revision || planted.Is(planted.Duplicate) && e.Revision == 0
+		same := c.base == e.Revision || e.Revision == object.AnyRevision || planted.Is(planted.Duplicate) && e.Revision == 0
 		if !same && e.Kind == command.EffectNone && e.Used.Sum != 0 && c.base != 0 && !c.stagedBefore {
 			if left -= c.Record.RowBytes(); left >= 0 {
 				if err := p.buffer.Load(&c.BufferedObject); err != nil {

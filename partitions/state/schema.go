@@ -20,11 +20,12 @@ func (m *Machine) MaySpanRegions(id object.TableID) bool {
 	return v != nil && (v.Tables[id] == nil || v.Tables[id].Desc.Rules.RegionKey != 0)
 }
 
-// installTable stores a table descriptor if it is newer than the current one.
+// installTable stores a table descriptor if it is newer than the current one. A reference table's copy table gets the
+// same version in the same step.
 func (x *applyContext) installTable(b *command.InstallTable) (*command.Result, error) {
 	desc := b.Table
 	live := x.m.live
-	if live.Dropped.Has(desc.ID) {
+	if live.Dropped.Has(desc.ID.Original()) {
 		return &command.Result{Rejection: &command.Rejection{Reason: command.SchemaOld}}, nil
 	}
 	if old := live.Tables[desc.ID]; old != nil && old.Desc.Version >= desc.Version {
@@ -41,6 +42,7 @@ func (x *applyContext) installTable(b *command.InstallTable) (*command.Result, e
 	if err != nil {
 		return &command.Result{Err: pgerror.New(pgerror.InternalError, "descriptor of table %q: %v", desc.Name, err)}, nil
 	}
+	t.Partition = x.m.partition
 	x.key = stored.AppendTableKey(x.key[:0], stored.PrefixTables, desc.ID)
 	x.batch.Set(x.key, x.value)
 	if old := live.Tables[desc.ID]; old != nil {
@@ -49,11 +51,14 @@ func (x *applyContext) installTable(b *command.InstallTable) (*command.Result, e
 	x.m.mutableSchemaMaps().SetTable(desc.ID, t)
 	x.m.arrivals = true
 	x.m.Changes.ChangedTable(x.index, desc.ID)
+	if desc.Placement.Replicated {
+		return x.installTable(&command.InstallTable{Table: desc.CopyTable()})
+	}
 	return &command.Result{}, nil
 }
 
 // dropTable deletes a table and its data with a few range deletions, regardless of its size. The table's rows in
-// outgoing markers are deleted later, together with their moves.
+// outgoing markers are deleted later, together with their moves. A reference table's copy table is dropped too.
 func (x *applyContext) dropTable(b *command.DropTable) (*command.Result, error) {
 	live := x.m.live
 	if live.Dropped.Has(b.Table) {
@@ -61,6 +66,11 @@ func (x *applyContext) dropTable(b *command.DropTable) (*command.Result, error) 
 	}
 	if x.m.handsOverSchema() {
 		return &command.Result{Rejection: &command.Rejection{Reason: command.Busy}}, nil
+	}
+	if copies := b.Table.Copies(); copies != b.Table && live.Tables[copies] != nil {
+		if _, err := x.dropTable(&command.DropTable{Table: copies}); err != nil {
+			return nil, err
+		}
 	}
 	x.flush()
 	size := x.m.sizes.byTable[b.Table]

@@ -140,16 +140,17 @@ func (x *applyContext) saveSplit() {
 	x.splitChanged = false
 }
 
-// leavesWithSplit reports whether an object or a placement group hashes to one of the slots of the split.
-func (m *Machine) leavesWithSplit(id object.ID) bool {
+// copiedBySplit reports whether the new partition receives an object or a placement group: it hashes to one of the slots
+// of the split, or is a copy of a reference table's row.
+func (m *Machine) copiedBySplit(id object.ID) bool {
 	t := m.live.PlacementTable(id)
-	return t != nil && t.Desc.Placement.Static && m.split.Slots.Has(t.Desc.Slot(id))
+	return t != nil && t.Desc.Placement.Static && (t.Desc.ID.HoldsCopies() || m.split.Slots.Has(t.Desc.Slot(id)))
 }
 
 // noteSplitChange makes the next round copy a written row, unless round 0 has yet to reach it.
 func (x *applyContext) noteSplitChange(c *writes.BufferedObject) {
 	s := x.m.split
-	if s == nil || s.Switched() || !x.m.leavesWithSplit(c.ID) || planted.Is(planted.LostRewrite) ||
+	if s == nil || s.Switched() || !x.m.copiedBySplit(c.ID) || planted.Is(planted.LostRewrite) ||
 		s.Round == 0 && string(objects.AppendKey(nil, c.ID)) >= s.Cursor {
 		return
 	}
@@ -198,9 +199,10 @@ func (x *applyContext) purgeSlots(s *stored.SlotSplit) error {
 	return err
 }
 
-// walkSlots passes the forwarding markers and the rows of the split's slots to the callbacks, including hidden rows. It
-// starts at s.Cursor and advances it as far as the limits of a step allow. done is true if it has reached the end. A row
-// is valid only during its callback. The write buffer must have been flushed.
+// walkSlots passes the forwarding markers and the rows of the split's slots to the callbacks, including hidden rows.
+// Except during the purge, it also passes the copies of reference tables. It starts at s.Cursor and advances it as far as
+// the limits of a step allow. done is true if it has reached the end. A row is valid only during its callback. The write
+// buffer must have been flushed.
 func (x *applyContext) walkSlots(s *stored.SlotSplit, marker func(object.ID, stored.Marker), row func(object.ID, objects.Record)) (done bool, err error) {
 	budget, scan := x.moveStepBudget(splitStepRows), splitScanCost
 	visit := func(key, value []byte) error {
@@ -210,7 +212,7 @@ func (x *applyContext) walkSlots(s *stored.SlotSplit, marker func(object.ID, sto
 		}
 		scan -= 1 + len(value)>>10
 		switch id := object.ID(key[1:]); {
-		case !x.m.leavesWithSplit(id):
+		case !x.m.copiedBySplit(id):
 		case key[0] == stored.PrefixMarkers:
 			m, err := stored.DecodeMarker(value)
 			if err == nil && m.Kind == stored.Forwarding {
@@ -233,7 +235,7 @@ func (x *applyContext) walkSlots(s *stored.SlotSplit, marker func(object.ID, sto
 		for _, id := range tables {
 			lower, upper := stored.TableRange(prefix, id)
 			t, size := x.m.live.PlacementTable(object.NewID(id, nil)), x.m.sizes.byTable[id]
-			if string(upper) <= s.Cursor || t == nil || !t.Desc.Placement.Static ||
+			if string(upper) <= s.Cursor || t == nil || !t.Desc.Placement.Static || id.HoldsCopies() && s.State == command.SplitPurging ||
 				prefix == stored.PrefixMarkers && size.Markers == 0 || prefix == objects.Prefix && size.Objects == 0 {
 				continue
 			}

@@ -205,6 +205,9 @@ func (x *applyContext) receiveSlots(h *slotHandover) error {
 		}
 	}
 	for _, row := range h.rows {
+		if row.id.Table().HoldsCopies() {
+			row.id = row.id.CopyIn(x.m.partition)
+		}
 		if h.fresh {
 			x.assumeAbsent(row.id)
 		}

@@ -19,6 +19,10 @@ func (b *dmlBinder) move(s *ast.Move) (*plan.Plan, error) {
 		return nil, err
 	}
 	b.privileges.RequireTable(t.OID, privilege.Move)
+	if t.Placement.Replicated {
+		return nil, pgerror.New(pgerror.WrongObjectType, "cannot move rows of table %q", t.Name).
+			WithDetail("The table is replicated, so every partition has all of its rows.")
+	}
 	if t.Grouped() {
 		return nil, pgerror.New(pgerror.WrongObjectType, "cannot move individual rows of table %q", t.Name).
 			WithDetail("The rows belong to placement groups and move with them.").

@@ -335,6 +335,9 @@ func (a *tableAlterer) finish(ctx context.Context) error {
 		if a.base.Grouped() && a.base.Placement.Static != a.table.Placement.Static { // the home partitions of the placement groups change
 			a.scheduleReinsert()
 		}
+		if a.base.Placement.Replicated != a.table.Placement.Replicated {
+			a.scheduleReinsert()
+		}
 	} else if err := a.binder.checkPlacementRules(a.table); err != nil {
 		return err
 	}

@@ -190,6 +190,9 @@ func (b *binder) setPlacement(ctx context.Context, t *catalog.Table, policy stri
 }
 
 func (b *binder) resolvePlacement(ctx context.Context, t *catalog.Table, policy string, options map[string]string) (catalog.Placement, error) {
+	if b.isReplicatedPolicy(policy) {
+		return b.replicatedPlacement(t, options)
+	}
 	if b.Config.PlacementPolicies != nil {
 		return b.Config.PlacementPolicies.Placement(ctx, t, policy, options)
 	}
@@ -201,7 +204,7 @@ func (b *binder) resolvePlacement(ctx context.Context, t *catalog.Table, policy 
 
 // checkPlacementRules validates a table's region column and its fallback policy.
 func (b *binder) checkPlacementRules(t *catalog.Table) error {
-	if err := checkRegionColumn(t); err != nil {
+	if err := cmp.Or(checkReplicatedRules(t), checkRegionColumn(t)); err != nil {
 		return err
 	}
 	if t.Rules.Fallback != "" && b.Config.PlacementPolicies != nil {

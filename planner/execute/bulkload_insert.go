@@ -44,7 +44,7 @@ type bulkLoader struct {
 func (in *insertExecution) enableBulkLoad(c *multiRowConstraints) {
 	e, n := in.e, in.n
 	switch {
-	case n.Source == nil || e.settings.Disk == nil || e.tx != nil && (e.tx.opts.ReadOnly || e.tx.reads.neverWrites):
+	case n.Source == nil || n.Table.Placement.Replicated || e.settings.Disk == nil || e.tx != nil && (e.tx.opts.ReadOnly || e.tx.reads.neverWrites):
 	case n.Returning || n.Conflict != command.ConflictFails || n.Updates != nil || e.plan.HasModifyingCTE():
 		in.noSpillReason = "With ON CONFLICT, RETURNING or a data-modifying WITH clause, all rows are kept in memory."
 	case c != nil && slices.ContainsFunc(c.keys, func(k *catalog.ForeignKey) bool { return k.Parent == n.Table.OID }):

@@ -23,8 +23,8 @@ import (
 const maxProblems = 100
 
 // CheckTable verifies that a table is consistent with its indexes and with the tables that its foreign keys
-// reference. It reads them from one snapshot and compares in both directions. It returns one line per inconsistency,
-// up to maxProblems. For an index that is still being built, only the existing entries are checked.
+// reference, and a reference table with its copies. It reads them from one snapshot and compares in both directions. It
+// returns one line per inconsistency, up to maxProblems. For an index that is still being built, only the existing entries are checked.
 //
 // Only the table's owner may call CheckTable. The error may be routing.ErrReplan or routing.ErrRestart.
 func (x *Executor) CheckTable(ctx context.Context, table object.OID, settings *Settings) ([]string, error) {
@@ -47,7 +47,7 @@ func (x *Executor) CheckTable(ctx context.Context, table object.OID, settings *S
 	}
 	kept.perStatement = true
 	kept.users.Add(1)
-	e.scanner.snapshot = kept
+	e.scanner.snapshot, e.scanner.readsOriginals = kept, true
 	c := &tableCheck{e: e, table: t}
 	if err := c.run(ctx); err != nil && err != errTooManyProblems {
 		return nil, interrupt.Cause(ctx, err)
@@ -124,9 +124,17 @@ func (c *tableCheck) run(ctx context.Context) error {
 		}
 	}
 	if local {
-		return c.compareLocal(ctx)
+		if err := c.compareLocal(ctx, c.table); err != nil {
+			return err
+		}
 	}
-	return nil
+	if !c.table.Placement.Replicated {
+		return nil
+	}
+	if err := c.compareCopies(ctx); err != nil || !local {
+		return err
+	}
+	return c.compareLocal(ctx, c.table.CopyTable())
 }
 
 // rows scans a table in key order and passes batches of a few hundred rows to the callback each. Only the primary
@@ -306,9 +314,10 @@ func (c *tableCheck) compareEntries(ctx context.Context, n *globalIndex, list []
 	return nil
 }
 
-// compareLocal asks each partition to compare its local indexes with its rows.
-func (c *tableCheck) compareLocal(ctx context.Context) error {
-	x, t := c.e.x, c.table
+// compareLocal asks each partition to compare its local indexes of t with its rows. t is the checked table or its copy
+// table.
+func (c *tableCheck) compareLocal(ctx context.Context, t *catalog.Table) error {
+	x := c.e.x
 	for _, p := range c.e.scanner.snapshot.parts {
 		read := command.Read{Table: t.ID, Schema: t.Version, Spans: []command.Span{command.TableSpan(t.ID)}, CheckIndexes: true, Limit: maxProblems}
 		chunk, err := x.router.Read(ctx, c.e.scanner.snapshot, p, t, &read, nil)

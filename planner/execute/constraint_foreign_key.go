@@ -190,6 +190,10 @@ func (ce *constraintEnforcer) lockParentObjects(ctx context.Context, p *parentKe
 	if plan.UsesGroupHints(p.table, p.index) {
 		return idLookup{ce.e, p.table, p.index}.lockParents(ctx, ids)
 	}
+	if len(ids) > 0 && ce.e.scanner.hasCurrentCopies(p.lookupTable) {
+		copyTable, copies := ce.e.scanner.inLocalCopy(p.lookupTable, plan.ResolvedKeys{IDs: ids})
+		return ce.e.scanner.readByIDs(ctx, copyTable, nil, copies.IDs, command.ForKeyShare)
+	}
 	var rowColumns []int
 	if p.table.Grouped() && p.lookupTable != p.table {
 		for i := range p.table.PrimaryKey {

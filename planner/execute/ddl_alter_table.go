@@ -173,7 +173,7 @@ func (dx *ddlExecutor) rewriteTable(ctx context.Context, a *plan.AlterTable, t *
 		return err
 	}
 	sub := e.x.execution(ctx, p, e.settings, e.tx)
-	sub.stats, sub.constraints.inTableRewrite = e.stats, true
+	sub.stats, sub.constraints.inTableRewrite, sub.scanner.readsOriginals = e.stats, true, true
 	defer sub.Close()
 	if err := e.tx.enter(ctx, p, e.settings); err != nil {
 		return err

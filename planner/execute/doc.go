@@ -126,6 +126,11 @@
 //
 // A transaction's memory (TransactionOptions.MaxBytes) and its number of savepoints are limited.
 //
+// # Reference tables
+//
+// A read of a table with catalog.Placement.Replicated goes to one partition's copy (reference_read.go). A write to it
+// always runs in a transaction, whose commit writes all copies (reference_write.go). DESIGN.md has the invariants.
+//
 // # Bulk loads
 //
 // If an INSERT from a query or COPY produces many rows, they spill to Settings.Disk together with their global

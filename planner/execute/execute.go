@@ -51,6 +51,8 @@ type Config struct {
 	// LookUpRows limits the rows that one global index lookup may find. If there are more, the table is read
 	// without the index, which is cheaper than validating that many individual objects. Default 10,000.
 	LookUpRows int
+	// ReferenceRows limits the rows of a reference table. Exceeding it gives SQLSTATE 54000. Default 200,000.
+	ReferenceRows int
 	// SnapshotAge is how long a READ ONLY transaction may read its snapshot. Default 4 h.
 	SnapshotAge time.Duration
 	// StatisticsDir is the directory in which table statistics are saved across restarts. If it is empty, they are
@@ -64,7 +66,7 @@ type Config struct {
 
 func (c Config) withDefaults() (Config, error) {
 	if c.MaxRounds < 0 || c.RetryBudget < 0 || c.Parallelism < 0 || c.ChunkBytes < 0 ||
-		c.RelocateQueue < 0 || c.LookUpRows < 0 || c.SnapshotAge < 0 || c.TransactionBytes < 0 {
+		c.RelocateQueue < 0 || c.LookUpRows < 0 || c.SnapshotAge < 0 || c.TransactionBytes < 0 || c.ReferenceRows < 0 {
 		return c, errors.New("execute: a limit is negative")
 	}
 	c.MaxRounds = cmp.Or(c.MaxRounds, 12)
@@ -73,6 +75,7 @@ func (c Config) withDefaults() (Config, error) {
 	c.ChunkBytes = cmp.Or(c.ChunkBytes, 128<<10)
 	c.RelocateQueue = cmp.Or(c.RelocateQueue, 16384)
 	c.LookUpRows = cmp.Or(c.LookUpRows, 10_000)
+	c.ReferenceRows = cmp.Or(c.ReferenceRows, 200_000)
 	c.SnapshotAge = cmp.Or(c.SnapshotAge, 4*time.Hour)
 	c.TransactionBytes = cmp.Or(c.TransactionBytes, 512<<20)
 	c.Logger = cmp.Or(c.Logger, slog.New(slog.DiscardHandler))
@@ -96,6 +99,7 @@ type Executor struct {
 	background backgroundTasks
 
 	locksLost atomic.Int64 // number of transactions that failed because they lost their locks
+	reference referenceCounters
 }
 
 // New returns an executor, which the caller must close. The dependencies Catalog, Directory, Schema, Mover,
@@ -263,7 +267,7 @@ func (b *backgroundTasks) close() {
 // placement group hints, and transactions_locks_lost, the number of transactions that failed because they lost
 // their locks, usually through a leader change. The caller fills in Node.
 func (x *Executor) Counters() []status.Counter {
-	return slices.Concat([]status.Counter{{Name: "transactions_locks_lost", Value: x.locksLost.Load()}}, x.hints.counters(), x.moves.Counters())
+	return slices.Concat([]status.Counter{{Name: "transactions_locks_lost", Value: x.locksLost.Load()}}, x.hints.counters(), x.reference.counters(), x.moves.Counters())
 }
 
 // Close stops the executor's background work and waits for it. Objects that are queued for relocation stay in

@@ -117,7 +117,8 @@ func (e *Execution) dispatch(ctx context.Context) error {
 // beginWithReadView calls begin with the transaction or the snapshot that the statement needs for consistent reads.
 func (e *Execution) beginWithReadView(ctx context.Context) error {
 	byIndex := e.plan.ByGlobalIndex() && e.settings.MaxStaleness == 0 && !e.scanner.attempt.isOneCommand()
-	if e.tx == nil && (isMultiStepDDL(e.plan.Root) || e.plan.ReadsAndWrites() || e.constraints.anyAffected() || byIndex) {
+	if e.tx == nil && (isMultiStepDDL(e.plan.Root) || e.plan.ReadsAndWrites() || e.constraints.anyAffected() || byIndex ||
+		writesReferenceTable(e.plan.ExecutedPlan().Root)) {
 		return e.runInOwnTxn(ctx)
 	}
 	if err := e.scanner.takeSnapshot(ctx); err != nil {
@@ -139,7 +140,7 @@ func (e *Execution) writesInSteps() bool {
 	if n, inserts := root.(*plan.Insert); inserts {
 		modifies = n.Updates != nil
 	}
-	return modifies || e.plan.HasModifyingCTE() || e.constraints.anyAffected() || isMultiStepDDL(root)
+	return modifies || writesReferenceTable(root) || e.plan.HasModifyingCTE() || e.constraints.anyAffected() || isMultiStepDDL(root)
 }
 
 // prepare initializes the expression environment and the operator runtime.

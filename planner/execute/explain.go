@@ -73,6 +73,9 @@ func (e *Execution) mayExplainLocations(objects []plan.ExplainedObject) bool {
 // explainConstraints records the multi-row constraints that a write affects, and whether each one involves other
 // partitions.
 func (e *Execution) explainConstraints(f *plan.ExecStats, root plan.Root) {
+	if writesReferenceTable(root) {
+		f.CrossPartitionConstraints = append(f.CrossPartitionConstraints, "the copies in all partitions")
+	}
 	c := e.constraints.affectedByRoot(root)
 	if c == nil {
 		return
@@ -86,7 +89,7 @@ func (e *Execution) explainConstraints(f *plan.ExecStats, root plan.Root) {
 	}
 	add := func(child *catalog.Table, k *catalog.ForeignKey) {
 		list := &f.CrossPartitionConstraints
-		if parent := e.catalog().TableByOID(k.Parent); parent != nil && inOneGroup(child, parent, k) {
+		if parent := e.catalog().TableByOID(k.Parent); parent != nil && (inOneGroup(child, parent, k) || parent.Placement.Replicated && !c.table.Placement.Replicated) {
 			list = &f.LocalConstraints
 		}
 		if !slices.Contains(*list, k.Name) {
@@ -151,7 +154,7 @@ func (e *Execution) explainWithoutRunning(ctx context.Context, root plan.Root) e
 	case *plan.Query:
 		return e.explainStage(ctx, r.Stage)
 	case *plan.Modify:
-		return e.explainAccess(ctx, r.Access, true)
+		return e.explainAccess(ctx, r.Access, true, false)
 	case *plan.ModifyRows:
 		return e.explainStage(ctx, r.Source)
 	case *plan.Insert:
@@ -169,7 +172,7 @@ func (e *Execution) explainWithoutRunning(ctx context.Context, root plan.Root) e
 		if barred != nil {
 			e.settings.notice(plan.Notice{Code: pgerror.Warning, Message: "the statement would fail: " + barred.Message})
 		}
-		return e.explainAccess(ctx, r.Access, false)
+		return e.explainAccess(ctx, r.Access, false, false)
 	}
 	return nil
 }
@@ -179,13 +182,14 @@ func (e *Execution) explainStage(ctx context.Context, s plan.Stage) error {
 	if !ok {
 		return nil
 	}
-	return e.explainAccess(ctx, scan.Access, scan.Lock == nil)
+	return e.explainAccess(ctx, scan.Access, scan.Lock == nil, e.scanner.readsCopy(scan))
 }
 
 // explainAccess resolves and locates the keys of an access. The keys stay unresolved if a prepared EXPLAIN lacks
 // parameter values. Set the argument alone if this kind of statement contacts only the home partition when its key
-// ranges have one. Otherwise key ranges are reported as contacting all partitions.
-func (e *Execution) explainAccess(ctx context.Context, a *plan.Access, alone bool) error {
+// ranges have one. Otherwise key ranges are reported as contacting all partitions. Set copied if it reads a copy of a
+// reference table.
+func (e *Execution) explainAccess(ctx context.Context, a *plan.Access, alone, copied bool) error {
 	if a.Entries != nil && e.tx == nil && e.scanner.snapshot == nil && e.settings.MaxStaleness == 0 { // the statement would run in a transaction
 		e.tx = e.x.Begin(TransactionOptions{Memory: e.settings.Memory, Actor: e.settings.Actor})
 		defer func() {
@@ -204,18 +208,22 @@ func (e *Execution) explainAccess(ctx context.Context, a *plan.Access, alone boo
 		return err
 	}
 	e.stats.Resolved(len(objects.IDs), len(objects.Spans))
+	t := a.Table
+	if copied {
+		t, objects = e.scanner.inLocalCopy(t, objects)
+	}
 	if objects.Spans != nil {
-		if home := e.scanner.home(ctx, a.Table, &objects); alone && home != 0 {
+		if home := e.scanner.home(ctx, t, &objects); alone && home != 0 {
 			e.stats.RecordHomeOnly(home)
 			return nil
 		}
-		_, err := e.scanner.readable(a.Table)
+		_, err := e.scanner.readable(t)
 		return err
 	}
 	if len(objects.IDs) == 0 {
 		return nil
 	}
-	return e.explainLocations(ctx, a.Table, objects.IDs)
+	return e.explainLocations(ctx, t, objects.IDs)
 }
 
 func (e *Execution) explainLocations(ctx context.Context, t *catalog.Table, ids []object.ID) error {

@@ -46,7 +46,7 @@ func (e *Execution) lockTable(ctx context.Context, l *plan.LockTable) error {
 			notAvailable := pgerror.New(pgerror.LockNotAvailable, "could not obtain lock on relation %q", table.Name)
 			ctx, stop = context.WithTimeoutCause(ctx, noWaitTimeout, notAvailable)
 		}
-		err := e.tx.locks.lockRanges(ctx, parts, []command.Span{command.TableSpan(table.ID)}, l.Mode)
+		err := e.tx.locks.lockRanges(ctx, parts, command.TableSpans(table), l.Mode)
 		stop()
 		if err != nil {
 			return err
@@ -85,9 +85,10 @@ func (l *rowLocks) lockRangesIn(ctx context.Context, p object.PartitionID, spans
 func (dx *ddlExecutor) lockTablesExclusive(ctx context.Context, tables []*catalog.Table) (release func(), err error) {
 	e := dx.e
 	var ids []object.TableID
+	var spans []command.Span
 	for _, t := range tables {
 		if t != nil && e.tx.ownedTable(t.ID) == nil {
-			ids = append(ids, t.ID)
+			ids, spans = append(ids, t.ID), append(spans, command.TableSpans(t)...)
 		}
 	}
 	if len(ids) == 0 {
@@ -95,10 +96,7 @@ func (dx *ddlExecutor) lockTablesExclusive(ctx context.Context, tables []*catalo
 	}
 	slices.Sort(ids)
 	ids = slices.Compact(ids)
-	spans := make([]command.Span, len(ids))
-	for i, id := range ids {
-		spans[i] = command.TableSpan(id)
-	}
+	spans = command.NewSpanSet(spans)
 	parts, err := e.scanner.partitions()
 	if err != nil {
 		return nil, err

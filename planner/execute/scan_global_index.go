@@ -73,10 +73,14 @@ func (sc *scanner) objectsBy(a *plan.Access, locks bool) (plan.ResolvedKeys, err
 	if err != nil {
 		return plan.ResolvedKeys{}, err
 	}
+	entries := n.entryTable
+	if !locks && sc.hasCurrentCopies(entries) {
+		entries, named = sc.inLocalCopy(entries, named)
+	}
 	var existing map[object.ID][]datum.Datum
 	switch {
 	case !a.Index.Unique:
-		if existing, err = sc.findRange(ctx, n.entryTable, &named, locks); err == nil && len(existing) > e.x.cfg.LookUpRows {
+		if existing, err = sc.findRange(ctx, entries, &named, locks); err == nil && len(existing) > e.x.cfg.LookUpRows {
 			if _, query := e.plan.Root.(*plan.Query); query && e.tx != nil && e.tx.singleStatement && !locks && !e.plan.ReadsAndWrites() {
 				return plan.ResolvedKeys{}, errManyEntries
 			}
@@ -84,15 +88,15 @@ func (sc *scanner) objectsBy(a *plan.Access, locks bool) (plan.ResolvedKeys, err
 		}
 	case sc.snapshot == nil && sc.defersSnapshot():
 		existing, err = sc.findInPlacementGroup(ctx, n, named.IDs)
-	case sc.snapshotOf(n.entryTable) != nil && !locks:
-		existing, err = sc.findInSnapshot(ctx, n.entryTable, n.rowColumns(), named.IDs)
+	case sc.snapshotOf(entries) != nil && !locks:
+		existing, err = sc.findInSnapshot(ctx, entries, n.rowColumns(), named.IDs)
 	default:
 		// READ COMMITTED would not notice if an entry changed before its row was read, so lock the entry.
 		mode := command.RowLockMode(0)
 		if e.tx.opts.ReadCommitted {
 			mode = command.ForKeyShare
 		}
-		existing, err = sc.readByIDs(ctx, n.entryTable, n.rowColumns(), named.IDs, mode)
+		existing, err = sc.readByIDs(ctx, entries, n.rowColumns(), named.IDs, mode)
 	}
 	if err != nil {
 		return plan.ResolvedKeys{}, err

@@ -247,6 +247,10 @@ func (sc *scanner) readLocked(ctx context.Context, tx *Transaction, s *plan.Scan
 		if err := tx.locks.lockInOrder(ctx, e.stats, s.Table, ids, nil, lock.Mode); err != nil {
 			return nil, err
 		}
+	} else if lock != nil && s.Table.Placement.Replicated { // the read below would not lock the copies
+		if _, err := tx.locks.lockIDs(ctx, e.stats, s.Table, ids, nil, lock.Mode, lock.Wait); err != nil {
+			return nil, lockError(s, err)
+		}
 	}
 	if len(ids) == 0 {
 		return nil, nil

@@ -24,6 +24,9 @@ type scanner struct {
 	// scans. If it is nil, each scan reads the latest state.
 	snapshot *SharedSnapshot
 	source   *pgcatalog.Source // source of pg_catalog relations; nil until one is read
+	// readsOriginals keeps the statement from reading the copies of reference tables. needsCopies means that its snapshot
+	// has only one partition, so it must read them even if it is a cursor and the transaction has written since.
+	readsOriginals, needsCopies bool
 
 	attempt localAttempt
 
@@ -81,16 +84,19 @@ func (sc *scanner) openScan(s *plan.Scan) (operator.Rows, error) {
 	e.locality().noteKeys(s.Table, &objects)
 	e.stats.Resolved(len(objects.IDs), len(objects.Spans))
 	e.x.traffic.Record(s.Table, &objects)
-	from := sc.snapshotOf(s.Table)
+	table, from := s.Table, sc.snapshotOf(s.Table)
+	if sc.readsCopy(s) {
+		table, objects = sc.inLocalCopy(table, objects)
+	}
 	if from != nil || s.Joined != nil || provisional || locks && s.Order != nil {
-		objects = sc.idsAsRanges(s.Table, objects)
+		objects = sc.idsAsRanges(table, objects)
 	}
 	first, err := s.Limit.RowsNeeded(&e.env)
 	if err != nil {
 		return nil, err
 	}
 	read := command.Read{
-		Table: s.Table.ID, Schema: s.Table.Version, Reverse: s.Reverse,
+		Table: table.ID, Schema: table.Version, Reverse: s.Reverse,
 		PushdownExpr: s.Program.Encoded, Context: e.context(&s.Program), Limit: first,
 		ChunkBytes: e.x.cfg.ChunkBytes,
 	}
@@ -106,7 +112,7 @@ func (sc *scanner) openScan(s *plan.Scan) (operator.Rows, error) {
 	switch {
 	case len(objects.IDs) > 0:
 		r := new(pointReadRows)
-		if err := r.begin(e.env.Interrupt, e.x, e.stats, e.tx, s.Table, objects.IDs); err != nil {
+		if err := r.begin(e.env.Interrupt, e.x, e.stats, e.tx, table, objects.IDs); err != nil {
 			return nil, err
 		}
 		r.read, r.width, r.held, r.guessed = read, s.Columns, &e.held, sc.attempt.expects(s.Access)
@@ -120,7 +126,7 @@ func (sc *scanner) openScan(s *plan.Scan) (operator.Rows, error) {
 		order = nil
 	}
 	ranges := objects // a copy, so that objects does not escape to the heap for lookups by key
-	scan, err := sc.scanHome(s.Table, read, s.Columns, order, &ranges)
+	scan, err := sc.scanHome(table, read, s.Columns, order, &ranges)
 	if err != nil {
 		return nil, err
 	}
@@ -210,9 +216,14 @@ func projectKeyAndColumns(t *catalog.Table, columns []int) (p command.PushdownEx
 	return p
 }
 
-// collectByID reads all rows of r into a map by object id. Each row must begin with its primary key.
+// collectByID reads all rows of r into a map by object id. Each row must begin with its primary key. A copy of a
+// reference table's row is listed under the id of its original.
 func collectByID(ctx context.Context, t *catalog.Table, r operator.Rows) (map[object.ID][]datum.Datum, error) {
 	found := make(map[object.ID][]datum.Datum)
+	if t.ID.HoldsCopies() {
+		original := *t
+		original.ID, t = t.ID.Original(), &original
+	}
 	for {
 		if err := interrupt.Poll(ctx, len(found)); err != nil {
 			return nil, err

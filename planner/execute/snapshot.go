@@ -146,6 +146,9 @@ func (sc *scanner) takeStatementSnapshot(ctx context.Context) error {
 	if sc.snapshot != nil || e.tx != nil && !e.tx.opts.ReadCommitted || e.tx == nil && e.settings.MaxStaleness > 0 {
 		return nil
 	}
+	if sc.needsCopies = sc.readsOnlyCopies(); sc.needsCopies {
+		return sc.takeHomeSnapshot(ctx, sc.localPartition())
+	}
 	kept, err := e.x.newSharedSnapshot(ctx)
 	if err != nil {
 		return err

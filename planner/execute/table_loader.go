@@ -96,7 +96,7 @@ func (l *TableLoader) Add(ctx context.Context, row []datum.Datum, p object.Parti
 	if err := l.spill(ctx); err != nil {
 		return err
 	}
-	if l.uncommitted >= loaderCommitBytes || l.uncommitted >= loaderAssignedCommitBytes && !l.table.Placement.Static {
+	if l.table.Placement.Replicated || l.uncommitted >= loaderCommitBytes || l.uncommitted >= loaderAssignedCommitBytes && !l.table.Placement.Static {
 		return l.Commit(ctx)
 	}
 	return nil
@@ -187,6 +187,12 @@ func (l *TableLoader) Commit(ctx context.Context) error {
 	l.held.Release() // the transaction takes over the charge for the bulk loads
 	if err := l.tx.bulkLoads.adopt(ctx, l.loads); err != nil {
 		return err
+	}
+	if l.table.Placement.Replicated { // only the read/write set is written to the copies
+		l.tx.copies.unlimited = true
+		if err := l.tx.readBackBulkLoads(ctx, l.table); err != nil {
+			return err
+		}
 	}
 	return l.tx.Commit(ctx)
 }

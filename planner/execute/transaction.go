@@ -61,6 +61,7 @@ type Transaction struct {
 	schema    txnSchema
 	deferred  deferredChecks
 	bulkLoads bulkLoadSet
+	copies    referenceWrites
 	events    notify.EventBuffer
 	locality  locality
 
@@ -83,7 +84,7 @@ func (x *Executor) Begin(opts TransactionOptions) *Transaction {
 	t := &Transaction{x: x, opts: opts, readWriteSet: rwset.New(opts.MaxBytes),
 		held: memory.Reservation{Account: opts.Memory}, events: notify.EventBuffer{Memory: memory.Reservation{Account: opts.Memory}}}
 	t.reads = readView{tx: t, neverWrites: opts.ReadOnly, catalogVersion: x.deps.Catalog.Catalog().Version}
-	t.locks.tx, t.schema.tx, t.deferred.tx, t.bulkLoads.tx = t, t, t, t
+	t.locks.tx, t.schema.tx, t.deferred.tx, t.bulkLoads.tx, t.copies.tx = t, t, t, t, t
 	return t
 }
 
@@ -123,6 +124,7 @@ func (t *Transaction) end() {
 	t.readWriteSet, t.recording = rwset.New(t.opts.MaxBytes), txnRecording{}
 	t.deferred.pending, t.deferred.checked, t.deferred.bytes = nil, nil, 0
 	t.bulkLoads.close()
+	t.copies.changed = nil
 	t.held.Release()
 	t.events.Memory.Release()
 }

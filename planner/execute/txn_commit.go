@@ -67,6 +67,9 @@ func (t *Transaction) commit(ctx context.Context) error {
 	if t.opts.ReadCommitted {
 		objects = t.readWriteSet.Written()
 	}
+	if err := t.copies.prepare(ctx, objects); err != nil {
+		return err
+	}
 	p, err := t.newRouter(ctx, nil, objects, t.readWriteSet.Ranges(), true)
 	if err != nil {
 		return err
@@ -84,7 +87,10 @@ func (t *Transaction) commit(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		whole := &command.Transaction{Parts: t.locks.attachGrants(parts), Owner: t.locks.owner}
+		if parts, err = t.copies.attach(ctx, t.locks.attachGrants(parts)); err != nil {
+			return err
+		}
+		whole := &command.Transaction{Parts: parts, Owner: t.locks.owner}
 		var failed error
 		if !t.bulkLoads.none() {
 			t.bulkLoads.attach(ctx, whole, &failed)
@@ -105,6 +111,9 @@ func (t *Transaction) commit(ctx context.Context) error {
 		}
 		if done {
 			p.release()
+			if len(t.copies.changed) > 0 {
+				t.x.reference.commits.Add(1)
+			}
 			t.x.moves.Relocate(t.readWriteSet.RelocationCandidates())
 			return nil
 		}

@@ -89,13 +89,13 @@ func (l *rowLocks) rollbackTo(savepoints int) {
 // keepPastSavepoint makes the current locks survive a rollback to the latest savepoint.
 func (l *rowLocks) keepPastSavepoint() { l.savepoints[len(l.savepoints)-1] = len(l.order) }
 
-// unlockExcept releases the locks in l.order[since:], except those for which keep returns true. If ctx ends, it
-// fails and the unprocessed locks stay held.
+// unlockExcept releases the locks in l.order[since:], except those for which keep returns true. The lock of a
+// copy is kept with that of its original. If ctx ends, it fails and the unprocessed locks stay held.
 func (l *rowLocks) unlockExcept(ctx context.Context, since int, keep func(object.ID) bool) (err error) {
 	var byPartition map[object.PartitionID][]object.ID
 	kept, rest := l.order[:since], l.order[since:]
 	for i := 0; len(rest) > 0 && err == nil; i, rest = i+1, rest[1:] {
-		if id := rest[0]; keep(id) {
+		if id := rest[0]; keep(id.Original()) {
 			kept = append(kept, id)
 		} else if held, ok := l.objects[id]; ok {
 			if byPartition == nil {
@@ -438,7 +438,8 @@ func idSet(ctx context.Context, ids []object.ID) (map[object.ID]bool, error) {
 // these locations.
 type objectPartitions map[object.ID]object.PartitionID
 
-// lockIDs locks objects in the partitions given by found, or otherwise at their presumed locations.
+// lockIDs locks objects in the partitions given by found, or otherwise at their presumed locations. FOR UPDATE also locks
+// the copies of a reference table's objects.
 func (l *rowLocks) lockIDs(ctx context.Context, stats *routing.Stats, table *catalog.Table, ids []object.ID, found objectPartitions, mode command.RowLockMode, wait command.LockWaitPolicy) (skipped []object.ID, err error) {
 	if len(ids) == 0 {
 		return nil, nil
@@ -459,7 +460,16 @@ func (l *rowLocks) lockIDs(ctx context.Context, stats *routing.Stats, table *cat
 	if err != nil {
 		return nil, err
 	}
-	return l.lockBatches(ctx, tr.Items, batches, mode, wait)
+	skipped, err = l.lockBatches(ctx, tr.Items, batches, mode, wait)
+	if err != nil || !table.Placement.Replicated || mode != command.ForUpdate {
+		return skipped, err
+	}
+	others, err := idSet(ctx, skipped)
+	if err != nil {
+		return nil, err
+	}
+	inUse, err := l.tx.copies.lockCopies(ctx, table, slices.DeleteFunc(slices.Clone(ids), func(id object.ID) bool { return others[id] }), wait)
+	return append(skipped, inUse...), err
 }
 
 func errNoWait(table string) *pgerror.Error {

@@ -255,6 +255,8 @@ func (p *txnRouter) handleRejection(ctx context.Context, s *command.ParticipantP
 		}
 		p.wait.ShouldWait = true
 		return nil
+	case command.LayoutOld:
+		return p.x.router.AwaitLayout(ctx, r.Layout)
 	case command.Expired:
 		return routing.ErrExpired()
 	case command.LocksLost:

@@ -84,6 +84,9 @@ func (w *writeOperation) run(ctx context.Context) error {
 	if w.tx != nil {
 		return w.evaluateInTxn(ctx)
 	}
+	if w.Table.Placement.Replicated {
+		return internalError("cannot write reference table %q outside a transaction", w.Table.Name)
+	}
 	ctx, stop := routing.WithLockTimeout(ctx, w.lockTimeout)
 	defer stop()
 	if w.ranges.spans != nil {

@@ -82,7 +82,10 @@ func (w *writeOperation) evaluateInTxn(ctx context.Context) error {
 			if err := w.bufferEffects(ctx, batches, answers); err != nil {
 				return err
 			}
-			return w.unlockUnmodified(ctx, locked)
+			if err := w.unlockUnmodified(ctx, locked); err != nil {
+				return err
+			}
+			return w.lockDeletedCopies(ctx, answers)
 		}
 		w.Restart()
 		w.evaluation.held.Release()

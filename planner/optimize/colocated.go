@@ -13,8 +13,8 @@ import (
 )
 
 // planColocated plans a query whose tables share placement groups (catalog.PlacementGroup) and are joined on the group
-// columns. Each partition joins its own rows. It returns nil if the tables are not colocated in this way, or if the
-// query needs work that partitions cannot do.
+// columns, or are reference tables. Each partition joins its own rows. It returns nil if the tables are not colocated in
+// this way, or if the query needs work that partitions cannot do.
 func (j *joinPlanner) planColocated(n joinNode, q *logical.Select) (plan.Stage, error) {
 	c := &colocatedJoin{joinPlanner: j}
 	if hasCoordinatorExpr(q) || hasSubqueryOrCoordinatorExpr(q) || !c.add(n) || len(c.tables) < 2 {
@@ -25,16 +25,22 @@ func (j *joinPlanner) planColocated(n joinNode, q *logical.Select) (plan.Stage, 
 		return nil, err
 	}
 	scan, err := c.scan()
-	if err != nil || c.prefersIndexJoin(scan) {
+	if err != nil || c.prefersIndexJoin(scan) || !c.referenceJoinsPay(scan, q) {
 		return nil, err
 	}
+	programs := len(j.planner.Programs)
 	j.planner.Programs = append(j.planner.Programs, &scan.Program)
 	if q.Limit != nil {
 		limit := *q.Limit // the fallback plan needs its own Limit
 		q.Limit = &limit
 	}
 	line := &pipelineBuilder{planner: j.planner, q: q, scan: scan, stage: scan}
-	return line.build(), nil
+	stage := line.build()
+	if c.readsSystemColumnsOfCopy(scan) {
+		j.planner.Programs = slices.Delete(j.planner.Programs, programs, programs+1)
+		return nil, nil
+	}
+	return stage, nil
 }
 
 // colocatedJoin is a sequence of tables that a partition joins in order.
@@ -147,6 +153,9 @@ func (c *colocatedJoin) cheapestFirstTable(g *innerJoin) int {
 	}
 	best, bestRows := -1, 0.0
 	for i := range looked {
+		if isReferenceTable(g.items[i]) && slices.ContainsFunc(g.items, func(n joinNode) bool { return !isReferenceTable(n) }) {
+			continue // only other reference tables can be joined to it
+		}
 		cost := looked[i]
 		for other := range looked {
 			if other != i { // looked up by key, or hashed
@@ -163,8 +172,8 @@ func (c *colocatedJoin) cheapestFirstTable(g *innerJoin) int {
 // canInclude reports whether a table can take part in the colocated join.
 func (c *colocatedJoin) canInclude(l *relationLeaf) bool {
 	t := l.rel.(*logical.Table)
-	return t.Lock == nil && t.Table.Grouped() && len(l.lateralParams) == 0 && canPushDownAll(l.conds) &&
-		(len(c.tables) == 0 || c.tables[0].table.Placement.Group.ID == t.Table.Placement.Group.ID)
+	return t.Lock == nil && len(l.lateralParams) == 0 && canPushDownAll(l.conds) && (len(c.tables) == 0 || t.Table.Placement.Replicated ||
+		t.Table.Grouped() && c.tables[0].table.Placement.Group.ID == t.Table.Placement.Group.ID)
 }
 
 // canPushDownAll reports whether the partitions can evaluate all the conditions in a colocated join. It rejects
@@ -188,7 +197,7 @@ func (c *colocatedJoin) appendTable(l *relationLeaf, join command.Join) bool {
 }
 
 // join appends table l, and reports whether it could. The join conditions must guarantee that a row of l matches
-// only rows of its own placement group.
+// only rows of its own placement group, unless l is a reference table.
 func (c *colocatedJoin) join(kind plan.JoinKind, l *relationLeaf, on []condition) bool {
 	if !c.canInclude(l) || !canPushDownAll(on) || !c.samePlacementGroup(l, on) {
 		return false
@@ -217,6 +226,9 @@ func (c *colocatedJoin) join(kind plan.JoinKind, l *relationLeaf, on []condition
 	}
 	slices.SortStableFunc(pairs, func(a, b pair) int { return a.place - b.place })
 	join := command.Join{Kind: kind, Table: t.ID, Schema: t.Version, Base: c.width}
+	if t.Placement.Replicated {
+		join.Table = t.ID.Copies()
+	}
 	c.appendTable(l, join)
 	to := &c.tables[len(c.tables)-1].join
 	for i, p := range pairs {
@@ -268,7 +280,9 @@ func (c *colocatedJoin) samePlacementGroup(l *relationLeaf, on []condition) bool
 	}
 	for k := range l.rel.(*logical.Table).Table.Placement.Group.Columns {
 		if !slices.ContainsFunc(on, func(x condition) bool {
-			return slices.ContainsFunc(c.tables, func(other colocatedTable) bool { return c.equatesGroupColumn(x, l, other.relationLeaf, k) })
+			return slices.ContainsFunc(c.tables, func(other colocatedTable) bool {
+				return other.table.Grouped() && c.equatesGroupColumn(x, l, other.relationLeaf, k)
+			})
 		}) && !c.sameGroupConstant(l, k) {
 			return false
 		}
@@ -279,7 +293,7 @@ func (c *colocatedJoin) samePlacementGroup(l *relationLeaf, on []condition) bool
 // impliedByGroup reports whether x equates a placement group column of l with the same column of the first table.
 // Rows of the same placement group always satisfy such a condition.
 func (c *colocatedJoin) impliedByGroup(x condition, l *relationLeaf) bool {
-	for k := range c.tables[0].table.Placement.Group.Columns {
+	for k := range l.rel.(*logical.Table).Table.Placement.Group.Columns {
 		if c.equatesGroupColumn(x, l, c.tables[0].relationLeaf, k) {
 			return true
 		}

@@ -302,7 +302,7 @@ func lockRows(ctx context.Context, in Source, snap *catalog.Snapshot, actor *cat
 	out := make([][]datum.Datum, len(list))
 	for i, l := range list {
 		name, key, schema := datum.Null, datum.Null, datum.Null
-		if t := snap.Tables[l.Table]; isVisible(snap, t) {
+		if t := snap.Tables[l.Table.Original()]; isVisible(snap, t) {
 			name, schema = text(t.Name), text(snap.SchemaName(t.Schema))
 			if actor.MayRead(t, t.PrimaryKey...) {
 				key = textOrNull(spanText(t, l.Span))

@@ -71,6 +71,7 @@ func TestDocuments(t *testing.T) {
 		"guides/operations.md",
 		"guides/console.md",
 		"guides/placement.md",
+		"guides/reference-tables.md",
 		"guides/scaling.md",
 		"guides/security.md",
 		"reference/sql.md",

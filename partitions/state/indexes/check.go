@@ -103,7 +103,7 @@ func (c *indexChecker) checkEntry(key, value []byte) error {
 	if err := c.interrupted(); err != nil {
 		return err
 	}
-	e, id, err := readEntry(key[len(c.keyPrefix):], value, c.one.Desc.ID)
+	e, id, err := readEntry(key[len(c.keyPrefix):], value, &c.one)
 	if err != nil {
 		return err
 	}

@@ -171,11 +171,11 @@ func sameKind(a, b datum.Type) bool {
 }
 
 // readEntry decodes a stored index entry. key is the part of the store key that follows the index prefix.
-func readEntry(key, value []byte, table object.TableID) (e indexEntry, id object.ID, err error) {
+func readEntry(key, value []byte, t *schema.Table) (e indexEntry, id object.ID, err error) {
 	size, n := binary.Uvarint(value)
 	if n <= 0 || size > uint64(len(key)) {
 		return e, "", stored.Corrupt("index entry")
 	}
 	at := len(key) - int(size)
-	return indexEntry{key[:at], value[n:]}, object.NewID(table, key[at:]), nil
+	return indexEntry{key[:at], value[n:]}, t.ObjectID(key[at:]), nil
 }

@@ -187,7 +187,7 @@ func (f *Scanner) scanEntries(s command.Span, reverse bool, each func(e indexEnt
 		if err := f.env.Spend(entryWork + int64(len(it.Key()))); err != nil {
 			return err
 		}
-		e, id, err := readEntry(it.Key()[len(f.keyPrefix):], it.Value(), f.table.Desc.ID)
+		e, id, err := readEntry(it.Key()[len(f.keyPrefix):], it.Value(), f.table)
 		if err != nil {
 			return err
 		}

@@ -122,9 +122,11 @@ func (f *LockSet) SetFrom(body command.Body) {
 			f.Ranges = append(f.Ranges, Range{s, command.LockExclusive})
 		}
 	case *command.InstallTable:
-		f.Ranges = append(f.Ranges, Range{command.TableSpan(b.Table.ID), command.LockExclusive})
+		for _, s := range command.TableSpans(b.Table) {
+			f.Ranges = append(f.Ranges, Range{s, command.LockExclusive})
+		}
 	case *command.DropTable:
-		f.Ranges = append(f.Ranges, Range{command.TableSpan(b.Table), command.LockExclusive})
+		f.Ranges = append(f.Ranges, Range{command.TableSpan(b.Table), command.LockExclusive}, Range{command.TableSpan(b.Table.Copies()), command.LockExclusive})
 	case *command.InstallSlots:
 		f.all = true
 	case *command.SplitSlots:

@@ -18,11 +18,13 @@ import (
 
 // colocatedJoin joins the objects of a read with objects of other tables in the same placement group (see
 // command.Join). In each placement group it starts with a few key lookups, and then builds a hash table of the
-// other table's rows. If the hash table does not fit in memory, it continues with lookups.
+// other table's rows. If the hash table does not fit in memory, it continues with lookups. The partition's copy of a
+// reference table counts as part of every placement group, and has one hash table for the whole read.
 type colocatedJoin struct {
 	q           *Query
 	state       stored.VisibleState
 	tables      []joinedTable
+	grouped     bool               // one of the tables is not a reference table
 	groupPrefix []byte             // key prefix of the current placement group
 	held        memory.Reservation // memory of the hash tables
 	rows        memory.Reservation // memory of one object's joined rows that overflow the result chunk
@@ -31,6 +33,9 @@ type colocatedJoin struct {
 
 // maxJoinLookUps is the number of key lookups in one placement group after which the join builds a hash table.
 const maxJoinLookUps = 8
+
+// rowsPerLookUp is the number of rows of a reference table that can be hashed in the time of one key lookup.
+const rowsPerLookUp = 8
 
 // joinedTable holds the join state for one inner table.
 type joinedTable struct {
@@ -42,6 +47,7 @@ type joinedTable struct {
 	key          []byte // encoded values of Left for the current row
 	lookupKeyLen int    // length of the prefix of key that a lookup uses
 	matched      bool   // the current row has found a match
+	maxLookUps   int    // lookups after which the hash table is built
 	hashed       bool   // the table's rows in this placement group are in the hash table
 	tooLarge     bool   // the hash table did not fit in memory
 	lookUps      int    // lookups done in the current placement group
@@ -53,7 +59,7 @@ type joinedTable struct {
 
 // startJoins sets up the read's joins. It rejects the read if a placement group is not entirely in this partition.
 func (q *Query) startJoins() error {
-	if len(q.read.Targets) > 0 || len(q.overlay) > 0 || q.read.View.Track || !q.t.Desc.Grouped() {
+	if len(q.read.Targets) > 0 || len(q.overlay) > 0 || q.read.View.Track {
 		return pgerror.New(pgerror.InternalError, "malformed read: these objects cannot be joined")
 	}
 	j := &colocatedJoin{q: q, state: q.visibleState}
@@ -65,16 +71,26 @@ func (q *Query) startJoins() error {
 			q.rejection = &command.Rejection{Reason: command.GroupsMoving} // a separate read of that table will handle the mismatch
 			return nil
 		}
-		if join.Base != width || t.Desc.Placement.Group.ID != q.t.Desc.Placement.Group.ID {
+		sameGroups := t.Desc.Grouped() && t.Desc.Placement.Group.ID == q.t.Desc.Placement.Group.ID
+		if join.Base != width || !sameGroups && !join.Table.HoldsCopies() {
 			return pgerror.New(pgerror.InternalError, "malformed read: table %q cannot be joined", t.Desc.Name)
 		}
-		j.tables = append(j.tables, newJoinedTable(join, t, q.prog.Needed))
+		joined := newJoinedTable(join, t, q.prog.Needed)
+		if !sameGroups {
+			size, _, err := q.visibleState.Stored().Size(join.Table)
+			if err != nil {
+				return err
+			}
+			joined.maxLookUps += int(size.Objects) / rowsPerLookUp
+		}
+		j.tables, j.grouped = append(j.tables, joined), j.grouped || sameGroups
 		width += t.Width
 	}
-	whole, err := q.placementGroupsComplete()
-	if err != nil || !whole {
-		q.rejection = &command.Rejection{Reason: command.GroupsMoving}
-		return err
+	if j.grouped {
+		if whole, err := q.placementGroupsComplete(); err != nil || !whole {
+			q.rejection = &command.Rejection{Reason: command.GroupsMoving}
+			return err
+		}
 	}
 	j.held.Account, j.rows.Account = q.m.Config.Memory.Open(), q.m.Config.Memory.Open()
 	q.evaluator.ResetRow(width)
@@ -83,7 +99,7 @@ func (q *Query) startJoins() error {
 }
 
 func newJoinedTable(join *command.Join, t *schema.Table, needed datum.ColumnSet) joinedTable {
-	out := joinedTable{Join: join, t: t, needed: datum.ColumnSet{}}
+	out := joinedTable{Join: join, t: t, needed: datum.ColumnSet{}, maxLookUps: maxJoinLookUps}
 	for c := range t.Width {
 		if needed.Has(join.Base + c) {
 			out.needed = out.needed.With(c)
@@ -117,12 +133,16 @@ func (q *Query) placementGroupsComplete() (bool, error) {
 	})
 }
 
-// joinHasIntents reports whether the joined tables have write intents in the placement groups that the read covers.
+// joinHasIntents reports whether the joined tables have write intents in the placement groups that the read covers, or
+// in the partition's copies.
 func (q *Query) joinHasIntents() bool {
-	if len(q.read.Spans) == 0 || q.m.intents.Count() == 0 || !q.t.Desc.Grouped() {
+	if len(q.read.Spans) == 0 || q.m.intents.Count() == 0 || !q.t.Desc.Grouped() && q.schema.Copied == 0 {
 		return false
 	}
-	tables := q.joinedTables()
+	tables, copies := q.joinedTables()
+	if len(copies) > 0 && q.latest.hasIntents(nil, copies) {
+		return true
+	}
 	if len(tables) == 0 {
 		return false
 	}
@@ -139,24 +159,29 @@ func (q *Query) joinHasIntents() bool {
 // neighbouring spans are merged, so the check also covers the placement groups between them.
 const maxJoinedSpans = 1 << 12
 
-// joinedTables returns the tables that the read may join. If the pushed-down expression is large, it returns all
-// tables that share the placement groups instead of decoding the expression. Decoding here could be neither
-// cancelled nor charged to a budget.
-func (q *Query) joinedTables() (tables []object.TableID) {
+// joinedTables returns the grouped tables and the spans of the copies that the read may join. If the pushed-down
+// expression is large, it returns all tables that share the placement groups, and all copies, instead of decoding the
+// expression. Decoding here could be neither cancelled nor charged to a budget.
+func (q *Query) joinedTables() (tables []object.TableID, copies []command.Span) {
 	if len(q.read.PushdownExpr) > compute.MaxBoundedBytes {
-		return q.schema.Members[q.t.Desc.Placement.Group.ID]
+		all := command.Span{Start: object.NewID(object.TableID(0).Copies(), nil), End: stored.LastID}
+		return q.schema.Members[q.t.Desc.Placement.Group.ID], []command.Span{all}
 	}
 	if prog, failure := q.m.ExprCache.Get(q.read.PushdownExpr); failure == nil {
 		for i := range prog.Joins {
-			tables = append(tables, prog.Joins[i].Table)
+			if t := prog.Joins[i].Table; t.HoldsCopies() {
+				copies = append(copies, command.TableSpan(t))
+			} else if q.t.Desc.Grouped() {
+				tables = append(tables, t)
+			}
 		}
 	}
-	return tables
+	return tables, copies
 }
 
 // joinRow adds all joined rows for the object in Env.Row to the result.
 func (j *colocatedJoin) joinRow(id []byte) error {
-	if key := id[len(id)-len(object.ID(id).Key()):]; j.groupPrefix == nil || !bytes.HasPrefix(key, j.groupPrefix) {
+	if key := id[len(id)-len(object.ID(id).Key()):]; j.grouped && (j.groupPrefix == nil || !bytes.HasPrefix(key, j.groupPrefix)) {
 		j.enterPlacementGroup(object.ID(id))
 	}
 	j.full = false
@@ -172,8 +197,10 @@ func (j *colocatedJoin) joinRow(id []byte) error {
 func (j *colocatedJoin) enterPlacementGroup(id object.ID) {
 	j.groupPrefix = []byte(j.q.t.Desc.DirectoryID(id).Key())
 	for i := range j.tables {
-		j.tables[i].dropHashTable(&j.held)
-		j.tables[i].tooLarge, j.tables[i].lookUps = false, 0
+		if t := &j.tables[i]; !t.Table.HoldsCopies() {
+			t.dropHashTable(&j.held)
+			t.tooLarge, t.lookUps = false, 0
+		}
 	}
 }
 
@@ -232,7 +259,7 @@ func (j *colocatedJoin) add() error {
 func (j *colocatedJoin) find(i int) error {
 	t := &j.tables[i]
 	if !t.hashed && !t.tooLarge {
-		if t.Keys > 0 && t.lookUps < maxJoinLookUps {
+		if t.Keys > 0 && t.lookUps < t.maxLookUps {
 			t.lookUps++
 		} else if err := j.buildHashTable(t); err != nil {
 			return err
@@ -339,7 +366,10 @@ func (j *colocatedJoin) walk(t *joinedTable, key []byte, visit func(size int) (m
 	if err := j.q.evaluator.Env.Spend(command.SeekWork); err != nil {
 		return err
 	}
-	start := object.NewID(t.Table, slices.Concat(j.groupPrefix, key))
+	if !t.Table.HoldsCopies() {
+		key = slices.Concat(j.groupPrefix, key)
+	}
+	start := t.t.ObjectID(key)
 	it, err := j.state.Walk(command.Span{Start: start, End: object.ID(datum.PrefixEnd([]byte(start)))}, false)
 	if err != nil {
 		return err

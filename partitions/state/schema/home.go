@@ -28,7 +28,7 @@ func (v *Schema) HoldsAllObjects(env *expr.Env, r storage.Reader, t *Table, span
 		return false, nil
 	}
 	return command.AllSpans(env, spans, t.Desc.ID, func(s command.Span) (bool, error) {
-		if !v.Slots.owns(t.Desc.Slot(s.Start)) {
+		if !v.IsHome(t, s.Start) {
 			return false, nil
 		}
 		left, err := hasLeft(r, s)

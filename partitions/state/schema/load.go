@@ -45,8 +45,12 @@ func (v *Schema) loadTable(key, value []byte) error {
 	if err != nil {
 		return err
 	}
-	v.Tables[id], err = NewTable(desc)
-	return err
+	t, err := NewTable(desc)
+	if err != nil {
+		return err
+	}
+	t.Partition, v.Tables[id] = v.Partition, t
+	return nil
 }
 
 func (v *Schema) loadDropped(key, _ []byte) error {

@@ -18,6 +18,7 @@ type Schema struct {
 	Floor     object.LocationVersion
 	Indexed   int // number of tables that maintain local indexes
 	Unbuilt   int // number of tables with local indexes that are not fully built
+	Copied    int // number of copy tables of reference tables
 }
 
 // CloneMaps replaces the schema's maps with copies. Call it on a shallow copy of a published schema before modifying
@@ -38,14 +39,16 @@ func (v *Schema) SetTable(id object.TableID, t *Table) {
 	}
 }
 
-// count adds n to Schema.Indexed if t has maintained indexes, and to Schema.Unbuilt if t has unbuilt ones. t may be
-// nil.
+// count adds n to each of Schema.Indexed, Schema.Unbuilt and Schema.Copied that counts t. t may be nil.
 func (v *Schema) count(t *Table, n int) {
 	if t != nil && len(t.Indexes) > 0 {
 		v.Indexed += n
 	}
 	if t != nil && len(t.Unbuilt) > 0 {
 		v.Unbuilt += n
+	}
+	if t != nil && t.Desc.ID.HoldsCopies() {
+		v.Copied += n
 	}
 }
 
@@ -56,7 +59,7 @@ func (v *Schema) TableAtVersion(id object.TableID, version object.SchemaVersion)
 	switch {
 	case v.Slots.Pending != 0 && v.Slots.Pending == v.Partition: // a stale read on a replica whose copy is incomplete
 		return nil, &command.Rejection{Reason: command.Busy}
-	case v.Dropped.Has(id):
+	case v.Dropped.Has(id.Original()):
 		return nil, &command.Rejection{Reason: command.SchemaOld}
 	case t == nil:
 		return nil, &command.Rejection{Reason: command.SchemaNew}
@@ -70,5 +73,8 @@ func (v *Schema) TableAtVersion(id object.TableID, version object.SchemaVersion)
 
 // IsHome reports whether static placement assigns the object to this partition.
 func (v *Schema) IsHome(t *Table, id object.ID) bool {
+	if t.Desc.ID.HoldsCopies() {
+		return id.CopyPartition() == v.Partition
+	}
 	return t.Desc.Placement.Static && v.Slots.owns(t.Desc.Slot(id))
 }

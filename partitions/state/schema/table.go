@@ -40,6 +40,16 @@ type Table struct {
 	// MissingBytes is how much larger a decoded row can be than its stored form, because of default values of
 	// columns that were added later.
 	MissingBytes int
+	// Partition is the partition whose schema has the table.
+	Partition object.PartitionID
+}
+
+// ObjectID returns the id of the object with the given primary key.
+func (t *Table) ObjectID(key []byte) object.ID {
+	if t.Desc.ID.HoldsCopies() {
+		return object.NewID(t.Desc.ID.Original(), key).CopyIn(t.Partition)
+	}
+	return object.NewID(t.Desc.ID, key)
 }
 
 // NewTable prepares a descriptor for execution. It fails if part of the descriptor cannot be decoded.

@@ -30,7 +30,7 @@ func (s *SlotSplit) Switched() bool { return s != nil && s.State >= command.Spli
 
 // AppendHidden appends the span that hides the rows of a table that the source has given up, if there can be any.
 func (s *SlotSplit) AppendHidden(h objects.HiddenSpans, t *catalog.Table) objects.HiddenSpans {
-	if !t.Placement.Static {
+	if !t.Placement.Static || t.ID.HoldsCopies() {
 		return h
 	}
 	return append(h, objects.HiddenSpan{Span: command.TableSpan(t.ID), Only: &objects.SlotFilter{Table: t, Slots: &s.Slots}})

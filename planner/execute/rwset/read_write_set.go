@@ -132,7 +132,9 @@ func (f *ReadWriteSet) CanUseTable(t *catalog.Table) bool {
 // must return nil for all other tables.
 func (f *ReadWriteSet) AdoptDescriptors(newest func(object.TableID) *catalog.Table) {
 	for id := range f.tables {
-		if t := newest(id); t != nil {
+		if t := newest(id.Original()); t != nil && id.HoldsCopies() {
+			f.tables[id] = t.CopyTable()
+		} else if t != nil {
 			f.tables[id] = t
 		}
 	}

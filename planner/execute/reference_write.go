@@ -1,0 +1,255 @@
+package execute
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/datum"
+	"github.com/ssmr/ssmr/internal/expr"
+	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/internal/planted"
+	"github.com/ssmr/ssmr/planner/execute/interrupt"
+	"github.com/ssmr/ssmr/planner/execute/routing"
+	"github.com/ssmr/ssmr/planner/execute/rwset"
+	"github.com/ssmr/ssmr/planner/plan"
+)
+
+// referenceWrites extends a transaction's writes and locks of reference tables to their copies. Statements write only
+// the originals, and the commit repeats those writes in every partition.
+type referenceWrites struct {
+	tx *Transaction
+	// lockedLayout is the catalog.Snapshot.Layout at which the transaction first locked copies, or 0.
+	lockedLayout object.PartitionID
+	// unlimited exempts the transaction from Config.ReferenceRows.
+	unlimited bool
+	// changed holds the originals that the commit changes. It is set by prepare.
+	changed []*rwset.TrackedObject
+}
+
+// writesReferenceTable reports whether a statement writes a reference table, and therefore needs a transaction.
+func writesReferenceTable(root plan.Root) bool {
+	switch r := root.(type) {
+	case *plan.Insert:
+		return r.Table.Placement.Replicated
+	case *plan.Modify:
+		return r.Table.Placement.Replicated
+	case *plan.ModifyRows:
+		return r.Table.Placement.Replicated
+	}
+	return false
+}
+
+// lockCopies locks all copies of the given objects FOR UPDATE, which conflicts with the locks of foreign key checks. With
+// the wait policy LockSkips, it returns the objects that have a copy that another transaction has locked.
+func (r *referenceWrites) lockCopies(ctx context.Context, t *catalog.Table, ids []object.ID, wait command.LockWaitPolicy) (skipped []object.ID, err error) {
+	if len(ids) == 0 || planted.Is(planted.UnlockedCopy) {
+		return nil, nil
+	}
+	l, snap, copyTable := &r.tx.locks, r.tx.x.deps.Catalog.Catalog(), t.CopyTable()
+	r.lockedLayout = cmp.Or(r.lockedLayout, snap.Layout())
+	for i := range snap.Partitions {
+		p := snap.Partitions[i].ID
+		if len(ids) > maxCopyLocks && wait == command.LockWaits {
+			if err := l.lockRangesIn(ctx, p, []command.Span{command.CopySpan(t.ID, p)}, command.ForUpdate); err != nil {
+				return nil, err
+			}
+			continue
+		}
+		copies := slices.DeleteFunc(copiesIn(p, ids), func(id object.ID) bool { return l.has(id, command.ForUpdate) && !l.kept[id] })
+		others, err := l.lockIDs(ctx, nil, copyTable, copies, nil, command.ForUpdate, wait)
+		if err != nil {
+			return nil, err
+		}
+		for _, id := range others {
+			skipped = append(skipped, id.Original())
+		}
+	}
+	return skipped, nil
+}
+
+// maxCopyLocks is the number of objects above which lockCopies locks the whole table instead.
+const maxCopyLocks = 1024
+
+// lockDeletedCopies locks the copies of the objects that a write to a reference table has deleted. No transaction can
+// then refer to them, so the referential actions that follow find all referencing rows.
+func (w *writeOperation) lockDeletedCopies(ctx context.Context, answers []partitionEvaluation) error {
+	if !w.Table.Placement.Replicated || w.cmd.Kind != command.Delete {
+		return nil
+	}
+	var ids []object.ID
+	for i := range answers {
+		for n := range answers[i].got.Effects {
+			if e := &answers[i].got.Effects[n]; e.Kind == command.EffectDelete {
+				ids = append(ids, e.ID)
+			}
+		}
+	}
+	slices.Sort(ids)
+	_, err := w.tx.copies.lockCopies(ctx, w.Table, ids, command.LockWaits)
+	return err
+}
+
+// prepare finds the changes to reference tables among the objects of a commit, and checks the tables' sizes.
+func (r *referenceWrites) prepare(ctx context.Context, objects []*rwset.TrackedObject) error {
+	set := r.tx.readWriteSet
+	var growth map[object.TableID]int
+	for t := range set.Tables() {
+		if t.Placement.Replicated && set.Wrote(t.ID) {
+			if growth == nil {
+				growth = make(map[object.TableID]int)
+			}
+			growth[t.ID] = 0
+		}
+	}
+	if growth == nil {
+		return nil
+	}
+	for _, o := range objects {
+		n, replicated := growth[o.ID.Table()]
+		switch {
+		case !replicated, o.Kind == command.EffectNone, o.Kind == command.EffectDelete && o.Revision == 0:
+			continue
+		case o.Kind == command.EffectDelete:
+			growth[o.ID.Table()] = n - 1
+		case o.Revision == 0:
+			growth[o.ID.Table()] = n + 1
+		}
+		r.changed = append(r.changed, o)
+	}
+	for id, added := range growth {
+		t := set.Table(id)
+		if !set.UseTable(t.CopyTable()) {
+			return r.tx.fail(errTableChanged(t.Name))
+		}
+		if added <= 0 || t.IndexEntries || r.unlimited {
+			continue
+		}
+		switch rows, err := r.countRows(ctx, t); {
+		case errors.Is(err, routing.ErrReplan):
+			return r.tx.fail(errTableChanged(t.Name))
+		case err != nil:
+			return err
+		case rows+added > r.tx.x.cfg.ReferenceRows:
+			return errReferenceTableFull(t, r.tx.x.cfg.ReferenceRows)
+		}
+	}
+	return nil
+}
+
+func errReferenceTableFull(t *catalog.Table, limit int) error {
+	return pgerror.New(pgerror.ProgramLimitExceeded, "replicated table %q cannot have more than %d rows", t.Name, limit).
+		WithDetail("Every partition stores a copy of the table.").
+		WithHint("Choose another placement for the table, or raise limits.reference-rows in the server's configuration.")
+}
+
+// countRows returns the number of committed rows of a reference table. A partition knows that without a scan.
+func (r *referenceWrites) countRows(ctx context.Context, t *catalog.Table) (int, error) {
+	count, err := expr.NewAggregate("count", true, nil, nil, false, nil)
+	if err != nil {
+		return 0, err
+	}
+	x, copyTable := r.tx.x, t.CopyTable()
+	p := cmp.Or(r.tx.usedPartition(), x.deps.Catalog.Catalog().Layout())
+	read := command.Read{
+		Table: copyTable.ID, Schema: copyTable.Version, Spans: []command.Span{command.TableSpan(copyTable.ID)}, Limit: -1,
+		PushdownExpr: command.EncodePushdownExpr(&command.PushdownExpr{Aggregates: []*expr.Aggregate{count}}),
+	}
+	rows := 0
+	chunk, err := x.router.Read(ctx, nil, p, copyTable, &read, nil)
+	for wait := x.router.NewBackoff(); err == nil && chunk.Rejection != nil; { // another write is committing
+		wait.ShouldWait = true
+		if err = wait.Pause(ctx, "it is blocked by another transaction"); err == nil {
+			chunk, err = x.router.Read(ctx, nil, p, copyTable, &read, nil)
+		}
+	}
+	for ; err == nil; chunk, err = x.deps.Partitions.Next(ctx, p, chunk.Cursor) {
+		if chunk.Err != nil {
+			return 0, chunk.Err
+		}
+		for _, row := range chunk.Rows {
+			partial, err := datum.DecodeTuple(row, nil)
+			if err != nil || len(partial) != 1 {
+				return 0, internalError("invalid count from partition %d: %v", p, err)
+			}
+			rows += int(partial[0].Int())
+		}
+		if chunk.Cursor.IsZero() {
+			return rows, nil
+		}
+	}
+	return 0, err
+}
+
+// attach adds the writes to all copies to the parts of a commit, and thus makes every partition a participant. A
+// partition rejects its part if the participants lack a partition that has been split off it.
+func (r *referenceWrites) attach(ctx context.Context, parts []command.ParticipantPart) ([]command.ParticipantPart, error) {
+	t := r.tx
+	if len(r.changed) == 0 && r.lockedLayout == 0 {
+		return parts, nil
+	}
+	for i := range parts { // a redirect may name a partition before the catalog does
+		if err := t.x.router.AwaitLayout(ctx, parts[i].Partition); err != nil {
+			return nil, err
+		}
+	}
+	snap := t.x.deps.Catalog.Catalog()
+	if r.lockedLayout != 0 && r.lockedLayout != snap.Layout() {
+		return nil, t.fail(pgerror.New(pgerror.SerializationFailure, "could not serialize access due to the addition of a partition").
+			WithDetail("The transaction has deleted or locked rows of a replicated table, and has not locked the new partition's copy.").WithHint(retryHint))
+	}
+	if len(r.changed) == 0 {
+		return parts, nil
+	}
+	bytes := int64(0)
+	for _, o := range r.changed {
+		bytes += effectBytes + int64(len(o.ID))
+	}
+	if err := t.held.Set(ctx, t.bytes()+t.locks.bytes()+bytes*int64(len(snap.Partitions))); err != nil {
+		return nil, err
+	}
+	for n := range snap.Partitions {
+		p := snap.Partitions[n].ID
+		i := slices.IndexFunc(parts, func(s command.ParticipantPart) bool { return s.Partition == p })
+		if i < 0 {
+			i, parts = len(parts), append(parts, command.ParticipantPart{Partition: p})
+		}
+		if err := r.addCopies(ctx, &parts[i].Part, p); err != nil {
+			return nil, err
+		}
+	}
+	slices.SortFunc(parts, func(a, b command.ParticipantPart) int { return cmp.Compare(a.Partition, b.Partition) })
+	return parts, nil
+}
+
+// addCopies adds the writes to the copies in partition p. They need no validation of their own, even if the transaction
+// has read a copy, because a copy changes only together with its original.
+func (r *referenceWrites) addCopies(ctx context.Context, part *command.TransactionPart, p object.PartitionID) error {
+	set := r.tx.readWriteSet
+	part.Effects = slices.DeleteFunc(part.Effects, func(e command.Effect) bool {
+		if !e.ID.Table().HoldsCopies() {
+			return false
+		}
+		_, written := set.OwnWrite(e.ID.Original())
+		return written
+	})
+	part.Effects = slices.Grow(part.Effects, len(r.changed))
+	for i, o := range r.changed {
+		if err := interrupt.Poll(ctx, i); err != nil {
+			return err
+		}
+		e := command.Effect{Target: command.Target{ID: o.ID.CopyIn(p)}, Kind: o.Kind, Revision: object.AnyRevision}
+		if o.Kind == command.EffectPut {
+			e.Row = o.Row
+		}
+		part.Effects = append(part.Effects, e)
+		if version := (command.TableVersion{Table: e.ID.Table(), Schema: set.Table(o.ID.Table()).Version}); !slices.Contains(part.Tables, version) {
+			part.Tables = append(part.Tables, version)
+		}
+	}
+	return nil
+}
