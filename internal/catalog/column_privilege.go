@@ -25,7 +25,7 @@ func (t *Table) PrivilegeColumn(name string) int {
 	if i := slices.Index(grantableSystemColumns, name); i >= 0 && !t.IsView() {
 		return NoColumn - 1 - i
 	}
-	return slices.IndexFunc(t.Columns, func(c Column) bool { return c.Name == name && !c.Dropped })
+	return slices.IndexFunc(t.Columns, func(c Column) bool { return c.HasName(name) })
 }
 
 // PrivilegeColumnName is the inverse of PrivilegeColumn. It returns "" if the table has no such column.

@@ -26,19 +26,6 @@ const (
 	GroupNameOption = "placement.group_name" // tables with the same name share placement groups
 )
 
-// FollowOption is the table option that names the foreign key of Placement.Follow.
-const FollowOption = "placement.follow"
-
-// FollowedKey returns the foreign key along which the table's rows follow their parents, or nil if there is none.
-func (t *Table) FollowedKey() *ForeignKey {
-	for i := range t.ForeignKeys {
-		if k := &t.ForeignKeys[i]; t.Placement.Follow != 0 && k.OID == t.Placement.Follow {
-			return k
-		}
-	}
-	return nil
-}
-
 // Grouped reports whether the table's rows are stored in placement groups.
 func (t *Table) Grouped() bool { return t.Placement.Group.ID != 0 }
 
@@ -69,8 +56,11 @@ func (t *Table) GroupPrefix(id object.ID) object.ID {
 }
 
 // PlacementOptions returns the table's placement options as the user specified them: the options of the placement
-// policy and those that define placement groups.
+// policy and those that define placement groups. A follower has only FollowOption.
 func (t *Table) PlacementOptions() map[string]string {
+	if key := t.FollowOptionValue(); key != "" {
+		return map[string]string{FollowOption: key}
+	}
 	g := &t.Placement.Group
 	if g.Columns == 0 {
 		return t.Placement.Options
@@ -88,9 +78,9 @@ func (t *Table) PlacementOptions() map[string]string {
 // groups.
 //
 // The tables that share a PlacementGroup.ID are called its member tables. The synthetic descriptor is a copy of the
-// descriptor of the oldest member table (the one with the lowest table ID), with three changes. Its ID is the
-// PlacementGroup.ID. Its Rules combine the rules of all member tables. It is fenced if any member table is fenced,
-// and then has a Holder only if every fenced member table has one.
+// descriptor of the first member table (see GroupTables), with three changes. Its ID is the PlacementGroup.ID. Its
+// Rules combine the rules of all member tables. It is fenced if any member table is fenced, and then has a Holder only
+// if every fenced member table has one.
 func GroupsOf(tables map[object.TableID]*Table) map[object.TableID]*Table {
 	var groups map[object.TableID]*Table
 	var grouped []*Table
@@ -99,7 +89,7 @@ func GroupsOf(tables map[object.TableID]*Table) map[object.TableID]*Table {
 			grouped = append(grouped, t)
 		}
 	}
-	slices.SortFunc(grouped, func(a, b *Table) int { return cmp.Compare(a.ID, b.ID) })
+	slices.SortFunc(grouped, compareMembers)
 	for _, t := range grouped {
 		if groups == nil {
 			groups = make(map[object.TableID]*Table)
@@ -162,7 +152,8 @@ func (s *Snapshot) Allows(t *Table, id object.ID, p *Partition) (why string, ok 
 	return why, ok
 }
 
-// GroupTables returns the tables that have the given PlacementGroup.ID, sorted by ID.
+// GroupTables returns the tables that have the given PlacementGroup.ID, sorted by ID. Followers come last, because
+// the placement policy does not know their columns.
 func GroupTables(tables map[object.TableID]*Table, group object.TableID) []*Table {
 	var members []*Table
 	for _, t := range tables {
@@ -170,12 +161,16 @@ func GroupTables(tables map[object.TableID]*Table, group object.TableID) []*Tabl
 			members = append(members, t)
 		}
 	}
-	slices.SortFunc(members, func(a, b *Table) int { return cmp.Compare(a.ID, b.ID) })
+	slices.SortFunc(members, compareMembers)
 	return members
 }
 
-// TablesByGroupName returns the tables of a schema whose PlacementGroup has the given name, sorted by ID. The last
-// argument is the ID of a table to ignore.
+func compareMembers(a, b *Table) int {
+	return cmp.Or(cmp.Compare(min(a.Placement.Follow, 1), min(b.Placement.Follow, 1)), cmp.Compare(a.ID, b.ID))
+}
+
+// TablesByGroupName returns the GroupTables of the placement groups that have the given name in a schema. The last
+// argument is the ID of a table to ignore. Followers alone do not keep a name in use.
 //
 // Concurrent transactions may have created tables with the same group name but different values of
 // PlacementGroup.ID. The result then includes only the tables that have the same PlacementGroup.ID as the oldest
@@ -183,7 +178,7 @@ func GroupTables(tables map[object.TableID]*Table, group object.TableID) []*Tabl
 func TablesByGroupName(tables map[object.TableID]*Table, schema object.OID, name string, except object.TableID) []*Table {
 	var oldest *Table
 	for _, t := range tables {
-		if t.Grouped() && t.ID != except && t.Schema == schema && t.Placement.Group.Name == name && (oldest == nil || t.ID < oldest.ID) {
+		if t.Grouped() && t.Placement.Follow == 0 && t.ID != except && t.Schema == schema && t.Placement.Group.Name == name && (oldest == nil || t.ID < oldest.ID) {
 			oldest = t
 		}
 	}

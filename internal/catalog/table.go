@@ -75,6 +75,9 @@ type Column struct {
 	Identity    bool        `json:"identity,omitempty"` // declared as identity, not as serial
 	Hidden      bool        `json:"hidden,omitempty"`   // not in SELECT *
 	Dropped     bool        `json:"dropped,omitempty"`
+	// GroupCopy marks a follower's hidden copy of one of its parent's placement group columns. No statement can name
+	// it. It is NULL only in a row whose parent the current statement has not inserted yet.
+	GroupCopy bool `json:"group_copy,omitempty"`
 	// Missing is the column's value in rows that were written before the column was added, encoded by
 	// datum.AppendDatum. Nil means NULL.
 	Missing []byte `json:"missing,omitempty"`
@@ -135,6 +138,9 @@ type Placement struct {
 	// Follow is the foreign key along which each row joins the placement group of its parent row, or 0. The group
 	// columns are then hidden copies of the parent's.
 	Follow object.OID `json:"follow,omitempty"`
+	// AwaitedKey is the name of a foreign key that the table will follow once that is possible. A schema change also uses
+	// it for a key that has no OID yet (see Table.ResolveFollowedKey).
+	AwaitedKey string `json:"awaited_key,omitempty"`
 	// Replicated means that every partition has a copy of the table's rows. See Table.CopyTable.
 	Replicated bool `json:"replicated,omitempty"`
 }

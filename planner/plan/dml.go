@@ -126,7 +126,7 @@ func KeyText(t *catalog.Table, id object.ID) string {
 	for i, v := range key {
 		texts[i] = expr.Format(expr.NewConst(v, types[i]))
 	}
-	return strings.Join(texts, ", ")
+	return strings.Join(texts[len(texts)-len(t.OwnKey()):], ", ")
 }
 
 // KeyOrHex is like KeyText, but formats an incomplete key in hexadecimal.

@@ -89,6 +89,8 @@ type AlterTable struct {
 	// Recheck lists the foreign keys, from or to the table, that must be validated again because the rewrite changes
 	// the values in their columns. For a NOT VALID key, only the transaction's deferred checks are run.
 	Recheck []object.OID
+	// Followers lists the changes of the tables that follow this one. They are executed after this change.
+	Followers []*AlterTable
 	// Definitions are changed after the table.
 	Definitions catalog.DefinitionChange
 	// NoOp means that the table does not change, because of IF EXISTS, IF NOT EXISTS or a rename to the same name.
