@@ -188,7 +188,7 @@ func (sq *sequences) serialSequence(table, column string) (string, error) {
 	if err != nil || t == nil { // system tables have no sequences
 		return "", err
 	}
-	i := slices.IndexFunc(t.Columns, func(c catalog.Column) bool { return c.Name == column && !c.Dropped })
+	i := slices.IndexFunc(t.Columns, func(c catalog.Column) bool { return c.HasName(column) })
 	if i < 0 {
 		return "", pgerror.New(pgerror.UndefinedColumn, "column \"%s\" of relation \"%s\" does not exist", column, t.Name)
 	}

@@ -38,6 +38,7 @@ func (t *applyContext) registerConstraints(j *SchemaJob, d *catalog.Table) {
 			j.Parents = append(j.Parents, t.fence(&next))
 		}
 	}
+	d.ResolveFollowedKey()
 }
 
 func withOID(list []object.OID, id object.OID) []object.OID {

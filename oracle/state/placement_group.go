@@ -49,6 +49,9 @@ func (t *applyContext) joinGroup(d *catalog.Table, owner object.RoleID) *pgerror
 	if g.ID = 0; g.Columns == 0 {
 		return nil
 	}
+	if d.Follows() {
+		return t.joinParent(d)
+	}
 	members := catalog.TablesByGroupName(t.tables, d.Schema, g.Name, 0)
 	if members == nil {
 		return nil
@@ -65,15 +68,27 @@ func (t *applyContext) joinGroup(d *catalog.Table, owner object.RoleID) *pgerror
 	return nil
 }
 
+// joinParent gives the new follower d the placement group id of its parent table.
+func (t *applyContext) joinParent(d *catalog.Table) *pgerror.Error {
+	k := d.FollowedKey()
+	if k != nil {
+		if parent := t.tableByOID(k.Parent); parent != nil && parent.Grouped() && canShareGroups(d, parent) {
+			d.Placement.Group = parent.Placement.Group
+			return nil
+		}
+	}
+	return pgerror.New(pgerror.SerializationFailure, "the table that \"%s\" follows was changed by another statement", d.Name)
+}
+
 // checkSharedPlacement rejects a change of placement policy for a table that shares its placement groups with other
-// tables.
+// tables. Followers are exempt, because they change in the same catalog transaction as their parents.
 func (t *applyContext) checkSharedPlacement(base, next *catalog.Table) *pgerror.Error {
 	p, q := &base.Placement, &next.Placement
-	if !base.Grouped() || p.Policy == q.Policy && p.IsPlugin == q.IsPlugin && maps.Equal(p.Options, q.Options) {
+	if !base.Grouped() || base.Follows() || p.Policy == q.Policy && p.IsPlugin == q.IsPlugin && maps.Equal(p.Options, q.Options) {
 		return nil
 	}
 	for _, other := range t.tables {
-		if other.ID != base.ID && other.Placement.Group.ID == base.Placement.Group.ID {
+		if other.ID != base.ID && !other.Follows() && other.Placement.Group.ID == base.Placement.Group.ID {
 			return pgerror.NotSupported("changing the placement of a table that shares its placement groups with other tables")
 		}
 	}

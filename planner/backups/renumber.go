@@ -160,6 +160,7 @@ func (n *renumbering) definition(d *catalog.Definition) {
 func (n *renumbering) table(t *catalog.Table) {
 	t.OID, t.Schema, t.Referrers = n.oid(t.OID), n.oid(t.Schema), n.list(t.Referrers)
 	t.ID, t.Version = object.TableID(t.OID), object.SchemaVersion(n.version)
+	t.Placement.Follow = n.oid(t.Placement.Follow)
 	t.Placement.Group.ID = object.TableID(n.oid(object.OID(t.Placement.Group.ID)))
 	for i := range t.Columns {
 		n.column(&t.Columns[i])

@@ -89,7 +89,8 @@ func validTable(t *catalog.Table) bool {
 	p := &t.Placement
 	return len(t.PrimaryKey) > 0 && !t.Fenced && (t.View == nil || len(t.View.Names) > 0) && allBelow(columns, len(t.Columns)) &&
 		allBelow(p.Columns, len(t.PrimaryKey)) && p.Group.Columns >= 0 && p.Group.Columns <= len(t.PrimaryKey) &&
-		t.Rules.RegionKey >= 0 && t.Rules.RegionKey <= len(t.PrimaryKey)
+		t.Rules.RegionKey >= 0 && t.Rules.RegionKey <= len(t.PrimaryKey) &&
+		t.Follows() == (p.Follow != 0) && (p.Follow == 0 || t.FollowedKey() != nil && p.Group.Columns > 0 && len(t.OwnKey()) > 0)
 }
 
 // allBelow reports whether all indexes are valid for a list of length n.

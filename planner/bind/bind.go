@@ -62,6 +62,9 @@ type Config struct {
 	Role              object.RoleID
 	// NoRowSecurity makes the statement fail if row-level security would filter its rows (row_security = off).
 	NoRowSecurity bool
+	// ForwardReferences lets the option placement.follow name a foreign key that does not exist yet. It is set by
+	// check_function_bodies = off, which pg_dump uses.
+	ForwardReferences bool
 	// Rows returns a table's estimated row count, which is used for join planning. If Rows is nil, no counts are
 	// known.
 	Rows func(*catalog.Table) (rows int64, known bool)

@@ -22,7 +22,7 @@ func (sel *selectBuilder) addCursorKeys(q *logical.Select) (list []plan.CursorPo
 			continue
 		}
 		list = append(list, plan.CursorPosition{Table: t.Table.OID, Column: len(q.Output)})
-		for _, k := range t.Table.PrimaryKey {
+		for _, k := range t.Table.OwnKey() {
 			c := &t.Table.Columns[k]
 			q.Output = append(q.Output, logical.Column{Expr: expr.NewColumn(t.Base+k, c.Type, c.Name), Name: c.Name})
 		}
@@ -38,7 +38,7 @@ func (w *writeTarget) currentOfCondition(c *ast.CurrentOf) (x expr.Expr, err err
 	}
 	text := func(s string) expr.Expr { return expr.NewConst(datum.NewText(s), datum.Text) }
 	number := func(n int64) expr.Expr { return expr.NewConst(datum.NewInt(n), datum.Int8) }
-	for i, k := range w.table.PrimaryKey {
+	for i, k := range w.table.OwnKey() {
 		col := &w.table.Columns[k]
 		value := mustFunction("cursor_key", text(c.Cursor), text(w.table.Name), number(int64(w.table.OID)), number(int64(i)),
 			expr.NewConst(datum.Null, col.Type))

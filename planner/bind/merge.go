@@ -139,9 +139,9 @@ func (m *mergeRewriter) addQueries() error {
 			join.Kind = ast.LeftJoin
 		}
 	}
-	first := &ast.IsNull{X: astColumnRef(m.target, m.table.Columns[m.table.PrimaryKey[0]].Name)}
+	first := &ast.IsNull{X: astColumnRef(m.target, m.table.Columns[m.table.OwnKey()[0]].Name)}
 	items := []ast.SelectItem{{Expr: &ast.ColumnRef{Parts: []string{m.source}, Star: true}}}
-	for i, k := range m.table.PrimaryKey {
+	for i, k := range m.table.OwnKey() {
 		items = append(items, ast.SelectItem{Expr: astColumnRef(m.target, m.table.Columns[k].Name), Alias: mergeKey + strconv.Itoa(i)})
 	}
 	items = append(items, ast.SelectItem{Expr: m.clauseSelector(false, ast.When{Cond: first, Result: integerLiteral(0)}), Alias: mergeClause})
@@ -269,7 +269,7 @@ func (m *mergeRewriter) rows(query string) []ast.TableExpr {
 // to the given WHEN clause.
 func (m *mergeRewriter) matchedRowCondition(clause int) ast.Expr {
 	all := &ast.And{Pos: m.statement.Pos, Args: []ast.Expr{m.clauseCondition(clause)}}
-	for i, k := range m.table.PrimaryKey {
+	for i, k := range m.table.OwnKey() {
 		all.Args = append(all.Args, equalsExpr(astColumnRef(m.target, m.table.Columns[k].Name), astColumnRef(m.source, mergeKey+strconv.Itoa(i))))
 	}
 	return all

@@ -24,6 +24,10 @@ func (b *Binder) placementHistory(s *ast.ShowPlacementHistory) (*plan.Plan, erro
 	}
 	b.Names.DependOnTable(t)
 	b.Privileges.RequireTable(t.OID, privilege.Select, catalog.WholeTable) // same privilege as reading the _partition column
+	if t.Follows() {
+		return nil, pgerror.NotSupported("SHOW PLACEMENT HISTORY of a table with option %q", catalog.FollowOption).
+			WithHint("Use the table that defines placement groups %q.", t.Placement.Group.Name).At(s.Table.Position())
+	}
 	r, err := b.columns.tableRelation(t, &s.Table, 0)
 	if err != nil {
 		return nil, err

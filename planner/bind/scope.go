@@ -113,7 +113,7 @@ func tableColumns(t *catalog.Table, base logical.ColumnID) []scopeColumn {
 func ownColumns(t *catalog.Table, base logical.ColumnID) []scopeColumn {
 	columns := make([]scopeColumn, 0, len(t.Columns)+len(catalog.SystemColumns)+len(postgresSystemColumns))
 	for i, c := range t.Columns {
-		if c.Dropped {
+		if c.Dropped || c.GroupCopy {
 			continue
 		}
 		columns = append(columns, scopeColumn{name: c.Name, typ: c.Type, index: base + i, hidden: c.Hidden,

@@ -32,8 +32,8 @@ type tableRowRef struct {
 func (t *tableRowRef) column(c *scopeColumn) expr.Expr {
 	switch c.name {
 	case "ctid":
-		key := make([]expr.Expr, len(t.PrimaryKey))
-		for i, k := range t.PrimaryKey {
+		key := make([]expr.Expr, len(t.OwnKey()))
+		for i, k := range t.OwnKey() {
 			key[i] = expr.NewColumn(t.base+k, t.Columns[k].Type, t.Columns[k].Name)
 		}
 		return mustFunction("row_key", key...)

@@ -61,7 +61,7 @@ func PlanReinsert(ctx context.Context, c Config, t, old *catalog.Table, set []Co
 	for i := range old.Columns {
 		c := &old.Columns[i]
 		q.Output = append(q.Output, logical.Column{Expr: expr.NewColumn(from.Base+i, c.Type, c.Name), Name: c.Name})
-		if !t.Columns[i].Dropped {
+		if !t.Columns[i].Dropped && !t.Columns[i].GroupCopy {
 			row[i] = expr.NewColumn(i, c.Type, c.Name)
 		}
 	}

@@ -256,7 +256,7 @@ func (b *dmlBinder) partitionNumber(e ast.Expr) (expr.Expr, error) {
 // columns.
 func ColumnByName(t *catalog.Table, name ast.Ident) (int, error) {
 	for i, c := range t.Columns {
-		if !c.Dropped && c.Name == name.Name {
+		if c.HasName(name.Name) {
 			return i, nil
 		}
 	}

@@ -43,6 +43,7 @@ func (b *binder) alterTable(ctx context.Context, s *ast.AlterTable) (*plan.Plan,
 	}
 	b.Privileges.RequireOwnership(base.OID, catalog.TableClass)
 	a := newTableAlterer(b, base)
+	a.follow.mayStart = true
 	p := &plan.Plan{Tag: alterTag(s), Root: a.plan}
 	if err := a.applyActions(s.Actions); err != nil {
 		return nil, err
@@ -249,6 +250,7 @@ type tableAlterer struct {
 	recheckPlacement bool // the placement must be validated again
 	placementChanged bool // the statement changed the placement options
 	newRegionColumn  *int // set if the statement has SET or RESET; see regionColumn
+	follow           followChange
 	// rewriteValues lists the columns that a table rewrite sets to new values. If rewriteFilter is not nil, only
 	// the rows that match it are rewritten.
 	rewriteValues []bind.ColumnRewrite
@@ -306,6 +308,9 @@ func (a *tableAlterer) applyAction(action ast.AlterAction) error {
 func (a *tableAlterer) finish(ctx context.Context) error {
 	a.plan.Definitions.Set, a.plan.Drop.DependentsRemovedLater = a.changedSequences, true
 	a.plan.Spec.Base = catalog.TableRef{ID: a.base.ID, Version: a.base.Version, Name: a.base.Name}
+	if err := a.finishFollow(); err != nil {
+		return err
+	}
 	if !a.changed {
 		a.plan.NoOp = true
 		return nil
@@ -315,30 +320,7 @@ func (a *tableAlterer) finish(ctx context.Context) error {
 			return err
 		}
 	}
-	if err := a.applyRequirements(); err != nil {
-		return err
-	}
-	if a.recheckPlacement {
-		p := a.table.Placement
-		if err := a.binder.setPlacement(ctx, a.table, p.Policy, p.Options); err != nil {
-			if e := pgerror.As(err); e != nil && !a.placementChanged && e.Detail == "" {
-				e.WithDetail("The table's placement depends on the altered column or key. Use SET (placement = ...) to change the placement.")
-			}
-			return err
-		}
-		if a.base.Grouped() && !a.base.Placement.Static && !a.placementChanged && !a.plan.Spec.Rekeyed {
-			a.table.Placement.Static = false // ALTER PLACEMENT GROUP may have kept the directory entries
-		}
-		if err := a.checkSharedPlacement(); err != nil {
-			return err
-		}
-		if a.base.Grouped() && a.base.Placement.Static != a.table.Placement.Static { // the home partitions of the placement groups change
-			a.scheduleReinsert()
-		}
-		if a.base.Placement.Replicated != a.table.Placement.Replicated {
-			a.scheduleReinsert()
-		}
-	} else if err := a.binder.checkPlacementRules(a.table); err != nil {
+	if err := a.finishPlacement(ctx); err != nil {
 		return err
 	}
 	newIndex := func(x catalog.Index) bool { return x.OID == 0 && !a.base.HasIndex(x.Name) }
@@ -368,12 +350,46 @@ func (a *tableAlterer) finish(ctx context.Context) error {
 			a.plan.Spec.Checks = append(a.plan.Spec.Checks, i)
 		}
 	}
+	return a.alterFollowers(ctx)
+}
+
+// finishPlacement validates the altered table's placement and rules. A follower has those of its parent.
+func (a *tableAlterer) finishPlacement(ctx context.Context) error {
+	if a.table.Follows() {
+		return nil
+	}
+	if err := a.applyRequirements(); err != nil {
+		return err
+	}
+	if a.recheckPlacement {
+		p := a.table.Placement
+		if err := a.binder.setPlacement(ctx, a.table, p.Policy, p.Options); err != nil {
+			if e := pgerror.As(err); e != nil && !a.placementChanged && e.Detail == "" {
+				e.WithDetail("The table's placement depends on the altered column or key. Use SET (placement = ...) to change the placement.")
+			}
+			return err
+		}
+		if a.base.Grouped() && !a.base.Placement.Static && !a.placementChanged && !a.plan.Spec.Rekeyed {
+			a.table.Placement.Static = false // ALTER PLACEMENT GROUP may have kept the directory entries
+		}
+		if err := a.checkSharedPlacement(); err != nil {
+			return err
+		}
+		if a.base.Grouped() && a.base.Placement.Static != a.table.Placement.Static { // the home partitions of the placement groups change
+			a.scheduleReinsert()
+		}
+		if a.base.Placement.Replicated != a.table.Placement.Replicated {
+			a.scheduleReinsert()
+		}
+	} else if err := a.binder.checkPlacementRules(a.table); err != nil {
+		return err
+	}
 	return nil
 }
 
 // findColumn returns the index of the named column, or -1 if there is none.
 func (d *tableBuilder) findColumn(name string) int {
-	return slices.IndexFunc(d.table.Columns, func(c catalog.Column) bool { return !c.Dropped && c.Name == name })
+	return slices.IndexFunc(d.table.Columns, func(c catalog.Column) bool { return c.HasName(name) })
 }
 
 // existingColumn returns the index of the column that an action names, or an error if there is no such user column.
@@ -424,7 +440,7 @@ func (a *tableAlterer) setSchema(x *ast.SetSchema) error {
 	case a.binder.relationExists(catalog.QualifiedName{Schema: schema.ID, Name: a.table.Name}):
 		return pgerror.New(pgerror.DuplicateTable, "relation %q already exists in schema %q", a.table.Name, schema.Name)
 	}
-	if g := a.table.Placement.Group; g.ID != 0 {
+	if g := a.table.Placement.Group; g.ID != 0 && !a.table.Follows() {
 		if others := catalog.TablesByGroupName(a.binder.Config.Catalog.Tables, schema.ID, g.Name, a.table.ID); others != nil && others[0].Placement.Group.ID != g.ID {
 			return pgerror.New(pgerror.DuplicateObject, "placement groups %q already exist in schema %q", g.Name, schema.Name)
 		}
@@ -457,9 +473,12 @@ func (a *tableAlterer) setOptions(x *ast.SetOptions) error {
 	if a.table.IsView() {
 		return a.setViewOptions(x)
 	}
+	if err := a.setFollowOption(x); err != nil {
+		return err
+	}
 	old := a.table.Placement
 	o := placementOptions{policy: old.Policy, options: a.table.PlacementOptions(), rules: a.table.Rules}
-	if c := a.regionColumn(); c >= 0 {
+	if c := a.regionColumn(); c >= 0 && !a.table.Follows() {
 		o.regionColumn = a.table.Columns[c].Name
 	}
 	change := o.set

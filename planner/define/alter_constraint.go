@@ -101,6 +101,9 @@ func (a *tableAlterer) renameConstraint(x *ast.RenameConstraint) error {
 	for i := range t.ForeignKeys {
 		if t.ForeignKeys[i].Name == x.From.Name {
 			t.ForeignKeys[i].Name = x.To.Name
+			if t.Placement.AwaitedKey == x.From.Name {
+				t.Placement.AwaitedKey = x.To.Name
+			}
 		}
 	}
 	for i := range t.Checks {

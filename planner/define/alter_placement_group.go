@@ -103,13 +103,14 @@ func (b *binder) withSharedOptions(ctx context.Context, t *catalog.Table, s *ast
 	return next, err
 }
 
-// otherGroupMember returns another table that shares the placement groups of t, or nil if there is none.
+// otherGroupMember returns another table that shares the placement groups of t, or nil if there is none. It ignores
+// followers, which change together with their parents.
 func (b *binder) otherGroupMember(t *catalog.Table) *catalog.Table {
 	if !t.Grouped() {
 		return nil
 	}
 	for _, other := range catalog.GroupTables(b.Config.Catalog.Tables, t.Placement.Group.ID) {
-		if other.ID != t.ID {
+		if other.ID != t.ID && !other.Follows() {
 			return other
 		}
 	}

@@ -91,7 +91,7 @@ func checkNewColumnName(t *catalog.Table, name string) error {
 		return pgerror.New(pgerror.DuplicateColumn, "column name %q conflicts with a system column name", name)
 	}
 	for _, c := range t.Columns {
-		if !c.Dropped && c.Name == name {
+		if c.HasName(name) {
 			return pgerror.New(pgerror.DuplicateColumn, "column %q specified more than once", name)
 		}
 	}
@@ -203,7 +203,7 @@ func checkConstraintSupported(con *ast.Constraint) error {
 // setValueSource applies a column's DEFAULT, identity or generation clause.
 func (d *tableBuilder) setValueSource(c *catalog.Column, con *ast.Constraint) error {
 	if con.Kind == ast.GeneratedConstraint {
-		d.pendingGenerated = append(d.pendingGenerated, pendingGeneratedColumn{slices.IndexFunc(d.table.Columns, func(o catalog.Column) bool { return !o.Dropped && o.Name == c.Name }), con})
+		d.pendingGenerated = append(d.pendingGenerated, pendingGeneratedColumn{slices.IndexFunc(d.table.Columns, func(o catalog.Column) bool { return o.HasName(c.Name) }), con})
 		return nil
 	}
 	if con.Kind == ast.IdentityConstraint {

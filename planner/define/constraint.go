@@ -55,7 +55,7 @@ func (d *tableBuilder) defineConstraints(list []ast.Constraint) error {
 func (d *tableBuilder) keyColumns(con *ast.Constraint) ([]int, error) {
 	var out []int
 	for _, name := range con.Columns {
-		i := slices.IndexFunc(d.table.Columns, func(c catalog.Column) bool { return !c.Dropped && c.Name == name.Name })
+		i := slices.IndexFunc(d.table.Columns, func(c catalog.Column) bool { return c.HasName(name.Name) })
 		if i < 0 {
 			if con.Kind == ast.ForeignKeyConstraint {
 				return nil, pgerror.New(pgerror.UndefinedColumn, "column %q referenced in foreign key constraint does not exist", name.Name)

@@ -66,6 +66,11 @@ func (b *binder) createTable(ctx context.Context, s *ast.CreateTable) (*plan.Pla
 	if err := d.completeStorageKey(); err != nil {
 		return nil, err
 	}
+	if _, follows, _ := followOption(s.Options); follows {
+		if err := checkFollowerOptions(d.table, s.Options); err != nil {
+			return nil, err
+		}
+	}
 	o := placementOptions{policy: "hash"}
 	if err := o.set(s.Options); err != nil {
 		return nil, err
@@ -80,6 +85,9 @@ func (b *binder) createTable(ctx context.Context, s *ast.CreateTable) (*plan.Pla
 		return nil, err
 	}
 	if err := b.place(ctx, d.table, &o); err != nil {
+		return nil, err
+	}
+	if err := d.followAtCreation(s.Options); err != nil {
 		return nil, err
 	}
 	d.table.ColocateIndexEntries()

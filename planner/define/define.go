@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/planner/ast"
 	"github.com/ssmr/ssmr/planner/bind"
 	"github.com/ssmr/ssmr/planner/plan"
@@ -24,8 +25,9 @@ func Statement(ctx context.Context, stmt ast.Statement, c bind.Config) (*plan.Pl
 // expressions.
 type binder struct {
 	*bind.Binder
-	namedSequences []*ast.Literal        // sequence names used in the statement's defaults
-	newSequences   []*catalog.Definition // sequences created for serial and identity columns
+	namedSequences []*ast.Literal          // sequence names used in the statement's defaults
+	newSequences   []*catalog.Definition   // sequences created for serial and identity columns
+	dropping       map[object.TableID]bool // the tables that a DROP statement removes
 }
 
 // actor returns the role that executes the statement.

@@ -29,8 +29,8 @@ type dependentObject struct {
 	// statement fails.
 	inDomain bool
 
-	// remove removes the part from its table. It is nil for a foreign key, which the oracle removes together with
-	// the referenced table.
+	// remove removes the part from its table. It is nil for a foreign key that is not followed, which the oracle
+	// removes together with the referenced table.
 	remove func(*tableAlterer) error
 	// containedIn lists the objects that this one is a part of, such as its table. If one of them is dropped, this
 	// object is dropped with it and is not mentioned in messages.

@@ -67,7 +67,13 @@ func (b *binder) indexDependent(t *catalog.Table, index *catalog.Index) dependen
 }
 
 func (b *binder) foreignKeyDependent(r catalog.ReferencingKey) dependentObject {
-	return b.partDependent(r.Table, dependentID{oid: r.Key.OID}, "constraint "+r.Key.Name+" on table "+b.Names.DisplayTableName(r.Table), r.Key.Columns...)
+	x := b.partDependent(r.Table, dependentID{oid: r.Key.OID}, "constraint "+r.Key.Name+" on table "+b.Names.DisplayTableName(r.Table), r.Key.Columns...)
+	if r.Followed() { // the table must be rewritten without its placement groups
+		x.remove = func(a *tableAlterer) error {
+			return a.dropConstraint(&ast.DropConstraint{Name: ast.Ident{Name: r.Key.Name}, IfExists: true})
+		}
+	}
+	return x
 }
 
 func (b *binder) policyDependent(t *catalog.Table, i int) dependentObject {
@@ -149,7 +155,7 @@ func (u definitionUsage) addTable(t *catalog.Table) {
 	view := func() dependentObject { return u.tableDependent(t) }
 	for i := range t.Columns {
 		c := &t.Columns[i]
-		if c.Dropped {
+		if c.Dropped || c.GroupCopy {
 			continue
 		}
 		typ, column := c.Type, func() dependentObject { return u.columnDependent(t, i) }
@@ -281,12 +287,16 @@ func (d *dropBuilder) alterTables(list []dependentObject) (changes []*plan.Alter
 			return nil, err
 		}
 	}
+	d.dropping = make(map[object.TableID]bool)
+	for _, t := range d.spec.Tables {
+		d.dropping[t.ID] = true
+	}
 	early := map[object.TableID]bool{} // views dropped ahead of the columns that they read
 	for _, a := range alterers {
 		if err := a.finish(d.Context); err != nil {
 			return nil, err
 		}
-		if len(a.plan.Altered) > 0 { // could conflict with the changes to the other tables
+		if len(a.plan.Altered) > 0 || slices.ContainsFunc(alterers, func(o *tableAlterer) bool { return altersFollower(a.plan, o.base.ID) }) { // could conflict with the changes to the other tables
 			return nil, pgerror.NotSupported("cascading a drop to a column that another table depends on")
 		}
 		views := slices.DeleteFunc(a.plan.Drop.Tables, func(v catalog.TableRef) bool { return early[v.ID] })

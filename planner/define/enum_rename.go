@@ -86,7 +86,11 @@ func (r *enumRenamer) table(t *catalog.Table, out *plan.EnumRename) error {
 	}
 	r.Names.DependOnTable(t)
 	a.changed, out.Tables = true, append(out.Tables, a.plan)
-	return a.finish(r.Context)
+	if err := a.finish(r.Context); err != nil || len(a.plan.Followers) == 0 {
+		return err
+	}
+	return pgerror.NotSupported("ALTER TYPE ... RENAME VALUE for an enum in a key of table %q, which other tables follow", t.Name).
+		WithHint("Reset option %q for these tables, and set it again afterwards.", catalog.FollowOption)
 }
 
 // isEnumType reports whether t is the enum or its array type.

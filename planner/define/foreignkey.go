@@ -83,7 +83,7 @@ func (d *tableBuilder) bindSetColumns(k *catalog.ForeignKey, names []ast.Ident) 
 	for _, name := range names {
 		at := slices.IndexFunc(k.Columns, func(c int) bool { return d.table.Columns[c].Name == name.Name })
 		switch {
-		case at < 0 && !slices.ContainsFunc(d.table.Columns, func(c catalog.Column) bool { return !c.Dropped && c.Name == name.Name }):
+		case at < 0 && !slices.ContainsFunc(d.table.Columns, func(c catalog.Column) bool { return c.HasName(name.Name) }):
 			return pgerror.New(pgerror.UndefinedColumn, "column %q referenced in foreign key constraint does not exist", name.Name)
 		case at < 0:
 			return pgerror.New(pgerror.InvalidColumnReference, "column %q referenced in ON DELETE SET action must be part of foreign key", name.Name)
@@ -188,7 +188,7 @@ func (d *tableBuilder) referencedColumns(con *ast.Constraint, parent *catalog.Ta
 	}
 	to := make([]int, count)
 	for i, name := range con.RefColumns {
-		to[i] = slices.IndexFunc(parent.Columns, func(c catalog.Column) bool { return !c.Dropped && c.Name == name.Name })
+		to[i] = slices.IndexFunc(parent.Columns, func(c catalog.Column) bool { return c.HasName(name.Name) })
 		if to[i] < 0 {
 			return nil, pgerror.New(pgerror.UndefinedColumn, "column %q referenced in foreign key constraint does not exist", name.Name)
 		}

@@ -376,7 +376,11 @@ func (a *tableAlterer) removeIndex(i int, cascade bool, what string) error {
 		return err
 	}
 	if a.table.Indexes[i].Primary {
-		if last := a.table.PrimaryKey[len(a.table.PrimaryKey)-1]; !a.table.Columns[last].Hidden {
+		switch last := a.table.PrimaryKey[len(a.table.PrimaryKey)-1]; {
+		case a.table.Columns[last].Hidden:
+		case a.table.Follows():
+			return a.dropPrimaryKey(cascade)
+		default:
 			return pgerror.NotSupported("dropping the primary key of a table with placement groups")
 		}
 		a.hasPrimaryKey = false

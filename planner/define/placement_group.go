@@ -98,6 +98,12 @@ func (d *tableBuilder) prefixKeyWithGroup(options map[string]string) error {
 				WithHint("Every row must belong to a placement group. Declare the column NOT NULL.")
 		}
 	}
+	return d.prefixKey(columns)
+}
+
+// prefixKey puts columns at the front of the storage key, and adds an index for the declared primary key.
+func (d *tableBuilder) prefixKey(columns []int) error {
+	t := d.table
 	declared, name, hidden := t.PrimaryKey, t.KeyName, t.HiddenKey()
 	t.PrimaryKey = columns
 	for _, i := range declared {

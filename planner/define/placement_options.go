@@ -50,7 +50,7 @@ func (p *placementOptions) set(list []ast.Option) error {
 		switch {
 		case o.Name == "placement":
 			p.policy, p.policyChanged = o.text, true
-		case isIgnoredStorageOption(o.Name):
+		case isIgnoredStorageOption(o.Name), o.Name == catalog.FollowOption: // see setFollowOption
 		case o.Name == "oids": // obsolete PostgreSQL option
 			if on, err := o.bool(); err != nil || on {
 				return cmp.Or(err, error(pgerror.NotSupported("a table WITH OIDS").At(o.Position())))
@@ -137,7 +137,7 @@ func (p *placementOptions) reset(list []ast.Option) error {
 			p.rules.Budget.Cooldown = 0
 		default:
 			switch {
-			case isIgnoredStorageOption(o.Name):
+			case isIgnoredStorageOption(o.Name), o.Name == catalog.FollowOption:
 			case !strings.Contains(o.Name, "."):
 				return unknownTableOption(o)
 			default:
@@ -166,6 +166,7 @@ func (b *binder) setPlacement(ctx context.Context, t *catalog.Table, policy stri
 		options = nil
 	}
 	_, named := options[catalog.GroupNameOption]
+	_, regrouped := options[catalog.GroupOption]
 	group, options, err := extractPlacementGroup(t, options)
 	if err != nil {
 		return err
@@ -173,10 +174,17 @@ func (b *binder) setPlacement(ctx context.Context, t *catalog.Table, policy stri
 	if group, err = b.joinPlacementGroups(t, group, named); err != nil {
 		return err
 	}
+	if regrouped {
+		if err := b.checkGroupMeaning(t, group); err != nil {
+			return err
+		}
+	}
+	awaitedKey := t.Placement.AwaitedKey
 	t.Placement.Group = group // the placement policy reads it
 	if t.Placement, err = b.resolvePlacement(ctx, t, policy, options); err != nil {
 		return err
 	}
+	t.Placement.AwaitedKey = awaitedKey
 	if t.Rules.Restricts() { // the key's home may be a partition that the rules exclude
 		t.Placement.Static, t.Placement.Columns = false, nil
 	}

@@ -53,9 +53,10 @@ func (a *tableAlterer) rewritePlanner() func(ctx context.Context, t, old *catalo
 }
 
 // changeStorageKey schedules the reinsert that a new storage key requires. It fails for a table with placement
-// groups. The argument what names the operation in the error message.
+// groups, other than a follower. The argument what names the operation in the error message.
 func (a *tableAlterer) changeStorageKey(what string) error {
 	t := a.table
+	a.stopFollowing() // until finishFollow
 	if t.Placement.Group.Columns > 0 {
 		return pgerror.NotSupported("%s of a table with placement groups", what).WithDetail("The placement group columns are part of the table's key.").
 			WithHint("Use ALTER TABLE ... RESET ('%s') to remove the placement groups first.", catalog.GroupOption)

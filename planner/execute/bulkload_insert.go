@@ -110,6 +110,9 @@ func (l *bulkLoader) spill(ctx context.Context) error {
 			return err
 		}
 	}
+	if err := in.joinParents(ctx, l.c); err != nil {
+		return err
+	}
 	if err := l.spillRows(ctx); err != nil {
 		return err
 	}

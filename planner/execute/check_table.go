@@ -23,8 +23,9 @@ import (
 const maxProblems = 100
 
 // CheckTable verifies that a table is consistent with its indexes and with the tables that its foreign keys
-// reference, and a reference table with its copies. It reads them from one snapshot and compares in both directions. It
-// returns one line per inconsistency, up to maxProblems. For an index that is still being built, only the existing entries are checked.
+// reference, a reference table with its copies, and a follower's placement groups with those of its parents. It reads
+// them from one snapshot and compares in both directions. It returns one line per inconsistency, up to maxProblems. For
+// an index that is still being built, only the existing entries are checked.
 //
 // Only the table's owner may call CheckTable. The error may be routing.ErrReplan or routing.ErrRestart.
 func (x *Executor) CheckTable(ctx context.Context, table object.OID, settings *Settings) ([]string, error) {
@@ -221,7 +222,8 @@ func (c *tableCheck) named(t *catalog.Table, key []datum.Datum) string {
 			texts[i] = datum.TextOf(v, column.Type, c.e.env.Format)
 		}
 	}
-	return strings.TrimPrefix(command.KeyText(names, texts), "Key ")
+	hidden := len(key) - len(t.OwnKey())
+	return strings.TrimPrefix(command.KeyText(names[hidden:], texts[hidden:]), "Key ")
 }
 
 // compareRows checks that each row has its global index entries and its parent rows.
@@ -265,13 +267,18 @@ func (c *tableCheck) compareRows(ctx context.Context, rows [][]datum.Datum) erro
 			}
 			orphan[i] = ids[i] == ""
 		}
-		existing, err := c.e.scanner.findInSnapshot(ctx, p.lookupTable, nil, ids)
+		existing, err := c.e.scanner.findInSnapshot(ctx, p.lookupTable, p.storageKeyColumns(), ids)
 		if err != nil {
 			return err
 		}
 		for i, row := range rows {
 			if orphan[i] || ids[i] != "" && existing[ids[i]] == nil {
 				if err := c.addProblem("row %s breaks foreign key \"%s\": there is no such row in table \"%s\"", c.key(row), p.key.Name, p.table.Name); err != nil {
+					return err
+				}
+			}
+			if parent := existing[ids[i]]; parent != nil && p.key.OID == c.table.Placement.Follow && !sameGroup(groupValues(c.table, row), p.groupOf(parent)) {
+				if err := c.addProblem("row %s is not in the placement group of its parent in table \"%s\"", c.key(row), p.table.Name); err != nil {
 					return err
 				}
 			}

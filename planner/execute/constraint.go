@@ -87,13 +87,17 @@ func (ce *constraintEnforcer) affectedBy(t *catalog.Table, kind command.WriteKin
 		// An update normally checks a foreign key only if it assigns one of the key's columns. A MATCH FULL key that
 		// has not been validated is always checked, because existing rows may mix NULLs and values. As in
 		// PostgreSQL, any update that leaves such a mix fails.
-		if k := &t.ForeignKeys[i]; triggers && kind != command.Delete && touches(k.Columns, k.MatchFull && !k.Valid()) {
+		if k := &t.ForeignKeys[i]; (triggers || k.OID == t.Placement.Follow) && kind != command.Delete && touches(k.Columns, k.MatchFull && !k.Valid()) {
 			c.keys = append(c.keys, k)
 		}
 	}
-	if triggers && len(t.Referrers) > 0 && (kind != command.Create || len(set) > 0) {
+	if (triggers || t.Grouped()) && len(t.Referrers) > 0 && (kind != command.Create || len(set) > 0) {
 		for _, r := range ce.e.catalog().ReferencingKeys(t) {
-			if touches(r.Key.ParentColumns, false) {
+			if !triggers && r.Followed() { // a follower's rows need their parents, so the key is checked, but has no action
+				k := *r.Key
+				k.OnDelete, k.OnUpdate, r.Key = catalog.NoAction, catalog.NoAction, &k
+			}
+			if (triggers || r.Followed()) && touches(r.Key.ParentColumns, rekeys && r.Followed()) {
 				c.referrers = append(c.referrers, r)
 			}
 		}
@@ -136,7 +140,7 @@ func (c *multiRowConstraints) changes(ctx context.Context, w *writeOperation) ([
 		for n, i := range c.columns {
 			out[i] = returned[n]
 		}
-		if out[c.table.PrimaryKey[0]].IsNull() { // the row did not exist
+		if out[c.table.OwnKey()[0]].IsNull() { // the row did not exist
 			return nil
 		}
 		return out
@@ -192,12 +196,16 @@ type pendingForeignKeyCheck struct {
 
 // enforceForeignKeys enforces the foreign keys from and to the modified tables. It works breadth first, like
 // PostgreSQL's trigger queue. At each level, actions that modify rows run before NO ACTION and RESTRICT checks, so
-// that rows deleted by a cascade cause no violation.
+// that rows deleted by a cascade cause no violation. Finally, the rows of followers join their new parents.
 func (ce *constraintEnforcer) enforceForeignKeys(ctx context.Context) error {
 	changed, followed := false, false
+	strays := regrouper{e: ce.e}
 	for len(ce.unchecked) > 0 {
 		level := ce.unchecked
 		ce.unchecked = nil
+		if err := strays.note(ctx, level); err != nil {
+			return err
+		}
 		for _, restricting := range []bool{false, true} {
 			for _, rows := range level {
 				if err := ce.applyReferentialActions(ctx, rows, restricting); err != nil {
@@ -214,6 +222,9 @@ func (ce *constraintEnforcer) enforceForeignKeys(ctx context.Context) error {
 			}
 			followed = followed || len(rows.of.referrers) > 0 // cascades may have deleted rows of later writes
 		}
+	}
+	if err := strays.run(ctx); err != nil {
+		return err
 	}
 	if changed && ce.e.tx.singleStatement {
 		return ce.e.tx.deferred.check(ctx, false)

@@ -195,10 +195,8 @@ func (ce *constraintEnforcer) lockParentObjects(ctx context.Context, p *parentKe
 		return ce.e.scanner.readByIDs(ctx, copyTable, nil, copies.IDs, command.ForKeyShare)
 	}
 	var rowColumns []int
-	if p.table.Grouped() && p.lookupTable != p.table {
-		for i := range p.table.PrimaryKey {
-			rowColumns = append(rowColumns, len(p.columns)+i)
-		}
+	if p.table.Grouped() {
+		rowColumns = p.storageKeyColumns()
 	}
 	return ce.e.scanner.readByIDs(ctx, p.lookupTable, rowColumns, ids, command.ForKeyShare)
 }
@@ -231,6 +229,9 @@ func (ce *constraintEnforcer) errNoParent(t *catalog.Table, k *catalog.ForeignKe
 func (ce *constraintEnforcer) errForeignKey(t *catalog.Table, k *catalog.ForeignKey, format string, args ...any) *pgerror.Error {
 	failed := command.ConstraintError(pgerror.ForeignKeyViolation, t, k.Name, format, args...)
 	failed.Schema = ce.e.catalog().SchemaName(t.Schema)
+	if parent := ce.e.catalog().TableByOID(k.Parent); k.OID == t.Placement.Follow && (ce.e.settings.NoTriggers || t.TriggersDisabled || parent != nil && parent.TriggersDisabled) {
+		failed.Hint = "The key is checked even if triggers are disabled, because option \"" + catalog.FollowOption + "\" names it."
+	}
 	return failed
 }
 

@@ -79,7 +79,7 @@ func isMultiStepDDL(root plan.Root) bool {
 	case *plan.ChangeDefinitions:
 		return r.EnumRename != nil || r.CreatesDatabase() || len(r.Altered)+len(r.Settings) > 0
 	case *plan.AlterTable:
-		return r.Atomic || !r.Drop.IsEmpty() || len(r.Altered) > 0 || r.PlanRewrite != nil || !r.NoOp && (len(r.Definitions.Set) > 0 || r.Spec.NeedsValidation() && !needsBuild(r.Spec.Table))
+		return r.Atomic || !r.Drop.IsEmpty() || len(r.Altered)+len(r.Followers) > 0 || r.PlanRewrite != nil || !r.NoOp && (len(r.Definitions.Set) > 0 || r.Spec.NeedsValidation() && !needsBuild(r.Spec.Table))
 	}
 	return false
 }

@@ -53,7 +53,26 @@ func (dx *ddlExecutor) alterTable(ctx context.Context, a *plan.AlterTable) error
 			return err
 		}
 	}
-	return dx.changeDefinitions(ctx, &plan.ChangeDefinitions{Change: a.Definitions, Notices: a.Notices})
+	if err := dx.changeDefinitions(ctx, &plan.ChangeDefinitions{Change: a.Definitions, Notices: a.Notices}); err != nil {
+		return err
+	}
+	for _, f := range a.Followers {
+		if err := dx.alterFollower(ctx, *f); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// alterFollower executes the change that follows from one of the parent table. The parent's change may have given the
+// follower a new version, by dropping one of its foreign keys or by referencing it. a already has the former effect.
+func (dx *ddlExecutor) alterFollower(ctx context.Context, a plan.AlterTable) error {
+	if now := dx.e.tx.ownedTable(a.Spec.Base.ID); now != nil && !a.NoOp {
+		t := *a.Spec.Table
+		t.Referrers = now.Referrers
+		a.Spec.Table, a.Spec.Base.Version = &t, now.Version
+	}
+	return dx.alterTable(ctx, &a)
 }
 
 // waivesChecks reports whether a table rewrite may write rows that violate a NOT VALID check constraint.

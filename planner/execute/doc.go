@@ -89,7 +89,8 @@
 // A write that affects a global index or a foreign key runs in a transaction, and constraintEnforcer.afterWrite runs
 // after the write. constraint_global_index.go maintains index entries, constraint_foreign_key.go checks parent rows
 // and applies referential actions, insert_arbiter.go resolves ON CONFLICT, and ddl_build.go validates existing rows
-// for a new constraint.
+// for a new constraint. follower_insert.go and follower_regroup.go keep the rows of a table with placement.follow in
+// the placement groups of their parents (see DESIGN.md).
 //
 // # Transactions
 //

@@ -18,8 +18,8 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/spill"
 	"github.com/ssmr/ssmr/internal/timeslice"
-	"github.com/ssmr/ssmr/planner/execute/grouphints"
 	"github.com/ssmr/ssmr/internal/workload"
+	"github.com/ssmr/ssmr/planner/execute/grouphints"
 	"github.com/ssmr/ssmr/planner/execute/move"
 	"github.com/ssmr/ssmr/planner/execute/operator"
 	"github.com/ssmr/ssmr/planner/execute/routing"
@@ -98,8 +98,9 @@ type Executor struct {
 	tableLocks tablelocks.Locks
 	background backgroundTasks
 
-	locksLost atomic.Int64 // number of transactions that failed because they lost their locks
-	reference referenceCounters
+	regroupedRows atomic.Int64 // number of rows of followers that statements have moved to another placement group
+	locksLost     atomic.Int64 // number of transactions that failed because they lost their locks
+	reference     referenceCounters
 }
 
 // New returns an executor, which the caller must close. The dependencies Catalog, Directory, Schema, Mover,
@@ -264,10 +265,10 @@ func (b *backgroundTasks) close() {
 }
 
 // Counters returns the executor's counters since it was created: those of move.Service.Counters and of the
-// placement group hints, and transactions_locks_lost, the number of transactions that failed because they lost
-// their locks, usually through a leader change. The caller fills in Node.
+// placement group hints, rows_regrouped, and transactions_locks_lost, the number of transactions that failed because
+// they lost their locks, usually through a leader change. The caller fills in Node.
 func (x *Executor) Counters() []status.Counter {
-	return slices.Concat([]status.Counter{{Name: "transactions_locks_lost", Value: x.locksLost.Load()}}, x.hints.counters(), x.reference.counters(), x.moves.Counters())
+	return slices.Concat([]status.Counter{{Name: "transactions_locks_lost", Value: x.locksLost.Load()}, {Name: "rows_regrouped", Value: x.regroupedRows.Load()}}, x.hints.counters(), x.reference.counters(), x.moves.Counters())
 }
 
 // Close stops the executor's background work and waits for it. Objects that are queued for relocation stay in

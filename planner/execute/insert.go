@@ -68,7 +68,7 @@ func (in *insertExecution) insertRows(ctx context.Context) error {
 	}
 	c := e.constraints.affectedBy(n.Table, command.Create, n.Program.Set)
 	in.arbitrated = c != nil && slices.ContainsFunc(c.indexes, n.IsArbiter)
-	in.keepsValues = !n.Table.Placement.Static || c != nil || n.Updates != nil
+	in.keepsValues = !n.Table.Placement.Static || c != nil || n.Updates != nil || n.Table.Follows()
 	if in.enableBulkLoad(c); in.loader != nil {
 		defer in.loader.close()
 	}
@@ -79,6 +79,9 @@ func (in *insertExecution) insertRows(ctx context.Context) error {
 		return in.loader.finish(ctx)
 	}
 	defer e.readLatest()()
+	if err := in.joinParents(ctx, c); err != nil {
+		return err
+	}
 	if !n.NewKeys() || c != nil {
 		if err := e.tx.readBackBulkLoads(ctx, n.Table); err != nil {
 			return err
@@ -108,6 +111,9 @@ func (in *insertExecution) writePass(ctx context.Context, c *multiRowConstraints
 
 // write creates the rows in newRows, enforces constraints and prepares the RETURNING rows.
 func (in *insertExecution) write(ctx context.Context, c *multiRowConstraints) error {
+	if err := in.rejectOrphansWithoutRegion(); err != nil {
+		return err
+	}
 	if err := in.create(ctx, c); err != nil {
 		return err
 	}

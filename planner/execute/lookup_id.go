@@ -207,7 +207,7 @@ func (l idLookup) resolve(ctx context.Context, a *plan.Access, keys []object.ID,
 	case sc.attempt.access == a:
 		rows, err = sc.attempt.guess(ctx, l, keys)
 		sc.attempt.expected = len(rows)
-	case read != nil && (!locks || sc.snapshotOf(l.table) == nil):
+	case read != nil && (!locks || sc.snapshotOf(l.table) == nil || l.e.watchesRegrouping(l.table)): // see objectsBy
 		rows, err = l.find(ctx, keys, read)
 	default: // READ COMMITTED would not notice if an entry changed before its row was locked
 		rows, err = l.readIndex(ctx, keys, sc.reader(command.ForKeyShare))

@@ -16,25 +16,28 @@ import (
 // modify executes UPDATE and DELETE.
 func (wr *writer) modify(ctx context.Context, m *plan.Modify) error {
 	objects, err := wr.e.scanner.objects(m.Access, true)
-	if err == nil && wr.e.scanner.snapshotOf(m.Table) != nil {
+	matched := wr.e.scanner.snapshotOf(m.Table) != nil
+	if err == nil && matched {
 		objects, err = wr.matchInSnapshot(ctx, m, objects)
 	}
 	if err != nil {
 		return err
 	}
-	if err = wr.modifyObjects(ctx, m, objects); !errors.Is(err, errMoreRows) {
+	if err = wr.modifyObjects(ctx, m, objects, matched); !errors.Is(err, errMoreRows) {
 		return err
 	}
 	if objects, err = wr.matchInSnapshot(ctx, m, objects); err != nil {
 		return err
 	}
-	return wr.modifyObjects(ctx, m, objects)
+	return wr.modifyObjects(ctx, m, objects, true)
 }
 
-func (wr *writer) modifyObjects(ctx context.Context, m *plan.Modify, objects plan.ResolvedKeys) error {
+// modifyObjects updates or deletes objects. matched is true if they are the result of matchInSnapshot.
+func (wr *writer) modifyObjects(ctx context.Context, m *plan.Modify, objects plan.ResolvedKeys, matched bool) error {
 	e := wr.e
 	w := &writeOperation{ranges: keyRanges{spans: objects.Spans}}
 	w.evaluation.failsOnMoreRows = e.tx != nil && e.tx.opts.ReadCommitted && !e.constraints.inReferentialAction // a referential action must reach all rows
+	w.evaluation.restartsIfAbsent = matched && e.watchesRegrouping(m.Table)
 	if err := w.prepare(ctx, e, m.Table, m.Kind, &m.Program, objects.IDs); err != nil {
 		return err
 	}

@@ -96,14 +96,7 @@ func (wr *writer) rekey(ctx context.Context, t *catalog.Table, r *rekeyedRows) e
 // values for serial columns. A scan returns the new and the old version of each row.
 func (wr *writer) updateOnNode(ctx context.Context, m *plan.Modify, serial []int) error {
 	t := m.Table
-	old := make([]expr.Expr, len(t.Columns))
-	for i := range old {
-		if c := &t.Columns[i]; c.Dropped {
-			old[i] = expr.NewConst(datum.Null, c.Type)
-		} else {
-			old[i] = expr.NewColumn(i, c.Type, c.Name)
-		}
-	}
+	old := allColumns(t)
 	scan := &plan.Scan{Table: t, Access: m.Access, Program: m.Program, Columns: 2 * len(old), Lock: &plan.Lock{Mode: command.ForUpdate, Implied: true}}
 	scan.Program.Set, scan.Program.Project = nil, slices.Concat(old, old)
 	rows := &plan.ModifyRows{Kind: command.Update, Table: t, Source: scan, OldRow: len(old), Serial: serial}
@@ -118,4 +111,17 @@ func (wr *writer) updateOnNode(ctx context.Context, m *plan.Modify, serial []int
 		return err
 	}
 	return wr.modifyRows(ctx, rows)
+}
+
+// allColumns returns the projection of a whole row. Dropped columns are NULL.
+func allColumns(t *catalog.Table) []expr.Expr {
+	row := make([]expr.Expr, len(t.Columns))
+	for i := range row {
+		if c := &t.Columns[i]; c.Dropped {
+			row[i] = expr.NewConst(datum.Null, c.Type)
+		} else {
+			row[i] = expr.NewColumn(i, c.Type, c.Name)
+		}
+	}
+	return row
 }

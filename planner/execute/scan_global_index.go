@@ -79,6 +79,8 @@ func (sc *scanner) objectsBy(a *plan.Access, locks bool) (plan.ResolvedKeys, err
 	}
 	var existing map[object.ID][]datum.Datum
 	switch {
+	case !a.Index.Unique && locks && e.watchesRegrouping(a.Table): // the entries may be outdated when the rows are locked
+		return a.Resolve(&e.env)
 	case !a.Index.Unique:
 		if existing, err = sc.findRange(ctx, entries, &named, locks); err == nil && len(existing) > e.x.cfg.LookUpRows {
 			if _, query := e.plan.Root.(*plan.Query); query && e.tx != nil && e.tx.singleStatement && !locks && !e.plan.ReadsAndWrites() {
@@ -88,7 +90,7 @@ func (sc *scanner) objectsBy(a *plan.Access, locks bool) (plan.ResolvedKeys, err
 		}
 	case sc.snapshot == nil && sc.defersSnapshot():
 		existing, err = sc.findInPlacementGroup(ctx, n, named.IDs)
-	case sc.snapshotOf(entries) != nil && !locks:
+	case sc.snapshotOf(entries) != nil && (!locks || e.watchesRegrouping(a.Table)): // the snapshot may not have a row's latest id
 		existing, err = sc.findInSnapshot(ctx, entries, n.rowColumns(), named.IDs)
 	default:
 		// READ COMMITTED would not notice if an entry changed before its row was read, so lock the entry.

@@ -253,7 +253,7 @@ func (r *rowLocker) lockTableRows(ctx context.Context, table int) error {
 			return err
 		}
 		now, exists := found[row.ids[table]]
-		if !exists && (s.Lock.SkipsLocked() || r.plan.Limit != nil && e.tx.opts.ReadCommitted) {
+		if !exists && (s.Lock.SkipsLocked() || r.plan.Limit != nil && e.tx.opts.ReadCommitted && !e.watchesRegrouping(s.Table)) {
 			continue
 		}
 		if was, err = datum.AppendTupleCancelable(ctx, was[:0], t.Row(row.values)); err == nil {

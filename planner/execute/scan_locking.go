@@ -215,6 +215,17 @@ func (r *lockingScan) lockCandidates(ctx context.Context, list []lockCandidate) 
 	if r.s.Lock.SkipsLocked() { // a transaction that got a row first may keep changing it
 		r.tx.readWriteSet.ForgetObjects(read, func(id object.ID) bool { return found[id] != nil })
 	}
+	if r.e.watchesRegrouping(r.s.Table) && !r.s.Lock.SkipsLocked() {
+		var missed []object.ID
+		for _, c := range list {
+			if c.row != nil && found[c.id] == nil {
+				missed = append(missed, c.id)
+			}
+		}
+		if err := r.e.scanner.restartIfGone(ctx, r.s.Table, missed); err != nil {
+			return err
+		}
+	}
 	for _, c := range list {
 		row := found[c.id]
 		if r.requiresUnchanged() && !r.unchanged(c, row) {

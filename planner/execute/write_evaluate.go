@@ -30,6 +30,8 @@ type evaluationState struct {
 	blocksCreates bool
 	// failsOnMoreRows makes the write fail with errMoreRows if it cannot lock all matching rows in its ranges.
 	failsOnMoreRows bool
+	// restartsIfAbsent makes the write fail with errRegrouped if a target does not exist.
+	restartsIfAbsent bool
 	// needsSnapshot is set after evaluation against the latest state of the home partition has proved insufficient.
 	needsSnapshot bool
 
@@ -79,6 +81,9 @@ func (w *writeOperation) evaluateInTxn(ctx context.Context) error {
 			}
 		}
 		if err == nil && !again {
+			if w.evaluation.restartsIfAbsent && slices.ContainsFunc(answers, func(a partitionEvaluation) bool { return len(a.got.Result.Absent) > 0 }) {
+				return errRegrouped(w.Table)
+			}
 			if err := w.bufferEffects(ctx, batches, answers); err != nil {
 				return err
 			}

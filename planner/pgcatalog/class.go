@@ -96,13 +96,16 @@ func placementOptions(t *catalog.Table) datum.Datum {
 	if len(t.Rules.Require) > 0 { // a dump must not lose the requirements
 		options["require"] = catalog.FormatLabels(t.Rules.Require)
 	}
-	if c := t.RegionColumn(); c >= 0 {
+	if c := t.RegionColumn(); c >= 0 && !t.Follows() {
 		options["require_column"] = t.Columns[c].Name
 	}
 	if t.Placement.Policy == "hash" && len(options) == 0 {
 		return datum.Null
 	}
-	list := []datum.Datum{text("placement=" + t.Placement.Policy)}
+	var list []datum.Datum
+	if t.FollowOptionValue() == "" {
+		list = append(list, text("placement="+t.Placement.Policy))
+	}
 	for _, name := range sortedKeys(options) {
 		list = append(list, text(name+"="+options[name]))
 	}

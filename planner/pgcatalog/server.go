@@ -175,6 +175,8 @@ func tablespaceName(t *catalog.Table) string {
 	name := t.Placement.Policy
 	if columns := t.PlacementOptions()[catalog.GroupOption]; columns != "" {
 		name += " by " + columns
+	} else if t.Follows() {
+		name += " following " + t.FollowOptionValue()
 	}
 	return name
 }

@@ -17,7 +17,7 @@ func pgStats(r *rowEmitter) {
 		}
 		for i := range c.table.Columns {
 			column := &c.table.Columns[i]
-			if column.Dropped || known.Columns[i].Unknown || c.table.HiddenKey() && i == c.table.PrimaryKey[0] || !r.Actor.MayRead(c.table, i) {
+			if column.Dropped || column.Hidden || known.Columns[i].Unknown || !r.Actor.MayRead(c.table, i) {
 				continue
 			}
 			r.set("schemaname", text(r.SchemaName(c.schema)))

@@ -152,8 +152,8 @@ func tableRows(ctx context.Context, in Source, snap *catalog.Snapshot, actor *ca
 				columns++
 			}
 		}
-		key := make([]string, len(t.PrimaryKey))
-		for i, c := range t.PrimaryKey {
+		key := make([]string, len(t.OwnKey()))
+		for i, c := range t.OwnKey() {
 			key[i] = t.Columns[c].Name
 		}
 		row := []datum.Datum{

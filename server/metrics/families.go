@@ -75,6 +75,7 @@ var sections = []struct {
 		{"ssmr_transaction_commit_retries_total", counter, "", "Commit attempts that were repeated without the client noticing.", fromCounter("attempts_again")},
 		{"ssmr_transaction_unknown_outcomes_total", counter, "", "Commits across Raft groups whose outcome was reported as unknown (40003).", fromCounter("outcomes_unknown")},
 		{"ssmr_transaction_recoveries_total", counter, "", "Transactions that this node has resolved in place of their coordinator.", fromCounter("recoveries")},
+		{"ssmr_rows_regrouped_total", counter, "", "Rows that this node's statements have moved to another placement group, because they follow a parent there.", fromCounter("rows_regrouped")},
 		{"ssmr_lock_waits_total", counter, "", "Requests that waited for a row lock in a partition that this node leads.", fromCounter("commands_queued")},
 	}},
 	{"Oracle and moves", []family{

@@ -87,7 +87,7 @@ func sameDefinition(a, b catalog.PlacementPolicy) bool {
 func (r *Registry) validateTables(ctx context.Context, policy catalog.PlacementPolicy, c *host.Candidate) error {
 	snap := r.deps.Catalog.Catalog()
 	for _, t := range snap.Tables {
-		if !t.Placement.IsPlugin || t.Placement.Policy != policy.Name {
+		if !t.Placement.IsPlugin || t.Placement.Policy != policy.Name || t.Follows() {
 			continue
 		}
 		if _, err := c.Configure(ctx, placement.Options(t.Placement.Options), r.describeTable(t)); err != nil {

@@ -106,6 +106,9 @@ func (r *Registry) chooseIn(ctx context.Context, view *partitionView, request *r
 // prefix of the rows.
 func (c *placementRun) callPolicy(ctx context.Context, replace bool) ([]placement.Placement, error) {
 	t := c.request.Table
+	if t.Follows() {
+		return c.placeWithoutPolicy(), nil
+	}
 	d, err := c.r.tableInfoFor(t)
 	if err != nil {
 		return nil, err
@@ -150,6 +153,16 @@ func (c *placementRun) callPolicy(ctx context.Context, replace bool) ([]placemen
 		about.Columns, about.Process = nil, 0
 	}
 	return c.callPlugin(ctx, p, &about, nil)
+}
+
+// placeWithoutPolicy places the rows of a follower, whose columns the policy does not know. Their placement groups
+// normally have a location already, which the parent row determined.
+func (c *placementRun) placeWithoutPolicy() []placement.Placement {
+	answers := make([]placement.Placement, len(c.request.Rows))
+	for i := range answers {
+		answers[i] = placement.Placement{Partition: uint32(cmp.Or(c.current(i), c.request.Homes[i])), Reason: "the table follows its parent"}
+	}
+	return answers
 }
 
 // callPlugin sends rows of the request to the plugin, in as many calls as the size limits require. The last argument

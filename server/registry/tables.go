@@ -191,7 +191,7 @@ func (r *Registry) tableInfoFor(t *catalog.Table) (*tableInfo, error) {
 // columns of the previous version. If the plugin has started but has not been configured for any version of the
 // table, RelocateColumns returns all columns, so that Relocate is called after every update.
 func (r *Registry) RelocateColumns(t *catalog.Table) []int {
-	if !t.Placement.IsPlugin {
+	if !t.Placement.IsPlugin || t.Follows() {
 		return nil
 	}
 	r.mu.RLock()
@@ -233,7 +233,7 @@ func (r *Registry) configureTables() {
 			return
 		}
 		for _, t := range r.deps.Catalog.Catalog().Tables {
-			if t.Placement.IsPlugin {
+			if t.Placement.IsPlugin && !t.Follows() {
 				r.configureTable(t)
 			}
 		}

@@ -37,6 +37,32 @@ func TestDump(t *testing.T) {
 	run("dropdb", "dumped")
 }
 
+// TestDumpOfFollowers checks that tables follow their parents again, although the script adds a follower's key before
+// that of its parent.
+func TestDumpOfFollowers(t *testing.T) {
+	run := runner(t)
+	run("createdb", "following")
+	run("createdb", "followed")
+	run("psql", "-Xq", "-d", "following", "-c", `
+		CREATE TABLE c (id int PRIMARY KEY) WITH (placement = 'least_loaded', 'placement.group' = 'id');
+		CREATE TABLE b (id int PRIMARY KEY, c int NOT NULL REFERENCES c) WITH ('placement.follow' = 'b_c_fkey');
+		CREATE TABLE a (b int NOT NULL REFERENCES b) WITH ('placement.follow' = 'a_b_fkey');
+		ALTER TABLE a ADD later text;
+		INSERT INTO c SELECT generate_series(1, 20); INSERT INTO b SELECT id, id FROM c; INSERT INTO a SELECT id FROM b`)
+	script := filepath.Join(t.TempDir(), "following.sql")
+	run("pg_dump", "-f", script, "following")
+	run("psql", "-Xq", "-v", "ON_ERROR_STOP=1", "-d", "followed", "-f", script)
+	if want, got := run("pg_dump", "following"), run("pg_dump", "followed"); sorted(got) != sorted(want) {
+		t.Errorf("the dump of the restored database differs:\n%s\nwas\n%s", got, want)
+	}
+	run("psql", "-Xqc", "MOVE GROUP c WHERE true TO PARTITION 2", "followed")
+	if got := run("psql", "-XAtc", "SELECT _partition, count(*) FROM a GROUP BY 1", "followed"); got != "2|20\n" {
+		t.Errorf("the rows did not move with their parents:\n%s", got)
+	}
+	run("dropdb", "following")
+	run("dropdb", "followed")
+}
+
 // TestDumpOfHostileDefinitions checks that the text of a view or a policy cannot smuggle statements into the script that
 // a superuser restores.
 func TestDumpOfHostileDefinitions(t *testing.T) {

@@ -25,6 +25,8 @@ import (
 // order, and may use the table "ledger".
 var gatedStatements = map[int][]string{
 	8: {
+		"CREATE TABLE IF NOT EXISTS followed (id integer PRIMARY KEY) WITH ('placement.group' = 'id'); " +
+			"CREATE TABLE follower (id integer NOT NULL REFERENCES followed) WITH ('placement.follow' = 'follower_id_fkey')",
 		"CREATE TABLE IF NOT EXISTS shared (id integer PRIMARY KEY) WITH ('placement.group' = 'id'); ALTER PLACEMENT GROUP shared SET (placement = 'least_loaded')",
 	},
 }

@@ -116,6 +116,8 @@ CREATE TABLE room (name text PRIMARY KEY) WITH (placement = 'last', 'placement.g
 CREATE TABLE message (room text, id integer, PRIMARY KEY (room, id)) WITH (placement = 'last', 'placement.group' = 'room', 'placement.group_name' = 'rooms');
 INSERT INTO room VALUES ('a'), ('b');
 INSERT INTO message VALUES ('a', 1), ('a', 2), ('b', 1);
+CREATE TABLE topic (id integer PRIMARY KEY, room text NOT NULL REFERENCES room) WITH ('placement.follow' = 'topic_room_fkey');
+INSERT INTO topic VALUES (1, 'a');
 MOVE GROUP rooms WHERE name = 'a' TO PARTITION 3;
 
 \connect other;

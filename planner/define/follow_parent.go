@@ -1,0 +1,137 @@
+package define
+
+import (
+	"context"
+	"maps"
+	"slices"
+
+	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/expr"
+	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/planner/plan"
+)
+
+// alterFollowers adds the changes to the plan that the altered table causes in its followers, and in the tables that
+// await a key to it.
+func (a *tableAlterer) alterFollowers(ctx context.Context) error {
+	b := a.binder
+	for _, r := range b.Config.Catalog.ReferencingKeys(a.base) {
+		if r.Table.OID == a.base.OID || b.dropping[r.Table.ID] || !r.Followed() && !a.enablesFollowing(r) {
+			continue
+		}
+		f := newTableAlterer(b, r.Table)
+		f.table, f.follow = cloneTable(a.currentTable(r.Table)), followChange{parent: a.table, mayStart: true}
+		switch {
+		case !r.Followed():
+		case a.table.Placement.Group.Columns == 0 && (a.placementChanged || a.follow.reset) && a.table.Placement.AwaitedKey == "":
+			return pgerror.New(pgerror.DependentObjectsStillExist, "cannot remove the placement groups of table %q because other tables follow it", a.table.Name).
+				WithDetail("Table %q follows foreign key %q.", r.Table.Name, r.Key.Name).
+				WithHint("Use ALTER TABLE %s RESET ('%s') first.", expr.QuoteIdent(r.Table.Name), catalog.FollowOption)
+		case a.plan.Spec.Rekeyed || slices.Contains(a.plan.Recheck, r.Key.OID) || !a.foreignKeyRemains(r):
+			f.stopFollowing()
+		case sameInheritance(a.base, a.table):
+			continue
+		default:
+			inheritPlacement(f.table, a.table)
+			f.changed = true
+		}
+		b.Names.DependOnTable(r.Table)
+		if err := f.finish(ctx); err != nil {
+			return err
+		}
+		a.plan.Followers = append(a.plan.Followers, f.plan)
+	}
+	return nil
+}
+
+// enablesFollowing reports whether the statement gives placement groups to the parent of a table that awaits the key r.
+// The current role must own that table, and the table must not lose a requirement.
+func (a *tableAlterer) enablesFollowing(r catalog.ReferencingKey) bool {
+	b := a.binder
+	if r.Table.Placement.AwaitedKey != r.Key.Name || a.base.Grouped() || a.table.Placement.Group.Columns == 0 {
+		return false
+	}
+	return b.actor().Owns(b.Config.Catalog.Entry(r.Table.OID, catalog.TableClass)) && missingRequirement(r.Table, a.table) == ""
+}
+
+// sameInheritance reports whether inheritPlacement has the same result for two descriptors of a parent table.
+func sameInheritance(old, next *catalog.Table) bool {
+	p, q, n := &old.Placement, &next.Placement, old.Placement.Group.Columns
+	return p.Policy == q.Policy && p.IsPlugin == q.IsPlugin && maps.Equal(p.Options, q.Options) && slices.Equal(old.KeyTypes()[:n], next.KeyTypes()[:n]) &&
+		maps.Equal(old.Rules.Require, next.Rules.Require) && old.Rules.RegionKey == next.Rules.RegionKey &&
+		old.Rules.Fallback == next.Rules.Fallback && old.Rules.Budget == next.Rules.Budget
+}
+
+// altersFollower reports whether a plan changes a table as a follower, at any level.
+func altersFollower(p *plan.AlterTable, id object.TableID) bool {
+	return slices.ContainsFunc(p.Followers, func(f *plan.AlterTable) bool { return f.Spec.Base.ID == id || altersFollower(f, id) })
+}
+
+// tableColumn identifies a column.
+type tableColumn struct {
+	table  object.OID
+	column int
+}
+
+// referencedThrough returns a column and all columns that it references through one or more foreign keys.
+func (b *binder) referencedThrough(t *catalog.Table, column int) []tableColumn {
+	all := []tableColumn{{t.OID, column}}
+	for i := 0; i < len(all); i++ {
+		from := t
+		if all[i].table != t.OID {
+			from = b.Config.Catalog.TableByOID(all[i].table)
+		}
+		for _, k := range from.ForeignKeys {
+			at := slices.Index(k.Columns, all[i].column)
+			if at >= 0 && !slices.Contains(all, tableColumn{k.Parent, k.ParentColumns[at]}) {
+				all = append(all, tableColumn{k.Parent, k.ParentColumns[at]})
+			}
+		}
+	}
+	return all
+}
+
+// isReferenced reports whether a foreign key references the column.
+func (b *binder) isReferenced(t *catalog.Table, column int) bool {
+	return slices.ContainsFunc(b.Config.Catalog.ReferencingKeys(t), func(r catalog.ReferencingKey) bool {
+		return slices.Contains(r.Key.ParentColumns, column)
+	})
+}
+
+// checkGroupMeaning rejects a table that joins existing placement groups if foreign keys show that one of its group
+// columns identifies something else than that of the other tables. Its rows would share groups with unrelated rows.
+func (b *binder) checkGroupMeaning(t *catalog.Table, g catalog.PlacementGroup) error {
+	members := slices.DeleteFunc(catalog.TablesByGroupName(b.Config.Catalog.Tables, t.Schema, g.Name, t.ID), func(m *catalog.Table) bool {
+		return m.Follows() || m.Placement.Group.Columns != g.Columns
+	})
+	for i, column := range t.PrimaryKey[:g.Columns] {
+		own := b.referencedThrough(t, column)
+		var conflicting *catalog.Table
+		for _, m := range members {
+			other := b.referencedThrough(m, m.PrimaryKey[i])
+			if slices.ContainsFunc(own, func(c tableColumn) bool { return slices.Contains(other, c) }) {
+				conflicting = nil
+				break
+			}
+			if conflicting == nil && len(own) > 1 && (len(other) > 1 || b.isReferenced(m, m.PrimaryKey[i])) {
+				conflicting = m
+			}
+		}
+		if conflicting != nil {
+			return b.errGroupMeaning(t, column, conflicting, conflicting.PrimaryKey[i])
+		}
+	}
+	return nil
+}
+
+func (b *binder) errGroupMeaning(t *catalog.Table, column int, member *catalog.Table, memberColumn int) error {
+	k := &t.ForeignKeys[slices.IndexFunc(t.ForeignKeys, func(k catalog.ForeignKey) bool { return slices.Contains(k.Columns, column) })]
+	parent := t
+	if k.Parent != t.OID {
+		parent = b.Config.Catalog.TableByOID(k.Parent)
+	}
+	return pgerror.New(pgerror.InvalidTableDefinition, "column %q of table %q does not identify placement groups %q", t.Columns[column].Name, t.Name, member.Placement.Group.Name).
+		WithDetail("The column references table %q, and no foreign key connects it with column %q of table %q.", parent.Name, member.Columns[memberColumn].Name, member.Name).
+		WithHint("To keep each row with its parent, set '%s' = '%s' instead.", catalog.FollowOption, k.Name)
+}

@@ -1,0 +1,119 @@
+//go:build cluster
+
+package placement
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"os"
+	"strings"
+	"testing"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgconn"
+
+	"github.com/ssmr/ssmr/tests/harness"
+)
+
+var rewriteFollowScript = flag.Bool("rewrite-follow", false, "rewrite the results in testdata/follow.txt")
+
+// transcript executes SQL and returns its rows as text. If it fails, the last line has the error.
+func transcript(conn *pgx.Conn, sql string) string {
+	var out strings.Builder
+	results, err := conn.PgConn().Exec(context.Background(), sql).ReadAll()
+	for _, r := range results {
+		for _, row := range r.Rows {
+			for i, v := range row {
+				if i > 0 {
+					out.WriteByte('|')
+				}
+				out.Write(v)
+			}
+			out.WriteByte('\n')
+		}
+		if r.Err == nil && (r.CommandTag.Update() || r.CommandTag.Delete() || r.CommandTag.Insert()) {
+			fmt.Fprintln(&out, r.CommandTag)
+		}
+	}
+	if failed := (*pgconn.PgError)(nil); errors.As(err, &failed) {
+		out.WriteString(describeMessage(failed))
+	} else if err != nil {
+		fmt.Fprintln(&out, "ERROR", err)
+	}
+	return out.String()
+}
+
+func describeMessage(m *pgconn.PgError) string {
+	text := fmt.Sprintf("%s %s: %s\n", m.Severity, m.Code, m.Message)
+	if m.Detail != "" {
+		text += "DETAIL: " + m.Detail + "\n"
+	}
+	if m.Hint != "" {
+		text += "HINT: " + m.Hint + "\n"
+	}
+	return text
+}
+
+// checkTables fails the test if ssmr.check_table finds a problem in a table of the current schema.
+func checkTables(t *testing.T, conn *pgx.Conn, after string) {
+	t.Helper()
+	for table := range strings.Lines(transcript(conn, "SELECT tablename FROM pg_tables WHERE schemaname = current_schema()")) {
+		if problems := transcript(conn, fmt.Sprintf("SELECT * FROM ssmr.check_table('%s')", strings.TrimSpace(table))); problems != "" {
+			t.Fatalf("table %s after %s:\n%s", table, after, problems)
+		}
+	}
+}
+
+// TestFollowScript runs testdata/follow.txt. Each statement is a line that starts with "> ", and is followed by its
+// notices and its result. The tables are checked at each empty line.
+func TestFollowScript(t *testing.T) {
+	t.Parallel()
+	const file = "testdata/follow.txt"
+	want, err := os.ReadFile(file)
+	if err != nil {
+		t.Fatal(err)
+	}
+	var got strings.Builder
+	conn := harness.Connect(t, harness.Start(t, 1, "--raft-groups", "4").Nodes[0], func(c *pgx.ConnConfig) {
+		c.OnNotice = func(_ *pgconn.PgConn, n *pgconn.Notice) { got.WriteString(describeMessage((*pgconn.PgError)(n))) }
+	})
+	backups, last := "file://"+t.TempDir(), ""
+	for line := range strings.Lines(string(want)) {
+		switch sql, isStatement := strings.CutPrefix(line, "> "); {
+		case isStatement:
+			got.WriteString(line)
+			result := transcript(conn, strings.ReplaceAll(sql, "$BACKUPS", backups))
+			if !strings.HasPrefix(sql, "BACKUP") && !strings.HasPrefix(sql, "RESTORE") || strings.HasPrefix(result, "ERROR") {
+				got.WriteString(result)
+			}
+			last = sql
+		case strings.HasPrefix(line, `\c `):
+			got.WriteString(line)
+			config := conn.Config()
+			config.Database = strings.TrimSpace(line[3:])
+			if conn, err = pgx.ConnectConfig(t.Context(), config); err != nil {
+				t.Fatal(err)
+			}
+			defer conn.Close(context.Background())
+		case line == "\n":
+			checkTables(t, conn, last)
+			got.WriteString(line)
+		case strings.HasPrefix(line, "# "):
+			got.WriteString(line)
+		}
+	}
+	if *rewriteFollowScript {
+		if err := os.WriteFile(file, []byte(got.String()), 0o644); err != nil {
+			t.Fatal(err)
+		}
+		return
+	}
+	wanted := strings.SplitAfter(string(want), "\n")
+	for i, line := range strings.SplitAfter(got.String(), "\n") {
+		if i >= len(wanted) || line != wanted[i] {
+			t.Fatalf("%s:%d: got %q", file, i+1, line)
+		}
+	}
+}
