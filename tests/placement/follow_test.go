@@ -61,7 +61,7 @@ func checkTables(t *testing.T, conn *pgx.Conn, after string) {
 	t.Helper()
 	for table := range strings.Lines(transcript(conn, "SELECT tablename FROM pg_tables WHERE schemaname = current_schema()")) {
 		if problems := transcript(conn, fmt.Sprintf("SELECT * FROM ssmr.check_table('%s')", strings.TrimSpace(table))); problems != "" {
-			t.Fatalf("table %s after %s:\n%s", table, after, problems)
+			t.Errorf("table %s after %s:\n%s", table, after, problems)
 		}
 	}
 }
@@ -115,5 +115,23 @@ func TestFollowScript(t *testing.T) {
 		if i >= len(wanted) || line != wanted[i] {
 			t.Fatalf("%s:%d: got %q", file, i+1, line)
 		}
+	}
+}
+
+func TestCopyOfFollower(t *testing.T) {
+	t.Parallel()
+	_, conn := startFollowers(t)
+	if _, err := conn.PgConn().CopyFrom(t.Context(), strings.NewReader("5,3,7\n"), "COPY note FROM STDIN (FORMAT csv)"); err != nil {
+		t.Fatal(err)
+	}
+	if got := transcript(conn, "SELECT _partition FROM note WHERE id = 5"); got != "3\n" {
+		t.Errorf("the row is in partition %s", got)
+	}
+	var out strings.Builder
+	if _, err := conn.PgConn().CopyTo(t.Context(), &out, "COPY note TO STDOUT (FORMAT csv, HEADER)"); err != nil {
+		t.Fatal(err)
+	}
+	if got := out.String(); !strings.HasPrefix(got, "id,task,n\n") || !strings.Contains(got, "\n5,3,7\n") {
+		t.Errorf("COPY TO wrote:\n%s", got)
 	}
 }
