@@ -59,7 +59,10 @@ func (b *binder) declareFollow(key string) error {
 		return pgerror.New(pgerror.InvalidParameterValue, "invalid value for option %q: %s", catalog.FollowOption, key).
 			WithHint("Specify the name of a foreign key constraint of the table.")
 	}
-	return b.Config.Catalog.Cluster.Require(8, "option %q", catalog.FollowOption)
+	if err := b.Config.Catalog.Cluster.Require(8, "option %q", catalog.FollowOption); err != nil {
+		return err
+	}
+	return nil
 }
 
 func errCannotFollow(t *catalog.Table, key string) *pgerror.Error {
