@@ -17,6 +17,8 @@ func (pl *statementPlanner) utilityColumns(tree ast.Statement) []session.Column 
 	switch u := tree.(type) {
 	case *ast.Show:
 		return showColumns(u.Name)
+	case *ast.ShowPlacementAdvice:
+		return adviceColumns(u)
 	case *ast.Backup, *ast.Restore:
 		return backupColumns()
 	case *ast.Execute:
@@ -62,6 +64,8 @@ func (r *statementRun) utility(ctx context.Context, u *plan.Utility) error {
 		}
 	case *ast.Show:
 		return r.show(st.Name)
+	case *ast.ShowPlacementAdvice:
+		return r.showPlacementAdvice(ctx, st)
 	case *ast.Prepare:
 		tag, err = "PREPARE", r.prepare(ctx, st)
 	case *ast.Execute:

@@ -137,13 +137,21 @@ const (
 	crossingsSamples = 8192
 )
 
+// RecentSamples returns the cluster's samples of the period that ssmr.crossings describes, oldest first.
+func (x *Executor) RecentSamples(ctx context.Context) ([]workload.Sample, error) {
+	if x.deps.Samples == nil {
+		return nil, nil
+	}
+	return x.deps.Samples.Samples(ctx, x.deps.Clock.Now().Add(-crossingsWindow), crossingsSamples)
+}
+
 // sampledRows computes the rows of ssmr.crossings or ssmr.locality.
 func (sc *scanner) sampledRows(ctx context.Context, t *plan.VirtualTable, snap *catalog.Snapshot) ([][]datum.Datum, error) {
 	e := sc.e
 	if e.x.deps.Samples == nil || e.settings.Catalog == nil {
 		return nil, nil
 	}
-	samples, err := e.x.deps.Samples.Samples(ctx, e.x.deps.Clock.Now().Add(-crossingsWindow), crossingsSamples)
+	samples, err := e.x.RecentSamples(ctx)
 	if err != nil {
 		return nil, err
 	}

@@ -72,6 +72,7 @@ func TestDocuments(t *testing.T) {
 		"guides/console.md",
 		"guides/placement.md",
 		"guides/reference-tables.md",
+		"guides/placement-advice.md",
 		"guides/scaling.md",
 		"guides/security.md",
 		"reference/sql.md",

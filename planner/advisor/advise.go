@@ -1,0 +1,116 @@
+package advisor
+
+import (
+	"context"
+
+	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/datum"
+	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/workload"
+	"github.com/ssmr/ssmr/planner/status"
+)
+
+const (
+	// maxSamples is the number of samples beyond which the advice hardly improves.
+	maxSamples = 4000
+	// minSamples is the number of usable samples below which there is no advice.
+	minSamples = 100
+	// minGain is the least increase of the single-partition share that justifies rewriting tables.
+	minGain = 0.05
+	// minGainByDesign is the least increase of outcome.byDesign. Fewer, larger placement groups also share a partition
+	// by chance more often, so a random workload can meet minGain alone.
+	minGainByDesign = 0.10
+	// maxConcentration limits how far the busiest partition's share of the load may move from an even share towards
+	// all of the load.
+	maxConcentration = 0.65
+)
+
+// Input holds everything that the advice is computed from.
+type Input struct {
+	// Catalog must be restricted to one database (see catalog.Snapshot.ForDatabase).
+	Catalog *catalog.Snapshot
+	// Actor is the role that asks. Transactions that used a table which it cannot read completely are ignored. Nil
+	// means that privileges are not checked.
+	Actor   *catalog.Actor
+	Sizes   map[object.TableID]status.Size
+	Samples []workload.Sample // oldest first
+	LookUp  LookUp
+	// Reserve charges memory to the statement. It may be nil.
+	Reserve func(bytes int64) error
+}
+
+// LookUp reads the rows of t that have one of the given values in the columns of a unique key. It returns the listed
+// columns of the rows that exist, in any order.
+type LookUp func(ctx context.Context, t *catalog.Table, key []int, values [][]datum.Datum, columns []int) ([][]datum.Datum, error)
+
+// Advice is the result of Advise.
+type Advice struct {
+	Summary string
+	// Prediction is nil if there are too few samples.
+	Prediction *Prediction
+	// Changes lists the statements to run, in order. It is empty if there is nothing to gain.
+	Changes []Change
+	// Crossings lists why transactions will still use several partitions, most frequent first.
+	Crossings []Crossing
+	Notes     []string
+}
+
+// Prediction describes the workload before and after the changes. It is measured on samples that the search did not
+// use.
+type Prediction struct {
+	// CurrentShare and PredictedShare are shares of single-partition transactions, from 0 to 1.
+	CurrentShare, PredictedShare float64
+	// Skew is the load of the busiest partition after the changes, divided by the mean load.
+	Skew float64
+}
+
+// Change is one statement of the advice.
+type Change struct {
+	Statement    string
+	Reason       string
+	RewriteBytes int64
+}
+
+// Crossing is one reason why transactions use several partitions.
+type Crossing struct {
+	Reason string
+	Share  float64 // of all transactions, from 0 to 1
+}
+
+// Advise computes the advice. It fails only if ctx ends, or with an error of in.LookUp or in.Reserve.
+func Advise(ctx context.Context, in Input) (*Advice, error) {
+	s := newSchema(in.Catalog, in.Actor, in.Sizes)
+	history, err := loadHistory(ctx, s, &in)
+	if err != nil {
+		return nil, err
+	}
+	r := &report{schema: s, history: history}
+	if len(history.transactions) < minSamples {
+		return r.tooFewSamples(), nil
+	}
+	half := len(history.transactions) / 2
+	training, heldOut := history.transactions[:half], history.transactions[half:]
+	search := newSearch(s, training)
+	best, err := search.run(ctx)
+	if err != nil {
+		return nil, err
+	}
+	r.observed = observe(s, heldOut)
+	r.current, r.best = predict(s, s.currentLayout(), heldOut), predict(s, best, heldOut)
+	gains := r.best.share-max(r.current.share, r.observed.share) >= minGain
+	switch {
+	case gains && r.best.byDesign-r.current.byDesign >= minGainByDesign:
+		return r.recommend(best), nil
+	case search.bestConcentrated-search.current >= minGainByDesign:
+		return r.nothingToGain("A higher share would put most of the load on one partition."), nil
+	case gains:
+		return r.nothingToGain("Other placements would raise the share mostly by chance."), nil
+	}
+	return r.nothingToGain("No other placement would raise the share by five points."), nil
+}
+
+// concentrated reports whether a change of the layout puts most of the load on one partition.
+func (s *schema) concentrated(after, before outcome) bool {
+	n := float64(len(s.catalog.Partitions))
+	return after.skew > 1+(n-1)*maxConcentration && after.skew > 1.1*before.skew
+}

@@ -1,0 +1,340 @@
+package advisor
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/datum"
+	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/workload"
+	"github.com/ssmr/ssmr/planner/status"
+)
+
+const projects = 200
+
+// tracker creates the tables of a task tracker. Each project has ten tasks and one user with the project's ID.
+func tracker(db *database, tenants int64) {
+	db.create("status", 1, "id serial")
+	db.create("tenant", 1, "id serial")
+	db.create("member", 1, "id serial", "tenant_id references tenant", "email unique")
+	db.create("project", 1, "id serial", "tenant_id references tenant")
+	db.create("task", 1, "id serial", "project_id references project", "status_id references status")
+	db.create("comment", 1, "id serial", "task_id references task", "author_id references member")
+	for id := range int64(3) {
+		db.store("status", id)
+	}
+	for id := range tenants {
+		db.store("tenant", id)
+	}
+	for id := range int64(projects) {
+		db.store("member", id, id%tenants, -1-id)
+		db.store("project", id, id%tenants)
+		for n := range int64(10) {
+			db.store("task", 10*id+n, id, 0)
+		}
+	}
+}
+
+const insertComment = "INSERT INTO comment (task_id, author_id) VALUES ($1, $2)"
+
+func (db *database) newID() int64 { return int64(1_000_000 + len(db.samples)) }
+
+// comment records a transaction that changes a task of a project and comments on it.
+func (db *database) comment(insert string) {
+	project := db.Int64N(projects)
+	task := 10*project + db.Int64N(10)
+	db.update("project", project)
+	db.update("task", task)
+	db.read("status", db.Int64N(3))
+	db.insert(insert, "comment", db.newID(), task, project)
+}
+
+func commenting(db *database) {
+	tracker(db, 40)
+	db.run(1000, func() { db.comment(insertComment) })
+}
+
+// warehouses records orders in tables without foreign keys. One order in ten takes stock from another warehouse.
+func warehouses(db *database) {
+	const n = 100
+	db.create("warehouse", 1, "w_id")
+	db.create("stock", 2, "s_w_id", "s_i_id")
+	db.create("history", 1, "h_id", "h_amount", "h_w_id")
+	db.create("item", 1, "i_id")
+	db.table("history").Columns[0].Hidden = true
+	db.run(1000, func() {
+		w, item := db.between(1, n), db.between(1, 5000)
+		db.update("warehouse", w)
+		db.read("item", item)
+		if db.IntN(10) == 0 {
+			db.update("stock", db.between(1, n), item)
+		} else {
+			db.update("stock", w, item)
+		}
+		db.insert("INSERT INTO history VALUES ($1, $2)", "history", db.newID(), db.between(1, 500), w)
+	})
+}
+
+const (
+	replicateStatus = "ALTER TABLE public.status SET (placement = 'replicated');"
+	groupTenant     = "ALTER TABLE public.tenant SET ('placement.group' = 'id', 'placement.group_name' = 'tenant');"
+	followMember    = "ALTER TABLE public.member SET ('placement.follow' = 'member_tenant_id_fkey');"
+	followProject   = "ALTER TABLE public.project SET ('placement.follow' = 'project_tenant_id_fkey');"
+	groupProject    = "ALTER TABLE public.project SET ('placement.group' = 'id', 'placement.group_name' = 'project');"
+	followTask      = "ALTER TABLE public.task SET ('placement.follow' = 'task_project_id_fkey');"
+	followComment   = "ALTER TABLE public.comment SET ('placement.follow' = 'comment_task_id_fkey');"
+	commentBlocks   = "ALTER SEQUENCE public.comment_id_seq SET (block_per_group = true);"
+)
+
+var trackerAdvice = []string{replicateStatus, groupTenant, followMember, followProject, followTask, followComment, commentBlocks}
+
+func TestAdvise(t *testing.T) {
+	for _, c := range []struct {
+		name       string
+		record     func(*database)
+		statements []string
+		predicted  float64 // within five points; negative if there is no prediction
+		mentions   string  // in the summary, a crossing or a note
+	}{
+		{"rows follow their tenant", commenting, trackerAdvice, 1, "to 100%"},
+		{"shared key columns without foreign keys", warehouses, []string{
+			"ALTER TABLE public.item SET (placement = 'replicated');",
+			"ALTER TABLE public.warehouse SET ('placement.group' = 'w_id', 'placement.group_name' = 'warehouse');",
+			"ALTER TABLE public.stock SET ('placement.group' = 's_w_id', 'placement.group_name' = 'warehouse');",
+			"ALTER TABLE public.history SET ('placement.group' = 'h_w_id', 'placement.group_name' = 'warehouse');",
+		}, 0.925, `table "stock" in another placement group`},
+		{"independent trees", func(db *database) {
+			tracker(db, 40)
+			db.create("room", 1, "id")
+			db.create("message", 2, "room_id references room", "n")
+			db.run(500, func() { db.comment(insertComment) })
+			db.run(500, func() {
+				room := db.Int64N(100)
+				db.update("room", room)
+				db.search("message", 0, room)
+			})
+		}, []string{
+			replicateStatus, groupTenant, "ALTER TABLE public.room SET ('placement.group' = 'id', 'placement.group_name' = 'room');",
+			"ALTER TABLE public.message SET ('placement.group' = 'room_id', 'placement.group_name' = 'room');",
+			followMember, followProject, followTask, followComment, commentBlocks,
+		}, 1, ""},
+		{"searches by foreign key and joins", func(db *database) {
+			tracker(db, 40)
+			db.run(1000, func() {
+				project := db.Int64N(projects)
+				db.update("project", project)
+				db.search("task", 1, project, "comment")
+				db.search("comment", -1, 0, "task")
+			})
+		}, []string{groupProject, followTask, followComment}, 1, ""},
+		{"a join that starts with a scan", func(db *database) {
+			tracker(db, 40)
+			db.run(500, func() { db.update("task", db.Int64N(projects)) })
+			db.run(500, func() {
+				db.search("task", -1, 0, "project")
+				db.update("project", db.Int64N(projects))
+			})
+		}, nil, 0.5, `Searches in table "task" ask every partition`},
+		{"searches without a group still cross", func(db *database) {
+			commenting(db)
+			db.run(1000, func() { db.search("task", 2, 1) })
+		}, trackerAdvice, 0.5, `Searches in table "task" ask every partition`},
+		{"keys from the client", func(db *database) {
+			tracker(db, 40)
+			db.run(500, func() { db.comment("INSERT INTO comment VALUES ($1, $2, $3)") })
+			db.run(500, func() { db.comment("INSERT INTO comment VALUES (DEFAULT, $1, $2)") })
+		}, trackerAdvice, 0.625, `Inserts and deletes in table "comment"`},
+		{"a global unique index", func(db *database) {
+			commenting(db)
+			db.run(1000, func() {
+				db.insert("INSERT INTO member (tenant_id, email) VALUES ($1, $2)", "member", db.newID(), db.Int64N(40), db.newID())
+			})
+		}, trackerAdvice, 0.53, `index "member_email_key"`},
+		{"more rows than hints", func(db *database) {
+			db.create("project", 1, "id")
+			db.create("task", 1, "id", "project_id references project")
+			db.run(1000, func() {
+				task, project := db.newID(), db.Int64N(projects)
+				db.store("task", task, project)
+				db.update("task", task)
+				db.update("project", project)
+			})
+			db.sizes[db.table("task").ID] = status.Size{Objects: 2 * hintCapacity}
+		}, []string{groupProject, followTask}, 0.625, "does not know its placement group"},
+		{"a single tenant is not the root", func(db *database) {
+			tracker(db, 1)
+			db.run(1000, func() { db.comment(insertComment) })
+		}, []string{replicateStatus, "ALTER TABLE public.member SET (placement = 'replicated');", groupProject, followTask, followComment, commentBlocks}, 1, ""},
+		{"one placement group would take the load", func(db *database) {
+			tracker(db, 1)
+			db.run(1000, func() {
+				db.update("project", db.Int64N(projects))
+				db.update("member", db.Int64N(projects))
+			})
+		}, nil, 0.25, "most of the load on one partition"},
+		{"random transfers", func(db *database) {
+			db.create("account", 1, "id")
+			db.run(1000, func() {
+				db.update("account", db.Int64N(1000))
+				db.update("account", db.Int64N(1000))
+			})
+		}, nil, 0.25, "Nothing to gain"},
+		{"random rows of related tables", func(db *database) {
+			tracker(db, 40)
+			db.run(1000, func() {
+				db.update("project", db.Int64N(projects))
+				task := db.Int64N(10 * projects)
+				db.update("task", task)
+				db.insert(insertComment, "comment", db.newID(), task, task/10)
+			})
+		}, nil, 0.01, "Nothing to gain"},
+		{"a foreign key that often changes", func(db *database) {
+			tracker(db, 40)
+			db.run(1000, func() {
+				project, task := db.Int64N(projects), db.table("task")
+				db.update("task", 10*project)
+				db.update("project", project)
+				db.record(workload.Access{Table: task.ForeignKeys[0].Parent, ForeignKey: task.ForeignKeys[0].OID, ID: []byte(objectID(db.table("project").ID, project))})
+			})
+		}, nil, 0.25, "Nothing to gain"},
+		{"single rows", func(db *database) {
+			tracker(db, 40)
+			db.run(1000, func() { db.read("task", db.Int64N(10*projects)) })
+		}, nil, 1, "Nothing to gain"},
+		{"a nullable foreign key", func(db *database) {
+			tracker(db, 40)
+			db.table("task").Columns[1].NotNull = false
+			db.table("task").ForeignKeys = db.table("task").ForeignKeys[:1]
+			db.run(1000, func() {
+				project := db.Int64N(projects)
+				db.update("project", project)
+				db.update("task", 10*project)
+			})
+		}, nil, 0.25, `"task_project_id_fkey", which is nullable`},
+		{"a table with a plugin", func(db *database) {
+			commenting(db)
+			db.table("task").Placement = catalog.Placement{Policy: "geo", IsPlugin: true}
+		}, nil, 0.01, "keep their own placement policy or requirement: task"},
+		{"a table with a requirement", func(db *database) {
+			commenting(db)
+			db.table("status").Rules.Require = map[string]string{"region": "eu"}
+		}, nil, 0.01, "keep their own placement policy or requirement: status"},
+		{"a large table is not replicated", func(db *database) {
+			commenting(db)
+			db.sizes[db.table("status").ID] = status.Size{Objects: 3, Bytes: 2 * maxReplicatedBytes}
+		}, nil, 0.01, "Nothing to gain"},
+		{"too few samples", func(db *database) {
+			tracker(db, 40)
+			db.run(minSamples-1, func() { db.comment(insertComment) })
+		}, nil, -1, "Too few samples: 99"},
+		{"samples of another database", func(db *database) {
+			commenting(db)
+			db.snap.Schemas = nil
+		}, nil, -1, "Too few samples: 0"},
+		{"samples of an earlier placement", func(db *database) {
+			commenting(db)
+			rewritten := *db.table("status")
+			rewritten.ID, rewritten.Placement.Replicated = object.TableID(db.oid()), true
+			db.snap.PutTable(&rewritten)
+		}, nil, -1, "Too few samples: 0"},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			db := newDatabase()
+			c.record(db)
+			advice := db.advise(t)
+			var statements []string
+			for _, change := range advice.Changes {
+				statements = append(statements, change.Statement)
+			}
+			if !slices.Equal(statements, c.statements) {
+				t.Errorf("the statements are\n%s\nwant\n%s", strings.Join(statements, "\n"), strings.Join(c.statements, "\n"))
+			}
+			if p := advice.Prediction; (p == nil) != (c.predicted < 0) || p != nil && math.Abs(p.PredictedShare-c.predicted) > 0.05 {
+				t.Errorf("the prediction is %+v, want a share of %v", p, c.predicted)
+			}
+			if text := fmt.Sprint(advice.Summary, advice.Crossings, advice.Notes); !strings.Contains(text, c.mentions) {
+				t.Errorf("%q is missing in %s", c.mentions, text)
+			}
+		})
+	}
+}
+
+func TestFiguresAddUp(t *testing.T) {
+	db := newDatabase()
+	warehouses(db)
+	advice := db.advise(t)
+	total := advice.Prediction.PredictedShare
+	for _, c := range advice.Crossings {
+		total += c.Share
+	}
+	if math.Abs(total-1) > 1e-9 {
+		t.Errorf("the predicted share and the crossings add up to %v", total)
+	}
+	if p := advice.Prediction; p.Skew < 1 || p.Skew > 1.5 || p.CurrentShare > 0.05 {
+		t.Errorf("the prediction is %+v", p)
+	}
+	if got, want := advice.Changes[3].RewriteBytes, db.sizes[db.table("history").ID].Bytes; got != want {
+		t.Errorf("history has %d bytes to rewrite, want %d", got, want)
+	}
+}
+
+func TestWeights(t *testing.T) {
+	db := newDatabase()
+	commenting(db)
+	db.run(1000, func() {
+		db.sample().Weight = 3
+		db.search("task", -1, 0)
+	})
+	if p := db.advise(t).Prediction; math.Abs(p.PredictedShare-0.25) > 0.05 {
+		t.Errorf("the prediction is %+v, want a share of 0.25", p)
+	}
+}
+
+func TestReadsAreBounded(t *testing.T) {
+	db := newDatabase()
+	tracker(db, 40)
+	db.run(maxSamples, func() {
+		for range 20 {
+			db.update("task", db.Int64())
+		}
+	})
+	if advice := db.advise(t); db.reads > maxRowReads || advice.Prediction == nil {
+		t.Errorf("read %d rows for %+v", db.reads, advice)
+	}
+}
+
+func TestErrors(t *testing.T) {
+	db := newDatabase()
+	commenting(db)
+	failure := errors.New("failure")
+	for name, change := range map[string]func(*Input, context.CancelCauseFunc){
+		"memory": func(in *Input, _ context.CancelCauseFunc) { in.Reserve = func(int64) error { return failure } },
+		"lookup": func(in *Input, _ context.CancelCauseFunc) {
+			in.LookUp = func(context.Context, *catalog.Table, []int, [][]datum.Datum, []int) ([][]datum.Datum, error) {
+				return nil, failure
+			}
+		},
+		"cancellation before the lookups": func(_ *Input, cancel context.CancelCauseFunc) { cancel(failure) },
+		"cancellation before the search": func(in *Input, cancel context.CancelCauseFunc) {
+			in.Samples = in.Samples[:resolveBatch]
+			in.Reserve = func(int64) error {
+				cancel(failure)
+				return nil
+			}
+		},
+	} {
+		ctx, cancel := context.WithCancelCause(t.Context())
+		in := db.input()
+		change(&in, cancel)
+		if _, err := Advise(ctx, in); !errors.Is(err, failure) {
+			t.Errorf("%s: the error is %v", name, err)
+		}
+		cancel(nil)
+	}
+}

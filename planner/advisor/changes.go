@@ -1,0 +1,63 @@
+package advisor
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/ssmr/ssmr/internal/catalog"
+)
+
+// changesTo returns the statements that lead to a layout, and the tables that they concern. Reference tables come
+// first, and parents come before their followers.
+func changesTo(s *schema, l layout) (changes []Change, altered []*table) {
+	altered = slices.DeleteFunc(slices.Clone(s.tables), func(t *table) bool { return !l.rewrites(t) && !l.addsBlocks(t) })
+	rank := func(t *table) int {
+		switch c := &l[t.position]; {
+		case c.method == replicate:
+			return -2
+		case c.tree.root == t:
+			return -1
+		}
+		return l.depth(t)
+	}
+	slices.SortStableFunc(altered, func(a, b *table) int { return rank(a) - rank(b) })
+	for _, t := range altered {
+		if l.rewrites(t) {
+			changes = append(changes, alterTable(s, t, &l[t.position]))
+		}
+	}
+	for _, t := range altered {
+		if l.addsBlocks(t) {
+			changes = append(changes, Change{
+				Statement: fmt.Sprintf("ALTER SEQUENCE %s SET (block_per_group = true);", t.qualify(t.sequence.Name)),
+				Reason:    fmt.Sprintf("Inserts into table %q stay in one partition. Its IDs get gaps.", t.Name),
+			})
+		}
+	}
+	return changes, altered
+}
+
+func alterTable(s *schema, t *table, c *choice) Change {
+	option := func(name, value string) string {
+		return catalog.QuoteLiteral(name) + " = " + catalog.QuoteLiteral(value)
+	}
+	change := Change{RewriteBytes: t.size.Bytes}
+	var options string
+	switch c.method {
+	case replicate:
+		options = "placement = 'replicated'"
+		change.Reason = fmt.Sprintf("Table %q is small and rarely written, so every partition gets a copy.", t.Name)
+		change.RewriteBytes *= int64(1 + len(s.catalog.Partitions))
+	case follow:
+		options = option(catalog.FollowOption, c.via.Name)
+		change.Reason = fmt.Sprintf("Each row of table %q is stored with its parent in table %q.", t.Name, c.via.parent.Name)
+	default:
+		options = option(catalog.GroupOption, t.columnNames(c.columns)) + ", " + option(catalog.GroupNameOption, c.tree.name)
+		change.Reason = fmt.Sprintf("The rows of table %q join the placement groups %q.", t.Name, c.tree.name)
+		if t == c.tree.root {
+			change.Reason = fmt.Sprintf("Each value of (%s) in table %q gets a placement group.", t.columnNames(c.columns), t.Name)
+		}
+	}
+	change.Statement = fmt.Sprintf("ALTER TABLE %s SET (%s);", t.qualify(t.Name), options)
+	return change
+}

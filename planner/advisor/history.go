@@ -1,0 +1,208 @@
+package advisor
+
+import (
+	"context"
+	"math/rand/v2"
+	"slices"
+
+	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/datum"
+	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/workload"
+	"github.com/ssmr/ssmr/planner/ast"
+	"github.com/ssmr/ssmr/planner/dialect"
+)
+
+const (
+	// resolveBatch is the number of samples whose rows are looked up together.
+	resolveBatch = 200
+	// accessBytes estimates the memory of an access.
+	accessBytes = 64
+)
+
+// history holds the usable samples, with the values of the rows that they accessed.
+type history struct {
+	transactions []*transaction // in random order
+	// unreadable is true if samples were ignored because the actor may not read one of their tables.
+	unreadable bool
+}
+
+// transaction is a sample whose accesses refer to the schema.
+type transaction struct {
+	*workload.Sample
+	accesses []access
+}
+
+type access struct {
+	*workload.Access
+	row   *row
+	index *catalog.Index // set if the object is an index entry
+	// generated means that the access inserts a row whose primary key comes from the column's default.
+	generated bool
+}
+
+func (a *access) writes() bool { return a.Kind != workload.Read }
+
+// reassignedKeys returns the foreign keys that the transaction checked because an UPDATE changed their values.
+func (tx *transaction) reassignedKeys() (keys []object.OID) {
+	for _, update := range tx.accesses {
+		if update.Kind != workload.Update {
+			continue
+		}
+		for _, r := range update.row.table.references {
+			checks := func(a access) bool { return a.ForeignKey == r.OID && a.Statement == update.Statement && !a.writes() }
+			if !slices.Contains(keys, r.OID) && slices.ContainsFunc(tx.accesses, checks) {
+				keys = append(keys, r.OID)
+			}
+		}
+	}
+	return keys
+}
+
+// loadHistory selects the usable samples and looks up their rows.
+func loadHistory(ctx context.Context, s *schema, in *Input) (*history, error) {
+	h := &history{}
+	var usable []*workload.Sample
+	samples := workload.Current(in.Samples, s.catalog)
+	for i := range samples {
+		sample := &samples[i]
+		switch {
+		case slices.ContainsFunc(sample.Accesses, func(a workload.Access) bool { return s.unreadable[a.Table] }):
+			h.unreadable = true
+		case len(sample.Accesses) > 0 && !slices.ContainsFunc(sample.Accesses, func(a workload.Access) bool { return s.byOID[a.Table] == nil }):
+			usable = append(usable, sample)
+		}
+	}
+	rand.New(rand.NewPCG(1, 1)).Shuffle(len(usable), func(i, j int) { usable[i], usable[j] = usable[j], usable[i] })
+	usable = usable[:min(len(usable), maxSamples)]
+
+	reserve := in.Reserve
+	if reserve == nil {
+		reserve = func(int64) error { return nil }
+	}
+	l := &loader{schema: s, rows: rowCache{lookUp: in.LookUp, reserve: reserve, rows: make(map[rowKey]*row)}, inserts: make(map[string]*ast.Insert)}
+	for batch := range slices.Chunk(usable, resolveBatch) {
+		if err := context.Cause(ctx); err != nil {
+			return nil, err
+		}
+		loaded, accesses := make([]*transaction, len(batch)), 0
+		for i, sample := range batch {
+			loaded[i] = l.transaction(ctx, sample)
+			accesses += len(sample.Accesses)
+		}
+		if err := reserve(int64(accesses) * accessBytes); err != nil {
+			return nil, err
+		}
+		if complete, err := l.rows.resolve(ctx); err != nil {
+			return nil, err
+		} else if !complete {
+			break
+		}
+		h.transactions = append(h.transactions, loaded...)
+	}
+	h.locateGroups(s.currentLayout())
+	return h, nil
+}
+
+// locateGroups records in which partitions the samples last found the existing placement groups.
+func (h *history) locateGroups(current layout) {
+	oldestFirst := slices.SortedStableFunc(slices.Values(h.transactions), func(a, b *transaction) int { return a.At.Compare(b.At) })
+	for _, tx := range oldestFirst {
+		for _, a := range tx.accesses {
+			if tree := a.row.table.current.tree; tree != nil && a.index == nil && a.Partition != 0 {
+				tree.locations[current.groupKey(a.row)] = a.Partition
+			}
+		}
+	}
+}
+
+// loader converts samples to transactions.
+type loader struct {
+	schema  *schema
+	rows    rowCache
+	inserts map[string]*ast.Insert // by statement text; nil if the statement is not an INSERT
+}
+
+func (l *loader) transaction(ctx context.Context, sample *workload.Sample) *transaction {
+	tx := &transaction{Sample: sample}
+	for i := range sample.Accesses {
+		a := access{Access: &sample.Accesses[i]}
+		t := l.schema.byOID[a.Table]
+		if a.Index != 0 {
+			if a.index = t.index(a.Index); a.index == nil {
+				continue
+			}
+		}
+		if a.row = sampledRow(t, a.Access); a.Search {
+			l.rows.addSearch(a.row)
+		} else {
+			a.row = l.rows.intern(a.row)
+			a.row.uses++
+		}
+		if a.Kind == workload.Create && a.Statement < len(sample.Statements) {
+			a.row.created = true
+			a.generated = t.sequence != nil && l.generatesKey(ctx, t, sample.Statements[a.Statement].Text)
+		}
+		tx.accesses = append(tx.accesses, a)
+	}
+	return tx
+}
+
+// sampledRow returns the values that an access records in its object ID and in its keys.
+func sampledRow(t *table, a *workload.Access) *row {
+	r := &row{table: t}
+	if id := object.ID(a.ID); a.Index == 0 && len(id) > len(object.NewID(0, nil)) {
+		rest := []byte(id.Key())
+		for i := 0; i < len(t.PrimaryKey) && len(rest) > 0; i++ {
+			d, after, err := datum.DecodeKeyPart(rest, t.Columns[t.PrimaryKey[i]].Type)
+			if err != nil {
+				break
+			}
+			r.set(t.PrimaryKey[i], d)
+			rest = after
+		}
+	}
+	for _, k := range a.Keys {
+		if d, _, err := datum.DecodeDatum(k.Value); err == nil && k.Column < len(t.Columns) && d.Kind() == t.Columns[k.Column].Type.Kind() {
+			r.set(k.Column, d)
+		}
+	}
+	return r
+}
+
+// generatesKey reports whether a statement is an INSERT that leaves the primary key of t to its default.
+func (l *loader) generatesKey(ctx context.Context, t *table, text string) bool {
+	key := &t.Columns[t.DeclaredKey()[0]]
+	insert, parsed := l.inserts[text]
+	if !parsed {
+		if tree, err := dialect.Parse(ctx, text); err == nil {
+			insert, _ = tree.(*ast.Insert)
+		}
+		l.inserts[text] = insert
+	}
+	switch {
+	case insert == nil:
+		return key.Always
+	case insert.Source == nil:
+		return true
+	}
+	position := slices.IndexFunc(insert.Columns, func(c ast.Ident) bool { return c.Name == key.Name })
+	if insert.Columns == nil {
+		position = 0
+		for _, c := range t.Columns[:t.DeclaredKey()[0]] {
+			if !c.Dropped && !c.Hidden {
+				position++
+			}
+		}
+	}
+	if position < 0 {
+		return true
+	}
+	return len(insert.Source.Values) > 0 && !slices.ContainsFunc(insert.Source.Values, func(values []ast.Expr) bool {
+		if position >= len(values) {
+			return false
+		}
+		_, isDefault := values[position].(*ast.Default)
+		return !isDefault
+	})
+}

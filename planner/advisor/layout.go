@@ -1,0 +1,111 @@
+package advisor
+
+import (
+	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/object"
+)
+
+// method is a way to place a table.
+type method uint8
+
+const (
+	individual method = iota // each row is placed on its own
+	group                    // placement.group, or any existing placement groups
+	follow                   // placement.follow
+	replicate                // placement = 'replicated'
+)
+
+// choice is the placement of one table.
+type choice struct {
+	method  method
+	tree    *tree      // for group and follow
+	columns []int      // for group
+	via     *reference // for follow
+	blocks  bool       // the primary key's sequence has block_per_group
+}
+
+// tree is a set of placement groups that several tables can share.
+type tree struct {
+	name    string
+	root    *table
+	columns []int // the root's group columns
+	// locations holds the partitions in which the samples found the placement groups, by key. It is nil if the
+	// placement groups do not exist yet.
+	locations map[string]object.PartitionID
+}
+
+func (t *tree) exists() bool { return t.locations != nil }
+
+// partition returns the location of the placement group with the given key.
+func (t *tree) partition(snap *catalog.Snapshot, key string) object.PartitionID {
+	if p := t.locations[key]; p != 0 {
+		return p
+	}
+	return hashPartition(snap, key)
+}
+
+// hashPartition returns the partition that the policy hash gives to an encoded key.
+func hashPartition(snap *catalog.Snapshot, key string) object.PartitionID {
+	return snap.Slots[catalog.HashSlot(key)].Partition
+}
+
+// layout holds a choice for each table of a schema, by table.position.
+type layout []choice
+
+func (s *schema) currentLayout() layout {
+	l := make(layout, len(s.tables))
+	for i, t := range s.tables {
+		l[i] = t.current
+	}
+	return l
+}
+
+// rewrites reports whether the layout changes the placement of t.
+func (l layout) rewrites(t *table) bool { return l[t.position].method != t.current.method }
+
+// addsBlocks reports whether the layout turns on block_per_group for t.
+func (l layout) addsBlocks(t *table) bool {
+	return l[t.position].blocks && !t.current.blocks && l.hasKeyIndex(t)
+}
+
+// hasKeyIndex reports whether the primary key of t needs a global index, because the rows are stored under the key of
+// their placement group.
+func (l layout) hasKeyIndex(t *table) bool {
+	c := &l[t.position]
+	switch {
+	case !l.rewrites(t):
+		return c.method == group && t.PrimaryKeyIndex() != nil
+	case c.method == group:
+		return t.DeclaredKey() != nil && !t.keyStartsWith(c.columns)
+	}
+	return c.method == follow && t.DeclaredKey() != nil
+}
+
+// depth returns the number of foreign keys that the rows of t follow to a table with group columns. It returns -1 if
+// they do not reach one in the same tree.
+func (l layout) depth(t *table) int {
+	tree := l[t.position].tree
+	for n := range len(l) {
+		c := &l[t.position]
+		switch {
+		case c.tree != tree:
+			return -1
+		case c.method != follow:
+			return n
+		}
+		t = c.via.parent
+	}
+	return -1
+}
+
+// groupKey returns the key of the placement group of r, or "" if the known values do not determine it.
+func (l layout) groupKey(r *row) string {
+	for r != nil {
+		c := &l[r.table.position]
+		if c.method != follow {
+			return r.key(c.columns)
+		}
+		r = r.parents[c.via.position]
+	}
+	return ""
+}

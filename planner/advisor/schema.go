@@ -1,0 +1,198 @@
+package advisor
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/datum"
+	"github.com/ssmr/ssmr/internal/expr"
+	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/planner/status"
+)
+
+// schema holds the tables of the database that the actor may read.
+type schema struct {
+	catalog *catalog.Snapshot
+	actor   *catalog.Actor
+	tables  []*table // in order of creation
+	byOID   map[object.OID]*table
+	// unreadable holds the database's other tables.
+	unreadable map[object.OID]bool
+}
+
+// table adds to a descriptor the facts that the search needs.
+type table struct {
+	*catalog.Table
+	position   int // index into schema.tables and into a layout
+	schemaName string
+	size       status.Size
+	current    choice
+	// uniqueKeys lists the columns of each unique key, starting with the storage key.
+	uniqueKeys [][]int
+	// references lists the foreign keys to other tables whose columns are NOT NULL.
+	references []*reference
+	// groupColumns lists the columns that could determine a row's placement group.
+	groupColumns []int
+	// sequence generates the single column of the primary key. It is nil if id blocks cannot be used.
+	sequence *catalog.Definition
+}
+
+// reference is a foreign key that gives every row a parent.
+type reference struct {
+	*catalog.ForeignKey
+	position int // index into table.references and row.parents
+	parent   *table
+}
+
+func newSchema(snap *catalog.Snapshot, actor *catalog.Actor, sizes map[object.TableID]status.Size) *schema {
+	s := &schema{catalog: snap, actor: actor, byOID: make(map[object.OID]*table), unreadable: make(map[object.OID]bool)}
+	names := make(map[object.OID]string)
+	for _, schema := range snap.Schemas {
+		if !catalog.IsOtherTempSchema(schema.Name, "") {
+			names[schema.ID] = schema.Name
+		}
+	}
+	trees := make(map[object.TableID]*tree)
+	for _, t := range slices.SortedFunc(maps.Values(snap.Tables), func(a, b *catalog.Table) int { return cmp.Compare(a.OID, b.OID) }) {
+		switch {
+		case names[t.Schema] == "" || t.IsView() || t.IndexEntries:
+		case !actor.MayReadPlacement(t):
+			s.unreadable[t.OID] = true
+		default:
+			added := &table{Table: t, position: len(s.tables), schemaName: names[t.Schema], size: sizes[t.ID]}
+			added.findKeys(snap)
+			added.findCurrentChoice(trees)
+			s.tables, s.byOID[t.OID] = append(s.tables, added), added
+		}
+	}
+	for _, t := range s.tables {
+		s.findReferences(t)
+		t.findGroupColumns()
+	}
+	return s
+}
+
+func (t *table) findKeys(snap *catalog.Snapshot) {
+	t.uniqueKeys = [][]int{t.PrimaryKey}
+	for i := range t.Indexes {
+		if columns := t.Indexes[i].Columns(); columns != nil && t.UniqueIndex(columns) == &t.Indexes[i] {
+			t.uniqueKeys = append(t.uniqueKeys, columns)
+		}
+	}
+	if key := t.DeclaredKey(); len(key) == 1 && t.Columns[key[0]].Serial {
+		d := snap.Definitions[t.Columns[key[0]].Sequence]
+		if d != nil && d.Sequence != nil && d.Schema == t.Schema && !d.Sequence.Cycle {
+			t.sequence = d
+		}
+	}
+}
+
+// findCurrentChoice sets t.current. The argument holds the trees of the tables so far, by the ID of their placement
+// groups.
+func (t *table) findCurrentChoice(trees map[object.TableID]*tree) {
+	t.current.blocks = t.sequence != nil && t.sequence.Sequence.BlockPerGroup
+	switch g := t.Placement.Group; {
+	case t.Placement.Replicated:
+		t.current.method = replicate
+	case t.Grouped():
+		if trees[g.ID] == nil {
+			trees[g.ID] = &tree{name: g.Name, root: t, columns: t.PrimaryKey[:g.Columns], locations: make(map[string]object.PartitionID)}
+		}
+		t.current.method, t.current.tree, t.current.columns = group, trees[g.ID], t.PrimaryKey[:g.Columns]
+	}
+}
+
+func (s *schema) findReferences(t *table) {
+	for i := range t.ForeignKeys {
+		k := &t.ForeignKeys[i]
+		parent := s.byOID[k.Parent]
+		usable := parent != nil && parent != t && k.Valid()
+		for n, c := range k.Columns {
+			usable = usable && t.Columns[c].NotNull && t.Columns[c].Type.Kind() == parent.Columns[k.ParentColumns[n]].Type.Kind()
+		}
+		if usable {
+			t.references = append(t.references, &reference{ForeignKey: k, position: len(t.references), parent: parent})
+		}
+	}
+}
+
+func (t *table) findGroupColumns() {
+	t.groupColumns = slices.Concat(t.current.columns, t.DeclaredKey())
+	if t.changeable() {
+		for _, r := range t.references {
+			t.groupColumns = append(t.groupColumns, r.Columns...)
+		}
+		for i := range t.Columns {
+			if t.mayHoldForeignID(i) {
+				t.groupColumns = append(t.groupColumns, i)
+			}
+		}
+	}
+	slices.Sort(t.groupColumns)
+	t.groupColumns = slices.Compact(t.groupColumns)
+}
+
+// mayHoldForeignID reports whether a column could identify a row of another table although it has no foreign key.
+// Other text columns are excluded, because their values can be too large to read for every sampled row.
+func (t *table) mayHoldForeignID(column int) bool {
+	c := &t.Columns[column]
+	if !c.NotNull || c.Hidden || c.Dropped || c.Serial || c.Generated != nil {
+		return false
+	}
+	return c.Type.IsInteger() || c.Type.Kind() == datum.KindUUID || c.Type.IsString() && strings.HasSuffix(c.Name, "_id") ||
+		slices.Contains(t.DeclaredKey(), column)
+}
+
+// changeable reports whether the table still has the default placement. The advice leaves all other tables alone.
+func (t *table) changeable() bool {
+	p := &t.Placement
+	return p.Policy == "hash" && p.Static && !t.Grouped() && !p.Replicated && p.AwaitedKey == "" && !t.Rules.Restricts() && t.View == nil
+}
+
+// followable reports whether placement.follow accepts the foreign key.
+func (r *reference) followable() bool { return !r.Deferrable }
+
+// keyStartsWith reports whether the primary key starts with the given columns, in any order.
+func (t *table) keyStartsWith(columns []int) bool {
+	key := t.DeclaredKey()
+	return len(columns) <= len(key) && containsAll(columns, key[:len(columns)])
+}
+
+func containsAll(list, columns []int) bool {
+	return !slices.ContainsFunc(columns, func(c int) bool { return !slices.Contains(list, c) })
+}
+
+// index returns the index with the given OID, or nil if it was dropped.
+func (t *table) index(oid object.OID) *catalog.Index {
+	for i := range t.Indexes {
+		if t.Indexes[i].OID == oid {
+			return &t.Indexes[i]
+		}
+	}
+	return nil
+}
+
+// qualify returns the name of an object in the table's schema as SQL text. It does not depend on the search path.
+func (t *table) qualify(name string) string {
+	return expr.QuoteIdent(t.schemaName) + "." + expr.QuoteIdent(name)
+}
+
+// columnNames returns a value for the option placement.group.
+func (t *table) columnNames(columns []int) string {
+	names := make([]string, len(columns))
+	for i, c := range columns {
+		names[i] = t.Columns[c].Name
+	}
+	return strings.Join(names, ", ")
+}
+
+// canGroupBy reports whether the option placement.group can name the columns.
+func (t *table) canGroupBy(columns []int) bool {
+	return !slices.ContainsFunc(columns, func(i int) bool {
+		c := &t.Columns[i]
+		return c.Hidden || !c.NotNull || strings.Contains(c.Name, ",") || strings.TrimSpace(c.Name) != c.Name
+	})
+}

@@ -1,0 +1,208 @@
+package advisor
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	"github.com/ssmr/ssmr/internal/object"
+)
+
+const (
+	// maxTables limits the accessed tables whose placement the search considers.
+	maxTables = 64
+	// maxTrees limits the rounds of the search. Each round adds one tree.
+	maxTrees = 8
+	// maxWork limits the accesses that the search traces. It then returns the best layout so far.
+	maxWork = 200_000_000
+
+	// The costs of changes, as shares of the transactions. A change must gain more than it costs. A reference table
+	// costs more than a placement group, because it makes writes slow and cannot grow.
+	rewriteCost   = 0.002
+	replicateCost = 0.01
+	// fewGroupsCost applies to a tree that has too few placement groups to use all partitions.
+	fewGroupsCost = 0.08
+	// siteCost is the cost of each additional site of a transaction. It guides the search while a transaction still
+	// crosses partitions for several reasons.
+	siteCost = 0.0002
+)
+
+// search looks for the layout under which most transactions use one site.
+type search struct {
+	schema       *schema
+	transactions []*transaction
+	tables       []*table         // the most used tables and their ancestors, in order of creation
+	usage        []usage          // by table.position
+	byTable      [][]*transaction // the transactions that access a table, by table.position
+	// reassigned holds, by foreign key, the weight of the transactions that give a row a new parent.
+	reassigned map[object.OID]float64
+	work       int
+	// current is the score of the current layout. bestConcentrated is the best score of a layout that was rejected
+	// because it puts most of the load on one partition.
+	current, bestConcentrated float64
+}
+
+func newSearch(sc *schema, transactions []*transaction) *search {
+	s := &search{schema: sc, transactions: transactions, usage: make([]usage, len(sc.tables)), byTable: make([][]*transaction, len(sc.tables))}
+	s.reassigned = make(map[object.OID]float64)
+	for _, tx := range transactions {
+		for _, k := range tx.reassignedKeys() {
+			s.reassigned[k] += tx.Weight
+		}
+		written := make(map[*table]bool)
+		for _, a := range tx.accesses {
+			written[a.row.table] = written[a.row.table] || a.writes()
+		}
+		for t, writes := range written {
+			s.byTable[t.position] = append(s.byTable[t.position], tx)
+			s.usage[t.position].accessed += tx.Weight
+			if writes {
+				s.usage[t.position].written += tx.Weight
+			}
+		}
+	}
+	s.tables = slices.DeleteFunc(slices.Clone(sc.tables), func(t *table) bool { return s.usage[t.position].accessed == 0 })
+	slices.SortStableFunc(s.tables, func(a, b *table) int { return cmp.Compare(s.usage[b.position].accessed, s.usage[a.position].accessed) })
+	s.tables = s.tables[:min(len(s.tables), maxTables)]
+	for i := 0; i < len(s.tables) && len(s.tables) < 2*maxTables; i++ {
+		for _, r := range s.tables[i].references {
+			if !slices.Contains(s.tables, r.parent) {
+				s.tables = append(s.tables, r.parent)
+			}
+		}
+	}
+	slices.SortFunc(s.tables, func(a, b *table) int { return a.position - b.position })
+	return s
+}
+
+// scored is a layout with its score.
+type scored struct {
+	layout layout
+	score  float64
+}
+
+// run returns the best layout that it finds, which may be the current one. Each round adds the best remaining tree.
+func (s *search) run(ctx context.Context) (layout, error) {
+	best := s.evaluate(s.schema.currentLayout())
+	s.current, s.bestConcentrated = best.score, best.score
+	observed := observe(s.schema, s.transactions)
+	for range maxTrees {
+		base := best
+		for _, c := range append(s.candidates(base.layout), &candidate{}) { // the last one has only reference tables
+			tried, err := s.optimize(ctx, base.layout, c)
+			if err != nil {
+				return nil, err
+			}
+			switch {
+			case tried.score <= best.score:
+			case s.schema.concentrated(predict(s.schema, tried.layout, s.transactions), observed):
+				s.bestConcentrated = max(s.bestConcentrated, tried.score)
+			default:
+				best = tried
+			}
+		}
+		if best.score == base.score {
+			break
+		}
+	}
+	return best.layout, nil
+}
+
+// optimize adds a tree to a layout. A transaction usually needs several changes before it uses one site, so optimize
+// starts with all possible changes. It then revises one table at a time until that gains nothing.
+func (s *search) optimize(ctx context.Context, base layout, c *candidate) (scored, error) {
+	l := slices.Clone(base)
+	for _, t := range s.tables {
+		if options := c.options[t]; options != nil {
+			l[t.position] = options[0]
+		} else if s.free(base, t) && s.replicable(t) {
+			l[t.position] = choice{method: replicate}
+		}
+	}
+	if !s.valid(l) {
+		return s.evaluate(base), nil
+	}
+	best := s.evaluate(l)
+	for improved := true; improved && s.work < maxWork; {
+		improved = false
+		for _, t := range slices.Backward(s.tables) {
+			if err := context.Cause(ctx); err != nil {
+				return best, err
+			}
+			for _, option := range s.alternatives(base, c, t, best.layout[t.position]) {
+				l := slices.Clone(best.layout)
+				l[t.position] = option
+				if !s.valid(l) {
+					continue
+				}
+				if tried := s.evaluate(l); tried.score > best.score {
+					best, improved = tried, true
+				}
+			}
+		}
+	}
+	return best, nil
+}
+
+// valid reports whether every follower leads to a table with group columns.
+func (s *search) valid(l layout) bool {
+	return !slices.ContainsFunc(s.tables, func(t *table) bool { return l.depth(t) < 0 })
+}
+
+// alternatives returns the choices to try for t instead of the present one.
+func (s *search) alternatives(base layout, c *candidate, t *table, present choice) (list []choice) {
+	if s.work >= maxWork {
+		return nil
+	}
+	if present.blocks && !t.current.blocks {
+		without := present
+		without.blocks = false
+		list = append(list, without)
+	}
+	if !s.free(base, t) {
+		return list
+	}
+	if present.method != individual {
+		list = append(list, t.current)
+	}
+	if present.method != replicate && s.replicable(t) {
+		list = append(list, choice{method: replicate})
+	}
+	for _, option := range c.options[t] {
+		if option.method != present.method || option.via != present.via || !slices.Equal(option.columns, present.columns) {
+			list = append(list, option)
+		}
+	}
+	return list
+}
+
+// evaluate scores a layout by the share of the transactions that use one site, less the costs.
+func (s *search) evaluate(l layout) scored {
+	m := newModel(s.schema, l)
+	var score, weight float64
+	for _, tx := range s.transactions {
+		s.work += len(tx.accesses)
+		weight += tx.Weight
+		if sites := countSites(m.trace(tx)); sites == 1 {
+			score += tx.Weight
+		} else {
+			score -= tx.Weight * siteCost * float64(sites)
+		}
+	}
+	score /= weight
+	for _, t := range s.tables {
+		switch {
+		case l.rewrites(t) && l[t.position].method == replicate:
+			score -= replicateCost
+		case l.rewrites(t):
+			score -= rewriteCost
+		}
+		if tree := l[t.position].tree; l.rewrites(t) && tree != nil && tree.root == t && t.size.Objects > 0 && t.size.Objects < int64(len(s.schema.catalog.Partitions)) {
+			score -= fewGroupsCost
+		}
+		if l.addsBlocks(t) {
+			score -= rewriteCost
+		}
+	}
+	return scored{l, score}
+}
