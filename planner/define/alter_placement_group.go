@@ -38,7 +38,7 @@ func (b *binder) alterPlacementGroup(ctx context.Context, s *ast.AlterPlacementG
 		})
 	}
 	// The policy is not asked about the rows of a follower, so it need not accept a follower's columns.
-	leader := slices.IndexFunc(tables, func(t *catalog.Table) bool { return t.Placement.Follow == 0 })
+	leader := slices.IndexFunc(tables, func(t *catalog.Table) bool { return !t.Follows() })
 	for i := range change.Tables {
 		if p, from := &change.Tables[i].Placement, &change.Tables[max(leader, 0)].Placement; p.Follow != 0 {
 			p.Policy, p.Options, p.IsPlugin, p.Static = from.Policy, from.Options, from.IsPlugin, from.Static
@@ -90,7 +90,7 @@ func (b *binder) withSharedOptions(ctx context.Context, t *catalog.Table, s *ast
 			WithHint("Use ALTER TABLE for each table, and set a new value for option %q in the same statement.", catalog.GroupNameOption)
 	}
 	var err error
-	if o.policyChanged && t.Placement.Follow == 0 {
+	if o.policyChanged && !t.Follows() {
 		err = b.setPlacement(ctx, next, o.policy, o.options)
 	} else {
 		err = b.checkPlacementRules(next)

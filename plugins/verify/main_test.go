@@ -206,7 +206,7 @@ func TestParseTable(t *testing.T) {
 	if first, err := ParseTable("a text", "", ""); err != nil || first.Key[0] != "a" {
 		t.Errorf("%v %v", first, err)
 	}
-	for _, c := range [][3]string{{"id", "", ""}, {"", "", ""}, {"id bigint", "name", ""}, {"id bigint, name text", "id, name", "name"}} {
+	for _, c := range [][3]string{{"id", "", ""}, {",", "", ""}, {"id bigint", "name", ""}, {"id bigint, name text", "id, name", "other"}} {
 		if _, err := ParseTable(c[0], c[1], c[2]); err == nil {
 			t.Errorf("%q, key %q: no error", c[0], c[1])
 		}

@@ -100,7 +100,7 @@ func TestRoomsPasses(t *testing.T) {
 	}
 }
 
-func TestParseTable(t *testing.T) {
+func TestTableFlags(t *testing.T) {
 	for _, c := range []struct{ columns, key, group, want string }{
 		{"", "", "room", "amount numeric, room text; its key is room, id; rows with the same room"},
 		{"", "tenant, id", "", "amount numeric; its key is tenant, id"},
