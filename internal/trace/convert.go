@@ -2,15 +2,20 @@ package trace
 
 import (
 	"bytes"
+	"cmp"
+	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/workload"
 )
 
 // Access is the input of Recorder.Record: one read or write of an object or of a key range.
 type Access struct {
 	Table *catalog.Table
+	// Index is set if the objects are entries of this global index of Table.
+	Index *catalog.Index
 	ID    object.ID // empty for a range access
 	// Start and End delimit the range [Start, End). If both are empty, the access covers the whole table.
 	Start, End object.ID
@@ -19,6 +24,13 @@ type Access struct {
 	// there is one for each column listed in Set.
 	Values []datum.Datum
 	Set    []int
+	// Known holds further values that the row has or that a search requires.
+	Known []workload.ColumnValue
+	// ForeignKey means that the check or action of a foreign key made the access.
+	ForeignKey bool
+	// Partition is the partition that served the access. All means that all partitions were asked.
+	Partition object.PartitionID
+	All       bool
 }
 
 // maxValueBytes is the length at which a column value is truncated in a trace.
@@ -26,8 +38,22 @@ const maxValueBytes = 1024
 
 // recordOf converts an access to the form in which it is written to the trace.
 func recordOf(t *Access) (AccessRecord, error) {
-	out := AccessRecord{Table: uint32(t.Table.ID), Kind: t.Kind}
-	if t.ID == "" {
+	out := AccessRecord{Table: uint32(t.Table.ID), Kind: t.Kind, ForeignKey: t.ForeignKey, Partition: uint32(t.Partition), All: t.All}
+	for _, known := range t.Known {
+		if t.Index == nil && t.ID != "" && (t.Kind == Create || slices.Contains(t.Table.PrimaryKey, known.Column)) {
+			continue // the record has the value anyway
+		}
+		d, _, err := datum.DecodeDatum(known.Value)
+		if err != nil {
+			return out, err
+		}
+		out.addKnown(&t.Table.Columns[known.Column], d)
+	}
+	switch {
+	case t.Index != nil:
+		out.describeEntry(t)
+		return out, nil
+	case t.ID == "":
 		out.Range = fixedKeyPrefix(t)
 		return out, nil
 	}
@@ -58,6 +84,38 @@ func recordOf(t *Access) (AccessRecord, error) {
 		}
 	}
 	return out, nil
+}
+
+func (r *AccessRecord) addKnown(c *catalog.Column, d datum.Datum) {
+	if text, _ := valueText(d, c.Type); text != nil {
+		if r.Known == nil {
+			r.Known = make(map[string]string)
+		}
+		r.Known[c.Name] = *text
+	}
+}
+
+// describeEntry records the index of an entry, its key values, and what determines its partition.
+func (r *AccessRecord) describeEntry(t *Access) {
+	id, x := cmp.Or(t.ID, t.Start), t.Index
+	r.Index = x.Name
+	if !x.InGroup {
+		r.Slot = uint16(t.Table.EntryTable(x).Slot(id))
+	}
+	rest := []byte(id.Key())
+	for n, k := range t.Table.EntryKeys(x) {
+		d, after, err := datum.DecodeKeyPart(rest, x.Keys[k].Type)
+		if err != nil {
+			return
+		}
+		if x.InGroup && n < t.Table.Placement.Group.Columns {
+			r.Range = append(r.Range, datum.TextOf(d, x.Keys[k].Type, nil))
+		}
+		if c := x.Keys[k].Column; c >= 0 {
+			r.addKnown(&t.Table.Columns[c], d)
+		}
+		rest = after
+	}
 }
 
 // rowOverhead is the approximate size of an object excluding its values, in bytes.
@@ -106,33 +164,74 @@ func fixedKeyPrefix(t *Access) []string {
 // describeTable converts a table descriptor to its trace form.
 func describeTable(snap *catalog.Snapshot, t *catalog.Table) *Table {
 	out := &Table{
-		ID: uint32(t.ID), Schema: snap.SchemaName(t.Schema), Name: t.Name, Require: t.Rules.Require,
-		Placement: Placement{Policy: t.Placement.Policy, Options: t.Placement.Options, Program: t.Placement.IsPlugin, Static: t.Placement.Static},
+		ID: uint32(t.ID), Schema: snap.SchemaName(t.Schema), Name: t.Name, OID: uint32(t.OID), Require: t.Rules.Require, Budget: t.Rules.Budget,
+		Placement: Placement{
+			Policy: t.Placement.Policy, Options: t.Placement.Options, Program: t.Placement.IsPlugin, Static: t.Placement.Static, Replicated: t.Placement.Replicated,
+		},
 	}
 	for _, c := range t.Columns {
 		name := c.Name
 		if c.Dropped {
 			name = ""
 		}
-		out.Columns = append(out.Columns, Column{Name: name, Type: c.Type.String()})
+		out.Columns = append(out.Columns, Column{Name: name, Type: c.Type.String(), TypeOID: c.Type.OID})
 	}
-	for _, c := range t.PrimaryKey {
-		out.Key = append(out.Key, t.Columns[c].Name)
-	}
+	out.Key = columnNames(t, t.PrimaryKey)
 	for _, k := range t.Placement.Columns {
 		out.Placement.Columns = append(out.Placement.Columns, out.Key[k])
 	}
 	if g := &t.Placement.Group; g.Columns > 0 {
 		out.Placement.Group, out.Placement.GroupName = out.Key[:g.Columns], g.Name
 	}
+	if k := t.FollowedKey(); k != nil {
+		out.Placement.Follow = k.Name
+	}
+	out.Placement.BlockPerGroup = blockPerGroup(snap, t)
+	for i := range t.Indexes {
+		if x := &t.Indexes[i]; x.Global() {
+			out.Indexes = append(out.Indexes, Index{Name: x.Name, Columns: columnNames(t, x.Columns()), Unique: x.Unique && x.Where == nil, Primary: x.Primary})
+		}
+	}
+	for _, k := range t.ForeignKeys {
+		if parent := snap.TableByOID(k.Parent); parent != nil {
+			out.ForeignKeys = append(out.ForeignKeys, ForeignKey{
+				Name: k.Name, Columns: columnNames(t, k.Columns), Parent: uint32(k.Parent), ParentColumns: columnNames(parent, k.ParentColumns),
+			})
+		}
+	}
 	return out
 }
 
+// blockPerGroup reports whether a sequence with that option generates the primary key of t.
+func blockPerGroup(snap *catalog.Snapshot, t *catalog.Table) bool {
+	x := t.PrimaryKeyIndex()
+	return x != nil && t.Grouped() && slices.ContainsFunc(x.Columns(), func(c int) bool {
+		d := snap.SequenceOf(&t.Columns[c])
+		return d != nil && d.Sequence.BlockPerGroup
+	})
+}
+
+func columnNames(t *catalog.Table, columns []int) (names []string) {
+	for _, c := range columns {
+		if c >= len(t.Columns) { // the column was added by a transaction that the node's catalog does not show yet
+			return nil
+		}
+		names = append(names, t.Columns[c].Name)
+	}
+	return names
+}
+
 // describePartitions converts the catalog's partitions to their trace form.
-func describePartitions(all []catalog.Partition) []Partition {
-	out := make([]Partition, len(all))
-	for i, p := range all {
-		out[i] = Partition{ID: uint32(p.ID), Labels: p.AllLabels(), Closed: p.Closed}
+func describePartitions(snap *catalog.Snapshot) []Partition {
+	out, byID := make([]Partition, len(snap.Partitions)), make(map[object.PartitionID]*Partition)
+	for i, p := range snap.Partitions {
+		out[i] = Partition{ID: uint32(p.ID), Labels: p.AllLabels(), Closed: p.Closed, RaftGroup: uint32(p.RaftGroup), Slots: make([]byte, (len(snap.Slots)+7)/8)}
+		byID[p.ID] = &out[i]
+	}
+	for slot, l := range snap.Slots {
+		if p := byID[l.Partition]; p != nil {
+			p.Slots[slot/8] |= 1 << (slot % 8)
+		}
 	}
 	return out
 }

@@ -3,10 +3,16 @@ package trace
 import (
 	"fmt"
 	"time"
+
+	"github.com/ssmr/ssmr/internal/catalog"
 )
 
-// Version is the version of the trace format.
-const Version = 1
+// Version is the version of the trace format that a Recorder writes. A Reader also accepts all versions from MinVersion
+// on. Version 1 has no index entries, foreign key checks or partitions of accesses.
+const (
+	MinVersion = 1
+	Version    = 2
+)
 
 // Line is one line of a trace. Exactly one of the first five fields is set.
 type Line struct {
@@ -26,13 +32,17 @@ type Header struct {
 	Version int       `json:"version"`
 	Node    string    `json:"node,omitempty"`
 	At      time.Time `json:"at,omitzero"`
+	Region  string    `json:"region,omitempty"` // of the node
 }
 
 // Partition holds the operator's settings for a partition.
 type Partition struct {
-	ID     uint32            `json:"id"`
-	Labels map[string]string `json:"labels,omitempty"`
-	Closed bool              `json:"closed,omitempty"`
+	ID        uint32            `json:"id"`
+	Labels    map[string]string `json:"labels,omitempty"`
+	Closed    bool              `json:"closed,omitempty"`
+	RaftGroup uint32            `json:"raft_group,omitempty"`
+	// Slots is a bitmap of the partition's hash slots. Slot n is bit n%8 of byte n/8.
+	Slots []byte `json:"slots,omitempty"`
 }
 
 // Table describes a table. Later lines refer to it by its id.
@@ -41,15 +51,38 @@ type Table struct {
 	Schema    string            `json:"schema,omitempty"`
 	Name      string            `json:"name"`
 	Columns   []Column          `json:"columns"`
-	Key       []string          `json:"key"` // names of the primary key columns
+	Key       []string          `json:"key"` // names of the columns under which rows are stored
 	Placement Placement         `json:"placement"`
 	Require   map[string]string `json:"require,omitempty"`
+	// OID identifies the table in foreign keys. Unlike ID, it does not change when the table is rewritten.
+	OID         uint32             `json:"oid,omitempty"`
+	Indexes     []Index            `json:"indexes,omitempty"` // global indexes only
+	ForeignKeys []ForeignKey       `json:"foreign_keys,omitempty"`
+	Budget      catalog.MoveBudget `json:"budget,omitzero"`
+}
+
+// Index describes a global index.
+type Index struct {
+	Name    string   `json:"name"`
+	Columns []string `json:"columns,omitempty"` // nil if a key is an expression
+	Unique  bool     `json:"unique,omitempty"`
+	// Primary means that the index enforces the primary key, because the rows are stored under another key.
+	Primary bool `json:"primary,omitempty"`
+}
+
+// ForeignKey describes a foreign key. The trace describes the parent table first, unless the references form a cycle.
+type ForeignKey struct {
+	Name          string   `json:"name"`
+	Columns       []string `json:"columns"`
+	Parent        uint32   `json:"parent"` // a Table.OID
+	ParentColumns []string `json:"parent_columns"`
 }
 
 // Column is a column of a table. A dropped column has no name.
 type Column struct {
-	Name string `json:"name"`
-	Type string `json:"type"`
+	Name    string `json:"name"`
+	Type    string `json:"type"`
+	TypeOID uint32 `json:"type_oid,omitempty"`
 }
 
 // Placement describes a table's placement policy.
@@ -65,9 +98,14 @@ type Placement struct {
 	// same GroupName share their placement groups.
 	Group     []string `json:"group,omitempty"`
 	GroupName string   `json:"group_name,omitempty"`
+	// Follow is the foreign key along which the rows join the placement groups of their parents.
+	Follow     string `json:"follow,omitempty"`
+	Replicated bool   `json:"replicated,omitempty"`
+	// BlockPerGroup means that generated primary keys have their index entries in the partitions of their rows.
+	BlockPerGroup bool `json:"block_per_group,omitempty"`
 }
 
-// AccessRecord is the stored form of an Access: an object or key range that a command read or wrote.
+// AccessRecord is the stored form of an Access: an object, key range or index entry that a command read or wrote.
 type AccessRecord struct {
 	Table uint32     `json:"table"`
 	Kind  AccessKind `json:"kind"`
@@ -78,6 +116,17 @@ type AccessRecord struct {
 	Values []*string          `json:"values,omitempty"` // column values of a create; nil is NULL
 	Set    map[string]*string `json:"set,omitempty"`    // new values of an update, by column name
 	Bytes  int64              `json:"bytes,omitempty"`  // approximate row size of a create
+	// Index is set for an access to entries of a global index. Key is then nil. If the entries are stored in a placement
+	// group, Range holds the group's key. Otherwise Slot is their hash slot.
+	Index string `json:"index,omitempty"`
+	Slot  uint16 `json:"slot,omitempty"`
+	// Known holds, by column name, further values that the row has or that a search requires.
+	Known map[string]string `json:"known,omitempty"`
+	// ForeignKey means that the check or action of a foreign key made the access.
+	ForeignKey bool `json:"foreign_key,omitempty"`
+	// Partition is the partition that served the access. All means that all partitions were asked.
+	Partition uint32 `json:"partition,omitempty"`
+	All       bool   `json:"all,omitempty"`
 }
 
 // AccessKind is the operation that an access performed.

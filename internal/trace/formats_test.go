@@ -10,7 +10,7 @@ import (
 
 func TestFormats(t *testing.T) {
 	g := formattest.Open(t, "trace")
-	g.Constants("trace version", formattest.Names{"version": Version})
+	g.Constants("trace version", formattest.Names{"version": MinVersion, "version with index entries": Version})
 	g.Constants("kinds of access in a trace", formattest.Names{
 		"read": Read.String(), "create": Create.String(), "update": Update.String(), "delete": Delete.String(),
 	})

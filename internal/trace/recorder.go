@@ -22,6 +22,8 @@ type Config struct {
 	// replacing any older one, and a new file is started. Default: 100 MB.
 	Size int64
 	Node object.NodeID
+	// Region is the region of the node, if it has one.
+	Region string
 	// Catalog returns the current catalog snapshot, which supplies the partitions. Required.
 	Catalog func() *catalog.Snapshot
 	// Queue limits the number of commands that wait to be written, and QueueBytes limits their total size.
@@ -142,7 +144,10 @@ func (r *Recorder) encode(n int, touch func(i int) Access) (queuedCommand, error
 
 // size estimates the record's length as JSON.
 func (t *AccessRecord) size() int {
-	size := 40
+	size := 60 + len(t.Index)
+	for name, v := range t.Known {
+		size += len(name) + len(v) + 6
+	}
 	for _, k := range t.Key {
 		size += len(k) + 3
 	}

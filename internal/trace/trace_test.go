@@ -103,13 +103,13 @@ func TestRecordAndReadRoundTrip(t *testing.T) {
 			{Table: orders, ID: first, Kind: Delete},
 		})
 	table := &Table{
-		ID: 7, Schema: "shop", Name: "orders", Columns: []Column{{"tenant", "text"}, {"id", "bigint"}, {"", "boolean"}, {"total", "numeric"}}, Key: []string{"tenant", "id"},
+		ID: 7, Schema: "shop", Name: "orders", Columns: []Column{{"tenant", "text", 25}, {"id", "bigint", 20}, {"", "boolean", 16}, {"total", "numeric", 1700}}, Key: []string{"tenant", "id"},
 		Placement: Placement{Policy: "column", Options: map[string]string{"placement.columns": "tenant"}, Static: true, Columns: []string{"tenant"}},
 		Require:   map[string]string{"region": "eu"},
 	}
 	key := []string{"acme", "1"}
 	want := []*Line{
-		{Trace: &Header{Version: 1, Node: "n1", At: noon}},
+		{Trace: &Header{Version: 2, Node: "n1", At: noon}},
 		{Partitions: []Partition{{ID: 1, Labels: map[string]string{"region": "eu"}}, {ID: 2, Closed: true}}},
 		{Table: table},
 		{At: noon, Touches: []AccessRecord{{Table: 7, Kind: Create, Key: key, Values: []*string{ptr("acme"), ptr("1"), nil, nil}, Bytes: 69}}},
@@ -238,7 +238,7 @@ func TestTornLine(t *testing.T) {
 }
 
 func TestNewerVersionIsRejected(t *testing.T) {
-	if _, err := NewReader(strings.NewReader(`{"trace":{"version":2}}`)).Next(); err == nil || !strings.Contains(err.Error(), "version 2") {
+	if _, err := NewReader(strings.NewReader(`{"trace":{"version":3}}`)).Next(); err == nil || !strings.Contains(err.Error(), "version 3") {
 		t.Errorf("error %v", err)
 	}
 }

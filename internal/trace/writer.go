@@ -18,9 +18,9 @@ type fileWriter struct {
 	out  *bufio.Writer
 	size int64
 
-	tables     map[object.TableID]*catalog.Table // the table versions last written to this file
-	snapshot   *catalog.Snapshot                 // the snapshot whose partitions were last checked for changes
-	partitions []byte                            // the partitions line last written
+	tables     map[object.TableID]tableState // the table versions last written to this file
+	snapshot   *catalog.Snapshot             // the snapshot whose partitions were last checked for changes
+	partitions []byte                        // the partitions line last written
 }
 
 // open opens the file and appends the header of a new recording.
@@ -30,13 +30,13 @@ func (w *fileWriter) open() error {
 		return err
 	}
 	w.file, w.out, w.size = f, bufio.NewWriterSize(f, 64<<10), size
-	w.tables, w.snapshot, w.partitions = make(map[object.TableID]*catalog.Table), nil, nil
+	w.tables, w.snapshot, w.partitions = make(map[object.TableID]tableState), nil, nil
 	if size > 0 { // terminate a last line that a crash may have truncated
 		if err := w.writeRawLine(nil); err != nil {
 			return err
 		}
 	}
-	return w.writeLine(Line{Trace: &Header{Version: Version, Node: string(w.cfg.Node), At: w.cfg.Clock().UTC()}})
+	return w.writeLine(Line{Trace: &Header{Version: Version, Node: string(w.cfg.Node), At: w.cfg.Clock().UTC(), Region: w.cfg.Region}})
 }
 
 func (w *fileWriter) close() error {
@@ -57,7 +57,7 @@ func (w *fileWriter) writeCommand(c queuedCommand) error {
 	}
 	if snap := w.cfg.Catalog(); snap != w.snapshot {
 		w.snapshot = snap
-		line, err := json.Marshal(Line{Partitions: describePartitions(snap.Partitions)})
+		line, err := json.Marshal(Line{Partitions: describePartitions(snap)})
 		if err != nil {
 			return err
 		}
@@ -69,15 +69,35 @@ func (w *fileWriter) writeCommand(c queuedCommand) error {
 		}
 	}
 	for _, t := range c.tables {
-		if known := w.tables[t.ID]; known != nil && known.Version == t.Version {
-			continue
-		}
-		w.tables[t.ID] = t
-		if err := w.writeLine(Line{Table: describeTable(w.snapshot, t)}); err != nil {
+		if err := w.writeTable(t); err != nil {
 			return err
 		}
 	}
 	return w.writeRawLine(c.line)
+}
+
+// writeTable describes a table, unless the file already has its current description. It first describes the tables that
+// it references, because a simulation may let its rows follow theirs.
+func (w *fileWriter) writeTable(t *catalog.Table) error {
+	state := tableState{t.Version, blockPerGroup(w.snapshot, t)}
+	if known, found := w.tables[t.ID]; found && known == state {
+		return nil
+	}
+	w.tables[t.ID] = state
+	for i := range t.ForeignKeys {
+		if parent := w.snapshot.TableByOID(t.ForeignKeys[i].Parent); parent != nil && parent.OID != t.OID {
+			if err := w.writeTable(parent); err != nil {
+				return err
+			}
+		}
+	}
+	return w.writeLine(Line{Table: describeTable(w.snapshot, t)})
+}
+
+// tableState changes whenever the description of a table does. An option of a sequence does not change the version.
+type tableState struct {
+	version       object.SchemaVersion
+	blockPerGroup bool
 }
 
 // rotate renames the current file and starts a new one.

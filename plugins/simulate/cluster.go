@@ -2,6 +2,7 @@ package simulate
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"hash/fnv"
 	"math"
@@ -9,6 +10,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/datum"
+	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/trace"
 	"github.com/ssmr/ssmr/plugins/placement"
 )
@@ -17,11 +21,17 @@ import (
 type simulatedCluster struct {
 	choose policySelector
 
-	partitions    []placement.Partition
-	rates         []decayingRate
-	tables        map[uint32]*simulatedTable
+	partitions  []placement.Partition
+	rates       []decayingRate
+	slots       [object.NumHashSlots]uint32 // the recorded partition of each hash slot, or 0
+	tables      map[uint32]*simulatedTable
+	tablesByOID map[uint32]*simulatedTable
+	rows        knownRows // nil unless a table may be regrouped
+	// unknownGroups counts, by table name, the accesses to rows whose placement group the trace does not show.
+	unknownGroups map[string]int64
 	objects       map[string]*simulatedObject
 	units         map[string]*placementUnit // by unitName
+	samples       []sample                  // oldest first
 	lastRebalance time.Time                 // trace time of the last Rebalance round
 	out           Outcome
 	touched       int64         // partitions touched, summed over all commands
@@ -34,8 +44,8 @@ type simulatedCluster struct {
 type simulatedTable struct {
 	recorded *trace.Table
 	placement.Table
-	tablePolicy
-	policy simulatedPolicy
+	tableChoice
+	parent *simulatedTable // set for a follower
 	// hashed holds the positions, within the key, of the columns that determine the home partition.
 	hashed []int
 }
@@ -52,10 +62,12 @@ type placementUnit struct {
 	name           string
 	partition      uint32
 	objects, bytes int64
-	// The following fields are set only for a placement group. They hold its table, its key and its command rate.
-	table *simulatedTable
-	key   []string
-	rate  decayingRate
+	// The following fields are set only for a placement group.
+	table   *simulatedTable
+	key     []string
+	rate    decayingRate
+	regions map[string]decayingRate // the rate by the region of the client's node
+	movedAt time.Time               // when Rebalance last moved it
 }
 
 // decayingRate is an exponentially decaying count of commands. Dividing weight by rateTimeConstant yields commands
@@ -75,38 +87,95 @@ func (r *decayingRate) decay(now time.Time) {
 	}
 }
 
+// add counts one command.
+func (r *decayingRate) add(now time.Time) {
+	r.decay(now)
+	r.weight++
+}
+
+func (r decayingRate) perSecond(now time.Time) float64 {
+	r.decay(now)
+	return r.weight / rateTimeConstant.Seconds()
+}
+
 // setTable adds or replaces a table definition and selects its policy.
 func (w *simulatedCluster) setTable(ctx context.Context, recorded *trace.Table) error {
-	t := &simulatedTable{recorded: recorded, Table: placement.Table{Schema: recorded.Schema, Name: recorded.Name, Key: recorded.Key,
-		Group: recorded.Placement.Group, GroupName: recorded.Placement.GroupName}}
-	for _, c := range recorded.Columns {
-		t.Columns = append(t.Columns, placement.Column{Name: c.Name, Type: c.Type})
-	}
-	chosen, p, why, err := w.choose(ctx, recorded, t.Table)
+	chosen, err := w.choose(ctx, recorded)
 	if err != nil {
 		return fmt.Errorf("table %s: %w", recorded.Name, err)
 	}
-	t.tablePolicy, t.policy = chosen, p
-	t.Group, t.GroupName = chosen.groups.Group, chosen.groups.GroupName
+	t := &simulatedTable{recorded: recorded, Table: chosen.describe(recorded), tableChoice: chosen}
+	if t.follow != nil {
+		if err := t.followParent(w.tablesByOID[t.follow.Parent]); err != nil {
+			return fmt.Errorf("table %s: %w", recorded.Name, err)
+		}
+	}
 	if len(t.Group) > 0 { // all rows of a placement group share one home
-		t.columns = t.Group
+		t.columns = t.Key[:len(t.Group)]
 	}
 	for i, name := range t.Key {
 		if len(t.columns) == 0 || slices.Contains(t.columns, name) {
 			t.hashed = append(t.hashed, i)
 		}
 	}
-	w.tables[recorded.ID] = t
-	w.policies[p.name()] = p.version()
-	if why != "" && !slices.Contains(w.notes, why) {
-		w.notes = append(w.notes, why)
+	w.tables[recorded.ID], w.tablesByOID[tableOID(recorded)] = t, t
+	if t.policy != nil {
+		w.policies[t.policy.name()] = t.policy.version()
+	}
+	if t.note != "" && !slices.Contains(w.notes, t.note) {
+		w.notes = append(w.notes, t.note)
 	}
 	return nil
+}
+
+// followParent gives a follower the placement groups and the policy of its parent, which may be nil.
+func (t *simulatedTable) followParent(parent *simulatedTable) error {
+	if parent == nil || len(parent.Group) == 0 {
+		return fmt.Errorf("cannot follow %s, because the table that it references has no placement groups", t.follow.Name)
+	}
+	t.parent, t.tablePolicy, t.policy, t.asRecorded = parent, parent.tablePolicy, parent.policy, parent.asRecorded
+	t.replace, t.GroupName = nil, parent.GroupName
+	if t.regrouped = t.regrouped || parent.regrouped; t.regrouped {
+		t.Key = slices.Concat(make([]string, len(parent.Group)), primaryKey(t.recorded)) // the copies of the group's columns have no names
+	}
+	if len(t.Key) < len(parent.Group) {
+		return errors.New("key does not start with the placement group's columns")
+	}
+	t.Group = t.Key[:len(parent.Group)]
+	return nil
+}
+
+// root returns the table that the policy is asked about for the rows of t.
+func (t *simulatedTable) root() *simulatedTable {
+	for t.parent != nil {
+		t = t.parent
+	}
+	return t
+}
+
+// leadingColumns returns the columns whose values determine the placement group of a row.
+func (t *simulatedTable) leadingColumns() []string {
+	if t.follow != nil {
+		return t.follow.Columns
+	}
+	return t.Group
+}
+
+// index returns the named global index, or the zero Index if there is none.
+func (t *simulatedTable) index(name string) trace.Index {
+	if i := slices.IndexFunc(t.recorded.Indexes, func(x trace.Index) bool { return x.Name == name }); i >= 0 {
+		return t.recorded.Indexes[i]
+	}
+	return trace.Index{}
 }
 
 // home returns the partition that static placement chooses for a key. key may be a prefix, as long as it covers all
 // hashed columns.
 func (w *simulatedCluster) home(t *simulatedTable, key []string) uint32 {
+	t = t.root()
+	if slot, ok := t.slot(key); ok {
+		return w.slotHome(slot)
+	}
 	h := fnv.New64a()
 	if len(t.columns) == 0 { // otherwise equal values of different tables must hash alike
 		fmt.Fprintf(h, "%d", t.recorded.ID)
@@ -116,6 +185,41 @@ func (w *simulatedCluster) home(t *simulatedTable, key []string) uint32 {
 		h.Write([]byte(key[i]))
 	}
 	return w.partitions[mix(h.Sum64())%uint64(len(w.partitions))].ID
+}
+
+// slot returns the hash slot that a database computes for a key. It returns false if the trace does not have the
+// types of the key, or if a type is user-defined.
+func (t *simulatedTable) slot(key []string) (object.HashSlot, bool) {
+	var encoded []byte
+	for _, i := range t.hashed {
+		c := t.Column(t.Key[i])
+		if c < 0 {
+			return 0, false
+		}
+		typ := datum.Type{OID: t.recorded.Columns[c].TypeOID, Mod: -1}
+		if typ.OID == 0 || typ.IsUserDefined() {
+			return 0, false
+		}
+		d, err := datum.ParseText(key[i], typ, &datum.Format{})
+		if err == nil {
+			encoded, err = datum.AppendKey(encoded, d, typ)
+		}
+		if err != nil {
+			return 0, false
+		}
+	}
+	if len(t.columns) == 0 {
+		return catalog.HashSlot(string(object.NewID(object.TableID(t.recorded.ID), encoded))), true
+	}
+	return catalog.HashSlot(string(encoded)), true
+}
+
+// slotHome returns the partition that has a hash slot.
+func (w *simulatedCluster) slotHome(slot object.HashSlot) uint32 {
+	if p := w.slots[slot%object.NumHashSlots]; p != 0 {
+		return p
+	}
+	return w.partitions[int(slot)%len(w.partitions)].ID
 }
 
 // mix scrambles the bits of a hash.
@@ -137,6 +241,15 @@ func (w *simulatedCluster) allowed(t *simulatedTable, id uint32) bool {
 		}
 	}
 	return true
+}
+
+// partitionsFor returns the partitions as the policy of a table sees them.
+func (w *simulatedCluster) partitionsFor(t *simulatedTable) []placement.Partition {
+	list := slices.Clone(w.partitions)
+	for i := range list {
+		list[i].Closed = !w.allowed(t, list[i].ID)
+	}
+	return list
 }
 
 // fallBack returns the partition for an object that the policy failed to place: its home if that is allowed, and
@@ -191,7 +304,18 @@ func unitName(t *simulatedTable, key []string) string {
 	if len(t.Group) == 0 {
 		return objectName(t.recorded.ID, key)
 	}
-	return "group " + t.Schema + "\x00" + t.GroupName + "\x00" + strings.Join(key[:len(t.Group)], "\x00")
+	return "group " + t.root().Schema + "\x00" + t.GroupName + "\x00" + strings.Join(key[:len(t.Group)], "\x00")
+}
+
+// objectName returns the name of the row with the given key. The name is the same under all layouts.
+func (t *simulatedTable) objectName(key []string) string {
+	var identity []string
+	for _, c := range primaryKey(t.recorded) {
+		if i := slices.Index(t.Key, c); i >= 0 {
+			identity = append(identity, key[i])
+		}
+	}
+	return objectName(t.recorded.ID, identity)
 }
 
 // objectName returns a unique name for an object. NUL is a safe separator because PostgreSQL text cannot contain

@@ -9,8 +9,9 @@
 //
 // # The model
 //
-// A command is an autocommit statement or a whole transaction. It touches the partitions that hold its objects,
-// including the objects that it creates. A command that touches only one partition costs a single log entry.
+// A command is an autocommit statement or a whole transaction. It touches the partitions that hold its rows and
+// global index entries, including those that it creates and those that its foreign keys check. The server's counters
+// and samples use the same definition.
 //
 // As in the database, a range scan touches all partitions, with two exceptions. If the table's policy is static
 // (hash or column) and the range fixes all hashed columns, the scan touches only their home partition. If the range
@@ -28,13 +29,30 @@
 // closed or lacks a label that the table requires. The object then goes to its home partition, as under the hash
 // policy. Partition capacities are ignored.
 //
-// Tables keep the placement groups that they had in the trace, unless the candidate's options placement.group and
-// placement.group_name override them. A placement group is placed once, when its first object is created. Rebalance
-// is called as often as in a real database, and its moves happen immediately.
+// A placement group is placed once, when its first object is created. Rebalance is called as often as in a real
+// database. Its moves happen immediately, up to the move budget of one interval.
+//
+// Without a baseline policy, each object is in the partition that the trace has for it, unless Config.Partitions is set.
+//
+// # Layouts
+//
+// A table keeps its recorded layout, unless options give it other placement groups, let it follow a foreign key or
+// replicate it (layout.go). The recorded accesses to index entries remain valid for an unchanged layout. For another
+// one, a translator derives the accesses that the database would make (command.go):
+//
+//   - A row's placement group comes from the values that the trace has shown for it and its parents (rows.go). If they
+//     are missing, the row counts as a group of its own, and the report has a note.
+//   - If the primary key does not start with the group's columns, an insert or delete also writes its index entry.
+//     With block_per_group, an insert does not leave the row's partition for that.
+//   - A lookup by that key reads the entry, unless the row was used before or the command has already used its group.
+//     All nodes share this knowledge, and never forget it.
+//   - A unique index that contains the group's columns is stored in the group.
+//   - A search that fixes neither the group's columns nor the followed key touches all partitions, even in a join.
+//   - A read of a reference table needs no partition of its own, and a write needs all of them.
 //
 // # Differences from a real database
 //
-// Policies see current partition statistics, whereas a database reports values that are several seconds old. Home
-// partitions come from a hash of the key's text form, so the distribution matches the database but an individual
-// object's home may differ. Session hints are not recorded in traces.
+// Policies see current partition statistics, whereas a database reports values that are several seconds old. Homes are
+// those of the database, except for keys of user-defined types, the index entries that a new layout adds, traces of
+// version 1, and with Config.Partitions. The distribution then still matches. Session hints are not recorded.
 package simulate

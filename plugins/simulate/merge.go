@@ -13,9 +13,10 @@ type traceMerger struct{ inputs []*traceInput }
 
 // traceInput is an open trace file with one line of lookahead.
 type traceInput struct {
-	file *os.File
-	in   *trace.Reader
-	next *trace.Line // nil at the end of the file
+	file   *os.File
+	in     *trace.Reader
+	next   *trace.Line // nil at the end of the file
+	region string      // from the last header
 }
 
 func openTraces(names []string) (*traceMerger, error) {
@@ -42,25 +43,28 @@ func (i *traceInput) advance() error {
 	return err
 }
 
-// nextLine returns the next line, or nil when all files are exhausted. Metadata lines are returned as soon as they
-// are reached, so they precede the commands that depend on them.
-func (m *traceMerger) nextLine() (*trace.Line, error) {
+// nextLine returns the next line and the region of its node, or nil when all files are exhausted. Metadata lines are
+// returned as soon as they are reached, so they precede the commands that depend on them.
+func (m *traceMerger) nextLine() (_ *trace.Line, region string, _ error) {
 	var first *traceInput
 	for _, i := range m.inputs {
 		switch {
 		case i.next == nil:
 		case i.next.Touches == nil:
 			line := i.next
-			return line, i.advance()
+			if line.Trace != nil {
+				i.region = line.Trace.Region
+			}
+			return line, i.region, i.advance()
 		case first == nil || i.next.At.Before(first.next.At):
 			first = i
 		}
 	}
 	if first == nil {
-		return nil, nil
+		return nil, "", nil
 	}
 	line := first.next
-	return line, first.advance()
+	return line, first.region, first.advance()
 }
 
 func (m *traceMerger) close() error {

@@ -19,7 +19,8 @@ type PolicyChoice struct {
 	// Policy is the name of a built-in policy or the path of a plugin executable.
 	Policy string
 	// Options are the policy-wide options, and TableOptions apply to each table. If a table was recorded with a
-	// policy of the same name, TableOptions are merged over its recorded options.
+	// policy of the same name, TableOptions are merged over its recorded options. An option named "table:option"
+	// applies only to that table.
 	Options, TableOptions map[string]string
 	PlainText             bool // see host.Spec
 }
@@ -47,8 +48,18 @@ type tablePolicy struct {
 	replace         func(context.Context, *placement.Batch) ([]placement.Placement, error)
 	relocateColumns []string
 	// rebalance is called periodically to move busy placement groups. It is nil if the policy does not rebalance.
-	rebalance func(context.Context, *placement.Balance) ([]placement.Move, error)
-	groups    placement.Table // supplies the table's effective Group and GroupName
+	rebalance     func(context.Context, *placement.Balance) ([]placement.Move, error)
+	defaultBudget placement.Budget
+}
+
+// tableChoice is the layout and the policy of one table in a simulated cluster.
+type tableChoice struct {
+	layout
+	tablePolicy
+	policy simulatedPolicy // nil for a reference table
+	// asRecorded means that each object is in the partition that the trace has for it.
+	asRecorded bool
+	note       string // for the report; may be empty
 }
 
 // openPolicy returns the chosen built-in policy or starts the chosen plugin.
@@ -123,8 +134,23 @@ func (p builtinPolicy) configure(_ context.Context, options placement.Options, t
 	if s, ok := policy.(placement.Static); ok {
 		out.columns, out.static = s.StaticColumns(t)
 	}
+	if r, ok := policy.(placement.Rebalancer); ok {
+		out.rebalance = r.Rebalance
+	}
+	if throttled, ok := policy.(placement.Throttled); ok {
+		out.defaultBudget = throttled.DefaultBudget()
+	}
 	return out, nil
 }
+
+// recordedPolicy stands for a policy whose placements are taken from the trace.
+type recordedPolicy struct {
+	simulatedPolicy
+	recordedName string
+}
+
+func (p recordedPolicy) name() string  { return p.recordedName }
+func (recordedPolicy) version() string { return "(recorded)" }
 
 // pluginPolicy adapts a plugin to simulatedPolicy.
 type pluginPolicy struct {

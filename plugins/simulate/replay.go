@@ -3,6 +3,7 @@ package simulate
 import (
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -12,28 +13,17 @@ import (
 
 // replayCommand simulates one command. It places the command's objects, counts the partitions that the command
 // touches, and then applies any relocations, deletions and rebalancing.
-func (w *simulatedCluster) replayCommand(ctx context.Context, l *trace.Line) error {
-	if err := w.place(ctx, l); err != nil {
+func (w *simulatedCluster) replayCommand(ctx context.Context, c *command) error {
+	if err := w.place(ctx, c); err != nil {
 		return err
 	}
-	touched, places := make(map[uint32]bool), make(map[*placementUnit]bool)
-	for i := range l.Touches {
-		t := &l.Touches[i]
-		table := w.tables[t.Table]
-		if key, together := placementUnitKey(table, t); together {
-			at := w.units[unitName(table, key)]
-			touched[at.partition], places[at] = true, true
-		} else if w.hasSingleHome(table, t) {
-			touched[w.home(table, t.Range)] = true
-		} else {
-			for _, p := range w.partitions {
-				touched[p.ID] = true
-			}
-		}
+	units, touched := w.footprint(c)
+	w.recordTraffic(c, units, slices.Sorted(maps.Keys(touched)))
+	for _, at := range units {
+		touched[at.partition] = true
 	}
-	for at := range places {
-		at.rate.decay(l.At)
-		at.rate.weight++
+	if len(touched) == 0 { // the command reads only reference tables, which any partition can serve
+		touched[w.partitions[int(w.touched)%len(w.partitions)].ID] = true
 	}
 	w.touched += int64(len(touched))
 	if len(touched) == 1 {
@@ -41,22 +31,57 @@ func (w *simulatedCluster) replayCommand(ctx context.Context, l *trace.Line) err
 	}
 	for i := range w.partitions {
 		r := &w.rates[i]
-		r.decay(l.At)
 		if touched[w.partitions[i].ID] {
-			r.weight++
+			r.add(c.at)
 			w.out.Partitions[i].Commands++
 		}
-		w.partitions[i].CommandsPerSecond = r.weight / rateTimeConstant.Seconds()
+		w.partitions[i].CommandsPerSecond = r.perSecond(c.at)
 	}
-	if err := w.relocateUpdated(ctx, l); err != nil {
+	if err := w.relocateUpdated(ctx, c); err != nil {
 		return err
 	}
-	for i := range l.Touches {
-		if t := &l.Touches[i]; t.Kind == trace.Delete && t.Key != nil {
-			w.drop(objectName(t.Table, t.Key))
+	for i := range c.accesses {
+		if t := &c.accesses[i]; t.Kind == trace.Delete && t.Key != nil {
+			w.drop(w.tables[t.Table].objectName(t.Key))
 		}
 	}
-	return w.rebalance(ctx, l.At)
+	return w.rebalance(ctx, c.at)
+}
+
+// footprint returns the distinct placement units that a command uses, which must have been placed. It also returns the
+// partitions of everything else that the command uses.
+func (w *simulatedCluster) footprint(c *command) (units []*placementUnit, touched map[uint32]bool) {
+	touched, seen := make(map[uint32]bool), make(map[*placementUnit]bool)
+	everywhere := c.everywhere
+	for i := range c.accesses {
+		t := &c.accesses[i]
+		table := w.tables[t.Table]
+		key, together := placementUnitKey(table, t)
+		recorded := table.asRecorded && w.partition(t.Partition) != nil
+		switch {
+		case together:
+			at := w.units[unitName(table, key)]
+			if recorded {
+				w.move(at, t.Partition)
+			}
+			if !seen[at] {
+				units, seen[at] = append(units, at), true
+			}
+		case recorded:
+			touched[t.Partition] = true
+		case w.hasSingleHome(table, t):
+			touched[w.home(table, t.Range)] = true
+		default:
+			everywhere = true
+		}
+	}
+	for _, slot := range c.slots {
+		touched[w.slotHome(slot)] = true
+	}
+	for i := 0; everywhere && i < len(w.partitions); i++ {
+		touched[w.partitions[i].ID] = true
+	}
+	return units, touched
 }
 
 // drop removes an object, and also its placement unit if that is now empty.
@@ -122,24 +147,17 @@ func (q *placementRequest) add(key []string, name string, o placement.Object) {
 
 // place assigns partitions to the objects that a command creates. It also places objects that existed before the
 // trace began, when a command first touches them.
-func (w *simulatedCluster) place(ctx context.Context, l *trace.Line) error {
+func (w *simulatedCluster) place(ctx context.Context, c *command) error {
 	var created, met placementRequests
 	creates, asked := make(map[string]bool), make(map[string]bool)
-	for i := range l.Touches {
-		t := &l.Touches[i]
-		table := w.tables[t.Table]
-		if table == nil {
-			return fmt.Errorf("trace refers to table %d but does not describe it", t.Table)
-		}
-		if key, ok := singleObjectKey(table, t); ok && len(key) != len(table.Key) {
-			return fmt.Errorf("table %s: key has %d columns, expected %d", table.Name, len(key), len(table.Key))
-		}
+	for i := range c.accesses {
+		t := &c.accesses[i]
 		if t.Kind == trace.Create {
-			creates[unitName(table, t.Key)] = true
+			creates[unitName(w.tables[t.Table], t.Key)] = true
 		}
 	}
-	for i := range l.Touches {
-		t := &l.Touches[i]
+	for i := range c.accesses {
+		t := &c.accesses[i]
 		table := w.tables[t.Table]
 		key, ok := placementUnitKey(table, t)
 		if !ok {
@@ -148,6 +166,9 @@ func (w *simulatedCluster) place(ctx context.Context, l *trace.Line) error {
 		name := unitName(table, key)
 		switch {
 		case asked[name] || w.units[name] != nil: // already placed; INSERT ... ON CONFLICT does not move it
+		case table.parent != nil: // the parent row has created the placement group
+			asked[name], key = true, key[:len(table.Group)]
+			met.forTable(table.root()).add(key, name, placement.Object{Values: valuesOf(table.root(), key, nil)})
 		case t.Kind == trace.Create:
 			asked[name] = true
 			created.forTable(table).add(key, name, placement.Object{Values: valuesOf(table, key, t.Values)})
@@ -166,20 +187,23 @@ func (w *simulatedCluster) place(ctx context.Context, l *trace.Line) error {
 			return err
 		}
 	}
-	w.addObjects(l)
+	w.addObjects(c)
 	return nil
 }
 
 // addObjects adds each object that the command touches to its placement unit, unless the cluster already has the
 // object. An added object is either created by the command or assumed to have existed before the trace began.
-func (w *simulatedCluster) addObjects(l *trace.Line) {
+func (w *simulatedCluster) addObjects(c *command) {
 	for _, creating := range []bool{true, false} {
-		for i := range l.Touches {
-			t := &l.Touches[i]
+		for i := range c.accesses {
+			t := &c.accesses[i]
 			table := w.tables[t.Table]
 			key, ok := singleObjectKey(table, t)
-			name := objectName(t.Table, key)
-			if !ok || creating != (t.Kind == trace.Create) || w.objects[name] != nil {
+			if !ok || creating != (t.Kind == trace.Create) {
+				continue
+			}
+			name := table.objectName(key)
+			if w.objects[name] != nil {
 				continue
 			}
 			o := &simulatedObject{unit: w.units[unitName(table, key)]}
@@ -242,11 +266,7 @@ const maxObjectsPerCall = 4096
 // callPolicy calls f (Place or Replace) in batches of at most maxObjectsPerCall. The calls are added to the
 // statistics only if the counted argument is true, which means that a real database would also make them.
 func (w *simulatedCluster) callPolicy(ctx context.Context, f func(context.Context, *placement.Batch) ([]placement.Placement, error), g *placementRequest, counted bool) ([]placement.Placement, error) {
-	batch := &placement.Batch{Table: &g.table.Table, Partitions: slices.Clone(w.partitions)}
-	for i := range batch.Partitions {
-		p := &batch.Partitions[i]
-		p.Closed = !w.allowed(g.table, p.ID)
-	}
+	batch := &placement.Batch{Table: &g.table.Table, Partitions: w.partitionsFor(g.table)}
 	var all []placement.Placement
 	for batch.Objects = range slices.Chunk(g.objects, maxObjectsPerCall) {
 		began := time.Now()
@@ -280,20 +300,20 @@ func (w *simulatedCluster) recordFailure(what string) {
 }
 
 // relocateUpdated calls Replace for objects whose watched columns the command updated, and applies the moves.
-func (w *simulatedCluster) relocateUpdated(ctx context.Context, l *trace.Line) error {
+func (w *simulatedCluster) relocateUpdated(ctx context.Context, c *command) error {
 	var changed placementRequests
-	for i := range l.Touches {
-		t := &l.Touches[i]
+	for i := range c.accesses {
+		t := &c.accesses[i]
 		table := w.tables[t.Table]
 		if t.Kind != trace.Update || t.Key == nil || table.replace == nil || len(t.Set) == 0 {
 			continue
 		}
-		o := w.objects[objectName(t.Table, t.Key)]
+		o := w.objects[table.objectName(t.Key)]
 		o.values = slices.Clone(o.values)
 		asked := false
 		for column, value := range t.Set {
-			if c := table.Column(column); c >= 0 && c < len(o.values) {
-				o.values[c] = valueOf(value)
+			if n := table.Column(column); n >= 0 && n < len(o.values) {
+				o.values[n] = valueOf(value)
 				asked = asked || slices.Contains(table.relocateColumns, column)
 			}
 		}
@@ -333,7 +353,7 @@ func valuesOf(t *simulatedTable, key []string, recorded []*string) []placement.V
 		}
 	}
 	for i := range key {
-		if c := t.Column(t.Key[i]); c >= 0 {
+		if c := t.Column(t.Key[i]); c >= 0 && t.Key[i] != "" {
 			values[c] = placement.Value{Text: key[i]}
 		}
 	}

@@ -46,6 +46,8 @@ type Outcome struct {
 	Moves            int64 `json:"replace_moved"`
 	// Rebalanced counts the placement groups that Rebalance moved.
 	Rebalanced int64 `json:"rebalance_moved"`
+	// RebalanceStatus is the policy's explanation of its last call of Rebalance.
+	RebalanceStatus string `json:"rebalance_status,omitempty"`
 	// Calls counts the Place and Replace calls to plugins.
 	Calls       int64           `json:"calls"`
 	FailedCalls int64           `json:"calls_failed"`
@@ -147,6 +149,9 @@ func (r *Report) Print(w io.Writer) {
 			fmt.Fprintf(t, "%d\t%d\t%d\t%d\t\n", p.ID, p.Commands, p.Objects, p.Bytes)
 		}
 		_ = t.Flush()
+		if o.RebalanceStatus != "" {
+			fmt.Fprintln(w, "last rebalancing:", o.RebalanceStatus)
+		}
 		if o.Failure != "" {
 			fmt.Fprintln(w, "first failure:", o.Failure)
 		}

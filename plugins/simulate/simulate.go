@@ -1,6 +1,7 @@
 package simulate
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -71,26 +72,26 @@ func Run(ctx context.Context, cfg Config) (*Report, error) {
 	}
 	defer candidate.close()
 	r := &replayer{cfg: cfg, report: &Report{Traces: cfg.Traces}}
-	r.clusters[0] = newSimulatedCluster(r.selectorFor(cfg.Candidate, candidate, true))
+	r.clusters[0] = newSimulatedCluster(r.selectorFor(cfg.Candidate, candidate, true), cfg.Candidate.TableOptions)
 	if cfg.Baseline == nil {
-		r.clusters[1] = newSimulatedCluster(r.selectRecorded)
+		r.clusters[1] = newSimulatedCluster(r.selectRecorded, nil)
 	} else {
 		other, err := openPolicy(ctx, &cfg, *cfg.Baseline)
 		if err != nil {
 			return nil, err
 		}
 		defer other.close()
-		r.clusters[1] = newSimulatedCluster(r.selectorFor(*cfg.Baseline, other, false))
+		r.clusters[1] = newSimulatedCluster(r.selectorFor(*cfg.Baseline, other, false), cfg.Baseline.TableOptions)
 	}
 	for {
-		line, err := in.nextLine()
+		line, region, err := in.nextLine()
 		if err != nil {
 			return nil, err
 		}
 		if line == nil {
 			break
 		}
-		if err := r.replayLine(ctx, line); err != nil {
+		if err := r.replayLine(ctx, line, region); err != nil {
 			return nil, err
 		}
 	}
@@ -106,72 +107,92 @@ type replayer struct {
 	clusters [2]*simulatedCluster // the candidate's and the baseline's
 	report   *Report
 	first    time.Time
+	// oldFormat means that a recording has version 1, which lacks index entries and the partitions of accesses.
+	oldFormat bool
 }
 
-func newSimulatedCluster(choose policySelector) *simulatedCluster {
-	return &simulatedCluster{choose: choose, tables: make(map[uint32]*simulatedTable), objects: make(map[string]*simulatedObject), units: make(map[string]*placementUnit), policies: make(map[string]string)}
+// newSimulatedCluster returns an empty cluster. tableOptions are the options that the selector applies.
+func newSimulatedCluster(choose policySelector, tableOptions map[string]string) *simulatedCluster {
+	w := &simulatedCluster{
+		choose: choose, tables: make(map[uint32]*simulatedTable), tablesByOID: make(map[uint32]*simulatedTable), unknownGroups: make(map[string]int64),
+		objects: make(map[string]*simulatedObject), units: make(map[string]*placementUnit), policies: make(map[string]string),
+	}
+	for name := range tableOptions {
+		if strings.Contains(name, "placement.") {
+			w.rows = make(knownRows)
+		}
+	}
+	return w
 }
 
-// policySelector returns the policy that places a table, and an optional note for the report.
-type policySelector func(ctx context.Context, t *trace.Table, described placement.Table) (chosen tablePolicy, p simulatedPolicy, note string, err error)
+// policySelector returns the layout and the policy of a table.
+type policySelector func(ctx context.Context, t *trace.Table) (tableChoice, error)
 
 // selectorFor returns a selector that places tables with policy p. If p rejects a table's options, the table keeps
-// its recorded policy. The rejection is an error instead if Config.Tables names the table explicitly.
+// its recorded policy. The rejection is an error instead if Config.Tables or an option names the table explicitly.
 func (r *replayer) selectorFor(c PolicyChoice, p simulatedPolicy, candidate bool) policySelector {
-	return func(ctx context.Context, t *trace.Table, described placement.Table) (tablePolicy, simulatedPolicy, string, error) {
-		if len(r.cfg.Tables) > 0 && !slices.Contains(r.cfg.Tables, t.Name) {
-			return r.selectRecorded(ctx, t, described)
+	return func(ctx context.Context, t *trace.Table) (out tableChoice, err error) {
+		given, own := optionsFor(t.Name, c.TableOptions)
+		if len(r.cfg.Tables) > 0 && !slices.Contains(r.cfg.Tables, t.Name) && !own {
+			return r.selectRecorded(ctx, t)
 		}
 		options := placement.Options{}
 		if t.Placement.Policy == p.name() {
 			maps.Copy(options, t.Placement.Options)
 		}
-		maps.Copy(options, c.TableOptions)
-		out, err := tablePolicy{}, applyGroupOptions(&described, options)
-		if err == nil {
-			out, err = p.configure(ctx, options, described)
+		maps.Copy(options, given)
+		if out.layout, err = takeLayout(t, options); err == nil && !out.replicated && out.follow == nil {
+			out.policy = p
+			out.tablePolicy, err = p.configure(ctx, options, out.describe(t))
 		}
-		out.groups = described
 		var wrong *placement.OptionError
-		if errors.As(err, &wrong) && len(r.cfg.Tables) == 0 {
+		if errors.As(err, &wrong) && len(r.cfg.Tables) == 0 && !own {
 			note := fmt.Sprintf("table %s keeps its recorded policy because %s rejects it: %v", t.Name, p.name(), err)
-			out, as, more, err := r.selectRecorded(ctx, t, described)
-			if more != "" {
-				note += "; " + more
-			}
-			return out, as, note, err
+			out, err = r.selectRecorded(ctx, t)
+			out.note = strings.TrimSuffix(note+"; "+out.note, "; ")
+			return out, err
 		}
 		if err == nil && candidate {
 			r.report.appendUnique(&r.report.Tables, t.Name)
 		}
-		return out, p, "", err
+		return out, err
 	}
 }
 
-// selectRecorded is the selector that uses the policy recorded in the trace. A recorded plugin cannot be run,
-// because a trace does not contain executables. In that case selectRecorded returns an error if the table is part of
-// the comparison, and substitutes the hash policy otherwise.
-func (r *replayer) selectRecorded(ctx context.Context, t *trace.Table, described placement.Table) (tablePolicy, simulatedPolicy, string, error) {
-	name, options, note := t.Placement.Policy, placement.Options(t.Placement.Options), ""
-	if t.Placement.Program {
-		if slices.Contains(r.report.Tables, t.Name) {
-			return tablePolicy{}, nil, "", fmt.Errorf("table was placed by plugin %s, which is not in the trace: specify it with --against", name)
-		}
-		note = fmt.Sprintf("table %s is simulated with the hash policy because its plugin %s is not in the trace", t.Name, name)
+// selectRecorded is the selector that keeps the placement in the trace. It takes the objects' partitions from the trace
+// if the trace has them and their number is unchanged. Otherwise it must run the recorded policy.
+//
+// A recorded plugin cannot be run, because a trace does not contain executables. In that case selectRecorded returns
+// an error if the table is part of the comparison, and substitutes the hash policy otherwise.
+func (r *replayer) selectRecorded(ctx context.Context, t *trace.Table) (out tableChoice, err error) {
+	out.layout, out.asRecorded = recordedLayout(t), !r.oldFormat && r.cfg.Partitions == 0
+	name, options := t.Placement.Policy, placement.Options(t.Placement.Options)
+	switch {
+	case out.replicated || out.follow != nil:
+		return out, nil
+	case out.asRecorded:
+		out.policy = recordedPolicy{newBuiltinPolicy("hash"), name}
+		out.static, out.columns = true, t.Placement.Columns
+		return out, nil
+	case t.Placement.Program && slices.Contains(r.report.Tables, t.Name):
+		return out, fmt.Errorf("table was placed by plugin %s, which is not in the trace: specify it with --against", name)
+	case t.Placement.Program:
+		out.note = fmt.Sprintf("table %s is simulated with the hash policy because its plugin %s is not in the trace", t.Name, name)
 		name, options = "hash", nil
 	}
-	p := newBuiltinPolicy(name)
-	if p == nil {
-		return tablePolicy{}, nil, "", fmt.Errorf("table was placed by unknown policy %s", name)
+	if out.policy = newBuiltinPolicy(name); out.policy == nil {
+		return out, fmt.Errorf("table was placed by unknown policy %s", name)
 	}
-	out, err := p.configure(ctx, options, described)
-	out.groups = described
-	return out, p, note, err
+	out.tablePolicy, err = out.policy.configure(ctx, options, out.describe(t))
+	return out, err
 }
 
-// replayLine applies one line of the trace to both clusters.
-func (r *replayer) replayLine(ctx context.Context, l *trace.Line) error {
+// replayLine applies one line of the trace to both clusters. region is that of the node that recorded the line.
+func (r *replayer) replayLine(ctx context.Context, l *trace.Line, region string) error {
 	switch {
+	case l.Trace != nil && l.Trace.Version == trace.MinVersion:
+		r.oldFormat = true
+		r.report.appendUnique(&r.report.Notes, "the trace is from an older server and lacks index entries and foreign key checks, so the shares may be too high")
 	case l.Table != nil:
 		for _, w := range r.clusters {
 			if err := w.setTable(ctx, l.Table); err != nil {
@@ -196,7 +217,11 @@ func (r *replayer) replayLine(ctx context.Context, l *trace.Line) error {
 		r.report.Commands++
 		r.report.OmittedAccesses += int64(l.More)
 		for _, w := range r.clusters {
-			if err := w.replayCommand(ctx, l); err != nil {
+			c, err := w.translate(l, region)
+			if err != nil {
+				return err
+			}
+			if err := w.replayCommand(ctx, c); err != nil {
 				return err
 			}
 		}
@@ -204,21 +229,14 @@ func (r *replayer) replayLine(ctx context.Context, l *trace.Line) error {
 	return nil
 }
 
-// updatePartitions applies a partitions line of the trace. The first call fixes the number of partitions; later
-// calls only update labels and the closed flag.
+// updatePartitions applies a partitions line of the trace. If Config.Partitions is set, it ignores the recorded number
+// of partitions and their hash slots, and gives each partition its own Raft group.
 func (r *replayer) updatePartitions(recorded []trace.Partition) {
 	for _, w := range r.clusters {
-		if w.partitions == nil {
-			n := r.cfg.Partitions
-			if n == 0 {
-				n = len(recorded)
-			}
-			for i := range n {
-				id := uint32(i + 1)
-				w.partitions = append(w.partitions, placement.Partition{ID: id, Labels: r.cfg.Labels[id]})
-				w.out.Partitions = append(w.out.Partitions, PartitionLoad{ID: id})
-			}
-			w.rates = make([]decayingRate, n)
+		for len(w.partitions) < cmp.Or(r.cfg.Partitions, len(recorded)) {
+			id := uint32(len(w.partitions) + 1)
+			w.partitions = append(w.partitions, placement.Partition{ID: id, Labels: r.cfg.Labels[id], RaftGroup: id})
+			w.out.Partitions, w.rates = append(w.out.Partitions, PartitionLoad{ID: id}), append(w.rates, decayingRate{})
 		}
 		for _, p := range recorded {
 			if known := w.partition(p.ID); known != nil {
@@ -228,6 +246,15 @@ func (r *replayer) updatePartitions(recorded []trace.Partition) {
 					known.Labels = make(map[string]string)
 				}
 				maps.Copy(known.Labels, r.cfg.Labels[p.ID])
+				if r.cfg.Partitions > 0 || r.oldFormat {
+					continue
+				}
+				known.RaftGroup = p.RaftGroup
+				for slot := range min(8*len(p.Slots), len(w.slots)) {
+					if p.Slots[slot/8]&(1<<(slot%8)) != 0 {
+						w.slots[slot] = p.ID
+					}
+				}
 			}
 		}
 	}
@@ -238,6 +265,9 @@ func (r *replayer) finish() (*Report, error) {
 	out := r.report
 	if len(out.Tables) == 0 {
 		return nil, fmt.Errorf("no table is placed by the policy: %s", strings.Join(r.clusters[0].notes, "; "))
+	}
+	if err := r.checkOptionTables(); err != nil {
+		return nil, err
 	}
 	for i, w := range r.clusters {
 		w.finish(out.Commands)
@@ -254,6 +284,22 @@ func (r *replayer) finish() (*Report, error) {
 	return out, nil
 }
 
+// checkOptionTables rejects an option for a table that is not in the trace.
+func (r *replayer) checkOptionTables() error {
+	known := make(map[string]bool)
+	for _, t := range r.clusters[0].tables {
+		known[t.Name] = true
+	}
+	for _, c := range []*PolicyChoice{&r.cfg.Candidate, cmp.Or(r.cfg.Baseline, &PolicyChoice{})} {
+		for name := range c.TableOptions {
+			if table, _, found := strings.Cut(name, ":"); found && !known[table] {
+				return fmt.Errorf("option %s is for table %s, which is not in the trace", name, table)
+			}
+		}
+	}
+	return nil
+}
+
 // finish computes the outcome's derived statistics from its counters.
 func (w *simulatedCluster) finish(commands int64) {
 	var names []string
@@ -261,6 +307,10 @@ func (w *simulatedCluster) finish(commands int64) {
 		names = append(names, name+" "+w.policies[name])
 	}
 	w.out.Policy = strings.Join(names, ", ")
+	for _, table := range slices.Sorted(maps.Keys(w.unknownGroups)) {
+		w.notes = append(w.notes, fmt.Sprintf("the trace does not show the placement group for %d accesses to table %s, so the share may be too low; "+
+			"record the inserts of the rows and their parents, too", w.unknownGroups[table], table))
+	}
 	w.out.SinglePartitionShare = ratio(w.out.SinglePartitionCommands, commands)
 	w.out.MeanPartitions = ratio(w.touched, commands)
 	if w.out.Calls > 0 {

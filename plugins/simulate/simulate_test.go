@@ -114,7 +114,7 @@ func TestColumnAgainstHash(t *testing.T) {
 		Candidate: PolicyChoice{Policy: "column", TableOptions: map[string]string{"placement.columns": "tenant"}},
 	})
 	column, hash := &r.Outcomes[0], &r.Outcomes[1]
-	if r.Commands != 1000 || column.Policy != "column 1" || hash.Policy != "hash 1" {
+	if r.Commands != 1000 || column.Policy != "column 1" || hash.Policy != "hash (recorded)" {
 		t.Errorf("%d commands, %s against %s", r.Commands, column.Policy, hash.Policy)
 	}
 	if column.SinglePartitionShare != 1 || column.MeanPartitions != 1 {
@@ -166,9 +166,9 @@ func TestGroups(t *testing.T) {
 	}
 	if _, err := Run(context.Background(), Config{
 		Traces: []string{w.write(t)}, Tables: []string{"orders"},
-		Candidate: PolicyChoice{Policy: "least_loaded", TableOptions: map[string]string{"placement.group": "id"}},
-	}); err == nil || !strings.Contains(err.Error(), "prefix of the primary key") {
-		t.Errorf("placement groups by another column: error %v", err)
+		Candidate: PolicyChoice{Policy: "least_loaded", TableOptions: map[string]string{"placement.group": "nope"}},
+	}); err == nil || !strings.Contains(err.Error(), "columns of the table") {
+		t.Errorf("placement groups by a missing column: error %v", err)
 	}
 }
 
@@ -291,7 +291,7 @@ func TestPlugin(t *testing.T) {
 		Candidate: PolicyChoice{Policy: geoPolicy(t), TableOptions: map[string]string{"geo.map": "de=eu, us=us"}},
 	})
 	geo := &r.Outcomes[0]
-	if geo.Policy != "geo 1.0, hash 1" || strings.Join(r.Tables, " ") != "orders people" {
+	if geo.Policy != "geo 1.0, hash (recorded)" || strings.Join(r.Tables, " ") != "orders people" {
 		t.Errorf("%s places %v", geo.Policy, r.Tables)
 	}
 	if len(r.Notes) != 1 || !strings.Contains(r.Notes[0], "plain") || !strings.Contains(r.Notes[0], "geo.column") {
@@ -318,12 +318,13 @@ func TestPlugin(t *testing.T) {
 	}
 }
 
-// TestTraceRecordedWithPlugin replays a trace that was recorded with a plugin. The user must name a baseline, because the
-// trace does not contain the plugin. The recorded table options must be reused.
+// TestTraceRecordedWithPlugin replays an old trace that was recorded with a plugin. The user must name a baseline, because
+// the trace contains neither the plugin nor its placements. The recorded table options must be reused.
 func TestTraceRecordedWithPlugin(t *testing.T) {
 	people := *orders
 	people.Placement = trace.Placement{Policy: "geo", Program: true, Options: map[string]string{"geo.map": "de=eu, us=us"}}
 	w := newWorkload(4, &people)
+	w.lines[0].Trace.Version = trace.MinVersion
 	w.command(created(&people, []string{"a", "1"}, "a", "1", "us"))
 	file, geo := w.write(t), geoPolicy(t)
 	_, err := Run(context.Background(), Config{Traces: []string{file}, Candidate: PolicyChoice{Policy: geo}})
@@ -400,7 +401,7 @@ func TestReportOutput(t *testing.T) {
 	var text, object strings.Builder
 	r.Print(&text)
 	t.Log("\n" + text.String())
-	for _, want := range []string{"1000 commands in 9.99s, 4 partitions; 1 table: orders", "100.0 %", "column 1", "hash 1", "placed differently"} {
+	for _, want := range []string{"1000 commands in 9.99s, 4 partitions; 1 table: orders", "100.0 %", "column 1", "hash (recorded)", "placed differently"} {
 		if !strings.Contains(text.String(), want) {
 			t.Errorf("no %q in\n%s", want, text.String())
 		}
