@@ -286,7 +286,7 @@ func (n *Node) startPlanner(context.Context) error {
 		Trace: tracer, BeginCatalogTxn: func(id object.TransactionID, role object.RoleID) execute.CatalogTxn {
 			return n.cache.BeginCatalogTxn(id, role)
 		},
-		Await: n.recordSchemaWait, ClaimTables: n.claimTables,
+		Await: n.recordSchemaWait, ClaimTables: n.claimTables, TryPolicy: n.tryPolicy,
 		Sampler: n.samples.own, Samples: n.samples, ResetSamples: n.samples.Reset,
 	})
 	if err != nil {

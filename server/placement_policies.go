@@ -8,11 +8,16 @@ import (
 	"slices"
 	"time"
 
+	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/workload"
+	"github.com/ssmr/ssmr/planner/execute"
+	"github.com/ssmr/ssmr/planner/plan"
 	"github.com/ssmr/ssmr/planner/status"
 	"github.com/ssmr/ssmr/plugins/builtin"
 	"github.com/ssmr/ssmr/plugins/host"
 	"github.com/ssmr/ssmr/server/registry"
+	"github.com/ssmr/ssmr/server/trial"
 )
 
 // Methods that collect rows for the tables in schema ssmr. Method numbers are part of the wire format, so never
@@ -54,6 +59,23 @@ func (n *Node) openPlacementPolicies(ctx context.Context) error {
 	defer cancel()
 	n.policies.AwaitPlugins(ctx)
 	return nil
+}
+
+// tryPolicy compares a changed placement policy with the version that runs on this node.
+func (n *Node) tryPolicy(ctx context.Context, policy catalog.PlacementPolicy, rows *execute.RowSampler) (*plan.PolicyTrial, error) {
+	running, candidate, stop, err := n.policies.StartDryRuns(ctx, policy)
+	if err != nil {
+		return nil, err
+	}
+	defer stop()
+	samples, err := n.executor.RecentSamples(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if err := rows.Charge(ctx, workload.Bytes(samples)); err != nil {
+		return nil, err
+	}
+	return trial.Run(ctx, trial.Input{Catalog: n.cache.Catalog(), Policy: policy.Name, Samples: samples, Rows: rows, Running: running, Candidate: candidate})
 }
 
 // Policies returns the status of each placement policy on each node that responds, ordered by name and node.

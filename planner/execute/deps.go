@@ -11,6 +11,7 @@ import (
 	"github.com/ssmr/ssmr/planner/execute/move"
 	"github.com/ssmr/ssmr/planner/execute/routing"
 	"github.com/ssmr/ssmr/planner/execute/tablelocks"
+	"github.com/ssmr/ssmr/planner/plan"
 	"github.com/ssmr/ssmr/planner/status"
 )
 
@@ -35,6 +36,8 @@ type Dependencies struct {
 	ClaimTables func(context.Context, tablelocks.Claim) []object.TransactionID
 	Partitions  Partitions
 	Policies    PlacementPolicies
+	// TryPolicy compares a changed placement policy with the running one, for EXPLAIN. It may be nil.
+	TryPolicy func(context.Context, catalog.PlacementPolicy, *RowSampler) (*plan.PolicyTrial, error)
 	// AtomicCreator assigns locations and creates objects in one round trip. If it is nil, that takes two.
 	AtomicCreator AtomicCreator
 	// Sampler receives the accesses of the transactions that it selects, and Trace those of all transactions. Both

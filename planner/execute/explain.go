@@ -159,6 +159,8 @@ func (e *Execution) explainWithoutRunning(ctx context.Context, root plan.Root) e
 		return e.explainStage(ctx, r.Source)
 	case *plan.Insert:
 		return e.explainInsert(ctx, r)
+	case *plan.ChangePlacementPolicy:
+		return e.explainPolicyChange(ctx, r)
 	case *plan.Move:
 		if r.Partition == nil {
 			moves, err := e.x.moves.DryRun(ctx, e.moveStatement(), r)

@@ -63,9 +63,7 @@ type tableSampler struct {
 	bytes     int
 }
 
-// sample reads runs of rows, starting at keys that are spread evenly over each partition's key range. Its cost does
-// not grow with the table.
-func (x *Executor) sample(ctx context.Context, t *catalog.Table, staleness int64) (statistics.Sample, error) {
+func (x *Executor) newTableSampler(t *catalog.Table, staleness int64) *tableSampler {
 	var p command.PushdownExpr
 	for i := range t.Columns {
 		c := &t.Columns[i]
@@ -75,7 +73,13 @@ func (x *Executor) sample(ctx context.Context, t *catalog.Table, staleness int64
 		}
 		p.Project = append(p.Project, x)
 	}
-	s := &tableSampler{x: x, table: t, program: command.EncodePushdownExpr(&p), staleness: staleness}
+	return &tableSampler{x: x, table: t, program: command.EncodePushdownExpr(&p), staleness: staleness}
+}
+
+// sample reads runs of rows, starting at keys that are spread evenly over each partition's key range. Its cost does
+// not grow with the table.
+func (x *Executor) sample(ctx context.Context, t *catalog.Table, staleness int64) (statistics.Sample, error) {
+	s := x.newTableSampler(t, staleness)
 	parts := x.deps.Catalog.Catalog().Partitions
 	out := statistics.Sample{Whole: true}
 	for i := range parts {

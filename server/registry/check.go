@@ -28,22 +28,8 @@ type prestartedPlugin struct {
 // current one, and asks the new plugin to validate all tables that use the policy. The new process keeps running for
 // prestartedTimeout, so that it can be reused once the catalog changes.
 func (r *Registry) Check(ctx context.Context, policy catalog.PlacementPolicy) error {
-	if r.builtin[policy.Name] != nil {
-		return pgerror.New(pgerror.DuplicateObject, "placement policy %q is built in", policy.Name)
-	}
-	spec, err := r.spec(policy)
+	c, err := r.startValidated(ctx, policy)
 	if err != nil {
-		return startError(policy, err)
-	}
-	c, err := r.deps.Host.StartCandidate(ctx, spec)
-	if err != nil {
-		if ctx.Err() != nil {
-			return context.Cause(ctx)
-		}
-		return startError(policy, err)
-	}
-	if err := r.validateTables(ctx, policy, c); err != nil {
-		c.Close()
 		return err
 	}
 	r.mu.Lock()
@@ -63,6 +49,30 @@ func (r *Registry) Check(ctx context.Context, policy catalog.PlacementPolicy) er
 		c.Close() // no-op if the process was put into service
 	})
 	return nil
+}
+
+// startValidated starts the plugin of a policy, which must accept all tables that use the policy. The error is meant
+// for the client.
+func (r *Registry) startValidated(ctx context.Context, policy catalog.PlacementPolicy) (*host.Candidate, error) {
+	if r.builtin[policy.Name] != nil {
+		return nil, pgerror.New(pgerror.DuplicateObject, "placement policy %q is built in", policy.Name)
+	}
+	spec, err := r.spec(policy)
+	if err != nil {
+		return nil, startError(policy, err)
+	}
+	c, err := r.deps.Host.StartCandidate(ctx, spec)
+	if err != nil {
+		if ctx.Err() != nil {
+			return nil, context.Cause(ctx)
+		}
+		return nil, startError(policy, err)
+	}
+	if err := r.validateTables(ctx, policy, c); err != nil {
+		c.Close()
+		return nil, err
+	}
+	return c, nil
 }
 
 // takePrestarted removes and returns the process that Check started for this policy definition, or nil if there is

@@ -338,6 +338,9 @@ func (c *placementRun) finish() {
 		what = fmt.Sprintf("%d of %d objects were not moved", c.stayed, total)
 	}
 	c.out.Notice = fmt.Sprintf("placement policy %q was not followed: %s; %s", policy, c.firstFailure, what)
+	if c.r.onFallback != nil {
+		c.r.onFallback(c.fallbackCount, c.firstFailure)
+	}
 	if c.request.DryRun {
 		return
 	}

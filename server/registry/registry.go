@@ -72,6 +72,8 @@ type Registry struct {
 	log     *slog.Logger
 	builtin map[string]*builtinPolicy
 	total   policyStats // summed over all policies, including dropped ones
+	// onFallback is called if the fallback has placed rows. It is set only in the registry of a DryRun.
+	onFallback func(rows int, why string)
 
 	ctx             context.Context // cancelled by Close
 	cancel          context.CancelFunc

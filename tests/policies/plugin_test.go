@@ -94,6 +94,12 @@ func (p *broken) Place(_ context.Context, b *placement.Batch) ([]placement.Place
 		for i := range out {
 			out[i].Partition = 4711
 		}
+	case "scatter":
+		for i := range out {
+			if b.DryRun { // a version that is tried must be told so
+				out[i].Partition = b.Objects[i].Home
+			}
+		}
 	case "count":
 		return out[1:], nil
 	case "status":
