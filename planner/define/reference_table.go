@@ -24,7 +24,10 @@ func (b *binder) replicatedPlacement(t *catalog.Table, options map[string]string
 	case len(options) > 0:
 		return p, pgerror.New(pgerror.InvalidParameterValue, "placement %q has no option %q", p.Policy, slices.Min(slices.Collect(maps.Keys(options))))
 	}
-	return p, b.Config.Catalog.Cluster.Require(8, "placement %q", p.Policy)
+	if err := b.Config.Catalog.Cluster.Require(8, "placement %q", p.Policy); err != nil {
+		return p, err
+	}
+	return p, nil
 }
 
 // checkReplicatedRules rejects requirements on a reference table.
