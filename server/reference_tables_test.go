@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"strings"
 	"testing"
 	"time"
@@ -21,7 +22,7 @@ type referenceSession struct {
 // startReferenceTest starts a node with four Raft groups, and creates a reference table and a table that refers to it.
 func startReferenceTest(t *testing.T, args ...string) referenceSession {
 	t.Parallel()
-	n, err := Start(t.Context(), Config{Config: singleNodeConfig(t, append(args, "--partitions", "4", "--raft-groups", "4")...)})
+	n, err := Start(t.Context(), Config{Config: singleNodeConfig(t, append(args, "--partitions", "4", "--raft-groups", "4")...), Logger: slog.New(slog.NewTextHandler(t.Output(), &slog.HandlerOptions{Level: slog.LevelError}))})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -120,6 +121,9 @@ func TestReferenceTableKeepsTransactionsLocal(t *testing.T) {
 		}
 	}
 	s.want(crossings, before)
+	s.want("SELECT count(*) FROM ssmr.crossings WHERE query ILIKE 'select%'", "0")
+	s.exec("UPDATE status SET rank = rank WHERE id = 1")
+	s.want("SELECT count(*) > 0 FROM ssmr.crossings WHERE query ILIKE 'update status%'", "t")
 
 	for _, sql := range []string{
 		"SELECT * FROM status",

@@ -20,7 +20,8 @@ type Sample struct {
 	// Truncated means that the transaction made more accesses than a sample can hold. Partitions is still complete.
 	Truncated bool `json:"truncated,omitempty"`
 	// Partitions lists the partitions in which the transaction read, locked or wrote, in ascending order. It omits
-	// partitions that only redirected a request, or that a snapshot included although nothing was read from them.
+	// partitions that only redirected a request, or that a snapshot included although nothing was read from them. A
+	// read of a reference table adds a partition only if it is locked or validated, or if there is no other.
 	Partitions []object.PartitionID `json:"partitions"`
 }
 

@@ -82,7 +82,7 @@ func (r *pointReadRows) record() {
 	if st == nil {
 		return
 	}
-	op := st.Begin(recording.Command{Table: r.Table, PushdownExpr: r.read.PushdownExpr, Params: r.read.Context.Params})
+	op := st.Begin(recording.Command{Table: r.Table, PushdownExpr: r.read.PushdownExpr, Params: r.read.Context.Params, Unbound: r.lock == nil && !r.tx.validatesReads()})
 	for i := range r.Items {
 		op.Object(r.Items[i].ID, nil, r.Items[i].Partition)
 	}
@@ -99,8 +99,12 @@ func (r *scanRows) record() {
 		parts[i] = s.part
 	}
 	read := &r.streams[0].read
-	st.Begin(recording.Command{Table: r.table, PushdownExpr: read.PushdownExpr, Params: read.Context.Params}).Search(read.Spans, read.Lookup, parts)
+	c := recording.Command{Table: r.table, PushdownExpr: read.PushdownExpr, Params: read.Context.Params, Unbound: !r.tx.validatesReads()}
+	st.Begin(c).Search(read.Spans, read.Lookup, parts)
 }
+
+// validatesReads reports whether the partitions that the transaction reads take part in its commit. t may be nil.
+func (t *Transaction) validatesReads() bool { return t != nil && !t.opts.ReadCommitted }
 
 // record reports the objects or key ranges that were written.
 func (w *writeOperation) record() {

@@ -20,10 +20,12 @@ const (
 
 // Command describes a read or write that was sent to partitions.
 type Command struct {
-	Table        *catalog.Table // a user table, or the entry table of a global index
+	Table        *catalog.Table // a user table, the entry table of a global index, or the copy table of either
 	Kind         workload.Kind
 	PushdownExpr []byte
 	Params       []datum.Datum
+	// Unbound means that the command is a read that is neither locked nor validated at commit.
+	Unbound bool
 }
 
 // Operation records the objects or key ranges of one Command. Its methods do nothing on a nil receiver.
@@ -37,6 +39,10 @@ type Operation struct {
 	pushdown command.PushdownExpr
 	env      expr.Env
 	filter   conditions
+	// anyCopy means that the command reads a copy of a reference table, and that any other copy would have served.
+	anyCopy bool
+	// allCopies means that the command writes a reference table, which involves all partitions.
+	allCopies bool
 }
 
 // Begin starts recording a command.
@@ -46,6 +52,16 @@ func (s *Statement) Begin(c Command) *Operation {
 	}
 	op := &Operation{st: s, stored: c.Table, env: expr.Env{Params: c.Params}}
 	t, a := c.Table, &op.template
+	if t.ID.HoldsCopies() {
+		original := *t
+		original.ID, original.Placement.Replicated = t.ID.Original(), true
+		t, op.stored, op.anyCopy = &original, &original, c.Unbound
+	} else if t.Placement.Replicated && c.Kind != workload.Read {
+		op.allCopies = true
+		for i := range s.snap.Partitions {
+			s.txn.usePartition(s.snap.Partitions[i].ID)
+		}
+	}
 	if t.IndexEntries {
 		var x *catalog.Index
 		if t, x = s.indexOf(t.ID); x == nil {
@@ -84,17 +100,19 @@ func (op *Operation) Object(id object.ID, row []byte, partition object.Partition
 	if op == nil || partition == 0 {
 		return
 	}
-	if len(id) > maxIDBytes {
+	if id = id.Original(); len(id) > maxIDBytes {
 		op.Search([]command.Span{{Start: id}}, nil, []object.PartitionID{partition})
 		return
 	}
 	txn := op.st.txn
-	first := txn.usePartition(partition)
+	first := op.usePartition(partition)
 	if txn.full() && !first {
 		return
 	}
 	a := op.template
-	a.ID, a.Partition = []byte(id), partition
+	if a.ID = []byte(id); !op.allCopies {
+		a.Partition = partition
+	}
 	keys := keyList{table: a.Descriptor}
 	op.addKeyValues(&keys, command.Span{Start: id, End: id + "\x00"})
 	if row != nil && a.Kind == workload.Create {
@@ -109,6 +127,19 @@ func (op *Operation) Object(id object.ID, row []byte, partition object.Partition
 	keys.addAll(op.filter.fixed)
 	a.Keys = keys.values
 	txn.add(&a, first)
+}
+
+// usePartition is like Transaction.usePartition, except that a partition does not count if any copy would have served.
+func (op *Operation) usePartition(p object.PartitionID) (first bool) {
+	return !op.anyCopy && op.st.txn.usePartition(p)
+}
+
+// originalSpan is the inverse of command.Span.CopyIn. It returns other spans unchanged.
+func originalSpan(s command.Span) command.Span {
+	if s.End.CopyPartition() != s.Start.CopyPartition() {
+		s.End = command.TableSpan(s.Start.Table().Original()).End
+	}
+	return command.Span{Start: s.Start.Original(), End: s.End.Original()}
 }
 
 // decodeRow returns the values of a new row. Unless it is traced, only key columns are decoded.
@@ -162,11 +193,11 @@ func (op *Operation) Search(spans []command.Span, lookup *command.IndexLookup, p
 	}
 	txn, first := op.st.txn, false
 	for _, p := range partitions {
-		first = txn.usePartition(p) || first
+		first = op.usePartition(p) || first
 	}
 	alternatives := op.alternatives(lookup, len(spans))
 	for _, span := range spans {
-		if len(span.Start) > maxIDBytes || len(span.End) > maxIDBytes {
+		if span = originalSpan(span); len(span.Start) > maxIDBytes || len(span.End) > maxIDBytes {
 			span = command.TableSpan(op.stored.ID)
 		}
 		for _, alternative := range alternatives {
@@ -174,7 +205,7 @@ func (op *Operation) Search(spans []command.Span, lookup *command.IndexLookup, p
 				return
 			}
 			a := op.template
-			if len(partitions) == 1 {
+			if len(partitions) == 1 && !op.allCopies {
 				a.Partition = partitions[0]
 			}
 			keys := keyList{table: a.Descriptor}
@@ -215,12 +246,12 @@ func (op *Operation) alternatives(lookup *command.IndexLookup, spans int) (list 
 }
 
 // recordJoins records a search of each table that the partitions join to the rows of an access. The joined rows are in
-// the same placement group.
+// the same placement group, or in the partition's copy of a reference table.
 func (op *Operation) recordJoins(driving *workload.TracedAccess) {
 	from := driving.Descriptor
 	for i := range op.pushdown.Joins {
 		join := &op.pushdown.Joins[i]
-		at := slices.IndexFunc(op.st.tables, func(t *catalog.Table) bool { return t.ID == join.Table })
+		at := slices.IndexFunc(op.st.tables, func(t *catalog.Table) bool { return t.ID == join.Table.Original() })
 		if at < 0 {
 			continue
 		}
@@ -230,7 +261,7 @@ func (op *Operation) recordJoins(driving *workload.TracedAccess) {
 			Joined: op.st.joined[t.OID], Partition: driving.Partition,
 		}}
 		keys := keyList{table: t}
-		if group := groupKey(from, driving.ID); group != "" {
+		if group := groupKey(from, driving.ID); group != "" && t.Grouped() {
 			prefix := object.NewID(t.ID, []byte(group))
 			a.ID, a.Span = []byte(prefix), command.Span{Start: prefix, End: object.ID(datum.PrefixEnd([]byte(prefix)))}
 			(&Operation{stored: t}).addKeyValues(&keys, a.Span)

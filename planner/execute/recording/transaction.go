@@ -71,12 +71,36 @@ func (t *Transaction) Commit() {
 	if len(t.sample.Accesses) == 0 {
 		return
 	}
+	t.placeReadsOfCopies()
 	if t.sampler != nil {
 		t.sampler.Add(&t.sample)
 	}
 	if t.tracer != nil {
 		t.trace.Partitions = t.sample.Partitions
 		t.tracer.Trace(&t.trace)
+	}
+}
+
+// placeReadsOfCopies attributes the reads that any copy of a reference table would have served to the first partition
+// that the transaction used anyway. These are the only accesses whose partitions are not in Sample.Partitions.
+func (t *Transaction) placeReadsOfCopies() {
+	s := &t.sample
+	used := func(a workload.Access) bool { return slices.Contains(s.Partitions, a.Partition) }
+	place := func(a *workload.Access) {
+		if a.Partition == 0 || used(*a) {
+			return
+		}
+		if i := slices.IndexFunc(s.Accesses, used); i >= 0 {
+			a.Partition = s.Accesses[i].Partition
+		} else {
+			t.usePartition(a.Partition)
+		}
+	}
+	for i := range s.Accesses {
+		place(&s.Accesses[i])
+	}
+	for i := range t.trace.Accesses {
+		place(&t.trace.Accesses[i].Access)
 	}
 }
 

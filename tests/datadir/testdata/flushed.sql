@@ -110,6 +110,8 @@ INSERT INTO listed VALUES (1, 'de'), (2, 'fr'), (3, 'de');
 MOVE listed WHERE id = 3 TO PARTITION 2;
 CREATE TABLE ranged (id integer PRIMARY KEY) WITH (placement = 'range', 'range.column' = 'id', 'range.bounds' = '10,20,30');
 INSERT INTO ranged VALUES (5), (15), (25), (35);
+CREATE TABLE reference (id integer PRIMARY KEY, name text UNIQUE) WITH (placement = 'replicated');
+INSERT INTO reference VALUES (1, 'a'), (2, 'b');
 CREATE TABLE plugged (id integer PRIMARY KEY) WITH (placement = 'last', fallback = 'hash');
 INSERT INTO plugged VALUES (1);
 CREATE TABLE room (name text PRIMARY KEY) WITH (placement = 'last', 'placement.group' = 'name', 'placement.group_name' = 'rooms');

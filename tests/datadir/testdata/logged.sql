@@ -32,6 +32,7 @@ DROP TABLE dropped;
 
 -- Placement.
 INSERT INTO plugged VALUES (2);
+UPDATE reference SET name = 'c' WHERE id = 2;
 MOVE ranged WHERE id = 5 TO PARTITION 4;
 MOVE GROUP rooms WHERE name = 'b' TO PARTITION 2;
 ALTER PARTITION 3 SET (labels = 'region=us');
