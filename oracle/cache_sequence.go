@@ -17,9 +17,6 @@ import (
 const (
 	initialBlockSize = 32   // values in the first block that a node reserves
 	maxBlockSize     = 4096 // maximum number of values that a node prefetches
-	// smallSequenceValues is the number of values up to which a sequence counts as small. Nodes do not prefetch the
-	// values of a small sequence.
-	smallSequenceValues = 1 << 16
 	// maxSequences limits the number of sequences for which a node caches blocks.
 	maxSequences = 4096
 	// sequenceLease is how long a node serves values from a block before it checks whether the sequence was reset.
@@ -116,7 +113,7 @@ func (c *Cache) fillBlock(ctx context.Context, d *catalog.Definition, b *sequenc
 	}
 	size := int64(0) // 0 only checks that the block is still valid
 	if b.N < n {
-		if size = n; d.Sequence.ValueCount() > smallSequenceValues {
+		if size = n; d.Sequence.ValueCount() > catalog.SmallSequenceValues {
 			size = max(b.size, n)
 		}
 	}

@@ -23,6 +23,8 @@ type sequences struct {
 	names    *nameResolver
 
 	values sequenceValues
+	// calls counts the calls of sequence functions for each sequence. Those of lastval have the key 0.
+	calls map[object.OID]int
 }
 
 // sequenceValues holds the results of currval and lastval.
@@ -37,7 +39,7 @@ func (sq *sequences) restore(v sequenceValues) { sq.values = v }
 // note remembers a value that a sequence has generated, for currval and lastval.
 func (sq *sequences) note(seq object.OID, value int64) {
 	sq.values.last = seq
-	sq.setCurrval(seq, value)
+	sq.SetCurrval(seq, value)
 }
 
 // recordNextval remembers a result of nextval for currval and lastval.
@@ -55,12 +57,22 @@ func (sq *sequences) recordNextval(seq object.OID, value int64) error {
 	})
 }
 
-// setCurrval sets the value that currval returns for a sequence.
-func (sq *sequences) setCurrval(seq object.OID, value int64) {
+// SetCurrval sets the value that currval returns for a sequence.
+func (sq *sequences) SetCurrval(seq object.OID, value int64) {
 	if sq.values.current == nil {
 		sq.values.current = make(map[object.OID]int64)
 	}
 	sq.values.current[seq] = value
+}
+
+// Uses implements execute.SessionSequences.
+func (sq *sequences) Uses(seq object.OID) int { return sq.calls[seq] + sq.calls[0] }
+
+func (sq *sequences) countCall(seq object.OID) {
+	if sq.calls == nil {
+		sq.calls = make(map[object.OID]int)
+	}
+	sq.calls[seq]++
 }
 
 // call implements nextval, currval and lastval.
@@ -72,12 +84,14 @@ func (sq *sequences) call(function, name string) (int64, error) {
 		sq.frame.effects.readSequences(sq.values)
 	}
 	if function == "lastval" {
+		sq.countCall(0)
 		return sq.lastVal()
 	}
 	seq, err := sq.names.FindSequence(name)
 	if err != nil {
 		return 0, err
 	}
+	sq.countCall(seq.OID)
 	rights := privilege.Usage | privilege.Update
 	if function == "currval" {
 		rights = sequenceReadPrivileges
@@ -138,9 +152,10 @@ func (sq *sequences) setVal(name string, value int64, taken bool) (int64, error)
 	if err := sq.tx.replay.guardSideEffect(); err != nil {
 		return 0, err
 	}
+	sq.countCall(seq.OID)
 	err = sq.backend.deps.Executor.RestartSequence(sq.frame.ctx, sq.tx.txn, seq.OID, catalog.SequencePosition{Last: value, Called: taken})
 	if err == nil && taken {
-		sq.setCurrval(seq.OID, value)
+		sq.SetCurrval(seq.OID, value)
 	}
 	return value, err
 }

@@ -141,7 +141,7 @@ func (s *Session) refreshSettings() {
 	s.settings.derive(catalogNames{&s.names}, &execute.Settings{
 		Session: &s.functions, Actor: s.identity.actor, Catalog: s.names.source, TableRows: s.backend.tableRows,
 		Memory: s.conn.Memory, Reserve: s.frame.reserve, Values: &s.frame.valueMemory, Disk: s.conn.disk, TimeSlices: s.backend.cfg.TimeSlices,
-		Generated: s.sequences.note, BuildProgress: s.conn.activity.SetBuildProgress, Statement: s.startingStatement, Untracked: s.conn.Untracked,
+		Generated: s.sequences.note, Sequences: &s.sequences, BuildProgress: s.conn.activity.SetBuildProgress, Statement: s.startingStatement, Untracked: s.conn.Untracked,
 		RunAs: func(role object.RoleID, fn func() error) error { return s.runAs(role, securityDefiner, fn) },
 		Notice: func(m plan.Notice) {
 			s.conn.sendNotice(severityOf(m.Code), pgerror.Error{Code: m.Code, Message: m.Message, Detail: m.Detail, Hint: m.Hint})

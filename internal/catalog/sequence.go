@@ -19,8 +19,8 @@ type Sequence struct {
 	Max       int64      `json:"max"`
 	Cache     int64      `json:"cache"`
 	Cycle     bool       `json:"cycle,omitempty"`
-	// BlockPerGroup means that each placement group of the owning table draws its values from blocks of its own. The
-	// primary key's index entries for a block are then stored in the partition of that placement group.
+	// BlockPerGroup means that an INSERT chooses each value for the placement group of its row, so that the primary
+	// key's index entry is stored in the same partition as the row. See Table.SerialKeyColumns.
 	BlockPerGroup bool `json:"block_per_group,omitempty"`
 	// Owner is the column that owns the sequence (OWNED BY), or zero if there is none.
 	Owner ColumnRef `json:"owner,omitzero"`

@@ -9,15 +9,16 @@ type CreateSequence struct {
 	Options     SequenceOptions
 }
 
-// AlterSequence is ALTER SEQUENCE; one of Options, Rename, Schema and Owner is set.
+// AlterSequence is ALTER SEQUENCE; one of Options, Parameters, Rename, Schema and Owner is set.
 type AlterSequence struct {
 	Pos
-	IfExists bool
-	Name     TableName
-	Options  *SequenceOptions
-	Rename   *Ident
-	Schema   *Ident
-	Owner    *RoleName
+	IfExists   bool
+	Name       TableName
+	Options    *SequenceOptions
+	Parameters *SetOptions // SET (...) or RESET (...)
+	Rename     *Ident
+	Schema     *Ident
+	Owner      *RoleName
 }
 
 // DropSequence is DROP SEQUENCE.

@@ -75,6 +75,8 @@ func (b *binder) alterSequenceAsTable(s *ast.AlterTable) (*plan.Plan, error) {
 		as.Rename = &x.To
 	case *ast.SetSchema:
 		as.Schema = &x.Schema
+	case *ast.SetOptions:
+		as.Parameters = x
 	default:
 		return nil, pgerror.New(pgerror.WrongObjectType, "%q is not a table", s.Table.Name.Name)
 	}

@@ -65,7 +65,12 @@ func (b *binder) alterSequence(s *ast.AlterSequence) (*plan.Plan, error) {
 	}
 	b.Privileges.RequireOwnership(old.OID, catalog.SequenceClass)
 	next := *old
+	var notice *plan.Notice
 	switch {
+	case s.Parameters != nil:
+		if notice, err = b.setSequenceParameters(&next, s.Parameters); err != nil {
+			return nil, err
+		}
 	case s.Owner != nil:
 		change, err := b.changeOwnerInSchema(old.Schema, old.OID, catalog.SequenceClass, *s.Owner)
 		if err == nil && len(change.Change.Set) > 0 && old.Sequence.Owner.Table != 0 {
@@ -98,7 +103,7 @@ func (b *binder) alterSequence(s *ast.AlterSequence) (*plan.Plan, error) {
 			return nil, err
 		}
 	}
-	p.Root = &plan.ChangeDefinitions{Change: catalog.DefinitionChange{Set: []catalog.Definition{next}}}
+	p.Root = &plan.ChangeDefinitions{Change: catalog.DefinitionChange{Set: []catalog.Definition{next}}, Notices: noticesOf(notice)}
 	return p, nil
 }
 

@@ -35,6 +35,9 @@ func (p *parser) alterSequence() (ast.Statement, error) {
 		err = readInto(&a.Schema, p.colID)
 	case p.acceptWords("owner", "to"):
 		err = readInto(&a.Owner, p.roleName)
+	case p.atWord("reset"), p.atWord("set") && p.peek(1).IsSymbol("("):
+		a.Parameters = &ast.SetOptions{Pos: p.pos()}
+		a.Parameters.Reset, a.Parameters.Options, err = p.setOrReset()
 	case p.atWord("set"):
 		return nil, p.unsupported(p.pos(), "ALTER SEQUENCE ... SET")
 	default:

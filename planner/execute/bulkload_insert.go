@@ -139,6 +139,9 @@ func (l *bulkLoader) spill(ctx context.Context) error {
 
 func (l *bulkLoader) spillRows(ctx context.Context) error {
 	in := l.in
+	if err := in.keys.replaceKeys(ctx); err != nil {
+		return err
+	}
 	if err := in.prepareCreate(ctx); err != nil {
 		return err
 	}

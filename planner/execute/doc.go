@@ -72,7 +72,7 @@
 // A write that also reads other rows (INSERT ... SELECT from a table, subqueries) runs in its own Transaction, and
 // is restarted if those rows change. With Settings.ReadCommitted it is restarted only if it loses its locks or
 // deadlocks. Serial values come from blocks that the oracle reserves for the node, so they are unique but have
-// gaps.
+// gaps. localKeyChooser skips values to keep a primary key's index entry in the partition of its row.
 //
 // For a table that is not static, the placement policy is called once per statement, with all rows that have no
 // cached location. These may include existing rows of an ON CONFLICT statement, because ruling that out would cost

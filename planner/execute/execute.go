@@ -101,6 +101,7 @@ type Executor struct {
 	regroupedRows atomic.Int64 // number of rows of followers that statements have moved to another placement group
 	locksLost     atomic.Int64 // number of transactions that failed because they lost their locks
 	reference     referenceCounters
+	localKeys     localKeyCounters
 }
 
 // New returns an executor, which the caller must close. The dependencies Catalog, Directory, Schema, Mover,
@@ -213,6 +214,8 @@ type Settings struct {
 	Notice func(plan.Notice)
 	// Generated is called with each sequence value that is assigned to a row. It may be nil.
 	Generated func(sequence object.OID, value int64)
+	// Sequences lets an INSERT replace values that it has passed to Generated. It may be nil.
+	Sequences SessionSequences
 	// BuildProgress is called with the progress of an index build or constraint validation, and with nil at the
 	// end. Its argument is immutable. It may be called concurrently, and may be nil.
 	BuildProgress func(*pgcatalog.BuildProgress)
@@ -268,7 +271,7 @@ func (b *backgroundTasks) close() {
 // placement group hints, rows_regrouped, and transactions_locks_lost, the number of transactions that failed because
 // they lost their locks, usually through a leader change. The caller fills in Node.
 func (x *Executor) Counters() []status.Counter {
-	return slices.Concat([]status.Counter{{Name: "transactions_locks_lost", Value: x.locksLost.Load()}, {Name: "rows_regrouped", Value: x.regroupedRows.Load()}}, x.hints.counters(), x.reference.counters(), x.moves.Counters())
+	return slices.Concat([]status.Counter{{Name: "transactions_locks_lost", Value: x.locksLost.Load()}, {Name: "rows_regrouped", Value: x.regroupedRows.Load()}}, x.hints.counters(), x.reference.counters(), x.localKeys.list(), x.moves.Counters())
 }
 
 // Close stops the executor's background work and waits for it. Objects that are queued for relocation stay in

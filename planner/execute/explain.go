@@ -81,7 +81,7 @@ func (e *Execution) explainConstraints(f *plan.ExecStats, root plan.Root) {
 		return
 	}
 	for _, x := range c.indexes {
-		if x.InGroup {
+		if x.InGroup || choosesLocalKeys(e.catalog(), root, x) {
 			f.LocalConstraints = append(f.LocalConstraints, x.Name)
 		} else {
 			f.CrossPartitionConstraints = append(f.CrossPartitionConstraints, x.Name)

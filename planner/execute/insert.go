@@ -22,6 +22,7 @@ type insertExecution struct {
 	n        *plan.Insert
 	serial   plan.NextSerialFunc
 	reserved []reservedSequenceValues // sequence values that are reserved but not used yet
+	keys     *localKeyChooser         // nil unless the primary key's sequence has the option block_per_group
 	row      int                      // index in n.Rows of the row being computed
 	newRows  []plan.InsertedRow       // the computed rows, indexed by rank (position in the statement)
 	// ascending is the length of the prefix of newRows that is sorted by id. seen holds the ids of the remaining
@@ -72,6 +73,7 @@ func (in *insertExecution) insertRows(ctx context.Context) error {
 	if in.enableBulkLoad(c); in.loader != nil {
 		defer in.loader.close()
 	}
+	in.keys = newLocalKeyChooser(in)
 	if err := in.build(ctx); err != nil {
 		return err
 	}
@@ -86,6 +88,9 @@ func (in *insertExecution) insertRows(ctx context.Context) error {
 		if err := e.tx.readBackBulkLoads(ctx, n.Table); err != nil {
 			return err
 		}
+	}
+	if err := in.keys.replaceKeys(ctx); err != nil {
+		return err
 	}
 	if in.resolvesConflicts() {
 		return in.writeInPasses(ctx, c)

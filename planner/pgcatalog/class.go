@@ -63,6 +63,9 @@ func pgClass(r *rowEmitter) {
 			r.set("relpages", integer(1))
 			r.set("reltuples", datum.NewFloat(1))
 			r.set("relacl", r.acl(r.entryOf(c).ACL))
+			if c.definition.Sequence.BlockPerGroup {
+				r.set("reloptions", datum.NewArray(datum.Text, []datum.Datum{text(catalog.BlockPerGroupOption + "=true")}))
+			}
 		}
 		if !r.emit() {
 			return

@@ -60,6 +60,16 @@ func (n *Insert) Build(env *expr.Env, i int, input, values []datum.Datum, serial
 			return InsertedRow{}, err
 		}
 	}
+	row, err := n.Complete(env, values)
+	row.Serial = slices.ContainsFunc(n.Table.PrimaryKey, func(c int) bool { return n.Table.Columns[c].Serial && n.Rows[i][c] == nil })
+	return row, err
+}
+
+// Complete is the second half of Build. It computes the generated columns in values, checks the row and encodes it. Call
+// it again after changing a value. It uses env.Row and restores it.
+func (n *Insert) Complete(env *expr.Env, values []datum.Datum) (InsertedRow, error) {
+	outer := env.Row
+	defer func() { env.Row = outer }()
 	if err := generate(n.rules.generated, env, values); err != nil {
 		return InsertedRow{}, err
 	}
@@ -73,10 +83,9 @@ func (n *Insert) Build(env *expr.Env, i int, input, values []datum.Datum, serial
 		return InsertedRow{}, err
 	}
 	var buf [8]datum.Datum
-	key, drawn := buf[:0], false
+	key := buf[:0]
 	for _, c := range n.Table.PrimaryKey {
 		key = append(key, values[c])
-		drawn = drawn || n.Table.Columns[c].Serial && n.Rows[i][c] == nil
 	}
 	id, err := KeyOf(n.Table, key)
 	if err == nil {
@@ -86,7 +95,7 @@ func (n *Insert) Build(env *expr.Env, i int, input, values []datum.Datum, serial
 		return InsertedRow{}, err
 	}
 	row, err := command.AppendRow(env.Interrupt, nil, values)
-	return InsertedRow{ID: id, Row: row, Values: values, Serial: drawn}, err
+	return InsertedRow{ID: id, Row: row, Values: values}, err
 }
 
 // serialValue returns the value of column c if the statement has no expression for it: the next sequence value for
