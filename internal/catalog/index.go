@@ -170,7 +170,7 @@ func (t *Table) EntryTable(x *Index) *Table {
 		if !x.Unique {
 			e.PrimaryKey = append(e.PrimaryKey, len(e.Columns))
 		}
-		e.Columns = append(e.Columns, Column{Name: "row" + strconv.Itoa(i+1), Type: t.Columns[k].Type, NotNull: true})
+		e.Columns = append(e.Columns, Column{Name: "row" + strconv.Itoa(i+1), Type: t.Columns[k].Type, NotNull: !t.Columns[k].GroupCopy})
 	}
 	if !x.Unique {
 		e.Placement.Columns = slices.Clone(e.PrimaryKey[:len(x.Keys)])
