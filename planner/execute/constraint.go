@@ -17,6 +17,7 @@ type constraintEnforcer struct {
 	e                   *Execution
 	unchecked           []pendingForeignKeyCheck // foreign key checks queued by writes and referential actions
 	inReferentialAction bool                     // true if the statement is a foreign key's action
+	reassigned          bool                     // true once a referential action has assigned values other than NULL
 	inTableRewrite      bool                     // true if the statement rewrites a table, which suspends all enforcement (see rewriteTable)
 }
 

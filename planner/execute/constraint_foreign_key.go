@@ -250,6 +250,7 @@ func (ce *constraintEnforcer) keyDetail(t *catalog.Table, columns []int, values 
 // removedParentKey is a referenced key that a parent row lost through a delete or an update.
 type removedParentKey struct {
 	old, new     []datum.Datum // new is nil if the row was deleted
+	deleted      []datum.Datum // the deleted row, with at least its storage key; nil for an update
 	neverExisted bool          // no parent is known to have had the key; old has the child's column types
 }
 
@@ -359,7 +360,9 @@ func removedParentKeys(changes []rowChange, k *catalog.ForeignKey) (list []remov
 			continue
 		}
 		lost := removedParentKey{old: old}
-		if c.new != nil {
+		if c.new == nil {
+			lost.deleted = c.old
+		} else {
 			lost.new = make([]datum.Datum, len(k.ParentColumns))
 			for i, column := range k.ParentColumns {
 				lost.new[i] = c.new[column]
@@ -407,6 +410,9 @@ func (ce *constraintEnforcer) applyReferentialAction(ctx context.Context, parent
 		return err
 	}
 	where, err := lost.referredBy(parent, r)
+	if err == nil && r.Followed() && lost.deleted != nil && ce.onlyDeletes() {
+		where, err = inGroupOf(where, child, groupValues(parent, lost.deleted))
+	}
 	if err != nil {
 		return err
 	}
@@ -424,6 +430,7 @@ func (ce *constraintEnforcer) applyReferentialAction(ctx context.Context, parent
 	if action == catalog.Cascade && lost.new == nil {
 		m.Kind = command.Delete
 	} else {
+		ce.reassigned = ce.reassigned || action != catalog.SetNull
 		columns := r.Key.Columns
 		if lost.new == nil && r.Key.SetColumns != nil {
 			columns = r.Key.SetColumns

@@ -32,7 +32,7 @@ type localAttempt struct {
 // planLocalAttempt returns the attempt that suits the statement. ok is false if there is none.
 func (e *Execution) planLocalAttempt() (attempt localAttempt, ok bool) {
 	validated := e.tx != nil && !e.tx.opts.ReadCommitted
-	if !slices.ContainsFunc(e.plan.Tables, (*catalog.Table).Grouped) || e.settings.Cursor ||
+	if !slices.ContainsFunc(e.plan.Tables, hasGuessableGroups) || e.settings.Cursor ||
 		e.tx == nil && e.settings.MaxStaleness > 0 || e.tx != nil && (e.tx.reads.snapshot != nil || e.tx.ChangesSchema()) {
 		return attempt, false
 	}
@@ -53,6 +53,9 @@ func (e *Execution) planLocalAttempt() (attempt localAttempt, ok bool) {
 	return localAttempt{homeSnapshot: true}, reads && (first.Access.ByHintedKey() || first.Access.ParentKeys != nil) &&
 		!slices.ContainsFunc(e.plan.Tables, func(t *catalog.Table) bool { return !t.Grouped() && !t.Placement.Replicated && !t.IsView() })
 }
+
+// hasGuessableGroups reports whether a statement may select rows of t without naming their placement group.
+func hasGuessableGroups(t *catalog.Table) bool { return t.Grouped() && t.HiddenKey() }
 
 // tryLocally makes a local attempt, if one suits the statement. If done is false, the statement must still be executed.
 func (e *Execution) tryLocally(ctx context.Context) (done bool, err error) {

@@ -7,6 +7,7 @@ import (
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/datum"
+	"github.com/ssmr/ssmr/internal/expr"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/planner/plan"
 )
@@ -92,6 +93,27 @@ func (sc *scanner) parentKeys(a *plan.Access) (*parentKeyResolver, []object.ID) 
 	}
 	slices.Sort(keys)
 	return p, slices.Compact(keys)
+}
+
+// onlyDeletes reports whether the statement has so far only deleted rows and set foreign keys to NULL. The children of a
+// deleted row are then still in its placement group. After other changes, they may be waiting to be regrouped.
+func (ce *constraintEnforcer) onlyDeletes() bool {
+	m, ok := ce.e.plan.ExecutedPlan().Root.(*plan.Modify)
+	return ok && m.Kind == command.Delete && !ce.e.plan.HasModifyingCTE() && !ce.reassigned
+}
+
+// inGroupOf restricts a condition on the rows of t to the placement group with the given values.
+func inGroupOf(where expr.Expr, t *catalog.Table, group []datum.Datum) (expr.Expr, error) {
+	terms := []expr.Expr{where}
+	for i, v := range group {
+		c := &t.Columns[t.PrimaryKey[i]]
+		same, err := expr.NewOperator("=", expr.NewColumn(t.PrimaryKey[i], c.Type, c.Name), expr.NewConst(v, c.Type))
+		if err != nil {
+			return nil, err
+		}
+		terms = append(terms, same)
+	}
+	return expr.NewAnd(terms...)
 }
 
 // keyContainsGroup reports whether the referenced key includes the parent's placement group columns.

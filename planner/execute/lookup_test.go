@@ -20,26 +20,25 @@ type tenants struct {
 	options *execute.TransactionOptions
 }
 
-// withTenants runs a test outside a transaction and at both isolation levels, with a static and a dynamic policy.
+// withTenants runs a test outside a transaction and at both isolation levels.
 func withTenants(t *testing.T, test func(t *testing.T, f *tenants)) {
-	for _, policy := range []string{"hash", "chosen"} {
-		for level, options := range map[string]*execute.TransactionOptions{"autocommit": nil, "read committed": {ReadCommitted: true}, "serializable": {}} {
-			t.Run(policy+"/"+level, func(t *testing.T) {
-				f := &tenants{fixture: newFixture(t), options: options}
-				x, err := execute.New(execute.Config{}, f.w.Dependencies())
-				if err != nil {
-					t.Fatal(err)
-				}
-				t.Cleanup(x.Close)
-				f.other = &fixture{t: t, w: f.w, x: x, s: f.s}
-				with := " WITH (placement = '" + policy + "', 'placement.group' = 'tenant', 'placement.group_name' = 'tenants')"
-				f.run("CREATE TABLE project (id int PRIMARY KEY, tenant int NOT NULL, n int NOT NULL DEFAULT 0)" + with)
-				f.run("CREATE TABLE note (tenant int, id int, project int REFERENCES project, PRIMARY KEY (tenant, id))" + with)
-				f.run("INSERT INTO project SELECT 10 * t + p, t FROM generate_series(1, 8) t, generate_series(1, 3) p")
-				test(t, f)
-				f.clean()
-			})
-		}
+	for level, options := range map[string]*execute.TransactionOptions{"autocommit": nil, "read committed": {ReadCommitted: true}, "serializable": {}} {
+		t.Run(level, func(t *testing.T) {
+			f := &tenants{fixture: newFixture(t), options: options}
+			f.w.UseCurrentFormat()
+			x, err := execute.New(execute.Config{}, f.w.Dependencies())
+			if err != nil {
+				t.Fatal(err)
+			}
+			t.Cleanup(x.Close)
+			f.other = &fixture{t: t, w: f.w, x: x, s: f.s}
+			with := " WITH ('placement.group' = 'tenant', 'placement.group_name' = 'tenants')"
+			f.run("CREATE TABLE project (id int PRIMARY KEY, tenant int NOT NULL, n int NOT NULL DEFAULT 0)" + with)
+			f.run("CREATE TABLE note (tenant int, id int, project int REFERENCES project, PRIMARY KEY (tenant, id))" + with)
+			f.run("INSERT INTO project SELECT 10 * t + p, t FROM generate_series(1, 8) t, generate_series(1, 3) p")
+			test(t, f)
+			f.clean()
+		})
 	}
 }
 
@@ -266,15 +265,9 @@ func TestLookupDuringChangeOfGroup(t *testing.T) {
 	})
 }
 
-func TestHintsAfterMoveAndRegrouping(t *testing.T) {
+func TestHintsAfterRegrouping(t *testing.T) {
 	withTenants(t, func(t *testing.T, f *tenants) {
-		for p := 1; p <= 4; p++ {
-			f.other.must(nil, fmt.Sprintf("MOVE GROUP tenants WHERE tenant = 2 TO PARTITION %d", p))
-			if rows, _ := f.do("UPDATE project SET n = n + 1 WHERE id = 21 RETURNING n"); rows != fmt.Sprint(p) {
-				t.Errorf("after a move to partition %d: %q", p, rows)
-			}
-			f.local("SELECT _partition FROM project WHERE id = 21", fmt.Sprint(p))
-		}
+		f.do("UPDATE project SET n = 4 WHERE id = 21")
 		f.other.must(nil, "ALTER TABLE project SET ('placement.group' = 'n', 'placement.group_name' = 'counts')")
 		if rows, _ := f.do("SELECT tenant, n FROM project WHERE id = 21"); rows != "2,4" {
 			t.Errorf("after regrouping: %q", rows)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/internal/rowlocks"
@@ -84,6 +85,14 @@ func (w *FakeCluster) change(make func(*catalog.Snapshot)) {
 	w.publish(next)
 }
 
+// UseCurrentFormat gives the cluster the current format version. Tables with static placement then get their placement
+// groups, which the fake otherwise ignores. It cannot move them.
+func (w *FakeCluster) UseCurrentFormat() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.change(func(s *catalog.Snapshot) { s.Cluster.Version = format.Version })
+}
+
 // CreateTable creates a table and installs it in all partitions.
 func (w *FakeCluster) CreateTable(_ context.Context, spec catalog.TableSpec) (t *catalog.Table, created bool, err error) {
 	err = w.alter(createTableEdit(spec, &t, &created))
@@ -115,6 +124,10 @@ func createTableEdit(spec catalog.TableSpec, made **catalog.Table, created *bool
 // tables that it references.
 func linkIndexesAndKeys(s *catalog.Snapshot, t *catalog.Table, number func() uint64) {
 	t.Indexes, t.ForeignKeys = slices.Clone(t.Indexes), slices.Clone(t.ForeignKeys)
+	defer t.ResolveFollowedKey()
+	if g := &t.Placement.Group; g.Columns > 0 && g.ID == 0 && t.Placement.Static && s.Cluster.Version == format.Version {
+		g.ID = object.TableID(number())
+	}
 	for i := range t.Indexes {
 		x := &t.Indexes[i]
 		if x.OID == 0 {
