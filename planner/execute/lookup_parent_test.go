@@ -26,7 +26,12 @@ func TestChildrenAreFoundInTheirParentsGroup(t *testing.T) {
 		f.local("SELECT count(*) FROM task WHERE project IN (21, 22)", "4")
 		f.local("SELECT count(*) FROM task WHERE project = 21 AND n = 5", "0")
 		f.local("SELECT n FROM task WHERE project = 21 FOR UPDATE", "0 0")
-		f.local("UPDATE task SET n = n + 1 WHERE project = 21 RETURNING n", "1 1")
+		const update = "UPDATE task SET n = n + 1 WHERE project = 21 RETURNING n"
+		if f.options != nil {
+			f.local(update, "1 1")
+		} else { // the fake does not report the partitions of a range write outside a transaction
+			f.want(nil, update, "1 1")
+		}
 		f.local("SELECT p.tenant FROM task t JOIN project p ON p.id = t.project WHERE t.id = 211", "2")
 		f.local("SELECT count(*) FROM task t JOIN project p ON p.id = t.project WHERE t.project = 21", "2")
 		for sql, want := range map[string]string{

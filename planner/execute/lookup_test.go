@@ -210,8 +210,6 @@ func TestParentRowLockBlocksWriters(t *testing.T) {
 		} {
 			f.other.fails(nil, sql, "55P03")
 		}
-		f.other.s.LockTimeout = 0
-		f.other.must(nil, "UPDATE project SET n = 1 WHERE id = 21")
 		f.commit(tx)
 	})
 }

@@ -15,7 +15,8 @@ import (
 // TestReferenceApplicationStaysInOnePartition checks that placement alone makes the unchanged reference application
 // single-partition, at both isolation levels, and also after its tenants have moved.
 func TestReferenceApplicationStaysInOnePartition(t *testing.T) {
-	conn := harness.Connect(t, harness.Start(t, 1, "--raft-groups", "4").Nodes[0])
+	node := harness.Start(t, 1, "--raft-groups", "4").Nodes[0]
+	conn := harness.Connect(t, node)
 	apply := func(script string) {
 		t.Helper()
 		if err := Apply(t.Context(), conn, script); err != nil {
@@ -65,6 +66,21 @@ func TestReferenceApplicationStaysInOnePartition(t *testing.T) {
 		t.Errorf("%d transactions left %d updates and %d comments", committed, updates, comments)
 	}
 	checkOtherStatements(t, conn)
+	checkParentLock(t, conn, harness.Connect(t, node))
+}
+
+// checkParentLock checks that a foreign key check blocks the same statements as in PostgreSQL.
+func checkParentLock(t *testing.T, conn, other *pgx.Conn) {
+	harness.MustExec(t, conn, "BEGIN; INSERT INTO comment (task_id, author_id) VALUES (61, 7)")
+	harness.MustExec(t, other, "UPDATE task SET title = 'z' WHERE id = 61")
+	harness.MustExec(t, other, "UPDATE task SET status_id = 3 WHERE id = 61")
+	harness.MustExec(t, other, "SET lock_timeout = '100ms'")
+	for _, sql := range []string{"DELETE FROM task WHERE id = 61", "DELETE FROM project WHERE id = 7", "SELECT FROM task WHERE id = 61 FOR UPDATE"} {
+		if _, err := other.Exec(t.Context(), sql); harness.SQLState(err) != "55P03" {
+			t.Errorf("%s: %v, want a lock timeout", sql, err)
+		}
+	}
+	harness.MustExec(t, conn, "COMMIT")
 }
 
 // checkOtherStatements checks the statements that an ORM sends for associations. Project 7 has the tasks 61 to 70.
