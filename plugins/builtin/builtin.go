@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/ssmr/ssmr/plugins/builtin/colocate"
 	"github.com/ssmr/ssmr/plugins/placement"
 )
 
@@ -14,7 +15,7 @@ const version = "1"
 
 // Policies returns all built-in policies.
 func Policies() []placement.Policy {
-	return []placement.Policy{hashPolicy{}, columnPolicy{}, listPolicy{}, rangePolicy{}, &leastLoadedPolicy{}}
+	return []placement.Policy{hashPolicy{}, columnPolicy{}, listPolicy{}, rangePolicy{}, &leastLoadedPolicy{}, colocate.New()}
 }
 
 // checkOptions returns an error if options contains a name that is not in known.

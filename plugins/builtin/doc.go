@@ -11,4 +11,6 @@
 //	range         maps ranges of a column's values to partitions
 //	              ('range.column' = 'year', 'range.bounds' = '2000,2010,2020')
 //	least_loaded  chooses the partition that holds the fewest bytes
+//	colocate      starts like hash, and then moves placement groups that are
+//	              used together into one partition (package colocate)
 package builtin
