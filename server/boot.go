@@ -277,6 +277,7 @@ func (n *Node) startPlanner(context.Context) error {
 		return err
 	}
 	n.startSampling()
+	n.openRebalancer()
 	executor, err := execute.New(execute.Config{
 		TransactionBytes: n.cfg.Limits.TransactionBytes, SnapshotAge: n.cfg.Limits.SnapshotAge, Logger: n.log.With("part", "execute"),
 		ReferenceRows: n.cfg.Limits.ReferenceRows, StatisticsDir: filepath.Join(n.dir.path, statisticsDir),

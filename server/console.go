@@ -97,8 +97,8 @@ func (n *Node) sampleTraffic(ctx context.Context) console.Sample {
 	for _, w := range workloads {
 		s.Nodes[w.Node] = console.Totals{Errors: w.Errors, Latency: w.Latency}
 	}
-	if groups, _ := n.monitor.busiestGroups(ctx); len(groups) > 0 {
-		s.Groups, _ = n.monitor.fillGroupLocations(ctx, groups[:min(len(groups), console.MaxSampledGroups)])
+	if groups, _ := n.monitor.BusyGroups(ctx); len(groups) > 0 {
+		s.Groups, _ = n.monitor.LocateGroups(ctx, groups[:min(len(groups), console.MaxSampledGroups)])
 	}
 	return s
 }

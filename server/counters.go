@@ -18,7 +18,7 @@ func (n *Node) counters() []status.Counter {
 		out = append(out, status.Counter{Name: c.Name, Value: c.Value})
 	}
 	out = append(out, status.Counter{Name: "memory_taken", Value: n.budget.Taken()})
-	return slices.Concat(out, n.policies.Counters(), n.executor.Counters(), n.samples.counters())
+	return slices.Concat(out, n.policies.Counters(), n.rebalancer.Counters(), n.executor.Counters(), n.samples.counters())
 }
 
 func (n *Node) handleCounters(context.Context, object.NodeID, []byte) ([]byte, error) {

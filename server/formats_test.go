@@ -28,6 +28,7 @@ func TestFormats(t *testing.T) {
 	})
 	g.Constants("allocator methods", formattest.Names{"led groups": methodLedGroups, "steps": methodAllocatorSteps})
 	g.Constants("sampling methods", formattest.Names{"size": methodSampleSize, "page": methodSamplePage, "reset": methodResetSamples})
+	g.Constants("rebalancer methods", formattest.Names{"status": methodRebalancing})
 	g.Constants("files of the data directory", formattest.Names{
 		"identity": identityFile, "copy of the identity": identityCopyFile, "lock": lockFile, "attempts": attemptsFile,
 		"state": stateDir, "log": logDir, "statistics": statisticsDir, "recovery": recoveryDir,
@@ -56,6 +57,7 @@ func TestFormats(t *testing.T) {
 	formattest.JSON[leadership](g, "leadership of a node")
 	formattest.JSON[[]status.Counter](g, "counters of a node")
 	formattest.JSON[[]status.PlacementPolicy](g, "placement policies of a node")
+	formattest.JSON[[]status.Rebalancing](g, "rounds of rebalancing")
 	formattest.JSON[[]status.Lock](g, "table locks of a node")
 	formattest.JSON[tablelocks.Claim](g, "table lock request")
 	formattest.JSON[[]traffic.Group](g, "traffic of placement groups")

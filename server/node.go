@@ -30,6 +30,7 @@ import (
 	"github.com/ssmr/ssmr/planner"
 	"github.com/ssmr/ssmr/planner/execute"
 	"github.com/ssmr/ssmr/server/membership"
+	"github.com/ssmr/ssmr/server/rebalance"
 	"github.com/ssmr/ssmr/server/registry"
 	"github.com/ssmr/ssmr/server/replicas"
 	"github.com/ssmr/ssmr/server/upgrade"
@@ -70,6 +71,7 @@ type Node struct {
 	cache         *oracle.Cache
 	cacheIfReady  atomic.Pointer[oracle.Cache] // same as cache, for components that start before it
 	policies      *registry.Registry
+	rebalancer    *rebalance.Loop
 	monitor       *clusterMonitor
 	locks         *advisory.Manager
 	channels      *notify.Broker

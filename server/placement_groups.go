@@ -21,52 +21,78 @@ const methodGroupTraffic uint16 = 0x030b
 // maxReportedGroups limits the number of placement groups that ssmr.groups shows.
 const maxReportedGroups = 512
 
+// maxLocatedGroups limits the number of placement groups in one call to the oracle.
+const maxLocatedGroups = 2048
+
 func (n *Node) handleGroupTraffic(context.Context, object.NodeID, []byte) ([]byte, error) {
 	return json.Marshal(n.executor.GroupTraffic())
 }
 
 // Groups returns the placement groups that receive the most commands across all nodes, busiest first.
 func (m *clusterMonitor) Groups(ctx context.Context) ([]status.PlacementGroup, error) {
-	groups, err := m.busiestGroups(ctx)
+	groups, err := m.BusyGroups(ctx)
 	if err != nil {
 		return nil, err
 	}
-	if groups, err = m.fillGroupLocations(ctx, groups); err != nil {
+	if groups, err = m.LocateGroups(ctx, groups[:min(len(groups), maxReportedGroups)]); err != nil {
 		return nil, err
 	}
-	m.fillGroupSizes(ctx, groups)
+	m.MeasureGroups(ctx, groups)
 	return groups, ctx.Err()
 }
 
-func (m *clusterMonitor) busiestGroups(ctx context.Context) ([]status.PlacementGroup, error) {
-	traffic, err := gatherFromNodes(ctx, m, methodGroupTraffic, m.node.executor.GroupTraffic, func(*traffic.Group, object.NodeID) {})
+// BusyGroups returns the rates of all placement groups that the nodes have counted, busiest first.
+func (m *clusterMonitor) BusyGroups(ctx context.Context) ([]status.PlacementGroup, error) {
+	type nodeTraffic struct {
+		traffic.Group
+		node object.NodeID
+	}
+	own := func() (rates []nodeTraffic) {
+		for _, g := range m.node.executor.GroupTraffic() {
+			rates = append(rates, nodeTraffic{Group: g})
+		}
+		return rates
+	}
+	rates, err := gatherFromNodes(ctx, m, methodGroupTraffic, own, func(t *nodeTraffic, node object.NodeID) { t.node = node })
 	if err != nil {
 		return nil, err
 	}
-	sums := make(map[object.ID]float64)
-	for _, t := range traffic {
-		sums[object.ID(t.Group)] += t.CommandsPerSecond
-	}
-	groups := make([]status.PlacementGroup, 0, len(sums))
-	for id, n := range sums {
-		groups = append(groups, status.PlacementGroup{ID: id, CommandsPerSecond: n})
+	var groups []status.PlacementGroup
+	index, cluster := make(map[object.ID]int), m.node.clusterRecord()
+	for _, t := range rates {
+		id := object.ID(t.Group.Group)
+		if _, ok := index[id]; !ok {
+			index[id], groups = len(groups), append(groups, status.PlacementGroup{ID: id})
+		}
+		g := &groups[index[id]]
+		g.CommandsPerSecond += t.CommandsPerSecond
+		if n := cluster.Node(t.node); n != nil && n.Labels[catalog.RegionLabel] != "" {
+			if g.Regions == nil {
+				g.Regions = make(map[string]float64)
+			}
+			g.Regions[n.Labels[catalog.RegionLabel]] += t.CommandsPerSecond
+		}
 	}
 	slices.SortFunc(groups, func(a, b status.PlacementGroup) int {
 		return cmp.Or(cmp.Compare(b.CommandsPerSecond, a.CommandsPerSecond), cmp.Compare(a.ID, b.ID))
 	})
-	return groups[:min(len(groups), maxReportedGroups)], nil
+	return groups, nil
 }
 
-// fillGroupLocations sets the location of each placement group, and returns only the groups that exist. The input
+// LocateGroups sets the location of each placement group, and returns only the groups that exist. The input
 // may include others, because clients can send commands for a placement group that does not exist.
-func (m *clusterMonitor) fillGroupLocations(ctx context.Context, groups []status.PlacementGroup) ([]status.PlacementGroup, error) {
+func (m *clusterMonitor) LocateGroups(ctx context.Context, groups []status.PlacementGroup) ([]status.PlacementGroup, error) {
 	ids := make([]object.ID, len(groups))
 	for i := range groups {
 		ids[i] = groups[i].ID
 	}
-	places, err := m.node.cache.Places(ctx, ids)
-	if err != nil {
-		return nil, err
+	var places []catalog.PlacementEvent
+	for batch := range slices.Chunk(ids, maxLocatedGroups) {
+		more, err := m.node.cache.Places(ctx, batch)
+		if err != nil {
+			return nil, err
+		}
+		places = append(places, more...)
 	}
 	snap := m.node.cache.Catalog()
 	existing := groups[:0]
@@ -85,8 +111,8 @@ func (m *clusterMonitor) fillGroupLocations(ctx context.Context, groups []status
 	return existing, nil
 }
 
-// fillGroupSizes sets the size of each placement group whose partition responds in time.
-func (m *clusterMonitor) fillGroupSizes(ctx context.Context, groups []status.PlacementGroup) {
+// MeasureGroups sets the size of each placement group whose partition responds in time.
+func (m *clusterMonitor) MeasureGroups(ctx context.Context, groups []status.PlacementGroup) {
 	ctx, cancel := context.WithTimeout(ctx, peerQueryTimeout)
 	defer cancel()
 	in := make(map[object.PartitionID][]int)

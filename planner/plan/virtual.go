@@ -24,6 +24,7 @@ const (
 	LocksTable
 	CountersTable
 	GroupsTable
+	RebalancingTable
 	JobsTable
 	AllocatorTable
 	StatementsTable
@@ -214,6 +215,18 @@ var virtualTables = map[string]*VirtualTable{
 		{Name: "transaction", Type: datum.Text}, // NULL for a statement outside a transaction
 		{Name: "granted", Type: datum.Bool},     // false while the lock is being waited for
 		{Name: "schema", Type: datum.Text},      // the table's schema
+	}},
+	"rebalancing": {Kind: RebalancingTable, Schema: VirtualSchema, Name: "rebalancing", MonitorOnly: true, Columns: []VirtualColumn{
+		{Name: "schema", Type: datum.Text},
+		{Name: "name", Type: datum.Text}, // of the placement groups
+		{Name: "policy", Type: datum.Text},
+		{Name: "node", Type: datum.Text}, // the oracle's leader
+		{Name: "started", Type: datum.TimestampTZ},
+		{Name: "groups", Type: datum.Int4},  // placement groups that the policy was given
+		{Name: "samples", Type: datum.Int4}, // transactions that the policy was given
+		{Name: "requested", Type: datum.Int4},
+		{Name: "moved", Type: datum.Int4},
+		{Name: "status", Type: datum.Text}, // the policy's explanation
 	}},
 	"groups": {Kind: GroupsTable, Schema: VirtualSchema, Name: "groups", MonitorOnly: true, Columns: []VirtualColumn{
 		{Name: "name", Type: datum.Text}, // the placement group name that MOVE GROUP takes

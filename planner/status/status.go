@@ -30,6 +30,8 @@ type Source interface {
 	Locks(ctx context.Context) ([]Lock, error)
 	// Groups returns the few hundred placement groups that receive the most commands, busiest first.
 	Groups(ctx context.Context) ([]PlacementGroup, error)
+	// Rebalancing returns the latest round of rebalancing for each name of placement groups.
+	Rebalancing(ctx context.Context) ([]Rebalancing, error)
 	// Counters returns the counters of all reachable nodes, accumulated since each node started.
 	Counters(ctx context.Context) ([]Counter, error)
 	// AllocatorSteps returns the steps that the allocator is executing or cannot start.
@@ -127,6 +129,7 @@ type Lock struct {
 type PlacementGroup struct {
 	ID                object.ID // see catalog.Table.DirectoryID
 	CommandsPerSecond float64
+	Regions           map[string]float64     // CommandsPerSecond by the region of the clients' nodes
 	Placed            catalog.PlacementEvent // PlacementEvent.At is zero if it has never left its home partition
 	Size              *Size                  // nil if counting would take too long or the leader did not respond
 }

@@ -44,6 +44,8 @@ func Rows(ctx context.Context, t *plan.VirtualTable, in Source, snap *catalog.Sn
 		return lockRows(ctx, in, snap, actor)
 	case plan.GroupsTable:
 		return placementGroupRows(ctx, in, snap, actor)
+	case plan.RebalancingTable:
+		return rebalancingRows(ctx, in, snap, actor)
 	case plan.JobsTable:
 		return jobRows(ctx, in, snap, sessions)
 	case plan.AllocatorTable:

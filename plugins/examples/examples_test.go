@@ -72,3 +72,7 @@ func TestRooms(t *testing.T) {
 		t.Errorf("the plugin does not rebalance: %s", got)
 	}
 }
+
+func TestNearby(t *testing.T) {
+	passes(t, verify.Config{Program: build(t, "nearby"), Table: messages(t)})
+}

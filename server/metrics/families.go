@@ -104,6 +104,10 @@ var sections = []struct {
 		{"ssmr_placement_calls_total", counter, "", "Calls to placement policies, whether built in or plugins.", fromCounter("policy_calls")},
 		{"ssmr_placement_errors_total", counter, "", "Calls to placement policies that timed out or returned an invalid answer.", fromCounter("policy_errors")},
 		{"ssmr_placement_fallbacks_total", counter, "", "Objects that a table's fallback policy has placed because the table's own policy failed.", fromCounter("policy_fall_backs")},
+		{"ssmr_rebalance_rounds_total", counter, "", "Rounds in which this node, as the oracle's leader, has asked a policy to rebalance placement groups.", fromCounter("rebalance_rounds")},
+		{"ssmr_rebalance_failures_total", counter, "", "Rounds of rebalancing that failed. ssmr.rebalancing shows the error.", fromCounter("rebalance_failures")},
+		{"ssmr_rebalance_moves_total", counter, "", "Placement groups that rebalancing has moved.", fromCounter("rebalance_moves")},
+		{"ssmr_rebalance_dropped_moves_total", counter, "", "Requested moves that rebalancing did not execute, for example because of the move budget or a lock.", fromCounter("rebalance_dropped_moves")},
 		{"ssmr_plugins", gauge, "state", "Plugins on this node, by their state in ssmr.policies.",
 			serving(func(s *Serving, out series) {
 				for state, n := range s.Plugins {

@@ -4,6 +4,7 @@
 //	r := registry.New(registry.Config{...}, registry.Dependencies{...})
 //	places, err := r.Place(ctx, request)                      // planner/execute.PlacementPolicies
 //	placement, err := r.Placement(ctx, table, "geo", options) // planner/bind.PlacementPolicies
+//	moves, v, err := r.Rebalance(ctx, table, region, balance) // server/rebalance.Policies
 //	err = r.Close()
 //
 // # Plugins

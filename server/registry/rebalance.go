@@ -2,117 +2,107 @@ package registry
 
 import (
 	"context"
-	"maps"
+	"fmt"
 	"slices"
 	"time"
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/planner/execute/routing"
-	"github.com/ssmr/ssmr/planner/status"
 	"github.com/ssmr/ssmr/plugins/placement"
 )
 
-// maxRebalanceMoves limits the number of moves that are taken from one Rebalance response.
-const maxRebalanceMoves = 64
-
-// PlacementGroupMove is a move of a placement group that a policy has requested.
-type PlacementGroupMove struct {
-	Group  object.ID
-	To     object.PartitionID
-	Bytes  int64
-	Origin catalog.PlacementOrigin
-}
-
-// Rebalances reports whether the table's policy rebalances placement groups.
-func (r *Registry) Rebalances(t *catalog.Table) bool {
-	if !t.Placement.IsPlugin || !t.Grouped() {
-		return false
+// Rebalances reports whether the table's policy rebalances placement groups, and returns the policy's default budget.
+func (r *Registry) Rebalances(t *catalog.Table) (defaults placement.Budget, ok bool) {
+	if !t.Grouped() {
+		return defaults, false
+	}
+	if !t.Placement.IsPlugin {
+		d, err := r.tableInfoFor(t)
+		if err != nil {
+			return defaults, false
+		}
+		if throttled, ok := d.builtin.(placement.Throttled); ok {
+			defaults = throttled.DefaultBudget()
+		}
+		_, ok = d.builtin.(placement.Rebalancer)
+		return defaults, ok
 	}
 	r.configureTable(t)
 	r.mu.RLock()
 	defer r.mu.RUnlock()
 	a := r.capabilities[t.ID]
-	return a != nil && a.version == t.Version && a.rebalances
+	return defaults, a != nil && a.version == t.Version && a.rebalances
 }
 
-// Rebalance asks the table's policy which of the given placement groups to move. groups must be sorted busiest
-// first. The returned moves are validated like the results of Place; the caller executes them.
+// Rebalance sets b.Table and b.Partitions, and asks the table's policy which of b.Groups to move. It returns the
+// allowed moves, at most one for each group, and the policy's version. The caller executes the moves.
 //
-// If the table requires regions, the policy is asked once for each region, and sees all other partitions as closed.
-func (r *Registry) Rebalance(ctx context.Context, t *catalog.Table, groups []status.PlacementGroup) (moves []PlacementGroupMove, _ error) {
-	snap, request := r.deps.Catalog.Catalog(), &routing.PlacementRequest{Table: t}
-	regional := snap.RegionTable(t)
-	if !regional.Rules.RequiresRegion() {
-		return r.rebalanceIn(ctx, r.partitionViewFor(snap, request), groups)
-	}
-	byRegion := make(map[string][]status.PlacementGroup)
-	for _, g := range groups {
-		region := regional.RegionOf(g.ID)
-		byRegion[region] = append(byRegion[region], g)
-	}
-	for _, region := range slices.Sorted(maps.Keys(byRegion)) {
-		view := r.partitionViewFor(snap, request)
-		view.restrictTo(region)
-		more, err := r.rebalanceIn(ctx, view, byRegion[region])
-		if err != nil {
-			return nil, err
-		}
-		moves = append(moves, more...)
-	}
-	return moves, nil
-}
-
-// rebalanceIn asks for moves to the partitions that a view allows.
-func (r *Registry) rebalanceIn(ctx context.Context, v *partitionView, groups []status.PlacementGroup) ([]PlacementGroupMove, error) {
-	t := v.table
-	p := r.lookupPlugin(t.Placement.Policy)
-	if p == nil {
-		return nil, r.unknownPolicyError(t.Placement.Policy)
-	}
-	plugin, err := p.current(ctx)
-	if plugin == nil {
-		return nil, err
-	}
+// If the table requires regions, all groups must belong to the given region, and the policy sees the partitions of
+// other regions as closed.
+func (r *Registry) Rebalance(ctx context.Context, t *catalog.Table, region string, b *placement.Balance) (moves []placement.Move, version string, _ error) {
 	d, err := r.tableInfoFor(t)
 	if err != nil {
-		return nil, err
+		return nil, "", err
 	}
-	balance := &placement.Balance{Table: &d.table, Partitions: v.partitions, Groups: make([]placement.Group, len(groups))}
-	for i := range groups {
-		g := &groups[i]
-		balance.Groups[i] = placement.Group{
-			Key: status.PlacementGroupKey(t, g.ID), Partition: uint32(g.Placed.To), CommandsPerSecond: g.CommandsPerSecond, Pinned: g.Placed.Pinned,
-		}
-		if g.Size != nil {
-			balance.Groups[i].Objects, balance.Groups[i].Bytes = g.Size.Objects, g.Size.Bytes
+	snap := r.deps.Catalog.Catalog()
+	v := r.partitionViewFor(snap, &routing.PlacementRequest{Table: t})
+	if snap.RegionTable(t).Rules.RequiresRegion() {
+		v.restrictTo(region)
+	}
+	b.Table, b.Partitions = &d.table, v.partitions
+	if moves, version, err = r.callRebalancer(ctx, t, d, b); err != nil {
+		return nil, "", err
+	}
+	moves = v.allowedMoves(b.Groups, moves)
+	if v.regional && t.Placement.IsPlugin { // the built-in rebalancer quotes no values
+		for i := range moves {
+			moves[i].Reason = regionReason(region)
 		}
 	}
+	return moves, version, nil
+}
+
+// callRebalancer calls the table's policy and records the call in the statistics.
+func (r *Registry) callRebalancer(ctx context.Context, t *catalog.Table, d *tableInfo, b *placement.Balance) (moves []placement.Move, version string, err error) {
+	var stats *policyStats
 	began := time.Now()
-	moves, version, err := plugin.Rebalance(ctx, t.Placement.Options, balance)
-	failed := 0
-	if err != nil {
-		failed = 1
-	}
-	for _, tally := range []*policyStats{&p.policyStats, &r.total} {
-		tally.calls.Add(1)
-		tally.errors.Add(int64(failed))
-	}
-	p.policyStats.recordLatency(time.Since(began))
-	if err != nil {
-		return nil, err
-	}
-	var out []PlacementGroupMove
-	for _, m := range moves[:min(len(moves), maxRebalanceMoves)] {
-		to, asked := object.PartitionID(m.Partition), &balance.Groups[m.Group]
-		if _, ok := v.allows(to, asked.Bytes); !ok || asked.Pinned || asked.Partition == m.Partition {
-			continue
+	if rebalancer, ok := d.builtin.(placement.Rebalancer); ok {
+		stats, version = &r.builtin[t.Placement.Policy].stats, d.builtin.Version()
+		moves, err = rebalancer.Rebalance(ctx, b)
+	} else {
+		p := r.lookupPlugin(t.Placement.Policy)
+		if p == nil {
+			return nil, "", r.unknownPolicyError(t.Placement.Policy)
 		}
-		if v.regional {
-			m.Reason = regionReason(v.region)
+		plugin, startErr := p.current(ctx)
+		if plugin == nil {
+			return nil, "", fmt.Errorf("plugin is not running on this node: %w", startErr)
 		}
-		out = append(out, PlacementGroupMove{Group: groups[m.Group].ID, To: to, Bytes: asked.Bytes,
-			Origin: catalog.PlacementOrigin{Policy: t.Placement.Policy, Version: version, Reason: m.Reason}})
+		stats = &p.policyStats
+		moves, version, err = plugin.Rebalance(ctx, t.Placement.Options, b)
 	}
-	return out, nil
+	stats.recordLatency(time.Since(began))
+	for _, tally := range []*policyStats{stats, &r.total} {
+		if tally.calls.Add(1); err != nil {
+			tally.errors.Add(1)
+		}
+	}
+	return moves, version, err
+}
+
+// allowedMoves removes the moves that break a rule, change nothing, or repeat a group. A partition must have capacity
+// for all of its arrivals, even if none of its departures succeeds.
+func (v *partitionView) allowedMoves(groups []placement.Group, moves []placement.Move) []placement.Move {
+	arriving, moving := make(map[uint32]int64), make(map[int]bool)
+	return slices.DeleteFunc(moves, func(m placement.Move) bool {
+		g := &groups[m.Group]
+		_, ok := v.allows(object.PartitionID(m.Partition), arriving[m.Partition]+g.Bytes)
+		if !ok || g.Pinned || g.InCooldown || g.Partition == m.Partition || moving[m.Group] {
+			return true
+		}
+		arriving[m.Partition] += g.Bytes
+		moving[m.Group] = true
+		return false
+	})
 }

@@ -2,13 +2,15 @@ package registry
 
 import (
 	"context"
+	"slices"
+	"strings"
 	"testing"
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/planner/plan"
-	"github.com/ssmr/ssmr/planner/status"
+	"github.com/ssmr/ssmr/plugins/placement"
 )
 
 // rooms returns a table whose rows are in placement groups by country.
@@ -28,30 +30,61 @@ func groupOf(t *testing.T, of *catalog.Table, country string) object.ID {
 	return id
 }
 
+func (f *fixture) rebalances(t *catalog.Table) bool {
+	_, ok := f.Rebalances(t)
+	return ok
+}
+
 // TestRebalance checks that the placement group moves proposed by a policy are validated like its placements.
 func TestRebalance(t *testing.T) {
 	f := newFixture(t, nil)
 	of := rooms()
-	f.catalog.change(func(next *catalog.Snapshot) { next.Tables[of.ID] = of })
+	f.catalog.change(func(next *catalog.Snapshot) {
+		next.Tables[of.ID] = of
+		next.Partitions[1].Capacity, next.Partitions[1].RaftGroup = 1<<30, 3
+	})
 	f.catalog.policies(catalog.PlacementPolicy{Name: "remote", Plugin: f.program("balances")})
-	until(t, "the plugin declares that it rebalances", func() bool { return f.Rebalances(of) })
-	if f.Rebalances(table("remote", nil)) {
+	until(t, "the plugin declares that it rebalances", func() bool { return f.rebalances(of) })
+	if f.rebalances(table("remote", nil)) {
 		t.Error("a table without placement groups was rebalanced")
 	}
-	var groups []status.PlacementGroup
-	for i, country := range []string{"there", "pinned", "unknown", "de"} { // the first is already at its destination
-		groups = append(groups, status.PlacementGroup{
-			ID: groupOf(t, of, country), CommandsPerSecond: 10, Size: &status.Size{Objects: 1, Bytes: 5},
-			Placed: catalog.PlacementEvent{To: object.PartitionID(2 - min(i, 1)), Pinned: country == "pinned"},
+	b := new(placement.Balance)
+	// The first group is already at its destination, and the last one no longer fits.
+	for i, country := range []string{"there", "pinned", "cooling", "unknown", "de", "fr"} {
+		b.Groups = append(b.Groups, placement.Group{
+			Key: []string{country}, Objects: 1, Bytes: 600 << 20, Partition: uint32(2 - min(i, 1)), Pinned: country == "pinned", InCooldown: country == "cooling",
 		})
 	}
-	moves, err := f.Rebalance(context.Background(), of, groups)
-	if err != nil {
-		t.Fatal(err)
+	moves, version, err := f.Rebalance(context.Background(), of, "", b)
+	if err != nil || version != "balances" || !slices.Equal(moves, []placement.Move{{Group: 4, Partition: 2, Reason: "de is busy"}}) {
+		t.Errorf("got %+v, %q, %v", moves, version, err)
 	}
-	if len(moves) != 1 || moves[0].Group != groups[3].ID || moves[0].To != 2 || moves[0].Bytes != 5 ||
-		moves[0].Origin != (catalog.PlacementOrigin{Policy: "remote", Version: "balances", Reason: "de is busy"}) {
-		t.Errorf("%+v", moves)
+	if p := b.Partitions[1]; p.RaftGroup != 3 || p.Capacity != 1<<30 {
+		t.Errorf("the policy was given %+v", p)
+	}
+}
+
+// TestBuiltinRebalancer checks that colocate needs format version 8, is static, and is called with its default budget.
+func TestBuiltinRebalancer(t *testing.T) {
+	f := newFixture(t, nil)
+	of := rooms()
+	f.catalog.change(func(next *catalog.Snapshot) { next.Cluster.Revision, next.Cluster.Version = 1, 7 })
+	if _, err := f.Placement(context.Background(), of, "colocate", nil); err == nil {
+		t.Error("colocate was accepted at format version 7")
+	}
+	f.catalog.change(func(next *catalog.Snapshot) { next.Cluster.Version = 8 })
+	placed, err := f.Placement(context.Background(), of, "colocate", nil)
+	if err != nil || !placed.Static {
+		t.Fatalf("got %+v, %v", placed, err)
+	}
+	placed.Group = of.Placement.Group
+	of.Placement = placed
+	if defaults, ok := f.Rebalances(of); !ok || defaults.MovesPerSecond == 0 || defaults.Cooldown == 0 {
+		t.Errorf("got %+v, %t", defaults, ok)
+	}
+	b := new(placement.Balance)
+	if moves, _, err := f.Rebalance(context.Background(), of, "", b); err != nil || len(moves) > 0 || !strings.Contains(b.Status, "one Raft group") {
+		t.Errorf("got %+v, %q, %v", moves, b.Status, err)
 	}
 }
 

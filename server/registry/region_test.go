@@ -2,6 +2,7 @@ package registry
 
 import (
 	"context"
+	"slices"
 	"strings"
 	"testing"
 
@@ -9,7 +10,7 @@ import (
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
-	"github.com/ssmr/ssmr/planner/status"
+	"github.com/ssmr/ssmr/plugins/placement"
 )
 
 // TestRowsStayInTheirRegion checks that neither a policy's choice, its failure nor a row's current partition takes a row
@@ -64,7 +65,7 @@ func TestRowsStayInTheirRegion(t *testing.T) {
 	}
 }
 
-// TestRebalanceByRegion checks that a policy balances each region by itself, and cannot move a placement group out of it.
+// TestRebalanceByRegion checks that a policy cannot move a placement group out of its region.
 func TestRebalanceByRegion(t *testing.T) {
 	f := newFixture(t, nil)
 	of := rooms()
@@ -76,11 +77,14 @@ func TestRebalanceByRegion(t *testing.T) {
 		}
 	})
 	f.catalog.policies(catalog.PlacementPolicy{Name: "remote", Plugin: f.program("balances")})
-	until(t, "the plugin declares that it rebalances", func() bool { return f.Rebalances(of) })
-	moves, err := f.Rebalance(context.Background(), of, []status.PlacementGroup{
-		{ID: groupOf(t, of, "us"), Placed: catalog.PlacementEvent{To: 2}}, {ID: groupOf(t, of, "eu"), Placed: catalog.PlacementEvent{To: 1}},
-	})
-	if err != nil || len(moves) != 1 || moves[0].Group != groupOf(t, of, "eu") || moves[0].To != 3 || moves[0].Origin.Reason != "requires region eu" {
-		t.Errorf("got %+v, %v", moves, err)
+	until(t, "the plugin declares that it rebalances", func() bool { return f.rebalances(of) })
+	for region, c := range map[string]struct {
+		from uint32
+		want []placement.Move
+	}{"us": {2, nil}, "eu": {1, []placement.Move{{Partition: 3, Reason: "requires region eu"}}}} {
+		b := &placement.Balance{Groups: []placement.Group{{Key: []string{region}, Partition: c.from}}}
+		if moves, _, err := f.Rebalance(context.Background(), of, region, b); err != nil || !slices.Equal(moves, c.want) {
+			t.Errorf("region %s: got %+v, %v", region, moves, err)
+		}
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/planner/execute/routing"
+	"github.com/ssmr/ssmr/plugins/builtin/colocate"
 	"github.com/ssmr/ssmr/plugins/host"
 	"github.com/ssmr/ssmr/plugins/placement"
 )
@@ -47,6 +48,11 @@ const (
 // It waits up to Config.StartTimeout for a plugin to start.
 func (r *Registry) Placement(ctx context.Context, t *catalog.Table, policy string, options map[string]string) (catalog.Placement, error) {
 	if b := r.builtin[policy]; b != nil {
+		if policy == colocate.Name {
+			if err := r.deps.Catalog.Catalog().Cluster.Require(8, "placement policy colocate"); err != nil {
+				return catalog.Placement{}, err
+			}
+		}
 		return r.builtinPlacement(b.policy, t, options)
 	}
 	err := r.validateWithPlugin(ctx, t, policy, options)
@@ -89,7 +95,7 @@ func (r *Registry) Builtin(policy string) bool { return r.builtin[policy] != nil
 // Fallback returns an error unless the policy can serve as the table's fallback. A fallback must be a built-in
 // policy that yields static placement when it is given no options.
 func (r *Registry) Fallback(t *catalog.Table, policy string) error {
-	if b := r.builtin[policy]; b != nil {
+	if b := r.builtin[policy]; b != nil && policy != colocate.Name { // a fallback never rebalances
 		if placed, err := r.builtinPlacement(b.policy, t, nil); err == nil && placed.Static {
 			return nil
 		}

@@ -69,6 +69,7 @@ func TestDocuments(t *testing.T) {
 		"concepts/transactions.md",
 		"guides/monitoring.md",
 		"guides/operations.md",
+		"guides/colocate.md",
 		"guides/console.md",
 		"guides/placement.md",
 		"guides/reference-tables.md",

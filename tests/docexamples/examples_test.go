@@ -13,7 +13,7 @@ import (
 )
 
 // example builds an example plugin, starts a server that can load it, and runs the SQL in the example's README.
-func example(t *testing.T, name string) *harness.Cluster {
+func example(t *testing.T, name string, flags ...string) *harness.Cluster {
 	t.Helper()
 	dir := t.TempDir()
 	out, err := exec.Command("go", "build", "-o", filepath.Join(dir, name+"-policy"), "github.com/ssmr/ssmr/plugins/examples/"+name).CombinedOutput()
@@ -21,7 +21,7 @@ func example(t *testing.T, name string) *harness.Cluster {
 		t.Fatalf("%v\n%s", err, out)
 	}
 	// The long timeout keeps a slow machine from triggering the fallback policy.
-	cluster := harness.Start(t, 1, "--plugins-dir", dir, "--plugins-call-timeout", "10s")
+	cluster := harness.Start(t, 1, append(flags, "--plugins-dir", dir, "--plugins-call-timeout", "10s")...)
 	paste(t, cluster, blocksOf(t, filepath.Join(root, "plugins/examples", name, "README.md"), "sql"))
 	return cluster
 }
@@ -46,6 +46,21 @@ func becomes(t *testing.T, cluster *harness.Cluster, want, query string) {
 		}
 		time.Sleep(10 * time.Millisecond)
 	}
+}
+
+// TestNearby follows the README of plugins/examples/nearby. Reading a profile through a node in a region moves it to
+// that region's partition.
+func TestNearby(t *testing.T) {
+	t.Parallel()
+	cluster := example(t, "nearby", "--labels", "region=us")
+	conn := harness.Connect(t, cluster.Nodes[0])
+	var other string
+	if err := conn.QueryRow(t.Context(), "SELECT (_partition % 4 + 1)::text FROM profile").Scan(&other); err != nil {
+		t.Fatal(err)
+	}
+	harness.MustExec(t, conn, "ALTER PARTITION "+other+" SET (require = 'region=us')")
+	becomes(t, cluster, other, "SELECT _partition::text FROM profile WHERE id = 1")
+	becomes(t, cluster, "100 % of its commands come from region us", "SELECT reason FROM ssmr.groups WHERE name = 'users'")
 }
 
 // TestGeo follows the README of plugins/examples/geo, in which an object moves after its country is updated.

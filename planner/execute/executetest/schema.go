@@ -415,6 +415,10 @@ func (v statusSource) AllocatorSteps(context.Context) ([]status.AllocatorStep, e
 	return nil, nil
 }
 
+func (v statusSource) Rebalancing(context.Context) ([]status.Rebalancing, error) {
+	return nil, nil
+}
+
 func (v statusSource) Policies(context.Context) ([]status.PlacementPolicy, error) {
 	return []status.PlacementPolicy{{Name: "hash", Kind: "builtin", Static: true, State: "ready"},
 		{Name: "chosen", Kind: "builtin", State: "failed", Error: fmt.Sprintf("%d partitions only", len(v.w.partitions))}}, nil

@@ -1,0 +1,168 @@
+package rebalance
+
+import (
+	"cmp"
+	"context"
+	"log/slog"
+	"maps"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/ssmr/ssmr/internal/backoff"
+	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/workload"
+	"github.com/ssmr/ssmr/planner/status"
+	"github.com/ssmr/ssmr/plugins/placement"
+)
+
+const (
+	// interval is the pause between rounds. It roughly matches the load measurement window, so that a policy sees the
+	// effect of its previous decision.
+	interval = 6 * time.Second
+	// After a round, its placement groups are skipped for planningPauseFactor times as long as planning took, but for
+	// at most maxPlanningPause.
+	planningPauseFactor = 10
+	maxPlanningPause    = time.Minute
+	// roundTimeout limits one round, including its moves.
+	roundTimeout = 90 * time.Second
+)
+
+// Dependencies holds the components that a Loop uses. Only Logger may be nil.
+type Dependencies struct {
+	Oracle   Oracle
+	Policies Policies
+	Monitor  Monitor
+	Samples  workload.Source
+	// Active reports whether this node leads the oracle.
+	Active func() bool
+	Logger *slog.Logger
+}
+
+// Oracle provides the catalog and executes moves.
+type Oracle interface {
+	Catalog() *catalog.Snapshot
+	Move(ctx context.Context, request catalog.MoveRequest) ([]catalog.MoveResult, error)
+}
+
+// Policies calls placement policies. registry.Registry implements it and documents the methods.
+type Policies interface {
+	Rebalances(t *catalog.Table) (defaults placement.Budget, ok bool)
+	Rebalance(ctx context.Context, t *catalog.Table, region string, b *placement.Balance) (moves []placement.Move, version string, err error)
+}
+
+// Monitor observes placement groups.
+type Monitor interface {
+	// BusyGroups returns the placement groups that the nodes have counted commands for, with their rates.
+	BusyGroups(ctx context.Context) ([]status.PlacementGroup, error)
+	// LocateGroups sets each group's location, and omits the groups that have none.
+	LocateGroups(ctx context.Context, groups []status.PlacementGroup) ([]status.PlacementGroup, error)
+	// MeasureGroups sets the sizes of as many located groups as each partition can count quickly, in order.
+	MeasureGroups(ctx context.Context, groups []status.PlacementGroup)
+}
+
+// Loop periodically asks placement policies for moves and executes them.
+type Loop struct {
+	deps Dependencies
+	log  *slog.Logger
+
+	// Only Run uses these fields.
+	window sampleWindow
+	recent recentMoves
+	names  map[object.TableID]*groupName // by catalog.PlacementGroup.ID
+
+	rounds, failures, moved, dropped atomic.Int64
+
+	mu       sync.Mutex
+	statuses map[object.TableID]status.Rebalancing // guarded by mu
+}
+
+// groupName is the state of the placement groups that share one name.
+type groupName struct {
+	table    *catalog.Table // the first member table
+	defaults placement.Budget
+	sizes    sizeCache
+	// nextRound and nextBatch are the earliest times to plan again and to move more groups.
+	nextRound, nextBatch time.Time
+}
+
+// New returns a Loop, which does nothing until Run is called.
+func New(deps Dependencies) *Loop {
+	return &Loop{deps: deps, log: cmp.Or(deps.Logger, slog.New(slog.DiscardHandler)), statuses: make(map[object.TableID]status.Rebalancing)}
+}
+
+// Run rebalances until ctx is done.
+func (l *Loop) Run(ctx context.Context) {
+	for backoff.Sleep(ctx, interval) {
+		snap := l.deps.Oracle.Catalog()
+		if l.updateNames(snap); len(l.names) == 0 {
+			l.window, l.recent = sampleWindow{}, nil
+			continue
+		}
+		l.runRounds(ctx, snap)
+	}
+}
+
+// updateNames determines which placement groups this node has to rebalance, and forgets all others.
+func (l *Loop) updateNames(snap *catalog.Snapshot) {
+	names := make(map[object.TableID]*groupName)
+	if l.deps.Active() {
+		for id, g := range snap.Groups {
+			t := snap.TableByOID(g.OID)
+			if t == nil {
+				continue
+			}
+			if defaults, ok := l.deps.Policies.Rebalances(t); ok {
+				name := cmp.Or(l.names[id], new(groupName))
+				name.table, name.defaults, names[id] = t, defaults, name
+			}
+		}
+	}
+	l.names = names
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	maps.DeleteFunc(l.statuses, func(id object.TableID, _ status.Rebalancing) bool { return names[id] == nil })
+}
+
+// runRounds runs one round for each name that is due.
+func (l *Loop) runRounds(ctx context.Context, snap *catalog.Snapshot) {
+	fetching, cancel := context.WithTimeout(ctx, roundTimeout)
+	defer cancel()
+	if err := l.window.update(fetching, l.deps.Samples, snap, func(id object.TableID) bool { return l.names[id] != nil }); err != nil {
+		l.log.Debug("could not fetch transaction samples", "reason", err)
+	}
+	l.recent.expire()
+	busy, err := l.deps.Monitor.BusyGroups(fetching)
+	if err != nil {
+		l.log.Debug("could not fetch the traffic of placement groups", "reason", err)
+		return
+	}
+	for _, id := range slices.Sorted(maps.Keys(l.names)) {
+		if name := l.names[id]; ctx.Err() == nil && !time.Now().Before(name.nextRound) {
+			r := &round{Loop: l, groupName: name, id: id, report: status.Rebalancing{Group: id, Policy: name.table.Placement.Policy, Started: time.Now()}}
+			r.run(ctx, busy)
+		}
+	}
+}
+
+// Statuses describes the latest round for each name of placement groups. It is empty unless the loop is active.
+func (l *Loop) Statuses() []status.Rebalancing {
+	if !l.deps.Active() {
+		return nil
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return slices.SortedFunc(maps.Values(l.statuses), func(a, b status.Rebalancing) int { return cmp.Compare(a.Group, b.Group) })
+}
+
+// Counters returns the totals since the node started.
+func (l *Loop) Counters() []status.Counter {
+	return []status.Counter{
+		{Name: "rebalance_rounds", Value: l.rounds.Load()},
+		{Name: "rebalance_failures", Value: l.failures.Load()},
+		{Name: "rebalance_moves", Value: l.moved.Load()},
+		{Name: "rebalance_dropped_moves", Value: l.dropped.Load()},
+	}
+}
