@@ -19,6 +19,7 @@
 //	go run ./tests/bench -only scaleout         # CPU time per transaction on 3, 6 and 12 nodes
 //	go run ./tests/bench -only placement        # an ORM's transaction, with round trips of 0, 2 and 20 ms between nodes
 //	go run ./tests/bench -only pauses           # the longest client pause during a join, splits and an election
+//	go run ./tests/bench -only colocate -graph edges.csv  # learned placement on a social graph
 //
 // It needs pgbench and a PostgreSQL server (Debian: postgresql, postgresql-contrib). All systems in a run use the
 // same isolation level, which is printed on the first line. It is READ COMMITTED unless -isolation serializable is
@@ -47,6 +48,11 @@
 //
 // With -raft-groups 4, each partition has its own Raft group. If partitions share a Raft group, even a transaction that
 // spans them commits in a single log entry.
+//
+// The workload colocate needs neither PostgreSQL nor pgbench. It uses four Raft groups and one placement group per
+// person. Each transaction updates two friends, a person and all of their friends (posts), or two random people. Each
+// variant runs until the policy has stopped moving, which takes minutes. If gpmetis is installed (Debian: metis), the
+// policy must reach 80 % of its single-partition share between friends.
 //
 // The workloads scaleout and pauses need neither PostgreSQL nor pgbench. scaleout reads or updates random keys on
 // clusters with the default layout. One machine cannot show how throughput grows, so it reports the CPU time of the

@@ -56,6 +56,7 @@ type options struct {
 	// against is the path of another ssmr-server binary to use as the baseline instead of PostgreSQL.
 	against string
 	scale   float64 // TPC-H scale factor
+	graph   string  // path of the edge list for colocate; empty generates a graph
 	query   int     // the only TPC-H query to run; 0 runs all
 
 	// These options apply only to the scale-out benchmark.
@@ -72,10 +73,10 @@ func main() {
 	var clients, only, clusterSizes string
 	var o options
 	flag.StringVar(&clients, "clients", "", "comma-separated client counts (default 1,16,64,256; for tpcb 1,8,64); for scaleout, the clients per node (default 64)")
-	flag.DurationVar(&o.time, "time", 0, "duration of one measurement (default 5s; for scaleout and placement 3s)")
+	flag.DurationVar(&o.time, "time", 0, "duration of one measurement (default 5s; for scaleout and placement 3s, for colocate 10s)")
 	flag.IntVar(&o.rounds, "rounds", 2, "number of measurements per system; the systems alternate")
 	flag.IntVar(&o.backupMegabytes, "backup-megabytes", 1000, "size of the table in the backup benchmark")
-	flag.StringVar(&only, "only", "read,update,hot,insert", "comma-separated workloads. Others are:\n  read_only, read_write: sysbench OLTP\n  tpcc: TPC-C transactions\n  tpcb: pgbench's tpcb-like at scales 1 and 10\n  transfer1, transfer2: transactions on one partition and on two\n  transfer1s, transfer2s: the same as a single statement\n  contended, contendeds: transfers among 10 accounts\n  shares: varying percentages of two-partition transfers\n  tls: reads with and without TLS, for each system\nThese must be given alone:\n  tpch: TPC-H queries\n  copy: COPY of 1,000,000 rows, in and out\n  backup: BACKUP and RESTORE against pg_dump and pg_restore\n  scans: statements that read 500,000 rows\n  indexbuilds: index builds on 1,000,000 rows under load (ssmr only)\n  scaleout: CPU time per transaction on 3, 6 and 12 nodes (ssmr only)\n  pauses: the longest client pause during a join, splits and an election (ssmr only)\n  placement: the latency of an ORM's transaction with and without placement, at several round-trip times (ssmr only)\nThese run without PostgreSQL:\n  policyinserts: inserts, by placement policy\n  tenants, tenantsnear: transactions on five objects of a tenant, with all clients on one node or near their tenants\n  rooms: a chat application, by placement policy\n  joins: orders and their lines, by placement policy\n  indexes: overhead of a local index\n  groupmove: moving a large placement group under load\n")
+	flag.StringVar(&only, "only", "read,update,hot,insert", "comma-separated workloads. Others are:\n  read_only, read_write: sysbench OLTP\n  tpcc: TPC-C transactions\n  tpcb: pgbench's tpcb-like at scales 1 and 10\n  transfer1, transfer2: transactions on one partition and on two\n  transfer1s, transfer2s: the same as a single statement\n  contended, contendeds: transfers among 10 accounts\n  shares: varying percentages of two-partition transfers\n  tls: reads with and without TLS, for each system\nThese must be given alone:\n  tpch: TPC-H queries\n  copy: COPY of 1,000,000 rows, in and out\n  backup: BACKUP and RESTORE against pg_dump and pg_restore\n  scans: statements that read 500,000 rows\n  indexbuilds: index builds on 1,000,000 rows under load (ssmr only)\n  scaleout: CPU time per transaction on 3, 6 and 12 nodes (ssmr only)\n  pauses: the longest client pause during a join, splits and an election (ssmr only)\n  placement: the latency of an ORM's transaction with and without placement, at several round-trip times (ssmr only)\n  colocate: the policy colocate on a social graph, against hash and METIS (ssmr only)\nThese run without PostgreSQL:\n  policyinserts: inserts, by placement policy\n  tenants, tenantsnear: transactions on five objects of a tenant, with all clients on one node or near their tenants\n  rooms: a chat application, by placement policy\n  joins: orders and their lines, by placement policy\n  indexes: overhead of a local index\n  groupmove: moving a large placement group under load\n")
 	flag.IntVar(&o.size, "size", 64, "size in megabytes of the placement group that groupmove moves")
 	flag.IntVar(&o.nodes, "nodes", 3, "number of ssmr nodes and of PostgreSQL servers")
 	flag.IntVar(&o.groups, "raft-groups", 0, "number of Raft groups that ssmr's partitions share; 0 uses as few as possible")
@@ -83,9 +84,10 @@ func main() {
 	flag.StringVar(&o.isolation, "isolation", "read committed", "isolation level of both systems: 'read committed' or 'serializable'")
 	flag.StringVar(&o.against, "against", "", "path of another ssmr-server binary to compare with instead of PostgreSQL")
 	flag.Float64Var(&o.scale, "scale", 0.1, "scale factor for -only tpch; scale 1 has 6,000,000 line items")
+	flag.StringVar(&o.graph, "graph", "", "path of an edge list for -only colocate, with two numbers per line; the default is a generated graph with communities")
 	flag.IntVar(&o.query, "query", 0, "run only this TPC-H query; 0 runs all")
 	flag.StringVar(&clusterSizes, "cluster-sizes", "3,6,12", "comma-separated numbers of nodes for -only scaleout; ratios refer to the first")
-	flag.StringVar(&o.variants, "variants", "", "comma-separated variants for -only scaleout (default all): read, update, multi1 or multi10, each optionally followed by -leader")
+	flag.StringVar(&o.variants, "variants", "", "comma-separated variants for -only scaleout (default all): read, update, multi1 or multi10, each optionally followed by -leader; for -only colocate: friends, posts or random")
 	flag.StringVar(&o.profileDir, "profile-dir", "", "existing directory in which -only scaleout saves a CPU profile of each node and variant")
 	flag.Parse()
 	o.only = strings.Split(only, ",")
@@ -93,6 +95,8 @@ func main() {
 	switch only {
 	case "tpcb":
 		defaultClients = "1,8,64"
+	case "colocate":
+		defaultClients, defaultTime = "16", 10*time.Second
 	case "scaleout":
 		defaultClients, defaultTime = "64", 3*time.Second
 	case "placement":
@@ -135,6 +139,10 @@ func main() {
 	}
 	if slices.Equal(o.only, []string{"placement"}) {
 		runPlacementLatency(r, o)
+		return
+	}
+	if slices.Equal(o.only, []string{"colocate"}) {
+		runColocate(r, o)
 		return
 	}
 	if slices.Equal(o.only, []string{"pauses"}) {
