@@ -150,6 +150,7 @@ func (r *testRun) makeTables(ctx context.Context, conn *pgx.Conn) error {
 	w := &workloadEnv{history: r.log, logf: r.logf, grouped: r.grouped, placement: func() string {
 		return [...]string{"'hash'", "'hash'", "'least_loaded'", "'hash', 'placement.group' = 'id'", "'least_loaded', 'placement.group' = 'id'"}[rnd.IntN(5)]
 	}}
+	w.expectsRebalancing = r.cfg.groups > 1 && len(r.cfg.traffic) == 1
 	for _, k := range r.cfg.traffic {
 		if k.transactions && !r.transactions {
 			r.logf("%s: running without transactions, which this server does not support", k.name)
@@ -234,10 +235,16 @@ func (r *testRun) awaitEnd(scaled <-chan struct{}) {
 	time.Sleep(r.cfg.duration)
 	<-scaled
 	for end := time.Now().Add(maxOvertime); time.Now().Before(end); time.Sleep(100 * time.Millisecond) {
-		if !slices.ContainsFunc(r.workloads, func(l activeWorkload) bool { return l.tally.done() < minSuccesses }) {
+		if !slices.ContainsFunc(r.workloads, activeWorkload.needsMoreTime) {
 			return
 		}
 	}
+}
+
+// needsMoreTime reports whether the workload has too few successes, or waits for an event that it is meant to test.
+func (l activeWorkload) needsMoreTime() bool {
+	waiting, ok := l.traffic.(interface{ pending() bool })
+	return l.tally.done() < minSuccesses || ok && waiting.pending()
 }
 
 // summary prints the outcome counts and the number of failures of each kind.

@@ -35,6 +35,8 @@ type workloadEnv struct {
 	history   *history
 	logf      func(format string, args ...any)
 	grouped   map[string]bool // tables that use placement groups
+	// expectsRebalancing is true if there are several Raft groups, and no other workload slows this one.
+	expectsRebalancing bool
 }
 
 // table describes a workload's table. Its primary key starts with an integer column named id.
@@ -106,6 +108,7 @@ var trafficKinds = []trafficKind{
 	{"monotonic", "INSERT of the maximum value plus one; values are unique and increase in real time", func() traffic { return newMonotonic() }, true},
 	{"constraints", "unique constraints and foreign keys on rows in placement groups; every read satisfies them", func() traffic { return newConstraints() }, true},
 	{"rooms", "UPDATE and upsert move rows between placement groups; each row is in one, and each change is applied once", func() traffic { return newRooms() }, true},
+	{"friends", "transfers within teams, which the policy colocate moves together; each team's sum is constant", func() traffic { return newFriends() }, true},
 	{"orders", "customers with unique e-mail addresses, orders, order lines and indexes; every read is consistent", func() traffic { return newOrders() }, true},
 	{"queue", "SELECT FOR UPDATE SKIP LOCKED, DELETE; each item is taken once", func() traffic { return newQueue() }, true},
 }

@@ -128,6 +128,9 @@ func driveMove(t *task, r *replica, b oraclestate.MoveBatch) error {
 	}
 	departed := outcome.(*command.DepartResult)
 	t.w.eventCounts["moves"] += len(departed.Members)
+	if b.To != 0 && len(depart.Spans) > 1 {
+		t.w.eventCounts["batches of several groups"]++
+	}
 	arrivals := make(map[object.PartitionID]*command.Arrive)
 	for i, d := range departed.Objects {
 		switch {
@@ -220,7 +223,10 @@ func (c *client) move(t *task, plan *transactionPlan) {
 	}
 	pin := catalog.PinMode(t.rng.IntN(int(catalog.Unpin) + 1))
 	begin := &oraclestate.BeginMoves{To: object.PartitionID(to), IDs: ids, Pin: pin}
-	if _, err := c.node.askOracle(t, fmt.Sprintf("move %s to p%d (pins %d)", names(t.w, ids), to, pin), begin); err != nil {
+	if plan.ByPolicy {
+		begin.Pin, begin.Origin.Policy, begin.Reasons = catalog.KeepPins, "colocate", slices.Repeat([]string{"used together"}, len(ids))
+	}
+	if _, err := c.node.askOracle(t, fmt.Sprintf("move %s to p%d (pins %d)", names(t.w, ids), to, begin.Pin), begin); err != nil {
 		t.w.tracef("client %d: move: %v", c.n, err)
 	}
 	if t.w.plan.Group > 0 && t.rng.IntN(2) == 0 {

@@ -58,6 +58,8 @@ type transactionPlan struct {
 	// Pause is the maximum time in microseconds that the client waits before the transaction and between its
 	// statements.
 	Pause int64 `json:"pause,omitempty"`
+	// ByPolicy means that a placement policy requests the move. It then has a reason for each ID, and keeps pins.
+	ByPolicy bool `json:"by_policy,omitempty"`
 }
 
 // transactionKind selects how a transaction is executed.
@@ -170,6 +172,7 @@ func newPlan(seed uint64) *plan {
 		p.addSlotSplits(r)
 	}
 	p.addRaftGroupSplits()
+	p.addBatchedGroupMoves()
 	return p
 }
 
