@@ -130,58 +130,39 @@ func (ce *constraintEnforcer) hasParent(ctx context.Context, t *catalog.Table, k
 	return orphan < 0, err
 }
 
-// lockParents calls lockParentRows and returns only the index of the first key without a parent, or -1.
+// lockParents locks the parent rows of n keys, and returns the index of the first key without a parent, or -1. Until
+// this transaction ends, others can update the parents but cannot delete them, change their keys or give them another
+// placement group.
 func (ce *constraintEnforcer) lockParents(ctx context.Context, t *catalog.Table, k *catalog.ForeignKey, n int, key func(int) foreignKeyValue) (orphan int, err error) {
-	_, orphan, err = ce.lockParentRows(ctx, t, k, n, key)
-	return orphan, err
-}
-
-// lockParentRows finds and locks the parent rows of n values of foreign key k of table t. Until this transaction
-// ends, others can update the parents but cannot delete them, change their keys or give them another placement group.
-//
-// orphan is the index of the first value without a parent, or -1. If it is -1 and the parent table has placement
-// groups, storageKeys[i] holds the values of the PrimaryKey columns of parent i, which begin with the group columns.
-// It is nil for a value that needs no check.
-func (ce *constraintEnforcer) lockParentRows(ctx context.Context, t *catalog.Table, k *catalog.ForeignKey, n int, key func(int) foreignKeyValue) (storageKeys [][]datum.Datum, orphan int, err error) {
 	e := ce.e
 	defer e.stats.Recording().ForForeignKey(k)()
 	p, err := ce.newParentKeyResolver(t, k)
 	if p == nil || err != nil {
-		return nil, -1, err
+		return -1, err
 	}
 	if err := e.tx.useRelatedTable(ctx, p.table); err != nil {
-		return nil, -1, err
+		return -1, err
 	}
 	ids, wanted := make([]object.ID, n), make([]object.ID, 0, n)
 	for i := range n {
 		if err := interrupt.Poll(ctx, i); err != nil {
-			return nil, -1, err
+			return -1, err
 		}
 		r := key(i)
 		if r.values == nil {
 			continue
 		}
 		if ids[i], err = p.id(r); ids[i] == "" || err != nil {
-			return nil, i, err
+			return i, err
 		}
 		wanted = append(wanted, ids[i])
 	}
 	e.tx.locks.foreignKeyRelies = e.tx.locks.foreignKeyRelies || len(wanted) > 0
 	existing, err := ce.lockParentObjects(ctx, p, wanted)
 	if err != nil {
-		return nil, -1, err
+		return -1, err
 	}
-	orphan = slices.IndexFunc(ids, func(id object.ID) bool { return id != "" && existing[id] == nil })
-	if orphan >= 0 || !p.table.Grouped() {
-		return nil, orphan, nil
-	}
-	storageKeys = make([][]datum.Datum, n)
-	for i, id := range ids {
-		if values := existing[id]; values != nil {
-			storageKeys[i] = values[len(values)-len(p.table.PrimaryKey):]
-		}
-	}
-	return storageKeys, -1, nil
+	return slices.IndexFunc(ids, func(id object.ID) bool { return id != "" && existing[id] == nil }), nil
 }
 
 // lockParentObjects locks the objects of p.lookupTable with the given ids, and returns those that exist. If the parent

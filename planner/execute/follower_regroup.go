@@ -253,7 +253,7 @@ func (g *regrouper) moveRows(ctx context.Context, t *catalog.Table, where expr.E
 		moved.gone, moved.made = append(moved.gone, from), append(moved.made, row)
 		moved.changes = append(moved.changes, rowChange{old: old, new: row.Values})
 	}
-	if err := sub.writer.rekey(ctx, t, &moved); err != nil {
+	if err := sub.writer.rekeyUnchanged(ctx, t, &moved); err != nil {
 		return err
 	}
 	g.e.x.regroupedRows.Add(int64(len(moved.made)))
@@ -265,6 +265,40 @@ func (g *regrouper) moveRows(ctx context.Context, t *catalog.Table, where expr.E
 		return err
 	}
 	return g.note(ctx, sub.constraints.unchecked)
+}
+
+// rekeyUnchanged is like rekey, for rows whose values do not change. Such a row may violate a NOT VALID constraint, and
+// a partition would reject its creation. The new ids are then only claimed, and the rows are buffered directly.
+func (wr *writer) rekeyUnchanged(ctx context.Context, t *catalog.Table, r *rekeyedRows) error {
+	e := wr.e
+	constraints, err := command.NewRowConstraints(t)
+	if err != nil {
+		return err
+	}
+	violates := func(row plan.InsertedRow) bool { e.env.Row = row.Values; return constraints.Test(&e.env) != nil }
+	if !slices.ContainsFunc(r.made, violates) {
+		return wr.rekey(ctx, t, r)
+	}
+	ids := slices.Clone(r.gone)
+	for i := range r.made {
+		ids = append(ids, r.made[i].ID)
+	}
+	w := &writeOperation{}
+	if err := w.prepare(ctx, e, t, command.Delete, &plan.PushdownExpr{}, ids); err != nil {
+		return err
+	}
+	w.evaluation.blocksCreates = true
+	if err := w.run(ctx); err != nil {
+		return err
+	}
+	for i := range r.made {
+		row := &r.made[i]
+		if _, claimed := e.tx.readWriteSet.OwnWrite(row.ID); !claimed { // the placement group has lost its location
+			return errRegrouped(t)
+		}
+		e.tx.readWriteSet.Write(row.ID, command.EffectPut, row.Row)
+	}
+	return e.tx.chargeMemory(ctx)
 }
 
 // lockAllRows locks and returns the rows that match a condition. Their memory is charged to e.
