@@ -8,6 +8,7 @@ import (
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/session"
+	"github.com/ssmr/ssmr/internal/workload"
 	"github.com/ssmr/ssmr/planner/execute"
 	"github.com/ssmr/ssmr/planner/execute/executetest"
 )
@@ -35,12 +36,17 @@ func (discard) Row([]datum.Datum) error        { return nil }
 
 // prepared opens a session with a prepared statement over canned partitions.
 func prepared(b testing.TB, sql string) (session.Session, []datum.Datum) {
+	return preparedWithSampler(b, sql, nil)
+}
+
+func preparedWithSampler(b testing.TB, sql string, sampler *workload.Sampler) (session.Session, []datum.Datum) {
 	w := executetest.New(4)
 	c := connect(b, newBackend(b, w, Config{}), nil)
 	if err := c.query(context.Background(), "CREATE TABLE t (id int PRIMARY KEY, n int)"); err != nil {
 		b.Fatal(err)
 	}
 	deps := w.Dependencies()
+	deps.Sampler = sampler
 	deps.Partitions = &canned{
 		chunk:  command.ReadChunk{Rows: [][]byte{datum.AppendTuple(nil, []datum.Datum{datum.NewInt(7)})}},
 		result: command.Result{Affected: 1},

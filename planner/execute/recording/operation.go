@@ -226,21 +226,24 @@ func (op *Operation) Search(spans []command.Span, lookup *command.IndexLookup, p
 	}
 }
 
-// alternatives returns the key values of the alternatives of a search other than its key ranges: the ranges of a local
-// index, or else the elements of an IN list. The result has at least one element.
+// alternatives returns the key values of the alternatives of a search that has the given number of key ranges. It expands
+// only one list: the key ranges, the ranges of a local index, or the elements of an IN list. The result is not empty.
 func (op *Operation) alternatives(lookup *command.IndexLookup, spans int) (list [][]workload.ColumnValue) {
-	t := op.template.Descriptor
-	if lookup != nil && spans == 1 {
+	if lookup != nil && (spans == 1 || len(lookup.Spans) == 1) {
 		for _, span := range lookup.Spans[:min(len(lookup.Spans), maxAlternatives)] {
-			list = append(list, indexValues(t, span))
-		}
-	} else if spans == 1 {
-		for _, v := range op.filter.oneOf {
-			list = append(list, []workload.ColumnValue{v})
+			list = append(list, indexValues(op.template.Descriptor, span))
 		}
 	}
 	if len(list) == 0 {
-		return [][]workload.ColumnValue{nil}
+		list = append(list, nil)
+	}
+	if spans > 1 || len(list) > 1 || len(op.filter.oneOf) == 0 {
+		return list
+	}
+	common := slices.Clip(list[0])
+	list = nil
+	for _, v := range op.filter.oneOf {
+		list = append(list, append(common, v))
 	}
 	return list
 }
