@@ -118,6 +118,8 @@ func New(cfg Config, deps Dependencies) *Console {
 	mux.Handle("DELETE /api/login", c.endpoint(c.logOut))
 	mux.Handle("GET /api/cluster", c.view(c.cluster))
 	mux.Handle("GET /api/placement", c.view(c.placement))
+	mux.Handle("GET /api/locality", c.view(locality))
+	mux.Handle("POST /api/advice", c.view(advice))
 	mux.Handle("GET /api/activity", c.view(activity))
 	mux.Handle("POST /api/locate", c.view(locate))
 	c.handler = http.NewCrossOriginProtection().Handler(mux)

@@ -21,6 +21,7 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/internal/session"
+	"github.com/ssmr/ssmr/internal/workload"
 	"github.com/ssmr/ssmr/planner"
 	"github.com/ssmr/ssmr/planner/execute"
 	"github.com/ssmr/ssmr/planner/execute/executetest"
@@ -39,7 +40,10 @@ type fixture struct {
 func newFixture(t *testing.T, cfg Config, rules ...string) *fixture {
 	t.Helper()
 	f := &fixture{t: t, cluster: executetest.New(4), now: time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC)}
-	x, err := execute.New(execute.Config{}, f.cluster.Dependencies())
+	deps := f.cluster.Dependencies()
+	deps.Sampler = workload.NewSampler(workload.Config{})
+	deps.Samples = deps.Sampler
+	x, err := execute.New(execute.Config{}, deps)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -32,6 +32,8 @@
 //	DELETE /api/login      log out
 //	GET    /api/cluster    nodes, Raft groups, partitions, recent changes and the traffic history
 //	GET    /api/placement  tables, the heat map, moves and plugins
+//	GET    /api/locality   the share of single-partition transactions, and the crossings
+//	POST   /api/advice     placement advice, which is too expensive for a periodic refresh
 //	GET    /api/activity   statements, sessions, lock waits and jobs
 //	POST   /api/locate     the placement history of one key
 package console

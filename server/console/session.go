@@ -18,6 +18,8 @@ import (
 const (
 	// queryTimeout limits one query, so that a query that needs an unavailable leader does not delay the others.
 	queryTimeout = 3 * time.Second
+	// adviceTimeout replaces queryTimeout for placement advice, which has a request to itself.
+	adviceTimeout = 10 * time.Second
 	// A section is cut off at maxSectionRows or maxSectionBytes, and a text at maxTextBytes.
 	maxSectionRows  = 1024
 	maxSectionBytes = 512 << 10
@@ -63,8 +65,11 @@ func (c *Console) openSession(r *request, l login) (*sqlSession, error) {
 func (s *sqlSession) close() { s.session.Close() }
 
 // query runs one statement in its own transaction.
-func (s *sqlSession) query(sql string) section {
-	ctx, cancel := context.WithTimeout(s.request.Context(), queryTimeout)
+func (s *sqlSession) query(sql string) section { return s.queryWithin(queryTimeout, sql) }
+
+// queryWithin is like query, with another timeout.
+func (s *sqlSession) queryWithin(timeout time.Duration, sql string) section {
+	ctx, cancel := context.WithTimeout(s.request.Context(), timeout)
 	defer cancel()
 	sink := &sectionWriter{ctx: ctx, request: s.request, section: section{Rows: []json.RawMessage{}}}
 	statements, err := s.session.Split(ctx, sql)

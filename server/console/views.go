@@ -83,6 +83,17 @@ func (c *Console) heatMap(s *sqlSession) any {
 	return c.history.heatMap(snap, snap.Actor(cmp.Or(s.login.role, catalog.BootstrapRole)))
 }
 
+func locality(s *sqlSession) (response, error) {
+	return response{
+		"locality":  s.query(`SELECT * FROM ssmr.locality`),
+		"crossings": s.query(`SELECT * FROM ssmr.crossings ORDER BY crossings DESC, query, table_name, cause, name LIMIT 15`),
+	}, nil
+}
+
+func advice(s *sqlSession) (response, error) {
+	return response{"advice": s.queryWithin(adviceTimeout, `SHOW PLACEMENT ADVICE`)}, nil
+}
+
 func activity(s *sqlSession) (response, error) {
 	return response{
 		"statements": s.query(`SELECT query, role, calls, total_exec_time, mean_exec_time, max_exec_time, rows, partitions

@@ -23,6 +23,7 @@ func TestEveryQueryWorks(t *testing.T) {
 	for view, sections := range map[string][]string{
 		"cluster":   {"nodes", "partitions"},
 		"placement": {"tables", "moves", "plugins", "heat"},
+		"locality":  {"locality", "crossings"},
 		"activity":  {"statements", "sessions", "waits", "awaited_keys", "jobs"},
 	} {
 		r := f.send("GET", "/api/"+view, nil, admin)
@@ -37,6 +38,23 @@ func TestEveryQueryWorks(t *testing.T) {
 	}
 	if body := f.send("GET", "/api/activity", nil, f.as("ada", "")).Body.String(); strings.Contains(body, "orders") {
 		t.Errorf("ada sees another role's statements: %s", body)
+	}
+}
+
+func TestLocality(t *testing.T) {
+	f := newFixture(t, Config{Loopback: true})
+	f.exec(createOrders, "INSERT INTO orders VALUES ('acme', 1)", "SELECT count(*) FROM orders")
+	admin := f.as("postgres", "")
+	f.send("POST", "/api/locate", map[string]any{"schema": "public", "table": "orders", "key": []any{map[string]string{"column": "tenant", "value": "acme"}}}, admin)
+	body := f.send("GET", "/api/locality", nil, admin).Body.String()
+	if !strings.Contains(body, `"single_partition":0.5,`) || !strings.Contains(body, `"query":"SELECT count(*) FROM orders"`) {
+		t.Errorf("the samples must include the client's statements and omit the console's: %s", body)
+	}
+	if body := f.send("GET", "/api/locality", nil, f.as("ada", "")).Body.String(); strings.Contains(body, "count(*)") {
+		t.Errorf("ada sees another role's statements: %s", body)
+	}
+	if s := member[section](t, f.send("POST", "/api/advice", struct{}{}, admin), "advice"); s.Error != nil || len(s.Rows) == 0 {
+		t.Errorf("advice: %+v", s)
 	}
 }
 

@@ -106,6 +106,14 @@ func TestConsole(t *testing.T) {
 	time.Sleep(*warmUp / 4)
 	b.screenshot("placement")
 
+	b.open("locality")
+	b.see("#share", `Most transactions stay in one partition .* one partition`)
+	harness.MustExec(t, harness.Connect(t, c.Nodes[1]), "SELECT count(*) FROM customers")
+	b.see("#crossings", `SELECT count\(\*\) FROM customers customers search 100%`)
+	b.click("#advice button")
+	b.see("#advice .advice-parts", ".")
+	b.screenshot("locality")
+
 	b.open("activity")
 	b.see("#statements", `UPDATE orders SET total = total \+ \$`)
 	b.see("#waits", "Nobody is waiting")

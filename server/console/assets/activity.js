@@ -1,9 +1,7 @@
 // The Activity view.
 
-import {Panel, badge, bar, empty, h, table} from './dom.js';
+import {Panel, badge, bar, empty, h, statementText, table} from './dom.js';
 import * as format from './format.js';
-
-const statementText = text => h('code.statement', {title: text ?? ''}, text);
 
 const statementColumns = longest => [
   ['Statement', s => statementText(s.query), 'wide'],

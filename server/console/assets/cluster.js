@@ -1,7 +1,7 @@
 // The Cluster view.
 
 import {legendItem, logScale, timeChart} from './charts.js';
-import {Panel, badge, bar, empty, failure, h, partitionChip, partitionColor, seriesColor, table, withTooltip} from './dom.js';
+import {Panel, badge, bar, empty, failure, figure, h, partitionChip, partitionColor, seriesColor, table, withTooltip} from './dom.js';
 import * as format from './format.js';
 import {arrangeNodes, assessGroups, describeOperation, showTopology} from './topology.js';
 
@@ -70,7 +70,6 @@ function partitionTiles(partitions) {
     () => `Partition ${p.partition} is in Raft group ${p.raft_group}, with replicas on ${format.list(p.replicas)}.`)));
 }
 
-const figure = (value, label) => h('.figure', h('strong', value), h('small', label));
 
 export function clusterView() {
   const summary = h('section.summary', {id: 'health'});

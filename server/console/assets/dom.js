@@ -34,6 +34,8 @@ export const partitionColor = id => seriesColor(id - 1);
 export const partitionChip = id => h('span.chip', {'--color': partitionColor(id), title: `Partition ${id}`}, `P${id}`);
 export const badge = (tone, text) => h(`span.badge.${tone}`, text);
 export const bar = share => h('.bar', {'--share': share});
+export const figure = (value, label) => h('.figure', h('strong', value), h('small', label));
+export const statementText = text => h('code.statement', {title: text ?? ''}, text);
 export const empty = (title, ...advice) => h('.empty', h('strong', title), h('p', advice));
 
 /** Describes an error of the API or of a section. */

@@ -5,10 +5,11 @@ import {call, currentLogin, isFirstVisit, logIn, logOut} from './api.js';
 import {clusterView} from './cluster.js';
 import {failure, h, moveTooltip} from './dom.js';
 import * as format from './format.js';
+import {localityView} from './locality.js';
 import {placementView} from './placement.js';
 
 // A view returns {elements, update}. update receives each response of the API path with the view's name.
-const views = new Map([['cluster', clusterView], ['placement', placementView], ['activity', activityView]]);
+const views = new Map([['cluster', clusterView], ['placement', placementView], ['locality', localityView], ['activity', activityView]]);
 const refreshInterval = 2000;
 
 const byId = id => document.getElementById(id);
