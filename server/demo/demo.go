@@ -71,8 +71,8 @@ func runIn(ctx context.Context, dir string, cfg Config, events *log.Logger) erro
 	if err := startNodes(ctx, nodes); err != nil {
 		return err
 	}
-	events.Printf("Loading %d online shops ...", len(tenants))
-	if err := loadShops(ctx, nodes[0]); err != nil {
+	events.Printf("Loading %d online shops and a help desk ...", len(tenants))
+	if err := loadData(ctx, nodes[0]); err != nil {
 		return fmt.Errorf("could not load the sample data: %w", err)
 	}
 	events.Print(instructions(cfg, nodes))
@@ -84,6 +84,19 @@ func runIn(ctx context.Context, dir string, cfg Config, events *log.Logger) erro
 	}
 	<-ctx.Done()
 	return nil
+}
+
+// loadData creates both applications.
+func loadData(ctx context.Context, n *node) error {
+	conn, err := connect(ctx, n, superuser)
+	if err != nil {
+		return err
+	}
+	defer conn.Close(ctx)
+	if err := loadShops(ctx, conn); err != nil {
+		return err
+	}
+	return loadHelpdesk(ctx, conn)
 }
 
 // instructions returns the text that tells the user how to connect and what to try.
@@ -98,13 +111,19 @@ func instructions(cfg Config, nodes []*node) string {
 	}
 	_ = table.Flush() // writing to a strings.Builder cannot fail
 	fmt.Fprintf(&b, `
-Each shop is a tenant, whose rows form one placement group. Shoppers send %[1]d requests per second.
+Two applications share %[1]d requests per second. Each online shop is a tenant, whose rows form one
+placement group. The help desk has an ORM's schema, and its rows are spread by hash.
 
   1. Find the busiest tenants, in the console or in psql. The top three share partition %[2]d.
        SELECT key, partition, commands_per_second FROM ssmr.groups ORDER BY 3 DESC LIMIT 5;
   2. Move one of them while it takes orders.
        MOVE GROUP tenants WHERE tenant = '%[3]s' TO PARTITION %[4]d;
-  3. Kill a node from another shell. Orders keep arriving, and the node restarts after %[5]s.
+  3. See why the help desk's transactions cross partitions, and ask what to do about it.
+       SELECT left(query, 50), table_name, cause, name, crossings FROM ssmr.crossings LIMIT 5;
+       SHOW PLACEMENT ADVICE;
+  4. Apply the advice, and watch the console's Locality view.
+       SHOW PLACEMENT ADVICE STATEMENTS \gexec
+  5. Kill a node from another shell. Orders keep arriving, and the node restarts after %[5]s.
        kill -9 %[6]d
 
 Press Ctrl-C to stop the demo and delete its data.`,

@@ -57,10 +57,11 @@ listen: %s
 http-listen: %s
 database: %s
 partitions: %d
+raft-groups: %d
 cluster: {name: %s, nodes: %q}
 limits: {memory: 512MiB}
 storage: {cache: 32MiB, memtable: 8MiB}
-`, n.name, filepath.Join(dir, n.name), loopback(n.sqlPort), loopback(n.httpPort), database, partitions, filepath.Base(dir), strings.Join(peers, ","))
+`, n.name, filepath.Join(dir, n.name), loopback(n.sqlPort), loopback(n.httpPort), database, partitions, partitions, filepath.Base(dir), strings.Join(peers, ","))
 		if err := os.WriteFile(n.configFile(), []byte(settings), 0o600); err != nil {
 			return nil, err
 		}

@@ -29,13 +29,8 @@ const (
 	maxOrders = 1000
 )
 
-// loadShops creates the schema and the sample data.
-func loadShops(ctx context.Context, n *node) error {
-	conn, err := connect(ctx, n, superuser)
-	if err != nil {
-		return err
-	}
-	defer conn.Close(ctx)
+// loadShops creates the shops' schema and sample data, and the role that sends the requests.
+func loadShops(ctx context.Context, conn *pgx.Conn) error {
 	if _, err := conn.Exec(ctx, schema); err != nil {
 		return err
 	}
@@ -65,7 +60,7 @@ func loadShops(ctx context.Context, n *node) error {
 	if err := conn.SendBatch(ctx, &batch).Close(); err != nil {
 		return err
 	}
-	_, err = conn.Exec(ctx, fmt.Sprintf("MOVE GROUP tenants WHERE tenant = ANY ($1) TO PARTITION %d NO PIN", hotPartition), tenants[:hotTenants])
+	_, err := conn.Exec(ctx, fmt.Sprintf("MOVE GROUP tenants WHERE tenant = ANY ($1) TO PARTITION %d NO PIN", hotPartition), tenants[:hotTenants])
 	return err
 }
 

@@ -79,13 +79,16 @@ type shopper struct {
 	conns []*pgx.Conn // one per node; nil before the first use
 }
 
-// sendRequest runs a random request of the application.
+// sendRequest runs a random request of the given shop or, half of the time, of the help desk.
 func (s *shopper) sendRequest(ctx context.Context, tenant string) error {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	conn, err := s.anyConnection(ctx)
 	if err != nil {
 		return err
+	}
+	if rand.IntN(2) == 0 {
+		return sendHelpdeskRequest(ctx, conn)
 	}
 	product, customer := 1+rand.IntN(productsPerShop), 1+rand.IntN(customersPerShop)
 	switch percent := rand.IntN(100); {

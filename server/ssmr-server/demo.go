@@ -19,8 +19,8 @@ func newDemoCommand(environ []string) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "demo",
 		Short: "Run a temporary cluster with sample data and traffic",
-		Long: `Start three nodes in a temporary directory, load a small multi-tenant application and send
-it light traffic. The command prints the console's URL, a psql command and things to try.
+		Long: `Start three nodes in a temporary directory, load two small multi-tenant applications and send
+them light traffic. The command prints the console's URL, a psql command and things to try.
 Ctrl-C stops the nodes and deletes their data.
 
 The nodes listen on loopback only and trust all local clients. They skip ports that are in

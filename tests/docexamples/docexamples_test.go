@@ -110,12 +110,18 @@ func TestRegions(t *testing.T) {
 func paste(t *testing.T, cluster *harness.Cluster, blocks []string) {
 	t.Helper()
 	for _, block := range blocks {
-		cmd := exec.Command("psql", "-X", "-a", "-v", "ON_ERROR_STOP=1", cluster.Nodes[0].DSN())
-		cmd.Stdin = strings.NewReader(block)
-		out, err := cmd.CombinedOutput()
-		if err != nil {
-			t.Fatalf("%v\n%s", err, out)
-		}
-		t.Logf("%s", out)
+		t.Log(psql(t, cluster.Nodes[0].DSN(), block, "-a"))
 	}
+}
+
+// psql runs SQL in psql with the given flags, and returns the output. It fails the test on any error.
+func psql(t *testing.T, dsn, sql string, flags ...string) string {
+	t.Helper()
+	cmd := exec.Command("psql", append(flags, "-X", "-v", "ON_ERROR_STOP=1", dsn)...)
+	cmd.Stdin = strings.NewReader(sql)
+	out, err := cmd.CombinedOutput()
+	if err != nil {
+		t.Fatalf("%v\n%s", err, out)
+	}
+	return string(out)
 }
