@@ -17,9 +17,9 @@ const (
 	minSamples = 100
 	// minGain is the least increase of the single-partition share that justifies rewriting tables.
 	minGain = 0.05
-	// minGainByDesign is the least increase of outcome.byDesign. Fewer, larger placement groups also share a partition
-	// by chance more often, so a random workload can meet minGain alone.
-	minGainByDesign = 0.10
+	// minCohesionGain is the least increase of the cohesion. Fewer, larger placement groups also share a partition by
+	// chance more often, so a random workload can meet minGain alone.
+	minCohesionGain = 0.10
 	// maxConcentration limits how far the busiest partition's share of the load may move from an even share towards
 	// all of the load.
 	maxConcentration = 0.65
@@ -90,23 +90,17 @@ func Advise(ctx context.Context, in Input) (*Advice, error) {
 	}
 	half := len(history.transactions) / 2
 	training, heldOut := history.transactions[:half], history.transactions[half:]
-	search := newSearch(s, training)
-	best, err := search.run(ctx)
+	best, err := newSearch(s, training).run(ctx)
 	if err != nil {
 		return nil, err
 	}
 	r.observed = observe(s, heldOut)
-	r.current, r.best = predict(s, s.currentLayout(), heldOut), predict(s, best, heldOut)
-	gains := r.best.share-max(r.current.share, r.observed.share) >= minGain
-	switch {
-	case gains && r.best.byDesign-r.current.byDesign >= minGainByDesign:
-		return r.recommend(best), nil
-	case search.bestConcentrated-search.current >= minGainByDesign:
-		return r.nothingToGain("A higher share would put most of the load on one partition."), nil
-	case gains:
-		return r.nothingToGain("Other placements would raise the share mostly by chance."), nil
+	r.best = predict(s, best, heldOut)
+	current := predict(s, s.currentLayout(), heldOut)
+	if r.best.share-max(current.share, r.observed.share) < minGain || r.best.cohesion-current.cohesion < minCohesionGain {
+		return r.nothingToGain(), nil
 	}
-	return r.nothingToGain("No other placement would raise the share by five points."), nil
+	return r.recommend(best), nil
 }
 
 // concentrated reports whether a change of the layout puts most of the load on one partition.

@@ -178,6 +178,18 @@ func TestAdvise(t *testing.T) {
 				db.update("member", db.Int64N(projects))
 			})
 		}, nil, 0.25, "most of the load on one partition"},
+		{"two placement groups with the same home", func(db *database) {
+			db.create("counter", 2, "shard", "n")
+			shards := []int64{0, 1}
+			for hashPartition(db.snap, objectID(0, shards[1]).Key()) != hashPartition(db.snap, objectID(0, 0).Key()) {
+				shards[1]++
+			}
+			db.run(1000, func() {
+				shard := shards[db.IntN(2)]
+				db.update("counter", shard, db.Int64N(1000))
+				db.update("counter", shard, db.Int64N(1000))
+			})
+		}, nil, 0.25, "Nothing to gain"},
 		{"random transfers", func(db *database) {
 			db.create("account", 1, "id")
 			db.run(1000, func() {
@@ -201,6 +213,13 @@ func TestAdvise(t *testing.T) {
 				db.update("task", 10*project)
 				db.update("project", project)
 				db.record(workload.Access{Table: task.ForeignKeys[0].Parent, ForeignKey: task.ForeignKeys[0].OID, ID: []byte(objectID(db.table("project").ID, project))})
+			})
+		}, nil, 0.25, "Nothing to gain"},
+		{"random rows under two roots", func(db *database) {
+			tracker(db, 2)
+			db.run(1000, func() {
+				db.update("project", db.Int64N(projects))
+				db.update("task", db.Int64N(10*projects))
 			})
 		}, nil, 0.25, "Nothing to gain"},
 		{"single rows", func(db *database) {

@@ -31,6 +31,8 @@ type history struct {
 type transaction struct {
 	*workload.Sample
 	accesses []access
+	// scattered means that the transaction uses several sites under the current layout.
+	scattered bool
 }
 
 type access struct {
@@ -100,7 +102,11 @@ func loadHistory(ctx context.Context, s *schema, in *Input) (*history, error) {
 		}
 		h.transactions = append(h.transactions, loaded...)
 	}
-	h.locateGroups(s.currentLayout())
+	current := newModel(s, s.currentLayout())
+	h.locateGroups(current.layout)
+	for _, tx := range h.transactions {
+		tx.scattered = countSites(current.trace(tx)) > 1
+	}
 	return h, nil
 }
 

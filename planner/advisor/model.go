@@ -60,7 +60,10 @@ type model struct {
 	layout layout
 	// indexedRows is the number of rows that compete for a node's hints.
 	indexedRows int64
-	visits      []visit // the result of the last call of trace
+	// cold keeps the sampled lookups that a hint will replace. Otherwise the model describes nodes that have run the
+	// workload for some time.
+	cold   bool
+	visits []visit // the result of the last call of trace
 }
 
 func newModel(s *schema, l layout) *model {
@@ -106,6 +109,8 @@ func (m *model) unchanged(a *access) {
 	case a.Partition == 0:
 		v.site, v.cause = site{}, unboundedSearch
 	case a.index != nil && a.index.Primary && a.generated && m.layout.addsBlocks(t):
+		return
+	case a.index != nil && a.index.Primary && !a.writes() && key != "" && !m.cold && m.hinted(a):
 		return
 	case c.tree != nil && (a.index == nil || a.index.InGroup || a.index.Primary && t.current.blocks && a.Partition == c.tree.locations[key]):
 		v.site, v.cause = site{tree: c.tree, key: key}, groupedRow
@@ -203,21 +208,4 @@ func (m *model) visitGroup(a *access) bool {
 // table is rewritten, so the sampled ID stands in for it.
 func (m *model) visitEntry(a *access, why cause) {
 	m.visits = append(m.visits, visit{site: site{key: string(a.ID)}, access: a, cause: why})
-}
-
-// maxCountedSites limits the result of countSites.
-const maxCountedSites = 8
-
-// countSites returns the number of distinct sites, or 1 if there is none.
-func countSites(visits []visit) int {
-	sites := make([]site, 0, maxCountedSites)
-	for i := range visits {
-		if visits[i].everywhere() || len(sites) == maxCountedSites {
-			return maxCountedSites
-		}
-		if !slices.Contains(sites, visits[i].site) {
-			sites = append(sites, visits[i].site)
-		}
-	}
-	return max(len(sites), 1)
 }

@@ -10,7 +10,7 @@ import (
 // outcome describes a set of transactions under one layout. Shares are weighted, from 0 to 1.
 type outcome struct {
 	share    float64 // of the transactions that use one partition
-	byDesign float64 // of the transactions that use one site, and so do not depend on chance
+	cohesion float64 // see cohesion.share
 	skew     float64
 	// crossings holds the shares of the transactions that use several partitions.
 	crossings map[crossing]float64
@@ -61,19 +61,26 @@ func (t *tally) outcome() outcome {
 	return outcome{share: t.single / t.weight, skew: busiest / t.weight * float64(len(t.partitions))}
 }
 
-// observe returns the share and the skew that the samples recorded.
+// observe returns the outcome that the samples recorded.
 func observe(s *schema, transactions []*transaction) outcome {
 	t := newTally(s.catalog)
 	for _, tx := range transactions {
 		t.add(tx.Weight, tx.Partitions)
 	}
-	return t.outcome()
+	m, o := newModel(s, s.currentLayout()), t.outcome()
+	m.cold = true
+	o.crossings = m.outcome(s, transactions).crossings
+	return o
 }
 
 // predict returns the outcome that the transactions would have under a layout.
 func predict(s *schema, l layout, transactions []*transaction) outcome {
-	m, t := newModel(s, l), newTally(s.catalog)
-	byDesign, crossings := 0.0, make(map[crossing]float64)
+	return newModel(s, l).outcome(s, transactions)
+}
+
+func (m *model) outcome(s *schema, transactions []*transaction) outcome {
+	l, t := m.layout, newTally(s.catalog)
+	together, crossings := cohesion{}, make(map[crossing]float64)
 	for _, tx := range transactions {
 		visits := m.trace(tx)
 		used := usedPartitions(s.catalog, visits)
@@ -86,16 +93,14 @@ func predict(s *schema, l layout, transactions []*transaction) outcome {
 		if tx.Truncated && !slices.ContainsFunc(tx.accesses, func(a access) bool { return l.rewrites(a.row.table) }) {
 			used = tx.Partitions // includes the accesses that the sample lacks
 		}
-		if len(used) <= 1 && countSites(visits) == 1 {
-			byDesign += tx.Weight
-		}
+		together.add(tx, visits)
 		t.add(tx.Weight, used)
 	}
 	o := t.outcome()
 	for c := range crossings {
 		crossings[c] /= t.weight
 	}
-	o.byDesign, o.crossings = byDesign/t.weight, crossings
+	o.cohesion, o.crossings = together.share(), crossings
 	return o
 }
 

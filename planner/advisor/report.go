@@ -16,15 +16,15 @@ const (
 	// maxNames limits the table names in one note.
 	maxNames = 10
 	// notableSkew is the skew from which the advice mentions MOVE GROUP.
-	notableSkew = 1.5
+	notableSkew = 1.75
 )
 
 // report turns the result of the search into an Advice.
 type report struct {
 	schema  *schema
 	history *history
-	// The outcomes of the held-out samples: as recorded, as modeled for the current layout, and as modeled for the best.
-	observed, current, best outcome
+	// The outcomes of the held-out samples: as recorded, and as predicted for the best layout.
+	observed, best outcome
 }
 
 func percent(share float64) string { return fmt.Sprintf("%.0f%%", 100*share) }
@@ -38,12 +38,13 @@ func (r *report) tooFewSamples() *Advice {
 }
 
 // nothingToGain returns advice without changes.
-func (r *report) nothingToGain(reason string) *Advice {
+func (r *report) nothingToGain() *Advice {
 	l := r.schema.currentLayout()
 	return &Advice{
-		Summary:    fmt.Sprintf("Nothing to gain: %s of the transactions are single-partition. %s", percent(r.observed.share), reason),
+		Summary: fmt.Sprintf("Nothing to gain: %s of the transactions are single-partition. Other placements would raise this little, by chance, or by putting most of the load on one partition.",
+			percent(r.observed.share)),
 		Prediction: &Prediction{CurrentShare: r.observed.share, PredictedShare: r.observed.share, Skew: r.observed.skew},
-		Crossings:  r.crossings(l, r.current),
+		Crossings:  r.crossings(l, r.observed),
 		Notes:      append(r.sampleNotes(), r.placedTablesNote()...),
 	}
 }
@@ -141,7 +142,7 @@ func (c crossing) explain(l layout) string {
 	case individualRow:
 		return fmt.Sprintf("The rows of table %q are placed individually.%s", t.Name, t.obstacle())
 	case unknownKey:
-		return fmt.Sprintf("Lookups in table %q use the index of its primary key if the row is absent, or if the node does not know its placement group.", t.Name)
+		return fmt.Sprintf("Lookups in table %q use the index of its primary key if the row is absent, or if the node does not know its placement group yet.", t.Name)
 	case keyEntry:
 		return fmt.Sprintf("Inserts and deletes in table %q write the index of its primary key. It is local only for IDs from a sequence with block_per_group.", t.Name)
 	case indexEntry:

@@ -84,7 +84,7 @@ func (t *table) findKeys(snap *catalog.Snapshot) {
 	}
 	if key := t.DeclaredKey(); len(key) == 1 && t.Columns[key[0]].Serial {
 		d := snap.Definitions[t.Columns[key[0]].Sequence]
-		if d != nil && d.Sequence != nil && d.Schema == t.Schema && !d.Sequence.Cycle {
+		if d != nil && d.Sequence != nil && d.Schema == t.Schema && d.Sequence.MaySkip(d.Sequence.Start, &t.Columns[key[0]]) {
 			t.sequence = d
 		}
 	}

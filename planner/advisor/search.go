@@ -37,9 +37,6 @@ type search struct {
 	// reassigned holds, by foreign key, the weight of the transactions that give a row a new parent.
 	reassigned map[object.OID]float64
 	work       int
-	// current is the score of the current layout. bestConcentrated is the best score of a layout that was rejected
-	// because it puts most of the load on one partition.
-	current, bestConcentrated float64
 }
 
 func newSearch(sc *schema, transactions []*transaction) *search {
@@ -84,7 +81,6 @@ type scored struct {
 // run returns the best layout that it finds, which may be the current one. Each round adds the best remaining tree.
 func (s *search) run(ctx context.Context) (layout, error) {
 	best := s.evaluate(s.schema.currentLayout())
-	s.current, s.bestConcentrated = best.score, best.score
 	observed := observe(s.schema, s.transactions)
 	for range maxTrees {
 		base := best
@@ -93,11 +89,7 @@ func (s *search) run(ctx context.Context) (layout, error) {
 			if err != nil {
 				return nil, err
 			}
-			switch {
-			case tried.score <= best.score:
-			case s.schema.concentrated(predict(s.schema, tried.layout, s.transactions), observed):
-				s.bestConcentrated = max(s.bestConcentrated, tried.score)
-			default:
+			if tried.score > best.score && !s.schema.concentrated(predict(s.schema, tried.layout, s.transactions), observed) {
 				best = tried
 			}
 		}
@@ -176,20 +168,15 @@ func (s *search) alternatives(base layout, c *candidate, t *table, present choic
 	return list
 }
 
-// evaluate scores a layout by the share of the transactions that use one site, less the costs.
+// evaluate scores a layout by its cohesion, less the costs.
 func (s *search) evaluate(l layout) scored {
 	m := newModel(s.schema, l)
-	var score, weight float64
+	var together cohesion
 	for _, tx := range s.transactions {
 		s.work += len(tx.accesses)
-		weight += tx.Weight
-		if sites := countSites(m.trace(tx)); sites == 1 {
-			score += tx.Weight
-		} else {
-			score -= tx.Weight * siteCost * float64(sites)
-		}
+		together.add(tx, m.trace(tx))
 	}
-	score /= weight
+	score := together.share() - siteCost*together.meanExtraSites()
 	for _, t := range s.tables {
 		switch {
 		case l.rewrites(t) && l[t.position].method == replicate:
@@ -197,7 +184,7 @@ func (s *search) evaluate(l layout) scored {
 		case l.rewrites(t):
 			score -= rewriteCost
 		}
-		if tree := l[t.position].tree; l.rewrites(t) && tree != nil && tree.root == t && t.size.Objects > 0 && t.size.Objects < int64(len(s.schema.catalog.Partitions)) {
+		if tree := l[t.position].tree; tree != nil && tree.root == t && t.size.Objects > 0 && t.size.Objects < int64(len(s.schema.catalog.Partitions)) {
 			score -= fewGroupsCost
 		}
 		if l.addsBlocks(t) {

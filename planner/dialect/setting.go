@@ -18,7 +18,11 @@ func (p *parser) setting() (ast.Statement, error) {
 	}
 	if t.Text == "show" && p.isSoftKeyword(p.tok(), "placement") && p.isSoftKeyword(p.peek(1), "advice") {
 		p.i += 2
-		return &ast.ShowPlacementAdvice{Pos: at(t), StatementsOnly: p.acceptWord("statements")}, nil
+		s := &ast.ShowPlacementAdvice{Pos: at(t), StatementsOnly: p.isSoftKeyword(p.tok(), "statements")}
+		if s.StatementsOnly {
+			p.i++
+		}
+		return s, nil
 	}
 	name, ok := p.specialSetting()
 	if !ok {
