@@ -27,36 +27,50 @@ type database struct {
 	url string
 	// lose kills another node of the cluster. It does nothing in a single-node cluster.
 	lose func()
+	// repeat runs the application's regular workload one or more times. Rounds are numbered from 1.
+	repeat func(work func(round int))
+}
+
+// application is a third-party program and the function that uses it.
+type application struct {
+	name     string
+	programs []string
+	use      func(t *testing.T, db database)
+	// rounds is how often its workload must be repeated to get enough samples for placement advice. It is 0 if the
+	// application only runs migrations.
+	rounds int
+}
+
+var applications = []application{
+	{"Directus", []string{"directus"}, useDirectus, 0},
+	{"PowerDNS", []string{"pdnsutil"}, usePowerDNS, 6},
+	{"kine", []string{"kine", "etcdctl"}, useKine, 12},
+	{"goose", []string{"goose"}, useGoose, 0},
+	{"migrate", []string{"migrate"}, useMigrate, 0},
+}
+
+// prepare starts a cluster for the application, or skips the test if the application is not installed.
+func (app application) prepare(t *testing.T, nodes int, flags ...string) (*harness.Cluster, database) {
+	for _, name := range app.programs {
+		if _, err := exec.LookPath(name); err != nil {
+			t.Skipf("%s is not installed", name)
+		}
+	}
+	cluster := harness.Start(t, nodes, flags...)
+	config, err := pgx.ParseConfig(cluster.Nodes[0].DSN())
+	if err != nil {
+		t.Fatal(err)
+	}
+	return cluster, database{ConnConfig: config, url: cluster.Nodes[0].DSN(), lose: func() {}, repeat: func(work func(int)) { work(1) }}
 }
 
 // TestApplications checks that real applications written for PostgreSQL work unmodified on ssmr.
 func TestApplications(t *testing.T) {
 	for _, nodes := range []int{1, 3} {
 		t.Run(fmt.Sprintf("nodes=%d", nodes), func(t *testing.T) {
-			for _, app := range []struct {
-				name     string
-				programs []string
-				use      func(t *testing.T, db database)
-			}{
-				{"Directus", []string{"directus"}, useDirectus},
-				{"PowerDNS", []string{"pdnsutil"}, usePowerDNS},
-				{"kine", []string{"kine", "etcdctl"}, useKine},
-				{"goose", []string{"goose"}, useGoose},
-				{"migrate", []string{"migrate"}, useMigrate},
-			} {
+			for _, app := range applications {
 				t.Run(app.name, func(t *testing.T) {
-					for _, name := range app.programs {
-						if _, err := exec.LookPath(name); err != nil {
-							t.Skipf("%s is not installed", name)
-						}
-					}
-					cluster := harness.Start(t, nodes)
-					db := database{url: cluster.Nodes[0].DSN(), lose: func() {}}
-					config, err := pgx.ParseConfig(db.url)
-					if err != nil {
-						t.Fatal(err)
-					}
-					db.ConnConfig = config
+					cluster, db := app.prepare(t, nodes)
 					if nodes > 1 {
 						db.lose = cluster.Nodes[nodes-1].Kill
 					}
@@ -117,21 +131,24 @@ func usePowerDNS(t *testing.T, db database) {
 		t.Helper()
 		return run(t, "", "pdnsutil", append([]string{"--config-dir=" + dir}, args...)...)
 	}
-	util("create-zone", "example.org", "ns1.example.org")
-	util("secure-zone", "example.org")
-	db.lose()
-	util("add-record", "example.org", "www", "A", "192.0.2.1")
-	util("add-record", "example.org", "@", "MX", "10 mail.example.org")
-	util("add-record", "example.org", "old", "A", "192.0.2.9")
-	util("delete-rrset", "example.org", "old", "A")
-	util("increase-serial", "example.org")
-	contains(t, util("check-zone", "example.org"), "0 errors")
-	contains(t, util("show-zone", "example.org"), "CSK DNSKEY = example.org. IN DNSKEY")
-	zone := util("list-zone", "example.org")
-	contains(t, zone, "192.0.2.1", "10 mail.example.org", "ns1.example.org")
-	if strings.Contains(zone, "192.0.2.9") {
-		t.Errorf("deleted records still exist:\n%s", zone)
-	}
+	db.repeat(func(round int) {
+		zone := fmt.Sprintf("zone%d.example.org", round)
+		util("create-zone", zone, "ns1.example.org")
+		util("secure-zone", zone)
+		db.lose()
+		util("add-record", zone, "www", "A", "192.0.2.1")
+		util("add-record", zone, "@", "MX", "10 mail.example.org")
+		util("add-record", zone, "old", "A", "192.0.2.9")
+		util("delete-rrset", zone, "old", "A")
+		util("increase-serial", zone)
+		contains(t, util("check-zone", zone), "0 errors")
+		contains(t, util("show-zone", zone), "CSK DNSKEY = "+zone+". IN DNSKEY")
+		records := util("list-zone", zone)
+		contains(t, records, "192.0.2.1", "10 mail.example.org", "ns1.example.org")
+		if strings.Contains(records, "192.0.2.9") {
+			t.Errorf("deleted records still exist:\n%s", records)
+		}
+	})
 }
 
 // useGoose runs migrations up and down with goose, which splits the SQL files into statements itself.

@@ -63,15 +63,18 @@ func useKine(t *testing.T, db database) {
 		}
 		return got.Kvs[0].Revision
 	}
-	for i := range 5 {
-		contains(t, put(fmt.Sprintf("/pods/%d", i), "new", 0), "SUCCESS")
-	}
-	first := revision("/pods/0")
-	db.lose()
-	contains(t, put("/pods/0", "running", first), "SUCCESS")
-	contains(t, put("/pods/0", "lost", first), "FAILURE", "running")
-	contains(t, etcd(fmt.Sprintf("mod(\"/pods/1\") = \"%d\"\n\ndel /pods/1\n\nget /pods/1\n\n", revision("/pods/1")), "txn"), "SUCCESS")
-	if got, want := etcd("", "get", "--prefix", "/pods/"), "/pods/0\nrunning\n/pods/2\nnew\n/pods/3\nnew\n/pods/4\nnew\n"; got != want {
-		t.Errorf("the keys are\n%swant\n%s", got, want)
-	}
+	db.repeat(func(round int) {
+		pods := fmt.Sprintf("/pods/%d/", round)
+		for i := range 5 {
+			contains(t, put(fmt.Sprint(pods, i), "new", 0), "SUCCESS")
+		}
+		first := revision(pods + "0")
+		db.lose()
+		contains(t, put(pods+"0", "running", first), "SUCCESS")
+		contains(t, put(pods+"0", "lost", first), "FAILURE", "running")
+		contains(t, etcd(fmt.Sprintf("mod(%[1]q) = \"%[2]d\"\n\ndel %[1]s\n\nget %[1]s\n\n", pods+"1", revision(pods+"1")), "txn"), "SUCCESS")
+		if got, want := etcd("", "get", "--prefix", pods), fmt.Sprintf("%[1]s0\nrunning\n%[1]s2\nnew\n%[1]s3\nnew\n%[1]s4\nnew\n", pods); got != want {
+			t.Errorf("the keys are\n%swant\n%s", got, want)
+		}
+	})
 }
