@@ -55,8 +55,7 @@ type Advice struct {
 	Notes     []string
 }
 
-// Prediction describes the workload before and after the changes. It is measured on samples that the search did not
-// use.
+// Prediction describes the workload before and after the changes.
 type Prediction struct {
 	// CurrentShare and PredictedShare are shares of single-partition transactions, from 0 to 1.
 	CurrentShare, PredictedShare float64
@@ -94,13 +93,18 @@ func Advise(ctx context.Context, in Input) (*Advice, error) {
 	if err != nil {
 		return nil, err
 	}
-	r.observed = observe(s, heldOut)
-	r.best = predict(s, best, heldOut)
-	current := predict(s, s.currentLayout(), heldOut)
-	if r.best.share-max(current.share, r.observed.share) < minGain || r.best.cohesion-current.cohesion < minCohesionGain {
+	r.observed = observe(s, history.transactions)
+	if !s.gains(best, heldOut) {
 		return r.nothingToGain(), nil
 	}
+	r.best = predict(s, best, history.transactions)
 	return r.recommend(best), nil
+}
+
+// gains reports whether a layout is clearly better for the transactions than the current one.
+func (s *schema) gains(l layout, transactions []*transaction) bool {
+	before, after := predict(s, s.currentLayout(), transactions), predict(s, l, transactions)
+	return after.share-max(before.share, observe(s, transactions).share) >= minGain && after.cohesion-before.cohesion >= minCohesionGain
 }
 
 // concentrated reports whether a change of the layout puts most of the load on one partition.

@@ -23,7 +23,7 @@ const (
 type report struct {
 	schema  *schema
 	history *history
-	// The outcomes of the held-out samples: as recorded, and as predicted for the best layout.
+	// The outcomes of all samples: as recorded, and as predicted for the best layout.
 	observed, best outcome
 }
 
@@ -64,7 +64,7 @@ func (r *report) recommend(l layout) *Advice {
 		a.Notes = append(a.Notes, "A table cannot be used while a statement rewrites it.")
 	}
 	if slices.ContainsFunc(altered, l.hasKeyIndex) {
-		a.Notes = append(a.Notes, "The share rises gradually, while each node learns the placement groups of the IDs that it looks up.")
+		a.Notes = append(a.Notes, "The share may rise gradually, while each node learns the placement groups of the IDs that it looks up.")
 	}
 	if r.best.skew >= notableSkew {
 		a.Notes = append(a.Notes, "The load will be uneven. Use MOVE GROUP to spread the busiest placement groups.")
