@@ -204,11 +204,8 @@ func describeTable(snap *catalog.Snapshot, t *catalog.Table) *Table {
 
 // blockPerGroup reports whether a sequence with that option generates the primary key of t.
 func blockPerGroup(snap *catalog.Snapshot, t *catalog.Table) bool {
-	x := t.PrimaryKeyIndex()
-	return x != nil && t.Grouped() && slices.ContainsFunc(x.Columns(), func(c int) bool {
-		d := snap.SequenceOf(&t.Columns[c])
-		return d != nil && d.Sequence.BlockPerGroup
-	})
+	_, sequence := snap.PerGroupKeyColumn(t)
+	return sequence != nil
 }
 
 func columnNames(t *catalog.Table, columns []int) (names []string) {

@@ -65,10 +65,10 @@ func takeLayout(t *trace.Table, options placement.Options) (layout, error) {
 	name, named := take(catalog.GroupNameOption)
 	key, follows := take(catalog.FollowOption)
 	policy, replicated := take("placement")
-	if value, found := take("block_per_group"); found {
+	if value, found := take(catalog.BlockPerGroupOption); found {
 		var err error
 		if l.blockPerGroup, err = strconv.ParseBool(value); err != nil {
-			return l, &placement.OptionError{Option: "block_per_group", Value: value, Allowed: "true or false"}
+			return l, &placement.OptionError{Option: catalog.BlockPerGroupOption, Value: value, Allowed: "true or false"}
 		}
 	}
 	if columns, found := options["placement.columns"]; found && !grouped { // a database turns these columns into groups

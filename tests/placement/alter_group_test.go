@@ -3,6 +3,7 @@
 package placement
 
 import (
+	"errors"
 	"fmt"
 	"strings"
 	"sync"
@@ -11,6 +12,7 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgconn"
 
 	"github.com/ssmr/ssmr/tests/harness"
 )
@@ -43,7 +45,9 @@ func TestAlterPlacementGroup(t *testing.T) {
 	run(`CREATE TABLE room (id int PRIMARY KEY) WITH ('placement.group' = 'id', ` + shared + `);
 		CREATE TABLE post (room int, id int, slug text, PRIMARY KEY (room, id), UNIQUE (room, slug)) WITH ('placement.group' = 'room', ` + shared + `);
 		CREATE TABLE link (id serial PRIMARY KEY, room int REFERENCES room, slug text, FOREIGN KEY (room, slug) REFERENCES post (room, slug));
+		CREATE TABLE topic (id int PRIMARY KEY, room int NOT NULL REFERENCES room) WITH ('placement.follow' = 'topic_room_fkey');
 		INSERT INTO room SELECT generate_series(1, 5000);
+		INSERT INTO topic VALUES (1, 1), (2, 4000);
 		INSERT INTO post SELECT g, 0, 'first' FROM generate_series(1, 5100) g;
 		MOVE GROUP rooms WHERE id <= 20 TO PARTITION 2;
 		CREATE TABLE before AS SELECT room, _partition AS p FROM post`)
@@ -80,14 +84,17 @@ func TestAlterPlacementGroup(t *testing.T) {
 	})
 	defer clients.Wait()
 	defer stop.Store(true)
-	wantError("ALTER TABLE post SET (placement = 'least_loaded')", "22023")
+	if _, err := conn.Exec(t.Context(), "ALTER TABLE post SET (placement = 'least_loaded')"); !strings.Contains(hintOf(err), "ALTER PLACEMENT GROUP rooms") {
+		t.Errorf("changing one of the tables: %v", err)
+	}
 	run("ALTER PLACEMENT GROUP rooms SET (placement = 'least_loaded', move_limit = 7)")
 	stop.Store(true)
 	clients.Wait()
 
 	check := func(policy string) {
 		t.Helper()
-		want("SELECT string_agg(DISTINCT placement, ',') FROM ssmr.tables WHERE name IN ('room', 'post')", policy)
+		want("SELECT string_agg(DISTINCT placement, ',') FROM ssmr.tables WHERE name IN ('room', 'post', 'topic')", policy)
+		want("SELECT count(*) FROM topic t JOIN room r ON r.id = t.room AND r._partition = t._partition WHERE t.id IN (1, 2)", "2")
 		want("SELECT count(*) FROM post", fmt.Sprint(5100+posts.Load()))
 		want("SELECT count(*) FROM post WHERE id = 0 AND room IN (SELECT generate_series(1, 5100))", "5100")
 		want("SELECT count(*) FROM (SELECT room FROM post GROUP BY room HAVING min(_partition) <> max(_partition)) split", "0")
@@ -121,6 +128,14 @@ func TestAlterPlacementGroup(t *testing.T) {
 	want("SELECT count(*) FROM post JOIN before USING (room) WHERE post._partition <> p", "0")
 	want("SELECT count(*) FROM member JOIN before USING (room) WHERE member._partition = p", "2")
 
+	run("ALTER TABLE post RENAME slug TO name; ALTER TABLE room RENAME id TO number")
+	for options, code := range map[string]string{
+		"placement = 'nope'": "42704", "placement = 'replicated'": "22023", "'placement.group' = 'id'": "22023", "fillfactor = 10": "22023",
+		"placement = 'list', 'list.column' = 'name', 'list.map' = 'a:1'": "22023", "require_column = 'name'": "0A000",
+	} {
+		wantError("ALTER PLACEMENT GROUP rooms SET ("+options+")", code)
+	}
+	wantError("ALTER PLACEMENT GROUP post SET (move_limit = 1)", "42704")
 	wantError("BEGIN; ALTER PLACEMENT GROUP rooms SET (move_limit = 1)", "25001")
 	run("ROLLBACK; CREATE ROLE other; ALTER TABLE room OWNER TO other; SET ROLE other")
 	wantError("ALTER PLACEMENT GROUP rooms SET (move_limit = 1)", "42501")
@@ -134,4 +149,11 @@ func rowsOf(t *testing.T, conn *pgx.Conn, sql string) string {
 		t.Fatalf("%s: %v", sql, err)
 	}
 	return fmt.Sprint(values)
+}
+
+func hintOf(err error) string {
+	if e, ok := errors.AsType[*pgconn.PgError](err); ok {
+		return e.Hint
+	}
+	return ""
 }

@@ -99,6 +99,7 @@ func TestSimulationAgreesWithServer(t *testing.T) {
 		{"composite keys", CompositeSchema, CompositeTransaction, 95, 100},
 	} {
 		t.Run(c.name, func(t *testing.T) {
+			t.Parallel()
 			r := record(t, c.schema, c.transaction)
 			if r.share < c.least || r.share > c.most {
 				t.Errorf("the server counted %.1f %%", r.share)
