@@ -34,7 +34,10 @@ func (e *Explain) TextWithLimit(stats *ExecStats, take func(bytes int) error) ([
 	x := &explainer{plan: e.Plan, execStats: stats, verbose: e.Verbose, meter: m}
 	top := x.root(e.Plan.Root)
 	top.inputs = append(top.inputs, x.subplanNodes()...)
-	summary := e.Plan.summary(stats, e.Verbose, !e.NoSummary)
+	var summary explainFields
+	if stats == nil || stats.Trial == nil { // a trial has no partitions or round trips of its own
+		summary = e.Plan.summary(stats, e.Verbose, !e.NoSummary)
+	}
 	if e.Format == TextFormat {
 		t := &textWriter{explain: e, execStats: stats, meter: m}
 		t.node(top, 0)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"math/rand/v2"
 	"slices"
 	"strings"
 	"testing"
@@ -133,5 +134,23 @@ func TestRebalanceInput(t *testing.T) {
 	}
 	if g := b.Groups[0]; g.CommandsPerSecond == 0 || g.Regions["eu"] != g.CommandsPerSecond || g.InCooldown || !m.calls[1].Groups[0].InCooldown || b.Partitions[1].RaftGroup != 8 {
 		t.Errorf("%+v", b)
+	}
+}
+
+// TestColocate checks that the built-in policy colocate learns in a simulation which placement groups belong together.
+func TestColocate(t *testing.T) {
+	user := hashed(1, "user")
+	w := newWorkload(4, user)
+	for i := range w.lines[1].Partitions {
+		w.lines[1].Partitions[i].RaftGroup = uint32(i)
+	}
+	random := rand.New(rand.NewPCG(1, 2))
+	for range 6000 { // one minute
+		pair := 2 * random.IntN(40)
+		w.command(trace.AccessRecord{Table: 1, Key: []string{fmt.Sprint(pair)}}, trace.AccessRecord{Table: 1, Key: []string{fmt.Sprint(pair + 1)}})
+	}
+	r := simulate(t, Config{Traces: []string{w.write(t)}, Candidate: PolicyChoice{Policy: "colocate", TableOptions: map[string]string{"placement.group": "id"}}})
+	if o := r.Outcomes[0]; o.SinglePartitionShare < 0.7 || r.Outcomes[1].SinglePartitionShare > 0.5 || o.Rebalanced == 0 || o.RebalanceStatus == "" {
+		t.Errorf("%+v", r)
 	}
 }

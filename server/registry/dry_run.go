@@ -37,6 +37,7 @@ func (r *Registry) StartDryRuns(ctx context.Context, policy catalog.PlacementPol
 	if err != nil {
 		return nil, nil, nil, err
 	}
+	r.log.Info("starting a dry run of a plugin, which will place no rows", "policy", policy.Name, "program", policy.Plugin)
 	next, err := r.deps.Host.Activate(c)
 	if err != nil {
 		return nil, nil, nil, startError(policy, err)
