@@ -34,6 +34,7 @@
 //   - Each object is in at most one partition, and local indexes match their objects.
 //   - The constraints in constraint.go hold: orders and unique index entries correspond one to one, and each line
 //     has its order.
+//   - Followers (follower.go) are in one placement group, that of their parent, however often they are re-parented.
 //   - Everything finishes after the faults end: no statement hangs, no transaction stays prepared, no lock is held,
 //     and no outgoing move remains.
 package main

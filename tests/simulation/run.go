@@ -191,6 +191,7 @@ func (w *world) check() {
 	w.checkLocks()
 	final := w.checkSingleCopy()
 	w.checkConstraints(final)
+	w.checkFollowers(final)
 	if w.failure != nil {
 		return
 	}

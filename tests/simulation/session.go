@@ -72,6 +72,9 @@ func (s *session) statements(t *task, plan *transactionPlan) error {
 	if plan.Way == wayRelated {
 		return s.runConstrained(t, plan)
 	}
+	if plan.Way == wayFollower {
+		return s.runFollower(t, plan)
+	}
 	if plan.Way == wayScanWrite {
 		if err := s.scan(t, plan.Ops[0].Key); err != nil {
 			return err
