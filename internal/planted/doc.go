@@ -22,6 +22,8 @@ const (
 	DoubleMove Bug = "double-move"
 	// LeftEntry leaves the local index entries of a moved object in its source partition.
 	LeftEntry Bug = "left-entry"
+	// LeftChild leaves a follower's rows in the old placement group of a parent that has joined another one.
+	LeftChild Bug = "left-child"
 	// Duplicate lets a transaction create an object even though a concurrent transaction has created it first. This
 	// can violate a unique index.
 	Duplicate Bug = "duplicate"

@@ -10,6 +10,7 @@ import (
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/expr"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/planted"
 	"github.com/ssmr/ssmr/planner/execute/interrupt"
 	"github.com/ssmr/ssmr/planner/execute/operator"
 	"github.com/ssmr/ssmr/planner/execute/routing"
@@ -51,7 +52,7 @@ func (g *regrouper) note(ctx context.Context, writes []pendingForeignKeyCheck) e
 			}
 		}
 		for _, r := range w.of.referrers {
-			if !r.Followed() {
+			if !r.Followed() || planted.Is(planted.LeftChild) {
 				continue
 			}
 			err := g.add(ctx, r.Table, w, func(c rowChange) (foreignKeyValue, []datum.Datum) {

@@ -47,6 +47,8 @@ type table struct {
 	// placement group; if the field is empty, that column is id.
 	grouped bool
 	group   string
+	// groupName names the table's placement groups, if the table follows another one.
+	groupName string
 	// indexed names the column on which background tasks create indexes. It should be a column that the workload
 	// writes. If the field is empty, the id column is used.
 	indexed string
@@ -63,7 +65,7 @@ func (t table) move(rnd *rand.Rand) string {
 // moveTarget returns the table as a MOVE statement must name it.
 func (t table) moveTarget() string {
 	if t.grouped {
-		return "GROUP " + t.name
+		return "GROUP " + cmp.Or(t.groupName, t.name)
 	}
 	return t.name
 }
@@ -109,6 +111,7 @@ var trafficKinds = []trafficKind{
 	{"constraints", "unique constraints and foreign keys on rows in placement groups; every read satisfies them", func() traffic { return newConstraints() }, true},
 	{"rooms", "UPDATE and upsert move rows between placement groups; each row is in one, and each change is applied once", func() traffic { return newRooms() }, true},
 	{"friends", "transfers within teams, which the policy colocate moves together; each team's sum is constant", func() traffic { return newFriends() }, true},
+	{"followers", "inserts, re-parenting and cascading deletes of rows that follow their parents; no orphan, no duplicate, each row with its parent", func() traffic { return newFollowers() }, true},
 	{"orders", "customers with unique e-mail addresses, orders, order lines and indexes; every read is consistent", func() traffic { return newOrders() }, true},
 	{"queue", "SELECT FOR UPDATE SKIP LOCKED, DELETE; each item is taken once", func() traffic { return newQueue() }, true},
 }
