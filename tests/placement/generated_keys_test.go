@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
@@ -106,6 +107,7 @@ func TestGeneratedKeys(t *testing.T) {
 	run("followers", testKeysOfFollowers)
 	run("sequence functions", testKeysAndSequenceFunctions)
 	run("exhaustion", testKeysNearExhaustion)
+	run("row security", testKeysAndRowSecurity)
 	run("many rows", testKeysOfManyRows)
 	run("options", func(s keySession) {
 		s.exec("CREATE SEQUENCE unused")
@@ -125,8 +127,16 @@ func TestGeneratedKeys(t *testing.T) {
 		s.want("SELECT reloptions IS NULL FROM pg_class WHERE relname = 'unused'", "true")
 	})
 	run("new partition", func(s keySession) {
+		s.exec("ALTER SEQUENCE by_hash_id_seq SET (block_per_group = true)")
 		s.exec("ALTER CLUSTER SET (partitions = 5)")
-		s.exec("MOVE GROUP by_hash WHERE tenant = 1 TO PARTITION 5")
+		for ctx := harness.StepContext(s); ; time.Sleep(50 * time.Millisecond) { // the partition opens in the background
+			_, err := s.conn.Exec(ctx, "MOVE GROUP by_hash WHERE tenant = 1 TO PARTITION 5")
+			if err == nil {
+				break
+			} else if ctx.Err() != nil {
+				s.Fatal(err)
+			}
+		}
 		s.exec("INSERT INTO by_hash (tenant) VALUES (1)")
 		s.wantLocal("INSERT INTO by_hash (tenant) VALUES (1)")
 		s.checkTable("by_hash")
@@ -194,6 +204,18 @@ func testKeysAndSequenceFunctions(s keySession) {
 	s.exec("ALTER TABLE item ADD COLUMN later serial")
 	s.want("SELECT lastval()", s.value("INSERT INTO item (tenant) VALUES (1) RETURNING later"))
 	s.checkTable("item")
+}
+
+// testKeysAndRowSecurity checks that a row security policy sees the key that is stored.
+func testKeysAndRowSecurity(s keySession) {
+	s.createTable("guarded", "id bigint GENERATED ALWAYS AS IDENTITY PRIMARY KEY", "hash")
+	s.exec("CREATE TABLE allowed (id bigint PRIMARY KEY); INSERT INTO allowed SELECT generate_series(1, 100)")
+	s.exec("CREATE ROLE member; GRANT ALL ON guarded, allowed TO member; ALTER TABLE guarded ENABLE ROW LEVEL SECURITY")
+	s.exec("CREATE POLICY listed ON guarded USING (EXISTS (SELECT FROM allowed a WHERE a.id = guarded.id))")
+	s.exec("SET ROLE member")
+	defer s.exec("RESET ROLE")
+	s.exec("INSERT INTO guarded (tenant) VALUES (1), (2), (3)")
+	s.wantError("INSERT INTO guarded (tenant) SELECT 1 FROM generate_series(1, 50)", "42501") // the keys exceed 100
 }
 
 func testKeysNearExhaustion(s keySession) {
