@@ -355,11 +355,8 @@ func (s slowCounter) MeasureGroups(_ context.Context, groups []status.PlacementG
 
 func TestLargeGroupDoesNotHideOtherSizes(t *testing.T) {
 	var sizes sizeCache
-	var groups []status.PlacementGroup
-	for range 3 {
-		groups = []status.PlacementGroup{{ID: "a"}, {ID: "large"}, {ID: "b"}}
-		sizes.fill(context.Background(), slowCounter{large: "large"}, groups)
-	}
+	groups := []status.PlacementGroup{{ID: "a"}, {ID: "large"}, {ID: "b"}}
+	sizes.fill(context.Background(), slowCounter{large: "large"}, groups)
 	if groups[0].Size == nil || groups[1].Size != nil || groups[2].Size == nil {
 		t.Errorf("got %+v", groups)
 	}

@@ -96,7 +96,7 @@ func targetsOf(snap *catalog.Snapshot, s *workload.Sample) (targets []target) {
 		if a.Partition == 0 {
 			return nil
 		}
-		if t := snap.TableByOID(a.Table); t == nil || t.Placement.Replicated { // each partition has a copy
+		if t := snap.TableByOID(a.Table); t == nil || followsTransaction(snap, t, a) {
 			continue
 		}
 		next := target{partition: a.Partition}
@@ -110,6 +110,17 @@ func targetsOf(snap *catalog.Snapshot, s *workload.Sample) (targets []target) {
 		}
 	}
 	return targets
+}
+
+// followsTransaction reports whether an access goes to the partition that the transaction uses anyway. Each partition has
+// a copy of a reference table, and block_per_group chooses a new key for the partition of its row.
+func followsTransaction(snap *catalog.Snapshot, t *catalog.Table, a *workload.Access) bool {
+	if x := t.PrimaryKeyIndex(); x != nil && a.Index == x.OID && a.Kind == workload.Create {
+		if _, sequence := snap.PerGroupKeyColumn(t); sequence != nil {
+			return true
+		}
+	}
+	return t.Placement.Replicated
 }
 
 // weights returns the number of transactions of each sampled group that has the given catalog.PlacementGroup.ID.

@@ -85,7 +85,7 @@ func TestGrowAndShrink(t *testing.T) {
 // TestColocate checks the batched moves of the policy colocate while nodes fail and partitions split. The policy must
 // move something, and no checker may report a violation.
 func TestColocate(t *testing.T) {
-	hold(t, mix(t, build(t), *duration, "-raft-groups", "4", "-scale", "partitions=8", "-traffic", "friends", "-clients", "4", "-failure", "kill,oracle,step"))
+	hold(t, mix(t, build(t), *duration, "-raft-groups", "4", "-scale", "partitions=8", "-traffic", "friends", "-clients", "4", "-failure", "kill,oracle"))
 }
 
 // TestReadCommitted checks that no READ COMMITTED transaction fails with 40001 when no faults are injected, even

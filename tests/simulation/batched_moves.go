@@ -26,7 +26,11 @@ func (p *plan) addBatchedGroupMoves() {
 		for _, g := range r.Perm(groups) {
 			k := min(g*placementGroupRows+r.IntN(placementGroupRows), len(p.Keys)-1)
 			move.Ops = append(move.Ops, opPlan{Do: doMove, Key: k, To: to})
-			write.Ops = append(write.Ops, p.op(r, waySession, k))
+			op := p.op(r, waySession, k)
+			if p.Related > 0 && k >= p.Related && k < p.Related+numRelatedKeys { // a plain write would break the constraints
+				op.Do = doRead
+			}
+			write.Ops = append(write.Ops, op)
 		}
 		for _, t := range []transactionPlan{move, write} {
 			c.Transactions = slices.Insert(c.Transactions, r.IntN(len(c.Transactions)+1), t)
