@@ -113,6 +113,7 @@ CREATE TABLE ranged (id integer PRIMARY KEY) WITH (placement = 'range', 'range.c
 INSERT INTO ranged VALUES (5), (15), (25), (35);
 CREATE TABLE reference (id integer PRIMARY KEY, name text UNIQUE) WITH (placement = 'replicated');
 INSERT INTO reference VALUES (1, 'a'), (2, 'b');
+CREATE TABLE learned (id integer PRIMARY KEY) WITH (placement = 'colocate', 'placement.group' = 'id', 'colocate.min_gain' = 5);
 CREATE TABLE plugged (id integer PRIMARY KEY) WITH (placement = 'last', fallback = 'hash');
 INSERT INTO plugged VALUES (1);
 CREATE TABLE room (name text PRIMARY KEY) WITH (placement = 'last', 'placement.group' = 'name', 'placement.group_name' = 'rooms');
