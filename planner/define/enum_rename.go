@@ -89,7 +89,8 @@ func (r *enumRenamer) table(t *catalog.Table, out *plan.EnumRename) error {
 	if err := a.finish(r.Context); err != nil || len(a.plan.Followers) == 0 {
 		return err
 	}
-	return pgerror.NotSupported("ALTER TYPE ... RENAME VALUE for an enum in a key of table %q, which other tables follow", t.Name).
+	return pgerror.NotSupported("ALTER TYPE ... RENAME VALUE for an enum in the key of a table with followers").
+		WithDetail("Other tables follow table %q.", t.Name).
 		WithHint("Reset option %q for these tables, and set it again afterwards.", catalog.FollowOption)
 }
 
