@@ -73,10 +73,11 @@ func TestAlterPlacementGroup(t *testing.T) {
 			}
 		})
 	}
-	linker := harness.Connect(t, node) // it is not blocked by the tables' locks, because it writes only to link
+	linker := harness.Connect(t, node) // it does not wait, so it also checks foreign keys while the entries are being created
+	harness.MustExec(t, linker, "SET lock_timeout = '2ms'")
 	clients.Go(func() {
 		for i := 1; !stop.Load(); i++ {
-			if _, err := linker.Exec(t.Context(), "INSERT INTO link (room, slug) VALUES ($1, 'first')", 1+i*41%5000); err != nil {
+			if _, err := linker.Exec(t.Context(), "INSERT INTO link (room, slug) VALUES ($1, 'first')", 1+i*41%5000); err != nil && harness.SQLState(err) != "55P03" {
 				t.Errorf("foreign key check: %v", err)
 				return
 			}
