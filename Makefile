@@ -79,7 +79,7 @@ queries:
 # Bugs that are planted are found by the simulation; tests/fault plants them in processes,
 # and one that the simulation has no part of (stale-read). The simulation has no single-entry commits either (split-retry).
 planted:
-	@for bug in lost-release double-move left-entry duplicate missing-prepare no-dedup lost-rewrite stale-layout split-read; do \
+	@for bug in lost-release double-move left-entry duplicate missing-prepare no-dedup lost-rewrite stale-layout stale-copy split-read; do \
 		FAULT_PLANT=$$bug $(GO) test -count=1 -vet=off -tags fault,planted -run Planted ./tests/simulation || exit 1; done
 	@FAULT_PLANT=split-retry $(GO) test -count=1 -vet=off -tags fault,planted -run LostReplyAcrossSplit ./partitions | grep -q 'the values are -2 and 2'
 

@@ -43,8 +43,7 @@ type backgroundState struct {
 }
 
 func moveSome(s *backgroundState) string {
-	t := s.tables[s.rnd.IntN(len(s.tables))]
-	return t.move(s.rnd)
+	return randomMovableTable(s.rnd, s.tables).move(s.rnd)
 }
 
 func changePolicy(s *backgroundState) string {
@@ -53,7 +52,7 @@ func changePolicy(s *backgroundState) string {
 		s.lastAltered = ""
 		return fmt.Sprintf("MOVE %s TO POLICY UNPIN", name)
 	}
-	t := s.tables[s.rnd.IntN(len(s.tables))]
+	t := randomMovableTable(s.rnd, s.tables)
 	if t.grouped { // tables with placement groups keep their policy
 		return fmt.Sprintf("MOVE %s TO POLICY UNPIN", t.moveTarget())
 	}

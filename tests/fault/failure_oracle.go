@@ -13,7 +13,7 @@ func oracleLost(s *injector) {
 	for len(s.nodes) > 1 && other == leader {
 		other = s.randomNode()
 	}
-	t := s.tables[s.rnd.IntN(len(s.tables))]
+	t := randomMovableTable(s.rnd, s.tables)
 	move := t.move(s.rnd)
 	moved := other.execAsync(move)
 	s.wait(1, 60*time.Millisecond)

@@ -16,7 +16,7 @@ var (
 // failAtCrashPoint kills or pauses the oracle's leader right before or after a step of a move or of a schema
 // change. It hits the next such step, regardless of which client caused it.
 func failAtCrashPoint(s *injector) {
-	t := s.tables[s.rnd.IntN(len(s.tables))]
+	t := randomMovableTable(s.rnd, s.tables)
 	steps, sql := moveSteps, t.move(s.rnd)
 	if s.rnd.IntN(3) == 0 {
 		steps, sql = schemaChangeSteps, fmt.Sprintf("ALTER TABLE %s ADD COLUMN IF NOT EXISTS step text", t.name)

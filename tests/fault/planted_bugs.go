@@ -19,6 +19,7 @@ var plantedBugs = []plantedBug{
 	{planted.LeftEntry, "orders", "none", []string{"-moves"}},
 	{planted.LeftChild, "followers", "none", nil},
 	{planted.MissingPrepare, "bank,append", "none", nil},
+	{planted.UnlockedCopy, "reference", "none", nil},
 	{planted.NoDedup, "register,counter", "kill,pause,netsplit", nil},
 	{planted.PhantomReplica, "register,bank", "none", []string{"-nodes", "1", "-raft-groups", "1", "-scale", "nodes=3"}},
 }

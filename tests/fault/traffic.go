@@ -52,9 +52,20 @@ type table struct {
 	// indexed names the column on which background tasks create indexes. It should be a column that the workload
 	// writes. If the field is empty, the id column is used.
 	indexed string
+	// replicated is true if the table is a reference table. Its rows are not moved, and key is nil.
+	replicated bool
 	// compositeKey is true if the primary key has more columns than id.
 	compositeKey bool
 	partitions   *atomic.Int64 // see testCluster.partitions
+}
+
+// randomMovableTable returns a random table that is not replicated. Every workload has one.
+func randomMovableTable(rnd *rand.Rand, tables []table) table {
+	for {
+		if t := tables[rnd.IntN(len(tables))]; !t.replicated {
+			return t
+		}
+	}
 }
 
 // move returns a statement that moves a few random rows to a random partition.
@@ -113,6 +124,7 @@ var trafficKinds = []trafficKind{
 	{"friends", "transfers within teams, which the policy colocate moves together; each team's sum is constant", func() traffic { return newFriends() }, true},
 	{"followers", "inserts, re-parenting and cascading deletes of rows that follow their parents; no orphan, no duplicate, each row with its parent", func() traffic { return newFollowers() }, true},
 	{"orders", "customers with unique e-mail addresses, orders, order lines and indexes; every read is consistent", func() traffic { return newOrders() }, true},
+	{"reference", "writes of replicated tables, reads of their copies and foreign keys to them; no copy is stale", func() traffic { return newReference() }, true},
 	{"queue", "SELECT FOR UPDATE SKIP LOCKED, DELETE; each item is taken once", func() traffic { return newQueue() }, true},
 }
 

@@ -65,6 +65,8 @@ func (c *client) transaction(t *task, plan *transactionPlan) {
 	switch plan.Way {
 	case wayMove:
 		c.move(t, plan)
+	case wayWriteCopies, wayReadCopy:
+		c.runOnReferenceTable(t, plan)
 	case waySingle:
 		c.runSingleObject(t, plan.Ops[0])
 	default:

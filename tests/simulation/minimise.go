@@ -135,6 +135,9 @@ func (p *plan) validate() error {
 				return fmt.Errorf("client %d has a transaction without operations", i)
 			}
 			for _, o := range t.Ops {
+				if (t.Way == wayWriteCopies || t.Way == wayReadCopy) && (!p.Reference || o.Key >= referenceKeys) {
+					return fmt.Errorf("client %d: invalid operation %+v on the reference table", i, o)
+				}
 				if o.Key < 0 || o.Key >= len(p.Keys) || o.To < 0 || o.To > p.Partitions+p.SlotSplits || o.Label < 0 || o.Label >= labels || t.Way == wayRelated && p.Related == 0 ||
 					t.Way == wayFollower && (p.Followers == 0 || o.Key < p.Followers) {
 					return fmt.Errorf("client %d: invalid operation %+v", i, o)

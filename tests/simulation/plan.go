@@ -38,6 +38,8 @@ type plan struct {
 	// SlotSplits is the number of partitions that the cluster adds, starting at SlotSplitAt microseconds.
 	SlotSplits  int   `json:"slotSplits,omitempty"`
 	SlotSplitAt int64 `json:"slotSplitAt,omitempty"`
+	// Reference is true if the cluster has a reference table.
+	Reference bool `json:"reference,omitempty"`
 }
 
 // keyPlan describes an object that the clients use.
@@ -79,6 +81,9 @@ const (
 	wayRelated   transactionKind = "related"   // changes an order or a line and enforces the constraints
 	wayFollower  transactionKind = "follower"  // inserts, deletes, re-parents or reads followers
 	wayMove      transactionKind = "move"      // moves objects; not a transaction
+
+	wayWriteCopies transactionKind = "writecopies" // writes rows of the reference table and all their copies
+	wayReadCopy    transactionKind = "readcopy"    // reads rows from one copy of the reference table
 )
 
 // opPlan describes one operation.
@@ -177,6 +182,7 @@ func newPlan(seed uint64) *plan {
 	p.addRaftGroupSplits()
 	p.addBatchedGroupMoves()
 	p.addFollowerOps()
+	p.addReferenceTable()
 	return p
 }
 

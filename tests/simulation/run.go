@@ -192,6 +192,7 @@ func (w *world) check() {
 	final := w.checkSingleCopy()
 	w.checkConstraints(final)
 	w.checkFollowers(final)
+	w.checkReferenceTable()
 	if w.failure != nil {
 		return
 	}

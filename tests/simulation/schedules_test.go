@@ -20,7 +20,7 @@ func TestSchedules(t *testing.T) {
 		t.Errorf("seed %d: %v\ngo run ./tests/simulation -seed %d -schedules 1", p.Seed, err, p.Seed)
 	}}
 	s.run(2)
-	for _, k := range []string{"crashes", "elections", "moves", "locked moves", "batches of several groups", "recoveries", "snapshots", "unknown", "pauses", "reads of followers", "slot splits", "old layouts", "splits of Raft groups", "re-parented rows"} {
+	for _, k := range []string{"crashes", "elections", "moves", "locked moves", "batches of several groups", "recoveries", "snapshots", "unknown", "pauses", "reads of followers", "slot splits", "old layouts", "reads of copies", "writes without a new copy", "splits of Raft groups", "re-parented rows"} {
 		if s.failed == 0 && s.counts[k] == 0 {
 			t.Errorf("there were no %s in %d runs", k, s.done)
 		}

@@ -177,6 +177,15 @@ func (w *world) bootstrap() {
 	record := catalog.Cluster{Settings: catalog.ClusterSettings{Partitions: len(partitions) + w.plan.SlotSplits}}
 	o.applyNow(oraclestate.EncodeCommand(&oraclestate.InitialiseCluster{Partitions: partitions, Cluster: record}))
 	machine := o.leader.machine.(*oraclestate.Machine)
+	create := func(spec *catalog.Table) *catalog.Table {
+		c := &oraclestate.CreateTable{Request: oraclestate.RequestID{byte(len(spec.Name))}, Spec: catalog.TableSpec{Table: spec}}
+		id := o.applyNow(oraclestate.EncodeCommand(c)).(oraclestate.SchemaChangeResult).Request.Table
+		t := machine.Snapshot().Tables[id]
+		if t == nil {
+			panic("the oracle did not create the table")
+		}
+		return t
+	}
 	make := func(name string, static bool) *catalog.Table {
 		spec := &catalog.Table{
 			Schema: catalog.PublicSchema, Name: name, KeyName: name + "_pkey", PrimaryKey: []int{0}, Placement: catalog.Placement{Policy: name, Static: static},
@@ -187,15 +196,12 @@ func (w *world) bootstrap() {
 			spec.Columns = append(spec.Columns, catalog.Column{Name: "g", Type: datum.Int4, NotNull: true})
 			spec.PrimaryKey, spec.Placement.Columns, spec.Placement.Group = []int{2, 0}, []int{0}, catalog.PlacementGroup{Name: name, Columns: 1}
 		}
-		create := &oraclestate.CreateTable{Request: oraclestate.RequestID{byte(len(name))}, Spec: catalog.TableSpec{Table: spec}}
-		id := o.applyNow(oraclestate.EncodeCommand(create)).(oraclestate.SchemaChangeResult).Request.Table
-		t := machine.Snapshot().Tables[id]
-		if t == nil {
-			panic("the oracle did not create the table")
-		}
-		return t
+		return create(spec)
 	}
 	w.tables.directory, w.tables.static = make("directory", false), make("hash", true)
+	if w.plan.Reference {
+		w.reference.table = create(referenceTableSpec())
+	}
 	w.tables.slots = machine.Snapshot().Slots
 	for _, n := range w.nodes {
 		n.catalog = machine.Snapshot()
@@ -215,6 +221,9 @@ func (w *world) bootstrap() {
 		w.command(p, slots)
 		w.command(p, &command.InstallTable{Table: w.tables.directory})
 		w.command(p, &command.InstallTable{Table: w.tables.static})
+		if w.plan.Reference {
+			w.command(p, &command.InstallTable{Table: w.reference.table})
+		}
 	}
 }
 

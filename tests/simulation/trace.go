@@ -16,6 +16,9 @@ func name(w *world, id object.ID) string {
 	if len(id) <= 4 {
 		return "any"
 	}
+	if t := w.reference.table; t != nil && id.Table().Original() == t.ID {
+		return fmt.Sprintf("reference row %x, copy %d", id.Key(), id.CopyPartition())
+	}
 	if w.plan.Group > 0 && id.Table() != w.tables.directory.ID && id.Table() != w.tables.static.ID {
 		return fmt.Sprintf("group %x", id.Key())
 	}

@@ -31,6 +31,7 @@ type world struct {
 	parents    []*raftGroup // Raft groups whose partitions have been split off
 	keys       []keyPlan
 	tables     tables
+	reference  referenceTable
 
 	clientList     []*client
 	pins           []*reads.PinnedState
