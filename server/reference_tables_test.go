@@ -39,7 +39,7 @@ func startReferenceTest(t *testing.T, args ...string) referenceSession {
 
 // another opens another session on the same node.
 func (s referenceSession) another() referenceSession {
-	conn, err := pgconn.Connect(s.Context(), "postgres://test@"+s.node.Addr().String()+"/ssmr?sslmode=disable")
+	conn, err := pgconn.Connect(s.Context(), "postgres://test@"+s.node.Addr().String()+"/postgres?sslmode=disable")
 	if err != nil {
 		s.Fatal(err)
 	}
@@ -275,7 +275,7 @@ func TestReferenceTableDDL(t *testing.T) {
 
 	backups := "'file://" + t.TempDir() + "'"
 	s.exec("BACKUP TO " + backups)
-	s.exec("RESTORE DATABASE ssmr AS restored FROM " + backups)
+	s.exec("RESTORE DATABASE postgres AS restored FROM " + backups)
 	conn, err := pgconn.Connect(t.Context(), "postgres://test@"+s.node.Addr().String()+"/restored?sslmode=disable")
 	if err != nil {
 		t.Fatal(err)
@@ -307,14 +307,16 @@ func TestReferenceTableInNewPartitions(t *testing.T) {
 			}
 		}
 	}()
-	s.addPartitions(8)
+	s.addPartitions(5)
 	close(stop)
 	writes := <-stopped
 	updater.exec("COMMIT")
+	s.want("INSERT INTO task SELECT min(tenant), 1, 2 FROM task WHERE _partition = 5 RETURNING _partition", "5") // that copy is not locked
 	deleter.want("COMMIT", "40001")
 	s.wantEverywhere("SELECT rank FROM status WHERE id IN (2, 3, 4) ORDER BY id", fmt.Sprintf("20,31,%d", writes))
 	s.wantEverywhere("SELECT id FROM status WHERE name = 's1500'", "1500")
 
-	s.exec("DELETE FROM status WHERE id > 3") // locks the copies by range
+	s.exec("ALTER TABLE task DROP status_id, DROP status_name") // spares the searches for referencing rows
+	s.exec("DELETE FROM status WHERE id > 3")                   // locks the copies by range
 	s.wantEverywhere("SELECT count(*) FROM status", "3")
 }

@@ -93,6 +93,12 @@ func (r *scanRows) atHome(ctx context.Context) error {
 		r.reads = r.tx.readWriteSet.Reads()
 	}
 	chunk, err := r.chunk(ctx, s)
+	if err == nil && chunk.Rejection != nil && r.table.ID.HoldsCopies() && r.pinned == nil { // a write is committing
+		if r.pinned, err = r.x.router.Snapshot(ctx, []object.PartitionID{s.part}); err == nil {
+			r.unread.Store(1)
+			chunk, err = r.chunk(ctx, s)
+		}
+	}
 	switch {
 	case err != nil:
 		return err
