@@ -10,6 +10,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/datum"
+	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/planner/bind/bindtest"
 	"github.com/ssmr/ssmr/planner/optimize"
@@ -25,6 +26,7 @@ func TestGolden(t *testing.T) {
 	bindtest.RunScripts(t, "testdata", func(t *testing.T) bindtest.Runner {
 		c, stats := bindtest.NewCatalog(), map[string]*statistics.Table{}
 		c.Base.Role = catalog.BootstrapRole // owns the tables, but is no superuser in this catalog
+		c.Snapshot.Cluster.Version = format.Version
 		c.Base.Statistics = func(t *catalog.Table) *statistics.Table { return stats[t.Name] }
 		c.Base.Rows = func(t *catalog.Table) (int64, bool) {
 			if s := stats[t.Name]; s != nil {
