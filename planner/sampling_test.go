@@ -11,6 +11,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/spill"
 	"github.com/ssmr/ssmr/internal/workload"
 	"github.com/ssmr/ssmr/planner/execute"
 	"github.com/ssmr/ssmr/planner/execute/executetest"
@@ -32,7 +33,7 @@ func newSampledDatabase(t *testing.T, cfg Config) *sampledDatabase {
 	deps := d.cluster.Dependencies()
 	deps.Sampler, deps.Samples, deps.Trace, deps.Clock = d.sampler, d.sampler, d, nil
 	deps.ResetSamples = func(context.Context) error { d.sampler.Reset(); return nil }
-	x, err := execute.New(execute.Config{}, deps)
+	x, err := execute.New(execute.Config{TransactionBytes: 2 << 20}, deps)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -221,6 +222,19 @@ func TestRecordingDoesNotChangeJoins(t *testing.T) {
 	}
 	if got, want := traffic(d.run(sql)), traffic(unrecorded.take()); len(want) == 0 || !slices.Equal(got, want) {
 		t.Errorf("got %q with recording, and %q without", got, want)
+	}
+}
+
+func TestRecordingDoesNotPreventBulkLoads(t *testing.T) {
+	disk, err := spill.Open(spill.Config{Dir: t.TempDir(), Bytes: 1 << 30})
+	if err != nil {
+		t.Fatal(err)
+	}
+	d := newSampledDatabase(t, Config{Disk: disk})
+	d.run("CREATE TABLE loaded (id int PRIMARY KEY, code int UNIQUE, body text)")
+	d.run("INSERT INTO loaded SELECT i, i, repeat('x', 1000) FROM generate_series(1, 3000) i") // too large for a transaction's memory
+	if len(d.traces) != 1 || len(d.traces[0].Accesses) != 6000 || len(d.take()[0].Partitions) != 4 {
+		t.Error("the rows and their index entries were not all recorded")
 	}
 }
 
