@@ -214,6 +214,7 @@ func (b *constraintBuilder) buildOptimistically(ctx context.Context, e *Executio
 			if id == "" {
 				continue
 			}
+			sub.x.hints.remember(n, id, values)
 			if made[id] = values; x.InGroup {
 				places[id] = rwset.Place{Location: rows[i].at}
 			}

@@ -39,9 +39,10 @@ func (h *groupHints) counters() []status.Counter {
 	}
 }
 
-// remember records the placement group of an index entry that is being created, if its index uses hints.
+// remember records the placement group of an index entry that is being created, if its index enforces the primary
+// key. The index may still be being built, as after a table rewrite.
 func (h *groupHints) remember(n *globalIndex, entry object.ID, values []datum.Datum) {
-	if !plan.UsesGroupHints(n.table, n.index) {
+	if !n.index.Primary || n.index.InGroup || !n.table.Grouped() {
 		return
 	}
 	if row, err := n.rowOf(values); err == nil {
@@ -193,7 +194,11 @@ func (l idLookup) find(ctx context.Context, keys []object.ID, read objectReader)
 	if err != nil {
 		return nil, err
 	}
+	if len(rows) == len(keys) {
+		return rows, nil
+	}
 	others, err := l.readIndex(ctx, rows.missing(keys), read)
+	l.e.stats.EndIndexLookup()
 	maps.Copy(rows, others)
 	return rows, err
 }

@@ -67,7 +67,7 @@ func runPlacementLatency(r *reporter, o options) {
 func (v *schemaVariant) connect(r *reporter, cluster *harness.Cluster) {
 	var leader string
 	err := harness.Connect(r, cluster.Nodes[0]).QueryRow(context.Background(), `
-		SELECT t.id, p.leader FROM `+v.name+`.tenant t JOIN ssmr.partitions p ON p.id = t._partition
+		SELECT t.id, p.leader FROM `+v.name+`.tenant t JOIN ssmr.partitions p ON p.partition = t._partition
 		ORDER BY (SELECT count(*) FROM ssmr.partitions q WHERE q.leader = p.leader), t.id LIMIT 1`).Scan(&v.tenant, &leader)
 	at := slices.IndexFunc(cluster.Nodes, func(n *harness.Node) bool { return n.Name == leader })
 	if err != nil || at < 0 {

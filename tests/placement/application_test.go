@@ -25,11 +25,11 @@ func TestReferenceApplicationStaysInOnePartition(t *testing.T) {
 	}
 	const projects = Tenants * ProjectsPerTenant
 	committed := 0
-	share := func(n int, project func(i int) int) float64 {
+	share := func(n int) float64 {
 		t.Helper()
 		share, err := SinglePartitionShare(t.Context(), conn, func() (err error) {
 			for i := 0; i < n && err == nil; i++ {
-				err = Run(t.Context(), conn, Transaction(project(i)))
+				err = Run(t.Context(), conn, Transaction(1+rand.IntN(projects)))
 			}
 			return err
 		})
@@ -39,23 +39,21 @@ func TestReferenceApplicationStaysInOnePartition(t *testing.T) {
 		committed += n
 		return share
 	}
-	random := func(int) int { return 1 + rand.IntN(projects) }
 	wantLocal := func(when string) {
 		t.Helper()
 		for _, level := range []string{"read committed", "serializable"} {
 			harness.MustExec(t, conn, "SET default_transaction_isolation = '"+level+"'")
-			if got := share(100, random); got < 95 {
+			if got := share(100); got < 95 {
 				t.Errorf("%s, at %s: %.0f %% of the transactions are single-partition", when, level, got)
 			}
 		}
 	}
 
 	apply(Schema)
-	if got := share(40, random); got > 30 {
+	if got := share(40); got > 30 {
 		t.Errorf("without placement, %.0f %% of the transactions count as single-partition", got)
 	}
 	apply(Statements)
-	share(projects, func(i int) int { return i + 1 }) // the node learns each project's tenant
 	wantLocal("after the statements")
 	for p := 1; p <= 4; p++ {
 		apply(fmt.Sprintf("MOVE GROUP tenants WHERE id %% 4 = %d TO PARTITION %d", p-1, p))
@@ -85,6 +83,7 @@ func checkParentLock(t *testing.T, conn, other *pgx.Conn) {
 
 // checkOtherStatements checks the statements that an ORM sends for associations. Project 7 has the tasks 61 to 70.
 func checkOtherStatements(t *testing.T, conn *pgx.Conn) {
+	harness.MustExec(t, conn, "ANALYZE") // without statistics, a join on this node may scan a whole table
 	for _, sql := range []string{
 		"SELECT * FROM task WHERE id = 61",
 		"SELECT * FROM task WHERE id IN (61, 62, 63)",
