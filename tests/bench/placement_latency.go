@@ -23,7 +23,8 @@ type schemaVariant struct {
 }
 
 // runPlacementLatency prints the latency of one tenant's transaction in the reference application. A single client is
-// connected to the node that leads the tenant's partition, and other nodes lead the other partitions.
+// connected to the node that leads the tenant's partition, and other nodes lead the other partitions. On a busy machine,
+// the fastest transaction shows the number of sequential round trips better than the median.
 func runPlacementLatency(r *reporter, o options) {
 	o.groups = 4
 	cluster := harness.Prepare(r, 3, o.serverFlags("--cluster-leadership", "stay")...)
@@ -45,20 +46,21 @@ func runPlacementLatency(r *reporter, o options) {
 		}
 	}
 	fmt.Printf("# one client, 3 nodes, 4 Raft groups, %s per measurement; CPU time includes that of idle nodes\n", o.time)
-	fmt.Printf("%-14s %-10s %16s %10s %13s %8s\n", "round trip ms", "schema", "one partition %", "median ms", "vs composite", "CPU ms")
+	fmt.Printf("%-14s %-10s %16s %10s %13s %11s %8s\n", "round trip ms", "schema", "one partition %", "median ms", "vs composite", "fastest ms", "CPU ms")
 	for _, roundTrip := range []time.Duration{0, 2 * time.Millisecond, 20 * time.Millisecond} {
 		network.SetRoundTrip(roundTrip)
 		var baseline time.Duration
 		for i, v := range variants {
 			v.connect(r, cluster)
-			share, median, cpu, err := v.measure(pids, o.time)
+			share, latencies, cpu, err := v.measure(pids, o.time)
 			if err != nil {
 				r.Fatalf("%s: %v", v.name, err)
 			}
+			median := latencies[len(latencies)/2]
 			if i == 0 {
 				baseline = median
 			}
-			fmt.Printf("%-14.0f %-10s %16.1f %10.1f %13.2f %8.2f\n", ms(roundTrip), v.name, share, ms(median), ms(median)/ms(baseline), ms(cpu))
+			fmt.Printf("%-14.0f %-10s %16.1f %10.1f %13.2f %11.1f %8.2f\n", ms(roundTrip), v.name, share, ms(median), ms(median)/ms(baseline), ms(latencies[0]), ms(cpu))
 		}
 	}
 }
@@ -78,18 +80,17 @@ func (v *schemaVariant) connect(r *reporter, cluster *harness.Cluster) {
 }
 
 // measure runs transactions for the given time, after one for each of the tenant's projects. It returns the percentage
-// of single-partition transactions, the median latency, and the servers' CPU time per transaction.
-func (v *schemaVariant) measure(pids []int, length time.Duration) (share float64, median, cpu time.Duration, err error) {
+// of single-partition transactions, the latencies in ascending order, and the servers' CPU time per transaction.
+func (v *schemaVariant) measure(pids []int, length time.Duration) (share float64, latencies []time.Duration, cpu time.Duration, err error) {
 	ctx := context.Background()
 	run := func(i int) error {
 		return placement.Run(ctx, v.conn, v.transaction((v.tenant-1)*placement.ProjectsPerTenant+1+i%placement.ProjectsPerTenant))
 	}
 	for i := range placement.ProjectsPerTenant {
 		if err := run(i); err != nil {
-			return 0, 0, 0, err
+			return 0, nil, 0, err
 		}
 	}
-	var latencies []time.Duration
 	share, err = placement.SinglePartitionShare(ctx, v.conn, func() error {
 		before := harness.ProcessorTime(pids)
 		for end := time.Now().Add(length); len(latencies) == 0 || time.Now().Before(end); {
@@ -102,9 +103,6 @@ func (v *schemaVariant) measure(pids []int, length time.Duration) (share float64
 		cpu = (harness.ProcessorTime(pids) - before) / time.Duration(len(latencies))
 		return nil
 	})
-	if err != nil {
-		return 0, 0, 0, err
-	}
 	slices.Sort(latencies)
-	return share, latencies[len(latencies)/2], cpu, nil
+	return share, latencies, cpu, err
 }
