@@ -49,8 +49,8 @@ func (e *Execution) planLocalAttempt() (attempt localAttempt, ok bool) {
 		e.tx == nil && e.plan.ByGlobalIndex() || len(e.x.deps.Catalog.Catalog().Partitions) == 1 {
 		return attempt, false
 	}
-	first, reads := plan.FirstScan(query.Stage)
-	return localAttempt{homeSnapshot: true}, reads && (first.Access.ByHintedKey() || first.Access.ParentKeys != nil) &&
+	guessable := func(s *plan.Scan) bool { return s.Access.ByHintedKey() || s.Access.ParentKeys != nil }
+	return localAttempt{homeSnapshot: true}, slices.ContainsFunc(e.plan.ExecutedPlan().Scans(query.Stage), guessable) &&
 		!slices.ContainsFunc(e.plan.Tables, func(t *catalog.Table) bool { return !t.Grouped() && !t.Placement.Replicated && !t.IsView() })
 }
 
@@ -151,19 +151,31 @@ func (a *localAttempt) check(access *plan.Access, found int64) error {
 	return nil
 }
 
-// takeGuessedSnapshot takes the snapshot of an attempt with homeSnapshot set, given the statement's first access.
-func (sc *scanner) takeGuessedSnapshot(ctx context.Context, a *plan.Access) error {
-	t, id, err := sc.guessFirstObject(ctx, a)
-	if err != nil {
-		return err
-	}
-	if id != "" {
-		if home, _ := sc.e.x.router.LocatePlacementGroup(ctx, t, id); home != 0 {
-			sc.e.locality().note(t, id)
-			return sc.takeHomeSnapshot(ctx, home)
-		}
+// takeGuessedSnapshot takes the snapshot of an attempt with homeSnapshot set.
+func (sc *scanner) takeGuessedSnapshot(ctx context.Context) error {
+	if home := sc.guessPartition(ctx); home != 0 {
+		return sc.takeHomeSnapshot(ctx, home)
 	}
 	return errNotAtHome
+}
+
+// guessPartition returns the partition that a query's lookups will probably read, or 0 if there is no guess. The guessed
+// placement group becomes the current one.
+func (sc *scanner) guessPartition(ctx context.Context) object.PartitionID {
+	e := sc.e
+	p := e.plan.ExecutedPlan()
+	query, ok := p.Root.(*plan.Query)
+	if !ok || !slices.ContainsFunc(e.plan.Tables, hasGuessableGroups) {
+		return 0
+	}
+	for _, s := range p.Scans(query.Stage) {
+		// A scan whose keys depend on other rows has no guess, or an error, before those rows are read.
+		if t, id, err := sc.guessFirstObject(ctx, s.Access); err == nil && id != "" {
+			e.locality().note(t, id)
+			return e.currentPartition(ctx)
+		}
+	}
+	return 0
 }
 
 // guessFirstObject returns an object in the placement group that an access probably reads, or "" if there is no guess.

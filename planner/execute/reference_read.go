@@ -61,6 +61,9 @@ func (sc *scanner) localPartition() object.PartitionID {
 	if p == 0 {
 		p = sc.e.currentPartition(sc.e.run.Context())
 	}
+	if p == 0 {
+		p = sc.guessPartition(sc.e.run.Context())
+	}
 	if p != 0 && (readable == nil || slices.Contains(readable, p)) {
 		return p
 	}

@@ -27,7 +27,7 @@ func (sc *scanner) objects(a *plan.Access, locks bool) (plan.ResolvedKeys, error
 		}
 	}
 	if sc.attempt.homeSnapshot && sc.snapshot == nil {
-		if err := sc.takeGuessedSnapshot(e.run.Context(), a); err != nil {
+		if err := sc.takeGuessedSnapshot(e.run.Context()); err != nil {
 			return plan.ResolvedKeys{}, err
 		}
 	}

@@ -149,6 +149,9 @@ func (c *colocatedJoin) cheapestFirstTable(g *innerJoin) int {
 		if err != nil {
 			return -1
 		}
+		if keys := scan.Access.ParentKeys; keys != nil && keys.IsSingleKey() {
+			return i // the join then reads a single placement group
+		}
 		looked[i], found[i] = scan.Access.EstimateRows(c.planner.tableRows(scan.Table)), c.planner.estimateScanRows(scan)
 	}
 	best, bestRows := -1, 0.0
