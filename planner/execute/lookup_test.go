@@ -25,7 +25,7 @@ func withTenants(t *testing.T, test func(t *testing.T, f *tenants)) {
 	for level, options := range map[string]*execute.TransactionOptions{"autocommit": nil, "read committed": {ReadCommitted: true}, "serializable": {}} {
 		t.Run(level, func(t *testing.T) {
 			f := &tenants{fixture: newFixture(t), options: options}
-			f.w.UseCurrentFormat()
+			f.w.UsePlacementFormat()
 			x, err := execute.New(execute.Config{}, f.w.Dependencies())
 			if err != nil {
 				t.Fatal(err)

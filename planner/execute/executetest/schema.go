@@ -10,7 +10,6 @@ import (
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
-	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/internal/rowlocks"
@@ -85,12 +84,15 @@ func (w *FakeCluster) change(make func(*catalog.Snapshot)) {
 	w.publish(next)
 }
 
-// UseCurrentFormat gives the cluster the current format version. Tables with static placement then get their placement
+// placementVersion is the format version that added followers and reference tables.
+const placementVersion = 8
+
+// UsePlacementFormat gives the cluster placementVersion. Tables with static placement then get their placement
 // groups, which the fake otherwise ignores. It cannot move them.
-func (w *FakeCluster) UseCurrentFormat() {
+func (w *FakeCluster) UsePlacementFormat() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.change(func(s *catalog.Snapshot) { s.Cluster.Version = format.Version })
+	w.change(func(s *catalog.Snapshot) { s.Cluster.Version = placementVersion })
 }
 
 // CreateTable creates a table and installs it in all partitions.
@@ -125,7 +127,7 @@ func createTableEdit(spec catalog.TableSpec, made **catalog.Table, created *bool
 func linkIndexesAndKeys(s *catalog.Snapshot, t *catalog.Table, number func() uint64) {
 	t.Indexes, t.ForeignKeys = slices.Clone(t.Indexes), slices.Clone(t.ForeignKeys)
 	defer t.ResolveFollowedKey()
-	if g := &t.Placement.Group; g.Columns > 0 && g.ID == 0 && t.Placement.Static && s.Cluster.Version == format.Version {
+	if g := &t.Placement.Group; g.Columns > 0 && g.ID == 0 && t.Placement.Static && s.Cluster.Version >= placementVersion {
 		g.ID = object.TableID(number())
 	}
 	for i := range t.Indexes {
