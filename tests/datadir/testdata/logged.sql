@@ -35,7 +35,5 @@ INSERT INTO plugged VALUES (2);
 UPDATE reference SET name = 'c' WHERE id = 2;
 MOVE ranged WHERE id = 5 TO PARTITION 4;
 MOVE GROUP rooms WHERE name = 'b' TO PARTITION 2;
-CREATE TABLE adopted (id integer PRIMARY KEY, name text, UNIQUE (id, name)) WITH ('placement.group' = 'id');
-INSERT INTO adopted VALUES (1, 'a'), (2, 'b');
 ALTER PLACEMENT GROUP adopted SET (placement = 'least_loaded');
 ALTER PARTITION 3 SET (labels = 'region=us');
