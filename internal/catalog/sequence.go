@@ -19,9 +19,9 @@ type Sequence struct {
 	Max       int64      `json:"max"`
 	Cache     int64      `json:"cache"`
 	Cycle     bool       `json:"cycle,omitempty"`
-	// BlockPerGroup means that an INSERT chooses each value for the placement group of its row, so that the primary
+	// LocalToGroup means that an INSERT chooses each value for the placement group of its row, so that the primary
 	// key's index entry is stored in the same partition as the row. See Table.SerialKeyColumns.
-	BlockPerGroup bool `json:"block_per_group,omitempty"`
+	LocalToGroup bool `json:"local_to_group,omitempty"`
 	// Owner is the column that owns the sequence (OWNED BY), or zero if there is none.
 	Owner ColumnRef `json:"owner,omitzero"`
 	// Identity means that the sequence belongs to an identity column and cannot be removed from it.

@@ -186,7 +186,7 @@ func describeTable(snap *catalog.Snapshot, t *catalog.Table) *Table {
 	if k := t.FollowedKey(); k != nil {
 		out.Placement.Follow = k.Name
 	}
-	out.Placement.BlockPerGroup = blockPerGroup(snap, t)
+	out.Placement.LocalToGroup = localToGroup(snap, t)
 	for i := range t.Indexes {
 		if x := &t.Indexes[i]; x.Global() {
 			out.Indexes = append(out.Indexes, Index{Name: x.Name, Columns: columnNames(t, x.Columns()), Unique: x.Unique && x.Where == nil, Primary: x.Primary})
@@ -202,9 +202,9 @@ func describeTable(snap *catalog.Snapshot, t *catalog.Table) *Table {
 	return out
 }
 
-// blockPerGroup reports whether a sequence with that option generates the primary key of t.
-func blockPerGroup(snap *catalog.Snapshot, t *catalog.Table) bool {
-	_, sequence := snap.PerGroupKeyColumn(t)
+// localToGroup reports whether a sequence with that option generates the primary key of t.
+func localToGroup(snap *catalog.Snapshot, t *catalog.Table) bool {
+	_, sequence := snap.LocalKeyColumn(t)
 	return sequence != nil
 }
 

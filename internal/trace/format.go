@@ -101,8 +101,8 @@ type Placement struct {
 	// Follow is the foreign key along which the rows join the placement groups of their parents.
 	Follow     string `json:"follow,omitempty"`
 	Replicated bool   `json:"replicated,omitempty"`
-	// BlockPerGroup means that generated primary keys have their index entries in the partitions of their rows.
-	BlockPerGroup bool `json:"block_per_group,omitempty"`
+	// LocalToGroup means that generated primary keys have their index entries in the partitions of their rows.
+	LocalToGroup bool `json:"local_to_group,omitempty"`
 }
 
 // AccessRecord is the stored form of an Access: an object, key range or index entry that a command read or wrote.

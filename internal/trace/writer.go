@@ -79,7 +79,7 @@ func (w *fileWriter) writeCommand(c queuedCommand) error {
 // writeTable describes a table, unless the file already has its current description. It first describes the tables that
 // it references, because a simulation may let its rows follow theirs.
 func (w *fileWriter) writeTable(t *catalog.Table) error {
-	state := tableState{t.Version, blockPerGroup(w.snapshot, t)}
+	state := tableState{t.Version, localToGroup(w.snapshot, t)}
 	if known, found := w.tables[t.ID]; found && known == state {
 		return nil
 	}
@@ -96,8 +96,8 @@ func (w *fileWriter) writeTable(t *catalog.Table) error {
 
 // tableState changes whenever the description of a table does. An option of a sequence does not change the version.
 type tableState struct {
-	version       object.SchemaVersion
-	blockPerGroup bool
+	version      object.SchemaVersion
+	localToGroup bool
 }
 
 // rotate renames the current file and starts a new one.

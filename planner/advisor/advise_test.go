@@ -89,10 +89,10 @@ const (
 	groupProject    = "ALTER TABLE public.project SET ('placement.group' = 'id', 'placement.group_name' = 'project');"
 	followTask      = "ALTER TABLE public.task SET ('placement.follow' = 'task_project_id_fkey');"
 	followComment   = "ALTER TABLE public.comment SET ('placement.follow' = 'comment_task_id_fkey');"
-	commentBlocks   = "ALTER SEQUENCE public.comment_id_seq SET (block_per_group = true);"
+	commentLocalIDs = "ALTER SEQUENCE public.comment_id_seq SET (local_to_group = true);"
 )
 
-var trackerAdvice = []string{replicateStatus, groupTenant, followMember, followProject, followTask, followComment, commentBlocks}
+var trackerAdvice = []string{replicateStatus, groupTenant, followMember, followProject, followTask, followComment, commentLocalIDs}
 
 func TestAdvise(t *testing.T) {
 	for _, c := range []struct {
@@ -122,7 +122,7 @@ func TestAdvise(t *testing.T) {
 		}, []string{
 			replicateStatus, groupTenant, "ALTER TABLE public.room SET ('placement.group' = 'id', 'placement.group_name' = 'room');",
 			"ALTER TABLE public.message SET ('placement.group' = 'room_id', 'placement.group_name' = 'room');",
-			followMember, followProject, followTask, followComment, commentBlocks,
+			followMember, followProject, followTask, followComment, commentLocalIDs,
 		}, 1, ""},
 		{"searches by foreign key and joins", func(db *database) {
 			tracker(db, 40)
@@ -170,7 +170,7 @@ func TestAdvise(t *testing.T) {
 		{"a single tenant is not the root", func(db *database) {
 			tracker(db, 1)
 			db.run(1000, func() { db.comment(insertComment) })
-		}, []string{replicateStatus, "ALTER TABLE public.member SET (placement = 'replicated');", groupProject, followTask, followComment, commentBlocks}, 1, ""},
+		}, []string{replicateStatus, "ALTER TABLE public.member SET (placement = 'replicated');", groupProject, followTask, followComment, commentLocalIDs}, 1, ""},
 		{"one placement group would take the load", func(db *database) {
 			tracker(db, 1)
 			db.run(1000, func() {

@@ -36,7 +36,7 @@ type candidate struct {
 
 func (c *candidate) add(t *table, option choice) {
 	option.tree = c.tree
-	option.blocks = t.sequence != nil
+	option.localIDs = t.sequence != nil
 	if c.options[t] == nil {
 		c.members = append(c.members, t)
 	}

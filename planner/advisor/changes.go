@@ -10,7 +10,7 @@ import (
 // changesTo returns the statements that lead to a layout, and the tables that they concern. Reference tables come
 // first, and parents come before their followers.
 func changesTo(s *schema, l layout) (changes []Change, altered []*table) {
-	altered = slices.DeleteFunc(slices.Clone(s.tables), func(t *table) bool { return !l.rewrites(t) && !l.addsBlocks(t) })
+	altered = slices.DeleteFunc(slices.Clone(s.tables), func(t *table) bool { return !l.rewrites(t) && !l.addsLocalIDs(t) })
 	rank := func(t *table) int {
 		switch c := &l[t.position]; {
 		case c.method == replicate:
@@ -27,9 +27,9 @@ func changesTo(s *schema, l layout) (changes []Change, altered []*table) {
 		}
 	}
 	for _, t := range altered {
-		if l.addsBlocks(t) {
+		if l.addsLocalIDs(t) {
 			changes = append(changes, Change{
-				Statement: fmt.Sprintf("ALTER SEQUENCE %s SET (block_per_group = true);", t.qualify(t.sequence.Name)),
+				Statement: fmt.Sprintf("ALTER SEQUENCE %s SET (local_to_group = true);", t.qualify(t.sequence.Name)),
 				Reason:    fmt.Sprintf("Inserts into table %q stay in one partition. Its IDs get gaps.", t.Name),
 			})
 		}

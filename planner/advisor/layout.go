@@ -17,11 +17,11 @@ const (
 
 // choice is the placement of one table.
 type choice struct {
-	method  method
-	tree    *tree      // for group and follow
-	columns []int      // for group
-	via     *reference // for follow
-	blocks  bool       // the primary key's sequence has block_per_group
+	method   method
+	tree     *tree      // for group and follow
+	columns  []int      // for group
+	via      *reference // for follow
+	localIDs bool       // the primary key's sequence has local_to_group
 }
 
 // tree is a set of placement groups that several tables can share.
@@ -63,9 +63,9 @@ func (s *schema) currentLayout() layout {
 // rewrites reports whether the layout changes the placement of t.
 func (l layout) rewrites(t *table) bool { return l[t.position].method != t.current.method }
 
-// addsBlocks reports whether the layout turns on block_per_group for t.
-func (l layout) addsBlocks(t *table) bool {
-	return l[t.position].blocks && !t.current.blocks && l.hasKeyIndex(t)
+// addsLocalIDs reports whether the layout turns on local_to_group for t.
+func (l layout) addsLocalIDs(t *table) bool {
+	return l[t.position].localIDs && !t.current.localIDs && l.hasKeyIndex(t)
 }
 
 // hasKeyIndex reports whether the primary key of t needs a global index, because the rows are stored under the key of

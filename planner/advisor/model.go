@@ -108,11 +108,11 @@ func (m *model) unchanged(a *access) {
 	switch {
 	case a.Partition == 0:
 		v.site, v.cause = site{}, unboundedSearch
-	case a.index != nil && a.index.Primary && a.generated && m.layout.addsBlocks(t):
+	case a.index != nil && a.index.Primary && a.generated && m.layout.addsLocalIDs(t):
 		return
 	case a.index != nil && a.index.Primary && !a.writes() && key != "" && !m.cold && m.hinted(a):
 		return
-	case c.tree != nil && (a.index == nil || a.index.InGroup || a.index.Primary && t.current.blocks && a.Partition == c.tree.locations[key]):
+	case c.tree != nil && (a.index == nil || a.index.InGroup || a.index.Primary && t.current.localIDs && a.Partition == c.tree.locations[key]):
 		v.site, v.cause = site{tree: c.tree, key: key}, groupedRow
 	case a.index != nil && a.index.Primary && a.writes():
 		v.cause = keyEntry
@@ -171,10 +171,10 @@ func (m *model) row(a *access) {
 		m.visitEntry(a, unknownKey)
 		return
 	}
-	blocks := m.layout[t.position].blocks
+	localIDs := m.layout[t.position].localIDs
 	switch {
 	case !indexed:
-	case a.Kind == workload.Create && !(blocks && a.generated), a.Kind == workload.Delete && !(blocks && a.row.created):
+	case a.Kind == workload.Create && !(localIDs && a.generated), a.Kind == workload.Delete && !(localIDs && a.row.created):
 		m.visitEntry(a, keyEntry)
 	case a.Kind != workload.Create && m.firstInGroup() && !m.hinted(a):
 		m.visitEntry(a, unknownKey)

@@ -144,7 +144,7 @@ func (c crossing) explain(l layout) string {
 	case unknownKey:
 		return fmt.Sprintf("Lookups in table %q use the index of its primary key if the row is absent, or if the node does not know its placement group yet.", t.Name)
 	case keyEntry:
-		return fmt.Sprintf("Inserts and deletes in table %q write the index of its primary key. It is local only for IDs from a sequence with block_per_group.", t.Name)
+		return fmt.Sprintf("Inserts and deletes in table %q write the index of its primary key. It is local only for IDs from a sequence with local_to_group.", t.Name)
 	case indexEntry:
 		return fmt.Sprintf("The entries of index %q on table %q are placed by their own keys.", c.index.Name, t.Name)
 	case replicatedRow:

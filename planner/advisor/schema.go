@@ -36,7 +36,7 @@ type table struct {
 	references []*reference
 	// groupColumns lists the columns that could determine a row's placement group.
 	groupColumns []int
-	// sequence generates the single column of the primary key. It is nil if id blocks cannot be used.
+	// sequence generates the single column of the primary key. It is nil if local_to_group cannot be used.
 	sequence *catalog.Definition
 }
 
@@ -93,7 +93,7 @@ func (t *table) findKeys(snap *catalog.Snapshot) {
 // findCurrentChoice sets t.current. The argument holds the trees of the tables so far, by the ID of their placement
 // groups.
 func (t *table) findCurrentChoice(trees map[object.TableID]*tree) {
-	t.current.blocks = t.sequence != nil && t.sequence.Sequence.BlockPerGroup
+	t.current.localIDs = t.sequence != nil && t.sequence.Sequence.LocalToGroup
 	switch g := t.Placement.Group; {
 	case t.Placement.Replicated:
 		t.current.method = replicate

@@ -146,9 +146,9 @@ func (s *search) alternatives(base layout, c *candidate, t *table, present choic
 	if s.work >= maxWork {
 		return nil
 	}
-	if present.blocks && !t.current.blocks {
+	if present.localIDs && !t.current.localIDs {
 		without := present
-		without.blocks = false
+		without.localIDs = false
 		list = append(list, without)
 	}
 	if !s.free(base, t) {
@@ -187,7 +187,7 @@ func (s *search) evaluate(l layout) scored {
 		if tree := l[t.position].tree; tree != nil && tree.root == t && t.size.Objects > 0 && t.size.Objects < int64(len(s.schema.catalog.Partitions)) {
 			score -= fewGroupsCost
 		}
-		if l.addsBlocks(t) {
+		if l.addsLocalIDs(t) {
 			score -= rewriteCost
 		}
 	}

@@ -11,23 +11,23 @@ import (
 )
 
 // setSequenceParameters applies ALTER SEQUENCE ... SET (...) or RESET (...) to d, which must be the statement's own
-// copy. It returns a notice if block_per_group is set but has no effect yet.
+// copy. It returns a notice if local_to_group is set but has no effect yet.
 func (b *binder) setSequenceParameters(d *catalog.Definition, x *ast.SetOptions) (*plan.Notice, error) {
 	s := *d.Sequence
 	err := eachOption(x.Options, func(o *optionItem) (err error) {
-		if o.Name != catalog.BlockPerGroupOption {
-			return o.errUnknown().WithHint("The only parameter of a sequence is %s.", catalog.BlockPerGroupOption)
+		if o.Name != catalog.LocalToGroupOption {
+			return o.errUnknown().WithHint("The only parameter of a sequence is %s.", catalog.LocalToGroupOption)
 		}
-		if s.BlockPerGroup = false; !x.Reset {
-			s.BlockPerGroup, err = o.bool()
+		if s.LocalToGroup = false; !x.Reset {
+			s.LocalToGroup, err = o.bool()
 		}
 		return err
 	})
-	if d.Sequence = &s; err != nil || !s.BlockPerGroup {
+	if d.Sequence = &s; err != nil || !s.LocalToGroup {
 		return nil, err
 	}
 	snap := b.Config.Catalog
-	if err := snap.Cluster.Require(8, catalog.BlockPerGroupOption); err != nil {
+	if err := snap.Cluster.Require(8, catalog.LocalToGroupOption); err != nil {
 		return nil, err
 	}
 	detail := "The option applies to a sequence that generates the primary key of a table with placement groups, if that key does not include the placement group's columns."
@@ -41,6 +41,6 @@ func (b *binder) setSequenceParameters(d *catalog.Definition, x *ast.SetOptions)
 	}
 	return &plan.Notice{
 		Code: pgerror.SuccessfulCompletion, Detail: detail,
-		Message: fmt.Sprintf("%s has no effect on sequence %q at present", catalog.BlockPerGroupOption, d.Name),
+		Message: fmt.Sprintf("%s has no effect on sequence %q at present", catalog.LocalToGroupOption, d.Name),
 	}, nil
 }

@@ -22,7 +22,7 @@ type insertExecution struct {
 	n        *plan.Insert
 	serial   plan.NextSerialFunc
 	reserved []reservedSequenceValues // sequence values that are reserved but not used yet
-	keys     *localKeyChooser         // nil unless the primary key's sequence has the option block_per_group
+	keys     *localKeyChooser         // nil unless the primary key's sequence has the option local_to_group
 	row      int                      // index in n.Rows of the row being computed
 	newRows  []plan.InsertedRow       // the computed rows, indexed by rank (position in the statement)
 	// ascending is the length of the prefix of newRows that is sorted by id. seen holds the ids of the remaining

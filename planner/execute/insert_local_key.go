@@ -36,7 +36,7 @@ func (c *localKeyCounters) list() []status.Counter {
 	return []status.Counter{{Name: "generated_keys_local", Value: c.local.Load()}, {Name: "generated_keys_remote", Value: c.remote.Load()}}
 }
 
-// localKeyChooser implements catalog.Sequence.BlockPerGroup for one INSERT. It replaces the generated keys of the rows
+// localKeyChooser implements catalog.Sequence.LocalToGroup for one INSERT. It replaces the generated keys of the rows
 // with later values of the sequence, whose primary key index entries belong to the rows' partitions. See "Generated
 // keys" in DESIGN.md.
 type localKeyChooser struct {
@@ -49,7 +49,7 @@ type localKeyChooser struct {
 // localKeyColumn returns the column whose values an INSERT chooses, and its sequence. The sequence is nil if the option
 // does not apply, or if any row has an explicit value.
 func localKeyColumn(snap *catalog.Snapshot, n *plan.Insert) (int, *catalog.Sequence) {
-	column, sequence := snap.PerGroupKeyColumn(n.Table)
+	column, sequence := snap.LocalKeyColumn(n.Table)
 	if sequence == nil || slices.ContainsFunc(n.Rows, func(row []expr.Expr) bool { return row[column] != nil }) {
 		return 0, nil
 	}

@@ -70,7 +70,7 @@ func (x *translator) addAsRecorded(t *simulatedTable, a trace.AccessRecord) {
 	case a.Index != "" && a.Range != nil:
 		x.add(t, trace.AccessRecord{Table: a.Table, Range: a.Range, Partition: a.Partition})
 	case a.Index != "":
-		if index := t.index(a.Index); !index.Primary || a.Kind != trace.Create || !t.blockPerGroup || !x.generatesLocalKey(t, &a) {
+		if index := t.index(a.Index); !index.Primary || a.Kind != trace.Create || !t.localToGroup || !x.generatesLocalKey(t, &a) {
 			x.slots = append(x.slots, object.HashSlot(a.Slot))
 		}
 	case !oneUnit && a.Partition != 0 && len(t.Group) > 0: // a join took the placement group from another table
@@ -79,10 +79,10 @@ func (x *translator) addAsRecorded(t *simulatedTable, a trace.AccessRecord) {
 	}
 }
 
-// generatesLocalKey reports whether block_per_group chose the key of a new primary key entry. It would then have
+// generatesLocalKey reports whether local_to_group chose the key of a new primary key entry. It would then have
 // chosen another key if the row were in another partition.
 func (x *translator) generatesLocalKey(t *simulatedTable, entry *trace.AccessRecord) bool {
-	return !t.recorded.Placement.BlockPerGroup || slices.ContainsFunc(x.accesses, func(a trace.AccessRecord) bool {
+	return !t.recorded.Placement.LocalToGroup || slices.ContainsFunc(x.accesses, func(a trace.AccessRecord) bool {
 		return a.Table == entry.Table && a.Kind == trace.Create && a.Partition == entry.Partition
 	})
 }
@@ -145,7 +145,7 @@ func (x *translator) usesKeyIndex(t *simulatedTable, a *trace.AccessRecord, r *k
 	r.located = true
 	switch a.Kind {
 	case trace.Create:
-		return !t.blockPerGroup
+		return !t.localToGroup
 	case trace.Delete:
 		return true
 	}

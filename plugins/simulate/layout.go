@@ -14,11 +14,11 @@ import (
 
 // layout describes how the rows of a table are stored, regardless of its placement policy.
 type layout struct {
-	group         []string // the placement group's columns; nil for a follower
-	groupName     string
-	follow        *trace.ForeignKey
-	replicated    bool
-	blockPerGroup bool
+	group        []string // the placement group's columns; nil for a follower
+	groupName    string
+	follow       *trace.ForeignKey
+	replicated   bool
+	localToGroup bool
 	// regrouped means that rows are stored under other keys than in the recording.
 	regrouped bool
 }
@@ -26,7 +26,7 @@ type layout struct {
 // recordedLayout returns the layout that a table had when it was recorded.
 func recordedLayout(t *trace.Table) layout {
 	p := &t.Placement
-	l := layout{groupName: p.GroupName, follow: foreignKey(t, p.Follow), replicated: p.Replicated, blockPerGroup: p.BlockPerGroup}
+	l := layout{groupName: p.GroupName, follow: foreignKey(t, p.Follow), replicated: p.Replicated, localToGroup: p.LocalToGroup}
 	if l.follow == nil {
 		l.group = p.Group
 	}
@@ -65,10 +65,10 @@ func takeLayout(t *trace.Table, options placement.Options) (layout, error) {
 	name, named := take(catalog.GroupNameOption)
 	key, follows := take(catalog.FollowOption)
 	policy, replicated := take("placement")
-	if value, found := take(catalog.BlockPerGroupOption); found {
+	if value, found := take(catalog.LocalToGroupOption); found {
 		var err error
-		if l.blockPerGroup, err = strconv.ParseBool(value); err != nil {
-			return l, &placement.OptionError{Option: catalog.BlockPerGroupOption, Value: value, Allowed: "true or false"}
+		if l.localToGroup, err = strconv.ParseBool(value); err != nil {
+			return l, &placement.OptionError{Option: catalog.LocalToGroupOption, Value: value, Allowed: "true or false"}
 		}
 	}
 	if columns, found := options["placement.columns"]; found && !grouped { // a database turns these columns into groups
@@ -84,7 +84,7 @@ func takeLayout(t *trace.Table, options placement.Options) (layout, error) {
 		if k == nil {
 			return l, &placement.OptionError{Option: catalog.FollowOption, Value: key, Allowed: "a foreign key of the table"}
 		}
-		return layout{follow: k, blockPerGroup: l.blockPerGroup, regrouped: key != t.Placement.Follow}, nil
+		return layout{follow: k, localToGroup: l.localToGroup, regrouped: key != t.Placement.Follow}, nil
 	case !grouped:
 		return l, nil
 	case named && name == "":
@@ -96,7 +96,7 @@ func takeLayout(t *trace.Table, options placement.Options) (layout, error) {
 			return l, &placement.OptionError{Option: catalog.GroupOption, Value: list, Allowed: "distinct columns of the table"}
 		}
 	}
-	return layout{group: columns, groupName: cmp.Or(name, t.Name), blockPerGroup: l.blockPerGroup, regrouped: !slices.Equal(columns, l.group)}, nil
+	return layout{group: columns, groupName: cmp.Or(name, t.Name), localToGroup: l.localToGroup, regrouped: !slices.Equal(columns, l.group)}, nil
 }
 
 // describe returns a table with this layout as a policy sees it.

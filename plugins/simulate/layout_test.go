@@ -47,13 +47,13 @@ func TestLayouts(t *testing.T) {
 	}
 	all := map[string]string{
 		"tenant:placement.group": "id", "project:placement.follow": "project_tenant", "task:placement.follow": "task_project",
-		"status:placement": "replicated", "task:block_per_group": "true",
+		"status:placement": "replicated", "task:local_to_group": "true",
 	}
 	run := func(file string, options map[string]string) (*Report, error) {
 		return Run(context.Background(), Config{Traces: []string{file}, Candidate: PolicyChoice{Policy: "hash", TableOptions: options}})
 	}
 	file := record(true)
-	for without, want := range map[string]bool{"": true, "status:placement": false, "task:block_per_group": false, "task:placement.follow": false} {
+	for without, want := range map[string]bool{"": true, "status:placement": false, "task:local_to_group": false, "task:placement.follow": false} {
 		options := maps.Clone(all)
 		delete(options, without)
 		r, err := run(file, options)

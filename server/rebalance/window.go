@@ -113,10 +113,10 @@ func targetsOf(snap *catalog.Snapshot, s *workload.Sample) (targets []target) {
 }
 
 // followsTransaction reports whether an access goes to the partition that the transaction uses anyway. Each partition has
-// a copy of a reference table, and block_per_group chooses a new key for the partition of its row.
+// a copy of a reference table, and local_to_group chooses a new key for the partition of its row.
 func followsTransaction(snap *catalog.Snapshot, t *catalog.Table, a *workload.Access) bool {
 	if x := t.PrimaryKeyIndex(); x != nil && a.Index == x.OID && a.Kind == workload.Create {
-		if _, sequence := snap.PerGroupKeyColumn(t); sequence != nil {
+		if _, sequence := snap.LocalKeyColumn(t); sequence != nil {
 			return true
 		}
 	}

@@ -42,7 +42,7 @@ func (*followerTraffic) setup(ctx context.Context, conn *pgx.Conn, w *workloadEn
 			fmt.Sprintf("ALTER TABLE %[1]s SET ('placement.follow' = '%[1]s_parent_fkey')", name))
 	}
 	script = append(script,
-		"ALTER SEQUENCE remark_id_seq SET (block_per_group = true)",
+		"ALTER SEQUENCE remark_id_seq SET (local_to_group = true)",
 		fmt.Sprintf("INSERT INTO team SELECT generate_series(0, %d)", followerTeams-1),
 		fmt.Sprintf("INSERT INTO board SELECT g, g %% %d FROM generate_series(0, %d) g", followerTeams, followerBoards-1))
 	for _, sql := range script {

@@ -80,11 +80,11 @@ func (s keySession) wantLocal(sql string) {
 	}
 }
 
-// createTable creates a table that is grouped by tenant and has the option block_per_group.
+// createTable creates a table that is grouped by tenant and has the option local_to_group.
 func (s keySession) createTable(name, columns, placement string) {
 	s.Helper()
 	s.exec("CREATE TABLE %s (%s, tenant int NOT NULL) WITH (placement = '%s', 'placement.group' = 'tenant')", name, columns, placement)
-	s.exec("ALTER SEQUENCE %s_id_seq SET (block_per_group = true)", name)
+	s.exec("ALTER SEQUENCE %s_id_seq SET (local_to_group = true)", name)
 }
 
 func (s keySession) checkTable(name string) {
@@ -92,7 +92,7 @@ func (s keySession) checkTable(name string) {
 	s.want(fmt.Sprintf("SELECT count(*) FROM ssmr.check_table('%s')", name), "0")
 }
 
-// TestGeneratedKeys tests the option block_per_group of sequences.
+// TestGeneratedKeys tests the option local_to_group of sequences.
 func TestGeneratedKeys(t *testing.T) {
 	node := harness.Start(t, 1, "--raft-groups", "4").Nodes[0]
 	var notices []string
@@ -112,22 +112,22 @@ func TestGeneratedKeys(t *testing.T) {
 	run("options", func(s keySession) {
 		s.exec("CREATE SEQUENCE unused")
 		s.wantError("ALTER SEQUENCE unused SET (blocks = true)", "22023")
-		s.wantError("ALTER SEQUENCE unused SET (block_per_group = 7)", "22023")
+		s.wantError("ALTER SEQUENCE unused SET (local_to_group = 7)", "22023")
 		notices = nil
-		s.exec("ALTER SEQUENCE by_hash_id_seq SET (block_per_group)")
-		s.exec("ALTER SEQUENCE unused SET (block_per_group)")
+		s.exec("ALTER SEQUENCE by_hash_id_seq SET (local_to_group)")
+		s.exec("ALTER SEQUENCE unused SET (local_to_group)")
 		if len(notices) != 1 || !strings.Contains(notices[0], `no effect on sequence "unused"`) {
 			s.Errorf("notices: %q", notices)
 		}
 		s.exec("ALTER SEQUENCE unused RESTART WITH 5")
-		s.want("SELECT reloptions::text FROM pg_class WHERE relname = 'unused'", "{block_per_group=true}")
-		s.exec("BEGIN; ALTER SEQUENCE unused RESET (block_per_group); ROLLBACK")
+		s.want("SELECT reloptions::text FROM pg_class WHERE relname = 'unused'", "{local_to_group=true}")
+		s.exec("BEGIN; ALTER SEQUENCE unused RESET (local_to_group); ROLLBACK")
 		s.want("SELECT reloptions IS NULL FROM pg_class WHERE relname = 'unused'", "false")
-		s.exec("ALTER SEQUENCE unused RESET (block_per_group)")
+		s.exec("ALTER SEQUENCE unused RESET (local_to_group)")
 		s.want("SELECT reloptions IS NULL FROM pg_class WHERE relname = 'unused'", "true")
 	})
 	run("new partition", func(s keySession) {
-		s.exec("ALTER SEQUENCE by_hash_id_seq SET (block_per_group = true)")
+		s.exec("ALTER SEQUENCE by_hash_id_seq SET (local_to_group = true)")
 		s.exec("ALTER CLUSTER SET (partitions = 5)")
 		for ctx := harness.StepContext(s); ; time.Sleep(50 * time.Millisecond) { // the partition opens in the background
 			_, err := s.conn.Exec(ctx, "MOVE GROUP by_hash WHERE tenant = 1 TO PARTITION 5")
@@ -163,7 +163,7 @@ func testKeysStayLocal(s keySession, placement string) {
 		}
 	}
 	s.wantError(fmt.Sprintf("INSERT INTO %s VALUES (%s, 2)", table, s.value(insert+" RETURNING id")), "23505")
-	s.exec("ALTER SEQUENCE %s_id_seq RESET (block_per_group)", table)
+	s.exec("ALTER SEQUENCE %s_id_seq RESET (local_to_group)", table)
 	if s.crossings(insert) == 0 {
 		s.Error("inserts stay in one partition without the option")
 	}
@@ -174,7 +174,7 @@ func testKeysOfFollowers(s keySession) {
 	s.exec("CREATE TABLE tenant (id int PRIMARY KEY) WITH ('placement.group' = 'id')")
 	s.exec("CREATE TABLE project (id serial PRIMARY KEY, tenant int NOT NULL REFERENCES tenant, twice int GENERATED ALWAYS AS (2 * id) STORED)")
 	s.exec("ALTER TABLE project SET ('placement.follow' = 'project_tenant_fkey')")
-	s.exec("ALTER SEQUENCE project_id_seq SET (block_per_group = true)")
+	s.exec("ALTER SEQUENCE project_id_seq SET (local_to_group = true)")
 	s.exec("INSERT INTO tenant SELECT generate_series(1, 8)")
 	for partition := 1; partition <= 2; partition++ {
 		s.exec("MOVE GROUP tenant WHERE id = 1 TO PARTITION %d", partition)

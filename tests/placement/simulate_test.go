@@ -109,13 +109,13 @@ func TestSimulationAgreesWithServer(t *testing.T) {
 	}
 }
 
-// TestSimulationPredictsFollowers simulates followers, reference tables and block_per_group on a trace without them.
+// TestSimulationPredictsFollowers simulates followers, reference tables and local_to_group on a trace without them.
 func TestSimulationPredictsFollowers(t *testing.T) {
 	ddl, rows, _ := strings.Cut(Schema, "insert into")
 	placed := record(t, ddl+Statements+"insert into"+rows, Transaction)
 	wantShare(t, placed.file, nil, placed.share, 2)
 	wantShare(t, record(t, Schema, Transaction).file, map[string]string{
-		"plan:placement": "replicated", "status:placement": "replicated", "tenant:placement.group": "id", "comment:block_per_group": "true",
+		"plan:placement": "replicated", "status:placement": "replicated", "tenant:placement.group": "id", "comment:local_to_group": "true",
 		"app_user:placement.follow": "app_user_tenant_id_fkey", "project:placement.follow": "project_tenant_id_fkey",
 		"task:placement.follow": "task_project_id_fkey", "comment:placement.follow": "comment_task_id_fkey",
 	}, placed.share, 2)

@@ -27,7 +27,7 @@ var gatedStatements = map[int][]string{
 	8: {
 		"CREATE TABLE IF NOT EXISTS followed (id integer PRIMARY KEY) WITH ('placement.group' = 'id'); " +
 			"CREATE TABLE follower (id integer NOT NULL REFERENCES followed) WITH ('placement.follow' = 'follower_id_fkey')",
-		"CREATE SEQUENCE IF NOT EXISTS gated; ALTER SEQUENCE gated SET (block_per_group = true)",
+		"CREATE SEQUENCE IF NOT EXISTS gated; ALTER SEQUENCE gated SET (local_to_group = true)",
 		"CREATE TABLE learned (id integer PRIMARY KEY) WITH (placement = 'colocate', 'placement.group' = 'id')",
 		"CREATE TABLE IF NOT EXISTS shared (id integer PRIMARY KEY) WITH ('placement.group' = 'id'); ALTER PLACEMENT GROUP shared SET (placement = 'least_loaded')",
 		"CREATE TABLE reference (id integer PRIMARY KEY) WITH (placement = 'replicated')",

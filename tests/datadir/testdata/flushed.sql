@@ -22,7 +22,7 @@ ALTER TYPE mood ADD VALUE 'calm' BEFORE 'happy';
 CREATE DOMAIN positive AS integer NOT NULL DEFAULT 1 CONSTRAINT is_positive CHECK (VALUE > 0);
 CREATE SEQUENCE ticket AS integer START 100 INCREMENT 5 MINVALUE 10 MAXVALUE 100000 CYCLE;
 SELECT setval('ticket', 200);
-ALTER SEQUENCE ticket SET (block_per_group = true);
+ALTER SEQUENCE ticket SET (local_to_group = true);
 
 -- Every column type, as a value and as a part of a key.
 CREATE TABLE types (

@@ -6,4 +6,4 @@ ALTER TABLE app_user SET ('placement.follow' = 'app_user_tenant_id_fkey');
 ALTER TABLE project SET ('placement.follow' = 'project_tenant_id_fkey');
 ALTER TABLE task SET ('placement.follow' = 'task_project_id_fkey');
 ALTER TABLE comment SET ('placement.follow' = 'comment_task_id_fkey');
-ALTER SEQUENCE comment_id_seq SET (block_per_group = true);
+ALTER SEQUENCE comment_id_seq SET (local_to_group = true);

@@ -2,14 +2,14 @@ package catalog
 
 import "slices"
 
-// BlockPerGroupOption is the option of ALTER SEQUENCE that sets Sequence.BlockPerGroup.
-const BlockPerGroupOption = "block_per_group"
+// LocalToGroupOption is the option of ALTER SEQUENCE that sets Sequence.LocalToGroup.
+const LocalToGroupOption = "local_to_group"
 
 // SmallSequenceValues is the number of values up to which a sequence counts as small. Nodes neither prefetch nor
 // skip the values of a small sequence.
 const SmallSequenceValues = 1 << 16
 
-// SerialKeyColumns returns the columns on which Sequence.BlockPerGroup has an effect. These are the serial columns of
+// SerialKeyColumns returns the columns on which Sequence.LocalToGroup has an effect. These are the serial columns of
 // a primary key whose index entries are placed by hash, in a table with placement groups.
 //
 // The result is empty if a key or a placement group depends on a generated column, because such a column may change
@@ -32,18 +32,18 @@ func (t *Table) SerialKeyColumns() []int {
 	return slices.DeleteFunc(key, func(c int) bool { return !t.Columns[c].Serial || slices.Contains(group, c) })
 }
 
-// PerGroupKeyColumn returns the first of t.SerialKeyColumns whose sequence has BlockPerGroup set, and that sequence.
+// LocalKeyColumn returns the first of t.SerialKeyColumns whose sequence has LocalToGroup set, and that sequence.
 // The sequence is nil if there is no such column.
-func (s *Snapshot) PerGroupKeyColumn(t *Table) (column int, sequence *Sequence) {
+func (s *Snapshot) LocalKeyColumn(t *Table) (column int, sequence *Sequence) {
 	for _, c := range t.SerialKeyColumns() {
-		if d := s.SequenceOf(&t.Columns[c]); d != nil && d.Sequence.BlockPerGroup {
+		if d := s.SequenceOf(&t.Columns[c]); d != nil && d.Sequence.LocalToGroup {
 			return c, d.Sequence
 		}
 	}
 	return 0, nil
 }
 
-// MaySkip reports whether BlockPerGroup may leave the value v unused. The values are meant for column c. Only the first
+// MaySkip reports whether LocalToGroup may leave the value v unused. The values are meant for column c. Only the first
 // half of the values that fit the column may be skipped, so at least half of them remain for rows.
 func (s *Sequence) MaySkip(v int64, c *Column) bool {
 	fitting := *s
