@@ -241,7 +241,7 @@ func (r *Registry) lookupPluginWithRefresh(ctx context.Context, name string) *ma
 // unknownPolicyError returns the error for a policy that does not exist.
 func (r *Registry) unknownPolicyError(name string) error {
 	return pgerror.New(pgerror.UndefinedObject, "placement policy %q does not exist", name).
-		WithHint("Policies are: %s.", strings.Join(r.names(), ", "))
+		WithHint("The placement policies are: %s. For a reference table, use placement = 'replicated'.", strings.Join(r.names(), ", "))
 }
 
 // optionError converts a *placement.OptionError to an error for the client. It returns nil for any other error.
