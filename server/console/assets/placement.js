@@ -5,7 +5,8 @@ import {Panel, badge, empty, h, partitionChip, partitionColor, table, withToolti
 import * as format from './format.js';
 import {keySearch} from './search.js';
 
-function spread({objects, objects_by_partition: counts}) {
+function spread({placement, objects, objects_by_partition: counts}) {
+  if (placement === 'replicated') return h('small', 'Every partition has a copy');
   if (objects === null) return h('small', 'A partition does not answer');
   if (counts === null) return h('small', 'Your role may not read this table');
   const total = format.sum(Object.values(counts));
@@ -16,8 +17,9 @@ function spread({objects, objects_by_partition: counts}) {
 }
 
 function policy({placement, options}) {
-  const {'placement.group': group, 'placement.group_name': name, ...others} = options;
-  const details = [group && `grouped by ${group} as ${name}`, ...Object.entries(others).map(([option, value]) => `${option} = ${value}`)];
+  const {'placement.group': group, 'placement.group_name': name, 'placement.follow': key, ...others} = options;
+  const details = [group && `grouped by ${group} as ${name}`, key && `follows ${key}`,
+    ...Object.entries(others).map(([option, value]) => `${option} = ${value}`)];
   return [badge('plain', placement), ' ', h('small', details.filter(Boolean).join(' · '))];
 }
 
@@ -70,7 +72,8 @@ export function placementView() {
       rows => table(moveColumns(data.now), rows));
     plugins.showSection(data.plugins, empty('No plugins', 'All tables use built-in policies. ', h('code', 'CREATE PLACEMENT POLICY'), ' loads your own.'),
       rows => table(pluginColumns, rows));
-    search.update(data.tables);
+    // SHOW PLACEMENT HISTORY rejects followers.
+    search.update(data.tables.error ? data.tables : {...data.tables, rows: data.tables.rows.filter(t => !t.options['placement.follow'])});
   }
 
   return {elements: [heat.element, tables.element, h('.columns', moves.element, search.element), plugins.element], update};
