@@ -220,6 +220,33 @@ func (t *Transaction) readBackBulkLoads(ctx context.Context, table *catalog.Tabl
 	return nil
 }
 
+// find is like scanner.readByIDs for the objects in the bulk loads of t, which stay on disk. ids must be ascending and
+// distinct.
+func (l *bulkLoadSet) find(ctx context.Context, t *catalog.Table, columns []int, ids []object.ID) (map[object.ID][]datum.Datum, error) {
+	found, row := make(map[object.ID][]datum.Datum), make([]datum.Datum, len(t.Columns))
+	columns = slices.Concat(t.PrimaryKey, columns)
+	for _, rows := range l.byTable()[t.ID] {
+		err := rows.Find(ctx, ids, func(id object.ID, encoded []byte) error {
+			if _, overwritten := l.tx.readWriteSet.OwnWrite(id); overwritten {
+				return nil
+			}
+			if err := datum.DecodeRow(encoded, row, nil, nil); err != nil {
+				return err
+			}
+			values := make([]datum.Datum, len(columns))
+			for i, c := range columns {
+				values[i] = row[c]
+			}
+			found[id] = values
+			return nil
+		})
+		if err != nil {
+			return nil, err
+		}
+	}
+	return found, nil
+}
+
 // lock locks the key ranges of the bulk loads, as LOCK TABLE would, and reserves the memory for sending
 // them.
 func (l *bulkLoadSet) lock(ctx context.Context) error {

@@ -2,6 +2,7 @@ package execute
 
 import (
 	"context"
+	"maps"
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
@@ -65,14 +66,24 @@ func (ce *constraintEnforcer) parentGroups(ctx context.Context, t *catalog.Table
 }
 
 // readHeldParents is like lockParentObjects, for a parent table that the transaction holds exclusively. It keeps
-// neither locks nor reads, so that the transaction's memory does not limit the number of parents.
+// neither locks nor reads, and leaves a parent table that was just rewritten on disk. The transaction's memory
+// therefore does not limit the number of parents.
 func (ce *constraintEnforcer) readHeldParents(ctx context.Context, p *parentKeyResolver, ids []object.ID) (map[object.ID][]datum.Datum, error) {
 	tx := ce.e.tx
 	if err := tx.schema.installDescriptors(ctx, []*catalog.Table{p.table}); err != nil {
 		return nil, err
 	}
+	slices.Sort(ids)
+	ids = slices.Compact(ids)
+	parents, err := tx.bulkLoads.find(ctx, p.lookupTable, p.storageKeyColumns(), ids)
+	if err != nil {
+		return nil, err
+	}
+	ids = slices.DeleteFunc(ids, func(id object.ID) bool { return parents[id] != nil })
 	defer tx.readWriteSet.ForgetObjects(tx.readWriteSet.Mark(), func(object.ID) bool { return false })
-	return ce.e.scanner.readByIDs(ctx, p.lookupTable, p.storageKeyColumns(), ids, 0)
+	stored, err := ce.e.scanner.readIgnoringBulkLoads(ctx, p.lookupTable, p.storageKeyColumns(), ids, 0)
+	maps.Copy(parents, stored)
+	return parents, err
 }
 
 // storageKeyColumns returns the columns of p.lookupTable that hold the parent's storage key. It returns nil if they

@@ -178,16 +178,6 @@ func (s *strayRows) condition(ctx context.Context, parent *catalog.Table, at []i
 		return nil, routing.ErrReplan
 	}
 	var terms []expr.Expr
-	if group := s.groups[at[0]]; !group[0].IsNull() {
-		for i, v := range group {
-			c := &t.Columns[t.PrimaryKey[i]]
-			same, err := expr.NewOperator("=", expr.NewColumn(t.PrimaryKey[i], c.Type, c.Name), expr.NewConst(v, c.Type))
-			if err != nil {
-				return nil, err
-			}
-			terms = append(terms, same)
-		}
-	}
 	for n, c := range k.Columns {
 		column, valueType := expr.NewColumn(c, t.Columns[c].Type, t.Columns[c].Name), t.Columns[c].Type
 		if s.keys[0].fromParent {
@@ -203,7 +193,11 @@ func (s *strayRows) condition(ctx context.Context, parent *catalog.Table, at []i
 		}
 		terms = append(terms, term)
 	}
-	return expr.NewAnd(terms...)
+	where, err := expr.NewAnd(terms...)
+	if group := s.groups[at[0]]; err == nil && !group[0].IsNull() {
+		return inGroupOf(where, t, group)
+	}
+	return where, err
 }
 
 // refersToAny returns the condition that a foreign key column references one of the keys, which must have one type.

@@ -174,12 +174,19 @@ func (sc *scanner) readable(t *catalog.Table) ([]object.PartitionID, error) {
 // readByIDs reads the existing rows with the given ids. Each result holds the primary key followed by the given
 // columns. The rows are locked in the given mode, unless mode is 0.
 func (sc *scanner) readByIDs(ctx context.Context, t *catalog.Table, columns []int, ids []object.ID, mode command.RowLockMode) (map[object.ID][]datum.Datum, error) {
+	if len(ids) > 0 {
+		if err := sc.e.tx.readBackBulkLoads(ctx, t); err != nil {
+			return nil, err
+		}
+	}
+	return sc.readIgnoringBulkLoads(ctx, t, columns, ids, mode)
+}
+
+// readIgnoringBulkLoads is like readByIDs, but does not find the rows that are in the transaction's bulk loads.
+func (sc *scanner) readIgnoringBulkLoads(ctx context.Context, t *catalog.Table, columns []int, ids []object.ID, mode command.RowLockMode) (map[object.ID][]datum.Datum, error) {
 	e := sc.e
 	if len(ids) == 0 {
 		return map[object.ID][]datum.Datum{}, nil
-	}
-	if err := e.tx.readBackBulkLoads(ctx, t); err != nil {
-		return nil, err
 	}
 	ids, err := interrupt.Sorted(ctx, slices.Values(ids), cmp.Compare[object.ID])
 	if err != nil {

@@ -64,17 +64,32 @@ var errDamaged = errors.New("spilled: temporary file is corrupt")
 
 // advance reads the next id and location. It returns false at the end of the run.
 func (in *mergeInput) advance() (bool, error) {
-	head, ok, err := in.reader.Next()
+	at, id, ok, err := readHead(in.reader)
+	in.next = Row{ID: object.ID(id), At: at}
+	return ok, err
+}
+
+// readHead reads the first record of a row. The id is valid until the next read. ok is false at the end of the run.
+func readHead(reader *spill.Reader) (at object.Location, id []byte, ok bool, err error) {
+	head, ok, err := reader.Next()
 	if !ok {
-		return false, err
+		return at, nil, false, err
 	}
 	partition, n := binary.Uvarint(head)
 	version, m := binary.Uvarint(head[max(n, 0):])
 	if n <= 0 || m <= 0 {
-		return false, errDamaged
+		return at, nil, false, errDamaged
 	}
-	in.next = Row{ID: object.ID(head[n+m:]), At: object.Location{Partition: object.PartitionID(partition), Version: object.LocationVersion(version)}}
-	return true, nil
+	return object.Location{Partition: object.PartitionID(partition), Version: object.LocationVersion(version)}, head[n+m:], true, nil
+}
+
+// readData reads the second record of a row.
+func readData(reader *spill.Reader) ([]byte, error) {
+	row, ok, err := reader.Next()
+	if err == nil && !ok {
+		err = errDamaged
+	}
+	return row, err
 }
 
 // mergeHeap is a min-heap of inputs, ordered by their next id.
@@ -85,11 +100,9 @@ func (h *mergeHeap) take(batch []Row) ([]Row, error) {
 	var buf []byte
 	for bytes := 0; len(*h) > 0 && len(batch) < batchRows && bytes < batchBytes; {
 		in := (*h)[0]
-		row, ok, err := in.reader.Next()
+		row, err := readData(in.reader)
 		if err != nil {
 			return nil, err
-		} else if !ok {
-			return nil, errDamaged
 		}
 		if len(row) > cap(buf)-len(buf) {
 			buf = make([]byte, 0, max(len(row), spill.BufferBytes))

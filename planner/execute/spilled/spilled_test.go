@@ -58,6 +58,20 @@ func TestOrder(t *testing.T) {
 	if err != nil || next != 2*adds*each {
 		t.Errorf("%d rows, %v", next, err)
 	}
+	var ids []object.ID
+	for n := 0; n < next+9; n += 3 {
+		ids = append(ids, row(n).ID)
+	}
+	for i, s := range sets {
+		var got, want []string
+		for n := 3 * i; n < next; n += 6 {
+			want = append(want, string(row(n).ID)+string(row(n).Row))
+		}
+		err := s.Find(t.Context(), ids, func(id object.ID, row []byte) error { got = append(got, string(id)+string(row)); return nil })
+		if slices.Sort(got); err != nil || !slices.Equal(got, want) {
+			t.Errorf("found %d of %d rows in set %d: %v", len(got), len(want), i, err)
+		}
+	}
 }
 
 // TestSortRows sorts ids that are prefixes of each other, and ids whose abbreviated keys are equal.
