@@ -90,7 +90,7 @@
 // executes them in many steps that are visible to other sessions. In an explicit transaction they fail with 25001.
 // In an implicit transaction they are allowed: the preceding statements are committed first, and the following
 // statements form a new transaction. The detail of a later error reports how many statements have taken effect.
-// SHOW PLACEMENT HISTORY queries the oracle outside any transaction.
+// SHOW PLACEMENT HISTORY runs outside any transaction.
 //
 // Settings follow PostgreSQL. SET is undone if its transaction or savepoint is rolled back, and SET LOCAL lasts
 // until the transaction ends. statement_timeout also applies to COMMIT. idle_in_transaction_session_timeout and

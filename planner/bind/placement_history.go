@@ -24,9 +24,13 @@ func (b *Binder) placementHistory(s *ast.ShowPlacementHistory) (*plan.Plan, erro
 	}
 	b.Names.DependOnTable(t)
 	b.Privileges.RequireTable(t.OID, privilege.Select, catalog.WholeTable) // same privilege as reading the _partition column
-	if t.Follows() {
-		return nil, pgerror.NotSupported("SHOW PLACEMENT HISTORY of a table with option %q", catalog.FollowOption).
-			WithHint("Use the table that defines placement groups %q.", t.Placement.Group.Name).At(s.Table.Position())
+	h, by := &plan.PlacementHistory{Table: t}, t
+	if t.Follows() { // a statement cannot name the placement group, so it names a row
+		if h.Index = t.PrimaryKeyIndex(); h.Index == nil || h.Index.Building {
+			return nil, pgerror.NotSupported("SHOW PLACEMENT HISTORY of a follower without a primary key").
+				WithHint("Show the history of the parent row.").At(s.Table.Position())
+		}
+		by = &catalog.Table{ID: h.Index.Entries, Name: t.Name, Columns: t.Columns, PrimaryKey: h.Index.Columns()}
 	}
 	r, err := b.columns.tableRelation(t, &s.Table, 0)
 	if err != nil {
@@ -41,16 +45,16 @@ func (b *Binder) placementHistory(s *ast.ShowPlacementHistory) (*plan.Plan, erro
 	if err != nil {
 		return nil, err
 	}
-	h, left := &plan.PlacementHistory{Table: t}, plan.PushdownExpr{}
-	if h.Access, err = b.builder.optimizer.ChooseAccess(&left, t, secure, where); err != nil {
+	var left plan.PushdownExpr
+	if h.Access, err = b.builder.optimizer.ChooseAccess(&left, by, secure, where); err != nil {
 		return nil, err
 	}
 	if left.LeaderOnly || secure != nil && left.Filter != nil {
 		return nil, pgerror.NotSupported("SHOW PLACEMENT HISTORY of a table whose row-level security applies to the current user")
 	}
-	if left.Filter != nil || !h.Access.IsSingleKey() && !(t.Grouped() && h.Access.SinglePartition()) {
-		what, columns := "one object by its primary key", t.PrimaryKey
-		if t.Grouped() {
+	if left.Filter != nil || !h.Access.IsSingleKey() && !(by.Grouped() && h.Access.SinglePartition()) {
+		what, columns := "one object by its primary key", by.PrimaryKey
+		if by.Grouped() {
 			what, columns = "one placement group", columns[:t.Placement.Group.Columns]
 		}
 		return nil, pgerror.NotSupported("SHOW PLACEMENT HISTORY of anything but %s", what).

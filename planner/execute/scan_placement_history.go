@@ -32,6 +32,13 @@ func (sc *scanner) openHistory(h *plan.PlacementHistory) (operator.Rows, error) 
 	if len(objects.Spans) > 0 { // the start of the range identifies the placement group
 		ids = []object.ID{objects.Spans[0].Start}
 	}
+	if h.Index != nil {
+		rows, err := idLookup{sc.e, h.Table, h.Index}.readIndex(sc.e.run.Context(), ids, sc.reader(0))
+		if err != nil {
+			return nil, err
+		}
+		ids = rows.ids()
+	}
 	return &placementHistoryRows{e: sc.e, table: h.Table, ids: ids}, nil
 }
 

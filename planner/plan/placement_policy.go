@@ -31,6 +31,9 @@ func MissingPolicyNotice(policy string) Notice {
 type PlacementHistory struct {
 	Table  *catalog.Table
 	Access *Access // satisfies IsSingleKey or SinglePartition
+	// Index, if not nil, is the index of Table's primary key. Access then selects one of its entries, and the history
+	// is that of the row's placement group.
+	Index *catalog.Index
 }
 
 // HistoryColumns are the columns of PlacementHistory's rows.
@@ -50,8 +53,8 @@ func (*PlacementHistory) Width() int { return len(HistoryColumns) }
 
 func (*PlacementHistory) stage() {}
 
-// IsPlacementHistory reports whether the query is SHOW PLACEMENT HISTORY. That query contacts only the oracle, and
-// its command tag has no row count.
+// IsPlacementHistory reports whether the query is SHOW PLACEMENT HISTORY. That query runs outside any transaction,
+// and its command tag has no row count.
 func (q *Query) IsPlacementHistory() bool {
 	_, ok := q.Stage.(*PlacementHistory)
 	return ok
