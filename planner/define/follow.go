@@ -65,6 +65,18 @@ func (b *binder) declareFollow(key string) error {
 	return nil
 }
 
+// resetFollow is the action of ALTER TABLE that makes a follower an ordinary table.
+const resetFollow = "RESET ('" + catalog.FollowOption + "')"
+
+// alterStatement returns an ALTER TABLE statement for a hint, which the session can run as it is.
+func (b *binder) alterStatement(t *catalog.Table, action string) string {
+	name := expr.QuoteIdent(t.Name)
+	if b.Names.DisplayTableName(t) != t.Name {
+		name = expr.QuoteIdent(b.Names.SchemaName(t.Schema)) + "." + name
+	}
+	return "ALTER TABLE " + name + " " + action
+}
+
 func errCannotFollow(t *catalog.Table, key string) *pgerror.Error {
 	return pgerror.New(pgerror.InvalidTableDefinition, "table %q cannot follow foreign key %q", t.Name, key)
 }
@@ -77,11 +89,15 @@ func (b *binder) followedParent(t, altered *catalog.Table, valid func(*catalog.F
 	if i < 0 {
 		return nil, errNoFollowedKey(t, name)
 	}
-	k, table := &t.ForeignKeys[i], expr.QuoteIdent(t.Name)
+	k := &t.ForeignKeys[i]
 	if c := slices.IndexFunc(k.Columns, func(c int) bool { return !t.Columns[c].NotNull }); c >= 0 {
 		column := t.Columns[k.Columns[c]].Name
+		hint := "Use " + b.alterStatement(t, "ALTER COLUMN "+expr.QuoteIdent(column)+" SET NOT NULL")
+		if t.ID == 0 {
+			hint = "Declare the column NOT NULL"
+		}
 		return nil, errCannotFollow(t, name).WithDetail("Column %q is nullable, so a row might have no parent.", column).
-			WithHint("Use ALTER TABLE %s ALTER COLUMN %s SET NOT NULL, or follow another foreign key.", table, expr.QuoteIdent(column))
+			WithHint("%s, or follow another foreign key.", hint)
 	}
 	parent := snap.TableByOID(k.Parent)
 	if altered != nil {
@@ -89,11 +105,15 @@ func (b *binder) followedParent(t, altered *catalog.Table, valid func(*catalog.F
 	}
 	switch {
 	case k.Deferrable:
+		hint := "Use " + b.alterStatement(t, "ALTER CONSTRAINT "+expr.QuoteIdent(name)+" NOT DEFERRABLE")
+		if t.ID == 0 {
+			hint = "Declare the key NOT DEFERRABLE"
+		}
 		return nil, errCannotFollow(t, name).WithDetail("The key is deferrable, so a row might be inserted before its parent.").
-			WithHint("Use ALTER TABLE %s ALTER CONSTRAINT %s NOT DEFERRABLE.", table, expr.QuoteIdent(name))
+			WithHint("%s.", hint)
 	case !valid(k):
 		return nil, errCannotFollow(t, name).WithDetail("The key is not valid, so a row might have no parent.").
-			WithHint("Use ALTER TABLE %s VALIDATE CONSTRAINT %s.", table, expr.QuoteIdent(name))
+			WithHint("Use %s.", b.alterStatement(t, "VALIDATE CONSTRAINT "+expr.QuoteIdent(name)))
 	case parent == nil || b.followsTransitively(parent, t):
 		return nil, errCannotFollow(t, name).WithDetail("The key leads back to table %q, so the followed keys would form a cycle.", t.Name).
 			WithHint("Follow a key that leads to a table with option %q.", catalog.GroupOption)
@@ -148,15 +168,18 @@ func (b *binder) mayAwait(reason *pgerror.Error) bool {
 	return b.Config.ForwardReferences && reason.Code == pgerror.UndefinedObject
 }
 
-// startFollowing turns a table without placement groups that awaits its key into a follower of parent.
-//
-// A follower adds to the size of the placement groups and shows in which of them each parent is. It therefore needs
-// the same privilege as a table that shares them.
-func (d *tableBuilder) startFollowing(parent *catalog.Table) error {
-	t, b := d.table, d.binder
+// requireFollowable requires the privilege to give parent a new follower. A follower adds to the size of the placement
+// groups and shows in which of them each parent row is. It therefore needs the same privilege as a table that shares
+// them.
+func (b *binder) requireFollowable(parent *catalog.Table) {
 	if !b.actor().Owns(b.Config.Catalog.Entry(parent.OID, catalog.TableClass)) {
 		b.Privileges.RequireTable(parent.OID, privilege.Move)
 	}
+}
+
+// startFollowing turns a table without placement groups that awaits its key into a follower of parent.
+func (d *tableBuilder) startFollowing(parent *catalog.Table) error {
+	t := d.table
 	columns := make([]int, parent.Placement.Group.Columns)
 	for i := range columns {
 		columns[i] = slices.IndexFunc(t.Columns, func(c catalog.Column) bool { return c.GroupCopy && c.Dropped })
@@ -203,6 +226,7 @@ func (d *tableBuilder) followAtCreation(options []ast.Option) error {
 	parent, reason := b.followedParent(t, nil, (*catalog.ForeignKey).Valid)
 	switch {
 	case reason == nil:
+		b.requireFollowable(parent)
 		return d.startFollowing(parent)
 	case b.mayAwait(reason):
 		return nil
@@ -295,7 +319,7 @@ func (a *tableAlterer) finishFollow() error {
 	case a.base.Follows() && a.base.Rules.RegionKey != 0:
 		return pgerror.New(pgerror.DependentObjectsStillExist, "table %q would no longer follow foreign key %q", t.Name, t.Placement.AwaitedKey).
 			WithDetail("The table takes the region of each row from its parent.").
-			WithHint("Use ALTER TABLE %s RESET ('%s') first. Its rows are then stored in any region.", expr.QuoteIdent(t.Name), catalog.FollowOption)
+			WithHint("Use %s first. Its rows are then stored in any region.", a.binder.alterStatement(t, resetFollow))
 	case a.base.Follows():
 		a.plan.Notices = append(a.plan.Notices, plan.Notice{Code: pgerror.SuccessfulCompletion, Detail: reason.Detail,
 			Message: fmt.Sprintf("table %q no longer follows foreign key %q", t.Name, t.Placement.AwaitedKey),
@@ -314,7 +338,7 @@ func (a *tableAlterer) checkStillFollows() error {
 		reason = errCannotFollow(t, t.FollowOptionValue()).WithDetail("A follower has the requirements of its parent, table %q.", parent.Name)
 	}
 	if reason != nil {
-		return reason.WithHint("Use ALTER TABLE %s RESET ('%s') first.", expr.QuoteIdent(t.Name), catalog.FollowOption)
+		return reason.WithHint("Use %s first.", a.binder.alterStatement(t, resetFollow))
 	}
 	return nil
 }
@@ -322,6 +346,7 @@ func (a *tableAlterer) checkStillFollows() error {
 // rewriteAsFollower makes a table that awaits its key follow it.
 func (a *tableAlterer) rewriteAsFollower(parent *catalog.Table) error {
 	if a.follow.parent == nil {
+		a.binder.requireFollowable(parent)
 		a.mutableTable(parent) // a statement that does not know the follower must no longer change the parent's rows
 	}
 	if err := a.completeStorageKey(); err != nil {

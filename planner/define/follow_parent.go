@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/expr"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/planner/plan"
@@ -27,7 +26,7 @@ func (a *tableAlterer) alterFollowers(ctx context.Context) error {
 		case a.table.Placement.Group.Columns == 0 && (a.placementChanged || a.follow.reset) && a.table.Placement.AwaitedKey == "":
 			return pgerror.New(pgerror.DependentObjectsStillExist, "cannot remove the placement groups of table %q because other tables follow it", a.table.Name).
 				WithDetail("Table %q follows foreign key %q.", r.Table.Name, r.Key.Name).
-				WithHint("Use ALTER TABLE %s RESET ('%s') first.", expr.QuoteIdent(r.Table.Name), catalog.FollowOption)
+				WithHint("Use %s first.", b.alterStatement(r.Table, resetFollow))
 		case a.plan.Spec.Rekeyed || slices.Contains(a.plan.Recheck, r.Key.OID) || !a.foreignKeyRemains(r):
 			f.stopFollowing()
 		case sameInheritance(a.base, a.table):
@@ -107,31 +106,35 @@ func (b *binder) checkGroupMeaning(t *catalog.Table, g catalog.PlacementGroup) e
 	})
 	for i, column := range t.PrimaryKey[:g.Columns] {
 		own := b.referencedThrough(t, column)
-		var conflicting *catalog.Table
+		var conflict error
 		for _, m := range members {
 			other := b.referencedThrough(m, m.PrimaryKey[i])
 			if slices.ContainsFunc(own, func(c tableColumn) bool { return slices.Contains(other, c) }) {
-				conflicting = nil
+				conflict = nil
 				break
 			}
-			if conflicting == nil && len(own) > 1 && (len(other) > 1 || b.isReferenced(m, m.PrimaryKey[i])) {
-				conflicting = m
+			switch {
+			case conflict != nil:
+			case len(own) > 1 && (len(other) > 1 || b.isReferenced(m, m.PrimaryKey[i])):
+				conflict = b.errGroupMeaning(g, t, column, m, m.PrimaryKey[i])
+			case len(other) > 1 && b.isReferenced(t, column): // the table with the wrong column came first
+				conflict = b.errGroupMeaning(g, m, m.PrimaryKey[i], t, column)
 			}
 		}
-		if conflicting != nil {
-			return b.errGroupMeaning(t, column, conflicting, conflicting.PrimaryKey[i])
+		if conflict != nil {
+			return conflict
 		}
 	}
 	return nil
 }
 
-func (b *binder) errGroupMeaning(t *catalog.Table, column int, member *catalog.Table, memberColumn int) error {
+func (b *binder) errGroupMeaning(g catalog.PlacementGroup, t *catalog.Table, column int, member *catalog.Table, memberColumn int) error {
 	k := &t.ForeignKeys[slices.IndexFunc(t.ForeignKeys, func(k catalog.ForeignKey) bool { return slices.Contains(k.Columns, column) })]
 	parent := t
 	if k.Parent != t.OID {
 		parent = b.Config.Catalog.TableByOID(k.Parent)
 	}
-	return pgerror.New(pgerror.InvalidTableDefinition, "column %q of table %q does not identify placement groups %q", t.Columns[column].Name, t.Name, member.Placement.Group.Name).
+	return pgerror.New(pgerror.InvalidTableDefinition, "column %q of table %q does not identify placement groups %q", t.Columns[column].Name, t.Name, g.Name).
 		WithDetail("The column references table %q, and no foreign key connects it with column %q of table %q.", parent.Name, member.Columns[memberColumn].Name, member.Name).
-		WithHint("To keep each row with its parent, set '%s' = '%s' instead.", catalog.FollowOption, k.Name)
+		WithHint("To keep each row with its parent, set '%s' = '%s' for table %q instead.", catalog.FollowOption, k.Name, t.Name)
 }
