@@ -181,10 +181,11 @@ func (q inquiry) privilegeNames(snap *catalog.Snapshot, function string, given [
 		switch oid := uint32(a.Int()); {
 		case i > 0: // a column number; args[0] is its table
 			t, err := q.names.FindTable(args[0])
-			if err != nil {
+			column := int(a.Int()) - 1
+			if err != nil || column >= 0 && column < len(t.Columns) && t.Columns[column].GroupCopy { // pg_attribute shows it as dropped
 				return nil, false
 			}
-			args[i] = t.PrivilegeColumnName(int(a.Int()) - 1)
+			args[i] = t.PrivilegeColumnName(column)
 		case function == "has_schema_privilege":
 			args[i] = snap.SchemaName(object.OID(oid))
 		case function == "has_database_privilege" && object.OID(oid) == snap.DatabaseOID():

@@ -138,8 +138,12 @@ func globalData(t *catalog.Table) []residencyFinding {
 func columnList(t *catalog.Table, columns []int) string {
 	list := ""
 	for i, c := range columns {
-		if !slices.Contains(columns[:i], c) {
+		switch {
+		case slices.Contains(columns[:i], c):
+		case !t.Columns[c].GroupCopy:
 			list += ", " + t.Columns[c].Name
+		case c == t.PrimaryKey[0]:
+			list += ", the key of the placement group"
 		}
 	}
 	return "(" + list[len(", "):] + ")"

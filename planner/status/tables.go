@@ -338,6 +338,8 @@ func spanText(t *catalog.Table, s command.Span) string {
 		return ""
 	case s.End == s.Start+"\x00":
 		return edge(s.Start)
+	case t.Follows(): // the bounds begin with values of the parent table
+		return "a range of rows"
 	}
 	return "from " + edge(s.Start) + " to before " + edge(s.End)
 }
