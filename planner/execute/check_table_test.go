@@ -14,7 +14,7 @@ import (
 // write sends a single-row write directly to the partition, bypassing all constraints.
 func (f *fixture) write(kind command.WriteKind, t *catalog.Table, values ...datum.Datum) {
 	f.t.Helper()
-	id, err := plan.KeyOf(t, values)
+	id, err := plan.IDOf(t, values)
 	if err != nil {
 		f.t.Fatal(err)
 	}
@@ -64,4 +64,21 @@ func TestCheckTable(t *testing.T) {
 		`index "p_email_key" has an entry without its row: Key (email)=(a11)`,
 		`index "p_email_key" has an entry without its row: Key (email)=(a8)`)
 	check(t, child, `row (id)=(11) breaks foreign key "c_p_fkey": there is no such row in table "p"`)
+}
+
+func TestCheckTableFindsMisplacedFollower(t *testing.T) {
+	f := newFixture(t)
+	f.w.UsePlacementFormat()
+	f.run("CREATE TABLE p (id int PRIMARY KEY, tenant int NOT NULL) WITH ('placement.group' = 'tenant')")
+	f.run("CREATE TABLE c (id int PRIMARY KEY, p int NOT NULL REFERENCES p) WITH ('placement.follow' = 'c_p_fkey')")
+	f.run("INSERT INTO p SELECT g, 10 * g FROM generate_series(1, 50) g")
+	f.run("INSERT INTO c SELECT 100 * g, g FROM generate_series(1, 50) g")
+	c := f.w.Catalog().TablesByName[catalog.QualifiedName{Schema: catalog.PublicSchema, Name: "c"}]
+	row := []datum.Datum{datum.NewInt(100), datum.NewInt(2), datum.NewInt(10)} // a new parent, but the old placement group
+	f.write(command.Delete, c, row...)
+	f.write(command.Create, c, row...)
+	want := []string{`row (id)=(100) is not in the placement group of its parent in table "p"`}
+	if got, err := f.x.CheckTable(t.Context(), c.OID, &f.s); err != nil || !slices.Equal(got, want) {
+		t.Errorf("got %q, %v", got, err)
+	}
 }

@@ -30,6 +30,25 @@ const followedTables = `
 	CREATE TABLE note (id int, task int NOT NULL DEFAULT 1 REFERENCES task ON DELETE $D ON UPDATE $U, n int DEFAULT 0);
 	CREATE INDEX ON task (project)`
 
+// uniqueKeyTables is like followedTables, but the keys reference unique columns, and have other types than those. A task
+// has one note at most, and may depend on another task.
+const uniqueKeyTables = `
+	CREATE TABLE tenant (id int UNIQUE, zone int NOT NULL DEFAULT 1, n int DEFAULT 0);
+	CREATE TABLE project (id numeric UNIQUE, tenant smallint NOT NULL DEFAULT 1 REFERENCES tenant (id) ON DELETE $D ON UPDATE $U, code int UNIQUE, n int DEFAULT 0);
+	CREATE TABLE task (id int PRIMARY KEY, project int NOT NULL DEFAULT 1 REFERENCES project (id) ON DELETE $D ON UPDATE $U,
+		owner int REFERENCES task ON DELETE CASCADE ON UPDATE CASCADE, n int DEFAULT 0);
+	CREATE TABLE note (id int, task int PRIMARY KEY DEFAULT 1 REFERENCES task ON DELETE $D ON UPDATE $U, n int DEFAULT 0)`
+
+// compositeKeyTables is like followedTables, but the keys have two columns, in another order than the referenced ones.
+const compositeKeyTables = `
+	CREATE TABLE tenant (id int UNIQUE, zone int NOT NULL DEFAULT 1, n int DEFAULT 0, kind text DEFAULT 'a', PRIMARY KEY (kind, id));
+	CREATE TABLE project (id int UNIQUE, tenant int NOT NULL DEFAULT 1, code int UNIQUE, n int DEFAULT 0, kind varchar(5) DEFAULT 'a', PRIMARY KEY (id, kind),
+		CONSTRAINT project_tenant_fkey FOREIGN KEY (tenant, kind) REFERENCES tenant (id, kind) ON DELETE $D ON UPDATE $U);
+	CREATE TABLE task (id int PRIMARY KEY, project int NOT NULL DEFAULT 1, owner int, n int DEFAULT 0, kind text NOT NULL DEFAULT 'a', UNIQUE (id, kind),
+		CONSTRAINT task_project_fkey FOREIGN KEY (kind, project) REFERENCES project (kind, id) MATCH FULL ON DELETE $D ON UPDATE $U);
+	CREATE TABLE note (id int, task int NOT NULL DEFAULT 1, n int DEFAULT 0, kind text NOT NULL DEFAULT 'a',
+		CONSTRAINT note_task_fkey FOREIGN KEY (task, kind) REFERENCES task (id, kind) ON DELETE $D ON UPDATE $U)`
+
 const followOptions = `
 	ALTER TABLE project SET ('placement.follow' = 'project_tenant_fkey');
 	ALTER TABLE task SET ('placement.follow' = 'task_project_fkey');
@@ -57,6 +76,10 @@ var followTemplates = []string{
 	"UPDATE $T SET $K = # WHERE $K = #",
 	"UPDATE $T c SET $K = p.id FROM $P p WHERE p.id = c.$K + 1 AND c.id < #",
 	"UPDATE $P SET id = # WHERE id = #",
+	"UPDATE $P SET id = 13 - id WHERE id IN (#, #, #, #, #, #)",
+	"UPDATE $T SET $K = 13 - $K WHERE 13 - $K IN (SELECT id FROM $P)",
+	"WITH t AS (UPDATE tenant SET zone = # WHERE id < # RETURNING id) UPDATE project SET tenant = (SELECT max(id) FROM t) WHERE id = #",
+	"MERGE INTO project p USING tenant t ON p.tenant = t.id AND t.id < # WHEN MATCHED AND p.id = # THEN DELETE WHEN MATCHED THEN UPDATE SET tenant = #",
 	"UPDATE tenant SET zone = # WHERE id < #",
 	"UPDATE $T SET n = n + 1 WHERE $K = # RETURNING *",
 	"UPDATE $T SET n = n + 1 WHERE id IN (SELECT id FROM $P WHERE id < #)",
@@ -94,18 +117,21 @@ func TestFollowersMatchPlainTables(t *testing.T) {
 	}
 	t.Logf("-follow-seed %d", seed)
 	node := harness.Start(t, 1, "--raft-groups", "4").Nodes[0]
-	for i, c := range []struct{ onDelete, onUpdate, placement string }{
-		{"CASCADE", "CASCADE", "'placement.group' = 'id'"},
-		{"NO ACTION", "NO ACTION", "'placement.group' = 'zone, id', placement = 'least_loaded'"},
-		{"SET DEFAULT", "CASCADE", "'placement.group' = 'zone'"},
-		{"RESTRICT", "SET DEFAULT", "'placement.group' = 'id', placement = 'least_loaded'"},
+	for i, c := range []struct{ tables, onDelete, onUpdate, placement string }{
+		{followedTables, "CASCADE", "CASCADE", "'placement.group' = 'id'"},
+		{followedTables, "NO ACTION", "NO ACTION", "'placement.group' = 'zone, id', placement = 'least_loaded'"},
+		{followedTables, "SET DEFAULT", "CASCADE", "'placement.group' = 'zone'"},
+		{followedTables, "RESTRICT", "SET DEFAULT", "'placement.group' = 'id', placement = 'least_loaded'"},
+		{uniqueKeyTables, "CASCADE", "CASCADE", "'placement.group' = 'zone'"},
+		{uniqueKeyTables, "NO ACTION", "NO ACTION", "'placement.group' = 'zone', placement = 'least_loaded'"},
+		{compositeKeyTables, "CASCADE", "NO ACTION", "'placement.group' = 'id'"},
 	} {
 		t.Run(c.onDelete, func(t *testing.T) {
 			r := rand.New(rand.NewPCG(seed, uint64(i)))
 			plain, followers := harness.Connect(t, node), harness.Connect(t, node)
 			for n, conn := range []*pgx.Conn{plain, followers} {
 				harness.MustExec(t, conn, fmt.Sprintf("CREATE SCHEMA s%d_%d; SET search_path = s%[1]d_%[2]d", i, n))
-				harness.MustExec(t, conn, strings.NewReplacer("$D", c.onDelete, "$U", c.onUpdate).Replace(followedTables))
+				harness.MustExec(t, conn, strings.NewReplacer("$D", c.onDelete, "$U", c.onUpdate).Replace(c.tables))
 				harness.MustExec(t, conn, `INSERT INTO tenant SELECT g, g FROM generate_series(1, 10) g;
 					INSERT INTO project SELECT id, id, id FROM tenant WHERE id < 9; INSERT INTO task SELECT id, id FROM project; INSERT INTO note SELECT id, id FROM task`)
 			}

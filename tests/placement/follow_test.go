@@ -135,3 +135,41 @@ func TestCopyOfFollower(t *testing.T) {
 		t.Errorf("COPY TO wrote:\n%s", got)
 	}
 }
+
+// TestRewriteOfLargeFollowers rewrites several levels in one transaction, although no table fits into its memory.
+func TestRewriteOfLargeFollowers(t *testing.T) {
+	t.Parallel()
+	conn := harness.Connect(t, harness.Start(t, 1, "--raft-groups", "4", "--limits-transaction", "2MiB").Nodes[0])
+	harness.MustExec(t, conn, `CREATE TABLE tenant (id int PRIMARY KEY, zone text NOT NULL);
+		CREATE TABLE project (id int PRIMARY KEY, tenant int NOT NULL);
+		CREATE TABLE task (id int PRIMARY KEY, project int NOT NULL)`)
+	for _, sql := range []string{
+		"INSERT INTO tenant SELECT g, g % 50 FROM generate_series(0, 7999) g",
+		"INSERT INTO project SELECT g, g * 7 % 8000 FROM generate_series(0, 7999) g",
+		"INSERT INTO task SELECT g, g * 11 % 8000 FROM generate_series(0, 7999) g",
+		"ALTER TABLE project ADD FOREIGN KEY (tenant) REFERENCES tenant",
+		"ALTER TABLE task ADD FOREIGN KEY (project) REFERENCES project",
+		`ALTER TABLE tenant SET ('placement.group' = 'id');
+			ALTER TABLE project SET ('placement.follow' = 'project_tenant_fkey');
+			ALTER TABLE task SET ('placement.follow' = 'task_project_fkey')`,
+		"ALTER TABLE tenant SET ('placement.group' = 'zone')",
+	} {
+		harness.MustExec(t, conn, sql)
+	}
+	checkTables(t, conn, "the rewrites")
+	const together = "SELECT count(*) FROM task k JOIN project p ON p.id = k.project JOIN tenant t ON t.id = p.tenant AND t._partition = k._partition"
+	if got := transcript(conn, together); got != "8000\n" {
+		t.Errorf("tasks in the partitions of their tenants: %s", got)
+	}
+}
+
+// TestPlacementHistoryOfFollower checks that a row has the history of the placement group that it is in now.
+func TestPlacementHistoryOfFollower(t *testing.T) {
+	t.Parallel()
+	_, conn := startFollowers(t)
+	harness.MustExec(t, conn, "UPDATE project SET tenant = 3 WHERE id = 1")
+	want := transcript(conn, "SHOW PLACEMENT HISTORY FOR tenant WHERE id = 3")
+	if got := transcript(conn, "SHOW PLACEMENT HISTORY FOR task WHERE id = 1"); got != want || !strings.Contains(got, "|3|") {
+		t.Errorf("got:\n%swant:\n%s", got, want)
+	}
+}
