@@ -1,17 +1,19 @@
 package planner
 
 import (
+	"cmp"
 	"context"
 	"math"
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/memory"
+	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/internal/session"
-	"github.com/ssmr/ssmr/internal/workload"
 	"github.com/ssmr/ssmr/planner/advisor"
 	"github.com/ssmr/ssmr/planner/ast"
+	"github.com/ssmr/ssmr/planner/status"
 )
 
 // The positions of the result columns of SHOW PLACEMENT ADVICE.
@@ -50,6 +52,9 @@ func (r *statementRun) showPlacementAdvice(ctx context.Context, st *ast.ShowPlac
 	if err != nil {
 		return err
 	}
+	if err := r.s.catalog.current().Cluster.Require(8, "the placement that the advice suggests"); err != nil && len(advice.Changes) > 0 {
+		return err
+	}
 	result := &staticResult{tag: "SHOW", rows: adviceRows(advice)}
 	if st.StatementsOnly {
 		result.rows, result.width = result.rows[1:1+len(advice.Changes)], 1
@@ -67,29 +72,45 @@ func (s *Session) placementAdvice(ctx context.Context) (*advisor.Advice, error) 
 		return nil, err
 	}
 	executor, settings := s.backend.deps.Executor, s.settings.derived.execution
-	samples, err := executor.RecentSamples(ctx)
-	if err != nil {
-		return nil, err
-	}
-	sizes, err := executor.TableSizes(ctx)
-	if err != nil {
-		return nil, err
-	}
 	held := memory.Reservation{Account: s.conn.Memory}
 	defer held.Release()
-	if err := held.Add(ctx, workload.Bytes(samples)); err != nil {
+	reserve := func(bytes int64) error { return held.Add(ctx, bytes) }
+	samples, err := executor.RecentSamples(ctx, cmp.Or(s.catalog.database, catalog.Database), reserve)
+	if err != nil {
+		return nil, err
+	}
+	sizes, err := s.backend.requireTableSizes(ctx)
+	if err != nil {
 		return nil, err
 	}
 	return advisor.Advise(ctx, advisor.Input{
-		Catalog: s.catalog.current(), Actor: s.identity.actor(), Sizes: sizes, Samples: samples,
+		Catalog: s.catalog.current(), Actor: s.identity.actor(), Sizes: sizes, ReferenceRows: executor.ReferenceRows(), Samples: samples, Reserve: reserve,
 		LookUp: func(ctx context.Context, t *catalog.Table, key []int, values [][]datum.Datum, columns []int) ([][]datum.Datum, error) {
 			return executor.LookUpRows(ctx, t, key, values, columns, settings)
 		},
-		Reserve: func(bytes int64) error { return held.Add(ctx, bytes) },
 	})
 }
 
-// adviceRows returns the summary, followed by the changes, the crossings and the notes.
+// sizeAttempts is how often requireTableSizes asks the partitions. An attempt waits for up to a second, so this covers
+// the election of a leader.
+const sizeAttempts = 5
+
+// requireTableSizes returns the sizes of all tables, or an error. Without them, every table would seem small enough to
+// replicate.
+func (b *Backend) requireTableSizes(ctx context.Context) (map[object.TableID]status.Size, error) {
+	for range sizeAttempts {
+		if sizes, err := b.deps.Executor.TableSizes(ctx); sizes != nil || err != nil {
+			return sizes, err
+		}
+		if err := pauseBeforeRetry(ctx, maxRetryDelay); err != nil {
+			return nil, err
+		}
+	}
+	return nil, pgerror.New(pgerror.CannotConnectNow, "could not determine the sizes of the tables").
+		WithDetail("A partition did not respond.").WithHint("Check ssmr.partitions, and try again.")
+}
+
+// adviceRows returns the summary, followed by the changes, the prerequisites, the crossings and the notes.
 func adviceRows(advice *advisor.Advice) (rows [][]datum.Datum) {
 	add := func(kind, detail string) []datum.Datum {
 		row := make([]datum.Datum, adviceWidth)
@@ -108,6 +129,9 @@ func adviceRows(advice *advisor.Advice) (rows [][]datum.Datum) {
 		bytes += c.RewriteBytes
 	}
 	summary[adviceRewriteBytes] = datum.NewInt(bytes)
+	for _, statement := range advice.Prerequisites {
+		add("prerequisite", statement)
+	}
 	for _, c := range advice.Crossings {
 		add("crossing", c.Reason)[adviceCrossingShare] = rounded(c.Share)
 	}

@@ -7,15 +7,16 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/internal/spill"
 	"github.com/ssmr/ssmr/internal/workload"
 	"github.com/ssmr/ssmr/planner/execute"
 	"github.com/ssmr/ssmr/planner/execute/executetest"
 	"github.com/ssmr/ssmr/planner/execute/routing"
+	"github.com/ssmr/ssmr/planner/status"
 )
 
 // sampledDatabase is a database whose transactions are all sampled and traced.
@@ -26,12 +27,27 @@ type sampledDatabase struct {
 	client  *client
 	sampler *workload.Sampler
 	traces  []*workload.Trace
+	status  flakyStatus
+}
+
+// flakyStatus reports no table sizes while down is true, as a server does if a partition does not respond.
+type flakyStatus struct {
+	status.Source
+	down bool
+}
+
+func (s *flakyStatus) TableSizes(ctx context.Context) (map[object.TableID]status.Size, error) {
+	if s.down {
+		return nil, nil
+	}
+	return s.Source.TableSizes(ctx)
 }
 
 func newSampledDatabase(t *testing.T, cfg Config) *sampledDatabase {
 	d := &sampledDatabase{t: t, cluster: executetest.New(4), sampler: workload.NewSampler(workload.Config{})}
 	deps := d.cluster.Dependencies()
 	deps.Sampler, deps.Samples, deps.Trace, deps.Clock = d.sampler, d.sampler, d, nil
+	d.status.Source, deps.Status = deps.Status, &d.status
 	deps.ResetSamples = func(context.Context) error { d.sampler.Reset(); return nil }
 	x, err := execute.New(execute.Config{TransactionBytes: 2 << 20}, deps)
 	if err != nil {
@@ -81,7 +97,7 @@ func (d *sampledDatabase) run(sql string) string {
 // take returns and discards the samples. It checks them against the traces and against their own accesses.
 func (d *sampledDatabase) take() []workload.Sample {
 	d.t.Helper()
-	samples, err := d.sampler.Samples(d.t.Context(), time.Time{}, 1000)
+	samples, err := d.sampler.Samples(d.t.Context(), workload.Query{})
 	if err != nil || len(samples) != len(d.traces) {
 		d.t.Fatalf("got %d samples and %d traces, error %v", len(samples), len(d.traces), err)
 	}
@@ -265,4 +281,22 @@ func TestCrossings(t *testing.T) {
 	expect(d.client, locality, "2 | 0.5 | 2\n")
 	d.run("SELECT pg_stat_statements_reset()")
 	expect(d.client, locality, "0 | NULL | 0\n")
+}
+
+func TestAdviceFailsRatherThanMisleads(t *testing.T) {
+	d := newSampledDatabase(t, Config{})
+	wantError := func(code string) {
+		t.Helper()
+		if err := pgerror.As(d.client.query(t.Context(), "SHOW PLACEMENT ADVICE")); err == nil || err.Code != code {
+			t.Errorf("the error is %v, want %s", err, code)
+		}
+	}
+	d.run("CREATE TABLE note (owner int, n int, PRIMARY KEY (owner, n))")
+	d.run("SHOW PLACEMENT ADVICE")
+	for owner := range 100 {
+		d.run(fmt.Sprint("SELECT * FROM note WHERE owner = ", owner))
+	}
+	wantError(pgerror.ObjectNotInPrerequisiteState) // the cluster has an old format version
+	d.status.down = true
+	wantError(pgerror.CannotConnectNow)
 }

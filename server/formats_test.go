@@ -61,7 +61,7 @@ func TestFormats(t *testing.T) {
 	formattest.JSON[[]status.Lock](g, "table locks of a node")
 	formattest.JSON[tablelocks.Claim](g, "table lock request")
 	formattest.JSON[[]traffic.Group](g, "traffic of placement groups")
-	formattest.JSON[sampleSizeRequest](g, "request for the size of the samples")
+	formattest.JSON[workload.Filter](g, "request for the size of the samples")
 	formattest.JSON[workload.Size](g, "size of the samples")
 	formattest.JSON[workload.PageRequest](g, "request for a page of samples")
 	formattest.JSON[workload.Page](g, "page of samples")

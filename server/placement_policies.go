@@ -10,7 +10,6 @@ import (
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/workload"
 	"github.com/ssmr/ssmr/planner/execute"
 	"github.com/ssmr/ssmr/planner/plan"
 	"github.com/ssmr/ssmr/planner/status"
@@ -68,11 +67,8 @@ func (n *Node) tryPolicy(ctx context.Context, policy catalog.PlacementPolicy, ro
 		return nil, err
 	}
 	defer stop()
-	samples, err := n.executor.RecentSamples(ctx)
+	samples, err := n.executor.RecentSamples(ctx, 0, func(bytes int64) error { return rows.Charge(ctx, bytes) })
 	if err != nil {
-		return nil, err
-	}
-	if err := rows.Charge(ctx, workload.Bytes(samples)); err != nil {
 		return nil, err
 	}
 	return trial.Run(ctx, trial.Input{Catalog: n.cache.Catalog(), Policy: policy.Name, Samples: samples, Rows: rows, Running: running, Candidate: candidate})

@@ -23,11 +23,6 @@ const (
 // samplePageTimeout limits the transfer of one page of samples. Only nodes that have just responded are asked for pages.
 const samplePageTimeout = 5 * time.Second
 
-// sampleSizeRequest is the request of methodSampleSize.
-type sampleSizeRequest struct {
-	Since time.Time `json:"since"`
-}
-
 // clusterSamples implements workload.Source with the samples of all nodes.
 type clusterSamples struct {
 	node *Node
@@ -39,9 +34,7 @@ func (n *Node) startSampling() {
 	own := workload.NewSampler(workload.Config{Node: n.cfg.Node, Catalog: n.cache.Catalog})
 	n.samples = &clusterSamples{node: n, own: own}
 	n.runUntilClosed("workload sampler", own.Run)
-	n.transport.Handle(methodSampleSize, jsonHandler(func(ctx context.Context, req sampleSizeRequest) (workload.Size, error) {
-		return own.Size(ctx, req.Since)
-	}))
+	n.transport.Handle(methodSampleSize, jsonHandler(own.Size))
 	n.transport.Handle(methodSamplePage, jsonHandler(own.Page))
 	n.transport.Handle(methodResetSamples, func(context.Context, object.NodeID, []byte) ([]byte, error) {
 		own.Reset()
@@ -78,12 +71,12 @@ func (s *clusterSamples) peers() (peers []peerSamples) {
 }
 
 // Samples implements workload.Source.
-func (s *clusterSamples) Samples(ctx context.Context, since time.Time, limit int) ([]workload.Sample, error) {
+func (s *clusterSamples) Samples(ctx context.Context, q workload.Query) ([]workload.Sample, error) {
 	nodes := []workload.Node{s.own}
 	for _, peer := range s.peers() {
 		nodes = append(nodes, peer)
 	}
-	return workload.Collect(ctx, nodes, since, limit)
+	return workload.Collect(ctx, nodes, q)
 }
 
 // Reset discards the samples of all reachable nodes.
@@ -115,8 +108,8 @@ type peerSamples struct {
 }
 
 // Size implements workload.Node.
-func (p peerSamples) Size(ctx context.Context, since time.Time) (size workload.Size, err error) {
-	err = p.call(ctx, peerQueryTimeout, methodSampleSize, sampleSizeRequest{since}, &size)
+func (p peerSamples) Size(ctx context.Context, f workload.Filter) (size workload.Size, err error) {
+	err = p.call(ctx, peerQueryTimeout, methodSampleSize, f, &size)
 	return size, err
 }
 

@@ -1,24 +1,24 @@
 package workload
 
 import (
+	"cmp"
 	"context"
 	"math/rand/v2"
 	"slices"
 	"sync"
-	"time"
 
 	"github.com/ssmr/ssmr/internal/object"
 )
 
 // Node gives access to the samples of one node.
 type Node interface {
-	// Size measures the samples that were taken at the given time or later.
-	Size(ctx context.Context, since time.Time) (Size, error)
+	// Size measures the samples that match a filter.
+	Size(ctx context.Context, f Filter) (Size, error)
 	// Page returns the next page of samples, which has about 1 MiB at most.
 	Page(ctx context.Context, req PageRequest) (Page, error)
 }
 
-// Size is a number of samples, and their size in encoded form.
+// Size is a number of samples, and their size in encoded form, including the texts of their statements.
 type Size struct {
 	Samples int `json:"samples"`
 	Bytes   int `json:"bytes"`
@@ -26,7 +26,7 @@ type Size struct {
 
 // PageRequest selects a page of samples.
 type PageRequest struct {
-	Since time.Time `json:"since"`
+	Filter
 	// Fraction is the probability with which each sample is included. It does not change the weights.
 	Fraction float64 `json:"fraction"`
 	// From is Page.Next of the previous page, or 0 for the first page.
@@ -36,22 +36,22 @@ type PageRequest struct {
 // Page holds consecutive samples of one node.
 type Page struct {
 	Node       object.NodeID `json:"node"`
-	Statements []Statement   `json:"statements"`
-	Data       []byte        `json:"data"` // encoded by AppendSample
-	Next       uint64        `json:"next"` // 0 on the last page
+	Statements []Statement   `json:"statements"` // those that Data does not use are blank
+	Data       []byte        `json:"data"`       // encoded by AppendSample
+	Next       uint64        `json:"next"`       // 0 on the last page
 }
 
-// Collect implements Source.Samples for a list of nodes. It omits the nodes that fail. However many nodes there are,
-// it transfers only about as much as one node can hold, so it may return fewer samples than the limit allows.
-func Collect(ctx context.Context, nodes []Node, since time.Time, limit int) ([]Sample, error) {
-	if limit <= 0 {
-		return nil, nil
-	}
+// decodedBytesPerByte is the approximate ratio of a sample's memory to the length of its encoding.
+const decodedBytesPerByte = 8
+
+// Collect implements Source.Samples for a list of nodes. It omits the nodes that fail.
+func Collect(ctx context.Context, nodes []Node, q Query) ([]Sample, error) {
+	limit, maxBytes := cmp.Or(q.MaxSamples, defaultSamples), cmp.Or(q.MaxBytes, defaultBytes)
 	var all sync.WaitGroup
 	sizes := make([]Size, len(nodes))
 	for i, node := range nodes {
 		all.Go(func() {
-			if size, err := node.Size(ctx, since); err == nil {
+			if size, err := node.Size(ctx, q.Filter); err == nil {
 				sizes[i] = size
 			}
 		})
@@ -61,11 +61,16 @@ func Collect(ctx context.Context, nodes []Node, since time.Time, limit int) ([]S
 	for _, size := range sizes {
 		total.Samples, total.Bytes = total.Samples+size.Samples, total.Bytes+size.Bytes
 	}
-	fraction := min(1, float64(limit)/float64(max(total.Samples, 1)), defaultBytes/float64(max(total.Bytes, 1)))
+	fraction := min(1, float64(limit)/float64(max(total.Samples, 1)), float64(maxBytes)/float64(max(total.Bytes, 1)))
+	if q.Reserve != nil {
+		if err := q.Reserve(int64(fraction * float64(total.Bytes) * decodedBytesPerByte)); err != nil {
+			return nil, err
+		}
+	}
 	lists := make([][]Sample, len(nodes))
 	for i, node := range nodes {
 		if sizes[i].Samples > 0 {
-			all.Go(func() { lists[i] = readPages(ctx, node, PageRequest{Since: since, Fraction: fraction}) })
+			all.Go(func() { lists[i] = readPages(ctx, node, PageRequest{Filter: q.Filter, Fraction: fraction}) })
 		}
 	}
 	all.Wait()
@@ -100,17 +105,4 @@ func readPages(ctx context.Context, node Node, req PageRequest) (samples []Sampl
 		}
 	}
 	return samples
-}
-
-// Bytes returns the approximate memory of samples that a Source has returned.
-func Bytes(samples []Sample) (bytes int64) {
-	const sampleBytes, statementBytes, accessBytes, keyBytes = 160, 24, 144, 32
-	for i := range samples {
-		s := &samples[i]
-		bytes += sampleBytes + statementBytes*int64(len(s.Statements))
-		for k := range s.Accesses {
-			bytes += accessBytes + int64(2*len(s.Accesses[k].ID)+keyBytes*len(s.Accesses[k].Keys))
-		}
-	}
-	return bytes
 }

@@ -9,7 +9,7 @@
 //	    sampler.Add(&workload.Sample{Weight: weight, ...}) // when it has committed
 //	}
 //
-//	samples, err := workload.Collect(ctx, nodes, since, limit)
+//	samples, err := workload.Collect(ctx, nodes, workload.Query{MaxSamples: 1000})
 //	summary := workload.Summarize(samples, catalog)
 //
 // # Sampling

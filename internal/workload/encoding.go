@@ -57,6 +57,16 @@ func eachEncoded(data []byte, visit func(at time.Time, body, whole []byte) error
 	return nil
 }
 
+// appendStatementIndexes appends the indexes of a sample's statements to dst. This node must have encoded the body.
+func appendStatementIndexes(dst []int, body []byte) []int {
+	r := wire.NewReader(body, errMalformed)
+	_, _ = r.Uvarint(), r.Bool() // Weight and Truncated
+	for range r.Count(1) {
+		dst = append(dst, int(r.Uvarint()))
+	}
+	return dst
+}
+
 // decode appends the samples of a page to dst. They share memory with the page.
 func (p *Page) decode(dst []Sample) ([]Sample, error) {
 	err := eachEncoded(p.Data, func(at time.Time, body, _ []byte) error {

@@ -80,7 +80,23 @@ const (
 
 // Source provides the samples of the whole cluster.
 type Source interface {
-	// Samples returns the samples that the reachable nodes have taken since the given time, oldest first. If there are
-	// more than limit, it returns a uniform subset with correspondingly greater weights.
-	Samples(ctx context.Context, since time.Time, limit int) ([]Sample, error)
+	// Samples returns the matching samples of the reachable nodes, oldest first. If they exceed a limit of the query,
+	// it returns a uniform subset with correspondingly greater weights.
+	Samples(ctx context.Context, q Query) ([]Sample, error)
+}
+
+// Filter selects samples. The zero value selects all.
+type Filter struct {
+	Since    time.Time  `json:"since"`
+	Database object.OID `json:"database,omitempty"` // as in Statement; 0 selects all databases
+}
+
+// Query is a request to a Source.
+type Query struct {
+	Filter
+	// MaxSamples limits the result, and MaxBytes roughly limits its encoded size. Both default to the capacity of one
+	// node.
+	MaxSamples, MaxBytes int
+	// Reserve is called with the estimated memory of the result, before any sample is transferred. It may be nil.
+	Reserve func(bytes int64) error
 }

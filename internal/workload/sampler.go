@@ -198,15 +198,34 @@ func (s *Sampler) segmentsSince(since time.Time) ([]segment, time.Time) {
 	return list, since
 }
 
-// Size implements Node.
-func (s *Sampler) Size(_ context.Context, since time.Time) (size Size, err error) {
-	segments, since := s.segmentsSince(since)
-	for _, g := range segments {
-		err = errors.Join(err, eachEncoded(g.data, func(at time.Time, _, whole []byte) error {
-			if !at.Before(since) {
-				size.Samples, size.Bytes = size.Samples+1, size.Bytes+len(whole)
-			}
+// eachMatch calls visit with the encoding of each sample that matches a filter, and with the indexes of its statements.
+func (g *segment) eachMatch(f Filter, visit func(whole []byte, statements []int)) error {
+	var statements []int
+	return eachEncoded(g.data, func(at time.Time, body, whole []byte) error {
+		if at.Before(f.Since) {
 			return nil
+		}
+		statements = appendStatementIndexes(statements[:0], body)
+		if f.Database == 0 || len(statements) > 0 && g.statements[statements[0]].Database == f.Database {
+			visit(whole, statements)
+		}
+		return nil
+	})
+}
+
+// Size implements Node.
+func (s *Sampler) Size(_ context.Context, f Filter) (size Size, err error) {
+	var segments []segment
+	segments, f.Since = s.segmentsSince(f.Since)
+	for _, g := range segments {
+		counted := make([]bool, len(g.statements))
+		err = errors.Join(err, g.eachMatch(f, func(whole []byte, statements []int) {
+			size.Samples, size.Bytes = size.Samples+1, size.Bytes+len(whole)
+			for _, i := range statements {
+				if !counted[i] {
+					counted[i], size.Bytes = true, size.Bytes+len(g.statements[i].Text)
+				}
+			}
 		}))
 	}
 	return size, err
@@ -215,7 +234,8 @@ func (s *Sampler) Size(_ context.Context, since time.Time) (size Size, err error
 // Page implements Node. Each page comes from one segment.
 func (s *Sampler) Page(_ context.Context, req PageRequest) (Page, error) {
 	page := Page{Node: s.cfg.Node}
-	segments, since := s.segmentsSince(req.Since)
+	var segments []segment
+	segments, req.Since = s.segmentsSince(req.Since)
 	segments = slices.DeleteFunc(segments, func(g segment) bool { return g.number < req.From })
 	if len(segments) == 0 {
 		return page, nil
@@ -223,17 +243,20 @@ func (s *Sampler) Page(_ context.Context, req PageRequest) (Page, error) {
 	if len(segments) > 1 {
 		page.Next = segments[1].number
 	}
-	page.Statements = segments[0].statements
-	err := eachEncoded(segments[0].data, func(at time.Time, _, whole []byte) error {
-		if !at.Before(since) && rand.Float64() < req.Fraction {
+	g := &segments[0]
+	page.Statements = make([]Statement, len(g.statements))
+	err := g.eachMatch(req.Filter, func(whole []byte, statements []int) {
+		if rand.Float64() < req.Fraction {
 			page.Data = append(page.Data, whole...)
+			for _, i := range statements {
+				page.Statements[i] = g.statements[i]
+			}
 		}
-		return nil
 	})
 	return page, err
 }
 
 // Samples implements Source.
-func (s *Sampler) Samples(ctx context.Context, since time.Time, limit int) ([]Sample, error) {
-	return Collect(ctx, []Node{s}, since, limit)
+func (s *Sampler) Samples(ctx context.Context, q Query) ([]Sample, error) {
+	return Collect(ctx, []Node{s}, q)
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"math"
 	"reflect"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -35,7 +36,7 @@ func offer(s *Sampler, n int) (selected int) {
 
 func samplesOf(t *testing.T, limit int, nodes ...Node) (samples []Sample, weight float64) {
 	t.Helper()
-	samples, err := Collect(t.Context(), nodes, time.Time{}, limit)
+	samples, err := Collect(t.Context(), nodes, Query{MaxSamples: limit})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -132,7 +133,7 @@ func TestSinceAndReset(t *testing.T) {
 	offer(s, 3)
 	now = now.Add(time.Minute)
 	offer(s, 2)
-	if got, err := s.Samples(t.Context(), now, 10); err != nil || len(got) != 2 {
+	if got, err := s.Samples(t.Context(), Query{Filter: Filter{Since: now}}); err != nil || len(got) != 2 {
 		t.Errorf("got %d recent samples, error %v", len(got), err)
 	}
 	now = now.Add(s.cfg.MaxAge - time.Second)
@@ -142,6 +143,43 @@ func TestSinceAndReset(t *testing.T) {
 	s.Reset()
 	if got, _ := samplesOf(t, 10, s); len(got) != 0 || s.Committed(PartitionScope) != 5 {
 		t.Errorf("after a reset, got %d samples and %d transactions", len(got), s.Committed(PartitionScope))
+	}
+}
+
+func TestBusyDatabaseDoesNotHideQuietOne(t *testing.T) {
+	s := NewSampler(Config{})
+	for i := range 10_000 {
+		sample := pointRead("busy", nil, 1)
+		if sample.Statements[0].Database = 1; i%100 == 0 {
+			sample.Statements[0] = Statement{Text: "quiet", Database: 2}
+		}
+		s.Add(sample)
+	}
+	quiet := Filter{Database: 2}
+	got, err := s.Samples(t.Context(), Query{Filter: quiet, MaxSamples: 100})
+	if err != nil || len(got) != 100 || got[0].Weight != 1 || got[0].Statements[0].Text != "quiet" {
+		t.Errorf("got %d samples, error %v", len(got), err)
+	}
+	page, err := s.Page(t.Context(), PageRequest{Filter: quiet, Fraction: 1})
+	if err != nil || slices.ContainsFunc(page.Statements, func(st Statement) bool { return st.Text == "busy" }) {
+		t.Errorf("the page has the statements %v, error %v", page.Statements, err)
+	}
+}
+
+func TestCollectReservesMemoryFirst(t *testing.T) {
+	s := NewSampler(Config{})
+	for i := range 1000 {
+		s.Add(pointRead(strings.Repeat("q", 1000)+strconv.Itoa(i), nil, 1))
+	}
+	const maxBytes = 100_000
+	var reserved int64
+	got, err := s.Samples(t.Context(), Query{MaxBytes: maxBytes, Reserve: func(bytes int64) error { reserved += bytes; return nil }})
+	if err != nil || len(got) < 30 || len(got) > 200 || reserved < int64(1000*len(got)) || reserved > decodedBytesPerByte*maxBytes {
+		t.Errorf("reserved %d bytes for %d samples, error %v", reserved, len(got), err)
+	}
+	exhausted := errors.New("out of memory")
+	if _, err := s.Samples(t.Context(), Query{Reserve: func(int64) error { return exhausted }}); !errors.Is(err, exhausted) {
+		t.Errorf("the error is %v", err)
 	}
 }
 

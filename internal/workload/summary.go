@@ -63,25 +63,49 @@ type Crossing struct {
 	Transactions, Partitions, RaftGroups float64
 }
 
-// Current returns the samples that describe the tables of snap as they are now. It omits samples of other databases,
-// and all samples up to the last one that used an earlier version of a table. Omitting only the outdated samples would
-// give too much weight to the transactions on unchanged tables. The samples must be sorted by time.
+// negligibleShare is the share of the transactions that Current may omit without distorting the rest.
+const negligibleShare = 0.02
+
+// Current returns the samples that describe the tables of snap as they are now. The samples must be sorted by time.
+//
+// It omits samples of other databases and of dropped tables. It also omits all samples up to the last one that used an
+// earlier version of a table, because omitting only the outdated samples would give too much weight to the transactions
+// on unchanged tables. If the outdated samples are rare, it omits only them. Otherwise a job that keeps truncating a
+// staging table would hide the whole workload.
 func Current(samples []Sample, snap *catalog.Snapshot) (current []Sample) {
+	var weight, outdatedWeight float64
+	first := 0 // index into current
 	for _, s := range samples {
-		visible, outdated := false, false
-		for i := range s.Accesses {
-			a := &s.Accesses[i]
-			if t := snap.TableByOID(a.Table); t != nil && snap.SchemaByID(t.Schema) != nil {
-				visible, outdated = true, outdated || a.Storage != t.ID || a.Version != t.Version
-			}
+		visible, outdated := s.describes(snap)
+		if !visible {
+			continue
 		}
-		if outdated {
-			current = current[:0]
-		} else if visible {
+		if weight += s.Weight; !outdated {
 			current = append(current, s)
+			continue
+		}
+		if outdatedWeight += s.Weight; outdatedWeight > negligibleShare*weight {
+			first, weight, outdatedWeight = len(current), 0, 0
 		}
 	}
-	return current
+	return current[first:]
+}
+
+// describes reports whether the sample accessed a table of snap, and whether such a table has changed since. Changes to
+// temporary tables do not count.
+func (s *Sample) describes(snap *catalog.Snapshot) (visible, outdated bool) {
+	for i := range s.Accesses {
+		a := &s.Accesses[i]
+		t := snap.TableByOID(a.Table)
+		if t == nil {
+			continue
+		}
+		if schema := snap.SchemaByID(t.Schema); schema != nil {
+			changed := a.Storage != t.ID || a.Version != t.Version
+			visible, outdated = true, outdated || changed && !catalog.IsOtherTempSchema(schema.Name, "")
+		}
+	}
+	return visible, outdated
 }
 
 // Summarize computes the locality of samples that are sorted by time. The catalog maps partitions to Raft groups.

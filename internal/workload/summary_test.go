@@ -2,6 +2,7 @@ package workload
 
 import (
 	"reflect"
+	"slices"
 	"testing"
 
 	"github.com/ssmr/ssmr/internal/catalog"
@@ -32,5 +33,32 @@ func TestSummarize(t *testing.T) {
 	}}
 	if !reflect.DeepEqual(got, want) {
 		t.Errorf("got  %+v\nwant %+v", got, want)
+	}
+}
+
+func TestCurrent(t *testing.T) {
+	const unchanged, altered, temporary, otherDatabase, dropped = 1, 2, 3, 4, 5
+	snap := &catalog.Snapshot{Schemas: []catalog.Schema{{ID: 1, Name: "public"}, {ID: 2, Name: catalog.TemporaryPrefix + "7"}}}
+	snap.SetTables(map[object.TableID]*catalog.Table{
+		unchanged:     {ID: unchanged, OID: unchanged, Schema: 1},
+		altered:       {ID: altered, OID: altered, Schema: 1, Version: 1},
+		temporary:     {ID: temporary, OID: temporary, Schema: 2, Version: 1},
+		otherDatabase: {ID: otherDatabase, OID: otherDatabase, Schema: 3, Version: 1},
+	})
+	on := func(table object.OID, n int) []Sample {
+		return slices.Repeat([]Sample{{Weight: 1, Accesses: []Access{{Table: table, Storage: object.TableID(table)}}}}, n)
+	}
+	for name, c := range map[string]struct {
+		samples []Sample
+		want    int
+	}{
+		"a busy table changes":      {slices.Concat(on(unchanged, 100), on(altered, 50), on(unchanged, 7)), 7},
+		"a rare table changes":      {slices.Concat(on(unchanged, 100), on(altered, 1), on(unchanged, 100), on(altered, 1)), 200},
+		"a temporary table changes": {slices.Concat(on(unchanged, 10), on(temporary, 10)), 20},
+		"tables that are not there": {slices.Concat(on(unchanged, 10), on(otherDatabase, 10), on(dropped, 10)), 10},
+	} {
+		if got := len(Current(c.samples, snap)); got != c.want {
+			t.Errorf("%s: got %d samples, want %d", name, got, c.want)
+		}
 	}
 }

@@ -12,7 +12,7 @@ import (
 
 const (
 	// maxSamples is the number of samples beyond which the advice hardly improves.
-	maxSamples = 4000
+	maxSamples = 2000
 	// minSamples is the number of usable samples below which there is no advice.
 	minSamples = 100
 	// minGain is the least increase of the single-partition share that justifies rewriting tables.
@@ -31,10 +31,12 @@ type Input struct {
 	Catalog *catalog.Snapshot
 	// Actor is the role that asks. Transactions that used a table which it cannot read completely are ignored. Nil
 	// means that privileges are not checked.
-	Actor   *catalog.Actor
-	Sizes   map[object.TableID]status.Size
-	Samples []workload.Sample // oldest first
-	LookUp  LookUp
+	Actor *catalog.Actor
+	Sizes map[object.TableID]status.Size
+	// ReferenceRows is the number of rows that a reference table may have.
+	ReferenceRows int
+	Samples       []workload.Sample // oldest first
+	LookUp        LookUp
 	// Reserve charges memory to the statement. It may be nil.
 	Reserve func(bytes int64) error
 }
@@ -50,6 +52,8 @@ type Advice struct {
 	Prediction *Prediction
 	// Changes lists the statements to run, in order. It is empty if there is nothing to gain.
 	Changes []Change
+	// Prerequisites lists statements that would allow better advice. Unlike Changes, they can break an application.
+	Prerequisites []string
 	// Crossings lists why transactions will still use several partitions, most frequent first.
 	Crossings []Crossing
 	Notes     []string
@@ -78,7 +82,7 @@ type Crossing struct {
 
 // Advise computes the advice. It fails only if ctx ends, or with an error of in.LookUp or in.Reserve.
 func Advise(ctx context.Context, in Input) (*Advice, error) {
-	s := newSchema(in.Catalog, in.Actor, in.Sizes)
+	s := newSchema(&in)
 	history, err := loadHistory(ctx, s, &in)
 	if err != nil {
 		return nil, err
@@ -87,18 +91,36 @@ func Advise(ctx context.Context, in Input) (*Advice, error) {
 	if len(history.transactions) < minSamples {
 		return r.tooFewSamples(), nil
 	}
-	half := len(history.transactions) / 2
-	training, heldOut := history.transactions[:half], history.transactions[half:]
-	best, err := newSearch(s, training).run(ctx)
+	r.observed = observe(s, history.transactions)
+	best, err := s.findLayout(ctx, history, false)
 	if err != nil {
 		return nil, err
 	}
-	r.observed = observe(s, history.transactions)
-	if !s.gains(best, heldOut) {
-		return r.nothingToGain(), nil
+	var advice *Advice
+	if best == nil {
+		advice = r.nothingToGain()
+	} else {
+		advice = r.recommend(best)
 	}
-	r.best = predict(s, best, history.transactions)
-	return r.recommend(best), nil
+	if !s.hasDeferrableKeys() || advice.Prediction.PredictedShare > 1-minGain {
+		return advice, nil
+	}
+	better, err := s.findLayout(ctx, history, true)
+	if better != nil {
+		r.addPrerequisites(advice, better)
+	}
+	return advice, err
+}
+
+// findLayout searches with half of the transactions. It returns nil unless the other half confirms a gain. If
+// undefer is true, the layout may follow deferrable foreign keys.
+func (s *schema) findLayout(ctx context.Context, h *history, undefer bool) (layout, error) {
+	half := len(h.transactions) / 2
+	best, err := newSearch(s, h.transactions[:half], undefer).run(ctx)
+	if err != nil || !s.gains(best, h.transactions[half:]) {
+		return nil, err
+	}
+	return best, nil
 }
 
 // gains reports whether a layout is clearly better for the transactions than the current one.

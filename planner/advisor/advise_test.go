@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"math/rand/v2"
 	"slices"
 	"strings"
 	"testing"
@@ -162,11 +163,101 @@ func TestAdvise(t *testing.T) {
 			db.run(1000, func() {
 				task, project := db.newID(), db.Int64N(projects)
 				db.store("task", task, project)
+				db.read("task", task) // the second use in a transaction does not show that the node knew the row
 				db.update("task", task)
 				db.update("project", project)
 			})
 			db.sizes[db.table("task").ID] = status.Size{Objects: 2 * hintCapacity}
-		}, []string{groupProject, followTask}, 0.625, "does not know its placement group"},
+		}, []string{groupProject, followTask}, 0.625, "cannot remember the placement groups of all rows of these tables: task"},
+		{"a huge table does not displace the hints of small ones", func(db *database) {
+			commenting(db)
+			db.sizes[db.table("comment").ID] = status.Size{Objects: 1e9}
+		}, trackerAdvice, 1, "all rows of these tables: comment"},
+		{"searches and inserts need the parent's hint", func(db *database) {
+			tracker(db, 40)
+			db.table("comment").ForeignKeys = db.table("comment").ForeignKeys[:1]
+			db.run(1000, func() {
+				task, project := db.newID(), db.Int64N(projects)
+				db.store("task", task, project, 0)
+				if db.IntN(2) == 0 {
+					db.search("comment", 1, task)
+				} else {
+					db.insert(insertComment, "comment", db.newID(), task, project)
+				}
+				db.update("project", project)
+			})
+			db.sizes[db.table("task").ID] = status.Size{Objects: 2 * hintCapacity}
+		}, []string{groupProject, followTask, followComment, commentLocalIDs}, 0.625, "does not know its placement group"},
+		{"lookups in a huge table would get slower", func(db *database) {
+			tracker(db, 40)
+			db.run(1000, func() {
+				task, project := db.newID(), db.Int64N(projects)
+				db.store("task", task, project, 0)
+				db.update("task", task)
+				db.update("project", project)
+			})
+			db.sizes[db.table("task").ID] = status.Size{Objects: 1e9}
+		}, nil, 0.25, "Nothing to gain"},
+		{"a cycle of foreign keys", func(db *database) {
+			commenting(db)
+			project := db.table("project") // its first key leads to a task
+			project.Columns = append(project.Columns, catalog.Column{Name: "first_task", Type: datum.Int8, NotNull: true})
+			project.ForeignKeys = slices.Insert(project.ForeignKeys, 0, catalog.ForeignKey{OID: db.oid(), Columns: []int{2}, Parent: db.table("task").OID, ParentColumns: []int{0}})
+			for id := range int64(projects) {
+				db.rows[objectID(project.ID, id)] = []int64{id, id % 40, 10 * id}
+			}
+		}, trackerAdvice, 1, ""},
+		{"a table of plans is replicated, and is not the root", func(db *database) {
+			const plans = 6
+			db.create("plan", 1, "id")
+			db.create("tenant", 1, "id", "plan_id references plan")
+			db.create("project", 1, "id", "tenant_id references tenant")
+			for id := range int64(projects) {
+				db.store("plan", id%plans)
+				db.store("tenant", id, id%plans)
+				db.store("project", id, id)
+			}
+			db.sizes[db.table("plan").ID] = status.Size{Objects: plans}
+			db.run(1000, func() {
+				tenant := db.Int64N(projects)
+				db.update("tenant", tenant)
+				db.read("plan", tenant%plans)
+				db.update("project", tenant)
+			})
+		}, []string{"ALTER TABLE public.plan SET (placement = 'replicated');", groupTenant, followProject}, 1, ""},
+		{"a table that grows is not replicated", func(db *database) {
+			tracker(db, 40)
+			for range 10 {
+				db.run(100, func() { db.comment(insertComment) })
+				db.run(1, func() { db.insert("INSERT INTO status DEFAULT VALUES", "status", db.newID()) })
+			}
+		}, nil, 0.01, "Nothing to gain"},
+		{"a table that was filled before the workload is replicated", func(db *database) {
+			tracker(db, 40)
+			db.run(10, func() { db.insert("INSERT INTO status DEFAULT VALUES", "status", db.newID()) })
+			db.run(1000, func() { db.comment(insertComment) })
+		}, trackerAdvice, 1, "Writes to reference table"},
+		{"a table near the row limit is not replicated", func(db *database) {
+			commenting(db)
+			db.sizes[db.table("status").ID] = status.Size{Objects: 150_000}
+		}, nil, 0.01, "Nothing to gain"},
+		{"the root is grouped even if it is not used", func(db *database) {
+			tracker(db, 40)
+			db.deferKeys()
+			db.run(1000, func() {
+				project := db.Int64N(projects)
+				db.update("project", project)
+				db.update("member", project)
+			})
+		}, []string{
+			groupTenant, "ALTER TABLE public.member SET ('placement.group' = 'tenant_id', 'placement.group_name' = 'tenant');",
+			"ALTER TABLE public.project SET ('placement.group' = 'tenant_id', 'placement.group_name' = 'tenant');",
+		}, 1, ""},
+		{"a deferrable primary key", func(db *database) {
+			commenting(db)
+			task := db.table("task")
+			task.Indexes = []catalog.Index{{OID: db.oid(), Primary: true, Unique: true, Deferrable: true, Keys: []catalog.IndexKey{{Column: 0, Type: datum.Int8}}}}
+		}, nil, 0.01, "Nothing to gain"},
 		{"a single tenant is not the root", func(db *database) {
 			tracker(db, 1)
 			db.run(1000, func() { db.comment(insertComment) })
@@ -284,6 +375,86 @@ func TestAdvise(t *testing.T) {
 	}
 }
 
+func TestDeferrableKeys(t *testing.T) {
+	db := newDatabase()
+	commenting(db)
+	db.deferKeys()
+	advice := db.advise(t)
+	want := []string{ // the children of the root can be grouped by their keys instead
+		"ALTER TABLE public.task ALTER CONSTRAINT task_project_id_fkey NOT DEFERRABLE;",
+		"ALTER TABLE public.comment ALTER CONSTRAINT comment_task_id_fkey NOT DEFERRABLE;",
+	}
+	if len(advice.Changes) > 0 || !slices.Equal(advice.Prerequisites, want) || !strings.Contains(advice.Summary, "can reach 100%") ||
+		!strings.Contains(advice.Notes[0], "inserts a row before its parent") {
+		t.Errorf("the advice is %+v", advice)
+	}
+
+	db.run(1, func() {
+		task := db.newID()
+		db.insert(insertComment, "comment", task, task, 1)
+		db.insert("INSERT INTO task VALUES ($1, $2, $3)", "task", task, 1, 0)
+	})
+	advice = db.advise(t)
+	if slices.Contains(advice.Prerequisites, want[1]) {
+		t.Errorf("a transaction relies on the deferred check, but the advice is %+v", advice)
+	}
+}
+
+// TestChanceGivesNoAdvice uses few samples and few placement groups, so that many rows meet by chance.
+func TestChanceGivesNoAdvice(t *testing.T) {
+	for seed := range uint64(100) {
+		db := newDatabase()
+		db.Rand = rand.New(rand.NewPCG(seed, seed))
+		db.create("counter", 2, "shard", "n")
+		db.run(minSamples, func() {
+			db.update("counter", db.Int64N(5), db.Int64N(1000))
+			db.update("counter", db.Int64N(5), db.Int64N(1000))
+		})
+		if advice := db.advise(t); len(advice.Changes) > 0 {
+			t.Errorf("seed %d: the advice is %+v", seed, advice)
+		}
+	}
+}
+
+// manyTables records transactions that each use a tenant and three of its 100 tables. Another 400 tables are unused.
+func manyTables(db *database) {
+	db.create("tenant", 1, "id")
+	for i := range 500 {
+		db.create(fmt.Sprint("t", i), 1, "id", "tenant_id references tenant")
+	}
+	db.run(maxSamples, func() {
+		tenant := db.Int64N(100)
+		db.update("tenant", tenant)
+		for range 3 {
+			table := fmt.Sprint("t", db.IntN(100))
+			db.store(table, db.newID(), tenant)
+			db.update(table, db.newID())
+		}
+	})
+}
+
+func TestManyTables(t *testing.T) {
+	db := newDatabase()
+	manyTables(db)
+	if advice := db.advise(t); len(advice.Changes) != 101 || advice.Prediction.PredictedShare < 0.99 || db.lookUps > 2*101 {
+		t.Errorf("%d statements and %d lookups for the prediction %+v", len(advice.Changes), db.lookUps, advice.Prediction)
+	}
+}
+
+func BenchmarkAdvise(b *testing.B) {
+	for name, record := range map[string]func(*database){"tracker": commenting, "warehouses": warehouses, "many tables": manyTables} {
+		b.Run(name, func(b *testing.B) {
+			db := newDatabase()
+			record(db)
+			for b.Loop() {
+				if _, err := Advise(b.Context(), db.input()); err != nil {
+					b.Fatal(err)
+				}
+			}
+		})
+	}
+}
+
 func TestFiguresAddUp(t *testing.T) {
 	db := newDatabase()
 	warehouses(db)
@@ -319,7 +490,7 @@ func TestReadsAreBounded(t *testing.T) {
 	db := newDatabase()
 	tracker(db, 40)
 	db.run(maxSamples, func() {
-		for range 20 {
+		for range 40 {
 			db.update("task", db.Int64())
 		}
 	})
@@ -341,7 +512,7 @@ func TestErrors(t *testing.T) {
 		},
 		"cancellation before the lookups": func(_ *Input, cancel context.CancelCauseFunc) { cancel(failure) },
 		"cancellation before the search": func(in *Input, cancel context.CancelCauseFunc) {
-			in.Samples = in.Samples[:resolveBatch]
+			in.Samples = in.Samples[:minSamples]
 			in.Reserve = func(int64) error {
 				cancel(failure)
 				return nil

@@ -2,6 +2,7 @@ package advisor
 
 import (
 	"cmp"
+	"context"
 	"slices"
 	"strconv"
 
@@ -11,8 +12,7 @@ import (
 const (
 	// maxRoots limits the trees that one round of the search tries.
 	maxRoots = 8
-	// A reference table has at most these numbers of rows and bytes.
-	maxReplicatedRows  = 100_000
+	// maxReplicatedBytes limits the size of a reference table.
 	maxReplicatedBytes = 16 << 20
 	// maxReplicatedWrites is the greatest share of a reference table's transactions that may write it.
 	maxReplicatedWrites = 0.03
@@ -46,11 +46,13 @@ func (c *candidate) add(t *table, option choice) {
 }
 
 // candidates returns the most promising trees for the tables that a layout leaves in their default placement.
-func (s *search) candidates(l layout) []*candidate {
+func (s *search) candidates(ctx context.Context, l layout) []*candidate {
 	var all []*candidate
 	var existing []*tree
 	for _, t := range s.tables {
-		switch key := t.DeclaredKey(); {
+		switch key := t.key; {
+		case ctx.Err() != nil:
+			return nil
 		case t.current.tree != nil && !slices.Contains(existing, t.current.tree):
 			existing = append(existing, t.current.tree)
 			all = append(all, s.grow(l, t.current.tree))
@@ -87,6 +89,20 @@ func (s *search) newTree(l layout, root *table, columns []int) *tree {
 		name = "groups_" + strconv.Itoa(n)
 	}
 	return &tree{name: name, root: root, columns: columns}
+}
+
+// placeAll gives each member the first of its choices that leads to the root. Foreign keys can form cycles, so the first
+// pass uses only the parents that it has already placed.
+func (c *candidate) placeAll(l layout) {
+	for range 2 {
+		for _, t := range c.members {
+			for _, l[t.position] = range c.options[t] {
+				if l.depth(t) >= 0 {
+					break
+				}
+			}
+		}
+	}
 }
 
 // grow finds the tables that can join a tree: those that reach it through foreign keys, and those that have its key in
@@ -133,7 +149,7 @@ func (c choice) preference() int {
 // addChildren adds the choices for the tables that have a foreign key to a member of the tree.
 func (s *search) addChildren(l layout, c *candidate, parent *table) {
 	for _, t := range s.tables {
-		if !s.free(l, t) || t == c.tree.root || t.Schema != parent.Schema {
+		if !s.free(l, t) || t == c.tree.root {
 			continue
 		}
 		for _, r := range t.references {
@@ -142,9 +158,9 @@ func (s *search) addChildren(l layout, c *candidate, parent *table) {
 			}
 			columns := r.childColumns(c.options[parent][0].columns)
 			grouped := columns != nil && c.tree.accepts(t, columns)
-			if grouped && (t.keyStartsWith(columns) || !r.followable()) {
+			if grouped && (t.keyStartsWith(columns) || r.Deferrable) {
 				c.add(t, choice{method: group, columns: columns})
-			} else if r.followable() {
+			} else if !r.Deferrable || s.undefer && !r.needsDeferral {
 				c.add(t, choice{method: follow, via: r})
 			}
 		}
@@ -168,10 +184,10 @@ func (r *reference) childColumns(parentColumns []int) (columns []int) {
 // placement policy and the same types of group columns.
 func (tr *tree) accepts(t *table, columns []int) bool {
 	root := tr.root
-	if t.Schema != root.Schema || root.Placement.Policy != "hash" || !root.Placement.Static || !t.canGroupBy(columns) {
+	if t.Schema != root.Schema || root.Placement.Policy != "hash" || !root.Placement.Static || root.Rules.Restricts() || !t.canGroupBy(columns) {
 		return false
 	}
-	if t.keyStartsWith(columns) && !slices.Equal(t.DeclaredKey()[:len(columns)], columns) {
+	if t.keyStartsWith(columns) && !slices.Equal(t.key[:len(columns)], columns) {
 		return false // the server would order the columns as in the primary key
 	}
 	return slices.EqualFunc(columns, tr.columns, func(a, b int) bool { return t.Columns[a].Type == root.Columns[b].Type })
@@ -193,10 +209,11 @@ func (s *search) matchingColumns(l layout, c *candidate) (matches []tableColumn)
 	for _, tx := range s.byTable[tree.root.position] {
 		var keys []string
 		for _, a := range tx.accesses {
-			if key := a.row.get(tree.columns[0]); a.row.table == tree.root && key != "" {
+			if key := a.row.get(tree.columns[0]); a.row.table == tree.root && key != "" && !slices.Contains(keys, key) {
 				keys = append(keys, key)
 			}
 		}
+		s.work += len(tx.accesses)
 		for _, a := range tx.accesses {
 			seen[a.row.table] += tx.Weight
 			for _, v := range a.row.values {
@@ -225,13 +242,14 @@ func (s *search) matchingColumns(l layout, c *candidate) (matches []tableColumn)
 // unrelated table, that is a coincidence.
 func (t *table) hasOwnMeaning(column int) bool {
 	only := []int{column}
-	return t.Columns[column].Serial || len(t.Referrers) > 0 && slices.Equal(t.DeclaredKey(), only) ||
+	return t.Columns[column].Serial || len(t.Referrers) > 0 && slices.Equal(t.key, only) ||
 		slices.ContainsFunc(t.ForeignKeys, func(k catalog.ForeignKey) bool { return slices.Contains(k.Columns, column) })
 }
 
-// replicable reports whether t is small enough and written rarely enough to be a reference table.
+// replicable reports whether t is small enough and written rarely enough to be a reference table. A table that grows
+// does not qualify, because its inserts would fail at the limit.
 func (s *search) replicable(t *table) bool {
 	u := s.usage[t.position]
-	return t.changeable() && u.accessed > 0 && u.written <= maxReplicatedWrites*u.accessed &&
-		t.size.Objects <= maxReplicatedRows && t.size.Bytes <= maxReplicatedBytes
+	return t.changeable() && u.accessed > 0 && u.written <= maxReplicatedWrites*u.accessed && !t.growing &&
+		t.size.Objects <= int64(s.schema.referenceRows/2) && t.size.Bytes <= maxReplicatedBytes
 }

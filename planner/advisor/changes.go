@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/expr"
 )
 
 // changesTo returns the statements that lead to a layout, and the tables that they concern. Reference tables come
@@ -30,11 +31,21 @@ func changesTo(s *schema, l layout) (changes []Change, altered []*table) {
 		if l.addsLocalIDs(t) {
 			changes = append(changes, Change{
 				Statement: fmt.Sprintf("ALTER SEQUENCE %s SET (local_to_group = true);", t.qualify(t.sequence.Name)),
-				Reason:    fmt.Sprintf("Inserts into table %q stay in one partition. Its IDs get gaps.", t.Name),
+				Reason:    fmt.Sprintf("Inserts into table %q stay in one partition. Each row then uses about %d values of the sequence.", t.Name, len(s.catalog.Partitions)),
 			})
 		}
 	}
 	return changes, altered
+}
+
+// prerequisitesOf returns the statements that allow the foreign keys of a layout to be followed.
+func prerequisitesOf(s *schema, l layout) (statements []string) {
+	for _, t := range s.tables {
+		if c := &l[t.position]; c.method == follow && c.via.Deferrable {
+			statements = append(statements, fmt.Sprintf("ALTER TABLE %s ALTER CONSTRAINT %s NOT DEFERRABLE;", t.qualify(t.Name), expr.QuoteIdent(c.via.Name)))
+		}
+	}
+	return statements
 }
 
 func alterTable(s *schema, t *table, c *choice) Change {
@@ -46,11 +57,14 @@ func alterTable(s *schema, t *table, c *choice) Change {
 	switch c.method {
 	case replicate:
 		options = "placement = 'replicated'"
-		change.Reason = fmt.Sprintf("Table %q is small and rarely written, so every partition gets a copy.", t.Name)
+		change.Reason = fmt.Sprintf("Table %q is small and rarely written, so every partition gets a copy. It can then have at most %d rows.", t.Name, s.referenceRows)
 		change.RewriteBytes *= int64(1 + len(s.catalog.Partitions))
 	case follow:
 		options = option(catalog.FollowOption, c.via.Name)
 		change.Reason = fmt.Sprintf("Each row of table %q is stored with its parent in table %q.", t.Name, c.via.parent.Name)
+		if c.tree.root.Rules.Restricts() {
+			change.Reason += fmt.Sprintf(" The table inherits the requirements of table %q.", c.tree.root.Name)
+		}
 	default:
 		options = option(catalog.GroupOption, t.columnNames(c.columns)) + ", " + option(catalog.GroupNameOption, c.tree.name)
 		change.Reason = fmt.Sprintf("The rows of table %q join the placement groups %q.", t.Name, c.tree.name)

@@ -1,9 +1,13 @@
 package advisor
 
-import "slices"
+import (
+	"math"
+	"slices"
+)
 
 // cohesion measures how well a layout keeps the rows of each transaction together, apart from chance.
 type cohesion struct {
+	transactions               int
 	weight, single, extraSites float64
 	// merged describes the transactions that use several sites now, by the tree in which they start.
 	merged []*popularity
@@ -19,41 +23,65 @@ type popularity struct {
 	single, apart float64
 }
 
-func (c *cohesion) add(tx *transaction, visits []visit) {
-	sites := countSites(visits)
+// spread summarizes the visits of one transaction.
+type spread struct {
+	sites int  // see countSites
+	first site // the first placement group; its tree is nil if there is none
+	apart bool // the transaction also uses another placement group of that tree
+}
+
+func spreadOf(visits []visit) spread {
+	s := spread{sites: countSites(visits)}
+	for i := range visits {
+		if v := &visits[i]; s.first.tree == nil {
+			s.first = v.site
+		} else if v.tree == s.first.tree && v.key != s.first.key {
+			s.apart = true
+			break
+		}
+	}
+	return s
+}
+
+func (c *cohesion) add(tx *transaction, s spread) {
+	c.transactions++
 	c.weight += tx.Weight
-	c.extraSites += tx.Weight * float64(sites-1)
-	if sites == 1 {
+	c.extraSites += tx.Weight * float64(s.sites-1)
+	if s.sites == 1 {
 		c.single += tx.Weight
 	}
-	first := slices.IndexFunc(visits, func(v visit) bool { return v.tree != nil })
-	if first < 0 || !tx.scattered {
+	if s.first.tree == nil || !tx.scattered {
 		return
 	}
-	v := &visits[first]
-	i := slices.IndexFunc(c.merged, func(p *popularity) bool { return p.tree == v.tree })
+	i := slices.IndexFunc(c.merged, func(p *popularity) bool { return p.tree == s.first.tree })
 	if i < 0 {
-		i, c.merged = len(c.merged), append(c.merged, &popularity{tree: v.tree, byGroup: make(map[string]float64)})
+		i, c.merged = len(c.merged), append(c.merged, &popularity{tree: s.first.tree, byGroup: make(map[string]float64)})
 	}
 	p := c.merged[i]
-	p.squares += tx.Weight * (2*p.byGroup[v.key] + tx.Weight)
-	p.byGroup[v.key] += tx.Weight
+	before := p.byGroup[s.first.key]
+	p.byGroup[s.first.key] = before + tx.Weight
+	p.squares += tx.Weight * (2*before + tx.Weight)
 	p.weight += tx.Weight
-	if sites == 1 {
+	if s.sites == 1 {
 		p.single += tx.Weight
-	} else if slices.ContainsFunc(visits, func(o visit) bool { return o.tree == v.tree && o.key != v.key }) {
+	} else if s.apart {
 		p.apart += tx.Weight
 	}
 }
 
-// share returns the share of the transactions that use one site, less those that did so by chance. If two unrelated
-// rows share a placement group with probability p, then each transaction whose rows were apart stands for p/(1-p)
-// transactions whose rows met by chance.
+// chance returns the probability that two unrelated transactions start in the same placement group.
+func (p *popularity) chance() float64 { return p.squares / (p.weight * p.weight) }
+
+// share returns the share of the transactions that use one site, less those that may have done so by chance. If two
+// unrelated rows share a placement group with probability p, then each transaction whose rows were apart stands for
+// p/(1-p) transactions whose rows met by chance. Their number has a negative binomial distribution, and share subtracts
+// two standard deviations more than its mean.
 func (c *cohesion) share() float64 {
-	single := c.single
+	single, meanWeight := c.single, c.weight/float64(c.transactions)
 	for _, p := range c.merged {
-		if chance := p.squares / (p.weight * p.weight); chance < 1 {
-			single -= min(p.single, p.apart*chance/(1-chance))
+		if chance := p.chance(); chance < 1 {
+			mean := p.apart * chance / (1 - chance)
+			single -= min(p.single, mean+2*math.Sqrt(meanWeight*mean/(1-chance)))
 		}
 	}
 	return single / c.weight

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/datum"
@@ -24,7 +25,8 @@ type database struct {
 	sizes   map[object.TableID]status.Size
 	samples []workload.Sample
 	nextOID object.OID
-	reads   int
+	// reads counts the rows that were looked up, and lookUps the calls.
+	reads, lookUps int
 }
 
 func newDatabase() *database {
@@ -82,6 +84,15 @@ func (db *database) create(name string, keyColumns int, columns ...string) {
 	db.snap.PutTable(t)
 }
 
+// deferKeys makes all foreign keys deferrable, as Django does.
+func (db *database) deferKeys() {
+	for _, t := range db.snap.Tables {
+		for i := range t.ForeignKeys {
+			t.ForeignKeys[i].Deferrable, t.ForeignKeys[i].Deferred = true, true
+		}
+	}
+}
+
 func objectID(table object.TableID, key ...int64) object.ID {
 	var encoded []byte
 	for _, v := range key {
@@ -99,7 +110,7 @@ func (db *database) store(table string, values ...int64) {
 }
 
 func (db *database) lookUp(_ context.Context, t *catalog.Table, key []int, values [][]datum.Datum, columns []int) (rows [][]datum.Datum, err error) {
-	if !slices.Equal(key, t.PrimaryKey) {
+	if db.lookUps++; !slices.Equal(key, t.PrimaryKey) {
 		return nil, nil
 	}
 	for _, v := range values {
@@ -125,7 +136,7 @@ func (db *database) between(low, high int64) int64 { return low + db.Int64N(high
 // run records a sample for each of n calls of transaction.
 func (db *database) run(n int, transaction func()) {
 	for range n {
-		db.samples = append(db.samples, workload.Sample{Weight: 1, Statements: []workload.Statement{{Text: "SELECT"}}})
+		db.samples = append(db.samples, workload.Sample{At: time.Unix(int64(len(db.samples)), 0), Weight: 1, Statements: []workload.Statement{{Text: "SELECT"}}})
 		transaction()
 	}
 }
@@ -180,7 +191,7 @@ func (db *database) insert(text, table string, values ...int64) {
 }
 
 func (db *database) input() Input {
-	return Input{Catalog: db.snap, Sizes: db.sizes, Samples: db.samples, LookUp: db.lookUp}
+	return Input{Catalog: db.snap, Sizes: db.sizes, ReferenceRows: 200_000, Samples: db.samples, LookUp: db.lookUp}
 }
 
 func (db *database) advise(t *testing.T) *Advice {

@@ -14,8 +14,9 @@ import (
 )
 
 const (
-	// resolveBatch is the number of samples whose rows are looked up together.
-	resolveBatch = 200
+	// growingInserts is the number of inserting transactions in the later half of the samples from which a table counts
+	// as growing. The earlier half may include the statements that filled the table.
+	growingInserts = 2
 	// accessBytes estimates the memory of an access.
 	accessBytes = 64
 )
@@ -30,6 +31,7 @@ type history struct {
 // transaction is a sample whose accesses refer to the schema.
 type transaction struct {
 	*workload.Sample
+	position int // index into history.transactions
 	accesses []access
 	// scattered means that the transaction uses several sites under the current layout.
 	scattered bool
@@ -45,15 +47,30 @@ type access struct {
 
 func (a *access) writes() bool { return a.Kind != workload.Read }
 
-// reassignedKeys returns the foreign keys that the transaction checked because an UPDATE changed their values.
+// namesParents reports whether a follower's access finds its placement group through the parent's key, and not through
+// its own.
+func (a *access) namesParents() bool { return a.Search || a.Kind == workload.Create }
+
+// reassignedKeys returns the foreign keys that the transaction checked because an UPDATE changed their values. The
+// check of a deferred key belongs to no statement, so it counts unless an INSERT explains it.
 func (tx *transaction) reassignedKeys() (keys []object.OID) {
-	for _, update := range tx.accesses {
-		if update.Kind != workload.Update {
-			continue
+	type check struct {
+		key       object.OID
+		statement int
+	}
+	const anyStatement = -1
+	checked, inserted := make(map[check]bool), make(map[*table]bool)
+	for _, a := range tx.accesses {
+		if a.ForeignKey != 0 && !a.writes() {
+			checked[check{a.ForeignKey, a.Statement}], checked[check{a.ForeignKey, anyStatement}] = true, true
+		} else if a.Kind == workload.Create && a.index == nil {
+			inserted[a.row.table] = true
 		}
-		for _, r := range update.row.table.references {
-			checks := func(a access) bool { return a.ForeignKey == r.OID && a.Statement == update.Statement && !a.writes() }
-			if !slices.Contains(keys, r.OID) && slices.ContainsFunc(tx.accesses, checks) {
+	}
+	for _, a := range tx.accesses {
+		for _, r := range a.row.table.references {
+			if a.Kind == workload.Update && !slices.Contains(keys, r.OID) &&
+				(checked[check{r.OID, a.Statement}] || r.Deferrable && checked[check{r.OID, anyStatement}] && !inserted[a.row.table]) {
 				keys = append(keys, r.OID)
 			}
 		}
@@ -83,13 +100,19 @@ func loadHistory(ctx context.Context, s *schema, in *Input) (*history, error) {
 		reserve = func(int64) error { return nil }
 	}
 	l := &loader{schema: s, rows: rowCache{lookUp: in.LookUp, reserve: reserve, rows: make(map[rowKey]*row)}, inserts: make(map[string]*ast.Insert)}
-	for batch := range slices.Chunk(usable, resolveBatch) {
+	for len(h.transactions) < len(usable) {
+		done := len(h.transactions)
+		batch := usable[done:min(len(usable), done+l.rows.nextBatch(done))]
+		if len(batch) == 0 {
+			break
+		}
 		if err := context.Cause(ctx); err != nil {
 			return nil, err
 		}
 		loaded, accesses := make([]*transaction, len(batch)), 0
 		for i, sample := range batch {
 			loaded[i] = l.transaction(ctx, sample)
+			loaded[i].position = done + i
 			accesses += len(sample.Accesses)
 		}
 		if err := reserve(int64(accesses) * accessBytes); err != nil {
@@ -103,20 +126,80 @@ func loadHistory(ctx context.Context, s *schema, in *Input) (*history, error) {
 		h.transactions = append(h.transactions, loaded...)
 	}
 	current := newModel(s, s.currentLayout())
-	h.locateGroups(current.layout)
+	oldestFirst := slices.SortedStableFunc(slices.Values(h.transactions), func(a, b *transaction) int { return a.At.Compare(b.At) })
+	for _, tx := range oldestFirst {
+		tx.locateGroups(current.layout)
+		tx.noteFirstUses()
+		tx.findNeededDeferrals()
+	}
+	findGrowingTables(oldestFirst[len(oldestFirst)/2:])
 	for _, tx := range h.transactions {
 		tx.scattered = countSites(current.trace(tx)) > 1
 	}
 	return h, nil
 }
 
-// locateGroups records in which partitions the samples last found the existing placement groups.
-func (h *history) locateGroups(current layout) {
-	oldestFirst := slices.SortedStableFunc(slices.Values(h.transactions), func(a, b *transaction) int { return a.At.Compare(b.At) })
-	for _, tx := range oldestFirst {
+// locateGroups records in which partitions the transaction found existing placement groups.
+func (tx *transaction) locateGroups(current layout) {
+	for _, a := range tx.accesses {
+		if tree := a.row.table.current.tree; tree != nil && a.index == nil && a.Partition != 0 {
+			tree.locations[current.groupKey(a.row)] = a.Partition
+		}
+	}
+}
+
+// noteFirstUses adds the transaction to the firstUses of each row that it names, unless its node has used the row
+// before.
+func (tx *transaction) noteFirstUses() {
+	note := func(r *row) {
+		if r != nil && !slices.ContainsFunc(r.firstUses, func(first *transaction) bool { return first.Node == tx.Node }) {
+			r.firstUses = append(r.firstUses, tx)
+		}
+	}
+	for _, a := range tx.accesses {
+		note(a.row)
+		if a.namesParents() {
+			for _, parent := range a.row.parents {
+				note(parent)
+			}
+		}
+	}
+}
+
+// findNeededDeferrals marks the foreign keys that the transaction violates between two statements. It does so if it
+// inserts a child before its parent, or writes children after it has deleted their parent.
+func (tx *transaction) findNeededDeferrals() {
+	type write struct{ position, statement int }
+	inserted, deleted := make(map[*row]write), make(map[*row]write)
+	for i, a := range slices.Backward(tx.accesses) {
+		if a.Kind == workload.Create {
+			inserted[a.row] = write{i, a.Statement}
+		} else if a.Kind == workload.Delete {
+			deleted[a.row] = write{i, a.Statement}
+		}
+	}
+	for i, a := range tx.accesses {
+		if !a.writes() || a.ForeignKey != 0 {
+			continue
+		}
+		for n, parent := range a.row.parents {
+			if w, ok := inserted[parent]; ok && w.position > i && w.statement != a.Statement && a.Kind == workload.Create {
+				a.row.table.references[n].needsDeferral = true
+			}
+			if w, ok := deleted[parent]; ok && w.position < i && w.statement != a.Statement && a.Kind != workload.Create {
+				a.row.table.references[n].needsDeferral = true
+			}
+		}
+	}
+}
+
+func findGrowingTables(recent []*transaction) {
+	inserts := make(map[*table][]*transaction)
+	for _, tx := range recent {
 		for _, a := range tx.accesses {
-			if tree := a.row.table.current.tree; tree != nil && a.index == nil && a.Partition != 0 {
-				tree.locations[current.groupKey(a.row)] = a.Partition
+			if t := a.row.table; a.Kind == workload.Create && a.index == nil && !t.growing && !slices.Contains(inserts[t], tx) {
+				inserts[t] = append(inserts[t], tx)
+				t.growing = len(inserts[t]) >= growingInserts
 			}
 		}
 	}
@@ -143,7 +226,6 @@ func (l *loader) transaction(ctx context.Context, sample *workload.Sample) *tran
 			l.rows.addSearch(a.row)
 		} else {
 			a.row = l.rows.intern(a.row)
-			a.row.uses++
 		}
 		if a.Kind == workload.Create && a.Statement < len(sample.Statements) {
 			a.row.created = true
@@ -178,7 +260,7 @@ func sampledRow(t *table, a *workload.Access) *row {
 
 // generatesKey reports whether a statement is an INSERT that leaves the primary key of t to its default.
 func (l *loader) generatesKey(ctx context.Context, t *table, text string) bool {
-	key := &t.Columns[t.DeclaredKey()[0]]
+	key := &t.Columns[t.key[0]]
 	insert, parsed := l.inserts[text]
 	if !parsed {
 		if tree, err := dialect.Parse(ctx, text); err == nil {
@@ -195,7 +277,7 @@ func (l *loader) generatesKey(ctx context.Context, t *table, text string) bool {
 	position := slices.IndexFunc(insert.Columns, func(c ast.Ident) bool { return c.Name == key.Name })
 	if insert.Columns == nil {
 		position = 0
-		for _, c := range t.Columns[:t.DeclaredKey()[0]] {
+		for _, c := range t.Columns[:t.key[0]] {
 			if !c.Dropped && !c.Hidden {
 				position++
 			}

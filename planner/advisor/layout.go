@@ -76,9 +76,9 @@ func (l layout) hasKeyIndex(t *table) bool {
 	case !l.rewrites(t):
 		return c.method == group && t.PrimaryKeyIndex() != nil
 	case c.method == group:
-		return t.DeclaredKey() != nil && !t.keyStartsWith(c.columns)
+		return t.key != nil && !t.keyStartsWith(c.columns)
 	}
-	return c.method == follow && t.DeclaredKey() != nil
+	return c.method == follow && t.key != nil
 }
 
 // depth returns the number of foreign keys that the rows of t follow to a table with group columns. It returns -1 if
@@ -96,6 +96,19 @@ func (l layout) depth(t *table) int {
 		t = c.via.parent
 	}
 	return -1
+}
+
+// leadsTo reports whether t, or a table that it follows through any number of levels, satisfies a condition. The depth
+// of t must not be negative.
+func (l layout) leadsTo(t *table, condition func(*table) bool) bool {
+	for !condition(t) {
+		c := &l[t.position]
+		if c.method != follow {
+			return false
+		}
+		t = c.via.parent
+	}
+	return true
 }
 
 // groupKey returns the key of the placement group of r, or "" if the known values do not determine it.

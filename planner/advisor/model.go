@@ -8,8 +8,9 @@ import (
 	"github.com/ssmr/ssmr/internal/workload"
 )
 
-// hintCapacity is the approximate number of rows whose placement group a node remembers.
-const hintCapacity = 200_000
+// hintCapacity is the mean number of rows whose placement group a node remembers. A full cache of hints discards half of
+// them at a time, so this is three quarters of the maximum.
+const hintCapacity = 140_000
 
 // cause is the reason why a transaction visits a site. If a transaction visits several partitions, the advice names
 // the greatest cause among the visits that leave its main partition.
@@ -58,19 +59,24 @@ func (v *visit) partition(snap *catalog.Snapshot) object.PartitionID {
 // model predicts which sites the server visits for a transaction if the tables are placed by a layout.
 type model struct {
 	layout layout
-	// indexedRows is the number of rows that compete for a node's hints.
-	indexedRows int64
+	// unhinted holds, by table.position, the share of the rows for which a node has no room in its hints.
+	unhinted []float64
 	// cold keeps the sampled lookups that a hint will replace. Otherwise the model describes nodes that have run the
 	// workload for some time.
-	cold   bool
-	visits []visit // the result of the last call of trace
+	cold bool
+	// The argument and the result of the last call of trace.
+	tx     *transaction
+	visits []visit
 }
 
+// newModel gives the hints to the smallest tables first, because their rows are used most often.
 func newModel(s *schema, l layout) *model {
-	m := &model{layout: l}
-	for _, t := range s.tables {
-		if l.hasKeyIndex(t) {
-			m.indexedRows += t.size.Objects
+	m := &model{layout: l, unhinted: make([]float64, len(l))}
+	free := int64(hintCapacity)
+	for _, t := range s.smallestFirst {
+		if rows := t.size.Objects; rows > 0 && l.hasKeyIndex(t) {
+			hinted := min(rows, free)
+			m.unhinted[t.position], free = 1-float64(hinted)/float64(rows), free-hinted
 		}
 	}
 	return m
@@ -78,7 +84,7 @@ func newModel(s *schema, l layout) *model {
 
 // trace returns the visits of a transaction. The result is valid until the next call.
 func (m *model) trace(tx *transaction) []visit {
-	m.visits = m.visits[:0]
+	m.tx, m.visits = tx, m.visits[:0]
 	for i := range tx.accesses {
 		a := &tx.accesses[i]
 		switch t := a.row.table; {
@@ -110,7 +116,7 @@ func (m *model) unchanged(a *access) {
 		v.site, v.cause = site{}, unboundedSearch
 	case a.index != nil && a.index.Primary && a.generated && m.layout.addsLocalIDs(t):
 		return
-	case a.index != nil && a.index.Primary && !a.writes() && key != "" && !m.cold && m.hinted(a):
+	case a.index != nil && a.index.Primary && !a.writes() && key != "" && !m.cold && m.unhinted[t.position] == 0:
 		return
 	case c.tree != nil && (a.index == nil || a.index.InGroup || a.index.Primary && t.current.localIDs && a.Partition == c.tree.locations[key]):
 		v.site, v.cause = site{tree: c.tree, key: key}, groupedRow
@@ -143,6 +149,7 @@ func (m *model) entry(a *access) {
 // its conditions determine that group, or if its statement has already found joined rows in one.
 func (m *model) search(a *access) {
 	if m.visitGroup(a) {
+		m.findGroup(a)
 		return
 	}
 	for _, v := range m.visits {
@@ -166,33 +173,41 @@ func (m *model) joinKeepsGroup(a, b *table) bool {
 // row adds the visits for a single row of a table that gets placement groups.
 func (m *model) row(a *access) {
 	t := a.row.table
-	indexed := m.layout.hasKeyIndex(t)
 	if !m.visitGroup(a) { // the row did not exist, or has been deleted since
 		m.visitEntry(a, unknownKey)
 		return
 	}
+	m.findGroup(a)
 	localIDs := m.layout[t.position].localIDs
-	switch {
-	case !indexed:
-	case a.Kind == workload.Create && !(localIDs && a.generated), a.Kind == workload.Delete && !(localIDs && a.row.created):
+	remoteEntry := a.Kind == workload.Create && !(localIDs && a.generated) || a.Kind == workload.Delete && !(localIDs && a.row.created)
+	if remoteEntry && m.layout.hasKeyIndex(t) {
 		m.visitEntry(a, keyEntry)
-	case a.Kind != workload.Create && m.firstInGroup() && !m.hinted(a):
-		m.visitEntry(a, unknownKey)
 	}
 }
 
-// firstInGroup reports whether the last visit is the transaction's first one to its placement group. Later lookups try
-// that placement group before the primary key's index.
-func (m *model) firstInGroup() bool {
+// findGroup adds a visit to the index of a primary key, if the node needs it to find the placement group of the last
+// visit. A node tries the placement groups that the transaction has used before it reads that index.
+func (m *model) findGroup(a *access) {
+	r := a.row
+	if a.namesParents() {
+		c := &m.layout[r.table.position]
+		if c.method != follow {
+			return
+		}
+		r = r.parents[c.via.position]
+	}
 	last := len(m.visits) - 1
-	return !slices.ContainsFunc(m.visits[:last], func(v visit) bool { return v.site == m.visits[last].site })
+	if !m.hinted(r) && !slices.ContainsFunc(m.visits[:last], func(v visit) bool { return v.site == m.visits[last].site }) {
+		m.visits = append(m.visits, visit{site: site{key: r.key(r.table.key) + r.table.Name}, access: a, cause: unknownKey})
+	}
 }
 
 // hinted reports whether a node that has run the workload for some time knows the placement group of a row. It knows
-// the rows that are used repeatedly, and as many of the others as fit into its cache.
-func (m *model) hinted(a *access) bool {
-	return m.indexedRows <= hintCapacity || a.row.uses > 1 ||
-		int64(catalog.HashSlot(string(a.ID)+"hint"))*m.indexedRows < hintCapacity*object.NumHashSlots
+// the rows that its earlier transactions have used, and a random part of the others.
+func (m *model) hinted(r *row) bool {
+	unhinted := m.unhinted[r.table.position]
+	return unhinted == 0 || !slices.Contains(r.firstUses, m.tx) ||
+		float64(catalog.HashSlot(r.key(r.table.key)+"hint")) >= unhinted*object.NumHashSlots
 }
 
 // visitGroup adds a visit to the placement group of an access. It returns false if that group is unknown.

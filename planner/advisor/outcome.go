@@ -93,7 +93,7 @@ func (m *model) outcome(s *schema, transactions []*transaction) outcome {
 		if tx.Truncated && !slices.ContainsFunc(tx.accesses, func(a access) bool { return l.rewrites(a.row.table) }) {
 			used = tx.Partitions // includes the accesses that the sample lacks
 		}
-		together.add(tx, visits)
+		together.add(tx, spreadOf(visits))
 		t.add(tx.Weight, used)
 	}
 	o := t.outcome()

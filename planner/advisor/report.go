@@ -21,17 +21,16 @@ const (
 
 // report turns the result of the search into an Advice.
 type report struct {
-	schema  *schema
-	history *history
-	// The outcomes of all samples: as recorded, and as predicted for the best layout.
-	observed, best outcome
+	schema   *schema
+	history  *history
+	observed outcome // of all samples, as they were recorded
 }
 
 func percent(share float64) string { return fmt.Sprintf("%.0f%%", 100*share) }
 
 func (r *report) tooFewSamples() *Advice {
 	return &Advice{
-		Summary: fmt.Sprintf("Too few samples: %d transactions were sampled under the current placement, and %d are needed. Run the application and ask again.",
+		Summary: fmt.Sprintf("Too few samples: %d transactions were sampled since their tables last changed, and %d are needed. Run the application and ask again.",
 			len(r.history.transactions), minSamples),
 		Notes: r.sampleNotes(),
 	}
@@ -40,42 +39,92 @@ func (r *report) tooFewSamples() *Advice {
 // nothingToGain returns advice without changes.
 func (r *report) nothingToGain() *Advice {
 	l := r.schema.currentLayout()
-	return &Advice{
-		Summary: fmt.Sprintf("Nothing to gain: %s of the transactions are single-partition. Other placements would raise this little, by chance, or by putting most of the load on one partition.",
-			percent(r.observed.share)),
+	a := &Advice{
+		Summary:    fmt.Sprintf("Nothing to gain: %s of the transactions are single-partition.", percent(r.observed.share)),
 		Prediction: &Prediction{CurrentShare: r.observed.share, PredictedShare: r.observed.share, Skew: r.observed.skew},
 		Crossings:  r.crossings(l, r.observed),
-		Notes:      append(r.sampleNotes(), r.placedTablesNote()...),
+		Notes:      slices.Concat(r.sampleNotes(), r.placedTablesNote(), r.largeTablesNote(l)),
 	}
+	if settled := predict(r.schema, l, r.history.transactions).share; settled-r.observed.share >= minGain {
+		a.Summary += fmt.Sprintf(" The share should rise to %s while the nodes learn the placement groups of the IDs that they look up.", percent(settled))
+	} else if r.observed.share < 1-minCohesionGain {
+		a.Summary += " Other placements would raise the share only slightly, by chance, or by putting most of the load on one partition."
+	}
+	return a
 }
 
 func (r *report) recommend(l layout) *Advice {
-	changes, altered := changesTo(r.schema, l)
-	a := &Advice{
-		Summary: fmt.Sprintf("These statements raise the share of single-partition transactions from %s to %s.",
-			percent(r.observed.share), percent(r.best.share)),
-		Prediction: &Prediction{CurrentShare: r.observed.share, PredictedShare: r.best.share, Skew: r.best.skew},
-		Changes:    changes,
-		Crossings:  r.crossings(l, r.best),
-		Notes:      append(r.sampleNotes(), r.placedTablesNote()...),
-	}
 	s := r.schema
+	changes, altered := changesTo(s, l)
+	best := predict(s, l, r.history.transactions)
+	a := &Advice{
+		Summary:    fmt.Sprintf("These statements raise the share of single-partition transactions from %s to %s.", percent(r.observed.share), percent(best.share)),
+		Prediction: &Prediction{CurrentShare: r.observed.share, PredictedShare: best.share, Skew: best.skew},
+		Changes:    changes,
+		Crossings:  r.crossings(l, best),
+		Notes:      slices.Concat(r.sampleNotes(), r.placedTablesNote(), r.largeTablesNote(l)),
+	}
 	if slices.ContainsFunc(altered, l.rewrites) {
 		a.Notes = append(a.Notes, "A table cannot be used while a statement rewrites it.")
 	}
 	if slices.ContainsFunc(altered, l.hasKeyIndex) {
 		a.Notes = append(a.Notes, "The share may rise gradually, while each node learns the placement groups of the IDs that it looks up.")
 	}
-	if r.best.skew >= notableSkew {
-		a.Notes = append(a.Notes, "The load will be uneven. Use MOVE GROUP to spread the busiest placement groups.")
+	if best.skew >= notableSkew {
+		a.Notes = append(a.Notes, "The load will be uneven. MOVE GROUP can spread the busiest placement groups, but it cannot split one.")
 	}
 	if !slices.ContainsFunc(s.catalog.Partitions, func(p catalog.Partition) bool { return p.RaftGroup != s.catalog.Partitions[0].RaftGroup }) {
 		a.Notes = append(a.Notes, "All partitions are in one Raft group, so commits will not get faster until it is split.")
 	}
-	if foreign := slices.DeleteFunc(altered, s.owns); len(foreign) > 0 {
+	if foreign := slices.DeleteFunc(slices.Clone(altered), s.owns); len(foreign) > 0 {
 		a.Notes = append(a.Notes, "Only their owners can alter these tables: "+listNames(foreign)+".")
 	}
+	joined := slices.DeleteFunc(slices.Clone(s.tables), func(t *table) bool {
+		return s.owns(t) || t.current.tree == nil || !slices.ContainsFunc(altered, func(u *table) bool { return l.rewrites(u) && l[u.position].tree == t.current.tree })
+	})
+	if len(joined) > 0 {
+		a.Notes = append(a.Notes, "Joining the placement groups of these tables needs the MOVE privilege on them: "+listNames(joined)+".")
+	}
 	return a
+}
+
+// addPrerequisites tells how to allow a layout that follows deferrable keys, if it is clearly better than the advice.
+func (r *report) addPrerequisites(a *Advice, l layout) {
+	share, statements := predict(r.schema, l, r.history.transactions).share, prerequisitesOf(r.schema, l)
+	if share-a.Prediction.PredictedShare < minGain || len(statements) == 0 {
+		return
+	}
+	if len(a.Changes) == 0 {
+		a.Summary = fmt.Sprintf("Deferrable foreign keys prevent a better placement: %s of the transactions are single-partition.", percent(r.observed.share))
+	}
+	a.Summary += fmt.Sprintf(" After the prerequisites, new advice can reach %s.", percent(share))
+	a.Prerequisites = statements
+	a.Notes = slices.Insert(a.Notes, 0,
+		"The prerequisites change behavior, so they are not among the statements to run. A key that is not deferrable is checked after each statement. "+
+			"A transaction then fails if it inserts a row before its parent, or deletes the parent first, as a loader of fixtures may do. The samples show no such transaction.",
+		"If the application allows it, run the prerequisites instead of any other statements, run the application, and ask again.")
+}
+
+// largeTablesNote names the accessed tables that have more rows than a node has hints.
+func (r *report) largeTablesNote(l layout) []string {
+	m := newModel(r.schema, l)
+	large := slices.DeleteFunc(r.accessedTables(), func(t *table) bool { return m.unhinted[t.position] < minGain })
+	if len(large) == 0 {
+		return nil
+	}
+	return []string{"A node cannot remember the placement groups of all rows of these tables: " + listNames(large) + ". " +
+		"A transaction that starts with an ID which its node has not used recently crosses partitions. " +
+		"The prediction counts only the repeated IDs that the samples show, so the real share may be higher."}
+}
+
+func (r *report) accessedTables() []*table {
+	accessed := make(map[*table]bool)
+	for _, tx := range r.history.transactions {
+		for _, a := range tx.accesses {
+			accessed[a.row.table] = true
+		}
+	}
+	return slices.DeleteFunc(slices.Clone(r.schema.tables), func(t *table) bool { return !accessed[t] })
 }
 
 func (s *schema) owns(t *table) bool {
@@ -100,14 +149,8 @@ func (r *report) sampleNotes() (notes []string) {
 
 // placedTablesNote names the accessed tables that have a placement policy or a requirement of their own.
 func (r *report) placedTablesNote() []string {
-	accessed := make(map[*table]bool)
-	for _, tx := range r.history.transactions {
-		for _, a := range tx.accesses {
-			accessed[a.row.table] = true
-		}
-	}
-	placed := slices.DeleteFunc(slices.Clone(r.schema.tables), func(t *table) bool {
-		return !accessed[t] || t.Placement.Replicated || t.Placement.Policy == "hash" && !t.Rules.Restricts()
+	placed := slices.DeleteFunc(r.accessedTables(), func(t *table) bool {
+		return t.Placement.Replicated || t.Placement.Policy == "hash" && !t.Rules.Restricts()
 	})
 	if len(placed) == 0 {
 		return nil
@@ -142,7 +185,7 @@ func (c crossing) explain(l layout) string {
 	case individualRow:
 		return fmt.Sprintf("The rows of table %q are placed individually.%s", t.Name, t.obstacle())
 	case unknownKey:
-		return fmt.Sprintf("Lookups in table %q use the index of its primary key if the row is absent, or if the node does not know its placement group yet.", t.Name)
+		return fmt.Sprintf("Accesses to table %q use the index of a primary key if the row is absent, or if the node does not know its placement group.", t.Name)
 	case keyEntry:
 		return fmt.Sprintf("Inserts and deletes in table %q write the index of its primary key. It is local only for IDs from a sequence with local_to_group.", t.Name)
 	case indexEntry:
@@ -159,8 +202,13 @@ func (c crossing) explain(l layout) string {
 // obstacle returns a sentence, with a leading space, if the declaration of a foreign key keeps the rows of t from
 // following their parents. Otherwise it returns "".
 func (t *table) obstacle() string {
-	if !t.changeable() || slices.ContainsFunc(t.references, (*reference).followable) {
+	if !t.changeable() || slices.ContainsFunc(t.references, func(r *reference) bool { return !r.Deferrable }) {
 		return ""
+	}
+	for _, r := range t.references {
+		if r.needsDeferral {
+			return fmt.Sprintf(" The table cannot follow foreign key %q, because transactions rely on its deferred check.", r.Name)
+		}
 	}
 	for i := range t.ForeignKeys {
 		switch k := &t.ForeignKeys[i]; {

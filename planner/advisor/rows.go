@@ -11,7 +11,7 @@ const (
 	// maxRowReads limits the rows that one call of Advise reads. The samples that would need more are ignored.
 	maxRowReads = 50_000
 	// readBatch is the number of keys in one call of LookUp.
-	readBatch = 500
+	readBatch = 2000
 	// rowBytes and valueBytes estimate the memory of a row and of each of its values, without the value's own bytes.
 	rowBytes   = 200
 	valueBytes = 32
@@ -24,7 +24,8 @@ type row struct {
 	parents []*row // by reference.position; nil if the foreign key's value is unknown
 	read    bool   // the row was looked up, or need not be
 	created bool   // a sampled transaction inserted the row
-	uses    int    // the number of sampled accesses
+	// firstUses holds, for each node, the oldest transaction that used the row.
+	firstUses []*transaction
 }
 
 // value is the value of one column, encoded by datum.AppendKey. The values of a placement group's columns therefore
@@ -110,6 +111,19 @@ type rowCache struct {
 	rows    map[rowKey]*row
 	pending []*row // rows whose parents are not linked yet
 	reads   int
+}
+
+// nextBatch returns the number of samples to resolve next, after the given number has been resolved. Each batch takes
+// several round trips for each table. The first one therefore only shows how many samples fit within maxRowReads.
+func (c *rowCache) nextBatch(resolved int) int {
+	if resolved == 0 {
+		return minSamples
+	}
+	fitting := (maxRowReads - c.reads) * resolved / max(c.reads, 1) * 9 / 10
+	if fitting < resolved/4 {
+		return 0
+	}
+	return fitting
 }
 
 // intern returns the cached row that shares a unique key with r, after adding the values of r to it. If there is none,

@@ -19,8 +19,12 @@ type schema struct {
 	actor   *catalog.Actor
 	tables  []*table // in order of creation
 	byOID   map[object.OID]*table
+	// smallestFirst holds the tables in order of their numbers of rows.
+	smallestFirst []*table
 	// unreadable holds the database's other tables.
 	unreadable map[object.OID]bool
+	// referenceRows is the number of rows that a reference table may have.
+	referenceRows int
 }
 
 // table adds to a descriptor the facts that the search needs.
@@ -30,6 +34,8 @@ type table struct {
 	schemaName string
 	size       status.Size
 	current    choice
+	key        []int // the declared primary key; nil if there is none
+	growing    bool  // recent transactions have inserted rows
 	// uniqueKeys lists the columns of each unique key, starting with the storage key.
 	uniqueKeys [][]int
 	// references lists the foreign keys to other tables whose columns are NOT NULL.
@@ -45,10 +51,13 @@ type reference struct {
 	*catalog.ForeignKey
 	position int // index into table.references and row.parents
 	parent   *table
+	// needsDeferral means that a sampled transaction would have failed if the key were not deferrable.
+	needsDeferral bool
 }
 
-func newSchema(snap *catalog.Snapshot, actor *catalog.Actor, sizes map[object.TableID]status.Size) *schema {
-	s := &schema{catalog: snap, actor: actor, byOID: make(map[object.OID]*table), unreadable: make(map[object.OID]bool)}
+func newSchema(in *Input) *schema {
+	snap := in.Catalog
+	s := &schema{catalog: snap, actor: in.Actor, byOID: make(map[object.OID]*table), unreadable: make(map[object.OID]bool), referenceRows: in.ReferenceRows}
 	names := make(map[object.OID]string)
 	for _, schema := range snap.Schemas {
 		if !catalog.IsOtherTempSchema(schema.Name, "") {
@@ -59,10 +68,10 @@ func newSchema(snap *catalog.Snapshot, actor *catalog.Actor, sizes map[object.Ta
 	for _, t := range slices.SortedFunc(maps.Values(snap.Tables), func(a, b *catalog.Table) int { return cmp.Compare(a.OID, b.OID) }) {
 		switch {
 		case names[t.Schema] == "" || t.IsView() || t.IndexEntries:
-		case !actor.MayReadPlacement(t):
+		case !s.actor.MayReadPlacement(t):
 			s.unreadable[t.OID] = true
 		default:
-			added := &table{Table: t, position: len(s.tables), schemaName: names[t.Schema], size: sizes[t.ID]}
+			added := &table{Table: t, position: len(s.tables), schemaName: names[t.Schema], size: in.Sizes[t.ID], key: t.DeclaredKey()}
 			added.findKeys(snap)
 			added.findCurrentChoice(trees)
 			s.tables, s.byOID[t.OID] = append(s.tables, added), added
@@ -72,6 +81,7 @@ func newSchema(snap *catalog.Snapshot, actor *catalog.Actor, sizes map[object.Ta
 		s.findReferences(t)
 		t.findGroupColumns()
 	}
+	s.smallestFirst = slices.SortedStableFunc(slices.Values(s.tables), func(a, b *table) int { return cmp.Compare(a.size.Objects, b.size.Objects) })
 	return s
 }
 
@@ -82,7 +92,7 @@ func (t *table) findKeys(snap *catalog.Snapshot) {
 			t.uniqueKeys = append(t.uniqueKeys, columns)
 		}
 	}
-	if key := t.DeclaredKey(); len(key) == 1 && t.Columns[key[0]].Serial {
+	if key := t.key; len(key) == 1 && t.Columns[key[0]].Serial {
 		d := snap.Definitions[t.Columns[key[0]].Sequence]
 		if d != nil && d.Sequence != nil && d.Schema == t.Schema && d.Sequence.MaySkip(d.Sequence.Start, &t.Columns[key[0]]) {
 			t.sequence = d
@@ -99,9 +109,12 @@ func (t *table) findCurrentChoice(trees map[object.TableID]*tree) {
 		t.current.method = replicate
 	case t.Grouped():
 		if trees[g.ID] == nil {
-			trees[g.ID] = &tree{name: g.Name, root: t, columns: t.PrimaryKey[:g.Columns], locations: make(map[string]object.PartitionID)}
+			trees[g.ID] = &tree{name: g.Name, locations: make(map[string]object.PartitionID)}
 		}
 		t.current.method, t.current.tree, t.current.columns = group, trees[g.ID], t.PrimaryKey[:g.Columns]
+		if tree := trees[g.ID]; tree.root == nil || tree.root.Follows() { // a follower can be older than its parent
+			tree.root, tree.columns = t, t.current.columns
+		}
 	}
 }
 
@@ -120,7 +133,7 @@ func (s *schema) findReferences(t *table) {
 }
 
 func (t *table) findGroupColumns() {
-	t.groupColumns = slices.Concat(t.current.columns, t.DeclaredKey())
+	t.groupColumns = slices.Concat(t.current.columns, t.key)
 	if t.changeable() {
 		for _, r := range t.references {
 			t.groupColumns = append(t.groupColumns, r.Columns...)
@@ -143,22 +156,27 @@ func (t *table) mayHoldForeignID(column int) bool {
 		return false
 	}
 	return c.Type.IsInteger() || c.Type.Kind() == datum.KindUUID || c.Type.IsString() && strings.HasSuffix(c.Name, "_id") ||
-		slices.Contains(t.DeclaredKey(), column)
+		slices.Contains(t.key, column)
 }
 
-// changeable reports whether the table still has the default placement. The advice leaves all other tables alone.
+// changeable reports whether the table still has the default placement. The advice leaves all other tables alone. That
+// includes a table whose primary key needs an index anyway, such as a deferrable one, because nodes have no hints for it.
 func (t *table) changeable() bool {
 	p := &t.Placement
-	return p.Policy == "hash" && p.Static && !t.Grouped() && !p.Replicated && p.AwaitedKey == "" && !t.Rules.Restricts() && t.View == nil
+	return p.Policy == "hash" && p.Static && !t.Grouped() && !p.Replicated && p.AwaitedKey == "" && !t.Rules.Restricts() &&
+		t.View == nil && t.PrimaryKeyIndex() == nil
 }
 
-// followable reports whether placement.follow accepts the foreign key.
-func (r *reference) followable() bool { return !r.Deferrable }
+// hasDeferrableKeys reports whether a table that could be changed has a deferrable foreign key.
+func (s *schema) hasDeferrableKeys() bool {
+	return slices.ContainsFunc(s.tables, func(t *table) bool {
+		return t.changeable() && slices.ContainsFunc(t.references, func(r *reference) bool { return r.Deferrable })
+	})
+}
 
 // keyStartsWith reports whether the primary key starts with the given columns, in any order.
 func (t *table) keyStartsWith(columns []int) bool {
-	key := t.DeclaredKey()
-	return len(columns) <= len(key) && containsAll(columns, key[:len(columns)])
+	return len(columns) <= len(t.key) && containsAll(columns, t.key[:len(columns)])
 }
 
 func containsAll(list, columns []int) bool {

@@ -10,11 +10,12 @@ import (
 
 const (
 	// maxTables limits the accessed tables whose placement the search considers.
-	maxTables = 64
+	maxTables = 128
 	// maxTrees limits the rounds of the search. Each round adds one tree.
 	maxTrees = 8
-	// maxWork limits the accesses that the search traces. It then returns the best layout so far.
-	maxWork = 200_000_000
+	// maxWork limits the accesses, transactions and tables that the search examines, which takes a second or two. It then
+	// returns the best layout so far.
+	maxWork = 30_000_000
 
 	// The costs of changes, as shares of the transactions. A change must gain more than it costs. A reference table
 	// costs more than a placement group, because it makes writes slow and cannot grow.
@@ -22,6 +23,8 @@ const (
 	replicateCost = 0.01
 	// fewGroupsCost applies to a tree that has too few placement groups to use all partitions.
 	fewGroupsCost = 0.08
+	// A tree is coarse if its load is as uneven as with fewer than coarseGroups placement groups for each partition.
+	coarseGroups = 4
 	// siteCost is the cost of each additional site of a transaction. It guides the search while a transaction still
 	// crosses partitions for several reasons.
 	siteCost = 0.0002
@@ -36,12 +39,13 @@ type search struct {
 	byTable      [][]*transaction // the transactions that access a table, by table.position
 	// reassigned holds, by foreign key, the weight of the transactions that give a row a new parent.
 	reassigned map[object.OID]float64
+	undefer    bool // deferrable foreign keys may be followed
 	work       int
 }
 
-func newSearch(sc *schema, transactions []*transaction) *search {
+func newSearch(sc *schema, transactions []*transaction, undefer bool) *search {
 	s := &search{schema: sc, transactions: transactions, usage: make([]usage, len(sc.tables)), byTable: make([][]*transaction, len(sc.tables))}
-	s.reassigned = make(map[object.OID]float64)
+	s.reassigned, s.undefer = make(map[object.OID]float64), undefer
 	for _, tx := range transactions {
 		for _, k := range tx.reassignedKeys() {
 			s.reassigned[k] += tx.Weight
@@ -74,8 +78,9 @@ func newSearch(sc *schema, transactions []*transaction) *search {
 
 // scored is a layout with its score.
 type scored struct {
-	layout layout
-	score  float64
+	*model
+	spreads []spread // by transaction.position
+	score   float64
 }
 
 // run returns the best layout that it finds, which may be the current one. Each round adds the best remaining tree.
@@ -84,7 +89,7 @@ func (s *search) run(ctx context.Context) (layout, error) {
 	observed := observe(s.schema, s.transactions)
 	for range maxTrees {
 		base := best
-		for _, c := range append(s.candidates(base.layout), &candidate{}) { // the last one has only reference tables
+		for _, c := range append(s.candidates(ctx, base.layout), &candidate{}) { // the last one has only reference tables
 			tried, err := s.optimize(ctx, base.layout, c)
 			if err != nil {
 				return nil, err
@@ -93,26 +98,22 @@ func (s *search) run(ctx context.Context) (layout, error) {
 				best = tried
 			}
 		}
-		if best.score == base.score {
+		if best.score == base.score || s.work >= maxWork {
 			break
 		}
 	}
-	return best.layout, nil
+	return best.layout, context.Cause(ctx)
 }
 
 // optimize adds a tree to a layout. A transaction usually needs several changes before it uses one site, so optimize
 // starts with all possible changes. It then revises one table at a time until that gains nothing.
 func (s *search) optimize(ctx context.Context, base layout, c *candidate) (scored, error) {
 	l := slices.Clone(base)
+	c.placeAll(l)
 	for _, t := range s.tables {
-		if options := c.options[t]; options != nil {
-			l[t.position] = options[0]
-		} else if s.free(base, t) && s.replicable(t) {
+		if s.free(l, t) && s.replicable(t) {
 			l[t.position] = choice{method: replicate}
 		}
-	}
-	if !s.valid(l) {
-		return s.evaluate(base), nil
 	}
 	best := s.evaluate(l)
 	for improved := true; improved && s.work < maxWork; {
@@ -127,7 +128,7 @@ func (s *search) optimize(ctx context.Context, base layout, c *candidate) (score
 				if !s.valid(l) {
 					continue
 				}
-				if tried := s.evaluate(l); tried.score > best.score {
+				if tried := s.reevaluate(l, t, best); tried.score > best.score {
 					best, improved = tried, true
 				}
 			}
@@ -136,9 +137,13 @@ func (s *search) optimize(ctx context.Context, base layout, c *candidate) (score
 	return best, nil
 }
 
-// valid reports whether every follower leads to a table with group columns.
+// valid reports whether every follower leads to a table with group columns, and every tree includes its root. Without
+// the root, a new child's foreign key check would cross, and no later advice would add it.
 func (s *search) valid(l layout) bool {
-	return !slices.ContainsFunc(s.tables, func(t *table) bool { return l.depth(t) < 0 })
+	return !slices.ContainsFunc(s.tables, func(t *table) bool {
+		tree := l[t.position].tree
+		return l.depth(t) < 0 || tree != nil && l[tree.root.position].tree != tree
+	})
 }
 
 // alternatives returns the choices to try for t instead of the present one.
@@ -168,28 +173,70 @@ func (s *search) alternatives(base layout, c *candidate, t *table, present choic
 	return list
 }
 
-// evaluate scores a layout by its cohesion, less the costs.
+// evaluate scores a layout.
 func (s *search) evaluate(l layout) scored {
-	m := newModel(s.schema, l)
+	e := scored{model: newModel(s.schema, l), spreads: make([]spread, len(s.transactions))}
+	s.complete(&e)
+	return e
+}
+
+// reevaluate scores a layout that differs from an earlier one in the choice for one table. It traces only the
+// transactions that this can affect.
+func (s *search) reevaluate(l layout, changed *table, earlier scored) scored {
+	e := scored{model: newModel(s.schema, l), spreads: slices.Clone(earlier.spreads)}
+	differs := func(t *table) bool { return t == changed || e.unhinted[t.position] != earlier.unhinted[t.position] }
+	for _, t := range s.schema.tables {
+		if l.leadsTo(t, differs) {
+			for _, tx := range s.byTable[t.position] {
+				e.spreads[tx.position] = spread{}
+			}
+		}
+	}
+	s.complete(&e)
+	return e
+}
+
+// complete computes the missing spreads of e, and then its score. That is the cohesion, less the costs.
+func (s *search) complete(e *scored) {
 	var together cohesion
-	for _, tx := range s.transactions {
-		s.work += len(tx.accesses)
-		together.add(tx, m.trace(tx))
+	for i, tx := range s.transactions {
+		if e.spreads[i].sites == 0 {
+			s.work += len(tx.accesses)
+			e.spreads[i] = spreadOf(e.trace(tx))
+		}
+		together.add(tx, e.spreads[i])
 	}
-	score := together.share() - siteCost*together.meanExtraSites()
+	s.work += len(s.transactions) + len(e.layout)
+	e.score = together.share() - siteCost*together.meanExtraSites()
 	for _, t := range s.tables {
-		switch {
-		case l.rewrites(t) && l[t.position].method == replicate:
-			score -= replicateCost
-		case l.rewrites(t):
-			score -= rewriteCost
-		}
-		if tree := l[t.position].tree; tree != nil && tree.root == t && t.size.Objects > 0 && t.size.Objects < int64(len(s.schema.catalog.Partitions)) {
-			score -= fewGroupsCost
-		}
-		if l.addsLocalIDs(t) {
-			score -= rewriteCost
+		e.score -= s.cost(e.layout, t)
+	}
+	// A small, read-only table near the top, such as one of plans or countries, would hold all rows together too. It
+	// should rather be replicated, so it costs as much if it is the root of a coarse tree.
+	for _, p := range together.merged {
+		if p.chance()*coarseGroups*float64(len(s.schema.catalog.Partitions)) > 1 && s.replicable(p.tree.root) {
+			e.score -= replicateCost
 		}
 	}
-	return scored{l, score}
+}
+
+// cost returns the cost of the choice for t.
+func (s *search) cost(l layout, t *table) (cost float64) {
+	c := &l[t.position]
+	switch {
+	case !l.rewrites(t):
+	case c.method != replicate:
+		cost = rewriteCost
+	case len(t.references) > 0: // rows that belong to other rows will probably multiply with them
+		cost = 2 * replicateCost
+	default:
+		cost = replicateCost
+	}
+	if c.tree != nil && c.tree.root == t && t.size.Objects > 0 && t.size.Objects < int64(len(s.schema.catalog.Partitions)) {
+		cost += fewGroupsCost
+	}
+	if l.addsLocalIDs(t) {
+		cost += rewriteCost
+	}
+	return cost
 }

@@ -145,6 +145,9 @@ func (x *Executor) PurgeStatistics() { x.statistics.Purge() }
 // Each access of a statement to a table counts as one command.
 func (x *Executor) GroupTraffic() []traffic.Group { return x.traffic.Groups() }
 
+// ReferenceRows returns the number of rows that a reference table may have.
+func (x *Executor) ReferenceRows() int { return x.cfg.ReferenceRows }
+
 type systemClock struct{}
 
 // Now returns the system time.

@@ -1,12 +1,14 @@
 package execute
 
 import (
+	"cmp"
 	"context"
 	"time"
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/datum"
+	"github.com/ssmr/ssmr/internal/memory"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/workload"
 	"github.com/ssmr/ssmr/planner/execute/recording"
@@ -135,18 +137,24 @@ func (w *writeOperation) record() {
 	}
 }
 
-// ssmr.crossings and ssmr.locality describe the last crossingsWindow, using at most crossingsSamples samples.
+// ssmr.crossings and ssmr.locality describe the last crossingsWindow. The other constants limit the samples that they
+// read, and the encoded size of these.
 const (
 	crossingsWindow  = 5 * time.Minute
 	crossingsSamples = 8192
+	crossingsBytes   = 4 << 20
 )
 
-// RecentSamples returns the cluster's samples of the period that ssmr.crossings describes, oldest first.
-func (x *Executor) RecentSamples(ctx context.Context) ([]workload.Sample, error) {
+// RecentSamples returns the cluster's samples of the period that ssmr.crossings describes, oldest first. The arguments
+// are described in workload.Query.
+func (x *Executor) RecentSamples(ctx context.Context, database object.OID, reserve func(bytes int64) error) ([]workload.Sample, error) {
 	if x.deps.Samples == nil {
 		return nil, nil
 	}
-	return x.deps.Samples.Samples(ctx, x.deps.Clock.Now().Add(-crossingsWindow), crossingsSamples)
+	return x.deps.Samples.Samples(ctx, workload.Query{
+		Filter:     workload.Filter{Since: x.deps.Clock.Now().Add(-crossingsWindow), Database: database},
+		MaxSamples: crossingsSamples, MaxBytes: crossingsBytes, Reserve: reserve,
+	})
 }
 
 // sampledRows computes the rows of ssmr.crossings or ssmr.locality.
@@ -155,11 +163,10 @@ func (sc *scanner) sampledRows(ctx context.Context, t *plan.VirtualTable, snap *
 	if e.x.deps.Samples == nil || e.settings.Catalog == nil {
 		return nil, nil
 	}
-	samples, err := e.x.RecentSamples(ctx)
+	held := memory.Reservation{Account: e.settings.Memory}
+	defer held.Release()
+	samples, err := e.x.RecentSamples(ctx, cmp.Or(snap.Database, catalog.Database), func(bytes int64) error { return held.Add(ctx, bytes) })
 	if err != nil {
-		return nil, err
-	}
-	if err := e.held.Add(ctx, workload.Bytes(samples)); err != nil {
 		return nil, err
 	}
 	summary := workload.Summarize(workload.Current(samples, snap), snap)

@@ -157,10 +157,10 @@ func (c *fakeCluster) MeasureGroups(_ context.Context, groups []status.Placement
 	}
 }
 
-func (c *fakeCluster) Samples(_ context.Context, since time.Time, _ int) ([]workload.Sample, error) {
+func (c *fakeCluster) Samples(_ context.Context, q workload.Query) ([]workload.Sample, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	first, _ := slices.BinarySearchFunc(c.samples, since, func(s workload.Sample, t time.Time) int { return s.At.Compare(t) })
+	first, _ := slices.BinarySearchFunc(c.samples, q.Since, func(s workload.Sample, t time.Time) int { return s.At.Compare(t) })
 	return c.samples[first:], nil
 }
 

@@ -59,7 +59,7 @@ func (w *sampleWindow) update(ctx context.Context, source workload.Source, snap 
 	if oldest := until.Add(-maxSampleAge); since.Before(oldest) {
 		since = oldest
 	}
-	fetched, err := source.Samples(ctx, since, maxFetch)
+	fetched, err := source.Samples(ctx, workload.Query{Filter: workload.Filter{Since: since}, MaxSamples: maxFetch})
 	if err != nil {
 		return err
 	}

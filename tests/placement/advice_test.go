@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math"
 	"math/rand/v2"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -155,10 +156,11 @@ func TestAdviceRespectsRowSecurity(t *testing.T) {
 
 func TestAdviceForTPCC(t *testing.T) {
 	a := startAdvised(t)
-	data := tpcc.Data{Warehouses: 4}
+	data := tpcc.Data{Warehouses: 4, Small: true}
 	a.must(data.Load(t.Context(), a.conn))
 	a.load("")
-	// The terminals repeat the same transactions before and after the advice, so that chance affects the shares less.
+	// The terminals repeat the same transactions before and after the advice, so that neither the advice nor the
+	// shares depend on chance.
 	restart := func() {
 		var terminals []*tpcc.Terminal
 		for w := range data.Warehouses {
@@ -172,12 +174,12 @@ func TestAdviceForTPCC(t *testing.T) {
 		}
 	}
 	restart()
-	before := a.run(400)
+	before := a.run(200)
 	advice := a.advice("ALTER TABLE public.item SET (placement = 'replicated')")
 	a.wantClose("current", advice.Current, before)
 	a.must(advice.Apply(t.Context(), a.conn))
 	restart()
-	after := a.run(400)
+	after := a.run(200)
 	a.wantClose("predicted", advice.Predicted, after)
 	if after < 85 {
 		t.Errorf("only %.1f %% of the transactions are single-partition", after)
@@ -195,4 +197,94 @@ func TestNoAdviceForRandomWorkload(t *testing.T) {
 	}
 	a.run(300)
 	a.wantNoAdvice("Nothing to gain")
+}
+
+// followAdvice applies the advice, and checks that it keeps its promise and leaves nothing to gain.
+func (a *advised) followAdvice(advice Advice) {
+	a.t.Helper()
+	a.must(advice.Apply(a.t.Context(), a.conn))
+	after := a.run(minAdviceSamples)
+	if a.wantClose("predicted", advice.Predicted, after); after < 95 {
+		a.t.Errorf("only %.1f %% of the transactions are single-partition", after)
+	}
+	a.wantNoAdvice("Nothing to gain")
+}
+
+// minAdviceSamples is the number of transactions that the advice needs.
+const minAdviceSamples = 100
+
+func TestAdviceForUnusualNames(t *testing.T) {
+	a := startAdvised(t)
+	const org, board, card = `"My ""App"""."Org's"`, `"My ""App"""."select"`, `public."a.b"`
+	a.load(`CREATE SCHEMA "My ""App""";
+		CREATE TABLE ` + org + ` ("Org ID" int PRIMARY KEY, n int);
+		CREATE TABLE ` + board + ` (id int PRIMARY KEY, org int NOT NULL CONSTRAINT "it's \ ""Org""" REFERENCES ` + org + `, n int);
+		CREATE TABLE ` + card + ` ("ID" bigserial PRIMARY KEY, board bigint NOT NULL REFERENCES ` + board + `);
+		CREATE TABLE staging (id int PRIMARY KEY);
+		INSERT INTO ` + org + ` SELECT generate_series(0, 49);
+		INSERT INTO ` + board + ` SELECT i, i % 50 FROM generate_series(0, 99) i;
+		SET search_path = ''`)
+	next := 0
+	a.transaction = func() error {
+		next++
+		return Apply(t.Context(), a.conn, fmt.Sprintf(`BEGIN; UPDATE %s SET n = 1 WHERE id = %d; UPDATE %s SET n = 1 WHERE "Org ID" = %d;
+			INSERT INTO %s (board) VALUES (%[2]d); COMMIT`, board, next%100, org, next%50, card))
+	}
+	a.run(minAdviceSamples)
+
+	// Neither a truncated table nor the session's own lock may keep the advice from using the samples.
+	a.must(Apply(t.Context(), a.conn, "INSERT INTO public.staging VALUES (1); TRUNCATE public.staging; BEGIN; LOCK TABLE "+board))
+	advice := a.advice("ALTER SEQUENCE")
+	harness.MustExec(t, a.conn, "COMMIT")
+	a.followAdvice(advice)
+}
+
+func TestAdviceForDeferrableKeys(t *testing.T) {
+	a := startAdvised(t)
+	a.transaction = func() error { return Run(t.Context(), a.conn, Transaction(randomProject())) }
+	a.load(regexp.MustCompile(`(references \w+)( on delete cascade)?`).ReplaceAllString(Schema, "$1 deferrable initially deferred"))
+	a.run(minAdviceSamples)
+	advice := a.advice("ALTER TABLE public.task ALTER CONSTRAINT task_project_id_fkey NOT DEFERRABLE")
+	if len(advice.Statements) > 0 {
+		t.Fatal("the advice has statements before its prerequisites are met")
+	}
+	a.must(Run(t.Context(), a.conn, advice.Prerequisites))
+	a.run(minAdviceSamples)
+	a.followAdvice(a.advice("placement.follow"))
+}
+
+func TestSamplesOfCluster(t *testing.T) {
+	nodes := harness.Start(t, 3).Nodes
+	var conns []*pgx.Conn
+	for _, node := range nodes {
+		conns = append(conns, harness.Connect(t, node))
+	}
+	harness.MustExec(t, conns[0], "CREATE TABLE note (owner int, n int, PRIMARY KEY (owner, n))")
+	search := func(n int) {
+		for _, conn := range conns {
+			for owner := range n {
+				harness.MustExec(t, conn, "SELECT * FROM note WHERE owner = $1", owner)
+			}
+		}
+	}
+	// A node that responds slowly counts as unreachable, so each step may have to be repeated.
+	await := func(sql string, want int) {
+		t.Helper()
+		ctx, got := harness.StepContext(t), -1
+		for got != want {
+			harness.MustExec(t, conns[0], sql)
+			if err := conns[1].QueryRow(ctx, "SELECT samples FROM ssmr.locality").Scan(&got); err != nil {
+				t.Fatalf("got %d samples, want %d: %v", got, want, err)
+			}
+		}
+	}
+	search(5)
+	await("SELECT pg_stat_statements_reset(0, 0, 1)", 15) // a partial reset keeps the samples
+	await("SELECT pg_stat_statements_reset()", 0)
+	search(minAdviceSamples)
+	nodes[2].Kill()
+	await("SELECT", 2*minAdviceSamples)
+	a := &advised{t: t, conn: conns[0]}
+	harness.MustExec(t, a.conn, "SELECT count(*) FROM note") // waits for new leaders
+	a.advice("'placement.group' = 'owner'")
 }

@@ -78,7 +78,7 @@ func (s *Statement) Begin(c Command) *Operation {
 	} else {
 		a.Joined = s.joined[t.OID]
 	}
-	if a.Index != 0 || len(c.PushdownExpr) == 0 || len(c.PushdownExpr) > maxExprBytes {
+	if a.Index != 0 || len(c.PushdownExpr) == 0 || len(c.PushdownExpr) > maxExprBytes || s.txn.full() {
 		return op
 	}
 	if p, err := command.DecodePushdownExpr(c.PushdownExpr); err == nil {

@@ -24,10 +24,12 @@ const crossingColumns = [
 ];
 
 const changeColumns = [
-  ['Statements to run, in this order', c => h('code.advice', c.statement.replace(/;?$/, ';')), 'wide'],
+  ['Statements to run, in this order', c => h('code.advice', c.statement), 'wide'],
   ['Why', c => h('small', c.detail)],
   ['Rewrites', c => format.bytes(c.rewrite_bytes), 'number'],
 ];
+
+const prerequisiteColumns = [['Prerequisites, which change behavior', p => h('code.advice', p.detail), 'wide']];
 
 const remainingColumns = [
   ['What will still cross', c => c.detail, 'wide'],
@@ -35,10 +37,12 @@ const remainingColumns = [
 ];
 
 function describeAdvice(rows) {
-  const [summaries, changes, remaining, notes] = ['summary', 'change', 'crossing', 'note'].map(kind => rows.filter(r => r.kind === kind));
+  const [summaries, changes, prerequisites, remaining, notes] =
+    ['summary', 'change', 'prerequisite', 'crossing', 'note'].map(kind => rows.filter(r => r.kind === kind));
   return h('.advice-parts',
     summaries.map(s => h('p', s.detail)),
     changes.length > 0 && table(changeColumns, changes),
+    prerequisites.length > 0 && table(prerequisiteColumns, prerequisites),
     remaining.length > 0 && table(remainingColumns, remaining),
     notes.map(n => h('p.note', n.detail)));
 }
