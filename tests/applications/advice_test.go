@@ -42,10 +42,13 @@ func TestPlacementAdvice(t *testing.T) {
 				if err != nil || strings.Contains(advice.Text, "Too few samples") {
 					t.Fatalf("%s%v", advice.Text, err)
 				}
-				if err := advice.Apply(t.Context(), conn); err != nil {
-					t.Fatalf("%s%v", advice.Text, err)
+				after := before // without statements, a second measurement would differ only by chance
+				if len(advice.Statements) > 0 {
+					if err := advice.Apply(t.Context(), conn); err != nil {
+						t.Fatalf("%s%v", advice.Text, err)
+					}
+					after = measure()
 				}
-				after := measure()
 				t.Logf("%sthe server counted %.1f %% before and %.1f %% after", advice.Text, before, after)
 				if math.Abs(advice.Predicted-after) > 5 {
 					t.Errorf("the predicted share is %.1f %%", advice.Predicted)

@@ -43,7 +43,7 @@ type application struct {
 
 var applications = []application{
 	{"Directus", []string{"directus"}, useDirectus, 0},
-	{"PowerDNS", []string{"pdnsutil"}, usePowerDNS, 6},
+	{"PowerDNS", []string{"pdnsutil"}, usePowerDNS, 3},
 	{"kine", []string{"kine", "etcdctl"}, useKine, 12},
 	{"goose", []string{"goose"}, useGoose, 0},
 	{"migrate", []string{"migrate"}, useMigrate, 0},

@@ -25,14 +25,23 @@ type Data struct {
 	// Grouped puts all rows of a warehouse into one placement group, and the item table, which every warehouse
 	// reads, into one partition. It works only with ssmr.
 	Grouped bool
+	// Small loads fewer items and order lines, for tests that do not measure speed.
+	Small bool
 }
 
 const (
 	districts = 10
-	customers = 120  // per district; the specification has 3,000, and as many orders
-	items     = 5000 // the specification has 100,000
-	lines     = 10   // per initially loaded order
+	customers = 120 // per district; the specification has 3,000, and as many orders
 )
+
+// sizes returns the number of items, and the number of lines of each initially loaded order. The specification has
+// 100,000 items.
+func (d Data) sizes() (items, lines int) {
+	if d.Small {
+		return 500, 1
+	}
+	return 5000, 10
+}
 
 // tables lists the TPC-C tables. In every table except item, the first column identifies the warehouse.
 var tables = []struct{ name, columns string }{
@@ -53,6 +62,7 @@ var tables = []struct{ name, columns string }{
 
 // Load creates and fills the tables, replacing any existing ones.
 func (d Data) Load(ctx context.Context, conn *pgx.Conn) error {
+	items, lines := d.sizes()
 	statements := make([]string, 0, 3*len(tables))
 	for _, t := range tables {
 		with := ""

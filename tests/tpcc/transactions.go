@@ -55,7 +55,11 @@ func (t *Terminal) nuRand(a, low, high int) int {
 }
 
 func (t *Terminal) customer() int { return t.nuRand(63, 1, customers) }
-func (t *Terminal) item() int     { return t.nuRand(1023, 1, items) }
+
+func (t *Terminal) item() int {
+	items, _ := t.data.sizes()
+	return t.nuRand(1023, 1, items)
+}
 
 // remoteWarehouse returns a random other warehouse, or the home warehouse if it is the only one.
 func (t *Terminal) remoteWarehouse() int {
@@ -85,6 +89,7 @@ func (t *Terminal) newOrder(ctx context.Context, tx pgx.Tx) error {
 		}
 	}
 	if invalid {
+		items, _ := t.data.sizes()
 		ordered[count-1].item = items + 1
 	}
 	var warehouseTax, districtTax, discount float64
