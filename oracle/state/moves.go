@@ -329,7 +329,8 @@ func (t *applyContext) addToFollowUp(next, before *MoveBatch, id object.ID, from
 }
 
 // relocate updates the directory entry of the nth id of a batch after the object has left its source. A release
-// deletes the entry, including its pin and history.
+// deletes the entry, including its pin and history. If a policy moves an object to its home, the entry remains,
+// because it holds the reason for the move and the start of the cooldown.
 func (t *applyContext) relocate(b *MoveBatch, n int, at int64) {
 	id := b.IDs[n]
 	r := t.directory.entry(id)
@@ -339,7 +340,7 @@ func (t *applyContext) relocate(b *MoveBatch, n int, at int64) {
 	case b.To == 0:
 		u.Released = true
 		t.directory.remove(id, &r)
-	case b.To == home && !pinned: // an object at its home needs no directory entry
+	case b.To == home && !pinned && !RequestedByPolicy(&b.origin): // an object at its home needs no directory entry
 		t.directory.remove(id, &r)
 	default:
 		u.PinnedAtHome = b.To == home

@@ -9,10 +9,12 @@ import (
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/wire"
+	"github.com/ssmr/ssmr/oracle/codec"
 )
 
 // An object that is pinned at its home goes to the new partition with its slot, because the source cannot distinguish it
 // from the other objects. Before the split ends, the oracle corrects its directory entry and then moves it back.
+// An object that a policy has moved to its home also has an entry. The oracle corrects it, and leaves the object there.
 
 // MovePinned is the log command for the pinned objects whose slots the split that adds the partition New has moved. It
 // skips ids that need no change. Its result is false if it had no effect and must be repeated later.
@@ -41,6 +43,10 @@ func (t *applyContext) movePinned(c *MovePinned) (done bool) {
 	for _, id := range c.IDs {
 		if r := t.directory.entry(id); r.Partition == s.Source && r.Version < s.Version && t.home(id) == s.New {
 			r.Location = object.Location{Partition: s.New, Version: s.Version}
+			if !r.pinned() {
+				origin := catalog.PlacementOrigin{Reason: "the partition was split"}
+				t.directory.recordPlacement(id, &r, &catalog.PlacementEvent{At: codec.FromMicro(c.At), From: s.Source, To: s.New, PlacementOrigin: origin})
+			}
 			t.directory.set(id, &r)
 			t.updates = append(t.updates, LocationUpdate{ID: id, Location: r.Location, PinnedAtHome: true})
 		}
@@ -105,7 +111,7 @@ func (m *Machine) PinnedCommands(ctx context.Context, s *catalog.SlotSplit, back
 func (m *Machine) PinnedSlots(ctx context.Context, snap *catalog.Snapshot) (pinned catalog.SlotSet, err error) {
 	err = m.scanStaticEntries(ctx, snap, func(t *catalog.Table, entries []catalog.ExplicitPlacement) error {
 		for _, e := range entries {
-			if slot := t.Slot(e.ID); snap.Slots[slot].Partition == e.Partition {
+			if slot := t.Slot(e.ID); e.Pinned && snap.Slots[slot].Partition == e.Partition {
 				pinned.Add(slot)
 			}
 		}

@@ -209,6 +209,43 @@ func TestPinnedObjectsKeepTheirSlots(t *testing.T) {
 	}
 }
 
+// An object that a policy has moved to its home keeps its history. A split takes it along with its slot.
+func TestPolicyMoveToHomeKeepsHistory(t *testing.T) {
+	w := newSplitWorld(t, 16, false)
+	m := w.group.machine
+	ids := slices.DeleteFunc(slices.Clone(w.ids), func(id object.ID) bool { return m.Home(id) != 1 })
+	moveAll := func(to object.PartitionID, origin catalog.PlacementOrigin) {
+		move := w.group.apply(&BeginMoves{To: to, IDs: ids, Origin: origin})[0].([]BeginMoveResult)[0].Move
+		w.group.apply(&FinishBatch{Move: move, Outcomes: slices.Repeat([]MoveOutcome{OutcomeDeparted}, len(ids))}, &RemoveCleanedUpMoves{Moves: []object.LocationVersion{move}})
+	}
+	moveAll(2, catalog.PlacementOrigin{Policy: "colocate", Reason: "away"})
+	moveAll(1, catalog.PlacementOrigin{Policy: "colocate", Reason: "back"})
+	w.beginSplit(1)
+	w.advanceSplit()
+	w.advanceSplit()
+	for _, back := range []bool{false, false, true} {
+		if err := m.PinnedCommands(t.Context(), w.split(), back, func(c *MovePinned) error { w.group.apply(c); return nil }); err != nil {
+			t.Fatal(err)
+		}
+	}
+	w.advanceSplit()
+	taken := 0
+	for _, id := range ids {
+		want := []string{"away", "back"}
+		if m.Home(id) != 1 {
+			want, taken = append(want, "the partition was split"), taken+1
+		}
+		history, err := m.History(id)
+		if err != nil || !slices.EqualFunc(history, want, func(e catalog.PlacementEvent, reason string) bool { return e.Reason == reason && !e.Pinned }) ||
+			history[len(history)-1].To != m.Home(id) {
+			t.Errorf("the history of an object with home %d is %+v (%v)", m.Home(id), history, err)
+		}
+	}
+	if taken == 0 || len(m.Work().Batches) > 0 {
+		t.Errorf("the split took %d objects, and started the moves %+v", taken, m.Work().Batches)
+	}
+}
+
 // If too many slots have pinned objects, those objects go with their slots and then move back, also to a closed
 // partition. Objects that were moved or unpinned meanwhile do not.
 func TestPinnedObjectsReturnAfterSplit(t *testing.T) {

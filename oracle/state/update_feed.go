@@ -18,8 +18,8 @@ type LocationUpdate struct {
 	// was removed.
 	Location object.Location
 	Released bool
-	// PinnedAtHome means that an object of a static table is pinned at its home partition, and therefore has a
-	// directory entry.
+	// PinnedAtHome means that an object of a static table has a directory entry at its home partition, because
+	// it is pinned or because a policy moved it there.
 	PinnedAtHome bool
 }
 
