@@ -32,8 +32,9 @@ type Balance struct {
 
 // Group describes the location, size and traffic of a placement group that is in use.
 type Group struct {
-	Key       []string // values of the Table.Group columns, in PostgreSQL's text format
-	Partition uint32   // the partition that currently holds the group
+	Key []string // values of the Table.Group columns, in PostgreSQL's text format
+	// Partition holds the group. For a group in cooldown that is still being copied, it is the destination.
+	Partition uint32
 	// Objects and Bytes are the group's size across all of its tables. Both are 0 if the group was too large to
 	// count.
 	Objects, Bytes int64
@@ -44,7 +45,8 @@ type Group struct {
 	// Regions divides CommandsPerSecond by the region of the node that the client was connected to. It omits nodes
 	// without a region. A partition's region is its label "region".
 	Regions map[string]float64
-	// InCooldown is true if the group moved too recently for the policy to move it again (move_cooldown).
+	// InCooldown is true if the group moved too recently for the policy to move it again (move_cooldown). A move that
+	// locks have prevented also counts.
 	InCooldown bool
 }
 
@@ -67,6 +69,9 @@ type Move struct {
 	Partition uint32
 	Reason    string // human-readable explanation, kept in the placement history
 }
+
+// DefaultMovesPerSecond limits the moves of a plugin's Rebalance if the table sets no move_limit.
+const DefaultMovesPerSecond = 200
 
 // Throttled is an optional interface of a built-in Rebalancer that needs a move budget even if the table sets none.
 type Throttled interface {

@@ -38,7 +38,7 @@ type fakeCluster struct {
 	where    map[object.ID]object.PartitionID
 	busy     []status.PlacementGroup
 	samples  []workload.Sample
-	locked   map[object.ID]bool
+	stuck    map[object.ID]catalog.MoveResult // the results for groups that do not arrive
 	requests []catalog.MoveRequest
 	movedAt  []time.Time
 }
@@ -64,7 +64,7 @@ func idOf(table object.TableID, key ...any) object.ID {
 
 // start runs a Loop until the test ends. The given number of people are busy, and are dealt out to the partitions.
 func start(t *testing.T, groups int) (*fakeCluster, *Loop) {
-	c := &fakeCluster{where: make(map[object.ID]object.PartitionID), locked: make(map[object.ID]bool)}
+	c := &fakeCluster{where: make(map[object.ID]object.PartitionID), stuck: make(map[object.ID]catalog.MoveResult)}
 	c.alter(func(*catalog.Table) {})
 	for i := range groups {
 		id := idOf(peopleGroups, fmt.Sprintf("%04d", i))
@@ -111,8 +111,8 @@ func (c *fakeCluster) Move(_ context.Context, r catalog.MoveRequest) (results []
 	defer c.mu.Unlock()
 	c.requests = append(c.requests, r)
 	for _, id := range r.IDs {
-		if c.locked[id] {
-			results = append(results, catalog.Locked)
+		if result, stuck := c.stuck[id]; stuck {
+			results = append(results, result)
 			continue
 		}
 		c.where[id], c.movedAt, results = r.To, append(c.movedAt, time.Now()), append(results, catalog.Moved)
@@ -245,6 +245,10 @@ func TestPlanIsAbandoned(t *testing.T) {
 	for name, event := range map[string]func(*fakeCluster){
 		"new leader": func(c *fakeCluster) { c.inactive = true },
 		"new policy": func(c *fakeCluster) { c.alter(func(t *catalog.Table) { t.Placement.Policy = "hash" }) },
+		"new options": func(c *fakeCluster) {
+			c.policy = func(string, *placement.Balance) ([]placement.Move, error) { return nil, nil }
+			c.alter(func(t *catalog.Table) { t.Placement.Options = map[string]string{"moving.speed": "0"} })
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -253,7 +257,7 @@ func TestPlanIsAbandoned(t *testing.T) {
 				if s := loop.Statuses(); len(s) != 1 || s[0].Groups != 100 || s[0].Requested != 100 || s[0].Moved != 20 {
 					t.Errorf("during the round: %+v", s)
 				}
-				if c.do(func() { event(c) }, time.Minute); len(c.movedAt) != 20 || len(loop.Statuses()) > 0 {
+				if c.do(func() { event(c) }, time.Minute); len(c.movedAt) != 20 || (len(loop.Statuses()) > 0) != (name == "new options") {
 					t.Errorf("%d moves, statuses %+v", len(c.movedAt), loop.Statuses())
 				}
 			})
@@ -264,11 +268,55 @@ func TestPlanIsAbandoned(t *testing.T) {
 func TestLockedGroupIsRetriedAndDropped(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, loop := start(t, 2)
-		c.do(func() { c.policy, c.locked[c.busy[0].ID] = rotate, true }, interval+time.Second)
+		c.do(func() { c.policy, c.stuck[c.busy[0].ID] = rotate, catalog.Locked }, interval+time.Second)
 		if dropped := loop.Counters()[3]; len(c.requests) != 1+maxAttempts || len(c.movedAt) != 1 || dropped.Value != 1 {
 			t.Errorf("%d requests, %d moves, %+v", len(c.requests), len(c.movedAt), dropped)
 		}
 	})
+}
+
+// The directory shows neither a move that is in flight nor one that has failed, but the policy must plan with both.
+func TestUnfinishedMovesStartTheCooldown(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, _ := start(t, 3)
+		var got []placement.Group
+		c.do(func() {
+			c.defaults.Cooldown = time.Minute
+			c.policy = func(region string, b *placement.Balance) ([]placement.Move, error) {
+				got = b.Groups
+				return rotate(region, b)
+			}
+			for i, result := range []catalog.MoveResult{catalog.Locked, catalog.MoveInProgress, catalog.Deferred} {
+				c.stuck[c.busy[i].ID] = result
+			}
+		}, 2*interval+time.Second)
+		if got[0].Partition != 1 || !got[0].InCooldown || got[1].Partition != 3 || !got[1].InCooldown || got[2].InCooldown {
+			t.Errorf("got %+v", got)
+		}
+	})
+}
+
+// An insert with local_to_group does not tie its placement group to the partition of the new index entry.
+func TestGeneratedKeysAreNoTargets(t *testing.T) {
+	const index, sequence = 30, 31
+	for _, test := range []struct {
+		local   bool
+		kind    workload.Kind
+		entryAt object.PartitionID
+		targets int
+	}{{true, workload.Create, 1, 1}, {true, workload.Create, 2, 2}, {true, workload.Delete, 1, 2}, {false, workload.Create, 1, 2}} {
+		c := new(fakeCluster)
+		c.alter(func(t *catalog.Table) {
+			t.Columns[1].Serial, t.Columns[1].Sequence = true, sequence
+			t.Indexes = []catalog.Index{{OID: index, Primary: true, Entries: index, Keys: []catalog.IndexKey{{Column: 1}}}}
+		})
+		c.snap.Definitions = map[object.OID]*catalog.Definition{sequence: {Sequence: &catalog.Sequence{LocalToGroup: test.local}}}
+		row, entry := access(people, 1, "ann", 7), access(index, test.entryAt, 7)
+		row.Kind, entry.Kind, entry.Table, entry.Index = test.kind, test.kind, people, index
+		if got := targetsOf(c.snap, &workload.Sample{Accesses: []workload.Access{entry, row}}); len(got) != test.targets {
+			t.Errorf("%+v: got %+v", test, got)
+		}
+	}
 }
 
 func TestStatus(t *testing.T) {

@@ -26,7 +26,7 @@ const (
 // groupMove is a move that a policy has requested.
 type groupMove struct {
 	group    object.ID
-	to       object.PartitionID
+	from, to object.PartitionID
 	bytes    int64
 	origin   catalog.PlacementOrigin
 	attempts int
@@ -99,10 +99,12 @@ func (r *round) moveTo(ctx context.Context, to object.PartitionID, moves []group
 		case catalog.Moved, catalog.MoveInProgress:
 			r.report.Moved++
 			r.moved.Add(1)
-			r.recent.add(m.group, to)
+			r.recent.add(m.group, recentMove{to: to, copying: results[i] == catalog.MoveInProgress})
 		case catalog.Locked, catalog.Deferred:
 			if m.attempts++; m.attempts < maxAttempts {
 				retry = append(retry, m)
+			} else if results[i] == catalog.Locked {
+				r.recent.add(m.group, recentMove{to: m.from})
 			}
 		}
 	}
@@ -110,19 +112,22 @@ func (r *round) moveTo(ctx context.Context, to object.PartitionID, moves []group
 }
 
 // recentMoves holds the last move of each group that the loop has moved lately. It corrects the locations in older
-// samples, and provides the cooldown of groups that have no directory entry.
+// samples. It also starts the cooldown for the moves that the directory does not show: those that are in flight, and
+// those that locks have prevented.
 type recentMoves map[object.ID]recentMove
 
 type recentMove struct {
-	to object.PartitionID
-	at time.Time
+	to      object.PartitionID // the source if the move was prevented
+	at      time.Time
+	copying bool // the move continued in the background
 }
 
-func (m *recentMoves) add(group object.ID, to object.PartitionID) {
+func (m *recentMoves) add(group object.ID, move recentMove) {
 	if *m == nil || len(*m) >= maxRecentMoves {
 		*m = make(recentMoves)
 	}
-	(*m)[group] = recentMove{to, time.Now()}
+	move.at = time.Now()
+	(*m)[group] = move
 }
 
 // expire forgets the moves that are older than all samples and than any usual cooldown.

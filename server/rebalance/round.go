@@ -67,6 +67,10 @@ func (r *round) plan(ctx context.Context, busy []status.PlacementGroup) ([]group
 		return nil, err
 	}
 	r.sizes.fill(ctx, r.deps.Monitor, groups)
+	budget, ok := r.budget()
+	if !ok {
+		return nil, nil
+	}
 	regional := r.deps.Oracle.Catalog().RegionTable(r.table)
 	byRegion := make(map[string][]status.PlacementGroup)
 	for _, g := range groups {
@@ -77,7 +81,7 @@ func (r *round) plan(ctx context.Context, busy []status.PlacementGroup) ([]group
 	var explanations []string
 	for _, region := range slices.Sorted(maps.Keys(byRegion)) {
 		groups := byRegion[region]
-		b := r.balanceOf(groups)
+		b := r.balanceOf(groups, budget.Cooldown)
 		r.report.Groups, r.report.Samples = r.report.Groups+len(b.Groups), r.report.Samples+len(b.Samples)
 		requested, version, err := r.deps.Policies.Rebalance(ctx, r.table, region, b)
 		if err != nil {
@@ -85,7 +89,7 @@ func (r *round) plan(ctx context.Context, busy []status.PlacementGroup) ([]group
 		}
 		for _, m := range requested {
 			moves = append(moves, groupMove{
-				group: groups[m.Group].ID, to: object.PartitionID(m.Partition), bytes: b.Groups[m.Group].Bytes,
+				group: groups[m.Group].ID, from: groups[m.Group].Placed.To, to: object.PartitionID(m.Partition), bytes: b.Groups[m.Group].Bytes,
 				origin: catalog.PlacementOrigin{Policy: r.report.Policy, Version: version, Reason: m.Reason},
 			})
 		}
@@ -127,20 +131,20 @@ func (r *round) selectGroups(busy []status.PlacementGroup) []status.PlacementGro
 }
 
 // balanceOf describes groups and their samples to a policy.
-func (r *round) balanceOf(groups []status.PlacementGroup) *placement.Balance {
-	budget, _ := r.budget()
+func (r *round) balanceOf(groups []status.PlacementGroup, cooldown time.Duration) *placement.Balance {
 	b := &placement.Balance{Groups: make([]placement.Group, len(groups))}
 	index := make(map[object.ID]int, len(groups))
+	cooling := func(movedAt time.Time) bool { return cooldown > 0 && time.Since(movedAt) < cooldown }
 	for i := range groups {
 		g := &groups[i]
 		index[g.ID] = i
-		movedAt := r.recent[g.ID].at
-		if g.Placed.From != 0 {
-			movedAt = g.Placed.At
+		partition, last := g.Placed.To, r.recent[g.ID]
+		if last.copying && cooling(last.at) && g.Placed.At.Before(last.at) { // otherwise its source would attract other groups
+			partition = last.to
 		}
 		b.Groups[i] = placement.Group{
-			Key: status.PlacementGroupKey(r.table, g.ID), Partition: uint32(g.Placed.To), Pinned: g.Placed.Pinned,
-			CommandsPerSecond: g.CommandsPerSecond, Regions: g.Regions, InCooldown: budget.Cooldown > 0 && time.Since(movedAt) < budget.Cooldown,
+			Key: status.PlacementGroupKey(r.table, g.ID), Partition: uint32(partition), Pinned: g.Placed.Pinned,
+			CommandsPerSecond: g.CommandsPerSecond, Regions: g.Regions, InCooldown: cooling(last.at) || g.Placed.From != 0 && cooling(g.Placed.At),
 		}
 		if g.Size != nil {
 			b.Groups[i].Objects, b.Groups[i].Bytes = g.Size.Objects, g.Size.Bytes
@@ -150,11 +154,11 @@ func (r *round) balanceOf(groups []status.PlacementGroup) *placement.Balance {
 	return b
 }
 
-// budget returns the current move budget. It reports false if the placement groups no longer exist or have another
-// policy.
+// budget returns the current move budget. It reports false if the placement groups no longer exist, or if their
+// policy or its options have changed.
 func (r *round) budget() (placement.Budget, bool) {
 	g := r.deps.Oracle.Catalog().Groups[r.id]
-	if g == nil || g.Placement.Policy != r.report.Policy {
+	if g == nil || g.Placement.Policy != r.report.Policy || !maps.Equal(g.Placement.Options, r.table.Placement.Options) {
 		return placement.Budget{}, false
 	}
 	own := g.Rules.Budget

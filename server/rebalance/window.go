@@ -33,7 +33,7 @@ type sampleWindow struct {
 type sample struct {
 	targets []target // distinct
 	weight  float64
-	fetched time.Time
+	at      time.Time
 }
 
 // target is a placement group, or anything else in a partition.
@@ -54,8 +54,7 @@ func (s *sample) size() int {
 // update drops old samples, and adds the new ones that accessed a wanted catalog.PlacementGroup.ID.
 func (w *sampleWindow) update(ctx context.Context, source workload.Source, snap *catalog.Snapshot, wanted func(object.TableID) bool) error {
 	defer w.trim()
-	now := time.Now()
-	since, until := w.until, now.Add(-fetchDelay).Round(0)
+	since, until := w.until, time.Now().Add(-fetchDelay).Round(0)
 	if oldest := until.Add(-maxSampleAge); since.Before(oldest) {
 		since = oldest
 	}
@@ -68,7 +67,7 @@ func (w *sampleWindow) update(ctx context.Context, source workload.Source, snap 
 		if at := fetched[i].At; at.Before(since) || !at.Before(until) {
 			continue
 		}
-		s := sample{targets: targetsOf(snap, &fetched[i]), weight: fetched[i].Weight, fetched: now}
+		s := sample{targets: targetsOf(snap, &fetched[i]), weight: fetched[i].Weight, at: fetched[i].At}
 		if slices.ContainsFunc(s.targets, func(t target) bool { return t.group != "" && wanted(t.group.Table()) }) {
 			w.samples, w.bytes = append(w.samples, s), w.bytes+s.size()
 		}
@@ -80,7 +79,7 @@ func (w *sampleWindow) trim() {
 	n := 0
 	for ; n < len(w.samples); n++ {
 		s := &w.samples[n]
-		if len(w.samples)-n <= maxSamples && w.bytes <= maxSampleBytes && time.Since(s.fetched) <= maxSampleAge {
+		if len(w.samples)-n <= maxSamples && w.bytes <= maxSampleBytes && time.Since(s.at) <= maxSampleAge {
 			break
 		}
 		w.bytes -= s.size()
@@ -93,11 +92,11 @@ func (w *sampleWindow) trim() {
 func targetsOf(snap *catalog.Snapshot, s *workload.Sample) (targets []target) {
 	for i := range s.Accesses {
 		a := &s.Accesses[i]
+		if snap.TableByOID(a.Table) == nil || s.IsPortable(a, snap) {
+			continue
+		}
 		if a.Partition == 0 {
 			return nil
-		}
-		if t := snap.TableByOID(a.Table); t == nil || followsTransaction(snap, t, a) {
-			continue
 		}
 		next := target{partition: a.Partition}
 		if len(a.ID) > 0 {
@@ -110,17 +109,6 @@ func targetsOf(snap *catalog.Snapshot, s *workload.Sample) (targets []target) {
 		}
 	}
 	return targets
-}
-
-// followsTransaction reports whether an access goes to the partition that the transaction uses anyway. Each partition has
-// a copy of a reference table, and local_to_group chooses a new key for the partition of its row.
-func followsTransaction(snap *catalog.Snapshot, t *catalog.Table, a *workload.Access) bool {
-	if x := t.PrimaryKeyIndex(); x != nil && a.Index == x.OID && a.Kind == workload.Create {
-		if _, sequence := snap.LocalKeyColumn(t); sequence != nil {
-			return true
-		}
-	}
-	return t.Placement.Replicated
 }
 
 // weights returns the number of transactions of each sampled group that has the given catalog.PlacementGroup.ID.

@@ -32,7 +32,7 @@ func (r *Registry) Rebalances(t *catalog.Table) (defaults placement.Budget, ok b
 	r.mu.RLock()
 	defer r.mu.RUnlock()
 	a := r.capabilities[t.ID]
-	return defaults, a != nil && a.version == t.Version && a.rebalances
+	return placement.Budget{MovesPerSecond: placement.DefaultMovesPerSecond}, a != nil && a.version == t.Version && a.rebalances
 }
 
 // Rebalance sets b.Table and b.Partitions, and asks the table's policy which of b.Groups to move. It returns the

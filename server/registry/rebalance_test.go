@@ -45,6 +45,9 @@ func TestRebalance(t *testing.T) {
 	})
 	f.catalog.policies(catalog.PlacementPolicy{Name: "remote", Plugin: f.program("balances")})
 	until(t, "the plugin declares that it rebalances", func() bool { return f.rebalances(of) })
+	if defaults, _ := f.Rebalances(of); defaults.MovesPerSecond == 0 {
+		t.Error("the plugin may move any number of groups")
+	}
 	if f.rebalances(table("remote", nil)) {
 		t.Error("a table without placement groups was rebalanced")
 	}

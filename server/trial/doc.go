@@ -6,6 +6,7 @@
 // versions then place these rows as if they were new.
 //
 // The predicted single-partition share replays the sampled transactions with each unit in the partition that a version
-// chose. All other accesses, such as those to global index entries, keep their recorded partitions. The prediction
-// ignores pins and the moves that Replace or Rebalance would request later.
+// chose. Other accesses, such as those to global index entries, keep their recorded partitions unless they are
+// portable (workload.Sample.IsPortable). The prediction ignores pins and the moves that Replace or Rebalance would
+// request later.
 package trial

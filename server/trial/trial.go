@@ -247,8 +247,8 @@ func (t *trial) usesOnePartition(s *workload.Sample, placed map[object.ID]object
 	var only object.PartitionID
 	for i := range s.Accesses {
 		a := &s.Accesses[i]
-		if table := t.Catalog.TableByOID(a.Table); table != nil && table.Placement.Replicated && a.Kind == workload.Read {
-			continue // each partition has a copy
+		if s.IsPortable(a, t.Catalog) {
+			continue
 		}
 		p := cmp.Or(placed[t.unitOf(a)], a.Partition)
 		if only = cmp.Or(only, p); p == 0 || p != only {

@@ -74,7 +74,7 @@ func (Policy) Place(_ context.Context, b *placement.Batch) ([]placement.Placemen
 
 // DefaultBudget returns the limits for tables that set none.
 func (Policy) DefaultBudget() placement.Budget {
-	return placement.Budget{MovesPerSecond: 200, BytesPerSecond: 16 << 20, Cooldown: time.Minute}
+	return placement.Budget{MovesPerSecond: placement.DefaultMovesPerSecond, BytesPerSecond: 16 << 20, Cooldown: time.Minute}
 }
 
 // Rebalance returns the moves of the best plan if that plan wins on held-out samples. It always sets b.Status.

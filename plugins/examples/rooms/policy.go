@@ -82,6 +82,9 @@ func lessBusyOfTwo(open []placement.Partition, hash uint64) placement.Placement 
 // as a fraction of the mean partition load.
 const imbalanceTolerance = 0.2
 
+// maxMoves limits the work of one call, which may list thousands of groups.
+const maxMoves = 256
+
 // Rebalance repeatedly moves a placement group to the least busy partition, preferring groups from the busiest
 // partition. It never moves a group whose traffic exceeds half of the load gap between source and destination,
 // because the destination would become the busier of the two. A very busy group therefore stays in place while the
@@ -93,11 +96,11 @@ func (rooms) Rebalance(_ context.Context, b *placement.Balance) ([]placement.Mov
 		s.minGap += imbalanceTolerance * p.CommandsPerSecond / float64(len(b.Partitions))
 	}
 	var moves []placement.Move
-	for {
+	for len(moves) < maxMoves {
 		to := s.leastBusy()
 		i := s.nextGroup(to)
 		if i < 0 {
-			return moves, nil
+			break
 		}
 		from, rate := b.Groups[i].Partition, b.Groups[i].CommandsPerSecond
 		moves = append(moves, placement.Move{Group: i, Partition: to,
@@ -106,6 +109,7 @@ func (rooms) Rebalance(_ context.Context, b *placement.Balance) ([]placement.Mov
 		s.load[from] -= rate
 		s.load[to] += rate
 	}
+	return moves, nil
 }
 
 // rebalancePlan tracks the load that each partition would have after the moves chosen so far.
@@ -132,7 +136,7 @@ func (s *rebalancePlan) nextGroup(to uint32) int {
 	for i, g := range s.Groups {
 		between := s.load[g.Partition] - s.load[to]
 		switch {
-		case to == 0, s.moved[i], g.Pinned, g.CommandsPerSecond == 0, between <= s.minGap, g.CommandsPerSecond > between/2:
+		case to == 0, s.moved[i], g.Pinned, g.InCooldown, g.CommandsPerSecond == 0, between <= s.minGap, g.CommandsPerSecond > between/2:
 		case best < 0 || s.load[g.Partition] > s.load[s.Groups[best].Partition]:
 			best = i
 		}
