@@ -74,5 +74,8 @@ func TestRooms(t *testing.T) {
 }
 
 func TestNearby(t *testing.T) {
-	passes(t, verify.Config{Program: build(t, "nearby"), Table: messages(t)})
+	r := passes(t, verify.Config{Program: build(t, "nearby")}) // the verifier must add placement groups by itself
+	if got := detail(t, r, "rebalances placement groups"); !strings.Contains(got, "after 6 moves") {
+		t.Errorf("the groups that are used from another region did not move: %s", got)
+	}
 }

@@ -67,7 +67,10 @@ type placementUnit struct {
 	key     []string
 	rate    decayingRate
 	regions map[string]decayingRate // the rate by the region of the client's node
-	movedAt time.Time               // when Rebalance last moved it
+	// predatesTrace means that the group may have objects that the trace does not show.
+	predatesTrace bool
+	usedAt        time.Time
+	movedAt       time.Time // when Rebalance last moved it
 }
 
 // decayingRate is an exponentially decaying count of commands. Dividing weight by rateTimeConstant yields commands

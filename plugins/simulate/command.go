@@ -38,8 +38,8 @@ func (w *simulatedCluster) translate(l *trace.Line, region string) (*command, er
 		switch {
 		case t == nil:
 			return nil, fmt.Errorf("trace refers to table %d but does not describe it", a.Table)
-		case a.Key != nil && len(a.Key) != len(t.recorded.Key), a.Kind == trace.Create && a.Key == nil && a.Index == "":
-			return nil, fmt.Errorf("table %s: key has %d columns, expected %d", t.Name, len(a.Key), len(t.recorded.Key))
+		case a.Key != nil && len(a.Key) != len(t.recorded.Key), len(a.Range) > len(t.recorded.Key), a.Kind == trace.Create && a.Key == nil && a.Index == "":
+			return nil, fmt.Errorf("table %s: key has %d columns, expected %d", t.Name, max(len(a.Key), len(a.Range)), len(t.recorded.Key))
 		case w.rows != nil:
 			rows[i] = w.rows.learn(t.recorded, a)
 		}

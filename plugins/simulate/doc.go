@@ -54,5 +54,6 @@
 //
 // Policies see current partition statistics, whereas a database reports values that are several seconds old. Homes are
 // those of the database, except for keys of user-defined types, the index entries that a new layout adds, traces of
-// version 1, and with Config.Partitions. The distribution then still matches. Session hints are not recorded.
+// version 1, and with Config.Partitions. The distribution then still matches. Session hints, pins and require_column
+// are not recorded, so a simulated policy may move groups that a database would keep in place.
 package simulate

@@ -120,6 +120,7 @@ func TestRebalanceInput(t *testing.T) {
 			{Table: 1, Key: []string{"b"}}, {Table: 1, Key: []string{"a"}}, {Table: 1, Index: "email"},
 		}})
 	}
+	lines = slices.Insert(lines, 3, trace.Line{At: noon, Touches: []trace.AccessRecord{{Table: 1, Key: []string{"a"}}, {Table: 1}}}) // no move helps a scan
 	for i := range lines {
 		if err := r.replayLine(ctx, &lines[i], "eu"); err != nil {
 			t.Fatal(err)
@@ -138,8 +139,10 @@ func TestRebalanceInput(t *testing.T) {
 }
 
 // TestColocate checks that the built-in policy colocate learns in a simulation which placement groups belong together.
+// The trace shows none of their rows.
 func TestColocate(t *testing.T) {
 	user := hashed(1, "user")
+	user.Key, user.Columns = []string{"id", "n"}, append(user.Columns, trace.Column{Name: "n", Type: "bigint"})
 	w := newWorkload(4, user)
 	for i := range w.lines[1].Partitions {
 		w.lines[1].Partitions[i].RaftGroup = uint32(i)
@@ -147,7 +150,7 @@ func TestColocate(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 2))
 	for range 6000 { // one minute
 		pair := 2 * random.IntN(40)
-		w.command(trace.AccessRecord{Table: 1, Key: []string{fmt.Sprint(pair)}}, trace.AccessRecord{Table: 1, Key: []string{fmt.Sprint(pair + 1)}})
+		w.command(trace.AccessRecord{Table: 1, Range: []string{fmt.Sprint(pair)}}, trace.AccessRecord{Table: 1, Range: []string{fmt.Sprint(pair + 1)}})
 	}
 	r := simulate(t, Config{Traces: []string{w.write(t)}, Candidate: PolicyChoice{Policy: "colocate", TableOptions: map[string]string{"placement.group": "id"}}})
 	if o := r.Outcomes[0]; o.SinglePartitionShare < 0.7 || r.Outcomes[1].SinglePartitionShare > 0.5 || o.Rebalanced == 0 || o.RebalanceStatus == "" {

@@ -188,6 +188,7 @@ func (p *pluginPolicy) configure(ctx context.Context, options placement.Options,
 		out.replace = ask(true)
 	}
 	if accepted.Rebalances {
+		out.defaultBudget.MovesPerSecond = placement.DefaultMovesPerSecond
 		out.rebalance = func(ctx context.Context, b *placement.Balance) ([]placement.Move, error) {
 			moves, _, err := p.plugin.Rebalance(ctx, options, b)
 			return moves, err

@@ -29,6 +29,7 @@ type sample struct {
 func (w *simulatedCluster) recordTraffic(c *command, units []*placementUnit, fixed []uint32) {
 	for _, at := range units {
 		at.rate.add(c.at)
+		at.usedAt = c.at
 		if at.rebalanced() && c.region != "" {
 			if at.regions == nil {
 				at.regions = make(map[string]decayingRate)
@@ -38,7 +39,7 @@ func (w *simulatedCluster) recordTraffic(c *command, units []*placementUnit, fix
 			at.regions[c.region] = rate
 		}
 	}
-	if slices.ContainsFunc(units, (*placementUnit).rebalanced) {
+	if !c.everywhere && slices.ContainsFunc(units, (*placementUnit).rebalanced) {
 		w.samples = append(w.samples, sample{c.at, units, fixed})
 	}
 	for len(w.samples) > maxSamples || len(w.samples) > 0 && c.at.Sub(w.samples[0].at) > maxSampleAge {
@@ -60,7 +61,7 @@ func (w *simulatedCluster) rebalance(ctx context.Context, now time.Time) error {
 	w.lastRebalance = now
 	groups := make(map[string][]*placementUnit) // by schema and group name
 	for _, at := range w.units {
-		if at.rebalanced() {
+		if at.rebalanced() && now.Sub(at.usedAt) <= maxSampleAge {
 			at.rate.decay(now)
 			name := at.table.Schema + "\x00" + at.table.GroupName
 			groups[name] = append(groups[name], at)
@@ -113,7 +114,7 @@ func (w *simulatedCluster) balanceOf(busy []*placementUnit, now time.Time, coold
 	index := make(map[*placementUnit]int, len(busy))
 	for i, at := range busy {
 		g := placement.Group{
-			Key: at.key, Partition: at.partition, Objects: at.objects, Bytes: at.bytes, CommandsPerSecond: at.rate.perSecond(now),
+			Key: at.key, Partition: at.partition, Objects: max(at.objects, 1), Bytes: at.bytes, CommandsPerSecond: at.rate.perSecond(now),
 			InCooldown: now.Sub(at.movedAt) < cooldown,
 		}
 		for region, rate := range at.regions {

@@ -49,10 +49,9 @@ func (w *simulatedCluster) replayCommand(ctx context.Context, c *command) error 
 }
 
 // footprint returns the distinct placement units that a command uses, which must have been placed. It also returns the
-// partitions of everything else that the command uses.
+// partitions of everything else that the command uses, and sets c.everywhere if a search needs all partitions.
 func (w *simulatedCluster) footprint(c *command) (units []*placementUnit, touched map[uint32]bool) {
 	touched, seen := make(map[uint32]bool), make(map[*placementUnit]bool)
-	everywhere := c.everywhere
 	for i := range c.accesses {
 		t := &c.accesses[i]
 		table := w.tables[t.Table]
@@ -72,13 +71,13 @@ func (w *simulatedCluster) footprint(c *command) (units []*placementUnit, touche
 		case w.hasSingleHome(table, t):
 			touched[w.home(table, t.Range)] = true
 		default:
-			everywhere = true
+			c.everywhere = true
 		}
 	}
 	for _, slot := range c.slots {
 		touched[w.slotHome(slot)] = true
 	}
-	for i := 0; everywhere && i < len(w.partitions); i++ {
+	for i := 0; c.everywhere && i < len(w.partitions); i++ {
 		touched[w.partitions[i].ID] = true
 	}
 	return units, touched
@@ -91,7 +90,7 @@ func (w *simulatedCluster) drop(name string) {
 		return
 	}
 	delete(w.objects, name)
-	if w.resizeUnit(o.unit, -1, -o.bytes); o.unit.objects == 0 {
+	if w.resizeUnit(o.unit, -1, -o.bytes); o.unit.objects == 0 && !o.unit.predatesTrace {
 		delete(w.units, o.unit.name)
 	}
 }
@@ -253,7 +252,7 @@ func (w *simulatedCluster) placeUnits(ctx context.Context, q *placementRequest, 
 		}
 		at := &placementUnit{name: q.names[i], partition: to}
 		if len(q.table.Group) > 0 {
-			at.table, at.key = q.table, q.keys[i][:len(q.table.Group)]
+			at.table, at.key, at.predatesTrace = q.table, q.keys[i][:len(q.table.Group)], !created
 		}
 		w.units[at.name] = at
 	}

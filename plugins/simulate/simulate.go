@@ -36,7 +36,7 @@ type Config struct {
 	Logger   *slog.Logger // receives plugin output; nil discards it
 }
 
-// maxPartitions is the upper limit of Config.Partitions.
+// maxPartitions limits the partitions of a simulation.
 const maxPartitions = 1024
 
 func (c Config) withDefaults() (Config, error) {
@@ -85,7 +85,7 @@ func Run(ctx context.Context, cfg Config) (*Report, error) {
 	}
 	for {
 		line, region, err := in.nextLine()
-		if err != nil {
+		if err := cmp.Or(err, ctx.Err()); err != nil {
 			return nil, err
 		}
 		if line == nil {
@@ -194,11 +194,16 @@ func (r *replayer) replayLine(ctx context.Context, l *trace.Line, region string)
 		r.oldFormat = true
 		r.report.appendUnique(&r.report.Notes, "the trace is from an older server and lacks index entries and foreign key checks, so the shares may be too high")
 	case l.Table != nil:
+		if err := checkTable(l.Table); err != nil {
+			return fmt.Errorf("table %s: %w", l.Table.Name, err)
+		}
 		for _, w := range r.clusters {
 			if err := w.setTable(ctx, l.Table); err != nil {
 				return err
 			}
 		}
+	case len(l.Partitions) > maxPartitions:
+		return fmt.Errorf("trace has more than %d partitions", maxPartitions)
 	case l.Partitions != nil:
 		r.updatePartitions(l.Partitions)
 	case l.Dropped > 0:
@@ -225,6 +230,19 @@ func (r *replayer) replayLine(ctx context.Context, l *trace.Line, region string)
 				return err
 			}
 		}
+	}
+	return nil
+}
+
+// checkTable rejects the descriptions that no server writes, and that the simulation cannot handle.
+func checkTable(t *trace.Table) error {
+	switch p := &t.Placement; {
+	case len(t.Key) == 0:
+		return errors.New("trace does not name the key's columns")
+	case !slices.Equal(p.Group, t.Key[:min(len(p.Group), len(t.Key))]):
+		return errors.New("key does not start with the placement group's columns")
+	case !containsAll(t.Key, p.Columns):
+		return errors.New("key does not contain the hashed columns")
 	}
 	return nil
 }

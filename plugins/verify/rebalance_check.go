@@ -47,16 +47,29 @@ func (t *verifier) checkRebalance(ctx context.Context) (string, error) {
 	return "", errors.New("never stops moving groups")
 }
 
-// sampleBalance returns placement groups with skewed traffic: a few of them receive most of the commands.
+// sampleBalance returns placement groups with skewed traffic: a few of them receive most of the commands. Every
+// third group is used mostly from another region, and each transaction uses two neighbouring groups.
 func sampleBalance(table placement.Table) *placement.Balance {
 	b := &placement.Balance{Table: &table, Partitions: samplePartitions()}
 	values := sampleBatch(table, 20).Objects
 	for i := range values {
 		g := placement.Group{Partition: 1, Objects: 100, Bytes: 10_000, CommandsPerSecond: 1000 / float64(i+1), Pinned: i == 3}
+		g.Regions = map[string]float64{"eu": g.CommandsPerSecond}
+		if i%3 == 0 {
+			g.Regions = map[string]float64{"eu": 0.1 * g.CommandsPerSecond, "us": 0.9 * g.CommandsPerSecond}
+		}
 		for _, name := range table.Group {
 			g.Key = append(g.Key, values[i].Values[table.Column(name)].Text)
 		}
 		b.Groups = append(b.Groups, g)
+	}
+	for i := range 1000 {
+		first := 2 * i % len(b.Groups)
+		s := placement.Sample{Groups: []int{first, first + 1}, Weight: float64(1 + i%2)}
+		if i%7 == 0 {
+			s.OtherPartitions = []uint32{b.Partitions[i%len(b.Partitions)].ID}
+		}
+		b.Samples = append(b.Samples, s)
 	}
 	return b
 }

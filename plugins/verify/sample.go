@@ -7,7 +7,8 @@ import (
 	"github.com/ssmr/ssmr/plugins/placement"
 )
 
-// samplePartitions returns the four partitions that the checks use, two in each of two regions.
+// samplePartitions returns the four partitions that the checks use, two in each of two regions. Each has its own
+// Raft group.
 func samplePartitions() []placement.Partition {
 	list := make([]placement.Partition, 4)
 	for i := range list {
@@ -17,7 +18,7 @@ func samplePartitions() []placement.Partition {
 		}
 		list[i] = placement.Partition{
 			ID: uint32(i + 1), Objects: int64(1000 * (i + 1)), Bytes: int64(100_000 * (i + 1)), CommandsPerSecond: float64(10 * i),
-			Labels: map[string]string{"region": region},
+			Labels: map[string]string{"region": region}, RaftGroup: uint32(i),
 		}
 	}
 	return list
