@@ -50,9 +50,10 @@
 // spans them commits in a single log entry.
 //
 // The workload colocate needs neither PostgreSQL nor pgbench. It uses four Raft groups and one placement group per
-// person. Each transaction updates two friends, a person and all of their friends (posts), or two random people. Each
-// variant runs until the policy has stopped moving, which takes minutes. If gpmetis is installed (Debian: metis), the
-// policy must reach 80 % of its single-partition share between friends.
+// person. Each transaction updates two friends, two friends after all friendships have changed (shift), a person and all
+// of their friends (posts), or two random people. Each variant runs until the policy has stopped moving, for at most 28
+// measurements. The cooldown of moves is two measurements. If gpmetis is installed (Debian: metis), the policy must
+// reach 80 % of its single-partition share between friends, before and after the shift.
 //
 // The workloads scaleout and pauses need neither PostgreSQL nor pgbench. scaleout reads or updates random keys on
 // clusters with the default layout. One machine cannot show how throughput grows, so it reports the CPU time of the

@@ -73,7 +73,7 @@ func main() {
 	var clients, only, clusterSizes string
 	var o options
 	flag.StringVar(&clients, "clients", "", "comma-separated client counts (default 1,16,64,256; for tpcb 1,8,64); for scaleout, the clients per node (default 64)")
-	flag.DurationVar(&o.time, "time", 0, "duration of one measurement (default 5s; for scaleout and placement 3s, for colocate 10s)")
+	flag.DurationVar(&o.time, "time", 0, "duration of one measurement (default 5s; for scaleout and placement 3s)")
 	flag.IntVar(&o.rounds, "rounds", 2, "number of measurements per system; the systems alternate")
 	flag.IntVar(&o.backupMegabytes, "backup-megabytes", 1000, "size of the table in the backup benchmark")
 	flag.StringVar(&only, "only", "read,update,hot,insert", "comma-separated workloads. Others are:\n  read_only, read_write: sysbench OLTP\n  tpcc: TPC-C transactions\n  tpcb: pgbench's tpcb-like at scales 1 and 10\n  transfer1, transfer2: transactions on one partition and on two\n  transfer1s, transfer2s: the same as a single statement\n  contended, contendeds: transfers among 10 accounts\n  shares: varying percentages of two-partition transfers\n  tls: reads with and without TLS, for each system\nThese must be given alone:\n  tpch: TPC-H queries\n  copy: COPY of 1,000,000 rows, in and out\n  backup: BACKUP and RESTORE against pg_dump and pg_restore\n  scans: statements that read 500,000 rows\n  indexbuilds: index builds on 1,000,000 rows under load (ssmr only)\n  scaleout: CPU time per transaction on 3, 6 and 12 nodes (ssmr only)\n  pauses: the longest client pause during a join, splits and an election (ssmr only)\n  placement: the latency of an ORM's transaction with and without placement, at several round-trip times (ssmr only)\n  colocate: the policy colocate on a social graph, against hash and METIS (ssmr only)\nThese run without PostgreSQL:\n  policyinserts: inserts, by placement policy\n  tenants, tenantsnear: transactions on five objects of a tenant, with all clients on one node or near their tenants\n  rooms: a chat application, by placement policy\n  joins: orders and their lines, by placement policy\n  indexes: overhead of a local index\n  groupmove: moving a large placement group under load\n")
@@ -87,7 +87,7 @@ func main() {
 	flag.StringVar(&o.graph, "graph", "", "path of an edge list for -only colocate, with two numbers per line; the default is a generated graph with communities")
 	flag.IntVar(&o.query, "query", 0, "run only this TPC-H query; 0 runs all")
 	flag.StringVar(&clusterSizes, "cluster-sizes", "3,6,12", "comma-separated numbers of nodes for -only scaleout; ratios refer to the first")
-	flag.StringVar(&o.variants, "variants", "", "comma-separated variants for -only scaleout (default all): read, update, multi1 or multi10, each optionally followed by -leader; for -only colocate: friends, posts or random")
+	flag.StringVar(&o.variants, "variants", "", "comma-separated variants for -only scaleout (default all): read, update, multi1 or multi10, each optionally followed by -leader; for -only colocate: friends, shift, posts or random")
 	flag.StringVar(&o.profileDir, "profile-dir", "", "existing directory in which -only scaleout saves a CPU profile of each node and variant")
 	flag.Parse()
 	o.only = strings.Split(only, ",")
@@ -96,7 +96,7 @@ func main() {
 	case "tpcb":
 		defaultClients = "1,8,64"
 	case "colocate":
-		defaultClients, defaultTime = "16", 10*time.Second
+		defaultClients = "16"
 	case "scaleout":
 		defaultClients, defaultTime = "64", 3*time.Second
 	case "placement":

@@ -108,9 +108,8 @@ func (g *socialGraph) metis(dir string, partitions int) ([]int, error) {
 
 // locality describes how well a placement suits a list of transactions.
 type locality struct {
-	single     float64 // percentage of transactions that use one partition
-	partitions float64 // mean per transaction
-	skew       float64 // load of the busiest partition, relative to the mean
+	single float64 // percentage of transactions that use one partition
+	skew   float64 // load of the busiest partition, relative to the mean
 }
 
 // localityOf evaluates the placement that where gives for each person.
@@ -123,7 +122,7 @@ func localityOf(transactions [][]int, where []int, partitions int) (l locality) 
 			load[where[person]]++
 			total++
 		}
-		if l.partitions += float64(len(used)) / n; len(used) == 1 {
+		if len(used) == 1 {
 			l.single += 100 / n
 		}
 	}
