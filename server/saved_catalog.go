@@ -54,17 +54,19 @@ func (n *Node) keepCatalogSaved(ctx context.Context, saved *catalog.Snapshot) {
 	if len(saved.Partitions) == 0 {
 		saved = nil
 	}
+	failing := false
 	for pause := time.Duration(0); ; {
 		stopping := !backoff.Sleep(ctx, pause)
 		started, next := time.Now(), n.cache.Catalog()
 		if n.votesIn(object.OracleRaftGroup) {
 			next = nil
 		}
-		if next != saved {
-			if err := saveCatalog(n.state, next); err != nil {
+		if next != saved || failing {
+			err := saveCatalog(n.state, next)
+			if err != nil && !failing {
 				n.log.Warn("could not save a copy of the catalog", "error", err)
 			}
-			saved = next
+			saved, failing = next, err != nil
 		}
 		if stopping {
 			return
