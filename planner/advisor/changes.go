@@ -2,6 +2,7 @@ package advisor
 
 import (
 	"fmt"
+	"math"
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
@@ -29,10 +30,7 @@ func changesTo(s *schema, l layout) (changes []Change, altered []*table) {
 	}
 	for _, t := range altered {
 		if l.addsLocalIDs(t) {
-			changes = append(changes, Change{
-				Statement: fmt.Sprintf("ALTER SEQUENCE %s SET (local_to_group = true);", t.qualify(t.sequence.Name)),
-				Reason:    fmt.Sprintf("Inserts into table %q stay in one partition. Each row then uses about %d values of the sequence.", t.Name, len(s.catalog.Partitions)),
-			})
+			changes = append(changes, alterSequence(s, t))
 		}
 	}
 	return changes, altered
@@ -46,6 +44,14 @@ func prerequisitesOf(s *schema, l layout) (statements []string) {
 		}
 	}
 	return statements
+}
+
+func alterSequence(s *schema, t *table) Change {
+	reason := fmt.Sprintf("Inserts into table %q stay in one partition. Each row then uses about %d values of the sequence.", t.Name, len(s.catalog.Partitions))
+	if min(t.sequence.Sequence.Max, catalog.MaxOf(t.Columns[t.DeclaredKey()[0]].Type)) <= math.MaxInt32 {
+		reason += " That can waste almost half of the key's range, so consider the type bigint."
+	}
+	return Change{Statement: fmt.Sprintf("ALTER SEQUENCE %s SET (local_to_group = true);", t.qualify(t.sequence.Name)), Reason: reason}
 }
 
 func alterTable(s *schema, t *table, c *choice) Change {

@@ -79,6 +79,8 @@ func (p *parser) statement() (ast.Statement, error) {
 		return p.copy()
 	case "comment":
 		return p.comment()
+	case "security":
+		return p.securityLabel()
 	case "discard":
 		return p.discard()
 	case "vacuum", "analyze", "analyse":

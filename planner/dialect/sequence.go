@@ -47,6 +47,31 @@ func (p *parser) alterSequence() (ast.Statement, error) {
 	return a, err
 }
 
+// securityLabel parses SECURITY LABEL FOR ssmr ON SEQUENCE, with which pg_dump restores the parameter of a sequence. It
+// returns the equivalent ALTER SEQUENCE. Other security labels are not supported.
+func (p *parser) securityLabel() (ast.Statement, error) {
+	start := p.i
+	a := &ast.AlterSequence{Pos: p.pos()}
+	if !p.acceptWords("security", "label", "for") || p.advance().Text != "ssmr" || !p.acceptWords("on", "sequence") {
+		p.i = start
+		return p.unsupportedStatement()
+	}
+	var err error
+	if a.Name, err = p.qualifiedName(); err != nil {
+		return nil, err
+	}
+	if err := p.expectWord("is"); err != nil {
+		return nil, err
+	}
+	option := ast.Option{Pos: p.pos(), Name: "local_to_group"}
+	reset := p.acceptWord("null")
+	if !reset {
+		option.Name, err = p.stringLiteral()
+	}
+	a.Parameters = &ast.SetOptions{Pos: option.Pos, Reset: reset, Options: []ast.Option{option}}
+	return a, err
+}
+
 // dropSequence parses DROP SEQUENCE.
 func (p *parser) dropSequence() (ast.Statement, error) {
 	d := &ast.DropSequence{Pos: p.pos()}

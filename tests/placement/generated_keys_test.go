@@ -125,6 +125,12 @@ func TestGeneratedKeys(t *testing.T) {
 		s.want("SELECT reloptions IS NULL FROM pg_class WHERE relname = 'unused'", "false")
 		s.exec("ALTER SEQUENCE unused RESET (local_to_group)")
 		s.want("SELECT reloptions IS NULL FROM pg_class WHERE relname = 'unused'", "true")
+		s.wantError("SECURITY LABEL FOR ssmr ON SEQUENCE unused IS 'secret'", "22023")
+		s.wantError("SECURITY LABEL FOR selinux ON SEQUENCE unused IS 'local_to_group'", "0A000")
+		s.exec("SECURITY LABEL FOR ssmr ON SEQUENCE unused IS 'local_to_group'")
+		s.want("SELECT label FROM pg_seclabels WHERE objname = 'unused'", "local_to_group")
+		s.exec("SECURITY LABEL FOR ssmr ON SEQUENCE unused IS NULL")
+		s.want("SELECT count(*) FROM pg_seclabel WHERE objoid = 'unused'::regclass", "0")
 	})
 	run("new partition", func(s keySession) {
 		s.exec("ALTER SEQUENCE by_hash_id_seq SET (local_to_group = true)")
