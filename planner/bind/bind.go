@@ -250,7 +250,7 @@ func (b *Binder) finish(p *plan.Plan) error {
 	}
 	b.Names.addDependencies(p)
 	b.security.addDependencies(p)
-	p.RequiredPrivileges, p.CallsSession = b.Privileges.required, b.Exprs.callsSession
+	p.RequiredPrivileges, p.CallsVolatile = b.Privileges.required, b.Exprs.callsVolatile
 	p.Cacheable = p.Cacheable && !b.Exprs.literals.DependsOnTimeOrCatalog()
 	return nil
 }

@@ -71,7 +71,7 @@ func (b *ExprBinder) call(e *ast.Call, p *ClauseContext) (expr.Expr, error) {
 			}
 		}
 		call, err := expr.NewFunction(e.Name, slices.DeleteFunc(x, isOutParameter)...)
-		b.callsSession = b.callsSession || err == nil && expr.HasVolatileSessionCall(call)
+		b.callsVolatile = b.callsVolatile || err == nil && (expr.HasVolatileSessionCall(call) || expr.VolatilityOf(call) == expr.Volatile)
 		return call, err
 	})
 }

@@ -59,7 +59,7 @@ type ExprBinder struct {
 	optimizer  *optimize.Planner
 	bindings   *QueryBindings // nil unless the caller asked for QueryBindings
 
-	callsSession bool // see plan.Plan.CallsSession
+	callsVolatile bool // see plan.Plan.CallsVolatile
 
 	format   datum.Format // the session's settings for parsing literals
 	rowTypes rowTypeRegistry

@@ -19,7 +19,10 @@ func (m *modifyBinder) planWithQuery(a *setClauseBinder, checks []command.RowChe
 		set = a.allAssignments()
 	}
 	m.table.Lock = &plan.Lock{Mode: command.ForUpdate, RequiresUnchanged: m.binder.ctes.isMerge, Implied: true}
-	if m.kind == command.Update && !rekeys {
+	// An ORM assigns the placement group columns even if they are unchanged, and that must not block foreign key checks.
+	// A row that does change its group is locked FOR UPDATE when it is deleted from the old one.
+	assignsKey := func(s command.Assignment) bool { return slices.Contains(t.DeclaredKey(), s.Column) }
+	if m.kind == command.Update && (!rekeys || t.Grouped() && t.HiddenKey() && !slices.ContainsFunc(set, assignsKey)) {
 		m.table.Lock.Mode = command.ForNoKeyUpdate
 	}
 	q := &logical.Select{From: m.table, Where: m.where, Output: m.newRow(set)}

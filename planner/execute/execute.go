@@ -119,7 +119,7 @@ func New(cfg Config, deps Dependencies) (*Executor, error) {
 		deps.Clock = systemClock{}
 	}
 	x := &Executor{cfg: cfg, deps: deps, traffic: traffic.New(deps.Clock.Now)}
-	x.hints.Cache = grouphints.New(groupHintBytes)
+	x.hints.Cache, x.hints.maxLoadBytes = grouphints.New(groupHintBytes), maxHintLoadBytes
 	x.router = routing.New(routing.Config{MaxRounds: cfg.MaxRounds, RetryBudget: cfg.RetryBudget, Logger: cfg.Logger, Rand: cfg.Rand},
 		deps.Catalog, deps.Directory, deps.Partitions)
 	x.moves = move.New(move.Config{RelocateQueue: cfg.RelocateQueue, Logger: cfg.Logger, Now: deps.Clock.Now}, move.Dependencies{

@@ -325,10 +325,10 @@ func lockAllRows(ctx context.Context, e *Execution, t *catalog.Table, where expr
 // watchesRegrouping reports whether the statement must notice rows of t that change their placement group after it has
 // found them. Such a row gets another id, and READ COMMITTED would take it for deleted.
 func (e *Execution) watchesRegrouping(t *catalog.Table) bool {
-	return e.tx != nil && e.tx.opts.ReadCommitted && t.Follows()
+	return e.tx != nil && e.tx.opts.ReadCommitted && (t.Follows() || hasGuessableGroups(t))
 }
 
-// errRegrouped restarts a statement that has found a follower's row, but could not lock it under the same id.
+// errRegrouped restarts a statement that has found a row, but could not lock it under the same id.
 func errRegrouped(t *catalog.Table) error {
 	return routing.MarkRestartable(errConflict(t, &command.Conflict{}))
 }

@@ -14,76 +14,126 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// localAttempt is a first attempt to execute a statement in a guessed placement group. If the guess cannot be
-// confirmed, the attempt fails with errNotAtHome before it has had an effect or returned a row. The zero value means
-// that the statement is not making such an attempt.
+// maxAttemptResultBytes limits the result that an attempt computes before it returns the first row. A larger result is
+// streamed from a snapshot of all partitions.
+const maxAttemptResultBytes = 4 << 20
+
+// localAttempt is an attempt to execute a statement in a guessed placement group. If the guess cannot be confirmed, the
+// attempt fails with errNotAtHome before it has had an effect or returned a row. The zero value means that the
+// statement is not making such an attempt.
 type localAttempt struct {
 	// access is the statement's only access path, if the statement reads, locks or writes the guessed rows directly.
 	access *plan.Access
-	// expected is the number of rows that the access must find to confirm the guess.
-	expected int
-	lookup   idLookup
-	guessed  rowsByKey
+	locks  bool // the access locks or writes its rows
+	// byIndex means that the guesses come from an unlocked read of the global index, and not from hints.
+	byIndex bool
+	// expected is the number of rows that must exist to confirm the guess. existing counts the rows that the access has
+	// locked and seen, whether or not they match its condition.
+	expected, existing int
+	lookup             idLookup
+	guessed            rowsByKey
 
 	// homeSnapshot is true if the statement reads a snapshot of the guessed partition instead of one of all partitions.
 	homeSnapshot bool
 }
 
-// planLocalAttempt returns the attempt that suits the statement. ok is false if there is none.
-func (e *Execution) planLocalAttempt() (attempt localAttempt, ok bool) {
-	validated := e.tx != nil && !e.tx.opts.ReadCommitted
+// hasGuessableGroups reports whether a statement may select rows of t without naming their placement group.
+func hasGuessableGroups(t *catalog.Table) bool { return t.Grouped() && t.HiddenKey() }
+
+// tryLocally makes the local attempts that suit the statement. If done is false, the statement must still be executed.
+func (e *Execution) tryLocally(ctx context.Context) (done bool, err error) {
+	attempt, ok := e.firstAttempt()
+	for ok {
+		if err := e.makeAttempt(ctx, &attempt); !errors.Is(err, errNotAtHome) {
+			return true, err
+		}
+		failed := attempt
+		if attempt, ok = e.attemptAfter(&failed); !ok && failed.locks && failed.access.ByHintedKey() && e.tx != nil {
+			// Without a snapshot, READ COMMITTED would lock the index entries before the rows. That could deadlock with a
+			// DELETE, and would make SKIP LOCKED wait.
+			if err := e.scanner.takeStatementSnapshot(ctx); err != nil {
+				return true, err
+			}
+		}
+	}
+	return false, nil
+}
+
+// firstAttempt returns the attempt to start with. ok is false if none suits the statement.
+func (e *Execution) firstAttempt() (attempt localAttempt, ok bool) {
 	if !slices.ContainsFunc(e.plan.Tables, hasGuessableGroups) || e.settings.Cursor ||
 		e.tx == nil && e.settings.MaxStaleness > 0 || e.tx != nil && (e.tx.reads.snapshot != nil || e.tx.ChangesSchema()) {
 		return attempt, false
 	}
-	query, isQuery := e.plan.ExecutedPlan().Root.(*plan.Query)
+	_, isQuery := e.plan.ExecutedPlan().Root.(*plan.Query)
 	switch a, locks, filter := e.plan.OnlyAccess(); {
 	case a == nil:
 	case !locks && isQuery && a.ByHintedKey() && a.Entries.IsSingleKey():
 		return localAttempt{access: a}, true
-	case locks && (a.ByHintedKey() || a.ParentKeys != nil && !validated):
+	case locks && (a.ByHintedKey() || a.ParentKeys != nil && !e.validatesReads()):
 		// A second attempt would give a row a second chance to pass a condition such as random() < 0.5.
-		return localAttempt{access: a}, filter == nil || expr.VolatilityOf(filter) != expr.Volatile
+		return localAttempt{access: a, locks: true}, filter == nil || expr.VolatilityOf(filter) != expr.Volatile
 	}
-	if !isQuery || validated || e.plan.CallsSession || e.plan.ReadsAndWrites() || e.plan.ExecutedPlan().LockOf(query.Stage) != nil ||
-		e.tx == nil && e.plan.ByGlobalIndex() || len(e.x.deps.Catalog.Catalog().Partitions) == 1 {
-		return attempt, false
-	}
-	guessable := func(s *plan.Scan) bool { return s.Access.ByHintedKey() || s.Access.ParentKeys != nil }
-	return localAttempt{homeSnapshot: true}, slices.ContainsFunc(e.plan.ExecutedPlan().Scans(query.Stage), guessable) &&
-		!slices.ContainsFunc(e.plan.Tables, func(t *catalog.Table) bool { return !t.Grouped() && !t.Placement.Replicated && !t.IsView() })
+	return localAttempt{homeSnapshot: true}, e.suitsHomeSnapshot()
 }
 
-// hasGuessableGroups reports whether a statement may select rows of t without naming their placement group.
-func hasGuessableGroups(t *catalog.Table) bool { return t.Grouped() && t.HiddenKey() }
-
-// tryLocally makes a local attempt, if one suits the statement. If done is false, the statement must still be executed.
-func (e *Execution) tryLocally(ctx context.Context) (done bool, err error) {
-	attempt, ok := e.planLocalAttempt()
-	if !ok {
-		return false, nil
+// attemptAfter returns the attempt that follows a failed one. ok is false if there is none.
+func (e *Execution) attemptAfter(failed *localAttempt) (attempt localAttempt, ok bool) {
+	switch {
+	case failed.access == nil || e.validatesReads():
+		return attempt, false
+	case failed.access.ParentKeys != nil: // the parent may be in the guessed group, but have no matching child
+		return localAttempt{homeSnapshot: true}, e.suitsHomeSnapshot()
 	}
+	return localAttempt{access: failed.access, locks: failed.locks, byIndex: true}, len(failed.guessed) > 0
+}
+
+// validatesReads reports whether the statement is in a transaction whose reads are validated.
+func (e *Execution) validatesReads() bool { return e.tx != nil && !e.tx.opts.ReadCommitted }
+
+// suitsHomeSnapshot reports whether a snapshot of one guessed partition may suffice for the statement, and the statement
+// can be repeated if it does not.
+func (e *Execution) suitsHomeSnapshot() bool {
+	p := e.plan.ExecutedPlan()
+	if e.validatesReads() || e.plan.CallsVolatile || p.LocksRows || p.HasModifyingCTE() || len(e.x.deps.Catalog.Catalog().Partitions) == 1 ||
+		slices.ContainsFunc(e.plan.Tables, func(t *catalog.Table) bool { return !t.Grouped() && !t.Placement.Replicated && !t.IsView() }) {
+		return false
+	}
+	suits := false
+	switch root := p.Root.(type) {
+	case *plan.Query:
+		suits = p.LockOf(root.Stage) == nil && (e.tx != nil || !p.ByGlobalIndex())
+	case *plan.Modify: // it locks nothing before it has read the snapshot, unless a subquery does
+		suits = e.tx != nil && p.LockOf(nil) == nil
+	case *plan.ModifyRows: // it has a savepoint
+		suits = e.tx != nil
+	}
+	return suits && slices.ContainsFunc(p.Accesses(), func(a *plan.Access) bool { return a.ByHintedKey() || a.ParentKeys != nil })
+}
+
+// makeAttempt executes or opens the statement. If it fails with errNotAtHome, the execution can begin again, and attempt
+// has the guesses that were made.
+func (e *Execution) makeAttempt(ctx context.Context, attempt *localAttempt) (err error) {
 	params := e.env.Params
-	e.scanner.attempt = attempt
+	e.scanner.attempt = *attempt
 	if e.tx != nil && attempt.hasSeveralKeys() { // some rows may be locked or written before one is missed
 		err = e.tx.withSavepoint(func() error { return e.beginLocally(ctx) })
 	} else {
 		err = e.beginLocally(ctx)
 	}
-	if !errors.Is(err, errNotAtHome) {
-		if made := &e.scanner.attempt; err == nil && len(made.guessed) > 0 {
-			made.lookup.confirmed(made.guessed)
+	if *attempt = e.scanner.attempt; err == nil && len(attempt.guessed) > 0 {
+		attempt.lookup.confirmed(attempt.guessed)
+	}
+	if errors.Is(err, errNotAtHome) {
+		if e.rows != nil {
+			e.rows.Close()
 		}
-		return true, err
+		e.run.Close()
+		e.scanner.releaseSnapshot()
+		e.rows, e.env.Params, e.scanner, e.writer, e.constraints = nil, params, scanner{e: e}, writer{e: e}, constraintEnforcer{e: e}
+		e.prepare()
 	}
-	if e.rows != nil {
-		e.rows.Close()
-	}
-	e.run.Close()
-	e.scanner.releaseSnapshot()
-	e.rows, e.env.Params, e.scanner, e.writer = nil, params, scanner{e: e}, writer{e: e}
-	e.prepare()
-	return false, nil
+	return err
 }
 
 // beginLocally executes or opens the statement, and reads as much of a query's result as it takes to confirm the guess.
@@ -95,7 +145,7 @@ func (e *Execution) beginLocally(ctx context.Context) error {
 		return nil
 	}
 	if e.scanner.attempt.homeSnapshot && e.plan.ReadsAfterFirstRow() {
-		input := e.rows
+		input := &attemptResult{Rows: e.rows, bytesLeft: min(maxAttemptResultBytes, e.settings.workMem()/2)}
 		e.rows = nil // Materialize closes it
 		rows, err := e.run.Materialize(ctx, input)
 		if err != nil {
@@ -121,10 +171,11 @@ func (a *localAttempt) hasSeveralKeys() bool {
 func (a *localAttempt) isOneCommand() bool { return a.access != nil && !a.hasSeveralKeys() }
 
 // guess returns the probable rows of the keys. It reads the global index, without a lock, for keys that have no guess.
-func (a *localAttempt) guess(ctx context.Context, l idLookup, keys []object.ID) (rowsByKey, error) {
-	guessed, err := l.guess(ctx, keys)
-	if err != nil {
-		return nil, err
+func (a *localAttempt) guess(ctx context.Context, l idLookup, keys []object.ID) (guessed rowsByKey, err error) {
+	if !a.byIndex {
+		if guessed, err = l.guess(ctx, keys); err != nil {
+			return nil, err
+		}
 	}
 	a.lookup, a.guessed = l, guessed
 	l.e.stats.RecordGroupHints(len(guessed), 0)
@@ -143,9 +194,10 @@ func (a *localAttempt) guess(ctx context.Context, l idLookup, keys []object.ID) 
 // expects reports whether an access must find its rows to confirm a guess.
 func (a *localAttempt) expects(access *plan.Access) bool { return a.access == access && a.expected > 0 }
 
-// check fails with errNotAtHome if an access has found too few rows to confirm the guess.
+// check fails with errNotAtHome if an access has seen too few rows to confirm the guess. found is the number of rows
+// that it knows to exist.
 func (a *localAttempt) check(access *plan.Access, found int64) error {
-	if a.access == access && found < int64(a.expected) {
+	if a.access == access && max(found, int64(a.existing)) < int64(a.expected) {
 		return errNotAtHome
 	}
 	return nil
@@ -159,18 +211,19 @@ func (sc *scanner) takeGuessedSnapshot(ctx context.Context) error {
 	return errNotAtHome
 }
 
-// guessPartition returns the partition that a query's lookups will probably read, or 0 if there is no guess. The guessed
-// placement group becomes the current one.
+// guessPartition returns the partition that the statement's lookups will probably read, or 0 if there is no guess. The
+// guessed placement group becomes the current one.
 func (sc *scanner) guessPartition(ctx context.Context) object.PartitionID {
 	e := sc.e
-	p := e.plan.ExecutedPlan()
-	query, ok := p.Root.(*plan.Query)
-	if !ok || !slices.ContainsFunc(e.plan.Tables, hasGuessableGroups) {
+	if !slices.ContainsFunc(e.plan.Tables, hasGuessableGroups) {
 		return 0
 	}
-	for _, s := range p.Scans(query.Stage) {
+	subquery := e.env.Subquery
+	defer func() { e.env.Subquery = subquery }()
+	e.env.Subquery = nil // a subquery's scan would need the guess itself
+	for _, a := range e.plan.Accesses() {
 		// A scan whose keys depend on other rows has no guess, or an error, before those rows are read.
-		if t, id, err := sc.guessFirstObject(ctx, s.Access); err == nil && id != "" {
+		if t, id, err := sc.guessFirstObject(ctx, a); err == nil && id != "" {
 			e.locality().note(t, id)
 			return e.currentPartition(ctx)
 		}
@@ -204,6 +257,21 @@ func (sc *scanner) guessFirstObject(ctx context.Context, a *plan.Access) (*catal
 	}
 	rows, err := l.guess(ctx, keys[:1])
 	return l.table, rows[keys[0]], err
+}
+
+// attemptResult is a row stream that fails with errNotAtHome if it becomes too large.
+type attemptResult struct {
+	operator.Rows
+	bytesLeft int64
+}
+
+// Next implements operator.Rows.
+func (r *attemptResult) Next(ctx context.Context) ([]datum.Datum, bool, error) {
+	row, ok, err := r.Rows.Next(ctx)
+	if r.bytesLeft -= operator.RowBytes(row); ok && r.bytesLeft < 0 {
+		return nil, false, errNotAtHome
+	}
+	return row, ok, err
 }
 
 // peekedRows is a row stream whose first row has already been read.

@@ -5,50 +5,18 @@ import (
 	"context"
 	"maps"
 	"slices"
-	"sync/atomic"
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/planner/execute/grouphints"
 	"github.com/ssmr/ssmr/planner/execute/interrupt"
 	"github.com/ssmr/ssmr/planner/plan"
-	"github.com/ssmr/ssmr/planner/status"
 )
-
-// groupHintBytes is the capacity of a node's hints. It suffices for about 200,000 integer keys.
-const groupHintBytes = 16 << 20
 
 // maxCurrentGroupKeys is the largest number of keys for which a lookup tries the current placement group. More keys
 // probably belong to many groups.
 const maxCurrentGroupKeys = 256
-
-// groupHints holds a node's hints and counts their use.
-type groupHints struct {
-	*grouphints.Cache
-	hits   atomic.Int64 // keys whose rows were found without the global index
-	misses atomic.Int64 // keys that were looked up in the global index
-}
-
-func (h *groupHints) counters() []status.Counter {
-	return []status.Counter{
-		{Name: "group_hint_hits", Value: h.hits.Load()},
-		{Name: "group_hint_misses", Value: h.misses.Load()},
-		{Name: "group_hint_bytes", Value: h.Bytes()},
-	}
-}
-
-// remember records the placement group of an index entry that is being created, if its index enforces the primary
-// key. The index may still be being built, as after a table rewrite.
-func (h *groupHints) remember(n *globalIndex, entry object.ID, values []datum.Datum) {
-	if !n.index.Primary || n.index.InGroup || !n.table.Grouped() {
-		return
-	}
-	if row, err := n.rowOf(values); err == nil {
-		h.Put(entry, n.table.DirectoryID(row))
-	}
-}
 
 // idLookup finds rows by a declared primary key for which plan.UsesGroupHints is true. It identifies a key by the ID
 // of its index entry. See DESIGN.md for why a row that is found in a guessed placement group is the right one.
@@ -171,6 +139,7 @@ func (l idLookup) readIndex(ctx context.Context, keys []object.ID, read objectRe
 	}
 	l.e.x.hints.misses.Add(int64(len(keys)))
 	l.e.stats.RecordGroupHints(0, len(keys))
+	l.e.x.loadHintsIfDue(n, len(entries))
 	rows := make(rowsByKey, len(entries))
 	for i, key := range keys {
 		if err := interrupt.Poll(ctx, i); err != nil {
@@ -203,16 +172,15 @@ func (l idLookup) find(ctx context.Context, keys []object.ID, read objectReader)
 	return rows, err
 }
 
-// resolve returns the IDs of the rows that an access selects by the given keys. Set locks if the caller will lock the
-// rows.
-func (l idLookup) resolve(ctx context.Context, a *plan.Access, keys []object.ID, locks bool) (o plan.ResolvedKeys, err error) {
+// resolve returns the IDs of the rows that an access selects by the given keys.
+func (l idLookup) resolve(ctx context.Context, a *plan.Access, keys []object.ID) (o plan.ResolvedKeys, err error) {
 	sc := &l.e.scanner
 	var rows rowsByKey
 	switch read := sc.consistentReader(l.table); {
 	case sc.attempt.access == a:
 		rows, err = sc.attempt.guess(ctx, l, keys)
 		sc.attempt.expected = len(rows)
-	case read != nil && (!locks || sc.snapshotOf(l.table) == nil || l.e.watchesRegrouping(l.table)): // see objectsBy
+	case read != nil:
 		rows, err = l.find(ctx, keys, read)
 	default: // READ COMMITTED would not notice if an entry changed before its row was locked
 		rows, err = l.readIndex(ctx, keys, sc.reader(command.ForKeyShare))

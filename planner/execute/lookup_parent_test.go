@@ -32,6 +32,7 @@ func TestChildrenAreFoundInTheirParentsGroup(t *testing.T) {
 		} else { // the fake does not report the partitions of a range write outside a transaction
 			f.want(nil, update, "1 1")
 		}
+		f.local("SELECT tenant FROM project WHERE id = (SELECT project FROM task WHERE id = 211)", "2")
 		f.local("SELECT p.tenant FROM task t JOIN project p ON p.id = t.project WHERE t.id = 211", "2")
 		f.local("SELECT count(*) FROM task t JOIN project p ON p.id = t.project WHERE t.project = 21", "2")
 		for sql, want := range map[string]string{
@@ -47,6 +48,19 @@ func TestChildrenAreFoundInTheirParentsGroup(t *testing.T) {
 				t.Errorf("%s: %q, want %q", sql, rows, want)
 			}
 		}
+	})
+}
+
+func TestWritesWithSnapshotStayInTheGroup(t *testing.T) {
+	withFollowers(t, func(t *testing.T, f *tenants) {
+		if f.options == nil || !f.options.ReadCommitted {
+			return
+		}
+		f.local("DELETE FROM task WHERE project = 21 AND n = 5 RETURNING id", "")
+		f.local("UPDATE task SET n = 1 WHERE id IN (SELECT id FROM task WHERE project = 21 ORDER BY id LIMIT 1) RETURNING id", "211")
+		f.local("UPDATE project SET n = (SELECT count(*) FROM task WHERE project = 21) WHERE id = 21 RETURNING n", "2")
+		f.local("UPDATE project p SET n = (SELECT sum(n) FROM task WHERE project = p.id) WHERE id = 21 RETURNING n", "1")
+		f.local("UPDATE task t SET n = p.tenant FROM project p WHERE p.id = t.project AND t.id = 211 RETURNING t.n", "2")
 	})
 }
 

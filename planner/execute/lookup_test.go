@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -31,6 +32,8 @@ func withTenants(t *testing.T, test func(t *testing.T, f *tenants)) {
 				t.Fatal(err)
 			}
 			t.Cleanup(x.Close)
+			f.x.LimitHintLoads(0) // tests count the requests of statements
+			x.LimitHintLoads(0)
 			f.other = &fixture{t: t, w: f.w, x: x, s: f.s}
 			with := " WITH ('placement.group' = 'tenant', 'placement.group_name' = 'tenants')"
 			f.run("CREATE TABLE project (id int PRIMARY KEY, tenant int NOT NULL, n int NOT NULL DEFAULT 0)" + with)
@@ -100,13 +103,16 @@ func TestLookupByIDIsOneRequest(t *testing.T) {
 			{"SELECT count(*) FROM project WHERE id = 21", "1"},
 			{"SELECT tenant FROM project WHERE id = 31 FOR UPDATE", "3"},
 			{"UPDATE project SET n = n + 1 WHERE id = 41 RETURNING n", "1"},
+			{"UPDATE project SET n = 9 WHERE id = 41 AND n = 5 RETURNING n", ""},
+			{"DELETE FROM project WHERE id = 41 AND n = 5 RETURNING n", ""},
+			{"SELECT tenant FROM project WHERE id = 31 AND n = 5 FOR UPDATE", ""},
 		} {
 			if rows, requests := f.do(c[0]); rows != c[1] || len(requests) != 1 {
 				t.Errorf("%s: %q from partitions %v, want %q from one request", c[0], rows, requests, c[1])
 			}
 		}
-		if hits := f.counter("group_hint_hits"); hits != 5 {
-			t.Errorf("%d hits, want 5", hits)
+		if hits := f.counter("group_hint_hits"); hits != 8 {
+			t.Errorf("%d hits, want 8", hits)
 		}
 	})
 }
@@ -147,6 +153,26 @@ func TestHintsAreLearned(t *testing.T) {
 	})
 }
 
+// TestHintsOfSmallTableAreLoaded checks that one miss gives a node the hints of a whole table, unless it is too large.
+func TestHintsOfSmallTableAreLoaded(t *testing.T) {
+	for limit, wantMisses := range map[int64]int64{1 << 20: 1, 1000: 8} {
+		withTenants(t, func(t *testing.T, f *tenants) {
+			f.fixture = f.other
+			f.x.LimitHintLoads(limit)
+			for tenant := 1; tenant <= 8; tenant++ {
+				tx := f.begin()
+				if f.want(tx, fmt.Sprintf("SELECT tenant FROM project WHERE id = %d1", tenant), fmt.Sprint(tenant)); tx != nil {
+					f.commit(tx)
+				}
+				f.x.AwaitBackground()
+			}
+			if misses := f.counter("group_hint_misses"); misses != wantMisses {
+				t.Errorf("with a limit of %d bytes, %d keys were looked up in the index, want %d", limit, misses, wantMisses)
+			}
+		})
+	}
+}
+
 // TestStaleHints runs each statement with a hint that another node has just invalidated.
 func TestStaleHints(t *testing.T) {
 	withTenants(t, func(t *testing.T, f *tenants) {
@@ -163,6 +189,8 @@ func TestStaleHints(t *testing.T) {
 			{"UPDATE project SET n = n + 1 WHERE id = 21 RETURNING n", "1", ""},
 			{"UPDATE project SET n = n + 1 WHERE id IN (21, 22) RETURNING n", "1 1", "1"},
 			{"UPDATE project SET tenant = tenant + 1 WHERE id = 21 RETURNING tenant", "8", ""},
+			{"UPDATE project SET n = (SELECT tenant FROM project WHERE id = 22) WHERE id = 21 RETURNING n", "2", ""},
+			{"UPDATE project a SET n = b.tenant FROM project b WHERE a.id = 22 AND b.id = 21 RETURNING a.n", "7", ""},
 			{"DELETE FROM project WHERE id = 21 RETURNING tenant", "7", ""},
 		}
 		for _, s := range statements {
@@ -211,6 +239,78 @@ func TestParentRowLockBlocksWriters(t *testing.T) {
 			f.other.fails(nil, sql, "55P03")
 		}
 		f.commit(tx)
+	})
+}
+
+// TestUnchangedGroupDoesNotBlockForeignKeyChecks runs the UPDATE with which an ORM saves all columns of a parent.
+func TestUnchangedGroupDoesNotBlockForeignKeyChecks(t *testing.T) {
+	withTenants(t, func(t *testing.T, f *tenants) {
+		tx := f.x.Begin(execute.TransactionOptions{ReadCommitted: true})
+		f.must(tx, "INSERT INTO note VALUES (2, 1, 21)")
+		f.s.LockTimeout = 20 * time.Millisecond
+		f.do("UPDATE project SET tenant = 2, n = 1 WHERE id = 21")
+		f.commit(tx)
+	})
+}
+
+// TestSkipLockedDoesNotWaitForIndexEntry skips a row that another transaction has deleted, with and without a hint.
+func TestSkipLockedDoesNotWaitForIndexEntry(t *testing.T) {
+	withTenants(t, func(t *testing.T, f *tenants) {
+		tx := f.x.Begin(execute.TransactionOptions{ReadCommitted: true})
+		f.must(tx, "DELETE FROM project WHERE id = 21")
+		for _, f.fixture = range []*fixture{f.fixture, f.other} {
+			f.s.LockTimeout = 20 * time.Millisecond
+			if rows, _ := f.do("SELECT 1 FROM project WHERE id = 31", "SELECT id FROM project WHERE id IN (21, 22) FOR UPDATE SKIP LOCKED"); rows != "22" {
+				t.Errorf("got %q", rows)
+			}
+		}
+		tx.Rollback()
+	})
+}
+
+// TestWriteDuringChangeOfGroup moves a row to another placement group just before a READ COMMITTED statement locks it.
+func TestWriteDuringChangeOfGroup(t *testing.T) {
+	withTenants(t, func(t *testing.T, f *tenants) {
+		if f.options == nil || !f.options.ReadCommitted {
+			return
+		}
+		for _, sql := range []string{
+			"UPDATE project SET n = 1 WHERE id = 21 RETURNING id",
+			"UPDATE project SET n = (SELECT count(*) FROM project) WHERE id = 21 RETURNING id",
+			"UPDATE project SET n = 1 WHERE id IN (SELECT id - 1 FROM project WHERE id = 22) RETURNING id",
+			"UPDATE project a SET n = b.n FROM project b WHERE a.id = 21 AND b.id = 22 RETURNING a.id",
+			"SELECT id FROM project WHERE id = 21 AND EXISTS (SELECT FROM project) FOR UPDATE",
+		} {
+			var moved atomic.Bool
+			f.w.SetHook(func(step string, _ object.PartitionID) error {
+				if step == "lock" && !moved.Swap(true) {
+					f.other.must(nil, "UPDATE project SET tenant = tenant % 8 + 1 WHERE id = 21")
+				}
+				return nil
+			})
+			tx := f.begin()
+			f.want(tx, sql, "21")
+			f.w.SetHook(nil)
+			f.commit(tx)
+		}
+	})
+}
+
+// TestLargeResultIsStreamed checks that an attempt does not compute a large result before the first row.
+func TestLargeResultIsStreamed(t *testing.T) {
+	withTenants(t, func(t *testing.T, f *tenants) {
+		if f.options != nil {
+			return
+		}
+		f.s.WorkMem = 256 << 10
+		e, err := f.start(t.Context(), "SELECT generate_series(1, 1000000000), (SELECT n FROM project WHERE id = 22) FROM project WHERE id = 21")
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer e.Close()
+		if row, ok, err := e.Next(t.Context()); !ok || row[0].Int() != 1 {
+			t.Errorf("first row: %v, %v", row, err)
+		}
 	})
 }
 

@@ -66,7 +66,7 @@ func (wr *writer) modifyObjects(ctx context.Context, m *plan.Modify, objects pla
 	if err := w.run(ctx); err != nil {
 		return err
 	}
-	if err := e.scanner.attempt.check(m.Access, w.affected); err != nil {
+	if err := e.scanner.attempt.check(m.Access, max(w.affected, w.existing)); err != nil {
 		return err
 	}
 	if err := w.finish(ctx, e, c, nil); err != nil {

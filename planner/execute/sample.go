@@ -106,28 +106,43 @@ func (x *Executor) countRows(ctx context.Context, t *catalog.Table) (rows int64,
 	read := &command.Read{Table: t.ID, Schema: t.Version, Spans: []command.Span{command.TableSpan(t.ID)},
 		PushdownExpr: command.EncodePushdownExpr(&command.PushdownExpr{Aggregates: []*expr.Aggregate{count}})}
 	for _, p := range x.deps.Catalog.Catalog().Partitions {
-		chunk, err := x.router.Read(ctx, nil, p.ID, t, read, nil)
-		for {
-			if err == nil && chunk.Err != nil {
-				err = chunk.Err
-			}
-			if err != nil {
-				return 0, err
-			}
-			for _, b := range chunk.Rows {
-				row, err := decodeRow(ctx, b, nil, 1, false)
-				if err != nil {
-					return 0, err
-				}
-				rows += row[0].Int()
-			}
-			if chunk.Cursor.IsZero() {
-				break
-			}
-			chunk, err = x.deps.Partitions.Next(ctx, p.ID, chunk.Cursor)
+		err := x.readPartition(ctx, p.ID, t, read, 1, func(row []datum.Datum) (bool, error) {
+			rows += row[0].Int()
+			return true, nil
+		})
+		if err != nil {
+			return 0, err
 		}
 	}
 	return rows, nil
+}
+
+// readPartition sends a read to one partition, outside any statement, and calls visit with each row until it returns
+// false. width is the number of columns in a row.
+func (x *Executor) readPartition(ctx context.Context, p object.PartitionID, t *catalog.Table, read *command.Read, width int, visit func([]datum.Datum) (bool, error)) error {
+	chunk, err := x.router.Read(ctx, nil, p, t, read, nil)
+	for ; err == nil; chunk, err = x.deps.Partitions.Next(ctx, p, chunk.Cursor) {
+		if chunk.Err != nil {
+			return chunk.Err
+		}
+		for _, b := range chunk.Rows {
+			row, err := decodeRow(ctx, b, nil, width, false)
+			more := err == nil
+			if more {
+				more, err = visit(row)
+			}
+			if !more {
+				if !chunk.Cursor.IsZero() {
+					x.deps.Partitions.CloseCursor(p, chunk.Cursor)
+				}
+				return err
+			}
+		}
+		if chunk.Cursor.IsZero() {
+			break
+		}
+	}
+	return err
 }
 
 // partition samples about quota rows from one partition. whole is true if these are all of its rows.

@@ -67,7 +67,7 @@ func (sc *scanner) objectsBy(a *plan.Access, locks bool) (plan.ResolvedKeys, err
 		return plan.ResolvedKeys{}, err
 	}
 	if plan.UsesGroupHints(a.Table, a.Index) {
-		return idLookup{e, a.Table, a.Index}.resolve(ctx, a, named.IDs, locks)
+		return idLookup{e, a.Table, a.Index}.resolve(ctx, a, named.IDs)
 	}
 	n, err := newGlobalIndex(a.Table, a.Index)
 	if err != nil {
@@ -79,7 +79,7 @@ func (sc *scanner) objectsBy(a *plan.Access, locks bool) (plan.ResolvedKeys, err
 	}
 	var existing map[object.ID][]datum.Datum
 	switch {
-	case !a.Index.Unique && locks && e.watchesRegrouping(a.Table): // the entries may be outdated when the rows are locked
+	case !a.Index.Unique && locks && a.Table.Follows() && e.watchesRegrouping(a.Table): // the entries may be outdated when the rows are locked
 		return a.Resolve(&e.env)
 	case !a.Index.Unique:
 		if existing, err = sc.findRange(ctx, entries, &named, locks); err == nil && len(existing) > e.x.cfg.LookUpRows {

@@ -277,6 +277,7 @@ func (sc *scanner) readLocked(ctx context.Context, tx *Transaction, s *plan.Scan
 	for {
 		row, ok, err := k.Next(ctx)
 		if !ok {
+			sc.attempt.existing += k.existing
 			return found, lockError(s, err)
 		}
 		if err := e.env.Spend(lockWork); err != nil {

@@ -33,6 +33,8 @@ type pointReadRows struct {
 	inPlace bool // see DecodeInPlace
 	guessed bool // the single object's placement group is a guess, so its absence gives errNotAtHome
 
+	existing int // number of objects that exist, whether or not they pass the filter; set by the first call of Next
+
 	begun   bool
 	batches []routing.Batch
 	answers []readResponse // responses whose rows have not all been returned yet
@@ -63,7 +65,12 @@ func (r *pointReadRows) Next(ctx context.Context) ([]datum.Datum, bool, error) {
 		if err := r.fetch(ctx); err != nil {
 			return nil, false, err
 		}
-		if r.guessed && (r.Items[0].NoLocation || len(r.answers[0].chunk.Absent) > 0) {
+		for i := range r.answers {
+			if a := &r.answers[i]; a.chunk != nil {
+				r.existing += len(a.batch.Items) - len(a.chunk.Absent)
+			}
+		}
+		if r.guessed && (r.Items[0].NoLocation || r.existing == 0) {
 			return nil, false, errNotAtHome
 		}
 	}

@@ -26,6 +26,7 @@ type writeOperation struct {
 	isUpdate    bool          // the command is an upsert of rows that are known to exist
 
 	affected   int64
+	existing   int64 // number of the items that exist, whether or not they pass the filter
 	output     writeOutput
 	updates    relocationCandidates
 	evaluation evaluationState

@@ -214,6 +214,9 @@ func (w *writeOperation) evaluateBatches(ctx context.Context, batches []routing.
 	}
 	if w.ranges.spans == nil && !w.tx.locks.exceedsLimit(len(w.Items)) {
 		mode := w.cmd.Kind.WriteLock()
+		if w.isUpdate {
+			mode = command.Update.WriteLock()
+		}
 		if len(batches) == 1 {
 			return w.evaluateLocking(ctx, batches[0], requests[0], mode)
 		}

@@ -42,6 +42,7 @@ type returnedRow struct {
 // collectOutput must not fail. The memory is still bounded, because partitions limit the size of their results.
 func (w *writeOperation) collectOutput(ctx context.Context, batch routing.Batch, result *command.Result) error {
 	w.affected += result.Affected
+	w.existing += int64(len(batch.Items) - len(result.Absent))
 	o := &w.output
 	if !o.wanted {
 		return nil

@@ -22,6 +22,18 @@ func (a *Access) ByHintedKey() bool {
 	return a.Entries != nil && len(a.Or) == 0 && UsesGroupHints(a.Table, a.Index)
 }
 
+// Accesses returns the access paths of all tables that a statement reads, locks, updates or deletes from.
+func (p *Plan) Accesses() (all []*Access) {
+	p = p.ExecutedPlan()
+	if m, ok := p.Root.(*Modify); ok {
+		all = append(all, m.Access)
+	}
+	if source, ok := p.source(); ok {
+		p.eachScan(source, func(s *Scan, _ bool) { all = append(all, s.Access) })
+	}
+	return all
+}
+
 // OnlyAccess returns the access path of a statement that reads a single table once, or nil for any other statement.
 // locks is true if the statement locks or writes the rows that it finds. filter is the rest of its condition.
 func (p *Plan) OnlyAccess() (a *Access, locks bool, filter expr.Expr) {

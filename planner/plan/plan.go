@@ -62,8 +62,8 @@ type Plan struct {
 	// ReadsGlobalIndex means that some scan in the plan finds its rows through a global index or through their
 	// parents, without locking them. That takes two reads, which must see the same snapshot.
 	ReadsGlobalIndex bool
-	// CallsSession means that the statement calls a function that may change the session, such as nextval.
-	CallsSession bool
+	// CallsVolatile means that the statement calls a volatile function, such as nextval or random.
+	CallsVolatile bool
 	// Cacheable means that the plan may be cached by statement text and parameter types for as long as Tables are
 	// current. DDL is bound again for each execution.
 	Cacheable bool

@@ -94,6 +94,7 @@ var sections = []struct {
 			serving(func(s *Serving, out series) { out.add(float64(s.Cache.Redirects)) })},
 		{"ssmr_group_hint_hits_total", counter, "", "Primary key values whose rows were found in a guessed placement group, without the global index.", fromCounter("group_hint_hits")},
 		{"ssmr_group_hint_misses_total", counter, "", "Primary key values that were looked up in the global index, because their placement group was unknown or the guess was not confirmed.", fromCounter("group_hint_misses")},
+		{"ssmr_group_hint_loads_total", counter, "", "Times that this node has loaded the hints of a whole table in the background.", fromCounter("group_hint_loads")},
 		{"ssmr_group_hint_bytes", gauge, "", "Size of this node's hints from primary key values to placement groups.", fromCounter("group_hint_bytes")},
 		{"ssmr_moves_total", counter, "", "Objects and placement groups that this node has moved as the oracle's leader. A placement group counts once.",
 			serving(func(s *Serving, out series) { out.add(float64(s.Moves.Moved)) })},

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"testing"
+	"time"
 
 	"github.com/jackc/pgx/v5"
 
@@ -13,7 +14,7 @@ import (
 )
 
 // TestReferenceApplicationStaysInOnePartition checks that placement alone makes the unchanged reference application
-// single-partition, at both isolation levels, and also after its tenants have moved.
+// single-partition, at both isolation levels, and also after its tenants have moved and its node has restarted.
 func TestReferenceApplicationStaysInOnePartition(t *testing.T) {
 	node := harness.Start(t, 1, "--raft-groups", "4").Nodes[0]
 	conn := harness.Connect(t, node)
@@ -59,6 +60,18 @@ func TestReferenceApplicationStaysInOnePartition(t *testing.T) {
 		apply(fmt.Sprintf("MOVE GROUP tenants WHERE id %% 4 = %d TO PARTITION %d", p-1, p))
 	}
 	wantLocal("after the moves")
+
+	node.Terminate()
+	node.Start()
+	node.WaitReady(time.Minute)
+	conn = harness.Connect(t, node)
+	share(1) // its misses make the node load the hints
+	for ctx := harness.StepContext(t); count(t, conn, "SELECT sum(value) FROM ssmr.counters WHERE name = 'group_hint_loads'") == 0; time.Sleep(10 * time.Millisecond) {
+		if ctx.Err() != nil {
+			t.Fatal("the node has loaded no hints")
+		}
+	}
+	wantLocal("after a restart")
 
 	if updates, comments := count(t, conn, "SELECT sum(n) FROM project"), count(t, conn, "SELECT count(*) FROM comment WHERE body = 'hello'"); updates != committed || comments != committed {
 		t.Errorf("%d transactions left %d updates and %d comments", committed, updates, comments)

@@ -46,8 +46,9 @@ func (w *FakeCluster) await(ctx context.Context, r *rowlocks.Request) error {
 // awaitWriteLocks waits until no transaction other than owner holds a lock on ids or on the targets of writes. The
 // caller must call the returned function after it has executed the writes.
 func (w *FakeCluster) awaitWriteLocks(ctx context.Context, owner object.TransactionID, writes []*command.Write, ids []object.ID) (passed func(), err error) {
-	r := &rowlocks.Request{Owner: owner, Mode: command.ForUpdate, IDs: ids}
+	r := &rowlocks.Request{Owner: owner, Mode: command.ForNoKeyUpdate, IDs: ids}
 	for _, cmd := range writes {
+		r.Mode = r.Mode.Stronger(cmd.Kind.WriteLock())
 		for i := range cmd.Targets {
 			r.IDs = append(r.IDs, cmd.Targets[i].ID)
 		}

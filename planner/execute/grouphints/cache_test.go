@@ -33,3 +33,20 @@ func TestPutReplacesAndRemoves(t *testing.T) {
 		t.Errorf("got %q and %d bytes after a removal", c.Get("key"), c.Bytes())
 	}
 }
+
+func TestInsertsDoNotEvictUsedHints(t *testing.T) {
+	const capacity = 10_000
+	c := New(capacity)
+	c.Put("found", "a")
+	c.PutInserted("inserted and used", "b")
+	c.Get("inserted and used")
+	c.PutInserted("inserted", "c")
+	for i := range 1000 {
+		c.PutInserted(object.ID(strconv.Itoa(i)), "d")
+	}
+	for key, want := range map[object.ID]object.ID{"found": "a", "inserted and used": "b", "inserted": "", "999": "d"} {
+		if got := c.Get(key); got != want || c.Bytes() > capacity {
+			t.Errorf("%s: got %q with %d bytes, want %q", key, got, c.Bytes(), want)
+		}
+	}
+}
