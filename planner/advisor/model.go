@@ -8,9 +8,9 @@ import (
 	"github.com/ssmr/ssmr/internal/workload"
 )
 
-// hintCapacity is the mean number of rows whose placement group a node remembers. A full cache of hints discards half of
-// them at a time, so this is three quarters of the maximum.
-const hintCapacity = 140_000
+// hintCapacity is the mean number of looked-up rows whose placement group a node remembers. It is less than the capacity
+// of grouphints.Cache, which reserves a part for new rows and discards half of its hints at a time.
+const hintCapacity = 100_000
 
 // cause is the reason why a transaction visits a site. If a transaction visits several partitions, the advice names
 // the greatest cause among the visits that leave its main partition.
