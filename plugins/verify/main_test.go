@@ -89,6 +89,10 @@ func (f faulty) Place(_ context.Context, b *placement.Batch) ([]placement.Placem
 			if len(o.Values) > 0 && (o.Values[0].Null || o.Values[0].Text == "") {
 				panic("no value")
 			}
+		case "null_hangs":
+			if len(o.Values) > 0 && o.Values[0].Null {
+				time.Sleep(time.Hour)
+			}
 		case "fragile":
 			if len(o.Values) > 0 && o.Values[0].Null {
 				os.Exit(2)
@@ -181,6 +185,23 @@ func TestPanicIsOneFault(t *testing.T) {
 				t.Errorf("failed %q, known %q:\n%s", failed, known, b.String())
 			}
 		})
+	}
+}
+
+// TestTimeoutIsNoCrash checks that the restart after repeated timeouts does not fail the next check.
+func TestTimeoutIsNoCrash(t *testing.T) {
+	t.Parallel()
+	report, err := Run(context.Background(), Config{Program: hosttest.InstallPlugin(t, t.TempDir(), "null_hangs"), Deadline: time.Second})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if report.OK() {
+		t.Error("a plugin that hangs passed verification")
+	}
+	for _, c := range report.Checks {
+		if !c.OK && !strings.Contains(c.Detail, "did not respond") {
+			t.Errorf("%s: %s", c.Name, c.Detail)
+		}
 	}
 }
 

@@ -78,6 +78,11 @@ func (h panicHandler) WithGroup(name string) slog.Handler {
 // errCrashed means that a request made the plugin exit.
 var errCrashed = errors.New("plugin crashed")
 
+// isOutage reports whether a check failed because the plugin's process ended.
+func isOutage(err error) bool {
+	return errors.Is(err, errCrashed) || errors.Is(err, host.ErrUnavailable)
+}
+
 // awaitRestart waits until a new process has replaced the one that exited. By then all output of the old process
 // has been read.
 func (t *verifier) awaitRestart(ended host.ProcessID) {

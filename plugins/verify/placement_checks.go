@@ -95,7 +95,7 @@ func (t *verifier) checkDeadline(ctx context.Context) (string, error) {
 		switch {
 		case errors.Is(err, host.ErrTimeout):
 			if missed++; missed > maxLateCalls {
-				return "", fmt.Errorf("%d of %d calls took longer than %s", missed, len(times)+1, t.cfg.Deadline)
+				return "", fmt.Errorf("in %d of %d calls, %w", missed, len(times)+1, err)
 			}
 		case err != nil:
 			return "", err
@@ -135,6 +135,8 @@ func (t *verifier) checkSurvives(ctx context.Context, b *placement.Batch) (strin
 	_, err := t.placeBatch(ctx, b)
 	s := t.plugin.Status()
 	switch {
+	case errors.Is(err, host.ErrTimeout): // the host may already have killed the process
+		return "", err
 	case errors.Is(err, host.ErrUnavailable), s.PID != pid:
 		return "", errCrashed
 	case err == nil:

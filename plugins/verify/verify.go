@@ -111,6 +111,7 @@ type verifier struct {
 	rebalances      bool     // the policy implements placement.Rebalancer
 	section         string   // heading for the checks that are now running
 	panics          *panicLog
+	late            host.ProcessID // the last process that failed a check by timing out
 	report          Report
 }
 
@@ -219,11 +220,20 @@ func (t *verifier) check(name, consequence string, try func() (string, error)) b
 		running = t.plugin.CurrentProcess()
 	}
 	detail, err := try()
+	if isOutage(err) && t.late != 0 && (running == t.late || running == 0) {
+		// The host restarts a plugin that times out repeatedly. That restart is not a failure of this check.
+		t.awaitRestart(running)
+		running = t.plugin.CurrentProcess()
+		detail, err = try()
+	}
+	if errors.Is(err, host.ErrTimeout) {
+		t.late = running
+	}
 	c.OK, c.Detail = err == nil, detail
 	if err != nil {
 		c.Detail = err.Error()
 	}
-	if t.plugin != nil && (errors.Is(err, errCrashed) || errors.Is(err, host.ErrUnavailable)) {
+	if t.plugin != nil && isOutage(err) {
 		t.awaitRestart(running)
 		if reason, known := t.panics.take(); reason != "" {
 			c.Detail, c.Duplicate = reason, known
