@@ -157,3 +157,12 @@ func TestColocate(t *testing.T) {
 		t.Errorf("%+v", r)
 	}
 }
+
+func TestAllTablesRejected(t *testing.T) {
+	w := newWorkload(4, hashed(1, "user"), hashed(2, "post"))
+	w.command(trace.AccessRecord{Table: 1, Key: []string{"1"}})
+	_, err := Run(t.Context(), Config{Traces: []string{w.write(t)}, Candidate: PolicyChoice{Policy: "colocate"}})
+	if text := fmt.Sprint(err); strings.Count(text, "moves only placement groups") != 1 || !strings.Contains(text, "--table-option [<table>:]placement.group=") {
+		t.Errorf("got %s", text)
+	}
+}

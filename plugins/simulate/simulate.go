@@ -109,6 +109,8 @@ type replayer struct {
 	first    time.Time
 	// oldFormat means that a recording has version 1, which lacks index entries and the partitions of accesses.
 	oldFormat bool
+	// rejection explains why the candidate rejected the first table that it rejected.
+	rejection error
 }
 
 // newSimulatedCluster returns an empty cluster. tableOptions are the options that the selector applies.
@@ -147,6 +149,9 @@ func (r *replayer) selectorFor(c PolicyChoice, p simulatedPolicy, candidate bool
 		}
 		var wrong *placement.OptionError
 		if errors.As(err, &wrong) && len(r.cfg.Tables) == 0 && !own {
+			if candidate && r.rejection == nil {
+				r.rejection = fmt.Errorf("table %s: %w; set it with --table-option [<table>:]%s=<value>", t.Name, err, wrong.Option)
+			}
 			note := fmt.Sprintf("table %s keeps its recorded policy because %s rejects it: %v", t.Name, p.name(), err)
 			out, err = r.selectRecorded(ctx, t)
 			out.note = strings.TrimSuffix(note+"; "+out.note, "; ")
@@ -281,8 +286,12 @@ func (r *replayer) updatePartitions(recorded []trace.Partition) {
 // finish builds the report.
 func (r *replayer) finish() (*Report, error) {
 	out := r.report
-	if len(out.Tables) == 0 {
-		return nil, fmt.Errorf("no table is placed by the policy: %s", strings.Join(r.clusters[0].notes, "; "))
+	switch {
+	case len(out.Tables) > 0:
+	case r.rejection != nil:
+		return nil, fmt.Errorf("the policy rejects every table, starting with %w", r.rejection)
+	default:
+		return nil, errors.New("no table is placed by the policy: the trace contains none of the selected tables")
 	}
 	if err := r.checkOptionTables(); err != nil {
 		return nil, err
