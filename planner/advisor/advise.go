@@ -83,6 +83,16 @@ type Crossing struct {
 // Advise computes the advice. It fails only if ctx ends, or with an error of in.LookUp or in.Reserve.
 func Advise(ctx context.Context, in Input) (*Advice, error) {
 	s := newSchema(&in)
+	advice, err := s.advise(ctx, in)
+	if err != nil {
+		return nil, err
+	}
+	s.reportAwaitedKeys(advice)
+	return advice, nil
+}
+
+// advise computes the part of the advice that depends on the samples.
+func (s *schema) advise(ctx context.Context, in Input) (*Advice, error) {
 	history, err := loadHistory(ctx, s, &in)
 	if err != nil {
 		return nil, err

@@ -47,6 +47,9 @@ func checkFollowerOptions(t *catalog.Table, list []ast.Option) error {
 		if o.Name == catalog.FollowOption || o.Name == "require" || o.Name == "oids" || isIgnoredStorageOption(o.Name) {
 			return nil
 		}
+		if !mayBePlacementOption(o.Name) {
+			return o.errUnknown().WithHint("A table with option %q accepts only that option and \"require\".", catalog.FollowOption)
+		}
 		return pgerror.New(pgerror.InvalidParameterValue, "option %q cannot be used together with option %q", o.Name, catalog.FollowOption).
 			WithDetail("Table %q takes its placement from its parent table.", t.Name).
 			WithHint("Set the option for the table that defines the placement groups, or use ALTER TABLE ... RESET ('%s') first.", catalog.FollowOption)

@@ -34,6 +34,15 @@ func isIgnoredStorageOption(name string) bool {
 	return strings.HasPrefix(name, "toast.") || strings.HasPrefix(name, "autovacuum_")
 }
 
+// mayBePlacementOption reports whether name is a built-in placement option, or could be an option of a plugin.
+func mayBePlacementOption(name string) bool {
+	switch name {
+	case "placement", "placement.columns", catalog.GroupOption, catalog.GroupNameOption, catalog.FollowOption:
+		return true
+	}
+	return slices.Contains(ruleOptionNames, name) || strings.Contains(name, ".") && !strings.HasPrefix(name, "placement.")
+}
+
 func unknownTableOption(o *optionItem) error {
 	return o.errUnknown().WithHint("Valid options are placement, %s, and the options of the placement policy, which have a dot in their names.", strings.Join(ruleOptionNames, ", "))
 }

@@ -160,7 +160,7 @@ func tableRows(ctx context.Context, in Source, snap *catalog.Snapshot, actor *ca
 		}
 		row := []datum.Datum{
 			text(t.Name), integer(t.ID), integer(t.Version), integer(columns), texts(key),
-			text(t.Placement.Policy), jsonObject(t.PlacementOptions()), datum.NewBool(t.Placement.Static),
+			text(t.Placement.Policy), jsonObject(shownOptions(t)), datum.NewBool(t.Placement.Static),
 			datum.Null, datum.Null, text(snap.SchemaName(t.Schema)), datum.Null,
 		}
 		if s, ok := sizes[t.ID]; ok {
@@ -175,6 +175,14 @@ func tableRows(ctx context.Context, in Source, snap *catalog.Snapshot, actor *ca
 		return cmp.Or(strings.Compare(a[0].Text(), b[0].Text()), strings.Compare(a[10].Text(), b[10].Text()))
 	})
 	return out, nil
+}
+
+// shownOptions returns the placement options of t. It adds "awaited_key" if placement.follow is set but not in effect.
+func shownOptions(t *catalog.Table) map[string]string {
+	if key := t.FollowOptionValue(); key != "" && !t.Follows() {
+		return map[string]string{catalog.FollowOption: key, "awaited_key": key}
+	}
+	return t.PlacementOptions()
 }
 
 // objectsByPartition returns a JSON object with the number of a table's objects in each partition that has any. It

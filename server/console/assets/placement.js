@@ -17,10 +17,10 @@ function spread({placement, objects, objects_by_partition: counts}) {
 }
 
 function policy({placement, options}) {
-  const {'placement.group': group, 'placement.group_name': name, 'placement.follow': key, ...others} = options;
-  const details = [group && `grouped by ${group} as ${name}`, key && `follows ${key}`,
+  const {'placement.group': group, 'placement.group_name': name, 'placement.follow': key, awaited_key: awaited, ...others} = options;
+  const details = [group && `grouped by ${group} as ${name}`, key && !awaited && `follows ${key}`,
     ...Object.entries(others).map(([option, value]) => `${option} = ${value}`)];
-  return [badge('plain', placement), ' ', h('small', details.filter(Boolean).join(' · '))];
+  return [badge('plain', placement), ' ', awaited ? badge('warn', `awaits key ${awaited}`) : '', h('small', details.filter(Boolean).join(' · '))];
 }
 
 const tableColumns = [

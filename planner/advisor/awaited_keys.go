@@ -1,0 +1,67 @@
+package advisor
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/expr"
+)
+
+// awaitsKey reports whether t has the option placement.follow but does not follow, usually because a migration has
+// replaced the foreign key. The search leaves such a table alone, because its owner has already chosen a placement.
+func (t *table) awaitsKey() bool { return t.Placement.AwaitedKey != "" && !t.Follows() }
+
+// reportAwaitedKeys adds the tables that await their keys to the summary, and a note for each of them.
+func (s *schema) reportAwaitedKeys(a *Advice) {
+	awaiting := slices.DeleteFunc(slices.Clone(s.tables), func(t *table) bool { return !t.awaitsKey() })
+	if len(awaiting) == 0 {
+		return
+	}
+	if a.Prediction != nil && len(a.Changes) == 0 && len(a.Prerequisites) == 0 { // there may be something to gain after all
+		a.Summary = fmt.Sprintf("%s of the transactions are single-partition.", percent(a.Prediction.CurrentShare))
+	}
+	a.Summary = fmt.Sprintf("These tables await their followed keys, so read the notes first: %s. %s", listNames(awaiting), a.Summary)
+	notes := make([]string, len(awaiting))
+	for i, t := range awaiting {
+		notes[i] = fmt.Sprintf("Table %q does not follow foreign key %q. %s", t.Name, t.Placement.AwaitedKey, t.howToFollowAgain())
+	}
+	a.Notes = append(notes, a.Notes...)
+}
+
+// howToFollowAgain tells what a table that awaits its key needs in order to follow.
+func (t *table) howToFollowAgain() string {
+	r := t.replacementKey()
+	if r == nil {
+		return "It needs a valid foreign key on NOT NULL columns, to a table with placement groups."
+	}
+	alter := "ALTER TABLE " + t.qualify(t.Name)
+	undefer := fmt.Sprintf("ALTER CONSTRAINT %s NOT DEFERRABLE", expr.QuoteIdent(r.Name))
+	set := fmt.Sprintf("SET (%s = %s)", catalog.QuoteLiteral(catalog.FollowOption), catalog.QuoteLiteral(r.Name))
+	var first string
+	if r.parent.awaitsKey() {
+		first = fmt.Sprintf("Table %q must follow first. ", r.parent.Name)
+		if r.Name == t.Placement.AwaitedKey && !r.Deferrable {
+			return first + "This table then follows too."
+		}
+	}
+	if r.Deferrable {
+		return fmt.Sprintf("%sTo follow table %q, if no transaction relies on the deferred check, run: %s %s, %s;", first, r.parent.Name, alter, undefer, set)
+	}
+	return fmt.Sprintf("%sTo follow table %q, run: %s %s;", first, r.parent.Name, alter, set)
+}
+
+// replacementKey returns the foreign key that t should follow, or nil. If no key has the awaited name, it returns the
+// newest one, which a migration has probably added in its place.
+func (t *table) replacementKey() (newest *reference) {
+	for _, r := range t.references {
+		switch {
+		case !r.parent.Grouped() && !r.parent.awaitsKey():
+		case r.Name == t.Placement.AwaitedKey:
+			return r
+		case newest == nil || r.OID > newest.OID:
+			newest = r
+		}
+	}
+	return newest
+}
