@@ -89,7 +89,7 @@ UNFIT_FOR_RACE = TestEveryFunctionRespectsResourceLimits|TestImmutableFunctionsI
 # Not part of CI. Longer runs of the randomized tests, mostly with new seeds, and the race detector on every package.
 nightly:
 	$(GO) test -count=1 -timeout 30m -tags cluster ./tests/cluster -run '^TestLinearizableUnderFailures$$' -duration 5m
-	$(GO) test -count=1 -timeout 90m -tags cluster ./tests/fault -run '^TestFailures$$' -duration 10m
+	$(GO) test -count=1 -timeout 90m -tags cluster ./tests/fault -run '^(TestFailures|TestPlacement)$$' -duration 10m
 	$(GO) test -count=1 -timeout 30m -tags cluster ./tests/operations -run '^TestRandomStatements$$' -seed 0 -duration 10m
 	$(GO) test -count=1 -timeout 90m -tags integration ./tests/pgcompare -run '^TestRandom|^TestGenerated' -v \
 		-seed 0 -queries 40000 -agreeing 2000 -writes 10000 -generated 15000

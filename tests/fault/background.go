@@ -26,7 +26,7 @@ type backgroundTask struct {
 // backgroundTasks lists all available background tasks.
 var backgroundTasks = []backgroundTask{
 	{"moves", "MOVE of random rows to random partitions", moveSome, time.Millisecond, 50 * time.Millisecond, 200 * time.Millisecond},
-	{"policies", "ALTER TABLE ... SET (placement = ...), MOVE ... TO POLICY UNPIN", changePolicy, 300 * time.Millisecond, 2 * time.Second, 0},
+	{"policies", "ALTER TABLE or PLACEMENT GROUP ... SET (placement = ...), MOVE ... TO POLICY UNPIN", changePolicy, 300 * time.Millisecond, 2 * time.Second, 0},
 	{"indexes", "CREATE INDEX, CREATE UNIQUE INDEX, DROP INDEX", changeIndexes, 300 * time.Millisecond, 2 * time.Second, 0},
 	{"schema", "ALTER TABLE ... ADD COLUMN, DROP COLUMN", changeSchema, 300 * time.Millisecond, 2 * time.Second, 0},
 }
@@ -53,7 +53,10 @@ func changePolicy(s *backgroundState) string {
 		return fmt.Sprintf("MOVE %s TO POLICY UNPIN", name)
 	}
 	t := randomMovableTable(s.rnd, s.tables)
-	if t.grouped { // tables with placement groups keep their policy
+	if t.grouped && !t.rebalanced && s.rnd.IntN(2) == 0 {
+		return fmt.Sprintf("ALTER PLACEMENT %s SET (placement = %s)", t.moveTarget(), []string{"'hash'", "'least_loaded'"}[s.rnd.IntN(2)])
+	}
+	if t.grouped {
 		return fmt.Sprintf("MOVE %s TO POLICY UNPIN", t.moveTarget())
 	}
 	s.lastAltered = t.name

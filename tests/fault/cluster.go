@@ -57,13 +57,14 @@ type node struct {
 
 // clusterConfig configures a testCluster.
 type clusterConfig struct {
-	nodes   int
-	spare   int // number of nodes that join later
-	groups  int
-	program string   // path of the ssmr-server binary
-	env     []string // extra environment for all nodes
-	hooks   bool     // program was built with the tag fault
-	clocks  bool
+	nodes      int
+	spare      int // number of nodes that join later
+	groups     int
+	program    string   // path of the ssmr-server binary
+	oldProgram string   // if set, every second node runs it instead
+	env        []string // extra environment for all nodes
+	hooks      bool     // program was built with the tag fault
+	clocks     bool
 }
 
 // newTestCluster starts a cluster and waits until it is ready.
@@ -77,9 +78,12 @@ func newTestCluster(r harness.Reporter, cfg clusterConfig, log *history, v *verd
 	if len(cluster.Nodes) > 1 {
 		s.network = harness.Interpose(r, cluster.Nodes, cfg.nodes)
 	}
-	for _, n := range cluster.Nodes {
+	for i, n := range cluster.Nodes {
 		member := &node{Node: n, cluster: s, disk: n.Dir + ".disk", step: n.Dir + ".step"}
 		n.UseBinary(cfg.program)
+		if cfg.oldProgram != "" && i%2 == 1 {
+			n.UseBinary(cfg.oldProgram)
+		}
 		n.Setenv(cfg.env...)
 		if cfg.hooks {
 			n.Setenv("FAULT_DISK="+member.disk, "FAULT_STEP="+member.step)

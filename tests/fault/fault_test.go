@@ -82,10 +82,12 @@ func TestGrowAndShrink(t *testing.T) {
 		"-traffic", "all", "-clients", "1", "-failure", "kill,oracle", "-moves", "-policies", "-schema", "-indexes"))
 }
 
-// TestColocate checks the batched moves of the policy colocate while nodes fail and partitions split. The policy must
-// move something, and no checker may report a violation.
-func TestColocate(t *testing.T) {
-	hold(t, mix(t, build(t), *duration, "-raft-groups", "4", "-scale", "partitions=8", "-traffic", "friends", "-clients", "4", "-failure", "kill,oracle"))
+// TestPlacement checks re-parenting, writes of reference tables and the moves of the policy colocate while nodes fail,
+// partitions are added, and a fourth node makes the Raft groups split. The policy must move something, and no checker may
+// report a violation.
+func TestPlacement(t *testing.T) {
+	hold(t, mix(t, build(t), *duration, "-raft-groups", "2", "-scale", "partitions=8,nodes=4", "-traffic", "followers,reference,friends",
+		"-clients", "3", "-failure", "kill,oracle,netsplit", "-moves", "-policies"))
 }
 
 // TestReadCommitted checks that no READ COMMITTED transaction fails with 40001 when no faults are injected, even

@@ -52,6 +52,7 @@ func parse(args []string, w io.Writer) (config, error) {
 	flags.IntVar(&cfg.groups, "raft-groups", 0, "number of Raft groups that the four partitions share, 1 to 4; 0 uses 1 for odd seeds and 4 for even seeds")
 	flags.IntVar(&cfg.clients, "clients", 4, "number of clients per workload")
 	flags.StringVar(&cfg.program, "server", "", "path of an ssmr-server built with -tags fault; if empty, one is built")
+	flags.StringVar(&cfg.oldProgram, "old-server", "", "path of an ssmr-server of the previous format version, which every second node then runs")
 	flags.StringVar(&cfg.tags, "tags", "", "build tags in addition to fault")
 	flags.StringVar(&cfg.plant, "plant", "", "bug to plant in the server: "+plantNames())
 	flags.StringVar(&cfg.history, "history", "", "path of the history file; if empty, one is created in the temporary directory")
@@ -149,7 +150,7 @@ func plantNames() string {
 	for _, p := range plantedBugs {
 		names = append(names, string(p.bug))
 	}
-	return strings.Join(names, ", ")
+	return strings.Join(slices.Compact(names), ", ")
 }
 
 func usage(flags *flag.FlagSet) {

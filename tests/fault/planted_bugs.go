@@ -16,6 +16,7 @@ var plantedBugs = []plantedBug{
 	{planted.StaleRead, "register,counter,longfork", "netsplit,pause", nil},
 	{planted.LostRelease, "bank", "none", nil},
 	{planted.DoubleMove, "register,counter", "none", []string{"-moves"}},
+	{planted.DoubleMove, "friends", "none", nil}, // only the policy starts moves
 	{planted.LeftEntry, "orders", "none", []string{"-moves"}},
 	{planted.LeftChild, "followers", "none", nil},
 	{planted.MissingPrepare, "bank,append", "none", nil},

@@ -29,6 +29,7 @@ type config struct {
 	groups     int    // number of Raft groups for the partitions
 	clients    int    // per workload
 	program    string // path of a prebuilt ssmr-server; empty to build one
+	oldProgram string // path of an older ssmr-server for every second node, if any
 	tags       string // build tags in addition to fault
 	plant      string // name of the bug to plant, if any
 	history    string // path of the history file
@@ -115,7 +116,7 @@ func (r *testRun) prepare() error {
 			return err
 		}
 	}
-	sc := clusterConfig{nodes: r.cfg.nodes, spare: joiningNodes(r.cfg.scale, r.cfg.nodes), groups: r.cfg.groups, program: program}
+	sc := clusterConfig{nodes: r.cfg.nodes, spare: joiningNodes(r.cfg.scale, r.cfg.nodes), groups: r.cfg.groups, program: program, oldProgram: r.cfg.oldProgram}
 	if r.cfg.plant != "" {
 		sc.env = append(sc.env, "FAULT_PLANT="+r.cfg.plant)
 	}
@@ -124,7 +125,7 @@ func (r *testRun) prepare() error {
 		sc.clocks = sc.clocks || f.name == "clock"
 	}
 	r.cluster = newTestCluster(r.report, sc, r.log, r.verdict, r.logf)
-	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
+	ctx, cancel := context.WithTimeout(context.Background(), maxWarmUp)
 	defer cancel()
 	conn, err := r.cluster.nodes[0].Connect(ctx)
 	if err != nil {
@@ -150,7 +151,7 @@ func (r *testRun) makeTables(ctx context.Context, conn *pgx.Conn) error {
 	w := &workloadEnv{history: r.log, logf: r.logf, grouped: r.grouped, placement: func() string {
 		return [...]string{"'hash'", "'hash'", "'least_loaded'", "'hash', 'placement.group' = 'id'", "'least_loaded', 'placement.group' = 'id'"}[rnd.IntN(5)]
 	}}
-	w.expectsRebalancing = r.cfg.groups > 1 && len(r.cfg.traffic) == 1
+	w.expectsRebalancing = r.cfg.groups > 1 && len(r.cfg.traffic) < len(trafficKinds)
 	for _, k := range r.cfg.traffic {
 		if k.transactions && !r.transactions {
 			r.logf("%s: running without transactions, which this server does not support", k.name)
@@ -187,11 +188,6 @@ func (r *testRun) tables() []table {
 func (r *testRun) drive() {
 	stop, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup
-	scaled := make(chan struct{})
-	running.Go(func() {
-		defer cancel()
-		r.awaitEnd(scaled)
-	})
 	for i, l := range r.workloads {
 		for j := range r.cfg.clients {
 			id := i*r.cfg.clients + j
@@ -208,6 +204,12 @@ func (r *testRun) drive() {
 			})
 		}
 	}
+	r.awaitWarmUp()
+	scaled := make(chan struct{})
+	running.Go(func() {
+		defer cancel()
+		r.awaitEnd(scaled)
+	})
 	for i, b := range r.cfg.background {
 		t := &outcomeCounts{}
 		r.backgroundCounts[b.name] = t
@@ -227,6 +229,8 @@ const (
 	minSuccesses = 10 // per workload; with fewer, the run is inconclusive
 	// maxOvertime is how long a run may continue beyond its configured duration.
 	maxOvertime = 2 * time.Minute
+	// maxWarmUp limits the creation of the tables, and then awaitWarmUp.
+	maxWarmUp = 5 * time.Minute
 )
 
 // awaitEnd returns when the run should end. It extends the run until scaled is closed, and until every workload has
@@ -235,16 +239,24 @@ func (r *testRun) awaitEnd(scaled <-chan struct{}) {
 	time.Sleep(r.cfg.duration)
 	<-scaled
 	for end := time.Now().Add(maxOvertime); time.Now().Before(end); time.Sleep(100 * time.Millisecond) {
-		if !slices.ContainsFunc(r.workloads, activeWorkload.needsMoreTime) {
+		if !slices.ContainsFunc(r.workloads, func(l activeWorkload) bool { return l.tally.done() < minSuccesses }) {
 			return
 		}
 	}
 }
 
-// needsMoreTime reports whether the workload has too few successes, or waits for an event that it is meant to test.
-func (l activeWorkload) needsMoreTime() bool {
-	waiting, ok := l.traffic.(interface{ pending() bool })
-	return l.tally.done() < minSuccesses || ok && waiting.pending()
+// awaitWarmUp delays the background tasks and the failures until each workload has reached the state that it is meant to
+// test, or there is a violation.
+func (r *testRun) awaitWarmUp() {
+	warmingUp := func(l activeWorkload) bool {
+		t, ok := l.traffic.(interface{ warmingUp() bool })
+		return ok && t.warmingUp()
+	}
+	for end := time.Now().Add(maxWarmUp); time.Now().Before(end); time.Sleep(100 * time.Millisecond) {
+		if !slices.ContainsFunc(r.workloads, warmingUp) || r.verdict.code() == exitViolation {
+			return
+		}
+	}
 }
 
 // summary prints the outcome counts and the number of failures of each kind.

@@ -170,9 +170,9 @@ func (s *injector) stepObstacle(members []*node, step scaleStep) string {
 		return describeError(err)
 	}
 	s.partitions.Store(max(s.partitions.Load(), int64(partitions)))
-	// Every node must have a replica. A cluster that has outgrown its replication factor must therefore have split its
-	// Raft group.
-	if nodes := len(staying(s.nodes)); !settled || listed != nodes || used != nodes || partitions < step.partitions {
+	// Every node must have a replica. A cluster that has outgrown its replication factor must also have split its Raft
+	// groups until each node can lead one.
+	if nodes := len(staying(s.nodes)); !settled || listed != nodes || used != nodes || partitions < step.partitions || nodes > 3 && groups < nodes {
 		return fmt.Sprintf("%d nodes, of which %d have replicas; %d partitions in %d Raft groups; operations: %s", listed, used, partitions, groups, operations)
 	}
 	return ""

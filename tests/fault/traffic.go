@@ -35,7 +35,7 @@ type workloadEnv struct {
 	history   *history
 	logf      func(format string, args ...any)
 	grouped   map[string]bool // tables that use placement groups
-	// expectsRebalancing is true if there are several Raft groups, and no other workload slows this one.
+	// expectsRebalancing is true if there are several Raft groups, and not all other workloads compete with this one.
 	expectsRebalancing bool
 }
 
@@ -54,6 +54,8 @@ type table struct {
 	indexed string
 	// replicated is true if the table is a reference table. Its rows are not moved, and key is nil.
 	replicated bool
+	// rebalanced is true if the policy moves the placement groups. Background tasks neither pin them nor change the policy.
+	rebalanced bool
 	// compositeKey is true if the primary key has more columns than id.
 	compositeKey bool
 	partitions   *atomic.Int64 // see testCluster.partitions
@@ -70,7 +72,11 @@ func randomMovableTable(rnd *rand.Rand, tables []table) table {
 
 // move returns a statement that moves a few random rows to a random partition.
 func (t table) move(rnd *rand.Rand) string {
-	return fmt.Sprintf("MOVE %s WHERE %s TO PARTITION %d", t.moveTarget(), t.randomPredicate(rnd), 1+rnd.Int64N(t.partitions.Load()))
+	sql := fmt.Sprintf("MOVE %s WHERE %s TO PARTITION %d", t.moveTarget(), t.randomPredicate(rnd), 1+rnd.Int64N(t.partitions.Load()))
+	if t.rebalanced {
+		sql += " NO PIN"
+	}
+	return sql
 }
 
 // moveTarget returns the table as a MOVE statement must name it.
@@ -88,6 +94,12 @@ func (t table) randomPredicate(rnd *rand.Rand) string {
 		return fmt.Sprintf("%s = %d", column, key)
 	}
 	return fmt.Sprintf("%[1]s >= %[2]d AND %[1]s < %[3]d", column, key, key+1+rnd.Int64N(8))
+}
+
+// policy returns a random placement policy without options, as a literal.
+func (w *workloadEnv) policy() string {
+	policy, _, _ := strings.Cut(w.placement(), ",")
+	return policy
 }
 
 // create creates a table with a random placement.

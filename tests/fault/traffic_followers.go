@@ -29,7 +29,7 @@ type followerTraffic struct {
 func newFollowers() *followerTraffic { return &followerTraffic{newCardLedger()} }
 
 func (*followerTraffic) setup(ctx context.Context, conn *pgx.Conn, w *workloadEnv) error {
-	placement := []string{"'least_loaded'", "'hash'"}[len(w.placement())%2]
+	placement := w.policy()
 	w.logf("table team: placement = %s, followed by board, card and remark", placement)
 	w.grouped["team"] = true
 	script := []string{"CREATE TABLE team (id bigint PRIMARY KEY) WITH (placement = " + placement + ", 'placement.group' = 'id')"}

@@ -45,7 +45,7 @@ func (t *friendTraffic) setup(ctx context.Context, conn *pgx.Conn, w *workloadEn
 }
 
 func (*friendTraffic) tables() []table {
-	return []table{{name: "friend", indexed: "balance", key: func(rnd *rand.Rand) int64 { return rnd.Int64N(friendCount) }}}
+	return []table{{name: "friend", indexed: "balance", rebalanced: true, key: func(rnd *rand.Rand) int64 { return rnd.Int64N(friendCount) }}}
 }
 
 func (t *friendTraffic) step(c *client) {
@@ -138,12 +138,13 @@ func (t *friendTraffic) finish(c *client) error {
 	}).err
 }
 
-// pending reports whether the run must continue until the policy has moved something.
-func (t *friendTraffic) pending() bool { return t.env.expectsRebalancing && !t.sawMove.Load() }
+// warmingUp reports whether the policy has yet to make its first move. A node that is killed loses its samples, so
+// frequent failures on a slow machine could keep the policy from ever having enough.
+func (t *friendTraffic) warmingUp() bool { return t.env.expectsRebalancing && !t.sawMove.Load() }
 
 // check reports only an idle policy, because the operations report violations immediately.
 func (t *friendTraffic) check(v *verdict) {
-	if t.pending() {
+	if t.warmingUp() {
 		v.markInconclusive("friends: colocate moved nothing")
 	}
 }

@@ -5,36 +5,44 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/jackc/pgx/v5"
 )
 
 const (
-	referenceRates = 4  // rows of the table rate; rows 2i and 2i+1 always change together
-	referenceKinds = 4  // few enough that deletes and foreign key checks meet
-	referenceSites = 32 // enough that there is one in most partitions
-	referenceItems = 40
+	referenceRates   = 4  // rows of the table rate; rows 2i and 2i+1 always change together
+	referenceKinds   = 2  // few enough that deletes and foreign key checks meet
+	referenceSites   = 32 // enough that there is one in most partitions
+	referenceGadgets = 40
 )
 
 // referenceTraffic writes two replicated tables, and reads their copies in the partitions of random rows of the table
-// site. No read of a rate may be older than a value that any client has already seen, through whichever copy. No item
+// site. No read of a rate may be older than a value that any client has already seen, through whichever copy. No gadget
 // may lose its kind. After the run, ssmr.check_table compares all copies.
 type referenceTraffic struct {
+	kinds    [referenceKinds]atomic.Int64 // ids of kinds that exist; an id is removed before its kind is deleted
+	lastKind atomic.Int64
+
 	mu   sync.Mutex                // guards seen
 	seen [referenceRates / 2]int64 // the highest committed value that a client has seen, for each pair of rates
 }
 
 func newReference() *referenceTraffic { return &referenceTraffic{} }
 
-func (*referenceTraffic) setup(ctx context.Context, conn *pgx.Conn, w *workloadEnv) error {
+func (t *referenceTraffic) setup(ctx context.Context, conn *pgx.Conn, w *workloadEnv) error {
+	for i := range t.kinds {
+		t.kinds[i].Store(t.lastKind.Add(1))
+	}
 	if _, err := conn.Exec(ctx, fmt.Sprintf(`
 		CREATE TABLE rate (id bigint PRIMARY KEY, code text NOT NULL UNIQUE, n bigint NOT NULL) WITH (placement = 'replicated');
 		CREATE TABLE kind (id bigint PRIMARY KEY, code bigint NOT NULL UNIQUE) WITH (placement = 'replicated');
-		INSERT INTO rate SELECT i, 'r' || i, 0 FROM generate_series(0, %d) i`, referenceRates-1)); err != nil {
+		INSERT INTO rate SELECT i, 'r' || i, 0 FROM generate_series(0, %d) i;
+		INSERT INTO kind SELECT i, i FROM generate_series(1, %d) i`, referenceRates-1, referenceKinds)); err != nil {
 		return err
 	}
-	if err := w.create(ctx, conn, "item", "id bigint PRIMARY KEY, kind bigint REFERENCES kind ON DELETE CASCADE, code bigint REFERENCES kind (code) ON DELETE CASCADE"); err != nil {
+	if err := w.create(ctx, conn, "gadget", "id bigint PRIMARY KEY, kind bigint REFERENCES kind ON DELETE CASCADE, code bigint REFERENCES kind (code) ON DELETE CASCADE"); err != nil {
 		return err
 	}
 	if err := w.create(ctx, conn, "site", "id bigint PRIMARY KEY, pair bigint NOT NULL"); err != nil {
@@ -48,30 +56,35 @@ func (*referenceTraffic) tables() []table {
 	key := func(n int64) func(*rand.Rand) int64 { return func(rnd *rand.Rand) int64 { return rnd.Int64N(n) } }
 	return []table{
 		{name: "rate", replicated: true, indexed: "n"}, {name: "kind", replicated: true},
-		{name: "site", key: key(referenceSites)}, {name: "item", key: key(referenceItems)},
+		{name: "site", key: key(referenceSites)}, {name: "gadget", key: key(referenceGadgets)},
 	}
 }
 
 func (t *referenceTraffic) step(c *client) {
-	kind, item := c.rnd.Int64N(referenceKinds), c.rnd.Int64N(referenceItems)
-	change := func(sql string, args ...any) {
-		c.run(fmt.Sprintf("%s %v", sql, args), func(ctx context.Context, o *operation) error {
-			_, err := o.conn.Exec(ctx, sql, args...)
-			return err
-		})
-	}
+	kind := &t.kinds[c.rnd.IntN(referenceKinds)]
 	switch choice := c.rnd.IntN(20); {
 	case choice < 3:
 		t.raise(c, c.rnd.Int64N(referenceRates/2))
-	case choice < 10:
+	case choice < 11:
 		_ = t.read(c, c.rnd.Int64N(referenceSites))
-	case choice < 13:
-		change("INSERT INTO kind (id, code) VALUES ($1, $1) ON CONFLICT DO NOTHING", kind)
-	case choice < 15:
-		change("DELETE FROM kind WHERE id = $1", kind)
-	case choice < 19:
-		t.addItem(c, item, kind)
+	case choice < 14:
+		t.replaceKind(c, kind)
 	default:
+		t.addGadget(c, c.rnd.Int64N(referenceGadgets), kind)
+	}
+}
+
+// replaceKind inserts a new kind, deletes the one that it replaces, and looks for orphans. No id is used twice, because a
+// new kind would adopt the orphans of the old one.
+func (t *referenceTraffic) replaceKind(c *client, kind *atomic.Int64) {
+	change := func(sql string, id int64) bool {
+		return c.run(fmt.Sprintf("%s [%d]", sql, id), func(ctx context.Context, o *operation) error {
+			_, err := o.conn.Exec(ctx, sql, id)
+			return err
+		}).outcome == done
+	}
+	id := t.lastKind.Add(1)
+	if change("INSERT INTO kind (id, code) VALUES ($1, $1)", id) && change("DELETE FROM kind WHERE id = $1", kind.Swap(id)) {
 		_ = t.checkOrphans(c)
 	}
 }
@@ -139,16 +152,19 @@ func (t *referenceTraffic) read(c *client, site int64) error {
 	}).err
 }
 
-// addItem gives an item a kind, by either foreign key. It pauses before the commit, so that a delete of the kind may
+// addGadget gives a gadget a kind, by either foreign key. It pauses before the commit, so that a delete of the kind may
 // have to wait for it.
-func (*referenceTraffic) addItem(c *client, item, kind int64) {
-	sql := "INSERT INTO item (id, kind, code) VALUES ($1, " + []string{"$2, NULL", "NULL, $2"}[c.rnd.IntN(2)] +
+func (*referenceTraffic) addGadget(c *client, gadget int64, current *atomic.Int64) {
+	kind := current.Load()
+	sql := "INSERT INTO gadget (id, kind, code) VALUES ($1, " + []string{"$2, NULL", "NULL, $2"}[c.rnd.IntN(2)] +
 		") ON CONFLICT (id) DO UPDATE SET kind = excluded.kind, code = excluded.code"
-	c.run(fmt.Sprintf("item %d of kind %d", item, kind), func(ctx context.Context, o *operation) error {
+	c.run(fmt.Sprintf("gadget %d of kind %d", gadget, kind), func(ctx context.Context, o *operation) error {
 		return o.transaction(ctx, c.beginEither(), func() error {
-			_, err := o.conn.Exec(ctx, sql, item, kind)
+			_, err := o.conn.Exec(ctx, sql, gadget, kind)
 			if err == nil {
 				time.Sleep(time.Duration(c.rnd.IntN(30)) * time.Millisecond)
+			} else if codeOf(err) == "23503" && current.Load() == kind {
+				return wrongResultError("a foreign key check did not find a kind that exists")
 			}
 			return err
 		})
@@ -156,11 +172,11 @@ func (*referenceTraffic) addItem(c *client, item, kind int64) {
 }
 
 func (*referenceTraffic) checkOrphans(c *client) error {
-	return c.run("find items without a kind", func(ctx context.Context, o *operation) error {
+	return c.run("find gadgets without a kind", func(ctx context.Context, o *operation) error {
 		orphans := make(map[int64]int64)
-		err := queryPairs(ctx, o.conn, orphans, "SELECT i.id, coalesce(i.kind, i.code) FROM item i LEFT JOIN kind k ON k.id = coalesce(i.kind, i.code) WHERE k.id IS NULL")
+		err := queryPairs(ctx, o.conn, orphans, "SELECT g.id, coalesce(g.kind, g.code) FROM gadget g LEFT JOIN kind k ON k.id = coalesce(g.kind, g.code) WHERE k.id IS NULL")
 		if err == nil && len(orphans) > 0 {
-			return wrongResultError(fmt.Sprintf("items refer to kinds that do not exist: %v", orphans))
+			return wrongResultError(fmt.Sprintf("gadgets refer to kinds that do not exist: %v", orphans))
 		}
 		return err
 	}).err
