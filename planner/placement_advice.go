@@ -71,6 +71,9 @@ func (s *Session) placementAdvice(ctx context.Context) (*advisor.Advice, error) 
 	if err := s.catalog.refresh(ctx); err != nil { // the role may have just lost its privileges
 		return nil, err
 	}
+	if err := s.catalog.current().Cluster.Require(8, "SHOW PLACEMENT ADVICE"); err != nil { // older nodes have no samples
+		return nil, err
+	}
 	executor, settings := s.backend.deps.Executor, s.settings.derived.execution
 	held := memory.Reservation{Account: s.conn.Memory}
 	defer held.Release()

@@ -78,6 +78,7 @@ func newSampledDatabase(t *testing.T, cfg Config) *sampledDatabase {
 	} {
 		d.run(sql)
 	}
+	d.cluster.UsePlacementFormat() // the views of the samples need it
 	d.take()
 	return d
 }

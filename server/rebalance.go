@@ -9,8 +9,8 @@ import (
 	"github.com/ssmr/ssmr/server/rebalance"
 )
 
-// methodRebalancing requests the rows of ssmr.rebalancing. Method numbers are part of the wire format, so never change
-// them.
+// methodRebalancing requests the rows of ssmr.rebalancing. It needs format version 8. Method numbers are part of the
+// wire format, so never change them.
 const methodRebalancing uint16 = 0x0364
 
 // openRebalancer creates the rebalancing loop, so that its status and counters can be read before it runs.

@@ -183,6 +183,9 @@ func (b *queryBinder) fromTable(f *fromClause, e *ast.Table) (logical.Relation, 
 }
 
 func (b *queryBinder) fromVirtual(f *fromClause, t *plan.VirtualTable, e *ast.Table) (logical.Relation, error) {
+	if err := b.config.Catalog.Cluster.Require(t.Version, "view %s.%s", t.Schema, t.Name); err != nil {
+		return nil, err
+	}
 	if t.MonitorOnly {
 		b.privileges.RequireRole(catalog.Monitor)
 	}

@@ -71,6 +71,9 @@ func (b *binder) alterPolicy(s *ast.AlterPlacementPolicy) (*plan.Plan, error) {
 
 // explainAlterPolicy binds EXPLAIN ALTER PLACEMENT POLICY, which needs the same privileges as the statement itself.
 func (b *binder) explainAlterPolicy(s *ast.Explain, alter *ast.AlterPlacementPolicy) (*plan.Plan, error) {
+	if err := b.Config.Catalog.Cluster.Require(8, "EXPLAIN ALTER PLACEMENT POLICY"); err != nil { // older nodes have no samples
+		return nil, err
+	}
 	if s.Analyze {
 		return nil, pgerror.NotSupported("EXPLAIN ANALYZE of ALTER PLACEMENT POLICY").WithHint("EXPLAIN without ANALYZE tries the new version and changes nothing.")
 	}

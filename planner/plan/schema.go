@@ -148,6 +148,8 @@ type VirtualTable struct {
 	Kind   VirtualKind
 	Schema string
 	Name   string // without the schema
+	// Version is the format version that added the table, or 0 if the baseline has it.
+	Version int
 	// MonitorOnly restricts the table to members of pg_monitor, because it reveals row keys or is expensive for the
 	// cluster to compute.
 	MonitorOnly bool

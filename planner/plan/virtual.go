@@ -11,7 +11,7 @@ import (
 // VirtualKind identifies a VirtualTable.
 type VirtualKind uint8
 
-// The tables in schema ssmr.
+// The tables in schema ssmr. Their OIDs are derived from these values and may be stored, so add new ones after the others.
 const (
 	NodesTable VirtualKind = iota + 1
 	PartitionsTable
@@ -24,7 +24,6 @@ const (
 	LocksTable
 	CountersTable
 	GroupsTable
-	RebalancingTable
 	JobsTable
 	AllocatorTable
 	StatementsTable
@@ -33,6 +32,7 @@ const (
 	ResidencyTable
 	CrossingsTable
 	LocalityTable
+	RebalancingTable
 	// CatalogRelation is any relation in pg_catalog or information_schema (see package pgcatalog).
 	CatalogRelation
 	// SequenceRelation is a sequence (see SequenceTable).
@@ -216,7 +216,7 @@ var virtualTables = map[string]*VirtualTable{
 		{Name: "granted", Type: datum.Bool},     // false while the lock is being waited for
 		{Name: "schema", Type: datum.Text},      // the table's schema
 	}},
-	"rebalancing": {Kind: RebalancingTable, Schema: VirtualSchema, Name: "rebalancing", MonitorOnly: true, Columns: []VirtualColumn{
+	"rebalancing": {Kind: RebalancingTable, Schema: VirtualSchema, Name: "rebalancing", Version: 8, MonitorOnly: true, Columns: []VirtualColumn{
 		{Name: "schema", Type: datum.Text},
 		{Name: "name", Type: datum.Text}, // of the placement groups
 		{Name: "policy", Type: datum.Text},
@@ -263,7 +263,7 @@ var virtualTables = map[string]*VirtualTable{
 		{Name: "objects", Type: datum.Int8}, // misplaced rows; NULL unless the role may read the table
 		{Name: "detail", Type: datum.Text},
 	}},
-	"crossings": {Kind: CrossingsTable, Schema: VirtualSchema, Name: "crossings", Columns: []VirtualColumn{
+	"crossings": {Kind: CrossingsTable, Schema: VirtualSchema, Name: "crossings", Version: 8, Columns: []VirtualColumn{
 		{Name: "query", Type: datum.Text}, // as in ssmr.statements
 		{Name: "table_name", Type: datum.Text},
 		{Name: "cause", Type: datum.Text},                // row, search, index, foreign key
@@ -274,7 +274,7 @@ var virtualTables = map[string]*VirtualTable{
 		{Name: "schema", Type: datum.Text},
 		{Name: "role", Type: datum.Text}, // NULL if the role has been dropped
 	}},
-	"locality": {Kind: LocalityTable, Schema: VirtualSchema, Name: "locality", Columns: []VirtualColumn{
+	"locality": {Kind: LocalityTable, Schema: VirtualSchema, Name: "locality", Version: 8, Columns: []VirtualColumn{
 		{Name: "transactions", Type: datum.Int8},
 		{Name: "single_partition", Type: datum.Float8}, // share between 0 and 1; NULL without transactions
 		{Name: "single_raft_group", Type: datum.Float8},

@@ -54,7 +54,7 @@ func (r *Registry) Check(ctx context.Context, policy catalog.PlacementPolicy) er
 // startValidated starts the plugin of a policy, which must accept all tables that use the policy. The error is meant
 // for the client.
 func (r *Registry) startValidated(ctx context.Context, policy catalog.PlacementPolicy) (*host.Candidate, error) {
-	if r.builtin[policy.Name] != nil {
+	if r.Builtin(policy.Name) {
 		return nil, pgerror.New(pgerror.DuplicateObject, "placement policy %q is built in", policy.Name)
 	}
 	spec, err := r.spec(policy)

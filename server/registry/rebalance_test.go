@@ -91,6 +91,28 @@ func TestBuiltinRebalancer(t *testing.T) {
 	}
 }
 
+// TestPluginKeepsNameOfNewBuiltin checks that an upgrade does not replace a plugin named colocate with the built-in policy.
+func TestPluginKeepsNameOfNewBuiltin(t *testing.T) {
+	f := newFixture(t, nil)
+	plugin := catalog.PlacementPolicy{Name: "colocate", Plugin: f.program("balances")}
+	f.catalog.policies(plugin)
+	if placed, err := f.Placement(t.Context(), rooms(), plugin.Name, nil); err != nil || !placed.IsPlugin {
+		t.Errorf("got %+v, %v", placed, err)
+	}
+	if err := f.Check(t.Context(), plugin); err != nil || f.Builtin(plugin.Name) {
+		t.Errorf("the plugin cannot be altered: %v", err)
+	}
+	var kinds []string
+	for _, s := range f.Statuses() {
+		if s.Name == plugin.Name {
+			kinds = append(kinds, s.Kind)
+		}
+	}
+	if len(kinds) != 1 || kinds[0] != "plugin" {
+		t.Errorf("the policy is listed as %q", kinds)
+	}
+}
+
 // TestRelatedGroupPartitions checks that a policy receives the partitions of the related placement groups that an object refers to.
 func TestRelatedGroupPartitions(t *testing.T) {
 	f := newFixture(t, nil)

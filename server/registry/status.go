@@ -2,6 +2,7 @@ package registry
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -78,8 +79,8 @@ func (t *policyStats) fill(s *status.PlacementPolicy) {
 // Statuses returns the status of every policy on this node, sorted by name.
 func (r *Registry) Statuses() []status.PlacementPolicy {
 	var out []status.PlacementPolicy
-	for _, name := range r.names() {
-		if b := r.builtin[name]; b != nil {
+	for _, name := range slices.Compact(r.names()) {
+		if b := r.lookupBuiltin(name); b != nil {
 			_, static := b.policy.(placement.Static)
 			s := status.PlacementPolicy{Name: name, Kind: "builtin", Static: static, State: "ready"}
 			b.stats.fill(&s)

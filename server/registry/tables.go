@@ -47,7 +47,7 @@ const (
 // Placement validates a policy name and its options for a table, and returns the placement to store in the catalog.
 // It waits up to Config.StartTimeout for a plugin to start.
 func (r *Registry) Placement(ctx context.Context, t *catalog.Table, policy string, options map[string]string) (catalog.Placement, error) {
-	if b := r.builtin[policy]; b != nil {
+	if b := r.lookupBuiltin(policy); b != nil {
 		if policy == colocate.Name {
 			if err := r.deps.Catalog.Catalog().Cluster.Require(8, "placement policy colocate"); err != nil {
 				return catalog.Placement{}, err
@@ -90,7 +90,16 @@ func (r *Registry) builtinPlacement(policy placement.Policy, t *catalog.Table, o
 }
 
 // Builtin reports whether the name belongs to a built-in policy.
-func (r *Registry) Builtin(policy string) bool { return r.builtin[policy] != nil }
+func (r *Registry) Builtin(policy string) bool { return r.lookupBuiltin(policy) != nil }
+
+// lookupBuiltin returns the named built-in policy, or nil if there is none. A plugin that was created before a release
+// added a built-in policy of the same name keeps that name.
+func (r *Registry) lookupBuiltin(name string) *builtinPolicy {
+	if slices.ContainsFunc(r.deps.Catalog.Catalog().Policies, func(p catalog.PlacementPolicy) bool { return p.Name == name }) {
+		return nil
+	}
+	return r.builtin[name]
+}
 
 // Fallback returns an error unless the policy can serve as the table's fallback. A fallback must be a built-in
 // policy that yields static placement when it is given no options.

@@ -100,6 +100,7 @@ func TestFixtures(t *testing.T) {
 				t.Fatalf("the cluster has version %q, want %q", got, want)
 			}
 			check(t, node, "testdata/contents", version, false)
+			check(t, node, "testdata/gated", version, false)
 			harness.MustExec(t, conn, "ALTER CLUSTER FINALIZE UPGRADE")
 			check(t, node, "testdata/writes", version, false)
 		})
@@ -119,11 +120,13 @@ func TestFixtures(t *testing.T) {
 }
 
 // check runs a script against the fixture of a version. It skips the directives whose argument "since" is a later
-// version. If the fixture was restored, it also skips the placement history, which a backup lacks.
+// version, and those whose argument "before" is not. If the fixture was restored, it also skips the placement history,
+// which a backup lacks.
 func check(t *testing.T, node *harness.Node, script string, version int, restored bool) {
 	datadriven.RunTest(t, script, func(t *testing.T, d *datadriven.TestData) string {
-		var since int
-		if d.MaybeScanArgs(t, "since", &since); since > version || restored && strings.HasPrefix(d.Input, "SHOW PLACEMENT HISTORY") {
+		since, before := 0, version+1
+		d.MaybeScanArgs(t, "before", &before)
+		if d.MaybeScanArgs(t, "since", &since); since > version || before <= version || restored && strings.HasPrefix(d.Input, "SHOW PLACEMENT HISTORY") {
 			return d.Expected
 		}
 		conn := harness.Connect(t, node, func(c *pgx.ConnConfig) {

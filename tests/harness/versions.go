@@ -36,7 +36,7 @@ func BuildVersion(t Reporter, version int) string {
 			dir := t.TempDir()
 			runIn(t, root, "git", "archive", "--output", filepath.Join(dir, "source.tar"), commit)
 			runIn(t, dir, "tar", "-xf", "source.tar")
-			runIn(t, dir, "go", "build", "-trimpath", "-o", "ssmr-server", "./server/ssmr-server")
+			runIn(t, dir, "go", "build", "-o", "ssmr-server", "./server/ssmr-server")
 			return filepath.Join(dir, "ssmr-server")
 		}
 	}

@@ -31,6 +31,10 @@ var gatedStatements = map[int][]string{
 		"CREATE TABLE learned (id integer PRIMARY KEY) WITH (placement = 'colocate', 'placement.group' = 'id')",
 		"CREATE TABLE IF NOT EXISTS shared (id integer PRIMARY KEY) WITH ('placement.group' = 'id'); ALTER PLACEMENT GROUP shared SET (placement = 'least_loaded')",
 		"CREATE TABLE reference (id integer PRIMARY KEY) WITH (placement = 'replicated')",
+		"CREATE VIEW sampled AS SELECT * FROM ssmr.locality",
+		"SELECT * FROM ssmr.crossings",
+		"SELECT * FROM ssmr.rebalancing",
+		"SHOW PLACEMENT ADVICE",
 	},
 }
 
@@ -97,6 +101,7 @@ func (u *rollingUpgrade) run() {
 	u.mustExec(n3, "CREATE INDEX ON ledger (note)")
 	u.mustExec(n2, "MOVE ledger WHERE id < 10 TO PARTITION 2")
 	u.mustExec(n1, "ANALYZE")
+	u.checkForeignKeys(n1, n3)
 	oldBackup := u.backUp(n1)
 
 	u.Log("a node that has joined with the new binary can be rolled back, like one that was upgraded")
@@ -218,6 +223,31 @@ func (u *rollingUpgrade) checkData() {
 			conn.QueryRow(harness.StepContext(u), "SELECT count(*) FROM (SELECT FROM ssmr.replicas GROUP BY partition HAVING count(DISTINCT checksum) <> 1) d").Scan(&different))
 		if err != nil || found != len(ids) || different > 0 {
 			u.Fatalf("%s finds %d of %d rows, and %d partitions with different replicas: %v", n.Name, found, len(ids), different, err)
+		}
+	}
+}
+
+// checkForeignKeys checks that the locks of each node's foreign key checks conflict with the other node's changes of the
+// parent. The parent has a surrogate key, whose checks lock the index entry in format version 7 and the row in later
+// versions.
+func (u *rollingUpgrade) checkForeignKeys(a, b *harness.Node) {
+	u.mustExec(a, `CREATE TABLE post (id integer PRIMARY KEY, room integer NOT NULL) WITH ('placement.group' = 'room');
+		CREATE TABLE reply (post integer REFERENCES post); INSERT INTO post VALUES (1, 1)`)
+	const check = "INSERT INTO reply VALUES (1)"
+	conflict := func(holder *harness.Node, first string, waiter *harness.Node, second string) {
+		// A change of leader may drop the locks, so the attempt is repeated.
+		u.await(fmt.Sprintf("%q on %s blocks %q on %s", first, holder.Name, second, waiter.Name), func() bool {
+			conn := harness.Connect(u, holder)
+			defer conn.Close(u.Context())
+			harness.MustExec(u, conn, "BEGIN; "+first)
+			defer harness.MustExec(u, conn, "ROLLBACK")
+			return harness.SQLState(u.exec(waiter, "SET lock_timeout = '100ms'; BEGIN; "+second+"; ROLLBACK")) == "55P03"
+		})
+	}
+	for _, change := range []string{"DELETE FROM post WHERE id = 1", "UPDATE post SET id = 2 WHERE room = 1"} {
+		for _, pair := range [][2]*harness.Node{{a, b}, {b, a}} {
+			conflict(pair[0], check, pair[1], change)
+			conflict(pair[0], change, pair[1], check)
 		}
 	}
 }
