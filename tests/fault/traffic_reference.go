@@ -22,18 +22,25 @@ const (
 // site. No read of a rate may be older than a value that any client has already seen, through whichever copy. No gadget
 // may lose its kind. After the run, ssmr.check_table compares all copies.
 type referenceTraffic struct {
-	kinds    [referenceKinds]atomic.Int64 // ids of kinds that exist; an id is removed before its kind is deleted
+	kinds    [referenceKinds]kindSlot
 	lastKind atomic.Int64
 
 	mu   sync.Mutex                // guards seen
 	seen [referenceRates / 2]int64 // the highest committed value that a client has seen, for each pair of rates
 }
 
+// kindSlot names one kind that gadgets use. Its ids increase.
+type kindSlot struct {
+	replacing sync.Mutex // held by the client that replaces the kind
+	current   atomic.Int64
+	deleted   atomic.Int64 // the latest id for which a delete was sent
+}
+
 func newReference() *referenceTraffic { return &referenceTraffic{} }
 
 func (t *referenceTraffic) setup(ctx context.Context, conn *pgx.Conn, w *workloadEnv) error {
 	for i := range t.kinds {
-		t.kinds[i].Store(t.lastKind.Add(1))
+		t.kinds[i].current.Store(t.lastKind.Add(1))
 	}
 	if _, err := conn.Exec(ctx, fmt.Sprintf(`
 		CREATE TABLE rate (id bigint PRIMARY KEY, code text NOT NULL UNIQUE, n bigint NOT NULL) WITH (placement = 'replicated');
@@ -67,7 +74,8 @@ func (t *referenceTraffic) step(c *client) {
 		t.raise(c, c.rnd.Int64N(referenceRates/2))
 	case choice < 11:
 		_ = t.read(c, c.rnd.Int64N(referenceSites))
-	case choice < 14:
+	case choice < 14 && kind.replacing.TryLock():
+		defer kind.replacing.Unlock()
 		t.replaceKind(c, kind)
 	default:
 		t.addGadget(c, c.rnd.Int64N(referenceGadgets), kind)
@@ -75,18 +83,37 @@ func (t *referenceTraffic) step(c *client) {
 }
 
 // replaceKind inserts a new kind, deletes the one that it replaces, and looks for orphans. No id is used twice, because a
-// new kind would adopt the orphans of the old one.
-func (t *referenceTraffic) replaceKind(c *client, kind *atomic.Int64) {
-	change := func(sql string, id int64) bool {
-		return c.run(fmt.Sprintf("%s [%d]", sql, id), func(ctx context.Context, o *operation) error {
-			_, err := o.conn.Exec(ctx, sql, id)
-			return err
-		}).outcome == done
+// new kind would adopt the orphans of the old one. It pauses before the delete commits, while other clients still use the
+// old kind.
+func (t *referenceTraffic) replaceKind(c *client, kind *kindSlot) {
+	old, id := kind.current.Load(), t.lastKind.Add(1)
+	if r := c.run(fmt.Sprintf("insert kind %d", id), func(ctx context.Context, o *operation) error {
+		_, err := o.conn.Exec(ctx, "INSERT INTO kind (id, code) VALUES ($1, $1)", id)
+		return err
+	}); r.outcome != done {
+		return
 	}
-	id := t.lastKind.Add(1)
-	if change("INSERT INTO kind (id, code) VALUES ($1, $1)", id) && change("DELETE FROM kind WHERE id = $1", kind.Swap(id)) {
+	kind.deleted.Store(old)
+	r := c.run(fmt.Sprintf("delete kind %d", old), func(ctx context.Context, o *operation) error {
+		return o.transaction(ctx, c.beginEither(), func() error {
+			o.readCommitted = false // a new partition may cause 40001
+			return execAndPause(ctx, c, o, "DELETE FROM kind WHERE id = $1", old)
+		})
+	})
+	if kind.current.Store(id); r.outcome == done {
 		_ = t.checkOrphans(c)
 	}
+}
+
+// execAndPause executes a statement and then keeps its locks for a while. The pause grows with the latency, so that races
+// are as likely on a slow machine.
+func execAndPause(ctx context.Context, c *client, o *operation, sql string, args ...any) error {
+	began := time.Now()
+	_, err := o.conn.Exec(ctx, sql, args...)
+	if err == nil {
+		time.Sleep(min(time.Since(began)*time.Duration(c.rnd.IntN(4)), time.Second))
+	}
+	return err
 }
 
 // observe checks the values of a pair of rates. before is the result of highest from before they were read.
@@ -154,16 +181,14 @@ func (t *referenceTraffic) read(c *client, site int64) error {
 
 // addGadget gives a gadget a kind, by either foreign key. It pauses before the commit, so that a delete of the kind may
 // have to wait for it.
-func (*referenceTraffic) addGadget(c *client, gadget int64, current *atomic.Int64) {
-	kind := current.Load()
+func (*referenceTraffic) addGadget(c *client, gadget int64, slot *kindSlot) {
+	kind := slot.current.Load()
 	sql := "INSERT INTO gadget (id, kind, code) VALUES ($1, " + []string{"$2, NULL", "NULL, $2"}[c.rnd.IntN(2)] +
 		") ON CONFLICT (id) DO UPDATE SET kind = excluded.kind, code = excluded.code"
 	c.run(fmt.Sprintf("gadget %d of kind %d", gadget, kind), func(ctx context.Context, o *operation) error {
 		return o.transaction(ctx, c.beginEither(), func() error {
-			_, err := o.conn.Exec(ctx, sql, gadget, kind)
-			if err == nil {
-				time.Sleep(time.Duration(c.rnd.IntN(30)) * time.Millisecond)
-			} else if codeOf(err) == "23503" && current.Load() == kind {
+			err := execAndPause(ctx, c, o, sql, gadget, kind)
+			if codeOf(err) == "23503" && slot.deleted.Load() < kind {
 				return wrongResultError("a foreign key check did not find a kind that exists")
 			}
 			return err
