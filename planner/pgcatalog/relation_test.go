@@ -73,7 +73,7 @@ func testView(oid object.OID, name string, materialized bool) *catalog.Table {
 // empty lists the relations that have no rows in the catalog of testSource.
 var empty = []string{
 	"pg_settings", "pg_stat_activity", "pg_stat_progress_copy", "pg_stat_progress_create_index", "pg_locks", "pg_auth_members", "pg_default_acl", "pg_db_role_setting",
-	"pg_stat_statements", "pg_stat_statements_info", "pg_cursors", "pg_prepared_statements", "pg_sequence", "pg_sequences", "sequences", "pg_enum", "pg_shdescription", "applicable_roles", "domains", "domain_constraints",
+	"pg_stat_statements", "pg_stat_statements_info", "pg_cursors", "pg_prepared_statements", "pg_sequence", "pg_sequences", "pg_seclabel", "pg_seclabels", "sequences", "pg_enum", "pg_shdescription", "applicable_roles", "domains", "domain_constraints",
 	"pg_stat_ssl", "pg_stat_gssapi", "pg_timezone_names", "pg_timezone_abbrevs", "pg_statio_all_sequences", "pg_statio_user_sequences", "administrable_role_authorizations",
 	"column_column_usage", "column_domain_usage", "domain_udt_usage", "pg_hba_file_rules", "pg_shdepend",
 }
