@@ -28,7 +28,7 @@ const (
 const (
 	colocateCooldown  = 2
 	colocateQuietTime = 5 // the policy has stopped if it moves nothing for this long
-	colocateTimeLimit = 28
+	colocateTimeLimit = 34
 )
 
 // colocateBench measures how the policy colocate adapts to transactions on a social graph.

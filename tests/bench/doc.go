@@ -51,7 +51,7 @@
 //
 // The workload colocate needs neither PostgreSQL nor pgbench. It uses four Raft groups and one placement group per
 // person. Each transaction updates two friends, two friends after all friendships have changed (shift), a person and all
-// of their friends (posts), or two random people. Each variant runs until the policy has stopped moving, for at most 28
+// of their friends (posts), or two random people. Each variant runs until the policy has stopped moving, for at most 34
 // measurements. The cooldown of moves is two measurements. If gpmetis is installed (Debian: metis), the policy must
 // reach 80 % of its single-partition share between friends, before and after the shift.
 //

@@ -20,7 +20,7 @@ func (pr *problem) partition(keepCurrent bool) []int {
 	}
 	var largest usage
 	for _, limit := range pr.limit {
-		largest = usage{max(largest.load, limit.load), max(largest.bytes, limit.bytes)}
+		largest = largest.max(limit)
 	}
 	assigned := pr.multilevel(pr.graph, start, largest)
 	for v, p := range assigned {

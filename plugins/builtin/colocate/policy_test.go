@@ -126,6 +126,23 @@ func TestConvergesAndFollowsAShift(t *testing.T) {
 	w.converge(w.friends(250), 0.9)
 }
 
+// After a shift, the groups of the earlier workload must not make the partitions look balanced.
+func TestBalancesTheNewestLoad(t *testing.T) {
+	w := newWorld(t, 2000, 4, 4)
+	for range 10_000 {
+		w.Samples = append(w.Samples, placement.Sample{Groups: []int{1000 + w.rnd.IntN(1000)}, Weight: 8})
+	}
+	next := func() []int { // two communities, each of which has half of the new load
+		first, a := 500*w.rnd.IntN(2), w.rnd.IntN(500)
+		return []int{first + a, first + (a+1+w.rnd.IntN(499))%500}
+	}
+	w.policy.loadImbalance = 0.25
+	moves := w.round(next, 10_000)
+	if _, _, skew := w.measure(next); len(moves) == 0 || skew > 1.4 {
+		t.Errorf("after %d moves, the busiest partition has %.2f of the mean load", len(moves), skew)
+	}
+}
+
 func TestSeveralPartitionsPerRaftGroup(t *testing.T) {
 	w := newWorld(t, 2000, 8, 2)
 	next := w.friends(500) // too large for a partition

@@ -2,6 +2,7 @@ package colocate
 
 import (
 	"fmt"
+	"math"
 	"slices"
 	"strings"
 
@@ -18,17 +19,30 @@ const (
 	sizeSlack = 16 << 20
 )
 
-// usage is an amount of the two resources that are balanced.
+// usage is an amount of the resources that are balanced.
 type usage struct {
-	load  float64 // sampled accesses
-	bytes int64
+	load float64 // sampled accesses
+	// recent is the load of the held-out samples alone. After a shift, load is still mostly that of the old workload.
+	recent float64
+	bytes  int64
 }
 
-func (u usage) plus(v usage) usage  { return usage{u.load + v.load, u.bytes + v.bytes} }
-func (u usage) minus(v usage) usage { return usage{u.load - v.load, u.bytes - v.bytes} }
+func (u usage) plus(v usage) usage {
+	return usage{u.load + v.load, u.recent + v.recent, u.bytes + v.bytes}
+}
+func (u usage) minus(v usage) usage {
+	return usage{u.load - v.load, u.recent - v.recent, u.bytes - v.bytes}
+}
+
+// max returns the larger amount of each resource.
+func (u usage) max(v usage) usage {
+	return usage{max(u.load, v.load), max(u.recent, v.recent), max(u.bytes, v.bytes)}
+}
 
 // within reports whether u is at most limit. It tolerates rounding errors in the load.
-func (u usage) within(limit usage) bool { return u.load <= limit.load+1e-3 && u.bytes <= limit.bytes }
+func (u usage) within(limit usage) bool {
+	return u.load <= limit.load+1e-3 && u.recent <= limit.recent+1e-3 && u.bytes <= limit.bytes
+}
 
 // problem is a Balance in the form that the partitioner needs. Partitions are identified by their index in
 // Balance.Partitions, and vertex i is the anchor of partition i.
@@ -62,12 +76,16 @@ func newProblem(b *placement.Balance, p Policy) *problem {
 func (pr *problem) measure() (groups, partitions []usage) {
 	b := pr.balance
 	groups, partitions = make([]usage, len(b.Groups)), make([]usage, len(b.Partitions))
-	for _, s := range b.Samples {
+	for i, s := range b.Samples {
+		access := usage{load: s.Weight}
+		if i >= len(pr.training) {
+			access.recent = s.Weight
+		}
 		for _, g := range s.Groups {
-			groups[g].load += s.Weight
+			groups[g] = groups[g].plus(access)
 		}
 		for _, id := range s.OtherPartitions {
-			partitions[pr.index[id]].load += s.Weight
+			partitions[pr.index[id]] = partitions[pr.index[id]].plus(access)
 		}
 	}
 	for i, g := range b.Groups {
@@ -90,6 +108,12 @@ func (pr *problem) setLimits(partitions []usage, p Policy) {
 			total, open = total.plus(partitions[i]), open+1
 		}
 	}
+	variance := 0.0 // of a partition's recent load, which has few samples
+	for _, s := range pr.heldOut {
+		load := s.Weight * float64(len(s.Groups)+len(s.OtherPartitions))
+		variance += load * load / open
+	}
+	scale := (1 + p.loadImbalance) / open
 	meanBytes := float64(total.bytes) / open
 	pr.limit = make([]usage, len(partitions))
 	for i, part := range pr.balance.Partitions {
@@ -100,7 +124,7 @@ func (pr *problem) setLimits(partitions []usage, p Policy) {
 		if part.Capacity > 0 {
 			bytes = min(bytes, part.Capacity)
 		}
-		pr.limit[i] = usage{total.load / open * (1 + p.loadImbalance), max(bytes, partitions[i].bytes)}
+		pr.limit[i] = usage{scale * total.load, scale*total.recent + 2*math.Sqrt(variance), max(bytes, partitions[i].bytes)}
 	}
 }
 
@@ -205,7 +229,7 @@ func (pr *problem) verticesOf(list []int, s *placement.Sample) []int {
 func (pr *problem) withinLimits(assigned []int) bool {
 	before, after := pr.graph.usageBy(pr.current), pr.graph.usageBy(assigned)
 	for i, limit := range pr.limit {
-		if !after[i].within(usage{max(limit.load, before[i].load), max(limit.bytes, before[i].bytes)}) {
+		if !after[i].within(limit.max(before[i])) {
 			return false
 		}
 	}
