@@ -291,6 +291,9 @@ func printLosses(out io.Writer, r *recovery.Report, id nodeIdentity, sequenceGap
 	if r.Duplicates > 0 {
 		fmt.Fprintf(out, "  Rows or placement groups that were in several partitions (%d) keep their newest copy.\n", r.Duplicates)
 	}
+	for _, name := range r.RepairedCopies {
+		fmt.Fprintf(out, "  The copies of replicated table %q differ, and are rebuilt from the original rows.\n", name)
+	}
 	if sequenceGap > 0 {
 		fmt.Fprintf(out, "  Each sequence skips up to %d values, which may have been used already.\n", sequenceGap)
 	}

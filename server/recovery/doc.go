@@ -5,7 +5,7 @@
 // voter. It then skips the versions, OIDs and sequence values that lost log entries may have issued.
 //
 // With one Raft group, the result is a state that the cluster really had. Several Raft groups have lost different
-// suffixes of their logs, so their states may contradict each other. Rebuild resolves that in four steps:
+// suffixes of their logs, so their states may contradict each other. Rebuild resolves that in five steps:
 //
 //  1. It finishes all two-phase commits. A transaction commits if a participant has committed it or if all have
 //     prepared it. Writes that a participant has lost cannot be recovered, so a transaction may survive in part.
@@ -13,6 +13,7 @@
 //  3. It makes the partitions' descriptors agree with the oracle's catalog.
 //  4. It abandons all moves and derives the directory from the stored objects. A departure that did not arrive is
 //     undone if the source still has the rows. Of several copies, the one with the newest location version is kept.
+//  5. It makes the copies of reference tables equal to their originals.
 //
 // Afterwards each object has exactly one owner, and the directory names it.
 package recovery

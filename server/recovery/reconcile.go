@@ -96,6 +96,32 @@ func (r *rebuilder) resetTables(clock object.SchemaVersion) error {
 	return nil
 }
 
+// resetCopies makes all copies of reference tables equal to their originals. Each object must already have one owner.
+func (r *rebuilder) resetCopies() error {
+	tables, _ := r.oracle.Tables()
+	var repaired []object.TableID
+	for _, t := range tables {
+		if !t.Placement.Replicated {
+			continue
+		}
+		originals := make(map[object.ID][]byte)
+		for _, p := range r.partitions {
+			if err := p.Rows(t.ID, func(id object.ID, row []byte) { originals[id] = slices.Clone(row) }); err != nil {
+				return err
+			}
+		}
+		for _, p := range r.partitions {
+			if differed, err := p.SetCopies(t.ID, originals); err != nil {
+				return err
+			} else if differed {
+				repaired = append(repaired, t.ID)
+			}
+		}
+	}
+	r.report.RepairedCopies = r.tableNames(repaired)
+	return nil
+}
+
 // tableNames returns the sorted names of the catalog's tables with the given IDs. It ignores entry tables.
 func (r *rebuilder) tableNames(ids []object.TableID) []string {
 	names := make(map[string]bool)

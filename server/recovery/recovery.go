@@ -58,6 +58,8 @@ type Report struct {
 	// Altered and Emptied name the tables with a schema change that only some Raft groups remember. See
 	// state.TableDamage.
 	Altered, Emptied []string
+	// RepairedCopies names the reference tables whose copies differed from their originals.
+	RepairedCopies []string
 	// Duplicates counts the objects and placement groups that several partitions had.
 	Duplicates int
 	// LostInMoves counts, for each table, the objects or placement groups that had left one partition and whose
@@ -99,6 +101,9 @@ func Rebuild(cfg Config) (*Report, error) {
 		}
 		if err := r.rebuildDirectory(); err != nil {
 			return nil, fmt.Errorf("could not rebuild the directory: %w", err)
+		}
+		if err := r.resetCopies(); err != nil {
+			return nil, fmt.Errorf("could not repair the copies of reference tables: %w", err)
 		}
 	}
 	return &r.report, r.restartGroups()

@@ -285,6 +285,8 @@ func TestRecoverUnevenRaftGroups(t *testing.T) {
 	harness.MustExec(t, conn, "CREATE TABLE altered (id int PRIMARY KEY); CREATE TABLE truncated (id int PRIMARY KEY)")
 	harness.MustExec(t, conn, "CREATE TABLE retyped (id int PRIMARY KEY, v int); CREATE TABLE rekeyed (id int PRIMARY KEY)")
 	harness.MustExec(t, conn, "INSERT INTO retyped SELECT n, n FROM generate_series(1, 50) n; INSERT INTO rekeyed SELECT id FROM retyped")
+	harness.MustExec(t, conn, `CREATE TABLE replicated (id int PRIMARY KEY, v int) WITH (placement = 'replicated'); CREATE INDEX ON replicated (v);
+		INSERT INTO replicated SELECT n, 0 FROM generate_series(1, 60) n`)
 	older := stopAndCopy()
 	survivor.Start()
 	survivor.WaitReady(startLimit)
@@ -295,7 +297,8 @@ func TestRecoverUnevenRaftGroups(t *testing.T) {
 		harness.MustExec(t, conn, "UPDATE "+table+" SET v = 1")
 	}
 	for _, sql := range []string{"ALTER TABLE altered ADD v int", "TRUNCATE truncated", "CREATE TABLE created AS SELECT generate_series(1, 50) id",
-		"ALTER TABLE retyped ALTER v TYPE text", "ALTER TABLE rekeyed ALTER id TYPE text"} {
+		"ALTER TABLE retyped ALTER v TYPE text", "ALTER TABLE rekeyed ALTER id TYPE text",
+		"UPDATE replicated SET v = 1 WHERE id <= 20", "UPDATE replicated SET id = -id WHERE id > 40"} {
 		harness.MustExec(t, conn, sql)
 	}
 	newer := stopAndCopy()
@@ -314,6 +317,12 @@ func TestRecoverUnevenRaftGroups(t *testing.T) {
 			t.Errorf("%d rows have kept their older copy", stale)
 		}
 		checkOwnership(t, survivor, output)
+		if got := queryInt(t, survivor, "SELECT count(*) FROM ssmr.check_table('replicated')"); got != 0 || !strings.Contains(output, `replicated table "replicated"`) {
+			t.Errorf("Raft group %d lags, and the copies have %d inconsistencies:\n%s", group, got, output)
+		}
+		if got := queryInt(t, survivor, "SELECT count(*) FROM replicated WHERE id BETWEEN 1 AND 40"); got != 40 {
+			t.Errorf("Raft group %d lags, and %d of 40 replicated rows are left", group, got)
+		}
 		conn := harness.Connect(t, survivor)
 		for _, table := range []string{"altered", "truncated"} {
 			harness.MustExec(t, conn, "INSERT INTO "+table+" SELECT generate_series(1, 50)")
