@@ -17,7 +17,7 @@
 //	go run ./tests/bench -clients 8 -nodes 1 -only joins
 //	go run ./tests/bench -clients 16 -only tls  # each system with and without TLS
 //	go run ./tests/bench -only scaleout         # CPU time per transaction on 3, 6 and 12 nodes
-//	go run ./tests/bench -only placement        # an ORM's transaction, with round trips of 0, 2 and 20 ms between nodes
+//	go run ./tests/bench -only placement        # an ORM's transaction and writes to a reference table, with round trips of 0, 2 and 20 ms between nodes
 //	go run ./tests/bench -only pauses           # the longest client pause during a join, splits and an election
 //	go run ./tests/bench -only colocate -graph edges.csv  # learned placement on a social graph
 //

@@ -12,6 +12,9 @@ import (
 	"github.com/ssmr/ssmr/tests/placement"
 )
 
+// roundTrips lists the round-trip times between nodes at which the latencies are measured.
+var roundTrips = []time.Duration{0, 2 * time.Millisecond, 20 * time.Millisecond}
+
 // schemaVariant is one form of the reference application, in a schema of its own.
 type schemaVariant struct {
 	name        string
@@ -47,7 +50,7 @@ func runPlacementLatency(r *reporter, o options) {
 	}
 	fmt.Printf("# one client, 3 nodes, 4 Raft groups, %s per measurement; CPU time includes that of idle nodes\n", o.time)
 	fmt.Printf("%-14s %-10s %16s %10s %13s %11s %8s\n", "round trip ms", "schema", "one partition %", "median ms", "vs composite", "fastest ms", "CPU ms")
-	for _, roundTrip := range []time.Duration{0, 2 * time.Millisecond, 20 * time.Millisecond} {
+	for _, roundTrip := range roundTrips {
 		network.SetRoundTrip(roundTrip)
 		var baseline time.Duration
 		for i, v := range variants {
@@ -61,6 +64,43 @@ func runPlacementLatency(r *reporter, o options) {
 				baseline = median
 			}
 			fmt.Printf("%-14.0f %-10s %16.1f %10.1f %13.2f %11.1f %8.2f\n", ms(roundTrip), v.name, share, ms(median), ms(median)/ms(baseline), ms(latencies[0]), ms(cpu))
+		}
+	}
+	printReferenceWrites(r, cluster, network, o.time)
+}
+
+// printReferenceWrites prints the median latencies of single-row writes to a reference table and to an ordinary table.
+// The statements alternate between the tables, and their keys are spread over all partitions.
+func printReferenceWrites(r *reporter, cluster *harness.Cluster, network *harness.Network, length time.Duration) {
+	network.SetRoundTrip(0)
+	conn := harness.Connect(r, cluster.Nodes[0])
+	harness.MustExec(r, conn, "CREATE TABLE ordinary (id int PRIMARY KEY, v int); CREATE TABLE reference (id int PRIMARY KEY, v int) WITH (placement = 'replicated')")
+	writes := []struct{ name, sql string }{
+		{"INSERT", "INSERT INTO %s VALUES ($1, 0)"}, {"UPDATE", "UPDATE %s SET v = v + 1 WHERE id = $1"}, {"DELETE", "DELETE FROM %s WHERE id = $1"},
+	}
+	fmt.Printf("\n%-14s %-10s %12s %13s %12s\n", "round trip ms", "write", "ordinary ms", "reference ms", "vs ordinary")
+	for _, roundTrip := range roundTrips {
+		network.SetRoundTrip(roundTrip)
+		latencies := make([][2][]time.Duration, len(writes))
+		for id, end := 0, time.Now().Add(3*length); id < 16 || time.Now().Before(end); id++ {
+			for i, w := range writes {
+				for n, table := range []string{"ordinary", "reference"} {
+					start := time.Now()
+					if _, err := conn.Exec(context.Background(), fmt.Sprintf(w.sql, table), id); err != nil {
+						r.Fatal(err)
+					}
+					latencies[i][n] = append(latencies[i][n], time.Since(start))
+					time.Sleep(2*roundTrip + time.Millisecond) // lets the second phase of the commit end
+				}
+			}
+		}
+		for i, w := range writes {
+			var median [2]float64
+			for n, list := range latencies[i] {
+				slices.Sort(list)
+				median[n] = ms(list[len(list)/2])
+			}
+			fmt.Printf("%-14.0f %-10s %12.1f %13.1f %12.2f\n", ms(roundTrip), w.name, median[0], median[1], median[1]/median[0])
 		}
 	}
 }
