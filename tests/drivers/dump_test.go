@@ -68,6 +68,32 @@ func TestDumpOfFollowers(t *testing.T) {
 	run("dropdb", "followed")
 }
 
+// TestDumpOfReferenceTables checks that a dump has each row once, and that restoring it fills all copies.
+func TestDumpOfReferenceTables(t *testing.T) {
+	run := runner(t)
+	run("createdb", "replicating")
+	run("createdb", "replicated")
+	run("psql", "-Xq", "-d", "replicating", "-c", `
+		CREATE TABLE status (id serial PRIMARY KEY, name text UNIQUE, parent int REFERENCES status) WITH (placement = 'replicated');
+		CREATE TABLE keyless (n int) WITH (placement = 'replicated');
+		CREATE TABLE task (id int PRIMARY KEY, status int REFERENCES status, name text REFERENCES status (name));
+		INSERT INTO status (name, parent) SELECT n, 1 FROM generate_series(1, 20) n;
+		INSERT INTO keyless VALUES (1), (1); INSERT INTO task SELECT id, id, name FROM status`)
+	archive := filepath.Join(t.TempDir(), "replicating.dump")
+	run("pg_dump", "-Fc", "-f", archive, "replicating")
+	run("pg_restore", "--single-transaction", "-d", "replicated", archive)
+	if want, got := run("pg_dump", "replicating"), run("pg_dump", "replicated"); sorted(got) != sorted(want) || strings.Count(got, "placement=replicated") != 2 {
+		t.Errorf("the dump of the restored database differs:\n%s\nwas\n%s", got, want)
+	}
+	const counts = `SELECT (SELECT count(*) FROM status), (SELECT count(*) FROM keyless),
+		(SELECT count(*) FROM ssmr.check_table('status')), (SELECT count(*) FROM ssmr.check_table('keyless'))`
+	if got := run("psql", "-XAtc", counts, "replicated"); got != "20|2|0|0\n" {
+		t.Errorf("rows and inconsistencies: %s", got)
+	}
+	run("dropdb", "replicating")
+	run("dropdb", "replicated")
+}
+
 // TestDumpOfHostileDefinitions checks that the text of a view or a policy cannot smuggle statements into the script that
 // a superuser restores.
 func TestDumpOfHostileDefinitions(t *testing.T) {
