@@ -72,7 +72,7 @@ func Contention(ctx context.Context, in Source) (pgcatalog.LockState, error) {
 // lock.
 func tableLock(l Lock) (pgcatalog.TableLock, bool) {
 	names, ok := lockNames[l.Mode]
-	lock := pgcatalog.TableLock{Table: l.Table, Transaction: l.Transaction}
+	lock := pgcatalog.TableLock{Table: l.Table.Original(), Transaction: l.Transaction}
 	switch {
 	case l.Partition == 0 || l.Span == command.TableSpan(l.Table):
 		lock.Mode = names.table

@@ -23,8 +23,12 @@ func jobRows(ctx context.Context, in Source, snap *catalog.Snapshot, sessions fu
 	}
 	unbuilt := make(map[object.OID]int) // for each index, the number of partitions that have not built it
 	for _, p := range partitions {
+		counted := make(map[object.OID]bool) // a reference table's index is listed for the originals and for the copy
 		for _, b := range p.Unbuilt {
-			unbuilt[b.Index]++
+			if !counted[b.Index] {
+				unbuilt[b.Index]++
+			}
+			counted[b.Index] = true
 		}
 	}
 	building := make(map[uint32]int32) // for each index, the PID of the session that is building it

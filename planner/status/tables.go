@@ -342,7 +342,7 @@ func spanText(t *catalog.Table, s command.Span) string {
 	switch {
 	case s.End == "" && s.Start != "":
 		return edge(s.Start)
-	case s.Start == "" || s == command.TableSpan(t.ID):
+	case s.Start.Key() == "" && s.End.Key() == "":
 		return ""
 	case s.End == s.Start+"\x00":
 		return edge(s.Start)
