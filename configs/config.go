@@ -136,6 +136,8 @@ type Limits struct {
 	TransactionBytes int64
 	// ReferenceRows limits the rows of a table with placement = 'replicated'.
 	ReferenceRows int
+	// ReferenceBytes limits the total size of those rows.
+	ReferenceBytes int64
 	// LocationCacheBytes is the size of the node's cache of object locations.
 	LocationCacheBytes int64
 	// SnapshotAge is how long a READ ONLY transaction may use its snapshot.

@@ -107,6 +107,8 @@ var sections = []section{
 			sizeValue(func(c *Config) *int64 { return &c.Limits.TransactionBytes }, 1<<20, 64<<30)},
 		{"limits.reference-rows", "200000", "rows that a table with placement = 'replicated' may have",
 			intValue(func(c *Config) *int { return &c.Limits.ReferenceRows }, 1, 10_000_000)},
+		{"limits.reference-size", "128MiB", "total size of the rows of a table with placement = 'replicated'",
+			sizeValue(func(c *Config) *int64 { return &c.Limits.ReferenceBytes }, 1<<10, 64<<30)},
 		{"limits.transfer-rate", "64MiB", "bytes per second that this node sends to new replicas, when replicas move or nodes are repaired",
 			sizeValue(func(c *Config) *int64 { return &c.Limits.TransferBytes }, 1<<20, 64<<30)},
 		{"limits.location-cache", "64MiB", "size of this node's cache of object locations",

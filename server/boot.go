@@ -280,7 +280,7 @@ func (n *Node) startPlanner(context.Context) error {
 	n.openRebalancer()
 	executor, err := execute.New(execute.Config{
 		TransactionBytes: n.cfg.Limits.TransactionBytes, SnapshotAge: n.cfg.Limits.SnapshotAge, Logger: n.log.With("part", "execute"),
-		ReferenceRows: n.cfg.Limits.ReferenceRows, StatisticsDir: filepath.Join(n.dir.path, statisticsDir),
+		ReferenceRows: n.cfg.Limits.ReferenceRows, ReferenceBytes: n.cfg.Limits.ReferenceBytes, StatisticsDir: filepath.Join(n.dir.path, statisticsDir),
 	}, execute.Dependencies{
 		Catalog: n.cache, Directory: n.cache, Schema: n.cache, Mover: n.cache, Sequences: n.cache,
 		Partitions: partitionsAdapter{n.client}, AtomicCreator: atomicCreator{n.cache, n.client}, Policies: n.policies, Status: n.monitor,

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -244,6 +245,59 @@ func TestReferenceTableLocks(t *testing.T) {
 	s.want("COMMIT", "40001")
 }
 
+// A statement that locks the copies one after another must not deadlock with a transaction that it waits for.
+func TestReferenceTableLockOrder(t *testing.T) {
+	s := startReferenceTest(t)
+	s.exec("INSERT INTO status SELECT i, 's' || i FROM generate_series(4, 40) i")
+	lastRow := s.exec("SELECT min(id) FROM status WHERE _partition = 4")
+	insertIn := func(partition string) string {
+		return "INSERT INTO task VALUES (" + s.exec("SELECT min(tenant) FROM task WHERE _partition = "+partition) + ", 1, 2);"
+	}
+	other, watcher := s.another(), s.another()
+	for _, c := range []struct{ first, waiting, then string }{
+		{insertIn("4"), "SELECT id FROM status WHERE id = 2 FOR UPDATE", insertIn("1")},
+		{"UPDATE status SET rank = 0 WHERE id = " + lastRow, "LOCK TABLE status", ""},
+	} {
+		s.exec("BEGIN; SELECT id FROM task WHERE tenant = 1 AND id = 0 FOR SHARE;" + c.first) // the lock rules out a replay
+		pid := other.exec("BEGIN; SELECT pg_backend_pid()")
+		var waiting sync.WaitGroup
+		waiting.Go(func() {
+			if _, err := other.query(c.waiting); err != nil {
+				t.Errorf("%s: %v", c.waiting, err)
+			}
+		})
+		for watcher.exec("SELECT count(*) FROM pg_locks WHERE relation = 'status'::regclass AND NOT granted AND pid = "+pid) == "0" {
+			time.Sleep(5 * time.Millisecond)
+		}
+		s.want(c.then+"COMMIT", "")
+		s.exec("ROLLBACK")
+		waiting.Wait()
+		other.exec("ROLLBACK")
+	}
+}
+
+func TestReferenceTableSizeLimit(t *testing.T) {
+	s := startReferenceTest(t, "--limits-reference-size", "100KiB")
+	s.exec("CREATE TABLE doc (id int PRIMARY KEY, body text) WITH (placement = 'replicated')")
+	insert := func(first, last int) string {
+		return fmt.Sprintf("INSERT INTO doc SELECT i, repeat('x', 10000) FROM generate_series(%d, %d) i", first, last)
+	}
+	s.want(insert(1, 11), "54000")
+	s.exec(insert(1, 9))
+	for s.exec("SELECT objects FROM ssmr.tables WHERE name = 'doc'") != "9" {
+		time.Sleep(5 * time.Millisecond)
+	}
+	s.want(insert(10, 11), "54000")
+	s.want("UPDATE doc SET body = repeat(body, 3) WHERE id = 1", "54000")
+	s.exec("UPDATE doc SET body = upper(body)")
+	s.exec("DELETE FROM doc;" + insert(11, 20))
+	s.exec("DELETE FROM doc")
+	s.exec(insert(1, 10))
+	s.exec("ALTER TABLE doc RESET (placement)")
+	s.exec(insert(11, 11))
+	s.want("ALTER TABLE doc SET (placement = 'replicated')", "54000")
+}
+
 func TestReferenceTableDDL(t *testing.T) {
 	s := startReferenceTest(t)
 	for _, sql := range []string{
@@ -271,6 +325,11 @@ func TestReferenceTableDDL(t *testing.T) {
 	}
 	s.wantEverywhere("SELECT id, extra FROM status WHERE code = 21", "3 0")
 	s.wantEverywhere("SELECT name FROM status WHERE rank = 20", "doing")
+	s.exec("CREATE TABLE wide (id int PRIMARY KEY, v int) WITH (placement = 'replicated'); INSERT INTO wide SELECT i, i FROM generate_series(1, 100) i")
+	s.exec("CREATE INDEX ON wide (v)")
+	if plan := s.exec("EXPLAIN ANALYZE SELECT * FROM wide WHERE v = 7"); !strings.Contains(plan, "Rows Scanned: 1,") {
+		t.Errorf("the copy lacks the new index: %s", plan)
+	}
 	s.want("SELECT reloptions FROM pg_class WHERE relname = 'status'", "{placement=replicated}")
 
 	backups := "'file://" + t.TempDir() + "'"

@@ -172,8 +172,7 @@ func (ce *constraintEnforcer) lockParentObjects(ctx context.Context, p *parentKe
 		return idLookup{ce.e, p.table, p.index}.lockParents(ctx, ids)
 	}
 	if len(ids) > 0 && ce.e.scanner.hasCurrentCopies(p.lookupTable) {
-		copyTable, copies := ce.e.scanner.inLocalCopy(p.lookupTable, plan.ResolvedKeys{IDs: ids})
-		return ce.e.scanner.readByIDs(ctx, copyTable, nil, copies.IDs, command.ForKeyShare)
+		return ce.e.scanner.lockParentCopies(ctx, p.lookupTable, ids)
 	}
 	var rowColumns []int
 	if p.table.Grouped() {

@@ -238,6 +238,9 @@ func (dx *ddlExecutor) buildLocalIndexes(ctx context.Context, wanted, t *catalog
 				var lost error // ignored: the partition's leader continues the build
 				defer dx.e.x.router.RecoverPanic(&lost)
 				dx.buildInPartition(ctx, p, &command.BuildIndex{Table: t.ID, Index: id}, progress)
+				if t.Placement.Replicated {
+					dx.buildInPartition(ctx, p, &command.BuildIndex{Table: t.ID.Copies(), Index: id}, &buildProgress{})
+				}
 			})
 		}
 		building.Wait()

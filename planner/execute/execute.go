@@ -53,6 +53,8 @@ type Config struct {
 	LookUpRows int
 	// ReferenceRows limits the rows of a reference table. Exceeding it gives SQLSTATE 54000. Default 200,000.
 	ReferenceRows int
+	// ReferenceBytes limits the size of a reference table's rows in the same way. Default 128 MiB.
+	ReferenceBytes int64
 	// SnapshotAge is how long a READ ONLY transaction may read its snapshot. Default 4 h.
 	SnapshotAge time.Duration
 	// StatisticsDir is the directory in which table statistics are saved across restarts. If it is empty, they are
@@ -66,7 +68,7 @@ type Config struct {
 
 func (c Config) withDefaults() (Config, error) {
 	if c.MaxRounds < 0 || c.RetryBudget < 0 || c.Parallelism < 0 || c.ChunkBytes < 0 ||
-		c.RelocateQueue < 0 || c.LookUpRows < 0 || c.SnapshotAge < 0 || c.TransactionBytes < 0 || c.ReferenceRows < 0 {
+		c.RelocateQueue < 0 || c.LookUpRows < 0 || c.SnapshotAge < 0 || c.TransactionBytes < 0 || c.ReferenceRows < 0 || c.ReferenceBytes < 0 {
 		return c, errors.New("execute: a limit is negative")
 	}
 	c.MaxRounds = cmp.Or(c.MaxRounds, 12)
@@ -76,6 +78,7 @@ func (c Config) withDefaults() (Config, error) {
 	c.RelocateQueue = cmp.Or(c.RelocateQueue, 16384)
 	c.LookUpRows = cmp.Or(c.LookUpRows, 10_000)
 	c.ReferenceRows = cmp.Or(c.ReferenceRows, 200_000)
+	c.ReferenceBytes = cmp.Or(c.ReferenceBytes, 128<<20)
 	c.SnapshotAge = cmp.Or(c.SnapshotAge, 4*time.Hour)
 	c.TransactionBytes = cmp.Or(c.TransactionBytes, 512<<20)
 	c.Logger = cmp.Or(c.Logger, slog.New(slog.DiscardHandler))

@@ -341,7 +341,7 @@ func (in *insertExecution) add(ctx context.Context, i int, input []datum.Datum) 
 		return in.loader.chargeRow(ctx, size)
 	}
 	if t, limit := in.n.Table, in.e.x.cfg.ReferenceRows; t.Placement.Replicated && len(in.newRows) > limit {
-		return errReferenceTableFull(t, limit)
+		return errTooManyReferenceRows(t, limit)
 	}
 	if in.size > in.e.x.cfg.TransactionBytes {
 		return addMemoryDetail(errTooLarge("the statement", in.e.x.cfg.TransactionBytes), in.noSpillReason)

@@ -46,7 +46,10 @@ func (e *Execution) lockTable(ctx context.Context, l *plan.LockTable) error {
 			notAvailable := pgerror.New(pgerror.LockNotAvailable, "could not obtain lock on relation %q", table.Name)
 			ctx, stop = context.WithTimeoutCause(ctx, noWaitTimeout, notAvailable)
 		}
-		err := e.tx.locks.lockRanges(ctx, parts, command.TableSpans(table), l.Mode)
+		err := e.tx.locks.lockRanges(ctx, parts, []command.Span{command.TableSpan(table.ID)}, l.Mode)
+		if err == nil {
+			err = e.tx.locks.lockAllCopies(ctx, parts, []*catalog.Table{table}, l.Mode)
+		}
 		stop()
 		if err != nil {
 			return err
@@ -63,6 +66,22 @@ func (l *rowLocks) lockRanges(ctx context.Context, parts []object.PartitionID, s
 		}
 	}
 	return nil
+}
+
+// lockAllCopies locks the copies of the reference tables among the given tables. The caller must have
+// locked the originals in all partitions. A transaction that has written an original needs every copy for its commit, so
+// the opposite order would deadlock.
+func (l *rowLocks) lockAllCopies(ctx context.Context, parts []object.PartitionID, tables []*catalog.Table, mode command.RowLockMode) error {
+	var spans []command.Span
+	for _, t := range tables {
+		if t.Placement.Replicated {
+			spans = append(spans, command.TableSpan(t.ID.Copies()))
+		}
+	}
+	if len(spans) == 0 {
+		return nil
+	}
+	return l.lockRanges(ctx, parts, command.NewSpanSet(spans), mode)
 }
 
 func (l *rowLocks) lockRangesIn(ctx context.Context, p object.PartitionID, spans []command.Span, mode command.RowLockMode) error {
@@ -85,10 +104,10 @@ func (l *rowLocks) lockRangesIn(ctx context.Context, p object.PartitionID, spans
 func (dx *ddlExecutor) lockTablesExclusive(ctx context.Context, tables []*catalog.Table) (release func(), err error) {
 	e := dx.e
 	var ids []object.TableID
-	var spans []command.Span
+	var unowned []*catalog.Table
 	for _, t := range tables {
 		if t != nil && e.tx.ownedTable(t.ID) == nil {
-			ids, spans = append(ids, t.ID), append(spans, command.TableSpans(t)...)
+			ids, unowned = append(ids, t.ID), append(unowned, t)
 		}
 	}
 	if len(ids) == 0 {
@@ -96,7 +115,10 @@ func (dx *ddlExecutor) lockTablesExclusive(ctx context.Context, tables []*catalo
 	}
 	slices.Sort(ids)
 	ids = slices.Compact(ids)
-	spans = command.NewSpanSet(spans)
+	spans := make([]command.Span, len(ids))
+	for i, id := range ids {
+		spans[i] = command.TableSpan(id)
+	}
 	parts, err := e.scanner.partitions()
 	if err != nil {
 		return nil, err
@@ -105,7 +127,12 @@ func (dx *ddlExecutor) lockTablesExclusive(ctx context.Context, tables []*catalo
 	ctx, stop := routing.WithLockTimeout(ctx, e.settings.LockTimeout)
 	defer stop()
 	if e.tx != nil {
-		lock := func(ctx context.Context) error { return e.tx.locks.lockRanges(ctx, parts, spans, command.ForUpdate) }
+		lock := func(ctx context.Context) error {
+			if err := e.tx.locks.lockRanges(ctx, parts, spans, command.ForUpdate); err != nil {
+				return err
+			}
+			return e.tx.locks.lockAllCopies(ctx, parts, unowned, command.ForUpdate)
+		}
 		if release, err = e.tx.locks.claimTables(ctx, ids, parts, lock); err != nil {
 			return nil, err
 		}
@@ -113,7 +140,7 @@ func (dx *ddlExecutor) lockTablesExclusive(ctx context.Context, tables []*catalo
 		return release, nil
 	}
 	for tries := 1; ; tries++ { // on a deadlock, release and retry; no work is lost
-		release, err = dx.lockTablesWithoutTxn(ctx, ids, parts, spans)
+		release, err = dx.lockTablesWithoutTxn(ctx, unowned, ids, parts, spans)
 		if failed := pgerror.As(err); failed == nil || failed.Code != pgerror.DeadlockDetected || tries >= e.x.cfg.MaxRounds {
 			return release, err
 		}
@@ -121,13 +148,16 @@ func (dx *ddlExecutor) lockTablesExclusive(ctx context.Context, tables []*catalo
 }
 
 // lockTablesWithoutTxn is one attempt of lockTablesExclusive for a schema change outside a transaction.
-func (dx *ddlExecutor) lockTablesWithoutTxn(ctx context.Context, ids []object.TableID, parts []object.PartitionID, spans []command.Span) (release func(), err error) {
+func (dx *ddlExecutor) lockTablesWithoutTxn(ctx context.Context, tables []*catalog.Table, ids []object.TableID, parts []object.PartitionID, spans []command.Span) (release func(), err error) {
 	claims := dx.e.x.Begin(TransactionOptions{})
 	var tx *Transaction
 	unclaim, err := claims.locks.claimTables(ctx, ids, parts, func(ctx context.Context) error {
 		for {
 			tx = dx.e.x.Begin(TransactionOptions{})
 			n, err := tx.locks.lockRangesOrYield(ctx, parts, spans)
+			if err == nil {
+				err = tx.locks.lockAllCopies(ctx, parts, tables, command.ForUpdate)
+			}
 			if err == nil {
 				return nil
 			}

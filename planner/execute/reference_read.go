@@ -1,10 +1,13 @@
 package execute
 
 import (
+	"context"
 	"slices"
 	"sync/atomic"
 
 	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/planner/plan"
 	"github.com/ssmr/ssmr/planner/status"
@@ -106,6 +109,19 @@ func (sc *scanner) inLocalCopy(t *catalog.Table, o plan.ResolvedKeys) (*catalog.
 		copies.Spans = append(copies.Spans, s.CopyIn(p))
 	}
 	return t.CopyTable(), copies
+}
+
+// lockParentCopies locks one copy of each of the given objects FOR KEY SHARE, and returns the objects that exist.
+//
+// All foreign key checks of a transaction use the same partition. A delete locks the copies one partition after another,
+// so it would deadlock with a transaction that has locked a row in one partition and then needs it in another.
+func (sc *scanner) lockParentCopies(ctx context.Context, t *catalog.Table, ids []object.ID) (map[object.ID][]datum.Datum, error) {
+	tx := sc.e.tx
+	if _, holdsLocks := tx.locks.grants[tx.copies.checkedIn]; !holdsLocks {
+		tx.copies.checkedIn = sc.localPartition()
+	}
+	sc.e.x.reference.reads.Add(1)
+	return sc.readByIDs(ctx, t.CopyTable(), nil, copiesIn(tx.copies.checkedIn, ids), command.ForKeyShare)
 }
 
 // copiesIn returns the ids of the objects' copies in partition p.

@@ -8,8 +8,6 @@ import (
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
-	"github.com/ssmr/ssmr/internal/datum"
-	"github.com/ssmr/ssmr/internal/expr"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/internal/planted"
@@ -25,7 +23,9 @@ type referenceWrites struct {
 	tx *Transaction
 	// lockedLayout is the catalog.Snapshot.Layout at which the transaction first locked copies, or 0.
 	lockedLayout object.PartitionID
-	// unlimited exempts the transaction from Config.ReferenceRows.
+	// checkedIn is the partition whose copy the latest foreign key check has locked, or 0.
+	checkedIn object.PartitionID
+	// unlimited exempts the transaction from Config.ReferenceRows and Config.ReferenceBytes.
 	unlimited bool
 	// changed holds the originals that the commit changes. It is set by prepare.
 	changed []*rwset.TrackedObject
@@ -97,92 +97,39 @@ func (w *writeOperation) lockDeletedCopies(ctx context.Context, answers []partit
 // prepare finds the changes to reference tables among the objects of a commit, and checks the tables' sizes.
 func (r *referenceWrites) prepare(ctx context.Context, objects []*rwset.TrackedObject) error {
 	set := r.tx.readWriteSet
-	var growth map[object.TableID]int
+	var changes map[object.TableID]*sizeChange
 	for t := range set.Tables() {
 		if t.Placement.Replicated && set.Wrote(t.ID) {
-			if growth == nil {
-				growth = make(map[object.TableID]int)
+			if changes == nil {
+				changes = make(map[object.TableID]*sizeChange)
 			}
-			growth[t.ID] = 0
+			changes[t.ID] = &sizeChange{}
 		}
 	}
-	if growth == nil {
+	if changes == nil {
 		return nil
 	}
 	for _, o := range objects {
-		n, replicated := growth[o.ID.Table()]
-		switch {
-		case !replicated, o.Kind == command.EffectNone, o.Kind == command.EffectDelete && o.Revision == 0:
-			continue
-		case o.Kind == command.EffectDelete:
-			growth[o.ID.Table()] = n - 1
-		case o.Revision == 0:
-			growth[o.ID.Table()] = n + 1
+		if c := changes[o.ID.Table()]; c != nil && (o.Kind == command.EffectPut || o.Kind == command.EffectDelete && o.Revision != 0) {
+			c.add(o)
+			r.changed = append(r.changed, o)
 		}
-		r.changed = append(r.changed, o)
 	}
-	for id, added := range growth {
+	for id, c := range changes {
 		t := set.Table(id)
 		if !set.UseTable(t.CopyTable()) {
 			return r.tx.fail(errTableChanged(t.Name))
 		}
-		if added <= 0 || t.IndexEntries || r.unlimited {
+		if t.IndexEntries || r.unlimited {
 			continue
 		}
-		switch rows, err := r.countRows(ctx, t); {
-		case errors.Is(err, routing.ErrReplan):
+		if err := r.checkLimits(ctx, t, c); errors.Is(err, routing.ErrReplan) {
 			return r.tx.fail(errTableChanged(t.Name))
-		case err != nil:
+		} else if err != nil {
 			return err
-		case rows+added > r.tx.x.cfg.ReferenceRows:
-			return errReferenceTableFull(t, r.tx.x.cfg.ReferenceRows)
 		}
 	}
 	return nil
-}
-
-func errReferenceTableFull(t *catalog.Table, limit int) error {
-	return pgerror.New(pgerror.ProgramLimitExceeded, "replicated table %q cannot have more than %d rows", t.Name, limit).
-		WithDetail("Every partition stores a copy of the table.").
-		WithHint("Choose another placement for the table, or raise limits.reference-rows in the server's configuration.")
-}
-
-// countRows returns the number of committed rows of a reference table. A partition knows that without a scan.
-func (r *referenceWrites) countRows(ctx context.Context, t *catalog.Table) (int, error) {
-	count, err := expr.NewAggregate("count", true, nil, nil, false, nil)
-	if err != nil {
-		return 0, err
-	}
-	x, copyTable := r.tx.x, t.CopyTable()
-	p := cmp.Or(r.tx.usedPartition(), x.deps.Catalog.Catalog().Layout())
-	read := command.Read{
-		Table: copyTable.ID, Schema: copyTable.Version, Spans: []command.Span{command.TableSpan(copyTable.ID)}, Limit: -1,
-		PushdownExpr: command.EncodePushdownExpr(&command.PushdownExpr{Aggregates: []*expr.Aggregate{count}}),
-	}
-	rows := 0
-	chunk, err := x.router.Read(ctx, nil, p, copyTable, &read, nil)
-	for wait := x.router.NewBackoff(); err == nil && chunk.Rejection != nil; { // another write is committing
-		wait.ShouldWait = true
-		if err = wait.Pause(ctx, "it is blocked by another transaction"); err == nil {
-			chunk, err = x.router.Read(ctx, nil, p, copyTable, &read, nil)
-		}
-	}
-	for ; err == nil; chunk, err = x.deps.Partitions.Next(ctx, p, chunk.Cursor) {
-		if chunk.Err != nil {
-			return 0, chunk.Err
-		}
-		for _, row := range chunk.Rows {
-			partial, err := datum.DecodeTuple(row, nil)
-			if err != nil || len(partial) != 1 {
-				return 0, internalError("invalid count from partition %d: %v", p, err)
-			}
-			rows += int(partial[0].Int())
-		}
-		if chunk.Cursor.IsZero() {
-			return rows, nil
-		}
-	}
-	return 0, err
 }
 
 // attach adds the writes to all copies to the parts of a commit, and thus makes every partition a participant. A

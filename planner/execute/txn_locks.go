@@ -401,6 +401,7 @@ func (l *rowLocks) lockInOrder(ctx context.Context, stats *routing.Stats, table 
 			for _, id := range all[:len(all)-len(ids)+first] {
 				delete(kept, id)
 			}
+			maps.DeleteFunc(kept, func(id object.ID, _ bool) bool { return !kept[id.Original()] }) // copies stay locked with their originals
 			if err := l.unlockKept(ctx, kept); err != nil {
 				return err
 			}
