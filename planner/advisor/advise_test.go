@@ -110,6 +110,19 @@ func TestAdvise(t *testing.T) {
 			"ALTER TABLE public.stock SET ('placement.group' = 's_w_id', 'placement.group_name' = 'warehouse');",
 			"ALTER TABLE public.history SET ('placement.group' = 'h_w_id', 'placement.group_name' = 'warehouse');",
 		}, 0.925, `table "stock" in another placement group`},
+		{"a unique index includes the tenant", func(db *database) {
+			tracker(db, 40)
+			x := &db.table("member").Indexes[0]
+			x.Keys = append(x.Keys, catalog.IndexKey{Column: 1, Type: datum.Int8})
+			db.run(1000, func() {
+				project := db.Int64N(projects)
+				db.update("project", project)
+				db.insert("INSERT INTO member (tenant_id, email) VALUES ($1, $2)", "member", db.newID(), project%40, db.newID())
+			})
+		}, []string{
+			groupTenant, "ALTER TABLE public.member SET ('placement.group' = 'tenant_id', 'placement.group_name' = 'tenant');",
+			followProject, "ALTER SEQUENCE public.member_id_seq SET (local_to_group = true);",
+		}, 1, ""},
 		{"independent trees", func(db *database) {
 			tracker(db, 40)
 			db.create("room", 1, "id")

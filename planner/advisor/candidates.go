@@ -160,7 +160,12 @@ func (s *search) addChildren(l layout, c *candidate, parent *table) {
 			grouped := columns != nil && c.tree.accepts(t, columns)
 			if grouped && (t.keyStartsWith(columns) || r.Deferrable) {
 				c.add(t, choice{method: group, columns: columns})
-			} else if !r.Deferrable || s.undefer && !r.needsDeferral {
+				continue
+			}
+			if grouped && slices.ContainsFunc(t.Indexes, func(x catalog.Index) bool { return storedInGroup(&x, columns) }) {
+				c.add(t, choice{method: group, columns: columns}) // the unique indexes of a follower would be global
+			}
+			if !r.Deferrable || s.undefer && !r.needsDeferral {
 				c.add(t, choice{method: follow, via: r})
 			}
 		}

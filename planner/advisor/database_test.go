@@ -183,7 +183,14 @@ func (db *database) insert(text, table string, values ...int64) {
 	statement := len(s.Statements) - 1
 	db.record(workload.Access{Statement: statement, Table: t.OID, Kind: workload.Create, ID: []byte(objectID(t.ID, values[:len(t.PrimaryKey)]...))})
 	for _, x := range t.Indexes {
-		db.record(workload.Access{Statement: statement, Table: t.OID, Kind: workload.Create, Index: x.OID, ID: []byte(objectID(x.Entries, values[x.Keys[0].Column]))})
+		a := workload.Access{Statement: statement, Table: t.OID, Kind: workload.Create, Index: x.OID}
+		var key []int64
+		for _, k := range x.Keys {
+			key = append(key, values[k.Column])
+			a.Keys = append(a.Keys, workload.ColumnValue{Column: k.Column, Value: datum.AppendDatum(nil, datum.NewInt(values[k.Column]))})
+		}
+		a.ID = []byte(objectID(x.Entries, key...))
+		db.record(a)
 	}
 	for _, k := range t.ForeignKeys {
 		db.record(workload.Access{Statement: statement, Table: k.Parent, ForeignKey: k.OID, ID: []byte(objectID(db.snap.TableByOID(k.Parent).ID, values[k.Columns[0]]))})

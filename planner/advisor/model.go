@@ -139,10 +139,17 @@ func (m *model) entry(a *access) {
 	case a.index.Primary && a.ForeignKey != 0 && !a.writes():
 		m.row(a)
 	case a.index.Primary: // the access to the row accounts for it
-	case a.index.Unique && c.method == group && containsAll(a.index.Columns(), c.columns) && m.visitGroup(a):
+	case c.method == group && storedInGroup(a.index, c.columns) && m.visitGroup(a):
 	default:
 		m.visitEntry(a, indexEntry)
 	}
+}
+
+// storedInGroup reports whether the entries of x would be in the placement groups of a table with these group columns.
+func storedInGroup(x *catalog.Index, columns []int) bool {
+	return x.Unique && !slices.ContainsFunc(columns, func(c int) bool {
+		return !slices.ContainsFunc(x.Keys, func(k catalog.IndexKey) bool { return k.Column == c })
+	})
 }
 
 // search adds the visit for a search in a table that gets placement groups. The search stays in one placement group if
