@@ -56,7 +56,15 @@ func (x *explainer) scan(s *Scan) *explainNode {
 func (x *explainer) pushedDownJoinNode(left *explainNode, a *Access, j *command.Join) *explainNode {
 	right := x.accessNode(a, &PushdownExpr{PushdownExpr: command.PushdownExpr{Filter: j.Filter}}, false)
 	n := parentNode("Hash Join", nil, left, right).addCost(left.rows, false)
-	n.rows = max(left.rows, right.rows)
+	if a.Table.Placement.Group.Columns+j.Keys < len(a.Table.PrimaryKey) { // a row can have several matches
+		n.rows = max(left.rows, right.rows)
+	}
+	switch {
+	case j.Keys > 0:
+		right.addField("Access", "key lookups; a scan only if there are many outer rows")
+	case a.Table.Grouped():
+		right.addField("Access", "only the placement groups of the outer rows")
+	}
 	if len(j.Left) > 0 {
 		n.addField("Hash Cond", equalityText(j.Left, j.Right))
 	}
