@@ -251,6 +251,13 @@ func (sc *scanner) guessFirstObject(ctx context.Context, a *plan.Access) (*catal
 			return p.lookupTable, keys[0], nil
 		}
 		l = idLookup{sc.e, p.table, p.index}
+	case a.Table.Grouped() && a.SinglePartition():
+		named, err := a.Resolve(&sc.e.env)
+		if len(named.Spans) > 0 {
+			return a.Table, named.Spans[0].Start, err
+		} else if len(named.IDs) > 0 {
+			return a.Table, named.IDs[0], err
+		}
 	}
 	if len(keys) == 0 || !plan.UsesGroupHints(l.table, l.index) {
 		return nil, "", nil

@@ -2,6 +2,7 @@ package execute_test
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -82,6 +83,32 @@ func TestJoinAlongFollowedKeyIsPushedDown(t *testing.T) {
 			if pushed := scan.Joined != nil; pushed != want {
 				t.Errorf("ON %s: pushed down is %v", on, pushed)
 			}
+		}
+	})
+}
+
+// TestJoinAfterWriteStaysInGroup covers the plan that replaces a pushed-down join once the transaction has written.
+func TestJoinAfterWriteStaysInGroup(t *testing.T) {
+	withFollowers(t, func(t *testing.T, f *tenants) {
+		f.run("CREATE INDEX ON task (project)")
+		f.run("CREATE INDEX ON comment (task)")
+		const tasks, comments = "task t JOIN project p ON t.project = p.id", "comment c JOIN task t ON c.task = t.id"
+		for from, want := range map[string]string{
+			tasks + " WHERE p.tenant = 2":                                       "6,1",
+			tasks + " WHERE p.id = 21":                                          "2,1",
+			tasks + " WHERE t.project = 21":                                     "2,1",
+			comments + " WHERE t.project = 21":                                  "2,1",
+			comments + " JOIN project p ON t.project = p.id WHERE p.tenant = 2": "6,1",
+			"project p LEFT JOIN task t ON t.project = p.id WHERE p.tenant = 2": "6,1",
+		} {
+			rows, requests := f.do("UPDATE task SET n = 1 WHERE id = 211", "SELECT count(*), sum(t.n) FROM "+from)
+			if rows != want || len(slices.Compact(slices.Clone(requests))) != 1 {
+				t.Errorf("%s: %q from partitions %v, want %q from one", from, rows, requests, want)
+			}
+		}
+		rows, _ := f.do("UPDATE task SET project = 31 WHERE id = 211", "SELECT count(*) FROM "+tasks+" WHERE p.tenant = 3")
+		if rows != "7" {
+			t.Errorf("%s tasks after one has changed its tenant, want 7", rows)
 		}
 	})
 }

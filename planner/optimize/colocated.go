@@ -139,6 +139,7 @@ func (c *colocatedJoin) relationsWith(l *relationLeaf) (all relationSet) {
 // tables.
 func (c *colocatedJoin) cheapestFirstTable(g *innerJoin) int {
 	looked, found := make([]float64, len(g.items)), make([]float64, len(g.items))
+	var avoided relationSet
 	for i, item := range g.items {
 		l := onlyTable(item)
 		where, err := c.planner.allOf(l.conds)
@@ -153,11 +154,17 @@ func (c *colocatedJoin) cheapestFirstTable(g *innerJoin) int {
 			return i // the join then reads a single placement group
 		}
 		looked[i], found[i] = scan.Access.EstimateRows(c.planner.tableRows(scan.Table)), c.planner.estimateScanRows(scan)
+		if a := scan.Access; a.All && a.Entries == nil && a.Lookup == nil && c.lookUpStaysInGroup(g.all, l, g.conds) {
+			avoided.addAll(l.self) // another table confines the join to one placement group
+		}
 	}
 	best, bestRows := -1, 0.0
 	for i := range looked {
 		if isReferenceTable(g.items[i]) && slices.ContainsFunc(g.items, func(n joinNode) bool { return !isReferenceTable(n) }) {
 			continue // only other reference tables can be joined to it
+		}
+		if g.items[i].relations().overlaps(avoided) {
+			continue
 		}
 		cost := looked[i]
 		for other := range looked {

@@ -1,10 +1,12 @@
 package optimize
 
 import (
+	"math"
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/expr"
+	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/planner/logical"
 	"github.com/ssmr/ssmr/planner/plan"
 )
@@ -26,8 +28,12 @@ func (p *Planner) findParentKeys(t *catalog.Table, terms []expr.Expr) *plan.Acce
 
 // joinsAlongFollowedKey reports whether the conditions equate the followed foreign key of child with the key of parent
 // that it references. Matching rows are then in the same placement group.
-func (c *colocatedJoin) joinsAlongFollowedKey(child, parent *relationLeaf, on []condition) bool {
-	from, to := child.rel.(*logical.Table), parent.rel.(*logical.Table)
+func joinsAlongFollowedKey(child, parent *relationLeaf, on []condition) bool {
+	from, _ := child.rel.(*logical.Table)
+	to, _ := parent.rel.(*logical.Table)
+	if from == nil || to == nil {
+		return false
+	}
 	k := from.Table.FollowedKey()
 	if k == nil || k.Parent != to.Table.OID {
 		return false
@@ -57,7 +63,7 @@ func equatesKeys(x expr.Expr, a, b logical.ColumnID) bool {
 // followsOrLeads reports whether l is joined to an earlier table along a followed foreign key, in either direction.
 func (c *colocatedJoin) followsOrLeads(l *relationLeaf, on []condition) bool {
 	return slices.ContainsFunc(c.tables, func(other colocatedTable) bool {
-		return c.joinsAlongFollowedKey(l, other.relationLeaf, on) || c.joinsAlongFollowedKey(other.relationLeaf, l, on)
+		return joinsAlongFollowedKey(l, other.relationLeaf, on) || joinsAlongFollowedKey(other.relationLeaf, l, on)
 	})
 }
 
@@ -74,4 +80,57 @@ func (c *colocatedJoin) prefersIndexJoin(first *plan.Scan) bool {
 		return k != nil && l.join.Keys == 0 && c.planner.preferLookUps(cost, c.planner.fullScanCost(l.rel.(*logical.Table))) &&
 			slices.ContainsFunc(l.table.Indexes, func(x catalog.Index) bool { return x.Where == nil && x.Keys[0].Column == k.Columns[0] })
 	})
+}
+
+// scatterCost is the cost of a scan that visits all partitions, although the join could stay in one. It ensures that
+// small tables are looked up too.
+const scatterCost = 1000
+
+// lookUpStaysInGroup reports whether the rows of l that match the relations in left are probably in one placement group.
+// That is the case if l is joined to one of them along a followed key, and one of them reads a single placement group.
+// Lookups then stay in that group's partition, so they are better than a full scan even if they examine more rows.
+func (j *joinPlanner) lookUpStaysInGroup(left relationSet, l *relationLeaf, on []condition) bool {
+	t, ok := l.rel.(*logical.Table)
+	if !ok || t.Lock != nil || !t.Table.Grouped() {
+		return false
+	}
+	anyLeft := func(condition func(*relationLeaf) bool) bool {
+		for i := range left.each {
+			if j.leaves[i] != l && condition(j.leaves[i]) {
+				return true
+			}
+		}
+		return false
+	}
+	group := t.Table.Placement.Group.ID
+	return anyLeft(func(other *relationLeaf) bool {
+		return joinsAlongFollowedKey(l, other, on) || joinsAlongFollowedKey(other, l, on)
+	}) && !j.readsOneGroup(l, group) && anyLeft(func(other *relationLeaf) bool { return j.readsOneGroup(other, group) })
+}
+
+// readsOneGroup reports whether l is a table with the given placement groups, whose own conditions restrict it to one.
+func (j *joinPlanner) readsOneGroup(l *relationLeaf, groups object.TableID) bool {
+	t, ok := l.rel.(*logical.Table)
+	if !ok || t.Table.Placement.Group.ID != groups {
+		return false
+	}
+	where, err := j.planner.allOf(l.conds)
+	if err != nil {
+		return false
+	}
+	scan, err := j.scanOf(t, where)
+	if err != nil {
+		return false
+	}
+	a := scan.Access
+	return a.SinglePartition() || a.ByHintedKey() && a.Entries.IsSingleKey() || a.ParentKeys != nil && a.ParentKeys.IsSingleKey()
+}
+
+// preferLookUpsInGroup makes the search look up an item by the keys of the other items, instead of scanning it.
+func (s *joinSearch) preferLookUpsInGroup(item int) {
+	s.scanCost[item] += scatterCost
+	for i := range s.lookUps[item] {
+		path := &s.lookUps[item][i]
+		path.cost, path.fullScanCost = probeCost, math.Inf(1)
+	}
 }

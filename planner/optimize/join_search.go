@@ -104,6 +104,9 @@ func newJoinSearch(j *joinPlanner, g *innerJoin, shortcuts []transitiveEquality)
 		if l, ok := item.(*relationLeaf); ok && len(l.lateralParams) == 0 {
 			if t, ok := l.rel.(*logical.Table); ok {
 				s.lookUps[i] = j.lookUpPaths(t, l, g.conds, sets)
+				if j.lookUpStaysInGroup(g.all, l, g.conds) {
+					s.preferLookUpsInGroup(i)
+				}
 			} else {
 				s.lookUps[i] = j.minMaxLookUpPaths(l, g, sets)
 			}

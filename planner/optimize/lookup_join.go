@@ -46,7 +46,7 @@ func (j *joinPlanner) lookUpJoin(kind plan.JoinKind, left *subplan, l *relationL
 			keys = used
 			continue
 		}
-		if !j.worthLookUp(left, t, scan.Access) || !canUseKeyArrays(scan.Access, keys) {
+		if !j.worthLookUp(left, t, scan.Access) && !j.lookUpStaysInGroup(left.relations, l, on) || !canUseKeyArrays(scan.Access, keys) {
 			return nil, nil
 		}
 		return j.buildKeyLookUpJoin(kind, left, l, keys, rest, scan)
@@ -230,7 +230,10 @@ func (j *joinPlanner) fullScanFallback(l *relationLeaf, t *logical.Table) (*plan
 // values.
 func (j *joinPlanner) indexJoin(kind plan.JoinKind, left *subplan, l *relationLeaf, on []condition) (*subplan, error) {
 	t, ok := l.rel.(*logical.Table)
-	if !ok || len(l.lateralParams) > 0 || len(t.Table.Indexes) == 0 || !j.planner.preferLookUps(left.rows*indexLookUpCost, j.planner.fullScanCost(t)) {
+	if !ok || len(l.lateralParams) > 0 || len(t.Table.Indexes) == 0 {
+		return nil, nil
+	}
+	if !j.planner.preferLookUps(left.rows*indexLookUpCost, j.planner.fullScanCost(t)) && !j.lookUpStaysInGroup(left.relations, l, on) {
 		return nil, nil
 	}
 	for i, c := range on {
