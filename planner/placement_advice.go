@@ -52,9 +52,6 @@ func (r *statementRun) showPlacementAdvice(ctx context.Context, st *ast.ShowPlac
 	if err != nil {
 		return err
 	}
-	if err := r.s.catalog.current().Cluster.Require(8, "the placement that the advice suggests"); err != nil && len(advice.Changes) > 0 {
-		return err
-	}
 	result := &staticResult{tag: "SHOW", rows: adviceRows(advice)}
 	if st.StatementsOnly {
 		result.rows, result.width = result.rows[1:1+len(advice.Changes)], 1

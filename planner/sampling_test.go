@@ -286,18 +286,14 @@ func TestCrossings(t *testing.T) {
 
 func TestAdviceFailsRatherThanMisleads(t *testing.T) {
 	d := newSampledDatabase(t, Config{})
-	wantError := func(code string) {
-		t.Helper()
-		if err := pgerror.As(d.client.query(t.Context(), "SHOW PLACEMENT ADVICE")); err == nil || err.Code != code {
-			t.Errorf("the error is %v, want %s", err, code)
-		}
-	}
 	d.run("CREATE TABLE note (owner int, n int, PRIMARY KEY (owner, n))")
 	d.run("SHOW PLACEMENT ADVICE")
 	for owner := range 100 {
 		d.run(fmt.Sprint("SELECT * FROM note WHERE owner = ", owner))
 	}
-	wantError(pgerror.ObjectNotInPrerequisiteState) // the cluster has an old format version
+	d.run("SHOW PLACEMENT ADVICE")
 	d.status.down = true
-	wantError(pgerror.CannotConnectNow)
+	if err := pgerror.As(d.client.query(t.Context(), "SHOW PLACEMENT ADVICE")); err == nil || err.Code != pgerror.CannotConnectNow {
+		t.Errorf("with an unavailable partition, the error is %v, want %s", err, pgerror.CannotConnectNow)
+	}
 }
