@@ -242,7 +242,12 @@ func (g *RaftGroup) start(cfg RaftGroupConfig) (err error) {
 	g.running.Go(g.watchLeadership)
 	g.running.Go(g.compactLoop)
 	if slices.Equal(g.voters(), []MemberID{g.member}) {
-		return g.campaign() // no other member can be the leader, so there is nothing to wait for
+		// No other member can be the leader, so there is nothing to wait for. The new leader may fail on a log entry
+		// before campaign returns. Like any later failure, that is reported through Err and Config.ReplicaFailed.
+		if err := g.campaign(); g.Err() == nil {
+			return err
+		}
+		return nil
 	}
 	if parentLeader == g.member {
 		g.running.Go(g.campaignInChild)
