@@ -3,7 +3,7 @@ package catalog
 import "github.com/ssmr/ssmr/internal/object"
 
 // Definition describes a catalog object that holds no rows and that partitions do not need to know about: a
-// sequence, type, extension or database. Its owner and privileges are in its Entry. A published Definition is
+// sequence, type, routine, extension or database. Its owner and privileges are in its Entry. A published Definition is
 // immutable, so a change creates a new one.
 type Definition struct {
 	OID    object.OID  `json:"oid"`
@@ -16,6 +16,7 @@ type Definition struct {
 	Sequence *Sequence `json:"sequence,omitempty"`
 	Enum     *Enum     `json:"enum,omitempty"`
 	Domain   *Domain   `json:"domain,omitempty"`
+	Routine  *Routine  `json:"routine,omitempty"`
 }
 
 // ColumnRef identifies a table column by its index in Table.Columns plus one. The zero value refers to no column.
@@ -58,6 +59,7 @@ const (
 	TypeNames
 	ExtensionNames // unique in the whole database, not just the schema
 	DatabaseNames
+	RoutineNames // see Routine.Signature
 )
 
 // Space returns the kind of name that definitions of this class have.
@@ -69,6 +71,8 @@ func (c ObjectClass) Space() NameKind {
 		return ExtensionNames
 	case DatabaseClass:
 		return DatabaseNames
+	case RoutineClass:
+		return RoutineNames
 	}
 	return RelationNames
 }

@@ -40,6 +40,7 @@ const (
 	SequenceClass
 	TypeClass
 	ExtensionClass
+	RoutineClass
 )
 
 // Database is the OID of the initial database, regardless of the name under which clients connect to it.
@@ -64,6 +65,8 @@ func (c ObjectClass) String() string {
 		return "type"
 	case ExtensionClass:
 		return "extension"
+	case RoutineClass:
+		return "function"
 	}
 	return "unknown object"
 }
@@ -76,6 +79,8 @@ func (c ObjectClass) AllPrivileges() privilege.Set {
 			privilege.References | privilege.Trigger | privilege.Move
 	case SchemaClass:
 		return privilege.Usage | privilege.Create
+	case RoutineClass:
+		return privilege.Execute
 	case SequenceClass:
 		return privilege.Usage | privilege.Select | privilege.Update
 	case DatabaseClass:

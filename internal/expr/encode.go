@@ -44,6 +44,7 @@ const (
 	tagDomain
 	tagRow
 	tagField
+	tagRoutine
 )
 
 // MaxNodes is the maximum number of nodes in an expression. A constructor that would exceed it fails with 54001.

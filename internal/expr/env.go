@@ -23,6 +23,8 @@ type Env struct {
 	// The function may use the Env, because Row and Params are restored afterwards. If Subquery is nil, evaluating
 	// a subquery fails.
 	Subquery func(e *Subquery, args []datum.Datum) (datum.Datum, error)
+	// Routine evaluates a RoutineCall node, under the same rules as Subquery. Only a session provides it.
+	Routine func(e *RoutineCall, args []datum.Datum) (datum.Datum, error)
 
 	caseValue        datum.Datum   // operand value of the innermost CASE that has one
 	stack            []datum.Datum // arguments of the calls being evaluated

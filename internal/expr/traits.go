@@ -15,6 +15,7 @@ const (
 	hasSessionCall  // see HasVolatileSessionCall
 	hasSessionByRow // see NeedsSessionByRow
 	hasFoldable     // a node that Fold may replace
+	hasRoutine
 )
 
 // hasTraits reports whether e, which may be nil, has any of the given traits.
@@ -38,6 +39,8 @@ func traitsOf(e Expr) traits {
 		return hasParam
 	case *Subquery:
 		t = hasSubquery
+	case *RoutineCall:
+		t = hasRoutine
 	case *ArrayExpr:
 		if len(e.Elems) == 0 {
 			t = hasFoldable
@@ -80,6 +83,10 @@ func HasParams(e Expr) bool { return hasTraits(e, hasParam) }
 // HasSubquery reports whether an expression contains a subquery, in which case only the coordinator can evaluate
 // it.
 func HasSubquery(e Expr) bool { return hasTraits(e, hasSubquery) }
+
+// HasRoutine reports whether an expression calls a user-defined function, in which case only the coordinator can
+// evaluate it.
+func HasRoutine(e Expr) bool { return hasTraits(e, hasRoutine) }
 
 // NeedsSession reports whether an expression calls a function that requires Env.Session, or looks up names in the
 // catalog.

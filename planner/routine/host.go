@@ -1,0 +1,72 @@
+package routine
+
+import (
+	"context"
+
+	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/datum"
+	"github.com/ssmr/ssmr/internal/pgerror"
+)
+
+// Host gives one running routine or DO block access to its session.
+type Host interface {
+	// Evaluate computes an expression, which may have subqueries and the clauses of a SELECT. An expression without a
+	// query runs without an execution.
+	Evaluate(ctx context.Context, s *Statement, vars Variables) (Value, error)
+	// Execute runs a statement to completion. The caller must close the result.
+	Execute(ctx context.Context, s *Statement, vars Variables) (*Result, error)
+	// ResolveType looks up a type name, including the forms table.column%TYPE and table%ROWTYPE.
+	ResolveType(ctx context.Context, name string) (Type, error)
+	// Assign converts a value as an assignment to a PL/pgSQL variable does, and checks the constraints of a domain.
+	Assign(ctx context.Context, v Value, to Type) (datum.Datum, error)
+	// Text returns the text form of a value that is not NULL.
+	Text(v Value) (string, error)
+	// Protect runs body in a subtransaction. If body fails with an error that a handler may catch, Protect undoes its
+	// effects and returns the error as caught. Conflicts, restarts, cancellations and unknown outcomes are returned as
+	// err, and must be passed on unchanged.
+	Protect(ctx context.Context, body func() error) (caught *pgerror.Error, err error)
+	Notice(severity string, notice pgerror.Error)
+	// Reserve charges memory to the session until the routine ends, or releases it if bytes is negative.
+	Reserve(ctx context.Context, bytes int64) error
+	// Step is called for each step of the interpreter. It checks for cancellation and shares the CPU.
+	Step(ctx context.Context) error
+}
+
+// Statement is an SQL statement or expression in the body of a routine. It is immutable, so the host may use its
+// address to find its plan.
+type Statement struct {
+	SQL string
+	// Dynamic marks the text of an EXECUTE. It is not cached, and may hold several statements.
+	Dynamic bool
+}
+
+// Variables holds the variables that a statement can refer to. They become parameters of its plan. A plan remains
+// usable as long as the variables that it refers to keep their types.
+type Variables interface {
+	// Lookup finds the variable that a dotted name starts with, such as x, label.x or the record in rec.field. used is
+	// the number of parts that name the variable; the remaining parts select fields. Parameter n is named "$n".
+	Lookup(name []string) (slot, used int, ok bool)
+	// Value returns the current value of a variable.
+	Value(slot int) Value
+}
+
+// Type is the type of a variable or a value.
+type Type struct {
+	catalog.TypeRef
+	// Fields describes a row type. It is nil for other types, and for a record variable that has no value yet.
+	Fields *datum.RowType
+}
+
+// Value is a datum with its type.
+type Value struct {
+	Datum datum.Datum
+	Type  Type
+}
+
+// Result is the outcome of a statement that has completed. Its rows are buffered, and spill to disk if they are large.
+type Result struct {
+	Rows
+	Columns  *datum.RowType // nil if the statement cannot return rows
+	Tag      string         // the command, such as SELECT or UPDATE
+	RowCount int64          // the rows that were returned or changed
+}
