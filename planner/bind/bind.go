@@ -77,6 +77,9 @@ type Config struct {
 	// Parse parses SQL text stored in the catalog: view queries, and row security policy conditions that contain
 	// subqueries.
 	Parse func(ctx context.Context, text string) (ast.Statement, error)
+	// CheckRoutine validates the body of a new routine against the given catalog. It is nil if check_function_bodies
+	// is off.
+	CheckRoutine func(ctx context.Context, snap *catalog.Snapshot, d *catalog.Definition) error
 	// ParseSetting validates a SET clause that is stored as a default for future sessions. It returns the
 	// parameter's name and its value, if there is one.
 	ParseSetting func(*ast.Set) (name, value string, err error)
@@ -251,6 +254,11 @@ func (b *Binder) finish(p *plan.Plan) error {
 	b.Names.addDependencies(p)
 	b.security.addDependencies(p)
 	p.RequiredPrivileges, p.CallsVolatile = b.Privileges.required, b.Exprs.callsVolatile
+	switch executed := p.ExecutedPlan(); executed.Root.(type) {
+	case *plan.Query, *plan.Insert, *plan.Modify, *plan.ModifyRows, *plan.Truncate:
+		executed.Routines |= b.Exprs.routines
+		p.Routines = executed.Routines
+	}
 	p.Cacheable = p.Cacheable && !b.Exprs.literals.DependsOnTimeOrCatalog()
 	return nil
 }

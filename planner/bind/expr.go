@@ -10,6 +10,7 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/planner/ast"
 	"github.com/ssmr/ssmr/planner/optimize"
+	"github.com/ssmr/ssmr/planner/plan"
 )
 
 // ClauseContext describes the clause in which an expression appears, and thus which names and constructs the
@@ -59,7 +60,8 @@ type ExprBinder struct {
 	optimizer  *optimize.Planner
 	bindings   *QueryBindings // nil unless the caller asked for QueryBindings
 
-	callsVolatile bool // see plan.Plan.CallsVolatile
+	callsVolatile bool            // see plan.Plan.CallsVolatile
+	routines      plan.RoutineUse // see plan.Plan.Routines
 
 	format   datum.Format // the session's settings for parsing literals
 	rowTypes rowTypeRegistry
@@ -70,6 +72,10 @@ type ExprBinder struct {
 
 	versionChecked map[expr.Expr]bool // the subexpressions that checkVersion has visited
 }
+
+// NoteRoutine records that the statement may run a user-defined routine, through a call or a trigger. See
+// plan.Plan.Routines.
+func (b *ExprBinder) NoteRoutine(v expr.Volatility) { b.routines.Add(v) }
 
 // Expr binds an expression. The result has type unknown if it is a literal or parameter whose type the context has
 // not yet determined.

@@ -47,6 +47,8 @@ func (in *insertExecution) enableBulkLoad(c *multiRowConstraints) {
 	case n.Source == nil || n.Table.Placement.Replicated || e.settings.Disk == nil || e.tx != nil && (e.tx.opts.ReadOnly || e.tx.reads.neverWrites):
 	case n.Returning || n.Conflict != command.ConflictFails || n.Updates != nil || e.plan.HasModifyingCTE():
 		in.noSpillReason = "With ON CONFLICT, RETURNING or a data-modifying WITH clause, all rows are kept in memory."
+	case e.plan.Routines.MayWrite():
+		in.noSpillReason = "All rows are kept in memory if the statement runs triggers or volatile user-defined functions."
 	case c != nil && slices.ContainsFunc(c.keys, func(k *catalog.ForeignKey) bool { return k.Parent == n.Table.OID }):
 		in.noSpillReason = "All rows are kept in memory if the table has a foreign key to itself. Add the foreign key after loading."
 	case c != nil && slices.ContainsFunc(c.indexes, func(x *catalog.Index) bool { return e.tx.deferred.defers(x.OID, x.Deferrable, x.Deferred) }):

@@ -27,6 +27,7 @@ import (
 	"github.com/ssmr/ssmr/planner/execute/traffic"
 	"github.com/ssmr/ssmr/planner/pgcatalog"
 	"github.com/ssmr/ssmr/planner/plan"
+	"github.com/ssmr/ssmr/planner/routine"
 	"github.com/ssmr/ssmr/planner/statistics"
 	"github.com/ssmr/ssmr/planner/status"
 )
@@ -171,6 +172,10 @@ type Settings struct {
 	TableRows func(context.Context, *catalog.Table) (int64, bool)
 	// Session provides the values of session functions in expressions.
 	Session *sqlfn.Session
+	// Routines runs user-defined routines. If it is nil, calling one fails.
+	Routines routine.Caller
+	// OpenTransition starts a scan of a transition table of the running trigger function.
+	OpenTransition func(name string) (routine.Rows, error)
 	// MaxStaleness, if positive, lets replicas serve reads from a state that is at most this old.
 	MaxStaleness time.Duration
 	// WorkMem limits the bytes that each sort, join, DISTINCT or aggregation may use. 0 means 64 MiB.

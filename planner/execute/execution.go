@@ -108,6 +108,12 @@ func (e *Execution) dispatch(ctx context.Context) error {
 		}
 	}
 	e.prepare()
+	if e.runsRoutines() && !e.inheritsView() {
+		defer e.tx.shareView()()
+	}
+	if e.runsRoutines() || e.inheritsView() { // a failed local attempt would run the routines twice
+		return e.beginWithReadView(ctx)
+	}
 	if done, err := e.tryLocally(ctx); done {
 		return err
 	}
@@ -140,7 +146,8 @@ func (e *Execution) writesInSteps() bool {
 	if n, inserts := root.(*plan.Insert); inserts {
 		modifies = n.Updates != nil
 	}
-	return modifies || writesReferenceTable(root) || e.plan.HasModifyingCTE() || e.constraints.anyAffected() || isMultiStepDDL(root)
+	return modifies || writesReferenceTable(root) || e.plan.HasModifyingCTE() || e.plan.Routines.Any() ||
+		e.constraints.anyAffected() || isMultiStepDDL(root)
 }
 
 // prepare initializes the expression environment and the operator runtime.
@@ -151,10 +158,16 @@ func (e *Execution) prepare() {
 	if len(e.plan.Subqueries) > 0 {
 		e.env.Subquery = e.run.Subquery
 	}
+	if e.settings.Routines != nil {
+		e.env.Routine = e.callRoutine
+	}
 }
 
 // begin computes the hidden parameters, and then executes or opens the statement.
 func (e *Execution) begin(ctx context.Context) error {
+	if e.runsRoutines() {
+		return e.beginWithRoutines(ctx)
+	}
 	if e.plan.HasModifyingCTE() {
 		return e.beginWithCTEs(ctx)
 	}
@@ -387,7 +400,7 @@ func (e *Execution) TookEffect() bool {
 	case *plan.Insert, *plan.Modify, *plan.ModifyRows:
 		return e.tx == nil
 	}
-	return e.tx == nil && e.plan.HasModifyingCTE()
+	return e.tx == nil && (e.plan.HasModifyingCTE() || e.plan.Routines.MayWrite())
 }
 
 // PartitionsAndRounds returns the number of partitions that the execution has contacted so far and the number of

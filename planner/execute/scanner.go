@@ -51,6 +51,9 @@ func (sc *scanner) OpenSource(s plan.Stage) (operator.Rows, error) {
 		if s.Table.Kind == plan.CatalogRelation {
 			return &catalogRows{e: e, table: s.Table}, nil
 		}
+		if s.Table.Kind == plan.TransitionRelation {
+			return e.settings.OpenTransition(s.Table.Name)
+		}
 		return &virtualRows{e: e, table: s.Table}, nil
 	case *plan.ModifyingCTE:
 		return &modifyingCTERows{e: e, root: s.Root}, nil

@@ -104,6 +104,9 @@ func (sc *scanner) takeSnapshot(ctx context.Context) error {
 		sc.snapshot = e.tx.reads.snapshot
 		return nil
 	}
+	if e.sharesSnapshot() {
+		return sc.useSharedSnapshot(ctx)
+	}
 	if !e.plan.HasMultipleReads() && !sc.readsByIndex() && !e.settings.SnapshotAtStart || sc.defersSnapshot() {
 		return nil
 	}

@@ -64,6 +64,7 @@ type Transaction struct {
 	copies    referenceWrites
 	events    notify.EventBuffer
 	locality  locality
+	routines  routineState
 
 	// rekeyedIDs holds the new ids of rows whose primary key changed, including changes that were rolled back to a
 	// savepoint. A new id may have inherited a pin, and thus a directory entry. When the transaction ends, the

@@ -64,6 +64,11 @@ type Plan struct {
 	ReadsGlobalIndex bool
 	// CallsVolatile means that the statement calls a volatile function, such as nextval or random.
 	CallsVolatile bool
+	// Routines says which user-defined routines the statement may run, including the functions of the triggers that
+	// it or its referential actions may fire. It is empty for DDL.
+	Routines RoutineUse
+	// Variables describes each of Params if the statement is part of a routine.
+	Variables []Variable
 	// Cacheable means that the plan may be cached by statement text and parameter types for as long as Tables are
 	// current. DDL is bound again for each execution.
 	Cacheable bool

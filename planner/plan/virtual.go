@@ -37,6 +37,8 @@ const (
 	CatalogRelation
 	// SequenceRelation is a sequence (see SequenceTable).
 	SequenceRelation
+	// TransitionRelation is a transition table of a trigger (see TransitionTable).
+	TransitionRelation
 )
 
 // SequenceTable returns the relation that SELECT reads for a sequence. It has one row with the sequence's position.

@@ -184,3 +184,19 @@ func (r *Runtime) Materialize(ctx context.Context, input Rows) (Rows, error) {
 		}
 	}
 }
+
+// Buffer is a stream of the rows that were added to it. Add all rows before reading the first one.
+type Buffer struct {
+	storedRows
+	account Memory
+}
+
+// NewBuffer returns an empty buffer.
+func (r *Runtime) NewBuffer() *Buffer {
+	b := &Buffer{account: r.Memory("The result")}
+	b.rowStore = r.newRowStore(&b.account)
+	return b
+}
+
+// Add appends a copy of row.
+func (b *Buffer) Add(ctx context.Context, row []datum.Datum) error { return b.add(ctx, row) }

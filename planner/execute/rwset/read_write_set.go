@@ -80,6 +80,8 @@ type ReadWriteSet struct {
 	journal      []undoRecord
 	savepoints   []savepoint
 	stmtSnapshot statementSnapshot
+	// outerSnapshots holds the objects of the open snapshots around stmtSnapshot, outermost first.
+	outerSnapshots []map[*TrackedObject]undoRecord
 
 	consistent      bool            // all reads are known to belong to the read view
 	catalog         uint64          // a catalog version that is not later than the read view

@@ -1,24 +1,40 @@
 package rwset
 
-import "github.com/ssmr/ssmr/internal/command"
+import (
+	"slices"
 
-// statementSnapshot holds the buffered writes as they were before the current statement. It is used for statements
-// whose parts must not see each other's writes.
+	"github.com/ssmr/ssmr/internal/command"
+)
+
+// statementSnapshot holds the buffered writes as they were before a statement. It is used for statements whose parts
+// must not see each other's writes, or the writes of the routines that they call.
 type statementSnapshot struct {
 	objects map[*TrackedObject]undoRecord
 	visible bool // reads see the snapshot, not the latest writes
 }
 
-// BeginStatementSnapshot hides subsequent writes from reads until end is called. It is used for statements whose
-// parts must not see each other's writes.
+// BeginStatementSnapshot hides subsequent writes from reads until end is called. Snapshots can be nested, and each
+// write is hidden from all of the open ones.
 func (f *ReadWriteSet) BeginStatementSnapshot() (end func()) {
-	around := f.stmtSnapshot
-	f.stmtSnapshot = statementSnapshot{objects: make(map[*TrackedObject]undoRecord), visible: true}
+	return f.pushSnapshot(statementSnapshot{objects: make(map[*TrackedObject]undoRecord), visible: true})
+}
+
+// SuspendStatementSnapshot lets other statements run within the current one until resume is called. They see the
+// latest writes, and their own writes are hidden from the current statement.
+func (f *ReadWriteSet) SuspendStatementSnapshot() (resume func()) {
+	return f.pushSnapshot(statementSnapshot{})
+}
+
+func (f *ReadWriteSet) pushSnapshot(s statementSnapshot) (pop func()) {
+	around, depth := f.stmtSnapshot, len(f.outerSnapshots)
+	if f.stmtSnapshot = s; around.objects != nil {
+		f.outerSnapshots = append(f.outerSnapshots, around.objects)
+	}
 	return func() {
 		for _, u := range f.stmtSnapshot.objects {
 			f.bytes -= undoBytes + int64(len(u.row))
 		}
-		f.stmtSnapshot = around
+		f.stmtSnapshot, f.outerSnapshots = around, slices.Delete(f.outerSnapshots, depth, len(f.outerSnapshots))
 	}
 }
 
@@ -36,19 +52,34 @@ func (f *ReadWriteSet) ReadStatementSnapshot() (end func()) {
 	return func() { f.stmtSnapshot.visible = was }
 }
 
-// saveToSnapshot saves o's state before the statement first writes it.
+// saveToSnapshot saves o's state in the open snapshots that do not have it yet. If a snapshot has it, so do all
+// snapshots around that one.
 func (f *ReadWriteSet) saveToSnapshot(o *TrackedObject) {
-	if _, known := f.stmtSnapshot.objects[o]; f.stmtSnapshot.objects == nil || known {
+	if f.stmtSnapshot.objects != nil && !f.saveIn(f.stmtSnapshot.objects, o) {
 		return
 	}
-	f.stmtSnapshot.objects[o] = undoRecord{o, o.Kind, o.Row, o.writeSeq}
-	f.bytes += undoBytes + int64(len(o.Row))
+	for _, objects := range slices.Backward(f.outerSnapshots) {
+		if !f.saveIn(objects, o) {
+			return
+		}
+	}
 }
 
-// WrittenByStatement reports whether o has been written since BeginStatementSnapshot.
+// saveIn reports false if the snapshot already has o.
+func (f *ReadWriteSet) saveIn(objects map[*TrackedObject]undoRecord, o *TrackedObject) bool {
+	if _, known := objects[o]; known {
+		return false
+	}
+	objects[o] = undoRecord{o, o.Kind, o.Row, o.writeSeq}
+	f.bytes += undoBytes + int64(len(o.Row))
+	return true
+}
+
+// WrittenByStatement reports whether o has been written since BeginStatementSnapshot, by the statement or by its
+// routines. Writes that were rolled back do not count.
 func (f *ReadWriteSet) WrittenByStatement(o *TrackedObject) bool {
-	_, known := f.stmtSnapshot.objects[o]
-	return known
+	before, known := f.stmtSnapshot.objects[o]
+	return known && before.writeSeq != o.writeSeq
 }
 
 // visibleWrite returns the buffered write of o that reads currently see.

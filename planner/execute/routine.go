@@ -1,0 +1,151 @@
+package execute
+
+import (
+	"context"
+
+	"github.com/ssmr/ssmr/internal/datum"
+	"github.com/ssmr/ssmr/internal/expr"
+	"github.com/ssmr/ssmr/internal/memory"
+	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/planner/execute/operator"
+	"github.com/ssmr/ssmr/planner/plan"
+	"github.com/ssmr/ssmr/planner/routine"
+)
+
+// routineState determines which state the statements of a running routine see. Each statement of a volatile routine
+// sees the latest state. The statements of any other routine see the same state as the statement that called it.
+type routineState struct {
+	// caller is the view of the innermost running statement that calls routines. It is nil if there is none, and while
+	// a volatile routine runs.
+	caller *sharedView
+	// inherits is true while a non-volatile routine of that statement runs.
+	inherits bool
+}
+
+// sharedView holds the snapshot that a READ COMMITTED statement shares with its non-volatile routines.
+type sharedView struct {
+	snapshot *SharedSnapshot // nil until one of them reads a table
+}
+
+// EnterRoutine must be called before a routine runs statements in the transaction. Call leave when the routine has
+// ended and its executions are closed.
+func (t *Transaction) EnterRoutine(volatile bool) (leave func()) {
+	routines := t.routines
+	if !volatile {
+		t.routines.inherits = routines.caller != nil
+		return func() { t.routines = routines }
+	}
+	t.routines = routineState{}
+	t.locks.kept = nil // the routine may come to rely on these locks, so the calling statement must not release them
+	resume := t.readWriteSet.SuspendStatementSnapshot()
+	return func() {
+		resume()
+		t.routines = routines
+	}
+}
+
+// shareView makes the starting statement the one whose view non-volatile routines inherit, until end is called.
+func (t *Transaction) shareView() (end func()) {
+	outer, view := t.routines, &sharedView{}
+	t.routines = routineState{caller: view}
+	return func() {
+		if t.routines = outer; view.snapshot != nil {
+			view.snapshot.unref()
+		}
+	}
+}
+
+// runsRoutines reports whether the statement may run routines in its transaction.
+func (e *Execution) runsRoutines() bool { return e.tx != nil && e.plan.Routines.Any() }
+
+// inheritsView reports whether the statement belongs to a non-volatile routine, and must see its caller's state.
+func (e *Execution) inheritsView() bool { return e.tx != nil && e.tx.routines.inherits }
+
+// sharesSnapshot reports whether the statement must read the snapshot of a sharedView.
+func (e *Execution) sharesSnapshot() bool {
+	shares := e.inheritsView() || e.runsRoutines() && e.plan.Routines.Has(expr.Stable)
+	return shares && e.tx.opts.ReadCommitted && len(e.plan.Tables) > 0
+}
+
+// useSharedSnapshot makes the statement read the snapshot of the current sharedView, and takes it if necessary.
+func (sc *scanner) useSharedSnapshot(ctx context.Context) error {
+	view := sc.e.tx.routines.caller
+	if view.snapshot == nil {
+		kept, err := sc.e.x.newSharedSnapshot(ctx)
+		if err != nil {
+			return err
+		}
+		kept.perStatement = true
+		kept.users.Add(1)
+		view.snapshot = kept
+	}
+	view.snapshot.users.Add(1)
+	sc.snapshot = view.snapshot
+	return nil
+}
+
+// beginWithRoutines is the variant of e.begin for a statement that runs routines. The statement's reads do not see
+// the writes of its routines. All rows are computed here, so that no routine runs after Start has returned.
+func (e *Execution) beginWithRoutines(ctx context.Context) error {
+	if !e.inheritsView() {
+		defer e.tx.readWriteSet.BeginStatementSnapshot()()
+		switch e.plan.ExecutedPlan().Root.(type) {
+		case *plan.Query, *plan.Insert, *plan.ModifyRows: // these switch to the latest state when they write
+		default:
+			e.tx.readWriteSet.ReadLatest()
+		}
+	}
+	if err := e.executePlan(ctx); err != nil {
+		return err
+	}
+	if rows := e.rows; rows != nil {
+		var err error
+		if e.rows, err = e.run.Materialize(ctx, rows); err != nil {
+			return err
+		}
+	}
+	return e.finishCTEs(ctx)
+}
+
+// MarkCommitted tells a statement that runs routines that its transaction has committed. Its rows remain readable.
+func (e *Execution) MarkCommitted() { e.tx = nil }
+
+// callRoutine implements expr.Env.Routine.
+func (e *Execution) callRoutine(x *expr.RoutineCall, args []datum.Datum) (datum.Datum, error) {
+	c := &routine.Call{Routine: e.catalog().Definitions[object.OID(x.OID)], Args: args, Returns: x.Typ}
+	if c.Routine == nil || c.Routine.Routine == nil {
+		return datum.Datum{}, pgerror.New(pgerror.UndefinedFunction, "function %s does not exist", x.Name)
+	}
+	c.ArgTypes = make([]datum.Type, len(x.Args))
+	for i, arg := range x.Args {
+		c.ArgTypes[i] = arg.Type()
+	}
+	e.env.Yield() // the routine asks for time slices of its own
+	return e.settings.Routines.Call(e.env.Context(), c)
+}
+
+// RowBuffer stores rows, and spills those beyond work_mem to disk. Add all rows before reading the first one. It
+// implements routine.Rows, and must be closed.
+type RowBuffer struct {
+	*operator.Buffer
+	env  expr.Env
+	held memory.Reservation
+	run  operator.Runtime
+}
+
+// NewRowBuffer returns an empty buffer that is charged to the session of the settings.
+func NewRowBuffer(ctx context.Context, settings *Settings) *RowBuffer {
+	b := &RowBuffer{held: memory.Reservation{Account: settings.Memory}}
+	b.env.Interrupt = ctx
+	b.run = operator.Runtime{Env: &b.env, Held: &b.held, WorkMem: settings.workMem(), Disk: settings.Disk}
+	b.Buffer = b.run.NewBuffer()
+	return b
+}
+
+// Close releases the rows. It is idempotent.
+func (b *RowBuffer) Close() {
+	b.Buffer.Close()
+	b.run.Close()
+	b.held.Release()
+}

@@ -1,0 +1,42 @@
+package plan
+
+import (
+	"github.com/ssmr/ssmr/internal/datum"
+	"github.com/ssmr/ssmr/internal/expr"
+)
+
+// RoutineUse is the set of the volatility categories of the user-defined routines that a statement may run, through
+// calls or through triggers. A statement that runs any routine is always part of a transaction, and computes all of
+// its rows before it returns the first one.
+type RoutineUse uint8
+
+// Add records that the statement may run a routine of the given volatility.
+func (u *RoutineUse) Add(v expr.Volatility) { *u |= 1 << v }
+
+// Has reports whether the statement may run a routine of the given volatility.
+func (u RoutineUse) Has(v expr.Volatility) bool { return u&(1<<v) != 0 }
+
+// Any reports whether the statement may run a routine.
+func (u RoutineUse) Any() bool { return u != 0 }
+
+// MayWrite reports whether the routines may change data, even if the statement itself is a query.
+func (u RoutineUse) MayWrite() bool { return u.Has(expr.Volatile) }
+
+// Variable describes a parameter that stands for a variable of a routine, or for a field of such a variable.
+type Variable struct {
+	Slot int      // see routine.Variables
+	Name string   // the variable's name, for errors
+	Path []string // the names of the fields to select, outermost first
+	Type datum.Type
+	// Fields describes the value if it is a row with known fields.
+	Fields *datum.RowType
+}
+
+// TransitionTable returns the relation through which a trigger function reads a transition table.
+func TransitionTable(name string, row *datum.RowType) *VirtualTable {
+	t := &VirtualTable{Kind: TransitionRelation, Name: name}
+	for i, name := range row.Names {
+		t.Columns = append(t.Columns, VirtualColumn{Name: name, Type: row.Types[i]})
+	}
+	return t
+}
