@@ -38,7 +38,19 @@ type Statement struct {
 	SQL string
 	// Dynamic marks the text of an EXECUTE. It is not cached, and may hold several statements.
 	Dynamic bool
+	// Conflict decides what a name means if it matches both a variable and a column.
+	Conflict NameConflict
 }
+
+// NameConflict is the value of PL/pgSQL's #variable_conflict option.
+type NameConflict uint8
+
+// The ways to resolve a name that matches both a variable and a column.
+const (
+	ConflictError NameConflict = iota // fail with 42702
+	UseVariable
+	UseColumn
+)
 
 // Variables holds the variables that a statement can refer to. They become parameters of its plan. A plan remains
 // usable as long as the variables that it refers to keep their types.
@@ -69,4 +81,6 @@ type Result struct {
 	Columns  *datum.RowType // nil if the statement cannot return rows
 	Tag      string         // the command, such as SELECT or UPDATE
 	RowCount int64          // the rows that were returned or changed
+	// Outputs is set for CALL. For each column, it holds the index of the argument, as written, that receives it.
+	Outputs []int
 }
