@@ -65,6 +65,12 @@ func (tmp *temporaryObjects) prepare(ctx context.Context, tree ast.Statement) er
 		name, kept = create.Name, create.Persistence
 	case *ast.CreateSequence:
 		name, kept = create.Name, create.Persistence
+	case *ast.CreateRoutine:
+		name = create.Name
+	case *ast.CreateAggregate:
+		name = create.Name
+	case *ast.CreateOperator:
+		name.Schema = create.Name.Schema
 	case *ast.CreateEnum:
 		name = create.Name
 	case *ast.CreateDomain:

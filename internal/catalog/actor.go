@@ -124,6 +124,9 @@ func (a *Actor) CheckPrivilege(n *RequiredPrivilege) *pgerror.Error {
 	if t := a.snapshot.TableByOID(n.OID); t != nil && n.Class == TableClass {
 		what = t.Kind()
 	}
+	if d := a.snapshot.Definitions[n.OID]; d != nil && d.Routine != nil {
+		what = d.Routine.Kind.String()
+	}
 	return pgerror.New(pgerror.InsufficientPrivilege, why, what, name)
 }
 
@@ -136,9 +139,9 @@ func (a *Actor) Rights(e *Entry) privilege.Set {
 }
 
 // rights returns the privileges that the actor has on the object as a whole, from the access control list l and from
-// predefined roles. A nil list gives the owner all privileges.
+// predefined roles. A nil list stands for defaultACL.
 func (a *Actor) rights(e *Entry, l privilege.ACL) privilege.Set {
-	if l == nil && a.HasPrivilegesOf(e.Owner) {
+	if l == nil && (e.Class == RoutineClass || a.HasPrivilegesOf(e.Owner)) {
 		return e.Class.AllPrivileges()
 	}
 	return l.PrivilegesOf(a.HasPrivilegesOf) | a.predefinedRights(e.Class)

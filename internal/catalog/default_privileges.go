@@ -31,9 +31,14 @@ func (s *Schema) Scope() PrivilegeScope {
 	return PrivilegeScope{Database: s.Database, Schema: s.ID}
 }
 
-// ownerList returns the access control list that gives the owner all privileges and other roles none.
-func ownerList(owner object.RoleID, c ObjectClass) privilege.ACL {
-	return privilege.ACL{{Grantee: owner, Grantor: owner, Rights: c.AllPrivileges()}}
+// defaultACL returns the access control list that gives the owner all privileges. Other roles have none, except that
+// they can execute a routine.
+func defaultACL(owner object.RoleID, c ObjectClass) privilege.ACL {
+	all := privilege.ACLItem{Grantee: owner, Grantor: owner, Rights: c.AllPrivileges()}
+	if c == RoutineClass {
+		return privilege.ACL{{Grantee: privilege.Public, Grantor: owner, Rights: privilege.Execute}, all}
+	}
+	return privilege.ACL{all}
 }
 
 // DefaultsOf returns the role's current default privileges for an object class and scope.
@@ -46,14 +51,14 @@ func (r *Role) DefaultsOf(c ObjectClass, in PrivilegeScope) privilege.ACL {
 	if in.Schema != 0 {
 		return nil
 	}
-	return ownerList(r.ID, c)
+	return defaultACL(r.ID, c)
 }
 
 // SetDefaults replaces the role's default privileges for an object class and scope. A list that equals the built-in
 // default is not stored.
 func (r *Role) SetDefaults(c ObjectClass, in PrivilegeScope, l privilege.ACL) {
 	r.DefaultPrivileges = slices.DeleteFunc(slices.Clone(r.DefaultPrivileges), func(d DefaultPrivileges) bool { return d.Class == c && d.PrivilegeScope == in })
-	if in.Schema != 0 && len(l) == 0 || in.Schema == 0 && slices.Equal(l, ownerList(r.ID, c)) {
+	if in.Schema != 0 && len(l) == 0 || in.Schema == 0 && slices.Equal(l, defaultACL(r.ID, c)) {
 		return
 	}
 	r.DefaultPrivileges = append(r.DefaultPrivileges, DefaultPrivileges{Class: c, PrivilegeScope: in, ACL: l})

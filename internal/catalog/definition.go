@@ -3,7 +3,7 @@ package catalog
 import "github.com/ssmr/ssmr/internal/object"
 
 // Definition describes a catalog object that holds no rows and that partitions do not need to know about: a
-// sequence, type, routine, extension or database. Its owner and privileges are in its Entry. A published Definition is
+// sequence, type, routine, operator, extension or database. Its owner and privileges are in its Entry. A published Definition is
 // immutable, so a change creates a new one.
 type Definition struct {
 	OID    object.OID  `json:"oid"`
@@ -17,6 +17,18 @@ type Definition struct {
 	Enum     *Enum     `json:"enum,omitempty"`
 	Domain   *Domain   `json:"domain,omitempty"`
 	Routine  *Routine  `json:"routine,omitempty"`
+	Operator *Operator `json:"operator,omitempty"`
+}
+
+// Dependencies returns the OIDs of the tables and definitions that a routine or an operator depends on.
+func (d *Definition) Dependencies() []object.OID {
+	switch {
+	case d.Routine != nil:
+		return d.Routine.Dependencies
+	case d.Operator != nil:
+		return d.Operator.Dependencies
+	}
+	return nil
 }
 
 // ColumnRef identifies a table column by its index in Table.Columns plus one. The zero value refers to no column.
@@ -59,7 +71,8 @@ const (
 	TypeNames
 	ExtensionNames // unique in the whole database, not just the schema
 	DatabaseNames
-	RoutineNames // see Routine.Signature
+	RoutineNames  // see Routine.Signature
+	OperatorNames // see Operator.Signature
 )
 
 // Space returns the kind of name that definitions of this class have.
@@ -73,6 +86,8 @@ func (c ObjectClass) Space() NameKind {
 		return DatabaseNames
 	case RoutineClass:
 		return RoutineNames
+	case OperatorClass:
+		return OperatorNames
 	}
 	return RelationNames
 }

@@ -41,6 +41,7 @@ const (
 	TypeClass
 	ExtensionClass
 	RoutineClass
+	OperatorClass
 )
 
 // Database is the OID of the initial database, regardless of the name under which clients connect to it.
@@ -67,6 +68,8 @@ func (c ObjectClass) String() string {
 		return "extension"
 	case RoutineClass:
 		return "function"
+	case OperatorClass:
+		return "operator"
 	}
 	return "unknown object"
 }
@@ -93,12 +96,12 @@ func (c ObjectClass) AllPrivileges() privilege.Set {
 const ColumnPrivileges = privilege.Insert | privilege.Select | privilege.Update | privilege.References
 
 // Privileges returns the object's access control list. If no privilege was ever granted or revoked, it returns the
-// default list, which gives the owner all privileges.
+// default list, which gives the owner all privileges, and lets every role execute a routine.
 func (e *Entry) Privileges() privilege.ACL {
 	if e.ACL != nil || e.Class.AllPrivileges() == 0 {
 		return e.ACL
 	}
-	return ownerList(e.Owner, e.Class)
+	return defaultACL(e.Owner, e.Class)
 }
 
 // MentionsRole reports whether any of the entry's access control lists refers to the role.
@@ -179,7 +182,7 @@ func (s *Snapshot) SchemaOf(e *Entry) object.OID {
 // NameOf returns the unqualified name of the entry's object, or "" if the object was dropped.
 func (s *Snapshot) NameOf(e *Entry) string {
 	if d := s.Definitions[e.OID]; d != nil {
-		return d.Name
+		return d.SQLName()
 	}
 	switch e.Class {
 	case TableClass:

@@ -29,6 +29,14 @@ type Routine struct {
 	Settings []string `json:"settings,omitempty"`
 	// Dependencies lists the objects that the signature, the defaults and a standard body refer to.
 	Dependencies []object.OID `json:"dependencies,omitempty"`
+
+	// These attributes are hints for PostgreSQL's optimizer, and are only recorded. Zero values mean the defaults.
+	Cost      float64 `json:"cost,omitempty"`
+	Rows      float64 `json:"rows,omitempty"`
+	Parallel  string  `json:"parallel,omitempty"` // "safe" or "restricted"
+	Leakproof bool    `json:"leakproof,omitempty"`
+
+	Aggregate *Aggregate `json:"aggregate,omitempty"` // set if Kind is AggregateRoutine
 }
 
 // RoutineKind distinguishes functions, procedures and aggregates.
@@ -57,6 +65,9 @@ type RoutineArg struct {
 	Type    TypeRef `json:"type"`
 	Mode    ArgMode `json:"mode"`
 	Default string  `json:"default,omitempty"` // the SQL text of the default expression
+	// DefaultExpr is the encoded default expression. Its names are resolved, and it has the argument's type unless
+	// that is polymorphic.
+	DefaultExpr []byte `json:"default_expr,omitempty"`
 }
 
 // ArgMode is the direction of a routine's argument.
@@ -81,31 +92,47 @@ func (m ArgMode) IsOutput() bool { return m == OutArg || m == InOutArg || m == T
 type TypeRef struct {
 	Type   datum.Type `json:"type"`
 	Domain object.OID `json:"domain,omitempty"`
+	// DomainArray means that the declared type is an array of the domain. Type is then an array of the base type.
+	DomainArray bool `json:"domain_array,omitempty"`
+}
+
+// Declared returns the type as it was declared, which may be a domain or an array of one.
+func (t TypeRef) Declared() datum.Type {
+	if t.Domain == 0 {
+		return t.Type
+	}
+	return (&ColumnDomain{OID: t.Domain, Array: t.DomainArray}).Type()
+}
+
+// InputTypes returns the types of the input arguments.
+func (r *Routine) InputTypes() (types []TypeRef) {
+	for _, a := range r.Args {
+		if a.Mode.IsInput() {
+			types = append(types, a.Type)
+		}
+	}
+	return types
 }
 
 // Signature returns the routine's name followed by the OIDs of its input types, for example "add(23,23)".
 func (r *Routine) Signature() string {
 	var types []string
-	for _, a := range r.Args {
-		if !a.Mode.IsInput() {
-			continue
-		}
-		oid := a.Type.Type.OID
-		if a.Type.Domain != 0 {
-			oid = uint32(a.Type.Domain)
-		}
-		types = append(types, strconv.FormatUint(uint64(oid), 10))
+	for _, t := range r.InputTypes() {
+		types = append(types, strconv.FormatUint(uint64(t.Declared().OID), 10))
 	}
 	return r.Name + "(" + strings.Join(types, ",") + ")"
 }
 
-// Routines returns the overloads of a routine name in a schema, in no particular order.
-func (s *Snapshot) Routines(schema object.OID, name string) []*Definition {
-	var found []*Definition
-	for _, d := range s.Definitions {
-		if d.Routine != nil && d.Schema == schema && d.Routine.Name == name {
-			found = append(found, d)
-		}
+// MaxRoutineArgs is the maximum number of arguments of a routine.
+const MaxRoutineArgs = 100
+
+// String returns the name of the kind as used in error messages.
+func (k RoutineKind) String() string {
+	switch k {
+	case ProcedureRoutine:
+		return "procedure"
+	case AggregateRoutine:
+		return "aggregate"
 	}
-	return found
+	return "function"
 }

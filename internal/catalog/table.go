@@ -188,11 +188,12 @@ type Snapshot struct {
 	// these OIDs.
 	Definitions    map[object.OID]*Definition
 	DefinitionOIDs map[QualifiedName]object.OID
-	Cluster        Cluster           // nodes, Raft groups and cluster settings
-	Partitions     []Partition       // sorted by ID
-	Policies       []PlacementPolicy // placement policy plugins, sorted by name
-	Roles          []Role            // sorted by name
-	Settings       []Setting         // session defaults of roles and databases
+	overloads      map[QualifiedName][]*Definition // see IndexOverloads
+	Cluster        Cluster                         // nodes, Raft groups and cluster settings
+	Partitions     []Partition                     // sorted by ID
+	Policies       []PlacementPolicy               // placement policy plugins, sorted by name
+	Roles          []Role                          // sorted by name
+	Settings       []Setting                       // session defaults of roles and databases
 	// Slots maps each hash slot to its partition and the version of that assignment.
 	Slots []object.Location // the length is object.NumHashSlots
 	// Groups is the result of GroupsOf(Tables). It is nil if no table has placement groups.

@@ -130,6 +130,7 @@ func (d *CatalogDelta) Apply(old *catalog.Snapshot) (*catalog.Snapshot, error) {
 	for id, x := range next.Definitions {
 		next.DefinitionOIDs[x.FullName()] = id
 	}
+	next.IndexOverloads()
 	for _, id := range d.Removed {
 		delete(tables, id)
 	}

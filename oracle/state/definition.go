@@ -27,10 +27,11 @@ func checkDefinitions(c *catalog.DefinitionChange) error {
 		}
 		text, err := json.Marshal(d)
 		switch {
-		case err != nil || d.Name == "" || len(d.Name) > maxRoleName || d.Class == 0:
+		case err != nil || d.Name == "" || len(d.SQLName()) > maxRoleName || d.Class == 0,
+			(d.Class == catalog.RoutineClass) != (d.Routine != nil), (d.Class == catalog.OperatorClass) != (d.Operator != nil):
 			return pgerror.New(pgerror.InternalError, "the definition of a %s is malformed", d.Class)
 		case len(text) > maxDefinitionBytes:
-			return pgerror.New(pgerror.ProgramLimitExceeded, "definition of %s \"%s\" is too large: %d bytes, maximum is %d", d.Class, d.Name, len(text), maxDefinitionBytes)
+			return pgerror.New(pgerror.ProgramLimitExceeded, "definition of %s \"%s\" is too large: %d bytes, maximum is %d", d.Class, d.SQLName(), len(text), maxDefinitionBytes)
 		}
 	}
 	return nil
@@ -100,6 +101,11 @@ func (t *applyContext) validateDefinition(d *catalog.Definition) (err *pgerror.E
 	}
 	if old == nil && d.Domain != nil {
 		if below := catalog.UserTypeOID(d.Domain.UnderlyingType()); below != 0 && t.definitions[below] == nil {
+			return ErrDefinitionChanged(), false
+		}
+	}
+	for _, id := range d.Dependencies() {
+		if t.definitions[id] == nil && t.tableByOID(id) == nil {
 			return ErrDefinitionChanged(), false
 		}
 	}
@@ -209,6 +215,9 @@ func (t *applyContext) checkDropDependencies(c *catalog.DropRequest) *pgerror.Er
 	}
 	for id, d := range t.definitions {
 		if d.Domain != nil && !gone[id] && gone[catalog.UserTypeOID(d.Domain.UnderlyingType())] {
+			return ErrDefinitionChanged()
+		}
+		if !gone[id] && slices.ContainsFunc(d.Dependencies(), func(used object.OID) bool { return gone[used] }) {
 			return ErrDefinitionChanged()
 		}
 	}

@@ -263,6 +263,7 @@ func (s *state) snapshot() *catalog.Snapshot {
 		Definitions:    maps.Clone(s.definitions), DefinitionOIDs: maps.Clone(s.definitionsByName),
 	}
 	snap.SetTables(maps.Clone(s.tables))
+	snap.IndexOverloads()
 	return snap
 }
 

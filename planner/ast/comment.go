@@ -8,6 +8,10 @@ type Comment struct {
 	Name TableName // the object, or the table that contains Part
 	Part Ident     // the name of the column, constraint, policy or trigger
 	Text string    // empty for IS NULL, which removes the comment
+
+	// Routine or Operator is set instead of Name for these kinds of objects.
+	Routine  *RoutineName
+	Operator *OperatorName
 }
 
 func (*Comment) statement() {}

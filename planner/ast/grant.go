@@ -11,6 +11,9 @@ type Grant struct {
 	On         GrantTarget
 	Tables     []TableName // the objects, if On is OnTable or OnSequence
 	Names      []Ident     // the schemas or databases, for other values of On
+	// Routines holds the objects if On is OnRoutine. RoutineKind is set for OnRoutine and OnRoutinesOfSchema.
+	Routines    []RoutineName
+	RoutineKind RoutineKind
 	// Roles lists the grantees. The name "public" means every role.
 	Roles   []RoleName
 	By      *RoleName // GRANTED BY
@@ -29,6 +32,7 @@ const (
 	OnSequence
 	OnSequencesOfSchema
 	OnRoutinesOfSchema
+	OnRoutine
 )
 
 // Privilege is one privilege of a GRANT.
@@ -39,12 +43,12 @@ type Privilege struct {
 }
 
 // AlterDefaults is ALTER DEFAULT PRIVILEGES [FOR ROLE <role>, ...] [IN SCHEMA <schema>, ...] followed by a GRANT or
-// REVOKE. It applies to the tables, sequences or schemas that those roles create in the future.
+// REVOKE. It applies to the tables, sequences, routines or schemas that those roles create in the future.
 type AlterDefaults struct {
 	Pos
 	For     []RoleName // empty means the current role
 	Schemas []Ident
-	Grant   Grant // On is OnTable, OnSequence or OnSchema; it names no objects
+	Grant   Grant // On is OnTable, OnSequence, OnRoutinesOfSchema or OnSchema; it names no objects
 }
 
 func (*Grant) statement()         {}

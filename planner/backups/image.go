@@ -23,7 +23,7 @@ type image struct {
 	Databases   []*catalog.Definition `json:"databases"`
 	Schemas     []catalog.Schema      `json:"schemas"`
 	Tables      []*catalog.Table      `json:"tables"`      // sorted by OID
-	Definitions []*catalog.Definition `json:"definitions"` // sequences, types and extensions, sorted by OID
+	Definitions []*catalog.Definition `json:"definitions"` // all but the databases, sorted by OID
 	// Entries has an entry for each database, schema, table, definition and placement policy. The image of a whole
 	// cluster also has one for each system schema whose owner, privileges or comment were changed.
 	Entries    map[object.OID]*catalog.Entry `json:"entries"`

@@ -155,6 +155,34 @@ func (n *renumbering) definition(d *catalog.Definition) {
 		n.defaultExpr(domain.Default)
 		n.checks(domain.Checks)
 	}
+	if r := d.Routine; r != nil {
+		n.routine(r)
+		d.Name = r.Signature()
+	}
+	if o := d.Operator; o != nil {
+		n.types(&o.Left, &o.Right, &o.Returns)
+		o.Function.OID, o.Dependencies = n.oid(o.Function.OID), n.list(o.Dependencies)
+		d.Name = o.Signature()
+	}
+}
+
+func (n *renumbering) routine(r *catalog.Routine) {
+	n.types(&r.Returns)
+	for i := range r.Args {
+		n.types(&r.Args[i].Type)
+		n.expr(&r.Args[i].DefaultExpr)
+	}
+	r.Dependencies = n.list(r.Dependencies)
+	if a := r.Aggregate; a != nil {
+		n.types(&a.State)
+		a.Transition.OID, a.Final.OID, a.Combine.OID = n.oid(a.Transition.OID), n.oid(a.Final.OID), n.oid(a.Combine.OID)
+	}
+}
+
+func (n *renumbering) types(list ...*catalog.TypeRef) {
+	for _, t := range list {
+		t.Type, t.Domain = n.oids.Type(t.Type), n.oid(t.Domain)
+	}
 }
 
 func (n *renumbering) table(t *catalog.Table) {

@@ -67,7 +67,7 @@ func (img *image) anyObject() string {
 	}
 	for _, d := range img.Definitions {
 		if !isSystemSchema(d.Schema) {
-			return fmt.Sprintf("%s \"%s\"", d.Class, d.Name)
+			return fmt.Sprintf("%s \"%s\"", d.Class, d.SQLName())
 		}
 	}
 	for _, s := range img.Schemas {

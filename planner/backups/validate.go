@@ -48,6 +48,12 @@ func validDefinition(d *catalog.Definition) bool {
 	if s := d.Sequence; s != nil {
 		return d.Class == catalog.SequenceClass && s.Increment != 0 && s.State != 0 && (s.Owner.Table == 0 || s.Owner.Column > 0)
 	}
+	if r := d.Routine; r != nil {
+		return d.Class == catalog.RoutineClass && d.Name == r.Signature() && (r.Kind == catalog.AggregateRoutine) == (r.Aggregate != nil) && r.Volatility != ""
+	}
+	if o := d.Operator; o != nil {
+		return d.Class == catalog.OperatorClass && d.Name == o.Signature()
+	}
 	return d.Class == catalog.ExtensionClass || d.Class == catalog.TypeClass && (d.Enum == nil) != (d.Domain == nil)
 }
 

@@ -30,13 +30,17 @@ type Resolver struct {
 
 	tables           []*catalog.Table
 	definitions      []catalog.DefinitionRef
-	schemas          []catalog.SchemaRef     // schemas named in qualified names
-	searchPathMisses []catalog.QualifiedName // names not found earlier in the search path
+	schemas          []catalog.SchemaRef                             // schemas named in qualified names
+	searchPathMisses []catalog.QualifiedName                         // names not found earlier in the search path
+	overloads        map[catalog.QualifiedName][]*catalog.Definition // the routine and operator names that were looked up
 }
 
 // addDependencies stores in p the catalog objects that it depends on.
 func (r *Resolver) addDependencies(p *plan.Plan) {
 	p.Tables, p.Definitions, p.Schemas, p.ShadowingNames = r.tables, r.definitions, r.schemas, r.searchPathMisses
+	for name, members := range r.overloads {
+		p.Overloads = append(p.Overloads, catalog.OverloadSet{Name: name, Members: members})
+	}
 }
 
 // ResolvedRelation is the result of looking up a relation name. Either Table or Virtual is set.

@@ -189,6 +189,8 @@ func (a *tableAlterer) dropViewsAndPolicies(all []dependentObject) []dependentOb
 		case x.table != nil && !slices.Contains(a.plan.Drop.Tables, tableRefOf(x.table)):
 			a.binder.Names.DependOnTable(x.table)
 			a.plan.Drop.Tables, views = append(a.plan.Drop.Tables, tableRefOf(x.table)), append(views, x)
+		case x.definition != nil && !slices.Contains(a.plan.Drop.Definitions, x.definition.Ref()): // a routine that uses one of the views
+			a.plan.Drop.Definitions, views = append(a.plan.Drop.Definitions, x.definition.Ref()), append(views, x)
 		case x.kind == policyPart && removePolicy(a.mutableTable(x.parentTable), x.parentTable.Security.Policies[x.position].Name):
 			policies = append(policies, x)
 		}

@@ -64,6 +64,9 @@ func (b *binder) commentRole(s *ast.Comment) (*plan.Plan, error) {
 // object, it records the part in c.
 func (b *binder) resolveCommentTarget(s *ast.Comment, c *catalog.Comment) (object.OID, catalog.ObjectClass, error) {
 	snap, name := b.Config.Catalog, s.Name
+	if s.Routine != nil || s.Operator != nil {
+		return b.resolveOverloadTarget(s)
+	}
 	switch s.On {
 	case "schema":
 		schema := snap.Schema(name.Name)
@@ -108,6 +111,20 @@ func (b *binder) resolveCommentTarget(s *ast.Comment, c *catalog.Comment) (objec
 	}
 	b.Names.DependOnTable(t.Table)
 	return t.Table.OID, catalog.TableClass, b.resolveTablePart(t.Table, s, c)
+}
+
+// resolveOverloadTarget returns the catalog entry of the routine or operator that a comment is on.
+func (b *binder) resolveOverloadTarget(s *ast.Comment) (_ object.OID, _ catalog.ObjectClass, err error) {
+	var d *catalog.Definition
+	if s.Routine != nil {
+		d, err = b.existingRoutine(ast.RoutineKind(s.On), *s.Routine)
+	} else {
+		d, err = b.existingOperator(*s.Operator)
+	}
+	if err != nil {
+		return 0, 0, err
+	}
+	return d.OID, d.Class, nil
 }
 
 // resolveTablePart records in c the column, constraint or policy of t that the comment is on.

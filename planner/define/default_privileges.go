@@ -21,10 +21,13 @@ func (b *binder) alterDefaultPrivileges(s *ast.AlterDefaults) (*plan.Plan, error
 			return nil, pgerror.New(pgerror.InvalidGrant, "cannot use IN SCHEMA clause when using GRANT/REVOKE ON SCHEMAS")
 		}
 	}
-	all, routines := class.AllPrivileges(), s.Grant.On == ast.OnRoutinesOfSchema
-	if routines {
-		all, what = privilege.Execute, "function"
+	if s.Grant.On == ast.OnRoutinesOfSchema {
+		class, what = catalog.RoutineClass, "function"
+		if err := b.Config.Catalog.Cluster.Require(9, "ALTER DEFAULT PRIVILEGES ON FUNCTIONS"); err != nil {
+			return nil, err
+		}
 	}
+	all := class.AllPrivileges()
 	var rights privilege.Set
 	if len(s.Grant.Privileges) == 0 {
 		rights = all
@@ -69,9 +72,6 @@ func (b *binder) alterDefaultPrivileges(s *ast.AlterDefaults) (*plan.Plan, error
 			return nil, err
 		}
 		b.Privileges.RequireRole(creator.ID)
-		if routines {
-			continue // users cannot create routines
-		}
 		for _, schema := range schemas {
 			in := catalog.PrivilegeScope{Database: b.Config.Catalog.Database, Schema: schema}
 			l, err := b.changeDefaultPrivileges(creator, creator.DefaultsOf(class, in), &s.Grant, to, rights)

@@ -90,6 +90,20 @@ func (b *binder) statement(ctx context.Context, stmt ast.Statement) (*plan.Plan,
 		return b.alterType(s)
 	case *ast.DropType:
 		return b.dropType(s)
+	case *ast.CreateRoutine:
+		return b.createRoutine(s)
+	case *ast.AlterRoutine:
+		return b.alterRoutine(s)
+	case *ast.DropRoutine:
+		return b.dropRoutine(s)
+	case *ast.CreateAggregate:
+		return b.createAggregate(s)
+	case *ast.CreateOperator:
+		return b.createOperator(s)
+	case *ast.AlterOperator:
+		return b.alterOperator(s)
+	case *ast.DropOperator:
+		return b.dropOperator(s)
 	case *ast.Comment:
 		return b.comment(s)
 	case *ast.CreateSequence:

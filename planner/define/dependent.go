@@ -92,7 +92,7 @@ func (b *binder) definitionDependent(d *catalog.Definition) dependentObject {
 	return x
 }
 
-// definitionsIn returns the sequences and types of a schema in OID order.
+// definitionsIn returns the definitions of a schema in OID order.
 func (b *binder) definitionsIn(schema object.OID) (list []*catalog.Definition) {
 	for d := range maps.Values(b.Config.Catalog.Definitions) {
 		if d.Schema == schema {
@@ -106,6 +106,9 @@ func (b *binder) definitionsIn(schema object.OID) (list []*catalog.Definition) {
 // describeDefinition returns a description for messages, such as "sequence s". The name is schema-qualified if the
 // search path would not find d.
 func (b *binder) describeDefinition(d *catalog.Definition) string {
+	if d.Routine != nil || d.Operator != nil {
+		return d.Class.String() + " " + b.catalogNames().SignatureOf(d)
+	}
 	name := d.FullName()
 	if name.Space == catalog.ExtensionNames {
 		return d.Class.String() + " " + expr.QuoteIdent(d.Name)

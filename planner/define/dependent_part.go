@@ -125,6 +125,7 @@ func (b *binder) usersOfDefinitions() (map[object.OID][]dependentObject, error) 
 		if d.Domain != nil && snap.SchemaByID(d.Schema) != nil {
 			u.addDomain(d)
 		}
+		u.addDependencies(d)
 		if err := b.Budget.Interrupted(); err != nil {
 			return nil, err
 		}
@@ -138,6 +139,23 @@ func (b *binder) usersOfDefinitions() (map[object.OID][]dependentObject, error) 
 		}
 	}
 	return u.usersByOID, nil
+}
+
+// addDependencies records the objects that a routine or an operator uses.
+func (u definitionUsage) addDependencies(d *catalog.Definition) {
+	if len(d.Dependencies()) == 0 || u.Config.Catalog.SchemaByID(d.Schema) == nil {
+		return
+	}
+	var uses []objectUse
+	if d.Routine != nil { // tells the uses of array types apart
+		uses = u.usedByRoutine(d.Routine)
+	}
+	for _, id := range d.Dependencies() {
+		if !slices.ContainsFunc(uses, func(known objectUse) bool { return known.oid == id }) {
+			uses = append(uses, objectUse{oid: id})
+		}
+	}
+	u.add(uses, func() dependentObject { return u.definitionDependent(d) })
 }
 
 func (u definitionUsage) addDomain(d *catalog.Definition) {
@@ -251,20 +269,24 @@ func (b *binder) usedByDefault(c *catalog.Column) []objectUse {
 	return b.usedByExprs(defaultExprs(c.Default)...)
 }
 
-// usedByExprs returns the types, sequences and tables that the encoded expressions use, without duplicates.
+// usedByExprs returns the types, routines, sequences and tables that the encoded expressions use, without duplicates.
 func (b *binder) usedByExprs(stored ...[]byte) (list []objectUse) {
 	anyExprNode(stored, func(x expr.Expr) bool {
 		uses := b.typeUses(x.Type())
 		switch x := x.(type) {
 		case *expr.Domain:
 			uses = b.typeUses(datum.Type{OID: x.OID, Mod: -1})
+		case *expr.RoutineCall:
+			uses = append(uses, objectUse{oid: object.OID(x.OID)})
 		case *expr.Const:
 			if x.Typ.Is(datum.RegClass) && !x.Value.IsNull() {
 				uses = []objectUse{{oid: object.OID(x.Value.Int())}}
 			}
 		}
-		if len(uses) > 0 && !slices.Contains(list, uses[0]) {
-			list = append(list, uses[0])
+		for _, use := range uses {
+			if !slices.Contains(list, use) {
+				list = append(list, use)
+			}
 		}
 		return false
 	})

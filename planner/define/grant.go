@@ -100,6 +100,15 @@ func (g *grantBinder) bindObjects() error {
 			return err
 		}
 	}
+	for _, name := range g.stmt.Routines {
+		d, err := g.binder.existingRoutine(g.stmt.RoutineKind, name)
+		if err != nil {
+			return err
+		}
+		if err := g.bindObject(d.OID, d.Class, d.Routine.Name); err != nil {
+			return err
+		}
+	}
 	for _, name := range g.stmt.Names {
 		if g.stmt.On == ast.OnDatabase {
 			id, err := g.binder.databaseNamed(name.Name)
@@ -164,7 +173,7 @@ func (g *grantBinder) bindAllSequences(schema *catalog.Schema) error {
 	return nil
 }
 
-// bindAllRoutines binds ALL ROUTINES IN SCHEMA. Only built-in routines exist, so there is nothing to change.
+// bindAllRoutines binds ALL ROUTINES IN SCHEMA.
 func (g *grantBinder) bindAllRoutines(schema *catalog.Schema) error {
 	for _, p := range g.stmt.Privileges {
 		if _, err := parsePrivilege(&p, privilege.Execute, "function"); err != nil {
@@ -172,7 +181,15 @@ func (g *grantBinder) bindAllRoutines(schema *catalog.Schema) error {
 		}
 	}
 	if schema.ID == catalog.CatalogSchema {
-		return pgerror.NotSupported("privileges on functions")
+		return pgerror.NotSupported("privileges on built-in functions")
+	}
+	for _, d := range g.binder.definitionsIn(schema.ID) {
+		if d.Routine == nil || !hasKind(d.Routine, g.stmt.RoutineKind) {
+			continue
+		}
+		if err := g.bindObject(d.OID, d.Class, d.Routine.Name); err != nil {
+			return err
+		}
 	}
 	return nil
 }

@@ -162,7 +162,7 @@ func (d *dropBuilder) addSchema(s *catalog.Schema) {
 	}
 }
 
-// addDefinition adds a sequence, type or extension to the objects to drop.
+// addDefinition adds a definition to the objects to drop.
 func (d *dropBuilder) addDefinition(x *catalog.Definition) {
 	if !slices.Contains(d.spec.Definitions, x.Ref()) {
 		d.spec.Definitions = append(d.spec.Definitions, x.Ref())

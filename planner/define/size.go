@@ -51,6 +51,9 @@ func catalogSize(s *catalog.Snapshot) int {
 	}
 	for _, d := range s.Definitions {
 		size += len(d.Name)
+		if d.Routine != nil {
+			size += routineSize(d.Routine)
+		}
 		if d.Domain != nil {
 			size += domainSize(d.Domain)
 		}

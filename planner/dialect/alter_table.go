@@ -22,6 +22,10 @@ func (p *parser) drop() (ast.Statement, error) {
 		return p.dropDatabase()
 	case next.IsWord("owned"):
 		return p.dropOwned()
+	case p.routineKindAt(1) != "":
+		return p.dropRoutine()
+	case p.atOperatorAfter(1):
+		return p.dropOperator()
 	case next.IsWord("index"):
 		return p.dropIndex()
 	case next.IsWord("sequence"):
@@ -91,6 +95,10 @@ func (p *parser) alter() (ast.Statement, error) {
 		return p.alterType()
 	case next.IsWord("domain"):
 		return p.alterDomain()
+	case p.routineKindAt(1) != "":
+		return p.alterRoutine()
+	case p.atOperatorAfter(1):
+		return p.alterOperator()
 	case next.IsWord("index"):
 		return p.alterIndex()
 	}

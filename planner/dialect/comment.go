@@ -49,7 +49,13 @@ func (p *parser) commentTarget(c *ast.Comment) (known bool, err error) {
 			return true, err
 		}
 	}
-	switch {
+	switch kind := p.routineKindAt(0); {
+	case kind != "":
+		c.On = p.advance().Text
+		return true, readInto(&c.Routine, func() (ast.RoutineName, error) { return p.routineName(kind) })
+	case p.atOperatorAfter(0):
+		c.On = p.advance().Text
+		return true, readInto(&c.Operator, p.operatorWithTypes)
 	case p.acceptWord("column"):
 		c.On = "column"
 		names, err := p.dottedNames()

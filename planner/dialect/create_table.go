@@ -26,6 +26,12 @@ func (p *parser) create() (ast.Statement, error) {
 	if p.peek(1).IsWord("type") {
 		return p.createType()
 	}
+	if p.atCreateRoutine() {
+		return p.createRoutine()
+	}
+	if p.atOperatorAfter(1) {
+		return p.createOperator()
+	}
 	if p.peek(1).IsWord("domain") {
 		return p.createDomain()
 	}

@@ -2,6 +2,7 @@ package dialect
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/ssmr/ssmr/planner/ast"
 	"github.com/ssmr/ssmr/planner/dialect/lexer"
@@ -186,7 +187,7 @@ func (p *parser) privileges() (list []ast.Privilege, err error) {
 
 // unsupportedGrantTargets lists the kinds of objects that GRANT accepts in PostgreSQL but not in ssmr.
 var unsupportedGrantTargets = [][]string{
-	{"function"}, {"procedure"}, {"routine"}, {"domain"}, {"language"}, {"large", "object"}, {"parameter"},
+	{"domain"}, {"language"}, {"large", "object"}, {"parameter"},
 	{"tablespace"}, {"type"}, {"foreign", "data", "wrapper"}, {"foreign", "server"},
 }
 
@@ -205,12 +206,21 @@ func (p *parser) grantTarget(g *ast.Grant) (what string, err error) {
 	}
 	for kind, on := range allInSchemaTargets {
 		if p.acceptWords("all", kind, "in", "schema") {
-			g.On = on
+			if g.On = on; on == ast.OnRoutinesOfSchema {
+				g.RoutineKind = ast.RoutineKind(strings.TrimSuffix(kind, "s"))
+			}
 			return "", names()
 		}
 	}
-	switch {
-	case p.atWord("sequence") && !p.peek(1).IsWord("to") && !p.peek(1).IsWord("from") && !p.peek(1).IsSymbol(",") && !p.peek(1).IsSymbol("."):
+	next := p.peek(1)
+	isTableName := next.IsWord("to") || next.IsWord("from") || next.IsSymbol(",") || next.IsSymbol(".")
+	switch kind := p.routineKindAt(0); {
+	case kind != "" && kind != ast.AggregateKind && !isTableName:
+		p.i++
+		g.On, g.RoutineKind = ast.OnRoutine, kind
+		g.Routines, err = listOf(p, func() (ast.RoutineName, error) { return p.routineName(kind) })
+		return "", err
+	case p.atWord("sequence") && !isTableName:
 		p.i++
 		g.On = ast.OnSequence
 		g.Tables, err = p.qualifiedNames()

@@ -147,11 +147,11 @@ func (p *parser) unsupportedStatement() (ast.Statement, error) {
 // unsupportedObjectKinds lists the kinds of PostgreSQL objects for which ssmr does not support some or all of
 // CREATE, ALTER and DROP. PARTITION is specific to ssmr.
 var unsupportedObjectKinds = [][]string{
-	{"access", "method"}, {"aggregate"}, {"cast"}, {"collation"}, {"conversion"}, {"database"},
+	{"access", "method"}, {"cast"}, {"collation"}, {"conversion"}, {"database"},
 	{"event", "trigger"}, {"extension"}, {"foreign", "data", "wrapper"},
-	{"foreign", "table"}, {"function"}, {"index"}, {"language"}, {"large", "object"},
-	{"operator", "class"}, {"operator", "family"}, {"operator"},
-	{"partition"}, {"policy"}, {"procedure"}, {"publication"}, {"routine"}, {"rule"},
+	{"foreign", "table"}, {"index"}, {"language"}, {"large", "object"},
+	{"operator", "class"}, {"operator", "family"},
+	{"partition"}, {"policy"}, {"publication"}, {"rule"},
 	{"sequence"}, {"server"}, {"statistics"}, {"subscription"}, {"system"}, {"tablespace"},
 	{"text", "search"}, {"transform"}, {"trigger"}, {"type"}, {"user", "mapping"},
 }

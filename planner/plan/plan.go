@@ -46,6 +46,8 @@ type Plan struct {
 	ShadowingNames []catalog.QualifiedName
 	// Definitions are the sequences and types that the plan depends on.
 	Definitions []catalog.DefinitionRef
+	// Overloads are the user-defined candidates for each function and operator name in the statement.
+	Overloads []catalog.OverloadSet
 	// RequiredPrivileges are the privileges needed to execute the plan. They are checked at each execution, so that
 	// roles can share plans.
 	RequiredPrivileges []catalog.RequiredPrivilege

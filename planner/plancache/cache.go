@@ -171,6 +171,11 @@ func IsValid(p *plan.Plan, snap *catalog.Snapshot) bool {
 			return false
 		}
 	}
+	for i := range p.Overloads {
+		if !p.Overloads[i].IsCurrent(snap) {
+			return false
+		}
+	}
 	for _, ref := range p.Definitions {
 		if now := snap.Definitions[ref.OID]; now == nil || now.Version != ref.Version {
 			return false

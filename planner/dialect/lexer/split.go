@@ -8,8 +8,8 @@ import (
 	"github.com/ssmr/ssmr/internal/session"
 )
 
-// Split divides a query string into statements at the semicolons, and drops empty statements. It only tokenizes the
-// text, so Parse may still reject a statement that Split returns.
+// Split divides a query string into statements at the semicolons outside BEGIN ATOMIC, and drops empty statements. It
+// only tokenizes the text, so Parse may still reject a statement that Split returns.
 func Split(ctx context.Context, query string) ([]session.StatementText, error) {
 	if err := checkText(ctx, query); err != nil {
 		return nil, err
@@ -20,14 +20,14 @@ func Split(ctx context.Context, query string) ([]session.StatementText, error) {
 	}
 	var texts []session.StatementText
 	first, last := Token{}, Token{}
-	words := 0
+	words, body := 0, atomicBody{}
 	for {
 		t, err := l.next()
 		if err != nil {
 			return nil, err
 		}
 		end := t.Kind == KindEnd
-		if end || t.IsSymbol(";") {
+		if end || !body.next(&t) && t.IsSymbol(";") {
 			if words > 0 {
 				if !end {
 					last = t // errors at the end of a statement point at its semicolon
@@ -37,7 +37,7 @@ func Split(ctx context.Context, query string) ([]session.StatementText, error) {
 			if end {
 				return texts, nil
 			}
-			words = 0
+			words, body = 0, atomicBody{}
 			continue
 		}
 		if words == 0 {

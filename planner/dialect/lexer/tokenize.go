@@ -32,12 +32,13 @@ func ScanStatement(ctx context.Context, text string) ([]Token, error) {
 	toks := make([]Token, 0, 16+min(len(text)/6, 1024))
 	var open []int32
 	var semicolon *Token
+	var body atomicBody
 	for {
 		t, err := l.next()
 		if err != nil {
 			return nil, err
 		}
-		if t.IsSymbol(";") {
+		if !body.next(&t) && t.IsSymbol(";") {
 			if semicolon == nil && len(toks) > 0 {
 				semicolon = &Token{Kind: KindEnd, Start: t.Start, End: t.End, Char: t.Char, Match: -1}
 			}

@@ -49,6 +49,7 @@ func putDefinition(s *catalog.Snapshot, d *catalog.Definition, number func() uin
 	}
 	d.Version = number()
 	s.Definitions[d.OID], s.DefinitionOIDs[d.FullName()] = d, d.OID
+	s.IndexOverloads()
 }
 
 func removeDefinition(s *catalog.Snapshot, id object.OID) {
@@ -56,6 +57,7 @@ func removeDefinition(s *catalog.Snapshot, id object.OID) {
 		delete(s.DefinitionOIDs, d.FullName())
 		delete(s.Definitions, id)
 		delete(s.Entries, id)
+		s.IndexOverloads()
 	}
 }
 

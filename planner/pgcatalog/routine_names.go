@@ -1,0 +1,66 @@
+package pgcatalog
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/expr"
+	"github.com/ssmr/ssmr/internal/object"
+)
+
+// overload returns the routine or operator of the current database that has the given OID, or nil if there is none.
+func (s *Source) overload(class catalog.ObjectClass, oid uint32) *catalog.Definition {
+	if d := s.Definitions[object.OID(oid)]; d != nil && d.Class == class && s.SchemaByID(d.Schema) != nil {
+		return d
+	}
+	return nil
+}
+
+// overloadVisible reports whether the search path finds a routine or an operator by its unqualified name and its
+// argument types.
+func (s *Source) overloadVisible(d *catalog.Definition) bool {
+	name := d.FullName()
+	for _, name.Schema = range s.Path {
+		if name.Schema == catalog.CatalogSchema && d.Routine != nil {
+			args := typeOIDs(d.Routine.InputTypes())
+			if slices.ContainsFunc(functionsIndex().byName[d.Routine.Name], func(f *function) bool { return f.oid < firstCustomFunctionOID && slices.Equal(f.args, args) }) {
+				return false
+			}
+		}
+		if found := s.Definition(name); found != nil && !s.TemporarySchema(name.Schema) {
+			return found.OID == d.OID
+		}
+	}
+	return false
+}
+
+func typeOIDs(types []catalog.TypeRef) []uint32 {
+	oids := make([]uint32, len(types))
+	for i, t := range types {
+		oids[i] = t.Declared().OID
+	}
+	return oids
+}
+
+// SignatureOf returns the name and the argument types of a routine or an operator, as a regprocedure or regoperator
+// value is printed.
+func (s *Source) SignatureOf(d *catalog.Definition) string {
+	if o := d.Operator; o != nil {
+		return s.operatorName(d, s.overloadVisible(d)) + "(" + cmp.Or(s.typeName(o.Left.Declared().OID), "NONE") + "," + s.typeName(o.Right.Declared().OID) + ")"
+	}
+	var types []string
+	for _, oid := range typeOIDs(d.Routine.InputTypes()) {
+		types = append(types, s.typeName(oid))
+	}
+	return s.qualified(d.Schema, d.Routine.Name, s.overloadVisible(d)) + "(" + strings.Join(types, ",") + ")"
+}
+
+// operatorName returns the name of an operator, prefixed with its schema unless plain is set.
+func (s *Source) operatorName(d *catalog.Definition, plain bool) string {
+	if plain {
+		return d.Operator.Name
+	}
+	return expr.QuoteIdent(s.SchemaName(d.Schema)) + "." + d.Operator.Name
+}
