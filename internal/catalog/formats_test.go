@@ -50,6 +50,9 @@ func TestFormats(t *testing.T) {
 		"every command": EveryCommand, "select rows": SelectRows, "insert rows": InsertRows, "update rows": UpdateRows,
 		"delete rows": DeleteRows,
 	})
+	g.Constants("trigger events", formattest.Names{
+		"insert event": InsertEvent, "delete event": DeleteEvent, "update event": UpdateEvent, "truncate event": TruncateEvent,
+	})
 	g.Constants("check options", formattest.Names{
 		"no check": NoCheck, "local check": LocalCheck, "cascaded check": CascadedCheck,
 	})

@@ -36,6 +36,9 @@ type Table struct {
 	// TriggersDisabled means that writes to the table neither check foreign keys nor run referential actions.
 	// PostgreSQL implements both as triggers.
 	TriggersDisabled bool `json:"triggersDisabled,omitempty"`
+	// Triggers lists the user-defined triggers by name, which is the order in which they fire. TriggersDisabled does
+	// not affect them.
+	Triggers []Trigger `json:"triggers,omitempty"`
 	// IndexEntries means that this is the hidden table of a global index. See EntryTable.
 	IndexEntries bool `json:"indexEntries,omitempty"`
 	// View is set if the table is a view or a materialized view.
@@ -104,6 +107,9 @@ func (t *Table) Dependencies() (list []object.OID) {
 	}
 	for i := range t.Security.Policies {
 		list = append(list, t.Security.Policies[i].Dependencies...)
+	}
+	for i := range t.Triggers {
+		list = append(list, t.Triggers[i].Dependencies...)
 	}
 	return list
 }

@@ -239,17 +239,10 @@ type SetStorage struct {
 	Index Ident // the index that the action names, if any
 }
 
-// SetTriggers is ENABLE or DISABLE TRIGGER ALL. ssmr has no user-defined triggers, so this concerns only foreign
-// keys, which PostgreSQL enforces with triggers.
-type SetTriggers struct {
-	Pos
-	Disable bool
-}
-
 // UnsupportedAction is an ALTER TABLE action of PostgreSQL that ssmr does not support.
 type UnsupportedAction struct {
 	Pos
-	What string // for the error message, such as "ALTER TABLE ... ENABLE TRIGGER"
+	What string // for the error message, such as "ALTER TABLE ... ENABLE RULE"
 }
 
 func (*CreateTable) statement() {}
@@ -268,6 +261,5 @@ func (*RenameConstraint) alterAction()   {}
 func (*ValidateConstraint) alterAction() {}
 func (*AlterConstraint) alterAction()    {}
 func (*SetOptions) alterAction()         {}
-func (*SetTriggers) alterAction()        {}
 func (*SetStorage) alterAction()         {}
 func (*UnsupportedAction) alterAction()  {}
