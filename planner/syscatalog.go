@@ -78,6 +78,11 @@ func (n catalogNames) EnumValues(t datum.Type) (name string, values []datum.Datu
 	return n.names.snapshot().EnumValues(t)
 }
 
+// Composite implements datum.CatalogNames.
+func (n catalogNames) Composite(t datum.Type) *datum.Composite {
+	return n.names.snapshot().Composite(t)
+}
+
 // callCatalog implements system information functions such as pg_get_expr.
 func (s *Session) callCatalog(function string, args []datum.Datum) (datum.Datum, error) {
 	switch function {

@@ -13,11 +13,14 @@ type Definition struct {
 	// Version is the oracle's logical clock at the time the definition was created or last changed.
 	Version uint64 `json:"version"`
 	// At most one of these fields is set, depending on the kind of object.
-	Sequence *Sequence `json:"sequence,omitempty"`
-	Enum     *Enum     `json:"enum,omitempty"`
-	Domain   *Domain   `json:"domain,omitempty"`
-	Routine  *Routine  `json:"routine,omitempty"`
-	Operator *Operator `json:"operator,omitempty"`
+	Sequence  *Sequence  `json:"sequence,omitempty"`
+	Enum      *Enum      `json:"enum,omitempty"`
+	Domain    *Domain    `json:"domain,omitempty"`
+	Routine   *Routine   `json:"routine,omitempty"`
+	Operator  *Operator  `json:"operator,omitempty"`
+	Composite *Composite `json:"composite,omitempty"`
+	// Collation is set for a collation, and for a database that was created with a locale.
+	Collation *Collation `json:"collation,omitempty"`
 }
 
 // Dependencies returns the OIDs of the tables and definitions that a routine or an operator depends on.
@@ -73,6 +76,7 @@ const (
 	DatabaseNames
 	RoutineNames  // see Routine.Signature
 	OperatorNames // see Operator.Signature
+	CollationNames
 )
 
 // Space returns the kind of name that definitions of this class have.
@@ -88,6 +92,8 @@ func (c ObjectClass) Space() NameKind {
 		return RoutineNames
 	case OperatorClass:
 		return OperatorNames
+	case CollationClass:
+		return CollationNames
 	}
 	return RelationNames
 }

@@ -42,6 +42,7 @@ const (
 	ExtensionClass
 	RoutineClass
 	OperatorClass
+	CollationClass
 )
 
 // Database is the OID of the initial database, regardless of the name under which clients connect to it.
@@ -70,6 +71,8 @@ func (c ObjectClass) String() string {
 		return "function"
 	case OperatorClass:
 		return "operator"
+	case CollationClass:
+		return "collation"
 	}
 	return "unknown object"
 }

@@ -100,20 +100,26 @@ func (s *Snapshot) Relabelled(old *Snapshot) bool {
 	return false
 }
 
-// OIDFor returns the OID for a new definition of this class, given a newly allocated number n. A type gets an OID in
-// the range of user-defined types. Every other class uses n itself.
-func (c ObjectClass) OIDFor(n object.OID) object.OID {
-	if c == TypeClass {
+// OIDFor returns the OID for d if it is new, given a newly allocated number n. A type gets an OID in one of the ranges
+// of user-defined types. Every other class uses n itself.
+func (d *Definition) OIDFor(n object.OID) object.OID {
+	switch {
+	case d.Composite != nil:
+		return object.OID(datum.CompositeOID(uint32(n)))
+	case d.Class == TypeClass:
 		return object.OID(datum.EnumOID(uint32(n)))
 	}
 	return n
 }
 
 // Type returns the definition of a user-defined or extension type. For an array type it returns that of the element
-// type. It returns nil if the database has no such type.
+// type. It returns nil if the database has no such type. For the row type of a table, see Table.RowDefinition.
 func (s *Snapshot) Type(t datum.Type) *Definition {
 	if t.IsCIText() {
 		return s.citext()
+	}
+	if table := s.TableOfRow(t); table != nil {
+		return table.RowDefinition()
 	}
 	if d := s.Definitions[UserTypeOID(t)]; d != nil && (s.unrestricted == nil || s.SchemaByID(d.Schema) != nil) {
 		return d
@@ -122,13 +128,16 @@ func (s *Snapshot) Type(t datum.Type) *Definition {
 }
 
 // UserTypeOID returns the OID of the definition of a user-defined type, or of the element type of an array of one.
-// It returns 0 for other types.
+// For the row type of a table it returns the OID of the table. It returns 0 for other types.
 func UserTypeOID(t datum.Type) object.OID {
 	if !t.IsUserDefined() || t.IsCIText() {
 		return 0
 	}
 	if elem, ok := t.Elem(); ok {
 		t = elem
+	}
+	if t.IsTableRow() {
+		return object.OID(datum.CatalogNumber(t.OID))
 	}
 	return object.OID(t.OID)
 }

@@ -60,8 +60,10 @@ type Column struct {
 	Name    string     `json:"name"`
 	Type    datum.Type `json:"type"`
 	NotNull bool       `json:"notNull,omitempty"`
-	// Collation is the declared collation, or empty for the default.
-	Collation string `json:"collation,omitempty"`
+	// Collation is the name of the declared collation if it is predefined, and UserCollation is its OID otherwise.
+	// Both are zero for the default collation.
+	Collation     string     `json:"collation,omitempty"`
+	UserCollation object.OID `json:"user_collation,omitempty"`
 	// Domain is set if the column was declared with a domain type. Type is then the domain's base type.
 	Domain  *ColumnDomain `json:"domain,omitempty"`
 	Default *DefaultExpr  `json:"default,omitempty"`
@@ -96,13 +98,16 @@ type DefaultExpr struct {
 	Dependencies []object.OID `json:"needs,omitempty"`
 }
 
-// Dependencies returns the tables, sequences and types that the table's column defaults and row security policies
+// Dependencies returns the objects that the table's collations, column defaults and row security policies
 // refer to. The oracle uses the list to keep a DROP of these objects from racing with the statement that adds the
 // reference.
 func (t *Table) Dependencies() (list []object.OID) {
 	for i := range t.Columns {
 		if d := t.Columns[i].Default; d != nil {
 			list = append(list, d.Dependencies...)
+		}
+		if c := &t.Columns[i]; c.UserCollation != 0 && !c.Dropped {
+			list = append(list, c.UserCollation)
 		}
 	}
 	for i := range t.Security.Policies {

@@ -96,6 +96,10 @@ func parseBinary(b []byte, t Type, f *Format) (Datum, error) {
 		return parseEnum(string(b), t, f)
 	case KindArray:
 		return parseArrayBinary(b, t, f)
+	case KindRecord:
+		if t.IsComposite() {
+			return parseCompositeBinary(b, t, f)
+		}
 	}
 	return Datum{}, pgerror.NotSupported("binary input of type %s", t)
 }

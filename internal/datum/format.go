@@ -71,6 +71,8 @@ type CatalogNames interface {
 	// EnumValues returns the name of an enum and its values in sort order. It returns no values if the type does
 	// not exist.
 	EnumValues(t Type) (name string, values []Datum)
+	// Composite describes a named composite type. It returns nil if the type does not exist.
+	Composite(t Type) *Composite
 }
 
 func (f *Format) meter() WorkMeter {

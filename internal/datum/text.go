@@ -232,6 +232,9 @@ func parseText(s string, t Type, f *Format) (Datum, error) {
 	if t.IsOIDAlias() {
 		return parseOIDAlias(s, t, f)
 	}
+	if t.IsComposite() {
+		return parseCompositeText(s, t, f)
+	}
 	if t.IsEnum() {
 		return parseEnum(s, t, f)
 	}

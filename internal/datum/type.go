@@ -255,7 +255,7 @@ func (t Type) Kind() Kind {
 // Elem returns the element type of an array type, with the array's modifier. It returns false if t is not an array
 // type.
 func (t Type) Elem() (Type, bool) {
-	if userType(t.OID) == &enumArray {
+	if userType(t.OID) == &userArray {
 		return Type{t.OID - 1, t.Mod}, true
 	}
 	if i := infoOf(t.OID); i != nil && i.elem != 0 {
@@ -267,7 +267,7 @@ func (t Type) Elem() (Type, bool) {
 // Array returns the array type whose elements have type t, with the same modifier. It returns false if there is
 // none.
 func (t Type) Array() (Type, bool) {
-	if t.IsEnum() {
+	if t.IsEnum() || t.IsComposite() {
 		return Type{t.OID + 1, t.Mod}, true
 	}
 	if i := infoOf(t.OID); i != nil && i.array != 0 {

@@ -5,6 +5,7 @@ import (
 	"sync"
 
 	"github.com/ssmr/ssmr/internal/datum"
+	"github.com/ssmr/ssmr/internal/expr/collatefn"
 	"github.com/ssmr/ssmr/internal/expr/sqlfn"
 	"github.com/ssmr/ssmr/internal/format"
 )
@@ -20,7 +21,7 @@ type addition struct {
 // version, because a node with an older binary could not decode them. TestFormatOfFunctions reports missing elements.
 func additions() []addition {
 	list := []addition{
-		// {version: 8, functions: []uint32{...}, types: []uint32{...}},
+		{version: 9, functions: []uint32{collatefn.KeyOID, collatefn.ValueOID, collatefn.ClauseOID}},
 	}
 	for _, f := range pretendFunctions() {
 		list = append(list, addition{version: format.Supported().Max, functions: []uint32{f.ID}})

@@ -8,6 +8,7 @@ import (
 	"github.com/ssmr/ssmr/internal/expr/arrayfn"
 	"github.com/ssmr/ssmr/internal/expr/bitfn"
 	"github.com/ssmr/ssmr/internal/expr/castfn"
+	"github.com/ssmr/ssmr/internal/expr/collatefn"
 	"github.com/ssmr/ssmr/internal/expr/contribfn"
 	"github.com/ssmr/ssmr/internal/expr/enumfn"
 	"github.com/ssmr/ssmr/internal/expr/formatfn"
@@ -27,7 +28,7 @@ import (
 func functionTables() [][]sqlfn.Def {
 	return [][]sqlfn.Def{
 		mathfn.Functions(), textfn.Functions(), timefn.Functions(), formatfn.Functions(), jsonfn.Functions(),
-		arrayfn.Functions(), systemfn.Functions(), enumfn.Functions(), rowfn.Functions(), netfn.Functions(),
+		arrayfn.Functions(), systemfn.Functions(), enumfn.Functions(), rowfn.Functions(), collatefn.Functions(), netfn.Functions(),
 		bitfn.Functions(), contribfn.Functions(), bloomFunctions(), pretendFunctions(),
 	}
 }

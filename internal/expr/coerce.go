@@ -52,6 +52,9 @@ func Coerce(e Expr, to datum.Type, ctx CoercionContext) (Expr, error) {
 	if from.OID == to.OID && to.Mod < 0 && !needsPadding(from, to) {
 		return e, nil
 	}
+	if row, ok := e.(*RowExpr); ok && row.Convert != nil && from.Is(datum.Record) && to.IsComposite() {
+		return row.Convert(to, ctx)
+	}
 	conv, ok := findConversion(from, to, ctx)
 	if !ok {
 		return nil, pgerror.New(pgerror.CannotCoerce, "cannot cast type %s to %s", typeName(from), typeName(to))

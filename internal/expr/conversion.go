@@ -12,8 +12,9 @@ type castMethod uint8
 const (
 	byRelabel castMethod = iota // the value is unchanged
 	byFunction
-	byText  // through the value's text form
-	byArray // element by element
+	byText   // through the value's text form
+	byArray  // element by element
+	byFields // field by field, from a record or a JSON object to a composite type
 )
 
 // conversion describes how to convert a value from one type to another.
@@ -63,6 +64,13 @@ func findConversion(from, to datum.Type, ctx CoercionContext) (conversion, bool)
 	if e, ok := builtins().casts[castKey{from.OID, to.OID}]; ok {
 		c.method, c.fn = e.method, e.fn
 		return c, ctx >= e.context
+	}
+	switch {
+	case from.IsComposite() && to.Is(datum.Record):
+		return c, true
+	case to.IsComposite() && (from.Is(datum.Record) || ctx == Input && isJSON(from)):
+		c.method = byFields
+		return c, true
 	}
 	fe, fromArray := from.Elem()
 	te, toArray := to.Elem()
@@ -116,6 +124,8 @@ func (c *conversion) apply(env *Env, v datum.Datum, to datum.Type, explicit bool
 			}
 			v, err = env.Parse(s, base(to))
 		}
+	case byFields:
+		return toComposite(env, v, c.from, to, explicit)
 	case byArray:
 		return c.applyArray(env, v, to, explicit)
 	}

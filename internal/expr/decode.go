@@ -270,7 +270,7 @@ func (r *decoder) listHeads(tag byte) func([]Expr) (Expr, error) {
 			names = append(names, r.Text())
 		}
 		return func(k []Expr) (Expr, error) {
-			if len(k) != len(names) || t.OID != datum.Record.OID || slices.Contains(k, nil) {
+			if len(k) != len(names) || t.Kind() != datum.KindRecord || slices.Contains(k, nil) {
 				return nil, malformed()
 			}
 			return NewRow(names, k, t)
@@ -279,7 +279,7 @@ func (r *decoder) listHeads(tag byte) func([]Expr) (Expr, error) {
 		t, i := r.typ(), r.index()
 		name := r.Text()
 		return withChildCount(1, func(k []Expr) (Expr, error) {
-			if k[0].Type().OID != datum.Record.OID {
+			if k[0].Type().Kind() != datum.KindRecord {
 				return nil, malformed()
 			}
 			return NewField(k[0], i, name, t)

@@ -318,6 +318,8 @@ func (c *Call) format(p *printer) {
 		p.put(c.Op, " ")
 		p.operand(c.Args[0], c)
 		p.close()
+	case isCollationCall(c):
+		p.collation(c)
 	case isKeywordFunction(c.Fn.Name) && len(c.Args) == 0:
 		p.put(strings.ToUpper(c.Fn.Name))
 	case c.Fn.Name == "extract" && len(c.Args) == 2 && isConst(c.Args[0]):

@@ -12,8 +12,12 @@ import (
 type RowExpr struct {
 	Fields []Expr
 	Row    *datum.RowType
-	Typ    datum.Type // record; the binder may use the modifier to identify the row type
-	ext    treeExtent
+	// Typ is a composite type or record. The binder may use the modifier of record to identify the row type.
+	Typ datum.Type
+	// Convert, if not nil, replaces the cast to a composite type. The binder sets it while it binds a statement, so
+	// that untyped fields take the types of the attributes and evaluation needs no catalog.
+	Convert func(to datum.Type, ctx CoercionContext) (Expr, error)
+	ext     treeExtent
 }
 
 // Field is (Row).name, which selects a field of a row.
@@ -51,7 +55,7 @@ func NewField(row Expr, index int, name string, t datum.Type) (Expr, error) {
 	return &Field{Row: row, Index: index, Name: name, Typ: t, ext: d}, nil
 }
 
-// Type returns record.
+// Type returns a composite type or record.
 func (e *RowExpr) Type() datum.Type { return e.Typ }
 
 // Type returns the field's type.
@@ -125,6 +129,9 @@ func (e *RowExpr) format(p *printer) {
 	p.put("ROW(")
 	p.list(e.Fields, ", ")
 	p.put(")")
+	if e.Typ.IsComposite() {
+		p.put("::", p.sqlType(e.Typ))
+	}
 }
 
 func (e *Field) format(p *printer) {

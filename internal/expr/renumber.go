@@ -23,13 +23,13 @@ func (m OIDMap) Type(t datum.Type) datum.Type { return datum.Type{OID: m.oid(t.O
 // ValuesHoldOIDs reports whether OIDMap.Value can change values of type t.
 func ValuesHoldOIDs(t datum.Type) bool {
 	if elem, ok := t.Elem(); ok {
-		return elem.IsEnum() || elem.IsOIDAlias()
+		return elem.IsEnum() || ValuesHoldOIDs(elem)
 	}
-	return t.IsOIDAlias()
+	return t.IsOIDAlias() || t.IsComposite()
 }
 
-// Value returns v, which has type t, with new OIDs. An array records the type of its elements, and a value of regclass
-// or a similar type is itself an OID.
+// Value returns v, which has type t, with new OIDs. An array records the type of its elements, a composite value
+// records the types of its fields, and a value of regclass or a similar type is itself an OID.
 func (m OIDMap) Value(v datum.Datum, t datum.Type) datum.Datum {
 	switch {
 	case !ValuesHoldOIDs(t):
@@ -42,6 +42,13 @@ func (m OIDMap) Value(v datum.Datum, t datum.Type) datum.Datum {
 			elems[i] = m.Value(x, a.Elem)
 		}
 		return datum.NewArrayDims(m.Type(a.Elem), a.Dims, elems)
+	case v.Kind() == datum.KindRecord:
+		old, values := v.Record()
+		row, fields := &datum.RowType{Names: old.Names, Types: make([]datum.Type, len(values))}, make([]datum.Datum, len(values))
+		for i, t := range old.Types {
+			row.Types[i], fields[i] = m.Type(t), m.Value(values[i], t)
+		}
+		v, _ = datum.NewRecord(row, fields) // it has the same size as before, so it is within the limit
 	}
 	return v
 }

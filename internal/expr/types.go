@@ -61,6 +61,9 @@ func category(t datum.Type) byte {
 	if polymorphic(t.OID) || t.OID == datum.Void.OID {
 		return 'P'
 	}
+	if t.IsComposite() {
+		return 'C'
+	}
 	if t.IsEnum() {
 		return 'E'
 	}

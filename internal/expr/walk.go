@@ -179,9 +179,13 @@ func castVolatility(from, to datum.Type) Volatility {
 }
 
 // castNeedsCatalog reports whether a cast looks up names in the catalog. That is true for casts between text and an
-// OID alias type such as regclass, for casts from text to an enum, and for the corresponding array casts.
+// OID alias type such as regclass, for casts from text to an enum, for casts to a composite type, and for the
+// corresponding array casts.
 func castNeedsCatalog(from, to datum.Type) bool {
 	from, to = elementType(from), elementType(to)
+	if to.IsComposite() {
+		return from.OID != to.OID
+	}
 	return from.IsOIDAlias() && category(to) == 'S' || category(from) == 'S' && (to.IsOIDAlias() || to.IsEnum())
 }
 
@@ -233,7 +237,7 @@ func (f *ConstantFolder) Fold(e Expr) (Expr, error) {
 		if err := env.Interrupted(); err != nil {
 			return nil, err
 		}
-		if nodeVolatility(e) != Immutable || e.Type() == datum.Unknown {
+		if nodeVolatility(e) != Immutable || e.Type() == datum.Unknown || isCollationCall(e) { // a sort key must not be stored
 			return e, nil
 		}
 		for _, c := range e.children() {

@@ -92,7 +92,7 @@ func (h *catalogUsage) add(e *catalog.Entry, described, sign int) {
 	switch e.Class {
 	case catalog.TableClass:
 		h[usageTables] += sign
-	case catalog.SequenceClass, catalog.TypeClass, catalog.RoutineClass, catalog.OperatorClass:
+	case catalog.SequenceClass, catalog.TypeClass, catalog.RoutineClass, catalog.OperatorClass, catalog.CollationClass:
 		h[usageDefinitions] += sign
 	case catalog.DatabaseClass:
 		h[usageDefinitions] += sign

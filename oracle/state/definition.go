@@ -71,7 +71,7 @@ func (t *applyContext) changeDefinitions(c *changeDefinitions) SchemaChangeResul
 		}
 		for _, d := range c.Change.Set {
 			if d.OID == 0 {
-				d.OID = d.Class.OIDFor(t.newOID())
+				d.OID = d.OIDFor(t.newOID())
 				t.createEntry(d.OID, d.Class, t.schemaByID(d.Schema).Scope(), c.Change.Owner)
 			}
 			t.setDefinition(&d)
@@ -100,7 +100,7 @@ func (t *applyContext) validateDefinition(d *catalog.Definition) (err *pgerror.E
 		}
 	}
 	if old == nil && d.Domain != nil {
-		if below := catalog.UserTypeOID(d.Domain.UnderlyingType()); below != 0 && t.definitions[below] == nil {
+		if below := catalog.UserTypeOID(d.Domain.UnderlyingType()); below != 0 && !t.typeExists(below) {
 			return ErrDefinitionChanged(), false
 		}
 	}
@@ -108,6 +108,9 @@ func (t *applyContext) validateDefinition(d *catalog.Definition) (err *pgerror.E
 		if t.definitions[id] == nil && t.tableByOID(id) == nil {
 			return ErrDefinitionChanged(), false
 		}
+	}
+	if d.Composite != nil && d.Composite.Uses(func(id object.OID) bool { return !t.typeExists(id) }) {
+		return ErrDefinitionChanged(), false
 	}
 	if old != nil && old.FullName() == d.FullName() {
 		return nil, false
@@ -118,6 +121,11 @@ func (t *applyContext) validateDefinition(d *catalog.Definition) (err *pgerror.E
 		}
 	}
 	return t.nameTaken(d.FullName())
+}
+
+// typeExists reports whether a result of catalog.UserTypeOID identifies a type or a table.
+func (t *applyContext) typeExists(id object.OID) bool {
+	return t.definitions[id] != nil || t.tableByOID(id) != nil
 }
 
 func (t *applyContext) setDefinition(d *catalog.Definition) {
@@ -214,6 +222,9 @@ func (t *applyContext) checkDropDependencies(c *catalog.DropRequest) *pgerror.Er
 		}
 	}
 	for id, d := range t.definitions {
+		if d.Composite != nil && !gone[id] && d.Composite.Uses(func(id object.OID) bool { return gone[id] }) {
+			return ErrDefinitionChanged()
+		}
 		if d.Domain != nil && !gone[id] && gone[catalog.UserTypeOID(d.Domain.UnderlyingType())] {
 			return ErrDefinitionChanged()
 		}

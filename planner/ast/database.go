@@ -4,9 +4,10 @@ package ast
 // honor.
 type CreateDatabase struct {
 	Pos
-	Name  Ident
-	Owner *RoleName // nil means the current role
-	Empty bool      // TEMPLATE template0 was specified
+	Name   Ident
+	Owner  *RoleName // nil means the current role
+	Empty  bool      // TEMPLATE template0 was specified
+	Locale Locale
 }
 
 // AlterDatabase is ALTER DATABASE <name> OWNER TO <role>, or RENAME TO <name>.

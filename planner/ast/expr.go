@@ -269,6 +269,8 @@ type Subscript struct {
 
 // Index is one bracketed subscript of a Subscript: [i] or [lower:upper].
 type Index struct {
+	// Field is set instead of the other members for .name in the target of an assignment.
+	Field *Ident
 	At    Expr // the i in [i]
 	Slice bool
 	Lower Expr // the slice's lower bound; nil if omitted

@@ -20,7 +20,8 @@ type CreateIndex struct {
 // IndexKey is one key of an index: a column or an expression.
 type IndexKey struct {
 	Pos
-	Column    string // empty if the key is Expr
+	Collation *TableName // nil if there is no COLLATE clause
+	Column    string     // empty if the key is Expr
 	Expr      Expr
 	Text      string // the source text of Expr
 	Operators string // the operator class

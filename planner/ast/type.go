@@ -7,6 +7,13 @@ type CreateEnum struct {
 	Labels []string
 }
 
+// CreateComposite is CREATE TYPE ... AS (...).
+type CreateComposite struct {
+	Pos
+	Name       TableName
+	Attributes []ColumnDef
+}
+
 // CreateDomain is CREATE DOMAIN. Its constraints have the same form as column constraints.
 type CreateDomain struct {
 	Pos
@@ -15,7 +22,7 @@ type CreateDomain struct {
 	Constraints []Constraint
 }
 
-// AlterType is ALTER TYPE, or ALTER DOMAIN; one of Add, From, Rename, Schema and Owner is set.
+// AlterType is ALTER TYPE, or ALTER DOMAIN; one of Add, From, Attributes, Rename, Schema and Owner is set.
 type AlterType struct {
 	Pos
 	Name   TableName
@@ -27,9 +34,11 @@ type AlterType struct {
 	Neighbour   *string
 	// From and To are the old and new enum labels in RENAME VALUE.
 	From, To *string
-	Rename   *Ident
-	Schema   *Ident
-	Owner    *RoleName
+	// Attributes holds the changes to a composite type, each an *AddColumn, *DropColumn, *AlterColumn or *RenameColumn.
+	Attributes []AlterAction
+	Rename     *Ident
+	Schema     *Ident
+	Owner      *RoleName
 }
 
 // AlterDomain covers the forms of ALTER DOMAIN that also exist for columns. Action is an *AlterColumn,
@@ -49,8 +58,9 @@ type DropType struct {
 	Cascade  bool
 }
 
-func (*CreateEnum) statement()   {}
-func (*CreateDomain) statement() {}
-func (*AlterType) statement()    {}
-func (*AlterDomain) statement()  {}
-func (*DropType) statement()     {}
+func (*CreateEnum) statement()      {}
+func (*CreateDomain) statement()    {}
+func (*AlterType) statement()       {}
+func (*AlterDomain) statement()     {}
+func (*DropType) statement()        {}
+func (*CreateComposite) statement() {}

@@ -83,12 +83,22 @@ type renumbering struct {
 
 // define maps an OID of the image to a newly reserved number.
 func (n *renumbering) define(old, reserved object.OID) {
-	if (datum.Type{OID: uint32(old)}).IsEnum() { // domains have OIDs in the same range
-		reserved = catalog.TypeClass.OIDFor(reserved)
-		n.oids[uint32(old)+1] = uint32(reserved) + 1 // the array type
+	typ, next := datum.Type{OID: uint32(old)}, uint32(reserved)
+	switch {
+	case typ.IsEnum(): // domains have OIDs in the same range
+		next = datum.EnumOID(next)
+		n.defineType(typ.OID, next)
+	case typ.IsComposite():
+		next = datum.CompositeOID(next)
+		n.defineType(typ.OID, next)
+	default: // the object may be a table
+		n.defineType(datum.TableRow(uint32(old)).OID, datum.TableRow(next).OID)
 	}
-	n.oids[uint32(old)] = uint32(reserved)
+	n.oids[uint32(old)] = next
 }
+
+// defineType maps the OIDs of a type and of its array type.
+func (n *renumbering) defineType(old, next uint32) { n.oids[old], n.oids[old+1] = next, next+1 }
 
 // oid returns the new OID of an object. A reference to a dropped object becomes 0, because its old OID may belong to an
 // unrelated object in this cluster.
@@ -149,6 +159,12 @@ func (n *renumbering) definition(d *catalog.Definition) {
 	d.OID, d.Schema = n.oid(d.OID), n.oid(d.Schema)
 	if s := d.Sequence; s != nil {
 		s.State, s.Owner.Table = n.oid(s.State), n.oid(s.Owner.Table)
+	}
+	for i := 0; d.Composite != nil && i < len(d.Composite.Attributes); i++ {
+		a := &d.Composite.Attributes[i]
+		if a.Type = n.oids.Type(a.Type); a.Domain != nil {
+			a.Domain.OID = n.oid(a.Domain.OID)
+		}
 	}
 	if domain := d.Domain; domain != nil {
 		domain.Base, domain.Parent = n.oids.Type(domain.Base), n.oid(domain.Parent)
@@ -221,6 +237,7 @@ func (n *renumbering) table(t *catalog.Table) {
 
 func (n *renumbering) column(c *catalog.Column) {
 	c.Type, c.Sequence = n.oids.Type(c.Type), n.oid(c.Sequence)
+	c.UserCollation = n.oid(c.UserCollation)
 	if v, _, err := datum.DecodeDatum(c.Missing); err == nil && !c.Dropped {
 		c.Missing = datum.AppendDatum(nil, n.oids.Value(v, c.Type))
 	} else {

@@ -54,6 +54,12 @@ func validDefinition(d *catalog.Definition) bool {
 	if o := d.Operator; o != nil {
 		return d.Class == catalog.OperatorClass && d.Name == o.Signature()
 	}
+	if d.Composite != nil {
+		return d.Class == catalog.TypeClass && d.Enum == nil && d.Domain == nil
+	}
+	if d.Class == catalog.CollationClass {
+		return d.Collation != nil
+	}
 	return d.Class == catalog.ExtensionClass || d.Class == catalog.TypeClass && (d.Enum == nil) != (d.Domain == nil)
 }
 

@@ -112,6 +112,7 @@ func (b *Binder) Finish(p *plan.Plan, err error) (*plan.Plan, error) {
 	if err == nil {
 		err = b.finish(p)
 	}
+	b.Exprs.rowTypes.release()
 	if err != nil {
 		return nil, b.Config.Catalog.ResolveTypeNames(err)
 	}
@@ -169,7 +170,7 @@ func New(ctx context.Context, c Config) *Binder {
 	*privileges = Privileges{config: config}
 	*names = Resolver{config: config, budget: budget, privileges: privileges}
 	*exprs = ExprBinder{ctx: ctx, config: config, budget: budget, names: names, columns: columns, subqueries: subqueries,
-		ctes: ctes, optimizer: optimizer, params: c.paramTypes()}
+		ctes: ctes, optimizer: optimizer, params: c.paramTypes(), rowTypes: rowTypeRegistry{names: names}}
 	*columns = columnBinder{ctx: ctx, budget: budget, names: names, privileges: privileges, optimizer: optimizer,
 		positions: make(map[*expr.Column]int)}
 	*subqueries = subqueryBinder{ctx: ctx, exprs: exprs, queries: queries, optimizer: optimizer}

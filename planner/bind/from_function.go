@@ -79,9 +79,13 @@ func (b *queryBinder) fromFunction(f *fromClause, e *ast.TableFunc) (logical.Rel
 }
 
 // returnsComposite reports whether a function in FROM returns composite values that must be expanded into columns.
-// Only unnest and json[b]_populate_record qualify. A call of unnest with a column definition list counts regardless
+// Every function that returns a named composite type qualifies. For record, only unnest and json[b]_populate_record do.
+// A call of unnest with a column definition list counts regardless
 // of its result type, because such a list requires a composite result.
 func returnsComposite(fn *ast.TableFunc, series []*plan.Series) bool {
+	if len(series) == 1 && series[0].Type.IsComposite() {
+		return true
+	}
 	call, ok := fn.Call.(*ast.Call)
 	if !ok || len(series) != 1 {
 		return false
@@ -95,6 +99,9 @@ func returnsComposite(fn *ast.TableFunc, series []*plan.Series) bool {
 func (b *queryBinder) compositeColumns(fn *ast.TableFunc, row *expr.Column) ([]scopeColumn, error) {
 	known := b.exprs.rowTypes.fields(row.Typ)
 	if fn.ColumnDefs != nil {
+		if row.Typ.IsComposite() {
+			return nil, errRedundantDefinitionList(fn)
+		}
 		if !row.Typ.Is(datum.Record) {
 			return nil, errDefinitionList(fn)
 		}
@@ -123,6 +130,11 @@ func (b *queryBinder) compositeColumns(fn *ast.TableFunc, row *expr.Column) ([]s
 		columns[i] = scopeColumn{name: name, typ: known.Types[i], x: x}
 	}
 	return columns, nil
+}
+
+func errRedundantDefinitionList(fn *ast.TableFunc) error {
+	return pgerror.New(pgerror.SyntaxError, "a column definition list is redundant for a function returning a named composite type").
+		At(fn.ColumnDefs[0].Position())
 }
 
 func errDefinitionList(fn *ast.TableFunc) error {

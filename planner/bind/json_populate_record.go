@@ -49,9 +49,14 @@ func (b *ExprBinder) populateRecord(call *ast.Call, p *ClauseContext) (expr.Expr
 			return nil, At(err, call)
 		}
 	}
-	row, err := b.newRow(names, values, call)
+	var row expr.Expr
+	if base.Type().IsComposite() {
+		row, err = b.NewComposite(values, base.Type(), expr.Assignment)
+	} else {
+		row, err = b.newRow(names, values, call)
+	}
 	if err != nil {
-		return nil, err
+		return nil, At(err, call)
 	}
 	if base.Type() == datum.Unknown {
 		base = expr.NewConst(datum.Null, row.Type())
@@ -60,9 +65,10 @@ func (b *ExprBinder) populateRecord(call *ast.Call, p *ClauseContext) (expr.Expr
 	return row, At(err, call)
 }
 
-// populatedRow binds the base row argument and returns its fields. NULL::table is bound as a NULL of unknown type.
+// populatedRow binds the base row argument and returns its fields. Before format version 9, NULL::table is bound as
+// a NULL of unknown type.
 func (b *ExprBinder) populatedRow(call *ast.Call, p *ClauseContext) (base expr.Expr, fields []jsonRecordField, err error) {
-	if nullTableCast(call) != nil {
+	if nullTableCast(call) != nil && b.config.Catalog.Cluster.Version < 9 {
 		fields, err = b.recordFields(&ast.TableFunc{Call: call})
 		return expr.NewNull(), fields, err
 	}
@@ -71,7 +77,7 @@ func (b *ExprBinder) populatedRow(call *ast.Call, p *ClauseContext) (base expr.E
 	}
 	row := b.rowTypes.fields(base.Type())
 	switch {
-	case !base.Type().Is(datum.Record):
+	case base.Type().Kind() != datum.KindRecord:
 		return nil, nil, errNoRow(call)
 	case row == nil:
 		return nil, nil, notCompositeError(base.Type()).At(call.Position())

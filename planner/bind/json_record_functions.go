@@ -12,13 +12,12 @@ import (
 )
 
 // jsonRecordSeries binds json_to_recordset and related functions. Their output columns are fields of JSON objects,
-// and are defined by a column definition list or by a table's row type.
+// and are defined by a column definition list or by a composite type.
 func (b *ExprBinder) jsonRecordSeries(fn *ast.TableFunc, call *ast.Call, p *ClauseContext) ([]*plan.Series, error) {
 	args := 1
 	if nullTableCast(call) != nil {
 		if fn.ColumnDefs != nil {
-			return nil, pgerror.New(pgerror.SyntaxError, "a column definition list is redundant for a function returning a named composite type").
-				At(fn.ColumnDefs[0].Position())
+			return nil, errRedundantDefinitionList(fn)
 		}
 		args = 2
 	}
@@ -90,23 +89,58 @@ func (b *ExprBinder) recordFields(fn *ast.TableFunc) ([]jsonRecordField, error) 
 	if row == nil {
 		return fields, nil
 	}
-	if b.names.stored != nil {
-		return nil, pgerror.NotSupported("%s in a view", call.Name).At(call.Position())
+	columns, err := b.castFields(row, call)
+	for _, c := range columns {
+		if c.Domain != nil {
+			c.Domain = b.names.useDomain(b.config.Catalog.Definitions[c.Domain.OID], c.Domain.Array)
+		}
+		fields = append(fields, jsonRecordField{c.Name, c.Type, c.Domain, row})
 	}
-	t, err := b.names.Lookup(ast.TableName{Pos: row.Type.Pos, Schema: row.Type.Schema, Name: row.Type.Name})
-	if err != nil || t.Table == nil {
-		if _, err = b.names.TypeName(row.Type); err != nil {
+	return fields, err
+}
+
+// castFields returns the fields of the composite type in the result of nullTableCast. Before format version 9, it
+// accepts the name of a table here although no expression can have the table's type.
+func (b *ExprBinder) castFields(row *ast.Cast, call *ast.Call) ([]catalog.Column, error) {
+	snap := b.config.Catalog
+	var t datum.Type
+	if d := b.names.NamedType(row.Type); d != nil && snap.Cluster.Version < 9 && b.names.stored == nil {
+		t = datum.Type{OID: uint32(d.OID), Mod: -1}
+		b.names.dependOnType(t)
+	} else {
+		var err error
+		if t, err = b.names.TypeName(row.Type); err != nil {
 			return nil, err
 		}
+	}
+	fields, ok := snap.Fields(t)
+	if !ok {
 		return nil, errNoRow(call)
 	}
-	b.names.DependOnTable(t.Table)
-	for i := range t.Table.Columns {
-		if c := &t.Table.Columns[i]; !c.Dropped && !c.Hidden {
-			fields = append(fields, jsonRecordField{c.Name, c.Type, c.Domain, row})
-		}
-	}
 	return fields, nil
+}
+
+// populateRecordset binds json[b]_populate_recordset outside FROM, where it returns composite values. The base row
+// must be NULL.
+func populateRecordset(call *ast.Call, args []expr.Expr) (*plan.Series, error) {
+	if nullTableCast(call) == nil {
+		return nil, pgerror.NotSupported("%s with a base row other than NULL", call.Name).At(call.Position())
+	}
+	if !args[0].Type().IsComposite() {
+		return nil, errNoRow(call)
+	}
+	objects, err := expr.NewFunction(strings.TrimSuffix(call.Name, "populate_recordset")+"objects", args[1])
+	if e := pgerror.As(err); e != nil && e.Code == pgerror.UndefinedFunction {
+		return nil, undefinedFunctionError(call.Name, call, args)
+	}
+	if err == nil {
+		rows, _ := args[0].Type().Array()
+		objects, err = expr.Coerce(objects, rows, expr.Input)
+	}
+	if err != nil {
+		return nil, At(err, call)
+	}
+	return unnestSeries(call, objects)
 }
 
 // extract returns a column that extracts f from record and converts it to f's type.
@@ -115,23 +149,7 @@ func (f *jsonRecordField) extract(b *ExprBinder, record expr.Expr) (c scopeColum
 		return c, err
 	}
 	c.name, c.typ = f.name, f.typ
-	name := expr.NewConst(datum.NewText(f.name), datum.Text)
-	elem, isArray := f.typ.Elem()
-	isJSON := f.typ.Is(datum.JSON) || f.typ.Is(datum.JSONB) || isArray && (elem.Is(datum.JSON) || elem.Is(datum.JSONB))
-	switch {
-	case isArray && isJSON:
-		c.x, err = expr.NewFunction("json_array_of_values", record, name)
-	case isArray:
-		c.x, err = expr.NewFunction("json_array_of_texts", record, name)
-	case isJSON:
-		c.x, err = expr.NewFunction("json_field", record, name)
-	default:
-		c.x, err = expr.NewOperator("->>", record, name)
-	}
-	if err != nil {
-		return c, At(err, f.at)
-	}
-	c.x, err = expr.Coerce(c.x, f.typ, expr.Input)
+	c.x, err = expr.NewJSONField(record, f.name, f.typ)
 	if err == nil && f.domain != nil {
 		c.x, err = b.applyDomainChecks(c.x, f.domain)
 	}

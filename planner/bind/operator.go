@@ -74,7 +74,7 @@ func (b *ExprBinder) isNull(e *ast.IsNull, p *ClauseContext) (expr.Expr, error) 
 			return nil, err
 		}
 		for i := range args {
-			if args[i].Type().Is(datum.Record) { // wrap a nested row so that its own fields are not tested
+			if args[i].Type().Kind() == datum.KindRecord { // wrap a nested row so that its own fields are not tested
 				if args[i], err = b.newRow([]string{"f1"}, []expr.Expr{args[i]}, e); err != nil {
 					return nil, err
 				}

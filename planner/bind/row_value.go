@@ -11,13 +11,17 @@ import (
 	"github.com/ssmr/ssmr/planner/ast"
 )
 
-// Composite values have type record. During binding, the type modifier is an index into rowTypeRegistry, which
-// holds the field names and types. Fields can therefore be selected from a composite value of any origin.
+// A composite value has a named composite type, whose fields are in the catalog, or type record. During binding, the
+// type modifier of record is an index into rowTypeRegistry, which holds the field names and types. Fields can therefore
+// be selected from a composite value of any origin.
 
 // rowTypeRegistry holds the row types that occur in a statement.
 type rowTypeRegistry struct {
+	names *Resolver
 	list  []*datum.RowType
 	known map[string]int // index into list, keyed by field names and types
+	// constructors holds the rows whose Convert callback is set.
+	constructors []*expr.RowExpr
 }
 
 // register returns the record type whose modifier identifies the given fields.
@@ -39,8 +43,20 @@ func (r *rowTypeRegistry) register(names []string, fields []expr.Expr) datum.Typ
 	return datum.Record.WithMod(int32(n))
 }
 
-// fields returns the fields of record type t, or nil if they are unknown.
+// release detaches the statement's row constructors from the binder, which a cached plan must not retain.
+func (r *rowTypeRegistry) release() {
+	for _, row := range r.constructors {
+		row.Convert = nil
+	}
+	r.constructors = nil
+}
+
+// fields returns the fields of a composite or record type, or nil if they are unknown.
 func (r *rowTypeRegistry) fields(t datum.Type) *datum.RowType {
+	if c := r.names.config.Catalog.Composite(t); c != nil {
+		r.names.dependOnType(t)
+		return &c.RowType
+	}
 	if !t.Is(datum.Record) || t.Mod < 0 || int(t.Mod) >= len(r.list) {
 		return nil
 	}
@@ -64,6 +80,7 @@ func preserveRowType(result datum.Type, args []expr.Expr) datum.Type {
 
 // newRow builds a composite value with the given field names.
 func (b *ExprBinder) newRow(names []string, fields []expr.Expr, n ast.Node) (expr.Expr, error) {
+	untyped := slices.Clone(fields)
 	for i := range fields {
 		var err error
 		if fields[i], err = expr.ResolveUnknown(fields[i]); err != nil {
@@ -71,6 +88,12 @@ func (b *ExprBinder) newRow(names []string, fields []expr.Expr, n ast.Node) (exp
 		}
 	}
 	x, err := expr.NewRow(names, fields, b.rowTypes.register(names, fields))
+	if row, ok := x.(*expr.RowExpr); ok {
+		row.Convert = func(to datum.Type, ctx expr.CoercionContext) (expr.Expr, error) {
+			return b.convertRow(untyped, fields, to, ctx)
+		}
+		b.rowTypes.constructors = append(b.rowTypes.constructors, row)
+	}
 	return x, At(err, n)
 }
 
@@ -179,7 +202,9 @@ func (b *ExprBinder) field(e *ast.Field, p *ClauseContext) (expr.Expr, error) {
 	switch {
 	case e.Name == "":
 		return nil, pgerror.New(pgerror.FeatureNotSupported, "row expansion via \"*\" is not supported here").At(e.Position())
-	case !x.Type().Is(datum.Record):
+	case x.Type().IsComposite() && (row == nil || !slices.Contains(row.Names, e.Name)):
+		return nil, pgerror.New(pgerror.UndefinedColumn, "column \"%s\" not found in data type %s", e.Name, x.Type()).At(e.X.Position())
+	case x.Type().Kind() != datum.KindRecord:
 		return nil, pgerror.New(pgerror.WrongObjectType, "column notation .%s applied to type %s, which is not a composite type", e.Name, x.Type().WithMod(-1)).At(e.X.Position())
 	case row == nil || !slices.Contains(row.Names, e.Name):
 		return nil, pgerror.New(pgerror.UndefinedColumn, "could not identify column \"%s\" in record data type", e.Name).At(e.X.Position())
@@ -213,7 +238,7 @@ func (b *ExprBinder) wholeRow(ref *ast.ColumnRef, s *Scope) (expr.Expr, error) {
 			names, fields = append(names, c.name), append(fields, b.columns.reference(c, ref))
 		}
 	}
-	x, err := b.newRow(names, fields, ref)
+	x, err := b.relationRow(r, names, fields, ref)
 	if err != nil {
 		return nil, err
 	}

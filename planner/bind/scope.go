@@ -36,6 +36,7 @@ type scopeRelation struct {
 	read         bool             // the statement reads at least one of its columns
 	scalar       bool             // a single-column function result; the relation name denotes that column
 	rows         logical.Relation // the row source; nil for a join
+	table        *catalog.Table   // set for a table or view
 	matchMarker  *expr.Column     // for a subquery in FROM; see isNullExtended
 }
 
@@ -78,7 +79,7 @@ type columnBinder struct {
 
 // tableRelation returns the scope entry for a table or view whose columns are numbered from base.
 func (b *columnBinder) tableRelation(t *catalog.Table, ref *ast.Table, base logical.ColumnID) (*scopeRelation, error) {
-	r := &scopeRelation{name: t.Name, schema: b.names.SchemaName(t.Schema)}
+	r := &scopeRelation{name: t.Name, schema: b.names.SchemaName(t.Schema), table: t}
 	if ref.Alias != "" {
 		r.name, r.schema, r.originalName = ref.Alias, "", t.Name
 	}

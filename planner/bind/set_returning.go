@@ -114,6 +114,8 @@ func (b *ExprBinder) series(call *ast.Call, p *ClauseContext) ([]*plan.Series, e
 			return nil, withErrorPosition(err, call, call.Args)
 		}
 		return one(unnestSeries(call, lines))
+	case "json_populate_recordset", "jsonb_populate_recordset":
+		return one(populateRecordset(call, args))
 	case "generate_series":
 		return one(generateSeries(call, args))
 	case "generate_subscripts":

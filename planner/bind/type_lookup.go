@@ -49,7 +49,7 @@ func (r *Resolver) TypeOrDomain(n ast.TypeName) (datum.Type, *catalog.ColumnDoma
 	d := r.NamedType(n)
 	if d == nil {
 		if _, err := r.search(ast.TableName{Schema: n.Schema, Name: n.Name}); err == nil {
-			return datum.Type{}, nil, pgerror.NotSupported("the row of table %q as a type", n.Name).At(n.Position())
+			return datum.Type{}, nil, pgerror.NotSupported("the row of system relation or sequence %q as a type", n.Name).At(n.Position())
 		}
 		name := n.Name
 		if own {
@@ -63,9 +63,12 @@ func (r *Resolver) TypeOrDomain(n ast.TypeName) (datum.Type, *catalog.ColumnDoma
 	if len(n.Mods) > 0 {
 		return datum.Type{}, nil, pgerror.New(pgerror.SyntaxError, "type modifier is not allowed for type %q", d.Name).At(n.Position())
 	}
-	if catalog.UserTypeOID(datum.Type{OID: uint32(d.OID)}) != 0 { // other types never change, so they need no dependency
-		r.dependOnDefinition(d)
+	if d.Composite != nil {
+		if err := r.config.Catalog.Cluster.Require(9, "the row type of table %s", d.Name); err != nil {
+			return datum.Type{}, nil, At(err, n)
+		}
 	}
+	r.dependOnType(datum.Type{OID: uint32(d.OID), Mod: -1})
 	r.stored.noteName(n, catalog.NameReference{Type: d.OID})
 	if d.Domain != nil {
 		domain := r.useDomain(d, len(n.Bounds) > 0)
@@ -178,28 +181,36 @@ func intervalFields(fields string) (int32, bool) {
 	return 0, false
 }
 
-// NamedType looks up a user-defined type. It returns nil if there is none with that name.
+// NamedType looks up a user-defined type or the row type of a table. It returns nil if there is none with that name.
 func (r *Resolver) NamedType(n ast.TypeName) *catalog.Definition {
 	snap := r.config.Catalog
-	name := catalog.QualifiedName{Name: n.Name, Space: catalog.TypeNames}
 	if n.Schema != "" {
 		schema := r.LookupSchema(n.Schema)
 		if schema == nil {
 			return nil
 		}
-		name.Schema = schema.ID
-		return snap.Definition(name)
+		return snap.TypeNamed(schema.ID, n.Name)
 	}
 	var passed []catalog.QualifiedName
 	for _, schema := range r.SearchPath() {
-		name.Schema = schema
-		if d := snap.Definition(name); d != nil {
+		if d := snap.TypeNamed(schema, n.Name); d != nil {
 			r.searchPathMisses = append(r.searchPathMisses, passed...)
 			return d
 		}
-		passed = append(passed, name)
+		passed = append(passed, catalog.QualifiedName{Schema: schema, Name: n.Name, Space: catalog.TypeNames}, catalog.QualifiedName{Schema: schema, Name: n.Name})
 	}
 	return nil
+}
+
+// dependOnType records that the plan depends on a user-defined type, or on the table whose row type t is. Other types
+// never change.
+func (r *Resolver) dependOnType(t datum.Type) {
+	snap := r.config.Catalog
+	if table := snap.TableOfRow(t); table != nil {
+		r.DependOnTable(table)
+	} else if d := snap.Definitions[catalog.UserTypeOID(t)]; d != nil && !slices.Contains(r.definitions, d.Ref()) {
+		r.dependOnDefinition(d)
+	}
 }
 
 // useDomain makes the plan depend on a domain and on the domains that it is based on. It returns their combined

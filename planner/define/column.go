@@ -121,7 +121,7 @@ func (d *tableBuilder) columnType(c *catalog.Column, def *ast.ColumnDef) error {
 		return pgerror.New(pgerror.InvalidTableDefinition, "column %q has pseudo-type %s", c.Name, t)
 	}
 	c.Type = t
-	return nil
+	return bind.At(bind.CheckStorable(d.binder.Config.Catalog, t), n)
 }
 
 func (d *tableBuilder) columnConstraints(i int, def *ast.ColumnDef) error {

@@ -1,6 +1,7 @@
 package define
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
@@ -88,7 +89,7 @@ func (b *binder) resolveCommentTarget(s *ast.Comment, c *catalog.Comment) (objec
 		if d == nil {
 			return 0, 0, pgerror.New(pgerror.UndefinedObject, "type %q does not exist", bind.QualifiedName(name))
 		}
-		return d.OID, d.Class, rejectExtensionType(d, "COMMENT ON TYPE")
+		return d.OID, d.Class, cmp.Or(rejectExtensionType(d, "COMMENT ON TYPE"), rejectTableRow(d))
 	case "index":
 		a, _, err := b.lookupIndex(name, false)
 		if err != nil {

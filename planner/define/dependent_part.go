@@ -228,7 +228,9 @@ func (b *binder) dependencyOIDs(uses []objectUse) (list []object.OID) {
 // namedObjects returns the types and regclass targets that a stored query text names.
 func namedObjects(names []catalog.NameReference) (list []objectUse) {
 	for _, name := range names {
-		if id := cmp.Or(name.Type, name.Class); id != 0 {
+		if row := (datum.Type{OID: uint32(name.Type)}); row.IsTableRow() {
+			list = append(list, objectUse{oid: catalog.UserTypeOID(row)})
+		} else if id := cmp.Or(name.Type, name.Class); id != 0 {
 			list = append(list, objectUse{oid: id})
 		}
 	}
@@ -253,8 +255,12 @@ func (u definitionUsage) add(uses []objectUse, user func() dependentObject) {
 	}
 }
 
-// typeUses returns a reference to t if it is a user-defined or extension type, and nil otherwise.
+// typeUses returns a reference to t if it is a user-defined or extension type, a reference to the table if t is its
+// row type, and nil otherwise.
 func (b *binder) typeUses(t datum.Type) []objectUse {
+	if table := b.Config.Catalog.TableOfRow(t); table != nil {
+		return []objectUse{{oid: table.OID}}
+	}
 	if d := b.Config.Catalog.Type(t); d != nil {
 		return []objectUse{{d.OID, t.IsArray()}}
 	}

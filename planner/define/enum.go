@@ -1,7 +1,10 @@
 package define
 
 import (
+	"cmp"
+
 	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/internal/privilege"
 	"github.com/ssmr/ssmr/planner/ast"
@@ -87,7 +90,7 @@ func (b *binder) alterType(s *ast.AlterType) (*plan.Plan, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := checkIsDomain(old, s.Domain); err != nil {
+	if err := cmp.Or(checkIsDomain(old, s.Domain), rejectTableRow(old)); err != nil {
 		return nil, err
 	}
 	if err := rejectExtensionType(old, "ALTER TYPE"); err != nil {
@@ -179,6 +182,11 @@ func (b *binder) dropType(s *ast.DropType) (*plan.Plan, error) {
 		if err := checkIsDomain(t, s.Domain); err != nil {
 			return nil, err
 		}
+		if table := b.Config.Catalog.TableOfRow(datum.Type{OID: uint32(t.OID)}); table != nil {
+			name := table.Kind() + " " + b.Names.DisplayTableName(table)
+			return nil, pgerror.New(pgerror.DependentObjectsStillExist, "cannot drop type %s because %s requires it", b.Names.DisplayTableName(table), name).
+				WithHint("You can drop %s instead.", name)
+		}
 		if isExtensionType(t) {
 			return nil, pgerror.New(pgerror.DependentObjectsStillExist, "cannot drop type %[1]s because extension %[1]s requires it", t.Name).
 				WithHint("You can drop extension %s instead.", t.Name)
@@ -197,6 +205,14 @@ func (b *binder) dropType(s *ast.DropType) (*plan.Plan, error) {
 func checkIsDomain(d *catalog.Definition, wanted bool) error {
 	if wanted && d.Domain == nil {
 		return pgerror.New(pgerror.WrongObjectType, "%q is not a domain", d.Name)
+	}
+	return nil
+}
+
+// rejectTableRow fails if d is the row type of a table, which has no definition of its own to change.
+func rejectTableRow(d *catalog.Definition) error {
+	if (datum.Type{OID: uint32(d.OID)}).IsTableRow() {
+		return pgerror.New(pgerror.WrongObjectType, "%s is a table's row type", d.Name).WithHint("Use ALTER TABLE instead.")
 	}
 	return nil
 }

@@ -191,6 +191,9 @@ func (d *tableBuilder) addQueryColumn(c session.Column) error {
 	if err := checkNewColumnName(d.table, c.Name); err != nil {
 		return err
 	}
+	if err := bind.CheckStorable(d.binder.Config.Catalog, c.Type); err != nil {
+		return err
+	}
 	if c.Type.IsPseudo() {
 		return pgerror.New(pgerror.InvalidTableDefinition, "column %q has pseudo-type %s", c.Name, c.Type)
 	}

@@ -131,5 +131,5 @@ func callCannotFail(x *expr.Call, same func(expr.Expr) bool) bool {
 // isSafeComparison reports whether op is a comparison that succeeds for any two values. Comparing records can fail,
 // because their field types may differ.
 func isSafeComparison(op string, left expr.Expr) bool {
-	return slices.Contains([]string{"=", "<>", "<", "<=", ">", ">="}, op) && !left.Type().Is(datum.Record)
+	return slices.Contains([]string{"=", "<>", "<", "<=", ">", ">="}, op) && left.Type().Kind() != datum.KindRecord
 }

@@ -174,8 +174,20 @@ func (s *Source) columnsOf(c *classRow) []attribute {
 		}
 	case c.kind == indexKind:
 		return indexColumns(c)
+	case c.kind == compositeKind:
+		return compositeColumns(c.definition.Composite)
 	}
 	return s.tableColumns(c.table)
+}
+
+func compositeColumns(c *catalog.Composite) []attribute {
+	list := make([]attribute, len(c.Attributes))
+	for i := range list {
+		if list[i] = plainColumn(i+1, &c.Attributes[i]); c.Attributes[i].Dropped {
+			list[i] = attribute{number: i + 1, name: fmt.Sprintf("........pg.dropped.%d........", i+1), typ: datum.Type{Mod: -1}, dropped: true}
+		}
+	}
+	return list
 }
 
 // systemColumns are the columns that every table has in PostgreSQL. Their attribute numbers are negative.
@@ -187,7 +199,7 @@ var systemColumns = []attribute{
 
 // systemColumnsOf returns the system columns of a relation. Views and indexes have none.
 func (s *Source) systemColumnsOf(c *classRow) []attribute {
-	if c.kind == viewKind || c.kind == indexKind {
+	if c.kind == viewKind || c.kind == indexKind || c.kind == compositeKind {
 		return nil
 	}
 	if c.table == nil || len(s.entryOf(c).Columns) == 0 {

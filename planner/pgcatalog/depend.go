@@ -62,6 +62,15 @@ func (s *Source) typeDependencies(d *catalog.Definition) []dependency {
 	oid := uint32(d.OID)
 	array, _ := datum.Type{OID: oid, Mod: -1}.Array()
 	list := []dependency{{typeRelation, oid, 0, namespaceRelation, uint32(d.Schema), 0, "n"}, {typeRelation, array.OID, 0, typeRelation, oid, 0, "i"}}
+	if d.Composite != nil {
+		class := datum.CatalogNumber(oid)
+		list = append(list, dependency{classRelation, class, 0, typeRelation, oid, 0, "i"})
+		for i, a := range d.Composite.Attributes {
+			if t := a.DeclaredType(); !a.Dropped && s.Type(t) != nil {
+				list = append(list, dependency{classRelation, class, i + 1, typeRelation, t.OID, 0, "n"})
+			}
+		}
+	}
 	if d.Domain == nil {
 		return list
 	}
@@ -199,7 +208,9 @@ func (x *SnapshotIndex) tablesAndViews() (list []*catalog.Table) {
 // row security policies.
 func (s *Source) dependencies(t *catalog.Table) []dependency {
 	table := uint32(t.OID)
-	list := []dependency{{classRelation, table, 0, namespaceRelation, uint32(t.Schema), 0, "n"}}
+	row := t.RowType().OID
+	list := []dependency{{classRelation, table, 0, namespaceRelation, uint32(t.Schema), 0, "n"},
+		{typeRelation, row, 0, classRelation, table, 0, "i"}, {typeRelation, row + 1, 0, typeRelation, row, 0, "i"}}
 	for i := range t.Columns {
 		c := &t.Columns[i]
 		declared := c.Type

@@ -153,7 +153,7 @@ func isBuiltin(relation string) catalogFunction {
 // sequenceLastValue implements pg_sequence_last_value.
 func sequenceLastValue(s *Source, a []datum.Datum) (datum.Datum, error) {
 	c := s.class(oidOf(a[0]))
-	if c == nil || c.definition == nil || s.LastValue == nil {
+	if c == nil || c.kind != sequenceKind || s.LastValue == nil {
 		return datum.Null, nil
 	}
 	if !s.mayReadSequence(c) {

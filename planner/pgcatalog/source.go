@@ -100,7 +100,7 @@ func (x *SnapshotIndexCache) Of(s *catalog.Snapshot) *SnapshotIndex {
 	return fresh
 }
 
-// classRow is a row of pg_class: a table, view, index, sequence or system relation.
+// classRow is a row of pg_class: a table, view, index, sequence, composite type or system relation.
 type classRow struct {
 	oid        uint32
 	schema     object.OID
@@ -108,17 +108,18 @@ type classRow struct {
 	kind       byte
 	table      *catalog.Table      // the table or view itself, or an index's table; otherwise nil
 	index      *catalog.Index      // set for indexes, except for the primary key's index
-	definition *catalog.Definition // set for sequences
+	definition *catalog.Definition // set for sequences and composite types
 	system     *systemRelation
 }
 
 // The kinds of relations, as in pg_class.relkind.
 const (
-	tableKind    = 'r'
-	viewKind     = 'v'
-	matviewKind  = 'm'
-	indexKind    = 'i'
-	sequenceKind = 'S'
+	tableKind     = 'r'
+	viewKind      = 'v'
+	matviewKind   = 'm'
+	indexKind     = 'i'
+	sequenceKind  = 'S'
+	compositeKind = 'c'
 )
 
 // subobjectNumber identifies an object that belongs to a table but has no OID in ssmr's catalog, such as a check
@@ -132,7 +133,6 @@ const (
 	keyIndex subobjectNumber = iota
 	keyConstraint
 	viewRule
-	rowType
 	firstCheck subobjectNumber = 16
 	// firstDefault leaves room for as many check constraints as a table can reasonably have.
 	firstDefault subobjectNumber = 2048
@@ -189,6 +189,9 @@ func (x *SnapshotIndex) build() {
 			}
 		}
 		for _, d := range x.Definitions {
+			if d.Composite != nil && own[d.Schema] {
+				x.classes = append(x.classes, &classRow{oid: datum.CatalogNumber(uint32(d.OID)), schema: d.Schema, name: d.Name, kind: compositeKind, definition: d})
+			}
 			if d.Sequence != nil && own[d.Schema] {
 				x.classes = append(x.classes, &classRow{oid: uint32(d.OID), schema: d.Schema, name: d.Name, kind: sequenceKind, definition: d})
 			}

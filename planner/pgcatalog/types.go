@@ -44,7 +44,7 @@ func (s *Source) typeName(oid uint32) string {
 // typeVisible reports whether the search path finds a user-defined type by its unqualified name.
 func (s *Source) typeVisible(d *catalog.Definition) bool {
 	for _, schema := range s.Path {
-		if found := s.Definition(catalog.QualifiedName{Schema: schema, Name: d.Name, Space: catalog.TypeNames}); found != nil {
+		if found := s.TypeNamed(schema, d.Name); found != nil {
 			return found.OID == d.OID
 		}
 	}
@@ -74,7 +74,7 @@ func (s *Source) typeNamed(name string) (uint32, error) {
 		path = []object.OID{schema.ID}
 	}
 	for _, schema := range path {
-		d := s.Definition(catalog.QualifiedName{Schema: schema, Name: parts[len(parts)-1], Space: catalog.TypeNames})
+		d := s.TypeNamed(schema, parts[len(parts)-1])
 		if d != nil && array {
 			t, _ := datum.Type{OID: uint32(d.OID), Mod: -1}.Array()
 			return t.OID, nil
@@ -92,7 +92,7 @@ func (s *Source) typeRow(oid uint32) typeRow {
 	if !t.IsUserDefined() {
 		return builtinTypeRow(oid)
 	}
-	d := s.Type(t)
+	d, owner := s.typeDefinition(t)
 	if d == nil {
 		return nil
 	}
@@ -105,7 +105,7 @@ func (s *Source) typeRow(oid uint32) typeRow {
 	}
 	array, _ := datum.Type{OID: uint32(d.OID), Mod: -1}.Array()
 	set(map[string]datum.Datum{
-		"oid": integer(oid), "typnamespace": integer(d.Schema), "typowner": integer(s.Entry(d.OID, d.Class).Owner),
+		"oid": integer(oid), "typnamespace": integer(d.Schema), "typowner": integer(owner),
 		"typisdefined": yes, "typdelim": text(","), "typalign": text("i"), "typtypmod": integer(-1),
 	})
 	if t.IsArray() {
@@ -114,6 +114,17 @@ func (s *Source) typeRow(oid uint32) typeRow {
 			"typsubscript": integer(6179), "typelem": integer(d.OID), "typinput": integer(750), "typoutput": integer(751),
 			"typreceive": integer(2400), "typsend": integer(2401), "typanalyze": integer(3816), "typstorage": text("x"),
 		})
+		return row
+	}
+	if d.Composite != nil {
+		set(map[string]datum.Datum{
+			"typname": text(d.Name), "typlen": integer(-1), "typtype": text("c"), "typcategory": text("C"),
+			"typrelid": integer(datum.CatalogNumber(oid)), "typinput": integer(2290), "typoutput": integer(2291),
+			"typreceive": integer(2402), "typsend": integer(2403), "typalign": text("d"), "typstorage": text("x"),
+		})
+		if s.Type(array) != nil {
+			set(map[string]datum.Datum{"typarray": integer(array.OID)})
+		}
 		return row
 	}
 	if d.Domain != nil {
@@ -152,52 +163,48 @@ func pgType(r *rowEmitter) {
 
 // rowType returns the OID of the relation's row type, or 0 if it has none.
 func (c *classRow) rowType() uint32 {
-	if c.kind == indexKind || c.kind == sequenceKind {
+	switch c.kind {
+	case indexKind, sequenceKind:
 		return 0
+	case compositeKind:
+		return uint32(c.definition.OID)
 	}
-	return rowType.of(c.oid)
+	return datum.TableRow(c.oid).OID
 }
 
-// rowTypes emits the pg_type rows for the row types of tables and views. A column cannot have a row type, but
-// clients use these types to find the columns of a table.
+// rowTypes emits the pg_type rows for the row types of tables, views and system relations.
 func (r *rowEmitter) rowTypes() {
 	classes := r.classesOf("typrelid")
 	if oid, ok := r.filterValue("oid"); ok {
-		number := oid & (1<<30 - 1) >> partBits
-		if t := r.byPart[oid&^(1<<partBits-1)]; t != nil {
-			number = uint32(t.OID)
-		}
-		c := r.class(number)
-		if c == nil || c.rowType() != oid {
+		c := r.class(datum.CatalogNumber(oid))
+		if c == nil {
 			return
 		}
 		classes = []*classRow{c}
 	}
 	for _, c := range classes {
-		if c.rowType() == 0 {
+		oid := c.rowType()
+		if oid == 0 || c.kind == compositeKind {
 			continue
 		}
-		r.set("oid", integer(c.rowType()))
-		r.set("typname", text(c.name))
-		r.set("typnamespace", integer(c.schema))
-		r.set("typowner", integer(r.ownerOf(c)))
-		r.set("typlen", integer(-1))
-		r.set("typtype", text("c"))
-		r.set("typcategory", text("C"))
-		r.set("typisdefined", yes)
-		r.set("typdelim", text(","))
-		r.set("typrelid", integer(c.oid))
-		r.set("typinput", integer(2290))
-		r.set("typoutput", integer(2291))
-		r.set("typreceive", integer(2402))
-		r.set("typsend", integer(2403))
-		r.set("typalign", text("d"))
-		r.set("typstorage", text("x"))
-		r.set("typtypmod", integer(-1))
-		if !r.emit() {
+		if !r.emitRow(r.typeRow(oid)) || c.table != nil && !r.emitRow(r.typeRow(oid+1)) {
 			return
 		}
 	}
+}
+
+// typeDefinition is like Type, but also describes the row type of a system relation. It returns the type's owner too.
+func (s *Source) typeDefinition(t datum.Type) (*catalog.Definition, object.RoleID) {
+	if table := s.TableOfRow(t); table != nil {
+		return table.RowDefinition(), s.Entry(table.OID, catalog.TableClass).Owner
+	}
+	if d := s.Type(t); d != nil {
+		return d, s.Entry(d.OID, d.Class).Owner
+	}
+	if c := s.class(datum.CatalogNumber(t.OID)); c != nil && c.system != nil && c.rowType() == t.OID {
+		return &catalog.Definition{OID: object.OID(t.OID), Class: catalog.TypeClass, Schema: c.schema, Name: c.name, Composite: &catalog.Composite{}}, catalog.BootstrapRole
+	}
+	return nil, 0
 }
 
 // pgEnum computes pg_enum.

@@ -30,7 +30,7 @@ func (s *jsonAgg) Add(args []datum.Datum) error {
 	switch {
 	case s.w.Len() > 0:
 		s.w.Write(", ")
-		if (s.types[0].IsArray() || s.types[0].Is(datum.Record)) && !s.object && !args[0].IsNull() {
+		if (s.types[0].IsArray() || s.types[0].Kind() == datum.KindRecord) && !s.object && !args[0].IsNull() {
 			s.w.Write("\n ")
 		}
 	case s.object:

@@ -23,7 +23,7 @@ func changeDefinitionsEdit(c catalog.DefinitionChange) catalogEdit {
 				return pgerror.New(pgerror.SerializationFailure, "definition was changed concurrently")
 			}
 			if d.OID == 0 {
-				d.OID = d.Class.OIDFor(object.OID(number()))
+				d.OID = d.OIDFor(object.OID(number()))
 				addOwnerEntry(s, d.OID, d.Class, d.Schema, c.Owner)
 			}
 			putDefinition(s, &d, number)

@@ -1,0 +1,147 @@
+package catalog
+
+import (
+	"slices"
+
+	"github.com/ssmr/ssmr/internal/datum"
+	"github.com/ssmr/ssmr/internal/expr"
+	"github.com/ssmr/ssmr/internal/object"
+)
+
+// Composite is the definition of a composite type.
+type Composite struct {
+	// Attributes lists the attributes in order of creation. A dropped attribute keeps its position. Only Name, Type,
+	// Domain and Dropped are set, and Domain has no constraints; Snapshot.Fields adds them.
+	Attributes []Column `json:"attributes"`
+}
+
+// RowType returns the composite type of the table's rows. Its fields are the columns that are neither dropped nor
+// hidden.
+func (t *Table) RowType() datum.Type { return datum.TableRow(uint32(t.OID)) }
+
+// RowDefinition describes the table's row type. The definition is not stored and has no Entry: the type changes with
+// the table and has the table's owner.
+func (t *Table) RowDefinition() *Definition {
+	return &Definition{OID: object.OID(t.RowType().OID), Class: TypeClass, Schema: t.Schema, Name: t.Name, Composite: &Composite{t.Columns}}
+}
+
+// TableOfRow returns the table or view whose row type is t, or is the element type of t. It returns nil for other
+// types.
+func (s *Snapshot) TableOfRow(t datum.Type) *Table {
+	if elem, ok := t.Elem(); ok {
+		t = elem
+	}
+	if !t.IsTableRow() {
+		return nil
+	}
+	table := s.TableByOID(UserTypeOID(t))
+	if table == nil || s.unrestricted != nil && s.SchemaByID(table.Schema) == nil {
+		return nil
+	}
+	return table
+}
+
+// TypeNamed returns the user-defined type or table row type with the given name, or nil if the schema has none.
+func (s *Snapshot) TypeNamed(schema object.OID, name string) *Definition {
+	if d := s.Definition(QualifiedName{Schema: schema, Name: name, Space: TypeNames}); d != nil {
+		return d
+	}
+	if t := s.TablesByName[QualifiedName{Schema: schema, Name: name}]; t != nil {
+		return t.RowDefinition()
+	}
+	return nil
+}
+
+// Fields returns the fields of a composite type or of a table's row type, in the order in which values hold them. ok
+// is false for any other type.
+func (s *Snapshot) Fields(t datum.Type) (fields []Column, ok bool) {
+	if !t.IsComposite() {
+		return nil, false
+	}
+	d := s.Type(t)
+	if d == nil || d.Composite == nil {
+		return nil, false
+	}
+	fields = make([]Column, 0, len(d.Composite.Attributes))
+	for _, c := range d.Composite.Attributes {
+		if c.Dropped || c.Hidden {
+			continue
+		}
+		if c.Domain != nil {
+			c.Domain = &ColumnDomain{OID: c.Domain.OID, Array: c.Domain.Array, Checks: ChainOf(c.Domain.OID, s.Definitions).Checks()}
+		}
+		fields = append(fields, c)
+	}
+	return fields, true
+}
+
+// domainCheckWork limits the work of checking the domains of one composite value.
+const domainCheckWork = 1 << 26
+
+// Composite returns the names and types of the fields of a composite type, or nil for any other type. It implements
+// datum.CatalogNames.
+func (s *Snapshot) Composite(t datum.Type) *datum.Composite {
+	fields, ok := s.Fields(t)
+	if !ok {
+		return nil
+	}
+	c := &datum.Composite{RowType: datum.RowType{Names: make([]string, len(fields)), Types: make([]datum.Type, len(fields))}}
+	for i := range fields {
+		c.Names[i], c.Types[i] = fields[i].Name, fields[i].Type
+	}
+	if slices.ContainsFunc(fields, func(f Column) bool { return f.Domain != nil }) {
+		c.Check = func(values []datum.Datum) error {
+			env := &expr.Env{}
+			env.LimitWork(domainCheckWork)
+			for i := range fields {
+				if err := fields[i].CheckDomain(env, values[i]); err != nil {
+					return s.ResolveTypeNames(err)
+				}
+			}
+			return nil
+		}
+	}
+	return c
+}
+
+// DeclaredType returns the column's domain, or its type if it has no domain.
+func (c *Column) DeclaredType() datum.Type {
+	if c.Domain != nil {
+		return c.Domain.Type()
+	}
+	return c.Type
+}
+
+// Uses reports whether an attribute is declared with a type for which match returns true. match receives the results
+// of UserTypeOID.
+func (c *Composite) Uses(match func(object.OID) bool) bool {
+	return slices.ContainsFunc(c.Attributes, func(a Column) bool {
+		id := UserTypeOID(a.DeclaredType())
+		return !a.Dropped && id != 0 && match(id)
+	})
+}
+
+// TypesWithin returns the results of UserTypeOID for t and for the types of its fields, at any depth. For a field that
+// has a domain, it includes the domain and its base type.
+func (s *Snapshot) TypesWithin(t datum.Type) map[object.OID]*Definition {
+	found := make(map[object.OID]*Definition)
+	for todo := []datum.Type{t}; len(todo) > 0; todo = todo[1:] {
+		id := UserTypeOID(todo[0])
+		if id == 0 || found[id] != nil {
+			continue
+		}
+		d := s.Type(todo[0])
+		if d == nil {
+			continue
+		}
+		if found[id] = d; d.Domain != nil {
+			todo = append(todo, d.Domain.UnderlyingType())
+		}
+		for i := 0; d.Composite != nil && i < len(d.Composite.Attributes); i++ {
+			if a := &d.Composite.Attributes[i]; !a.Dropped {
+				todo = append(todo, a.DeclaredType())
+			}
+		}
+	}
+	return found
+}

@@ -1,0 +1,81 @@
+package bind
+
+import (
+	"slices"
+
+	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/datum"
+	"github.com/ssmr/ssmr/internal/expr"
+	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/planner/ast"
+)
+
+// FieldsOf returns the fields of a composite type, of a table's row type, or of a record that the statement has built.
+// It returns nil if t is another type or its fields are unknown. The plan then depends on the type.
+func (b *ExprBinder) FieldsOf(t datum.Type) *datum.RowType { return b.rowTypes.fields(t) }
+
+// NewComposite builds a value of the composite type to. It converts the values to the types of the fields and applies
+// their domains.
+func (b *ExprBinder) NewComposite(values []expr.Expr, to datum.Type, ctx expr.CoercionContext) (expr.Expr, error) {
+	row := b.rowTypes.fields(to)
+	if row == nil {
+		return nil, pgerror.New(pgerror.UndefinedObject, "type with OID %d does not exist", to.OID)
+	}
+	values, err := expr.CoerceFields(values, to, row.Types, ctx)
+	if err != nil {
+		return nil, err
+	}
+	fields, _ := b.config.Catalog.Fields(to)
+	for i := range fields {
+		if d := fields[i].Domain; d != nil {
+			if values[i], err = b.applyDomainChecks(values[i], b.names.useDomain(b.config.Catalog.Definitions[d.OID], d.Array)); err != nil {
+				return nil, err
+			}
+		}
+	}
+	return expr.NewRow(row.Names, values, to)
+}
+
+// convertRow converts a row constructor to a composite type. untyped holds its fields as they were written, and typed
+// holds them after the untyped ones became text. A literal is parsed again as the field's type. A parameter has
+// already been inferred as text, so its value is parsed at execution time.
+func (b *ExprBinder) convertRow(untyped, typed []expr.Expr, to datum.Type, ctx expr.CoercionContext) (expr.Expr, error) {
+	values, row := slices.Clone(untyped), b.rowTypes.fields(to)
+	for i := 0; row != nil && i < min(len(values), len(row.Types)); i++ {
+		if _, literal := values[i].(*expr.Const); literal || values[i] == typed[i] {
+			continue
+		}
+		var err error
+		if values[i], err = expr.Coerce(typed[i], row.Types[i], expr.Input); err != nil {
+			return nil, err
+		}
+	}
+	return b.NewComposite(values, to, ctx)
+}
+
+// relationRow builds the whole row of r from its columns. The row of a table or view has that relation's type, unless
+// column aliases or the names in a stored query make its fields differ.
+func (b *ExprBinder) relationRow(r *scopeRelation, names []string, fields []expr.Expr, at ast.Node) (expr.Expr, error) {
+	if snap := b.config.Catalog; r.table != nil && snap.Cluster.Version >= 9 {
+		t := r.table.RowType()
+		if row := snap.Composite(t); row != nil && slices.Equal(row.Names, names) && slices.EqualFunc(row.Types, typesOf(fields), datum.Type.Is) {
+			x, err := expr.NewRow(names, fields, t)
+			return x, At(err, at)
+		}
+	}
+	return b.newRow(names, fields, at)
+}
+
+// CheckStorable rejects a column type whose values contain the row of a table. ALTER TABLE would have to change those
+// values.
+func CheckStorable(snap *catalog.Snapshot, t datum.Type) error {
+	if !t.IsUserDefined() {
+		return nil
+	}
+	for id := range snap.TypesWithin(t) {
+		if snap.TableByOID(id) != nil {
+			return pgerror.NotSupported("a column that holds the row of a table").WithHint("Use a type that was created with CREATE TYPE ... AS (...).")
+		}
+	}
+	return nil
+}
