@@ -159,7 +159,7 @@ func constantStage(s plan.Stage) bool {
 		return false
 	}
 	for _, e := range exprs {
-		if expr.VolatilityOf(e) != expr.Immutable {
+		if expr.VolatilityOf(e) != expr.Immutable || expr.HasRoutine(e) {
 			return false
 		}
 	}

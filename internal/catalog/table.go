@@ -99,8 +99,8 @@ type DefaultExpr struct {
 }
 
 // Dependencies returns the objects that the table's collations, column defaults and row security policies
-// refer to. The oracle uses the list to keep a DROP of these objects from racing with the statement that adds the
-// reference.
+// refer to, and the routines that its expressions call. The oracle uses the list to keep a DROP of these objects from
+// racing with the statement that adds the reference.
 func (t *Table) Dependencies() (list []object.OID) {
 	for i := range t.Columns {
 		if d := t.Columns[i].Default; d != nil {
@@ -115,6 +115,16 @@ func (t *Table) Dependencies() (list []object.OID) {
 	}
 	for i := range t.Triggers {
 		list = append(list, t.Triggers[i].Dependencies...)
+	}
+	for _, call := range append(t.RowRoutines(), t.IndexRoutines()...) {
+		list = append(list, object.OID(call.OID))
+	}
+	if t.View != nil {
+		for _, use := range t.View.Uses {
+			if use.Routine != 0 {
+				list = append(list, use.Routine)
+			}
+		}
 	}
 	return list
 }

@@ -46,6 +46,9 @@ type NameReference struct {
 	// are zero for a table.
 	Type     object.OID `json:"type,omitempty"`
 	Function string     `json:"function,omitempty"`
+	// Routine is the OID of a user-defined function, aggregate or operator. An operator keeps its Text, because
+	// qualifying it would change its precedence.
+	Routine object.OID `json:"routine,omitempty"`
 	// Class is the table, view or sequence that a regclass literal refers to. If InFrom is set, it is instead a
 	// sequence that is named in a FROM clause.
 	Class  object.OID `json:"class,omitempty"`
@@ -78,6 +81,9 @@ func (v *View) Query(s *Snapshot, quote func(string) string) string {
 func (u NameReference) inQuery(s *Snapshot, quote func(string) string) string {
 	if d := u.typeIn(s); d != nil {
 		return quote(s.SchemaName(d.Schema)) + "." + quote(d.Name)
+	}
+	if d := s.Definitions[u.Routine]; d != nil && d.Routine != nil {
+		return quote(s.SchemaName(d.Schema)) + "." + quote(d.Routine.Name)
 	}
 	if name, ok := s.RelationName(u.Class); ok {
 		return u.class(quote(s.SchemaName(name.Schema))+"."+quote(name.Name), quote(name.Name))
@@ -171,6 +177,8 @@ func (v *View) Definition(s *Snapshot, names NameFormatter, quote func(string) s
 			return names.TypeName(d)
 		case u.Type != 0:
 			return u.Text
+		case u.Routine != 0:
+			return u.inQuery(s, quote)
 		case u.Function != "":
 			return names.FunctionName(u.Function)
 		case u.Class != 0:

@@ -166,3 +166,10 @@ func (c *RowConstraints) Conditions() []expr.Expr {
 	}
 	return list
 }
+
+// OmitRoutines removes the constraints that call user-defined functions, which partitions cannot evaluate. A node has
+// checked them for every row that it sends. See catalog.Table.RowRoutines.
+func (c *RowConstraints) OmitRoutines() {
+	c.domains = slices.DeleteFunc(c.domains, expr.HasRoutine)
+	c.Checks = slices.DeleteFunc(c.Checks, func(k DecodedCheck) bool { return expr.HasRoutine(k.Cond) })
+}

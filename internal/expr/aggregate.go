@@ -41,6 +41,7 @@ type AggregateFunction struct {
 	partial string // types of the partial state; "" if there is no partial state
 	ordered bool   // true for an ordered-set aggregate
 	start   func(env *sqlfn.Env, a aggfn.Call) aggfn.Accumulator
+	user    *UserAggregate // replaces start in a user-defined aggregate
 }
 
 // IsAggregate reports whether name is the name of an aggregate function.
@@ -68,26 +69,31 @@ func NewAggregate(name string, star bool, args []Expr, filter Expr, distinct boo
 	if a.Args, a.Typ, err = coerceArgs(c, args); err != nil {
 		return nil, err
 	}
+	return a, a.addClauses(args, filter, orderBy)
+}
+
+// addClauses sets the FILTER and ORDER BY clauses. args holds the arguments as they were before coercion.
+func (a *Aggregate) addClauses(args []Expr, filter Expr, orderBy []AggregateOrder) (err error) {
 	if filter != nil {
 		if a.Filter, err = CoerceBool(filter, "FILTER"); err != nil {
-			return nil, err
+			return err
 		}
 	}
 	for _, o := range orderBy {
 		if o.Expr, err = ResolveUnknown(o.Expr); err != nil {
-			return nil, err
+			return err
 		}
 		if err = sqlfn.CheckOrderable(o.Expr.Type()); err != nil {
-			return nil, err
+			return err
 		}
 		for i, arg := range args {
-			if (distinct || needsPadding(arg.Type(), a.Args[i].Type())) && Equal(arg, o.Expr) {
+			if (a.Distinct || needsPadding(arg.Type(), a.Args[i].Type())) && Equal(arg, o.Expr) {
 				o.Expr = a.Args[i] // DISTINCT requires the sort key to equal the argument
 			}
 		}
 		a.OrderBy = append(a.OrderBy, o)
 	}
-	return a, a.check()
+	return a.check()
 }
 
 // check rejects the uses of DISTINCT and ORDER BY that PostgreSQL rejects.
@@ -125,7 +131,7 @@ func (a *Aggregate) Ordered() bool { return a.Distinct || len(a.OrderBy) > 0 }
 
 // CountsRows reports whether the aggregate is count(*) without a filter.
 func (a *Aggregate) CountsRows() bool {
-	return a.Fn.Name == "count" && len(a.Args) == 0 && a.Filter == nil
+	return a.Fn.Name == "count" && !a.IsUserDefined() && len(a.Args) == 0 && a.Filter == nil
 }
 
 // Type returns the type of the result.
@@ -161,6 +167,14 @@ func (a *Aggregate) Inputs() []Expr {
 func (a *Aggregate) New(env *Env) aggfn.Accumulator {
 	if a.Ordered() {
 		return newOrdered(env, a)
+	}
+	return a.unordered(env)
+}
+
+// unordered returns an accumulator that takes the rows in the order in which they are added.
+func (a *Aggregate) unordered(env *Env) aggfn.Accumulator {
+	if def := a.Fn.user; def != nil {
+		return &userAccumulator{env: env, def: def, args: len(a.Args), state: def.Initial, started: !def.Initial.IsNull()}
 	}
 	return a.Fn.start(&env.Env, a)
 }

@@ -135,6 +135,8 @@ func (r *decoder) moreHeads(tag byte) func([]Expr) (Expr, error) {
 			}
 			return (&Coalesce{Typ: t}).withChildren(r.ctx, k)
 		})
+	case tagRoutine:
+		return r.routineHead()
 	case tagDomain:
 		return r.domainHead()
 	case tagMinMax:

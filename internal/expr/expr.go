@@ -11,8 +11,8 @@ import (
 //
 // The node types are *Const, *Column, *Param, *Call, *And, *Or, *Not, *Case, *CaseTest, *Coalesce, *NullIf,
 // *MinMax, *IsNull, *BoolTest, *IsDistinct, *In, *AnyAll, *ArrayExpr, *Subscript, *Slice, *Cast, *RowCompare,
-// *Between, *RowIn, *RowExpr, *Field, *Domain and *Subquery. Create them with the constructors, which resolve
-// overloads, coerce arguments and check types. Treat their fields as read-only.
+// *Between, *RowIn, *RowExpr, *Field, *Domain, *Subquery and *RoutineCall. Create them with the constructors, which
+// resolve overloads, coerce arguments and check types. Treat their fields as read-only.
 type Expr interface {
 	// Type returns the type of the non-NULL values that Eval returns. It is datum.Unknown for a literal whose type
 	// has not been determined yet.

@@ -160,7 +160,7 @@ func (o *OrderedAccumulator) FinalOf(n int, next func() ([]datum.Datum, error)) 
 		return o.finalOfSet(n, read)
 	}
 	args := len(o.a.Args)
-	acc := o.a.Fn.start(&o.env.Env, o.a)
+	acc := o.a.unordered(o.env)
 	var last []datum.Datum
 	for i := range n {
 		row, err := read()

@@ -2,21 +2,31 @@ package expr
 
 import (
 	"encoding/binary"
+	"slices"
+	"strconv"
 
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/internal/wire"
 )
 
 // RoutineCall is a call of a user-defined function that returns one value. It is evaluated by Env.Routine, so it never
 // runs in a partition.
 type RoutineCall struct {
-	OID  uint32 // identifies the function in the catalog
-	Name string // for printing
+	OID uint32 // identifies the function in the catalog
+	// Name is for printing. It is not encoded, because the function may be renamed.
+	Name string
 	// Args has one element for each input argument, in the declared order. Defaults are filled in, and variadic
 	// arguments are collected in an array.
 	Args       []Expr
 	Typ        datum.Type // never polymorphic
 	Volatility Volatility
+	// Columns describes the result if it is a record whose fields the caller knows. It is not encoded.
+	Columns *datum.RowType
+	// Omitted is the number of trailing Args that are defaults, and Variadic means that the last of Args is the array
+	// of a variadic argument. Both only affect printing.
+	Omitted  int
+	Variadic bool
 
 	ext treeExtent
 }
@@ -46,7 +56,25 @@ func (e *RoutineCall) Eval(env *Env) (datum.Datum, error) {
 	row, params, operand := env.Row, env.Params, env.caseValue
 	v, err := env.Routine(e, args)
 	env.Row, env.Params, env.caseValue = row, params, operand
+	if err == nil {
+		err = e.CheckResult(v)
+	}
 	return v, err
+}
+
+// CheckResult fails if the function has returned a value of another type than the call expects. Built-in functions rely
+// on the types of their arguments.
+func (e *RoutineCall) CheckResult(v datum.Datum) error {
+	if k := v.Kind(); k != datum.KindNull && k != e.Typ.Kind() || k == datum.KindArray && !arrayFits(v, e.Typ) {
+		return wrongKind("the result of a function", v, e.Typ)
+	}
+	if e.Columns == nil || v.Kind() != datum.KindRecord {
+		return nil
+	}
+	if row, _ := v.Record(); !slices.EqualFunc(row.Types, e.Columns.Types, datum.Type.Is) {
+		return pgerror.New(pgerror.DatatypeMismatch, "function return row and query-specified return row do not match")
+	}
+	return nil
 }
 
 func (e *RoutineCall) children() []Expr { return e.Args }
@@ -56,18 +84,75 @@ func (e *RoutineCall) withChildren(_ Interrupter, args []Expr) (Expr, error) {
 }
 
 func (e *RoutineCall) appendHead(dst []byte) []byte {
-	return appendType(binary.AppendUvarint(append(dst, tagRoutine), uint64(e.OID)), e.Typ)
+	dst = appendType(binary.AppendUvarint(append(dst, tagRoutine), uint64(e.OID)), e.Typ)
+	return wire.AppendBool(append(dst, byte(e.Volatility), byte(e.Omitted)), e.Variadic)
+}
+
+func (r *decoder) routineHead() func([]Expr) (Expr, error) {
+	call := RoutineCall{OID: r.oids.oid(r.Uvarint32()), Typ: r.typ(), Volatility: Volatility(r.Byte()), Omitted: int(r.Byte()), Variadic: r.Byte() == 1}
+	return func(k []Expr) (Expr, error) {
+		if call.Volatility > Volatile || call.Omitted > len(k) {
+			return nil, malformed()
+		}
+		return NewRoutineCall(call, k...)
+	}
 }
 
 func (e *RoutineCall) extent() treeExtent { return e.ext }
 
+// RoutineNames is an optional extension of datum.CatalogNames for printing calls of user-defined functions.
+type RoutineNames interface {
+	// RoutineName returns the quoted name of a function, with its schema if the search path would not find it. It
+	// returns "" if the function does not exist.
+	RoutineName(oid uint32) string
+}
+
 func (e *RoutineCall) format(p *printer) {
-	p.put(e.Name, "(")
-	for i, arg := range e.Args {
-		if i > 0 {
-			p.put(", ")
-		}
-		arg.format(p)
+	name := ""
+	if names, ok := p.names.(RoutineNames); ok {
+		name = names.RoutineName(e.OID)
+	}
+	switch {
+	case name != "":
+	case e.Name != "":
+		name = QuoteIdent(e.Name)
+	default:
+		name = "function_" + strconv.FormatUint(uint64(e.OID), 10)
+	}
+	p.put(name, "(")
+	for i, arg := range e.Args[:len(e.Args)-e.Omitted] {
+		p.put(stringIf(i > 0, ", "), stringIf(e.Variadic && i == len(e.Args)-1, "VARIADIC "))
+		p.expr(arg)
 	}
 	p.put(")")
 }
+
+// Routines returns the calls of user-defined functions in e, including those in the constraints of domains.
+func Routines(e Expr) (calls []*RoutineCall) {
+	Walk(e, func(e Expr) bool {
+		switch e := e.(type) {
+		case *RoutineCall:
+			calls = append(calls, e)
+		case *Domain:
+			for _, c := range e.Checks {
+				calls = append(calls, Routines(c.Cond)...)
+			}
+		}
+		return HasRoutine(e)
+	})
+	return calls
+}
+
+// StoredRoutines is like Routines, for an encoded expression.
+func StoredRoutines(encoded []byte) []*RoutineCall {
+	if !slices.Contains(encoded, tagRoutine) { // saves decoding most expressions
+		return nil
+	}
+	x, err := Decode(encoded)
+	if err != nil {
+		return nil
+	}
+	return Routines(x)
+}
+
+func isRoutineCall(e Expr) bool { _, ok := e.(*RoutineCall); return ok }

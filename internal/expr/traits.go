@@ -15,7 +15,7 @@ const (
 	hasSessionCall  // see HasVolatileSessionCall
 	hasSessionByRow // see NeedsSessionByRow
 	hasFoldable     // a node that Fold may replace
-	hasRoutine
+	hasRoutine      // see HasRoutine
 )
 
 // hasTraits reports whether e, which may be nil, has any of the given traits.
@@ -24,7 +24,7 @@ func hasTraits(e Expr, some traits) bool { return traitsOf(e)&some != 0 }
 // traitsOf returns the combined traits of a node and its descendants.
 func traitsOf(e Expr) traits {
 	var t traits
-	ofSession := false
+	ofSession, callsOrBranches := false, false
 	switch e := e.(type) {
 	case nil, *Const:
 		return 0
@@ -40,7 +40,17 @@ func traitsOf(e Expr) traits {
 	case *Subquery:
 		t = hasSubquery
 	case *RoutineCall:
-		t = hasRoutine
+		if t, callsOrBranches = hasRoutine, true; e.Volatility == Volatile {
+			t |= hasPerRow | hasSessionCall
+		}
+	case *Domain:
+		for _, c := range e.Checks {
+			if HasRoutine(c.Cond) {
+				t, callsOrBranches = hasRoutine, true
+			}
+		}
+	case *Case, *Coalesce:
+		callsOrBranches = true
 	case *ArrayExpr:
 		if len(e.Elems) == 0 {
 			t = hasFoldable
@@ -67,6 +77,11 @@ func traitsOf(e Expr) traits {
 		t |= hasStable
 	case Volatile:
 		t |= hasVolatile
+	}
+	// A call that is the same for all rows is evaluated before the statement, unless it is in a branch that the rows
+	// may never take.
+	if callsOrBranches && t&hasRoutine != 0 && t&hasPerRow != 0 {
+		t |= hasSessionByRow
 	}
 	if ofSession && t&hasPerRow != 0 && t&(hasStable|hasVolatile) != 0 {
 		t |= hasSessionByRow

@@ -152,6 +152,8 @@ func nodeVolatility(e Expr) Volatility {
 		return e.volatility
 	case *Subquery:
 		return Stable
+	case *RoutineCall:
+		return e.Volatility
 	}
 	return Immutable
 }
@@ -297,10 +299,12 @@ func foldLogic(stop Interrupter, e Expr) (Expr, error) {
 // each row, like nextval.
 func ParameterizeSession(stop Interrupter, e Expr, param func(part Expr) (Expr, error)) (Expr, error) {
 	switch t := traitsOf(e); {
-	case t&(hasStable|hasVolatile) == 0:
+	case t&(hasStable|hasVolatile|hasRoutine) == 0:
 		return e, nil
 	case t&hasPerRow == 0:
 		return param(e)
+	case t&hasRoutine != 0 && !slices.ContainsFunc(e.children(), HasRoutine), isRoutineCall(e):
+		return nil, pgerror.NotSupported("a user-defined function that is called for each row in this context")
 	}
 	if c, ok := e.(*Call); ok && c.Fn.Session {
 		return nil, pgerror.NotSupported("function %s in an expression that is evaluated for each row",

@@ -276,7 +276,7 @@ func (n *renumbering) names(tables []catalog.ReferencedTable, uses []catalog.Nam
 		tables[i].Table = n.oid(tables[i].Table)
 	}
 	for i := range uses {
-		uses[i].Class = n.oid(uses[i].Class)
+		uses[i].Class, uses[i].Routine = n.oid(uses[i].Class), n.oid(uses[i].Routine)
 		uses[i].Type = object.OID(n.oids.Type(datum.Type{OID: uint32(uses[i].Type)}).OID)
 	}
 }

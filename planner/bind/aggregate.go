@@ -78,7 +78,7 @@ func (b *ExprBinder) aggregate(e *ast.Call, p *ClauseContext) (expr.Expr, error)
 	case p.aggregates == nil:
 		return nil, pgerror.New(pgerror.GroupingError, "aggregate functions are not allowed in %s", p.Name).At(e.Position())
 	}
-	a, err := newAggregate(e, args, order, filter)
+	a, err := b.resolveAggregate(e, args, order, filter, p)
 	if err != nil {
 		if pe := pgerror.As(err); pe != nil && len(e.Args) > 0 && strings.HasPrefix(pe.Message, "could not identify") {
 			pe.At(e.Args[0].Position())

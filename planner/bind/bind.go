@@ -205,6 +205,7 @@ func (b *Binder) Env() *expr.Env {
 
 // Statement binds a statement other than DDL. The caller must pass the result to Finish.
 func (b *Binder) Statement(ctx context.Context, stmt ast.Statement) (*plan.Plan, error) {
+	b.Exprs.inliner = &inliner{}
 	switch s := stmt.(type) {
 	case *ast.Select:
 		return b.dml.selectStatement(s)

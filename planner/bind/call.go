@@ -13,6 +13,9 @@ import (
 
 // call binds a call of a function, aggregate or window function.
 func (b *ExprBinder) call(e *ast.Call, p *ClauseContext) (expr.Expr, error) {
+	if x, err := b.userCall(e, p); x != nil || err != nil {
+		return x, err
+	}
 	if e.Variadic {
 		if same := rewriteVariadic(e); same != nil {
 			return b.Expr(same, p)
@@ -280,6 +283,9 @@ func castTo(x expr.Expr, t datum.Type, n, operand ast.Expr) (expr.Expr, error) {
 // applyDomainChecks wraps x in an expression that enforces the domain's constraints.
 func (b *ExprBinder) applyDomainChecks(x expr.Expr, domain *catalog.ColumnDomain) (expr.Expr, error) {
 	if err := b.budget.reserveMemory(checksBytes(domain.Checks)); err != nil {
+		return nil, err
+	}
+	if err := b.useCalls(catalog.CheckRoutines(domain.Checks)); err != nil {
 		return nil, err
 	}
 	return domain.WithChecks(x)

@@ -138,6 +138,9 @@ func (b *dmlBinder) copyFrom(s *ast.Copy, c *plan.Copy) (*plan.Plan, error) {
 	if err := n.DecodeRules(); err != nil {
 		return nil, err
 	}
+	if _, err := b.useRowRoutines(t); err != nil {
+		return nil, err
+	}
 	if err := b.security.secureInsert(n, false); err != nil {
 		return nil, err
 	}

@@ -90,7 +90,7 @@ func (b *Binder) checkStars(v *catalog.View) error {
 	again := New(b.Context, b.Config)
 	stmt, err := again.views.parse(v.Query(b.Config.Catalog, expr.QuoteIdent))
 	if s, ok := stmt.(*ast.Select); ok && err == nil {
-		_, err = again.bindViewDefinition(s, &storedNames{tables: v.Names})
+		_, err = again.bindViewDefinition(s, &storedNames{tables: v.Names, uses: v.Uses})
 	}
 	if e := pgerror.As(err); e != nil && (e.Code == pgerror.SyntaxError || e.Code == pgerror.AmbiguousColumn) {
 		return errStar()

@@ -95,7 +95,7 @@ func (b *dmlBinder) defaultOf(c *catalog.Column) (expr.Expr, error) {
 	case value == nil:
 		return expr.NewConst(datum.Null, c.Type), nil
 	}
-	return expr.Decode(value.Expr)
+	return b.exprs.decodeStored(value.Expr)
 }
 
 // requireSequencePrivilege records the privilege needed to use a serial column's default, which calls nextval.

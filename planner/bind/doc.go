@@ -38,6 +38,19 @@
 // coordinator checks the NOT NULL and CHECK constraints of inserted rows (plan.Insert.Build). For UPDATE and ON
 // CONFLICT DO UPDATE, the partition checks them against its table descriptor.
 //
+// # User-defined functions
+//
+// A call is resolved among the built-in functions and the routines of the search path together (routine_match.go). It
+// becomes an expr.RoutineCall, unless the function is an SQL expression that can be inlined (routine_inline.go).
+// Partitions never evaluate a RoutineCall. If a call is not volatile and has the same arguments for all rows, it becomes
+// a hidden parameter, so it can supply a key. Any other call keeps its expression on the coordinator.
+//
+// The catalog stores calls by OID and never stores an inlined body, so CREATE OR REPLACE FUNCTION does not have to change
+// any table. The price is that the coordinator computes every new row of a table whose constraints or generated columns
+// call a function (routine_stored.go).
+//
+// # Statements that are bound late
+//
 // BindsAtExecution identifies the statements that are bound when they are executed rather than when they are
 // prepared: DDL, and utility statements that the session handles itself.
 //

@@ -45,6 +45,8 @@ type ClauseContext struct {
 	// hintTable is a table whose columns are out of scope here but are likely to be referenced by mistake. It is
 	// used only for an error hint.
 	hintTable *catalog.Table
+	// arguments holds the values of $1, $2 and so on in the body of a function that is being inlined.
+	arguments []expr.Expr
 }
 
 // ExprBinder binds scalar expressions. It owns the statement's parameter types and row types, and parses its
@@ -59,6 +61,7 @@ type ExprBinder struct {
 	ctes       *cteBinder
 	optimizer  *optimize.Planner
 	bindings   *QueryBindings // nil unless the caller asked for QueryBindings
+	inliner    *inliner       // nil if calls must be preserved, because the expression may be stored
 
 	callsVolatile bool            // see plan.Plan.CallsVolatile
 	routines      plan.RoutineUse // see plan.Plan.Routines
@@ -241,6 +244,9 @@ func (b *ExprBinder) literal(l *ast.Literal) (expr.Expr, error) {
 }
 
 func (b *ExprBinder) param(e *ast.Param, p *ClauseContext) (expr.Expr, error) {
+	if 1 <= e.Number && e.Number <= len(p.arguments) {
+		return p.arguments[e.Number-1], nil
+	}
 	if p.NoParams != nil {
 		err := *p.NoParams
 		return nil, err.At(e.Position())

@@ -27,8 +27,15 @@ func (b *queryBinder) fromFunction(f *fromClause, e *ast.TableFunc) (logical.Rel
 	}
 	l := f.lateralLevel()
 	rows, ends := &plan.RowsFrom{Ordinality: e.Ordinality}, make([]int, len(functions))
+	routines := make([]*routineRows, len(functions))
 	for i := range functions {
-		list, err := b.functionSeries(&functions[i], &ClauseContext{Name: "functions in FROM", Scope: &Scope{level: l}})
+		var list []*plan.Series
+		p := &ClauseContext{Name: "functions in FROM", Scope: &Scope{level: l}}
+		if routines[i], err = b.exprs.routineInFrom(&functions[i], p); routines[i] != nil {
+			list = []*plan.Series{routines[i].series}
+		} else if err == nil {
+			list, err = b.functionSeries(&functions[i], p)
+		}
 		if err != nil {
 			return nil, err
 		}
@@ -38,6 +45,18 @@ func (b *queryBinder) fromFunction(f *fromClause, e *ast.TableFunc) (logical.Rel
 	r, first, at := &scopeRelation{name: name}, b.optimizer.NewColumnIDs(rows.Width()), 0
 	for i := range functions {
 		fn, series := &functions[i], rows.Series[at:ends[i]]
+		if routines[i] != nil {
+			value := expr.NewColumn(first+at, series[0].Type, name)
+			if len(functions) > 1 { // the alias names the relation, not a single column
+				value.Name = ast.SelectItem{Expr: fn.Call}.Name()
+			}
+			columns, err := routines[i].columns(value)
+			if err != nil {
+				return nil, At(err, fn)
+			}
+			r.columns, at = append(r.columns, columns...), ends[i]
+			continue
+		}
 		if returnsComposite(fn, series) {
 			columns, err := b.compositeColumns(fn, expr.NewColumn(first+at, series[0].Type, name))
 			if err != nil {

@@ -44,7 +44,7 @@ func (b *dmlBinder) insert(s *ast.Insert) (*plan.Plan, error) {
 	case s.Source == nil:
 		ins.targets = nil
 		err = ins.row(n, nil)
-	case s.Source.Values != nil && plainValues(s.Source) && !isSetReturningRow(s.Source.Values):
+	case s.Source.Values != nil && plainValues(s.Source) && !b.names.isSetReturningRow(s.Source.Values):
 		err = ins.values(n)
 	default:
 		if s.Source.Values != nil && plainValues(s.Source) {
@@ -61,6 +61,9 @@ func (b *dmlBinder) insert(s *ast.Insert) (*plan.Plan, error) {
 		target.requirePrivilege(privilege.Insert, ins.targets...)
 	}
 	if err := n.DecodeRules(); err != nil {
+		return nil, err
+	}
+	if ins.callsRoutines, err = b.useRowRoutines(t); err != nil {
 		return nil, err
 	}
 	if err := ins.conflict(n); err != nil {
@@ -101,6 +104,7 @@ func (b *dmlBinder) insert(s *ast.Insert) (*plan.Plan, error) {
 		return nil, pgerror.NotSupported("ON CONFLICT DO NOTHING through a view whose CHECK OPTION has a subquery that depends on the row in this way").
 			WithHint("%s", errCorrelatedSubquery().Hint)
 	}
+	checkUpsertOnCoordinator(n)
 	b.builder.registerPushdown(&n.Program)
 	if n.Updates != nil {
 		n.Updates.Program.Checks = n.Program.Checks
@@ -166,6 +170,8 @@ type insertBinder struct {
 	// viewChecks holds the WHERE conditions of the views that the INSERT writes through. ON CONFLICT DO UPDATE
 	// checks the existing row against them.
 	viewChecks []command.RowCheck
+	// callsRoutines is true if the table's constraints or generated columns call user-defined functions.
+	callsRoutines bool
 	// defaults caches the decoded default expressions by column index.
 	defaults map[int]expr.Expr
 }
@@ -334,21 +340,21 @@ func (n *insertBinder) row(p *plan.Insert, values []ast.Expr) error {
 
 // isSetReturningRow reports whether VALUES consists of a single row that calls a set-returning function and so
 // produces many rows.
-func isSetReturningRow(rows [][]ast.Expr) bool {
-	return len(rows) == 1 && slices.ContainsFunc(rows[0], containsSetReturning)
+func (r *Resolver) isSetReturningRow(rows [][]ast.Expr) bool {
+	return len(rows) == 1 && slices.ContainsFunc(rows[0], r.containsSetReturning)
 }
 
 // containsSetReturning reports whether e is a set-returning function call or is computed from one.
-func containsSetReturning(e ast.Expr) bool {
+func (r *Resolver) containsSetReturning(e ast.Expr) bool {
 	switch e := e.(type) {
 	case *ast.Call:
-		return setReturning(e) || slices.ContainsFunc(e.Args, containsSetReturning)
+		return setReturning(e) || r.mayReturnSet(e) || slices.ContainsFunc(e.Args, r.containsSetReturning)
 	case *ast.Binary:
-		return containsSetReturning(e.L) || containsSetReturning(e.R)
+		return r.containsSetReturning(e.L) || r.containsSetReturning(e.R)
 	case *ast.Unary:
-		return containsSetReturning(e.X)
+		return r.containsSetReturning(e.X)
 	case *ast.Cast:
-		return containsSetReturning(e.X)
+		return r.containsSetReturning(e.X)
 	}
 	return false
 }
@@ -474,6 +480,7 @@ func (n *insertBinder) conflict(p *plan.Insert) error {
 		return nil
 	}
 	p.Conflict = command.ConflictUpdates
+	n.binder.noteDependentRoutines(n.table)
 	base := len(n.table.Columns) + len(catalog.SystemColumns)
 	new, err := n.binder.resolveWriteTarget(&ast.Table{Name: n.stmt.Table.Name, Alias: "excluded"}, "insert into", func(*catalog.Table) logical.ColumnID { return base })
 	if err != nil {
@@ -509,7 +516,7 @@ func (n *insertBinder) conflict(p *plan.Insert) error {
 		n.binder.subqueries.markRepeated(check.Cond) // CHECK OPTION may evaluate the same subqueries
 		inPlace = inPlace && optimize.CanPushDown(check.Cond)
 	}
-	if inPlace && !a.needsCoordinator(where) && !n.target.correlatedChecks {
+	if inPlace && !a.needsCoordinator(where) && !n.target.correlatedChecks && !n.callsRoutines && !policiesCallRoutines(n.table) {
 		p.Program.ConflictFilter = where
 		p.Program.Set, err = plan.WithGenerated(n.table, a.nonKeyAssignments())
 		return err

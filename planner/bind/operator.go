@@ -14,11 +14,11 @@ func (b *ExprBinder) unary(e *ast.Unary, p *ClauseContext) (expr.Expr, error) {
 	if err := b.operatorSchema(e.Op); err != nil {
 		return nil, err
 	}
-	return b.bindWithArgs(e, p, []ast.Expr{e.X}, func(x []expr.Expr) (expr.Expr, error) { return expr.NewOperator(e.Op.Name, nil, x[0]) })
+	return b.bindWithArgs(e, p, []ast.Expr{e.X}, func(x []expr.Expr) (expr.Expr, error) { return b.operator(e.Op, x) })
 }
 
 func (b *ExprBinder) operatorSchema(o ast.Operator) error {
-	if o.Schema != "" && o.Schema != "pg_catalog" && !b.names.hasOperators(o.Schema) {
+	if o.Schema != "" && o.Schema != "pg_catalog" && !b.names.hasOperators(o.Schema) && len(b.names.userOperators(o)) == 0 {
 		return pgerror.New(pgerror.UndefinedFunction, "operator does not exist: %s.%s", o.Schema, o.Name).At(o.Position())
 	}
 	return nil
@@ -36,7 +36,7 @@ func (b *ExprBinder) binary(e *ast.Binary, p *ClauseContext) (expr.Expr, error) 
 	if q, ok := e.R.(*ast.Subquery); ok && lok {
 		return b.subqueries.compareQuery(e, l, q, p)
 	}
-	return b.bindWithArgs(e, p, []ast.Expr{e.L, e.R}, func(x []expr.Expr) (expr.Expr, error) { return expr.NewOperator(e.Op.Name, x[0], x[1]) })
+	return b.bindWithArgs(e, p, []ast.Expr{e.L, e.R}, func(x []expr.Expr) (expr.Expr, error) { return b.operator(e.Op, x) })
 }
 
 // compareRows binds a comparison of two row constructors.
@@ -236,10 +236,12 @@ func (b *ExprBinder) anyAll(e *ast.AnyAll, p *ClauseContext) (expr.Expr, error) 
 		if e.All {
 			kind = plan.AllSubquery
 		}
-		return b.subqueries.anyQuery(kind, e.Op.Name, e.X, e.Query, e, p)
+		x, err := b.subqueries.anyQuery(kind, e.Op.Name, e.X, e.Query, e, p)
+		return x, b.rejectUserOperator(err, e.Op, "ANY or ALL")
 	}
 	return b.bindWithArgs(e, p, []ast.Expr{e.X, e.Array}, func(x []expr.Expr) (expr.Expr, error) {
-		return expr.NewAnyAll(x[0], e.Op.Name, x[1], e.All)
+		result, err := expr.NewAnyAll(x[0], e.Op.Name, x[1], e.All)
+		return result, b.rejectUserOperator(err, e.Op, "ANY or ALL")
 	})
 }
 

@@ -84,7 +84,7 @@ func (b *rowSecurityBinder) policyCondition(t *catalog.Table, c *catalog.StoredE
 		if err := b.budget.reserveMemory(len(c.Expr) * encodedBytes); err != nil {
 			return nil, err
 		}
-		return expr.Decode(c.Expr)
+		return b.exprs.decodeStored(c.Expr)
 	case b.conditions[key] != nil:
 		return b.conditions[key], nil
 	case slices.Contains(b.views.expanding, t):
@@ -104,7 +104,7 @@ func (b *rowSecurityBinder) policyCondition(t *catalog.Table, c *catalog.StoredE
 	if err != nil {
 		return nil, WithoutPosition(err)
 	}
-	x, err := b.policyExpr(stmt.(*ast.Select).Items[0].Expr, t, b.views.relabeler.watch(&storedNames{tables: c.Names}, b.views.expanding), expr.NewLiteralParser(b.views.storedTextFormat()))
+	x, err := b.policyExpr(stmt.(*ast.Select).Items[0].Expr, t, b.views.relabeler.watch(&storedNames{tables: c.Names, uses: c.Uses}, b.views.expanding), expr.NewLiteralParser(b.views.storedTextFormat()))
 	if err != nil {
 		return nil, WithoutPosition(err)
 	}

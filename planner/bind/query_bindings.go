@@ -25,6 +25,8 @@ type QueryBindings struct {
 	Tables map[*ast.Table]*catalog.Table
 	// Sequences maps the references to sequences in FROM clauses to their OIDs.
 	Sequences map[*ast.Table]object.OID
+	// Routines maps the calls of user-defined functions and aggregates to their OIDs.
+	Routines map[*ast.Call]object.OID
 	// Names holds the column names of each FROM item. Merged holds the names of the columns that each USING or
 	// NATURAL join merges.
 	Names  map[ast.TableExpr][]string
@@ -71,7 +73,7 @@ func BindQueryText(ctx context.Context, text string, c Config) (*QueryBindings, 
 func (b *Binder) recordBindings(s *ast.Select) (*QueryBindings, error) {
 	m := &QueryBindings{
 		Query: s, Bound: map[ast.Expr]expr.Expr{}, Columns: map[*ast.ColumnRef][]ColumnOrigin{}, Tables: map[*ast.Table]*catalog.Table{},
-		Names: map[ast.TableExpr][]string{}, Merged: map[*ast.Join][]string{},
+		Names: map[ast.TableExpr][]string{}, Merged: map[*ast.Join][]string{}, Routines: map[*ast.Call]object.OID{},
 		binder: &b.Exprs, selections: map[*ast.Select]*selectBuilder{}, items: map[*scopeRelation]ast.TableExpr{}, origins: map[logical.ColumnID]ColumnOrigin{},
 	}
 	b.Exprs.bindings, b.columns.bindings, b.queries.bindings = m, m, m

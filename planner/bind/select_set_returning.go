@@ -41,6 +41,11 @@ func (s *setReturningCalls) column(b *ExprBinder, call *ast.Call, p *ClauseConte
 	if err != nil {
 		return nil, err
 	}
+	return s.add(b, list, call, p)
+}
+
+// add is the second half of column. list holds the series of the bound call.
+func (s *setReturningCalls) add(b *ExprBinder, list []*plan.Series, call *ast.Call, p *ClauseContext) (expr.Expr, error) {
 	at := 0
 	for n, step := range s.levels {
 		if slices.ContainsFunc(list, func(f *plan.Series) bool { return slices.ContainsFunc(f.Args, step.usedBy) }) {
@@ -56,7 +61,7 @@ func (s *setReturningCalls) column(b *ExprBinder, call *ast.Call, p *ClauseConte
 		n := -1
 		if p.Name != "SELECT" { // ORDER BY and GROUP BY reuse identical calls from the select list
 			n = slices.IndexFunc(step.rows, func(other *plan.Series) bool {
-				return other.Kind == f.Kind && slices.EqualFunc(other.Args, f.Args, expr.Same)
+				return other.Kind == f.Kind && (f.Routine == nil || other.Routine.OID == f.Routine.OID) && slices.EqualFunc(other.Args, f.Args, expr.Same)
 			})
 		}
 		if n < 0 {

@@ -25,6 +25,7 @@ type storedNames struct {
 	// columns that this text reads, so those columns must not be recorded as its dependencies.
 	withinRecording bool
 	tables          []catalog.ReferencedTable // see catalog.StoredExpr.Names
+	uses            []catalog.NameReference   // the names in the stored text; nil while recording
 	edits           []textEdit                // changes to apply to the text before it is stored
 	// onLiteral, if not nil, is called with the value and type that each string literal is parsed as.
 	onLiteral func(*ast.Literal, datum.Datum, datum.Type)
@@ -136,7 +137,7 @@ func (n *storedNames) noteFrom(e *ast.Table, u catalog.NameReference) {
 	n.edits = append(n.edits, textEdit{at: e.Name.Position(), use: u})
 }
 
-// noteName records a reference to a user-defined type or an extension's function.
+// noteName records a reference to a user-defined type, routine or operator, or to an extension's function.
 func (n *storedNames) noteName(at ast.Node, u catalog.NameReference) {
 	if n != nil && n.recording {
 		n.edits = append(n.edits, textEdit{at: at.Position(), use: u})

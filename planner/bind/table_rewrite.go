@@ -79,6 +79,9 @@ func PlanReinsert(ctx context.Context, c Config, t, old *catalog.Table, set []Co
 	if err := n.DecodeRules(); err != nil {
 		return nil, err
 	}
+	if _, err := b.dml.useRowRoutines(t); err != nil {
+		return nil, err
+	}
 	b.builder.registerPushdown(&n.Program)
 	p := &plan.Plan{Tag: "INSERT", Root: n}
 	return p, b.finish(p)

@@ -138,7 +138,16 @@ func (m *modifyBinder) root(a *setClauseBinder, out *plan.Modify, secure expr.Ex
 	if err != nil {
 		return nil, err
 	}
-	if m.from != nil || volatile || rekeys || m.target.correlatedChecks || a.needsCoordinator(slices.Concat(m.project, []expr.Expr{m.where})...) || m.binder.ctes.hasModifying {
+	m.binder.noteDependentRoutines(a.table)
+	routines := callsRoutineByRow(secure) || slices.ContainsFunc(out.Program.Checks, checkCallsRoutineByRow)
+	if m.kind == command.Update {
+		found, err := m.binder.useRowRoutines(a.table)
+		if err != nil {
+			return nil, err
+		}
+		routines = routines || found
+	}
+	if m.from != nil || volatile || routines || rekeys || m.target.correlatedChecks || a.needsCoordinator(slices.Concat(m.project, []expr.Expr{m.where})...) || m.binder.ctes.hasModifying {
 		m.table.RowSecurityFilter = secure
 		return m.planWithQuery(a, out.Program.Checks, rekeys)
 	}

@@ -48,6 +48,9 @@ func (m *modifyBinder) planWithQuery(a *setClauseBinder, checks []command.RowChe
 	if out.Program.Checks = checks; m.target.correlatedChecks {
 		out.Checks = m.target.checks
 	}
+	if slices.ContainsFunc(checks, checkCallsRoutineByRow) {
+		out.Checks, out.Program.Checks = slices.Concat(checks, out.Checks), nil
+	}
 	m.binder.builder.registerPushdown(&out.Program)
 	m.binder.builder.deferPlanning(&out.Source, q)
 	return out, nil

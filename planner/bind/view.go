@@ -91,7 +91,7 @@ func (b *viewBinder) enter(t *catalog.Table) (s *ast.Select, back func(), err er
 		return nil, nil, WithoutPosition(err)
 	}
 	b.expanding = append(b.expanding, t)
-	leave := b.enterStoredText(b.relabeler.watch(&storedNames{tables: v.Names}, b.expanding), expr.NewLiteralParser(format))
+	leave := b.enterStoredText(b.relabeler.watch(&storedNames{tables: v.Names, uses: v.Uses}, b.expanding), expr.NewLiteralParser(format))
 	owner := t.OID
 	if v.Invoker && !b.names.stored.withinRecording {
 		owner = 0 // the current role, even below a view that runs as its owner

@@ -72,7 +72,7 @@ func (b *ExprBinder) overWindow(e *ast.Call, p *ClauseContext) (expr.Expr, error
 	}
 	call := windowCall{}
 	var value expr.Expr
-	if expr.IsAggregate(e.Name) || e.WithinGroup {
+	if expr.IsAggregate(e.Name) || e.WithinGroup || len(b.names.aggregateMatches(e)) > 0 {
 		if call.Aggregate, err = b.windowAggregate(e, args, p); err != nil {
 			return nil, err
 		}
@@ -115,7 +115,7 @@ func (b *ExprBinder) windowAggregate(e *ast.Call, args []expr.Expr, p *ClauseCon
 			return nil, err
 		}
 	}
-	a, err := expr.NewAggregate(e.Name, e.Star, args, filter, false, nil)
+	a, err := b.resolveAggregate(e, args, nil, filter, p)
 	return a, withErrorPosition(err, e, e.Args)
 }
 

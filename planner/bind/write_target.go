@@ -28,7 +28,7 @@ type writeTarget struct {
 	// conditions holds the WHERE condition of each view. checks holds those that CHECK OPTION enforces on the new
 	// row. Both number the table's columns from 0.
 	conditions, checks []command.RowCheck
-	correlatedChecks   bool            // checks has correlated subqueries, which partitions cannot evaluate
+	correlatedChecks   bool            // checks has correlated subqueries or calls that partitions cannot evaluate
 	views              []updatableView // outermost first, starting with the view that the statement names
 	ownerView          object.OID      // the view whose owner's privileges apply; 0 for the current role
 	verb               string          // the operation in error messages, such as "insert into"
@@ -192,7 +192,7 @@ func (w *writeTarget) addViewCondition(s *ast.Select) error {
 		if readsSystemColumn(c.Cond, w.table) { // a row has no system columns until it is written
 			return pgerror.NotSupported("CHECK OPTION with a system column in the condition of view \"%s\"", c.View)
 		}
-		if hasCorrelatedSubquery(c.Cond) {
+		if hasCorrelatedSubquery(c.Cond) || callsRoutineByRow(c.Cond) {
 			w.correlatedChecks = true
 			b.subqueries.markRepeated(c.Cond) // the statement's WHERE contains the same subqueries
 		}

@@ -66,7 +66,8 @@ func (a *tableAlterer) fillExistingRows(c *catalog.Column) error {
 		return err
 	}
 	session := a.binder.Config.Session
-	if expr.VolatilityOf(x) == expr.Volatile || session == nil && expr.NeedsSession(x) {
+	calls := expr.HasRoutine(x) || c.Domain != nil && catalog.CheckRoutines(c.Domain.Checks) != nil // user code cannot run during planning
+	if calls || expr.VolatilityOf(x) == expr.Volatile || session == nil && expr.NeedsSession(x) {
 		a.rewriteColumn(i, x)
 		return nil
 	}

@@ -263,9 +263,10 @@ func (d *tableBuilder) addCheck(con *ast.Constraint) error {
 	return nil
 }
 
-// checkDeterministic rejects a check constraint whose result depends on anything but the row.
+// checkDeterministic rejects a check constraint whose result depends on anything but the row. Replicas evaluate
+// such a constraint, unless it calls a user-defined function.
 func checkDeterministic(x expr.Expr) error {
-	if expr.NeedsSession(x) || expr.VolatilityOf(x) == expr.Volatile {
+	if !expr.HasRoutine(x) && (expr.NeedsSession(x) || expr.VolatilityOf(x) == expr.Volatile) {
 		return pgerror.NotSupported("a check constraint that is volatile or depends on the time, the session or the catalog")
 	}
 	return nil

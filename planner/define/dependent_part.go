@@ -225,12 +225,12 @@ func (b *binder) dependencyOIDs(uses []objectUse) (list []object.OID) {
 	return list
 }
 
-// namedObjects returns the types and regclass targets that a stored query text names.
+// namedObjects returns the types, routines, operators and regclass targets that a stored query text names.
 func namedObjects(names []catalog.NameReference) (list []objectUse) {
 	for _, name := range names {
 		if row := (datum.Type{OID: uint32(name.Type)}); row.IsTableRow() {
 			list = append(list, objectUse{oid: catalog.UserTypeOID(row)})
-		} else if id := cmp.Or(name.Type, name.Class); id != 0 {
+		} else if id := cmp.Or(name.Type, name.Class, name.Routine); id != 0 {
 			list = append(list, objectUse{oid: id})
 		}
 	}

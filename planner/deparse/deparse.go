@@ -19,6 +19,7 @@ import (
 type Names interface {
 	catalog.NameFormatter
 	datum.CatalogNames
+	expr.RoutineNames
 }
 
 // View returns the text of a view's query, without a semicolon. It reports false if the query contains a construct

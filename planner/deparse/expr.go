@@ -189,12 +189,15 @@ func (w *queryWriter) call(e *ast.Call) string {
 		args[i] = w.rebind(e.Args[i])
 	}
 	out := &selectList{casts: map[string]string{}}
-	if a, err := expr.NewAggregate(e.Name, e.Star, args, nil, false, nil); err == nil && len(a.Args) == len(args) {
+	name := w.names.FunctionName(e.Name)
+	if id := w.m.Routines[e]; id != 0 {
+		name = w.names.RoutineName(uint32(id))
+	} else if a, err := expr.NewAggregate(e.Name, e.Star, args, nil, false, nil); err == nil && len(a.Args) == len(args) {
 		for i, x := range a.Args {
 			out.casts[w.text(args[i], nil)], args[i] = w.text(x, nil), x
 		}
 	}
-	text := w.names.FunctionName(e.Name) + "(" + when(e.Distinct, "DISTINCT ") + when(e.Star, "*") + joinFormatted(args, func(x expr.Expr) string { return w.text(x, nil) })
+	text := name + "(" + when(e.Distinct, "DISTINCT ") + when(e.Star, "*") + joinFormatted(args, func(x expr.Expr) string { return w.text(x, nil) })
 	if e.OrderBy != nil {
 		text += when(e.WithinGroup, ") WITHIN GROUP (") + when(!e.WithinGroup, " ") + "ORDER BY " + w.order(e.OrderBy, out)
 	}

@@ -426,7 +426,7 @@ func (ce *constraintEnforcer) applyReferentialAction(ctx context.Context, parent
 			return err
 		}
 	}
-	if len(serial) > 0 || slices.ContainsFunc(m.Program.Set, func(s command.Assignment) bool { return slices.Contains(child.PrimaryKey, s.Column) }) {
+	if len(serial) > 0 || m.Kind == command.Update && child.RowRoutines() != nil || slices.ContainsFunc(m.Program.Set, func(s command.Assignment) bool { return slices.Contains(child.PrimaryKey, s.Column) }) {
 		err = sub.writer.updateOnNode(ctx, m, serial)
 	} else {
 		m.Program.Encoded = command.EncodePushdownExpr(&m.Program.PushdownExpr)
@@ -480,7 +480,7 @@ func (ce *constraintEnforcer) actionAssignments(r catalog.ReferencingKey, action
 // whereas the role that changed the parent row may not even know that the table exists.
 func (ce *constraintEnforcer) defaultOf(t *catalog.Table, c *catalog.Column) (expr.Expr, error) {
 	x, err := expr.Decode(ce.e.catalog().DefaultOf(c).Expr)
-	if err != nil || !expr.NeedsSession(x) {
+	if err != nil || !expr.NeedsSession(x) && !expr.HasRoutine(x) {
 		return x, err
 	}
 	if expr.VolatilityOf(x) == expr.Volatile {

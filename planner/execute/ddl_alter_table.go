@@ -10,6 +10,7 @@ import (
 	"github.com/ssmr/ssmr/internal/expr"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/planner/execute/operator"
 	"github.com/ssmr/ssmr/planner/execute/routing"
 	"github.com/ssmr/ssmr/planner/plan"
 )
@@ -139,12 +140,7 @@ func (dx *ddlExecutor) rejectViolatingRows(ctx context.Context, t *catalog.Table
 		return err
 	}
 	for _, v := range list {
-		program := plan.PushdownExpr{PushdownExpr: command.PushdownExpr{Filter: v.Filter}}
-		program.Encoded = command.EncodePushdownExpr(&program.PushdownExpr)
-		found, err := dx.e.scanner.openScan(&plan.Scan{
-			Table: t, Access: &plan.Access{Table: t, All: true}, Program: program,
-			Limit: &plan.Limit{Count: expr.NewConst(datum.NewInt(1), datum.Int8)},
-		})
+		found, err := dx.openViolatingRows(t, v.Filter)
 		if err != nil {
 			return err
 		}
@@ -158,6 +154,19 @@ func (dx *ddlExecutor) rejectViolatingRows(ctx context.Context, t *catalog.Table
 		}
 	}
 	return nil
+}
+
+// openViolatingRows returns a stream that is empty unless a row of t matches the filter.
+func (dx *ddlExecutor) openViolatingRows(t *catalog.Table, filter expr.Expr) (operator.Rows, error) {
+	scan := &plan.Scan{Table: t, Access: &plan.Access{Table: t, All: true}}
+	if expr.HasRoutine(filter) {
+		scan.Program.Project, scan.Columns = allColumns(t), len(t.Columns)
+		scan.Program.Encoded = command.EncodePushdownExpr(&scan.Program.PushdownExpr)
+		return dx.e.run.Open(&plan.Filter{Input: scan, Cond: filter})
+	}
+	scan.Program.Filter, scan.Limit = filter, &plan.Limit{Count: expr.NewConst(datum.NewInt(1), datum.Int8)}
+	scan.Program.Encoded = command.EncodePushdownExpr(&scan.Program.PushdownExpr)
+	return dx.e.scanner.openScan(scan)
 }
 
 // recheck validates all rows against the given foreign keys from or to t. The transaction must hold t exclusively.

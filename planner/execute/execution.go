@@ -159,7 +159,7 @@ func (e *Execution) prepare() {
 		e.env.Subquery = e.run.Subquery
 	}
 	if e.settings.Routines != nil {
-		e.env.Routine = e.callRoutine
+		e.env.Routine, e.run.CallSet = e.callRoutine, e.callRoutineSet
 	}
 }
 

@@ -102,7 +102,9 @@ func (wr *writer) updateOnNode(ctx context.Context, m *plan.Modify, serial []int
 	rows := &plan.ModifyRows{Kind: command.Update, Table: t, Source: scan, OldRow: len(old), Serial: serial}
 	for _, s := range m.Program.Set {
 		c := &t.Columns[s.Column]
-		scan.Program.Project[s.Column] = s.Value
+		if c.Generated == nil || !expr.HasRoutine(s.Value) { // ModifyRows.NewRow computes it
+			scan.Program.Project[s.Column] = s.Value
+		}
 		s.Value = expr.NewColumn(len(old)+len(catalog.SystemColumns)+s.Column, c.Type, c.Name)
 		rows.Program.Set = append(rows.Program.Set, s)
 	}

@@ -148,8 +148,8 @@ func (f *rowsToModify) add(ctx context.Context, row []datum.Datum) error {
 	return f.e.held.Add(ctx, size)
 }
 
-// checkViewOptions checks a new row against the WITH CHECK OPTION conditions that need a query per row. These
-// queries do not see the statement's own writes.
+// checkViewOptions checks a new row against the conditions that partitions cannot evaluate (see plan.ModifyRows.Checks).
+// Their queries do not see the statement's own writes.
 func (f *rowsToModify) checkViewOptions(row []datum.Datum) error {
 	if f.m.Checks == nil {
 		return nil
@@ -159,5 +159,8 @@ func (f *rowsToModify) checkViewOptions(row []datum.Datum) error {
 	outer := env.Row
 	defer func() { env.Row = outer }()
 	env.Row = row[:len(f.m.Table.Columns)]
+	if err := command.CheckRowSecurity(f.m.Checks, false, env, f.m.Table.Name); err != nil {
+		return err
+	}
 	return command.CheckViewOptions(f.m.Checks, env, f.m.Table)
 }

@@ -113,16 +113,34 @@ func (e *Execution) MarkCommitted() { e.tx = nil }
 
 // callRoutine implements expr.Env.Routine.
 func (e *Execution) callRoutine(x *expr.RoutineCall, args []datum.Datum) (datum.Datum, error) {
-	c := &routine.Call{Routine: e.catalog().Definitions[object.OID(x.OID)], Args: args, Returns: x.Typ}
+	c, err := e.newCall(x, args)
+	if err != nil {
+		return datum.Datum{}, err
+	}
+	return e.settings.Routines.Call(e.env.Context(), c)
+}
+
+// callRoutineSet implements operator.Runtime.CallSet.
+func (e *Execution) callRoutineSet(x *expr.RoutineCall, args []datum.Datum) (routine.Rows, error) {
+	c, err := e.newCall(x, args)
+	if err != nil {
+		return nil, err
+	}
+	return e.settings.Routines.CallSet(e.env.Context(), c)
+}
+
+// newCall prepares to call a routine.
+func (e *Execution) newCall(x *expr.RoutineCall, args []datum.Datum) (*routine.Call, error) {
+	c := &routine.Call{Routine: e.catalog().Definitions[object.OID(x.OID)], Args: args, Returns: x.Typ.WithMod(-1), Columns: x.Columns}
 	if c.Routine == nil || c.Routine.Routine == nil {
-		return datum.Datum{}, pgerror.New(pgerror.UndefinedFunction, "function %s does not exist", x.Name)
+		return nil, pgerror.New(pgerror.UndefinedFunction, "function with OID %d does not exist", x.OID)
 	}
 	c.ArgTypes = make([]datum.Type, len(x.Args))
 	for i, arg := range x.Args {
-		c.ArgTypes[i] = arg.Type()
+		c.ArgTypes[i] = arg.Type().WithMod(-1)
 	}
 	e.env.Yield() // the routine asks for time slices of its own
-	return e.settings.Routines.Call(e.env.Context(), c)
+	return c, nil
 }
 
 // RowBuffer stores rows, and spills those beyond work_mem to disk. Add all rows before reading the first one. It

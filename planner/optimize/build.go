@@ -167,7 +167,33 @@ func (j *joinPlanner) planTable(p *subplan, t *logical.Table, conds []condition)
 	if err != nil {
 		return err
 	}
+	if err := j.useIndexOnCalls(scan, t, here, exists); err != nil {
+		return err
+	}
 	return j.projectScan(p, t, scan, here)
+}
+
+// useIndexOnCalls lets a scan of a whole table use an index whose expressions call user-defined functions. The conditions
+// with such calls are among kept, which the coordinator evaluates, so the scan's own access path has not seen them.
+func (j *joinPlanner) useIndexOnCalls(scan *plan.Scan, t *logical.Table, kept, pushed []condition) error {
+	if a := scan.Access; len(kept) == 0 || !a.All || a.Lookup != nil || a.Entries != nil || a.ParentKeys != nil || t.Table.IndexRoutines() == nil {
+		return nil
+	}
+	kept = slices.DeleteFunc(slices.Clone(kept), func(c condition) bool {
+		return expr.HasSubquery(c.Expr) || expr.VolatilityOf(c.Expr) == expr.Volatile
+	})
+	where, err := j.planner.allOf(append(kept, pushed...))
+	if err == nil {
+		where, err = expr.MapColumns(where, func(id logical.ColumnID) int { return id - t.Base })
+	}
+	if err != nil {
+		return err
+	}
+	a, err := j.planner.ChooseAccess(&plan.PushdownExpr{}, t.Table, nil, where)
+	if err == nil && a.All {
+		a.Alias, scan.Access = t.Alias, a
+	}
+	return err
 }
 
 // scanOf returns a scan of the rows of t that satisfy where. The condition refers to columns by id.

@@ -120,6 +120,24 @@ func hasVolatileQuery(r logical.Relation) bool {
 		return deep(r.Left) || deep(r.Right)
 	case *logical.Join:
 		return hasVolatileQuery(r.Left) || hasVolatileQuery(r.Right)
+	case *logical.ComputedRows:
+		return callsVolatileRoutine(r.Stage)
+	}
+	return false
+}
+
+// callsVolatileRoutine reports whether the stage of a function in FROM or of VALUES calls a volatile user-defined function.
+func callsVolatileRoutine(s plan.Stage) bool {
+	calls := func(list []expr.Expr) bool {
+		return slices.ContainsFunc(list, func(x expr.Expr) bool { return expr.HasRoutine(x) && expr.VolatilityOf(x) == expr.Volatile })
+	}
+	switch s := s.(type) {
+	case *plan.Values:
+		return slices.ContainsFunc(s.Rows, calls)
+	case *plan.Series:
+		return calls(s.Args) || s.Routine != nil && s.Routine.Volatility == expr.Volatile
+	case *plan.RowsFrom:
+		return slices.ContainsFunc(s.Series, func(s *plan.Series) bool { return callsVolatileRoutine(s) })
 	}
 	return false
 }

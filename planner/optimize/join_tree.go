@@ -93,6 +93,13 @@ func (j *joinPlanner) buildTree(r logical.Relation, below bool) (joinNode, error
 		if below && r.Lock != nil {
 			return nil, pgerror.New(pgerror.FeatureNotSupported, "%s cannot be applied to the nullable side of an outer join", r.Lock.Mode)
 		}
+		if callsRoutineByRow(r.RowSecurityFilter) {
+			secured, err := securedOnCoordinator(r)
+			if err != nil {
+				return nil, err
+			}
+			return j.addLeaf(secured, r.Base)
+		}
 		return j.addLeaf(r, r.Base)
 	case *logical.ComputedRows:
 		return j.addLeaf(r, r.Base)

@@ -61,7 +61,7 @@ func (p *pipelineBuilder) optimizeMinMax(stage *plan.Aggregate) bool {
 }
 
 func isMinOrMax(a *expr.Aggregate) bool {
-	return (a.Fn.Name == "min" || a.Fn.Name == "max") && a.Filter == nil && len(a.OrderBy) == 0
+	return (a.Fn.Name == "min" || a.Fn.Name == "max") && !a.IsUserDefined() && a.Filter == nil && len(a.OrderBy) == 0
 }
 
 // maxMinMaxAggregates is the maximum number of min and max aggregates in a query that are each answered by a

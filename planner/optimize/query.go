@@ -20,13 +20,13 @@ func (p *Planner) Query(q *logical.Select) (plan.Stage, error) {
 		if err != nil {
 			return nil, err
 		}
-		if slices.ContainsFunc(columns, p.hasDecorrelatableSubquery) {
+		if q.Limit != nil && slices.ContainsFunc(columns, p.hasDecorrelatableSubquery) {
 			return p.planAboveLimit(early, columns)
 		}
 		stage, err := p.Query(early)
 		return &plan.Project{Input: stage, Exprs: columns}, err
 	}
-	if t, ok := q.From.(*logical.Table); ok && !hasSubqueryOrCoordinatorExpr(q) {
+	if t, ok := q.From.(*logical.Table); ok && !hasSubqueryOrCoordinatorExpr(q) && !callsRoutineByRow(t.RowSecurityFilter) {
 		return p.planSingleTable(q, t, q.Where)
 	}
 	j := &joinPlanner{planner: p, query: q, columns: map[logical.ColumnID]expr.Expr{}, params: map[*expr.Param]expr.Expr{}}
@@ -179,7 +179,8 @@ func onlyTable(n joinNode) *relationLeaf {
 
 // CanPushDown reports whether a partition can evaluate x. The coordinator computes subqueries and session-dependent
 // values only once, before it sends x. A subquery in x must therefore be uncorrelated, and must not be inside a
-// CASE, COALESCE, AND or OR that might skip it. x must also not need the session for each row.
+// CASE, COALESCE, AND or OR that might skip it. x must also not need the session or a user-defined function for each
+// row.
 func CanPushDown(x expr.Expr) bool {
 	ok := !expr.NeedsSessionByRow(x) && !expr.HasVolatileSessionCall(x)
 	expr.Walk(x, func(e expr.Expr) bool {

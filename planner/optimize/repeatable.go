@@ -23,7 +23,7 @@ func (p *Planner) Repeatable(q *logical.Select) bool {
 // answer. That is the case with LIMIT, DISTINCT ON and aggregates that collect values in a list.
 func DependsOnRowOrder(q *logical.Select) bool {
 	return q.Limit != nil || q.On != nil || relationDependsOnRowOrder(q.From) ||
-		slices.ContainsFunc(q.Aggregates, func(a *expr.Aggregate) bool { return strings.HasSuffix(a.Fn.Name, "_agg") })
+		slices.ContainsFunc(q.Aggregates, func(a *expr.Aggregate) bool { return a.IsUserDefined() || strings.HasSuffix(a.Fn.Name, "_agg") })
 }
 
 func relationDependsOnRowOrder(r logical.Relation) bool {

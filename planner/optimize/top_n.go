@@ -22,13 +22,18 @@ import (
 // be computed after the LIMIT of q. The first result is a copy of q that outputs the inputs of those columns instead
 // of computing them. The second result holds the expressions that compute all of q's original output from the rows
 // of the copy. It returns nil if there is nothing to postpone.
+//
+// As in PostgreSQL, calls of volatile user-defined functions are postponed until after ORDER BY even without a limit, so
+// that their side effects happen in that order.
 func postponeProjections(q *logical.Select) (*logical.Select, []expr.Expr, error) {
-	if q.Limit == nil || q.Limit.Count == nil || q.Grouped || q.Distinct || len(q.On) > 0 {
+	limited := q.Limit != nil && q.Limit.Count != nil
+	if !limited && (len(q.Order) == 0 || q.Limit != nil) || q.Grouped || q.Distinct || len(q.On) > 0 {
 		return nil, nil, nil
 	}
 	late := make([]bool, len(q.Output))
 	for i, c := range q.Output {
-		late[i] = !CanPushDown(c.Expr) && !slices.ContainsFunc(q.Order, func(k logical.SortKey) bool { return k.Column == i })
+		hasEffects := expr.HasRoutine(c.Expr) && expr.VolatilityOf(c.Expr) == expr.Volatile
+		late[i] = (hasEffects || limited && !CanPushDown(c.Expr)) && !slices.ContainsFunc(q.Order, func(k logical.SortKey) bool { return k.Column == i })
 	}
 	if !slices.Contains(late, true) {
 		return nil, nil, nil

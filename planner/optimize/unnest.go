@@ -87,7 +87,7 @@ func (p *Planner) decorrelateAggregate(q *logical.Select, params []*expr.Param) 
 		case "rank", "dense_rank", "percent_rank", "cume_dist": // not NULL for empty input
 			return nil, nil
 		}
-		if slices.ContainsFunc(a.Exprs(), func(x expr.Expr) bool { return usesParams(x, params) || !p.cannotFail(x, params) }) {
+		if a.IsUserDefined() || slices.ContainsFunc(a.Exprs(), func(x expr.Expr) bool { return usesParams(x, params) || !p.cannotFail(x, params) }) {
 			return nil, nil
 		}
 	}

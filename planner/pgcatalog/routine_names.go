@@ -64,3 +64,12 @@ func (s *Source) operatorName(d *catalog.Definition, plain bool) string {
 	}
 	return expr.QuoteIdent(s.SchemaName(d.Schema)) + "." + d.Operator.Name
 }
+
+// RoutineName implements expr.RoutineNames.
+func (s *Source) RoutineName(oid uint32) string {
+	d := s.overload(catalog.RoutineClass, oid)
+	if d == nil {
+		return ""
+	}
+	return s.qualified(d.Schema, d.Routine.Name, s.overloadVisible(d))
+}

@@ -234,8 +234,11 @@ func (x *explainer) otherStage(s Stage) *explainNode {
 }
 
 func (s *Series) function() string {
-	if s.Kind == Unnest {
+	switch s.Kind {
+	case Unnest:
 		return "unnest"
+	case RoutineSet:
+		return s.Routine.Name
 	}
 	return "generate_series"
 }

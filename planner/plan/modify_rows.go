@@ -27,8 +27,8 @@ type ModifyRows struct {
 	// Program has the same form as for INSERT ... ON CONFLICT DO UPDATE. Its Set copies the changed columns from
 	// the new row.
 	Program PushdownExpr
-	// Checks are the check options of views, if they need a subquery for each row. Otherwise they are part of
-	// Program.
+	// Checks are the row security checks and the check options of views, if they need a subquery or a user-defined
+	// function for each row. Otherwise they are part of Program.
 	Checks []command.RowCheck
 	// Serial lists the columns that get the next value of their sequence.
 	Serial []int

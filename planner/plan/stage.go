@@ -89,6 +89,8 @@ type Series struct {
 	Kind SeriesKind
 	Args []expr.Expr
 	Type datum.Type // type of the only output column
+	// Routine is the function of a RoutineSet. Only the types of its own Args are meaningful.
+	Routine *expr.RoutineCall
 }
 
 // SeriesKind names a set-returning function.
@@ -104,6 +106,8 @@ const (
 	Unnest
 	// SingleValue yields one row with the value Args[0], even if it is NULL.
 	SingleValue
+	// RoutineSet yields the values that a user-defined set-returning function returns for Args.
+	RoutineSet
 )
 
 // RowsFrom implements ROWS FROM, with one column for each set-returning function. Functions that end early are

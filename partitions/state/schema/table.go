@@ -63,6 +63,7 @@ func NewTable(desc *catalog.Table) (*Table, error) {
 	if t.Rules, err = command.NewRowConstraints(desc); err != nil {
 		return nil, err
 	}
+	t.Rules.OmitRoutines()
 	for i := range desc.Columns {
 		c := &desc.Columns[i]
 		if c.Missing != nil && !c.Dropped {

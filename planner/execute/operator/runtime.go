@@ -11,6 +11,7 @@ import (
 	"github.com/ssmr/ssmr/internal/memory"
 	"github.com/ssmr/ssmr/internal/spill"
 	"github.com/ssmr/ssmr/planner/plan"
+	"github.com/ssmr/ssmr/planner/routine"
 )
 
 // Runtime is the state that all operators of one execution share. It is not safe for concurrent use.
@@ -31,6 +32,8 @@ type Runtime struct {
 	Watch func(plan.Stage, Rows) Rows
 	// Plan supplies the subqueries and shared stages.
 	Plan *plan.Plan
+	// CallSet runs a user-defined set-returning function. It is nil if there is no session.
+	CallSet func(call *expr.RoutineCall, args []datum.Datum) (routine.Rows, error)
 
 	resultRow  rowMemory // memory of the row that Next last returned
 	subqueries []subqueryState

@@ -9,12 +9,14 @@ import (
 	"github.com/ssmr/ssmr/internal/expr"
 	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/planner/plan"
+	"github.com/ssmr/ssmr/planner/routine"
 )
 
 // seriesRows is the stream of a set-returning function.
 type seriesRows struct {
 	env    *expr.Env
 	args   rowMemory
+	sets   routineSets
 	series *plan.Series
 	step   func() (datum.Datum, bool, error)
 	row    [1]datum.Datum
@@ -23,7 +25,7 @@ type seriesRows struct {
 func (r *seriesRows) Next(ctx context.Context) ([]datum.Datum, bool, error) {
 	if r.step == nil {
 		r.env.Row = nil
-		step, err := openSeries(&r.args, r.series)
+		step, err := openSeries(&r.args, &r.sets, r.series)
 		if err != nil {
 			return nil, false, err
 		}
@@ -38,12 +40,16 @@ func (r *seriesRows) Next(ctx context.Context) ([]datum.Datum, bool, error) {
 	return r.row[:], ok, err
 }
 
-func (r *seriesRows) Close() { r.args.release() }
+func (r *seriesRows) Close() {
+	r.sets.close()
+	r.args.release()
+}
 
 // rowsFromRows implements ROWS FROM, with one column for each set-returning function.
 type rowsFromRows struct {
 	env   *expr.Env
 	args  rowMemory
+	sets  routineSets
 	plan  *plan.RowsFrom
 	steps []valueIterator // an element is nil once its function is exhausted
 	row   []datum.Datum
@@ -56,7 +62,7 @@ func (r *rowsFromRows) Next(ctx context.Context) ([]datum.Datum, bool, error) {
 		r.steps, r.row = make([]valueIterator, len(r.plan.Series)), make([]datum.Datum, r.plan.Width())
 		for i, s := range r.plan.Series {
 			var err error
-			if r.steps[i], err = openSeries(&r.args, s); err != nil {
+			if r.steps[i], err = openSeries(&r.args, &r.sets, s); err != nil {
 				return nil, false, err
 			}
 		}
@@ -86,21 +92,57 @@ func (r *rowsFromRows) Next(ctx context.Context) ([]datum.Datum, bool, error) {
 	return r.row, more, nil
 }
 
-func (r *rowsFromRows) Close() { r.args.release() }
+func (r *rowsFromRows) Close() {
+	r.sets.close()
+	r.args.release()
+}
+
+// routineSets holds the open results of user-defined set-returning functions.
+type routineSets []routine.Rows
+
+// open calls a function and returns an iterator over its values.
+func (sets *routineSets) open(run *Runtime, call *expr.RoutineCall, args []datum.Datum) (valueIterator, error) {
+	if run.CallSet == nil {
+		return nil, pgerror.NotSupported("a user-defined function in this context")
+	}
+	rows, err := run.CallSet(call, args)
+	if err != nil {
+		return nil, err
+	}
+	*sets = append(*sets, rows)
+	return func() (datum.Datum, bool, error) {
+		row, ok, err := rows.Next(run.Context())
+		if !ok || err != nil {
+			return datum.Datum{}, false, err
+		}
+		err = call.CheckResult(row[0])
+		return row[0], err == nil, err
+	}, nil
+}
+
+func (sets *routineSets) close() {
+	for _, rows := range *sets {
+		rows.Close()
+	}
+	*sets = nil
+}
 
 type valueIterator = func() (datum.Datum, bool, error)
 
 func endOfSeries() (datum.Datum, bool, error) { return datum.Datum{}, false, nil }
 
 // openSeries returns an iterator over a set-returning function's values. The arguments are charged to held.
-func openSeries(held *rowMemory, s *plan.Series) (valueIterator, error) {
+func openSeries(held *rowMemory, sets *routineSets, s *plan.Series) (valueIterator, error) {
 	env := held.run.Env
 	args, err := held.eval(s.Args, nil)
 	if err != nil {
 		return nil, err
 	}
-	if s.Kind == plan.SingleValue {
+	switch s.Kind {
+	case plan.SingleValue:
 		return elements(args), nil
+	case plan.RoutineSet:
+		return sets.open(held.run, s.Routine, args)
 	}
 	for _, a := range args {
 		if a.IsNull() {

@@ -1,0 +1,53 @@
+package catalog
+
+import (
+	"slices"
+
+	"github.com/ssmr/ssmr/internal/expr"
+	"github.com/ssmr/ssmr/internal/object"
+)
+
+// RowRoutines returns the calls of user-defined functions in the table's check constraints, domain constraints and
+// generated columns. Partitions skip these expressions, so a node must compute every new row of a table that has any.
+func (t *Table) RowRoutines() []*expr.RoutineCall {
+	calls := CheckRoutines(t.Checks)
+	for i := range t.Columns {
+		c := &t.Columns[i]
+		if c.Domain != nil && !c.Dropped {
+			calls = append(calls, CheckRoutines(c.Domain.Checks)...)
+		}
+		if c.Generated != nil && !c.Dropped {
+			calls = append(calls, expr.StoredRoutines(c.Generated.Expr)...)
+		}
+	}
+	return calls
+}
+
+// CheckRoutines returns the calls of user-defined functions in constraints.
+func CheckRoutines(checks []CheckConstraint) (calls []*expr.RoutineCall) {
+	for i := range checks {
+		calls = append(calls, expr.StoredRoutines(checks[i].Expr)...)
+	}
+	return calls
+}
+
+// IndexRoutines returns the calls of user-defined functions in the keys and predicates of the table's indexes.
+func (t *Table) IndexRoutines() (calls []*expr.RoutineCall) {
+	for i := range t.Indexes {
+		x := &t.Indexes[i]
+		for _, k := range x.Keys {
+			if k.Value != nil {
+				calls = append(calls, expr.StoredRoutines(k.Value.Expr)...)
+			}
+		}
+		if x.Where != nil {
+			calls = append(calls, expr.StoredRoutines(x.Where.Expr)...)
+		}
+	}
+	return calls
+}
+
+// IndexesCall reports whether an index of the table calls the given function.
+func (t *Table) IndexesCall(function object.OID) bool {
+	return slices.ContainsFunc(t.IndexRoutines(), func(c *expr.RoutineCall) bool { return object.OID(c.OID) == function })
+}

@@ -1,0 +1,124 @@
+package bind
+
+import (
+	"slices"
+
+	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/datum"
+	"github.com/ssmr/ssmr/internal/expr"
+	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/planner/ast"
+	"github.com/ssmr/ssmr/planner/plan"
+)
+
+// routineRows is a user-defined function in FROM.
+type routineRows struct {
+	series *plan.Series
+	fields *datum.RowType // nil if the function does not return rows with fields
+	output string         // the name of its only output parameter, if it has one
+}
+
+// routineSeries returns the stage that produces the values of a set-returning function.
+func (b *ExprBinder) routineSeries(call *expr.RoutineCall) *plan.Series {
+	b.noteCall(call.Volatility)
+	return &plan.Series{Kind: plan.RoutineSet, Routine: call, Args: slices.Clone(call.Args), Type: call.Typ}
+}
+
+// mayReturnSet reports whether e may call a user-defined set-returning function.
+func (r *Resolver) mayReturnSet(e *ast.Call) bool {
+	return slices.ContainsFunc(r.routineMatches(e, false), func(m routineMatch) bool { return m.def.Routine.ReturnsSet })
+}
+
+// routineInFrom binds a function in FROM. It returns nil if the function is not user-defined.
+func (b *ExprBinder) routineInFrom(fn *ast.TableFunc, p *ClauseContext) (*routineRows, error) {
+	e, ok := fn.Call.(*ast.Call)
+	if !ok {
+		return nil, nil
+	}
+	matches, contested := b.contestedCall(e)
+	if !contested {
+		return nil, nil
+	}
+	subqueries := b.optimizer.SubqueryCount()
+	m, args, err := b.resolveFunction(e, matches, p)
+	if err != nil {
+		return nil, err
+	}
+	if m == nil || m.isAggregate() {
+		if _, err := expr.ResolveFunction(e.Name, typesOf(args)); m == nil && err != nil && !setReturning(e) && fn.ColumnDefs != nil {
+			return nil, unresolvedCallError("function", e, args, expr.NoCandidate)
+		}
+		b.discardSubqueries(subqueries, p)
+		return nil, nil
+	}
+	call, err := b.functionCall(e, m, args)
+	if err != nil {
+		return nil, err
+	}
+	rows := &routineRows{}
+	if rows.fields, err = b.resultFields(fn, call); err != nil {
+		return nil, err
+	}
+	r := m.def.Routine
+	if i := slices.IndexFunc(r.Args, func(a catalog.RoutineArg) bool { return a.Mode.IsOutput() }); i >= 0 {
+		rows.output = r.Args[i].Name
+	}
+	if r.ReturnsSet {
+		rows.series = b.routineSeries(call)
+	} else {
+		rows.series = &plan.Series{Kind: plan.SingleValue, Args: []expr.Expr{b.inlineOrCall(m.def, call)}, Type: call.Typ}
+	}
+	return rows, nil
+}
+
+// resultFields returns the fields of the rows that a function in FROM returns, or nil for a scalar result. If they come
+// from a column definition list, it stores them in call.
+func (b *ExprBinder) resultFields(fn *ast.TableFunc, call *expr.RoutineCall) (*datum.RowType, error) {
+	known := b.rowTypes.fields(call.Typ)
+	anonymous := known == nil && call.Typ.Is(datum.Record)
+	switch {
+	case fn.ColumnDefs == nil && anonymous:
+		return nil, pgerror.New(pgerror.SyntaxError, "a column definition list is required for functions returning \"record\"").At(fn.Position())
+	case fn.ColumnDefs == nil:
+		return known, nil
+	case call.Columns != nil:
+		return nil, pgerror.New(pgerror.SyntaxError, "a column definition list is redundant for a function with OUT parameters").At(fn.ColumnDefs[0].Position())
+	case known != nil:
+		return nil, errRedundantDefinitionList(fn)
+	case !anonymous:
+		return nil, errDefinitionList(fn)
+	}
+	row := &datum.RowType{}
+	for _, def := range fn.ColumnDefs {
+		t, err := b.names.TypeName(def.Type)
+		if err != nil {
+			return nil, err
+		}
+		if slices.Contains(row.Names, def.Name) {
+			return nil, pgerror.New(pgerror.DuplicateColumn, "column name %q specified more than once", def.Name)
+		}
+		row.Names, row.Types = append(row.Names, def.Name), append(row.Types, t)
+	}
+	call.Columns, call.Typ = row, b.recordType(row)
+	return row, nil
+}
+
+// columns returns the columns that the function adds to its relation. value is the output column of its series.
+func (r *routineRows) columns(value *expr.Column) ([]scopeColumn, error) {
+	if r.fields == nil {
+		c := scopeColumn{name: value.Name, typ: value.Typ, index: value.Index}
+		if r.output != "" {
+			c.name = r.output
+		}
+		return []scopeColumn{c}, nil
+	}
+	columns := make([]scopeColumn, len(r.fields.Names))
+	for i, name := range r.fields.Names {
+		x, err := expr.NewField(value, i, name, r.fields.Types[i])
+		if err != nil {
+			return nil, err
+		}
+		columns[i] = scopeColumn{name: name, typ: r.fields.Types[i], x: x}
+	}
+	return columns, nil
+}

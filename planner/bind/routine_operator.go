@@ -1,0 +1,88 @@
+package bind
+
+import (
+	"slices"
+
+	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/datum"
+	"github.com/ssmr/ssmr/internal/expr"
+	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/planner/ast"
+)
+
+// userOperators returns the user-defined operators that op may refer to.
+func (r *Resolver) userOperators(op ast.Operator) []*catalog.Definition {
+	return r.visibleOverloads(op.Schema, op.Name, catalog.OperatorNames)
+}
+
+// operator applies a built-in or user-defined operator to one or two operands. A user-defined operator becomes a call of
+// its function.
+func (b *ExprBinder) operator(op ast.Operator, args []expr.Expr) (expr.Expr, error) {
+	var defs []*catalog.Definition
+	var candidates []expr.UserCandidate
+	for _, d := range b.names.userOperators(op) {
+		types := slices.DeleteFunc([]datum.Type{d.Operator.Left.Type, d.Operator.Right.Type}, func(t datum.Type) bool { return t.OID == 0 })
+		if len(types) == len(args) {
+			defs, candidates = append(defs, d), append(candidates, expr.UserCandidate{Args: types, Rank: b.operatorRank(d)})
+		}
+	}
+	choice := expr.BuiltinCandidate
+	if len(defs) > 0 {
+		rank := b.names.rankOfSchema(catalog.CatalogSchema)
+		if op.Schema != "" && !b.names.hasOperators(op.Schema) {
+			rank = expr.NoBuiltins
+		}
+		if choice = expr.ChooseOperator(op.Name, typesOf(args), candidates, rank); choice == expr.NoCandidate && rank == expr.NoBuiltins {
+			return nil, pgerror.New(pgerror.UndefinedFunction, "operator does not exist: %s", operatorSignature(op, args)).
+				WithHint("No operator matches the given name and argument types. You might need to add explicit type casts.")
+		}
+	}
+	switch {
+	case choice == expr.AmbiguousCandidates:
+		return nil, pgerror.New(pgerror.AmbiguousFunction, "operator is not unique: %s", operatorSignature(op, args)).
+			WithHint("Could not choose a best candidate operator. You might need to add explicit type casts.")
+	case choice < 0 && len(args) == 1:
+		return expr.NewOperator(op.Name, nil, args[0])
+	case choice < 0:
+		return expr.NewOperator(op.Name, args[0], args[1])
+	}
+	d, declared := defs[choice], candidates[choice].Args
+	types, err := expr.ActualTypes(typesOf(args), declared, declared)
+	for i := 0; i < len(args) && err == nil; i++ {
+		args[i], err = expr.Coerce(args[i], types[i], expr.Implicit)
+	}
+	if err != nil {
+		return nil, err
+	}
+	b.names.stored.noteName(op, catalog.NameReference{Routine: d.OID})
+	x, _, err := b.supportCall(d.Operator.Function, args)
+	return x, err
+}
+
+// operatorRank returns the rank of a user-defined operator. In stored text it hides a built-in operator only if it did so
+// when the text was stored, which is never the case with the usual search path.
+func (b *ExprBinder) operatorRank(d *catalog.Definition) int {
+	if b.names.stored != nil {
+		return schemaRank*len(b.names.SearchPath()) + b.names.rankOfSchema(d.Schema)
+	}
+	return b.names.rankOfSchema(d.Schema)
+}
+
+func operatorSignature(op ast.Operator, args []expr.Expr) string {
+	text := op.Name + " " + args[len(args)-1].Type().WithMod(-1).String()
+	if op.Schema != "" {
+		text = op.Schema + "." + text
+	}
+	if len(args) == 2 {
+		text = args[0].Type().WithMod(-1).String() + " " + text
+	}
+	return text
+}
+
+// rejectUserOperator explains err, the error of a construct that only knows the built-in operators, if op is user-defined.
+func (b *ExprBinder) rejectUserOperator(err error, op ast.Operator, construct string) error {
+	if e := pgerror.As(err); e != nil && e.Code == pgerror.UndefinedFunction && len(b.names.userOperators(op)) > 0 {
+		return pgerror.NotSupported("a user-defined operator with %s", construct).At(op.Position())
+	}
+	return err
+}
