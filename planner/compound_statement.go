@@ -34,7 +34,9 @@ func (r *statementRun) runCompound(ctx context.Context) error {
 	s := r.s
 	if !s.frame.alone || s.tx.txn != nil || s.tx.block == explicitBlock {
 		s.tx.ensure()
-		s.tx.replay.disable()
+		if err := s.tx.replay.guardSideEffect(); err != nil {
+			return err
+		}
 		return r.runCompoundOnce(ctx)
 	}
 	for tries := 1; ; tries++ {
@@ -127,7 +129,7 @@ func (r *statementRun) insertRows(ctx context.Context, into *ast.Insert, owner o
 
 // runSubstatement executes one substatement of a compound statement.
 func (r *statementRun) runSubstatement(ctx context.Context, tree ast.Statement) (*substatementResult, error) {
-	in := statementRun{s: r.s, st: &statement{tree: tree, deferred: true, offset: r.st.offset, declared: r.types}, params: r.params, isSubstatement: true}
+	in := statementRun{s: r.s, st: &statement{tree: tree, deferred: true, offset: r.st.offset, declared: r.types, scope: r.st.scope}, params: r.params, isSubstatement: true}
 	defer in.close()
 	if err := in.start(ctx); err != nil {
 		return nil, err

@@ -18,6 +18,7 @@ type connection struct {
 	disk     *spill.Account  // temporary files for data that exceeds work_mem
 	activity *activity.Entry // the session's row in pg_stat_activity
 	replay   *replayLog      // notices are suppressed while it is being replayed
+	notices  noticeCounter
 
 	minSeverity int               // client_min_messages, as a value from severities
 	output      datum.Format      // storage for the result of outputFormat
@@ -72,7 +73,32 @@ func (c *connection) sendNotice(severity string, e pgerror.Error) {
 	if c.Client == nil || c.replay.running || severity != "INFO" && severities[severity] < c.minSeverity {
 		return
 	}
-	c.Client.Notice(session.Notice{Severity: severity, Error: e})
+	if c.notices.next() {
+		c.Client.Notice(session.Notice{Severity: severity, Error: e})
+	}
+}
+
+// noticeCounter keeps a restarted statement from repeating its notices. A new attempt skips as many notices as the
+// earlier attempts have sent.
+type noticeCounter struct{ raised, sent int64 }
+
+// next counts a notice and reports whether it must be sent.
+func (n *noticeCounter) next() bool {
+	if n.raised++; n.raised <= n.sent {
+		return false
+	}
+	n.sent = n.raised
+	return true
+}
+
+// rewind is called before a restart, with the state in which the statement began.
+func (n *noticeCounter) rewind(start noticeCounter) { n.raised = start.raised }
+
+// finish stops skipping notices when a statement ends, unless an enclosing statement was still skipping them.
+func (n *noticeCounter) finish(start noticeCounter) {
+	if start.raised == start.sent {
+		n.raised = n.sent
+	}
 }
 
 // severityOf returns the severity that PostgreSQL uses for a notice with the given SQLSTATE. It is WARNING for class

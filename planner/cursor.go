@@ -80,26 +80,37 @@ func errCursorLocks(d *ast.DeclareCursor) error {
 // checkNoCursor fails if the statement alters, indexes, truncates or drops a table that an open cursor of the
 // transaction reads.
 func (set *portalSet) checkNoCursor(p *plan.Plan, tree ast.Statement) error {
-	var tables []catalog.TableRef
-	switch root := p.Root.(type) {
-	case *plan.Truncate:
-		tables = root.Spec.Tables
-	case *plan.Drop:
-		tables = root.Spec.Tables
-	case *plan.AlterTable:
-		if conflictsWithCursor(tree) {
-			tables = []catalog.TableRef{root.Spec.Base}
-		}
-	}
-	for _, ref := range tables {
-		reads := func(t *catalog.Table) bool { return t.ID == ref.ID && !t.IsView() }
+	for _, ref := range redefinedTables(p, tree) {
 		for _, c := range set.byName {
-			if r := &c.run; r.plan != nil && r.st.cursor && !c.detached && slices.ContainsFunc(r.plan.Tables, reads) {
-				return pgerror.New(pgerror.ObjectInUse, "cannot %s \"%s\" because it is being used by active queries in this session", strings.Replace(p.Tag, "TRUNCATE TABLE", "TRUNCATE", 1), ref.Name)
+			if r := &c.run; r.plan != nil && r.st.cursor && !c.detached && slices.ContainsFunc(r.plan.Tables, storesRowsOf(ref)) {
+				return errTableInUse(p, ref)
 			}
 		}
 	}
 	return nil
+}
+
+// redefinedTables returns the tables that must not be in use while a plan runs.
+func redefinedTables(p *plan.Plan, tree ast.Statement) []catalog.TableRef {
+	switch root := p.Root.(type) {
+	case *plan.Truncate:
+		return root.Spec.Tables
+	case *plan.Drop:
+		return root.Spec.Tables
+	case *plan.AlterTable:
+		if conflictsWithCursor(tree) {
+			return []catalog.TableRef{root.Spec.Base}
+		}
+	}
+	return nil
+}
+
+func storesRowsOf(ref catalog.TableRef) func(*catalog.Table) bool {
+	return func(t *catalog.Table) bool { return t.ID == ref.ID && !t.IsView() }
+}
+
+func errTableInUse(p *plan.Plan, ref catalog.TableRef) error {
+	return pgerror.New(pgerror.ObjectInUse, "cannot %s \"%s\" because it is being used by active queries in this session", strings.Replace(p.Tag, "TRUNCATE TABLE", "TRUNCATE", 1), ref.Name)
 }
 
 // conflictsWithCursor reports whether a statement that changes a table's descriptor must be rejected while a cursor

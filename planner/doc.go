@@ -33,6 +33,7 @@
 //	statementPlanner  planning and lookups in the plan cache
 //	statementSet      prepared statements
 //	portalSet         portals and cursors
+//	callStack         the running routines and DO blocks, and the plans of their statements (see DESIGN.md)
 //	advisoryLocks     advisory locks
 //	channels          LISTEN and NOTIFY
 //	sequences         nextval, currval and the related functions
@@ -73,7 +74,8 @@
 //
 // A statement that is alone in its implicit transaction runs as a single command, without a transaction object. So
 // does a statement that reads no tables. The command is retried after a conflict, so the client never sees a
-// conflict that a retry can resolve.
+// conflict that a retry can resolve. If such a statement runs routines, it gets a transaction of its own, and commits
+// it before it returns a row.
 //
 // If a multi-statement transaction hits a conflict, the session replays its statements, within limits on attempts
 // and time. The transaction continues if the replay produces the results that the client has already received. That

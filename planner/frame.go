@@ -14,9 +14,10 @@ import (
 	"github.com/ssmr/ssmr/planner/settings"
 )
 
-// statementFrame holds the session state that belongs to the currently executing statement. Each session has one
-// frame, and the session's components and executions hold pointers to it. Substatements share the frame of the
-// statement that runs them.
+// statementFrame holds the session state that belongs to the currently executing statement. The session's
+// components and executions hold pointers to the session's one frame. When a statement calls a routine, push moves
+// the contents aside, and the statements of the routine use the frame in turn. The substatements of a compound
+// statement share its frame.
 type statementFrame struct {
 	ctx    context.Context // context of the current call, for functions such as pg_sleep and nextval; nil between calls
 	began  time.Time       // start time of the current call
@@ -28,10 +29,26 @@ type statementFrame struct {
 	effects *statementEffects
 	// starting is the statement whose execution is being started. It is nil at other times.
 	starting *statement
+	outer    *statementFrame // the frame of the statement that called the running routine; nil outside routines
 
 	planningMemory   memory.Reservation // memory for parsing and planning the statement
 	planGrowthMemory memory.Reservation // additional memory that binding the statement needed
 	valueMemory      memory.Reservation // memory for the values that expressions computed for the current row
+}
+
+// push sets the state of the current statement aside until pop is called. In the meantime, other statements neither
+// release its memory nor run as their own transaction. Side effects still count as those of the current statement.
+func (f *statementFrame) push(ctx context.Context) {
+	outer, empty := *f, memory.Reservation{Account: f.valueMemory.Account}
+	*f = statementFrame{
+		ctx: ctx, began: f.began, effects: f.effects, outer: &outer,
+		planningMemory: empty, planGrowthMemory: empty, valueMemory: empty,
+	}
+}
+
+func (f *statementFrame) pop() {
+	f.releaseMemory()
+	*f = *f.outer
 }
 
 // statementTime returns the start time of the statement in microseconds.
@@ -133,6 +150,29 @@ func (e *statementEffects) unlock(lock advisory.Lock, times int) {
 func (e *statementEffects) notify(events, steps int) {
 	if e != nil && !e.notified {
 		e.notified, e.events, e.steps = true, events, steps
+	}
+}
+
+// merge adds the effects of a statement that one of e's routines has run.
+func (e *statementEffects) merge(inner *statementEffects) {
+	if e == nil {
+		return
+	}
+	for lock, times := range inner.locked {
+		for range times {
+			e.lock(lock)
+		}
+	}
+	e.unlocked = e.unlocked || inner.unlocked
+	if inner.notified {
+		e.notify(inner.events, inner.steps)
+	}
+	e.parameters.Merge(inner.parameters)
+	if e.sequences.current == nil {
+		e.sequences = inner.sequences
+	}
+	for sent := range inner.signalled {
+		e.signal(sent)
 	}
 }
 

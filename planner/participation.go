@@ -23,6 +23,9 @@ const (
 )
 
 func participationOf(p *plan.Plan) txnParticipation {
+	if p.Routines.Any() {
+		return joinsTransaction
+	}
 	switch root := p.Root.(type) {
 	case *plan.Move, *plan.ChangePlacementPolicy, *plan.ChangePlacementGroup, *plan.ChangePartition:
 		return standaloneTransaction
@@ -66,7 +69,9 @@ func (s *Session) execute(ctx context.Context, p *plan.Plan, params []datum.Datu
 		return e, false, err
 	}
 	if execute.ChangesSchema(p.Root) {
-		s.tx.replay.disable() // the objects that it claims stay locked until the transaction ends
+		if err := s.tx.replay.guardSideEffect(); err != nil { // the objects that it claims stay locked until the transaction ends
+			return nil, false, err
+		}
 	}
 	s.frame.inStep = true
 	e, err = x.Start(ctx, p, params, settings, s.tx.ensure())

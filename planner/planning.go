@@ -37,6 +37,8 @@ type statementPlanner struct {
 	temporary  *temporaryObjects
 	functions  *sqlfn.Session
 
+	checkRoutine func(context.Context, *catalog.Snapshot, *catalog.Definition) error // see bind.Config.CheckRoutine
+
 	input datum.Format // storage for the result of inputFormat
 }
 
@@ -115,6 +117,9 @@ func (pl *statementPlanner) planKeyOf(st *statement) plancache.Key {
 // cachedPlan returns the node's cached plan for a statement, or nil if there is none that is valid for the catalog
 // snapshot.
 func (pl *statementPlanner) cachedPlan(st *statement, snap *catalog.Snapshot) *plan.Plan {
+	if st.scope != nil { // the same text means something else outside the routine
+		return nil
+	}
 	return pl.lookUpPlan(pl.planKeyOf(st), snap)
 }
 
@@ -222,7 +227,12 @@ func (pl *statementPlanner) bindTo(ctx context.Context, st *statement, snap *cat
 	pl.frame.planGrowthMemory.Release()
 	b, derived := pl.backend, &pl.settings.derived
 	checksBodies, _ := pl.settings.value("check_function_bodies")
+	checkRoutine := pl.checkRoutine
+	if checksBodies == "off" {
+		checkRoutine = nil
+	}
 	return define.Statement(ctx, st.tree, bind.Config{
+		Routine: st.scope, CheckRoutine: checkRoutine,
 		Catalog: snap, PlacementPolicies: b.deps.Policies, Params: st.declared, Peek: st.peek, Cursor: st.cursor,
 		Database: pl.conn.Database, InitialDatabase: b.firstDatabase(),
 		User: pl.identity.acting.name, SessionUser: pl.identity.owner.name, Role: pl.identity.role(),

@@ -11,6 +11,7 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/internal/session"
 	"github.com/ssmr/ssmr/planner/ast"
+	"github.com/ssmr/ssmr/planner/bind"
 	"github.com/ssmr/ssmr/planner/dialect/lexer"
 	"github.com/ssmr/ssmr/planner/plan"
 	"github.com/ssmr/ssmr/planner/plancache"
@@ -33,6 +34,8 @@ type statement struct {
 	preparedAt  int64                    // creation time, for pg_prepared_statements
 	cursor      bool                     // true for the query of a DECLARE
 	normal      plan.NormalizedStatement // cached result of normalized
+	// scope is set while a routine's statement is planned or executed.
+	scope *bind.RoutineScope
 
 	// fingerprinted holds the statement's fingerprint, if the statement contains literals. If the statement uses the
 	// fingerprint's shared plan, the literals field holds the values of that plan's parameters.

@@ -40,6 +40,7 @@ type Session struct {
 	planner    statementPlanner
 	statements statementSet
 	portals    portalSet
+	routines   callStack
 
 	advisory  advisoryLocks
 	channels  channels
@@ -69,7 +70,9 @@ func newSession(b *Backend, start session.Startup) (*Session, error) {
 	s.planner = statementPlanner{
 		backend: b, conn: &s.conn, frame: &s.frame, tx: &s.tx, catalog: &s.catalog, identity: &s.identity,
 		names: &s.names, settings: &s.settings, statements: &s.statements, portals: &s.portals, temporary: &s.temporary, functions: &s.functions,
+		checkRoutine: s.checkRoutine,
 	}
+	s.routines = callStack{s: s, cache: newRoutineCache(start.Memory)}
 	s.statements = statementSet{frame: &s.frame, limit: b.cfg.Statements, byName: make(map[string]*statement), memory: empty}
 	s.portals = portalSet{
 		frame: &s.frame, tx: &s.tx, statements: &s.statements,
@@ -132,6 +135,7 @@ func (s *Session) Close() {
 	s.identity.logOut()
 	s.backend.activities.Unregister(s.conn.activity)
 	s.statements.close()
+	s.routines.cache.clear()
 	s.settings.values.Close()
 	s.frame.releaseMemory()
 }
@@ -142,6 +146,7 @@ func (s *Session) refreshSettings() {
 		Session: &s.functions, Actor: s.identity.actor, Catalog: s.names.source, TableRows: s.backend.tableRows,
 		Memory: s.conn.Memory, Reserve: s.frame.reserve, Values: &s.frame.valueMemory, Disk: s.conn.disk, TimeSlices: s.backend.cfg.TimeSlices,
 		Generated: s.sequences.note, Sequences: &s.sequences, BuildProgress: s.conn.activity.SetBuildProgress, Statement: s.startingStatement, Untracked: s.conn.Untracked,
+		Routines: &s.routines, OpenTransition: s.routines.openTransition,
 		RunAs: func(role object.RoleID, fn func() error) error { return s.runAs(role, securityDefiner, fn) },
 		Notice: func(m plan.Notice) {
 			s.conn.sendNotice(severityOf(m.Code), pgerror.Error{Code: m.Code, Message: m.Message, Detail: m.Detail, Hint: m.Hint})

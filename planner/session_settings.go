@@ -172,6 +172,7 @@ func (ss *sessionSettings) assign(known *settings.Setting, key, value string, lo
 // unassign removes the values that SET and SET LOCAL have given a parameter.
 func (ss *sessionSettings) unassign(known *settings.Setting, key string) {
 	ss.saveForUndo(key)
+	ss.frame.effects.setConfig(key, ss.values.Save(key))
 	ss.change(known, key, func() { ss.values.Reset(key) })
 }
 
@@ -262,6 +263,31 @@ func (ss *sessionSettings) override(key, value string) settings.Undo {
 	before := settings.Undo{key: ss.values.Save(key)}
 	ss.change(settings.ByKey(key), key, func() { ss.values.Set(key, value, true) })
 	return before
+}
+
+// applyClauses applies the SET clauses of a routine, each of the form name=value. The caller must call restore when
+// the routine ends, even if there is an error. As in PostgreSQL, restore also undoes a SET LOCAL of the same parameters,
+// but not a SET.
+func (ss *sessionSettings) applyClauses(clauses []string) (restore func(), err error) {
+	if len(clauses) == 0 {
+		return func() {}, nil
+	}
+	var before settings.Undo
+	reserved := ss.values.Reserved()
+	for _, clause := range clauses {
+		name, value, _ := strings.Cut(clause, "=")
+		_, key := settings.Find(name)
+		before.Add(key, ss.values.Save(key))
+		if err = ss.set(name, value, true); err != nil {
+			break
+		}
+	}
+	reserved = ss.values.Reserved() - reserved
+	return func() {
+		maps.DeleteFunc(before, ss.values.SetSince)
+		ss.restore(&before)
+		ss.values.Unreserve(reserved)
+	}, err
 }
 
 // saveForUndo records a parameter's current value in the undo log of the innermost savepoint. During a

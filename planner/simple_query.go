@@ -140,7 +140,7 @@ func (r *statementRun) executeAndSend(ctx context.Context, sink session.RowSink)
 // reports an error in them before it sends the row description.
 func isConstantQuery(p *plan.Plan) bool {
 	q, ok := p.Root.(*plan.Query)
-	return ok && len(p.Tables) == 0 && constantStage(q.Stage)
+	return ok && len(p.Tables) == 0 && !p.Routines.Any() && constantStage(q.Stage)
 }
 
 func constantStage(s plan.Stage) bool {

@@ -76,6 +76,7 @@ type statementRun struct {
 	rowCount    int64               // number of rows that next has returned
 	currentRow  []datum.Datum       // the row that next returned last; nil if not positioned on a row
 	joined      bool                // the statement is part of a multi-statement transaction
+	ownsTxn     bool                // the session's transaction belongs to this statement alone; see chooseTransaction
 	replayed    bool                // this run is part of a transaction replay
 	checksum    rowChecksum         // covers the returned rows if joined is true
 
@@ -115,14 +116,21 @@ func (r *statementRun) start(ctx context.Context) error {
 	if r.startedAt.IsZero() {
 		r.startedAt = r.s.backend.deps.Clock.Now()
 	}
+	notices := &r.s.conn.notices
+	before := *notices
+	defer notices.finish(before)
 	for {
 		err := r.startOnce(ctx)
+		if r.ownsTxn {
+			err = r.finishOwnTxn(ctx, err)
+		}
 		if err == nil {
 			return nil
 		}
 		if err = r.prepareRestart(ctx, err); err != nil {
 			return err
 		}
+		notices.rewind(before)
 	}
 }
 
@@ -147,6 +155,11 @@ func (r *statementRun) startOnce(ctx context.Context) error {
 		r.audit(nil, err)
 		return err
 	}
+	if err := s.routines.checkStatement(r.st, p); err != nil {
+		return err
+	}
+	_, isDo := r.st.tree.(*ast.Do)
+	r.chooseTransaction(isDo || p.Routines.Any())
 	if u, ok := p.Root.(*plan.Utility); ok {
 		return r.utility(ctx, u)
 	}
@@ -154,6 +167,11 @@ func (r *statementRun) startOnce(ctx context.Context) error {
 	params := r.params
 	if r.st.literals != nil {
 		params = r.st.literals
+	}
+	if p.Variables != nil {
+		if params, err = r.st.variableValues(p); err != nil {
+			return err
+		}
 	}
 	params = s.catalog.refreshEnumLabels(params, p.Params)
 	settings := s.settings.derived.execution
@@ -193,9 +211,10 @@ func (r *statementRun) startOnce(ctx context.Context) error {
 		copied.Cursor, copied.SnapshotAtStart = true, len(p.Tables) > 0 && p.ReadsAfterFirstRow() && lockOf(p) == nil
 		settings = &copied
 	}
+	outer := s.frame.effects
 	s.frame.effects, s.frame.starting = &r.effects, r.st
 	x, joined, err := s.execute(ctx, p, params, settings)
-	s.frame.effects, s.frame.starting = nil, nil
+	s.frame.effects, s.frame.starting = outer, nil
 	r.audit(p, err)
 	if r.joined = joined; r.joined {
 		r.checksum.sorted = hasOrderedOutput(p)
@@ -217,6 +236,9 @@ func (r *statementRun) startOnce(ctx context.Context) error {
 // prepareRestart decides whether the statement is restarted after err. If so, it prepares the next attempt and
 // returns nil. Otherwise it returns the error to report to the client.
 func (r *statementRun) prepareRestart(ctx context.Context, err error) error {
+	if r.s.routines.readOnly() { // another attempt would read the same snapshot, so the calling statement is restarted
+		return err
+	}
 	if r.input != nil && r.restarts == 0 {
 		r.startedAt = r.s.backend.deps.Clock.Now() // do not count the time that the client took to send rows
 	}
@@ -303,9 +325,10 @@ func (r *statementRun) next(ctx context.Context) (row []datum.Datum, ok bool, er
 // pull computes the next row. If no row has been returned yet, it restarts the statement when necessary.
 func (r *statementRun) pull(ctx context.Context) ([]datum.Datum, bool, error) {
 	for {
+		outer := r.s.frame.effects
 		r.s.frame.effects = &r.effects
 		row, ok, err := r.result.Next(ctx)
-		r.s.frame.effects = nil
+		r.s.frame.effects = outer
 		if err == nil {
 			r.returnedRow = r.returnedRow || ok
 			return row, ok, nil
@@ -384,7 +407,7 @@ func (r *statementRun) outputContext(ctx context.Context) context.Context {
 	if inner, ok := r.result.(*nestedResult); ok {
 		r = &inner.statementRun
 	}
-	if r.s.tx.block == explicitBlock || r.plan == nil || r.plan.ReadOnly {
+	if r.s.tx.block == explicitBlock || r.plan == nil || r.plan.ReadOnly && !r.plan.Routines.MayWrite() {
 		return ctx
 	}
 	return context.Background()

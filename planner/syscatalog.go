@@ -100,6 +100,8 @@ func (s *Session) callCatalog(function string, args []datum.Datum) (datum.Datum,
 		return addr, nil
 	case "pg_stat_statements_reset":
 		return s.resetUsage(args)
+	case "pg_trigger_depth":
+		return datum.NewInt(int64(s.routines.triggerDepth())), nil
 	case "txid_current", "txid_current_if_assigned":
 		return datum.NewInt(s.transactionNumber()), nil
 	}

@@ -37,6 +37,9 @@ type transaction struct {
 	failed  bool // an explicit transaction is aborted; implicit ones roll back immediately
 	modes   transactionModes
 	queried bool // a query has run, so the modes are fixed
+	// inRoutine is true while a routine or DO block runs. Only the statement that started it is recorded for replay, and
+	// only that statement may start a replay.
+	inRoutine bool
 
 	// txn tracks the reads and writes of the transaction's statements. It is nil until a statement needs it, and
 	// stays nil for a statement that runs as its own transaction.
@@ -56,9 +59,7 @@ func (tx *transaction) reset() {
 // ensure returns the execute.Transaction, and creates it on first use.
 func (tx *transaction) ensure() *execute.Transaction {
 	if tx.txn == nil {
-		tx.txn = tx.begin(execute.TransactionOptions{
-			ReadOnly: tx.modes.readOnly, ReadCommitted: readsCommitted(tx.modes.isolation), Replay: tx.replay.running,
-		})
+		tx.txn = tx.begin(tx.options(tx.replay.running))
 	}
 	return tx.txn
 }

@@ -105,7 +105,7 @@ func (tx *transaction) performAndRecord(do func(*execute.Transaction) error) err
 	if err := do(tx.ensure()); err != nil {
 		return err
 	}
-	if !tx.replay.disabled {
+	if !tx.replay.disabled && !tx.inRoutine {
 		tx.replay.add(&replayStep{action: do}, 32, 0)
 	}
 	return nil
@@ -184,10 +184,11 @@ func (l *replayLog) guardSideEffect() error {
 	return nil
 }
 
-// isConflict reports whether an error is a serialization failure (40001) or a deadlock (40P01).
+// isConflict reports whether an error is a serialization failure (40001) or a deadlock (40P01). An error that a
+// routine has raised itself is not a conflict.
 func isConflict(err error) bool {
 	e := pgerror.As(err)
-	return e != nil && (e.Code == pgerror.SerializationFailure || e.Code == pgerror.DeadlockDetected)
+	return e != nil && e.Routine != raisedByUser && (e.Code == pgerror.SerializationFailure || e.Code == pgerror.DeadlockDetected)
 }
 
 // replayable reports whether err is a conflict and the transaction can be replayed. A replay releases the
@@ -196,7 +197,7 @@ func (s *Session) replayable(err error) bool {
 	if s.identity.security.active() { // earlier statements would run as the wrong role; the top-level statement replays them
 		return false
 	}
-	return s.tx.txn != nil && !s.tx.replay.disabled && !s.tx.txn.ReliesOnLocks() && s.tx.replay.attempts < maxReplays && isConflict(err)
+	return s.tx.txn != nil && !s.tx.inRoutine && !s.tx.replay.disabled && !s.tx.txn.ReliesOnLocks() && s.tx.replay.attempts < maxReplays && isConflict(err)
 }
 
 // replay re-executes the recorded steps in a new transaction. conflict is the error that caused the replay. If the
@@ -252,7 +253,7 @@ func (s *Session) replayOnce(ctx context.Context) error {
 		if err != nil && (isConflict(err) || was.errorText == "") {
 			return err
 		}
-		if r.checksum.sum != was.rowChecksum || tag != was.tag || clientErrorText(err) != was.errorText {
+		if s.tx.replay.disabled || r.checksum.sum != was.rowChecksum || tag != was.tag || clientErrorText(err) != was.errorText {
 			return errReplayDiverged
 		}
 	}

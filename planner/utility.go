@@ -46,7 +46,9 @@ func (r *statementRun) utility(ctx context.Context, u *plan.Utility) error {
 		s.tx.queried = true
 	}
 	if !allowsReplay(u.Statement, s.tx.txn != nil) {
-		s.tx.replay.disable()
+		if err := s.tx.replay.guardSideEffect(); err != nil {
+			return err
+		}
 	}
 	switch st := u.Statement.(type) {
 	case *ast.Set:
@@ -96,7 +98,7 @@ func (r *statementRun) utility(ctx context.Context, u *plan.Utility) error {
 	case *ast.AlterNode:
 		tag, err = "ALTER NODE", r.alterNode(ctx, st)
 	case *ast.Do:
-		tag, err = "DO", s.do(ctx, st)
+		tag, err = "DO", r.do(ctx, st)
 	case *ast.DeclareCursor:
 		tag, err = "DECLARE CURSOR", r.declare(ctx, st)
 	case *ast.Fetch:
@@ -134,7 +136,7 @@ func (s *Session) beginSuperuserStatement(ctx context.Context, tag string) error
 // set before the first query. The statements that count are those that take a snapshot in PostgreSQL.
 func countsAsQuery(st ast.Statement) bool {
 	switch st.(type) {
-	case *ast.Prepare, *ast.Execute, *ast.Deallocate, *ast.Discard, *ast.Vacuum, *ast.Reindex, *ast.Cluster, *ast.DeclareCursor, *ast.CloseCursor:
+	case *ast.Prepare, *ast.Execute, *ast.Deallocate, *ast.Discard, *ast.Vacuum, *ast.Reindex, *ast.Cluster, *ast.DeclareCursor, *ast.CloseCursor, *ast.Do:
 		return true
 	}
 	return false
@@ -143,14 +145,14 @@ func countsAsQuery(st ast.Statement) bool {
 // allowsReplay reports whether a transaction remains replayable after a utility statement. The begun argument is
 // true if the transaction has already accessed tables.
 //
-// Transaction control statements always allow replay, because they are recorded as steps. Most other statements,
-// such as SET, are not repeated by a replay, but their effect persists and would apply to all of its steps. That
-// matches the original execution only if the statement ran before the first table access.
+// Transaction control statements and DO always allow replay, because they are recorded as steps. Most other
+// statements, such as SET, are not repeated by a replay, but their effect persists and would apply to all of its
+// steps. That matches the original execution only if the statement ran before the first table access.
 func allowsReplay(st ast.Statement, begun bool) bool {
 	switch st.(type) {
-	case *ast.Show, *ast.Begin, *ast.Commit, *ast.Rollback, *ast.Savepoint, *ast.Release, *ast.RollbackTo, *ast.Channel:
+	case *ast.Show, *ast.Begin, *ast.Commit, *ast.Rollback, *ast.Savepoint, *ast.Release, *ast.RollbackTo, *ast.Channel, *ast.Do:
 		return true
-	case *ast.Execute, *ast.DeclareCursor, *ast.Fetch, *ast.SetConstraints, *ast.Do:
+	case *ast.Execute, *ast.DeclareCursor, *ast.Fetch, *ast.SetConstraints:
 		return false
 	}
 	return !begun
@@ -192,6 +194,7 @@ func (s *Session) discard(ctx context.Context, what ast.DiscardTarget) (string, 
 	switch what {
 	case ast.DiscardPlans:
 		s.statements.invalidatePlans()
+		s.routines.cache.clear()
 		return "DISCARD PLANS", nil
 	case ast.DiscardSequences:
 		s.sequences.restore(sequenceValues{})

@@ -26,6 +26,8 @@ type Config struct {
 	// Params holds the parameter types that the client declared. Entries that are the zero Type or datum.Unknown
 	// are inferred. The list may be longer or shorter than the statement needs.
 	Params []datum.Type
+	// Routine is set if the statement is part of a routine. The routine's variables then replace Params.
+	Routine *RoutineScope
 	// NoParams rejects parameter references. It is set for the simple query protocol, which cannot supply values.
 	NoParams bool
 	// Format holds the settings used to parse literals. If it is nil, UTC and PostgreSQL's defaults apply.
@@ -128,7 +130,7 @@ func (b *Binder) Finish(p *plan.Plan, err error) (*plan.Plan, error) {
 // statement has no parameters or result columns for binding to describe.
 func BindsAtExecution(stmt ast.Statement) bool {
 	switch s := stmt.(type) {
-	case *ast.Select, *ast.Insert, *ast.Update, *ast.Delete, *ast.Merge, *ast.Move, *ast.ShowPlacementHistory:
+	case *ast.Select, *ast.Insert, *ast.Update, *ast.Delete, *ast.Merge, *ast.Move, *ast.ShowPlacementHistory, *ast.CallStatement:
 		return false
 	case *ast.Explain:
 		return BindsAtExecution(s.Statement)
@@ -219,6 +221,8 @@ func (b *Binder) Statement(ctx context.Context, stmt ast.Statement) (*plan.Plan,
 		return b.dml.merge(s)
 	case *ast.Move:
 		return b.dml.move(s)
+	case *ast.CallStatement:
+		return b.callStatement(s)
 	case *ast.Copy:
 		return b.copy(ctx, s)
 	case *ast.Explain:
@@ -240,6 +244,9 @@ func (b *Binder) Statement(ctx context.Context, stmt ast.Statement) (*plan.Plan,
 // finish fixes the parameter types, builds the plan's stages and records its dependencies.
 func (b *Binder) finish(p *plan.Plan) error {
 	params := b.Exprs.params
+	if p.Variables = b.Exprs.variables; p.Variables != nil {
+		params = b.Exprs.paramsOfVariables()
+	}
 	if err := params.Finish(); err != nil {
 		return err
 	}

@@ -65,6 +65,7 @@ type ExprBinder struct {
 
 	callsVolatile bool            // see plan.Plan.CallsVolatile
 	routines      plan.RoutineUse // see plan.Plan.Routines
+	variables     []plan.Variable // see plan.Plan.Variables
 
 	format   datum.Format // the session's settings for parsing literals
 	rowTypes rowTypeRegistry
@@ -251,6 +252,9 @@ func (b *ExprBinder) param(e *ast.Param, p *ClauseContext) (expr.Expr, error) {
 		err := *p.NoParams
 		return nil, err.At(e.Position())
 	}
+	if b.config.Routine != nil {
+		return b.numberedVariable(e)
+	}
 	if e.Number < 1 || b.config.NoParams {
 		return nil, pgerror.New(pgerror.UndefinedParameter, "there is no parameter $%d", e.Number).At(e.Position())
 	}
@@ -273,6 +277,9 @@ func (b *ExprBinder) columnRef(e *ast.ColumnRef, p *ClauseContext) (expr.Expr, e
 	s := p.Scope
 	if s == nil {
 		s = &Scope{}
+	}
+	if x, err := b.variable(e, s); x != nil || err != nil {
+		return x, err
 	}
 	if e.Star { // outside a select list, t.* means the whole row of t
 		if x, err := b.wholeRow(e, s); x != nil || err != nil {

@@ -141,6 +141,9 @@ func (b *queryBinder) fromTable(f *fromClause, e *ast.Table) (logical.Relation, 
 	if r, err := b.ctes.fromWith(f, e); r != nil || err != nil {
 		return r, err
 	}
+	if t := b.names.transitionTable(e.Name); t != nil {
+		return b.fromVirtual(f, t, e)
+	}
 	t, err := b.names.Lookup(e.Name)
 	if err != nil {
 		return nil, err

@@ -147,6 +147,9 @@ func (b *ExprBinder) expandStar(e ast.Expr, p *ClauseContext) (items []outputCol
 	switch e := e.(type) {
 	case *ast.ColumnRef:
 		if e.Star {
+			if items, expanded, err = b.variableFields(e, p.Scope); expanded {
+				return items, true, err
+			}
 			items, err = b.columns.star(e, p.Scope)
 			return items, true, err
 		}

@@ -93,6 +93,8 @@ func (p *parser) statement() (ast.Statement, error) {
 		return p.refreshView()
 	case "do":
 		return p.do()
+	case "call":
+		return p.callStatement()
 	case "lock":
 		return p.lockTable()
 	case "listen", "unlisten", "notify":

@@ -127,8 +127,8 @@ func (p *parser) listenOrNotify() (ast.Statement, error) {
 // unsupportedStatements maps the first keyword of each PostgreSQL statement that ssmr does not support to the
 // statement's name.
 var unsupportedStatements = map[string]string{
-	"call": "CALL", "checkpoint": "CHECKPOINT",
-	"import": "IMPORT FOREIGN SCHEMA", "load": "LOAD",
+	"checkpoint": "CHECKPOINT",
+	"import":     "IMPORT FOREIGN SCHEMA", "load": "LOAD",
 	"security": "SECURITY LABEL",
 }
 

@@ -3,8 +3,10 @@ package execute
 import (
 	"context"
 
+	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/expr"
+	"github.com/ssmr/ssmr/internal/expr/sqlfn"
 	"github.com/ssmr/ssmr/internal/memory"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
@@ -111,9 +113,12 @@ func (e *Execution) beginWithRoutines(ctx context.Context) error {
 // MarkCommitted tells a statement that runs routines that its transaction has committed. Its rows remain readable.
 func (e *Execution) MarkCommitted() { e.tx = nil }
 
+// Failed reports whether the transaction can only be rolled back.
+func (t *Transaction) Failed() bool { return t.failed != nil }
+
 // callRoutine implements expr.Env.Routine.
 func (e *Execution) callRoutine(x *expr.RoutineCall, args []datum.Datum) (datum.Datum, error) {
-	c, err := e.newCall(x, args)
+	c, err := NewCall(&e.env, e.catalog(), x, args)
 	if err != nil {
 		return datum.Datum{}, err
 	}
@@ -122,16 +127,16 @@ func (e *Execution) callRoutine(x *expr.RoutineCall, args []datum.Datum) (datum.
 
 // callRoutineSet implements operator.Runtime.CallSet.
 func (e *Execution) callRoutineSet(x *expr.RoutineCall, args []datum.Datum) (routine.Rows, error) {
-	c, err := e.newCall(x, args)
+	c, err := NewCall(&e.env, e.catalog(), x, args)
 	if err != nil {
 		return nil, err
 	}
 	return e.settings.Routines.CallSet(e.env.Context(), c)
 }
 
-// newCall prepares to call a routine.
-func (e *Execution) newCall(x *expr.RoutineCall, args []datum.Datum) (*routine.Call, error) {
-	c := &routine.Call{Routine: e.catalog().Definitions[object.OID(x.OID)], Args: args, Returns: x.Typ.WithMod(-1), Columns: x.Columns}
+// NewCall prepares to call a routine from an expression that env is evaluating.
+func NewCall(env *expr.Env, snap *catalog.Snapshot, x *expr.RoutineCall, args []datum.Datum) (*routine.Call, error) {
+	c := &routine.Call{Routine: snap.Definitions[object.OID(x.OID)], Args: args, Returns: x.Typ.WithMod(-1), Columns: x.Columns}
 	if c.Routine == nil || c.Routine.Routine == nil {
 		return nil, pgerror.New(pgerror.UndefinedFunction, "function with OID %d does not exist", x.OID)
 	}
@@ -139,8 +144,14 @@ func (e *Execution) newCall(x *expr.RoutineCall, args []datum.Datum) (*routine.C
 	for i, arg := range x.Args {
 		c.ArgTypes[i] = arg.Type().WithMod(-1)
 	}
-	e.env.Yield() // the routine asks for time slices of its own
+	env.Yield() // the routine asks for time slices of its own
 	return c, nil
+}
+
+// InitEnv prepares an environment in which a session evaluates expressions without an execution.
+func (x *Executor) InitEnv(env *expr.Env, settings *Settings) {
+	env.Format, env.Session, env.Rand = settings.Format, settings.Session, sqlfn.RandFrom(x.cfg.Rand)
+	env.Reserve, env.TimeSlices = settings.Reserve, settings.TimeSlices
 }
 
 // RowBuffer stores rows, and spills those beyond work_mem to disk. Add all rows before reading the first one. It

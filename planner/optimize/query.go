@@ -182,7 +182,7 @@ func onlyTable(n joinNode) *relationLeaf {
 // CASE, COALESCE, AND or OR that might skip it. x must also not need the session or a user-defined function for each
 // row.
 func CanPushDown(x expr.Expr) bool {
-	ok := !expr.NeedsSessionByRow(x) && !expr.HasVolatileSessionCall(x)
+	ok := !expr.NeedsSessionByRow(x) && !expr.HasVolatileSessionCall(x) && !guardsSessionCall(x)
 	expr.Walk(x, func(e expr.Expr) bool {
 		switch e := e.(type) {
 		case *expr.Subquery:
@@ -195,6 +195,28 @@ func CanPushDown(x expr.Expr) bool {
 		return ok && expr.HasSubquery(e)
 	})
 	return ok
+}
+
+// guardsSessionCall reports whether x has a CASE or COALESCE that depends on the row and may skip the call of a session
+// function with arguments, such as current_setting. That call may fail, so it must not be computed in advance.
+func guardsSessionCall(x expr.Expr) (found bool) {
+	var search func(x expr.Expr, guarded bool)
+	search = func(x expr.Expr, guarded bool) {
+		expr.Walk(x, func(e expr.Expr) bool {
+			switch e := e.(type) {
+			case *expr.Case, *expr.Coalesce:
+				if !guarded && expr.HasColumns(e) {
+					search(e, true)
+					return false
+				}
+			case *expr.Call:
+				found = found || guarded && e.Fn.Session && len(e.Args) > 0
+			}
+			return !found && expr.NeedsSession(e)
+		})
+	}
+	search(x, false)
+	return found
 }
 
 // allOf returns the conjunction of conds, or nil if conds is empty.

@@ -71,6 +71,9 @@ type Plan struct {
 	Routines RoutineUse
 	// Variables describes each of Params if the statement is part of a routine.
 	Variables []Variable
+	// OutputArgs is set for CALL. For each of Columns, it holds the index of the argument that the statement wrote for
+	// that parameter, or -1 if the parameter has its default.
+	OutputArgs []int
 	// Cacheable means that the plan may be cached by statement text and parameter types for as long as Tables are
 	// current. DDL is bound again for each execution.
 	Cacheable bool
@@ -155,6 +158,8 @@ func (p *Plan) CountTag(rows int64) string {
 		return "SELECT 1"
 	case rows == 1 && p.Tag == "UPDATE":
 		return "UPDATE 1"
+	case p.Tag == CallTag:
+		return p.Tag
 	case p.Tag == "INSERT": // the 0 was once the inserted row's OID in PostgreSQL
 		return p.Tag + " 0 " + strconv.FormatInt(rows, 10)
 	}

@@ -22,10 +22,13 @@ func (u RoutineUse) Any() bool { return u != 0 }
 // MayWrite reports whether the routines may change data, even if the statement itself is a query.
 func (u RoutineUse) MayWrite() bool { return u.Has(expr.Volatile) }
 
+// CallTag is the command tag of CALL, which has no row count.
+const CallTag = "CALL"
+
 // Variable describes a parameter that stands for a variable of a routine, or for a field of such a variable.
 type Variable struct {
 	Slot int      // see routine.Variables
-	Name string   // the variable's name, for errors
+	Name string   // the name under which the statement refers to the variable
 	Path []string // the names of the fields to select, outermost first
 	Type datum.Type
 	// Fields describes the value if it is a row with known fields.

@@ -17,6 +17,8 @@ type Host interface {
 	Execute(ctx context.Context, s *Statement, vars Variables) (*Result, error)
 	// ResolveType looks up a type name, including the forms table.column%TYPE and table%ROWTYPE.
 	ResolveType(ctx context.Context, name string) (Type, error)
+	// Fields returns the fields of a composite type or of a table's row type, and nil for any other type.
+	Fields(t datum.Type) *datum.RowType
 	// Assign converts a value as an assignment to a PL/pgSQL variable does, and checks the constraints of a domain.
 	Assign(ctx context.Context, v Value, to Type) (datum.Datum, error)
 	// Text returns the text form of a value that is not NULL.
@@ -38,6 +40,8 @@ type Statement struct {
 	SQL string
 	// Dynamic marks the text of an EXECUTE. It is not cached, and may hold several statements.
 	Dynamic bool
+	// MaxRows, if positive, lets a query end after that many rows. A statement that writes still runs to completion.
+	MaxRows int64
 	// Conflict decides what a name means if it matches both a variable and a column.
 	Conflict NameConflict
 }

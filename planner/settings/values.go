@@ -108,6 +108,14 @@ func (v *Values) Reserve(key, value string) error {
 	return nil
 }
 
+// Reserved returns the bytes that are reserved for values.
+func (v *Values) Reserved() int64 { return v.memory.Bytes() }
+
+// Unreserve releases the memory of values that are known to be gone before the transaction ends.
+func (v *Values) Unreserve(bytes int64) {
+	_ = v.memory.Add(context.Background(), -bytes) // releasing memory cannot fail
+}
+
 // Trim releases the memory of values that were overwritten or rolled back. Call it after a transaction has ended,
 // when no undo log refers to them.
 func (v *Values) Trim() {
@@ -137,6 +145,15 @@ type Saved struct {
 // Save returns a parameter's current values, for Restore.
 func (v *Values) Save(key string) Saved {
 	return Saved{session: optionalValue(v.session, key), local: optionalValue(v.local, key)}
+}
+
+// SetSince reports whether a parameter's SET value differs from the one that Save returned.
+func (v *Values) SetSince(key string, old Saved) bool {
+	now, set := v.session[key]
+	if old.session == nil {
+		return set && (now != "" || ByKey(key) != nil) // Restore leaves a custom parameter with an empty value
+	}
+	return !set || now != *old.session
 }
 
 // Restore gives a parameter the values that Save returned.

@@ -71,6 +71,7 @@ func TestDocuments(t *testing.T) {
 		"guides/operations.md",
 		"guides/colocate.md",
 		"guides/console.md",
+		"guides/functions.md",
 		"guides/placement.md",
 		"guides/reference-tables.md",
 		"guides/placement-advice.md",

@@ -1,0 +1,46 @@
+package routine
+
+import (
+	"slices"
+
+	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/datum"
+)
+
+// ValueOf returns a value of a type that is not a domain.
+func ValueOf(d datum.Datum, t datum.Type) Value {
+	if t.Is(datum.Record) || t.Is(datum.RecordArray) {
+		t.Mod = -1 // the modifier has a meaning only while a statement is being bound
+	}
+	fields, _ := d.Record()
+	return Value{Datum: d, Type: Type{TypeRef: catalog.TypeRef{Type: t}, Fields: fields}}
+}
+
+// Row returns the fields of a row value. It returns nil if v is not a row, or is a NULL whose fields are unknown.
+func (v Value) Row() *datum.RowType {
+	if fields, _ := v.Datum.Record(); fields != nil {
+		return fields
+	}
+	return v.Type.Fields
+}
+
+// Field selects a field of a row value. All fields of a NULL row are NULL.
+func (v Value) Field(name string) (field Value, ok bool) {
+	row := v.Row()
+	if row == nil {
+		return field, false
+	}
+	i := slices.Index(row.Names, name)
+	if i < 0 {
+		return field, false
+	}
+	if _, values := v.Datum.Record(); values != nil {
+		return ValueOf(values[i], row.Types[i]), true
+	}
+	return ValueOf(datum.Null, row.Types[i]), true
+}
+
+// SameFields reports whether two row types, which may be nil, have the same field names and types.
+func SameFields(a, b *datum.RowType) bool {
+	return a == b || a != nil && b != nil && slices.Equal(a.Types, b.Types) && slices.Equal(a.Names, b.Names)
+}

@@ -1,0 +1,113 @@
+package planner
+
+import (
+	"context"
+	"errors"
+
+	"github.com/ssmr/ssmr/internal/datum"
+	"github.com/ssmr/ssmr/internal/expr/sqlfn"
+	"github.com/ssmr/ssmr/internal/memory"
+	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/planner/execute/routing"
+	"github.com/ssmr/ssmr/planner/routine"
+)
+
+// routineHost is one level of a callStack. It implements routine.Host; see also routine_statement.go and
+// routine_types.go.
+type routineHost struct {
+	s        *Session
+	caller   *routineHost
+	plans    *routineCache
+	trigger  *routine.TriggerEvent // nil unless a trigger made the call
+	readOnly bool                  // the routine is not volatile
+	// depth is the number of levels below this one. triggerDepth is the number of trigger calls, including this one.
+	depth, triggerDepth int
+
+	// fatal is the first error that the routine must not catch. The routine fails with it whatever its language
+	// returns, because the statements around it recognize a restart by the error's identity.
+	fatal  error
+	held   memory.Reservation // the memory of the variables
+	steps  sqlfn.Env          // meters the interpreter's own work
+	params []datum.Datum      // reused buffer for Evaluate
+}
+
+// raisedByUser marks an error as raised by a routine, through pgerror.Error.Routine. Such an error is not a conflict
+// even if it has the SQLSTATE of one. PostgreSQL reports the same name.
+const raisedByUser = "exec_stmt_raise"
+
+// note must be called with each error that the session returns to the routine.
+func (h *routineHost) note(err error) error {
+	if err != nil && h.fatal == nil && !catchable(err) {
+		h.fatal = err
+	}
+	return err
+}
+
+// catchable reports whether an exception handler may catch an error of the session.
+func catchable(err error) bool {
+	e := pgerror.As(err)
+	switch {
+	case e == nil || errors.Is(err, routing.ErrReplan) || errors.Is(err, routing.ErrRestart):
+		return false
+	case e.Routine == raisedByUser:
+		return true
+	}
+	return !isConflict(err) && e.Code != pgerror.StatementCompletionUnknown && e.Code != pgerror.CannotConnectNow
+}
+
+// exitError returns the error with which the routine ends, given the error that its language returned.
+func (h *routineHost) exitError(err error) error {
+	if h.fatal != nil {
+		return h.fatal
+	}
+	if e := pgerror.As(err); e != nil && !catchable(err) {
+		raised := *e
+		raised.Routine = raisedByUser
+		err = &raised
+	}
+	return withoutPosition(err)
+}
+
+// withoutPosition removes the position from an error. The position refers to a statement inside a routine, so it
+// would be meaningless to the client.
+func withoutPosition(err error) error {
+	e := pgerror.As(err)
+	if e == nil || e.Position == 0 {
+		return err
+	}
+	copied := *e
+	copied.Position = 0
+	return &copied
+}
+
+// Protect implements routine.Host.
+func (h *routineHost) Protect(ctx context.Context, body func() error) (caught *pgerror.Error, err error) {
+	started := false
+	err = h.s.inSubtransaction(func() error {
+		started = true
+		return body()
+	})
+	if caught = pgerror.As(err); caught == nil || !started || h.fatal != nil || ctx.Err() != nil {
+		return nil, err
+	}
+	return caught, nil
+}
+
+// Notice implements routine.Host.
+func (h *routineHost) Notice(severity string, notice pgerror.Error) {
+	h.s.conn.sendNotice(severity, notice)
+}
+
+// Reserve implements routine.Host.
+func (h *routineHost) Reserve(ctx context.Context, bytes int64) error { return h.held.Add(ctx, bytes) }
+
+// stepWork is the work that is charged for one step of an interpreter. See sqlfn.Env.Spend.
+const stepWork = 200
+
+// Step implements routine.Host.
+func (h *routineHost) Step(ctx context.Context) error {
+	if ctx.Err() != nil || h.steps.Spend(stepWork) != nil {
+		return context.Cause(ctx)
+	}
+	return nil
+}

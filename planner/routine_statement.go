@@ -1,0 +1,286 @@
+package planner
+
+import (
+	"context"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/ssmr/ssmr/internal/datum"
+	"github.com/ssmr/ssmr/internal/expr"
+	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/internal/session"
+	"github.com/ssmr/ssmr/planner/ast"
+	"github.com/ssmr/ssmr/planner/bind"
+	"github.com/ssmr/ssmr/planner/dialect"
+	"github.com/ssmr/ssmr/planner/dialect/lexer"
+	"github.com/ssmr/ssmr/planner/execute"
+	"github.com/ssmr/ssmr/planner/plan"
+	"github.com/ssmr/ssmr/planner/routine"
+)
+
+// Evaluate implements routine.Host.
+func (h *routineHost) Evaluate(ctx context.Context, src *routine.Statement, vars routine.Variables) (routine.Value, error) {
+	defer h.s.frame.releaseMemory()
+	v, err := h.evaluate(ctx, src, vars)
+	return v, h.note(err)
+}
+
+func (h *routineHost) evaluate(ctx context.Context, src *routine.Statement, vars routine.Variables) (v routine.Value, err error) {
+	scope := h.scope(src, vars)
+	st, err := h.prepare(ctx, src, "SELECT ", scope)
+	if err != nil {
+		return v, err
+	}
+	if st.plan == nil || st.plan.Columns == nil {
+		return v, pgerror.New(pgerror.SyntaxError, "query did not return data")
+	}
+	if n := len(st.plan.Columns); n != 1 {
+		return v, pgerror.New(pgerror.SyntaxError, "query returned %d columns", n)
+	}
+	if x := simpleExpression(st.plan); x != nil {
+		h.params, _ = scope.Values(h.params[:0], st.plan)
+		d, err := h.s.routines.evaluate(ctx, x, h.s.catalog.refreshEnumLabels(h.params, st.plan.Params))
+		return routine.ValueOf(d, x.Type()), err
+	}
+	result, err := h.run(ctx, st, scope, 2)
+	if err != nil {
+		return v, err
+	}
+	defer result.Close()
+	if result.RowCount > 1 {
+		return v, pgerror.New(pgerror.CardinalityViolation, "query returned more than one row")
+	}
+	row, ok, err := result.Next(ctx)
+	if !ok {
+		return routine.ValueOf(datum.Null, result.Columns.Types[0]), err
+	}
+	return routine.ValueOf(row[0], result.Columns.Types[0]), nil
+}
+
+// simpleExpression returns the expression that a query of one column computes, if it can be evaluated without an
+// execution. It returns nil otherwise.
+func simpleExpression(p *plan.Plan) expr.Expr {
+	q, ok := p.Root.(*plan.Query)
+	if !ok || p.Routines.Any() || len(p.Tables)+len(p.Subqueries)+len(p.Shared)+len(p.Hidden)+len(p.RequiredPrivileges) > 0 {
+		return nil
+	}
+	switch stage := q.Stage.(type) {
+	case *plan.Values:
+		if len(stage.Rows) == 1 && len(stage.Rows[0]) == 1 {
+			return stage.Rows[0][0]
+		}
+	case *plan.Project:
+		if input, ok := stage.Input.(*plan.Values); ok && len(input.Rows) == 1 && len(input.Rows[0]) == 0 && len(stage.Exprs) == 1 {
+			return stage.Exprs[0]
+		}
+	}
+	return nil
+}
+
+// Execute implements routine.Host.
+func (h *routineHost) Execute(ctx context.Context, src *routine.Statement, vars routine.Variables) (*routine.Result, error) {
+	defer h.s.frame.releaseMemory()
+	scope := h.scope(src, vars)
+	if src.Dynamic {
+		result, err := h.executeDynamic(ctx, src, scope)
+		return result, h.note(err)
+	}
+	st, err := h.prepare(ctx, src, "", scope)
+	if err != nil {
+		return nil, h.note(err)
+	}
+	result, err := h.run(ctx, st, scope, src.MaxRows)
+	return result, h.note(err)
+}
+
+// executeDynamic runs the statements of a string, and returns the result of the last one.
+func (h *routineHost) executeDynamic(ctx context.Context, src *routine.Statement, scope *bind.RoutineScope) (*routine.Result, error) {
+	if err := h.s.frame.planningMemory.Set(ctx, lexer.EstimateMemory(ctx, src.SQL)); err != nil {
+		return nil, err
+	}
+	texts, err := lexer.Split(ctx, src.SQL)
+	if err != nil {
+		return nil, err
+	}
+	statements := make([]*statement, len(texts))
+	for i, t := range texts {
+		if statements[i], err = parseNested(ctx, t.SQL); err != nil {
+			return nil, err
+		}
+	}
+	result := &routine.Result{Rows: &staticResult{}}
+	for _, st := range statements {
+		result.Close()
+		if result, err = h.run(ctx, st, scope, src.MaxRows); err != nil {
+			return nil, err
+		}
+	}
+	return result, nil
+}
+
+func (h *routineHost) scope(src *routine.Statement, vars routine.Variables) *bind.RoutineScope {
+	return &bind.RoutineScope{Variables: vars, Conflict: src.Conflict, Trigger: h.trigger}
+}
+
+// parseNested parses a statement of a routine, and rejects the statements that a routine cannot run.
+func parseNested(ctx context.Context, text string) (*statement, error) {
+	tree, err := dialect.Parse(ctx, text)
+	if err != nil {
+		return nil, err
+	}
+	st := &statement{text: text, tree: tree, deferred: true}
+	switch tree.(type) {
+	case nil:
+		return nil, pgerror.New(pgerror.SyntaxError, "syntax error at end of input")
+	case *ast.Begin, *ast.Commit, *ast.Rollback, *ast.Savepoint, *ast.Release, *ast.RollbackTo:
+		return nil, pgerror.NotSupported("transaction control in a function, procedure or DO block")
+	case *ast.Copy, *ast.DeclareCursor, *ast.Fetch:
+		return nil, pgerror.NotSupported("%s in a function, procedure or DO block", commandName(st))
+	}
+	return st, nil
+}
+
+// commandName returns the first word of a statement, in upper case.
+func commandName(st *statement) string {
+	if tokens, err := lexer.Tokens(context.Background(), st.text); err == nil && len(tokens) > 0 {
+		return strings.ToUpper(tokens[0].Text)
+	}
+	return "this statement"
+}
+
+// scopeFor returns the scope in which a statement is bound. As in PostgreSQL, DDL cannot refer to variables.
+func scopeFor(tree ast.Statement, scope *bind.RoutineScope) *bind.RoutineScope {
+	if as, ok := tree.(*ast.CreateTableAs); ok && as.Kind == ast.PlainTable || !bind.BindsAtExecution(tree) {
+		return scope
+	}
+	return &bind.RoutineScope{}
+}
+
+// prepare returns the statement for prefix + src.SQL. Unless it is bound at execution, its plan is valid and matches
+// the types of the variables.
+func (h *routineHost) prepare(ctx context.Context, src *routine.Statement, prefix string, scope *bind.RoutineScope) (*statement, error) {
+	cached := h.plans.statement(src, func(c *cachedStatement) (ok bool) {
+		if ok = c.suits(h.trigger); ok && c.plan != nil {
+			h.params, ok = scope.Values(h.params[:0], c.plan)
+		}
+		return ok
+	})
+	isNew := cached == nil
+	if isNew {
+		if err := h.s.frame.planningMemory.Set(ctx, lexer.EstimateMemory(ctx, src.SQL)); err != nil {
+			return nil, err
+		}
+		st, err := parseNested(ctx, prefix+src.SQL)
+		if err != nil {
+			return nil, err
+		}
+		cached = newCachedStatement(st, h.trigger)
+	}
+	if !bind.BindsAtExecution(cached.tree) {
+		cached.scope = scope
+		_, err := h.s.planner.planFor(ctx, cached.statement)
+		if cached.scope = nil; err != nil {
+			return nil, err
+		}
+	}
+	if isNew && !src.Dynamic {
+		h.plans.addStatement(src, cached, lexer.EstimateMemory(ctx, src.SQL)/4+cached.plan.ExtraBytes())
+	}
+	return cached.statement, nil
+}
+
+// run executes a statement and buffers its rows. If maxRows is positive, a query ends after that many rows.
+func (h *routineHost) run(ctx context.Context, prepared *statement, scope *bind.RoutineScope, maxRows int64) (*routine.Result, error) {
+	h.steps.Yield()
+	st := *prepared // a recursive call may replan the original
+	st.scope = scopeFor(st.tree, scope)
+	r := &statementRun{s: h.s, st: &st}
+	defer func() {
+		r.close()
+		h.s.frame.effects.merge(&r.effects)
+	}()
+	if err := r.start(ctx); err != nil {
+		return nil, err
+	}
+	result := &routine.Result{Rows: &staticResult{}}
+	var rows *execute.RowBuffer
+	if r.columns != nil {
+		rows = execute.NewRowBuffer(ctx, h.s.settings.derived.execution)
+		result.Rows = rows
+	}
+	for maxRows <= 0 || r.rowCount < maxRows || r.plan == nil || !r.plan.ReadOnly {
+		row, ok, err := r.next(ctx)
+		if ok && rows != nil {
+			err = rows.Add(ctx, row[:len(r.columns)])
+		}
+		if err != nil {
+			result.Close()
+			return nil, err
+		}
+		if !ok {
+			break
+		}
+	}
+	if result.Columns = rowTypeOf(r.columns); r.plan != nil {
+		result.Outputs = r.plan.OutputArgs
+	}
+	result.Tag, result.RowCount = splitTag(r.result.Tag(r.rowCount), r.rowCount)
+	return result, nil
+}
+
+// rowTypeOf converts result columns. It returns nil for nil.
+func rowTypeOf(columns []session.Column) *datum.RowType {
+	if columns == nil {
+		return nil
+	}
+	row := &datum.RowType{Names: make([]string, len(columns)), Types: make([]datum.Type, len(columns))}
+	for i := range columns {
+		row.Names[i], row.Types[i] = columns[i].Name, columns[i].Type
+	}
+	return row
+}
+
+// splitTag splits a command tag into the command and the row count. If the tag has no count, it returns rows.
+func splitTag(tag string, rows int64) (command string, count int64) {
+	count, err := strconv.ParseInt(tag[strings.LastIndexByte(tag, ' ')+1:], 10, 64)
+	if err != nil {
+		return tag, rows
+	}
+	return strings.TrimRight(tag, " 0123456789"), count
+}
+
+// variableValues returns the parameters of a routine's statement.
+func (st *statement) variableValues(p *plan.Plan) ([]datum.Datum, error) {
+	values, ok := st.scope.Values(make([]datum.Datum, 0, len(p.Variables)), p)
+	if !ok {
+		return nil, pgerror.New(pgerror.InternalError, "the types of the variables do not match the plan")
+	}
+	return values, nil
+}
+
+// checkStatement rejects a plan that the innermost routine must not run. It accepts every plan outside routines.
+func (cs *callStack) checkStatement(st *statement, p *plan.Plan) error {
+	if cs.top == nil {
+		return nil
+	}
+	_, utility := p.Root.(*plan.Utility)
+	if lock := lockOf(p); cs.top.readOnly && (utility || !p.ReadOnly || p.Tag == plan.CallTag || lock != nil) {
+		what := p.Tag
+		switch {
+		case utility:
+			what = commandName(st)
+		case lock != nil && what == "SELECT":
+			what += " " + lock.Mode.String()
+		}
+		return pgerror.New(pgerror.FeatureNotSupported, "%s is not allowed in a non-volatile function", what)
+	}
+	for _, ref := range redefinedTables(p, st.tree) {
+		for f := cs.s.frame.outer; f != nil; f = f.outer {
+			if f.starting != nil && f.starting.plan != nil && f.starting.plan.Routines.Any() && slices.ContainsFunc(f.starting.plan.Tables, storesRowsOf(ref)) {
+				return errTableInUse(p, ref)
+			}
+		}
+	}
+	return nil
+}

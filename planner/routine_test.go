@@ -1,0 +1,148 @@
+package planner
+
+import (
+	"context"
+	"strings"
+	"testing"
+
+	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/internal/session"
+	"github.com/ssmr/ssmr/planner/execute/executetest"
+)
+
+// interfere runs a statement in another session just before the first of the given steps that follows skip others.
+func interfere(t *testing.T, w *executetest.FakeCluster, other *client, at string, skip int, statement string) (happened *bool) {
+	happened = new(bool)
+	w.SetHook(func(step string, _ object.PartitionID) error {
+		if step == at && !*happened {
+			if skip--; skip < 0 {
+				*happened = true
+				other.do(t, statement)
+			}
+		}
+		return nil
+	})
+	return happened
+}
+
+// TestRoutineTakesEffectOnce makes the commit of a routine's writes fail with a conflict. The client must see one
+// execution: one notice, one write, and no handler.
+func TestRoutineTakesEffectOnce(t *testing.T) {
+	const body = `DECLARE seen int; BEGIN
+		RAISE NOTICE 'counting';
+		SELECT n INTO seen FROM t WHERE id = 1 AND _revision > 0;
+		UPDATE t SET n = n + 1 WHERE id = 2;
+		PERFORM set_config('my.runs', current_setting('my.runs') || 'x', false) WHERE current_setting('my.count') = 'on';
+	EXCEPTION WHEN OTHERS THEN RAISE NOTICE 'caught'; END`
+	for _, c := range []struct{ name, query, want, runs string }{
+		{"function", "SELECT f()", "NOTICE 00000: counting\nf:void\n\nSELECT 1\n", "x"},
+		{"procedure", "CALL p()", "NOTICE 00000: counting\nCALL\n", "x"},
+		{"block", "DO $$" + body + "$$", "NOTICE 00000: counting\nDO\n", "x"},
+		{"function in a transaction", "BEGIN; SELECT f(); COMMIT", "BEGIN\nNOTICE 00000: counting\nf:void\n\nSELECT 1\nCOMMIT\n", ""},
+		{"block in a transaction", "BEGIN; DO $$" + body + "$$; COMMIT", "BEGIN\nNOTICE 00000: counting\nDO\nCOMMIT\n", ""},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			w := executetest.New(3)
+			options := map[string]string{"my.runs": "", "my.count": onOff(c.runs != "")} // set_config rules out a replay
+			main, other := connect(t, newBackend(t, w, serializable), options), connect(t, newBackend(t, w, serializable), nil)
+			other.do(t, "CREATE TABLE t (id int PRIMARY KEY, n int); INSERT INTO t VALUES (1, 0), (2, 0)")
+			other.do(t, "CREATE FUNCTION f() RETURNS void LANGUAGE plpgsql AS $$"+body+"$$; CREATE PROCEDURE p() LANGUAGE plpgsql AS $$"+body+"$$")
+			happened := interfere(t, w, other, "transact", 0, "UPDATE t SET n = n + 10 WHERE id = 1")
+			_ = main.query(t.Context(), c.query)
+			if got := main.take(); got != c.want || !*happened {
+				t.Errorf("conflict: %v, output:\n%s", *happened, got)
+			}
+			_ = main.query(t.Context(), "SELECT sum(n), current_setting('my.runs') FROM t")
+			if got := main.take(); !strings.Contains(got, "\n11 | "+c.runs+"\n") {
+				t.Errorf("afterwards: %s", got)
+			}
+		})
+	}
+}
+
+// onNotice is a client that calls a function for each notice.
+type onNotice struct {
+	recorder
+	call func()
+}
+
+func (c *onNotice) Notice(session.Notice) { c.call() }
+
+func connectOnNotice(t *testing.T, b *Backend, call func()) *client {
+	r := &onNotice{call: call}
+	s, err := b.Open(t.Context(), session.Startup{User: "tester", Database: "test", PID: 8, Client: r})
+	if err != nil {
+		t.Fatal(err)
+	}
+	r.format = s.Format
+	return &client{r: &r.recorder, s: s}
+}
+
+// TestRoutineSnapshots lets another session commit between two reads of a function under READ COMMITTED.
+func TestRoutineSnapshots(t *testing.T) {
+	for volatility, want := range map[string]string{"VOLATILE": "1", "STABLE": "0"} {
+		b := newBackend(t, executetest.New(3), atLevel("read committed"))
+		other := connect(t, b, nil)
+		other.do(t, "CREATE TABLE t (id int PRIMARY KEY, n int); INSERT INTO t VALUES (1, 0)")
+		other.do(t, `CREATE FUNCTION growth() RETURNS int LANGUAGE plpgsql `+volatility+` AS $$
+			DECLARE before int := (SELECT n FROM t WHERE id = 1);
+			BEGIN RAISE NOTICE 'between'; RETURN (SELECT n FROM t WHERE id = 1) - before; END $$`)
+		main := connectOnNotice(t, b, func() { other.do(t, "UPDATE t SET n = n + 1") })
+		_ = main.query(t.Context(), "SELECT growth()")
+		if got := main.take(); got != "growth:int4\n"+want+"\nSELECT 1\n" {
+			t.Errorf("%s: %s", volatility, got)
+		}
+	}
+}
+
+// TestHandlerDoesNotCatchConflict changes a row between two reads of a serializable block.
+func TestHandlerDoesNotCatchConflict(t *testing.T) {
+	b := newBackend(t, executetest.New(3), serializable)
+	other := connect(t, b, nil)
+	other.do(t, "CREATE TABLE t (id int PRIMARY KEY, n int); INSERT INTO t VALUES (1, 0), (2, 0)")
+	notices := 0
+	main := connectOnNotice(t, b, func() {
+		notices++
+		other.do(t, "UPDATE t SET n = n + 5")
+	})
+	_ = main.query(t.Context(), `DO $$ DECLARE a int; BEGIN
+		SELECT n INTO a FROM t WHERE id = 1;
+		RAISE NOTICE 'between';
+		INSERT INTO t SELECT 3, n + a FROM t WHERE id = 2;
+	EXCEPTION WHEN OTHERS THEN RAISE NOTICE 'caught'; END $$`)
+	_ = main.query(t.Context(), "SELECT n FROM t WHERE id = 3")
+	if got := main.take(); notices != 1 || got != "DO\nn:int4\n10\nSELECT 1\n" {
+		t.Errorf("%d notices: %s", notices, got)
+	}
+}
+
+// TestRoutineIsCanceled cancels an endless loop that tries to catch every error.
+func TestRoutineIsCanceled(t *testing.T) {
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	c := connectOnNotice(t, newBackend(t, executetest.New(1), Config{}), cancel)
+	err := c.query(ctx, "DO $$ BEGIN RAISE NOTICE 'started'; LOOP BEGIN LOOP END LOOP; EXCEPTION WHEN OTHERS OR query_canceled THEN END; END LOOP; END $$")
+	if sqlState(err) != pgerror.QueryCanceled {
+		t.Errorf("got %v", err)
+	}
+	c.do(t, "SELECT 1")
+}
+
+// TestRecursionIsLimited checks both limits: many shallow calls, and few calls within deep expressions.
+func TestRecursionIsLimited(t *testing.T) {
+	c := connect(t, newBackend(t, executetest.New(1), Config{}), nil)
+	c.do(t, "CREATE SEQUENCE calls")
+	for _, nesting := range []int{0, 700} {
+		call := strings.Repeat("abs(", nesting) + "f(nextval('calls'))" + strings.Repeat(")", nesting)
+		c.do(t, "CREATE OR REPLACE FUNCTION f(n bigint) RETURNS int LANGUAGE plpgsql AS $$ BEGIN RETURN "+call+"; END $$; SELECT setval('calls', 1)")
+		if err := c.query(t.Context(), "SELECT f(0)"); sqlState(err) != "54001" {
+			t.Errorf("nesting %d: %v", nesting, err)
+		}
+		c.take()
+		_ = c.query(t.Context(), "SELECT currval('calls') > 500")
+		if got := c.take(); strings.Contains(got, "\nt\n") != (nesting == 0) {
+			t.Errorf("nesting %d: more than 500 calls: %s", nesting, got)
+		}
+	}
+}

@@ -1,0 +1,97 @@
+package planner
+
+import (
+	"cmp"
+	"context"
+	"errors"
+
+	"github.com/ssmr/ssmr/planner/ast"
+	"github.com/ssmr/ssmr/planner/execute"
+	"github.com/ssmr/ssmr/planner/execute/routing"
+)
+
+// A statement that runs routines needs a transaction that the session can see, because the statements of the routines
+// join it. If the statement is alone in its implicit transaction, it owns that transaction: it commits before it
+// returns a row, so after a conflict it can always be restarted.
+
+// chooseTransaction is called before each attempt. It begins the statement's own transaction if it needs one.
+func (r *statementRun) chooseTransaction(runsRoutines bool) {
+	s := r.s
+	switch {
+	case r.ownsTxn && !runsRoutines:
+		r.endOwnTxn()
+	case runsRoutines && s.frame.alone && s.tx.txn == nil && s.tx.block != explicitBlock:
+		s.tx.txn, r.ownsTxn = s.tx.begin(s.tx.options(r.restarts > 0)), true
+	}
+}
+
+// finishOwnTxn commits the statement's own transaction if the attempt has succeeded. err is the attempt's error. A
+// conflict becomes a request to restart the statement.
+func (r *statementRun) finishOwnTxn(ctx context.Context, err error) error {
+	s, txn := r.s, r.s.tx.txn
+	if errors.Is(err, routing.ErrRestart) && !txn.Failed() {
+		return err // keep the transaction, which may have kept locks for the next attempt
+	}
+	if err == nil {
+		err = s.temporary.runOnCommitActions(ctx)
+	}
+	if err == nil && s.advisory.lost() {
+		err = txn.LocksLost()
+	}
+	if err == nil {
+		s.frame.effects = &r.effects // for deferred triggers
+		err = txn.Commit(ctx)
+		s.frame.effects = nil
+	}
+	if err == nil {
+		s.channels.apply(txn.Events().Take())
+		if r.execution != nil {
+			r.execution.MarkCommitted()
+		}
+	} else {
+		r.stop()
+	}
+	r.endOwnTxn()
+	if isConflict(err) && !s.advisory.lost() {
+		return routing.RestartOnDeadlock(routing.MarkRestartable(err))
+	}
+	return err
+}
+
+func (r *statementRun) endOwnTxn() {
+	r.s.tx.txn.Rollback()
+	r.s.tx.txn, r.ownsTxn, r.joined = nil, false, false
+	r.effects.notified = false // the notifications ended with the transaction
+}
+
+// do executes DO. In a transaction it is one replay step, like any other statement.
+func (r *statementRun) do(ctx context.Context, d *ast.Do) error {
+	frame := &r.s.frame
+	outer := frame.effects
+	frame.effects, r.joined = &r.effects, true
+	defer func() { frame.effects = outer }()
+	return r.s.routines.do(ctx, d)
+}
+
+// subtransaction names the savepoints of exception blocks. The NUL byte prevents clients from using the same name.
+const subtransaction = "\x00block"
+
+// inSubtransaction calls body. If body fails, its writes, settings, notifications and transaction-level locks are
+// rolled back. It must be called within a routine.
+func (s *Session) inSubtransaction(body func() error) error {
+	if err := s.tx.savepoint(subtransaction); err != nil {
+		return err
+	}
+	failed := body()
+	if failed != nil {
+		if err := s.rollbackTo(subtransaction); err != nil {
+			return err
+		}
+	}
+	return cmp.Or(s.releaseSavepoint(subtransaction), failed)
+}
+
+// options returns the options for the transaction's execute.Transaction. retry is true if it follows a conflict.
+func (tx *transaction) options(retry bool) execute.TransactionOptions {
+	return execute.TransactionOptions{ReadOnly: tx.modes.readOnly, ReadCommitted: readsCommitted(tx.modes.isolation), Replay: retry}
+}

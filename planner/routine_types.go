@@ -1,0 +1,137 @@
+package planner
+
+import (
+	"context"
+	"strings"
+
+	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/datum"
+	"github.com/ssmr/ssmr/internal/expr"
+	"github.com/ssmr/ssmr/planner/bind"
+	"github.com/ssmr/ssmr/planner/dialect"
+	"github.com/ssmr/ssmr/planner/routine"
+)
+
+// ResolveType implements routine.Host.
+func (h *routineHost) ResolveType(ctx context.Context, name string) (routine.Type, error) {
+	s, cache := h.s, h.plans
+	snap := s.names.snapshot()
+	if t, ok := cache.types[name]; ok && cache.typesIn == snap && cache.typesPath == s.names.path.key {
+		return t, nil
+	}
+	t, err := s.resolveType(ctx, snap, name)
+	if dependsOnCatalog(err) && s.catalog.refresh(ctx) == nil {
+		snap = s.names.snapshot()
+		t, err = s.resolveType(ctx, snap, name)
+	}
+	const entryBytes = 128
+	if err == nil && cache.reserve(entryBytes+int64(len(name))) {
+		if cache.typesIn != snap || cache.typesPath != s.names.path.key {
+			cache.types, cache.typesIn, cache.typesPath = make(map[string]routine.Type), snap, s.names.path.key
+		}
+		cache.types[strings.Clone(name)] = t
+	}
+	return t, h.note(err)
+}
+
+// resolveType looks up the type of a variable in snap.
+func (s *Session) resolveType(ctx context.Context, snap *catalog.Snapshot, name string) (routine.Type, error) {
+	parsed, err := dialect.ParseVariableType(ctx, name)
+	if err != nil {
+		return routine.Type{}, withoutPosition(err)
+	}
+	b := bind.New(ctx, bind.Config{Catalog: snap, SearchPath: s.names.path.schemas, TempSchema: s.names.tempSchema, Database: s.conn.Database})
+	t, err := b.Names.VariableType(parsed)
+	return t, withoutPosition(err)
+}
+
+// Fields implements routine.Host.
+func (h *routineHost) Fields(t datum.Type) *datum.RowType { return fieldsIn(h.s.catalog.current(), t) }
+
+func fieldsIn(snap *catalog.Snapshot, t datum.Type) *datum.RowType {
+	if c := snap.Composite(t); c != nil {
+		return &c.RowType
+	}
+	return nil
+}
+
+// Text implements routine.Host.
+func (h *routineHost) Text(v routine.Value) (string, error) {
+	format := *h.s.settings.derived.format
+	format.Meter = &h.steps
+	text := datum.AppendTextMetered(nil, &v.Datum, v.Type.Type, &format, format.Meter)
+	return string(text), datum.ChargeBytes(format.Meter, len(text))
+}
+
+// Assign implements routine.Host.
+func (h *routineHost) Assign(ctx context.Context, v routine.Value, to routine.Type) (datum.Datum, error) {
+	defer h.s.frame.valueMemory.Release()
+	d, err := h.assign(ctx, v, to)
+	return d, h.note(err)
+}
+
+func (h *routineHost) assign(ctx context.Context, v routine.Value, to routine.Type) (datum.Datum, error) {
+	d, err := h.convert(ctx, v, to)
+	if err != nil || to.Domain == 0 {
+		return d, err
+	}
+	checks := catalog.ChainOf(to.Domain, h.s.catalog.current().Definitions).Checks()
+	domain := catalog.ColumnDomain{OID: to.Domain, Checks: checks, Array: to.DomainArray}
+	x, err := domain.WithChecks(expr.NewParam(0, to.Type))
+	if err != nil {
+		return d, err
+	}
+	return h.s.routines.evaluate(ctx, x, []datum.Datum{d})
+}
+
+// convert applies an assignment cast. If there is none, it converts the value through its text form.
+func (h *routineHost) convert(ctx context.Context, v routine.Value, to routine.Type) (datum.Datum, error) {
+	from := v.Type.Type
+	if from == datum.Unknown {
+		from = datum.Text
+	}
+	row, _ := v.Datum.Record()
+	switch {
+	case v.Datum.IsNull():
+		return datum.Null, nil
+	case row != nil && to.Type.Kind() == datum.KindRecord:
+		return h.convertRow(ctx, v.Datum, to)
+	case from == to.Type:
+		return v.Datum, nil
+	case expr.CanCoerce(from, to.Type, expr.Assignment):
+		x, err := expr.Coerce(expr.NewParam(0, from), to.Type, expr.Assignment)
+		if err != nil {
+			return datum.Null, err
+		}
+		return h.s.routines.evaluate(ctx, x, []datum.Datum{v.Datum})
+	}
+	text, err := h.Text(v)
+	if err != nil {
+		return datum.Null, err
+	}
+	format := *h.s.settings.derived.format
+	format.Meter, format.Reserve = &h.steps, h.s.frame.reserve
+	d, err := datum.ParseText(text, to.Type, &format)
+	return d, h.s.catalog.current().ResolveTypeNames(err)
+}
+
+// convertRow converts the fields of a row by position. Missing fields become NULL, and extra fields are dropped.
+func (h *routineHost) convertRow(ctx context.Context, d datum.Datum, to routine.Type) (datum.Datum, error) {
+	from, values := d.Record()
+	want := h.s.catalog.current().Composite(to.Type)
+	if want == nil && to.Fields != nil {
+		want = &datum.Composite{RowType: *to.Fields}
+	}
+	if want == nil || want.Check == nil && routine.SameFields(from, &want.RowType) {
+		return d, nil
+	}
+	fields := make([]datum.Datum, len(want.Types))
+	for i := range min(len(fields), len(values)) {
+		var err error
+		field := routine.Type{TypeRef: catalog.TypeRef{Type: want.Types[i]}}
+		if fields[i], err = h.convert(ctx, routine.ValueOf(values[i], from.Types[i]), field); err != nil {
+			return datum.Null, err
+		}
+	}
+	return want.New(fields)
+}
