@@ -76,6 +76,9 @@ func skipsCall(c *routine.Call) bool {
 func (cs *callStack) call(ctx context.Context, c *routine.Call, body func(program, *routineHost) error) error {
 	s, r := cs.s, c.Routine.Routine
 	h := &routineHost{s: s, plans: &cs.cache, trigger: c.Trigger, readOnly: r.Volatility != catalog.VolatileRoutine}
+	if c.Trigger != nil {
+		c.Trigger.Schema = s.catalog.current().SchemaName(c.Trigger.Table.Schema)
+	}
 	run := func() error {
 		restore, err := s.settings.applyClauses(r.Settings)
 		defer restore()

@@ -29,6 +29,7 @@ type Call struct {
 type TriggerEvent struct {
 	Name      string
 	Table     *catalog.Table
+	Schema    string // the name of the table's schema; the Caller sets it
 	When      string // BEFORE, AFTER or INSTEAD OF
 	Level     string // ROW or STATEMENT
 	Operation string // INSERT, UPDATE, DELETE or TRUNCATE

@@ -1,0 +1,124 @@
+package plpgsql
+
+import (
+	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/datum"
+	"github.com/ssmr/ssmr/planner/routine"
+)
+
+// polymorphicType describes a type such as anyelement. The types of one family are resolved together.
+type polymorphicType struct {
+	family  string
+	isArray bool
+}
+
+// polymorphicTypes is indexed by OID.
+var polymorphicTypes = map[uint32]polymorphicType{
+	2283: {"anyelement", false},
+	2776: {"anyelement", false}, // anynonarray
+	3500: {"anyelement", false}, // anyenum
+	2277: {"anyelement", true},
+	5077: {"anycompatible", false},
+	5079: {"anycompatible", false}, // anycompatiblenonarray
+	5078: {"anycompatible", true},
+}
+
+// triggerVariables declares the variables of a trigger function, in the order of triggerValues.
+var triggerVariables = [...]variable{
+	{name: "new"}, {name: "old"}, {name: "tg_name"}, {name: "tg_when"}, {name: "tg_level"}, {name: "tg_op"}, {name: "tg_relid"},
+	{name: "tg_relname"}, {name: "tg_table_name"}, {name: "tg_table_schema"}, {name: "tg_nargs"}, {name: "tg_argv"},
+}
+
+func triggerValues(e *routine.TriggerEvent) [len(triggerVariables)]routine.Value {
+	row := typeOf(datum.Record)
+	row.Fields = e.RowType
+	name := func(s string) routine.Value { return valueOf(datum.NewText(s), datum.Name) }
+	var argv datum.Datum
+	if len(e.Args) > 0 {
+		args := make([]datum.Datum, len(e.Args))
+		for i, arg := range e.Args {
+			args[i] = datum.NewText(arg)
+		}
+		argv = datum.NewArrayDims(datum.Text, []datum.Dim{{Len: int32(len(args)), Lower: 0}}, args)
+	}
+	return [...]routine.Value{
+		{Datum: e.New, Type: row}, {Datum: e.Old, Type: row}, name(e.Name), textValue(e.When), textValue(e.Level),
+		textValue(e.Operation), valueOf(datum.NewInt(int64(e.Table.OID)), datum.OID), name(e.Table.Name), name(e.Table.Name),
+		name(e.Schema), valueOf(datum.NewInt(int64(len(e.Args))), datum.Int4), valueOf(argv, datum.TextArray),
+	}
+}
+
+// storeArguments initializes the arguments and the implicit variables, and determines the result type.
+func (f *frame) storeArguments(c *routine.Call) error {
+	if f.prog.kind == triggerFunction {
+		values := triggerValues(c.Trigger)
+		f.result.typ = values[0].Type
+		for i := range values {
+			if err := f.define(f.prog.implicit+i, values[i]); err != nil {
+				return err
+			}
+		}
+		return nil
+	}
+	r, input := c.Routine.Routine, 0
+	for i, arg := range r.Args {
+		v := routine.Value{Type: routine.Type{TypeRef: arg.Type}}
+		if arg.Mode.IsInput() {
+			v = valueOf(c.Args[input], c.ArgTypes[input].WithMod(-1))
+			v.Type.Domain = arg.Type.Domain
+			input++
+		} else if p, ok := polymorphicTypes[arg.Type.Type.OID]; ok {
+			v.Type.Type = p.resolve(r, c.ArgTypes)
+		}
+		v.Type = f.withFields(v.Type)
+		if err := f.define(i, v); err != nil {
+			return err
+		}
+		if v.Type.Type.Is(datum.Record) {
+			f.vars.slots[i].declared.Fields = nil
+		}
+	}
+	f.result.typ = f.withFields(routine.Type{TypeRef: catalog.TypeRef{Type: c.Returns, Domain: r.Returns.Domain}, Fields: c.Columns})
+	if f.prog.outputsAreRow() {
+		f.result.typ.Fields = f.outputColumns(r)
+	}
+	if f.prog.implicit >= 0 {
+		return f.define(f.prog.implicit, routine.Value{Type: f.result.typ})
+	}
+	return nil
+}
+
+// define sets the type and the value of a variable.
+func (f *frame) define(slot int, v routine.Value) error {
+	f.vars.slots[slot].declared = v.Type
+	return f.store(slot, v)
+}
+
+// resolve returns the type that p stands for in a call with the given input types.
+func (p polymorphicType) resolve(r *catalog.Routine, inputs []datum.Type) datum.Type {
+	for _, arg := range r.Args {
+		if !arg.Mode.IsInput() {
+			continue
+		}
+		t := inputs[0].WithMod(-1)
+		inputs = inputs[1:]
+		switch other := polymorphicTypes[arg.Type.Type.OID]; {
+		case other.family != p.family:
+			continue
+		case other.isArray && !p.isArray:
+			t, _ = t.Elem()
+		case !other.isArray && p.isArray:
+			t, _ = t.Array()
+		}
+		return t
+	}
+	return datum.Text // CREATE FUNCTION rejects such a signature
+}
+
+// withFields fills in the fields of a composite type.
+func (f *frame) withFields(t routine.Type) routine.Type {
+	if t.Fields == nil && t.Type.IsComposite() {
+		t.Fields = f.host.Fields(t.Type)
+	}
+	return t
+}

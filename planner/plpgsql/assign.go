@@ -1,0 +1,304 @@
+package plpgsql
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/ssmr/ssmr/internal/datum"
+	"github.com/ssmr/ssmr/internal/expr"
+	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/planner/routine"
+)
+
+// assignment is target := value.
+type assignment struct {
+	target target
+	value  *sqlText
+}
+
+func (p *parser) assignment() *assignment {
+	start := p.i
+	a := &assignment{target: p.target()}
+	for p.at("[", ".") {
+		if p.accept(".") {
+			a.target.path = append(a.target.path, selector{field: p.name()})
+		} else {
+			a.target.path = append(a.target.path, p.subscripts())
+		}
+		if len(a.target.path) > maxNesting {
+			p.fail(errTooDeep())
+		}
+	}
+	p.expectOneOf(":=", "=")
+	if a.value = p.expression(";"); a.value.context != "" {
+		a.value.context = quotedContext("SQL statement", p.textSince(start))
+	}
+	return a
+}
+
+func (p *parser) subscripts() (s selector) {
+	for p.accept("[") {
+		var x subscript
+		if !p.at(":") {
+			x.upper = p.expression("]", ":")
+		}
+		if x.hasColon = p.accept(":"); x.hasColon {
+			x.lower, x.upper, s.isSlice = x.upper, nil, true
+			if !p.at("]") {
+				x.upper = p.expression("]")
+			}
+		}
+		p.expect("]")
+		s.subscripts = append(s.subscripts, x)
+	}
+	return s
+}
+
+// target parses a variable or one of its fields, as the destination of a value.
+func (p *parser) target() target { return p.resolveTarget(p.dottedName()) }
+
+func (p *parser) resolveTarget(name []string) target {
+	slot, used, ok := p.lookup(name)
+	switch {
+	case !ok:
+		p.reject(pgerror.SyntaxError, "%q is not a known variable", strings.Join(name, "."))
+	case p.prog.variables[slot].constant:
+		p.fail(errConstant(p.prog.variables[slot]))
+	}
+	return fieldTarget(slot, name[used:])
+}
+
+func fieldTarget(slot int, fields []string) target {
+	t := target{slot: slot}
+	for _, field := range fields {
+		t.path = append(t.path, selector{field: field})
+	}
+	return t
+}
+
+func errConstant(v *variable) error {
+	return pgerror.New(errorInAssignment, "variable %q is declared CONSTANT", v.name)
+}
+
+func (p *parser) targets() (list []target) {
+	for more := true; more; more = p.accept(",") {
+		list = append(list, p.target())
+	}
+	return list
+}
+
+func (a *assignment) execute(f *frame) (*jump, error) {
+	v, err := f.evaluate(a.value)
+	if err != nil {
+		return nil, err
+	}
+	return nil, f.assign(a.target, v)
+}
+
+func (f *frame) assign(t target, v routine.Value) (err error) {
+	if len(t.path) > 0 {
+		if v, err = f.replacePart(f.prog.variables[t.slot].name, f.vars.Value(t.slot), t.path, v); err != nil {
+			return err
+		}
+	}
+	return f.assignVariable(t.slot, v)
+}
+
+func (f *frame) assignVariable(slot int, v routine.Value) error {
+	v, err := f.convert(v, f.vars.slots[slot].declared)
+	if err != nil {
+		return err
+	}
+	if decl := f.prog.variables[slot]; decl.notNull && v.Datum.IsNull() {
+		return pgerror.New(pgerror.NullValueNotAllowed, "null value cannot be assigned to variable %q declared NOT NULL", decl.name)
+	}
+	return f.store(slot, v)
+}
+
+// isRowTarget reports whether targets is a single row variable, which receives all columns of a row.
+func (f *frame) isRowTarget(targets []target) bool {
+	return len(targets) == 1 && len(targets[0].path) == 0 && isRow(f.vars.slots[targets[0].slot].declared)
+}
+
+// assignRow assigns a row to a row variable, or its columns to a list of targets. A nil row stands for NULLs. Surplus
+// columns are ignored, and surplus targets are set to NULL.
+func (f *frame) assignRow(targets []target, columns *datum.RowType, row []datum.Datum) error {
+	if f.isRowTarget(targets) {
+		fields := make([]datum.Datum, len(columns.Types))
+		copy(fields, row)
+		d, err := datum.NewRecord(columns, fields)
+		if err != nil {
+			return err
+		}
+		return f.assignVariable(targets[0].slot, valueOf(d, datum.Record))
+	}
+	for i, t := range targets {
+		if err := f.assign(t, column(columns, row, i)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// column returns a column of a row, or NULL if the row is too short.
+func column(columns *datum.RowType, row []datum.Datum, i int) routine.Value {
+	if i >= len(row) {
+		return routine.Value{Type: typeOf(datum.Unknown)}
+	}
+	return valueOf(row[i], columns.Types[i])
+}
+
+// convert converts a value for assignment to a variable of the given type.
+func (f *frame) convert(v routine.Value, to routine.Type) (routine.Value, error) {
+	columns, row := v.Datum.Record()
+	switch anyRow := to.Fields == nil && to.Type.Is(datum.Record); {
+	case anyRow && columns != nil:
+		v.Type.Fields = columns
+		return v, nil
+	case anyRow && !v.Datum.IsNull():
+		return v, pgerror.New(pgerror.DatatypeMismatch, "cannot assign non-composite value to a record variable")
+	case anyRow && v.Type.Fields != nil:
+		return v, nil
+	case v.Datum.IsNull() && to.Domain == 0:
+		return routine.Value{Type: to}, nil
+	case columns != nil && to.Fields != nil:
+		d, err := f.convertFields(columns, row, to.Fields)
+		if v = (routine.Value{Datum: d, Type: to}); err != nil || to.Domain == 0 {
+			return v, err
+		}
+		v.Type.Domain = 0 // the host checks the domain's constraints
+	case columns == nil && to.Domain == 0 && v.Type.Type.Is(to.Type) && (to.Type.Mod < 0 || v.Type.Type == to.Type):
+		return routine.Value{Datum: v.Datum, Type: to}, nil
+	}
+	d, err := f.host.Assign(f.ctx, v, to)
+	if fields, _ := d.Record(); fields != nil {
+		to.Fields = fields
+	}
+	return routine.Value{Datum: d, Type: to}, err
+}
+
+// convertFields builds a row of the given type from the columns of another row, by position.
+func (f *frame) convertFields(columns *datum.RowType, row []datum.Datum, to *datum.RowType) (datum.Datum, error) {
+	fields := make([]datum.Datum, len(to.Types))
+	for i, t := range to.Types {
+		v, err := f.convert(column(columns, row, i), typeOf(t))
+		if err != nil {
+			return datum.Datum{}, err
+		}
+		fields[i] = v.Datum
+	}
+	return datum.NewRecord(to, fields)
+}
+
+// replacePart returns a copy of whole in which v replaces the part that path selects. name is for error messages.
+func (f *frame) replacePart(name string, whole routine.Value, path []selector, v routine.Value) (routine.Value, error) {
+	switch {
+	case len(path) == 0:
+		return f.convert(v, whole.Type)
+	case path[0].subscripts != nil:
+		return f.replaceElements(name, whole, path, v)
+	}
+	whole.Type = f.withFields(whole.Type)
+	field, columns := path[0].field, whole.Type.Fields
+	switch {
+	case !isRow(whole.Type):
+		return v, pgerror.New(pgerror.SyntaxError, "%q is not a known variable", name+"."+field)
+	case columns == nil:
+		return v, pgerror.New(pgerror.ObjectNotInPrerequisiteState, "record %q is not assigned yet", name).
+			WithDetail("The tuple structure of a not-yet-assigned record is indeterminate.")
+	}
+	i := slices.Index(columns.Names, field)
+	if i < 0 {
+		return v, pgerror.New(pgerror.UndefinedColumn, "record %q has no field %q", name, field)
+	}
+	_, old := whole.Datum.Record()
+	fields := make([]datum.Datum, len(columns.Names))
+	copy(fields, old)
+	v, err := f.replacePart(field, valueOf(fields[i], columns.Types[i]), path[1:], v)
+	if err != nil {
+		return v, err
+	}
+	fields[i] = v.Datum
+	whole.Datum, err = datum.NewRecord(columns, fields)
+	whole.Type.Domain = 0
+	return whole, err
+}
+
+// replaceElements is replacePart for a path that starts with subscripts.
+func (f *frame) replaceElements(name string, whole routine.Value, path []selector, v routine.Value) (routine.Value, error) {
+	t, isSlice := whole.Type.Type, path[0].isSlice
+	partType, isArray := t.Elem()
+	switch {
+	case !isArray && !t.Is(datum.JSONB):
+		return v, pgerror.New(pgerror.DatatypeMismatch, "cannot subscript type %s because it does not support subscripting", t.WithMod(-1))
+	case !isArray || isSlice:
+		partType = t
+	}
+	indexes, err := f.indexes(path[0])
+	if err != nil {
+		return v, err
+	}
+	old, part := expr.NewConst(whole.Datum, t), routine.Value{Type: typeOf(partType)}
+	if len(path) > 1 && isArray && !isSlice {
+		d, err := f.compute(expr.NewSubscript(old, slices.Clone(indexes)...))
+		if err != nil {
+			return v, err
+		}
+		part = valueOf(d, partType)
+	}
+	if v, err = f.replacePart(name, part, path[1:], v); err != nil {
+		return v, err
+	}
+	build := expr.NewElementAssignment
+	if isSlice {
+		build = expr.NewSliceAssignment
+	}
+	d, err := f.compute(build(old, expr.NewConst(v.Datum, partType), indexes))
+	return valueOf(d, t), err
+}
+
+// indexes evaluates subscripts. For a slice it returns pairs of bounds, in which an omitted bound is nil.
+func (f *frame) indexes(s selector) (list []expr.Expr, err error) {
+	for _, x := range s.subscripts {
+		bounds := []*sqlText{x.upper}
+		if x.hasColon {
+			bounds = []*sqlText{x.lower, x.upper}
+		} else if s.isSlice {
+			list = append(list, expr.NewConst(datum.NewInt(1), datum.Int4))
+		}
+		for _, bound := range bounds {
+			if bound == nil {
+				list = append(list, nil)
+				continue
+			}
+			v, err := f.evaluate(bound)
+			if err != nil {
+				return nil, err
+			}
+			list = append(list, expr.NewConst(v.Datum, v.Type.Type))
+		}
+	}
+	return list, nil
+}
+
+// compute evaluates a built-in expression over constants. It takes the results of the expression's constructor.
+func (f *frame) compute(e expr.Expr, err error) (datum.Datum, error) {
+	if err != nil {
+		return datum.Datum{}, err
+	}
+	var env expr.Env
+	var reserved int64
+	env.Interrupt = f.ctx
+	env.Reserve = func(bytes int64) error {
+		err := f.host.Reserve(f.ctx, bytes)
+		if err == nil {
+			reserved += bytes
+		}
+		return err
+	}
+	d, err := e.Eval(&env)
+	if reserved > 0 {
+		_ = f.host.Reserve(f.ctx, -reserved) // releasing cannot fail
+	}
+	return d, err
+}

@@ -1,0 +1,82 @@
+package plpgsql
+
+import (
+	"strconv"
+	"strings"
+
+	"github.com/ssmr/ssmr/internal/datum"
+	"github.com/ssmr/ssmr/planner/routine"
+)
+
+// variables holds the values of a frame. It implements routine.Variables for the SQL text that is being executed.
+type variables struct {
+	slots []slot
+	scope *scope
+	// used is the memory of the values, and reserved is the amount that is charged to the session.
+	used, reserved int64
+}
+
+type slot struct {
+	declared routine.Type
+	value    routine.Value // for a record variable, its type has the fields of the current row
+	bytes    int64
+}
+
+// Lookup implements routine.Variables.
+func (v *variables) Lookup(name []string) (slot, used int, ok bool) {
+	return v.scope.lookup(name, func(slot int) bool { return isRow(v.slots[slot].value.Type) })
+}
+
+// Value implements routine.Variables.
+func (v *variables) Value(slot int) routine.Value { return v.slots[slot].value }
+
+// reservationStep is the granularity of reservations. A call whose variables stay below it reserves nothing.
+const reservationStep = 4 << 10
+
+// store sets a variable to a value that has its type. If the memory is not available, the variable is unchanged.
+func (f *frame) store(slot int, value routine.Value) error {
+	v, s := &f.vars, &f.vars.slots[slot]
+	bytes := value.Datum.MemoryBytes()
+	used := v.used + bytes - s.bytes
+	if need := used / reservationStep * reservationStep; need > v.reserved || need < v.reserved-reservationStep {
+		if err := f.host.Reserve(f.ctx, need-v.reserved); err != nil {
+			return err
+		}
+		v.reserved = need
+	}
+	s.value, s.bytes, v.used = value, bytes, used
+	return nil
+}
+
+func (f *frame) setFound(found bool) {
+	f.vars.slots[f.prog.found].value = routine.Value{Datum: datum.NewBool(found), Type: typeOf(datum.Bool)}
+}
+
+// usingValues holds the values of EXECUTE ... USING, which the statement refers to as $1, $2 and so on.
+type usingValues []routine.Value
+
+// Lookup implements routine.Variables.
+func (u usingValues) Lookup(name []string) (slot, used int, ok bool) {
+	digits, isParameter := strings.CutPrefix(name[0], "$")
+	n, err := strconv.Atoi(digits)
+	return n - 1, 1, isParameter && err == nil && n >= 1 && n <= len(u)
+}
+
+// Value implements routine.Variables.
+func (u usingValues) Value(slot int) routine.Value { return u[slot] }
+
+func typeOf(t datum.Type) (typ routine.Type) {
+	typ.Type = t
+	return typ
+}
+
+func isRow(t routine.Type) bool { return t.Fields != nil || t.Type.Kind() == datum.KindRecord }
+
+// valueOf returns a datum with its type. A row value supplies its own fields.
+func valueOf(d datum.Datum, t datum.Type) routine.Value {
+	v := routine.Value{Datum: d, Type: typeOf(t)}
+	v.Type.Fields, _ = d.Record()
+	return v
+}
+
+func textValue(text string) routine.Value { return valueOf(datum.NewText(text), datum.Text) }

@@ -1,0 +1,89 @@
+//go:build integration
+
+package pgcompare
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/jackc/pgx/v5/pgconn"
+
+	"github.com/ssmr/ssmr/tests/harness"
+)
+
+// TestPLpgSQL compares more than TestMatchesPostgres does: also the notices, and the message, detail, hint and CONTEXT
+// of each error. Its files may have statements with several lines between $$ quotes.
+func TestPLpgSQL(t *testing.T) {
+	t.Parallel()
+	files, err := filepath.Glob("testdata/plpgsql/*.sql")
+	if err != nil || len(files) == 0 {
+		t.Fatalf("no statements: %v", err)
+	}
+	ours := dialTranscriber(t, harness.Start(t, 1).Nodes[0].DSN())
+	theirs := dialTranscriber(t, fmt.Sprintf("postgres://postgres@%s/postgres?sslmode=disable", harness.StartPostgres(t, 1)))
+	for _, file := range files {
+		text, err := os.ReadFile(file)
+		if err != nil {
+			t.Fatal(err)
+		}
+		sql := ""
+		for line := range strings.Lines(string(text)) {
+			if sql += line; !strings.HasSuffix(line, ";\n") || strings.Count(sql, "$$")%2 != 0 {
+				continue
+			}
+			if got, want := ours.run(t, sql), theirs.run(t, sql); got != want {
+				t.Errorf("%s: %s\nssmr:\n%s\nPostgreSQL:\n%s", file, sql, got, want)
+			}
+			sql = ""
+		}
+	}
+}
+
+// transcriber is a connection that describes all that a statement sends to the client.
+type transcriber struct {
+	conn *pgconn.PgConn
+	out  strings.Builder
+}
+
+func dialTranscriber(t *testing.T, dsn string) *transcriber {
+	c := &transcriber{}
+	cfg, err := pgconn.ParseConfig(dsn)
+	if err != nil {
+		t.Fatal(err)
+	}
+	cfg.OnNotice = func(_ *pgconn.PgConn, n *pgconn.Notice) {
+		fmt.Fprintln(&c.out, n.Severity, n.Code, n.Message, n.Detail, n.Hint)
+	}
+	if c.conn, err = pgconn.ConnectConfig(t.Context(), cfg); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = c.conn.Close(context.Background()) })
+	return c
+}
+
+func (c *transcriber) run(t *testing.T, sql string) string {
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	c.out.Reset()
+	results, err := c.conn.Exec(ctx, sql).ReadAll()
+	if e, ok := errors.AsType[*pgconn.PgError](err); ok {
+		// ssmr reports the line of every error in a body, where PostgreSQL often reports a position instead.
+		if strings.Contains(e.Where, "compilation of") {
+			e.Where = ""
+		}
+		fmt.Fprintln(&c.out, e.Code, e.Message, e.Detail, e.Hint, e.Where)
+		return c.out.String()
+	} else if err != nil {
+		t.Fatalf("%s: %v", sql, err)
+	}
+	for _, r := range results {
+		fmt.Fprintf(&c.out, "%s %q\n", r.CommandTag, r.Rows)
+	}
+	return c.out.String()
+}
