@@ -2,6 +2,8 @@ package define
 
 import (
 	"cmp"
+	"maps"
+	"math"
 	"slices"
 	"strings"
 
@@ -68,7 +70,7 @@ func (b *binder) createRoutine(s *ast.CreateRoutine) (*plan.Plan, error) {
 	}
 	d, err := b.routineDefinition(schema, r, s.Replace)
 	if err == nil {
-		err = b.checkBody(d, s.BodyPos)
+		err = b.checkBody(*d)
 	}
 	if err != nil {
 		return nil, b.Privileges.ErrorOr(err)
@@ -76,9 +78,18 @@ func (b *binder) createRoutine(s *ast.CreateRoutine) (*plan.Plan, error) {
 	return b.storeDefinition(tag, d), nil
 }
 
-// checkBody validates the body of a new routine.
-func (b *binder) checkBody(d *catalog.Definition, start ast.Pos) error {
-	return nil
+// checkBody validates the body of a new routine. The body may call the routine itself.
+func (b *binder) checkBody(d catalog.Definition) error {
+	if b.Config.CheckRoutine == nil {
+		return nil
+	}
+	d.OID = cmp.Or(d.OID, math.MaxInt32) // a new routine has no OID yet
+	snap := *b.Config.Catalog
+	snap.Definitions = map[object.OID]*catalog.Definition{}
+	maps.Copy(snap.Definitions, b.Config.Catalog.Definitions)
+	snap.Definitions[d.OID] = &d
+	snap.IndexOverloads()
+	return b.Config.CheckRoutine(b.Context, &snap, &d)
 }
 
 // storeDefinition returns the plan that creates or replaces d.
