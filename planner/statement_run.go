@@ -159,7 +159,7 @@ func (r *statementRun) startOnce(ctx context.Context) error {
 		return err
 	}
 	_, isDo := r.st.tree.(*ast.Do)
-	r.chooseTransaction(isDo || p.Routines.Any())
+	r.chooseTransaction(isDo || p.Routines.Any() || ddlRunsRoutines(p))
 	if u, ok := p.Root.(*plan.Utility); ok {
 		return r.utility(ctx, u)
 	}
