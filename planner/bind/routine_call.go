@@ -95,11 +95,17 @@ func (b *ExprBinder) resolveFunction(e *ast.Call, matches []routineMatch, p *Cla
 	switch choice := b.chooseRoutine(e, args, matches, p); {
 	case choice >= 0:
 		return &matches[choice], args, nil
+	case choice == expr.NoCandidate && len(matches) == 1 && onlyUnknown(args): // binding reports the undetermined polymorphic type
+		return &matches[0], args, nil
 	case choice == expr.BuiltinCandidate, choice == expr.NoCandidate && builtinsAccept(e):
 		return nil, args, nil
 	default:
 		return nil, nil, unresolvedCallError("function", e, args, choice)
 	}
+}
+
+func onlyUnknown(args []expr.Expr) bool {
+	return !slices.ContainsFunc(args, func(x expr.Expr) bool { return x.Type() != datum.Unknown })
 }
 
 // functionCall builds the call of a function that e was resolved to.

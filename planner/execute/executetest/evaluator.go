@@ -97,6 +97,7 @@ func (m *evaluator) set(over, row []datum.Datum) ([]datum.Datum, error) {
 	if err != nil {
 		return nil, err
 	}
+	rules.OmitRoutines()
 	if err := rules.Test(&m.env); err != nil {
 		return nil, err
 	}
