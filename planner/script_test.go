@@ -343,6 +343,9 @@ func sharedPlanCount(c *plancache.Cache) (n int) {
 
 func runScript(t *testing.T, path string, plans *plancache.Cache) {
 	w := executetest.New(4)
+	if strings.Contains(path, "routine") {
+		w.UseNewestFormat()
+	}
 	w.ChunkRows = 3
 	w.Choose = func(r routing.PlacementRequest) ([]object.PartitionID, error) {
 		out := make([]object.PartitionID, len(r.Rows))

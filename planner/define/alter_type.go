@@ -7,6 +7,7 @@ import (
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/expr"
+	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/planner/ast"
 	"github.com/ssmr/ssmr/planner/bind"
@@ -372,6 +373,21 @@ func (a *tableAlterer) rebindExpressions(i int) error {
 	})
 }
 
+// spellOutCall replaces a decoded call of a user-defined function, which has no name, by its text with the qualified name.
+func (b *binder) spellOutCall(x expr.Expr) (expr.Expr, error) {
+	call, ok := x.(*expr.RoutineCall)
+	if !ok {
+		return x, nil
+	}
+	d := b.Config.Catalog.Definitions[object.OID(call.OID)]
+	if d == nil || d.Routine == nil {
+		return nil, pgerror.New(pgerror.UndefinedFunction, "function with OID %d does not exist", call.OID)
+	}
+	named := *call
+	named.Name = d.Routine.Name
+	return expr.NewVerbatim(0, call.Typ, expr.QuoteIdent(b.Names.SchemaName(d.Schema))+"."+expr.Format(&named), expr.VerbatimCall), nil
+}
+
 // rebindExpr binds an encoded expression again if it reads the column.
 func (a *tableAlterer) rebindExpr(encoded *[]byte, column int, condition bool) error {
 	if reads, err := readsColumn(*encoded, column); err != nil || !reads {
@@ -382,6 +398,9 @@ func (a *tableAlterer) rebindExpr(encoded *[]byte, column int, condition bool) e
 		return err
 	}
 	b := a.binder
+	if x, err = expr.Rewrite(x, b.spellOutCall); err != nil {
+		return err
+	}
 	stmt, err := b.Config.Parse(b.Context, "SELECT ("+expr.Format(x)+"\n)")
 	if err != nil {
 		return bind.WithoutPosition(err)

@@ -104,6 +104,9 @@ func (n *globalIndex) key(values []datum.Datum) string {
 		if names[at], texts[at] = expr.Format(n.keys[i]), "null"; !values[i].IsNull() {
 			texts[at] = datum.TextOf(values[i], n.entryTable.Columns[i].Type, nil)
 		}
+		if expr.HasRoutine(n.keys[i]) { // the encoding has no function names
+			names[at] = n.index.Keys[at].Value.Text
+		}
 	}
 	return command.KeyText(names, texts)
 }

@@ -34,7 +34,11 @@ func indexColumns(c *classRow) []attribute {
 		}
 		name := "expr"
 		if e, err := expr.Decode(k.Value.Expr); err == nil {
-			if f, _, ok := strings.Cut(expr.Format(e), "("); ok && f != "" {
+			written := expr.Format(e)
+			if expr.HasRoutine(e) { // the encoding has no function names
+				written = k.Value.Text
+			}
+			if f, _, ok := strings.Cut(written, "("); ok && f != "" {
 				name = f
 			}
 		}

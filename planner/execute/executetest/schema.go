@@ -10,6 +10,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/internal/rowlocks"
@@ -461,3 +462,11 @@ func (v statusSource) CacheStats() catalog.CacheStats {
 }
 
 func (v statusSource) Self() object.NodeID { return "one" }
+
+// UseNewestFormat gives the cluster the newest format version, so that it accepts every statement.
+func (w *FakeCluster) UseNewestFormat() *FakeCluster {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.change(func(s *catalog.Snapshot) { s.Cluster.Version = format.Version })
+	return w
+}
