@@ -56,7 +56,7 @@ create schema elsewhere;
 alter function label(bigint) set schema elsewhere;
 alter function upto rename to counted;
 select * from labelled;
-select pg_get_viewdef('labelled');
+select pg_get_viewdef('labelled', true);
 drop function counted;
 create view checked as select id, n from things where permitted(id * 400) with check option;
 insert into checked values (9, 9);
