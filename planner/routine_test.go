@@ -43,7 +43,7 @@ func TestRoutineTakesEffectOnce(t *testing.T) {
 		{"block in a transaction", "BEGIN; DO $$" + body + "$$; COMMIT", "BEGIN\nNOTICE 00000: counting\nDO\nCOMMIT\n", ""},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			w := executetest.New(3)
+			w := executetest.New(3).UseNewestFormat()
 			options := map[string]string{"my.runs": "", "my.count": onOff(c.runs != "")} // set_config rules out a replay
 			main, other := connect(t, newBackend(t, w, serializable), options), connect(t, newBackend(t, w, serializable), nil)
 			other.do(t, "CREATE TABLE t (id int PRIMARY KEY, n int); INSERT INTO t VALUES (1, 0), (2, 0)")
@@ -82,7 +82,7 @@ func connectOnNotice(t *testing.T, b *Backend, call func()) *client {
 // TestRoutineSnapshots lets another session commit between two reads of a function under READ COMMITTED.
 func TestRoutineSnapshots(t *testing.T) {
 	for volatility, want := range map[string]string{"VOLATILE": "1", "STABLE": "0"} {
-		b := newBackend(t, executetest.New(3), atLevel("read committed"))
+		b := newBackend(t, executetest.New(3).UseNewestFormat(), atLevel("read committed"))
 		other := connect(t, b, nil)
 		other.do(t, "CREATE TABLE t (id int PRIMARY KEY, n int); INSERT INTO t VALUES (1, 0)")
 		other.do(t, `CREATE FUNCTION growth() RETURNS int LANGUAGE plpgsql `+volatility+` AS $$
@@ -98,7 +98,7 @@ func TestRoutineSnapshots(t *testing.T) {
 
 // TestHandlerDoesNotCatchConflict changes a row between two reads of a serializable block.
 func TestHandlerDoesNotCatchConflict(t *testing.T) {
-	b := newBackend(t, executetest.New(3), serializable)
+	b := newBackend(t, executetest.New(3).UseNewestFormat(), serializable)
 	other := connect(t, b, nil)
 	other.do(t, "CREATE TABLE t (id int PRIMARY KEY, n int); INSERT INTO t VALUES (1, 0), (2, 0)")
 	notices := 0
@@ -121,7 +121,7 @@ func TestHandlerDoesNotCatchConflict(t *testing.T) {
 func TestRoutineIsCanceled(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
-	c := connectOnNotice(t, newBackend(t, executetest.New(1), Config{}), cancel)
+	c := connectOnNotice(t, newBackend(t, executetest.New(1).UseNewestFormat(), Config{}), cancel)
 	err := c.query(ctx, "DO $$ BEGIN RAISE NOTICE 'started'; LOOP BEGIN LOOP END LOOP; EXCEPTION WHEN OTHERS OR query_canceled THEN END; END LOOP; END $$")
 	if sqlState(err) != pgerror.QueryCanceled {
 		t.Errorf("got %v", err)
@@ -131,7 +131,7 @@ func TestRoutineIsCanceled(t *testing.T) {
 
 // TestRecursionIsLimited checks both limits: many shallow calls, and few calls within deep expressions.
 func TestRecursionIsLimited(t *testing.T) {
-	c := connect(t, newBackend(t, executetest.New(1), Config{}), nil)
+	c := connect(t, newBackend(t, executetest.New(1).UseNewestFormat(), Config{}), nil)
 	c.do(t, "CREATE SEQUENCE calls")
 	for _, nesting := range []int{0, 700} {
 		call := strings.Repeat("abs(", nesting) + "f(nextval('calls'))" + strings.Repeat(")", nesting)
