@@ -36,10 +36,10 @@ func TestRoutineTakesEffectOnce(t *testing.T) {
 		PERFORM set_config('my.runs', current_setting('my.runs') || 'x', false) WHERE current_setting('my.count') = 'on';
 	EXCEPTION WHEN OTHERS THEN RAISE NOTICE 'caught'; END`
 	for _, c := range []struct{ name, query, want, runs string }{
-		{"function", "SELECT f()", "NOTICE 00000: counting\nf:void\n\nSELECT 1\n", "x"},
+		{"function", "SELECT f()", "NOTICE 00000: counting\nf:int4\n1\nSELECT 1\n", "x"},
 		{"procedure", "CALL p()", "NOTICE 00000: counting\nCALL\n", "x"},
 		{"block", "DO $$" + body + "$$", "NOTICE 00000: counting\nDO\n", "x"},
-		{"function in a transaction", "BEGIN; SELECT f(); COMMIT", "BEGIN\nNOTICE 00000: counting\nf:void\n\nSELECT 1\nCOMMIT\n", ""},
+		{"function in a transaction", "BEGIN; SELECT f(); COMMIT", "BEGIN\nNOTICE 00000: counting\nf:int4\n1\nSELECT 1\nCOMMIT\n", ""},
 		{"block in a transaction", "BEGIN; DO $$" + body + "$$; COMMIT", "BEGIN\nNOTICE 00000: counting\nDO\nCOMMIT\n", ""},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -47,7 +47,7 @@ func TestRoutineTakesEffectOnce(t *testing.T) {
 			options := map[string]string{"my.runs": "", "my.count": onOff(c.runs != "")} // set_config rules out a replay
 			main, other := connect(t, newBackend(t, w, serializable), options), connect(t, newBackend(t, w, serializable), nil)
 			other.do(t, "CREATE TABLE t (id int PRIMARY KEY, n int); INSERT INTO t VALUES (1, 0), (2, 0)")
-			other.do(t, "CREATE FUNCTION f() RETURNS void LANGUAGE plpgsql AS $$"+body+"$$; CREATE PROCEDURE p() LANGUAGE plpgsql AS $$"+body+"$$")
+			other.do(t, "CREATE FUNCTION f() RETURNS int LANGUAGE plpgsql AS $$BEGIN "+body+"; RETURN 1; END$$; CREATE PROCEDURE p() LANGUAGE plpgsql AS $$"+body+"$$")
 			happened := interfere(t, w, other, "transact", 0, "UPDATE t SET n = n + 10 WHERE id = 1")
 			_ = main.query(t.Context(), c.query)
 			if got := main.take(); got != c.want || !*happened {

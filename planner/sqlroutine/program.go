@@ -65,9 +65,6 @@ func (p *Program) Check(fields func(datum.Type) *datum.RowType, describe func(*r
 
 // Call runs a routine that returns at most one value.
 func (p *Program) Call(ctx context.Context, host routine.Host, c *routine.Call) (result datum.Datum, err error) {
-	if c.Returns.Is(datum.Void) {
-		result = datum.NewText("")
-	}
 	seen := false
 	err = p.CallSet(ctx, host, c, func(v datum.Datum) error {
 		if !seen {
