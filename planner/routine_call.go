@@ -7,8 +7,10 @@ import (
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/expr"
+	"github.com/ssmr/ssmr/internal/memory"
 	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/planner/ast"
+	"github.com/ssmr/ssmr/planner/dialect/lexer"
 	"github.com/ssmr/ssmr/planner/execute"
 	"github.com/ssmr/ssmr/planner/plpgsql"
 	"github.com/ssmr/ssmr/planner/routine"
@@ -101,6 +103,11 @@ func (cs *callStack) call(ctx context.Context, c *routine.Call, body func(progra
 
 // do runs a DO block. If it fails, its changes are rolled back, so that the statement can be restarted.
 func (cs *callStack) do(ctx context.Context, d *ast.Do) error {
+	parsed := memory.Reservation{Account: cs.s.conn.Memory}
+	defer parsed.Release()
+	if err := parsed.Add(ctx, lexer.EstimateMemory(ctx, d.Source)); err != nil {
+		return err
+	}
 	block, err := plpgsql.ParseBlock(ctx, d.Source)
 	if err != nil {
 		return err
@@ -110,6 +117,9 @@ func (cs *callStack) do(ctx context.Context, d *ast.Do) error {
 	h := &routineHost{s: cs.s, plans: &plans}
 	cs.s.tx.ensure()
 	return cs.enter(ctx, h, func() error {
+		if err := block.Check(ctx, h.ResolveType); err != nil {
+			return err
+		}
 		return cs.s.inSubtransaction(func() error { return block.Run(ctx, h) })
 	})
 }

@@ -32,7 +32,7 @@ var triggerVariables = [...]variable{
 func triggerValues(e *routine.TriggerEvent) [len(triggerVariables)]routine.Value {
 	row := typeOf(datum.Record)
 	row.Fields = e.RowType
-	name := func(s string) routine.Value { return valueOf(datum.NewText(s), datum.Name) }
+	name := func(s string) routine.Value { return routine.ValueOf(datum.NewText(s), datum.Name) }
 	var argv datum.Datum
 	if len(e.Args) > 0 {
 		args := make([]datum.Datum, len(e.Args))
@@ -43,8 +43,8 @@ func triggerValues(e *routine.TriggerEvent) [len(triggerVariables)]routine.Value
 	}
 	return [...]routine.Value{
 		{Datum: e.New, Type: row}, {Datum: e.Old, Type: row}, name(e.Name), textValue(e.When), textValue(e.Level),
-		textValue(e.Operation), valueOf(datum.NewInt(int64(e.Table.OID)), datum.OID), name(e.Table.Name), name(e.Table.Name),
-		name(e.Schema), valueOf(datum.NewInt(int64(len(e.Args))), datum.Int4), valueOf(argv, datum.TextArray),
+		textValue(e.Operation), routine.ValueOf(datum.NewInt(int64(e.Table.OID)), datum.OID), name(e.Table.Name), name(e.Table.Name),
+		name(e.Schema), routine.ValueOf(datum.NewInt(int64(len(e.Args))), datum.Int4), routine.ValueOf(argv, datum.TextArray),
 	}
 }
 
@@ -64,8 +64,8 @@ func (f *frame) storeArguments(c *routine.Call) error {
 	for i, arg := range r.Args {
 		v := routine.Value{Type: routine.Type{TypeRef: arg.Type}}
 		if arg.Mode.IsInput() {
-			v = valueOf(c.Args[input], c.ArgTypes[input].WithMod(-1))
-			v.Type.Domain = arg.Type.Domain
+			v.Datum, v.Type.Type = c.Args[input], c.ArgTypes[input].WithMod(-1)
+			v.Type.Fields = v.Row()
 			input++
 		} else if p, ok := polymorphicTypes[arg.Type.Type.OID]; ok {
 			v.Type.Type = p.resolve(r, c.ArgTypes)
@@ -78,7 +78,9 @@ func (f *frame) storeArguments(c *routine.Call) error {
 			f.vars.slots[i].declared.Fields = nil
 		}
 	}
-	f.result.typ = f.withFields(routine.Type{TypeRef: catalog.TypeRef{Type: c.Returns, Domain: r.Returns.Domain}, Fields: c.Columns})
+	returns := routine.Type{TypeRef: r.Returns, Fields: c.Columns}
+	returns.Type = c.Returns
+	f.result.typ = f.withFields(returns)
 	if f.prog.outputsAreRow() {
 		f.result.typ.Fields = f.outputColumns(r)
 	}

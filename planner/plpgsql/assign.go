@@ -124,13 +124,11 @@ func (f *frame) isRowTarget(targets []target) bool {
 // columns are ignored, and surplus targets are set to NULL.
 func (f *frame) assignRow(targets []target, columns *datum.RowType, row []datum.Datum) error {
 	if f.isRowTarget(targets) {
-		fields := make([]datum.Datum, len(columns.Types))
-		copy(fields, row)
-		d, err := datum.NewRecord(columns, fields)
+		v, err := rowValue(columns, row)
 		if err != nil {
 			return err
 		}
-		return f.assignVariable(targets[0].slot, valueOf(d, datum.Record))
+		return f.assignVariable(targets[0].slot, v)
 	}
 	for i, t := range targets {
 		if err := f.assign(t, column(columns, row, i)); err != nil {
@@ -140,17 +138,25 @@ func (f *frame) assignRow(targets []target, columns *datum.RowType, row []datum.
 	return nil
 }
 
+// rowValue copies a row into a row value. A nil row stands for NULLs.
+func rowValue(columns *datum.RowType, row []datum.Datum) (routine.Value, error) {
+	fields := make([]datum.Datum, len(columns.Types))
+	copy(fields, row)
+	d, err := datum.NewRecord(columns, fields)
+	return routine.ValueOf(d, datum.Record), err
+}
+
 // column returns a column of a row, or NULL if the row is too short.
 func column(columns *datum.RowType, row []datum.Datum, i int) routine.Value {
 	if i >= len(row) {
 		return routine.Value{Type: typeOf(datum.Unknown)}
 	}
-	return valueOf(row[i], columns.Types[i])
+	return routine.ValueOf(row[i], columns.Types[i])
 }
 
 // convert converts a value for assignment to a variable of the given type.
 func (f *frame) convert(v routine.Value, to routine.Type) (routine.Value, error) {
-	columns, row := v.Datum.Record()
+	columns, _ := v.Datum.Record()
 	switch anyRow := to.Fields == nil && to.Type.Is(datum.Record); {
 	case anyRow && columns != nil:
 		v.Type.Fields = columns
@@ -161,12 +167,6 @@ func (f *frame) convert(v routine.Value, to routine.Type) (routine.Value, error)
 		return v, nil
 	case v.Datum.IsNull() && to.Domain == 0:
 		return routine.Value{Type: to}, nil
-	case columns != nil && to.Fields != nil:
-		d, err := f.convertFields(columns, row, to.Fields)
-		if v = (routine.Value{Datum: d, Type: to}); err != nil || to.Domain == 0 {
-			return v, err
-		}
-		v.Type.Domain = 0 // the host checks the domain's constraints
 	case columns == nil && to.Domain == 0 && v.Type.Type.Is(to.Type) && (to.Type.Mod < 0 || v.Type.Type == to.Type):
 		return routine.Value{Datum: v.Datum, Type: to}, nil
 	}
@@ -175,19 +175,6 @@ func (f *frame) convert(v routine.Value, to routine.Type) (routine.Value, error)
 		to.Fields = fields
 	}
 	return routine.Value{Datum: d, Type: to}, err
-}
-
-// convertFields builds a row of the given type from the columns of another row, by position.
-func (f *frame) convertFields(columns *datum.RowType, row []datum.Datum, to *datum.RowType) (datum.Datum, error) {
-	fields := make([]datum.Datum, len(to.Types))
-	for i, t := range to.Types {
-		v, err := f.convert(column(columns, row, i), typeOf(t))
-		if err != nil {
-			return datum.Datum{}, err
-		}
-		fields[i] = v.Datum
-	}
-	return datum.NewRecord(to, fields)
 }
 
 // replacePart returns a copy of whole in which v replaces the part that path selects. name is for error messages.
@@ -214,7 +201,7 @@ func (f *frame) replacePart(name string, whole routine.Value, path []selector, v
 	_, old := whole.Datum.Record()
 	fields := make([]datum.Datum, len(columns.Names))
 	copy(fields, old)
-	v, err := f.replacePart(field, valueOf(fields[i], columns.Types[i]), path[1:], v)
+	v, err := f.replacePart(field, routine.ValueOf(fields[i], columns.Types[i]), path[1:], v)
 	if err != nil {
 		return v, err
 	}
@@ -244,7 +231,7 @@ func (f *frame) replaceElements(name string, whole routine.Value, path []selecto
 		if err != nil {
 			return v, err
 		}
-		part = valueOf(d, partType)
+		part = routine.ValueOf(d, partType)
 	}
 	if v, err = f.replacePart(name, part, path[1:], v); err != nil {
 		return v, err
@@ -254,7 +241,7 @@ func (f *frame) replaceElements(name string, whole routine.Value, path []selecto
 		build = expr.NewSliceAssignment
 	}
 	d, err := f.compute(build(old, expr.NewConst(v.Datum, partType), indexes))
-	return valueOf(d, t), err
+	return routine.ValueOf(d, t), err
 }
 
 // indexes evaluates subscripts. For a slice it returns pairs of bounds, in which an omitted bound is nil.
@@ -286,19 +273,9 @@ func (f *frame) compute(e expr.Expr, err error) (datum.Datum, error) {
 	if err != nil {
 		return datum.Datum{}, err
 	}
+	held := temporary{f: f}
+	defer held.release()
 	var env expr.Env
-	var reserved int64
-	env.Interrupt = f.ctx
-	env.Reserve = func(bytes int64) error {
-		err := f.host.Reserve(f.ctx, bytes)
-		if err == nil {
-			reserved += bytes
-		}
-		return err
-	}
-	d, err := e.Eval(&env)
-	if reserved > 0 {
-		_ = f.host.Reserve(f.ctx, -reserved) // releasing cannot fail
-	}
-	return d, err
+	env.Interrupt, env.Reserve = f.ctx, held.add
+	return e.Eval(&env)
 }

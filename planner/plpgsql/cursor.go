@@ -9,8 +9,10 @@ import (
 	"github.com/ssmr/ssmr/planner/routine"
 )
 
-// maxCursors limits the open cursors of one call.
-const maxCursors = 1000
+const (
+	maxCursors    = 1000 // that are open in one call
+	maxCursorArgs = 100
+)
 
 // boundCursor is the query in the declaration of a cursor variable.
 type boundCursor struct {
@@ -63,6 +65,9 @@ func (p *parser) cursorDeclaration(v *variable) {
 			arg := &variable{line: p.line(), name: p.newName()}
 			p.dataType(arg, ")", ",")
 			v.bound.args = append(v.bound.args, p.declare(arg))
+		}
+		if len(v.bound.args) > maxCursorArgs {
+			p.reject(pgerror.TooManyArguments, "cursors cannot have more than %d arguments", maxCursorArgs)
 		}
 		p.expect(")")
 	}

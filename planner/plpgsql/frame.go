@@ -43,8 +43,10 @@ func newFrame(ctx context.Context, prog *Program, host routine.Host) *frame {
 // run executes the body. c is nil for DO.
 func (f *frame) run(c *routine.Call) (datum.Datum, error) {
 	f.place.text = "while storing call arguments into local variables"
-	f.vars.slots[f.prog.found].declared = typeOf(datum.Bool)
-	f.setFound(false)
+	f.vars.used = slotBytes * int64(len(f.vars.slots))
+	if err := f.define(f.prog.found, routine.ValueOf(datum.NewBool(false), datum.Bool)); err != nil {
+		return datum.Datum{}, err
+	}
 	if c != nil {
 		if err := f.storeArguments(c); err != nil {
 			return datum.Datum{}, err

@@ -41,9 +41,9 @@ func (h *fakeHost) Evaluate(_ context.Context, s *routine.Statement, vars routin
 	b, err := operand(words[2], vars)
 	switch x, y := a.Datum.Int(), b.Datum.Int(); words[1] {
 	case "+":
-		return valueOf(datum.NewInt(x+y), datum.Int4), err
+		return routine.ValueOf(datum.NewInt(x+y), datum.Int4), err
 	case "=":
-		return valueOf(datum.NewBool(x == y), datum.Bool), err
+		return routine.ValueOf(datum.NewBool(x == y), datum.Bool), err
 	case "||":
 		return textValue(a.Datum.Text() + b.Datum.Text()), err
 	}
@@ -52,12 +52,12 @@ func (h *fakeHost) Evaluate(_ context.Context, s *routine.Statement, vars routin
 
 func operand(word string, vars routine.Variables) (routine.Value, error) {
 	if n, err := strconv.Atoi(word); err == nil {
-		return valueOf(datum.NewInt(int64(n)), datum.Int4), nil
+		return routine.ValueOf(datum.NewInt(int64(n)), datum.Int4), nil
 	}
 	if word[0] == '\'' {
 		return textValue(strings.Trim(word, "'")), nil
 	}
-	name := strings.Split(word, ".")
+	name := strings.Split(strings.ToLower(word), ".")
 	if slot, used, ok := vars.Lookup(name); ok && used == len(name) {
 		return vars.Value(slot), nil
 	}

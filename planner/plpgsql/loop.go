@@ -172,7 +172,7 @@ func (l *integerLoop) execute(f *frame) (*jump, error) {
 			return false, nil
 		}
 		next += step
-		return true, f.store(l.slot, valueOf(datum.NewInt(next-step), datum.Int4))
+		return true, f.store(l.slot, routine.ValueOf(datum.NewInt(next-step), datum.Int4))
 	})
 }
 
@@ -242,11 +242,11 @@ func (l *foreachLoop) execute(f *frame) (*jump, error) {
 	if err != nil {
 		return nil, err
 	}
-	bytes := v.Datum.MemoryBytes()
-	if err := f.host.Reserve(f.ctx, bytes); err != nil {
+	held := temporary{f: f}
+	defer held.release()
+	if err := held.add(v.Datum.MemoryBytes()); err != nil {
 		return nil, err
 	}
-	defer func() { _ = f.host.Reserve(f.ctx, -bytes) }() // releasing cannot fail
 	a := v.Datum.Array()
 	dims, size, rest := a.Dims[len(a.Dims)-l.slice:], 1, a.Elems
 	for _, d := range dims {
@@ -256,9 +256,9 @@ func (l *foreachLoop) execute(f *frame) (*jump, error) {
 		if len(rest) == 0 {
 			return false, nil
 		}
-		item := valueOf(rest[0], a.Elem)
+		item := routine.ValueOf(rest[0], a.Elem)
 		if l.slice > 0 {
-			item = valueOf(datum.NewArrayDims(a.Elem, dims, slices.Clone(rest[:size])), v.Type.Type)
+			item = routine.ValueOf(datum.NewArrayDims(a.Elem, dims, slices.Clone(rest[:size])), v.Type.Type)
 		}
 		rest = rest[size:]
 		if len(l.targets) == 1 {

@@ -97,7 +97,7 @@ func TestSetOfOutputArguments(t *testing.T) {
 	}
 	var got string
 	err = p.CallSet(t.Context(), h, call, func(d datum.Datum) error {
-		text, err := h.Text(valueOf(d, datum.Record))
+		text, err := h.Text(routine.ValueOf(d, datum.Record))
 		got += text
 		return err
 	})

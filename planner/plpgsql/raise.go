@@ -8,11 +8,16 @@ import (
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/planner/dialect/lexer"
+	"github.com/ssmr/ssmr/planner/routine"
 )
 
 // maxFieldBytes limits the message and each other field of a RAISE. Errors and notices are copied without being charged
 // to a memory account.
 const maxFieldBytes = 1 << 20
+
+// raiseRoutine is the Routine field of an error from RAISE, as in PostgreSQL. It tells the session that the error is not
+// a conflict, even if it has the SQLSTATE of one.
+const raiseRoutine = "exec_stmt_raise"
 
 // raise is RAISE with arguments.
 type raise struct {
@@ -108,7 +113,7 @@ func (p *parser) condition(name string) []string {
 }
 
 func (r *raise) execute(f *frame) (*jump, error) {
-	e := pgerror.Error{Code: r.code}
+	e := pgerror.Error{Code: r.code, Routine: raiseRoutine}
 	var err error
 	if e.Message, err = r.format(f); err != nil {
 		return nil, err
@@ -274,7 +279,7 @@ func (g *getDiagnostics) execute(f *frame) (*jump, error) {
 		v := textValue(items[item])
 		switch item {
 		case "row_count":
-			v = valueOf(datum.NewInt(f.rowCount), datum.Int8)
+			v = routine.ValueOf(datum.NewInt(f.rowCount), datum.Int8)
 		case "pg_context":
 			v = textValue(f.withCallers(f.contextLine()))
 		case "pg_exception_context":

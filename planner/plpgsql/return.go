@@ -200,11 +200,12 @@ func (s *returnQuery) execute(f *frame) (*jump, error) {
 }
 
 func (f *frame) emitRow(columns *datum.RowType, row []datum.Datum) (err error) {
-	var v routine.Value
-	if to := f.result.typ; isRow(to) {
-		v.Datum, err = f.convertFields(columns, row, cmp.Or(to.Fields, columns))
-	} else {
-		v, err = f.convert(column(columns, row, 0), to)
+	v := column(columns, row, 0)
+	if isRow(f.result.typ) {
+		v, err = rowValue(columns, row)
+	}
+	if err == nil {
+		v, err = f.convert(v, f.result.typ)
 	}
 	if err == nil {
 		err = f.host.Step(f.ctx)

@@ -44,6 +44,12 @@ func (p *parser) staticStatement() *sqlStatement {
 		text = strings.TrimSpace(text[:intoStart-base] + strings.Repeat(" ", int(intoEnd-intoStart)) + after)
 	}
 	s.query.text = p.addStatement(text, start)
+	if s.into != nil {
+		s.query.text.MaxRows = 2 // a second row is an error, except in a SELECT without STRICT
+		if !s.into.strict && p.toks[start].IsWord("select") {
+			s.query.text.MaxRows = 1
+		}
+	}
 	return s
 }
 
@@ -131,9 +137,13 @@ func (f *frame) open(q *query) (*routine.Result, error) {
 	if !ok {
 		return nil, pgerror.New(pgerror.NullValueNotAllowed, "query string argument of EXECUTE is null")
 	}
-	values := make(usingValues, len(q.using))
+	values, held := make(usingValues, len(q.using)), temporary{f: f}
+	defer held.release()
 	for i, s := range q.using {
-		if values[i], err = f.evaluate(s); err != nil {
+		if values[i], err = f.evaluate(s); err == nil {
+			err = held.add(values[i].Datum.MemoryBytes())
+		}
+		if err != nil {
 			return nil, err
 		}
 	}

@@ -22,6 +22,9 @@ type slot struct {
 	bytes    int64
 }
 
+// slotBytes is the approximate size of a slot without its datum.
+const slotBytes = 64
+
 // Lookup implements routine.Variables.
 func (v *variables) Lookup(name []string) (slot, used int, ok bool) {
 	return v.scope.lookup(name, func(slot int) bool { return isRow(v.slots[slot].value.Type) })
@@ -48,6 +51,26 @@ func (f *frame) store(slot int, value routine.Value) error {
 	return nil
 }
 
+// temporary is the memory of values that no variable holds.
+type temporary struct {
+	f     *frame
+	bytes int64
+}
+
+func (t *temporary) add(bytes int64) error {
+	err := t.f.host.Reserve(t.f.ctx, bytes)
+	if err == nil {
+		t.bytes += bytes
+	}
+	return err
+}
+
+func (t *temporary) release() {
+	if t.bytes > 0 {
+		_ = t.add(-t.bytes) // releasing cannot fail
+	}
+}
+
 func (f *frame) setFound(found bool) {
 	f.vars.slots[f.prog.found].value = routine.Value{Datum: datum.NewBool(found), Type: typeOf(datum.Bool)}
 }
@@ -72,11 +95,4 @@ func typeOf(t datum.Type) (typ routine.Type) {
 
 func isRow(t routine.Type) bool { return t.Fields != nil || t.Type.Kind() == datum.KindRecord }
 
-// valueOf returns a datum with its type. A row value supplies its own fields.
-func valueOf(d datum.Datum, t datum.Type) routine.Value {
-	v := routine.Value{Datum: d, Type: typeOf(t)}
-	v.Type.Fields, _ = d.Record()
-	return v
-}
-
-func textValue(text string) routine.Value { return valueOf(datum.NewText(text), datum.Text) }
+func textValue(text string) routine.Value { return routine.ValueOf(datum.NewText(text), datum.Text) }
