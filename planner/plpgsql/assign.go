@@ -30,9 +30,8 @@ func (p *parser) assignment() *assignment {
 		}
 	}
 	p.expectOneOf(":=", "=")
-	if a.value = p.expression(";"); a.value.context != "" {
-		a.value.context = quotedContext("SQL statement", p.textSince(start))
-	}
+	a.value = p.expression(";")
+	a.value.context = quotedContext("PL/pgSQL assignment", p.textSince(start))
 	return a
 }
 
@@ -92,7 +91,10 @@ func (a *assignment) execute(f *frame) (*jump, error) {
 	if err != nil {
 		return nil, err
 	}
-	return nil, f.assign(a.target, v)
+	if err = f.assign(a.target, v); isFieldError(err) {
+		err = withContext(err, a.value.context)
+	}
+	return nil, err
 }
 
 func (f *frame) assign(t target, v routine.Value) (err error) {

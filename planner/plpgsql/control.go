@@ -42,7 +42,7 @@ func (p *parser) caseStatement() *conditional {
 	for more := true; more; more = p.accept("when") {
 		condition := p.expression("then")
 		if c.operand != nil {
-			condition.SQL, condition.context = `"`+operand+`" IN (`+condition.SQL+")", ""
+			condition.SQL, condition.isSimple = `"`+operand+`" IN (`+condition.SQL+")", true
 		}
 		p.expect("then")
 		c.branches = append(c.branches, branch{condition, p.statements("when", "else", "end")})

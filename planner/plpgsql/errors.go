@@ -106,6 +106,16 @@ func withSQLContext(err error, line string) error {
 	return withContext(err, line)
 }
 
+// isFieldError reports whether err is about a missing field of a record variable in the current routine. PostgreSQL finds
+// such errors while it analyzes an expression, so they have a CONTEXT line even if the expression is simple.
+func isFieldError(err error) bool {
+	if err == nil {
+		return false
+	}
+	e := pgerror.From(err)
+	return e.Where == "" && (e.Code == pgerror.UndefinedColumn || e.Code == pgerror.ObjectNotInPrerequisiteState)
+}
+
 func quotedContext(kind, sql string) string {
 	if len(sql) > maxContextBytes {
 		sql = strings.ToValidUTF8(sql[:maxContextBytes], "") + "..."

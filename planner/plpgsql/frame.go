@@ -80,11 +80,16 @@ func (f *frame) executeAll(list []statement) (j *jump, err error) {
 }
 
 func (f *frame) evaluate(s *sqlText) (routine.Value, error) {
-	f.vars.scope, f.place.sql = s.scope, s.context
+	if f.vars.scope = s.scope; !s.isSimple {
+		f.place.sql = s.context
+	}
 	v, err := f.host.Evaluate(f.ctx, &s.Statement, &f.vars)
 	f.place.sql = ""
 	if v.Type.Type.Is(datum.Unknown) {
 		v.Type = typeOf(datum.Text)
+	}
+	if s.isSimple && !isFieldError(err) {
+		return v, withSQLContext(err, "")
 	}
 	return v, withSQLContext(err, s.context)
 }

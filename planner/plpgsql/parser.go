@@ -253,13 +253,11 @@ func (p *parser) expressionSince(start int) *sqlText {
 		p.errorNear("missing expression")
 	}
 	s := p.addSQL(p.textSince(start), start)
-	s.isExpression = true
+	s.isExpression, s.context = true, quotedContext("SQL expression", s.SQL)
 	// PostgreSQL mentions an expression if it runs as a query, or if it fails while its constants are folded.
 	toks := p.toks[start:p.i]
-	if !slices.ContainsFunc(toks, func(t lexer.Token) bool { return t.IsColID() || t.Kind == lexer.KindParam }) ||
-		slices.ContainsFunc(toks, func(t lexer.Token) bool { return t.IsWord("select") }) {
-		s.context = quotedContext("SQL expression", s.SQL)
-	}
+	s.isSimple = slices.ContainsFunc(toks, func(t lexer.Token) bool { return t.IsColID() || t.Kind == lexer.KindParam }) &&
+		!slices.ContainsFunc(toks, func(t lexer.Token) bool { return t.IsWord("select") })
 	return s
 }
 

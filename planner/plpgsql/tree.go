@@ -30,9 +30,9 @@ type sqlText struct {
 	scope        *scope
 	line         int
 	isExpression bool
-	// context is the CONTEXT line for its errors. It is empty for the expressions that PostgreSQL evaluates without a
-	// query.
-	context string
+	context      string // the CONTEXT line for its errors
+	// isSimple marks an expression that PostgreSQL evaluates without a query, and omits from the CONTEXT.
+	isSimple bool
 }
 
 // target is the destination of an assignment: a variable, or a part of it.

@@ -29,7 +29,7 @@ BEGIN
 END $$;
 DO $$ DECLARE n int; BEGIN n := count(*) FROM items WHERE id > 1; RAISE NOTICE '%', n; n := id FROM items WHERE false; RAISE NOTICE '%', n; END $$;
 DO $$ DECLARE n int; BEGIN n := (SELECT id FROM items); END $$;
-DO $$ DECLARE n int; BEGIN n := id FROM items; END $$;
+DO $$ DECLARE n int; BEGIN n := id FROM items; EXCEPTION WHEN cardinality_violation THEN RAISE NOTICE '%', SQLERRM; END $$;
 DO $$ DECLARE n int; BEGIN n := 1 / 0; END $$;
 DO $$ DECLARE n int := 0; BEGIN n := 1 / n; END $$;
 DO $$ DECLARE n int; t text := 'x'; BEGIN n := t; END $$;
