@@ -45,7 +45,7 @@ func (r *statementRun) audit(p *plan.Plan, err error) {
 	case *ast.CreatePlacementPolicy, *ast.AlterPlacementPolicy, *ast.DropPlacementPolicy:
 		secret = ""
 	case *ast.CreateRowSecurityPolicy, *ast.AlterRowSecurityPolicy, *ast.DropRowSecurityPolicy, *ast.CreateTable, *ast.CreateView, *ast.CreateTableAs, *ast.DropTable, *ast.AlterTable, *ast.AlterPlacementGroup, *ast.AlterPartition,
-		*ast.Comment, *ast.CreateExtension, *ast.DropExtension, *ast.CreateEnum, *ast.CreateDomain, *ast.AlterType, *ast.AlterDomain, *ast.DropType, *ast.CreateSequence, *ast.AlterSequence, *ast.DropSequence,
+		*ast.Comment, *ast.CreateExtension, *ast.DropExtension, *ast.CreateEnum, *ast.CreateComposite, *ast.CreateCollation, *ast.AlterCollation, *ast.DropCollation, *ast.CreateDomain, *ast.AlterType, *ast.AlterDomain, *ast.DropType, *ast.CreateSequence, *ast.AlterSequence, *ast.DropSequence,
 		*ast.CreateRoutine, *ast.AlterRoutine, *ast.DropRoutine, *ast.CreateAggregate, *ast.CreateOperator, *ast.AlterOperator, *ast.DropOperator,
 		*ast.Truncate, *ast.CreateDatabase, *ast.AlterDatabase, *ast.DropDatabase, *ast.CreateSchema, *ast.DropSchema, *ast.AlterSchema, *ast.ReassignOwned, *ast.DropOwned:
 	default:

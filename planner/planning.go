@@ -212,7 +212,7 @@ func needsLatestCatalog(tree ast.Statement) bool {
 	case *ast.CreatePlacementPolicy, *ast.AlterPlacementPolicy, *ast.DropPlacementPolicy, *ast.AlterPlacementGroup, *ast.AlterPartition,
 		*ast.CreateRoutine, *ast.AlterRoutine, *ast.DropRoutine, *ast.CreateAggregate, *ast.CreateOperator, *ast.AlterOperator, *ast.DropOperator,
 		*ast.CreateRole, *ast.AlterRole, *ast.AlterSettings, *ast.DropRole, *ast.GrantRole, *ast.Grant, *ast.AlterDefaults,
-		*ast.CreateDatabase, *ast.AlterDatabase, *ast.DropDatabase, *ast.CreateSchema, *ast.DropSchema, *ast.AlterSchema, *ast.Comment, *ast.AlterType, *ast.AlterDomain, *ast.AlterSequence, *ast.ReassignOwned, *ast.DropOwned:
+		*ast.CreateDatabase, *ast.AlterDatabase, *ast.DropDatabase, *ast.CreateSchema, *ast.DropSchema, *ast.AlterSchema, *ast.Comment, *ast.AlterType, *ast.AlterCollation, *ast.AlterDomain, *ast.AlterSequence, *ast.ReassignOwned, *ast.DropOwned:
 		return true
 	}
 	return false

@@ -54,6 +54,9 @@ func (ident *identity) logIn(ctx context.Context) error {
 	if err := ident.catalog.findDatabase(ctx, ident.conn.Database); err != nil {
 		return err
 	}
+	if c := ident.catalog.current().DefaultCollation(); c.Tag != "" && !c.ICU {
+		ident.values.SetInitial("lc_collate", c.Locale)
+	}
 	switch {
 	case ident.conn.Reserved && (role == nil || !role.Superuser):
 		return pgerror.New(pgerror.TooManyConnections, "sorry, too many clients already").

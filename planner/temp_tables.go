@@ -73,6 +73,10 @@ func (tmp *temporaryObjects) prepare(ctx context.Context, tree ast.Statement) er
 		name.Schema = create.Name.Schema
 	case *ast.CreateEnum:
 		name = create.Name
+	case *ast.CreateComposite:
+		name = create.Name
+	case *ast.CreateCollation:
+		name = create.Name
 	case *ast.CreateDomain:
 		name = create.Name
 	default:

@@ -2,8 +2,7 @@ package catalog
 
 import (
 	"strings"
-
-	"github.com/ssmr/ssmr/internal/expr/collatefn"
+	"sync"
 )
 
 // Collation is the definition of a collation, or the locale of a database. It never changes.
@@ -16,26 +15,52 @@ type Collation struct {
 	Tag string `json:"tag,omitempty"`
 }
 
-// PredefinedCollation returns the collation of schema pg_catalog with the given name, other than "default". These are
-// C, POSIX, ucs_basic, and the names that PostgreSQL gives to the locales of ICU and of the C library, such as
-// "de-AT-x-icu" and "de_AT.utf8".
+// NamedCollation is a collation of schema pg_catalog.
+type NamedCollation struct {
+	Name string
+	Collation
+}
+
+// predefinedLocales lists the locales that have collations without CREATE COLLATION. Columns store their names, so
+// never remove one.
+const predefinedLocales = "af-ZA ar-EG ar-SA az-AZ be-BY bg-BG bn-BD bs-BA ca-ES cs-CZ cy-GB da-DK de-AT de-CH de-DE el-GR " +
+	"en-AU en-CA en-GB en-IE en-IN en-NZ en-US en-ZA es-AR es-CL es-CO es-ES es-MX et-EE fa-IR fi-FI fo-FO fr-BE fr-CA fr-CH " +
+	"fr-FR ga-IE he-IL hi-IN hr-HR hu-HU hy-AM id-ID is-IS it-IT ja-JP kk-KZ ko-KR lt-LT lv-LV mk-MK ms-MY mt-MT nb-NO nl-BE " +
+	"nl-NL nn-NO pl-PL pt-BR pt-PT ro-RO ru-RU sk-SK sl-SI sq-AL sr-RS sv-SE ta-IN th-TH tr-TR uk-UA ur-PK vi-VN zh-CN zh-TW"
+
+// LocaleCollations returns the predefined collations of locales, under the names that PostgreSQL gives to the locales
+// of ICU and of the C library: "de-x-icu", "de-AT-x-icu", "de_AT" and "de_AT.utf8". The caller must not modify the list.
+var LocaleCollations = sync.OnceValue(func() []NamedCollation {
+	icu := func(tag string) NamedCollation {
+		return NamedCollation{tag + "-x-icu", Collation{ICU: true, Locale: tag, Tag: tag}}
+	}
+	list, last := []NamedCollation{{"C.utf8", Collation{Locale: "C.utf8"}}, icu("und")}, ""
+	for tag := range strings.FieldsSeq(predefinedLocales) {
+		language, region, _ := strings.Cut(tag, "-")
+		if language != last {
+			list, last = append(list, icu(language)), language
+		}
+		name := language + "_" + region
+		libc := Collation{Locale: name + ".utf8", Tag: tag}
+		list = append(list, icu(tag), NamedCollation{name, libc}, NamedCollation{libc.Locale, libc})
+	}
+	return list
+})
+
+// PredefinedCollation returns the collation of schema pg_catalog with the given name, other than "default".
 func PredefinedCollation(name string) (_ Collation, ok bool) {
 	switch name {
-	case "C", "POSIX", "C.utf8", "C.UTF-8":
+	case "C", "POSIX":
 		return Collation{Locale: name}, true
 	case "ucs_basic":
 		return Collation{Locale: "C"}, true
 	}
-	locale, icu := strings.CutSuffix(name, "-x-icu")
-	tag, err := collatefn.ParseLocale(locale)
-	if err != nil || tag == "" || strings.Contains(tag, "-u-") {
-		return Collation{}, false
+	for _, c := range LocaleCollations() {
+		if c.Name == name {
+			return c.Collation, true
+		}
 	}
-	if icu {
-		return Collation{ICU: true, Locale: locale, Tag: tag}, tag == locale
-	}
-	base, _, _ := strings.Cut(locale, ".")
-	return Collation{Locale: locale, Tag: tag}, strings.Count(base, "_") == 1 && base == strings.ReplaceAll(tag, "-", "_")
+	return Collation{}, false
 }
 
 // DefaultCollation returns the collation of the database that the snapshot is restricted to. It is C unless the

@@ -34,6 +34,7 @@ func TestFormats(t *testing.T) {
 	g.Constants("name spaces", formattest.Names{
 		"relations": RelationNames, "types": TypeNames, "extension names": ExtensionNames, "database names": DatabaseNames,
 	})
+	g.Constants("collations", formattest.Names{"class": CollationClass, "names": CollationNames})
 	g.Constants("pin modes", formattest.Names{"keep pins": KeepPins, "pin": Pin, "unpin": Unpin})
 	g.Constants("move results", formattest.Names{
 		"unknown": MoveUnknown, "d": Moved, "already there": AlreadyThere, "not found": NotFound, "pinned": Pinned,

@@ -49,6 +49,8 @@ type NameReference struct {
 	// Routine is the OID of a user-defined function, aggregate or operator. An operator keeps its Text, because
 	// qualifying it would change its precedence.
 	Routine object.OID `json:"routine,omitempty"`
+	// Collation is the OID of the referenced collation, if CREATE COLLATION has made it.
+	Collation object.OID `json:"collation,omitempty"`
 	// Class is the table, view or sequence that a regclass literal refers to. If InFrom is set, it is instead a
 	// sequence that is named in a FROM clause.
 	Class  object.OID `json:"class,omitempty"`
@@ -79,7 +81,7 @@ func (v *View) Query(s *Snapshot, quote func(string) string) string {
 }
 
 func (u NameReference) inQuery(s *Snapshot, quote func(string) string) string {
-	if d := u.typeIn(s); d != nil {
+	if d := cmp.Or(u.typeIn(s), s.Definitions[u.Collation]); d != nil {
 		return quote(s.SchemaName(d.Schema)) + "." + quote(d.Name)
 	}
 	if d := s.Definitions[u.Routine]; d != nil && d.Routine != nil {
@@ -175,6 +177,8 @@ func (v *View) Definition(s *Snapshot, names NameFormatter, quote func(string) s
 		switch d := u.typeIn(s); {
 		case d != nil:
 			return names.TypeName(d)
+		case u.Collation != 0:
+			return u.inQuery(s, quote)
 		case u.Type != 0:
 			return u.Text
 		case u.Routine != 0:

@@ -21,7 +21,7 @@ type addition struct {
 // version, because a node with an older binary could not decode them. TestFormatOfFunctions reports missing elements.
 func additions() []addition {
 	list := []addition{
-		{version: 9, functions: []uint32{collatefn.KeyOID, collatefn.ValueOID, collatefn.ClauseOID}},
+		{version: 9, functions: []uint32{collatefn.KeyOID, collatefn.ValueOID, collatefn.ClauseOID, collatefn.UserClauseOID}},
 	}
 	for _, f := range pretendFunctions() {
 		list = append(list, addition{version: format.Supported().Max, functions: []uint32{f.ID}})

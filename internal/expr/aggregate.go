@@ -112,7 +112,7 @@ func (a *Aggregate) check() error {
 	for _, o := range a.OrderBy {
 		found := false
 		for _, e := range a.Args {
-			found = found || Equal(e, o.Expr)
+			found = found || Equal(e, o.Expr) || isSortKeyOf(o.Expr, e)
 		}
 		if !found {
 			return pgerror.New(pgerror.InvalidColumnReference,

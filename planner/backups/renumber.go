@@ -277,6 +277,7 @@ func (n *renumbering) names(tables []catalog.ReferencedTable, uses []catalog.Nam
 	}
 	for i := range uses {
 		uses[i].Class, uses[i].Routine = n.oid(uses[i].Class), n.oid(uses[i].Routine)
+		uses[i].Collation = n.oid(uses[i].Collation)
 		uses[i].Type = object.OID(n.oids.Type(datum.Type{OID: uint32(uses[i].Type)}).OID)
 	}
 }

@@ -42,13 +42,17 @@ func (b *ExprBinder) aggregate(e *ast.Call, p *ClauseContext) (expr.Expr, error)
 		return nil, err
 	}
 	inputs := slices.Clone(args)
+	result, err := b.collations.collateAggregate(e, args)
+	if err != nil {
+		return nil, err
+	}
 	var order []expr.AggregateOrder
 	var filter expr.Expr
 	for _, o := range e.OrderBy {
 		if err := normalizeSortDirection(&o); err != nil {
 			return nil, err
 		}
-		x, err := b.Expr(o.Expr, inner)
+		x, collation, err := b.separateExpr(o.Expr, inner)
 		if err != nil {
 			return nil, err
 		}
@@ -56,7 +60,19 @@ func (b *ExprBinder) aggregate(e *ast.Call, p *ClauseContext) (expr.Expr, error)
 			return nil, At(err, o.Expr)
 		}
 		inputs = append(inputs, x)
-		order = append(order, expr.AggregateOrder{Expr: x, Descending: o.Desc, NullsFirst: nullsFirst(o)})
+		key, err := b.collations.sortKey(collation, x)
+		if err != nil {
+			return nil, At(err, o.Expr)
+		}
+		if e.WithinGroup && key != x {
+			result, b.collations.inputs = keyToValue(x.Type()), collation
+		}
+		order = append(order, expr.AggregateOrder{Expr: key, Descending: o.Desc, NullsFirst: nullsFirst(o)})
+	}
+	if e.Distinct && len(order) == 0 && len(args) > 0 && (e.Name == "array_agg" || e.Name == "string_agg" || e.Name == "json_agg" || e.Name == "jsonb_agg") {
+		if key, err := b.collations.sortKey(b.collations.inputs, args[0]); err == nil && key != args[0] { // DISTINCT sorts the input
+			order = []expr.AggregateOrder{{Expr: key}}
+		}
 	}
 	if e.Filter != nil {
 		if filter, err = b.Condition(e.Filter, "FILTER", &ClauseContext{Name: "FILTER", Scope: p.Scope}); err != nil {
@@ -92,7 +108,8 @@ func (b *ExprBinder) aggregate(e *ast.Call, p *ClauseContext) (expr.Expr, error)
 	if len(p.aggregates.calls) > maxCalls {
 		return nil, errTooManyCalls("aggregates")
 	}
-	return x, nil
+	x, err = result(x)
+	return x, At(err, e)
 }
 
 // newAggregate resolves an aggregate call. If a function that does not accept WITHIN GROUP is called with it, the

@@ -12,7 +12,7 @@ import (
 	"github.com/ssmr/ssmr/planner/ast"
 )
 
-// assignSubscript binds column[index] = value or column[from:to] = array. Several subscripted assignments to one
+// assignSubscript binds column[index] = value, column[from:to] = array or column.field = value. Such assignments to one
 // column are applied in order.
 func (a *setClauseBinder) assignSubscript(name ast.Ident, part []ast.Index, value ast.Expr) error {
 	i, err := a.target.column(name)
@@ -24,7 +24,7 @@ func (a *setClauseBinder) assignSubscript(name ast.Ident, part []ast.Index, valu
 		return pgerror.New(pgerror.GeneratedAlways, "column %q can only be updated to DEFAULT", c.Name).
 			WithDetail("Column %q is a generated column.", c.Name)
 	}
-	if _, err := subscriptType(c, name, part); err != nil {
+	if _, err := a.binder.exprs.partType(c, name, part); err != nil {
 		return err
 	}
 	whole := expr.Expr(expr.NewColumn(a.target.base+i, c.Type, c.Name))
@@ -39,7 +39,7 @@ func (a *setClauseBinder) assignSubscript(name ast.Ident, part []ast.Index, valu
 	if err != nil {
 		return err
 	}
-	if x, err = a.binder.exprs.subscriptAssignment(c, name, part, whole, x, value, a.clause); err != nil {
+	if x, err = a.binder.exprs.partAssignment(c, name, part, whole, x, value, a.clause); err != nil {
 		return err
 	}
 	if at >= 0 {

@@ -232,18 +232,10 @@ func (b *ExprBinder) cast(e *ast.Cast, p *ClauseContext) (expr.Expr, error) {
 // castOperand binds the operand of a cast. As in PostgreSQL, the elements of ARRAY[...]::type[] are cast
 // individually, so literals are parsed directly as the element type.
 func (b *ExprBinder) castOperand(e ast.Expr, t datum.Type, p *ClauseContext) (expr.Expr, error) {
-	if row, ok := e.(*ast.Row); ok && t.IsComposite() {
-		fields, _, err := b.fieldList(row.Args, p)
-		if err != nil {
-			return nil, err
-		}
-		x, err := b.NewComposite(fields, t, expr.Explicit)
-		return x, At(err, e)
-	}
 	a, ok := e.(*ast.Array)
 	elem, isArray := t.Elem()
 	if !ok || !isArray || len(a.Elems) == 0 {
-		return b.Expr(e, p)
+		return b.exprAs(e, t, expr.Explicit, p)
 	}
 	list := make([]expr.Expr, len(a.Elems))
 	for i, x := range a.Elems {

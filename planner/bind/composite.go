@@ -36,6 +36,21 @@ func (b *ExprBinder) NewComposite(values []expr.Expr, to datum.Type, ctx expr.Co
 	return expr.NewRow(row.Names, values, to)
 }
 
+// exprAs is like Expr for an expression that will be converted to type t. If it is a row constructor and t is composite,
+// its parameters take the types of the fields.
+func (b *ExprBinder) exprAs(e ast.Expr, t datum.Type, ctx expr.CoercionContext, p *ClauseContext) (expr.Expr, error) {
+	row, ok := e.(*ast.Row)
+	if !ok || !t.IsComposite() {
+		return b.Expr(e, p)
+	}
+	fields, _, err := b.fieldList(row.Args, p)
+	if err != nil {
+		return nil, err
+	}
+	x, err := b.NewComposite(fields, t, ctx)
+	return x, At(err, e)
+}
+
 // convertRow converts a row constructor to a composite type. untyped holds its fields as they were written, and typed
 // holds them after the untyped ones became text. A literal is parsed again as the field's type. A parameter has
 // already been inferred as text, so its value is parsed at execution time.

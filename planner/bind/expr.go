@@ -67,8 +67,9 @@ type ExprBinder struct {
 	routines      plan.RoutineUse // see plan.Plan.Routines
 	variables     []plan.Variable // see plan.Plan.Variables
 
-	format   datum.Format // the session's settings for parsing literals
-	rowTypes rowTypeRegistry
+	format     datum.Format // the session's settings for parsing literals
+	rowTypes   rowTypeRegistry
+	collations collationBinder
 	// The literals and params fields are replaced while a view query or row security condition is being bound; see
 	// viewBinder.enterStoredText.
 	literals *expr.LiteralParser
@@ -90,13 +91,19 @@ func (b *ExprBinder) Expr(e ast.Expr, p *ClauseContext) (expr.Expr, error) {
 	defer b.budget.leaveExpr()
 	var x expr.Expr
 	var err error
+	outer := b.collations.inputs
+	b.collations.inputs = nil
 	if b.bindings != nil {
 		x, err = b.bindings.expr(e, p)
 	} else {
 		x, err = b.expr(e, p)
 	}
 	if err != nil {
+		b.collations.inputs = outer
 		return x, err
+	}
+	if err := b.collations.finish(x, outer); err != nil {
+		return nil, At(err, e)
 	}
 	return x, b.checkVersion(x, e)
 }
@@ -145,7 +152,7 @@ func (b *ExprBinder) expr(e ast.Expr, p *ClauseContext) (expr.Expr, error) {
 	case *ast.NullIf:
 		return b.bindWithArgs(e, p, []ast.Expr{e.L, e.R}, func(x []expr.Expr) (expr.Expr, error) { return expr.NewNullIf(x[0], x[1]) })
 	case *ast.MinMax:
-		return b.bindWithArgs(e, p, e.Args, func(x []expr.Expr) (expr.Expr, error) { return expr.NewMinMax(b.ctx, !e.Least, x...) })
+		return b.bindWithArgs(e, p, e.Args, func(x []expr.Expr) (expr.Expr, error) { return b.minMax(e, x) })
 	case *ast.Cast:
 		return b.cast(e, p)
 	case *ast.Collate:
@@ -310,6 +317,7 @@ func (b *ExprBinder) columnRef(e *ast.ColumnRef, p *ClauseContext) (expr.Expr, e
 		}
 		return nil, err
 	}
+	b.collations.inputs = c.collation
 	return b.columns.correlate(b.columns.reference(c, e), in, s)
 }
 

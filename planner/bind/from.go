@@ -204,8 +204,9 @@ func (b *queryBinder) fromVirtual(f *fromClause, t *plan.VirtualTable, e *ast.Ta
 		r.name, r.schema, r.originalName = e.Alias, "", t.Name
 	}
 	first := b.optimizer.NewColumnIDs(len(t.Columns))
+	collation := systemCollation()
 	for i, c := range t.Columns {
-		r.columns = append(r.columns, scopeColumn{name: c.Name, typ: c.Type, index: first + i, hidden: c.Hidden})
+		r.columns = append(r.columns, scopeColumn{name: c.Name, typ: c.Type, index: first + i, hidden: c.Hidden, collation: collation})
 	}
 	if err := r.rename(e.Columns, "table"); err != nil {
 		return nil, err
@@ -240,7 +241,7 @@ func (b *queryBinder) queryRelation(name string, q *boundQuery) (*scopeRelation,
 	first := b.optimizer.NewColumnIDs(len(q.columns) + 1) // the extra column is for isNullExtended
 	for i, c := range q.columns {
 		r.columns = append(r.columns, scopeColumn{name: c.Name, typ: c.Type, index: first + i, derived: true,
-			table: object.OID(c.Table), attr: c.Attribute})
+			table: object.OID(c.Table), attr: c.Attribute, collation: derivationAt(q.collations, i).asColumn()})
 	}
 	return r, first
 }
@@ -273,6 +274,9 @@ func (b *queryBinder) fromView(f *fromClause, t *catalog.Table, e *ast.Table) (l
 	r, err := b.columns.tableRelation(t, e, first)
 	if err != nil {
 		return nil, err
+	}
+	for i := range r.columns {
+		r.columns[i].collation = derivationAt(q.collations, r.columns[i].index-first).asColumn()
 	}
 	rows := &logical.Subquery{Base: first, Query: q.logical}
 	if b.viewLocks == nil {

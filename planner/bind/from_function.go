@@ -27,8 +27,10 @@ func (b *queryBinder) fromFunction(f *fromClause, e *ast.TableFunc) (logical.Rel
 	}
 	l := f.lateralLevel()
 	rows, ends := &plan.RowsFrom{Ordinality: e.Ordinality}, make([]int, len(functions))
+	collations := make([]*derivation, len(functions))
 	routines := make([]*routineRows, len(functions))
 	for i := range functions {
+		b.exprs.collations.inputs = nil
 		var list []*plan.Series
 		p := &ClauseContext{Name: "functions in FROM", Scope: &Scope{level: l}}
 		if routines[i], err = b.exprs.routineInFrom(&functions[i], p); routines[i] != nil {
@@ -40,7 +42,7 @@ func (b *queryBinder) fromFunction(f *fromClause, e *ast.TableFunc) (logical.Rel
 			return nil, err
 		}
 		rows.Series = append(rows.Series, list...)
-		ends[i] = len(rows.Series)
+		ends[i], collations[i] = len(rows.Series), b.exprs.collations.inputs.asColumn()
 	}
 	r, first, at := &scopeRelation{name: name}, b.optimizer.NewColumnIDs(rows.Width()), 0
 	for i := range functions {
@@ -77,7 +79,7 @@ func (b *queryBinder) fromFunction(f *fromClause, e *ast.TableFunc) (logical.Rel
 			r.columns = append(r.columns, c)
 		}
 		for n := 0; n < len(series) && fields == nil; n++ {
-			c := scopeColumn{name: name, typ: series[n].Type, index: first + at + n}
+			c := scopeColumn{name: name, typ: series[n].Type, index: first + at + n, collation: collations[i]}
 			if fields := outputColumnNames(fn.Call); fields != nil {
 				c.name = fields[n]
 			} else if len(rows.Series) > 1 { // the alias names the relation, not a single column

@@ -257,7 +257,7 @@ func (n *insertBinder) assign(target int, x expr.Expr, row []expr.Expr, value as
 	if whole == nil {
 		whole = expr.NewConst(datum.Null, c.Type)
 	}
-	return n.binder.exprs.subscriptAssignment(c, n.stmt.Columns[target], part, whole, x, value, place)
+	return n.binder.exprs.partAssignment(c, n.stmt.Columns[target], part, whole, x, value, place)
 }
 
 // checkValueCount checks the number of values in a row against the target columns. If the INSERT has no column list,
@@ -320,7 +320,11 @@ func (n *insertBinder) row(p *plan.Insert, values []ast.Expr) error {
 			}
 			continue
 		}
-		x, err := n.binder.exprs.Expr(v, pl)
+		want := datum.Unknown
+		if col >= 0 && n.subscripts(i) == nil {
+			want = n.table.Columns[col].Type
+		}
+		x, err := n.binder.exprs.exprAs(v, want, expr.Assignment, pl)
 		if err != nil {
 			return err
 		}
@@ -430,7 +434,7 @@ func (n *insertBinder) query(p *plan.Insert) error {
 		}
 		if part := n.subscripts(i); part != nil && col >= 0 {
 			var err error
-			if types[i], err = subscriptType(&n.table.Columns[col], n.stmt.Columns[i], part); err != nil {
+			if types[i], err = n.binder.exprs.partType(&n.table.Columns[col], n.stmt.Columns[i], part); err != nil {
 				return err
 			}
 		}

@@ -1,6 +1,7 @@
 package bind
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/datum"
@@ -36,18 +37,28 @@ func (b *ExprBinder) binary(e *ast.Binary, p *ClauseContext) (expr.Expr, error) 
 	if q, ok := e.R.(*ast.Subquery); ok && lok {
 		return b.subqueries.compareQuery(e, l, q, p)
 	}
-	return b.bindWithArgs(e, p, []ast.Expr{e.L, e.R}, func(x []expr.Expr) (expr.Expr, error) { return b.operator(e.Op, x) })
+	return b.bindWithArgs(e, p, []ast.Expr{e.L, e.R}, func(x []expr.Expr) (expr.Expr, error) {
+		if isInequality(e.Op.Name) {
+			if _, err := b.collations.sortKeys(b.collations.inputs, x); err != nil {
+				return nil, err
+			}
+		}
+		return b.operator(e.Op, x)
+	})
 }
 
 // compareRows binds a comparison of two row constructors.
 func (b *ExprBinder) compareRows(n ast.Expr, op string, l, r *ast.Row, p *ClauseContext) (expr.Expr, error) {
-	left, err := b.list(l.Args, p)
+	left, ofLeft, err := b.separateList(l.Args, p)
 	if err != nil {
 		return nil, err
 	}
-	right, err := b.list(r.Args, p)
+	right, ofRight, err := b.separateList(r.Args, p)
 	if err != nil {
 		return nil, err
+	}
+	if err := b.collations.pairwiseKeys(op, left, right, ofLeft, ofRight); err != nil {
+		return nil, At(err, n)
 	}
 	x, err := expr.NewRowCompare(op, left, right)
 	return x, withErrorPosition(err, n, append(append([]ast.Expr(nil), l.Args...), r.Args...))
@@ -170,7 +181,11 @@ func (b *ExprBinder) between(e *ast.Between, p *ClauseContext) (expr.Expr, error
 		return nil, err
 	}
 	return b.bindWithArgs(e, p, []ast.Expr{e.Hi}, func(high []expr.Expr) (expr.Expr, error) {
-		return expr.NewBetween(x, low, high[0], e.Not, e.Symmetric)
+		args := []expr.Expr{x, low, high[0]}
+		if _, err := b.collations.sortKeys(b.collations.inputs, args); err != nil {
+			return nil, err
+		}
+		return expr.NewBetween(args[0], args[1], args[2], e.Not, e.Symmetric)
 	})
 }
 
@@ -240,6 +255,11 @@ func (b *ExprBinder) anyAll(e *ast.AnyAll, p *ClauseContext) (expr.Expr, error) 
 		return x, b.rejectUserOperator(err, e.Op, "ANY or ALL")
 	}
 	return b.bindWithArgs(e, p, []ast.Expr{e.X, e.Array}, func(x []expr.Expr) (expr.Expr, error) {
+		if isInequality(e.Op.Name) && isCollatable(x[1].Type()) {
+			if locale, err := b.collations.locale(b.collations.inputs, x[0]); err != nil || locale != "" {
+				return nil, cmp.Or[error](err, pgerror.NotSupported("an inequality with the elements of an array under a collation other than \"C\""))
+			}
+		}
 		result, err := expr.NewAnyAll(x[0], e.Op.Name, x[1], e.All)
 		return result, b.rejectUserOperator(err, e.Op, "ANY or ALL")
 	})
@@ -330,18 +350,4 @@ func (b *ExprBinder) indexes(list []ast.Index, slice bool, p *ClauseContext) ([]
 		}
 	}
 	return out, nil
-}
-
-func (b *ExprBinder) collate(e *ast.Collate, p *ClauseContext) (expr.Expr, error) {
-	switch {
-	case e.Name.Schema != "" && e.Name.Schema != "pg_catalog":
-	case e.Name.Name == "C" || e.Name.Name == "POSIX" || e.Name.Name == "default" || e.Name.Name == "ucs_basic":
-		x, err := b.Expr(e.X, p)
-		if err != nil {
-			return nil, err
-		}
-		x, err = expr.Coerce(x, x.Type(), expr.Implicit)
-		return x, At(err, e)
-	}
-	return nil, pgerror.NotSupported("collation %q", e.Name.Name).At(e.Name.Position())
 }

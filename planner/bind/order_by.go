@@ -90,10 +90,11 @@ func (b *queryBinder) sortKey(e ast.Expr, clause string, sel *selectBuilder) (so
 	if x, err = expr.ResolveUnknown(x); err != nil {
 		return sortKey{}, At(err, e)
 	}
-	if i := sel.find(x); i >= 0 {
-		return sortKey{item: i, at: e}, nil
+	k := sortKey{item: sel.find(x), at: e, collation: b.exprs.collations.last}
+	if k.item < 0 {
+		k.x = x
 	}
-	return sortKey{item: -1, x: x, at: e}, nil
+	return k, nil
 }
 
 func sortItem(i int, e ast.Expr, sel *selectBuilder) (sortKey, error) {
@@ -102,7 +103,7 @@ func sortItem(i int, e ast.Expr, sel *selectBuilder) (sortKey, error) {
 		return sortKey{}, At(err, e)
 	}
 	sel.items[i].x = x
-	return sortKey{item: i, at: e}, nil
+	return sortKey{item: i, at: e, collation: sel.items[i].collation}, nil
 }
 
 // byName returns the index of the output column that ref names, or -1 if there is none.
@@ -191,6 +192,7 @@ func (b *queryBinder) distinctOn(s *ast.Select, sel *selectBuilder) error {
 	if len(s.DistinctOn) > maxResultColumns {
 		return errTooManyColumns()
 	}
+	var collations []*derivation
 	for _, e := range s.DistinctOn {
 		k, err := b.sortKey(e, "DISTINCT ON", sel)
 		if err != nil {
@@ -200,7 +202,7 @@ func (b *queryBinder) distinctOn(s *ast.Select, sel *selectBuilder) error {
 		if err := checkComparable(x.Type(), e); err != nil {
 			return err
 		}
-		sel.distinctOn = append(sel.distinctOn, x)
+		sel.distinctOn, collations = append(sel.distinctOn, x), append(collations, k.collation)
 	}
 	matched := make([]bool, len(sel.distinctOn))
 	left := len(sel.distinctOn)
@@ -232,7 +234,7 @@ func (b *queryBinder) distinctOn(s *ast.Select, sel *selectBuilder) error {
 			return err
 		}
 		if !matched[i] {
-			sel.order = append(sel.order, sortKey{item: sel.find(x), x: x, at: s.DistinctOn[i]})
+			sel.order = append(sel.order, sortKey{item: sel.find(x), x: x, at: s.DistinctOn[i], collation: collations[i]})
 		}
 	}
 	return nil

@@ -46,6 +46,7 @@ type scopeColumn struct {
 	label     string // display name, if it differs from name
 	qualifier string // relation name to display, if the query has several relations
 	typ       datum.Type
+	collation *derivation
 	index     logical.ColumnID
 	x         expr.Expr // the expression of a computed column; nil to use index
 	hidden    bool      // omitted from the expansion of *
@@ -118,7 +119,7 @@ func ownColumns(t *catalog.Table, base logical.ColumnID) []scopeColumn {
 			continue
 		}
 		columns = append(columns, scopeColumn{name: c.Name, typ: c.Type, index: base + i, hidden: c.Hidden,
-			table: t.OID, attr: uint16(i + 1)})
+			table: t.OID, attr: uint16(i + 1), collation: columnCollation(&c)})
 	}
 	return columns
 }
@@ -315,7 +316,7 @@ func (b *columnBinder) star(ref *ast.ColumnRef, s *Scope) ([]outputColumn, error
 				return nil, err
 			}
 			b.bindings.noteColumn(ref, r, c, len(out))
-			out = append(out, outputColumn{x: x, name: c.name, table: c.table, attr: c.attr, at: ref})
+			out = append(out, outputColumn{x: x, name: c.name, table: c.table, attr: c.attr, at: ref, collation: c.collation})
 			from = append(from, r)
 		}
 	}

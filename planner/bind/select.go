@@ -41,18 +41,20 @@ type queryBinder struct {
 
 // boundQuery is a fully bound query and the description of its result columns.
 type boundQuery struct {
-	logical *logical.Select
-	columns []session.Column
-	at      []ast.Node // the syntax node of each column, for error positions
+	logical    *logical.Select
+	columns    []session.Column
+	at         []ast.Node    // the syntax node of each column, for error positions
+	collations []*derivation // of each column; may be nil
 }
 
 // outputColumn is a bound item of a select list or RETURNING list.
 type outputColumn struct {
-	x     expr.Expr
-	name  string
-	table object.OID // the source table, if the item is a plain column reference
-	attr  uint16
-	at    ast.Node
+	x         expr.Expr
+	name      string
+	table     object.OID // the source table, if the item is a plain column reference
+	attr      uint16
+	collation *derivation
+	at        ast.Node
 }
 
 // selectBuilder accumulates the clauses of a query during binding.
@@ -67,6 +69,7 @@ type selectBuilder struct {
 	grouped        bool    // the query has GROUP BY, HAVING or aggregates
 	having         expr.Expr
 	order          []sortKey
+	outerSort      *outerSort // nil unless an enclosing query executes order and limit
 	distinct       bool
 	distinctOn     []expr.Expr
 	limit          *plan.Limit // its input is not set yet; nil without LIMIT and OFFSET
@@ -81,6 +84,7 @@ type sortKey struct {
 	x          expr.Expr
 	descending bool
 	nullsFirst bool
+	collation  *derivation
 	at         ast.Node
 }
 
@@ -131,6 +135,9 @@ func (b *queryBinder) buildSelect(s *ast.Select, l *queryLevel) (*selectBuilder,
 	if err := b.distinctClause(s, sel); err != nil {
 		return nil, err
 	}
+	if err := b.collateOrder(sel); err != nil {
+		return nil, err
+	}
 	if sel.from.hasRecursiveRef && len(sel.aggregates.calls) > 0 {
 		return nil, pgerror.New(pgerror.InvalidRecursion, "aggregate functions are not allowed in a recursive query's recursive term").At(s.Position())
 	}
@@ -150,13 +157,16 @@ func (b *queryBinder) buildSelect(s *ast.Select, l *queryLevel) (*selectBuilder,
 func (sel *selectBuilder) query() boundQuery {
 	q := boundQuery{logical: sel.toLogical(), columns: resultColumns(sel.items)}
 	for i := range sel.items {
-		q.at = append(q.at, sel.items[i].at)
+		q.at, q.collations = append(q.at, sel.items[i].at), append(q.collations, sel.items[i].collation)
 	}
 	return q
 }
 
 // toLogical converts sel to a logical.Select, without the state that was only needed for name resolution.
 func (sel *selectBuilder) toLogical() *logical.Select {
+	if sel.outerSort != nil {
+		return sel.outerSort.toLogical(sel)
+	}
 	q := &logical.Select{
 		From: sel.from.rows, Where: sel.where,
 		Grouped: sel.grouped, Groups: sel.groups, Aggregates: sel.aggregates.calls, Sets: sel.sets, Having: sel.having,
@@ -248,7 +258,7 @@ func (b *queryBinder) item(it ast.SelectItem, p *ClauseContext) (outputColumn, e
 	if err != nil {
 		return outputColumn{}, err
 	}
-	out := outputColumn{x: x, name: it.Name(), at: it.Expr}
+	out := outputColumn{x: x, name: it.Name(), at: it.Expr, collation: b.exprs.collations.last}
 	if ref, ok := it.Expr.(*ast.ColumnRef); ok && p.Scope != nil {
 		if c, _, err := b.columns.findColumn(p.Scope, ref); err == nil {
 			out.table, out.attr = c.table, c.attr

@@ -72,8 +72,13 @@ func (b *queryBinder) combineSetOperands(s *ast.Select, sel, left, right *select
 	r := &scopeRelation{}
 	for i, t := range types {
 		c := scopeColumn{name: left.items[i].name, typ: t, index: from.Base + i}
+		both := b.exprs.collations.combine(left.items[i].collation, right.items[i].collation)
+		if both != nil && both.conflict != nil && (both.explicit || !s.All || o.op != plan.Union) {
+			return At(b.exprs.collations.mismatch(both), right.items[i].at)
+		}
+		c.collation = both.asColumn()
 		r.columns = append(r.columns, c)
-		sel.items = append(sel.items, outputColumn{x: expr.NewColumn(c.index, t, c.name), name: c.name, at: left.items[i].at})
+		sel.items = append(sel.items, outputColumn{x: expr.NewColumn(c.index, t, c.name), name: c.name, at: left.items[i].at, collation: c.collation})
 	}
 	sel.from, sel.isSetOperation = &fromClause{scope: &Scope{relations: []*scopeRelation{r}, level: l}, rows: from}, true
 	return nil

@@ -1,6 +1,7 @@
 package bind
 
 import (
+	"cmp"
 	"context"
 	"slices"
 
@@ -28,7 +29,12 @@ func (b *subqueryBinder) query(s *ast.Select, n ast.Node, p *ClauseContext) (q b
 		return q, nil, rejection.At(n.Position())
 	}
 	known = &outerRefs{}
+	collations := &b.exprs.collations
+	outer := collations.inputs
 	q, err = b.queries.query(s, nil, &queryLevel{outer: p, refs: known})
+	if collations.inputs = outer; len(q.collations) == 1 {
+		collations.inputs = collations.combine(outer, q.collations[0].asColumn())
+	}
 	return q, known, err
 }
 
@@ -128,6 +134,10 @@ func (b *subqueryBinder) anyQuery(kind plan.SubqueryKind, op string, left ast.Ex
 	}
 	single := len(values) == 1 && len(q.columns) == 1 && len(known.Params) == 0
 	few := op == "=" && kind == plan.AnySubquery && (q.logical.Limit != nil || len(s.Locking) > 0)
+	if single && isInequality(op) { // anyAsArray compares bytes
+		locale, _ := b.exprs.collations.locale(b.exprs.collations.inputs, values[0])
+		single = locale == ""
+	}
 	if single && (p.uncorrelatedOnly || few) { // an array allows key lookups, so no other rows are read or locked
 		return b.anyAsArray(kind, op, values[0], &q, n)
 	}
@@ -174,8 +184,16 @@ func (b *subqueryBinder) compareColumns(op string, values []expr.Expr, q *boundQ
 		operands.Params, operands.Args = append(operands.Params, p), append(operands.Args, x)
 		left[i], right[i] = p, column
 	}
+	collations := &b.exprs.collations
+	ofOperands := q.collations // the derivations of the fields of a row on the left are not kept
+	if len(left) == 1 {
+		ofOperands = []*derivation{collations.inputs}
+	}
+	err := collations.pairwiseKeys(op, left, right, ofOperands, nil)
+	if err != nil {
+		return nil, nil, At(err, n)
+	}
 	var test expr.Expr
-	var err error
 	if len(left) == 1 {
 		test, err = expr.NewOperator(op, left[0], right[0])
 	} else {
@@ -200,7 +218,11 @@ func (b *subqueryBinder) compareQuery(e *ast.Binary, row *ast.Row, s *ast.Subque
 	if err != nil {
 		return nil, err
 	}
-	if len(known.Params) == 0 && len(values) > 1 && len(values) == len(q.columns) {
+	collated := isInequality(e.Op.Name) && slices.ContainsFunc(values, func(x expr.Expr) bool {
+		locale, _ := b.exprs.collations.locale(cmp.Or(b.exprs.collations.inputs, cmp.Or(q.collations...)), x)
+		return locale != ""
+	})
+	if !collated && len(known.Params) == 0 && len(values) > 1 && len(values) == len(q.columns) {
 		x, err := b.compareUncorrelated(e.Op.Name, values, &q, known)
 		return x, At(err, e)
 	}

@@ -41,7 +41,8 @@ func viewColumns(t *catalog.Table, base logical.ColumnID) []scopeColumn {
 	var columns []scopeColumn
 	for i, c := range t.Columns {
 		if !c.Hidden {
-			columns = append(columns, scopeColumn{name: c.Name, typ: c.Type, index: base + len(columns), table: t.OID, attr: uint16(i + 1)})
+			columns = append(columns, scopeColumn{name: c.Name, typ: c.Type, index: base + len(columns), table: t.OID, attr: uint16(i + 1),
+				collation: columnCollation(&c)})
 		}
 	}
 	return columns

@@ -70,6 +70,10 @@ func (b *ExprBinder) overWindow(e *ast.Call, p *ClauseContext) (expr.Expr, error
 	if err != nil {
 		return nil, err
 	}
+	result, err := b.collations.collateAggregate(e, args)
+	if err != nil {
+		return nil, err
+	}
 	call := windowCall{}
 	var value expr.Expr
 	if expr.IsAggregate(e.Name) || e.WithinGroup || len(b.names.aggregateMatches(e)) > 0 {
@@ -96,7 +100,7 @@ func (b *ExprBinder) overWindow(e *ast.Call, p *ClauseContext) (expr.Expr, error
 	if i >= maxCalls {
 		return nil, errTooManyCalls("window functions")
 	}
-	return expr.NewColumn(windowBase+i, preserveRowType(value.Type(), args), e.Name), nil
+	return result(expr.NewColumn(windowBase+i, preserveRowType(value.Type(), args), e.Name))
 }
 
 func (b *ExprBinder) windowAggregate(e *ast.Call, args []expr.Expr, p *ClauseContext) (*expr.Aggregate, error) {
@@ -250,7 +254,7 @@ func (b *ExprBinder) defineWindow(w *ast.Window, call *windowCall, p *ClauseCont
 	def := windowDef{}
 	var key []byte
 	one := func(e ast.Expr) (expr.Expr, error) {
-		x, err := b.Expr(e, p)
+		x, _, err := b.separateExpr(e, p)
 		if err != nil {
 			return nil, err
 		}
@@ -279,6 +283,9 @@ func (b *ExprBinder) defineWindow(w *ast.Window, call *windowCall, p *ClauseCont
 		}
 		if err := checkOrderable(x.Type(), o.Expr); err != nil {
 			return err
+		}
+		if x, err = b.collations.sortKey(b.collations.last, x); err != nil {
+			return At(err, o.Expr)
 		}
 		k := windowSortKey{x: x, descending: o.Desc, nullsFirst: nullsFirst(o)}
 		def.order = append(def.order, k)

@@ -62,7 +62,10 @@ func (a *tableAlterer) setType(x *ast.AlterColumn, i int) error {
 	if err := a.binder.retypeDefault(c, to); err != nil {
 		return err
 	}
-	if c.Collation, err = columnCollation(x.Collation, to); err != nil {
+	if err := bind.CheckStorable(a.binder.Config.Catalog, to); err != nil {
+		return err
+	}
+	if err := a.binder.setCollation(c, x.Collation, to); err != nil {
 		return err
 	}
 	a.retyped = append(a.retyped, typeChange{column: i, noRewrite: keepsValues, baseTypeChanged: !c.Type.Is(to)})

@@ -51,8 +51,8 @@ func (d *tableBuilder) defineColumn(def *ast.ColumnDef) error {
 	if err := d.columnType(&c, def); err != nil {
 		return err
 	}
-	var err error
-	if c.Collation, err = columnCollation(def.Collation, c.Type); err != nil {
+	err := d.binder.setCollation(&c, def.Collation, c.Type)
+	if err != nil {
 		return err
 	}
 	if c.Serial {
@@ -62,28 +62,6 @@ func (d *tableBuilder) defineColumn(def *ast.ColumnDef) error {
 	}
 	t.Columns = append(t.Columns, c)
 	return d.columnConstraints(len(t.Columns)-1, def)
-}
-
-// columnCollation returns the collation that a COLLATE clause names, or "" if the clause is absent or names the
-// default. All supported collations compare bytes, so the name is stored only for catalog queries.
-func columnCollation(name *ast.TableName, t datum.Type) (string, error) {
-	if name == nil {
-		return "", nil
-	}
-	element, ok := t.Elem()
-	if !ok {
-		element = t
-	}
-	if !element.IsString() && !element.Is(datum.CIText) {
-		return "", pgerror.New(pgerror.DatatypeMismatch, "collations are not supported by type %s", t.WithMod(-1)).At(name.Position())
-	}
-	switch name.Name {
-	case "default":
-		return "", nil
-	case "C", "POSIX", "ucs_basic":
-		return name.Name, nil
-	}
-	return "", pgerror.NotSupported("collation %q", name.Name).At(name.Position())
 }
 
 func checkNewColumnName(t *catalog.Table, name string) error {

@@ -130,7 +130,7 @@ func checkIndexKeyType(t datum.Type) error {
 		return pgerror.New(pgerror.UndefinedObject, `data type json has no default operator class for access method "btree"`).
 			WithHint("You must specify an operator class for the index or define a default operator class for the data type.")
 	}
-	if elem, _ := t.Elem(); elem.Is(datum.JSON) {
+	if elem, _ := t.Elem(); elem.Is(datum.JSON) || t.IsComposite() || elem.IsComposite() {
 		return pgerror.NotSupported("a key of type %s", t)
 	}
 	return nil

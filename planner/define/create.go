@@ -46,6 +46,9 @@ func (b *binder) createTable(ctx context.Context, s *ast.CreateTable) (*plan.Pla
 		p.Root = &plan.CreateTable{Spec: catalog.TableSpec{Table: &catalog.Table{Name: s.Name.Name}, IfNotExists: true}, Exists: true}
 		return p, nil
 	}
+	if other := b.Config.Catalog.TypeNamed(schema, s.Name.Name); other != nil && other.Composite != nil {
+		return nil, pgerror.New(pgerror.DuplicateTable, "relation %q already exists", s.Name.Name)
+	}
 	d := &tableBuilder{binder: b, table: &catalog.Table{Schema: schema, Name: s.Name.Name}}
 	at := 0
 	for i := range s.Likes {

@@ -50,7 +50,8 @@ func (b *binder) createDatabase(s *ast.CreateDatabase) (*plan.Plan, error) {
 		return nil, pgerror.NotSupported("copying the objects in template1 into a new database").
 			WithHint("Specify TEMPLATE template0, or drop database template1.")
 	}
-	return NewDatabase(s.Name.Name, owner), nil
+	collation, err := b.databaseCollation(s.Locale)
+	return newDatabase(s.Name.Name, owner, collation), err
 }
 
 // templateUsed reports whether any object has been created in template1.
@@ -73,8 +74,10 @@ func (b *binder) templateUsed() bool {
 }
 
 // NewDatabase returns a plan that creates an empty database.
-func NewDatabase(name string, owner object.RoleID) *plan.Plan {
-	d := catalog.Definition{Class: catalog.DatabaseClass, Name: name}
+func NewDatabase(name string, owner object.RoleID) *plan.Plan { return newDatabase(name, owner, nil) }
+
+func newDatabase(name string, owner object.RoleID, collation *catalog.Collation) *plan.Plan {
+	d := catalog.Definition{Class: catalog.DatabaseClass, Name: name, Collation: collation}
 	out := &plan.ChangeDefinitions{Change: catalog.DefinitionChange{Set: []catalog.Definition{d}, Owner: owner}}
 	return &plan.Plan{Tag: "CREATE DATABASE", Root: out}
 }

@@ -82,6 +82,14 @@ func (b *binder) statement(ctx context.Context, stmt ast.Statement) (*plan.Plan,
 		return b.dropExtension(s)
 	case *ast.CreateEnum:
 		return b.createEnum(s)
+	case *ast.CreateComposite:
+		return b.createComposite(s)
+	case *ast.CreateCollation:
+		return b.createCollation(s)
+	case *ast.AlterCollation:
+		return b.alterCollation(s)
+	case *ast.DropCollation:
+		return b.dropCollation(s)
 	case *ast.CreateDomain:
 		return b.createDomain(s)
 	case *ast.AlterDomain:

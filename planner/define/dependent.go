@@ -28,6 +28,8 @@ type dependentObject struct {
 	// inDomain is true for a constraint or default of a domain. CASCADE cannot drop such a dependent, so the
 	// statement fails.
 	inDomain bool
+	// isAttribute is true for an attribute of a composite type, which CASCADE cannot drop either.
+	isAttribute bool
 
 	// remove removes the part from its table. It is nil for a foreign key that is not followed, which the oracle
 	// removes together with the referenced table.
@@ -197,7 +199,7 @@ func (w *dependencyWalk) directDependents(x dependentObject) (list []dependentOb
 		}
 	case x.definition != nil:
 		list, err = w.usersOf(x.oid)
-	case x.kind == columnPart:
+	case x.kind == columnPart && !x.isAttribute:
 		list = append(w.referencingObjects(x.parentTable, -x.position), w.partsReading(x.parentTable, -x.position)...)
 	}
 	return list, err

@@ -125,6 +125,9 @@ func (b *binder) usersOfDefinitions() (map[object.OID][]dependentObject, error) 
 		if d.Domain != nil && snap.SchemaByID(d.Schema) != nil {
 			u.addDomain(d)
 		}
+		if d.Composite != nil && snap.SchemaByID(d.Schema) != nil {
+			u.addComposite(d)
+		}
 		u.addDependencies(d)
 		if err := b.Budget.Interrupted(); err != nil {
 			return nil, err
@@ -184,6 +187,7 @@ func (u definitionUsage) addTable(t *catalog.Table) {
 			column = view
 		}
 		u.add(append(u.typeUses(typ), u.usedByExprs(defaultExprs(c.Generated)...)...), column)
+		u.add([]objectUse{{oid: c.UserCollation}}, column)
 		u.add(u.usedByDefault(c), func() dependentObject { return u.defaultDependent(t, i) })
 	}
 	if t.View != nil {
@@ -230,7 +234,7 @@ func namedObjects(names []catalog.NameReference) (list []objectUse) {
 	for _, name := range names {
 		if row := (datum.Type{OID: uint32(name.Type)}); row.IsTableRow() {
 			list = append(list, objectUse{oid: catalog.UserTypeOID(row)})
-		} else if id := cmp.Or(name.Type, name.Class, name.Routine); id != 0 {
+		} else if id := cmp.Or(name.Type, name.Class, name.Routine, name.Collation); id != 0 {
 			list = append(list, objectUse{oid: id})
 		}
 	}
@@ -285,7 +289,7 @@ func (b *binder) usedByExprs(stored ...[]byte) (list []objectUse) {
 		case *expr.RoutineCall:
 			uses = append(uses, objectUse{oid: object.OID(x.OID)})
 		case *expr.Const:
-			if x.Typ.Is(datum.RegClass) && !x.Value.IsNull() {
+			if (x.Typ.Is(datum.RegClass) || x.Typ.Is(datum.RegCollation)) && !x.Value.IsNull() {
 				uses = []objectUse{{oid: object.OID(x.Value.Int())}}
 			}
 		}

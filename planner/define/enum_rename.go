@@ -40,7 +40,7 @@ func (b *binder) renameEnumValue(d catalog.Definition, from, to string) (*plan.C
 	r := &enumRenamer{binder: b, enum: &d, old: expr.NewConst(datum.NewEnum(place, from), typ), new: expr.NewConst(datum.NewEnum(place, to), typ)}
 
 	snap := b.Config.Catalog
-	out := &plan.EnumRename{Catalog: snap.Version}
+	out := &plan.TypeRewrite{Catalog: snap.Version}
 	for _, id := range slices.Sorted(maps.Keys(snap.Definitions)) {
 		if err := r.domain(*snap.Definitions[id], &out.Domains); err != nil {
 			return nil, err
@@ -53,7 +53,7 @@ func (b *binder) renameEnumValue(d catalog.Definition, from, to string) (*plan.C
 			}
 		}
 	}
-	return &plan.ChangeDefinitions{Change: catalog.DefinitionChange{Set: []catalog.Definition{d}}, EnumRename: out}, nil
+	return &plan.ChangeDefinitions{Change: catalog.DefinitionChange{Set: []catalog.Definition{d}}, TypeRewrite: out}, nil
 }
 
 // domain relabels the renamed enum value in the default and the check constraints of d, if d is a domain. If the
@@ -73,7 +73,7 @@ func (r *enumRenamer) domain(d catalog.Definition, change *catalog.DefinitionCha
 
 // table relabels the renamed enum value in t's definition and schedules a rewrite of the affected rows. It appends
 // the resulting change to out.Tables, unless t cannot contain the value.
-func (r *enumRenamer) table(t *catalog.Table, out *plan.EnumRename) error {
+func (r *enumRenamer) table(t *catalog.Table, out *plan.TypeRewrite) error {
 	a := newTableAlterer(r.binder, t)
 	r.found = false
 	if err := cmp.Or(r.Budget.Interrupted(), r.columns(a.table), r.inChecks(&a.table.Checks), r.indexes(a.table), r.policies(a), r.view(a), r.rewriteRows(a)); err != nil || !r.found {

@@ -184,6 +184,11 @@ func (a *tableAlterer) indexKey(k *ast.IndexKey) (catalog.IndexKey, error) {
 	if k.Nulls != ast.NullsDefault {
 		out.NullsFirst = k.Nulls == ast.NullsFirst
 	}
+	if k.Collation != nil { // an index is ordered by bytes under every collation
+		if _, err := a.binder.Names.Collation(*k.Collation); err != nil {
+			return out, err
+		}
+	}
 	if k.Column != "" {
 		if out.Column = a.findColumn(k.Column); out.Column < 0 {
 			return out, pgerror.New(pgerror.UndefinedColumn, "column %q does not exist", k.Column)

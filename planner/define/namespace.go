@@ -203,6 +203,10 @@ func (d *dropBuilder) plan(tag string, cascade bool) (*plan.Plan, error) {
 		if x.inDomain {
 			return nil, d.Privileges.ErrorOr(errUsedByDomain(x))
 		}
+		if x.isAttribute {
+			return nil, d.Privileges.ErrorOr(pgerror.NotSupported("dropping %s with CASCADE while %s uses it", x.dependsOn, x.name).
+				WithHint("Drop the attribute or its type first."))
+		}
 		if x.table != nil {
 			d.spec.Tables = append(d.spec.Tables, tableRefOf(x.table))
 			d.Names.DependOnTable(x.table)

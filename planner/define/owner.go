@@ -242,7 +242,7 @@ func (b *binder) dropOwned(s *ast.DropOwned) (*plan.Plan, error) {
 				b.Names.DependOnTable(t)
 				d.addTable(t)
 			}
-		case catalog.SequenceClass, catalog.TypeClass, catalog.ExtensionClass, catalog.RoutineClass, catalog.OperatorClass:
+		case catalog.SequenceClass, catalog.TypeClass, catalog.CollationClass, catalog.ExtensionClass, catalog.RoutineClass, catalog.OperatorClass:
 			if x := b.Config.Catalog.Definitions[e.OID]; x != nil && (x.Sequence == nil || x.Sequence.Owner.Table == 0) {
 				d.addDefinition(x)
 			}

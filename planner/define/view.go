@@ -210,12 +210,12 @@ func (d *tableBuilder) addQueryColumn(c session.Column) error {
 // from.
 func (d *tableBuilder) inheritDomainAndCollation(i int, of session.Column) {
 	c := &d.table.Columns[i]
-	c.Domain, c.Collation = nil, ""
+	c.Domain, c.Collation, c.UserCollation = nil, "", 0
 	from := d.binder.Config.Catalog.ColumnOf(object.OID(of.Table), int(of.Attribute))
 	if from == nil || from.Type != c.Type {
 		return
 	}
-	c.Domain, c.Collation = from.Domain, from.Collation
+	c.Domain, c.Collation, c.UserCollation = from.Domain, from.Collation, from.UserCollation
 	if !d.table.IsView() && c.CheckDomain(d.binder.Env(), datum.Null) != nil { // the domain would reject the NULLs of an outer join
 		c.Domain = nil
 	}

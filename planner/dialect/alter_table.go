@@ -32,6 +32,8 @@ func (p *parser) drop() (ast.Statement, error) {
 		return p.dropSequence()
 	case next.IsWord("type"), next.IsWord("domain"):
 		return p.dropType()
+	case next.IsWord("collation"):
+		return p.dropCollation()
 	case next.IsWord("extension"):
 		return p.dropExtension()
 	}
@@ -93,6 +95,8 @@ func (p *parser) alter() (ast.Statement, error) {
 		return p.alterSequence()
 	case next.IsWord("type"):
 		return p.alterType()
+	case next.IsWord("collation"):
+		return p.alterCollation()
 	case next.IsWord("domain"):
 		return p.alterDomain()
 	case p.routineKindAt(1) != "":

@@ -23,6 +23,9 @@ func (p *parser) create() (ast.Statement, error) {
 	if p.peek(1).IsWord("extension") {
 		return p.createExtension()
 	}
+	if p.peek(1).IsWord("collation") {
+		return p.createCollation()
+	}
 	if p.peek(1).IsWord("type") {
 		return p.createType()
 	}

@@ -27,19 +27,23 @@ func (p *parser) createDatabase() (ast.Statement, error) {
 			c.Owner = &owner
 			continue
 		}
-		template := p.atWord("template")
+		template, option := p.atWord("template"), localeOption(&c.Locale, strings.ToLower(p.src[p.tok().Start:p.tok().End]))
 		if err := p.databaseOption("CREATE"); err != nil {
 			return nil, err
 		}
-		if last := p.toks[p.i-1]; template {
-			c.Empty = strings.EqualFold(strings.Trim(p.src[last.Start:last.End], `'"`), "template0")
+		last := p.toks[p.i-1]
+		value := strings.Trim(p.src[last.Start:last.End], `'"`)
+		if template {
+			c.Empty = strings.EqualFold(value, "template0")
+		}
+		if option != nil && !last.IsWord("default") {
+			*option = &value
 		}
 	}
 	return c, nil
 }
 
-// databaseOptions lists the accepted values for each option of CREATE DATABASE. A nil list accepts any value,
-// because ssmr sorts text bytewise regardless of the locale options.
+// databaseOptions lists the accepted values for each option of CREATE DATABASE. A nil list accepts any value.
 var databaseOptions = map[string][]string{
 	"template": {"template0", "template1", "default"}, "encoding": {"utf8", "utf-8", "unicode", "6", "default"},
 	"locale": nil, "lc_collate": nil, "lc_ctype": nil, "locale_provider": nil, "icu_locale": nil, "collation_version": nil, "strategy": nil,
@@ -53,8 +57,7 @@ func (p *parser) atAlterableOption() bool {
 	return name == "connection" || name == "allow_connections" || name == "is_template"
 }
 
-// databaseOption parses one database option. ssmr ignores these options, so it accepts only the values that
-// databaseOptions allows.
+// databaseOption parses one database option. It accepts only the values that databaseOptions allows.
 func (p *parser) databaseOption(verb string) error {
 	t := p.advance()
 	name := strings.ToLower(p.src[t.Start:t.End])

@@ -111,14 +111,18 @@ func (p *parser) targetColumn() (ast.Ident, error) {
 	return name, err
 }
 
-// targetPart parses an assignment target: a column name, optionally followed by subscripts or slices.
+// targetPart parses an assignment target: a column name, optionally followed by subscripts, slices and field names.
 func (p *parser) targetPart() (name ast.Ident, part []ast.Index, err error) {
-	if name, err = p.colID(); err == nil && p.atSymbol(".") {
-		err = p.unsupported(p.pos(), "assignment to a part of a column")
-	}
-	for err == nil && p.acceptSymbol("[") {
+	name, err = p.colID()
+	for err == nil && (p.atSymbol("[") || p.atSymbol(".")) {
 		var i ast.Index
-		if i, err = p.index(); len(part) == lexer.MaxDepth {
+		if p.acceptSymbol(".") {
+			err = readInto(&i.Field, p.label)
+		} else {
+			p.i++
+			i, err = p.index()
+		}
+		if len(part) == lexer.MaxDepth {
 			err = lexer.TooDeepError(int(p.pos()))
 		}
 		part = append(part, i)

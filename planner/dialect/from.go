@@ -359,24 +359,26 @@ func (p *parser) columnDefList() ([]ast.ColumnDef, error) {
 	p.i++
 	var defs []ast.ColumnDef
 	for {
-		name, err := p.colID()
+		def, err := p.typedColumn()
 		if err != nil {
 			return nil, err
-		}
-		def := ast.ColumnDef{Pos: name.Pos, Name: name.Name}
-		if def.Type, err = p.typeName(); err != nil {
-			return nil, err
-		}
-		if p.acceptWord("collate") {
-			collation, err := p.qualifiedName()
-			if err != nil {
-				return nil, err
-			}
-			def.Collation = &collation
 		}
 		defs = append(defs, def)
 		if !p.acceptSymbol(",") {
 			return defs, p.expectSymbol(")")
 		}
 	}
+}
+
+// typedColumn parses name type [COLLATE collation].
+func (p *parser) typedColumn() (def ast.ColumnDef, err error) {
+	name, err := p.colID()
+	if err != nil {
+		return def, err
+	}
+	def.Pos, def.Name = name.Pos, name.Name
+	if def.Type, err = p.typeName(); err == nil && p.acceptWord("collate") {
+		err = readInto(&def.Collation, p.qualifiedName)
+	}
+	return def, err
 }

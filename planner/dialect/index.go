@@ -73,15 +73,8 @@ func (p *parser) indexKey() (k ast.IndexKey, err error) {
 		return k, err
 	}
 	if p.acceptWord("collate") {
-		position := p.pos()
-		name, err := p.qualifiedName()
-		if err != nil {
+		if err := readInto(&k.Collation, p.qualifiedName); err != nil {
 			return k, err
-		}
-		switch name.Name {
-		case "C", "POSIX", "default", "ucs_basic":
-		default:
-			return k, p.unsupported(position, "collation \"%s\"", name.Name)
 		}
 	}
 	if !p.atAnyWord("asc", "desc", "nulls") && !p.atSymbol(",") && !p.atSymbol(")") {

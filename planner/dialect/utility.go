@@ -147,7 +147,7 @@ func (p *parser) unsupportedStatement() (ast.Statement, error) {
 // unsupportedObjectKinds lists the kinds of PostgreSQL objects for which ssmr does not support some or all of
 // CREATE, ALTER and DROP. PARTITION is specific to ssmr.
 var unsupportedObjectKinds = [][]string{
-	{"access", "method"}, {"cast"}, {"collation"}, {"conversion"}, {"database"},
+	{"access", "method"}, {"cast"}, {"conversion"}, {"database"},
 	{"event", "trigger"}, {"extension"}, {"foreign", "data", "wrapper"},
 	{"foreign", "table"}, {"index"}, {"language"}, {"large", "object"},
 	{"operator", "class"}, {"operator", "family"},

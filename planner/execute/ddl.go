@@ -77,7 +77,7 @@ func isMultiStepDDL(root plan.Root) bool {
 	case *plan.Drop:
 		return len(r.Altered)+len(r.Reduced)+len(r.Referencing)+len(r.Settings) > 0
 	case *plan.ChangeDefinitions:
-		return r.EnumRename != nil || r.CreatesDatabase() || len(r.Altered)+len(r.Settings) > 0
+		return r.TypeRewrite != nil || r.CreatesDatabase() || len(r.Altered)+len(r.Settings) > 0
 	case *plan.AlterTable:
 		return r.Atomic || !r.Drop.IsEmpty() || len(r.Altered)+len(r.Followers) > 0 || r.PlanRewrite != nil || !r.NoOp && (len(r.Definitions.Set) > 0 || r.Spec.NeedsValidation() && !needsBuild(r.Spec.Table))
 	}
@@ -288,8 +288,8 @@ func (dx *ddlExecutor) truncate(ctx context.Context, t *plan.Truncate) error {
 }
 
 func (dx *ddlExecutor) changeDefinitions(ctx context.Context, c *plan.ChangeDefinitions) error {
-	if c.EnumRename != nil {
-		return dx.relabel(ctx, c.Change, c.EnumRename)
+	if c.TypeRewrite != nil {
+		return dx.relabel(ctx, c.Change, c.TypeRewrite)
 	}
 	for _, change := range c.Altered {
 		t, err := dx.alter(ctx, change.TableChange)
@@ -316,7 +316,7 @@ func (dx *ddlExecutor) changeDefinitions(ctx context.Context, c *plan.ChangeDefi
 
 // relabel renames an enum value. It changes the enum before the tables and domains that use it. Once the enum is
 // changed, the catalog transaction fails if another session creates a definition that may contain the old label.
-func (dx *ddlExecutor) relabel(ctx context.Context, enum catalog.DefinitionChange, r *plan.EnumRename) error {
+func (dx *ddlExecutor) relabel(ctx context.Context, enum catalog.DefinitionChange, r *plan.TypeRewrite) error {
 	schema := dx.schema()
 	if dx.e.catalog().Version != r.Catalog {
 		return routing.ErrReplan

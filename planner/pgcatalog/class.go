@@ -145,7 +145,7 @@ type attribute struct {
 	name       string
 	typ        datum.Type
 	domain     object.OID // 0 if the type is not a domain
-	collation  string     // empty for the type's default collation
+	collation  uint32     // 0 for the type's default collation
 	notNull    bool
 	dropped    bool
 	hasDefault bool
@@ -232,7 +232,7 @@ func (s *Source) tableColumns(t *catalog.Table) []attribute {
 			continue
 		}
 		x := plainColumn(i+1, c) // pg_dump requires consecutive attribute numbers
-		x.collation, x.notNull, x.dropped = c.Collation, c.NotNull, c.Dropped || c.Hidden
+		x.collation, x.notNull, x.dropped = declaredCollation(c), c.NotNull, c.Dropped || c.Hidden
 		x.hasDefault, x.missing, x.acl, x.generated = s.defaultOf(t, i) != "", c.Missing != nil, grants[i], c.Generated != nil
 		switch {
 		case x.dropped:
@@ -279,8 +279,8 @@ func pgAttribute(r *rowEmitter) {
 				} {
 					r.set(copied[0], t.get(copied[1]))
 				}
-				if a.collation != "" {
-					r.set("attcollation", integer(collationNamed(a.collation)))
+				if a.collation != 0 {
+					r.set("attcollation", integer(a.collation))
 				}
 				if collation := t.get("typcollation"); c.system != nil && collation.Int() != 0 {
 					r.set("attcollation", integer(collationC))

@@ -49,6 +49,8 @@ func catalogOIDOf(c catalog.ObjectClass) uint32 {
 		return databaseRelation
 	case catalog.TypeClass:
 		return typeRelation
+	case catalog.CollationClass:
+		return collationRelation
 	case catalog.ExtensionClass:
 		return extensionRelation
 	}

@@ -49,6 +49,11 @@ func pgDepend(r *rowEmitter) {
 			return
 		}
 	}
+	for _, d := range r.collations() {
+		if !r.emitDependencies([]dependency{{collationRelation, uint32(d.OID), 0, namespaceRelation, uint32(d.Schema), 0, "n"}}) {
+			return
+		}
+	}
 	for _, d := range r.types() {
 		if !r.emitDependencies(r.typeDependencies(d)) {
 			return
@@ -219,6 +224,9 @@ func (s *Source) dependencies(t *catalog.Table) []dependency {
 		}
 		if !c.Dropped && s.Type(declared) != nil {
 			list = append(list, dependency{classRelation, table, i + 1, typeRelation, declared.OID, 0, "n"})
+		}
+		if !c.Dropped && c.UserCollation != 0 {
+			list = append(list, dependency{classRelation, table, i + 1, collationRelation, uint32(c.UserCollation), 0, "n"})
 		}
 		if s.defaultOf(t, i) == "" {
 			continue

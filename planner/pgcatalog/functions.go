@@ -49,7 +49,7 @@ var catalogFunctions = map[string]catalogFunction{
 	"oidvectortypes":                     vectorTypes,
 	"pg_blocking_pids":                   blockingPIDs,
 	"pg_char_to_encoding":                encodingNumber,
-	"pg_collation_is_visible":            isBuiltin("pg_collation"),
+	"pg_collation_is_visible":            collationIsVisible,
 	"pg_column_is_updatable":             isTable,
 	"pg_conversion_is_visible":           constantFunction(datum.Null),
 	"pg_current_logfile":                 currentLogfile,

@@ -102,8 +102,8 @@ func pgIndex(r *rowEmitter) {
 			}
 			keys = append(keys, integer(k.Column+1))
 			collation := builtinTypeRow(k.Type.OID).get("typcollation")
-			if k.Column >= 0 && c.table.Columns[k.Column].Collation != "" {
-				collation = integer(collationNamed(c.table.Columns[k.Column].Collation))
+			if k.Column >= 0 && declaredCollation(&c.table.Columns[k.Column]) != 0 {
+				collation = integer(declaredCollation(&c.table.Columns[k.Column]))
 			}
 			collations = append(collations, collation)
 			classes = append(classes, integer(operatorClass(x.Method, k.Operators, k.Type)))

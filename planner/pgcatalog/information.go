@@ -118,9 +118,7 @@ func infoColumns(r *rowEmitter) {
 				r.set(value, textOrNull(r.exprText(r.defaultOf(c.table, a.number-1), false)))
 			}
 			r.setTypeColumns(a.typ)
-			if a.collation != "" {
-				r.setQualifiedName("collation", "pg_catalog", a.collation)
-			}
+			r.setCollationName(a.collation)
 			if d != nil {
 				r.setQualifiedName("domain", r.SchemaName(d.Schema), d.Name)
 			}

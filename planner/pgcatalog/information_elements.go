@@ -19,17 +19,17 @@ func infoElementTypes(r *rowEmitter) {
 		}
 	}
 	for _, d := range r.domains() {
-		if !r.emitElementType(r.SchemaName(d.Schema), d.Name, "DOMAIN", 1, d.Domain.Base, "") {
+		if !r.emitElementType(r.SchemaName(d.Schema), d.Name, "DOMAIN", 1, d.Domain.Base, 0) {
 			return
 		}
 	}
 	for _, f := range functions() {
 		schema, name := r.SchemaName(catalog.CatalogSchema), specificName(&f)
-		if !r.emitElementType(schema, name, "ROUTINE", 0, f.Result, "") {
+		if !r.emitElementType(schema, name, "ROUTINE", 0, f.Result, 0) {
 			return
 		}
 		for i, t := range f.Args {
-			if !r.emitElementType(schema, name, "ROUTINE", i+1, t, "") {
+			if !r.emitElementType(schema, name, "ROUTINE", i+1, t, 0) {
 				return
 			}
 		}
@@ -38,7 +38,7 @@ func infoElementTypes(r *rowEmitter) {
 
 // emitElementType emits a row for the element type of t if t is an array type. It returns false if the consumer
 // wants no more rows.
-func (r *rowEmitter) emitElementType(schema, name, kind string, number int, t datum.Type, collation string) bool {
+func (r *rowEmitter) emitElementType(schema, name, kind string, number int, t datum.Type, collation uint32) bool {
 	e, ok := t.Elem()
 	if !ok {
 		return true
@@ -47,9 +47,7 @@ func (r *rowEmitter) emitElementType(schema, name, kind string, number int, t da
 	r.set("object_type", text(kind))
 	r.set("collection_type_identifier", text(strconv.Itoa(number)))
 	r.setTypeNames(e)
-	if collation != "" {
-		r.setQualifiedName("collation", "pg_catalog", collation)
-	}
+	r.setCollationName(collation)
 	r.set("dtd_identifier", text("a"+strconv.Itoa(number)))
 	return r.emit()
 }

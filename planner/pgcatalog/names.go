@@ -39,7 +39,9 @@ func (s *Source) NameOf(t datum.Type, oid uint32) string {
 			return s.FunctionName(f.name) + "(" + typeNames(f.args, ",") + ")"
 		}
 	case datum.RegCollation.OID:
-		return quotedIfAny(builtins("pg_collation").nameOf(oid))
+		if schema, name := s.collationName(oid); name != "" {
+			return s.qualified(schema, name, s.findCollation(name, s.Path...) == oid)
+		}
 	case datum.RegOper.OID:
 		return builtins("pg_operator").nameOf(oid)
 	case datum.RegOperator.OID:
@@ -49,16 +51,6 @@ func (s *Source) NameOf(t datum.Type, oid uint32) string {
 		}
 	}
 	return ""
-}
-
-// collationNamed returns the OID of the named collation, or 0 if it does not exist.
-func collationNamed(name string) uint32 {
-	for _, row := range builtins("pg_collation").rows {
-		if row[1].Text() == name {
-			return uint32(row[0].Int())
-		}
-	}
-	return 0
 }
 
 // className returns the SQL name of a relation, schema-qualified if necessary, or "" if the relation does not
@@ -176,7 +168,13 @@ func (s *Source) UncheckedOIDOf(t datum.Type, name string) (uint32, error) {
 		}
 		return 0, pgerror.New(pgerror.UndefinedObject, "role \"%s\" does not exist", last)
 	case datum.RegCollation.OID:
-		if oid := collationNamed(last); oid != 0 {
+		path := s.Path
+		if n := len(parts) - 2; n >= 0 {
+			if path = nil; s.Schema(parts[n]) != nil {
+				path = []object.OID{s.Schema(parts[n]).ID}
+			}
+		}
+		if oid := s.findCollation(last, path...); oid != 0 {
 			return oid, nil
 		}
 		return 0, pgerror.New(pgerror.UndefinedObject, "collation \"%s\" for encoding \"UTF8\" does not exist", last)

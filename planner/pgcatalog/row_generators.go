@@ -14,7 +14,7 @@ func rowGenerators() map[string]func(*rowEmitter) {
 		"pg_catalog.pg_authid":                     pgAuthid,
 		"pg_catalog.pg_cast":                       onlyBuiltin,
 		"pg_catalog.pg_class":                      pgClass,
-		"pg_catalog.pg_collation":                  onlyBuiltin,
+		"pg_catalog.pg_collation":                  pgCollation,
 		"pg_catalog.pg_constraint":                 pgConstraint,
 		"pg_catalog.pg_cursors":                    pgCursors,
 		"pg_catalog.pg_database":                   pgDatabase,

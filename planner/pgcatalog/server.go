@@ -100,6 +100,15 @@ func (r *rowEmitter) database(oid object.OID, name string) bool {
 	r.set("dattablespace", integer(defaultTablespace))
 	r.set("datcollate", text("C"))
 	r.set("datctype", text("C"))
+	if d := r.Definitions[oid]; d != nil && d.Collation != nil {
+		if locale := text(d.Collation.Locale); d.Collation.ICU {
+			r.set("datlocprovider", text("i"))
+			r.set("daticulocale", locale)
+		} else {
+			r.set("datcollate", locale)
+			r.set("datctype", locale)
+		}
+	}
 	usual := privilege.ACL{
 		{Grantee: e.Owner, Grantor: e.Owner, Rights: catalog.DatabaseClass.AllPrivileges()},
 		{Grantee: privilege.Public, Grantor: e.Owner, Rights: privilege.Temporary | privilege.Connect},

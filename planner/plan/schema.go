@@ -101,16 +101,16 @@ type AlterTable struct {
 
 // ChangeDefinitions creates or replaces catalog definitions, such as sequences and types.
 type ChangeDefinitions struct {
-	Change     catalog.DefinitionChange
-	Altered    []AlteredTable          // dependent tables, which are changed first
-	EnumRename *EnumRename             // nil unless an enum value is renamed
-	Settings   []catalog.SettingChange // database settings that follow a rename
-	Notices    []Notice
+	Change      catalog.DefinitionChange
+	Altered     []AlteredTable          // dependent tables, which are changed first
+	TypeRewrite *TypeRewrite            // nil unless an enum value is renamed or attributes change
+	Settings    []catalog.SettingChange // database settings that follow a rename
+	Notices     []Notice
 }
 
-// EnumRename lists the tables and domains that contain a renamed enum value. They are changed after the enum
-// itself.
-type EnumRename struct {
+// TypeRewrite lists the tables and domains that contain a renamed enum value, or values of a composite type whose
+// attributes change. They are changed after the type itself.
+type TypeRewrite struct {
 	Catalog uint64 // the catalog version for which the lists are complete
 	Tables  []*AlterTable
 	Domains catalog.DefinitionChange

@@ -107,7 +107,7 @@ func run(conn *pgconn.PgConn, sql string) (outcome, error) {
 }
 
 // typeNumber normalizes a type OID for comparison. It maps all user-defined types and record types to one value,
-// because a table row has its own composite type in PostgreSQL but is a record in ssmr.
+// because some rows, such as those of system relations, have a composite type in PostgreSQL but are records in ssmr.
 func typeNumber(oid uint32) uint32 {
 	if oid == pgtype.RecordOID || oid == pgtype.RecordArrayOID {
 		return firstOfUsers

@@ -18,6 +18,8 @@ const (
 	KeyOID    = 90900 // collation_key(text, locale) returns the sort key of a string
 	ValueOID  = 90901 // collation_value(key) returns the string of a sort key
 	ClauseOID = 90902 // collation_clause(value, name) returns the value; it keeps a COLLATE clause in a stored expression
+	// UserClauseOID is collation_clause for a collation that CREATE COLLATION has made, which it takes by OID.
+	UserClauseOID = 90903
 )
 
 // Functions returns the internal functions of collations.
@@ -27,6 +29,7 @@ func Functions() []sqlfn.Def {
 		sqlfn.Define(KeyOID, "collation_key", "text,text", "text", "", known.key),
 		sqlfn.Define(ValueOID, "collation_value", "text", "text", "", valueOfKey),
 		sqlfn.Define(ClauseOID, "collation_clause", "anyelement,text", "anyelement", "", firstArgument),
+		sqlfn.Define(UserClauseOID, "collation_clause", "anyelement,regcollation", "anyelement", "", firstArgument),
 	}
 }
 

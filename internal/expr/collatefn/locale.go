@@ -34,7 +34,7 @@ func ParseLocale(locale string) (string, error) {
 			if len(key) == 2 && !slices.Contains(supportedOptions, key) {
 				return "", pgerror.NotSupported("collation option %q", key)
 			}
-			if len(key) == 2 && (key == "kb" || key == "kc" || key == "kn") && tag.TypeForKey(key) == "" {
+			if (key == "kb" || key == "kc" || key == "kn") && tag.TypeForKey(key) == "" {
 				if tag, err = tag.SetTypeForKey(key, "true"); err != nil { // a key without a value means true
 					return "", pgerror.New(pgerror.InvalidParameterValue, "invalid locale name: \"%s\"", locale)
 				}
@@ -42,10 +42,4 @@ func ParseLocale(locale string) (string, error) {
 		}
 	}
 	return tag.String(), nil
-}
-
-// Languages returns the languages that have a predefined collation.
-func Languages() []string {
-	return strings.Fields("und af ar az be bg bn bs ca cs cy da de el en eo es et fa fi fil fo fr ga gu he hi hr hu hy id is it ja kk km kn ko " +
-		"lt lv mk ml mr ms mt my nb nl nn pa pl pt ro ru si sk sl sq sr sv sw ta te th tr uk ur vi zh")
 }

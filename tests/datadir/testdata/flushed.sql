@@ -126,6 +126,11 @@ MOVE GROUP rooms WHERE name = 'a' TO PARTITION 3;
 CREATE TABLE adopted (id integer PRIMARY KEY, name text, UNIQUE (id, name)) WITH ('placement.group' = 'id');
 INSERT INTO adopted VALUES (1, 'a'), (2, 'b');
 
+CREATE TYPE dimensions AS (width integer, unit text);
+CREATE COLLATION natural_order (provider = icu, locale = 'en-u-kn-true');
+CREATE TABLE parcel (name text COLLATE natural_order PRIMARY KEY, size dimensions DEFAULT ROW(1, 'm'), parts dimensions[]);
+INSERT INTO parcel VALUES ('p10', DEFAULT, NULL), ('p9', '(2,cm)', '{"(3,mm)"}');
+
 \connect other;
 CREATE TABLE elsewhere (id integer PRIMARY KEY);
 INSERT INTO elsewhere VALUES (1);

@@ -1,0 +1,183 @@
+package define
+
+import (
+	"cmp"
+	"strings"
+
+	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/datum"
+	"github.com/ssmr/ssmr/internal/expr/collatefn"
+	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/internal/privilege"
+	"github.com/ssmr/ssmr/planner/ast"
+	"github.com/ssmr/ssmr/planner/bind"
+	"github.com/ssmr/ssmr/planner/plan"
+)
+
+// setCollation gives c the collation that a COLLATE clause names, or the default if name is nil. t is the column's type.
+func (b *binder) setCollation(c *catalog.Column, name *ast.TableName, t datum.Type) error {
+	if c.Collation, c.UserCollation = "", 0; name == nil {
+		return nil
+	}
+	ref, err := b.Names.Collation(*name)
+	if err != nil {
+		return err
+	}
+	c.Collation, c.UserCollation = ref.Name, ref.OID
+	return bind.At(bind.CheckCollatable(t), name)
+}
+
+// collationOf returns the collation that the locale options select, or nil if they name no locale.
+func collationOf(l ast.Locale) (*catalog.Collation, error) {
+	c, locale := &catalog.Collation{}, cmp.Or(l.Collate, l.Locale)
+	switch {
+	case l.Provider == nil || strings.EqualFold(*l.Provider, "libc"):
+	case strings.EqualFold(*l.Provider, "icu"):
+		c.ICU, locale = true, cmp.Or(l.ICULocale, l.Locale)
+	default:
+		return nil, pgerror.New(pgerror.InvalidObjectDefinition, "unrecognized collation provider: %s", *l.Provider)
+	}
+	if locale == nil || *locale == "" && !c.ICU {
+		return nil, nil
+	}
+	if len(*locale) > maxLocale {
+		return nil, pgerror.New(pgerror.InvalidParameterValue, "locale name is too long")
+	}
+	var err error
+	c.Locale = *locale
+	c.Tag, err = collatefn.ParseLocale(c.Locale)
+	return c, err
+}
+
+// maxLocale is the maximum length of a locale name in bytes.
+const maxLocale = 128
+
+// databaseCollation returns the collation of a new database, or nil if it orders by bytes.
+func (b *binder) databaseCollation(l ast.Locale) (*catalog.Collation, error) {
+	c, err := collationOf(l)
+	if err != nil || c == nil || c.Tag == "" {
+		return nil, err
+	}
+	if err := b.Config.Catalog.Cluster.Require(9, "CREATE DATABASE with locale %q", c.Locale); err != nil {
+		return nil, err
+	}
+	return c, nil
+}
+
+// createCollation binds CREATE COLLATION.
+func (b *binder) createCollation(s *ast.CreateCollation) (*plan.Plan, error) {
+	if err := b.Config.Catalog.Cluster.Require(9, "CREATE COLLATION"); err != nil {
+		return nil, err
+	}
+	schema, err := b.creationSchema(s.Name)
+	if err != nil {
+		return nil, bind.WithoutPosition(err)
+	}
+	b.Privileges.RequireSchema(schema, privilege.Create)
+	d := catalog.Definition{Class: catalog.CollationClass, Schema: schema, Name: s.Name.Name}
+	if d.Collation, err = b.newCollation(s); err != nil {
+		return nil, err
+	}
+	out := &plan.ChangeDefinitions{}
+	switch err := b.checkNewCollationName(&d); {
+	case err == nil:
+		out.Change = catalog.DefinitionChange{Set: []catalog.Definition{d}, Owner: b.Config.Role}
+	case s.IfNotExists:
+		out.Notices = []plan.Notice{{Code: err.Code, Message: err.Message + ", skipping"}}
+	default:
+		return nil, err
+	}
+	return &plan.Plan{Tag: "CREATE COLLATION", Root: out}, b.checkCatalogCapacity()
+}
+
+func (b *binder) newCollation(s *ast.CreateCollation) (*catalog.Collation, error) {
+	if s.From != nil {
+		ref, err := b.Names.Collation(*s.From)
+		if err != nil {
+			return nil, bind.WithoutPosition(err)
+		}
+		if ref == (bind.CollationRef{}) {
+			return nil, pgerror.New(pgerror.InvalidObjectDefinition, `collation "default" cannot be copied`)
+		}
+		c := ref.In(b.Config.Catalog)
+		return &c, nil
+	}
+	c, err := collationOf(s.Locale)
+	if err == nil && c == nil {
+		missing := "lc_collate"
+		if s.Locale.Provider != nil && strings.EqualFold(*s.Locale.Provider, "icu") {
+			missing = "locale"
+		}
+		err = pgerror.New(pgerror.InvalidObjectDefinition, "parameter %q must be specified", missing)
+	}
+	return c, err
+}
+
+func (b *binder) checkNewCollationName(d *catalog.Definition) *pgerror.Error {
+	if b.Config.Catalog.Definition(d.FullName()) != nil {
+		return pgerror.New(pgerror.DuplicateObject, "collation %q already exists", d.Name)
+	}
+	return nil
+}
+
+// existingCollation looks up the collation that ALTER or DROP names.
+func (b *binder) existingCollation(n ast.TableName) (*catalog.Definition, error) {
+	ref, err := b.Names.Collation(n)
+	if err != nil {
+		return nil, bind.WithoutPosition(err)
+	}
+	if ref.OID == 0 {
+		return nil, pgerror.NotSupported("changing the predefined collation %q", n.Name)
+	}
+	return b.Config.Catalog.Definitions[ref.OID], nil
+}
+
+// alterCollation binds ALTER COLLATION.
+func (b *binder) alterCollation(s *ast.AlterCollation) (*plan.Plan, error) {
+	old, err := b.existingCollation(s.Name)
+	if err != nil {
+		return nil, err
+	}
+	b.Privileges.RequireOwnership(old.OID, old.Class)
+	p, next := &plan.Plan{Tag: "ALTER COLLATION"}, *old
+	switch {
+	case s.Owner != nil:
+		p.Root, err = b.changeOwnerInSchema(old.Schema, old.OID, old.Class, *s.Owner)
+		return p, err
+	case s.Rename != nil:
+		next.Name = s.Rename.Name
+	case s.Schema != nil:
+		schema, err := b.setSchemaTarget("collation", old.FullName(), s.Schema.Name)
+		if err != nil {
+			return nil, err
+		}
+		next.Schema = schema.ID
+	default:
+		p.Root = &plan.ChangeDefinitions{Notices: []plan.Notice{{Code: pgerror.SuccessfulCompletion, Message: "version has not changed"}}}
+		return p, nil
+	}
+	b.Privileges.RequireSchema(next.Schema, privilege.Create)
+	if err := b.checkNewCollationName(&next); err != nil && (s.Rename != nil || next.Schema != old.Schema) {
+		return nil, err
+	}
+	p.Root = &plan.ChangeDefinitions{Change: catalog.DefinitionChange{Set: []catalog.Definition{next}}}
+	return p, nil
+}
+
+// dropCollation binds DROP COLLATION.
+func (b *binder) dropCollation(s *ast.DropCollation) (*plan.Plan, error) {
+	d := dropBuilder{binder: b}
+	for _, n := range s.Names {
+		c, err := b.existingCollation(n)
+		if e := pgerror.As(err); e != nil && s.IfExists && (e.Code == pgerror.UndefinedObject || e.Code == pgerror.InvalidSchemaName) {
+			d.notices = append(d.notices, skipNotice("collation %q does not exist", bind.QualifiedName(n)))
+			continue
+		}
+		if err = cmp.Or(err, b.Budget.Interrupted()); err != nil {
+			return nil, err
+		}
+		b.Privileges.Require(catalog.RequiredPrivilege{OID: c.OID, Class: c.Class, Owner: true, OwningSchema: c.Schema})
+		d.addDefinition(c)
+	}
+	return d.plan("DROP COLLATION", s.Cascade)
+}
