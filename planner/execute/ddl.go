@@ -289,7 +289,10 @@ func (dx *ddlExecutor) truncate(ctx context.Context, t *plan.Truncate) error {
 
 func (dx *ddlExecutor) changeDefinitions(ctx context.Context, c *plan.ChangeDefinitions) error {
 	if c.TypeRewrite != nil {
-		return dx.relabel(ctx, c.Change, c.TypeRewrite)
+		if err := dx.rewriteType(ctx, c.Change, c.TypeRewrite); err != nil {
+			return err
+		}
+		return dx.sendNotices(c.Notices)
 	}
 	for _, change := range c.Altered {
 		t, err := dx.alter(ctx, change.TableChange)
@@ -314,9 +317,10 @@ func (dx *ddlExecutor) changeDefinitions(ctx context.Context, c *plan.ChangeDefi
 	return dx.sendNotices(c.Notices)
 }
 
-// relabel renames an enum value. It changes the enum before the tables and domains that use it. Once the enum is
-// changed, the catalog transaction fails if another session creates a definition that may contain the old label.
-func (dx *ddlExecutor) relabel(ctx context.Context, enum catalog.DefinitionChange, r *plan.TypeRewrite) error {
+// rewriteType renames an enum value or changes the attributes of a composite type. It changes the type before the tables
+// and domains that use it. Once an enum is changed, the catalog transaction fails if another session creates a
+// definition that may contain the old label.
+func (dx *ddlExecutor) rewriteType(ctx context.Context, change catalog.DefinitionChange, r *plan.TypeRewrite) error {
 	schema := dx.schema()
 	if dx.e.catalog().Version != r.Catalog {
 		return routing.ErrReplan
@@ -324,7 +328,7 @@ func (dx *ddlExecutor) relabel(ctx context.Context, enum catalog.DefinitionChang
 	if err := dx.e.tx.deferred.checkBeforeRewrite(ctx, r.Keys); err != nil {
 		return err
 	}
-	if err := dx.finish(ctx, schema.ChangeDefinitions(ctx, enum)); err != nil {
+	if err := dx.finish(ctx, schema.ChangeDefinitions(ctx, change)); err != nil {
 		return err
 	}
 	for _, a := range r.Tables {

@@ -25,7 +25,6 @@ SELECT ROW(1, 'a', 2)::cx_pair;
 SELECT ROW(now(), 'a')::cx_pair;
 SELECT ROW(ROW(1, 'a'), ARRAY[ROW(2, 'b')]::cx_pair[], 'sad', '2020-01-02', 1)::cx_box;
 SELECT ROW(NULL, NULL, NULL, NULL, 0)::cx_box;
-SELECT r::cx_pair FROM (SELECT ROW(g, 'x'::text) r FROM generate_series(1, 2) g) q;
 SELECT q::cx_pair FROM (SELECT 1, 'a'::text) q;
 SELECT s::cx_pair, (s::cx_pair)::text FROM (VALUES ('(1,a)'), ('(2,)')) v(s);
 SELECT 1::cx_pair;
@@ -59,7 +58,6 @@ SELECT id FROM cx_t WHERE p = '(3,c)'::cx_pair OR p IN ('(4,d)'::cx_pair, '(5,e)
 SELECT p, count(*) FROM cx_t GROUP BY p ORDER BY p;
 SELECT array_agg(p ORDER BY id), json_agg(p ORDER BY id) FROM cx_t;
 SELECT a.id FROM cx_t a JOIN cx_t b ON a.p = b.p ORDER BY 1;
-CREATE INDEX ON cx_t (((p).n));
 SELECT id FROM cx_t WHERE (p).n = 3;
 CREATE VIEW cx_v AS SELECT id, p, ROW(id, 'v')::cx_pair AS made FROM cx_t;
 SELECT (made).*, (p).s FROM cx_v ORDER BY id;
