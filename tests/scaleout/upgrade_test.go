@@ -36,6 +36,11 @@ var gatedStatements = map[int][]string{
 		"SELECT * FROM ssmr.rebalancing",
 		"SHOW PLACEMENT ADVICE",
 	},
+	9: {
+		"CREATE TYPE gated_pair AS (n integer)",
+		"SELECT NULL::ledger",
+		`CREATE COLLATION gated_order FROM "de-x-icu"`,
+	},
 }
 
 // pretendStatements need the version that harness.BuildNextVersion pretends to have.
