@@ -19,12 +19,12 @@ func (b *binder) setCollation(c *catalog.Column, name *ast.TableName, t datum.Ty
 	if c.Collation, c.UserCollation = "", 0; name == nil {
 		return nil
 	}
-	ref, err := b.Names.Collation(*name)
-	if err != nil {
-		return err
+	if err := bind.CheckCollatable(t); err != nil {
+		return bind.At(err, name)
 	}
+	ref, err := b.Names.Collation(*name)
 	c.Collation, c.UserCollation = ref.Name, ref.OID
-	return bind.At(bind.CheckCollatable(t), name)
+	return err
 }
 
 // collationOf returns the collation that the locale options select, or nil if they name no locale.
