@@ -19,6 +19,7 @@ func Extensions() []Extension {
 		{StatementsExtension, "1.10", "track planning and execution statistics of all SQL statements executed"},
 		{"pg_trgm", "1.6", "text similarity measurement and index searching based on trigrams"},
 		{"pgcrypto", "1.3", "cryptographic functions"},
+		{"unaccent", "1.1", "text search dictionary that removes accents"},
 		{"uuid-ossp", "1.1", "generate universally unique identifiers (UUIDs)"},
 	}
 }

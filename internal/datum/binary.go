@@ -41,6 +41,9 @@ func AppendBinaryMetered(dst []byte, d Datum, t Type, m WorkMeter) []byte {
 		if t.OID == QuotedChar.OID {
 			return append(dst, quotedCharByte(d.s))
 		}
+		if t.isTextSearchValue() {
+			return appendTextSearchBinary(dst, d.s, t)
+		}
 		if t.OID == TID.OID {
 			return appendTIDBinary(dst, d.s)
 		}

@@ -36,6 +36,9 @@ func ParseBinary(b []byte, t Type, f *Format) (Datum, error) {
 }
 
 func parseBinary(b []byte, t Type, f *Format) (Datum, error) {
+	if t.isTextSearchValue() {
+		return parseTextSearchBinary(b, t, f)
+	}
 	if t.OID == TID.OID {
 		return parseTIDBinary(b)
 	}

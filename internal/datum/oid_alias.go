@@ -14,7 +14,11 @@ func appendOIDAlias(dst []byte, d Datum, t Type, f *Format) []byte {
 	if d.n == 0 {
 		return append(dst, '-')
 	}
-	if f != nil && f.Names != nil {
+	if t.isTextSearchName() {
+		if name := TextSearchName(t, uint32(d.n)); name != "" {
+			return append(dst, name...)
+		}
+	} else if f != nil && f.Names != nil {
 		if name := f.Names.NameOf(t, uint32(d.n)); name != "" {
 			return append(dst, name...)
 		}
@@ -33,6 +37,10 @@ func parseOIDAlias(s string, t Type, f *Format) (Datum, error) {
 	}
 	if err := CheckText(s); err != nil {
 		return Datum{}, err
+	}
+	if t.isTextSearchName() {
+		oid, err := TextSearchOID(t, s)
+		return NewInt(int64(oid)), err
 	}
 	if f == nil || f.Names == nil {
 		return Datum{}, pgerror.NotSupported("name input for type %s without access to the catalog", t)

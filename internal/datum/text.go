@@ -66,6 +66,9 @@ func AppendTextMetered(dst []byte, d *Datum, t Type, f *Format, m WorkMeter) []b
 		if t.isNetwork() {
 			return appendNetwork(dst, *d, t)
 		}
+		if t.isTextSearchValue() {
+			return appendTextSearch(dst, d.s, t)
+		}
 		if t.OID == TID.OID {
 			return appendTID(dst, d.s)
 		}
@@ -144,7 +147,7 @@ func (t Type) mayBeLong() bool {
 	case KindText, KindCIText, KindJSON, KindJSONB, KindArray, KindRecord, KindNull:
 		return true
 	}
-	return t.OID == Bytea.OID || t.IsBits()
+	return t.OID == Bytea.OID || t.IsBits() || t.isTextSearchValue()
 }
 
 func parseText(s string, t Type, f *Format) (Datum, error) {
@@ -204,6 +207,8 @@ func parseText(s string, t Type, f *Format) (Datum, error) {
 		return parseUUID(s)
 	case Inet.OID, CIDR.OID, MACAddr.OID:
 		return parseNetwork(s, t)
+	case TSVector.OID, TSQuery.OID:
+		return parseTextSearch(s, t, f)
 	case TID.OID:
 		return parseTID(s)
 	case Bit.OID, Varbit.OID:

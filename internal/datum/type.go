@@ -193,6 +193,15 @@ var types = [...]typeInfo{
 	{27, 0, 1010, KindBytes, 6, "tid", "tid"},
 	{1010, 27, 0, KindArray, -1, "_tid", "tid[]"},
 
+	{3614, 0, 3643, KindBytes, -1, "tsvector", "tsvector"},
+	{3615, 0, 3645, KindBytes, -1, "tsquery", "tsquery"},
+	{3734, 0, 3735, KindInt, 4, "regconfig", "regconfig"},
+	{3769, 0, 3770, KindInt, 4, "regdictionary", "regdictionary"},
+	{3643, 3614, 0, KindArray, -1, "_tsvector", "tsvector[]"},
+	{3645, 3615, 0, KindArray, -1, "_tsquery", "tsquery[]"},
+	{3735, 3734, 0, KindArray, -1, "_regconfig", "regconfig[]"},
+	{3770, 3769, 0, KindArray, -1, "_regdictionary", "regdictionary[]"},
+
 	{oidCIText, 0, oidCITextArray, KindCIText, -1, "citext", "citext"},
 	{oidCITextArray, oidCIText, 0, KindArray, -1, "_citext", "citext[]"},
 }
@@ -208,6 +217,7 @@ var typeIndex = [4200]uint8{
 	1002: 61, 1008: 62, 1011: 63, 1012: 64, 1034: 65, 2207: 66, 2208: 67, 2209: 68, 2210: 69, 2211: 70,
 	4090: 71, 4097: 72, 4192: 73, 650: 74, 829: 75, 869: 76, 651: 77, 1040: 78, 1041: 79,
 	1560: 80, 1562: 81, 1561: 82, 1563: 83, 1266: 84, 1270: 85, 4072: 86, 4073: 87, 2249: 88, 2287: 89, 27: 90, 1010: 91,
+	3614: 92, 3615: 93, 3734: 94, 3769: 95, 3643: 96, 3645: 97, 3735: 98, 3770: 99,
 }
 
 // infoOf returns the description of a type, or nil if the OID is not supported.
@@ -319,7 +329,7 @@ func (t Type) IsString() bool {
 func (t Type) IsOIDAlias() bool {
 	switch t.OID {
 	case RegProc.OID, RegProcedure.OID, RegOper.OID, RegOperator.OID, RegClass.OID, RegType.OID,
-		RegNamespace.OID, RegRole.OID, RegCollation.OID:
+		RegNamespace.OID, RegRole.OID, RegCollation.OID, RegConfig.OID, RegDictionary.OID:
 		return true
 	}
 	return false

@@ -99,6 +99,18 @@ func hostileValues(t testing.TB, typ datum.Type, size hostileSize) []datum.Datum
 		return texts("1.2.3.4/8", "::", "255.255.255.255")
 	case datum.CIDR.OID:
 		return texts("1.2.0.0/16", "::/0", "255.255.255.255/32")
+	case datum.RegConfig.OID:
+		return texts("simple", "english", "russian")
+	case datum.RegDictionary.OID:
+		return texts("simple", "english_stem")
+	case datum.TSVector.OID:
+		var many strings.Builder
+		for i := range min(size.bytes/32, 50000) {
+			fmt.Fprintf(&many, "a%d:%d,%dA ", i, 1+i%9000, 2+i%9000)
+		}
+		return texts("", "a ab:1,2", many.String())
+	case datum.TSQuery.OID:
+		return texts("", "a", "!ab", "a:* & a1:*", strings.Repeat("a:* <-> ", 500)+"ab", strings.Repeat("!ab & z | ", 4000)+"a")
 	case datum.MACAddr.OID:
 		return texts("00:00:00:00:00:00", "ff:ff:ff:ff:ff:ff")
 	case datum.TimeTZ.OID:

@@ -16,6 +16,7 @@ import (
 	"github.com/ssmr/ssmr/internal/expr/mathfn"
 	"github.com/ssmr/ssmr/internal/expr/netfn"
 	"github.com/ssmr/ssmr/internal/expr/rowfn"
+	"github.com/ssmr/ssmr/internal/expr/searchfn"
 	"github.com/ssmr/ssmr/internal/expr/sqlfn"
 	"github.com/ssmr/ssmr/internal/expr/systemfn"
 	"github.com/ssmr/ssmr/internal/expr/textfn"
@@ -30,6 +31,7 @@ func functionTables() [][]sqlfn.Def {
 		mathfn.Functions(), textfn.Functions(), timefn.Functions(), formatfn.Functions(), jsonfn.Functions(),
 		arrayfn.Functions(), systemfn.Functions(), enumfn.Functions(), rowfn.Functions(), collatefn.Functions(), netfn.Functions(),
 		bitfn.Functions(), contribfn.Functions(), bloomFunctions(), pretendFunctions(),
+		searchfn.Functions(),
 	}
 }
 
@@ -109,9 +111,6 @@ func (t *builtinRegistry) addOperator(f []string) {
 	}
 	fn := t.byID[tableNumber(f[3])]
 	if fn == nil {
-		return
-	}
-	if fn.Session {
 		return
 	}
 	c := overloadCandidate{fn: fn}

@@ -47,6 +47,8 @@ int2 numeric if
 int2 oid if
 int2 regclass if
 int2 regcollation if
+int2 regconfig if
+int2 regdictionary if
 int2 regnamespace if
 int2 regoper if
 int2 regoperator if
@@ -65,6 +67,8 @@ int4 numeric if
 int4 oid if
 int4 regclass if
 int4 regcollation if
+int4 regconfig if
+int4 regdictionary if
 int4 regnamespace if
 int4 regoper if
 int4 regoperator if
@@ -81,6 +85,8 @@ int8 numeric if
 int8 oid if
 int8 regclass if
 int8 regcollation if
+int8 regconfig if
+int8 regdictionary if
 int8 regnamespace if
 int8 regoper if
 int8 regoperator if
@@ -110,6 +116,8 @@ oid int4 af
 oid int8 af
 oid regclass ib
 oid regcollation ib
+oid regconfig ib
+oid regdictionary ib
 oid regnamespace ib
 oid regoper ib
 oid regoperator ib
@@ -122,8 +130,14 @@ regclass int4 af
 regclass int8 af
 regclass oid ib
 regcollation int4 af
+regconfig int4 af
+regdictionary int4 af
 regcollation int8 af
+regconfig int8 af
+regdictionary int8 af
 regcollation oid ib
+regconfig oid ib
+regdictionary oid ib
 regnamespace int4 af
 regnamespace int8 af
 regnamespace oid ib

@@ -59,6 +59,10 @@ func traitsOf(e Expr) traits {
 		if castNeedsCatalog(e.Arg.Type(), e.Typ) {
 			t, ofSession = hasSession, !elementType(e.Typ).IsEnum() // enum casts can be pushed down; see pushdownEnumCast
 		}
+	case *AnyAll:
+		if ofSession = e.Fn.Session; ofSession {
+			t = hasSession
+		}
 	case *Call:
 		if ofSession = e.Fn.Session; ofSession {
 			t = hasSession

@@ -10,11 +10,8 @@ import (
 // unsupportedFeatures lists PostgreSQL features that ssmr does not implement, with the names of their types and
 // functions. Using one of the names fails with a "not supported" error instead of "does not exist".
 var unsupportedFeatures = []struct{ what, types, functions string }{
-	{"full text search", "tsvector tsquery gtsvector regconfig regdictionary", `
-		array_to_tsvector get_current_ts_config json_to_tsvector jsonb_to_tsvector numnode phraseto_tsquery
-		plainto_tsquery querytree setweight strip to_tsquery to_tsvector ts_debug ts_delete ts_filter ts_headline
-		ts_lexize ts_parse ts_rank ts_rank_cd ts_rewrite ts_stat ts_token_type tsquery_phrase tsvector_to_array
-		tsvector_update_trigger tsvector_update_trigger_column websearch_to_tsquery`},
+	{"this part of full text search", "gtsvector", `
+		ts_parse ts_rewrite ts_stat tsvector_update_trigger tsvector_update_trigger_column`},
 	{"large objects", "", `
 		lo_close lo_creat lo_create lo_export lo_from_bytea lo_get lo_import lo_lseek lo_lseek64 lo_open lo_put
 		lo_tell lo_tell64 lo_truncate lo_truncate64 lo_unlink loread lowrite`},

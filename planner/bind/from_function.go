@@ -80,7 +80,7 @@ func (b *queryBinder) fromFunction(f *fromClause, e *ast.TableFunc) (logical.Rel
 		}
 		for n := 0; n < len(series) && fields == nil; n++ {
 			c := scopeColumn{name: name, typ: series[n].Type, index: first + at + n, collation: collations[i]}
-			if fields := outputColumnNames(fn.Call); fields != nil {
+			if fields := seriesColumnNames(fn.Call, series); fields != nil {
 				c.name = fields[n]
 			} else if len(rows.Series) > 1 { // the alias names the relation, not a single column
 				c.name = ast.SelectItem{Expr: fn.Call}.Name()

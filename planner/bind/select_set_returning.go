@@ -75,7 +75,7 @@ func (s *setReturningCalls) add(b *ExprBinder, list []*plan.Series, call *ast.Ca
 	if len(columns) == 1 {
 		return columns[0], nil
 	}
-	return b.newRow(outputColumnNames(call), columns, call)
+	return b.newRow(seriesColumnNames(call, list), columns, call)
 }
 
 // withoutSetReturning returns a context like p that rejects set-returning functions. name is the construct to name

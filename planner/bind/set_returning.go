@@ -25,6 +25,7 @@ func setReturning(e *ast.Call) bool {
 		"json_array_elements", "json_array_elements_text", "json_each", "json_each_text", "json_object_keys",
 		"jsonb_array_elements", "jsonb_array_elements_text", "jsonb_each", "jsonb_each_text", "jsonb_object_keys", "jsonb_path_query",
 		"json_populate_recordset", "jsonb_populate_recordset", "json_to_recordset", "jsonb_to_recordset", "json_to_record", "jsonb_to_record",
+		"ts_debug", "ts_token_type",
 		"_pg_expandarray", "pg_partition_ancestors", "pg_partition_tree", "pg_options_to_table", "aclexplode", "pg_listening_channels", "pg_identify_object":
 		return true
 	}
@@ -105,6 +106,9 @@ func (b *ExprBinder) series(call *ast.Call, p *ClauseContext) ([]*plan.Series, e
 	}
 	if arrayEquivalents[call.Name] != nil {
 		return unnestArrayEquivalents(call, args)
+	}
+	if isTextSearchSeries(call, args) {
+		return b.textSearchSeries(call, args)
 	}
 	one := func(s *plan.Series, err error) ([]*plan.Series, error) { return []*plan.Series{s}, err }
 	switch call.Name {

@@ -28,6 +28,11 @@ func (b *binder) createExtension(s *ast.CreateExtension) (*plan.Plan, error) {
 	if !slices.ContainsFunc(catalog.Extensions(), func(x catalog.Extension) bool { return x.Name == s.Name.Name }) {
 		return nil, pgerror.NotSupported("extension %q", s.Name.Name).At(s.Name.Position())
 	}
+	if s.Name.Name == "unaccent" {
+		if err := b.Config.Catalog.Cluster.Require(9, "extension %s", s.Name.Name); err != nil {
+			return nil, err
+		}
+	}
 	if s.Name.Name == catalog.StatementsExtension && !b.actor().Superuser { // the others are trusted extensions in PostgreSQL
 		return nil, pgerror.New(pgerror.InsufficientPrivilege, "permission denied to create extension %q", s.Name.Name).
 			WithHint("Must be superuser to create this extension.")

@@ -38,6 +38,8 @@ func (s *Source) NameOf(t datum.Type, oid uint32) string {
 		if f := functionByOID(oid); f != nil {
 			return s.FunctionName(f.name) + "(" + typeNames(f.args, ",") + ")"
 		}
+	case datum.RegConfig.OID, datum.RegDictionary.OID:
+		return datum.TextSearchName(t, oid)
 	case datum.RegCollation.OID:
 		if schema, name := s.collationName(oid); name != "" {
 			return s.qualified(schema, name, s.findCollation(name, s.Path...) == oid)

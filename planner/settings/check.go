@@ -227,3 +227,12 @@ func IntervalStyle(style string) datum.IntervalStyle {
 	}
 	return datum.IntervalPostgres
 }
+
+// checkTextSearchConfig returns the qualified name of a text search configuration.
+func checkTextSearchConfig(s *Setting, value string) (string, error) {
+	oid, err := datum.TextSearchOID(datum.RegConfig, value)
+	if err != nil {
+		return "", s.invalid(value)
+	}
+	return "pg_catalog." + datum.TextSearchName(datum.RegConfig, oid), nil
+}

@@ -81,7 +81,7 @@ var byKey = index([]Setting{
 	{Name: "DateStyle", kind: listSetting, Report: true, Boot: "ISO, MDY", check: checkDateStyle, Description: "Sets the display format for date and time values."},
 	{Name: "default_table_access_method", Boot: "heap", Description: "Sets the default table access method for new tables."},
 	{Name: "default_tablespace", Description: "Sets the default tablespace to create tables and indexes in."},
-	{Name: "default_text_search_config", Boot: "pg_catalog.english", Description: "Sets default text search configuration."},
+	{Name: "default_text_search_config", Boot: "pg_catalog.english", check: checkTextSearchConfig, Description: "Sets default text search configuration."},
 	{Name: "default_transaction_deferrable", kind: boolSetting, Boot: "off", Description: "Sets the default deferrable status of new transactions."},
 	{Name: "default_transaction_isolation", kind: enumSetting, Boot: "read committed", options: isolations, Description: "Sets the transaction isolation level of each new transaction."},
 	{Name: "default_transaction_read_only", kind: boolSetting, Report: true, Boot: "off", Description: "Sets the default read-only status of new transactions."},

@@ -77,6 +77,7 @@ func TestDocuments(t *testing.T) {
 		"guides/placement-advice.md",
 		"guides/scaling.md",
 		"guides/security.md",
+		"guides/text-search.md",
 		"reference/sql.md",
 		"reference/system-views.md",
 	} {

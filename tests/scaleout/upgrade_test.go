@@ -40,6 +40,9 @@ var gatedStatements = map[int][]string{
 		"CREATE TYPE gated_pair AS (n integer)",
 		"SELECT NULL::ledger",
 		`CREATE COLLATION gated_order FROM "de-x-icu"`,
+		"CREATE TABLE words (words tsvector)",
+		"SELECT to_tsvector('english', 'fat cats')",
+		"CREATE EXTENSION unaccent",
 	},
 }
 

@@ -82,7 +82,7 @@ func (w *TextBuilder) value(v datum.Datum, t datum.Type) {
 			filled := v.BlankPadded(t)
 			w.Repeat(" ", filled.MinOutputBytes()-int64(len(v.Text())))
 		}
-	case v.Kind() == datum.KindBytes:
+	case t.OID == datum.Bytea.OID:
 		w.bytea(v.ByteString())
 	case v.Kind() == datum.KindArray:
 		w.array(v.Array(), t)

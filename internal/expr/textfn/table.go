@@ -249,7 +249,6 @@ func textFunctions() []sqlfn.Def {
 		sqlfn.Define(2089, "to_hex", "int4", "text", "", toHex32),
 		sqlfn.Define(2090, "to_hex", "int8", "text", "", toHex64),
 		sqlfn.Define(878, "translate", "text,text,text", "text", "", translate),
-		sqlfn.Unsupported(3760, "ts_match_tt", "text,text", "bool", "s"),
 		sqlfn.Define(6198, "unistr", "text", "text", "", unistr),
 		sqlfn.Define(871, "upper", "text", "text", "", upper),
 		sqlfn.Define(90144, "regexp_all", "text,text", "_text", "", regexpAll),

@@ -131,6 +131,12 @@ CREATE COLLATION natural_order (provider = icu, locale = 'en-u-kn-true');
 CREATE TABLE parcel (name text COLLATE natural_order PRIMARY KEY, size dimensions DEFAULT ROW(1, 'm'), parts dimensions[]);
 INSERT INTO parcel VALUES ('p10', DEFAULT, NULL), ('p9', '(2,cm)', '{"(3,mm)"}');
 
+CREATE TABLE searched (
+  id integer PRIMARY KEY, language regconfig, body text, query tsquery,
+  words tsvector GENERATED ALWAYS AS (setweight(to_tsvector(language, body), 'B')) STORED
+);
+INSERT INTO searched VALUES (1, 'english', 'The fat cats', 'fat <-> ca:*B & !rat');
+
 \connect other;
 CREATE TABLE elsewhere (id integer PRIMARY KEY);
 INSERT INTO elsewhere VALUES (1);
