@@ -53,6 +53,10 @@ func catalogOIDOf(c catalog.ObjectClass) uint32 {
 		return collationRelation
 	case catalog.ExtensionClass:
 		return extensionRelation
+	case catalog.RoutineClass:
+		return procRelation
+	case catalog.OperatorClass:
+		return operatorRelation
 	}
 	return classRelation
 }
@@ -94,7 +98,7 @@ func (s *Source) existsInDatabase(e *catalog.Entry) bool {
 		return true
 	case catalog.SchemaClass:
 		return s.SchemaByID(e.OID) != nil
-	case catalog.TypeClass, catalog.ExtensionClass:
+	case catalog.TypeClass, catalog.ExtensionClass, catalog.RoutineClass, catalog.OperatorClass:
 		d := s.Definitions[e.OID]
 		return d != nil && s.SchemaByID(d.Schema) != nil
 	}

@@ -12,6 +12,7 @@ import (
 const (
 	typeRelation       = 1247
 	procRelation       = 1255
+	operatorRelation   = 2617
 	rewriteRelation    = 2618
 	classRelation      = 1259
 	authRelation       = 1260
@@ -54,6 +55,11 @@ func pgDepend(r *rowEmitter) {
 			return
 		}
 	}
+	for _, d := range append(r.overloadsOf(catalog.RoutineClass, "objid"), r.overloadsOf(catalog.OperatorClass, "objid")...) {
+		if !r.emitDependencies(r.overloadDependencies(d)) {
+			return
+		}
+	}
 	for _, d := range r.types() {
 		if !r.emitDependencies(r.typeDependencies(d)) {
 			return
@@ -85,13 +91,14 @@ func (s *Source) typeDependencies(d *catalog.Definition) []dependency {
 	for i, c := range d.Domain.Checks {
 		if c.Name != "" {
 			list = append(list, dependency{constraintRelation, enumValueOID(d, i), 0, typeRelation, oid, 0, "a"})
+			list = append(list, callDependencies(constraintRelation, enumValueOID(d, i), c.Expr)...)
 		}
 	}
 	return append(list, s.defaultDependencies(typeRelation, oid, d.Domain.Default)...)
 }
 
-// defaultDependencies returns the dependencies of an object on the relations that its default expression d names. d
-// may be nil.
+// defaultDependencies returns the dependencies of an object on the relations and functions that its default
+// expression d names. d may be nil.
 func (s *Source) defaultDependencies(class, object uint32, d *catalog.DefaultExpr) (list []dependency) {
 	if d == nil {
 		return nil
@@ -106,7 +113,7 @@ func (s *Source) defaultDependencies(class, object uint32, d *catalog.DefaultExp
 		}
 		return true
 	})
-	return list
+	return append(list, callDependencies(class, object, d.Expr)...)
 }
 
 // serverDependencies returns the dependencies that involve extensions.
@@ -239,6 +246,7 @@ func (s *Source) dependencies(t *catalog.Table) []dependency {
 		list = append(list, s.defaultDependencies(attrdefRelation, def, c.Default)...)
 		if c.Generated != nil {
 			list = append(list, columnDependencies(attrdefRelation, def, table, expr.StoredColumns(c.Generated.Expr), "n")...)
+			list = append(list, callDependencies(attrdefRelation, def, c.Generated.Expr)...)
 		}
 	}
 	if !t.HiddenKey() {
@@ -253,6 +261,9 @@ func (s *Source) dependencies(t *catalog.Table) []dependency {
 			list = append(list, dependency{classRelation, uint32(x.OID), 0, constraintRelation, object, 0, "i"})
 		}
 		list = append(list, columnDependencies(class, object, table, x.Reads, "a")...)
+		for _, e := range x.Expressions() {
+			list = append(list, callDependencies(classRelation, uint32(x.OID), e.Expr)...)
+		}
 	}
 	for _, k := range t.ForeignKeys {
 		for n, c := range k.Columns {
@@ -265,6 +276,7 @@ func (s *Source) dependencies(t *catalog.Table) []dependency {
 		for _, kind := range [...]string{"a", "n"} {
 			list = append(list, columnDependencies(constraintRelation, partOID(t, firstCheck+subobjectNumber(i)), table, expr.StoredColumns(t.Checks[i].Expr), kind)...)
 		}
+		list = append(list, callDependencies(constraintRelation, partOID(t, firstCheck+subobjectNumber(i)), t.Checks[i].Expr)...)
 	}
 	for i := range t.Security.Policies {
 		list = append(list, policyDependencies(t, i)...)

@@ -1,6 +1,7 @@
 package pgcatalog
 
 import (
+	"cmp"
 	"strings"
 
 	"github.com/ssmr/ssmr/internal/catalog"
@@ -35,6 +36,9 @@ func identityFunction(part func(objectIdentity) string) catalogFunction {
 // identify describes the object with the given OID. The relation argument is the OID of the system catalog that
 // lists the object, such as pg_class.
 func (s *Source) identify(relation, oid uint32, column int) (objectIdentity, error) {
+	if d := cmp.Or(s.overload(catalog.RoutineClass, oid), s.overload(catalog.OperatorClass, oid)); d != nil && relation == catalogOIDOf(d.Class) {
+		return s.identifyOverload(d), nil
+	}
 	switch relation {
 	case classRelation:
 		return s.identifyClass(s.class(oid), column), nil

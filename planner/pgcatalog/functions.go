@@ -55,15 +55,15 @@ var catalogFunctions = map[string]catalogFunction{
 	"pg_current_logfile":                 currentLogfile,
 	"pg_describe_object":                 identityFunction(func(x objectIdentity) string { return x.description }),
 	"pg_encoding_to_char":                encodingName,
-	"pg_function_is_visible":             functionVisible,
+	"pg_function_is_visible":             routineFunction(routineVisible, functionVisible),
 	"pg_get_constraintdef":               constraintDefinition,
 	"pg_get_expr":                        storedExpression,
-	"pg_get_function_arg_default":        constantFunction(datum.Null),
-	"pg_get_function_arguments":          functionArguments,
-	"pg_get_function_identity_arguments": functionArguments,
-	"pg_get_function_result":             functionResult,
-	"pg_get_function_sqlbody":            constantFunction(datum.Null),
-	"pg_get_functiondef":                 functionDefinition,
+	"pg_get_function_arg_default":        routineFunction(routineArgumentDefault, constantFunction(datum.Null)),
+	"pg_get_function_arguments":          routineFunction(routineArguments, functionArguments),
+	"pg_get_function_identity_arguments": routineFunction(routineIdentityArguments, functionArguments),
+	"pg_get_function_result":             routineFunction(routineResult, functionResult),
+	"pg_get_function_sqlbody":            routineFunction(routineStandardBody, constantFunction(datum.Null)),
+	"pg_get_functiondef":                 routineFunction(routineDefinition, functionDefinition),
 	"pg_get_indexdef":                    indexDefinition,
 	"pg_get_partition_constraintdef":     constantFunction(datum.Null),
 	"pg_get_partkeydef":                  constantFunction(datum.Null),
@@ -84,7 +84,7 @@ var catalogFunctions = map[string]catalogFunction{
 	"pg_is_other_temp_schema":            isOtherTemporary,
 	"pg_my_temp_schema":                  func(s *Source, _ []datum.Datum) (datum.Datum, error) { return integer(s.tempSchemaOID()), nil },
 	"pg_opclass_is_visible":              isBuiltin("pg_opclass"),
-	"pg_operator_is_visible":             isBuiltin("pg_operator"),
+	"pg_operator_is_visible":             operatorVisible,
 	"pg_opfamily_is_visible":             isBuiltin("pg_opfamily"),
 	"pg_partition_root":                  constantFunction(datum.Null),
 	"pg_relation_filepath":               constantFunction(datum.Null),
@@ -402,9 +402,28 @@ var functionsIndex = sync.OnceValue(func() *functionIndex {
 
 func functionByOID(oid uint32) *function { return functionsIndex().byOID[oid] }
 
-// functionsNamed returns the functions with the given name in the given schemas.
-func (s *Source) functionsNamed(name string, schemas ...object.OID) []*function {
-	return slices.DeleteFunc(slices.Clone(functionsIndex().byName[name]), func(f *function) bool { return !slices.Contains(schemas, s.schemaOf(f)) })
+// functionsNamed returns the functions with the given name in the given schemas. A function hides those with the same
+// argument types in later schemas. The temporary schema counts only if it is the only one.
+func (s *Source) functionsNamed(name string, schemas ...object.OID) (list []*function) {
+	for _, schema := range schemas {
+		earlier := list
+		add := func(f *function) {
+			if !slices.ContainsFunc(earlier, func(o *function) bool { return slices.Equal(o.args, f.args) }) {
+				list = append(list, f)
+			}
+		}
+		for _, f := range functionsIndex().byName[name] {
+			if s.schemaOf(f) == schema {
+				add(f)
+			}
+		}
+		for _, d := range s.Routines(schema, name) {
+			if len(schemas) == 1 || !s.TemporarySchema(schema) {
+				add(&function{oid: uint32(d.OID), name: name, args: typeOIDs(d.Routine.InputTypes())})
+			}
+		}
+	}
+	return list
 }
 
 // schemaOf returns the schema of a function, or 0 if the function belongs to an extension that is not installed.
@@ -432,7 +451,7 @@ func functionArguments(_ *Source, a []datum.Datum) (datum.Datum, error) {
 	return text(names), nil
 }
 
-// functionDefinition implements pg_get_functiondef. All functions are built in.
+// functionDefinition implements pg_get_functiondef for a built-in function.
 func functionDefinition(s *Source, a []datum.Datum) (datum.Datum, error) {
 	f := functionByOID(oidOf(a[0]))
 	switch {

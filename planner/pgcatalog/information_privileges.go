@@ -159,4 +159,5 @@ func routineGrants(r *rowEmitter) {
 			}
 		}
 	}
+	r.userRoutineGrants()
 }

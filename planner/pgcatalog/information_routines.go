@@ -1,11 +1,15 @@
 package pgcatalog
 
 import (
+	"cmp"
+	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/expr"
+	"github.com/ssmr/ssmr/internal/privilege"
 )
 
 // setSpecificName sets the specific_* columns, which identify the function f.
@@ -39,6 +43,115 @@ func infoRoutines(r *rowEmitter) {
 			return
 		}
 	}
+	for _, d := range r.accessibleRoutines() {
+		if r.setUserRoutine(d); !r.emit() {
+			return
+		}
+	}
+}
+
+// accessibleRoutines returns the user-defined routines that the current role owns or may execute.
+func (s *Source) accessibleRoutines() []*catalog.Definition {
+	return slices.DeleteFunc(s.overloads(catalog.RoutineClass), func(d *catalog.Definition) bool {
+		return !s.ownsRoutine(d) && s.Actor.Rights(s.Entry(d.OID, d.Class)) == 0
+	})
+}
+
+func (s *Source) ownsRoutine(d *catalog.Definition) bool {
+	return s.Actor == nil || s.Actor.Owns(s.Entry(d.OID, d.Class))
+}
+
+// setSpecificNameOf sets the specific_* columns for a user-defined routine.
+func (r *rowEmitter) setSpecificNameOf(d *catalog.Definition) {
+	suffix := "_" + strconv.FormatUint(uint64(d.OID), 10)
+	name := strings.ToValidUTF8(d.Routine.Name[:min(len(d.Routine.Name), 63-len(suffix))], "")
+	r.setQualifiedName("specific", r.SchemaName(d.Schema), name+suffix)
+}
+
+// setDeclaredType sets data_type and the columns whose names start with udt.
+func (r *rowEmitter) setDeclaredType(udt string, t catalog.TypeRef) {
+	declared := t.Declared()
+	kind := standardName(declared)
+	schema, name := r.udtName(declared)
+	if pseudo := catalog.PseudoTypeName(declared); pseudo != "" {
+		kind, name = pseudo, pseudo
+	} else if declared.IsUserDefined() && !declared.IsArray() {
+		kind = "USER-DEFINED"
+	}
+	r.set("data_type", text(kind))
+	r.setQualifiedName(udt, schema, name)
+}
+
+// setUserRoutine fills a row of information_schema.routines.
+func (r *rowEmitter) setUserRoutine(d *catalog.Definition) {
+	f := d.Routine
+	r.setSpecificNameOf(d)
+	r.setQualifiedName("routine", r.SchemaName(d.Schema), f.Name)
+	if f.Kind != catalog.AggregateRoutine {
+		r.set("routine_type", text(strings.ToUpper(f.Kind.String())))
+	}
+	if f.Kind != catalog.ProcedureRoutine {
+		r.setDeclaredType("type_udt", f.Returns)
+		r.set("dtd_identifier", text("0"))
+		r.set("is_null_call", yesOrNo(f.Strict))
+	}
+	if r.set("routine_body", text("EXTERNAL")); f.Language == "sql" {
+		r.set("routine_body", text("SQL"))
+	}
+	if r.ownsRoutine(d) {
+		r.set("routine_definition", text(sourceOf(f)))
+	}
+	r.set("external_language", text(strings.ToUpper(cmp.Or(f.Language, "internal"))))
+	r.set("parameter_style", text("GENERAL"))
+	r.set("is_deterministic", yesOrNo(f.Volatility == catalog.ImmutableRoutine))
+	r.set("sql_data_access", text("MODIFIES"))
+	r.set("schema_level_routine", yesOrNo(true))
+	r.set("max_dynamic_result_sets", integer(0))
+	r.set("as_locator", yesOrNo(false))
+	r.set("is_udt_dependent", yesOrNo(false))
+	if r.set("security_type", text("INVOKER")); f.SecurityDefiner {
+		r.set("security_type", text("DEFINER"))
+	}
+}
+
+var standardModes = map[catalog.ArgMode]string{
+	catalog.InArg: "IN", catalog.VariadicArg: "IN", catalog.OutArg: "OUT", catalog.TableArg: "OUT", catalog.InOutArg: "INOUT",
+}
+
+// userParameters emits the rows of information_schema.parameters for user-defined routines.
+func (r *rowEmitter) userParameters() {
+	for _, d := range r.accessibleRoutines() {
+		for i, a := range d.Routine.Args {
+			r.setSpecificNameOf(d)
+			r.set("ordinal_position", integer(i+1))
+			r.set("parameter_mode", text(standardModes[a.Mode]))
+			r.set("is_result", yesOrNo(false))
+			r.set("as_locator", yesOrNo(false))
+			r.set("parameter_name", textOrNull(a.Name))
+			r.setDeclaredType("udt", a.Type)
+			r.set("dtd_identifier", text(strconv.Itoa(i+1)))
+			if r.ownsRoutine(d) {
+				r.set("parameter_default", textOrNull(r.argumentDefault(&a)))
+			}
+			if !r.emit() {
+				return
+			}
+		}
+	}
+}
+
+// userRoutineGrants emits the rows of information_schema.routine_privileges for user-defined routines.
+func (r *rowEmitter) userRoutineGrants() {
+	for _, d := range r.overloads(catalog.RoutineClass) {
+		e := r.Entry(d.OID, d.Class)
+		for _, g := range r.grantsOf(e.Privileges(), privilege.Execute, e.Owner) {
+			r.setSpecificNameOf(d)
+			r.setQualifiedName("routine", r.SchemaName(d.Schema), d.Routine.Name)
+			if !r.emitGrant(g) {
+				return
+			}
+		}
+	}
 }
 
 // infoParameters computes information_schema.parameters.
@@ -58,6 +171,7 @@ func infoParameters(r *rowEmitter) {
 			}
 		}
 	}
+	r.userParameters()
 }
 
 // standardName returns the SQL standard name of a built-in type.

@@ -16,6 +16,9 @@ import (
 // NameOf implements datum.CatalogNames. It returns the text form of a regclass, regtype or similar value, or "" if the
 // object does not exist.
 func (s *Source) NameOf(t datum.Type, oid uint32) string {
+	if name := s.overloadName(t, oid); name != "" {
+		return name
+	}
 	switch t.OID {
 	case datum.RegClass.OID:
 		return s.className(oid)
@@ -184,11 +187,13 @@ func (s *Source) UncheckedOIDOf(t datum.Type, name string) (uint32, error) {
 	var found []*function
 	if len(parts) == 1 {
 		found = s.functionsNamed(last, s.Path...)
+	} else if parts[len(parts)-2] == "pg_temp" {
+		found = s.functionsNamed(last, s.tempSchemaOID())
 	} else if schema := s.Schema(parts[len(parts)-2]); schema != nil {
 		found = s.functionsNamed(last, schema.ID)
 	}
 	if t.Is(datum.RegProcedure) {
-		return resolveOverload(found, name, strings.TrimSuffix(strings.TrimSpace(args), ")"), hasArgs)
+		return s.resolveOverload(found, name, strings.TrimSuffix(strings.TrimSpace(args), ")"), hasArgs)
 	}
 	switch {
 	case len(found) > 1:
@@ -201,7 +206,7 @@ func (s *Source) UncheckedOIDOf(t datum.Type, name string) (uint32, error) {
 
 // resolveOverload picks one of the overloads of a function name, which are passed in the first argument. It returns
 // the OID of the overload whose argument types match args, a comma-separated list of type names.
-func resolveOverload(named []*function, name, args string, hasArgs bool) (uint32, error) {
+func (s *Source) resolveOverload(named []*function, name, args string, hasArgs bool) (uint32, error) {
 	if !hasArgs {
 		return 0, pgerror.New(pgerror.InvalidTextRepresentation, "expected a left parenthesis")
 	}
@@ -210,15 +215,14 @@ func resolveOverload(named []*function, name, args string, hasArgs bool) (uint32
 		if strings.TrimSpace(args) == "" {
 			break
 		}
-		t, err := typeNamed(arg)
+		t, err := s.typeNamed(strings.TrimSpace(arg))
 		if err != nil {
 			return 0, err
 		}
 		types = append(types, t)
 	}
-	wanted := typeNames(types, ",")
 	for _, f := range named {
-		if typeNames(f.args, ",") == wanted {
+		if slices.Equal(f.args, types) {
 			return f.oid, nil
 		}
 	}

@@ -64,6 +64,7 @@ func pgProc(r *rowEmitter) {
 			return
 		}
 	}
+	r.userProcs()
 }
 
 // anyType is the pseudo-type "any".
@@ -111,4 +112,5 @@ func pgAggregate(r *rowEmitter) {
 			return
 		}
 	}
+	r.userAggregates()
 }

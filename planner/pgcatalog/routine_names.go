@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/expr"
 	"github.com/ssmr/ssmr/internal/object"
 )
@@ -72,4 +73,41 @@ func (s *Source) RoutineName(oid uint32) string {
 		return ""
 	}
 	return s.qualified(d.Schema, d.Routine.Name, s.overloadVisible(d))
+}
+
+// overloadName implements NameOf for user-defined routines and operators. It returns "" for any other object.
+func (s *Source) overloadName(t datum.Type, oid uint32) string {
+	class := catalog.RoutineClass
+	if t.Is(datum.RegOper) || t.Is(datum.RegOperator) {
+		class = catalog.OperatorClass
+	}
+	d := s.overload(class, oid)
+	switch {
+	case d == nil:
+	case t.Is(datum.RegProcedure), t.Is(datum.RegOperator):
+		return s.SignatureOf(d)
+	case t.Is(datum.RegProc):
+		found := s.functionsNamed(d.Routine.Name, s.Path...)
+		return s.qualified(d.Schema, d.Routine.Name, len(found) == 1 && found[0].oid == oid)
+	case t.Is(datum.RegOper):
+		return s.operatorName(d, s.overloadVisible(d) && len(s.Operators(d.Schema, d.Operator.Name)) == 1)
+	}
+	return ""
+}
+
+// identifyOverload describes a user-defined routine or operator.
+func (s *Source) identifyOverload(d *catalog.Definition) objectIdentity {
+	x := objectIdentity{kind: "operator", schema: expr.QuoteIdent(s.SchemaName(d.Schema)), description: d.Class.String() + " " + s.SignatureOf(d)}
+	name, types := d.SQLName(), []catalog.TypeRef(nil)
+	if r := d.Routine; r != nil {
+		x.kind, name, types = r.Kind.String(), expr.QuoteIdent(name), r.InputTypes()
+	} else {
+		types = []catalog.TypeRef{d.Operator.Left, d.Operator.Right}
+	}
+	var args []string
+	for _, oid := range typeOIDs(types) {
+		args = append(args, cmp.Or(s.identifyType(oid).identity, "NONE"))
+	}
+	x.identity = x.schema + "." + name + "(" + strings.Join(args, ",") + ")"
+	return x
 }

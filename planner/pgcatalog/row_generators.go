@@ -30,7 +30,7 @@ func rowGenerators() map[string]func(*rowEmitter) {
 		"pg_catalog.pg_locks":                      pgLocks,
 		"pg_catalog.pg_namespace":                  pgNamespace,
 		"pg_catalog.pg_opclass":                    onlyBuiltin,
-		"pg_catalog.pg_operator":                   onlyBuiltin,
+		"pg_catalog.pg_operator":                   pgOperator,
 		"pg_catalog.pg_opfamily":                   onlyBuiltin,
 		"pg_catalog.pg_prepared_statements":        pgPreparedStatements,
 		"pg_catalog.pg_proc":                       pgProc,

@@ -93,6 +93,7 @@ func policyDependencies(t *catalog.Table, i int) []dependency {
 			continue
 		}
 		list = append(list, columnDependencies(policyRelation, oid, uint32(t.OID), expr.StoredColumns(c.Expr), "n")...)
+		list = append(list, callDependencies(policyRelation, oid, c.Expr)...)
 		for k, n := range c.Names {
 			if k > 0 && len(n.Used) == 0 {
 				list = append(list, dependency{policyRelation, oid, 0, classRelation, uint32(n.Table), 0, "n"})

@@ -43,6 +43,11 @@ func Has(source *pgcatalog.Source, names Resolver, function string, given []datu
 		}
 		actor, given = snap.Actor(id), given[1:]
 	}
+	if function == "has_function_privilege" {
+		if d := q.userRoutine(given[0]); d != nil {
+			return hasExecute(actor, snap.Entry(d.OID, d.Class), given[1].Text())
+		}
+	}
 	if kind, ok := withoutGrants[function]; ok {
 		return q.hasFixedPrivilege(actor, kind, given[0], given[1].Text())
 	}
@@ -59,6 +64,45 @@ func Has(source *pgcatalog.Source, names Resolver, function string, given []datu
 	return datum.NewBool(has), err
 }
 
+// userRoutine returns the user-defined routine with the given OID or signature, or nil if there is none.
+func (q inquiry) userRoutine(of datum.Datum) *catalog.Definition {
+	var oid uint32
+	if of.Kind() == datum.KindText {
+		oid, _ = q.source.OIDOf(datum.RegProcedure, of.Text()) // the lookup of a built-in function reports the error
+	} else {
+		oid = uint32(of.Int())
+	}
+	if d := q.source.Definitions[object.OID(oid)]; d != nil && d.Routine != nil && q.source.SchemaByID(d.Schema) != nil {
+		return d
+	}
+	return nil
+}
+
+// hasExecute implements has_function_privilege for a user-defined routine.
+func hasExecute(actor *catalog.Actor, e *catalog.Entry, privileges string) (datum.Datum, error) {
+	return anyPrivilege(privileges, "EXECUTE", func(option bool) bool {
+		if option {
+			return actor.CanGrant(e, privilege.Execute, nil)
+		}
+		return actor.Rights(e) != 0
+	})
+}
+
+// anyPrivilege evaluates a list of privileges on an object that has only the named one. The argument of has says
+// whether the item of the list ends in WITH GRANT OPTION.
+func anyPrivilege(privileges, name string, has func(option bool) bool) (datum.Datum, error) {
+	found := false
+	for text := range strings.SplitSeq(privileges, ",") {
+		text = strings.TrimSpace(text)
+		word, option := strings.CutSuffix(strings.ToUpper(text), " WITH GRANT OPTION")
+		if word != name {
+			return datum.Null, pgerror.New(pgerror.InvalidParameterValue, "unrecognized privilege type: \"%s\"", text)
+		}
+		found = found || has(option)
+	}
+	return datum.NewBool(found), nil
+}
+
 // fixedPrivilege describes a kind of object that GRANT does not support. Such objects have a single privilege, and
 // the roles that hold it cannot be changed.
 type fixedPrivilege struct {
@@ -69,7 +113,8 @@ type fixedPrivilege struct {
 	find func(*pgcatalog.Source, datum.Datum) (bool, error)
 }
 
-// withoutGrants lists the privilege functions for kinds of objects that GRANT does not support.
+// withoutGrants lists the privilege functions for kinds of objects that GRANT does not support, which include the
+// built-in functions.
 var withoutGrants = map[string]fixedPrivilege{
 	"has_type_privilege":       {"USAGE", true, findAs(datum.RegType)},
 	"has_function_privilege":   {"EXECUTE", true, findAs(datum.RegProcedure)},
@@ -104,16 +149,7 @@ func (q inquiry) hasFixedPrivilege(actor *catalog.Actor, kind fixedPrivilege, of
 	if found, err := kind.find(q.source, of); !found {
 		return datum.Null, err
 	}
-	has := false
-	for text := range strings.SplitSeq(privileges, ",") {
-		text = strings.TrimSpace(text)
-		word, option := strings.CutSuffix(strings.ToUpper(text), " WITH GRANT OPTION")
-		if word != kind.name {
-			return datum.Null, pgerror.New(pgerror.InvalidParameterValue, "unrecognized privilege type: \"%s\"", text)
-		}
-		has = has || kind.public && !option || actor.Superuser
-	}
-	return datum.NewBool(has), nil
+	return anyPrivilege(privileges, kind.name, func(option bool) bool { return kind.public && !option || actor.Superuser })
 }
 
 // hasPrivilegeByName implements Has after the role has been resolved and OIDs have been converted to names. The
