@@ -35,6 +35,8 @@ func TestFormats(t *testing.T) {
 		"relations": RelationNames, "types": TypeNames, "extension names": ExtensionNames, "database names": DatabaseNames,
 	})
 	g.Constants("collations", formattest.Names{"class": CollationClass, "names": CollationNames})
+	g.Constants("classes of routines", formattest.Names{"routine class": RoutineClass, "operator class": OperatorClass})
+	g.Constants("name spaces of routines", formattest.Names{"routine names": RoutineNames, "operator names": OperatorNames})
 	g.Constants("pin modes", formattest.Names{"keep pins": KeepPins, "pin": Pin, "unpin": Unpin})
 	g.Constants("move results", formattest.Names{
 		"unknown": MoveUnknown, "d": Moved, "already there": AlreadyThere, "not found": NotFound, "pinned": Pinned,

@@ -102,13 +102,13 @@ func TestParseEmptyInput(t *testing.T) {
 // An unsupported feature is rejected with an error that names it, not with a syntax error.
 func TestUnsupported(t *testing.T) {
 	for text, want := range map[string]string{
-		"create partition 3":                "CREATE PARTITION",
-		"copy t (a, b) from '/etc/passwd'":  "COPY FROM a file",
-		"copy t to program 'cat'":           "COPY with a program",
-		"comment on function f(int) is 'x'": "COMMENT ON FUNCTION",
-		"grant usage on type s to joe":      "GRANT ON TYPE",
-		"revoke all on function f from joe": "REVOKE ON FUNCTION",
-		"prepare transaction 'x'":           "PREPARE TRANSACTION",
+		"create partition 3":                  "CREATE PARTITION",
+		"copy t (a, b) from '/etc/passwd'":    "COPY FROM a file",
+		"copy t to program 'cat'":             "COPY with a program",
+		"comment on language sql is 'x'":      "COMMENT ON LANGUAGE",
+		"grant usage on type s to joe":        "GRANT ON TYPE",
+		"revoke all on language sql from joe": "REVOKE ON LANGUAGE",
+		"prepare transaction 'x'":             "PREPARE TRANSACTION",
 	} {
 		stmt, err := Parse(context.Background(), text)
 		if err != nil {

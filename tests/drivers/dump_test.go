@@ -158,7 +158,8 @@ func dumpAndRestore(t *testing.T) (archive string) {
 	if sorted(got) != sorted(want) { // row order is unspecified
 		t.Errorf("the dump after the restore differs:\n%s\nwas\n%s", got, want)
 	}
-	for _, part := range []string{"CREATE TABLE shop.orders", "\ttab\\t\t", "10.0.0.1/8", "setval('public.tickets', 100, true)", "users_active", "'who we know'", "DEFAULT 180"} {
+	for _, part := range []string{"CREATE TABLE shop.orders", "\ttab\\t\t", "10.0.0.1/8", "setval('public.tickets', 100, true)", "users_active", "'who we know'", "DEFAULT 180",
+		"CREATE FUNCTION shop.taller", "CREATE AGGREGATE shop.gathered", "CREATE OPERATOR shop.>>>", "REVOKE ALL ON FUNCTION shop.listed"} {
 		if !strings.Contains(want, part) {
 			t.Errorf("%q is not in the dump", part)
 		}

@@ -60,3 +60,12 @@ CREATE VIEW heights_counted AS SELECT id, height, count(*) FROM heights GROUP BY
 
 CREATE VIEW high AS SELECT id, height FROM heights;
 ALTER VIEW high ALTER height SET DEFAULT 180;
+
+CREATE FUNCTION shop.taller(a positive, b int DEFAULT 1, OUT taller bool) LANGUAGE sql IMMUTABLE STRICT PARALLEL SAFE COST 3 AS 'SELECT a > b';
+CREATE FUNCTION shop.listed(VARIADIC text[]) RETURNS TABLE (word text) LANGUAGE plpgsql SECURITY DEFINER ROWS 5 SET search_path = shop, pg_temp
+  AS $$BEGIN RETURN QUERY SELECT unnest($1); END$$;
+CREATE PROCEDURE shop.reset(INOUT n int) LANGUAGE sql AS 'SELECT 0';
+CREATE AGGREGATE shop.gathered(anycompatible) (SFUNC = array_append, STYPE = anycompatiblearray, INITCOND = '{}');
+CREATE OPERATOR shop.>>> (LEFTARG = positive, RIGHTARG = int, FUNCTION = shop.taller, RESTRICT = scalargtsel);
+COMMENT ON PROCEDURE shop.reset IS 'starts again';
+REVOKE ALL ON FUNCTION shop.listed FROM PUBLIC;

@@ -63,3 +63,12 @@ CREATE MATERIALIZED VIEW later AS SELECT id FROM person WITH NO DATA;
 ALTER TABLE person RENAME COLUMN doc TO document;
 CREATE TABLE bookmark (index regclass DEFAULT 'person_pkey'::regclass);
 INSERT INTO bookmark DEFAULT VALUES;
+
+-- The signatures and defaults of routines contain the OIDs of types and sequences.
+CREATE SEQUENCE cheers;
+CREATE FUNCTION app.cheer(m mood, others mood[] DEFAULT '{sad}', n bigint DEFAULT nextval('cheers')) RETURNS mood LANGUAGE sql AS 'SELECT m';
+CREATE FUNCTION app.better(mood, mood) RETURNS mood LANGUAGE sql STRICT AS 'SELECT greatest($1, $2)';
+CREATE AGGREGATE app.best(mood) (SFUNC = app.better, STYPE = mood);
+CREATE OPERATOR app.>>> (LEFTARG = mood, RIGHTARG = mood, FUNCTION = app.better);
+REVOKE ALL ON FUNCTION app.cheer FROM PUBLIC;
+COMMENT ON AGGREGATE app.best(mood) IS 'the best mood';
