@@ -43,6 +43,9 @@ var gatedStatements = map[int][]string{
 		"CREATE TABLE words (words tsvector)",
 		"SELECT to_tsvector('english', 'fat cats')",
 		"CREATE EXTENSION unaccent",
+		"CREATE FUNCTION gated() RETURNS integer LANGUAGE sql AS 'SELECT 1'",
+		"CREATE AGGREGATE gated(integer) (SFUNC = int4pl, STYPE = integer)",
+		"CREATE OPERATOR +++ (LEFTARG = integer, RIGHTARG = integer, FUNCTION = int4pl)",
 	},
 }
 
