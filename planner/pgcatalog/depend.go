@@ -279,7 +279,7 @@ func (s *Source) dependencies(t *catalog.Table) []dependency {
 		list = append(list, callDependencies(constraintRelation, partOID(t, firstCheck+subobjectNumber(i)), t.Checks[i].Expr)...)
 	}
 	for i := range t.Security.Policies {
-		list = append(list, policyDependencies(t, i)...)
+		list = append(list, s.policyDependencies(t, i)...)
 	}
 	if t.View != nil {
 		list = append(list, s.viewDependencies(t)...)

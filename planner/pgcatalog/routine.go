@@ -254,22 +254,25 @@ func (s *Source) overloadDependencies(d *catalog.Definition) []dependency {
 	return list
 }
 
-// callDependencies returns the dependencies of an object on the user-defined functions that its encoded expressions
-// call.
-func callDependencies(class, oid uint32, stored ...[]byte) (list []dependency) {
-	for _, encoded := range stored {
-		x, err := expr.Decode(encoded)
-		if err != nil {
-			continue
+// callDependencies returns the dependencies of an object on the user-defined functions that an encoded expression
+// calls.
+func callDependencies(class, oid uint32, encoded []byte) (list []dependency) {
+	for _, call := range expr.StoredRoutines(encoded) {
+		if d := (dependency{class, oid, 0, procRelation, call.OID, 0, "n"}); !slices.Contains(list, d) {
+			list = append(list, d)
 		}
-		expr.Walk(x, func(e expr.Expr) bool {
-			if call, ok := e.(*expr.RoutineCall); ok {
-				if d := (dependency{class, oid, 0, procRelation, call.OID, 0, "n"}); !slices.Contains(list, d) {
-					list = append(list, d)
-				}
+	}
+	return list
+}
+
+// nameDependencies returns the dependencies of an object on the routines and operators that its stored text names.
+func (s *Source) nameDependencies(class, oid uint32, uses []catalog.NameReference) (list []dependency) {
+	for _, u := range uses {
+		if on := s.Definitions[u.Routine]; on != nil {
+			if d := (dependency{class, oid, 0, catalogOIDOf(on.Class), uint32(on.OID), 0, "n"}); !slices.Contains(list, d) {
+				list = append(list, d)
 			}
-			return true
-		})
+		}
 	}
 	return list
 }

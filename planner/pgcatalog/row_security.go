@@ -85,7 +85,7 @@ func (s *Source) roleNames(roles []object.RoleID) datum.Datum {
 
 // policyDependencies returns the dependencies of row security policy i of t: the table itself, and the tables and
 // columns that its conditions read.
-func policyDependencies(t *catalog.Table, i int) []dependency {
+func (s *Source) policyDependencies(t *catalog.Table, i int) []dependency {
 	p, oid := &t.Security.Policies[i], partOID(t, firstPolicy+subobjectNumber(i))
 	list := []dependency{{policyRelation, oid, 0, classRelation, uint32(t.OID), 0, "a"}}
 	for _, c := range [...]*catalog.StoredExpr{p.Using, p.Check} {
@@ -94,6 +94,7 @@ func policyDependencies(t *catalog.Table, i int) []dependency {
 		}
 		list = append(list, columnDependencies(policyRelation, oid, uint32(t.OID), expr.StoredColumns(c.Expr), "n")...)
 		list = append(list, callDependencies(policyRelation, oid, c.Expr)...)
+		list = append(list, s.nameDependencies(policyRelation, oid, c.Uses)...)
 		for k, n := range c.Names {
 			if k > 0 && len(n.Used) == 0 {
 				list = append(list, dependency{policyRelation, oid, 0, classRelation, uint32(n.Table), 0, "n"})

@@ -146,6 +146,7 @@ func pgRewrite(r *rowEmitter) {
 func (s *Source) viewDependencies(t *catalog.Table) []dependency {
 	rule := partOID(t, viewRule)
 	list := []dependency{{rewriteRelation, rule, 0, classRelation, uint32(t.OID), 0, "i"}}
+	list = append(list, s.nameDependencies(rewriteRelation, rule, t.View.Uses)...)
 	for _, u := range t.View.Uses {
 		if u.Type != 0 {
 			list = append(list, dependency{rewriteRelation, rule, 0, typeRelation, uint32(u.Type), 0, "n"})
