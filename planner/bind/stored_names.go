@@ -29,6 +29,8 @@ type storedNames struct {
 	edits           []textEdit                // changes to apply to the text before it is stored
 	// onLiteral, if not nil, is called with the value and type that each string literal is parsed as.
 	onLiteral func(*ast.Literal, datum.Datum, datum.Type)
+	// onTable, if not nil, is called for each name of a table. It is only set for the body of a routine.
+	onTable func(ast.TableName, *catalog.Table)
 }
 
 // newRecordingNames returns a storedNames that records the names in a new view t, or in a new row security
@@ -46,6 +48,13 @@ func newNamedTable(name string, t *catalog.Table) catalog.ReferencedTable {
 }
 
 func (n *storedNames) lookup(r *Resolver, name ast.TableName) (ResolvedRelation, error) {
+	if n.onTable != nil {
+		found, err := r.search(name)
+		if found.Table != nil {
+			n.onTable(name, found.Table)
+		}
+		return found, err
+	}
 	at := slices.IndexFunc(n.tables[1:], func(t catalog.ReferencedTable) bool { return t.Name == name.String() })
 	if at >= 0 {
 		return ResolvedRelation{Table: r.config.Catalog.TableByOID(n.tables[1+at].Table)}, nil

@@ -69,6 +69,9 @@ func (b *binder) createRoutine(s *ast.CreateRoutine) (*plan.Plan, error) {
 		return nil, b.Privileges.ErrorOr(err)
 	}
 	d, err := b.routineDefinition(schema, r, s.Replace)
+	if err == nil && r.StandardBody {
+		err = b.bindStandardBody(d)
+	}
 	if err == nil {
 		err = b.checkBody(*d)
 	}
