@@ -45,7 +45,7 @@ var gatedStatements = map[int][]string{
 		"CREATE EXTENSION unaccent",
 		"CREATE FUNCTION gated() RETURNS integer LANGUAGE sql AS 'SELECT 1'",
 		"CREATE AGGREGATE gated(integer) (SFUNC = int4pl, STYPE = integer)",
-		"CREATE OPERATOR +++ (LEFTARG = integer, RIGHTARG = integer, FUNCTION = int4pl)",
+		"CREATE OPERATOR <+> (LEFTARG = integer, RIGHTARG = integer, FUNCTION = int4pl)",
 	},
 }
 

@@ -127,7 +127,7 @@ CREATE TABLE adopted (id integer PRIMARY KEY, name text, UNIQUE (id, name)) WITH
 INSERT INTO adopted VALUES (1, 'a'), (2, 'b');
 CREATE FUNCTION plus(a integer, b integer DEFAULT 1) RETURNS integer LANGUAGE sql STRICT COST 2 SET work_mem = '1MB' AS 'SELECT a + b';
 CREATE AGGREGATE summed(integer) (SFUNC = plus, STYPE = integer, INITCOND = '0');
-CREATE OPERATOR +++ (LEFTARG = integer, RIGHTARG = integer, FUNCTION = plus);
+CREATE OPERATOR <+> (LEFTARG = integer, RIGHTARG = integer, FUNCTION = plus);
 
 CREATE TYPE dimensions AS (width integer, unit text);
 CREATE COLLATION natural_order (provider = icu, locale = 'en-u-kn-true');

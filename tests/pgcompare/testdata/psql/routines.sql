@@ -7,7 +7,7 @@ END
 $$;
 CREATE PROCEDURE listed.run(INOUT n bigint) LANGUAGE sql AS 'SELECT n';
 CREATE AGGREGATE listed.total(int) (SFUNC = listed.add, STYPE = int);
-CREATE OPERATOR listed.+++ (LEFTARG = int, RIGHTARG = int, FUNCTION = listed.add);
+CREATE OPERATOR listed.<+> (LEFTARG = int, RIGHTARG = int, FUNCTION = listed.add);
 COMMENT ON FUNCTION listed.add IS 'adds';
 \df listed.*
 \dft listed.*
