@@ -1,6 +1,8 @@
 package define
 
 import (
+	"slices"
+
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
@@ -97,6 +99,10 @@ func (b *binder) changeDefaultPrivileges(creator *catalog.Role, l privilege.ACL,
 			return nil, err
 		}
 		l = next
+	}
+	// PUBLIC comes first, so that a list is recognized when it equals the built-in default again.
+	if at := slices.IndexFunc(l, func(it privilege.ACLItem) bool { return it.Grantee == privilege.Public }); at > 0 {
+		l = slices.Concat(l[at:at+1], l[:at], l[at+1:])
 	}
 	return l, nil
 }

@@ -46,7 +46,7 @@ CREATE OPERATOR ~~~ (LEFTARG = int, RIGHTARG = int, FUNCTION = near, COMMUTATOR 
 CREATE OPERATOR ao.!~~~ (LEFTARG = int, RIGHTARG = int, PROCEDURE = near, NEGATOR = OPERATOR(ao.~~~));
 CREATE OPERATOR + (RIGHTARG = bigint, FUNCTION = tick);
 CREATE OPERATOR ^^ (LEFTARG = text, RIGHTARG = text, FUNCTION = starts_with);
-SELECT oprname, oprkind, oprleft::regtype::text, oprright::regtype::text, oprresult::regtype::text, oprcom::regoperator::text, oprnegate::regoperator::text, oprcode::text, oprrest::text, oprjoin::text, oprcanhash
+SELECT oprname, oprkind, oprleft::regtype::text, oprright::regtype::text, oprresult::regtype::text, nullif(oprcom, 0::oid)::regoperator::text, nullif(oprnegate, 0::oid)::regoperator::text, oprcode::text, oprrest::text, oprjoin::text, oprcanhash
   FROM pg_operator WHERE oprnamespace = 'ao'::regnamespace ORDER BY 1;
 CREATE OPERATOR ~~~ (LEFTARG = int, RIGHTARG = int, FUNCTION = near);
 CREATE OPERATOR ### (LEFTARG = int, RIGHTARG = int);

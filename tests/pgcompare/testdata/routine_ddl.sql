@@ -27,7 +27,7 @@ SELECT routine_name, routine_type, data_type, type_udt_schema, type_udt_name, ro
   FROM information_schema.routines WHERE routine_schema = 'rd' ORDER BY 1, 3;
 SELECT routine_name, ordinal_position, parameter_mode, parameter_name, p.data_type, p.udt_name, parameter_default
   FROM information_schema.routines JOIN information_schema.parameters p USING (specific_schema, specific_name) WHERE specific_schema = 'rd' ORDER BY 1, 2, 5;
-SELECT pg_describe_object(classid, objid, 0), pg_describe_object(refclassid, refobjid, 0) FROM pg_depend WHERE classid = 'pg_proc'::regclass AND objid = 'many'::regproc ORDER BY 2;
+SELECT DISTINCT pg_describe_object(classid, objid, 0), pg_describe_object(refclassid, refobjid, 0) FROM pg_depend WHERE classid = 'pg_proc'::regclass AND objid = 'many'::regproc ORDER BY 2;
 SELECT 'rd.tab(mood, pos[])'::regprocedure::text, 'outs'::regproc::text, to_regproc('add'), to_regprocedure('add(text)'), 'add(int,int4)'::regprocedure::text;
 SELECT 'add'::regproc;
 

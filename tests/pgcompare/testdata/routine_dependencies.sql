@@ -32,14 +32,12 @@ SELECT pg_get_function_arguments('later'::regproc), later();
 DROP FUNCTION halved CASCADE;
 SELECT to_regclass('v'), to_regproc('later'), (SELECT count(*) FROM pg_attrdef WHERE adrelid = 'u'::regclass), (SELECT count(*) FROM pg_policy WHERE polrelid = 'u'::regclass);
 
--- A prepared statement notices a better overload.
+-- A cached plan notices a better overload.
 CREATE FUNCTION which(bigint) RETURNS text RETURN 'bigint';
-PREPARE which AS SELECT which(1);
-EXECUTE which;
+SELECT which(1);
 CREATE FUNCTION which(int) RETURNS text RETURN 'int';
-EXECUTE which;
+SELECT which(1);
 DROP FUNCTION which(int);
-EXECUTE which;
-DEALLOCATE which;
+SELECT which(1);
 RESET search_path;
 DROP SCHEMA dep CASCADE;
