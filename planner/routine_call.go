@@ -129,10 +129,7 @@ func (cs *callStack) do(ctx context.Context, d *ast.Do) error {
 func (cs *callStack) enter(ctx context.Context, h *routineHost, body func() error) error {
 	s := cs.s
 	if h.caller = cs.top; h.caller != nil {
-		h.depth, h.triggerDepth = h.caller.depth+1, h.caller.triggerDepth
-	}
-	if h.trigger != nil {
-		h.triggerDepth++
+		h.depth = h.caller.depth + 1
 	}
 	if err := checkStackDepth(h.depth); err != nil {
 		return err
@@ -180,14 +177,6 @@ func checkStackDepth(depth int) error {
 
 // readOnly reports whether the innermost routine is not volatile.
 func (cs *callStack) readOnly() bool { return cs.top != nil && cs.top.readOnly }
-
-// triggerDepth implements pg_trigger_depth.
-func (cs *callStack) triggerDepth() int {
-	if cs.top == nil {
-		return 0
-	}
-	return cs.top.triggerDepth
-}
 
 // openTransition implements execute.Settings.OpenTransition.
 func (cs *callStack) openTransition(name string) (routine.Rows, error) {

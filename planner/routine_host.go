@@ -20,8 +20,7 @@ type routineHost struct {
 	plans    *routineCache
 	trigger  *routine.TriggerEvent // nil unless a trigger made the call
 	readOnly bool                  // the routine is not volatile
-	// depth is the number of levels below this one. triggerDepth is the number of trigger calls, including this one.
-	depth, triggerDepth int
+	depth    int                   // the number of levels below this one
 
 	// fatal is the first error that the routine must not catch. The routine fails with it whatever its language
 	// returns, because the statements around it recognize a restart by the error's identity.

@@ -9,6 +9,7 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/planner/ast"
+	"github.com/ssmr/ssmr/planner/pgcatalog"
 )
 
 // setConstraints executes SET CONSTRAINTS.
@@ -93,6 +94,9 @@ func constraintsOf(t *catalog.Table, name string) (list []namedConstraint) {
 		if k.Name == name {
 			list = append(list, namedConstraint{k.OID, k.Deferrable})
 		}
+	}
+	if i, found := t.Trigger(name); found && t.Triggers[i].Constraint {
+		list = append(list, namedConstraint{pgcatalog.TriggerOID(t, &t.Triggers[i]), t.Triggers[i].Deferrable})
 	}
 	return list
 }

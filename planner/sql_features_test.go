@@ -31,7 +31,7 @@ var featureUses = map[string]string{
 	"T131": "WITH RECURSIVE w (n) AS (SELECT 1 UNION SELECT n FROM w) TABLE w",
 	"T171": "CREATE TABLE c (LIKE t)",
 	"T174": "CREATE TABLE c (a int GENERATED ALWAYS AS IDENTITY)",
-	"T211": "CREATE TRIGGER g AFTER INSERT ON t EXECUTE FUNCTION f()",
+	"T211": "CREATE FUNCTION f() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN RETURN NULL; END'; CREATE TRIGGER g AFTER INSERT ON t EXECUTE FUNCTION f()",
 	"T271": "BEGIN; SAVEPOINT s; ROLLBACK TO SAVEPOINT s; RELEASE SAVEPOINT s",
 	"T321": "CREATE FUNCTION f() RETURNS int RETURN 1",
 	"T331": "CREATE ROLE r; GRANT SELECT ON t TO r",
@@ -46,7 +46,7 @@ var featureUses = map[string]string{
 // rejected.
 func TestSQLFeaturesIsAccurate(t *testing.T) {
 	for id, use := range featureUses {
-		c := connect(t, newBackend(t, executetest.New(1), Config{}), nil)
+		c := connect(t, newBackend(t, executetest.New(1).UseNewestFormat(), Config{}), nil)
 		c.do(t, "CREATE TABLE t (a int PRIMARY KEY, b int)")
 		reported := c.do(t, fmt.Sprintf("SELECT is_supported, count(*) OVER () = %d FROM information_schema.sql_features ORDER BY feature_id <> '%s' LIMIT 1", len(featureUses), id))
 		want, err := "YES|t", c.query(t.Context(), use)

@@ -101,7 +101,7 @@ func (s *Session) callCatalog(function string, args []datum.Datum) (datum.Datum,
 	case "pg_stat_statements_reset":
 		return s.resetUsage(args)
 	case "pg_trigger_depth":
-		return datum.NewInt(int64(s.routines.triggerDepth())), nil
+		return datum.NewInt(int64(s.tx.txn.TriggerDepth())), nil
 	case "txid_current", "txid_current_if_assigned":
 		return datum.NewInt(s.transactionNumber()), nil
 	}

@@ -233,6 +233,11 @@ func (n *renumbering) table(t *catalog.Table) {
 		n.storedExpr(p.Using)
 		n.storedExpr(p.Check)
 	}
+	for i := range t.Triggers {
+		g := &t.Triggers[i]
+		g.Function, g.From, g.Dependencies = n.oid(g.Function), n.oid(g.From), n.list(g.Dependencies)
+		n.storedExpr(g.When)
+	}
 }
 
 func (n *renumbering) column(c *catalog.Column) {

@@ -263,6 +263,7 @@ func (b *Binder) finish(p *plan.Plan) error {
 	}
 	b.Names.addDependencies(p)
 	b.security.addDependencies(p)
+	b.dml.finishCascades(p)
 	p.RequiredPrivileges, p.CallsVolatile = b.Privileges.required, b.Exprs.callsVolatile
 	switch executed := p.ExecutedPlan(); executed.Root.(type) {
 	case *plan.Query, *plan.Insert, *plan.Modify, *plan.ModifyRows, *plan.Truncate:

@@ -103,7 +103,7 @@ func (b *dmlBinder) copiedColumns(s *ast.Copy) ([]ast.Ident, error) {
 
 // copyFrom binds the INSERT of the rows that the client sends.
 func (b *dmlBinder) copyFrom(s *ast.Copy, c *plan.Copy) (*plan.Plan, error) {
-	t, err := b.names.lookupWritable(s.Table)
+	t, err := b.copyTarget(s.Table)
 	if err != nil {
 		return nil, WithoutPosition(err)
 	}
@@ -116,6 +116,7 @@ func (b *dmlBinder) copyFrom(s *ast.Copy, c *plan.Copy) (*plan.Plan, error) {
 		return nil, WithoutPosition(err)
 	}
 	c.OID = t.OID
+	b.noteWrite(t, catalog.InsertEvent, nil)
 	n := &plan.Insert{Table: t, Source: &plan.CopyInput{Columns: len(ins.targets)}}
 	row, given := make([]expr.Expr, len(t.Columns)), make([]bool, len(t.Columns))
 	for i, at := range ins.targets {

@@ -34,6 +34,7 @@ type dmlBinder struct {
 	// hasCheckOption is true if a CHECK OPTION is set on the view that is being resolved as a write target, or on an
 	// enclosing view through which the write reached it.
 	hasCheckOption bool
+	cascades       []plan.Cascade // see noteWrite
 }
 
 // selectStatement binds a top-level SELECT or VALUES statement.

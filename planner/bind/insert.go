@@ -37,6 +37,7 @@ func (b *dmlBinder) insert(s *ast.Insert) (*plan.Plan, error) {
 		return nil, err
 	}
 	n := &plan.Insert{Table: t}
+	b.noteWrite(t, catalog.InsertEvent, nil)
 	switch {
 	case s.Fills:
 		b.names.fillTarget = t
@@ -520,6 +521,8 @@ func (n *insertBinder) conflict(p *plan.Insert) error {
 		n.binder.subqueries.markRepeated(check.Cond) // CHECK OPTION may evaluate the same subqueries
 		inPlace = inPlace && optimize.CanPushDown(check.Cond)
 	}
+	n.binder.noteWrite(n.table, catalog.UpdateEvent, a.allAssignments())
+	inPlace = inPlace && !n.table.HasTriggers(catalog.InsertEvent|catalog.UpdateEvent)
 	if inPlace && !a.needsCoordinator(where) && !n.target.correlatedChecks && !n.callsRoutines && !policiesCallRoutines(n.table) {
 		p.Program.ConflictFilter = where
 		p.Program.Set, err = plan.WithGenerated(n.table, a.nonKeyAssignments())

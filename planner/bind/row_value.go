@@ -228,6 +228,9 @@ func (b *ExprBinder) wholeRow(ref *ast.ColumnRef, s *Scope) (expr.Expr, error) {
 	if err != nil {
 		return nil, nil
 	}
+	if r.wholeRow != nil {
+		return b.columns.reference(*r.wholeRow, ref), nil
+	}
 	if r.scalar {
 		return b.columns.correlate(b.columns.reference(r.columns[0], ref), in, s)
 	}

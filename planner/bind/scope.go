@@ -38,6 +38,7 @@ type scopeRelation struct {
 	rows         logical.Relation // the row source; nil for a join
 	table        *catalog.Table   // set for a table or view
 	matchMarker  *expr.Column     // for a subquery in FROM; see isNullExtended
+	wholeRow     *scopeColumn     // for OLD and NEW in a trigger's condition; see triggerRow
 }
 
 // scopeColumn is a column of a scopeRelation.

@@ -61,6 +61,8 @@ type modifyBinder struct {
 	// columns and project describe the RETURNING list. Both are nil if there is none.
 	columns []session.Column
 	project []expr.Expr
+	// beforeTriggers is the result of hasBeforeTriggers. It is false in a table rewrite.
+	beforeTriggers bool
 }
 
 func (b *dmlBinder) newModifyBinder(kind command.WriteKind, with *ast.With, ref *ast.Table, from []ast.TableExpr) (*modifyBinder, error) {
@@ -122,6 +124,8 @@ func (m *modifyBinder) plan(a *setClauseBinder) (*plan.Plan, error) {
 	if m.kind == command.Update && !m.target.correlatedChecks {
 		out.Program.Checks = append(out.Program.Checks, m.target.checks...)
 	}
+	b.noteWrite(t, plan.TriggerEventOf(m.kind), a.allAssignments())
+	m.beforeTriggers = hasBeforeTriggers(t, plan.TriggerEventOf(m.kind))
 	p := &plan.Plan{Tag: m.kind.String(), Columns: m.columns, Cacheable: true}
 	p.Root, err = m.root(a, out, secure)
 	return p, err
@@ -147,11 +151,14 @@ func (m *modifyBinder) root(a *setClauseBinder, out *plan.Modify, secure expr.Ex
 		}
 		routines = routines || found
 	}
-	if m.from != nil || volatile || routines || rekeys || m.target.correlatedChecks || a.needsCoordinator(slices.Concat(m.project, []expr.Expr{m.where})...) || m.binder.ctes.hasModifying {
+	if m.from != nil || volatile || routines || rekeys || m.beforeTriggers || m.target.correlatedChecks || a.needsCoordinator(slices.Concat(m.project, []expr.Expr{m.where})...) || m.binder.ctes.hasModifying {
 		m.table.RowSecurityFilter = secure
 		return m.planWithQuery(a, out.Program.Checks, rekeys)
 	}
 	if err := m.rebaseColumns(a); err != nil {
+		return nil, err
+	}
+	if out.Assigned, err = a.assignedColumns(); err != nil {
 		return nil, err
 	}
 	out.Program.Project = m.project
@@ -486,7 +493,8 @@ func (a *setClauseBinder) assignFromNewRow(m *plan.ModifyRows, set []command.Ass
 			m.Serial = append(m.Serial, s.Column)
 		}
 	}
-	return nil
+	m.Assigned, err = a.assignedColumns()
+	return err
 }
 
 // generatedFromVolatile reports whether the update both assigns a volatile expression and recomputes a generated

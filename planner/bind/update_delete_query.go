@@ -25,14 +25,18 @@ func (m *modifyBinder) planWithQuery(a *setClauseBinder, checks []command.RowChe
 	if m.kind == command.Update && (!rekeys || t.Grouped() && t.HiddenKey() && !slices.ContainsFunc(set, assignsKey)) {
 		m.table.Lock.Mode = command.ForNoKeyUpdate
 	}
-	q := &logical.Select{From: m.table, Where: m.where, Output: m.newRow(set)}
+	rows, err := m.targetRows()
+	if err != nil {
+		return nil, err
+	}
+	q := &logical.Select{From: rows, Where: m.where, Output: m.newRow(set)}
 	if m.from != nil {
-		q.From = &logical.Join{Kind: plan.InnerJoin, Left: m.table, Right: m.from.rows}
+		q.From = &logical.Join{Kind: plan.InnerJoin, Left: rows, Right: m.from.rows}
 	}
 	if err := m.mapReturning(q, out); err != nil {
 		return nil, err
 	}
-	if rekeys {
+	if rekeys || m.beforeTriggers {
 		out.OldRow = len(q.Output)
 		for i := range t.Columns {
 			c := &t.Columns[i]

@@ -55,6 +55,9 @@ func (b *dmlBinder) resolveWriteTarget(ref *ast.Table, verb string, begin func(*
 	t, err := lookup(ref.Name)
 	if err == nil && t.Table != nil && t.Table.IsView() {
 		b.names.DependOnTable(t.Table)
+		if hasInsteadOfTrigger(t.Table, verb) {
+			return b.resolveTriggeredView(t.Table, ref, verb, begin)
+		}
 		return b.resolveUpdatableView(t.Table, ref, verb, begin)
 	}
 	w := &writeTarget{binder: b, ownerView: b.privileges.ownerView, verb: verb}

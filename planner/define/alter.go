@@ -230,6 +230,7 @@ func cloneTable(t *catalog.Table) *catalog.Table {
 	c.Indexes = slices.Clone(t.Indexes)
 	c.ForeignKeys = slices.Clone(t.ForeignKeys)
 	c.Security.Policies = slices.Clone(t.Security.Policies)
+	c.Triggers = slices.Clone(t.Triggers)
 	return &c
 }
 
@@ -413,9 +414,9 @@ func (a *tableAlterer) renameTable(x *ast.RenameTable) error {
 	return nil
 }
 
-// setTriggers handles ENABLE and DISABLE TRIGGER, which turn foreign key enforcement for the table on or off. Only
+// setSystemTriggers turns foreign key enforcement for the table on or off, for ENABLE and DISABLE TRIGGER ALL. Only
 // a superuser may do so for a table with foreign keys, because other users rely on them.
-func (a *tableAlterer) setTriggers(x *ast.SetTriggers) error {
+func (a *tableAlterer) setSystemTriggers(x *ast.SetTriggers) error {
 	snap := a.binder.Config.Catalog
 	if !snap.Actor(a.binder.Config.Role).Superuser {
 		if len(a.table.ForeignKeys)+len(snap.ReferencingKeys(a.base)) > 0 {

@@ -181,8 +181,8 @@ func (a *tableAlterer) dropKeyDependents(name string, cascade bool) error {
 	return a.reportCascade(a.dropViewsAndPolicies(append(views, more...)), cascade, what)
 }
 
-// dropViewsAndPolicies drops the views and row security policies in all, and returns those that were not already
-// dropped.
+// dropViewsAndPolicies drops the views, row security policies and triggers in all, and returns those that were not
+// already dropped.
 func (a *tableAlterer) dropViewsAndPolicies(all []dependentObject) []dependentObject {
 	var views, policies []dependentObject
 	for _, x := range all {
@@ -193,6 +193,8 @@ func (a *tableAlterer) dropViewsAndPolicies(all []dependentObject) []dependentOb
 		case x.definition != nil && !slices.Contains(a.plan.Drop.Definitions, x.definition.Ref()): // a routine that uses one of the views
 			a.plan.Drop.Definitions, views = append(a.plan.Drop.Definitions, x.definition.Ref()), append(views, x)
 		case x.kind == policyPart && removePolicy(a.mutableTable(x.parentTable), x.parentTable.Security.Policies[x.position].Name):
+			policies = append(policies, x)
+		case x.kind == triggerPart && a.dropTriggerDependent(x):
 			policies = append(policies, x)
 		}
 	}

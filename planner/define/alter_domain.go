@@ -301,6 +301,9 @@ func tableExprs(t *catalog.Table) (stored [][]byte) {
 	for _, p := range t.Security.Policies {
 		stored = append(stored, conditionExprs(p.Using, p.Check)...)
 	}
+	for i := range t.Triggers {
+		stored = append(stored, conditionExprs(t.Triggers[i].When)...)
+	}
 	return stored
 }
 

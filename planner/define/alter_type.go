@@ -27,6 +27,9 @@ func (a *tableAlterer) setType(x *ast.AlterColumn, i int) error {
 	if c.Type != a.base.Columns[i].Type || slices.ContainsFunc(a.rewriteValues, func(v bind.ColumnRewrite) bool { return v.Column == i }) {
 		return pgerror.New(pgerror.FeatureNotSupported, "cannot alter type of column %q twice", c.Name)
 	}
+	if err := a.checkNotUsedByTrigger(i); err != nil {
+		return err
+	}
 	if err := a.checkNotUsedByPolicy(i); err != nil {
 		return err
 	}

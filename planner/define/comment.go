@@ -145,7 +145,8 @@ func (b *binder) resolveTablePart(t *catalog.Table, s *ast.Comment, c *catalog.C
 		_, exists = t.Security.Policy(s.Part.Name)
 		c.Target, missing = catalog.RowSecurityPolicyComment, "policy %q for table %q does not exist"
 	case "trigger":
-		c.Target, exists, missing = catalog.TriggerComment, false, "trigger %q for table %q does not exist"
+		_, exists = t.Trigger(s.Part.Name)
+		c.Target, missing = catalog.TriggerComment, "trigger %q for table %q does not exist"
 	default:
 		c.Name = ""
 	}

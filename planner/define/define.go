@@ -138,6 +138,12 @@ func (b *binder) statement(ctx context.Context, stmt ast.Statement) (*plan.Plan,
 		return b.alterRowPolicy(ctx, s)
 	case *ast.DropRowSecurityPolicy:
 		return b.dropRowPolicy(ctx, s)
+	case *ast.CreateTrigger:
+		return b.createTrigger(ctx, s)
+	case *ast.RenameTrigger:
+		return b.renameTrigger(ctx, s)
+	case *ast.DropTrigger:
+		return b.dropTrigger(ctx, s)
 	case *ast.CreateRole:
 		return b.createRole(s)
 	case *ast.AlterSettings:

@@ -60,6 +60,7 @@ const (
 	defaultPart
 	checkPart
 	policyPart
+	triggerPart
 )
 
 // columnID returns the dependentID of a column. The position is negated because PostgreSQL lists the last column

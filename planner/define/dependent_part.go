@@ -86,7 +86,7 @@ func (b *binder) policyDependent(t *catalog.Table, i int) dependentObject {
 	return x
 }
 
-// partsReading returns the generated columns and row security policies of t that read a column.
+// partsReading returns the generated columns, row security policies and triggers of t that read a column.
 func (b *binder) partsReading(t *catalog.Table, column int) (list []dependentObject) {
 	for i := range t.Columns {
 		if g := t.Columns[i].Generated; g != nil && slices.Contains(expr.StoredColumns(g.Expr), column) {
@@ -97,6 +97,9 @@ func (b *binder) partsReading(t *catalog.Table, column int) (list []dependentObj
 		if policyReads(t, i, column) {
 			list = append(list, b.policyDependent(t, i))
 		}
+	}
+	for _, g := range triggersUsing(t, column) {
+		list = append(list, b.triggerDependent(t, g))
 	}
 	return list
 }
@@ -201,6 +204,9 @@ func (u definitionUsage) addTable(t *catalog.Table) {
 	}
 	for i := range t.Security.Policies {
 		u.add(u.usedByPolicy(&t.Security.Policies[i]), func() dependentObject { return u.policyDependent(t, i) })
+	}
+	for i := range t.Triggers {
+		u.add(u.usedByTrigger(t, &t.Triggers[i]), func() dependentObject { return u.triggerDependent(t, &t.Triggers[i]) })
 	}
 }
 

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/expr"
 	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/internal/privilege"
 	"github.com/ssmr/ssmr/planner/ast"
@@ -74,6 +75,9 @@ func (b *binder) truncate(s *ast.Truncate) (*plan.Plan, error) {
 	}
 	for _, ref := range out.Spec.Tables {
 		t := b.Config.Catalog.Tables[ref.ID]
+		if t.HasTriggers(catalog.TruncateEvent) {
+			b.Exprs.NoteRoutine(expr.Volatile)
+		}
 		for _, r := range b.Config.Catalog.ReferencingKeys(t) {
 			if !slices.ContainsFunc(out.Spec.Tables, func(ref catalog.TableRef) bool { return ref.ID == r.Table.ID }) {
 				return nil, pgerror.New(pgerror.FeatureNotSupported, "cannot truncate a table referenced in a foreign key constraint").

@@ -111,6 +111,13 @@ func definitionSize(t *catalog.Table) int {
 		size += len(p.Name) + 8*len(p.Roles)
 		size += conditionSize(p.Using) + conditionSize(p.Check)
 	}
+	for i := range t.Triggers {
+		g := &t.Triggers[i]
+		size += len(g.Name) + len(g.OldTable) + len(g.NewTable) + 8*len(g.Columns) + conditionSize(g.When)
+		for _, arg := range g.Args {
+			size += len(arg) + 4
+		}
+	}
 	if v := t.View; v != nil {
 		size += textSize(v.Text, v.Uses)
 		for _, n := range v.Names {

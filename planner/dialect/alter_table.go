@@ -14,6 +14,8 @@ func (p *parser) drop() (ast.Statement, error) {
 	switch next := p.peek(1); {
 	case p.atPolicy():
 		return p.dropPolicy()
+	case next.IsWord("trigger"):
+		return p.dropTrigger()
 	case p.atRole():
 		return p.dropRole()
 	case next.IsWord("schema"):
@@ -73,6 +75,8 @@ func (p *parser) alter() (ast.Statement, error) {
 	switch next := p.peek(1); {
 	case p.atPolicy():
 		return p.alterPolicy()
+	case next.IsWord("trigger"):
+		return p.alterTrigger()
 	case p.isSoftKeyword(next, "placement") && p.peek(2).IsWord("group"):
 		return p.alterPlacementGroup()
 	case p.atRole():
@@ -202,14 +206,14 @@ func (p *parser) alterAction() (ast.AlterAction, error) {
 		name, err := p.colID()
 		return &ast.SetStorage{Pos: at(t), Index: name}, err
 	case p.acceptWords("set", "without", "cluster"), p.acceptWords("set", "logged"), p.acceptWords("set", "unlogged"),
-		p.acceptWords("set", "without", "oids"), p.acceptWords("enable", "trigger", "user"), p.acceptWords("disable", "trigger", "user"),
+		p.acceptWords("set", "without", "oids"),
 		p.acceptWords("replica", "identity", "default"), p.acceptWords("replica", "identity", "full"), p.acceptWords("replica", "identity", "nothing"):
 		return &ast.SetStorage{Pos: at(t)}, nil
 	case t.IsWord("set") && next.IsWord("tablespace") && p.peek(2).Text == defaultTablespace:
 		p.i += 3
 		return &ast.SetStorage{Pos: at(t)}, nil
-	case p.acceptWords("enable", "trigger", "all"), p.acceptWords("disable", "trigger", "all"):
-		return &ast.SetTriggers{Pos: at(t), Disable: t.IsWord("disable")}, nil
+	case p.atSetTriggers():
+		return p.setTriggers()
 	case p.acceptWords("owner", "to"):
 		name, err := p.roleName()
 		return &ast.SetOwner{Pos: at(t), Owner: name}, err

@@ -11,6 +11,9 @@ func (p *parser) create() (ast.Statement, error) {
 	if p.atPolicy() {
 		return p.createPolicy()
 	}
+	if p.atCreateTrigger() {
+		return p.createTrigger()
+	}
 	if p.atRole() {
 		return p.createRole()
 	}

@@ -9,7 +9,7 @@ import (
 func (p *parser) createRowPolicy(pos ast.Pos, name ast.Ident) (ast.Statement, error) {
 	c := &ast.CreateRowSecurityPolicy{Pos: pos, Name: name, Command: "all"}
 	var err error
-	if c.Table, err = p.policyTable(); err != nil {
+	if c.Table, err = p.onTable(); err != nil {
 		return nil, err
 	}
 	if p.acceptWord("as") {
@@ -32,8 +32,8 @@ func (p *parser) createRowPolicy(pos ast.Pos, name ast.Ident) (ast.Statement, er
 	return c, err
 }
 
-// policyTable parses ON table.
-func (p *parser) policyTable() (ast.TableName, error) {
+// onTable parses ON table.
+func (p *parser) onTable() (ast.TableName, error) {
 	if err := p.expectWord("on"); err != nil {
 		return ast.TableName{}, err
 	}
@@ -81,7 +81,7 @@ func (p *parser) condition() (*ast.Condition, error) {
 func (p *parser) alterRowPolicy(pos ast.Pos, name ast.Ident, ifExists bool) (ast.Statement, error) {
 	a := &ast.AlterRowSecurityPolicy{Pos: pos, Name: name}
 	var err error
-	if a.Table, err = p.policyTable(); err != nil {
+	if a.Table, err = p.onTable(); err != nil {
 		return nil, err
 	}
 	if p.acceptWords("rename", "to") {
@@ -98,7 +98,7 @@ func (p *parser) alterRowPolicy(pos ast.Pos, name ast.Ident, ifExists bool) (ast
 func (p *parser) dropRowPolicy(pos ast.Pos, name ast.Ident, ifExists bool) (ast.Statement, error) {
 	d := &ast.DropRowSecurityPolicy{Pos: pos, Name: name, IfExists: ifExists}
 	var err error
-	d.Table, err = p.policyTable()
+	d.Table, err = p.onTable()
 	p.dropBehavior()
 	return d, err
 }

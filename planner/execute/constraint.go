@@ -31,6 +31,7 @@ type multiRowConstraints struct {
 	referrers []catalog.ReferencingKey
 	// columns are the columns whose old and new values partitions return for each row, in ascending order.
 	columns []int
+	sink    rowSink // receives the rows for AFTER triggers; may be nil
 }
 
 // rowChange holds a row before and after a statement. old is nil for an insert and new is nil for a delete. The

@@ -128,6 +128,9 @@ func (t *Transaction) SetConstraints(ctx context.Context, keys []object.OID, def
 		}
 		t.deferred.modes.named = named
 	}
+	if err := t.triggers.fireDeferred(ctx, false); err != nil {
+		return err
+	}
 	return t.deferred.check(ctx, false)
 }
 

@@ -426,16 +426,25 @@ func (ce *constraintEnforcer) applyReferentialAction(ctx context.Context, parent
 			return err
 		}
 	}
-	if len(serial) > 0 || m.Kind == command.Update && child.RowRoutines() != nil || slices.ContainsFunc(m.Program.Set, func(s command.Assignment) bool { return slices.Contains(child.PrimaryKey, s.Column) }) {
-		err = sub.writer.updateOnNode(ctx, m, serial)
-	} else {
+	beforeRow := child.HasRowTriggers(catalog.BeforeTrigger, plan.TriggerEventOf(m.Kind))
+	write := func() error {
+		if beforeRow || len(serial) > 0 || m.Kind == command.Update && child.RowRoutines() != nil ||
+			slices.ContainsFunc(m.Program.Set, func(s command.Assignment) bool { return slices.Contains(child.PrimaryKey, s.Column) }) {
+			return sub.writer.updateOnNode(ctx, m, serial)
+		}
 		m.Program.Encoded = command.EncodePushdownExpr(&m.Program.PushdownExpr)
-		err = sub.writer.modify(ctx, m)
+		return sub.writer.modify(ctx, m)
+	}
+	if child.HasTriggers(plan.TriggerEventOf(m.Kind)) {
+		err = ce.actWithTriggers(sub, m, write)
+	} else {
+		err = write()
 	}
 	if err != nil {
 		return e.writer.noteError(child, err)
 	}
-	stays := action == catalog.SetDefault // the default, or the new key after rounding, may equal the removed key
+	// The default, or the new key after rounding, may equal the removed key. A trigger may have skipped a row.
+	stays := action == catalog.SetDefault || beforeRow
 	for _, rows := range sub.constraints.unchecked {
 		for _, c := range rows.changes {
 			values, whole := valuesOf(c.new, r.Key.Columns)

@@ -21,6 +21,9 @@ func (dx *ddlExecutor) execute(ctx context.Context, root plan.Root) error {
 	case *plan.CreateTable:
 		return dx.createTable(ctx, r)
 	case *plan.Drop:
+		if err := dx.e.rejectPendingEvents("DROP TABLE", dx.tablesOf(r.Spec.Tables)); err != nil {
+			return err
+		}
 		return dx.drop(ctx, r)
 	case *plan.ChangeSchema:
 		return dx.changeSchema(ctx, r)
@@ -29,6 +32,11 @@ func (dx *ddlExecutor) execute(ctx context.Context, root plan.Root) error {
 	case *plan.Truncate:
 		return dx.truncate(ctx, r)
 	case *plan.AlterTable:
+		if dx.e.plan.Tag == "ALTER TABLE" {
+			if err := dx.e.rejectPendingEvents("ALTER TABLE", dx.tablesOf([]catalog.TableRef{r.Spec.Base})); err != nil {
+				return err
+			}
+		}
 		return dx.alterTable(ctx, r)
 	case *plan.ChangeDefinitions:
 		if r.CreatesDatabase() {
@@ -281,7 +289,8 @@ func (dx *ddlExecutor) truncate(ctx context.Context, t *plan.Truncate) error {
 		return err
 	}
 	defer release()
-	if err := dx.finish(ctx, dx.schema().TruncateTables(ctx, t.Spec)); err != nil {
+	truncate := func() error { return dx.finish(ctx, dx.schema().TruncateTables(ctx, t.Spec)) }
+	if err := dx.withTruncateTriggers(ctx, dx.tablesOf(t.Spec.Tables), truncate); err != nil {
 		return err
 	}
 	return dx.sendNotices(t.Notices)

@@ -102,6 +102,7 @@ type Executor struct {
 	tableLocks tablelocks.Locks
 	background backgroundTasks
 
+	triggerCalls  atomic.Int64 // number of calls of trigger functions
 	regroupedRows atomic.Int64 // number of rows of followers that statements have moved to another placement group
 	locksLost     atomic.Int64 // number of transactions that failed because they lost their locks
 	reference     referenceCounters
@@ -214,7 +215,8 @@ type Settings struct {
 	Untracked bool
 	// Hint is passed to placement policies.
 	Hint string
-	// NoTriggers disables foreign key checks and referential actions (session_replication_role).
+	// NoTriggers means session_replication_role = replica. It disables foreign key checks, referential actions and the
+	// triggers that are not enabled for replicas.
 	NoTriggers bool
 	// Input opens the rows that the client sends for COPY. Each call starts at the first row.
 	Input func() operator.Rows
@@ -279,10 +281,11 @@ func (b *backgroundTasks) close() {
 }
 
 // Counters returns the executor's counters since it was created: those of move.Service.Counters and of the
-// placement group hints, rows_regrouped, and transactions_locks_lost, the number of transactions that failed because
+// placement group hints, rows_regrouped, trigger_calls, and transactions_locks_lost, the number of transactions that failed because
 // they lost their locks, usually through a leader change. The caller fills in Node.
 func (x *Executor) Counters() []status.Counter {
-	return slices.Concat([]status.Counter{{Name: "transactions_locks_lost", Value: x.locksLost.Load()}, {Name: "rows_regrouped", Value: x.regroupedRows.Load()}}, x.hints.counters(), x.reference.counters(), x.localKeys.list(), x.moves.Counters())
+	return slices.Concat([]status.Counter{{Name: "transactions_locks_lost", Value: x.locksLost.Load()}, {Name: "rows_regrouped", Value: x.regroupedRows.Load()},
+		{Name: "trigger_calls", Value: x.triggerCalls.Load()}}, x.hints.counters(), x.reference.counters(), x.localKeys.list(), x.moves.Counters())
 }
 
 // Close stops the executor's background work and waits for it. Objects that are queued for relocation stay in

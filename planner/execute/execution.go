@@ -14,6 +14,7 @@ import (
 	"github.com/ssmr/ssmr/planner/execute/operator"
 	"github.com/ssmr/ssmr/planner/execute/recording"
 	"github.com/ssmr/ssmr/planner/execute/routing"
+	"github.com/ssmr/ssmr/planner/execute/trigger"
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
@@ -45,6 +46,7 @@ type Execution struct {
 	writer      writer
 	constraints constraintEnforcer
 	ddl         ddlExecutor
+	triggers    *trigger.Statement // nil until a write has triggers
 }
 
 // Start begins executing a plan. A statement that modifies data is executed before Start returns. Result rows are
@@ -288,6 +290,11 @@ func (e *Execution) root(ctx context.Context, root plan.Root) error {
 	}
 	switch r := root.(type) {
 	case *plan.Query:
+		if e.mergesWithTriggers() {
+			if err := e.writer.beginMerge(ctx); err != nil {
+				return err
+			}
+		}
 		var err error
 		e.rows, err = e.run.Open(r.Stage)
 		operator.AllowInPlaceDecoding(e.rows)

@@ -249,6 +249,9 @@ func (e *Execution) explainInsert(ctx context.Context, n *plan.Insert) error {
 	if n.Source != nil {
 		return e.explainStage(ctx, n.Source)
 	}
+	if n.Table.IsView() || n.Table.HasRowTriggers(catalog.BeforeTrigger, catalog.InsertEvent) { // only the triggers know the keys
+		return nil
+	}
 	var ids []object.ID
 	noSerial := func(int) (int64, error) { return 0, internalError("sequences are not advanced by EXPLAIN") }
 	for i := range min(len(n.Rows), plan.MaxExplainedObjects) {

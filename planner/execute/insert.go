@@ -46,14 +46,23 @@ type insertExecution struct {
 	// and noSpillReason may then explain why.
 	loader        *bulkLoader
 	noSpillReason string
+
+	triggers insertTriggers
+	only     *inputRow // the row to insert, if the statement inserts its rows one by one
 }
 
 // insert executes INSERT. All rows are computed and checked before the first is sent.
 func (wr *writer) insert(ctx context.Context, n *plan.Insert) error {
-	in := &insertExecution{e: wr.e, n: n}
+	if len(n.Table.Triggers) > 0 {
+		return wr.insertWithTriggers(ctx, n)
+	}
+	return (&insertExecution{e: wr.e, n: n}).execute(ctx)
+}
+
+func (in *insertExecution) execute(ctx context.Context) error {
 	err := in.insertRows(ctx)
 	if err == nil && in.notice != "" {
-		wr.e.warnOfFallback(n.Table, in.notice)
+		in.e.warnOfFallback(in.n.Table, in.notice)
 	}
 	return err
 }
@@ -67,9 +76,9 @@ func (in *insertExecution) insertRows(ctx context.Context) error {
 		}
 		return v, err
 	}
-	c := e.constraints.affectedBy(n.Table, command.Create, n.Program.Set)
+	c := e.constraints.affectedBy(n.Table, command.Create, n.Program.Set).withSink(n.Table, afterRowSink(in.triggers.insert))
 	in.arbitrated = c != nil && slices.ContainsFunc(c.indexes, n.IsArbiter)
-	in.keepsValues = !n.Table.Placement.Static || c != nil || n.Updates != nil || n.Table.Follows()
+	in.keepsValues = !n.Table.Placement.Static || c != nil || n.Updates != nil || n.Table.Follows() || in.triggers.insert != nil
 	if in.enableBulkLoad(c); in.loader != nil {
 		defer in.loader.close()
 	}
@@ -140,7 +149,7 @@ func (in *insertExecution) create(ctx context.Context, c *multiRowConstraints) e
 	}
 	in.output.wanted = n.Returning || c != nil
 	program := n.Program.PushdownExpr
-	if n.Returning && len(in.Items) > 1 && (n.Conflict == command.ConflictSkips || program.ConflictFilter != nil) {
+	if (n.Returning || c != nil && c.sink != nil) && len(in.Items) > 1 && (n.Conflict == command.ConflictSkips || program.ConflictFilter != nil) {
 		// ON CONFLICT may skip some rows, so an output row's position does not identify its input row. Return the
 		// primary keys too, so that the RETURNING rows can be put in statement order.
 		program.Project, in.output.keyColumns = withKey(program.Project, n.Table), len(n.Table.PrimaryKey)
@@ -277,6 +286,9 @@ func (in *insertExecution) trackUpdates() {
 
 // build computes the rows to insert.
 func (in *insertExecution) build(ctx context.Context) error {
+	if in.only != nil {
+		return in.add(ctx, in.only.index, in.only.values)
+	}
 	if in.n.Source == nil {
 		in.newRows = make([]plan.InsertedRow, 0, len(in.n.Rows))
 		for i := range in.n.Rows {
@@ -317,8 +329,8 @@ func (in *insertExecution) add(ctx context.Context, i int, input []datum.Datum) 
 	if in.n.Source == nil {
 		in.e.settings.Values.Release()
 	}
-	c, err := in.n.Build(&in.e.env, i, input, in.values, in.serial)
-	if err != nil {
+	c, keep, err := in.buildRow(ctx, i, input)
+	if !keep {
 		return err
 	}
 	if !in.resolvesConflicts() && !in.loader.defersDuplicateCheck() && in.repeated(c.ID) {

@@ -69,7 +69,7 @@ func choosesLocalKeys(snap *catalog.Snapshot, root plan.Root, x *catalog.Index) 
 // newLocalKeyChooser returns nil if the INSERT uses its sequence values as they come. It must be called before the
 // first row is computed.
 func newLocalKeyChooser(in *insertExecution) *localKeyChooser {
-	if !in.n.Table.Grouped() || !in.keepsValues {
+	if !in.n.Table.Grouped() || !in.keepsValues || in.triggers.insert.HasBeforeRow() { // a trigger would see the replaced values
 		return nil
 	}
 	column, sequence := localKeyColumn(in.e.catalog(), in.n)

@@ -41,7 +41,7 @@ func (in *insertExecution) writeInPasses(ctx context.Context, c *multiRowConstra
 		}
 		// A pass may stop early, and the work on its remaining rows is wasted. Give it at most twice as many rows as
 		// the previous pass consumed, so that the waste stays proportional to the progress.
-		*in = insertExecution{e: e, n: n, newRows: rest[:min(2*done, len(rest))], arbitrated: in.arbitrated, notice: in.notice}
+		*in = insertExecution{e: e, n: n, newRows: rest[:min(2*done, len(rest))], arbitrated: in.arbitrated, notice: in.notice, triggers: in.triggers}
 		if done, err = in.nextPass(ctx, c); err != nil {
 			return err
 		}
@@ -90,9 +90,10 @@ func (in *insertExecution) upsert(ctx context.Context) error {
 	if n.Returning {
 		m.Returning = n.Program.Project
 	}
-	found := &rowsToModify{e: e, m: &m, seen: map[object.ID]struct{}{}}
+	events := upsertEvents{triggers: in.triggers}
+	found := &rowsToModify{e: e, m: &m, seen: map[object.ID]struct{}{}, triggers: in.triggers.update, sink: collectInto(&events.updated, in.triggers.update)}
 	var missing []plan.InsertedRow
-	var order []bool // for each returned row, whether it was inserted
+	var order []bool // for each written row, whether it was inserted
 	for _, row := range in.newRows {
 		have := existing[row.ID]
 		if have == nil {
@@ -115,11 +116,11 @@ func (in *insertExecution) upsert(ctx context.Context) error {
 		if updated == nil {
 			continue
 		}
-		before := len(found.returned)
-		if err := found.add(ctx, updated); err != nil {
+		before := found.pending()
+		if err := found.addAndFire(ctx, updated); err != nil {
 			return err
 		}
-		if len(found.returned) > before {
+		if found.pending() > before {
 			order = append(order, false)
 		}
 	}
@@ -132,7 +133,10 @@ func (in *insertExecution) upsert(ctx context.Context) error {
 	create.Program.Checks = n.Program.Checks
 	create.Program.Encoded = command.EncodePushdownExpr(&create.Program.PushdownExpr)
 	in.n, in.newRows, e.rows = create, missing, nil
-	if err := in.write(ctx, e.constraints.affectedBy(t, command.Create, nil)); err != nil {
+	if err := in.write(ctx, e.constraints.affectedBy(t, command.Create, nil).withSink(t, collectInto(&events.inserted, in.triggers.insert))); err != nil {
+		return err
+	}
+	if err := events.queue(ctx, order); err != nil {
 		return err
 	}
 	e.writer.affected += updated

@@ -10,11 +10,19 @@ import (
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/planner/execute/interrupt"
+	"github.com/ssmr/ssmr/planner/execute/trigger"
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
 // modify executes UPDATE and DELETE.
 func (wr *writer) modify(ctx context.Context, m *plan.Modify) error {
+	return wr.withTriggers(ctx, m.Table, plan.TriggerEventOf(m.Kind), m.Assigned, func(triggers *trigger.Write) error {
+		return wr.modifyPushedDown(ctx, m, afterRowSink(triggers))
+	})
+}
+
+// modifyPushedDown lets the partitions find and change the rows. sink may be nil.
+func (wr *writer) modifyPushedDown(ctx context.Context, m *plan.Modify, sink rowSink) error {
 	objects, err := wr.e.scanner.objects(m.Access, true)
 	matched := wr.e.scanner.snapshotOf(m.Table) != nil
 	if err == nil && matched {
@@ -23,17 +31,17 @@ func (wr *writer) modify(ctx context.Context, m *plan.Modify) error {
 	if err != nil {
 		return err
 	}
-	if err = wr.modifyObjects(ctx, m, objects, matched); !errors.Is(err, errMoreRows) {
+	if err = wr.modifyObjects(ctx, m, objects, matched, sink); !errors.Is(err, errMoreRows) {
 		return err
 	}
 	if objects, err = wr.matchInSnapshot(ctx, m, objects); err != nil {
 		return err
 	}
-	return wr.modifyObjects(ctx, m, objects, true)
+	return wr.modifyObjects(ctx, m, objects, true, sink)
 }
 
 // modifyObjects updates or deletes objects. matched is true if they are the result of matchInSnapshot.
-func (wr *writer) modifyObjects(ctx context.Context, m *plan.Modify, objects plan.ResolvedKeys, matched bool) error {
+func (wr *writer) modifyObjects(ctx context.Context, m *plan.Modify, objects plan.ResolvedKeys, matched bool, sink rowSink) error {
 	e := wr.e
 	w := &writeOperation{ranges: keyRanges{spans: objects.Spans}}
 	w.evaluation.failsOnMoreRows = e.tx != nil && e.tx.opts.ReadCommitted && !e.constraints.inReferentialAction // a referential action must reach all rows
@@ -45,7 +53,7 @@ func (wr *writer) modifyObjects(ctx context.Context, m *plan.Modify, objects pla
 	if e.tx == nil && returnsKeys(m, &objects, w.updates.enabled) {
 		w.cmd.PushdownExpr, w.output.keyColumns = returnKeys(m.Program.PushdownExpr, m.Table), len(m.Table.PrimaryKey)
 	}
-	c := e.constraints.affectedBy(m.Table, m.Kind, m.Program.Set)
+	c := e.constraints.affectedBy(m.Table, m.Kind, m.Program.Set).withSink(m.Table, sink)
 	if c != nil {
 		c.requestColumns(w, m.Program.PushdownExpr)
 	}

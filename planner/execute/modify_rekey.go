@@ -92,14 +92,14 @@ func (wr *writer) rekey(ctx context.Context, t *catalog.Table, r *rekeyedRows) e
 	return in.create(ctx, nil)
 }
 
-// updateOnNode executes an update that cannot be pushed down, because it sets primary key columns or takes new
-// values for serial columns. A scan returns the new and the old version of each row.
+// updateOnNode executes an update or delete that cannot be pushed down, because it sets primary key columns, takes new
+// values for serial columns or has BEFORE ROW triggers. A scan returns the new and the old version of each row.
 func (wr *writer) updateOnNode(ctx context.Context, m *plan.Modify, serial []int) error {
 	t := m.Table
 	old := allColumns(t)
 	scan := &plan.Scan{Table: t, Access: m.Access, Program: m.Program, Columns: 2 * len(old), Lock: &plan.Lock{Mode: command.ForUpdate, Implied: true}}
 	scan.Program.Set, scan.Program.Project = nil, slices.Concat(old, old)
-	rows := &plan.ModifyRows{Kind: command.Update, Table: t, Source: scan, OldRow: len(old), Serial: serial}
+	rows := &plan.ModifyRows{Kind: m.Kind, Table: t, Source: scan, OldRow: len(old), Serial: serial, Assigned: m.Assigned}
 	for _, s := range m.Program.Set {
 		c := &t.Columns[s.Column]
 		if c.Generated == nil || !expr.HasRoutine(s.Value) { // ModifyRows.NewRow computes it

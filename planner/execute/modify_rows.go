@@ -9,20 +9,33 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/planner/execute/operator"
 	"github.com/ssmr/ssmr/planner/execute/routing"
+	"github.com/ssmr/ssmr/planner/execute/trigger"
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
 // modifyRows executes an UPDATE or DELETE of the rows that a query returns. It runs in a transaction, which detects
 // whether the query's result has changed by the time the rows are written.
 func (wr *writer) modifyRows(ctx context.Context, m *plan.ModifyRows) error {
-	e := wr.e
-	found := &rowsToModify{e: e, m: m, seen: map[object.ID]struct{}{}}
-	if err := found.read(ctx); err != nil {
+	return wr.withTriggers(ctx, m.Table, plan.TriggerEventOf(m.Kind), m.Assigned, func(triggers *trigger.Write) error {
+		if m.Table.IsView() {
+			return wr.modifyView(ctx, m, triggers)
+		}
+		found := &rowsToModify{e: wr.e, m: m, seen: map[object.ID]struct{}{}, triggers: triggers, sink: afterRowSink(triggers)}
+		return found.execute(ctx)
+	})
+}
+
+func (found *rowsToModify) execute(ctx context.Context) error {
+	e, m := found.e, found.m
+	if err := e.writer.eachRow(ctx, m.Source, func(row []datum.Datum) error { return found.add(ctx, row) }); err != nil {
 		return err
 	}
 	if e.scanner.outdated {
 		e.tx.locks.keepPastSavepoint() // so that the rows cannot change again before the next attempt
 		return routing.MarkRestartable(errConflict(m.Table, &command.Conflict{}))
+	}
+	if found.triggers.HasBeforeRow() {
+		return found.fireAndWrite(ctx)
 	}
 	defer e.readLatest()()
 	return found.write(ctx)
@@ -30,20 +43,20 @@ func (wr *writer) modifyRows(ctx context.Context, m *plan.ModifyRows) error {
 
 // write updates or deletes the collected rows.
 func (found *rowsToModify) write(ctx context.Context) error {
-	e, m, w := found.e, found.m, &writeOperation{}
-	if err := w.prepare(ctx, e, m.Table, m.Kind, &m.Program, found.ids); err != nil {
+	e, m, w, program := found.e, found.m, &writeOperation{}, found.program()
+	if err := w.prepare(ctx, e, m.Table, m.Kind, program, found.ids); err != nil {
 		return err
 	}
 	if m.Kind == command.Update { // sent as an upsert: the row exists, so it is updated from the new values
 		w.cmd.Kind, w.cmd.Conflict, w.isUpdate = command.Create, command.ConflictUpdates, true
-		w.updates.enabled = e.x.moves.TriggersRelocation(m.Table, m.Program.Set)
+		w.updates.enabled = e.x.moves.TriggersRelocation(m.Table, program.Set)
 		for i := range w.Items {
 			w.Items[i].Row = found.rows[i]
 		}
 	}
-	c := e.constraints.affectedBy(m.Table, m.Kind, m.Program.Set)
+	c := e.constraints.affectedBy(m.Table, m.Kind, program.Set).withSink(m.Table, found.sink)
 	if w.output.wanted = c != nil; c != nil {
-		c.requestColumns(w, m.Program.PushdownExpr)
+		c.requestColumns(w, program.PushdownExpr)
 	}
 	e.stats.Resolved(len(found.ids)+len(found.rekeyed.made), 0)
 	if len(found.ids) > 0 {
@@ -73,23 +86,11 @@ type rowsToModify struct {
 	rekeyed  rekeyedRows // rows whose primary key changes; they are not in ids
 	returned [][]datum.Datum
 	size     int64
-}
 
-func (f *rowsToModify) read(ctx context.Context) error {
-	source, err := f.e.run.Open(f.m.Source)
-	if err != nil {
-		return err
-	}
-	defer source.Close()
-	for {
-		row, ok, err := source.Next(ctx)
-		if !ok {
-			return err
-		}
-		if err := f.add(ctx, row); err != nil {
-			return err
-		}
-	}
+	triggers *trigger.Write
+	sink     rowSink
+	locked   []lockedRow          // rows that await their BEFORE ROW triggers
+	changed  []command.Assignment // see assignChanged
 }
 
 func (f *rowsToModify) add(ctx context.Context, row []datum.Datum) error {
@@ -102,6 +103,9 @@ func (f *rowsToModify) add(ctx context.Context, row []datum.Datum) error {
 			return pgerror.New(pgerror.CardinalityViolation, "MERGE command cannot affect row a second time").
 				WithHint("Ensure that not more than one source row matches any one target row.")
 		}
+		if !twice && !f.e.plan.HasModifyingCTE() { // the statement has no other part, so a routine has written the row
+			return errModifiedByTrigger(f.m.Kind)
+		}
 		return nil
 	}
 	f.seen[id] = struct{}{}
@@ -113,6 +117,14 @@ func (f *rowsToModify) add(ctx context.Context, row []datum.Datum) error {
 		f.e.settings.generated(f.m.Table.Columns[c].Sequence, v)
 		row[c] = datum.NewInt(v)
 	}
+	if f.triggers.HasBeforeRow() {
+		return f.postpone(ctx, id, row)
+	}
+	return f.compute(ctx, id, row)
+}
+
+// compute checks and encodes the new version of a row, and computes its RETURNING values.
+func (f *rowsToModify) compute(ctx context.Context, id object.ID, row []datum.Datum) error {
 	encoded, err := f.m.NewRow(&f.e.env, row)
 	if err != nil {
 		return err

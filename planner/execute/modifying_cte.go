@@ -69,7 +69,8 @@ func (e *Execution) beginWithCTEs(ctx context.Context) error {
 }
 
 // finishCTEs runs the data-modifying CTEs that have not been read to the end, last one first, as in PostgreSQL. It
-// then enforces the foreign keys of all parts, including their actions, and the deferrable unique constraints.
+// then enforces the foreign keys of all parts, including their actions, fires the AFTER triggers, and checks the
+// deferrable unique constraints.
 func (e *Execution) finishCTEs(ctx context.Context) error {
 	for number, s := range slices.Backward(e.plan.Shared) {
 		if _, changes := s.(*plan.ModifyingCTE); changes {
@@ -79,7 +80,13 @@ func (e *Execution) finishCTEs(ctx context.Context) error {
 		}
 	}
 	defer e.readLatest()()
+	if e.mergesWithTriggers() {
+		e.triggers.StatementTriggersLast()
+	}
 	if err := e.constraints.enforceForeignKeys(ctx); err != nil {
+		return err
+	}
+	if err := e.triggers.Fire(ctx); err != nil {
 		return err
 	}
 	if !e.plan.HasModifyingCTE() {

@@ -12,6 +12,7 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/planner/execute/routing"
 	"github.com/ssmr/ssmr/planner/execute/rwset"
+	"github.com/ssmr/ssmr/planner/execute/trigger"
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
@@ -60,6 +61,7 @@ type Transaction struct {
 	locks     rowLocks
 	schema    txnSchema
 	deferred  deferredChecks
+	triggers  txnTriggers
 	bulkLoads bulkLoadSet
 	copies    referenceWrites
 	events    notify.EventBuffer
@@ -85,7 +87,7 @@ func (x *Executor) Begin(opts TransactionOptions) *Transaction {
 	t := &Transaction{x: x, opts: opts, readWriteSet: rwset.New(opts.MaxBytes),
 		held: memory.Reservation{Account: opts.Memory}, events: notify.EventBuffer{Memory: memory.Reservation{Account: opts.Memory}}}
 	t.reads = readView{tx: t, neverWrites: opts.ReadOnly, catalogVersion: x.deps.Catalog.Catalog().Version}
-	t.locks.tx, t.schema.tx, t.deferred.tx, t.bulkLoads.tx, t.copies.tx = t, t, t, t, t
+	t.locks.tx, t.schema.tx, t.deferred.tx, t.bulkLoads.tx, t.copies.tx, t.triggers.tx = t, t, t, t, t, t
 	return t
 }
 
@@ -124,6 +126,7 @@ func (t *Transaction) end() {
 	}
 	t.readWriteSet, t.recording = rwset.New(t.opts.MaxBytes), txnRecording{}
 	t.deferred.pending, t.deferred.checked, t.deferred.bytes = nil, nil, 0
+	t.triggers.deferred = trigger.Deferred{}
 	t.bulkLoads.close()
 	t.copies.changed = nil
 	t.held.Release()
@@ -144,6 +147,7 @@ func (t *Transaction) mark(name string) {
 	t.readWriteSet.Savepoint(name)
 	t.locks.savepoint()
 	t.deferred.savepoint()
+	t.triggers.deferred.Savepoint()
 	t.schema.savepoint()
 	t.events.Savepoint()
 }
@@ -172,6 +176,7 @@ func (t *Transaction) RollbackTo(name string) error {
 	t.locks.rollbackTo(savepoints)
 	t.bulkLoads.rollbackTo(savepoints)
 	t.deferred.rollbackTo(savepoints)
+	t.triggers.deferred.RollbackTo(savepoints)
 	t.schema.rollbackTo(savepoints)
 	t.events.RollbackTo(savepoints)
 	return nil
@@ -187,6 +192,7 @@ func (t *Transaction) Release(name string) error {
 	t.locks.release(savepoints)
 	t.bulkLoads.release(savepoints)
 	t.deferred.release(savepoints)
+	t.triggers.deferred.Release(savepoints)
 	t.schema.release(savepoints)
 	t.events.Release(savepoints)
 	return nil
@@ -275,7 +281,7 @@ func (t *Transaction) chargeMemory(ctx context.Context) error {
 
 // bytes returns the approximate memory size of the transaction's state.
 func (t *Transaction) bytes() int64 {
-	bytes := t.readWriteSet.Bytes() + t.deferred.bytes + t.rekeyedBytes + t.bulkLoads.bytes
+	bytes := t.readWriteSet.Bytes() + t.deferred.bytes + t.triggers.deferred.Bytes() + t.rekeyedBytes + t.bulkLoads.bytes
 	if t.schema.catalogTxn != nil {
 		bytes += t.schema.catalogTxn.Bytes()
 	}

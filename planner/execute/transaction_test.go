@@ -244,7 +244,7 @@ func TestConflicts(t *testing.T) {
 				} else {
 					e = b.fails(tx, c.then, pgerror.SerializationFailure)
 					b.fails(tx, "SELECT 1", pgerror.SerializationFailure)
-					if tx.Failed() == nil {
+					if !tx.Failed() {
 						t.Error("the query continued")
 					}
 					b.commitFails(tx, pgerror.SerializationFailure)

@@ -25,6 +25,9 @@ func (t *Transaction) Commit(ctx context.Context) error {
 	if t.failed != nil {
 		return t.failed
 	}
+	if err := t.triggers.fireDeferred(ctx, true); err != nil {
+		return err
+	}
 	if err := t.deferred.check(ctx, true); err != nil {
 		return err
 	}

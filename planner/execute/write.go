@@ -70,8 +70,19 @@ func (w *writeOperation) finish(ctx context.Context, e *Execution, c *multiRowCo
 		if err != nil {
 			return err
 		}
-		if err := e.constraints.afterWrite(ctx, c, append(changes, others...)); err != nil {
+		if c.sink != nil {
+			if changes, err = inStatementOrder(ctx, c.table, changes, w.output.rows); err != nil {
+				return err
+			}
+		}
+		changes = append(changes, others...)
+		if err := e.constraints.afterWrite(ctx, c, changes); err != nil {
 			return err
+		}
+		if c.sink != nil {
+			if err := c.sink(ctx, changes); err != nil {
+				return err
+			}
 		}
 	}
 	e.writer.affected = w.affected + int64(len(others))

@@ -29,6 +29,7 @@ func pgClass(r *rowEmitter) {
 		r.set("relnamespace", integer(c.schema))
 		r.set("relowner", integer(r.ownerOf(c)))
 		r.set("relkind", text(string(c.kind)))
+		r.set("relhastriggers", datum.NewBool(c.kind == viewKind && c.table != nil && len(c.table.Triggers) > 0)) // tableClass sets it for tables
 		r.set("relpersistence", text("p"))
 		if strings.HasPrefix(r.SchemaName(c.schema), catalog.TemporaryPrefix) {
 			r.set("relpersistence", text("t"))
@@ -80,7 +81,7 @@ func (r *rowEmitter) tableClass(c *classRow) {
 		r.set("relispopulated", datum.NewBool(c.table.View.Populated))
 	}
 	r.set("relhasindex", datum.NewBool(!c.table.HiddenKey() || len(c.table.Indexes) > 0))
-	r.set("relhastriggers", datum.NewBool(len(c.table.ForeignKeys)+len(c.table.Referrers) > 0))
+	r.set("relhastriggers", datum.NewBool(len(c.table.Triggers)+len(c.table.ForeignKeys)+len(c.table.Referrers) > 0))
 	r.set("relchecks", integer(len(c.table.Checks)))
 	r.set("relrowsecurity", datum.NewBool(c.table.Security.Enabled))
 	r.set("relforcerowsecurity", datum.NewBool(c.table.Security.Forced))

@@ -87,6 +87,12 @@ func (s *Source) commentOf(e *catalog.Entry, c *catalog.Comment) (x comment, ok 
 		i, found := t.Security.Policy(c.Name)
 		x.class, x.object = policyRelation, partOID(t, firstPolicy+subobjectNumber(i))
 		return x, found
+	case catalog.TriggerComment:
+		i, found := t.Trigger(c.Name)
+		if found {
+			x.class, x.object = triggerRelation, uint32(TriggerOID(t, &t.Triggers[i]))
+		}
+		return x, found
 	}
 	return x, x.object != 0
 }

@@ -111,7 +111,7 @@ func pgConstraint(r *rowEmitter) {
 				return
 			}
 		}
-		if !r.emitMultiRowConstraints(t) {
+		if !r.emitMultiRowConstraints(t) || !r.emitTriggerConstraints(t) {
 			return
 		}
 	}
@@ -136,6 +136,11 @@ func constraintsOf(s *catalog.Snapshot, t *catalog.Table) iter.Seq2[uint32, stri
 		}
 		for _, k := range t.ForeignKeys {
 			if !yield(uint32(k.OID), k.Name) {
+				return
+			}
+		}
+		for i := range t.Triggers {
+			if g := &t.Triggers[i]; g.Constraint && !yield(uint32(TriggerOID(t, g)), g.Name) {
 				return
 			}
 		}

@@ -20,6 +20,7 @@ const (
 	attrdefRelation    = 2604
 	constraintRelation = 2606
 	namespaceRelation  = 2615
+	triggerRelation    = 2620
 	extensionRelation  = 3079
 	policyRelation     = 3256
 )
@@ -280,6 +281,9 @@ func (s *Source) dependencies(t *catalog.Table) []dependency {
 	}
 	for i := range t.Security.Policies {
 		list = append(list, s.policyDependencies(t, i)...)
+	}
+	for i := range t.Triggers {
+		list = append(list, triggerDependencies(t, &t.Triggers[i])...)
 	}
 	if t.View != nil {
 		list = append(list, s.viewDependencies(t)...)

@@ -50,6 +50,8 @@ func (s *Source) identify(relation, oid uint32, column int) (objectIdentity, err
 		return s.identifyConstraint(oid), nil
 	case attrdefRelation, rewriteRelation, policyRelation:
 		return s.identifyPart(relation, oid), nil
+	case triggerRelation:
+		return s.identifyTrigger(oid), nil
 	case namespaceRelation:
 		return identifyShared("schema", s.SchemaName(object.OID(oid))), nil
 	case authRelation:

@@ -71,7 +71,7 @@ var catalogFunctions = map[string]catalogFunction{
 	"pg_get_ruledef":                     ruleDefinition,
 	"pg_get_statisticsobjdef":            constantFunction(datum.Null),
 	"pg_get_statisticsobjdef_columns":    constantFunction(datum.Null),
-	"pg_get_triggerdef":                  constantFunction(datum.Null),
+	"pg_get_triggerdef":                  triggerDefinition,
 	"pg_get_userbyid":                    userByID,
 	"pg_get_viewdef":                     getViewDefinition,
 	"pg_identify_object.identity":        identityFunction(func(x objectIdentity) string { return x.identity }),
@@ -263,6 +263,9 @@ func constraintDefinition(s *Source, a []datum.Datum) (datum.Datum, error) {
 			return text(def), nil
 		}
 		return s.multiRowConstraintDefinition(oid), nil
+	}
+	if _, g := s.trigger(oid); g != nil && g.Constraint {
+		return text(triggerConstraintDefinition(g)), nil
 	}
 	if oid == partOID(t, keyConstraint) {
 		return text("PRIMARY KEY (" + columnNames(t, t.PrimaryKey) + ")"), nil

@@ -134,7 +134,9 @@ const (
 	keyConstraint
 	viewRule
 	firstCheck subobjectNumber = 16
-	// firstDefault leaves room for as many check constraints as a table can reasonably have.
+	// firstTrigger leaves room for as many check constraints as a table can reasonably have.
+	firstTrigger subobjectNumber = 1536
+	// firstDefault leaves room for catalog.MaxTriggers triggers.
 	firstDefault subobjectNumber = 2048
 	// firstPolicy leaves room for the defaults of the maximum number of columns.
 	firstPolicy subobjectNumber = 3700

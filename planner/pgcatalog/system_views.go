@@ -29,7 +29,7 @@ func pgTables(r *rowEmitter) {
 		}
 		r.set("hasindexes", datum.NewBool(c.table != nil && (!c.table.HiddenKey() || len(c.table.Indexes) > 0)))
 		r.set("hasrules", no)
-		r.set("hastriggers", datum.NewBool(c.table != nil && len(c.table.ForeignKeys)+len(r.ReferencingKeys(c.table)) > 0))
+		r.set("hastriggers", datum.NewBool(c.table != nil && len(c.table.Triggers)+len(c.table.ForeignKeys)+len(r.ReferencingKeys(c.table)) > 0))
 		r.set("rowsecurity", datum.NewBool(c.table != nil && c.table.Security.Enabled))
 		if !r.emit() {
 			return

@@ -184,9 +184,9 @@ func infoViews(r *rowEmitter) {
 		r.set("check_option", text(strings.ToUpper(c.table.View.Check.String())))
 		r.set("is_updatable", yesOrNo(c.table.View.Writable != nil))
 		r.set("is_insertable_into", yesOrNo(c.table.View.Writable != nil))
-		for _, column := range [...]string{"is_trigger_updatable", "is_trigger_deletable", "is_trigger_insertable_into"} {
-			r.set(column, yesOrNo(false))
-		}
+		r.set("is_trigger_updatable", yesOrNo(c.table.HasRowTriggers(catalog.InsteadOfTrigger, catalog.UpdateEvent)))
+		r.set("is_trigger_deletable", yesOrNo(c.table.HasRowTriggers(catalog.InsteadOfTrigger, catalog.DeleteEvent)))
+		r.set("is_trigger_insertable_into", yesOrNo(c.table.HasRowTriggers(catalog.InsteadOfTrigger, catalog.InsertEvent)))
 		if !r.emit() {
 			return
 		}

@@ -66,6 +66,7 @@ type Modify struct {
 	Access    *Access
 	Program   PushdownExpr // Filter, Set, and Project of RETURNING
 	Returning bool
+	Assigned  []int // see ModifyRows.Assigned
 }
 
 // Move moves objects to another partition.

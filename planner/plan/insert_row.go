@@ -26,7 +26,9 @@ func rowRulesOf(t *catalog.Table) (r rowRules, err error) {
 // DecodeRules decodes the table's generated columns and row constraints for Build. Call it once for each plan.
 func (n *Insert) DecodeRules() (err error) {
 	n.newKeys = !slices.ContainsFunc(n.Rows, func(row []expr.Expr) bool {
-		return !slices.ContainsFunc(n.Table.PrimaryKey, func(c int) bool { return expr.GeneratesUniqueValue(row[c]) })
+		return !slices.ContainsFunc(n.Table.PrimaryKey, func(c int) bool {
+			return expr.GeneratesUniqueValue(row[c]) && (n.Table.Columns[c].Hidden || !n.Table.HasRowTriggers(catalog.BeforeTrigger, catalog.InsertEvent))
+		})
 	})
 	n.rules, err = rowRulesOf(n.Table)
 	return err
@@ -43,6 +45,17 @@ func (n *Insert) NewKeys() bool { return n.newKeys }
 //
 // Defaults and serial values are evaluated separately for each row, so volatile defaults differ between rows.
 func (n *Insert) Build(env *expr.Env, i int, input, values []datum.Datum, serial NextSerialFunc) (InsertedRow, error) {
+	values, err := n.Values(env, i, input, values, serial)
+	if err != nil {
+		return InsertedRow{}, err
+	}
+	row, err := n.Complete(env, values)
+	row.Serial = slices.ContainsFunc(n.Table.PrimaryKey, func(c int) bool { return n.Table.Columns[c].Serial && n.Rows[i][c] == nil })
+	return row, err
+}
+
+// Values is the first half of Build. It returns the supplied values and the defaults.
+func (n *Insert) Values(env *expr.Env, i int, input, values []datum.Datum, serial NextSerialFunc) ([]datum.Datum, error) {
 	outer := env.Row
 	defer func() { env.Row = outer }()
 	env.Row = input
@@ -57,12 +70,10 @@ func (n *Insert) Build(env *expr.Env, i int, input, values []datum.Datum, serial
 			values[c], err = n.serialValue(c, serial)
 		}
 		if err != nil {
-			return InsertedRow{}, err
+			return nil, err
 		}
 	}
-	row, err := n.Complete(env, values)
-	row.Serial = slices.ContainsFunc(n.Table.PrimaryKey, func(c int) bool { return n.Table.Columns[c].Serial && n.Rows[i][c] == nil })
-	return row, err
+	return values, nil
 }
 
 // Complete is the second half of Build. It computes the generated columns in values, checks the row and encodes it. Call

@@ -22,8 +22,10 @@ type ModifyRows struct {
 	// have to be set.
 	Source Stage
 	// OldRow is the position in a Source row at which the old column values start, if the statement assigns primary
-	// key columns. It is 0 if objects keep their ids.
+	// key columns or has BEFORE or INSTEAD OF triggers. Otherwise it is 0.
 	OldRow int
+	// Assigned lists the columns in the SET clause, for UPDATE OF. It is set only if the table has triggers.
+	Assigned []int
 	// Program has the same form as for INSERT ... ON CONFLICT DO UPDATE. Its Set copies the changed columns from
 	// the new row.
 	Program PushdownExpr

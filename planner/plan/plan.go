@@ -74,6 +74,9 @@ type Plan struct {
 	// OutputArgs is set for CALL. For each of Columns, it holds the index of the argument that the statement wrote for
 	// that parameter, or -1 if the parameter has its default.
 	OutputArgs []int
+	// Cascades lists the writes whose referential actions reached no trigger at planning time. Tables does not include
+	// the tables of those actions, so the plan is valid only as long as ReachesTriggers is false.
+	Cascades []Cascade
 	// Cacheable means that the plan may be cached by statement text and parameter types for as long as Tables are
 	// current. DDL is bound again for each execution.
 	Cacheable bool

@@ -186,5 +186,5 @@ func IsValid(p *plan.Plan, snap *catalog.Snapshot) bool {
 			return false
 		}
 	}
-	return true
+	return !plan.ReachesTriggers(snap, p.Cascades)
 }

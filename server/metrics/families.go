@@ -80,6 +80,7 @@ var sections = []struct {
 		{"ssmr_transaction_commit_retries_total", counter, "", "Commit attempts that were repeated without the client noticing.", fromCounter("attempts_again")},
 		{"ssmr_transaction_unknown_outcomes_total", counter, "", "Commits across Raft groups whose outcome was reported as unknown (40003).", fromCounter("outcomes_unknown")},
 		{"ssmr_transaction_recoveries_total", counter, "", "Transactions that this node has resolved in place of their coordinator.", fromCounter("recoveries")},
+		{"ssmr_trigger_calls_total", counter, "", "Calls of trigger functions on this node, including those that were rolled back.", fromCounter("trigger_calls")},
 		{"ssmr_rows_regrouped_total", counter, "", "Rows that this node's statements have moved to another placement group, because they follow a parent there.", fromCounter("rows_regrouped")},
 		{"ssmr_reference_reads_total", counter, "", "Scans and foreign key checks that this node has sent to a copy of a reference table. Joins that partitions compute are not included.", fromCounter("reference_reads")},
 		{"ssmr_reference_commits_total", counter, "", "Commits that have involved all partitions because they changed a reference table.", fromCounter("reference_commits")},

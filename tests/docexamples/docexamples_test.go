@@ -74,6 +74,7 @@ func TestDocuments(t *testing.T) {
 		"guides/functions.md",
 		"guides/placement.md",
 		"guides/reference-tables.md",
+		"guides/triggers.md",
 		"guides/placement-advice.md",
 		"guides/scaling.md",
 		"guides/security.md",

@@ -233,6 +233,14 @@ func (f *ReadWriteSet) OwnWrite(id object.ID) (*TrackedObject, bool) {
 	return o, true
 }
 
+// LastWrite returns a number that identifies the latest buffered write of an object, or 0 if there is none.
+func (f *ReadWriteSet) LastWrite(id object.ID) uint64 {
+	if o := f.objects[id]; o != nil {
+		return o.writeSeq
+	}
+	return 0
+}
+
 // Create records the creation of an object whose id no other transaction can know. The object is not read first, so
 // only COMMIT checks that it does not exist.
 func (f *ReadWriteSet) Create(id object.ID, at Place, row []byte) {

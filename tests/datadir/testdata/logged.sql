@@ -30,6 +30,11 @@ TRUNCATE emptied;
 CREATE TABLE dropped (id integer PRIMARY KEY);
 DROP TABLE dropped;
 
+-- A trigger.
+CREATE TABLE triggered (id integer PRIMARY KEY, n integer);
+CREATE FUNCTION add_argument() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN NEW.n := NEW.n + TG_ARGV[0]::integer; RETURN NEW; END';
+CREATE TRIGGER add_ten BEFORE INSERT OR UPDATE OF n ON triggered FOR EACH ROW WHEN (NEW.n > 0) EXECUTE FUNCTION add_argument(10);
+
 -- Placement.
 INSERT INTO plugged VALUES (2);
 UPDATE reference SET name = 'c' WHERE id = 2;

@@ -1,0 +1,72 @@
+package execute
+
+import (
+	"context"
+
+	"github.com/ssmr/ssmr/internal/datum"
+	"github.com/ssmr/ssmr/internal/expr"
+	"github.com/ssmr/ssmr/planner/execute/operator"
+	"github.com/ssmr/ssmr/planner/execute/trigger"
+	"github.com/ssmr/ssmr/planner/plan"
+)
+
+// viewWrite executes a write to a view by passing each row to the view's INSTEAD OF triggers.
+type viewWrite struct {
+	e         *Execution
+	triggers  *trigger.Write
+	returning []expr.Expr
+	returned  [][]datum.Datum
+	affected  int64
+}
+
+func (wr *writer) insertIntoView(ctx context.Context, n *plan.Insert, triggers *trigger.Write) error {
+	v := &viewWrite{e: wr.e, triggers: triggers, returning: n.Program.Project}
+	err := wr.eachInputRow(ctx, n, func(row inputRow) error {
+		values, err := n.Values(&wr.e.env, row.index, row.values, nil, nil)
+		if err != nil {
+			return err
+		}
+		return v.add(ctx, nil, values, values)
+	})
+	v.finish(n.Returning)
+	return err
+}
+
+func (wr *writer) modifyView(ctx context.Context, m *plan.ModifyRows, triggers *trigger.Write) error {
+	v := &viewWrite{e: wr.e, triggers: triggers, returning: m.Returning}
+	err := wr.eachRow(ctx, m.Source, func(row []datum.Datum) error {
+		row = operator.Clone(row)
+		oldRow, newRow := m.OldAndNew(row)
+		return v.add(ctx, oldRow, newRow, row)
+	})
+	v.finish(m.Returning != nil)
+	return err
+}
+
+// add fires the triggers for one row. input is the row that RETURNING reads. It starts with newRow, unless that is nil.
+func (v *viewWrite) add(ctx context.Context, oldRow, newRow, input []datum.Datum) error {
+	if keep, err := v.triggers.BeforeRow(ctx, oldRow, newRow); !keep || err != nil {
+		return err
+	}
+	if v.affected++; v.returning == nil {
+		return nil
+	}
+	env := &v.e.env
+	defer func(outer []datum.Datum) { env.Row = outer }(env.Row)
+	env.Row = input
+	values := make([]datum.Datum, len(v.returning))
+	for i, x := range v.returning {
+		var err error
+		if values[i], err = x.Eval(env); err != nil {
+			return err
+		}
+	}
+	v.returned = append(v.returned, values)
+	return v.e.held.Add(ctx, operator.RowBytes(values))
+}
+
+func (v *viewWrite) finish(returns bool) {
+	if v.e.writer.affected = v.affected; returns {
+		v.e.rows = &operator.BufferedRows{Rows: v.returned}
+	}
+}
