@@ -50,4 +50,6 @@ func (t *Table) OwnKey() []int {
 }
 
 // HasName reports whether a statement can refer to the column by the given name.
-func (c *Column) HasName(name string) bool { return c.Name == name && !c.Dropped && !c.GroupCopy }
+func (c *Column) HasName(name string) bool {
+	return c.Name == name && !c.Dropped && !c.GroupCopy && !c.IndexValue
+}

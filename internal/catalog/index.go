@@ -55,8 +55,13 @@ type Index struct {
 	// TooCostly means that a local index has no entries because they would be too expensive to compute. See
 	// index.MaxNodes.
 	TooCostly bool `json:"costly,omitempty"`
-	// Building means that rows that existed before the index may not have index entries yet.
+	// Building means that rows that existed before the index may not have global entries or value columns yet.
 	Building bool `json:"building,omitempty"`
+	// Inverted means that a local index has one entry for each term of a row. A gin index that was created before format
+	// version 9 is not inverted, and has no entries.
+	Inverted bool `json:"inverted,omitempty"`
+	// WhereColumn is the value column that holds the result of Where, or 0. See Index.ValueColumns.
+	WhereColumn int `json:"where_column,omitempty"`
 }
 
 // IndexScope specifies where the entries of an index are stored.
@@ -77,6 +82,8 @@ type IndexKey struct {
 	Operators  string      `json:"operators,omitempty"` // operator class, if one was specified
 	Descending bool        `json:"descending,omitempty"`
 	NullsFirst bool        `json:"nullsFirst,omitempty"`
+	// ValueColumn is the value column that holds the result of Value, or 0. See Index.ValueColumns.
+	ValueColumn int `json:"value_column,omitempty"`
 }
 
 // Columns returns the key columns of the index, or nil if any key is an expression.

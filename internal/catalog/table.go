@@ -83,6 +83,8 @@ type Column struct {
 	// GroupCopy marks a follower's hidden copy of one of its parent's placement group columns. No statement can name
 	// it. It is NULL only in a row whose parent the current statement has not inserted yet.
 	GroupCopy bool `json:"group_copy,omitempty"`
+	// IndexValue marks a hidden generated column that holds the value of an index expression. No statement can name it.
+	IndexValue bool `json:"index_value,omitempty"`
 	// Missing is the column's value in rows that were written before the column was added, encoded by
 	// datum.AppendDatum. Nil means NULL.
 	Missing []byte `json:"missing,omitempty"`

@@ -79,9 +79,12 @@ func DecodeRead(b []byte) (*Read, error) {
 func appendLookup(dst []byte, l *IndexLookup) []byte {
 	dst = appendSpans(appendUint(dst, uint64(l.Index)), l.Spans)
 	dst = appendUint(dst, uint64(max(l.Order, 0)))
-	dst = append(dst, flag(l.Reverse, lookupReverse)|flag(l.Nulls != "", lookupNulls)|flag(l.Exact, lookupExact))
+	dst = append(dst, flag(l.Reverse, lookupReverse)|flag(l.Nulls != "", lookupNulls)|flag(l.Exact, lookupExact)|flag(len(l.Terms) > 0, lookupTerms))
 	if l.Nulls != "" {
 		dst = wire.AppendBytes(dst, string(l.Nulls))
+	}
+	if len(l.Terms) > 0 {
+		dst = appendTermLookups(dst, l.Terms)
 	}
 	return dst
 }
@@ -91,6 +94,7 @@ const (
 	lookupReverse byte = 1 << iota
 	lookupNulls
 	lookupExact
+	lookupTerms
 )
 
 func (r *reader) lookup() *IndexLookup {
@@ -100,7 +104,10 @@ func (r *reader) lookup() *IndexLookup {
 	if flags&lookupNulls != 0 {
 		l.Nulls = object.ID(r.Text())
 	}
-	if flags > lookupReverse|lookupNulls|lookupExact {
+	if flags&lookupTerms != 0 {
+		l.Terms = r.termLookups()
+	}
+	if flags > lookupReverse|lookupNulls|lookupExact|lookupTerms {
 		r.Reject("unknown index lookup flags")
 	}
 	return l

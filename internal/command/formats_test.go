@@ -23,6 +23,7 @@ func openFormats(t *testing.T, name string) *formattest.File {
 	})
 	// Only an effect that writes nothing encodes the columns that were used.
 	formattest.Use(g, func(int) EffectKind { return EffectNone })
+	formattest.Skip(g, func(l *IndexLookup) []any { return []any{&l.Terms} })
 	return g
 }
 
@@ -148,6 +149,10 @@ func TestFormatOfReads(t *testing.T) {
 	// The flags of a StateView show which of its optional parts follow.
 	message(g, "read with checks", uninterrupted(AppendRead), DecodeRead, func(r *Read) { *r = Read{View: StateView{Checks: &TransactionPart{}}} })
 	message(g, "read with a lock", uninterrupted(AppendRead), DecodeRead, func(r *Read) { *r = Read{View: StateView{Lock: r.View.Lock}} })
+	message(g, "read by terms", uninterrupted(AppendRead), DecodeRead, func(r *Read) {
+		clause := TermClause{Min: 2, Terms: []Term{{Key: "a", Prefix: true}, {Key: "b", Sufficient: true}}}
+		*r = Read{Lookup: &IndexLookup{Index: 3, Terms: []TermLookup{{Index: 3, Clauses: []TermClause{clause}}}}}
+	})
 	message(g, "chunk", AppendChunk, DecodeChunk)
 	message(g, "plain chunk", AppendChunk, DecodeChunk, func(c *ReadChunk) { *c = ReadChunk{Rows: c.Rows} })
 	message(g, "evaluate", uninterrupted(AppendEvaluateRequest), DecodeEvaluateRequest)

@@ -88,6 +88,8 @@ type IndexLookup struct {
 	// Exact is only used in a ReadRange. It restricts the range to objects that have an index entry in Spans or
 	// whose index keys are unknown (see index.Unknown).
 	Exact bool
+	// Terms lists lookups in inverted indexes, whose objects are added to those of Spans.
+	Terms []TermLookup
 }
 
 // ReadChunk is one batch of the response to a Read.
@@ -137,9 +139,12 @@ type Cursor struct {
 // IsZero reports whether c is the zero Cursor, which means that the read is complete.
 func (c Cursor) IsZero() bool { return c == Cursor{} }
 
-// Each splits l into one lookup per index and calls fn for each, until fn returns false.
+// Each splits l.Spans into one lookup per index and calls fn for each, until fn returns false.
 func (l *IndexLookup) Each(fn func(*IndexLookup) bool) {
 	spans := l.Spans
+	if len(spans) == 0 && len(l.Terms) > 0 {
+		return
+	}
 	if n := len(spans); n == 0 || object.OID(spans[0].Start.Table()) == l.Index && object.OID(spans[n-1].Start.Table()) == l.Index {
 		fn(l)
 		return

@@ -3,7 +3,7 @@
 // bytes.
 //
 // An entry's key consists of the encoded index keys followed by the row's primary key. Its value holds the INCLUDE
-// columns.
+// columns. In an inverted index, a row has one entry for each of its terms (see package terms).
 //
 // Index entries are lossy: long keys are truncated, and keys that cannot be computed are stored as Unknown. An
 // entry therefore only identifies a candidate row, and the caller must recheck its condition on the row.
@@ -12,6 +12,7 @@
 package index
 
 import (
+	"maps"
 	"slices"
 	"strings"
 	"unicode/utf8"
@@ -19,6 +20,7 @@ import (
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/expr"
+	"github.com/ssmr/ssmr/internal/index/terms"
 	"github.com/ssmr/ssmr/internal/object"
 )
 
@@ -47,7 +49,8 @@ type Index struct {
 	include []int
 	Nodes   int // cost of its expressions, in expression nodes
 	keys    []keyExpr
-	where   expr.Expr // predicate of a partial index; nil for a full index
+	where   expr.Expr     // predicate of a partial index; nil for a full index
+	classes []terms.Class // for each key of an inverted index; otherwise nil
 }
 
 // keyExpr computes one index key: an expression, optionally wrapped in lower() or upper(). citext keys are stored
@@ -59,43 +62,83 @@ type keyExpr struct {
 	document *expr.Column    // jsonb column that the key is extracted from; usually nil
 }
 
-// New returns the Index for x, or nil if x has no local entries. That is the case if x is only global, if its
-// method is neither btree nor hash, if a key type has no order, or if the cost of its expressions is unbounded or
-// too high.
+// New returns the Index for x, or nil if x has no local entries. That is the case if x is only global, if MayHaveEntries
+// is false, if its value columns are still being filled, or if the cost of its expressions is unbounded or too high.
 func New(t *catalog.Table, x *catalog.Index) *Index {
-	if x.Global() && !x.Ordered || x.TooCostly || x.Method != "btree" && x.Method != "hash" {
+	if x.Global() && !x.Ordered || !x.Global() && x.Building || x.TooCostly || !MayHaveEntries(x) {
 		return nil
 	}
-	n := &Index{OID: x.OID, Columns: datum.ColumnSet{}, include: x.Include, keys: make([]keyExpr, len(x.Keys))}
-	for _, c := range slices.Concat(x.Reads, x.Include) {
-		if c >= len(t.Columns) {
-			return nil
-		}
-		n.Columns = n.Columns.With(c)
+	n := &Index{OID: x.OID, Columns: datum.ColumnSet{}, keys: make([]keyExpr, len(x.Keys))}
+	if slices.ContainsFunc(slices.Concat(x.Reads, x.Include, x.ValueColumns()), func(c int) bool { return c >= len(t.Columns) }) {
+		return nil
+	}
+	if x.Inverted {
+		n.Nodes = invertedNodes
+	} else {
+		n.include = x.Include
 	}
 	for i, k := range x.Keys {
-		if !ordered(k.Type) {
-			return nil
+		if x.Inverted {
+			n.classes = append(n.classes, ClassOf(x, &k))
+		}
+		if k.ValueColumn != 0 {
+			k.Column = k.ValueColumn
 		}
 		if k.Column >= 0 {
 			n.keys[i].Expr = expr.NewColumn(k.Column, k.Type, t.Columns[k.Column].Name)
 			if k.Type.Is(datum.CIText) {
 				n.keys[i].fold = lower
 			}
-		} else if n.keys[i] = n.expressionKey(k.Value); n.keys[i].Expr == nil {
+		} else if n.keys[i] = n.expressionKey(k.Value); n.keys[i].Expr == nil || x.Inverted {
 			return nil
 		}
 	}
-	if x.Where != nil {
-		where, err := expr.Decode(x.Where.Expr)
-		if err != nil {
+	if x.WhereColumn != 0 {
+		n.where = expr.NewColumn(x.WhereColumn, datum.Bool, "")
+	} else if x.Where != nil {
+		if n.where = n.predicate(x.Where); n.where == nil {
 			return nil
 		}
-		if n.where = n.bounded(where); n.where == nil {
-			return nil
-		}
+	}
+	for _, c := range slices.Concat(n.reads(x), x.Include) {
+		n.Columns = n.Columns.With(c)
 	}
 	return n
+}
+
+// reads returns the columns from which the keys and the predicate are computed.
+func (n *Index) reads(x *catalog.Index) []int {
+	if x.ValueColumns() == nil {
+		return x.Reads
+	}
+	used := map[int]bool{}
+	for i := range n.keys {
+		expr.Columns(n.keys[i].Expr, used)
+	}
+	expr.Columns(n.where, used)
+	return slices.Collect(maps.Keys(used))
+}
+
+// MayHaveEntries reports whether the access method and the key types of x allow local entries.
+func MayHaveEntries(x *catalog.Index) bool {
+	return x.Inverted || (x.Method == "btree" || x.Method == "hash") && !slices.ContainsFunc(x.Keys, func(k catalog.IndexKey) bool { return !ordered(k.Type) })
+}
+
+// KeyNeedsColumn reports whether partitions cannot compute the expression key k of x, which then needs a value column.
+func KeyNeedsColumn(x *catalog.Index, k *catalog.IndexKey) bool {
+	return x.Inverted || new(Index).expressionKey(k.Value).Expr == nil
+}
+
+// PredicateNeedsColumn is like KeyNeedsColumn for the predicate of a partial index.
+func PredicateNeedsColumn(x *catalog.Index) bool { return new(Index).predicate(x.Where) == nil }
+
+// predicate prepares the predicate of a partial index. It returns nil if the cost has no known bound.
+func (n *Index) predicate(c *catalog.StoredExpr) expr.Expr {
+	x, err := expr.Decode(c.Expr)
+	if err != nil {
+		return nil
+	}
+	return n.bounded(x)
 }
 
 // ordered reports whether the key encoding of type t preserves the order of its values.
@@ -171,11 +214,14 @@ func (n *Index) Append(dst []byte, env *expr.Env) (_ []byte, ok bool) {
 	if n.where != nil {
 		holds, _, err := expr.EvalBool(n.where, env)
 		if err != nil {
-			return append(dst, Unknown), true
+			return n.AppendUnknown(dst), true
 		}
 		if !holds {
 			return dst, false
 		}
+	}
+	if n.Inverted() {
+		return n.appendTerms(dst, env), true
 	}
 	start := len(dst)
 	for i := range n.keys {

@@ -43,7 +43,7 @@ func NewRowDecoder(t *catalog.Table, x *catalog.Index, needed datum.ColumnSet) *
 
 // Covers reports whether the entries of x contain the exact values of all needed columns.
 func Covers(t *catalog.Table, x *catalog.Index, needed datum.ColumnSet) bool {
-	if needed == nil {
+	if needed == nil || x.Inverted {
 		return false
 	}
 	for c := range 64 * len(needed) {

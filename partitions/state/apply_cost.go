@@ -74,7 +74,7 @@ func objectWriteCost(t *schema.Table, row int) int {
 	if t == nil {
 		return objectCost
 	}
-	return objectCost + indexEntryCost*len(t.Indexes) + t.MaxIndexKeyBytes(row)/indexBytesPerCost
+	return objectCost + indexEntryCost*(len(t.Indexes)+t.EstimateTerms(row)) + t.MaxIndexKeyBytes(row)/indexBytesPerCost
 }
 
 // extraIndexCost returns the local index costs that objectWriteCost omits: evaluating index expressions, skipping

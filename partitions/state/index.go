@@ -76,8 +76,9 @@ func (m *Machine) PendingIndexBuilds() (list []command.BuildIndex) {
 
 // Limits on the work of one BuildIndex command. Changing them would change the result of replaying existing logs.
 const (
-	maxBuildObjects = 1024
-	maxBuildBytes   = 512 << 10
+	maxBuildObjects   = 1024
+	maxBuildBytes     = 512 << 10
+	maxBuildTermBytes = 64 << 10 // of the terms of an inverted index
 )
 
 // buildIndex backfills a local index with entries for objects that existed before the index.
@@ -135,7 +136,7 @@ func (x *applyContext) buildFrom(t *schema.Table, id object.OID, s command.Span)
 	var ids []object.ID
 	var entries []byte
 	err = x.scanInPieces(s, func(c *writes.BufferedObject, size int) (bool, error) {
-		if len(ids) == maxBuildObjects || bytes >= maxBuildBytes {
+		if len(ids) == maxBuildObjects || bytes >= maxBuildBytes || one.Indexes[0].Inverted() && len(entries) >= maxBuildTermBytes {
 			next = c.ID
 			return false, nil
 		}

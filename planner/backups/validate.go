@@ -88,7 +88,7 @@ func validTable(t *catalog.Table) bool {
 		if len(x.Keys) == 0 {
 			return false
 		}
-		columns = slices.Concat(columns, x.Include, x.Reads)
+		columns = slices.Concat(columns, x.Include, x.Reads, x.ValueColumns())
 		for _, k := range x.Keys {
 			if k.Value == nil || k.Column >= 0 {
 				columns = append(columns, k.Column)

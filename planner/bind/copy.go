@@ -87,7 +87,7 @@ func (b *dmlBinder) copiedColumns(s *ast.Copy) ([]ast.Ident, error) {
 		return s.Columns, nil // a failed lookup is repeated and reported later
 	}
 	for _, name := range s.Columns {
-		if slices.ContainsFunc(t.Table.Columns, func(c catalog.Column) bool { return c.Generated != nil && c.Name == name.Name }) {
+		if slices.ContainsFunc(t.Table.Columns, func(c catalog.Column) bool { return c.Generated != nil && c.HasName(name.Name) }) {
 			return nil, pgerror.New(pgerror.InvalidColumnReference, "column %q is a generated column", name.Name).
 				WithDetail("Generated columns cannot be used in COPY.")
 		}

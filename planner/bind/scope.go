@@ -116,7 +116,7 @@ func tableColumns(t *catalog.Table, base logical.ColumnID) []scopeColumn {
 func ownColumns(t *catalog.Table, base logical.ColumnID) []scopeColumn {
 	columns := make([]scopeColumn, 0, len(t.Columns)+len(catalog.SystemColumns)+len(postgresSystemColumns))
 	for i, c := range t.Columns {
-		if c.Dropped || c.GroupCopy {
+		if c.Dropped || c.GroupCopy || c.IndexValue {
 			continue
 		}
 		columns = append(columns, scopeColumn{name: c.Name, typ: c.Type, index: base + i, hidden: c.Hidden,

@@ -144,12 +144,10 @@ func (a *tableAlterer) removeColumnAndDependents(i int, cascade bool) (list []de
 		return nil, err
 	}
 	old := t.Columns[i]
-	t.Columns[i] = catalog.Column{Name: droppedColumnName(i), Type: old.Type, Dropped: true, Hidden: old.Hidden, Missing: old.Missing}
+	t.Columns[i] = catalog.Column{Name: catalog.DroppedColumnName(i), Type: old.Type, Dropped: true, Hidden: old.Hidden, Missing: old.Missing}
 	a.changed, a.recheckPlacement = true, true
 	return list, nil
 }
-
-func droppedColumnName(i int) string { return fmt.Sprintf("........pg.dropped.%d........", i+1) }
 
 // dropColumnDependents drops the views and row security policies that depend directly or indirectly on a column,
 // including the policies of other tables. It returns the dropped objects, except for any that were already dropped

@@ -107,6 +107,11 @@ func (a *tableAlterer) propagateTypeChanges() error {
 			return err
 		}
 	}
+	for _, r := range a.retyped {
+		if err := a.refreshIndexStorage(r.column); err != nil {
+			return err
+		}
+	}
 	a.retyped = nil
 	return nil
 }

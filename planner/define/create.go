@@ -93,6 +93,11 @@ func (b *binder) createTable(ctx context.Context, s *ast.CreateTable) (*plan.Pla
 	if err := d.followAtCreation(s.Options); err != nil {
 		return nil, err
 	}
+	for i := range d.table.Indexes { // copied by LIKE
+		if err := d.chooseIndexStorage(&d.table.Indexes[i]); err != nil {
+			return nil, err
+		}
+	}
 	d.table.ColocateIndexEntries()
 	p.Root = &plan.CreateTable{Spec: catalog.TableSpec{Table: d.table, IfNotExists: s.IfNotExists, Owner: b.Config.Role, Comments: d.comments}}
 	return p, b.checkTableSize(d.table)

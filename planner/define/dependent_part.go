@@ -89,7 +89,7 @@ func (b *binder) policyDependent(t *catalog.Table, i int) dependentObject {
 // partsReading returns the generated columns, row security policies and triggers of t that read a column.
 func (b *binder) partsReading(t *catalog.Table, column int) (list []dependentObject) {
 	for i := range t.Columns {
-		if g := t.Columns[i].Generated; g != nil && slices.Contains(expr.StoredColumns(g.Expr), column) {
+		if g := t.Columns[i].Generated; g != nil && !t.Columns[i].IndexValue && slices.Contains(expr.StoredColumns(g.Expr), column) {
 			list = append(list, b.columnDependent(t, i))
 		}
 	}
@@ -179,7 +179,7 @@ func (u definitionUsage) addTable(t *catalog.Table) {
 	view := func() dependentObject { return u.tableDependent(t) }
 	for i := range t.Columns {
 		c := &t.Columns[i]
-		if c.Dropped || c.GroupCopy {
+		if c.Dropped || c.GroupCopy || c.IndexValue {
 			continue
 		}
 		typ, column := c.Type, func() dependentObject { return u.columnDependent(t, i) }

@@ -279,7 +279,7 @@ func (a *tableAlterer) stopFollowing() {
 		key = a.base.FollowOptionValue()
 	}
 	for _, i := range t.PrimaryKey[:t.Placement.Group.Columns] {
-		t.Columns[i] = catalog.Column{Name: droppedColumnName(i), Type: t.Columns[i].Type, Dropped: true, Hidden: true, GroupCopy: true}
+		t.Columns[i] = catalog.Column{Name: catalog.DroppedColumnName(i), Type: t.Columns[i].Type, Dropped: true, Hidden: true, GroupCopy: true}
 	}
 	a.useDefaultPlacement(key)
 }

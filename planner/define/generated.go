@@ -66,7 +66,7 @@ func (d *tableBuilder) checkGenerationExpr(x expr.Expr, con *ast.Constraint) err
 // generatedFrom returns the generated columns that read a column.
 func (a *tableAlterer) generatedFrom(column int) (list []int, err error) {
 	for i := range a.table.Columns {
-		if c := &a.table.Columns[i]; c.Generated != nil && !c.Dropped {
+		if c := &a.table.Columns[i]; c.Generated != nil && !c.Dropped && !c.IndexValue {
 			reads, err := readsColumn(c.Generated.Expr, column)
 			if err != nil {
 				return nil, err
@@ -176,6 +176,7 @@ func (a *tableAlterer) dropExpression(x *ast.AlterColumn, i int) error {
 	switch {
 	case c.Generated != nil:
 		c.Generated, a.changed = nil, true
+		return a.refreshIndexStorage(i)
 	case x.IfExists:
 		a.plan.Notices = append(a.plan.Notices, skipNotice("column %q of relation %q is not a stored generated column", c.Name, a.table.Name))
 	default:

@@ -113,10 +113,21 @@ func (a *tableAlterer) defineIndex(s *ast.CreateIndex) error {
 	if x.Reads, err = indexReadColumns(&x); err != nil {
 		return err
 	}
-	if !x.Global() && index.New(a.table, &x) == nil {
-		a.noticeUnusedIndex(&x, "Index entries are maintained only for btree and hash indexes on columns, lower(), upper(), jsonb text fields and simple operators.")
+	if err := a.addIndex(x); err != nil {
+		return err
 	}
-	return a.addIndex(x)
+	added := &a.table.Indexes[len(a.table.Indexes)-1]
+	if err := a.chooseIndexStorage(added); err != nil {
+		return err
+	}
+	switch {
+	case x.Global() || localEntries(a.table, *added) != nil:
+	case a.binder.Config.Catalog.Cluster.Version < 9:
+		a.noticeUnusedIndex(added, "Index entries are maintained only for btree and hash indexes on columns, lower(), upper(), jsonb text fields and simple operators.")
+	default:
+		a.noticeUnusedIndex(added, "Index entries are not maintained for this combination of access method, key types and expressions.")
+	}
+	return nil
 }
 
 // exprKeyName returns the part of a generated index name that stands for an expression key.
@@ -166,7 +177,7 @@ func (a *tableAlterer) limitIndexCost() {
 	left := index.MaxNodes
 	for i := range a.table.Indexes {
 		x := &a.table.Indexes[i]
-		switch n := index.New(a.table, x); {
+		switch n := localEntries(a.table, *x); {
 		case n == nil:
 		case n.Nodes <= left:
 			left -= n.Nodes
@@ -174,6 +185,8 @@ func (a *tableAlterer) limitIndexCost() {
 			x.Ordered = false
 		default:
 			x.TooCostly = true
+			releaseValueColumns(x)
+			a.table.DropUnusedValueColumns()
 			a.noticeUnusedIndex(x, "The expressions and predicates of the table's indexes would take too long to evaluate for each row.")
 		}
 	}
@@ -391,6 +404,7 @@ func (a *tableAlterer) removeIndex(i int, cascade bool, what string) error {
 		a.hasPrimaryKey = false
 	}
 	a.table.Indexes = slices.Delete(a.table.Indexes, i, i+1)
+	a.table.DropUnusedValueColumns()
 	a.changed = true
 	return nil
 }

@@ -141,9 +141,11 @@ func (d *tableBuilder) likeIndexes(l *ast.LikeTable, from *catalog.Table, to map
 			continue
 		}
 		copied := catalog.Index{Method: x.Method, Unique: x.Unique, NullsNotDistinct: x.NullsNotDistinct, Scope: x.Scope, Include: moveAll(x.Include)}
+		copied.TooCostly = x.TooCostly
 		var names []string
 		for _, k := range x.Keys {
 			name := "expr"
+			k.ValueColumn = 0
 			if k.Column >= 0 {
 				k.Column = to[k.Column]
 				name = d.table.Columns[k.Column].Name

@@ -50,6 +50,9 @@ func (dx *ddlExecutor) alterTable(ctx context.Context, a *plan.AlterTable) error
 			}
 			return err
 		}
+		if now := e.catalog().TableByOID(t.OID); now != nil && t.BuildsInProgress() != nil { // the value columns are filled now
+			t = now
+		}
 		if err := dx.buildLocalIndexes(ctx, a.Spec.Table, t); err != nil {
 			return err
 		}
@@ -185,7 +188,7 @@ func (dx *ddlExecutor) recheck(ctx context.Context, t *catalog.Table, keys []obj
 		if err := dx.e.tx.schema.installDescriptors(ctx, []*catalog.Table{t, r.Table}); err != nil {
 			return err
 		}
-		if err := dx.buildRows(ctx, &multiRowConstraints{table: r.Table, keys: []*catalog.ForeignKey{r.Key}}, &buildProgress{}); err != nil {
+		if err := dx.buildRows(ctx, &multiRowConstraints{table: r.Table, keys: []*catalog.ForeignKey{r.Key}}, nil, &buildProgress{}); err != nil {
 			return err
 		}
 	}

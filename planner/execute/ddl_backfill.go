@@ -38,10 +38,11 @@ func rowsPerBatch(t *catalog.Table) int {
 	return min(buildBatchRows, 4*buildBytes/(len(t.Columns)*int(datum.SlotBytes)))
 }
 
-// constraintBuilder scans a table to backfill new global indexes and validate new foreign keys. Several goroutines
-// share it.
+// constraintBuilder scans a table to backfill new global indexes and value columns, and to validate new foreign keys.
+// Several goroutines share it.
 type constraintBuilder struct {
 	*multiRowConstraints
+	values   plan.IndexValues
 	progress *buildProgress
 	columns  []int // columns that the constraints depend on, ascending
 
@@ -58,13 +59,24 @@ type scannedRow struct {
 	values   []datum.Datum // only constraintBuilder.columns are set; the others are NULL
 }
 
-// buildRows backfills the indexes and validates the foreign keys in c for all existing rows.
-func (dx *ddlExecutor) buildRows(ctx context.Context, c *multiRowConstraints, progress *buildProgress) error {
+// buildRows backfills the indexes and validates the foreign keys in c for all existing rows. It also fills the given
+// value columns.
+func (dx *ddlExecutor) buildRows(ctx context.Context, c *multiRowConstraints, values plan.IndexValues, progress *buildProgress) error {
 	e := dx.e
-	if len(c.indexes)+len(c.keys) == 0 {
+	if len(c.indexes)+len(c.keys)+len(values) == 0 {
 		return nil
 	}
-	t, b := c.table, &constraintBuilder{multiRowConstraints: c, progress: progress, columns: c.reads()}
+	t, b := c.table, &constraintBuilder{multiRowConstraints: c, values: values, progress: progress, columns: c.reads()}
+	workers := buildWorkers
+	if len(values) > 0 {
+		workers = 1     // an expression may call a function in the session
+		b.columns = nil // whole rows are written, and the batch size must reflect that
+		for i := range t.Columns {
+			if !t.Columns[i].Dropped {
+				b.columns = append(b.columns, i)
+			}
+		}
+	}
 	scan := &plan.Scan{Table: t, Access: &plan.Access{Table: t, All: true}}
 	scan.Program.PushdownExpr = projectKeyAndColumns(t, append(slices.Clip(b.columns), len(t.Columns)+catalog.PartitionColumn,
 		len(t.Columns)+catalog.LocationColumn, len(t.Columns)+catalog.RevisionColumn))
@@ -80,7 +92,7 @@ func (dx *ddlExecutor) buildRows(ctx context.Context, c *multiRowConstraints, pr
 	ctx, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
 	var working sync.WaitGroup
-	for range buildWorkers {
+	for range workers {
 		working.Go(func() {
 			settings := *e.settings
 			settings.Memory = settings.Memory.OpenSibling()
@@ -179,7 +191,7 @@ func (b *constraintBuilder) commit(ctx context.Context, tx *Transaction) error {
 // verify that the rows are unchanged since the scan and that the entries do not exist. If either check fails, it
 // returns false and has had no effect.
 func (b *constraintBuilder) buildOptimistically(ctx context.Context, e *Execution, rows []scannedRow) (done bool, err error) {
-	if e.tx != nil || len(b.keys) > 0 {
+	if e.tx != nil || len(b.keys)+len(b.values) > 0 {
 		return false, nil
 	}
 	sub := b.begin(ctx, e)
@@ -256,6 +268,9 @@ func (b *constraintBuilder) buildBatch(ctx context.Context, e *Execution, rows [
 	defer sub.Close()
 	if e.tx == nil {
 		defer sub.tx.Rollback()
+	}
+	if err := b.fillValueColumns(ctx, sub, rows); err != nil {
+		return err
 	}
 	if err := b.addMissingEntries(ctx, sub, rows); err != nil {
 		return err

@@ -142,7 +142,7 @@ func unfinishedConstraints(t *catalog.Table, own map[object.OID]bool) (left []ob
 	return left, found < len(own)
 }
 
-// newConstraintOIDs returns the OIDs of the global indexes and foreign keys that a schema change added. wanted is
+// newConstraintOIDs returns the OIDs of the unbuilt indexes and foreign keys that a schema change added. wanted is
 // the requested descriptor, in which they have no OIDs yet, and t is the descriptor after the change.
 func newConstraintOIDs(wanted, t *catalog.Table) map[object.OID]bool {
 	own := make(map[object.OID]bool)
@@ -168,8 +168,13 @@ func needsBuild(wanted *catalog.Table) bool {
 
 func (dx *ddlExecutor) buildOnce(ctx context.Context, t *catalog.Table, own map[object.OID]bool, progress *buildProgress) error {
 	c := &multiRowConstraints{table: t}
+	var local []catalog.Index
 	for i := range t.Indexes {
-		if x := &t.Indexes[i]; own[x.OID] && !dx.e.tx.hasBulkLoad(x.Entries) { // skip indexes whose entries rewriteTable has bulk loaded
+		switch x := &t.Indexes[i]; {
+		case !own[x.OID]:
+		case !x.Global():
+			local = append(local, *x)
+		case !dx.e.tx.hasBulkLoad(x.Entries): // skip indexes whose entries rewriteTable has bulk loaded
 			c.indexes = append(c.indexes, x)
 		}
 	}
@@ -183,7 +188,11 @@ func (dx *ddlExecutor) buildOnce(ctx context.Context, t *catalog.Table, own map[
 			return err
 		}
 	}
-	if err := dx.buildRows(ctx, c, progress); err != nil {
+	values, err := plan.UnbuiltIndexValues(t, local)
+	if err != nil {
+		return err
+	}
+	if err := dx.buildRows(ctx, c, values, progress); err != nil {
 		return err
 	}
 	release, err := dx.lockTablesExclusive(ctx, []*catalog.Table{t})

@@ -31,6 +31,7 @@ func (a *addedConstraints) removeFrom(t *catalog.Table) *catalog.Table {
 	if len(next.Indexes) == len(t.Indexes) && len(next.ForeignKeys) == len(t.ForeignKeys) {
 		return nil
 	}
+	next.DropUnusedValueColumns()
 	return &next
 }
 

@@ -229,6 +229,10 @@ func (g *regrouper) moveRows(ctx context.Context, t *catalog.Table, where expr.E
 	if err != nil {
 		return err
 	}
+	unbuilt, err := plan.UnbuiltIndexValues(t, t.Indexes)
+	if err != nil {
+		return err
+	}
 	var moved rekeyedRows
 	for i, old := range rows {
 		if groups[i] == nil || sameGroup(groupValues(t, old), groups[i]) {
@@ -238,7 +242,11 @@ func (g *regrouper) moveRows(ctx context.Context, t *catalog.Table, where expr.E
 		if err != nil {
 			return err
 		}
-		row, err := rowInGroup(ctx, t, slices.Clone(old), groups[i])
+		values := slices.Clone(old)
+		if _, err := unbuilt.Compute(&sub.env, values); err != nil { // the index build will not find the row under its new id
+			return err
+		}
+		row, err := rowInGroup(ctx, t, values, groups[i])
 		if err != nil {
 			return err
 		}

@@ -43,6 +43,14 @@ func (p *Planner) indexLookup(t *catalog.Table, terms []expr.Expr, rows, bestRow
 		if !ok {
 			continue
 		}
+		if x.Inverted {
+			by, _ := indexAsTable(nil, t, x, nil)
+			l := &plan.IndexLookup{Index: x, Keys: &plan.Access{Table: by, All: true}, Terms: p.termConditions(x, terms), Preconditions: given}
+			if found := l.EstimateRows(rows); l.Terms != nil && found < bestRows {
+				best, bestRows = l, found
+			}
+			continue
+		}
 		by, over := indexAsTable(p.Folder.Interrupt, t, x, terms)
 		keys, _ := p.findKeys(by, over, true)
 		if found := keys.EstimateRows(rows); !keys.All && found < bestRows {
@@ -110,7 +118,7 @@ func (p *Planner) orderLookup(s *plan.Scan, order []command.SortKey, wanted floa
 		keys[i] = s.Program.Project[o.Column]
 	}
 	if l := a.Lookup; l != nil {
-		if l.Or == nil {
+		if l.Or == nil && l.Terms == nil {
 			matchIndexOrder(l, a.Table, keys, order)
 		}
 		if l.Order > 0 || !p.preferOrderedIndex(s, wanted) {
@@ -119,7 +127,7 @@ func (p *Planner) orderLookup(s *plan.Scan, order []command.SortKey, wanted floa
 	}
 	for i := range a.Table.Indexes {
 		x := &a.Table.Indexes[i]
-		if x.Where != nil || index.New(a.Table, x) == nil {
+		if x.Where != nil || x.Inverted || index.New(a.Table, x) == nil {
 			continue
 		}
 		by, _ := indexAsTable(nil, a.Table, x, nil)

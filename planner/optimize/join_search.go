@@ -195,6 +195,9 @@ func (j *joinPlanner) lookUpPaths(t *logical.Table, l *relationLeaf, conds []con
 	}
 	add(lookUpCost, j.planner.prefixLookUpCost(t), t.Table.PrimaryKey...)
 	for i := range t.Table.Indexes {
+		if t.Table.Indexes[i].Inverted {
+			continue
+		}
 		var columns []int
 		for _, k := range t.Table.Indexes[i].Keys {
 			columns = append(columns, k.Column)

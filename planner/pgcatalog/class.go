@@ -234,7 +234,7 @@ func (s *Source) tableColumns(t *catalog.Table) []attribute {
 		}
 		x := plainColumn(i+1, c) // pg_dump requires consecutive attribute numbers
 		x.collation, x.notNull, x.dropped = declaredCollation(c), c.NotNull, c.Dropped || c.Hidden
-		x.hasDefault, x.missing, x.acl, x.generated = s.defaultOf(t, i) != "", c.Missing != nil, grants[i], c.Generated != nil
+		x.hasDefault, x.missing, x.acl, x.generated = s.defaultOf(t, i) != "", c.Missing != nil, grants[i], c.Generated != nil && !c.Hidden
 		switch {
 		case x.dropped:
 			x.name, x.typ, x.notNull, x.hasDefault = fmt.Sprintf("........pg.dropped.%d........", i+1), datum.Type{Mod: -1}, false, false

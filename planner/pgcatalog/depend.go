@@ -230,7 +230,7 @@ func (s *Source) dependencies(t *catalog.Table) []dependency {
 		if c.Domain != nil {
 			declared = c.Domain.Type()
 		}
-		if !c.Dropped && s.Type(declared) != nil {
+		if !c.Dropped && !c.IndexValue && s.Type(declared) != nil {
 			list = append(list, dependency{classRelation, table, i + 1, typeRelation, declared.OID, 0, "n"})
 		}
 		if !c.Dropped && c.UserCollation != 0 {

@@ -15,7 +15,7 @@ func infoColumnColumnUsage(r *rowEmitter) {
 			continue
 		}
 		for _, generated := range c.table.Columns {
-			if generated.Dropped || generated.Generated == nil {
+			if generated.Dropped || generated.Hidden || generated.Generated == nil {
 				continue
 			}
 			for _, i := range expr.StoredColumns(generated.Generated.Expr) {

@@ -93,7 +93,7 @@ func rowText(n *Insert, row []expr.Expr) string {
 	for i, x := range row {
 		c := &n.Table.Columns[i]
 		switch {
-		case c.Dropped, c.GroupCopy:
+		case c.Dropped, c.GroupCopy, c.IndexValue:
 		case x != nil:
 			parts = append(parts, c.Name+" = "+formatExpr(x))
 		case c.Serial:

@@ -127,6 +127,9 @@ func (x *explainer) accessNode(a *Access, p *PushdownExpr, reverse bool) *explai
 		n.byIndexes(a.Lookup.Or)
 	case a.Lookup != nil:
 		n.byIndex(a.Lookup.Index.Name, a.Lookup.Keys, a.Lookup.Reverse)
+		if a.Lookup.Terms != nil {
+			n.addField("Index Cond", a.Lookup.condition())
+		}
 		if !a.All {
 			n.addField("Primary Key Cond", a.condition())
 		}
@@ -196,7 +199,7 @@ func (n *explainNode) byIndexes(list []*IndexLookup) {
 		if name = expr.QuoteIdent(name); !slices.Contains(names, name) {
 			names = append(names, name)
 		}
-		conditions = append(conditions, l.Keys.condition())
+		conditions = append(conditions, l.condition())
 	}
 	using := strings.Join(names, ", ")
 	n.kind, n.title = "Index Scan", "Index Scan using "+using

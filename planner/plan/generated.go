@@ -36,6 +36,39 @@ func generate(list []command.Assignment, env *expr.Env, values []datum.Datum) er
 	return nil
 }
 
+// IndexValues computes the value columns of indexes (see catalog.Index.ValueColumns).
+type IndexValues []command.Assignment
+
+// UnbuiltIndexValues returns the value columns of the given indexes of t that are being built. Rows may lack them.
+func UnbuiltIndexValues(t *catalog.Table, indexes []catalog.Index) (list IndexValues, err error) {
+	for i := range indexes {
+		if !indexes[i].Building {
+			continue
+		}
+		for _, c := range indexes[i].ValueColumns() {
+			x, err := expr.Decode(t.Columns[c].Generated.Expr)
+			if err != nil {
+				return nil, err
+			}
+			list = append(list, command.Assignment{Column: c, Value: x})
+		}
+	}
+	return list, nil
+}
+
+// Compute sets the value columns in a row, and reports whether any of them had another value. It changes env.Row.
+func (list IndexValues) Compute(env *expr.Env, values []datum.Datum) (changed bool, err error) {
+	encode := func() (b []byte) {
+		for _, s := range list {
+			b = datum.AppendDatum(b, values[s.Column])
+		}
+		return b
+	}
+	before := encode()
+	err = generate(list, env, values)
+	return !slices.Equal(before, encode()), err
+}
+
 // readsAny reports whether x reads any column that set assigns.
 func readsAny(x expr.Expr, set []command.Assignment) bool {
 	used := map[int]bool{}

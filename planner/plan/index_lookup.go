@@ -19,6 +19,8 @@ type IndexLookup struct {
 	// Keys selects the index entries. Keys.Table describes the table as if its primary key were the index columns
 	// followed by the real primary key.
 	Keys *Access
+	// Terms, if not nil, selects the entries of an inverted index. Keys then selects all entries.
+	Terms []TermCondition
 	// Preconditions are conditions on the parameters. If one is not true, the partial index may lack matching rows
 	// and is not used.
 	Preconditions []expr.Expr
@@ -36,6 +38,9 @@ type IndexLookup struct {
 
 // EstimateRows estimates how many of a table's rows the lookup finds.
 func (l *IndexLookup) EstimateRows(rows float64) float64 {
+	if l.Terms != nil {
+		return l.estimateTermRows(rows)
+	}
 	if l.Or == nil {
 		return l.Keys.EstimateRows(rows)
 	}
@@ -60,6 +65,9 @@ func (l *IndexLookup) Resolve(env *expr.Env) *command.IndexLookup {
 		if ok, _, err := expr.EvalBool(x, env); err != nil || !ok {
 			return nil
 		}
+	}
+	if l.Terms != nil {
+		return l.resolveTerms(env)
 	}
 	o, err := l.Keys.Resolve(env)
 	if err != nil {
@@ -98,7 +106,7 @@ func (l *IndexLookup) resolveAll(env *expr.Env) *command.IndexLookup {
 		if found == nil {
 			return nil
 		}
-		all.Index, all.Spans = found.Index, append(all.Spans, found.Spans...)
+		all.Index, all.Spans, all.Terms = found.Index, append(all.Spans, found.Spans...), append(all.Terms, found.Terms...)
 	}
 	slices.SortFunc(all.Spans, func(a, b command.Span) int { return cmp.Or(cmp.Compare(a.Start, b.Start), cmp.Compare(a.End, b.End)) })
 	spans := all.Spans[:0]

@@ -218,7 +218,7 @@ func (q inquiry) privilegeNames(snap *catalog.Snapshot, function string, given [
 		case i > 0: // a column number; args[0] is its table
 			t, err := q.names.FindTable(args[0])
 			column := int(a.Int()) - 1
-			if err != nil || column >= 0 && column < len(t.Columns) && t.Columns[column].GroupCopy { // pg_attribute shows it as dropped
+			if err != nil || column >= 0 && column < len(t.Columns) && (t.Columns[column].GroupCopy || t.Columns[column].IndexValue) { // pg_attribute shows it as dropped
 				return nil, false
 			}
 			args[i] = t.PrivilegeColumnName(column)

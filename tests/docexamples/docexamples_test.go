@@ -73,6 +73,7 @@ func TestDocuments(t *testing.T) {
 		"guides/console.md",
 		"guides/functions.md",
 		"guides/placement.md",
+		"guides/indexes.md",
 		"guides/reference-tables.md",
 		"guides/triggers.md",
 		"guides/placement-advice.md",

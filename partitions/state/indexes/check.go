@@ -1,6 +1,7 @@
 package indexes
 
 import (
+	"cmp"
 	"context"
 
 	"github.com/ssmr/ssmr/internal/command"
@@ -15,7 +16,8 @@ import (
 // Check verifies a table's local indexes in both directions: every object must have its index entries, and every
 // index entry must match an object. It calls report for each mismatch, and stops if report returns an error.
 func Check(ctx context.Context, t *schema.Table, r storage.Reader, report func(command.IndexMismatch) error) error {
-	c := indexChecker{ctx: ctx, r: r, report: report, built: make([]object.ID, len(t.Indexes)), indexes: t.Indexes, one: *t}
+	c := indexChecker{ctx: ctx, r: r, report: report, built: make([]object.ID, len(t.Indexes)), indexes: t.Indexes, one: *t,
+		present: make(map[object.OID]int)}
 	if len(t.Indexes) == 0 {
 		return nil
 	}
@@ -39,6 +41,13 @@ func Check(ctx context.Context, t *schema.Table, r storage.Reader, report func(c
 	for _, n := range t.Indexes {
 		c.keyPrefix = stored.AppendIndexKey(nil, stored.PrefixIndexEntries, t.Desc.ID, n.OID)
 		c.one.Indexes = []*index.Index{n}
+		if n.Inverted() {
+			if only, err := c.hasOnlyPresentEntries(n); err != nil {
+				return err
+			} else if only {
+				continue
+			}
+		}
 		if err := stored.ScanRange(r, c.keyPrefix, stored.KeyEnd(c.keyPrefix), c.checkEntry); err != nil {
 			return err
 		}
@@ -58,6 +67,7 @@ type indexChecker struct {
 	deriver   Writer
 	key       []byte
 	seen      int
+	present   map[object.OID]int // per index: the expected entries that exist
 }
 
 // interrupted returns an error if the context is cancelled. It is called at every step, so it checks the context
@@ -86,16 +96,41 @@ func (c *indexChecker) checkObject(key, value []byte) error {
 		if e, entries = cutEntry(entries); e.keys == nil || id >= c.built[i] {
 			continue
 		}
-		c.key = AppendEntryKey(c.key[:0], n.OID, e.keys, id)
-		_, found, err := c.r.Get(nil, c.key)
-		if err == nil && !found {
-			err = c.report(command.IndexMismatch{Index: n.OID, ID: id, Missing: true})
-		}
-		if err != nil {
+		if err := c.findEntries(n, id, e); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// findEntries reports an object once if it lacks any of its entries in one index.
+func (c *indexChecker) findEntries(n *index.Index, id object.ID, all indexEntry) error {
+	for e := range all.stored(n) {
+		c.key = AppendEntryKey(c.key[:0], n.OID, e.keys, id)
+		if _, found, err := c.r.Get(nil, c.key); err != nil {
+			return err
+		} else if !found {
+			return c.report(command.IndexMismatch{Index: n.OID, ID: id, Missing: true})
+		}
+		if c.present[n.OID]++; n.Inverted() {
+			if err := c.interrupted(); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// hasOnlyPresentEntries reports whether the index being checked has no entries other than those that findEntries found.
+// Counting spares an inverted index from extracting a row's terms again for each of them.
+func (c *indexChecker) hasOnlyPresentEntries(n *index.Index) (bool, error) {
+	count := 0
+	err := stored.ScanRange(c.r, c.keyPrefix, stored.KeyEnd(c.keyPrefix), func(key, value []byte) error {
+		count++
+		_, _, err := readEntry(key[len(c.keyPrefix):], value, &c.one)
+		return cmp.Or(err, c.interrupted())
+	})
+	return count == c.present[n.OID], err
 }
 
 // checkEntry verifies that an index entry matches an existing object.
@@ -112,8 +147,11 @@ func (c *indexChecker) checkEntry(key, value []byte) error {
 		return err
 	}
 	if found {
-		if wanted, _ := cutEntry(c.deriver.EntriesOf(&c.one, record.Row)); wanted.keys != nil && wanted.equal(e) {
-			return nil
+		all, _ := cutEntry(c.deriver.EntriesOf(&c.one, record.Row))
+		for wanted := range all.stored(c.one.Indexes[0]) {
+			if wanted.equal(e) {
+				return nil
+			}
 		}
 	}
 	return c.report(command.IndexMismatch{Index: c.one.Indexes[0].OID, ID: id})

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/binary"
 	"errors"
+	"iter"
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
@@ -39,13 +40,13 @@ func (d *Writer) EntriesOf(t *schema.Table, row []byte) []byte {
 
 // AppendEntries appends the row's entry for each index of its table. An entry starts with a uvarint, which is 0 if
 // the row is not in that index and the key length plus one otherwise. The key follows, and then the length-prefixed
-// INCLUDE columns.
+// INCLUDE columns. The key of an inverted index is the list of the row's terms.
 func (d *Writer) AppendEntries(dst []byte, t *schema.Table, row []byte) []byte {
 	d.row = compute.Resize(d.row, t.Width)
 	d.env.Row = d.row
 	broken := datum.DecodeRowWith(boundedArrayDecoder{}, row, d.row[:t.Columns], t.Indexed, t.Missing) != nil
 	for _, n := range t.Indexes {
-		key, ok := append(d.key[:0], index.Unknown), true
+		key, ok := n.AppendUnknown(d.key[:0]), true
 		if !broken {
 			key, ok = n.Append(d.key[:0], &d.env)
 		}
@@ -114,6 +115,10 @@ func (d *Writer) Replace(b *storage.Batch, t *schema.Table, id object.ID, old, e
 		if was.equal(is) {
 			continue
 		}
+		if n.Inverted() {
+			d.replaceTerms(b, n.OID, id, was.keys, is.keys)
+			continue
+		}
 		if was.keys != nil && !bytes.Equal(was.keys, is.keys) {
 			d.key = AppendEntryKey(d.key[:0], n.OID, was.keys, id)
 			b.Delete(d.key)
@@ -125,6 +130,43 @@ func (d *Writer) Replace(b *storage.Batch, t *schema.Table, id object.ID, old, e
 		}
 	}
 	return entries
+}
+
+// replaceTerms writes the difference between two sorted lists of terms.
+func (d *Writer) replaceTerms(b *storage.Batch, oid object.OID, id object.ID, old, next []byte) {
+	d.value = binary.AppendUvarint(d.value[:0], uint64(len(id.Key())))
+	was, old := index.CutTerm(old)
+	is, next := index.CutTerm(next)
+	for was != nil || is != nil {
+		switch order := bytes.Compare(was, is); {
+		case order == 0:
+			was, old = index.CutTerm(old)
+			is, next = index.CutTerm(next)
+		case is == nil || was != nil && order < 0:
+			d.key = AppendEntryKey(d.key[:0], oid, was, id)
+			b.Delete(d.key)
+			was, old = index.CutTerm(old)
+		default:
+			d.key = AppendEntryKey(d.key[:0], oid, is, id)
+			b.Set(d.key, d.value)
+			is, next = index.CutTerm(next)
+		}
+	}
+}
+
+// stored yields the entries that are stored for e, which is a row's result of AppendEntries for index n.
+func (e indexEntry) stored(n *index.Index) iter.Seq[indexEntry] {
+	return func(yield func(indexEntry) bool) {
+		if !n.Inverted() {
+			if e.keys != nil {
+				yield(e)
+			}
+			return
+		}
+		for term, rest := index.CutTerm(e.keys); term != nil && yield(indexEntry{keys: term}); {
+			term, rest = index.CutTerm(rest)
+		}
+	}
 }
 
 func AppendEntryKey(dst []byte, index object.OID, key []byte, id object.ID) []byte {
@@ -151,11 +193,11 @@ func CarryOver(b *storage.Batch, old, next *schema.Table) {
 func sameKeys(a, b *catalog.Table, id object.OID) bool {
 	is := func(x catalog.Index) bool { return x.OID == id }
 	i, j := slices.IndexFunc(a.Indexes, is), slices.IndexFunc(b.Indexes, is)
-	if i < 0 || j < 0 {
+	if i < 0 || j < 0 || a.Indexes[i].Inverted != b.Indexes[j].Inverted || !slices.Equal(a.Indexes[i].ValueColumns(), b.Indexes[j].ValueColumns()) {
 		return false
 	}
-	computes := len(a.Indexes[i].Expressions()) > 0 // equal values of two types can compute differently, such as f * f for real and double precision
-	for _, c := range a.Indexes[i].Reads {          // the column's type may have changed
+	computes := len(a.Indexes[i].Expressions()) > 0 || a.Indexes[i].Inverted // equal values of two types can compute differently, such as f * f for real and double precision
+	for _, c := range a.Indexes[i].Reads {                                   // the column's type may have changed
 		if c >= len(b.Columns) || !sameKind(a.Columns[c].Type, b.Columns[c].Type) || computes && !a.Columns[c].Type.Is(b.Columns[c].Type) {
 			return false
 		}

@@ -87,7 +87,7 @@ func RestrictScan(env *expr.Env, s *objects.LayeredView, t *schema.Table, l *com
 		return nil
 	}
 	var all []objects.IndexMatch
-	whole := false
+	whole := true
 	var err error
 	l.Each(func(one *command.IndexLookup) bool {
 		if object.TableID(one.Index) == t.Desc.ID { // a lookup by object id, whether or not the objects are here
@@ -111,6 +111,15 @@ func RestrictScan(env *expr.Env, s *objects.LayeredView, t *schema.Table, l *com
 		all, bytes = f.Matches, f.bytesLeft
 		return whole && err == nil
 	})
+	for i := 0; i < len(l.Terms) && whole && err == nil; i++ {
+		var f *Scanner
+		if f, err = NewScanner(env, s, t, &command.IndexLookup{Index: l.Terms[i].Index}, nil, bytes); f == nil || err != nil {
+			return err
+		}
+		f.Matches = all
+		whole, err = f.collectTerms(l.Terms[i].Clauses)
+		all, bytes = f.Matches, f.bytesLeft
+	}
 	if whole && err == nil {
 		err = s.RestrictTo(env, all)
 	}

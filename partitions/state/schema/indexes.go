@@ -24,13 +24,16 @@ func (t *Table) MaintainIndex(id object.OID) bool {
 	if t.Indexed == nil {
 		t.Indexed = datum.ColumnSet{}
 	}
-	for _, c := range slices.Concat(t.Desc.Indexes[i].Reads, t.Desc.Indexes[i].Include) {
+	for c := range t.Desc.Columns {
+		if !n.Columns.Has(c) {
+			continue
+		}
 		t.Indexed = t.Indexed.With(c)
 		if t.Desc.Columns[c].Type.Len() < 0 {
 			t.MaxIndexesPerVarColumn = max(t.MaxIndexesPerVarColumn, t.indexesOf(c))
 		}
 	}
-	t.IndexNodes += n.Nodes
+	t.IndexNodes, t.hasInverted = t.IndexNodes+n.Nodes, t.hasInverted || n.Inverted()
 	return true
 }
 
@@ -47,4 +50,14 @@ func (t *Table) indexesOf(column int) (n int) {
 // MarkIndexBuilt records that an index is fully built.
 func (t *Table) MarkIndexBuilt(id object.OID) {
 	t.Unbuilt = slices.DeleteFunc(slices.Clone(t.Unbuilt), func(o object.OID) bool { return o == id })
+}
+
+// EstimateTerms returns about the largest number of entries that a row of the given size has in inverted indexes.
+func (t *Table) EstimateTerms(rowBytes int) (count int) {
+	if t.hasInverted {
+		for _, x := range t.Indexes {
+			count += x.EstimateTerms(rowBytes)
+		}
+	}
+	return count
 }

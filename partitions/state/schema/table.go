@@ -36,7 +36,8 @@ type Table struct {
 	MaxIndexesPerVarColumn int // the most indexes that share one variable-length column
 	Unbuilt                []object.OID
 	// IndexNodes is the number of expression nodes in Indexes.
-	IndexNodes int
+	IndexNodes  int
+	hasInverted bool // one of Indexes is inverted
 	// MissingBytes is how much larger a decoded row can be than its stored form, because of default values of
 	// columns that were added later.
 	MissingBytes int

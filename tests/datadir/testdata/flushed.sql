@@ -140,6 +140,12 @@ CREATE TABLE searched (
 );
 INSERT INTO searched VALUES (1, 'english', 'The fat cats', 'fat <-> ca:*B & !rat');
 
+-- An inverted index, and an index with value columns.
+CREATE TABLE tagged (id integer PRIMARY KEY, tags text[], doc jsonb);
+INSERT INTO tagged VALUES (1, '{a,b}', '{"n": 1}'), (2, '{b}', '{"n": 2}');
+CREATE INDEX ON tagged USING gin (tags, doc);
+CREATE INDEX ON tagged (((doc ->> 'n')::integer)) WHERE doc ? 'n';
+
 \connect other;
 CREATE TABLE elsewhere (id integer PRIMARY KEY);
 INSERT INTO elsewhere VALUES (1);

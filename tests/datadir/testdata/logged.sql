@@ -35,6 +35,8 @@ CREATE TABLE triggered (id integer PRIMARY KEY, n integer);
 CREATE FUNCTION add_argument() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN NEW.n := NEW.n + TG_ARGV[0]::integer; RETURN NEW; END';
 CREATE TRIGGER add_ten BEFORE INSERT OR UPDATE OF n ON triggered FOR EACH ROW WHEN (NEW.n > 0) EXECUTE FUNCTION add_argument(10);
 
+UPDATE tagged SET tags = '{a}', doc = '{"n": 3}' WHERE id = 2;
+
 -- Placement.
 INSERT INTO plugged VALUES (2);
 UPDATE reference SET name = 'c' WHERE id = 2;

@@ -1,0 +1,140 @@
+package define
+
+import (
+	"slices"
+	"strconv"
+
+	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/datum"
+	"github.com/ssmr/ssmr/internal/expr"
+	"github.com/ssmr/ssmr/internal/index"
+	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/planner/bind"
+)
+
+// chooseIndexStorage decides whether a local index is inverted, and which of its expressions are stored in value
+// columns. If it changes a value column of an existing table, it marks the index as still to be built.
+//
+// Both features need format version 9. Before that, such an index is only a definition.
+func (d *tableBuilder) chooseIndexStorage(x *catalog.Index) error {
+	if x.Global() || x.TooCostly || d.binder.Config.Catalog.Cluster.Version < 9 {
+		return nil
+	}
+	x.Inverted, x.Keys = index.ShouldInvert(x), slices.Clone(x.Keys)
+	defer d.table.DropUnusedValueColumns()
+	where, keys, err := d.indexValueExprs(x)
+	if err != nil {
+		return err
+	}
+	if !index.MayHaveEntries(x) || slices.ContainsFunc(append(keys, where), cannotBeStored) {
+		releaseValueColumns(x)
+		return nil
+	}
+	if where != nil && (x.WhereColumn != 0 || index.PredicateNeedsColumn(x)) {
+		if err := d.setValueColumn(x, &x.WhereColumn, where, datum.Bool); err != nil {
+			return err
+		}
+	}
+	for i, value := range keys {
+		k := &x.Keys[i]
+		if value == nil || k.ValueColumn == 0 && !index.KeyNeedsColumn(x, k) {
+			continue
+		}
+		if where != nil { // the key may fail for rows that are not in the index
+			if value, err = expr.NewCase(nil, []expr.When{{Cond: where, Then: value}}, expr.NewConst(datum.Null, k.Type)); err != nil {
+				return err
+			}
+		}
+		if err := d.setValueColumn(x, &k.ValueColumn, value, k.Type); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// cannotBeStored reports whether an index expression has a type that no column can have, or depends on settings. A cast
+// from a float to text is allowed in an index although it does.
+func cannotBeStored(e expr.Expr) bool {
+	return e != nil && (e.Type().IsPseudo() || expr.VolatilityOf(e) != expr.Immutable)
+}
+
+// releaseValueColumns is for an index that gets no entries. The caller must drop the unused columns.
+func releaseValueColumns(x *catalog.Index) {
+	x.Keys, x.WhereColumn, x.Building = slices.Clone(x.Keys), 0, false
+	for i := range x.Keys {
+		x.Keys[i].ValueColumn = 0
+	}
+}
+
+// indexValueExprs returns the predicate and the keys of an index. A key is nil if it is a column. Generated columns are
+// replaced by their expressions, because one generated column cannot read another.
+func (d *tableBuilder) indexValueExprs(x *catalog.Index) (where expr.Expr, keys []expr.Expr, err error) {
+	expand := func(stored *catalog.StoredExpr) (expr.Expr, error) {
+		if stored == nil {
+			return nil, nil
+		}
+		value, err := expr.Decode(stored.Expr)
+		if err != nil {
+			return nil, err
+		}
+		return expr.Rewrite(value, func(e expr.Expr) (expr.Expr, error) {
+			if c, ok := e.(*expr.Column); ok && c.Index < len(d.table.Columns) && d.table.Columns[c.Index].Generated != nil {
+				return expr.Decode(d.table.Columns[c.Index].Generated.Expr)
+			}
+			return e, nil
+		})
+	}
+	keys = make([]expr.Expr, len(x.Keys))
+	for i := range keys {
+		if keys[i], err = expand(x.Keys[i].Value); err != nil {
+			return nil, nil, err
+		}
+	}
+	where, err = expand(x.Where)
+	return where, keys, err
+}
+
+// setValueColumn makes *column a value column of x that holds the given expression.
+func (d *tableBuilder) setValueColumn(x *catalog.Index, column *int, value expr.Expr, typ datum.Type) error {
+	t := d.table
+	encoded, err := bind.EncodeStoredExpr(value)
+	if err != nil {
+		return err
+	}
+	if *column == 0 || t.Columns[*column].Type != typ {
+		// A dropped column can be reused if the type is the same. Rows hold its old values until the build replaces them.
+		*column = slices.IndexFunc(t.Columns, func(c catalog.Column) bool { return c.IndexValue && c.Dropped && c.Type == typ })
+	} else if slices.Equal(t.Columns[*column].Generated.Expr, encoded) {
+		return nil
+	}
+	if *column < 0 {
+		if len(t.Columns) >= maxColumns {
+			return pgerror.New(pgerror.TooManyColumns, "tables can have at most %d columns", maxColumns).
+				WithDetail("Index %q needs a hidden column for each of its expressions.", x.Name)
+		}
+		*column, t.Columns = len(t.Columns), append(t.Columns, catalog.Column{})
+	}
+	t.Columns[*column] = catalog.Column{Name: "_index_value_" + strconv.Itoa(*column+1), Type: typ, Hidden: true, IndexValue: true,
+		Generated: &catalog.DefaultExpr{Expr: encoded}}
+	x.Building = t.ID != 0
+	return nil
+}
+
+// refreshIndexStorage adapts the inverted indexes and value columns that read a column, after its type or its generation
+// expression has changed.
+func (a *tableAlterer) refreshIndexStorage(column int) error {
+	for i := range a.table.Indexes {
+		if x := &a.table.Indexes[i]; (x.Inverted || x.ValueColumns() != nil) && slices.Contains(x.Reads, column) {
+			if err := a.chooseIndexStorage(x); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// localEntries is like index.New, but anticipates that the index is built.
+func localEntries(t *catalog.Table, x catalog.Index) *index.Index {
+	x.Building = false
+	return index.New(t, &x)
+}

@@ -1,0 +1,229 @@
+package server
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"math/rand/v2"
+	"regexp"
+	"strconv"
+	"strings"
+	"sync"
+	"testing"
+)
+
+// startIndexTest starts a node with two partitions, and creates a table of 1,000 rows without indexes.
+func startIndexTest(t *testing.T) referenceSession {
+	t.Parallel()
+	n, err := Start(t.Context(), Config{Config: singleNodeConfig(t, "--partitions", "2"), Logger: slog.New(slog.NewTextHandler(t.Output(), &slog.HandlerOptions{Level: slog.LevelError}))})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = n.Shutdown(context.Background()) })
+	s := referenceSession{T: t, node: n}.another()
+	s.exec(`CREATE EXTENSION pg_trgm; CREATE EXTENSION btree_gin;
+		CREATE TABLE t (id int PRIMARY KEY, k int, doc jsonb, tags text[], name varchar);
+		INSERT INTO t SELECT g, g % 2, jsonb_build_object('n', g, 'all', true, 'key' || g, 0), ARRAY['all', 't' || g], 'Name ' || md5(g::text)
+			FROM generate_series(1, 1000) g`)
+	return s
+}
+
+var rowsScanned = regexp.MustCompile(`Rows Scanned: (\d+)`)
+
+// wantLookup checks the result of a query, and that it uses an index to examine at most the given number of rows.
+func (s referenceSession) wantLookup(sql, want, index string, rows int) {
+	s.Helper()
+	s.want(sql, want)
+	plan, scanned := s.exec("EXPLAIN ANALYZE "+sql), 0
+	if m := rowsScanned.FindStringSubmatch(plan); m != nil {
+		scanned, _ = strconv.Atoi(m[1])
+	}
+	if !strings.Contains(plan, " using "+index+" on") || !strings.Contains(plan, "Index Cond: ") || scanned > rows {
+		s.Errorf("%s: want %s and at most %d rows: %s", sql, index, rows, plan)
+	}
+}
+
+const selectIDs = "SELECT id FROM t WHERE "
+
+func TestInvertedIndexesAreUsed(t *testing.T) {
+	s := startIndexTest(t)
+	s.exec("CREATE INDEX doc ON t USING gin (doc)")
+	s.exec("CREATE INDEX tags ON t USING gin (k, tags)")
+	s.exec("CREATE INDEX name ON t USING gin (name gin_trgm_ops)")
+	for _, c := range [][3]string{
+		{"doc", `doc @> '{"n": 7.0, "all": true}'`, "7"},
+		{"doc", `'{"n": 7}' <@ doc`, "7"},
+		{"doc", `doc ? 'key7'`, "7"},
+		{"doc", `doc ?| '{key7,none}'`, "7"},
+		{"doc", `doc ?& '{all,key7}'`, "7"},
+		{"tags", `tags @> '{all,t7}'`, "7"},
+		{"tags", `tags && '{t7,t8}' AND k = 1`, "7"},
+		{"tags", `tags = '{all,t7}'`, "7"},
+		{"tags", `tags && '{}'`, ""},
+		{"name", `name LIKE '%ceea167a%'`, "7"},
+		{"name", `name ILIKE 'NAME 8F14E45F%'`, "7"},
+		{"name", `name % '8f14e45fceea167a5a36dedd4bea2544'`, "7"},
+		{"doc, tags", `doc ? 'key7' OR tags @> '{t7}'`, "7"},
+	} {
+		s.wantLookup(selectIDs+c[1], c[2], c[0], 1)
+	}
+	s.want("SELECT count(*) FROM t WHERE tags @> '{all}'", "1000")
+	s.want("SELECT count(*) FROM t WHERE tags @> '{}' AND name LIKE '%a%'", "1000")
+
+	s.exec("PREPARE p (jsonb) AS " + selectIDs + "doc @> $1")
+	s.wantLookup(`EXECUTE p ('{"n": 8}')`, "8", "doc", 1)
+	s.wantLookup(`EXECUTE p (NULL)`, "", "doc", 0)
+
+	s.exec("DROP INDEX doc, tags")
+	s.exec("CREATE INDEX paths ON t USING gin (doc jsonb_path_ops) WHERE k = 1")
+	s.exec("CREATE INDEX tags ON t USING gin (tags)")
+	s.wantLookup(selectIDs+`doc @> '{"n": 7}' AND k = 1`, "7", "paths", 1)
+	s.want(selectIDs+`doc @> '{"n": 8}'`, "8")
+	s.exec("UPDATE t SET tags = '{}' WHERE tags @> '{t9}'; UPDATE t SET tags = '{x}' WHERE id = 10")
+	s.wantLookup(selectIDs+"tags <@ '{x,y}' ORDER BY id", "9,10", "tags", 2)
+
+	// A row with too many terms is a candidate for every lookup.
+	s.exec("UPDATE t SET tags = (SELECT array_agg('u' || g) FROM generate_series(1, 5000) g) WHERE id = 11")
+	s.wantLookup(selectIDs+"tags @> '{u4999}'", "11", "tags", 1)
+	s.wantLookup(selectIDs+"tags @> '{t7}'", "7", "tags", 2)
+
+	s.exec("MOVE t WHERE id < 20 TO PARTITION 1")
+	s.addPartitions(3)
+	s.wantLookup(selectIDs+"tags && '{t7,t8,t900}' ORDER BY id", "7,8,900", "tags", 4)
+	s.want("SELECT * FROM ssmr.check_table('t')", "")
+}
+
+func TestInvertedIndexInTransactions(t *testing.T) {
+	s := startIndexTest(t)
+	other := s.another()
+	s.exec("CREATE INDEX tags ON t USING gin (tags)")
+	const find = selectIDs + "tags @> '{t7}' ORDER BY id"
+	for _, level := range isolationLevels {
+		s.exec("BEGIN ISOLATION LEVEL " + level)
+		s.exec("INSERT INTO t (id, tags) VALUES (2000, '{t7}'); UPDATE t SET tags = '{}' WHERE id = 7; UPDATE t SET tags = tags || '{t7}' WHERE id = 8")
+		s.want(find, "8,2000")
+		other.want(find, "7")
+		s.exec("ROLLBACK")
+	}
+	for i, c := range []struct{ tag, commit string }{{"t6", ""}, {"t7", "40001"}} {
+		s.exec("BEGIN ISOLATION LEVEL SERIALIZABLE")
+		s.want(find, "7")
+		other.exec(fmt.Sprintf("INSERT INTO t (id, tags) VALUES (%d, '{%s}')", 3000+i, c.tag))
+		s.want("UPDATE t SET k = 5 WHERE id = 1; COMMIT", c.commit)
+		s.exec("ROLLBACK")
+	}
+}
+
+func TestExpressionIndexesAreUsed(t *testing.T) {
+	s := startIndexTest(t)
+	s.exec("ALTER TABLE t ADD CHECK (id <> 7) NOT VALID") // does not stop a build
+	s.exec("CREATE INDEX n ON t (((doc ->> 'n')::int))")
+	s.exec("CREATE INDEX field ON t ((doc -> 'n'))")
+	s.exec("CREATE INDEX partial ON t ((1000 / (id - 1) || name)) WHERE name LIKE '%8f14%'")
+	s.exec("CREATE INDEX upper ON t USING gin (upper(name) gin_trgm_ops)")
+	s.exec("BEGIN; INSERT INTO t (id, name) VALUES (2000, 'own'); CREATE INDEX hashed ON t (md5(name)); COMMIT")
+	for s.exec("SELECT count(*) FROM ssmr.jobs WHERE job = 'CREATE INDEX'") != "0" {
+		s.exec("SELECT pg_sleep(0.02)")
+	}
+	s.wantLookup(selectIDs+"(doc ->> 'n')::int = 7", "7", "n", 1)
+	s.wantLookup(selectIDs+"(doc ->> 'n')::int > 990 ORDER BY (doc ->> 'n')::int DESC LIMIT 1", "1000", "n", 4)
+	s.wantLookup(selectIDs+"doc -> 'n' = '7.0'", "7", "field", 1)
+	s.wantLookup(selectIDs+"name LIKE '%8f14%' AND 1000 / (id - 1) || name = '166Name ' || md5('7')", "7", "partial", 1)
+	s.wantLookup(selectIDs+"upper(name) LIKE '%CEEA167A%'", "7", "upper", 1)
+	s.wantLookup(selectIDs+"md5(name) = md5('own')", "2000", "hashed", 1)
+	s.wantLookup(selectIDs+"md5(name) = md5('Name ' || md5('7'))", "7", "hashed", 1)
+
+	// The value columns cannot be seen.
+	s.want("SELECT * FROM t WHERE id = 2000", "2000    own")
+	s.want("SELECT _index_value_6 FROM t", "42703")
+	s.want("SELECT count(*) FROM pg_attribute WHERE attrelid = 't'::regclass AND attnum > 0", "5")
+
+	s.want(`INSERT INTO t (id, doc) VALUES (2001, '{"n": "x"}')`, "22P02")
+	s.want("CREATE INDEX failed ON t ((name::int))", "22P02")
+	s.exec("INSERT INTO t (id, name) VALUES (2001, 'the failed index is gone')")
+
+	s.exec(`INSERT INTO t (id, doc) VALUES (8, '{"n": -8}') ON CONFLICT (id) DO UPDATE SET doc = excluded.doc;
+		UPDATE t SET id = 3000, doc = '{"n": -9}' WHERE id = 9; ALTER TABLE t RENAME doc TO body`)
+	s.wantLookup(selectIDs+"(body ->> 'n')::int < 0 ORDER BY id", "8,3000", "n", 2)
+	s.exec("ALTER TABLE t ALTER name TYPE text USING name || '!'")
+	s.want(selectIDs+"md5(name) = md5('own!')", "2000")
+
+	s.exec("CREATE TABLE copied (LIKE t INCLUDING INDEXES); INSERT INTO copied SELECT * FROM t")
+	s.want("SELECT id FROM copied WHERE (body ->> 'n')::int = -8", "8")
+	s.exec("ALTER TABLE t DROP COLUMN body")
+	s.exec("CREATE INDEX length ON t (length(name))") // reuses the value column of n
+	s.wantLookup(selectIDs+"length(name) = 4", "2000", "length", 1)
+	s.want("SELECT * FROM ssmr.check_table('t')", "")
+}
+
+func TestExpressionIndexesOnOtherRelations(t *testing.T) {
+	s := startIndexTest(t)
+	s.exec(`CREATE TABLE ref (id int PRIMARY KEY, a text, b text GENERATED ALWAYS AS (a || 'b') STORED) WITH (placement = 'replicated');
+		INSERT INTO ref SELECT g, g FROM generate_series(1, 100) g`)
+	s.exec("CREATE INDEX reversed ON ref (reverse(b))")
+	s.exec("UPDATE ref SET a = 'x' WHERE id = 8")
+	s.wantLookup("SELECT id FROM ref WHERE reverse(b) IN ('b7', 'bx') ORDER BY id", "7,8", "reversed", 2)
+	s.exec("ALTER TABLE ref ALTER b DROP EXPRESSION")
+	s.exec("UPDATE ref SET b = 'yz' WHERE id = 9")
+	s.want("SELECT id FROM ref WHERE reverse(b) = 'zy'", "9")
+	s.want("SELECT * FROM ssmr.check_table('ref')", "")
+
+	s.exec("CREATE MATERIALIZED VIEW m AS SELECT id, name FROM t WHERE id < 100")
+	s.exec("CREATE INDEX hashed ON m (md5(name))")
+	s.wantLookup("SELECT id FROM m WHERE md5(name) = md5('Name ' || md5('7'))", "7", "hashed", 1)
+	s.exec("UPDATE t SET name = 'new' WHERE id = 7; REFRESH MATERIALIZED VIEW m")
+	s.want("SELECT * FROM m WHERE md5(name) = md5('new')", "7 new")
+}
+
+// TestIndexesAgreeWithScans builds indexes during random writes, and compares lookups with scans.
+func TestIndexesAgreeWithScans(t *testing.T) {
+	s := startIndexTest(t)
+	seed := rand.Uint64()
+	t.Logf("seed %d", seed)
+	random := rand.New(rand.NewPCG(seed, 0))
+	// fill replaces each # with a random number.
+	fill := func(text string) string {
+		for strings.Contains(text, "#") {
+			text = strings.Replace(text, "#", strconv.Itoa(random.IntN(30)), 1)
+		}
+		return text
+	}
+	var building sync.WaitGroup
+	builder, built := s.another(), make(chan struct{})
+	building.Go(func() {
+		defer close(built)
+		for _, index := range []string{"USING gin (doc, tags, name gin_trgm_ops)", "(((doc ->> 'n')::int))", "USING gin ((doc -> 'list') jsonb_path_ops)"} {
+			builder.want("CREATE INDEX ON t "+index, "")
+		}
+	})
+	defer building.Wait()
+	for writes, done := 0, false; writes < 200 || !done; writes++ {
+		id := strconv.Itoa(1 + random.IntN(1000))
+		s.exec(fill([]string{
+			`UPDATE t SET doc = '{"n": #, "list": [#, #], "k#": {}}' WHERE id = ` + id,
+			`UPDATE t SET tags = '{t#,t#,NULL}', name = 'Wörd# and#x' WHERE id = ` + id,
+			`UPDATE t SET tags = '{t#}', name = repeat('long ', 2000) || 'wörd#' WHERE id = ` + id,
+			`UPDATE t SET id = -id WHERE id = ` + id,
+			`DELETE FROM t WHERE id = ` + id,
+		}[random.IntN(5)]))
+		select {
+		case <-built:
+			done = true
+		default:
+		}
+	}
+	const list = "SELECT string_agg(id::text, ' ' ORDER BY id) FROM t WHERE "
+	conditions := []string{
+		`(doc ->> 'n')::int > 0 AND (doc ->> 'n')::int % 100 = #`, `(doc ->> 'n')::int BETWEEN # AND #`, `doc @> '{"list": [#]}'`, `doc -> 'list' @> '#'`,
+		`doc ?| '{k#,k#,key#}'`, `doc @> '{"k#": {}}'`, `tags @> '{t#}'`, `tags && '{t#,t#}' AND name LIKE '%and#%'`, `tags <@ '{t#,t#,t#,all}'`,
+		`tags && ARRAY(SELECT 't' || g + # FROM generate_series(1, 40) g)`, `name ILIKE '%WÖRD#%'`, `name % 'wörd# and#'`, `(tags @> '{t#}' OR doc ? 'k#' OR id = #)`,
+	}
+	for _, condition := range conditions {
+		for range 3 {
+			condition := fill(condition)
+			s.want(list+condition, s.exec(list+"CASE WHEN "+condition+" THEN true END"))
+		}
+	}
+	s.want("SELECT count(*) FROM generate_series(0, 1000) g, LATERAL (SELECT FROM t WHERE (doc ->> 'n')::int = g OFFSET 0) found", s.exec("SELECT count(*) FROM t"))
+	s.want("SELECT * FROM ssmr.check_table('t')", "")
+}

@@ -1,0 +1,37 @@
+-- Lookups in gin indexes and in indexes on expressions.
+CREATE EXTENSION IF NOT EXISTS pg_trgm;
+CREATE TABLE indexed (id int PRIMARY KEY, tags int[], doc jsonb, name text);
+INSERT INTO indexed VALUES (1, '{1,2}', '{"n": 1.0, "a": [1, {"b": "x"}]}', 'Hello World'), (2, '{}', '["n", "x"]', 'héllo—wörld'),
+  (3, '{NULL}', '"n"', '50% off'), (4, NULL, NULL, NULL), (5, '{{2,3},{4,NULL}}', '{"n": 5, "a": {}}', 'HÉLLO');
+CREATE INDEX ON indexed USING gin (tags);
+CREATE INDEX ON indexed USING gin (doc);
+CREATE INDEX ON indexed USING gin (name gin_trgm_ops);
+CREATE INDEX indexed_n ON indexed (((doc ->> 'n')::numeric));
+SELECT id FROM indexed WHERE tags @> '{2}' ORDER BY id;
+SELECT id FROM indexed WHERE tags @> '{}' ORDER BY id;
+SELECT id FROM indexed WHERE tags @> '{NULL}' ORDER BY id;
+SELECT id FROM indexed WHERE tags <@ '{1,2,NULL}' ORDER BY id;
+SELECT id FROM indexed WHERE tags && '{4,NULL}' ORDER BY id;
+SELECT id FROM indexed WHERE tags = '{NULL}' ORDER BY id;
+SELECT id FROM indexed WHERE doc @> '{"n": 1, "a": [{"b": "x"}]}' ORDER BY id;
+SELECT id FROM indexed WHERE doc @> '{"a": {}}' ORDER BY id;
+SELECT id FROM indexed WHERE doc @> '"n"' ORDER BY id;
+SELECT id FROM indexed WHERE doc ? 'n' ORDER BY id;
+SELECT id FROM indexed WHERE doc ?| '{b,x,NULL}' ORDER BY id;
+SELECT id FROM indexed WHERE doc ?& '{n,a}' ORDER BY id;
+SELECT id FROM indexed WHERE name LIKE '%llo%rld' ORDER BY id;
+SELECT id FROM indexed WHERE name LIKE '50\% o_f' ORDER BY id;
+SELECT id FROM indexed WHERE name ILIKE '%WORLD' ORDER BY id;
+SELECT id FROM indexed WHERE name % 'hello word' AND id = 1;
+SELECT id FROM indexed WHERE (doc ->> 'n')::numeric = 1;
+INSERT INTO indexed (id, doc) VALUES (6, '{"n": "x"}');
+UPDATE indexed SET doc = '{"n": "x"}' WHERE id = 1;
+CREATE INDEX ON indexed ((name::int)) WHERE id = 1;
+ALTER TABLE indexed ADD COLUMN later int;
+SELECT * FROM indexed WHERE id = 1;
+SELECT column_name FROM information_schema.columns WHERE table_name = 'indexed' ORDER BY ordinal_position;
+SELECT pg_get_indexdef('indexed_n'::regclass);
+ALTER TABLE indexed DROP COLUMN doc;
+SELECT indexname FROM pg_indexes WHERE tablename = 'indexed' ORDER BY 1;
+DROP TABLE indexed;
+DROP EXTENSION pg_trgm;
