@@ -93,6 +93,21 @@ func TestInvertedIndexesAreUsed(t *testing.T) {
 	s.want("SELECT * FROM ssmr.check_table('t')", "")
 }
 
+func TestTextSearchIndexesAreUsed(t *testing.T) {
+	s := startIndexTest(t)
+	s.exec("CREATE INDEX words ON t USING gin (to_tsvector('english', name))")
+	s.exec("UPDATE t SET name = 'Name of the jumping foxes' WHERE id = 7; INSERT INTO t (id, name) VALUES (2000, 'A fox names jumpers')")
+	for query, want := range map[string]string{"name & fox": "7,2000", "jumps <-> fox": "7", "name & jump:*": "7,2000", "fox & !jumper": "7", "jumper | none": "2000"} {
+		s.wantLookup(selectIDs+"to_tsvector('english', name) @@ to_tsquery('english', '"+query+"') ORDER BY id", want, "words", 2)
+	}
+	s.want("SELECT count(*) FROM t WHERE to_tsvector('english', name) @@ '!fox'", "999")
+	s.exec("ALTER TABLE t ADD v tsvector GENERATED ALWAYS AS (to_tsvector('simple', name)) STORED")
+	s.exec("CREATE INDEX stored ON t USING gist (v)")
+	s.wantLookup(selectIDs+"plainto_tsquery('simple', 'the name') @@ v", "7", "stored", 1)
+	s.wantLookup(selectIDs+"v @@ plainto_tsquery('fox')", "2000", "stored", 1)
+	s.want("SELECT * FROM ssmr.check_table('t')", "")
+}
+
 func TestInvertedIndexInTransactions(t *testing.T) {
 	s := startIndexTest(t)
 	other := s.another()

@@ -13,6 +13,7 @@ const (
 	JSONB                   // jsonb_ops
 	JSONBPaths              // jsonb_path_ops
 	Trigram                 // gin_trgm_ops and gist_trgm_ops
+	TextSearch              // tsvector_ops
 )
 
 // ClassOf returns the class of a key of an inverted index, given the index's access method and the key's declared
@@ -24,6 +25,8 @@ func ClassOf(method, operators string, t datum.Type) Class {
 			return Trigram
 		}
 		return None
+	case t.Is(datum.TSVector) && (method == "gin" || method == "gist"):
+		return TextSearch
 	case !hasKey(t):
 		return None
 	case method != "gin":
@@ -69,6 +72,7 @@ const (
 	Like                            // LIKE
 	ILike                           // ILIKE
 	Similar                         // %
+	Matches                         // @@
 )
 
 // Operator returns the operator that a call of a built-in function with two arguments stands for, or 0 if the class
@@ -98,6 +102,10 @@ func (c Class) Operator(function string, commuted bool) Operator {
 		op = ILike
 	case c == Trigram && function == "similarity_op":
 		op, reversed = Similar, Similar
+	case c == TextSearch && function == "ts_match_vq":
+		op = Matches
+	case c == TextSearch && function == "ts_match_qv":
+		reversed = Matches
 	}
 	if commuted {
 		return reversed
@@ -107,5 +115,5 @@ func (c Class) Operator(function string, commuted bool) Operator {
 
 // ServesEquality reports whether the class serves Equal between a key and an operand of the given types.
 func (c Class) ServesEquality(key, operand datum.Type) bool {
-	return c != None && (key.Is(operand) || key.IsInteger() && operand.IsInteger() || isText(key) && isText(operand))
+	return c != None && c != TextSearch && (key.Is(operand) || key.IsInteger() && operand.IsInteger() || isText(key) && isText(operand))
 }

@@ -3,6 +3,7 @@ package terms
 import (
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/datum"
+	"github.com/ssmr/ssmr/internal/textsearch"
 )
 
 const (
@@ -27,6 +28,8 @@ func Clauses(key int, c Class, op Operator, operand datum.Datum) []command.TermC
 		q.array(op, operand.Array().Elems)
 	case c == JSONB || c == JSONBPaths:
 		q.jsonb(c, op, operand)
+	case c == TextSearch:
+		q.textSearch(textsearch.Query(operand.ByteString()))
 	case c == Trigram && op == Similar:
 		q.similar(operand.Text())
 	case c == Trigram:

@@ -8,6 +8,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/ssmr/ssmr/internal/datum"
+	"github.com/ssmr/ssmr/internal/textsearch"
 )
 
 // MaxTerms limits the distinct terms of one row in one index.
@@ -64,6 +65,8 @@ func (s *Set) Add(key int, c Class, v datum.Datum) bool {
 		return v.Kind() == datum.KindJSONB && jsonTerms(v.Text(), c == JSONB, add)
 	case Trigram:
 		return v.Kind() == datum.KindText && trigramTerms(v.Text(), add)
+	case TextSearch:
+		return v.Kind() == datum.KindBytes && lexemeTerms(textsearch.Vector(v.ByteString()), add)
 	}
 	return true
 }

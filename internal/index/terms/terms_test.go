@@ -22,6 +22,14 @@ func jsonb(t testing.TB, s string) datum.Datum {
 	return datum.NewJSONB(normal)
 }
 
+func parse(t testing.TB, s string, typ datum.Type) datum.Datum {
+	v, err := datum.ParseText(s, typ, nil)
+	if err != nil {
+		t.Fatal(s, err)
+	}
+	return v
+}
+
 // TestFrozenTerms records the stored terms. Existing indexes and logs depend on them.
 func TestFrozenTerms(t *testing.T) {
 	for _, c := range []struct {
@@ -35,6 +43,7 @@ func TestFrozenTerms(t *testing.T) {
 		{Array, datum.NewArray(datum.Text, nil), "[01010001]"},
 		{JSONB, jsonb(t, `{"a": [1.50, "x"]}`), "[01016b2261220001 0101702e44df5e468c03980001 0101709b412d5df35895f60001]"},
 		{JSONBPaths, jsonb(t, `{"a": [1.5, "x"]}`), "[0101702e44df5e468c03980001 0101709b412d5df35895f60001]"},
+		{TextSearch, parse(t, "fat:1A cat", datum.TSVector), "[01016361740001 01016661740001]"},
 		{Trigram, datum.NewText("Aé-☃"), "[01010001 01012020610001 01012020e298830001 01012061c3a90001 010120e29883200001 010161c3a9200001]"},
 	} {
 		var s Set
@@ -136,10 +145,25 @@ func (g generator) json(depth int) string {
 	return g.pick("1", "1.0", "10", "1e1", "0", "-0.00", "true", "null", `"\u0061"`, `"q\"\u000a:"`, datum.QuoteJSON(g.word()))
 }
 
+func (g generator) lexeme() string {
+	return g.pick("a", "ab", "b", strings.Repeat("z", 130), strings.Repeat("z", 150))
+}
+
+func (g generator) tsquery(depth int) string {
+	if depth == 0 || g.IntN(3) == 0 {
+		return g.pick("", "", "", "!") + g.lexeme() + g.pick("", "", ":*", ":A")
+	}
+	return g.pick("", "", "", "!") + "(" + g.tsquery(depth-1) + g.pick(" & ", " | ", " <-> ") + g.tsquery(depth-1) + ")"
+}
+
 func (g generator) value(t datum.Type, pattern bool) datum.Datum {
 	switch {
 	case t.Is(datum.JSONB):
 		return jsonb(g.t, g.json(2))
+	case t.Is(datum.TSVector):
+		return parse(g.t, g.join(3, " ", func() string { return g.lexeme() + g.pick("", ":1", ":2A", ":1,3") }), t)
+	case t.Is(datum.TSQuery):
+		return parse(g.t, g.tsquery(3), t)
 	case t.IsArray():
 		elems := make([]datum.Datum, g.IntN(4))
 		for i := range elems {
@@ -179,6 +203,7 @@ func TestClausesFindAllMatches(t *testing.T) {
 		{JSONB, datum.JSONB, array, "?| ?&"},
 		{Scalar, datum.JSONB, datum.JSONB, "="},
 		{Scalar, array, array, "="},
+		{TextSearch, datum.TSVector, datum.TSQuery, "@@"},
 		{Trigram, datum.Text, datum.Text, "~~ ~~* % ="},
 	} {
 		for name := range strings.FieldsSeq(c.operators) {
