@@ -25,7 +25,9 @@ func TestMain(m *testing.M) {
 type database struct {
 	*pgx.ConnConfig
 	url string
-	// lose kills another node of the cluster. It does nothing in a single-node cluster.
+	// urls lists all nodes, for applications that connect to several. The first is url.
+	urls []string
+	// lose kills the last node of the cluster. It does nothing in a single-node cluster.
 	lose func()
 	// repeat runs the application's regular workload one or more times. Rounds are numbered from 1.
 	repeat func(work func(round int))
@@ -37,7 +39,7 @@ type application struct {
 	programs []string
 	use      func(t *testing.T, db database)
 	// rounds is how often its workload must be repeated to get enough samples for placement advice. It is 0 if the
-	// application only runs migrations.
+	// application has no workload that can be repeated.
 	rounds int
 }
 
@@ -47,6 +49,8 @@ var applications = []application{
 	{"kine", []string{"kine", "etcdctl"}, useKine, 12},
 	{"goose", []string{"goose"}, useGoose, 0},
 	{"migrate", []string{"migrate"}, useMigrate, 0},
+	{"River", []string{"river-driver"}, useRiver, 0},
+	{"graphile-worker", []string{"node", "graphile-worker"}, useGraphileWorker, 0},
 }
 
 // prepare starts a cluster for the application, or skips the test if the application is not installed.
@@ -61,7 +65,11 @@ func (app application) prepare(t *testing.T, nodes int, flags ...string) (*harne
 	if err != nil {
 		t.Fatal(err)
 	}
-	return cluster, database{ConnConfig: config, url: cluster.Nodes[0].DSN(), lose: func() {}, repeat: func(work func(int)) { work(1) }}
+	db := database{ConnConfig: config, url: cluster.Nodes[0].DSN(), lose: func() {}, repeat: func(work func(int)) { work(1) }}
+	for _, node := range cluster.Nodes {
+		db.urls = append(db.urls, node.DSN())
+	}
+	return cluster, db
 }
 
 // TestApplications checks that real applications written for PostgreSQL work unmodified on ssmr.
