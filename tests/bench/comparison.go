@@ -1,8 +1,11 @@
 package main
 
 import (
+	"context"
 	"fmt"
 	"slices"
+
+	"github.com/jackc/pgx/v5"
 
 	"github.com/ssmr/ssmr/tests/harness"
 )
@@ -40,6 +43,20 @@ func (c *comparison) usePgbouncer(pg system) {
 	}
 }
 
+// setUp runs a script's setup statements on both systems.
+func (c *comparison) setUp(sc script) {
+	for _, s := range c.systems {
+		for _, sql := range sc.setup {
+			if err := withConnection(s, func(ctx context.Context, conn *pgx.Conn) error {
+				_, err := conn.Exec(ctx, sql)
+				return err
+			}); err != nil {
+				c.r.Fatalf("%s: %s: %v", s.name, sql, err)
+			}
+		}
+	}
+}
+
 func (c *comparison) printHeader() {
 	fmt.Printf("%-10s %8s %12s %12s %12s %8s %12s %10s %10s %10s %10s %10s %8s %8s %10s %10s\n", "traffic", "clients", c.systems[0].name+" tps", "pooled tps", "ssmr tps",
 		"ratio", "ratio range", "vs pooled", "its ms", "ssmr ms", "base CPU", "ssmr CPU", "ratio", "retries", "base fail%", "ssmr fail %")
@@ -48,6 +65,7 @@ func (c *comparison) printHeader() {
 // run prints one line per client count, with the means over all rounds and the range of the per-round ratios. If
 // the machine's speed fluctuates, many short rounds are more informative than a few long ones.
 func (c *comparison) run(sc script) {
+	c.setUp(sc)
 	for _, n := range c.o.clients {
 		systems := c.systems
 		if n >= manyClients && c.pooled.host != "" {

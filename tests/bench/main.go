@@ -25,7 +25,8 @@ type script struct {
 	builtin string // name of a built-in pgbench script, used instead of text
 	// sysbench is the name of a sysbench test. If it is set, sysbench runs the workload instead of pgbench.
 	sysbench string
-	simple   bool // needs the simple protocol, because a message has several statements
+	simple   bool     // needs the simple protocol, because a message has several statements
+	setup    []string // statements that run once on each system, after the shared tables are loaded
 }
 
 const (
@@ -36,8 +37,23 @@ const (
 var scripts = []script{
 	{name: "read", text: "\\set id random(1, 100000)\nSELECT payload FROM bench WHERE id = :id;\n"},
 	{name: "update", text: "\\set id random(1, 100000)\nUPDATE bench SET n = n + 1 WHERE id = :id;\n"},
+	{name: "trigger", text: "\\set id random(1, 100000)\nUPDATE bench_trigger SET n = n + 1 WHERE id = :id;\n", setup: triggerTable("NEW.updated_at := now()")},
+	{name: "trigger_if", text: "\\set id random(1, 100000)\nUPDATE bench_trigger SET n = n + 1 WHERE id = :id;\n",
+		setup: triggerTable("IF NEW IS DISTINCT FROM OLD THEN NEW.updated_at := now(); END IF")},
 	{name: "hot", text: "UPDATE bench SET n = n + 1 WHERE id = 1;\n"},
 	{name: "insert", text: "INSERT INTO bench_insert (payload) VALUES ('" + strings.Repeat("x", 100) + "');\n"},
+}
+
+// triggerTable returns the statements that copy the table bench, and give the copy a BEFORE UPDATE trigger that executes
+// a PL/pgSQL statement.
+func triggerTable(statement string) []string {
+	return []string{
+		"DROP TABLE IF EXISTS bench_trigger",
+		"CREATE TABLE bench_trigger (id bigint PRIMARY KEY, n bigint NOT NULL, payload text NOT NULL, updated_at timestamptz NOT NULL DEFAULT now())",
+		"INSERT INTO bench_trigger SELECT * FROM bench",
+		"CREATE OR REPLACE FUNCTION touch() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN " + statement + "; RETURN NEW; END $$",
+		"CREATE TRIGGER touch BEFORE UPDATE ON bench_trigger FOR EACH ROW EXECUTE FUNCTION touch()",
+	}
 }
 
 type options struct {
@@ -76,7 +92,7 @@ func main() {
 	flag.DurationVar(&o.time, "time", 0, "duration of one measurement (default 5s; for scaleout and placement 3s)")
 	flag.IntVar(&o.rounds, "rounds", 2, "number of measurements per system; the systems alternate")
 	flag.IntVar(&o.backupMegabytes, "backup-megabytes", 1000, "size of the table in the backup benchmark")
-	flag.StringVar(&only, "only", "read,update,hot,insert", "comma-separated workloads. Others are:\n  read_only, read_write: sysbench OLTP\n  tpcc: TPC-C transactions\n  tpcb: pgbench's tpcb-like at scales 1 and 10\n  transfer1, transfer2: transactions on one partition and on two\n  transfer1s, transfer2s: the same as a single statement\n  contended, contendeds: transfers among 10 accounts\n  shares: varying percentages of two-partition transfers\n  tls: reads with and without TLS, for each system\nThese must be given alone:\n  tpch: TPC-H queries\n  copy: COPY of 1,000,000 rows, in and out\n  backup: BACKUP and RESTORE against pg_dump and pg_restore\n  scans: statements that read 500,000 rows\n  gin: selective lookups in gin and expression indexes on 100,000 rows\n  indexbuilds: index builds on 1,000,000 rows under load (ssmr only)\n  scaleout: CPU time per transaction on 3, 6 and 12 nodes (ssmr only)\n  pauses: the longest client pause during a join, splits and an election (ssmr only)\n  placement: the latency of an ORM's transaction with and without placement, at several round-trip times (ssmr only)\n  colocate: the policy colocate on a social graph, against hash and METIS (ssmr only)\nThese run without PostgreSQL:\n  policyinserts: inserts, by placement policy\n  tenants, tenantsnear: transactions on five objects of a tenant, with all clients on one node or near their tenants\n  rooms: a chat application, by placement policy\n  joins: orders and their lines, by placement policy\n  indexes: overhead of a local index\n  groupmove: moving a large placement group under load\n")
+	flag.StringVar(&only, "only", "read,update,hot,insert", "comma-separated workloads. Others are:\n  read_only, read_write: sysbench OLTP\n  tpcc: TPC-C transactions\n  neworder: TPC-C's New-Order as one PL/pgSQL function\n  trigger, trigger_if: update, with a trigger that sets updated_at always or under a condition\n  tpcb: pgbench's tpcb-like at scales 1 and 10\n  transfer1, transfer2: transactions on one partition and on two\n  transfer1s, transfer2s: the same as a single statement\n  contended, contendeds: transfers among 10 accounts\n  shares: varying percentages of two-partition transfers\n  tls: reads with and without TLS, for each system\nThese must be given alone:\n  tpch: TPC-H queries\n  copy: COPY of 1,000,000 rows, in and out\n  backup: BACKUP and RESTORE against pg_dump and pg_restore\n  scans: statements that read 500,000 rows\n  gin: selective lookups in gin and expression indexes on 100,000 rows\n  indexbuilds: index builds on 1,000,000 rows under load (ssmr only)\n  scaleout: CPU time per transaction on 3, 6 and 12 nodes (ssmr only)\n  pauses: the longest client pause during a join, splits and an election (ssmr only)\n  placement: the latency of an ORM's transaction with and without placement, at several round-trip times (ssmr only)\n  colocate: the policy colocate on a social graph, against hash and METIS (ssmr only)\nThese run without PostgreSQL:\n  policyinserts: inserts, by placement policy\n  tenants, tenantsnear: transactions on five objects of a tenant, with all clients on one node or near their tenants\n  rooms: a chat application, by placement policy\n  joins: orders and their lines, by placement policy\n  indexes: overhead of a local index\n  groupmove: moving a large placement group under load\n")
 	flag.IntVar(&o.size, "size", 64, "size in megabytes of the placement group that groupmove moves")
 	flag.IntVar(&o.nodes, "nodes", 3, "number of ssmr nodes and of PostgreSQL servers")
 	flag.IntVar(&o.groups, "raft-groups", 0, "number of Raft groups that ssmr's partitions share; 0 uses as few as possible")
@@ -210,7 +226,7 @@ func run(r *reporter, o options) {
 	}
 	fmt.Printf("# %d servers each, %d rows of 100 bytes, %d CPUs, %s statements, %s per measurement, mean of %d\n",
 		o.nodes, rows, runtime.NumCPU(), o.protocol, o.time, o.rounds)
-	if !slices.Equal(o.only, []string{"tpcc"}) {
+	if slices.ContainsFunc(o.only, func(name string) bool { return name != "tpcc" && name != "neworder" }) {
 		c.printHeader()
 	}
 	for _, sc := range all {
@@ -222,7 +238,10 @@ func run(r *reporter, o options) {
 		c.tpcb()
 	}
 	if slices.Contains(o.only, "tpcc") {
-		c.tpcc()
+		c.tpcc(false)
+	}
+	if slices.Contains(o.only, "neworder") {
+		c.tpcc(true)
 	}
 	if slices.Contains(o.only, "shares") {
 		runShares(r, ssmr, branches, o)
@@ -231,7 +250,7 @@ func run(r *reporter, o options) {
 
 // needsTables reports whether a workload uses the shared tables that prepare creates.
 func needsTables(name string) bool {
-	return name != "tpcb" && name != "tpcc" && !wantsSysbench([]string{name})
+	return name != "tpcb" && name != "tpcc" && name != "neworder" && !wantsSysbench([]string{name})
 }
 
 // startPostgres starts PostgreSQL with the isolation level of the run.

@@ -25,6 +25,8 @@ const tpccWarehouses = 10
 type tpccRun struct {
 	system
 	data tpcc.Data
+	// next executes one transaction.
+	next func(*tpcc.Terminal, context.Context) (string, error)
 	// warehouseHosts maps each warehouse to the address that its terminals connect to. It is usually nil, and
 	// terminals then use the system's address.
 	warehouseHosts map[int]string
@@ -32,13 +34,18 @@ type tpccRun struct {
 
 // tpcc compares TPC-C transactions on the baseline and on ssmr with two placements: one placement group per
 // warehouse, and hash. With several Raft groups, it also compares the two placements with each warehouse's
-// terminals connected to the node that leads the warehouse.
-func (c *comparison) tpcc() {
+// terminals connected to the node that leads the warehouse. If asFunction is true, the terminals execute only
+// New-Order, as one call of a function.
+func (c *comparison) tpcc(asFunction bool) {
+	next, workload, database := (*tpcc.Terminal).Next, "TPC-C's five transactions", "hashed"
+	if asFunction {
+		next, workload, database = (*tpcc.Terminal).CallNewOrder, "TPC-C's New-Order as one PL/pgSQL function", "hashed_function"
+	}
 	hash := tpcc.Data{Warehouses: tpccWarehouses}
-	other := tpccRun{system: c.systems[0], data: hash}
-	grouped := tpccRun{system: c.systems[1], data: tpcc.Data{Warehouses: tpccWarehouses, Grouped: true}}
-	hashed := tpccRun{system: c.systems[1], data: hash}
-	grouped.name, hashed.name, hashed.database = "ssmr grouped", "ssmr hash", "hashed"
+	other := tpccRun{system: c.systems[0], data: hash, next: next}
+	grouped := tpccRun{system: c.systems[1], data: tpcc.Data{Warehouses: tpccWarehouses, Grouped: true}, next: next}
+	hashed := tpccRun{system: c.systems[1], data: hash, next: next}
+	grouped.name, hashed.name, hashed.database = "ssmr grouped", "ssmr hash", database
 	other.data.Grouped = c.o.against != ""
 	c.once(grouped, func(ctx context.Context, conn *pgx.Conn) error {
 		_, err := conn.Exec(ctx, "CREATE DATABASE "+hashed.database)
@@ -47,13 +54,16 @@ func (c *comparison) tpcc() {
 	runs := []tpccRun{grouped, hashed, other}
 	for _, r := range runs {
 		c.once(r, r.data.Load)
+		if asFunction {
+			c.once(r, r.data.CreateFunction)
+		}
 		r.measure(16, leaderMigrationTime) // warm up: fill the caches and move leadership
 	}
-	fmt.Printf("# TPC-C's five transactions, %d warehouses, no think time; transactions that fail with 40001 or 40P01 are retried\n", tpccWarehouses)
+	fmt.Printf("# %s, %d warehouses, no think time; transactions that fail with 40001 or 40P01 are retried\n", workload, tpccWarehouses)
 	fmt.Printf("%-14s %8s %10s %12s %10s %10s %10s  %s\n", "system", "clients", "tps", "grouped/this", "ms", "CPU ms", "retries", "ms by transaction")
 	for _, n := range c.o.clients {
 		if n >= manyClients && c.pooled.host != "" {
-			c.measureAlternately(n, grouped, hashed, other, tpccRun{system: c.pooled, data: hash})
+			c.measureAlternately(n, grouped, hashed, other, tpccRun{system: c.pooled, data: hash, next: next})
 		} else {
 			c.measureAlternately(n, runs...)
 		}
@@ -213,7 +223,7 @@ func (r tpccRun) terminal(ctx context.Context, warehouse int, end time.Time) tpc
 	defer conn.Close(ctx)
 	t := r.data.Terminal(conn, warehouse, rand.Uint64())
 	for began := time.Now(); time.Now().Before(end); {
-		name, err := t.Next(ctx)
+		name, err := r.next(t, ctx)
 		var pg *pgconn.PgError
 		switch {
 		case err == nil:

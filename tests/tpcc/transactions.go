@@ -73,25 +73,40 @@ func (t *Terminal) remoteWarehouse() int {
 	return w
 }
 
-// newOrder runs the New-Order transaction (section 2.4).
-func (t *Terminal) newOrder(ctx context.Context, tx pgx.Tx) error {
-	w, d, c, count := t.warehouse, t.between(1, districts), t.customer(), t.between(5, 15)
+// orderInput is the input of a New-Order transaction.
+type orderInput struct {
+	district, customer int
+	lines              []orderLine
+	local              int // 1 if the home warehouse supplies every line, otherwise 0
+}
+
+type orderLine struct{ item, from, quantity int }
+
+// randomOrder generates the input of a New-Order transaction (section 2.4.1).
+func (t *Terminal) randomOrder() orderInput {
+	o := orderInput{district: t.between(1, districts), customer: t.customer(), lines: make([]orderLine, t.between(5, 15)), local: 1}
 	invalid := t.r.IntN(100) == 0
-	type line struct{ item, from, quantity int }
-	ordered, local := make([]line, count), 1
-	for i := range ordered {
-		ordered[i] = line{t.item(), w, t.between(1, 10)}
+	for i := range o.lines {
+		l := &o.lines[i]
+		*l = orderLine{t.item(), t.warehouse, t.between(1, 10)}
 		if t.r.IntN(100) == 0 {
-			ordered[i].from = t.remoteWarehouse()
+			l.from = t.remoteWarehouse()
 		}
-		if ordered[i].from != w {
-			local = 0
+		if l.from != t.warehouse {
+			o.local = 0
 		}
 	}
 	if invalid {
 		items, _ := t.data.sizes()
-		ordered[count-1].item = items + 1
+		o.lines[len(o.lines)-1].item = items + 1
 	}
+	return o
+}
+
+// newOrder runs the New-Order transaction (section 2.4).
+func (t *Terminal) newOrder(ctx context.Context, tx pgx.Tx) error {
+	o := t.randomOrder()
+	w, d, c := t.warehouse, o.district, o.customer
 	var warehouseTax, districtTax, discount float64
 	var last, credit string
 	var order int
@@ -104,13 +119,13 @@ func (t *Terminal) newOrder(ctx context.Context, tx pgx.Tx) error {
 	if err := tx.QueryRow(ctx, "UPDATE district SET d_next_o_id = d_next_o_id + 1 WHERE d_w_id = $1 AND d_id = $2 RETURNING d_next_o_id - 1, d_tax", w, d).Scan(&order, &districtTax); err != nil {
 		return err
 	}
-	if _, err := tx.Exec(ctx, "INSERT INTO orders VALUES ($1, $2, $3, $4, now(), NULL, $5, $6)", w, d, order, c, count, local); err != nil {
+	if _, err := tx.Exec(ctx, "INSERT INTO orders VALUES ($1, $2, $3, $4, now(), NULL, $5, $6)", w, d, order, c, len(o.lines), o.local); err != nil {
 		return err
 	}
 	if _, err := tx.Exec(ctx, "INSERT INTO new_order VALUES ($1, $2, $3)", w, d, order); err != nil {
 		return err
 	}
-	for i, l := range ordered {
+	for i, l := range o.lines {
 		var price float64
 		var name, data, info string
 		err := tx.QueryRow(ctx, "SELECT i_price, i_name, i_data FROM item WHERE i_id = $1", l.item).Scan(&price, &name, &data)
