@@ -20,7 +20,7 @@ func TestFormats(t *testing.T) {
 		"min max": tagMinMax, "is null": tagIsNull, "bool test": tagBoolTest, "is distinct": tagIsDistinct, "in": tagIn,
 		"any all": tagAnyAll, "array": tagArray, "subscript": tagSubscript, "cast": tagCast, "row compare": tagRowCompare,
 		"slice": tagSlice, "between": tagBetween, "row in": tagRowIn, "subquery": tagSubquery, "domain": tagDomain,
-		"row": tagRow, "field": tagField,
+		"row": tagRow, "field": tagField, "routine": tagRoutine,
 	})
 	g.Constants("cast contexts", formattest.Names{
 		"implicit": Implicit, "assignment": Assignment, "explicit": Explicit, "input": Input,
@@ -50,6 +50,7 @@ func TestFormats(t *testing.T) {
 		"row not in": must(makeRowIn(ctx, []Expr{n, n}, []Expr{one, two, two, one}, true)),
 		"domain":     must(NewDomain(n, 16384, []DomainCheck{{Name: "positive", Cond: positive}})),
 		"row":        row, "field": must(NewField(NewColumn(5, datum.Record, "r"), 1, "y", s.Type())),
+		"routine": must(NewRoutineCall(RoutineCall{OID: 16390, Typ: datum.Int4, Volatility: Stable, Omitted: 1}, n, one)),
 	}
 	tags := map[byte]bool{tagSubquery: true, tagCaseTest: true} // subqueries are never stored; tagCaseTest occurs only inside CASE
 	for _, name := range slices.Sorted(maps.Keys(expressions)) {
@@ -64,7 +65,7 @@ func TestFormats(t *testing.T) {
 			t.Errorf("%s: a trailing byte is ignored", name)
 		}
 	}
-	for tag := tagConst; tag <= tagField; tag++ {
+	for tag := tagConst; tag <= tagRoutine; tag++ {
 		if !tags[tag] {
 			t.Errorf("there is no sample of an expression with tag %d", tag)
 		}

@@ -467,6 +467,6 @@ func (v statusSource) Self() object.NodeID { return "one" }
 func (w *FakeCluster) UseNewestFormat() *FakeCluster {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.change(func(s *catalog.Snapshot) { s.Cluster.Version = format.Version })
+	w.change(func(s *catalog.Snapshot) { s.Cluster.Version = format.Supported().Max })
 	return w
 }
