@@ -185,6 +185,7 @@ func (h *routineHost) prepare(ctx context.Context, src *routine.Statement, prefi
 		}
 	}
 	if isNew && !src.Dynamic {
+		cached.normalized(ctx) // otherwise each sampled execution would compute it again, for its own copy of the statement
 		h.plans.addStatement(src, cached, lexer.EstimateMemory(ctx, src.SQL)/4+cached.plan.ExtraBytes())
 	}
 	return cached.statement, nil
