@@ -35,13 +35,9 @@ func (n *Node) serveSessions() {
 	n.transport.Handle(methodActivity, func(context.Context, object.NodeID, []byte) ([]byte, error) {
 		return json.Marshal(n.planner.Activity())
 	})
-	n.transport.Handle(methodSignal, func(_ context.Context, _ object.NodeID, req []byte) ([]byte, error) {
-		var s sessionSignal
-		if err := format.Unmarshal(req, &s); err != nil {
-			return nil, err
-		}
-		return json.Marshal(n.signalLocalSession(s))
-	})
+	n.transport.Handle(methodSignal, jsonHandler(func(_ context.Context, s sessionSignal) (bool, error) {
+		return n.signalLocalSession(s), nil
+	}))
 }
 
 func (n *Node) signalLocalSession(s sessionSignal) (exists bool) {

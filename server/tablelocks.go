@@ -19,16 +19,12 @@ const (
 )
 
 func (n *Node) serveTableLocks() {
-	n.transport.Handle(methodClaimTables, func(ctx context.Context, _ object.NodeID, req []byte) ([]byte, error) {
-		var claim tablelocks.Claim
-		if err := format.Unmarshal(req, &claim); err != nil {
-			return nil, err
-		}
+	n.transport.Handle(methodClaimTables, jsonHandler(func(ctx context.Context, claim tablelocks.Claim) ([]object.TransactionID, error) {
 		if len(claim.Tables) == 0 {
 			_ = n.cache.Refresh(ctx) // waiters must see the new schema, or their COMMIT would fail
 		}
-		return json.Marshal(n.executor.ClaimTables(claim))
-	})
+		return n.executor.ClaimTables(claim), nil
+	}))
 	n.transport.Handle(methodTableLocks, func(context.Context, object.NodeID, []byte) ([]byte, error) {
 		return json.Marshal(n.tableLocks())
 	})
