@@ -181,12 +181,17 @@ func (in *copyInput) buffer(ctx context.Context, b []byte) error {
 // addErrorContext adds the line and column of the COPY data to an error.
 func (in *copyInput) addErrorContext(env *expr.Env, err error) error {
 	e := pgerror.As(err)
-	if in == nil || in.reader == nil || e == nil || e.Where != "" ||
+	if in == nil || in.reader == nil || e == nil ||
 		errors.Is(err, routing.ErrReplan) || errors.Is(err, routing.ErrRestart) || isConflict(err) {
 		return err
 	}
 	located := *e
 	switch {
+	case e.Where != "" && in.reader.Ended(): // an AFTER trigger
+		return err
+	case e.Where != "": // a routine that was called for the current row
+		located.Where += "\n" + in.reader.ErrorContext(in.copy.Table)
+		return &located
 	case e.Code == pgerror.ForeignKeyViolation: // detected only at the end of the statement
 		return err
 	case e.Code == pgerror.UniqueViolation:

@@ -139,10 +139,12 @@ func errReadOnly(p *plan.Plan, lock *plan.Lock) error {
 	return pgerror.New(pgerror.ReadOnlySQLTransaction, "cannot execute %s in a read-only transaction", what)
 }
 
-// executeUnchecked executes a plan without checking privileges.
+// executeUnchecked executes a plan without checking privileges or firing triggers.
 func (s *Session) executeUnchecked(ctx context.Context, p *plan.Plan) error {
 	p.RequiredPrivileges = nil
-	e, _, err := s.execute(ctx, p, nil, s.settings.derived.execution)
+	settings := *s.settings.derived.execution
+	settings.Internal = true
+	e, _, err := s.execute(ctx, p, nil, &settings)
 	if err != nil {
 		return err
 	}

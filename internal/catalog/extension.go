@@ -16,6 +16,7 @@ func Extensions() []Extension {
 		{"btree_gin", "1.3", "support for indexing common datatypes in GIN"},
 		{"btree_gist", "1.7", "support for indexing common datatypes in GiST"},
 		{citext, "1.6", "data type for case-insensitive character strings"},
+		{string(ModDateTime), "1.0", "functions for tracking last modification time"},
 		{StatementsExtension, "1.10", "track planning and execution statistics of all SQL statements executed"},
 		{"pg_trgm", "1.6", "text similarity measurement and index searching based on trigrams"},
 		{"pgcrypto", "1.3", "cryptographic functions"},

@@ -12,13 +12,15 @@ import (
 type Trigger struct {
 	Name string `json:"name"`
 	// Number identifies the trigger within its table, also after a rename. It is less than MaxTriggers.
-	Number   int           `json:"number"`
-	Function object.OID    `json:"function"`
-	Args     []string      `json:"args,omitempty"`
-	Timing   TriggerTiming `json:"timing"`
-	Events   TriggerEvents `json:"events"`
-	Row      bool          `json:"row,omitempty"`     // FOR EACH ROW
-	Columns  []int         `json:"columns,omitempty"` // UPDATE OF, as indexes into Table.Columns
+	Number int `json:"number"`
+	// Function is the user-defined trigger function. It is 0 if Builtin is set.
+	Function object.OID     `json:"function"`
+	Builtin  BuiltinTrigger `json:"builtin,omitempty"`
+	Args     []string       `json:"args,omitempty"`
+	Timing   TriggerTiming  `json:"timing"`
+	Events   TriggerEvents  `json:"events"`
+	Row      bool           `json:"row,omitempty"`     // FOR EACH ROW
+	Columns  []int          `json:"columns,omitempty"` // UPDATE OF, as indexes into Table.Columns
 	// When is the WHEN condition, or nil. Its columns are numbered by TriggerSlot.
 	When *StoredExpr `json:"when,omitempty"`
 	// OldTable and NewTable are the names of the transition tables, or empty.
@@ -31,8 +33,33 @@ type Trigger struct {
 	Deferred   bool       `json:"deferred,omitempty"`
 	From       object.OID `json:"from,omitempty"` // the FROM clause of a constraint trigger
 
-	// Dependencies lists Function, From and the objects that When refers to. See Table.Dependencies.
+	// Dependencies lists Function or the extension of Builtin, From and the objects that When refers to. See Table.Dependencies.
 	Dependencies []object.OID `json:"dependencies,omitempty"`
+}
+
+// BuiltinTrigger is the name of a trigger function that comes with ssmr.
+type BuiltinTrigger string
+
+// The built-in trigger functions. ModDateTime belongs to the extension of the same name.
+const (
+	SuppressRedundantUpdates BuiltinTrigger = "suppress_redundant_updates_trigger"
+	UpdateVector             BuiltinTrigger = "tsvector_update_trigger"
+	UpdateVectorByColumn     BuiltinTrigger = "tsvector_update_trigger_column"
+	ModDateTime              BuiltinTrigger = "moddatetime"
+)
+
+// BuiltinTriggerSchema returns the schema of a built-in trigger function. It returns 0 if there is no such function, or if
+// its extension is not installed.
+func (s *Snapshot) BuiltinTriggerSchema(name BuiltinTrigger) object.OID {
+	switch name {
+	case SuppressRedundantUpdates, UpdateVector, UpdateVectorByColumn:
+		return CatalogSchema
+	case ModDateTime:
+		if d := s.Extension(string(name)); d != nil {
+			return d.Schema
+		}
+	}
+	return 0
 }
 
 // MaxTriggers is the maximum number of triggers on one table.

@@ -12,8 +12,8 @@ func ExtensionOf(function string) string {
 		return "pgcrypto"
 	case "show_trgm", "similarity", "similarity_op", "similarity_dist":
 		return "pg_trgm"
-	case "unaccent":
-		return "unaccent"
+	case "moddatetime", "unaccent":
+		return function
 	case "pg_stat_statements", "pg_stat_statements_reset":
 		return "pg_stat_statements"
 	}

@@ -11,7 +11,7 @@ import (
 // functions. Using one of the names fails with a "not supported" error instead of "does not exist".
 var unsupportedFeatures = []struct{ what, types, functions string }{
 	{"this part of full text search", "gtsvector", `
-		ts_parse ts_rewrite ts_stat tsvector_update_trigger tsvector_update_trigger_column`},
+		ts_parse ts_rewrite ts_stat`},
 	{"large objects", "", `
 		lo_close lo_creat lo_create lo_export lo_from_bytea lo_get lo_import lo_lseek lo_lseek64 lo_open lo_put
 		lo_tell lo_tell64 lo_truncate lo_truncate64 lo_unlink loread lowrite`},

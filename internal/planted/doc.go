@@ -24,6 +24,8 @@ const (
 	LeftEntry Bug = "left-entry"
 	// LeftChild leaves a follower's rows in the old placement group of a parent that has joined another one.
 	LeftChild Bug = "left-child"
+	// SilentCascade does not fire the triggers of the rows that a referential action changes.
+	SilentCascade Bug = "silent-cascade"
 	// Duplicate lets a transaction create an object even though a concurrent transaction has created it first. This
 	// can violate a unique index.
 	Duplicate Bug = "duplicate"

@@ -78,7 +78,7 @@ type ExprBinder struct {
 	versionChecked map[expr.Expr]bool // the subexpressions that checkVersion has visited
 }
 
-// NoteRoutine records that the statement may run a user-defined routine, through a call or a trigger. See
+// NoteRoutine records that the statement may call a user-defined routine. See
 // plan.Plan.Routines.
 func (b *ExprBinder) NoteRoutine(v expr.Volatility) { b.routines.Add(v) }
 

@@ -31,6 +31,9 @@ func (b *dmlBinder) insert(s *ast.Insert) (*plan.Plan, error) {
 	if err != nil {
 		return nil, err
 	}
+	if s, err = b.expandValues(s); err != nil {
+		return nil, err
+	}
 	t := target.table
 	ins := insertBinder{binder: b, stmt: s, table: t, target: target}
 	if err := ins.columns(); err != nil {
@@ -158,6 +161,40 @@ func (b *dmlBinder) returningAsQuery(n *plan.Insert, project []expr.Expr) (plan.
 // would require planning it as a query.
 func plainValues(s *ast.Select) bool {
 	return len(s.OrderBy) == 0 && s.Limit == nil && s.Offset == nil && s.With == nil && len(s.Locking) == 0
+}
+
+// expandValues replaces variable.* and (x).* in the VALUES list of an INSERT with their fields. It does not modify s.
+func (b *dmlBinder) expandValues(s *ast.Insert) (*ast.Insert, error) {
+	if s.Source == nil || !slices.ContainsFunc(s.Source.Values, func(row []ast.Expr) bool { return slices.ContainsFunc(row, isStar) }) {
+		return s, nil
+	}
+	statement, source := *s, *s.Source
+	statement.Source, source.Values = &source, make([][]ast.Expr, len(source.Values))
+	for i, row := range s.Source.Values {
+		for _, e := range row {
+			fields, expanded, err := b.exprs.expandStar(e, &ClauseContext{Name: "VALUES", Scope: &Scope{}})
+			if err != nil {
+				return nil, err
+			}
+			if !expanded {
+				source.Values[i] = append(source.Values[i], e)
+			}
+			for _, field := range fields {
+				source.Values[i] = append(source.Values[i], selectField(e, field.name))
+			}
+		}
+	}
+	return &statement, nil
+}
+
+// selectField returns x.name for x.*, or (x).name for (x).*.
+func selectField(star ast.Expr, name string) ast.Expr {
+	if ref, ok := star.(*ast.ColumnRef); ok {
+		return &ast.ColumnRef{Pos: ref.Pos, Parts: append(slices.Clone(ref.Parts), name)}
+	}
+	field := *star.(*ast.Field)
+	field.Name = name
+	return &field
 }
 
 // insertBinder binds the rows of one INSERT.

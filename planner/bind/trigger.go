@@ -80,7 +80,7 @@ func checkTriggerColumn(t *catalog.Table, g *catalog.Trigger, slot int) *pgerror
 // actions reach. set holds the assignments of an update.
 func (b *dmlBinder) noteWrite(t *catalog.Table, event catalog.TriggerEvents, set []command.Assignment) {
 	if t.HasTriggers(event) {
-		b.exprs.NoteRoutine(expr.Volatile) // the function can be replaced, so its declared volatility does not count
+		b.exprs.routines.AddTriggers()
 	} else if len(t.Referrers) > 0 && (event == catalog.DeleteEvent || mayChangeUniqueKey(t, set)) {
 		b.cascades = append(b.cascades, plan.Cascade{Table: t.OID, Event: event})
 	}
@@ -98,7 +98,7 @@ func mayChangeUniqueKey(t *catalog.Table, set []command.Assignment) bool {
 // finishCascades notes the triggers that referential actions reach. If there are none, the plan must watch for new ones.
 func (b *dmlBinder) finishCascades(p *plan.Plan) {
 	if plan.ReachesTriggers(b.config.Catalog, b.cascades) {
-		b.exprs.NoteRoutine(expr.Volatile)
+		b.exprs.routines.AddTriggers()
 	} else {
 		p.Cascades = b.cascades
 	}
@@ -132,9 +132,6 @@ func hasInsteadOfTrigger(v *catalog.Table, verb string) bool {
 
 // resolveTriggeredView resolves a write to a view with an INSTEAD OF trigger. The view takes the place of the table.
 func (b *dmlBinder) resolveTriggeredView(v *catalog.Table, ref *ast.Table, verb string, begin func(*catalog.Table) logical.ColumnID) (*writeTarget, error) {
-	if len(b.views.expanding) > 0 {
-		return nil, pgerror.NotSupported("writing through another view to view \"%s\" with its INSTEAD OF trigger", v.Name)
-	}
 	if err := b.budget.reserveMemory(b.writeTargetBytes(v)); err != nil {
 		return nil, err
 	}
@@ -174,7 +171,11 @@ func (m *modifyBinder) targetRows() (logical.Relation, error) {
 
 // copyTarget resolves the table of COPY FROM, or a view with an INSTEAD OF INSERT trigger.
 func (b *dmlBinder) copyTarget(name ast.TableName) (*catalog.Table, error) {
-	if found, err := b.names.Lookup(name); err == nil && found.Table != nil && found.Table.IsView() && hasInsteadOfTrigger(found.Table, "insert into") {
+	if found, err := b.names.Lookup(name); err == nil && found.Table != nil && found.Table.IsView() {
+		if !hasInsteadOfTrigger(found.Table, "insert into") {
+			return nil, pgerror.New(pgerror.WrongObjectType, "cannot copy to view \"%s\"", name.Name).
+				WithHint("To enable copying to a view, provide an INSTEAD OF INSERT trigger.")
+		}
 		b.names.DependOnTable(found.Table)
 		return found.Table, nil
 	}

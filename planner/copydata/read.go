@@ -364,11 +364,14 @@ func (r *Reader) SetErrorColumn(column int) {
 
 // LineContext returns an error context that names the table and the current line number.
 func (r *Reader) LineContext(table string) string {
-	if r.done && r.line == nil { // all rows have been read, so no single line is at fault
+	if r.Ended() { // no single line is at fault
 		return "COPY " + table
 	}
 	return fmt.Sprintf("COPY %s, line %d", table, r.lines)
 }
+
+// Ended reports whether all rows have been read.
+func (r *Reader) Ended() bool { return r.done && r.line == nil }
 
 // ErrorContext is like LineContext, but also includes the current column and its value, or else the text of the
 // line.

@@ -28,12 +28,12 @@ func (b *binder) createExtension(s *ast.CreateExtension) (*plan.Plan, error) {
 	if !slices.ContainsFunc(catalog.Extensions(), func(x catalog.Extension) bool { return x.Name == s.Name.Name }) {
 		return nil, pgerror.NotSupported("extension %q", s.Name.Name).At(s.Name.Position())
 	}
-	if s.Name.Name == "unaccent" {
+	if s.Name.Name == "unaccent" || s.Name.Name == string(catalog.ModDateTime) {
 		if err := b.Config.Catalog.Cluster.Require(9, "extension %s", s.Name.Name); err != nil {
 			return nil, err
 		}
 	}
-	if s.Name.Name == catalog.StatementsExtension && !b.actor().Superuser { // the others are trusted extensions in PostgreSQL
+	if s.Name.Name == catalog.StatementsExtension && !b.actor().Superuser { // the others give no access to other roles' data
 		return nil, pgerror.New(pgerror.InsufficientPrivilege, "permission denied to create extension %q", s.Name.Name).
 			WithHint("Must be superuser to create this extension.")
 	}

@@ -86,7 +86,7 @@ func (b *binder) newTrigger(t *catalog.Table, s *ast.CreateTrigger) (g catalog.T
 			return g, err
 		}
 	}
-	if g.Function, err = b.triggerFunction(s.Function); err != nil {
+	if err := b.setTriggerFunction(&g, s.Function); err != nil {
 		return g, err
 	}
 	for _, name := range s.Columns {
@@ -163,35 +163,34 @@ func setTransitionTables(t *catalog.Table, g *catalog.Trigger, s *ast.CreateTrig
 	return nil
 }
 
-// builtinTriggerFunctions lists the trigger functions that come with PostgreSQL, and that ssmr does not have.
-var builtinTriggerFunctions = []string{"suppress_redundant_updates_trigger", "tsvector_update_trigger", "tsvector_update_trigger_column"}
-
-// triggerFunction finds the function without arguments that a trigger executes.
-func (b *binder) triggerFunction(name ast.TableName) (object.OID, error) {
+// setTriggerFunction finds the function without arguments that a trigger executes, and stores it in g.
+func (b *binder) setTriggerFunction(g *catalog.Trigger, name ast.TableName) error {
 	schemas := b.Names.SearchPath()
 	if name.Schema != "" {
 		schema := b.Names.LookupSchema(name.Schema)
 		if schema == nil {
-			return 0, pgerror.New(pgerror.InvalidSchemaName, "schema %q does not exist", name.Schema)
+			return pgerror.New(pgerror.InvalidSchemaName, "schema %q does not exist", name.Schema)
 		}
 		schemas = []object.OID{schema.ID}
 	}
 	snap, signature := b.Config.Catalog, (&catalog.Routine{Name: name.Name}).Signature()
 	for _, schema := range schemas {
-		if schema == catalog.CatalogSchema && slices.Contains(builtinTriggerFunctions, name.Name) {
-			return 0, pgerror.NotSupported("function %s", name.Name).WithHint("Write the trigger function in PL/pgSQL.")
-		}
 		d := snap.Definition(catalog.QualifiedName{Schema: schema, Name: signature, Space: catalog.RoutineNames})
+		if builtin := catalog.BuiltinTrigger(name.Name); d == nil && schema == snap.BuiltinTriggerSchema(builtin) {
+			g.Builtin = builtin
+			return nil
+		}
 		if d == nil || name.Schema == "" && snap.TemporarySchema(schema) {
 			continue
 		}
 		b.Privileges.Require(catalog.RequiredPrivilege{OID: d.OID, Class: catalog.RoutineClass, Rights: privilege.Execute})
 		if !d.Routine.Returns.Type.Is(catalog.TriggerType) {
-			return 0, pgerror.New(pgerror.InvalidObjectDefinition, "function %s must return type trigger", bind.QualifiedName(name))
+			return pgerror.New(pgerror.InvalidObjectDefinition, "function %s must return type trigger", bind.QualifiedName(name))
 		}
-		return d.OID, nil
+		g.Function = d.OID
+		return nil
 	}
-	return 0, pgerror.New(pgerror.UndefinedFunction, "function %s() does not exist", bind.QualifiedName(name))
+	return pgerror.New(pgerror.UndefinedFunction, "function %s() does not exist", bind.QualifiedName(name))
 }
 
 // putTrigger adds a trigger to the table, or replaces the one with the same name.
@@ -318,9 +317,13 @@ func (a *tableAlterer) setTriggers(x *ast.SetTriggers) error {
 	return a.setSystemTriggers(x)
 }
 
-// usedByTrigger returns the function of a trigger on t, its FROM table and the objects that its condition uses.
+// usedByTrigger returns the function of a trigger on t or its extension, the FROM table, and the objects that the
+// condition uses.
 func (b *binder) usedByTrigger(t *catalog.Table, g *catalog.Trigger) []objectUse {
 	uses := append(b.usedByExprs(conditionExprs(g.When)...), objectUse{oid: g.Function})
+	if extension := b.Config.Catalog.Extension(string(g.Builtin)); extension != nil {
+		uses = append(uses, objectUse{oid: extension.OID})
+	}
 	if g.From != t.OID {
 		uses = append(uses, objectUse{oid: g.From})
 	}

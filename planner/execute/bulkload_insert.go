@@ -7,6 +7,7 @@ import (
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/datum"
+	"github.com/ssmr/ssmr/internal/expr"
 	"github.com/ssmr/ssmr/internal/memory"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/workload"
@@ -47,8 +48,9 @@ func (in *insertExecution) enableBulkLoad(c *multiRowConstraints) {
 	case n.Source == nil || n.Table.Placement.Replicated || e.settings.Disk == nil || e.tx != nil && (e.tx.opts.ReadOnly || e.tx.reads.neverWrites):
 	case n.Returning || n.Conflict != command.ConflictFails || n.Updates != nil || e.plan.HasModifyingCTE():
 		in.noSpillReason = "With ON CONFLICT, RETURNING or a data-modifying WITH clause, all rows are kept in memory."
-	case e.plan.Routines.MayWrite():
-		in.noSpillReason = "All rows are kept in memory if the statement runs triggers or volatile user-defined functions."
+	case in.only != nil || in.triggers.insert.HasAfterRow(): // insertTriggered gives the reason
+	case e.plan.Routines.Has(expr.Volatile):
+		in.noSpillReason = "All rows are kept in memory if the statement calls volatile user-defined functions."
 	case c != nil && slices.ContainsFunc(c.keys, func(k *catalog.ForeignKey) bool { return k.Parent == n.Table.OID }):
 		in.noSpillReason = "All rows are kept in memory if the table has a foreign key to itself. Add the foreign key after loading."
 	case c != nil && slices.ContainsFunc(c.indexes, func(x *catalog.Index) bool { return e.tx.deferred.defers(x.OID, x.Deferrable, x.Deferred) }):
@@ -107,6 +109,7 @@ func (l *bulkLoader) begin() error {
 // spill writes the buffered rows and their index entries to disk. It also checks their foreign keys.
 func (l *bulkLoader) spill(ctx context.Context) error {
 	in := l.in
+	defer in.e.readLatest()()
 	if l.loads == nil {
 		if err := l.begin(); err != nil {
 			return err
@@ -221,6 +224,7 @@ func (l *bulkLoader) finish(ctx context.Context) error {
 		return err
 	}
 	e := l.in.e
+	defer e.readLatest()()
 	err := e.tx.withSavepoint(func() error {
 		for i := range l.loads {
 			if err := l.check(ctx, i); err != nil {

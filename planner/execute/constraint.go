@@ -200,7 +200,7 @@ type pendingForeignKeyCheck struct {
 // PostgreSQL's trigger queue. At each level, actions that modify rows run before NO ACTION and RESTRICT checks, so
 // that rows deleted by a cascade cause no violation. Finally, the rows of followers join their new parents.
 func (ce *constraintEnforcer) enforceForeignKeys(ctx context.Context) error {
-	changed, followed := false, false
+	changed, followed := false, ce.e.plan.Routines.MayWrite() // a routine may have deleted rows, as a cascade can
 	strays := regrouper{e: ce.e}
 	for len(ce.unchecked) > 0 {
 		level := ce.unchecked

@@ -218,6 +218,8 @@ type Settings struct {
 	// NoTriggers means session_replication_role = replica. It disables foreign key checks, referential actions and the
 	// triggers that are not enabled for replicas.
 	NoTriggers bool
+	// Internal marks a statement that the client did not send, such as an ON COMMIT action. It fires no triggers.
+	Internal bool
 	// Input opens the rows that the client sends for COPY. Each call starts at the first row.
 	Input func() operator.Rows
 	// Planning is the planning time, for EXPLAIN ANALYZE.

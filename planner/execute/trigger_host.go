@@ -7,6 +7,7 @@ import (
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/expr"
 	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/internal/planted"
 	"github.com/ssmr/ssmr/planner/execute/routing"
 	"github.com/ssmr/ssmr/planner/execute/trigger"
 	"github.com/ssmr/ssmr/planner/pgcatalog"
@@ -76,7 +77,10 @@ func (e *Execution) rejectPendingEvents(command string, tables []*catalog.Table)
 // beginTriggers starts a write to a table, and fires its BEFORE STATEMENT triggers. The result is nil if the write has no
 // triggers. The caller must call its End method after the write.
 func (e *Execution) beginTriggers(ctx context.Context, t *catalog.Table, operation catalog.TriggerEvents, assigned []int) (*trigger.Write, error) {
-	if !t.HasTriggers(operation) || e.constraints.inTableRewrite {
+	if !t.HasTriggers(operation) || e.constraints.inTableRewrite || e.settings.Internal {
+		return nil, nil
+	}
+	if e.constraints.inReferentialAction && planted.Is(planted.SilentCascade) {
 		return nil, nil
 	}
 	s, err := e.statementTriggers()
@@ -107,13 +111,17 @@ func (e *Execution) statementTriggers() (*trigger.Statement, error) {
 type triggerHost struct{ e *Execution }
 
 func (h triggerHost) Call(ctx context.Context, ev *trigger.Event) (datum.Datum, error) {
+	if ev.Trigger.Builtin != "" {
+		h.e.x.triggerCalls.Add(1)
+		return ev.CallBuiltin(&h.e.env)
+	}
 	h.e.env.Yield() // the function asks for time slices of its own
 	return h.e.tx.triggers.call(ctx, h.e.settings.Routines, ev)
 }
 
 func (h triggerHost) Defer(ctx context.Context, ev *trigger.Event) (bool, error) {
 	tt := &h.e.tx.triggers
-	if !ev.Trigger.Deferrable || !tt.defers(ev) {
+	if !ev.Trigger.Deferrable || !tt.defers(ev) || ev.Trigger.Builtin != "" { // a built-in function rejects the call
 		return false, nil
 	}
 	tt.caller = h.e.settings.Routines

@@ -36,10 +36,20 @@ func (wr *writer) insertWithTriggers(ctx context.Context, n *plan.Insert) error 
 
 // insertTriggered writes all rows together, unless a BEFORE ROW trigger could tell the difference.
 func (wr *writer) insertTriggered(ctx context.Context, n *plan.Insert, triggers insertTriggers) error {
-	e, in := wr.e, &insertExecution{e: wr.e, n: n, triggers: triggers}
-	if n.Source == nil && len(n.Rows) == 1 || !triggers.insert.SeesEarlierRows(ctx, e.catalog()) && !triggers.update.SeesEarlierRows(ctx, e.catalog()) {
-		return in.execute(ctx)
+	in, snap := &insertExecution{e: wr.e, n: n, triggers: triggers}, wr.e.catalog()
+	switch {
+	case n.Source == nil && len(n.Rows) == 1:
+	case triggers.insert.SeesEarlierRows(ctx, snap) || triggers.update.SeesEarlierRows(ctx, snap):
+		return addMemoryDetail(in.executeOneByOne(ctx), "All rows are kept in memory if a BEFORE ROW trigger uses tables. Disable the trigger while loading.")
+	case triggers.insert.HasAfterRow():
+		return addMemoryDetail(in.execute(ctx), "All rows are kept in memory for AFTER ROW triggers and transition tables. Disable those triggers while loading.")
 	}
+	return in.execute(ctx)
+}
+
+// executeOneByOne writes each row before it computes the next one.
+func (in *insertExecution) executeOneByOne(ctx context.Context) error {
+	e, wr, n, triggers := in.e, &in.e.writer, in.n, in.triggers
 	var returned []operator.Rows
 	affected := int64(0)
 	err := wr.eachInputRow(ctx, n, func(row inputRow) error {

@@ -2,7 +2,10 @@ package execute
 
 import (
 	"context"
+	"slices"
 
+	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/expr"
 	"github.com/ssmr/ssmr/planner/execute/operator"
@@ -13,14 +16,16 @@ import (
 // viewWrite executes a write to a view by passing each row to the view's INSTEAD OF triggers.
 type viewWrite struct {
 	e         *Execution
+	view      *catalog.Table
 	triggers  *trigger.Write
+	checks    []command.RowCheck // the check options of the views through which the statement reaches the view
 	returning []expr.Expr
 	returned  [][]datum.Datum
 	affected  int64
 }
 
 func (wr *writer) insertIntoView(ctx context.Context, n *plan.Insert, triggers *trigger.Write) error {
-	v := &viewWrite{e: wr.e, triggers: triggers, returning: n.Program.Project}
+	v := &viewWrite{e: wr.e, view: n.Table, triggers: triggers, checks: slices.Concat(n.Security, n.Program.Checks), returning: n.Program.Project}
 	err := wr.eachInputRow(ctx, n, func(row inputRow) error {
 		values, err := n.Values(&wr.e.env, row.index, row.values, nil, nil)
 		if err != nil {
@@ -33,7 +38,7 @@ func (wr *writer) insertIntoView(ctx context.Context, n *plan.Insert, triggers *
 }
 
 func (wr *writer) modifyView(ctx context.Context, m *plan.ModifyRows, triggers *trigger.Write) error {
-	v := &viewWrite{e: wr.e, triggers: triggers, returning: m.Returning}
+	v := &viewWrite{e: wr.e, view: m.Table, triggers: triggers, checks: slices.Concat(m.Checks, m.Program.Checks), returning: m.Returning}
 	err := wr.eachRow(ctx, m.Source, func(row []datum.Datum) error {
 		row = operator.Clone(row)
 		oldRow, newRow := m.OldAndNew(row)
@@ -48,11 +53,15 @@ func (v *viewWrite) add(ctx context.Context, oldRow, newRow, input []datum.Datum
 	if keep, err := v.triggers.BeforeRow(ctx, oldRow, newRow); !keep || err != nil {
 		return err
 	}
+	env := &v.e.env
+	defer func(outer []datum.Datum) { env.Row = outer }(env.Row)
+	env.Row = newRow
+	if err := command.CheckViewOptions(v.checks, env, v.view); err != nil {
+		return err
+	}
 	if v.affected++; v.returning == nil {
 		return nil
 	}
-	env := &v.e.env
-	defer func(outer []datum.Datum) { env.Row = outer }(env.Row)
 	env.Row = input
 	values := make([]datum.Datum, len(v.returning))
 	for i, x := range v.returning {

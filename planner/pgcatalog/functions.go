@@ -50,7 +50,7 @@ var catalogFunctions = map[string]catalogFunction{
 	"pg_blocking_pids":                   blockingPIDs,
 	"pg_char_to_encoding":                encodingNumber,
 	"pg_collation_is_visible":            collationIsVisible,
-	"pg_column_is_updatable":             isTable,
+	"pg_column_is_updatable":             columnIsUpdatable,
 	"pg_conversion_is_visible":           constantFunction(datum.Null),
 	"pg_current_logfile":                 currentLogfile,
 	"pg_describe_object":                 identityFunction(func(x objectIdentity) string { return x.description }),
@@ -165,16 +165,6 @@ func sequenceLastValue(s *Source, a []datum.Datum) (datum.Datum, error) {
 func isTable(s *Source, a []datum.Datum) (datum.Datum, error) {
 	c := s.class(oidOf(a[0]))
 	return datum.NewBool(c != nil && c.table != nil && c.kind == tableKind), nil
-}
-
-// relationIsUpdatable implements pg_relation_is_updatable. The result has one bit each for INSERT, UPDATE and
-// DELETE.
-func relationIsUpdatable(s *Source, a []datum.Datum) (datum.Datum, error) {
-	c := s.class(oidOf(a[0]))
-	if c == nil || c.table == nil || c.kind != tableKind && (c.kind != viewKind || c.table.View.Writable == nil) {
-		return datum.NewInt(0), nil
-	}
-	return datum.NewInt(1<<2 | 1<<3 | 1<<4), nil
 }
 
 func tableIsVisible(s *Source, a []datum.Datum) (datum.Datum, error) {

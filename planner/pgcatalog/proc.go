@@ -74,6 +74,9 @@ const anyType = 2276
 // because PostgreSQL implements them as special syntax or in an extension.
 const firstCustomFunctionOID = 90000
 
+// modDateTimeOID is the OID of the trigger function moddatetime. Expressions cannot call it.
+const modDateTimeOID = 90990
+
 // functions returns the functions that can be called by name and that are also in PostgreSQL's pg_proc.
 var functions = sync.OnceValue(func() []expr.Signature {
 	return slices.DeleteFunc(expr.Signatures(), func(f expr.Signature) bool {
@@ -83,9 +86,10 @@ var functions = sync.OnceValue(func() []expr.Signature {
 
 // extensionFunctions returns the functions that are listed only if their extension is installed.
 var extensionFunctions = sync.OnceValue(func() []expr.Signature {
-	return slices.DeleteFunc(expr.Signatures(), func(f expr.Signature) bool {
+	list := slices.DeleteFunc(expr.Signatures(), func(f expr.Signature) bool {
 		return f.Kind != expr.FunctionSignature || f.ID < firstCustomFunctionOID || expr.ExtensionOf(f.Name) == ""
 	})
+	return append(list, expr.Signature{ID: modDateTimeOID, Name: string(catalog.ModDateTime), Result: catalog.TriggerType, Volatility: expr.Volatile})
 })
 
 // functionVisible implements pg_function_is_visible.

@@ -15,6 +15,21 @@ func TriggerOID(t *catalog.Table, g *catalog.Trigger) object.OID {
 	return object.OID(partOID(t, firstTrigger+subobjectNumber(g.Number)))
 }
 
+// triggerFunctionOID returns the OID that the function of a trigger has in pg_proc.
+func triggerFunctionOID(g *catalog.Trigger) uint32 {
+	switch g.Builtin {
+	case catalog.SuppressRedundantUpdates:
+		return 1291
+	case catalog.UpdateVector:
+		return 3752
+	case catalog.UpdateVectorByColumn:
+		return 3753
+	case catalog.ModDateTime:
+		return modDateTimeOID
+	}
+	return uint32(g.Function)
+}
+
 // trigger returns the trigger with the given OID and its table. g is nil if there is none.
 func (s *Source) trigger(oid uint32) (t *catalog.Table, g *catalog.Trigger) {
 	t = s.tableOfPart(oid)
@@ -50,7 +65,7 @@ func pgTrigger(r *rowEmitter) {
 		r.set("oid", integer(TriggerOID(c.table, g)))
 		r.set("tgrelid", integer(c.oid))
 		r.set("tgname", text(g.Name))
-		r.set("tgfoid", integer(g.Function))
+		r.set("tgfoid", integer(triggerFunctionOID(g)))
 		r.set("tgtype", integer(kind))
 		r.set("tgenabled", text(string(g.Mode)))
 		r.set("tgconstrrelid", integer(g.From))
@@ -147,7 +162,7 @@ func (s *Source) triggerAction(g *catalog.Trigger) string {
 	for i, arg := range g.Args {
 		args[i] = catalog.QuoteLiteral(arg)
 	}
-	name := "???"
+	name := s.FunctionName(string(g.Builtin))
 	if d := s.Definitions[g.Function]; d != nil {
 		var found *catalog.Definition
 		for _, schema := range s.Path {
@@ -199,7 +214,10 @@ func (s *Source) identifyTrigger(oid uint32) objectIdentity {
 // triggerDependencies returns the dependencies of a trigger on its tables, columns and functions.
 func triggerDependencies(t *catalog.Table, g *catalog.Trigger) []dependency {
 	oid, table := uint32(TriggerOID(t, g)), uint32(t.OID)
-	list := []dependency{{triggerRelation, oid, 0, procRelation, uint32(g.Function), 0, "n"}, {triggerRelation, oid, 0, classRelation, table, 0, "a"}}
+	list := []dependency{{triggerRelation, oid, 0, procRelation, triggerFunctionOID(g), 0, "n"}, {triggerRelation, oid, 0, classRelation, table, 0, "a"}}
+	if g.Builtin != "" && g.Builtin != catalog.ModDateTime { // nothing is recorded as depending on pg_catalog
+		list = list[1:]
+	}
 	if g.From != 0 {
 		list = append(list, dependency{triggerRelation, oid, 0, classRelation, uint32(g.From), 0, "a"})
 	}

@@ -1,6 +1,7 @@
 package pgcatalog
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/ssmr/ssmr/internal/catalog"
@@ -216,4 +217,43 @@ func infoViewTableUsage(r *rowEmitter) {
 // writable reports whether a table or view accepts INSERT, UPDATE and DELETE.
 func (c *classRow) writable() bool {
 	return c.kind == tableKind && c.table != nil || c.kind == viewKind && c.table != nil && c.table.View.Writable != nil
+}
+
+// The bits in the result of pg_relation_is_updatable.
+const (
+	acceptsUpdate = 4 << iota
+	acceptsInsert
+	acceptsDelete
+)
+
+// relationIsUpdatable implements pg_relation_is_updatable(relation, include_triggers).
+func relationIsUpdatable(s *Source, a []datum.Datum) (datum.Datum, error) {
+	switch c := s.class(oidOf(a[0])); {
+	case c != nil && c.writable():
+		return integer(acceptsUpdate | acceptsInsert | acceptsDelete), nil
+	case c != nil && a[1].Bool():
+		return integer(c.acceptedByTriggers()), nil
+	}
+	return integer(0), nil
+}
+
+// columnIsUpdatable implements pg_column_is_updatable(relation, column, include_triggers).
+func columnIsUpdatable(s *Source, a []datum.Datum) (datum.Datum, error) {
+	const needed = acceptsUpdate | acceptsDelete
+	c, column := s.class(oidOf(a[0])), int(a[1].Int())-1
+	if c == nil || column < 0 {
+		return datum.NewBool(false), nil
+	}
+	automatic := c.writable() && (c.kind == tableKind || slices.Contains(c.table.View.Writable, column))
+	return datum.NewBool(automatic || a[2].Bool() && c.acceptedByTriggers()&needed == needed), nil
+}
+
+// acceptedByTriggers returns the bits of the operations for which a relation has an INSTEAD OF trigger.
+func (c *classRow) acceptedByTriggers() (bits int) {
+	for event, bit := range map[catalog.TriggerEvents]int{catalog.UpdateEvent: acceptsUpdate, catalog.InsertEvent: acceptsInsert, catalog.DeleteEvent: acceptsDelete} {
+		if c.table != nil && c.table.HasRowTriggers(catalog.InsteadOfTrigger, event) {
+			bits |= bit
+		}
+	}
+	return bits
 }

@@ -13,14 +13,21 @@ type RoutineUse uint8
 // Add records that the statement may run a routine of the given volatility.
 func (u *RoutineUse) Add(v expr.Volatility) { *u |= 1 << v }
 
-// Has reports whether the statement may run a routine of the given volatility.
+// firesTriggers is the element of a RoutineUse for trigger functions. They can be replaced, so their declared volatility
+// does not count.
+const firesTriggers RoutineUse = 1 << 7
+
+// AddTriggers records that the statement may fire triggers.
+func (u *RoutineUse) AddTriggers() { *u |= firesTriggers }
+
+// Has reports whether the statement's expressions may call a routine of the given volatility.
 func (u RoutineUse) Has(v expr.Volatility) bool { return u&(1<<v) != 0 }
 
 // Any reports whether the statement may run a routine.
 func (u RoutineUse) Any() bool { return u != 0 }
 
 // MayWrite reports whether the routines may change data, even if the statement itself is a query.
-func (u RoutineUse) MayWrite() bool { return u.Has(expr.Volatile) }
+func (u RoutineUse) MayWrite() bool { return u.Has(expr.Volatile) || u&firesTriggers != 0 }
 
 // CallTag is the command tag of CALL, which has no row count.
 const CallTag = "CALL"

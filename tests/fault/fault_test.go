@@ -93,7 +93,7 @@ func TestPlacement(t *testing.T) {
 // TestReadCommitted checks that no READ COMMITTED transaction fails with 40001 when no faults are injected, even
 // while tables are altered and rows move between Raft groups.
 func TestReadCommitted(t *testing.T) {
-	hold(t, mix(t, build(t), *duration/2, "-traffic", "bank,committed,register,set", "-clients", "3", "-raft-groups", "4", "-failure", "none", "-moves", "-policies", "-schema", "-indexes"))
+	hold(t, mix(t, build(t), *duration/2, "-traffic", "bank,committed,register,set,triggers", "-clients", "3", "-raft-groups", "4", "-failure", "none", "-moves", "-policies", "-schema", "-indexes"))
 }
 
 // TestCheckersFindPlantedBugs tests the checkers themselves. They must detect each planted bug, and must report

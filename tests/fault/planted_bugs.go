@@ -19,6 +19,7 @@ var plantedBugs = []plantedBug{
 	{planted.DoubleMove, "friends", "none", nil}, // only the policy starts moves
 	{planted.LeftEntry, "orders", "none", []string{"-moves"}},
 	{planted.LeftChild, "followers", "none", nil},
+	{planted.SilentCascade, "triggers", "none", nil},
 	{planted.MissingPrepare, "bank,append", "none", nil},
 	{planted.UnlockedCopy, "reference", "none", nil},
 	{planted.NoDedup, "register,counter", "kill,pause,netsplit", nil},

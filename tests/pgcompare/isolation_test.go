@@ -14,15 +14,24 @@ import (
 )
 
 const (
-	concurrentSchema = `DROP TABLE IF EXISTS parent, child, part, source, copied CASCADE;
+	concurrentSchema = `DROP TABLE IF EXISTS parent, child, part, source, copied, fired CASCADE;
 		CREATE TABLE parent (id int PRIMARY KEY, n int, code int UNIQUE);
 		CREATE TABLE child (id int PRIMARY KEY, parent int REFERENCES parent);
 		CREATE TABLE part (id int PRIMARY KEY, parent int REFERENCES parent ON DELETE CASCADE);
 		CREATE TABLE source (id int PRIMARY KEY, n int); INSERT INTO source VALUES (1, 100), (4, 400);
-		CREATE MATERIALIZED VIEW total AS SELECT sum(n) FROM source`
-	concurrentReset = `DELETE FROM child; DELETE FROM parent; INSERT INTO parent VALUES (1, 0, 10), (2, 0, 20), (3, 5, 30)`
+		CREATE MATERIALIZED VIEW total AS SELECT sum(n) FROM source;
+		CREATE TABLE fired (kind text, id int, was int, n int);
+		CREATE OR REPLACE FUNCTION record_call() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN
+			INSERT INTO fired VALUES (concat_ws(' ', TG_WHEN, TG_LEVEL, TG_OP), coalesce(NEW.id, OLD.id), OLD.n, NEW.n);
+			RETURN coalesce(NEW, OLD);
+		END $$`
+	concurrentTriggers = `CREATE TRIGGER a BEFORE INSERT OR UPDATE OR DELETE ON parent EXECUTE FUNCTION record_call();
+		CREATE TRIGGER b BEFORE INSERT OR UPDATE OR DELETE ON parent FOR EACH ROW EXECUTE FUNCTION record_call();
+		CREATE TRIGGER c AFTER INSERT OR UPDATE OR DELETE ON parent FOR EACH ROW EXECUTE FUNCTION record_call()`
+	concurrentReset = `DELETE FROM child; DELETE FROM parent; INSERT INTO parent VALUES (1, 0, 10), (2, 0, 20), (3, 5, 30); DELETE FROM fired`
 	concurrentState = `SELECT 'parent', id, n, code FROM parent UNION ALL SELECT 'child', id, parent, 0 FROM child
-		UNION ALL SELECT 'part', id, parent, 0 FROM part UNION ALL SELECT 'total', 0, sum, 0 FROM total ORDER BY 1, 2`
+		UNION ALL SELECT 'part', id, parent, 0 FROM part UNION ALL SELECT 'total', 0, sum, 0 FROM total
+		UNION ALL SELECT * FROM fired ORDER BY 1, 2, 3, 4`
 )
 
 // firstWrites are executed by a transaction that is still open when the second statement begins.
@@ -85,6 +94,7 @@ var afterSchemaChanges = [][2]string{
 	{"ALTER TABLE child ADD CHECK (id < 2)", "INSERT INTO child VALUES (2, 1)"},
 	{"ALTER TABLE child ADD FOREIGN KEY (id) REFERENCES source", "INSERT INTO child VALUES (2, 1)"},
 	{"INSERT INTO child VALUES (1, 1); ALTER TABLE child ALTER parent TYPE bigint USING parent * 2", "UPDATE child SET parent = parent + 1"},
+	{concurrentTriggers, "UPDATE parent SET n = n + 10 WHERE id = 1 RETURNING n"},
 	{"TRUNCATE source", "UPDATE parent SET n = (SELECT count(*) FROM source)"},
 	{"DELETE FROM source WHERE id = 1; REFRESH MATERIALIZED VIEW total", "SELECT * FROM total"},
 }
@@ -182,6 +192,17 @@ func TestReadCommittedMatchesPostgres(t *testing.T) {
 	} {
 		if got, want := ours.cursor(query), theirs.cursor(query); got != want {
 			t.Errorf("cursor for %s\n  ssmr:       %s\n  PostgreSQL: %s", query, got, want)
+		}
+	}
+	// Each trigger takes effect once, although the second statement is restarted.
+	for _, s := range []sessions{ours, theirs} {
+		s.must(s.observer, concurrentTriggers)
+	}
+	for _, first := range firstWrites[:4] {
+		for _, second := range secondStatements {
+			if !strings.HasPrefix(second, "SELECT") {
+				compare(overlapping{setup: concurrentReset, first: first, second: second})
+			}
 		}
 	}
 	const recreate = concurrentSchema + "; " + concurrentReset

@@ -21,12 +21,31 @@ import (
 // of each error. Its files may have statements with several lines between $$ quotes.
 func TestPLpgSQL(t *testing.T) {
 	t.Parallel()
-	files, err := filepath.Glob("testdata/plpgsql/*.sql")
+	ours := dialTranscriber(t, harness.Start(t, 1).Nodes[0].DSN())
+	theirs := dialTranscriber(t, fmt.Sprintf("postgres://postgres@%s/postgres?sslmode=disable", harness.StartPostgres(t, 1)))
+	compareTranscripts(t, ours, theirs, "testdata/plpgsql/*.sql")
+}
+
+// TestTriggers compares the calls of trigger functions, which report them in notices, at both isolation levels.
+func TestTriggers(t *testing.T) {
+	t.Parallel()
+	node, pg := harness.Start(t, 1).Nodes[0].DSN(), fmt.Sprintf("postgres://postgres@%s/postgres?sslmode=disable", harness.StartPostgres(t, 1))
+	for _, level := range []string{"read%20committed", "serializable"} {
+		parameter := "&default_transaction_isolation=" + level
+		ours, theirs := dialTranscriber(t, node+parameter), dialTranscriber(t, pg+parameter)
+		compareTranscripts(t, ours, theirs, "testdata/triggers/*.sql")
+		for _, c := range []*transcriber{ours, theirs} {
+			c.run(t, "DROP SCHEMA before, builtin, cascades, statements, views CASCADE")
+		}
+	}
+}
+
+// compareTranscripts executes the files that match a pattern on both systems.
+func compareTranscripts(t *testing.T, ours, theirs *transcriber, pattern string) {
+	files, err := filepath.Glob(pattern)
 	if err != nil || len(files) == 0 {
 		t.Fatalf("no statements: %v", err)
 	}
-	ours := dialTranscriber(t, harness.Start(t, 1).Nodes[0].DSN())
-	theirs := dialTranscriber(t, fmt.Sprintf("postgres://postgres@%s/postgres?sslmode=disable", harness.StartPostgres(t, 1)))
 	for _, file := range files {
 		text, err := os.ReadFile(file)
 		if err != nil {
@@ -37,7 +56,7 @@ func TestPLpgSQL(t *testing.T) {
 			if sql += line; !strings.HasSuffix(line, ";\n") || strings.Count(sql, "$$")%2 != 0 {
 				continue
 			}
-			if got, want := ours.run(t, sql), theirs.run(t, sql); got != want {
+			if got, want := ours.run(t, own.Replace(sql)), theirs.run(t, sql); got != want {
 				t.Errorf("%s: %s\nssmr:\n%s\nPostgreSQL:\n%s", file, sql, got, want)
 			}
 			sql = ""

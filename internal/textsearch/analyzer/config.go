@@ -80,30 +80,37 @@ func (c *Config) NewIndexer(b textsearch.Budget) *Indexer {
 	return &Indexer{config: c, budget: b, builder: builder}
 }
 
-// Add adds the lexemes of a text.
+// Add adds the lexemes of a text. It skips one position after them, so that no phrase spans two texts.
 func (x *Indexer) Add(text string) error {
-	start, found := x.offset, false
-	err := x.config.analyze(x.budget, text, func(_ Token, lexeme string, position int) error {
-		if x.offset = start + position; lexeme == "" {
-			return nil
-		}
-		found = true
-		return x.builder.Add(lexeme, textsearch.NewPosition(x.offset, 0))
-	})
+	found, err := x.add(text)
 	if found {
 		x.offset++
 	}
 	return err
 }
 
+func (x *Indexer) add(text string) (found bool, err error) {
+	start := x.offset
+	err = x.config.analyze(x.budget, text, func(_ Token, lexeme string, position int) error {
+		if x.offset = start + position; lexeme == "" {
+			return nil
+		}
+		found = true
+		return x.builder.Add(lexeme, textsearch.NewPosition(x.offset, 0))
+	})
+	return found, err
+}
+
 // Vector returns the result. Do not use the Indexer afterwards.
 func (x *Indexer) Vector() (textsearch.Vector, error) { return x.builder.Vector() }
 
-// ToVector implements to_tsvector.
-func (c *Config) ToVector(b textsearch.Budget, text string) (textsearch.Vector, error) {
+// ToVector implements to_tsvector. The words of several texts are numbered consecutively.
+func (c *Config) ToVector(b textsearch.Budget, texts ...string) (textsearch.Vector, error) {
 	x := c.NewIndexer(b)
-	if err := x.Add(text); err != nil {
-		return "", err
+	for _, text := range texts {
+		if _, err := x.add(text); err != nil {
+			return "", err
+		}
 	}
 	return x.Vector()
 }

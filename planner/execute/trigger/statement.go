@@ -28,6 +28,7 @@ type Event struct {
 	Trigger *catalog.Trigger
 	routine.TriggerEvent
 
+	write      *Write
 	superseded bool // a later write of the statement has queued the same statement trigger again
 }
 

@@ -235,7 +235,7 @@ func (w *Write) event(g boundTrigger, rows *rowImages) (*Event, error) {
 			return nil, err
 		}
 	}
-	ev := &Event{Trigger: g.Trigger, TriggerEvent: routine.TriggerEvent{
+	ev := &Event{Trigger: g.Trigger, write: w, TriggerEvent: routine.TriggerEvent{
 		Name: g.Name, Table: w.table, When: string(g.Timing), Level: g.Level(), Operation: w.operation.String(), Args: g.Args,
 		RowType: w.rowType, Old: rows.oldRecord, New: rows.newRecord,
 	}}

@@ -1,0 +1,87 @@
+package planner
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/ssmr/ssmr/planner/execute"
+	"github.com/ssmr/ssmr/planner/execute/executetest"
+)
+
+// TestTriggersTakeEffectOnce makes a commit fail with a conflict, so that the statement is restarted or the transaction is
+// replayed. The triggers of each timing and level must leave one row each.
+func TestTriggersTakeEffectOnce(t *testing.T) {
+	const update = "UPDATE t SET n = n + 1 WHERE id = 1"
+	for name, c := range map[string]struct{ query, want string }{
+		"restart":          {update, "UPDATE 1\n"},
+		"replay":           {"BEGIN; " + update + "; COMMIT", "BEGIN\nUPDATE 1\nCOMMIT\n"},
+		"after a rollback": {"BEGIN; SAVEPOINT s; " + update + "; ROLLBACK TO s; " + update + "; COMMIT", "BEGIN\nSAVEPOINT\nUPDATE 1\nROLLBACK\nUPDATE 1\nCOMMIT\n"},
+		"cascade":          {"DELETE FROM parent", "DELETE 1\n"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := executetest.New(3).UseNewestFormat()
+			main, other := connect(t, newBackend(t, w, serializable), nil), connect(t, newBackend(t, w, serializable), nil)
+			other.do(t, `CREATE TABLE parent (id int PRIMARY KEY); INSERT INTO parent VALUES (1);
+				CREATE TABLE t (id int PRIMARY KEY, n int, parent int REFERENCES parent ON DELETE SET NULL); INSERT INTO t VALUES (1, 0, 1);
+				CREATE TABLE busy (id int PRIMARY KEY, n int); INSERT INTO busy VALUES (1, 0);
+				CREATE TABLE fired (name text, seen int);
+				CREATE FUNCTION note() RETURNS trigger LANGUAGE plpgsql AS $$
+					BEGIN INSERT INTO fired SELECT TG_NAME, n FROM busy WHERE id = 1; RETURN NEW; END $$;
+				CREATE TRIGGER a BEFORE UPDATE ON t EXECUTE FUNCTION note();
+				CREATE TRIGGER b BEFORE UPDATE ON t FOR EACH ROW EXECUTE FUNCTION note();
+				CREATE TRIGGER c AFTER UPDATE ON t FOR EACH ROW EXECUTE FUNCTION note();
+				CREATE TRIGGER d AFTER UPDATE ON t REFERENCING NEW TABLE changed EXECUTE FUNCTION note();
+				CREATE CONSTRAINT TRIGGER e AFTER UPDATE ON t INITIALLY DEFERRED FOR EACH ROW EXECUTE FUNCTION note()`)
+			happened := interfere(t, w, other, "transact", 0, "UPDATE busy SET n = 7")
+			_ = main.query(t.Context(), c.query)
+			if got := main.take(); got != c.want || !*happened {
+				t.Errorf("conflict: %v, output:\n%s", *happened, got)
+			}
+			_ = main.query(t.Context(), "SELECT string_agg(name || seen, ' ' ORDER BY name) FROM fired")
+			if got := main.take(); !strings.Contains(got, "\na7 b7 c7 d7 e7\n") {
+				t.Errorf("afterwards: %s", got)
+			}
+		})
+	}
+}
+
+// TestLargeInsertWithTriggers inserts more than a transaction can hold in memory. That must succeed unless a trigger needs
+// the rows, and must otherwise fail with an explanation.
+func TestLargeInsertWithTriggers(t *testing.T) {
+	disk, err := spill.Open(spill.Config{Dir: t.TempDir(), Bytes: 1 << 30})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, c := range []struct{ trigger, body, check, detail string }{
+		{trigger: "BEFORE INSERT ON t FOR EACH ROW", body: "NEW.id := -NEW.id", check: "SELECT min(id) = -3000 AND count(*) = 3000 FROM t"},
+		{trigger: "BEFORE INSERT ON t", body: "DELETE FROM t", check: "SELECT count(*) = 3000 FROM t"},
+		{trigger: "AFTER INSERT ON t", body: "INSERT INTO parent VALUES (2)", check: "SELECT count(*) = 2 FROM parent"},
+		{trigger: "BEFORE INSERT ON t FOR EACH ROW", body: "PERFORM FROM parent WHERE false", detail: "if a BEFORE ROW trigger uses tables"},
+		{trigger: "AFTER INSERT ON t FOR EACH ROW", body: "NULL", detail: "for AFTER ROW triggers"},
+		{trigger: "AFTER INSERT ON t REFERENCING NEW TABLE added", body: "NULL", detail: "and transition tables"},
+	} {
+		w := executetest.New(2).UseNewestFormat()
+		x, err := execute.New(execute.Config{TransactionBytes: 2 << 20}, w.Dependencies())
+		if err != nil {
+			t.Fatal(err)
+		}
+		b, err := New(Config{Disk: disk}, Dependencies{Executor: x, Catalog: w, Policies: w})
+		if err != nil {
+			t.Fatal(err)
+		}
+		s := connect(t, b, nil)
+		s.do(t, "CREATE TABLE parent (id int PRIMARY KEY); CREATE TABLE t (id int PRIMARY KEY, s text, parent int DEFAULT 1 REFERENCES parent)")
+		s.do(t, "INSERT INTO parent VALUES (1); INSERT INTO t VALUES (5000)")
+		s.do(t, fmt.Sprintf("CREATE FUNCTION f() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN %s; RETURN NEW; END'; CREATE TRIGGER g %s EXECUTE FUNCTION f()", c.body, c.trigger))
+		err = s.query(t.Context(), "INSERT INTO t SELECT g, repeat('x', 1000) FROM generate_series(1, 3000) g")
+		if c.detail != "" {
+			if e := pgerror.As(err); e == nil || e.Code != pgerror.ProgramLimitExceeded || !strings.Contains(e.Detail, c.detail) {
+				t.Errorf("%s: got %+v", c.trigger, err)
+			}
+		} else if s.take(); err != nil || s.query(t.Context(), c.check) != nil || !strings.Contains(s.take(), "\nt\n") {
+			t.Errorf("%s: got %v, or not %s", c.trigger, err, c.check)
+		}
+		s.s.Close()
+	}
+}
