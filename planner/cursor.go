@@ -56,7 +56,7 @@ func (r *statementRun) declare(ctx context.Context, d *ast.DeclareCursor) error 
 		}
 	}
 	p.run = statementRun{s: s, st: st, columns: st.description.Columns}
-	err = p.run.start(ctx)
+	err = p.startRun(ctx)
 	if err == nil {
 		err = p.run.peek(ctx) // computing the first row fixes the cursor's snapshot
 	}
@@ -130,13 +130,15 @@ func conflictsWithCursor(tree ast.Statement) bool {
 // closeCursor executes CLOSE.
 func (set *portalSet) closeCursor(st *ast.CloseCursor) (string, error) {
 	if st.All {
+		set.frame.effects.noteCursors(cursorEffects{oldestUsed: 1})
 		set.closeAll()
 		return "CLOSE CURSOR ALL", nil
 	}
 	p := set.get(st.Name)
-	if p == nil || p == set.active {
+	if p == nil || set.isRunning(p) {
 		return "", errNoCursor(st.Name)
 	}
+	set.frame.effects.noteCursors(cursorEffects{oldestUsed: p.serial})
 	set.drop(p)
 	return "CLOSE CURSOR", nil
 }
@@ -152,9 +154,10 @@ func (r *statementRun) fetch(ctx context.Context, f *ast.Fetch) error {
 	if p == nil {
 		return errNoCursor(f.Cursor)
 	}
-	if p == s.portals.active || p.description.Columns == nil || p.done && p.tag == "" && p.scroll == nil {
+	if s.portals.isRunning(p) || p.description.Columns == nil || p.done && p.tag == "" && p.scroll == nil {
 		return pgerror.New(pgerror.ObjectNotInPrerequisiteState, "portal \"%s\" cannot be run", f.Cursor)
 	}
+	s.frame.effects.noteCursors(cursorEffects{oldestUsed: p.serial})
 	if !p.begun {
 		if err := p.start(ctx); err != nil {
 			return err

@@ -96,6 +96,9 @@ type statementEffects struct {
 	// signalled holds the signals that the statement sent to other sessions. They cannot be undone, so a restart
 	// does not send them again.
 	signalled map[sentSignal]bool
+	cursors   cursorEffects
+	// endedTransaction is true if a procedure or DO block has committed or rolled back, which rules out a restart.
+	endedTransaction bool
 }
 
 type sentSignal struct {
@@ -164,6 +167,8 @@ func (e *statementEffects) merge(inner *statementEffects) {
 		}
 	}
 	e.unlocked = e.unlocked || inner.unlocked
+	e.endedTransaction = e.endedTransaction || inner.endedTransaction
+	e.noteCursors(inner.cursors)
 	if inner.notified {
 		e.notify(inner.events, inner.steps)
 	}
@@ -185,12 +190,15 @@ func (r *statementRun) undoEffects() error {
 		return pgerror.New(pgerror.SerializationFailure, "cannot restart a statement that has released an advisory lock").
 			WithDetail("The statement did not change any rows.")
 	}
+	if err := done.cursors.undo(&s.portals); err != nil {
+		return err
+	}
 	for lock, times := range done.locked {
 		for range times {
 			s.advisory.unlock(lock)
 		}
 	}
-	if r.st.cursor { // other statements may have run since DECLARE
+	if r.st.isDeclared() { // other statements may have run since DECLARE
 		return nil
 	}
 	s.settings.restore(&done.parameters)

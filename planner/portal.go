@@ -17,6 +17,7 @@ type portal struct {
 	description session.Portal
 	run         statementRun
 	begun       bool
+	starting    bool // the statement is being started, so its routines may be running
 	done        bool
 	tag         string        // command tag, set when the portal is done
 	elapsed     time.Duration // total time spent in Execute
@@ -29,6 +30,7 @@ type portal struct {
 
 	scroll   *scrollBuffer // nil unless the cursor is scrollable
 	hold     bool          // true for a cursor WITH HOLD
+	pinned   bool          // see routine.Cursor
 	detached bool          // the cursor has outlived its transaction and belongs to the session
 
 	held memory.Reservation // memory for the name, parameter values and buffered rows
@@ -115,13 +117,19 @@ func (p *portal) evaluateConstants(ctx context.Context) error {
 // start starts executing the portal's statement.
 func (p *portal) start(ctx context.Context) error {
 	p.begun, p.run.startedAt = true, p.run.s.frame.began
-	if err := p.run.start(ctx); err != nil {
+	if err := p.startRun(ctx); err != nil {
 		return err
 	}
 	if !sameResult(p.description.Columns, p.run.columns) {
 		return errResultChanged()
 	}
 	return nil
+}
+
+func (p *portal) startRun(ctx context.Context) error {
+	p.starting = true
+	defer func() { p.starting = false }()
+	return p.run.start(ctx)
 }
 
 // Portal describes a portal.

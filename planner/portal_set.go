@@ -27,6 +27,9 @@ type portalSet struct {
 // get returns the named portal, or nil if it does not exist.
 func (set *portalSet) get(name string) *portal { return set.byName[name] }
 
+// isRunning reports whether the current statement belongs to the portal, or to one of its routines.
+func (set *portalSet) isRunning(p *portal) bool { return p == set.active || p.starting }
+
 // create creates and registers an empty portal. It fails if the session has too many portals.
 func (set *portalSet) create(name string) (*portal, error) {
 	if len(set.byName) >= set.limit {
@@ -66,10 +69,10 @@ func (set *portalSet) closeTransactional() {
 	}
 }
 
-// closeAll closes all portals, including WITH HOLD cursors. Only the active portal stays open.
+// closeAll closes all portals, including WITH HOLD cursors. Only the running portals stay open.
 func (set *portalSet) closeAll() {
 	for _, p := range set.byName {
-		if p != set.active {
+		if !set.isRunning(p) {
 			set.drop(p)
 		}
 	}

@@ -32,7 +32,7 @@ type statement struct {
 	fromSQL     bool                     // created by the SQL statement PREPARE or DECLARE
 	fullText    string                   // the PREPARE or DECLARE that contains text; empty if there is none
 	preparedAt  int64                    // creation time, for pg_prepared_statements
-	cursor      bool                     // true for the query of a DECLARE
+	cursor      bool                     // true for the query of a cursor
 	normal      plan.NormalizedStatement // cached result of normalized
 	// scope is set while a routine's statement is planned or executed.
 	scope *bind.RoutineScope
@@ -133,6 +133,9 @@ func (st *statement) setDescription(p *plan.Plan) {
 	}
 	st.declared = declared
 }
+
+// isDeclared reports whether the statement is the query of a DECLARE, whose rows are computed as they are fetched.
+func (st *statement) isDeclared() bool { return st.cursor && st.scope == nil }
 
 // source returns the full text that the client sent for the statement, including any PREPARE or DECLARE.
 func (st *statement) source() string {

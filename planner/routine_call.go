@@ -22,6 +22,8 @@ type callStack struct {
 	top   *routineHost // the innermost running routine; nil if there is none
 	cache routineCache
 	env   expr.Env // evaluates the expressions that need no execution
+
+	unnamedCursors int // the number of cursor names that were generated
 }
 
 // program is the parsed body of a routine, in any language.
@@ -78,6 +80,7 @@ func skipsCall(c *routine.Call) bool {
 func (cs *callStack) call(ctx context.Context, c *routine.Call, body func(program, *routineHost) error) error {
 	s, r := cs.s, c.Routine.Routine
 	h := &routineHost{s: s, plans: &cs.cache, trigger: c.Trigger, readOnly: r.Volatility != catalog.VolatileRoutine}
+	h.nonAtomic = c.NonAtomic && r.Language == "plpgsql" && !r.SecurityDefiner && len(r.Settings) == 0
 	if c.Trigger != nil {
 		c.Trigger.Schema = s.catalog.current().SchemaName(c.Trigger.Table.Schema)
 	}
@@ -101,8 +104,8 @@ func (cs *callStack) call(ctx context.Context, c *routine.Call, body func(progra
 	})
 }
 
-// do runs a DO block. If it fails, its changes are rolled back, so that the statement can be restarted.
-func (cs *callStack) do(ctx context.Context, d *ast.Do) error {
+// do runs a DO block. nonAtomic is as in routine.Call.
+func (cs *callStack) do(ctx context.Context, d *ast.Do, nonAtomic bool) error {
 	parsed := memory.Reservation{Account: cs.s.conn.Memory}
 	defer parsed.Release()
 	if err := parsed.Add(ctx, lexer.EstimateMemory(ctx, d.Source)); err != nil {
@@ -114,13 +117,13 @@ func (cs *callStack) do(ctx context.Context, d *ast.Do) error {
 	}
 	plans := newRoutineCache(cs.s.conn.Memory)
 	defer plans.clear()
-	h := &routineHost{s: cs.s, plans: &plans}
+	h := &routineHost{s: cs.s, plans: &plans, nonAtomic: nonAtomic}
 	cs.s.tx.ensure()
 	return cs.enter(ctx, h, func() error {
 		if err := block.Check(ctx, h.ResolveType); err != nil {
 			return err
 		}
-		return cs.s.inSubtransaction(func() error { return block.Run(ctx, h) })
+		return block.Run(ctx, h)
 	})
 }
 

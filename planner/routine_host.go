@@ -20,7 +20,9 @@ type routineHost struct {
 	plans    *routineCache
 	trigger  *routine.TriggerEvent // nil unless a trigger made the call
 	readOnly bool                  // the routine is not volatile
-	depth    int                   // the number of levels below this one
+	// nonAtomic is true if the routine may end the transaction.
+	nonAtomic bool
+	depth     int // the number of levels below this one
 
 	// fatal is the first error that the routine must not catch. The routine fails with it whatever its language
 	// returns, because the statements around it recognize a restart by the error's identity.

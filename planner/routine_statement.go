@@ -108,7 +108,10 @@ func (h *routineHost) executeDynamic(ctx context.Context, src *routine.Statement
 		if statements[i], err = parseNested(ctx, t.SQL); err != nil {
 			return nil, err
 		}
+		statements[i].cursor = src.Cursor
 	}
+	defer func(nonAtomic bool) { h.nonAtomic = nonAtomic }(h.nonAtomic)
+	h.nonAtomic = false
 	result := &routine.Result{Rows: &staticResult{}}
 	for _, st := range statements {
 		result.Close()
@@ -135,7 +138,7 @@ func parseNested(ctx context.Context, text string) (*statement, error) {
 		return nil, pgerror.New(pgerror.SyntaxError, "syntax error at end of input")
 	case *ast.Begin, *ast.Commit, *ast.Rollback, *ast.Savepoint, *ast.Release, *ast.RollbackTo:
 		return nil, pgerror.NotSupported("transaction control in a function, procedure or DO block")
-	case *ast.Copy, *ast.DeclareCursor, *ast.Fetch:
+	case *ast.Copy, *ast.DeclareCursor:
 		return nil, pgerror.NotSupported("%s in a function, procedure or DO block", commandName(st))
 	}
 	return st, nil
@@ -175,6 +178,7 @@ func (h *routineHost) prepare(ctx context.Context, src *routine.Statement, prefi
 		if err != nil {
 			return nil, err
 		}
+		st.cursor = src.Cursor
 		cached = newCachedStatement(st, h.trigger)
 	}
 	if !bind.BindsAtExecution(cached.tree) {
@@ -196,7 +200,7 @@ func (h *routineHost) run(ctx context.Context, prepared *statement, scope *bind.
 	h.steps.Yield()
 	st := *prepared // a recursive call may replan the original
 	st.scope = scopeFor(st.tree, scope)
-	r := &statementRun{s: h.s, st: &st}
+	r := &statementRun{s: h.s, st: &st, nonAtomic: h.nonAtomic && len(h.s.tx.savepoints) == 0}
 	defer func() {
 		r.close()
 		h.s.frame.effects.merge(&r.effects)
@@ -208,12 +212,17 @@ func (h *routineHost) run(ctx context.Context, prepared *statement, scope *bind.
 	var rows *execute.RowBuffer
 	if r.columns != nil {
 		rows = execute.NewRowBuffer(ctx, h.s.settings.derived.execution)
-		result.Rows = rows
+		if result.Rows = rows; st.cursor {
+			result.Rows = &cursorRows{RowBuffer: rows, text: st.text, plan: r.plan, columns: r.columns}
+		}
 	}
 	for maxRows <= 0 || r.rowCount < maxRows || r.plan == nil || !r.plan.ReadOnly {
 		row, ok, err := r.next(ctx)
 		if ok && rows != nil {
-			err = rows.Add(ctx, row[:len(r.columns)])
+			if !st.cursor { // a cursor's rows have extra key columns at the end
+				row = row[:len(r.columns)]
+			}
+			err = rows.Add(ctx, row)
 		}
 		if err != nil {
 			result.Close()

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 
-	"github.com/ssmr/ssmr/planner/ast"
 	"github.com/ssmr/ssmr/planner/execute"
 	"github.com/ssmr/ssmr/planner/execute/routing"
 )
@@ -28,7 +27,7 @@ func (r *statementRun) chooseTransaction(runsRoutines bool) {
 // finishOwnTxn commits the statement's own transaction if the attempt has succeeded. err is the attempt's error. A
 // conflict becomes a request to restart the statement.
 func (r *statementRun) finishOwnTxn(ctx context.Context, err error) error {
-	s, txn := r.s, r.s.tx.txn
+	s, txn := r.s, r.s.tx.ensure() // a procedure may have ended the original one
 	if errors.Is(err, routing.ErrRestart) && !txn.Failed() {
 		return err // keep the transaction, which may have kept locks for the next attempt
 	}
@@ -62,15 +61,6 @@ func (r *statementRun) endOwnTxn() {
 	r.s.tx.txn.Rollback()
 	r.s.tx.txn, r.ownsTxn, r.joined = nil, false, false
 	r.effects.notified = false // the notifications ended with the transaction
-}
-
-// do executes DO. In a transaction it is one replay step, like any other statement.
-func (r *statementRun) do(ctx context.Context, d *ast.Do) error {
-	frame := &r.s.frame
-	outer := frame.effects
-	frame.effects, r.joined = &r.effects, true
-	defer func() { frame.effects = outer }()
-	return r.s.routines.do(ctx, d)
 }
 
 // subtransaction names the savepoints of exception blocks. The NUL byte prevents clients from using the same name.

@@ -77,6 +77,7 @@ type statementRun struct {
 	currentRow  []datum.Datum       // the row that next returned last; nil if not positioned on a row
 	joined      bool                // the statement is part of a multi-statement transaction
 	ownsTxn     bool                // the session's transaction belongs to this statement alone; see chooseTransaction
+	nonAtomic   bool                // a routine that may end the transaction runs the statement directly
 	replayed    bool                // this run is part of a transaction replay
 	checksum    rowChecksum         // covers the returned rows if joined is true
 
@@ -206,7 +207,7 @@ func (r *statementRun) startOnce(ctx context.Context) error {
 		copied.ReadCommitted = true
 		settings = &copied
 	}
-	if r.st.cursor {
+	if r.st.isDeclared() {
 		copied := *settings
 		copied.Cursor, copied.SnapshotAtStart = true, len(p.Tables) > 0 && p.ReadsAfterFirstRow() && lockOf(p) == nil
 		settings = &copied
@@ -227,6 +228,9 @@ func (r *statementRun) startOnce(ctx context.Context) error {
 		return r.input.addErrorContext(env, shiftErrorPosition(err, r.st.offset))
 	}
 	r.result, r.execution, r.plan, r.columns = x, x, p, p.Columns
+	if p.Procedure != nil {
+		return r.callProcedure(ctx)
+	}
 	if joined && projectsAfterLimit(p) {
 		r.result = &prefetchResult{statementResult: x}
 	}
@@ -236,6 +240,9 @@ func (r *statementRun) startOnce(ctx context.Context) error {
 // prepareRestart decides whether the statement is restarted after err. If so, it prepares the next attempt and
 // returns nil. Otherwise it returns the error to report to the client.
 func (r *statementRun) prepareRestart(ctx context.Context, err error) error {
+	if r.effects.endedTransaction {
+		return errAfterTransactionEnd(err)
+	}
 	if r.s.routines.readOnly() { // another attempt would read the same snapshot, so the calling statement is restarted
 		return err
 	}

@@ -25,7 +25,7 @@ var formatSamples = map[string][]string{
 	"inet": {"10.0.0.1/8", "::1"}, "cidr": {"10.0.0.0/8"}, "macaddr": {"00:01:02:03:04:ff"},
 	"bit": {"101"}, "varbit": {"", "0100000001"}, "tid": {"(1,2)"}, "xid": {"7"}, "cid": {"8"},
 	"int2vector": {"1 2"}, "oidvector": {"1 2"}, "regclass": {"16384"}, "regtype": {"23"},
-	"tsvector": {"", "a b:1,2A"}, "tsquery": {"", "a:*B & !b | c <2> d"}, "regconfig": {"simple", "english"},
+	"tsvector": {"", "a b:1,2A"}, "tsquery": {"", "a:*B & !b | c <2> d"}, "regconfig": {"simple", "english"}, "refcursor": {"a"},
 	"_int4": {"{}", "{1,NULL}", "[0:1][2:3]={{1,2},{3,4}}"}, "_text": {`{a,""}`},
 }
 

@@ -191,7 +191,7 @@ func parseText(s string, t Type, f *Format) (Datum, error) {
 		}
 		d := numericOf(x)
 		return d, f.reserve(d.x.bytes())
-	case Text.OID, Varchar.OID, Char.OID, Name.OID, Unknown.OID, Void.OID:
+	case Text.OID, Varchar.OID, Char.OID, Name.OID, Unknown.OID, Void.OID, RefCursor.OID:
 		return NewText(s), CheckTextMetered(s, f.meter())
 	case CIText.OID:
 		return NewCIText(s), CheckTextMetered(s, f.meter())

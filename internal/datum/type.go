@@ -47,6 +47,7 @@ var (
 	Varbit      = Type{1562, -1} // bit varying
 	JSONPath    = Type{4072, -1}
 	Record      = Type{2249, -1} // row values
+	RefCursor   = Type{1790, -1} // the name of a cursor
 
 	// The types used by the system catalogs. QuotedChar is the one-byte type "char".
 	QuotedChar   = Type{18, -1}
@@ -202,6 +203,9 @@ var types = [...]typeInfo{
 	{3735, 3734, 0, KindArray, -1, "_regconfig", "regconfig[]"},
 	{3770, 3769, 0, KindArray, -1, "_regdictionary", "regdictionary[]"},
 
+	{1790, 0, 2201, KindText, -1, "refcursor", "refcursor"},
+	{2201, 1790, 0, KindArray, -1, "_refcursor", "refcursor[]"},
+
 	{oidCIText, 0, oidCITextArray, KindCIText, -1, "citext", "citext"},
 	{oidCITextArray, oidCIText, 0, KindArray, -1, "_citext", "citext[]"},
 }
@@ -217,7 +221,7 @@ var typeIndex = [4200]uint8{
 	1002: 61, 1008: 62, 1011: 63, 1012: 64, 1034: 65, 2207: 66, 2208: 67, 2209: 68, 2210: 69, 2211: 70,
 	4090: 71, 4097: 72, 4192: 73, 650: 74, 829: 75, 869: 76, 651: 77, 1040: 78, 1041: 79,
 	1560: 80, 1562: 81, 1561: 82, 1563: 83, 1266: 84, 1270: 85, 4072: 86, 4073: 87, 2249: 88, 2287: 89, 27: 90, 1010: 91,
-	3614: 92, 3615: 93, 3734: 94, 3769: 95, 3643: 96, 3645: 97, 3735: 98, 3770: 99,
+	3614: 92, 3615: 93, 3734: 94, 3769: 95, 3643: 96, 3645: 97, 3735: 98, 3770: 99, 1790: 100, 2201: 101,
 }
 
 // infoOf returns the description of a type, or nil if the OID is not supported.

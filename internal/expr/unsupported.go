@@ -39,7 +39,6 @@ var unsupportedFeatures = []struct{ what, types, functions string }{
 		pg_ls_dir pg_ls_logdir pg_ls_tmpdir pg_ls_waldir pg_stat_file pg_tablespace_databases`},
 	{"monetary types", "money", "cash_words money"},
 	{"8-byte MAC addresses", "macaddr8", "macaddr8 macaddr8_set7bit"},
-	{"cursor references", "refcursor", ""},
 	{"transaction ID and snapshot types", "xid8 pg_snapshot txid_snapshot", `
 		pg_current_snapshot pg_current_xact_id pg_current_xact_id_if_assigned pg_snapshot_xip pg_snapshot_xmax
 		pg_snapshot_xmin pg_visible_in_snapshot pg_xact_commit_timestamp pg_xact_status txid_current_snapshot

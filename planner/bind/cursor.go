@@ -38,9 +38,15 @@ func (w *writeTarget) currentOfCondition(c *ast.CurrentOf) (x expr.Expr, err err
 	}
 	text := func(s string) expr.Expr { return expr.NewConst(datum.NewText(s), datum.Text) }
 	number := func(n int64) expr.Expr { return expr.NewConst(datum.NewInt(n), datum.Int8) }
+	cursor := text(c.Cursor)
+	if m := w.binder.exprs.findVariable([]string{c.Cursor}); m != nil && m.Type.Is(datum.RefCursor) {
+		if cursor, err = expr.Coerce(w.binder.exprs.variableParam(&m.Variable), datum.Text, expr.Explicit); err != nil {
+			return nil, err
+		}
+	}
 	for i, k := range w.table.OwnKey() {
 		col := &w.table.Columns[k]
-		value := mustFunction("cursor_key", text(c.Cursor), text(w.table.Name), number(int64(w.table.OID)), number(int64(i)),
+		value := mustFunction("cursor_key", cursor, text(w.table.Name), number(int64(w.table.OID)), number(int64(i)),
 			expr.NewConst(datum.Null, col.Type))
 		same, err := expr.NewOperator("=", expr.NewColumn(w.base+k, col.Type, col.Name), value)
 		if err == nil && x != nil {

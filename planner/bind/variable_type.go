@@ -1,21 +1,33 @@
 package bind
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/planner/ast"
+	"github.com/ssmr/ssmr/planner/plan"
 	"github.com/ssmr/ssmr/planner/routine"
 )
 
 // VariableType resolves the declared type of a routine's variable.
 func (r *Resolver) VariableType(n ast.VariableType) (routine.Type, error) {
-	if n.Of == nil {
-		t, domain, err := r.TypeOrDomain(n.Name)
-		return r.declaredType(t, domain), err
+	if n.Of != nil {
+		return r.copiedType(n)
 	}
+	t, domain, err := r.TypeOrDomain(n.Name)
+	if err != nil && len(n.Name.Bounds) == 0 {
+		if found, err := r.Lookup(ast.TableName{Schema: n.Name.Schema, Name: n.Name.Name}); err == nil && found.Virtual != nil {
+			return virtualRowType(found.Virtual), nil
+		}
+	}
+	return r.declaredType(t, domain), err
+}
+
+// copiedType resolves relation%ROWTYPE or relation.column%TYPE. The relation may also be a composite type.
+func (r *Resolver) copiedType(n ast.VariableType) (routine.Type, error) {
 	parts := n.Of
 	if !n.Row {
 		parts = parts[:len(parts)-1]
@@ -27,27 +39,34 @@ func (r *Resolver) VariableType(n ast.VariableType) (routine.Type, error) {
 	if len(parts) == 2 {
 		name.Schema = parts[0]
 	}
-	found, err := r.Lookup(name)
-	if err != nil {
-		return routine.Type{}, err
-	}
-	if n.Row && found.Table != nil {
-		return r.declaredType(found.Table.RowType(), nil), nil
-	}
-	row := &datum.RowType{}
-	for _, c := range columnsOf(found) {
-		switch {
-		case c.Dropped || c.Hidden || c.GroupCopy:
-		case n.Row:
-			row.Names, row.Types = append(row.Names, c.Name), append(row.Types, c.Type)
-		case c.Name == n.Of[len(parts)]:
-			return r.declaredType(c.Type, c.Domain), nil
+	var row routine.Type
+	switch found, err := r.Lookup(name); {
+	case err != nil:
+		d := r.NamedType(ast.TypeName{Schema: name.Schema, Name: name.Name})
+		if d == nil || d.Composite == nil {
+			return row, err
 		}
+		row = r.declaredType(datum.Type{OID: uint32(d.OID), Mod: -1}, nil)
+	case found.Table != nil:
+		row = r.declaredType(found.Table.RowType(), nil)
+	default:
+		row = virtualRowType(found.Virtual)
 	}
-	if !n.Row {
-		return routine.Type{}, pgerror.New(pgerror.UndefinedColumn, "column \"%s\" of relation \"%s\" does not exist", n.Of[len(parts)], name.Name)
+	if n.Row {
+		return row, nil
 	}
-	return routine.Type{TypeRef: catalog.TypeRef{Type: datum.Record}, Fields: row}, nil
+	column := n.Of[len(parts)]
+	i := -1
+	if row.Fields != nil {
+		i = slices.Index(row.Fields.Names, column)
+	}
+	if i < 0 {
+		return routine.Type{}, pgerror.New(pgerror.UndefinedColumn, "column \"%s\" of relation \"%s\" does not exist", column, name.Name)
+	}
+	if fields, ok := r.config.Catalog.Fields(row.Type); ok {
+		return r.declaredType(fields[i].Type, fields[i].Domain), nil
+	}
+	return r.declaredType(row.Fields.Types[i], nil), nil
 }
 
 func (r *Resolver) declaredType(t datum.Type, domain *catalog.ColumnDomain) routine.Type {
@@ -61,13 +80,13 @@ func (r *Resolver) declaredType(t datum.Type, domain *catalog.ColumnDomain) rout
 	return routine.Type{TypeRef: ref}
 }
 
-func columnsOf(r ResolvedRelation) []catalog.Column {
-	if r.Table != nil {
-		return r.Table.Columns
+// virtualRowType returns the row type of a system relation. It is a record, because such a relation has no named type.
+func virtualRowType(t *plan.VirtualTable) routine.Type {
+	row := &datum.RowType{}
+	for _, c := range t.Columns {
+		if !c.Hidden {
+			row.Names, row.Types = append(row.Names, c.Name), append(row.Types, c.Type)
+		}
 	}
-	var columns []catalog.Column
-	for _, c := range r.Virtual.Columns {
-		columns = append(columns, catalog.Column{Name: c.Name, Type: c.Type, Hidden: c.Hidden})
-	}
-	return columns
+	return routine.Type{TypeRef: catalog.TypeRef{Type: datum.Record}, Fields: row}
 }

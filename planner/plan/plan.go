@@ -71,6 +71,9 @@ type Plan struct {
 	Routines RoutineUse
 	// Variables describes each of Params if the statement is part of a routine.
 	Variables []Variable
+	// Procedure is set for CALL. Root then computes one row with its arguments, and the session calls it. Columns
+	// describes its output arguments.
+	Procedure *expr.RoutineCall
 	// OutputArgs is set for CALL. For each of Columns, it holds the index of the argument that the statement wrote for
 	// that parameter, or -1 if the parameter has its default.
 	OutputArgs []int

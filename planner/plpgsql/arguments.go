@@ -30,7 +30,7 @@ var triggerVariables = [...]variable{
 }
 
 func triggerValues(e *routine.TriggerEvent) [len(triggerVariables)]routine.Value {
-	row := typeOf(datum.Record)
+	row := typeOf(e.Table.RowType())
 	row.Fields = e.RowType
 	name := func(s string) routine.Value { return routine.ValueOf(datum.NewText(s), datum.Name) }
 	var argv datum.Datum

@@ -169,7 +169,8 @@ func (f *frame) convert(v routine.Value, to routine.Type) (routine.Value, error)
 		return v, nil
 	case v.Datum.IsNull() && to.Domain == 0:
 		return routine.Value{Type: to}, nil
-	case columns == nil && to.Domain == 0 && v.Type.Type.Is(to.Type) && (to.Type.Mod < 0 || v.Type.Type == to.Type):
+	case columns == nil && to.Domain == 0 && (v.Type.Type == to.Type || v.Type.Type.WithMod(-1) == to.Type && !to.Type.Is(datum.Char)),
+		columns != nil && columns == to.Fields && f.prog.kind == triggerFunction && columns == f.result.typ.Fields: // NEW is checked when it is written
 		return routine.Value{Datum: v.Datum, Type: to}, nil
 	}
 	d, err := f.host.Assign(f.ctx, v, to)
@@ -223,7 +224,7 @@ func (f *frame) replaceElements(name string, whole routine.Value, path []selecto
 	case !isArray || isSlice:
 		partType = t
 	}
-	indexes, err := f.indexes(path[0])
+	indexes, err := f.indexes(path[0], isArray)
 	if err != nil {
 		return v, err
 	}
@@ -247,7 +248,7 @@ func (f *frame) replaceElements(name string, whole routine.Value, path []selecto
 }
 
 // indexes evaluates subscripts. For a slice it returns pairs of bounds, in which an omitted bound is nil.
-func (f *frame) indexes(s selector) (list []expr.Expr, err error) {
+func (f *frame) indexes(s selector, ofArray bool) (list []expr.Expr, err error) {
 	for _, x := range s.subscripts {
 		bounds := []*sqlText{x.upper}
 		if x.hasColon {
@@ -261,6 +262,9 @@ func (f *frame) indexes(s selector) (list []expr.Expr, err error) {
 				continue
 			}
 			v, err := f.evaluate(bound)
+			if err == nil && ofArray {
+				v, err = f.convert(v, typeOf(datum.Int4))
+			}
 			if err != nil {
 				return nil, err
 			}

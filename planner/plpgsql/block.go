@@ -107,11 +107,14 @@ func (p *parser) dataType(v *variable, terminators ...string) {
 		return
 	}
 	p.i = start
+	if p.at("pg_catalog") && p.is(1, ".") && p.is(2, "record", "refcursor") {
+		p.expect("pg_catalog", ".")
+	}
 	switch alone := p.is(1, terminators...); {
 	case alone && p.accept("record"):
 		v.typ = typeOf(datum.Record)
 	case alone && p.accept("refcursor"):
-		v.typ, v.isCursor = typeOf(datum.Text), true
+		v.typ, v.isCursor = typeOf(datum.RefCursor), true
 	default:
 		if p.skipTo("statement", terminators...); p.i == start {
 			p.errorNear("missing data type declaration")
@@ -159,7 +162,6 @@ func (b *block) execute(f *frame) (j *jump, err error) {
 func (b *block) executeProtected(f *frame) (*jump, error) {
 	var j *jump
 	var failure error
-	opened := f.cursors.opened
 	f.place = place{line: b.line, text: "during statement block entry"}
 	caught, err := f.host.Protect(f.ctx, func() error {
 		j, failure = f.executeAll(b.body)
@@ -171,7 +173,6 @@ func (b *block) executeProtected(f *frame) (*jump, error) {
 	if err != nil || caught == nil {
 		return j, err
 	}
-	f.cursors.closeSince(opened)
 	i := slices.IndexFunc(b.handlers, func(h handler) bool { return h.catches(caught.Code) })
 	switch {
 	case i < 0 && failure != nil:
@@ -208,7 +209,7 @@ func (f *frame) initialize(slot int) error {
 	v, null := f.prog.variables[slot], routine.Value{Type: f.vars.slots[slot].declared}
 	switch {
 	case v.bound != nil:
-		return f.store(slot, textValue(v.name))
+		return f.store(slot, cursorValue(v.name))
 	case v.initial != nil:
 		value, err := f.evaluate(v.initial)
 		if err != nil {

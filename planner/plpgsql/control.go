@@ -131,11 +131,17 @@ func (e *exit) execute(f *frame) (*jump, error) {
 }
 
 // transactionEnd is COMMIT or ROLLBACK.
-type transactionEnd string
+type transactionEnd struct{ commit, chain bool }
+
+func (p *parser) transactionEnd(commit bool) transactionEnd {
+	t := transactionEnd{commit: commit}
+	if p.accept("and") {
+		t.chain = !p.accept("no")
+		p.expect("chain")
+	}
+	return t
+}
 
 func (t transactionEnd) execute(f *frame) (*jump, error) {
-	if f.prog.kind == procedure || f.prog.kind == inlineBlock {
-		return nil, pgerror.NotSupported("%s in a procedure or DO block", string(t))
-	}
-	return nil, pgerror.New(invalidTransactionTermination, "invalid transaction termination")
+	return nil, f.host.EndTransaction(f.ctx, t.commit, t.chain)
 }

@@ -1,62 +1,47 @@
 package plpgsql
 
 import (
+	"cmp"
 	"slices"
-	"strconv"
 
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/planner/ast"
 	"github.com/ssmr/ssmr/planner/routine"
 )
 
-const (
-	maxCursors    = 1000 // that are open in one call
-	maxCursorArgs = 100
-)
+const maxCursorArgs = 100
 
 // boundCursor is the query in the declaration of a cursor variable.
 type boundCursor struct {
-	args  []int // slots
-	query query
+	args   []int // slots
+	query  query
+	scroll bool
 }
 
-// cursorSet holds the open cursors of a call. A cursor variable holds the name of one of them.
-type cursorSet struct {
-	byName map[string]cursor
-	opened int // the number of cursors that were ever opened
+// cursorValue returns the value of a cursor variable, which is the name of one of the session's cursors.
+func cursorValue(name string) routine.Value {
+	return routine.ValueOf(datum.NewText(name), datum.RefCursor)
 }
 
-type cursor struct {
-	rows   *routine.Result
-	number int
-}
-
-// closeSince closes the cursors that were opened after s.opened had the given value.
-func (s *cursorSet) closeSince(opened int) {
-	for name, c := range s.byName {
-		if c.number > opened {
-			s.close(name)
-		}
-	}
-}
-
-func (s *cursorSet) closeAll() { s.closeSince(0) }
-
-func (s *cursorSet) close(name string) {
-	closeResult(s.byName[name].rows)
-	delete(s.byName, name)
-}
-
-// scrollOption parses an optional [NO] SCROLL. It has no effect, because FETCH rejects other directions than NEXT.
-func (p *parser) scrollOption() {
-	if p.accept("no") || p.at("scroll") {
+// scrollOption parses an optional [NO] SCROLL.
+func (p *parser) scrollOption() (scroll bool) {
+	if p.accept("no") {
 		p.expect("scroll")
+		return false
 	}
+	return p.accept("scroll")
+}
+
+// cursorQuery parses the query of a cursor, up to the semicolon.
+func (p *parser) cursorQuery() query {
+	q := p.query(";")
+	q.cursor, q.iterated, q.text.Cursor = true, true, !q.dynamic
+	return q
 }
 
 func (p *parser) cursorDeclaration(v *variable) {
-	v.typ, v.isCursor, v.bound = typeOf(datum.Text), true, &boundCursor{}
-	p.scrollOption()
+	v.typ, v.isCursor, v.bound = typeOf(datum.RefCursor), true, &boundCursor{scroll: p.scrollOption()}
 	p.expect("cursor")
 	outer := p.scope
 	p.scope = outer.nested(v.name, false)
@@ -72,7 +57,7 @@ func (p *parser) cursorDeclaration(v *variable) {
 		p.expect(")")
 	}
 	p.expectOneOf("for", "is")
-	v.bound.query.text = p.sqlStatement(";")
+	v.bound.query = p.cursorQuery()
 	p.scope = outer
 }
 
@@ -88,9 +73,10 @@ func (p *parser) cursorVariable() int {
 
 // openCursor is OPEN.
 type openCursor struct {
-	slot  int
-	args  []assignment
-	query query
+	slot    int
+	args    []assignment
+	query   query
+	options routine.Cursor
 }
 
 func (p *parser) open() *openCursor {
@@ -98,15 +84,15 @@ func (p *parser) open() *openCursor {
 	if p.prog.variables[slot].bound != nil {
 		return p.openBound(slot)
 	}
-	p.scrollOption()
+	options := routine.Cursor{Scroll: p.scrollOption()}
 	p.expect("for")
-	return &openCursor{slot: slot, query: p.query(";")}
+	return &openCursor{slot: slot, query: p.cursorQuery(), options: options}
 }
 
 // openBound parses the arguments of a bound cursor.
 func (p *parser) openBound(slot int) *openCursor {
 	v := p.prog.variables[slot]
-	o, params := &openCursor{slot: slot, query: v.bound.query}, v.bound.args
+	o, params := &openCursor{slot: slot, query: v.bound.query, options: routine.Cursor{Scroll: v.bound.scroll}}, v.bound.args
 	switch given := p.accept("("); {
 	case given && len(params) == 0:
 		p.reject(pgerror.SyntaxError, "cursor %q has no arguments", v.name)
@@ -141,80 +127,122 @@ func (p *parser) openBound(slot int) *openCursor {
 }
 
 func (o *openCursor) execute(f *frame) (*jump, error) {
-	s, current := &f.cursors, f.vars.Value(o.slot).Datum
-	name := "<unnamed portal " + strconv.Itoa(s.opened+1) + ">"
-	if !current.IsNull() {
-		name = current.Text()
-	}
-	if _, inUse := s.byName[name]; inUse {
-		return nil, pgerror.New(pgerror.DuplicateCursor, "cursor %q already in use", name)
-	}
-	if len(s.byName) >= maxCursors {
-		return nil, pgerror.New(pgerror.ProgramLimitExceeded, "a PL/pgSQL call can have at most %d open cursors", maxCursors)
-	}
+	_, err := o.open(f)
+	return nil, err
+}
+
+// open opens the cursor and returns its name.
+func (o *openCursor) open(f *frame) (string, error) {
 	for i := range o.args {
 		if err := f.resolveType(o.args[i].target.slot); err != nil {
-			return nil, err
+			return "", err
 		}
 		if _, err := o.args[i].execute(f); err != nil {
-			return nil, err
+			return "", err
 		}
 	}
-	r, err := f.openRows(&o.query)
+	rows, err := f.openRows(&o.query)
 	if err != nil {
-		return nil, err
+		return "", err
 	}
-	if s.opened++; s.byName == nil {
-		s.byName = map[string]cursor{}
+	options := o.options
+	if name := f.vars.Value(o.slot).Datum; !name.IsNull() {
+		options.Name = name.Text()
 	}
-	s.byName[name] = cursor{r, s.opened}
-	return nil, f.store(o.slot, textValue(name))
+	name, err := f.host.OpenCursor(f.ctx, options, rows)
+	if err != nil {
+		return "", err
+	}
+	return name, f.store(o.slot, cursorValue(name))
 }
 
-// cursorRows returns the remaining rows of the cursor that a variable names.
-func (f *frame) cursorRows(slot int) (*routine.Result, error) {
+// cursorName returns the value of a cursor variable.
+func (f *frame) cursorName(slot int) (string, error) {
 	name := f.vars.Value(slot).Datum
 	if name.IsNull() {
-		return nil, pgerror.New(pgerror.NullValueNotAllowed, "cursor variable %q is null", f.prog.variables[slot].name)
+		return "", pgerror.New(pgerror.NullValueNotAllowed, "cursor variable %q is null", f.prog.variables[slot].name)
 	}
-	c, ok := f.cursors.byName[name.Text()]
-	if !ok {
-		return nil, pgerror.New(pgerror.InvalidCursorName, "cursor %q does not exist", name.Text())
-	}
-	return c.rows, nil
+	return name.Text(), nil
 }
 
-// fetch is FETCH, or MOVE if it has no targets.
+// fetch is FETCH or MOVE.
 type fetch struct {
+	ast.Fetch
+	count   *sqlText // replaces Count if it is not nil
 	slot    int
 	targets []target
 }
 
-func (p *parser) fetch(hasTargets bool) *fetch {
-	if p.accept("next", "forward") && !p.at("from", "in") || !p.accept("from", "in") && !p.is(1, "into", ";", ".") {
-		p.fail(pgerror.NotSupported("moving a PL/pgSQL cursor other than to the next row"))
+func (p *parser) fetch(move bool) *fetch {
+	s := &fetch{Fetch: ast.Fetch{Move: move, Count: 1}}
+	start := p.i
+	_, startsWithCursor := p.tryVariable()
+	if p.i = start; !startsWithCursor && !p.accept("from", "in") {
+		if several := p.direction(s); several && !move {
+			p.reject(pgerror.FeatureNotSupported, "FETCH statement cannot return multiple rows")
+		}
+		if !p.accept("from", "in") {
+			p.errorNear("expected FROM or IN")
+		}
 	}
-	s := &fetch{slot: p.cursorVariable()}
-	if hasTargets {
+	if s.slot = p.cursorVariable(); !move {
 		p.expect("into")
 		s.targets = p.targets()
 	}
 	return s
 }
 
-func (s *fetch) execute(f *frame) (*jump, error) {
-	r, err := f.cursorRows(s.slot)
+// direction parses the direction of FETCH or MOVE, and reports whether it can cover several rows.
+func (p *parser) direction(s *fetch) (several bool) {
+	switch {
+	case p.accept("next"):
+	case p.accept("prior"):
+		s.Direction = ast.Backward
+	case p.accept("first"):
+		s.Direction = ast.Absolute
+	case p.accept("last"):
+		s.Direction, s.Count = ast.Absolute, -1
+	case p.accept("absolute"):
+		s.Direction, s.count = ast.Absolute, p.expression("from", "in")
+	case p.accept("relative"):
+		s.Direction, s.count = ast.Relative, p.expression("from", "in")
+	default:
+		if !p.accept("forward") && p.accept("backward") {
+			s.Direction = ast.Backward
+		}
+		if s.All = p.accept("all"); !s.All && !p.at("from", "in") {
+			s.count = p.expression("from", "in")
+		}
+		return s.All || s.count != nil
+	}
+	return false
+}
+
+func (s *fetch) execute(f *frame) (_ *jump, err error) {
+	request := s.Fetch
+	if request.Cursor, err = f.cursorName(s.slot); err != nil {
+		return nil, err
+	}
+	if s.count != nil {
+		n, err := f.evaluateAs(s.count, datum.Int4)
+		if err != nil {
+			return nil, err
+		}
+		if n.IsNull() {
+			return nil, pgerror.New(pgerror.NullValueNotAllowed, "relative or absolute cursor position is null")
+		}
+		request.Count = n.Int()
+	}
+	r, err := f.host.Fetch(f.ctx, &request)
 	if err != nil {
 		return nil, err
 	}
-	row, ok, err := r.Next(f.ctx)
+	f.rowCount = r.RowCount
+	f.setFound(r.RowCount > 0)
+	row, _, err := r.Next(f.ctx)
 	if err != nil {
 		return nil, err
 	}
-	if f.rowCount = 0; ok {
-		f.rowCount = 1
-	}
-	f.setFound(ok)
 	return nil, f.assignRow(s.targets, r.Columns, row)
 }
 
@@ -222,12 +250,11 @@ func (s *fetch) execute(f *frame) (*jump, error) {
 type closeCursor int
 
 func (slot closeCursor) execute(f *frame) (*jump, error) {
-	if _, err := f.cursorRows(int(slot)); err != nil {
+	name, err := f.cursorName(int(slot))
+	if err != nil {
 		return nil, err
 	}
-	name := f.vars.Value(int(slot)).Datum
-	f.cursors.close(name.Text())
-	return nil, nil
+	return nil, f.host.CloseCursor(name)
 }
 
 // cursorLoop is FOR record IN cursor.
@@ -243,19 +270,21 @@ func (p *parser) cursorLoop(label, name string, slot int) *cursorLoop {
 		return nil
 	}
 	l := &cursorLoop{open: p.openBound(slot)}
+	l.open.options.Pinned = true
 	p.expect("loop")
 	l.loop, l.record = p.loopBody(label, &variable{name: name})
 	return l
 }
 
-func (l *cursorLoop) execute(f *frame) (*jump, error) {
-	if _, err := l.open.execute(f); err != nil {
-		return nil, err
-	}
-	f.vars.slots[l.record].declared = typeOf(datum.Record)
-	j, err := l.overRows(f, []target{{slot: l.record}}, func() (*routine.Result, error) { return f.cursorRows(l.open.slot) })
+func (l *cursorLoop) execute(f *frame) (j *jump, err error) {
+	name, err := l.open.open(f)
 	if err == nil {
-		_, err = closeCursor(l.open.slot).execute(f)
+		f.vars.slots[l.record].declared = typeOf(datum.Record)
+		next := &ast.Fetch{Cursor: name, Count: 1}
+		j, err = l.overRows(f, []target{{slot: l.record}}, func() (*routine.Result, error) { return f.host.Fetch(f.ctx, next) })
+	}
+	if name != "" {
+		err = cmp.Or(err, f.host.CloseCursor(name))
 	}
 	return j, err
 }

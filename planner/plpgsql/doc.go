@@ -9,7 +9,7 @@
 // the plan. Values are never pasted into SQL.
 //
 // A Program does not depend on the catalog: declared types are resolved during each call. A frame holds the variables
-// and cursors of one call.
+// of one call. Cursors belong to the session, and a cursor variable holds only a name.
 //
 // # Errors
 //
@@ -25,6 +25,5 @@
 //
 // # Differences from PostgreSQL
 //
-// A query runs to completion before its first row is used. Cursors belong to the call that opened them, and only
-// move forward. COMMIT and ROLLBACK are rejected.
+// A query runs to completion before its first row is used, even the query of a cursor.
 package plpgsql

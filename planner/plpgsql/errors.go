@@ -9,17 +9,16 @@ import (
 
 // The SQLSTATEs that only procedural code raises.
 const (
-	noActiveHandler               = "0Z002"
-	caseNotFound                  = "20000"
-	errorInAssignment             = "22005"
-	invalidTransactionTermination = "2D000"
-	noReturnStatement             = "2F005"
-	invalidFunctionDefinition     = "42P13"
-	statementTooComplex           = "54001"
-	raiseException                = "P0001"
-	noDataFound                   = "P0002"
-	tooManyRows                   = "P0003"
-	assertFailure                 = "P0004"
+	noActiveHandler           = "0Z002"
+	caseNotFound              = "20000"
+	errorInAssignment         = "22005"
+	noReturnStatement         = "2F005"
+	invalidFunctionDefinition = "42P13"
+	statementTooComplex       = "54001"
+	raiseException            = "P0001"
+	noDataFound               = "P0002"
+	tooManyRows               = "P0003"
+	assertFailure             = "P0004"
 )
 
 // maxContextBytes is the length at which a CONTEXT stops growing, and at which the SQL in one line is cut.

@@ -19,7 +19,6 @@ type frame struct {
 	caller *frame // the nearest PL/pgSQL call further up the stack, or nil
 
 	vars     variables
-	cursors  cursorSet
 	result   result
 	rowCount int64 // for GET DIAGNOSTICS
 	depth    int   // of nested statements, including those of the callers

@@ -1,6 +1,7 @@
 package plpgsql
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -9,6 +10,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/planner/ast"
 	"github.com/ssmr/ssmr/planner/routine"
 )
 
@@ -23,6 +25,7 @@ type fakeHost struct {
 	steps    int
 	reserved int64
 	open     int // results that are not closed
+	cursors  map[string]*routine.Result
 	recurse  func(ctx context.Context) error
 }
 
@@ -99,6 +102,34 @@ func (c *counter) Next(context.Context) ([]datum.Datum, bool, error) {
 }
 
 func (c *counter) Close() { c.h.open-- }
+
+func (h *fakeHost) OpenCursor(_ context.Context, c routine.Cursor, rows *routine.Result) (string, error) {
+	rows.Close() // the host owns the rows now, and a counter still works
+	if h.cursors == nil {
+		h.cursors = map[string]*routine.Result{}
+	}
+	name := cmp.Or(c.Name, "unnamed")
+	h.cursors[name] = rows
+	return name, nil
+}
+
+// Fetch always advances by one row.
+func (h *fakeHost) Fetch(_ context.Context, f *ast.Fetch) (*routine.Result, error) {
+	if rows := h.cursors[f.Cursor]; rows != nil {
+		return rows, nil
+	}
+	return nil, pgerror.New(pgerror.InvalidCursorName, "cursor %q does not exist", f.Cursor)
+}
+
+func (h *fakeHost) CloseCursor(name string) error {
+	delete(h.cursors, name)
+	return nil
+}
+
+func (h *fakeHost) EndTransaction(_ context.Context, commit, chain bool) error {
+	h.notices = append(h.notices, fmt.Sprintf("commit=%t chain=%t", commit, chain))
+	return nil
+}
 
 func (h *fakeHost) ResolveType(_ context.Context, name string) (routine.Type, error) {
 	t, ok := map[string]datum.Type{"int": datum.Int4, "text": datum.Text, "int[]": datum.Int4Array}[name]

@@ -115,6 +115,7 @@ func (p *parser) forLoop(label string) (string, operation) {
 		l.targets = append(l.targets, p.resolveTarget(name))
 	}
 	l.query = p.query("loop")
+	l.query.iterated = true
 	p.expect("loop")
 	l.loop, _ = p.loopBody(label, nil)
 	if l.query.dynamic {
@@ -192,8 +193,8 @@ func (l *queryLoop) execute(f *frame) (*jump, error) {
 	return l.overRows(f, l.targets, func() (*routine.Result, error) { return r, nil })
 }
 
-// overRows runs the body for each remaining row of the result that source returns. If there are none, the targets are
-// set to NULL.
+// overRows runs the body for each row. source returns the result that has the next row. If there are no rows, the
+// targets are set to NULL.
 func (l *loop) overRows(f *frame, targets []target, source func() (*routine.Result, error)) (*jump, error) {
 	first := true
 	return l.iterate(f, func() (bool, error) {

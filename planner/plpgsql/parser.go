@@ -70,13 +70,15 @@ func lineOfError(source string, err error) int {
 	return line
 }
 
+// nameConflicts lists the values of #variable_conflict, in the order of the routine.NameConflict constants.
+var nameConflicts = []string{"error", "use_variable", "use_column"}
+
 // options parses the compiler options at the start of a body.
 func (p *parser) options() {
 	for p.accept("#") {
 		switch {
 		case p.accept("variable_conflict"):
-			// The words are in the order of the constants.
-			p.conflict = routine.NameConflict(p.expectOneOf("error", "use_variable", "use_column"))
+			p.conflict = routine.NameConflict(p.expectOneOf(nameConflicts...))
 		case p.accept("print_strict_params"):
 			if p.expectOneOf("off", "on") == 1 {
 				p.fail(pgerror.NotSupported("#print_strict_params"))
@@ -354,16 +356,16 @@ func (p *parser) operation(label string) (string, operation) {
 		return "CALL", p.call()
 	case p.at("do"):
 		return "DO", &callStatement{text: p.sqlStatement(";")}
-	case p.at("commit", "rollback"):
-		name := strings.ToUpper(p.tok().Text)
-		p.skipTo("statement", ";")
-		return name, transactionEnd(name)
+	case p.accept("commit"):
+		return "COMMIT", p.transactionEnd(true)
+	case p.accept("rollback"):
+		return "ROLLBACK", p.transactionEnd(false)
 	case p.accept("open"):
 		return "OPEN", p.open()
 	case p.accept("fetch"):
-		return "FETCH", p.fetch(true)
+		return "FETCH", p.fetch(false)
 	case p.accept("move"):
-		return "MOVE", p.fetch(false)
+		return "MOVE", p.fetch(true)
 	case p.accept("close"):
 		return "CLOSE", closeCursor(p.cursorVariable())
 	case p.atName() && !p.at("elsif", "elseif", "exception"):

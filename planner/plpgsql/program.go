@@ -2,6 +2,7 @@ package plpgsql
 
 import (
 	"context"
+	"slices"
 	"strconv"
 
 	"github.com/ssmr/ssmr/internal/catalog"
@@ -57,8 +58,13 @@ func Parse(ctx context.Context, r *catalog.Routine, signature string) (*Program,
 		prog.kind = voidFunction
 	}
 	p := newParser(prog)
+	for i, value := range nameConflicts {
+		if slices.Contains(r.Settings, "plpgsql.variable_conflict="+value) {
+			p.conflict = routine.NameConflict(i)
+		}
+	}
 	for i, arg := range r.Args {
-		slot := p.declare(&variable{name: "$" + strconv.Itoa(i+1)})
+		slot := p.declare(&variable{name: "$" + strconv.Itoa(i+1), isCursor: arg.Type.Type.Is(datum.RefCursor)})
 		if arg.Name != "" {
 			if _, used := p.scope.names[arg.Name]; used {
 				return nil, pgerror.New(invalidFunctionDefinition, "parameter name %q used more than once", arg.Name)
@@ -143,7 +149,6 @@ func (p *Program) Run(ctx context.Context, host routine.Host) error {
 
 func (p *Program) run(ctx context.Context, host routine.Host, c *routine.Call, emit func(datum.Datum) error) (datum.Datum, error) {
 	f := newFrame(ctx, p, host)
-	defer f.cursors.closeAll()
 	f.result.emit = emit
 	d, err := f.run(c)
 	return d, f.annotate(err)

@@ -35,11 +35,11 @@ var blocks = []struct{ source, want string }{
 	{`DECLARE x CONSTANT int := 1; BEGIN x := 2; END`, `22005 variable "x" is declared CONSTANT`},
 	{`BEGIN IF 1 = 1 RAISE 'a'; END IF; END`, `42601 missing "THEN" at end of SQL expression`},
 	{`BEGIN EXIT; END`, "42601 EXIT cannot be used outside a loop, unless it has a label"},
-	{`BEGIN COMMIT; END`, "0A000 COMMIT in a procedure or DO block is not supported"},
+	{`BEGIN COMMIT AND CHAIN; ROLLBACK AND NO CHAIN; END`, "commit=true chain=true; commit=false chain=false"},
 	{`BEGIN LOOP END LOOP; EXCEPTION WHEN OTHERS OR query_canceled THEN NULL; END`, "57014 too many steps"},
 	{`DECLARE s text := 'x'; BEGIN LOOP s := s || s; END LOOP; END`, "53200 out of memory"},
-	{`DECLARE c refcursor; n refcursor; BEGIN LOOP c := n; OPEN c FOR count 1; END LOOP; END`,
-		"54000 a PL/pgSQL call can have at most 1000 open cursors"},
+	{`DECLARE c SCROLL CURSOR FOR count 2; BEGIN FOR r IN c LOOP EXIT; END LOOP; MOVE BACKWARD 1 + 1 IN c; END`,
+		`34000 cursor "c" does not exist`},
 	{strings.Repeat("BEGIN ", maxNesting+1) + strings.Repeat("END; ", maxNesting+1), "54001 stack depth limit exceeded"},
 }
 

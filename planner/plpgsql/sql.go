@@ -93,7 +93,7 @@ func (s *sqlStatement) execute(f *frame) (*jump, error) {
 	}
 	defer closeResult(r)
 	modifies := slices.Contains([]string{"INSERT", "UPDATE", "DELETE", "MERGE"}, r.Tag)
-	if f.rowCount = r.RowCount; !s.query.dynamic && (modifies || r.Columns != nil) {
+	if f.rowCount = r.RowCount; !s.query.dynamic && (modifies || r.Columns != nil && r.Tag == "SELECT") {
 		f.setFound(r.RowCount > 0)
 	}
 	switch {
@@ -128,7 +128,8 @@ func (s *sqlStatement) execute(f *frame) (*jump, error) {
 // open runs a query. The caller must close the result.
 func (f *frame) open(q *query) (*routine.Result, error) {
 	if !q.dynamic {
-		return f.executeStatic(q.text)
+		f.vars.scope = q.text.scope
+		return f.executeSQL(&q.text.Statement, &f.vars, q.context(q.text.context))
 	}
 	text, ok, err := f.evaluateText(q.text)
 	if err != nil {
@@ -147,7 +148,15 @@ func (f *frame) open(q *query) (*routine.Result, error) {
 			return nil, err
 		}
 	}
-	return f.executeSQL(&routine.Statement{SQL: text, Dynamic: true}, values, quotedContext("SQL statement", text))
+	return f.executeSQL(&routine.Statement{SQL: text, Dynamic: true, Cursor: q.cursor}, values, q.context(quotedContext("SQL statement", text)))
+}
+
+// context returns the CONTEXT line for the errors of the query, given the usual one.
+func (q *query) context(line string) string {
+	if q.iterated {
+		return ""
+	}
+	return line
 }
 
 // openRows is like open, for a query that must return rows.

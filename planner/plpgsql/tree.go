@@ -64,5 +64,8 @@ type into struct {
 type query struct {
 	text    *sqlText // for EXECUTE, the expression that computes the text
 	dynamic bool
-	using   []*sqlText
+	cursor  bool // the rows become a cursor
+	// iterated marks the query of a loop or a cursor. PostgreSQL omits it from the CONTEXT of an error in its rows.
+	iterated bool
+	using    []*sqlText
 }

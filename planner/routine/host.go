@@ -6,10 +6,12 @@ import (
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/planner/ast"
 )
 
 // Host gives one running routine or DO block access to its session.
 type Host interface {
+	Cursors
 	// Evaluate computes an expression, which may have subqueries and the clauses of a SELECT. An expression without a
 	// query runs without an execution.
 	Evaluate(ctx context.Context, s *Statement, vars Variables) (Value, error)
@@ -27,11 +29,32 @@ type Host interface {
 	// effects and returns the error as caught. Conflicts, restarts, cancellations and unknown outcomes are returned as
 	// err, and must be passed on unchanged.
 	Protect(ctx context.Context, body func() error) (caught *pgerror.Error, err error)
+	// EndTransaction commits or rolls back, and begins a new transaction, which keeps the modes if chain is true. It
+	// fails with 2D000 within Protect, and if the routine was not called in a way that allows it.
+	EndTransaction(ctx context.Context, commit, chain bool) error
 	Notice(severity string, notice pgerror.Error)
 	// Reserve charges memory to the session until the routine ends, or releases it if bytes is negative.
 	Reserve(ctx context.Context, bytes int64) error
 	// Step is called for each step of the interpreter. It checks for cancellation and shares the CPU.
 	Step(ctx context.Context) error
+}
+
+// Cursors gives a routine access to the cursors of its session. They stay open until the transaction ends.
+type Cursors interface {
+	// OpenCursor turns the result of a Statement that has Cursor set into a cursor, and returns the cursor's name. The
+	// caller must not use or close the result afterwards, even if there is an error.
+	OpenCursor(ctx context.Context, c Cursor, rows *Result) (name string, err error)
+	// Fetch executes MOVE, or a FETCH of at most one row. The row is valid until the cursor is used again.
+	Fetch(ctx context.Context, f *ast.Fetch) (*Result, error)
+	CloseCursor(name string) error
+}
+
+// Cursor holds the options of a new cursor.
+type Cursor struct {
+	Name   string // if it is empty, the host chooses a name
+	Scroll bool
+	// Pinned keeps the cursor open across EndTransaction. The routine must close it before it ends.
+	Pinned bool
 }
 
 // Statement is an SQL statement or expression in the body of a routine. It is immutable, so the host may use its
@@ -40,6 +63,8 @@ type Statement struct {
 	SQL string
 	// Dynamic marks the text of an EXECUTE. It is not cached, and may hold several statements.
 	Dynamic bool
+	// Cursor marks the query of a cursor.
+	Cursor bool
 	// MaxRows, if positive, lets a query end after that many rows. A statement that writes still runs to completion.
 	MaxRows int64
 	// Conflict decides what a name means if it matches both a variable and a column.

@@ -23,6 +23,8 @@ type Call struct {
 	// Columns describes the result if it is a row value and the caller expects certain fields. It is nil otherwise.
 	Columns *datum.RowType
 	Trigger *TriggerEvent // nil unless a trigger makes the call
+	// NonAtomic is true if the caller allows a procedure to end the transaction.
+	NonAtomic bool
 }
 
 // TriggerEvent is the reason for a call of a trigger function.

@@ -18,12 +18,26 @@ import (
 )
 
 // TestPLpgSQL compares more than TestMatchesPostgres does: also the notices, and the message, detail, hint and CONTEXT
-// of each error. Its files may have statements with several lines between $$ quotes.
+// of each error. Each file gets a database of its own. A statement may have several lines between $$ quotes.
 func TestPLpgSQL(t *testing.T) {
 	t.Parallel()
-	ours := dialTranscriber(t, harness.Start(t, 1).Nodes[0].DSN())
-	theirs := dialTranscriber(t, fmt.Sprintf("postgres://postgres@%s/postgres?sslmode=disable", harness.StartPostgres(t, 1)))
-	compareTranscripts(t, ours, theirs, "testdata/plpgsql/*.sql")
+	files, err := filepath.Glob("testdata/plpgsql/*.sql")
+	if err != nil || len(files) == 0 {
+		t.Fatalf("no statements: %v", err)
+	}
+	ours, theirs := "postgres://test@"+harness.Start(t, 1).Nodes[0].SQL, "postgres://postgres@"+harness.StartPostgres(t, 1)
+	for _, file := range files {
+		name := strings.TrimSuffix(filepath.Base(file), ".sql")
+		t.Run(name, func(t *testing.T) {
+			compareTranscripts(t, dialNewDatabase(t, ours, name), dialNewDatabase(t, theirs, name), file)
+		})
+	}
+}
+
+// dialNewDatabase creates a database and connects to it. server is a URL without a path.
+func dialNewDatabase(t *testing.T, server, name string) *transcriber {
+	dialTranscriber(t, server+"/postgres?sslmode=disable").run(t, fmt.Sprintf("CREATE DATABASE %q", name))
+	return dialTranscriber(t, server+"/"+name+"?sslmode=disable")
 }
 
 // TestTriggers compares the calls of trigger functions, which report them in notices, at both isolation levels.

@@ -1,0 +1,130 @@
+package planner
+
+import (
+	"context"
+	"errors"
+
+	"github.com/ssmr/ssmr/internal/datum"
+	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/planner/ast"
+	"github.com/ssmr/ssmr/planner/execute"
+	"github.com/ssmr/ssmr/planner/execute/operator"
+	"github.com/ssmr/ssmr/planner/execute/routing"
+	"github.com/ssmr/ssmr/planner/plan"
+)
+
+// The session runs the bodies of DO and CALL itself, outside any execution or savepoint. If the statement owns its
+// transaction, the body can therefore commit.
+
+// do executes DO. In a transaction it is one replay step, like any other statement.
+func (r *statementRun) do(ctx context.Context, d *ast.Do) error {
+	r.joined = true
+	return r.runBody(func(nonAtomic bool) error { return r.s.routines.do(ctx, d, nonAtomic) })
+}
+
+// callProcedure completes a CALL whose execution has computed the arguments.
+func (r *statementRun) callProcedure(ctx context.Context) error {
+	calls := &r.s.routines
+	return r.runBody(func(nonAtomic bool) error {
+		args, _, err := r.result.Next(ctx)
+		args = operator.Clone(args)
+		if r.stop(); err != nil {
+			return err
+		}
+		c, err := execute.NewCall(&calls.env, r.s.catalog.current(), r.plan.Procedure, args)
+		if err != nil {
+			return err
+		}
+		c.NonAtomic = nonAtomic
+		outputs, err := calls.Call(ctx, c)
+		if err != nil {
+			return err
+		}
+		result := &staticResult{tag: plan.CallTag}
+		if r.result = result; r.columns != nil {
+			_, fields := outputs.Record()
+			result.rows = [][]datum.Datum{make([]datum.Datum, len(r.columns))}
+			copy(result.rows[0], fields)
+		}
+		return nil
+	})
+}
+
+// runBody runs the body of DO or CALL. A failed body is not undone, so it can run again only in a new transaction.
+func (r *statementRun) runBody(body func(nonAtomic bool) error) error {
+	frame := &r.s.frame
+	outer := frame.effects
+	frame.effects = &r.effects
+	defer func() { frame.effects = outer }()
+	return asConflict(body(r.ownsTxn || r.nonAtomic))
+}
+
+// asConflict turns a request to restart a statement into a conflict of its transaction.
+func asConflict(err error) error {
+	if restart, ok := errors.AsType[*routing.RestartError](err); ok {
+		return restart.Cause
+	}
+	if errors.Is(err, routing.ErrReplan) {
+		return routing.ErrSchemaChanged()
+	}
+	return err
+}
+
+// EndTransaction implements routine.Host.
+func (h *routineHost) EndTransaction(ctx context.Context, commit, chain bool) (err error) {
+	s := h.s
+	if err := h.checkTransactionEnd(commit); err != nil {
+		return err
+	}
+	h.steps.Yield()
+	for _, p := range s.portals.byName {
+		if p.pinned {
+			p.detached, p.savepointDepth = true, -1
+		}
+	}
+	modes := s.tx.modes
+	if commit {
+		err = s.commit(ctx)
+	} else {
+		s.rollback()
+	}
+	if err == nil {
+		if s.frame.effects.endedTransaction = true; commit {
+			s.batch.committed = s.batch.executed
+		}
+	}
+	s.enterBlock(explicitBlock)
+	if s.tx.inRoutine = true; chain || err != nil { // after an error, the statement may be restarted
+		s.tx.modes = modes
+	}
+	s.tx.replay.disable()
+	s.functions.TransactionTime = datum.Micros(s.backend.deps.Clock.Now())
+	s.settings.derived.format.Now = s.functions.TransactionTime
+	return h.note(err)
+}
+
+func (h *routineHost) checkTransactionEnd(commit bool) error {
+	const invalidTransactionTermination = "2D000"
+	switch {
+	case !h.nonAtomic:
+		return pgerror.New(invalidTransactionTermination, "invalid transaction termination")
+	case len(h.s.tx.savepoints) == 0:
+		return nil
+	case commit:
+		return pgerror.New(invalidTransactionTermination, "cannot commit while a subtransaction is active")
+	}
+	return pgerror.New(invalidTransactionTermination, "cannot roll back while a subtransaction is active")
+}
+
+// errAfterTransactionEnd returns the error of a DO or CALL that fails after its body has ended a transaction. A conflict
+// must not claim that the statement had no effect.
+func errAfterTransactionEnd(err error) error {
+	err = asConflict(err)
+	e := pgerror.As(err)
+	if e == nil || catchable(err) || e.Code == pgerror.StatementCompletionUnknown {
+		return err
+	}
+	copied := *e
+	copied.Detail, copied.Hint = "The transactions that the procedure or DO block committed earlier have taken effect.", ""
+	return &copied
+}
