@@ -116,6 +116,9 @@ func (c *routineCache) program(ctx context.Context, s *Session, d *catalog.Defin
 		return known.program, nil
 	}
 	bytes := lexer.EstimateMemory(ctx, d.Routine.Source)
+	for _, v := range d.Routine.Body.Each() {
+		bytes += lexer.EstimateMemory(ctx, v.AsWritten())
+	}
 	if err := s.frame.planningMemory.Set(ctx, bytes); err != nil {
 		return nil, err
 	}

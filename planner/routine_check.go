@@ -35,7 +35,7 @@ func (s *Session) checkRoutine(ctx context.Context, snap *catalog.Snapshot, d *c
 			if err != nil || bind.BindsAtExecution(st.tree) {
 				return nil, err
 			}
-			st.scope = &bind.RoutineScope{Variables: vars, Conflict: src.Conflict}
+			st.scope = &bind.RoutineScope{Variables: vars, Conflict: src.Conflict, Stored: src.Stored}
 			described, err := s.planner.bindTo(ctx, st, snap)
 			if err != nil {
 				return nil, withoutPosition(err)

@@ -14,9 +14,9 @@ type Routine struct {
 	Name     string      `json:"name"` // the name in SQL
 	Kind     RoutineKind `json:"kind"`
 	Language string      `json:"language"` // "sql" or "plpgsql"; empty for an aggregate
-	// Source is the text of the body. StandardBody means that it was written as RETURN or BEGIN ATOMIC.
-	Source       string `json:"source,omitempty"`
-	StandardBody bool   `json:"standard_body,omitempty"`
+	// Source is the string after AS. A routine that is written with RETURN or BEGIN ATOMIC has a Body instead.
+	Source string        `json:"source,omitempty"`
+	Body   *StandardBody `json:"body,omitempty"`
 
 	Args       []RoutineArg `json:"args,omitempty"` // including the output arguments
 	Returns    TypeRef      `json:"returns"`        // record if there are several output arguments

@@ -75,6 +75,9 @@ type ReferencedTable struct {
 	// GroupedByKey means that the query groups by the table's primary key and relies on other columns being
 	// functionally dependent on it.
 	GroupedByKey bool `json:"keyed,omitempty"`
+	// Written means that the table is the target of a statement in a StandardBody. Used then includes the columns that
+	// the statement writes.
+	Written bool `json:"written,omitempty"`
 }
 
 // Reads reports whether c contains subqueries and depends on the given column of a table. If column is negative, any

@@ -46,9 +46,11 @@ type NameReference struct {
 	// are zero for a table.
 	Type     object.OID `json:"type,omitempty"`
 	Function string     `json:"function,omitempty"`
-	// Routine is the OID of a user-defined function, aggregate or operator. An operator keeps its Text, because
-	// qualifying it would change its precedence.
+	// Routine is the OID of a user-defined function, aggregate or operator. Qualifying an operator may change its
+	// precedence, so the text around it has the parentheses that this requires.
 	Routine object.OID `json:"routine,omitempty"`
+	// Argument is the quoted name of an argument in a StandardBody, followed by any field names.
+	Argument string `json:"argument,omitempty"`
 	// Collation is the OID of the referenced collation, if CREATE COLLATION has made it.
 	Collation object.OID `json:"collation,omitempty"`
 	// Class is the table, view or sequence that a regclass literal refers to. If InFrom is set, it is instead a
@@ -80,12 +82,17 @@ func (v *View) Query(s *Snapshot, quote func(string) string) string {
 	return v.text(func(u NameReference) string { return u.inQuery(s, quote) })
 }
 
+// AsWritten returns the query with the names that it was created with.
+func (v *View) AsWritten() string { return v.text(func(u NameReference) string { return u.Text }) }
+
 func (u NameReference) inQuery(s *Snapshot, quote func(string) string) string {
 	if d := cmp.Or(u.typeIn(s), s.Definitions[u.Collation]); d != nil {
 		return quote(s.SchemaName(d.Schema)) + "." + quote(d.Name)
 	}
 	if d := s.Definitions[u.Routine]; d != nil && d.Routine != nil {
 		return quote(s.SchemaName(d.Schema)) + "." + quote(d.Routine.Name)
+	} else if d != nil {
+		return "OPERATOR(" + quote(s.SchemaName(d.Schema)) + "." + d.Operator.Name + ")"
 	}
 	if name, ok := s.RelationName(u.Class); ok {
 		return u.class(quote(s.SchemaName(name.Schema))+"."+quote(name.Name), quote(name.Name))
@@ -157,6 +164,8 @@ type NameFormatter interface {
 	TypeName(*Definition) string
 	FunctionName(string) string
 	ClassName(object.OID) string // empty if the relation does not exist
+	// OverloadVisible reports whether the search path finds a routine or an operator.
+	OverloadVisible(*Definition) bool
 }
 
 func (v *View) text(name func(NameReference) string) string {
@@ -179,9 +188,16 @@ func (v *View) Definition(s *Snapshot, names NameFormatter, quote func(string) s
 			return names.TypeName(d)
 		case u.Collation != 0:
 			return u.inQuery(s, quote)
-		case u.Type != 0:
+		case u.Type != 0, u.Argument != "":
 			return u.Text
 		case u.Routine != 0:
+			if d := s.Definitions[u.Routine]; d != nil && names.OverloadVisible(d) {
+				if d.Routine != nil {
+					return quote(d.Routine.Name)
+				} else if u.Text == d.Operator.Name {
+					return u.Text
+				}
+			}
 			return u.inQuery(s, quote)
 		case u.Function != "":
 			return names.FunctionName(u.Function)
@@ -201,7 +217,7 @@ func (v *View) Definition(s *Snapshot, names NameFormatter, quote func(string) s
 		columns := make([]string, 0, len(was.Columns))
 		for i, column := range was.Columns {
 			switch c := &t.Columns[i]; {
-			case c.Dropped || c.Hidden:
+			case c.Dropped || c.Hidden || was.Written:
 			case c.Name == column:
 				columns = append(columns, quote(column))
 			default:

@@ -109,6 +109,9 @@ func (t *applyContext) validateDefinition(d *catalog.Definition) (err *pgerror.E
 			return ErrDefinitionChanged(), false
 		}
 	}
+	if d.Routine != nil && slices.ContainsFunc(d.Routine.Body.Each(), t.usesDroppedColumn) {
+		return ErrDefinitionChanged(), false
+	}
 	if d.Composite != nil && d.Composite.Uses(func(id object.OID) bool { return !t.typeExists(id) }) {
 		return ErrDefinitionChanged(), false
 	}
@@ -121,6 +124,14 @@ func (t *applyContext) validateDefinition(d *catalog.Definition) (err *pgerror.E
 		}
 	}
 	return t.nameTaken(d.FullName())
+}
+
+// usesDroppedColumn reports whether a statement of a standard body uses a column that no longer exists.
+func (t *applyContext) usesDroppedColumn(statement *catalog.View) bool {
+	return slices.ContainsFunc(statement.Names, func(n catalog.ReferencedTable) bool {
+		table := t.tableByOID(n.Table)
+		return slices.ContainsFunc(n.Used, func(c int) bool { return table == nil || c >= len(table.Columns) || table.Columns[c].Dropped })
+	})
 }
 
 // typeExists reports whether a result of catalog.UserTypeOID identifies a type or a table.

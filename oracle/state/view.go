@@ -114,6 +114,12 @@ func (t *applyContext) checkColumnDependents(base, next *catalog.Table) *pgerror
 			return errConcurrentDependent(base)
 		}
 	}
+	for _, d := range t.definitions {
+		reads := func(c int) bool { return d.Routine.Body.Reads(base.OID, c) }
+		if d.Routine != nil && (slices.ContainsFunc(changed, reads) || rekeyed && d.Routine.Body.NeedsKey(base.OID)) {
+			return ErrDefinitionChanged()
+		}
+	}
 	return nil
 }
 

@@ -62,11 +62,14 @@ type CreateRoutine struct {
 	ReturnsSet bool
 	Language   string
 	Options    RoutineOptions
-	// Source holds the strings after AS. StandardBody is the text of RETURN ... or BEGIN ATOMIC ... END. BodyPos is the
-	// position of the first character of either, or 0 if positions in the body do not map to the statement.
-	Source       []string
-	StandardBody string
-	BodyPos      Pos
+	Source     []string // the strings after AS
+	Body       *StandardBody
+}
+
+// StandardBody is RETURN ... or BEGIN ATOMIC ... END.
+type StandardBody struct {
+	Atomic     bool
+	Statements []string // without their semicolons
 }
 
 // AlterObject holds the actions that ALTER has for most objects in a schema. At most one field is set.

@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"reflect"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -69,7 +70,7 @@ func TestRenumberingIsComplete(t *testing.T) {
 		case datum.Type:
 			return enum(n), filepath.Ext(path[:len(path)-len(".Type")]) != ".Sequence" // a sequence has an integer type
 		case []byte:
-			return encoded(n), filepath.Ext(path) == ".Expr"
+			return encoded(n), strings.HasSuffix(path, "Expr")
 		}
 		return nil, false
 	}

@@ -161,10 +161,7 @@ func (n *renumbering) definition(d *catalog.Definition) {
 		s.State, s.Owner.Table = n.oid(s.State), n.oid(s.Owner.Table)
 	}
 	for i := 0; d.Composite != nil && i < len(d.Composite.Attributes); i++ {
-		a := &d.Composite.Attributes[i]
-		if a.Type = n.oids.Type(a.Type); a.Domain != nil {
-			a.Domain.OID = n.oid(a.Domain.OID)
-		}
+		n.column(&d.Composite.Attributes[i])
 	}
 	if domain := d.Domain; domain != nil {
 		domain.Base, domain.Parent = n.oids.Type(domain.Base), n.oid(domain.Parent)
@@ -189,6 +186,9 @@ func (n *renumbering) routine(r *catalog.Routine) {
 		n.expr(&r.Args[i].DefaultExpr)
 	}
 	r.Dependencies = n.list(r.Dependencies)
+	for _, v := range r.Body.Each() {
+		n.names(v.Names, v.Uses)
+	}
 	if a := r.Aggregate; a != nil {
 		n.types(&a.State)
 		a.Transition.OID, a.Final.OID, a.Combine.OID = n.oid(a.Transition.OID), n.oid(a.Final.OID), n.oid(a.Combine.OID)

@@ -49,6 +49,9 @@ func validDefinition(d *catalog.Definition) bool {
 		return d.Class == catalog.SequenceClass && s.Increment != 0 && s.State != 0 && (s.Owner.Table == 0 || s.Owner.Column > 0)
 	}
 	if r := d.Routine; r != nil {
+		if slices.ContainsFunc(r.Body.Each(), func(v *catalog.View) bool { return v == nil || len(v.Names) == 0 }) {
+			return false
+		}
 		return d.Class == catalog.RoutineClass && d.Name == r.Signature() && (r.Kind == catalog.AggregateRoutine) == (r.Aggregate != nil) && r.Volatility != ""
 	}
 	if o := d.Operator; o != nil {

@@ -209,6 +209,12 @@ func (b *Binder) Env() *expr.Env {
 // Statement binds a statement other than DDL. The caller must pass the result to Finish.
 func (b *Binder) Statement(ctx context.Context, stmt ast.Statement) (*plan.Plan, error) {
 	b.Exprs.inliner = &inliner{}
+	if r := b.Config.Routine; r != nil && r.Stored != nil {
+		var err error
+		if stmt, err = b.enterBodyStatement(r.Stored); err != nil {
+			return nil, err
+		}
+	}
 	switch s := stmt.(type) {
 	case *ast.Select:
 		return b.dml.selectStatement(s)

@@ -68,6 +68,14 @@ func (b *Binder) BindDefiningQuery(t *catalog.Table, s *ast.Select, text string,
 	if v == nil {
 		return q.columns, nil
 	}
+	if err = b.storeText(v, n, text, offset); err == nil && n.hasStars() {
+		err = b.checkStars(v)
+	}
+	return q.columns, err
+}
+
+// storeText fills v with a text whose names n has recorded. The text begins offset characters into the statement.
+func (b *Binder) storeText(v *catalog.View, n *storedNames, text string, offset int) (err error) {
 	v.Names = n.tables
 	if f := b.Config.Format; f != nil {
 		v.DateOrder, v.IntervalStyle = f.DateOrder, f.IntervalStyle
@@ -75,13 +83,8 @@ func (b *Binder) BindDefiningQuery(t *catalog.Table, s *ast.Select, text string,
 			v.Zone = f.Location.String()
 		}
 	}
-	if v.Text, v.Uses, err = n.splitText(b.Context, text, offset); err != nil {
-		return nil, err
-	}
-	if slices.ContainsFunc(n.edits, func(e textEdit) bool { return e.star != nil }) {
-		err = b.checkStars(v)
-	}
-	return q.columns, err
+	v.Text, v.Uses, err = n.splitText(b.Context, text, offset)
+	return err
 }
 
 // checkStars rejects a view whose query no longer binds after each * is replaced by column names. This happens, for
@@ -92,6 +95,11 @@ func (b *Binder) checkStars(v *catalog.View) error {
 	if s, ok := stmt.(*ast.Select); ok && err == nil {
 		_, err = again.bindViewDefinition(s, &storedNames{tables: v.Names, uses: v.Uses})
 	}
+	return starError(err)
+}
+
+// starError explains the error of binding a text again after its stars were expanded.
+func starError(err error) error {
 	if e := pgerror.As(err); e != nil && (e.Code == pgerror.SyntaxError || e.Code == pgerror.AmbiguousColumn) {
 		return errStar()
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/ssmr/ssmr/internal/expr"
 	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/planner/ast"
+	"github.com/ssmr/ssmr/planner/routine"
 )
 
 // enumRelabeler finds the literals in stored SQL text that use an enum label which is being renamed.
@@ -49,18 +50,34 @@ func newRelabelBinder(ctx context.Context, c Config, t *catalog.Table, enum *cat
 // plain single-quoted string.
 func RelabelView(ctx context.Context, c Config, t *catalog.Table, enum *catalog.Definition) (*catalog.View, error) {
 	b := newRelabelBinder(ctx, c, t, enum)
-	found := b.views.relabeler.found
 	_, err := b.views.query(t)
 	if e := pgerror.As(err); e != nil && (e.Code == pgerror.UndefinedTable || e.Code == pgerror.InvalidSchemaName) {
 		e.WithHint("View %q references it and must be searched for the label. Replace or drop the view.", t.Name)
 	}
-	if err != nil || len(found) == 0 {
+	if err != nil {
 		return nil, err
 	}
-	v := *t.View
-	for _, at := range slices.Backward(slices.Sorted(maps.Keys(found))) {
-		if !v.Replace(c.Catalog, expr.QuoteIdent, at, catalog.QuoteLiteral(found[at][0]), catalog.QuoteLiteral(found[at][1])) {
-			return nil, pgerror.NotSupported("ALTER TYPE ... RENAME VALUE of a label that view %q does not write as a plain quoted string", t.Name)
+	return b.views.relabeler.apply(c.Catalog, *t.View, "view", t.Name)
+}
+
+// RelabelStatement is like RelabelView, for a statement of the standard body of r.
+func RelabelStatement(ctx context.Context, c Config, r *catalog.Routine, v *catalog.View, args routine.Variables, enum *catalog.Definition) (*catalog.View, error) {
+	b := newBodyBinder(ctx, c, v, args)
+	b.views.relabeler = &enumRelabeler{enum: enum, found: make(map[int][2]string)}
+	if _, err := b.Statement(ctx, nil); err != nil {
+		return nil, WithoutPosition(err)
+	}
+	return b.views.relabeler.apply(c.Catalog, *v, r.Kind.String(), r.Name)
+}
+
+// apply returns v with the new labels, or nil if r has found none. kind and name identify the object that v belongs to.
+func (r *enumRelabeler) apply(snap *catalog.Snapshot, v catalog.View, kind, name string) (*catalog.View, error) {
+	if len(r.found) == 0 {
+		return nil, nil
+	}
+	for _, at := range slices.Backward(slices.Sorted(maps.Keys(r.found))) {
+		if !v.Replace(snap, expr.QuoteIdent, at, catalog.QuoteLiteral(r.found[at][0]), catalog.QuoteLiteral(r.found[at][1])) {
+			return nil, pgerror.NotSupported("ALTER TYPE ... RENAME VALUE of a label that %s %q does not write as a plain quoted string", kind, name)
 		}
 	}
 	return &v, nil

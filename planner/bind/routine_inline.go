@@ -3,7 +3,6 @@ package bind
 import (
 	"reflect"
 	"slices"
-	"strings"
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/datum"
@@ -54,7 +53,7 @@ func (b *ExprBinder) mayInline(d *catalog.Definition, call *expr.RoutineCall) bo
 		return false
 	case in.calls >= maxInlinedCalls || len(in.active) >= maxInlinedDepth || len(r.Source) > maxInlinedSource || slices.Contains(in.active, d.OID):
 		return false
-	case r.StandardBody && len(r.Dependencies) > 0: // its names were resolved when it was created
+	case r.Body != nil && (len(r.Body.Statements) != 1 || len(r.Body.Statements[0].AsWritten()) > maxInlinedSource || len(r.Dependencies) > 0):
 		return false
 	case slices.ContainsFunc(b.names.tables, func(t *catalog.Table) bool { return t.IndexesCall(d.OID) }): // the call must match the index
 		return false
@@ -100,12 +99,8 @@ func (b *ExprBinder) bindBody(r *catalog.Routine, call *expr.RoutineCall) (*Bind
 	c, text := b.config, r.Source
 	config := Config{Catalog: c.Catalog, Format: c.Format, Database: c.Database, SearchPath: c.SearchPath, TempSchema: c.TempSchema,
 		Role: c.Role, Parse: c.Parse, NoParams: true, Reserve: c.Reserve}
-	if r.StandardBody {
-		const keyword = "return"
-		if len(text) < len(keyword) || !strings.EqualFold(text[:len(keyword)], keyword) {
-			return nil, nil
-		}
-		text, config.SearchPath = "SELECT "+text[len(keyword):], []object.OID{catalog.CatalogSchema}
+	if r.Body != nil { // it has no dependencies, so it names only built-in objects
+		text, config.SearchPath = catalog.AsQuery(r.Body.Statements[0].AsWritten()), []object.OID{catalog.CatalogSchema}
 	}
 	stmt, err := c.Parse(b.ctx, text)
 	s, ok := stmt.(*ast.Select)

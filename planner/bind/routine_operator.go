@@ -17,7 +17,7 @@ func (r *Resolver) userOperators(op ast.Operator) []*catalog.Definition {
 
 // operator applies a built-in or user-defined operator to one or two operands. A user-defined operator becomes a call of
 // its function.
-func (b *ExprBinder) operator(op ast.Operator, args []expr.Expr) (expr.Expr, error) {
+func (b *ExprBinder) operator(op ast.Operator, span ast.Span, args []expr.Expr) (expr.Expr, error) {
 	var defs []*catalog.Definition
 	var candidates []expr.UserCandidate
 	for _, d := range b.names.userOperators(op) {
@@ -54,7 +54,7 @@ func (b *ExprBinder) operator(op ast.Operator, args []expr.Expr) (expr.Expr, err
 	if err != nil {
 		return nil, err
 	}
-	b.names.stored.noteName(op, catalog.NameReference{Routine: d.OID})
+	b.names.stored.noteOperator(op, span, d)
 	x, _, err := b.supportCall(d.Operator.Function, args)
 	return x, err
 }

@@ -1,102 +1,91 @@
 package bind
 
 import (
+	"context"
+	"slices"
 	"strings"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/expr"
-	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/planner/ast"
-	"github.com/ssmr/ssmr/planner/dialect/lexer"
+	"github.com/ssmr/ssmr/planner/plan"
 	"github.com/ssmr/ssmr/planner/routine"
 )
 
-// BindStandardBody resolves the names in a body of the form RETURN ... or BEGIN ATOMIC ... END. It returns the objects
-// that the body uses, and the body with their names qualified, so that the caller's search path cannot change its
-// meaning.
-func (b *Binder) BindStandardBody(body string, args routine.Variables) (qualified string, uses []object.OID, err error) {
-	tokens, err := lexer.Tokens(b.Context, body)
+// BodyStatement resolves the names in a statement of the standard body of a new routine, and returns the form to store
+// in the catalog.
+func (b *Binder) BodyStatement(name, text string, args routine.Variables) (*catalog.View, error) {
+	stmt, err := b.views.parse(catalog.AsQuery(text))
 	if err != nil {
-		return "", nil, WithoutPosition(err)
+		return nil, WithoutPosition(err)
 	}
-	if tokens[0].IsWord("begin") {
-		tokens = tokens[2 : len(tokens)-1]
-	}
-	named := make(map[int32]object.OID) // by position in the body
-	for start, end := 0, 0; start < len(tokens); start = end + 1 {
-		for end = start; end < len(tokens) && !tokens[end].IsSymbol(";"); end++ {
-		}
-		if end == start {
-			continue
-		}
-		first := tokens[start]
-		text := body[first.Start:tokens[end-1].End]
-		if first.IsWord("return") {
-			text = "SELECT" + text[len("return"):]
-		}
-		err := b.findNames(text, args, func(at int, id object.OID) {
-			named[first.Char+int32(at)-1], uses = id, append(uses, id)
-		})
-		if err != nil {
-			return "", nil, WithoutPosition(err)
-		}
-	}
-	return qualifyNames(b.Config.Catalog, body, tokens, named), uses, nil
-}
-
-// findNames binds a statement of a routine, and calls found with the position of each name of a user-defined object.
-func (b *Binder) findNames(text string, args routine.Variables, found func(at int, id object.OID)) error {
-	stmt, err := b.Config.Parse(b.Context, text)
-	if err != nil {
-		return err
-	}
-	c := b.Config
-	c.Params, c.Routine = nil, &RoutineScope{Variables: args, Conflict: routine.UseColumn}
-	separate, n := New(b.Context, c), newRecordingNames(&catalog.Table{}).recordRegclassLiterals(c.Catalog)
-	n.onTable = func(name ast.TableName, t *catalog.Table) { found(name.Position(), t.OID) }
-	separate.Names.stored = n
+	separate := newBodyBinder(b.Context, b.Config, nil, args)
+	n := newRecordingNames(&catalog.Table{Name: name}).recordRegclassLiterals(b.Config.Catalog)
+	n.inRoutine, separate.Names.stored = true, n
 	if _, err := separate.Statement(b.Context, stmt); err != nil {
-		return err
+		return nil, WithoutPosition(err)
 	}
+	n.noteColumns(separate.Privileges.required)
 	b.Privileges.requireSchemasOf(separate.Privileges.required)
-	for _, e := range n.edits {
-		for _, id := range []object.OID{catalog.UserTypeOID(datum.Type{OID: uint32(e.use.Type)}), e.use.Class, e.use.Routine} {
-			if id != 0 {
-				found(e.at, id)
-			}
-		}
+	if len(n.tables) == 1 { // no column can ever hide an argument
+		n.edits = slices.DeleteFunc(n.edits, func(e textEdit) bool { return e.bareArgument })
 	}
-	return nil
+	v := &catalog.View{}
+	if err = b.storeText(v, n, text, 0); err == nil && n.hasStars() {
+		_, err = newBodyBinder(b.Context, b.Config, v, args).Statement(b.Context, nil)
+		err = starError(err)
+	}
+	return v, err
 }
 
-// qualifyNames adds the schema to the unqualified names and regclass literals among the tokens of a text. named maps
-// their positions to the objects that they refer to.
-func qualifyNames(snap *catalog.Snapshot, text string, tokens []lexer.Token, named map[int32]object.OID) string {
-	var out strings.Builder
-	done := int32(0)
-	for i, t := range tokens {
-		var name catalog.QualifiedName
-		if table := snap.TableByOID(named[t.Char]); table != nil {
-			name = table.FullName()
-		} else if d := snap.Definitions[named[t.Char]]; d != nil && d.Operator == nil {
-			name = d.FullName()
-		}
-		if name.Schema == 0 || snap.TemporarySchema(name.Schema) || i+1 < len(tokens) && tokens[i+1].IsSymbol(".") {
-			continue
-		}
-		out.WriteString(text[done:t.Start])
-		if i > 0 && tokens[i-1].End == t.Start && !tokens[i-1].IsPunctuation() {
-			out.WriteByte(' ')
-		}
-		schema := expr.QuoteIdent(snap.SchemaName(name.Schema)) + "."
-		if t.Kind == lexer.KindString {
-			out.WriteString("'" + strings.ReplaceAll(schema+expr.QuoteIdent(name.Name), "'", "''") + "'")
-			done = t.End
-		} else {
-			out.WriteString(schema)
-			done = t.Start
-		}
+// newBodyBinder returns a binder for a statement of a standard body that is not running. stored is nil if the statement
+// is new.
+func newBodyBinder(ctx context.Context, c Config, stored *catalog.View, args routine.Variables) *Binder {
+	c.Params, c.NoRowSecurity, c.Routine = nil, false, &RoutineScope{Variables: args, Conflict: routine.UseColumn, Stored: stored}
+	return New(ctx, c)
+}
+
+// enterBodyStatement parses a statement of a standard body with the current names of its objects, and switches the
+// binder to the names and settings that the statement was stored with.
+func (b *Binder) enterBodyStatement(v *catalog.View) (ast.Statement, error) {
+	format, err := b.views.formatOf(v)
+	if err != nil {
+		return nil, err
 	}
-	return out.String() + text[done:]
+	b.Names.stored, b.Exprs.literals = &storedNames{inRoutine: true, tables: v.Names, uses: v.Uses}, expr.NewLiteralParser(format)
+	if r := b.views.relabeler; r != nil {
+		b.Names.stored.onLiteral = r.note
+	}
+	return b.views.parse(catalog.AsQuery(v.Query(b.Config.Catalog, expr.QuoteIdent)))
+}
+
+// noteArgument records a reference to an argument of a routine by its name. A dump qualifies the name, because the
+// routine may have been renamed, and a table may have gained a column with the same name.
+func (n *storedNames) noteArgument(e *ast.ColumnRef, v *plan.Variable) {
+	if n == nil || !n.recording || !n.inRoutine || e.Star {
+		return
+	}
+	parts := []string{expr.QuoteIdent(v.Name)}
+	for _, field := range v.Path {
+		parts = append(parts, expr.QuoteIdent(field))
+	}
+	use := catalog.NameReference{Argument: strings.Join(parts, ".")}
+	n.edits = append(n.edits, textEdit{at: e.Position(), use: use, bareArgument: len(parts) == len(e.Parts)})
+}
+
+// noteTarget records the table or view that a statement of a standard body writes to. It returns the reference to bind.
+func (n *storedNames) noteTarget(ref *ast.Table, t *catalog.Table) *ast.Table {
+	switch {
+	case n == nil || !n.inRoutine || t == nil:
+	case n.recording:
+		n.noteUse(ref)
+		for i := range n.tables {
+			n.tables[i].Written = n.tables[i].Written || n.tables[i].Table == t.OID
+		}
+	case ref.Alias == "" && ref.Name.Name != t.Name: // it was renamed
+		aliased := *ref
+		aliased.Alias = ref.Name.Name
+		return &aliased
+	}
+	return ref
 }

@@ -10,14 +10,13 @@ import (
 	"github.com/ssmr/ssmr/internal/expr"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
-	"github.com/ssmr/ssmr/internal/privilege"
 	"github.com/ssmr/ssmr/planner/ast"
 	"github.com/ssmr/ssmr/planner/dialect/lexer"
 )
 
-// storedNames pins the meaning of the names in a view query or row security condition. When the object is defined,
-// recording is true, and names are looked up in the catalog and recorded. When the stored text is bound later,
-// names resolve to the recorded tables.
+// storedNames pins the meaning of the names in a view query, a row security condition or a standard body. When the
+// object is defined, recording is true, and names are looked up in the catalog and recorded. When the stored text is
+// bound later, names resolve to the recorded tables.
 type storedNames struct {
 	recording bool
 	// withinRecording is true if this text belongs to an existing view or policy, and is being bound because a new
@@ -29,8 +28,7 @@ type storedNames struct {
 	edits           []textEdit                // changes to apply to the text before it is stored
 	// onLiteral, if not nil, is called with the value and type that each string literal is parsed as.
 	onLiteral func(*ast.Literal, datum.Datum, datum.Type)
-	// onTable, if not nil, is called for each name of a table. It is only set for the body of a routine.
-	onTable func(ast.TableName, *catalog.Table)
+	inRoutine bool // the text is a statement of a standard body
 }
 
 // newRecordingNames returns a storedNames that records the names in a new view t, or in a new row security
@@ -48,13 +46,6 @@ func newNamedTable(name string, t *catalog.Table) catalog.ReferencedTable {
 }
 
 func (n *storedNames) lookup(r *Resolver, name ast.TableName) (ResolvedRelation, error) {
-	if n.onTable != nil {
-		found, err := r.search(name)
-		if found.Table != nil {
-			n.onTable(name, found.Table)
-		}
-		return found, err
-	}
 	at := slices.IndexFunc(n.tables[1:], func(t catalog.ReferencedTable) bool { return t.Name == name.String() })
 	if at >= 0 {
 		return ResolvedRelation{Table: r.config.Catalog.TableByOID(n.tables[1+at].Table)}, nil
@@ -99,6 +90,9 @@ func (n *storedNames) restoreNames(r *scopeRelation, t *catalog.Table, name ast.
 		}
 	}
 	at := slices.IndexFunc(n.tables, func(named catalog.ReferencedTable) bool { return named.Table == t.OID })
+	if at < 0 { // a statement writes to t through a view
+		return
+	}
 	r.columns = slices.DeleteFunc(r.columns, func(c scopeColumn) bool { return int(c.attr) > len(n.tables[at].Columns) })
 	for i := range r.columns {
 		if c := &r.columns[i]; c.attr > 0 {
@@ -107,13 +101,15 @@ func (n *storedNames) restoreNames(r *scopeRelation, t *catalog.Table, name ast.
 	}
 }
 
-// noteColumns records which columns the stored text reads. It derives them from the SELECT privileges that binding
+// noteColumns records which columns the stored text reads or writes. It derives them from the privileges that binding
 // required.
 func (n *storedNames) noteColumns(needs []catalog.RequiredPrivilege) {
 	for i := range n.tables {
 		for _, need := range needs {
-			if need.View == 0 && need.Class == catalog.TableClass && need.OID == n.tables[i].Table && need.Rights == privilege.Select {
-				n.tables[i].Used = slices.DeleteFunc(slices.Clone(need.Columns), func(c int) bool { return c < 0 }) // system columns cannot change
+			if need.View == 0 && need.Class == catalog.TableClass && need.OID == n.tables[i].Table && need.Rights&catalog.ColumnPrivileges != 0 {
+				used := slices.DeleteFunc(slices.Concat(n.tables[i].Used, need.Columns), func(c int) bool { return c < 0 }) // system columns cannot change
+				slices.Sort(used)
+				n.tables[i].Used = slices.Compact(used)
 			}
 		}
 	}
@@ -122,9 +118,51 @@ func (n *storedNames) noteColumns(needs []catalog.RequiredPrivilege) {
 // textEdit is a place in a view's query that is not stored verbatim: an object name, which is stored as a
 // reference, or a *, which is expanded.
 type textEdit struct {
-	at   int // 1-based character position
-	use  catalog.NameReference
-	star []string // the columns that a * expands to; nil for an object name
+	at           int // 1-based character position
+	use          catalog.NameReference
+	star         []string // the columns that a * expands to; nil for an object name
+	isOperator   bool
+	span         ast.Span // the expression that applies the operator
+	bareArgument bool     // the name of an argument, without that of its routine
+}
+
+func (n *storedNames) hasStars() bool {
+	return slices.ContainsFunc(n.edits, func(e textEdit) bool { return e.star != nil })
+}
+
+// noteOperator records a reference to a user-defined operator in the expression with the given span.
+func (n *storedNames) noteOperator(op ast.Operator, span ast.Span, d *catalog.Definition) {
+	if n != nil && n.recording {
+		n.edits = append(n.edits, textEdit{at: op.Position(), use: catalog.NameReference{Routine: d.OID}, isOperator: true, span: span})
+	}
+}
+
+// parentheses returns the number of parentheses to add before and after each token, so that the expressions keep their
+// structure if their user-defined operators are qualified. OPERATOR(s.*) does not have the precedence of *.
+func (n *storedNames) parentheses(tokens []lexer.Token, offset int) (before, after map[int]int) {
+	before, after = make(map[int]int), make(map[int]int)
+	index := func(position int) int {
+		i, _ := slices.BinarySearchFunc(tokens, position-offset, func(t lexer.Token, at int) int { return int(t.Char) - at })
+		return i
+	}
+	enclose := func(first, last int) {
+		enclosed := first > 0 && last+1 < len(tokens) && tokens[first-1].IsSymbol("(") && tokens[last+1].IsSymbol(")")
+		if first < last && !enclosed {
+			before[first]++
+			after[last]++
+		}
+	}
+	for i, e := range n.edits {
+		if e.span == (ast.Span{}) || i > 0 && n.edits[i-1].at == e.at {
+			continue
+		}
+		if first, op, last := index(int(e.span.First)), index(e.at), index(int(e.span.Last)); tokens[op].Kind == lexer.KindSymbol {
+			enclose(first, last)
+			enclose(first, op-1)
+			enclose(op+1, last)
+		}
+	}
+	return before, after
 }
 
 // noteUse records a reference to a table in the text.
@@ -146,7 +184,7 @@ func (n *storedNames) noteFrom(e *ast.Table, u catalog.NameReference) {
 	n.edits = append(n.edits, textEdit{at: e.Name.Position(), use: u})
 }
 
-// noteName records a reference to a user-defined type, routine or operator, or to an extension's function.
+// noteName records a reference to a user-defined type, collation or routine, or to an extension's function.
 func (n *storedNames) noteName(at ast.Node, u catalog.NameReference) {
 	if n != nil && n.recording {
 		n.edits = append(n.edits, textEdit{at: at.Position(), use: u})
@@ -200,6 +238,7 @@ func (n *storedNames) splitText(ctx context.Context, text string, offset int) (p
 	source := tokenized{text, tokens}
 	slices.SortStableFunc(n.edits, func(a, b textEdit) int { return a.at - b.at })
 	edits := n.edits
+	before, after := n.parentheses(tokens, offset)
 	var part strings.Builder
 	done, separate := int32(0), false // separate: a word must not follow the previous token directly
 	for i := 0; i < len(tokens); i++ {
@@ -213,12 +252,16 @@ func (n *storedNames) splitText(ctx context.Context, text string, offset int) (p
 		if i > 0 && first.Start == done && (separate && !first.IsPunctuation() || edited && !tokens[i-1].IsPunctuation()) {
 			part.WriteByte(' ')
 		}
+		part.WriteString(strings.Repeat("(", before[i]))
 		switch {
 		case !edited:
 			part.WriteString(source.at(i))
 		case edits[0].star == nil:
 			use := edits[0].use
-			for first.Kind != lexer.KindString && source.at(i+1) == "." && i+2 < len(tokens) {
+			for first.IsWord("operator") && edits[0].isOperator && source.at(i) != ")" {
+				i++
+			}
+			for first.Kind != lexer.KindString && !edits[0].isOperator && source.at(i+1) == "." && i+2 < len(tokens) {
 				i += 2
 			}
 			use.Text = text[first.Start:tokens[i].End]
@@ -242,6 +285,7 @@ func (n *storedNames) splitText(ctx context.Context, text string, offset int) (p
 			}
 			part.WriteString(strings.Join(columns, ", "))
 		}
+		part.WriteString(strings.Repeat(")", after[i]))
 		// Put a space after a colon, unless a number follows. Otherwise psql would treat :name in the slice
 		// a[1:name] as one of its variables and substitute it.
 		done, separate = tokens[i].End, edited || source.at(i) == ":" && !source.isNumber(i+1)

@@ -5,6 +5,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/expr"
 	"github.com/ssmr/ssmr/internal/pgerror"
@@ -17,6 +18,7 @@ import (
 type RoutineScope struct {
 	Variables routine.Variables // nil if the statement cannot refer to variables
 	Conflict  routine.NameConflict
+	Stored    *catalog.View // see routine.Statement.Stored
 	// Trigger supplies the transition tables. It is nil unless the routine is a trigger function.
 	Trigger *routine.TriggerEvent
 }
@@ -51,7 +53,7 @@ func variableType(t datum.Type) datum.Type {
 // routineScope returns the scope of the routine that contains the statement. It returns nil if there is none, and
 // while the text of an existing view or row security policy is being bound.
 func (r *Resolver) routineScope() *RoutineScope {
-	if n := r.stored; n != nil && (!n.recording || n.withinRecording) {
+	if n := r.stored; n != nil && !n.inRoutine && (!n.recording || n.withinRecording) {
 		return nil
 	}
 	return r.config.Routine
@@ -117,6 +119,7 @@ func (b *ExprBinder) variable(e *ast.ColumnRef, s *Scope) (expr.Expr, error) {
 	if m == nil {
 		return nil, err
 	}
+	b.names.stored.noteArgument(e, &m.Variable)
 	return b.variableParam(&m.Variable), nil
 }
 

@@ -80,12 +80,9 @@ func (b *viewBinder) enter(t *catalog.Table) (s *ast.Select, back func(), err er
 			return nil, nil, pgerror.New(pgerror.UndefinedTable, "a relation used by view \"%s\" no longer exists", t.Name)
 		}
 	}
-	format := b.storedTextFormat()
-	format.DateOrder, format.IntervalStyle = v.DateOrder, v.IntervalStyle
-	if v.Zone != "" {
-		if format.Location, err = datum.ParseTimeZone(v.Zone); err != nil {
-			return nil, nil, pgerror.New(pgerror.InternalError, "time zone of view \"%s\" is not recognized on this node", t.Name)
-		}
+	format, err := b.formatOf(v)
+	if err != nil {
+		return nil, nil, err
 	}
 	stmt, err := b.parse(v.Query(b.config.Catalog, expr.QuoteIdent))
 	if err != nil {
@@ -104,6 +101,18 @@ func (b *viewBinder) enter(t *catalog.Table) (s *ast.Select, back func(), err er
 		restoreConditions()
 		b.expanding = b.expanding[:len(b.expanding)-1]
 	}, nil
+}
+
+// formatOf returns the format in which the literals of v were written.
+func (b *viewBinder) formatOf(v *catalog.View) (f *datum.Format, err error) {
+	f = b.storedTextFormat()
+	f.DateOrder, f.IntervalStyle = v.DateOrder, v.IntervalStyle
+	if v.Zone != "" {
+		if f.Location, err = datum.ParseTimeZone(v.Zone); err != nil {
+			return nil, pgerror.New(pgerror.InternalError, "time zone of \"%s\" is not recognized on this node", v.Names[0].Name)
+		}
+	}
+	return f, nil
 }
 
 // storedTextFormat returns the format for parsing literals in SQL text stored in the catalog. It ignores the

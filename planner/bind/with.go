@@ -142,7 +142,7 @@ func (b *cteBinder) bindModifyingCTE(q *withQuery) error {
 	switch {
 	case q.level != nil:
 		return pgerror.New(pgerror.FeatureNotSupported, "WITH clause containing a data-modifying statement must be at the top level").At(c.Position())
-	case b.names.stored != nil && b.names.stored.onTable == nil:
+	case b.names.stored != nil && !b.names.stored.inRoutine:
 		return pgerror.New(pgerror.FeatureNotSupported, "views must not contain data-modifying statements in WITH")
 	}
 	b.hasModifying = true

@@ -53,6 +53,7 @@ func (b *dmlBinder) resolveWriteTarget(ref *ast.Table, verb string, begin func(*
 		lookup = b.names.lookupFillTarget
 	}
 	t, err := lookup(ref.Name)
+	ref = b.names.stored.noteTarget(ref, t.Table)
 	if err == nil && t.Table != nil && t.Table.IsView() {
 		b.names.DependOnTable(t.Table)
 		if hasInsteadOfTrigger(t.Table, verb) {

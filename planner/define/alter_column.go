@@ -160,7 +160,7 @@ func (a *tableAlterer) dropColumnDependents(column int) ([]dependentObject, erro
 	return a.dropViewsAndPolicies(all), err
 }
 
-// dropKeyDependents drops the views that depend on the primary key constraint called name, and their own
+// dropKeyDependents drops the views and routines that depend on the primary key constraint called name, and their own
 // dependents. Without cascade it fails if there are any.
 func (a *tableAlterer) dropKeyDependents(name string, cascade bool) error {
 	what := "constraint " + name + " on table " + a.binder.Names.DisplayTableName(a.base)
@@ -168,6 +168,13 @@ func (a *tableAlterer) dropKeyDependents(name string, cascade bool) error {
 	for _, v := range a.binder.Config.Catalog.ViewsOf(a.base.OID) {
 		if v.View.NeedsKey(a.base.OID) {
 			x := a.binder.tableDependent(v)
+			x.dependsOn = what
+			views = append(views, x)
+		}
+	}
+	for _, d := range a.binder.Config.Catalog.RoutinesUsing(a.base.OID, -1) {
+		if d.Routine.Body.NeedsKey(a.base.OID) {
+			x := a.binder.definitionDependent(d)
 			x.dependsOn = what
 			views = append(views, x)
 		}
@@ -207,7 +214,7 @@ func (a *tableAlterer) renameColumn(x *ast.RenameColumn) error {
 	if a.findColumn(x.To.Name) >= 0 {
 		return pgerror.New(pgerror.DuplicateColumn, "column %q of relation %q already exists", x.To.Name, a.table.Name)
 	}
-	if err := checkNewColumnName(a.table, x.To.Name); err != nil {
+	if err := cmp.Or(checkNewColumnName(a.table, x.To.Name), a.binder.checkColumnRename(a.table, i)); err != nil {
 		return err
 	}
 	a.table.Columns[i].Name = x.To.Name

@@ -30,6 +30,9 @@ func (a *tableAlterer) setType(x *ast.AlterColumn, i int) error {
 	if err := a.checkNotUsedByTrigger(i); err != nil {
 		return err
 	}
+	if err := a.checkNotUsedByRoutine(i); err != nil {
+		return err
+	}
 	if err := a.checkNotUsedByPolicy(i); err != nil {
 		return err
 	}

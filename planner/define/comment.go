@@ -90,6 +90,12 @@ func (b *binder) resolveCommentTarget(s *ast.Comment, c *catalog.Comment) (objec
 			return 0, 0, pgerror.New(pgerror.UndefinedObject, "type %q does not exist", bind.QualifiedName(name))
 		}
 		return d.OID, d.Class, cmp.Or(rejectExtensionType(d, "COMMENT ON TYPE"), rejectTableRow(d))
+	case "collation":
+		d, err := b.existingCollation(name)
+		if err != nil {
+			return 0, 0, err
+		}
+		return d.OID, d.Class, nil
 	case "index":
 		a, _, err := b.lookupIndex(name, false)
 		if err != nil {
@@ -101,6 +107,8 @@ func (b *binder) resolveCommentTarget(s *ast.Comment, c *catalog.Comment) (objec
 	t, err := b.Names.LookupForDDL(name)
 	whole := s.Part.Name == ""
 	switch {
+	case err != nil && s.On == "column":
+		return b.resolveAttributeTarget(s, c, err)
 	case err != nil:
 		return 0, 0, err
 	case whole && (s.On == "sequence") != (t.Sequence != nil), whole && t.Virtual == nil && t.Sequence == nil && s.On != t.Table.Kind():
@@ -112,6 +120,16 @@ func (b *binder) resolveCommentTarget(s *ast.Comment, c *catalog.Comment) (objec
 	}
 	b.Names.DependOnTable(t.Table)
 	return t.Table.OID, catalog.TableClass, b.resolveTablePart(t.Table, s, c)
+}
+
+// resolveAttributeTarget is resolveCommentTarget for an attribute of a composite type. It returns missing if there is no
+// such type.
+func (b *binder) resolveAttributeTarget(s *ast.Comment, c *catalog.Comment, missing error) (object.OID, catalog.ObjectClass, error) {
+	d := b.Names.NamedType(ast.TypeName{Pos: s.Name.Pos, Schema: s.Name.Schema, Name: s.Name.Name})
+	if d == nil || d.Composite == nil || b.Config.Catalog.Definitions[d.OID] == nil {
+		return 0, 0, missing
+	}
+	return d.OID, d.Class, b.resolveTablePart(&catalog.Table{Name: d.Name, Columns: d.Composite.Attributes}, s, c)
 }
 
 // resolveOverloadTarget returns the catalog entry of the routine or operator that a comment is on.
@@ -141,6 +159,9 @@ func (b *binder) resolveTablePart(t *catalog.Table, s *ast.Comment, c *catalog.C
 		c.Target, c.Name, c.Column = catalog.ColumnComment, "", i+1
 	case "constraint":
 		c.Target, exists, missing = catalog.ConstraintComment, hasConstraint(t, s.Part.Name), "constraint %q for table %q does not exist"
+		if i, found := t.Trigger(s.Part.Name); found && t.Triggers[i].Constraint {
+			exists = true
+		}
 	case "policy":
 		_, exists = t.Security.Policy(s.Part.Name)
 		c.Target, missing = catalog.RowSecurityPolicyComment, "policy %q for table %q does not exist"

@@ -202,6 +202,9 @@ func (w *dependencyWalk) directDependents(x dependentObject) (list []dependentOb
 		list, err = w.usersOf(x.oid)
 	case x.kind == columnPart && !x.isAttribute:
 		list = append(w.referencingObjects(x.parentTable, -x.position), w.partsReading(x.parentTable, -x.position)...)
+		for _, d := range snap.RoutinesUsing(x.oid, -x.position) {
+			list = append(list, w.definitionDependent(d))
+		}
 	}
 	return list, err
 }

@@ -42,7 +42,7 @@ func (b *binder) renameEnumValue(d catalog.Definition, from, to string) (*plan.C
 	snap := b.Config.Catalog
 	out := &plan.TypeRewrite{Catalog: snap.Version}
 	for _, id := range slices.Sorted(maps.Keys(snap.Definitions)) {
-		if err := r.domain(*snap.Definitions[id], &out.Domains); err != nil {
+		if err := cmp.Or(r.domain(*snap.Definitions[id], &out.Domains), r.routine(*snap.Definitions[id], &out.Domains)); err != nil {
 			return nil, err
 		}
 	}

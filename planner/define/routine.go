@@ -69,8 +69,8 @@ func (b *binder) createRoutine(s *ast.CreateRoutine) (*plan.Plan, error) {
 		return nil, b.Privileges.ErrorOr(err)
 	}
 	d, err := b.routineDefinition(schema, r, s.Replace)
-	if err == nil && r.StandardBody {
-		err = b.bindStandardBody(d)
+	if err == nil && s.Body != nil {
+		err = b.bindStandardBody(d, s.Body)
 	}
 	if err == nil {
 		err = b.checkBody(*d)
@@ -102,7 +102,7 @@ func (b *binder) storeDefinition(tag string, d *catalog.Definition) *plan.Plan {
 
 func setLanguage(r *catalog.Routine, s *ast.CreateRoutine) error {
 	switch r.Language = s.Language; {
-	case s.Language == "" && s.StandardBody == "":
+	case s.Language == "" && s.Body == nil:
 		return errInvalidFunction("no language specified")
 	case s.Language == "":
 		r.Language = "sql"
@@ -113,18 +113,16 @@ func setLanguage(r *catalog.Routine, s *ast.CreateRoutine) error {
 }
 
 func setBody(r *catalog.Routine, s *ast.CreateRoutine) error {
-	r.StandardBody = s.StandardBody != ""
-	switch {
-	case !r.StandardBody && s.Source == nil:
+	switch standard := s.Body != nil; {
+	case !standard && s.Source == nil:
 		return errInvalidFunction("no function body specified")
-	case r.StandardBody && s.Source != nil:
+	case standard && s.Source != nil:
 		return errInvalidFunction("duplicate function body specified")
-	case r.StandardBody && r.Language != "sql":
+	case standard && r.Language != "sql":
 		return errInvalidFunction("inline SQL function body only valid for language SQL")
-	case r.StandardBody && slices.ContainsFunc(r.InputTypes(), func(t catalog.TypeRef) bool { return catalog.IsPolymorphic(t.Type) }):
+	case standard && slices.ContainsFunc(r.InputTypes(), func(t catalog.TypeRef) bool { return catalog.IsPolymorphic(t.Type) }):
 		return errInvalidFunction("SQL function with unquoted function body cannot have polymorphic arguments")
-	case r.StandardBody:
-		r.Source = s.StandardBody
+	case standard: // see bindStandardBody
 	case len(s.Source) > 1:
 		return errInvalidFunction("only one AS item needed for language %q", r.Language)
 	default:
@@ -205,8 +203,8 @@ func (b *binder) setRoutineSetting(r *catalog.Routine, s *ast.RoutineSetting) er
 // routineDefinition returns the definition that stores r. It replaces the routine with the same signature, if there
 // is one and the statement has OR REPLACE.
 func (b *binder) routineDefinition(schema object.OID, r *catalog.Routine, replace bool) (*catalog.Definition, error) {
-	if size := routineSize(r); size > maxDefinitionBytes {
-		return nil, pgerror.New(pgerror.ProgramLimitExceeded, "definition of %s %q is too large (%d bytes, maximum %d)", r.Kind, r.Name, size, maxDefinitionBytes)
+	if err := checkRoutineSize(r); err != nil {
+		return nil, err
 	}
 	r.Dependencies = b.dependencyOIDs(b.usedByRoutine(r))
 	d := &catalog.Definition{Class: catalog.RoutineClass, Schema: schema, Name: r.Signature(), Routine: r}
@@ -275,9 +273,19 @@ func (b *binder) usedByRoutine(r *catalog.Routine) []objectUse {
 	return uses
 }
 
+func checkRoutineSize(r *catalog.Routine) error {
+	if size := routineSize(r); size > maxDefinitionBytes {
+		return pgerror.New(pgerror.ProgramLimitExceeded, "definition of %s %q is too large (%d bytes, maximum %d)", r.Kind, r.Name, size, maxDefinitionBytes)
+	}
+	return nil
+}
+
 // routineSize estimates the bytes that a routine occupies in the catalog.
 func routineSize(r *catalog.Routine) int {
 	size := len(r.Source)
+	for _, v := range r.Body.Each() {
+		size += len(v.AsWritten())
+	}
 	for _, a := range r.Args {
 		size += 16 + len(a.Name) + len(a.Default) + len(a.DefaultExpr)
 	}

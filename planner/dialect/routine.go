@@ -181,13 +181,8 @@ func (p *parser) createRoutineOption(c *ast.CreateRoutine) (found bool, err erro
 		if c.Source != nil {
 			return false, p.errRedundantOption(position)
 		}
-		t := p.tok()
 		if c.Source, err = listOf(p, p.stringLiteral); err != nil {
 			return false, err
-		}
-		quoted := p.src[t.Start:t.End]
-		if quote := quoted[:(len(quoted)-len(t.Text))/2]; quoted == quote+t.Text+quote {
-			c.BodyPos = at(t) + ast.Pos(len([]rune(quote)))
 		}
 	case p.acceptWord("language"):
 		if c.Language != "" {
@@ -294,24 +289,26 @@ func (p *parser) routineSetting() (ast.RoutineSetting, error) {
 
 // standardBody parses RETURN expression or BEGIN ATOMIC ... END, if either comes next.
 func (p *parser) standardBody(c *ast.CreateRoutine) (err error) {
-	start, position := p.i, p.pos()
-	switch {
+	switch start := p.i; {
 	case p.acceptWord("return"):
 		_, err = p.expr()
+		c.Body = &ast.StandardBody{Statements: []string{p.textSince(start)}}
 	case p.acceptWords("begin", "atomic"):
+		c.Body = &ast.StandardBody{Atomic: true}
 		for err == nil && !p.acceptWord("end") {
-			if !p.acceptSymbol(";") {
-				err = p.atomicStatement()
+			if start = p.i; p.acceptSymbol(";") {
+				continue
+			}
+			if err = p.atomicStatement(); err == nil {
+				c.Body.Statements = append(c.Body.Statements, p.textSince(start))
+				err = p.expectSymbol(";")
 			}
 		}
-	default:
-		return nil
 	}
-	c.StandardBody, c.BodyPos = p.textSince(start), position
 	return err
 }
 
-// atomicStatement checks the syntax of a statement between BEGIN ATOMIC and END, and consumes its semicolon.
+// atomicStatement checks the syntax of a statement between BEGIN ATOMIC and END.
 func (p *parser) atomicStatement() (err error) {
 	switch t := p.tok(); {
 	case p.acceptWord("return"):
@@ -328,10 +325,7 @@ func (p *parser) atomicStatement() (err error) {
 	case t.Kind == lexer.KindKeyword:
 		return pgerror.New(pgerror.FeatureNotSupported, "%s is not yet supported in unquoted SQL function body", strings.ToUpper(t.Text))
 	}
-	if err != nil {
-		return err
-	}
-	return p.expectSymbol(";")
+	return err
 }
 
 // routineName parses the name of an existing routine, with its optional argument types.

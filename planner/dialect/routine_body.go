@@ -5,35 +5,7 @@ import (
 	"context"
 
 	"github.com/ssmr/ssmr/planner/ast"
-	"github.com/ssmr/ssmr/planner/dialect/lexer"
 )
-
-// SplitRoutineBody returns the statements of a routine in the language SQL. If standard is true, the body has the
-// form RETURN ... or BEGIN ATOMIC ... END, and each RETURN becomes a SELECT.
-func SplitRoutineBody(ctx context.Context, body string, standard bool) ([]string, error) {
-	if standard {
-		toks, err := lexer.Tokens(ctx, body)
-		if err != nil {
-			return nil, err
-		}
-		if last := len(toks) - 1; last >= 2 && toks[0].IsWord("begin") {
-			body = body[toks[1].End:toks[last].Start]
-		}
-	}
-	texts, err := lexer.Split(ctx, body)
-	if err != nil {
-		return nil, err
-	}
-	statements := make([]string, len(texts))
-	for i, t := range texts {
-		if statements[i] = t.SQL; standard {
-			if toks, _ := lexer.Tokens(ctx, t.SQL); len(toks) > 0 && toks[0].IsWord("return") {
-				statements[i] = "SELECT " + t.SQL[toks[0].End:]
-			}
-		}
-	}
-	return statements, nil
-}
 
 // ParseVariableType parses the type in the declaration of a variable.
 func ParseVariableType(ctx context.Context, text string) (t ast.VariableType, err error) {

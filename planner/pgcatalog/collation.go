@@ -2,6 +2,7 @@ package pgcatalog
 
 import (
 	"cmp"
+	"iter"
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
@@ -33,14 +34,40 @@ func pgCollation(r *rowEmitter) {
 		return
 	}
 	wanted, filtered := r.filterValue("oid")
-	for i, c := range catalog.LocaleCollations() {
-		d := catalog.Definition{OID: object.OID(firstLocaleCollation + i), Schema: catalog.CatalogSchema, Name: c.Name, Collation: &c.Collation}
-		if (!filtered || wanted == uint32(d.OID)) && !r.emitCollation(&d, catalog.BootstrapRole) {
+	for d, owner := range r.definedCollations() {
+		if (!filtered || wanted == uint32(d.OID)) && !r.emitCollation(&d, owner) {
 			return
 		}
 	}
-	for _, d := range r.collations() {
-		if !r.emitCollation(d, r.Entry(d.OID, d.Class).Owner) {
+}
+
+// definedCollations returns the collations of locales and those that CREATE COLLATION has made, with their owners.
+func (s *Source) definedCollations() iter.Seq2[catalog.Definition, object.RoleID] {
+	return func(yield func(catalog.Definition, object.RoleID) bool) {
+		list := catalog.LocaleCollations()
+		for i := range list {
+			d := catalog.Definition{OID: object.OID(firstLocaleCollation + i), Schema: catalog.CatalogSchema, Name: list[i].Name, Collation: &list[i].Collation}
+			if !yield(d, catalog.BootstrapRole) {
+				return
+			}
+		}
+		for _, d := range s.collations() {
+			if !yield(*d, s.Entry(d.OID, d.Class).Owner) {
+				return
+			}
+		}
+	}
+}
+
+// eachCollation calls emit for every row of pg_collation, until it returns false.
+func (s *Source) eachCollation(emit func(schema object.OID, name string, owner object.RoleID) bool) {
+	for _, row := range builtins("pg_collation").rows {
+		if !emit(catalog.CatalogSchema, row[1].Text(), catalog.BootstrapRole) {
+			return
+		}
+	}
+	for d, owner := range s.definedCollations() {
+		if !emit(d.Schema, d.Name, owner) {
 			return
 		}
 	}

@@ -68,6 +68,10 @@ func (s *Source) commentOf(e *catalog.Entry, c *catalog.Comment) (x comment, ok 
 	if c.Target == catalog.ObjectComment {
 		return x, s.existsInDatabase(e)
 	}
+	if d := s.Definitions[e.OID]; d != nil && d.Composite != nil {
+		x.object, x.class = datum.CatalogNumber(x.object), classRelation
+		return x, s.existsInDatabase(e) && c.Column <= len(d.Composite.Attributes) && !d.Composite.Attributes[c.Column-1].Dropped
+	}
 	table := s.class(x.object)
 	if table == nil || table.table == nil {
 		return x, false
@@ -104,7 +108,7 @@ func (s *Source) existsInDatabase(e *catalog.Entry) bool {
 		return true
 	case catalog.SchemaClass:
 		return s.SchemaByID(e.OID) != nil
-	case catalog.TypeClass, catalog.ExtensionClass, catalog.RoutineClass, catalog.OperatorClass:
+	case catalog.TypeClass, catalog.ExtensionClass, catalog.RoutineClass, catalog.OperatorClass, catalog.CollationClass:
 		d := s.Definitions[e.OID]
 		return d != nil && s.SchemaByID(d.Schema) != nil
 	}

@@ -14,6 +14,7 @@ import (
 // kindNames maps each pg_class.relkind to the name used in messages.
 var kindNames = map[byte]string{
 	tableKind: "table", viewKind: "view", matviewKind: "materialized view", indexKind: "index", sequenceKind: "sequence",
+	compositeKind: "composite type",
 }
 
 // objectIdentity describes an object that pg_depend refers to. If the object no longer exists, only kind is set.
@@ -52,6 +53,10 @@ func (s *Source) identify(relation, oid uint32, column int) (objectIdentity, err
 		return s.identifyPart(relation, oid), nil
 	case triggerRelation:
 		return s.identifyTrigger(oid), nil
+	case collationRelation:
+		return s.identifyCollation(oid), nil
+	case operatorRelation:
+		return s.identifyBuiltinOperator(oid), nil
 	case namespaceRelation:
 		return identifyShared("schema", s.SchemaName(object.OID(oid))), nil
 	case authRelation:
@@ -126,6 +131,23 @@ func (s *Source) identifyFunction(f *function) objectIdentity {
 	}
 	x.identity = x.schema + "." + expr.QuoteIdent(f.name) + "(" + strings.Join(args, ",") + ")"
 	x.description = "function " + s.NameOf(datum.RegProcedure, f.oid)
+	return x
+}
+
+func (s *Source) identifyBuiltinOperator(oid uint32) objectIdentity {
+	signature := s.NameOf(datum.RegOperator, oid)
+	if signature == "" {
+		return objectIdentity{kind: "operator"}
+	}
+	return objectIdentity{kind: "operator", schema: "pg_catalog", identity: "pg_catalog." + signature, description: "operator " + signature}
+}
+
+func (s *Source) identifyCollation(oid uint32) objectIdentity {
+	x := objectIdentity{kind: "collation"}
+	if schema, name := s.collationName(oid); name != "" {
+		x.schema, x.name = expr.QuoteIdent(s.SchemaName(schema)), expr.QuoteIdent(name)
+		x.identity, x.description = x.schema+"."+x.name, "collation "+s.NameOf(datum.RegCollation, oid)
+	}
 	return x
 }
 

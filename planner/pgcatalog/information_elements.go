@@ -8,8 +8,8 @@ import (
 )
 
 // infoElementTypes computes information_schema.element_types, which lists the element types of array-typed columns,
-// domains, parameters and function results. Clients join it on the dtd_identifier that each object has in its own
-// relation.
+// domains, attributes, parameters and function results. Clients join it on the dtd_identifier that each object has in
+// its own relation.
 func infoElementTypes(r *rowEmitter) {
 	for _, c := range r.accessibleRelations(tableKind, viewKind) {
 		for _, a := range r.columnsOf(c) {
@@ -21,6 +21,24 @@ func infoElementTypes(r *rowEmitter) {
 	for _, d := range r.domains() {
 		if !r.emitElementType(r.SchemaName(d.Schema), d.Name, "DOMAIN", 1, d.Domain.Base, 0) {
 			return
+		}
+	}
+	for _, c := range r.composites() {
+		for _, a := range r.columnsOf(c) {
+			if !a.dropped && a.domain == 0 && !r.emitElementType(r.SchemaName(c.schema), c.name, "USER-DEFINED TYPE", a.number, a.typ, a.collation) {
+				return
+			}
+		}
+	}
+	for _, d := range r.accessibleRoutines() {
+		types := []catalog.TypeRef{d.Routine.Returns}
+		for _, a := range d.Routine.Args {
+			types = append(types, a.Type)
+		}
+		for i, t := range types {
+			if !r.emitElementType(r.SchemaName(d.Schema), specificNameOf(d), "ROUTINE", i, t.Declared(), 0) {
+				return
+			}
 		}
 	}
 	for _, f := range functions() {

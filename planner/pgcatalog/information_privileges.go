@@ -114,11 +114,9 @@ func usageGrants(r *rowEmitter) {
 		}
 		return true
 	}
-	for _, row := range builtins("pg_collation").rows {
-		if !pass("COLLATION", catalog.CatalogSchema, row[1].Text(), grant{catalog.BootstrapRole, privilege.Public, privilege.Usage, false}) {
-			return
-		}
-	}
+	r.eachCollation(func(schema object.OID, name string, owner object.RoleID) bool {
+		return pass("COLLATION", schema, name, grant{owner, privilege.Public, privilege.Usage, false})
+	})
 	for _, d := range r.domains() {
 		if !pass("DOMAIN", d.Schema, d.Name, r.publicUsageGrants(r.Entry(d.OID, d.Class).Owner)...) {
 			return
@@ -132,10 +130,10 @@ func usageGrants(r *rowEmitter) {
 }
 
 // typeGrants computes information_schema.udt_privileges and role_udt_grants, which list the privileges on the row
-// types of tables.
+// types of tables and on composite types.
 func typeGrants(r *rowEmitter) {
 	for _, c := range r.classesOf("") {
-		if c.table == nil || c.kind == indexKind {
+		if c.table == nil && c.kind != compositeKind || c.kind == indexKind {
 			continue
 		}
 		for _, g := range r.publicUsageGrants(r.ownerOf(c)) {

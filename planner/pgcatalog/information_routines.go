@@ -63,14 +63,17 @@ func (s *Source) ownsRoutine(d *catalog.Definition) bool {
 
 // setSpecificNameOf sets the specific_* columns for a user-defined routine.
 func (r *rowEmitter) setSpecificNameOf(d *catalog.Definition) {
+	r.setQualifiedName("specific", r.SchemaName(d.Schema), specificNameOf(d))
+}
+
+// specificNameOf is like specificName, for a user-defined routine.
+func specificNameOf(d *catalog.Definition) string {
 	suffix := "_" + strconv.FormatUint(uint64(d.OID), 10)
-	name := strings.ToValidUTF8(d.Routine.Name[:min(len(d.Routine.Name), 63-len(suffix))], "")
-	r.setQualifiedName("specific", r.SchemaName(d.Schema), name+suffix)
+	return strings.ToValidUTF8(d.Routine.Name[:min(len(d.Routine.Name), 63-len(suffix))], "") + suffix
 }
 
 // setDeclaredType sets data_type and the columns whose names start with udt.
-func (r *rowEmitter) setDeclaredType(udt string, t catalog.TypeRef) {
-	declared := t.Declared()
+func (r *rowEmitter) setDeclaredType(udt string, declared datum.Type) {
 	kind := standardName(declared)
 	schema, name := r.udtName(declared)
 	if pseudo := catalog.PseudoTypeName(declared); pseudo != "" {
@@ -85,13 +88,12 @@ func (r *rowEmitter) setDeclaredType(udt string, t catalog.TypeRef) {
 // setUserRoutine fills a row of information_schema.routines.
 func (r *rowEmitter) setUserRoutine(d *catalog.Definition) {
 	f := d.Routine
-	r.setSpecificNameOf(d)
-	r.setQualifiedName("routine", r.SchemaName(d.Schema), f.Name)
+	r.setRoutineNames(d)
 	if f.Kind != catalog.AggregateRoutine {
 		r.set("routine_type", text(strings.ToUpper(f.Kind.String())))
 	}
 	if f.Kind != catalog.ProcedureRoutine {
-		r.setDeclaredType("type_udt", f.Returns)
+		r.setDeclaredType("type_udt", f.Returns.Declared())
 		r.set("dtd_identifier", text("0"))
 		r.set("is_null_call", yesOrNo(f.Strict))
 	}
@@ -128,7 +130,7 @@ func (r *rowEmitter) userParameters() {
 			r.set("is_result", yesOrNo(false))
 			r.set("as_locator", yesOrNo(false))
 			r.set("parameter_name", textOrNull(a.Name))
-			r.setDeclaredType("udt", a.Type)
+			r.setDeclaredType("udt", a.Type.Declared())
 			r.set("dtd_identifier", text(strconv.Itoa(i+1)))
 			if r.ownsRoutine(d) {
 				r.set("parameter_default", textOrNull(r.argumentDefault(&a)))
@@ -145,8 +147,7 @@ func (r *rowEmitter) userRoutineGrants() {
 	for _, d := range r.overloads(catalog.RoutineClass) {
 		e := r.Entry(d.OID, d.Class)
 		for _, g := range r.grantsOf(e.Privileges(), privilege.Execute, e.Owner) {
-			r.setSpecificNameOf(d)
-			r.setQualifiedName("routine", r.SchemaName(d.Schema), d.Routine.Name)
+			r.setRoutineNames(d)
 			if !r.emitGrant(g) {
 				return
 			}

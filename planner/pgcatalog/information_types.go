@@ -2,11 +2,54 @@ package pgcatalog
 
 import (
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
+
+// composites returns the relations of the composite types, which every role may use.
+func (r *rowEmitter) composites() []*classRow {
+	return slices.DeleteFunc(slices.Clone(r.classesOf("")), func(c *classRow) bool { return c.kind != compositeKind })
+}
+
+// infoUserDefinedTypes computes information_schema.user_defined_types, which lists the composite types.
+func infoUserDefinedTypes(r *rowEmitter) {
+	for _, c := range r.composites() {
+		r.setRelationName("user_defined_type", c)
+		r.set("user_defined_type_category", text("STRUCTURED"))
+		r.set("is_instantiable", yesOrNo(true))
+		if !r.emit() {
+			return
+		}
+	}
+}
+
+// infoAttributes computes information_schema.attributes, which lists the attributes of composite types.
+func infoAttributes(r *rowEmitter) {
+	for _, c := range r.composites() {
+		for i, a := range r.columnsOf(c) {
+			if a.dropped {
+				continue
+			}
+			column := &c.definition.Composite.Attributes[i]
+			r.setRelationName("udt", c)
+			r.set("attribute_name", text(a.name))
+			r.set("ordinal_position", integer(a.number))
+			d := r.Definitions[a.domain]
+			r.set("is_nullable", yesOrNo(d == nil || !d.Domain.NotNull()))
+			r.setDeclaredType("attribute_udt", column.DeclaredType())
+			typeMeasures(a.typ, r.set)
+			r.setCollationName(a.collation)
+			r.set("dtd_identifier", text(strconv.Itoa(a.number)))
+			r.set("is_derived_reference_attribute", yesOrNo(false))
+			if !r.emit() {
+				return
+			}
+		}
+	}
+}
 
 // typeMeasures calls set for each length or precision that applies to t, with the name of the corresponding
 // information_schema column.

@@ -5,6 +5,7 @@ import (
 	"strconv"
 
 	"github.com/ssmr/ssmr/internal/expr"
+	"github.com/ssmr/ssmr/internal/object"
 )
 
 // infoColumnColumnUsage computes information_schema.column_column_usage, which lists the columns that generated
@@ -120,15 +121,13 @@ func infoCharacterSets(r *rowEmitter) {
 
 // infoCollations computes information_schema.collations and collation_character_set_applicability.
 func infoCollations(r *rowEmitter) {
-	for _, row := range builtins("pg_collation").rows {
-		r.setQualifiedName("collation", "pg_catalog", row[1].Text())
+	r.eachCollation(func(schema object.OID, name string, _ object.RoleID) bool {
+		r.setQualifiedName("collation", r.SchemaName(schema), name)
 		if r.relation.Name == "collations" {
 			r.set("pad_attribute", text("NO PAD"))
 		} else {
 			r.set("character_set_name", text("UTF8"))
 		}
-		if !r.emit() {
-			return
-		}
-	}
+		return r.emit()
+	})
 }

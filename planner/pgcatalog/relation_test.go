@@ -34,6 +34,8 @@ func testSource(t *testing.T) *Source {
 		Security: catalog.RowSecurity{Enabled: true, Policies: []catalog.RowSecurityPolicy{
 			{Name: "own", Roles: []object.RoleID{0}, Using: &catalog.StoredExpr{Text: "n > 0", Expr: expr.Append(nil, x)}},
 		}},
+		Triggers: []catalog.Trigger{{Name: "counted", Function: 16420, Timing: catalog.AfterTrigger, Events: catalog.UpdateEvent, Row: true,
+			Columns: []int{1}, Mode: catalog.OriginTrigger, Constraint: true}},
 		Placement: catalog.Placement{Policy: "column", Options: map[string]string{"columns": "id"}},
 	}
 	snap := &catalog.Snapshot{Schemas: catalog.SystemSchemas(), Roles: catalog.PredefinedRoles()}
@@ -41,8 +43,35 @@ func testSource(t *testing.T) *Source {
 	for _, table := range []*catalog.Table{account, testView(16400, "amount", false), testView(16410, "amount_then", true)} {
 		snap.PutTable(table)
 	}
+	addTestDefinitions(snap)
 	var indexes SnapshotIndexCache
 	return &Source{SnapshotIndex: indexes.Of(snap), Session: Session{Path: []object.OID{catalog.CatalogSchema, catalog.PublicSchema}, Database: "app", Statistics: testStatistics}}
+}
+
+// addTestDefinitions adds routines, an operator, a composite type and a collation.
+func addTestDefinitions(snap *catalog.Snapshot) {
+	integer, count := catalog.TypeRef{Type: datum.Int4}, catalog.FunctionRef{OID: 16421}
+	args := []catalog.RoutineArg{{Name: "n", Type: integer, Mode: catalog.InArg}}
+	body := &catalog.StandardBody{Atomic: true, Statements: []*catalog.View{testView(0, "count", false).View}}
+	snap.Definitions, snap.DefinitionOIDs = make(map[object.OID]*catalog.Definition), make(map[catalog.QualifiedName]object.OID)
+	for _, d := range []*catalog.Definition{
+		{OID: 16420, Class: catalog.RoutineClass, Routine: &catalog.Routine{Name: "counted", Kind: catalog.FunctionRoutine, Language: "plpgsql",
+			Source: "BEGIN END", Returns: catalog.TypeRef{Type: catalog.TriggerType}, Volatility: catalog.VolatileRoutine}},
+		{OID: 16421, Class: catalog.RoutineClass, Routine: &catalog.Routine{Name: "count", Kind: catalog.FunctionRoutine, Language: "sql",
+			Body: body, Args: args, Returns: integer, Volatility: catalog.StableRoutine, Settings: []string{"work_mem=1MB"}}},
+		{OID: 16422, Class: catalog.RoutineClass, Routine: &catalog.Routine{Name: "counts", Kind: catalog.AggregateRoutine,
+			Returns: integer, Volatility: catalog.ImmutableRoutine, Aggregate: &catalog.Aggregate{Transition: count, State: integer}}},
+		{OID: 16423, Class: catalog.OperatorClass, Name: "#(0,23)", Operator: &catalog.Operator{Name: "#", Right: integer, Returns: integer, Function: count}},
+		{OID: 16424, Class: catalog.CollationClass, Name: "german", Collation: &catalog.Collation{ICU: true, Locale: "de", Tag: "de"}},
+		{OID: object.OID(datum.CompositeOID(16425)), Class: catalog.TypeClass, Name: "pair",
+			Composite: &catalog.Composite{Attributes: []catalog.Column{{Name: "label", Type: datum.VarcharOf(5)}}}},
+	} {
+		if d.Schema = catalog.PublicSchema; d.Routine != nil {
+			d.Name = d.Routine.Signature()
+		}
+		snap.Definitions[d.OID], snap.DefinitionOIDs[d.FullName()] = d, d.OID
+	}
+	snap.IndexOverloads()
 }
 
 // testStatistics returns statistics for a table with one row.
@@ -76,6 +105,7 @@ var empty = []string{
 	"pg_stat_statements", "pg_stat_statements_info", "pg_cursors", "pg_prepared_statements", "pg_sequence", "pg_sequences", "pg_seclabel", "pg_seclabels", "sequences", "pg_enum", "pg_shdescription", "applicable_roles", "domains", "domain_constraints",
 	"pg_stat_ssl", "pg_stat_gssapi", "pg_timezone_names", "pg_timezone_abbrevs", "pg_statio_all_sequences", "pg_statio_user_sequences", "administrable_role_authorizations",
 	"column_column_usage", "column_domain_usage", "domain_udt_usage", "pg_hba_file_rules", "pg_shdepend",
+	"check_constraint_routine_usage", "routine_routine_usage", "routine_sequence_usage", "view_routine_usage",
 }
 
 // TestRowsMatchColumnTypes generates the rows of every system relation. Each value must match its column's type, and

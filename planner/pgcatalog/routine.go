@@ -66,8 +66,8 @@ func (r *rowEmitter) userProcs() {
 		}
 		r.set("procost", datum.NewFloat(cmp.Or(f.Cost, defaultCost)))
 		r.set("prosrc", text(sourceOf(f)))
-		if f.StandardBody {
-			r.set("prosqlbody", text(f.Source))
+		if f.Body != nil {
+			r.set("prosqlbody", text(r.standardBody(f)))
 		}
 		if f.Aggregate != nil {
 			r.set("procost", datum.NewFloat(1))
@@ -84,13 +84,15 @@ func (r *rowEmitter) userProcs() {
 
 // sourceOf returns pg_proc.prosrc.
 func sourceOf(f *catalog.Routine) string {
-	switch {
-	case f.Aggregate != nil:
+	if f.Aggregate != nil {
 		return "aggregate_dummy"
-	case f.StandardBody:
-		return ""
 	}
 	return f.Source
+}
+
+// standardBody returns the standard body of a routine with the current names of its objects.
+func (s *Source) standardBody(f *catalog.Routine) string {
+	return f.Body.Definition(s.Snapshot, f.Name, s, expr.QuoteIdent)
 }
 
 func stringArray(elem datum.Type, list []string) datum.Datum {
@@ -239,7 +241,7 @@ func relatedOperators(d *catalog.Definition, all []*catalog.Definition) (commuta
 // operatorVisible implements pg_operator_is_visible.
 func operatorVisible(s *Source, a []datum.Datum) (datum.Datum, error) {
 	if d := s.overload(catalog.OperatorClass, oidOf(a[0])); d != nil {
-		return datum.NewBool(s.overloadVisible(d)), nil
+		return datum.NewBool(s.OverloadVisible(d)), nil
 	}
 	return isBuiltin("pg_operator")(s, a)
 }
@@ -248,8 +250,40 @@ func operatorVisible(s *Source, a []datum.Datum) (datum.Datum, error) {
 func (s *Source) overloadDependencies(d *catalog.Definition) []dependency {
 	class, oid := catalogOIDOf(d.Class), uint32(d.OID)
 	list := []dependency{{class, oid, 0, namespaceRelation, uint32(d.Schema), 0, "n"}}
-	for _, on := range d.Dependencies() {
-		list = append(list, dependency{class, oid, 0, catalogOIDOf(s.Entry(on, catalog.TableClass).Class), uint32(on), 0, "n"})
+	add := func(more ...dependency) {
+		for _, x := range more {
+			if !slices.Contains(list, x) && (x.onClass != class || x.on != oid) {
+				list = append(list, x)
+			}
+		}
+	}
+	var types []catalog.TypeRef
+	var functions []catalog.FunctionRef
+	if o := d.Operator; o != nil {
+		types, functions = []catalog.TypeRef{o.Left, o.Right, o.Returns}, []catalog.FunctionRef{o.Function}
+	} else {
+		r := d.Routine
+		if types = []catalog.TypeRef{r.Returns}; r.Aggregate != nil {
+			types, functions = append(types, r.Aggregate.State), []catalog.FunctionRef{r.Aggregate.Transition, r.Aggregate.Final, r.Aggregate.Combine}
+		}
+		for _, a := range r.Args {
+			if types = append(types, a.Type); a.DefaultExpr != nil {
+				add(s.defaultDependencies(class, oid, &catalog.DefaultExpr{Expr: a.DefaultExpr})...)
+			}
+		}
+		for _, v := range r.Body.Each() {
+			add(s.queryDependencies(class, oid, v)...)
+		}
+	}
+	for _, t := range types {
+		if s.Type(t.Declared()) != nil {
+			add(dependency{class, oid, 0, typeRelation, t.Declared().OID, 0, "n"})
+		}
+	}
+	for _, f := range functions {
+		if f.OID != 0 {
+			add(dependency{class, oid, 0, procRelation, uint32(f.OID), 0, "n"})
+		}
 	}
 	return list
 }
@@ -265,10 +299,11 @@ func callDependencies(class, oid uint32, encoded []byte) (list []dependency) {
 	return list
 }
 
-// nameDependencies returns the dependencies of an object on the routines and operators that its stored text names.
+// nameDependencies returns the dependencies of an object on the routines, operators and collations that its stored
+// text names.
 func (s *Source) nameDependencies(class, oid uint32, uses []catalog.NameReference) (list []dependency) {
 	for _, u := range uses {
-		if on := s.Definitions[u.Routine]; on != nil {
+		if on := s.Definitions[cmp.Or(u.Routine, u.Collation)]; on != nil {
 			if d := (dependency{class, oid, 0, catalogOIDOf(on.Class), uint32(on.OID), 0, "n"}); !slices.Contains(list, d) {
 				list = append(list, d)
 			}

@@ -45,16 +45,16 @@ func routineResult(s *Source, d *catalog.Definition, _ []datum.Datum) (datum.Dat
 }
 
 // routineStandardBody implements pg_get_function_sqlbody.
-func routineStandardBody(_ *Source, d *catalog.Definition, _ []datum.Datum) (datum.Datum, error) {
-	if !d.Routine.StandardBody {
+func routineStandardBody(s *Source, d *catalog.Definition, _ []datum.Datum) (datum.Datum, error) {
+	if d.Routine.Body == nil {
 		return datum.Null, nil
 	}
-	return text(d.Routine.Source), nil
+	return text(s.standardBody(d.Routine)), nil
 }
 
 // routineVisible implements pg_function_is_visible.
 func routineVisible(s *Source, d *catalog.Definition, _ []datum.Datum) (datum.Datum, error) {
-	return datum.NewBool(s.overloadVisible(d)), nil
+	return datum.NewBool(s.OverloadVisible(d)), nil
 }
 
 var modeKeywords = map[catalog.ArgMode]string{
@@ -129,8 +129,8 @@ func routineDefinition(s *Source, d *catalog.Definition, _ []datum.Datum) (datum
 		name, value, _ := strings.Cut(setting, "=")
 		fmt.Fprintf(&b, " SET %s TO %s\n", expr.QuoteIdent(name), settingLiterals(name, value))
 	}
-	if f.StandardBody {
-		return text(b.String() + f.Source + "\n"), nil
+	if f.Body != nil {
+		return text(b.String() + s.standardBody(f) + "\n"), nil
 	}
 	quote := "$" + f.Kind.String()
 	for strings.Contains(f.Source, quote) {

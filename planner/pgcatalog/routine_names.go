@@ -19,9 +19,9 @@ func (s *Source) overload(class catalog.ObjectClass, oid uint32) *catalog.Defini
 	return nil
 }
 
-// overloadVisible reports whether the search path finds a routine or an operator by its unqualified name and its
-// argument types.
-func (s *Source) overloadVisible(d *catalog.Definition) bool {
+// OverloadVisible reports whether the search path finds a routine or an operator by its unqualified name and its
+// argument types. It implements catalog.NameFormatter.
+func (s *Source) OverloadVisible(d *catalog.Definition) bool {
 	name := d.FullName()
 	for _, name.Schema = range s.Path {
 		if name.Schema == catalog.CatalogSchema && d.Routine != nil {
@@ -49,13 +49,13 @@ func typeOIDs(types []catalog.TypeRef) []uint32 {
 // value is printed.
 func (s *Source) SignatureOf(d *catalog.Definition) string {
 	if o := d.Operator; o != nil {
-		return s.operatorName(d, s.overloadVisible(d)) + "(" + cmp.Or(s.typeName(o.Left.Declared().OID), "NONE") + "," + s.typeName(o.Right.Declared().OID) + ")"
+		return s.operatorName(d, s.OverloadVisible(d)) + "(" + cmp.Or(s.typeName(o.Left.Declared().OID), "NONE") + "," + s.typeName(o.Right.Declared().OID) + ")"
 	}
 	var types []string
 	for _, oid := range typeOIDs(d.Routine.InputTypes()) {
 		types = append(types, s.typeName(oid))
 	}
-	return s.qualified(d.Schema, d.Routine.Name, s.overloadVisible(d)) + "(" + strings.Join(types, ",") + ")"
+	return s.qualified(d.Schema, d.Routine.Name, s.OverloadVisible(d)) + "(" + strings.Join(types, ",") + ")"
 }
 
 // operatorName returns the name of an operator, prefixed with its schema unless plain is set.
@@ -72,7 +72,7 @@ func (s *Source) RoutineName(oid uint32) string {
 	if d == nil {
 		return ""
 	}
-	return s.qualified(d.Schema, d.Routine.Name, s.overloadVisible(d))
+	return s.qualified(d.Schema, d.Routine.Name, s.OverloadVisible(d))
 }
 
 // overloadName implements NameOf for user-defined routines and operators. It returns "" for any other object.
@@ -90,7 +90,7 @@ func (s *Source) overloadName(t datum.Type, oid uint32) string {
 		found := s.functionsNamed(d.Routine.Name, s.Path...)
 		return s.qualified(d.Schema, d.Routine.Name, len(found) == 1 && found[0].oid == oid)
 	case t.Is(datum.RegOper):
-		return s.operatorName(d, s.overloadVisible(d) && len(s.Operators(d.Schema, d.Operator.Name)) == 1)
+		return s.operatorName(d, s.OverloadVisible(d) && len(s.Operators(d.Schema, d.Operator.Name)) == 1)
 	}
 	return ""
 }

@@ -228,6 +228,7 @@ func triggerDependencies(t *catalog.Table, g *catalog.Trigger) []dependency {
 	if g.When == nil {
 		return list
 	}
+	list = append(list, callDependencies(triggerRelation, oid, g.When.Expr)...)
 	listed := map[int]bool{catalog.WholeRow: true}
 	for _, slot := range expr.StoredColumns(g.When.Expr) {
 		if column, _ := catalog.TriggerColumn(slot); !listed[column] {

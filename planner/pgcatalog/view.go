@@ -147,27 +147,32 @@ func pgRewrite(r *rowEmitter) {
 func (s *Source) viewDependencies(t *catalog.Table) []dependency {
 	rule := partOID(t, viewRule)
 	list := []dependency{{rewriteRelation, rule, 0, classRelation, uint32(t.OID), 0, "i"}}
-	list = append(list, s.nameDependencies(rewriteRelation, rule, t.View.Uses)...)
-	for _, u := range t.View.Uses {
+	return append(list, s.queryDependencies(rewriteRelation, rule, t.View)...)
+}
+
+// queryDependencies returns the dependencies of an object on what a view's query or a statement of a standard body uses.
+func (s *Source) queryDependencies(class, oid uint32, v *catalog.View) []dependency {
+	list := s.nameDependencies(class, oid, v.Uses)
+	for _, u := range v.Uses {
 		if u.Type != 0 {
-			list = append(list, dependency{rewriteRelation, rule, 0, typeRelation, uint32(u.Type), 0, "n"})
+			list = append(list, dependency{class, oid, 0, typeRelation, uint32(u.Type), 0, "n"})
 		}
-		if u.Class != 0 && u.Class != t.OID {
-			list = append(list, dependency{rewriteRelation, rule, 0, classRelation, uint32(u.Class), 0, "n"})
+		if u.Class != 0 && u.Class != v.Names[0].Table {
+			list = append(list, dependency{class, oid, 0, classRelation, uint32(u.Class), 0, "n"})
 		}
 	}
-	for _, n := range t.View.Names[1:] {
-		if len(n.Used) == 0 {
-			list = append(list, dependency{rewriteRelation, rule, 0, classRelation, uint32(n.Table), 0, "n"})
+	for _, n := range v.Names[1:] {
+		if len(n.Used) == 0 || n.Written {
+			list = append(list, dependency{class, oid, 0, classRelation, uint32(n.Table), 0, "n"})
 		}
-		if of := s.TableByOID(n.Table); n.GroupedByKey && of != nil && of.DeclaredKey() != nil { // so that a dump creates the view after the key
+		if of := s.TableByOID(n.Table); n.GroupedByKey && of != nil && of.DeclaredKey() != nil { // so that a dump creates the object after the key
 			key := partOID(of, keyConstraint)
 			if x := of.PrimaryKeyIndex(); x != nil {
 				key = constraintOID(x)
 			}
-			list = append(list, dependency{rewriteRelation, rule, 0, constraintRelation, key, 0, "n"})
+			list = append(list, dependency{class, oid, 0, constraintRelation, key, 0, "n"})
 		}
-		list = append(list, columnDependencies(rewriteRelation, rule, uint32(n.Table), n.Used, "n")...)
+		list = append(list, columnDependencies(class, oid, uint32(n.Table), n.Used, "n")...)
 	}
 	return list
 }

@@ -113,8 +113,8 @@ type ChangeDefinitions struct {
 type TypeRewrite struct {
 	Catalog uint64 // the catalog version for which the lists are complete
 	Tables  []*AlterTable
-	Domains catalog.DefinitionChange
-	Keys    []object.OID // foreign keys on columns of the enum type
+	Domains catalog.DefinitionChange // and routines
+	Keys    []object.OID             // foreign keys on columns of the enum type
 }
 
 // AlteredTable is a table change, together with the queries that find existing rows that violate the new descriptor.

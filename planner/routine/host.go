@@ -69,6 +69,8 @@ type Statement struct {
 	MaxRows int64
 	// Conflict decides what a name means if it matches both a variable and a column.
 	Conflict NameConflict
+	// Stored is set for a statement of a standard body. It is bound instead of SQL, whose names may be outdated.
+	Stored *catalog.View
 }
 
 // NameConflict is the value of PL/pgSQL's #variable_conflict option.

@@ -9,28 +9,33 @@ import (
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/pgerror"
-	"github.com/ssmr/ssmr/planner/dialect"
+	"github.com/ssmr/ssmr/planner/dialect/lexer"
 	"github.com/ssmr/ssmr/planner/routine"
 )
 
 // Program is the parsed body of a routine. It is immutable.
 type Program struct {
 	routine    *catalog.Routine
+	label      string // the name that qualifies the arguments
 	statements []*routine.Statement
 	inputs     []catalog.RoutineArg
 }
 
 // Parse splits the body of a routine into statements.
 func Parse(ctx context.Context, r *catalog.Routine) (*Program, error) {
-	texts, err := dialect.SplitRoutineBody(ctx, r.Source, r.StandardBody)
+	texts, err := lexer.Split(ctx, r.Source)
 	if err != nil {
 		return nil, err
 	}
-	p := &Program{routine: r}
+	p := &Program{routine: r, label: r.Name}
 	for _, text := range texts {
-		p.statements = append(p.statements, &routine.Statement{SQL: text, Conflict: routine.UseColumn})
+		p.statements = append(p.statements, &routine.Statement{SQL: text.SQL, Conflict: routine.UseColumn})
 	}
-	if n := len(texts); n > 0 && !r.ReturnsSet && !r.Returns.Type.Is(datum.Void) {
+	for _, v := range r.Body.Each() {
+		p.label = v.Names[0].Name
+		p.statements = append(p.statements, &routine.Statement{SQL: catalog.AsQuery(v.AsWritten()), Conflict: routine.UseColumn, Stored: v})
+	}
+	if n := len(p.statements); n > 0 && !r.ReturnsSet && !r.Returns.Type.Is(datum.Void) {
 		p.statements[n-1].MaxRows = 1
 	}
 	for _, a := range r.Args {
@@ -143,7 +148,7 @@ type arguments struct {
 
 // Lookup implements routine.Variables.
 func (a *arguments) Lookup(name []string) (slot, used int, ok bool) {
-	if len(name) > 1 && name[0] == a.program.routine.Name {
+	if len(name) > 1 && name[0] == a.program.label {
 		if slot = a.find(name[1]); slot >= 0 {
 			return slot, 2, true
 		}

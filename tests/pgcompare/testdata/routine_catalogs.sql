@@ -1,0 +1,42 @@
+-- Routines, triggers, composite types and collations in the catalogs.
+CREATE SCHEMA listed;
+SET search_path = listed;
+CREATE DOMAIN amount AS int CHECK (VALUE >= 0);
+CREATE COLLATION bytes FROM "C";
+CREATE TYPE size AS (width amount, gone int, unit varchar(5), marks int[]);
+ALTER TYPE size DROP ATTRIBUTE gone;
+CREATE FUNCTION twice(int) RETURNS int LANGUAGE sql IMMUTABLE AS 'SELECT $1 * 2';
+CREATE DOMAIN small AS int CHECK (twice(VALUE) < 10);
+CREATE TABLE item (id int PRIMARY KEY CHECK (twice(id) > 0), name text COLLATE bytes);
+CREATE FUNCTION items(sizes size[], n int DEFAULT twice(1)) RETURNS SETOF item LANGUAGE sql AS 'SELECT * FROM listed.item';
+CREATE OPERATOR ## (RIGHTARG = int, FUNCTION = twice);
+CREATE VIEW doubled AS SELECT twice(id) FROM item;
+CREATE FUNCTION noted() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN RETURN NEW; END';
+CREATE CONSTRAINT TRIGGER noted AFTER INSERT ON item FOR EACH ROW WHEN (twice(NEW.id) > 2) EXECUTE FUNCTION noted();
+COMMENT ON COLLATION bytes IS 'by bytes';
+COMMENT ON COLLATION nope IS 'missing';
+COMMENT ON COLUMN size.unit IS 'of length';
+COMMENT ON COLUMN size.gone IS 'dropped';
+COMMENT ON COLUMN amount.value IS 'a domain';
+COMMENT ON CONSTRAINT noted ON item IS 'checked';
+SELECT obj_description('bytes'::regcollation, 'pg_collation'), col_description('size'::regclass, 3), obj_description('size'::regtype, 'pg_type');
+SELECT obj_description(oid, 'pg_constraint') FROM pg_constraint WHERE conname = 'noted';
+SELECT tgfoid::regproc, tgfoid::regprocedure FROM pg_trigger WHERE tgname = 'noted';
+
+SELECT pg_describe_object(refclassid, refobjid, refobjsubid) FROM pg_depend WHERE classid = 'pg_proc'::regclass AND objid = 'items'::regproc ORDER BY 1;
+SELECT pg_describe_object(classid, objid, objsubid) FROM pg_depend WHERE refclassid = 'pg_proc'::regclass AND refobjid = 'twice'::regproc ORDER BY 1;
+SELECT pg_describe_object(classid, objid, objsubid) FROM pg_depend WHERE refclassid = 'pg_collation'::regclass AND refobjid = 'bytes'::regcollation;
+SELECT * FROM pg_identify_object('pg_collation'::regclass, 'bytes'::regcollation, 0);
+SELECT * FROM pg_identify_object('pg_class'::regclass, 'size'::regclass, 3);
+SELECT pg_describe_object('pg_operator'::regclass, 96, 0), pg_describe_object('pg_collation'::regclass, 950, 0);
+
+SELECT collation_name, pad_attribute FROM information_schema.collations WHERE collation_schema = 'listed' OR collation_name = 'C' ORDER BY 1;
+SELECT object_name, object_type, grantee FROM information_schema.usage_privileges WHERE object_schema = 'listed' ORDER BY 1, 3;
+SELECT udt_name, grantee FROM information_schema.udt_privileges WHERE udt_schema = 'listed' ORDER BY 1, 2;
+SELECT user_defined_type_name, user_defined_type_category, is_instantiable FROM information_schema.user_defined_types WHERE user_defined_type_schema = 'listed';
+SELECT udt_name, attribute_name, ordinal_position, is_nullable, data_type, character_maximum_length, numeric_precision, attribute_udt_schema, attribute_udt_name, dtd_identifier FROM information_schema.attributes WHERE udt_schema = 'listed' ORDER BY 3;
+SELECT split_part(object_name, '_', 1), object_type, collection_type_identifier, data_type, udt_name FROM information_schema.element_types WHERE object_schema = 'listed' ORDER BY 1;
+SELECT table_name, split_part(specific_name, '_', 1) FROM information_schema.view_routine_usage WHERE table_schema = 'listed';
+SELECT constraint_name, split_part(specific_name, '_', 1) FROM information_schema.check_constraint_routine_usage WHERE constraint_schema = 'listed' ORDER BY 1;
+RESET search_path;
+DROP SCHEMA listed CASCADE;
