@@ -34,15 +34,20 @@ func CheckRoutines(checks []CheckConstraint) (calls []*expr.RoutineCall) {
 // IndexRoutines returns the calls of user-defined functions in the keys and predicates of the table's indexes.
 func (t *Table) IndexRoutines() (calls []*expr.RoutineCall) {
 	for i := range t.Indexes {
-		x := &t.Indexes[i]
-		for _, k := range x.Keys {
-			if k.Value != nil {
-				calls = append(calls, expr.StoredRoutines(k.Value.Expr)...)
-			}
+		calls = append(calls, t.Indexes[i].Routines()...)
+	}
+	return calls
+}
+
+// Routines returns the calls of user-defined functions in the keys and the predicate of the index.
+func (x *Index) Routines() (calls []*expr.RoutineCall) {
+	for _, k := range x.Keys {
+		if k.Value != nil {
+			calls = append(calls, expr.StoredRoutines(k.Value.Expr)...)
 		}
-		if x.Where != nil {
-			calls = append(calls, expr.StoredRoutines(x.Where.Expr)...)
-		}
+	}
+	if x.Where != nil {
+		calls = append(calls, expr.StoredRoutines(x.Where.Expr)...)
 	}
 	return calls
 }

@@ -223,27 +223,38 @@ func (b *backupRun) writeRows(ctx context.Context, w *backup.Writer, img *image,
 		if t.IsView() {
 			continue
 		}
-		out := recordWriter{backup: w, name: rowsFile(t.OID)}
-		for _, p := range img.Partitions {
-			err := export.Scan(ctx, t, p.ID, func(rows [][]byte) error {
-				for _, row := range rows {
-					if err := out.write(ctx, p.ID, row); err != nil {
-						return err
-					}
-				}
-				b.progress.add(len(rows))
-				return nil
-			})
-			if err != nil {
-				return err
+		err := b.writeTable(ctx, w, img, export, t, t.OID, b.progress.add)
+		for _, x := range execute.CopiedIndexes(t) {
+			if err == nil {
+				err = b.writeTable(ctx, w, img, export, t.EntryTable(x), x.OID, func(int) {})
 			}
 		}
-		if err := out.close(); err != nil {
+		if err != nil {
 			return err
 		}
-		img.Rows[t.OID] = out.count
 	}
 	return nil
+}
+
+// writeTable copies the rows of t to the file of a table or an index. It passes the size of each batch to copied.
+func (b *backupRun) writeTable(ctx context.Context, w *backup.Writer, img *image, export *execute.Export, t *catalog.Table, of object.OID, copied func(int)) error {
+	out := recordWriter{backup: w, name: rowsFile(of)}
+	for _, p := range img.Partitions {
+		err := export.Scan(ctx, t, p.ID, func(rows [][]byte) error {
+			for _, row := range rows {
+				if err := out.write(ctx, p.ID, row); err != nil {
+					return err
+				}
+			}
+			copied(len(rows))
+			return nil
+		})
+		if err != nil {
+			return err
+		}
+	}
+	img.Rows[of] = out.count
+	return out.close()
 }
 
 // commit writes the catalog file and then the manifest. version is the cluster's format version, read after the

@@ -23,7 +23,8 @@ const (
 	placementsFile = "placements"
 )
 
-// rowsFile names the file that has a record for each row of a table. The payload is a datum.AppendTuple encoding.
+// rowsFile names the file that has a record for each row of a table, or for each entry of one of its
+// execute.CopiedIndexes. The payload is a datum.AppendTuple encoding.
 func rowsFile(table object.OID) string { return fmt.Sprintf("table-%d", table) }
 
 // contents is the value of backup.Manifest.Contents.

@@ -33,7 +33,7 @@ type image struct {
 	Partitions []catalog.Partition           `json:"partitions"` // only their IDs and limits
 
 	Positions  map[object.OID]catalog.SequencePosition `json:"positions"`
-	Rows       map[object.OID]int64                    `json:"rows"`       // number of records in each table's file
+	Rows       map[object.OID]int64                    `json:"rows"`       // number of records in each rowsFile
 	Placements int64                                   `json:"placements"` // number of records in placementsFile
 }
 

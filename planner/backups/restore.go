@@ -14,6 +14,7 @@ import (
 	"github.com/ssmr/ssmr/internal/memory"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/planner/execute"
 	"github.com/ssmr/ssmr/planner/pgcatalog"
 	"github.com/ssmr/ssmr/planner/plan"
 )
@@ -82,8 +83,7 @@ type restoreRun struct {
 // restoredTable is a table that stores rows, with the names that it has in the backup's files.
 type restoredTable struct {
 	*catalog.Table
-	file           string
-	rows           int64
+	oids           []object.OID // of the table, followed by its execute.CopiedIndexes
 	directoryTable object.TableID
 	partitions     map[string]partitionMap // by region; see target.partitionMaps
 }
@@ -256,7 +256,11 @@ func (r *restoreRun) planTables(snap *catalog.Snapshot) error {
 		if err != nil {
 			return err
 		}
-		r.tables = append(r.tables, restoredTable{t, rowsFile(t.OID), r.img.Rows[t.OID], directoryTable(t), partitions})
+		oids := []object.OID{t.OID}
+		for _, x := range execute.CopiedIndexes(t) {
+			oids = append(oids, x.OID)
+		}
+		r.tables = append(r.tables, restoredTable{t, oids, directoryTable(t), partitions})
 	}
 	return nil
 }

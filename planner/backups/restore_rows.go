@@ -10,6 +10,7 @@ import (
 	"github.com/ssmr/ssmr/internal/expr"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/planner/execute"
 	"github.com/ssmr/ssmr/planner/execute/move"
 )
 
@@ -30,31 +31,48 @@ func (r *restoreRun) loadTable(ctx context.Context, t *restoredTable) error {
 		return err
 	}
 	defer loader.Close()
-	decoder := newRowDecoder(t.Table, r.numbers.oids)
 	count := 0
-	err = readRecords(ctx, r.reader, t.file, t.rows, r.session.Settings.Memory, func(p object.PartitionID, payload []byte) error {
+	err = r.readRows(ctx, t, t.Table, t.oids[0], func(row []datum.Datum, to object.PartitionID) error {
 		if count++; count%progressRows == 0 {
 			r.progress.add(progressRows)
 		}
-		row, ok := decoder.decode(payload)
-		region := t.RegionOf("")
-		if c := t.RegionColumn(); ok && c >= 0 && row[c].Kind() == datum.KindText {
-			region = row[c].Text()
-		}
-		to, err := t.destination(region, p)
-		if ok && err != nil {
-			return err
-		}
-		if !ok || to == 0 {
-			return errDamaged(r.reader, t.file, "record %d is not a row of table \"%s\"", count, t.Name)
-		}
 		return loader.Add(ctx, row, to)
 	})
+	for i, x := range execute.CopiedIndexes(t.Table) {
+		if err == nil {
+			err = r.readRows(ctx, t, t.EntryTable(x), t.oids[1+i], func(entry []datum.Datum, to object.PartitionID) error {
+				return loader.AddEntry(ctx, x, entry, to)
+			})
+		}
+	}
 	if err != nil {
 		return err
 	}
 	r.progress.add(count % progressRows)
 	return loader.Commit(ctx)
+}
+
+// readRows reads the file of the object with the given OID in the backup, and passes each row to add with its
+// destination. stored is t or one of its entry tables.
+func (r *restoreRun) readRows(ctx context.Context, t *restoredTable, stored *catalog.Table, of object.OID, add func([]datum.Datum, object.PartitionID) error) error {
+	decoder, file, count := newRowDecoder(stored, r.numbers.oids), rowsFile(of), 0
+	return readRecords(ctx, r.reader, file, r.img.Rows[of], r.session.Settings.Memory, func(p object.PartitionID, payload []byte) (err error) {
+		row, ok := decoder.decode(payload)
+		to := p // the location of an index entry follows from its key, or from its placement group
+		if count++; ok && !stored.IndexEntries {
+			region := t.RegionOf("")
+			if c := t.RegionColumn(); c >= 0 && row[c].Kind() == datum.KindText {
+				region = row[c].Text()
+			}
+			if to, err = t.destination(region, p); err != nil {
+				return err
+			}
+		}
+		if !ok || to == 0 {
+			return errDamaged(r.reader, file, "record %d is not a row of table \"%s\"", count, t.Name)
+		}
+		return add(row, to)
+	})
 }
 
 // rowDecoder decodes the rows of one table and renumbers the OIDs in their values.

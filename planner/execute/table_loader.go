@@ -3,6 +3,7 @@ package execute
 import (
 	"bytes"
 	"context"
+	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
@@ -27,8 +28,8 @@ const (
 
 // TableLoader fills a table that no session uses, through a series of bulk loads. Each bulk load commits separately.
 //
-// It creates the entries of global indexes and rejects duplicate keys. It checks no other constraint, computes no
-// default or generated column, and calls no placement policy.
+// It creates the entries of global indexes, except for CopiedIndexes, and rejects duplicate keys. It checks no other
+// constraint, computes no default or generated column, and calls no placement policy and no user-defined function.
 type TableLoader struct {
 	x        *Executor
 	table    *catalog.Table
@@ -36,6 +37,7 @@ type TableLoader struct {
 	origin   catalog.PlacementOrigin
 	env      expr.Env
 	indexes  []*globalIndex
+	copied   []*catalog.Index
 
 	// buffers holds the rows that are not spilled yet, followed by their entries in each of the indexes.
 	buffers     [][]spilled.Row
@@ -47,10 +49,21 @@ type TableLoader struct {
 	held        memory.Reservation
 }
 
+// CopiedIndexes returns the global indexes of t that call user-defined functions. A TableLoader cannot compute their
+// entries, so the caller must pass them to AddEntry.
+func CopiedIndexes(t *catalog.Table) (list []*catalog.Index) {
+	for i := range t.Indexes {
+		if x := &t.Indexes[i]; x.Entries != 0 && x.Routines() != nil {
+			list = append(list, x)
+		}
+	}
+	return list
+}
+
 // NewTableLoader returns a loader for t, which the caller must close. settings.Disk is required. origin is recorded in
 // the directory entries that the loader creates.
 func (x *Executor) NewTableLoader(t *catalog.Table, settings *Settings, origin catalog.PlacementOrigin) (*TableLoader, error) {
-	l := &TableLoader{x: x, table: t, settings: settings, origin: origin, held: memory.Reservation{Account: settings.Memory}}
+	l := &TableLoader{x: x, table: t, settings: settings, origin: origin, copied: CopiedIndexes(t), held: memory.Reservation{Account: settings.Memory}}
 	l.env.Format, l.env.Reserve, l.env.TimeSlices = settings.Format, settings.Reserve, settings.TimeSlices
 	for i := range t.Indexes {
 		if t.Indexes[i].Entries == 0 {
@@ -81,6 +94,9 @@ func (l *TableLoader) Add(ctx context.Context, row []datum.Datum, p object.Parti
 	l.buffer(0, id, l.encodeRow(row), p)
 	l.env.Interrupt = ctx
 	for i, n := range l.indexes {
+		if slices.Contains(l.copied, n.index) {
+			continue
+		}
 		l.settings.Values.Release()
 		id, values, err := n.entry(&l.env, row)
 		if err != nil {
@@ -90,6 +106,21 @@ func (l *TableLoader) Add(ctx context.Context, row []datum.Datum, p object.Parti
 			l.buffer(1+i, id, datum.AppendRow(nil, values), p)
 		}
 	}
+	return l.flushIfFull(ctx)
+}
+
+// AddEntry is like Add, for a row of the entry table of one of the CopiedIndexes.
+func (l *TableLoader) AddEntry(ctx context.Context, x *catalog.Index, entry []datum.Datum, p object.PartitionID) error {
+	i := slices.IndexFunc(l.indexes, func(n *globalIndex) bool { return n.index == x })
+	id, err := plan.KeyOf(l.indexes[i].entryTable, entry)
+	if err != nil {
+		return err
+	}
+	l.buffer(1+i, id, datum.AppendRow(nil, entry), p)
+	return l.flushIfFull(ctx)
+}
+
+func (l *TableLoader) flushIfFull(ctx context.Context) error {
 	if l.bufferBytes < loaderBufferBytes {
 		return nil
 	}
