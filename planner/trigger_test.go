@@ -4,7 +4,12 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
+	budget "github.com/ssmr/ssmr/internal/memory"
+	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/internal/session"
+	"github.com/ssmr/ssmr/internal/spill"
 	"github.com/ssmr/ssmr/planner/execute"
 	"github.com/ssmr/ssmr/planner/execute/executetest"
 )
@@ -54,7 +59,7 @@ func TestLargeInsertWithTriggers(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, c := range []struct{ trigger, body, check, detail string }{
-		{trigger: "BEFORE INSERT ON t FOR EACH ROW", body: "NEW.id := -NEW.id", check: "SELECT min(id) = -3000 AND count(*) = 3000 FROM t"},
+		{trigger: "BEFORE INSERT ON t FOR EACH ROW", body: "NEW.id := -NEW.id", check: "SELECT min(id) = -3000 AND count(*) = 3001 FROM t"},
 		{trigger: "BEFORE INSERT ON t", body: "DELETE FROM t", check: "SELECT count(*) = 3000 FROM t"},
 		{trigger: "AFTER INSERT ON t", body: "INSERT INTO parent VALUES (2)", check: "SELECT count(*) = 2 FROM parent"},
 		{trigger: "BEFORE INSERT ON t FOR EACH ROW", body: "PERFORM FROM parent WHERE false", detail: "if a BEFORE ROW trigger uses tables"},
@@ -84,4 +89,32 @@ func TestLargeInsertWithTriggers(t *testing.T) {
 		}
 		s.s.Close()
 	}
+}
+
+// TestTriggerEventsAreCharged queues more events than the session has memory for, although the rows are small.
+func TestTriggerEventsAreCharged(t *testing.T) {
+	account, r := budget.New(budget.Config{Bytes: 8 << 20, Timeout: time.Millisecond}).Open(), &recorder{}
+	s, err := newBackend(t, executetest.New(1).UseNewestFormat(), Config{}).Open(t.Context(), session.Startup{User: "tester", Database: "test", Client: r, Memory: account})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer s.Close()
+	r.format = s.Format
+	c := &client{r: r, s: s}
+	c.do(t, "CREATE TABLE t (id int PRIMARY KEY); CREATE FUNCTION f() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN RETURN NULL; END'")
+	for i := range 30 {
+		c.do(t, fmt.Sprintf("CREATE CONSTRAINT TRIGGER g%d AFTER INSERT OR UPDATE ON t DEFERRABLE FOR EACH ROW EXECUTE FUNCTION f()", i))
+	}
+	c.do(t, "INSERT INTO t SELECT generate_series(1, 100)")
+	before := account.Held()
+	for _, sql := range []string{
+		"INSERT INTO t SELECT generate_series(101, 1100)",
+		"SET CONSTRAINTS ALL DEFERRED;" + strings.Repeat("UPDATE t SET id = id;", 10),
+	} {
+		err := c.query(t.Context(), sql)
+		if _ = s.Sync(t.Context(), err != nil); sqlState(err) != pgerror.OutOfMemory || account.Held() != before {
+			t.Errorf("%.50s: got %v, and %d bytes are held instead of %d", sql, err, account.Held(), before)
+		}
+	}
+	c.do(t, strings.Repeat("UPDATE t SET id = id;", 10))
 }

@@ -201,7 +201,7 @@ CREATE POLICY own_rows ON secret USING (owner = current_user);
 INSERT INTO secret VALUES (1, 'other');
 CREATE TRIGGER patch BEFORE INSERT OR UPDATE ON secret FOR EACH ROW EXECUTE FUNCTION patch();
 CREATE TRIGGER trace AFTER UPDATE OR DELETE ON secret FOR EACH ROW EXECUTE FUNCTION trace();
-CREATE FUNCTION log_role() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN INSERT INTO secret_log VALUES (current_user = session_user); RETURN NULL; END $$;
+CREATE FUNCTION log_role() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN INSERT INTO secret_log VALUES (current_user = 'trigger_tenant'); RETURN NULL; END $$;
 CREATE TRIGGER z AFTER DELETE ON secret EXECUTE FUNCTION log_role();
 REVOKE EXECUTE ON FUNCTION patch FROM PUBLIC;
 GRANT USAGE ON SCHEMA before TO trigger_tenant;

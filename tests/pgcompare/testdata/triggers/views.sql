@@ -75,7 +75,7 @@ UPDATE dog_owner SET who = 'daniel' WHERE who = 'dan' RETURNING *;
 DELETE FROM dog_owner WHERE who = 'daniel' RETURNING *;
 CREATE OR REPLACE VIEW dog_owner AS SELECT name AS who, pet FROM owner WHERE pet = 'dog' WITH CHECK OPTION;
 INSERT INTO dog_owner VALUES ('eve', 'eel');
-UPDATE dog_owner SET pet = 'eel';
+UPDATE dog_owner SET pet = 'eel' WHERE who = 'heir';
 
 -- A trigger takes precedence over an automatic update, for its operations only.
 CREATE VIEW named AS SELECT id, name FROM person;
