@@ -61,8 +61,7 @@ func (s *sequenceCache) block(id object.OID) *sequenceBlock {
 	return b
 }
 
-// withBlock calls fn with the node's definition of a sequence and with the sequence's locked block. If fn reports
-// that the definition is stale, withBlock refreshes the catalog and calls fn again.
+// withBlock is like withSequence, but also passes the sequence's locked block to fn.
 func (c *Cache) withBlock(ctx context.Context, id object.OID, fn func(*catalog.Definition, *sequenceBlock) (stale bool, err error)) error {
 	b := c.sequences.block(id)
 	select {
@@ -71,12 +70,20 @@ func (c *Cache) withBlock(ctx context.Context, id object.OID, fn func(*catalog.D
 		return ctx.Err()
 	}
 	defer func() { b.lock <- struct{}{} }()
+	return c.withSequence(ctx, id, func(d *catalog.Definition) (bool, error) {
+		if !b.definition.SameValues(d.Sequence) {
+			b.SequenceBlock, b.definition = catalog.SequenceBlock{}, *d.Sequence
+		}
+		return fn(d, b)
+	})
+}
+
+// withSequence calls fn with the node's definition of a sequence. If fn reports that the definition is stale,
+// withSequence refreshes the catalog and calls fn again.
+func (c *Cache) withSequence(ctx context.Context, id object.OID, fn func(*catalog.Definition) (stale bool, err error)) error {
 	for range maxPrepares {
 		if d := c.Catalog().Definitions[id]; d != nil && d.Sequence != nil {
-			if !b.definition.SameValues(d.Sequence) {
-				b.SequenceBlock, b.definition = catalog.SequenceBlock{}, *d.Sequence
-			}
-			if stale, err := fn(d, b); err != nil || !stale {
+			if stale, err := fn(d); err != nil || !stale {
 				return err
 			}
 		}
@@ -93,8 +100,8 @@ func (c *Cache) withBlock(ctx context.Context, id object.OID, fn func(*catalog.D
 // AllocateSequence reserves up to count values of a sequence exclusively for the caller. Unused values become gaps.
 // The node prefetches blocks of values, which grow with demand. The error is 2200H if the sequence is exhausted.
 func (c *Cache) AllocateSequence(ctx context.Context, id object.OID, count int) (values catalog.SequenceBlock, err error) {
-	if count <= 0 || count > state.MaxSequenceBlock {
-		return values, pgerror.New(pgerror.ProgramLimitExceeded, "a statement can allocate between 1 and %d sequence values, not %d", state.MaxSequenceBlock, count)
+	if err := checkValueCount(count); err != nil {
+		return values, err
 	}
 	err = c.withBlock(ctx, id, func(d *catalog.Definition, b *sequenceBlock) (stale bool, err error) {
 		if stale, err = c.fillBlock(ctx, d, b, int64(count)); err != nil || stale {
@@ -104,6 +111,41 @@ func (c *Cache) AllocateSequence(ctx context.Context, id object.OID, count int) 
 		return false, nil
 	})
 	return values, err
+}
+
+// AllocateOrdered is like AllocateSequence, but takes the values from the oracle instead of the node's block. They
+// follow all values that any node had returned before the call.
+func (c *Cache) AllocateOrdered(ctx context.Context, id object.OID, count int) (values catalog.SequenceBlock, err error) {
+	if err := checkValueCount(count); err != nil {
+		return values, err
+	}
+	// The block is not locked during the call, so that concurrent callers can share a write to the oracle's log.
+	err = c.withSequence(ctx, id, func(d *catalog.Definition) (stale bool, err error) {
+		answer, err := c.fetchSequenceBlock(ctx, d, int64(count))
+		if err != nil || answer.Stale {
+			return true, err
+		}
+		if answer.N == 0 {
+			return false, d.Exhausted()
+		}
+		values = catalog.SequenceBlock{First: answer.First, N: answer.N, Step: answer.Step}
+		return false, nil
+	})
+	if err != nil {
+		return values, err
+	}
+	// SequencePosition assumes that the values in the node's block follow all those that the node has returned.
+	return values, c.withBlock(ctx, id, func(_ *catalog.Definition, b *sequenceBlock) (bool, error) {
+		b.SequenceBlock = catalog.SequenceBlock{}
+		return false, nil
+	})
+}
+
+func checkValueCount(count int) error {
+	if count <= 0 || count > state.MaxSequenceBlock {
+		return pgerror.New(pgerror.ProgramLimitExceeded, "a statement can allocate between 1 and %d sequence values, not %d", state.MaxSequenceBlock, count)
+	}
+	return nil
 }
 
 // fillBlock ensures that b has a valid lease and holds n values, or as many as the sequence has left.

@@ -51,6 +51,14 @@ func (d *CatalogTxn) AllocateSequence(ctx context.Context, id object.OID, count 
 	return catalog.SequenceBlock{First: first, N: n, Step: seq.Sequence.Increment}, nil
 }
 
+// AllocateOrdered is like Cache.AllocateOrdered, but also handles the transaction's private sequences.
+func (d *CatalogTxn) AllocateOrdered(ctx context.Context, id object.OID, count int) (catalog.SequenceBlock, error) {
+	if d.ownSequence(id) == nil {
+		return d.c.AllocateOrdered(ctx, id, count)
+	}
+	return d.AllocateSequence(ctx, id, count)
+}
+
 // SequencePosition is like Cache.SequencePosition, but also handles the transaction's private sequences.
 func (d *CatalogTxn) SequencePosition(ctx context.Context, id object.OID) (catalog.SequencePosition, error) {
 	if seq := d.ownSequence(id); seq != nil {

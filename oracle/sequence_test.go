@@ -1,6 +1,7 @@
 package oracle
 
 import (
+	"math"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -67,6 +68,42 @@ func TestRestartedSequence(t *testing.T) {
 	o.changeLeader()
 	if v, err := other.AllocateSequence(o.ctx(), seq, 1); err != nil || v.First < 50_000 {
 		t.Errorf("after a leader change the sequence continues at %v, %v", v, err)
+	}
+}
+
+// Ordered values increase across nodes, even if the nodes hold blocks, and the sequence's position includes them.
+func TestOrderedSequence(t *testing.T) {
+	o := startOracle(t)
+	seq := o.createSequence("s")
+	other, err := NewCache(CacheConfig{}, o.client)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer other.Close()
+	var last int64
+	for i, c := range []*Cache{o.cache, other, o.cache, other} {
+		if _, err := c.AllocateSequence(o.ctx(), seq, 1); err != nil {
+			t.Fatal(err)
+		}
+		for _, ordered := range []*Cache{c, o.cache} {
+			v, err := ordered.AllocateOrdered(o.ctx(), seq, 2)
+			if err != nil || v.First <= last || v.N != 2 {
+				t.Fatalf("round %d: got %v after %d, %v", i, v, last, err)
+			}
+			last = v.First + 1
+			if p, err := ordered.SequencePosition(o.ctx(), seq); err != nil || p.Last != last {
+				t.Errorf("round %d: the position is %v after %d, %v", i, p, last, err)
+			}
+		}
+	}
+	if err := o.cache.RestartSequence(o.ctx(), seq, catalog.SequencePosition{Last: math.MaxInt64}); err != nil {
+		t.Fatal(err)
+	}
+	if v, err := other.AllocateOrdered(o.ctx(), seq, 2); err != nil || v.First != math.MaxInt64 || v.N != 1 {
+		t.Errorf("the last value is %v, %v", v, err)
+	}
+	if _, err := other.AllocateOrdered(o.ctx(), seq, 1); sqlState(err) != "2200H" {
+		t.Errorf("after the last value: %v", err)
 	}
 }
 

@@ -119,6 +119,7 @@
 //	ssmr.show_placement    off omits placement from the options of tables
 //	ssmr.max_staleness     maximum age of a stale read (default 10 s)
 //	ssmr.move_rate         maximum objects per second for MOVE; 0 means no limit
+//	ssmr.ordered_sequences on makes sequence values increase across nodes
 //	ssmr.hint              text that is passed to placement policies
 //	work_mem               memory for one sort, join, DISTINCT or GROUP BY (default 64 MB).
 //	                       Config.MaxWorkMem caps it, and SET warns if the cap applies.

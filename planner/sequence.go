@@ -21,6 +21,7 @@ type sequences struct {
 	catalog  *catalogView
 	identity *identity
 	names    *nameResolver
+	settings *sessionSettings
 
 	values sequenceValues
 	// calls counts the calls of sequence functions for each sequence. Those of lastval have the key 0.
@@ -104,7 +105,7 @@ func (sq *sequences) call(function, name string) (int64, error) {
 		if err := sq.checkWritable(function, seq); err != nil {
 			return 0, err
 		}
-		v, err := sq.backend.deps.Executor.NextValue(sq.frame.ctx, sq.tx.txn, seq.OID)
+		v, err := sq.backend.deps.Executor.NextValue(sq.frame.ctx, sq.tx.txn, sq.settings.derived.execution, seq.OID)
 		if err != nil {
 			return 0, err
 		}

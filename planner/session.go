@@ -82,7 +82,7 @@ func newSession(b *Backend, start session.Startup) (*Session, error) {
 		manager: b.deps.Locks, conn: &s.conn, frame: &s.frame, tx: &s.tx, catalog: &s.catalog, identity: &s.identity, settings: &s.settings,
 	}
 	s.channels = channels{broker: b.deps.Channels, conn: &s.conn, frame: &s.frame, tx: &s.tx, catalog: &s.catalog}
-	s.sequences = sequences{backend: b, frame: &s.frame, tx: &s.tx, catalog: &s.catalog, identity: &s.identity, names: &s.names}
+	s.sequences = sequences{backend: b, frame: &s.frame, tx: &s.tx, catalog: &s.catalog, identity: &s.identity, names: &s.names, settings: &s.settings}
 	s.temporary = temporaryObjects{executor: s, tx: &s.tx, catalog: &s.catalog, identity: &s.identity, names: &s.names, values: &s.settings.values}
 	s.cluster = clusterAccess{backend: b, conn: &s.conn, frame: &s.frame, tx: &s.tx, catalog: &s.catalog, identity: &s.identity}
 	s.functions = s.newFunctions()

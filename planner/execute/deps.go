@@ -150,6 +150,8 @@ type Sequences interface {
 	// AllocateSequence reserves between 1 and count values for this node. Unused values become gaps. It fails with
 	// 2200H if the sequence is exhausted.
 	AllocateSequence(ctx context.Context, sequence object.OID, count int) (catalog.SequenceBlock, error)
+	// AllocateOrdered is like AllocateSequence, but the values follow all those that any node has used before.
+	AllocateOrdered(ctx context.Context, sequence object.OID, count int) (catalog.SequenceBlock, error)
 	// RestartSequence sets the position of a sequence. After it returns, no node uses a value that it had reserved
 	// earlier.
 	RestartSequence(ctx context.Context, sequence object.OID, to catalog.SequencePosition) error

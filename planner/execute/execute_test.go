@@ -545,7 +545,7 @@ func TestNextValues(t *testing.T) {
 	for range 10 {
 		go func() {
 			for range 100 {
-				v, err := f.x.NextValue(context.Background(), nil, sequence)
+				v, err := f.x.NextValue(context.Background(), nil, &execute.Settings{}, sequence)
 				if err != nil {
 					v = -1
 				}

@@ -110,7 +110,7 @@ func (f *rowsToModify) add(ctx context.Context, row []datum.Datum) error {
 	}
 	f.seen[id] = struct{}{}
 	for _, c := range f.m.Serial {
-		v, err := f.e.x.NextValue(ctx, f.e.tx, f.m.Table.Columns[c].Sequence)
+		v, err := f.e.x.NextValue(ctx, f.e.tx, f.e.settings, f.m.Table.Columns[c].Sequence)
 		if err != nil {
 			return err
 		}

@@ -10,8 +10,8 @@ import (
 )
 
 // NextValue returns the next value of a sequence. tx is the session's transaction, or nil.
-func (x *Executor) NextValue(ctx context.Context, tx *Transaction, sequence object.OID) (int64, error) {
-	values, err := x.values(ctx, tx, sequence, 1)
+func (x *Executor) NextValue(ctx context.Context, tx *Transaction, s *Settings, sequence object.OID) (int64, error) {
+	values, err := x.values(ctx, tx, s, sequence, 1)
 	return values.First, err
 }
 
@@ -38,8 +38,12 @@ func (x *Executor) sequences(tx *Transaction) Sequences {
 }
 
 // values allocates up to n consecutive values of a sequence.
-func (x *Executor) values(ctx context.Context, tx *Transaction, sequence object.OID, n int) (catalog.SequenceBlock, error) {
-	values, err := x.sequences(tx).AllocateSequence(ctx, sequence, n)
+func (x *Executor) values(ctx context.Context, tx *Transaction, s *Settings, sequence object.OID, n int) (values catalog.SequenceBlock, err error) {
+	if s.OrderedSequences {
+		values, err = x.sequences(tx).AllocateOrdered(ctx, sequence, n)
+	} else {
+		values, err = x.sequences(tx).AllocateSequence(ctx, sequence, n)
+	}
 	if err != nil {
 		err = x.router.OracleError(ctx, err)
 	}
@@ -82,7 +86,7 @@ func (in *insertExecution) nextSerial(ctx context.Context, column int) (int64, e
 	d := &in.reserved[at]
 	if d.N == 0 {
 		var err error
-		if d.SequenceBlock, err = in.e.x.values(ctx, in.e.tx, in.n.Table.Columns[column].Sequence, min(in.remainingSerials(column), maxReservedValues)); err != nil {
+		if d.SequenceBlock, err = in.e.x.values(ctx, in.e.tx, in.e.settings, in.n.Table.Columns[column].Sequence, min(in.remainingSerials(column), maxReservedValues)); err != nil {
 			return 0, err
 		}
 	}

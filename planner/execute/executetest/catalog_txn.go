@@ -105,6 +105,10 @@ func (d *catalogTxn) AllocateSequence(_ context.Context, id object.OID, count in
 	return d.w.allocate(d.Catalog(), id, count)
 }
 
+func (d *catalogTxn) AllocateOrdered(ctx context.Context, id object.OID, count int) (catalog.SequenceBlock, error) {
+	return d.AllocateSequence(ctx, id, count)
+}
+
 func (d *catalogTxn) RestartSequence(_ context.Context, id object.OID, to catalog.SequencePosition) error {
 	return d.w.restart(d.Catalog(), id, to)
 }

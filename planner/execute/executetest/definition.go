@@ -158,6 +158,11 @@ func (w *FakeCluster) AllocateSequence(_ context.Context, id object.OID, count i
 	return w.allocate(w.Catalog(), id, count)
 }
 
+// AllocateOrdered is the same as AllocateSequence, because the fake has only one node.
+func (w *FakeCluster) AllocateOrdered(ctx context.Context, id object.OID, count int) (catalog.SequenceBlock, error) {
+	return w.AllocateSequence(ctx, id, count)
+}
+
 // RestartSequence sets a sequence's position.
 func (w *FakeCluster) RestartSequence(_ context.Context, id object.OID, to catalog.SequencePosition) error {
 	return w.restart(w.Catalog(), id, to)
