@@ -45,6 +45,8 @@ type application struct {
 
 var applications = []application{
 	{"Directus", []string{"directus"}, useDirectus, 0},
+	{"MediaWiki", []string{"php"}, useMediaWiki, 0},
+	{"Miniflux", []string{minifluxProgram}, useMiniflux, 0},
 	{"PowerDNS", []string{"pdnsutil"}, usePowerDNS, 3},
 	{"kine", []string{"kine", "etcdctl"}, useKine, 12},
 	{"goose", []string{"goose"}, useGoose, 0},
