@@ -18,6 +18,7 @@ type constraintEnforcer struct {
 	unchecked           []pendingForeignKeyCheck // foreign key checks queued by writes and referential actions
 	inReferentialAction bool                     // true if the statement is a foreign key's action
 	reassigned          bool                     // true once a referential action has assigned values other than NULL
+	postponedUnique     bool                     // true if a deferrable unique constraint must be checked after the last write
 	inTableRewrite      bool                     // true if the statement rewrites a table, which suspends all enforcement (see rewriteTable)
 }
 
@@ -177,8 +178,10 @@ func (ce *constraintEnforcer) afterWrite(ctx context.Context, c *multiRowConstra
 	}
 	for _, x := range c.indexes {
 		keep := ce.maintainIndexEntries
-		if ce.e.tx.deferred.defers(x.OID, x.Deferrable, x.Deferred) || x.Deferrable && ce.e.plan.HasModifyingCTE() {
+		if ce.e.tx.deferred.defers(x.OID, x.Deferrable, x.Deferred) {
 			keep = ce.deferEntries
+		} else if x.Deferrable && (ce.e.plan.HasModifyingCTE() || ce.e.plan.Routines.MayWrite()) { // more writes may follow
+			keep, ce.postponedUnique = ce.deferEntries, true
 		}
 		if err := keep(ctx, c.table, x, changes); err != nil {
 			return err

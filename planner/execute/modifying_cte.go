@@ -69,8 +69,8 @@ func (e *Execution) beginWithCTEs(ctx context.Context) error {
 }
 
 // finishCTEs runs the data-modifying CTEs that have not been read to the end, last one first, as in PostgreSQL. It
-// then enforces the foreign keys of all parts, including their actions, fires the AFTER triggers, and checks the
-// deferrable unique constraints.
+// then enforces the foreign keys of all parts, including their actions, checks the deferrable unique constraints, and
+// fires the AFTER triggers.
 func (e *Execution) finishCTEs(ctx context.Context) error {
 	for number, s := range slices.Backward(e.plan.Shared) {
 		if _, changes := s.(*plan.ModifyingCTE); changes {
@@ -86,13 +86,12 @@ func (e *Execution) finishCTEs(ctx context.Context) error {
 	if err := e.constraints.enforceForeignKeys(ctx); err != nil {
 		return err
 	}
-	if err := e.triggers.Fire(ctx); err != nil {
-		return err
+	if e.constraints.postponedUnique {
+		if err := e.tx.deferred.check(ctx, false); err != nil {
+			return err
+		}
 	}
-	if !e.plan.HasModifyingCTE() {
-		return nil
-	}
-	return e.tx.deferred.check(ctx, false)
+	return e.triggers.Fire(ctx)
 }
 
 // readLatest makes reads see the current statement's own writes until end is called.

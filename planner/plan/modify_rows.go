@@ -91,7 +91,7 @@ func (n *Insert) UpsertRow(env *expr.Env, was, excluded []datum.Datum) ([]datum.
 			return nil, err
 		}
 	}
-	row := slices.Concat(was, was[:len(n.Table.Columns)])
+	row := slices.Concat(was, was) // RETURNING xmax reads the system columns of the old row
 	for _, s := range n.Updates.Assign {
 		var err error
 		if row[s.Column], err = s.Value.Eval(env); err != nil {

@@ -139,6 +139,16 @@ INSERT INTO seen VALUES (30), (31) RETURNING n;
 CREATE OR REPLACE FUNCTION look() RETURNS trigger LANGUAGE plpgsql STABLE AS $$ BEGIN DELETE FROM seen; RETURN NEW; END $$;
 INSERT INTO seen VALUES (32);
 
+-- A deferrable constraint is checked after the last row, also if the rows are written one by one.
+CREATE TABLE ranked (id int PRIMARY KEY DEFERRABLE, place int UNIQUE DEFERRABLE);
+INSERT INTO ranked VALUES (1, 1), (2, 2), (3, 3);
+CREATE FUNCTION touch_seen() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN UPDATE seen SET n = n WHERE false; RETURN NEW; END $$;
+CREATE TRIGGER touch BEFORE UPDATE ON ranked FOR EACH ROW EXECUTE FUNCTION touch_seen();
+UPDATE ranked SET place = place + 1;
+UPDATE ranked SET id = 4 - id;
+UPDATE ranked SET place = 2 WHERE id < 3;
+SELECT * FROM ranked ORDER BY id;
+
 -- Triggers that write their own table.
 CREATE TABLE own (id int PRIMARY KEY, parent int REFERENCES own, n int DEFAULT 0, code text);
 INSERT INTO own VALUES (1), (2), (3);
