@@ -66,6 +66,9 @@ func checkObjects(t *testing.T, conn *pgx.Conn) {
 	expectError(t, conn, "INSERT INTO app.room (tenant, name) VALUES (3, 'room 3')", "23505")
 	expectError(t, conn, "DELETE FROM app.room WHERE tenant = 3", "23503")
 	expectError(t, conn, "DROP TYPE mood", "2BP01")
+	expect(t, conn, "UPDATE diary SET mood = 'sad' WHERE id = 2 RETURNING changed = now()", "[t]")
+	expect(t, conn, "SELECT * FROM diary_log ORDER BY id", "[1]\n[2]")
+	expectError(t, conn, "DROP EXTENSION moddatetime", "2BP01")
 	expect(t, conn, "SET ROLE alice; SELECT count(*) FROM app.message", "[20]")
 	expect(t, conn, "RESET ROLE; REFRESH MATERIALIZED VIEW moods; SELECT * FROM moods ORDER BY 1", "[sad 16]\n[fine 35]")
 	for _, table := range []string{"person", "app.room", "app.message", "hashed_groups", "moods"} {

@@ -72,3 +72,12 @@ CREATE AGGREGATE app.best(mood) (SFUNC = app.better, STYPE = mood);
 CREATE OPERATOR app.>>> (LEFTARG = mood, RIGHTARG = mood, FUNCTION = app.better);
 REVOKE ALL ON FUNCTION app.cheer FROM PUBLIC;
 COMMENT ON AGGREGATE app.best(mood) IS 'the best mood';
+
+-- Triggers refer to functions, extensions and types by OID. A restore must not fire them.
+CREATE EXTENSION moddatetime;
+CREATE TABLE diary (id integer PRIMARY KEY, mood mood, changed timestamptz);
+CREATE TABLE diary_log (id integer);
+CREATE FUNCTION log_diary() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN INSERT INTO public.diary_log VALUES (NEW.id); RETURN NULL; END';
+CREATE TRIGGER log AFTER INSERT OR UPDATE ON diary FOR EACH ROW WHEN (NEW.mood = 'sad') EXECUTE FUNCTION log_diary();
+CREATE TRIGGER touch BEFORE UPDATE ON diary FOR EACH ROW EXECUTE FUNCTION moddatetime(changed);
+INSERT INTO diary VALUES (1, 'sad'), (2, 'fine');
