@@ -300,7 +300,9 @@ func (r *restoreRun) renumber(ctx context.Context, txn RestoreTxn) error {
 		r.numbers.define(old, reserved[i])
 	}
 	for _, t := range img.Tables { // a value of type regclass can name this index
-		r.numbers.define(pgcatalog.KeyIndexOID(t.OID), pgcatalog.KeyIndexOID(r.numbers.oid(t.OID)))
+		if old := uint32(pgcatalog.KeyIndexOID(t.OID)); r.numbers.oids[old] == 0 { // its OID is in the range of composite types
+			r.numbers.oids[old] = uint32(pgcatalog.KeyIndexOID(r.numbers.oid(t.OID)))
+		}
 	}
 	for i := range img.Roles {
 		id := reserved[len(own)+i]

@@ -195,7 +195,7 @@ DELETE FROM w;
 CREATE FUNCTION variables() RETURNS trigger LANGUAGE plpgsql AS $$
 BEGIN
   RAISE NOTICE '% % % % % % %', TG_RELID::regclass, TG_RELNAME, TG_NARGS, TG_ARGV, TG_ARGV[0], TG_ARGV[5], array_dims(TG_ARGV);
-  RAISE NOTICE '% % % %', to_jsonb(NEW), row_to_json(OLD), NEW.id, OLD IS NULL;
+  RAISE NOTICE '% % % % %', to_jsonb(NEW), row_to_json(OLD), NEW.id, OLD IS NULL, pg_typeof(NEW);
   RETURN NULL;
 END $$;
 CREATE TRIGGER a AFTER INSERT ON source FOR EACH ROW EXECUTE FUNCTION variables('x', 2, y);
