@@ -79,7 +79,7 @@ func skipsCall(c *routine.Call) bool {
 // call passes a routine's program to body, with the routine's role and settings in effect.
 func (cs *callStack) call(ctx context.Context, c *routine.Call, body func(program, *routineHost) error) error {
 	s, r := cs.s, c.Routine.Routine
-	h := &routineHost{s: s, plans: &cs.cache, trigger: c.Trigger, readOnly: r.Volatility != catalog.VolatileRoutine}
+	h := &routineHost{s: s, plans: &cs.cache, trigger: c.Trigger, collation: c.Collation, readOnly: r.Volatility != catalog.VolatileRoutine}
 	h.nonAtomic = c.NonAtomic && r.Language == "plpgsql" && !r.SecurityDefiner && len(r.Settings) == 0
 	if c.Trigger != nil {
 		c.Trigger.Schema = s.catalog.current().SchemaName(c.Trigger.Table.Schema)

@@ -5,6 +5,7 @@ import (
 	"errors"
 
 	"github.com/ssmr/ssmr/internal/datum"
+	"github.com/ssmr/ssmr/internal/expr"
 	"github.com/ssmr/ssmr/internal/expr/sqlfn"
 	"github.com/ssmr/ssmr/internal/memory"
 	"github.com/ssmr/ssmr/internal/pgerror"
@@ -15,11 +16,12 @@ import (
 // routineHost is one level of a callStack. It implements routine.Host; see also routine_statement.go and
 // routine_types.go.
 type routineHost struct {
-	s        *Session
-	caller   *routineHost
-	plans    *routineCache
-	trigger  *routine.TriggerEvent // nil unless a trigger made the call
-	readOnly bool                  // the routine is not volatile
+	s         *Session
+	caller    *routineHost
+	plans     *routineCache
+	trigger   *routine.TriggerEvent // nil unless a trigger made the call
+	collation expr.Collation        // of the arguments
+	readOnly  bool                  // the routine is not volatile
 	// nonAtomic is true if the routine may end the transaction.
 	nonAtomic bool
 	depth     int // the number of levels below this one

@@ -123,7 +123,7 @@ func (h *routineHost) executeDynamic(ctx context.Context, src *routine.Statement
 }
 
 func (h *routineHost) scope(src *routine.Statement, vars routine.Variables) *bind.RoutineScope {
-	return &bind.RoutineScope{Variables: vars, Conflict: src.Conflict, Stored: src.Stored, Trigger: h.trigger}
+	return &bind.RoutineScope{Variables: vars, Conflict: src.Conflict, Stored: src.Stored, Trigger: h.trigger, Collation: h.collation}
 }
 
 // parseNested parses a statement of a routine, and rejects the statements that a routine cannot run.

@@ -11,7 +11,7 @@ import (
 // Composite is the definition of a composite type.
 type Composite struct {
 	// Attributes lists the attributes in order of creation. A dropped attribute keeps its position. Only Name, Type,
-	// Domain and Dropped are set, and Domain has no constraints; Snapshot.Fields adds them.
+	// Domain, Dropped and the collation are set, and Domain has no constraints; Snapshot.Fields adds them.
 	Attributes []Column `json:"attributes"`
 }
 

@@ -82,6 +82,10 @@ type IndexKey struct {
 	Operators  string      `json:"operators,omitempty"` // operator class, if one was specified
 	Descending bool        `json:"descending,omitempty"`
 	NullsFirst bool        `json:"nullsFirst,omitempty"`
+	// Collation and UserCollation are set as in Column if the key has a COLLATE clause. They affect only the
+	// definition: every index is ordered by bytes.
+	Collation     string     `json:"collation,omitempty"`
+	UserCollation object.OID `json:"user_collation,omitempty"`
 	// ValueColumn is the value column that holds the result of Value, or 0. See Index.ValueColumns.
 	ValueColumn int `json:"value_column,omitempty"`
 }

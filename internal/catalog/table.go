@@ -64,6 +64,9 @@ type Column struct {
 	// Both are zero for the default collation.
 	Collation     string     `json:"collation,omitempty"`
 	UserCollation object.OID `json:"user_collation,omitempty"`
+	// UsesCType is true if the collation also decides which characters are letters. It is false for a column that was
+	// declared before format version 9, because its indexes may contain the results of lower under Unicode rules.
+	UsesCType bool `json:"uses_ctype,omitempty"`
 	// Domain is set if the column was declared with a domain type. Type is then the domain's base type.
 	Domain  *ColumnDomain `json:"domain,omitempty"`
 	Default *DefaultExpr  `json:"default,omitempty"`
@@ -110,6 +113,13 @@ func (t *Table) Dependencies() (list []object.OID) {
 		}
 		if c := &t.Columns[i]; c.UserCollation != 0 && !c.Dropped {
 			list = append(list, c.UserCollation)
+		}
+	}
+	for i := range t.Indexes {
+		for _, k := range t.Indexes[i].Keys {
+			if k.UserCollation != 0 {
+				list = append(list, k.UserCollation)
+			}
 		}
 	}
 	for i := range t.Security.Policies {

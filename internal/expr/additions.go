@@ -7,6 +7,7 @@ import (
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/expr/collatefn"
 	"github.com/ssmr/ssmr/internal/expr/sqlfn"
+	"github.com/ssmr/ssmr/internal/expr/textfn"
 	"github.com/ssmr/ssmr/internal/format"
 )
 
@@ -21,7 +22,7 @@ type addition struct {
 // version, because a node with an older binary could not decode them. TestFormatOfFunctions reports missing elements.
 func additions() []addition {
 	list := []addition{
-		{version: 9, functions: []uint32{collatefn.KeyOID, collatefn.ValueOID, collatefn.ClauseOID, collatefn.UserClauseOID}},
+		{version: 9, functions: []uint32{collatefn.KeyOID, collatefn.ValueOID, collatefn.ClauseOID, collatefn.UserClauseOID, collatefn.KeysOID, collatefn.ValuesOID}},
 		{version: 9, types: []uint32{1790, 2201}}, // refcursor
 		{version: 9, types: []uint32{3614, 3615, 3643, 3645, 3734, 3735, 3769, 3770}, functions: []uint32{ // text search
 			3319, 3320, 3321, 3323, 3326, 3327, 3616, 3617, 3618, 3619, 3620, 3621, 3622, 3623, 3624, 3625,
@@ -31,6 +32,9 @@ func additions() []addition {
 			4210, 4211, 4212, 4213, 4214, 4215, 4216, 5001, 5003, 5004, 5006, 5007, 5009, 90700, 90701, 90702,
 			90703, 90704, 90705, 90706, 90707, 90708, 90709, 90710, 90711, 90712, 90713, 90714, 90715, 90716,
 		}},
+	}
+	for _, f := range textfn.ASCIIFunctions() {
+		list = append(list, addition{version: 9, functions: []uint32{f.ID}})
 	}
 	for _, f := range pretendFunctions() {
 		list = append(list, addition{version: format.Supported().Max, functions: []uint32{f.ID}})

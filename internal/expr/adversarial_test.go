@@ -66,7 +66,7 @@ func hostileValues(t testing.TB, typ datum.Type, size hostileSize) []datum.Datum
 		return ints(0, 1, -1, 100, math.MaxInt64, math.MinInt64)
 	case datum.OID.OID:
 		return ints(0, 23, math.MaxUint32)
-	case datum.XID.OID, datum.CID.OID, datum.RegClass.OID:
+	case datum.XID.OID, datum.CID.OID, datum.RegClass.OID, datum.RegCollation.OID:
 		return ints(0, 3, math.MaxUint32)
 	case anEnum.OID:
 		return []datum.Datum{datum.NewEnum(1, "a"), datum.NewEnum(2, "b")}

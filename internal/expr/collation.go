@@ -3,21 +3,61 @@ package expr
 import (
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/expr/collatefn"
+	"github.com/ssmr/ssmr/internal/expr/textfn"
 )
 
-// NewSortKey returns a text expression whose byte order is the order of the string x in a locale, which is a result of
-// collatefn.ParseLocale. Indexes and partition keys cannot match the result, so they never supply that order.
-func NewSortKey(x Expr, locale string) (Expr, error) {
-	return NewFunction("collation_key", x, NewConst(datum.NewText(locale), datum.Text))
+// Collation identifies a predefined collation by its name, or another one by its OID. The zero value is the default
+// collation of the database.
+type Collation struct {
+	Name string
+	OID  uint32
 }
 
-// SortKeyValue is the inverse of NewSortKey. It returns the string as a value of type t.
+// NewSortKey returns an expression whose byte order is the order of x in a locale, which is a result of
+// collatefn.ParseLocale. For rows, locale may be a comma-separated list with an element for each field. The key of a
+// string is a text, and any other key has the type of x. Indexes and partition keys cannot match the result, so they
+// never supply that order.
+func NewSortKey(x Expr, locale string) (Expr, error) {
+	function := "collation_keys"
+	if t := x.Type(); t.IsString() || t == datum.Unknown {
+		function = "collation_key"
+	}
+	return NewFunction(function, x, NewConst(datum.NewText(locale), datum.Text))
+}
+
+// SortKeyValue is the inverse of NewSortKey, except for rows. It returns a value of type t.
 func SortKeyValue(key Expr, t datum.Type) (Expr, error) {
-	x, err := NewFunction("collation_value", key)
+	function := "collation_values"
+	if key.Type().IsString() {
+		function = "collation_value"
+	}
+	x, err := NewFunction(function, key)
 	if err != nil {
 		return nil, err
 	}
 	return Coerce(x, t, Assignment)
+}
+
+// ForASCII returns the variant of a call in which only ASCII characters are letters and digits. It returns x itself
+// unless x is a call of a function that classifies characters.
+func ForASCII(x Expr) (Expr, error) {
+	if c, ok := x.(*Call); ok {
+		if variant := builtins().byID[c.Fn.ID+textfn.ASCIIOffset]; variant != nil {
+			return newCall(variant, c.Args, c.Typ, c.Op)
+		}
+	}
+	return x, nil
+}
+
+// WithoutCollateClauses removes the results of NewCollateClause from a stored expression, so that it equals the same
+// expression in a query.
+func WithoutCollateClauses(x Expr) (Expr, error) {
+	return Rewrite(x, func(x Expr) (Expr, error) {
+		if c, ok := x.(*Call); ok && (c.Fn.ID == collatefn.ClauseOID || c.Fn.ID == collatefn.UserClauseOID) {
+			return c.Args[0], nil
+		}
+		return x, nil
+	})
 }
 
 // NewCollateClause returns x COLLATE collation, which evaluates to x. It keeps the clause in the text of a stored
@@ -31,13 +71,15 @@ func NewCollateClause(x Expr, name string, oid uint32) (Expr, error) {
 
 func isCollationCall(e Expr) bool {
 	c, ok := e.(*Call)
-	return ok && c.Fn.ID >= collatefn.KeyOID && c.Fn.ID <= collatefn.UserClauseOID
+	return ok && c.Fn.ID >= collatefn.KeyOID && c.Fn.ID <= collatefn.ValuesOID
 }
+
+func isSortKey(c *Call) bool { return c.Fn.ID == collatefn.KeyOID || c.Fn.ID == collatefn.KeysOID }
 
 // isSortKeyOf reports whether key is a result of NewSortKey for x.
 func isSortKeyOf(key, x Expr) bool {
 	c, ok := key.(*Call)
-	if !ok || c.Fn.ID != collatefn.KeyOID {
+	if !ok || !isSortKey(c) {
 		return false
 	}
 	cast, _ := c.Args[0].(*Cast)
@@ -48,7 +90,7 @@ func isSortKeyOf(key, x Expr) bool {
 // them again from its text.
 func (p *printer) collation(c *Call) {
 	arg, constant := c.Args[len(c.Args)-1].(*Const)
-	if c.Fn.ID == collatefn.ValueOID || !constant || c.Fn.ID == collatefn.KeyOID && p.definition {
+	if len(c.Args) == 1 || !constant || isSortKey(c) && p.definition {
 		p.expr(c.Args[0])
 		return
 	}

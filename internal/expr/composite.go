@@ -1,6 +1,8 @@
 package expr
 
 import (
+	"strings"
+
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/expr/sqlfn"
 	"github.com/ssmr/ssmr/internal/pgerror"
@@ -40,6 +42,11 @@ func toComposite(env *Env, v datum.Datum, from, to datum.Type, explicit bool) (d
 	}
 	var fields []Expr
 	if isJSON(from) {
+		if text, err := jsonString(env, v, from); err != nil {
+			return datum.Datum{}, err
+		} else if !text.IsNull() {
+			return env.Parse(text.Text(), to)
+		}
 		fields, err = fieldsOfJSON(NewConst(v, from), c)
 	} else {
 		fields, err = fieldsOfRecord(v, to, c, explicit)
@@ -72,6 +79,18 @@ func fieldsOfRecord(v datum.Datum, to datum.Type, c *datum.Composite, explicit b
 		return CoerceFields(fields, to, c.Types, Explicit)
 	}
 	return CoerceFields(fields, to, c.Types, Input)
+}
+
+// jsonString returns the text of a JSON string, and NULL for any other JSON value.
+func jsonString(env *Env, v datum.Datum, t datum.Type) (datum.Datum, error) {
+	if !strings.HasPrefix(strings.TrimLeft(v.Text(), " \t\n\r"), `"`) {
+		return datum.Null, nil
+	}
+	x, err := NewOperator("#>>", NewConst(v, t), NewConst(datum.NewArray(datum.Text, nil), datum.TextArray))
+	if err != nil {
+		return datum.Null, err
+	}
+	return x.Eval(env)
 }
 
 func fieldsOfJSON(v Expr, c *datum.Composite) ([]Expr, error) {

@@ -21,6 +21,7 @@ type RoutineCall struct {
 	Args       []Expr
 	Typ        datum.Type // never polymorphic
 	Volatility Volatility
+	Collation  Collation // of the arguments; the variables of the function inherit it
 	// Columns describes the result if it is a record whose fields the caller knows. It is not encoded.
 	Columns *datum.RowType
 	// Omitted is the number of trailing Args that are defaults, and Variadic means that the last of Args is the array
@@ -85,11 +86,13 @@ func (e *RoutineCall) withChildren(_ Interrupter, args []Expr) (Expr, error) {
 
 func (e *RoutineCall) appendHead(dst []byte) []byte {
 	dst = appendType(binary.AppendUvarint(append(dst, tagRoutine), uint64(e.OID)), e.Typ)
+	dst = binary.AppendUvarint(wire.AppendBytes(dst, e.Collation.Name), uint64(e.Collation.OID))
 	return wire.AppendBool(append(dst, byte(e.Volatility), byte(e.Omitted)), e.Variadic)
 }
 
 func (r *decoder) routineHead() func([]Expr) (Expr, error) {
-	call := RoutineCall{OID: r.oids.oid(r.Uvarint32()), Typ: r.typ(), Volatility: Volatility(r.Byte()), Omitted: int(r.Byte()), Variadic: r.Byte() == 1}
+	call := RoutineCall{OID: r.oids.oid(r.Uvarint32()), Typ: r.typ(), Collation: Collation{r.Text(), r.oids.oid(r.Uvarint32())},
+		Volatility: Volatility(r.Byte()), Omitted: int(r.Byte()), Variadic: r.Byte() == 1}
 	return func(k []Expr) (Expr, error) {
 		if call.Volatility > Volatile || call.Omitted > len(k) {
 			return nil, malformed()

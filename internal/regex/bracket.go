@@ -44,7 +44,7 @@ func (p *parser) bracket() (*syntaxNode, error) {
 func (p *parser) bracketItem(b *strings.Builder) error {
 	if rest, ok := strings.CutPrefix(p.src, "[:"); ok {
 		name, rest, ok := strings.Cut(rest, ":]")
-		class := posixClass(name)
+		class := p.posixClass(name)
 		if !ok || class == "" {
 			return invalid("invalid character class")
 		}
@@ -53,7 +53,7 @@ func (p *parser) bracketItem(b *strings.Builder) error {
 		return nil
 	}
 	if len(p.src) > 1 && p.src[0] == '\\' && strings.IndexByte("dsw", p.src[1]) >= 0 {
-		b.WriteString(classOf(p.src[1]))
+		b.WriteString(p.classOf(p.src[1]))
 		p.src = p.src[2:]
 		return nil
 	}
@@ -74,6 +74,13 @@ func (p *parser) bracketItem(b *strings.Builder) error {
 	fmt.Fprintf(b, `\x{%x}`, low)
 	if high != low {
 		fmt.Fprintf(b, `-\x{%x}`, high)
+	}
+	if p.ascii && p.fold {
+		for _, a := range [...]rune{'A', 'a'} {
+			if from, to := max(low, a), min(high, a+'z'-'a'); from <= to {
+				fmt.Fprintf(b, "%c-%c", from^caseBit, to^caseBit)
+			}
+		}
 	}
 	return nil
 }
@@ -104,7 +111,16 @@ func (p *parser) bracketChar() (rune, error) {
 }
 
 // posixClass translates [:name:] to the contents of a Go character class. It returns "" for an unknown name.
-func posixClass(name string) string {
+func (p *parser) posixClass(name string) string {
+	if p.ascii {
+		if p.fold && (name == "upper" || name == "lower") {
+			name = "alpha"
+		}
+		switch name {
+		case "alpha", "digit", "alnum", "upper", "lower", "word":
+			return "[:" + name + ":]"
+		}
+	}
 	switch name {
 	case "alpha":
 		return `\p{L}`

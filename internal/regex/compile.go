@@ -1,7 +1,6 @@
 package regex
 
 import (
-	"regexp"
 	"regexp/syntax"
 	"strconv"
 
@@ -17,11 +16,18 @@ const (
 
 // Compile compiles a regular expression. flags holds PostgreSQL's option letters, except for g. An invalid pattern
 // is a 2201B error, and an unsupported one is a 0A000 error.
-func Compile(source, flags string) (*Regexp, error) {
-	if len(source) > maxPattern {
+func Compile(source, flags string) (*Regexp, error) { return compile(&parser{src: source}, flags) }
+
+// CompileASCII is like Compile for the C locale, in which only ASCII characters are letters and digits. Word boundaries
+// and back-references still follow Unicode.
+func CompileASCII(source, flags string) (*Regexp, error) {
+	return compile(&parser{src: source, ascii: true}, flags)
+}
+
+func compile(p *parser, flags string) (*Regexp, error) {
+	if len(p.src) > maxPattern {
 		return nil, pgerror.NotSupported("a regular expression of more than %d bytes", maxPattern)
 	}
-	p := &parser{src: source}
 	if err := p.options(flags); err != nil {
 		return nil, err
 	}
@@ -31,7 +37,7 @@ func Compile(source, flags string) (*Regexp, error) {
 	var root *syntaxNode
 	var err error
 	if p.literal {
-		root, err = p.plain(regexp.QuoteMeta(p.src))
+		root, err = p.plain(p.quote(p.src))
 	} else if root, err = p.alternatives(); err == nil && p.src != "" {
 		err = invalid("parentheses () not balanced")
 	}
@@ -50,7 +56,7 @@ func Compile(source, flags string) (*Regexp, error) {
 // mode returns the opening of a Go regexp group that sets the parser's options, such as "(?is:".
 func (p *parser) mode() string {
 	on, off := "", ""
-	if p.fold {
+	if p.fold && !p.ascii {
 		on += "i"
 	}
 	if p.newlineAnchor {

@@ -14,15 +14,34 @@ const (
 	classWord  = `\p{L}\p{N}_`
 )
 
-func classOf(c byte) string {
+func (p *parser) classOf(c byte) string {
 	switch c {
 	case 'd':
-		return classDigit
+		return p.posixClass("digit")
 	case 's':
-		return classSpace
+		return p.posixClass("space")
 	}
-	return classWord
+	return p.posixClass("word")
 }
+
+// quote returns a pattern in Go syntax that matches the text s.
+func (p *parser) quote(s string) string {
+	if !p.ascii || !p.fold {
+		return regexp.QuoteMeta(s)
+	}
+	var b strings.Builder
+	for _, r := range s {
+		if lower := r | caseBit; 'a' <= lower && lower <= 'z' {
+			b.WriteString("[" + string(r) + string(r^caseBit) + "]")
+		} else {
+			b.WriteString(regexp.QuoteMeta(string(r)))
+		}
+	}
+	return b.String()
+}
+
+// caseBit distinguishes the two cases of an ASCII letter.
+const caseBit = 'a' - 'A'
 
 // escape parses a backslash escape.
 func (p *parser) escape() (*syntaxNode, error) {
@@ -33,10 +52,10 @@ func (p *parser) escape() (*syntaxNode, error) {
 	switch c {
 	case 'd', 's', 'w':
 		p.src = p.src[2:]
-		return p.plain("[" + classOf(c) + "]")
+		return p.plain("[" + p.classOf(c) + "]")
 	case 'D', 'S', 'W':
 		p.src = p.src[2:]
-		return p.plain("[^" + classOf(c+32) + "]")
+		return p.plain("[^" + p.classOf(c+32) + "]")
 	case 'A', 'Z':
 		p.src = p.src[2:]
 		return p.constraint(map[byte]string{'A': `\A`, 'Z': `\z`}[c])
@@ -58,7 +77,7 @@ func (p *parser) escape() (*syntaxNode, error) {
 	if err != nil {
 		return nil, err
 	}
-	return p.plain(regexp.QuoteMeta(string(r)))
+	return p.plain(p.quote(string(r)))
 }
 
 // escapedChar parses an escape that denotes a single character.

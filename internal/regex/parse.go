@@ -1,7 +1,6 @@
 package regex
 
 import (
-	"regexp"
 	"strconv"
 	"strings"
 	"unicode/utf8"
@@ -18,6 +17,8 @@ type parser struct {
 	size            int           // total length of the text of all nodes
 
 	fold, newlineDot, newlineAnchor, expanded, literal bool
+	// ascii restricts classes and case folding to ASCII. The parser then spells out both cases of each letter.
+	ascii bool
 }
 
 // maxRepeat is the largest count that PostgreSQL allows in a bound {m,n}.
@@ -165,7 +166,7 @@ func (p *parser) atom() (*syntaxNode, error) {
 		return p.escape()
 	}
 	_, n := utf8.DecodeRuneInString(p.src)
-	text := regexp.QuoteMeta(p.src[:n])
+	text := p.quote(p.src[:n])
 	p.src = p.src[n:]
 	return p.plain(text)
 }

@@ -281,7 +281,7 @@ func (t *applyContext) hasStaleDomainChecks(set []catalog.Definition) bool {
 func (t *applyContext) checkColumnTypes(table, base *catalog.Table) *pgerror.Error {
 	for i := range table.Columns {
 		c := &table.Columns[i]
-		if id := catalog.UserTypeOID(c.Type); id != 0 && !c.Dropped && t.definitions[id] == nil {
+		if id := catalog.UserTypeOID(c.Type); id != 0 && !c.Dropped && !t.typeExists(id) {
 			return ErrDefinitionChanged()
 		}
 		was := &catalog.Column{}

@@ -214,7 +214,7 @@ func (n *renumbering) table(t *catalog.Table) {
 		x := &t.Indexes[i]
 		x.OID, x.Entries = n.oid(x.OID), object.TableID(n.oid(object.OID(x.Entries)))
 		for k := range x.Keys {
-			x.Keys[k].Type = n.oids.Type(x.Keys[k].Type)
+			x.Keys[k].Type, x.Keys[k].UserCollation = n.oids.Type(x.Keys[k].Type), n.oid(x.Keys[k].UserCollation)
 		}
 		for _, e := range x.Expressions() {
 			n.storedExpr(e)

@@ -48,7 +48,7 @@ func (b *ExprBinder) aggregate(e *ast.Call, p *ClauseContext) (expr.Expr, error)
 	}
 	var order []expr.AggregateOrder
 	var filter expr.Expr
-	for _, o := range e.OrderBy {
+	for i, o := range e.OrderBy {
 		if err := normalizeSortDirection(&o); err != nil {
 			return nil, err
 		}
@@ -64,7 +64,13 @@ func (b *ExprBinder) aggregate(e *ast.Call, p *ClauseContext) (expr.Expr, error)
 		if err != nil {
 			return nil, At(err, o.Expr)
 		}
-		if e.WithinGroup && key != x {
+		if key != x && isHypothetical(e) {
+			pair := []expr.Expr{args[i], x}
+			if _, err := b.collations.sortKeys(collation, pair); err != nil {
+				return nil, At(err, o.Expr)
+			}
+			args[i], key = pair[0], pair[1]
+		} else if key != x && e.WithinGroup {
 			result, b.collations.inputs = keyToValue(x.Type()), collation
 		}
 		order = append(order, expr.AggregateOrder{Expr: key, Descending: o.Desc, NullsFirst: nullsFirst(o)})

@@ -173,7 +173,7 @@ func New(ctx context.Context, c Config) *Binder {
 	*names = Resolver{config: config, budget: budget, privileges: privileges}
 	*exprs = ExprBinder{ctx: ctx, config: config, budget: budget, names: names, columns: columns, subqueries: subqueries,
 		ctes: ctes, optimizer: optimizer, params: c.paramTypes(), rowTypes: rowTypeRegistry{names: names},
-		collations: collationBinder{config: config}}
+		collations: collationBinder{config: config, rowTypes: &exprs.rowTypes}}
 	*columns = columnBinder{ctx: ctx, budget: budget, names: names, privileges: privileges, optimizer: optimizer,
 		positions: make(map[*expr.Column]int)}
 	*subqueries = subqueryBinder{ctx: ctx, exprs: exprs, queries: queries, optimizer: optimizer}

@@ -3,12 +3,14 @@ package bind
 import (
 	"cmp"
 	"slices"
+	"strings"
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/expr"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/internal/session"
 	"github.com/ssmr/ssmr/planner/ast"
 )
 
@@ -106,18 +108,54 @@ type derivation struct {
 	// conflict is a second collation of the same strength. It makes an explicit derivation an error, and an implicit
 	// one indeterminate.
 	conflict *CollationRef
+	// unicode keeps Unicode's character classes although the collation may be "C". See catalog.Column.UsesCType.
+	unicode bool
+	// fields is set only for an anonymous row, which has no collation itself. It holds the derivation of each field.
+	fields []*derivation
 }
 
 // columnCollation returns the derivation of a reference to c.
 func columnCollation(c *catalog.Column) *derivation {
-	if c.Collation == "" && c.UserCollation == 0 {
-		return nil
+	switch {
+	case c.Collation != "" || c.UserCollation != 0:
+		return &derivation{collation: CollationRef{c.Collation, c.UserCollation}, unicode: !c.UsesCType}
+	case c.Type.Is(datum.Name):
+		return systemCollation()
 	}
-	return &derivation{collation: CollationRef{c.Collation, c.UserCollation}}
+	return nil
 }
 
 // systemCollation returns the derivation of the columns of system relations.
-func systemCollation() *derivation { return &derivation{collation: CollationRef{Name: "C"}} }
+func systemCollation() *derivation {
+	return &derivation{collation: CollationRef{Name: "C"}, unicode: true}
+}
+
+// rowCollation returns the derivation of an anonymous row.
+func rowCollation(fields []*derivation) *derivation {
+	if cmp.Or(fields...) == nil {
+		return nil
+	}
+	return &derivation{fields: fields}
+}
+
+// ofArguments returns the collation that a routine receives from arguments with the derivation d.
+func (d *derivation) ofArguments() expr.Collation {
+	switch {
+	case d == nil || d.conflict != nil || d.fields != nil:
+		return expr.Collation{}
+	case d.unicode:
+		return expr.Collation{Name: "C.utf8"}
+	}
+	return expr.Collation{Name: d.collation.Name, OID: uint32(d.collation.OID)}
+}
+
+// implicitCollation returns the derivation of a variable with the collation c.
+func implicitCollation(c expr.Collation) *derivation {
+	if c == (expr.Collation{}) {
+		return nil
+	}
+	return &derivation{collation: CollationRef{c.Name, object.OID(c.OID)}}
+}
 
 // asColumn returns the derivation of a reference to a subquery's column that has the derivation d.
 func (d *derivation) asColumn() *derivation {
@@ -132,7 +170,8 @@ func (d *derivation) asColumn() *derivation {
 
 // collationBinder derives collations while ExprBinder.Expr descends a syntax tree.
 type collationBinder struct {
-	config *Config
+	config   *Config
+	rowTypes *rowTypeRegistry
 	// inputs combines the derivations of the operands that the current expression has bound so far. An expression that
 	// does not take its collation from its operands overwrites it.
 	inputs *derivation
@@ -146,6 +185,10 @@ func (c *collationBinder) combine(a, b *derivation) *derivation {
 	switch {
 	case a == nil || b == nil:
 		return cmp.Or(a, b)
+	case b.fields != nil:
+		return a
+	case a.fields != nil:
+		return b
 	case a.explicit != b.explicit:
 		if a.explicit {
 			return a
@@ -161,17 +204,40 @@ func (c *collationBinder) combine(a, b *derivation) *derivation {
 	return &derivation{collation: a.collation, explicit: a.explicit, conflict: &b.collation}
 }
 
-// finish completes the derivation of the bound expression x, and adds it to outer, the inputs of its parent.
-func (c *collationBinder) finish(x expr.Expr, outer *derivation) error {
+// finish completes the derivation of x, which is the bound form of e, and adds it to outer, the inputs of its parent.
+// It returns the expression to use in place of x.
+func (c *collationBinder) finish(e ast.Expr, x expr.Expr, outer *derivation) (_ expr.Expr, err error) {
 	own := c.inputs
-	if own != nil && own.explicit && own.conflict != nil {
-		return c.mismatch(own)
-	}
-	if own != nil && !isCollatable(x.Type()) {
-		own = nil
+	if own != nil {
+		if own.explicit && own.conflict != nil {
+			return nil, c.mismatch(own)
+		}
+		switch e.(type) {
+		case *ast.Call, *ast.Binary, *ast.Like:
+			x, err = c.withCType(own, x)
+		}
+		if err != nil {
+			return nil, err
+		}
+		if own.fields == nil && !isCollatable(x.Type()) || own.fields != nil && !x.Type().Is(datum.Record) {
+			own = nil
+		}
 	}
 	c.inputs, c.last = c.combine(outer, own), own
-	return nil
+	return x, nil
+}
+
+// withCType restricts a call that classifies characters to ASCII if its arguments have the collation "C". The default
+// collation follows Unicode in every database.
+func (c *collationBinder) withCType(d *derivation, x expr.Expr) (expr.Expr, error) {
+	snap := c.config.Catalog
+	if d == nil || d.unicode || d.conflict != nil || d.collation == (CollationRef{}) || snap.Cluster.Version < 9 {
+		return x, nil
+	}
+	if locale := d.collation.In(snap).Locale; locale != "C" && locale != "POSIX" {
+		return x, nil
+	}
+	return expr.ForASCII(x)
 }
 
 // mismatch returns the error for a derivation with a conflict.
@@ -184,19 +250,28 @@ func (c *collationBinder) mismatch(d *derivation) error {
 		WithHint("You can choose the collation by applying the COLLATE clause to one or both expressions.")
 }
 
-// locale returns the locale in which the operands are compared under d. It is empty if they are compared by their bytes,
-// as are all types other than strings. Without a COLLATE clause, that includes the type name.
+// locale returns the argument of expr.NewSortKey for operands that are compared under d. It is empty if they are
+// compared by their bytes.
 func (c *collationBinder) locale(d *derivation, operands ...expr.Expr) (string, error) {
-	if d == nil && c.config.Catalog.Database == 0 {
-		return "", nil
+	t := datum.Unknown
+	for _, x := range operands {
+		if own := x.Type(); own != datum.Unknown && (t == datum.Unknown || !isCollatable(own) || own.Is(datum.Name)) {
+			t = own
+		}
 	}
-	if slices.ContainsFunc(operands, func(x expr.Expr) bool {
-		t := x.Type()
-		return !t.IsString() && t != datum.Unknown || t.Is(datum.Name) && d == nil
-	}) {
-		return "", nil
+	return c.localeOf(d, t)
+}
+
+// localeOf is like locale for one value of type t. Without a COLLATE clause, the type name is compared by its bytes.
+func (c *collationBinder) localeOf(d *derivation, t datum.Type) (string, error) {
+	if elem, ok := t.Elem(); ok {
+		t = elem
 	}
 	switch {
+	case t.Kind() == datum.KindRecord:
+		return c.rowLocales(d, t)
+	case !isCollatable(t) || t.Is(datum.NodeTree) || t.Is(datum.Name) && d == nil:
+		return "", nil
 	case d == nil:
 		return c.config.Catalog.DefaultCollation().Tag, nil
 	case d.conflict == nil:
@@ -208,19 +283,58 @@ func (c *collationBinder) locale(d *derivation, operands ...expr.Expr) (string, 
 		WithHint("Use the COLLATE clause to set the collation explicitly.")
 }
 
+// rowLocales returns the locales of the fields of a row. The strings in a nested row have the default collation.
+func (c *collationBinder) rowLocales(d *derivation, t datum.Type) (string, error) {
+	ofDatabase, row := c.config.Catalog.DefaultCollation().Tag, c.rowTypes.fields(t)
+	if row == nil {
+		return ofDatabase, nil
+	}
+	fields, locales := c.fieldCollations(d, t), make([]string, len(row.Types))
+	for i, field := range row.Types {
+		var err error
+		if elem, _ := field.Elem(); field.Kind() == datum.KindRecord || elem.Kind() == datum.KindRecord {
+			locales[i] = ofDatabase
+		} else if locales[i], err = c.localeOf(derivationAt(fields, i), field); err != nil {
+			return "", err
+		}
+	}
+	if cmp.Or(locales...) == "" {
+		return "", nil
+	}
+	return strings.Join(locales, ","), nil
+}
+
+// fieldCollations returns the derivations of the fields of a row that has the type t and the derivation d. The list may
+// be shorter than the row.
+func (c *collationBinder) fieldCollations(d *derivation, t datum.Type) (list []*derivation) {
+	columns, named := c.config.Catalog.Fields(t)
+	if !named && d != nil {
+		return d.fields
+	}
+	for i := range columns {
+		list = append(list, columnCollation(&columns[i]))
+	}
+	return list
+}
+
+// fieldCollation returns the derivation of the named field of a row that has the type t and the derivation d.
+func (b *ExprBinder) fieldCollation(t datum.Type, d *derivation, name string) *derivation {
+	if row := b.rowTypes.fields(t); row != nil && slices.Contains(row.Names, name) {
+		return derivationAt(b.collations.fieldCollations(d, t), slices.Index(row.Names, name)).asColumn()
+	}
+	return nil
+}
+
 // sortKeys replaces operands that are compared under d with their sort keys, if they are not compared by their bytes.
 func (c *collationBinder) sortKeys(d *derivation, operands []expr.Expr) (replaced bool, err error) {
 	locale, err := c.locale(d, operands...)
 	if locale == "" {
 		return false, err
 	}
-	has := func(t datum.Type) bool {
-		return slices.ContainsFunc(operands, func(x expr.Expr) bool { return x.Type().Is(t) })
-	}
-	padded := has(datum.Char) && !has(datum.Text) // trailing spaces are then ignored in all operands
+	t := comparedType(operands)
 	for i, x := range operands {
-		if padded {
-			x, err = expr.Coerce(x, datum.Char, expr.Implicit)
+		if own := x.Type(); !own.Is(t) && (own == datum.Unknown || t.IsString()) {
+			x, err = expr.Coerce(x, t, expr.Implicit)
 		}
 		if err == nil {
 			operands[i], err = expr.NewSortKey(x, locale)
@@ -232,9 +346,28 @@ func (c *collationBinder) sortKeys(d *derivation, operands []expr.Expr) (replace
 	return true, nil
 }
 
+// comparedType returns the type as which strings, arrays or rows are compared.
+func comparedType(operands []expr.Expr) datum.Type {
+	t, hasString, hasText, padded := datum.Text, false, false, false
+	for _, x := range operands {
+		own := x.Type()
+		if own != datum.Unknown && !own.IsString() {
+			t = own.WithMod(-1)
+		}
+		hasString, hasText, padded = hasString || own.IsString(), hasText || own.Is(datum.Text), padded || own.Is(datum.Char)
+	}
+	switch {
+	case !hasString || !t.Is(datum.Text) && !t.Is(datum.CIText):
+		return t
+	case padded && !hasText: // trailing spaces are ignored in all operands
+		return datum.Char
+	}
+	return datum.Text
+}
+
 // sortKey returns the expression that orders x under d, which may be x itself.
 func (c *collationBinder) sortKey(d *derivation, x expr.Expr) (expr.Expr, error) {
-	if d != nil && d.conflict != nil && x.Type().IsString() {
+	if d != nil && d.conflict != nil && isCollatable(x.Type()) {
 		return nil, c.mismatch(d)
 	}
 	key := []expr.Expr{x}
@@ -259,11 +392,9 @@ func (b *ExprBinder) collate(e *ast.Collate, p *ClauseContext) (expr.Expr, error
 	if err != nil {
 		return nil, err
 	}
-	snap, own := b.config.Catalog, b.collations.inputs
+	snap := b.config.Catalog
 	b.collations.inputs = &derivation{collation: ref, explicit: true}
-	// Keep the clause in an expression that is printed as a definition, unless every collation in it orders by bytes.
-	matters := own != nil || b.bindings != nil || ref.In(snap).Tag != "" || snap.DefaultCollation().Tag != ""
-	if !matters || p.NoSubqueries == nil && b.bindings == nil || snap.Cluster.Version < 9 {
+	if p.NoSubqueries == nil && b.bindings == nil || snap.Cluster.Version < 9 { // only a printed definition needs the clause
 		return x, nil
 	}
 	if x, err = expr.ResolveUnknown(x); err == nil {
@@ -321,6 +452,9 @@ func (b *ExprBinder) minMax(e *ast.MinMax, args []expr.Expr) (expr.Expr, error) 
 	if replaced, err := b.collations.sortKeys(b.collations.inputs, args); err != nil || !replaced {
 		return x, err
 	}
+	if !isCollatable(x.Type()) {
+		return nil, pgerror.NotSupported("GREATEST or LEAST of rows under a collation other than \"C\"")
+	}
 	key, err := expr.NewMinMax(b.ctx, !e.Least, args...)
 	if err != nil {
 		return nil, err
@@ -329,9 +463,9 @@ func (b *ExprBinder) minMax(e *ast.MinMax, args []expr.Expr) (expr.Expr, error) 
 }
 
 // collateAggregate makes min and max compare sort keys if necessary, by changing args. It returns the function that
-// converts the value of the aggregate back to a string, which does nothing in all other cases.
+// converts the value of the aggregate back, which does nothing in all other cases.
 func (c *collationBinder) collateAggregate(e *ast.Call, args []expr.Expr) (func(expr.Expr) (expr.Expr, error), error) {
-	if e.Name != "min" && e.Name != "max" || len(args) != 1 {
+	if e.Name != "min" && e.Name != "max" || len(args) != 1 || !isCollatable(args[0].Type()) {
 		return sameExpr, nil
 	}
 	t := args[0].Type()
@@ -343,15 +477,72 @@ func (c *collationBinder) collateAggregate(e *ast.Call, args []expr.Expr) (func(
 
 func sameExpr(x expr.Expr) (expr.Expr, error) { return x, nil }
 
-// keyToValue returns a function that converts an aggregate of the sort keys of type t back to a string.
+// keyToValue returns a function that converts an aggregate of the sort keys of type t back to that type, or to an array
+// of it.
 func keyToValue(t datum.Type) func(expr.Expr) (expr.Expr, error) {
-	if !t.Is(datum.Char) {
-		t = datum.Text
-	}
 	return func(key expr.Expr) (expr.Expr, error) {
-		if !key.Type().Is(datum.Text) {
-			return nil, pgerror.NotSupported("this ordered-set aggregate with a collation other than \"C\"")
+		switch {
+		case !isCollatable(key.Type()):
+			return nil, pgerror.NotSupported("an ordered-set aggregate of rows under a collation other than \"C\"")
+		case t.Is(datum.Char) && key.Type().IsString():
+			return expr.SortKeyValue(key, t)
 		}
-		return expr.SortKeyValue(key, t)
+		return expr.SortKeyValue(key, key.Type())
 	}
+}
+
+// isHypothetical reports whether e compares its direct arguments with the rows of WITHIN GROUP.
+func isHypothetical(e *ast.Call) bool {
+	return e.WithinGroup && len(e.Args) == len(e.OrderBy) && slices.Contains([]string{"rank", "dense_rank", "percent_rank", "cume_dist"}, e.Name)
+}
+
+// arrayKeys is like sortKeys for the operands of x op ANY (array).
+func (c *collationBinder) arrayKeys(operands []expr.Expr) error {
+	elem, isArray := operands[1].Type().Elem()
+	pair := []expr.Expr{operands[0], expr.NewNull()}
+	if isArray {
+		pair[1] = expr.NewConst(datum.Null, elem)
+	} else if operands[1].Type() != datum.Unknown {
+		return nil
+	}
+	locale, err := c.locale(c.inputs, pair...)
+	if locale == "" || operands[0].Type().IsArray() {
+		return err
+	}
+	t := comparedType(pair)
+	if array, ok := t.Array(); ok && (!isArray || t.IsString()) {
+		operands[1], err = expr.Coerce(operands[1], array, expr.Implicit)
+	}
+	if err == nil && t.Is(datum.Char) { // the key of a string is a text
+		operands[1], err = expr.Coerce(operands[1], datum.TextArray, expr.Implicit)
+	}
+	if err == nil {
+		operands[1], err = expr.NewSortKey(operands[1], locale)
+	}
+	if err == nil {
+		_, err = c.sortKeys(c.inputs, pair)
+	}
+	operands[0] = pair[0]
+	return err
+}
+
+// QueryColumn is an output column of the query that defines a view or a table.
+type QueryColumn struct {
+	session.Column
+	collation *derivation
+}
+
+// SetCollation gives c the collation of the query's column.
+func (q *QueryColumn) SetCollation(c *catalog.Column) error {
+	d := q.collation
+	c.Collation, c.UserCollation, c.UsesCType = "", 0, false
+	switch {
+	case d == nil || !isCollatable(q.Type) || q.Type.Is(datum.Name) && d.unicode:
+	case d.conflict != nil:
+		return pgerror.New(indeterminateCollation, "no collation was derived for column %q with collatable type %s", q.Name, q.Type.WithMod(-1)).
+			WithHint("Use the COLLATE clause to set the collation explicitly.")
+	default:
+		c.Collation, c.UserCollation, c.UsesCType = d.collation.Name, d.collation.OID, !d.unicode
+	}
+	return nil
 }

@@ -3,7 +3,6 @@ package bind
 import (
 	"slices"
 
-	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/expr"
 	"github.com/ssmr/ssmr/internal/pgerror"
@@ -68,29 +67,14 @@ func (b *ExprBinder) convertRow(untyped, typed []expr.Expr, to datum.Type, ctx e
 	return b.NewComposite(values, to, ctx)
 }
 
-// relationRow builds the whole row of r from its columns. The row of a table or view has that relation's type, unless
+// relationRow builds the whole row of r from its columns. The row has the relation's named type, if any, unless
 // column aliases or the names in a stored query make its fields differ.
 func (b *ExprBinder) relationRow(r *scopeRelation, names []string, fields []expr.Expr, at ast.Node) (expr.Expr, error) {
-	if snap := b.config.Catalog; r.table != nil && snap.Cluster.Version >= 9 {
-		t := r.table.RowType()
+	if snap, t := b.config.Catalog, r.namedType(); snap.Cluster.Version >= 9 {
 		if row := snap.Composite(t); row != nil && slices.Equal(row.Names, names) && slices.EqualFunc(row.Types, typesOf(fields), datum.Type.Is) {
 			x, err := expr.NewRow(names, fields, t)
 			return x, At(err, at)
 		}
 	}
 	return b.newRow(names, fields, at)
-}
-
-// CheckStorable rejects a column type whose values contain the row of a table. ALTER TABLE would have to change those
-// values.
-func CheckStorable(snap *catalog.Snapshot, t datum.Type) error {
-	if !t.IsUserDefined() {
-		return nil
-	}
-	for id := range snap.TypesWithin(t) {
-		if snap.TableByOID(id) != nil {
-			return pgerror.NotSupported("a column that holds the row of a table").WithHint("Use a type that was created with CREATE TYPE ... AS (...).")
-		}
-	}
-	return nil
 }

@@ -68,7 +68,7 @@ func (n *insertBinder) inferArbiters(p *plan.Insert, c *ast.OnConflict) error {
 		}
 		x, err := n.binder.exprs.Expr(t.Expr, &ClauseContext{Name: "ON CONFLICT", Scope: scope, NoSubqueries: pgerror.NotSupported("a subquery in the target of ON CONFLICT")})
 		if err == nil {
-			x, err = n.binder.builder.folder.Fold(x)
+			x, err = n.asInQuery(x)
 		}
 		if err != nil {
 			return err
@@ -84,7 +84,7 @@ func (n *insertBinder) inferArbiters(p *plan.Insert, c *ast.OnConflict) error {
 		var err error
 		where, err = n.binder.exprs.Condition(c.Where, "WHERE", &ClauseContext{Name: "ON CONFLICT", Scope: scope, NoSubqueries: pgerror.NotSupported("a subquery in the target of ON CONFLICT")})
 		if err == nil {
-			where, err = n.binder.builder.folder.Fold(where)
+			where, err = n.asInQuery(where)
 		}
 		if err != nil {
 			return err
@@ -102,6 +102,15 @@ func (n *insertBinder) inferArbiters(p *plan.Insert, c *ast.OnConflict) error {
 		return noArbiter()
 	}
 	return nil
+}
+
+// asInQuery returns an expression of the conflict target in the form in which the optimizer matches it with an index.
+func (n *insertBinder) asInQuery(x expr.Expr) (expr.Expr, error) {
+	x, err := expr.WithoutCollateClauses(x)
+	if err != nil {
+		return nil, err
+	}
+	return n.binder.builder.folder.Fold(x)
 }
 
 func noArbiter() error {

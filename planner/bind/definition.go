@@ -8,7 +8,6 @@ import (
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/expr"
 	"github.com/ssmr/ssmr/internal/pgerror"
-	"github.com/ssmr/ssmr/internal/session"
 	"github.com/ssmr/ssmr/planner/ast"
 	"github.com/ssmr/ssmr/planner/logical"
 )
@@ -51,7 +50,7 @@ func (b *Binder) RowSecurityCondition(t *catalog.Table, c *ast.Condition) (*cata
 
 // BindDefiningQuery binds the query of CREATE VIEW, CREATE MATERIALIZED VIEW or CREATE TABLE AS and returns its
 // columns, renamed according to names. If t is a view, it also stores the query in t.View.
-func (b *Binder) BindDefiningQuery(t *catalog.Table, s *ast.Select, text string, offset int, names []ast.Ident) ([]session.Column, error) {
+func (b *Binder) BindDefiningQuery(t *catalog.Table, s *ast.Select, text string, offset int, names []ast.Ident) ([]QueryColumn, error) {
 	n := newRecordingNames(t).recordRegclassLiterals(b.Config.Catalog)
 	define := b.bindViewDefinition
 	if t.View == nil && s.With != nil && slices.ContainsFunc(s.With.Tables, changesData) {
@@ -64,14 +63,18 @@ func (b *Binder) BindDefiningQuery(t *catalog.Table, s *ast.Select, text string,
 	for i, name := range names[:min(len(names), len(q.columns))] {
 		q.columns[i].Name = name.Name
 	}
+	columns := make([]QueryColumn, len(q.columns))
+	for i, c := range q.columns {
+		columns[i] = QueryColumn{c, derivationAt(q.collations, i).asColumn()}
+	}
 	v := t.View
 	if v == nil {
-		return q.columns, nil
+		return columns, nil
 	}
 	if err = b.storeText(v, n, text, offset); err == nil && n.hasStars() {
 		err = b.checkStars(v)
 	}
-	return q.columns, err
+	return columns, err
 }
 
 // storeText fills v with a text whose names n has recorded. The text begins offset characters into the statement.

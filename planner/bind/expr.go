@@ -102,7 +102,7 @@ func (b *ExprBinder) Expr(e ast.Expr, p *ClauseContext) (expr.Expr, error) {
 		b.collations.inputs = outer
 		return x, err
 	}
-	if err := b.collations.finish(x, outer); err != nil {
+	if x, err = b.collations.finish(e, x, outer); err != nil {
 		return nil, At(err, e)
 	}
 	return x, b.checkVersion(x, e)
@@ -253,6 +253,7 @@ func (b *ExprBinder) literal(l *ast.Literal) (expr.Expr, error) {
 
 func (b *ExprBinder) param(e *ast.Param, p *ClauseContext) (expr.Expr, error) {
 	if 1 <= e.Number && e.Number <= len(p.arguments) {
+		b.collations.inputs = p.Scope.relations[0].columns[e.Number-1].collation
 		return p.arguments[e.Number-1], nil
 	}
 	if p.NoParams != nil {
@@ -300,6 +301,9 @@ func (b *ExprBinder) columnRef(e *ast.ColumnRef, p *ClauseContext) (expr.Expr, e
 		if x, failed := b.wholeRow(e, s); x != nil || failed != nil {
 			return x, failed
 		}
+	}
+	if call := b.attributeCall(e, s, err); call != nil {
+		return b.Expr(call, p)
 	}
 	if p.NoColumns != nil && (in == s || p.Scope == nil) {
 		err := *p.NoColumns

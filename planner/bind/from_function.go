@@ -47,6 +47,9 @@ func (b *queryBinder) fromFunction(f *fromClause, e *ast.TableFunc) (logical.Rel
 	r, first, at := &scopeRelation{name: name}, b.optimizer.NewColumnIDs(rows.Width()), 0
 	for i := range functions {
 		fn, series := &functions[i], rows.Series[at:ends[i]]
+		if len(rows.Series) == 1 && series[0].Type.IsComposite() {
+			r.resultType = series[0].Type
+		}
 		if routines[i] != nil {
 			value := expr.NewColumn(first+at, series[0].Type, name)
 			if len(functions) > 1 { // the alias names the relation, not a single column
@@ -56,6 +59,7 @@ func (b *queryBinder) fromFunction(f *fromClause, e *ast.TableFunc) (logical.Rel
 			if err != nil {
 				return nil, At(err, fn)
 			}
+			b.collateResult(columns, series[0].Type, collations[i])
 			r.columns, at = append(r.columns, columns...), ends[i]
 			continue
 		}
@@ -64,6 +68,7 @@ func (b *queryBinder) fromFunction(f *fromClause, e *ast.TableFunc) (logical.Rel
 			if err != nil {
 				return nil, err
 			}
+			b.collateResult(columns, series[0].Type, collations[i])
 			r.columns, at = append(r.columns, columns...), ends[i]
 			continue
 		}
@@ -97,6 +102,18 @@ func (b *queryBinder) fromFunction(f *fromClause, e *ast.TableFunc) (logical.Rel
 		return nil, err
 	}
 	return f.add(r, &logical.ComputedRows{Base: first, Stage: rowsFromStage(rows), Outer: l.refs.Outer}), nil
+}
+
+// collateResult sets the collations of the columns of a function in FROM that returns the type t. The derivation of its
+// arguments applies only to a scalar result.
+func (b *queryBinder) collateResult(columns []scopeColumn, t datum.Type, arguments *derivation) {
+	collations := []*derivation{arguments}
+	if t.Kind() == datum.KindRecord {
+		collations = b.exprs.collations.fieldCollations(nil, t)
+	}
+	for i := range columns {
+		columns[i].collation = derivationAt(collations, i)
+	}
 }
 
 // returnsComposite reports whether a function in FROM returns composite values that must be expanded into columns.

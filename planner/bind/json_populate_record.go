@@ -1,6 +1,8 @@
 package bind
 
 import (
+	"strings"
+
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/expr"
 	"github.com/ssmr/ssmr/internal/pgerror"
@@ -33,6 +35,11 @@ func (b *ExprBinder) populateRecord(call *ast.Call, p *ClauseContext) (expr.Expr
 	if object, err = expr.Coerce(object, t, expr.Implicit); err != nil {
 		return nil, At(err, call.Args[1])
 	}
+	return b.populate(call, base, object, fields)
+}
+
+// populate returns the row base, which has the given fields, with the values of a JSON object.
+func (b *ExprBinder) populate(call *ast.Call, base, object expr.Expr, fields []jsonRecordField) (expr.Expr, error) {
 	record, err := expr.NewFunction("json_record", object)
 	if err != nil {
 		return nil, At(err, call)
@@ -45,7 +52,7 @@ func (b *ExprBinder) populateRecord(call *ast.Call, p *ClauseContext) (expr.Expr
 	names, values := make([]string, len(fields)), make([]expr.Expr, len(fields))
 	for i := range fields {
 		names[i] = fields[i].name
-		if values[i], err = fields[i].extractOrBase(b, base, i, record); err != nil {
+		if values[i], err = fields[i].extractOrBase(b, call, base, i, record); err != nil {
 			return nil, At(err, call)
 		}
 	}
@@ -82,10 +89,14 @@ func (b *ExprBinder) populatedRow(call *ast.Call, p *ClauseContext) (base expr.E
 	case row == nil:
 		return nil, nil, notCompositeError(base.Type()).At(call.Position())
 	}
+	return base, jsonFieldsOf(row, call), nil
+}
+
+func jsonFieldsOf(row *datum.RowType, at ast.Node) (fields []jsonRecordField) {
 	for i, name := range row.Names {
-		fields = append(fields, jsonRecordField{name: name, typ: row.Types[i], at: call})
+		fields = append(fields, jsonRecordField{name: name, typ: row.Types[i], at: at})
 	}
-	return base, fields, nil
+	return fields
 }
 
 func errNoRow(call *ast.Call) error {
@@ -94,7 +105,7 @@ func errNoRow(call *ast.Call) error {
 
 // extractOrBase returns an expression for field f of the JSON record. It falls back to field i of base if the
 // record has no such key.
-func (f *jsonRecordField) extractOrBase(b *ExprBinder, base expr.Expr, i int, record expr.Expr) (expr.Expr, error) {
+func (f *jsonRecordField) extractOrBase(b *ExprBinder, call *ast.Call, base expr.Expr, i int, record expr.Expr) (expr.Expr, error) {
 	c, err := f.extract(b, record)
 	if err != nil || base.Type() == datum.Unknown {
 		return c.x, err
@@ -107,7 +118,30 @@ func (f *jsonRecordField) extractOrBase(b *ExprBinder, base expr.Expr, i int, re
 	if err != nil {
 		return nil, err
 	}
+	if f.typ.IsComposite() && nullTableCast(call) == nil {
+		if c.x, err = b.populateNested(call, old, given, c.x); err != nil {
+			return nil, err
+		}
+	}
 	return ifNull(given, old, c.x)
+}
+
+// populateNested returns the new value of the composite field old. If the JSON value is an object, the attributes that
+// it lacks keep their values. Otherwise the result is converted.
+func (b *ExprBinder) populateNested(call *ast.Call, old, value, converted expr.Expr) (expr.Expr, error) {
+	row := b.rowTypes.fields(old.Type())
+	if row == nil {
+		return converted, nil
+	}
+	merged, err := b.populate(call, old, value, jsonFieldsOf(row, call))
+	if err != nil {
+		return nil, err
+	}
+	kind, err := expr.NewFunction(strings.TrimSuffix(call.Name, "populate_record")+"typeof", value)
+	if err != nil {
+		return nil, err
+	}
+	return expr.NewCase(kind, []expr.When{{Cond: expr.NewConst(datum.NewText("object"), datum.Text), Then: merged}}, converted)
 }
 
 // ifNull builds CASE WHEN x IS NULL THEN then ELSE otherwise END.

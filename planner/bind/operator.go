@@ -1,7 +1,6 @@
 package bind
 
 import (
-	"cmp"
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/datum"
@@ -38,11 +37,6 @@ func (b *ExprBinder) binary(e *ast.Binary, p *ClauseContext) (expr.Expr, error) 
 		return b.subqueries.compareQuery(e, l, q, p)
 	}
 	return b.bindWithArgs(e, p, []ast.Expr{e.L, e.R}, func(x []expr.Expr) (expr.Expr, error) {
-		if isInequality(e.Op.Name) {
-			if _, err := b.collations.sortKeys(b.collations.inputs, x); err != nil {
-				return nil, err
-			}
-		}
 		return b.operator(e.Op, e.Span, x)
 	})
 }
@@ -214,7 +208,7 @@ func (b *ExprBinder) in(e *ast.In, p *ClauseContext) (expr.Expr, error) {
 		}
 		return x, err
 	}
-	if row, ok := e.X.(*ast.Row); ok {
+	if row, ok := e.X.(*ast.Row); ok && slices.ContainsFunc(e.List, func(x ast.Expr) bool { _, ok := x.(*ast.Row); return ok }) {
 		return b.inRows(e, row, p)
 	}
 	args := append([]ast.Expr{e.X}, e.List...)
@@ -255,9 +249,9 @@ func (b *ExprBinder) anyAll(e *ast.AnyAll, p *ClauseContext) (expr.Expr, error) 
 		return x, b.rejectUserOperator(err, e.Op, "ANY or ALL")
 	}
 	return b.bindWithArgs(e, p, []ast.Expr{e.X, e.Array}, func(x []expr.Expr) (expr.Expr, error) {
-		if isInequality(e.Op.Name) && isCollatable(x[1].Type()) {
-			if locale, err := b.collations.locale(b.collations.inputs, x[0]); err != nil || locale != "" {
-				return nil, cmp.Or[error](err, pgerror.NotSupported("an inequality with the elements of an array under a collation other than \"C\""))
+		if isInequality(e.Op.Name) {
+			if err := b.collations.arrayKeys(x); err != nil {
+				return nil, err
 			}
 		}
 		result, err := expr.NewAnyAll(x[0], e.Op.Name, x[1], e.All)
@@ -269,7 +263,7 @@ func (b *ExprBinder) caseExpr(e *ast.Case, p *ClauseContext) (expr.Expr, error) 
 	var operand, otherwise expr.Expr
 	var err error
 	if e.Operand != nil {
-		if operand, err = b.Expr(e.Operand, p); err != nil {
+		if operand, _, err = b.separateExpr(e.Operand, p); err != nil {
 			return nil, err
 		}
 	}
@@ -278,7 +272,7 @@ func (b *ExprBinder) caseExpr(e *ast.Case, p *ClauseContext) (expr.Expr, error) 
 	types := make([]datum.Type, 0, len(whens)+1)
 	for i, w := range e.Whens {
 		if operand != nil {
-			whens[i].Cond, err = b.Expr(w.Cond, p)
+			whens[i].Cond, _, err = b.separateExpr(w.Cond, p)
 		} else {
 			whens[i].Cond, err = b.Condition(w.Cond, "CASE/WHEN", p)
 		}

@@ -141,7 +141,7 @@ func (b *ExprBinder) noteReference(e *ast.Call, d *catalog.Definition) {
 // the input arguments in the declared order.
 func (b *ExprBinder) routineCall(m *routineMatch, args []expr.Expr) (*expr.RoutineCall, error) {
 	r := m.def.Routine
-	call := expr.RoutineCall{OID: uint32(m.def.OID), Name: r.Name, Volatility: volatilityOf(r)}
+	call := expr.RoutineCall{OID: uint32(m.def.OID), Name: r.Name, Volatility: volatilityOf(r), Collation: b.collations.inputs.ofArguments()}
 	args, declared, positions := slices.Clip(args), m.declaredTypes(), slices.Clip(m.positions)
 	for at, param := range m.params {
 		if slices.Contains(m.positions, at) {

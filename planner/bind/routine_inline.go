@@ -111,7 +111,7 @@ func (b *ExprBinder) bindBody(r *catalog.Routine, call *expr.RoutineCall) (*Bind
 	p := &ClauseContext{Scope: &Scope{relations: []*scopeRelation{params}}, NoSubqueries: pgerror.NotSupported("inlining a subquery")}
 	for _, a := range r.Args {
 		if i := len(p.arguments); a.Mode.IsInput() {
-			params.columns = append(params.columns, scopeColumn{name: a.Name, typ: call.Args[i].Type(), index: i})
+			params.columns = append(params.columns, scopeColumn{name: a.Name, typ: call.Args[i].Type(), index: i, collation: implicitCollation(call.Collation)})
 			p.arguments = append(p.arguments, expr.NewColumn(i, call.Args[i].Type(), a.Name))
 		}
 	}

@@ -44,6 +44,11 @@ func (b *ExprBinder) operator(op ast.Operator, span ast.Span, args []expr.Expr) 
 	case choice < 0 && len(args) == 1:
 		return expr.NewOperator(op.Name, nil, args[0])
 	case choice < 0:
+		if isInequality(op.Name) {
+			if _, err := b.collations.sortKeys(b.collations.inputs, args); err != nil {
+				return nil, err
+			}
+		}
 		return expr.NewOperator(op.Name, args[0], args[1])
 	}
 	d, declared := defs[choice], candidates[choice].Args

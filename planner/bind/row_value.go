@@ -99,10 +99,14 @@ func (b *ExprBinder) newRow(names []string, fields []expr.Expr, n ast.Node) (exp
 
 // row binds ROW(...). As in PostgreSQL, the fields are named f1, f2 and so on.
 func (b *ExprBinder) row(e *ast.Row, p *ClauseContext) (expr.Expr, error) {
-	fields, _, err := b.fieldList(e.Args, p)
-	if err != nil {
+	var fields []expr.Expr
+	var collations []*derivation
+	if err := b.eachField(e.Args, p, func(x expr.Expr, _ ast.Expr, d *derivation) {
+		fields, collations = append(fields, x), append(collations, d)
+	}); err != nil {
 		return nil, err
 	}
+	b.collations.inputs = rowCollation(collations)
 	if len(fields) > maxResultColumns {
 		return nil, pgerror.New(pgerror.TooManyColumns, "ROW expressions can have at most %d entries", maxResultColumns).At(e.Position())
 	}
@@ -116,23 +120,29 @@ func (b *ExprBinder) row(e *ast.Row, p *ClauseContext) (expr.Expr, error) {
 // fieldList binds an expression list, expanding t.* and (x).* into their fields. The second result holds the syntax
 // node that each value came from.
 func (b *ExprBinder) fieldList(list []ast.Expr, p *ClauseContext) (values []expr.Expr, at []ast.Expr, err error) {
+	err = b.eachField(list, p, func(x expr.Expr, e ast.Expr, _ *derivation) { values, at = append(values, x), append(at, e) })
+	return values, at, err
+}
+
+// eachField is like fieldList, but passes each value to a callback, together with its collation.
+func (b *ExprBinder) eachField(list []ast.Expr, p *ClauseContext, add func(expr.Expr, ast.Expr, *derivation)) error {
 	for _, e := range list {
 		items, expanded, err := b.expandStar(e, p)
 		if err != nil {
-			return nil, nil, err
+			return err
 		}
 		if !expanded {
 			x, err := b.Expr(e, p)
 			if err != nil {
-				return nil, nil, err
+				return err
 			}
-			values, at = append(values, x), append(at, e)
+			add(x, e, b.collations.last)
 		}
 		for i := range items {
-			values, at = append(values, items[i].x), append(at, e)
+			add(items[i].x, e, items[i].collation)
 		}
 	}
-	return values, at, nil
+	return nil
 }
 
 // isStar reports whether e is *, t.* or (x).*.
@@ -169,6 +179,7 @@ func (b *ExprBinder) expandStar(e ast.Expr, p *ClauseContext) (items []outputCol
 		if row == nil {
 			return nil, true, notCompositeError(x.Type()).At(e.Position())
 		}
+		collations := b.collations.fieldCollations(b.collations.last, x.Type())
 		for i, name := range row.Names {
 			b.budget.countMemory(columnBytes + expr.Size(x)*nodeBytes)
 			if err := b.budget.countNode(); err != nil {
@@ -178,7 +189,7 @@ func (b *ExprBinder) expandStar(e ast.Expr, p *ClauseContext) (items []outputCol
 			if err != nil {
 				return nil, true, At(err, e)
 			}
-			items = append(items, outputColumn{x: field, name: name, at: e})
+			items = append(items, outputColumn{x: field, name: name, at: e, collation: derivationAt(collations, i).asColumn()})
 		}
 		return items, true, nil
 	}
@@ -213,8 +224,29 @@ func (b *ExprBinder) field(e *ast.Field, p *ClauseContext) (expr.Expr, error) {
 		return nil, pgerror.New(pgerror.UndefinedColumn, "could not identify column \"%s\" in record data type", e.Name).At(e.X.Position())
 	}
 	i := slices.Index(row.Names, e.Name)
+	b.collations.inputs = b.fieldCollation(x.Type(), b.collations.last, e.Name)
 	x, err = expr.NewField(x, i, e.Name, row.Types[i])
 	return x, At(err, e)
+}
+
+// attributeCall returns f(t) for the name t.f, if looking up that column has failed with err and there is a user-defined
+// function f. It returns nil otherwise, and in stored text, whose references to functions must be calls.
+func (b *ExprBinder) attributeCall(e *ast.ColumnRef, s *Scope, err error) *ast.Call {
+	if !isUndefinedColumn(err) || len(e.Parts) < 2 || b.names.stored != nil {
+		return nil
+	}
+	last := len(e.Parts) - 1
+	row := &ast.ColumnRef{Pos: e.Pos, Parts: e.Parts[:last], Star: true}
+	r, _, _ := b.columns.findRelation(s, row.Parts, row)
+	call := &ast.Call{Pos: e.Pos, Name: e.Parts[last], Args: []ast.Expr{row}}
+	takesRow := func(m routineMatch) bool {
+		t := m.declaredTypes()[0]
+		return !m.isAggregate() && (t.Is(datum.Record) || t == r.namedType())
+	}
+	if r == nil || !slices.ContainsFunc(b.names.routineMatches(call, false), takesRow) {
+		return nil
+	}
+	return call
 }
 
 func isUndefinedColumn(err error) bool {
@@ -234,16 +266,22 @@ func (b *ExprBinder) wholeRow(ref *ast.ColumnRef, s *Scope) (expr.Expr, error) {
 	if r.scalar {
 		return b.columns.correlate(b.columns.reference(r.columns[0], ref), in, s)
 	}
-	if err := b.budget.reserveMemory(len(r.columns) * columnBytes); err != nil {
+	columns := r.columns
+	if r.currentColumns != nil {
+		columns = r.currentColumns
+	}
+	if err := b.budget.reserveMemory(len(columns) * columnBytes); err != nil {
 		return nil, err
 	}
 	var names []string
 	var fields []expr.Expr
-	for _, c := range r.columns {
+	var collations []*derivation
+	for _, c := range columns {
 		if !c.hidden {
-			names, fields = append(names, c.name), append(fields, b.columns.reference(c, ref))
+			names, fields, collations = append(names, c.name), append(fields, b.columns.reference(c, ref)), append(collations, c.collation)
 		}
 	}
+	b.collations.inputs = rowCollation(collations)
 	x, err := b.relationRow(r, names, fields, ref)
 	if err != nil {
 		return nil, err

@@ -39,6 +39,18 @@ type scopeRelation struct {
 	table        *catalog.Table   // set for a table or view
 	matchMarker  *expr.Column     // for a subquery in FROM; see isNullExtended
 	wholeRow     *scopeColumn     // for OLD and NEW in a trigger's condition; see triggerRow
+	resultType   datum.Type       // the composite type of a function's rows, if it has one
+	// currentColumns is set for a table in stored text, whose columns are those that existed when the text was stored.
+	// It lists the present columns, which make up the table's whole row.
+	currentColumns []scopeColumn
+}
+
+// namedType returns the composite type of the relation's rows, or the zero Type if they have none.
+func (r *scopeRelation) namedType() datum.Type {
+	if r.table != nil {
+		return r.table.RowType()
+	}
+	return r.resultType
 }
 
 // scopeColumn is a column of a scopeRelation.
@@ -88,11 +100,14 @@ func (b *columnBinder) tableRelation(t *catalog.Table, ref *ast.Table, base logi
 	if r.columns = tableColumns(t, base); t.IsView() {
 		r.columns = viewColumns(t, base)
 	}
-	if b.names.stored != nil {
-		b.names.stored.restoreNames(r, t, ref.Name)
-	}
 	for i := range r.columns {
 		r.columns[i].relation = r
+	}
+	if stored := b.names.stored; stored != nil {
+		if !stored.recording && !t.IsView() && len(ref.Columns) == 0 && b.names.config.Catalog.Cluster.Version >= 9 {
+			r.currentColumns = slices.Clone(r.columns)
+		}
+		stored.restoreNames(r, t, ref.Name)
 	}
 	if err := r.rename(ref.Columns, "table"); err != nil {
 		return nil, err

@@ -327,30 +327,40 @@ func (b *ExprBinder) rowCount(e ast.Expr, clause string, sc *Scope) (expr.Expr, 
 
 // valuesSource binds VALUES (..), (..) as a query.
 func (b *queryBinder) valuesSource(s *ast.Select, sel *selectBuilder, l *queryLevel) error {
-	rows, types, err := b.valuesRows(s.Values, l)
+	var collations []*derivation
+	rows, types, err := b.valuesRows(s.Values, l, &collations)
 	if err != nil {
 		return err
 	}
 	r := &scopeRelation{name: "*VALUES*"}
 	first := b.optimizer.NewColumnIDs(len(types))
 	for i, t := range types {
-		c := scopeColumn{name: "column" + strconv.Itoa(i+1), typ: t, index: first + i}
+		if d := collations[i]; d != nil && d.explicit && d.conflict != nil {
+			return At(b.exprs.collations.mismatch(d), s)
+		}
+		c := scopeColumn{name: "column" + strconv.Itoa(i+1), typ: t, index: first + i, collation: collations[i].asColumn()}
 		r.columns = append(r.columns, c)
-		sel.items = append(sel.items, outputColumn{x: expr.NewColumn(c.index, t, c.name), name: c.name, at: s})
+		sel.items = append(sel.items, outputColumn{x: expr.NewColumn(c.index, t, c.name), name: c.name, at: s, collation: c.collation})
 	}
 	sel.from = &fromClause{scope: &Scope{relations: []*scopeRelation{r}, level: l}, rows: &logical.ComputedRows{Base: first, Stage: &plan.Values{Rows: rows, Columns: len(types)}}}
 	return nil
 }
 
 // valuesRows binds the rows of a VALUES list, which must have equal lengths, and coerces each column to a common
-// type.
-func (b *queryBinder) valuesRows(list [][]ast.Expr, l *queryLevel) ([][]expr.Expr, []datum.Type, error) {
+// type. It stores the derivation of each column in collations.
+func (b *queryBinder) valuesRows(list [][]ast.Expr, l *queryLevel, collations *[]*derivation) ([][]expr.Expr, []datum.Type, error) {
 	rows := make([][]expr.Expr, len(list))
 	p := &ClauseContext{Name: "VALUES", Scope: &Scope{level: l}}
 	list = slices.Clone(list)
-	for i := range list {
-		var err error
-		if rows[i], list[i], err = b.exprs.fieldList(list[i], p); err != nil {
+	for i, written := range list {
+		list[i] = nil
+		if err := b.exprs.eachField(written, p, func(x expr.Expr, at ast.Expr, d *derivation) {
+			c := len(rows[i])
+			if c == len(*collations) {
+				*collations = append(*collations, nil)
+			}
+			rows[i], list[i], (*collations)[c] = append(rows[i], x), append(list[i], at), b.exprs.collations.combine((*collations)[c], d)
+		}); err != nil {
 			return nil, nil, err
 		}
 	}

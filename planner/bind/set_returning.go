@@ -69,12 +69,15 @@ var arrayEquivalents = map[string][]string{
 }
 
 // unnestArrayEquivalents binds a call of a function listed in arrayEquivalents.
-func unnestArrayEquivalents(call *ast.Call, args []expr.Expr) ([]*plan.Series, error) {
+func (b *ExprBinder) unnestArrayEquivalents(call *ast.Call, args []expr.Expr) ([]*plan.Series, error) {
 	var list []*plan.Series
 	for _, name := range arrayEquivalents[call.Name] {
 		array, err := expr.NewFunction(name, args...)
 		if e := pgerror.As(err); e != nil && e.Code == pgerror.UndefinedFunction {
 			return nil, undefinedFunctionError(call.Name, call, args)
+		}
+		if err == nil {
+			array, err = b.collations.withCType(b.collations.inputs, array)
 		}
 		if err != nil {
 			return nil, withErrorPosition(err, call, call.Args)
@@ -105,7 +108,7 @@ func (b *ExprBinder) series(call *ast.Call, p *ClauseContext) ([]*plan.Series, e
 		return nil, err
 	}
 	if arrayEquivalents[call.Name] != nil {
-		return unnestArrayEquivalents(call, args)
+		return b.unnestArrayEquivalents(call, args)
 	}
 	if isTextSearchSeries(call, args) {
 		return b.textSearchSeries(call, args)

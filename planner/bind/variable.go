@@ -1,6 +1,7 @@
 package bind
 
 import (
+	"cmp"
 	"slices"
 	"strconv"
 	"strings"
@@ -21,10 +22,28 @@ type RoutineScope struct {
 	Stored    *catalog.View // see routine.Statement.Stored
 	// Trigger supplies the transition tables. It is nil unless the routine is a trigger function.
 	Trigger *routine.TriggerEvent
+	// Collation is the collation of the call's arguments.
+	Collation expr.Collation
+}
+
+// collationOf returns the collation of a variable. Fields have the default collation here, except for those of NEW and
+// OLD.
+func (s *RoutineScope) collationOf(v *plan.Variable) expr.Collation {
+	if len(v.Path) == 0 {
+		return s.Collation
+	}
+	if s.Trigger != nil && len(v.Path) == 1 && (v.Name == "new" || v.Name == "old") {
+		for i := range s.Trigger.Table.Columns {
+			if c := &s.Trigger.Table.Columns[i]; (c.Collation != "" || c.UserCollation != 0) && c.HasName(v.Path[0]) {
+				return columnCollation(c).ofArguments()
+			}
+		}
+	}
+	return expr.Collation{}
 }
 
 // Values appends the current values of a plan's variables to dst. ok is false if a variable no longer has the type
-// that it had when the plan was built.
+// and the collation that it had when the plan was built.
 func (s *RoutineScope) Values(dst []datum.Datum, p *plan.Plan) (values []datum.Datum, ok bool) {
 	for i := range p.Variables {
 		want := &p.Variables[i]
@@ -34,7 +53,8 @@ func (s *RoutineScope) Values(dst []datum.Datum, p *plan.Plan) (values []datum.D
 				return dst, false
 			}
 		}
-		if variableType(v.Type.Type) != want.Type || !routine.SameFields(v.Row(), want.Fields) {
+		if variableType(v.Type.Type) != want.Type || !routine.SameFields(v.Row(), want.Fields) ||
+			want.Collation != nil && *want.Collation != s.collationOf(want) {
 			return dst, false
 		}
 		dst = append(dst, v.Datum)
@@ -74,7 +94,8 @@ func (r *Resolver) transitionTable(n ast.TableName) *plan.VirtualTable {
 // variableMatch is a variable or field that a name refers to.
 type variableMatch struct {
 	plan.Variable
-	err *pgerror.Error // set if the name starts with a record variable that lacks the field
+	err        *pgerror.Error // set if the name starts with a record variable that lacks the field
+	derivation *derivation
 }
 
 // findVariable returns the variable that a dotted name refers to, or nil if there is none.
@@ -99,12 +120,17 @@ func (b *ExprBinder) findVariable(name []string) *variableMatch {
 		default:
 			return nil
 		}
+		m.derivation = b.fieldCollation(v.Type.Type, nil, field)
 		if v, ok = v.Field(field); !ok {
 			m.err = pgerror.New(pgerror.UndefinedColumn, "record \"%s\" has no field \"%s\"", record, field)
 			return m
 		}
 	}
 	m.Type, m.Fields = variableType(v.Type.Type), v.Row()
+	if isCollatable(m.Type) {
+		m.Collation = new(s.collationOf(&m.Variable))
+		m.derivation = cmp.Or(implicitCollation(*m.Collation), m.derivation)
+	}
 	return m
 }
 
@@ -120,6 +146,7 @@ func (b *ExprBinder) variable(e *ast.ColumnRef, s *Scope) (expr.Expr, error) {
 		return nil, err
 	}
 	b.names.stored.noteArgument(e, &m.Variable)
+	b.collations.inputs = m.derivation
 	return b.variableParam(&m.Variable), nil
 }
 
@@ -164,6 +191,7 @@ func (b *ExprBinder) numberedVariable(e *ast.Param) (expr.Expr, error) {
 	if m == nil {
 		return nil, pgerror.New(pgerror.UndefinedParameter, "there is no parameter $%d", e.Number).At(e.Position())
 	}
+	b.collations.inputs = m.derivation
 	return b.variableParam(&m.Variable), nil
 }
 
@@ -187,7 +215,7 @@ func (b *ExprBinder) variableFields(e *ast.ColumnRef, s *Scope) (items []outputC
 		if field == nil || field.err != nil {
 			return nil, true, pgerror.New(pgerror.UndefinedColumn, "record \"%s\" has no field \"%s\"", m.Name, name)
 		}
-		items = append(items, outputColumn{x: b.variableParam(&field.Variable), name: name, at: e})
+		items = append(items, outputColumn{x: b.variableParam(&field.Variable), name: name, at: e, collation: field.derivation})
 	}
 	return items, true, nil
 }

@@ -1,6 +1,8 @@
 package bind
 
 import (
+	"cmp"
+
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/expr"
 	"github.com/ssmr/ssmr/planner/ast"
@@ -19,8 +21,10 @@ func (b *ExprBinder) checkVersion(x expr.Expr, at ast.Expr) (err error) {
 		if err != nil || b.versionChecked[x] {
 			return false
 		}
-		b.versionChecked[x] = true
-		err = b.names.checkTypeVersion(x.Type())
+		if expr.Size(x) > 1 { // a leaf is cheaper to check again than to remember
+			b.versionChecked[x] = true
+		}
+		err = cmp.Or(b.budget.Interrupted(), b.names.checkTypeVersion(x.Type()))
 		for _, fn := range expr.OverloadsOf(x) {
 			if err == nil && fn != nil {
 				err = b.names.checkFunctionVersion(fn.ID, fn.Name)

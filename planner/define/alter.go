@@ -316,6 +316,9 @@ func (a *tableAlterer) finish(ctx context.Context) error {
 		a.plan.NoOp = true
 		return nil
 	}
+	if err := a.binder.checkRowTypeChange(a.base, a.table); err != nil {
+		return err
+	}
 	if a.table.PrimaryKey == nil || a.table.KeyName == "" {
 		if err := a.completeStorageKey(); err != nil {
 			return err

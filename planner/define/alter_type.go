@@ -68,7 +68,7 @@ func (a *tableAlterer) setType(x *ast.AlterColumn, i int) error {
 	if err := a.binder.retypeDefault(c, to); err != nil {
 		return err
 	}
-	if err := bind.CheckStorable(a.binder.Config.Catalog, to); err != nil {
+	if err := a.binder.checkColumnType(a.table, to); err != nil {
 		return err
 	}
 	if err := a.binder.setCollation(c, x.Collation, to); err != nil {

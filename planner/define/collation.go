@@ -2,6 +2,7 @@ package define
 
 import (
 	"cmp"
+	"fmt"
 	"strings"
 
 	"github.com/ssmr/ssmr/internal/catalog"
@@ -16,7 +17,7 @@ import (
 
 // setCollation gives c the collation that a COLLATE clause names, or the default if name is nil. t is the column's type.
 func (b *binder) setCollation(c *catalog.Column, name *ast.TableName, t datum.Type) error {
-	if c.Collation, c.UserCollation = "", 0; name == nil {
+	if c.Collation, c.UserCollation, c.UsesCType = "", 0, false; name == nil {
 		return nil
 	}
 	if err := bind.CheckCollatable(t); err != nil {
@@ -24,6 +25,7 @@ func (b *binder) setCollation(c *catalog.Column, name *ast.TableName, t datum.Ty
 	}
 	ref, err := b.Names.Collation(*name)
 	c.Collation, c.UserCollation = ref.Name, ref.OID
+	c.UsesCType = ref != bind.CollationRef{} && b.Config.Catalog.Cluster.Version >= 9
 	return err
 }
 
@@ -47,6 +49,33 @@ func collationOf(l ast.Locale) (*catalog.Collation, error) {
 	c.Locale = *locale
 	c.Tag, err = collatefn.ParseLocale(c.Locale)
 	return c, err
+}
+
+// setKeyCollation records the COLLATE clause of an index key whose column and type are set.
+func (a *tableAlterer) setKeyCollation(k *catalog.IndexKey, name *ast.TableName) error {
+	if name == nil {
+		return nil
+	}
+	snap := a.binder.Config.Catalog
+	var c catalog.Column
+	if err := a.binder.setCollation(&c, name, k.Type); err != nil || snap.Cluster.Version < 9 {
+		return bind.WithoutPosition(err)
+	}
+	k.Collation, k.UserCollation = c.Collation, c.UserCollation
+	if c.Collation == "" && c.UserCollation == 0 {
+		k.Collation = "default"
+	}
+	if (bind.CollationRef{Name: c.Collation, OID: c.UserCollation}).In(snap).Tag != "" {
+		a.plan.Notices = append(a.plan.Notices, byteOrderNotice(fmt.Sprintf("collation %q", name.Name)))
+	}
+	return nil
+}
+
+// byteOrderNotice explains the cost of a collation that does not order by bytes.
+func byteOrderNotice(collation string) plan.Notice {
+	return plan.Notice{Code: pgerror.SuccessfulCompletion, Message: "indexes do not supply the order of " + collation,
+		Detail: "They serve equality and prefix searches. ORDER BY, min, max and ranges on text read all rows that the other conditions select.",
+		Hint:   `Use COLLATE "C" for the columns that queries page through.`}
 }
 
 // maxLocale is the maximum length of a locale name in bytes.

@@ -99,7 +99,7 @@ func (d *tableBuilder) columnType(c *catalog.Column, def *ast.ColumnDef) error {
 		return pgerror.New(pgerror.InvalidTableDefinition, "column %q has pseudo-type %s", c.Name, t)
 	}
 	c.Type = t
-	return bind.At(bind.CheckStorable(d.binder.Config.Catalog, t), n)
+	return bind.At(d.binder.checkColumnType(d.table, t), n)
 }
 
 func (d *tableBuilder) columnConstraints(i int, def *ast.ColumnDef) error {

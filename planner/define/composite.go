@@ -77,10 +77,8 @@ func (b *binder) setAttributeType(d *catalog.Definition, a *catalog.Column, name
 		return pgerror.New(pgerror.InvalidTableDefinition, "column %q has pseudo-type %s", a.Name, t)
 	case within[d.OID] != nil:
 		return pgerror.New(pgerror.InvalidTableDefinition, "composite type %s cannot be made a member of itself", d.Name)
-	case collation != nil:
-		return pgerror.NotSupported("COLLATE on an attribute of a composite type").At(collation.Position())
 	}
-	return nil
+	return b.setCollation(a, collation, t)
 }
 
 // alterAttributes binds ALTER TYPE ... ADD, DROP, ALTER or RENAME ATTRIBUTE.
@@ -158,6 +156,13 @@ func (b *binder) alterAttribute(d *catalog.Definition, action ast.AlterAction) e
 // a table, view or domain is an error.
 func (b *binder) tablesToRewrite(d *catalog.Definition, canRewrite bool) (tables []*catalog.Table, err error) {
 	snap, walk := b.Config.Catalog, &dependencyWalk{binder: b}
+	column, err := b.columnStoringRows(func(t *catalog.Table) bool { return snap.TypesWithin(t.RowType())[d.OID] != nil })
+	if column != "" {
+		err = b.Privileges.ErrorOr(pgerror.New(pgerror.FeatureNotSupported, "cannot alter type %q because column %q uses it", d.Name, column))
+	}
+	if err != nil {
+		return nil, err
+	}
 	for _, id := range slices.Sorted(maps.Keys(snap.Definitions)) {
 		if err := b.Budget.Interrupted(); err != nil {
 			return nil, err
@@ -187,7 +192,7 @@ func (b *binder) tablesToRewrite(d *catalog.Definition, canRewrite bool) (tables
 // rewriteComposites returns the change that converts the columns of t from the attributes old to those of d.
 func (b *binder) rewriteComposites(t *catalog.Table, d *catalog.Definition, old *catalog.Composite) (*plan.AlterTable, error) {
 	for _, c := range d.Composite.Attributes[len(old.Attributes):] {
-		if err := bind.CheckStorable(b.Config.Catalog, c.Type); err != nil {
+		if err := b.checkColumnType(t, c.Type); err != nil {
 			return nil, err
 		}
 	}
@@ -243,7 +248,7 @@ func (u definitionUsage) addComposite(d *catalog.Definition) {
 		if a.Dropped {
 			continue
 		}
-		u.add(u.typeUses(a.DeclaredType()), func() dependentObject {
+		u.add(append(u.typeUses(a.DeclaredType()), objectUse{oid: a.UserCollation}), func() dependentObject {
 			return dependentObject{dependentID: dependentID{d.OID, columnPart, -i}, isAttribute: true, containedIn: []dependentID{{oid: d.OID}},
 				name: "column " + a.Name + " of composite " + u.describeDefinition(d)}
 		})

@@ -79,6 +79,9 @@ func NewDatabase(name string, owner object.RoleID) *plan.Plan { return newDataba
 func newDatabase(name string, owner object.RoleID, collation *catalog.Collation) *plan.Plan {
 	d := catalog.Definition{Class: catalog.DatabaseClass, Name: name, Collation: collation}
 	out := &plan.ChangeDefinitions{Change: catalog.DefinitionChange{Set: []catalog.Definition{d}, Owner: owner}}
+	if collation != nil {
+		out.Notices = []plan.Notice{byteOrderNotice("locale \"" + collation.Locale + "\"")}
+	}
 	return &plan.Plan{Tag: "CREATE DATABASE", Root: out}
 }
 

@@ -200,7 +200,11 @@ func (u definitionUsage) addTable(t *catalog.Table) {
 		u.add(u.usedByExprs(t.Checks[i].Expr), func() dependentObject { return u.checkDependent(t, i) })
 	}
 	for i := range t.Indexes {
-		u.add(u.usedByExprs(indexExprs(&t.Indexes[i])...), func() dependentObject { return u.indexDependent(t, &t.Indexes[i]) })
+		uses := u.usedByExprs(indexExprs(&t.Indexes[i])...)
+		for _, k := range t.Indexes[i].Keys {
+			uses = append(uses, objectUse{oid: k.UserCollation})
+		}
+		u.add(uses, func() dependentObject { return u.indexDependent(t, &t.Indexes[i]) })
 	}
 	for i := range t.Security.Policies {
 		u.add(u.usedByPolicy(&t.Security.Policies[i]), func() dependentObject { return u.policyDependent(t, i) })

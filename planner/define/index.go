@@ -1,6 +1,7 @@
 package define
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -197,25 +198,26 @@ func (a *tableAlterer) indexKey(k *ast.IndexKey) (catalog.IndexKey, error) {
 	if k.Nulls != ast.NullsDefault {
 		out.NullsFirst = k.Nulls == ast.NullsFirst
 	}
-	if k.Collation != nil { // an index is ordered by bytes under every collation
-		if _, err := a.binder.Names.Collation(*k.Collation); err != nil {
-			return out, err
-		}
+	e, collation := k.Expr, k.Collation
+	if clause, ok := e.(*ast.Collate); ok { // (x COLLATE c) means x COLLATE c
+		e, collation = clause.X, cmp.Or(collation, &clause.Name)
 	}
 	if k.Column != "" {
 		if out.Column = a.findColumn(k.Column); out.Column < 0 {
 			return out, pgerror.New(pgerror.UndefinedColumn, "column %q does not exist", k.Column)
 		}
 		out.Type = a.table.Columns[out.Column].Type
-		return out, nil
+		err := a.setKeyCollation(&out, collation)
+		return out, err
 	}
 	var err error
-	if out.Value, err = a.bindIndexExpr(k.Expr, k.Text, false); err != nil {
+	if out.Value, err = a.bindIndexExpr(e, k.Text, false); err != nil {
 		return out, err
 	}
 	x, err := expr.Decode(out.Value.Expr)
 	if err == nil {
 		out.Type = x.Type()
+		err = a.setKeyCollation(&out, collation)
 	}
 	if c, ok := x.(*expr.Column); ok { // a plain column in parentheses
 		out.Column, out.Value = c.Index, nil

@@ -10,14 +10,13 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/internal/privilege"
-	"github.com/ssmr/ssmr/internal/session"
 	"github.com/ssmr/ssmr/planner/ast"
 	"github.com/ssmr/ssmr/planner/bind"
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
 // viewQuery calls Binder.BindDefiningQuery, but first rejects a view text that is too large to store.
-func (b *binder) viewQuery(t *catalog.Table, s *ast.Select, text string, offset int, names []ast.Ident) ([]session.Column, error) {
+func (b *binder) viewQuery(t *catalog.Table, s *ast.Select, text string, offset int, names []ast.Ident) ([]bind.QueryColumn, error) {
 	if t.View != nil && len(text) > 4*maxDefinitionBytes { // the stored form can be shorter, as names become OIDs
 		return nil, errTooLarge(t, len(text))
 	}
@@ -163,7 +162,7 @@ func (b *binder) checkConcurrentRefresh(t *catalog.Table, empty bool) error {
 }
 
 // relationFromQuery completes the descriptor of a table or view whose columns come from a query.
-func (b *binder) relationFromQuery(ctx context.Context, t *catalog.Table, columns []session.Column, options []ast.Option) (*plan.CreateTable, error) {
+func (b *binder) relationFromQuery(ctx context.Context, t *catalog.Table, columns []bind.QueryColumn, options []ast.Option) (*plan.CreateTable, error) {
 	d := &tableBuilder{binder: b, table: t}
 	for _, c := range columns {
 		if err := d.addQueryColumn(c); err != nil {
@@ -187,11 +186,11 @@ func (b *binder) relationFromQuery(ctx context.Context, t *catalog.Table, column
 }
 
 // addQueryColumn adds a column with the name and type of a query's output column.
-func (d *tableBuilder) addQueryColumn(c session.Column) error {
+func (d *tableBuilder) addQueryColumn(c bind.QueryColumn) error {
 	if err := checkNewColumnName(d.table, c.Name); err != nil {
 		return err
 	}
-	if err := bind.CheckStorable(d.binder.Config.Catalog, c.Type); err != nil {
+	if err := d.binder.checkColumnType(d.table, c.Type); err != nil {
 		return err
 	}
 	if c.Type.IsPseudo() {
@@ -202,27 +201,27 @@ func (d *tableBuilder) addQueryColumn(c session.Column) error {
 		return pgerror.NotSupported("storing the type of column %q", c.Name).WithHint("Omit the column, or cast it to text.")
 	}
 	d.table.Columns = append(d.table.Columns, catalog.Column{Name: c.Name, Type: c.Type})
-	d.inheritDomainAndCollation(len(d.table.Columns)-1, c)
-	return nil
+	return d.inheritDomainAndCollation(len(d.table.Columns)-1, c)
 }
 
-// inheritDomainAndCollation gives column i the domain and collation of the table column that the query reads it
-// from.
-func (d *tableBuilder) inheritDomainAndCollation(i int, of session.Column) {
-	c := &d.table.Columns[i]
-	c.Domain, c.Collation, c.UserCollation = nil, "", 0
-	from := d.binder.Config.Catalog.ColumnOf(object.OID(of.Table), int(of.Attribute))
-	if from == nil || from.Type != c.Type {
-		return
+// inheritDomainAndCollation gives column i the collation of a query's column, and the domain of the table column that
+// the query reads it from.
+func (d *tableBuilder) inheritDomainAndCollation(i int, of bind.QueryColumn) error {
+	c, snap := &d.table.Columns[i], d.binder.Config.Catalog
+	c.Domain = nil
+	if from := snap.ColumnOf(object.OID(of.Table), int(of.Attribute)); from != nil && from.Type == c.Type {
+		c.Domain = from.Domain
 	}
-	c.Domain, c.Collation, c.UserCollation = from.Domain, from.Collation, from.UserCollation
 	if !d.table.IsView() && c.CheckDomain(d.binder.Env(), datum.Null) != nil { // the domain would reject the NULLs of an outer join
 		c.Domain = nil
 	}
+	err := of.SetCollation(c)
+	c.UsesCType = c.UsesCType && snap.Cluster.Version >= 9
+	return err
 }
 
 // replaceView replaces the query of a view. The new query must keep the existing columns and may add more.
-func (b *binder) replaceView(old *catalog.Table, v *catalog.View, columns []session.Column) (*plan.AlterTable, error) {
+func (b *binder) replaceView(old *catalog.Table, v *catalog.View, columns []bind.QueryColumn) (*plan.AlterTable, error) {
 	b.Names.DependOnTable(old)
 	b.Privileges.RequireOwnership(old.OID, catalog.TableClass)
 	next := cloneTable(old)
@@ -242,7 +241,9 @@ func (b *binder) replaceView(old *catalog.Table, v *catalog.View, columns []sess
 	}
 	d := &tableBuilder{binder: b, table: next}
 	for i, c := range had {
-		d.inheritDomainAndCollation(slices.IndexFunc(next.Columns, func(o catalog.Column) bool { return o.Name == c.Name }), columns[i])
+		if err := d.inheritDomainAndCollation(d.findColumn(c.Name), columns[i]); err != nil {
+			return nil, err
+		}
 	}
 	for _, c := range columns[len(had):] {
 		if err := d.addQueryColumn(c); err != nil {
@@ -250,6 +251,9 @@ func (b *binder) replaceView(old *catalog.Table, v *catalog.View, columns []sess
 		}
 	}
 	if err := b.setWritable(next); err != nil {
+		return nil, err
+	}
+	if err := b.checkRowTypeChange(old, next); err != nil {
 		return nil, err
 	}
 	return &plan.AlterTable{Spec: catalog.TableChange{Base: tableRefOf(old), Table: next}}, b.checkTableSize(next)

@@ -136,7 +136,7 @@ func (e *Execution) callRoutineSet(x *expr.RoutineCall, args []datum.Datum) (rou
 
 // NewCall prepares to call a routine from an expression that env is evaluating.
 func NewCall(env *expr.Env, snap *catalog.Snapshot, x *expr.RoutineCall, args []datum.Datum) (*routine.Call, error) {
-	c := &routine.Call{Routine: snap.Definitions[object.OID(x.OID)], Args: args, Returns: x.Typ.WithMod(-1), Columns: x.Columns}
+	c := &routine.Call{Routine: snap.Definitions[object.OID(x.OID)], Args: args, Returns: x.Typ.WithMod(-1), Columns: x.Columns, Collation: x.Collation}
 	if c.Routine == nil || c.Routine.Routine == nil {
 		return nil, pgerror.New(pgerror.UndefinedFunction, "function with OID %d does not exist", x.OID)
 	}

@@ -199,7 +199,7 @@ func indexAsTable(stop expr.Interrupter, t *catalog.Table, x *catalog.Index, ter
 		column := len(by.Columns)
 		by.PrimaryKey = append(by.PrimaryKey, column)
 		by.Columns = append(by.Columns, catalog.Column{Name: k.Value.Text, Type: k.Type})
-		value, err := expr.Decode(k.Value.Expr)
+		value, err := decodeIndexExpr(k.Value)
 		if err != nil {
 			continue
 		}
@@ -227,6 +227,15 @@ func equalIgnoringNames(a, b expr.Expr) bool {
 	return expr.Equal(stripColumnNames(nil, a), stripColumnNames(nil, b))
 }
 
+// decodeIndexExpr returns a key or the predicate of an index in the form that it has in a query.
+func decodeIndexExpr(e *catalog.StoredExpr) (expr.Expr, error) {
+	x, err := expr.Decode(e.Expr)
+	if err != nil {
+		return nil, err
+	}
+	return expr.WithoutCollateClauses(x)
+}
+
 func stripColumnNames(stop expr.Interrupter, e expr.Expr) expr.Expr {
 	out, err := expr.RewriteInterruptible(stop, e, func(e expr.Expr) (expr.Expr, error) {
 		if c, ok := e.(*expr.Column); ok {
@@ -247,7 +256,7 @@ func predicateImplied(x *catalog.Index, terms []expr.Expr) (given []expr.Expr, o
 	if x.Where == nil {
 		return nil, true
 	}
-	where, err := expr.Decode(x.Where.Expr)
+	where, err := decodeIndexExpr(x.Where)
 	if err != nil {
 		return nil, false
 	}
@@ -321,7 +330,7 @@ func IsArbiterIndex(x *catalog.Index, columns []int, values []expr.Expr, where e
 			}
 			continue
 		}
-		value, err := expr.Decode(k.Value.Expr)
+		value, err := decodeIndexExpr(k.Value)
 		if err != nil {
 			return false
 		}

@@ -43,7 +43,7 @@ func (p *Planner) termConditions(x *catalog.Index, conds []expr.Expr) (list []pl
 func keyMatcher(k *catalog.IndexKey) func(expr.Expr) bool {
 	var value expr.Expr
 	if k.Column < 0 {
-		value, _ = expr.Decode(k.Value.Expr) // nil matches nothing
+		value, _ = decodeIndexExpr(k.Value) // nil matches nothing
 	}
 	return func(e expr.Expr) bool {
 		for {

@@ -13,6 +13,8 @@ import (
 const (
 	// collationRelation is the OID of pg_collation.
 	collationRelation = 3456
+	// defaultCollation is the OID of the collation "default".
+	defaultCollation = 100
 	// firstLocaleCollation is the OID of the first element of catalog.LocaleCollations. These OIDs are never stored.
 	firstLocaleCollation = 12400
 )
@@ -113,6 +115,19 @@ func declaredCollation(c *catalog.Column) uint32 {
 	return collationNamed(c.Collation)
 }
 
+// keyCollation returns the OID of the collation in the COLLATE clause of an index key, or 0 if it has no clause.
+func keyCollation(k *catalog.IndexKey) uint32 {
+	return declaredCollation(&catalog.Column{Collation: k.Collation, UserCollation: k.UserCollation})
+}
+
+// columnCollation returns the result of declaredCollation for the column of an index key, or 0 for an expression.
+func columnCollation(t *catalog.Table, k *catalog.IndexKey) uint32 {
+	if k.Column < 0 {
+		return 0
+	}
+	return declaredCollation(&t.Columns[k.Column])
+}
+
 // collationName returns the schema and name of a collation. The name is empty if it does not exist.
 func (s *Source) collationName(oid uint32) (schema object.OID, name string) {
 	if d := s.Definitions[object.OID(oid)]; d != nil && d.Class == catalog.CollationClass {
@@ -122,6 +137,16 @@ func (s *Source) collationName(oid uint32) (schema object.OID, name string) {
 		return catalog.CatalogSchema, list[oid-firstLocaleCollation].Name
 	}
 	return catalog.CatalogSchema, builtins("pg_collation").nameOf(oid)
+}
+
+// collationText returns the quoted name of a collation, with its schema if the search path would not find it. It
+// returns "" if the collation does not exist.
+func (s *Source) collationText(oid uint32) string {
+	schema, name := s.collationName(oid)
+	if name == "" {
+		return ""
+	}
+	return s.qualified(schema, name, s.findCollation(name, s.Path...) == oid)
 }
 
 // findCollation returns the OID of the first collation with the given name in the schemas of path, or 0.

@@ -1,6 +1,7 @@
 package pgcatalog
 
 import (
+	"cmp"
 	"strings"
 
 	"github.com/ssmr/ssmr/internal/catalog"
@@ -102,8 +103,8 @@ func pgIndex(r *rowEmitter) {
 			}
 			keys = append(keys, integer(k.Column+1))
 			collation := builtinTypeRow(k.Type.OID).get("typcollation")
-			if k.Column >= 0 && declaredCollation(&c.table.Columns[k.Column]) != 0 {
-				collation = integer(declaredCollation(&c.table.Columns[k.Column]))
+			if declared := cmp.Or(keyCollation(&k), columnCollation(c.table, &k)); declared != 0 {
+				collation = integer(declared)
 			}
 			collations = append(collations, collation)
 			classes = append(classes, integer(operatorClass(x.Method, k.Operators, k.Type)))
@@ -139,6 +140,9 @@ func (s *Source) keyText(t *catalog.Table, method string, k *catalog.IndexKey, b
 	}
 	if bare {
 		return key
+	}
+	if own := keyCollation(k); own != 0 && own != cmp.Or(columnCollation(t, k), defaultCollation) {
+		key += " COLLATE " + s.collationText(own)
 	}
 	if k.Operators != "" && k.Operators != operatorClassName(operatorClass(method, "", k.Type)) {
 		key += " " + s.extensionPrefix(operatorClassExtensions[k.Operators]) + k.Operators

@@ -44,8 +44,8 @@ func (s *Source) NameOf(t datum.Type, oid uint32) string {
 	case datum.RegConfig.OID, datum.RegDictionary.OID:
 		return datum.TextSearchName(t, oid)
 	case datum.RegCollation.OID:
-		if schema, name := s.collationName(oid); name != "" {
-			return s.qualified(schema, name, s.findCollation(name, s.Path...) == oid)
+		if name := s.collationText(oid); name != "" {
+			return name
 		}
 	case datum.RegOper.OID:
 		return builtins("pg_operator").nameOf(oid)

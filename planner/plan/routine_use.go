@@ -38,6 +38,8 @@ type Variable struct {
 	Name string   // the name under which the statement refers to the variable
 	Path []string // the names of the fields to select, outermost first
 	Type datum.Type
+	// Collation is set for a string or an array of strings.
+	Collation *expr.Collation
 	// Fields describes the value if it is a row with known fields.
 	Fields *datum.RowType
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/datum"
+	"github.com/ssmr/ssmr/internal/expr"
 )
 
 // Call is one invocation of a function, a procedure or a trigger function.
@@ -17,9 +18,10 @@ type Call struct {
 	Routine *catalog.Definition
 	// Args and ArgTypes have one element for each input argument. Polymorphic types are resolved in ArgTypes and
 	// Returns.
-	Args     []datum.Datum
-	ArgTypes []datum.Type
-	Returns  datum.Type
+	Args      []datum.Datum
+	ArgTypes  []datum.Type
+	Returns   datum.Type
+	Collation expr.Collation // of the arguments
 	// Columns describes the result if it is a row value and the caller expects certain fields. It is nil otherwise.
 	Columns *datum.RowType
 	Trigger *TriggerEvent // nil unless a trigger makes the call

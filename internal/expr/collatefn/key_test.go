@@ -1,6 +1,7 @@
 package collatefn
 
 import (
+	"math/rand/v2"
 	"slices"
 	"strings"
 	"sync"
@@ -11,8 +12,8 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-// TestOrder pins the order of some locales. If a new version of the library changes it, replicas of different versions
-// may disagree about a CHECK constraint.
+// TestOrder pins the order of some locales. If a new version of the library changes it, stored rows may no longer
+// satisfy a CHECK constraint or the predicate of an index.
 func TestOrder(t *testing.T) {
 	long := strings.Repeat("é", maxCollatedBytes)
 	known := &collators{pools: make(map[string]*sync.Pool)}
@@ -38,6 +39,29 @@ func TestOrder(t *testing.T) {
 		for i := 1; i < len(keys); i++ {
 			if slices.IsSorted([]string{keys[i], keys[i-1]}) {
 				t.Errorf("%s: %.20q does not sort before %.20q", locale, want[i-1], want[i])
+			}
+		}
+	}
+}
+
+// TestArbitraryStrings checks that the library accepts any string under every option, and that keys do not depend on
+// earlier calls of a collator.
+func TestArbitraryStrings(t *testing.T) {
+	const seed = 1
+	rnd, known := rand.New(rand.NewPCG(seed, seed)), &collators{pools: make(map[string]*sync.Pool)}
+	alphabet := []rune("0019٠٩０ -aAchCHlLåßǆ·\u0301\u0308\u0323\u0f71\u0f72\u0fb2\u200d\ufdfa\uffffเกः가ᄀー中😀\U0010ffff")
+	for _, locale := range []string{"und", "cs", "da", "hu", "ja", "ko", "th", "zh", "fr-CA", "en-u-kn-true", "de-u-co-phonebk-kc-true-ks-level1"} {
+		for range 2000 {
+			runes := make([]rune, rnd.IntN(40))
+			from := rnd.IntN(len(alphabet))
+			for i := range runes {
+				runes[i] = alphabet[(from+rnd.IntN(1+rnd.IntN(len(alphabet))))%len(alphabet)]
+			}
+			s := string(runes)
+			key, err := known.key(&sqlfn.Env{}, datum.NewText(s), datum.NewText(locale))
+			again, _ := known.key(&sqlfn.Env{}, datum.NewText(s), datum.NewText(locale))
+			if err != nil || key.Text() != again.Text() {
+				t.Fatalf("seed %d, %s: %q has the keys %q and %q: %v", seed, locale, s, key.Text(), again.Text(), err)
 			}
 		}
 	}

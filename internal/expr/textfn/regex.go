@@ -29,8 +29,11 @@ func regexFor(env *sqlfn.Env, c sqlfn.Call, source, flags string) (*regex.Regexp
 	if re, ok := c.Patterns().Get(source, flags).(*regex.Regexp); ok {
 		return re, nil
 	}
-	options := strings.Clone(flags)
-	re, err := timeslice.Compile(env.Interrupt, source, func(s string) (*regex.Regexp, error) { return regex.Compile(s, options) })
+	options, compile := strings.Clone(flags), regex.Compile
+	if _, ok := c.(asciiCall); ok {
+		compile = regex.CompileASCII
+	}
+	re, err := timeslice.Compile(env.Interrupt, source, func(s string) (*regex.Regexp, error) { return compile(s, options) })
 	if err != nil {
 		return nil, err
 	}

@@ -111,7 +111,6 @@ func lowerByte(c byte) byte {
 
 // mapCase changes the case of s. It maps each non-ASCII letter to a single character by Unicode rules, as the
 // collations that PostgreSQL uses for UTF-8 databases do.
-
 func mapCase(s string, ascii func(byte) byte, f func(rune) rune) string {
 	for i := 0; i < len(s); i++ {
 		if s[i] >= utf8.RuneSelf {

@@ -1,9 +1,15 @@
 package textfn
 
-import "github.com/ssmr/ssmr/internal/expr/sqlfn"
+import (
+	"slices"
+
+	"github.com/ssmr/ssmr/internal/expr/sqlfn"
+)
 
 // Functions returns the definitions of the text, bytea and citext functions.
-func Functions() []sqlfn.Def { return append(textFunctions(), citextFunctions()...) }
+func Functions() []sqlfn.Def {
+	return slices.Concat(textFunctions(), citextFunctions(), ASCIIFunctions())
+}
 
 // textFunctions returns the text and bytea functions, with their OIDs, types and properties from PostgreSQL 15's
 // pg_proc.

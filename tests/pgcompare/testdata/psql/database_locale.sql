@@ -1,4 +1,5 @@
 SELECT current_database() AS back \gset
+SET client_min_messages = warning; -- ssmr explains the cost of a locale in a notice
 CREATE DATABASE collated TEMPLATE template0 ENCODING 'UTF8' LOCALE_PROVIDER icu ICU_LOCALE 'en-US';
 \c collated
 SELECT string_agg(w, ' ' ORDER BY w), string_agg(w, ' ' ORDER BY w COLLATE "C") FROM unnest(ARRAY['Zoo', 'apple', 'Émile', 'fig']) w;
@@ -7,6 +8,11 @@ CREATE TABLE word (w text PRIMARY KEY, c text COLLATE "C");
 INSERT INTO word VALUES ('Zoo', 'Zoo'), ('apple', 'apple'), ('fig', 'fig');
 SELECT w FROM word WHERE w > 'b' ORDER BY w LIMIT 1;
 SELECT min(w), min(c) FROM word;
+CREATE EXTENSION citext;
+SELECT string_agg(w, ' ' ORDER BY w), min(w), max(w), count(*) FILTER (WHERE w >= 'FIG') FROM unnest('{Zoo,émile,fig,_a}'::citext[]) w;
+SELECT ARRAY[w] AS list, word AS whole FROM word ORDER BY whole;
+SELECT w FROM word ORDER BY (c, w);
+SELECT n::text FROM (SELECT attname AS n FROM pg_attribute WHERE attrelid = 'word'::regclass AND attnum > 0 UNION SELECT 'Z') q ORDER BY 1;
 SELECT datlocprovider, daticulocale FROM pg_database WHERE datname = current_database();
 \c :back
 SELECT 'apple' < 'Zoo' AS text;
