@@ -125,13 +125,23 @@ func (h *routineHost) convertRow(ctx context.Context, d datum.Datum, to routine.
 	if want == nil || want.Check == nil && routine.SameFields(from, &want.RowType) {
 		return d, nil
 	}
+	var columns []catalog.Column
+	if want.Check != nil { // assign applies the domains instead, because their constraints may call routines
+		columns, _ = h.s.catalog.current().Fields(to.Type)
+	}
 	fields := make([]datum.Datum, len(want.Types))
-	for i := range min(len(fields), len(values)) {
+	for i, t := range want.Types {
+		v, field := routine.ValueOf(datum.Null, t), routine.Type{TypeRef: catalog.TypeRef{Type: t}}
+		if i < len(values) {
+			v = routine.ValueOf(values[i], from.Types[i])
+		}
+		if i < len(columns) && columns[i].Domain != nil {
+			field.Domain, field.DomainArray = columns[i].Domain.OID, columns[i].Domain.Array
+		}
 		var err error
-		field := routine.Type{TypeRef: catalog.TypeRef{Type: want.Types[i]}}
-		if fields[i], err = h.convert(ctx, routine.ValueOf(values[i], from.Types[i]), field); err != nil {
+		if fields[i], err = h.assign(ctx, v, field); err != nil {
 			return datum.Null, err
 		}
 	}
-	return want.New(fields)
+	return datum.NewRecord(&want.RowType, fields)
 }

@@ -60,6 +60,24 @@ func WithoutCollateClauses(x Expr) (Expr, error) {
 	})
 }
 
+// WithoutSortKey returns the operand of a result of NewSortKey or SortKeyValue, and any other expression unchanged.
+func WithoutSortKey(x Expr) Expr {
+	if c, ok := x.(*Call); ok && (isSortKey(c) || c.Fn.ID == collatefn.ValueOID || c.Fn.ID == collatefn.ValuesOID) {
+		return c.Args[0]
+	}
+	return x
+}
+
+// UserCollateClause matches a result of NewCollateClause for a collation that is not predefined.
+func UserCollateClause(x Expr) (operand Expr, oid uint32, ok bool) {
+	if c, isCall := x.(*Call); isCall && c.Fn.ID == collatefn.UserClauseOID {
+		if name, constant := c.Args[1].(*Const); constant && !name.Value.IsNull() {
+			return c.Args[0], uint32(name.Value.Int()), true
+		}
+	}
+	return nil, 0, false
+}
+
 // NewCollateClause returns x COLLATE collation, which evaluates to x. It keeps the clause in the text of a stored
 // expression. The collation is predefined and has the given name, unless oid is not 0.
 func NewCollateClause(x Expr, name string, oid uint32) (Expr, error) {

@@ -46,7 +46,7 @@ func triggerRow(t *catalog.Table, name string, isNew bool) *scopeRelation {
 	r := &scopeRelation{name: name, wholeRow: &scopeColumn{name: name, typ: datum.Record, index: catalog.TriggerSlot(catalog.WholeRow, isNew)}}
 	for i := range t.Columns {
 		if c := &t.Columns[i]; !c.Dropped && !c.Hidden {
-			r.columns = append(r.columns, scopeColumn{name: c.Name, typ: c.Type, index: catalog.TriggerSlot(i, isNew)})
+			r.columns = append(r.columns, scopeColumn{name: c.Name, typ: c.Type, index: catalog.TriggerSlot(i, isNew), collation: columnCollation(c)})
 		}
 	}
 	return r

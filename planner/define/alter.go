@@ -1,6 +1,7 @@
 package define
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -316,7 +317,7 @@ func (a *tableAlterer) finish(ctx context.Context) error {
 		a.plan.NoOp = true
 		return nil
 	}
-	if err := a.binder.checkRowTypeChange(a.base, a.table); err != nil {
+	if err := cmp.Or(a.binder.checkRowTypeChange(a.base, a.table), a.refreshWholeRows()); err != nil {
 		return err
 	}
 	if a.table.PrimaryKey == nil || a.table.KeyName == "" {

@@ -45,9 +45,14 @@ func (a *tableAlterer) setType(x *ast.AlterColumn, i int) error {
 	if c.Generated != nil && x.Expr != nil {
 		return pgerror.New("42611", "cannot specify USING when altering type of generated column").WithDetail("Column %q is a generated column.", c.Name)
 	}
+	was := *c
+	if err := a.binder.setCollation(c, x.Collation, to); err != nil {
+		return err
+	}
+	recollated := c.Collation != was.Collation || c.UserCollation != was.UserCollation
 	if readers, err := a.binder.dependentViews(a.base, i); err != nil {
 		return err
-	} else if len(readers) > 0 && (c.Type != to || !sameDomain(c.Domain, domain)) {
+	} else if len(readers) > 0 && (recollated || c.Type != to || !sameDomain(c.Domain, domain)) {
 		return pgerror.New(pgerror.FeatureNotSupported, "cannot alter type of a column used by a view or rule").
 			WithDetail("rule _RETURN on %s depends on column \"%s\"", readers[0].name, c.Name)
 	}
@@ -56,6 +61,9 @@ func (a *tableAlterer) setType(x *ast.AlterColumn, i int) error {
 		return err
 	}
 	keepsValues := (x.Expr == nil || a.isColumnOrCast(x.Expr, c.Name, to)) && (c.Type == to || isTextWidening(c.Type, to) || isNumericWidening(c.Type, to))
+	if (recollated || c.UsesCType != was.UsesCType) && a.isReadByExpression(i) { // a rewrite evaluates the expressions again
+		keepsValues = false
+	}
 	if domain != nil && len(domain.Checks) > 0 && !sameDomain(c.Domain, domain) { // the rewrite checks the domain's constraints
 		keepsValues = false
 	}
@@ -71,15 +79,27 @@ func (a *tableAlterer) setType(x *ast.AlterColumn, i int) error {
 	if err := a.binder.checkColumnType(a.table, to); err != nil {
 		return err
 	}
-	if err := a.binder.setCollation(c, x.Collation, to); err != nil {
-		return err
-	}
 	a.retyped = append(a.retyped, typeChange{column: i, noRewrite: keepsValues, baseTypeChanged: !c.Type.Is(to)})
 	c.Type, c.Domain, a.changed = to, domain, true
 	if c.Identity {
 		return a.alterIdentitySequence(x, c, &ast.SequenceOptions{Type: &x.Type})
 	}
 	return nil
+}
+
+// isReadByExpression reports whether a check constraint, or an expression or predicate of an index, reads a column.
+func (a *tableAlterer) isReadByExpression(column int) bool {
+	var stored [][]byte
+	for _, c := range a.table.Checks {
+		stored = append(stored, c.Expr)
+	}
+	for i := range a.table.Indexes {
+		stored = append(stored, indexExprs(&a.table.Indexes[i])...)
+	}
+	return anyExprNode(stored, func(x expr.Expr) bool {
+		c, ok := x.(*expr.Column)
+		return ok && c.Index == column
+	})
 }
 
 // typeChange records a column whose type the statement has changed.
@@ -387,6 +407,20 @@ func (a *tableAlterer) rebindExpressions(i int) error {
 	})
 }
 
+// spellOut converts a node of a decoded expression to one that prints as the text from which it can be bound again.
+func (b *binder) spellOut(x expr.Expr) (expr.Expr, error) {
+	if operand, oid, ok := expr.UserCollateClause(x); ok {
+		if d := b.Config.Catalog.Definitions[object.OID(oid)]; d != nil {
+			name := expr.QuoteIdent(b.Names.SchemaName(d.Schema)) + "." + expr.QuoteIdent(d.Name)
+			return expr.NewVerbatim(0, x.Type(), "("+expr.Format(operand)+" COLLATE "+name+")", expr.VerbatimCall), nil
+		}
+	}
+	if operand := expr.WithoutSortKey(x); operand != x { // the binder derives the key again
+		return operand, nil
+	}
+	return b.spellOutCall(x)
+}
+
 // spellOutCall replaces a decoded call of a user-defined function, which has no name, by its text with the qualified name.
 func (b *binder) spellOutCall(x expr.Expr) (expr.Expr, error) {
 	call, ok := x.(*expr.RoutineCall)
@@ -412,7 +446,7 @@ func (a *tableAlterer) rebindExpr(encoded *[]byte, column int, condition bool) e
 		return err
 	}
 	b := a.binder
-	if x, err = expr.Rewrite(x, b.spellOutCall); err != nil {
+	if x, err = expr.Rewrite(x, b.spellOut); err != nil {
 		return err
 	}
 	stmt, err := b.Config.Parse(b.Context, "SELECT ("+expr.Format(x)+"\n)")

@@ -7,6 +7,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/datum"
+	"github.com/ssmr/ssmr/internal/expr"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
@@ -38,12 +39,77 @@ func (b *binder) checkColumnType(holder *catalog.Table, t datum.Type) error {
 	return nil
 }
 
+// wholeRow returns the fields of a table's row as references to its columns.
+func wholeRow(t *catalog.Table) (names []string, fields []expr.Expr) {
+	for i := range t.Columns {
+		if c := &t.Columns[i]; !c.Dropped && !c.Hidden {
+			names, fields = append(names, c.Name), append(fields, expr.NewColumn(i, c.Type, c.Name))
+		}
+	}
+	return names, fields
+}
+
+func sameRowType(a, b *catalog.Table) bool {
+	_, ofA := wholeRow(a)
+	_, ofB := wholeRow(b)
+	return slices.EqualFunc(ofA, ofB, func(x, y expr.Expr) bool { return *x.(*expr.Column) == *y.(*expr.Column) })
+}
+
+// refreshWholeRows makes the check constraints and policies that read the table's whole row follow a change of its
+// columns. An index on the whole row would have to be rebuilt, and prevents the change.
+func (a *tableAlterer) refreshWholeRows() error {
+	if sameRowType(a.base, a.table) {
+		return nil
+	}
+	_, old := wholeRow(a.base)
+	isWholeRow := func(x expr.Expr) bool {
+		row, ok := x.(*expr.RowExpr)
+		return ok && row.Typ == a.base.RowType() && slices.EqualFunc(row.Fields, old, func(x, y expr.Expr) bool {
+			c, ok := x.(*expr.Column)
+			return ok && c.Index == y.(*expr.Column).Index
+		})
+	}
+	refresh := func(encoded *[]byte) error {
+		x, err := expr.Decode(*encoded)
+		if err != nil {
+			return err
+		}
+		x, err = expr.Rewrite(x, func(x expr.Expr) (expr.Expr, error) {
+			if !isWholeRow(x) {
+				return x, nil
+			}
+			names, fields := wholeRow(a.table)
+			return expr.NewRow(names, fields, x.Type())
+		})
+		if err == nil {
+			*encoded = expr.Append(nil, x)
+		}
+		return err
+	}
+	for i := range a.table.Indexes {
+		if x := &a.table.Indexes[i]; anyExprNode(indexExprs(x), isWholeRow) {
+			return pgerror.New(pgerror.FeatureNotSupported, "cannot alter table %q because index %q uses its row type", a.base.Name, x.Name)
+		}
+	}
+	for i := range a.table.Checks {
+		if c := &a.table.Checks[i]; anyExprNode([][]byte{c.Expr}, isWholeRow) {
+			if err := refresh(&c.Expr); err != nil {
+				return err
+			}
+		}
+	}
+	return a.eachPolicyCondition(func(_ *catalog.RowSecurityPolicy, c **catalog.StoredExpr) error {
+		if !anyExprNode([][]byte{(*c).Expr}, isWholeRow) {
+			return nil
+		}
+		*c = new(**c)
+		return refresh(&(*c).Expr)
+	})
+}
+
 // checkRowTypeChange fails if a table's row type differs between two descriptors while a column stores such rows.
 func (b *binder) checkRowTypeChange(old, next *catalog.Table) error {
-	fields := func(t *catalog.Table) []catalog.Column {
-		return slices.DeleteFunc(slices.Clone(t.Columns), func(c catalog.Column) bool { return c.Dropped || c.Hidden })
-	}
-	if slices.EqualFunc(fields(old), fields(next), func(a, b catalog.Column) bool { return a.Name == b.Name && a.Type == b.Type }) {
+	if sameRowType(old, next) {
 		return nil
 	}
 	column, err := b.columnStoringRows(func(t *catalog.Table) bool { return t.OID == old.OID })

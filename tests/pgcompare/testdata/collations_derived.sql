@@ -36,7 +36,7 @@ SELECT cd_sorted(ARRAY['b', 'A', 'B', 'a'] COLLATE "en-x-icu"), cd_sorted(ARRAY[
 CREATE TABLE cd_en (w text COLLATE "en-x-icu" CHECK (cd_local(w)), early bool);
 CREATE TABLE cd_bytes (w text, early bool);
 CREATE FUNCTION cd_mark() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN NEW.early := NEW.w < 'a'; RETURN NEW; END $$;
-CREATE TRIGGER mark BEFORE INSERT ON cd_en FOR EACH ROW EXECUTE FUNCTION cd_mark();
+CREATE TRIGGER mark BEFORE INSERT ON cd_en FOR EACH ROW WHEN (NEW.w > 'b') EXECUTE FUNCTION cd_mark();
 CREATE TRIGGER mark BEFORE INSERT ON cd_bytes FOR EACH ROW EXECUTE FUNCTION cd_mark();
 INSERT INTO cd_bytes VALUES ('Zoo') RETURNING early;
 INSERT INTO cd_en VALUES ('Zoo') RETURNING early;
@@ -59,6 +59,25 @@ INSERT INTO cd_t (id, plain) VALUES (7, 'fIG') ON CONFLICT (lower(plain COLLATE 
 DROP COLLATION cd_own;
 DROP COLLATION cd_own CASCADE;
 SELECT relname FROM pg_class WHERE relname IN ('cd_a', 'cd_b');
+-- A new collation applies to the constraints and indexes of a column.
+CREATE COLLATION cd_english FROM "en-x-icu";
+CREATE TABLE cd_alter (a text CONSTRAINT early CHECK (a < 'a' OR a = 'é'), b text CHECK (greatest(b COLLATE cd_english, 'a') <> 'Z'));
+INSERT INTO cd_alter VALUES ('B'), ('é');
+CREATE INDEX ON cd_alter (a) WHERE a < 'a';
+CREATE UNIQUE INDEX ON cd_alter (upper(a)) WHERE a <> 'B';
+ALTER TABLE cd_alter ALTER a TYPE text COLLATE "en-x-icu";
+ALTER TABLE cd_alter DROP CONSTRAINT early;
+ALTER TABLE cd_alter ALTER a TYPE text COLLATE "en-x-icu", ALTER b TYPE varchar(5);
+SELECT a FROM cd_alter WHERE a < 'a';
+INSERT INTO cd_alter VALUES ('É');
+INSERT INTO cd_alter VALUES ('x', 'Z');
+ALTER TABLE cd_alter RENAME a TO z;
+ALTER TABLE cd_alter ALTER z TYPE text COLLATE "C";
+SELECT z FROM cd_alter WHERE z < 'a';
+INSERT INTO cd_alter VALUES ('É');
+DROP TABLE cd_alter;
+DROP COLLATION cd_english;
+ALTER TABLE cd_t ALTER en TYPE text COLLATE "C";
 DROP VIEW cd_view;
 DROP FUNCTION cd_field;
 DROP TABLE cd_t, cd_copy, cd_en, cd_bytes;

@@ -16,7 +16,7 @@ SELECT jsonb_populate_record(t, '{"p": 1}') FROM rt_t t;
 -- A row expands in VALUES.
 INSERT INTO rt_t VALUES (('(3,c,)'::rt_t).*) RETURNING *;
 INSERT INTO rt_t VALUES (('(4,d)'::rt_pair).*, '(4,z)') RETURNING *;
-INSERT INTO rt_t VALUES (('(5,e)'::rt_pair).*), (6, 'f') RETURNING *;
+INSERT INTO rt_t VALUES (('(5,e)'::rt_pair).*), (('(6,f)'::rt_pair).*) RETURNING *;
 DELETE FROM rt_t WHERE id > 2;
 -- The row in a view follows its table.
 CREATE VIEW rt_v AS SELECT id, t AS whole, to_jsonb(t) AS doc, rt_label(t) FROM rt_t t;
@@ -26,6 +26,24 @@ SELECT *, (whole).more FROM rt_v ORDER BY id;
 ALTER TABLE rt_t DROP more;
 SELECT * FROM rt_v ORDER BY id;
 DROP VIEW rt_v;
+-- So does the row in a constraint.
+CREATE TABLE rt_checked (a int);
+ALTER TABLE rt_checked ADD CHECK (rt_checked::text NOT LIKE '%bad%');
+ALTER TABLE rt_checked ADD b text;
+INSERT INTO rt_checked VALUES (1, 'bad');
+INSERT INTO rt_checked VALUES (1, 'good');
+DROP TABLE rt_checked;
+-- The domain of a field may call a function.
+CREATE FUNCTION rt_ok(int) RETURNS bool LANGUAGE plpgsql IMMUTABLE AS 'BEGIN RETURN $1 > 0; END';
+CREATE DOMAIN rt_positive AS int CHECK (rt_ok(VALUE));
+CREATE TYPE rt_amount AS (n rt_positive);
+CREATE FUNCTION rt_amounts(i int) RETURNS SETOF rt_amount LANGUAGE plpgsql AS $$ DECLARE r rt_amount; BEGIN SELECT i INTO r; RETURN NEXT r; END $$;
+SELECT * FROM rt_amounts(1);
+SELECT * FROM rt_amounts(0);
+DROP FUNCTION rt_amounts;
+DROP TYPE rt_amount;
+DROP DOMAIN rt_positive;
+DROP FUNCTION rt_ok;
 -- Columns.
 CREATE TABLE rt_history (n int GENERATED ALWAYS AS IDENTITY, before rt_t, list rt_t[]);
 CREATE FUNCTION rt_remember() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN INSERT INTO rt_history (before, list) VALUES (OLD, ARRAY[OLD, NEW]); RETURN NULL; END $$;
