@@ -19,6 +19,7 @@ type connection struct {
 	activity *activity.Entry // the session's row in pg_stat_activity
 	replay   *replayLog      // notices are suppressed while it is being replayed
 	notices  noticeCounter
+	query    string // the text of the client's current statement
 
 	minSeverity int               // client_min_messages, as a value from severities
 	output      datum.Format      // storage for the result of outputFormat

@@ -226,9 +226,8 @@ func (pl *statementPlanner) bindTo(ctx context.Context, st *statement, snap *cat
 	}
 	pl.frame.planGrowthMemory.Release()
 	b, derived := pl.backend, &pl.settings.derived
-	checksBodies, _ := pl.settings.value("check_function_bodies")
 	checkRoutine := pl.checkRoutine
-	if checksBodies == "off" {
+	if derived.noBodyChecks {
 		checkRoutine = nil
 	}
 	return define.Statement(ctx, st.tree, bind.Config{
@@ -237,7 +236,7 @@ func (pl *statementPlanner) bindTo(ctx context.Context, st *statement, snap *cat
 		Database: pl.conn.Database, InitialDatabase: b.firstDatabase(),
 		User: pl.identity.acting.name, SessionUser: pl.identity.owner.name, Role: pl.identity.role(),
 		SearchPath: pl.names.path.schemas, CreationSchema: pl.names.path.target, TempSchema: pl.names.tempSchema,
-		Format: derived.format, Disabled: derived.plan.Disabled, NoRowSecurity: derived.noRowSecurity, ForwardReferences: checksBodies == "off",
+		Format: derived.format, Disabled: derived.plan.Disabled, NoRowSecurity: derived.noRowSecurity, ForwardReferences: derived.noBodyChecks,
 		Parse: dialect.Parse, ParseSetting: pl.settings.parseStored, Session: pl.functions,
 		Notice: derived.execution.Notice, Reserve: pl.frame.reserve, TimeSlices: b.cfg.TimeSlices,
 		ReservePlanMemory: func(bytes int64) error { return pl.frame.planGrowthMemory.Add(ctx, bytes) },

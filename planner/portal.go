@@ -163,7 +163,7 @@ func (s *Session) Execute(ctx context.Context, name string, maxRows int64, last 
 		return session.Completion{}, err
 	}
 	text := p.run.st.text
-	s.conn.activity.SetActive(text, s.functions.StatementTime, s.functions.TransactionTime)
+	s.setActive(text)
 	s.frame.alone, s.portals.active = last, p
 	done, err := p.execute(ctx, maxRows, sink)
 	s.portals.active = nil

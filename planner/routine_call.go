@@ -24,6 +24,21 @@ type callStack struct {
 	env   expr.Env // evaluates the expressions that need no execution
 
 	unnamedCursors int // the number of cursor names that were generated
+	// contacted covers the statements that routines have run for the client's current statement.
+	contacted contacts
+}
+
+// contacts describes the communication of several statements with partitions, for statement statistics.
+type contacts struct {
+	partitions int64 // the maximum of any statement
+	rounds     int64 // the sum
+}
+
+func (c *contacts) add(e *execute.Execution) {
+	if e != nil {
+		partitions, rounds := e.PartitionsAndRounds()
+		c.partitions, c.rounds = max(c.partitions, partitions), c.rounds+rounds
+	}
 }
 
 // program is the parsed body of a routine, in any language.
@@ -41,6 +56,9 @@ func (cs *callStack) Call(ctx context.Context, c *routine.Call) (result datum.Da
 		result, err = p.Call(ctx, h, c)
 		return err
 	})
+	if r := c.Routine.Routine; r.Returns.Type.Is(datum.Void) && r.Language != "sql" { // as in PostgreSQL, SQL returns NULL
+		result = datum.NewText("")
+	}
 	if size := result.MemoryBytes(); err == nil && size > unreservedResultBytes {
 		err = cs.s.frame.reserve(size)
 	}
@@ -79,6 +97,11 @@ func skipsCall(c *routine.Call) bool {
 // call passes a routine's program to body, with the routine's role and settings in effect.
 func (cs *callStack) call(ctx context.Context, c *routine.Call, body func(program, *routineHost) error) error {
 	s, r := cs.s, c.Routine.Routine
+	if owner := c.RunAs; owner != 0 {
+		c.RunAs = 0
+		return s.runAs(owner, securityRestricted, func() error { return cs.call(ctx, c, body) })
+	}
+	s.backend.workload.CountRoutine(s.conn.PID, c.Trigger != nil)
 	h := &routineHost{s: s, plans: &cs.cache, trigger: c.Trigger, collation: c.Collation, readOnly: r.Volatility != catalog.VolatileRoutine}
 	h.nonAtomic = c.NonAtomic && r.Language == "plpgsql" && !r.SecurityDefiner && len(r.Settings) == 0
 	if c.Trigger != nil {
@@ -149,6 +172,7 @@ func (cs *callStack) enter(ctx context.Context, h *routineHost, body func() erro
 		cs.top, s.tx.block, s.tx.inRoutine = h.caller, block, inRoutine
 		h.steps.Yield()
 		h.held.Release()
+		s.settings.reportPostponed()
 	}()
 	if s.tx.txn != nil {
 		defer s.tx.txn.EnterRoutine(!h.readOnly)()

@@ -15,6 +15,7 @@ import (
 // they may change the meaning of the names in its body.
 func (s *Session) checkRoutine(ctx context.Context, snap *catalog.Snapshot, d *catalog.Definition) error {
 	s.frame.push(ctx)
+	defer s.settings.reportPostponed()
 	defer s.frame.pop()
 	restore, err := s.settings.applyClauses(d.Routine.Settings)
 	defer restore()

@@ -202,6 +202,7 @@ func (h *routineHost) run(ctx context.Context, prepared *statement, scope *bind.
 	st.scope = scopeFor(st.tree, scope)
 	r := &statementRun{s: h.s, st: &st, nonAtomic: h.nonAtomic && len(h.s.tx.savepoints) == 0}
 	defer func() {
+		h.s.routines.contacted.add(r.execution)
 		r.close()
 		h.s.frame.effects.merge(&r.effects)
 	}()

@@ -4,7 +4,9 @@ import (
 	"context"
 	"strings"
 	"testing"
+	"time"
 
+	"github.com/ssmr/ssmr/internal/memory"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/internal/session"
@@ -144,5 +146,86 @@ func TestRecursionIsLimited(t *testing.T) {
 		if got := c.take(); strings.Contains(got, "\nt\n") != (nesting == 0) {
 			t.Errorf("nesting %d: more than 500 calls: %s", nesting, got)
 		}
+	}
+}
+
+// TestDeferredTriggerTakesEffectOnce makes a commit fail after its deferred trigger has fired, so that the transaction is
+// replayed.
+func TestDeferredTriggerTakesEffectOnce(t *testing.T) {
+	w := executetest.New(3).UseNewestFormat()
+	main, other := connect(t, newBackend(t, w, serializable), nil), connect(t, newBackend(t, w, serializable), nil)
+	other.do(t, `CREATE TABLE t (id int PRIMARY KEY, n int); INSERT INTO t VALUES (1, 0), (2, 0); CREATE TABLE events (id int PRIMARY KEY);
+		CREATE FUNCTION f() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN
+			RAISE NOTICE 'firing';
+			PERFORM n FROM t WHERE id = 1 AND _revision > 0;
+			UPDATE t SET n = n + 1 WHERE id = 2;
+			RETURN NULL;
+		END $$;
+		CREATE CONSTRAINT TRIGGER later AFTER INSERT ON events INITIALLY DEFERRED FOR EACH ROW EXECUTE FUNCTION f()`)
+	main.do(t, "BEGIN; INSERT INTO events VALUES (1)")
+	happened := interfere(t, w, other, "transact", 0, "UPDATE t SET n = n + 10 WHERE id = 1")
+	_ = main.query(t.Context(), "COMMIT; SELECT sum(n) FROM t")
+	if got := main.take(); got != "NOTICE 00000: firing\nCOMMIT\nsum:int8\n11\nSELECT 1\n" || !*happened {
+		t.Errorf("conflict: %v, output:\n%s", *happened, got)
+	}
+}
+
+// TestRoutineReportsLastingSettings checks that the client does not hear of a function's SET clause.
+func TestRoutineReportsLastingSettings(t *testing.T) {
+	c := connect(t, newBackend(t, executetest.New(1).UseNewestFormat(), Config{}), nil)
+	_ = c.query(t.Context(), `CREATE PROCEDURE p() LANGUAGE sql SET datestyle = german AS $$ SET application_name = 'a'; SET application_name = 'b' $$; CALL p()`)
+	if got := c.take(); got != "CREATE PROCEDURE\nPARAMETER application_name=b\nCALL\n" {
+		t.Error(got)
+	}
+}
+
+// TestRoutineMemoryIsLimited runs loops that would use unlimited memory.
+func TestRoutineMemoryIsLimited(t *testing.T) {
+	account := memory.New(memory.Config{Bytes: 16 << 20, Timeout: time.Millisecond}).Open()
+	r := &recorder{}
+	s, err := newBackend(t, executetest.New(1).UseNewestFormat(), Config{}).
+		Open(t.Context(), session.Startup{User: "tester", Database: "test", Client: r, Memory: account})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer s.Close()
+	r.format = s.Format
+	c := &client{r: r, s: s}
+	c.do(t, `CREATE TABLE t (id serial PRIMARY KEY, v text);
+		CREATE FUNCTION nest(v text, n int) RETURNS int LANGUAGE plpgsql AS $$
+			DECLARE copy text := v || 'x'; BEGIN RETURN CASE WHEN n > 0 THEN nest(copy, n - 1) END; END $$;
+		CREATE FUNCTION nest_sql(v text, n int) RETURNS int LANGUAGE sql AS $$ SELECT CASE WHEN n > 0 THEN nest_sql(v || 'x', n - 1) END $$`)
+	for _, body := range []string{
+		"FOR i IN 1..10 LOOP v := v || v; END LOOP",
+		"FOR i IN 1..1000 LOOP a[i] := v || i; END LOOP",
+		"FOR i IN 1..1000 LOOP INSERT INTO t (v) VALUES (v); END LOOP",
+		"FOR i IN 1..1000 LOOP PERFORM set_config('my.p' || i, left(v, 60000), true); END LOOP",
+		"PERFORM nest(v, 500)",
+		"PERFORM nest_sql(v, 500)",
+	} {
+		err := c.query(t.Context(), "DO $$ DECLARE v text := repeat('x', 200000); a text[]; BEGIN "+body+"; END $$")
+		if sqlState(err) != pgerror.OutOfMemory {
+			t.Errorf("%s: %v", body, err)
+		}
+		if c.do(t, "DISCARD PLANS"); account.Held() > 1<<20 {
+			t.Errorf("%s: %d bytes are still held", body, account.Held())
+		}
+	}
+}
+
+// TestRoutinesAreCounted checks the metrics, and that the statistics of a statement include the work of its routines.
+func TestRoutinesAreCounted(t *testing.T) {
+	b := newBackend(t, executetest.New(1).UseNewestFormat(), Config{})
+	c := connect(t, b, nil)
+	c.do(t, `CREATE TABLE t (id int PRIMARY KEY);
+		CREATE FUNCTION keep() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN RETURN NEW; END $$;
+		CREATE TRIGGER keep BEFORE INSERT ON t FOR EACH ROW EXECUTE FUNCTION keep();
+		CREATE PROCEDURE fill() LANGUAGE sql AS $$ INSERT INTO t VALUES (1), (2); SELECT count(*) FROM t $$`)
+	c.do(t, "CALL fill()")
+	if totals := b.workload.Totals(); totals.Calls != 1 || totals.Firings != 2 {
+		t.Errorf("%d calls and %d firings", totals.Calls, totals.Firings)
+	}
+	if got := c.s.(*Session).routines.contacted; got.partitions != 1 || got.rounds < 2 {
+		t.Errorf("%+v", got)
 	}
 }

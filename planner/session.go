@@ -181,6 +181,12 @@ func (s *Session) beginCall(ctx context.Context) (context.Context, func()) {
 
 func (s *Session) endCall() { s.frame.ctx = nil }
 
+// setActive records that the client's next statement is starting.
+func (s *Session) setActive(query string) {
+	s.conn.query, s.routines.contacted = query, contacts{}
+	s.conn.activity.SetActive(query, s.functions.StatementTime, s.functions.TransactionTime)
+}
+
 // errTimeout is the error for a statement that exceeds statement_timeout.
 var errTimeout = pgerror.New(pgerror.QueryCanceled, "canceling statement due to statement timeout")
 

@@ -26,6 +26,8 @@ type sessionSettings struct {
 
 	values  settings.Values
 	derived derivedSettings
+	// postponed holds the reported parameters that running routines have changed, with the values that the client knows.
+	postponed map[string]string
 }
 
 // loadDefaults sets the initial values that come from the server's configuration and from the login.
@@ -335,11 +337,39 @@ func (ss *sessionSettings) change(known *settings.Setting, key string, apply fun
 		return
 	}
 	if known.Report && before != after {
-		ss.conn.Client.ParameterStatus(known.Name, after)
+		ss.report(known, before, after)
 	}
 	if known.Identity && ss.identity.actor().Superuser != super {
 		ss.conn.Client.ParameterStatus(superuserKey, onOff(!super))
 	}
+}
+
+// report tells the client that a parameter has changed. Within a routine the report is postponed, because the change is
+// usually temporary, and some drivers close the connection if they see an unexpected DateStyle or encoding.
+func (ss *sessionSettings) report(known *settings.Setting, before, after string) {
+	if ss.frame.outer == nil {
+		ss.conn.Client.ParameterStatus(known.Name, after)
+		return
+	}
+	if ss.postponed == nil {
+		ss.postponed = make(map[string]string)
+	}
+	if _, ok := ss.postponed[known.Key]; !ok {
+		ss.postponed[known.Key] = before
+	}
+}
+
+// reportPostponed is called when a routine has ended. After the outermost one, it reports the lasting changes.
+func (ss *sessionSettings) reportPostponed() {
+	if ss.postponed == nil || ss.frame.outer != nil {
+		return
+	}
+	for _, key := range slices.Sorted(maps.Keys(ss.postponed)) {
+		if now, _ := ss.displayed(key); now != ss.postponed[key] {
+			ss.conn.Client.ParameterStatus(settings.ByKey(key).Name, now)
+		}
+	}
+	ss.postponed = nil
 }
 
 // resetRoleOnAuthChange undoes SET ROLE if the changed parameter is session_authorization.

@@ -25,6 +25,7 @@ type derivedSettings struct {
 	logMinDuration    time.Duration      // log_min_duration_statement; negative if the log is off
 	plan              plancache.Settings // without the search path; see statementPlanner.planSettings
 	noRowSecurity     bool               // row_security is off, so queries that it would filter are rejected
+	noBodyChecks      bool               // check_function_bodies is off
 	modes             transactionModes   // defaults for new transactions
 }
 
@@ -63,6 +64,7 @@ func (ss *sessionSettings) derive(names datum.CatalogNames, x *execute.Settings)
 			readOnly:   get("default_transaction_read_only") == "on",
 			deferrable: get("default_transaction_deferrable") == "on",
 		},
+		noBodyChecks:  get("check_function_bodies") == "off",
 		noRowSecurity: get("row_security") == "off",
 		plan:          plancache.Settings{Format: f.Encode(zone), Database: ss.conn.Database},
 	}

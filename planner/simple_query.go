@@ -59,7 +59,7 @@ const maxPreparsedStatements = 64
 func (s *Session) Query(ctx context.Context, text session.StatementText, index, count int, sink session.RowSink) (session.Completion, error) {
 	ctx, timer, end := s.beginStatement(ctx)
 	defer end()
-	s.conn.activity.SetActive(text.SQL, s.functions.StatementTime, s.functions.TransactionTime)
+	s.setActive(text.SQL)
 	if count > 1 && s.tx.block == implicitBlock {
 		s.tx.block = multiStatementBlock
 	}

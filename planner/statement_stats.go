@@ -48,9 +48,9 @@ func (r *statementRun) recordUsage(ctx context.Context, tag string, took time.Du
 	if inner, ok := r.result.(*nestedResult); ok {
 		r = &inner.statementRun
 	}
-	if r.execution != nil {
-		call.Partitions, call.Rounds = r.execution.PartitionsAndRounds()
-	}
+	contacted := s.routines.contacted
+	contacted.add(r.execution)
+	call.Partitions, call.Rounds = contacted.partitions, contacted.rounds
 	normal := r.st.normalized(ctx)
 	if normal.ID == 0 {
 		return

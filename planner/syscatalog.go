@@ -100,6 +100,8 @@ func (s *Session) callCatalog(function string, args []datum.Datum) (datum.Datum,
 		return addr, nil
 	case "pg_stat_statements_reset":
 		return s.resetUsage(args)
+	case "current_query":
+		return datum.NewText(s.conn.query), nil
 	case "pg_trigger_depth":
 		return datum.NewInt(int64(s.tx.txn.TriggerDepth())), nil
 	case "txid_current", "txid_current_if_assigned":

@@ -134,6 +134,8 @@ func (s *Session) commit(ctx context.Context) error {
 	}
 	s.portals.closeTransactional()
 	s.tx.forgetExported()
+	notices := s.conn.notices // a replay fires the deferred triggers again
+	defer s.conn.notices.finish(notices)
 	for s.tx.txn != nil { // replayable limits the number of attempts
 		err := s.tx.txn.Commit(ctx)
 		if err == nil {
@@ -142,6 +144,7 @@ func (s *Session) commit(ctx context.Context) error {
 		}
 		if s.replayable(err) {
 			err = s.replay(ctx, err)
+			s.conn.notices.rewind(notices)
 		}
 		if err != nil {
 			s.rollback()
@@ -219,6 +222,7 @@ func (s *Session) Sync(ctx context.Context, failed bool) (err error) {
 	s.batch.executed, s.batch.committed = 0, 0
 	s.frame.releaseMemory()
 	s.cluster.forgetLocks()
+	s.conn.query = ""
 	s.conn.activity.SetIdle(s.Status(), datum.Micros(s.backend.deps.Clock.Now()))
 	return err
 }

@@ -86,7 +86,7 @@ func findConversion(from, to datum.Type, ctx CoercionContext) (conversion, bool)
 		return c, ok
 	}
 	c.method = byText
-	if category(to) == 'S' && from.OID != datum.Void.OID {
+	if category(to) == 'S' {
 		return c, ctx >= Assignment
 	}
 	c.input = ctx == Input

@@ -66,6 +66,9 @@ func (e *RoutineCall) Eval(env *Env) (datum.Datum, error) {
 // CheckResult fails if the function has returned a value of another type than the call expects. Built-in functions rely
 // on the types of their arguments.
 func (e *RoutineCall) CheckResult(v datum.Datum) error {
+	if e.Typ.Is(datum.Void) && v.Kind() == datum.KindText {
+		return nil
+	}
 	if k := v.Kind(); k != datum.KindNull && k != e.Typ.Kind() || k == datum.KindArray && !arrayFits(v, e.Typ) {
 		return wrongKind("the result of a function", v, e.Typ)
 	}

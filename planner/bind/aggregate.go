@@ -1,6 +1,7 @@
 package bind
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 
@@ -25,7 +26,7 @@ func errTooManyCalls(what string) error {
 type aggregateCollector struct {
 	binder *queryBinder
 	calls  []*expr.Aggregate
-	known  map[string]int // index into calls, keyed by the encoded call
+	known  callIndex
 	// groupings holds the query's GROUPING calls. Column groupingBase+i is the placeholder for groupings[i].
 	groupings []groupingCall
 }
@@ -110,7 +111,7 @@ func (b *ExprBinder) aggregate(e *ast.Call, p *ClauseContext) (expr.Expr, error)
 	if err := b.names.checkFunctionVersion(a.Fn.ID, a.Fn.Name); err != nil {
 		return nil, At(err, e)
 	}
-	x := p.aggregates.add(a)
+	x := p.aggregates.add(a, e, p)
 	if len(p.aggregates.calls) > maxCalls {
 		return nil, errTooManyCalls("aggregates")
 	}
@@ -177,17 +178,34 @@ func readsOnlyOuterColumns(args []expr.Expr) bool {
 	return outer && !own
 }
 
-// add registers an aggregate call and returns its placeholder column. Identical calls share a column.
-func (g *aggregateCollector) add(a *expr.Aggregate) expr.Expr {
-	key := string(expr.AppendAggregate(g.binder.ctx, nil, a))
-	i, ok := g.known[key]
-	if !ok {
-		i = len(g.calls)
+// callIndex maps the encodings of aggregate or window function calls to their positions in a list.
+type callIndex map[string]int
+
+// position returns the position of a call, or assigns next to it. Identical calls share a position, unless they have a
+// volatile argument. As in PostgreSQL, a sort key always refers to an identical call in the select list.
+func (c *callIndex) position(key string, args []expr.Expr, e *ast.Call, p *ClauseContext, next int) int {
+	own := key
+	if p.Name != "ORDER BY" && p.Name != "DISTINCT ON" && slices.ContainsFunc(args, func(x expr.Expr) bool { return expr.VolatilityOf(x) == expr.Volatile }) {
+		own = fmt.Sprint(key, "@", e.Position())
+	}
+	if i, known := (*c)[own]; known {
+		return i
+	}
+	if *c == nil {
+		*c = callIndex{}
+	}
+	if _, known := (*c)[key]; !known {
+		(*c)[key] = next
+	}
+	(*c)[own] = next
+	return next
+}
+
+// add registers an aggregate call and returns its placeholder column.
+func (g *aggregateCollector) add(a *expr.Aggregate, e *ast.Call, p *ClauseContext) expr.Expr {
+	i := g.known.position(string(expr.AppendAggregate(g.binder.ctx, nil, a)), a.Exprs(), e, p, len(g.calls))
+	if i == len(g.calls) {
 		g.calls = append(g.calls, a)
-		if g.known == nil {
-			g.known = map[string]int{}
-		}
-		g.known[key] = i
 	}
 	return expr.NewColumn(aggregateBase+i, preserveRowType(a.Type(), a.Args), a.Fn.Name)
 }

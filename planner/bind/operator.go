@@ -245,17 +245,18 @@ func (b *ExprBinder) anyAll(e *ast.AnyAll, p *ClauseContext) (expr.Expr, error) 
 		if e.All {
 			kind = plan.AllSubquery
 		}
-		x, err := b.subqueries.anyQuery(kind, e.Op.Name, e.X, e.Query, e, p)
-		return x, b.rejectUserOperator(err, e.Op, "ANY or ALL")
+		return b.subqueries.anyQuery(kind, e.Op.Name, e.X, e.Query, e, p)
 	}
 	return b.bindWithArgs(e, p, []ast.Expr{e.X, e.Array}, func(x []expr.Expr) (expr.Expr, error) {
+		if result, err := b.subqueries.userAnyArray(e, x[0], x[1], p); result != nil || err != nil {
+			return result, err
+		}
 		if isInequality(e.Op.Name) {
 			if err := b.collations.arrayKeys(x); err != nil {
 				return nil, err
 			}
 		}
-		result, err := expr.NewAnyAll(x[0], e.Op.Name, x[1], e.All)
-		return result, b.rejectUserOperator(err, e.Op, "ANY or ALL")
+		return expr.NewAnyAll(x[0], e.Op.Name, x[1], e.All)
 	})
 }
 

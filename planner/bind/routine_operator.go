@@ -15,9 +15,9 @@ func (r *Resolver) userOperators(op ast.Operator) []*catalog.Definition {
 	return r.visibleOverloads(op.Schema, op.Name, catalog.OperatorNames)
 }
 
-// operator applies a built-in or user-defined operator to one or two operands. A user-defined operator becomes a call of
-// its function.
-func (b *ExprBinder) operator(op ast.Operator, span ast.Span, args []expr.Expr) (expr.Expr, error) {
+// chooseOperator resolves an operator for one or two operands. It returns the user-defined operator and the types to
+// which the operands must be converted, or nil if op is left to the built-in operators.
+func (b *ExprBinder) chooseOperator(op ast.Operator, args []expr.Expr) (*catalog.Definition, []datum.Type, error) {
 	var defs []*catalog.Definition
 	var candidates []expr.UserCandidate
 	for _, d := range b.names.userOperators(op) {
@@ -33,17 +33,32 @@ func (b *ExprBinder) operator(op ast.Operator, span ast.Span, args []expr.Expr) 
 			rank = expr.NoBuiltins
 		}
 		if choice = expr.ChooseOperator(op.Name, typesOf(args), candidates, rank); choice == expr.NoCandidate && rank == expr.NoBuiltins {
-			return nil, pgerror.New(pgerror.UndefinedFunction, "operator does not exist: %s", operatorSignature(op, args)).
+			return nil, nil, pgerror.New(pgerror.UndefinedFunction, "operator does not exist: %s", operatorSignature(op, args)).
 				WithHint("No operator matches the given name and argument types. You might need to add explicit type casts.")
 		}
 	}
 	switch {
 	case choice == expr.AmbiguousCandidates:
-		return nil, pgerror.New(pgerror.AmbiguousFunction, "operator is not unique: %s", operatorSignature(op, args)).
+		return nil, nil, pgerror.New(pgerror.AmbiguousFunction, "operator is not unique: %s", operatorSignature(op, args)).
 			WithHint("Could not choose a best candidate operator. You might need to add explicit type casts.")
-	case choice < 0 && len(args) == 1:
-		return expr.NewOperator(op.Name, nil, args[0])
 	case choice < 0:
+		return nil, nil, nil
+	}
+	declared := candidates[choice].Args
+	types, err := expr.ActualTypes(typesOf(args), declared, declared)
+	return defs[choice], types, err
+}
+
+// operator applies a built-in or user-defined operator to one or two operands. A user-defined operator becomes a call of
+// its function.
+func (b *ExprBinder) operator(op ast.Operator, span ast.Span, args []expr.Expr) (expr.Expr, error) {
+	d, types, err := b.chooseOperator(op, args)
+	switch {
+	case err != nil:
+		return nil, err
+	case d == nil && len(args) == 1:
+		return expr.NewOperator(op.Name, nil, args[0])
+	case d == nil:
 		if isInequality(op.Name) {
 			if _, err := b.collations.sortKeys(b.collations.inputs, args); err != nil {
 				return nil, err
@@ -51,8 +66,6 @@ func (b *ExprBinder) operator(op ast.Operator, span ast.Span, args []expr.Expr) 
 		}
 		return expr.NewOperator(op.Name, args[0], args[1])
 	}
-	d, declared := defs[choice], candidates[choice].Args
-	types, err := expr.ActualTypes(typesOf(args), declared, declared)
 	for i := 0; i < len(args) && err == nil; i++ {
 		args[i], err = expr.Coerce(args[i], types[i], expr.Implicit)
 	}
@@ -82,12 +95,4 @@ func operatorSignature(op ast.Operator, args []expr.Expr) string {
 		text = args[0].Type().WithMod(-1).String() + " " + text
 	}
 	return text
-}
-
-// rejectUserOperator explains err, the error of a construct that only knows the built-in operators, if op is user-defined.
-func (b *ExprBinder) rejectUserOperator(err error, op ast.Operator, construct string) error {
-	if e := pgerror.As(err); e != nil && e.Code == pgerror.UndefinedFunction && len(b.names.userOperators(op)) > 0 {
-		return pgerror.NotSupported("a user-defined operator with %s", construct).At(op.Position())
-	}
-	return err
 }

@@ -132,6 +132,11 @@ func (b *subqueryBinder) anyQuery(kind plan.SubqueryKind, op string, left ast.Ex
 	if err != nil {
 		return nil, err
 	}
+	if e, ok := n.(*ast.AnyAll); ok && len(values) == 1 && len(q.columns) == 1 {
+		if x, err := b.userAnyQuery(e, values[0], q.logical, known); x != nil || err != nil {
+			return x, At(err, n)
+		}
+	}
 	single := len(values) == 1 && len(q.columns) == 1 && len(known.Params) == 0
 	few := op == "=" && kind == plan.AnySubquery && (q.logical.Limit != nil || len(s.Locking) > 0)
 	if single && isInequality(op) { // anyAsArray compares bytes

@@ -142,8 +142,9 @@ func (m *modifyBinder) root(a *setClauseBinder, out *plan.Modify, secure expr.Ex
 	if err != nil {
 		return nil, err
 	}
+	routines := m.binder.exprs.routines.Has(expr.Volatile) // such a call may change the rows that the statement has found
 	m.binder.noteDependentRoutines(a.table)
-	routines := callsRoutineByRow(secure) || slices.ContainsFunc(out.Program.Checks, checkCallsRoutineByRow)
+	routines = routines || callsRoutineByRow(secure) || slices.ContainsFunc(out.Program.Checks, checkCallsRoutineByRow)
 	if m.kind == command.Update {
 		found, err := m.binder.useRowRoutines(a.table)
 		if err != nil {

@@ -29,7 +29,7 @@ type windowCollector struct {
 	named   []ast.Window // the definitions in the WINDOW clause
 	windows []windowDef
 	calls   []windowCall
-	known   map[string]int // index into calls or windows, keyed by encoding
+	known   callIndex // index into calls or windows, keyed by encoding
 }
 
 // windowDef holds the bound PARTITION BY and ORDER BY of a window.
@@ -96,7 +96,7 @@ func (b *ExprBinder) overWindow(e *ast.Call, p *ClauseContext) (expr.Expr, error
 	if err := b.window(e.Over, &call, p); err != nil {
 		return nil, err
 	}
-	i := p.windows.add(b.ctx, call)
+	i := p.windows.add(b.ctx, call, args, e, p)
 	if i >= maxCalls {
 		return nil, errTooManyCalls("window functions")
 	}
@@ -142,14 +142,11 @@ func checkWindowCall(e *ast.Call, args []expr.Expr) error {
 	return nil
 }
 
-// add registers a call and returns its index. Identical calls share an index.
-func (g *windowCollector) add(ctx context.Context, c windowCall) int {
-	key := string(c.append(ctx, []byte{1}))
-	i, ok := g.known[key]
-	if !ok {
-		i = len(g.calls)
+// add registers a call with the given arguments, and returns its index.
+func (g *windowCollector) add(ctx context.Context, c windowCall, args []expr.Expr, e *ast.Call, p *ClauseContext) int {
+	i := g.known.position(string(c.append(ctx, []byte{1})), args, e, p, len(g.calls))
+	if i == len(g.calls) {
 		g.calls = append(g.calls, c)
-		g.remember(key, i)
 	}
 	return i
 }

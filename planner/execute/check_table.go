@@ -42,6 +42,7 @@ func (x *Executor) CheckTable(ctx context.Context, table object.OID, settings *S
 		return nil, err
 	}
 	e.prepare()
+	defer e.callAsOwner(t.OID, t)()
 	kept, err := x.newSharedSnapshot(ctx)
 	if err != nil {
 		return nil, err

@@ -428,6 +428,7 @@ func (ce *constraintEnforcer) applyReferentialAction(ctx context.Context, parent
 	}
 	beforeRow := child.HasRowTriggers(catalog.BeforeTrigger, plan.TriggerEventOf(m.Kind))
 	write := func() error {
+		defer sub.callAsOwner(child.OID, child)()
 		if beforeRow || len(serial) > 0 || m.Kind == command.Update && child.RowRoutines() != nil ||
 			slices.ContainsFunc(m.Program.Set, func(s command.Assignment) bool { return slices.Contains(child.PrimaryKey, s.Column) }) {
 			return sub.writer.updateOnNode(ctx, m, serial)

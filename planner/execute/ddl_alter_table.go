@@ -1,6 +1,7 @@
 package execute
 
 import (
+	"cmp"
 	"context"
 	"slices"
 
@@ -17,6 +18,9 @@ import (
 
 func (dx *ddlExecutor) alterTable(ctx context.Context, a *plan.AlterTable) error {
 	e := dx.e
+	if old := e.catalog().Tables[a.Spec.Base.ID]; old != nil {
+		defer e.callAsOwner(old.OID, cmp.Or(a.Spec.Table, old))()
+	}
 	if e.tx != nil {
 		if err := e.tx.deferred.checkBeforeRewrite(ctx, a.Recheck); err != nil {
 			return err

@@ -219,6 +219,7 @@ func refersToAny(ctx context.Context, column expr.Expr, keys []expr.Expr) (_ exp
 func (g *regrouper) moveRows(ctx context.Context, t *catalog.Table, where expr.Expr) error {
 	sub := g.e.subExecution(ctx, g.e.tx)
 	defer sub.Close()
+	defer sub.callAsOwner(t.OID, t)()
 	sub.constraints.inReferentialAction = true
 	rows, err := lockAllRows(ctx, sub, t, where)
 	if err != nil {

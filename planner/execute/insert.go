@@ -53,7 +53,7 @@ type insertExecution struct {
 
 // insert executes INSERT. All rows are computed and checked before the first is sent.
 func (wr *writer) insert(ctx context.Context, n *plan.Insert) error {
-	if len(n.Table.Triggers) > 0 {
+	if len(n.Table.Triggers) > 0 || wr.e.plan.Routines.MayWrite() {
 		return wr.insertWithTriggers(ctx, n)
 	}
 	return (&insertExecution{e: wr.e, n: n}).execute(ctx)

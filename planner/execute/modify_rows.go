@@ -2,6 +2,7 @@ package execute
 
 import (
 	"context"
+	"slices"
 
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/datum"
@@ -27,7 +28,11 @@ func (wr *writer) modifyRows(ctx context.Context, m *plan.ModifyRows) error {
 
 func (found *rowsToModify) execute(ctx context.Context) error {
 	e, m := found.e, found.m
-	if err := e.writer.eachRow(ctx, m.Source, func(row []datum.Datum) error { return found.add(ctx, row) }); err != nil {
+	add := found.add
+	if found.rowByRow = e.writesRowByRow(ctx); found.rowByRow {
+		add = found.addAndWrite
+	}
+	if err := e.writer.eachRow(ctx, m.Source, func(row []datum.Datum) error { return add(ctx, row) }); err != nil {
 		return err
 	}
 	if e.scanner.outdated {
@@ -37,8 +42,34 @@ func (found *rowsToModify) execute(ctx context.Context) error {
 	if found.triggers.HasBeforeRow() {
 		return found.fireAndWrite(ctx)
 	}
+	return found.flush(ctx)
+}
+
+// addAndWrite writes a row at once, so that the functions in its RETURNING list and in later rows see it.
+func (f *rowsToModify) addAndWrite(ctx context.Context, row []datum.Datum) error {
+	if f.e.scanner.outdated { // the statement will be restarted
+		return nil
+	}
+	if err := f.addAndFire(ctx, row); err != nil || f.pending() == 0 {
+		return err
+	}
+	if err := f.flush(ctx); err != nil {
+		return err
+	}
+	return f.addReturned(ctx, f.latest)
+}
+
+// flush writes the pending rows. It can be called repeatedly.
+func (f *rowsToModify) flush(ctx context.Context) error {
+	e := f.e
+	if e.plan.Routines.MayWrite() && slices.ContainsFunc(f.ids, e.tx.readWriteSet.WrittenByRoutine) { // its change would be lost
+		return errModifiedByTrigger(f.m.Kind)
+	}
 	defer e.readLatest()()
-	return found.write(ctx)
+	err := f.write(ctx)
+	f.affected, f.ids, f.rows, f.rekeyed = f.affected+e.writer.affected, nil, nil, rekeyedRows{}
+	e.writer.affected = f.affected
+	return err
 }
 
 // write updates or deletes the collected rows.
@@ -86,6 +117,10 @@ type rowsToModify struct {
 	rekeyed  rekeyedRows // rows whose primary key changes; they are not in ids
 	returned [][]datum.Datum
 	size     int64
+	affected int64 // the rows that flush has written
+
+	rowByRow bool          // see Execution.writesRowByRow
+	latest   []datum.Datum // the row that was computed last, if rowByRow is true
 
 	triggers *trigger.Write
 	sink     rowSink
@@ -98,13 +133,14 @@ func (f *rowsToModify) add(ctx context.Context, row []datum.Datum) error {
 	if err != nil {
 		return err
 	}
-	if _, twice := f.seen[id]; twice || !f.e.constraints.inReferentialAction && f.e.tx.readWriteSet.WrittenByStatement(f.e.tx.readWriteSet.Object(id)) { // a referential action must reach all rows
+	_, twice := f.seen[id]
+	if set := f.e.tx.readWriteSet; twice || !f.e.constraints.inReferentialAction && set.WrittenByStatement(set.Object(id)) { // a referential action must reach all rows
+		if !twice && set.WrittenByRoutine(id) {
+			return errModifiedByTrigger(f.m.Kind)
+		}
 		if f.m.Once {
 			return pgerror.New(pgerror.CardinalityViolation, "MERGE command cannot affect row a second time").
 				WithHint("Ensure that not more than one source row matches any one target row.")
-		}
-		if !twice && !f.e.plan.HasModifyingCTE() { // the statement has no other part, so a routine has written the row
-			return errModifiedByTrigger(f.m.Kind)
 		}
 		return nil
 	}
@@ -143,17 +179,33 @@ func (f *rowsToModify) compute(ctx context.Context, id object.ID, row []datum.Da
 		}
 		size += operator.RowBytes(row)
 	}
-	if f.m.Returning != nil {
-		values := make([]datum.Datum, len(f.m.Returning))
-		f.e.env.Row = row
-		for i, x := range f.m.Returning {
-			if values[i], err = x.Eval(&f.e.env); err != nil {
-				return err
-			}
-		}
-		f.returned = append(f.returned, values)
-		size += operator.RowBytes(values)
+	if err := f.charge(ctx, size); err != nil {
+		return err
 	}
+	if f.rowByRow {
+		f.latest = row
+		return nil
+	}
+	return f.addReturned(ctx, row)
+}
+
+// addReturned computes the RETURNING values of a row.
+func (f *rowsToModify) addReturned(ctx context.Context, row []datum.Datum) (err error) {
+	if f.m.Returning == nil {
+		return nil
+	}
+	values := make([]datum.Datum, len(f.m.Returning))
+	f.e.env.Row = row
+	for i, x := range f.m.Returning {
+		if values[i], err = x.Eval(&f.e.env); err != nil {
+			return err
+		}
+	}
+	f.returned = append(f.returned, values)
+	return f.charge(ctx, operator.RowBytes(values))
+}
+
+func (f *rowsToModify) charge(ctx context.Context, size int64) error {
 	if f.size += size; f.size > f.e.x.cfg.TransactionBytes {
 		return errTooLarge("the statement", f.e.x.cfg.TransactionBytes)
 	}

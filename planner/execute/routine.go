@@ -2,6 +2,7 @@ package execute
 
 import (
 	"context"
+	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/datum"
@@ -132,6 +133,53 @@ func (e *Execution) callRoutineSet(x *expr.RoutineCall, args []datum.Datum) (rou
 		return nil, err
 	}
 	return e.settings.Routines.CallSet(e.env.Context(), c)
+}
+
+// callAsOwner makes the functions in t's indexes, constraints and generated columns run as the owner of the table with
+// the given OID, until restore is called. It is for work that the current role has not asked for by writing to t. The owner
+// has chosen those functions, and could otherwise use the privileges of whoever maintains the table.
+func (e *Execution) callAsOwner(table object.OID, t *catalog.Table) (restore func()) {
+	calls := slices.Concat(t.RowRoutines(), t.IndexRoutines())
+	if len(calls) == 0 || e.settings.Routines == nil {
+		return func() {}
+	}
+	outer, settings := e.settings, *e.settings
+	settings.Routines = ownerCaller{outer.Routines, e.catalog().Entry(table, catalog.TableClass).Owner, calls}
+	e.settings = &settings
+	return func() { e.settings = outer }
+}
+
+// ownerCaller runs certain functions as the owner of a table.
+type ownerCaller struct {
+	routine.Caller
+	owner object.RoleID
+	calls []*expr.RoutineCall
+}
+
+// Call implements routine.Caller.
+func (o ownerCaller) Call(ctx context.Context, c *routine.Call) (datum.Datum, error) {
+	if c.RunAs == 0 && slices.ContainsFunc(o.calls, func(x *expr.RoutineCall) bool { return object.OID(x.OID) == c.Routine.OID }) {
+		c.RunAs = o.owner
+	}
+	return o.Caller.Call(ctx, c)
+}
+
+// writesRowByRow reports whether the statement must write each row before it computes the next one, because it calls a
+// volatile function that may access tables. A set-returning function does not count, because it usually supplies all rows.
+func (e *Execution) writesRowByRow(ctx context.Context) bool {
+	if !e.plan.Routines.Has(expr.Volatile) || e.constraints.inTableRewrite {
+		return false
+	}
+	snap := e.catalog()
+	var called []*catalog.Routine
+	for _, ref := range e.plan.Definitions {
+		if d := snap.Definitions[ref.OID]; d != nil && d.Routine != nil {
+			if r := d.Routine; r.Volatility == catalog.VolatileRoutine && !r.ReturnsSet && !r.Returns.Type.Is(catalog.TriggerType) {
+				called = append(called, r)
+			}
+		}
+	}
+	return routine.MayAccessTables(ctx, snap, called)
 }
 
 // NewCall prepares to call a routine from an expression that env is evaluating.

@@ -90,6 +90,9 @@ func (sc *scanner) openLockRows(s *plan.LockRows) (operator.Rows, error) {
 	if err != nil {
 		return nil, sc.recordProvisionalReads(ctx, err)
 	}
+	if e.checksWrittenRows(s.Tables[0].Scan.Lock) {
+		return kept, nil
+	}
 	return &lockedRows{Rows: kept, tx: e.tx, tables: s.Tables[:s.NumLocked()], writeSeq: e.tx.readWriteSet.WriteSeq()}, nil
 }
 

@@ -119,10 +119,16 @@ func (r *lockingScan) Next(ctx context.Context) ([]datum.Datum, bool, error) {
 		if err != nil || !ok {
 			return nil, false, err
 		}
-		if !r.tx.readWriteSet.WrittenSince(r.writeSeq, r.ids[r.kept.Returned()-1]) {
+		if r.e.checksWrittenRows(r.s.Lock) || !r.tx.readWriteSet.WrittenSince(r.writeSeq, r.ids[r.kept.Returned()-1]) {
 			return row, true, nil
 		}
 	}
+}
+
+// checksWrittenRows reports whether a scan with this lock must also return the rows that were written after it read them.
+// The UPDATE or DELETE that reads the scan fails if a routine has written one (see rowsToModify.add).
+func (e *Execution) checksWrittenRows(lock *plan.Lock) bool {
+	return e.plan.Routines.MayWrite() && lock != nil && lock.Implied
 }
 
 // unlockUnreturned releases the locks on rows that are not returned. since is the number of locks held before the

@@ -19,7 +19,7 @@ type inputRow struct {
 	values []datum.Datum
 }
 
-// insertWithTriggers executes an INSERT into a table or view that has triggers.
+// insertWithTriggers executes an INSERT that may fire triggers or call volatile functions.
 func (wr *writer) insertWithTriggers(ctx context.Context, n *plan.Insert) error {
 	return wr.withTriggers(ctx, n.Table, catalog.InsertEvent, nil, func(inserts *trigger.Write) error {
 		switch {
@@ -34,13 +34,15 @@ func (wr *writer) insertWithTriggers(ctx context.Context, n *plan.Insert) error 
 	})
 }
 
-// insertTriggered writes all rows together, unless a BEFORE ROW trigger could tell the difference.
+// insertTriggered writes all rows together, unless a BEFORE ROW trigger or a volatile function could tell the difference.
 func (wr *writer) insertTriggered(ctx context.Context, n *plan.Insert, triggers insertTriggers) error {
 	in, snap := &insertExecution{e: wr.e, n: n, triggers: triggers}, wr.e.catalog()
 	switch {
 	case n.Source == nil && len(n.Rows) == 1:
 	case triggers.insert.SeesEarlierRows(ctx, snap) || triggers.update.SeesEarlierRows(ctx, snap):
 		return addMemoryDetail(in.executeOneByOne(ctx), "All rows are kept in memory if a BEFORE ROW trigger uses tables. Disable the trigger while loading.")
+	case wr.e.writesRowByRow(ctx):
+		return addMemoryDetail(in.executeOneByOne(ctx), "All rows are kept in memory if a volatile function uses tables.")
 	case triggers.insert.HasAfterRow():
 		return addMemoryDetail(in.execute(ctx), "All rows are kept in memory for AFTER ROW triggers and transition tables. Disable those triggers while loading.")
 	}

@@ -143,18 +143,11 @@ func (f *rowsToModify) postpone(ctx context.Context, id object.ID, row []datum.D
 
 // fireAndWrite fires the BEFORE ROW triggers of the postponed rows, and writes the rows that they keep.
 func (f *rowsToModify) fireAndWrite(ctx context.Context) error {
-	e, affected := f.e, int64(0)
-	flush := func() error {
-		defer e.readLatest()()
-		err := f.write(ctx)
-		affected, f.ids, f.rows, f.rekeyed = affected+e.writer.affected, nil, nil, rekeyedRows{}
-		e.writer.affected = affected
-		return err
-	}
+	e := f.e
 	oneByOne := len(f.locked) > 1 && f.triggers.SeesEarlierRows(ctx, e.catalog())
 	for _, row := range f.locked {
 		if oneByOne && f.pending() > 0 {
-			if err := flush(); err != nil {
+			if err := f.flush(ctx); err != nil {
 				return err
 			}
 		}
@@ -163,7 +156,7 @@ func (f *rowsToModify) fireAndWrite(ctx context.Context) error {
 			return err
 		}
 	}
-	return flush()
+	return f.flush(ctx)
 }
 
 // addAndFire is like add, but fires the BEFORE ROW triggers at once. An upsert has locked all of its rows already.

@@ -11,6 +11,7 @@ import (
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/expr"
+	"github.com/ssmr/ssmr/internal/object"
 )
 
 // Call is one invocation of a function, a procedure or a trigger function.
@@ -27,6 +28,8 @@ type Call struct {
 	Trigger *TriggerEvent // nil unless a trigger makes the call
 	// NonAtomic is true if the caller allows a procedure to end the transaction.
 	NonAtomic bool
+	// RunAs, if not 0, is the role that makes the call, in a security-restricted operation.
+	RunAs object.RoleID
 }
 
 // TriggerEvent is the reason for a call of a trigger function.

@@ -86,6 +86,8 @@ type WorkloadTotals struct {
 	Errors   map[string]uint64
 	Restarts uint64 // times that a statement was started again after a conflict or a schema change
 	Replays  uint64 // times that a transaction was replayed after a conflict
+	// Calls and Firings count the executions of user-defined routines by statements and by triggers.
+	Calls, Firings uint64
 }
 
 // All returns the distribution of the statements of all kinds.
@@ -108,6 +110,10 @@ type Workload struct {
 	stripes [stripes][kindCount]struct {
 		buckets [len(LatencyBounds) + 1]atomic.Uint64
 		nanos   atomic.Uint64
+	}
+	routines [stripes]struct {
+		calls, firings atomic.Uint64
+		_              [48]byte // fills the cache line
 	}
 	restarts, replays atomic.Uint64
 
@@ -140,6 +146,15 @@ func (w *Workload) CountError(sqlstate string) {
 	w.errors[class]++
 }
 
+// CountRoutine records that a session runs a routine. session is any number that identifies the session.
+func (w *Workload) CountRoutine(session uint32, byTrigger bool) {
+	if counts := &w.routines[session%stripes]; byTrigger {
+		counts.firings.Add(1)
+	} else {
+		counts.calls.Add(1)
+	}
+}
+
 // CountRestart records that a statement is started again.
 func (w *Workload) CountRestart() { w.restarts.Add(1) }
 
@@ -150,6 +165,7 @@ func (w *Workload) CountReplay() { w.replays.Add(1) }
 func (w *Workload) Totals() WorkloadTotals {
 	t := WorkloadTotals{Errors: make(map[string]uint64), Restarts: w.restarts.Load(), Replays: w.replays.Load()}
 	for s := range w.stripes {
+		t.Calls, t.Firings = t.Calls+w.routines[s].calls.Load(), t.Firings+w.routines[s].firings.Load()
 		for kind := range t.ByKind {
 			from, to := &w.stripes[s][kind], &t.ByKind[kind]
 			for i := range to.Buckets {

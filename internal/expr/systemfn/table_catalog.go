@@ -198,6 +198,7 @@ func catalogFunctions() []sqlfn.Def {
 		sqlfn.Define(2322, "pg_tablespace_size", "oid", "int8", "vh", CatalogFunction("pg_tablespace_size")),
 		sqlfn.Define(2323, "pg_tablespace_size", "name", "int8", "vh", CatalogFunction("pg_tablespace_size")),
 		sqlfn.Define(2286, "pg_total_relation_size", "regclass", "int8", "vh", CatalogFunction("pg_total_relation_size")),
+		sqlfn.Define(817, "current_query", "", "text", "vnh", CatalogFunction("current_query")),
 		sqlfn.Define(3163, "pg_trigger_depth", "", "int4", "sh", CatalogFunction("pg_trigger_depth")),
 		sqlfn.Define(3758, "pg_ts_config_is_visible", "oid", "bool", "sh", CatalogFunction("pg_ts_config_is_visible")),
 		sqlfn.Define(3757, "pg_ts_dict_is_visible", "oid", "bool", "sh", CatalogFunction("pg_ts_dict_is_visible")),

@@ -60,7 +60,6 @@ func textFunctions() []sqlfn.Def {
 		sqlfn.Unsupported(1813, "convert", "bytea,name,name", "bytea", "s"),
 		sqlfn.Define(1714, "convert_from", "bytea,name", "text", "s", convertFrom),
 		sqlfn.Define(1717, "convert_to", "text,name", "bytea", "s", convertTo),
-		sqlfn.Unsupported(817, "current_query", "", "text", "vn"),
 		sqlfn.Define(1947, "decode", "text,text", "bytea", "", decode),
 		sqlfn.Define(1946, "encode", "bytea,text", "text", "", encode),
 		sqlfn.Define(3539, "format", "text,...any", "text", "sn", textFormat),

@@ -81,7 +81,7 @@ type ReadWriteSet struct {
 	savepoints   []savepoint
 	stmtSnapshot statementSnapshot
 	// outerSnapshots holds the objects of the open snapshots around stmtSnapshot, outermost first.
-	outerSnapshots []map[*TrackedObject]undoRecord
+	outerSnapshots []map[*TrackedObject]beforeImage
 
 	consistent      bool            // all reads are known to belong to the read view
 	catalog         uint64          // a catalog version that is not later than the read view

@@ -4,19 +4,26 @@ import (
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/object"
 )
 
 // statementSnapshot holds the buffered writes as they were before a statement. It is used for statements whose parts
 // must not see each other's writes, or the writes of the routines that they call.
 type statementSnapshot struct {
-	objects map[*TrackedObject]undoRecord
+	objects map[*TrackedObject]beforeImage
 	visible bool // reads see the snapshot, not the latest writes
+}
+
+// beforeImage is the state of an object before the first write within a statement.
+type beforeImage struct {
+	undoRecord
+	byRoutine bool // a nested statement made that write
 }
 
 // BeginStatementSnapshot hides subsequent writes from reads until end is called. Snapshots can be nested, and each
 // write is hidden from all of the open ones.
 func (f *ReadWriteSet) BeginStatementSnapshot() (end func()) {
-	return f.pushSnapshot(statementSnapshot{objects: make(map[*TrackedObject]undoRecord), visible: true})
+	return f.pushSnapshot(statementSnapshot{objects: make(map[*TrackedObject]beforeImage), visible: true})
 }
 
 // SuspendStatementSnapshot lets other statements run within the current one until resume is called. They see the
@@ -55,22 +62,22 @@ func (f *ReadWriteSet) ReadStatementSnapshot() (end func()) {
 // saveToSnapshot saves o's state in the open snapshots that do not have it yet. If a snapshot has it, so do all
 // snapshots around that one.
 func (f *ReadWriteSet) saveToSnapshot(o *TrackedObject) {
-	if f.stmtSnapshot.objects != nil && !f.saveIn(f.stmtSnapshot.objects, o) {
+	if f.stmtSnapshot.objects != nil && !f.saveIn(f.stmtSnapshot.objects, o, false) {
 		return
 	}
 	for _, objects := range slices.Backward(f.outerSnapshots) {
-		if !f.saveIn(objects, o) {
+		if !f.saveIn(objects, o, true) {
 			return
 		}
 	}
 }
 
 // saveIn reports false if the snapshot already has o.
-func (f *ReadWriteSet) saveIn(objects map[*TrackedObject]undoRecord, o *TrackedObject) bool {
+func (f *ReadWriteSet) saveIn(objects map[*TrackedObject]beforeImage, o *TrackedObject, byRoutine bool) bool {
 	if _, known := objects[o]; known {
 		return false
 	}
-	objects[o] = undoRecord{o, o.Kind, o.Row, o.writeSeq}
+	objects[o] = beforeImage{undoRecord{o, o.Kind, o.Row, o.writeSeq}, byRoutine}
 	f.bytes += undoBytes + int64(len(o.Row))
 	return true
 }
@@ -80,6 +87,12 @@ func (f *ReadWriteSet) saveIn(objects map[*TrackedObject]undoRecord, o *TrackedO
 func (f *ReadWriteSet) WrittenByStatement(o *TrackedObject) bool {
 	before, known := f.stmtSnapshot.objects[o]
 	return known && before.writeSeq != o.writeSeq
+}
+
+// WrittenByRoutine is like WrittenByStatement, but only if a routine wrote the object before the statement itself did.
+func (f *ReadWriteSet) WrittenByRoutine(id object.ID) bool {
+	o := f.Object(id)
+	return f.WrittenByStatement(o) && f.stmtSnapshot.objects[o].byRoutine
 }
 
 // visibleWrite returns the buffered write of o that reads currently see.
