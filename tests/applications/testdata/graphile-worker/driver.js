@@ -2,7 +2,7 @@
 //
 //   node driver.js work|manage URL...
 //
-// Each URL is a node of the same database. The script prints nothing unless a check fails.
+// Each URL is a node of the same database, and the steps must run in this order. The script prints nothing unless a check fails.
 const assert = require("node:assert/strict");
 const { EventEmitter, once } = require("node:events");
 const { setTimeout: sleep } = require("node:timers/promises");
@@ -154,7 +154,12 @@ async function cron() {
   await pool.query("INSERT INTO graphile_worker._private_known_crontabs VALUES ('tick', now() - interval '1 day', NULL)");
   const minutes = [];
   const tick = ({ _cron }) => void minutes.push(_cron.ts);
-  const workers = await Promise.all([0, 1].map((node) => start(node, { tick }, { crontab: "* * * * * tick ?fill=5m\n0 0 1 1 * tick ?id=yearly" })));
+  const crontab = "* * * * * tick ?fill=5m\n0 0 1 1 * tick ?id=yearly";
+  const workers = await Promise.all([0, 1].map(async (node) => {
+    const events = new EventEmitter();
+    const [, worker] = await Promise.all([once(events, "cron:started"), start(node, { tick }, { crontab, events })]);
+    return worker;
+  }));
   while (minutes.length < 4) await sleep(20);
   await Promise.all(workers.map((worker) => worker.stop()));
   assert.equal(new Set(minutes).size, minutes.length);
@@ -184,7 +189,7 @@ async function administration(utils) {
 async function main() {
   const utils = await makeWorkerUtils(on(0));
   await utils.migrate();
-  const steps = { work: [priorities, jobKeys, trigger, workOnce], manage: [retries, cron, administration] };
+  const steps = { work: [priorities, jobKeys, trigger, workOnce], manage: [administration, retries, cron] };
   for (const step of steps[command]) {
     await step(utils);
     await pool.query("DELETE FROM graphile_worker._private_jobs");
