@@ -112,6 +112,25 @@ func TestJoinLocksOnlyReturnedRows(t *testing.T) {
 	})
 }
 
+// TestFilteredQueue checks a SKIP LOCKED query whose condition the coordinator evaluates. It finds the first free job even
+// if more jobs are locked or rejected than it reads at first, and locks no other.
+func TestFilteredQueue(t *testing.T) {
+	const next = `SELECT '<' || id || '>' FROM job WHERE n = 0 AND (queue IS NULL OR queue IN (SELECT id FROM queue WHERE open FOR UPDATE SKIP LOCKED))
+		ORDER BY id LIMIT 1 FOR UPDATE SKIP LOCKED`
+	withJobs(t, func(j *jobs) {
+		j.connect().do(j, "INSERT INTO job SELECT g, CASE WHEN g < 100 THEN 1 END, 0 FROM generate_series(7, 200) g")
+		x, y, z := j.started(), j.started(), j.started()
+		j.want(x, next, "<2>")
+		j.want(y, next, "<100>") // x has locked the open queue
+		if got := j.locked("job"); got != "<2><100>" {
+			j.Errorf("the locked jobs are %s", got)
+		}
+		y.do(j, "SELECT FROM job WHERE id BETWEEN 100 AND 199 FOR UPDATE")
+		j.want(z, next, "<200>")
+		j.want(j.connect(), next, "")
+	})
+}
+
 // TestJoinWithNoWaitAndSkipLocked checks how NOWAIT and SKIP LOCKED in a join treat rows that other transactions have locked.
 func TestJoinWithNoWaitAndSkipLocked(t *testing.T) {
 	withJobs(t, func(j *jobs) {

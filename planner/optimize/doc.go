@@ -17,7 +17,7 @@
 //   - If the hashed side has few keys, the partitions prune the other side with a Bloom filter. A small left side
 //     of an outer join prunes the right side in the same way (bloom_filter.go).
 //   - If a query has a LIMIT and is ordered by the columns of one table, only the first rows of that table are
-//     joined, provided that they produce enough rows (top_n.go).
+//     joined, provided that they produce enough rows. A SKIP LOCKED query that the coordinator filters does the same (top_n.go).
 //   - A locking join locks the rows that it returns, not every row that it reads (lock.go).
 //   - A correlated subquery that reads one table through equalities becomes a join (decorrelate.go). For min and
 //     max, one row per outer row is read if a key provides the order (minmax_join.go).

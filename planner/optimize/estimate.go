@@ -16,6 +16,9 @@ import (
 const (
 	// defaultRelationRows is the assumed row count of a relation about which nothing is known.
 	defaultRelationRows = 1000
+	// defaultArrayRows is the assumed number of elements of an array. If there are many more, a lookup join switches to
+	// a full scan.
+	defaultArrayRows = 100
 	// minTableRows is the minimum assumed row count of a table without statistics. It is high because a cached plan
 	// may still be in use after the table has grown.
 	minTableRows = 10_000
@@ -143,9 +146,7 @@ func (j *joinPlanner) leafRows(l *relationLeaf) float64 {
 func (j *joinPlanner) relationRows(r logical.Relation) float64 {
 	switch r := r.(type) {
 	case *logical.ComputedRows:
-		if v, ok := r.Stage.(*plan.Values); ok {
-			return float64(len(v.Rows))
-		}
+		return computedRows(r.Stage)
 	case *logical.Subquery:
 		return j.queryRows(r.Query)
 	case *logical.SetOperation:
@@ -159,6 +160,24 @@ func (j *joinPlanner) relationRows(r logical.Relation) float64 {
 		if r.With.Query != nil {
 			return j.cteRows(r.With.Query)
 		}
+	}
+	return defaultRelationRows
+}
+
+// computedRows estimates the number of rows of a VALUES list or of functions in FROM.
+func computedRows(s plan.Stage) (rows float64) {
+	switch s := s.(type) {
+	case *plan.Values:
+		return float64(len(s.Rows))
+	case *plan.Series:
+		if s.Kind == plan.Unnest {
+			return defaultArrayRows
+		}
+	case *plan.RowsFrom:
+		for _, series := range s.Series {
+			rows = max(rows, computedRows(series))
+		}
+		return rows
 	}
 	return defaultRelationRows
 }

@@ -127,14 +127,21 @@ func (p *Planner) orderLookup(s *plan.Scan, order []command.SortKey, wanted floa
 	}
 	for i := range a.Table.Indexes {
 		x := &a.Table.Indexes[i]
-		if x.Where != nil || x.Inverted || index.New(a.Table, x) == nil {
+		// A partial index may be unusable for some parameter values, so it never replaces another index.
+		if x.Where != nil && (a.Lookup != nil || s.Program.Filter == nil) || x.Inverted || index.New(a.Table, x) == nil {
 			continue
 		}
 		by, _ := indexAsTable(nil, a.Table, x, nil)
 		l := &plan.IndexLookup{Index: x, Keys: &plan.Access{Table: by, All: true}}
-		if matchIndexOrder(l, a.Table, keys, order); l.Order > 0 {
+		if matchIndexOrder(l, a.Table, keys, order); l.Order == 0 {
+			continue
+		}
+		if x.Where == nil {
 			a.Lookup = l
 			return
+		}
+		if given, ok := predicateImplied(x, conjuncts(s.Program.Filter)); ok {
+			a.Lookup, l.Preconditions = l, given
 		}
 	}
 }

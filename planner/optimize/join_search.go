@@ -101,7 +101,7 @@ func newJoinSearch(j *joinPlanner, g *innerJoin, shortcuts []transitiveEquality)
 		s.edges, s.selectivity, s.redundantWith = append(s.edges, sets(c.relations)), append(s.selectivity, j.joinSelectivity([]condition{c.condition})), append(s.redundantWith, sets(c.via))
 	}
 	for i, item := range g.items {
-		if l, ok := item.(*relationLeaf); ok && len(l.lateralParams) == 0 {
+		if l := lookedUpLeaf(item, g.conds); l != nil && len(l.lateralParams) == 0 {
 			if t, ok := l.rel.(*logical.Table); ok {
 				s.lookUps[i] = j.lookUpPaths(t, l, g.conds, sets)
 				if j.lookUpStaysInGroup(g.all, l, g.conds) {
@@ -113,6 +113,20 @@ func newJoinSearch(j *joinPlanner, g *innerJoin, shortcuts []transitiveEquality)
 		}
 	}
 	return s
+}
+
+// lookedUpLeaf returns the relation whose rows tryLookUpJoins would look up to join the item n, or nil if there is none.
+func lookedUpLeaf(n joinNode, conds []condition) *relationLeaf {
+	switch n := n.(type) {
+	case *relationLeaf:
+		return n
+	case *outerJoin:
+		right := n.right.relations()
+		if n.kind != plan.FullJoin && !slices.ContainsFunc(conds, func(c condition) bool { return c.relations.overlaps(right) }) {
+			return lookedUpLeaf(n.left, conds)
+		}
+	}
+	return nil
 }
 
 // rowsExamined estimates the rows of t that the partitions examine to find the rows of l.

@@ -36,7 +36,7 @@ func (j *joinPlanner) tablesLockedAboveJoin(tree joinNode, q *logical.Select) (t
 			continue
 		}
 		tables = append(tables, l)
-		drops = drops || !j.preservesRows(tree, l) || slices.ContainsFunc(l.conds, func(c condition) bool { return !CanPushDown(c.Expr) })
+		drops = drops || !j.preservesRows(tree, l) || l.filteredOnCoordinator()
 		if l.lockOf().SkipsLocked() {
 			skipping.add(number)
 		}

@@ -144,10 +144,22 @@ func (j *joinPlanner) orderingTable(q *logical.Select) (*relationLeaf, []logical
 		of = l
 	}
 	_, table := of.rel.(*logical.Table)
-	if !table || len(of.lateralParams) > 0 || slices.ContainsFunc(of.conds, func(c condition) bool { return !CanPushDown(c.Expr) }) {
+	if !table || len(of.lateralParams) > 0 || of.filteredOnCoordinator() && !j.isFilteredQueue(of) {
 		return nil, nil
 	}
 	return of, order
+}
+
+// filteredOnCoordinator reports whether a relation has conditions that the partitions cannot evaluate.
+func (l *relationLeaf) filteredOnCoordinator() bool {
+	return slices.ContainsFunc(l.conds, func(c condition) bool { return !CanPushDown(c.Expr) })
+}
+
+// isFilteredQueue reports whether l is the only relation of a SKIP LOCKED query, and the coordinator evaluates some of
+// its conditions. No condition may be volatile, because a speculative plan can evaluate it twice for a row.
+func (j *joinPlanner) isFilteredQueue(l *relationLeaf) bool {
+	return len(j.leaves) == 1 && l.lockOf().SkipsLocked() && l.filteredOnCoordinator() &&
+		!slices.ContainsFunc(l.conds, func(c condition) bool { return expr.VolatilityOf(c.Expr) == expr.Volatile })
 }
 
 // speculativeRowCount returns how many of a table's first rows are likely to produce enough joined rows for the
@@ -165,7 +177,7 @@ func (j *joinPlanner) speculativeRowCount(tree joinNode, of *relationLeaf, q *lo
 	if p.statistics(of.rel.(*logical.Table).Table) == nil { // without statistics, try only if the join seems to preserve the rows
 		worthwhile = perJoined < 2 && rows < all
 	}
-	if !worthwhile {
+	if !worthwhile && !j.isFilteredQueue(of) { // a queue grows and shrinks too fast for its statistics
 		return 0
 	}
 	return rows
@@ -341,9 +353,13 @@ func guaranteesParent(t *catalog.Table, k *catalog.ForeignKey, parent *catalog.T
 	return true
 }
 
-// applyTopN makes a subplan that scans a table return only its first rows.
+// applyTopN makes a subplan that scans a table read only its first rows. A filter on the coordinator is applied afterwards.
 func (p *subplan) applyTopN(first *topNLimit) {
-	scan, ok := p.stage.(*plan.Scan)
+	stage := &p.stage
+	if filter, ok := p.stage.(*plan.Filter); ok {
+		stage = &filter.Input
+	}
+	scan, ok := (*stage).(*plan.Scan)
 	if !ok {
 		return
 	}
@@ -353,5 +369,5 @@ func (p *subplan) applyTopN(first *topNLimit) {
 	}
 	line := &pipelineBuilder{planner: p.planner, q: &logical.Select{Limit: first.limit}, scan: scan, stage: scan}
 	line.sort(order)
-	p.stage = line.stage
+	*stage = line.stage
 }
