@@ -141,3 +141,59 @@ func TestTopNReadIsValidated(t *testing.T) {
 		t.Errorf("%d valid, %d changed", held, changed)
 	}
 }
+
+// A top-N read stops within a run of equal index keys, unless it is tracked or has a further sort key.
+func TestTopNSkipsTies(t *testing.T) {
+	f := newFixture(t, 1).allSlots(1)
+	const rows, limit = 100, 3
+	w := &command.Write{Kind: command.Create, Table: staticTable}
+	for id := range rows {
+		w.Targets = append(w.Targets, command.Target{ID: idOf(staticTable, id), Row: rowOf(id, 7, "a")})
+	}
+	f.write(w)
+	for !f.build(staticTable, indexN) {
+	}
+	for _, c := range []struct {
+		order   []command.SortKey
+		track   bool
+		scanned int
+	}{
+		{[]command.SortKey{{Column: 1}}, false, limit},
+		{[]command.SortKey{{Column: 1}}, true, rows},
+		{[]command.SortKey{{Column: 1}, {Column: 0, Descending: true}}, false, rows},
+	} {
+		read := firstRows{limit: limit}.read(true)
+		read.PushdownExpr = command.EncodePushdownExpr(&command.PushdownExpr{Project: []expr.Expr{columnI, columnN}, OrderBy: c.order})
+		read.View.Track = c.track
+		got := f.read(&read)
+		read.Lookup = nil
+		if want := values(t, f.read(&read).Rows); values(t, got.Rows) != want || int(got.Scanned) != c.scanned {
+			t.Errorf("%+v: %s after scanning %d objects, want %s", c, values(t, got.Rows), got.Scanned, want)
+		}
+	}
+}
+
+// A top-N read uses its index while a committed transaction is still staged, although that transaction has changed the
+// keys of the first entries.
+func TestTopNWithStagedWrites(t *testing.T) {
+	f := newFixture(t, 1).allSlots(1)
+	const rows = 200
+	w := &command.Write{Kind: command.Create, Table: staticTable}
+	for id := range rows {
+		w.Targets = append(w.Targets, command.Target{ID: idOf(staticTable, id), Row: rowOf(id, id, "a")})
+	}
+	f.write(w)
+	for !f.build(staticTable, indexN) {
+	}
+	o := firstRows{limit: 4}
+	all := o.all(f)
+	change := func(id, n int) command.Effect { return puts(id, n, object.Revision(all[id][2].Int())) }
+	f.yes(stages(1, change(0, 900), change(1, 901), change(150, -1), puts(rows, -2, 0)))
+	plain, read := o.read(false), o.read(true)
+	plain.View.Include = []object.TransactionID{tx(1)}
+	read.View = plain.View
+	got := f.read(&read)
+	if want := values(t, f.read(&plain).Rows); values(t, got.Rows) != want || got.Scanned > 10 {
+		t.Errorf("%s after scanning %d objects, want %s", values(t, got.Rows), got.Scanned, want)
+	}
+}

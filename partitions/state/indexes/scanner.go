@@ -217,12 +217,19 @@ func closeAfter(it *storage.Iterator, err error) error {
 	return err
 }
 
+// SortsBy reports whether the index consists of the keys that order the lookup, and includes all the given table
+// columns. Entries with equal keys then tie on those columns, and are stored in primary key order.
+func (f *Scanner) SortsBy(columns []int) bool {
+	keys := f.index().Columns()
+	return len(columns) > 0 && len(keys) == f.lookup.Order && !slices.ContainsFunc(columns, func(c int) bool { return !slices.Contains(keys, c) })
+}
+
 // CollectTopN collects objects in index order until the callback has accepted as many as the limit. It then adds all
-// objects that tie with the last one.
+// objects that tie with the last one, unless skipTies is set and the index keys are not truncated.
 //
 // The first result holds the index spans that were scanned, or is nil if the entire lookup was scanned. The second
 // result is false if the collected objects exceeded the scanner's limits.
-func (f *Scanner) CollectTopN(limit int64, accepts func(object.ID, objects.Record) (bool, error)) (looked []command.Span, whole bool, err error) {
+func (f *Scanner) CollectTopN(limit int64, skipTies bool, accepts func(object.ID, objects.Record) (bool, error)) (looked []command.Span, whole bool, err error) {
 	whole = true
 	if err := f.scanEntries(f.unknownKeySpan(), false, func(e indexEntry, id object.ID) (bool, error) {
 		whole = f.add(e, id)
@@ -249,6 +256,7 @@ func (f *Scanner) CollectTopN(limit int64, accepts func(object.ID, objects.Recor
 		}
 		if limit--; limit == 0 {
 			last = bytes.Clone(keys)
+			return !skipTies || len(e.keys) >= index.MaxBytes, nil
 		}
 		return true, nil
 	}

@@ -96,6 +96,12 @@ type Layer struct {
 // HasNoLayers reports whether the view consists only of stored objects. Some of them may be hidden.
 func (s *LayeredView) HasNoLayers() bool { return len(s.Over) == 0 && len(s.Under) == 0 }
 
+// IsOverridden reports whether an Over layer replaces or deletes the stored object.
+func (s *LayeredView) IsOverridden(id object.ID) (bool, error) {
+	_, known, _, err := s.find(s.Over, id, false)
+	return known, err
+}
+
 // Object looks up an object in the view.
 func (s *LayeredView) Object(id object.ID) (Record, bool, error) {
 	if s.Hidden.Has(id) {

@@ -19,16 +19,22 @@ func (q *Query) applyIndexLookup() error {
 	if q.visibleState.HasNoLayers() && !q.read.View.Track && len(q.overlay) == 0 && len(q.prog.Joins) == 0 {
 		needed = q.prog.Needed
 	}
-	if l.Order == 0 || first == 0 || len(l.Spans) != 1 || !q.visibleState.HasNoLayers() || q.prog.VolatileFilter {
+	if l.Order == 0 || first == 0 || len(l.Spans) != 1 || q.read.View.Track && !q.visibleState.HasNoLayers() || q.prog.VolatileFilter {
 		return indexes.RestrictScan(env, &q.visibleState.LayeredView, q.t, l, q.prog, needed, q.m.Config.WorkMemBytes)
 	}
 	f, err := indexes.NewScanner(env, &q.visibleState.LayeredView, q.t, l, needed, q.m.Config.WorkMemBytes)
 	if f == nil || err != nil {
 		return err
 	}
-	looked, whole, err := f.CollectTopN(first, func(id object.ID, r objects.Record) (bool, error) {
+	// Among equal rows, the sort keeps the lowest primary keys, which a forward scan finds first. A tracked read
+	// needs all ties, because validation covers them.
+	skipTies := !q.read.View.Track && !l.Reverse && f.SortsBy(q.prog.SortColumns)
+	looked, whole, err := f.CollectTopN(first, skipTies, func(id object.ID, r objects.Record) (bool, error) {
 		if !slices.ContainsFunc(q.spans, func(s command.Span) bool { return s.Start <= id && id < s.End }) {
 			return false, nil
+		}
+		if overridden, err := q.visibleState.IsOverridden(id); overridden || err != nil {
+			return false, err // the index entry is outdated, and the scan visits the layer's object anyway
 		}
 		accepted, err := q.accepts(r)
 		if !conflicts.InReadSet(accepted, err) {
