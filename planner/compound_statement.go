@@ -30,18 +30,24 @@ func isCompound(tree ast.Statement) bool {
 
 // runCompound executes a compound statement. If the statement is alone in its transaction, it is retried after a
 // conflict.
-func (r *statementRun) runCompound(ctx context.Context) error {
+func (r *statementRun) runCompound(ctx context.Context, substatements func(context.Context) error) error {
 	s := r.s
+	once := func() error {
+		alone := s.frame.alone
+		s.frame.alone = false
+		defer func() { s.frame.alone = alone }()
+		return substatements(ctx)
+	}
 	if !s.frame.alone || s.tx.txn != nil || s.tx.block == explicitBlock {
 		s.tx.ensure()
 		if err := s.tx.replay.guardSideEffect(); err != nil {
 			return err
 		}
-		return r.runCompoundOnce(ctx)
+		return once()
 	}
 	for tries := 1; ; tries++ {
 		work := s.tx.ensure()
-		err := r.runCompoundOnce(ctx)
+		err := once()
 		if err == nil {
 			err = s.temporary.runOnCommitActions(ctx)
 		}
@@ -56,10 +62,8 @@ func (r *statementRun) runCompound(ctx context.Context) error {
 	}
 }
 
-func (r *statementRun) runCompoundOnce(ctx context.Context) error {
-	alone := r.s.frame.alone
-	r.s.frame.alone = false
-	defer func() { r.s.frame.alone = alone }()
+// runSubstatements executes the substatements of a statement for which isCompound is true.
+func (r *statementRun) runSubstatements(ctx context.Context) error {
 	into := &ast.Insert{Fills: true}
 	tag, filled, owner := "", true, r.s.identity.role()
 	switch st := r.st.tree.(type) {

@@ -122,15 +122,15 @@ func (m *maintenance) analyzeTable(ctx context.Context, t *catalog.Table) error 
 	return nil // the table keeps changing; skip it this time
 }
 
-// reindex executes REINDEX. Index entries are written together with their rows, so there is nothing to rebuild. It
-// only checks that the named object exists and that the current role owns it.
-func (m *maintenance) reindex(r *ast.Reindex) error {
+// checkReindex checks that the object that REINDEX names exists and that the current role owns it. It returns the OID of
+// the table, schema or database.
+func (m *maintenance) checkReindex(r *ast.Reindex) (object.OID, error) {
 	if what := r.Kind; r.Concurrently || what != "INDEX" && what != "TABLE" {
 		if r.Concurrently {
 			what = "CONCURRENTLY"
 		}
 		if err := m.tx.rejectInBlock("REINDEX " + what); err != nil {
-			return err
+			return 0, err
 		}
 	}
 	snap, need := m.names.snapshot(), catalog.RequiredPrivilege{Owner: true}
@@ -138,25 +138,72 @@ func (m *maintenance) reindex(r *ast.Reindex) error {
 	case "SCHEMA":
 		schema := snap.Schema(r.Name.Name)
 		if schema == nil {
-			return pgerror.New(pgerror.InvalidSchemaName, "schema \"%s\" does not exist", r.Name.Name)
+			return 0, pgerror.New(pgerror.InvalidSchemaName, "schema \"%s\" does not exist", r.Name.Name)
 		}
 		need.OID, need.Class = schema.ID, catalog.SchemaClass
 	case "DATABASE", "SYSTEM":
 		if r.Name.Name != m.conn.Database {
-			return pgerror.New(pgerror.FeatureNotSupported, "can only reindex the currently open database")
+			return 0, pgerror.New(pgerror.FeatureNotSupported, "can only reindex the currently open database")
 		}
 		need.OID, need.Class = snap.DatabaseOID(), catalog.DatabaseClass
 	default:
 		table, err := m.reindexTarget(snap, r)
 		if err != nil {
-			return err
+			return 0, err
 		}
 		need.OID, need.Class = table, catalog.TableClass
 	}
 	if denied := m.identity.actor().CheckPrivilege(&need); denied != nil {
-		return denied
+		return 0, denied
 	}
-	return nil
+	return need.OID, nil
+}
+
+// indexesToRebuild returns the substatements of a REINDEX whose object has the given OID. Index entries are written
+// together with their rows, so only an index that calls a user-defined function can be outdated, after that function was
+// replaced.
+func (m *maintenance) indexesToRebuild(r *ast.Reindex, target object.OID) (list []*ast.RebuildIndexes) {
+	snap := m.names.snapshot()
+	for _, t := range snap.TablesByName {
+		schema := snap.SchemaName(t.Schema)
+		inDatabase := r.Kind == "DATABASE" && snap.Schema(schema) != nil && snap.Schema(schema).ID == t.Schema
+		if !inDatabase && t.OID != target && t.Schema != target || catalog.IsOtherTempSchema(schema, m.names.tempSchema) {
+			continue
+		}
+		rebuild := &ast.RebuildIndexes{Table: ast.TableName{Schema: schema, Name: t.Name}}
+		for i := range t.Indexes {
+			x := &t.Indexes[i]
+			calls := slices.ContainsFunc(x.Expressions(), func(e *catalog.StoredExpr) bool { return expr.StoredRoutines(e.Expr) != nil })
+			if calls && (r.Kind != "INDEX" || x.Name == r.Name.Name) {
+				rebuild.Indexes = append(rebuild.Indexes, x.Name)
+			}
+		}
+		if rebuild.Indexes != nil {
+			list = append(list, rebuild)
+		}
+	}
+	return list
+}
+
+// reindex executes REINDEX. It is a compound statement if any index must be rebuilt.
+func (r *statementRun) reindex(ctx context.Context, st *ast.Reindex) error {
+	m := newMaintenance(r.s)
+	target, err := m.checkReindex(st)
+	if err != nil {
+		return err
+	}
+	list := m.indexesToRebuild(st, target)
+	if list == nil {
+		return nil
+	}
+	return r.runCompound(ctx, func(ctx context.Context) error {
+		for _, rebuild := range list {
+			if _, err := r.runSubstatement(ctx, rebuild); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
 }
 
 // reindexTarget returns the table that REINDEX TABLE names, or the table of the index that REINDEX INDEX names.
@@ -194,7 +241,7 @@ func (m *maintenance) cluster(c *ast.Cluster) error {
 		return m.tx.rejectInBlock("CLUSTER")
 	}
 	table := ast.Reindex{Kind: "TABLE", Name: *c.Table}
-	if err := m.reindex(&table); err != nil || c.Index.Name == "" {
+	if _, err := m.checkReindex(&table); err != nil || c.Index.Name == "" {
 		return err
 	}
 	snap := m.names.snapshot()

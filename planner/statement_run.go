@@ -144,7 +144,7 @@ func (r *statementRun) startOnce(ctx context.Context) error {
 		return r.explainPrepared(ctx, x)
 	}
 	if isCompound(r.st.tree) && !r.isSubstatement {
-		return r.runCompound(ctx)
+		return r.runCompound(ctx, r.runSubstatements)
 	}
 	_, explains := r.st.tree.(*ast.Explain)
 	var began time.Time

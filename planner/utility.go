@@ -84,7 +84,7 @@ func (r *statementRun) utility(ctx context.Context, u *plan.Utility) error {
 			err = newMaintenance(s).sampleTables(ctx, st)
 		}
 	case *ast.Reindex:
-		tag, err = "REINDEX", newMaintenance(s).reindex(st)
+		tag, err = "REINDEX", r.reindex(ctx, st)
 	case *ast.Cluster:
 		tag, err = "CLUSTER", newMaintenance(s).cluster(st)
 	case *ast.Backup:

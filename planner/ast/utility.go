@@ -217,6 +217,13 @@ type Reindex struct {
 	Name         TableName // unqualified if it names a schema or database
 }
 
+// RebuildIndexes is the substatement of REINDEX that computes the keys of some indexes of a table again. It has no syntax.
+type RebuildIndexes struct {
+	Pos
+	Table   TableName
+	Indexes []string
+}
+
 // Cluster is PostgreSQL's CLUSTER statement.
 type Cluster struct {
 	Pos
@@ -267,6 +274,7 @@ func (*CloseCursor) statement()    {}
 func (*Discard) statement()        {}
 func (*Vacuum) statement()         {}
 func (*Cluster) statement()        {}
+func (*RebuildIndexes) statement() {}
 func (*Reindex) statement()        {}
 func (*Channel) statement()        {}
 func (*Unsupported) statement()    {}

@@ -51,6 +51,8 @@ func (b *binder) statement(ctx context.Context, stmt ast.Statement) (*plan.Plan,
 		return b.alterTable(ctx, s)
 	case *ast.CreateIndex:
 		return b.createIndex(ctx, s)
+	case *ast.RebuildIndexes:
+		return b.rebuildIndexes(ctx, s)
 	case *ast.DropIndex:
 		return b.dropIndex(ctx, s)
 	case *ast.AlterIndex:

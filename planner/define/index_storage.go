@@ -1,6 +1,7 @@
 package define
 
 import (
+	"context"
 	"slices"
 	"strconv"
 
@@ -9,7 +10,9 @@ import (
 	"github.com/ssmr/ssmr/internal/expr"
 	"github.com/ssmr/ssmr/internal/index"
 	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/planner/ast"
 	"github.com/ssmr/ssmr/planner/bind"
+	"github.com/ssmr/ssmr/planner/plan"
 )
 
 // chooseIndexStorage decides whether a local index is inverted, and which of its expressions are stored in value
@@ -30,14 +33,15 @@ func (d *tableBuilder) chooseIndexStorage(x *catalog.Index) error {
 		releaseValueColumns(x)
 		return nil
 	}
-	if where != nil && (x.WhereColumn != 0 || index.PredicateNeedsColumn(x)) {
+	costly := d.indexCost() > index.MaxNodes // value columns cost the partitions nothing
+	if where != nil && (costly || x.WhereColumn != 0 || index.PredicateNeedsColumn(x)) {
 		if err := d.setValueColumn(x, &x.WhereColumn, where, datum.Bool); err != nil {
 			return err
 		}
 	}
 	for i, value := range keys {
 		k := &x.Keys[i]
-		if value == nil || k.ValueColumn == 0 && !index.KeyNeedsColumn(x, k) {
+		if value == nil || !costly && k.ValueColumn == 0 && !index.KeyNeedsColumn(x, k) {
 			continue
 		}
 		if where != nil { // the key may fail for rows that are not in the index
@@ -50,6 +54,16 @@ func (d *tableBuilder) chooseIndexStorage(x *catalog.Index) error {
 		}
 	}
 	return nil
+}
+
+// indexCost returns the expression nodes that partitions would evaluate for the entries of one row.
+func (d *tableBuilder) indexCost() (nodes int) {
+	for _, x := range d.table.Indexes {
+		if n := localEntries(d.table, x); n != nil {
+			nodes += n.Nodes
+		}
+	}
+	return nodes
 }
 
 // cannotBeStored reports whether an index expression has a type that no column can have, or depends on settings. A cast
@@ -131,6 +145,21 @@ func (a *tableAlterer) refreshIndexStorage(column int) error {
 		}
 	}
 	return nil
+}
+
+// rebuildIndexes binds a substatement of REINDEX, which has already checked the privileges.
+func (b *binder) rebuildIndexes(ctx context.Context, s *ast.RebuildIndexes) (*plan.Plan, error) {
+	base, err := b.Names.LookupAlterable(s.Table)
+	if err != nil {
+		return nil, bind.WithoutPosition(err)
+	}
+	a := newTableAlterer(b, base)
+	for i := range a.table.Indexes {
+		if x := &a.table.Indexes[i]; slices.Contains(s.Indexes, x.Name) && (x.Global() || x.ValueColumns() != nil) {
+			x.Entries, x.Building, a.changed = 0, true, true
+		}
+	}
+	return &plan.Plan{Tag: "REINDEX", Root: a.plan}, a.finish(ctx)
 }
 
 // localEntries is like index.New, but anticipates that the index is built.
