@@ -10,7 +10,7 @@
 //	q, err := textsearch.ParseQuery(budget, "fat <-> cat", nil)
 //	ok, err := textsearch.Match(budget, v, q)
 //
-// An inverted index stores [Vector.Lexemes] and looks up [Query.RequiredTerms].
+// An inverted index stores [Vector.Lexemes], and derives its lookups from [Query.Tree].
 //
 // The behavior follows chapters 8.11 and 12 of the PostgreSQL 15 manual. Errors are *pgerror.Error, or come from the
 // [Budget].

@@ -2,36 +2,12 @@ package textsearch
 
 import (
 	"errors"
-	"slices"
 	"strings"
 	"testing"
 	"unicode/utf8"
 
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
-
-func TestRequiredTerms(t *testing.T) {
-	for text, want := range map[string]string{
-		"": "", "a": "a", "a & long": "long", "a | b:*": "a b", "!a": "none", "a | !b": "none", "!long <-> a": "a",
-		"(a | b) & c": "c", "long:* & abc": "abc", "(a | !b) & (c | d)": "c d",
-	} {
-		q, err := ParseQuery(Unlimited{}, text, nil)
-		if err != nil {
-			t.Fatal(err)
-		}
-		terms, ok := q.RequiredTerms()
-		var got []string
-		for _, term := range terms {
-			got = append(got, term.Lexeme)
-		}
-		if !ok {
-			got = []string{"none"}
-		}
-		if !slices.Equal(got, strings.Fields(want)) {
-			t.Errorf("%q: got %v, want %s", text, got, want)
-		}
-	}
-}
 
 func TestQueryLimits(t *testing.T) {
 	for text, code := range map[string]string{
@@ -90,11 +66,8 @@ func FuzzFormats(f *testing.F) {
 		if textV != v || binaryV != v || binaryQ != q {
 			t.Fatalf("%q became %q and %q; %q became %q", v, textV, binaryV, q, binaryQ)
 		}
-		matches, _ := Match(b, v, q)
-		terms, ok := q.RequiredTerms()
-		present := func(term Term) bool { return slices.ContainsFunc(slices.Collect(v.Lexemes()), term.Matches) }
-		if matches && ok && !slices.ContainsFunc(terms, present) {
-			t.Fatalf("the vector matches without any of %v", terms)
+		if _, err := Match(b, v, q); err != nil {
+			t.Fatal(err)
 		}
 	})
 }

@@ -153,7 +153,8 @@ var unsupportedObjectKinds = [][]string{
 	{"operator", "class"}, {"operator", "family"},
 	{"partition"}, {"policy"}, {"publication"}, {"rule"},
 	{"sequence"}, {"server"}, {"statistics"}, {"subscription"}, {"system"}, {"tablespace"},
-	{"text", "search"}, {"transform"}, {"type"}, {"user", "mapping"},
+	{"text", "search", "configuration"}, {"text", "search", "dictionary"}, {"text", "search", "parser"}, {"text", "search", "template"},
+	{"transform"}, {"type"}, {"user", "mapping"},
 }
 
 // unsupportedObject skips a CREATE, ALTER or DROP of a kind of object that ssmr does not support.

@@ -21,6 +21,8 @@ var owners = map[string][]string{
 	"github.com/minio/minio-go/v7":        {"internal/backup/s3"},
 	"vitess.io/vitess":                    {"planner/dialect/vitess"},
 	"github.com/blevesearch/snowballstem": {"internal/textsearch/analyzer"},
+	"github.com/blevesearch/bleve/v2":     {"internal/textsearch/analyzer"},
+	"github.com/kljensen/snowball":        {"internal/textsearch/analyzer"},
 	"github.com/spf13/viper":              {"configs"},
 	"github.com/spf13/pflag":              {"configs", "server/ssmr-server"},
 	"github.com/spf13/cobra":              {"server/ssmr-server"},
