@@ -43,6 +43,13 @@ func (s referenceSession) wantLookup(sql, want, index string, rows int) {
 	}
 }
 
+// awaitIndexBuilds waits for the partitions, which build the local indexes of a transaction after its commit.
+func (s referenceSession) awaitIndexBuilds() {
+	for s.exec("SELECT count(*) FROM ssmr.jobs WHERE job = 'CREATE INDEX'") != "0" {
+		s.exec("SELECT pg_sleep(0.02)")
+	}
+}
+
 const selectIDs = "SELECT id FROM t WHERE "
 
 func TestInvertedIndexesAreUsed(t *testing.T) {
@@ -63,12 +70,20 @@ func TestInvertedIndexesAreUsed(t *testing.T) {
 		{"name", `name LIKE '%ceea167a%'`, "7"},
 		{"name", `name ILIKE 'NAME 8F14E45F%'`, "7"},
 		{"name", `name % '8f14e45fceea167a5a36dedd4bea2544'`, "7"},
+		{"name", `name ILIKE ANY ('{%CEEA167A%,%nothing%,NULL}')`, "7"},
+		{"name", `name IN ('nothing', 'Name ' || md5('7'))`, "7"},
+		{"name", `name LIKE ANY ('{}')`, ""},
+		{"doc", `(doc ? 'key7') = true`, "7"},
+		{"doc", `(doc ? 'key7') IS TRUE`, "7"},
 		{"doc, tags", `doc ? 'key7' OR tags @> '{t7}'`, "7"},
 	} {
 		s.wantLookup(selectIDs+c[1], c[2], c[0], 1)
 	}
 	s.want("SELECT count(*) FROM t WHERE tags @> '{all}'", "1000")
 	s.want("SELECT count(*) FROM t WHERE tags @> '{}' AND name LIKE '%a%'", "1000")
+
+	s.want("SELECT count(*) FROM t WHERE name LIKE ANY ('{%ceea167a%,%N%}')", "1000")
+	s.want("SELECT count(*) FROM t WHERE (doc ? 'key7') = false", "999")
 
 	s.exec("PREPARE p (jsonb) AS " + selectIDs + "doc @> $1")
 	s.wantLookup(`EXECUTE p ('{"n": 8}')`, "8", "doc", 1)
@@ -108,6 +123,88 @@ func TestTextSearchIndexesAreUsed(t *testing.T) {
 	s.want("SELECT * FROM ssmr.check_table('t')", "")
 }
 
+func TestJoinsUseInvertedIndexes(t *testing.T) {
+	s := startIndexTest(t)
+	s.exec("CREATE INDEX words ON t USING gin (to_tsvector('english', name))")
+	s.exec("CREATE INDEX tags ON t USING gin (tags)")
+	s.exec("UPDATE t SET name = 'jumping foxes' WHERE id = 7")
+	for _, query := range []string{
+		"SELECT id FROM t, websearch_to_tsquery('english', 'fox') q WHERE to_tsvector('english', name) @@ q",
+		"SELECT id FROM plainto_tsquery('fox') q JOIN t ON q @@ to_tsvector('english', name) ORDER BY ts_rank(to_tsvector(name), q) LIMIT 5",
+		"WITH s AS (SELECT to_tsquery('jump:*') q) SELECT id FROM t, s WHERE to_tsvector('english', name) @@ q",
+	} {
+		s.wantLookup(query, "7", "words", 1)
+	}
+	const wanted = "(VALUES (1, '{t7,t8}'::text[]), (2, '{}'), (3, NULL)) v (n, wanted)"
+	s.wantLookup("SELECT n, coalesce(id, 0) FROM "+wanted+" LEFT JOIN t ON tags && wanted ORDER BY 1, 2", "1 7,1 8,2 0,3 0", "tags", 2)
+	s.wantLookup("SELECT n FROM "+wanted+" WHERE NOT EXISTS (SELECT FROM t WHERE tags && wanted) ORDER BY 1", "2,3", "tags", 2)
+	s.wantLookup("SELECT b.id FROM t a JOIN t b ON b.tags @> a.tags WHERE a.id = 9", "9", "tags", 2)
+}
+
+// TestSpellingsOfIndexKeys checks the forms in which frameworks repeat the expression of an index.
+func TestSpellingsOfIndexKeys(t *testing.T) {
+	s := startIndexTest(t)
+	s.exec(`CREATE EXTENSION citext; ALTER TABLE t ADD at timestamp, ADD email citext;
+		UPDATE t SET at = '2024-02-29 12:00', email = 'Ann@Example.org', name = 'Foxes' WHERE id = 7`)
+	for _, index := range []string{
+		"upper ON t USING gin (upper(name) gin_trgm_ops)", "lower ON t (lower(name::text))", "day ON t ((at::date))",
+		"email ON t USING gin (email gin_trgm_ops)", "words ON t USING gin (to_tsvector('english'::regconfig, COALESCE(name, '')))",
+		"n ON t (((doc ->> 'n')::int))", "scaled ON t (((id * 1.0)::text))",
+	} {
+		s.exec("CREATE INDEX " + index)
+	}
+	for condition, index := range map[string]string{
+		"upper(name::text) LIKE upper('%foxe%')": "upper", "lower(name) = 'foxes'": "lower", "date(at) = '2024-02-29'": "day",
+		"email LIKE '%ann@%'": "email", "email::text ILIKE '%example%'": "email",
+		"to_tsvector('english', coalesce(name, '')::text) @@ to_tsquery('english', ''' ' || 'fox' || ' ''')": "words",
+	} {
+		s.wantLookup(selectIDs+condition, "7", index, 1)
+	}
+	s.want(selectIDs+"email = 'ANN@EXAMPLE.ORG'", "7")
+
+	// Drivers send the constants of an expression as parameters.
+	s.exec("PREPARE words (regconfig, text, text) AS " + selectIDs + "to_tsvector($1, coalesce(name, $2)) @@ plainto_tsquery($1, $3)")
+	s.wantLookup("EXECUTE words ('english', '', 'fox')", "7", "words", 1)
+	s.want("EXECUTE words ('simple', '', 'foxes')", "7")
+	s.exec("PREPARE field (text, int) AS " + selectIDs + "(doc ->> $1)::int = $2")
+	s.wantLookup("EXECUTE field ('n', 7)", "7", "n", 1)
+	s.want("EXECUTE field ('key8', 0)", "8")
+	s.want("EXECUTE field (NULL, 7)", "")
+	s.exec("PREPARE scaled (numeric, text) AS " + selectIDs + "(id * $1)::text = $2")
+	s.wantLookup("EXECUTE scaled (1.0, '7.0')", "7", "scaled", 1)
+	s.want("EXECUTE scaled (1.00, '7.00')", "7")
+}
+
+func TestManyExpressionIndexes(t *testing.T) {
+	s := startIndexTest(t)
+	s.exec("DELETE FROM t WHERE id > 100")
+	for i := range 12 { // more than the partitions may compute themselves
+		s.exec(fmt.Sprintf("CREATE INDEX key%d ON t ((doc ->> 'key%[1]d'))", i))
+	}
+	s.wantLookup(selectIDs+"doc ->> 'key11' = '0'", "11", "key11", 1)
+}
+
+func TestReindexAfterReplacingFunction(t *testing.T) {
+	s := startIndexTest(t)
+	define := func(result string) {
+		s.exec("CREATE OR REPLACE FUNCTION f(n int) RETURNS int IMMUTABLE LANGUAGE plpgsql AS 'BEGIN RETURN " + result + "; END'")
+	}
+	define("n")
+	s.exec("DELETE FROM t WHERE id > 100; CREATE INDEX local ON t (f(id)); CREATE UNIQUE INDEX global ON t (f(-id))")
+	for i, statement := range []string{"TABLE t", "TABLE CONCURRENTLY t", "SCHEMA public"} {
+		define("n + " + strconv.Itoa(i+1))
+		s.exec("REINDEX " + statement)
+		s.awaitIndexBuilds()
+		s.wantLookup(selectIDs+"f(id) = 50", strconv.Itoa(49-i), "local", 1)
+		s.want(selectIDs+"f(-id) = -50", strconv.Itoa(51+i))
+	}
+	define("0")
+	s.want("REINDEX INDEX global", "23505")
+	define("n + 3")
+	s.want(selectIDs+"f(-id) = -50", "53")
+	s.want("SELECT * FROM ssmr.check_table('t')", "")
+}
+
 func TestInvertedIndexInTransactions(t *testing.T) {
 	s := startIndexTest(t)
 	other := s.another()
@@ -137,9 +234,7 @@ func TestExpressionIndexesAreUsed(t *testing.T) {
 	s.exec("CREATE INDEX partial ON t ((1000 / (id - 1) || name)) WHERE name LIKE '%8f14%'")
 	s.exec("CREATE INDEX upper ON t USING gin (upper(name) gin_trgm_ops)")
 	s.exec("BEGIN; INSERT INTO t (id, name) VALUES (2000, 'own'); CREATE INDEX hashed ON t (md5(name)); COMMIT")
-	for s.exec("SELECT count(*) FROM ssmr.jobs WHERE job = 'CREATE INDEX'") != "0" {
-		s.exec("SELECT pg_sleep(0.02)")
-	}
+	s.awaitIndexBuilds()
 	s.wantLookup(selectIDs+"(doc ->> 'n')::int = 7", "7", "n", 1)
 	s.wantLookup(selectIDs+"(doc ->> 'n')::int > 990 ORDER BY (doc ->> 'n')::int DESC LIMIT 1", "1000", "n", 4)
 	s.wantLookup(selectIDs+"doc -> 'n' = '7.0'", "7", "field", 1)

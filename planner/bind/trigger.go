@@ -67,7 +67,7 @@ func checkTriggerColumn(t *catalog.Table, g *catalog.Trigger, slot int) *pgerror
 		return invalid("DELETE trigger's WHEN condition cannot reference NEW values")
 	case !isNew || g.Timing != catalog.BeforeTrigger:
 	case column == catalog.WholeRow:
-		if slices.ContainsFunc(t.Columns, func(c catalog.Column) bool { return c.Generated != nil }) {
+		if slices.ContainsFunc(t.Columns, func(c catalog.Column) bool { return c.Generated != nil && !c.IndexValue }) {
 			return invalid(generated).WithDetail("A whole-row reference is used and the table contains generated columns.")
 		}
 	case t.Columns[column].Generated != nil:

@@ -154,10 +154,8 @@ func (d *tableBuilder) likeIndexes(l *ast.LikeTable, from *catalog.Table, to map
 				if k.Value, err = remapCondition(k.Value, to); err != nil {
 					return err
 				}
-				if x, err := expr.Decode(k.Value.Expr); err == nil {
-					if call, ok := x.(*expr.Call); ok && call.Op == "" {
-						name = call.Fn.Name
-					}
+				if stmt, err := d.binder.Config.Parse(d.binder.Context, "SELECT ("+k.Value.Text+"\n)"); err == nil {
+					name = exprKeyName(stmt.(*ast.Select).Items[0].Expr)
 				}
 			}
 			copied.Keys, names = append(copied.Keys, k), append(names, name)

@@ -1,6 +1,7 @@
 package optimize
 
 import (
+	"cmp"
 	"iter"
 	"slices"
 
@@ -33,31 +34,52 @@ func (p *Planner) findLookup(a *plan.Access, terms []expr.Expr) (best *plan.Inde
 }
 
 // indexLookup returns the best lookup through a single index, or nil if none finds fewer than bestRows rows.
+//
+// An index key may match only for certain parameter values, and the whole table is scanned for others. If the current
+// values are unknown, such an index is therefore the last resort.
 func (p *Planner) indexLookup(t *catalog.Table, terms []expr.Expr, rows, bestRows float64) (best *plan.IndexLookup) {
+	var lastResort *plan.IndexLookup
 	for i := range t.Indexes {
 		x := &t.Indexes[i]
 		if p.checkCancelled() != nil || index.New(t, x) == nil {
 			continue
 		}
-		given, ok := predicateImplied(x, terms)
-		if !ok {
-			continue
+		l, assumed := p.lookupIn(t, x, terms), false
+		if l == nil {
+			l = p.lookupForParams(t, x, terms)
+			assumed = p.Peek == nil
 		}
-		if x.Inverted {
-			by, _ := indexAsTable(nil, t, x, nil)
-			l := &plan.IndexLookup{Index: x, Keys: &plan.Access{Table: by, All: true}, Terms: p.termConditions(x, terms), Preconditions: given}
-			if found := l.EstimateRows(rows); l.Terms != nil && found < bestRows {
-				best, bestRows = l, found
-			}
-			continue
-		}
-		by, over := indexAsTable(p.Folder.Interrupt, t, x, terms)
-		keys, _ := p.findKeys(by, over, true)
-		if found := keys.EstimateRows(rows); !keys.All && found < bestRows {
-			best, bestRows = &plan.IndexLookup{Index: x, Keys: keys, Preconditions: given}, found
+		switch {
+		case l == nil || l.EstimateRows(rows) >= bestRows:
+		case assumed:
+			lastResort = cmp.Or(lastResort, l)
+		default:
+			best, bestRows = l, l.EstimateRows(rows)
 		}
 	}
-	return best
+	return cmp.Or(best, lastResort)
+}
+
+// lookupIn returns the lookup in the local index x, or nil if x serves none of the terms.
+func (p *Planner) lookupIn(t *catalog.Table, x *catalog.Index, terms []expr.Expr) *plan.IndexLookup {
+	given, ok := predicateImplied(x, terms)
+	if !ok {
+		return nil
+	}
+	l := &plan.IndexLookup{Index: x, Preconditions: given}
+	if x.Inverted {
+		if l.Terms = p.termConditions(x, terms); l.Terms == nil {
+			return nil
+		}
+		by, _ := indexAsTable(nil, t, x, nil)
+		l.Keys = &plan.Access{Table: by, All: true}
+		return l
+	}
+	by, over := indexAsTable(p.Folder.Interrupt, t, x, terms)
+	if l.Keys, _ = p.findKeys(by, over, true); l.Keys.All {
+		return nil
+	}
+	return l
 }
 
 // maxOrBranches limits both the lookups that replace one OR and the number of ORs tried per condition. Each OR is
@@ -210,9 +232,9 @@ func indexAsTable(stop expr.Interrupter, t *catalog.Table, x *catalog.Index, ter
 		if err != nil {
 			continue
 		}
-		value, terms = stripColumnNames(nil, value), slices.Clone(terms)
+		value, terms = canonical(nil, value), slices.Clone(terms)
 		for i, term := range terms {
-			if terms[i], err = expr.RewriteInterruptible(stop, stripColumnNames(stop, term), func(e expr.Expr) (expr.Expr, error) {
+			if terms[i], err = expr.RewriteInterruptible(stop, canonical(stop, term), func(e expr.Expr) (expr.Expr, error) {
 				if expr.Equal(e, value) {
 					return expr.NewColumn(column, k.Type, ""), nil
 				}
@@ -226,14 +248,6 @@ func indexAsTable(stop expr.Interrupter, t *catalog.Table, x *catalog.Index, ter
 	return &by, terms
 }
 
-// equalIgnoringNames reports whether two expressions over a table are equal apart from column names.
-func equalIgnoringNames(a, b expr.Expr) bool {
-	if a.Type().OID != b.Type().OID || expr.Size(a) != expr.Size(b) {
-		return false
-	}
-	return expr.Equal(stripColumnNames(nil, a), stripColumnNames(nil, b))
-}
-
 // decodeIndexExpr returns a key or the predicate of an index in the form that it has in a query.
 func decodeIndexExpr(e *catalog.StoredExpr) (expr.Expr, error) {
 	x, err := expr.Decode(e.Expr)
@@ -241,19 +255,6 @@ func decodeIndexExpr(e *catalog.StoredExpr) (expr.Expr, error) {
 		return nil, err
 	}
 	return expr.WithoutCollateClauses(x)
-}
-
-func stripColumnNames(stop expr.Interrupter, e expr.Expr) expr.Expr {
-	out, err := expr.RewriteInterruptible(stop, e, func(e expr.Expr) (expr.Expr, error) {
-		if c, ok := e.(*expr.Column); ok {
-			return expr.NewColumn(c.Index, c.Typ, ""), nil
-		}
-		return e, nil
-	})
-	if err != nil {
-		return e
-	}
-	return out
 }
 
 // predicateImplied reports whether terms imply the predicate of index x, so that the index contains every matching
@@ -286,7 +287,7 @@ func predicateImplied(x *catalog.Index, terms []expr.Expr) (given []expr.Expr, o
 // then lists the conditions that the parameters must satisfy. It recognizes comparisons that differ only in a value,
 // tests of boolean columns, and IS NOT NULL on a compared column.
 func implies(term, c expr.Expr) (given []expr.Expr, ok bool) {
-	if equalIgnoringNames(term, c) {
+	if equivalent(term, c) {
 		return nil, true
 	}
 	switch c := c.(type) {
@@ -305,7 +306,7 @@ func implies(term, c expr.Expr) (given []expr.Expr, ok bool) {
 		return []expr.Expr{not}, err == nil
 	case *expr.Call:
 		call, same := term.(*expr.Call)
-		if !same || c.Op == "" || len(c.Args) != 2 || call.Fn.ID != c.Fn.ID || !equalIgnoringNames(call.Args[0], c.Args[0]) ||
+		if !same || c.Op == "" || len(c.Args) != 2 || call.Fn.ID != c.Fn.ID || !equivalent(call.Args[0], c.Args[0]) ||
 			!isRuntimeConstant(call.Args[1]) || !isRuntimeConstant(c.Args[1]) {
 			return nil, false
 		}
@@ -318,7 +319,7 @@ func implies(term, c expr.Expr) (given []expr.Expr, ok bool) {
 // comparedWith returns the constant that term equates with e, or nil if there is none.
 func comparedWith(term, e expr.Expr) expr.Expr {
 	call, ok := term.(*expr.Call)
-	if !ok || call.Op != "=" || len(call.Args) != 2 || !equalIgnoringNames(call.Args[0], e) || !isRuntimeConstant(call.Args[1]) {
+	if !ok || call.Op != "=" || len(call.Args) != 2 || !equivalent(call.Args[0], e) || !isRuntimeConstant(call.Args[1]) {
 		return nil
 	}
 	return call.Args[1]
@@ -343,7 +344,7 @@ func IsArbiterIndex(x *catalog.Index, columns []int, values []expr.Expr, where e
 		}
 		exists := false
 		for j, v := range values {
-			if equalIgnoringNames(v, value) {
+			if equivalent(v, value) {
 				found[j], exists = true, true
 			}
 		}

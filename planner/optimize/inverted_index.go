@@ -1,10 +1,14 @@
 package optimize
 
 import (
+	"slices"
+
 	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/expr"
 	"github.com/ssmr/ssmr/internal/index"
 	"github.com/ssmr/ssmr/internal/index/terms"
+	"github.com/ssmr/ssmr/planner/logical"
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
@@ -15,21 +19,22 @@ const maxTermConditions = 16
 func (p *Planner) termConditions(x *catalog.Index, conds []expr.Expr) (list []plan.TermCondition) {
 	for i := range x.Keys {
 		k := &x.Keys[i]
-		isKey, class := keyMatcher(k), index.ClassOf(x, k)
+		class := index.ClassOf(x, k)
+		isKey := keyMatcher(k, class)
 		for _, cond := range conds {
 			if len(list) == maxTermConditions || p.checkCancelled() != nil {
 				return list
 			}
-			call, ok := cond.(*expr.Call)
-			if !ok || len(call.Args) != 2 {
-				continue
-			}
-			for side, arg := range call.Args {
-				c := plan.TermCondition{Key: i, Class: class, Operator: class.Operator(call.Fn.Name, side == 1), Operand: call.Args[1-side], Source: cond}
-				if call.Op == "=" && class.ServesEquality(k.Type, c.Operand.Type()) {
+			for _, b := range binaryForms(cond) {
+				c := plan.TermCondition{Key: i, Class: class, Operator: class.Operator(b.function, b.commuted), Operand: b.operand, Any: b.any, Source: cond}
+				operandType := c.Operand.Type()
+				if c.Any {
+					operandType, _ = operandType.Elem()
+				}
+				if b.equality && class.ServesEquality(k.Type, operandType) {
 					c.Operator = terms.Equal
 				}
-				if c.Operator != 0 && isRuntimeConstant(c.Operand) && isKey(arg) && mayNarrow(&c) {
+				if c.Operator != 0 && isRuntimeConstant(c.Operand) && isKey(b.key) && mayNarrow(&c) {
 					list = append(list, c)
 				}
 			}
@@ -38,23 +43,71 @@ func (p *Planner) termConditions(x *catalog.Index, conds []expr.Expr) (list []pl
 	return list
 }
 
+// binaryForm is a condition, read as an operator between a possible index key and an operand.
+type binaryForm struct {
+	key, operand expr.Expr
+	function     string // implements the operator
+	equality     bool
+	commuted     bool // key is the function's second argument
+	any          bool // operand is an array, and the operator must hold for one of its elements
+}
+
+// binaryForms returns the ways to read a condition as a binaryForm.
+func binaryForms(cond expr.Expr) []binaryForm {
+	switch c := cond.(type) {
+	case *expr.BoolTest:
+		if c.Truth == expr.IsTrue && !c.Not {
+			return binaryForms(c.Arg)
+		}
+	case *expr.AnyAll:
+		if !c.All {
+			return []binaryForm{{key: c.Left, operand: c.Array, function: c.Fn.Name, equality: c.Op == "=", any: true}}
+		}
+	case *expr.In:
+		if c.Not || c.Left.Type().IsArray() || len(c.List) > plan.MaxAnyOperands {
+			break
+		}
+		if list, err := expr.NewArray(nil, c.List...); err == nil {
+			return []binaryForm{{key: c.Left, operand: list, equality: true, any: true}}
+		}
+	case *expr.Call:
+		if len(c.Args) != 2 {
+			break
+		}
+		if c.Op == "=" && c.Args[1].Type().Is(datum.Bool) && alwaysTrue(c.Args[1]) && c.Args[0].Type().Is(datum.Bool) {
+			if inner := binaryForms(c.Args[0]); inner != nil {
+				return inner
+			}
+		}
+		return []binaryForm{
+			{key: c.Args[0], operand: c.Args[1], function: c.Fn.Name, equality: c.Op == "="},
+			{key: c.Args[1], operand: c.Args[0], function: c.Fn.Name, equality: c.Op == "=", commuted: true},
+		}
+	}
+	return nil
+}
+
 // keyMatcher returns a function that reports whether an expression is the index key k, apart from casts that keep
-// its values.
-func keyMatcher(k *catalog.IndexKey) func(expr.Expr) bool {
+// its terms.
+func keyMatcher(k *catalog.IndexKey, class terms.Class) func(expr.Expr) bool {
 	var value expr.Expr
 	if k.Column < 0 {
 		value, _ = decodeIndexExpr(k.Value) // nil matches nothing
 	}
 	return func(e expr.Expr) bool {
 		for {
-			if c, ok := e.(*expr.Column); ok {
-				return c.Index == k.Column
-			}
-			if value != nil && equalIgnoringNames(e, value) {
+			if c, ok := e.(*expr.Column); ok && c.Index == k.Column || value != nil && equivalent(e, value) {
 				return true
 			}
 			cast, ok := e.(*expr.Cast)
-			if !ok || !keepsOrder(cast.Arg.Type(), cast.Typ) {
+			if !ok {
+				return false
+			}
+			from := cast.Arg.Type()
+			if class == terms.Trigram && from.IsCIText() {
+				from = datum.Text
+			}
+			if !keepsOrder(from, cast.Typ) {
 				return false
 			}
 			e = cast.Arg
@@ -65,5 +118,85 @@ func keyMatcher(k *catalog.IndexKey) func(expr.Expr) bool {
 // mayNarrow is false if the operand is a constant without terms, such as the pattern '%a%'.
 func mayNarrow(c *plan.TermCondition) bool {
 	operand, constant := c.Operand.(*expr.Const)
-	return !constant || len(terms.Clauses(c.Key, c.Class, c.Operator, operand.Value)) > 0
+	return !constant || c.Alternatives(operand.Value) != nil
+}
+
+// termLookUpCost is the cost of one lookup in an inverted index, in scanned rows. Each needs its own round trip.
+const termLookUpCost = 8 * indexLookUpCost
+
+// termJoinKey is a join condition that an inverted index of one relation serves, given a value from other relations.
+type termJoinKey struct {
+	value condition
+	param *expr.Param
+	cond  condition // has param in place of value
+}
+
+// termJoinKey returns the form of the join condition c that an inverted index of l serves, or nil if there is none.
+func (j *joinPlanner) termJoinKey(l *relationLeaf, c condition) *termJoinKey {
+	t, ok := l.rel.(*logical.Table)
+	if !ok || t.Lock != nil || !c.relations.overlaps(l.self) || !slices.ContainsFunc(t.Table.Indexes, func(x catalog.Index) bool { return x.Inverted }) ||
+		expr.VolatilityOf(c.Expr) == expr.Volatile || expr.HasSubquery(c.Expr) {
+		return nil
+	}
+	for _, b := range binaryForms(c.Expr) {
+		value := j.condition(b.operand)
+		if value.relations.empty() || value.relations.overlaps(l.self) || !j.condition(b.key).relations.subsetOf(l.self) {
+			continue
+		}
+		param := j.planner.NewOuterParam(b.operand.Type())
+		cond, err := expr.Rewrite(c.Expr, func(e expr.Expr) (expr.Expr, error) {
+			if e == b.operand {
+				return param, nil
+			}
+			return e, nil
+		})
+		if err != nil {
+			return nil
+		}
+		if key := (&termJoinKey{value, param, j.condition(cond)}); key.cond.relations.subsetOf(l.self) && j.servedByTerms(t, key.cond, l.conds) {
+			return key
+		}
+	}
+	return nil
+}
+
+// servedByTerms reports whether an inverted index of t serves c. The other conditions may imply the index's predicate.
+func (j *joinPlanner) servedByTerms(t *logical.Table, c condition, others []condition) bool {
+	var conds []expr.Expr
+	for _, c := range append([]condition{c}, others...) {
+		own, err := expr.MapColumnsInterruptible(j.planner.Folder.Interrupt, c.Expr, func(id logical.ColumnID) int { return id - t.Base })
+		if err != nil {
+			return false
+		}
+		conds = append(conds, own)
+	}
+	for i := range t.Table.Indexes {
+		if x := &t.Table.Indexes[i]; x.Inverted && index.New(t.Table, x) != nil && j.planner.termConditions(x, conds[:1]) != nil {
+			if _, implied := predicateImplied(x, conds); implied {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// termJoin plans a join that searches an inverted index of l once for each left row, as in
+// "FROM article, to_tsquery(...) query WHERE words @@ query". It returns nil if a full scan is likely to be cheaper.
+func (j *joinPlanner) termJoin(kind plan.JoinKind, left *subplan, l *relationLeaf, on []condition) (*subplan, error) {
+	for i, c := range on {
+		key := j.termJoinKey(l, c)
+		if key == nil || !key.value.relations.subsetOf(left.relations) ||
+			!j.planner.preferLookUps(left.rows*termLookUpCost, j.planner.fullScanCost(l.rel.(*logical.Table))) {
+			continue
+		}
+		searched := *l
+		searched.topN, searched.lateralParams = nil, []lateralParam{{key.param, key.value}}
+		right, err := j.planLeaf(&searched, []condition{key.cond})
+		if err != nil {
+			return nil, err
+		}
+		right.filterable = nil
+		return j.joinSubplans(kind, left, right, append(on[:i:i], on[i+1:]...))
+	}
+	return nil, nil
 }

@@ -57,6 +57,9 @@ func (j *joinPlanner) tryLookUpJoins(kind plan.JoinKind, left *subplan, n joinNo
 			found, err = j.indexJoin(kind, left, n, on)
 		}
 		if found == nil && err == nil {
+			found, err = j.termJoin(kind, left, n, on)
+		}
+		if found == nil && err == nil {
 			found, err = j.minMaxJoin(kind, left, n, on)
 		}
 		if found == nil && err == nil {

@@ -218,6 +218,11 @@ func (j *joinPlanner) lookUpPaths(t *logical.Table, l *relationLeaf, conds []con
 		}
 		add(indexLookUpCost, indexLookUpCost, columns...)
 	}
+	for _, c := range conds {
+		if key := j.termJoinKey(l, c); key != nil && sets(key.value.relations) != 0 {
+			out = append(out, lookUpPath{sets(key.value.relations), termLookUpCost, rows})
+		}
+	}
 	return out
 }
 

@@ -21,8 +21,8 @@ type IndexLookup struct {
 	Keys *Access
 	// Terms, if not nil, selects the entries of an inverted index. Keys then selects all entries.
 	Terms []TermCondition
-	// Preconditions are conditions on the parameters. If one is not true, the partial index may lack matching rows
-	// and is not used.
+	// Preconditions are conditions on the parameters. If one is not true, the index is not used, because it is partial
+	// and may lack matching rows, or because its key is not the expression that the query searches.
 	Preconditions []expr.Expr
 	// Order and Reverse are as in command.IndexLookup.
 	Order   int

@@ -4,6 +4,7 @@ import (
 	"strings"
 
 	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/expr"
 	"github.com/ssmr/ssmr/internal/index/terms"
 )
@@ -14,7 +15,37 @@ type TermCondition struct {
 	Class    terms.Class
 	Operator terms.Operator
 	Operand  expr.Expr // has one value throughout an execution
+	Any      bool      // Operand is an array, and the operator must hold for one of its elements
 	Source   expr.Expr // the whole condition, for EXPLAIN
+}
+
+const (
+	// MaxAnyOperands limits the elements that a TermCondition with Any looks up.
+	MaxAnyOperands = 256
+	// maxLookupTerms limits the terms that a lookup sends to each partition.
+	maxLookupTerms = 16 << 10
+)
+
+// Alternatives returns lists of clauses, given the value of c.Operand. A row that satisfies c satisfies all clauses of at
+// least one list. The result is nil if the index cannot narrow the search.
+func (c *TermCondition) Alternatives(operand datum.Datum) (list [][]command.TermClause) {
+	operands := []datum.Datum{operand}
+	if c.Any && !operand.IsNull() {
+		if operands = operand.Array().Elems; len(operands) == 0 {
+			operands = []datum.Datum{datum.Null} // also matches nothing
+		}
+	}
+	if len(operands) > MaxAnyOperands {
+		return nil
+	}
+	for _, v := range operands {
+		clauses := terms.Clauses(c.Key, c.Class, c.Operator, v)
+		if len(clauses) == 0 {
+			return nil
+		}
+		list = append(list, clauses)
+	}
+	return list
 }
 
 // estimateTermRows implements EstimateRows for Terms. Equality with a scalar counts as it does for a btree index.
@@ -29,21 +60,37 @@ func (l *IndexLookup) estimateTermRows(rows float64) float64 {
 	return rows
 }
 
-// resolveTerms implements Resolve for Terms.
+// resolveTerms implements Resolve for Terms. Of the conditions that have several alternatives, it uses only the first.
 func (l *IndexLookup) resolveTerms(env *expr.Env) *command.IndexLookup {
-	found := command.TermLookup{Index: l.Index.OID}
+	var common []command.TermClause
+	alternatives := [][]command.TermClause{nil}
 	for i := range l.Terms {
-		c := &l.Terms[i]
-		operand, err := c.Operand.Eval(env)
+		operand, err := l.Terms[i].Operand.Eval(env)
 		if err != nil {
 			return nil
 		}
-		found.Clauses = append(found.Clauses, terms.Clauses(c.Key, c.Class, c.Operator, operand)...)
+		if list := l.Terms[i].Alternatives(operand); len(list) == 1 {
+			common = append(common, list[0]...)
+		} else if len(list) > 1 && len(alternatives) == 1 {
+			alternatives = list
+		}
 	}
-	if len(found.Clauses) == 0 {
+	if len(common) == 0 && len(alternatives) == 1 {
 		return nil
 	}
-	return &command.IndexLookup{Index: found.Index, Terms: []command.TermLookup{found}}
+	found := &command.IndexLookup{Index: l.Index.OID}
+	size := 0
+	for _, clauses := range alternatives {
+		clauses = append(clauses, common...)
+		for _, c := range clauses {
+			size += len(c.Terms)
+		}
+		if size > maxLookupTerms {
+			return nil
+		}
+		found.Terms = append(found.Terms, command.TermLookup{Index: l.Index.OID, Clauses: clauses})
+	}
+	return found
 }
 
 // condition formats the conditions of a lookup in one index.

@@ -21,7 +21,7 @@ const (
 func ClassOf(method, operators string, t datum.Type) Class {
 	switch {
 	case operators == "gin_trgm_ops" || operators == "gist_trgm_ops":
-		if isText(t) || t.Is(datum.Char) {
+		if isText(t) || t.Is(datum.Char) || t.IsCIText() {
 			return Trigram
 		}
 		return None
@@ -115,5 +115,8 @@ func (c Class) Operator(function string, commuted bool) Operator {
 
 // ServesEquality reports whether the class serves Equal between a key and an operand of the given types.
 func (c Class) ServesEquality(key, operand datum.Type) bool {
-	return c != None && c != TextSearch && (key.Is(operand) || key.IsInteger() && operand.IsInteger() || isText(key) && isText(operand))
+	if c == None || c == TextSearch || c == Trigram && key.IsCIText() {
+		return false
+	}
+	return key.Is(operand) || key.IsInteger() && operand.IsInteger() || isText(key) && isText(operand)
 }

@@ -64,7 +64,7 @@ func (s *Set) Add(key int, c Class, v datum.Datum) bool {
 	case JSONB, JSONBPaths:
 		return v.Kind() == datum.KindJSONB && jsonTerms(v.Text(), c == JSONB, add)
 	case Trigram:
-		return v.Kind() == datum.KindText && trigramTerms(v.Text(), add)
+		return (v.Kind() == datum.KindText || v.Kind() == datum.KindCIText) && trigramTerms(v.Text(), add)
 	case TextSearch:
 		return v.Kind() == datum.KindBytes && lexemeTerms(textsearch.Vector(v.ByteString()), add)
 	}

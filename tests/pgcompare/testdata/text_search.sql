@@ -32,6 +32,11 @@ select to_tsvector('english', '{"b": "fat cats", "a": ["the", "rats of", 1, true
 select jsonb_to_tsvector('english', '{"cats": 1.50, "dogs": [true, null, "rats"]}', '["key", "numeric"]'), json_to_tsvector('english', '{"cats" : 1e3, "dogs": [false, "rats"]}', '"all"');
 select jsonb_to_tsvector('english', '{}', '"keys"');
 select jsonb_to_tsvector('english', '{}', '{}');
+select json_to_tsvector('english', '{"a": 1}', '[1, "all"]');
+select json_to_tsvector('english', '{"a": 1}', '["keys", "all"]');
+select json_to_tsvector('english', '{"a": 1}', 'null');
+select json_to_tsvector('english', '{"a": 1}', '[]'), json_to_tsvector('english', '"caf\u00e9s \\"', '"string"');
+select json_to_tsvector('english', '["\u0000"]', '"all"');
 select ts_headline('english', '{"cat": ["fat \"cats\"", 1], "b": ""}'::json, 'cat'::tsquery), ts_headline('english', '{"cat": ["fat cats", 1]}'::jsonb, 'cat'::tsquery);
 select ts_lexize('english_stem', 'Stars'), ts_lexize('english_stem', 'a'), ts_lexize('simple', 'A');
 select * from ts_debug('english', 'a well-known <b>cat</b> 42');
