@@ -23,15 +23,20 @@ type Definition struct {
 	Collation *Collation `json:"collation,omitempty"`
 }
 
-// Dependencies returns the OIDs of the tables and definitions that a routine or an operator depends on.
-func (d *Definition) Dependencies() []object.OID {
+// Dependencies returns the OIDs of the tables and definitions that a routine or an operator depends on, or of the
+// functions that a domain calls.
+func (d *Definition) Dependencies() (list []object.OID) {
 	switch {
 	case d.Routine != nil:
 		return d.Routine.Dependencies
 	case d.Operator != nil:
 		return d.Operator.Dependencies
+	case d.Domain != nil:
+		for _, call := range d.Domain.Routines() {
+			list = append(list, object.OID(call.OID))
+		}
 	}
-	return nil
+	return list
 }
 
 // ColumnRef identifies a table column by its index in Table.Columns plus one. The zero value refers to no column.

@@ -31,6 +31,15 @@ func CheckRoutines(checks []CheckConstraint) (calls []*expr.RoutineCall) {
 	return calls
 }
 
+// Routines returns the calls of user-defined functions in the domain's own constraints and default.
+func (d *Domain) Routines() []*expr.RoutineCall {
+	calls := CheckRoutines(d.Checks)
+	if d.Default != nil {
+		calls = append(calls, expr.StoredRoutines(d.Default.Expr)...)
+	}
+	return calls
+}
+
 // IndexRoutines returns the calls of user-defined functions in the keys and predicates of the table's indexes.
 func (t *Table) IndexRoutines() (calls []*expr.RoutineCall) {
 	for i := range t.Indexes {

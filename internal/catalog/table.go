@@ -1,6 +1,7 @@
 package catalog
 
 import (
+	"cmp"
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/object"
 )
@@ -133,8 +134,10 @@ func (t *Table) Dependencies() (list []object.OID) {
 	}
 	if t.View != nil {
 		for _, use := range t.View.Uses {
-			if use.Routine != 0 {
-				list = append(list, use.Routine)
+			if id := cmp.Or(use.Routine, use.Collation); id != 0 {
+				list = append(list, id)
+			} else if row := (datum.Type{OID: uint32(use.Type)}); row.IsComposite() {
+				list = append(list, UserTypeOID(row))
 			}
 		}
 	}

@@ -58,10 +58,10 @@ func (r *restoreRun) readRows(ctx context.Context, t *restoredTable, stored *cat
 	decoder, file, count := newRowDecoder(stored, r.numbers.oids), rowsFile(of), 0
 	return readRecords(ctx, r.reader, file, r.img.Rows[of], r.session.Settings.Memory, func(p object.PartitionID, payload []byte) (err error) {
 		row, ok := decoder.decode(payload)
-		to := p // the location of an index entry follows from its key, or from its placement group
-		if count++; ok && !stored.IndexEntries {
+		to := p
+		if count++; ok && (!stored.IndexEntries || !stored.Placement.Static) { // the loader hashes other entries
 			region := t.RegionOf("")
-			if c := t.RegionColumn(); c >= 0 && row[c].Kind() == datum.KindText {
+			if c := stored.RegionColumn(); c >= 0 && row[c].Kind() == datum.KindText {
 				region = row[c].Text()
 			}
 			if to, err = t.destination(region, p); err != nil {

@@ -53,7 +53,7 @@ func (b *ExprBinder) mayInline(d *catalog.Definition, call *expr.RoutineCall) bo
 		return false
 	case in.calls >= maxInlinedCalls || len(in.active) >= maxInlinedDepth || len(r.Source) > maxInlinedSource || slices.Contains(in.active, d.OID):
 		return false
-	case r.Body != nil && (len(r.Body.Statements) != 1 || len(r.Body.Statements[0].AsWritten()) > maxInlinedSource || len(r.Dependencies) > 0):
+	case r.Body != nil && (len(r.Body.Statements) != 1 || len(r.Body.Statements[0].AsWritten()) > maxInlinedSource):
 		return false
 	case slices.ContainsFunc(b.names.tables, func(t *catalog.Table) bool { return t.IndexesCall(d.OID) }): // the call must match the index
 		return false
@@ -96,18 +96,22 @@ func (b *ExprBinder) inline(d *catalog.Definition, call *expr.RoutineCall) expr.
 // bindBody binds the body of an SQL function with a separate binder. In the result, column i stands for argument i. The
 // result is nil unless the body is one valid expression without subqueries.
 func (b *ExprBinder) bindBody(r *catalog.Routine, call *expr.RoutineCall) (*Binder, expr.Expr) {
-	c, text := b.config, r.Source
-	config := Config{Catalog: c.Catalog, Format: c.Format, Database: c.Database, SearchPath: c.SearchPath, TempSchema: c.TempSchema,
-		Role: c.Role, Parse: c.Parse, NoParams: true, Reserve: c.Reserve}
-	if r.Body != nil { // it has no dependencies, so it names only built-in objects
-		text, config.SearchPath = catalog.AsQuery(r.Body.Statements[0].AsWritten()), []object.OID{catalog.CatalogSchema}
+	c := b.config
+	inner := New(b.ctx, Config{Catalog: c.Catalog, Format: c.Format, Database: c.Database, SearchPath: c.SearchPath, TempSchema: c.TempSchema,
+		Role: c.Role, Parse: c.Parse, NoParams: true, Reserve: c.Reserve})
+	params := &scopeRelation{name: r.Name}
+	var stmt ast.Statement
+	var err error
+	if r.Body != nil {
+		params.name = r.Body.Statements[0].Names[0].Name
+		stmt, err = inner.enterBodyStatement(r.Body.Statements[0])
+	} else {
+		stmt, err = c.Parse(b.ctx, r.Source)
 	}
-	stmt, err := c.Parse(b.ctx, text)
 	s, ok := stmt.(*ast.Select)
 	if err != nil || !ok || len(s.Items) != 1 || !reflect.DeepEqual(*s, ast.Select{Pos: s.Pos, Items: s.Items}) {
 		return nil, nil
 	}
-	params := &scopeRelation{name: r.Name}
 	p := &ClauseContext{Scope: &Scope{relations: []*scopeRelation{params}}, NoSubqueries: pgerror.NotSupported("inlining a subquery")}
 	for _, a := range r.Args {
 		if i := len(p.arguments); a.Mode.IsInput() {
@@ -115,7 +119,6 @@ func (b *ExprBinder) bindBody(r *catalog.Routine, call *expr.RoutineCall) (*Bind
 			p.arguments = append(p.arguments, expr.NewColumn(i, call.Args[i].Type(), a.Name))
 		}
 	}
-	inner := New(b.ctx, config)
 	inner.Exprs.inliner = b.inliner
 	defer inner.Exprs.rowTypes.release()
 	x, err := inner.Exprs.Expr(s.Items[0].Expr, p)

@@ -121,7 +121,7 @@ func (a *tableAlterer) reportCascade(list []dependentObject, cascade bool, what 
 func (a *tableAlterer) removeColumnAndDependents(i int, cascade bool) (list []dependentObject, _ error) {
 	t, name := a.table, a.binder.columnDependent(a.table, i).name
 	generated, err1 := a.dropGeneratedFrom(i)
-	readers, err2 := a.dropColumnDependents(i)
+	readers, err2 := a.dropColumnDependents(i, cascade)
 	defaults, err3 := a.dropSequenceDefaults(i, cascade)
 	if err := cmp.Or(err1, err2, err3); err != nil {
 		return nil, err
@@ -152,12 +152,15 @@ func (a *tableAlterer) removeColumnAndDependents(i int, cascade bool) (list []de
 // dropColumnDependents drops the views and row security policies that depend directly or indirectly on a column,
 // including the policies of other tables. It returns the dropped objects, except for any that were already dropped
 // with another column.
-func (a *tableAlterer) dropColumnDependents(column int) ([]dependentObject, error) {
+func (a *tableAlterer) dropColumnDependents(column int, cascade bool) ([]dependentObject, error) {
 	if column >= len(a.base.Columns) { // added by this statement
 		return nil, nil
 	}
 	all, err := a.binder.dependentsOf(a.binder.columnDependent(a.base, column))
-	return a.dropViewsAndPolicies(all), err
+	if err != nil {
+		return nil, err
+	}
+	return a.dropViewsAndPolicies(all, cascade)
 }
 
 // dropKeyDependents drops the views and routines that depend on the primary key constraint called name, and their own
@@ -183,27 +186,37 @@ func (a *tableAlterer) dropKeyDependents(name string, cascade bool) error {
 	if err != nil {
 		return err
 	}
-	return a.reportCascade(a.dropViewsAndPolicies(append(views, more...)), cascade, what)
+	if views, err = a.dropViewsAndPolicies(append(views, more...), cascade); err != nil {
+		return err
+	}
+	return a.reportCascade(views, cascade, what)
 }
 
-// dropViewsAndPolicies drops the views, row security policies and triggers in all, and returns those that were not
-// already dropped.
-func (a *tableAlterer) dropViewsAndPolicies(all []dependentObject) []dependentObject {
+// dropViewsAndPolicies drops the views, routines, row security policies and triggers in all, and returns those that
+// were not already dropped. It cannot drop the other objects that call one of the routines, so it fails if cascade asks
+// for that.
+func (a *tableAlterer) dropViewsAndPolicies(all []dependentObject, cascade bool) ([]dependentObject, error) {
 	var views, policies []dependentObject
 	for _, x := range all {
 		switch {
 		case x.table != nil && !slices.Contains(a.plan.Drop.Tables, tableRefOf(x.table)):
 			a.binder.Names.DependOnTable(x.table)
 			a.plan.Drop.Tables, views = append(a.plan.Drop.Tables, tableRefOf(x.table)), append(views, x)
-		case x.definition != nil && !slices.Contains(a.plan.Drop.Definitions, x.definition.Ref()): // a routine that uses one of the views
+		case x.definition != nil && !slices.Contains(a.plan.Drop.Definitions, x.definition.Ref()):
 			a.plan.Drop.Definitions, views = append(a.plan.Drop.Definitions, x.definition.Ref()), append(views, x)
 		case x.kind == policyPart && removePolicy(a.mutableTable(x.parentTable), x.parentTable.Security.Policies[x.position].Name):
 			policies = append(policies, x)
 		case x.kind == triggerPart && a.dropTriggerDependent(x):
 			policies = append(policies, x)
+		case x.table != nil || x.definition != nil || x.kind == policyPart || x.kind == triggerPart: // already dropped
+		case slices.ContainsFunc(all, func(y dependentObject) bool { return y.definition != nil && y.name == x.dependsOn }):
+			if policies = append(policies, x); cascade {
+				return nil, a.binder.Privileges.ErrorOr(pgerror.NotSupported("ALTER TABLE ... CASCADE to %s while %s uses it", x.dependsOn, x.name).
+					WithHint("Drop %s first.", x.dependsOn))
+			}
 		}
 	}
-	return append(views, policies...)
+	return append(views, policies...), nil
 }
 
 func (a *tableAlterer) renameColumn(x *ast.RenameColumn) error {

@@ -149,7 +149,7 @@ func (b *binder) usersOfDefinitions() (map[object.OID][]dependentObject, error) 
 
 // addDependencies records the objects that a routine or an operator uses.
 func (u definitionUsage) addDependencies(d *catalog.Definition) {
-	if len(d.Dependencies()) == 0 || u.Config.Catalog.SchemaByID(d.Schema) == nil {
+	if d.Routine == nil && d.Operator == nil || u.Config.Catalog.SchemaByID(d.Schema) == nil {
 		return
 	}
 	var uses []objectUse

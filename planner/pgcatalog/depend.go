@@ -12,6 +12,7 @@ import (
 const (
 	typeRelation       = 1247
 	procRelation       = 1255
+	opclassRelation    = 2616
 	operatorRelation   = 2617
 	rewriteRelation    = 2618
 	classRelation      = 1259
@@ -140,6 +141,10 @@ func (s *Source) serverDependencies() []dependency {
 		if d := s.Extension(expr.ExtensionOf(f.Name)); d != nil {
 			list = append(list, dependency{procRelation, f.ID, 0, extensionRelation, uint32(d.OID), 0, "e"})
 		}
+	}
+	classes, trigrams := s.trigramClasses()
+	for _, c := range classes {
+		list = append(list, dependency{opclassRelation, c.oid, 0, extensionRelation, uint32(trigrams.OID), 0, "e"})
 	}
 	s.build()
 	for _, c := range s.classes {

@@ -40,6 +40,59 @@ var operatorClassExtensions = map[string]string{
 	"gin_trgm_ops": "pg_trgm", "gist_trgm_ops": "pg_trgm", "citext_ops": "citext", "citext_pattern_ops": "citext",
 }
 
+// trigramClass is a row of pg_opclass that pg_trgm adds.
+type trigramClass struct {
+	oid          uint32
+	name, method string
+}
+
+// trigramClasses returns the operator classes of pg_trgm and the extension, or nothing if it is not installed.
+func (s *Source) trigramClasses() ([]trigramClass, *catalog.Definition) {
+	if d := s.Extension("pg_trgm"); d != nil {
+		return []trigramClass{{firstCustomFunctionOID, "gin_trgm_ops", "gin"}, {firstCustomFunctionOID + 1, "gist_trgm_ops", "gist"}}, d
+	}
+	return nil, nil
+}
+
+// keyClass returns the OID of the operator class of an index key.
+func (s *Source) keyClass(method string, k *catalog.IndexKey) uint32 {
+	classes, _ := s.trigramClasses()
+	for _, c := range classes {
+		if c.name == k.Operators {
+			return c.oid
+		}
+	}
+	return operatorClass(method, k.Operators, k.Type)
+}
+
+// pgOpclass computes pg_opclass.
+func pgOpclass(r *rowEmitter) {
+	classes, extension := r.trigramClasses()
+	for i, more := 0, r.emitBuiltin(); more && i < len(classes); i++ {
+		r.set("oid", integer(classes[i].oid))
+		r.set("opcmethod", integer(accessMethodOIDs[classes[i].method]))
+		r.set("opcname", text(classes[i].name))
+		r.set("opcnamespace", integer(extension.Schema))
+		r.set("opcowner", integer(r.Entry(extension.OID, extension.Class).Owner))
+		r.set("opcintype", integer(datum.Text.OID))
+		more = r.emit()
+	}
+}
+
+// identifyTrigramClass describes an operator class of pg_trgm.
+func (s *Source) identifyTrigramClass(oid uint32) objectIdentity {
+	x := objectIdentity{kind: "operator class"}
+	classes, extension := s.trigramClasses()
+	for _, c := range classes {
+		if c.oid == oid {
+			x.schema, x.name = expr.QuoteIdent(s.SchemaName(extension.Schema)), c.name
+			x.identity = x.schema + "." + c.name + " USING " + c.method
+			x.description = "operator class " + s.extensionPrefix(extension.Name) + c.name + " for access method " + c.method
+		}
+	}
+	return x
+}
+
 // pgExtension computes pg_extension.
 func pgExtension(r *rowEmitter) {
 	for _, x := range catalog.Extensions() {

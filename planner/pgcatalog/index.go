@@ -107,7 +107,7 @@ func pgIndex(r *rowEmitter) {
 				collation = integer(declared)
 			}
 			collations = append(collations, collation)
-			classes = append(classes, integer(operatorClass(x.Method, k.Operators, k.Type)))
+			classes = append(classes, integer(r.keyClass(x.Method, &k)))
 			options = append(options, integer(option))
 		}
 		for _, i := range x.Include {

@@ -305,18 +305,18 @@ func isOtherTemporary(s *Source, a []datum.Datum) (datum.Datum, error) {
 	return datum.NewBool(id != s.tempSchemaOID() && s.TemporarySchema(id)), nil
 }
 
-// ImplicitPrivileges returns the privileges that actor has on a system relation or an index, and the subset that
-// actor has with the grant option. The privileges are implicit because these relations have no access control list.
-// ok is false if name is neither a system relation nor an index.
+// ImplicitPrivileges returns the privileges that actor has on a system relation, an index or a composite type, and the
+// subset that actor has with the grant option. The privileges are implicit because these relations have no access
+// control list. ok is false if name is anything else.
 func (s *Source) ImplicitPrivileges(actor *catalog.Actor, name string) (has, grantable privilege.Set, ok bool) {
 	parts, err := SplitName(name)
 	if err != nil {
 		return 0, 0, false
 	}
 	switch c := s.findRelation(parts); {
-	case c == nil || c.system == nil && c.kind != indexKind:
+	case c == nil || c.system == nil && c.kind != indexKind && c.kind != compositeKind:
 		return 0, 0, false
-	case actor.Superuser || c.table != nil && actor.Owns(s.Entry(c.table.OID, catalog.TableClass)):
+	case actor.Superuser || c.system == nil && actor.Owns(s.entryOf(c)):
 		return catalog.TableClass.AllPrivileges(), catalog.TableClass.AllPrivileges(), true
 	case c.system != nil && c.system.SuperuserOnlyKind == "":
 		return privilege.Select, 0, true

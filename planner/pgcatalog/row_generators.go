@@ -29,7 +29,7 @@ func rowGenerators() map[string]func(*rowEmitter) {
 		"pg_catalog.pg_language":                   onlyBuiltin,
 		"pg_catalog.pg_locks":                      pgLocks,
 		"pg_catalog.pg_namespace":                  pgNamespace,
-		"pg_catalog.pg_opclass":                    onlyBuiltin,
+		"pg_catalog.pg_opclass":                    pgOpclass,
 		"pg_catalog.pg_operator":                   pgOperator,
 		"pg_catalog.pg_opfamily":                   onlyBuiltin,
 		"pg_catalog.pg_prepared_statements":        pgPreparedStatements,

@@ -34,6 +34,10 @@ func TestDump(t *testing.T) {
 	if got := run("psql", "-XAtc", "SELECT email, sum, count FROM spent JOIN counted USING (email) ORDER BY 1", "dumped"); got != "a@x|10.50|1\nb@x|3.00|1\n" {
 		t.Errorf("the dump from PostgreSQL is\n%s", got)
 	}
+	const packages = "SELECT named(id), label, sent FROM packages JOIN labels ON unit = (size).unit WHERE words @@ 'box' ORDER BY name"
+	if got := run("psql", "-XAtc", packages, "dumped"); got != "boxes 9boxes 9|<boxes 9boxes 9>|\nboxes 10boxes 10|<boxes 10boxes 10>|\n" {
+		t.Errorf("the packages from PostgreSQL are\n%s", got)
+	}
 	run("dropdb", "dumped")
 }
 
@@ -159,7 +163,8 @@ func dumpAndRestore(t *testing.T) (archive string) {
 		t.Errorf("the dump after the restore differs:\n%s\nwas\n%s", got, want)
 	}
 	for _, part := range []string{"CREATE TABLE shop.orders", "\ttab\\t\t", "10.0.0.1/8", "setval('public.tickets', 100, true)", "users_active", "'who we know'", "DEFAULT 180",
-		"CREATE FUNCTION shop.taller", "CREATE AGGREGATE shop.gathered", "CREATE OPERATOR shop.>>>", "REVOKE ALL ON FUNCTION shop.listed"} {
+		"CREATE FUNCTION shop.taller", "CREATE AGGREGATE shop.gathered", "CREATE OPERATOR shop.>>>", "REVOKE ALL ON FUNCTION shop.listed",
+		"CREATE TRIGGER send", "DISABLE TRIGGER sent", "COLLATE shop.numbered", "'by numbers'", "'of length'", "USING gin (tags, words)"} {
 		if !strings.Contains(want, part) {
 			t.Errorf("%q is not in the dump", part)
 		}
@@ -170,7 +175,7 @@ func dumpAndRestore(t *testing.T) (archive string) {
 	script := filepath.Join(t.TempDir(), "dumped.sql")
 	run("pg_dump", "--clean", "--if-exists", "-f", script, "dumped")
 	run("psql", "-Xq", "-v", "ON_ERROR_STOP=1", "-d", "restored", "-f", script)
-	run("psql", "-Xqc", "TRUNCATE users, shop.mails, shop.keyless, spelt CASCADE", "restored")
+	run("psql", "-Xqc", "TRUNCATE users, shop.mails, shop.keyless, spelt, packages CASCADE", "restored")
 	run("pg_restore", "--exit-on-error", "--data-only", "--disable-triggers", "-d", "restored", archive)
 	run("psql", "-Xqc", "CREATE TABLE placed (room int, id int, PRIMARY KEY (room, id)) WITH (placement = 'least_loaded', 'placement.group' = 'room')", "dumped")
 	if !strings.Contains(run("pg_dump", "-t", "placed", "dumped"), "least_loaded") {

@@ -69,9 +69,18 @@ func checkObjects(t *testing.T, conn *pgx.Conn) {
 	expect(t, conn, "UPDATE diary SET mood = 'sad' WHERE id = 2 RETURNING changed = now()", "[t]")
 	expect(t, conn, "SELECT * FROM diary_log ORDER BY id", "[1]\n[2]")
 	expectError(t, conn, "DROP EXTENSION moddatetime", "2BP01")
+	expect(t, conn, "INSERT INTO app.visit (tenant, id, name, moods) VALUES (1, 3, 'days 11', '{fine}') RETURNING moods, review", "[{happy} (3,{fine})]")
+	expect(t, conn, "SELECT name, app.cheer(moods[1]) FROM app.visits('happy') ORDER BY id", "[days 9 happy]\n[days 11 happy]")
+	expect(t, conn, "SELECT * FROM app.reviews ORDER BY name LIMIT 2", "[days 9 {fine,sad}]\n[days 10 {fine,sad}]")
+	expect(t, conn, "SELECT count(*) FROM app.visit WHERE words @@ 'day' AND app.moods_of(tenant) = '{sad}'", "[2]")
+	expectError(t, conn, "INSERT INTO app.visit (tenant, id) VALUES (3, 1)", "23505", "visit_anywhere")
+	expectError(t, conn, "INSERT INTO app.visit (tenant, id, name) VALUES (2, 4, 'days 9')", "23505", "visit_in_group")
+	expectError(t, conn, "INSERT INTO app.scale VALUES (3)", "23505")
+	expectError(t, conn, "SELECT '(0,)'::app.review", "23514", "positive")
+	expectError(t, conn, "DROP FUNCTION app.moods_of", "2BP01")
 	expect(t, conn, "SET ROLE alice; SELECT count(*) FROM app.message", "[20]")
 	expect(t, conn, "RESET ROLE; REFRESH MATERIALIZED VIEW moods; SELECT * FROM moods ORDER BY 1", "[sad 16]\n[fine 35]")
-	for _, table := range []string{"person", "app.room", "app.message", "hashed_groups", "moods"} {
+	for _, table := range []string{"person", "app.room", "app.message", "hashed_groups", "moods", "app.visit", "app.scale"} {
 		expect(t, conn, fmt.Sprintf("SELECT * FROM ssmr.check_table('%s')", table), "")
 	}
 }

@@ -46,6 +46,12 @@ var gatedStatements = map[int][]string{
 		"CREATE FUNCTION gated() RETURNS integer LANGUAGE sql AS 'SELECT 1'",
 		"CREATE AGGREGATE gated(integer) (SFUNC = int4pl, STYPE = integer)",
 		"CREATE OPERATOR <+> (LEFTARG = integer, RIGHTARG = integer, FUNCTION = int4pl)",
+		"CREATE EXTENSION moddatetime",
+		"CREATE TABLE IF NOT EXISTS triggered (id integer PRIMARY KEY); " +
+			"CREATE TRIGGER gated BEFORE UPDATE ON triggered FOR EACH ROW EXECUTE FUNCTION suppress_redundant_updates_trigger()",
+		"ALTER DEFAULT PRIVILEGES REVOKE EXECUTE ON FUNCTIONS FROM PUBLIC",
+		`SELECT 'a' COLLATE "de-x-icu"`,
+		"SELECT NULL::refcursor",
 	},
 }
 

@@ -69,3 +69,29 @@ CREATE AGGREGATE shop.gathered(anycompatible) (SFUNC = array_append, STYPE = any
 CREATE OPERATOR shop.>>> (LEFTARG = positive, RIGHTARG = int, FUNCTION = shop.taller, RESTRICT = scalargtsel);
 COMMENT ON PROCEDURE shop.reset IS 'starts again';
 REVOKE ALL ON FUNCTION shop.listed FROM PUBLIC;
+
+-- Triggers, composite types, collations and indexes that use routines.
+CREATE COLLATION shop.numbered (provider = icu, locale = 'en-u-kn-true');
+CREATE TYPE shop.size AS (width int, unit text);
+CREATE FUNCTION shop.twice(n int) RETURNS int LANGUAGE plpgsql IMMUTABLE AS 'BEGIN RETURN 2 * n; END';
+CREATE FUNCTION repeated(text, int) RETURNS text IMMUTABLE RETURN repeat($1, $2);
+CREATE OPERATOR * (LEFTARG = text, RIGHTARG = int, FUNCTION = repeated);
+CREATE TABLE parcels (id int PRIMARY KEY CHECK (shop.twice(id) > 0), name text COLLATE shop.numbered, size shop.size DEFAULT '(1,m)', tags text[], doc jsonb,
+  words tsvector GENERATED ALWAYS AS (to_tsvector('english', name)) STORED);
+CREATE UNIQUE INDEX ON parcels (shop.twice(id));
+CREATE INDEX ON parcels (((doc ->> 'n')::int));
+CREATE INDEX ON parcels USING gin (tags, words);
+ALTER TABLE parcels ADD sent bool;
+INSERT INTO parcels VALUES (1, 'boxes 10', DEFAULT, '{a}', '{"n": 1}'), (2, 'boxes 9', '(2,cm)', '{a,b}', '{}');
+CREATE FUNCTION send() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN NEW.sent := true; RETURN NEW; END';
+CREATE TRIGGER send BEFORE INSERT OR UPDATE OF name ON parcels FOR EACH ROW WHEN (shop.twice(NEW.id) > 0) EXECUTE FUNCTION send('at once');
+CREATE CONSTRAINT TRIGGER sent AFTER DELETE ON parcels DEFERRABLE FOR EACH ROW EXECUTE FUNCTION send();
+ALTER TABLE parcels DISABLE TRIGGER sent;
+CREATE VIEW labels AS SELECT '<' || name * 2 || '>' AS label, (size).unit FROM parcels;
+-- A dump creates this function after the primary key.
+CREATE FUNCTION named(wanted int) RETURNS SETOF text BEGIN ATOMIC SELECT name * 2 FROM parcels WHERE id = wanted GROUP BY id; END;
+CREATE PROCEDURE retag(VARIADIC list text[]) BEGIN ATOMIC UPDATE parcels SET tags = list; END;
+ALTER TABLE parcels RENAME TO packages;
+COMMENT ON COLLATION shop.numbered IS 'by numbers';
+COMMENT ON COLUMN shop.size.unit IS 'of length';
+COMMENT ON TRIGGER send ON packages IS 'marks a package';

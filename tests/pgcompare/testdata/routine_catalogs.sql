@@ -38,5 +38,6 @@ SELECT udt_name, attribute_name, ordinal_position, is_nullable, data_type, chara
 SELECT split_part(object_name, '_', 1), object_type, collection_type_identifier, data_type, udt_name FROM information_schema.element_types WHERE object_schema = 'listed' ORDER BY 1;
 SELECT table_name, split_part(specific_name, '_', 1) FROM information_schema.view_routine_usage WHERE table_schema = 'listed';
 SELECT constraint_name, split_part(specific_name, '_', 1) FROM information_schema.check_constraint_routine_usage WHERE constraint_schema = 'listed' ORDER BY 1;
+SELECT has_table_privilege('size'::regclass, 'SELECT'), has_table_privilege('pg_monitor', 'size', 'SELECT');
 RESET search_path;
 DROP SCHEMA listed CASCADE;

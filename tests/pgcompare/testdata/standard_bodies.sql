@@ -87,6 +87,19 @@ RESET ROLE;
 ALTER TABLE bodies_moved.note DROP COLUMN unused CASCADE;
 SELECT * FROM notes(2);
 
+-- Literals are read when the routine is created.
+SET timezone = 'UTC';
+CREATE FUNCTION midnight() RETURNS timestamptz RETURN '2020-01-01 00:00'::timestamptz;
+SET timezone = 'Asia/Tokyo';
+SELECT midnight();
+RESET timezone;
+
+-- A column cannot be dropped while a default needs it through a routine.
+CREATE FUNCTION last_id() RETURNS int RETURN (SELECT max(id) FROM task);
+CREATE TABLE later (n int DEFAULT last_id());
+ALTER TABLE task DROP id;
+INSERT INTO later DEFAULT VALUES RETURNING n;
+
 -- A view keeps its operators and their precedence.
 CREATE FUNCTION same(text, int) RETURNS bool LANGUAGE sql IMMUTABLE AS 'SELECT length($1) = $2';
 CREATE FUNCTION backwards(text) RETURNS text LANGUAGE sql IMMUTABLE AS 'SELECT reverse($1)';

@@ -81,3 +81,22 @@ CREATE FUNCTION log_diary() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN INSERT IN
 CREATE TRIGGER log AFTER INSERT OR UPDATE ON diary FOR EACH ROW WHEN (NEW.mood = 'sad') EXECUTE FUNCTION log_diary();
 CREATE TRIGGER touch BEFORE UPDATE ON diary FOR EACH ROW EXECUTE FUNCTION moddatetime(changed);
 INSERT INTO diary VALUES (1, 'sad'), (2, 'fine');
+
+-- Composite types, standard bodies and the expressions of tables and views contain OIDs too.
+CREATE COLLATION app.numbered (provider = icu, locale = 'en-u-kn-true');
+CREATE TYPE app.review AS (stars positive, moods mood[]);
+CREATE FUNCTION app.moods_of(integer) RETURNS mood[] LANGUAGE plpgsql IMMUTABLE AS 'BEGIN RETURN array_fill(''sad''::public.mood, ARRAY[$1]); END';
+CREATE TABLE app.visit (tenant integer, id integer CHECK (cardinality(app.moods_of(id)) < 9), name text COLLATE app.numbered, review app.review DEFAULT '(3,{fine})', moods mood[], words tsvector GENERATED ALWAYS AS (to_tsvector('english', name)) STORED, PRIMARY KEY (tenant, id)) WITH (placement = 'least_loaded', 'placement.group' = 'tenant');
+CREATE UNIQUE INDEX visit_anywhere ON app.visit (app.moods_of(id));
+CREATE UNIQUE INDEX visit_in_group ON app.visit (tenant, name) WHERE cardinality(app.moods_of(id)) > 0;
+CREATE INDEX visit_value ON app.visit (app.moods_of(tenant));
+CREATE INDEX visit_terms ON app.visit USING gin (moods, words);
+CREATE FUNCTION app.smile() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN NEW.moods := ''{happy}''; RETURN NEW; END';
+CREATE TRIGGER smile BEFORE INSERT ON app.visit FOR EACH ROW WHEN (NEW.moods <> app.moods_of(1)) EXECUTE FUNCTION app.smile();
+INSERT INTO app.visit (tenant, id, name, moods) VALUES (1, 1, 'days 10', '{sad}'), (2, 2, 'days 9', '{fine}');
+CREATE FUNCTION app.visits(m mood) RETURNS SETOF app.visit BEGIN ATOMIC SELECT * FROM app.visit WHERE moods @> ARRAY[m OPERATOR(app.>>>) 'sad'::mood]; END;
+CREATE VIEW app.reviews AS SELECT name, (review).moods || app.best('sad') OVER () AS moods FROM app.visit;
+CREATE TABLE app.scale (n integer PRIMARY KEY) WITH (placement = 'replicated');
+CREATE UNIQUE INDEX ON app.scale (app.moods_of(n % 2 + 1));
+INSERT INTO app.scale VALUES (1);
+COMMENT ON COLUMN app.review.stars IS 'at least one';
