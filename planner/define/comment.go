@@ -107,9 +107,10 @@ func (b *binder) resolveCommentTarget(s *ast.Comment, c *catalog.Comment) (objec
 	t, err := b.Names.LookupForDDL(name)
 	whole := s.Part.Name == ""
 	switch {
-	case err != nil && s.On == "column":
-		return b.resolveAttributeTarget(s, c, err)
 	case err != nil:
+		if t := b.compositeAsTable(name); t != nil && s.On == "column" && snap.Definitions[t.OID] != nil {
+			return t.OID, catalog.TypeClass, b.resolveTablePart(t, s, c)
+		}
 		return 0, 0, err
 	case whole && (s.On == "sequence") != (t.Sequence != nil), whole && t.Virtual == nil && t.Sequence == nil && s.On != t.Table.Kind():
 		return 0, 0, pgerror.New(pgerror.WrongObjectType, "%q is not a %s", name.Name, s.On)
@@ -122,14 +123,14 @@ func (b *binder) resolveCommentTarget(s *ast.Comment, c *catalog.Comment) (objec
 	return t.Table.OID, catalog.TableClass, b.resolveTablePart(t.Table, s, c)
 }
 
-// resolveAttributeTarget is resolveCommentTarget for an attribute of a composite type. It returns missing if there is no
+// compositeAsTable returns a table with the OID, the name and the attributes of a composite type, or nil if there is no
 // such type.
-func (b *binder) resolveAttributeTarget(s *ast.Comment, c *catalog.Comment, missing error) (object.OID, catalog.ObjectClass, error) {
-	d := b.Names.NamedType(ast.TypeName{Pos: s.Name.Pos, Schema: s.Name.Schema, Name: s.Name.Name})
-	if d == nil || d.Composite == nil || b.Config.Catalog.Definitions[d.OID] == nil {
-		return 0, 0, missing
+func (b *binder) compositeAsTable(n ast.TableName) *catalog.Table {
+	d := b.Names.NamedType(ast.TypeName{Pos: n.Pos, Schema: n.Schema, Name: n.Name})
+	if d == nil || d.Composite == nil {
+		return nil
 	}
-	return d.OID, d.Class, b.resolveTablePart(&catalog.Table{Name: d.Name, Columns: d.Composite.Attributes}, s, c)
+	return &catalog.Table{OID: d.OID, Name: d.Name, Columns: d.Composite.Attributes}
 }
 
 // resolveOverloadTarget returns the catalog entry of the routine or operator that a comment is on.

@@ -203,6 +203,9 @@ func (u definitionUsage) addTable(t *catalog.Table) {
 		uses := u.usedByExprs(indexExprs(&t.Indexes[i])...)
 		for _, k := range t.Indexes[i].Keys {
 			uses = append(uses, objectUse{oid: k.UserCollation})
+			if trigrams := u.Config.Catalog.Extension("pg_trgm"); trigrams != nil && strings.HasSuffix(k.Operators, "_trgm_ops") {
+				uses = append(uses, objectUse{oid: trigrams.OID})
+			}
 		}
 		u.add(uses, func() dependentObject { return u.indexDependent(t, &t.Indexes[i]) })
 	}

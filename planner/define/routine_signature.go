@@ -59,10 +59,12 @@ func newTypeRef(t datum.Type, domain *catalog.ColumnDomain) catalog.TypeRef {
 	return catalog.TypeRef{Type: t, Domain: domain.OID, DomainArray: domain.Array}
 }
 
-// referencedType resolves table.column%TYPE.
+// referencedType resolves table.column%TYPE, in which the table may be a composite type.
 func (b *binder) referencedType(n ast.RoutineType) (catalog.TypeRef, error) {
 	found, err := b.Names.Lookup(*n.Table)
-	if err != nil {
+	if t := b.compositeAsTable(*n.Table); err != nil && t != nil {
+		found.Table = t
+	} else if err != nil {
 		return catalog.TypeRef{}, bind.WithoutPosition(err)
 	}
 	if found.Table == nil {

@@ -39,5 +39,12 @@ SELECT split_part(object_name, '_', 1), object_type, collection_type_identifier,
 SELECT table_name, split_part(specific_name, '_', 1) FROM information_schema.view_routine_usage WHERE table_schema = 'listed';
 SELECT constraint_name, split_part(specific_name, '_', 1) FROM information_schema.check_constraint_routine_usage WHERE constraint_schema = 'listed' ORDER BY 1;
 SELECT has_table_privilege('size'::regclass, 'SELECT'), has_table_privilege('pg_monitor', 'size', 'SELECT');
+CREATE FUNCTION unit_of(size) RETURNS size.unit%TYPE RETURN ($1).unit;
+SELECT pg_get_function_result('unit_of'::regproc);
+
+CREATE EXTENSION pg_trgm;
+CREATE INDEX trigrams ON item USING gin (name gin_trgm_ops);
+SELECT opcname, opcdefault, pg_describe_object(c.tableoid, c.oid, 0) FROM pg_index JOIN pg_opclass c ON c.oid = indclass[0] WHERE indexrelid = 'trigrams'::regclass;
+DROP EXTENSION pg_trgm;
 RESET search_path;
 DROP SCHEMA listed CASCADE;
