@@ -43,6 +43,7 @@ func TestRoutineTakesEffectOnce(t *testing.T) {
 		{"block", "DO $$" + body + "$$", "NOTICE 00000: counting\nDO\n", "x"},
 		{"function in a transaction", "BEGIN; SELECT f(); COMMIT", "BEGIN\nNOTICE 00000: counting\nf:int4\n1\nSELECT 1\nCOMMIT\n", ""},
 		{"block in a transaction", "BEGIN; DO $$" + body + "$$; COMMIT", "BEGIN\nNOTICE 00000: counting\nDO\nCOMMIT\n", ""},
+		{"procedure in a transaction", "BEGIN; CALL p(); COMMIT", "BEGIN\nNOTICE 00000: counting\nCALL\nCOMMIT\n", ""},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			w := executetest.New(3).UseNewestFormat()

@@ -5,15 +5,18 @@ package applications
 import (
 	"cmp"
 	"compress/gzip"
+	"context"
 	"errors"
 	"io"
 	"io/fs"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/ssmr/ssmr/tests/harness"
 )
@@ -33,16 +36,12 @@ func TestPackagedSchemas(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			schema := readPackagedFiles(t, files)
 			t.Parallel()
-			psql := func(url, script string) string {
-				t.Helper()
-				return run(t, script, "psql", "-XA", "-v", "ON_ERROR_STOP=1", "-d", url)
-			}
 			server := "postgres://test@" + harness.Start(t, 1).Nodes[0].SQL
 			loaded, restored := server+"/loaded", server+"/restored"
-			psql(server+"/test", "CREATE DATABASE loaded; CREATE DATABASE restored;")
-			psql(loaded, schema)
+			loadScript(t, server+"/test", "CREATE DATABASE loaded; CREATE DATABASE restored;")
+			loadScript(t, loaded, schema)
 			dump := run(t, "", "pg_dump", loaded)
-			psql(restored, dump)
+			loadScript(t, restored, dump)
 			compareLines(t, "the dump of the restored database", normalizeDump(run(t, "", "pg_dump", restored)), normalizeDump(dump))
 
 			script, err := os.ReadFile(filepath.Join("testdata", "schemas", name+".sql"))
@@ -50,9 +49,25 @@ func TestPackagedSchemas(t *testing.T) {
 				t.Fatal(err)
 			}
 			postgres := "postgres://postgres@" + harness.StartPostgres(t, 1) + "/postgres"
-			psql(postgres, schema)
-			compareLines(t, "the output", strings.Split(psql(restored, string(script)), "\n"), strings.Split(psql(postgres, string(script)), "\n"))
+			loadScript(t, postgres, schema)
+			output := func(url string) []string {
+				return strings.Split(run(t, string(script), "psql", "-XA", "-v", "ON_ERROR_STOP=1", "-d", url), "\n")
+			}
+			compareLines(t, "the output", output(restored), output(postgres))
 		})
+	}
+}
+
+// loadScript runs a script that must not fail. It allows more time than run does, because a schema can have a thousand
+// statements.
+func loadScript(t *testing.T, url, script string) {
+	t.Helper()
+	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
+	defer cancel()
+	cmd := exec.CommandContext(ctx, "psql", "-Xq", "-o", os.DevNull, "-v", "ON_ERROR_STOP=1", "-d", url)
+	cmd.Stdin = strings.NewReader(script)
+	if out, err := cmd.CombinedOutput(); err != nil {
+		t.Fatalf("loading %s: %v\n%s", url, err, out)
 	}
 }
 

@@ -51,6 +51,10 @@ CREATE FUNCTION bad_cast(t text) RETURNS int LANGUAGE plpgsql AS $$ BEGIN RETURN
 SELECT bad_cast('x');
 CREATE FUNCTION bad_query() RETURNS TABLE (a int, b int) LANGUAGE plpgsql AS $$ BEGIN RETURN QUERY SELECT * FROM parts; END $$;
 SELECT * FROM bad_query();
+CREATE FUNCTION bad_next() RETURNS SETOF parts LANGUAGE plpgsql AS $$ DECLARE r record; BEGIN SELECT 1 INTO r; RETURN NEXT r; END $$;
+SELECT * FROM bad_next();
+CREATE FUNCTION shadowed() RETURNS TABLE (id int) LANGUAGE plpgsql AS $$ BEGIN RETURN QUERY SELECT id FROM parts; END $$;
+SELECT * FROM shadowed();
 CREATE FUNCTION commits() RETURNS int LANGUAGE plpgsql AS $$ BEGIN COMMIT; END $$;
 SELECT commits();
 CREATE FUNCTION rejected() RETURNS int LANGUAGE plpgsql AS $$ BEGIN RETURN; END $$;
