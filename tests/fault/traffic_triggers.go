@@ -22,6 +22,7 @@ func newTriggers() *triggerTraffic { return &triggerTraffic{} }
 
 const triggerDefinitions = `
 INSERT INTO tally (id, total) SELECT g, 0 FROM generate_series(0, 3) g;
+INSERT INTO shelf (id) SELECT generate_series(0, 3);
 
 CREATE FUNCTION item_revise() RETURNS trigger LANGUAGE plpgsql AS $$
 BEGIN

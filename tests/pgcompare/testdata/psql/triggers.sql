@@ -15,39 +15,19 @@ CREATE TRIGGER bs BEFORE INSERT ON loaded EXECUTE FUNCTION trace();
 CREATE TRIGGER br BEFORE INSERT ON loaded FOR EACH ROW EXECUTE FUNCTION trace();
 CREATE TRIGGER ar AFTER INSERT ON loaded FOR EACH ROW EXECUTE FUNCTION trace();
 CREATE TRIGGER total AFTER INSERT ON loaded REFERENCING NEW TABLE added EXECUTE FUNCTION total();
-COPY loaded (id) FROM STDIN;
-2
-3
-1
-\.
-COPY loaded FROM STDIN;
-4	1
-9	2
-\.
-COPY loaded FROM STDIN WHERE id > 4;
-4	1
-5	2
-\.
-COPY loaded FROM STDIN;
-\.
+\copy loaded (id) FROM PROGRAM 'printf "2\n3\n1\n"'
+\copy loaded FROM PROGRAM 'printf "4\t1\n9\t2\n"'
+\copy loaded FROM PROGRAM 'printf "4\t1\n5\t2\n"' WHERE id > 4
+\copy loaded FROM PROGRAM 'printf ""'
 ALTER TABLE loaded DISABLE TRIGGER br;
 CREATE TRIGGER number BEFORE INSERT ON loaded FOR EACH ROW EXECUTE FUNCTION number();
-COPY loaded (id) FROM STDIN;
-6
-7
-\.
-COPY loaded (id) FROM STDIN;
-9
-\.
+\copy loaded (id) FROM PROGRAM 'printf "6\n7\n"'
+\copy loaded (id) FROM PROGRAM 'printf "9\n"'
 COPY (DELETE FROM loaded WHERE id = 7 RETURNING *) TO STDOUT;
 CREATE VIEW distinct_rows AS SELECT DISTINCT * FROM loaded;
-COPY distinct_rows FROM STDIN;
-\.
+\copy distinct_rows FROM PROGRAM 'printf ""'
 CREATE TRIGGER instead INSTEAD OF INSERT ON distinct_rows FOR EACH ROW EXECUTE FUNCTION trace();
-COPY distinct_rows FROM STDIN;
-10	1
-11	2
-\.
+\copy distinct_rows FROM PROGRAM 'printf "10\t1\n11\t2\n"'
 SELECT * FROM loaded ORDER BY id;
 ALTER TABLE loaded ENABLE REPLICA TRIGGER bs, ENABLE ALWAYS TRIGGER ar;
 CREATE CONSTRAINT TRIGGER later AFTER UPDATE OF n ON loaded INITIALLY DEFERRED FOR EACH ROW WHEN (new.n > 0) EXECUTE FUNCTION trace('a', 1);
