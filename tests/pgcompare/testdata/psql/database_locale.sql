@@ -1,6 +1,7 @@
 SELECT current_database() AS back \gset
 SET client_min_messages = warning; -- ssmr explains the cost of a locale in a notice
 CREATE DATABASE collated TEMPLATE template0 ENCODING 'UTF8' LOCALE_PROVIDER icu ICU_LOCALE 'en-US';
+\set QUIET on
 \c collated
 SELECT string_agg(w, ' ' ORDER BY w), string_agg(w, ' ' ORDER BY w COLLATE "C") FROM unnest(ARRAY['Zoo', 'apple', 'Émile', 'fig']) w;
 SELECT 'apple' < 'Zoo' AS text, 'apple'::name < 'Zoo'::name AS name;
