@@ -84,7 +84,7 @@ func (f *statementFrame) sleep(seconds float64) error {
 // nothing on a nil receiver.
 type statementEffects struct {
 	locked   map[advisory.Lock]int // session-level advisory locks acquired, with their counts
-	unlocked bool                  // the statement released a lock that it had not acquired itself
+	unlocked map[advisory.Lock]int // locks that the statement released without having acquired them itself
 	// notified is true if the statement called pg_notify. The events and steps fields then record how many
 	// notification events and replay steps the transaction had before the first call.
 	notified      bool
@@ -142,7 +142,11 @@ func (e *statementEffects) unlock(lock advisory.Lock, times int) {
 	switch {
 	case e == nil:
 	case e.locked[lock] < times:
-		e.unlocked = true
+		if e.unlocked == nil {
+			e.unlocked = make(map[advisory.Lock]int)
+		}
+		e.unlocked[lock] += times - e.locked[lock]
+		delete(e.locked, lock)
 	case e.locked[lock] == times:
 		delete(e.locked, lock)
 	default:
@@ -161,12 +165,14 @@ func (e *statementEffects) merge(inner *statementEffects) {
 	if e == nil {
 		return
 	}
+	for lock, times := range inner.unlocked { // an earlier statement of the routine may have acquired it
+		e.unlock(lock, times)
+	}
 	for lock, times := range inner.locked {
 		for range times {
 			e.lock(lock)
 		}
 	}
-	e.unlocked = e.unlocked || inner.unlocked
 	e.endedTransaction = e.endedTransaction || inner.endedTransaction
 	e.noteCursors(inner.cursors)
 	if inner.notified {
@@ -186,7 +192,7 @@ func (e *statementEffects) merge(inner *statementEffects) {
 func (r *statementRun) undoEffects() error {
 	s, done := r.s, r.effects
 	r.effects = statementEffects{signalled: done.signalled}
-	if done.unlocked { // another session may have held the lock in the meantime
+	if done.unlocked != nil { // another session may have held the lock in the meantime
 		return pgerror.New(pgerror.SerializationFailure, "cannot restart a statement that has released an advisory lock").
 			WithDetail("The statement did not change any rows.")
 	}

@@ -101,11 +101,12 @@ func (cs *callStack) call(ctx context.Context, c *routine.Call, body func(progra
 		c.RunAs = 0
 		return s.runAs(owner, securityRestricted, func() error { return cs.call(ctx, c, body) })
 	}
-	s.backend.workload.CountRoutine(s.conn.PID, c.Trigger != nil)
 	h := &routineHost{s: s, plans: &cs.cache, trigger: c.Trigger, collation: c.Collation, readOnly: r.Volatility != catalog.VolatileRoutine}
 	h.nonAtomic = c.NonAtomic && r.Language == "plpgsql" && !r.SecurityDefiner && len(r.Settings) == 0
 	if c.Trigger != nil {
 		c.Trigger.Schema = s.catalog.current().SchemaName(c.Trigger.Table.Schema)
+	} else {
+		s.backend.workload.CountCall()
 	}
 	run := func() error {
 		restore, err := s.settings.applyClauses(r.Settings)

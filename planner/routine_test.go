@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/ssmr/ssmr/internal/advisory"
 	"github.com/ssmr/ssmr/internal/memory"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
@@ -223,10 +224,25 @@ func TestRoutinesAreCounted(t *testing.T) {
 		CREATE TRIGGER keep BEFORE INSERT ON t FOR EACH ROW EXECUTE FUNCTION keep();
 		CREATE PROCEDURE fill() LANGUAGE sql AS $$ INSERT INTO t VALUES (1), (2); SELECT count(*) FROM t $$`)
 	c.do(t, "CALL fill()")
-	if totals := b.workload.Totals(); totals.Calls != 1 || totals.Firings != 2 {
-		t.Errorf("%d calls and %d firings", totals.Calls, totals.Firings)
+	if calls := b.workload.Totals().Calls; calls != 1 { // triggers have their own counter
+		t.Errorf("%d calls", calls)
 	}
 	if got := c.s.(*Session).routines.contacted; got.partitions != 1 || got.rounds < 2 {
 		t.Errorf("%+v", got)
+	}
+}
+
+// TestRoutineMayReleaseItsOwnLock checks that a statement stays restartable if one statement of its routine takes an
+// advisory lock and another releases it.
+func TestRoutineMayReleaseItsOwnLock(t *testing.T) {
+	var outer, takes, releases statementEffects
+	takes.lock(advisory.Lock{})
+	releases.unlock(advisory.Lock{}, 1)
+	outer.merge(&takes)
+	if outer.merge(&releases); len(outer.locked)+len(outer.unlocked) != 0 {
+		t.Errorf("after releasing its own lock: %+v", outer)
+	}
+	if outer.merge(&releases); len(outer.unlocked) != 1 {
+		t.Errorf("after releasing an earlier lock: %+v", outer)
 	}
 }

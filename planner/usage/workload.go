@@ -86,8 +86,7 @@ type WorkloadTotals struct {
 	Errors   map[string]uint64
 	Restarts uint64 // times that a statement was started again after a conflict or a schema change
 	Replays  uint64 // times that a transaction was replayed after a conflict
-	// Calls and Firings count the executions of user-defined routines by statements and by triggers.
-	Calls, Firings uint64
+	Calls    uint64 // calls of user-defined routines, except by triggers
 }
 
 // All returns the distribution of the statements of all kinds.
@@ -111,11 +110,7 @@ type Workload struct {
 		buckets [len(LatencyBounds) + 1]atomic.Uint64
 		nanos   atomic.Uint64
 	}
-	routines [stripes]struct {
-		calls, firings atomic.Uint64
-		_              [48]byte // fills the cache line
-	}
-	restarts, replays atomic.Uint64
+	restarts, replays, calls atomic.Uint64
 
 	mu     sync.Mutex // guards errors
 	errors map[string]uint64
@@ -146,14 +141,8 @@ func (w *Workload) CountError(sqlstate string) {
 	w.errors[class]++
 }
 
-// CountRoutine records that a session runs a routine. session is any number that identifies the session.
-func (w *Workload) CountRoutine(session uint32, byTrigger bool) {
-	if counts := &w.routines[session%stripes]; byTrigger {
-		counts.firings.Add(1)
-	} else {
-		counts.calls.Add(1)
-	}
-}
+// CountCall records a call of a user-defined routine.
+func (w *Workload) CountCall() { w.calls.Add(1) }
 
 // CountRestart records that a statement is started again.
 func (w *Workload) CountRestart() { w.restarts.Add(1) }
@@ -163,9 +152,8 @@ func (w *Workload) CountReplay() { w.replays.Add(1) }
 
 // Totals returns the current counts.
 func (w *Workload) Totals() WorkloadTotals {
-	t := WorkloadTotals{Errors: make(map[string]uint64), Restarts: w.restarts.Load(), Replays: w.replays.Load()}
+	t := WorkloadTotals{Errors: make(map[string]uint64), Restarts: w.restarts.Load(), Replays: w.replays.Load(), Calls: w.calls.Load()}
 	for s := range w.stripes {
-		t.Calls, t.Firings = t.Calls+w.routines[s].calls.Load(), t.Firings+w.routines[s].firings.Load()
 		for kind := range t.ByKind {
 			from, to := &w.stripes[s][kind], &t.ByKind[kind]
 			for i := range to.Buckets {

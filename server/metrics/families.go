@@ -79,8 +79,6 @@ var sections = []struct {
 			serving(func(s *Serving, out series) { out.add(float64(s.Workload.Replays)) })},
 		{"ssmr_routine_calls_total", counter, "", "Calls of user-defined functions and procedures, except those that were inlined.",
 			serving(func(s *Serving, out series) { out.add(float64(s.Workload.Calls)) })},
-		{"ssmr_trigger_firings_total", counter, "", "Calls of trigger functions.",
-			serving(func(s *Serving, out series) { out.add(float64(s.Workload.Firings)) })},
 		{"ssmr_transaction_commit_retries_total", counter, "", "Commit attempts that were repeated without the client noticing.", fromCounter("attempts_again")},
 		{"ssmr_transaction_unknown_outcomes_total", counter, "", "Commits across Raft groups whose outcome was reported as unknown (40003).", fromCounter("outcomes_unknown")},
 		{"ssmr_transaction_recoveries_total", counter, "", "Transactions that this node has resolved in place of their coordinator.", fromCounter("recoveries")},

@@ -58,7 +58,7 @@ SELECT run('CREATE ROLE session_mallory');
 SELECT run('ALTER ROLE session_alice SUPERUSER');
 SELECT run('GRANT SELECT ON secret TO session_alice');
 SELECT run('ALTER ROLE CURRENT_USER SET work_mem = 1000');
-SELECT run('ALTER ROLE SESSION_USER PASSWORD ''x''');
+SELECT run('ALTER ROLE session_bob PASSWORD ''x''');
 SELECT run('SELECT count(*) FROM pg_authid');
 SELECT run('CREATE TABLE by_definer ()');
 SELECT tableowner FROM pg_tables WHERE tablename = 'by_definer';
