@@ -46,7 +46,11 @@ func (r *Resolver) TypeOrDomain(n ast.TypeName) (datum.Type, *catalog.ColumnDoma
 			return t, nil, err
 		}
 	}
-	d := r.NamedType(n)
+	d, array := r.NamedType(n), len(n.Bounds) > 0
+	// pg_type names an array type _element. Stored text could not keep that spelling when the type is renamed.
+	if elem, ok := strings.CutPrefix(n.Name, "_"); ok && d == nil && !array && r.stored == nil {
+		d, array = r.NamedType(ast.TypeName{Schema: n.Schema, Name: elem}), true
+	}
 	if d == nil {
 		if _, err := r.search(ast.TableName{Schema: n.Schema, Name: n.Name}); err == nil {
 			return datum.Type{}, nil, pgerror.NotSupported("the row of system relation or sequence %q as a type", n.Name).At(n.Position())
@@ -71,7 +75,7 @@ func (r *Resolver) TypeOrDomain(n ast.TypeName) (datum.Type, *catalog.ColumnDoma
 	r.dependOnType(datum.Type{OID: uint32(d.OID), Mod: -1})
 	r.stored.noteName(n, catalog.NameReference{Type: d.OID})
 	if d.Domain != nil {
-		domain := r.useDomain(d, len(n.Bounds) > 0)
+		domain := r.useDomain(d, array)
 		if !domain.Array {
 			return d.Domain.Base, domain, nil
 		}
@@ -82,7 +86,7 @@ func (r *Resolver) TypeOrDomain(n ast.TypeName) (datum.Type, *catalog.ColumnDoma
 		return t, domain, nil
 	}
 	t := datum.Type{OID: uint32(d.OID), Mod: -1}
-	if len(n.Bounds) > 0 {
+	if array {
 		t, _ = t.Array()
 	}
 	return t, nil, nil

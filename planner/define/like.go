@@ -12,15 +12,10 @@ import (
 // applyLike handles a LIKE clause. It copies the columns of the source table, and the properties that INCLUDING
 // selects, into the new table.
 func (d *tableBuilder) applyLike(l *ast.LikeTable) error {
-	found, err := d.binder.Names.LookupForDDL(l.Name)
+	from, err := d.binder.likeSource(l)
 	if err != nil {
 		return err
 	}
-	from := found.Table
-	if from == nil {
-		return pgerror.NotSupported("LIKE with a system relation").At(l.Position())
-	}
-	d.binder.Privileges.RequireTable(from.OID, privilege.Select, catalog.WholeTable)
 	to := make(map[int]int, len(from.Columns))
 	for i := range from.Columns {
 		if c := &from.Columns[i]; !c.Dropped && !c.Hidden {
@@ -54,16 +49,35 @@ func (d *tableBuilder) applyLike(l *ast.LikeTable) error {
 			d.likeComment(l, from, catalog.Comment{Target: catalog.ConstraintComment, Name: c.Name}, catalog.Comment{Name: c.Name})
 		}
 	}
-	if l.Indexes {
+	if l.Indexes && from.OID != 0 {
 		return d.likeIndexes(l, from, to)
 	}
 	return nil
 }
 
+// likeSource returns the table that a LIKE clause names, or a table with OID 0 that has the attributes of a
+// composite type.
+func (b *binder) likeSource(l *ast.LikeTable) (*catalog.Table, error) {
+	found, err := b.Names.LookupForDDL(l.Name)
+	switch {
+	case err != nil:
+		t, domain, missing := b.Names.TypeOrDomain(ast.TypeName{Pos: l.Name.Pos, Schema: l.Name.Schema, Name: l.Name.Name})
+		fields, ok := b.Config.Catalog.Fields(t)
+		if missing != nil || domain != nil || !ok {
+			return nil, err
+		}
+		return &catalog.Table{Name: l.Name.Name, Columns: fields}, nil
+	case found.Table == nil:
+		return nil, pgerror.NotSupported("LIKE with a system relation").At(l.Position())
+	}
+	b.Privileges.RequireTable(found.Table.OID, privilege.Select, catalog.WholeTable)
+	return found.Table, nil
+}
+
 // likeComment copies the comment on a column, constraint or index if INCLUDING COMMENTS is set. The last two
 // arguments identify the original and its copy in the new table, each by column number or by name.
 func (d *tableBuilder) likeComment(l *ast.LikeTable, from *catalog.Table, part, to catalog.Comment) {
-	if !l.Comments {
+	if !l.Comments || from.OID == 0 {
 		return
 	}
 	for _, c := range d.binder.Config.Catalog.Entry(from.OID, catalog.TableClass).Comments {

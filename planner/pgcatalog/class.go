@@ -213,9 +213,9 @@ func (s *Source) systemColumnsOf(c *classRow) []attribute {
 	return list
 }
 
-// plainColumn returns an attribute with only the number, name and declared type of a table column.
+// plainColumn returns an attribute with only the number, name, declared type and collation of a table column.
 func plainColumn(number int, c *catalog.Column) attribute {
-	x := attribute{number: number, name: c.Name, typ: c.Type}
+	x := attribute{number: number, name: c.Name, typ: c.Type, collation: declaredCollation(c)}
 	if c.Domain != nil && c.Domain.Array {
 		x.typ = c.Domain.Type()
 	} else if c.Domain != nil {
@@ -233,7 +233,7 @@ func (s *Source) tableColumns(t *catalog.Table) []attribute {
 			continue
 		}
 		x := plainColumn(i+1, c) // pg_dump requires consecutive attribute numbers
-		x.collation, x.notNull, x.dropped = declaredCollation(c), c.NotNull, c.Dropped || c.Hidden
+		x.notNull, x.dropped = c.NotNull, c.Dropped || c.Hidden
 		x.hasDefault, x.missing, x.acl, x.generated = s.defaultOf(t, i) != "", c.Missing != nil, grants[i], c.Generated != nil && !c.Hidden
 		switch {
 		case x.dropped:

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/datum"
@@ -81,6 +82,14 @@ func (s *Source) typeNamed(name string) (uint32, error) {
 		}
 		if d != nil {
 			return uint32(d.OID), nil
+		}
+	}
+	if elem, ok := strings.CutPrefix(parts[len(parts)-1], "_"); ok && !array { // the name of an array type in pg_type
+		for _, schema := range path {
+			if d := s.TypeNamed(schema, elem); d != nil {
+				t, _ := datum.Type{OID: uint32(d.OID), Mod: -1}.Array()
+				return t.OID, nil
+			}
 		}
 	}
 	return 0, err

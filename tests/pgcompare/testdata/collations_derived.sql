@@ -14,6 +14,9 @@ SELECT (r).f1 FROM (SELECT ROW(plain COLLATE "en-x-icu", plain COLLATE "C") AS r
 SELECT (r).en FROM (SELECT t AS r FROM cd_t t) q ORDER BY 1;
 SELECT CASE en WHEN '' THEN '' ELSE plain END FROM cd_t ORDER BY 1;
 CREATE TYPE cd_name AS (family text COLLATE "en-x-icu", given text);
+CREATE TABLE cd_like (id int, LIKE cd_name INCLUDING ALL);
+SELECT attname, attcollation::regcollation::text FROM pg_attribute WHERE attrelid IN ('cd_name'::regclass, 'cd_like'::regclass) AND attnum > 0 ORDER BY 1;
+DROP TABLE cd_like;
 CREATE TYPE cd_bad AS (n int COLLATE "C");
 SELECT ROW(plain, plain)::cd_name AS n FROM cd_t ORDER BY n;
 SELECT '(a,a)'::cd_name < '(B,a)'::cd_name, '(a,a)'::cd_name < '(a,B)'::cd_name, '{"(a,a)"}'::cd_name[] < '{"(B,a)"}';

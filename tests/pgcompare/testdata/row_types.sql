@@ -9,6 +9,7 @@ SELECT t.rt_label, (t).rt_label FROM rt_t t ORDER BY id;
 SELECT t.rt_all FROM rt_t t;
 SELECT (rt_all()).*;
 SELECT id FROM rt_t WHERE (1, 'x'::text) IN (p);
+SELECT '_rt_pair'::regtype::text, 'public._rt_t'::regtype::text, '{"(1,a)"}'::_rt_pair, to_regtype('__rt_pair');
 -- JSON.
 SELECT jsonb_populate_record(t, '{"p": {"s": "new"}}'), json_populate_record(t, '{"p": null}'), json_populate_record(t, '{"p": "(7,y)"}') FROM rt_t t ORDER BY id;
 SELECT * FROM jsonb_populate_record(NULL::rt_t, '{"id": "3", "p": "(1,b)"}');
@@ -28,10 +29,12 @@ SELECT * FROM rt_v ORDER BY id;
 DROP VIEW rt_v;
 -- So does the row in a constraint.
 CREATE TABLE rt_checked (a int);
-ALTER TABLE rt_checked ADD CHECK (rt_checked::text NOT LIKE '%bad%');
+CREATE FUNCTION rt_good(r rt_checked) RETURNS bool LANGUAGE sql IMMUTABLE AS $$ SELECT r::text NOT LIKE '%bad%' $$;
+ALTER TABLE rt_checked ADD CHECK (rt_good(rt_checked));
 ALTER TABLE rt_checked ADD b text;
 INSERT INTO rt_checked VALUES (1, 'bad');
 INSERT INTO rt_checked VALUES (1, 'good');
+DROP FUNCTION rt_good CASCADE;
 DROP TABLE rt_checked;
 -- The domain of a field may call a function.
 CREATE FUNCTION rt_ok(int) RETURNS bool LANGUAGE plpgsql IMMUTABLE AS 'BEGIN RETURN $1 > 0; END';
