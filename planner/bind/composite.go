@@ -26,7 +26,8 @@ func (b *ExprBinder) NewComposite(values []expr.Expr, to datum.Type, ctx expr.Co
 	}
 	fields, _ := b.config.Catalog.Fields(to)
 	for i := range fields {
-		if d := fields[i].Domain; d != nil {
+		cast, _ := values[i].(*expr.Domain) // a restored dump has the cast already
+		if d := fields[i].Domain; d != nil && (cast == nil || cast.OID != d.Type().OID) {
 			if values[i], err = b.applyDomainChecks(values[i], b.names.useDomain(b.config.Catalog.Definitions[d.OID], d.Array)); err != nil {
 				return nil, err
 			}

@@ -72,11 +72,11 @@ REVOKE ALL ON FUNCTION shop.listed FROM PUBLIC;
 
 -- Triggers, composite types, collations and indexes that use routines.
 CREATE COLLATION shop.numbered (provider = icu, locale = 'en-u-kn-true');
-CREATE TYPE shop.size AS (width int, unit text);
+CREATE TYPE shop.size AS (width positive, unit text);
 CREATE FUNCTION shop.twice(n int) RETURNS int LANGUAGE plpgsql IMMUTABLE AS 'BEGIN RETURN 2 * n; END';
 CREATE FUNCTION repeated(text, int) RETURNS text IMMUTABLE RETURN repeat($1, $2);
 CREATE OPERATOR * (LEFTARG = text, RIGHTARG = int, FUNCTION = repeated);
-CREATE TABLE parcels (id int PRIMARY KEY CHECK (shop.twice(id) > 0), name text COLLATE shop.numbered, size shop.size DEFAULT '(1,m)', tags text[], doc jsonb,
+CREATE TABLE parcels (id int PRIMARY KEY CHECK (shop.twice(id) > 0), name text COLLATE shop.numbered, size shop.size DEFAULT ROW(1, 'm'), tags text[], doc jsonb,
   words tsvector GENERATED ALWAYS AS (to_tsvector('english', name)) STORED);
 CREATE UNIQUE INDEX ON parcels (shop.twice(id));
 CREATE INDEX ON parcels (((doc ->> 'n')::int));
