@@ -191,8 +191,12 @@ func (d *dropBuilder) plan(tag string, cascade bool) (*plan.Plan, error) {
 	if err != nil {
 		return nil, err
 	}
-	if len(list) > 0 && !cascade {
-		err := errHasDependents(d.roots[0].name, list)
+	all := slices.Concat(d.roots, list)
+	reported := slices.DeleteFunc(slices.Clone(list), func(x dependentObject) bool {
+		return x.from != 0 && slices.ContainsFunc(all, func(o dependentObject) bool { return o.dependentID == dependentID{oid: x.from} })
+	})
+	if len(reported) > 0 && !cascade {
+		err := errHasDependents(d.roots[0].name, reported)
 		if len(d.roots) > 1 {
 			err.Message = "cannot drop desired object(s) because other objects depend on them"
 		}
@@ -220,7 +224,7 @@ func (d *dropBuilder) plan(tag string, cascade bool) (*plan.Plan, error) {
 		}
 	}
 	altered, err := d.alterTables(list)
-	return &plan.Plan{Tag: tag, Root: &plan.Drop{Spec: d.spec, Reduced: altered, Referencing: referencing, Notices: append(d.notices, cascadeNotices(list)...)}}, err
+	return &plan.Plan{Tag: tag, Root: &plan.Drop{Spec: d.spec, Reduced: altered, Referencing: referencing, Notices: append(d.notices, cascadeNotices(reported)...)}}, err
 }
 
 // errHasDependents returns the error for dropping an object that has dependents without CASCADE.

@@ -333,6 +333,7 @@ func (b *binder) usedByTrigger(t *catalog.Table, g *catalog.Trigger) []objectUse
 func (b *binder) triggerDependent(t *catalog.Table, g *catalog.Trigger) dependentObject {
 	name := g.Name
 	x := b.partDependent(t, dependentID{t.OID, triggerPart, g.Number}, "trigger "+name+" on "+t.Kind()+" "+b.Names.DisplayTableName(t))
+	x.from = g.From
 	x.remove = func(a *tableAlterer) error {
 		a.removeTrigger(name)
 		return nil

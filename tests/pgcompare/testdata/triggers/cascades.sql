@@ -176,3 +176,9 @@ INSERT INTO fresh VALUES (2);
 DROP TRIGGER later ON fresh;
 ROLLBACK;
 SELECT * FROM d ORDER BY id;
+
+-- A constraint trigger is dropped with its FROM table.
+CREATE TABLE other (id int);
+CREATE CONSTRAINT TRIGGER related AFTER INSERT ON fresh FROM other FOR EACH ROW EXECUTE FUNCTION trace();
+DROP TABLE other;
+INSERT INTO fresh VALUES (3);
