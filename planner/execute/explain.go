@@ -54,7 +54,11 @@ func (e *Execution) explain(ctx context.Context, x *plan.Explain) error {
 	}
 	out := make([][]datum.Datum, len(lines))
 	for i, line := range lines {
-		out[i] = []datum.Datum{datum.NewText(line)}
+		value := datum.NewText(line)
+		if x.Format == plan.JSONFormat {
+			value = datum.NewJSON(line)
+		}
+		out[i] = []datum.Datum{value}
 	}
 	e.rows = &operator.BufferedRows{Rows: out}
 	return nil

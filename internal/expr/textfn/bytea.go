@@ -21,6 +21,11 @@ func ByteCat(env *sqlfn.Env, a, b datum.Datum) (datum.Datum, error) {
 	return datum.NewByteString(s), err
 }
 
+// send returns the function that converts a value of a fixed-size type to its binary format.
+func send(t datum.Type) sqlfn.Fn1 {
+	return func(a datum.Datum) (datum.Datum, error) { return datum.NewBytes(datum.AppendBinary(nil, a, t)), nil }
+}
+
 func sha224(env *sqlfn.Env, a datum.Datum) (datum.Datum, error) {
 	return datum.NewBytes(env.Digest(sha256.New224(), a.ByteString())), nil
 }

@@ -3,6 +3,7 @@ package textfn
 import (
 	"slices"
 
+	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/expr/sqlfn"
 )
 
@@ -16,6 +17,12 @@ func Functions() []sqlfn.Def {
 func textFunctions() []sqlfn.Def {
 	return []sqlfn.Def{
 		sqlfn.Define(2004, "anytextcat", "anynonarray,text", "text", "s", anyCat),
+		sqlfn.Define(400, "hashtext", "text", "int4", "", hashText),
+		sqlfn.Define(448, "hashtextextended", "text,int8", "int8", "", hashTextExtended),
+		sqlfn.Define(2405, "int2send", "int2", "bytea", "", send(datum.Int2)),
+		sqlfn.Define(2407, "int4send", "int4", "bytea", "", send(datum.Int4)),
+		sqlfn.Define(2409, "int8send", "int8", "bytea", "", send(datum.Int8)),
+		sqlfn.Define(2962, "uuid_send", "uuid", "bytea", "", send(datum.UUID)),
 		sqlfn.Define(1620, "ascii", "text", "int4", "", ascii),
 		sqlfn.Define(6163, "bit_count", "bytea", "int8", "", bitCount),
 		sqlfn.Define(1810, "bit_length", "bytea", "int4", "", byteBitLen),

@@ -35,3 +35,5 @@ SELECT to_char(12, '"a\"b\\c"99\"x\9\\'), to_char(12, 'L99'), to_char(371, 'FMRN
 PREPARE padded(char(3)[], char(3), numeric(5,2)) AS SELECT $1, octet_length($2), $3;
 EXECUTE padded('{a,abcd}', 'a', 1.234);
 DEALLOCATE padded;
+SELECT n, hashtext(s), hashtextextended(s, 0), hashtextextended(s, -1234567890123) FROM generate_series(0, 38) n, left('the quick brown föx jumps over the lazy dog', n) s ORDER BY n;
+SELECT int2send(-2::int2), int4send(258), int8send(-1234567890123), uuid_send('a0eebc99-9c0b-4ef8-bb6d-6bb9bd380a11');
