@@ -45,6 +45,7 @@ func (w *messageWriter) sendError(severity string, e *pgerror.Error) {
 		Position: int32(e.Position), SchemaName: e.Schema, TableName: e.Table,
 		ColumnName: e.Column, DataTypeName: e.DataType, ConstraintName: e.Constraint,
 		Routine: e.Routine, Where: e.Where,
+		InternalQuery: e.InternalQuery, InternalPosition: int32(e.InternalPosition),
 	})
 }
 

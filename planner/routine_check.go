@@ -24,7 +24,7 @@ func (s *Session) checkRoutine(ctx context.Context, snap *catalog.Snapshot, d *c
 	}
 	p, err := parseRoutine(ctx, d, s.signatureOf(d))
 	if err != nil {
-		return err
+		return withoutPosition(inQuery(err, "", d.Routine.Source))
 	}
 	switch p := p.(type) {
 	case *plpgsql.Program:
@@ -34,12 +34,12 @@ func (s *Session) checkRoutine(ctx context.Context, snap *catalog.Snapshot, d *c
 		return p.Check(fields, func(src *routine.Statement, vars routine.Variables) (*datum.RowType, error) {
 			st, err := parseNested(ctx, src.SQL)
 			if err != nil || bind.BindsAtExecution(st.tree) {
-				return nil, err
+				return nil, withoutPosition(inQuery(err, "", src.SQL))
 			}
 			st.scope = &bind.RoutineScope{Variables: vars, Conflict: src.Conflict, Stored: src.Stored}
 			described, err := s.planner.bindTo(ctx, st, snap)
 			if err != nil {
-				return nil, withoutPosition(err)
+				return nil, withoutPosition(inQuery(err, "", src.SQL))
 			}
 			return rowTypeOf(described.Columns), nil
 		})

@@ -83,6 +83,15 @@ func withoutPosition(err error) error {
 	return &copied
 }
 
+// inQuery records the statement of a routine that an error's position refers to. The session parsed prefix + sql, but the
+// routine's author wrote only sql.
+func inQuery(err error, prefix, sql string) error {
+	if e := pgerror.As(err); e != nil && e.Position > len(prefix) && e.InternalQuery == "" {
+		e.InternalQuery, e.InternalPosition = sql, e.Position-len(prefix)
+	}
+	return err
+}
+
 // Protect implements routine.Host.
 func (h *routineHost) Protect(ctx context.Context, body func() error) (caught *pgerror.Error, err error) {
 	started := false

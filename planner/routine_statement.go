@@ -19,16 +19,19 @@ import (
 	"github.com/ssmr/ssmr/planner/routine"
 )
 
+// expressionPrefix turns an expression into a query.
+const expressionPrefix = "SELECT "
+
 // Evaluate implements routine.Host.
 func (h *routineHost) Evaluate(ctx context.Context, src *routine.Statement, vars routine.Variables) (routine.Value, error) {
 	defer h.s.frame.releaseMemory()
 	v, err := h.evaluate(ctx, src, vars)
-	return v, h.note(err)
+	return v, h.note(inQuery(err, expressionPrefix, src.SQL))
 }
 
 func (h *routineHost) evaluate(ctx context.Context, src *routine.Statement, vars routine.Variables) (v routine.Value, err error) {
 	scope := h.scope(src, vars)
-	st, err := h.prepare(ctx, src, "SELECT ", scope)
+	st, err := h.prepare(ctx, src, expressionPrefix, scope)
 	if err != nil {
 		return v, err
 	}
@@ -88,10 +91,10 @@ func (h *routineHost) Execute(ctx context.Context, src *routine.Statement, vars 
 	}
 	st, err := h.prepare(ctx, src, "", scope)
 	if err != nil {
-		return nil, h.note(err)
+		return nil, h.note(inQuery(err, "", src.SQL))
 	}
 	result, err := h.run(ctx, st, scope, src.MaxRows)
-	return result, h.note(err)
+	return result, h.note(inQuery(err, "", src.SQL))
 }
 
 // executeDynamic runs the statements of a string, and returns the result of the last one.
@@ -101,12 +104,12 @@ func (h *routineHost) executeDynamic(ctx context.Context, src *routine.Statement
 	}
 	texts, err := lexer.Split(ctx, src.SQL)
 	if err != nil {
-		return nil, err
+		return nil, inQuery(err, "", src.SQL)
 	}
 	statements := make([]*statement, len(texts))
 	for i, t := range texts {
 		if statements[i], err = parseNested(ctx, t.SQL); err != nil {
-			return nil, err
+			return nil, inQuery(err, "", t.SQL)
 		}
 		statements[i].cursor = src.Cursor
 	}
@@ -116,7 +119,7 @@ func (h *routineHost) executeDynamic(ctx context.Context, src *routine.Statement
 	for _, st := range statements {
 		result.Close()
 		if result, err = h.run(ctx, st, scope, src.MaxRows); err != nil {
-			return nil, err
+			return nil, inQuery(err, "", st.text)
 		}
 	}
 	return result, nil
@@ -137,7 +140,9 @@ func parseNested(ctx context.Context, text string) (*statement, error) {
 	case nil:
 		return nil, pgerror.New(pgerror.SyntaxError, "syntax error at end of input")
 	case *ast.Begin, *ast.Commit, *ast.Rollback, *ast.Savepoint, *ast.Release, *ast.RollbackTo:
-		return nil, pgerror.NotSupported("transaction control in a function, procedure or DO block")
+		return nil, pgerror.NotSupported("this transaction command in a function, procedure or DO block").
+			WithHint("A PL/pgSQL procedure or DO block can run COMMIT and ROLLBACK, but not through EXECUTE. " +
+				"Use a block with an EXCEPTION clause instead of a savepoint.")
 	case *ast.Copy, *ast.DeclareCursor:
 		return nil, pgerror.NotSupported("%s in a function, procedure or DO block", commandName(st))
 	}

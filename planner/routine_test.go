@@ -246,3 +246,27 @@ func TestRoutineMayReleaseItsOwnLock(t *testing.T) {
 		t.Errorf("after releasing an earlier lock: %+v", outer)
 	}
 }
+
+// TestErrorShowsInternalQuery checks that a position refers to the routine's statement, never to the client's.
+func TestErrorShowsInternalQuery(t *testing.T) {
+	c := connect(t, newBackend(t, executetest.New(1).UseNewestFormat(), Config{}), nil)
+	c.do(t, "CREATE FUNCTION inner_call() RETURNS int LANGUAGE plpgsql AS $$ BEGIN RETURN 1 + nope; END $$")
+	for _, test := range []struct {
+		sql, query string
+		position   int
+	}{
+		{"DO $$ BEGIN PERFORM inner_call(); END $$", "1 + nope", 5},
+		{"DO $$ BEGIN DELETE FROM nope; END $$", "DELETE FROM nope", 13},
+		{"DO $$ BEGIN EXECUTE 'SELECT 1; TABLE ' || 'nope'; END $$", "TABLE nope", 7},
+		{"DO $$ BEGIN EXECUTE 'SELECT )'; END $$", "SELECT )", 8},
+		{"CREATE FUNCTION f() RETURNS int LANGUAGE sql AS 'SELECT nope'", "SELECT nope", 8},
+		{"CREATE FUNCTION f() RETURNS int LANGUAGE sql AS 'SELECT )'", "SELECT )", 8},
+		{"CREATE FUNCTION f() RETURNS int LANGUAGE sql AS $$SELECT 'a$$", "SELECT 'a", 8},
+		{"DO $$ BEGIN PERFORM 1 / 0; END $$", "", 0},
+	} {
+		err := c.query(t.Context(), test.sql)
+		if e := pgerror.As(err); e == nil || e.Position != 0 || e.InternalQuery != test.query || e.InternalPosition != test.position {
+			t.Errorf("%s: %#v", test.sql, e)
+		}
+	}
+}

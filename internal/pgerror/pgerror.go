@@ -19,6 +19,10 @@ type Error struct {
 	Hint    string `json:"hint,omitempty"`
 	// Position is the 1-based character offset of the error in the statement, or 0 if there is none.
 	Position int `json:"position,omitempty"`
+	// InternalQuery is the statement of a routine that could not be parsed or bound, and InternalPosition is the
+	// position in it. They are set on the client's node, and sent only to the client.
+	InternalQuery    string `json:"-"`
+	InternalPosition int    `json:"-"`
 	// Where is the error context, for example "COPY t, line 3".
 	Where string `json:"where,omitempty"`
 
