@@ -69,6 +69,7 @@ func TestDocuments(t *testing.T) {
 		"concepts/transactions.md",
 		"guides/monitoring.md",
 		"guides/operations.md",
+		"guides/collations.md",
 		"guides/colocate.md",
 		"guides/console.md",
 		"guides/functions.md",
