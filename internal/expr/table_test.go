@@ -9,6 +9,7 @@ import (
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/expr/aggfn"
 	"github.com/ssmr/ssmr/internal/expr/sqlfn"
+	"github.com/ssmr/ssmr/internal/expr/textfn"
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
@@ -197,6 +198,9 @@ func TestBuiltinTablesAreComplete(t *testing.T) {
 	for _, list := range functionTables() {
 		for _, f := range list {
 			key := f.Name + "(" + f.Args + ")"
+			if f.ID > textfn.ASCIIOffset { // a variant has the signature of its original, and is not found by name
+				key += " for ASCII"
+			}
 			if seen[key] || ids[f.ID] != "" {
 				t.Errorf("%s (%d) twice", key, f.ID)
 			}
