@@ -312,7 +312,11 @@ func (e *Execution) root(ctx context.Context, root plan.Root) error {
 	case *plan.LockTable:
 		return e.lockTable(ctx, r)
 	}
-	return e.ddl.execute(ctx, root)
+	err := e.ddl.execute(ctx, root)
+	if err == nil && e.tx == nil {
+		e.x.announceRedefinitions(ctx, e.ddl.startCatalog)
+	}
+	return err
 }
 
 // tagOf returns the command tag of a plan, or of the explained plan for EXPLAIN.

@@ -206,6 +206,30 @@ func (x *Executor) ClaimTables(c tablelocks.Claim) []object.TransactionID {
 	return x.tableLocks.Claim(c)
 }
 
+// announceRedefinitions is called after a schema change has committed. If a routine or a view differs from the earlier
+// catalog, it makes the reachable nodes refresh their catalogs before the client is answered. Partitions reject a plan
+// that has an outdated table, but they know nothing about routines and views.
+func (x *Executor) announceRedefinitions(ctx context.Context, before *catalog.Snapshot) {
+	if x.deps.ClaimTables != nil && redefines(before, x.deps.Catalog.Catalog()) {
+		x.deps.ClaimTables(ctx, tablelocks.Claim{By: x.deps.Partitions.NewTransaction()}) // a withdrawal causes a refresh
+	}
+}
+
+// redefines reports whether a routine or a view that other sessions can use was changed or dropped.
+func redefines(before, after *catalog.Snapshot) bool {
+	for oid, old := range before.Definitions {
+		if now := after.Definitions[oid]; old.Routine != nil && (now == nil || now.Version != old.Version) && !before.TemporarySchema(old.Schema) {
+			return true
+		}
+	}
+	for id, old := range before.Tables {
+		if now := after.Tables[id]; old.IsView() && (now == nil || now.Version != old.Version) && !before.Temporary(old) {
+			return true
+		}
+	}
+	return false
+}
+
 // TableLocks lists the claimed tables and the transactions that use them.
 func (x *Executor) TableLocks(node object.NodeID) []status.Lock { return x.tableLocks.List(node) }
 

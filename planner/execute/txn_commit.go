@@ -34,7 +34,10 @@ func (t *Transaction) Commit(ctx context.Context) error {
 	var err error
 	switch {
 	case t.ChangesSchema():
-		err = t.commitWithLockTimeout(ctx, t.schema.commit)
+		before := t.x.deps.Catalog.Catalog()
+		if err = t.commitWithLockTimeout(ctx, t.schema.commit); err == nil {
+			t.x.announceRedefinitions(ctx, before)
+		}
 	case t.readWriteSet.Writes() > 0 || !t.bulkLoads.none():
 		err = t.commitWithLockTimeout(ctx, t.commit)
 	default: // its reads are already known to be consistent

@@ -1,7 +1,8 @@
-// Package endtoend tests three server processes with a placement plugin. It needs only Go.
+// Package endtoend tests clusters of three server processes. It needs only Go.
 package endtoend
 
 import (
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -58,6 +59,26 @@ func TestThreeNodesWithPlugin(t *testing.T) {
 	expectAccounts(t, third, relocated)
 	harness.MustExec(t, second, "UPDATE account SET balance = balance + 1")
 	expectAccounts(t, third, "81 in 2, 121 in 2, 101 in 1")
+}
+
+// TestRedefinitionsReachAllNodes checks that another node uses a replaced function or view as soon as the replacement has
+// been acknowledged, whether or not it was made in an explicit transaction.
+func TestRedefinitionsReachAllNodes(t *testing.T) {
+	cluster := harness.Start(t, 3)
+	conns := []*pgx.Conn{harness.Connect(t, cluster.Nodes[0]), harness.Connect(t, cluster.Nodes[1]), harness.Connect(t, cluster.Nodes[2])}
+	for _, c := range []struct{ define, query string }{
+		{"CREATE OR REPLACE FUNCTION f() RETURNS int LANGUAGE plpgsql AS 'BEGIN RETURN %d; END'", "SELECT f()"},
+		{"BEGIN; CREATE OR REPLACE FUNCTION g() RETURNS int LANGUAGE sql AS 'SELECT %d'; COMMIT", "SELECT g()"},
+		{"CREATE OR REPLACE VIEW v AS SELECT %d AS n", "SELECT n FROM v"},
+	} {
+		for i := range 24 {
+			harness.MustExec(t, conns[i%3], fmt.Sprintf(c.define, i))
+			var got int
+			if err := conns[(i+1)%3].QueryRow(harness.StepContext(t), c.query).Scan(&got); err != nil || got != i {
+				t.Fatalf("%s returns %d, %v; want %d", c.query, got, err, i)
+			}
+		}
+	}
 }
 
 // accounts returns the balance and the partition of each account.
