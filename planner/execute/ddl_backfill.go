@@ -11,6 +11,7 @@ import (
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/datum"
+	"github.com/ssmr/ssmr/internal/index"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/planner/execute/interrupt"
@@ -28,6 +29,9 @@ const (
 	// maxBuildObjects limits the rows, index entries and parent rows in one build transaction, so that it fits in
 	// one log entry.
 	maxBuildObjects = 4000
+	// maxBuildEntries limits the local index entries in one transaction that fills value columns. Partitions
+	// would apply a larger transaction in the background, and the build would outrun them.
+	maxBuildEntries = 12_000
 	// buildWorkers is the number of build transactions that are prepared concurrently.
 	buildWorkers = 2
 )
@@ -43,6 +47,7 @@ func rowsPerBatch(t *catalog.Table) int {
 type constraintBuilder struct {
 	*multiRowConstraints
 	values   plan.IndexValues
+	local    []*index.Index // the local indexes that partitions maintain while values are filled
 	progress *buildProgress
 	columns  []int // columns that the constraints depend on, ascending
 
@@ -69,7 +74,12 @@ func (dx *ddlExecutor) buildRows(ctx context.Context, c *multiRowConstraints, va
 	t, b := c.table, &constraintBuilder{multiRowConstraints: c, values: values, progress: progress, columns: c.reads()}
 	workers := buildWorkers
 	if len(values) > 0 {
-		workers = 1     // an expression may call a function in the session
+		workers = 1 // an expression may call a function in the session
+		for i := range t.Indexes {
+			if n := index.New(t, &t.Indexes[i]); n != nil {
+				b.local = append(b.local, n)
+			}
+		}
 		b.columns = nil // whole rows are written, and the batch size must reflect that
 		for i := range t.Columns {
 			if !t.Columns[i].Dropped {
@@ -130,12 +140,13 @@ func (b *constraintBuilder) nextBatch(ctx context.Context) (some []scannedRow, e
 	b.reading.Lock()
 	defer b.reading.Unlock()
 	limit := max(min(2*rowsPerBatch(b.table), maxBuildObjects/(1+len(b.indexes)+len(b.keys))), 1)
-	for bytes := int64(0); len(some) < limit && bytes < buildBytes; {
+	entries := 0
+	for bytes := int64(0); len(some) < limit && bytes < buildBytes && entries < maxBuildEntries; {
 		row, ok, err := b.rows.Next(ctx)
 		if err != nil || !ok {
 			return some, err
 		}
-		bytes += operator.RowBytes(row)
+		bytes, entries = bytes+operator.RowBytes(row), entries+b.estimateEntries(row)
 		s := scannedRow{values: make([]datum.Datum, len(b.table.Columns))}
 		if s.id, err = plan.KeyOf(b.table, row); err != nil {
 			return nil, err
@@ -151,6 +162,18 @@ func (b *constraintBuilder) nextBatch(ctx context.Context) (some []scannedRow, e
 		some = append(some, s)
 	}
 	return some, nil
+}
+
+// estimateEntries returns about how many local index entries a partition expects if a scanned row is written again.
+func (b *constraintBuilder) estimateEntries(row []datum.Datum) (entries int) {
+	if b.local == nil {
+		return 0
+	}
+	size := len(datum.AppendRow(nil, row))
+	for _, n := range b.local {
+		entries += 1 + n.EstimateTerms(size)
+	}
+	return entries
 }
 
 // reads returns the columns that the constraints depend on, in ascending order.
