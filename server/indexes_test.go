@@ -108,6 +108,19 @@ func TestInvertedIndexesAreUsed(t *testing.T) {
 	s.want("SELECT * FROM ssmr.check_table('t')", "")
 }
 
+// TestLongPostingLists intersects terms whose entries the partitions read in many blocks.
+func TestLongPostingLists(t *testing.T) {
+	s := startIndexTest(t)
+	s.exec("UPDATE t SET tags = ARRAY['all', 'a' || id % 2, 'b' || id % 3, 'c' || id % 5, 'd' || id / 100]")
+	s.exec("CREATE INDEX tags ON t USING gin (tags)")
+	for _, condition := range []string{
+		"tags @> '{all,a0,b1,c2}'", "tags @> '{a1,d9,all}'", "tags @> '{a0,a1}'", "tags && '{b0,c1}' AND tags && '{d0,d7}' AND tags @> '{a1}'",
+	} {
+		want := s.exec(selectIDs + "CASE WHEN " + condition + " THEN true END ORDER BY id")
+		s.wantLookup(selectIDs+condition+" ORDER BY id", want, "tags", len(strings.Split(want, ",")))
+	}
+}
+
 func TestTextSearchIndexesAreUsed(t *testing.T) {
 	s := startIndexTest(t)
 	s.exec("CREATE INDEX words ON t USING gin (to_tsvector('english', name))")

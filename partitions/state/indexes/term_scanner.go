@@ -2,7 +2,9 @@ package indexes
 
 import (
 	"bytes"
+	"cmp"
 	"slices"
+	"strings"
 
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/storage"
@@ -10,24 +12,26 @@ import (
 )
 
 // The entries of one term are sorted by primary key. The clauses of a lookup are therefore intersected by a leapfrog
-// join: each clause in turn skips to its first key at or after the current one. The work depends on the rarest clause,
+// join: each clause skips to its first key at or after the current one. The clauses whose first entries are the sparsest
+// go first, and a clause is consulted only if those before it agree. The work therefore depends on the rarest clause,
 // and not on the most common.
 
 const (
 	// maxMergedTerms is the largest number of alternatives that are merged during the join. More are read beforehand.
 	maxMergedTerms = 32
-	// stepsPerMatch is the number of entries that a lookup may visit for each object that it may collect. Beyond that,
+	// entriesPerMatch is the number of entries that a lookup may read for each object that it may collect. Beyond that,
 	// a scan of the table is cheaper.
-	stepsPerMatch = 4 * lookupCost
+	entriesPerMatch = 16 * lookupCost
+	// blockKeys and blockBytes limit the keys that a cursor reads after a seek. They cost about as much as the seek.
+	blockKeys  = 32
+	blockBytes = 1 << 10
 )
 
 // postings is a cursor over the primary keys that have a term.
 type postings struct {
-	prefix     []byte   // of the term's store keys; nil if the keys are in list
-	list       []string // sorted
+	prefix     []byte   // of the term's store keys; nil after its last key has been read
+	list       []string // the next keys, sorted
 	sufficient bool     // see command.Term
-	head       string   // the current key; empty before the first
-	ended      bool
 }
 
 // clauseCursor is a cursor over the primary keys that satisfy a command.TermClause.
@@ -36,19 +40,30 @@ type clauseCursor struct {
 	min   int
 }
 
+// reach returns the key up to which the clause needs no further seek. The sparser its entries, the greater the key.
+func (c *clauseCursor) reach() string {
+	reach := "\xff\xff"
+	for _, p := range c.terms {
+		if p.prefix != nil {
+			reach = min(reach, p.list[len(p.list)-1])
+		}
+	}
+	return reach
+}
+
 // termScanner evaluates one command.TermLookup. All of its cursors share one iterator.
 type termScanner struct {
 	*Scanner
-	it        *storage.Iterator
-	stepsLeft int
-	key       []byte
-	heads     []string
+	it          *storage.Iterator
+	entriesLeft int
+	key         []byte
+	heads       []string
 }
 
 // collectTerms collects the objects that a lookup in an inverted index matches, and reports whether all of them fit
 // within the limits.
 func (f *Scanner) collectTerms(clauses []command.TermClause) (whole bool, err error) {
-	s := termScanner{Scanner: f, stepsLeft: stepsPerMatch * f.objectsLeft}
+	s := termScanner{Scanner: f, entriesLeft: entriesPerMatch * f.objectsLeft}
 	if s.it, err = f.state.Reader.NewIterator(f.keyPrefix, stored.KeyEnd(f.keyPrefix)); err != nil {
 		return false, err
 	}
@@ -124,20 +139,26 @@ func (s *termScanner) eachKey(prefix string, use func(key string) bool) (whole b
 
 // intersect collects the objects that all cursors have.
 func (s *termScanner) intersect(cursors []clauseCursor) (whole bool, err error) {
-	for key := "\x00"; s.stepsLeft > 0; { // no primary key is empty
-		agreed := true
-		for i := range cursors {
-			next, err := s.seekClause(&cursors[i], key)
-			if next == "" || err != nil {
-				return err == nil, err
-			}
-			key, agreed = next, agreed && next == key
+	key := "\x00" // no primary key is empty
+	for i := range cursors {
+		if next, err := s.seekClause(&cursors[i], key); next == "" || err != nil {
+			return err == nil, err
 		}
-		if agreed {
-			if !s.collect(key) {
-				return false, nil
-			}
-			key += "\x00"
+	}
+	slices.SortFunc(cursors, func(a, b clauseCursor) int { return strings.Compare(b.reach(), a.reach()) })
+	for agreed := 0; s.entriesLeft > 0; {
+		next, err := s.seekClause(&cursors[agreed], key)
+		switch {
+		case next == "" || err != nil:
+			return err == nil, err
+		case next != key:
+			key, agreed = next, 0
+		case agreed < len(cursors)-1:
+			agreed++
+		case !s.collect(key):
+			return false, nil
+		default:
+			key, agreed = key+"\x00", 0
 		}
 	}
 	return false, nil
@@ -155,11 +176,11 @@ func (s *termScanner) seekClause(c *clauseCursor, key string) (next string, err 
 		if err := s.seek(p, key); err != nil {
 			return "", err
 		}
-		if p.ended {
+		if len(p.list) == 0 {
 			continue
 		}
-		if s.heads = append(s.heads, p.head); p.sufficient && (next == "" || p.head < next) {
-			next = p.head
+		if s.heads = append(s.heads, p.list[0]); p.sufficient && (next == "" || p.list[0] < next) {
+			next = p.list[0]
 		}
 	}
 	if len(s.heads) >= c.min {
@@ -170,26 +191,24 @@ func (s *termScanner) seekClause(c *clauseCursor, key string) (next string, err 
 	return next, nil
 }
 
-// seek advances p to its first key that is not less than key.
+// seek advances p to its first key that is not less than key. p.list is then empty if there is none.
 func (s *termScanner) seek(p *postings, key string) error {
-	if p.ended || p.head >= key {
+	at, _ := slices.BinarySearch(p.list, key)
+	if p.list = p.list[at:]; len(p.list) > 0 || p.prefix == nil {
 		return nil
-	}
-	if p.prefix == nil {
-		at, _ := slices.BinarySearch(p.list, key)
-		if p.list = p.list[at:]; len(p.list) > 0 {
-			p.head = p.list[0]
-		}
-		p.ended = len(p.list) == 0
-		return nil
-	}
-	s.stepsLeft--
-	if err := s.env.Spend(command.SeekWork); err != nil {
-		return err
 	}
 	s.key = append(append(s.key[:0], p.prefix...), key...)
-	if p.ended = !s.it.SeekGE(s.key) || !bytes.HasPrefix(s.it.Key(), p.prefix); !p.ended {
-		p.head = string(s.it.Key()[len(p.prefix):])
+	size := 0
+	for ok := s.it.SeekGE(s.key); ; ok = s.it.Next() {
+		if !ok || !bytes.HasPrefix(s.it.Key(), p.prefix) {
+			p.prefix = nil
+			break
+		}
+		p.list, size = append(p.list, string(s.it.Key()[len(p.prefix):])), size+len(s.it.Key())-len(p.prefix)
+		if len(p.list) == blockKeys || size >= blockBytes {
+			break
+		}
 	}
-	return s.it.Err()
+	s.entriesLeft -= blockKeys
+	return cmp.Or(s.it.Err(), s.env.Spend(command.SeekWork+int64(entryWork*len(p.list)+size)))
 }
