@@ -75,6 +75,11 @@ func (a *tableAlterer) defineIndex(s *ast.CreateIndex) error {
 	if x.Unique && x.Method != "btree" {
 		return pgerror.New(pgerror.FeatureNotSupported, "access method %q does not support unique indexes", x.Method)
 	}
+	if x.Method == "gin" {
+		if err := checkGINOptions(s); err != nil {
+			return err
+		}
+	}
 	if x.Global() && x.Method != "btree" && x.Method != "hash" {
 		return pgerror.NotSupported("a global index with access method %q", x.Method)
 	}
@@ -129,6 +134,22 @@ func (a *tableAlterer) defineIndex(s *ast.CreateIndex) error {
 		a.noticeUnusedIndex(added, "Index entries are not maintained for this combination of access method, key types and expressions.")
 	}
 	return nil
+}
+
+// checkGINOptions rejects the clauses that make no sense for an index of terms.
+func checkGINOptions(s *ast.CreateIndex) error {
+	var what string
+	switch {
+	case len(s.Include) > 0:
+		what = "included columns"
+	case slices.ContainsFunc(s.Keys, func(k ast.IndexKey) bool { return k.Desc }):
+		what = "ASC/DESC options"
+	case slices.ContainsFunc(s.Keys, func(k ast.IndexKey) bool { return k.Nulls != ast.NullsDefault }):
+		what = "NULLS FIRST/LAST options"
+	default:
+		return nil
+	}
+	return pgerror.New(pgerror.FeatureNotSupported, "access method \"gin\" does not support %s", what)
 }
 
 // exprKeyName returns the part of a generated index name that stands for an expression key.

@@ -6,6 +6,9 @@ INSERT INTO indexed VALUES (1, '{1,2}', '{"n": 1.0, "a": [1, {"b": "x"}]}', 'Hel
 CREATE INDEX ON indexed USING gin (tags);
 CREATE INDEX ON indexed USING gin (doc);
 CREATE INDEX ON indexed USING gin (name gin_trgm_ops);
+CREATE INDEX ON indexed USING gin (tags) INCLUDE (name);
+CREATE INDEX ON indexed USING gin (tags DESC);
+CREATE INDEX ON indexed USING gin (tags NULLS FIRST);
 CREATE INDEX indexed_n ON indexed (((doc ->> 'n')::numeric));
 SELECT id FROM indexed WHERE tags @> '{2}' ORDER BY id;
 SELECT id FROM indexed WHERE tags @> '{}' ORDER BY id;

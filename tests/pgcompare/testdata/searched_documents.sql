@@ -25,7 +25,10 @@ PREPARE sd_search AS SELECT title, count(*) OVER () FROM sd_item WHERE status <>
 EXECUTE sd_search('gardens');
 EXECUTE sd_search('garden -bird -hose');
 EXECUTE sd_search('"garden hose" or train');
+-- Only PostgreSQL sends a notice for a query that consists of stop words.
+SET client_min_messages = warning;
 EXECUTE sd_search('the');
+RESET client_min_messages;
 UPDATE sd_item SET status = 'read' WHERE feed = 2;
 EXECUTE sd_search('gardens');
 

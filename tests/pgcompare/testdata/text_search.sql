@@ -10,7 +10,10 @@ select 'klingon'::regconfig;
 select to_tsvector('klingon', 'a');
 select to_tsvector('english', 'The quick brown foxes jumped over http://x.org/a?b=1, e-mail a@b.org'), to_tsvector('simple', 'The Rats'), to_tsvector('german', 'die Katzen'), to_tsvector('english', null::text);
 select to_tsquery('english', 'The & Fat:AB & Rats:*'), plainto_tsquery('english', 'The Fat & Rats:C'), phraseto_tsquery('english', 'The Cat and the Rats'), websearch_to_tsquery('english', '"sad cat" or "fat rat" -dog');
+-- Only PostgreSQL sends a notice for a query that consists of stop words.
+SET client_min_messages = warning;
 select numnode(plainto_tsquery('english', 'the')), numnode('a & !b'), querytree('a & !b'), querytree('!b'), length('a b'::tsvector), length('a b');
+RESET client_min_messages;
 select 'a'::tsquery && 'b', 'a'::tsquery || 'b', !! 'a'::tsquery, 'a'::tsquery <-> 'b', tsquery_phrase('a', 'b', 10), 'a & b'::tsquery @> 'a', 'a & b'::tsquery <@ 'a';
 select tsquery_phrase('a', 'b', -1);
 select 'a:1 b:2'::tsvector || 'c:1 b:3', strip('a:1A'), setweight('a:1 b:2 c', 'B'), setweight('a:1 b:2', 'a', '{b}'), ts_delete('a b c'::tsvector, 'b'), ts_delete('a b c'::tsvector, array['a', 'c']), ts_filter('a:1A,2 b:3B c', '{a}');
