@@ -26,8 +26,12 @@ func ErrArrayTooLarge() error {
 // each counted in full, because a value that is derived from the array holds a separate copy of each.
 func (e *Env) CheckArray(v *datum.Datum) error {
 	elems := v.Array().Elems
-	size := 0
-	for i := range elems {
+	if err := e.CacheSize(v); err != nil {
+		return err
+	}
+	// The memory of the array is an upper bound for the size, so only a huge array needs a second pass.
+	mayExceed := v.MemoryBytes() > MaxValueBytes
+	for i, size := 0, 0; mayExceed && i < len(elems); i++ {
 		size += len(elems[i].Text()) + len(elems[i].ByteString())
 		if elems[i].Kind() == datum.KindRecord {
 			size += int(elems[i].MemoryBytes())
@@ -38,9 +42,6 @@ func (e *Env) CheckArray(v *datum.Datum) error {
 		if err := e.InterruptedAt(i); err != nil {
 			return err
 		}
-	}
-	if err := e.CacheSize(v); err != nil {
-		return err
 	}
 	return e.Spend(int64(len(elems)) * 4)
 }
