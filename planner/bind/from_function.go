@@ -218,7 +218,7 @@ func (b *queryBinder) functionSeries(fn *ast.TableFunc, p *ClauseContext) ([]*pl
 	switch {
 	case ok && call.Name == "unnest" && len(call.Args) == 1 && setReturning(call):
 		return b.exprs.series(call, p)
-	case fn.ColumnDefs != nil, ok && nullTableCast(call) != nil:
+	case fn.ColumnDefs != nil, ok && nullTableCast(call) != nil && b.exprs.populatedDomain(call, p) == nil:
 		return b.exprs.jsonRecordSeries(fn, call, p)
 	case ok && setReturning(call):
 		return b.exprs.series(call, p)

@@ -3,6 +3,7 @@ package bind
 import (
 	"strings"
 
+	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/expr"
 	"github.com/ssmr/ssmr/internal/pgerror"
@@ -35,7 +36,20 @@ func (b *ExprBinder) populateRecord(call *ast.Call, p *ClauseContext) (expr.Expr
 	if object, err = expr.Coerce(object, t, expr.Implicit); err != nil {
 		return nil, At(err, call.Args[1])
 	}
-	return b.populate(call, base, object, fields)
+	row, err := b.populate(call, base, object, fields)
+	if domain := b.populatedDomain(call, p); err == nil && domain != nil {
+		return b.applyDomainChecks(row, domain)
+	}
+	return row, err
+}
+
+// populatedDomain returns the domain of the base row of json[b]_populate_record[set], or nil if the result has no domain
+// constraints to satisfy.
+func (b *ExprBinder) populatedDomain(call *ast.Call, p *ClauseContext) *catalog.ColumnDomain {
+	if domain := b.declaredDomain(call.Args[0], p); domain != nil && len(domain.Checks) > 0 {
+		return domain
+	}
+	return nil
 }
 
 // populate returns the row base, which has the given fields, with the values of a JSON object.

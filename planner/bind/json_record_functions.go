@@ -122,7 +122,7 @@ func (b *ExprBinder) castFields(row *ast.Cast, call *ast.Call) ([]catalog.Column
 
 // populateRecordset binds json[b]_populate_recordset outside FROM, where it returns composite values. The base row
 // must be NULL.
-func populateRecordset(call *ast.Call, args []expr.Expr) (*plan.Series, error) {
+func (b *ExprBinder) populateRecordset(call *ast.Call, args []expr.Expr, p *ClauseContext) (*plan.Series, error) {
 	if nullTableCast(call) == nil {
 		return nil, pgerror.NotSupported("%s with a base row other than NULL", call.Name).At(call.Position())
 	}
@@ -136,6 +136,9 @@ func populateRecordset(call *ast.Call, args []expr.Expr) (*plan.Series, error) {
 	if err == nil {
 		rows, _ := args[0].Type().Array()
 		objects, err = expr.Coerce(objects, rows, expr.Input)
+	}
+	if domain := b.populatedDomain(call, p); err == nil && domain != nil {
+		objects, err = b.applyDomainChecks(objects, b.names.useDomain(b.config.Catalog.Definitions[domain.OID], true))
 	}
 	if err != nil {
 		return nil, At(err, call)

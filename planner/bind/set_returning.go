@@ -122,7 +122,7 @@ func (b *ExprBinder) series(call *ast.Call, p *ClauseContext) ([]*plan.Series, e
 		}
 		return one(unnestSeries(call, lines))
 	case "json_populate_recordset", "jsonb_populate_recordset":
-		return one(populateRecordset(call, args))
+		return one(b.populateRecordset(call, args, p))
 	case "generate_series":
 		return one(generateSeries(call, args))
 	case "generate_subscripts":

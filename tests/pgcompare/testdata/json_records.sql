@@ -83,3 +83,17 @@ UPDATE patched p SET (name, tags) = (SELECT name, tags FROM jsonb_populate_recor
 SELECT jsonb_populate_record(p, '{"name": "too long"}') FROM patched p;
 SELECT jsonb_populate_record(p, '[]') FROM patched p;
 DROP TABLE patched;
+-- The result must satisfy the domain of the base row.
+CREATE TYPE json_pair AS (a int, b int);
+CREATE DOMAIN json_positive AS json_pair CHECK ((VALUE).a > 0);
+SELECT json_populate_record(NULL::json_positive, '{"a": 0}');
+SELECT jsonb_populate_record(NULL::json_positive, '{"a": 1}');
+SELECT json_populate_recordset(NULL::json_positive, '[{"a": 1}, {"a": 0}]');
+SELECT jsonb_populate_recordset(NULL::json_positive, '[{"a": 1}, {"a": 2, "b": 3}]');
+SELECT * FROM json_populate_record(NULL::json_positive, '{"a": 0}');
+SELECT * FROM jsonb_populate_record(NULL::json_positive, '{"a": 1}');
+SELECT * FROM json_populate_recordset(NULL::json_positive, '[{"a": 1}, {"a": 0}]');
+SELECT * FROM jsonb_populate_recordset(NULL::json_positive, '[{"a": 1}, {"a": 2, "b": 3}]');
+SELECT json_populate_record(ROW(1, 2)::json_positive, '{"a": -1}');
+DROP DOMAIN json_positive;
+DROP TYPE json_pair;
