@@ -191,6 +191,8 @@ func qualifyElement(schema string, element ast.Statement) error {
 		name = &e.Name
 	case *ast.CreateIndex:
 		name = &e.Table
+	case *ast.CreateTrigger:
+		name = &e.Table
 	default:
 		return nil
 	}

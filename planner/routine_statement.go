@@ -149,6 +149,28 @@ func parseNested(ctx context.Context, text string) (*statement, error) {
 	return st, nil
 }
 
+// topLevelCommand returns the name of a statement that PostgreSQL does not let a routine run, and "" for any other.
+func topLevelCommand(tree ast.Statement) string {
+	var name string
+	rejected := true
+	switch s := tree.(type) {
+	case *ast.CreateDatabase:
+		name = "CREATE DATABASE"
+	case *ast.DropDatabase:
+		name = "DROP DATABASE"
+	case *ast.CreateIndex:
+		name, rejected = "CREATE INDEX CONCURRENTLY", s.Concurrently
+	case *ast.DropIndex:
+		name, rejected = "DROP INDEX CONCURRENTLY", s.Concurrently
+	case *ast.Vacuum:
+		name, rejected = "VACUUM", !s.Analyze
+	}
+	if !rejected {
+		return ""
+	}
+	return name
+}
+
 // commandName returns the first word of a statement, in upper case.
 func commandName(st *statement) string {
 	if tokens, err := lexer.Tokens(context.Background(), st.text); err == nil && len(tokens) > 0 {
@@ -202,6 +224,9 @@ func (h *routineHost) prepare(ctx context.Context, src *routine.Statement, prefi
 
 // run executes a statement and buffers its rows. If maxRows is positive, a query ends after that many rows.
 func (h *routineHost) run(ctx context.Context, prepared *statement, scope *bind.RoutineScope, maxRows int64) (*routine.Result, error) {
+	if what := topLevelCommand(prepared.tree); what != "" {
+		return nil, pgerror.New(pgerror.ActiveSQLTransaction, "%s cannot be executed from a function", what)
+	}
 	h.steps.Yield()
 	st := *prepared // a recursive call may replan the original
 	st.scope = scopeFor(st.tree, scope)

@@ -3,13 +3,14 @@ package ast
 // CreateIndex is CREATE INDEX.
 type CreateIndex struct {
 	Pos
-	Unique      bool
-	IfNotExists bool
-	Name        string // if empty, derived from the table and column names
-	Table       TableName
-	Method      string // the access method in USING; empty if omitted
-	Keys        []IndexKey
-	Include     []Ident
+	Unique       bool
+	Concurrently bool
+	IfNotExists  bool
+	Name         string // if empty, derived from the table and column names
+	Table        TableName
+	Method       string // the access method in USING; empty if omitted
+	Keys         []IndexKey
+	Include      []Ident
 	// NullsNotDistinct is true if a unique index treats NULLs as equal.
 	NullsNotDistinct bool
 	Scope            string // "global" or empty
@@ -32,9 +33,10 @@ type IndexKey struct {
 // DropIndex is DROP INDEX.
 type DropIndex struct {
 	Pos
-	IfExists bool
-	Names    []TableName
-	Cascade  bool
+	Concurrently bool
+	IfExists     bool
+	Names        []TableName
+	Cascade      bool
 }
 
 // AlterIndex is ALTER INDEX ... RENAME TO. It also represents the forms of ALTER INDEX that only change PostgreSQL's

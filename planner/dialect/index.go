@@ -11,7 +11,7 @@ func (p *parser) createIndex() (ast.Statement, error) {
 	c := &ast.CreateIndex{Pos: at(p.advance())}
 	c.Unique = p.acceptWord("unique")
 	p.i++
-	p.acceptWord("concurrently") // every index build allows concurrent reads and writes
+	c.Concurrently = p.acceptWord("concurrently") // every index build allows concurrent reads and writes
 	var err error
 	if c.IfNotExists, err = p.ifNotExists(); err != nil {
 		return nil, err
@@ -147,7 +147,7 @@ func (p *parser) indexTail(c *ast.CreateIndex) (err error) {
 func (p *parser) dropIndex() (ast.Statement, error) {
 	d := &ast.DropIndex{Pos: p.pos()}
 	p.i += 2
-	p.acceptWord("concurrently")
+	d.Concurrently = p.acceptWord("concurrently")
 	var err error
 	d.IfExists, d.Names, d.Cascade, err = parseDropList(p, p.qualifiedName)
 	return d, err

@@ -57,8 +57,10 @@ func elementOrder(s ast.Statement) int {
 		return 3
 	case *ast.CreateIndex:
 		return 4
-	case *ast.Grant:
+	case *ast.CreateTrigger:
 		return 5
+	case *ast.Grant:
+		return 6
 	}
 	return 0
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/planner/ast"
+	"github.com/ssmr/ssmr/planner/dialect/lexer"
 	"github.com/ssmr/ssmr/planner/routine"
 )
 
@@ -171,6 +172,22 @@ type fetch struct {
 	count   *sqlText // replaces Count if it is not nil
 	slot    int
 	targets []target
+}
+
+// movesRows reports whether the MOVE at the current token is the SQL statement that relocates rows. Only that one has
+// TO or WHERE outside parentheses.
+func (p *parser) movesRows() bool {
+	for n, depth := 1, 0; p.peek(n).Kind != lexer.KindEnd && !p.is(n, ";"); n++ {
+		switch {
+		case p.is(n, "("):
+			depth++
+		case p.is(n, ")"):
+			depth--
+		case depth == 0 && p.is(n, "to", "where"):
+			return true
+		}
+	}
+	return false
 }
 
 func (p *parser) fetch(move bool) *fetch {

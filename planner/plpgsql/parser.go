@@ -364,7 +364,8 @@ func (p *parser) operation(label string) (string, operation) {
 		return "OPEN", p.open()
 	case p.accept("fetch"):
 		return "FETCH", p.fetch(false)
-	case p.accept("move"):
+	case p.at("move") && !p.movesRows():
+		p.advance()
 		return "MOVE", p.fetch(true)
 	case p.accept("close"):
 		return "CLOSE", closeCursor(p.cursorVariable())
