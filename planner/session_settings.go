@@ -133,7 +133,6 @@ func (ss *sessionSettings) set(name, value string, local bool) error {
 			return pgerror.New(pgerror.ConfigurationLimitExceeded, "a session can have at most %d parameters", maxCustomSettings)
 		}
 		ss.assign(nil, key, value, local)
-		ss.warnIfIgnored(key, value)
 		return nil
 	}
 	if err := known.CheckChangeable(); err != nil {
@@ -163,19 +162,6 @@ func (ss *sessionSettings) set(name, value string, local bool) error {
 		ss.conn.notice("WARNING", pgerror.Warning, fmt.Sprintf("work_mem is capped at %d kB by limits.sort-memory in the server's configuration", limit>>10))
 	}
 	return nil
-}
-
-// warnIfIgnored warns about a value of an extension's parameter that would change the results of queries in PostgreSQL.
-// It is not an error, because applications set such parameters on every connection.
-func (ss *sessionSettings) warnIfIgnored(key, value string) {
-	if key != "pg_trgm.similarity_threshold" {
-		return
-	}
-	if threshold, _ := strconv.ParseFloat(value, 64); threshold != 0.3 {
-		ss.conn.sendNotice("WARNING", *pgerror.New(pgerror.Warning, "pg_trgm.similarity_threshold has no effect").
-			WithDetail("The operator %% always uses the threshold 0.3.").
-			WithHint("Compare the result of similarity() with your threshold instead."))
-	}
 }
 
 // assign stores an already validated value for a parameter.

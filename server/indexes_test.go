@@ -52,6 +52,22 @@ func (s referenceSession) awaitIndexBuilds() {
 
 const selectIDs = "SELECT id FROM t WHERE "
 
+func TestSimilarityThresholdAppliesToCachedPlans(t *testing.T) {
+	s := startIndexTest(t)
+	s.exec("CREATE INDEX name ON t USING gin (name gin_trgm_ops)")
+	s.awaitIndexBuilds()
+	const query = selectIDs + "name % '8f14e45fc'"
+	s.exec("PREPARE similar_names AS " + query)
+	for _, c := range [][2]string{{"0.3", ""}, {"0.15", "7"}, {"0.9", ""}} {
+		s.exec("SET pg_trgm.similarity_threshold = " + c[0])
+		s.want("EXECUTE similar_names", c[1])
+		s.wantLookup(query, c[1], "name", 300)
+	}
+	s.wantLookup(selectIDs+"'8f14e45fc' <% name", "7", "name", 5)
+	s.exec("SET pg_trgm.similarity_threshold = 0")
+	s.want("SELECT count(*) FROM t WHERE name % '8f14e45fc'", "1000")
+}
+
 func TestInvertedIndexesAreUsed(t *testing.T) {
 	s := startIndexTest(t)
 	s.exec("CREATE INDEX doc ON t USING gin (doc)")

@@ -26,6 +26,9 @@ func additions() []addition {
 		{version: 9, functions: []uint32{817}},                              // current_query
 		{version: 9, functions: []uint32{400, 448, 2405, 2407, 2409, 2962}}, // hashtext and the send functions
 		{version: 9, types: []uint32{1790, 2201}},                           // refcursor
+		{version: 9, functions: []uint32{ // pg_trgm's limit and word similarity
+			90600, 90601, 90602, 90603, 90604, 90605, 90606, 90607, 90608, 90609, 90610, 90611,
+		}},
 		{version: 9, types: []uint32{3614, 3615, 3643, 3645, 3734, 3735, 3769, 3770}, functions: []uint32{ // text search
 			3319, 3320, 3321, 3323, 3326, 3327, 3616, 3617, 3618, 3619, 3620, 3621, 3622, 3623, 3624, 3625,
 			3634, 3635, 3662, 3663, 3664, 3665, 3666, 3667, 3668, 3669, 3670, 3671, 3672, 3673, 3691, 3692,

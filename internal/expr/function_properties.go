@@ -10,12 +10,16 @@ func ExtensionOf(function string) string {
 	switch function {
 	case "digest", "hmac", "crypt", "gen_salt", "gen_random_bytes", "gen_random_uuid":
 		return "pgcrypto"
-	case "show_trgm", "similarity", "similarity_op", "similarity_dist":
+	case "show_trgm", "similarity", "similarity_op", "similarity_dist", "show_limit", "set_limit":
 		return "pg_trgm"
 	case "moddatetime", "unaccent":
 		return function
 	case "pg_stat_statements", "pg_stat_statements_reset":
 		return "pg_stat_statements"
+	}
+	switch strings.TrimPrefix(function, "strict_") {
+	case "word_similarity", "word_similarity_op", "word_similarity_commutator_op", "word_similarity_dist_op", "word_similarity_dist_commutator_op":
+		return "pg_trgm"
 	}
 	if strings.HasPrefix(function, "uuid_generate_") || strings.HasPrefix(function, "uuid_ns_") || function == "uuid_nil" {
 		return "uuid-ossp"

@@ -1,7 +1,6 @@
 package expr
 
 import (
-	"slices"
 	"strings"
 
 	"github.com/ssmr/ssmr/internal/datum"
@@ -133,9 +132,6 @@ func operatorCandidate(op string, l, r datum.Type) (overloadCandidate, error) {
 	if n > 1 {
 		return c, pgerror.New(pgerror.AmbiguousFunction, "operator is not unique: %s", text).
 			WithHint("Could not choose a best candidate operator. You might need to add explicit type casts.")
-	}
-	if slices.Contains(wordOperators, op) {
-		return c, unsupportedError("operator", op, wordSimilarity)
 	}
 	hint := "No operator matches the given name and argument types. You might need to add explicit type casts."
 	if len(args) == 1 {

@@ -30,6 +30,8 @@ const operatorTable = `
 % int8 int8 945
 % numeric numeric 1729
 % text text 90122
+%> text text 90604
+%>> text text 90609
 && anyarray anyarray 2747
 && inet inet 3551
 & bit bit 1673
@@ -153,7 +155,13 @@ const operatorTable = `
 / int8 int8 466
 / interval float8 1326
 / numeric numeric 1727
+<% text text 90603
 <-> text text 90123
+<->> text text 90606
+<->>> text text 90611
+<<% text text 90608
+<<-> text text 90605
+<<<-> text text 90610
 << bit int4 1677
 << inet inet 927
 << int2 int4 1896

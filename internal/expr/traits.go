@@ -63,6 +63,7 @@ func traitsOf(e Expr) traits {
 		if ofSession = e.Fn.Session; ofSession {
 			t = hasSession
 		}
+		ofSession = ofSession || isSimilarityTest(e.Fn) // withExplicitThreshold has no form for ANY
 	case *Call:
 		if ofSession = e.Fn.Session; ofSession {
 			t = hasSession

@@ -31,8 +31,6 @@ var unsupportedFeatures = []struct{ what, types, functions string }{
 	{"pgcrypto's encryption", "", `
 		armor dearmor decrypt decrypt_iv encrypt encrypt_iv pgp_armor_headers pgp_key_id pgp_pub_decrypt pgp_pub_decrypt_bytea
 		pgp_pub_encrypt pgp_pub_encrypt_bytea pgp_sym_decrypt pgp_sym_decrypt_bytea pgp_sym_encrypt pgp_sym_encrypt_bytea`},
-	{wordSimilarity, "", "strict_word_similarity word_similarity"},
-	{"a configurable similarity threshold", "", "set_limit show_limit"},
 	{"object address functions", "", "pg_get_object_address pg_identify_object pg_identify_object_as_address"},
 	{"PostgreSQL's data files", "", `
 		pg_control_checkpoint pg_control_init pg_control_recovery pg_control_system pg_filenode_relation pg_ls_archive_statusdir
@@ -51,11 +49,6 @@ var unsupportedFeatures = []struct{ what, types, functions string }{
 		pg_logical_slot_get_binary_changes pg_logical_slot_get_changes pg_logical_slot_peek_binary_changes
 		pg_logical_slot_peek_changes pg_replication_slot_advance`},
 }
-
-const wordSimilarity = "pg_trgm's word similarity"
-
-// wordOperators lists pg_trgm's word similarity operators.
-var wordOperators = []string{"<%", "%>", "<<%", "%>>", "<<->", "<->>", "<<<->", "<->>>"}
 
 // unsupportedNames returns maps from the names of unsupported types and functions to the description of their
 // feature.

@@ -310,6 +310,13 @@ func ParameterizeSession(stop Interrupter, e Expr, param func(part Expr) (Expr, 
 		return nil, pgerror.NotSupported("function %s in an expression that is evaluated for each row",
 			signature(c.Fn.Name, c.Fn.Args))
 	}
+	if c, ok := e.(*Call); ok && isSimilarityTest(c.Fn) {
+		comparison, err := withExplicitThreshold(c)
+		if err != nil {
+			return nil, err
+		}
+		return ParameterizeSession(stop, comparison, param)
+	}
 	if c, ok := e.(*Cast); ok && elementType(c.Typ).IsEnum() && castNeedsCatalog(c.Arg.Type(), c.Typ) {
 		arg, err := ParameterizeSession(stop, c.Arg, param)
 		if err != nil {

@@ -26,7 +26,7 @@ func (p *Planner) termConditions(x *catalog.Index, conds []expr.Expr) (list []pl
 				return list
 			}
 			for _, b := range binaryForms(cond) {
-				c := plan.TermCondition{Key: i, Class: class, Operator: class.Operator(b.function, b.commuted), Operand: b.operand, Any: b.any, Source: cond}
+				c := plan.TermCondition{Key: i, Class: class, Operator: class.Operator(b.function, b.commuted), Function: b.function, Operand: b.operand, Any: b.any, Source: cond}
 				operandType := c.Operand.Type()
 				if c.Any {
 					operandType, _ = operandType.Elem()
@@ -118,7 +118,7 @@ func keyMatcher(k *catalog.IndexKey, class terms.Class) func(expr.Expr) bool {
 // mayNarrow is false if the operand is a constant without terms, such as the pattern '%a%'.
 func mayNarrow(c *plan.TermCondition) bool {
 	operand, constant := c.Operand.(*expr.Const)
-	return !constant || c.Alternatives(operand.Value) != nil
+	return !constant || c.Alternatives(operand.Value, nil) != nil
 }
 
 // termLookUpCost is the cost of one lookup in an inverted index, in scanned rows. Each needs its own round trip.

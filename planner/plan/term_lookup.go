@@ -6,6 +6,7 @@ import (
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/expr"
+	"github.com/ssmr/ssmr/internal/expr/sqlfn"
 	"github.com/ssmr/ssmr/internal/index/terms"
 )
 
@@ -14,6 +15,7 @@ type TermCondition struct {
 	Key      int // position among the index keys
 	Class    terms.Class
 	Operator terms.Operator
+	Function string    // implements the operator
 	Operand  expr.Expr // has one value throughout an execution
 	Any      bool      // Operand is an array, and the operator must hold for one of its elements
 	Source   expr.Expr // the whole condition, for EXPLAIN
@@ -27,8 +29,8 @@ const (
 )
 
 // Alternatives returns lists of clauses, given the value of c.Operand. A row that satisfies c satisfies all clauses of at
-// least one list. The result is nil if the index cannot narrow the search.
-func (c *TermCondition) Alternatives(operand datum.Datum) (list [][]command.TermClause) {
+// least one list. The result is nil if the index cannot narrow the search. If session is nil, the default settings apply.
+func (c *TermCondition) Alternatives(operand datum.Datum, session *sqlfn.Session) (list [][]command.TermClause) {
 	operands := []datum.Datum{operand}
 	if c.Any && !operand.IsNull() {
 		if operands = operand.Array().Elems; len(operands) == 0 {
@@ -39,7 +41,7 @@ func (c *TermCondition) Alternatives(operand datum.Datum) (list [][]command.Term
 		return nil
 	}
 	for _, v := range operands {
-		clauses := terms.Clauses(c.Key, c.Class, c.Operator, v)
+		clauses := terms.Clauses(c.Key, c.Class, c.Operator, v, expr.SimilarityThreshold(c.Function, session))
 		if len(clauses) == 0 {
 			return nil
 		}
@@ -69,7 +71,7 @@ func (l *IndexLookup) resolveTerms(env *expr.Env) *command.IndexLookup {
 		if err != nil {
 			return nil
 		}
-		if list := l.Terms[i].Alternatives(operand); len(list) == 1 {
+		if list := l.Terms[i].Alternatives(operand, env.Session); len(list) == 1 {
 			common = append(common, list[0]...)
 		} else if len(list) > 1 && len(alternatives) == 1 {
 			alternatives = list

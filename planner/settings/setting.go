@@ -112,6 +112,9 @@ var byKey = index([]Setting{
 	{Name: "max_index_keys", kind: intSetting, context: internalContext, Boot: "32", Description: "Shows the maximum number of index keys."},
 	{Name: "max_prepared_transactions", kind: intSetting, context: serverContext, Boot: "0", Description: "Shows that PREPARE TRANSACTION is not supported."},
 	{Name: "pg_stat_statements.max", kind: intSetting, context: internalContext, Boot: strconv.Itoa(usage.MaxStatements), Description: "Shows the maximum number of statements that a node tracks."},
+	{Name: "pg_trgm.similarity_threshold", kind: realSetting, Boot: "0.3", max: 1, Description: "Sets the threshold used by the % operator."},
+	{Name: "pg_trgm.strict_word_similarity_threshold", kind: realSetting, Boot: "0.5", max: 1, Description: "Sets the threshold used by the <<% operator."},
+	{Name: "pg_trgm.word_similarity_threshold", kind: realSetting, Boot: "0.6", max: 1, Description: "Sets the threshold used by the <% operator."},
 	{Name: "plan_cache_mode", kind: enumSetting, Boot: "auto", options: []string{"auto", "force_generic_plan", "force_custom_plan"}, Description: "Controls the planner's selection of custom or generic plan."},
 	{Name: "role", Identity: true, Boot: NoRole, Description: "Sets the current role."},
 	{Name: "row_security", kind: boolSetting, Boot: "on", Description: "Enable row security."},
@@ -289,6 +292,9 @@ func (s *Setting) parse(value string) (string, error) {
 		n, err := strconv.ParseFloat(strings.TrimSpace(value), 64)
 		if err != nil || n != n {
 			return "", s.invalid(value)
+		}
+		if s.max > s.min && (n < float64(s.min) || n > float64(s.max)) {
+			return "", pgerror.New(pgerror.InvalidParameterValue, "%g is outside the valid range for parameter \"%s\" (%d .. %d)", n, s.Name, s.min, s.max)
 		}
 		return strconv.FormatFloat(n, 'g', -1, 64), nil
 	case enumSetting:

@@ -8,8 +8,6 @@ import (
 	"crypto/sha512"
 	"encoding/binary"
 	"hash"
-	"strings"
-	"unicode"
 
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/expr/mathfn"
@@ -17,7 +15,6 @@ import (
 	"github.com/ssmr/ssmr/internal/expr/systemfn"
 	"github.com/ssmr/ssmr/internal/expr/timefn"
 	"github.com/ssmr/ssmr/internal/pgerror"
-	"github.com/ssmr/ssmr/internal/timeslice"
 )
 
 // Functions returns the functions of the extensions uuid-ossp, pg_uuidv7, pgcrypto, pg_trgm and
@@ -45,8 +42,20 @@ func Functions() []sqlfn.Def {
 		sqlfn.Define(90118, "uuid_generate_v7", "", "uuid", "vh", sqlfn.WithSession(orderedUUID)),
 		sqlfn.Define(90120, "show_trgm", "text", "_text", "", showTrigrams),
 		sqlfn.Define(90121, "similarity", "text,text", "float4", "", similarity),
-		sqlfn.Define(90122, "similarity_op", "text,text", "bool", "s", similar),
-		sqlfn.Define(90123, "similarity_dist", "text,text", "float4", "", dissimilarity),
+		sqlfn.Define(90122, "similarity_op", "text,text", "bool", "s", reachesThreshold(similarity)),
+		sqlfn.Define(90123, "similarity_dist", "text,text", "float4", "", distance(similarity)),
+		sqlfn.Define(90600, "show_limit", "", "float4", "sh", sqlfn.WithSession(showLimit)),
+		sqlfn.Define(90601, "set_limit", "float4", "float4", "vh", sqlfn.WithSession(setLimit)),
+		sqlfn.Define(90602, "word_similarity", "text,text", "float4", "", wordSimilarity(false)),
+		sqlfn.Define(90603, "word_similarity_op", "text,text", "bool", "s", reachesThreshold(wordSimilarity(false))),
+		sqlfn.Define(90604, "word_similarity_commutator_op", "text,text", "bool", "s", reachesThreshold(commuted(wordSimilarity(false)))),
+		sqlfn.Define(90605, "word_similarity_dist_op", "text,text", "float4", "", distance(wordSimilarity(false))),
+		sqlfn.Define(90606, "word_similarity_dist_commutator_op", "text,text", "float4", "", distance(commuted(wordSimilarity(false)))),
+		sqlfn.Define(90607, "strict_word_similarity", "text,text", "float4", "", wordSimilarity(true)),
+		sqlfn.Define(90608, "strict_word_similarity_op", "text,text", "bool", "s", reachesThreshold(wordSimilarity(true))),
+		sqlfn.Define(90609, "strict_word_similarity_commutator_op", "text,text", "bool", "s", reachesThreshold(commuted(wordSimilarity(true)))),
+		sqlfn.Define(90610, "strict_word_similarity_dist_op", "text,text", "float4", "", distance(wordSimilarity(true))),
+		sqlfn.Define(90611, "strict_word_similarity_dist_commutator_op", "text,text", "float4", "", distance(commuted(wordSimilarity(true)))),
 		sqlfn.Define(90124, "pg_stat_statements_reset", "", "void", "vh", systemfn.CatalogFunction("pg_stat_statements_reset")),
 		sqlfn.Define(90125, "pg_stat_statements_reset", "oid", "void", "vh", systemfn.CatalogFunction("pg_stat_statements_reset")),
 		sqlfn.Define(90126, "pg_stat_statements_reset", "oid,oid", "void", "vh", systemfn.CatalogFunction("pg_stat_statements_reset")),
@@ -163,102 +172,4 @@ func randomBytes(env *sqlfn.Env, _ sqlfn.Call, a []datum.Datum) (datum.Datum, er
 		b = append(b, u[0], u[1], u[2], u[3], u[4], u[5]) // later bytes include the UUID's fixed version and variant bits
 	}
 	return datum.NewBytes(b[:n]), nil
-}
-
-// trigrams returns the distinct trigrams of the words in s, in ascending order.
-func trigrams(env *sqlfn.Env, s string) ([]string, error) {
-	if err := env.ReserveValue(40 * int64(len(s))); err != nil {
-		return nil, err
-	}
-	var list []string
-	seen, blank := map[[3]rune]bool{}, [3]rune{' ', ' ', ' '}
-	last := blank
-	add := func(r rune) {
-		if last = [3]rune{last[1], last[2], r}; !seen[last] {
-			seen[last], list = true, append(list, string(last[:]))
-		}
-	}
-	endWord := func() {
-		if last != blank {
-			add(' ')
-			last = blank
-		}
-	}
-	for rest := s; rest != ""; {
-		piece := sqlfn.CutRunes(rest, 4096)
-		for _, r := range piece {
-			if r = unicode.ToLower(r); unicode.IsLetter(r) || unicode.IsDigit(r) {
-				add(r)
-			} else {
-				endWord()
-			}
-		}
-		err := env.Spend(16 * int64(len(piece)))
-		if err == nil {
-			list, err = timeslice.Grow(env.Interrupt, list, min(len(list), 4096))
-		}
-		if err != nil {
-			return nil, err
-		}
-		rest = rest[len(piece):]
-	}
-	endWord()
-	return sqlfn.Sort(env, list, strings.Compare)
-}
-
-func showTrigrams(env *sqlfn.Env, _ sqlfn.Call, a []datum.Datum) (datum.Datum, error) {
-	list, err := trigrams(env, a[0].Text())
-	if err != nil {
-		return datum.Null, err
-	}
-	elems, err := env.AllocElements(len(list))
-	for i := 0; err == nil && i < len(list); i++ {
-		elems, err = append(elems, datum.NewText(list[i])), env.InterruptedAt(i)
-	}
-	return datum.NewArray(datum.Text, elems), err
-}
-
-// trigramSimilarity returns the fraction of their trigrams that two texts have in common.
-func trigramSimilarity(env *sqlfn.Env, a, b string) (float32, error) {
-	x, err := trigrams(env, a)
-	if err != nil {
-		return 0, err
-	}
-	y, err := trigrams(env, b)
-	if err != nil || len(x) == 0 || len(y) == 0 {
-		return 0, err
-	}
-	common := 0
-	for i, j := 0, 0; i < len(x) && j < len(y); {
-		if err := env.Spend(sqlfn.ElementWork); err != nil {
-			return 0, err
-		}
-		switch c := strings.Compare(x[i], y[j]); {
-		case c == 0:
-			common, i, j = common+1, i+1, j+1
-		case c < 0:
-			i++
-		default:
-			j++
-		}
-	}
-	return float32(common) / float32(len(x)+len(y)-common), nil
-}
-
-func similarity(env *sqlfn.Env, _ sqlfn.Call, a []datum.Datum) (datum.Datum, error) {
-	s, err := trigramSimilarity(env, a[0].Text(), a[1].Text())
-	return datum.NewFloat(float64(s)), err
-}
-
-func dissimilarity(env *sqlfn.Env, _ sqlfn.Call, a []datum.Datum) (datum.Datum, error) {
-	s, err := trigramSimilarity(env, a[0].Text(), a[1].Text())
-	return datum.NewFloat(float64(1 - s)), err
-}
-
-// similarityThreshold is the default value of pg_trgm.similarity_threshold.
-const similarityThreshold = 0.3
-
-func similar(env *sqlfn.Env, _ sqlfn.Call, a []datum.Datum) (datum.Datum, error) {
-	s, err := trigramSimilarity(env, a[0].Text(), a[1].Text())
-	return datum.NewBool(s >= similarityThreshold), err
 }

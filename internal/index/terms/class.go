@@ -71,7 +71,7 @@ const (
 	HasAllKeys                      // ?&
 	Like                            // LIKE
 	ILike                           // ILIKE
-	Similar                         // %
+	Similar                         // %, %> and %>>
 	Matches                         // @@
 )
 
@@ -102,6 +102,10 @@ func (c Class) Operator(function string, commuted bool) Operator {
 		op = ILike
 	case c == Trigram && function == "similarity_op":
 		op, reversed = Similar, Similar
+	case c == Trigram && (function == "word_similarity_op" || function == "strict_word_similarity_op"):
+		reversed = Similar
+	case c == Trigram && (function == "word_similarity_commutator_op" || function == "strict_word_similarity_commutator_op"):
+		op = Similar
 	case c == TextSearch && function == "ts_match_vq":
 		op = Matches
 	case c == TextSearch && function == "ts_match_qv":

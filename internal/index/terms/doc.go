@@ -6,7 +6,7 @@
 //	var set terms.Set // in a partition
 //	known := set.Add(0, class, value)
 //
-//	clauses := terms.Clauses(0, class, terms.Contains, operand) // on the node that runs the query
+//	clauses := terms.Clauses(0, class, terms.Contains, operand, 0) // on the node that runs the query
 //
 // A row that satisfies a condition also satisfies its clauses, unless Add returned false. The reverse does not hold, so
 // the caller must recheck the condition.

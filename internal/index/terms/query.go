@@ -14,8 +14,9 @@ const (
 )
 
 // Clauses returns the clauses that a row satisfies if "key op operand" is true, where key is the index key at the given
-// position. The result is empty if the index cannot narrow the search, as for LIKE '%a%'.
-func Clauses(key int, c Class, op Operator, operand datum.Datum) []command.TermClause {
+// position. The result is empty if the index cannot narrow the search, as for LIKE '%a%'. threshold is the
+// minimum similarity, and only Similar uses it.
+func Clauses(key int, c Class, op Operator, operand datum.Datum, threshold float64) []command.TermClause {
 	q := query{key: key}
 	switch {
 	case operand.IsNull():
@@ -31,7 +32,7 @@ func Clauses(key int, c Class, op Operator, operand datum.Datum) []command.TermC
 	case c == TextSearch:
 		q.textSearch(textsearch.Query(operand.ByteString()))
 	case c == Trigram && op == Similar:
-		q.similar(operand.Text())
+		q.similar(operand.Text(), threshold)
 	case c == Trigram:
 		q.pattern(op, operand.Text())
 	}

@@ -204,7 +204,7 @@ func TestClausesFindAllMatches(t *testing.T) {
 		{Scalar, datum.JSONB, datum.JSONB, "="},
 		{Scalar, array, array, "="},
 		{TextSearch, datum.TSVector, datum.TSQuery, "@@"},
-		{Trigram, datum.Text, datum.Text, "~~ ~~* % ="},
+		{Trigram, datum.Text, datum.Text, "~~ ~~* % %> %>> ="},
 	} {
 		for name := range strings.FieldsSeq(c.operators) {
 			call, err := expr.NewOperator(name, expr.NewColumn(0, c.key, "key"), expr.NewColumn(1, c.operand, "operand"))
@@ -215,6 +215,7 @@ func TestClausesFindAllMatches(t *testing.T) {
 			if name != "=" {
 				op = c.class.Operator(call.(*expr.Call).Fn.Name, false)
 			}
+			threshold := expr.SimilarityThreshold(call.(*expr.Call).Fn.Name, nil)
 			matches, excluded := 0, 0
 			for range 5000 {
 				row := []datum.Datum{g.value(c.key, false), g.value(c.operand, name[0] == '~')}
@@ -226,7 +227,7 @@ func TestClausesFindAllMatches(t *testing.T) {
 				if err != nil || !s.Add(3, c.class, row[0]) {
 					t.Fatalf("%s: no terms, or %v", name, err)
 				}
-				switch found := satisfies(s.Sorted(), Clauses(3, c.class, op, row[1])); {
+				switch found := satisfies(s.Sorted(), Clauses(3, c.class, op, row[1], threshold)); {
 				case holds && !found:
 					t.Fatalf("not found: %s %s %s", datum.AppendText(nil, row[0], c.key, nil), name, datum.AppendText(nil, row[1], c.operand, nil))
 				case holds:

@@ -1,6 +1,7 @@
 package terms
 
 import (
+	"math"
 	"slices"
 	"unicode"
 
@@ -171,10 +172,10 @@ func (q *query) pattern(op Operator, pattern string) {
 // maxSimilarBytes limits the size of a text for which similar texts are looked up.
 const maxSimilarBytes = 256
 
-// similar adds the clause for Similar. A text that reaches the operator's fixed threshold of 0.3 has at least that
-// fraction of the trigrams of s.
-func (q *query) similar(s string) {
-	if len(s) > maxSimilarBytes {
+// similar adds the clause for Similar. A text that reaches the threshold has at least that fraction of the trigrams
+// of s. Every text reaches the threshold 0.
+func (q *query) similar(s string, threshold float64) {
+	if len(s) > maxSimilarBytes || threshold <= 0 {
 		return
 	}
 	var list []trigram
@@ -187,7 +188,9 @@ func (q *query) similar(s string) {
 			list = append(list, t)
 		}
 	}
-	c := command.TermClause{Min: max((3*len(list)+9)/10, 1), Terms: []command.Term{q.term(unclassified)}}
+	const rounding = 0.001 // similarity has single precision
+	common := int(math.Ceil(threshold*float64(len(list)) - rounding))
+	c := command.TermClause{Min: max(common, 1), Terms: []command.Term{q.term(unclassified)}}
 	c.Terms[0].Sufficient = true
 	for _, t := range list {
 		for _, term := range t.spellings() {
