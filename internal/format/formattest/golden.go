@@ -234,10 +234,13 @@ func JSON[T any](g *File, name string) {
 	// The zero values show which fields are omitted.
 	for _, s := range structs {
 		zero, _ := json.Marshal(reflect.New(s).Interface()) // the filled value could be encoded
-		lines = append(lines, "zero: "+string(zero))
+		lines = append(lines, zeroPrefix+string(zero))
 	}
 	g.Lines(name, lines...)
 }
+
+// zeroPrefix starts a line that holds the encoding of a struct's zero value.
+const zeroPrefix = "zero: "
 
 // Binary adds an entry for a value with its own encoder and decoder. It fails if the value does not
 // survive the round trip, or if the decoder ignores trailing bytes.

@@ -105,12 +105,12 @@ func checkExtends(dir, current string, version int, sum string) error {
 	}
 	candidates := make(map[string][][]string) // two golden files may have entries of the same name
 	for _, entry := range splitEntries(current) {
-		lines := strings.Split(entry, "\n")
+		lines := comparableLines(entry)
 		candidates[lines[0]] = append(candidates[lines[0]], lines)
 	}
 	var broken []error
 	for _, entry := range splitEntries(string(frozen)) {
-		old := strings.Split(entry, "\n")
+		old := comparableLines(entry)
 		kept := 0
 		for _, lines := range candidates[old[0]] {
 			kept = max(kept, keptLines(old, lines))
@@ -120,6 +120,18 @@ func checkExtends(dir, current string, version int, sum string) error {
 		}
 	}
 	return errors.Join(broken...)
+}
+
+// comparableLines returns the lines of an entry, with the zero values at its end sorted. They are listed in the order in
+// which their types first occur, and a new field can change that order without changing any encoding.
+func comparableLines(entry string) []string {
+	lines := strings.Split(entry, "\n")
+	first := len(lines)
+	for first > 0 && strings.HasPrefix(strings.TrimSpace(lines[first-1]), zeroPrefix) {
+		first--
+	}
+	slices.Sort(lines[first:])
+	return lines
 }
 
 // keptLines returns how many of the first lines of old occur in lines, in the same order. It ignores the comma that a
