@@ -146,6 +146,11 @@ INSERT INTO tagged VALUES (1, '{a,b}', '{"n": 1}'), (2, '{b}', '{"n": 2}');
 CREATE INDEX ON tagged USING gin (tags, doc);
 CREATE INDEX ON tagged (((doc ->> 'n')::integer)) WHERE doc ? 'n';
 
+-- A trigger.
+CREATE TABLE triggered (id integer PRIMARY KEY, n integer);
+CREATE FUNCTION add_argument() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN NEW.n := NEW.n + TG_ARGV[0]::integer; RETURN NEW; END';
+CREATE TRIGGER add_ten BEFORE INSERT OR UPDATE OF n ON triggered FOR EACH ROW WHEN (NEW.n > 0) EXECUTE FUNCTION add_argument(10);
+
 \connect other;
 CREATE TABLE elsewhere (id integer PRIMARY KEY);
 INSERT INTO elsewhere VALUES (1);

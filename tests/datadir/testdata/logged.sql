@@ -1,4 +1,5 @@
--- The part of the fixture that is only in the log, and is applied when the server starts.
+-- The part of the fixture that is only in the log, and is applied when the server starts. Keep it short: once
+-- the changes of the catalog fill one block of Pebble's write-ahead log, they reach the stored state too.
 INSERT INTO note VALUES ('first row of logged.sql');
 
 -- Writes of one row, of a range, and of several partitions in one transaction.
@@ -30,11 +31,7 @@ TRUNCATE emptied;
 CREATE TABLE dropped (id integer PRIMARY KEY);
 DROP TABLE dropped;
 
--- A trigger.
-CREATE TABLE triggered (id integer PRIMARY KEY, n integer);
-CREATE FUNCTION add_argument() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN NEW.n := NEW.n + TG_ARGV[0]::integer; RETURN NEW; END';
-CREATE TRIGGER add_ten BEFORE INSERT OR UPDATE OF n ON triggered FOR EACH ROW WHEN (NEW.n > 0) EXECUTE FUNCTION add_argument(10);
-
+-- Entries of inverted indexes.
 UPDATE tagged SET tags = '{a}', doc = '{"n": 3}' WHERE id = 2;
 
 -- Placement.
