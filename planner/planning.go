@@ -236,7 +236,7 @@ func (pl *statementPlanner) bindTo(ctx context.Context, st *statement, snap *cat
 		Database: pl.conn.Database, InitialDatabase: b.firstDatabase(),
 		User: pl.identity.acting.name, SessionUser: pl.identity.owner.name, Role: pl.identity.role(),
 		SearchPath: pl.names.path.schemas, CreationSchema: pl.names.path.target, TempSchema: pl.names.tempSchema,
-		Format: derived.format, Disabled: derived.plan.Disabled, NoRowSecurity: derived.noRowSecurity, ForwardReferences: derived.noBodyChecks,
+		Format: derived.format, Disabled: derived.plan.Disabled, Replica: derived.plan.Replica, NoRowSecurity: derived.noRowSecurity, ForwardReferences: derived.noBodyChecks,
 		Parse: dialect.Parse, ParseSetting: pl.settings.parseStored, Session: pl.functions,
 		Notice: derived.execution.Notice, Reserve: pl.frame.reserve, TimeSlices: b.cfg.TimeSlices,
 		ReservePlanMemory: func(bytes int64) error { return pl.frame.planGrowthMemory.Add(ctx, bytes) },

@@ -270,3 +270,31 @@ func TestErrorShowsInternalQuery(t *testing.T) {
 		}
 	}
 }
+
+// TestTimestampTriggerIsInlined checks that the usual updated_at trigger leaves an UPDATE a single command.
+func TestTimestampTriggerIsInlined(t *testing.T) {
+	for body, wantInlined := range map[string]bool{
+		"NEW.at := now()":                             true,
+		"NEW.at = CURRENT_TIMESTAMP":                  true,
+		"NEW.at := timezone('utc', now())":            true,
+		"NEW.at := clock_timestamp()":                 true,
+		"NEW.at := OLD.at":                            false,
+		"IF NEW.n > 0 THEN NEW.at := now(); END IF":   false,
+		"NEW.at := now(); NEW.n := 1":                 false,
+		"NEW.at := (SELECT max(at) FROM t) + '1 day'": false,
+	} {
+		w := executetest.New(1).UseNewestFormat()
+		c := connect(t, newBackend(t, w, Config{}), nil)
+		c.do(t, "CREATE TABLE t (id int PRIMARY KEY, n int, at timestamptz); INSERT INTO t VALUES (1, 0, NULL)")
+		c.do(t, "CREATE FUNCTION f() RETURNS trigger LANGUAGE plpgsql AS $$BEGIN "+body+"; RETURN NEW; END$$")
+		c.do(t, "CREATE TRIGGER f BEFORE UPDATE ON t FOR EACH ROW EXECUTE FUNCTION f()")
+		inlined := true
+		w.SetHook(func(step string, _ object.PartitionID) error {
+			inlined = inlined && step != "transact"
+			return nil
+		})
+		if c.do(t, "UPDATE t SET n = n + 1 WHERE id = 1"); inlined != wantInlined {
+			t.Errorf("%s: inlined is %t, want %t", body, inlined, wantInlined)
+		}
+	}
+}

@@ -75,6 +75,7 @@ func (ss *sessionSettings) derive(names datum.CatalogNames, x *execute.Settings)
 	// session_replication_role = replica takes effect only for a superuser. That is checked here, because a value
 	// from the startup packet or from ALTER ROLE may not have passed a privilege check.
 	x.NoTriggers = get(settings.ReplicationRole) == "replica" && ss.identity.loginIsSuperuser()
+	n.plan.Replica = x.NoTriggers
 	x.OrderedSequences = get("ssmr.ordered_sequences") == "on"
 	if get("ssmr.read_consistency") == "stale" {
 		x.MaxStaleness = milliseconds("ssmr.max_staleness")

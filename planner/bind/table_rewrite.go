@@ -23,7 +23,7 @@ type ColumnRewrite struct {
 func PlanTableRewrite(ctx context.Context, c Config, t *catalog.Table, set []ColumnRewrite, where expr.Expr) (*plan.Plan, error) {
 	b := New(ctx, c)
 	b.Names.DependOnTable(t)
-	m := &modifyBinder{binder: &b.dml, target: &writeTarget{}, kind: command.Update, table: &logical.Table{Table: t}}
+	m := &modifyBinder{binder: &b.dml, target: &writeTarget{}, kind: command.Update, table: &logical.Table{Table: t}, isRewrite: true}
 	m.table.Base = b.builder.optimizer.NewColumnIDs(len(t.Columns) + len(catalog.SystemColumns))
 	own := func(i int) int { return m.table.Base + i }
 	var err error

@@ -81,7 +81,14 @@ func checkTriggerColumn(t *catalog.Table, g *catalog.Trigger, slot int) *pgerror
 func (b *dmlBinder) noteWrite(t *catalog.Table, event catalog.TriggerEvents, set []command.Assignment) {
 	if t.HasTriggers(event) {
 		b.exprs.routines.AddTriggers()
-	} else if len(t.Referrers) > 0 && (event == catalog.DeleteEvent || mayChangeUniqueKey(t, set)) {
+	} else {
+		b.noteCascade(t, event, set)
+	}
+}
+
+// noteCascade is like noteWrite, for a write that fires no triggers of t itself.
+func (b *dmlBinder) noteCascade(t *catalog.Table, event catalog.TriggerEvents, set []command.Assignment) {
+	if len(t.Referrers) > 0 && (event == catalog.DeleteEvent || mayChangeUniqueKey(t, set)) {
 		b.cascades = append(b.cascades, plan.Cascade{Table: t.OID, Event: event})
 	}
 }

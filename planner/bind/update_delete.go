@@ -61,7 +61,9 @@ type modifyBinder struct {
 	// columns and project describe the RETURNING list. Both are nil if there is none.
 	columns []session.Column
 	project []expr.Expr
-	// beforeTriggers is the result of hasBeforeTriggers. It is false in a table rewrite.
+	// isRewrite means that ALTER TABLE runs the statement. See PlanTableRewrite.
+	isRewrite bool
+	// beforeTriggers means that the statement fires triggers before it writes. See hasBeforeTriggers.
 	beforeTriggers bool
 }
 
@@ -124,8 +126,6 @@ func (m *modifyBinder) plan(a *setClauseBinder) (*plan.Plan, error) {
 	if m.kind == command.Update && !m.target.correlatedChecks {
 		out.Program.Checks = append(out.Program.Checks, m.target.checks...)
 	}
-	b.noteWrite(t, plan.TriggerEventOf(m.kind), a.allAssignments())
-	m.beforeTriggers = hasBeforeTriggers(t, plan.TriggerEventOf(m.kind))
 	p := &plan.Plan{Tag: m.kind.String(), Columns: m.columns, Cacheable: true}
 	p.Root, err = m.root(a, out, secure)
 	return p, err
@@ -152,7 +152,18 @@ func (m *modifyBinder) root(a *setClauseBinder, out *plan.Modify, secure expr.Ex
 		}
 		routines = routines || found
 	}
-	if m.from != nil || volatile || routines || rekeys || m.beforeTriggers || m.target.correlatedChecks || a.needsCoordinator(slices.Concat(m.project, []expr.Expr{m.where})...) || m.binder.ctes.hasModifying {
+	needsQuery := m.from != nil || volatile || routines || rekeys || m.target.correlatedChecks || m.binder.ctes.hasModifying ||
+		a.needsCoordinator(slices.Concat(m.project, []expr.Expr{m.where})...)
+	switch event := plan.TriggerEventOf(m.kind); {
+	case m.isRewrite: // it fires no triggers
+	case !needsQuery && m.kind == command.Update && a.inlineTriggers():
+		out.TriggersInlined = true
+		m.binder.noteCascade(a.table, event, a.allAssignments())
+	default:
+		m.binder.noteWrite(a.table, event, a.allAssignments())
+		m.beforeTriggers = hasBeforeTriggers(a.table, event)
+	}
+	if needsQuery || m.beforeTriggers {
 		m.table.RowSecurityFilter = secure
 		return m.planWithQuery(a, out.Program.Checks, rekeys)
 	}

@@ -16,6 +16,9 @@ import (
 
 // modify executes UPDATE and DELETE.
 func (wr *writer) modify(ctx context.Context, m *plan.Modify) error {
+	if m.TriggersInlined {
+		return wr.modifyPushedDown(ctx, m, nil)
+	}
 	return wr.withTriggers(ctx, m.Table, plan.TriggerEventOf(m.Kind), m.Assigned, func(triggers *trigger.Write) error {
 		return wr.modifyPushedDown(ctx, m, afterRowSink(triggers))
 	})

@@ -67,6 +67,8 @@ type Modify struct {
 	Program   PushdownExpr // Filter, Set, and Project of RETURNING
 	Returning bool
 	Assigned  []int // see ModifyRows.Assigned
+	// TriggersInlined means that Program.Set includes the effect of the table's triggers, so they must not be fired.
+	TriggersInlined bool
 }
 
 // Move moves objects to another partition.

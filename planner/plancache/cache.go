@@ -19,6 +19,7 @@ type Settings struct {
 	Database string
 	Path     string // the schemas of the search path, encoded
 	Disabled optimize.DisabledJoins
+	Replica  bool // see bind.Config.Replica
 }
 
 // Key is the key of the plan cache.

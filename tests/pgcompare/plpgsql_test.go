@@ -49,7 +49,7 @@ func TestTriggers(t *testing.T) {
 		ours, theirs := dialTranscriber(t, node+parameter), dialTranscriber(t, pg+parameter)
 		compareTranscripts(t, ours, theirs, "testdata/triggers/*.sql")
 		for _, c := range []*transcriber{ours, theirs} {
-			c.run(t, "DROP SCHEMA before, builtin, cascades, statements, views CASCADE")
+			c.run(t, "DROP SCHEMA before, builtin, cascades, statements, timestamps, views CASCADE")
 		}
 	}
 }
