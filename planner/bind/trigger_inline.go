@@ -25,7 +25,7 @@ func (a *setClauseBinder) inlineTriggers() bool {
 	}
 	var added []command.Assignment
 	for i := range t.Triggers {
-		if g := &t.Triggers[i]; g.Events&catalog.UpdateEvent != 0 && g.Mode.Fires(false) {
+		if g := &t.Triggers[i]; g.Events&catalog.UpdateEvent != 0 && g.Mode != catalog.DisabledTrigger {
 			list := b.timestampAssignments(t, g)
 			if list == nil {
 				return false
@@ -56,7 +56,7 @@ func (a *setClauseBinder) inlineTriggers() bool {
 // returns nil for any other trigger.
 func (b *ExprBinder) timestampAssignments(t *catalog.Table, g *catalog.Trigger) (list []command.Assignment) {
 	d := b.config.Catalog.Definitions[g.Function]
-	if g.Timing != catalog.BeforeTrigger || !g.Row || g.When != nil || g.Columns != nil || d == nil || d.Routine == nil {
+	if g.Timing != catalog.BeforeTrigger || !g.Row || g.When != nil || g.Columns != nil || !g.Mode.Fires(false) || d == nil || d.Routine == nil {
 		return nil
 	}
 	r := d.Routine
