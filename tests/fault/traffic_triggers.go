@@ -10,12 +10,12 @@ import (
 
 const (
 	triggerShelves = 4
-	triggerItems   = 24
+	triggerParcels = 24
 )
 
-// triggerTraffic writes a table of items whose triggers maintain three things: a revision in each item, the total amount
-// in a counter table, and an audit table with one row for each change. If a trigger is skipped, takes effect twice or is
-// separated from its statement, they no longer agree with the items.
+// triggerTraffic writes a table of parcels whose triggers maintain three things: a revision in each parcel, the total
+// amount in a counter table, and an audit table with one row for each change. If a trigger is skipped, takes effect twice
+// or is separated from its statement, they no longer agree with the parcels.
 type triggerTraffic struct{}
 
 func newTriggers() *triggerTraffic { return &triggerTraffic{} }
@@ -24,38 +24,38 @@ const triggerDefinitions = `
 INSERT INTO tally (id, total) SELECT g, 0 FROM generate_series(0, 3) g;
 INSERT INTO shelf (id) SELECT generate_series(0, 3);
 
-CREATE FUNCTION item_revise() RETURNS trigger LANGUAGE plpgsql AS $$
+CREATE FUNCTION parcel_revise() RETURNS trigger LANGUAGE plpgsql AS $$
 BEGIN
   NEW.revision := OLD.revision + 1;
   RETURN NEW;
 END $$;
-CREATE TRIGGER revise BEFORE UPDATE ON item FOR EACH ROW EXECUTE FUNCTION item_revise();
+CREATE TRIGGER revise BEFORE UPDATE ON parcel FOR EACH ROW EXECUTE FUNCTION parcel_revise();
 
-CREATE FUNCTION item_count() RETURNS trigger LANGUAGE plpgsql AS $$
+CREATE FUNCTION parcel_count() RETURNS trigger LANGUAGE plpgsql AS $$
 BEGIN
   UPDATE tally SET total = total + coalesce(NEW.amount, 0) - coalesce(OLD.amount, 0) WHERE id = coalesce(NEW.id, OLD.id) % 4;
   RETURN NULL;
 END $$;
-CREATE TRIGGER count AFTER INSERT OR UPDATE OR DELETE ON item FOR EACH ROW EXECUTE FUNCTION item_count();
+CREATE TRIGGER count AFTER INSERT OR UPDATE OR DELETE ON parcel FOR EACH ROW EXECUTE FUNCTION parcel_count();
 
-CREATE FUNCTION item_audit() RETURNS trigger LANGUAGE plpgsql AS $$
+CREATE FUNCTION parcel_audit() RETURNS trigger LANGUAGE plpgsql AS $$
 BEGIN
   INSERT INTO audit (id, revisions) VALUES (NEW.id, 1);
   RETURN NULL;
 END $$;
-CREATE CONSTRAINT TRIGGER audit AFTER INSERT OR UPDATE ON item INITIALLY DEFERRED FOR EACH ROW EXECUTE FUNCTION item_audit();
+CREATE CONSTRAINT TRIGGER audit AFTER INSERT OR UPDATE ON parcel INITIALLY DEFERRED FOR EACH ROW EXECUTE FUNCTION parcel_audit();
 
-CREATE FUNCTION item_audit_deleted() RETURNS trigger LANGUAGE plpgsql AS $$
+CREATE FUNCTION parcel_audit_deleted() RETURNS trigger LANGUAGE plpgsql AS $$
 BEGIN
   INSERT INTO audit (id, revisions) SELECT id, -revision FROM gone;
   RETURN NULL;
 END $$;
-CREATE TRIGGER audit_deleted AFTER DELETE ON item REFERENCING OLD TABLE gone EXECUTE FUNCTION item_audit_deleted()`
+CREATE TRIGGER audit_deleted AFTER DELETE ON parcel REFERENCING OLD TABLE gone EXECUTE FUNCTION parcel_audit_deleted()`
 
 func (*triggerTraffic) setup(ctx context.Context, conn *pgx.Conn, w *workloadEnv) error {
 	for _, t := range [][2]string{
 		{"shelf", "id bigint PRIMARY KEY"},
-		{"item", "id bigint PRIMARY KEY, shelf bigint REFERENCES shelf ON DELETE CASCADE, amount bigint, revision bigint DEFAULT 1"},
+		{"parcel", "id bigint PRIMARY KEY, shelf bigint REFERENCES shelf ON DELETE CASCADE, amount bigint, revision bigint DEFAULT 1"},
 		{"tally", "id bigint PRIMARY KEY, total bigint"},
 		{"audit", "id bigint, n bigserial, revisions bigint, PRIMARY KEY (id, n)"},
 	} {
@@ -68,26 +68,26 @@ func (*triggerTraffic) setup(ctx context.Context, conn *pgx.Conn, w *workloadEnv
 }
 
 func (*triggerTraffic) tables() []table {
-	item := func(rnd *rand.Rand) int64 { return rnd.Int64N(triggerItems) }
+	parcel := func(rnd *rand.Rand) int64 { return rnd.Int64N(triggerParcels) }
 	return []table{
-		{name: "item", key: item, indexed: "amount"},
+		{name: "parcel", key: parcel, indexed: "amount"},
 		{name: "tally", key: func(rnd *rand.Rand) int64 { return rnd.Int64N(4) }, indexed: "total"},
-		{name: "audit", key: item, compositeKey: true},
+		{name: "audit", key: parcel, compositeKey: true},
 	}
 }
 
 func (t *triggerTraffic) step(c *client) {
-	id, shelf, amount := c.rnd.Int64N(triggerItems), c.rnd.Int64N(triggerShelves), 1+c.rnd.Int64N(100)
+	id, shelf, amount := c.rnd.Int64N(triggerParcels), c.rnd.Int64N(triggerShelves), 1+c.rnd.Int64N(100)
 	var sql string
 	switch choice := c.rnd.IntN(24); {
 	case choice < 3:
 		sql = fmt.Sprintf("INSERT INTO shelf (id) VALUES (%d) ON CONFLICT DO NOTHING", shelf)
 	case choice < 10:
-		sql = fmt.Sprintf("INSERT INTO item (id, shelf, amount) VALUES (%d, %d, %d) ON CONFLICT (id) DO UPDATE SET amount = excluded.amount", id, shelf, amount)
+		sql = fmt.Sprintf("INSERT INTO parcel (id, shelf, amount) VALUES (%d, %d, %d) ON CONFLICT (id) DO UPDATE SET amount = excluded.amount", id, shelf, amount)
 	case choice < 15:
-		sql = fmt.Sprintf("UPDATE item SET amount = amount + %d WHERE id IN (%d, %d)", amount, id, (id+4)%triggerItems)
+		sql = fmt.Sprintf("UPDATE parcel SET amount = amount + %d WHERE id IN (%d, %d)", amount, id, (id+4)%triggerParcels)
 	case choice < 17:
-		sql = fmt.Sprintf("DELETE FROM item WHERE id = %d", id)
+		sql = fmt.Sprintf("DELETE FROM parcel WHERE id = %d", id)
 	case choice == 17:
 		sql = fmt.Sprintf("DELETE FROM shelf WHERE id = %d", shelf)
 	default:
@@ -117,13 +117,13 @@ func (t *triggerTraffic) step(c *client) {
 
 // finish compares the three tables in one statement.
 func (*triggerTraffic) finish(c *client) error {
-	return c.run("compare the items with their counters and audit rows", func(ctx context.Context, o *operation) error {
+	return c.run("compare the parcels with their counters and audit rows", func(ctx context.Context, o *operation) error {
 		var amounts, total, revisions, audited int64
 		err := o.conn.QueryRow(ctx, "SELECT coalesce(sum(amount), 0), (SELECT sum(total) FROM tally), "+
-			"coalesce(sum(revision), 0), (SELECT coalesce(sum(revisions), 0) FROM audit) FROM item").Scan(&amounts, &total, &revisions, &audited)
+			"coalesce(sum(revision), 0), (SELECT coalesce(sum(revisions), 0) FROM audit) FROM parcel").Scan(&amounts, &total, &revisions, &audited)
 		o.note("amounts %d, counted %d; revisions %d, audited %d", amounts, total, revisions, audited)
 		if err == nil && (amounts != total || revisions != audited) {
-			return wrongResultError(fmt.Sprintf("the items have the amount %d and %d revisions, but the counters say %d and the audit table %d", amounts, revisions, total, audited))
+			return wrongResultError(fmt.Sprintf("the parcels have the amount %d and %d revisions, but the counters say %d and the audit table %d", amounts, revisions, total, audited))
 		}
 		return err
 	}).err
