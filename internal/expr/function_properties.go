@@ -47,7 +47,9 @@ func IsInternal(name string) bool {
 		"collation_key", "collation_keys", "collation_value", "collation_values", "collation_clause":
 		return true
 	}
-	return false
+	// The columns of the set-returning text search functions. Some of them return arrays of arrays, which no SQL type has.
+	function, _, isColumn := strings.Cut(name, ".")
+	return isColumn && (function == "unnest" || function == "ts_debug" || function == "ts_token_type")
 }
 
 // oncePerStatement reports whether a volatile session function may be evaluated just once per statement.

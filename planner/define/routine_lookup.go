@@ -144,7 +144,7 @@ type supportFunction struct {
 
 // builtinFunctions returns the built-in functions that a possibly qualified name can refer to.
 func builtinFunctions(schema, name string) (list []supportFunction) {
-	if schema != "" && schema != "pg_catalog" && expr.ExtensionOf(name) == "" {
+	if schema != "" && schema != "pg_catalog" && expr.ExtensionOf(name) == "" || expr.IsInternal(name) {
 		return nil
 	}
 	for _, s := range expr.Signatures() {

@@ -49,6 +49,11 @@ var oddValues = map[uint32][]string{
 		`repeat('{"a":', 500) || repeat('9', #) || repeat('}', 500)`},
 	datum.Record.OID:   {"ROW()", "ROW(1, NULL)", "ROW('\"', ROW(ARRAY[ROW(1, 'a')]))", "ROW(repeat('\"', #))"},
 	datum.JSONPath.OID: {"'$'", "'$.**'", "'$.** ? (@.** == 1)'", "'strict $[*].type()'", `'$.** ? (@ like_regex "(a|aa)*b")'`, "'$.**.keyvalue()'"},
+	datum.TSVector.OID: {"''", "'a'", "'a:1A b:2,16383D é:3'", "repeat('a:1 ', #)", "repeat('a', #)", "'a:' || repeat('1,', #) || '2'",
+		"to_tsvector('english', repeat('cats ate rats ', #))"},
+	datum.TSQuery.OID: {"''", "'a'", "'!a'", "'a:*AB <-> (b | !é)'", "'a <16384> b'", "repeat('a & ', #) || 'b'", "repeat('a <-> ', #) || 'a'",
+		"repeat('!(', #) || 'a' || repeat(')', #)"},
+	datum.RegConfig.OID: {"'simple'", "'english'", "'russian'", "'0'", "'nope'"},
 }
 
 func init() {
@@ -256,7 +261,7 @@ func (g *generator) plain(t datum.Type) string {
 		item := `"` + strings.ReplaceAll(strings.ReplaceAll(g.plain(elem), `\`, `\\`), `"`, `\"`) + `",`
 		return "{" + strings.Repeat(item, g.size()/(32+8*len(item))) + "NULL}"
 	}
-	for range 10 {
+	for i := 0; i < 10 && len(oddValues[t.OID]) > 0; i++ {
 		if odd := pick(g, oddValues[t.OID]); strings.HasPrefix(odd, "'") && strings.Count(odd, "'") == 2 {
 			return strings.Trim(odd, "'")
 		}

@@ -84,3 +84,8 @@ CREATE EXTENSION unaccent;
 select unaccent('Hôtel Straße Łódź Việt ёй άλφα “ﬁ” ½'), unaccent('unaccent', 'é'), public.unaccent('public.unaccent'::regdictionary, 'Æ'), ts_lexize('unaccent', 'é'), ts_lexize('unaccent', 'e');
 select string_agg(unaccent(chr(i)), '' order by i) from generate_series(161, 383) i;
 DROP EXTENSION unaccent;
+-- The functions that compute the columns of set-returning functions are internal.
+select "unnest.positions"('a:1,2'::tsvector);
+select pg_catalog."ts_debug.lexemes"('english'::regconfig, 'cats');
+create operator ### (rightarg = tsvector, function = "unnest.positions");
+create operator ### (rightarg = json, function = json_elements);
