@@ -152,7 +152,8 @@ func (r *Resolver) builtinRank(e *ast.Call) int {
 
 func isPositional(e *ast.Call) bool { return e.ArgNames == nil && !e.Variadic }
 
-// chooseRoutine resolves a call among matches and the built-in functions. It returns what expr.ChooseFunction returns.
+// chooseRoutine resolves a call among matches and the built-in functions. It returns an index into matches, or one
+// of expr.BuiltinCandidate, expr.NoCandidate and expr.AmbiguousCandidates.
 func (b *ExprBinder) chooseRoutine(e *ast.Call, args []expr.Expr, matches []routineMatch, p *ClauseContext) int {
 	candidates := make([]expr.UserCandidate, len(matches))
 	for i := range matches {

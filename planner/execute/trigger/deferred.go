@@ -41,8 +41,8 @@ func (d *Deferred) Pending(matches func(*Event) bool) bool {
 	return false
 }
 
-// Fire calls fire for each pending event that is due, oldest first. That includes the events that are added meanwhile.
-// fire may use d.
+// Fire calls fire for each pending event that is due, oldest first. The function fire may use d, and
+// events that it adds are fired too if they are due.
 func (d *Deferred) Fire(due func(*Event) bool, fire func(*Event) error) error {
 	for i := 0; i < len(d.events); i++ {
 		ev := d.events[i]

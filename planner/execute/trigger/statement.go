@@ -48,8 +48,8 @@ type targetKey struct {
 	operation catalog.TriggerEvents
 }
 
-// target holds what all writes of one kind to one table share. Statement triggers fire once for all of them, and
-// the transition tables hold all of their rows.
+// target holds the state that is shared by a statement's writes of one kind to one table. Statement triggers fire
+// once for all of those writes, and the transition tables hold all of their rows.
 type target struct {
 	latest           *Write
 	queued           []*Event // the events of the AFTER STATEMENT triggers
