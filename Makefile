@@ -55,7 +55,7 @@ integration:
 	@$(TAGGED) integration
 
 postgres:
-	@$(TAGGED) integration ./internal/textsearch/analyzer ./planner/bind ./tests/pgcompare ./tests/protocol ./tests/docexamples ./tests/tpch
+	@$(TAGGED) integration ./internal/textsearch/analyzer ./planner/bind ./tests/pgcompare ./tests/protocol ./tests/docexamples ./tests/tpch ./tests/plans
 
 drivers applications:
 	@$(TAGGED) integration ./tests/$@

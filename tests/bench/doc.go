@@ -11,6 +11,7 @@
 //	go run ./tests/bench -clients 16,64 -raft-groups 4 -only rooms
 //	go run ./tests/bench -clients 16,64 -only read_only,read_write,tpcc  # sysbench OLTP and TPC-C transactions
 //	go run ./tests/bench -only tpch -scale 0.1  # TPC-H queries, on one server each
+//	go run ./tests/bench -only plans -rounds 9  # statements of ORMs and job queues, on one server each
 //	go run ./tests/bench -only backup           # BACKUP and RESTORE of 1 GB, against pg_dump and pg_restore
 //	go run ./tests/bench -only copy             # COPY of 1,000,000 rows of 100 bytes, in and out
 //	go run ./tests/bench -only scans -rounds 5  # statements that read 500,000 rows, on one server each

@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/jackc/pgx/v5/pgconn"
@@ -72,11 +71,7 @@ func runGIN(r *reporter, o options) {
 				}
 			}
 		}
-		var medians [2]time.Duration
-		for i, list := range took {
-			slices.Sort(list)
-			medians[i] = list[len(list)/2]
-		}
-		fmt.Printf("%-9s %12.3f %12.3f %8.2f\n", lookup.name, ms(medians[0]), ms(medians[1]), float64(medians[1])/float64(medians[0]))
+		theirs, ours := ms(medianDuration(took[0])), ms(medianDuration(took[1]))
+		fmt.Printf("%-9s %12.3f %12.3f %8.2f\n", lookup.name, theirs, ours, ours/theirs)
 	}
 }

@@ -74,10 +74,11 @@ type options struct {
 	scale   float64 // TPC-H scale factor
 	graph   string  // path of the edge list for colocate; empty generates a graph
 	query   int     // the only TPC-H query to run; 0 runs all
+	// variants lists the parts of a workload to run, separated by commas. If it is empty, all parts run.
+	variants string
 
 	// These options apply only to the scale-out benchmark.
 	clusterSizes []int
-	variants     string // the comma-separated variants to run; empty runs all
 	profileDir   string // if not empty, the directory that receives CPU profiles
 }
 
@@ -92,7 +93,7 @@ func main() {
 	flag.DurationVar(&o.time, "time", 0, "duration of one measurement (default 5s; for scaleout and placement 3s)")
 	flag.IntVar(&o.rounds, "rounds", 2, "number of measurements per system; the systems alternate")
 	flag.IntVar(&o.backupMegabytes, "backup-megabytes", 1000, "size of the table in the backup benchmark")
-	flag.StringVar(&only, "only", "read,update,hot,insert", "comma-separated workloads. Others are:\n  read_only, read_write: sysbench OLTP\n  tpcc: TPC-C transactions\n  neworder: TPC-C's New-Order as one PL/pgSQL function\n  trigger, trigger_if: update, with a trigger that sets updated_at always or under a condition\n  tpcb: pgbench's tpcb-like at scales 1 and 10\n  transfer1, transfer2: transactions on one partition and on two\n  transfer1s, transfer2s: the same as a single statement\n  contended, contendeds: transfers among 10 accounts\n  shares: varying percentages of two-partition transfers\n  tls: reads with and without TLS, for each system\nThese must be given alone:\n  tpch: TPC-H queries\n  copy: COPY of 1,000,000 rows, in and out\n  backup: BACKUP and RESTORE against pg_dump and pg_restore\n  scans: statements that read 500,000 rows\n  gin: selective lookups in gin and expression indexes on 100,000 rows\n  indexbuilds: index builds on 1,000,000 rows under load (ssmr only)\n  scaleout: CPU time per transaction on 3, 6 and 12 nodes (ssmr only)\n  pauses: the longest client pause during a join, splits and an election (ssmr only)\n  placement: the latency of an ORM's transaction with and without placement, at several round-trip times (ssmr only)\n  colocate: the policy colocate on a social graph, against hash and METIS (ssmr only)\nThese run without PostgreSQL:\n  policyinserts: inserts, by placement policy\n  tenants, tenantsnear: transactions on five objects of a tenant, with all clients on one node or near their tenants\n  rooms: a chat application, by placement policy\n  joins: orders and their lines, by placement policy\n  indexes: overhead of a local index\n  groupmove: moving a large placement group under load\n")
+	flag.StringVar(&only, "only", "read,update,hot,insert", workloadsHelp())
 	flag.IntVar(&o.size, "size", 64, "size in megabytes of the placement group that groupmove moves")
 	flag.IntVar(&o.nodes, "nodes", 3, "number of ssmr nodes and of PostgreSQL servers")
 	flag.IntVar(&o.groups, "raft-groups", 0, "number of Raft groups that ssmr's partitions share; 0 uses as few as possible")
@@ -103,7 +104,7 @@ func main() {
 	flag.StringVar(&o.graph, "graph", "", "path of an edge list for -only colocate, with two numbers per line; the default is a generated graph with communities")
 	flag.IntVar(&o.query, "query", 0, "run only this TPC-H query; 0 runs all")
 	flag.StringVar(&clusterSizes, "cluster-sizes", "3,6,12", "comma-separated numbers of nodes for -only scaleout; ratios refer to the first")
-	flag.StringVar(&o.variants, "variants", "", "comma-separated variants for -only scaleout (default all): read, update, multi1 or multi10, each optionally followed by -leader; for -only colocate: friends, shift, posts or random")
+	flag.StringVar(&o.variants, "variants", "", "comma-separated variants for -only scaleout (default all): read, update, multi1 or multi10, each optionally followed by -leader; for -only colocate: friends, shift, posts or random; for -only plans: parts of the statements' names")
 	flag.StringVar(&o.profileDir, "profile-dir", "", "existing directory in which -only scaleout saves a CPU profile of each node and variant")
 	flag.Parse()
 	o.only = strings.Split(only, ",")
@@ -129,45 +130,11 @@ func main() {
 	fmt.Printf("# isolation level of all systems: %s\n", o.isolation)
 	r := &reporter{}
 	defer r.finish()
-	if slices.Equal(o.only, []string{"tpch"}) {
-		runTPCH(r, o)
-		return
-	}
-	if slices.Equal(o.only, []string{"copy"}) {
-		runCopy(r, o)
-		return
-	}
-	if slices.Equal(o.only, []string{"backup"}) {
-		runBackup(r, o)
-		return
-	}
-	if slices.Equal(o.only, []string{"scans"}) {
-		runScans(r, o)
-		return
-	}
-	if slices.Equal(o.only, []string{"gin"}) {
-		runGIN(r, o)
-		return
-	}
-	if slices.Equal(o.only, []string{indexBuilds}) {
-		runIndexBuilds(r, o)
-		return
-	}
-	if slices.Equal(o.only, []string{"scaleout"}) {
-		runScaleOut(r, o)
-		return
-	}
-	if slices.Equal(o.only, []string{"placement"}) {
-		runPlacementLatency(r, o)
-		return
-	}
-	if slices.Equal(o.only, []string{"colocate"}) {
-		runColocate(r, o)
-		return
-	}
-	if slices.Equal(o.only, []string{"pauses"}) {
-		runPauses(r, o)
-		return
+	for _, w := range standaloneWorkloads {
+		if w.name == only {
+			w.run(r, o)
+			return
+		}
 	}
 	if wantsPostgres(o.only) {
 		run(r, o)

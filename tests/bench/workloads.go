@@ -1,0 +1,53 @@
+package main
+
+import (
+	"fmt"
+	"strings"
+)
+
+// standaloneWorkloads lists the workloads that start their own servers, and so cannot be combined with others.
+var standaloneWorkloads = []struct {
+	name, description string
+	run               func(*reporter, options)
+}{
+	{"tpch", "TPC-H queries", runTPCH},
+	{"plans", "statements that ORMs and job queues send, on tables of 100,000 rows and more", runPlans},
+	{"copy", "COPY of 1,000,000 rows, in and out", runCopy},
+	{"backup", "BACKUP and RESTORE against pg_dump and pg_restore", runBackup},
+	{"scans", "statements that read 500,000 rows", runScans},
+	{"gin", "selective lookups in gin and expression indexes on 100,000 rows", runGIN},
+	{indexBuilds, "index builds on 1,000,000 rows under load (ssmr only)", runIndexBuilds},
+	{"scaleout", "CPU time per transaction on 3, 6 and 12 nodes (ssmr only)", runScaleOut},
+	{"pauses", "the longest client pause during a join, splits and an election (ssmr only)", runPauses},
+	{"placement", "the latency of an ORM's transaction with and without placement, at several round-trip times (ssmr only)", runPlacementLatency},
+	{"colocate", "the policy colocate on a social graph, against hash and METIS (ssmr only)", runColocate},
+}
+
+// workloadsHelp returns the help text of the flag -only.
+func workloadsHelp() string {
+	var b strings.Builder
+	b.WriteString(`comma-separated workloads. Others are:
+  read_only, read_write: sysbench OLTP
+  tpcc: TPC-C transactions
+  neworder: TPC-C's New-Order as one PL/pgSQL function
+  trigger, trigger_if: update, with a trigger that sets updated_at always or under a condition
+  tpcb: pgbench's tpcb-like at scales 1 and 10
+  transfer1, transfer2: transactions on one partition and on two
+  transfer1s, transfer2s: the same as a single statement
+  contended, contendeds: transfers among 10 accounts
+  shares: varying percentages of two-partition transfers
+  tls: reads with and without TLS, for each system
+These run without PostgreSQL:
+  policyinserts: inserts, by placement policy
+  tenants, tenantsnear: transactions on five objects of a tenant, with all clients on one node or near their tenants
+  rooms: a chat application, by placement policy
+  joins: orders and their lines, by placement policy
+  indexes: overhead of a local index
+  groupmove: moving a large placement group under load
+These must be given alone:
+`)
+	for _, w := range standaloneWorkloads {
+		fmt.Fprintf(&b, "  %s: %s\n", w.name, w.description)
+	}
+	return b.String()
+}
