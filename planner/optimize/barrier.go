@@ -1,6 +1,8 @@
 package optimize
 
 import (
+	"slices"
+
 	"github.com/ssmr/ssmr/internal/expr"
 	"github.com/ssmr/ssmr/planner/logical"
 )
@@ -34,10 +36,19 @@ func leakproof(x expr.Expr) bool {
 	return ok
 }
 
-// onlyTables reports whether a relation consists only of tables and joins, so that none of its columns is computed.
+// onlyTables reports whether every column of a relation is a table column or a constant, so that a leakproof condition
+// stays leakproof however far it is pushed down.
 func onlyTables(r logical.Relation) bool {
-	if join, ok := r.(*logical.Join); ok {
-		return onlyTables(join.Left) && onlyTables(join.Right)
+	plain := func(q *logical.Select) bool {
+		return !q.Grouped && onlyTables(q.From) && !slices.ContainsFunc(q.Output, func(c logical.Column) bool { return !leakproof(c.Expr) })
+	}
+	switch r := r.(type) {
+	case *logical.Join:
+		return onlyTables(r.Left) && onlyTables(r.Right)
+	case *logical.SetOperation:
+		return plain(r.Left) && plain(r.Right)
+	case *logical.Subquery:
+		return len(r.Params) == 0 && plain(r.Query)
 	}
 	_, ok := r.(*logical.Table)
 	return ok

@@ -118,6 +118,9 @@ func (j *joinPlanner) planLeaf(l *relationLeaf, more []condition) (*subplan, err
 			p.filterable = j.filterableScans(p.stage, r.Base, l.self)
 		}
 	case *logical.SetOperation:
+		if r, conds, err = pushConditions(r, conds, j.planner.pushIntoSetOperation); err != nil {
+			return nil, err
+		}
 		if p.stage, err = j.planner.setOperation(r); err != nil {
 			return nil, err
 		}

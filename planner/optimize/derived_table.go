@@ -12,80 +12,12 @@ import (
 // planDerivedTable plans a subquery in FROM separately. It pushes conditions into the subquery if possible, and
 // returns the remaining ones.
 func (p *Planner) planDerivedTable(r *logical.Subquery, conds []condition) (plan.Stage, []condition, error) {
-	q := r.Query
-	var rest []condition
-	for _, c := range conds {
-		inner, err := p.pushIntoQuery(q, r.Base, c.Expr)
-		if err != nil {
-			return nil, nil, err
-		}
-		if inner == nil {
-			rest = append(rest, c)
-		} else {
-			q = inner
-		}
+	q, rest, err := pushConditions(r.Query, conds, func(q *logical.Select, x expr.Expr) (*logical.Select, error) { return p.pushIntoQuery(q, r.Base, x) })
+	if err != nil {
+		return nil, nil, err
 	}
 	stage, err := p.Query(q)
 	return stage, rest, err
-}
-
-// maxPushdownGrowth limits the nodes that a condition may gain when a subquery's output expressions are substituted
-// for its columns. Without a limit, the condition could double at each nesting level.
-const maxPushdownGrowth = 1024
-
-// pushIntoQuery returns a copy of q that also applies cond, a condition on q's output columns, whose ids start at
-// base. It returns nil if pushing the condition down could change the result.
-func (p *Planner) pushIntoQuery(q *logical.Select, base logical.ColumnID, cond expr.Expr) (*logical.Select, error) {
-	if err := p.countNodes(expr.Size(cond)); err != nil {
-		return nil, err
-	}
-	if q.Limit != nil || len(q.On) > 0 || q.Sets != nil || expr.HasSubquery(cond) || expr.VolatilityOf(cond) == expr.Volatile {
-		return nil, nil
-	}
-	possible, added := true, 0
-	inner, err := expr.RewriteInterruptible(p.Folder.Interrupt, cond, func(e expr.Expr) (expr.Expr, error) {
-		c, ok := e.(*expr.Column)
-		if !ok {
-			return e, nil
-		}
-		x := q.Output[c.Index-base].Expr
-		if q.Grouped { // only GROUP BY columns qualify
-			group, ok := x.(*expr.Column)
-			if !ok || group.Index >= len(q.Groups) {
-				possible = false
-				return e, nil
-			}
-			x = q.Groups[group.Index]
-		}
-		added += expr.Size(x) - 1
-		if possible = possible && added <= maxPushdownGrowth && expr.VolatilityOf(x) != expr.Volatile && !expr.HasSubquery(x); !possible {
-			return e, nil
-		}
-		return x, nil
-	})
-	if err != nil || !possible || q.Grouped && len(q.Groups) == 0 || q.SecurityBarrier && !(leakproof(inner) && onlyTables(q.From)) {
-		return nil, err
-	}
-	out := *q
-	if set, ok := q.From.(*logical.SetOperation); ok && q.Where == nil {
-		left, err := p.pushIntoQuery(set.Left, set.Base, inner)
-		if left == nil || err != nil {
-			return nil, err
-		}
-		right, err := p.pushIntoQuery(set.Right, set.Base, inner)
-		if right == nil || err != nil {
-			return nil, err
-		}
-		copied := *set
-		copied.Left, copied.Right = left, right
-		out.From = &copied
-		return &out, nil
-	}
-	if q.Where != nil {
-		inner, err = expr.NewAnd(q.Where, inner)
-	}
-	out.Where = inner
-	return &out, err
 }
 
 // setOperation plans UNION, INTERSECT or EXCEPT.

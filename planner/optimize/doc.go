@@ -8,6 +8,11 @@
 // that the partitions evaluate. The select list, mergeable aggregates, DISTINCT, top-N sorts and LIMIT are pushed
 // down into the scan. HAVING, full sorts and other work that needs all rows run on the coordinator.
 //
+// A subquery, view or set operation in FROM that cannot be merged into the enclosing query is narrowed to the rows
+// and columns that the enclosing query needs. It receives conditions (query_pushdown.go) and a limit
+// (limit_pushdown.go), and loses its unused columns. A left join on a unique key is removed if nothing uses its columns
+// (unused_columns.go).
+//
 // Joins are planned as follows:
 //
 //   - The join order is chosen by cost (join_search.go), using row estimates from planner/statistics (estimate.go,

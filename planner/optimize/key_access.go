@@ -208,6 +208,11 @@ func alwaysTrue(e expr.Expr) bool {
 	return ok && c.Value.Bool()
 }
 
+func neverTrue(e expr.Expr) bool {
+	c, ok := e.(*expr.Const)
+	return ok && (c.Value.IsNull() || !c.Value.Bool())
+}
+
 func conjuncts(e expr.Expr) []expr.Expr {
 	if and, ok := e.(*expr.And); ok {
 		return and.Args

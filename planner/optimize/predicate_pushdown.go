@@ -1,6 +1,8 @@
 package optimize
 
 import (
+	"context"
+
 	"github.com/ssmr/ssmr/internal/expr"
 	"github.com/ssmr/ssmr/planner/plan"
 )
@@ -86,6 +88,12 @@ func (j *joinPlanner) pushDownInner(g *innerJoin) (joinNode, error) {
 
 // push adds a condition to the item that has all its columns, or else to the inner join itself.
 func (g *innerJoin) push(j *joinPlanner, c condition) {
+	if neverTrue(c.Expr) && len(g.items) > 0 { // none of the items has to be read
+		for i, item := range g.items {
+			g.items[i] = j.withCondition(item, c)
+		}
+		return
+	}
 	if expr.VolatilityOf(c.Expr) != expr.Volatile {
 		first := c.relations.first()
 		for i, item := range g.items {
@@ -194,11 +202,7 @@ func (j *joinPlanner) pushDownRight(n *outerJoin) (joinNode, error) {
 	if n.kind == plan.FullJoin {
 		return j.pushDown(n.right)
 	}
-	for _, c := range j.impliedConditions(n.on) {
-		if c.relations.subsetOf(n.right.relations()) {
-			n.right = j.withCondition(n.right, c)
-		}
-	}
+	j.addImpliedToRight(n)
 	on := n.on[:0:0]
 	for _, c := range n.on {
 		if !c.relations.empty() && c.relations.subsetOf(n.right.relations()) && expr.VolatilityOf(c.Expr) != expr.Volatile {
@@ -224,8 +228,33 @@ func (j *joinPlanner) propagateEqualities(g *innerJoin) error {
 			}
 			g.push(j, c)
 		}
+		for _, item := range g.items {
+			if n, ok := item.(*outerJoin); ok {
+				j.propagateToRight(n)
+			}
+		}
 	}
 	return nil
+}
+
+// propagateToRight adds to the right side of n, and of the outer joins on its left side, the conditions that follow from
+// the join's equalities.
+func (j *joinPlanner) propagateToRight(n *outerJoin) {
+	if n.kind == plan.FullJoin {
+		return
+	}
+	if left, ok := n.left.(*outerJoin); ok {
+		j.propagateToRight(left)
+	}
+	j.addImpliedToRight(n)
+}
+
+func (j *joinPlanner) addImpliedToRight(n *outerJoin) {
+	for _, c := range j.impliedConditions(n.on) {
+		if c.relations.subsetOf(n.right.relations()) {
+			n.right = j.withCondition(n.right, c)
+		}
+	}
 }
 
 // maxImpliedConditions limits the work of deriving conditions. No condition is derived from or for a relation that
@@ -238,7 +267,7 @@ func (j *joinPlanner) impliedConditions(equalities []condition) []condition {
 	var out []condition
 	seen := map[[2]int]bool{}
 	for _, c := range equalities {
-		l, r := equalColumns(c.Expr)
+		l, r := interchangeableColumns(c.Expr)
 		if l == nil || seen[[2]int{l.Index, r.Index}] || len(seen) > 16*maxImpliedConditions {
 			continue
 		}
@@ -263,6 +292,22 @@ func equalColumns(x expr.Expr) (l, r *expr.Column) {
 	return l, r
 }
 
+// interchangeableColumns is like equalColumns, but also accepts different types whose values compare alike: two integer
+// types, or text and varchar.
+func interchangeableColumns(x expr.Expr) (l, r *expr.Column) {
+	c, ok := x.(*expr.Call)
+	if !ok || c.Op != "=" || len(c.Args) != 2 {
+		return nil, nil
+	}
+	if l, r = underlyingColumn(c.Args[0]), underlyingColumn(c.Args[1]); l == nil || r == nil {
+		return nil, nil
+	}
+	if l.Typ.OID == r.Typ.OID || l.Typ.IsInteger() && r.Typ.IsInteger() || l.Typ.IsString() && keepsOrder(l.Typ, r.Typ.WithMod(-1)) {
+		return l, r
+	}
+	return nil, nil
+}
+
 // transferComparisons takes two columns that are known to be equal. For each condition that compares the first
 // column with constants, it returns the same condition on the second column, unless that column's relation already
 // has it.
@@ -285,14 +330,32 @@ func (j *joinPlanner) transferComparisons(from, to *expr.Column) []condition {
 	return out
 }
 
-// substituteColumn replaces the only column in x with column.
+// substituteColumn replaces the column in x, which satisfies comparesWithConstants, with another column. If their types
+// differ, the comparison operator is resolved again.
 func substituteColumn(x expr.Expr, column *expr.Column) (expr.Expr, error) {
-	return expr.Rewrite(x, func(e expr.Expr) (expr.Expr, error) {
-		if _, ok := e.(*expr.Column); ok {
-			return column, nil
+	retyped := false
+	x, err := expr.Rewrite(x, func(e expr.Expr) (expr.Expr, error) {
+		if c, ok := e.(*expr.Column); ok {
+			if retyped = c.Typ.OID != column.Typ.OID; !retyped {
+				return column, nil
+			}
 		}
 		return e, nil
 	})
+	if err != nil || !retyped {
+		return x, err
+	}
+	switch x := x.(type) {
+	case *expr.In:
+		return expr.NewIn(context.Background(), column, x.List, x.Not)
+	case *expr.AnyAll:
+		return expr.NewAnyAll(column, x.Op, x.Array, x.All)
+	}
+	call := x.(*expr.Call)
+	if expr.HasColumns(call.Args[0]) {
+		return expr.NewOperator(call.Op, column, call.Args[1])
+	}
+	return expr.NewOperator(call.Op, call.Args[0], column)
 }
 
 func containsCondition(conds []condition, x expr.Expr) bool {
@@ -329,11 +392,11 @@ func comparesWithConstants(x expr.Expr, column int) bool {
 	default:
 		return false
 	}
-	if c, ok := left.(*expr.Column); !ok || c.Index != column {
+	if c := underlyingColumn(left); c == nil || c.Index != column {
 		return false
 	}
 	for _, v := range values {
-		if !isRuntimeConstant(v) || expr.HasSubquery(v) {
+		if !isRuntimeConstant(v) || expr.HasSubquery(v) && !CanPushDown(v) {
 			return false
 		}
 	}

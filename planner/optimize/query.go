@@ -16,6 +16,10 @@ func (p *Planner) Query(q *logical.Select) (plan.Stage, error) {
 	if err := p.countNodes(q.Size()); err != nil {
 		return nil, err
 	}
+	q, err := p.moveHavingToWhere(q)
+	if err != nil {
+		return nil, err
+	}
 	if early, columns, err := postponeProjections(q); early != nil || err != nil {
 		if err != nil {
 			return nil, err
@@ -50,6 +54,9 @@ func (p *Planner) Query(q *logical.Select) (plan.Stage, error) {
 	}
 	q.Where = nil // its conditions are now in the join tree
 	if tree, q, err = j.decorrelateSubqueries(tree, q, late); err != nil {
+		return nil, err
+	}
+	if tree, err = j.narrow(tree, q); err != nil {
 		return nil, err
 	}
 	if l := onlyTable(tree); l != nil && !hasCoordinatorExpr(q) {

@@ -1,0 +1,70 @@
+package server
+
+import (
+	"strconv"
+	"testing"
+)
+
+// startPlanTest starts a node with two partitions and two tables of 2,000 rows.
+func startPlanTest(t *testing.T) referenceSession {
+	s := startIndexTest(t)
+	s.exec(`CREATE TABLE live (id int PRIMARY KEY, owner int, at int, code varchar); CREATE INDEX ON live (owner, at); CREATE INDEX ON live (code);
+		CREATE TABLE past (id bigint PRIMARY KEY, owner bigint, at int, code text); CREATE INDEX ON past (owner, at)`)
+	s.exec(`INSERT INTO live SELECT g, g % 500, g, 'c' || g FROM generate_series(1, 2000) g;
+		INSERT INTO past SELECT g, g % 500, g, 'c' || g FROM generate_series(1001, 3000) g`)
+	s.awaitIndexBuilds()
+	s.exec("ANALYZE")
+	return s
+}
+
+// wantFewRows checks the result of a statement, and that all its scans together examine at most 100 rows. It undoes the
+// statement's changes.
+func (s referenceSession) wantFewRows(sql, want string) {
+	s.Helper()
+	s.exec("BEGIN")
+	s.want(sql, want)
+	s.exec("ROLLBACK; BEGIN")
+	plan, scanned := s.exec("EXPLAIN ANALYZE "+sql), 0
+	s.exec("ROLLBACK")
+	for _, m := range rowsScanned.FindAllStringSubmatch(plan, -1) {
+		n, _ := strconv.Atoi(m[1])
+		scanned += n
+	}
+	if scanned > 100 {
+		s.Errorf("%s: scanned %d rows: %s", sql, scanned, plan)
+	}
+}
+
+func TestViewsReadOnlyNeededRows(t *testing.T) {
+	s := startPlanTest(t)
+	s.exec(`CREATE VIEW either AS SELECT *, 'live' AS kind FROM live UNION ALL SELECT *, 'past' FROM past;
+		CREATE VIEW guarded WITH (security_barrier) AS SELECT * FROM either WHERE at > 0;
+		CREATE VIEW latest AS SELECT DISTINCT ON (owner) * FROM live ORDER BY owner, at DESC;
+		CREATE VIEW newest AS SELECT * FROM live ORDER BY id DESC;
+		CREATE VIEW wide AS SELECT l.id, p.code, n.total, (SELECT count(*) FROM past WHERE at < l.at) AS earlier
+			FROM live l LEFT JOIN past p ON p.id = l.at LEFT JOIN (SELECT at, count(*) AS total FROM past GROUP BY at) n ON n.at = p.at`)
+	for _, c := range [][2]string{
+		{"SELECT kind FROM either WHERE id = 1007 ORDER BY 1", "live,past"},
+		{"SELECT kind FROM guarded WHERE id = 7", "live"},
+		{"SELECT id FROM either WHERE kind = 'live' AND code = 'c1007'", "1007"},
+		{"SELECT kind FROM either WHERE id = (SELECT max(id) FROM past)", "past"},
+		{"SELECT id FROM either ORDER BY id DESC LIMIT 2 OFFSET 1", "2999,2998"},
+		{"SELECT id FROM either ORDER BY kind DESC, id LIMIT 1", "1001"},
+		{"SELECT count(*) FROM (SELECT * FROM either LIMIT 3) x", "3"},
+		{"SELECT id FROM live UNION SELECT id FROM past UNION SELECT 0 ORDER BY 1 LIMIT 2", "0,1"},
+		{"SELECT * FROM (SELECT id FROM live EXCEPT SELECT id FROM past) x WHERE id IN (7, 1007)", "7"},
+		{"SELECT * FROM (SELECT id FROM live INTERSECT ALL SELECT id FROM past) x WHERE id IN (7, 1007)", "1007"},
+		{"SELECT * FROM (SELECT id FROM live UNION ALL (SELECT id FROM past ORDER BY id LIMIT 2)) x WHERE id = 1003", "1003"},
+		{"WITH w AS NOT MATERIALIZED (SELECT * FROM either) SELECT b.id FROM w a JOIN w b USING (id) WHERE a.id = 7", "7"},
+		{"SELECT id FROM latest WHERE owner = 7", "1507"},
+		{"SELECT id FROM newest LIMIT 2", "2000,1999"},
+		{"SELECT count(*) FROM live GROUP BY owner HAVING owner = 7 AND count(*) > 1", "4"},
+		{"SELECT n FROM (SELECT owner, count(*) n FROM live GROUP BY owner, ROLLUP (at)) x WHERE owner = 7 AND n > 1", "4"},
+		{"SELECT id FROM (SELECT id, rank() OVER (ORDER BY at) FROM live) x WHERE id = 7", "7"},
+		{"SELECT id FROM wide WHERE id < 3 ORDER BY id", "1,2"},
+		{"SELECT id FROM wide ORDER BY id LIMIT 1", "1"},
+		{"SELECT n FROM live l LEFT JOIN (SELECT owner, count(*) n FROM (SELECT * FROM either) e GROUP BY 1) x ON x.owner = l.id WHERE l.id = 7", "8"},
+	} {
+		s.wantFewRows(c[0], c[1])
+	}
+}
