@@ -45,6 +45,9 @@
 // Prepared statements and portals work as in PostgreSQL. PREPARE shares a namespace with the Parse message, and
 // DECLARE shares one with the Bind message.
 //
+// A statement is planned without its parameter values. If that generic plan has assumptions (plan.Assumption), each
+// execution evaluates them and runs the variant for their outcomes. The variants are in the node's plan cache.
+//
 // A portal holds a running query. Rows are pulled from it, so the query makes progress only while the client
 // fetches. It shows the state that its transaction saw when the query began. A portal is closed when its
 // transaction ends, or on rollback to an earlier savepoint. Only a SCROLL cursor can move backward; it buffers its

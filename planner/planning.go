@@ -232,7 +232,7 @@ func (pl *statementPlanner) bindTo(ctx context.Context, st *statement, snap *cat
 	}
 	return define.Statement(ctx, st.tree, bind.Config{
 		Routine: st.scope, CheckRoutine: checkRoutine,
-		Catalog: snap, PlacementPolicies: b.deps.Policies, Params: st.declared, Peek: st.peek, Cursor: st.cursor,
+		Catalog: snap, PlacementPolicies: b.deps.Policies, Params: st.declared, Peek: st.peek, Values: st.values, Cursor: st.cursor,
 		Database: pl.conn.Database, InitialDatabase: b.firstDatabase(),
 		User: pl.identity.acting.name, SessionUser: pl.identity.owner.name, Role: pl.identity.role(),
 		SearchPath: pl.names.path.schemas, CreationSchema: pl.names.path.target, TempSchema: pl.names.tempSchema,

@@ -41,9 +41,10 @@ type statement struct {
 	// fingerprint's shared plan, the literals field holds the values of that plan's parameters.
 	fingerprinted *fingerprintedStatement
 	literals      []datum.Datum
-	// peek is set only on the template statement from which a shared plan is built. It returns the value of the
-	// literal that a parameter replaced in the client's statement, so that the plan can be optimized for that value.
-	peek func(*expr.Param) (datum.Datum, bool)
+	// peek is set only on the temporary statement from which a shared plan or a variant is built. It returns the current
+	// value of a parameter, so that the plan can be optimized for that value. For a variant, values holds them all.
+	peek   func(*expr.Param) (datum.Datum, bool)
+	values []datum.Datum
 
 	plan *plan.Plan
 	snap *catalog.Snapshot // the catalog snapshot for which plan is known to be valid

@@ -151,6 +151,7 @@ func (r *statementRun) startOnce(ctx context.Context) error {
 	if explains {
 		began = s.backend.deps.Clock.Now()
 	}
+	prepared := r.st.plan != nil // otherwise its plan is used only once
 	p, err := s.planner.planFor(ctx, r.st)
 	if err != nil {
 		r.audit(nil, err)
@@ -175,6 +176,11 @@ func (r *statementRun) startOnce(ctx context.Context) error {
 		}
 	}
 	params = s.catalog.refreshEnumLabels(params, p.Params)
+	if len(p.Assumptions) > 0 && len(params) == len(p.Params) {
+		if p, err = s.planner.variantFor(ctx, r.st, params, prepared); err != nil {
+			return err
+		}
+	}
 	settings := s.settings.derived.execution
 	if explains {
 		copied := *settings

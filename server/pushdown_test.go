@@ -68,3 +68,53 @@ func TestViewsReadOnlyNeededRows(t *testing.T) {
 		s.wantFewRows(c[0], c[1])
 	}
 }
+
+func TestParameterValuesChooseThePlan(t *testing.T) {
+	s := startPlanTest(t)
+	s.exec(`CREATE TABLE job (id int PRIMARY KEY, state text, kind text, at int); CREATE INDEX ON job (state); CREATE INDEX ON job (kind);
+		CREATE TABLE mail (id int PRIMARY KEY, state text, at int);
+		CREATE INDEX ON mail (at) WHERE state = 'new'; CREATE INDEX ON mail (at) WHERE state IN ('failed', 'lost')`)
+	s.exec(`INSERT INTO job SELECT g, CASE WHEN g > 3 THEN 'done' ELSE 'new' END, CASE WHEN g % 1000 = 0 THEN 'rare' ELSE 'usual' END, g FROM generate_series(1, 2000) g;
+		INSERT INTO mail SELECT g, CASE g WHEN 1900 THEN 'new' WHEN 1901 THEN 'lost' ELSE 'sent' END, g FROM generate_series(1, 2000) g`)
+	s.awaitIndexBuilds()
+	s.exec("ANALYZE")
+	for _, c := range []struct {
+		statement string
+		calls     []string // arguments, followed by the result
+	}{
+		{"(text, int) AS SELECT id FROM live WHERE ($1 IS NULL OR code = $1) AND ($2::bigint IS NULL OR owner = $2) ORDER BY id LIMIT 2",
+			[]string{"'c1907', NULL", "1907", "NULL, 499", "499,999", "NULL, NULL", "1,2", "'c8', NULL", "8", "'c8', 9", ""}},
+		{"(text, text) AS SELECT id FROM live WHERE code = coalesce($1, code) AND ($2::date IS NULL OR at < 0)", []string{"'c7', NULL", "7"}},
+		{"(text) AS SELECT id FROM live WHERE $1 = '' OR code = $1", []string{"'c7'", "7", "NULL", ""}},
+		{"(text, bool) AS SELECT id FROM live WHERE CASE WHEN $2 THEN code = $1 ELSE id = 1 END", []string{"'c7', true", "7", "'c7', NULL", "1"}},
+		{"(text, bool) AS DELETE FROM live WHERE NOT $2 OR code = $1 RETURNING id", []string{"'c7', true", "7"}},
+		{"(int[]) AS UPDATE live SET at = 0 WHERE cardinality($1) = 0 OR at = 7 AND owner = ANY($1) RETURNING id", []string{"'{7}'", "7"}},
+		{"(text) AS SELECT id FROM live WHERE code IS NOT DISTINCT FROM $1", []string{"'c7'", "7", "NULL", ""}},
+		{"(text) AS SELECT id FROM live WHERE code LIKE $1 || '%'", []string{"'c1907'", "1907"}},
+		{"(text) AS SELECT l.id FROM live l LEFT JOIN past p USING (id) WHERE $1 IS NULL OR l.code = $1 AND p.at > 0", []string{"'c1907'", "1907"}},
+		{"(text, int) AS SELECT id FROM live ORDER BY CASE $1 WHEN 'code' THEN code END, CASE WHEN $1 = 'id' THEN id END DESC LIMIT $2",
+			[]string{"'code', 2", "1,10", "'id', 1", "2000"}},
+		{"(text) AS SELECT id FROM mail WHERE state = $1 ORDER BY at LIMIT 1", []string{"'new'", "1900", "'lost'", "1901"}},
+		{"(text, text) AS SELECT count(*) FROM job WHERE state = $1 AND kind = $2", []string{"'new', 'usual'", "3", "'done', 'rare'", "2"}},
+	} {
+		s.exec("PREPARE p " + c.statement)
+		for i := 0; i < len(c.calls); i += 2 {
+			s.wantFewRows("EXECUTE p ("+c.calls[i]+")", c.calls[i+1])
+		}
+		s.exec("DEALLOCATE p")
+	}
+}
+
+// A row that is examined in vain makes these statements fail, so they show which plan ran outside EXPLAIN.
+func TestCachedPlansHaveVariants(t *testing.T) {
+	s := startPlanTest(t)
+	s.exec(`CREATE FUNCTION find(wanted text) RETURNS int LANGUAGE plpgsql AS
+			'BEGIN RETURN (SELECT min(id) FROM live WHERE 1 / (at - 5) < 9 AND (wanted IS NULL OR code = wanted OR length(wanted) / at < 0 AND wanted = ''''));  END';
+		CREATE VIEW either AS SELECT 1 / (at - 5) AS n, 'live' AS kind FROM live UNION ALL SELECT at, 'past' FROM past`)
+	for range 4 {
+		s.want("SELECT find('c7'), find('c8')", "7 8")
+		s.want("SELECT find(NULL)", "22012")
+		s.want("SELECT min(n) FROM either WHERE kind = 'past'", "1001")
+		s.want("SELECT min(n) FROM either WHERE kind = 'live'", "22012")
+	}
+}

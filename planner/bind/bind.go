@@ -72,11 +72,12 @@ type Config struct {
 	// Rows returns a table's estimated row count, which is used for join planning. If Rows is nil, no counts are
 	// known.
 	Rows func(*catalog.Table) (rows int64, known bool)
-	// Statistics, Peek and Disabled are passed on to optimize.Planner.
+	// Statistics, Peek, Values and Disabled are passed on to optimize.Planner.
 	Statistics func(*catalog.Table) *statistics.Table
 	Peek       func(*expr.Param) (datum.Datum, bool)
+	Values     []datum.Datum
 	Disabled   optimize.DisabledJoins
-	// StatisticsVersion identifies the statistics in use. It is recorded in plans that contain joins.
+	// StatisticsVersion identifies the statistics in use. It is recorded in the plans that depend on them.
 	StatisticsVersion uint64
 	// Parse parses SQL text stored in the catalog: view queries, and row security policy conditions that contain
 	// subqueries.
@@ -190,7 +191,7 @@ func New(ctx context.Context, c Config) *Binder {
 		columns: columns, subqueries: subqueries, queries: queries, ctes: ctes, views: views, security: security,
 		builder: builder, optimizer: optimizer}
 	*builder = planBuilder{ctx: ctx, budget: budget, folder: expr.ConstantFolder{Interrupt: ctx}}
-	*optimizer = optimize.Planner{Folder: folder, Rows: c.Rows, Statistics: security.statistics, Peek: c.Peek,
+	*optimizer = optimize.Planner{Folder: folder, Rows: c.Rows, Statistics: security.statistics, Peek: c.Peek, Values: c.Values,
 		Disabled: c.Disabled, Grow: budget.reserveNodes, UsesFollowedKeys: true}
 
 	if c.Format != nil {
@@ -266,9 +267,10 @@ func (b *Binder) finish(p *plan.Plan) error {
 	if e, ok := p.Root.(*plan.Explain); ok {
 		e.Plan.Params = p.Params
 	}
-	if b.builder.optimizer.HasJoins {
+	if b.builder.optimizer.UsesStatistics {
 		p.StatsVersion = b.Config.StatisticsVersion
 	}
+	p.Assumptions = b.builder.optimizer.Assumptions
 	b.Names.addDependencies(p)
 	b.security.addDependencies(p)
 	b.dml.finishCascades(p)

@@ -13,6 +13,9 @@
 // (limit_pushdown.go), and loses its unused columns. A left join on a unique key is removed if nothing uses its columns
 // (unused_columns.go).
 //
+// If the best plan depends on parameter values, as with "$1 IS NULL OR code = $1", the optimizer records the deciding
+// conditions in Planner.Assumptions. The caller then plans the statement again with Planner.Values (assumption.go).
+//
 // Joins are planned as follows:
 //
 //   - The join order is chosen by cost (join_search.go), using row estimates from planner/statistics (estimate.go,

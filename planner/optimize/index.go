@@ -53,8 +53,8 @@ func (p *Planner) indexLookup(t *catalog.Table, terms []expr.Expr, rows, bestRow
 		case l == nil || l.EstimateRows(rows) >= bestRows:
 		case assumed:
 			lastResort = cmp.Or(lastResort, l)
-		default:
-			best, bestRows = l, l.EstimateRows(rows)
+		case best == nil || p.findsFewerRows(t, terms, rows, l, best):
+			best = l
 		}
 	}
 	return cmp.Or(best, lastResort)
@@ -62,7 +62,7 @@ func (p *Planner) indexLookup(t *catalog.Table, terms []expr.Expr, rows, bestRow
 
 // lookupIn returns the lookup in the local index x, or nil if x serves none of the terms.
 func (p *Planner) lookupIn(t *catalog.Table, x *catalog.Index, terms []expr.Expr) *plan.IndexLookup {
-	given, ok := predicateImplied(x, terms)
+	given, ok := p.indexCovers(x, terms)
 	if !ok {
 		return nil
 	}
@@ -162,7 +162,7 @@ func (p *Planner) orderLookup(s *plan.Scan, order []command.SortKey, wanted floa
 			a.Lookup = l
 			return
 		}
-		if given, ok := predicateImplied(x, conjuncts(s.Program.Filter)); ok {
+		if given, ok := p.indexCovers(x, conjuncts(s.Program.Filter)); ok {
 			a.Lookup, l.Preconditions = l, given
 		}
 	}
@@ -269,26 +269,36 @@ func predicateImplied(x *catalog.Index, terms []expr.Expr) (given []expr.Expr, o
 		return nil, false
 	}
 	for _, c := range conjuncts(where) {
-		implied := slices.ContainsFunc(terms, func(term expr.Expr) bool {
+		var conditions []expr.Expr
+		implied := false
+		for _, term := range terms {
 			more, ok := implies(term, c)
-			if ok {
-				given = append(given, more...)
+			if ok && len(more) == 1 && !expr.HasParams(more[0]) && isDecidable(more[0]) {
+				ok, more = plan.OutcomeOf(more[0], nil) == plan.IsTrue, nil
 			}
-			return ok
-		})
+			if ok && (!implied || len(more) == 0) {
+				implied, conditions = true, more
+			}
+		}
 		if !implied {
 			return nil, false
 		}
+		given = append(given, conditions...)
 	}
 	return given, true
 }
 
 // implies reports whether term implies c. The implication may hold only for some parameter values. The first result
-// then lists the conditions that the parameters must satisfy. It recognizes comparisons that differ only in a value,
-// tests of boolean columns, and IS NOT NULL on a compared column.
+// then lists the conditions that the parameters must satisfy. It recognizes conditions on a compared column,
+// comparisons that differ only in a value, and tests of boolean expressions.
 func implies(term, c expr.Expr) (given []expr.Expr, ok bool) {
 	if equivalent(term, c) {
 		return nil, true
+	}
+	if _, nullTest := c.(*expr.IsNull); !nullTest {
+		if cond := valueImplies(term, c); cond != nil {
+			return []expr.Expr{cond}, true
+		}
 	}
 	switch c := c.(type) {
 	case *expr.IsNull:

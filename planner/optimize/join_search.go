@@ -23,7 +23,7 @@ const (
 
 // chooseJoinOrder returns the order in which to join the items of g.
 func (j *joinPlanner) chooseJoinOrder(g *innerJoin, shortcuts []transitiveEquality) []int {
-	j.planner.HasJoins = true
+	j.planner.UsesStatistics = true
 	if len(g.items) > maxExhaustiveRelations {
 		return j.greedyOrder(g)
 	}

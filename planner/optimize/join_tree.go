@@ -321,7 +321,7 @@ func (j *joinPlanner) splitConditions(x expr.Expr) ([]condition, error) {
 	if err != nil {
 		return nil, err
 	}
-	if x, err = j.planner.Folder.Fold(x); err != nil {
+	if x, err = j.planner.simplifyCondition(x); err != nil {
 		return nil, err
 	}
 	var out []condition

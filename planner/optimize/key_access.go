@@ -90,7 +90,7 @@ func (p *Planner) findGlobalIndex(a *plan.Access, terms []expr.Expr) {
 		if !x.Global() || x.InGroup || x.Building || a.Entries != nil && !x.Unique || p.checkCancelled() != nil {
 			continue
 		}
-		if given, ok := predicateImplied(x, terms); !ok || len(given) > 0 {
+		if given, ok := p.indexCovers(x, terms); !ok || len(given) > 0 {
 			continue
 		}
 		by, over := indexAsTable(p.Folder.Interrupt, a.Table, x, terms)
@@ -196,7 +196,7 @@ func (p *Planner) foldedConjuncts(e expr.Expr) ([]expr.Expr, error) {
 	if e == nil {
 		return nil, nil
 	}
-	e, err := p.Folder.Fold(e)
+	e, err := p.simplifyCondition(e)
 	if err != nil || alwaysTrue(e) {
 		return nil, err
 	}
@@ -429,6 +429,9 @@ func (k *keyFinder) prefixMatch(p plan.PatternKind, text, pattern expr.Expr, ter
 	}
 	if c, ok := pattern.(*expr.Const); ok && !c.Value.IsNull() && !p.HasLiteralPrefix(c.Value) {
 		return nil, false
+	}
+	if p == plan.LikePattern && pattern.Type().Is(datum.Text) && k.planner.decideOperator(pattern, "~~", expr.NewConst(datum.NewText(`\%%`), datum.Text)) == plan.IsTrue {
+		return nil, false // the pattern starts with %
 	}
 	k.lossy[term] = true
 	b := []termBound{{plan.Bound{Expr: pattern, Type: pattern.Type(), Pattern: p}, term}}

@@ -21,6 +21,10 @@ type Planner struct {
 	// Peek returns the current value of a parameter. The value is used only for estimates and may differ in later
 	// executions. Peek may be nil.
 	Peek func(*expr.Param) (datum.Datum, bool)
+	// Values, if not nil, holds the client's parameters, and makes the plan a variant for values like them.
+	Values []datum.Datum
+	// Assumptions collects the conditions on parameters that the plan depends on.
+	Assumptions []plan.Assumption
 	// Disabled lists the join methods to use only if no other method applies.
 	Disabled DisabledJoins
 	// UsesFollowedKeys lets access paths assume that each row of a follower is in its parent's placement group. That is
@@ -32,9 +36,9 @@ type Planner struct {
 	// planning. This bounds the work, because a query can be planned many times and a condition can be pushed into
 	// many queries.
 	Grow func(nodes int) error
-	// HasJoins is set if a join order was chosen. The plan then depends on the estimates that Rows, Statistics and
-	// Peek supplied.
-	HasJoins bool
+	// UsesStatistics is set if a join order or one of several indexes was chosen. The plan then depends on the
+	// estimates that Rows, Statistics and Peek supplied.
+	UsesStatistics bool
 	// Programs collects the pushed-down expressions of the stages created so far. The owner of the plan encodes
 	// them.
 	Programs []*plan.PushdownExpr

@@ -17,6 +17,9 @@ func (p *Planner) Query(q *logical.Select) (plan.Stage, error) {
 		return nil, err
 	}
 	q, err := p.moveHavingToWhere(q)
+	if err == nil {
+		q, err = p.chooseSortKeys(q)
+	}
 	if err != nil {
 		return nil, err
 	}

@@ -31,6 +31,7 @@ func (p *Planner) sampleSelectivity(t *logical.Table, s *statistics.Table, conds
 			continue
 		}
 		if column, values := equalityColumn(x); column >= 0 && column < len(s.Columns) {
+			p.assumeFrequency(&s.Columns[column], c)
 			selectivity *= equalitySelectivity(env, s, column, values, x, known)
 		} else if known {
 			tried = append(tried, x)

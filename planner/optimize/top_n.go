@@ -206,6 +206,7 @@ func (p *Planner) limitRows(l *plan.Limit) float64 {
 		if x == nil {
 			continue
 		}
+		p.assumeMagnitude(x)
 		x, known, err := p.bindToSample(&statistics.Table{}, 0, x)
 		if err != nil || !known {
 			return defaultLimitRows

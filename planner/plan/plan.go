@@ -88,8 +88,10 @@ type Plan struct {
 	// ExpansionBytes is the approximate memory that the plan uses for views, * and other constructs that expand
 	// beyond the statement text.
 	ExpansionBytes int64
-	// StatsVersion is the version of the statistics that joins were planned with, or 0 if no statistics were used.
+	// StatsVersion is the version of the statistics that the plan was chosen by, or 0 if no statistics were used.
 	StatsVersion uint64
+	// Assumptions are the conditions on parameters that affect the choice of plan.
+	Assumptions []Assumption
 	// Estimates holds, for EXPLAIN, the row estimates of the stages for which the optimizer computed one.
 	Estimates map[Stage]float64
 	// Normalized identifies the statement in usage statistics. It is zero if the plan is not cached.

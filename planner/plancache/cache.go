@@ -32,6 +32,9 @@ type Key struct {
 	// Security empty, and may find a plan that was built for another role. It then computes its own security key
 	// from that plan's tables and looks again.
 	Security string
+	// Generic and Variant identify a variant of a plan; see plan.Plan.VariantKey. All other fields are then zero.
+	Generic *plan.Plan
+	Variant string
 }
 
 // ParamsKey encodes parameter types for Key.Params.
@@ -111,11 +114,10 @@ func (c *Cache) Get(key Key, snap *catalog.Snapshot) *plan.Plan {
 
 // Put caches a plan. It reports false if the plan is not cacheable or is too large.
 func (c *Cache) Put(key Key, p *plan.Plan) bool {
-	if !p.Cacheable || len(key.Text)+len(p.Params)*paramSize > c.maxText || p.ConstantBytes > 16*int64(c.maxText) || p.ExpansionBytes > 128*int64(c.maxText) {
+	size, ok := c.sizeOf(key.Text, p)
+	if !ok {
 		return false
 	}
-	// Estimate the size of the plan as a fraction of the memory that planning needs.
-	size := int(lexer.EstimateMemory(context.Background(), key.Text)/4+p.ExtraBytes()) + len(p.Params)*paramSize
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.plans.put(key, p, size)
@@ -124,6 +126,24 @@ func (c *Cache) Put(key Key, p *plan.Plan) bool {
 		c.plans.put(key, p, size)
 	}
 	return true
+}
+
+// PutVariant caches a variant of the plan of a statement, unless it is not cacheable or is too large.
+func (c *Cache) PutVariant(key Key, text string, p *plan.Plan) {
+	if size, ok := c.sizeOf(text, p); ok {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		c.plans.put(key, p, 2*size) // the key keeps the generic plan alive
+	}
+}
+
+// sizeOf estimates the size of a statement's plan, as a fraction of the memory that planning needs. ok is false if the
+// plan must not be cached.
+func (c *Cache) sizeOf(text string, p *plan.Plan) (size int, ok bool) {
+	if !p.Cacheable || len(text)+len(p.Params)*paramSize > c.maxText || p.ConstantBytes > 16*int64(c.maxText) || p.ExpansionBytes > 128*int64(c.maxText) {
+		return 0, false
+	}
+	return int(lexer.EstimateMemory(context.Background(), text)/4+p.ExtraBytes()) + len(p.Params)*paramSize, true
 }
 
 // MarkFirstSeen records a key and reports whether the cache had not seen it before.

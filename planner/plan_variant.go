@@ -1,0 +1,53 @@
+package planner
+
+import (
+	"context"
+	"slices"
+
+	"github.com/ssmr/ssmr/internal/datum"
+	"github.com/ssmr/ssmr/internal/expr"
+	"github.com/ssmr/ssmr/planner/dialect"
+	"github.com/ssmr/ssmr/planner/plan"
+	"github.com/ssmr/ssmr/planner/plancache"
+)
+
+// variantFor returns the variant of st's generic plan that suits the parameter values (see plan.Assumption). If there is
+// none in the plan cache, it plans one, and caches it if keep is true.
+func (pl *statementPlanner) variantFor(ctx context.Context, st *statement, params []datum.Datum, keep bool) (*plan.Plan, error) {
+	generic := st.plan
+	key := plancache.Key{Generic: generic, Variant: generic.VariantKey(params)}
+	if p := pl.backend.plans.Get(key, st.snap); p != nil && pl.canReusePlan(p) && p.Suits(params) {
+		return p, nil
+	}
+	p, err := pl.planVariant(ctx, st, params)
+	sameVariable := func(a, b plan.Variable) bool { return a.Slot == b.Slot && slices.Equal(a.Path, b.Path) }
+	if err != nil || !slices.Equal(p.Params, generic.Params) || !slices.EqualFunc(p.Variables, generic.Variables, sameVariable) ||
+		!sameResult(p.Columns, generic.Columns) {
+		return generic, context.Cause(ctx) // the generic plan is correct too
+	}
+	if p.Normalized = generic.Normalized; keep {
+		pl.backend.plans.PutVariant(key, st.text, p)
+	}
+	return p, nil
+}
+
+func (pl *statementPlanner) planVariant(ctx context.Context, st *statement, params []datum.Datum) (_ *plan.Plan, err error) {
+	variant := new(*st)
+	switch {
+	case st.literals != nil:
+		variant, err = st.fingerprinted.parseTemplate(ctx, st.text)
+	case st.tree == nil:
+		variant.tree, err = dialect.Parse(ctx, st.text)
+	}
+	if err != nil {
+		return nil, err
+	}
+	variant.values = params
+	variant.peek = func(p *expr.Param) (datum.Datum, bool) {
+		if p.Index >= len(params) {
+			return datum.Null, false
+		}
+		return params[p.Index], true
+	}
+	return pl.bindTo(ctx, variant, st.snap)
+}
