@@ -12,6 +12,7 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/planner/ast"
+	"github.com/ssmr/ssmr/planner/execute"
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
@@ -314,7 +315,8 @@ func (f *fetchResult) Tag(rows int64) string { return "FETCH " + strconv.FormatI
 func (f *fetchResult) Close() {}
 
 // cursorKey implements WHERE CURRENT OF. It returns one primary key column of the table row that the cursor is
-// positioned on.
+// positioned on. It follows the transaction's own changes of the key, and returns NULL if the transaction has deleted
+// the row.
 func (set *portalSet) cursorKey(name, table string, oid uint32, column int) (datum.Datum, error) {
 	p := set.get(name)
 	if p == nil {
@@ -347,7 +349,23 @@ func (set *portalSet) cursorKey(name, table string, oid uint32, column int) (dat
 	if row == nil {
 		return reject("is not positioned on a row")
 	}
-	return row[at.Column+column], nil
+	t := p.run.plan.Tables[slices.IndexFunc(p.run.plan.Tables, func(t *catalog.Table) bool { return t.OID == at.Table })]
+	key, err := set.tx.ensure().KeyHistory().Follow(t, row[at.Column:][:len(t.OwnKey())], p.run.openedAt)
+	if key == nil {
+		return datum.Null, err
+	}
+	return key[column], nil
+}
+
+// trackCursorKeys makes the transaction record what becomes of the rows that can be updated through a cursor with the
+// given plan. It returns the point in that record at which the cursor reads its rows.
+func (tx *transaction) trackCursorKeys(p *plan.Plan) (now execute.KeyHistoryMark) {
+	if q, ok := p.Root.(*plan.Query); ok && (tx.txn != nil || tx.block != implicitBlock) {
+		for _, at := range q.Positions {
+			now = tx.ensure().KeyHistory().Track(at.Table)
+		}
+	}
+	return now
 }
 
 // positionIn looks up a table among those that WHERE CURRENT OF can update through a cursor's plan. count is the

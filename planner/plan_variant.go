@@ -11,13 +11,23 @@ import (
 	"github.com/ssmr/ssmr/planner/plancache"
 )
 
+// maxVariantDepth limits the cache lookups for one execution.
+const maxVariantDepth = 4
+
 // variantFor returns the variant of st's generic plan that suits the parameter values (see plan.Assumption). If there is
 // none in the plan cache, it plans one, and caches it if keep is true.
 func (pl *statementPlanner) variantFor(ctx context.Context, st *statement, params []datum.Datum, keep bool) (*plan.Plan, error) {
 	generic := st.plan
-	key := plancache.Key{Generic: generic, Variant: generic.VariantKey(params)}
-	if p := pl.backend.plans.Get(key, st.snap); p != nil && pl.canReusePlan(p) && p.Suits(params) {
-		return p, nil
+	var key plancache.Key
+	// A variant may have assumptions that the generic plan lacks. If they fail, their outcomes select another variant.
+	for p, depth := generic, 0; depth < maxVariantDepth; depth++ {
+		key = plancache.Key{VariantOf: p, Variant: p.VariantKey(params)}
+		if p = pl.backend.plans.Get(key, st.snap); p == nil || !pl.canReusePlan(p) {
+			break
+		}
+		if p.Suits(params) {
+			return p, nil
+		}
 	}
 	p, err := pl.planVariant(ctx, st, params)
 	sameVariable := func(a, b plan.Variable) bool { return a.Slot == b.Slot && slices.Equal(a.Path, b.Path) }

@@ -20,9 +20,10 @@ import (
 // cursorRows is the result of a routine's query that is about to become a cursor.
 type cursorRows struct {
 	*execute.RowBuffer
-	text    string
-	plan    *plan.Plan // nil for a utility statement
-	columns []session.Column
+	text     string
+	plan     *plan.Plan // nil for a utility statement
+	columns  []session.Column
+	openedAt execute.KeyHistoryMark
 }
 
 // OpenCursor implements routine.Cursors.
@@ -35,7 +36,7 @@ func (h *routineHost) OpenCursor(ctx context.Context, c routine.Cursor, result *
 	}
 	p.begun, p.pinned = true, c.Pinned
 	p.description.Columns, p.description.Formats = rows.columns, nil
-	p.run.plan, p.run.columns, p.run.returnedRow = rows.plan, rows.columns, true
+	p.run.plan, p.run.columns, p.run.openedAt, p.run.returnedRow = rows.plan, rows.columns, rows.openedAt, true
 	p.run.result = &bufferedResult{statementResult: &staticResult{tag: "SELECT"}, rows: rows}
 	if c.Scroll {
 		p.scroll = &scrollBuffer{p: p}

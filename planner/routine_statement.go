@@ -244,7 +244,7 @@ func (h *routineHost) run(ctx context.Context, prepared *statement, scope *bind.
 	if r.columns != nil {
 		rows = execute.NewRowBuffer(ctx, h.s.settings.derived.execution)
 		if result.Rows = rows; st.cursor {
-			result.Rows = &cursorRows{RowBuffer: rows, text: st.text, plan: r.plan, columns: r.columns}
+			result.Rows = &cursorRows{RowBuffer: rows, text: st.text, plan: r.plan, columns: r.columns, openedAt: r.openedAt}
 		}
 	}
 	for maxRows <= 0 || r.rowCount < maxRows || r.plan == nil || !r.plan.ReadOnly {

@@ -81,6 +81,8 @@ type statementRun struct {
 	replayed    bool                // this run is part of a transaction replay
 	checksum    rowChecksum         // covers the returned rows if joined is true
 
+	openedAt execute.KeyHistoryMark // for the query of a cursor; see cursorKey
+
 	peeked    bool // peek has fetched the first row (or the end), and next has not returned it yet
 	peekedRow []datum.Datum
 	peekedOK  bool
@@ -217,6 +219,9 @@ func (r *statementRun) startOnce(ctx context.Context) error {
 		copied := *settings
 		copied.Cursor, copied.SnapshotAtStart = true, len(p.Tables) > 0 && p.ReadsAfterFirstRow() && lockOf(p) == nil
 		settings = &copied
+	}
+	if r.st.cursor {
+		r.openedAt = s.tx.trackCursorKeys(p)
 	}
 	outer := s.frame.effects
 	s.frame.effects, s.frame.starting = &r.effects, r.st

@@ -2,6 +2,7 @@ package server
 
 import (
 	"strconv"
+	"strings"
 	"testing"
 )
 
@@ -109,7 +110,7 @@ func TestParameterValuesChooseThePlan(t *testing.T) {
 func TestCachedPlansHaveVariants(t *testing.T) {
 	s := startPlanTest(t)
 	s.exec(`CREATE FUNCTION find(wanted text) RETURNS int LANGUAGE plpgsql AS
-			'BEGIN RETURN (SELECT min(id) FROM live WHERE 1 / (at - 5) < 9 AND (wanted IS NULL OR code = wanted OR length(wanted) / at < 0 AND wanted = ''''));  END';
+			'BEGIN RETURN (SELECT sum(id) FROM live WHERE wanted IS NULL AND 1 / (at - 5) < 9 OR 1 / (at - 5) < 9 AND code = wanted); END';
 		CREATE VIEW either AS SELECT 1 / (at - 5) AS n, 'live' AS kind FROM live UNION ALL SELECT at, 'past' FROM past`)
 	for range 4 {
 		s.want("SELECT find('c7'), find('c8')", "7 8")
@@ -117,4 +118,49 @@ func TestCachedPlansHaveVariants(t *testing.T) {
 		s.want("SELECT min(n) FROM either WHERE kind = 'past'", "1001")
 		s.want("SELECT min(n) FROM either WHERE kind = 'live'", "22012")
 	}
+}
+
+func TestNamedRowsAreLookedUp(t *testing.T) {
+	s := startPlanTest(t)
+	s.exec(`CREATE TABLE single (a text, b int PRIMARY KEY, n int); CREATE TABLE pair (a text, b int, n int, PRIMARY KEY (a, b));
+		CREATE TABLE bare (a text, b int, n int)`)
+	for _, table := range []string{"single", "pair", "bare"} {
+		s.exec("INSERT INTO " + table + " SELECT 'x', g, g FROM generate_series(1, 2000) g")
+		s.exec("CREATE INDEX ON " + table + " (n)")
+		s.awaitIndexBuilds()
+		s.exec("ANALYZE " + table)
+		tid := func(n string) string { return "'" + s.exec("SELECT ctid FROM "+table+" WHERE n = "+n) + "'" }
+		names := strings.NewReplacer("@t", table, "@7", tid("7"), "@8", tid("8"))
+		for _, sql := range []string{
+			"SELECT n FROM @t WHERE ctid = @7",
+			"SELECT n FROM @t WHERE ctid IN (@7, @8, '(9999,1)') AND n + 0 < 8",
+			"SELECT n FROM @t WHERE (ctid = @7 OR ctid = @8) AND n + 0 < 8",
+			"SELECT n FROM (SELECT ctid AS c, n FROM @t) x WHERE c = ANY (ARRAY[@7]::tid[])",
+			"UPDATE @t SET a = a WHERE (tableoid, ctid) = ('@t'::regclass::oid, @7::tid) RETURNING n",
+			"DELETE FROM @t WHERE ctid = (SELECT ctid FROM @t WHERE n = 7) RETURNING n",
+			"DELETE FROM @t WHERE ctid = ANY (ARRAY(SELECT ctid FROM @t WHERE n = 7 LIMIT 5)) RETURNING n",
+			"DELETE FROM @t WHERE ctid IN (SELECT ctid FROM @t WHERE n = 7 FOR UPDATE SKIP LOCKED) RETURNING n",
+			"DELETE FROM @t WHERE ctid IN (SELECT ctid FROM @t WHERE n = 7) RETURNING n",
+			"DELETE FROM @t WHERE (tableoid, ctid) IN (SELECT tableoid, ctid FROM @t WHERE n = 7 LIMIT 5) RETURNING n",
+			"WITH w AS MATERIALIZED (SELECT ctid FROM @t WHERE n = 7) DELETE FROM @t WHERE ctid IN (SELECT ctid FROM w) RETURNING n",
+			"WITH w AS (SELECT ctid FROM @t WHERE n = 7 LIMIT 5 FOR UPDATE) UPDATE @t SET n = -n FROM w WHERE @t.ctid = w.ctid RETURNING -n",
+			"SELECT y.n FROM @t x JOIN @t y ON x.ctid = y.ctid WHERE x.n = 7",
+		} {
+			s.wantFewRows(names.Replace(sql), "7")
+		}
+	}
+	for _, from := range []string{
+		"pair WHERE (a, b) IN (('x', 7), ('y', 8))", "pair WHERE (b, a) = (7, 'x')", "pair WHERE a = 'x' AND b = 7 OR a = 'y' AND b = 8",
+		"pair WHERE (a, b) IN (VALUES ('x', 7), ('y', 8))", "pair WHERE (a, b) = (SELECT 'x', 7)", "pair WHERE (a, b) = ANY (SELECT 'x', 7)",
+		"pair WHERE (a, b) IN (SELECT * FROM unnest('{x}'::text[], '{7}'::int[]))",
+		"single WHERE b IN (VALUES (7), (-1))", "single WHERE b = ANY ('{7,5000000000}'::bigint[])", "single WHERE b = 7.0", "single WHERE b = (SELECT 7)",
+		"single WHERE b IN (SELECT 7::bigint)", "single WHERE b IN (7.0, 7.5)", "single WHERE b IN (SELECT unnest('{7}'::int[]))",
+	} {
+		s.wantFewRows("SELECT n FROM "+from, "7")
+	}
+	s.exec("BEGIN; DECLARE c CURSOR FOR SELECT * FROM pair WHERE n = 7; FETCH c; UPDATE pair SET b = -b WHERE CURRENT OF c")
+	if plan := s.exec("EXPLAIN ANALYZE DELETE FROM pair WHERE CURRENT OF c"); !strings.Contains(plan, "Index Cond") {
+		s.Errorf("CURRENT OF is not a lookup: %s", plan)
+	}
+	s.want("SELECT count(*) FROM pair WHERE n = 7", "0")
 }

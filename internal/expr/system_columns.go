@@ -5,10 +5,59 @@ import "github.com/ssmr/ssmr/internal/datum"
 // RowKey returns the key column if x is the ctid of a table with a single-column primary key. Otherwise it returns
 // nil.
 func RowKey(x Expr) Expr {
-	if c, ok := x.(*Call); ok && c.Fn.Name == "row_key" && len(c.Args) == 1 {
-		return c.Args[0]
+	if columns := RowKeyColumns(x); len(columns) == 1 {
+		return columns[0]
 	}
 	return nil
+}
+
+// RowKeyColumns returns the key columns if x is the ctid of a table. Otherwise it returns nil.
+func RowKeyColumns(x Expr) []Expr {
+	if c, ok := x.(*Call); ok && c.Fn.Name == "row_key" {
+		return c.Args
+	}
+	return nil
+}
+
+// RowKeyPartOID identifies the function that RowValues uses for a key of several columns.
+const RowKeyPartOID = 90280
+
+// RowValues is like RowValue for a key of any number of columns, and returns one expression for each.
+func RowValues(tid Expr, columns []datum.Type) ([]Expr, error) {
+	name, args := "row_key_part", []Expr{tid, nil}
+	if tid.Type().IsArray() {
+		name = "row_key_parts"
+	}
+	for _, t := range columns {
+		args = append(args, NewConst(datum.Null, base(t)))
+	}
+	values := make([]Expr, len(columns))
+	for i, t := range columns {
+		part, err := tid, error(nil)
+		if len(columns) > 1 {
+			args[1] = NewConst(datum.NewInt(int64(i)), datum.Int4)
+			part, err = NewFunction(name, args...)
+		}
+		if err == nil {
+			values[i], err = RowValue(part, t)
+		}
+		if err != nil {
+			return nil, err
+		}
+	}
+	return values, nil
+}
+
+// DecodedRowKey returns the tid that x decodes, if x is a result of RowValue or RowValues. Otherwise it returns nil.
+func DecodedRowKey(x Expr) Expr {
+	c, ok := x.(*Call)
+	if !ok || c.Fn.Name != "row_value" {
+		return nil
+	}
+	if part, ok := c.Args[0].(*Call); ok && part.Fn.ID == RowKeyPartOID {
+		return part.Args[0]
+	}
+	return c.Args[0]
 }
 
 // RowValue builds an expression that decodes a tid into the value of a single-column primary key. The parameter

@@ -283,6 +283,7 @@ func (wr *writer) rekeyUnchanged(ctx context.Context, t *catalog.Table, r *rekey
 	if !slices.ContainsFunc(r.made, violates) {
 		return wr.rekey(ctx, t, r)
 	}
+	defer e.tx.keys.noteRekeyed(t, r)()
 	ids := slices.Clone(r.gone)
 	for i := range r.made {
 		ids = append(ids, r.made[i].ID)

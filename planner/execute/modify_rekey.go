@@ -72,6 +72,7 @@ func (wr *writer) rekey(ctx context.Context, t *catalog.Table, r *rekeyedRows) e
 	if twice != nil {
 		return command.DuplicateKey(t, twice.Values, e.env.Format)
 	}
+	defer e.tx.keys.noteRekeyed(t, r)()
 	w := &writeOperation{}
 	if err := w.prepare(ctx, e, t, command.Delete, &plan.PushdownExpr{}, r.gone); err != nil {
 		return err

@@ -67,6 +67,7 @@ type Transaction struct {
 	events    notify.EventBuffer
 	locality  locality
 	routines  routineState
+	keys      KeyHistory
 
 	// rekeyedIDs holds the new ids of rows whose primary key changed, including changes that were rolled back to a
 	// savepoint. A new id may have inherited a pin, and thus a directory entry. When the transaction ends, the
@@ -128,7 +129,7 @@ func (t *Transaction) end() {
 	t.deferred.pending, t.deferred.checked, t.deferred.bytes = nil, nil, 0
 	t.triggers.deferred = trigger.Deferred{}
 	t.bulkLoads.close()
-	t.copies.changed = nil
+	t.copies.changed, t.keys = nil, KeyHistory{}
 	t.held.Release()
 	t.events.Memory.Release()
 }
@@ -150,6 +151,7 @@ func (t *Transaction) mark(name string) {
 	t.triggers.deferred.Savepoint()
 	t.schema.savepoint()
 	t.events.Savepoint()
+	t.keys.savepoint()
 }
 
 // withSavepoint calls write and rolls back its changes if it fails, so that a restarted statement does not see its
@@ -179,6 +181,7 @@ func (t *Transaction) RollbackTo(name string) error {
 	t.triggers.deferred.RollbackTo(savepoints)
 	t.schema.rollbackTo(savepoints)
 	t.events.RollbackTo(savepoints)
+	t.keys.rollbackTo(savepoints)
 	return nil
 }
 
@@ -195,6 +198,7 @@ func (t *Transaction) Release(name string) error {
 	t.triggers.deferred.Release(savepoints)
 	t.schema.release(savepoints)
 	t.events.Release(savepoints)
+	t.keys.release(savepoints)
 	return nil
 }
 
@@ -281,7 +285,7 @@ func (t *Transaction) chargeMemory(ctx context.Context) error {
 
 // bytes returns the approximate memory size of the transaction's state.
 func (t *Transaction) bytes() int64 {
-	bytes := t.readWriteSet.Bytes() + t.deferred.bytes + t.triggers.deferred.Bytes() + t.rekeyedBytes + t.bulkLoads.bytes
+	bytes := t.readWriteSet.Bytes() + t.deferred.bytes + t.triggers.deferred.Bytes() + t.rekeyedBytes + t.keys.bytes + t.bulkLoads.bytes
 	if t.schema.catalogTxn != nil {
 		bytes += t.schema.catalogTxn.Bytes()
 	}

@@ -411,6 +411,9 @@ func (w *writeOperation) bufferEffects(ctx context.Context, batches []routing.Ba
 					w.tx.readWriteSet.MarkForRelocation(e.ID)
 				}
 			}
+			if e.Kind == command.EffectDelete {
+				w.tx.keys.noteDeleted(w.Table, e.ID)
+			}
 			w.tx.readWriteSet.Write(e.ID, e.Kind, e.Row)
 		}
 		if w.evaluation.blocksCreates {

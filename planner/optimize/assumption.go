@@ -96,6 +96,9 @@ func (p *Planner) simplifyCondition(x expr.Expr) (expr.Expr, error) {
 	if err == nil {
 		x, err = p.decideTerms(x, false)
 	}
+	if err == nil {
+		x, err = p.expandRowKeys(x)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -110,11 +113,12 @@ func (p *Planner) decideTerms(x expr.Expr, negated bool) (expr.Expr, error) {
 			return x, nil
 		}
 	}
+	decideArg := func(x expr.Expr) (expr.Expr, error) { return p.decideTerms(x, negated) }
 	switch x := x.(type) {
 	case *expr.And:
-		return p.decideList(x, x.Args, negated, expr.NewAndInterruptible)
+		return p.mapTerms(x, x.Args, decideArg, expr.NewAndInterruptible)
 	case *expr.Or:
-		return p.decideList(x, x.Args, negated, expr.NewOrInterruptible)
+		return p.mapTerms(x, x.Args, decideArg, expr.NewOrInterruptible)
 	case *expr.Not:
 		arg, err := p.decideTerms(x.Arg, !negated)
 		if err != nil || arg == x.Arg {
@@ -151,22 +155,23 @@ func (p *Planner) decideTerm(x expr.Expr) plan.Outcome {
 	return plan.IsTrue
 }
 
-// decideList applies decideTerms to the arguments of x, an AND or OR.
-func (p *Planner) decideList(x expr.Expr, args []expr.Expr, negated bool, build func(expr.Interrupter, []expr.Expr) (expr.Expr, error)) (expr.Expr, error) {
+// mapTerms applies change to the arguments of x, an AND or OR. It returns x itself if none of them changes.
+func (p *Planner) mapTerms(x expr.Expr, args []expr.Expr, change func(expr.Expr) (expr.Expr, error),
+	build func(expr.Interrupter, []expr.Expr) (expr.Expr, error)) (expr.Expr, error) {
 	var changed []expr.Expr
 	for i, arg := range args {
 		if err := p.checkCancelled(); err != nil {
 			return nil, err
 		}
-		decided, err := p.decideTerms(arg, negated)
+		term, err := change(arg)
 		if err != nil {
 			return nil, err
 		}
-		if decided != arg {
+		if term != arg {
 			if changed == nil {
 				changed = slices.Clone(args)
 			}
-			changed[i] = decided
+			changed[i] = term
 		}
 	}
 	if changed == nil {

@@ -171,6 +171,9 @@ func computedRows(s plan.Stage) (rows float64) {
 		return float64(len(s.Rows))
 	case *plan.Series:
 		if s.Kind == plan.Unnest {
+			if c, ok := s.Args[0].(*expr.Const); ok && c.Value.Kind() == datum.KindArray {
+				return float64(len(c.Value.Array().Elems))
+			}
 			return defaultArrayRows
 		}
 	case *plan.RowsFrom:

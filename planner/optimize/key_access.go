@@ -138,6 +138,13 @@ func (p *Planner) findKeys(t *catalog.Table, terms []expr.Expr, nulls bool) (a *
 	if a, left = p.unconditionalKeys(t, terms, nulls); a.IsPointLookup() {
 		return a, left
 	}
+	for i, term := range terms {
+		if byRowKey := rowKeyAccess(t, term); byRowKey != nil {
+			left = slices.Clone(terms)
+			left[i] = nil
+			return byRowKey, left
+		}
+	}
 	for or, otherTerms := range candidateOrs(terms) {
 		unless := slices.DeleteFunc(slices.Clone(or.Args), func(x expr.Expr) bool { return !isRuntimeConstant(x) })
 		if len(unless) == 0 || len(unless) == len(or.Args) {

@@ -146,6 +146,9 @@ func (j *joinPlanner) reverseSemiJoin(n *outerJoin) (*subplan, error) {
 	var keys []*expr.Column
 	for _, c := range n.on {
 		_, right := j.equalSides(c, n.left.relations(), n.right.relations())
+		if tid := expr.DecodedRowKey(right); tid != nil { // distinct tids name distinct rows
+			right = tid
+		}
 		column := underlyingColumn(right)
 		if column == nil {
 			return nil, nil

@@ -32,9 +32,9 @@ type Key struct {
 	// Security empty, and may find a plan that was built for another role. It then computes its own security key
 	// from that plan's tables and looks again.
 	Security string
-	// Generic and Variant identify a variant of a plan; see plan.Plan.VariantKey. All other fields are then zero.
-	Generic *plan.Plan
-	Variant string
+	// VariantOf and Variant identify a variant of a plan; see plan.Plan.VariantKey. All other fields are then zero.
+	VariantOf *plan.Plan
+	Variant   string
 }
 
 // ParamsKey encodes parameter types for Key.Params.
@@ -133,7 +133,7 @@ func (c *Cache) PutVariant(key Key, text string, p *plan.Plan) {
 	if size, ok := c.sizeOf(text, p); ok {
 		c.mu.Lock()
 		defer c.mu.Unlock()
-		c.plans.put(key, p, 2*size) // the key keeps the generic plan alive
+		c.plans.put(key, p, 2*size) // the key keeps another plan alive
 	}
 }
 

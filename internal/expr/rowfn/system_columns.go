@@ -14,6 +14,8 @@ func rowFunctions() []sqlfn.Def {
 		sqlfn.Define(90201, "row_value", "tid,anyelement", "anyelement", "n", rowValue),
 		sqlfn.Define(90202, "row_values", "_tid,anyelement", "anyarray", "n", rowValues),
 		sqlfn.Define(90203, "row_version", "int8", "xid", "", rowVersion),
+		sqlfn.Define(90280, "row_key_part", "tid,int4,...any", "tid", "n", rowKeyPart),
+		sqlfn.Define(90281, "row_key_parts", "_tid,int4,...any", "_tid", "n", rowKeyParts),
 		sqlfn.Define(1292, "tideq", "tid,tid", "bool", "", sqlfn.OpEq),
 		sqlfn.Define(1265, "tidne", "tid,tid", "bool", "", sqlfn.OpNe),
 		sqlfn.Define(2791, "tidlt", "tid,tid", "bool", "", sqlfn.OpLt),
@@ -76,6 +78,53 @@ func rowValues(env *sqlfn.Env, c sqlfn.Call, a []datum.Datum) (datum.Datum, erro
 		list, err = append(list, v), cmp.Or(err, env.Spend(sqlfn.CallWork))
 	}
 	return datum.NewArray(elem, list), err
+}
+
+// rowKeyPart returns the encoding of one column of a key, whose position is the second argument. The remaining arguments
+// have the types of the key columns. It returns NULL if the tid is not such a key.
+func rowKeyPart(env *sqlfn.Env, c sqlfn.Call, a []datum.Datum) (datum.Datum, error) {
+	return keyPart(env, c, a[0], a)
+}
+
+func keyPart(env *sqlfn.Env, c sqlfn.Call, tid datum.Datum, a []datum.Datum) (datum.Datum, error) {
+	if tid.IsNull() || a[1].IsNull() || len(tid.ByteString()) > sqlfn.PieceBytes {
+		return datum.Null, nil
+	}
+	if err := env.Spend(sqlfn.CallWork + 2*sqlfn.Weight(&tid)); err != nil {
+		return datum.Null, err
+	}
+	key, part := []byte(tid.ByteString()), datum.Null
+	for i := range a[2:] {
+		_, rest, err := datum.DecodeKeyPart(key, c.ArgType(2+i))
+		if err != nil {
+			return datum.Null, nil
+		}
+		if int64(i) == a[1].Int() {
+			part = datum.NewBytes(key[:len(key)-len(rest)])
+		}
+		key = rest
+	}
+	if len(key) > 0 {
+		return datum.Null, nil
+	}
+	return part, nil
+}
+
+// rowKeyParts applies rowKeyPart to each element of an array.
+func rowKeyParts(env *sqlfn.Env, c sqlfn.Call, a []datum.Datum) (datum.Datum, error) {
+	if a[0].IsNull() {
+		return datum.Null, nil
+	}
+	list, err := env.AllocElements(len(a[0].Array().Elems))
+	for _, tid := range a[0].Array().Elems {
+		if err != nil {
+			return datum.Null, err
+		}
+		var part datum.Datum
+		part, err = keyPart(env, c, tid, a)
+		list = append(list, part)
+	}
+	return datum.NewArray(datum.TID, list), err
 }
 
 // rowVersion computes xmin, a number that changes with each write of the row. It avoids 0 to 2, which have special
