@@ -164,6 +164,7 @@ func (m Memory) Resolve(available int64) int64 {
 
 // Storage configures the node's storage engine.
 type Storage struct {
+	// CacheBytes and MemtableBytes are 0 if the server derives them from the memory limit.
 	CacheBytes    int64
 	MemtableBytes int64
 	// CompareInterval is the pause between background comparisons of the replicas' checksums.

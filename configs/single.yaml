@@ -34,8 +34,8 @@ limits:
   snapshot-age: 4h            # how long a READ ONLY transaction may use its snapshot
 
 storage:
-  cache: 128MiB               # block cache
-  memtable: 32MiB             # buffers writes until they are flushed to a table file
+  cache: auto                 # block cache; a sixteenth of limits.memory
+  memtable: auto              # buffers writes until they are flushed to a table file
   compare-interval: 10m       # pause between background comparisons of the replicas
 
 timing:

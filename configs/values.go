@@ -83,6 +83,23 @@ func sizeValue(field func(*Config) *int64, low, high int64) binding {
 		func(dst *int64, raw any) error { return setSize(dst, raw, low, high) }, formatSize)
 }
 
+// autoSizeValue is like sizeValue, but also accepts auto, which it stores as 0.
+func autoSizeValue(field func(*Config) *int64, low, high int64) binding {
+	parse := func(dst *int64, raw any) error {
+		if raw == "auto" {
+			*dst = 0
+			return nil
+		}
+		return setSize(dst, raw, low, high)
+	}
+	return bind("size", "auto, or "+sizeValue(field, low, high).allowed, field, parse, func(bytes int64) string {
+		if bytes == 0 {
+			return "auto"
+		}
+		return formatSize(bytes)
+	})
+}
+
 func durationValue(field func(*Config) *time.Duration, low, high time.Duration) binding {
 	short := strings.NewReplacer("h0m0s", "h", "m0s", "m") // 1h instead of 1h0m0s
 	return bind("duration", short.Replace(fmt.Sprintf("a duration from %s to %s", low, high)), field,

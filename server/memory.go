@@ -27,11 +27,27 @@ func heapAfterStores(s configs.Storage, limit int64) int64 {
 	return limit - storeBytes(s) - program - min(limit/16, 64<<20) // margin, because the garbage collector's limit is soft
 }
 
-// fitStorage returns the configured cache and memtable sizes, halved as often as needed to leave the Go heap half of
+// storageSizes returns the configured cache and memtable sizes, and derives those that are 0 from the memory limit. The
+// shares are modest, because the operating system's page cache backs the block cache, and because several nodes with the
+// default limit may share a machine.
+func storageSizes(cfg *configs.Config) configs.Storage {
+	s, limit := cfg.Storage, MemoryLimit(cfg)
+	if s.CacheBytes == 0 {
+		s.CacheBytes = max(limit/16>>20<<20, 128<<20)
+	}
+	if s.MemtableBytes == 0 {
+		for s.MemtableBytes = 32 << 20; s.MemtableBytes < 128<<20 && 2*s.MemtableBytes <= limit/256; {
+			s.MemtableBytes *= 2
+		}
+	}
+	return s
+}
+
+// fitStorage returns the cache and memtable sizes, halved as often as needed to leave the Go heap half of
 // limits.memory or 1 GiB, whichever is smaller.
 func fitStorage(cfg *configs.Config) configs.Storage {
 	const minCache, minMemtable = 8 << 20, 4 << 20
-	s, limit := cfg.Storage, MemoryLimit(cfg)
+	s, limit := storageSizes(cfg), MemoryLimit(cfg)
 	for heapAfterStores(s, limit) < min(limit/2, 1<<30) {
 		switch {
 		case s.MemtableBytes >= 2*minMemtable && (4*s.MemtableBytes > s.CacheBytes || s.CacheBytes < 2*minCache):
@@ -52,7 +68,7 @@ func storeBytes(s configs.Storage) int64 {
 }
 
 // columnBytes returns the total size of the partitions' column caches, which serve full table scans. A higher memory
-// limit enlarges these caches rather than the block cache, because the operating system's page cache can serve a
+// limit enlarges these caches more than the block cache, because the operating system's page cache can serve a
 // block cache miss, whereas no other cache backs the column caches.
 func columnBytes(cfg *configs.Config) int64 {
 	limit := min(MemoryLimit(cfg), debug.SetMemoryLimit(-1)) // GOMEMLIMIT may be lower
@@ -64,10 +80,11 @@ func columnBytes(cfg *configs.Config) int64 {
 // memory and garbage.
 func (n *Node) initMemoryBudget() {
 	limit := MemoryLimit(&n.cfg.Config)
-	if s := fitStorage(&n.cfg.Config); s != n.cfg.Storage {
+	s, configured := fitStorage(&n.cfg.Config), n.cfg.Storage
+	if s.CacheBytes < configured.CacheBytes || s.MemtableBytes < configured.MemtableBytes {
 		n.log.Warn("reduced storage.cache and storage.memtable to fit limits.memory", "cache", s.CacheBytes, "memtable", s.MemtableBytes)
-		n.cfg.Storage = s
 	}
+	n.cfg.Storage = s
 	const plans = 64 << 20
 	caches := storeBytes(n.cfg.Storage) + n.cfg.Storage.CacheBytes/2 + columnBytes(&n.cfg.Config) + n.cfg.Limits.LocationCacheBytes + plans
 	bytes := (limit - caches) / 4 * 3

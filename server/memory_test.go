@@ -19,3 +19,15 @@ func TestHeapAndCachesFitTheLimit(t *testing.T) {
 		}
 	}
 }
+
+func TestDefaultCachesFollowTheLimit(t *testing.T) {
+	for _, c := range []struct{ limit, cache, memtable int64 }{ // in MiB
+		{512, 64, 16}, {1 << 10, 128, 32}, {2 << 10, 128, 32}, {8 << 10, 512, 32}, {16 << 10, 1 << 10, 64}, {256 << 10, 16 << 10, 128},
+	} {
+		cfg := &configs.Config{}
+		cfg.Limits.Memory.Bytes = c.limit << 20
+		if s := fitStorage(cfg); s.CacheBytes != c.cache<<20 || s.MemtableBytes != c.memtable<<20 {
+			t.Errorf("%d MiB: a cache of %d MiB and memtables of %d MiB", c.limit, s.CacheBytes>>20, s.MemtableBytes>>20)
+		}
+	}
+}
