@@ -84,8 +84,9 @@ func (c *conn) ReadCopy(ctx context.Context) ([]byte, error) {
 		}
 		switch m := msg.(type) {
 		case *pgproto3.CopyData:
-			return m.Data, nil
+			return c.r.withBufferedCopyData(m.Data), nil
 		case *pgproto3.CopyDone:
+			c.r.copied = nil
 			return nil, io.EOF
 		case *pgproto3.CopyFail:
 			return nil, pgerror.New(pgerror.QueryCanceled, "COPY from stdin failed: %s", m.Message)

@@ -41,6 +41,7 @@ type messageReader struct {
 	body []byte
 	decodedMessages
 	memory        memory.Reservation // reserved for a message larger than maxRetainedBodyBytes
+	copied        []byte             // see withBufferedCopyData
 	timeSlices    *timeslice.Scheduler
 	slice         timeslice.TimeSlice // time slice for messages that are processed back to back
 	lastServed    time.Time           // when checkTimeSlice last returned
@@ -133,6 +134,26 @@ func (r *messageReader) next(ctx context.Context) (pgproto3.FrontendMessage, err
 func (r *messageReader) hasFullMessage() bool {
 	b, _ := r.r.Peek(r.r.Buffered())
 	return len(b) >= messageHeadBytes && int64(binary.BigEndian.Uint32(b[1:]))+1 <= int64(len(b))
+}
+
+// withBufferedCopyData returns the data of a CopyData message, followed by that of the CopyData messages that are
+// buffered after it. Many clients send a message for each row. The result is valid until the next read.
+func (r *messageReader) withBufferedCopyData(data []byte) []byte {
+	buffered, _ := r.r.Peek(r.r.Buffered())
+	rest := buffered
+	for len(rest) >= messageHeadBytes && rest[0] == 'd' && len(data) < readBufferBytes {
+		size := int64(binary.BigEndian.Uint32(rest[1:])) + 1
+		if size < messageHeadBytes || size > int64(min(len(rest), r.max)) {
+			break
+		}
+		if len(rest) == len(buffered) { // data may alias the buffer
+			data = append(r.copied[:0], data...)
+		}
+		data, rest = append(data, rest[messageHeadBytes:size]...), rest[size:]
+		r.copied = data
+	}
+	_, _ = r.r.Discard(len(buffered) - len(rest)) // cannot fail, because the bytes are buffered
+	return data
 }
 
 // syncFollows reports whether the buffered input continues with a Sync, possibly after Close and Flush messages.
