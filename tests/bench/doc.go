@@ -14,6 +14,7 @@
 //	go run ./tests/bench -only plans -rounds 9  # statements of ORMs and job queues, on one server each
 //	go run ./tests/bench -only backup           # BACKUP and RESTORE of 1 GB, against pg_dump and pg_restore
 //	go run ./tests/bench -only copy             # COPY of 1,000,000 rows of 100 bytes, in and out
+//	go run ./tests/bench -only singlenode -pgbench-scale 50  # pgbench -i, TPC-B and index builds, with default settings
 //	go run ./tests/bench -only scans -rounds 5  # statements that read 500,000 rows, on one server each
 //	go run ./tests/bench -clients 8 -nodes 1 -only joins
 //	go run ./tests/bench -clients 16 -only tls  # each system with and without TLS

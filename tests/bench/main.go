@@ -77,6 +77,8 @@ type options struct {
 	// variants lists the parts of a workload to run, separated by commas. If it is empty, all parts run.
 	variants string
 
+	pgbenchScale int // scale factor of singlenode
+
 	// These options apply only to the scale-out benchmark.
 	clusterSizes []int
 	profileDir   string // if not empty, the directory that receives CPU profiles
@@ -101,6 +103,7 @@ func main() {
 	flag.StringVar(&o.isolation, "isolation", "read committed", "isolation level of both systems: 'read committed' or 'serializable'")
 	flag.StringVar(&o.against, "against", "", "path of another ssmr-server binary to compare with instead of PostgreSQL")
 	flag.Float64Var(&o.scale, "scale", 0.1, "scale factor for -only tpch; scale 1 has 6,000,000 line items")
+	flag.IntVar(&o.pgbenchScale, "pgbench-scale", 50, "scale factor for -only singlenode; scale 1 has 100,000 accounts")
 	flag.StringVar(&o.graph, "graph", "", "path of an edge list for -only colocate, with two numbers per line; the default is a generated graph with communities")
 	flag.IntVar(&o.query, "query", 0, "run only this TPC-H query; 0 runs all")
 	flag.StringVar(&clusterSizes, "cluster-sizes", "3,6,12", "comma-separated numbers of nodes for -only scaleout; ratios refer to the first")
@@ -112,6 +115,8 @@ func main() {
 	switch only {
 	case "tpcb":
 		defaultClients = "1,8,64"
+	case "singlenode":
+		defaultClients = "8"
 	case "colocate":
 		defaultClients = "16"
 	case "scaleout":

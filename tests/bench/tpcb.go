@@ -15,7 +15,6 @@ import (
 // tpcbScales lists the scale factors to run. The scale factor is the number of branches.
 var tpcbScales = []int{1, 10}
 
-// tpcb compares the systems and then checks that the balances in each are consistent.
 func (c *comparison) tpcb() {
 	for _, scale := range tpcbScales {
 		for _, s := range c.systems {
@@ -23,17 +22,22 @@ func (c *comparison) tpcb() {
 				c.r.Fatalf("loading tpcb into %s: %v", s.name, err)
 			}
 		}
-		sc := script{name: fmt.Sprintf("tpcb%d", scale), builtin: "tpcb-like"}
-		for _, s := range c.systems {
-			if _, err := pgbench(c.r, s, sc, 8, warmUp/2); err != nil {
-				c.r.Fatalf("warming up %s: %v", s.name, err)
-			}
+		c.runTPCB(scale)
+	}
+}
+
+// runTPCB compares the systems and then checks that the balances in each are consistent.
+func (c *comparison) runTPCB(scale int) {
+	sc := script{name: fmt.Sprintf("tpcb%d", scale), builtin: "tpcb-like"}
+	for _, s := range c.systems {
+		if _, err := pgbench(c.r, s, sc, 8, warmUp/2); err != nil {
+			c.r.Fatalf("warming up %s: %v", s.name, err)
 		}
-		c.run(sc)
-		for _, s := range c.systems {
-			if err := checkTPCB(s); err != nil {
-				c.r.Fatalf("%s: %v", s.name, err)
-			}
+	}
+	c.run(sc)
+	for _, s := range c.systems {
+		if err := checkTPCB(s); err != nil {
+			c.r.Fatalf("%s: %v", s.name, err)
 		}
 	}
 }

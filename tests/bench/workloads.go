@@ -14,6 +14,7 @@ var standaloneWorkloads = []struct {
 	{"plans", "statements that ORMs and job queues send, on tables of 100,000 rows and more", runPlans},
 	{"copy", "COPY of 1,000,000 rows, in and out", runCopy},
 	{"backup", "BACKUP and RESTORE against pg_dump and pg_restore", runBackup},
+	{"singlenode", "pgbench -i, TPC-B and index builds on one server each, with default settings", runSingleNode},
 	{"scans", "statements that read 500,000 rows", runScans},
 	{"gin", "selective lookups in gin and expression indexes on 100,000 rows", runGIN},
 	{indexBuilds, "index builds on 1,000,000 rows under load (ssmr only)", runIndexBuilds},

@@ -22,6 +22,13 @@ func PostgresClientDirs() []string { return filepath.SplitList(os.Getenv("POSTGR
 // standbys, commits wait for one of them. The servers are stopped when the test ends. Both the user and the
 // database are named postgres.
 func StartPostgres(r Reporter, servers int) string {
+	return startPostgres(r, servers, "max_connections = 500\nshared_buffers = '512MB'\nmax_wal_size = '4GB'\n")
+}
+
+// StartDefaultPostgres is like StartPostgres, for one server with the settings that initdb chooses.
+func StartDefaultPostgres(r Reporter) string { return startPostgres(r, 1, "") }
+
+func startPostgres(r Reporter, servers int, settings string) string {
 	bin := postgresBin()
 	if bin == "" {
 		r.Fatal("no PostgreSQL server is installed (Debian: apt-get install postgresql postgresql-contrib)")
@@ -36,8 +43,7 @@ func StartPostgres(r Reporter, servers int) string {
 	for i := 1; i < servers; i++ {
 		names = append(names, fmt.Sprintf("s%d", i))
 	}
-	conf := fmt.Sprintf("port = %s\nlisten_addresses = '127.0.0.1'\nunix_socket_directories = '%s'\nmax_connections = 500\nshared_buffers = '512MB'\nmax_wal_size = '4GB'\n",
-		primary, dir)
+	conf := fmt.Sprintf("port = %s\nlisten_addresses = '127.0.0.1'\nunix_socket_directories = '%s'\n%s", primary, dir, settings)
 	appendFile(r, filepath.Join(data, "postgresql.conf"), conf)
 	p.start(data)
 	for i, name := range names {
