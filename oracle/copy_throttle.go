@@ -5,11 +5,12 @@ import (
 	"time"
 
 	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/throttle"
 )
 
 // A large placement group is copied in steps, and its old copy is discarded in steps. The steps run in the
-// background but compete with clients for the machines. If the CPUs are busy, each step is followed by a pause of up
-// to pauseFactor times its duration.
+// background but compete with clients for the machines. If there is foreground work and the CPUs are busy, each
+// step is followed by a pause of up to pauseFactor times its duration.
 //
 // The pauses are long because the steps also make the stores flush and compact more often. If the steps take a given
 // fraction of the time, clients slow down by about three times that fraction.
@@ -35,7 +36,8 @@ const (
 // copyThrottle paces the copying of all large placement groups that are being moved. It exists only in the leader's
 // memory.
 type copyThrottle struct {
-	cpuLoad func() float64 // returns the CPU load from 0 to 1; if nil, monitor is used
+	foreground *throttle.Throttle
+	cpuLoad    func() float64 // returns the CPU load from 0 to 1; if nil, monitor is used
 
 	mu           sync.Mutex
 	monitor      cpuLoadMonitor // guarded by mu
@@ -86,6 +88,6 @@ func (p *copyThrottle) pauseAfter(step time.Duration, state command.CopyState, n
 			p.catchUpSteps++
 		}
 	}
-	p.until = p.until.Add(time.Duration(cpuLoad() * float64(rest)))
+	p.until = p.until.Add(p.foreground.Pause(time.Duration(cpuLoad() * float64(rest))))
 	return p.until.Sub(now)
 }

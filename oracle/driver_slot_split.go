@@ -22,7 +22,7 @@ const (
 	// the pause before the next attempt grows from initialTaskBackoff to maxSwitchBackoff.
 	switchTimeout    = 500 * time.Millisecond
 	maxSwitchBackoff = 5 * time.Second
-	// splitPause is the pause after a step, as a multiple of its duration.
+	// splitPause is the pause after a step while there is foreground work, as a multiple of its duration.
 	splitPause = 2
 )
 
@@ -120,12 +120,16 @@ func (t *splitTask) copy() bool {
 		}
 		switch t.state {
 		case command.SplitCopying:
-			t.sleep(min(splitPause*time.Since(began), maxCopyPause))
+			t.pauseAfterStep(began)
 		case command.SplitCaughtUp:
 			t.sleep(min(time.Until(nextSwitch), initialTaskBackoff))
 		}
 	}
 	return true
+}
+
+func (t *splitTask) pauseAfterStep(began time.Time) {
+	t.sleep(t.cfg.Throttle.Pause(min(splitPause*time.Since(began), maxCopyPause)))
 }
 
 // trySwitch asks the source to give up the slots. The next copy step reports whether it has.
@@ -160,7 +164,7 @@ func (t *splitTask) purge() bool {
 		if ok := t.step(command.SplitPurge); !ok || t.state == command.SplitDone {
 			return ok
 		}
-		t.sleep(min(splitPause*time.Since(began), maxCopyPause))
+		t.pauseAfterStep(began)
 	}
 }
 

@@ -16,6 +16,7 @@ import (
 	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/internal/throttle"
 	"github.com/ssmr/ssmr/oracle/codec"
 	"github.com/ssmr/ssmr/oracle/state"
 )
@@ -42,6 +43,8 @@ type ServiceConfig struct {
 	Sweep time.Duration
 	// Heartbeat is the interval between heartbeats on an update stream. Default: 1 s.
 	Heartbeat time.Duration
+	// Throttle tells moves of placement groups and slot splits whether to pause.
+	Throttle *throttle.Throttle
 }
 
 func (c ServiceConfig) withDefaults() (ServiceConfig, error) {
@@ -99,7 +102,8 @@ func NewService(cfg ServiceConfig, machine *state.Machine, group RaftGroup, part
 		return nil, err
 	}
 	s := &Service{
-		cfg: cfg, logger: cfg.Logger, machine: machine, group: group, partitions: partitions,
+		copyThrottle: copyThrottle{foreground: cfg.Throttle},
+		cfg:          cfg, logger: cfg.Logger, machine: machine, group: group, partitions: partitions,
 		active: make(map[object.LocationVersion]bool),
 	}
 	s.ctx, s.stop = context.WithCancel(context.Background())

@@ -22,7 +22,9 @@ func (x *txnCoordinator) runBulkLoad(ctx context.Context, l *command.BulkLoad) (
 	x.bulkLoadSpans = l.Spans
 	err := x.lockBulkLoad()
 	if err == nil {
-		err = l.Stream(x.stageBulkLoad)
+		err = l.Stream(func(parts []command.ParticipantPart) ([]*command.Vote, error) {
+			return x.stageBulkLoad(parts, l.DefersIndexes)
+		})
 	}
 	x.abandoned = err != nil
 	for i := range x.states {
@@ -59,7 +61,7 @@ func (x *txnCoordinator) lockBulkLoad() error {
 
 // stageBulkLoad implements command.StageFunc. A node stages only one batch of loaded rows at a time, across all of
 // its bulk loads. Otherwise, concurrent bulk loads would each queue a batch ahead of other commands.
-func (x *txnCoordinator) stageBulkLoad(parts []command.ParticipantPart) ([]*command.Vote, error) {
+func (x *txnCoordinator) stageBulkLoad(parts []command.ParticipantPart, defersIndexes bool) ([]*command.Vote, error) {
 	select {
 	case x.c.bulkLoadSlot <- struct{}{}:
 		defer func() { <-x.c.bulkLoadSlot }()
@@ -75,7 +77,7 @@ func (x *txnCoordinator) stageBulkLoad(parts []command.ParticipantPart) ([]*comm
 			continue
 		}
 		sending.Go(func() {
-			votes[i] = x.sendNonFinal(s, &command.Prepare{Part: parts[i].Part, BulkLoadSpans: x.bulkLoadSpans})
+			votes[i] = x.sendNonFinal(s, &command.Prepare{Part: parts[i].Part, BulkLoadSpans: x.bulkLoadSpans, DefersIndexes: defersIndexes})
 		})
 	}
 	sending.Wait()

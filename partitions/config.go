@@ -10,6 +10,8 @@ import (
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/memory"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/spill"
+	"github.com/ssmr/ssmr/internal/throttle"
 	"github.com/ssmr/ssmr/partitions/state"
 )
 
@@ -61,6 +63,10 @@ type Config struct {
 	// Memory is the budget for the buffers of open reads and for writes that are evaluated on the leader. nil means
 	// unlimited.
 	Memory *memory.Budget
+	// Disk holds the temporary files of index builds. If it is nil, they sort only as much as fits into memory.
+	Disk *spill.Store
+	// Throttle tells index builds whether to pause.
+	Throttle *throttle.Throttle
 	// CursorIdle is how long an unused cursor stays open. Default: 5 minutes.
 	CursorIdle time.Duration
 	// MaxPins limits the partition states that are pinned on the node for snapshots. Beyond the limit, a snapshot

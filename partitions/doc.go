@@ -78,6 +78,11 @@
 // While other clients are writing, the steps of large transactions enter the log one at a time, with pauses (see
 // pacer.go).
 //
+// # Index builds
+//
+// A leader answers a BuildIndex for a large table by sorting the index entries of a snapshot, and proposing them in key
+// order (see index_load.go). The build continues if the sender goes away, and a new leader starts it again.
+//
 // # Session locks
 //
 // A session's transaction takes and releases row locks like this:

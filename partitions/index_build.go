@@ -24,7 +24,7 @@ func (c *Client) indexLoop() {
 		}
 		for p, list := range c.service.unbuiltIndexes() {
 			for i := range list {
-				if !c.buildIndex(p, &list[i]) {
+				if r, err := c.service.replica(p); err != nil || c.service.startIndexLoad(r, list[i]) == nil && !c.buildIndex(p, &list[i]) {
 					break
 				}
 			}
@@ -48,20 +48,21 @@ func (s *Service) unbuiltIndexes() map[object.PartitionID][]command.BuildIndex {
 	return all
 }
 
-// buildIndex builds an index in one partition, one batch per log entry. It reports whether the build finished.
+// buildIndex builds an index in one partition, one batch per log entry. It reports whether the partition
+// answered.
 func (c *Client) buildIndex(p object.PartitionID, b *command.BuildIndex) bool {
 	for {
 		began := time.Now()
 		outcome, err := c.Execute(c.closingContext, p, b)
 		result, ok := outcome.(*command.Result)
-		if err != nil || !ok || result.Rejection != nil {
+		if err != nil || !ok {
 			return false
 		}
 		if len(result.Rest) == 0 {
 			return true
 		}
 		select {
-		case <-time.After(command.BuildPause * time.Since(began)):
+		case <-time.After(c.service.cfg.Throttle.Pause(command.BuildPause * time.Since(began))):
 		case <-c.closing:
 			return false
 		}

@@ -83,7 +83,7 @@ func (g *raftGroupLocks) followLeadership(group *replication.RaftGroup) {
 			}
 		case <-group.Done():
 			return
-		case <-g.service.stop:
+		case <-g.service.closing.Done():
 			return
 		}
 	}

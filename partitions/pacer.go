@@ -74,7 +74,7 @@ func isStep(body command.Body, cost time.Duration) bool {
 		return cost >= minStepCost && (b.More || b.Continues)
 	case *command.Finalize:
 		return cost >= minStepCost*time.Duration(max(len(b.Commit), 1))
-	case *command.BuildIndex:
+	case *command.BuildIndex, *command.LoadIndex:
 		return cost >= minStepCost
 	}
 	return false
@@ -97,7 +97,8 @@ func (a *logAdmission) awaitStep(ctx context.Context, step command.Body) error {
 	others := a.smallCommands
 	a.mu.Unlock()
 	times := time.Duration(stepSpacing)
-	if _, builds := step.(*command.BuildIndex); builds {
+	switch step.(type) {
+	case *command.BuildIndex, *command.LoadIndex:
 		times = indexSpacing
 	}
 	wait := a.pacer.reserve(time.Now(), others, times)

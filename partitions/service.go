@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"runtime"
 	"slices"
 	"sort"
 	"sync"
@@ -36,9 +37,13 @@ type Service struct {
 	replicas   map[object.PartitionID]*replica // replicas that are open and serve requests
 	admissions map[object.RaftGroupID]*logAdmission
 	rowLocks   map[object.RaftGroupID]*raftGroupLocks
+	indexLoads map[indexLoadID]*indexLoader
 	closed     bool
 
-	stop    chan struct{}
+	indexLoadSlots chan struct{} // limits the index loads that run at a time
+
+	closing context.Context // ends at Close
+	stop    context.CancelFunc
 	running sync.WaitGroup
 }
 
@@ -54,8 +59,10 @@ func NewService(cfg Config, network Network) (*Service, error) {
 		cursors:    cursorRegistry{node: network.Node(), limit: cfg.MaxCursors, budget: cfg.Memory, open: make(map[uint64]*readCursor)},
 		pins:       pinRegistry{node: network.Node(), limit: cfg.MaxPins, open: make(map[uint64]*pinEntry)},
 		replicas:   make(map[object.PartitionID]*replica),
-		admissions: make(map[object.RaftGroupID]*logAdmission), rowLocks: make(map[object.RaftGroupID]*raftGroupLocks), stop: make(chan struct{}),
+		admissions: make(map[object.RaftGroupID]*logAdmission), rowLocks: make(map[object.RaftGroupID]*raftGroupLocks),
+		indexLoads: make(map[indexLoadID]*indexLoader), indexLoadSlots: make(chan struct{}, min(runtime.GOMAXPROCS(0), runtime.NumCPU())),
 	}
+	s.closing, s.stop = context.WithCancel(context.Background())
 	s.balancer = locality.NewBalancer(locality.Config{Self: s.node, IgnoreTraffic: cfg.DisableLeaderLocality, Cluster: cfg.Cluster, Logger: cfg.Logger})
 	network = waitReportingNetwork{network}
 	network.Handle(methodExecute, s.handleExecute)
@@ -242,7 +249,7 @@ func (s *Service) Close() error {
 	s.mu.Lock()
 	if !s.closed {
 		s.closed = true
-		close(s.stop)
+		s.stop()
 	}
 	s.mu.Unlock()
 	s.StopLeaderTransfers()
@@ -268,7 +275,7 @@ func (s *Service) maintenanceLoop() {
 	defer ticker.Stop()
 	for {
 		select {
-		case <-s.stop:
+		case <-s.closing.Done():
 			return
 		case <-ticker.C:
 		}
@@ -289,6 +296,11 @@ func (s *Service) execute(ctx context.Context, from object.NodeID, p object.Part
 	r, err := s.replica(p)
 	if err != nil {
 		return nil, err
+	}
+	if b, ok := body.(*command.BuildIndex); ok {
+		if l := s.startIndexLoad(r, *b); l != nil {
+			return l.awaitProgress(ctx)
+		}
 	}
 	return r.execute(ctx, from, encoded, body, conclusive)
 }

@@ -23,7 +23,6 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/internal/session"
-	"github.com/ssmr/ssmr/internal/spill"
 	"github.com/ssmr/ssmr/internal/storage"
 	"github.com/ssmr/ssmr/pgwire"
 	"github.com/ssmr/ssmr/planner"
@@ -272,10 +271,6 @@ func (n *Node) startPlanner(context.Context) error {
 	if err != nil {
 		return err
 	}
-	disk, err := spill.Open(spill.Config{Dir: filepath.Join(n.dir.path, "temporary"), Bytes: n.cfg.Limits.TemporaryBytes})
-	if err != nil {
-		return err
-	}
 	n.startSampling()
 	n.openRebalancer()
 	executor, err := execute.New(execute.Config{
@@ -288,7 +283,7 @@ func (n *Node) startPlanner(context.Context) error {
 			return n.cache.BeginCatalogTxn(id, role)
 		},
 		Await: n.recordSchemaWait, ClaimTables: n.claimTables, TryPolicy: n.tryPolicy,
-		Sampler: n.samples.own, Samples: n.samples, ResetSamples: n.samples.Reset,
+		Throttle: n.throttle, Sampler: n.samples.own, Samples: n.samples, ResetSamples: n.samples.Reset,
 	})
 	if err != nil {
 		return err
@@ -300,7 +295,7 @@ func (n *Node) startPlanner(context.Context) error {
 	n.transport.Handle(methodLeadership, n.handleLeadership)
 	n.serveTableLocks()
 	n.planner, err = planner.New(planner.Config{
-		Version: Version(), Database: n.cfg.Database, TimeSlices: n.timeSlices, Logger: n.log.With("part", "planner"), Audit: n.audit, MaxWorkMem: n.cfg.Limits.SortBytes, Disk: disk,
+		Version: Version(), Database: n.cfg.Database, TimeSlices: n.timeSlices, Logger: n.log.With("part", "planner"), Audit: n.audit, MaxWorkMem: n.cfg.Limits.SortBytes, Disk: n.disk,
 		SlowStatements: slog.New(loglimit.Unlimited(n.log.Handler())), Settings: n.settings(), Access: n.cfg.Access,
 	}, planner.Dependencies{
 		Executor: executor, Backups: n.newBackupEngine(), Catalog: n.cache, Policies: n.policies, Locks: n.locks, Channels: n.channels, Peers: clusterSessions{n},

@@ -22,7 +22,9 @@ import (
 	"github.com/ssmr/ssmr/internal/notify"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/replication"
+	"github.com/ssmr/ssmr/internal/spill"
 	"github.com/ssmr/ssmr/internal/storage"
+	"github.com/ssmr/ssmr/internal/throttle"
 	"github.com/ssmr/ssmr/internal/timeslice"
 	"github.com/ssmr/ssmr/oracle"
 	"github.com/ssmr/ssmr/partitions"
@@ -50,6 +52,8 @@ type Node struct {
 
 	budget        *memory.Budget       // memory for work done on behalf of clients
 	timeSlices    *timeslice.Scheduler // shares CPU time among long computations
+	throttle      *throttle.Throttle   // paces background work
+	disk          *spill.Store         // temporary files
 	certs         *certs.Reloader      // nil if TLS is off
 	audit         *slog.Logger         // nil if the audit log is off
 	dir           *dataDir
@@ -108,7 +112,7 @@ type closer struct {
 // oracle's leader. After an error nothing is left open. See also ErrRestart.
 func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
-	n := &Node{cfg: cfg, log: cfg.Logger.With("node", string(cfg.Node)), started: time.Now(), failed: make(chan error, 1)}
+	n := &Node{cfg: cfg, log: cfg.Logger.With("node", string(cfg.Node)), started: time.Now(), throttle: throttle.New(), failed: make(chan error, 1)}
 	ctx, n.abortStart = context.WithCancel(ctx)
 	n.initMemoryBudget()
 	n.applyFileLimits()
@@ -119,7 +123,7 @@ func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 	}()
 	for _, step := range []func(context.Context) error{
 		n.openAudit, n.openCertificates, n.checkExposure, n.listen, n.openDataDir, n.serveHTTP, n.mountConsole, n.serveProfiles, n.openClusterPort, n.watchDiskSpace, n.openFormation, n.rejoinAfterFault, n.openState, n.openLog, n.formCluster,
-		n.startReplicas, n.followMembers, n.openUpgrades, n.openPlacementPolicies, n.openAdvisoryLocks, n.openNotifications, n.startPlanner, n.startAllocator, n.exportServingMetrics, n.startConsole, n.serveClients, n.startTempTableSweeper, n.watchPeers, n.watchLeadership, n.startRebalancer, n.watchOrphanedBuilds, n.watchChecksums, n.startPurger, n.startBackupScheduler,
+		n.startReplicas, n.followMembers, n.openUpgrades, n.openPlacementPolicies, n.openAdvisoryLocks, n.openNotifications, n.startPlanner, n.startAllocator, n.exportServingMetrics, n.startConsole, n.startThrottle, n.serveClients, n.startTempTableSweeper, n.watchPeers, n.watchLeadership, n.startRebalancer, n.watchOrphanedBuilds, n.watchChecksums, n.startPurger, n.startBackupScheduler,
 	} {
 		if err := n.runStep(func() error { return step(ctx) }); err != nil {
 			n.fail(cmp.Or(storeFailure(n.state), storeFailure(n.logs), err))

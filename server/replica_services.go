@@ -9,6 +9,7 @@ import (
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/replication"
+	"github.com/ssmr/ssmr/internal/throttle"
 	"github.com/ssmr/ssmr/oracle"
 	oraclestate "github.com/ssmr/ssmr/oracle/state"
 	"github.com/ssmr/ssmr/partitions"
@@ -24,6 +25,7 @@ type replicaServices struct {
 	partitionClient *partitions.Client
 	oracleClient    *oracle.Client
 	oracleLog       *slog.Logger
+	throttle        *throttle.Throttle
 	// objectCacheBytes and columnCacheBytes are divided among the open partitions.
 	objectCacheBytes, columnCacheBytes int
 
@@ -84,7 +86,7 @@ func (s *replicaServices) serveOracle(g *replication.RaftGroup) error {
 	if err != nil {
 		return err
 	}
-	service, err := oracle.NewService(oracle.ServiceConfig{Transport: s.transport, Logger: s.oracleLog}, s.oracleMachine.Load(), replica, s.partitionClient)
+	service, err := oracle.NewService(oracle.ServiceConfig{Transport: s.transport, Logger: s.oracleLog, Throttle: s.throttle}, s.oracleMachine.Load(), replica, s.partitionClient)
 	if err == nil {
 		s.oracleClient.SetLocal(service)
 	}

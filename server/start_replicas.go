@@ -10,6 +10,7 @@ import (
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/replication"
+	"github.com/ssmr/ssmr/internal/spill"
 	"github.com/ssmr/ssmr/oracle"
 	oraclestate "github.com/ssmr/ssmr/oracle/state"
 	"github.com/ssmr/ssmr/partitions"
@@ -26,6 +27,9 @@ func (n *Node) startReplicas(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	if n.disk, err = spill.Open(spill.Config{Dir: filepath.Join(n.dir.path, "temporary"), Bytes: n.cfg.Limits.TemporaryBytes}); err != nil {
+		return err
+	}
 	n.host, err = replication.NewHost(replication.Config{
 		Network: n.transport, State: n.state, Log: n.logs, Attempts: attempts,
 		Admit: n.witness.admit, ReplicaFailed: n.replicaFailed, SplitApplied: func() { n.replicaManager.Wake() },
@@ -40,7 +44,7 @@ func (n *Node) startReplicas(ctx context.Context) error {
 	n.addMetrics(n.readReplicaMetrics)
 	n.service, err = partitions.NewService(partitions.Config{
 		State: state.Limits{Memory: n.budget, TimeSlices: n.timeSlices}, DisableLeaderLocality: n.cfg.Cluster.Leadership == "stay", CheckAssign: oraclestate.CheckSingleEntryAssignment, Memory: n.budget,
-		Cluster: n.clusterRecord, Logger: n.log.With("part", "partitions"),
+		Disk: n.disk, Throttle: n.throttle, Cluster: n.clusterRecord, Logger: n.log.With("part", "partitions"),
 	}, n.transport)
 	if err != nil {
 		return err
@@ -157,7 +161,7 @@ func (n *Node) startOracleClient() (err error) {
 func (n *Node) bootReplicas() error {
 	services := &replicaServices{
 		host: n.host, transport: n.transport, partitions: n.service, partitionClient: n.client,
-		oracleClient: n.oracleClient, oracleLog: n.log.With("part", "oracle"),
+		oracleClient: n.oracleClient, throttle: n.throttle, oracleLog: n.log.With("part", "oracle"),
 		objectCacheBytes: int(n.cfg.Storage.CacheBytes) / 2, columnCacheBytes: int(columnBytes(&n.cfg.Config)),
 	}
 	n.onClose("oracle", func() error { services.closeOracle(); return nil })

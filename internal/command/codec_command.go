@@ -36,6 +36,8 @@ const (
 	kindDepartLocked // Depart.Locked, followed by a Depart with its own tag
 	kindSplitSlots
 	kindForgetResults
+	kindLoadIndex
+	kindPrepareDefersIndexes // Prepare with DefersIndexes set
 )
 
 // AppendCommand encodes a command.
@@ -152,7 +154,12 @@ func AppendBody(dst []byte, body Body) []byte {
 		return wire.AppendStrings(appendUint(append(dst, kindDiscard), uint64(b.Move)), b.Groups)
 	case *BuildIndex:
 		return appendUint(appendUint(append(dst, kindBuildIndex), uint64(b.Table)), uint64(b.Index))
+	case *LoadIndex:
+		return appendLoadIndex(append(dst, kindLoadIndex), b)
 	case *Prepare:
+		if b.DefersIndexes {
+			return appendPrepare(append(dst, kindPrepareDefersIndexes), b)
+		}
 		return appendPrepare(append(dst, kindPrepare), b)
 	case *Finalize:
 		if b.Objects > 0 {
@@ -227,8 +234,12 @@ func (r *reader) body() Body {
 		return &ForgetResults{}
 	case kindBuildIndex:
 		return &BuildIndex{Table: object.TableID(r.Uvarint32()), Index: object.OID(r.Uvarint32())}
-	case kindPrepare:
-		return r.prepare()
+	case kindLoadIndex:
+		return r.loadIndex()
+	case kindPrepare, kindPrepareDefersIndexes:
+		b := r.prepare()
+		b.DefersIndexes = kind == kindPrepareDefersIndexes
+		return b
 	case kindFinalize:
 		return r.finalize()
 	case kindFinalizeLimited:

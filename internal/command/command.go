@@ -21,7 +21,7 @@ type Command struct {
 
 // Body is the operation that a command performs. It is one of *Write, *Depart, *Arrive, *CleanUpMove,
 // *InstallTable, *DropTable, *InstallSlots, *RaiseVersionFloor, *Prepare, *Finalize, *Resolve, *BuildIndex,
-// *Discard, *SplitSlots, *ForgetResults and *CancelCommand.
+// *LoadIndex, *Discard, *SplitSlots, *ForgetResults and *CancelCommand.
 type Body interface{ body() }
 
 // WriteKind specifies whether a Write creates, updates or deletes objects.
@@ -145,7 +145,8 @@ const (
 	// Busy means that the partition has no capacity to queue the command or to record its outcome. The sender
 	// should retry later.
 	Busy
-	// Superseded means that a Depart or Arrive belongs to an old move that has already been cleaned up.
+	// Superseded means that a Depart or Arrive belongs to an old move that has already been cleaned up, or that a
+	// LoadIndex belongs to a load that has ended.
 	Superseded
 	// Locked means that the command conflicts with a transaction's lock and does not wait for it.
 	Locked
@@ -354,14 +355,17 @@ type ForgetResults struct{}
 // first step on, writes maintain the index. Result.Rest holds the key ranges that remain to be scanned, and the
 // sender repeats the command until it is empty. The command does nothing if the index is already built or does not
 // exist.
+//
+// For a large table, the leader does not log the command. It builds the index with LoadIndex, and answers with the
+// progress so far.
 type BuildIndex struct {
 	Table object.TableID `json:"table"`
 	Index object.OID     `json:"index"`
 }
 
-// BuildPause is the pause between two BuildIndex steps, as a multiple of the last step's duration. A step costs
-// about twice its duration, because it causes as much work again in the storage engine's background tasks. With this
-// pause, other commands still keep more than half of their throughput.
+// BuildPause is the pause between two steps of an index build while there is foreground work, as a multiple of the last
+// step's duration. A step costs about twice its duration, because it causes as much work again in the storage engine's
+// background tasks. With this pause, other commands still keep more than half of their throughput.
 const BuildPause = 3
 
 func (*Write) body()             {}
@@ -373,6 +377,7 @@ func (*DropTable) body()         {}
 func (*InstallSlots) body()      {}
 func (*RaiseVersionFloor) body() {}
 func (*BuildIndex) body()        {}
+func (*LoadIndex) body()         {}
 func (*Discard) body()           {}
 func (*ForgetResults) body()     {}
 

@@ -71,6 +71,13 @@ func TestFormatOfCommands(t *testing.T) {
 	g.Constants("lock modes", formattest.Names{"shared": LockShared, "exclusive": LockExclusive, "loading": LockBulkLoad})
 	g.Constants("lock wait policies", formattest.Names{"waits": LockWaits, "fails": LockFails, "skips": LockSkips})
 
+	g.Constants("command kinds of version 10", formattest.Names{"load index": kindLoadIndex, "prepare that defers indexes": kindPrepareDefersIndexes})
+	logged(g, "load index", func(b *LoadIndex) { b.Entries = AppendIndexEntry(nil, []byte("key"), []byte{1}) })
+	logged(g, "prepare that defers indexes", func(p *Prepare) {
+		*p = Prepare{Transaction: p.Transaction, Participants: []object.PartitionID{1}, BulkLoadSpans: p.BulkLoadSpans, DefersIndexes: true}
+	})
+	formattest.Skip(g, func(p *Prepare) []any { return []any{&p.DefersIndexes} })
+
 	header := &Command{ID: formattest.Fill[object.CommandID](g), Acknowledged: 300, Body: &RaiseVersionFloor{Floor: 1}}
 	formattest.Binary(g, "command header", header, formattest.Appender(AppendCommand), DecodeCommand)
 	logged[Write](g, "write")

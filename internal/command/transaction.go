@@ -49,6 +49,9 @@ type Prepare struct {
 	// in these ranges. The sender must not send an object twice in one transaction. The transaction's last command
 	// must also set BulkLoadSpans.
 	BulkLoadSpans []Span
+	// DefersIndexes lets a bulk load fill an empty table without maintaining its local indexes. They are then unbuilt,
+	// and are built again after the transaction. It requires format version 10.
+	DefersIndexes bool
 	// Evaluated is set by the partition's leader if it evaluated TransactionPart.Ranges and TransactionPart.Writes before proposing the
 	// command.
 	Evaluated *LeaderEvaluation
@@ -407,6 +410,8 @@ type Transaction struct {
 type BulkLoad struct {
 	// Spans covers all objects of the bulk load.
 	Spans []Span
+	// DefersIndexes is the same as in Prepare.
+	DefersIndexes bool
 	// Stream produces all objects of the bulk load. It passes them to the StageFunc as Effects, a few thousand at a
 	// time, and gets back one vote per part, in order. A part without a yes vote was not staged, and may be resent
 	// to the same or another partition. Stream is called once per commit attempt. Any error, including one from the

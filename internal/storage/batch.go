@@ -416,6 +416,7 @@ func (b *Batch) Commit(durability Durability) error {
 	err := store.write(b.b, durability)
 	for _, in := range b.newIngestions {
 		in.begun = err == nil
+		b.content.ingestPauseBytes.Store(0) // the readers that interrupted an earlier ingestion may be gone
 	}
 	return err
 }

@@ -235,7 +235,7 @@ func (s *Store) finishIngested(list []*pendingIngestion, b *pebble.Batch) (err e
 
 // ingestPauseLength returns the length of an ingestion pause in bytes. During a pause, ingested keys are written
 // like ordinary keys. A pause starts when a reader has to wait for an ingestion's table files to be finished, which
-// is slow because it requires disk syncs. Each further reader restarts the pause.
+// is slow because it requires disk syncs. Each further reader restarts the pause, and a new Ingestion ends it.
 func (o *Options) ingestPauseLength() int64 { return int64(o.MemTableBytes) }
 
 // shouldPauseIngest reports whether ingestion is paused, so that the next keys must be written like ordinary keys

@@ -60,6 +60,8 @@ const (
 	// descriptorBytesPerCost is the number of bytes of a table descriptor that can be decoded, prepared and stored
 	// for one cost unit.
 	descriptorBytesPerCost = 20
+	// loadedBytesPerCost is the number of bytes of sorted index entries that can be stored for one cost unit.
+	loadedBytesPerCost = 32
 	// dropCost is the cost of dropping a table, regardless of its size.
 	dropCost = 500
 	// maxCost limits the cost of the writes in one log entry.
@@ -279,6 +281,10 @@ func (m *Machine) Cost(body command.Body) time.Duration {
 	case *command.BuildIndex:
 		if m.AverageRowBytes(b.Table) > 0 {
 			cost = maxBuildObjects * (objectCost + cacheMissCost)
+		}
+	case *command.LoadIndex:
+		if cost = len(b.Entries) / loadedBytesPerCost; b.Since == 0 && m.AverageRowBytes(b.Table) >= indexes.MinSummarizedRowBytes/2 {
+			cost = maxSummarizedBytes / readBytesPerCost
 		}
 	case *command.Depart:
 		if len(b.Spans) > 0 && b.To != 0 {

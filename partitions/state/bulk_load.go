@@ -52,8 +52,8 @@ const (
 // inPlaceBulkLoad returns the record of the bulk load whose objects the command writes in place, directly under
 // their final keys. It returns nil if the objects must be staged instead.
 //
-// A new in-place bulk load starts only if the table is empty in this partition and has neither local indexes nor
-// placement groups. An abort can then roll it back with one range deletion. A slot split would not notice such
+// A new in-place bulk load starts only if the table is empty in this partition, has no placement groups, and need not
+// maintain local indexes. An abort can then roll it back with one range deletion. A slot split would not notice such
 // writes, so it rules them out for hash-placed tables.
 func (p *prepareExecution) inPlaceBulkLoad(t *transaction) *stored.BulkLoad {
 	x, list := p.x, p.b.Part.Effects
@@ -69,11 +69,12 @@ func (p *prepareExecution) inPlaceBulkLoad(t *transaction) *stored.BulkLoad {
 		return &t.BulkLoads[i]
 	}
 	table, all := x.m.live.Tables[id.Table()], command.TableSpan(id.Table())
-	if x.m.sizes.byTable[id.Table()] != (stored.Size{}) || table.Desc.Grouped() || len(table.Indexes)+len(table.Unbuilt) > 0 ||
+	if x.m.sizes.byTable[id.Table()] != (stored.Size{}) || table.Desc.Grouped() || len(table.Indexes)+len(table.Unbuilt) > 0 && !p.b.DefersIndexes ||
 		x.m.split != nil && table.Desc.Placement.Static ||
 		span.Start < all.Start || span.End > all.End || len(t.BulkLoads) == maxBulkLoads || len(span.Start)+len(span.End) > maxBulkLoadSpanBytes {
 		return nil
 	}
+	x.resetIndexes(table)
 	x.m.transactions.mu.Lock()
 	t.BulkLoads = append(t.BulkLoads, stored.BulkLoad{Span: span})
 	x.m.transactions.mu.Unlock()
@@ -81,8 +82,8 @@ func (p *prepareExecution) inPlaceBulkLoad(t *transaction) *stored.BulkLoad {
 	return &t.BulkLoads[len(t.BulkLoads)-1]
 }
 
-// writeBulkLoadInPlace writes the new objects of a bulk load under their final keys. Their table has neither
-// placement groups nor local indexes.
+// writeBulkLoadInPlace writes the new objects of a bulk load under their final keys. Their table has no
+// placement groups, and maintains no local indexes.
 //
 // After a crash, the store may already contain objects from log entries that must be applied again (see
 // storage.Ingestion). This is harmless, because those objects are hidden, and applying the entries rewrites them.
@@ -158,6 +159,19 @@ func (l *transactionTable) writesInPlace(b *command.Prepare) bool {
 	return t != nil && slices.ContainsFunc(t.BulkLoads, func(load stored.BulkLoad) bool {
 		return load.Has(b.Part.Effects[0].ID) && load.Has(b.Part.Effects[len(b.Part.Effects)-1].ID)
 	})
+}
+
+// loadsInPlace reports whether a table has uncommitted rows under their final keys. Its indexes cannot be built then,
+// because the bulk load does not maintain them.
+func (l *transactionTable) loadsInPlace(table object.TableID) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, t := range l.byID {
+		if slices.ContainsFunc(t.BulkLoads, func(load stored.BulkLoad) bool { return load.Start.Table() == table }) {
+			return true
+		}
+	}
+	return false
 }
 
 // bulkLoadObject holds the ownership information for one object of a bulk load.

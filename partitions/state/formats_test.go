@@ -95,7 +95,15 @@ func TestFormatOfTheState(t *testing.T) {
 	s.step(command.SplitSwitch)
 	record("switch slots")
 
-	for prefix := stored.PrefixSlots; prefix <= stored.PrefixSplitChanges; prefix++ {
+	f = newFixture(t, 1).allSlots(1)
+	f.write(create(staticTable, 1, 10, 0))
+	before = content(t, f.space)
+	step("begin to load an index", &command.LoadIndex{Table: staticTable, Index: indexN})
+	load := f.snapshotEntries(indexN, 1)[0]
+	step("write a row during the load", create(staticTable, 2, 20, 0))
+	step("load the index", load)
+
+	for prefix := stored.PrefixSlots; prefix <= stored.PrefixWrittenEntries; prefix++ {
 		if !prefixes[prefix] {
 			t.Errorf("no step writes a key with prefix %d", prefix)
 		}

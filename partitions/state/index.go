@@ -31,7 +31,9 @@ func (x *applyContext) indexEntriesOf(c *writes.BufferedObject) []byte {
 func (x *applyContext) writeIndexEntries(c *writes.BufferedObject) []byte {
 	old, all := c.OldIndexEntries, x.indexEntriesOf(c)
 	if !bytes.Equal(old, all) {
-		x.indexWriter.Replace(x.batch, x.m.live.Tables[c.ID.Table()], c.ID, old, all)
+		t := x.m.live.Tables[c.ID.Table()]
+		x.indexWriter.Replace(x.batch, t, c.ID, old, all)
+		x.m.noteWrittenEntries(t)
 	}
 	return all
 }
@@ -95,15 +97,19 @@ func (x *applyContext) buildIndex(b *command.BuildIndex) (*command.Result, error
 	}
 	next, left := *t, command.TableSpan(b.Table)
 	switch {
+	case !found && slices.Contains(t.Unbuilt, b.Index) && x.m.transactions.loadsInPlace(b.Table):
+		return rejectedResult(command.Locked), nil
 	case !found:
 		next.Indexes, next.Indexed = slices.Clip(t.Indexes), slices.Clone(t.Indexed)
 		if !next.MaintainIndex(b.Index) {
 			return &command.Result{}, nil
 		}
-	case len(v) == 0 || v[0] < stored.IndexBuilt || v[0] > stored.IndexBuilding:
+	case len(v) == 0 || v[0] < stored.IndexBuilt || v[0] > stored.IndexLoading:
 		return nil, stored.Corrupt("index")
 	case v[0] == stored.IndexBuilt:
 		return &command.Result{}, nil
+	case v[0] != stored.IndexBuilding: // only LoadIndex can continue
+		return &command.Result{Rest: []command.Span{left}}, nil
 	default:
 		left.Start = object.ID(v[1:])
 	}

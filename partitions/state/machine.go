@@ -57,6 +57,7 @@ type Machine struct {
 	evaluator       compute.Evaluator
 	locks           locks.Table
 	hasRowSummaries map[object.TableID]bool // tables that may have row summaries
+	indexLoads      map[command.BuildIndex]*indexLoad
 	// transactions holds the transactions that this partition has a record of.
 	transactions transactionTable
 	aborted      abortedTransactions
@@ -103,7 +104,7 @@ func New(partition object.PartitionID, limits Limits, events Events) *Machine {
 func (m *Machine) Open(space *storage.Space) error {
 	m.Reset()
 	m.pendingCommands.finishAll(false)
-	m.dequeued = nil
+	m.dequeued, m.indexLoads = nil, make(map[command.BuildIndex]*indexLoad)
 	m.sizes, m.outcomes = newTableSizes(), outcomes.New(stored.PrefixResults)
 	if err := m.load(space); err != nil {
 		return fmt.Errorf("partition %d: %w", m.partition, err)
@@ -335,6 +336,8 @@ func (x *applyContext) execute(body command.Body, by object.CommandID) (any, err
 		return x.raiseFloor(b)
 	case *command.BuildIndex:
 		return x.buildIndex(b)
+	case *command.LoadIndex:
+		return x.loadIndex(b)
 	case *command.ForgetResults:
 		x.m.outcomes.ForgetOutcomes()
 		return &command.Result{}, nil

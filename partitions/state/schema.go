@@ -80,6 +80,9 @@ func (x *applyContext) dropTable(b *command.DropTable) (*command.Result, error) 
 	}
 	if t := live.Tables[b.Table]; t != nil && len(t.Indexes) > 0 {
 		prefixes = append(prefixes, stored.PrefixIndexEntries)
+		if len(t.Loading) > 0 {
+			prefixes = append(prefixes, stored.PrefixWrittenEntries)
+		}
 		for _, n := range t.Indexes {
 			x.batch.Delete(stored.AppendIndexKey(nil, stored.PrefixIndexes, b.Table, n.OID))
 		}

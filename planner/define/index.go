@@ -42,7 +42,7 @@ func (b *binder) createIndex(ctx context.Context, s *ast.CreateIndex) (*plan.Pla
 	if err := a.defineIndex(s); err != nil {
 		return nil, err
 	}
-	a.changed = true
+	a.changed, a.plan.Concurrently = true, s.Concurrently
 	return p, a.finish(ctx)
 }
 

@@ -11,7 +11,7 @@ func (p *parser) createIndex() (ast.Statement, error) {
 	c := &ast.CreateIndex{Pos: at(p.advance())}
 	c.Unique = p.acceptWord("unique")
 	p.i++
-	c.Concurrently = p.acceptWord("concurrently") // every index build allows concurrent reads and writes
+	c.Concurrently = p.acceptWord("concurrently")
 	var err error
 	if c.IfNotExists, err = p.ifNotExists(); err != nil {
 		return nil, err

@@ -9,6 +9,7 @@ import (
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/datum"
+	"github.com/ssmr/ssmr/internal/index"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/internal/spill"
@@ -283,7 +284,7 @@ func (l *bulkLoadSet) attach(ctx context.Context, whole *command.Transaction, fa
 			}
 		}
 	}
-	whole.BulkLoad = &command.BulkLoad{Spans: l.spans(), Stream: func(stage command.StageFunc) error {
+	whole.BulkLoad = &command.BulkLoad{Spans: l.spans(), DefersIndexes: snap.Cluster.Version >= 10, Stream: func(stage command.StageFunc) error {
 		var lost error
 		err := l.stream(ctx, func(parts []command.ParticipantPart) (votes []*command.Vote, _ error) {
 			for i := range parts {
@@ -325,6 +326,29 @@ func (l *bulkLoadSet) await(ctx context.Context) {
 			if _, err := l.tx.x.readFirstKey(ctx, p.ID, one, nil); err != nil {
 				return
 			}
+		}
+	}
+}
+
+// buildIndexes is called after the commit. It releases the transaction's locks, and waits for the local indexes that
+// partitions have not maintained during the bulk loads (see command.Prepare.DefersIndexes).
+func (l *bulkLoadSet) buildIndexes(ctx context.Context) {
+	x := l.tx.x
+	var parts []object.PartitionID
+	for id := range l.byTable() {
+		t := l.tx.readWriteSet.Table(id)
+		for i := range t.Indexes {
+			if t.Grouped() || index.New(t, &t.Indexes[i]) == nil {
+				continue
+			}
+			if parts == nil {
+				l.tx.Unlock()
+				l.await(ctx)
+				for _, p := range x.deps.Catalog.Catalog().Partitions {
+					parts = append(parts, p.ID)
+				}
+			}
+			x.buildLocalIndex(ctx, parts, t, t.Indexes[i].OID, &buildProgress{})
 		}
 	}
 }

@@ -51,9 +51,11 @@ type constraintBuilder struct {
 	progress *buildProgress
 	columns  []int // columns that the constraints depend on, ascending
 
-	reading    sync.Mutex // guards rows
+	reading    sync.Mutex // guards rows, peeked and exhausted
 	rows       operator.Rows
-	committing sync.Mutex // serializes commits
+	peeked     []scannedRow // a batch that nextBatch must return again
+	exhausted  bool         // rows has ended
+	committing sync.Mutex   // serializes commits
 }
 
 // scannedRow is a row as of the start of the build.
@@ -71,7 +73,7 @@ func (dx *ddlExecutor) buildRows(ctx context.Context, c *multiRowConstraints, va
 	if len(c.indexes)+len(c.keys)+len(values) == 0 {
 		return nil
 	}
-	t, b := c.table, &constraintBuilder{multiRowConstraints: c, values: values, progress: progress, columns: c.reads()}
+	t, b := c.table, &constraintBuilder{multiRowConstraints: new(*c), values: values, progress: progress, columns: c.reads()}
 	workers := buildWorkers
 	if len(values) > 0 {
 		workers = 1 // an expression may call a function in the session
@@ -87,12 +89,7 @@ func (dx *ddlExecutor) buildRows(ctx context.Context, c *multiRowConstraints, va
 			}
 		}
 	}
-	scan := &plan.Scan{Table: t, Access: &plan.Access{Table: t, All: true}}
-	scan.Program.PushdownExpr = projectKeyAndColumns(t, append(slices.Clip(b.columns), len(t.Columns)+catalog.PartitionColumn,
-		len(t.Columns)+catalog.LocationColumn, len(t.Columns)+catalog.RevisionColumn))
-	scan.Columns, scan.Program.Encoded = len(scan.Program.Project), command.EncodePushdownExpr(&scan.Program.PushdownExpr)
-	var err error
-	if b.rows, err = e.scanner.openScan(scan); err != nil {
+	if done, err := b.start(ctx, e); done || err != nil {
 		return err
 	}
 	defer b.rows.Close()
@@ -114,6 +111,52 @@ func (dx *ddlExecutor) buildRows(ctx context.Context, c *multiRowConstraints, va
 	}
 	working.Wait()
 	return context.Cause(ctx)
+}
+
+// start opens b.rows, unless it fails or buildSorted does all the work.
+func (b *constraintBuilder) start(ctx context.Context, e *Execution) (done bool, err error) {
+	if b.rows, err = b.openScan(e); err != nil || len(b.values) > 0 {
+		return false, err
+	}
+	if b.peeked, err = b.nextBatch(ctx); err == nil && b.exhausted {
+		return false, nil
+	}
+	b.rows.Close()
+	if b.peeked = nil; err == nil {
+		err = b.buildSorted(ctx, e)
+	}
+	if err != nil || len(b.indexes)+len(b.keys) == 0 {
+		return true, err
+	}
+	b.progress.restart()
+	b.rows, err = b.openScan(e)
+	return false, err
+}
+
+// openScan returns the table's rows, in the form that expand takes.
+func (b *constraintBuilder) openScan(e *Execution) (operator.Rows, error) {
+	system := len(b.table.Columns)
+	return e.scanner.openScan(scanOfColumns(b.table, append(slices.Clip(b.columns),
+		system+catalog.PartitionColumn, system+catalog.LocationColumn, system+catalog.RevisionColumn)))
+}
+
+// scanOfColumns returns a scan of the primary key and the given columns of all rows.
+func scanOfColumns(t *catalog.Table, columns []int) *plan.Scan {
+	scan := &plan.Scan{Table: t, Access: &plan.Access{Table: t, All: true}}
+	scan.Program.PushdownExpr = projectKeyAndColumns(t, columns)
+	scan.Columns, scan.Program.Encoded = len(scan.Program.Project), command.EncodePushdownExpr(&scan.Program.PushdownExpr)
+	return scan
+}
+
+// expand copies the columns of a scanned row to their positions in values, and returns its system columns.
+func (b *constraintBuilder) expand(values, row []datum.Datum) (object.Location, object.Revision) {
+	row = row[len(b.table.PrimaryKey):]
+	for i, column := range b.columns {
+		values[column] = row[i]
+	}
+	system := row[len(b.columns):]
+	at := object.Location{Partition: object.PartitionID(system[catalog.PartitionColumn].Int()), Version: object.LocationVersion(system[catalog.LocationColumn].Int())}
+	return at, object.Revision(system[catalog.RevisionColumn].Int())
 }
 
 // work processes batches until the scan is exhausted.
@@ -139,11 +182,15 @@ func (b *constraintBuilder) work(ctx context.Context, e *Execution) (err error) 
 func (b *constraintBuilder) nextBatch(ctx context.Context) (some []scannedRow, err error) {
 	b.reading.Lock()
 	defer b.reading.Unlock()
+	if some, b.peeked = b.peeked, nil; b.exhausted {
+		return some, nil
+	}
 	limit := max(min(2*rowsPerBatch(b.table), maxBuildObjects/(1+len(b.indexes)+len(b.keys))), 1)
 	entries := 0
 	for bytes := int64(0); len(some) < limit && bytes < buildBytes && entries < maxBuildEntries; {
 		row, ok, err := b.rows.Next(ctx)
 		if err != nil || !ok {
+			b.exhausted = err == nil
 			return some, err
 		}
 		bytes, entries = bytes+operator.RowBytes(row), entries+b.estimateEntries(row)
@@ -151,14 +198,7 @@ func (b *constraintBuilder) nextBatch(ctx context.Context) (some []scannedRow, e
 		if s.id, err = plan.KeyOf(b.table, row); err != nil {
 			return nil, err
 		}
-		row = row[len(b.table.PrimaryKey):]
-		for i, column := range b.columns {
-			s.values[column] = row[i]
-		}
-		system := row[len(b.columns):]
-		s.at.Partition = object.PartitionID(system[catalog.PartitionColumn].Int())
-		s.at.Version = object.LocationVersion(system[catalog.LocationColumn].Int())
-		s.revision = object.Revision(system[catalog.RevisionColumn].Int())
+		s.at, s.revision = b.expand(s.values, row)
 		some = append(some, s)
 	}
 	return some, nil
@@ -199,14 +239,13 @@ func (b *constraintBuilder) begin(ctx context.Context, e *Execution) *Execution 
 	return e.subExecution(ctx, tx)
 }
 
-// commit commits build transactions one at a time. After each it sleeps for half as long as the commit took. Other
-// sessions compete with the build for the log and for CPU, and this lets them keep about half of their throughput.
+// commit commits build transactions one at a time.
 func (b *constraintBuilder) commit(ctx context.Context, tx *Transaction) error {
 	b.committing.Lock()
 	defer b.committing.Unlock()
 	began := time.Now()
 	err := tx.Commit(ctx)
-	_ = interrupt.Sleep(ctx, time.Since(began)/2)
+	tx.x.pauseAfterBackfill(ctx, began)
 	return err
 }
 

@@ -19,9 +19,9 @@ import (
 )
 
 // A constraint is added to an existing table in two steps. First it is enforced for all new writes. Then the
-// existing rows are validated, a few hundred per transaction, without blocking other sessions. If a row violates
-// the constraint, the constraint is removed again. An explicit transaction that alters a table holds it
-// exclusively, and does all of this work inside that transaction.
+// existing rows are validated, by sorting if possible (see buildSorted), and otherwise a few hundred per transaction.
+// If a row violates the constraint, the constraint is removed again. An explicit transaction that alters a table holds
+// it exclusively, and does all of this work inside that transaction.
 
 // schemaPollInterval is the time between checks of a table that another session is altering.
 const schemaPollInterval = 100 * time.Millisecond
@@ -241,18 +241,7 @@ func (dx *ddlExecutor) buildLocalIndexes(ctx context.Context, wanted, t *catalog
 	}
 	for _, id := range slices.Sorted(maps.Keys(own)) {
 		progress := dx.startProgress(ctx, t, id)
-		var building sync.WaitGroup
-		for _, p := range parts {
-			building.Go(func() {
-				var lost error // ignored: the partition's leader continues the build
-				defer dx.e.x.router.RecoverPanic(&lost)
-				dx.buildInPartition(ctx, p, &command.BuildIndex{Table: t.ID, Index: id}, progress)
-				if t.Placement.Replicated {
-					dx.buildInPartition(ctx, p, &command.BuildIndex{Table: t.ID.Copies(), Index: id}, &buildProgress{})
-				}
-			})
-		}
-		building.Wait()
+		dx.e.x.buildLocalIndex(ctx, parts, t, id, progress)
 		progress.end()
 	}
 	if ctx.Err() == nil {
@@ -262,17 +251,33 @@ func (dx *ddlExecutor) buildLocalIndexes(ctx context.Context, wanted, t *catalog
 	return context.Cause(ctx)
 }
 
+// buildLocalIndex builds an index in the given partitions concurrently.
+func (x *Executor) buildLocalIndex(ctx context.Context, parts []object.PartitionID, t *catalog.Table, id object.OID, progress *buildProgress) {
+	var building sync.WaitGroup
+	for _, p := range parts {
+		building.Go(func() {
+			var lost error // ignored: the partition's leader continues the build
+			defer x.router.RecoverPanic(&lost)
+			x.buildInPartition(ctx, p, &command.BuildIndex{Table: t.ID, Index: id}, progress)
+			if t.Placement.Replicated {
+				x.buildInPartition(ctx, p, &command.BuildIndex{Table: t.ID.Copies(), Index: id}, &buildProgress{})
+			}
+		})
+	}
+	building.Wait()
+}
+
 // buildInPartition builds an index in one partition, step by step. If the partition is unreachable, its next leader
 // continues the build.
-func (dx *ddlExecutor) buildInPartition(ctx context.Context, p object.PartitionID, b *command.BuildIndex, progress *buildProgress) {
+func (x *Executor) buildInPartition(ctx context.Context, p object.PartitionID, b *command.BuildIndex, progress *buildProgress) {
 	for {
 		began := time.Now()
-		outcome, err := dx.e.x.deps.Partitions.Execute(ctx, p, b)
+		outcome, err := x.deps.Partitions.Execute(ctx, p, b)
 		result, ok := outcome.(*command.Result)
 		if ok {
 			progress.addRows(result.Affected)
 		}
-		if err != nil || !ok || len(result.Rest) == 0 || interrupt.Sleep(ctx, command.BuildPause*time.Since(began)) != nil {
+		if err != nil || !ok || len(result.Rest) == 0 || interrupt.Sleep(ctx, x.deps.Throttle.Pause(min(command.BuildPause*time.Since(began), schemaPollInterval))) != nil {
 			return
 		}
 	}

@@ -42,6 +42,13 @@ func (p *buildProgress) addRows(rows int64) {
 	p.report(&now)
 }
 
+// restart is called before the table is scanned again.
+func (p *buildProgress) restart() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.now.RowsDone = 0
+}
+
 func (p *buildProgress) end() {
 	if p.report != nil {
 		p.report(nil)

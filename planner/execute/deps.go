@@ -7,6 +7,7 @@ import (
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/throttle"
 	"github.com/ssmr/ssmr/internal/workload"
 	"github.com/ssmr/ssmr/planner/execute/move"
 	"github.com/ssmr/ssmr/planner/execute/routing"
@@ -49,6 +50,8 @@ type Dependencies struct {
 	ResetSamples func(context.Context) error
 	// Status provides the tables of schema ssmr. Nil fields in its results become NULL.
 	Status status.Source
+	// Throttle tells backfills and index builds whether to pause.
+	Throttle *throttle.Throttle
 	// Clock provides the time for now() and for timeouts. If it is nil, the system clock is used.
 	Clock Clock
 }

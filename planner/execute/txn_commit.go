@@ -47,6 +47,9 @@ func (t *Transaction) Commit(ctx context.Context) error {
 		return err
 	}
 	t.recording.commit()
+	if !t.bulkLoads.none() {
+		t.bulkLoads.buildIndexes(ctx)
+	}
 	return nil
 }
 

@@ -73,7 +73,9 @@ type AlterTable struct {
 	// and leave the other changes in place. Another case is a rename, which may have to wait until the new name is
 	// free.
 	Atomic bool
-	Spec   catalog.TableChange
+	// Concurrently forbids an index build to block writers.
+	Concurrently bool
+	Spec         catalog.TableChange
 	// Drop is executed before the table is changed. It drops the views that depend on a dropped column, and updates
 	// the comments on renamed objects.
 	Drop catalog.DropRequest

@@ -106,7 +106,7 @@ func TestBuildWaitsForConcurrentAlter(t *testing.T) {
 		done := make(chan string, 1)
 		go func() {
 			failed := &pgconn.PgError{}
-			if _, err := builder.Exec(t.Context(), "CREATE UNIQUE INDEX built ON item (code)"); err != nil && !errors.As(err, &failed) {
+			if _, err := builder.Exec(t.Context(), "CREATE UNIQUE INDEX CONCURRENTLY built ON item (code)"); err != nil && !errors.As(err, &failed) {
 				t.Error(err)
 			}
 			done <- failed.Code
@@ -136,7 +136,7 @@ func TestCanceledBuildKeepsIndexWithDependents(t *testing.T) {
 	holder, builder := harness.Connect(t, node), harness.Connect(t, node)
 	harness.MustExec(t, holder, "CREATE TABLE item (id int PRIMARY KEY, code int); CREATE TABLE line (code int)")
 	harness.MustExec(t, holder, "INSERT INTO item SELECT n, n FROM generate_series(1, 30000) AS n")
-	done := waiting(t, node, builder, "CREATE UNIQUE INDEX built ON item (code)", "SELECT count(pid) FROM ssmr.jobs")
+	done := waiting(t, node, builder, "CREATE UNIQUE INDEX CONCURRENTLY built ON item (code)", "SELECT count(pid) FROM ssmr.jobs")
 	harness.MustExec(t, holder, "BEGIN; ALTER TABLE item ALTER code TYPE numeric; ALTER TABLE line ADD FOREIGN KEY (code) REFERENCES item (code)")
 	count(t, node, fmt.Sprintf("SELECT pg_cancel_backend(%d)::int", builder.PgConn().PID()))
 	t.Log(<-done)

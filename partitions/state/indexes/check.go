@@ -30,7 +30,7 @@ func Check(ctx context.Context, t *schema.Table, r storage.Reader, report func(c
 			return stored.Corrupt("index")
 		case b[0] == stored.IndexBuilt:
 			c.built[i] = object.NewID(t.Desc.ID+1, nil)
-		default:
+		case b[0] == stored.IndexBuilding: // during a load, any entry may be missing
 			c.built[i] = object.ID(b[1:])
 		}
 	}

@@ -20,8 +20,8 @@ import (
 
 // Local index entries are written together with their objects. The code that writes an object saves the object's
 // old entries, and a Writer writes the difference. The entries therefore follow the object, whichever command
-// changes it. An index is maintained from its first BuildIndex command in the log onwards, and is used for reads
-// once it is fully built.
+// changes it. An index is maintained from its first BuildIndex or LoadIndex command in the log onwards, and is used
+// for reads once it is fully built.
 
 // Writer computes and writes local index entries. It is owned by the apply goroutine.
 type Writer struct {
@@ -30,6 +30,8 @@ type Writer struct {
 	out   []byte
 	key   []byte
 	value []byte
+	// marks is true while Replace writes the entries of an index that is being loaded.
+	marks bool
 }
 
 // EntriesOf returns the encoded index entries of a row; see AppendEntries. The result is valid until the next call.
@@ -115,21 +117,39 @@ func (d *Writer) Replace(b *storage.Batch, t *schema.Table, id object.ID, old, e
 		if was.equal(is) {
 			continue
 		}
-		if n.Inverted() {
+		if d.marks = slices.Contains(t.Loading, n.OID); n.Inverted() {
 			d.replaceTerms(b, n.OID, id, was.keys, is.keys)
 			continue
 		}
 		if was.keys != nil && !bytes.Equal(was.keys, is.keys) {
 			d.key = AppendEntryKey(d.key[:0], n.OID, was.keys, id)
-			b.Delete(d.key)
+			d.deleteEntry(b)
 		}
 		if is.keys != nil {
 			d.key = AppendEntryKey(d.key[:0], n.OID, is.keys, id)
 			d.value = append(binary.AppendUvarint(d.value[:0], uint64(len(id.Key()))), is.included...)
-			b.Set(d.key, d.value)
+			d.setEntry(b)
 		}
 	}
 	return entries
+}
+
+func (d *Writer) setEntry(b *storage.Batch) {
+	b.Set(d.key, d.value)
+	d.markWritten(b)
+}
+
+func (d *Writer) deleteEntry(b *storage.Batch) {
+	b.Delete(d.key)
+	d.markWritten(b)
+}
+
+// markWritten keeps a running load from storing an older version of the entry in d.key. It overwrites d.key.
+func (d *Writer) markWritten(b *storage.Batch) {
+	if d.marks {
+		d.key[0] = stored.PrefixWrittenEntries
+		b.Set(d.key, nil)
+	}
 }
 
 // replaceTerms writes the difference between two sorted lists of terms.
@@ -144,11 +164,11 @@ func (d *Writer) replaceTerms(b *storage.Batch, oid object.OID, id object.ID, ol
 			is, next = index.CutTerm(next)
 		case is == nil || was != nil && order < 0:
 			d.key = AppendEntryKey(d.key[:0], oid, was, id)
-			b.Delete(d.key)
+			d.deleteEntry(b)
 			was, old = index.CutTerm(old)
 		default:
 			d.key = AppendEntryKey(d.key[:0], oid, is, id)
-			b.Set(d.key, d.value)
+			d.setEntry(b)
 			is, next = index.CutTerm(next)
 		}
 	}
@@ -180,13 +200,29 @@ func CarryOver(b *storage.Batch, old, next *schema.Table) {
 		if sameKeys(old.Desc, next.Desc, n.OID) && next.MaintainIndex(n.OID) {
 			if !slices.Contains(old.Unbuilt, n.OID) {
 				next.MarkIndexBuilt(n.OID)
+			} else if slices.Contains(old.Loading, n.OID) {
+				next.MarkIndexLoading(n.OID)
 			}
 			continue
 		}
-		b.Delete(stored.AppendIndexKey(nil, stored.PrefixIndexes, old.Desc.ID, n.OID))
-		entries := stored.AppendIndexKey(nil, stored.PrefixIndexEntries, old.Desc.ID, n.OID)
-		b.DeleteRange(entries, stored.KeyEnd(entries))
+		Delete(b, old, n.OID)
 	}
+}
+
+// Delete deletes the build state and the entries of an index that t maintains.
+func Delete(b *storage.Batch, t *schema.Table, id object.OID) {
+	b.Delete(stored.AppendIndexKey(nil, stored.PrefixIndexes, t.Desc.ID, id))
+	entries := stored.AppendIndexKey(nil, stored.PrefixIndexEntries, t.Desc.ID, id)
+	b.DeleteRange(entries, stored.KeyEnd(entries))
+	if slices.Contains(t.Loading, id) {
+		DeleteWrittenMarks(b, t.Desc.ID, id)
+	}
+}
+
+// DeleteWrittenMarks deletes the marks that writes have left during the load of an index.
+func DeleteWrittenMarks(b *storage.Batch, table object.TableID, id object.OID) {
+	marks := stored.AppendIndexKey(nil, stored.PrefixWrittenEntries, table, id)
+	b.DeleteRange(marks, stored.KeyEnd(marks))
 }
 
 // sameKeys reports whether an index has compatible keys in both descriptors, so that its entries remain valid.

@@ -44,7 +44,7 @@ func (q *Query) startColumns(presorted int) error {
 	first := q.results.FiltersBySortKey()
 	few := 2*p.Needed.Count() <= q.t.Columns || p.Filter != nil && p.Needed.Count() < q.t.Columns
 	switch {
-	case p.NeededEnd > q.t.Columns || q.joins != nil || !q.isPlainFullScan() || q.m.objectCount(q.read.Table) < minColumnarObjects,
+	case p.NeededEnd > q.t.Columns || q.joins != nil || !q.isPlainFullScan() || q.m.ObjectCount(q.read.Table) < minColumnarObjects,
 		first && presorted > 0,
 		!first && !aggregates && (q.read.Limit >= 0 || !few):
 		return nil

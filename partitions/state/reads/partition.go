@@ -143,8 +143,8 @@ func (m *Partition) AverageRowBytes(id object.TableID) int {
 	return int(s.Bytes / max(s.Objects, 1))
 }
 
-// objectCount returns the number of objects in a table. The value may be slightly out of date.
-func (m *Partition) objectCount(id object.TableID) int64 {
+// ObjectCount returns the number of objects in a table. The value may be slightly out of date.
+func (m *Partition) ObjectCount(id object.TableID) int64 {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.sizes[id].Objects

@@ -49,7 +49,29 @@ func (t *Table) indexesOf(column int) (n int) {
 
 // MarkIndexBuilt records that an index is fully built.
 func (t *Table) MarkIndexBuilt(id object.OID) {
-	t.Unbuilt = slices.DeleteFunc(slices.Clone(t.Unbuilt), func(o object.OID) bool { return o == id })
+	is := func(o object.OID) bool { return o == id }
+	t.Unbuilt, t.Loading = slices.DeleteFunc(slices.Clone(t.Unbuilt), is), slices.DeleteFunc(slices.Clone(t.Loading), is)
+}
+
+// MarkIndexLoading records that a maintained index is being loaded.
+func (t *Table) MarkIndexLoading(id object.OID) { t.Loading = append(slices.Clip(t.Loading), id) }
+
+// WithoutIndexes returns a copy of t that maintains no local index, as NewTable does.
+func (t *Table) WithoutIndexes() *Table {
+	next := *t
+	next.Indexes, next.Indexed, next.Loading, next.Unbuilt = nil, nil, nil, localIndexes(t.Desc)
+	next.MaxIndexesPerVarColumn, next.IndexNodes, next.hasInverted = 0, 0, false
+	return &next
+}
+
+// localIndexes returns the indexes of a descriptor that have local entries.
+func localIndexes(desc *catalog.Table) (list []object.OID) {
+	for i := range desc.Indexes {
+		if x := &desc.Indexes[i]; index.New(desc, x) != nil {
+			list = append(list, x.OID)
+		}
+	}
+	return list
 }
 
 // EstimateTerms returns about the largest number of entries that a row of the given size has in inverted indexes.

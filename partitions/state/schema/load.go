@@ -68,8 +68,11 @@ func (v *Schema) loadIndex(key, value []byte) error {
 	if t == nil || len(value) == 0 || !t.MaintainIndex(id) {
 		return stored.Corrupt("index")
 	}
-	if value[0] == stored.IndexBuilt {
+	switch value[0] {
+	case stored.IndexBuilt:
 		t.MarkIndexBuilt(id)
+	case stored.IndexLoading:
+		t.MarkIndexLoading(id)
 	}
 	return nil
 }

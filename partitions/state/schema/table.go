@@ -35,6 +35,8 @@ type Table struct {
 	Indexed                datum.ColumnSet
 	MaxIndexesPerVarColumn int // the most indexes that share one variable-length column
 	Unbuilt                []object.OID
+	// Loading lists the unbuilt indexes whose written entries are marked; see command.LoadIndex.
+	Loading []object.OID
 	// IndexNodes is the number of expression nodes in Indexes.
 	IndexNodes  int
 	hasInverted bool // one of Indexes is inverted
@@ -84,12 +86,7 @@ func NewTable(desc *catalog.Table) (*Table, error) {
 		nodes, ok := expr.BoundedCost(cond)
 		t.Nodes, t.Bounded = t.Nodes+nodes, t.Bounded && ok
 	}
-	t.Checked = datum.ColumnSetOf(used)
-	for i := range desc.Indexes {
-		if x := &desc.Indexes[i]; index.New(desc, x) != nil {
-			t.Unbuilt = append(t.Unbuilt, x.OID)
-		}
-	}
+	t.Checked, t.Unbuilt = datum.ColumnSetOf(used), localIndexes(desc)
 	return t, nil
 }
 

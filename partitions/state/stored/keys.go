@@ -35,6 +35,7 @@ import (
 //	rewritten + object id                    -> empty; the row was written after it was copied
 //	split                                    -> SlotSplit
 //	split changes + round + object id        -> empty; the round of the slot split must copy the row
+//	written entries + the key of an entry    -> empty; a write has set or deleted the entry during the index's load
 //
 // A transaction id in a key is encoded as len(node), node, incarnation, sequence.
 const (
@@ -63,6 +64,7 @@ const (
 	PrefixRewritten
 	PrefixSplit
 	PrefixSplitChanges
+	PrefixWrittenEntries
 )
 
 // AppendObjectKey appends the key made of prefix and an object id.
