@@ -260,12 +260,12 @@ func (b *Batch) NewIterator(lower, upper []byte) (*Iterator, error) {
 		if err := b.content.drainForRead(store); err != nil {
 			return nil, err
 		}
-		return newIterator(store, store.db, b.prefix, b.part, lower, upper)
+		return newIterator(store, store.db, store.empty.now(), b.prefix, b.part, lower, upper)
 	}
 	if err := b.bypassBuffer(true); err != nil {
 		return nil, err
 	}
-	return newIterator(store, b.b, b.prefix, b.part, lower, upper)
+	return newIterator(store, b.b, noClock, b.prefix, b.part, lower, upper)
 }
 
 // NewScan is like NewIterator, for callers that read a range in chunks and write heavily elsewhere between the

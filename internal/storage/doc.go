@@ -40,6 +40,10 @@
 // Compaction: a state store splits its table files at key prefix boundaries (file_splitter.go). Appending to
 // several SQL tables therefore does not cause the data between their ends to be rewritten.
 //
+// Tombstones: an iterator that passes many tombstones in a row reports their key range, and later iterators seek over
+// it (empty_ranges.go). Reading the head of a queue therefore does not get slower as entries are deleted. Every write
+// must reach Pebble through Store.apply or Store.ingest, which keep these ranges correct.
+//
 // Cancellation: one iterator step may skip any number of tombstones. Callers that must respond to cancellation
 // should read through a MeteredReader.
 //

@@ -1,6 +1,8 @@
 package storage
 
 import (
+	"math"
+
 	"github.com/cockroachdb/pebble/v2"
 )
 
@@ -17,24 +19,38 @@ type Iterator struct {
 	buf     []byte
 	err     error
 	aborted bool // a Meter interrupted a positioning call
+
+	bounds keyRange
+	clock  uint64      // knownEmpty.now before the iterator's view was created, or noClock
+	empty  emptyRanges // the known-empty ranges within bounds, including those that are newer than clock
+	minRun int         // see minDeletedRun
 }
 
-// newIterator makes an iterator; the caller has entered the store.
-func newIterator(s *Store, r pebble.Reader, p *generationPrefix, part, lower, upper []byte) (*Iterator, error) {
+// newIterator makes an iterator; the caller has entered the store. See Iterator.clock for the argument clock.
+func newIterator(s *Store, r pebble.Reader, clock uint64, p *generationPrefix, part, lower, upper []byte) (*Iterator, error) {
 	from, to := iteratorBounds(p, part, lower, upper)
-	return iterate(s, r, p, part, keyRange{from, to})
+	return iterate(s, r, clock, p, part, keyRange{from, to})
 }
 
 // iterate is like newIterator, but takes full Pebble keys as bounds.
-func iterate(s *Store, r pebble.Reader, p *generationPrefix, part []byte, keys keyRange) (*Iterator, error) {
+func iterate(s *Store, r pebble.Reader, clock uint64, p *generationPrefix, part []byte, keys keyRange) (*Iterator, error) {
 	it := new(meteredCursor)
 	opts := &pebble.IterOptions{SkipPoint: it.countKey, LowerBound: keys.from, UpperBound: keys.to, UseL6Filters: true}
 	var err error
 	if it.Iterator, err = r.NewIter(opts); err != nil {
 		return nil, translateError(err)
 	}
+	return wrapCursor(s, it, clock, p, part, keys), nil
+}
+
+// wrapCursor returns an Iterator for an open Pebble iterator with the given bounds.
+func wrapCursor(s *Store, it *meteredCursor, clock uint64, p *generationPrefix, part []byte, bounds keyRange) *Iterator {
 	s.handles.Add(1)
-	return &Iterator{store: s, it: it, prefix: p, part: part}, nil
+	i := &Iterator{store: s, it: it, prefix: p, part: part, bounds: bounds, clock: clock, minRun: math.MaxInt}
+	if clock != noClock && !s.opts.ForLog {
+		i.empty, i.minRun = s.empty.ranges().after(bounds.from).before(bounds.to), minDeletedRun
+	}
+	return i
 }
 
 // iteratorBounds converts an iterator's bounds to full Pebble keys.
@@ -47,27 +63,59 @@ func iteratorBounds(p *generationPrefix, part, lower, upper []byte) (from, to []
 }
 
 // First moves to the first key.
-func (i *Iterator) First() bool { return i.move((*pebble.Iterator).First) }
+func (i *Iterator) First() bool {
+	if len(i.empty) == 0 {
+		return i.move(false, (*pebble.Iterator).First)
+	}
+	return i.seekGE(i.bounds.from)
+}
 
 // Last moves to the last key.
-func (i *Iterator) Last() bool { return i.move((*pebble.Iterator).Last) }
+func (i *Iterator) Last() bool {
+	if len(i.empty) == 0 {
+		return i.move(true, (*pebble.Iterator).Last)
+	}
+	return i.seekLT(i.bounds.to)
+}
 
 // Next moves to the next key.
-func (i *Iterator) Next() bool { return i.move((*pebble.Iterator).Next) }
+func (i *Iterator) Next() bool {
+	if len(i.empty) == 0 || !i.Valid() {
+		return i.move(false, (*pebble.Iterator).Next)
+	}
+	return i.move(false, func(it *pebble.Iterator) bool { return i.forward(it.Key(), it.NextWithLimit) })
+}
 
 // Prev moves to the key before.
-func (i *Iterator) Prev() bool { return i.move((*pebble.Iterator).Prev) }
+func (i *Iterator) Prev() bool {
+	if len(i.empty) == 0 || !i.Valid() {
+		return i.move(true, (*pebble.Iterator).Prev)
+	}
+	return i.move(true, func(it *pebble.Iterator) bool { return i.backward(it.Key(), it.PrevWithLimit) })
+}
 
 // SeekGE moves to the first key that is not less than key.
 func (i *Iterator) SeekGE(key []byte) bool {
 	i.buf = i.prefix.key(i.buf[:0], kindUser, i.part, key)
-	return i.move(func(it *pebble.Iterator) bool { return it.SeekGE(i.buf) })
+	return i.seekGE(i.buf)
+}
+
+func (i *Iterator) seekGE(key []byte) bool {
+	return i.move(false, func(it *pebble.Iterator) bool {
+		return i.forward(key, func(limit []byte) pebble.IterValidityState { return it.SeekGEWithLimit(key, limit) })
+	})
 }
 
 // SeekLT moves to the last key that is less than key.
 func (i *Iterator) SeekLT(key []byte) bool {
 	i.buf = i.prefix.key(i.buf[:0], kindUser, i.part, key)
-	return i.move(func(it *pebble.Iterator) bool { return it.SeekLT(i.buf) })
+	return i.seekLT(i.buf)
+}
+
+func (i *Iterator) seekLT(key []byte) bool {
+	return i.move(true, func(it *pebble.Iterator) bool {
+		return i.backward(key, func(limit []byte) pebble.IterValidityState { return it.SeekLTWithLimit(key, limit) })
+	})
 }
 
 // Valid reports whether the iterator is at a key.

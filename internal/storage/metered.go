@@ -26,6 +26,7 @@ type meteredCursor struct {
 	*pebble.Iterator
 	meter  Meter // may be nil
 	passed int
+	run    deletedRun // of the current move
 }
 
 // The meter is charged once every keysPerCharge keys, at unitsPerKey for each key.
@@ -35,7 +36,8 @@ const keysPerCharge, unitsPerKey = 1 << 10, 64
 type meterAbort struct{ err error }
 
 // countKey implements pebble.IterOptions.SkipPoint, which Pebble also calls for deleted keys. It never skips a key.
-func (c *meteredCursor) countKey([]byte) bool {
+func (c *meteredCursor) countKey(key []byte) bool {
+	c.run.addKey(key)
 	if c.passed++; c.passed%keysPerCharge == 0 && c.meter != nil {
 		if err := c.meter.Spend(keysPerCharge * unitsPerKey); err != nil {
 			panic(meterAbort{err})
@@ -45,7 +47,7 @@ func (c *meteredCursor) countKey([]byte) bool {
 }
 
 // move moves the iterator, unless it has failed.
-func (i *Iterator) move(how func(*pebble.Iterator) bool) bool {
+func (i *Iterator) move(reverse bool, how func(*pebble.Iterator) bool) bool {
 	if i.aborted {
 		return false
 	}
@@ -62,7 +64,11 @@ func (i *Iterator) move(how func(*pebble.Iterator) bool) bool {
 			panic(p)
 		}
 	}()
+	i.it.run.reset()
 	ok := how(i.it.Iterator)
 	returned = true
+	if i.it.run.cost >= i.minRun {
+		return i.reportRun(ok, reverse) && ok
+	}
 	return ok
 }

@@ -48,21 +48,23 @@ func (s *Snapshot) shareWith(part *Space) (*Snapshot, error) {
 	}
 	s.shared.users.Add(1)
 	s.space.store.handles.Add(1)
-	return &Snapshot{space: part, layout: s.layout, prefix: prefix, snap: s.snap, shared: s.shared}, nil
+	return &Snapshot{space: part, layout: s.layout, prefix: prefix, snap: s.snap, clock: s.clock, shared: s.shared}, nil
 }
 
 func (h *sharedSnapshot) newIterator(s *Snapshot, lower, upper []byte) (*Iterator, error) {
 	it := h.idle.Swap(nil)
 	if it == nil {
-		i, err := newIterator(s.space.store, h.snap, s.prefix, s.space.part, lower, upper)
+		i, err := newIterator(s.space.store, h.snap, s.clock, s.prefix, s.space.part, lower, upper)
 		if err == nil {
 			i.shared = h
 		}
 		return i, err
 	}
-	it.SetBounds(iteratorBounds(s.prefix, s.space.part, lower, upper))
-	s.space.store.handles.Add(1)
-	return &Iterator{store: s.space.store, it: it, prefix: s.prefix, part: s.space.part, shared: h}, nil
+	from, to := iteratorBounds(s.prefix, s.space.part, lower, upper)
+	it.SetBounds(from, to)
+	i := wrapCursor(s.space.store, it, s.clock, s.prefix, s.space.part, keyRange{from, to})
+	i.shared = h
+	return i, nil
 }
 
 // cacheIterator keeps an iterator for reuse, and reports whether it did.

@@ -224,7 +224,7 @@ func (sp *Space) NewIterator(lower, upper []byte) (*Iterator, error) {
 		if err := cmp.Or(err, c.checkIterable(sp.part), c.drainForRead(sp.store)); err != nil {
 			return nil, err
 		}
-		it, err := newIterator(sp.store, sp.store.db, prefix, sp.part, lower, upper)
+		it, err := newIterator(sp.store, sp.store.db, sp.store.empty.now(), prefix, sp.part, lower, upper)
 		if err != nil {
 			return nil, err
 		}
@@ -242,6 +242,7 @@ type Snapshot struct {
 	layout *spaceLayout
 	prefix *generationPrefix // of the part
 	snap   *pebble.Snapshot
+	clock  uint64          // see Iterator.clock
 	shared *sharedSnapshot // nil if snap is not shared
 	close  sync.Once
 }
@@ -258,10 +259,11 @@ func (sp *Space) Snapshot() (*Snapshot, error) {
 		if err := cmp.Or(err, c.drainForRead(sp.store)); err != nil {
 			return nil, err
 		}
+		clock := sp.store.empty.now()
 		snap := sp.store.db.NewSnapshot()
 		if sp.current.Load() == c {
 			sp.store.handles.Add(1)
-			return &Snapshot{space: sp, layout: c.spaceLayout, prefix: prefix, snap: snap}, nil
+			return &Snapshot{space: sp, layout: c.spaceLayout, prefix: prefix, snap: snap, clock: clock}, nil
 		}
 		if err := snap.Close(); err != nil {
 			return nil, translateError(err)
@@ -302,7 +304,7 @@ func (s *Snapshot) NewIterator(lower, upper []byte) (*Iterator, error) {
 	if s.shared != nil {
 		return s.shared.newIterator(s, lower, upper)
 	}
-	return newIterator(s.space.store, s.snap, s.prefix, s.space.part, lower, upper)
+	return newIterator(s.space.store, s.snap, s.clock, s.prefix, s.space.part, lower, upper)
 }
 
 // Close releases the snapshot. It is idempotent.

@@ -118,5 +118,5 @@ func (s *Snapshot) iterateRange(r keyRange) (*Iterator, error) {
 		return nil, err
 	}
 	defer s.space.store.leave()
-	return iterate(s.space.store, s.snap, s.layout.generationPrefix, nil, r)
+	return iterate(s.space.store, s.snap, noClock, s.layout.generationPrefix, nil, r)
 }

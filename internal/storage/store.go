@@ -70,6 +70,7 @@ type Store struct {
 	points         *syncPoints
 	rangeDeletions atomic.Int64 // see countRangeDeletion
 	purges         atomic.Int32 // running calls of Purge
+	empty          knownEmpty
 }
 
 // Open opens or creates the store in a directory. Callers can test the error for ErrLocked, *format.VersionError,
@@ -487,6 +488,9 @@ func (s *Store) apply(b *pebble.Batch, o *pebble.WriteOptions, commit func(*pebb
 			panic(cause)
 		}
 	}()
+	s.empty.writing.RLock()
+	defer s.empty.writing.RUnlock()
+	s.empty.cutBatch(b)
 	return translateError(commit(b, o))
 }
 

@@ -24,6 +24,7 @@ type tableFile struct {
 	path   string
 	writer *sstable.Writer // nil after close
 	bytes  int             // total size of the keys and values
+	keys   keyRange        // covers all keys; set by close
 }
 
 func (s *Store) newTableFile() (*tableFile, error) {
@@ -72,7 +73,14 @@ func (f *tableFile) close() error {
 	if f.writer = nil; w == nil {
 		return nil
 	}
-	return w.Close()
+	if err := w.Close(); err != nil {
+		return err
+	}
+	meta, err := w.Metadata()
+	if err == nil {
+		f.keys = keyRange{meta.SmallestPoint.UserKey, keyAfter(meta.LargestPoint.UserKey)}
+	}
+	return err
 }
 
 // discard removes a file that was not ingested.
@@ -89,6 +97,11 @@ func (s *Store) ingest(files ...*tableFile) error {
 			return fmt.Errorf("storage: %w", err)
 		}
 		paths[i] = f.path
+	}
+	s.empty.writing.RLock()
+	defer s.empty.writing.RUnlock()
+	for _, f := range files {
+		s.empty.cut(f.keys)
 	}
 	if err := s.db.Ingest(context.Background(), paths); err != nil {
 		return fmt.Errorf("storage: could not ingest table files: %w", translateError(err))

@@ -186,7 +186,7 @@ func (c *bufferedContent) scan(s *Store, later *changeSet, r *keyRange, prefix *
 	}
 	var it *Iterator
 	if err == nil {
-		it, err = iterate(s, copied, prefix, part, *r)
+		it, err = iterate(s, copied, noClock, prefix, part, *r)
 	}
 	if err != nil {
 		_ = copied.Close()
