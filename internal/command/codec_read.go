@@ -115,9 +115,7 @@ func (r *reader) lookup() *IndexLookup {
 
 // AppendChunk encodes a ReadChunk.
 func AppendChunk(dst []byte, c *ReadChunk) []byte {
-	dst = append(dst, responseFlags(c.Rejection, c.Err))
-	dst = appendRejection(dst, c.Rejection)
-	dst = appendError(dst, c.Err)
+	dst = appendReadStatus(dst, c.Rejection, c.Err, &c.Matches)
 	dst = appendRows(dst, c.Rows)
 	dst = wire.AppendUvarints(dst, c.Absent)
 	dst = AppendCursor(dst, c.Cursor)
@@ -139,7 +137,7 @@ func AppendChunk(dst []byte, c *ReadChunk) []byte {
 func DecodeChunk(b []byte) (*ReadChunk, error) {
 	r := newReader(b)
 	c := new(ReadChunk)
-	c.Rejection, c.Err = r.responseStatus()
+	c.Rejection, c.Err, c.Matches = r.readStatus()
 	c.Rows = r.rows()
 	c.Absent = r.indexes()
 	c.Cursor = r.cursor()

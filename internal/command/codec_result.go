@@ -217,8 +217,10 @@ func responseFlags(rejection *Rejection, err *pgerror.Error) byte {
 }
 
 // responseStatus reads the flags, the Rejection and the error that start a response.
-func (r *reader) responseStatus() (rejection *Rejection, failure *pgerror.Error) {
-	flags := r.Byte()
+func (r *reader) responseStatus() (*Rejection, *pgerror.Error) { return r.statusAfter(r.Byte()) }
+
+// statusAfter is like responseStatus, if the flags have been read.
+func (r *reader) statusAfter(flags byte) (rejection *Rejection, failure *pgerror.Error) {
 	if flags > responseRejected|responseFailed {
 		r.Reject("unknown response flags")
 		return nil, nil

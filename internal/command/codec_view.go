@@ -2,6 +2,7 @@ package command
 
 import (
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/internal/timeslice"
 	"github.com/ssmr/ssmr/internal/wire"
 )
@@ -12,17 +13,19 @@ const (
 	viewChecks
 	viewLocks
 	viewSince
+	viewMatches
 )
 
 func (v *StateView) isZero() bool {
-	return v.Pin == SnapshotPin{} && len(v.Include) == 0 && len(v.Outgoing) == 0 && len(v.Overlay) == 0 && !v.Track && v.Checks == nil && v.Lock == nil && v.Since == ChangeQuery{}
+	return v.Pin == SnapshotPin{} && len(v.Include) == 0 && len(v.Outgoing) == 0 && len(v.Overlay) == 0 && !v.Track && v.Checks == nil && v.Lock == nil && v.Since == ChangeQuery{} &&
+		v.MaxMatches == 0
 }
 
 // appendView encodes a StateView with a length prefix.
 func appendView(stop timeslice.Stopper, dst []byte, v *StateView) []byte {
 	start := len(dst)
 	flags := flag(v.Track, viewTracks) | flag(v.Checks != nil, viewChecks) | flag(v.Lock != nil, viewLocks) |
-		flag(v.Since != (ChangeQuery{}), viewSince)
+		flag(v.Since != (ChangeQuery{}), viewSince) | flag(v.MaxMatches > 0, viewMatches)
 	dst = append(dst, flags)
 	dst = appendPin(dst, v.Pin)
 	dst = appendTransactions(dst, v.Include)
@@ -42,13 +45,16 @@ func appendView(stop timeslice.Stopper, dst []byte, v *StateView) []byte {
 	if v.Since != (ChangeQuery{}) {
 		dst = appendSince(dst, v.Since)
 	}
+	if v.MaxMatches > 0 {
+		dst = appendUint(dst, uint64(v.MaxMatches))
+	}
 	return prefixLength(dst, start)
 }
 
 func (r *reader) view(v *StateView) {
 	in := r.nested()
 	flags := in.Byte()
-	if flags > viewTracks|viewChecks|viewLocks|viewSince {
+	if flags > viewTracks|viewChecks|viewLocks|viewSince|viewMatches {
 		in.Reject("unknown state view flags")
 	}
 	v.Track = flags&viewTracks != 0
@@ -76,6 +82,9 @@ func (r *reader) view(v *StateView) {
 	if flags&viewSince != 0 {
 		v.Since = in.since()
 	}
+	if flags&viewMatches != 0 {
+		v.MaxMatches = in.int()
+	}
 	r.closeNested(&in)
 }
 
@@ -99,6 +108,26 @@ func appendChanges(dst []byte, c *ChangeList) []byte {
 
 func (r *reader) changes() ChangeList {
 	return ChangeList{Index: r.Uvarint(), All: r.Bool(), Objects: r.ids()}
+}
+
+// responseMatches is a flag of the responses to Read and EvaluateRequest. It means that a complete MatchList follows.
+const responseMatches byte = 1 << 7
+
+// appendReadStatus encodes the start of the response to a Read or an EvaluateRequest.
+func appendReadStatus(dst []byte, rejection *Rejection, err *pgerror.Error, matches *MatchList) []byte {
+	dst = append(dst, responseFlags(rejection, err)|flag(matches.Complete, responseMatches))
+	if dst = appendError(appendRejection(dst, rejection), err); matches.Complete {
+		dst = wire.AppendStrings(dst, matches.Objects)
+	}
+	return dst
+}
+
+func (r *reader) readStatus() (rejection *Rejection, err *pgerror.Error, matches MatchList) {
+	flags := r.Byte()
+	if rejection, err = r.statusAfter(flags &^ responseMatches); flags&responseMatches != 0 {
+		matches = MatchList{Complete: true, Objects: r.ids()}
+	}
+	return rejection, err, matches
 }
 
 // AppendValidateRequest encodes a ValidateRequest. stop is used as in AppendRead.
@@ -161,9 +190,7 @@ func DecodeEvaluateRequest(b []byte) (*EvaluateRequest, error) {
 
 // AppendEvaluateResult encodes an EvaluateResult.
 func AppendEvaluateResult(dst []byte, e *EvaluateResult) []byte {
-	dst = append(dst, responseFlags(e.Rejection, e.Err))
-	dst = appendRejection(dst, e.Rejection)
-	dst = appendError(dst, e.Err)
+	dst = appendReadStatus(dst, e.Rejection, e.Err, &e.Matches)
 	dst = appendConflict(dst, e.Conflict)
 	dst = wire.AppendBool(dst, e.Result != nil)
 	if e.Result != nil {
@@ -178,7 +205,7 @@ func AppendEvaluateResult(dst []byte, e *EvaluateResult) []byte {
 func DecodeEvaluateResult(b []byte) (*EvaluateResult, error) {
 	r := newReader(b)
 	e := new(EvaluateResult)
-	e.Rejection, e.Err = r.responseStatus()
+	e.Rejection, e.Err, e.Matches = r.readStatus()
 	e.Conflict = r.conflict()
 	if r.Bool() {
 		e.Result = r.result()

@@ -150,7 +150,9 @@ func TestFormatOfOutcomes(t *testing.T) {
 func TestFormatOfReads(t *testing.T) {
 	g := openFormats(t, "read")
 	formattest.Skip(g, func(r *Read) []any { return []any{&r.ReceivedBytes} })
-	formattest.Skip(g, func(e *EvaluateResult) []any { return []any{&e.KeyBytes} })
+	formattest.Skip(g, func(e *EvaluateResult) []any { return []any{&e.KeyBytes, &e.Matches} })
+	formattest.Skip(g, func(c *ReadChunk) []any { return []any{&c.Matches} })
+	formattest.Skip(g, func(v *StateView) []any { return []any{&v.MaxMatches} })
 	message(g, "read", uninterrupted(AppendRead), DecodeRead)
 	message(g, "plain read", uninterrupted(AppendRead), DecodeRead, func(r *Read) { *r = Read{Table: 1, Limit: -1} })
 	// The flags of a StateView show which of its optional parts follow.
@@ -173,6 +175,11 @@ func TestFormatOfReads(t *testing.T) {
 	message(g, "lock answer", AppendLockResponse, DecodeLockResponse)
 	formattest.Binary(g, "cursor", formattest.Fill[Cursor](g), formattest.Appender(AppendCursor), DecodeCursor)
 	formattest.Binary(g, "index mismatch", formattest.Fill[IndexMismatch](g), func(m IndexMismatch) []byte { return m.Append(nil) }, DecodeMismatch)
+
+	matches := MatchList{Complete: true, Objects: []object.ID{"id"}}
+	message(g, "read with a partial overlay", uninterrupted(AppendRead), DecodeRead, func(r *Read) { *r = Read{View: StateView{MaxMatches: 300}} })
+	message(g, "chunk with matches", AppendChunk, DecodeChunk, func(c *ReadChunk) { *c = ReadChunk{Matches: matches} })
+	message(g, "evaluation with matches", AppendEvaluateResult, DecodeEvaluateResult, func(e *EvaluateResult) { *e = EvaluateResult{Matches: matches} })
 
 	g.Constants("program parts", formattest.Names{
 		"filter": partFilter, "set": partSet, "conflict filter": partConflictFilter, "project": partProject,

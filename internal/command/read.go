@@ -128,6 +128,8 @@ type ReadChunk struct {
 	// Changes is the result of StateView.Since. It is only set in the first chunk, and only if StateView.Track is
 	// set. If Since is zero, only ChangeList.Index is set.
 	Changes ChangeList
+	// Matches is the result of StateView.MaxMatches.
+	Matches MatchList
 }
 
 // Cursor identifies an unfinished read, which one node keeps open on a pinned snapshot.

@@ -330,6 +330,8 @@ type EvaluateResult struct {
 	Grant LockGrant
 	// Changes is the result of StateView.Since. If Since is zero, only ChangeList.Index is set.
 	Changes ChangeList
+	// Matches is the result of StateView.MaxMatches.
+	Matches MatchList
 	// KeyBytes is an upper bound on the size of the index entries that the effects add and remove. Only the
 	// partition's leader uses it, and it is not encoded.
 	KeyBytes int
@@ -350,6 +352,10 @@ type StateView struct {
 	// Overlay holds uncommitted writes that override the stored objects. They are sorted by ID and belong to the
 	// table that is read. The partition assumes that it owns all of them.
 	Overlay []OverlayObject
+	// MaxMatches, if not 0, means that Overlay lacks some of the sender's writes in the spans. The response then has a
+	// MatchList of at most this many objects, from which the sender learns whether those writes mattered. It needs format
+	// version 10.
+	MaxMatches int
 	// Track makes the read return the revisions and the Fingerprint that the transaction needs for later
 	// validation.
 	Track bool
@@ -362,6 +368,15 @@ type StateView struct {
 	// Lock makes the partition lock the request's objects before it reads the latest state, so that other
 	// transactions cannot change the result. The locks are kept even if the request is rejected or fails.
 	Lock *LockRequest
+}
+
+// MatchList is the result of StateView.MaxMatches.
+type MatchList struct {
+	// Complete is false if there were too many objects, or if the request did not finish in one response. The sender
+	// must then discard the response.
+	Complete bool
+	// Objects lists the objects outside the overlay for which the filter was true or raised an error.
+	Objects []object.ID
 }
 
 // ChangeQuery asks a partition which objects have changed since an earlier read.

@@ -86,13 +86,12 @@ func (r *scanRows) atHome(ctx context.Context) error {
 	}
 	r.stats.RecordHomeOnly(s.part)
 	if r.tx != nil {
-		var err error
-		if s.read.View, err = r.tx.reads.rangeView(ctx, s.part, r.table, s.read.Spans, true, true); err != nil {
+		if err := r.setView(ctx, s); err != nil {
 			return err
 		}
 		r.reads = r.tx.readWriteSet.Reads()
 	}
-	chunk, err := r.chunk(ctx, s)
+	chunk, err := r.checkedChunk(ctx, s)
 	if err == nil && chunk.Rejection != nil && r.table.ID.HoldsCopies() && r.pinned == nil { // a write is committing
 		if r.pinned, err = r.x.router.Snapshot(ctx, []object.PartitionID{s.part}); err == nil {
 			r.unread.Store(1)

@@ -45,7 +45,8 @@ type scanRows struct {
 	x       *Executor
 	run     *operator.Runtime
 	stats   *routing.Stats
-	tx      *Transaction // nil outside a transaction
+	tx      *Transaction        // nil outside a transaction
+	overlay *rwset.RangeOverlay // the writes of tx; set when the scan begins
 	table   *catalog.Table
 	width   int
 	streams []*partitionStream
@@ -147,8 +148,7 @@ func (r *scanRows) begin(ctx context.Context) error {
 			s.arrived = make(chan fetchResult, 1)
 		}
 		if r.tx != nil {
-			var err error
-			if s.read.View, err = r.tx.reads.rangeView(ctx, s.part, r.table, s.read.Spans, false, false); err != nil {
+			if err := r.setView(ctx, s); err != nil {
 				return err
 			}
 		}
@@ -205,7 +205,14 @@ func (r *scanRows) gather(ctx context.Context) error {
 			return context.Cause(ctx)
 		}
 	}
-	for _, got := range all {
+	for i := range all {
+		got := &all[i]
+		if got.err == nil && got.s.read.View.MaxMatches > 0 {
+			got.s.release()
+			if got.chunk, got.err = r.checkOverlay(ctx, got.s, got.chunk); got.err == nil {
+				got.err = r.holdLarge(ctx, got.s, got.chunk)
+			}
+		}
 		switch {
 		case got.err != nil:
 			return got.err
@@ -284,8 +291,8 @@ func (r *scanRows) chunk(ctx context.Context, s *partitionStream) (chunk *comman
 	defer r.x.router.RecoverPanic(&err)
 	if s.cursor.IsZero() {
 		chunk, err = r.x.router.Read(ctx, r.pinned, s.part, r.table, &s.read, r.stats)
-		if r.pinned != nil && r.unread.Add(-1) == 0 {
-			r.pinned.Close() // open cursors remain valid
+		if s.read.View.MaxMatches == 0 { // otherwise checkOverlay may read again
+			r.releaseSnapshot()
 		}
 	} else {
 		if chunk, err = r.x.deps.Partitions.Next(ctx, s.part, s.cursor); err == nil {
@@ -303,6 +310,13 @@ func (r *scanRows) chunk(ctx context.Context, s *partitionStream) (chunk *comman
 	s.cursor = chunk.Cursor
 	r.scanned.Add(chunk.Scanned)
 	return chunk, nil
+}
+
+// releaseSnapshot is called once for each stream, when it no longer needs r.pinned.
+func (r *scanRows) releaseSnapshot() {
+	if r.pinned != nil && r.unread.Add(-1) == 0 {
+		r.pinned.Close() // open cursors remain valid
+	}
 }
 
 // receive waits for a chunk of s, or of any stream if s is nil.
@@ -380,7 +394,7 @@ func (r *scanRows) advance(ctx context.Context, s *partitionStream) (bool, error
 		case s.chunk != nil && s.cursor.IsZero():
 			return false, nil
 		default: // this is the scan's only stream
-			chunk, err := r.chunk(ctx, s)
+			chunk, err := r.checkedChunk(ctx, s)
 			if err == nil {
 				err = r.note(ctx, s, chunk)
 			}

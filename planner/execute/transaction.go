@@ -280,7 +280,13 @@ func (t *Transaction) chargeMemory(ctx context.Context) error {
 	if err := t.checkSize(); err != nil {
 		return err
 	}
-	return t.held.Set(ctx, t.bytes()+t.locks.bytes())
+	needed, indexes := t.bytes()+t.locks.bytes(), t.readWriteSet.IndexBytes()
+	err := t.held.Set(ctx, needed+indexes)
+	if err != nil && indexes > 0 && ctx.Err() == nil { // the transaction can do without them
+		t.readWriteSet.DisableIndexes()
+		err = t.held.Set(ctx, needed)
+	}
+	return err
 }
 
 // bytes returns the approximate memory size of the transaction's state.

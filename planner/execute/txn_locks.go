@@ -33,7 +33,8 @@ type rowLocks struct {
 	timeout time.Duration        // lock_timeout of the latest statement
 	owner   object.TransactionID // zero until the transaction first needs an id
 	objects map[object.ID]heldLock
-	order   []object.ID // locked objects, in order of first acquisition
+	countIn map[object.PartitionID]int // number of objects that are locked in each partition
+	order   []object.ID                // locked objects, in order of first acquisition
 	// savepoints holds the length of l.order at each savepoint.
 	savepoints []int
 	// keptForRestart is the number of locks, at the end of l.order, that a statement keeps when it is restarted.
@@ -103,6 +104,7 @@ func (l *rowLocks) unlockExcept(ctx context.Context, since int, keep func(object
 			}
 			byPartition[held.in] = append(byPartition[held.in], id)
 			delete(l.objects, id)
+			l.countIn[held.in]--
 		}
 		err = interrupt.Poll(ctx, i)
 	}
@@ -118,6 +120,7 @@ func (l *rowLocks) unlockKept(ctx context.Context, ids map[object.ID]bool) error
 		if held, ok := l.objects[id]; ok {
 			byPartition[held.in] = append(byPartition[held.in], id)
 			delete(l.objects, id)
+			l.countIn[held.in]--
 		}
 	}
 	l.kept = nil
@@ -169,24 +172,17 @@ func (l *rowLocks) dropGrant(grant command.LockGrant) {
 	})
 }
 
-func (l *rowLocks) hasIn(p object.PartitionID) bool {
-	if l.ranges[p] {
-		return true
-	}
-	for _, held := range l.objects {
-		if held.in == p {
-			return true
-		}
-	}
-	return false
-}
+func (l *rowLocks) hasIn(p object.PartitionID) bool { return l.ranges[p] || l.countIn[p] > 0 }
 
 // note records an acquired lock.
 func (l *rowLocks) note(id object.ID, mode command.RowLockMode, in object.PartitionID) {
 	held, known := l.objects[id]
-	if !known {
+	if known {
+		l.countIn[held.in]--
+	} else {
 		l.order = append(l.order, id)
 	}
+	l.countIn[in]++
 	l.objects[id] = heldLock{mode.Stronger(held.mode), in}
 	delete(l.kept, id)
 }
@@ -209,7 +205,7 @@ func (l *rowLocks) ownerID() object.TransactionID {
 	l.awaitUnlocked()
 	if l.owner.IsZero() {
 		l.owner = l.tx.x.deps.Partitions.NewTransaction()
-		l.objects = make(map[object.ID]heldLock)
+		l.objects, l.countIn = make(map[object.ID]heldLock), make(map[object.PartitionID]int)
 		l.grants = make(map[object.PartitionID]command.LockGrant)
 	}
 	return l.owner

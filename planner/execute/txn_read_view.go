@@ -45,15 +45,10 @@ func (rv *readView) viewOf(ctx context.Context, batch routing.Batch, targets []c
 }
 
 // rangeView returns the command.StateView for reading key ranges in partition p: the transaction's own writes and
-// the earlier reads to validate. If home is true, the view includes all of the transaction's writes in spans,
-// regardless of their presumed location. The argument objects must be true if the caller will call noteRead for each
-// object found in the ranges.
-func (rv *readView) rangeView(ctx context.Context, p object.PartitionID, table *catalog.Table, spans []command.Span, home, objects bool) (v command.StateView, err error) {
-	shownIn := p
-	if home {
-		shownIn = 0
-	}
-	if v.Overlay, err = rv.tx.readWriteSet.Overlay(ctx, table.ID, spans, shownIn); err == nil && !rv.tx.opts.ReadCommitted {
+// the earlier reads to validate. For home, see overlayPartition. The argument objects must be true if the caller will
+// call noteRead for each object found in the ranges.
+func (rv *readView) rangeView(ctx context.Context, p object.PartitionID, overlay *rwset.RangeOverlay, home, objects bool) (v command.StateView, err error) {
+	if err = overlay.Fill(ctx, &v, overlayPartition(p, home)); err == nil && !rv.tx.opts.ReadCommitted {
 		v.Track = true
 		v.Checks, v.Since, err = rv.tx.readWriteSet.ChecksForRanges(ctx, p, objects)
 	}

@@ -34,6 +34,9 @@ type evaluationState struct {
 	restartsIfAbsent bool
 	// needsSnapshot is set after evaluation against the latest state of the home partition has proved insufficient.
 	needsSnapshot bool
+	// overlay holds the transaction's writes for key ranges. partialOverlay is set if the latest requests lacked some.
+	overlay        *rwset.RangeOverlay
+	partialOverlay bool
 
 	// locks is the lock grant that was valid at the time of the read. It is set only if one call both locked and
 	// read the objects.
@@ -58,7 +61,7 @@ func (w *writeOperation) evaluateInTxn(ctx context.Context) error {
 		return errReadOnly(w.cmd.Kind.String())
 	}
 	locked := len(w.tx.locks.order)
-	w.evaluation.held.Account = w.tx.opts.Memory
+	w.evaluation.held.Account, w.evaluation.overlay = w.tx.opts.Memory, nil
 	defer w.evaluation.held.Release()
 	for {
 		batches, answers, again, err := w.evaluateOnce(ctx)
@@ -139,7 +142,7 @@ func (w *writeOperation) evaluateOnce(ctx context.Context) (batches []routing.Ba
 		batches = w.splitOversized(batches)
 		w.Stats.RecordRound(w.Table, w.Items, batches)
 	}
-	if answers, err = w.evaluateBatches(ctx, batches); err != nil {
+	if answers, err = w.evaluateWithOverlay(ctx, batches); err != nil {
 		return nil, nil, false, err
 	}
 	for i := range answers {
@@ -321,7 +324,8 @@ func (w *writeOperation) request(ctx context.Context, batch routing.Batch) (*com
 	}
 	e := &command.EvaluateRequest{Write: cmd}
 	if w.cmd.Home || w.ranges.spans != nil {
-		e.View, err = w.tx.reads.rangeView(ctx, batch.Partition, w.Table, w.ranges.spans, w.cmd.Home, true)
+		e.View, err = w.tx.reads.rangeView(ctx, batch.Partition, w.evaluation.overlay, w.cmd.Home, true)
+		w.evaluation.partialOverlay = e.View.MaxMatches > 0
 		return e, err
 	}
 	for n, i := range batch.Items {

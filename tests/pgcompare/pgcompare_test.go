@@ -133,7 +133,7 @@ func TestSerializableMatchesPostgres(t *testing.T) {
 	var files []string
 	for _, name := range []string{
 		"constraints", "current_of", "cursors_and_writes", "deferrable", "deferred_savepoints", "definitions", "empty_global_indexes",
-		"foreign_keys", "groups", "indexes", "primary_keys", "read_only", "scroll_cursors", "temporary_tables", "transactions", "with_changes",
+		"foreign_keys", "groups", "indexes", "own_writes", "primary_keys", "read_only", "scroll_cursors", "temporary_tables", "transactions", "with_changes",
 	} {
 		files = append(files, filepath.Join("testdata", name+".sql"))
 	}

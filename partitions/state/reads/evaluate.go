@@ -142,6 +142,7 @@ func (q *WriteEvaluation) run(ctx context.Context, w *compute.Evaluator, answer 
 	_ = q.held.Add(ctx, -q.taken) // release the memory of a discarded attempt
 	q.taken = 0
 	on := newScratchBuffer(ctx, s, view.Overlay, q.held)
+	on.matches.max = view.MaxMatches
 	defer func() { q.taken = on.chargedBytes() }()
 	loan, err := q.m.ExprCache.Borrow(ctx, write.PushdownExpr)
 	if err != nil {
@@ -163,12 +164,17 @@ func (q *WriteEvaluation) run(ctx context.Context, w *compute.Evaluator, answer 
 	if err := o.Run(); pgerror.As(err) != nil {
 		answer.Err, answer.Result = pgerror.As(err), &command.Result{Rest: o.Result.Rest}
 		answer.Effects, answer.Fingerprint, answer.Changes = on.readOnlyEffects(), on.fingerprint.Summary(q.index()), q.changes(view)
+		answer.Matches = on.matches.list()
 		return nil
 	} else if err != nil {
 		return err
 	}
 	if o.Result.Rejection != nil {
 		answer.Rejection = o.Result.Rejection
+		return nil
+	}
+	if answer.Matches = on.matches.list(); view.MaxMatches > 0 && (!answer.Matches.Complete || len(o.Result.Rest) > 0) {
+		*answer = command.EvaluateResult{Result: &command.Result{}}
 		return nil
 	}
 	if on.bytes > maxScratchBytes {

@@ -40,7 +40,11 @@ func (q *Query) applyIndexLookup() error {
 		if !conflicts.InReadSet(accepted, err) {
 			return false, err
 		}
-		return q.overlay.find(id) == nil, nil // otherwise the overlay replaces this object
+		if q.overlay.find(id) != nil { // the overlay replaces this object
+			return false, nil
+		}
+		q.matches.add([]byte(id))
+		return true, nil
 	})
 	if err != nil || !whole {
 		return err

@@ -59,7 +59,7 @@ type joinedTable struct {
 
 // startJoins sets up the read's joins. It rejects the read if a placement group is not entirely in this partition.
 func (q *Query) startJoins() error {
-	if len(q.read.Targets) > 0 || len(q.overlay) > 0 || q.read.View.Track {
+	if len(q.read.Targets) > 0 || len(q.overlay) > 0 || q.read.View.MaxMatches > 0 || q.read.View.Track {
 		return pgerror.New(pgerror.InternalError, "malformed read: these objects cannot be joined")
 	}
 	j := &colocatedJoin{q: q, state: q.visibleState}

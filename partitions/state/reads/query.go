@@ -55,6 +55,7 @@ type queryWorkspace struct {
 type queryScope struct {
 	visibleState stored.VisibleState
 	overlay      writeOverlay
+	matches      matchCollector
 	revisions    []object.Revision
 	used         []command.UsedColumns // column checksums, parallel to revisions
 	upto         object.ID             // the key up to which the current chunk has scanned
@@ -203,7 +204,7 @@ func (q *Query) Next(ctx context.Context) (*command.ReadChunk, error) {
 		q.evaluator.Suspend()
 	}
 	if err == nil {
-		return chunk, nil
+		return q.withMatches(chunk), nil
 	}
 	q.done = true
 	e := pgerror.As(err)
@@ -214,7 +215,19 @@ func (q *Query) Next(ctx context.Context) (*command.ReadChunk, error) {
 	if q.read.View.Track && q.queryScope != nil {
 		q.reportReadSet(failed)
 	}
-	return failed, nil
+	return q.withMatches(failed), nil
+}
+
+// withMatches answers command.StateView.MaxMatches. If it cannot, it ends the query and returns an empty chunk.
+func (q *Query) withMatches(chunk *command.ReadChunk) *command.ReadChunk {
+	if q.read.View.MaxMatches == 0 || chunk.Rejection != nil || chunk.Conflict != nil || q.queryScope == nil {
+		return chunk
+	}
+	if chunk.Matches = q.matches.list(); q.done && chunk.Matches.Complete {
+		return chunk
+	}
+	q.done = true
+	return &command.ReadChunk{Scanned: chunk.Scanned}
 }
 
 func (q *Query) next(ctx context.Context, chunk *command.ReadChunk) (err error) {
@@ -291,7 +304,7 @@ func (q *Query) start(ctx context.Context, chunk *command.ReadChunk) error {
 		q.workspace = q.m.getWorkspace()
 		q.evaluator, q.queryScope, q.reader.Arrays = &q.workspace.evaluator, &q.workspace.scope, &q.workspace.evaluator
 	}
-	q.evaluator.Env.Interrupt = ctx
+	q.evaluator.Env.Interrupt, q.matches = ctx, matchCollector{max: q.read.View.MaxMatches}
 	var err error
 	if q.visibleState, err = q.visibleStateOf(&q.read.View); err != nil {
 		return err

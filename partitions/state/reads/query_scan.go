@@ -252,7 +252,11 @@ func (q *Query) processRecord(r objects.Record) error {
 // joins.
 func (q *Query) processCurrent(w *objects.Iterator) error {
 	ok, err := q.accepts(w.Record)
-	q.addToReadSet(w, conflicts.InReadSet(ok, err))
+	matched := conflicts.InReadSet(ok, err)
+	if matched && !q.matches.add(w.ID) {
+		return compute.ErrStopScan
+	}
+	q.addToReadSet(w, matched)
 	if err != nil || !ok {
 		return err
 	}

@@ -20,6 +20,7 @@ type scratchBuffer struct {
 	ctx           context.Context
 	visibleState  stored.VisibleState
 	overlay       writeOverlay
+	matches       matchCollector
 	o             *writes.Executor
 	buffered      map[object.ID]*scratchObject
 	changed       []*scratchObject      // objects changed by a scan of spans, sorted by id
@@ -169,6 +170,9 @@ func (s *scratchBuffer) visit(w *objects.Iterator, own *command.OverlayObject, o
 		}
 	}
 	found := conflicts.InReadSet(c.Dirty, err) // the Write changes exactly the objects that its filter accepts
+	if order < 0 && found && !s.matches.add(w.ID) {
+		return false, err
+	}
 	if order == 0 && !s.o.Prog.VolatileFilter {
 		accepted, hidden := s.accepts(w.Record)
 		if found = conflicts.InReadSet(accepted, hidden); hidden != nil && !found {

@@ -4,7 +4,7 @@
 //	f := rwset.New(64 << 20)
 //	ok := f.UseTable(table) // false if the table's descriptor has changed
 //	checks, since, err := f.ChecksForObjects(ctx, partition, targets) // send these with the read
-//	overlay, err := f.Overlay(ctx, table.ID, spans, partition) // the transaction's own writes
+//	overlay, err := f.OverlayFor(ctx, table, read, true) // the transaction's own writes; see RangeOverlay
 //	f.RecordChanges(partition, &response.Changes)
 //	ok = f.Read(id, location, revision, used) // false on a conflict
 //	ok = f.IsConsistent(catalogVersion) // if false, validate in the other partitions
@@ -18,6 +18,9 @@
 // transaction's final effect on the object. A delete followed by a create of the same id is therefore an update,
 // and a create followed by a delete is only a check that the object does not exist. Key ranges that were read are
 // stored with the fingerprint that their partition returned.
+//
+// The buffered rows of a table get an index when a read first uses the table's index of the same OID, so that the cost
+// of the read depends on its matches and not on the size of the transaction.
 //
 // Rolling back to a savepoint undoes writes only. Reads stay in the read set, because the client has seen their
 // results.

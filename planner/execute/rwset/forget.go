@@ -17,21 +17,25 @@ func (f *ReadWriteSet) Mark() ReadMark { return ReadMark{len(f.order), len(f.ran
 // remaining reads for validation, because a validation request for them may have gone unanswered.
 func (f *ReadWriteSet) Forget(since ReadMark) {
 	f.ForgetObjects(since, func(object.ID) bool { return false })
-	gone := make(map[*TrackedRange]bool)
-	for _, r := range f.ranges[since.ranges:] {
+	for _, r := range slices.Backward(f.ranges[since.ranges:]) { // each is the last of its lists
 		f.countParams(r.Context.Params, -1)
-		gone[r] = true
 		f.bytes -= r.size
+		in := f.byPartition[r.Partition]
+		in.ranges, in.rangesByTable[r.Table] = withoutLast(in.ranges), withoutLast(in.rangesByTable[r.Table])
+		if in.rangesByQuery[r.query] = withoutLast(in.rangesByQuery[r.query]); len(in.rangesByQuery[r.query]) == 0 {
+			delete(in.rangesByQuery, r.query)
+		}
+		r.pending = false
 	}
 	f.ranges = slices.Delete(f.ranges, since.ranges, len(f.ranges))
-	isGone := func(r *TrackedRange) bool { return gone[r] }
 	for _, in := range f.byPartition {
-		in.ranges, in.pendingRanges = slices.DeleteFunc(in.ranges, isGone), slices.DeleteFunc(in.pendingRanges, isGone)
-		for question, list := range in.rangesByQuery {
-			in.rangesByQuery[question] = slices.DeleteFunc(list, isGone)
-		}
+		in.pendingRanges = slices.DeleteFunc(in.pendingRanges, func(r *TrackedRange) bool { return !r.pending })
 		in.changesUnknown = true
 	}
+}
+
+func withoutLast(list []*TrackedRange) []*TrackedRange {
+	return slices.Delete(list, len(list)-1, len(list))
 }
 
 // ForgetObjects removes the objects that were first read after a mark. An object stays if keep(id) is true or if the

@@ -15,17 +15,19 @@ import (
 // repeats an earlier one, it is not stored again, and AddRange returns false if the two fingerprints differ. In all
 // other cases it returns true.
 func (f *ReadWriteSet) AddRange(r *TrackedRange, whole bool) bool {
-	in, question := f.readsIn(r.Partition), r.queryHash()
+	in := f.readsIn(r.Partition)
+	r.query = r.queryHash()
 	f.consistent = false
 	if whole {
-		for _, old := range in.rangesByQuery[question] {
+		for _, old := range in.rangesByQuery[r.query] {
 			if old.sameQuery(r) {
 				return old.Fingerprint.Count == r.Fingerprint.Count && old.Fingerprint.Sum == r.Fingerprint.Sum
 			}
 		}
 	}
 	f.ranges, in.ranges = append(f.ranges, r), append(in.ranges, r)
-	set(&in.rangesByQuery, question, append(in.rangesByQuery[question], r))
+	set(&in.rangesByQuery, r.query, append(in.rangesByQuery[r.query], r))
+	set(&in.rangesByTable, r.Table, append(in.rangesByTable[r.Table], r))
 	in.since = min(in.since, r.Fingerprint.Index)
 	f.reads++
 	f.countParams(r.Context.Params, 1)
@@ -33,12 +35,13 @@ func (f *ReadWriteSet) AddRange(r *TrackedRange, whole bool) bool {
 	return true
 }
 
-// queryHash returns a hash of the range's query. Ranges for which sameQuery is true have the same hash. Extending a
-// range does not change it.
+// queryHash returns a hash of the range's query. Ranges for which sameQuery is true have the same hash.
 func (r *TrackedRange) queryHash() uint64 {
 	h := r.Context.Seed ^ xxhash.Sum64(r.PushdownExpr)
-	if len(r.Spans) > 0 {
-		h = datum.Hash(h, datum.NewText(string(r.Spans[0].Start)))
+	for _, spans := range [][]command.Span{r.Spans, r.exactIndexSpans()} {
+		if len(spans) > 0 {
+			h = datum.Hash(datum.Hash(h, datum.NewText(string(spans[0].Start))), datum.NewText(string(spans[len(spans)-1].End)))
+		}
 	}
 	for _, p := range r.Context.Params {
 		if p.MemoryBytes() <= longParam {

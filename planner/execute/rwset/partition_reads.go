@@ -19,7 +19,8 @@ type partitionReads struct {
 	partition     object.PartitionID
 	objects       []*TrackedObject
 	ranges        []*TrackedRange
-	rangesByQuery map[uint64][]*TrackedRange // ranges, indexed by TrackedRange.queryHash
+	rangesByQuery map[uint64][]*TrackedRange // ranges, indexed by TrackedRange.query
+	rangesByTable map[object.TableID][]*TrackedRange
 	// since is a log index at which all reads were valid, except the pending ones. It is 0 if no such index is
 	// known.
 	since uint64
@@ -178,7 +179,9 @@ func (f *ReadWriteSet) RecordChanges(p object.PartitionID, changes *command.Chan
 // markChanged marks the reads affected by a change of id as pending. An id without a key stands for a whole table,
 // or for all tables that share one set of placement groups.
 func (f *ReadWriteSet) markChanged(in *partitionReads, id object.ID) {
+	ranges := in.rangesByTable[id.Table()]
 	if id.Key() == "" {
+		ranges = in.ranges
 		for _, o := range in.objects {
 			if t := f.tables[o.ID.Table()]; o.ID.Table() == id.Table() || t != nil && t.Grouped() && t.Placement.Group.ID == id.Table() {
 				in.markPending(o)
@@ -187,7 +190,7 @@ func (f *ReadWriteSet) markChanged(in *partitionReads, id object.ID) {
 	} else if o := f.objects[id]; o != nil && o.partitionSet == in {
 		in.markPending(o)
 	}
-	for _, r := range in.ranges {
+	for _, r := range ranges {
 		if !r.pending && r.mayContain(id) {
 			r.pending = true
 			in.pendingRanges = append(in.pendingRanges, r)

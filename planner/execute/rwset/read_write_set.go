@@ -1,7 +1,6 @@
 package rwset
 
 import (
-	"cmp"
 	"context"
 	"iter"
 	"maps"
@@ -10,9 +9,7 @@ import (
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/datum"
-	"github.com/ssmr/ssmr/internal/expr/sqlfn"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/timeslice"
 )
 
 // TrackedObject records the transaction's read of one object and its buffered write, if any.
@@ -38,7 +35,7 @@ type TrackedObject struct {
 	pendingIndex int             // index in partitionSet.pending
 	requestedBy  *partitionReads // set whose in-flight request validates this object
 
-	listed   bool   // is in writtenTable.list
+	listed   bool   // is in its writtenTable
 	writeSeq uint64 // ReadWriteSet.writeSeq at its last write
 }
 
@@ -56,7 +53,8 @@ type TrackedRange struct {
 	Partition object.PartitionID
 	command.ReadRange
 	size    int64
-	pending bool // is in partitionReads.pendingRanges
+	query   uint64 // queryHash when the range was added
+	pending bool   // is in partitionReads.pendingRanges
 }
 
 // ReadWriteSet holds a transaction's reads and buffered writes. It is not safe for concurrent use.
@@ -81,18 +79,15 @@ type ReadWriteSet struct {
 	savepoints   []savepoint
 	stmtSnapshot statementSnapshot
 	// outerSnapshots holds the objects of the open snapshots around stmtSnapshot, outermost first.
-	outerSnapshots []map[*TrackedObject]beforeImage
+	outerSnapshots []*beforeImages
+
+	indexBytes      int64 // see IndexBytes
+	indexesDisabled bool
 
 	consistent      bool            // all reads are known to belong to the read view
 	catalog         uint64          // a catalog version that is not later than the read view
 	responder       *partitionReads // partition whose response is being recorded
 	responseObjects int             // objects recorded from that response so far
-}
-
-// writtenTable lists the written objects of one table. list[:sorted] is ordered by id.
-type writtenTable struct {
-	list   []*TrackedObject
-	sorted int
 }
 
 // New returns an empty read/write set with a memory limit of max bytes.
@@ -269,23 +264,9 @@ func (f *ReadWriteSet) Write(id object.ID, kind command.EffectKind, row []byte) 
 		f.journal = append(f.journal, undoRecord{o, o.Kind, o.Row, o.writeSeq})
 		f.bytes += undoBytes + int64(len(o.Row))
 	}
-	f.addToWritten(o)
 	f.set(o, kind, row)
 	f.writeSeq++
 	o.writeSeq = f.writeSeq
-}
-
-// addToWritten adds o to its table's list of written objects.
-func (f *ReadWriteSet) addToWritten(o *TrackedObject) {
-	if o.listed {
-		return
-	}
-	w := f.written[o.ID.Table()]
-	if w == nil {
-		w = &writtenTable{}
-		set(&f.written, o.ID.Table(), w)
-	}
-	o.listed, w.list = true, append(w.list, o)
 }
 
 // WriteSeq returns a counter that each Write increments, for use with WrittenSince.
@@ -304,6 +285,7 @@ func (f *ReadWriteSet) set(o *TrackedObject, kind command.EffectKind, row []byte
 	f.writes += count(kind) - count(o.Kind)
 	f.bytes += int64(len(row)) - int64(len(o.Row))
 	o.Kind, o.Row = kind, row
+	f.addToWritten(o)
 }
 
 func count(k command.EffectKind) int {
@@ -369,92 +351,8 @@ func (f *ReadWriteSet) ConfirmLocation(o *TrackedObject, at Place) {
 	f.locate(o, at, o.mayHaveReverted() && (o.InDoubt || o.Partition != at.Partition))
 }
 
-// maxInsertionSort is the largest number of unsorted objects that sort inserts one by one.
-const maxInsertionSort = 16
-
-// sort orders the list by id. Each statement appends some unsorted objects to the sorted prefix.
-func (w *writtenTable) sort(ctx context.Context) error {
-	if len(w.list)-w.sorted > maxInsertionSort {
-		list, err := sqlfn.Sort(&sqlfn.Env{Interrupt: ctx}, slices.Clone(w.list), func(a, b *TrackedObject) int { return cmp.Compare(a.ID, b.ID) })
-		if err != nil {
-			return context.Cause(ctx)
-		}
-		w.list, w.sorted = list, len(list)
-	}
-	for ; w.sorted < len(w.list); w.sorted++ {
-		o := w.list[w.sorted]
-		at, _ := searchByID(w.list[:w.sorted], o.ID)
-		copy(w.list[at+1:], w.list[at:w.sorted])
-		w.list[at] = o
-	}
-	return nil
-}
-
 // pollCancel reports whether ctx is done. It checks only at every 256th step of a loop.
 func pollCancel(ctx context.Context, step int) bool { return step%256 == 255 && ctx.Err() != nil }
-
-// searchByID returns the index of the first object whose id is at least id.
-func searchByID(list []*TrackedObject, id object.ID) (at int, found bool) {
-	return slices.BinarySearchFunc(list, id, func(o *TrackedObject, id object.ID) int { return cmp.Compare(o.ID, id) })
-}
-
-// Wrote reports whether the transaction may have written objects of a table.
-func (f *ReadWriteSet) Wrote(t object.TableID) bool { return f.written[t] != nil }
-
-// Overlay returns the buffered writes that a range read in partition p must see instead of the stored state. If an
-// object is believed to live in p, its entry carries the new row. Otherwise the entry has no row and only hides any
-// stored copy. Pass 0 for p to treat all objects as living in the partition being read.
-func (f *ReadWriteSet) Overlay(ctx context.Context, t object.TableID, spans []command.Span, p object.PartitionID) (out []command.OverlayObject, err error) {
-	w := f.written[t]
-	if w == nil {
-		return nil, nil
-	}
-	if err := w.sort(ctx); err != nil {
-		return nil, err
-	}
-	for n, s := range spans {
-		first, _ := searchByID(w.list, s.Start)
-		end, _ := searchByID(w.list, s.End)
-		if out, err = timeslice.Grow(ctx, out, end-first); err != nil || pollCancel(ctx, n) {
-			return nil, context.Cause(ctx)
-		}
-		for i := first; i < end; i++ {
-			if pollCancel(ctx, i) {
-				return nil, context.Cause(ctx)
-			}
-			o := w.list[i]
-			if kind, row := f.visibleWrite(o); kind != command.EffectNone {
-				out = append(out, o.overlaid(kind, row, p == 0 || o.Partition == p))
-			}
-		}
-	}
-	return out, nil
-}
-
-// OverlayOf returns the buffered writes that a point read of targets must see instead of the stored state. The
-// partition that receives the overlay treats the objects as its own.
-func (f *ReadWriteSet) OverlayOf(targets []command.Target) []command.OverlayObject {
-	var out []command.OverlayObject
-	for i := range targets {
-		o := f.objects[targets[i].ID]
-		if o == nil {
-			continue
-		}
-		if kind, row := f.visibleWrite(o); kind != command.EffectNone {
-			out = append(out, o.overlaid(kind, row, true))
-		}
-	}
-	slices.SortFunc(out, func(a, b command.OverlayObject) int { return cmp.Compare(a.ID, b.ID) })
-	return out
-}
-
-func (o *TrackedObject) overlaid(kind command.EffectKind, row []byte, here bool) command.OverlayObject {
-	v := command.OverlayObject{ID: o.ID, Version: o.Version}
-	if here && kind == command.EffectPut {
-		v.Row = row
-	}
-	return v
-}
 
 // Learn applies a partition's redirects to the objects in the set.
 func (f *ReadWriteSet) Learn(redirects []command.Redirect) {

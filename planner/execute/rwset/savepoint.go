@@ -87,7 +87,6 @@ func (f *ReadWriteSet) CreateAtSavepoint(savepoints int, created []CreatedObject
 		if savepoints > 0 {
 			undos = append(undos, undoRecord{object: o})
 		}
-		f.addToWritten(o)
 		f.set(o, command.EffectPut, c.Row)
 	}
 	at := len(f.journal)

@@ -10,8 +10,21 @@ import (
 // statementSnapshot holds the buffered writes as they were before a statement. It is used for statements whose parts
 // must not see each other's writes, or the writes of the routines that they call.
 type statementSnapshot struct {
-	objects map[*TrackedObject]beforeImage
-	visible bool // reads see the snapshot, not the latest writes
+	images  *beforeImages // nil if there is no snapshot
+	visible bool          // reads see the snapshot, not the latest writes
+}
+
+// beforeImages holds the objects that were written since a snapshot began.
+type beforeImages struct {
+	of   map[*TrackedObject]beforeImage
+	puts []*TrackedObject // the objects whose before-image is a buffered row
+}
+
+func (b *beforeImages) find(o *TrackedObject) (image beforeImage, found bool) {
+	if b != nil {
+		image, found = b.of[o]
+	}
+	return image, found
 }
 
 // beforeImage is the state of an object before the first write within a statement.
@@ -23,7 +36,7 @@ type beforeImage struct {
 // BeginStatementSnapshot hides subsequent writes from reads until end is called. Snapshots can be nested, and each
 // write is hidden from all of the open ones.
 func (f *ReadWriteSet) BeginStatementSnapshot() (end func()) {
-	return f.pushSnapshot(statementSnapshot{objects: make(map[*TrackedObject]beforeImage), visible: true})
+	return f.pushSnapshot(statementSnapshot{images: new(beforeImages), visible: true})
 }
 
 // SuspendStatementSnapshot lets other statements run within the current one until resume is called. They see the
@@ -34,12 +47,14 @@ func (f *ReadWriteSet) SuspendStatementSnapshot() (resume func()) {
 
 func (f *ReadWriteSet) pushSnapshot(s statementSnapshot) (pop func()) {
 	around, depth := f.stmtSnapshot, len(f.outerSnapshots)
-	if f.stmtSnapshot = s; around.objects != nil {
-		f.outerSnapshots = append(f.outerSnapshots, around.objects)
+	if f.stmtSnapshot = s; around.images != nil {
+		f.outerSnapshots = append(f.outerSnapshots, around.images)
 	}
 	return func() {
-		for _, u := range f.stmtSnapshot.objects {
-			f.bytes -= undoBytes + int64(len(u.row))
+		if s.images != nil {
+			for _, u := range s.images.of {
+				f.bytes -= undoBytes + int64(len(u.row))
+			}
 		}
 		f.stmtSnapshot, f.outerSnapshots = around, slices.Delete(f.outerSnapshots, depth, len(f.outerSnapshots))
 	}
@@ -62,22 +77,25 @@ func (f *ReadWriteSet) ReadStatementSnapshot() (end func()) {
 // saveToSnapshot saves o's state in the open snapshots that do not have it yet. If a snapshot has it, so do all
 // snapshots around that one.
 func (f *ReadWriteSet) saveToSnapshot(o *TrackedObject) {
-	if f.stmtSnapshot.objects != nil && !f.saveIn(f.stmtSnapshot.objects, o, false) {
+	if f.stmtSnapshot.images != nil && !f.saveIn(f.stmtSnapshot.images, o, false) {
 		return
 	}
-	for _, objects := range slices.Backward(f.outerSnapshots) {
-		if !f.saveIn(objects, o, true) {
+	for _, images := range slices.Backward(f.outerSnapshots) {
+		if !f.saveIn(images, o, true) {
 			return
 		}
 	}
 }
 
 // saveIn reports false if the snapshot already has o.
-func (f *ReadWriteSet) saveIn(objects map[*TrackedObject]beforeImage, o *TrackedObject, byRoutine bool) bool {
-	if _, known := objects[o]; known {
+func (f *ReadWriteSet) saveIn(images *beforeImages, o *TrackedObject, byRoutine bool) bool {
+	if _, known := images.of[o]; known {
 		return false
 	}
-	objects[o] = beforeImage{undoRecord{o, o.Kind, o.Row, o.writeSeq}, byRoutine}
+	set(&images.of, o, beforeImage{undoRecord{o, o.Kind, o.Row, o.writeSeq}, byRoutine})
+	if o.Kind == command.EffectPut {
+		images.puts = append(images.puts, o)
+	}
 	f.bytes += undoBytes + int64(len(o.Row))
 	return true
 }
@@ -85,20 +103,28 @@ func (f *ReadWriteSet) saveIn(objects map[*TrackedObject]beforeImage, o *Tracked
 // WrittenByStatement reports whether o has been written since BeginStatementSnapshot, by the statement or by its
 // routines. Writes that were rolled back do not count.
 func (f *ReadWriteSet) WrittenByStatement(o *TrackedObject) bool {
-	before, known := f.stmtSnapshot.objects[o]
+	before, known := f.stmtSnapshot.images.find(o)
 	return known && before.writeSeq != o.writeSeq
 }
 
 // WrittenByRoutine is like WrittenByStatement, but only if a routine wrote the object before the statement itself did.
 func (f *ReadWriteSet) WrittenByRoutine(id object.ID) bool {
 	o := f.Object(id)
-	return f.WrittenByStatement(o) && f.stmtSnapshot.objects[o].byRoutine
+	return f.WrittenByStatement(o) && f.stmtSnapshot.images.of[o].byRoutine
 }
 
 // visibleWrite returns the buffered write of o that reads currently see.
 func (f *ReadWriteSet) visibleWrite(o *TrackedObject) (command.EffectKind, []byte) {
-	if u, changed := f.stmtSnapshot.objects[o]; changed && f.stmtSnapshot.visible {
+	if u, changed := f.visibleBeforeImage(o); changed {
 		return u.kind, u.row
 	}
 	return o.Kind, o.Row
+}
+
+// visibleBeforeImage returns the before-image of o, if reads currently see it instead of the latest write.
+func (f *ReadWriteSet) visibleBeforeImage(o *TrackedObject) (beforeImage, bool) {
+	if !f.stmtSnapshot.visible {
+		return beforeImage{}, false
+	}
+	return f.stmtSnapshot.images.find(o)
 }

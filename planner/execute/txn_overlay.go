@@ -1,0 +1,102 @@
+package execute
+
+import (
+	"context"
+
+	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/planner/execute/routing"
+	"github.com/ssmr/ssmr/planner/execute/rwset"
+)
+
+// This file sends a transaction's own writes along with its range reads, and repeats a read if the overlay has left
+// out a write that mattered (see rwset.RangeOverlay).
+
+// overlayFor returns the buffered writes that a read of key ranges must see.
+func (t *Transaction) overlayFor(ctx context.Context, table *catalog.Table, read *command.Read) (*rwset.RangeOverlay, error) {
+	if !t.readWriteSet.Wrote(table.ID) {
+		return nil, nil
+	}
+	return t.readWriteSet.OverlayFor(ctx, table, read, t.x.deps.Catalog.Catalog().Cluster.Version >= 10)
+}
+
+// overlayPartition returns the partition to pass to rwset.RangeOverlay.Fill. A home partition is sent all rows,
+// regardless of their presumed location.
+func overlayPartition(p object.PartitionID, home bool) object.PartitionID {
+	if home {
+		return 0
+	}
+	return p
+}
+
+// matchChunkBytes is the chunk size for each object that a read with a partial overlay may list. Such a read must
+// finish in its first chunk.
+const matchChunkBytes = 64
+
+// setView prepares a stream for a read in a transaction.
+func (r *scanRows) setView(ctx context.Context, s *partitionStream) (err error) {
+	if r.overlay == nil {
+		if r.overlay, err = r.tx.overlayFor(ctx, r.table, &s.read); err != nil {
+			return err
+		}
+	}
+	s.read.View, err = r.tx.reads.rangeView(ctx, s.part, r.overlay, s.read.Home, s.read.Home)
+	s.read.ChunkBytes = max(s.read.ChunkBytes, matchChunkBytes*s.read.View.MaxMatches)
+	return err
+}
+
+// checkOverlay takes the first chunk of a stream. It returns that chunk if the overlay was sufficient, and otherwise
+// reads it again.
+func (r *scanRows) checkOverlay(ctx context.Context, s *partitionStream, chunk *command.ReadChunk) (_ *command.ReadChunk, err error) {
+	for attempt := 1; s.read.View.MaxMatches > 0 && err == nil; attempt++ {
+		if chunk.Rejection != nil || chunk.Conflict != nil || r.overlay.Accepts(&chunk.Matches, attempt) {
+			r.releaseSnapshot()
+			break
+		}
+		if !s.cursor.IsZero() {
+			r.x.deps.Partitions.CloseCursor(s.part, s.cursor)
+			s.cursor = command.Cursor{}
+		}
+		if err = r.overlay.Fill(ctx, &s.read.View, overlayPartition(s.part, s.read.Home)); err == nil {
+			chunk, err = r.chunk(ctx, s)
+		}
+	}
+	return chunk, err
+}
+
+// checkedChunk is like chunk, followed by checkOverlay. It must run on the transaction's goroutine.
+func (r *scanRows) checkedChunk(ctx context.Context, s *partitionStream) (*command.ReadChunk, error) {
+	chunk, err := r.chunk(ctx, s)
+	if err != nil {
+		return nil, err
+	}
+	return r.checkOverlay(ctx, s, chunk)
+}
+
+// evaluateWithOverlay calls evaluateBatches until the overlay was sufficient for all answers.
+func (w *writeOperation) evaluateWithOverlay(ctx context.Context, batches []routing.Batch) (answers []partitionEvaluation, err error) {
+	state := &w.evaluation
+	if state.overlay == nil && w.ranges.spans != nil {
+		read := command.Read{Spans: w.ranges.spans, Lookup: w.cmd.Lookup, PushdownExpr: w.cmd.PushdownExpr, Limit: -1}
+		if state.overlay, err = w.tx.overlayFor(ctx, w.Table, &read); err != nil {
+			return nil, err
+		}
+	}
+	for attempt := 1; ; attempt++ {
+		state.partialOverlay = false
+		if answers, err = w.evaluateBatches(ctx, batches); err != nil || !state.partialOverlay {
+			return answers, err
+		}
+		sufficient := true
+		for _, a := range answers {
+			if a.err == nil && a.got.Rejection == nil && a.got.Conflict == nil && !state.overlay.Accepts(&a.got.Matches, attempt) {
+				sufficient = false
+			}
+		}
+		if sufficient {
+			return answers, nil
+		}
+		state.held.Release()
+	}
+}
