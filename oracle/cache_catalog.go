@@ -154,7 +154,7 @@ func (c *Cache) CreateTable(ctx context.Context, spec catalog.TableSpec) (t *cat
 	if err != nil {
 		return nil, false, err
 	}
-	if t = c.Catalog().Tables[reply.Table]; t == nil {
+	if t = c.Catalog().Tables.Get(reply.Table); t == nil {
 		return nil, false, pgerror.New(pgerror.SerializationFailure, "table \"%s\" was dropped by another statement", spec.Table.Name)
 	}
 	return t, reply.Created, nil
@@ -166,7 +166,7 @@ func (c *Cache) AlterTable(ctx context.Context, change catalog.TableChange) (*ca
 	if err != nil {
 		return nil, err
 	}
-	if t := c.Catalog().Tables[reply.Table]; t != nil {
+	if t := c.Catalog().Tables.Get(reply.Table); t != nil {
 		return t, nil
 	}
 	return change.Table, nil // the change succeeded, but the table was dropped since

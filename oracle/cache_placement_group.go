@@ -12,7 +12,7 @@ import (
 // transaction on this node has created and that are not in the catalog yet.
 func (c *Cache) directoryID(id object.ID) object.ID {
 	snap := c.Catalog()
-	if groups := c.catalogTxns.groupedTables.Load(); groups != nil && snap.Tables[id.Table()] == nil {
+	if groups := c.catalogTxns.groupedTables.Load(); groups != nil && snap.Tables.Get(id.Table()) == nil {
 		if t := (*groups)[id.Table()]; t != nil {
 			return t.DirectoryID(id)
 		}

@@ -82,7 +82,7 @@ func (c *Cache) withBlock(ctx context.Context, id object.OID, fn func(*catalog.D
 // withSequence refreshes the catalog and calls fn again.
 func (c *Cache) withSequence(ctx context.Context, id object.OID, fn func(*catalog.Definition) (stale bool, err error)) error {
 	for range maxPrepares {
-		if d := c.Catalog().Definitions[id]; d != nil && d.Sequence != nil {
+		if d := c.Catalog().Definitions.Get(id); d != nil && d.Sequence != nil {
 			if stale, err := fn(d); err != nil || !stale {
 				return err
 			}
@@ -90,7 +90,7 @@ func (c *Cache) withSequence(ctx context.Context, id object.OID, fn func(*catalo
 		if err := c.Refresh(ctx); err != nil {
 			return err
 		}
-		if d := c.Catalog().Definitions[id]; d == nil || d.Sequence == nil {
+		if d := c.Catalog().Definitions.Get(id); d == nil || d.Sequence == nil {
 			return pgerror.New(pgerror.UndefinedTable, "sequence no longer exists")
 		}
 	}

@@ -4,7 +4,6 @@ import (
 	"bufio"
 	"context"
 	"errors"
-	"maps"
 	"net"
 	"slices"
 	"sync"
@@ -206,14 +205,14 @@ func TestCatalogIsPushed(t *testing.T) {
 	o := startOracle(t)
 	first := o.createTable("t", true)
 	o.createTable("u", true)
-	eventually(t, "both tables", func() bool { return len(o.cache.Catalog().TablesByName) == 2 })
+	eventually(t, "both tables", func() bool { return o.cache.Catalog().TablesByName.Len() == 2 })
 	if o.cache.Catalog().Relation("public", "t") != first {
 		t.Error("an unchanged descriptor lost its pointer identity")
 	}
 	if err := o.cache.Drop(o.ctx(), catalog.DropRequest{Tables: []catalog.TableRef{refOf(first)}}); err != nil {
 		t.Fatal(err)
 	}
-	if got := slices.Collect(maps.Keys(o.cache.Catalog().TablesByName)); !slices.Equal(got, []catalog.QualifiedName{{Schema: catalog.PublicSchema, Name: "u"}}) {
+	if got := slices.Collect(o.cache.Catalog().TablesByName.Keys()); !slices.Equal(got, []catalog.QualifiedName{{Schema: catalog.PublicSchema, Name: "u"}}) {
 		t.Errorf("tables %v", got)
 	}
 }

@@ -1,7 +1,9 @@
 package oracle
 
 import (
+	"cmp"
 	"context"
+	"reflect"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -9,6 +11,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/persistent"
 	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/oracle/state"
 )
@@ -55,7 +58,7 @@ func (c *Cache) BeginCatalogTxn(id object.TransactionID, role object.RoleID) *Ca
 
 // Catalog returns the node's latest catalog with the transaction's changes applied.
 func (d *CatalogTxn) Catalog() *catalog.Snapshot {
-	if public := d.c.Catalog(); public != d.published {
+	if public := d.c.Catalog(); public != d.published && !d.adoptHeldTables(public) {
 		d.rebase(public)
 	}
 	return d.snapshot
@@ -96,6 +99,41 @@ func (d *CatalogTxn) current() (*catalog.Snapshot, error) {
 	return now, d.failed
 }
 
+// adoptHeldTables moves the transaction to a newer published catalog without replaying its steps, if the only difference is
+// that the transaction has claimed more tables. No step has changed those tables yet. Without this, a transaction that
+// alters many tables would replay all of its steps for each one.
+func (d *CatalogTxn) adoptHeldTables(public *catalog.Snapshot) bool {
+	if d.published == nil || d.failed != nil {
+		return false
+	}
+	delta := state.DiffCatalogs(d.published, public)
+	held := delta.Tables
+	if delta.Tables = nil; !delta.IsEmpty() {
+		return false
+	}
+	next := *d.snapshot
+	next.Version = public.Version
+	for _, t := range held {
+		old := d.published.Tables.Get(t.ID)
+		if old == nil || t.Holder != d.id || t.Grouped() || old != next.Tables.Get(t.ID) || !reflect.DeepEqual(unfenced(old, t.Version), unfenced(t, t.Version)) {
+			return false
+		}
+		next.PutTableVersion(unfenced(t, t.Version))
+	}
+	for _, t := range held {
+		d.ownTables[t.ID] = next.Tables.Get(t.ID)
+	}
+	d.published, d.snapshot = public, &next
+	return true
+}
+
+// unfenced returns a copy of t that has the given version and is not fenced.
+func unfenced(t *catalog.Table, version object.SchemaVersion) *catalog.Table {
+	open := *t
+	open.Version, open.Fenced, open.Holder = version, false, object.TransactionID{}
+	return &open
+}
+
 // rebase replays the steps on top of a different published catalog.
 func (d *CatalogTxn) rebase(public *catalog.Snapshot) {
 	next := d.unfenceHeldTables(public)
@@ -108,9 +146,9 @@ func (d *CatalogTxn) rebase(public *catalog.Snapshot) {
 			d.fail(errConcurrentSchemaChange())
 			break
 		}
-		for id := range d.ownTables {
-			if t := next.Tables[id]; t != nil && made.Tables[id] == nil { // keep a dropped table's descriptor to validate reads of it
-				d.ownTables[id] = t
+		for t, now := range persistent.Diff(next.Tables, made.Tables) {
+			if now == nil && d.ownTables[t.ID] != nil { // keep a dropped table's descriptor to validate reads of it
+				d.ownTables[t.ID] = t
 			}
 		}
 		next = made
@@ -139,13 +177,13 @@ func (d *CatalogTxn) conflictsWithEnumRename(public, next *catalog.Snapshot) boo
 	if !next.Relabelled(public) {
 		return false
 	}
-	for id, t := range public.Tables {
-		if old := d.published.Tables[id]; t.Holder != d.id && (old == nil || old.Version != t.Version) {
+	for id, t := range public.Tables.All() {
+		if old := d.published.Tables.Get(id); t.Holder != d.id && (old == nil || old.Version != t.Version) {
 			return true
 		}
 	}
-	for id, x := range public.Definitions {
-		if old := d.published.Definitions[id]; x.Domain != nil && (old == nil || old.Version != x.Version) {
+	for id, x := range public.Definitions.All() {
+		if old := d.published.Definitions.Get(id); x.Domain != nil && (old == nil || old.Version != x.Version) {
 			return true
 		}
 	}
@@ -160,41 +198,37 @@ func (d *CatalogTxn) fail(err error) {
 
 // unfenceHeldTables returns a view of the catalog in which the tables held by this transaction are not fenced.
 func (d *CatalogTxn) unfenceHeldTables(public *catalog.Snapshot) *catalog.Snapshot {
-	s := catalogTxnStep{versions: make(map[object.TableID]object.SchemaVersion)}
-	for id, t := range public.Tables {
-		if t.Fenced && t.Holder == d.id {
-			s.versions[id] = t.Version
-		}
-	}
 	for id := range d.ownTables {
-		if t := public.Tables[id]; t != nil && s.versions[id] == 0 {
+		if t := public.Tables.Get(id); t != nil && (!t.Fenced || t.Holder != d.id) {
 			d.fail(state.ErrCatalogTxnExpired())
 		}
 	}
-	if len(s.versions) == 0 {
+	next := *public
+	for t := range public.FencedTables.Values() {
+		if t.Holder == d.id {
+			d.ownTables[t.ID] = unfenced(t, t.Version)
+			next.PutTableVersion(d.ownTables[t.ID])
+		}
+	}
+	if next.Tables == public.Tables {
 		return public
 	}
-	next := s.applyVersions(public)
-	for id := range s.versions {
-		t := next.Tables[id]
-		t.Fenced, t.Holder = false, object.TransactionID{}
-		d.ownTables[id] = t
-	}
-	return next
+	return &next
 }
 
 func (d *CatalogTxn) setSnapshot(next *catalog.Snapshot) {
+	before := cmp.Or(d.snapshot, d.published)
 	d.snapshot = next
-	for id, was := range d.ownTables {
-		t := next.Tables[id]
-		if t == nil {
+	for _, t := range persistent.Diff(before.Tables, next.Tables) {
+		if t == nil || d.ownTables[t.ID] == nil {
 			continue
 		}
-		d.ownTables[id] = t
+		was := d.ownTables[t.ID]
+		d.ownTables[t.ID] = t
 		if !t.Grouped() {
 			continue
 		}
-		if was != nil && was.Grouped() && was.Placement.Group != t.Placement.Group {
+		if was.Grouped() && was.Placement.Group != t.Placement.Group {
 			d.fail(pgerror.New(pgerror.SerializationFailure, "placement groups of table \"%s\" were created or dropped by a concurrent transaction", t.Name).
 				WithDetail("The transaction did not take effect."))
 		}
@@ -273,11 +307,11 @@ func (d *CatalogTxn) addStep(s catalogTxnStep, next *catalog.Snapshot, to state.
 	d.changes += len(s.versions)
 	d.bytes += stepBytes + int64(len(state.EncodeCommand(s.command)))
 	for id := range s.versions {
-		d.bytes += int64(len(next.Tables[id].Columns)) * int64(unsafe.Sizeof(catalog.Column{})) // columns are much larger in memory than encoded
-		if d.published.Tables[id] == nil && d.ownTables[id] == nil {
+		d.bytes += int64(len(next.Tables.Get(id).Columns)) * int64(unsafe.Sizeof(catalog.Column{})) // columns are much larger in memory than encoded
+		if d.published.Tables.Get(id) == nil && d.ownTables[id] == nil {
 			d.createdTables = append(d.createdTables, id)
-			d.ownTables[id] = next.Tables[id]
-			if g := next.Tables[id].Placement.Group.ID; g != 0 && d.published.Groups[g] == nil && !slices.Contains(d.createdTables, g) {
+			d.ownTables[id] = next.Tables.Get(id)
+			if g := next.Tables.Get(id).Placement.Group.ID; g != 0 && d.published.Groups[g] == nil && !slices.Contains(d.createdTables, g) {
 				d.createdTables = append(d.createdTables, g)
 			}
 		}
@@ -300,31 +334,31 @@ func (d *CatalogTxn) requiredClaims(now, next *catalog.Snapshot) (want state.Cla
 			want.Names = append(want.Names, n)
 		}
 	}
-	for id, t := range next.Tables {
-		old := now.Tables[id]
+	for old, t := range persistent.Diff(now.Tables, next.Tables) {
+		if t == nil {
+			hold(old)
+			continue
+		}
 		if old != nil && old.Version == t.Version {
 			continue
 		}
-		changed[id] = t.Version
+		changed[t.ID] = t.Version
 		if old != nil {
 			hold(old)
 		}
-		if now.TablesByName[t.FullName()] == nil {
+		if now.TablesByName.Get(t.FullName()) == nil {
 			name(t.FullName())
 		}
 	}
-	for id, t := range now.Tables {
-		if next.Tables[id] == nil {
-			hold(t)
+	if !slices.Equal(now.Schemas, next.Schemas) {
+		for i := range next.Schemas {
+			if n := next.Schemas[i].FullName(); !now.HasSchema(n) {
+				name(n)
+			}
 		}
 	}
-	for i := range next.Schemas {
-		if n := next.Schemas[i].FullName(); !now.HasSchema(n) {
-			name(n)
-		}
-	}
-	for id, d := range next.Definitions {
-		if old := now.Definitions[id]; old == nil || old.FullName() != d.FullName() {
+	for old, d := range persistent.Diff(now.Definitions, next.Definitions) {
+		if d != nil && (old == nil || old.FullName() != d.FullName()) {
 			name(d.FullName())
 		}
 	}
@@ -365,7 +399,7 @@ func (d *CatalogTxn) waitForCatalogChange(ctx context.Context) error {
 // retarget updates the table versions in a request after a claim, because claiming a table gives it a new version.
 func retarget(m *state.SchemaRequest, held []catalog.TableRef, now *catalog.Snapshot) {
 	follow := func(ref catalog.TableRef) catalog.TableRef {
-		if t := now.Tables[ref.ID]; t != nil && slices.Contains(held, ref) {
+		if t := now.Tables.Get(ref.ID); t != nil && slices.Contains(held, ref) {
 			ref.Version = t.Version
 		}
 		return ref
@@ -414,7 +448,7 @@ func (d *CatalogTxn) Undo(mark int) int {
 	d.rebase(d.published)
 	for id, version := range versions {
 		switch {
-		case d.snapshot.Tables[id] == nil:
+		case d.snapshot.Tables.Get(id) == nil:
 			delete(versions, id)
 		case version == 0:
 			d.next.Clock++

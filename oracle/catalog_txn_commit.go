@@ -96,6 +96,23 @@ func (d *CatalogTxn) Commit(ctx context.Context) {
 	}
 }
 
+// CancelsOut reports whether the steps together leave the catalog as it is, for example because they create a table and
+// drop it again. There is then nothing to prepare: the transaction commits its rows alone and calls Discard.
+func (d *CatalogTxn) CancelsOut() bool {
+	now, err := d.current()
+	return err == nil && now.Tables.Len() == d.published.Tables.Len() && state.DiffCatalogs(d.published, now).IsEmpty()
+}
+
+// Discard is like Rollback, but waits for the oracle, so that the session's next transaction finds the names free.
+func (d *CatalogTxn) Discard(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), finalizeTimeout)
+	defer cancel()
+	d.c.catalogTxns.removeGroupedTables(d)
+	if d.c.catalogTxns.unregister(d) {
+		_, _ = d.c.finalize(ctx, &state.FinalizeCatalogTxn{Txn: d.id, CreatedTables: d.createdTables}) // on failure, the oracle times the transaction out
+	}
+}
+
 // Rollback aborts the catalog transaction. It does not wait for the oracle.
 func (d *CatalogTxn) Rollback() {
 	d.c.catalogTxns.removeGroupedTables(d)

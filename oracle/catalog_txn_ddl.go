@@ -15,7 +15,7 @@ func (d *CatalogTxn) CreateTable(ctx context.Context, spec catalog.TableSpec) (t
 	if err != nil {
 		return nil, false, err
 	}
-	return d.snapshot.Tables[r.Table], r.Created, nil
+	return d.snapshot.Tables.Get(r.Table), r.Created, nil
 }
 
 // AlterTable replaces a table's descriptor. The caller must verify that the existing rows satisfy the new
@@ -25,7 +25,7 @@ func (d *CatalogTxn) AlterTable(ctx context.Context, change catalog.TableChange)
 	if err != nil {
 		return nil, err
 	}
-	return d.snapshot.Tables[r.Table], nil
+	return d.snapshot.Tables.Get(r.Table), nil
 }
 
 // Drop atomically removes tables, schemas and definitions.

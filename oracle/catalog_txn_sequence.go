@@ -13,11 +13,11 @@ import (
 
 // ownSequence returns the definition of a sequence if it is private to the transaction, and nil otherwise.
 func (d *CatalogTxn) ownSequence(id object.OID) *catalog.Definition {
-	seq := d.Catalog().Definitions[id]
+	seq := d.Catalog().Definitions.Get(id)
 	if seq == nil || seq.Sequence == nil {
 		return nil
 	}
-	if public := d.published.Definitions[id]; public != nil && public.Sequence.State == seq.Sequence.State {
+	if public := d.published.Definitions.Get(id); public != nil && public.Sequence.State == seq.Sequence.State {
 		return nil
 	}
 	return seq

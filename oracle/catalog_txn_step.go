@@ -1,8 +1,6 @@
 package oracle
 
 import (
-	"maps"
-
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/oracle/state"
@@ -27,14 +25,12 @@ func (s *catalogTxnStep) apply(snap *catalog.Snapshot) (next *catalog.Snapshot, 
 
 func (s *catalogTxnStep) applyVersions(snap *catalog.Snapshot) *catalog.Snapshot {
 	next := *snap
-	tables := maps.Clone(snap.Tables)
 	for id, version := range s.versions {
-		if old := snap.Tables[id]; old != nil {
+		if old := snap.Tables.Get(id); old != nil {
 			t := *old
 			t.Version = version
-			tables[id] = &t
+			next.PutTableVersion(&t)
 		}
 	}
-	next.SetTables(tables)
 	return &next
 }

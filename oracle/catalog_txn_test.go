@@ -65,7 +65,7 @@ func TestCatalogTransactionPublishesAtomically(t *testing.T) {
 	if public == nil || public.ID != made.ID || public.Version != made.Version {
 		t.Errorf("public is %+v, want %+v", public, made)
 	}
-	if e := o.cache.Catalog().Entries[made.OID]; e == nil || e.Owner != catalog.BootstrapRole {
+	if e := o.cache.Catalog().Entries.Get(made.OID); e == nil || e.Owner != catalog.BootstrapRole {
 		t.Errorf("the catalog entry is %+v", e)
 	}
 	o.free()
@@ -94,7 +94,7 @@ func TestCatalogTransactionRollback(t *testing.T) {
 	if own := d.Own(was.ID); len(own.Columns) != 3 || own.Fenced || own.Version <= was.Version {
 		t.Errorf("the transaction sees %+v", own)
 	}
-	if public := o.cache.Catalog().Tables[was.ID]; !public.Fenced || public.Holder != transaction(1) || len(public.Columns) != 2 {
+	if public := o.cache.Catalog().Tables.Get(was.ID); !public.Fenced || public.Holder != transaction(1) || len(public.Columns) != 2 {
 		t.Errorf("other sessions see %+v", public)
 	}
 	o.partitions.mu.Lock()
@@ -108,12 +108,12 @@ func TestCatalogTransactionRollback(t *testing.T) {
 	d.Rollback()
 	o.free()
 	for _, before := range []*catalog.Table{was, gone} {
-		now := o.cache.Catalog().Tables[before.ID]
+		now := o.cache.Catalog().Tables.Get(before.ID)
 		if now == nil || now.Fenced || !now.Holder.IsZero() || len(now.Columns) != 2 || now.Name != before.Name {
 			t.Errorf("after the rollback the table is %+v", now)
 		}
 	}
-	if now := o.cache.Catalog().Tables[was.ID]; now.Version <= version {
+	if now := o.cache.Catalog().Tables.Get(was.ID); now.Version <= version {
 		t.Errorf("version %d is not above %d, which partitions may have", now.Version, version)
 	}
 	if !o.partitions.dropped(private.ID) {
@@ -144,19 +144,19 @@ func TestCatalogTransactionRollbackToSavepoint(t *testing.T) {
 	last := d.Own(made.ID).Version
 	for i := 2; i >= 0; i-- {
 		mark := d.Undo(marks[i])
-		now := d.Catalog().Tables[made.ID]
+		now := d.Catalog().Tables.Get(made.ID)
 		if len(now.Columns) != 2+i || now.Version <= last || d.Catalog().Relation("public", "u") != nil {
 			t.Errorf("rolled back to %d: %+v, after version %d", i, now, last)
 		}
 		last = now.Version
-		if again := d.Undo(mark); again != mark || d.Catalog().Tables[made.ID].Version != last {
+		if again := d.Undo(mark); again != mark || d.Catalog().Tables.Get(made.ID).Version != last {
 			t.Error("rolling back twice yields a different table")
 		}
 	}
 	if _, err := d.Prepare(ctx, true); err != nil {
 		t.Fatal(err)
 	}
-	if public := o.cache.Catalog().Tables[made.ID]; public.Version != last || len(public.Columns) != 2 {
+	if public := o.cache.Catalog().Tables.Get(made.ID); public.Version != last || len(public.Columns) != 2 {
 		t.Errorf("published is %+v", public)
 	}
 }
@@ -171,7 +171,7 @@ func TestCatalogTransactionRebase(t *testing.T) {
 		t.Fatal(err)
 	}
 	other := o.createTable("u", true)
-	if snap := d.Catalog(); snap.Tables[other.ID] == nil || snap.Tables[made.ID] == nil || snap.Tables[made.ID].Version != made.Version {
+	if snap := d.Catalog(); snap.Tables.Get(other.ID) == nil || snap.Tables.Get(made.ID) == nil || snap.Tables.Get(made.ID).Version != made.Version {
 		t.Error("the catalog transaction does not show the current state of both tables")
 	}
 	entry := *d.Catalog().Entry(other.OID, catalog.TableClass)
@@ -262,7 +262,7 @@ func TestCatalogTransactionOfFailedNode(t *testing.T) {
 			o.changeLeader() // the new leader has had no contact with any node
 			o.service.txnLiveness.recordContact(transaction(9))
 			o.free()
-			if now := o.cache.Catalog().Tables[table.ID]; now.Fenced || (len(now.Columns) == 3) != committed {
+			if now := o.cache.Catalog().Tables.Get(table.ID); now.Fenced || (len(now.Columns) == 3) != committed {
 				t.Errorf("the table is %+v", now)
 			}
 			if !o.partitions.dropped(decision.ID) {
@@ -299,7 +299,7 @@ func TestCatalogTransactionSizeLimit(t *testing.T) {
 	}
 	d.Rollback()
 	o.free()
-	if n := len(o.cache.Catalog().Tables); n != 0 {
+	if n := o.cache.Catalog().Tables.Len(); n != 0 {
 		t.Errorf("%d tables are left", n)
 	}
 	d = o.newCatalogTxn(2)

@@ -27,7 +27,7 @@ func TestDomainAndColumnsAgree(t *testing.T) {
 	if err := create("t"); err != nil {
 		t.Fatal(err)
 	}
-	next := *o.cache.Catalog().Definitions[id]
+	next := *o.cache.Catalog().Definitions.Get(id)
 	next.Domain = &catalog.Domain{Base: datum.Int4, Checks: []catalog.CheckConstraint{notNull}}
 	if err := o.cache.ChangeDefinitions(o.ctx(), catalog.DefinitionChange{Set: []catalog.Definition{next}}); sqlState(err) != pgerror.SerializationFailure {
 		t.Errorf("a domain change that omits a table: %v, want 40001", err)

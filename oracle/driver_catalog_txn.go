@@ -44,7 +44,7 @@ func (d *driver) forceDecision(table object.TableID) (committed bool, err error)
 	t := catalog.DecisionTable(table)
 	id, row := catalog.Decision(table, false)
 	home := d.machine.Snapshot().Home(t, id).Partition
-	if _, err := d.execute(home, 0, &command.InstallTable{Table: t}); err != nil {
+	if _, err := d.execute(home, 0, d.installCommand(t)); err != nil {
 		return false, err
 	}
 	no := &command.Write{Kind: command.Create, Table: t.ID, Schema: t.Version, Targets: []command.Target{{ID: id, Row: row}}}

@@ -45,7 +45,7 @@ func TestLeaderLostAtEveryStepOfAPlacementGroupChange(t *testing.T) {
 		return o.cache.ChangePlacementGroup(o.ctx(), toListPolicy(tables...))
 	}, func(o *oracleUnderTest) {
 		for _, base := range tables {
-			d := o.cache.Catalog().Tables[base.ID]
+			d := o.cache.Catalog().Tables.Get(base.ID)
 			if d == nil || d.Fenced || d.Placement.Static || d.Placement.Policy != "list" || d.Placement.Group != base.Placement.Group {
 				o.t.Fatalf("the catalog has %+v", d)
 			}
@@ -71,7 +71,7 @@ func TestPlacementGroupChangeThatOmitsATable(t *testing.T) {
 	a := o.staticGroupTable("a")
 	o.staticGroupTable("b")
 	err := o.cache.ChangePlacementGroup(o.ctx(), toListPolicy(a))
-	if sqlState(err) != pgerror.SerializationFailure || o.cache.Catalog().Tables[a.ID].Version != a.Version {
+	if sqlState(err) != pgerror.SerializationFailure || o.cache.Catalog().Tables.Get(a.ID).Version != a.Version {
 		t.Errorf("got %v, want 40001 and no change", err)
 	}
 }

@@ -39,7 +39,7 @@ func TestTablesHaveOwners(t *testing.T) {
 	if err := o.cache.ChangeEntries(o.ctx(), catalog.EntryChange{Set: []catalog.Entry{next}}); err != nil {
 		t.Fatal(err)
 	}
-	if got := o.cache.Catalog().Tables[d.ID]; got.Version != d.Version {
+	if got := o.cache.Catalog().Tables.Get(d.ID); got.Version != d.Version {
 		t.Errorf("a grant has changed the table's descriptor")
 	}
 	if err := o.cache.ChangeEntries(o.ctx(), catalog.EntryChange{Set: []catalog.Entry{old}}); sqlState(err) != pgerror.SerializationFailure {
@@ -54,7 +54,7 @@ func TestTablesHaveOwners(t *testing.T) {
 		t.Fatal(err)
 	}
 	o.changeLeader()
-	for _, now := range o.cache.Catalog().Tables {
+	for now := range o.cache.Catalog().Tables.Values() {
 		if now.OID != d.OID || now.ID == d.ID {
 			t.Errorf("TRUNCATE produced table %d, oid %d, from table %d, oid %d", now.ID, now.OID, d.ID, d.OID)
 		}
@@ -65,7 +65,7 @@ func TestTablesHaveOwners(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if n := len(o.cache.Catalog().Entries) + len(o.group.machine.Snapshot().Entries); n != 0 {
+	if n := o.cache.Catalog().Entries.Len() + o.group.machine.Snapshot().Entries.Len(); n != 0 {
 		t.Errorf("%d entries of a dropped table remain", n)
 	}
 }
@@ -170,14 +170,14 @@ func TestSerialSequencesHaveCatalogEntries(t *testing.T) {
 	}
 	o.changeLeader()
 	now := o.cache.Catalog().Relation("public", "t")
-	e := o.cache.Catalog().Entries[seq]
+	e := o.cache.Catalog().Entries.Get(seq)
 	if e == nil || e.Owner != ann || len(e.ACL) != 1 || now.Columns[len(now.Columns)-1].Sequence != seq {
 		t.Fatalf("the entry of sequence %d is %+v", seq, e)
 	}
 	if err := o.cache.Drop(o.ctx(), catalog.DropRequest{Tables: []catalog.TableRef{refOf(now)}}); err != nil {
 		t.Fatal(err)
 	}
-	if n := len(o.cache.Catalog().Entries) + len(o.cache.Catalog().Definitions); n != 0 {
+	if n := o.cache.Catalog().Entries.Len() + o.cache.Catalog().Definitions.Len(); n != 0 {
 		t.Errorf("%d entries and definitions are left", n)
 	}
 }

@@ -203,7 +203,7 @@ func (p *memoryPartition) arrive(b *command.Arrive) *command.Result {
 		return &command.Result{Rejection: &command.Rejection{Reason: command.Superseded}}
 	}
 	for _, a := range b.Objects {
-		if p.tables[a.ID.Table()] == nil && !p.dropped[a.ID.Table()] && catalog.GroupTables(p.tables, a.ID.Table()) == nil {
+		if p.tables[a.ID.Table()] == nil && !p.dropped[a.ID.Table()] && !slices.ContainsFunc(slices.Collect(maps.Values(p.tables)), func(t *catalog.Table) bool { return t.Placement.Group.ID == a.ID.Table() }) {
 			return &command.Result{Rejection: &command.Rejection{Reason: command.SchemaNew}}
 		}
 	}

@@ -94,7 +94,7 @@ func TestPinnedObjectsStay(t *testing.T) {
 
 func (o *oracleUnderTest) home(id object.ID) object.PartitionID {
 	snap := o.cache.Catalog()
-	return snap.Home(snap.Tables[id.Table()], id).Partition
+	return snap.Home(snap.Tables.Get(id.Table()), id).Partition
 }
 
 // An object of a statically placed table can be pinned in its home partition. It then gets a directory entry that

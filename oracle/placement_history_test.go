@@ -60,7 +60,7 @@ func TestHistory(t *testing.T) {
 			t.Errorf("history entry %d: %+v, want that of move %s", i, p, want)
 		}
 	}
-	d = o.cache.Catalog().Tables[d.ID]
+	d = o.cache.Catalog().Tables.Get(d.ID)
 	if err := o.cache.Drop(o.ctx(), catalog.DropRequest{Tables: []catalog.TableRef{refOf(d)}}); err != nil {
 		t.Fatal(err)
 	}

@@ -153,7 +153,7 @@ func TestRaceDropPolicyAndTableDDL(t *testing.T) {
 		ends[fmt.Sprint(sqlState(made), sqlState(altered), sqlState(dropped))]++
 		snap := o.cache.Catalog()
 		drop := catalog.DropRequest{}
-		for _, d := range snap.Tables {
+		for d := range snap.Tables.Values() {
 			if d.Placement.IsPlugin && d.Placement.Policy == "geo" && len(snap.Policies) == 0 {
 				t.Fatalf("table %s has a policy that was dropped: %v, %v, %v", d.Name, made, altered, dropped)
 			}

@@ -334,12 +334,12 @@ func (w *world) locate(n *locationcache.Cache, id object.ID) catalog.LocationInf
 }
 
 func (w *world) static(id object.ID) bool {
-	return w.group.machine.Snapshot().Tables[id.Table()].Placement.Static
+	return w.group.machine.Snapshot().Tables.Get(id.Table()).Placement.Static
 }
 
 func (w *world) home(id object.ID) object.Location {
 	snap := w.group.machine.Snapshot()
-	return object.Location{Partition: snap.Home(snap.Tables[id.Table()], id).Partition}
+	return object.Location{Partition: snap.Home(snap.Tables.Get(id.Table()), id).Partition}
 }
 
 // ask gets an object's location from the oracle and stores it in the node's cache.

@@ -50,7 +50,7 @@ func TestChangesNeedTheCurrentVersion(t *testing.T) {
 	if err := o.cache.Drop(o.ctx(), drop); sqlState(err) != pgerror.SerializationFailure {
 		t.Errorf("dropping an old version: %v, want 40001", err)
 	}
-	if o.cache.Catalog().Tables[d.ID] == nil {
+	if o.cache.Catalog().Tables.Get(d.ID) == nil {
 		t.Error("a failed drop of two tables dropped one of them")
 	}
 	if err := o.cache.Drop(o.ctx(), catalog.DropRequest{Tables: []catalog.TableRef{refOf(changed)}}); err != nil {

@@ -118,7 +118,7 @@ func (o *oracleUnderTest) define(d catalog.Definition) object.OID {
 	if err := o.cache.ChangeDefinitions(o.ctx(), catalog.DefinitionChange{Set: []catalog.Definition{d}}); err != nil {
 		o.t.Fatal(err)
 	}
-	return o.cache.Catalog().DefinitionOIDs[d.FullName()]
+	return o.cache.Catalog().DefinitionOIDs.Get(d.FullName())
 }
 
 // A sequence that reaches its limit has returned each value exactly once across all nodes. A cycling sequence then
@@ -150,7 +150,7 @@ func TestSequenceReachesLimit(t *testing.T) {
 			t.Errorf("the sequence is at %v, %v", p, err)
 		}
 	}
-	next := *o.cache.Catalog().Definitions[seq]
+	next := *o.cache.Catalog().Definitions.Get(seq)
 	round := *next.Sequence
 	next.Sequence, round.Cycle = &round, true
 	o.define(next)
@@ -165,7 +165,7 @@ func TestSequenceWithOldIncrement(t *testing.T) {
 	wide := catalog.NewSequence(datum.Int8)
 	wide.Increment = 10
 	id := o.define(catalog.Definition{Class: catalog.SequenceClass, Schema: catalog.PublicSchema, Name: "s", Sequence: wide})
-	old := o.cache.Catalog().Definitions[id]
+	old := o.cache.Catalog().Definitions.Get(id)
 	next, narrow := *old, *old.Sequence
 	next.Sequence, narrow.Increment = &narrow, 1
 	o.define(next)
@@ -179,7 +179,7 @@ func TestSequenceWithOldIncrement(t *testing.T) {
 // it has not learned of the change.
 func TestSequenceRestartAppliesToAllNodes(t *testing.T) {
 	restart := func(o *oracleUnderTest, id object.OID) catalog.DefinitionChange {
-		d := *o.cache.Catalog().Definitions[id]
+		d := *o.cache.Catalog().Definitions.Get(id)
 		s := *d.Sequence
 		d.Sequence, s.State = &s, 0
 		return catalog.DefinitionChange{Set: []catalog.Definition{d}}
@@ -263,7 +263,7 @@ func TestDropSequenceAppliesToAllNodes(t *testing.T) {
 		t.Fatal(err)
 	}
 	old := other.Catalog()
-	if err := o.cache.Drop(o.ctx(), catalog.DropRequest{Definitions: []catalog.DefinitionRef{{OID: id, Version: old.Definitions[id].Version}}}); err != nil {
+	if err := o.cache.Drop(o.ctx(), catalog.DropRequest{Definitions: []catalog.DefinitionRef{{OID: id, Version: old.Definitions.Get(id).Version}}}); err != nil {
 		t.Fatal(err)
 	}
 	other.snapshot.Store(old)

@@ -69,7 +69,7 @@ func TestPartitionWithoutLeader(t *testing.T) {
 		if err := o.cache.Refresh(o.ctx()); err != nil {
 			t.Fatal(err)
 		}
-		for _, d := range o.cache.Catalog().Tables {
+		for d := range o.cache.Catalog().Tables.Values() {
 			if d.Name == "t" && !d.Fenced {
 				return true
 			}

@@ -85,6 +85,9 @@ func (r *replica) execute(ctx context.Context, from object.NodeID, encoded []byt
 	if b, ok := body.(*command.SplitSlots); ok && b.Step == command.SplitCopy {
 		return r.copySlots(ctx, encoded, b)
 	}
+	if b, ok := body.(*command.InstallTable); ok && b.Table.IndexEntries && r.machine.HasDescriptor(b.Table) {
+		return &command.Result{}, nil // entry tables are sent with every version of their table, but rarely change
+	}
 	if !conclusive && r.postponesForSplit(body) {
 		r.rejected.Add(1)
 		return rejectedOutcome(body, &command.Rejection{Reason: command.Locked}), nil

@@ -159,7 +159,7 @@ func (b *Backend) Workload() usage.WorkloadTotals { return b.workload.Totals() }
 // role without logging in, so per-role and per-database settings do not apply to it.
 func (b *Backend) openInternal(database object.OID) (*Session, error) {
 	start := session.Startup{User: catalog.Bootstrap().Name, Database: b.firstDatabase()}
-	if d := b.deps.Catalog.Catalog().Definitions[database]; d != nil {
+	if d := b.deps.Catalog.Catalog().Definitions.Get(database); d != nil {
 		start.Database = d.Name
 	}
 	s, err := newSession(b, start)

@@ -32,7 +32,7 @@ func (u *BuildResumer) Resume(ctx context.Context) {
 	b, seen := u.backend, u.candidates
 	u.candidates = make(map[object.OID]object.SchemaVersion)
 	var left []*catalog.Table
-	for _, t := range b.deps.Catalog.Catalog().Tables {
+	for t := range b.deps.Catalog.Catalog().Tables.Values() {
 		if len(t.BuildsInProgress()) > 0 {
 			left = append(left, t)
 		}

@@ -56,7 +56,7 @@ func (m *maintenance) tablesToAnalyze(v *ast.Vacuum) (tables []*catalog.Table, e
 		for _, schema := range snap.Schemas {
 			own[schema.ID] = !catalog.IsOtherTempSchema(schema.Name, m.names.tempSchema)
 		}
-		for _, t := range snap.TablesByName {
+		for t := range snap.TablesByName.Values() {
 			if own[t.Schema] && analyzable(t) && m.mayAnalyze(snap, t) {
 				tables = append(tables, t)
 			}
@@ -71,7 +71,7 @@ func (m *maintenance) tablesToAnalyze(v *ast.Vacuum) (tables []*catalog.Table, e
 		}
 		var t *catalog.Table
 		if err := m.names.resolveRelation(text, func(n catalog.QualifiedName) bool {
-			t = snap.TablesByName[n]
+			t = snap.TablesByName.Get(n)
 			return t != nil || systemTable(snap, n) || snap.Definition(n) != nil
 		}); err != nil {
 			return nil, err
@@ -115,7 +115,7 @@ func (m *maintenance) analyzeTable(ctx context.Context, t *catalog.Table) error 
 		if err := m.catalog.refresh(ctx); err != nil {
 			return err
 		}
-		if t = m.catalog.current().Tables[t.ID]; t == nil { // dropped concurrently
+		if t = m.catalog.current().Tables.Get(t.ID); t == nil { // dropped concurrently
 			return nil
 		}
 	}
@@ -164,7 +164,7 @@ func (m *maintenance) checkReindex(r *ast.Reindex) (object.OID, error) {
 // replaced.
 func (m *maintenance) indexesToRebuild(r *ast.Reindex, target object.OID) (list []*ast.RebuildIndexes) {
 	snap := m.names.snapshot()
-	for _, t := range snap.TablesByName {
+	for t := range snap.TablesByName.Values() {
 		schema := snap.SchemaName(t.Schema)
 		inDatabase := r.Kind == "DATABASE" && snap.Schema(schema) != nil && snap.Schema(schema).ID == t.Schema
 		if !inDatabase && t.OID != target && t.Schema != target || catalog.IsOtherTempSchema(schema, m.names.tempSchema) {
@@ -214,7 +214,7 @@ func (m *maintenance) reindexTarget(snap *catalog.Snapshot, r *ast.Reindex) (tab
 	}
 	isIndex := false
 	err = m.names.resolveRelation(text, func(n catalog.QualifiedName) bool {
-		t := snap.TablesByName[n]
+		t := snap.TablesByName.Get(n)
 		if t == nil {
 			t, _ = snap.IndexNamed(n)
 			isIndex = t != nil

@@ -149,7 +149,7 @@ func (r *nameResolver) resolveRelationUnchecked(text string, find func(catalog.Q
 // FindTable resolves a possibly qualified table name.
 func (r *nameResolver) FindTable(text string) (t *catalog.Table, err error) {
 	snap := r.snapshot()
-	err = r.resolveRelationUnchecked(text, func(n catalog.QualifiedName) bool { t = snap.TablesByName[n]; return t != nil })
+	err = r.resolveRelationUnchecked(text, func(n catalog.QualifiedName) bool { t = snap.TablesByName.Get(n); return t != nil })
 	return t, err
 }
 
@@ -157,7 +157,7 @@ func (r *nameResolver) FindTable(text string) (t *catalog.Table, err error) {
 func (r *nameResolver) FindSequence(text string) (seq *catalog.Definition, err error) {
 	snap, table := r.snapshot(), ""
 	err = r.resolveRelationUnchecked(text, func(n catalog.QualifiedName) bool {
-		if seq = snap.Definition(n); seq == nil && snap.TablesByName[n] != nil {
+		if seq = snap.Definition(n); seq == nil && snap.TablesByName.Get(n) != nil {
 			table = n.Name
 		}
 		return seq != nil || table != ""

@@ -127,7 +127,7 @@ const sequenceReadPrivileges = privilege.Usage | privilege.Select
 // session.
 func (sq *sequences) lastVal() (int64, error) {
 	v, ok := sq.values.current[sq.values.last]
-	seq := sq.names.snapshot().Definitions[sq.values.last]
+	seq := sq.names.snapshot().Definitions.Get(sq.values.last)
 	if !ok || seq == nil {
 		return 0, pgerror.New(pgerror.ObjectNotInPrerequisiteState, "lastval is not yet defined in this session")
 	}
@@ -198,7 +198,7 @@ func (sq *sequences) checkWritable(function string, seq *catalog.Definition) err
 func (sq *sequences) serialSequence(table, column string) (string, error) {
 	snap, t := sq.names.snapshot(), (*catalog.Table)(nil)
 	err := sq.names.resolveRelation(table, func(n catalog.QualifiedName) bool {
-		t = snap.TablesByName[n]
+		t = snap.TablesByName.Get(n)
 		return t != nil || systemTable(snap, n)
 	})
 	if err != nil || t == nil { // system tables have no sequences

@@ -59,13 +59,11 @@ func (r *nameResolver) constraintsNamed(n ast.TableName) (list []namedConstraint
 		schemas = []object.OID{schema.ID}
 	}
 	for _, schema := range schemas {
-		for _, t := range snap.Tables {
-			if t.Schema == schema {
-				list = append(list, constraintsOf(t, n.Name)...)
-			}
+		for _, t := range snap.TablesWithConstraint(catalog.QualifiedName{Schema: schema, Name: n.Name}) {
+			list = append(list, constraintsOf(t, n.Name)...)
 		}
-		for _, d := range snap.Definitions {
-			if d.Domain != nil && d.Schema == schema && slices.ContainsFunc(d.Domain.Checks, func(c catalog.CheckConstraint) bool { return c.Name == n.Name }) {
+		for _, d := range snap.DefinitionsIn(schema) {
+			if d.Domain != nil && slices.ContainsFunc(d.Domain.Checks, func(c catalog.CheckConstraint) bool { return c.Name == n.Name }) {
 				list = append(list, namedConstraint{})
 			}
 		}

@@ -123,7 +123,7 @@ func (tmp *temporaryObjects) noteStatement(p *plan.Plan, tree ast.Statement) {
 		if schema == nil {
 			return
 		}
-		if t := tmp.catalog.current().TablesByName[catalog.QualifiedName{Schema: schema.ID, Name: name}]; t != nil {
+		if t := tmp.catalog.current().TablesByName.Get(catalog.QualifiedName{Schema: schema.ID, Name: name}); t != nil {
 			if tmp.onCommit == nil {
 				tmp.onCommit, tmp.dirty = make(map[object.OID]ast.OnCommit), make(map[object.OID]bool)
 			}
@@ -242,8 +242,8 @@ func (tmp *temporaryObjects) tablesIn(name string) (tables []string) {
 	if schema == nil {
 		return nil
 	}
-	for _, t := range tmp.catalog.current().Tables {
-		if t.Schema == schema.ID && t.Kind() == "table" {
+	for _, t := range tmp.catalog.current().TablesIn(schema.ID) {
+		if t.Kind() == "table" {
 			tables = append(tables, expr.QuoteIdent(name)+"."+expr.QuoteIdent(t.Name))
 		}
 	}

@@ -89,7 +89,7 @@ func TestTemporaryTableCleanupNeedsNoLogin(t *testing.T) {
 		t.Fatal(err)
 	}
 	b.activities.Unregister(lost.s.(*Session).conn.activity)
-	if err := b.DropTemporary(t.Context(), func(uint32) bool { return true }); err != nil || len(w.Catalog().Tables) != 0 {
-		t.Errorf("%v, %d tables are left", err, len(w.Catalog().Tables))
+	if err := b.DropTemporary(t.Context(), func(uint32) bool { return true }); err != nil || w.Catalog().Tables.Len() != 0 {
+		t.Errorf("%v, %d tables are left", err, w.Catalog().Tables.Len())
 	}
 }

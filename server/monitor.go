@@ -99,7 +99,7 @@ func (m *clusterMonitor) Partitions(ctx context.Context) ([]status.Partition, er
 // respond.
 func (m *clusterMonitor) TableSizes(ctx context.Context) (map[object.TableID]status.Size, error) {
 	out := make(map[object.TableID]status.Size)
-	for id := range m.node.cache.Catalog().Tables {
+	for id := range m.node.cache.Catalog().Tables.Keys() {
 		out[id] = status.Size{}
 	}
 	for _, s := range m.partitionStatuses(ctx, m.node.cache.Catalog().Partitions) {

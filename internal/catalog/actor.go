@@ -115,7 +115,7 @@ func (a *Actor) CheckPrivilege(n *RequiredPrivilege) *pgerror.Error {
 	what, name := n.Class.String(), a.Database
 	if n.Class != DatabaseClass {
 		name = a.snapshot.NameOf(e) // may scan the catalog, so it is only called on failure
-	} else if d := a.snapshot.Definitions[e.OID]; d != nil {
+	} else if d := a.snapshot.Definitions.Get(e.OID); d != nil {
 		name = d.Name
 	}
 	if n.Rights == privilege.Temporary {
@@ -124,7 +124,7 @@ func (a *Actor) CheckPrivilege(n *RequiredPrivilege) *pgerror.Error {
 	if t := a.snapshot.TableByOID(n.OID); t != nil && n.Class == TableClass {
 		what = t.Kind()
 	}
-	if d := a.snapshot.Definitions[n.OID]; d != nil && d.Routine != nil {
+	if d := a.snapshot.Definitions.Get(n.OID); d != nil && d.Routine != nil {
 		what = d.Routine.Kind.String()
 	}
 	return pgerror.New(pgerror.InsufficientPrivilege, why, what, name)

@@ -19,10 +19,8 @@ const (
 
 func household() *Snapshot {
 	const table = 30000
-	s := &Snapshot{
-		Schemas: SystemSchemas(),
-		Entries: map[object.OID]*Entry{table: {OID: table, Class: TableClass, Owner: ann}},
-	}
+	s := &Snapshot{Schemas: SystemSchemas()}
+	s.PutEntry(&Entry{OID: table, Class: TableClass, Owner: ann})
 	s.SetTables(map[object.TableID]*Table{table: {ID: table, OID: table, Schema: PublicSchema, Name: "t", Columns: make([]Column, 3)}})
 	for _, r := range []Role{
 		Bootstrap(), {ID: ann, Name: "ann"}, {ID: staff, Name: "staff"}, {ID: root, Name: "root", Superuser: true},
@@ -58,14 +56,14 @@ func TestActorPrivileges(t *testing.T) {
 	check("as owner", bob, RequiredPrivilege{OID: 30000, Class: TableClass, Owner: true}, "must be owner of table t (SQLSTATE 42501)")
 	check("as owner", ann, RequiredPrivilege{OID: 30000, Class: TableClass, Owner: true}, "")
 
-	s.Entries[30000] = &Entry{OID: 30000, Class: TableClass, Owner: ann, ACL: privilege.ACL{{Grantee: staff, Grantor: ann, Rights: privilege.Select}}}
+	s.PutEntry(&Entry{OID: 30000, Class: TableClass, Owner: ann, ACL: privilege.ACL{{Grantee: staff, Grantor: ann, Rights: privilege.Select}}})
 	check("granted to staff", bob, read, "")
 	check("granted to staff, which it does not inherit from", cid, read, denied)
 	check("granted to staff alone", ann, read, denied)
 	check("to read", bob, RequiredPrivilege{OID: 30000, Class: TableClass, Rights: privilege.Select | privilege.Insert}, denied)
 
-	s.Entries[30000] = &Entry{OID: 30000, Class: TableClass, Owner: ann,
-		Columns: map[int]privilege.ACL{1: {{Grantee: bob, Grantor: ann, Rights: privilege.Select}}}}
+	s.PutEntry(&Entry{OID: 30000, Class: TableClass, Owner: ann,
+		Columns: map[int]privilege.ACL{1: {{Grantee: bob, Grantor: ann, Rights: privilege.Select}}}})
 	for _, c := range []struct {
 		columns []int
 		want    string
@@ -76,7 +74,7 @@ func TestActorPrivileges(t *testing.T) {
 	}
 	check("in public", bob, RequiredPrivilege{OID: PublicSchema, Class: SchemaClass, Rights: privilege.Create}, "permission denied for schema public (SQLSTATE 42501)")
 	check("in public", bob, RequiredPrivilege{OID: PublicSchema, Class: SchemaClass, Rights: privilege.Usage}, "")
-	s.Entries[Database] = &Entry{OID: Database, Class: DatabaseClass, Owner: ann, ACL: privilege.ACL{}}
+	s.PutEntry(&Entry{OID: Database, Class: DatabaseClass, Owner: ann, ACL: privilege.ACL{}})
 	check("temporary tables", bob, RequiredPrivilege{OID: Database, Class: DatabaseClass, Rights: privilege.Temporary}, `permission denied to create temporary tables in database "" (SQLSTATE 42501)`)
 	check("in pg_catalog", bob, RequiredPrivilege{OID: CatalogSchema, Class: SchemaClass, Rights: privilege.Create}, "permission denied for schema pg_catalog (SQLSTATE 42501)")
 }

@@ -66,7 +66,7 @@ func PredefinedCollation(name string) (_ Collation, ok bool) {
 // DefaultCollation returns the collation of the database that the snapshot is restricted to. It is C unless the
 // database was created with a locale.
 func (s *Snapshot) DefaultCollation() Collation {
-	if d := s.Definitions[s.Database]; d != nil && d.Collation != nil {
+	if d := s.Definitions.Get(s.Database); d != nil && d.Collation != nil {
 		return *d.Collation
 	}
 	return Collation{Locale: "C"}

@@ -54,5 +54,5 @@ func (a *Actor) MayReadPlacement(t *Table) bool {
 		return true
 	}
 	return a.MayRead(t, WholeTable) && (!t.Grouped() ||
-		!slices.ContainsFunc(GroupTables(a.snapshot.Tables, t.Placement.Group.ID), func(m *Table) bool { return !a.MayRead(m, WholeTable) }))
+		!slices.ContainsFunc(GroupTables(a.snapshot.GroupedTables, t.Placement.Group.ID), func(m *Table) bool { return !a.MayRead(m, WholeTable) }))
 }

@@ -46,7 +46,7 @@ func (s *Snapshot) TypeNamed(schema object.OID, name string) *Definition {
 	if d := s.Definition(QualifiedName{Schema: schema, Name: name, Space: TypeNames}); d != nil {
 		return d
 	}
-	if t := s.TablesByName[QualifiedName{Schema: schema, Name: name}]; t != nil {
+	if t := s.TablesByName.Get(QualifiedName{Schema: schema, Name: name}); t != nil {
 		return t.RowDefinition()
 	}
 	return nil

@@ -2,7 +2,6 @@ package catalog
 
 import (
 	"cmp"
-	"maps"
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/object"
@@ -26,7 +25,7 @@ func (s *Snapshot) DatabaseNamed(name string) *Definition {
 
 // Databases returns the user-created databases, sorted by name.
 func (s *Snapshot) Databases() (list []*Definition) {
-	for d := range maps.Values(s.Definitions) {
+	for _, d := range s.DefinitionsIn(0) {
 		if d.Class == DatabaseClass {
 			list = append(list, d)
 		}

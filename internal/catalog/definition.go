@@ -110,5 +110,5 @@ func (s *Snapshot) Definition(n QualifiedName) *Definition {
 			return d
 		}
 	}
-	return s.Definitions[s.DefinitionOIDs[n]]
+	return s.Definitions.Get(s.DefinitionOIDs.Get(n))
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/expr"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/persistent"
 )
 
 // Domain is the definition of a domain type. Values of a domain are computed and stored as values of its base type.
@@ -41,9 +42,9 @@ const MaxDomainDepth = 16
 type DomainChain []*Definition
 
 // ChainOf returns the DomainChain of a domain. The result is empty if the domain does not exist.
-func ChainOf(id object.OID, definitions map[object.OID]*Definition) (chain DomainChain) {
+func ChainOf(id object.OID, definitions persistent.Map[object.OID, *Definition]) (chain DomainChain) {
 	for id != 0 && len(chain) < MaxDomainDepth {
-		d := definitions[id]
+		d := definitions.Get(id)
 		if d == nil || d.Domain == nil {
 			return nil
 		}
@@ -104,7 +105,7 @@ func (s *Snapshot) DefaultOf(c *Column) *DefaultExpr {
 	if c.Default != nil || c.Domain == nil || c.Domain.Array {
 		return c.Default
 	}
-	if d := s.Definitions[c.Domain.OID]; d != nil {
+	if d := s.Definitions.Get(c.Domain.OID); d != nil {
 		return d.Domain.Default
 	}
 	return nil

@@ -161,7 +161,7 @@ func systemEntry(id object.OID, c ObjectClass) *Entry {
 
 // Entry returns the catalog entry of an object, or its implicit entry if none is stored. It never returns nil.
 func (s *Snapshot) Entry(id object.OID, c ObjectClass) *Entry {
-	if e := s.Entries[id]; e != nil {
+	if e := s.Entries.Get(id); e != nil {
 		return e
 	}
 	return systemEntry(id, c)
@@ -173,7 +173,7 @@ func (s *Snapshot) SchemaOf(e *Entry) object.OID {
 	if e.Class == SchemaClass {
 		return e.OID
 	}
-	if d := s.Definitions[e.OID]; d != nil {
+	if d := s.Definitions.Get(e.OID); d != nil {
 		return d.Schema
 	}
 	if t := s.TableByOID(e.OID); t != nil {
@@ -184,7 +184,7 @@ func (s *Snapshot) SchemaOf(e *Entry) object.OID {
 
 // NameOf returns the unqualified name of the entry's object, or "" if the object was dropped.
 func (s *Snapshot) NameOf(e *Entry) string {
-	if d := s.Definitions[e.OID]; d != nil {
+	if d := s.Definitions.Get(e.OID); d != nil {
 		return d.SQLName()
 	}
 	switch e.Class {

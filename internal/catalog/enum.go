@@ -8,6 +8,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/persistent"
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
@@ -90,9 +91,8 @@ func (e *Enum) Relabel(v datum.Datum) (_ datum.Datum, other bool) {
 
 // Relabelled reports whether any enum value has been renamed since the snapshot old.
 func (s *Snapshot) Relabelled(old *Snapshot) bool {
-	for id, d := range s.Definitions {
-		was := old.Definitions[id]
-		if d.Enum != nil && was != nil && was != d && was.Enum != nil &&
+	for was, d := range persistent.Diff(old.Definitions, s.Definitions) {
+		if d != nil && d.Enum != nil && was != nil && was.Enum != nil &&
 			slices.ContainsFunc(was.Enum.Values, func(v EnumValue) bool { return d.Enum.label(v.SortKey) != v.Label }) {
 			return true
 		}
@@ -121,7 +121,7 @@ func (s *Snapshot) Type(t datum.Type) *Definition {
 	if table := s.TableOfRow(t); table != nil {
 		return table.RowDefinition()
 	}
-	if d := s.Definitions[UserTypeOID(t)]; d != nil && (s.unrestricted == nil || s.SchemaByID(d.Schema) != nil) {
+	if d := s.Definitions.Get(UserTypeOID(t)); d != nil && (s.unrestricted == nil || s.SchemaByID(d.Schema) != nil) {
 		return d
 	}
 	return nil

@@ -193,13 +193,11 @@ func (t *Table) EntryTable(x *Index) *Table {
 // and for that of a copy table the reference table. It returns nil for other ids.
 func (s *Snapshot) RowTable(id object.TableID) *Table {
 	id = id.Original()
-	if t := s.Tables[id]; t != nil {
+	if t := s.Tables.Get(id); t != nil {
 		return t
 	}
-	for _, t := range s.Tables {
-		if slices.ContainsFunc(t.Indexes, func(x Index) bool { return x.Entries == id }) {
-			return t
-		}
+	if owners := s.tablesWith(term{kind: hasEntryTable, oid: object.OID(id)}); len(owners) > 0 {
+		return owners[0]
 	}
 	return nil
 }
@@ -231,10 +229,7 @@ func (t *Table) EntryTablesInGroups() (list []*Table) {
 // IndexNamed returns the named index and its table, or two nils if there is none. For the implicit index of a
 // primary key it returns the table and a nil Index.
 func (s *Snapshot) IndexNamed(n QualifiedName) (*Table, *Index) {
-	for _, t := range s.Tables {
-		if t.Schema != n.Schema || !t.HasIndex(n.Name) {
-			continue
-		}
+	for _, t := range s.TablesWithIndex(n) {
 		for i := range t.Indexes {
 			if t.Indexes[i].Name == n.Name {
 				return t, &t.Indexes[i]

@@ -1,7 +1,6 @@
 package catalog
 
 import (
-	"cmp"
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/object"
@@ -19,28 +18,17 @@ func (d *Definition) SQLName() string {
 	return d.Name
 }
 
-// IndexOverloads indexes the routines and operators of a snapshot that is under construction. It must be called after
-// Definitions has changed.
-func (s *Snapshot) IndexOverloads() {
-	s.overloads = nil
-	for _, d := range s.Definitions {
-		if d.Routine == nil && d.Operator == nil {
-			continue
-		}
-		if s.overloads == nil {
-			s.overloads = make(map[QualifiedName][]*Definition)
-		}
-		name := QualifiedName{Schema: d.Schema, Name: d.SQLName(), Space: d.Class.Space()}
-		s.overloads[name] = append(s.overloads[name], d)
-	}
-	for _, list := range s.overloads {
-		slices.SortFunc(list, func(a, b *Definition) int { return cmp.Compare(a.OID, b.OID) })
-	}
+// overloadedName returns the name that a routine or an operator shares with its overloads. ok is false for other
+// definitions.
+func (d *Definition) overloadedName() (name QualifiedName, ok bool) {
+	return QualifiedName{Schema: d.Schema, Name: d.SQLName(), Space: d.Class.Space()}, d.Routine != nil || d.Operator != nil
 }
 
 // Overloads returns the routines or operators that have the given SQL name, in OID order. The caller must not modify
 // the result.
-func (s *Snapshot) Overloads(name QualifiedName) []*Definition { return slices.Clip(s.overloads[name]) }
+func (o *Objects) Overloads(name QualifiedName) []*Definition {
+	return slices.Clip(o.overloads.Get(name))
+}
 
 // Routines returns the overloads of a routine name in a schema.
 func (s *Snapshot) Routines(schema object.OID, name string) []*Definition {
@@ -60,5 +48,5 @@ type OverloadSet struct {
 
 // IsCurrent reports whether no overload has been added, changed or removed in s.
 func (o *OverloadSet) IsCurrent(s *Snapshot) bool {
-	return slices.EqualFunc(o.Members, s.overloads[o.Name], func(a, b *Definition) bool { return a.Ref() == b.Ref() })
+	return slices.EqualFunc(o.Members, s.overloads.Get(o.Name), func(a, b *Definition) bool { return a.Ref() == b.Ref() })
 }

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/persistent"
 )
 
 // PlacementGroup specifies which rows of a table are stored together. Rows with equal values in the leading primary
@@ -81,10 +82,10 @@ func (t *Table) PlacementOptions() map[string]string {
 // descriptor of the first member table (see GroupTables), with three changes. Its ID is the PlacementGroup.ID. Its
 // Rules combine the rules of all member tables. It is fenced if any member table is fenced, and then has a Holder only
 // if every fenced member table has one.
-func GroupsOf(tables map[object.TableID]*Table) map[object.TableID]*Table {
+func GroupsOf(tables persistent.Map[object.TableID, *Table]) map[object.TableID]*Table {
 	var groups map[object.TableID]*Table
 	var grouped []*Table
-	for _, t := range tables {
+	for t := range tables.Values() {
 		if t.Grouped() {
 			grouped = append(grouped, t)
 		}
@@ -110,8 +111,8 @@ func GroupsOf(tables map[object.TableID]*Table) map[object.TableID]*Table {
 }
 
 // GroupedEntriesOf returns the EntryTablesInGroups of all tables, keyed by ID, or nil if there are none.
-func GroupedEntriesOf(tables map[object.TableID]*Table) (all map[object.TableID]*Table) {
-	for _, t := range tables {
+func GroupedEntriesOf(tables persistent.Map[object.TableID, *Table]) (all map[object.TableID]*Table) {
+	for t := range tables.Values() {
 		for _, e := range t.EntryTablesInGroups() {
 			if all == nil {
 				all = make(map[object.TableID]*Table)
@@ -154,9 +155,9 @@ func (s *Snapshot) Allows(t *Table, id object.ID, p *Partition) (why string, ok 
 
 // GroupTables returns the tables that have the given PlacementGroup.ID, sorted by ID. Followers come last, because
 // the placement policy does not know their columns.
-func GroupTables(tables map[object.TableID]*Table, group object.TableID) []*Table {
+func GroupTables(tables persistent.Map[object.TableID, *Table], group object.TableID) []*Table {
 	var members []*Table
-	for _, t := range tables {
+	for t := range tables.Values() {
 		if t.Grouped() && t.Placement.Group.ID == group {
 			members = append(members, t)
 		}
@@ -175,9 +176,9 @@ func compareMembers(a, b *Table) int {
 // Concurrent transactions may have created tables with the same group name but different values of
 // PlacementGroup.ID. The result then includes only the tables that have the same PlacementGroup.ID as the oldest
 // one.
-func TablesByGroupName(tables map[object.TableID]*Table, schema object.OID, name string, except object.TableID) []*Table {
+func TablesByGroupName(tables persistent.Map[object.TableID, *Table], schema object.OID, name string, except object.TableID) []*Table {
 	var oldest *Table
-	for _, t := range tables {
+	for t := range tables.Values() {
 		if t.Grouped() && t.Placement.Follow == 0 && t.ID != except && t.Schema == schema && t.Placement.Group.Name == name && (oldest == nil || t.ID < oldest.ID) {
 			oldest = t
 		}
@@ -191,7 +192,7 @@ func TablesByGroupName(tables map[object.TableID]*Table, schema object.OID, name
 // PlacementDescriptor returns the descriptor that governs the placement of objects with the given table ID or
 // PlacementGroup.ID. It returns nil if the ID is unknown.
 func (s *Snapshot) PlacementDescriptor(id object.TableID) *Table {
-	if t := s.Tables[id]; t != nil {
+	if t := s.Tables.Get(id); t != nil {
 		return t
 	}
 	return cmp.Or(s.Groups[id], s.GroupedEntries[id])
@@ -202,7 +203,7 @@ func (s *Snapshot) DirectoryID(id object.ID) object.ID {
 	if s.Groups == nil {
 		return id
 	}
-	if t := s.Tables[id.Table()]; t != nil {
+	if t := s.Tables.Get(id.Table()); t != nil {
 		return t.DirectoryID(id)
 	}
 	if t := s.GroupedEntries[id.Table()]; t != nil {

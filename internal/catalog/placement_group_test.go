@@ -6,6 +6,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/persistent"
 )
 
 func groupedTable(id, group object.TableID, columns int, types ...datum.Type) *Table {
@@ -48,7 +49,7 @@ func TestDirectoryID(t *testing.T) {
 	if id := idOf(t, plain, a); plain.DirectoryID(id) != id {
 		t.Error("an object outside any placement group has a different directory ID")
 	}
-	tables := map[object.TableID]*Table{3: message, 4: member, 5: plain}
+	tables := tablesByID(message, member, plain)
 	member.Fenced = true
 	groups := GroupsOf(tables)
 	if g := groups[9]; len(groups) != 1 || g.ID != 9 || !g.Fenced || message.ID != 3 || message.Fenced {
@@ -79,15 +80,22 @@ func TestSharedPlacementGroupCombinesRules(t *testing.T) {
 	shared := Placement{Group: PlacementGroup{ID: 9}}
 	first := &Table{ID: 1, Placement: shared, Rules: PlacementRules{Require: map[string]string{"disk": "ssd"}, Budget: MoveBudget{Moves: 5, Cooldown: 1}}}
 	second := &Table{ID: 2, Placement: shared, Rules: PlacementRules{Require: map[string]string{"region": "eu"}, Budget: MoveBudget{Moves: 2, Bytes: 7, Cooldown: 3}}}
-	tables := map[object.TableID]*Table{1: first, 2: second}
+	tables := tablesByID(first, second)
 	if r := GroupsOf(tables)[9].Rules; len(r.Require) != 2 || r.Budget != second.Rules.Budget || len(first.Rules.Require)+len(second.Rules.Require) != 2 {
 		t.Errorf("the combined rules are %+v, from %+v and %+v", r, first.Rules, second.Rules)
 	}
 	first.Rules.Require = map[string]string{"region": "us"}
 	s := &Snapshot{Groups: GroupsOf(tables)}
-	for _, table := range tables {
+	for table := range tables.Values() {
 		if _, ok := s.Allows(table, "", &Partition{PartitionLimits: PartitionLimits{Labels: table.Rules.Require}}); ok {
 			t.Errorf("a partition accepts placement groups that only table %d allows there", table.ID)
 		}
 	}
+}
+
+func tablesByID(list ...*Table) (tables persistent.Map[object.TableID, *Table]) {
+	for _, t := range list {
+		tables.Set(t.ID, t)
+	}
+	return tables
 }

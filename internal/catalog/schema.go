@@ -68,7 +68,7 @@ func (s *Snapshot) Relation(schema, name string) *Table {
 	if found == nil {
 		return nil
 	}
-	return s.TablesByName[QualifiedName{Schema: found.ID, Name: name}]
+	return s.TablesByName.Get(QualifiedName{Schema: found.ID, Name: name})
 }
 
 // FullName returns the schema's unique name, which is qualified by its database.

@@ -112,18 +112,12 @@ func (s *Snapshot) SequenceOf(c *Column) *Definition {
 	if !c.Serial || c.Dropped {
 		return nil
 	}
-	return s.Definitions[c.Sequence]
+	return s.Definitions.Get(c.Sequence)
 }
 
 // Sequences returns the sequences that are owned by columns of t, sorted by OID.
-func (s *Snapshot) Sequences(t *Table) (list []*Definition) {
-	for _, d := range s.Definitions {
-		if d.Sequence != nil && d.Sequence.Owner.Table == t.OID {
-			list = append(list, d)
-		}
-	}
-	slices.SortFunc(list, func(a, b *Definition) int { return int(int64(a.OID) - int64(b.OID)) })
-	return list
+func (o *Objects) Sequences(t *Table) []*Definition {
+	return slices.DeleteFunc(o.DefinitionsUsing(t.OID), func(d *Definition) bool { return d.Sequence == nil })
 }
 
 // ValueCount returns the number of values in the sequence's whole range.

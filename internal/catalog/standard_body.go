@@ -1,7 +1,6 @@
 package catalog
 
 import (
-	"cmp"
 	"slices"
 	"strings"
 
@@ -73,12 +72,6 @@ func (b *StandardBody) NeedsColumnName(table object.OID, column int) bool {
 
 // RoutinesUsing returns the routines whose standard body uses a column of a table, sorted by OID. A negative column
 // matches any use of the table.
-func (s *Snapshot) RoutinesUsing(table object.OID, column int) (list []*Definition) {
-	for _, d := range s.Definitions {
-		if d.Routine != nil && d.Routine.Body.Reads(table, column) {
-			list = append(list, d)
-		}
-	}
-	slices.SortFunc(list, func(a, b *Definition) int { return cmp.Compare(a.OID, b.OID) })
-	return list
+func (s *Snapshot) RoutinesUsing(table object.OID, column int) []*Definition {
+	return slices.DeleteFunc(s.DefinitionsUsing(table), func(d *Definition) bool { return d.Routine == nil || !d.Routine.Body.Reads(table, column) })
 }

@@ -210,57 +210,23 @@ type Partition struct {
 
 // Snapshot is the whole catalog as of one entry in the oracle's log. It is immutable.
 type Snapshot struct {
-	Version      uint64
-	Tables       map[object.TableID]*Table
-	TablesByName map[QualifiedName]*Table // Tables, keyed by qualified name
-	TablesByOID  map[object.OID]*Table    // Tables, keyed by OID, which is stable unlike the ID
-	Schemas      []Schema                 // sorted by name
+	Version uint64
+	Objects
+	Schemas []Schema // sorted by name
 	// Database is the database that Schemas is restricted to (see ForDatabase). It is 0 for the initial database
 	// and for an unrestricted snapshot.
 	Database     object.OID
-	unrestricted *Snapshot             // source of a ForDatabase snapshot; otherwise nil
-	Entries      map[object.OID]*Entry // see Snapshot.Entry
-	// Definitions holds the sequences, types, extensions and databases by OID. DefinitionOIDs maps their names to
-	// these OIDs.
-	Definitions    map[object.OID]*Definition
-	DefinitionOIDs map[QualifiedName]object.OID
-	overloads      map[QualifiedName][]*Definition // see IndexOverloads
-	Cluster        Cluster                         // nodes, Raft groups and cluster settings
-	Partitions     []Partition                     // sorted by ID
-	Policies       []PlacementPolicy               // placement policy plugins, sorted by name
-	Roles          []Role                          // sorted by name
-	Settings       []Setting                       // session defaults of roles and databases
+	unrestricted *Snapshot         // source of a ForDatabase snapshot; otherwise nil
+	Cluster      Cluster           // nodes, Raft groups and cluster settings
+	Partitions   []Partition       // sorted by ID
+	Policies     []PlacementPolicy // placement policy plugins, sorted by name
+	Roles        []Role            // sorted by name
+	Settings     []Setting         // session defaults of roles and databases
 	// Slots maps each hash slot to its partition and the version of that assignment.
 	Slots []object.Location // the length is object.NumHashSlots
-	// Groups is the result of GroupsOf(Tables). It is nil if no table has placement groups.
+	// Groups is the result of GroupsOf(GroupedTables). It is nil if no table has placement groups.
 	Groups map[object.TableID]*Table
-	// GroupedEntries is the result of GroupedEntriesOf(Tables): the index entry tables that are stored in placement
+	// GroupedEntries is the result of GroupedEntriesOf(GroupedTables): the index entry tables that are stored in placement
 	// groups.
 	GroupedEntries map[object.TableID]*Table
-}
-
-// TableByOID returns the table with the given OID, or nil if there is none.
-func (s *Snapshot) TableByOID(id object.OID) *Table { return s.TablesByOID[id] }
-
-// SetTables sets the tables of a snapshot that is under construction. The snapshot takes ownership of the map.
-func (s *Snapshot) SetTables(tables map[object.TableID]*Table) {
-	s.Tables, s.TablesByName, s.TablesByOID = tables, make(map[QualifiedName]*Table, len(tables)), make(map[object.OID]*Table, len(tables))
-	for _, t := range tables {
-		s.TablesByName[t.FullName()], s.TablesByOID[t.OID] = t, t
-	}
-}
-
-// PutTable adds a table to a snapshot that is under construction, replacing any table with the same OID.
-func (s *Snapshot) PutTable(t *Table) {
-	if old := s.TablesByOID[t.OID]; old != nil {
-		s.RemoveTable(old)
-	}
-	s.Tables[t.ID], s.TablesByName[t.FullName()], s.TablesByOID[t.OID] = t, t, t
-}
-
-// RemoveTable removes a table from a snapshot that is under construction.
-func (s *Snapshot) RemoveTable(t *Table) {
-	delete(s.Tables, t.ID)
-	delete(s.TablesByName, t.FullName())
-	delete(s.TablesByOID, t.OID)
 }

@@ -86,10 +86,10 @@ func (v *View) Query(s *Snapshot, quote func(string) string) string {
 func (v *View) AsWritten() string { return v.text(func(u NameReference) string { return u.Text }) }
 
 func (u NameReference) inQuery(s *Snapshot, quote func(string) string) string {
-	if d := cmp.Or(u.typeIn(s), s.Definitions[u.Collation]); d != nil {
+	if d := cmp.Or(u.typeIn(s), s.Definitions.Get(u.Collation)); d != nil {
 		return quote(s.SchemaName(d.Schema)) + "." + quote(d.Name)
 	}
-	if d := s.Definitions[u.Routine]; d != nil && d.Routine != nil {
+	if d := s.Definitions.Get(u.Routine); d != nil && d.Routine != nil {
 		return quote(s.SchemaName(d.Schema)) + "." + quote(d.Routine.Name)
 	} else if d != nil {
 		return "OPERATOR(" + quote(s.SchemaName(d.Schema)) + "." + d.Operator.Name + ")"
@@ -120,7 +120,7 @@ func QuoteLiteral(text string) string { return "'" + strings.ReplaceAll(text, "'
 func (s *Snapshot) RelationName(id object.OID) (name QualifiedName, ok bool) {
 	if t := s.TableByOID(id); t != nil {
 		name = t.FullName()
-	} else if d := s.Definitions[id]; d != nil && d.Sequence != nil {
+	} else if d := s.Definitions.Get(id); d != nil && d.Sequence != nil {
 		name = d.FullName()
 	} else {
 		return name, false
@@ -191,7 +191,7 @@ func (v *View) Definition(s *Snapshot, names NameFormatter, quote func(string) s
 		case u.Type != 0, u.Argument != "":
 			return u.Text
 		case u.Routine != 0:
-			if d := s.Definitions[u.Routine]; d != nil && names.OverloadVisible(d) {
+			if d := s.Definitions.Get(u.Routine); d != nil && names.OverloadVisible(d) {
 				if d.Routine != nil {
 					return quote(d.Routine.Name)
 				} else if u.Text == d.Operator.Name {
@@ -263,12 +263,6 @@ func (t *Table) Kind() string {
 }
 
 // ViewsOf returns the views that read a table, sorted by OID.
-func (s *Snapshot) ViewsOf(table object.OID) (list []*Table) {
-	for _, t := range s.Tables {
-		if t.View.Reads(table, -1) {
-			list = append(list, t)
-		}
-	}
-	slices.SortFunc(list, func(a, b *Table) int { return int(int64(a.OID) - int64(b.OID)) })
-	return list
+func (s *Snapshot) ViewsOf(table object.OID) []*Table {
+	return slices.DeleteFunc(s.TablesUsing(table), func(t *Table) bool { return !t.View.Reads(table, -1) })
 }

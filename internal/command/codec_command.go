@@ -38,6 +38,7 @@ const (
 	kindForgetResults
 	kindLoadIndex
 	kindPrepareDefersIndexes // Prepare with DefersIndexes set
+	kindInstallAndBuild // InstallTable with BuildsIfEmpty set
 )
 
 // AppendCommand encodes a command.
@@ -136,6 +137,9 @@ func AppendBody(dst []byte, body Body) []byte {
 		}
 		return wire.AppendUvarints(dst, b.Moves)
 	case *InstallTable:
+		if b.BuildsIfEmpty {
+			return AppendTable(append(dst, kindInstallAndBuild), b.Table)
+		}
 		return AppendTable(append(dst, kindInstallTable), b.Table)
 	case *DropTable:
 		return appendUint(append(dst, kindDropTable), uint64(b.Table))
@@ -218,6 +222,8 @@ func (r *reader) body() Body {
 		return b
 	case kindInstallTable:
 		return &InstallTable{Table: r.table()}
+	case kindInstallAndBuild:
+		return &InstallTable{Table: r.table(), BuildsIfEmpty: true}
 	case kindDropTable:
 		return &DropTable{Table: object.TableID(r.Uvarint32())}
 	case kindInstallSlots:
@@ -375,7 +381,7 @@ func AppendTable(dst []byte, t *catalog.Table) []byte {
 }
 
 func (r *reader) table() *catalog.Table {
-	t, err := DecodeTable(r.Bytes())
+	t, err := decodeSharedTable(r.Bytes())
 	if err != nil {
 		r.Reject("table descriptor: " + err.Error())
 		return nil

@@ -3,6 +3,8 @@ package command
 import (
 	"encoding/json"
 	"fmt"
+	"hash/crc32"
+	"sync/atomic"
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/format"
@@ -35,4 +37,27 @@ func DecodeTable(b []byte) (*catalog.Table, error) {
 		return nil, fmt.Errorf("%w: placement group uses %d of %d key columns", ErrMalformed, g.Columns, len(t.PrimaryKey))
 	}
 	return t, nil
+}
+
+// recentTables remembers the descriptors that were last decoded from commands, by the hash of their encoding. A node
+// decodes each InstallTable when it sends it and when it applies it, once for every partition. That would be a fifth of
+// the cost of a schema change. The partitions also share the memory of the descriptor.
+var recentTables [16]atomic.Pointer[decodedTable]
+
+type decodedTable struct {
+	text  string
+	table *catalog.Table
+}
+
+// decodeSharedTable is like DecodeTable, but may return the same descriptor to several callers.
+func decodeSharedTable(b []byte) (*catalog.Table, error) {
+	slot := &recentTables[crc32.ChecksumIEEE(b)%uint32(len(recentTables))]
+	if known := slot.Load(); known != nil && known.text == string(b) {
+		return known.table, nil
+	}
+	t, err := DecodeTable(b)
+	if err == nil {
+		slot.Store(&decodedTable{string(b), t})
+	}
+	return t, err
 }

@@ -326,6 +326,14 @@ type CleanUpMove struct {
 // Fenced descriptor is installed, the partition rejects commands that use earlier versions.
 type InstallTable struct {
 	Table *catalog.Table
+	// BuildsIfEmpty makes a partition that has no rows of the table mark its local indexes as built, which saves a
+	// BuildIndex for each. It requires format version 10.
+	BuildsIfEmpty bool
+}
+
+// NewInstallTable returns the command that installs t in a partition of the given cluster.
+func NewInstallTable(t *catalog.Table, cluster *catalog.Cluster) *InstallTable {
+	return &InstallTable{Table: t, BuildsIfEmpty: cluster.Version >= 10}
 }
 
 // DropTable deletes a table's objects. The partition rejects later commands for that table ID.

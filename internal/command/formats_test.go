@@ -71,7 +71,7 @@ func TestFormatOfCommands(t *testing.T) {
 	g.Constants("lock modes", formattest.Names{"shared": LockShared, "exclusive": LockExclusive, "loading": LockBulkLoad})
 	g.Constants("lock wait policies", formattest.Names{"waits": LockWaits, "fails": LockFails, "skips": LockSkips})
 
-	g.Constants("command kinds of version 10", formattest.Names{"load index": kindLoadIndex, "prepare that defers indexes": kindPrepareDefersIndexes})
+	g.Constants("command kinds of version 10", formattest.Names{"install and build": kindInstallAndBuild, "load index": kindLoadIndex, "prepare that defers indexes": kindPrepareDefersIndexes})
 	logged(g, "load index", func(b *LoadIndex) { b.Entries = AppendIndexEntry(nil, []byte("key"), []byte{1}) })
 	logged(g, "prepare that defers indexes", func(p *Prepare) {
 		*p = Prepare{Transaction: p.Transaction, Participants: []object.PartitionID{1}, BulkLoadSpans: p.BulkLoadSpans, DefersIndexes: true}
@@ -90,7 +90,8 @@ func TestFormatOfCommands(t *testing.T) {
 	logged(g, "plain arrive", func(a *Arrive) { a.Spans, a.Objects = nil, []ArrivingObject{{ID: "id"}} })
 	logged[CleanUpMove](g, "settle")
 	logged[Discard](g, "discard")
-	logged[InstallTable](g, "install table")
+	logged(g, "install table", func(c *InstallTable) { c.BuildsIfEmpty = false })
+	logged(g, "install table and build indexes", func(c *InstallTable) { c.BuildsIfEmpty = true })
 	logged[DropTable](g, "drop table")
 	logged[InstallSlots](g, "install slots")
 	logged(g, "split slots", func(s *SplitSlots) { s.Step = SplitBegin })

@@ -268,6 +268,18 @@ func (b *Batch) NewIterator(lower, upper []byte) (*Iterator, error) {
 	return newIterator(store, b.b, noClock, b.prefix, b.part, lower, upper)
 }
 
+// FirstKeys returns up to limit keys of [lower, upper), in order. The caller owns the result.
+func (b *Batch) FirstKeys(lower, upper []byte, limit int) (keys [][]byte, err error) {
+	it, err := b.NewIterator(lower, upper)
+	if err != nil {
+		return nil, err
+	}
+	for ok := it.First(); ok && len(keys) < limit; ok = it.Next() {
+		keys = append(keys, slices.Clone(it.Key()))
+	}
+	return keys, it.Close()
+}
+
 // NewScan is like NewIterator, for callers that read a range in chunks and write heavily elsewhere between the
 // chunks. It does not drain the write buffer, so Pebble still receives large sorted batches. In exchange, each call
 // scans the whole buffer.

@@ -1,12 +1,12 @@
 package state
 
 import (
-	"maps"
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/persistent"
 	"github.com/ssmr/ssmr/oracle/codec"
 )
 
@@ -36,19 +36,29 @@ type CatalogDelta struct {
 // DiffCatalogs returns the delta that turns old into next. If old is nil, it returns a full delta.
 func DiffCatalogs(old, next *catalog.Snapshot) *CatalogDelta {
 	d := &CatalogDelta{Version: next.Version, Full: old == nil}
+	var base catalog.Objects
 	if old != nil {
-		d.Base = old.Version
+		d.Base, base = old.Version, old.Objects
 	}
-	for id, t := range next.Tables {
-		if old == nil || old.Tables[id] == nil || old.Tables[id].Version != t.Version {
+	for was, t := range persistent.Diff(base.Tables, next.Tables) {
+		if t == nil {
+			d.Removed = append(d.Removed, was.ID)
+		} else if was == nil || was.Version != t.Version {
 			d.Tables = append(d.Tables, t)
 		}
 	}
-	if old != nil {
-		for id := range old.Tables {
-			if next.Tables[id] == nil {
-				d.Removed = append(d.Removed, id)
-			}
+	for was, e := range persistent.Diff(base.Entries, next.Entries) {
+		if e == nil {
+			d.RemovedEntries = append(d.RemovedEntries, was.OID)
+		} else if was == nil || was.Version != e.Version {
+			d.Entries = append(d.Entries, e)
+		}
+	}
+	for was, x := range persistent.Diff(base.Definitions, next.Definitions) {
+		if x == nil {
+			d.RemovedDefinitions = append(d.RemovedDefinitions, was.OID)
+		} else if was == nil || was.Version != x.Version {
+			d.Definitions = append(d.Definitions, x)
 		}
 	}
 	if len(next.Slots) > 0 && (old == nil || len(old.Slots) == 0 || &old.Slots[0] != &next.Slots[0] || &old.Partitions[0] != &next.Partitions[0]) {
@@ -66,34 +76,16 @@ func DiffCatalogs(old, next *catalog.Snapshot) *CatalogDelta {
 	if old == nil || !slices.Equal(old.Schemas, next.Schemas) {
 		d.Schemas = append([]catalog.Schema{}, next.Schemas...)
 	}
-	for id, e := range next.Entries {
-		if old == nil || old.Entries[id] == nil || old.Entries[id].Version != e.Version {
-			d.Entries = append(d.Entries, e)
-		}
-	}
-	if old != nil {
-		for id := range old.Entries {
-			if next.Entries[id] == nil {
-				d.RemovedEntries = append(d.RemovedEntries, id)
-			}
-		}
-	}
-	for id, x := range next.Definitions {
-		if old == nil || old.Definitions[id] == nil || old.Definitions[id].Version != x.Version {
-			d.Definitions = append(d.Definitions, x)
-		}
-	}
-	if old != nil {
-		for id := range old.Definitions {
-			if next.Definitions[id] == nil {
-				d.RemovedDefinitions = append(d.RemovedDefinitions, id)
-			}
-		}
-	}
 	if old == nil || !slices.Equal(old.Settings, next.Settings) {
 		d.Settings = append([]catalog.Setting{}, next.Settings...)
 	}
 	return d
+}
+
+// IsEmpty reports whether the delta changes nothing but the catalog version.
+func (d *CatalogDelta) IsEmpty() bool {
+	objects := len(d.Tables) + len(d.Removed) + len(d.Entries) + len(d.RemovedEntries) + len(d.Definitions) + len(d.RemovedDefinitions)
+	return objects == 0 && !d.Full && d.Slots == nil && d.Cluster == nil && d.Policies == nil && d.Roles == nil && d.Settings == nil && d.Schemas == nil
 }
 
 // samePolicy reports whether two placement policies are identical. Comparing versions suffices because versions are
@@ -104,44 +96,34 @@ func sameRole(a, b catalog.Role) bool { return a.ID == b.ID && a.Version == b.Ve
 
 // Apply returns the catalog that results from applying the delta to old.
 func (d *CatalogDelta) Apply(old *catalog.Snapshot) (*catalog.Snapshot, error) {
-	next := &catalog.Snapshot{
-		Version: d.Version, Cluster: old.Cluster, Partitions: old.Partitions, Slots: old.Slots, Policies: old.Policies, Roles: old.Roles, Schemas: old.Schemas, Settings: old.Settings,
-		Entries:     make(map[object.OID]*catalog.Entry),
-		Definitions: make(map[object.OID]*catalog.Definition), DefinitionOIDs: make(map[catalog.QualifiedName]object.OID),
-	}
-	tables := make(map[object.TableID]*catalog.Table)
-	if !d.Full {
-		maps.Copy(tables, old.Tables)
-		maps.Copy(next.Entries, old.Entries)
-		maps.Copy(next.Definitions, old.Definitions)
+	next := new(*old)
+	if next.Version = d.Version; d.Full {
+		next.Objects = catalog.Objects{}
 	}
 	for _, id := range d.RemovedEntries {
-		delete(next.Entries, id)
+		next.RemoveEntry(id)
 	}
 	for _, e := range d.Entries {
-		next.Entries[e.OID] = e
+		next.PutEntry(e)
 	}
 	for _, id := range d.RemovedDefinitions {
-		delete(next.Definitions, id)
+		next.RemoveDefinition(id)
 	}
 	for _, x := range d.Definitions {
-		next.Definitions[x.OID] = x
+		next.PutDefinition(x)
 	}
-	for id, x := range next.Definitions {
-		next.DefinitionOIDs[x.FullName()] = id
-	}
-	next.IndexOverloads()
 	for _, id := range d.Removed {
-		delete(tables, id)
+		next.RemoveTable(&catalog.Table{ID: id})
 	}
 	for _, t := range d.Tables {
-		tables[t.ID] = t
-		if was := old.Tables[t.ID]; was != nil && was.Version == t.Version {
-			tables[t.ID] = was // plans compare descriptors by identity
+		if was := old.Tables.Get(t.ID); was != nil && was.Version == t.Version {
+			t = was // plans compare descriptors by identity
 		}
+		next.PutTable(t)
 	}
-	next.SetTables(tables)
-	next.Groups, next.GroupedEntries = catalog.GroupsOf(next.Tables), catalog.GroupedEntriesOf(next.Tables)
+	if next.GroupedTables != old.GroupedTables {
+		next.Groups, next.GroupedEntries = catalog.GroupsOf(next.GroupedTables), catalog.GroupedEntriesOf(next.GroupedTables)
+	}
 	if d.Cluster != nil {
 		next.Cluster = *d.Cluster
 	}
@@ -176,6 +158,9 @@ func DecodeDelta(b []byte) (*CatalogDelta, error) {
 		if err := checkTable(t); err != nil {
 			return nil, err
 		}
+	}
+	if slices.Contains(d.Entries, nil) || slices.Contains(d.Definitions, nil) {
+		return nil, codec.ErrMalformed
 	}
 	return d, nil
 }

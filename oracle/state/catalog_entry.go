@@ -56,20 +56,27 @@ func (s *state) loadEntry(_, v []byte) error {
 	if err := format.Unmarshal(v, e); err != nil {
 		return err
 	}
-	s.entries[e.OID] = e
+	s.putEntry(e)
 	return nil
+}
+
+func (s *state) putEntry(e *catalog.Entry) {
+	s.countUsage(e.OID, -1)
+	s.PutEntry(e)
+	s.countUsage(e.OID, 1)
 }
 
 func (t *applyContext) setEntry(e *catalog.Entry) {
 	e.Version = t.tick()
-	t.entries[e.OID] = e
+	t.putEntry(e)
 	t.store.setJSON(entryKey(e.OID), e)
 	t.catalogChanged = true
 }
 
 func (t *applyContext) removeEntry(id object.OID) {
-	if t.entries[id] != nil {
-		delete(t.entries, id)
+	if t.Entries.Get(id) != nil {
+		t.countUsage(id, -1)
+		t.RemoveEntry(id)
 		t.store.delete(entryKey(id))
 		t.catalogChanged = true
 	}
@@ -91,7 +98,7 @@ func (t *applyContext) createEntry(id object.OID, c catalog.ObjectClass, in cata
 
 // ownerOf returns the owner of a catalog object, or the bootstrap role if the object has no catalog entry.
 func (s *state) ownerOf(id object.OID) object.RoleID {
-	if e := s.entries[id]; e != nil {
+	if e := s.Entries.Get(id); e != nil {
 		return e.Owner
 	}
 	return catalog.BootstrapRole
@@ -124,12 +131,12 @@ func (t *applyContext) role(id object.RoleID) *catalog.Role {
 
 // entryExists reports whether the catalog object that e describes exists.
 func (t *applyContext) entryExists(e *catalog.Entry) bool {
-	if t.entries[e.OID] != nil {
+	if t.Entries.Get(e.OID) != nil {
 		return true
 	}
 	switch e.Class { // an object without an entry has the default owner and privileges
 	case catalog.TableClass:
-		return t.tableByOID(e.OID) != nil
+		return t.TableByOID(e.OID) != nil
 	case catalog.SchemaClass:
 		for i := range t.schemas {
 			if t.schemas[i].ID == e.OID {
@@ -156,7 +163,7 @@ func (t *applyContext) changeEntries(c *changeEntries) SchemaChangeResult {
 func (t *applyContext) validateEntries(set []catalog.Entry) *pgerror.Error {
 	for i := range set {
 		e, version := &set[i], uint64(0)
-		if old := t.entries[e.OID]; old != nil {
+		if old := t.Entries.Get(e.OID); old != nil {
 			version = old.Version
 		}
 		if version != e.Version || !t.entryExists(e) || !t.entryRolesExist(e) {

@@ -59,20 +59,29 @@ var catalogLimits = [numUsageKinds]struct {
 // setDescriptorSize records the stored size of a table descriptor or definition. A size of 0 means that it was
 // removed.
 func (s *state) setDescriptorSize(id object.OID, bytes int) {
-	if bytes == 0 {
+	s.countUsage(id, -1)
+	if s.sizes[id] = bytes; bytes == 0 {
 		delete(s.sizes, id)
+	}
+	s.countUsage(id, 1)
+}
+
+// countUsage adds a catalog object to the usage of its owner, or subtracts it if sign is -1 instead of 1.
+func (s *state) countUsage(id object.OID, sign int) {
+	e := s.Entries.Get(id)
+	if e == nil {
 		return
 	}
-	s.sizes[id] = bytes
+	h := s.usage[e.Owner]
+	h.add(e, s.sizes[id], sign)
+	if s.usage[e.Owner] = h; h == (catalogUsage{}) {
+		delete(s.usage, e.Owner)
+	}
 }
 
 // usageOf returns the catalog capacity that a role currently uses.
-func (s *state) usageOf(role object.RoleID) (h catalogUsage) {
-	for id, e := range s.entries {
-		if e.Owner == role {
-			h.add(e, s.sizes[id], 1)
-		}
-	}
+func (s *state) usageOf(role object.RoleID) catalogUsage {
+	h := s.usage[role]
 	for _, set := range s.settings {
 		if s.chargedRole(&set) == role {
 			h[usageSettings]++
@@ -122,10 +131,8 @@ func (s *state) chargedRole(set *catalog.Setting) object.RoleID {
 	if set.Role != 0 {
 		return set.Role
 	}
-	for id, d := range s.definitions {
-		if d.Class == catalog.DatabaseClass && d.Name == set.Database {
-			return s.ownerOf(id)
-		}
+	if id := s.DefinitionOIDs.Get(catalog.QualifiedName{Name: set.Database, Space: catalog.DatabaseNames}); id != 0 {
+		return s.ownerOf(id)
 	}
 	return s.ownerOf(catalog.Database)
 }
@@ -166,7 +173,7 @@ func (g *usageDelta) forRole(role object.RoleID) *catalogUsage {
 
 // addEntry accounts for a new or replaced catalog entry.
 func (g *usageDelta) addEntry(e *catalog.Entry) {
-	if old := g.state.entries[e.OID]; old != nil {
+	if old := g.state.Entries.Get(e.OID); old != nil {
 		g.forRole(old.Owner).add(old, g.sizes[e.OID], -1)
 	}
 	g.forRole(e.Owner).add(e, g.sizes[e.OID], 1)
@@ -206,7 +213,7 @@ func (g *usageDelta) addRequest(m *SchemaRequest) {
 		h[usageDefinitions] += newSequences(m.Create.Table)
 		h[usageBytes] += encodedSize(m.Create.Table)
 	case m.Alter != nil:
-		if old := g.tables[m.Alter.Base.ID]; old != nil {
+		if old := g.Tables.Get(m.Alter.Base.ID); old != nil {
 			g.addDescriptor(old.OID, m.Alter.Table)
 			g.forRole(g.ownerOf(old.OID))[usageDefinitions] += newSequences(m.Alter.Table)
 		}
@@ -253,7 +260,7 @@ func (g *usageDelta) delta(d *CatalogDelta) {
 		g.addEntry(e)
 	}
 	for _, id := range d.RemovedEntries {
-		if old := g.state.entries[id]; old != nil {
+		if old := g.state.Entries.Get(id); old != nil {
 			g.forRole(old.Owner).add(old, g.sizes[id], -1)
 		}
 	}
@@ -306,7 +313,10 @@ func (s *state) newParents(d *catalog.Table) (refs []catalog.TableRef) {
 	named := map[object.OID]bool{0: true, d.OID: true}
 	for i := range d.ForeignKeys {
 		if k := &d.ForeignKeys[i]; k.OID == 0 && !named[k.Parent] {
-			refs, named[k.Parent] = append(refs, catalog.TableRef{ID: s.tableIDsByOID[k.Parent]}), true
+			named[k.Parent] = true
+			if parent := s.TableByOID(k.Parent); parent != nil {
+				refs = append(refs, catalog.TableRef{ID: parent.ID})
+			}
 		}
 	}
 	return refs
@@ -342,7 +352,7 @@ func (s *state) checkFencedBytes(r *SchemaRequest) *pgerror.Error {
 func (s *state) checkDescriptorBytes(refs []catalog.TableRef, limit int) *pgerror.Error {
 	bytes := 0
 	for _, ref := range refs {
-		if t := s.tables[ref.ID]; t != nil {
+		if t := s.Tables.Get(ref.ID); t != nil {
 			bytes += s.sizes[t.OID]
 		}
 	}
@@ -376,15 +386,9 @@ func (s *state) checkSequenceCount(r *SchemaRequest) *pgerror.Error {
 }
 
 func (s *state) ownedSequences(refs []catalog.TableRef) (n int) {
-	owners := make(map[object.OID]bool, len(refs))
-	for _, ref := range refs {
-		if t := s.tables[ref.ID]; t != nil {
-			owners[t.OID] = true
-		}
-	}
-	for _, d := range s.definitions {
-		if d.Sequence != nil && owners[d.Sequence.Owner.Table] {
-			n++
+	for id := range tableSet(refs) {
+		if t := s.Tables.Get(id); t != nil {
+			n += len(s.Sequences(t))
 		}
 	}
 	return n

@@ -225,14 +225,14 @@ func (t *applyContext) claimFor(c *claimForCatalogTxn) SchemaChangeResult {
 			if holder = t.reservedFor(name, by); !holder.IsZero() {
 				return true
 			}
-			if other := t.tables[t.names[name]]; other != nil && other.Fenced && other.Holder != by {
+			if other := t.tableNamed(name); other != nil && other.Fenced && other.Holder != by {
 				holder = other.Holder
 				return true
 			}
 		}
 		var tables []*catalog.Table
 		for _, ref := range c.Claim.Tables {
-			table := t.tables[ref.ID]
+			table := t.Tables.Get(ref.ID)
 			switch {
 			case table != nil && table.Fenced && table.Holder == by:
 				continue
@@ -330,10 +330,10 @@ func (t *applyContext) finalize(c *FinalizeCatalogTxn) {
 	case p != nil:
 		discarded = slices.Clone(p.Discarded)
 		for _, table := range p.Delta.Tables {
-			if t.tables[table.ID] == nil {
+			if t.Tables.Get(table.ID) == nil {
 				discarded = append(discarded, table.ID)
 			}
-			for _, entries := range table.EntryTables(t.tables[table.ID]) {
+			for _, entries := range table.EntryTables(t.Tables.Get(table.ID)) {
 				discarded = append(discarded, entries.ID)
 			}
 			if g := table.Placement.Group.ID; table.Grouped() && t.placementDescriptor(g) == nil && !slices.Contains(discarded, g) {
@@ -351,7 +351,7 @@ func (t *applyContext) finalize(c *FinalizeCatalogTxn) {
 		}
 	}
 	for _, held := range known.Held {
-		if now := t.tables[held.ID]; now != nil && now.Holder == c.Txn {
+		if now := t.Tables.Get(held.ID); now != nil && now.Holder == c.Txn {
 			changed = append(changed, t.setFenceState(now, false, object.TransactionID{}))
 		}
 	}
@@ -366,7 +366,7 @@ func (t *applyContext) finalize(c *FinalizeCatalogTxn) {
 func (t *applyContext) publishAll(p *PreparedChanges) (changed, gone []*catalog.Table) {
 	d := p.Delta
 	for _, id := range d.Removed {
-		old := t.tables[id]
+		old := t.Tables.Get(id)
 		if old == nil {
 			continue
 		}
@@ -374,12 +374,7 @@ func (t *applyContext) publishAll(p *PreparedChanges) (changed, gone []*catalog.
 		gone = append(append(gone, old), old.EntryTables(nil)...)
 	}
 	for _, next := range d.Tables {
-		if old := t.tables[next.ID]; old != nil && old.FullName() != next.FullName() {
-			delete(t.names, old.FullName())
-		}
-	}
-	for _, next := range d.Tables {
-		if old := t.tables[next.ID]; old != nil {
+		if old := t.Tables.Get(next.ID); old != nil {
 			gone = append(gone, old.EntryTables(next)...)
 		}
 		t.setTable(next)
@@ -404,11 +399,6 @@ func (t *applyContext) publishNamespace(d *CatalogDelta) {
 	}
 	for _, id := range d.RemovedDefinitions {
 		t.removeDefinition(id)
-	}
-	for _, x := range d.Definitions { // remove old names first, because definitions may have swapped them
-		if old := t.definitions[x.OID]; old != nil {
-			delete(t.definitionsByName, old.FullName())
-		}
 	}
 	for _, x := range d.Definitions {
 		t.setDefinition(x)

@@ -32,7 +32,7 @@ func (t *applyContext) registerConstraints(j *SchemaJob, d *catalog.Table) {
 			d.Referrers = withOID(d.Referrers, d.OID)
 			continue
 		}
-		if parent := t.tableByOID(k.Parent); !parent.Fenced {
+		if parent := t.TableByOID(k.Parent); !parent.Fenced {
 			next := *parent
 			next.Referrers = withOID(parent.Referrers, d.OID)
 			j.Parents = append(j.Parents, t.fence(&next))
@@ -48,17 +48,12 @@ func withOID(list []object.OID, id object.OID) []object.OID {
 	return list
 }
 
-func (s *state) tableByOID(id object.OID) *catalog.Table { return s.tables[s.tableIDsByOID[id]] }
-
 // checkConstraints rejects new indexes whose names are taken, and new foreign keys whose referenced table or unique
 // key no longer exists. It reports busy if a referenced table is being changed.
 func (t *applyContext) checkConstraints(d *catalog.Table) (err *pgerror.Error, busy bool) {
-	others := t.takenIndexNames(d)
 	for i := range d.Indexes {
-		if x := &d.Indexes[i]; x.OID == 0 {
-			if _, taken := t.names[catalog.QualifiedName{Schema: d.Schema, Name: x.Name}]; taken || others[x.Name] {
-				return pgerror.New(pgerror.DuplicateTable, "relation \"%s\" already exists", x.Name), false
-			}
+		if x := &d.Indexes[i]; x.OID == 0 && t.indexNameTaken(d, x.Name) {
+			return pgerror.New(pgerror.DuplicateTable, "relation \"%s\" already exists", x.Name), false
 		}
 	}
 	for i := range d.ForeignKeys {
@@ -66,7 +61,7 @@ func (t *applyContext) checkConstraints(d *catalog.Table) (err *pgerror.Error, b
 		if k.OID != 0 || k.Parent == 0 || k.Parent == d.OID {
 			continue
 		}
-		parent := t.tableByOID(k.Parent)
+		parent := t.TableByOID(k.Parent)
 		if parent != nil && parent.Fenced {
 			return nil, true
 		}
@@ -80,29 +75,13 @@ func (t *applyContext) checkConstraints(d *catalog.Table) (err *pgerror.Error, b
 	return nil, false
 }
 
-// takenIndexNames reports, for the name of each new index of the given table, whether another table in the same
-// schema already has an index with that name.
-func (t *applyContext) takenIndexNames(table *catalog.Table) map[string]bool {
-	taken := make(map[string]bool)
-	for i := range table.Indexes {
-		if x := &table.Indexes[i]; x.OID == 0 {
-			taken[x.Name] = false
-		}
-	}
-	if len(taken) == 0 {
-		return nil
-	}
-	for _, d := range t.tables {
-		if d.Schema != table.Schema || d.ID == table.ID {
-			continue
-		}
-		for i := range d.Indexes {
-			if _, wanted := taken[d.Indexes[i].Name]; wanted {
-				taken[d.Indexes[i].Name] = true
-			}
-		}
-	}
-	return taken
+// indexNameTaken reports whether a table has the name that d wants for a new index, or another table has an index with
+// that name. The indexes of primary keys do not count.
+func (s *state) indexNameTaken(d *catalog.Table, index string) bool {
+	name := catalog.QualifiedName{Schema: d.Schema, Name: index}
+	return s.tableNamed(name) != nil || slices.ContainsFunc(s.TablesWithIndex(name), func(other *catalog.Table) bool {
+		return other.ID != d.ID && slices.ContainsFunc(other.Indexes, func(x catalog.Index) bool { return x.Name == index })
+	})
 }
 
 // publishParents unfences and publishes the tables referenced by the new foreign keys of a job's table.
@@ -121,14 +100,14 @@ func (s *state) withoutKeysTo(drop []catalog.TableRef) (children []*catalog.Tabl
 	dropped := make(map[object.OID]bool, len(drop))
 	var referrers []object.OID
 	for _, ref := range drop {
-		if d := s.tables[ref.ID]; d != nil && !dropped[d.OID] {
+		if d := s.Tables.Get(ref.ID); d != nil && !dropped[d.OID] {
 			dropped[d.OID], referrers = true, append(referrers, d.Referrers...)
 		}
 	}
 	slices.Sort(referrers)
 	toDropped := func(k catalog.ForeignKey) bool { return dropped[k.Parent] }
 	for _, id := range slices.Compact(referrers) {
-		if d := s.tableByOID(id); d != nil && !dropped[id] && slices.ContainsFunc(d.ForeignKeys, toDropped) {
+		if d := s.TableByOID(id); d != nil && !dropped[id] && slices.ContainsFunc(d.ForeignKeys, toDropped) {
 			next := *d
 			next.ForeignKeys = slices.DeleteFunc(slices.Clone(d.ForeignKeys), toDropped)
 			children = append(children, &next)

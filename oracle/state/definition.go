@@ -2,7 +2,6 @@ package state
 
 import (
 	"encoding/json"
-	"maps"
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
@@ -44,7 +43,7 @@ func (s *state) loadDefinition(_, v []byte) error {
 	if err := format.Unmarshal(v, d); err != nil {
 		return err
 	}
-	s.definitions[d.OID], s.definitionsByName[d.FullName()] = d, d.OID
+	s.PutDefinition(d)
 	s.setDescriptorSize(d.OID, len(v))
 	return nil
 }
@@ -83,15 +82,15 @@ func (t *applyContext) changeDefinitions(c *changeDefinitions) SchemaChangeResul
 // validateDefinition rejects a definition if its name is taken, if it is based on an outdated version, or if an
 // object that it depends on is gone.
 func (t *applyContext) validateDefinition(d *catalog.Definition) (err *pgerror.Error, busy bool) {
-	old := t.definitions[d.OID]
+	old := t.Definitions.Get(d.OID)
 	switch {
 	case d.OID != 0 && (old == nil || old.Version != d.Version || old.Name != d.Name && t.hasSettings(old)):
 		return ErrDefinitionChanged(), false
-	case d.OID == 0 && len(t.definitions) >= maxDefinitions:
-		return pgerror.New(pgerror.ProgramLimitExceeded, "cannot have more than %d sequences and types", len(t.definitions)), false
+	case d.OID == 0 && t.Definitions.Len() >= maxDefinitions:
+		return pgerror.New(pgerror.ProgramLimitExceeded, "cannot have more than %d sequences and types", t.Definitions.Len()), false
 	}
 	if d.Sequence != nil && d.Sequence.Owner.Table != 0 {
-		table, column := t.tableByOID(d.Sequence.Owner.Table), d.Sequence.Owner.Column-1
+		table, column := t.TableByOID(d.Sequence.Owner.Table), d.Sequence.Owner.Column-1
 		switch {
 		case table == nil, column >= len(table.Columns), table.Columns[column].Dropped:
 			return ErrDefinitionChanged(), false
@@ -105,7 +104,7 @@ func (t *applyContext) validateDefinition(d *catalog.Definition) (err *pgerror.E
 		}
 	}
 	for _, id := range d.Dependencies() {
-		if t.definitions[id] == nil && t.tableByOID(id) == nil {
+		if t.Definitions.Get(id) == nil && t.TableByOID(id) == nil {
 			return ErrDefinitionChanged(), false
 		}
 	}
@@ -129,29 +128,22 @@ func (t *applyContext) validateDefinition(d *catalog.Definition) (err *pgerror.E
 // usesDroppedColumn reports whether a statement of a standard body uses a column that no longer exists.
 func (t *applyContext) usesDroppedColumn(statement *catalog.View) bool {
 	return slices.ContainsFunc(statement.Names, func(n catalog.ReferencedTable) bool {
-		table := t.tableByOID(n.Table)
+		table := t.TableByOID(n.Table)
 		return slices.ContainsFunc(n.Used, func(c int) bool { return table == nil || c >= len(table.Columns) || table.Columns[c].Dropped })
 	})
 }
 
 // typeExists reports whether a result of catalog.UserTypeOID identifies a type or a table.
 func (t *applyContext) typeExists(id object.OID) bool {
-	return t.definitions[id] != nil || t.tableByOID(id) != nil
+	return t.Definitions.Get(id) != nil || t.TableByOID(id) != nil
 }
 
 func (t *applyContext) setDefinition(d *catalog.Definition) {
-	old := t.definitions[d.OID]
-	if old != nil && t.definitionsByName[old.FullName()] == d.OID {
-		delete(t.definitionsByName, old.FullName())
-	}
 	if d.Sequence != nil {
-		if old == nil || old.Sequence.Owner.Table != d.Sequence.Owner.Table {
-			t.sequencesByTable = nil
-		}
 		t.ensureSequenceState(d)
 	}
 	d.Version = t.tick()
-	t.definitions[d.OID], t.definitionsByName[d.FullName()] = d, d.OID
+	t.PutDefinition(d)
 	t.setDescriptorSize(d.OID, t.store.setJSON(definitionKey(d.OID), d))
 	t.catalogChanged = true
 }
@@ -165,19 +157,18 @@ func (t *applyContext) ensureSequenceState(d *catalog.Definition) {
 		s.State = t.newOID()
 		d.Sequence = &s
 	}
-	if old := t.definitions[d.OID]; old != nil && old.Sequence.State != d.Sequence.State {
+	if old := t.Definitions.Get(d.OID); old != nil && old.Sequence.State != d.Sequence.State {
 		t.invalidated = mergeHolders(t.invalidated, t.sequences[old.Sequence.State].Holder)
 		t.removeSequence(old.Sequence.State)
 	}
 }
 
 func (t *applyContext) removeDefinition(id object.OID) {
-	d := t.definitions[id]
+	d := t.Definitions.Get(id)
 	if d == nil {
 		return
 	}
-	delete(t.definitions, id)
-	delete(t.definitionsByName, d.FullName())
+	t.RemoveDefinition(id)
 	t.store.delete(definitionKey(id))
 	t.setDescriptorSize(id, 0)
 	if d.Sequence != nil {
@@ -201,13 +192,11 @@ func (t *applyContext) droppedOIDs(c *catalog.DropRequest) map[object.OID]bool {
 		gone[ref.OID] = true
 	}
 	for _, ref := range c.Tables {
-		if table := t.tables[ref.ID]; table != nil {
+		if table := t.Tables.Get(ref.ID); table != nil {
 			gone[table.OID] = true
-		}
-	}
-	for id, d := range t.definitions {
-		if d.Sequence != nil && gone[d.Sequence.Owner.Table] {
-			gone[id] = true
+			for _, d := range t.Sequences(table) {
+				gone[d.OID] = true
+			}
 		}
 	}
 	return gone
@@ -217,12 +206,21 @@ func (t *applyContext) droppedOIDs(c *catalog.DropRequest) map[object.OID]bool {
 // dropped one.
 func (t *applyContext) checkDropDependencies(c *catalog.DropRequest) *pgerror.Error {
 	for _, ref := range c.Definitions {
-		if d := t.definitions[ref.OID]; d == nil || d.Version != ref.Version || t.hasSettings(d) {
+		if d := t.Definitions.Get(ref.OID); d == nil || d.Version != ref.Version || t.hasSettings(d) {
 			return ErrDefinitionChanged()
 		}
 	}
 	gone := t.droppedOIDs(c)
-	for _, table := range t.tables {
+	tables, definitions := make(map[*catalog.Table]bool), make(map[object.OID]*catalog.Definition)
+	for id := range gone {
+		for _, table := range t.TablesUsing(id) {
+			tables[table] = true
+		}
+		for _, d := range t.DefinitionsUsing(id) {
+			definitions[d.OID] = d
+		}
+	}
+	for table := range tables {
 		if !gone[table.OID] && slices.ContainsFunc(table.Columns, func(c catalog.Column) bool {
 			return !c.Dropped && (c.Serial && gone[c.Sequence] || gone[catalog.UserTypeOID(c.Type)])
 		}) {
@@ -232,7 +230,7 @@ func (t *applyContext) checkDropDependencies(c *catalog.DropRequest) *pgerror.Er
 			return ErrDefinitionChanged()
 		}
 	}
-	for id, d := range t.definitions {
+	for id, d := range definitions {
 		if d.Composite != nil && !gone[id] && d.Composite.Uses(func(id object.OID) bool { return gone[id] }) {
 			return ErrDefinitionChanged()
 		}
@@ -259,9 +257,11 @@ func (t *applyContext) hasStaleDomainChecks(set []catalog.Definition) bool {
 	if len(changed) == 0 {
 		return false
 	}
-	next := maps.Clone(t.definitions)
-	maps.Copy(next, changed)
-	for _, table := range t.tables {
+	next := t.Definitions
+	for id, d := range changed {
+		next.Set(id, d)
+	}
+	for table := range t.Tables.Values() {
 		if slices.ContainsFunc(table.Columns, func(c catalog.Column) bool {
 			if c.Dropped || c.Domain == nil {
 				return false
@@ -288,13 +288,13 @@ func (t *applyContext) checkColumnTypes(table, base *catalog.Table) *pgerror.Err
 		if base != nil && i < len(base.Columns) {
 			was = &base.Columns[i]
 		}
-		if c.Serial && c.Sequence != 0 && c.Sequence != was.Sequence && t.definitions[c.Sequence] == nil {
+		if c.Serial && c.Sequence != 0 && c.Sequence != was.Sequence && t.Definitions.Get(c.Sequence) == nil {
 			return ErrDefinitionChanged()
 		}
 		if c.Domain == nil || c.Dropped || domainOf(was) == domainOf(c) {
 			continue
 		}
-		if chain := catalog.ChainOf(c.Domain.OID, t.definitions); chain == nil || !catalog.SameChecks(chain.Checks(), c.Domain.Checks) {
+		if chain := catalog.ChainOf(c.Domain.OID, t.Definitions); chain == nil || !catalog.SameChecks(chain.Checks(), c.Domain.Checks) {
 			return ErrDefinitionChanged()
 		}
 	}

@@ -2,7 +2,6 @@ package state
 
 import (
 	"bytes"
-	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/object"
@@ -129,27 +128,35 @@ func (d *directory) setPastPlacements(id object.ID, r *directoryEntry, past []ca
 func (d *directory) purge(table object.TableID, limit int) (deleted int, err error) {
 	d.pageKey = d.pageKey[:0] // the open page may be deleted below
 	lower, upper := directoryRange(table)
-	it, err := d.store.b.NewIterator(lower, upper)
+	keys, err := d.store.b.FirstKeys(lower, upper, limit)
 	if err != nil {
-		return 0, err
-	}
-	var keys [][]byte
-	for ok := it.First(); ok && len(keys) < limit; ok = it.Next() {
-		keys = append(keys, slices.Clone(it.Key()))
-	}
-	if err := it.Close(); err != nil {
 		return 0, err
 	}
 	for _, k := range keys {
 		d.store.delete(k)
 	}
-	if len(keys) < limit {
-		d.store.b.DeleteRange(append([]byte{keyPlacementHistory}, lower[1:]...), append([]byte{keyPlacementHistory}, upper[1:]...))
+	if len(keys) < limit && d.hasKeys(keyPlacementHistory, table) { // a needless range deletion would slow later reads
+		d.store.b.DeleteRange(tableRange(keyPlacementHistory, table))
 	}
 	return len(keys), nil
 }
 
+// hasKeys reports whether a table has directory pages or placement histories, as kind selects.
+func (d *directory) hasKeys(kind byte, table object.TableID) bool {
+	lower, upper := tableRange(kind, table)
+	keys, err := d.store.b.FirstKeys(lower, upper, 1)
+	if err != nil {
+		d.store.fail(err)
+	}
+	return len(keys) > 0
+}
+
+// tableRange returns the storage key range of a table's objects under a prefix byte.
+func tableRange(kind byte, table object.TableID) (lower, upper []byte) {
+	return append([]byte{kind}, object.NewID(table, nil)...), append([]byte{kind}, object.NewID(table+1, nil)...)
+}
+
 // directoryRange returns the storage key range of a table's directory entries.
 func directoryRange(table object.TableID) (lower, upper []byte) {
-	return append([]byte{keyDirectory}, object.NewID(table, nil)...), append([]byte{keyDirectory}, object.NewID(table+1, nil)...)
+	return tableRange(keyDirectory, table)
 }

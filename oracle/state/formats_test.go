@@ -151,7 +151,7 @@ func TestFormatOfTheState(t *testing.T) {
 	spec.Table.Columns[0].Serial = true
 	table := step("create table", &CreateTable{Request: RequestID{1}, Spec: spec}).(SchemaChangeResult).Request.Table
 	finishJobs("create table")
-	sequence := group.machine.st.definitions[group.machine.st.tables[table].Columns[0].Sequence]
+	sequence := group.machine.st.Definitions.Get(group.machine.st.Tables.Get(table).Columns[0].Sequence)
 	step("allocate", &AllocateSequence{Sequence: sequence.OID, State: sequence.Sequence.State, Count: 10, Holder: 7})
 
 	ids := []object.ID{idOf(t, table, 17)}
@@ -168,7 +168,7 @@ func TestFormatOfTheState(t *testing.T) {
 		Set:      []catalog.Role{{Name: "r"}},
 		Settings: []catalog.SettingChange{{Setting: catalog.Setting{Name: "work_mem", Value: "1MB"}}},
 	}})
-	d := group.machine.st.tables[table]
+	d := group.machine.st.Tables.Get(table)
 	step("claim a table", &claimForCatalogTxn{Request: RequestID{5}, Claim: ClaimRequest{
 		Txn: object.TransactionID{Node: "a", Incarnation: 1, Sequence: 2}, First: true, Tables: []catalog.TableRef{{ID: d.ID, Version: d.Version, Name: d.Name}}, OIDs: 1, Versions: 1,
 	}})

@@ -92,7 +92,7 @@ func (t *applyContext) advance(c *AdvanceJob) {
 	}
 	t.changed = true
 	switch {
-	case j.Phase == PhaseInstall && (j.Kind == JobDrop || j.Kind == JobTruncate):
+	case j.Phase == PhaseInstall && (j.Kind == JobDrop || j.Kind == JobTruncate) && t.needsPurge(j):
 		t.completeRequest(j)
 		j.Phase = PhasePurge
 	case j.Phase >= PhaseInstall:
@@ -112,6 +112,20 @@ func (t *applyContext) advance(c *AdvanceJob) {
 	t.saveJob(j)
 }
 
+// maxCheckedForPurge limits the tables that needsPurge looks up in the directory.
+const maxCheckedForPurge = 16
+
+// needsPurge reports whether the tables that a job has dropped may have directory entries. Skipping PhasePurge saves two
+// log entries, and requires format version 10.
+func (t *applyContext) needsPurge(j *SchemaJob) bool {
+	if t.cluster.Version < 10 || t.store.b == nil || len(j.Tables) > maxCheckedForPurge {
+		return true
+	}
+	return slices.ContainsFunc(j.Tables, func(d *catalog.Table) bool {
+		return t.directory.hasKeys(keyDirectory, d.ID) || t.directory.hasKeys(keyPlacementHistory, d.ID)
+	})
+}
+
 // advanceAlter advances an ALTER TABLE job that is not published yet, or rolls it back if failure is set.
 func (t *applyContext) advanceAlter(j *SchemaJob, failure *pgerror.Error) {
 	switch {
@@ -127,8 +141,11 @@ func (t *applyContext) advanceAlter(j *SchemaJob, failure *pgerror.Error) {
 		t.syncOwnedSequences(j.Base, &next, t.ownerOf(next.OID))
 		j.Tables = j.Base.EntryTables(&next)
 		t.publish(j, &next)
-		if j.Base.FullName() != j.Table.FullName() {
-			delete(t.names, j.Base.FullName())
+		delete(t.renames, next.FullName())
+		// All partitions reject the old descriptor, and a statement sends them the new one if they lack it. As after a
+		// catalog transaction, the client therefore need not wait for PhaseInstall.
+		if t.cluster.Version >= 10 && len(j.Tables) == 0 && !j.Backfill {
+			t.completeRequest(j)
 		}
 	}
 }
@@ -145,9 +162,7 @@ func (t *applyContext) publish(j *SchemaJob, d *catalog.Table) {
 // rollBackAlter publishes the table's old descriptor again. A table whose directory entries were backfilled remains
 // non-static.
 func (t *applyContext) rollBackAlter(j *SchemaJob) {
-	if j.Table.FullName() != j.Base.FullName() {
-		delete(t.names, j.Table.FullName())
-	}
+	delete(t.renames, j.Table.FullName())
 	base := *j.Base
 	if j.Backfill {
 		base.Placement.Static = false
@@ -160,7 +175,7 @@ func (t *applyContext) rollBackAlter(j *SchemaJob) {
 // dropOrTruncate removes a job's fenced tables from the catalog. For TRUNCATE, it replaces them with empty tables.
 func (t *applyContext) dropOrTruncate(j *SchemaJob) {
 	for _, ref := range slices.Clone(j.Tables) {
-		old := t.tables[ref.ID]
+		old := t.Tables.Get(ref.ID)
 		if old == nil {
 			continue
 		}

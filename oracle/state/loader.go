@@ -45,7 +45,8 @@ func loadState(space *storage.Space) (state, error) {
 			return s, fmt.Errorf("oracle: load state (%c): %w", l.kind, err)
 		}
 	}
-	s.placementGroups = catalog.GroupsOf(s.tables)
+	s.groupsStale = true
+	s.deriveGroups()
 	slices.SortFunc(s.roles, func(a, b catalog.Role) int { return strings.Compare(a.Name, b.Name) })
 	return s, nil
 }
@@ -70,8 +71,7 @@ func (s *state) loadTable(_, v []byte) error {
 	if err := format.Unmarshal(v, t); err != nil {
 		return err
 	}
-	s.tables[t.ID], s.tableIDsByOID[t.OID] = t, t.ID
-	s.names[t.FullName()] = t.ID
+	s.PutTable(t)
 	s.setDescriptorSize(t.OID, len(v))
 	return nil
 }
@@ -81,8 +81,10 @@ func (s *state) loadFenceState(key, v []byte) error {
 	if err := format.Unmarshal(v, &now); err != nil {
 		return err
 	}
-	if t := s.tables[object.TableID(binary.BigEndian.Uint32(key))]; t != nil {
-		now.applyTo(t)
+	if t := s.Tables.Get(object.TableID(binary.BigEndian.Uint32(key))); t != nil {
+		d := *t
+		now.applyTo(&d)
+		s.PutTableVersion(&d)
 	}
 	return nil
 }
@@ -116,8 +118,8 @@ func (s *state) loadJob(_, v []byte) error {
 	s.resolve(j.Tables)
 	s.resolve(j.New)
 	s.jobs[j.ID] = j
-	if j.Kind == JobAlter && j.Phase < PhaseInstall {
-		s.names[j.Table.FullName()] = j.Table.ID
+	if j.Kind == JobAlter && j.Phase < PhaseInstall && j.Table.FullName() != j.Base.FullName() {
+		s.renames[j.Table.FullName()] = j.Table.ID
 	}
 	return nil
 }

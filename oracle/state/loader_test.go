@@ -26,7 +26,7 @@ func TestRestartChangesNothing(t *testing.T) {
 	after := w.group.machine.st
 	if fmt.Sprintf("%+v", before.counters) != fmt.Sprintf("%+v", after.counters) || before.unfinished != after.unfinished ||
 		len(before.batches) != len(after.batches) || len(before.history) != len(after.history) ||
-		len(before.jobs) != len(after.jobs) || len(before.tables) != len(after.tables) {
+		len(before.jobs) != len(after.jobs) || before.Tables.Len() != after.Tables.Len() {
 		t.Errorf("before %+v, after %+v", before.counters, after.counters)
 	}
 	for move, b := range before.batches {

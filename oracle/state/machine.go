@@ -2,7 +2,6 @@ package state
 
 import (
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -19,8 +18,8 @@ import (
 const maxFinished = 256
 
 // maxOldSnapshots is the number of earlier catalog snapshots that are kept, so that a node that has one of them can
-// receive a delta.
-const maxOldSnapshots = 4
+// receive a delta. They share most of their memory.
+const maxOldSnapshots = 256
 
 // Machine is the oracle's state machine. It keeps the catalog in memory and the directory in its storage space. It
 // implements replication.StateMachine, replication.CommitListener, replication.CostEstimator and
@@ -255,16 +254,11 @@ func (m *Machine) Committed(uint64) {
 
 // snapshot returns an immutable copy of the catalog.
 func (s *state) snapshot() *catalog.Snapshot {
-	snap := &catalog.Snapshot{
-		Version: s.Catalog, Cluster: s.cluster,
+	return &catalog.Snapshot{
+		Version: s.Catalog, Objects: s.Objects, Cluster: s.cluster,
 		Partitions: s.partitions, Slots: s.slots, Policies: s.policies, Roles: s.roles,
-		Settings: s.settings, Schemas: s.schemas, Entries: maps.Clone(s.entries), Groups: s.placementGroups,
-		GroupedEntries: catalog.GroupedEntriesOf(s.tables),
-		Definitions:    maps.Clone(s.definitions), DefinitionOIDs: maps.Clone(s.definitionsByName),
+		Settings: s.settings, Schemas: s.schemas, Groups: s.placementGroups, GroupedEntries: s.groupedEntries,
 	}
-	snap.SetTables(maps.Clone(s.tables))
-	snap.IndexOverloads()
-	return snap
 }
 
 // Describe returns a short description of an encoded command for log messages.

@@ -61,12 +61,12 @@ func (t *applyContext) beginMoves(c *BeginMoves) []BeginMoveResult {
 func (t *applyContext) batchBounds() func(object.TableID) int {
 	var members map[object.TableID]int // tables per placement group id; built on first use
 	return func(id object.TableID) int {
-		if t.tables[id] != nil {
+		if t.Tables.Get(id) != nil {
 			return MaxBatchObjects
 		}
 		if members == nil {
 			members = make(map[object.TableID]int)
-			for _, table := range t.tables {
+			for table := range t.GroupedTables.Values() {
 				members[table.Placement.Group.ID] += 1 + len(table.EntryTablesInGroups())
 			}
 		}

@@ -55,7 +55,7 @@ func (t *applyContext) changeSchema(c *changeSchema) SchemaChangeResult {
 		switch {
 		case taken, next.ID != 0 && (old == nil || old.Version != next.Version || t.isSchemaBeingDropped(next.ID)):
 			r.Err = errSchemaChanged()
-		case next.Database != 0 && t.definitions[next.Database] == nil:
+		case next.Database != 0 && t.Definitions.Get(next.Database) == nil:
 			r.Err = pgerror.New(pgerror.InvalidCatalogName, "the database of this session was dropped")
 		case next.ID == 0 && len(t.schemas) >= MaxSchemas:
 			r.Err = pgerror.New(pgerror.ProgramLimitExceeded, "cannot have more than %d schemas", len(t.schemas))
@@ -131,20 +131,17 @@ func (t *applyContext) schemasToDrop(d *catalog.DropRequest) (schemas []object.O
 		}
 		schemas, dropped[ref.ID] = append(schemas, ref.ID), true
 	}
-	for name, id := range t.names {
-		if !dropped[name.Schema] {
-			continue
-		}
-		if table := t.tables[id]; table != nil && table.Fenced {
-			busy = true
-		}
-		if !tables[id] {
-			err = errSchemaChanged()
-		}
+	for name := range t.renames {
+		busy = busy || dropped[name.Schema]
 	}
 	gone := t.droppedOIDs(d)
-	for name, id := range t.definitionsByName {
-		if dropped[name.Schema] && !gone[id] {
+	for _, schema := range schemas {
+		for _, table := range t.TablesIn(schema) {
+			if busy = busy || table.Fenced; !tables[table.ID] {
+				err = errSchemaChanged()
+			}
+		}
+		if slices.ContainsFunc(t.DefinitionsIn(schema), func(x *catalog.Definition) bool { return !gone[x.OID] }) {
 			err = errSchemaChanged()
 		}
 	}
@@ -157,7 +154,7 @@ func (t *applyContext) schemasToDrop(d *catalog.DropRequest) (schemas []object.O
 // orphansSchema reports whether a drop removes a database but leaves one of its schemas.
 func (t *applyContext) orphansSchema(d *catalog.DropRequest) bool {
 	for _, ref := range d.Definitions {
-		if x := t.definitions[ref.OID]; x == nil || x.Class != catalog.DatabaseClass {
+		if x := t.Definitions.Get(ref.OID); x == nil || x.Class != catalog.DatabaseClass {
 			continue
 		}
 		left := t.liveSchemas()

@@ -1,7 +1,6 @@
 package state
 
 import (
-	"maps"
 	"math"
 
 	"github.com/ssmr/ssmr/internal/catalog"
@@ -56,7 +55,7 @@ func (o *Offline) SkipIssued(sequenceGap int64) error {
 	return o.edit(func(t *applyContext) {
 		t.Clock, t.catalogChanged = t.peekTick()+skippedVersions, true
 		t.NextOID += min(skippedOIDs, (math.MaxUint32-t.NextOID)/10)
-		for id, d := range t.definitions {
+		for id, d := range t.Definitions.All() {
 			if d.Sequence == nil {
 				continue
 			}
@@ -94,7 +93,7 @@ func (o *Offline) SetLayout(partitions []catalog.Partition, owners []object.Part
 // Tables returns the descriptors of all tables in the catalog and of their entry tables. inUse reports whether a
 // table is among them, or belongs to an unfinished schema change.
 func (o *Offline) Tables() (tables []*catalog.Table, inUse func(object.TableID) bool) {
-	for t := range maps.Values(o.st.tables) {
+	for t := range o.st.Tables.Values() {
 		tables = append(append(tables, t), t.EntryTables(nil)...)
 	}
 	known := make(map[object.TableID]bool)

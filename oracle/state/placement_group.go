@@ -18,7 +18,7 @@ import (
 // inGroup reports whether id identifies an object in a placement group. Such an object has no location of its own,
 // even if a node with a stale catalog requests one.
 func (s *state) inGroup(id object.ID) bool {
-	t := s.tables[id.Table()]
+	t := s.Tables.Get(id.Table())
 	return t != nil && t.Grouped()
 }
 
@@ -32,7 +32,8 @@ func (t *applyContext) invalidateGroups(d *catalog.Table) {
 // Readers may nevertheless call deriveGroups, because they run between commands, when the map is never stale.
 func (s *state) deriveGroups() {
 	if s.groupsStale {
-		s.placementGroups, s.groupsStale = catalog.GroupsOf(s.tables), false
+		s.placementGroups, s.groupedEntries = catalog.GroupsOf(s.GroupedTables), catalog.GroupedEntriesOf(s.GroupedTables)
+		s.groupsStale = false
 	}
 }
 
@@ -52,7 +53,7 @@ func (t *applyContext) joinGroup(d *catalog.Table, owner object.RoleID) *pgerror
 	if d.Follows() {
 		return t.joinParent(d)
 	}
-	members := catalog.TablesByGroupName(t.tables, d.Schema, g.Name, 0)
+	members := catalog.TablesByGroupName(t.GroupedTables, d.Schema, g.Name, 0)
 	if members == nil {
 		return nil
 	}
@@ -72,7 +73,7 @@ func (t *applyContext) joinGroup(d *catalog.Table, owner object.RoleID) *pgerror
 func (t *applyContext) joinParent(d *catalog.Table) *pgerror.Error {
 	k := d.FollowedKey()
 	if k != nil {
-		if parent := t.tableByOID(k.Parent); parent != nil && parent.Grouped() && canShareGroups(d, parent) {
+		if parent := t.TableByOID(k.Parent); parent != nil && parent.Grouped() && canShareGroups(d, parent) {
 			d.Placement.Group = parent.Placement.Group
 			return nil
 		}
@@ -87,7 +88,7 @@ func (t *applyContext) checkSharedPlacement(base, next *catalog.Table) *pgerror.
 	if !base.Grouped() || base.Follows() || p.Policy == q.Policy && p.IsPlugin == q.IsPlugin && maps.Equal(p.Options, q.Options) {
 		return nil
 	}
-	for _, other := range t.tables {
+	for other := range t.GroupedTables.Values() {
 		if other.ID != base.ID && !other.Follows() && other.Placement.Group.ID == base.Placement.Group.ID {
 			return pgerror.NotSupported("changing the placement of a table that shares its placement groups with other tables")
 		}
@@ -132,7 +133,7 @@ func groupDescriptor(last *catalog.Table) *catalog.Table {
 // groupTables returns the tables that store objects in the given placement groups, including index entry tables,
 // sorted by id. An index that is being dropped is included for as long as the drop can be rolled back.
 func (s *state) groupTables(group object.TableID) []*catalog.Table {
-	list := catalog.GroupTables(s.tables, group)
+	list := catalog.GroupTables(s.GroupedTables, group)
 	for _, t := range list {
 		list = append(list, t.EntryTablesInGroups()...)
 	}

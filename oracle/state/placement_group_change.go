@@ -28,7 +28,7 @@ func (t *applyContext) changePlacementGroup(c *changePlacementGroup) SchemaChang
 		if tables, r.Err = t.withNewPlacement(&c.Change); r.Err != nil {
 			return false
 		}
-		backfill := t.tables[tables[0].ID].Placement.Static && !tables[0].Placement.Static
+		backfill := t.Tables.Get(tables[0].ID).Placement.Static && !tables[0].Placement.Static
 		if backfill && (t.cluster.SlotSplit != nil || t.hasMovesInFlight(tables[0].Placement.Group.ID)) {
 			return true
 		}
@@ -74,7 +74,7 @@ func (t *applyContext) withNewPlacement(c *catalog.PlacementGroupChange) (tables
 		return nil, invalid
 	}
 	g := tables[0].Placement.Group
-	if !slices.EqualFunc(tables, catalog.GroupTables(t.tables, g.ID), func(a, b *catalog.Table) bool { return a.ID == b.ID }) {
+	if !slices.EqualFunc(tables, catalog.GroupTables(t.GroupedTables, g.ID), func(a, b *catalog.Table) bool { return a.ID == b.ID }) {
 		return nil, pgerror.New(pgerror.SerializationFailure, "placement groups \"%s\" were changed by another statement", g.Name)
 	}
 	return tables, nil
@@ -88,7 +88,7 @@ func (t *applyContext) advancePlacementGroup(j *SchemaJob) {
 	}
 	published := make([]*catalog.Table, len(j.New))
 	for i, ref := range j.New { // a fenced table cannot be dropped
-		published[i] = t.setFenceState(t.tables[ref.ID], false, object.TransactionID{})
+		published[i] = t.setFenceState(t.Tables.Get(ref.ID), false, object.TransactionID{})
 	}
 	j.New, j.Phase = published, PhaseInstall
 }

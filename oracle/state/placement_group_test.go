@@ -18,7 +18,7 @@ func TestMoveIncludesIndexBeingDropped(t *testing.T) {
 	fenced := *base
 	fenced.Indexes, fenced.Fenced = base.Indexes[:1], true
 	s := newState()
-	s.tables[base.ID] = &fenced
+	s.PutTable(&fenced)
 	for p, want := range map[JobPhase][]object.TableID{PhaseFence: {11, 12, 13}, PhaseVerify: {11, 12, 13}, PhaseInstall: {12, 13}} {
 		s.jobs[1] = &SchemaJob{Kind: JobAlter, Phase: p, Base: base, Table: &fenced}
 		var got []object.TableID
@@ -41,7 +41,8 @@ func TestRaceForPlacementGroupName(t *testing.T) {
 		return d
 	}
 	s := newState()
-	s.tables[12], s.entries[12] = table(12, group), &catalog.Entry{OID: 12, Owner: victim}
+	s.PutTable(table(12, group))
+	s.PutEntry(&catalog.Entry{OID: 12, Owner: victim})
 	for _, tt := range []struct {
 		owner   object.RoleID
 		checked object.TableID

@@ -147,7 +147,7 @@ func (s *state) policyNeededForRollback(name string) bool {
 // checkPolicyUnused returns an error if a table uses the placement policy, which then cannot be dropped.
 func (s *state) checkPolicyUnused(name string) *pgerror.Error {
 	var tables []string
-	for _, t := range s.tables {
+	for t := range s.Tables.Values() {
 		if usesPolicy(t, name) {
 			tables = append(tables, t.Name)
 		}

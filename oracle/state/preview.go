@@ -43,11 +43,6 @@ func stateFromSnapshot(snap *catalog.Snapshot) state {
 	s.Initialised, s.Catalog = true, snap.Version
 	s.partitions, s.slots, s.policies, s.roles = snap.Partitions, snap.Slots, snap.Policies, snap.Roles
 	s.cluster, s.settings, s.schemas = snap.Cluster, snap.Settings, snap.Schemas
-	s.entries, s.tables = maps.Clone(snap.Entries), maps.Clone(snap.Tables)
-	s.placementGroups = snap.Groups
-	s.definitions, s.definitionsByName = maps.Clone(snap.Definitions), maps.Clone(snap.DefinitionOIDs)
-	for name, t := range snap.TablesByName {
-		s.names[name], s.tableIDsByOID[t.OID] = t.ID, t.ID
-	}
+	s.Objects, s.placementGroups, s.groupedEntries = snap.Objects, snap.Groups, snap.GroupedEntries
 	return s
 }

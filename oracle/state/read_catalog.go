@@ -35,7 +35,7 @@ func (m *Machine) Table(id object.TableID) *catalog.Table {
 func (m *Machine) TablesOf(id object.TableID) []*catalog.Table {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
-	if t := m.st.tables[id]; t != nil {
+	if t := m.st.Tables.Get(id); t != nil {
 		return []*catalog.Table{t}
 	}
 	return m.st.groupTables(id)
@@ -45,7 +45,7 @@ func (m *Machine) TablesOf(id object.TableID) []*catalog.Table {
 func (m *Machine) IsGroup(id object.TableID) bool {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
-	return m.st.tables[id] == nil && m.st.placementGroups[id] != nil
+	return m.st.Tables.Get(id) == nil && m.st.placementGroups[id] != nil
 }
 
 // HasPartition reports whether partition p exists.

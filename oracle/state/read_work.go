@@ -125,7 +125,7 @@ func (m *Machine) Moves() []catalog.Move {
 func (m *Machine) GroupSpans(b *MoveBatch) []command.Span {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
-	if m.st.tables[b.Table] != nil {
+	if m.st.Tables.Get(b.Table) != nil {
 		return nil
 	}
 	var spans []command.Span

@@ -57,7 +57,7 @@ func (s *state) regionDependents(p *catalog.Partition, next *catalog.PartitionLi
 		return nil
 	}
 	s.deriveGroups()
-	for _, tables := range []map[object.TableID]*catalog.Table{s.tables, s.placementGroups} {
+	for _, tables := range []map[object.TableID]*catalog.Table{maps.Collect(s.Tables.All()), s.placementGroups} {
 		for _, id := range slices.Sorted(maps.Keys(tables)) {
 			t := tables[id]
 			if hasEntries := !t.Grouped() || id == t.Placement.Group.ID; hasEntries && (t.Rules.RegionKey != 0 || t.Rules.Require[catalog.RegionLabel] == region) {

@@ -105,14 +105,14 @@ func (t *applyContext) dropStaged(txn *catalogTxnRecord) {
 			staged[s.ID] = true
 		}
 	}
-	for _, id := range slices.Sorted(maps.Keys(t.tables)) {
-		if table := t.tables[id]; staged[table.Schema] {
+	for _, id := range slices.Sorted(t.Tables.Keys()) {
+		if table := t.Tables.Get(id); staged[table.Schema] {
 			t.removeTable(table)
 			t.removeEntry(table.OID)
 		}
 	}
-	for _, id := range slices.Sorted(maps.Keys(t.definitions)) {
-		if staged[t.definitions[id].Schema] {
+	for _, id := range slices.Sorted(t.Definitions.Keys()) {
+		if staged[t.Definitions.Get(id).Schema] {
 			t.removeDefinition(id)
 		}
 	}

@@ -109,7 +109,7 @@ func (t *applyContext) prepareRoles(c *catalog.RoleChange) (install func(), fail
 // databaseRenamedOrDropped reports whether the database c.DatabaseOID has been dropped or is no longer called
 // c.Database.
 func (t *applyContext) databaseRenamedOrDropped(c catalog.SettingChange) bool {
-	return c.DatabaseOID != 0 && (t.definitions[c.DatabaseOID] == nil || t.definitions[c.DatabaseOID].Name != c.Database)
+	return c.DatabaseOID != 0 && (t.Definitions.Get(c.DatabaseOID) == nil || t.Definitions.Get(c.DatabaseOID).Name != c.Database)
 }
 
 // hasSettings reports whether a definition is a database with settings.
@@ -121,7 +121,7 @@ func (t *applyContext) hasSettings(d *catalog.Definition) bool {
 func (t *applyContext) checkDefaultPrivileges(roles []catalog.Role) *pgerror.Error {
 	for i := range roles {
 		for _, d := range roles[i].DefaultPrivileges {
-			if d.Database != 0 && t.definitions[d.Database] == nil || d.Schema != 0 && t.checkSchemaExists(d.Schema) != nil || !t.aclRolesExist(d.ACL) {
+			if d.Database != 0 && t.Definitions.Get(d.Database) == nil || d.Schema != 0 && t.checkSchemaExists(d.Schema) != nil || !t.aclRolesExist(d.ACL) {
 				return pgerror.New(pgerror.SerializationFailure, "an object named in the default privileges of role \"%s\" was dropped by another statement", roles[i].Name)
 			}
 		}
@@ -176,14 +176,14 @@ func (s *state) mentionedRoles() map[object.RoleID]bool {
 			add(d.ACL)
 		}
 	}
-	for _, e := range s.entries {
+	for e := range s.Entries.Values() {
 		mentioned[e.Owner] = true
 		add(e.ACL)
 		for _, l := range e.Columns {
 			add(l)
 		}
 	}
-	for _, table := range s.tables {
+	for table := range s.Tables.Values() {
 		for i := range table.Security.Policies {
 			for _, id := range table.Security.Policies[i].Roles {
 				mentioned[id] = true

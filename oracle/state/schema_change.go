@@ -77,7 +77,7 @@ func tableReferences(tables []*catalog.Table) []*catalog.Table {
 // versions.
 func (s *state) resolve(refs []*catalog.Table) {
 	for i, ref := range refs {
-		if d := s.tables[ref.ID]; d != nil && d.Version == ref.Version {
+		if d := s.Tables.Get(ref.ID); d != nil && d.Version == ref.Version {
 			refs[i] = d
 		}
 	}
@@ -108,7 +108,7 @@ func fenceStateKey(id object.TableID) []byte {
 func (t *applyContext) setFenceState(old *catalog.Table, fenced bool, holder object.TransactionID) *catalog.Table {
 	now, d := tableFenceState{object.SchemaVersion(t.tick()), fenced, holder}, *old
 	now.applyTo(&d)
-	t.tables[d.ID] = &d
+	t.PutTableVersion(&d)
 	t.store.setJSON(fenceStateKey(d.ID), &now)
 	t.catalogChanged, t.changed = true, true
 	t.invalidateGroups(&d)
@@ -117,20 +117,15 @@ func (t *applyContext) setFenceState(old *catalog.Table, fenced bool, holder obj
 
 // setTable stores d as the table's current descriptor.
 func (t *applyContext) setTable(d *catalog.Table) {
-	t.tables[d.ID], t.tableIDsByOID[d.OID] = d, d.ID
+	t.PutTable(d)
 	t.store.delete(fenceStateKey(d.ID))
-	t.names[d.FullName()] = d.ID
 	t.setDescriptorSize(d.OID, t.store.setJSON(tableKey(d.ID), d))
 	t.catalogChanged, t.changed = true, true
 	t.invalidateGroups(d)
 }
 
 func (t *applyContext) removeTable(d *catalog.Table) {
-	delete(t.tables, d.ID)
-	if t.tableIDsByOID[d.OID] == d.ID {
-		delete(t.tableIDsByOID, d.OID)
-	}
-	delete(t.names, d.FullName())
+	t.RemoveTable(d)
 	t.store.delete(tableKey(d.ID))
 	t.store.delete(fenceStateKey(d.ID))
 	t.setDescriptorSize(d.OID, 0)
@@ -171,17 +166,22 @@ func checkPartitions(partitions []catalog.Partition) *pgerror.Error {
 	return nil
 }
 
+// tableNamed returns the table that has the given name or that a job is renaming to it, or nil.
+func (s *state) tableNamed(name catalog.QualifiedName) *catalog.Table {
+	return cmp.Or(s.TablesByName.Get(name), s.Tables.Get(s.renames[name]))
+}
+
 // nameTaken returns an error if a name is in use. It reports busy if the name may become free, because it is only
 // reserved or its table is being changed.
 func (t *applyContext) nameTaken(name catalog.QualifiedName) (err *pgerror.Error, busy bool) {
-	id, taken := t.names[name]
-	if _, defined := t.definitionsByName[name]; defined {
+	other := t.tableNamed(name)
+	if _, defined := t.DefinitionOIDs.Lookup(name); defined {
 		return ErrDefinitionChanged(), false
 	}
-	if !taken {
+	if other == nil {
 		return nil, t.reserved(name, object.TransactionID{})
 	}
-	if other := t.tables[id]; other != nil && other.Fenced {
+	if other.Fenced {
 		return nil, true
 	}
 	return pgerror.New(pgerror.DuplicateTable, "relation \"%s\" already exists", name.Name), false
@@ -194,14 +194,14 @@ func (t *applyContext) createTable(c *CreateTable) SchemaChangeResult {
 		switch {
 		case busy:
 			return true
-		case err != nil && c.Spec.IfNotExists && t.names[d.FullName()] != 0:
-			r.Table = t.names[d.FullName()]
+		case err != nil && c.Spec.IfNotExists && t.tableNamed(d.FullName()) != nil:
+			r.Table = t.tableNamed(d.FullName()).ID
 			return false
 		case err != nil:
 			r.Err = err
 			return false
-		case len(t.tables) >= MaxTables:
-			r.Err = pgerror.New(pgerror.ProgramLimitExceeded, "cannot have more than %d tables", len(t.tables))
+		case t.Tables.Len() >= MaxTables:
+			r.Err = pgerror.New(pgerror.ProgramLimitExceeded, "cannot have more than %d tables", t.Tables.Len())
 			return false
 		}
 		if r.Err = t.checkPolicyExists(&d.Placement); r.Err != nil {
@@ -249,7 +249,7 @@ func (t *applyContext) createTable(c *CreateTable) SchemaChangeResult {
 
 // currentTable returns the table that ref identifies, or 40001 if the table was dropped, changed or fenced.
 func (t *applyContext) currentTable(ref catalog.TableRef) (*catalog.Table, *pgerror.Error) {
-	d := t.tables[ref.ID]
+	d := t.Tables.Get(ref.ID)
 	if d == nil || d.Version != ref.Version || d.Fenced {
 		return nil, pgerror.New(pgerror.SerializationFailure, "table \"%s\" was changed by another statement", ref.Name)
 	}
@@ -313,11 +313,11 @@ func (t *applyContext) alterTable(c *alterTable) SchemaChangeResult {
 			if r.Err = err; busy || err != nil {
 				return busy
 			}
-			t.names[name] = base.ID
+			t.renames[name] = base.ID
 		}
 		if err, busy := t.checkConstraints(&next); busy || err != nil {
 			if r.Err = err; next.FullName() != base.FullName() {
-				delete(t.names, next.FullName())
+				delete(t.renames, next.FullName())
 			}
 			return busy
 		}

@@ -15,7 +15,7 @@ func TestRequestsAreDeduplicated(t *testing.T) {
 	first := g.apply(c)[0].(SchemaChangeResult)
 	g.restart()
 	again := g.apply(c)[0].(SchemaChangeResult)
-	if first.Request.Err != nil || again.Request.Err != nil || again.Request.Table != first.Request.Table || len(g.machine.Snapshot().Tables) != 1 {
+	if first.Request.Err != nil || again.Request.Err != nil || again.Request.Table != first.Request.Table || g.machine.Snapshot().Tables.Len() != 1 {
 		t.Errorf("first %+v, again %+v", first, again)
 	}
 	for i := range 2 * maxRequests {
@@ -76,7 +76,7 @@ func TestFencingDoesNotRewriteDescriptors(t *testing.T) {
 	g.advanceAll()
 	table := func() *catalog.Table {
 		g.restart()
-		for _, d := range g.machine.st.tables {
+		for d := range g.machine.st.Tables.Values() {
 			return d
 		}
 		return &catalog.Table{}
@@ -91,7 +91,7 @@ func TestFencingDoesNotRewriteDescriptors(t *testing.T) {
 	}
 	before := stored()
 	g.apply(&truncateTables{Request: RequestID{2}, Truncate: catalog.TruncateRequest{Tables: []catalog.TableRef{refOf(public)}}})
-	fenced := g.machine.st.tables[public.ID]
+	fenced := g.machine.st.Tables.Get(public.ID)
 	if now := table(); !now.Fenced || now.Version != fenced.Version || now.Version <= public.Version {
 		t.Errorf("after a restart the table has version %d, fenced %v; it had %d", now.Version, now.Fenced, fenced.Version)
 	}
@@ -99,8 +99,8 @@ func TestFencingDoesNotRewriteDescriptors(t *testing.T) {
 		t.Error("the descriptor was written again")
 	}
 	g.advanceAll()
-	if now := table(); now.Fenced || now.ID == public.ID || len(g.machine.st.tables) != 1 {
-		t.Errorf("after TRUNCATE there are %d tables, one fenced %v", len(g.machine.st.tables), now.Fenced)
+	if now := table(); now.Fenced || now.ID == public.ID || g.machine.st.Tables.Len() != 1 {
+		t.Errorf("after TRUNCATE there are %d tables, one fenced %v", g.machine.st.Tables.Len(), now.Fenced)
 	}
 	left := 0
 	if err := scanPrefix(g.space, keyFenceState, func(_, _ []byte) error { left++; return nil }); err != nil || left > 0 {

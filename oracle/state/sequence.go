@@ -72,7 +72,7 @@ func (t *applyContext) removeSequence(state object.OID) {
 // sequence returns the definition and the state of a sequence. The definition is nil if the sequence does not exist
 // or has a different state OID.
 func (s *state) sequence(id, state object.OID) (d *catalog.Definition, now SequenceState) {
-	if d = s.definitions[id]; d == nil || d.Sequence == nil || d.Sequence.State != state {
+	if d = s.Definitions.Get(id); d == nil || d.Sequence == nil || d.Sequence.State != state {
 		return nil, now
 	}
 	now, given := s.sequences[state]
@@ -112,25 +112,6 @@ func (t *applyContext) restartSequence(c *restartSequence) SchemaChangeResult {
 	})
 }
 
-// sequencesOf returns the sequences owned by the columns of a table, sorted by OID.
-func (t *applyContext) sequencesOf(table object.OID) (list []*catalog.Definition) {
-	if t.sequencesByTable == nil {
-		t.sequencesByTable = make(map[object.OID][]object.OID)
-		for id, d := range t.definitions {
-			if d.Sequence != nil && d.Sequence.Owner.Table != 0 {
-				t.sequencesByTable[d.Sequence.Owner.Table] = append(t.sequencesByTable[d.Sequence.Owner.Table], id)
-			}
-		}
-	}
-	for _, id := range t.sequencesByTable[table] {
-		if d := t.definitions[id]; d != nil {
-			list = append(list, d)
-		}
-	}
-	slices.SortFunc(list, func(a, b *catalog.Definition) int { return int(int64(a.OID) - int64(b.OID)) })
-	return list
-}
-
 // syncOwnedSequences creates the sequences for a table's new serial columns, with the given role as their owner. It
 // also drops the sequences of dropped columns, and moves the remaining sequences to the table's schema.
 func (t *applyContext) syncOwnedSequences(old, next *catalog.Table, owner object.RoleID) {
@@ -148,7 +129,7 @@ func (t *applyContext) syncOwnedSequences(old, next *catalog.Table, owner object
 }
 
 func (t *applyContext) updateExistingSequences(old, next *catalog.Table) {
-	for _, d := range t.sequencesOf(old.OID) {
+	for _, d := range t.Sequences(old) {
 		i := d.Sequence.Owner.Column - 1
 		switch {
 		case i >= len(next.Columns), next.Columns[i].Dropped, d.Sequence.Identity && !next.Columns[i].Identity:
@@ -182,12 +163,12 @@ func (t *applyContext) makeSequence(table *catalog.Table, column int, owner obje
 
 // relationNamed reports whether a name is used by a table or a definition, or is reserved.
 func (t *applyContext) relationNamed(n catalog.QualifiedName) bool {
-	return t.names[n] != 0 || t.definitionsByName[n] != 0 || t.reserved(n, object.TransactionID{})
+	return t.tableNamed(n) != nil || t.DefinitionOIDs.Get(n) != 0 || t.reserved(n, object.TransactionID{})
 }
 
 // restartSequences resets the sequences of a table to their start values.
 func (t *applyContext) restartSequences(table *catalog.Table) {
-	for _, d := range t.sequencesOf(table.OID) {
+	for _, d := range t.Sequences(table) {
 		next, s := *d, *d.Sequence
 		s.State, s.First = 0, s.Start
 		next.Sequence = &s

@@ -125,7 +125,7 @@ const staticScanPages = MaxBatchObjects / idsPerPage
 
 // scanStaticEntries passes the directory entries of all hash-placed tables and placement groups to each, in pieces.
 func (m *Machine) scanStaticEntries(ctx context.Context, snap *catalog.Snapshot, each func(*catalog.Table, []catalog.ExplicitPlacement) error) error {
-	for _, tables := range []map[object.TableID]*catalog.Table{snap.Tables, snap.Groups} {
+	for _, tables := range []map[object.TableID]*catalog.Table{maps.Collect(snap.Tables.All()), snap.Groups} {
 		for _, id := range slices.Sorted(maps.Keys(tables)) {
 			for from := object.NewID(id, nil); from != "" && tables[id].Placement.Static; {
 				entries, next, err := m.ExplicitPlacements(from, staticScanPages)

@@ -141,21 +141,20 @@ func (b *MoveBatch) originOf(i int) catalog.PlacementOrigin {
 // it, under Machine.mu.
 type state struct {
 	counters
-	cluster           catalog.Cluster           // copy-on-write
-	partitions        []catalog.Partition       // copy-on-write
-	slots             []object.Location         // copy-on-write
-	policies          []catalog.PlacementPolicy // sorted by name; copy-on-write
-	roles             []catalog.Role            // sorted by name; copy-on-write
-	settings          []catalog.Setting         // role and database settings; copy-on-write
-	schemas           []catalog.Schema          // sorted by name; copy-on-write
-	entries           map[object.OID]*catalog.Entry
-	tables            map[object.TableID]*catalog.Table
-	tableIDsByOID     map[object.OID]object.TableID
-	placementGroups   map[object.TableID]*catalog.Table        // derived from tables; copy-on-write
-	groupsStale       bool                                     // placementGroups must be rebuilt; see invalidateGroups
-	names             map[catalog.QualifiedName]object.TableID // names of all tables, and the new names of pending renames
-	definitions       map[object.OID]*catalog.Definition
-	definitionsByName map[catalog.QualifiedName]object.OID
+	cluster    catalog.Cluster           // copy-on-write
+	partitions []catalog.Partition       // copy-on-write
+	slots      []object.Location         // copy-on-write
+	policies   []catalog.PlacementPolicy // sorted by name; copy-on-write
+	roles      []catalog.Role            // sorted by name; copy-on-write
+	settings   []catalog.Setting         // role and database settings; copy-on-write
+	schemas    []catalog.Schema          // sorted by name; copy-on-write
+	catalog.Objects
+	// placementGroups and groupedEntries are derived from the tables, and are copy-on-write. They must be rebuilt if
+	// groupsStale is set; see invalidateGroups.
+	placementGroups, groupedEntries map[object.TableID]*catalog.Table
+	groupsStale                     bool
+	renames                         map[catalog.QualifiedName]object.TableID // the new names of the tables that jobs are renaming
+	usage                           map[object.RoleID]catalogUsage           // of the objects that each role owns; not maintained by Preview
 	// sizes holds the stored size in bytes of each table descriptor and definition.
 	sizes        map[object.OID]int
 	sequences    map[object.OID]SequenceState
@@ -174,22 +173,18 @@ type state struct {
 
 func newState() state {
 	return state{
-		counters:          counters{NextOID: firstOID, NextRequest: 1},
-		roles:             catalog.PredefinedRoles(),
-		schemas:           catalog.SystemSchemas(),
-		entries:           make(map[object.OID]*catalog.Entry),
-		tables:            make(map[object.TableID]*catalog.Table),
-		tableIDsByOID:     make(map[object.OID]object.TableID),
-		names:             make(map[catalog.QualifiedName]object.TableID),
-		definitions:       make(map[object.OID]*catalog.Definition),
-		definitionsByName: make(map[catalog.QualifiedName]object.OID),
-		sizes:             make(map[object.OID]int),
-		sequences:         make(map[object.OID]SequenceState),
-		batches:           make(map[object.LocationVersion]*MoveBatch),
-		jobs:              make(map[uint64]*SchemaJob),
-		requests:          make(map[RequestID]*RequestRecord),
-		catalogTxns:       make(map[object.TransactionID]*catalogTxnRecord),
-		reservations:      make(map[catalog.QualifiedName]object.TransactionID),
+		counters:     counters{NextOID: firstOID, NextRequest: 1},
+		roles:        catalog.PredefinedRoles(),
+		schemas:      catalog.SystemSchemas(),
+		renames:      make(map[catalog.QualifiedName]object.TableID),
+		usage:        make(map[object.RoleID]catalogUsage),
+		sizes:        make(map[object.OID]int),
+		sequences:    make(map[object.OID]SequenceState),
+		batches:      make(map[object.LocationVersion]*MoveBatch),
+		jobs:         make(map[uint64]*SchemaJob),
+		requests:     make(map[RequestID]*RequestRecord),
+		catalogTxns:  make(map[object.TransactionID]*catalogTxnRecord),
+		reservations: make(map[catalog.QualifiedName]object.TransactionID),
 	}
 }
 
@@ -210,10 +205,9 @@ type applyContext struct {
 	// or dropping a sequence. See SequenceState.Holder.
 	invalidated uint64
 
-	// The indexes below are built on first use, because one command may need thousands of lookups.
-	sequencesByTable map[object.OID][]object.OID // index for sequencesOf; nil until built
-	roleAt           map[object.RoleID]int       // index into roles by role id
-	firstRole        *catalog.Role               // &roles[0] when roleAt was built; detects a replaced slice
+	// roleAt is built on first use, because one command may need thousands of lookups.
+	roleAt    map[object.RoleID]int // index into roles by role id
+	firstRole *catalog.Role         // &roles[0] when roleAt was built; detects a replaced slice
 }
 
 // newApplyContext returns the context for the log entry at index. If b is nil, only s is changed, and the directory
@@ -260,7 +254,7 @@ func (t *applyContext) activeBatchStatus(id object.ID) (b *MoveBatch, cancelled 
 // cancel marks the move of a placement group as cancelled. The group stays at its source if it is still there when
 // the current step ends.
 func (t *applyContext) cancel(id object.ID, b *MoveBatch) {
-	if !b.Release && b.Step != DiscardStep && t.tables[id.Table()] == nil {
+	if !b.Release && b.Step != DiscardStep && t.Tables.Get(id.Table()) == nil {
 		t.store.set(t.store.key(keyBusy, id), wire.AppendBool(binary.AppendUvarint(nil, uint64(b.Move)), true))
 	}
 }
@@ -310,7 +304,7 @@ func decodeBatch(v []byte) (*MoveBatch, error) {
 // placementDescriptor returns the descriptor that governs placement for a table id or placement group id, or nil if
 // the id is unknown.
 func (s *state) placementDescriptor(id object.TableID) *catalog.Table {
-	if t := s.tables[id]; t != nil {
+	if t := s.Tables.Get(id); t != nil {
 		return t
 	}
 	s.deriveGroups()

@@ -16,7 +16,7 @@ func (t *applyContext) checkViewDependencies(d *catalog.Table) (err *pgerror.Err
 		return nil, false
 	}
 	for _, n := range d.View.Names[1:] {
-		table := t.tableByOID(n.Table)
+		table := t.TableByOID(n.Table)
 		switch {
 		case table != nil && table.Fenced && table.ID != d.ID:
 			return nil, true
@@ -37,13 +37,13 @@ func (t *applyContext) checkDependencies(d, base *catalog.Table) (err *pgerror.E
 		if slices.Contains(had, id) {
 			continue
 		}
-		if x := t.definitions[id]; x != nil {
+		if x := t.Definitions.Get(id); x != nil {
 			if x.Sequence == nil || x.Sequence.Owner.Table == 0 {
 				continue
 			}
 			id = x.Sequence.Owner.Table
 		}
-		switch table := t.tableByOID(id); {
+		switch table := t.TableByOID(id); {
 		case table == nil:
 			return ErrDefinitionChanged(), false
 		case table.Fenced && table.Holder.IsZero(): // a job may be dropping it; a catalog transaction that drops it would fail
@@ -52,7 +52,7 @@ func (t *applyContext) checkDependencies(d, base *catalog.Table) (err *pgerror.E
 	}
 	for i := range d.Security.Policies {
 		for _, n := range d.Security.Policies[i].Names() {
-			table := t.tableByOID(n.Table)
+			table := t.TableByOID(n.Table)
 			if table != nil && table.OID != d.OID && slices.ContainsFunc(n.Used, func(c int) bool {
 				return (c >= len(table.Columns) || table.Columns[c].Dropped) && base.Security.DependentPolicy(n.Table, c) == nil
 			}) {
@@ -65,20 +65,16 @@ func (t *applyContext) checkDependencies(d, base *catalog.Table) (err *pgerror.E
 
 // checkNoDependentViews rejects dropping tables that a remaining view reads.
 func (t *applyContext) checkNoDependentViews(drop []catalog.TableRef) *pgerror.Error {
-	if len(drop) == 0 {
-		return nil
-	}
-	dropped, read := tableSet(drop), make(map[object.OID]bool)
-	for _, v := range t.tables {
-		if v.View != nil && !dropped[v.ID] {
-			for _, n := range v.View.Names[1:] {
-				read[n.Table] = true
-			}
-		}
-	}
+	dropped := tableSet(drop)
 	for _, ref := range drop {
-		if d := t.tables[ref.ID]; d != nil && read[d.OID] {
-			return errConcurrentDependent(d)
+		d := t.Tables.Get(ref.ID)
+		if d == nil {
+			continue
+		}
+		for _, v := range t.TablesUsing(d.OID) {
+			if v.View != nil && !dropped[v.ID] && slices.ContainsFunc(v.View.Names[1:], func(n catalog.ReferencedTable) bool { return n.Table == d.OID }) {
+				return errConcurrentDependent(d)
+			}
 		}
 	}
 	return nil
@@ -106,7 +102,7 @@ func (t *applyContext) checkColumnDependents(base, next *catalog.Table) *pgerror
 	if len(changed) == 0 && !rekeyed {
 		return nil
 	}
-	for _, v := range t.tables {
+	for _, v := range t.TablesUsing(base.OID) {
 		reads := func(c int) bool {
 			return v.View.Reads(base.OID, c) || v.OID != base.OID && v.Security.DependentPolicy(base.OID, c) != nil
 		}
@@ -114,7 +110,7 @@ func (t *applyContext) checkColumnDependents(base, next *catalog.Table) *pgerror
 			return errConcurrentDependent(base)
 		}
 	}
-	for _, d := range t.definitions {
+	for _, d := range t.DefinitionsUsing(base.OID) {
 		reads := func(c int) bool { return d.Routine.Body.Reads(base.OID, c) }
 		if d.Routine != nil && (slices.ContainsFunc(changed, reads) || rekeyed && d.Routine.Body.NeedsKey(base.OID)) {
 			return ErrDefinitionChanged()

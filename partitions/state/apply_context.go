@@ -107,7 +107,7 @@ func (x *applyContext) objectIncludingHidden(id object.ID) (*writes.BufferedObje
 	case err != nil:
 		return nil, err
 	case found:
-		c.OldIndexEntries = head.IndexEntries(x.m.live.Tables[id.Table()])
+		c.OldIndexEntries = head.IndexEntries(x.m.live.Tables.Get(id.Table()))
 		if !c.Cached {
 			c.Record, c.Present = head.Record, true
 		}
@@ -405,7 +405,7 @@ func (x *applyContext) writeObject(c *writes.BufferedObject) {
 	}
 	x.noteRewritten(c.ID)
 	x.noteSplitChange(c)
-	t := x.m.live.Tables[c.ID.Table()]
+	t := x.m.live.Tables.Get(c.ID.Table())
 	headed := t != nil && c.Present && len(c.Record.Row) >= indexes.MinSummarizedRowBytes
 	var entries []byte
 	if x.m.live.Indexed > 0 && !c.IndexesUnchanged {

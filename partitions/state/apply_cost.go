@@ -109,7 +109,7 @@ func (m *Machine) LimitCost(body command.Body) command.Body {
 			return nil
 		}
 		for _, id := range b.Objects {
-			weight = max(weight, costMultiplier(v.Tables[id.Table()], id))
+			weight = max(weight, costMultiplier(v.Tables.Get(id.Table()), id))
 		}
 		less := *b
 		less.Rows = uint32(max(maxPlacementGroupObjects/weight, 1))
@@ -133,7 +133,7 @@ func readCost(bytes int) int { return min(bytes, indexes.MinSummarizedRowBytes) 
 // writeCost returns the cost of writing n objects of a table, given the total bytes of their rows (see
 // largerRowSize) and of their keys.
 func (m *Machine) writeCost(v *schema.Schema, id object.TableID, n, bytes, keys int) int {
-	t := v.Tables[id]
+	t := v.Tables.Get(id)
 	cost := objectWriteCost(t, bytes/max(n, 1)) + extraIndexCost(t, keys/max(n, 1))
 	if n > fewRows {
 		cost += readCost(m.AverageRowBytes(id))
@@ -156,7 +156,7 @@ func (m *Machine) largerRowSize(t *schema.Table, replaced int, id object.ID, row
 
 // targetsCost returns the writeCost of a Write that lists its objects in Targets.
 func (m *Machine) targetsCost(v *schema.Schema, w *command.Write) int {
-	t, n, bytes, keys := v.Tables[w.Table], len(w.Targets), 0, 0
+	t, n, bytes, keys := v.Tables.Get(w.Table), len(w.Targets), 0, 0
 	replaced := n
 	if w.Kind == command.Create && w.Conflict != command.ConflictUpdates {
 		replaced = 0
@@ -186,7 +186,7 @@ func (m *Machine) partCost(v *schema.Schema, part *command.TransactionPart) (wri
 			if e.Revision == 0 { // the object did not exist
 				replaced = 0
 			}
-			n, bytes, keys = n+1, bytes+m.largerRowSize(v.Tables[table], replaced, e.ID, e.Row), keys+len(e.ID)
+			n, bytes, keys = n+1, bytes+m.largerRowSize(v.Tables.Get(table), replaced, e.ID, e.Row), keys+len(e.ID)
 		}
 	}
 	write()
@@ -296,7 +296,7 @@ func (m *Machine) Cost(body command.Body) time.Duration {
 			cost += len(b.Objects) * m.AverageRowBytes(b.Objects[0].Table()) / movedBytesPerCost
 		}
 		for _, id := range b.Objects {
-			cost += cacheMissCost + objectWriteCost(v.Tables[id.Table()], 0) + extraIndexCost(v.Tables[id.Table()], len(id))
+			cost += cacheMissCost + objectWriteCost(v.Tables.Get(id.Table()), 0) + extraIndexCost(v.Tables.Get(id.Table()), len(id))
 		}
 	case *command.SplitSlots:
 		cost = 2 * objectCost * m.limits.stepRows(splitStepRows)
@@ -305,7 +305,7 @@ func (m *Machine) Cost(body command.Body) time.Duration {
 	case *command.Arrive:
 		for i := range b.Objects {
 			o := &b.Objects[i]
-			cost += objectWriteCost(v.Tables[o.ID.Table()], len(o.Row)) + extraIndexCost(v.Tables[o.ID.Table()], len(o.ID))
+			cost += objectWriteCost(v.Tables.Get(o.ID.Table()), len(o.Row)) + extraIndexCost(v.Tables.Get(o.ID.Table()), len(o.ID))
 		}
 	}
 	return time.Duration(cost) * time.Microsecond
@@ -358,7 +358,7 @@ func (m *Machine) MaxObjectsPerEntry(t object.TableID) int {
 		return 1
 	}
 	row := m.AverageRowBytes(t)
-	table := v.Tables[t]
+	table := v.Tables.Get(t)
 	each := objectWriteCost(table, row) + extraIndexCost(table, 0) + readCost(row)
 	return max(maxCost/each, 1)
 }
@@ -385,7 +385,7 @@ func (m *Machine) hasBoundedExprs(v *schema.Schema, w *command.Write) bool {
 	if len(w.Spans) > 0 {
 		return false
 	}
-	t := v.Tables[w.Table]
+	t := v.Tables.Get(w.Table)
 	if t == nil || t.Desc.Version != w.Schema {
 		return true // the command will be rejected
 	}
@@ -405,7 +405,7 @@ func (m *Machine) hasBoundedExprs(v *schema.Schema, w *command.Write) bool {
 // rows or columns or by comparing it many times.
 func (m *Machine) touchesTooMuchData(v *schema.Schema, w *command.Write) bool {
 	space := m.ReadSpace.Load()
-	if space == nil || w == nil || v.Tables[w.Table] == nil || len(w.PushdownExpr) > compute.MaxBoundedBytes {
+	if space == nil || w == nil || v.Tables.Get(w.Table) == nil || len(w.PushdownExpr) > compute.MaxBoundedBytes {
 		return false
 	}
 	prog, err := m.ExprCache.Get(w.PushdownExpr)
@@ -413,7 +413,7 @@ func (m *Machine) touchesTooMuchData(v *schema.Schema, w *command.Write) bool {
 		return false
 	}
 	reads := w.Kind == command.Update || w.Conflict == command.ConflictUpdates || w.Kind == command.Delete && (prog.Filter != nil || len(prog.Project) > 0)
-	t := v.Tables[w.Table]
+	t := v.Tables.Get(w.Table)
 	missing, nodes := t.MissingBytes, t.Nodes+prog.Nodes
 	if (reads || w.Kind == command.Create) && len(w.Targets)*t.Columns > maxValues {
 		return true

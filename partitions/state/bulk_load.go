@@ -68,7 +68,7 @@ func (p *prepareExecution) inPlaceBulkLoad(t *transaction) *stored.BulkLoad {
 	if i := slices.IndexFunc(t.BulkLoads, func(l stored.BulkLoad) bool { return l.Span == span }); i >= 0 {
 		return &t.BulkLoads[i]
 	}
-	table, all := x.m.live.Tables[id.Table()], command.TableSpan(id.Table())
+	table, all := x.m.live.Tables.Get(id.Table()), command.TableSpan(id.Table())
 	if x.m.sizes.byTable[id.Table()] != (stored.Size{}) || table.Desc.Grouped() || len(table.Indexes)+len(table.Unbuilt) > 0 && !p.b.DefersIndexes ||
 		x.m.split != nil && table.Desc.Placement.Static ||
 		span.Start < all.Start || span.End > all.End || len(t.BulkLoads) == maxBulkLoads || len(span.Start)+len(span.End) > maxBulkLoadSpanBytes {
@@ -103,7 +103,7 @@ func (x *applyContext) writeBulkLoadInPlace(t *transaction, l *stored.BulkLoad, 
 		x.key, x.value = objects.AppendKey(x.key[:0], id), objects.AppendRecordHeader(x.value[:0], r)
 		x.batch.Ingest(in, x.key, x.value, r.Row)
 		if len(r.Row) >= indexes.MinSummarizedRowBytes {
-			x.writeRowSummary(x.m.live.Tables[id.Table()], id, r, nil)
+			x.writeRowSummary(x.m.live.Tables.Get(id.Table()), id, r, nil)
 		}
 	}
 	x.m.transactions.mu.Lock()
@@ -207,7 +207,7 @@ func (p *prepareExecution) checkBulkLoadObjects() ([]bulkLoadObject, *command.Vo
 			return nil, &command.Vote{Conflict: &command.Conflict{ID: e.ID, Table: e.ID.Table()}}, err
 		}
 		if t == nil || t.Desc.ID != e.ID.Table() {
-			if t, markers = x.m.live.Tables[e.ID.Table()], x; !t.Desc.Grouped() && x.tableHasNoMarkers(e.ID) {
+			if t, markers = x.m.live.Tables.Get(e.ID.Table()), x; !t.Desc.Grouped() && x.tableHasNoMarkers(e.ID) {
 				markers = markerlessSource{x}
 			}
 		}

@@ -37,7 +37,7 @@ func (m *Machine) Describe(b []byte) string {
 	var names []string
 	for _, id := range slices.Compact(tables) {
 		name := fmt.Sprint(id)
-		if t := m.live.Tables[id]; t != nil {
+		if t := m.live.Tables.Get(id); t != nil {
 			name = t.Desc.Name
 		}
 		names = append(names, name)

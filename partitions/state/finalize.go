@@ -160,7 +160,7 @@ func (x *applyContext) applyEffect(id object.ID, e stored.Effect, budget *writeB
 		return err
 	}
 	replaced := c.Record.RowBytes()
-	budget.charge(x.m.live.Tables[id.Table()], len(e.Record.Row), replaced)
+	budget.charge(x.m.live.Tables.Get(id.Table()), len(e.Record.Row), replaced)
 	budget.cost -= readCost(replaced)
 	if e.Present {
 		if !c.Present {
@@ -188,7 +188,7 @@ const maxCachedRows = 1024
 // applyCreateEffect is a faster applyEffect for an object that is known not to exist and is not in the write
 // buffer. It writes directly to the batch.
 func (x *applyContext) applyCreateEffect(id object.ID, e stored.Effect, budget *writeBudget, bulk bool) error {
-	budget.charge(x.m.live.Tables[id.Table()], len(e.Record.Row), 0)
+	budget.charge(x.m.live.Tables.Get(id.Table()), len(e.Record.Row), 0)
 	if err := x.claimPlacementGroup(id, e.Record.Version); err != nil {
 		return err
 	}

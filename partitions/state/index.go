@@ -2,7 +2,6 @@ package state
 
 import (
 	"bytes"
-	"maps"
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
@@ -19,7 +18,7 @@ import (
 // indexEntriesOf returns the encoded index entries for the object's current row; see indexes.Writer. The result is
 // valid until the next call.
 func (x *applyContext) indexEntriesOf(c *writes.BufferedObject) []byte {
-	t := x.m.live.Tables[c.ID.Table()]
+	t := x.m.live.Tables.Get(c.ID.Table())
 	if t == nil || len(t.Indexes) == 0 || !c.Present {
 		return nil
 	}
@@ -31,7 +30,7 @@ func (x *applyContext) indexEntriesOf(c *writes.BufferedObject) []byte {
 func (x *applyContext) writeIndexEntries(c *writes.BufferedObject) []byte {
 	old, all := c.OldIndexEntries, x.indexEntriesOf(c)
 	if !bytes.Equal(old, all) {
-		t := x.m.live.Tables[c.ID.Table()]
+		t := x.m.live.Tables.Get(c.ID.Table())
 		x.indexWriter.Replace(x.batch, t, c.ID, old, all)
 		x.m.noteWrittenEntries(t)
 	}
@@ -65,8 +64,8 @@ func (m *Machine) PendingIndexBuilds() (list []command.BuildIndex) {
 	if v == nil || v.Unbuilt == 0 {
 		return nil
 	}
-	for _, id := range slices.Sorted(maps.Keys(v.Tables)) {
-		t := v.Tables[id]
+	for _, id := range slices.Sorted(v.Tables.Keys()) {
+		t := v.Tables.Get(id)
 		for _, x := range t.Unbuilt {
 			if !slices.ContainsFunc(t.Desc.Indexes, func(d catalog.Index) bool { return d.OID == x && d.Building }) {
 				list = append(list, command.BuildIndex{Table: id, Index: x})
@@ -85,7 +84,7 @@ const (
 
 // buildIndex backfills a local index with entries for objects that existed before the index.
 func (x *applyContext) buildIndex(b *command.BuildIndex) (*command.Result, error) {
-	t := x.m.live.Tables[b.Table]
+	t := x.m.live.Tables.Get(b.Table)
 	if t == nil {
 		return &command.Result{}, nil
 	}

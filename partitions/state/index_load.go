@@ -39,7 +39,7 @@ func (m *Machine) IsUnbuilt(b command.BuildIndex) bool { return m.unbuiltTable(b
 
 func (m *Machine) unbuiltTable(b command.BuildIndex) *schema.Table {
 	if v := m.PublishedSchema.Load(); v != nil {
-		if t := v.Tables[b.Table]; t != nil && slices.Contains(t.Unbuilt, b.Index) {
+		if t := v.Tables.Get(b.Table); t != nil && slices.Contains(t.Unbuilt, b.Index) {
 			return t
 		}
 	}
@@ -48,7 +48,7 @@ func (m *Machine) unbuiltTable(b command.BuildIndex) *schema.Table {
 
 // loadIndex executes one step of a sorted index build.
 func (x *applyContext) loadIndex(b *command.LoadIndex) (*command.Result, error) {
-	t := x.m.live.Tables[b.Table]
+	t := x.m.live.Tables.Get(b.Table)
 	if t == nil || !slices.Contains(t.Unbuilt, b.Index) {
 		return rejectedResult(command.Superseded), nil
 	}
@@ -186,7 +186,7 @@ func (m *Machine) noteWrittenEntries(t *schema.Table) {
 
 func (m *Machine) forgetEndedIndexLoads() {
 	maps.DeleteFunc(m.indexLoads, func(id command.BuildIndex, _ *indexLoad) bool {
-		t := m.live.Tables[id.Table]
+		t := m.live.Tables.Get(id.Table)
 		return t == nil || !slices.Contains(t.Loading, id.Index)
 	})
 }

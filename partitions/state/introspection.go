@@ -4,6 +4,7 @@ import (
 	"slices"
 	"sync/atomic"
 
+	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/partitions/state/locks"
@@ -148,6 +149,16 @@ func (m *Machine) Fences(b *command.InstallTable) bool {
 	if v == nil || !b.Table.Fenced {
 		return false
 	}
-	t := v.Tables[b.Table.ID]
+	t := v.Tables.Get(b.Table.ID)
 	return t != nil && t.Desc.Version < b.Table.Version
+}
+
+// HasDescriptor reports whether the partition has applied t or a newer version of it.
+func (m *Machine) HasDescriptor(t *catalog.Table) bool {
+	v := m.PublishedSchema.Load()
+	if v == nil {
+		return false
+	}
+	known := v.Tables.Get(t.ID)
+	return known != nil && known.Desc.Version >= t.Version
 }

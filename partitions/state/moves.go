@@ -128,7 +128,7 @@ func (x *applyContext) departOne(b *command.Depart, id object.ID, budget *writeB
 	if err != nil {
 		return stays, err
 	}
-	t := x.m.live.Tables[id.Table()]
+	t := x.m.live.Tables.Get(id.Table())
 	switch {
 	case marked && m.Version >= b.Move || c.Present && c.Record.Version >= b.Move:
 		// The id has a newer location version, so this move is obsolete for it.
@@ -220,7 +220,7 @@ func (x *applyContext) arrive(b *command.Arrive) (*command.Result, error) {
 		return result, err
 	}
 	for i := range b.Objects {
-		if t := live.Tables[b.Objects[i].ID.Table()]; t != nil && t.Desc.Grouped() {
+		if t := live.Tables.Get(b.Objects[i].ID.Table()); t != nil && t.Desc.Grouped() {
 			if err := x.receivePlacementGroupRow(b.Move, &b.Objects[i]); err != nil {
 				return nil, err
 			}

@@ -1,7 +1,6 @@
 package state
 
 import (
-	"maps"
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
@@ -110,7 +109,7 @@ func (o *Offline) ResetTables(tables []*catalog.Table, inUse func(object.TableID
 		return damage, err
 	}
 	err = o.edit(func(x *applyContext) error {
-		for id, t := range maps.Clone(x.m.live.Tables) {
+		for id, t := range x.m.live.Tables.All() {
 			now := current[t.Desc.OID]
 			hasRows := now != nil && !t.Desc.IndexEntries && x.m.sizes.byTable[id].Objects > 0
 			switch {
@@ -197,7 +196,7 @@ func (o *Offline) undoDeparture(x *applyContext, move object.LocationVersion) er
 	return stored.ScanRange(o.space, lower, upper, func(key, value []byte) error {
 		id := object.ID(key[9:])
 		r, gone, err := stored.DecodeOutgoing(value)
-		t := x.m.live.Tables[id.Table()]
+		t := x.m.live.Tables.Get(id.Table())
 		if err != nil || !gone || t == nil {
 			return err
 		}
@@ -228,7 +227,7 @@ func (o *Offline) Holdings(each func(Holding) error) error {
 	return stored.Scan(o.space, objects.Prefix, func(key, value []byte) error {
 		id := object.ID(key)
 		r, err := objects.Decode(value)
-		t := o.m.live.Tables[id.Table()]
+		t := o.m.live.Tables.Get(id.Table())
 		if err != nil || t == nil || t.Desc.ID.HoldsCopies() { // a copy cannot move
 			return err
 		}

@@ -43,7 +43,7 @@ func (l *Limits) stepRows(rows uint32) int {
 // claimPlacementGroup records that this partition owns the placement group of a newly created object, at the
 // object's location version.
 func (x *applyContext) claimPlacementGroup(id object.ID, version object.LocationVersion) error {
-	t := x.m.live.Tables[id.Table()]
+	t := x.m.live.Tables.Get(id.Table())
 	if version == 0 || t == nil || !t.Desc.Grouped() {
 		return nil
 	}
@@ -136,7 +136,7 @@ func (x *applyContext) readPlacementGroupRows(group, from object.ID, budget *wri
 				upto = c.ID
 				return false, nil
 			}
-			budget.charge(x.m.live.Tables[c.ID.Table()], size, 0)
+			budget.charge(x.m.live.Tables.Get(c.ID.Table()), size, 0)
 			c.Record.Row = slices.Clone(c.Record.Row)
 			rows = append(rows, c)
 			return true, nil

@@ -22,7 +22,7 @@ func (m *Machine) copyOfRow(id object.ID) *stored.PlacementGroupCopy {
 	if len(m.copies) == 0 {
 		return nil
 	}
-	if t := m.live.Tables[id.Table()]; t != nil && t.Desc.Grouped() {
+	if t := m.live.Tables.Get(id.Table()); t != nil && t.Desc.Grouped() {
 		return m.copies[t.Desc.DirectoryID(id)]
 	}
 	return nil
@@ -51,7 +51,7 @@ func (x *applyContext) rebuildHiddenSpans() {
 		loaded = t.AppendHidden(loaded)
 	}
 	if x.m.split.Switched() {
-		for _, t := range x.m.live.Tables {
+		for t := range x.m.live.Tables.Values() {
 			loaded = x.m.split.AppendHidden(loaded, t.Desc)
 		}
 	}
@@ -149,7 +149,7 @@ func (x *applyContext) copyRewritten(c *stored.PlacementGroupCopy, budget *write
 				return errBudgetExhausted
 			}
 			a, err := x.readRowForCopy(object.ID(key[1:]))
-			budget.charge(x.m.live.Tables[a.ID.Table()], len(a.Row), 0)
+			budget.charge(x.m.live.Tables.Get(a.ID.Table()), len(a.Row), 0)
 			budget.cost -= 2 * cacheMissCost // each row is in a different block, here and at the destination
 			answer.Members = append(answer.Members, a)
 			return err
@@ -275,7 +275,7 @@ func (x *applyContext) removeHidden(c *stored.PlacementGroupCopy, budget *writeB
 			if !budget.hasCapacity() {
 				return false, errBudgetExhausted
 			}
-			budget.charge(x.m.live.Tables[t], size, 0)
+			budget.charge(x.m.live.Tables.Get(t), size, 0)
 			c.Upto = cell.ID
 			x.Remove(cell)
 			return true, nil
@@ -294,7 +294,7 @@ func (x *applyContext) dropCopies(t object.TableID) {
 	if len(x.m.copies) > 0 {
 		x.batch.DeleteRange(stored.TableRange(stored.PrefixRewritten, t))
 	}
-	exists := func(t object.TableID) bool { return x.m.live.Tables[t] != nil }
+	exists := func(t object.TableID) bool { return x.m.live.Tables.Get(t) != nil }
 	for group, c := range x.m.copies { // the order does not matter
 		if x.m.live.Members[group.Table()] == nil || c.Hidden && !slices.ContainsFunc(c.Tables, exists) {
 			x.dropCopy(c)

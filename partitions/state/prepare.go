@@ -207,7 +207,7 @@ func (p *prepareExecution) checkOwnership() (*command.Vote, error) {
 		if err != nil || c.Present {
 			return 0, err
 		}
-		t := p.x.m.live.Tables[target.ID.Table()]
+		t := p.x.m.live.Tables.Get(target.ID.Table())
 		st, where, version, err := p.x.m.live.ResolveOwnership(t, p.buffer, target, creating)
 		if err == nil {
 			st, err = t.ConfirmOwnership(st, p.buffer, target)
@@ -237,7 +237,7 @@ func (p *prepareExecution) checkOwnership() (*command.Vote, error) {
 				return nil, err
 			}
 		}
-		if home, err := p.x.checkHomePartition(w, p.x.m.live.Tables[w.Table]); home != nil || err != nil {
+		if home, err := p.x.checkHomePartition(w, p.x.m.live.Tables.Get(w.Table)); home != nil || err != nil {
 			return &command.Vote{Rejection: home}, err
 		}
 	}
@@ -346,7 +346,7 @@ func (p *prepareExecution) validateReads() (*command.Vote, error) {
 				if err := p.buffer.Load(&c.BufferedObject); err != nil {
 					return nil, err
 				}
-				if same, err = conflicts.UsedColumnsUnchanged(p.x.m.live.Tables[e.ID.Table()], &p.x.m.evaluator, c.Record.Row, e.Used); err != nil {
+				if same, err = conflicts.UsedColumnsUnchanged(p.x.m.live.Tables.Get(e.ID.Table()), &p.x.m.evaluator, c.Record.Row, e.Used); err != nil {
 					return nil, err
 				}
 			}
@@ -396,7 +396,7 @@ func (p *prepareExecution) bufferEffects() (*command.Vote, error) {
 				version := c.Record.Version
 				p.buffer.Remove(&c.BufferedObject)
 				live := p.x.m.live
-				if t := live.Tables[e.ID.Table()]; version > 0 && !t.Desc.Grouped() && !live.IsHome(t, e.ID) {
+				if t := live.Tables.Get(e.ID.Table()); version > 0 && !t.Desc.Grouped() && !live.IsHome(t, e.ID) {
 					err = p.buffer.Mark(e.ID, stored.Marker{Kind: stored.Vacant, Version: version})
 				}
 			}
@@ -411,7 +411,7 @@ func (p *prepareExecution) bufferEffects() (*command.Vote, error) {
 func (p *prepareExecution) put(c *stagingObject, e *command.Effect, version object.LocationVersion) error {
 	if c.Present {
 		version = c.Record.Version
-	} else if vacant, err := p.x.m.live.Tables[e.ID.Table()].IsVacant(p.buffer, e.ID); err != nil {
+	} else if vacant, err := p.x.m.live.Tables.Get(e.ID.Table()).IsVacant(p.buffer, e.ID); err != nil {
 		return err
 	} else if vacant {
 		if err := p.buffer.Unmark(e.ID); err != nil {

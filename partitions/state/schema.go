@@ -2,9 +2,11 @@ package state
 
 import (
 	"encoding/binary"
+	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/index"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/partitions/state/indexes"
@@ -17,7 +19,7 @@ import (
 // not know the table.
 func (m *Machine) MaySpanRegions(id object.TableID) bool {
 	v := m.PublishedSchema.Load()
-	return v != nil && (v.Tables[id] == nil || v.Tables[id].Desc.Rules.RegionKey != 0)
+	return v != nil && (v.Tables.Get(id) == nil || v.Tables.Get(id).Desc.Rules.RegionKey != 0)
 }
 
 // installTable stores a table descriptor if it is newer than the current one. A reference table's copy table gets the
@@ -28,7 +30,7 @@ func (x *applyContext) installTable(b *command.InstallTable) (*command.Result, e
 	if live.Dropped.Has(desc.ID.Original()) {
 		return &command.Result{Rejection: &command.Rejection{Reason: command.SchemaOld}}, nil
 	}
-	if old := live.Tables[desc.ID]; old != nil && old.Desc.Version >= desc.Version {
+	if old := live.Tables.Get(desc.ID); old != nil && old.Desc.Version >= desc.Version {
 		return &command.Result{}, nil
 	}
 	if x.m.handsOverSchema() {
@@ -45,19 +47,35 @@ func (x *applyContext) installTable(b *command.InstallTable) (*command.Result, e
 	t.Partition = x.m.partition
 	x.key = stored.AppendTableKey(x.key[:0], stored.PrefixTables, desc.ID)
 	x.batch.Set(x.key, x.value)
-	if old := live.Tables[desc.ID]; old != nil {
+	if old := live.Tables.Get(desc.ID); old != nil {
 		indexes.CarryOver(x.batch, old, t)
+	}
+	if b.BuildsIfEmpty && x.m.sizes.byTable[desc.ID].Objects == 0 && !x.m.transactions.loadsInPlace(desc.ID) {
+		x.markIndexesBuilt(t)
 	}
 	x.m.mutableSchemaMaps().SetTable(desc.ID, t)
 	x.m.arrivals = true
 	x.m.Changes.ChangedTable(x.index, desc.ID)
 	if desc.Placement.Replicated {
-		return x.installTable(&command.InstallTable{Table: desc.CopyTable()})
+		return x.installTable(&command.InstallTable{Table: desc.CopyTable(), BuildsIfEmpty: b.BuildsIfEmpty})
 	}
 	return &command.Result{}, nil
 }
 
-// dropTable deletes a table and its data with a few range deletions, regardless of its size. The table's rows in
+// markIndexesBuilt has the effect of a BuildIndex for each local index of t whose build has not begun. t must have no rows,
+// and must not be published yet. Like PendingIndexBuilds, it postpones an index whose other parts are still being built.
+func (x *applyContext) markIndexesBuilt(t *schema.Table) {
+	for i := range t.Desc.Indexes {
+		id := t.Desc.Indexes[i].OID
+		begun := slices.ContainsFunc(t.Indexes, func(n *index.Index) bool { return n.OID == id })
+		if !begun && !t.Desc.Indexes[i].Building && slices.Contains(t.Unbuilt, id) && t.MaintainIndex(id) {
+			t.MarkIndexBuilt(id)
+			x.batch.Set(stored.AppendIndexKey(nil, stored.PrefixIndexes, t.Desc.ID, id), []byte{stored.IndexBuilt})
+		}
+	}
+}
+
+// dropTable deletes a table and its data with bounded work, regardless of its size. The table's rows in
 // outgoing markers are deleted later, together with their moves. A reference table's copy table is dropped too.
 func (x *applyContext) dropTable(b *command.DropTable) (*command.Result, error) {
 	live := x.m.live
@@ -67,7 +85,7 @@ func (x *applyContext) dropTable(b *command.DropTable) (*command.Result, error) 
 	if x.m.handsOverSchema() {
 		return &command.Result{Rejection: &command.Rejection{Reason: command.Busy}}, nil
 	}
-	if copies := b.Table.Copies(); copies != b.Table && live.Tables[copies] != nil {
+	if copies := b.Table.Copies(); copies != b.Table && live.Tables.Get(copies) != nil {
 		if _, err := x.dropTable(&command.DropTable{Table: copies}); err != nil {
 			return nil, err
 		}
@@ -78,7 +96,7 @@ func (x *applyContext) dropTable(b *command.DropTable) (*command.Result, error) 
 	if x.m.hasRowSummaries[b.Table] {
 		prefixes = append(prefixes, stored.PrefixRowSummaries)
 	}
-	if t := live.Tables[b.Table]; t != nil && len(t.Indexes) > 0 {
+	if t := live.Tables.Get(b.Table); t != nil && len(t.Indexes) > 0 {
 		prefixes = append(prefixes, stored.PrefixIndexEntries)
 		if len(t.Loading) > 0 {
 			prefixes = append(prefixes, stored.PrefixWrittenEntries)
@@ -88,11 +106,11 @@ func (x *applyContext) dropTable(b *command.DropTable) (*command.Result, error) 
 		}
 	}
 	for _, prefix := range prefixes {
-		lower, upper := stored.TableRange(prefix, b.Table)
-		x.batch.DeleteRange(lower, upper)
+		if err := x.deleteTableRange(prefix, b.Table, size.Objects); err != nil {
+			return nil, err
+		}
 	}
 	delete(x.m.hasRowSummaries, b.Table)
-	x.m.Cache.Pause()
 	x.batch.Delete(stored.AppendTableKey(nil, stored.PrefixTables, b.Table))
 	x.batch.Set(stored.AppendTableKey(nil, stored.PrefixDropped, b.Table), nil)
 	x.adjustSize(b.Table, stored.Size{}.Minus(size))
@@ -103,6 +121,35 @@ func (x *applyContext) dropTable(b *command.DropTable) (*command.Result, error) 
 	x.m.arrivals = true
 	x.m.Changes.ChangedTable(x.index, b.Table)
 	return &command.Result{Affected: size.Objects}, nil
+}
+
+// maxPointDeletions is the number of keys up to which deleteTableRange deletes them individually.
+const maxPointDeletions = 32
+
+// deleteTableRange deletes the keys of a table under one prefix. A range deletion slows all reads until the next flush,
+// and requires that the cache is emptied. The keys of a small table are therefore deleted individually, because temporary
+// tables and test suites drop hundreds of such tables per second.
+func (x *applyContext) deleteTableRange(prefix byte, table object.TableID, rows int64) error {
+	lower, upper := stored.TableRange(prefix, table)
+	cached := prefix == objects.Prefix || prefix == stored.PrefixMarkers
+	if rows <= maxPointDeletions {
+		keys, err := x.batch.FirstKeys(lower, upper, maxPointDeletions+1)
+		if err != nil {
+			return err
+		}
+		if len(keys) <= maxPointDeletions {
+			for _, key := range keys {
+				if x.batch.Delete(key); cached {
+					x.m.Cache.Write(object.ID(key[1:]), objects.Record{}, false, false)
+				}
+			}
+			return nil
+		}
+	}
+	if x.batch.DeleteRange(lower, upper); cached {
+		x.m.Cache.Pause()
+	}
+	return nil
 }
 
 // installSlots replaces the partition's set of hash slots if the new set has a higher version.

@@ -118,7 +118,7 @@ func (x *applyContext) splitSlots(b *command.SplitSlots) (_ any, err error) {
 }
 
 func (m *Machine) isStatic(id object.TableID) bool {
-	t := m.live.Tables[id]
+	t := m.live.Tables.Get(id)
 	return t != nil && t.Desc.Placement.Static
 }
 
@@ -225,7 +225,7 @@ func (x *applyContext) walkSlots(s *stored.SlotSplit, marker func(object.ID, sto
 			if err != nil {
 				return err
 			}
-			budget.charge(x.m.live.Tables[id.Table()], len(r.Row), 0)
+			budget.charge(x.m.live.Tables.Get(id.Table()), len(r.Row), 0)
 			row(id, r)
 		}
 		return nil

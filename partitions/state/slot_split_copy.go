@@ -1,7 +1,6 @@
 package state
 
 import (
-	"maps"
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/command"
@@ -80,12 +79,12 @@ func (h *slotHandover) compareSchemas(own *schema.Schema) {
 		if h.schemaLags = left == 0 || len(h.drop) == splitStepTombstones; h.schemaLags {
 			return
 		}
-		if h.drop = append(h.drop, id); own.Tables[id] != nil {
+		if h.drop = append(h.drop, id); own.Tables.Get(id) != nil {
 			left--
 		}
 	}
-	for _, id := range slices.Sorted(maps.Keys(h.schema.Tables)) {
-		if t, old := h.schema.Tables[id], own.Tables[id]; old == nil || old.Desc.Version < t.Desc.Version {
+	for _, id := range slices.Sorted(h.schema.Tables.Keys()) {
+		if t, old := h.schema.Tables.Get(id), own.Tables.Get(id); old == nil || old.Desc.Version < t.Desc.Version {
 			if h.schemaLags = len(h.install) == left; h.schemaLags {
 				return
 			}
@@ -176,7 +175,7 @@ func (x *applyContext) sendChanges(h *slotHandover) (done bool, err error) {
 		id := object.ID(key[len(lower):])
 		r, _, err := x.read(id)
 		r.Row = slices.Clone(r.Row)
-		t := x.m.live.Tables[id.Table()]
+		t := x.m.live.Tables.Get(id.Table())
 		budget.charge(t, len(r.Row), 0)
 		budget.cost -= 2 * cacheMissCost // each row is in a different block, in both partitions
 		if t != nil {
@@ -228,7 +227,7 @@ func (x *applyContext) receiveSlots(h *slotHandover) error {
 
 func (x *applyContext) receiveSchema(h *slotHandover) error {
 	for _, id := range h.drop {
-		if x.m.live.Tables[id] == nil && x.m.sizes.byTable[id] == (stored.Size{}) {
+		if x.m.live.Tables.Get(id) == nil && x.m.sizes.byTable[id] == (stored.Size{}) {
 			x.batch.Set(stored.AppendTableKey(nil, stored.PrefixDropped, id), nil)
 			x.m.mutableSchemaMaps().Dropped.Add(id)
 		} else if _, err := x.dropTable(&command.DropTable{Table: id}); err != nil {
@@ -245,7 +244,7 @@ func (x *applyContext) receiveSchema(h *slotHandover) error {
 		if x.m.sizes.byTable[id].Objects > 0 {
 			continue // the leader builds new indexes once the partition is in the catalog
 		}
-		for _, index := range x.m.live.Tables[id].Unbuilt {
+		for _, index := range x.m.live.Tables.Get(id).Unbuilt {
 			if _, err := x.buildIndex(&command.BuildIndex{Table: id, Index: index}); err != nil {
 				return err
 			}

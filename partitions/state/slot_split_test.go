@@ -43,7 +43,7 @@ func (s *split) command(step command.SplitStep) *command.SplitSlots {
 }
 
 func (s *split) leaves(key int) bool {
-	return s.source.m.live.Tables[staticTable].Desc.Slot(idOf(staticTable, key))%2 == 1
+	return s.source.m.live.Tables.Get(staticTable).Desc.Slot(idOf(staticTable, key))%2 == 1
 }
 
 // key returns the lowest key that leaves, or that stays.
@@ -376,8 +376,8 @@ func TestSlotSplitCopiesSchema(t *testing.T) {
 	}
 	f.do(&command.DropTable{Table: 5000})
 	s.step(command.SplitBegin)
-	if s.step(command.SplitCopy); len(s.added.m.live.Tables) != splitStepTables {
-		t.Errorf("one step has installed %d tables", len(s.added.m.live.Tables))
+	if s.step(command.SplitCopy); s.added.m.live.Tables.Len() != splitStepTables {
+		t.Errorf("one step has installed %d tables", s.added.m.live.Tables.Len())
 	}
 	s.copyUntil(command.SplitCaughtUp)
 	altered := testTable(t, first)
@@ -392,9 +392,9 @@ func TestSlotSplitCopiesSchema(t *testing.T) {
 		f.says("drop", &command.DropTable{Table: first}, "busy")
 	}
 	s.added.reopen()
-	if v := s.added.m.live; len(v.Tables) != tables+1 || v.Tables[first].Desc.Version != altered.Version || !v.Dropped.Has(staticTable) || !v.Dropped.Has(5000) ||
+	if v := s.added.m.live; v.Tables.Len() != tables+1 || v.Tables.Get(first).Desc.Version != altered.Version || !v.Dropped.Has(staticTable) || !v.Dropped.Has(5000) ||
 		len(s.added.m.Sizes()) > 0 {
-		t.Errorf("the new partition has %d tables and the sizes %v", len(v.Tables), s.added.m.Sizes())
+		t.Errorf("the new partition has %d tables and the sizes %v", v.Tables.Len(), s.added.m.Sizes())
 	}
 	s.step(command.SplitPurge)
 	f.says("create", &command.InstallTable{Table: testTable(t, 99)}, "0")

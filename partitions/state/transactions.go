@@ -98,7 +98,7 @@ func (x *applyContext) stage(t *transaction, id object.ID, e stored.Effect, agai
 		t.Staged++
 	}
 	t.Bytes += len(e.Record.Row)
-	t.maxStagedID, t.weight = max(t.maxStagedID, id), max(t.weight, costMultiplier(x.m.live.Tables[id.Table()], id))
+	t.maxStagedID, t.weight = max(t.maxStagedID, id), max(t.weight, costMultiplier(x.m.live.Tables.Get(id.Table()), id))
 	l.cacheEffect(t, id, e)
 }
 

@@ -493,7 +493,7 @@ func (p *modeledPartition) checkFingerprint(chunk *command.ReadChunk, spans []co
 	r.Fingerprint.Index = 0 // so that every departure counts as later than the read
 	left := !p.f.m.Departures.Complete(staticTable, 0)
 	for _, s := range r.Spans {
-		left = left || must(conflicts.LeftSince(p.reader(), p.f.m.live.Tables[staticTable].Desc, s, 0))
+		left = left || must(conflicts.LeftSince(p.reader(), p.f.m.live.Tables.Get(staticTable).Desc, s, 0))
 	}
 	p.expectChecks(&command.TransactionPart{Tables: tables, Ranges: []command.ReadRange{r}}, !left)
 	if r.Fingerprint.Sum++; p.rnd.IntN(4) == 0 {

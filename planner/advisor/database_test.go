@@ -32,9 +32,8 @@ type database struct {
 func newDatabase() *database {
 	db := &database{
 		Rand: rand.New(rand.NewPCG(7, 7)), rows: make(map[object.ID][]int64), sizes: make(map[object.TableID]status.Size), nextOID: catalog.FirstOID,
-		snap: &catalog.Snapshot{Schemas: []catalog.Schema{{ID: catalog.PublicSchema, Name: "public"}}, Definitions: make(map[object.OID]*catalog.Definition)},
+		snap: &catalog.Snapshot{Schemas: []catalog.Schema{{ID: catalog.PublicSchema, Name: "public"}}},
 	}
-	db.snap.SetTables(make(map[object.TableID]*catalog.Table))
 	for p := range partitions {
 		db.snap.Partitions = append(db.snap.Partitions, catalog.Partition{ID: object.PartitionID(p + 1), RaftGroup: object.RaftGroupID(p)})
 	}
@@ -50,7 +49,7 @@ func (db *database) oid() object.OID {
 }
 
 func (db *database) table(name string) *catalog.Table {
-	return db.snap.TablesByName[catalog.QualifiedName{Schema: catalog.PublicSchema, Name: name}]
+	return db.snap.TablesByName.Get(catalog.QualifiedName{Schema: catalog.PublicSchema, Name: name})
 }
 
 // create adds a table whose first keyColumns columns are its primary key. A column is a name, optionally followed by
@@ -66,7 +65,7 @@ func (db *database) create(name string, keyColumns int, columns ...string) {
 			c.Serial, c.Sequence = true, db.oid()
 			sequence := catalog.NewSequence(datum.Int8)
 			sequence.Owner = catalog.ColumnRef{Table: oid, Column: i}
-			db.snap.Definitions[c.Sequence] = &catalog.Definition{OID: c.Sequence, Schema: t.Schema, Name: name + "_id_seq", Sequence: sequence}
+			db.snap.PutDefinition(&catalog.Definition{OID: c.Sequence, Schema: t.Schema, Name: name + "_id_seq", Sequence: sequence})
 		case "unique":
 			index := db.oid()
 			t.Indexes = append(t.Indexes, catalog.Index{
@@ -86,7 +85,7 @@ func (db *database) create(name string, keyColumns int, columns ...string) {
 
 // deferKeys makes all foreign keys deferrable, as Django does.
 func (db *database) deferKeys() {
-	for _, t := range db.snap.Tables {
+	for t := range db.snap.Tables.Values() {
 		for i := range t.ForeignKeys {
 			t.ForeignKeys[i].Deferrable, t.ForeignKeys[i].Deferred = true, true
 		}

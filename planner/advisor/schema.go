@@ -2,7 +2,6 @@ package advisor
 
 import (
 	"cmp"
-	"maps"
 	"slices"
 	"strings"
 
@@ -65,7 +64,7 @@ func newSchema(in *Input) *schema {
 		}
 	}
 	trees := make(map[object.TableID]*tree)
-	for _, t := range slices.SortedFunc(maps.Values(snap.Tables), func(a, b *catalog.Table) int { return cmp.Compare(a.OID, b.OID) }) {
+	for _, t := range slices.SortedFunc(snap.Tables.Values(), func(a, b *catalog.Table) int { return cmp.Compare(a.OID, b.OID) }) {
 		switch {
 		case names[t.Schema] == "" || t.IsView() || t.IndexEntries:
 		case !s.actor.MayReadPlacement(t):
@@ -93,7 +92,7 @@ func (t *table) findKeys(snap *catalog.Snapshot) {
 		}
 	}
 	if key := t.key; len(key) == 1 && t.Columns[key[0]].Serial {
-		d := snap.Definitions[t.Columns[key[0]].Sequence]
+		d := snap.Definitions.Get(t.Columns[key[0]].Sequence)
 		if d != nil && d.Sequence != nil && d.Schema == t.Schema && d.Sequence.MaySkip(d.Sequence.Start, &t.Columns[key[0]]) {
 			t.sequence = d
 		}

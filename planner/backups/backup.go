@@ -164,7 +164,7 @@ func (b *backupRun) readSequences(ctx context.Context, img *image) error {
 	}
 	snap := b.deps.Oracle.Catalog()
 	for _, d := range img.Definitions {
-		if now := snap.Definitions[d.OID]; d.Sequence != nil && (now == nil || now.Sequence.State != d.Sequence.State) {
+		if now := snap.Definitions.Get(d.OID); d.Sequence != nil && (now == nil || now.Sequence.State != d.Sequence.State) {
 			return pgerror.New(pgerror.SerializationFailure, "sequence \"%s\" was dropped or restarted", d.Name)
 		}
 	}

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"io"
-	"maps"
 	"slices"
 	"strings"
 
@@ -50,7 +49,7 @@ func newImage(snap *catalog.Snapshot, initialDatabase string) *image {
 		if isPermanent(&s) && img.Entries[s.Database] != nil {
 			img.Schemas = append(img.Schemas, s)
 			addEntry(s.ID, catalog.SchemaClass)
-		} else if isSystemSchema(s.ID) && snap.Entries[s.ID] != nil {
+		} else if isSystemSchema(s.ID) && snap.Entries.Get(s.ID) != nil {
 			addEntry(s.ID, catalog.SchemaClass)
 		}
 	}
@@ -59,14 +58,14 @@ func newImage(snap *catalog.Snapshot, initialDatabase string) *image {
 		commented.SetComment(catalog.Comment{Text: "standard public schema"})
 		img.Entries[e.OID] = &commented
 	}
-	for _, id := range slices.Sorted(maps.Keys(snap.TablesByOID)) {
-		if t := snap.TablesByOID[id]; img.Entries[t.Schema] != nil && !isSystemSchema(t.Schema) {
+	for _, id := range slices.Sorted(snap.TablesByOID.Keys()) {
+		if t := snap.TablesByOID.Get(id); img.Entries[t.Schema] != nil && !isSystemSchema(t.Schema) {
 			img.Tables = append(img.Tables, withoutBuilds(t))
 			addEntry(id, catalog.TableClass)
 		}
 	}
-	for _, id := range slices.Sorted(maps.Keys(snap.Definitions)) {
-		if d := snap.Definitions[id]; img.Entries[d.Schema] != nil || isSystemSchema(d.Schema) {
+	for _, id := range slices.Sorted(snap.Definitions.Keys()) {
+		if d := snap.Definitions.Get(id); img.Entries[d.Schema] != nil || isSystemSchema(d.Schema) {
 			img.Definitions = append(img.Definitions, d)
 			addEntry(id, d.Class)
 		}

@@ -126,7 +126,7 @@ func (r *restoreRun) check(ctx context.Context, dest *backup.Destination, req Re
 	if err := r.checkPrerequisites(ctx, snap, r.deps.Policies); err != nil {
 		return err
 	}
-	r.addsPartitions = r.wholeCluster || len(snap.Tables) == 0
+	r.addsPartitions = r.wholeCluster || snap.Tables.Len() == 0
 	if err := r.checkRequirements(snap); err != nil {
 		return err
 	}

@@ -33,7 +33,7 @@ type CollationRef struct {
 
 // In returns the definition of the collation.
 func (c CollationRef) In(snap *catalog.Snapshot) catalog.Collation {
-	if d := snap.Definitions[c.OID]; d != nil && d.Collation != nil {
+	if d := snap.Definitions.Get(c.OID); d != nil && d.Collation != nil {
 		return *d.Collation
 	}
 	if c.Name == "" {
@@ -44,7 +44,7 @@ func (c CollationRef) In(snap *catalog.Snapshot) catalog.Collation {
 }
 
 func (c CollationRef) name(snap *catalog.Snapshot) string {
-	if d := snap.Definitions[c.OID]; d != nil {
+	if d := snap.Definitions.Get(c.OID); d != nil {
 		return d.Name
 	}
 	return cmp.Or(c.Name, "default")

@@ -28,7 +28,7 @@ func (b *ExprBinder) NewComposite(values []expr.Expr, to datum.Type, ctx expr.Co
 	for i := range fields {
 		cast, _ := values[i].(*expr.Domain) // a restored dump has the cast already
 		if d := fields[i].Domain; d != nil && (cast == nil || cast.OID != d.Type().OID) {
-			if values[i], err = b.applyDomainChecks(values[i], b.names.useDomain(b.config.Catalog.Definitions[d.OID], d.Array)); err != nil {
+			if values[i], err = b.applyDomainChecks(values[i], b.names.useDomain(b.config.Catalog.Definitions.Get(d.OID), d.Array)); err != nil {
 				return nil, err
 			}
 		}

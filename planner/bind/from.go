@@ -197,7 +197,7 @@ func (b *queryBinder) fromVirtual(f *fromClause, t *plan.VirtualTable, e *ast.Ta
 	}
 	if t.Kind == plan.SequenceRelation {
 		b.privileges.Require(catalog.RequiredPrivilege{OID: t.Sequence, Class: catalog.SequenceClass, Rights: privilege.Select})
-		b.names.dependOnDefinition(b.config.Catalog.Definitions[t.Sequence])
+		b.names.dependOnDefinition(b.config.Catalog.Definitions.Get(t.Sequence))
 	}
 	r := &scopeRelation{name: t.Name, schema: t.Schema}
 	if e.Alias != "" {

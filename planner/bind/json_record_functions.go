@@ -92,7 +92,7 @@ func (b *ExprBinder) recordFields(fn *ast.TableFunc) ([]jsonRecordField, error) 
 	columns, err := b.castFields(row, call)
 	for _, c := range columns {
 		if c.Domain != nil {
-			c.Domain = b.names.useDomain(b.config.Catalog.Definitions[c.Domain.OID], c.Domain.Array)
+			c.Domain = b.names.useDomain(b.config.Catalog.Definitions.Get(c.Domain.OID), c.Domain.Array)
 		}
 		fields = append(fields, jsonRecordField{c.Name, c.Type, c.Domain, row})
 	}
@@ -138,7 +138,7 @@ func (b *ExprBinder) populateRecordset(call *ast.Call, args []expr.Expr, p *Clau
 		objects, err = expr.Coerce(objects, rows, expr.Input)
 	}
 	if domain := b.populatedDomain(call, p); err == nil && domain != nil {
-		objects, err = b.applyDomainChecks(objects, b.names.useDomain(b.config.Catalog.Definitions[domain.OID], true))
+		objects, err = b.applyDomainChecks(objects, b.names.useDomain(b.config.Catalog.Definitions.Get(domain.OID), true))
 	}
 	if err != nil {
 		return nil, At(err, call)

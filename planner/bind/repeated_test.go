@@ -86,10 +86,9 @@ func TestFullCatalog(t *testing.T) {
 	if _, err := c.Run("create table t (id bigint primary key)", nil); err != nil {
 		t.Fatal(err)
 	}
-	c.Snapshot.Entries = map[object.OID]*catalog.Entry{}
 	comment := strings.Repeat("x", 256<<10)
 	for i := range object.OID(600) {
-		c.Snapshot.Entries[1000+i] = &catalog.Entry{OID: 1000 + i, Class: catalog.SequenceClass, Comments: []catalog.Comment{{Text: comment}}}
+		c.Snapshot.PutEntry(&catalog.Entry{OID: 1000 + i, Class: catalog.SequenceClass, Comments: []catalog.Comment{{Text: comment}}})
 	}
 	for sql, rejected := range map[string]bool{
 		"create table u (id bigint primary key)": true, "create type e as enum ('a')": true, "comment on table t is 'x'": true,

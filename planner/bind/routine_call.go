@@ -217,7 +217,7 @@ func (b *ExprBinder) argument(values []expr.Expr, to catalog.TypeRef, collect bo
 			return nil, err
 		}
 	}
-	if d := b.config.Catalog.Definitions[to.Domain]; d != nil {
+	if d := b.config.Catalog.Definitions.Get(to.Domain); d != nil {
 		return b.applyDomainChecks(x, b.names.useDomain(d, to.DomainArray))
 	}
 	return x, nil
@@ -279,7 +279,7 @@ func (b *ExprBinder) noteCall(v expr.Volatility) {
 
 // routineByOID returns a routine that a stored object refers to.
 func (b *ExprBinder) routineByOID(id object.OID) (*catalog.Definition, error) {
-	d := b.config.Catalog.Definitions[id]
+	d := b.config.Catalog.Definitions.Get(id)
 	if d == nil || d.Routine == nil {
 		return nil, pgerror.New(pgerror.UndefinedFunction, "function with OID %d does not exist", id)
 	}

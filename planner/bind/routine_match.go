@@ -115,7 +115,7 @@ func (r *Resolver) visibleOverloads(schema, name string, space catalog.NameKind)
 // routines are always qualified in such a text.
 func (r *Resolver) storedOverloads(schema, name string, space catalog.NameKind) (list []*catalog.Definition) {
 	for _, use := range r.stored.uses {
-		d := r.config.Catalog.Definitions[use.Routine]
+		d := r.config.Catalog.Definitions.Get(use.Routine)
 		if d == nil || d.Class.Space() != space || d.SQLName() != name || slices.Contains(list, d) {
 			continue
 		}

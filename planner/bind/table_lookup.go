@@ -117,7 +117,7 @@ func (r *Resolver) Find(n catalog.QualifiedName) ResolvedRelation {
 	if seq := r.config.Catalog.Definition(n); seq != nil && seq.Sequence != nil {
 		return ResolvedRelation{Virtual: plan.SequenceTable(seq), Sequence: seq}
 	}
-	if t := r.config.Catalog.TablesByName[n]; t != nil && t != r.fillTarget {
+	if t := r.config.Catalog.TablesByName.Get(n); t != nil && t != r.fillTarget {
 		return ResolvedRelation{Table: t}
 	}
 	return ResolvedRelation{Virtual: r.extensionView(n)}
@@ -258,7 +258,7 @@ func (r *Resolver) SchemaNamed(name string) *catalog.Schema {
 // view does not need it.
 func (r *Resolver) lookupFillTarget(n ast.TableName) (ResolvedRelation, error) {
 	if schema := r.SchemaNamed(n.Schema); schema != nil {
-		if t := r.config.Catalog.TablesByName[catalog.QualifiedName{Schema: schema.ID, Name: n.Name}]; t != nil {
+		if t := r.config.Catalog.TablesByName.Get(catalog.QualifiedName{Schema: schema.ID, Name: n.Name}); t != nil {
 			return ResolvedRelation{Table: t}, nil
 		}
 	}

@@ -55,7 +55,7 @@ func (a *setClauseBinder) inlineTriggers() bool {
 // timestampAssignments returns the effect of a trigger that unconditionally sets timestamp columns from the clock. It
 // returns nil for any other trigger.
 func (b *ExprBinder) timestampAssignments(t *catalog.Table, g *catalog.Trigger) (list []command.Assignment) {
-	d := b.config.Catalog.Definitions[g.Function]
+	d := b.config.Catalog.Definitions.Get(g.Function)
 	if g.Timing != catalog.BeforeTrigger || !g.Row || g.When != nil || g.Columns != nil || !g.Mode.Fires(false) || d == nil || d.Routine == nil {
 		return nil
 	}

@@ -212,7 +212,7 @@ func (r *Resolver) dependOnType(t datum.Type) {
 	snap := r.config.Catalog
 	if table := snap.TableOfRow(t); table != nil {
 		r.DependOnTable(table)
-	} else if d := snap.Definitions[catalog.UserTypeOID(t)]; d != nil && !slices.Contains(r.definitions, d.Ref()) {
+	} else if d := snap.Definitions.Get(catalog.UserTypeOID(t)); d != nil && !slices.Contains(r.definitions, d.Ref()) {
 		r.dependOnDefinition(d)
 	}
 }

@@ -203,7 +203,7 @@ func (b *binder) changeTableOwner(t *catalog.Table, x *ast.SetOwner) (*plan.Chan
 	}
 	if set := &change.Change.Set; len(*set) > 0 { // the owner changes, so transfer the sequences too
 		for _, seq := range b.Config.Catalog.Sequences(t) {
-			if e := b.Config.Catalog.Entries[seq.OID]; e != nil {
+			if e := b.Config.Catalog.Entries.Get(seq.OID); e != nil {
 				next := *e
 				next.ChangeOwner((*set)[0].Owner)
 				*set = append(*set, next)
@@ -446,7 +446,7 @@ func (a *tableAlterer) setSchema(x *ast.SetSchema) error {
 		return pgerror.New(pgerror.DuplicateTable, "relation %q already exists in schema %q", a.table.Name, schema.Name)
 	}
 	if g := a.table.Placement.Group; g.ID != 0 && !a.table.Follows() {
-		if others := catalog.TablesByGroupName(a.binder.Config.Catalog.Tables, schema.ID, g.Name, a.table.ID); others != nil && others[0].Placement.Group.ID != g.ID {
+		if others := catalog.TablesByGroupName(a.binder.Config.Catalog.GroupedTables, schema.ID, g.Name, a.table.ID); others != nil && others[0].Placement.Group.ID != g.ID {
 			return pgerror.New(pgerror.DuplicateObject, "placement groups %q already exist in schema %q", g.Name, schema.Name)
 		}
 	}

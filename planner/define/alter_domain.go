@@ -2,7 +2,6 @@ package define
 
 import (
 	"cmp"
-	"maps"
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
@@ -44,7 +43,7 @@ func (b *binder) alterDomain(s *ast.AlterDomain) (*plan.Plan, error) {
 	if err := a.applyAction(s.Action); err != nil {
 		return nil, err
 	}
-	if size := domainSize(&domain); size > maxDefinitionBytes {
+	if size := domain.Size(); size > maxDefinitionBytes {
 		return nil, pgerror.New(pgerror.ProgramLimitExceeded, "definition of domain %q is too large (%d bytes, maximum %d)", old.Name, size, maxDefinitionBytes)
 	}
 	root := &plan.ChangeDefinitions{Notices: a.notices}
@@ -136,14 +135,14 @@ func (a *domainAlterer) tableChanges() (changes []plan.AlteredTable, err error) 
 	old, now := a.old.Domain, a.next.Domain
 	same := catalog.SameChecks(old.Checks, now.Checks)
 	checks := make(map[object.OID][]catalog.CheckConstraint) // new constraints of the domain and its derived domains
-	definitions := maps.Clone(a.Config.Catalog.Definitions)
-	definitions[a.old.OID] = a.next
-	for id := range definitions {
+	definitions := a.Config.Catalog.Definitions
+	definitions.Set(a.old.OID, a.next)
+	for id := range definitions.Keys() {
 		if chain := catalog.ChainOf(id, definitions); chain.Has(a.old.OID) {
 			checks[id] = chain.Checks()
 		}
 	}
-	for _, t := range a.Config.Catalog.Tables {
+	for t := range a.Config.Catalog.Tables.Values() {
 		if err := a.Budget.Interrupted(); err != nil {
 			return nil, err
 		}
@@ -276,7 +275,7 @@ func updateDomainCastsInExpr(encoded []byte, domains map[object.OID][]catalog.Ch
 		if to.Checks, is = domains[to.OID]; !is {
 			return x, nil
 		}
-		if size += checksSize(to.Checks); size > maxDefinitionBytes {
+		if size += catalog.ChecksSize(to.Checks); size > maxDefinitionBytes {
 			return nil, errLargeExpr()
 		}
 		return to.Cast(cast.Arg)

@@ -177,7 +177,7 @@ func (a *tableAlterer) checkNotUsedByPolicy(column int) error {
 		return pgerror.New(pgerror.FeatureNotSupported, "cannot alter type of a column used in a policy definition").
 			WithDetail("policy %s on table %s depends on column %q", p.Name, a.binder.Names.DisplayTableName(of), a.table.Columns[column].Name)
 	}
-	for _, of := range a.binder.Config.Catalog.Tables {
+	for _, of := range a.tablesUsing(a.base.OID) {
 		if p := a.currentTable(of).Security.DependentPolicy(a.base.OID, column); p != nil {
 			return reject(p, of)
 		}
@@ -410,7 +410,7 @@ func (a *tableAlterer) rebindExpressions(i int) error {
 // spellOut converts a node of a decoded expression to one that prints as the text from which it can be bound again.
 func (b *binder) spellOut(x expr.Expr) (expr.Expr, error) {
 	if operand, oid, ok := expr.UserCollateClause(x); ok {
-		if d := b.Config.Catalog.Definitions[object.OID(oid)]; d != nil {
+		if d := b.Config.Catalog.Definitions.Get(object.OID(oid)); d != nil {
 			name := expr.QuoteIdent(b.Names.SchemaName(d.Schema)) + "." + expr.QuoteIdent(d.Name)
 			return expr.NewVerbatim(0, x.Type(), "("+expr.Format(operand)+" COLLATE "+name+")", expr.VerbatimCall), nil
 		}
@@ -427,7 +427,7 @@ func (b *binder) spellOutCall(x expr.Expr) (expr.Expr, error) {
 	if !ok {
 		return x, nil
 	}
-	d := b.Config.Catalog.Definitions[object.OID(call.OID)]
+	d := b.Config.Catalog.Definitions.Get(object.OID(call.OID))
 	if d == nil || d.Routine == nil {
 		return nil, pgerror.New(pgerror.UndefinedFunction, "function with OID %d does not exist", call.OID)
 	}

@@ -158,7 +158,7 @@ func (b *binder) existingCollation(n ast.TableName) (*catalog.Definition, error)
 	if ref.OID == 0 {
 		return nil, pgerror.NotSupported("changing the predefined collation %q", n.Name)
 	}
-	return b.Config.Catalog.Definitions[ref.OID], nil
+	return b.Config.Catalog.Definitions.Get(ref.OID), nil
 }
 
 // alterCollation binds ALTER COLLATION.

@@ -108,7 +108,7 @@ func (b *binder) resolveCommentTarget(s *ast.Comment, c *catalog.Comment) (objec
 	whole := s.Part.Name == ""
 	switch {
 	case err != nil:
-		if t := b.compositeAsTable(name); t != nil && s.On == "column" && snap.Definitions[t.OID] != nil {
+		if t := b.compositeAsTable(name); t != nil && s.On == "column" && snap.Definitions.Get(t.OID) != nil {
 			return t.OID, catalog.TypeClass, b.resolveTablePart(t, s, c)
 		}
 		return 0, 0, err

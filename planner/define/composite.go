@@ -2,7 +2,6 @@ package define
 
 import (
 	"cmp"
-	"maps"
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
@@ -163,11 +162,11 @@ func (b *binder) tablesToRewrite(d *catalog.Definition, canRewrite bool) (tables
 	if err != nil {
 		return nil, err
 	}
-	for _, id := range slices.Sorted(maps.Keys(snap.Definitions)) {
+	for _, id := range slices.Sorted(snap.Definitions.Keys()) {
 		if err := b.Budget.Interrupted(); err != nil {
 			return nil, err
 		}
-		if snap.Definitions[id].Composite == nil || snap.TypesWithin(datum.Type{OID: uint32(id), Mod: -1})[d.OID] == nil {
+		if snap.Definitions.Get(id).Composite == nil || snap.TypesWithin(datum.Type{OID: uint32(id), Mod: -1})[d.OID] == nil {
 			continue
 		}
 		users, err := walk.usersOf(id)

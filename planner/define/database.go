@@ -1,6 +1,7 @@
 package define
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/ssmr/ssmr/internal/catalog"
@@ -60,17 +61,11 @@ func (b *binder) templateUsed() bool {
 	if template == nil {
 		return false
 	}
-	snap, made := b.Config.Catalog.ForDatabase(template.OID), make(map[object.OID]bool)
-	for _, schema := range snap.Schemas {
-		made[schema.ID] = schema.Database == template.OID && !strings.HasPrefix(schema.Name, catalog.TemporaryPrefix)
-	}
-	public := snap.Schema("public")
-	for _, e := range snap.Entries {
-		if made[snap.SchemaOf(e)] && (public == nil || e.OID != public.ID) {
-			return true
-		}
-	}
-	return false
+	snap := b.Config.Catalog
+	return slices.ContainsFunc(snap.Schemas, func(s catalog.Schema) bool {
+		return s.Database == template.OID && !strings.HasPrefix(s.Name, catalog.TemporaryPrefix) &&
+			(s.Name != "public" || len(snap.TablesIn(s.ID))+len(snap.DefinitionsIn(s.ID)) > 0)
+	})
 }
 
 // NewDatabase returns a plan that creates an empty database.

@@ -141,7 +141,7 @@ func describeCatalog(s *catalog.Snapshot) map[string]description {
 	add := func(id object.OID, class catalog.ObjectClass, title string, lines ...string) {
 		all[fmt.Sprint(class, id)] = description{title, append(lines, describeEntry(s, s.Entry(id, class))...)}
 	}
-	for _, t := range s.Tables {
+	for t := range s.Tables.Values() {
 		kind, lines := "table", bindtest.DescribeTable(t)
 		if t.View != nil {
 			kind, lines = describeView(s, t, lines)
@@ -149,7 +149,7 @@ func describeCatalog(s *catalog.Snapshot) map[string]description {
 		add(t.OID, catalog.TableClass, kind+" "+s.SchemaName(t.Schema)+"."+t.Name, append(lines, describeRowSecurity(s, &t.Security)...)...)
 	}
 	add(catalog.Database, catalog.DatabaseClass, "database app")
-	for _, d := range s.Definitions {
+	for d := range s.Definitions.Values() {
 		title := fmt.Sprintf("%s %s.%s", d.Class, s.SchemaName(d.Schema), d.Name)
 		if d.Class == catalog.DatabaseClass {
 			title = "database " + d.Name
@@ -226,7 +226,7 @@ func describeDefinition(s *catalog.Snapshot, d *catalog.Definition) (lines []str
 		lines = append(lines, fmt.Sprintf("enum %q", labels))
 	case d.Domain != nil:
 		lines = append(lines, "domain over "+d.Domain.Base.String())
-		if parent := s.Definitions[d.Domain.Parent]; parent != nil {
+		if parent := s.Definitions.Get(d.Domain.Parent); parent != nil {
 			lines = append(lines, "based on "+parent.Name)
 		}
 		if d.Domain.Default != nil {

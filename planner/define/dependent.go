@@ -2,7 +2,6 @@ package define
 
 import (
 	"cmp"
-	"maps"
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
@@ -97,17 +96,6 @@ func (b *binder) definitionDependent(d *catalog.Definition) dependentObject {
 	return x
 }
 
-// definitionsIn returns the definitions of a schema in OID order.
-func (b *binder) definitionsIn(schema object.OID) (list []*catalog.Definition) {
-	for d := range maps.Values(b.Config.Catalog.Definitions) {
-		if d.Schema == schema {
-			list = append(list, d)
-		}
-	}
-	slices.SortFunc(list, func(a, b *catalog.Definition) int { return cmp.Compare(a.OID, b.OID) })
-	return list
-}
-
 // describeDefinition returns a description for messages, such as "sequence s". The name is schema-qualified if the
 // search path would not find d.
 func (b *binder) describeDefinition(d *catalog.Definition) string {
@@ -138,9 +126,6 @@ type dependencyWalk struct {
 	*binder
 	seen  map[dependentID]bool
 	found []dependentObject // in post-order: each object follows its dependents
-	// users maps the OID of a type or sequence to the objects that use it, and the OID of a table to the objects
-	// that name it as a regclass. It is nil until the first call of usersOf.
-	users map[object.OID][]dependentObject
 }
 
 // dependentsOf returns the objects that depend on roots, excluding the roots themselves, in the order in which
@@ -186,12 +171,10 @@ func (w *dependencyWalk) directDependents(x dependentObject) (list []dependentOb
 	snap := w.Config.Catalog
 	switch {
 	case x.schema != nil:
-		for name, t := range snap.TablesByName {
-			if name.Schema == x.oid {
-				list = append(list, w.tableDependent(t))
-			}
+		for _, t := range snap.TablesIn(x.oid) {
+			list = append(list, w.tableDependent(t))
 		}
-		for _, d := range w.definitionsIn(x.oid) {
+		for _, d := range w.Config.Catalog.DefinitionsIn(x.oid) {
 			list = append(list, w.definitionDependent(d))
 		}
 	case x.table != nil:
@@ -211,14 +194,6 @@ func (w *dependencyWalk) directDependents(x dependentObject) (list []dependentOb
 	return list, err
 }
 
-// usersOf returns the objects that use a type or a sequence, or that name a table as a regclass.
-func (w *dependencyWalk) usersOf(id object.OID) (_ []dependentObject, err error) {
-	if w.users == nil {
-		w.users, err = w.usersOfDefinitions()
-	}
-	return w.users[id], err
-}
-
 // referencingObjects returns the views, foreign keys and row security policies with subqueries that use a column of
 // t. A negative column matches any column.
 func (b *binder) referencingObjects(t *catalog.Table, column int) (list []dependentObject) {
@@ -232,7 +207,7 @@ func (b *binder) referencingObjects(t *catalog.Table, column int) (list []depend
 			list = append(list, b.foreignKeyDependent(r))
 		}
 	}
-	for _, of := range b.Config.Catalog.Tables {
+	for _, of := range b.Config.Catalog.TablesUsing(t.OID) {
 		for i, p := range of.Security.Policies {
 			if p.Using.Reads(t.OID, column) || p.Check.Reads(t.OID, column) {
 				list = append(list, b.policyDependent(of, i))

@@ -117,14 +117,21 @@ type definitionUsage struct {
 	usersByOID map[object.OID][]dependentObject
 }
 
-// usersOfDefinitions returns the users of each type and sequence, keyed by OID. It considers only the current
-// database, because another database may have the same extension installed.
-func (b *binder) usersOfDefinitions() (map[object.OID][]dependentObject, error) {
+// usersOf returns the objects that use a definition or the row type of a table, or that name a table as a regclass. It
+// considers only the current database, because another database may have the same extension installed.
+func (b *binder) usersOf(id object.OID) ([]dependentObject, error) {
 	snap, u := b.Config.Catalog, definitionUsage{b, make(map[object.OID][]dependentObject)}
+	definitions, tables := snap.DefinitionsUsing(id), snap.TablesUsing(id)
+	if d := snap.Definitions.Get(id); snap.TableByOID(id) == nil && (d == nil || d.Class == catalog.ExtensionClass) {
+		definitions, tables = nil, nil // the catalog does not index the uses of extensions and their types
+		for i := range snap.Schemas {
+			definitions, tables = append(definitions, snap.DefinitionsIn(snap.Schemas[i].ID)...), append(tables, snap.TablesIn(snap.Schemas[i].ID)...)
+		}
+	}
 	if d := snap.Type(datum.CIText); d != nil {
 		u.usersByOID[snap.Extension(d.Name).OID] = []dependentObject{b.definitionDependent(d)}
 	}
-	for _, d := range snap.Definitions {
+	for _, d := range definitions {
 		if d.Domain != nil && snap.SchemaByID(d.Schema) != nil {
 			u.addDomain(d)
 		}
@@ -136,7 +143,7 @@ func (b *binder) usersOfDefinitions() (map[object.OID][]dependentObject, error) 
 			return nil, err
 		}
 	}
-	for _, t := range snap.Tables {
+	for _, t := range tables {
 		if snap.SchemaByID(t.Schema) != nil {
 			u.addTable(t)
 		}
@@ -144,7 +151,7 @@ func (b *binder) usersOfDefinitions() (map[object.OID][]dependentObject, error) 
 			return nil, err
 		}
 	}
-	return u.usersByOID, nil
+	return u.usersByOID[id], nil
 }
 
 // addDependencies records the objects that a routine or an operator uses.
@@ -234,7 +241,7 @@ func (b *binder) usedByPolicy(p *catalog.RowSecurityPolicy) []objectUse {
 func (b *binder) dependencyOIDs(uses []objectUse) (list []object.OID) {
 	snap := b.Config.Catalog
 	for _, u := range uses {
-		t, d := snap.TableByOID(u.oid), snap.Definitions[u.oid]
+		t, d := snap.TableByOID(u.oid), snap.Definitions.Get(u.oid)
 		if (t != nil && snap.SchemaByID(t.Schema) != nil || d != nil && snap.SchemaByID(d.Schema) != nil) && !slices.Contains(list, u.oid) {
 			list = append(list, u.oid)
 		}

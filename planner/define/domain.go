@@ -39,12 +39,12 @@ func (b *binder) createDomain(s *ast.CreateDomain) (*plan.Plan, error) {
 		if len(catalog.ChainOf(below.OID, b.Config.Catalog.Definitions)) == catalog.MaxDomainDepth {
 			return nil, pgerror.New(pgerror.ProgramLimitExceeded, "domains can be nested at most %d levels deep", catalog.MaxDomainDepth)
 		}
-		d.Domain.Parent, d.Domain.Default = below.OID, b.Config.Catalog.Definitions[below.OID].Domain.Default
+		d.Domain.Parent, d.Domain.Default = below.OID, b.Config.Catalog.Definitions.Get(below.OID).Domain.Default
 	}
 	if err := b.domainConstraints(&d, s.Constraints); err != nil {
 		return nil, err
 	}
-	if size := domainSize(d.Domain); size > maxDefinitionBytes {
+	if size := d.Domain.Size(); size > maxDefinitionBytes {
 		return nil, pgerror.New(pgerror.ProgramLimitExceeded, "definition of domain %q is too large (%d bytes, maximum %d)", d.Name, size, maxDefinitionBytes)
 	}
 	out := &plan.ChangeDefinitions{Change: catalog.DefinitionChange{Set: []catalog.Definition{d}, Owner: b.Config.Role}}
@@ -76,7 +76,7 @@ func (b *binder) domainConstraints(d *catalog.Definition, list []ast.Constraint)
 			if err != nil {
 				return err
 			}
-			if checks = append(checks, check); checksSize(checks) > maxDefinitionBytes {
+			if checks = append(checks, check); catalog.ChecksSize(checks) > maxDefinitionBytes {
 				d.Domain.Checks = checks // the caller rejects the oversized definition
 				return nil
 			}
@@ -146,22 +146,4 @@ func (b *binder) domainCheck(d *catalog.Definition, c *ast.Constraint, others []
 	}
 	check.Expr, err = bind.EncodeStoredExpr(x)
 	return check, bind.At(err, c.Expr)
-}
-
-// domainSize estimates the bytes that a domain occupies in the catalog. Each column of that domain takes up the same
-// amount again.
-func domainSize(d *catalog.Domain) int {
-	size := 0
-	if d.Default != nil {
-		size += len(d.Default.Text) + len(d.Default.Expr)
-	}
-	return size + checksSize(d.Checks)
-}
-
-func checksSize(list []catalog.CheckConstraint) int {
-	size := 0
-	for _, c := range list {
-		size += len(c.Name) + len(c.Text) + len(c.Expr)
-	}
-	return size
 }

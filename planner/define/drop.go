@@ -74,7 +74,7 @@ func (b *binder) truncate(s *ast.Truncate) (*plan.Plan, error) {
 		b.truncateReferrers(out)
 	}
 	for _, ref := range out.Spec.Tables {
-		t := b.Config.Catalog.Tables[ref.ID]
+		t := b.Config.Catalog.Tables.Get(ref.ID)
 		if t.HasTriggers(catalog.TruncateEvent) {
 			b.Exprs.NoteRoutine(expr.Volatile)
 		}
@@ -92,7 +92,7 @@ func (b *binder) truncate(s *ast.Truncate) (*plan.Plan, error) {
 // truncateReferrers adds the tables whose foreign keys reference a truncated table, recursively.
 func (b *binder) truncateReferrers(out *plan.Truncate) {
 	for i := 0; i < len(out.Spec.Tables); i++ {
-		for _, r := range b.Config.Catalog.ReferencingKeys(b.Config.Catalog.Tables[out.Spec.Tables[i].ID]) {
+		for _, r := range b.Config.Catalog.ReferencingKeys(b.Config.Catalog.Tables.Get(out.Spec.Tables[i].ID)) {
 			if n := len(out.Spec.Tables); len(addRef(out.Spec.Tables, r.Table)) == n {
 				continue
 			}

@@ -66,7 +66,7 @@ func (b *binder) createEnum(s *ast.CreateEnum) (*plan.Plan, error) {
 // checkNewTypeName fails if a type or a table already has d's name. Every table also defines a type.
 func (b *binder) checkNewTypeName(d *catalog.Definition) error {
 	snap := b.Config.Catalog
-	if snap.Definition(d.FullName()) != nil || snap.TablesByName[catalog.QualifiedName{Schema: d.Schema, Name: d.Name}] != nil {
+	if snap.Definition(d.FullName()) != nil || snap.TablesByName.Get(catalog.QualifiedName{Schema: d.Schema, Name: d.Name}) != nil {
 		return pgerror.New(pgerror.DuplicateObject, "type %q already exists", d.Name)
 	}
 	return nil

@@ -2,7 +2,6 @@ package define
 
 import (
 	"cmp"
-	"maps"
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
@@ -41,13 +40,13 @@ func (b *binder) renameEnumValue(d catalog.Definition, from, to string) (*plan.C
 
 	snap := b.Config.Catalog
 	out := &plan.TypeRewrite{Catalog: snap.Version}
-	for _, id := range slices.Sorted(maps.Keys(snap.Definitions)) {
-		if err := cmp.Or(r.domain(*snap.Definitions[id], &out.Domains), r.routine(*snap.Definitions[id], &out.Domains)); err != nil {
+	for _, id := range slices.Sorted(snap.Definitions.Keys()) {
+		if err := cmp.Or(r.domain(*snap.Definitions.Get(id), &out.Domains), r.routine(*snap.Definitions.Get(id), &out.Domains)); err != nil {
 			return nil, err
 		}
 	}
-	for _, id := range slices.Sorted(maps.Keys(snap.Tables)) {
-		if t := snap.Tables[id]; snap.SchemaByID(t.Schema) != nil { // in the current database
+	for _, id := range slices.Sorted(snap.Tables.Keys()) {
+		if t := snap.Tables.Get(id); snap.SchemaByID(t.Schema) != nil { // in the current database
 			if err := r.table(t, out); err != nil {
 				return nil, err
 			}

@@ -93,6 +93,12 @@ func (a *tableAlterer) dropGeneratedFrom(column int) (list []dependentObject, er
 	return list, err
 }
 
+// tablesUsing returns the tables that use a catalog object, and the altered table, which the statement may have made to
+// use it.
+func (a *tableAlterer) tablesUsing(id object.OID) []*catalog.Table {
+	return append(slices.DeleteFunc(a.binder.Config.Catalog.TablesUsing(id), func(t *catalog.Table) bool { return t.ID == a.base.ID }), a.base)
+}
+
 // ownedSequenceUsers returns the objects that use a sequence owned by the given column. These objects are domains
 // and the defaults of other columns.
 func (a *tableAlterer) ownedSequenceUsers(column int) (list []dependentObject, err error) {
@@ -102,12 +108,12 @@ func (a *tableAlterer) ownedSequenceUsers(column int) (list []dependentObject, e
 			continue
 		}
 		u := definitionUsage{a.binder, make(map[object.OID][]dependentObject)}
-		for _, d := range snap.Definitions {
+		for _, d := range snap.DefinitionsUsing(seq.OID) {
 			if d.Domain != nil {
 				u.addDomain(d)
 			}
 		}
-		for _, base := range snap.Tables {
+		for _, base := range a.tablesUsing(seq.OID) {
 			t := a.currentTable(base)
 			for i := range t.Columns {
 				if c := &t.Columns[i]; (t != a.table || i != column) && !c.Dropped {
@@ -147,7 +153,7 @@ func (a *tableAlterer) dropSequenceDefaults(column int, cascade bool) ([]depende
 func (a *tableAlterer) checkDefaultDependencies() error {
 	gone := make(map[object.OID]string)
 	for _, ref := range a.plan.Drop.Tables {
-		gone[a.binder.Config.Catalog.Tables[ref.ID].OID] = ref.Name
+		gone[a.binder.Config.Catalog.Tables.Get(ref.ID).OID] = ref.Name
 	}
 	for _, seq := range a.binder.Config.Catalog.Sequences(a.base) {
 		i := seq.Sequence.Owner.Column - 1

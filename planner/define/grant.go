@@ -1,8 +1,6 @@
 package define
 
 import (
-	"cmp"
-	"slices"
 	"strings"
 
 	"github.com/ssmr/ssmr/internal/catalog"
@@ -146,14 +144,7 @@ func (g *grantBinder) bindAllInSchema(schema *catalog.Schema) error {
 	if g.stmt.On != ast.OnTablesOfSchema {
 		return g.bindAllSequences(schema)
 	}
-	var tables []*catalog.Table
-	for _, t := range g.binder.Config.Catalog.Tables {
-		if t.Schema == schema.ID {
-			tables = append(tables, t)
-		}
-	}
-	slices.SortFunc(tables, func(a, b *catalog.Table) int { return cmp.Compare(a.OID, b.OID) })
-	for _, t := range tables {
+	for _, t := range g.binder.Config.Catalog.TablesIn(schema.ID) {
 		if err := g.bindTable(t); err != nil {
 			return err
 		}
@@ -162,7 +153,7 @@ func (g *grantBinder) bindAllInSchema(schema *catalog.Schema) error {
 }
 
 func (g *grantBinder) bindAllSequences(schema *catalog.Schema) error {
-	for _, d := range g.binder.definitionsIn(schema.ID) {
+	for _, d := range g.binder.Config.Catalog.DefinitionsIn(schema.ID) {
 		if d.Sequence == nil {
 			continue
 		}
@@ -183,7 +174,7 @@ func (g *grantBinder) bindAllRoutines(schema *catalog.Schema) error {
 	if schema.ID == catalog.CatalogSchema {
 		return pgerror.NotSupported("privileges on built-in functions")
 	}
-	for _, d := range g.binder.definitionsIn(schema.ID) {
+	for _, d := range g.binder.Config.Catalog.DefinitionsIn(schema.ID) {
 		if d.Routine == nil || !hasKind(d.Routine, g.stmt.RoutineKind) {
 			continue
 		}

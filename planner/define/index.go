@@ -49,7 +49,7 @@ func (b *binder) createIndex(ctx context.Context, s *ast.CreateIndex) (*plan.Pla
 // relationExists reports whether a table, index or sequence has the name n.
 func (b *binder) relationExists(n catalog.QualifiedName) bool {
 	of, _ := b.Config.Catalog.IndexNamed(n)
-	return of != nil || b.Config.Catalog.TablesByName[n] != nil || b.Config.Catalog.DefinitionOIDs[n] != 0
+	return of != nil || b.Config.Catalog.TablesByName.Get(n) != nil || b.Config.Catalog.DefinitionOIDs.Get(n) != 0
 }
 
 // relationExists is like binder.relationExists, but takes into account the indexes that the statement has added or

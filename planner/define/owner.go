@@ -47,19 +47,16 @@ func (b *binder) changeOwnerInSchema(schema, id object.OID, c catalog.ObjectClas
 // allEntries returns the catalog entries of all objects in OID order.
 func (b *binder) allEntries() []*catalog.Entry {
 	snap := b.Config.Catalog
-	all := maps.Clone(snap.Entries)
-	if all == nil {
-		all = make(map[object.OID]*catalog.Entry)
-	}
+	all := maps.Collect(snap.Entries.All())
 	add := func(id object.OID, c catalog.ObjectClass) {
 		if all[id] == nil && id != 0 {
 			all[id] = snap.Entry(id, c)
 		}
 	}
-	for _, t := range snap.Tables {
+	for t := range snap.Tables.Values() {
 		add(t.OID, catalog.TableClass)
 	}
-	for id, d := range snap.Definitions {
+	for id, d := range snap.Definitions.All() {
 		add(id, d.Class)
 	}
 	for i := range snap.Schemas {
@@ -91,7 +88,7 @@ func (b *binder) describeEntry(e *catalog.Entry) string {
 			return "table " + b.Names.DisplayTableName(t)
 		}
 	}
-	if d := b.Config.Catalog.Definitions[e.OID]; d != nil {
+	if d := b.Config.Catalog.Definitions.Get(e.OID); d != nil {
 		return b.describeDefinition(d)
 	}
 	if e.Class == catalog.DatabaseClass {
@@ -165,7 +162,7 @@ func (b *binder) checkRoleUnused(r *catalog.Role) error {
 
 // eachPolicyOf calls fn for each row security policy that names the role, in table OID order.
 func (b *binder) eachPolicyOf(role object.RoleID, fn func(*catalog.Table, *catalog.RowSecurityPolicy)) {
-	tables := slices.SortedFunc(maps.Values(b.Config.Catalog.Tables), func(a, b *catalog.Table) int { return int(int64(a.OID) - int64(b.OID)) })
+	tables := slices.SortedFunc(b.Config.Catalog.Tables.Values(), func(a, b *catalog.Table) int { return int(int64(a.OID) - int64(b.OID)) })
 	for _, t := range tables {
 		for i := range t.Security.Policies {
 			if p := &t.Security.Policies[i]; slices.Contains(p.Roles, role) {
@@ -243,7 +240,7 @@ func (b *binder) dropOwned(s *ast.DropOwned) (*plan.Plan, error) {
 				d.addTable(t)
 			}
 		case catalog.SequenceClass, catalog.TypeClass, catalog.CollationClass, catalog.ExtensionClass, catalog.RoutineClass, catalog.OperatorClass:
-			if x := b.Config.Catalog.Definitions[e.OID]; x != nil && (x.Sequence == nil || x.Sequence.Owner.Table == 0) {
+			if x := b.Config.Catalog.Definitions.Get(e.OID); x != nil && (x.Sequence == nil || x.Sequence.Owner.Table == 0) {
 				d.addDefinition(x)
 			}
 		case catalog.SchemaClass:
@@ -290,7 +287,7 @@ func (d *dropBuilder) revokeAll(actor *catalog.Actor, e *catalog.Entry, roles []
 func (d *dropBuilder) removeRolesFromPolicies(actor *catalog.Actor, roles []object.RoleID, root *plan.Drop) {
 	ours := func(r object.RoleID) bool { return slices.Contains(roles, r) }
 	reduced := root.Reduced
-	for _, t := range slices.SortedFunc(maps.Values(d.Config.Catalog.Tables), func(a, b *catalog.Table) int { return cmp.Compare(a.ID, b.ID) }) {
+	for _, t := range slices.SortedFunc(d.Config.Catalog.Tables.Values(), func(a, b *catalog.Table) int { return cmp.Compare(a.ID, b.ID) }) {
 		if !slices.ContainsFunc(roles, t.Security.Mentions) || d.Config.Catalog.SchemaByID(t.Schema) == nil ||
 			slices.ContainsFunc(d.spec.Tables, func(r catalog.TableRef) bool { return r.ID == t.ID }) {
 			continue

@@ -2,7 +2,6 @@ package define
 
 import (
 	"cmp"
-	"maps"
 	"math"
 	"slices"
 	"strings"
@@ -88,10 +87,7 @@ func (b *binder) checkBody(d catalog.Definition) error {
 	}
 	d.OID = cmp.Or(d.OID, math.MaxInt32) // a new routine has no OID yet
 	snap := *b.Config.Catalog
-	snap.Definitions = map[object.OID]*catalog.Definition{}
-	maps.Copy(snap.Definitions, b.Config.Catalog.Definitions)
-	snap.Definitions[d.OID] = &d
-	snap.IndexOverloads()
+	snap.PutDefinition(&d)
 	return b.Config.CheckRoutine(b.Context, &snap, &d)
 }
 
@@ -274,28 +270,10 @@ func (b *binder) usedByRoutine(r *catalog.Routine) []objectUse {
 }
 
 func checkRoutineSize(r *catalog.Routine) error {
-	if size := routineSize(r); size > maxDefinitionBytes {
+	if size := r.Size(); size > maxDefinitionBytes {
 		return pgerror.New(pgerror.ProgramLimitExceeded, "definition of %s %q is too large (%d bytes, maximum %d)", r.Kind, r.Name, size, maxDefinitionBytes)
 	}
 	return nil
-}
-
-// routineSize estimates the bytes that a routine occupies in the catalog.
-func routineSize(r *catalog.Routine) int {
-	size := len(r.Source)
-	for _, v := range r.Body.Each() {
-		size += len(v.AsWritten())
-	}
-	for _, a := range r.Args {
-		size += 16 + len(a.Name) + len(a.Default) + len(a.DefaultExpr)
-	}
-	for _, s := range r.Settings {
-		size += len(s)
-	}
-	if r.Aggregate != nil && r.Aggregate.Initial != nil {
-		size += len(*r.Aggregate.Initial)
-	}
-	return size
 }
 
 // alterRoutine binds ALTER FUNCTION, PROCEDURE, AGGREGATE and ROUTINE.

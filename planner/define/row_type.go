@@ -109,7 +109,9 @@ func (a *tableAlterer) refreshWholeRows() error {
 
 // checkRowTypeChange fails if a table's row type differs between two descriptors while a column stores such rows.
 func (b *binder) checkRowTypeChange(old, next *catalog.Table) error {
-	if sameRowType(old, next) {
+	snap := b.Config.Catalog
+	isType := func(d *catalog.Definition) bool { return d.Class == catalog.TypeClass }
+	if sameRowType(old, next) || snap.TablesUsing(old.OID) == nil && !slices.ContainsFunc(snap.DefinitionsUsing(old.OID), isType) {
 		return nil
 	}
 	column, err := b.columnStoringRows(func(t *catalog.Table) bool { return t.OID == old.OID })
@@ -125,7 +127,7 @@ func (b *binder) checkRowTypeChange(old, next *catalog.Table) error {
 func (b *binder) columnStoringRows(matches func(*catalog.Table) bool) (name string, err error) {
 	snap := b.Config.Catalog
 	verdicts := make(map[object.OID]bool) // by column type
-	for _, t := range snap.Tables {
+	for t := range snap.Tables.Values() {
 		for i := 0; i < len(t.Columns) && !t.IsView(); i++ {
 			c := &t.Columns[i]
 			typ := catalog.UserTypeOID(c.Type)

@@ -31,7 +31,7 @@ func (b *binder) setSequenceParameters(d *catalog.Definition, x *ast.SetOptions)
 		return nil, err
 	}
 	detail := "The option applies to a sequence that generates the primary key of a table with placement groups, if that key does not include the placement group's columns."
-	for _, t := range snap.Tables {
+	for _, t := range snap.TablesUsing(d.OID) {
 		for _, c := range slices.DeleteFunc(t.SerialKeyColumns(), func(c int) bool { return t.Columns[c].Sequence != d.OID }) {
 			if s.MaySkip(s.Start, &t.Columns[c]) {
 				return nil, nil

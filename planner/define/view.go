@@ -48,7 +48,7 @@ func (b *binder) createView(ctx context.Context, s *ast.CreateView) (*plan.Plan,
 		notices = append(notices, plan.Notice{Code: pgerror.SuccessfulCompletion, Message: fmt.Sprintf("view \"%s\" will be a temporary view", t.Name)})
 	}
 	t.Schema = schema
-	old := b.Config.Catalog.TablesByName[t.FullName()]
+	old := b.Config.Catalog.TablesByName.Get(t.FullName())
 	p := &plan.Plan{Tag: "CREATE VIEW"}
 	b.Privileges.RequireSchema(schema, privilege.Create)
 	switch {

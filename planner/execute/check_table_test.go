@@ -40,7 +40,7 @@ func TestCheckTable(t *testing.T) {
 	f.run("INSERT INTO p SELECT g, 'a' || g FROM generate_series(1, 700) AS g")
 	f.run("INSERT INTO c SELECT g, g, CASE WHEN g % 2 = 0 THEN 'a' || g END FROM generate_series(1, 700) AS g")
 	table := func(name string) *catalog.Table {
-		return f.w.Catalog().TablesByName[catalog.QualifiedName{Schema: catalog.PublicSchema, Name: name}]
+		return f.w.Catalog().TablesByName.Get(catalog.QualifiedName{Schema: catalog.PublicSchema, Name: name})
 	}
 	parent, child := table("p"), table("c")
 	check := func(t *testing.T, of *catalog.Table, want ...string) {
@@ -73,7 +73,7 @@ func TestCheckTableFindsMisplacedFollower(t *testing.T) {
 	f.run("CREATE TABLE c (id int PRIMARY KEY, p int NOT NULL REFERENCES p) WITH ('placement.follow' = 'c_p_fkey')")
 	f.run("INSERT INTO p SELECT g, 10 * g FROM generate_series(1, 50) g")
 	f.run("INSERT INTO c SELECT 100 * g, g FROM generate_series(1, 50) g")
-	c := f.w.Catalog().TablesByName[catalog.QualifiedName{Schema: catalog.PublicSchema, Name: "c"}]
+	c := f.w.Catalog().TablesByName.Get(catalog.QualifiedName{Schema: catalog.PublicSchema, Name: "c"})
 	row := []datum.Datum{datum.NewInt(100), datum.NewInt(2), datum.NewInt(10)} // a new parent, but the old placement group
 	f.write(command.Delete, c, row...)
 	f.write(command.Create, c, row...)

@@ -27,7 +27,7 @@ func TestBuildReadsUnchangedRowsOnce(t *testing.T) {
 		})
 		b.must(nil, "CREATE UNIQUE INDEX u ON a (n, id)")
 		b.w.SetHook(nil)
-		if steps["read"] > 3 || steps["evaluate"] > 0 {
+		if steps["read"] > 2*3 || steps["evaluate"] > 0 { // each partition is first asked for one row, in case the table is empty
 			t.Errorf("it took %v", steps)
 		}
 	})
@@ -73,7 +73,7 @@ func TestBuildWithConcurrentWrites(t *testing.T) {
 // agrees fails the test if the indexes of table a are inconsistent with its rows.
 func (b *bank) agrees(t *testing.T, when string) {
 	t.Helper()
-	a := b.w.Catalog().TablesByName[catalog.QualifiedName{Schema: catalog.PublicSchema, Name: "a"}]
+	a := b.w.Catalog().TablesByName.Get(catalog.QualifiedName{Schema: catalog.PublicSchema, Name: "a"})
 	problems, err := b.x.CheckTable(t.Context(), a.OID, &b.s)
 	for range 10 { // some partitions may still lack a table descriptor
 		if err != nil {

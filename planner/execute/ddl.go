@@ -184,7 +184,7 @@ func (dx *ddlExecutor) lockWithParents(ctx context.Context, wanted, t *catalog.T
 		return nil, e.x.router.OracleError(ctx, err)
 	}
 	changed := func(p *catalog.Table) bool {
-		now := e.catalog().Tables[p.ID]
+		now := e.catalog().Tables.Get(p.ID)
 		return (now == nil || now.Version != p.Version) && e.tx.ownedTable(p.ID) == nil
 	}
 	if slices.ContainsFunc(parents, changed) || e.x.deps.Catalog.Catalog().Relabelled(dx.startCatalog) {
@@ -197,14 +197,14 @@ func (dx *ddlExecutor) lockWithParents(ctx context.Context, wanted, t *catalog.T
 func (dx *ddlExecutor) tablesOf(refs []catalog.TableRef) []*catalog.Table {
 	list := make([]*catalog.Table, len(refs))
 	for i := range refs {
-		list[i] = dx.e.catalog().Tables[refs[i].ID]
+		list[i] = dx.e.catalog().Tables.Get(refs[i].ID)
 	}
 	return list
 }
 
 // alter replaces a table's descriptor.
 func (dx *ddlExecutor) alter(ctx context.Context, change catalog.TableChange) (*catalog.Table, error) {
-	release, err := dx.lockWithParents(ctx, change.Table, dx.e.catalog().Tables[change.Base.ID])
+	release, err := dx.lockWithParents(ctx, change.Table, dx.e.catalog().Tables.Get(change.Base.ID))
 	if err != nil {
 		return nil, err
 	}
@@ -351,7 +351,7 @@ func (dx *ddlExecutor) rewriteType(ctx context.Context, change catalog.Definitio
 // sequencesFit rejects new sequence limits that exclude the sequence's current position.
 func (dx *ddlExecutor) sequencesFit(ctx context.Context, set []catalog.Definition) error {
 	for i := range set {
-		s, old := set[i].Sequence, dx.e.catalog().Definitions[set[i].OID]
+		s, old := set[i].Sequence, dx.e.catalog().Definitions.Get(set[i].OID)
 		if s == nil || old == nil || s.State != old.Sequence.State || s.Min <= old.Sequence.Min && s.Max >= old.Sequence.Max {
 			continue
 		}

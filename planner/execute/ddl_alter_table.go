@@ -18,7 +18,7 @@ import (
 
 func (dx *ddlExecutor) alterTable(ctx context.Context, a *plan.AlterTable) error {
 	e := dx.e
-	if old := e.catalog().Tables[a.Spec.Base.ID]; old != nil {
+	if old := e.catalog().Tables.Get(a.Spec.Base.ID); old != nil {
 		defer e.callAsOwner(old.OID, cmp.Or(a.Spec.Table, old))()
 	}
 	if e.tx != nil {
@@ -32,7 +32,7 @@ func (dx *ddlExecutor) alterTable(ctx context.Context, a *plan.AlterTable) error
 	if err := dx.alterAll(ctx, a.Altered); err != nil {
 		return err
 	}
-	if t := e.catalog().Tables[a.Spec.Base.ID]; a.NoOp && len(a.Validate) > 0 {
+	if t := e.catalog().Tables.Get(a.Spec.Base.ID); a.NoOp && len(a.Validate) > 0 {
 		if t == nil { // the table was dropped or truncated after planning
 			return routing.ErrReplan
 		}
@@ -40,24 +40,11 @@ func (dx *ddlExecutor) alterTable(ctx context.Context, a *plan.AlterTable) error
 			return err
 		}
 	} else if !a.NoOp {
-		t, err := dx.alter(ctx, changeDuringRewrite(a))
+		done, err := dx.alterEmptyTable(ctx, a)
+		if err == nil && !done {
+			err = dx.alterAndComplete(ctx, a)
+		}
 		if err != nil {
-			return err
-		}
-		before := 0
-		if e.tx != nil {
-			before = e.tx.schema.catalogTxn.Mark() - 1
-		}
-		if err := dx.completeTable(ctx, a, t); err != nil {
-			if e.tx != nil {
-				e.tx.schema.undo(before)
-			}
-			return err
-		}
-		if now := e.catalog().TableByOID(t.OID); now != nil && t.BuildsInProgress() != nil { // the value columns are filled now
-			t = now
-		}
-		if err := dx.buildLocalIndexes(ctx, a.Spec.Table, t); err != nil {
 			return err
 		}
 	}
@@ -70,6 +57,29 @@ func (dx *ddlExecutor) alterTable(ctx context.Context, a *plan.AlterTable) error
 		}
 	}
 	return nil
+}
+
+// alterAndComplete replaces a table's descriptor, and then brings the existing rows and the indexes up to date.
+func (dx *ddlExecutor) alterAndComplete(ctx context.Context, a *plan.AlterTable) error {
+	e := dx.e
+	t, err := dx.alter(ctx, changeDuringRewrite(a))
+	if err != nil {
+		return err
+	}
+	before := 0
+	if e.tx != nil {
+		before = e.tx.schema.catalogTxn.Mark() - 1
+	}
+	if err := dx.completeTable(ctx, a, t); err != nil {
+		if e.tx != nil {
+			e.tx.schema.undo(before)
+		}
+		return err
+	}
+	if now := e.catalog().TableByOID(t.OID); now != nil && t.BuildsInProgress() != nil { // the value columns are filled now
+		t = now
+	}
+	return dx.buildLocalIndexes(ctx, a.Spec.Table, t)
 }
 
 // alterFollower executes the change that follows from one of the parent table. The parent's change may have given the
@@ -107,6 +117,9 @@ func changeDuringRewrite(a *plan.AlterTable) catalog.TableChange {
 
 // completeTable rewrites, validates and indexes a table's rows as its new descriptor requires.
 func (dx *ddlExecutor) completeTable(ctx context.Context, a *plan.AlterTable, t *catalog.Table) error {
+	if done, err := dx.completeEmptyReplacement(ctx, a, t); done || err != nil {
+		return err
+	}
 	if a.PlanRewrite != nil {
 		if err := dx.rewriteTable(ctx, a, t); err != nil {
 			return err

@@ -12,8 +12,11 @@ import (
 // buildProgress reports the progress of an index build or constraint validation.
 type buildProgress struct {
 	report func(*pgcatalog.BuildProgress) // nil if progress is not reported
-	mu     sync.Mutex                     // guards now
+	mu     sync.Mutex                     // guards the fields below
 	now    pgcatalog.BuildProgress
+	// countRows returns the size of the table, and is nil once it was called. The call is postponed until there is a
+	// row, because it asks for the sizes of all tables.
+	countRows func() int64
 }
 
 // startProgress begins progress reporting for an index or constraint. The caller must call end.
@@ -23,8 +26,9 @@ func (dx *ddlExecutor) startProgress(ctx context.Context, t *catalog.Table, id o
 		return p
 	}
 	p.now = pgcatalog.BuildProgress{Table: uint32(t.OID), Index: uint32(id), Command: dx.e.plan.Tag}
-	if sizes, err := dx.e.x.TableSizes(ctx); err == nil {
-		p.now.Rows = sizes[t.ID].Objects
+	p.countRows = func() int64 {
+		sizes, _ := dx.e.x.TableSizes(ctx) // only an estimate
+		return sizes[t.ID].Objects
 	}
 	p.addRows(0)
 	return p
@@ -37,6 +41,9 @@ func (p *buildProgress) addRows(rows int64) {
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	if rows > 0 && p.countRows != nil {
+		p.now.Rows, p.countRows = p.countRows(), nil
+	}
 	p.now.RowsDone += rows
 	now := p.now
 	p.report(&now)

@@ -142,6 +142,10 @@ type CatalogTxn interface {
 	Prepare(ctx context.Context, alone bool) (decision *catalog.Table, err error)
 	// Commit publishes the changes after the transaction has committed.
 	Commit(ctx context.Context)
+	// CancelsOut reports whether the changes together leave the catalog as it is. The transaction then commits its
+	// rows without Prepare, and calls Discard, which is like Rollback but waits.
+	CancelsOut() bool
+	Discard(ctx context.Context)
 	// Rollback discards the changes. It does not wait.
 	Rollback()
 	// Abandon is called if the outcome of the transaction is unknown. The oracle then resolves it.

@@ -540,7 +540,7 @@ func TestNextValues(t *testing.T) {
 	if err := f.w.ChangeDefinitions(context.Background(), catalog.DefinitionChange{Set: []catalog.Definition{name}}); err != nil {
 		t.Fatal(err)
 	}
-	sequence := f.w.Catalog().DefinitionOIDs[name.FullName()]
+	sequence := f.w.Catalog().DefinitionOIDs.Get(name.FullName())
 	values := make(chan int64, 1000)
 	for range 10 {
 		go func() {

@@ -33,7 +33,7 @@ func (f *fixture) asked(sql string) (parts []object.PartitionID, rows string) {
 
 func (f *fixture) checked(table string) {
 	f.t.Helper()
-	t := f.w.Catalog().TablesByName[catalog.QualifiedName{Schema: catalog.PublicSchema, Name: table}]
+	t := f.w.Catalog().TablesByName.Get(catalog.QualifiedName{Schema: catalog.PublicSchema, Name: table})
 	problems, err := f.x.CheckTable(context.Background(), t.OID, &f.s)
 	for tries := 0; err != nil && tries < 10; tries++ { // some partitions may still lack a table descriptor
 		problems, err = f.x.CheckTable(context.Background(), t.OID, &f.s)

@@ -10,6 +10,7 @@ import (
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/persistent"
 	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/internal/waits"
 	"github.com/ssmr/ssmr/planner/execute/interrupt"
@@ -217,13 +218,13 @@ func (x *Executor) announceRedefinitions(ctx context.Context, before *catalog.Sn
 
 // redefines reports whether a routine or a view that other sessions can use was changed or dropped.
 func redefines(before, after *catalog.Snapshot) bool {
-	for oid, old := range before.Definitions {
-		if now := after.Definitions[oid]; old.Routine != nil && (now == nil || now.Version != old.Version) && !before.TemporarySchema(old.Schema) {
+	for old, now := range persistent.Diff(before.Definitions, after.Definitions) {
+		if old != nil && old.Routine != nil && (now == nil || now.Version != old.Version) && !before.TemporarySchema(old.Schema) {
 			return true
 		}
 	}
-	for id, old := range before.Tables {
-		if now := after.Tables[id]; old.IsView() && (now == nil || now.Version != old.Version) && !before.Temporary(old) {
+	for old, now := range persistent.Diff(before.Tables, after.Tables) {
+		if old != nil && old.IsView() && (now == nil || now.Version != old.Version) && !before.Temporary(old) {
 			return true
 		}
 	}
@@ -242,7 +243,7 @@ func (t *Transaction) useTables(ctx context.Context, tables ...*catalog.Table) e
 	}
 	snap := t.Catalog()
 	for _, table := range tables {
-		if now := snap.Tables[table.ID]; (now == nil || now.Version > table.Version) && t.ownedTable(table.ID) == nil {
+		if now := snap.Tables.Get(table.ID); (now == nil || now.Version > table.Version) && t.ownedTable(table.ID) == nil {
 			return routing.ErrReplan
 		}
 	}
@@ -268,7 +269,7 @@ func (t *Transaction) useRelatedTable(ctx context.Context, table *catalog.Table)
 	var delay backoff.Exponential
 	for {
 		if t.singleStatement {
-			if now := t.Catalog().Tables[table.ID]; now == nil || now.Version != table.Version {
+			if now := t.Catalog().Tables.Get(table.ID); now == nil || now.Version != table.Version {
 				return routing.ErrReplan
 			}
 		} else if err := t.useTables(ctx, table); err != nil || !table.Fenced {

@@ -173,7 +173,7 @@ func (e *Execution) writesRowByRow(ctx context.Context) bool {
 	snap := e.catalog()
 	var called []*catalog.Routine
 	for _, ref := range e.plan.Definitions {
-		if d := snap.Definitions[ref.OID]; d != nil && d.Routine != nil {
+		if d := snap.Definitions.Get(ref.OID); d != nil && d.Routine != nil {
 			if r := d.Routine; r.Volatility == catalog.VolatileRoutine && !r.ReturnsSet && !r.Returns.Type.Is(catalog.TriggerType) {
 				called = append(called, r)
 			}
@@ -184,7 +184,7 @@ func (e *Execution) writesRowByRow(ctx context.Context) bool {
 
 // NewCall prepares to call a routine from an expression that env is evaluating.
 func NewCall(env *expr.Env, snap *catalog.Snapshot, x *expr.RoutineCall, args []datum.Datum) (*routine.Call, error) {
-	c := &routine.Call{Routine: snap.Definitions[object.OID(x.OID)], Args: args, Returns: x.Typ.WithMod(-1), Columns: x.Columns, Collation: x.Collation}
+	c := &routine.Call{Routine: snap.Definitions.Get(object.OID(x.OID)), Args: args, Returns: x.Typ.WithMod(-1), Columns: x.Columns, Collation: x.Collation}
 	if c.Routine == nil || c.Routine.Routine == nil {
 		return nil, pgerror.New(pgerror.UndefinedFunction, "function with OID %d does not exist", x.OID)
 	}

@@ -91,7 +91,7 @@ func TestBulkLoadRefreshesReleasedLocations(t *testing.T) {
 	}
 	e.Close()
 	var table *catalog.Table
-	for _, one := range f.w.Catalog().Tables {
+	for one := range f.w.Catalog().Tables.Values() {
 		if one.Name == "d" {
 			table = one
 		}

@@ -34,7 +34,7 @@ func (tt *txnTriggers) call(ctx context.Context, caller routine.Caller, ev *trig
 	if ctx.Err() != nil {
 		return datum.Null, context.Cause(ctx)
 	}
-	d := tt.tx.Catalog().Definitions[ev.Trigger.Function]
+	d := tt.tx.Catalog().Definitions.Get(ev.Trigger.Function)
 	if d == nil || d.Routine == nil {
 		return datum.Null, pgerror.New(pgerror.UndefinedFunction, "the function of trigger %q on table %q no longer exists", ev.Name, ev.Table.Name)
 	}

@@ -289,7 +289,7 @@ func (p *txnRouter) name(s *command.ParticipantPart) string {
 		if mine == nil {
 			continue
 		}
-		if now := snap.Tables[tv.Table]; now == nil || now.Version != tv.Schema {
+		if now := snap.Tables.Get(tv.Table); now == nil || now.Version != tv.Schema {
 			return mine.Name
 		}
 		name = mine.Name

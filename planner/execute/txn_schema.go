@@ -74,7 +74,7 @@ func (ts *txnSchema) installDescriptors(ctx context.Context, tables []*catalog.T
 			wait.Go(func() {
 				defer func() { <-slots }()
 				defer t.x.router.RecoverPanic(&errs[i])
-				for _, one := range append(table.EntryTables(snap.Tables[table.ID]), table) {
+				for _, one := range append(table.EntryTables(snap.Tables.Get(table.ID)), table) {
 					if errs[i] = t.x.router.InstallDescriptor(ctx, snap.Partitions[i].ID, one); errs[i] != nil {
 						return
 					}
@@ -136,6 +136,9 @@ const maxSingleEntryPublishBytes = 1 << 20
 // atomically with the rows.
 func (ts *txnSchema) commit(ctx context.Context) error {
 	t := ts.tx
+	if t.bulkLoads.none() && ts.catalogTxn.CancelsOut() {
+		return ts.commitRowsOnly(ctx)
+	}
 	alone := t.readWriteSet.Empty() && t.bulkLoads.none() && ts.catalogTxn.Bytes() <= maxSingleEntryPublishBytes
 	decision, err := ts.catalogTxn.Prepare(ctx, alone)
 	switch {
@@ -162,4 +165,29 @@ func (ts *txnSchema) commit(ctx context.Context) error {
 		ts.catalogTxn.Abandon()
 	}
 	return err
+}
+
+// commitRowsOnly commits a transaction whose schema changes cancel out, such as one that creates a temporary table with
+// ON COMMIT DROP. The catalog keeps its version, and other schema changes are not blocked.
+func (ts *txnSchema) commitRowsOnly(ctx context.Context) (err error) {
+	t := ts.tx
+	if t.readWriteSet.Writes() > 0 && !ts.usedOnlyDroppedTables() {
+		err = t.commit(ctx)
+	} else {
+		err = t.locks.confirm(ctx)
+	}
+	if err == nil {
+		ts.catalogTxn.Discard(ctx)
+	}
+	return err
+}
+
+// usedOnlyDroppedTables reports whether the transaction has dropped every table that it has read or written.
+func (ts *txnSchema) usedOnlyDroppedTables() bool {
+	for table := range ts.tx.readWriteSet.Tables() {
+		if ts.catalogTxn.Own(table.ID) == nil || ts.catalogTxn.Catalog().Tables.Get(table.ID) != nil {
+			return false
+		}
+	}
+	return true
 }

@@ -1,7 +1,6 @@
 package execute
 
 import (
-	"maps"
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
@@ -33,5 +32,5 @@ func (wr *writer) failedTables(name string) []*catalog.Table {
 		return planned
 	}
 	// The plan does not list the tables that the actions of foreign keys change.
-	return slices.DeleteFunc(slices.Collect(maps.Values(wr.e.catalog().Tables)), other)
+	return slices.DeleteFunc(slices.Collect(wr.e.catalog().Tables.Values()), other)
 }

@@ -58,7 +58,7 @@ func TestGolden(t *testing.T) {
 
 // finishIndexBuilds makes new global indexes usable, as the executor would.
 func finishIndexBuilds(s *catalog.Snapshot) {
-	for _, t := range s.Tables {
+	for t := range s.Tables.Values() {
 		for i := range t.Indexes {
 			if x := &t.Indexes[i]; x.Global() {
 				x.Entries, x.Building = t.ID*100+object.TableID(i), false

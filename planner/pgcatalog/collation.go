@@ -21,7 +21,7 @@ const (
 
 // collations returns the collations that CREATE COLLATION has made, in OID order.
 func (s *Source) collations() (list []*catalog.Definition) {
-	for _, d := range s.Definitions {
+	for d := range s.Definitions.Values() {
 		if d.Class == catalog.CollationClass && s.SchemaByID(d.Schema) != nil {
 			list = append(list, d)
 		}
@@ -130,7 +130,7 @@ func columnCollation(t *catalog.Table, k *catalog.IndexKey) uint32 {
 
 // collationName returns the schema and name of a collation. The name is empty if it does not exist.
 func (s *Source) collationName(oid uint32) (schema object.OID, name string) {
-	if d := s.Definitions[object.OID(oid)]; d != nil && d.Class == catalog.CollationClass {
+	if d := s.Definitions.Get(object.OID(oid)); d != nil && d.Class == catalog.CollationClass {
 		return d.Schema, d.Name
 	}
 	if list := catalog.LocaleCollations(); oid >= firstLocaleCollation && int(oid-firstLocaleCollation) < len(list) {

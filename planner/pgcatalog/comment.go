@@ -2,7 +2,6 @@ package pgcatalog
 
 import (
 	"cmp"
-	"maps"
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
@@ -25,12 +24,12 @@ func (s *Source) comments() (list []comment) {
 		if d == nil {
 			continue
 		}
-		if e := s.Entries[d.OID]; e == nil || len(e.Comments) == 0 {
+		if e := s.Entries.Get(d.OID); e == nil || len(e.Comments) == 0 {
 			list = append(list, comment{object: uint32(d.OID), class: extensionRelation, text: x.About})
 		}
 	}
 	byOID := func(a, b *catalog.Entry) int { return cmp.Compare(a.OID, b.OID) }
-	for _, e := range slices.SortedFunc(maps.Values(s.Entries), byOID) {
+	for _, e := range slices.SortedFunc(s.Entries.Values(), byOID) {
 		for _, c := range e.Comments {
 			if x, ok := s.commentOf(e, &c); ok {
 				list = append(list, x)
@@ -68,7 +67,7 @@ func (s *Source) commentOf(e *catalog.Entry, c *catalog.Comment) (x comment, ok 
 	if c.Target == catalog.ObjectComment {
 		return x, s.existsInDatabase(e)
 	}
-	if d := s.Definitions[e.OID]; d != nil && d.Composite != nil {
+	if d := s.Definitions.Get(e.OID); d != nil && d.Composite != nil {
 		x.object, x.class = datum.CatalogNumber(x.object), classRelation
 		return x, s.existsInDatabase(e) && c.Column <= len(d.Composite.Attributes) && !d.Composite.Attributes[c.Column-1].Dropped
 	}
@@ -109,7 +108,7 @@ func (s *Source) existsInDatabase(e *catalog.Entry) bool {
 	case catalog.SchemaClass:
 		return s.SchemaByID(e.OID) != nil
 	case catalog.TypeClass, catalog.ExtensionClass, catalog.RoutineClass, catalog.OperatorClass, catalog.CollationClass:
-		d := s.Definitions[e.OID]
+		d := s.Definitions.Get(e.OID)
 		return d != nil && s.SchemaByID(d.Schema) != nil
 	}
 	return s.class(uint32(e.OID)) != nil
@@ -170,7 +169,7 @@ func pgShdescription(r *rowEmitter) {
 
 // descriptionOf returns the comment on an object, or NULL if it has none.
 func (s *Source) descriptionOf(id uint32, class uint32, column int) datum.Datum {
-	if e := s.Entries[object.OID(id)]; e != nil { // fast path for the most common case
+	if e := s.Entries.Get(object.OID(id)); e != nil { // fast path for the most common case
 		for i := range e.Comments {
 			if c, ok := s.commentOf(e, &e.Comments[i]); ok && c.object == id && c.column == column && (class == 0 || class == c.class) {
 				return text(c.text)

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -331,7 +330,7 @@ func currentLogfile(s *Source, _ []datum.Datum) (datum.Datum, error) {
 	return datum.Null, nil
 }
 
-func (s *Source) allTables() []*catalog.Table { return slices.Collect(maps.Values(s.Tables)) }
+func (s *Source) allTables() []*catalog.Table { return slices.Collect(s.Tables.Values()) }
 
 func (s *Source) totalSize(tables []*catalog.Table) (datum.Datum, error) {
 	sum := int64(0)

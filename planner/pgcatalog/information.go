@@ -108,7 +108,7 @@ func infoColumns(r *rowEmitter) {
 			r.setRelationName("table", c)
 			r.set("column_name", text(a.name))
 			r.set("ordinal_position", integer(a.number))
-			d := r.Definitions[a.domain]
+			d := r.Definitions.Get(a.domain)
 			r.set("is_nullable", yesOrNo(!a.notNull && !(d != nil && d.Domain.NotNull())))
 			if c.table != nil {
 				value := "column_default"

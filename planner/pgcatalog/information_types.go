@@ -37,7 +37,7 @@ func infoAttributes(r *rowEmitter) {
 			r.setRelationName("udt", c)
 			r.set("attribute_name", text(a.name))
 			r.set("ordinal_position", integer(a.number))
-			d := r.Definitions[a.domain]
+			d := r.Definitions.Get(a.domain)
 			r.set("is_nullable", yesOrNo(d == nil || !d.Domain.NotNull()))
 			r.setDeclaredType("attribute_udt", column.DeclaredType())
 			typeMeasures(a.typ, r.set)

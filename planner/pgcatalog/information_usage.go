@@ -35,7 +35,7 @@ func infoColumnColumnUsage(r *rowEmitter) {
 func infoColumnDomainUsage(r *rowEmitter) {
 	for _, c := range r.accessibleRelations(tableKind, viewKind) {
 		for _, a := range r.columnsOf(c) {
-			d := r.Definitions[a.domain]
+			d := r.Definitions.Get(a.domain)
 			if a.dropped || d == nil {
 				continue
 			}

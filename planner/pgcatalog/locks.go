@@ -53,7 +53,7 @@ func pgLocks(r *rowEmitter) {
 		}
 	}
 	for _, l := range c.Locks {
-		if t := r.Tables[l.Table]; t != nil && !r.tableLock(t, l, c.PIDs[l.Transaction]) {
+		if t := r.Tables.Get(l.Table); t != nil && !r.tableLock(t, l, c.PIDs[l.Transaction]) {
 			return
 		}
 	}

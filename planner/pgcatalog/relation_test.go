@@ -53,7 +53,6 @@ func addTestDefinitions(snap *catalog.Snapshot) {
 	integer, count := catalog.TypeRef{Type: datum.Int4}, catalog.FunctionRef{OID: 16421}
 	args := []catalog.RoutineArg{{Name: "n", Type: integer, Mode: catalog.InArg}}
 	body := &catalog.StandardBody{Atomic: true, Statements: []*catalog.View{testView(0, "count", false).View}}
-	snap.Definitions, snap.DefinitionOIDs = make(map[object.OID]*catalog.Definition), make(map[catalog.QualifiedName]object.OID)
 	for _, d := range []*catalog.Definition{
 		{OID: 16420, Class: catalog.RoutineClass, Routine: &catalog.Routine{Name: "counted", Kind: catalog.FunctionRoutine, Language: "plpgsql",
 			Source: "BEGIN END", Returns: catalog.TypeRef{Type: catalog.TriggerType}, Volatility: catalog.VolatileRoutine}},
@@ -69,9 +68,8 @@ func addTestDefinitions(snap *catalog.Snapshot) {
 		if d.Schema = catalog.PublicSchema; d.Routine != nil {
 			d.Name = d.Routine.Signature()
 		}
-		snap.Definitions[d.OID], snap.DefinitionOIDs[d.FullName()] = d, d.OID
+		snap.PutDefinition(d)
 	}
-	snap.IndexOverloads()
 }
 
 // testStatistics returns statistics for a table with one row.

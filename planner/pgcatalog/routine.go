@@ -22,7 +22,7 @@ const (
 
 // overloads returns the routines or the operators of the current database, in OID order.
 func (s *Source) overloads(class catalog.ObjectClass) (list []*catalog.Definition) {
-	for _, d := range s.Definitions {
+	for d := range s.Definitions.Values() {
 		if d.Class == class && s.SchemaByID(d.Schema) != nil {
 			list = append(list, d)
 		}
@@ -303,7 +303,7 @@ func callDependencies(class, oid uint32, encoded []byte) (list []dependency) {
 // text names.
 func (s *Source) nameDependencies(class, oid uint32, uses []catalog.NameReference) (list []dependency) {
 	for _, u := range uses {
-		if on := s.Definitions[cmp.Or(u.Routine, u.Collation)]; on != nil {
+		if on := s.Definitions.Get(cmp.Or(u.Routine, u.Collation)); on != nil {
 			if d := (dependency{class, oid, 0, catalogOIDOf(on.Class), uint32(on.OID), 0, "n"}); !slices.Contains(list, d) {
 				list = append(list, d)
 			}

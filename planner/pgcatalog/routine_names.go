@@ -13,7 +13,7 @@ import (
 
 // overload returns the routine or operator of the current database that has the given OID, or nil if there is none.
 func (s *Source) overload(class catalog.ObjectClass, oid uint32) *catalog.Definition {
-	if d := s.Definitions[object.OID(oid)]; d != nil && d.Class == class && s.SchemaByID(d.Schema) != nil {
+	if d := s.Definitions.Get(object.OID(oid)); d != nil && d.Class == class && s.SchemaByID(d.Schema) != nil {
 		return d
 	}
 	return nil

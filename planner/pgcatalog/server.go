@@ -100,7 +100,7 @@ func (r *rowEmitter) database(oid object.OID, name string) bool {
 	r.set("dattablespace", integer(defaultTablespace))
 	r.set("datcollate", text("C"))
 	r.set("datctype", text("C"))
-	if d := r.Definitions[oid]; d != nil && d.Collation != nil {
+	if d := r.Definitions.Get(oid); d != nil && d.Collation != nil {
 		if locale := text(d.Collation.Locale); d.Collation.ICU {
 			r.set("datlocprovider", text("i"))
 			r.set("daticulocale", locale)

@@ -19,8 +19,8 @@ func pgShdepend(r *rowEmitter) {
 			databaseOf[schema.ID] = in.DatabaseOID()
 		}
 	}
-	for _, oid := range slices.Sorted(maps.Keys(r.Entries)) {
-		e, t := r.Entries[oid], r.TableByOID(oid)
+	for _, oid := range slices.Sorted(r.Entries.Keys()) {
+		e, t := r.Entries.Get(oid), r.TableByOID(oid)
 		database, found := databaseOf[r.SchemaOf(e)]
 		if !found && e.Class != catalog.DatabaseClass { // a placement policy
 			continue

@@ -171,8 +171,8 @@ func (x *SnapshotIndex) build() {
 		for _, schema := range x.Schemas {
 			own[schema.ID] = true
 		}
-		x.byPart, x.byConstraint = make(map[uint32]*catalog.Table, len(x.Tables)), make(map[uint32]*catalog.Table)
-		for _, t := range x.Tables {
+		x.byPart, x.byConstraint = make(map[uint32]*catalog.Table, x.Tables.Len()), make(map[uint32]*catalog.Table)
+		for t := range x.Tables.Values() {
 			if !own[t.Schema] {
 				continue
 			}
@@ -190,7 +190,7 @@ func (x *SnapshotIndex) build() {
 				x.classes = append(x.classes, &classRow{oid: uint32(ix.OID), schema: t.Schema, name: ix.Name, kind: indexKind, table: t, index: ix})
 			}
 		}
-		for _, d := range x.Definitions {
+		for d := range x.Definitions.Values() {
 			if d.Composite != nil && own[d.Schema] {
 				x.classes = append(x.classes, &classRow{oid: datum.CatalogNumber(uint32(d.OID)), schema: d.Schema, name: d.Name, kind: compositeKind, definition: d})
 			}

@@ -163,7 +163,7 @@ func (s *Source) triggerAction(g *catalog.Trigger) string {
 		args[i] = catalog.QuoteLiteral(arg)
 	}
 	name := s.FunctionName(string(g.Builtin))
-	if d := s.Definitions[g.Function]; d != nil {
+	if d := s.Definitions.Get(g.Function); d != nil {
 		var found *catalog.Definition
 		for _, schema := range s.Path {
 			if found == nil && !s.TemporarySchema(schema) {

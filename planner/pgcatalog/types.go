@@ -2,7 +2,6 @@ package pgcatalog
 
 import (
 	"cmp"
-	"maps"
 	"slices"
 	"strings"
 
@@ -13,7 +12,7 @@ import (
 
 // types returns the user-defined types, in OID order.
 func (s *Source) types() (list []*catalog.Definition) {
-	for d := range maps.Values(s.Definitions) {
+	for d := range s.Definitions.Values() {
 		if d.Class == catalog.TypeClass && s.SchemaByID(d.Schema) != nil {
 			list = append(list, d)
 		}

@@ -188,7 +188,7 @@ func IsValid(p *plan.Plan, snap *catalog.Snapshot) bool {
 		}
 	}
 	for _, name := range p.ShadowingNames {
-		if snap.TablesByName[name] != nil || snap.DefinitionOIDs[name] != 0 {
+		if snap.TablesByName.Get(name) != nil || snap.DefinitionOIDs.Get(name) != 0 {
 			return false
 		}
 	}
@@ -198,12 +198,12 @@ func IsValid(p *plan.Plan, snap *catalog.Snapshot) bool {
 		}
 	}
 	for _, ref := range p.Definitions {
-		if now := snap.Definitions[ref.OID]; now == nil || now.Version != ref.Version {
+		if now := snap.Definitions.Get(ref.OID); now == nil || now.Version != ref.Version {
 			return false
 		}
 	}
 	for _, t := range p.Tables {
-		if now := snap.Tables[t.ID]; now == nil || now.Version != t.Version {
+		if now := snap.Tables.Get(t.ID); now == nil || now.Version != t.Version {
 			return false
 		}
 	}

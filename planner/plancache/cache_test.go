@@ -13,7 +13,9 @@ import (
 func TestPlanCache(t *testing.T) {
 	c := New(3, 100<<10)
 	snap := func(version object.SchemaVersion) *catalog.Snapshot {
-		return &catalog.Snapshot{Tables: map[object.TableID]*catalog.Table{1: {ID: 1, Version: version}}}
+		s := new(catalog.Snapshot)
+		s.PutTable(&catalog.Table{ID: 1, Version: version})
+		return s
 	}
 	p := &plan.Plan{Cacheable: true, Tables: []*catalog.Table{{ID: 1, Version: 5}}}
 	key := func(s string) Key { return Key{Text: s} }

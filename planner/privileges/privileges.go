@@ -72,7 +72,7 @@ func (q inquiry) userRoutine(of datum.Datum) *catalog.Definition {
 	} else {
 		oid = uint32(of.Int())
 	}
-	if d := q.source.Definitions[object.OID(oid)]; d != nil && d.Routine != nil && q.source.SchemaByID(d.Schema) != nil {
+	if d := q.source.Definitions.Get(object.OID(oid)); d != nil && d.Routine != nil && q.source.SchemaByID(d.Schema) != nil {
 		return d
 	}
 	return nil
@@ -228,8 +228,8 @@ func (q inquiry) privilegeNames(snap *catalog.Snapshot, function string, given [
 			args[i] = q.source.Database
 		case function == "has_database_privilege" && object.OID(oid) == catalog.Database:
 			args[i] = q.source.FirstDatabase
-		case function == "has_database_privilege" && snap.Definitions[object.OID(oid)] != nil:
-			args[i] = snap.Definitions[object.OID(oid)].Name
+		case function == "has_database_privilege" && snap.Definitions.Get(object.OID(oid)) != nil:
+			args[i] = snap.Definitions.Get(object.OID(oid)).Name
 		case function == "pg_has_role":
 			if r := snap.RoleByID(object.RoleID(oid)); r != nil {
 				args[i] = r.Name

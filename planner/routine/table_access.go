@@ -16,7 +16,7 @@ func MayAccessTables(ctx context.Context, snap *catalog.Snapshot, routines []*ca
 	routines = slices.Clip(routines)
 	follow := func(d *catalog.Definition) {
 		if d != nil && d.Operator != nil {
-			d = snap.Definitions[d.Operator.Function.OID]
+			d = snap.Definitions.Get(d.Operator.Function.OID)
 		}
 		if d != nil && d.Routine != nil && !d.Routine.Returns.Type.Is(catalog.TriggerType) && !slices.Contains(routines, d.Routine) {
 			routines = append(routines, d.Routine)
@@ -31,7 +31,7 @@ func MayAccessTables(ctx context.Context, snap *catalog.Snapshot, routines []*ca
 					return true
 				}
 				for _, use := range statement.Uses {
-					follow(snap.Definitions[use.Routine])
+					follow(snap.Definitions.Get(use.Routine))
 				}
 			}
 			tokens, err := lexer.Tokens(ctx, r.Source)
@@ -42,13 +42,14 @@ func MayAccessTables(ctx context.Context, snap *catalog.Snapshot, routines []*ca
 				words[tokens[i].Text] = words[tokens[i].Text] || tokens[i].Kind != lexer.KindString
 			}
 		}
-		for _, t := range snap.Tables {
-			if words[t.Name] {
+		for word, isName := range words {
+			if !isName {
+				continue
+			}
+			if snap.HasTableNamed(word) {
 				return true
 			}
-		}
-		for _, d := range snap.Definitions {
-			if (d.Routine != nil || d.Operator != nil) && words[d.SQLName()] {
+			for _, d := range snap.OverloadsNamed(word) {
 				follow(d)
 			}
 		}

@@ -24,7 +24,7 @@ func LocalityRow(s *workload.Summary) []datum.Datum {
 // CrossingRows returns the rows of ssmr.crossings. It hides the text of a statement as ssmr.statements does.
 func CrossingRows(s *workload.Summary, snap *catalog.Snapshot, in *pgcatalog.Source) (out [][]datum.Datum) {
 	foreignKeys := make(map[object.OID]string)
-	for _, t := range snap.Tables {
+	for t := range snap.Tables.Values() {
 		for i := range t.ForeignKeys {
 			foreignKeys[t.ForeignKeys[i].OID] = t.ForeignKeys[i].Name
 		}

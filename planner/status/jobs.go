@@ -57,7 +57,7 @@ func jobRows(ctx context.Context, in Source, snap *catalog.Snapshot, sessions fu
 		}
 		out = append(out, row)
 	}
-	for _, t := range snap.Tables {
+	for t := range snap.Tables.Values() {
 		if !isVisible(snap, t) {
 			continue
 		}

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"maps"
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
@@ -55,7 +54,7 @@ func residencyRows(ctx context.Context, in Source, snap *catalog.Snapshot, actor
 		}
 	}
 	monitors := actor == nil || actor.HasPrivilegesOf(catalog.Admin) || actor.HasPrivilegesOf(catalog.Monitor)
-	tables := slices.SortedFunc(maps.Values(snap.Tables), func(a, b *catalog.Table) int { return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.ID, b.ID)) })
+	tables := slices.SortedFunc(snap.Tables.Values(), func(a, b *catalog.Table) int { return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.ID, b.ID)) })
 	for _, t := range tables {
 		regional := snap.RegionTable(t)
 		if !isVisible(snap, t) || !regional.Rules.RequiresRegion() {

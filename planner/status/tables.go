@@ -143,8 +143,8 @@ func tableRows(ctx context.Context, in Source, snap *catalog.Snapshot, actor *ca
 			return nil, err
 		}
 	}
-	out := make([][]datum.Datum, 0, len(snap.Tables))
-	for _, t := range snap.Tables {
+	out := make([][]datum.Datum, 0, snap.Tables.Len())
+	for t := range snap.Tables.Values() {
 		if !isVisible(snap, t) {
 			continue
 		}
@@ -228,7 +228,7 @@ func moveRows(ctx context.Context, in Source, snap *catalog.Snapshot) ([][]datum
 	out := make([][]datum.Datum, len(moves))
 	for i, m := range moves {
 		name, schema := datum.Null, datum.Null
-		if t := snap.Tables[m.Table]; isVisible(snap, t) {
+		if t := snap.Tables.Get(m.Table); isVisible(snap, t) {
 			name, schema = text(t.Name), text(snap.SchemaName(t.Schema))
 		} else if g := snap.Groups[m.Table]; isVisible(snap, g) {
 			name, schema = text(g.Placement.Group.Name), text(snap.SchemaName(g.Schema))
@@ -247,7 +247,7 @@ func policyRows(ctx context.Context, in Source, snap *catalog.Snapshot, actor *c
 		return nil, err
 	}
 	uses := make(map[string]int)
-	for _, t := range snap.Tables {
+	for t := range snap.Tables.Values() {
 		uses[t.Placement.Policy]++
 	}
 	out := make([][]datum.Datum, len(policies))
@@ -312,7 +312,7 @@ func lockRows(ctx context.Context, in Source, snap *catalog.Snapshot, actor *cat
 	out := make([][]datum.Datum, len(list))
 	for i, l := range list {
 		name, key, schema := datum.Null, datum.Null, datum.Null
-		if t := snap.Tables[l.Table.Original()]; isVisible(snap, t) {
+		if t := snap.Tables.Get(l.Table.Original()); isVisible(snap, t) {
 			name, schema = text(t.Name), text(snap.SchemaName(t.Schema))
 			if actor.MayRead(t, t.PrimaryKey...) {
 				key = textOrNull(spanText(t, l.Span))

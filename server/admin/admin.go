@@ -45,7 +45,7 @@ func settingsNotices(snap *catalog.Snapshot, s catalog.ClusterSettings) (notices
 	if s.Partitions != old.Partitions && s.Partitions > len(snap.Partitions) {
 		notices = append(notices, notice("splitting %d partitions into %d in the background", len(snap.Partitions), s.Partitions).
 			WithHint("Watch ssmr.partitions. The change is complete when ssmr.cluster.settled is true."))
-		if has := len(snap.Partitions); has > 0 && s.Partitions%has != 0 && len(snap.Tables) > 0 {
+		if has := len(snap.Partitions); has > 0 && s.Partitions%has != 0 && snap.Tables.Len() > 0 {
 			notices = append(notices, notice("some partitions may get up to twice as many rows as others").
 				WithHint("Each new partition takes its rows from one existing partition, so a multiple of %d gives an even spread.", has))
 		}

@@ -144,7 +144,8 @@ func TestChangeSettings(t *testing.T) {
 }
 
 func TestUnevenSplitIsReported(t *testing.T) {
-	snap := &catalog.Snapshot{Partitions: make([]catalog.Partition, 4), Tables: map[object.TableID]*catalog.Table{1: {}}}
+	snap := &catalog.Snapshot{Partitions: make([]catalog.Partition, 4)}
+	snap.PutTable(&catalog.Table{ID: 1})
 	for partitions, uneven := range map[int]bool{6: true, 12: false} {
 		if got := outcome(settingsNotices(snap, catalog.ClusterSettings{Partitions: partitions}), nil); strings.Contains(got, "twice") != uneven {
 			t.Errorf("%d partitions: got %q", partitions, got)

@@ -74,7 +74,7 @@ func newFixture(t *testing.T, cfg Config, rules ...string) *fixture {
 func (f *fixture) catalog() *catalog.Snapshot {
 	snap := *f.cluster.Catalog()
 	tables := make(map[object.TableID]*catalog.Table)
-	for id, t := range snap.Tables {
+	for id, t := range snap.Tables.All() {
 		if tables[id] = new(*t); t.Placement.Group.Columns > 0 {
 			tables[id].Placement.Group.ID = 1 << 20
 		}

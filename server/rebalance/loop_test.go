@@ -97,7 +97,7 @@ func (c *fakeCluster) alter(change func(*catalog.Table)) {
 	change(tables[people])
 	c.snap = new(catalog.Snapshot)
 	c.snap.SetTables(tables)
-	c.snap.Groups = catalog.GroupsOf(tables)
+	c.snap.Groups = catalog.GroupsOf(c.snap.Tables)
 }
 
 func (c *fakeCluster) Catalog() *catalog.Snapshot {
@@ -310,7 +310,7 @@ func TestGeneratedKeysAreNoTargets(t *testing.T) {
 			t.Columns[1].Serial, t.Columns[1].Sequence = true, sequence
 			t.Indexes = []catalog.Index{{OID: index, Primary: true, Entries: index, Keys: []catalog.IndexKey{{Column: 1}}}}
 		})
-		c.snap.Definitions = map[object.OID]*catalog.Definition{sequence: {Sequence: &catalog.Sequence{LocalToGroup: test.local}}}
+		c.snap.PutDefinition(&catalog.Definition{OID: sequence, Sequence: &catalog.Sequence{LocalToGroup: test.local}})
 		row, entry := access(people, 1, "ann", 7), access(index, test.entryAt, 7)
 		row.Kind, entry.Kind, entry.Table, entry.Index = test.kind, test.kind, people, index
 		if got := targetsOf(c.snap, &workload.Sample{Accesses: []workload.Access{entry, row}}); len(got) != test.targets {

@@ -126,7 +126,7 @@ func (r *rebuilder) resetCopies() error {
 func (r *rebuilder) tableNames(ids []object.TableID) []string {
 	names := make(map[string]bool)
 	for _, id := range ids {
-		if t := r.oracle.Snapshot().Tables[id]; t != nil {
+		if t := r.oracle.Snapshot().Tables.Get(id); t != nil {
 			names[t.Name] = true
 		}
 	}

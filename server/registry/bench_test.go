@@ -78,7 +78,7 @@ func benchmarkPlace(b *testing.B, name string) {
 			{Name: "amount", Type: datum.Int8}, {Name: "payload", Type: datum.Text},
 		}
 	})
-	f.catalog.change(func(next *catalog.Snapshot) { next.Tables = map[object.TableID]*catalog.Table{t.ID: t} })
+	f.catalog.change(func(next *catalog.Snapshot) { next.SetTables(map[object.TableID]*catalog.Table{t.ID: t}) })
 	plugin, err := f.Registry.lookupPlugin("remote").current(b.Context())
 	if err != nil {
 		b.Fatal(err)

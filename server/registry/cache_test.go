@@ -47,7 +47,7 @@ func TestObjectwiseResultsAreCached(t *testing.T) {
 	f := newFixture(t, nil)
 	f.load = []placement.Partition{{ID: 1, Objects: 5}}
 	of := table("remote", nil)
-	f.catalog.change(func(s *catalog.Snapshot) { s.Tables = map[object.TableID]*catalog.Table{of.ID: of} })
+	f.catalog.change(func(s *catalog.Snapshot) { s.SetTables(map[object.TableID]*catalog.Table{of.ID: of}) })
 	f.catalog.policies(catalog.PlacementPolicy{Name: "remote", Plugin: f.program("counting")})
 	until(t, "it is ready", func() bool { return f.status("remote").State == "ready" })
 	known := func() {

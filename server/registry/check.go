@@ -96,7 +96,7 @@ func sameDefinition(a, b catalog.PlacementPolicy) bool {
 // validateTables has a candidate plugin validate the options of every table that uses the policy.
 func (r *Registry) validateTables(ctx context.Context, policy catalog.PlacementPolicy, c *host.Candidate) error {
 	snap := r.deps.Catalog.Catalog()
-	for _, t := range snap.Tables {
+	for t := range snap.Tables.Values() {
 		if !t.Placement.IsPlugin || t.Placement.Policy != policy.Name || t.Follows() {
 			continue
 		}

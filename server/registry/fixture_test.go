@@ -3,7 +3,6 @@ package registry
 import (
 	"context"
 	"log/slog"
-	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -50,7 +49,7 @@ func (c *fakeCatalog) change(f func(next *catalog.Snapshot)) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.snap.Version++
-	c.snap.Tables, c.snap.Partitions = maps.Clone(c.snap.Tables), slices.Clone(c.snap.Partitions)
+	c.snap.Tables, c.snap.Partitions = c.snap.Tables, slices.Clone(c.snap.Partitions)
 	f(&c.snap)
 	close(c.changed)
 	c.changed = make(chan struct{})
@@ -89,7 +88,7 @@ func newFixture(t testing.TB, change func(*Config)) *fixture {
 	t.Helper()
 	f := &fixture{t: t, dir: t.TempDir(), catalog: &fakeCatalog{changed: make(chan struct{})}}
 	f.catalog.snap = catalog.Snapshot{
-		Version: 1, Tables: map[object.TableID]*catalog.Table{}, Partitions: []catalog.Partition{{ID: 1}, {ID: 2}, {ID: 3}},
+		Version: 1, Partitions: []catalog.Partition{{ID: 1}, {ID: 2}, {ID: 3}},
 	}
 	sockets := filepath.Join(t.TempDir(), "s")
 	cfg := Config{Dir: f.dir, CallTimeout: 30 * time.Second, StartTimeout: time.Minute, Backoff: 10 * time.Millisecond}

@@ -78,7 +78,7 @@ func TestCheck(t *testing.T) {
 	f := newFixture(t, func(c *Config) { c.SHA256 = map[string]string{"policy-pinned": strings.Repeat("0", 64)} })
 	ctx := context.Background()
 	f.catalog.change(func(next *catalog.Snapshot) {
-		next.Tables[7] = table("remote", func(t *catalog.Table) { t.Placement.Options = map[string]string{"remote.refuse": "3"} })
+		next.Tables.Set(7, table("remote", func(t *catalog.Table) { t.Placement.Options = map[string]string{"remote.refuse": "3"} }))
 	})
 	one := catalog.PlacementPolicy{Name: "remote", Plugin: f.program("1")}
 	two, three := catalog.PlacementPolicy{Name: "remote", Plugin: f.program("2")}, catalog.PlacementPolicy{Name: "remote", Plugin: f.program("3")}
@@ -210,7 +210,7 @@ func TestRelocateColumns(t *testing.T) {
 	if got := f.RelocateColumns(of); got != nil {
 		t.Errorf("%v before the policy runs", got)
 	}
-	f.catalog.change(func(next *catalog.Snapshot) { next.Tables = map[object.TableID]*catalog.Table{of.ID: of} })
+	f.catalog.change(func(next *catalog.Snapshot) { next.SetTables(map[object.TableID]*catalog.Table{of.ID: of}) })
 	f.catalog.policies(catalog.PlacementPolicy{Name: "remote", Plugin: f.program("1")})
 	until(t, "the columns are known", func() bool { return len(f.RelocateColumns(of)) == 1 })
 	if got := f.RelocateColumns(of)[0]; got != 1 {
@@ -223,7 +223,7 @@ func TestRelocateColumns(t *testing.T) {
 	if got := f.RelocateColumns(next); len(got) != 1 {
 		t.Errorf("%v while the new version is being queried", got)
 	}
-	f.catalog.change(func(s *catalog.Snapshot) { s.Tables = map[object.TableID]*catalog.Table{of.ID: next} })
+	f.catalog.change(func(s *catalog.Snapshot) { s.SetTables(map[object.TableID]*catalog.Table{of.ID: next}) })
 	until(t, "the new version is known", func() bool { got := f.RelocateColumns(next); return len(got) == 1 && got[0] == 2 })
 	if got := f.RelocateColumns(table("local", nil)); got != nil {
 		t.Errorf("%v for a table that no plugin places", got)

@@ -46,7 +46,7 @@ func (r *reader) Place(_ context.Context, b *placement.Batch) ([]placement.Place
 func TestReadColumns(t *testing.T) {
 	f := newFixture(t, nil)
 	of := table("remote", nil)
-	f.catalog.change(func(s *catalog.Snapshot) { s.Tables = map[object.TableID]*catalog.Table{of.ID: of} })
+	f.catalog.change(func(s *catalog.Snapshot) { s.SetTables(map[object.TableID]*catalog.Table{of.ID: of}) })
 	programs := map[string]string{"reads-country": f.program("reads-country"), "reads-id": f.program("reads-id")}
 	use := func(version string) {
 		f.catalog.policies(catalog.PlacementPolicy{Name: "remote", Plugin: programs[version]})

@@ -40,7 +40,7 @@ func TestRebalance(t *testing.T) {
 	f := newFixture(t, nil)
 	of := rooms()
 	f.catalog.change(func(next *catalog.Snapshot) {
-		next.Tables[of.ID] = of
+		next.PutTable(of)
 		next.Partitions[1].Capacity, next.Partitions[1].RaftGroup = 1<<30, 3
 	})
 	f.catalog.policies(catalog.PlacementPolicy{Name: "remote", Plugin: f.program("balances")})
@@ -118,7 +118,7 @@ func TestRelatedGroupPartitions(t *testing.T) {
 	f := newFixture(t, nil)
 	of := rooms()
 	f.catalog.change(func(next *catalog.Snapshot) {
-		next.Tables[of.ID] = of
+		next.PutTable(of)
 		next.Groups = map[object.TableID]*catalog.Table{70: of}
 	})
 	f.where = map[object.ID]object.PartitionID{groupOf(t, of, "de"): 3}

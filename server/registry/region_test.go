@@ -71,7 +71,7 @@ func TestRebalanceByRegion(t *testing.T) {
 	of := rooms()
 	of.Rules.RegionKey = 1
 	f.catalog.change(func(next *catalog.Snapshot) {
-		next.Tables[of.ID] = of
+		next.PutTable(of)
 		for i, region := range []string{"eu", "us", "eu"} {
 			next.Partitions[i].Labels = map[string]string{"region": region}
 		}

@@ -164,12 +164,12 @@ func (r *Registry) applySnapshot(snap *catalog.Snapshot) {
 		}
 	}
 	for id := range r.tables {
-		if snap.Tables[id] == nil {
+		if snap.Tables.Get(id) == nil {
 			delete(r.tables, id)
 		}
 	}
 	for id := range r.capabilities {
-		if snap.Tables[id] == nil {
+		if snap.Tables.Get(id) == nil {
 			delete(r.capabilities, id)
 		}
 	}

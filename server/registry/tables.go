@@ -247,7 +247,11 @@ func (r *Registry) configureTables() {
 		case <-r.ctx.Done():
 			return
 		}
-		for _, t := range r.deps.Catalog.Catalog().Tables {
+		snap := r.deps.Catalog.Catalog()
+		if len(snap.Policies) == 0 {
+			continue
+		}
+		for t := range snap.Tables.Values() {
 			if t.Placement.IsPlugin && !t.Follows() {
 				r.configureTable(t)
 			}

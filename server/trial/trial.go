@@ -69,8 +69,8 @@ type trial struct {
 // Run compares the two versions of a policy.
 func Run(ctx context.Context, in Input) (*plan.PolicyTrial, error) {
 	t, out := &trial{Input: in, units: make(map[object.ID]*unit)}, new(plan.PolicyTrial)
-	for _, id := range slices.Sorted(maps.Keys(in.Catalog.Tables)) {
-		if table := in.Catalog.Tables[id]; t.usesPolicy(table) {
+	for _, id := range slices.Sorted(in.Catalog.Tables.Keys()) {
+		if table := in.Catalog.Tables.Get(id); t.usesPolicy(table) {
 			if out.Tables = append(out.Tables, table.Name); table.Placement.Follow == 0 {
 				t.tables = append(t.tables, table)
 			}
@@ -113,7 +113,7 @@ func (t *trial) unitOf(a *workload.Access) object.ID {
 	if t.usesPolicy(t.Catalog.Groups[id.Table()]) {
 		return id
 	}
-	if table := t.Catalog.Tables[id.Table()]; t.usesPolicy(table) && !table.Grouped() && !a.Search {
+	if table := t.Catalog.Tables.Get(id.Table()); t.usesPolicy(table) && !table.Grouped() && !a.Search {
 		return id
 	}
 	return ""

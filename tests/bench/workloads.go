@@ -15,6 +15,7 @@ var standaloneWorkloads = []struct {
 	{"copy", "COPY of 1,000,000 rows, in and out", runCopy},
 	{"backup", "BACKUP and RESTORE against pg_dump and pg_restore", runBackup},
 	{"singlenode", "pgbench -i, TPC-B and index builds on one server each, with default settings", runSingleNode},
+	{"schema", "creating and dumping 500 tables, and temporary tables, in an empty and a large catalog", runSchema},
 	{"scans", "statements that read 500,000 rows", runScans},
 	{"gin", "selective lookups in gin and expression indexes on 100,000 rows", runGIN},
 	{indexBuilds, "index builds on 1,000,000 rows under load (ssmr only)", runIndexBuilds},

@@ -180,7 +180,7 @@ func (w *world) bootstrap() {
 	create := func(spec *catalog.Table) *catalog.Table {
 		c := &oraclestate.CreateTable{Request: oraclestate.RequestID{byte(len(spec.Name))}, Spec: catalog.TableSpec{Table: spec}}
 		id := o.applyNow(oraclestate.EncodeCommand(c)).(oraclestate.SchemaChangeResult).Request.Table
-		t := machine.Snapshot().Tables[id]
+		t := machine.Snapshot().Tables.Get(id)
 		if t == nil {
 			panic("the oracle did not create the table")
 		}

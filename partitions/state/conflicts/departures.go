@@ -73,7 +73,7 @@ func LeftSince(r storage.Reader, t *catalog.Table, s command.Span, after uint64)
 // departed reports whether an object may have left a range since the range was read.
 func (c *Validator) departed(r *command.ReadRange) (bool, error) {
 	stayed, err := command.AllSpans(c.env(), r.Spans, r.Table, func(s command.Span) (bool, error) {
-		left, err := LeftSince(c.VisibleState.Reader, c.Schema.Tables[r.Table].Desc, s, r.Fingerprint.Index)
+		left, err := LeftSince(c.VisibleState.Reader, c.Schema.Tables.Get(r.Table).Desc, s, r.Fingerprint.Index)
 		return !left, err
 	})
 	return !stayed || !c.Departures.Complete(r.Table, r.Fingerprint.Index), err

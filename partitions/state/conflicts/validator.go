@@ -90,7 +90,7 @@ func (c *Validator) ValidateRanges(ranges []command.ReadRange) (*command.Conflic
 
 // validateRange reports whether a range still contains exactly the objects that the transaction read.
 func (c *Validator) validateRange(r *command.ReadRange) (same bool, failure *pgerror.Error, err error) {
-	t := c.Schema.Tables[r.Table]
+	t := c.Schema.Tables.Get(r.Table)
 	if t == nil {
 		return false, nil, nil
 	}
@@ -246,7 +246,7 @@ func (c *Validator) validateObjects(effects []command.Effect) (*command.Rejectio
 		}
 		same := found && r.Revision == e.Revision || !found && e.Revision == 0
 		if found && !same {
-			if same, err = UsedColumnsUnchanged(c.Schema.Tables[e.ID.Table()], c.Evaluator, r.Row, e.Used); err != nil {
+			if same, err = UsedColumnsUnchanged(c.Schema.Tables.Get(e.ID.Table()), c.Evaluator, r.Row, e.Used); err != nil {
 				return nil, nil, err
 			}
 		}
@@ -269,7 +269,7 @@ func (c *Validator) validateObjects(effects []command.Effect) (*command.Rejectio
 // location whose version is below the version floor. The sender's location may be out of date, and the sender does
 // not check it with the oracle after a validation.
 func (c *Validator) ownership(target *command.Target) (schema.Ownership, object.Location, error) {
-	t := c.Schema.Tables[target.ID.Table()]
+	t := c.Schema.Tables.Get(target.ID.Table())
 	if t == nil {
 		return schema.Owned, object.Location{}, nil
 	}

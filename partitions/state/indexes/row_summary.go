@@ -119,7 +119,7 @@ func CheckRowSummaries(s *schema.Schema, r storage.Reader) error {
 			len(row.Row) != h.Record.RowBytes() || !bytes.HasPrefix(row.Row, h.Record.Row) {
 			return cmp.Or(err, wrong(id, "summary does not match the row"))
 		}
-		t := s.Tables[id.Table()]
+		t := s.Tables.Get(id.Table())
 		if t == nil {
 			return nil
 		}

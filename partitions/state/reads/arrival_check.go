@@ -12,7 +12,7 @@ func (m *Partition) AwaitsArrival(w *command.Write) (bool, error) {
 	if v == nil || space == nil {
 		return false, nil
 	}
-	t := v.Tables[w.Table]
+	t := v.Tables.Get(w.Table)
 	if t == nil {
 		return false, nil
 	}

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/command"
@@ -27,13 +26,13 @@ func (m *Partition) CheckIndexes() error {
 	defer snap.Close()
 	published := m.PublishedSchema.Load()
 	tables := published.Tables
-	for _, id := range slices.Sorted(maps.Keys(tables)) {
-		if err := indexes.Check(context.Background(), tables[id], snap, func(x command.IndexMismatch) error {
+	for _, id := range slices.Sorted(tables.Keys()) {
+		if err := indexes.Check(context.Background(), tables.Get(id), snap, func(x command.IndexMismatch) error {
 			what := "entry without object"
 			if x.Missing {
 				what = "object without entry"
 			}
-			return fmt.Errorf("partition %d, table %s, index %d: %s: %x", published.Partition, tables[id].Desc.Name, x.Index, what, string(x.ID))
+			return fmt.Errorf("partition %d, table %s, index %d: %s: %x", published.Partition, tables.Get(id).Desc.Name, x.Index, what, string(x.ID))
 		}); err != nil {
 			return err
 		}

@@ -21,7 +21,7 @@ func (m *Partition) PlacementGroupSize(ctx context.Context, group object.ID, bud
 	}
 	schema := m.PublishedSchema.Load()
 	for _, span := range schema.PlacementGroupSpans(group) {
-		if schema.Tables[span.Start.Table()].Desc.IndexEntries {
+		if schema.Tables.Get(span.Start.Table()).Desc.IndexEntries {
 			continue
 		}
 		w, err := state.Walk(span, false)

@@ -11,7 +11,7 @@ import (
 
 // Load reads a partition's schema from the store.
 func Load(r storage.Reader, partition object.PartitionID) (*Schema, error) {
-	v := &Schema{Partition: partition, Tables: make(map[object.TableID]*Table), Dropped: TableSet{}}
+	v := &Schema{Partition: partition, Dropped: TableSet{}}
 	var err error
 	if v.Slots, err = LoadSlots(r); err != nil {
 		return nil, err
@@ -29,7 +29,7 @@ func Load(r storage.Reader, partition object.PartitionID) (*Schema, error) {
 			return nil, err
 		}
 	}
-	for _, t := range v.Tables {
+	for t := range v.Tables.Values() {
 		v.addPlacementGroupMember(t.Desc)
 		v.count(t, 1)
 	}
@@ -49,7 +49,8 @@ func (v *Schema) loadTable(key, value []byte) error {
 	if err != nil {
 		return err
 	}
-	t.Partition, v.Tables[id] = v.Partition, t
+	t.Partition = v.Partition
+	v.Tables.Set(id, t)
 	return nil
 }
 
@@ -64,7 +65,7 @@ func (v *Schema) loadIndex(key, value []byte) error {
 	if len(key) != 8 {
 		return stored.Corrupt("index key")
 	}
-	t, id := v.Tables[object.TableID(binary.BigEndian.Uint32(key))], object.OID(binary.BigEndian.Uint32(key[4:]))
+	t, id := v.Tables.Get(object.TableID(binary.BigEndian.Uint32(key))), object.OID(binary.BigEndian.Uint32(key[4:]))
 	if t == nil || len(value) == 0 || !t.MaintainIndex(id) {
 		return stored.Corrupt("index")
 	}

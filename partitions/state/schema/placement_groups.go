@@ -26,7 +26,7 @@ func (v *Schema) addPlacementGroupMember(d *catalog.Table) {
 
 // removePlacementGroupMember removes a table from Members.
 func (v *Schema) removePlacementGroupMember(id object.TableID) {
-	t := v.Tables[id]
+	t := v.Tables.Get(id)
 	if t == nil || !t.Desc.Grouped() {
 		return
 	}
@@ -42,7 +42,7 @@ func (v *Schema) removePlacementGroupMember(id object.TableID) {
 // Knows reports whether the schema recognizes id. That is the case for the id of a current or dropped table, and for
 // the id of a set of placement groups that a current table uses.
 func (v *Schema) Knows(id object.TableID) bool {
-	return v.Tables[id] != nil || v.Dropped.Has(id) || v.Members[id] != nil
+	return v.Tables.Get(id) != nil || v.Dropped.Has(id) || v.Members[id] != nil
 }
 
 // PlacementTable returns a table whose descriptor defines the placement of id, which may be an object id or a
@@ -51,15 +51,15 @@ func (v *Schema) Knows(id object.TableID) bool {
 // After placement groups have stopped being static, the partition may still know a static member table that is
 // uncommitted or being dropped. Such a table does not count.
 func (v *Schema) PlacementTable(id object.ID) *Table {
-	if t := v.Tables[id.Table()]; t != nil {
+	if t := v.Tables.Get(id.Table()); t != nil {
 		return t
 	}
 	members := v.Members[id.Table()]
 	if members == nil {
 		return nil
 	}
-	dynamic := slices.IndexFunc(members, func(m object.TableID) bool { return !v.Tables[m].Desc.Placement.Static })
-	return v.Tables[members[max(dynamic, 0)]]
+	dynamic := slices.IndexFunc(members, func(m object.TableID) bool { return !v.Tables.Get(m).Desc.Placement.Static })
+	return v.Tables.Get(members[max(dynamic, 0)])
 }
 
 // ownsPlacementGroup reports whether this partition owns a placement group. id is the id of the placement group or

@@ -5,13 +5,14 @@ import (
 
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/persistent"
 )
 
 // Schema holds a partition's metadata: tables, hash slots and the version floor. It is immutable once published, so
 // the maps must be copied before they are changed.
 type Schema struct {
 	Partition object.PartitionID
-	Tables    map[object.TableID]*Table
+	Tables    persistent.Map[object.TableID, *Table]
 	Members   map[object.TableID][]object.TableID // sorted member tables of each placement group set; the slices are immutable
 	Dropped   TableSet
 	Slots     *Slots
@@ -24,16 +25,17 @@ type Schema struct {
 // CloneMaps replaces the schema's maps with copies. Call it on a shallow copy of a published schema before modifying
 // the maps.
 func (v *Schema) CloneMaps() {
-	v.Tables, v.Dropped, v.Members = maps.Clone(v.Tables), maps.Clone(v.Dropped), maps.Clone(v.Members)
+	v.Dropped, v.Members = maps.Clone(v.Dropped), maps.Clone(v.Members)
 }
 
 // SetTable adds or replaces a table, or removes it if t is nil. The caller must own the schema's maps.
 func (v *Schema) SetTable(id object.TableID, t *Table) {
 	v.removePlacementGroupMember(id)
-	v.count(v.Tables[id], -1)
-	delete(v.Tables, id)
-	if t != nil {
-		v.Tables[id] = t
+	v.count(v.Tables.Get(id), -1)
+	if t == nil {
+		v.Tables.Delete(id)
+	} else {
+		v.Tables.Set(id, t)
 		v.addPlacementGroupMember(t.Desc)
 		v.count(t, 1)
 	}
@@ -55,7 +57,7 @@ func (v *Schema) count(t *Table, n int) {
 // TableAtVersion returns the table that a command was planned against. It returns a rejection if the table is
 // unknown, dropped or at a different version.
 func (v *Schema) TableAtVersion(id object.TableID, version object.SchemaVersion) (*Table, *command.Rejection) {
-	t := v.Tables[id]
+	t := v.Tables.Get(id)
 	switch {
 	case v.Slots.Pending != 0 && v.Slots.Pending == v.Partition: // a stale read on a replica whose copy is incomplete
 		return nil, &command.Rejection{Reason: command.Busy}

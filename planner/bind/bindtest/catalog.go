@@ -27,7 +27,6 @@ type Catalog struct {
 // NewCatalog returns the catalog of an empty database named app.
 func NewCatalog() *Catalog {
 	s := &catalog.Snapshot{Partitions: []catalog.Partition{{ID: 1}, {ID: 2}}, Schemas: catalog.SystemSchemas()}
-	s.SetTables(map[object.TableID]*catalog.Table{})
 	return &Catalog{next: 100, Snapshot: s, Base: bind.Config{Catalog: s, PlacementPolicies: placementPolicies{s}, Database: "app",
 		Parse: dialect.Parse, Session: &sqlfn.Session{TransactionTime: 86400_000_000}}}
 }
@@ -93,7 +92,7 @@ func (c *Catalog) Run(sql string, params []datum.Type) ([]string, error) {
 		}
 		for _, ref := range r.Spec.Tables {
 			lines = append(lines, fmt.Sprintf("drop %s %d", ref.Name, ref.ID))
-			t := c.Snapshot.Tables[ref.ID]
+			t := c.Snapshot.Tables.Get(ref.ID)
 			c.Snapshot.RemoveTable(t)
 			for _, key := range c.Snapshot.ReferencingKeys(t) {
 				child := *key.Table
@@ -109,7 +108,7 @@ func (c *Catalog) Run(sql string, params []datum.Type) ([]string, error) {
 	case *plan.ChangePlacementGroup:
 		var lines []string
 		for _, change := range r.Change.Tables {
-			t := *c.Snapshot.Tables[change.Base.ID]
+			t := *c.Snapshot.Tables.Get(change.Base.ID)
 			t.Placement, t.Rules = change.Placement, change.Rules
 			c.put(&t)
 			lines = append(lines, fmt.Sprintf("%s: placement %s %v static %v rules %v", t.Name, t.Placement.Policy, t.Placement.Options, t.Placement.Static, t.Rules))

@@ -53,13 +53,13 @@ func (d *catalogTxn) change(make catalogEdit) error {
 	if err != nil {
 		return err
 	}
-	for id, t := range next.Tables {
-		if now.Tables[id] != t {
+	for id, t := range next.Tables.All() {
+		if now.Tables.Get(id) != t {
 			d.own[id] = t
 		}
 	}
-	for id, t := range now.Tables {
-		if next.Tables[id] == nil { // its rows may be read to fill the table that replaces it
+	for id, t := range now.Tables.All() {
+		if next.Tables.Get(id) == nil { // its rows may be read to fill the table that replaces it
 			d.own[id] = t
 		}
 	}
@@ -133,7 +133,7 @@ func (d *catalogTxn) Undo(mark int) int {
 	d.Catalog()
 	_ = d.change(func(s *catalog.Snapshot, number func() uint64) error {
 		for id := range d.own {
-			if old := s.Tables[id]; old != nil {
+			if old := s.Tables.Get(id); old != nil {
 				t := *old
 				t.Version = object.SchemaVersion(number())
 				s.PutTable(&t)
@@ -181,7 +181,7 @@ func (d *catalogTxn) Rollback() {
 	for id := range d.own {
 		for _, p := range d.w.partitions {
 			p.applied++
-			if p.tables[id] = d.w.catalog.Tables[id]; p.tables[id] == nil {
+			if p.tables[id] = d.w.catalog.Tables.Get(id); p.tables[id] == nil {
 				delete(p.tables, id)
 			}
 		}
@@ -189,3 +189,8 @@ func (d *catalogTxn) Rollback() {
 }
 
 func (d *catalogTxn) Abandon() {}
+
+// CancelsOut returns false, so that every transaction takes the general path.
+func (d *catalogTxn) CancelsOut() bool { return false }
+
+func (d *catalogTxn) Discard(context.Context) { d.Rollback() }

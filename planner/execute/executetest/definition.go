@@ -2,7 +2,6 @@ package executetest
 
 import (
 	"context"
-	"maps"
 	"strconv"
 
 	"github.com/ssmr/ssmr/internal/catalog"
@@ -18,7 +17,7 @@ func (w *FakeCluster) ChangeDefinitions(_ context.Context, c catalog.DefinitionC
 func changeDefinitionsEdit(c catalog.DefinitionChange) catalogEdit {
 	return func(s *catalog.Snapshot, number func() uint64) error {
 		for _, d := range c.Set {
-			old := s.Definitions[d.OID]
+			old := s.Definitions.Get(d.OID)
 			if d.OID != 0 && (old == nil || old.Version != d.Version) {
 				return pgerror.New(pgerror.SerializationFailure, "definition was changed concurrently")
 			}
@@ -34,31 +33,23 @@ func changeDefinitionsEdit(c catalog.DefinitionChange) catalogEdit {
 
 // addOwnerEntry creates the ownership and privilege entry for a new catalog object.
 func addOwnerEntry(s *catalog.Snapshot, id object.OID, c catalog.ObjectClass, schema object.OID, owner object.RoleID) {
-	s.Entries[id] = s.RoleByID(max(owner, catalog.BootstrapRole)).NewEntry(id, c, s.SchemaByID(schema).Scope())
-	s.Entries[id].Version = s.Version
+	s.PutEntry(s.RoleByID(max(owner, catalog.BootstrapRole)).NewEntry(id, c, s.SchemaByID(schema).Scope()))
+	s.Entries.Get(id).Version = s.Version
 }
 
 func putDefinition(s *catalog.Snapshot, d *catalog.Definition, number func() uint64) {
-	if old := s.Definitions[d.OID]; old != nil {
-		delete(s.DefinitionOIDs, old.FullName())
-	}
 	if d.Sequence != nil && d.Sequence.State == 0 {
 		fresh := *d.Sequence
 		fresh.State = object.OID(number())
 		d.Sequence = &fresh
 	}
 	d.Version = number()
-	s.Definitions[d.OID], s.DefinitionOIDs[d.FullName()] = d, d.OID
-	s.IndexOverloads()
+	s.PutDefinition(d)
 }
 
 func removeDefinition(s *catalog.Snapshot, id object.OID) {
-	if d := s.Definitions[id]; d != nil {
-		delete(s.DefinitionOIDs, d.FullName())
-		delete(s.Definitions, id)
-		delete(s.Entries, id)
-		s.IndexOverloads()
-	}
+	s.RemoveDefinition(id)
+	s.RemoveEntry(id)
 }
 
 // syncOwnedSequences creates the sequences that a table's new columns need and drops the sequences of removed
@@ -82,7 +73,7 @@ func syncOwnedSequences(s *catalog.Snapshot, t *catalog.Table, owner object.Role
 				d = *c.NewSequence
 			}
 			d.OID, d.Class, d.Schema = object.OID(number()), catalog.SequenceClass, t.Schema
-			for n, name := 1, d.Name; s.DefinitionOIDs[d.FullName()] != 0 || s.TablesByName[d.FullName()] != nil; n++ {
+			for n, name := 1, d.Name; s.DefinitionOIDs.Get(d.FullName()) != 0 || s.TablesByName.Get(d.FullName()) != nil; n++ {
 				d.Name = name + strconv.Itoa(n)
 			}
 			fresh := *d.Sequence
@@ -105,13 +96,9 @@ func restartSequences(s *catalog.Snapshot, t *catalog.Table, number func() uint6
 	}
 }
 
-func cloneDefinitions(s *catalog.Snapshot) {
-	s.Definitions, s.DefinitionOIDs = maps.Clone(s.Definitions), maps.Clone(s.DefinitionOIDs)
-}
-
 // findSequence returns a sequence and its current position. The caller must hold mu.
 func (w *FakeCluster) findSequence(s *catalog.Snapshot, id object.OID) (*catalog.Definition, catalog.SequencePosition, error) {
-	d := s.Definitions[id]
+	d := s.Definitions.Get(id)
 	if d == nil || d.Sequence == nil {
 		return nil, catalog.SequencePosition{}, pgerror.New(pgerror.UndefinedTable, "the sequence does not exist any more")
 	}

@@ -78,10 +78,7 @@ func New(partitions int) *FakeCluster {
 		sequences: make(map[object.OID]catalog.SequencePosition), transit: make(map[object.ID]inTransitObject), index: 1,
 		pinned: make(map[object.ID]bool), history: make(map[object.ID][]catalog.PlacementEvent),
 	}
-	s := &catalog.Snapshot{Version: 1,
-		Roles: catalog.PredefinedRoles(), Schemas: catalog.SystemSchemas(), Entries: map[object.OID]*catalog.Entry{},
-		Definitions: map[object.OID]*catalog.Definition{}, DefinitionOIDs: map[catalog.QualifiedName]object.OID{}}
-	s.SetTables(map[object.TableID]*catalog.Table{})
+	s := &catalog.Snapshot{Version: 1, Roles: catalog.PredefinedRoles(), Schemas: catalog.SystemSchemas()}
 	for i := 1; i <= partitions; i++ {
 		id := object.PartitionID(i)
 		w.partitions = append(w.partitions, newPartition(id))
@@ -257,7 +254,7 @@ func (w *FakeCluster) Assign(ctx context.Context, assignments []catalog.Location
 		if w.directory[a.ID].Partition != 0 {
 			continue
 		}
-		if why, ok := allowed(w.catalog, w.catalog.Tables[a.ID.Table()], a.Partition); !ok {
+		if why, ok := allowed(w.catalog, w.catalog.Tables.Get(a.ID.Table()), a.Partition); !ok {
 			return nil, pgerror.New(pgerror.SerializationFailure, "%s", why)
 		}
 	}

@@ -61,7 +61,7 @@ func (w *FakeCluster) moveOne(id object.ID, to object.PartitionID, pin catalog.P
 func (w *FakeCluster) destinationForbidden(id object.ID, to object.PartitionID) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	_, ok := allowed(w.catalog, w.catalog.Tables[id.Table()], to)
+	_, ok := allowed(w.catalog, w.catalog.Tables.Get(id.Table()), to)
 	return !ok
 }
 

@@ -182,7 +182,7 @@ func (w *FakeCluster) ChangePolicy(_ context.Context, change catalog.PlacementPo
 	case change.Base != old:
 		return pgerror.New(pgerror.SerializationFailure, "placement policy \"%s\" has been changed", name)
 	}
-	for _, t := range w.catalog.Tables {
+	for t := range w.catalog.Tables.Values() {
 		if change.Drop && t.Placement.Policy == name {
 			return pgerror.New(pgerror.DependentObjectsStillExist, "cannot drop placement policy \"%s\" because tables are placed by it", name).
 				WithDetail("table %s is placed by it", t.Name)

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"maps"
 	"slices"
 	"time"
 
@@ -24,9 +23,6 @@ type catalogEdit func(s *catalog.Snapshot, number func() uint64) error
 // last id allocated.
 func applyEdit(old *catalog.Snapshot, last uint64, make catalogEdit) (*catalog.Snapshot, uint64, error) {
 	s := *old
-	s.SetTables(maps.Clone(s.Tables))
-	s.Entries = maps.Clone(s.Entries)
-	cloneDefinitions(&s)
 	s.Version = last + 1
 	err := make(&s, func() uint64 { last++; return last })
 	return &s, max(last, s.Version), err
@@ -50,17 +46,17 @@ func (w *FakeCluster) publish(next *catalog.Snapshot) {
 	if w.catalog = next; !w.lagging {
 		w.nodeCatalog = next
 	}
-	for id := range before.Tables {
-		for _, entries := range before.Tables[id].EntryTables(next.Tables[id]) {
+	for id := range before.Tables.Keys() {
+		for _, entries := range before.Tables.Get(id).EntryTables(next.Tables.Get(id)) {
 			w.drop(entries.ID)
 		}
-		if next.Tables[id] == nil {
+		if next.Tables.Get(id) == nil {
 			w.seizeRowLocks(id)
 			w.drop(id)
 		}
 	}
-	for id, t := range next.Tables {
-		if before.Tables[id] == t {
+	for id, t := range next.Tables.All() {
+		if before.Tables.Get(id) == t {
 			continue
 		}
 		w.seizeRowLocks(id)
@@ -104,7 +100,7 @@ func (w *FakeCluster) CreateTable(_ context.Context, spec catalog.TableSpec) (t 
 
 func createTableEdit(spec catalog.TableSpec, made **catalog.Table, created *bool) catalogEdit {
 	return func(s *catalog.Snapshot, number func() uint64) error {
-		if old := s.TablesByName[spec.Table.FullName()]; old != nil {
+		if old := s.TablesByName.Get(spec.Table.FullName()); old != nil {
 			if *made = old; spec.IfNotExists {
 				return nil
 			}
@@ -163,7 +159,7 @@ func (w *FakeCluster) ChangeEntries(_ context.Context, c catalog.EntryChange) er
 func changeEntriesEdit(c catalog.EntryChange) catalogEdit {
 	return func(s *catalog.Snapshot, _ func() uint64) error {
 		for i := range c.Set {
-			if old := s.Entries[c.Set[i].OID]; old != nil && old.Version != c.Set[i].Version {
+			if old := s.Entries.Get(c.Set[i].OID); old != nil && old.Version != c.Set[i].Version {
 				return pgerror.New(pgerror.SerializationFailure, "privileges were changed concurrently")
 			}
 		}
@@ -175,7 +171,7 @@ func changeEntriesEdit(c catalog.EntryChange) catalogEdit {
 func replaceEntries(s *catalog.Snapshot, set []catalog.Entry) {
 	for _, e := range set {
 		e.Version = s.Version
-		s.Entries[e.OID] = &e
+		s.PutEntry(&e)
 	}
 }
 
@@ -194,7 +190,7 @@ func changeSchemaEdit(c catalog.SchemaChange) catalogEdit {
 			for next.ID == 0 || s.SchemaByID(next.ID) != nil { // skip the small ids of the system schemas
 				next.ID = object.OID(number())
 			}
-			s.Entries[next.ID] = &catalog.Entry{OID: next.ID, Class: catalog.SchemaClass, Version: s.Version, Owner: max(c.Owner, catalog.BootstrapRole)}
+			s.PutEntry(&catalog.Entry{OID: next.ID, Class: catalog.SchemaClass, Version: s.Version, Owner: max(c.Owner, catalog.BootstrapRole)})
 		}
 		s.Schemas = catalog.WithSchema(s.Schemas, next)
 		return nil
@@ -210,7 +206,7 @@ func (w *FakeCluster) ForgetDescriptor(p object.PartitionID, t object.TableID) {
 
 func checkTableVersions(s *catalog.Snapshot, refs ...catalog.TableRef) error {
 	for _, ref := range refs {
-		if t := s.Tables[ref.ID]; t == nil || t.Version != ref.Version {
+		if t := s.Tables.Get(ref.ID); t == nil || t.Version != ref.Version {
 			return pgerror.New(pgerror.SerializationFailure, "table \"%s\" was changed concurrently", ref.Name)
 		}
 	}
@@ -261,16 +257,16 @@ func dropEdit(d catalog.DropRequest) catalogEdit {
 			return err
 		}
 		for _, ref := range d.Tables {
-			for _, r := range s.ReferencingKeys(s.Tables[ref.ID]) {
-				child := *s.Tables[r.Table.ID]
+			for _, r := range s.ReferencingKeys(s.Tables.Get(ref.ID)) {
+				child := *s.Tables.Get(r.Table.ID)
 				child.ForeignKeys = slices.DeleteFunc(slices.Clone(child.ForeignKeys), func(k catalog.ForeignKey) bool { return k.OID == r.Key.OID })
 				child.Version = object.SchemaVersion(number())
 				s.PutTable(&child)
 			}
 		}
 		for _, ref := range d.Tables {
-			t := s.Tables[ref.ID]
-			delete(s.Entries, t.OID)
+			t := s.Tables.Get(ref.ID)
+			s.RemoveEntry(t.OID)
 			for _, seq := range s.Sequences(t) {
 				removeDefinition(s, seq.OID)
 			}
@@ -281,7 +277,7 @@ func dropEdit(d catalog.DropRequest) catalogEdit {
 		}
 		for _, ref := range d.Schemas {
 			s.Schemas = catalog.WithoutSchema(s.Schemas, ref.ID)
-			delete(s.Entries, ref.ID)
+			s.RemoveEntry(ref.ID)
 		}
 		replaceEntries(s, d.Entries)
 		for _, r := range d.Roles {
@@ -320,7 +316,7 @@ func truncateEdit(tr catalog.TruncateRequest) catalogEdit {
 			return err
 		}
 		for _, ref := range tr.Tables {
-			t := *s.Tables[ref.ID]
+			t := *s.Tables.Get(ref.ID)
 			if tr.RestartIdentity {
 				restartSequences(s, &t, number)
 			}
@@ -372,7 +368,7 @@ func (v statusSource) Partitions(context.Context) ([]status.Partition, error) {
 	var out []status.Partition
 	for _, p := range v.w.partitions {
 		tables := make(map[object.TableID]int64)
-		for id := range v.w.catalog.Tables {
+		for id := range v.w.catalog.Tables.Keys() {
 			tables[id] = int64(p.count(id))
 		}
 		out = append(out, status.Partition{Partition: p.id, Leader: "one", Known: true, TableObjects: tables,
@@ -398,7 +394,7 @@ func (v statusSource) TableSizes(context.Context) (map[object.TableID]status.Siz
 	v.w.mu.Lock()
 	defer v.w.mu.Unlock()
 	out := make(map[object.TableID]status.Size)
-	for id := range v.w.catalog.Tables {
+	for id := range v.w.catalog.Tables.Keys() {
 		size := status.Size{}
 		for _, p := range v.w.partitions {
 			size.Objects += int64(p.count(id))

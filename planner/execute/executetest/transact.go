@@ -289,7 +289,7 @@ func (w *FakeCluster) assignNew(assignments []catalog.LocationAssignment) object
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for _, a := range assignments {
-		if _, ok := allowed(w.catalog, w.catalog.Tables[a.ID.Table()], a.Partition); !ok || w.directory[a.ID].Partition != 0 {
+		if _, ok := allowed(w.catalog, w.catalog.Tables.Get(a.ID.Table()), a.Partition); !ok || w.directory[a.ID].Partition != 0 {
 			return 0
 		}
 	}

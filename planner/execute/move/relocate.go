@@ -189,7 +189,7 @@ func (r *relocator) take(now time.Time) (batch []queuedRelocation, pause time.Du
 
 // relocate asks the policy about a batch, moves the objects accordingly, and schedules retries.
 func (r *relocator) relocate(ctx context.Context, batch []queuedRelocation) {
-	t := r.svc.deps.Catalog.Catalog().Tables[batch[0].id.Table()]
+	t := r.svc.deps.Catalog.Catalog().Tables.Get(batch[0].id.Table())
 	if t == nil || t.Placement.Static { // the table was dropped or altered
 		r.mu.Lock()
 		delete(r.budgetFreeAt, batch[0].id.Table())

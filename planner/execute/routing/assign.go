@@ -81,7 +81,7 @@ func (tr *Tracker) refreshPlacement(ctx context.Context, own *catalog.Table, tri
 		return tr.router.OracleError(ctx, err)
 	}
 	snap := tr.router.catalog.Catalog()
-	t := snap.Tables[tr.Table.ID]
+	t := snap.Tables.Get(tr.Table.ID)
 	if own != nil {
 		t = own
 	} else if tr.Table.IndexEntries { // the descriptor of an index entry table never changes

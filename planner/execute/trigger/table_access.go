@@ -22,7 +22,7 @@ func (w *Write) SeesEarlierRows(ctx context.Context, snap *catalog.Snapshot) boo
 		if g.Builtin != "" {
 			continue
 		}
-		d := snap.Definitions[g.Function]
+		d := snap.Definitions.Get(g.Function)
 		if d == nil || d.Routine == nil {
 			return true
 		}

@@ -1,0 +1,39 @@
+package oracle
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/ssmr/ssmr/internal/catalog"
+)
+
+// A transaction that claims one table after another does not replay its earlier steps.
+func TestClaimsDoNotReplaySteps(t *testing.T) {
+	o := startOracle(t)
+	var tables []*catalog.Table
+	for i := range 5 {
+		tables = append(tables, o.createTable(fmt.Sprint("t", i), true))
+	}
+	d := o.newCatalogTxn(1)
+	var first *catalog.Table
+	for i, table := range tables {
+		refs := []catalog.TableRef{{ID: table.ID, Version: table.Version, Name: table.Name}}
+		if err := d.TruncateTables(o.ctx(), catalog.TruncateRequest{Tables: refs}); err != nil {
+			t.Fatal(err)
+		}
+		if now := d.Catalog().TableByOID(tables[0].OID); i == 0 {
+			first = now
+		} else if now != first {
+			t.Fatalf("the first step was replayed for table %d", i)
+		}
+	}
+	if _, err := d.Prepare(o.ctx(), true); err != nil {
+		t.Fatal(err)
+	}
+	o.free()
+	for _, table := range tables {
+		if now := o.cache.Catalog().TableByOID(table.OID); now.ID == table.ID || now.Fenced {
+			t.Errorf("table %s is %+v", table.Name, now)
+		}
+	}
+}
