@@ -52,11 +52,18 @@ func (o firstRows) rank(n datum.Datum) int64 {
 	return n.Int()
 }
 
-// upTo returns the revisions, by id, of all matching rows whose rank is at most last.
+// position maps a row to a number that sorts in the query's order.
+func (o firstRows) position(row []datum.Datum) int64 {
+	return o.rank(row[1])*positionsPerRank + row[0].Int()
+}
+
+const positionsPerRank = 1 << 20
+
+// upTo returns the revisions, by id, of all matching rows whose position is at most last.
 func (o firstRows) upTo(f *fixture, last int64) map[int64]int64 {
 	found := map[int64]int64{}
 	for _, row := range o.all(f) {
-		if o.rank(row[1]) <= last {
+		if o.position(row) <= last {
 			found[row[0].Int()] = row[2].Int()
 		}
 	}
@@ -74,7 +81,7 @@ func (o firstRows) all(f *fixture) (rows [][]datum.Datum) {
 	return rows
 }
 
-// last returns the rank up to which the query must scan, not counting rows that the overlay replaces.
+// last returns the position up to which the query must scan, not counting rows that the overlay replaces.
 func (o firstRows) last(f *fixture, own []command.OverlayObject) int64 {
 	left := o.limit
 	for _, row := range o.all(f) {
@@ -82,14 +89,15 @@ func (o firstRows) last(f *fixture, own []command.OverlayObject) int64 {
 			left--
 		}
 		if left == 0 {
-			return o.rank(row[1])
+			return o.position(row)
 		}
 	}
 	return math.MaxInt64
 }
 
 // A transaction with its own uncommitted writes runs a top-N query through an index, and then other transactions
-// write. Validation must fail if and only if a row up to the last of the top N has changed.
+// write. Validation must fail if a row up to the last of the top N has changed. It may also fail for a row that ties with
+// the last one in the index, if the index is read backwards.
 func TestTopNReadIsValidated(t *testing.T) {
 	held, changed := 0, 0
 	for seed := range uint64(4) {
@@ -124,10 +132,14 @@ func TestTopNReadIsValidated(t *testing.T) {
 				t.Fatalf("seed %d, %+v: validation failed without any write: %s", seed, o, got)
 			}
 			last := o.last(f, read.View.Overlay)
-			before := o.upTo(f, last)
+			lastTie := last
+			if o.descending && last != math.MaxInt64 {
+				lastTie |= positionsPerRank - 1
+			}
+			before, tiesBefore := o.upTo(f, last), o.upTo(f, lastTie)
 			f.randomWrites(rnd, texts, 1+rnd.IntN(3))
 			same := maps.Equal(before, o.upTo(f, last))
-			if got := f.validate(part); (got == "yes") != same {
+			if got := f.validate(part); got == "yes" && !same || got != "yes" && maps.Equal(tiesBefore, o.upTo(f, lastTie)) {
 				t.Fatalf("seed %d, %+v: result unchanged: %v; validation returned %s", seed, o, same, got)
 			}
 			if same {
@@ -142,10 +154,10 @@ func TestTopNReadIsValidated(t *testing.T) {
 	}
 }
 
-// A top-N read stops within a run of equal index keys, unless it is tracked or has a further sort key.
+// A read with a limit stops within a run of equal index keys, in both directions of the primary key.
 func TestTopNSkipsTies(t *testing.T) {
 	f := newFixture(t, 1).allSlots(1)
-	const rows, limit = 100, 3
+	const rows, limit = 200, 3
 	w := &command.Write{Kind: command.Create, Table: staticTable}
 	for id := range rows {
 		w.Targets = append(w.Targets, command.Target{ID: idOf(staticTable, id), Row: rowOf(id, 7, "a")})
@@ -153,22 +165,19 @@ func TestTopNSkipsTies(t *testing.T) {
 	f.write(w)
 	for !f.build(staticTable, indexN) {
 	}
-	for _, c := range []struct {
-		order   []command.SortKey
-		track   bool
-		scanned int
-	}{
-		{[]command.SortKey{{Column: 1}}, false, limit},
-		{[]command.SortKey{{Column: 1}}, true, rows},
-		{[]command.SortKey{{Column: 1}, {Column: 0, Descending: true}}, false, rows},
+	down := command.SortKey{Column: 1, Descending: true, NullsFirst: true}
+	for _, order := range [][]command.SortKey{
+		nil, {{Column: 1}}, {{Column: 1}, {Column: 0}}, {{Column: 1}, {Column: 0, Descending: true}}, {down, {Column: 0}}, {down, {Column: 0, Descending: true}},
 	} {
-		read := firstRows{limit: limit}.read(true)
-		read.PushdownExpr = command.EncodePushdownExpr(&command.PushdownExpr{Project: []expr.Expr{columnI, columnN}, OrderBy: c.order})
-		read.View.Track = c.track
-		got := f.read(&read)
-		read.Lookup = nil
-		if want := values(t, f.read(&read).Rows); values(t, got.Rows) != want || int(got.Scanned) != c.scanned {
-			t.Errorf("%+v: %s after scanning %d objects, want %s", c, values(t, got.Rows), got.Scanned, want)
+		for _, track := range []bool{false, true} {
+			read := firstRows{limit: limit}.read(true)
+			read.PushdownExpr = command.EncodePushdownExpr(&command.PushdownExpr{Project: []expr.Expr{columnI, columnN}, OrderBy: order})
+			read.View.Track, read.Lookup.Order = track, 0
+			got := f.read(&read)
+			read.Lookup = nil
+			if want := values(t, f.read(&read).Rows); values(t, got.Rows) != want || got.Scanned > 3*limit {
+				t.Errorf("%+v, tracked %v: %s after scanning %d objects, want %s", order, track, values(t, got.Rows), got.Scanned, want)
+			}
 		}
 	}
 }
@@ -192,8 +201,23 @@ func TestTopNWithStagedWrites(t *testing.T) {
 	plain, read := o.read(false), o.read(true)
 	plain.View.Include = []object.TransactionID{tx(1)}
 	read.View = plain.View
-	got := f.read(&read)
-	if want := values(t, f.read(&plain).Rows); values(t, got.Rows) != want || got.Scanned > 10 {
-		t.Errorf("%s after scanning %d objects, want %s", values(t, got.Rows), got.Scanned, want)
+	pinned := must(f.m.Pin())
+	defer pinned.Close()
+	run := func(r command.Read) *command.ReadChunk {
+		r.Schema = schemaVersion
+		q := must(pinned.Begin(&r))
+		defer q.Close()
+		return must(q.Next(t.Context()))
+	}
+	want := values(t, run(plain).Rows)
+	for _, track := range []bool{false, true} {
+		read.View.Track = track
+		got := run(read)
+		if len(got.Rows) != o.limit || values(t, got.Rows) != want || got.Scanned > 15 {
+			t.Errorf("%s after scanning %d objects, want %s", values(t, got.Rows), got.Scanned, want)
+		}
+		if track && got.Fingerprint.Count != 6 { // the rows with n up to 5, without the staged rows beyond
+			t.Errorf("%d objects in the read set", got.Fingerprint.Count)
+		}
 	}
 }

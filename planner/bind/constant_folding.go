@@ -85,9 +85,8 @@ func (f *planFolder) stage(s plan.Stage) (err error) {
 		err = f.one(&s.Cond)
 	case *plan.Colocated:
 		err = f.stage(s.Separate)
-	case *plan.SpeculativeLimit:
-		err = f.stage(s.Fallback)
 	case *plan.Window:
+		err = f.one(&s.While)
 		for i := range s.Functions {
 			frame := &s.Functions[i].Frame
 			err = firstError(err, f.one(&frame.Start.Offset), f.one(&frame.End.Offset))

@@ -77,6 +77,19 @@ func (sc *scanner) TableRows(ctx context.Context, t *catalog.Table) (int64, bool
 
 // openScan opens a read of a table from its partitions, by key or by key range.
 func (sc *scanner) openScan(s *plan.Scan) (operator.Rows, error) {
+	if s.Goal != nil {
+		return sc.openBatched(s)
+	}
+	first, err := s.Limit.RowsNeeded(&sc.e.env)
+	if err != nil {
+		return nil, err
+	}
+	return sc.openFirstRows(s, first)
+}
+
+// openFirstRows is openScan for a caller that needs the given number of rows, or all if first is -1. If the scan has a
+// goal and takes no locks, it returns that many rows of each partition, with the partition in an additional column.
+func (sc *scanner) openFirstRows(s *plan.Scan, first int64) (operator.Rows, error) {
 	e := sc.e
 	later := s.LockedBy != nil && sc.locksLater(s.LockedBy.SkipsLocked())
 	locks, provisional := s.Lock != nil && !later, later && s.Provisional && !e.tx.opts.ReadCommitted
@@ -93,10 +106,6 @@ func (sc *scanner) openScan(s *plan.Scan) (operator.Rows, error) {
 	}
 	if from != nil || s.Joined != nil || provisional || locks && s.Order != nil {
 		objects = sc.idsAsRanges(table, objects)
-	}
-	first, err := s.Limit.RowsNeeded(&e.env)
-	if err != nil {
-		return nil, err
 	}
 	read := command.Read{
 		Table: table.ID, Schema: table.Version, Reverse: s.Reverse,
@@ -139,6 +148,9 @@ func (sc *scanner) openScan(s *plan.Scan) (operator.Rows, error) {
 	}
 	if s.Joined == nil {
 		scan.short = &s.RecentlyShort
+	}
+	if scan.addsPartition = s.Goal != nil; scan.addsPartition {
+		first = -1 // see batchedScan
 	}
 	if s.Order != nil && order == nil { // each partition returns its top rows, unsorted
 		return e.run.Sort(scan, s.Order, first), nil

@@ -32,6 +32,14 @@ type Select struct {
 	// SecurityBarrier marks a security_barrier view. No expression that could leak data is evaluated on the rows
 	// that the view filters out.
 	SecurityBarrier bool
+	// Goal is set by the optimizer if the consumer of a query without a Limit is likely to fetch only the first rows.
+	Goal *Goal
+}
+
+// Goal tells a query how its rows will be used. It affects only the choice of a plan, and the query need not honour it.
+type Goal struct {
+	Rows  plan.RowGoal
+	Order []SortKey // the order that the consumer needs, by Output columns
 }
 
 // Column is a column of a query's result.

@@ -22,6 +22,11 @@ func (j *joinPlanner) build(n joinNode, q *logical.Select, locked []*relationLea
 	if _, err := q.Rewrite(func(x expr.Expr) (expr.Expr, error) { j.markNeeded(x); return x, nil }); err != nil {
 		return nil, err
 	}
+	if j.driver != nil {
+		for _, k := range j.driver.topN.order {
+			j.markNeeded(k.Expr)
+		}
+	}
 	j.markTreeNeeded(n)
 	return j.planNode(n)
 }
@@ -110,7 +115,9 @@ func (j *joinPlanner) planLeaf(l *relationLeaf, more []condition) (*subplan, err
 		p.stage = r.Stage
 		p.setAllColumns(r.Base, p.stage.Width(), j)
 	case *logical.Subquery:
-		if p.stage, conds, err = j.planner.planDerivedTable(r, conds); err != nil {
+		own := *r
+		own.Query = withGoal(r.Query, l.goalFor(r.Base))
+		if p.stage, conds, err = j.planner.planDerivedTable(&own, conds); err != nil {
 			return nil, err
 		}
 		p.setAllColumns(r.Base, len(r.Query.Output), j)
@@ -126,7 +133,7 @@ func (j *joinPlanner) planLeaf(l *relationLeaf, more []condition) (*subplan, err
 		}
 		p.setAllColumns(r.Base, p.stage.Width(), j)
 	case *logical.Windows:
-		if p.stage, conds, err = j.planner.windows(r, conds); err != nil {
+		if p.stage, conds, err = j.planner.windows(r, conds, l.goalFor(r.Base)); err != nil {
 			return nil, err
 		}
 		p.setAllColumns(r.Base, p.stage.Width(), j)

@@ -25,7 +25,7 @@ func (j *joinPlanner) planColocated(n joinNode, q *logical.Select) (plan.Stage, 
 		return nil, err
 	}
 	scan, err := c.scan()
-	if err != nil || c.prefersIndexJoin(scan) || !c.referenceJoinsPay(scan, q) {
+	if err != nil || c.prefersIndexJoin(scan) || !c.referenceJoinsPay(scan, q) || c.prefersDriver(scan, q) {
 		return nil, err
 	}
 	programs := len(j.planner.Programs)
@@ -41,6 +41,14 @@ func (j *joinPlanner) planColocated(n joinNode, q *logical.Select) (plan.Stage, 
 		return nil, nil
 	}
 	return stage, nil
+}
+
+// prefersDriver reports whether reading the first rows of the driver is better than a pushed-down join that would have to
+// process a whole table.
+func (c *colocatedJoin) prefersDriver(scan *plan.Scan, q *logical.Select) bool {
+	a := scan.Access
+	return c.driver != nil && c.driver.topN.presorted && (len(c.driver.topN.order) > 0 || q.Grouped) &&
+		!a.SinglePartition() && !a.IsPointLookup() && a.Entries == nil && a.ParentKeys == nil
 }
 
 // colocatedJoin is a sequence of tables that a partition joins in order.

@@ -24,11 +24,19 @@
 //     joined on their primary keys use a merge join (merge_join.go). Other joins use a hash table.
 //   - If the hashed side has few keys, the partitions prune the other side with a Bloom filter. A small left side
 //     of an outer join prunes the right side in the same way (bloom_filter.go).
-//   - If a query has a LIMIT and is ordered by the columns of one table, only the first rows of that table are
-//     joined, provided that they produce enough rows. A SKIP LOCKED query that the coordinator filters does the same (top_n.go).
 //   - A locking join locks the rows that it returns, not every row that it reads (lock.go).
 //   - A correlated subquery that reads one table through equalities becomes a join (decorrelate.go). For min and
 //     max, one row per outer row is read if a key provides the order (minmax_join.go).
 //   - Tables that share placement groups are joined inside the partitions (colocated.go). Such a query also gets a
 //     fallback plan that reads the tables separately.
+//
+// Order is a property of a plan:
+//
+//   - A query with a LIMIT passes a row goal and a desired order down to one table, through joins, grouping, DISTINCT,
+//     windows and subqueries. If that is cheaper, the table is fetched in growing batches and joined first (row_goal.go,
+//     window_goal.go, single_row.go).
+//   - A scan gets its order from the primary key or from a local index, whose keys the primary key extends
+//     (index_order.go).
+//   - Each stage reports the order that it provides, with constants and functional dependencies (ordering.go). Sorts,
+//     grouping and DISTINCT work on one run of presorted rows at a time, and a sort that has nothing to do is omitted.
 package optimize

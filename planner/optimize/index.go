@@ -6,11 +6,9 @@ import (
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/expr"
 	"github.com/ssmr/ssmr/internal/index"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/planner/logical"
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
@@ -125,91 +123,6 @@ func (p *Planner) orLookup(t *catalog.Table, or *expr.Or, otherTerms []expr.Expr
 		}
 	}
 	return all
-}
-
-// orderLookup looks for an index that provides the given sort order and makes the scan use it, so that the
-// partitions can stop after the first rows. It prefers the index that the scan already uses. The wanted argument is
-// the estimated number of rows needed.
-func (p *Planner) orderLookup(s *plan.Scan, order []command.SortKey, wanted float64) {
-	a := s.Access
-	if !a.All {
-		return
-	}
-	keys := make([]expr.Expr, len(order))
-	for i, o := range order {
-		keys[i] = s.Program.Project[o.Column]
-	}
-	if l := a.Lookup; l != nil {
-		if l.Or == nil && l.Terms == nil {
-			matchIndexOrder(l, a.Table, keys, order)
-		}
-		if l.Order > 0 || !p.preferOrderedIndex(s, wanted) {
-			return
-		}
-	}
-	for i := range a.Table.Indexes {
-		x := &a.Table.Indexes[i]
-		// A partial index may be unusable for some parameter values, so it never replaces another index.
-		if x.Where != nil && (a.Lookup != nil || s.Program.Filter == nil) || x.Inverted || index.New(a.Table, x) == nil {
-			continue
-		}
-		by, _ := indexAsTable(nil, a.Table, x, nil)
-		l := &plan.IndexLookup{Index: x, Keys: &plan.Access{Table: by, All: true}}
-		if matchIndexOrder(l, a.Table, keys, order); l.Order == 0 {
-			continue
-		}
-		if x.Where == nil {
-			a.Lookup = l
-			return
-		}
-		if given, ok := p.indexCovers(x, conjuncts(s.Program.Filter)); ok {
-			a.Lookup, l.Preconditions = l, given
-		}
-	}
-}
-
-// preferOrderedIndex reports whether it is clearly cheaper to read in index order, and stop once enough rows have
-// passed the filter, than to examine all matching rows. The wanted argument is the number of rows needed. Every
-// partition has to search for that many.
-func (p *Planner) preferOrderedIndex(s *plan.Scan, wanted float64) bool {
-	known := p.statistics(s.Table)
-	if known == nil {
-		return false
-	}
-	const partitions, margin = 4, 4
-	selectivity := p.sampleSelectivity(&logical.Table{Table: s.Table}, known, []condition{{Expr: s.Program.Filter}})
-	return margin*partitions*wanted/selectivity < p.tableRows(s.Table)*selectivity
-}
-
-// matchIndexOrder checks whether l's index, read forwards or backwards, provides a prefix of the sort order. Leading
-// index keys that the lookup fixes to one value are skipped, and at least one further key must match the sort order.
-// On a match, it sets l.Order to the number of fixed keys plus the number of matching keys.
-//
-// In the first key that is not fixed, the index and the query may sort NULLs at opposite ends. In later keys they
-// must agree.
-func matchIndexOrder(l *plan.IndexLookup, t *catalog.Table, keys []expr.Expr, order []command.SortKey) {
-	by, keys := indexAsTable(nil, t, l.Index, keys)
-	fixed := min(l.Keys.FixedColumns(), len(l.Index.Keys))
-	n, reverse, nullsReversed := fixed, false, false
-	for i, o := range order {
-		at, ok := keyColumn(by, keys[i])
-		if ok && at < fixed {
-			continue
-		}
-		if !ok || at != n || n == len(l.Index.Keys) || n > fixed && reverse != o.Descending {
-			break
-		}
-		if o.NullsFirst != o.Descending && !by.Columns[by.PrimaryKey[at]].NotNull {
-			if n > fixed {
-				break
-			}
-			nullsReversed = true
-		}
-		n, reverse = n+1, o.Descending
-	}
-	if n > fixed {
-		l.Order, l.Reverse, l.NullsReversed, l.Fixed = n, reverse, nullsReversed, fixed
-	}
 }
 
 // indexAsTable describes index x as a table, so that the primary key analysis can be applied to it. It returns a

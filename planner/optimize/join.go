@@ -65,6 +65,9 @@ func (j *joinPlanner) tryLookUpJoins(kind plan.JoinKind, left *subplan, n joinNo
 		if found == nil && err == nil {
 			found, err = j.groupedLookUpJoin(kind, left, n, on)
 		}
+		if found == nil && err == nil {
+			found, err = j.filteredScanJoin(kind, left, n, on)
+		}
 	case *outerJoin:
 		right := n.right.relations()
 		if kind != plan.InnerJoin || n.kind == plan.FullJoin || slices.ContainsFunc(on, func(c condition) bool { return c.relations.overlaps(right) }) {
@@ -82,7 +85,7 @@ func (j *joinPlanner) joinSubplans(kind plan.JoinKind, left, right *subplan, on 
 	if err != nil {
 		return nil, err
 	}
-	if kind == plan.InnerJoin && len(bind) == 0 && left.rows < right.rows {
+	if kind == plan.InnerJoin && len(bind) == 0 && left.rows < right.rows && !j.leads(left.relations) {
 		left, right = right, left // the right side is held in memory
 	}
 	both := j.combinedSubplan(kind, left, right, on)
@@ -152,7 +155,7 @@ func (j *joinPlanner) uncorrelatedJoin(kind plan.JoinKind, left, right, both *su
 		s.LeftKeys, s.RightKeys = append(s.LeftKeys, l), append(s.RightKeys, r)
 	}
 	var err error
-	if s.Cond, err = both.combineConditions(rest); err != nil || len(keys) == 0 {
+	if s.Cond, err = both.combineConditions(rest); err != nil || len(keys) == 0 || j.leads(left.relations) && !j.planner.Disabled.HashJoin {
 		return s, err
 	}
 	off := j.planner.Disabled

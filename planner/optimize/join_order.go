@@ -143,6 +143,9 @@ func (g *innerJoin) connectingConditions(joined, item relationSet) []condition {
 func (j *joinPlanner) lateralDependencies(n joinNode, all relationSet) relationSet {
 	var out relationSet
 	own := n.relations()
+	if j.leads(all) && !j.leads(own) && n != joinNode(j.singleRow) {
+		out.add(j.driver.number)
+	}
 	for l := range own.each {
 		for _, w := range j.leaves[l].lateralParams {
 			for r := range w.value.relations.each {

@@ -60,6 +60,10 @@ type joinPlanner struct {
 	needed map[logical.ColumnID]*expr.Column // columns that are used above the scans
 	leaves []*relationLeaf
 	scans  map[*logical.Table][]*plan.Scan // scans created since build began
+	// driver is the relation whose first rows are read (see chooseDriver), or nil.
+	driver *relationLeaf
+	// singleRow is a table whose only row supplies parameters to the driver (see bindSingleRow), or nil.
+	singleRow *relationLeaf
 	// mayStopEarly is true if the query may finish after the first rows of the join.
 	mayStopEarly bool
 	// columns and params map the columns and parameters of pulled-up subqueries to their replacement expressions.

@@ -43,7 +43,7 @@ func (p *Planner) ChooseAccess(to *plan.PushdownExpr, t *catalog.Table, secure, 
 			a.ParentKeys = p.findParentKeys(t, terms)
 		}
 	}
-	a.Lookup = p.findLookup(a, all)
+	a.Lookup, a.Conditions = p.findLookup(a, all), all
 	guard, filter := make([]expr.Expr, 0, len(guards)), make([]expr.Expr, 0, len(terms))
 	for i, x := range left {
 		switch {

@@ -2,7 +2,6 @@ package optimize
 
 import (
 	"github.com/ssmr/ssmr/internal/command"
-	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/expr"
 	"github.com/ssmr/ssmr/planner/logical"
 	"github.com/ssmr/ssmr/planner/plan"
@@ -24,7 +23,7 @@ func (p *pipelineBuilder) minMaxByIndex(value expr.Expr, order []command.SortKey
 	if l := s.Access.Lookup; l != nil {
 		p.planner.orderLookup(s, order, 1)
 	}
-	if l := s.Access.Lookup; l == nil || l.Order == 0 {
+	if l := s.Access.Lookup; l == nil || l.Presorted == 0 {
 		s.Access.Lookup = was
 		return false
 	}
@@ -54,7 +53,7 @@ func (p *pipelineBuilder) optimizeMinMax(stage *plan.Aggregate) bool {
 		return false
 	}
 	s.Program.OrderBy, s.Program.KeyOrder, s.Reverse, s.Order = order, ok, reverse, order
-	s.Limit = &plan.Limit{Count: expr.NewConst(datum.NewInt(1), datum.Int8)}
+	s.Limit = &plan.Limit{Count: oneRow()}
 	s.Columns = 1
 	stage.Aggregates = []*expr.Aggregate{a.WithExprs([]expr.Expr{expr.NewColumn(0, a.Args[0].Type(), expr.ColumnLabel(a.Args[0]))})}
 	return true

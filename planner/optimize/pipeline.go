@@ -48,6 +48,7 @@ func (p *pipelineBuilder) build() plan.Stage {
 		p.lockFirst(order)
 	default:
 		p.sort(order)
+		p.shareLimit()
 	}
 	if q.Limit != nil {
 		q.Limit.Input, q.Limit.Order = p.stage, order
@@ -58,7 +59,7 @@ func (p *pipelineBuilder) build() plan.Stage {
 	}
 	if len(q.On) > 0 {
 		p.cutFront(len(q.On), len(q.Output))
-	} else if len(rows) > len(q.Output) {
+	} else if p.stage.Width() > len(q.Output) {
 		p.stage = &plan.TrimColumns{Input: p.stage, Columns: len(q.Output)}
 	}
 	return p.stage
@@ -100,6 +101,9 @@ func (p *pipelineBuilder) aggregate() {
 		} else {
 			p.projectAggregateInputs(stage)
 		}
+	}
+	if p.scan == nil && q.Sets == nil && len(q.Groups) > 0 {
+		stage.Presorted = orderingOf(p.stage).groupingPrefix(q.Groups)
 	}
 	stage.Input = p.stage
 	p.stage, p.scan = stage, nil
@@ -172,9 +176,12 @@ func (p *pipelineBuilder) distinct(order []command.SortKey) {
 			return
 		}
 		p.scan.Program.Distinct = true
+		if a := p.scan.Access; len(order) == 0 && p.scan.Joined == nil && !a.IsPointLookup() && a.Entries == nil && a.ParentKeys == nil {
+			p.scan.Limit = p.countLimit() // of distinct rows in each partition
+		}
 		p.scan = nil
 	}
-	p.stage = &plan.Distinct{Input: p.stage, Columns: len(p.q.Output)}
+	p.stage = distinctRows(p.stage, len(p.q.Output))
 	p.sort(order)
 }
 
@@ -186,9 +193,9 @@ func (p *pipelineBuilder) distinctOn(order []command.SortKey) {
 				order = append(order, command.SortKey{Column: i})
 			}
 		}
-		p.stage = &plan.Sort{Input: p.stage, Order: order}
+		p.stage = sorted(p.stage, order, nil)
 	}
-	p.stage, p.scan = &plan.Distinct{Input: p.stage, Columns: len(p.q.On)}, nil
+	p.stage, p.scan = distinctRows(p.stage, len(p.q.On)), nil
 }
 
 func (p *pipelineBuilder) cutFront(from, count int) {
@@ -204,9 +211,7 @@ func (p *pipelineBuilder) cutFront(from, count int) {
 func (p *pipelineBuilder) sort(order []command.SortKey) {
 	s := p.scan
 	if s == nil {
-		if len(order) > 0 {
-			p.stage = &plan.Sort{Input: p.stage, Order: order, Limit: p.countLimit()}
-		}
+		p.stage = sorted(p.stage, order, p.countLimit())
 		return
 	}
 	s.Limit = p.countLimit()
@@ -229,17 +234,15 @@ func (p *pipelineBuilder) sort(order []command.SortKey) {
 		return
 	}
 	reverse, ok := false, false
-	if s.Joined == nil {
+	if s.Joined == nil && s.Limit == nil {
 		reverse, ok = matchesKeyOrder(s, order)
 	}
 	switch {
 	case ok:
 		s.Program.OrderBy, s.Program.KeyOrder, s.Reverse, s.Order = order, true, reverse, order
-	case p.countLimit() != nil:
-		s.Program.OrderBy, s.Order = order, order
-		if s.Joined == nil {
-			s.Reverse = startsWithReverseKey(s, order)
-			p.planner.orderLookup(s, order, p.planner.limitRows(s.Limit))
+	case s.Limit != nil:
+		if varying := withoutConstantKeys(s, order); len(varying) > 0 {
+			p.planner.orderFirstRows(s, varying, p.planner.limitRows(s.Limit))
 		}
 	default:
 		if waits {

@@ -38,7 +38,7 @@ type Planner struct {
 	// planning. This bounds the work, because a query can be planned many times and a condition can be pushed into
 	// many queries.
 	Grow func(nodes int) error
-	// UsesStatistics is set if a join order or one of several indexes was chosen. The plan then depends on the
+	// UsesStatistics is set if a join order, a driver or one of several indexes was chosen. The plan then depends on the
 	// estimates that Rows, Statistics and Peek supplied.
 	UsesStatistics bool
 	// Programs collects the pushed-down expressions of the stages created so far. The owner of the plan encodes
@@ -60,9 +60,8 @@ type Planner struct {
 	cteRowCache  map[*logical.Select]float64 // see cteRows
 	decorrelated map[*logical.Select]bool    // queries created by decorrelateAggregate
 
-	steps       int  // see countStep
-	locksRows   bool // a plan.LockRows stage was created
-	speculating bool // inside a plan.SpeculativeLimit; nested queries are not planned twice as well
+	steps     int  // see countStep
+	locksRows bool // a plan.LockRows stage was created
 }
 
 // outerParamBase is the first temporary index of outer parameters. NumberOuterParams assigns the final indexes once
@@ -112,7 +111,11 @@ func (p *Planner) Finish(out *plan.Plan) error {
 		if e.Joined {
 			continue
 		}
-		stage, err := p.Query(e.Query)
+		q := e.Query
+		if e.Kind == plan.ExistsSubquery {
+			q = limitExists(q)
+		}
+		stage, err := p.Query(q)
 		if err != nil {
 			return err
 		}

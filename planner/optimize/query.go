@@ -33,7 +33,7 @@ func (p *Planner) Query(q *logical.Select) (plan.Stage, error) {
 		stage, err := p.Query(early)
 		return &plan.Project{Input: stage, Exprs: columns}, err
 	}
-	if t, ok := q.From.(*logical.Table); ok && !hasSubqueryOrCoordinatorExpr(q) && !callsRoutineByRow(t.RowSecurityFilter) {
+	if t, ok := q.From.(*logical.Table); ok && !hasSubqueryOrCoordinatorExpr(q) && !callsRoutineByRow(t.RowSecurityFilter) && !needsDriver(q) {
 		return p.planSingleTable(q, t, q.Where)
 	}
 	j := &joinPlanner{planner: p, query: q, columns: map[logical.ColumnID]expr.Expr{}, params: map[*expr.Param]expr.Expr{}}
@@ -62,7 +62,12 @@ func (p *Planner) Query(q *logical.Select) (plan.Stage, error) {
 	if tree, err = j.narrow(tree, q); err != nil {
 		return nil, err
 	}
-	if l := onlyTable(tree); l != nil && !hasCoordinatorExpr(q) {
+	if onlyTable(tree) == nil || hasCoordinatorExpr(q) || needsDriver(q) {
+		if err := j.chooseDriver(tree, q); err != nil {
+			return nil, err
+		}
+	}
+	if l := onlyTable(tree); l != nil && !hasCoordinatorExpr(q) && j.driver == nil {
 		cond, err := p.allOf(l.conds)
 		if err != nil {
 			return nil, err
@@ -73,11 +78,11 @@ func (p *Planner) Query(q *logical.Select) (plan.Stage, error) {
 	if err != nil {
 		return nil, err
 	}
-	topN, err := j.planTopNJoin(tree, q)
+	separate, err := j.planJoinQuery(tree, q)
 	if joined == nil || err != nil {
-		return topN, err
+		return separate, err
 	}
-	return &plan.Colocated{Joined: joined, Separate: topN}, nil
+	return &plan.Colocated{Joined: joined, Separate: separate}, nil
 }
 
 // planJoinQuery creates the stages of a query over a join tree whose tables are read separately.
@@ -92,6 +97,9 @@ func (j *joinPlanner) planJoinQuery(tree joinNode, q *logical.Select) (plan.Stag
 		if locks, err = j.lockRows(locked, provisional, rows); err != nil {
 			return nil, err
 		}
+	}
+	if j.driver != nil {
+		keepOrder(rows.stage)
 	}
 	if q, err = q.RenumberColumns(j.planner.Folder.Interrupt, rows.position); err != nil {
 		return nil, err

@@ -1,11 +1,9 @@
 package optimize
 
 import (
-	"math"
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/expr"
 	"github.com/ssmr/ssmr/internal/expr/sqlfn"
@@ -15,8 +13,7 @@ import (
 )
 
 // This file optimizes queries with a LIMIT. Per-row subqueries in the select list are evaluated only for the rows
-// that pass the limit. If a query is ordered by the columns of one table and the joins preserve that table's rows,
-// only the first rows of the table are read.
+// that pass the limit. If the joins preserve the rows of the driver (see row_goal.go), the limit applies to that table.
 
 // postponeProjections arranges for the output columns that cannot be pushed down, such as correlated subqueries, to
 // be computed after the LIMIT of q. The first result is a copy of q that outputs the inputs of those columns instead
@@ -81,120 +78,13 @@ func postponeProjections(q *logical.Select) (*logical.Select, []expr.Expr, error
 	return &early, all, nil
 }
 
-// topNLimit restricts a table to its first rows in a given order.
-type topNLimit struct {
-	order []logical.SortKey // plain columns of the table
-	limit *plan.Limit
-	rows  float64 // estimated number of rows
-}
-
-// planTopNJoin is planJoinQuery with an optimization for ORDER BY ... LIMIT. If the join preserves every row of the
-// table that the query is ordered by, only that table's first rows are read. If the join may discard rows, the plan
-// first tries with more rows than the LIMIT needs, and reads the whole table only if too few of them survive.
-func (j *joinPlanner) planTopNJoin(tree joinNode, q *logical.Select) (plan.Stage, error) {
-	of, order := j.orderingTable(q)
-	if of == nil {
-		return j.planJoinQuery(tree, q)
-	}
-	if j.preservesRows(tree, of) && !slices.ContainsFunc(j.leaves, func(l *relationLeaf) bool { return l.lockOf() != nil }) {
-		of.setTopN(&topNLimit{order, q.Limit, j.planner.limitRows(q.Limit)})
-		return j.planJoinQuery(tree, q)
-	}
-	rows := j.speculativeRowCount(tree, of, q)
-	if rows == 0 {
-		return j.planJoinQuery(tree, q)
-	}
-	j.planner.speculating = true
-	defer func() { j.planner.speculating = false }()
-	of.setTopN(&topNLimit{order, &plan.Limit{Count: expr.NewConst(datum.NewInt(int64(rows)), datum.Int8)}, rows})
-	own, limit := *q, *q.Limit
-	own.Limit = &limit
-	few, err := j.planJoinQuery(tree, &own)
-	if err != nil {
-		return nil, err
-	}
-	of.setTopN(nil)
-	all, err := j.planJoinQuery(tree, q)
-	return &plan.SpeculativeLimit{Fast: few, Fallback: all, Limit: &limit}, err
-}
-
-// setTopN restricts a relation to its first rows. nil removes the restriction.
-func (l *relationLeaf) setTopN(first *topNLimit) { l.topN, l.rowsStamp = first, 0 }
-
-// orderingTable returns the table whose columns order a query with LIMIT, and the sort keys. It returns nil if
-// there is no single such table.
-func (j *joinPlanner) orderingTable(q *logical.Select) (*relationLeaf, []logical.SortKey) {
-	if q.Limit == nil || q.Limit.Count == nil || q.Limit.WithTies || q.Grouped || q.Distinct || len(q.On) > 0 || len(q.Order) == 0 {
-		return nil, nil
-	}
-	var of *relationLeaf
-	order := slices.Clone(q.Order)
-	for i, k := range order {
-		if k.Column >= 0 {
-			order[i].Expr = q.Output[k.Column].Expr
-		}
-		column, plain := order[i].Expr.(*expr.Column)
-		if !plain {
-			return nil, nil
-		}
-		l := j.leafOf(column.Index)
-		if l == nil || of != nil && l != of {
-			return nil, nil
-		}
-		of = l
-	}
-	_, table := of.rel.(*logical.Table)
-	if !table || len(of.lateralParams) > 0 || of.filteredOnCoordinator() && !j.isFilteredQueue(of) {
-		return nil, nil
-	}
-	return of, order
-}
-
 // filteredOnCoordinator reports whether a relation has conditions that the partitions cannot evaluate.
 func (l *relationLeaf) filteredOnCoordinator() bool {
 	return slices.ContainsFunc(l.conds, func(c condition) bool { return !CanPushDown(c.Expr) })
 }
 
-// isFilteredQueue reports whether l is the only relation of a SKIP LOCKED query, and the coordinator evaluates some of
-// its conditions. No condition may be volatile, because a speculative plan can evaluate it twice for a row.
-func (j *joinPlanner) isFilteredQueue(l *relationLeaf) bool {
-	return len(j.leaves) == 1 && l.lockOf().SkipsLocked() && l.filteredOnCoordinator() &&
-		!slices.ContainsFunc(l.conds, func(c condition) bool { return expr.VolatilityOf(c.Expr) == expr.Volatile })
-}
-
-// speculativeRowCount returns how many of a table's first rows are likely to produce enough joined rows for the
-// LIMIT. It returns 0 if that is unknown or if reading all rows is cheaper.
-func (j *joinPlanner) speculativeRowCount(tree joinNode, of *relationLeaf, q *logical.Select) float64 {
-	const sure, few = 4, 32
-	p := j.planner
-	if p.speculating || !inEveryRow(tree, of) || isVolatileQuery(q) {
-		return 0
-	}
-	all := j.estimateRows(of)
-	perJoined := max(all/j.estimateRows(tree), 1)
-	rows := math.Ceil(sure*p.limitRows(q.Limit)*perJoined) + few
-	worthwhile := rows*lookUpCost <= all
-	if p.statistics(of.rel.(*logical.Table).Table) == nil { // without statistics, try only if the join seems to preserve the rows
-		worthwhile = perJoined < 2 && rows < all
-	}
-	if !worthwhile && !j.isFilteredQueue(of) { // a queue grows and shrinks too fast for its statistics
-		return 0
-	}
-	return rows
-}
-
-// inEveryRow reports whether every row of the join tree n includes a row of the given relation.
-func inEveryRow(n joinNode, of *relationLeaf) bool {
-	switch n := n.(type) {
-	case *relationLeaf:
-		return n == of
-	case *outerJoin:
-		return n.kind != plan.FullJoin && inEveryRow(n.left, of)
-	case *innerJoin:
-		return slices.ContainsFunc(n.items, func(item joinNode) bool { return inEveryRow(item, of) })
-	}
-	return false
-}
+// oneRow returns the count of LIMIT 1.
+func oneRow() expr.Expr { return expr.NewConst(datum.NewInt(1), datum.Int8) }
 
 // defaultLimitRows is the assumed row count of a LIMIT whose value is unknown at planning time.
 const defaultLimitRows = 100
@@ -352,23 +242,4 @@ func guaranteesParent(t *catalog.Table, k *catalog.ForeignKey, parent *catalog.T
 		}
 	}
 	return true
-}
-
-// applyTopN makes a subplan that scans a table read only its first rows. A filter on the coordinator is applied afterwards.
-func (p *subplan) applyTopN(first *topNLimit) {
-	stage := &p.stage
-	if filter, ok := p.stage.(*plan.Filter); ok {
-		stage = &filter.Input
-	}
-	scan, ok := (*stage).(*plan.Scan)
-	if !ok {
-		return
-	}
-	order := make([]command.SortKey, len(first.order))
-	for i, k := range first.order {
-		order[i] = command.SortKey{Column: p.position(k.Expr.(*expr.Column).Index), Descending: k.Descending, NullsFirst: k.NullsFirst}
-	}
-	line := &pipelineBuilder{planner: p.planner, q: &logical.Select{Limit: first.limit}, scan: scan, stage: scan}
-	line.sort(order)
-	*stage = line.stage
 }

@@ -3,7 +3,6 @@ package optimize
 import (
 	"slices"
 
-	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/expr"
 	"github.com/ssmr/ssmr/planner/logical"
 	"github.com/ssmr/ssmr/planner/plan"
@@ -11,8 +10,8 @@ import (
 
 // windows plans window functions. The rows are sorted for each window unless they already have the required order.
 // Conditions that keep or discard whole window partitions are pushed below the windows, and the remaining
-// conditions are returned.
-func (p *Planner) windows(r *logical.Windows, conds []condition) (stage plan.Stage, rest []condition, err error) {
+// conditions are returned. The goal of the windows' output may be nil.
+func (p *Planner) windows(r *logical.Windows, conds []condition, goal *logical.Goal) (stage plan.Stage, rest []condition, err error) {
 	q := r.Query
 	for _, c := range conds {
 		var inner *logical.Select
@@ -27,22 +26,16 @@ func (p *Planner) windows(r *logical.Windows, conds []condition) (stage plan.Sta
 			q = inner
 		}
 	}
-	if stage, err = p.Query(q); err != nil {
+	while, bound := runCondition(r, rest)
+	if stage, err = p.Query(withGoal(q, inputGoal(r, goal, bound))); err != nil {
 		return nil, nil, err
 	}
-	var sorted []command.SortKey
-	for _, w := range r.Windows {
-		order := make([]command.SortKey, 0, len(w.Partition)+len(w.Order))
-		for _, c := range w.Partition {
-			order = append(order, command.SortKey{Column: c})
-		}
-		order = append(order, w.Order...)
-		if len(order) > len(sorted) || !slices.Equal(order, sorted[:len(order)]) {
-			stage, sorted = &plan.Sort{Input: stage, Order: order}, order
-		}
+	for i, w := range r.Windows {
 		own := *w
-		own.Input, own.Functions = stage, slices.Clone(w.Functions)
-		stage = &own
+		own.Input, own.Functions = sorted(stage, windowOrder(w, goal), nil), slices.Clone(w.Functions)
+		if stage = &own; i == len(r.Windows)-1 {
+			own.While = while
+		}
 	}
 	return stage, rest, nil
 }

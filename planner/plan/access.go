@@ -39,6 +39,10 @@ type Access struct {
 	// Optional lists conditions that narrow the key ranges for some parameter values. The filter checks the same
 	// conditions.
 	Optional []OptionalCondition
+	// Conditions are the terms from which the optimizer derived the access path and the filter. They are not evaluated.
+	Conditions []expr.Expr
+	// SeparateRanges keeps Resolve from merging adjacent ranges, so that each has one value in every column of its prefix.
+	SeparateRanges bool
 }
 
 // OptionalCondition represents a condition such as "$1 IS NULL OR key > $1". The Unless field holds the part that
@@ -130,7 +134,7 @@ func (a *Access) Resolve(env *expr.Env) (ResolvedKeys, error) {
 	if len(a.Alternatives) == 1 && a.IsSingleKey() && a.Alternatives[0].prefixUnbounded() {
 		return a.resolveSingleKey(env, &a.Alternatives[0])
 	}
-	r := keyResolver{table: a.Table, env: env}
+	r := keyResolver{table: a.Table, env: env, separate: a.SeparateRanges}
 	for i := range a.Alternatives {
 		if err := r.alternative(&a.Alternatives[i]); err != nil {
 			return ResolvedKeys{}, err
@@ -251,6 +255,7 @@ type keyResolver struct {
 	env            *expr.Env
 	ids            []object.ID
 	spans          []command.Span
+	separate       bool  // see Access.SeparateRanges
 	unchargedBytes int64 // bytes of keys whose memory has not been reserved yet
 }
 
@@ -456,7 +461,7 @@ func (r *keyResolver) objects() (o ResolvedKeys, err error) {
 	merged := r.spans[:1]
 	for _, s := range r.spans[1:] {
 		last := &merged[len(merged)-1]
-		if s.Start > last.End {
+		if s.Start > last.End || r.separate && s.Start == last.End {
 			merged = append(merged, s)
 		} else if s.End > last.End {
 			last.End = s.End

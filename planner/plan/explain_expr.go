@@ -88,8 +88,6 @@ func columnLabel(s Stage, column int) string {
 		return columnLabel(s.Input, column)
 	case *Distinct:
 		return columnLabel(s.Input, column)
-	case *SpeculativeLimit:
-		return columnLabel(s.Fallback, column)
 	case *Colocated:
 		return columnLabel(s.Joined, column)
 	case *Sort:

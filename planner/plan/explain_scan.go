@@ -39,6 +39,10 @@ func (x *explainer) scan(s *Scan) *explainNode {
 	if s.Limit != nil && (!s.Access.IsSingleKey() || s.Joined != nil) {
 		n = parentNode("Limit", nil, n)
 	}
+	if s.Goal != nil {
+		n = parentNode("Limit", nil, n)
+		n.addField("Fetch", "growing batches, on demand")
+	}
 	n.stage = s // the measurements are of the rows that partitions return
 	if s.Access.IsPointLookup() || s.Access.SinglePartition() {
 		return n
@@ -92,14 +96,14 @@ func equalityText(left, right []expr.Expr) string {
 // is an incremental sort, which finds the first rows without reading all the others.
 func (x *explainer) pushedDownSortNode(s *Scan, n *explainNode) *explainNode {
 	l := s.Access.Lookup
-	if l == nil || l.Order == 0 {
+	if l == nil || l.Presorted == 0 {
 		n = parentNode("Sort", nil, n).addCost(2*n.rows, true)
 		n.addField("Sort Key", orderKeys(s.Program.OrderBy, s))
 		return n
 	}
 	n = parentNode("Incremental Sort", nil, n).addCost(n.rows, false)
 	n.addField("Sort Key", orderKeys(s.Program.OrderBy, s))
-	presorted := make([]string, l.Order)
+	presorted := make([]string, l.Presorted)
 	for i := range presorted {
 		presorted[i] = l.Keys.column(i)
 	}

@@ -134,14 +134,20 @@ func (x *explainer) nodeOf(s Stage) *explainNode {
 		n.title = "HashAggregate"
 		n.addStructuredField("Strategy", "Hashed")
 		n.addField("Group Key", x.labels(s.Input, s.Columns))
+		x.addPresorted(n, s.Presorted, s.Input)
 		x.addUsage(n, s)
 		return n
 	case *Sort:
 		n := x.stage(s.Input)
-		n = parentNode("Sort", s, n).addCost(2*n.rows, true)
+		if s.Presorted > 0 {
+			n = parentNode("Incremental Sort", s, n).addCost(n.rows, false)
+		} else {
+			n = parentNode("Sort", s, n).addCost(2*n.rows, true)
+		}
 		if x.meter.err == nil {
 			n.addField("Sort Key", orderKeys(s.Order, s.Input))
 		}
+		x.addPresorted(n, s.Order[:s.Presorted], s.Input)
 		x.addUsage(n, s)
 		return n
 	case *Limit:
@@ -172,13 +178,6 @@ func (x *explainer) nodeOf(s Stage) *explainNode {
 			}
 		}
 		return x.stage(s.Joined)
-	case *SpeculativeLimit:
-		if x.execStats != nil {
-			if _, ran := x.execStats.Stages[s.Fallback]; ran {
-				return x.stage(s.Fallback)
-			}
-		}
-		return x.stage(s.Fast)
 	case *Apply:
 		n := parentNode("Nested Loop", s, x.stage(s.Left), x.stage(s.Right))
 		n.cost, n.rows = n.inputs[0].cost+n.inputs[0].rows*n.inputs[1].cost, n.inputs[0].rows*n.inputs[1].rows
@@ -279,12 +278,13 @@ func (x *explainer) setOperation(s *SetOperation) *explainNode {
 
 func (x *explainer) aggregate(s *Aggregate) *explainNode {
 	in := x.stage(s.Input)
-	n := parentNode("Aggregate", s, in).addCost(in.rows, true)
+	n := parentNode("Aggregate", s, in).addCost(in.rows, s.Presorted == nil)
 	keys := make([]string, s.GroupCount)
 	for i := range keys {
 		keys[i] = columnLabel(s, i)
 	}
 	n.setGroupKeys(keys)
+	x.addPresorted(n, s.Presorted, s.Input)
 	if s.Partial {
 		n.title = "Finalize " + n.displayTitle()
 		n.addStructuredField("Partial Mode", "Finalize")
@@ -311,12 +311,22 @@ func (n *explainNode) setGroupKeys(keys []string) {
 	n.addField("Group Key", keys)
 }
 
+// addPresorted shows the order of its input that lets a stage return rows early.
+func (x *explainer) addPresorted(n *explainNode, order []command.SortKey, input Stage) {
+	if len(order) > 0 && x.meter.err == nil {
+		n.addField("Presorted Key", orderKeys(order, input))
+	}
+}
+
 func (x *explainer) window(s *Window) *explainNode {
 	in := x.stage(s.Input)
 	n := parentNode("WindowAgg", s, in).addCost(in.rows, false)
 	for i := range s.Functions {
 		f := &s.Functions[i]
 		n.addField("Window", f.text()+" over "+f.Frame.String())
+	}
+	if s.While != nil {
+		n.addField("Run Condition", expr.Excerpt(s.While))
 	}
 	return n
 }

@@ -24,6 +24,9 @@ type IndexLookup struct {
 	// Preconditions are conditions on the parameters. If one is not true, the index is not used, because it is partial
 	// and may lack matching rows, or because its key is not the expression that the query searches.
 	Preconditions []expr.Expr
+	// Presorted is the number of leading columns of the key of Keys.Table that are fixed or provide the scan's order. It is
+	// 0 if the index does not provide the order.
+	Presorted int
 	// Order and Reverse are as in command.IndexLookup.
 	Order   int
 	Reverse bool

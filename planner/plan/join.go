@@ -52,6 +52,8 @@ type Join struct {
 	// Sorted makes this a merge join. Both sides arrive in ascending key order, so neither is buffered in full. A
 	// merge join is never a full join.
 	Sorted bool
+	// Order, if not nil, is the order of the left side, which the join must preserve even if it spills to disk.
+	Order []command.SortKey
 	// Filter, if not nil, is built from the right side before the left side is opened. The join must be an inner
 	// join or a semi-join.
 	Filter *JoinBloomFilter

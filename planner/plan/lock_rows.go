@@ -59,7 +59,7 @@ func LocksFirst(s Stage) bool {
 			return true
 		}
 		first, second := inputs(s)
-		if _, attempt := s.(*SpeculativeLimit); attempt || first == nil || second != nil {
+		if first == nil || second != nil {
 			return false
 		}
 		s = first

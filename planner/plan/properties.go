@@ -52,7 +52,7 @@ func (p *Plan) eachScan(query Stage, visit func(s *Scan, again bool)) {
 
 func scansOf(s Stage, again bool, visit func(s *Scan, again bool)) {
 	if scan, ok := s.(*Scan); ok {
-		visit(scan, again || scan.joinsViaGlobalIndex())
+		visit(scan, again || scan.readsRepeatedly())
 	}
 	first, second := inputs(s)
 	if first != nil {
@@ -66,13 +66,15 @@ func scansOf(s Stage, again bool, visit func(s *Scan, again bool)) {
 	}
 }
 
-// joinsViaGlobalIndex reports whether a scan with a pushed-down join first looks up its rows in a global index.
-func (s *Scan) joinsViaGlobalIndex() bool { return s.Joined != nil && s.Access.Entries != nil }
+// readsRepeatedly reports whether a scan fetches batches, or looks up the rows of a pushed-down join in a global index first.
+func (s *Scan) readsRepeatedly() bool {
+	return s.Goal != nil || s.Joined != nil && s.Access.Entries != nil
+}
 
 // isLinear reports whether a query is a chain of stages with a single leaf that is read once.
 func (p *Plan) isLinear(s Stage) bool {
 	for s != nil {
-		if scan, ok := s.(*Scan); ok && scan.joinsViaGlobalIndex() {
+		if scan, ok := s.(*Scan); ok && scan.readsRepeatedly() {
 			return false
 		}
 		first, second := inputs(s)

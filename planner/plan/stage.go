@@ -13,7 +13,7 @@ import (
 
 // Stage is a node in a query's operator tree. *Scan, *VirtualScan, *PlacementHistory, *CopyInput, *Values, *Series,
 // *SharedScan and *WorkingTable are leaves. *ModifyingCTE, *Filter, *Aggregate, *Project, *Distinct, *Sort, *Limit,
-// *TrimColumns, *Window, *LockRows, *Colocated and *SpeculativeLimit have one input. *Join, *Apply, *SetOperation
+// *TrimColumns, *Window, *LockRows and *Colocated have one input. *Join, *Apply, *SetOperation
 // and *Recursive have two.
 type Stage interface {
 	// Width returns the number of output columns.
@@ -36,6 +36,9 @@ type Scan struct {
 	// Limit, if not nil, means that each partition needs to return at most offset + count rows. If Order is nil,
 	// that many rows from all partitions together are enough.
 	Limit *Limit
+	// Goal, if not nil, makes the scan fetch its rows in growing batches, the first of which has the size of the goal. No
+	// two rows may tie under Order, and Limit is nil.
+	Goal *RowGoal
 	// Lock, if not nil, locks the returned objects, as for FOR UPDATE or FOR SHARE. Program then has neither
 	// aggregates nor DISTINCT.
 	Lock *Lock
@@ -54,6 +57,11 @@ type Scan struct {
 	Filters []*expr.Param
 	// RecentlyShort is set if the last range scan examined few objects. It is a hint for the next execution.
 	RecentlyShort atomic.Bool
+}
+
+// Presorted reports whether the primary key or an index provides at least a prefix of Order.
+func (s *Scan) Presorted() bool {
+	return s.Program.KeyOrder || s.Access.Lookup != nil && s.Access.Lookup.Presorted > 0
 }
 
 // Lock describes how a Scan locks the rows that it reads.
@@ -139,6 +147,9 @@ type Aggregate struct {
 	// own rows, with NULL for the values that are not in the set. The set's number follows the aggregates in each
 	// row.
 	Sets [][]int
+	// Presorted, if not nil, is an order of the input on which the rows of each group tie. The groups are then returned in
+	// that order, as soon as they are complete.
+	Presorted []command.SortKey
 }
 
 // Project evaluates Exprs for each input row.
@@ -151,6 +162,8 @@ type Project struct {
 type Distinct struct {
 	Input   Stage
 	Columns int
+	// Presorted has the same meaning as in Aggregate.
+	Presorted []command.SortKey
 }
 
 // Sorted reports whether the input is sorted so that equal rows are adjacent.
@@ -173,6 +186,9 @@ func (d *Distinct) Sorted() bool {
 type Sort struct {
 	Input Stage
 	Order []command.SortKey
+	// Presorted is the number of leading keys of Order by which the input is already sorted. Each run of rows that tie on
+	// them is sorted separately.
+	Presorted int
 	// Limit, if not nil, is the Limit stage above this one. Only the first limit plus offset rows are needed.
 	Limit *Limit
 }
@@ -317,8 +333,6 @@ func inputs(s Stage) (first, second Stage) {
 		return s.Input, nil
 	case *Colocated: // report the plan that usually runs
 		return s.Joined, nil
-	case *SpeculativeLimit: // report the plan that usually runs
-		return s.Fast, nil
 	case *Join:
 		return s.Left, s.Right
 	case *Apply:

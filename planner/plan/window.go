@@ -1,6 +1,8 @@
 package plan
 
 import (
+	"slices"
+
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/expr"
 )
@@ -12,6 +14,25 @@ type Window struct {
 	Partition []int
 	Order     []command.SortKey
 	Functions []WindowFunction
+	// While, if not nil, is a condition on the output row. The stage ends before the first row for which it is not true.
+	While expr.Expr
+}
+
+// Ascends reports whether the value of the i-th function never decreases from one output row to the next.
+func (s *Window) Ascends(i int) bool { return len(s.Partition) == 0 && s.Functions[i].ranks() }
+
+// NeedsWholePartitions reports whether a function may need the last row of a partition to compute the first.
+func (s *Window) NeedsWholePartitions() bool {
+	return slices.ContainsFunc(s.Functions, func(f WindowFunction) bool {
+		if offset, sign := f.RowOffset(); sign != 0 {
+			return offset != nil && (expr.HasColumns(offset) || expr.HasSubquery(offset) || expr.VolatilityOf(offset) == expr.Volatile)
+		}
+		if !f.UsesFrame() {
+			return !f.ranks()
+		}
+		end := f.Frame.End.Kind
+		return end == UnboundedFollowing || f.Frame.Mode != RowsFrame && (end != CurrentRow || len(s.Order) == 0)
+	})
 }
 
 // WindowFunction is either an aggregate over each row's frame or a call of a built-in window function.
@@ -19,6 +40,32 @@ type WindowFunction struct {
 	Aggregate *expr.Aggregate
 	Call      *expr.WindowCall
 	Frame     Frame
+}
+
+func (f *WindowFunction) calls(names ...string) bool {
+	return f.Call != nil && slices.Contains(names, f.Call.Fn.Name)
+}
+
+func (f *WindowFunction) ranks() bool { return f.calls("row_number", "rank", "dense_rank") }
+
+// UsesFrame reports whether the function's value depends on the rows of its frame.
+func (f *WindowFunction) UsesFrame() bool {
+	return f.Aggregate != nil || f.calls("first_value", "last_value", "nth_value")
+}
+
+// RowOffset returns the offset argument of lag or lead, which is nil for the default of 1. The sign is -1 for lag, 1 for
+// lead, and 0 for all other functions.
+func (f *WindowFunction) RowOffset() (offset expr.Expr, sign int64) {
+	switch {
+	case f.calls("lag"):
+		sign = -1
+	case f.calls("lead"):
+		sign = 1
+	}
+	if sign != 0 && len(f.Call.Args) > 1 {
+		offset = f.Call.Args[1]
+	}
+	return offset, sign
 }
 
 // FrameMode is the unit of a frame's offsets: ROWS, RANGE or GROUPS.

@@ -170,14 +170,6 @@ func (g *ResultBuilder) SetPresorted(terms int) {
 	}
 }
 
-// TopNLimit returns the N of a top-N sort. It returns 0 if the read is not a top-N sort or uses DISTINCT.
-func (g *ResultBuilder) TopNLimit() int64 {
-	if g.topN == nil || g.topN.distinct != nil {
-		return 0
-	}
-	return g.topN.limit
-}
-
 // addToTopN adds the object in Env.Row to the top-N heap. If the heap outgrows its memory limit, or DISTINCT cannot
 // be decided by comparing encodings, the builder falls back to sending all rows. The receiver sorts and limits them
 // anyway.

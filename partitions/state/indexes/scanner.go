@@ -3,7 +3,6 @@ package indexes
 import (
 	"bytes"
 	"slices"
-	"strings"
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
@@ -38,15 +37,17 @@ const entryWork = 64
 
 // Scanner scans the entries of one local index and collects the objects that they point to.
 type Scanner struct {
-	env         *expr.Env // is charged for the work
-	state       *objects.LayeredView
-	table       *schema.Table
-	lookup      *command.IndexLookup
-	keyPrefix   []byte               // prefix of all store keys of the index
-	rows        *index.RowDecoder    // builds rows for an index-only scan; nil if objects must be read
-	objectsLeft int                  // number of objects that may still be collected
-	bytesLeft   int                  // bytes of ids and rows that may still be collected
-	Matches     []objects.IndexMatch // the objects collected so far
+	env          *expr.Env // is charged for the work
+	state        *objects.LayeredView
+	table        *schema.Table
+	lookup       *command.IndexLookup
+	keyPrefix    []byte               // prefix of all store keys of the index
+	rows         *index.RowDecoder    // builds rows for an index-only scan; nil if objects must be read
+	keepsRows    bool                 // a match may carry the row without the rest of its record
+	tableObjects int                  // number of objects in the table
+	objectsLeft  int                  // number of objects that may still be collected
+	bytesLeft    int                  // bytes of ids and rows that may still be collected
+	Matches      []objects.IndexMatch // the objects collected so far
 }
 
 // NewScanner returns a Scanner, or nil if the index is not fully built in this state. needed holds the columns that
@@ -63,9 +64,10 @@ func NewScanner(env *expr.Env, s *objects.LayeredView, t *schema.Table, l *comma
 	}
 	f := &Scanner{
 		env: env, state: s, table: t, lookup: l, keyPrefix: stored.AppendIndexKey(nil, stored.PrefixIndexEntries, t.Desc.ID, l.Index),
-		objectsLeft: min(int(size.Objects)/lookupCost+minMatchBudget, maxMatches), bytesLeft: bytes,
+		tableObjects: int(size.Objects), objectsLeft: min(int(size.Objects)/lookupCost+minMatchBudget, maxMatches), bytesLeft: bytes,
 	}
 	if needed != nil {
+		f.keepsRows = needed.End() <= t.Columns
 		if f.rows = index.NewRowDecoder(t.Desc, f.index(), needed); f.rows != nil {
 			f.objectsLeft = maxMatches
 		}
@@ -217,77 +219,6 @@ func closeAfter(it *storage.Iterator, err error) error {
 	return err
 }
 
-// SortsBy reports whether the index consists of the keys that order the lookup, and includes all the given table
-// columns. Entries with equal keys then tie on those columns, and are stored in primary key order.
-func (f *Scanner) SortsBy(columns []int) bool {
-	keys := f.index().Columns()
-	return len(columns) > 0 && len(keys) == f.lookup.Order && !slices.ContainsFunc(columns, func(c int) bool { return !slices.Contains(keys, c) })
-}
-
-// CollectTopN collects objects in index order until the callback has accepted as many as the limit. It then adds all
-// objects that tie with the last one, unless skipTies is set and the index keys are not truncated.
-//
-// The first result holds the index spans that were scanned, or is nil if the entire lookup was scanned. The second
-// result is false if the collected objects exceeded the scanner's limits.
-func (f *Scanner) CollectTopN(limit int64, skipTies bool, accepts func(object.ID, objects.Record) (bool, error)) (looked []command.Span, whole bool, err error) {
-	whole = true
-	if err := f.scanEntries(f.unknownKeySpan(), false, func(e indexEntry, id object.ID) (bool, error) {
-		whole = f.add(e, id)
-		return whole, nil
-	}); err != nil || !whole {
-		return nil, false, err
-	}
-	types := f.index().Keys[:f.lookup.Order]
-	var last []byte // sort key of the last object within the limit
-	look := func(e indexEntry, id object.ID) (bool, error) {
-		keys := keyPrefixOf(e.keys, types)
-		if last != nil && !bytes.Equal(keys, last) {
-			return false, nil
-		}
-		if whole = f.add(e, id); !whole {
-			return false, nil
-		}
-		r, found, err := f.object(&f.Matches[len(f.Matches)-1])
-		if found && err == nil {
-			found, err = accepts(id, r)
-		}
-		if err != nil || !found {
-			return err == nil, err
-		}
-		if limit--; limit == 0 {
-			last = bytes.Clone(keys)
-			return !skipTies || len(e.keys) >= index.MaxBytes, nil
-		}
-		return true, nil
-	}
-	for _, s := range spansInSortOrder(f.lookup) {
-		if err != nil || !whole || last != nil || s.Start >= s.End {
-			continue
-		}
-		if err = f.scanEntries(s, f.lookup.Reverse, look); last != nil {
-			s = scannedPart(s, last, f.lookup.Reverse)
-		}
-		looked = append(looked, s)
-	}
-	if last == nil {
-		return nil, whole, err
-	}
-	slices.SortFunc(looked, func(a, b command.Span) int { return strings.Compare(string(a.Start), string(b.Start)) })
-	return looked, whole, err
-}
-
-// scannedPart returns the part of span s that was covered by a scan that stopped at the key prefix last. The scan
-// began at the start of s, or at its end if reverse is true.
-func scannedPart(s command.Span, last []byte, reverse bool) command.Span {
-	index := s.Start.Table()
-	if reverse {
-		s.Start = max(s.Start, object.NewID(index, last))
-	} else if end := datum.PrefixEnd(last); end != nil {
-		s.End = min(s.End, object.NewID(index, end))
-	}
-	return s
-}
-
 // object returns the record for a match. It uses the row from the index entry if there is one.
 func (f *Scanner) object(n *objects.IndexMatch) (r objects.Record, found bool, err error) {
 	if n.Row != nil {
@@ -308,31 +239,4 @@ func MatchesLookup(n *index.Index, l *command.IndexLookup, id object.ID, env *ex
 		from, to := index.Range(s.Start.Key(), s.End.Key())
 		return object.NewID(entry.Table(), []byte(from)) <= entry && (s.End.Table() != entry.Table() || to == "" || entry.Key() < to)
 	})
-}
-
-// spansInSortOrder splits the lookup's single span at the NULL boundary, and returns the pieces in the order in
-// which they must be scanned.
-func spansInSortOrder(l *command.IndexLookup) []command.Span {
-	s := l.Spans[0]
-	if l.Nulls == "" {
-		return []command.Span{s}
-	}
-	values, nulls := command.Span{Start: s.Start, End: min(s.End, l.Nulls)}, command.Span{Start: max(s.Start, l.Nulls), End: s.End}
-	if l.Reverse { // a reverse scan would otherwise return the NULLs first
-		return []command.Span{values, nulls}
-	}
-	return []command.Span{nulls, values}
-}
-
-// keyPrefixOf returns the encoding of an index entry's leading key columns. If the key was truncated, it returns
-// the whole key.
-func keyPrefixOf(keys []byte, first []catalog.IndexKey) []byte {
-	rest := keys
-	for _, k := range first {
-		var err error
-		if _, rest, err = datum.DecodeKeyPart(rest, k.Type); err != nil {
-			return keys
-		}
-	}
-	return keys[:len(keys)-len(rest)]
 }

@@ -46,7 +46,7 @@ func (q *Query) startColumns(presorted int) error {
 	switch {
 	case p.NeededEnd > q.t.Columns || q.joins != nil || !q.isPlainFullScan() || q.m.ObjectCount(q.read.Table) < minColumnarObjects,
 		first && presorted > 0,
-		!first && !aggregates && (q.read.Limit >= 0 || !few):
+		!first && !aggregates && (q.read.Limit >= 0 && !p.Distinct || !few):
 		return nil
 	}
 	touched, err := q.visibleState.Stored().LastTouched(q.read.Table)

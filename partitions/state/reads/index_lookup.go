@@ -5,6 +5,8 @@ import (
 
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/datum"
+	"github.com/ssmr/ssmr/internal/expr"
+	"github.com/ssmr/ssmr/internal/index"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/partitions/state/conflicts"
 	"github.com/ssmr/ssmr/partitions/state/indexes"
@@ -14,41 +16,80 @@ import (
 // applyIndexLookup restricts the read to the objects that its index lookup finds.
 func (q *Query) applyIndexLookup() error {
 	l, env := q.read.Lookup, &q.evaluator.Env
-	first := q.results.TopNLimit()
 	var needed datum.ColumnSet
 	if q.visibleState.HasNoLayers() && !q.read.View.Track && len(q.overlay) == 0 && len(q.prog.Joins) == 0 {
 		needed = q.prog.Needed
 	}
-	if l.Order == 0 || first == 0 || len(l.Spans) != 1 || q.read.View.Track && !q.visibleState.HasNoLayers() || q.prog.VolatileFilter {
+	first := q.topN()
+	if first == nil {
 		return indexes.RestrictScan(env, &q.visibleState.LayeredView, q.t, l, q.prog, needed, q.m.Config.WorkMemBytes)
 	}
 	f, err := indexes.NewScanner(env, &q.visibleState.LayeredView, q.t, l, needed, q.m.Config.WorkMemBytes)
 	if f == nil || err != nil {
 		return err
 	}
-	// Among equal rows, the sort keeps the lowest primary keys, which a forward scan finds first. A tracked read
-	// needs all ties, because validation covers them.
-	skipTies := !q.read.View.Track && !l.Reverse && f.SortsBy(q.prog.SortColumns)
-	looked, whole, err := f.CollectTopN(first, skipTies, func(id object.ID, r objects.Record) (bool, error) {
-		if !slices.ContainsFunc(q.spans, func(s command.Span) bool { return s.Start <= id && id < s.End }) {
-			return false, nil
-		}
-		if overridden, err := q.visibleState.IsOverridden(id); overridden || err != nil {
-			return false, err // the index entry is outdated, and the scan visits the layer's object anyway
-		}
-		accepted, err := q.accepts(r)
-		if !conflicts.InReadSet(accepted, err) {
-			return false, err
-		}
-		if q.overlay.find(id) != nil { // the overlay replaces this object
-			return false, nil
-		}
-		q.matches.add([]byte(id))
-		return true, nil
-	})
+	looked, whole, err := f.CollectTopN(first, q.judge)
 	if err != nil || !whole {
 		return err
 	}
 	q.looked = looked
 	return q.visibleState.RestrictTo(env, f.Matches)
+}
+
+// topN returns how the lookup provides the first objects of a read with a limit, or nil if it does not.
+func (q *Query) topN() *indexes.TopN {
+	p := q.prog
+	if q.read.Limit <= 0 || p.Distinct || len(p.GroupBy)+len(p.Aggregates)+len(p.Joins) > 0 || p.VolatileFilter {
+		return nil
+	}
+	var order []command.SortKey
+	if p.KeyOrder {
+		for _, c := range q.t.Desc.PrimaryKey {
+			order = append(order, command.SortKey{Column: c, Descending: q.read.Reverse, NullsFirst: q.read.Reverse})
+		}
+		return indexes.NewTopN(q.t, q.read.Lookup, order, q.read.Limit)
+	}
+	for _, o := range p.OrderBy {
+		c, plain := p.Project[o.Column].(*expr.Column)
+		if o.Column = -1; plain {
+			o.Column = c.Index
+		}
+		order = append(order, o)
+	}
+	return indexes.NewTopN(q.t, q.read.Lookup, order, q.read.Limit)
+}
+
+// judge decides what an object that the index has found contributes to the read.
+func (q *Query) judge(id object.ID, r objects.Record) (indexes.Verdict, error) {
+	if !slices.ContainsFunc(q.spans, func(s command.Span) bool { return s.Start <= id && id < s.End }) {
+		return indexes.Rejected, nil
+	}
+	if overridden, err := q.visibleState.IsOverridden(id); overridden || err != nil {
+		return indexes.Replaced, err // the index entry is outdated, and the scan visits the layer's object anyway
+	}
+	switch accepted, err := q.accepts(r); {
+	case !conflicts.InReadSet(accepted, err):
+		return indexes.Rejected, err
+	case q.overlay.find(id) != nil:
+		return indexes.Replaced, nil
+	}
+	q.matches.add([]byte(id))
+	return indexes.Accepted, nil
+}
+
+// beyondScannedSpans reports whether a tracked read must ignore an object. The scan visits all objects of the layers, but
+// its fingerprint may cover only those with an index entry in q.looked. Enough other objects sort before the rest.
+func (q *Query) beyondScannedSpans(w *objects.Iterator) (bool, error) {
+	if q.looked == nil || !q.read.View.Track || q.visibleState.HasNoLayers() {
+		return false, nil
+	}
+	at := slices.IndexFunc(q.t.Indexes, func(n *index.Index) bool { return n.OID == q.read.Lookup.Index })
+	if at < 0 {
+		return false, nil
+	}
+	n := q.t.Indexes[at]
+	if err := q.t.Decode(q.evaluator, w.Record, q.evaluator.Row, n.Columns, q.schema.Partition); err != nil {
+		return false, err
+	}
+	return !indexes.MatchesLookup(n, &command.IndexLookup{Index: n.OID, Spans: q.looked}, object.ID(w.ID), &q.evaluator.Env), nil
 }

@@ -148,7 +148,11 @@ func (q *Query) processMerged(w *objects.Iterator, o *command.OverlayObject, bef
 	own := objects.Record{Version: o.Version, Row: o.Row}
 	if before == 0 {
 		own.Revision = w.Record.Revision
-		if q.read.View.Track { // the stored object joins the read set even though it is not returned
+		beyond, err := q.beyondScannedSpans(w)
+		if err != nil {
+			return o.ID, err
+		}
+		if q.read.View.Track && !beyond { // the stored object joins the read set even though it is not returned
 			accepted, err := q.accepts(w.Record)
 			if err != nil && !stopsScan(err) {
 				return o.ID, err

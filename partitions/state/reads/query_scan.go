@@ -251,6 +251,9 @@ func (q *Query) processRecord(r objects.Record) error {
 // processCurrent is like processRecord for the iterator's current object. It also updates the read set and runs the
 // joins.
 func (q *Query) processCurrent(w *objects.Iterator) error {
+	if beyond, err := q.beyondScannedSpans(w); beyond || err != nil {
+		return err
+	}
 	ok, err := q.accepts(w.Record)
 	matched := conflicts.InReadSet(ok, err)
 	if matched && !q.matches.add(w.ID) {

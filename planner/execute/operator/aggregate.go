@@ -55,12 +55,16 @@ const (
 
 func (r *Runtime) openAggregate(s *plan.Aggregate) (Rows, error) {
 	input, err := r.Open(s.Input)
+	return r.bySegment(input, s.Presorted, func(rows Rows) Rows { return r.aggregate(rows, s) }), err
+}
+
+func (r *Runtime) aggregate(input Rows, s *plan.Aggregate) Rows {
 	a := &aggregateRows{run: r, input: input, plan: s, memory: r.Memory("GROUP BY"), states: r.stateMemory("An aggregate"), spiller: hashSpiller{run: r}, keys: s.GroupCount,
 		ordered: slices.ContainsFunc(s.Aggregates, (*expr.Aggregate).Ordered)}
 	if s.Sets != nil {
 		a.keys++
 	}
-	return a, err
+	return a
 }
 
 func (r *aggregateRows) Next(ctx context.Context) ([]datum.Datum, bool, error) {

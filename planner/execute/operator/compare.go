@@ -5,6 +5,11 @@ import (
 	"github.com/ssmr/ssmr/internal/datum"
 )
 
+// Compare compares two rows by the sort keys in order.
+func (r *Runtime) Compare(a, b []datum.Datum, order []command.SortKey) int {
+	return compareBy(r.Env.Compare, a, b, order)
+}
+
 // compareBy compares two rows by the sort keys in order. It calls compare for values that are not NULL.
 func compareBy(compare func(a, b datum.Datum) int, a, b []datum.Datum, order []command.SortKey) int {
 	for _, o := range order {

@@ -15,7 +15,7 @@ func (r *Runtime) openDistinct(s *plan.Distinct) (Rows, error) {
 	if s.Sorted() {
 		return &uniqueRows{run: r, input: input, columns: s.Columns}, nil
 	}
-	return r.distinct(input, s.Columns, "DISTINCT"), nil
+	return r.bySegment(input, s.Presorted, func(rows Rows) Rows { return r.distinct(rows, s.Columns, "DISTINCT") }), nil
 }
 
 // uniqueRows implements DISTINCT on sorted input. It drops a row if its leading columns equal those of the previous

@@ -55,7 +55,9 @@ func (r *Runtime) openJoin(s *plan.Join) (Rows, error) {
 		j.left.Close()
 		return nil, err
 	}
-	j.out = j.output.row
+	if j.out = j.output.row; s.Order != nil {
+		return &orderedJoinRows{hashJoinRows: j}, nil
+	}
 	return j, nil
 }
 

@@ -111,7 +111,7 @@ func (r *Runtime) open(s plan.Stage) (Rows, error) {
 			return nil, err
 		}
 		input, err := r.Open(s.Input)
-		return r.Sort(input, s.Order, first), err
+		return r.bySegment(input, s.Order[:s.Presorted], func(rows Rows) Rows { return r.Sort(rows, s.Order, first) }), err
 	case *plan.Limit:
 		offset, count, err := s.Rows(r.Env)
 		if err != nil {
@@ -132,8 +132,6 @@ func (r *Runtime) open(s plan.Stage) (Rows, error) {
 		return r.openJoin(s)
 	case *plan.Apply:
 		return r.openApply(s)
-	case *plan.SpeculativeLimit:
-		return &speculativeLimitRows{run: r, plan: s, memory: r.Memory("The query")}, nil
 	case *plan.SetOperation:
 		return r.openSetOperation(s)
 	case *plan.SharedScan:

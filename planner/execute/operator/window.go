@@ -8,7 +8,8 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// windowRows computes window functions. It buffers one window partition at a time.
+// windowRows computes window functions. It buffers one window partition at a time, and reads only as far
+// ahead as its functions need.
 type windowRows struct {
 	run    *Runtime
 	plan   *plan.Window
@@ -18,6 +19,7 @@ type windowRows struct {
 
 	frames []windowFrame // one for each function
 	values []windowValue // one for each function, over the current partition
+	needs  lookahead
 	part   windowPartition
 	at     int           // index of the next row in part
 	ahead  []datum.Datum // first row of the next partition, or nil
@@ -31,9 +33,10 @@ type windowRows struct {
 
 // windowPartition holds the rows of one PARTITION BY partition.
 type windowPartition struct {
-	rows  rowStore
-	last  []datum.Datum // the last row added
-	peers peerGroups
+	rows     rowStore
+	last     []datum.Datum // the last row added
+	peers    peerGroups
+	complete bool // no further rows belong to the partition
 }
 
 func (r *Runtime) openWindow(s *plan.Window) (Rows, error) {
@@ -48,7 +51,7 @@ func (r *Runtime) openWindow(s *plan.Window) (Rows, error) {
 	}
 	w := &windowRows{run: r, plan: s, input: input, memory: r.Memory("The window"), states: r.stateMemory("The window"),
 		held: rowMemory{run: r}, width: s.Input.Width(), output: out, out: out.row}
-	w.part.rows = r.newRowStore(&w.memory)
+	w.part.rows, w.part.complete = r.newRowStore(&w.memory), true
 	return w, nil
 }
 
@@ -61,13 +64,8 @@ func (r *windowRows) Next(ctx context.Context) ([]datum.Datum, bool, error) {
 		}
 	}
 	r.held.release()
-	for r.at == r.part.rows.count {
-		if r.ended && r.ahead == nil {
-			return nil, false, nil
-		}
-		if err := r.fill(ctx); err != nil {
-			return nil, false, err
-		}
+	if ok, err := r.advance(ctx); !ok {
+		return nil, false, err
 	}
 	made := r.run.valueBytes()
 	for i, value := range r.values {
@@ -89,6 +87,9 @@ func (r *windowRows) Next(ctx context.Context) ([]datum.Datum, bool, error) {
 	}
 	copy(r.out, row)
 	r.at++
+	if ok, err := r.run.accepts(r.plan.While, r.out); !ok {
+		return nil, false, err
+	}
 	return r.out, true, nil
 }
 
@@ -102,36 +103,54 @@ func (r *windowRows) begin() error {
 			return err
 		}
 	}
+	r.measureLookahead()
 	return nil
 }
 
-// fill reads the next window partition and sets up its functions.
-func (r *windowRows) fill(ctx context.Context) error {
-	r.clear()
+// advance reads input until the next row can be computed. It returns false if there is no next row.
+func (r *windowRows) advance(ctx context.Context) (bool, error) {
 	for {
-		row := r.ahead
-		if r.ahead = nil; row == nil {
-			input, ok, err := r.input.Next(ctx)
-			if err != nil {
-				return err
-			}
-			if !ok {
-				r.ended = true
-				break
-			}
-			row = input
+		var err error
+		switch {
+		case !r.part.complete && r.canCompute(), r.part.complete && r.at < r.part.rows.count:
+			return true, nil
+		case !r.part.complete:
+			err = r.readRow(ctx)
+		case r.ended:
+			return false, nil
+		default:
+			err = r.beginPartition()
 		}
-		if err := r.run.Env.Spend(bufferWork(row)); err != nil {
-			return err
-		}
-		if r.part.last != nil && !r.sameValues(r.part.last, row, r.plan.Partition) {
-			r.ahead = Clone(row)
-			break
-		}
-		if err := r.part.add(ctx, r, row); err != nil {
-			return err
+		if err != nil {
+			return false, err
 		}
 	}
+}
+
+// readRow adds the next input row to the current window partition, or marks the partition as complete.
+func (r *windowRows) readRow(ctx context.Context) error {
+	row := r.ahead
+	if r.ahead = nil; row == nil {
+		input, ok, err := r.input.Next(ctx)
+		if !ok {
+			r.ended, r.part.complete = true, true
+			return err
+		}
+		row = input
+	}
+	if err := r.run.Env.Spend(bufferWork(row)); err != nil {
+		return err
+	}
+	if r.part.last != nil && !r.sameValues(r.part.last, row, r.plan.Partition) {
+		r.ahead, r.part.complete = Clone(row), true
+		return nil
+	}
+	return r.part.add(ctx, r, row)
+}
+
+// beginPartition starts an empty window partition and sets up its functions.
+func (r *windowRows) beginPartition() error {
+	r.clear()
 	r.values = r.values[:0]
 	for i := range r.plan.Functions {
 		value, err := r.function(i)
@@ -189,7 +208,7 @@ func (r *windowRows) function(number int) (windowValue, error) {
 func (r *windowRows) Close() {
 	r.input.Close()
 	r.clear()
-	r.ahead, r.ended = nil, true
+	r.ahead, r.ended, r.part.complete = nil, true, true
 	r.held.release()
 	r.output.memory.Release()
 }

@@ -1,0 +1,257 @@
+package optimize
+
+import (
+	"slices"
+
+	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/expr"
+	"github.com/ssmr/ssmr/internal/index"
+	"github.com/ssmr/ssmr/planner/logical"
+	"github.com/ssmr/ssmr/planner/plan"
+)
+
+// orderLookup makes a scan use the index that provides most of the given sort order, so that the partitions can stop after
+// the first rows. That index must apply all conditions that the scan's present access path applies, unless the statistics
+// show that the first rows are found early anyway. The wanted argument is the estimated number of rows needed.
+func (p *Planner) orderLookup(s *plan.Scan, order []command.SortKey, wanted float64) {
+	a, present := s.Access, s.Access.Lookup
+	keys := make([]expr.Expr, len(order))
+	for i, o := range order {
+		keys[i] = s.Program.Project[o.Column]
+	}
+	best := 0
+	if present != nil && present.Or == nil && present.Terms == nil {
+		best = matchIndexOrder(present, a.Table, keys, order)
+	}
+	if best == len(order) || present == nil && s.Program.KeyOrder {
+		return
+	}
+	rows, unordered := p.tableRows(a.Table), best == 0
+	for i := range a.Table.Indexes {
+		l := p.orderedLookup(a, &a.Table.Indexes[i])
+		if l == nil || present != nil && len(l.Preconditions) > 0 { // it may be unusable for some parameter values
+			continue
+		}
+		terms := matchIndexOrder(l, a.Table, keys, order)
+		if terms == 0 || terms < best || terms == best && (a.Lookup == present || !isNarrower(l, a.Lookup, rows)) {
+			continue
+		}
+		if appliesSameConditions(l, a, present) || unordered && a.All && !s.Program.KeyOrder && p.preferOrderedIndex(s, wanted) {
+			a.Lookup, best = l, terms
+		}
+	}
+}
+
+// orderedLookup returns a lookup in x that finds all rows of an access path, even if it must scan the whole index. It
+// returns nil if x has no ordered local entries or lacks some rows.
+func (p *Planner) orderedLookup(a *plan.Access, x *catalog.Index) *plan.IndexLookup {
+	if x.Inverted || index.New(a.Table, x) == nil || p.checkCancelled() != nil {
+		return nil
+	}
+	if l := p.lookupIn(a.Table, x, a.Conditions); l != nil {
+		return l
+	}
+	given, ok := p.indexCovers(x, a.Conditions)
+	if !ok {
+		return nil
+	}
+	by, _ := indexAsTable(nil, a.Table, x, nil)
+	return &plan.IndexLookup{Index: x, Keys: &plan.Access{Table: by, All: true}, Preconditions: given}
+}
+
+// isNarrower reports whether lookup l is likely to scan fewer entries than another lookup in a table of the given size.
+func isNarrower(l, other *plan.IndexLookup, rows float64) bool {
+	if own, others := l.EstimateRows(rows), other.EstimateRows(rows); own != others {
+		return own < others
+	}
+	return len(l.Preconditions) == 0 && (len(other.Preconditions) > 0 || l.Index.Where != nil && other.Index.Where == nil)
+}
+
+// appliesSameConditions reports whether lookup l restricts every column that an access path and its lookup restrict. The
+// present lookup may be nil.
+func appliesSameConditions(l *plan.IndexLookup, a *plan.Access, present *plan.IndexLookup) bool {
+	needed := restrictedColumns(a, nil)
+	if present != nil {
+		if present.Or != nil || present.Terms != nil {
+			return false
+		}
+		needed = append(needed, restrictedColumns(present.Keys, present.Index)...)
+	}
+	own := restrictedColumns(l.Keys, l.Index)
+	return !slices.ContainsFunc(needed, func(name string) bool { return !slices.Contains(own, name) })
+}
+
+// restrictedColumns returns the names of the key columns that an access path restricts, and of the columns in the predicate
+// of its index. The index may be nil.
+func restrictedColumns(a *plan.Access, x *catalog.Index) (names []string) {
+	keys := 0
+	for _, alt := range a.Alternatives {
+		keys = max(keys, len(alt.Prefix)+min(len(alt.Range.Lower)+len(alt.Range.Upper), 1))
+	}
+	for _, c := range a.Table.PrimaryKey[:min(keys, len(a.Table.PrimaryKey))] {
+		names = append(names, a.Table.Columns[c].Name)
+	}
+	if x != nil && x.Where != nil {
+		if where, err := decodeIndexExpr(x.Where); err == nil {
+			used := map[int]bool{}
+			expr.Columns(where, used)
+			for c := range used {
+				names = append(names, a.Table.Columns[c].Name)
+			}
+		}
+	}
+	return names
+}
+
+// preferOrderedIndex reports whether it is clearly cheaper to read in index order, and stop once enough rows have
+// passed the filter, than to examine all matching rows. The wanted argument is the number of rows needed. Every
+// partition has to search for that many.
+func (p *Planner) preferOrderedIndex(s *plan.Scan, wanted float64) bool {
+	known := p.statistics(s.Table)
+	if known == nil || s.Program.Filter == nil {
+		return false
+	}
+	const margin = 4
+	selectivity := p.sampleSelectivity(&logical.Table{Table: s.Table}, known, []condition{{Expr: s.Program.Filter}})
+	return margin*typicalPartitions*wanted/selectivity < p.tableRows(s.Table)*selectivity
+}
+
+// matchIndexOrder returns the number of leading sort keys that the entries of l's index provide, and records the match in
+// l. The primary key counts as a suffix of the index keys, and each key may have either direction.
+//
+// If the lookup has a list of values for leading keys that the order does not begin with, the partitions read the first
+// rows for each value.
+func matchIndexOrder(l *plan.IndexLookup, t *catalog.Table, keys []expr.Expr, order []command.SortKey) int {
+	by, keys := indexAsTable(nil, t, l.Index, keys)
+	terms := make([]int, len(keys))
+	for i, x := range keys {
+		terms[i] = -1
+		if c := underlyingColumn(x); c != nil {
+			terms[i] = c.Index
+		}
+	}
+	fixed, listed := l.Keys.FixedColumns(), len(l.Index.Keys)
+	for _, alt := range l.Keys.Alternatives {
+		listed = min(listed, len(alt.Prefix))
+	}
+	directions, sorted := index.MatchOrder(by.PrimaryKey, fixed, terms)
+	declareOrder(l, by, fixed, directions, order)
+	if listed > fixed && len(l.Keys.Alternatives) > 0 {
+		if each, more := index.MatchOrder(by.PrimaryKey, listed, terms); more > sorted {
+			fixed, directions, sorted, l.Keys.SeparateRanges = listed, each, more, true
+		}
+	}
+	if len(directions) == 0 && sorted < len(order) {
+		return 0
+	}
+	if l.Presorted = fixed + len(directions); l.Order == 0 && len(directions) > 0 {
+		l.Reverse = order[directions[0]].Descending
+	}
+	return sorted
+}
+
+// declareOrder sets the fields of l that tell the partitions which index keys a scan in one direction orders. They need
+// these fields only for keys that are expressions. Only the first such key may sort NULLs at the opposite end.
+func declareOrder(l *plan.IndexLookup, by *catalog.Table, fixed int, directions []int, order []command.SortKey) {
+	for i, term := range directions {
+		o := order[term]
+		reversed := o.NullsFirst != o.Descending && !by.Columns[by.PrimaryKey[fixed+i]].NotNull
+		if fixed+i >= len(l.Index.Keys) || i > 0 && (reversed || o.Descending != l.Reverse) {
+			return
+		}
+		if l.Order = fixed + i + 1; i == 0 {
+			l.Reverse, l.NullsReversed, l.Fixed = o.Descending, reversed, fixed
+		}
+	}
+}
+
+// withoutConstantKeys returns order without the columns that the scan's conditions restrict to one value.
+func withoutConstantKeys(s *plan.Scan, order []command.SortKey) []command.SortKey {
+	constants := constantColumns(s.Access)
+	if constants == nil {
+		return order
+	}
+	return slices.DeleteFunc(slices.Clone(order), func(o command.SortKey) bool {
+		c := underlyingColumn(s.Program.Project[o.Column])
+		return c != nil && slices.Contains(constants, c.Index)
+	})
+}
+
+// totalOrder extends a sort order of a scan until no two rows tie. It adds the given table columns and then the primary
+// key, and makes the scan return them.
+func totalOrder(s *plan.Scan, order []command.SortKey, columns []int) []command.SortKey {
+	descending := len(order) > 0 && order[len(order)-1].Descending
+	order, constants := slices.Clip(order), constantColumns(s.Access)
+	for _, c := range slices.Concat(columns, s.Table.PrimaryKey) {
+		if slices.Contains(constants, c) {
+			continue
+		}
+		at := slices.IndexFunc(s.Program.Project, func(x expr.Expr) bool { column, ok := x.(*expr.Column); return ok && column.Index == c })
+		if at < 0 {
+			at, s.Columns = s.Columns, s.Columns+1
+			s.Program.Project = append(s.Program.Project, expr.NewColumn(c, s.Table.Columns[c].Type, s.Table.Columns[c].Name))
+		}
+		if !slices.ContainsFunc(order, func(o command.SortKey) bool { return o.Column == at }) {
+			order = append(order, command.SortKey{Column: at, Descending: descending, NullsFirst: descending})
+		}
+	}
+	return order
+}
+
+// leadingColumns returns the keys of an index up to the first one that is an expression.
+func leadingColumns(x *catalog.Index) (columns []int) {
+	for _, k := range x.Keys {
+		if k.Column < 0 {
+			break
+		}
+		columns = append(columns, k.Column)
+	}
+	return columns
+}
+
+// readInBatches makes a scan that returns plain columns fetch its rows lazily in the given order, which may be empty. It
+// returns false if the scan addresses its rows by key. The scan may return additional columns afterwards.
+func (p *Planner) readInBatches(s *plan.Scan, order []command.SortKey, goal *plan.RowGoal) bool {
+	a := s.Access
+	if s.Lock != nil && a.Entries != nil && !a.Index.Unique { // as in pipelineBuilder.sort
+		a.Entries, a.Index = nil, nil
+	}
+	if a.IsPointLookup() || a.Entries != nil || a.ParentKeys != nil {
+		return false
+	}
+	var indexed []int
+	if order = withoutConstantKeys(s, order); len(order) > 0 {
+		p.orderFirstRows(s, order, p.goalRows(goal))
+	}
+	if l := a.Lookup; l != nil && l.Index != nil && l.Terms == nil && !s.Program.KeyOrder && (len(order) == 0 || l.Presorted > 0) {
+		indexed = leadingColumns(l.Index)
+		if l.Keys.SeparateRanges { // the partitions read each listed value separately
+			indexed = indexed[min(len(l.Keys.Alternatives[0].Prefix), len(indexed)):]
+		}
+	}
+	total := totalOrder(s, order, indexed)
+	if len(total) == 0 {
+		return false
+	}
+	if len(order) == 0 {
+		p.orderFirstRows(s, total, p.goalRows(goal))
+	} else if reverse, ok := matchesKeyOrder(s, total); s.Program.KeyOrder && (!ok || reverse != s.Reverse) {
+		s.Program.KeyOrder = false // a key column is constant, but is not part of the scanned prefix
+	}
+	s.Program.OrderBy, s.Order, s.Goal = total, total, goal
+	return true
+}
+
+// orderFirstRows makes the partitions return the first rows of a range scan in the given order. The wanted argument is the
+// estimated number of rows needed.
+func (p *Planner) orderFirstRows(s *plan.Scan, order []command.SortKey, wanted float64) {
+	s.Program.OrderBy, s.Order = order, order
+	if s.Joined != nil {
+		return
+	}
+	if s.Reverse, s.Program.KeyOrder = matchesKeyOrder(s, order); !s.Program.KeyOrder {
+		s.Reverse = startsWithReverseKey(s, order)
+	}
+	p.orderLookup(s, order, wanted)
+}
