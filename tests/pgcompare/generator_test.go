@@ -15,7 +15,11 @@ type generator struct {
 	tables []genTable
 	names  int
 	with   []genTable
+	large  bool // the tables have largeRows rows, and queries should select few of them
 }
+
+// largeRows is the number of rows in each table of a large schema. ANALYZE reads all of them, so plans are repeatable.
+const largeRows = 10_000
 
 // genTable is a generated relation. Each column has a kind: 'i' for integer, 't' for text or 'n' for numeric.
 type genTable struct {
@@ -31,16 +35,22 @@ type genColumn struct {
 
 var genTypes = map[byte]string{'i': "int", 't': "text", 'n': "numeric"}
 
-func newGenerator(r *rand.Rand) *generator {
-	g := &generator{Rand: r}
+func newGenerator(r *rand.Rand, large bool) *generator {
+	g := &generator{Rand: r, large: large}
 	g.schema = append(g.schema, "DROP TABLE IF EXISTS r0, r1, r2, r3 CASCADE")
 	for i := range 4 {
 		t := genTable{name: fmt.Sprintf("r%d", i)}
 		var defs []string
-		for c := range 2 + g.IntN(3) {
+		columns := 2 + g.IntN(3)
+		if large {
+			columns = 4
+		}
+		for c := range columns {
 			k := "iitn"[g.IntN(4)]
 			if c < 2 {
 				k = 'i'
+			} else if large { // queries use a constant if no column has the right kind
+				k = "tn"[c-2]
 			}
 			t.columns = append(t.columns, genColumn{string(rune('a' + c)), k})
 			defs = append(defs, t.columns[c].name+" "+genTypes[k])
@@ -51,31 +61,68 @@ func newGenerator(r *rand.Rand) *generator {
 			defs = append(defs, "PRIMARY KEY ("+strings.Join([]string{"a", "b"}[:key], ", ")+")")
 		}
 		g.schema = append(g.schema, fmt.Sprintf("CREATE TABLE %s (%s)", t.name, strings.Join(defs, ", ")))
-		var rows []string
-		for n := range g.IntN(9) {
-			values := make([]string, len(t.columns))
-			for c, col := range t.columns {
-				values[c] = g.constant(col.kind)
-				if c < key {
-					values[c] = fmt.Sprint(n)
-				}
-			}
-			rows = append(rows, "("+strings.Join(values, ", ")+")")
-		}
-		if rows != nil {
-			g.schema = append(g.schema, fmt.Sprintf("INSERT INTO %s VALUES %s", t.name, strings.Join(rows, ", ")))
+		if large {
+			g.insertManyRows(t)
+		} else {
+			g.insertFewRows(t)
 		}
 		g.tables = append(g.tables, t)
 	}
 	g.indexes()
 	for i := range 3 {
-		q, kinds := g.query(nil, 1, "")
+		depth := 1
+		if large { // a view with nested subqueries would be too expensive to use
+			depth = 0
+		}
+		q, kinds := g.derivedQuery(nil, depth, "")
 		t := genTable{name: fmt.Sprintf("view%d", i)}
 		names := t.named(kinds, "v")
 		g.schema = append(g.schema, fmt.Sprintf("CREATE VIEW %s (%s) AS %s", t.name, names, q))
 		g.tables = append(g.tables, t)
 	}
 	return g
+}
+
+// insertFewRows adds a statement that fills t with up to eight random rows.
+func (g *generator) insertFewRows(t genTable) {
+	var rows []string
+	for n := range g.IntN(9) {
+		values := make([]string, len(t.columns))
+		for c, col := range t.columns {
+			values[c] = g.constant(col.kind)
+			if c < t.key {
+				values[c] = fmt.Sprint(n)
+			}
+		}
+		rows = append(rows, "("+strings.Join(values, ", ")+")")
+	}
+	if rows != nil {
+		g.schema = append(g.schema, fmt.Sprintf("INSERT INTO %s VALUES %s", t.name, strings.Join(rows, ", ")))
+	}
+}
+
+// insertManyRows adds statements that fill t with largeRows rows and index most of its columns. A value occurs at most
+// five times in a column, and the constants of queries are among the values.
+func (g *generator) insertManyRows(t genTable) {
+	values := make([]string, len(t.columns))
+	for c, col := range t.columns {
+		v := fmt.Sprintf("nullif(n * %d %% %d, 7)", []int{1, 7919, 104729}[g.IntN(3)], largeRows/[]int{1, 2, 5}[g.IntN(3)])
+		switch {
+		case c < t.key:
+			v = []string{"n", "n / 4", "n % 4"}[t.key-1+c]
+		case col.kind == 't':
+			v = fmt.Sprintf("coalesce((ARRAY['x', 'y', '', 'xy'])[%s], 'xa' || %[1]s)", v)
+		case col.kind == 'n':
+			v = fmt.Sprintf("trim_scale(%s * 0.25)", v)
+		}
+		values[c] = v
+	}
+	g.schema = append(g.schema, fmt.Sprintf("INSERT INTO %s SELECT %s FROM generate_series(0, %d) n", t.name, strings.Join(values, ", "), largeRows-1))
+	for c, col := range t.columns {
+		if (c > 0 || t.key == 0) && g.IntN(5) > 0 {
+			g.schema = append(g.schema, fmt.Sprintf("CREATE INDEX ON %s (%s)", t.name, col.name))
+		}
+	}
 }
 
 // named adds a column to t for each letter in kinds, and returns the comma-separated column names.
@@ -116,7 +163,7 @@ func (g *generator) indexes() {
 }
 
 func (g *generator) constant(kind byte) string {
-	if g.IntN(5) == 0 {
+	if g.IntN(5) == 0 && (!g.large || g.IntN(10) == 0) { // most conditions with NULL select nothing
 		return "NULL"
 	}
 	switch kind {
@@ -138,8 +185,11 @@ func (g *generator) statement() *sqlNode {
 	g.names, g.with = 0, nil
 	if g.IntN(5) > 0 {
 		q, kinds := g.query(nil, 2, "")
-		if g.IntN(4) == 0 {
+		switch n := g.IntN(4); {
+		case n == 0:
 			return g.page(q, kinds)
+		case n == 1:
+			return g.firstRows(q, kinds)
 		}
 		return q
 	}
@@ -150,6 +200,38 @@ func (g *generator) statement() *sqlNode {
 	hint := []string{"", "", "MATERIALIZED ", "NOT MATERIALIZED "}[g.IntN(4)]
 	main, _ := g.query(nil, 1, "")
 	return row(word("WITH %s (%s) AS %s(", t.name, names, hint), q, word(") "), main)
+}
+
+// firstRows adds ORDER BY and LIMIT to q. It orders by all columns, so that the result is deterministic.
+func (g *generator) firstRows(q *sqlNode, kinds string) *sqlNode {
+	return row(q, g.orderByAll(kinds), word(" LIMIT %d%s", 1+g.IntN(4), g.pick("", "", " OFFSET 1")))
+}
+
+// orderByAll returns an ORDER BY clause that lists all output columns by position.
+func (g *generator) orderByAll(kinds string) *sqlNode {
+	direction := g.pick("", "", " DESC")
+	var keys []string
+	for i := range kinds {
+		keys = append(keys, fmt.Sprint(i+1, g.pick(direction, direction, direction, " DESC", " NULLS FIRST")))
+	}
+	return word(" ORDER BY %s", strings.Join(keys, ", "))
+}
+
+// derivedQuery is like query, but often returns a form that restricts pushdown, for a view or a subquery in FROM.
+func (g *generator) derivedQuery(outer []genTable, depth int, kinds string) (*sqlNode, string) {
+	q, kinds := g.query(outer, depth, kinds)
+	switch g.IntN(8) {
+	case 0:
+		return g.firstRows(q, kinds), kinds
+	case 1:
+		t := genTable{name: g.name()}
+		names := t.named(kinds, "d")
+		return row(word("SELECT DISTINCT ON (1) * FROM ("), q, word(") AS %s (%s)", t.name, names), g.orderByAll(kinds)), kinds
+	case 2, 3:
+		right, _ := g.query(outer, 0, kinds)
+		return row(word("("), q, word(") %s (", g.pick("UNION ALL", "UNION ALL", "UNION", "INTERSECT", "EXCEPT ALL")), right, word(")")), kinds
+	}
+	return q, kinds
 }
 
 // query returns a query that may refer to the outer relations, and the kinds of its columns. If kinds is empty, the
@@ -198,6 +280,9 @@ func (g *generator) query(outer []genTable, depth int, kinds string) (*sqlNode, 
 	for range g.IntN(3) {
 		where = append(where, g.condition(all, depth))
 	}
+	if g.large && outer == nil && depth == 2 && g.IntN(3) > 0 {
+		where = append(where, word("%s = %d", g.column('i', scope), g.IntN(5)))
+	}
 	if where != nil {
 		q = append(q, list(" WHERE ", " AND ", 0, where...))
 	}
@@ -244,6 +329,8 @@ func (g *generator) from(outer []genTable, depth int) (*sqlNode, []genTable) {
 				on = word("%s = %s", g.plain('i', scope), g.plain('i', more))
 			} else if g.IntN(4) == 0 {
 				on = g.condition(append(both, outer...), 0)
+			} else if g.IntN(4) == 0 {
+				on = g.indexableCondition(more, scope)
 			} else if g.IntN(3) == 0 {
 				on = list("", " AND ", 1, on, g.condition(append(both, outer...), 0))
 			}
@@ -254,6 +341,22 @@ func (g *generator) from(outer []genTable, depth int) (*sqlNode, []genTable) {
 	return n, scope
 }
 
+// indexableCondition returns a join condition that is not a plain equality, but that an index on inner could serve.
+func (g *generator) indexableCondition(inner, outer []genTable) *sqlNode {
+	x, y, z := g.column('i', inner), g.column('i', outer), g.column('i', outer)
+	switch g.IntN(6) {
+	case 0:
+		return word("%s = ANY (ARRAY[%s, %s])", x, y, z)
+	case 1:
+		return word("(%s = %s OR %s = %s)", x, y, g.column('i', inner), z)
+	case 2:
+		return word("%s BETWEEN %s AND %[2]s + 2", x, y)
+	case 3:
+		return word("%s IN (%s, %s + 1)", x, y, z)
+	}
+	return word("%s = %s", x, g.number(outer))
+}
+
 // relation returns one FROM item. If the item is a subquery, it may refer to the relations in lateral.
 func (g *generator) relation(lateral, outer []genTable, depth int) (*sqlNode, []genTable) {
 	name := g.name()
@@ -262,7 +365,7 @@ func (g *generator) relation(lateral, outer []genTable, depth int) (*sqlNode, []
 		if lateral != nil {
 			word1, around = "LATERAL (", append(append([]genTable(nil), outer...), lateral...)
 		}
-		q, kinds := g.query(around, depth-1, "i"+string("iitn"[g.IntN(4)]))
+		q, kinds := g.derivedQuery(around, depth-1, "i"+string("iitn"[g.IntN(4)]))
 		if g.IntN(3) == 0 {
 			q, kinds = row(word("SELECT x, y, CAST(%s AS int) FROM (", g.window()), q, word(") AS %s (x, y)", g.name())), kinds+"i"
 		}
@@ -278,7 +381,7 @@ func (g *generator) relation(lateral, outer []genTable, depth int) (*sqlNode, []
 // window returns a window function call over an integer column x and a column y of any type. If the result depends
 // on the order of peer rows, the window is ordered by both columns, so that peers are identical.
 func (g *generator) window() string {
-	pick := func(list ...string) string { return list[g.IntN(len(list))] }
+	pick := g.pick
 	call := pick("count(*)", "count(y)", "sum(x)", "min(x)", "max(x)", "10 * avg(x)", "sum(x) FILTER (WHERE y IS NULL)", "rank()", "dense_rank()", "7 * cume_dist()")
 	order, unit := "x"+pick("", "", " DESC", " NULLS FIRST", " DESC NULLS LAST"), pick("RANGE", "GROUPS")
 	if g.IntN(2) == 0 {
@@ -365,9 +468,12 @@ func (g *generator) condition(scope []genTable, depth int) *sqlNode {
 			return row(word("%s %s ", g.column(k, scope), op), g.perRow(k, scope, depth))
 		}
 	}
-	switch g.IntN(6) {
+	switch g.IntN(7) {
 	case 0:
 		return word("%s IS %sNULL", g.column(k, scope), g.not())
+	case 6: // an optional filter; the plan cache turns the constants into parameters
+		return word(g.pick("(%[2]s IS NULL OR %[1]s = %[2]s)", "%[1]s = coalesce(%[2]s, %[1]s)", "%[1]s IS NOT DISTINCT FROM %[2]s"),
+			g.column(k, scope), fmt.Sprintf("CAST(%s AS %s)", g.constant(k), genTypes[k]))
 	case 1, 2:
 		return word("%s %s %s", g.column(k, scope), op, g.constant(k))
 	case 3:
@@ -376,4 +482,6 @@ func (g *generator) condition(scope []genTable, depth int) *sqlNode {
 	return word("%s %s %s", g.column(k, scope), op, g.column(k, scope))
 }
 
-func (g *generator) not() string { return []string{"", "NOT "}[g.IntN(2)] }
+func (g *generator) not() string { return g.pick("", "NOT ") }
+
+func (g *generator) pick(list ...string) string { return list[g.IntN(len(list))] }

@@ -43,7 +43,7 @@ func TestRandomQueriesAgree(t *testing.T) {
 	r := rand.New(rand.NewPCG(seed, 1))
 	planned := map[string]int{}
 	for first := 0; first < *agreeing && !t.Failed(); first += perSchema {
-		g := newGenerator(r)
+		g := newGenerator(r, false)
 		if first/perSchema%2 == 1 { // without statistics, the planner assumes large tables
 			g.schema = append(g.schema, "ANALYZE")
 		}

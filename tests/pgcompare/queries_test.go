@@ -42,7 +42,7 @@ func compareQueries(t *testing.T, ours, theirs *pgconn.PgConn, seed uint64, coun
 	different, failed := 0, 0
 	for i := range count {
 		if i%perSchema == 0 {
-			g = newGenerator(r)
+			g = newGenerator(r, false)
 			for _, sql := range g.schema {
 				same(t, ours, theirs, sql)
 			}
