@@ -16,6 +16,8 @@
 // If the best plan depends on parameter values, as with "$1 IS NULL OR code = $1", the optimizer records the deciding
 // conditions in Planner.Assumptions. The caller then plans the statement again with Planner.Values (assumption.go).
 //
+// A condition that is the same for all rows is evaluated before any of them is read (one_time_filter.go).
+//
 // Joins are planned as follows:
 //
 //   - The join order is chosen by cost (join_search.go), using row estimates from planner/statistics (estimate.go,

@@ -339,7 +339,7 @@ func (j *joinPlanner) splitConditions(x expr.Expr) ([]condition, error) {
 		}
 		for _, c := range parts {
 			if !alwaysTrue(c) {
-				out = append(out, j.condition(c))
+				out = append(out, j.condition(falseIfNeverTrue(c)))
 			}
 		}
 	}

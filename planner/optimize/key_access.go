@@ -44,6 +44,7 @@ func (p *Planner) ChooseAccess(to *plan.PushdownExpr, t *catalog.Table, secure, 
 		}
 	}
 	a.Lookup, a.Conditions = p.findLookup(a, all), all
+	addOneTimeFilters(a, all)
 	guard, filter := make([]expr.Expr, 0, len(guards)), make([]expr.Expr, 0, len(terms))
 	for i, x := range left {
 		switch {

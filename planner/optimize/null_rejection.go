@@ -53,7 +53,7 @@ func propagatesNull(e expr.Expr, pick func(column int) bool) bool {
 	case *expr.Not:
 		return propagatesNull(e.Arg, pick)
 	case *expr.In:
-		return propagatesNull(e.Left, pick)
+		return propagatesNull(e.Left, pick) || len(e.List) == 1 && propagatesNull(e.List[0], pick)
 	case *expr.AnyAll:
 		return e.Fn.Strict && propagatesNull(e.Array, pick)
 	}

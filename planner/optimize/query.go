@@ -51,6 +51,9 @@ func (p *Planner) Query(q *logical.Select) (plan.Stage, error) {
 	if tree, err = j.pushDown(top); err != nil {
 		return nil, err
 	}
+	if len(j.leaves) > 1 {
+		copyOneTimeFilters(tree, nil)
+	}
 	q, err = q.Rewrite(j.resolve)
 	if err != nil {
 		return nil, err

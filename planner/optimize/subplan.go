@@ -48,6 +48,21 @@ func (p *subplan) toPositions(x expr.Expr) (expr.Expr, error) {
 
 // filter adds a stage that discards the rows that do not satisfy conds.
 func (p *subplan) filter(conds []condition) error {
+	var byRow, oneTime []condition
+	for _, c := range conds {
+		if p.planner.isOneTimeFilter(c.Expr) {
+			oneTime = append(oneTime, c)
+		} else {
+			byRow = append(byRow, c)
+		}
+	}
+	if err := p.addFilterStage(byRow, false); err != nil {
+		return err
+	}
+	return p.addFilterStage(oneTime, true)
+}
+
+func (p *subplan) addFilterStage(conds []condition, oneTime bool) error {
 	cond, err := p.planner.allOf(conds)
 	if err != nil || cond == nil {
 		return err
@@ -55,7 +70,7 @@ func (p *subplan) filter(conds []condition) error {
 	if cond, err = p.toPositions(cond); err != nil {
 		return err
 	}
-	p.stage = &plan.Filter{Input: p.stage, Cond: cond}
+	p.stage = &plan.Filter{Input: p.stage, Cond: cond, OneTime: oneTime}
 	return nil
 }
 

@@ -47,6 +47,9 @@ func (a *KeyCondition) rows(rows float64, key int) float64 {
 
 // Selectivity estimates the fraction of rows for which a condition is true.
 func Selectivity(x expr.Expr) float64 {
+	if _, known := x.(*expr.Const); !known && !expr.HasColumns(x) && expr.VolatilityOf(x) != expr.Volatile {
+		return 1 // the condition selects all rows or none, and the plan matters only in the first case
+	}
 	switch x := x.(type) {
 	case *expr.And:
 		selectivity := 1.0

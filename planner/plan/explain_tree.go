@@ -112,6 +112,11 @@ func (x *explainer) nodeOf(s Stage) *explainNode {
 		return x.scan(s)
 	case *Filter:
 		n := x.stage(s.Input)
+		if s.OneTime {
+			n = parentNode("Result", s, n)
+			n.addField("One-Time Filter", expr.Excerpt(s.Cond))
+			return n
+		}
 		if n.has("Filter") {
 			n = parentNode("Result", s, n)
 		}

@@ -130,6 +130,8 @@ type RowsFrom struct {
 type Filter struct {
 	Input Stage
 	Cond  expr.Expr
+	// OneTime means that Cond is the same for all rows. It is evaluated first, and Input is opened only if it is true.
+	OneTime bool
 }
 
 // Aggregate returns one row for each group: the GROUP BY values followed by the result of each aggregate. Without

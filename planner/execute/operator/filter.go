@@ -75,6 +75,35 @@ func (r *filterRows) Next(ctx context.Context) ([]datum.Datum, bool, error) {
 
 func (r *filterRows) Close() { r.input.Close() }
 
+// oneTimeFilterRows evaluates a condition when the first row is requested, and opens its input only if it is true.
+type oneTimeFilterRows struct {
+	run   *Runtime
+	plan  *plan.Filter
+	input Rows // nil until the condition has been evaluated
+}
+
+func (r *oneTimeFilterRows) Next(ctx context.Context) ([]datum.Datum, bool, error) {
+	if r.input == nil {
+		r.input = EmptyRows{}
+		if pass, err := r.run.accepts(r.plan.Cond, nil); !pass {
+			return nil, false, err
+		}
+		input, err := r.run.Open(r.plan.Input)
+		if err != nil {
+			return nil, false, err
+		}
+		r.input = input
+	}
+	return r.input.Next(ctx)
+}
+
+func (r *oneTimeFilterRows) Close() {
+	if r.input != nil {
+		r.input.Close()
+	}
+	r.input = EmptyRows{}
+}
+
 // CheckCancel returns the cause if ctx is done. It is for loops that may never block.
 func CheckCancel(ctx context.Context) error {
 	if ctx.Err() != nil {

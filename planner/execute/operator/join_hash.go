@@ -262,6 +262,9 @@ func (l *streamingProbe) next(ctx context.Context, r *hashJoinRows) ([]datum.Dat
 	}
 	l.begun = true
 	right, fits, err := r.loadRight(ctx)
+	if kind := r.plan.Kind; fits && len(r.right.entries) == 0 && (kind == plan.InnerJoin || kind == plan.SemiJoin) {
+		l.ended, ok = true, false // no left row can have a match
+	}
 	if err != nil || fits {
 		return row, ok && err == nil, err
 	}

@@ -91,6 +91,9 @@ func (r *Runtime) open(s plan.Stage) (Rows, error) {
 	case *plan.RowsFrom:
 		return &rowsFromRows{env: r.Env, args: rowMemory{run: r}, plan: s}, nil
 	case *plan.Filter:
+		if s.OneTime {
+			return &oneTimeFilterRows{run: r, plan: s}, nil
+		}
 		input, err := r.Open(s.Input)
 		if selective, ok := input.(FilterPushdown); ok {
 			selective.Where(s.Cond)
