@@ -283,6 +283,6 @@ func (b *Binder) finish(p *plan.Plan) error {
 		executed.Routines |= b.Exprs.routines
 		p.Routines = executed.Routines
 	}
-	p.Cacheable = p.Cacheable && !b.Exprs.literals.DependsOnTimeOrCatalog()
+	p.Cacheable = p.Cacheable && !b.Exprs.literals.DependsOnTimeOrCatalog() && !b.builder.optimizer.SuitsOnlyPeekedValues
 	return nil
 }

@@ -82,7 +82,9 @@ func (f *planFolder) stage(s plan.Stage) (err error) {
 			err = firstError(err, f.stage(s.Fallback.Stage))
 		}
 	case *plan.Apply:
-		err = f.one(&s.Cond)
+		if err = f.one(&s.Cond); s.Fallback != nil {
+			err = firstError(err, f.stage(s.Fallback.Stage))
+		}
 	case *plan.Colocated:
 		err = f.stage(s.Separate)
 	case *plan.Window:

@@ -145,6 +145,9 @@ func (j *joinPlanner) planLeaf(l *relationLeaf, more []condition) (*subplan, err
 	default:
 		return nil, errRelation(r)
 	}
+	if len(plan.Inputs(p.stage)) == 0 && scanBelow(p.stage) == nil && j.planner.Estimates != nil {
+		j.planner.recordEstimate(p.stage, j.relationRows(l.rel))
+	}
 	p.bindConstants()
 	return p, p.filter(conds)
 }
@@ -172,6 +175,9 @@ func (j *joinPlanner) planTable(p *subplan, t *logical.Table, conds []condition)
 	where, err := j.planner.allOf(exists)
 	if err != nil {
 		return err
+	}
+	if parts := j.planner.splitOr(t, where); parts != nil {
+		return j.planScanUnion(p, t, parts, here)
 	}
 	scan, err := j.scanOf(t, where)
 	if err != nil {

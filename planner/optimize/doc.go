@@ -6,7 +6,8 @@
 //
 // For a single table, WHERE is split into conditions on the primary key, which become a plan.Access, and a filter
 // that the partitions evaluate. The select list, mergeable aggregates, DISTINCT, top-N sorts and LIMIT are pushed
-// down into the scan. HAVING, full sorts and other work that needs all rows run on the coordinator.
+// down into the scan. HAVING, full sorts and other work that needs all rows run on the coordinator. If several
+// indexes apply, the statistics decide between them (access_estimate.go).
 //
 // A subquery, view or set operation in FROM that cannot be merged into the enclosing query is narrowed to the rows
 // and columns that the enclosing query needs. It receives conditions (query_pushdown.go) and a limit
@@ -24,6 +25,8 @@
 //     selectivity.go).
 //   - If one side has few rows, a lookup join fetches the matching rows by key (lookup_join.go). Large tables
 //     joined on their primary keys use a merge join (merge_join.go). Other joins use a hash table.
+//   - Any other join condition can become parameters of the inner side, which may be a table, a join or a subquery
+//     (parameterized_join.go). This is chosen by estimating the cost of a trial plan (stage_cost.go).
 //   - If the hashed side has few keys, the partitions prune the other side with a Bloom filter. A small left side
 //     of an outer join prunes the right side in the same way (bloom_filter.go).
 //   - A locking join locks the rows that it returns, not every row that it reads (lock.go).

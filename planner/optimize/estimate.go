@@ -8,6 +8,7 @@ import (
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/expr"
+	"github.com/ssmr/ssmr/internal/expr/sqlfn"
 	"github.com/ssmr/ssmr/planner/logical"
 	"github.com/ssmr/ssmr/planner/plan"
 	"github.com/ssmr/ssmr/planner/statistics"
@@ -83,6 +84,25 @@ func (p *Planner) recordEstimate(s plan.Stage, rows float64) {
 	}
 }
 
+// recordScanEstimate records the rows of a scan with the condition where, which may be nil, if its table has statistics.
+func (p *Planner) recordScanEstimate(scan *plan.Scan, where expr.Expr) {
+	if p.Estimates == nil {
+		return
+	}
+	e := p.estimator(scan.Table)
+	if e.stats == nil {
+		return
+	}
+	rows := e.rows
+	if where != nil {
+		rows *= p.sampleSelectivity(&logical.Table{Table: scan.Table}, e.stats, []condition{{Expr: where}})
+	}
+	if hasOuterParam(where) {
+		rows = min(rows, e.access(scan.Access))
+	}
+	p.recordEstimate(scan, rows)
+}
+
 // estimateScanRows estimates the rows that a scan returns, without using statistics.
 func (p *Planner) estimateScanRows(s *plan.Scan) float64 {
 	rows := s.Access.EstimateRows(p.tableRows(s.Table))
@@ -128,8 +148,13 @@ func (j *joinPlanner) leafRows(l *relationLeaf) float64 {
 	if !ok {
 		return max(j.relationRows(l.rel)*defaultSelectivity(l.conds), 1)
 	}
-	if s := j.planner.statistics(t.Table); s != nil {
-		return max(j.planner.tableRows(t.Table)*j.planner.sampleSelectivity(t, s, l.conds), 1)
+	e, rows := j.planner.estimator(t.Table), 0.0
+	// The statistics say little about values from an outer row, but an access path that uses them is selective.
+	correlated := slices.ContainsFunc(l.conds, func(c condition) bool { return hasOuterParam(c.Expr) })
+	if e.stats != nil {
+		if rows = max(e.rows*j.planner.sampleSelectivity(t, e.stats, l.conds), 1); !correlated {
+			return rows
+		}
 	}
 	where, err := j.planner.allOf(l.conds)
 	if err != nil {
@@ -139,14 +164,20 @@ func (j *joinPlanner) leafRows(l *relationLeaf) float64 {
 	if err != nil {
 		return defaultRelationRows
 	}
-	return j.planner.estimateScanRows(scan)
+	if e.stats == nil {
+		rows = j.planner.estimateScanRows(scan)
+	}
+	if correlated {
+		rows = min(rows, max(e.access(scan.Access), 1))
+	}
+	return rows
 }
 
 // relationRows estimates the number of rows of a relation that is not a table.
 func (j *joinPlanner) relationRows(r logical.Relation) float64 {
 	switch r := r.(type) {
 	case *logical.ComputedRows:
-		return computedRows(r.Stage)
+		return j.planner.computedRows(r.Stage)
 	case *logical.Subquery:
 		return j.queryRows(r.Query)
 	case *logical.SetOperation:
@@ -154,18 +185,20 @@ func (j *joinPlanner) relationRows(r logical.Relation) float64 {
 	case *logical.Windows:
 		return j.queryRows(r.Query)
 	case *logical.CTEReference:
-		if r.Working { // assume that each iteration adds as many rows as the base query
-			return j.cteRows(r.With.Base)
-		}
-		if r.With.Query != nil {
-			return j.cteRows(r.With.Query)
+		switch w := r.With; {
+		case r.Working: // a low estimate is safer, because a full scan would be repeated in each iteration
+			return min(j.cteRows(w.Base), defaultArrayRows)
+		case w.Query != nil:
+			return j.cteRows(w.Query)
+		case w.Base != nil:
+			return max(j.cteRows(w.Base), defaultArrayRows)
 		}
 	}
 	return defaultRelationRows
 }
 
 // computedRows estimates the number of rows of a VALUES list or of functions in FROM.
-func computedRows(s plan.Stage) (rows float64) {
+func (p *Planner) computedRows(s plan.Stage) (rows float64) {
 	switch s := s.(type) {
 	case *plan.Values:
 		return float64(len(s.Rows))
@@ -176,13 +209,38 @@ func computedRows(s plan.Stage) (rows float64) {
 			}
 			return defaultArrayRows
 		}
+		if rows, known := p.seriesRows(s); known {
+			return rows
+		}
 	case *plan.RowsFrom:
 		for _, series := range s.Series {
-			rows = max(rows, computedRows(series))
+			rows = max(rows, p.computedRows(series))
 		}
 		return rows
 	}
 	return defaultRelationRows
+}
+
+// seriesRows returns the number of rows of a generate_series over integers, if its arguments are known.
+func (p *Planner) seriesRows(s *plan.Series) (rows float64, known bool) {
+	if s.Kind != plan.GenerateSeries || !s.Type.IsInteger() {
+		return 0, false
+	}
+	args := [3]float64{2: 1}
+	for i, x := range s.Args {
+		x, known, err := p.bindToSample(&statistics.Table{}, 0, x)
+		if err != nil || !known || expr.HasRoutine(x) {
+			return 0, false
+		}
+		env := &expr.Env{Env: sqlfn.Env{Interrupt: p.Folder.Interrupt}}
+		env.LimitWork(maxSampleWork)
+		v, err := x.Eval(env)
+		if err != nil || v.IsNull() {
+			return 0, false
+		}
+		args[i] = float64(v.Int())
+	}
+	return max(math.Floor((args[1]-args[0])/args[2])+1, 1), args[2] != 0
 }
 
 // cteRows is queryRows for a WITH query. The result is memoized, because a chain of queries that each reference the
@@ -241,6 +299,7 @@ func (j *joinPlanner) joinedRows(kind plan.JoinKind, left, right float64, on []c
 func (j *joinPlanner) joinSelectivity(on []condition) float64 {
 	selectivity := 1.0
 	var equal []columnEquality
+	var others []expr.Expr
 	for _, c := range on {
 		if j.planner.checkCancelled() != nil { // if cancelled, the next planning step fails
 			break
@@ -250,7 +309,7 @@ func (j *joinPlanner) joinSelectivity(on []condition) float64 {
 		}
 		e, ok := j.asColumnEquality(c)
 		if !ok {
-			selectivity *= plan.Selectivity(c.Expr)
+			others = append(others, c.Expr)
 			continue
 		}
 		i := slices.IndexFunc(equal, func(o columnEquality) bool { return o.left == e.left && o.right == e.right })
@@ -264,7 +323,7 @@ func (j *joinPlanner) joinSelectivity(on []condition) float64 {
 	for _, e := range equal {
 		selectivity /= max(j.distinctValues(e.left, e.leftColumns), j.distinctValues(e.right, e.rightColumns), 1)
 	}
-	return selectivity
+	return selectivity * j.otherJoinSelectivity(others)
 }
 
 // columnEquality holds equalities between the columns of two relations. The relation with the lower number is on
@@ -376,4 +435,21 @@ func hashable(l, r expr.Expr) bool {
 	number := func(t datum.Type) bool { return t.IsInteger() || t.Is(datum.Numeric) || t.IsFloat() }
 	text := func(t datum.Type) bool { return t.Is(datum.Text) || t.Is(datum.Varchar) }
 	return number(l.Type()) && number(r.Type()) || text(l.Type()) && text(r.Type())
+}
+
+// hashKeyType returns the type to which l and r must be converted to be hashed for an equality, or false if there is none.
+// Unlike with hashable, the conversion may map different values of one side to the same value, as when local times
+// become instants around a change of the clocks.
+func hashKeyType(l, r expr.Expr) (datum.Type, bool) {
+	a, b := l.Type(), r.Type()
+	switch {
+	case !a.Is(b) && keepsOrder(a, datum.Text) && keepsOrder(b, datum.Text) && (a.Is(datum.Name) || b.Is(datum.Name)):
+		return datum.Text, true
+	case plan.MixedTimeTypes(a, b) && (a.Is(datum.TimestampTZ) || b.Is(datum.TimestampTZ)):
+		return datum.TimestampTZ, true
+	case plan.MixedTimeTypes(a, b):
+		return datum.Timestamp, true
+	}
+	t, err := expr.CommonType(typesOf(l, r), "=")
+	return t.WithMod(-1), err == nil && hashable(l, r)
 }

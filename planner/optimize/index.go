@@ -18,24 +18,40 @@ func (p *Planner) findLookup(a *plan.Access, terms []expr.Expr) (best *plan.Inde
 	if a.Entries != nil || a.IsPointLookup() || len(terms) == 0 {
 		return nil
 	}
-	rows := p.tableRows(a.Table)
-	bestRows := a.EstimateRows(rows)
-	if best = p.indexLookup(a.Table, terms, rows, bestRows); best != nil {
-		bestRows = best.EstimateRows(rows)
+	guess := &accessEstimator{planner: p, table: a.Table, rows: p.tableRows(a.Table)}
+	first := p.bestLookup(guess, a, terms)
+	if guess.candidates == 0 || guess.candidates == 1 && a.All || first != nil && first.Index != nil && first.Index.Unique && guess.lookup(first) <= 1 {
+		return first
 	}
+	e := p.estimator(a.Table)
+	if p.UsesStatistics = true; e.stats == nil {
+		return first
+	}
+	if best = e.reviseLookup(first, a, terms); e.peeked {
+		e.generic = true
+		p.SuitsOnlyPeekedValues = p.SuitsOnlyPeekedValues || !sameIndexes(best, e.reviseLookup(first, a, terms))
+	}
+	return best
+}
+
+// bestLookup is findLookup for the estimates of e.
+func (p *Planner) bestLookup(e *accessEstimator, a *plan.Access, terms []expr.Expr) (best *plan.IndexLookup) {
+	best, bestRows := p.indexLookup(e, terms, e.keys(a, nil))
 	for or, otherTerms := range candidateOrs(terms) {
-		if l := p.orLookup(a.Table, or, otherTerms, rows, bestRows); l != nil {
-			best, bestRows = l, l.EstimateRows(rows)
+		if l := p.orLookup(e, or, otherTerms, bestRows); l != nil {
+			best, bestRows = l, e.lookup(l)
 		}
 	}
 	return best
 }
 
-// indexLookup returns the best lookup through a single index, or nil if none finds fewer than bestRows rows.
+// indexLookup returns the best lookup through a single index and the rows that it finds. If none finds fewer than
+// bestRows rows, it returns nil and bestRows.
 //
 // An index key may match only for certain parameter values, and the whole table is scanned for others. If the current
 // values are unknown, such an index is therefore the last resort.
-func (p *Planner) indexLookup(t *catalog.Table, terms []expr.Expr, rows, bestRows float64) (best *plan.IndexLookup) {
+func (p *Planner) indexLookup(e *accessEstimator, terms []expr.Expr, bestRows float64) (best *plan.IndexLookup, _ float64) {
+	t := e.table
 	var lastResort *plan.IndexLookup
 	for i := range t.Indexes {
 		x := &t.Indexes[i]
@@ -47,15 +63,21 @@ func (p *Planner) indexLookup(t *catalog.Table, terms []expr.Expr, rows, bestRow
 			l = p.lookupForParams(t, x, terms)
 			assumed = p.Peek == nil
 		}
-		switch {
-		case l == nil || l.EstimateRows(rows) >= bestRows:
+		if l == nil {
+			continue
+		}
+		switch rows := e.lookup(l); {
+		case rows >= bestRows:
 		case assumed:
 			lastResort = cmp.Or(lastResort, l)
-		case best == nil || p.findsFewerRows(t, terms, rows, l, best):
-			best = l
+		default:
+			best, bestRows = l, rows
 		}
 	}
-	return cmp.Or(best, lastResort)
+	if best == nil && lastResort != nil {
+		return lastResort, e.lookup(lastResort)
+	}
+	return best, bestRows
 }
 
 // lookupIn returns the lookup in the local index x, or nil if x serves none of the terms.
@@ -103,7 +125,7 @@ func candidateOrs(terms []expr.Expr) iter.Seq2[*expr.Or, []expr.Expr] {
 // orLookup returns a union of index or primary key lookups, one for each branch of an OR. Each branch is analyzed
 // together with otherTerms, which are ANDed with the OR. It returns nil if a branch has no lookup, or if the lookups
 // together find at least bestRows rows.
-func (p *Planner) orLookup(t *catalog.Table, or *expr.Or, otherTerms []expr.Expr, rows, bestRows float64) *plan.IndexLookup {
+func (p *Planner) orLookup(e *accessEstimator, or *expr.Or, otherTerms []expr.Expr, bestRows float64) *plan.IndexLookup {
 	all := &plan.IndexLookup{}
 	for _, x := range or.Args {
 		if p.checkCancelled() != nil {
@@ -111,14 +133,14 @@ func (p *Planner) orLookup(t *catalog.Table, or *expr.Or, otherTerms []expr.Expr
 		}
 		terms := slices.Concat(conjuncts(x), otherTerms)
 		one := &plan.IndexLookup{}
-		if one.Keys, _ = p.findKeys(t, terms, false); !one.Keys.IsPointLookup() {
-			one = p.indexLookup(t, terms, rows, bestRows)
+		if one.Keys, _ = p.findKeys(e.table, terms, false); !one.Keys.IsPointLookup() {
+			one, _ = p.indexLookup(e, terms, bestRows)
 		}
 		if one == nil {
 			return nil
 		}
 		all.Or = append(all.Or, one)
-		if bestRows -= one.EstimateRows(rows); bestRows <= 0 {
+		if bestRows -= e.lookup(one); bestRows <= 0 {
 			return nil
 		}
 	}

@@ -6,7 +6,6 @@ import (
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/expr"
 	"github.com/ssmr/ssmr/internal/index"
-	"github.com/ssmr/ssmr/planner/logical"
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
@@ -68,41 +67,4 @@ func comparesOnly(c expr.Expr, column *expr.Column, op string) bool {
 		return false
 	}
 	return side == lowerSide && (op == ">" || op == ">=") || side == upperSide && (op == "<" || op == "<=")
-}
-
-// findsFewerRows reports whether lookup a is better than b. The statistics decide if there are any, because the
-// default estimates take all columns and values to be equally selective.
-func (p *Planner) findsFewerRows(t *catalog.Table, terms []expr.Expr, rows float64, a, b *plan.IndexLookup) bool {
-	const margin = 2 // the statistics overrule the default estimates only if they differ clearly
-	p.UsesStatistics = true
-	if x, y := p.keySelectivity(t, terms, a), p.keySelectivity(t, terms, b); x > 0 && y > 0 && max(x, y) > margin*min(x, y) {
-		return x < y
-	}
-	return a.EstimateRows(rows) < b.EstimateRows(rows)
-}
-
-// keySelectivity estimates the fraction of a table's rows that a lookup finds, from the terms on the index columns that
-// it uses. It returns 0 if the statistics do not tell.
-func (p *Planner) keySelectivity(t *catalog.Table, terms []expr.Expr, l *plan.IndexLookup) float64 {
-	s := p.statistics(t)
-	if s == nil || l.Terms != nil || l.Index.Where != nil || len(l.Keys.Alternatives) != 1 {
-		return 0
-	}
-	keys := l.Keys.Alternatives[0]
-	columns := l.Keys.Table.PrimaryKey[:len(keys.Prefix)]
-	if len(keys.Range.Lower)+len(keys.Range.Upper) > 0 {
-		columns = l.Keys.Table.PrimaryKey[:len(keys.Prefix)+1]
-	}
-	if slices.ContainsFunc(columns, func(c int) bool { return c >= min(len(s.Columns), len(t.Columns)) || s.Columns[c].Unknown }) {
-		return 0
-	}
-	var conds []condition
-	for _, term := range terms {
-		read := map[int]bool{}
-		expr.Columns(term, read)
-		if len(read) == 1 && slices.ContainsFunc(columns, func(c int) bool { return read[c] }) {
-			conds = append(conds, condition{Expr: term})
-		}
-	}
-	return max(p.sampleSelectivity(&logical.Table{Table: t}, s, conds), 1/p.tableRows(t))
 }

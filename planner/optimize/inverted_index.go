@@ -1,14 +1,11 @@
 package optimize
 
 import (
-	"slices"
-
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/expr"
 	"github.com/ssmr/ssmr/internal/index"
 	"github.com/ssmr/ssmr/internal/index/terms"
-	"github.com/ssmr/ssmr/planner/logical"
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
@@ -119,84 +116,4 @@ func keyMatcher(k *catalog.IndexKey, class terms.Class) func(expr.Expr) bool {
 func mayNarrow(c *plan.TermCondition) bool {
 	operand, constant := c.Operand.(*expr.Const)
 	return !constant || c.Alternatives(operand.Value, nil) != nil
-}
-
-// termLookUpCost is the cost of one lookup in an inverted index, in scanned rows. Each needs its own round trip.
-const termLookUpCost = 8 * indexLookUpCost
-
-// termJoinKey is a join condition that an inverted index of one relation serves, given a value from other relations.
-type termJoinKey struct {
-	value condition
-	param *expr.Param
-	cond  condition // has param in place of value
-}
-
-// termJoinKey returns the form of the join condition c that an inverted index of l serves, or nil if there is none.
-func (j *joinPlanner) termJoinKey(l *relationLeaf, c condition) *termJoinKey {
-	t, ok := l.rel.(*logical.Table)
-	if !ok || t.Lock != nil || !c.relations.overlaps(l.self) || !slices.ContainsFunc(t.Table.Indexes, func(x catalog.Index) bool { return x.Inverted }) ||
-		expr.VolatilityOf(c.Expr) == expr.Volatile || expr.HasSubquery(c.Expr) {
-		return nil
-	}
-	for _, b := range binaryForms(c.Expr) {
-		value := j.condition(b.operand)
-		if value.relations.empty() || value.relations.overlaps(l.self) || !j.condition(b.key).relations.subsetOf(l.self) {
-			continue
-		}
-		param := j.planner.NewOuterParam(b.operand.Type())
-		cond, err := expr.Rewrite(c.Expr, func(e expr.Expr) (expr.Expr, error) {
-			if e == b.operand {
-				return param, nil
-			}
-			return e, nil
-		})
-		if err != nil {
-			return nil
-		}
-		if key := (&termJoinKey{value, param, j.condition(cond)}); key.cond.relations.subsetOf(l.self) && j.servedByTerms(t, key.cond, l.conds) {
-			return key
-		}
-	}
-	return nil
-}
-
-// servedByTerms reports whether an inverted index of t serves c. The other conditions may imply the index's predicate.
-func (j *joinPlanner) servedByTerms(t *logical.Table, c condition, others []condition) bool {
-	var conds []expr.Expr
-	for _, c := range append([]condition{c}, others...) {
-		own, err := expr.MapColumnsInterruptible(j.planner.Folder.Interrupt, c.Expr, func(id logical.ColumnID) int { return id - t.Base })
-		if err != nil {
-			return false
-		}
-		conds = append(conds, own)
-	}
-	for i := range t.Table.Indexes {
-		if x := &t.Table.Indexes[i]; x.Inverted && index.New(t.Table, x) != nil && j.planner.termConditions(x, conds[:1]) != nil {
-			if _, implied := predicateImplied(x, conds); implied {
-				return true
-			}
-		}
-	}
-	return false
-}
-
-// termJoin plans a join that searches an inverted index of l once for each left row, as in
-// "FROM article, to_tsquery(...) query WHERE words @@ query". It returns nil if a full scan is likely to be cheaper.
-func (j *joinPlanner) termJoin(kind plan.JoinKind, left *subplan, l *relationLeaf, on []condition) (*subplan, error) {
-	for i, c := range on {
-		key := j.termJoinKey(l, c)
-		if key == nil || !key.value.relations.subsetOf(left.relations) ||
-			!j.planner.preferLookUps(left.rows*termLookUpCost, j.planner.fullScanCost(l.rel.(*logical.Table))) {
-			continue
-		}
-		searched := *l
-		searched.topN, searched.lateralParams = nil, []lateralParam{{key.param, key.value}}
-		right, err := j.planLeaf(&searched, []condition{key.cond})
-		if err != nil {
-			return nil, err
-		}
-		right.filterable = nil
-		return j.joinSubplans(kind, left, right, append(on[:i:i], on[i+1:]...))
-	}
-	return nil, nil
 }

@@ -37,6 +37,11 @@ func (j *joinPlanner) chooseJoinMethod(kind plan.JoinKind, left *subplan, n join
 	if found, err := j.tryLookUpJoins(kind, left, n, on); found != nil || err != nil {
 		return found, err
 	}
+	if _, leaf := n.(*relationLeaf); !leaf {
+		if found, err := j.parameterizedJoin(kind, left, n, on); found != nil || err != nil {
+			return found, err
+		}
+	}
 	right, err := j.planNode(n)
 	if err != nil {
 		return nil, err
@@ -56,14 +61,14 @@ func (j *joinPlanner) tryLookUpJoins(kind plan.JoinKind, left *subplan, n joinNo
 		if found, err = j.lookUpJoin(kind, left, n, on); found == nil && err == nil {
 			found, err = j.indexJoin(kind, left, n, on)
 		}
-		if found == nil && err == nil {
-			found, err = j.termJoin(kind, left, n, on)
+		if found != nil && err == nil {
+			return j.improveLookUpJoin(found, kind, left, n, on)
 		}
-		if found == nil && err == nil {
+		if err == nil {
 			found, err = j.minMaxJoin(kind, left, n, on)
 		}
 		if found == nil && err == nil {
-			found, err = j.groupedLookUpJoin(kind, left, n, on)
+			found, err = j.parameterizedJoin(kind, left, n, on)
 		}
 		if found == nil && err == nil {
 			found, err = j.filteredScanJoin(kind, left, n, on)
@@ -129,15 +134,13 @@ func (p *subplan) combineConditions(conds []condition) (expr.Expr, error) {
 	return p.toPositions(cond)
 }
 
-// uncorrelatedJoin joins two subplans that do not refer to each other's rows. The equalities in on become the join
-// keys.
-func (j *joinPlanner) uncorrelatedJoin(kind plan.JoinKind, left, right, both *subplan, on []condition) (*plan.Join, error) {
-	s := &plan.Join{Kind: kind, Left: left.stage, Right: right.stage}
+// hashJoin returns a join of two subplans whose keys are the equalities in on.
+func (j *joinPlanner) hashJoin(kind plan.JoinKind, left, right, both *subplan, on []condition) (s *plan.Join, keys []joinKey, err error) {
+	s = &plan.Join{Kind: kind, Left: left.stage, Right: right.stage}
 	var rest []condition
-	var keys []joinKey
 	for _, c := range on {
 		if err := j.planner.checkCancelled(); err != nil {
-			return nil, err
+			return nil, nil, err
 		}
 		l, r := j.equalSides(c, left.relations, right.relations)
 		if l == nil || j.planner.Disabled.nestedLoopOnly() {
@@ -147,15 +150,21 @@ func (j *joinPlanner) uncorrelatedJoin(kind plan.JoinKind, left, right, both *su
 		keys = append(keys, joinKey{c, l, r})
 		l, err := left.toPositions(l)
 		if err != nil {
-			return nil, err
+			return nil, nil, err
 		}
 		if r, err = right.toPositions(r); err != nil {
-			return nil, err
+			return nil, nil, err
 		}
 		s.LeftKeys, s.RightKeys = append(s.LeftKeys, l), append(s.RightKeys, r)
 	}
-	var err error
-	if s.Cond, err = both.combineConditions(rest); err != nil || len(keys) == 0 || j.leads(left.relations) && !j.planner.Disabled.HashJoin {
+	s.Cond, err = both.combineConditions(rest)
+	return s, keys, err
+}
+
+// uncorrelatedJoin joins two subplans that do not refer to each other's rows.
+func (j *joinPlanner) uncorrelatedJoin(kind plan.JoinKind, left, right, both *subplan, on []condition) (*plan.Join, error) {
+	s, keys, err := j.hashJoin(kind, left, right, both, on)
+	if err != nil || len(keys) == 0 || j.leads(left.relations) && !j.planner.Disabled.HashJoin {
 		return s, err
 	}
 	off := j.planner.Disabled
@@ -193,11 +202,11 @@ func (j *joinPlanner) equalSides(c condition, left, right relationSet) (l, r exp
 	if lof.empty() || rof.empty() || !lof.subsetOf(left) || !rof.subsetOf(right) {
 		return nil, nil
 	}
-	t, err := expr.CommonType(typesOf(l, r), "=")
-	if err != nil || !hashable(l, r) {
+	t, ok := hashKeyType(l, r)
+	if !ok {
 		return nil, nil
 	}
-	t = t.WithMod(-1)
+	var err error
 	if l, err = expr.Coerce(l, t, expr.Implicit); err != nil {
 		return nil, nil
 	}

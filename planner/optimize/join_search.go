@@ -5,7 +5,6 @@ import (
 	"math/bits"
 	"slices"
 
-	"github.com/ssmr/ssmr/internal/expr"
 	"github.com/ssmr/ssmr/planner/logical"
 	"github.com/ssmr/ssmr/planner/plan"
 )
@@ -50,6 +49,10 @@ type joinSearch struct {
 	redundantWith []itemSet
 	// lookUps holds, for each item, the ways to look up its rows by key.
 	lookUps [][]lookUpPath
+	// parameterized holds, for each item, the other ways to read only the rows that match earlier items.
+	parameterized [][]parameterizedOption
+	hashed        []bool // for each edge, whether its conditions include an equality
+	planner       *Planner
 }
 
 // lookUpPath is a way to look up an item's rows by key values that other items supply.
@@ -62,6 +65,7 @@ type lookUpPath struct {
 func newJoinSearch(j *joinPlanner, g *innerJoin, shortcuts []transitiveEquality) *joinSearch {
 	n := len(g.items)
 	s := &joinSearch{rows: make([]float64, n), scanCost: make([]float64, n), dependencies: make([]itemSet, n), lookUps: make([][]lookUpPath, n)}
+	s.planner, s.parameterized = j.planner, make([][]parameterizedOption, n)
 	sets := func(l relationSet) (out itemSet) {
 		for i, item := range g.items {
 			if item.relations().overlaps(l) {
@@ -96,11 +100,14 @@ func newJoinSearch(j *joinPlanner, g *innerJoin, shortcuts []transitiveEquality)
 	}
 	for _, of := range s.edges {
 		s.selectivity, s.redundantWith = append(s.selectivity, j.joinSelectivity(together[of])), append(s.redundantWith, 0)
+		s.hashed = append(s.hashed, slices.ContainsFunc(together[of], func(c condition) bool { _, ok := j.asColumnEquality(c); return ok }))
 	}
 	for _, c := range shortcuts {
 		s.edges, s.selectivity, s.redundantWith = append(s.edges, sets(c.relations)), append(s.selectivity, j.joinSelectivity([]condition{c.condition})), append(s.redundantWith, sets(c.via))
+		s.hashed = append(s.hashed, true)
 	}
 	for i, item := range g.items {
+		s.addParameterizedPaths(j, g, i, sets)
 		if l := lookedUpLeaf(item, g.conds); l != nil && len(l.lateralParams) == 0 {
 			if t, ok := l.rel.(*logical.Table); ok {
 				s.lookUps[i] = j.lookUpPaths(t, l, g.conds, sets)
@@ -140,31 +147,11 @@ func (j *joinPlanner) rowsExamined(t *logical.Table, l *relationLeaf) float64 {
 	if err != nil {
 		return rows
 	}
-	a, cost := scan.Access, 1.0
-	found := a.EstimateRows(rows)
-	if a.Lookup != nil {
-		a, cost, found = a.Lookup.Keys, 4, a.Lookup.EstimateRows(rows)
+	found := j.planner.estimator(t.Table).access(scan.Access)
+	if scan.Access.Lookup != nil {
+		found *= 4
 	}
-	if s := j.planner.statistics(t.Table); s != nil && a != nil && len(a.Alternatives) > 0 {
-		by := slices.DeleteFunc(slices.Clone(l.conds), func(c condition) bool { return !usesOnlyAccessColumns(a, t.Base, c) })
-		if len(by) > 0 {
-			found = rows * j.planner.sampleSelectivity(t, s, by)
-		}
-	}
-	return min(rows, found*cost)
-}
-
-// usesOnlyAccessColumns reports whether c refers only to the key columns that the access a uses.
-func usesOnlyAccessColumns(a *plan.Access, base logical.ColumnID, c condition) bool {
-	by := a.Table.PrimaryKey[:min(len(a.Alternatives[0].Prefix)+1, len(a.Table.PrimaryKey))]
-	ok := true
-	expr.Walk(c.Expr, func(x expr.Expr) bool {
-		if column, is := x.(*expr.Column); is {
-			ok = ok && slices.Contains(by, column.Index-base)
-		}
-		return ok
-	})
-	return ok
+	return min(rows, found)
 }
 
 // lookUpPaths returns the ways to look up rows of t by its primary key or an index, given the join conditions.
@@ -217,11 +204,6 @@ func (j *joinPlanner) lookUpPaths(t *logical.Table, l *relationLeaf, conds []con
 			columns = append(columns, k.Column)
 		}
 		add(indexLookUpCost, indexLookUpCost, columns...)
-	}
-	for _, c := range conds {
-		if key := j.termJoinKey(l, c); key != nil && sets(key.value.relations) != 0 {
-			out = append(out, lookUpPath{sets(key.value.relations), termLookUpCost, rows})
-		}
 	}
 	return out
 }
@@ -294,12 +276,23 @@ func (s *joinSearch) joinCost(set itemSet, item int, left, out float64) float64 
 			return left*k.cost + out*probeCost
 		}
 	}
-	tied := false
-	for _, of := range s.edges {
-		tied = tied || of&(1<<item) != 0 && of&^(set|1<<item) == 0
+	right, best := s.rows[item], math.Inf(1)
+	for _, option := range s.parameterized[item] {
+		if option.sources&^set != 0 {
+			continue
+		}
+		if path := s.planner.cheapestPath(option.paths, left, right); path != nil {
+			best = min(best, path.cost(left)+out*probeCost)
+		}
 	}
-	right := s.rows[item]
-	if !tied {
+	if !math.IsInf(best, 1) {
+		return best
+	}
+	hashed := false
+	for i, of := range s.edges {
+		hashed = hashed || s.hashed[i] && of&(1<<item) != 0 && of&^(set|1<<item) == 0
+	}
+	if !hashed {
 		return s.scanCost[item] + right*hashBuildCost + left*right*probeCost
 	}
 	return s.scanCost[item] + min(left, right)*hashBuildCost + max(left, right)*probeCost + out*probeCost

@@ -73,7 +73,8 @@ type joinPlanner struct {
 	// computed on first use.
 	query          *logical.Select
 	uses           map[logical.ColumnID]columnUseCount
-	conditionCount int // source of condition.rank
+	conditionCount int                             // source of condition.rank
+	paths          map[pathKey][]parameterizedPath // results of parameterizedPaths
 }
 
 // buildTree builds the join tree of a relation. The below argument is true if the relation is on the nullable side

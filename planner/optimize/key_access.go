@@ -258,6 +258,12 @@ type keyFinder struct {
 // find converts e into a disjunction of key conditions. An empty result means that e is never true. ok is false if
 // e does not constrain the key.
 func (k *keyFinder) find(e expr.Expr, term int) (alts []keyConjunction, ok bool) {
+	if weaker := uncastComparison(e); weaker != nil {
+		if alts, ok = k.find(weaker, term); ok {
+			k.lossy[term] = true
+		}
+		return alts, ok
+	}
 	switch e := e.(type) {
 	case *expr.Const:
 		if e.Value.IsNull() || !e.Value.Bool() {
@@ -559,13 +565,13 @@ func keepsOrder(from, to datum.Type) bool {
 		return f <= t
 	}
 	isText := func(t datum.Type) bool { return t.Is(datum.Text) || t.Is(datum.Varchar) }
-	return isText(from) && isText(to)
+	return (isText(from) || from.Is(datum.Name)) && isText(to)
 }
 
 // isLookUpValue reports whether e, of type t, can be looked up in a key column. It must be comparable with the
 // column, independent of the row and not volatile.
 func (k *keyFinder) isLookUpValue(e expr.Expr, t datum.Type, column int) bool {
-	if !plan.Comparable(k.table.Columns[k.table.PrimaryKey[column]].Type, t) {
+	if key := k.table.Columns[k.table.PrimaryKey[column]].Type; !plan.Comparable(key, t) && !(key.IsFloat() && t.IsFloat()) {
 		return false
 	}
 	return isRuntimeConstant(e)

@@ -116,7 +116,7 @@ func identifyingColumns(t *logical.Table) (columns []*expr.Column) {
 // row that it finds.
 func returnsAllLookedUpRows(s plan.Stage) bool {
 	join, ok := s.(*plan.Join)
-	if !ok || join.LookupParams == nil || join.Cond != nil || join.Kind != plan.InnerJoin {
+	if !ok || join.LookupParams == nil || join.LookupValues != nil || join.Cond != nil || join.Kind != plan.InnerJoin {
 		return false
 	}
 	scan, ok := join.Right.(*plan.Scan)

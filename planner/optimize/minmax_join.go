@@ -12,12 +12,8 @@ import (
 // primary key or an index begins with (room, ts), reading one row per group is enough, at the cost of one request
 // per group.
 
-const (
-	// minMaxRequestCost is the cost of one per-group request, in scanned rows.
-	minMaxRequestCost = 512
-	// fewMinMaxRequests is the largest number of per-group requests whose total cost is negligible.
-	fewMinMaxRequests = 32
-)
+// fewMinMaxRequests is the largest number of per-group requests whose total cost is negligible.
+const fewMinMaxRequests = 32
 
 // minMaxJoin is lookUpJoin for per-group min and max values. It returns nil if the values are not at the ends of
 // key ranges, or if reading the whole groups is cheaper.
@@ -45,7 +41,7 @@ func (j *joinPlanner) minMaxJoin(kind plan.JoinKind, left *subplan, l *relationL
 	}
 	s := both.stage.(*plan.Join)
 	if s.OneByOne = true; s.Fallback != nil {
-		s.Fallback.KeyCost = minMaxRequestCost
+		s.Fallback.KeyCost = requestCost
 	}
 	return both, nil
 }
@@ -57,7 +53,7 @@ func (j *joinPlanner) worthMinMaxJoin(asking float64, l *relationLeaf) bool {
 	groups := l.rel.(*logical.Subquery).Query
 	t := groups.From.(*logical.Table)
 	rows := j.planner.tableRows(t.Table)
-	if asking > max(minTableRows, rows/minMaxRequestCost) {
+	if asking > max(minTableRows, rows/requestCost) {
 		return false
 	}
 	if j.planner.statistics(t.Table) == nil {
@@ -71,7 +67,7 @@ func (j *joinPlanner) worthMinMaxJoin(asking float64, l *relationLeaf) bool {
 		}
 	}
 	size := rows / j.distinctValues(&relationLeaf{rel: t}, columns)
-	return size >= minMaxRequestCost || size >= indexLookUpCost && asking <= fewMinMaxRequests
+	return size >= requestCost || size >= indexLookUpCost && asking <= fewMinMaxRequests
 }
 
 // minMaxGroupQuery returns a query that computes the aggregates of a single group of l. The keys result holds the

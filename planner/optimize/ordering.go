@@ -39,6 +39,9 @@ func orderingOf(stage plan.Stage) *ordering {
 	case *plan.TrimColumns:
 		return orderingOf(s.Input).resize(s.Columns)
 	case *plan.Apply:
+		if s.Fallback != nil { // like any hash join, it may spill
+			return nil
+		}
 		return applyOrdering(s, orderingOf)
 	case *plan.Project:
 		return orderingOf(s.Input).project(s.Exprs)
@@ -320,7 +323,17 @@ func keepOrder(stage plan.Stage) *ordering {
 	case *plan.Filter:
 		return keepOrder(s.Input)
 	case *plan.Apply:
-		return applyOrdering(s, keepOrder)
+		if s.Fallback == nil {
+			return applyOrdering(s, keepOrder)
+		}
+		o, join := keepOrder(s.Left), s.Fallback.Stage.(*plan.Join)
+		if o == nil {
+			return nil
+		}
+		if join.Order = o.prefix(func(int) bool { return true }); join.Order == nil {
+			return nil
+		}
+		return o.join(join)
 	case *plan.Join:
 		o := keepOrder(s.Left)
 		if o == nil || s.Sorted || s.Kind == plan.FullJoin {

@@ -41,6 +41,8 @@ type Planner struct {
 	// UsesStatistics is set if a join order, a driver or one of several indexes was chosen. The plan then depends on the
 	// estimates that Rows, Statistics and Peek supplied.
 	UsesStatistics bool
+	// SuitsOnlyPeekedValues is set if the plan would be a poor choice for typical parameter values.
+	SuitsOnlyPeekedValues bool
 	// Programs collects the pushed-down expressions of the stages created so far. The owner of the plan encodes
 	// them.
 	Programs []*plan.PushdownExpr
@@ -62,6 +64,9 @@ type Planner struct {
 
 	steps     int  // see countStep
 	locksRows bool // a plan.LockRows stage was created
+
+	trialEnd         int  // value of steps at which the current trial stops nested trials; 0 outside tryPlan
+	planningFallback bool // see planWhole
 }
 
 // outerParamBase is the first temporary index of outer parameters. NumberOuterParams assigns the final indexes once

@@ -23,6 +23,10 @@ func (p *Planner) Query(q *logical.Select) (plan.Stage, error) {
 	if err != nil {
 		return nil, err
 	}
+	if q.Limit != nil { // the limit becomes a stage, and q may be planned again
+		own, limit := *q, *q.Limit
+		own.Limit, q = &limit, &own
+	}
 	if early, columns, err := postponeProjections(q); early != nil || err != nil {
 		if err != nil {
 			return nil, err
@@ -33,7 +37,8 @@ func (p *Planner) Query(q *logical.Select) (plan.Stage, error) {
 		stage, err := p.Query(early)
 		return &plan.Project{Input: stage, Exprs: columns}, err
 	}
-	if t, ok := q.From.(*logical.Table); ok && !hasSubqueryOrCoordinatorExpr(q) && !callsRoutineByRow(t.RowSecurityFilter) && !needsDriver(q) {
+	if t, ok := q.From.(*logical.Table); ok && !hasSubqueryOrCoordinatorExpr(q) && !callsRoutineByRow(t.RowSecurityFilter) && !needsDriver(q) &&
+		p.splitOr(t, q.Where) == nil {
 		return p.planSingleTable(q, t, q.Where)
 	}
 	j := &joinPlanner{planner: p, query: q, columns: map[logical.ColumnID]expr.Expr{}, params: map[*expr.Param]expr.Expr{}}
@@ -75,7 +80,9 @@ func (p *Planner) Query(q *logical.Select) (plan.Stage, error) {
 		if err != nil {
 			return nil, err
 		}
-		return p.planSingleTable(q, l.rel.(*logical.Table), cond)
+		if t := l.rel.(*logical.Table); p.splitOr(t, cond) == nil {
+			return p.planSingleTable(q, t, cond)
+		}
 	}
 	joined, err := j.planColocated(tree, q)
 	if err != nil {
@@ -150,11 +157,6 @@ func (p *Planner) planSingleTable(q *logical.Select, t *logical.Table, where exp
 		return nil, err
 	}
 	p.Programs = append(p.Programs, &scan.Program)
-	if s := p.statistics(t.Table); s != nil && p.Estimates != nil && where != nil {
-		own := *t
-		own.Base = 0
-		p.recordEstimate(scan, p.tableRows(t.Table)*p.sampleSelectivity(&own, s, []condition{{Expr: where}}))
-	}
 	line := &pipelineBuilder{planner: p, q: q, scan: scan, stage: scan}
 	return line.build(), nil
 }
@@ -166,6 +168,7 @@ func (p *Planner) scan(t *logical.Table, where expr.Expr) (*plan.Scan, error) {
 	var err error
 	if scan.Access, err = p.ChooseAccess(&scan.Program, t.Table, t.RowSecurityFilter, where); err == nil {
 		scan.Access.Alias = t.Alias
+		p.recordScanEstimate(scan, where)
 	}
 	return scan, err
 }

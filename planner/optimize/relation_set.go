@@ -2,6 +2,7 @@ package optimize
 
 import (
 	"math/bits"
+	"slices"
 	"sort"
 
 	"github.com/ssmr/ssmr/internal/expr"
@@ -48,6 +49,15 @@ func (s relationSet) overlaps(t relationSet) bool {
 		}
 	}
 	return false
+}
+
+// without returns the relations of s that are not in t.
+func (s relationSet) without(t relationSet) relationSet {
+	out := slices.Clone(s)
+	for i := range min(len(s), len(t)) {
+		out[i] &^= t[i]
+	}
+	return out
 }
 
 // first returns the lowest number in the set, or -1 if the set is empty.

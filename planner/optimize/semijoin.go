@@ -68,7 +68,13 @@ func innerOnly(r logical.Relation) bool {
 func (j *joinPlanner) buildSemiJoinRight(out *outerJoin, e *logical.SubqueryExpr, q *logical.Select) error {
 	base := j.planner.NewColumnIDs(len(q.Output))
 	var err error
-	if out.right, err = j.pullUpSubquery(&logical.Subquery{Base: base, Query: q}, false); err != nil || e.Test == nil {
+	from := &logical.Subquery{Base: base, Query: q}
+	if len(e.Params) == 0 && slices.ContainsFunc(q.Output, func(c logical.Column) bool { return underlyingColumn(c.Expr) == nil }) {
+		out.right, err = j.addLeaf(from, base) // reverseSemiJoin needs the values as columns
+	} else {
+		out.right, err = j.pullUpSubquery(from, false)
+	}
+	if err != nil || e.Test == nil {
 		return err
 	}
 	test, err := expr.MapColumnsInterruptible(j.planner.Folder.Interrupt, e.Test, func(i int) int { return base + i })
@@ -140,7 +146,7 @@ func (g *innerJoin) pushJoin(semi *outerJoin) bool {
 // reverseSemiJoin plans a semi-join by looking up the left rows with the distinct keys of the right side. It
 // returns nil if reading the left side first is cheaper.
 func (j *joinPlanner) reverseSemiJoin(n *outerJoin) (*subplan, error) {
-	if _, ok := n.left.(*relationLeaf); !ok || n.kind != plan.SemiJoin || len(n.on) == 0 {
+	if n.kind != plan.SemiJoin || len(n.on) == 0 {
 		return nil, nil
 	}
 	var keys []*expr.Column
@@ -158,7 +164,7 @@ func (j *joinPlanner) reverseSemiJoin(n *outerJoin) (*subplan, error) {
 		}
 	}
 	s := newJoinSearch(j, &innerJoin{items: []joinNode{n.left, n.right}, conds: n.on, all: n.all}, nil)
-	if len(s.lookUps[0]) == 0 || s.bestOrder()[0] == 0 {
+	if len(s.lookUps[0])+len(s.parameterized[0]) == 0 || s.bestOrder()[0] == 0 {
 		return nil, nil
 	}
 	right, err := j.planNode(n.right)

@@ -187,6 +187,8 @@ func (x *explainer) nodeOf(s Stage) *explainNode {
 		n := parentNode("Nested Loop", s, x.stage(s.Left), x.stage(s.Right))
 		n.cost, n.rows = n.inputs[0].cost+n.inputs[0].rows*n.inputs[1].cost, n.inputs[0].rows*n.inputs[1].rows
 		n.setJoinType(s.Kind, s.Cond)
+		x.addHashJoinSwitch(n, s, s.Fallback)
+		x.applyEstimate(n, s)
 		return n
 	}
 	return x.otherStage(s)
@@ -234,6 +236,7 @@ func (x *explainer) otherStage(s Stage) *explainNode {
 	default:
 		n.kind = "Result"
 	}
+	x.applyEstimate(n, s)
 	return n.addCost(n.rows, false)
 }
 
@@ -343,7 +346,7 @@ func (x *explainer) join(s *Join) *explainNode {
 	case s.LookupParams != nil:
 		n.rows = left.rows
 		n.cost = left.cost + max(left.rows/200, 1)*right.cost
-		x.addHashJoinSwitch(n, s)
+		x.addHashJoinSwitch(n, s, s.Fallback)
 	case s.Sorted:
 		n.kind, n.rows = "Merge Join", max(left.rows, right.rows)
 		n.addCost(left.rows+right.rows, false)

@@ -35,13 +35,17 @@ func (x *explainer) addUsage(n *explainNode, s Stage) {
 	}
 }
 
-// addHashJoinSwitch extends the node of a lookup join if it switched to a hash join at run time.
-func (x *explainer) addHashJoinSwitch(n *explainNode, s *Join) {
+// addHashJoinSwitch extends the node of a lookup join or an Apply if it switched to its fallback at run time.
+func (x *explainer) addHashJoinSwitch(n *explainNode, s Stage, fallback *FullScanFallback) {
 	if x.execStats == nil || x.execStats.Stages[s].Use.SwitchedAfter == 0 {
 		return
 	}
 	n.addField("Rows Before Switch To Hash Join", x.execStats.Stages[s].Use.SwitchedAfter)
-	hash := parentNode("Hash", nil, x.stage(s.Fallback.Stage))
+	right := fallback.Stage
+	if _, ok := s.(*Apply); ok {
+		right = right.(*Join).Right
+	}
+	hash := parentNode("Hash", nil, x.stage(right))
 	x.addUsage(hash, s)
 	n.inputs = append(n.inputs, hash)
 }

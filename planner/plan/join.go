@@ -43,6 +43,10 @@ type Join struct {
 	// to an array of the values of LeftKeys[i]. Rows with a NULL key are omitted. KeyCondition.Paired uses such
 	// arrays to find objects. A lookup join is never a full join.
 	LookupParams []int
+	// LookupValues, if not nil, supplies the parameters in place of LeftKeys. Each parameter is an array of the non-NULL
+	// values of its expression in the batch or, if the expression is itself an array, of their elements. Right must
+	// return at least the rows that match a row of the batch. The join need not have keys.
+	LookupValues []expr.Expr
 	// OneByOne runs Right once for each distinct key in a batch. The parameters then hold that key instead of
 	// arrays.
 	OneByOne bool
@@ -63,10 +67,15 @@ type Join struct {
 	RightFilter *JoinBloomFilter
 }
 
-// FullScanFallback is a plan that reads the whole right side of a lookup join.
+// MaxUnhashedLookupValues is the number of values that ends a batch of a lookup join without keys. Such a join compares
+// each left row with all right rows of its batch.
+const MaxUnhashedLookupValues = 64
+
+// FullScanFallback is a plan that reads the whole right side of a lookup join or an Apply. A join without keys uses it
+// only if the right side has few rows.
 type FullScanFallback struct {
 	Stage Stage
-	// Table is the table that Stage reads. KeyCost is the cost of one lookup, measured in scanned rows of that
+	// Table is the largest table that Stage reads. KeyCost is the cost of one lookup, measured in scanned rows of that
 	// table.
 	Table   *catalog.Table
 	KeyCost int64
@@ -91,13 +100,20 @@ type ParamBinding struct {
 }
 
 // Apply reruns its right side for each left row and passes the left row's values as parameters. It implements
-// LATERAL and correlated subqueries. Rows match if Cond is true, and the output has the same layout as a Join's.
-// Kind is never FullJoin.
+// LATERAL, correlated subqueries and parameterized joins. Rows match if Cond is true, and the output has the same
+// layout as a Join's. Kind is never FullJoin.
 type Apply struct {
 	Kind        JoinKind
 	Left, Right Stage
 	Bind        []ParamBinding
 	Cond        expr.Expr
+	// BatchRows, if above 1, is the number of left rows that one execution of Right can serve. Bind then has that many
+	// equal parts, one for each row. The parameters of unused parts are NULL. Right returns the rows that match any of
+	// the left rows, and Cond tells them apart.
+	BatchRows int
+	// Fallback, if not nil, takes over once there have been so many left rows that a full scan is cheaper, or if a value
+	// of Bind cannot be computed. Its stage is a *Join, which reads the remaining left rows in place of its own Left.
+	Fallback *FullScanFallback
 }
 
 // Width implements Stage.

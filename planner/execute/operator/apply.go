@@ -2,9 +2,13 @@ package operator
 
 import (
 	"context"
+	"errors"
+	"slices"
+	"strings"
 
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/expr"
+	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
@@ -16,6 +20,10 @@ type lateralMatcher struct {
 
 	right  Rows // right side for the current left row, or nil
 	params []datum.Datum
+
+	runs     int64 // left rows so far
+	fallback fallbackCheck
+	batch    *applyBatch // nil unless the plan has BatchRows
 }
 
 func (r *Runtime) openApply(s *plan.Apply) (Rows, error) {
@@ -23,23 +31,116 @@ func (r *Runtime) openApply(s *plan.Apply) (Rows, error) {
 	if err != nil {
 		return nil, err
 	}
-	return r.openLoop(left, s.Kind, s.Left, s.Right, s.Cond, &lateralMatcher{run: r, plan: s, memory: r.Memory("The join")})
+	matcher := &lateralMatcher{run: r, plan: s, memory: r.Memory("The join")}
+	if s.BatchRows > 1 {
+		matcher.batch = &applyBatch{matcher: matcher, input: left, memory: r.Memory("The join")}
+		left = matcher.batch
+	}
+	loop, err := r.openLoop(left, s.Kind, s.Left, s.Right, s.Cond, matcher)
+	if err != nil || s.Fallback == nil {
+		return loop, err
+	}
+	return &switchingApplyRows{loop: loop, matcher: matcher}, nil
+}
+
+// errUseFallback is how a lateralMatcher tells its switchingApplyRows that the fallback must take over, starting with the
+// current left row.
+var errUseFallback = errors.New("operator: the join must switch to its fallback")
+
+// switchingApplyRows implements a plan.Apply that has a fallback.
+type switchingApplyRows struct {
+	loop    *loopJoinRows
+	matcher *lateralMatcher
+	join    Rows // nil before the switch
+}
+
+// Next implements Rows.
+func (r *switchingApplyRows) Next(ctx context.Context) ([]datum.Datum, bool, error) {
+	if r.join == nil {
+		row, ok, err := r.loop.Next(ctx)
+		if !errors.Is(err, errUseFallback) {
+			return row, ok, err
+		}
+		if b := r.matcher.batch; b != nil {
+			b.stopped = true
+		}
+		rest := Concat(&BufferedRows{Rows: [][]datum.Datum{r.loop.output.row[:r.loop.width]}}, r.loop.left)
+		r.loop.left = EmptyRows{}
+		if r.join, err = r.loop.run.openJoinOver(r.matcher.plan.Fallback.Stage.(*plan.Join), rest); err != nil {
+			return nil, false, err
+		}
+	}
+	return r.join.Next(ctx)
+}
+
+// Close implements Rows.
+func (r *switchingApplyRows) Close() {
+	if r.join != nil {
+		r.join.Close()
+	}
+	r.loop.Close()
+}
+
+// Used implements UsageReporter.
+func (r *switchingApplyRows) Used() (use plan.StageUsage) {
+	if join, ok := r.join.(UsageReporter); ok {
+		use = join.Used()
+		use.SwitchedAfter = r.matcher.runs
+	}
+	return use
+}
+
+// checkFallback counts a left row, and returns errUseFallback if the fallback has become cheaper.
+func (a *lateralMatcher) checkFallback(ctx context.Context) error {
+	f := a.plan.Fallback
+	if a.runs++; f == nil || a.runs%firstBatch != 0 {
+		return nil
+	}
+	join := f.Stage.(*plan.Join)
+	due, err := a.fallback.due(ctx, a.run, f, join.Right, len(join.LeftKeys) > 0, a.runs)
+	if due {
+		return errUseFallback
+	}
+	return err
+}
+
+// bindError returns the error to report if value has failed with err. The join condition that contains the value might
+// never have evaluated it, so the fallback decides whether a data exception is real.
+func (a *lateralMatcher) bindError(value expr.Expr, err error) error {
+	if e := pgerror.As(err); e != nil && a.plan.Fallback != nil && strings.HasPrefix(string(e.Code), "22") && !expr.HasRoutine(value) {
+		return errUseFallback
+	}
+	return err
 }
 
 func (a *lateralMatcher) begin(ctx context.Context, left []datum.Datum) error {
 	a.close()
+	if err := a.checkFallback(ctx); err != nil {
+		return err
+	}
+	if a.batch != nil && a.batch.buffered {
+		a.right = &BufferedRows{Rows: slices.Clone(a.batch.matches)}
+		return nil
+	}
 	if err := a.memory.Reserve(ctx, RowBytes(left)); err != nil {
 		return err
 	}
+	return a.openRight(ctx, left)
+}
+
+// openRight opens the right side for one left row or, if the plan has BatchRows, for several.
+func (a *lateralMatcher) openRight(ctx context.Context, left ...[]datum.Datum) error {
 	env, made := a.run.Env, a.run.valueBytes()
 	params, err := a.run.cloneParams(&a.memory)
 	if err != nil {
 		return err
 	}
-	for _, b := range a.plan.Bind {
-		env.Row = left
+	perRow := len(a.plan.Bind) / max(a.plan.BatchRows, 1)
+	for i, b := range a.plan.Bind[:perRow*len(left)] {
+		env.Row = left[i/perRow]
 		if params[b.Param], err = b.Value.Eval(env); err != nil {
-			return err
+			a.run.releaseValuesTo(made)
+			return a.bindError(b.Value, err)
 		}
 		if _, given := b.Value.(*expr.Column); !given {
 			if err := a.memory.Reserve(ctx, params[b.Param].MemoryBytes()); err != nil {
@@ -55,8 +156,15 @@ func (a *lateralMatcher) begin(ctx context.Context, left []datum.Datum) error {
 }
 
 func (a *lateralMatcher) next(ctx context.Context) ([]datum.Datum, bool, error) {
+	if a.params == nil { // the rows are buffered
+		return a.right.Next(ctx)
+	}
 	defer a.run.useParams(a.run.useParams(a.params))
-	return a.right.Next(ctx)
+	row, ok, err := a.right.Next(ctx)
+	if ok && a.batch != nil {
+		a.batch.found++
+	}
+	return row, ok, err
 }
 
 func (a *lateralMatcher) close() {

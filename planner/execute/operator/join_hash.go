@@ -39,13 +39,18 @@ type probeSource interface {
 	next(ctx context.Context, r *hashJoinRows) ([]datum.Datum, bool, error)
 }
 
-func (r *Runtime) openJoin(s *plan.Join) (Rows, error) {
+func (r *Runtime) openJoin(s *plan.Join) (Rows, error) { return r.openJoinOver(s, nil) }
+
+// openJoinOver opens a join that reads left in place of its own left side, unless left is nil. The join closes left.
+func (r *Runtime) openJoinOver(s *plan.Join, left Rows) (Rows, error) {
 	j := &hashJoinRows{run: r, plan: s, left: EmptyRows{}, memory: r.Memory("The join"), probe: &streamingProbe{}, spiller: hashSpiller{run: r}}
 	if s.LookupParams != nil {
 		j.probe = &lookupProbe{}
 	}
 	var err error
-	if s.Filter != nil {
+	if left != nil {
+		j.left = left
+	} else if s.Filter != nil {
 		j.probe = bloomFilterProbe{}
 	} else if j.left, err = r.openLeft(s); err != nil {
 		return nil, err

@@ -5,6 +5,8 @@ import (
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/datum"
+	"github.com/ssmr/ssmr/internal/expr"
+	"github.com/ssmr/ssmr/planner/plan"
 )
 
 // A lookup join reads its left rows in batches. The first batch is small, because a LIMIT may need no more.
@@ -16,6 +18,8 @@ const (
 	// minLookupsToSwitch is the number of lookups that a join performs before it considers switching strategy. With
 	// fewer lookups, the check would cost more than the lookups themselves.
 	minLookupsToSwitch = 2 * maxBatch
+	// maxUnhashedRows is the number of right rows at which comparing a left row with all of them costs as much as a lookup.
+	maxUnhashedRows = 256
 )
 
 // lookupProbe supplies the left rows of a lookup join. For each batch of left rows, it runs the right side with the
@@ -27,6 +31,7 @@ type lookupProbe struct {
 	returned     int64 // left rows returned, over all batches
 	keysLookedUp int64 // keys that were looked up individually
 	ended        bool
+	fallback     fallbackCheck
 }
 
 func (l *lookupProbe) next(ctx context.Context, r *hashJoinRows) ([]datum.Datum, bool, error) {
@@ -34,7 +39,9 @@ func (l *lookupProbe) next(ctx context.Context, r *hashJoinRows) ([]datum.Datum,
 		if l.ended {
 			return nil, false, nil
 		}
-		if l.shouldSwitch(ctx, r) {
+		if due, err := l.shouldSwitch(ctx, r); err != nil {
+			return nil, false, err
+		} else if due {
 			r.right.clear()
 			r.switchedAfter, r.probe = l.returned, &streamingProbe{}
 			return r.probe.next(ctx, r)
@@ -50,19 +57,53 @@ func (l *lookupProbe) next(ctx context.Context, r *hashJoinRows) ([]datum.Datum,
 	return row, true, nil
 }
 
-// shouldSwitch reports whether the lookups so far have cost as much as reading the whole right side. A join that
-// switches at that point takes at most twice as long as the better strategy, however wrong the estimates were.
-func (l *lookupProbe) shouldSwitch(ctx context.Context, r *hashJoinRows) bool {
+// shouldSwitch reports whether the join should read its whole right side from now on.
+func (l *lookupProbe) shouldSwitch(ctx context.Context, r *hashJoinRows) (bool, error) {
 	whole := r.plan.Fallback
 	lookups, few := l.returned, int64(minLookupsToSwitch)
 	if r.plan.OneByOne {
 		lookups, few = l.keysLookedUp, firstBatch
 	}
 	if whole == nil || lookups < few {
-		return false
+		return false, nil
 	}
-	rows, known := r.run.Sources.TableRows(ctx, whole.Table)
-	return known && lookups*whole.KeyCost >= rows
+	return l.fallback.due(ctx, r.run, whole, whole.Stage, len(r.plan.LeftKeys) > 0, lookups)
+}
+
+// fallbackCheck decides when a join switches from lookups to its plan.FullScanFallback.
+type fallbackCheck struct {
+	rejected bool // the right side is too large for a join without keys
+}
+
+// due reports whether the lookups so far have cost as much as reading the whole right side. A join that switches at
+// that point takes at most twice as long as the better strategy, however wrong the estimates were.
+//
+// A join that is not hashed would compare each left row with all rows of the stage right, so it switches only if the
+// table is tiny. due then counts those rows, because a table's reported size may be outdated.
+func (c *fallbackCheck) due(ctx context.Context, r *Runtime, f *plan.FullScanFallback, right plan.Stage, hashed bool, lookups int64) (bool, error) {
+	if c.rejected {
+		return false, nil
+	}
+	switch size, known := r.Sources.TableRows(ctx, f.Table); {
+	case !known:
+		return false, nil
+	case hashed:
+		return lookups*f.KeyCost >= size, nil
+	case size >= maxUnhashedRows:
+		return false, nil
+	}
+	rows, err := r.Open(right)
+	if err != nil {
+		return false, err
+	}
+	defer rows.Close()
+	for range maxUnhashedRows {
+		if _, ok, err := rows.Next(ctx); !ok {
+			return err == nil, err
+		}
+	}
+	c.rejected = true
+	return false, nil
 }
 
 // fill reads the next batch of left rows and loads the right rows that may match them.
@@ -72,8 +113,15 @@ func (l *lookupProbe) fill(ctx context.Context, r *hashJoinRows) error {
 	if r.plan.OneByOne { // larger batches save nothing
 		l.size = firstBatch
 	}
-	elems := make([][]datum.Datum, len(r.plan.LeftKeys))
+	keys, values := r.plan.LeftKeys, 0
+	if r.plan.LookupValues != nil {
+		keys = r.plan.LookupValues
+	}
+	elems := make([][]datum.Datum, len(keys))
 	for bytes := int64(0); len(l.rows) < l.size && bytes < batchBytes && !l.ended; {
+		if len(r.plan.LeftKeys) == 0 && values >= plan.MaxUnhashedLookupValues {
+			break
+		}
 		row, ok, err := r.left.Next(ctx)
 		if err != nil {
 			return err
@@ -82,7 +130,7 @@ func (l *lookupProbe) fill(ctx context.Context, r *hashJoinRows) error {
 			l.ended = true
 			break
 		}
-		whole, err := r.key.eval(r.run, r.plan.LeftKeys, row)
+		whole, err := r.key.eval(r.run, keys, row)
 		if err != nil {
 			return err
 		}
@@ -92,17 +140,32 @@ func (l *lookupProbe) fill(ctx context.Context, r *hashJoinRows) error {
 		}
 		bytes += size
 		l.rows = append(l.rows, Clone(row))
-		for i := 0; whole && i < len(r.key.values); i++ {
-			elems[i] = append(elems[i], r.key.values[i])
+		for i, v := range r.key.values {
+			before := len(elems[i])
+			switch independent := r.plan.LookupValues != nil; {
+			case independent && v.Kind() == datum.KindArray:
+				elems[i] = append(elems[i], v.Array().Elems...)
+			case independent && !v.IsNull(), whole:
+				elems[i] = append(elems[i], v)
+			}
+			values += len(elems[i]) - before
 		}
 	}
-	if len(elems[0]) == 0 {
+	if values == 0 {
 		return nil
 	}
 	if r.plan.OneByOne {
 		return l.lookUpEach(ctx, r, elems)
 	}
-	return r.lookUp(ctx, func(i int) datum.Datum { return datum.NewArray(r.plan.LeftKeys[i].Type(), elems[i]) })
+	return r.lookUp(ctx, func(i int) datum.Datum { return datum.NewArray(lookupType(r.plan, keys[i]), elems[i]) })
+}
+
+// lookupType returns the element type of the array parameter that key supplies.
+func lookupType(s *plan.Join, key expr.Expr) datum.Type {
+	if t, ok := key.Type().Elem(); ok && s.LookupValues != nil && key.Type().IsArray() {
+		return t
+	}
+	return key.Type()
 }
 
 // lookUpEach looks up each distinct key separately. elems holds the keys column by column.

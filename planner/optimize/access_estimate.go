@@ -1,0 +1,325 @@
+package optimize
+
+import (
+	"slices"
+
+	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/datum"
+	"github.com/ssmr/ssmr/internal/expr"
+	"github.com/ssmr/ssmr/internal/expr/sqlfn"
+	"github.com/ssmr/ssmr/planner/logical"
+	"github.com/ssmr/ssmr/planner/plan"
+	"github.com/ssmr/ssmr/planner/statistics"
+)
+
+const (
+	// defaultArrayKeys is the assumed number of keys in an array whose value is unknown.
+	defaultArrayKeys = 10
+	// defaultRowsPerKey is the assumed number of rows that match one value from an outer row, if there are no
+	// statistics. Tables are joined on selective columns.
+	defaultRowsPerKey = 10
+	// defaultKeySelectivity is the assumed fraction of rows that match any other value, if there are no statistics.
+	defaultKeySelectivity = 1.0 / 20
+	// defaultBoundSelectivity is the assumed fraction of rows on one side of an unknown bound.
+	defaultBoundSelectivity = 1.0 / 3
+	// maxEstimatedValues is the length of the longest list whose values are estimated one by one.
+	maxEstimatedValues = 16
+)
+
+// accessEstimator estimates how many rows of one table an access path or an index lookup examines.
+type accessEstimator struct {
+	planner *Planner
+	table   *catalog.Table
+	rows    float64
+	stats   *statistics.Table // may be nil
+	// generic ignores the current values of parameters in ranges and searches. peeked is set once an estimate has used
+	// such a value. Equalities need neither, because a plan has variants for frequent and rare values (assumeFrequency).
+	generic, peeked bool
+	candidates      int // number of lookups estimated so far
+}
+
+// estimator returns an estimator that uses the statistics of t, if there are any.
+func (p *Planner) estimator(t *catalog.Table) *accessEstimator {
+	return &accessEstimator{planner: p, table: t, rows: p.tableRows(t), stats: p.statistics(t)}
+}
+
+func (e *accessEstimator) access(a *plan.Access) float64 {
+	switch {
+	case a.Entries != nil:
+		found := e.keys(a.Entries, a.Index)
+		for _, one := range a.Or {
+			found += e.access(one)
+		}
+		return min(found, e.rows)
+	case a.Lookup != nil:
+		return min(e.lookup(a.Lookup), e.keys(a, nil))
+	case a.ParentKeys != nil:
+		return min(e.keys(a.ParentKeys, nil)*defaultRowsPerKey, e.rows)
+	}
+	return e.keys(a, nil)
+}
+
+func (e *accessEstimator) lookup(l *plan.IndexLookup) (found float64) {
+	if l.Or != nil {
+		for _, one := range l.Or {
+			found += e.lookup(one)
+		}
+		return min(found, e.rows)
+	}
+	e.candidates++
+	if l.Terms != nil {
+		return e.terms(l)
+	}
+	found = e.keys(l.Keys, l.Index)
+	if e.stats != nil && l.Index != nil && l.Index.Where != nil {
+		if where, err := decodeIndexExpr(l.Index.Where); err == nil {
+			selectivity, _ := e.sample(where)
+			found *= selectivity
+		}
+	}
+	return found
+}
+
+// terms estimates a lookup in an inverted index.
+func (e *accessEstimator) terms(l *plan.IndexLookup) float64 {
+	var conds []expr.Expr
+	for _, c := range l.Terms {
+		if hasOuterParam(c.Operand) {
+			return min(l.EstimateRows(e.rows), defaultRowsPerKey)
+		}
+		conds = append(conds, c.Source)
+	}
+	if selectivity, known := e.sample(conds...); known {
+		return e.rows * selectivity
+	}
+	return l.EstimateRows(e.rows)
+}
+
+// keys estimates the key conditions of a, which apply to the index x, or to the primary key if x is nil.
+func (e *accessEstimator) keys(a *plan.Access, x *catalog.Index) (total float64) {
+	if a.All {
+		return e.rows
+	}
+	unique := len(a.Table.PrimaryKey)
+	if x != nil && x.Unique {
+		unique = len(x.Keys)
+	}
+	e, distinct := e.forAlternatives(len(a.Alternatives)), e.expressionKeyValues(x)
+	for i := range a.Alternatives {
+		alt := &a.Alternatives[i]
+		found := e.rows * keyCount(alt)
+		if len(alt.Prefix) >= unique && !slices.ContainsFunc(alt.Prefix, func(v plan.KeyValues) bool { return v.Null }) {
+			total += keyCount(alt)
+			continue
+		}
+		for n := range alt.Prefix {
+			found *= e.valueSelectivity(a.Table.PrimaryKey[n], distinct[n], &alt.Prefix[n])
+		}
+		if n := len(alt.Prefix); n < len(a.Table.PrimaryKey) {
+			found *= e.rangeSelectivity(a.Table.PrimaryKey[n], distinct[n], &alt.Range)
+		}
+		total += max(found, 1)
+	}
+	return min(total, e.rows)
+}
+
+// forAlternatives returns e, or an estimator without statistics if there are too many alternatives to test each one on
+// the sample.
+func (e *accessEstimator) forAlternatives(count int) *accessEstimator {
+	if count <= maxEstimatedValues {
+		return e
+	}
+	return &accessEstimator{planner: e.planner, table: e.table, rows: e.rows}
+}
+
+// keyCount returns the number of keys or key prefixes that a condition lists.
+func keyCount(alt *plan.KeyCondition) float64 {
+	if alt.Paired {
+		return defaultArrayKeys
+	}
+	keys := 1.0
+	for _, v := range alt.Prefix {
+		if c, ok := v.Array.(*expr.Const); ok && !c.Value.IsNull() {
+			keys *= float64(len(c.Value.Array().Elems))
+		} else if v.Array != nil {
+			keys *= defaultArrayKeys
+		} else {
+			keys *= float64(len(v.Exprs))
+		}
+	}
+	return keys
+}
+
+// expressionKeyValues estimates the number of distinct values of each key of x that is an expression, by evaluating it on
+// the sample. The result is indexed by key position. x may be nil.
+func (e *accessEstimator) expressionKeyValues(x *catalog.Index) (distinct map[int]float64) {
+	const maxRows = 200
+	if x == nil || e.stats == nil || len(e.stats.Rows) == 0 {
+		return nil
+	}
+	for n, k := range x.Keys {
+		if k.Column >= 0 {
+			continue
+		}
+		key, err := decodeIndexExpr(k.Value)
+		known := false
+		if err == nil {
+			key, known, err = e.planner.bindToSample(e.stats, 0, key)
+		}
+		if err != nil || !known || expr.HasRoutine(key) {
+			continue
+		}
+		env := &expr.Env{Env: sqlfn.Env{Interrupt: e.planner.Folder.Interrupt}}
+		env.LimitWork(maxSampleWork)
+		seen, tried := map[uint64]bool{}, 0.0
+		for i := 0; i < len(e.stats.Rows); i += len(e.stats.Rows)/maxRows + 1 {
+			env.Row = e.stats.Rows[i]
+			if v, err := key.Eval(env); err == nil && !v.IsNull() {
+				seen[datum.Hash(0, v)] = true
+				tried++
+			}
+		}
+		if distinct == nil {
+			distinct = map[int]float64{}
+		}
+		if distinct[n] = float64(len(seen)); distinct[n] > 0.9*tried { // few repeats: the table has many more values
+			distinct[n] = max(distinct[n], e.rows/defaultRowsPerKey)
+		}
+	}
+	return distinct
+}
+
+// column returns a reference to a column of the table, or nil if there are no statistics for it.
+func (e *accessEstimator) column(column int) *expr.Column {
+	if e.stats == nil || column >= min(len(e.stats.Columns), len(e.table.Columns)) {
+		return nil
+	}
+	return expr.NewColumn(column, e.table.Columns[column].Type, "")
+}
+
+// valueSelectivity estimates the fraction of rows that have one of the values of v, on average. If the key is an
+// expression, distinct is the number of its values, or 0 if that is unknown.
+func (e *accessEstimator) valueSelectivity(column int, distinct float64, v *plan.KeyValues) float64 {
+	c := e.column(column)
+	switch {
+	case distinct > 0:
+		return 1 / distinct
+	case c == nil && (hasOuterParam(v.Array) || slices.ContainsFunc(v.Exprs, hasOuterParam)):
+		return min(defaultRowsPerKey/e.rows, defaultKeySelectivity)
+	case c == nil:
+		return defaultKeySelectivity
+	}
+	stats := &e.stats.Columns[column]
+	if v.Null {
+		return stats.Nulls
+	}
+	average := (1 - stats.Nulls) / max(stats.Distinct, 1)
+	if v.Array != nil || len(v.Exprs) > maxEstimatedValues {
+		return average
+	}
+	sum := 0.0
+	for _, x := range v.Exprs {
+		equal, err := expr.NewOperator("=", c, x)
+		if err != nil {
+			return average
+		}
+		sum += e.planner.sampleSelectivity(&logical.Table{Table: e.table}, e.stats, []condition{{Expr: equal}})
+	}
+	return sum / float64(len(v.Exprs))
+}
+
+// rangeSelectivity estimates the fraction of rows in a range of a key column. distinct is as for valueSelectivity.
+func (e *accessEstimator) rangeSelectivity(column int, distinct float64, r *plan.Range) float64 {
+	var conds []expr.Expr
+	var sides rangeSides
+	c, outer := e.column(column), false
+	for i, b := range slices.Concat(r.Lower, r.Upper) {
+		if b.NotNull {
+			continue
+		}
+		op, side := ">=", lowerSide
+		if i >= len(r.Lower) {
+			op, side = "<=", upperSide
+			if len(r.Lower) > 0 && r.Lower[0].Expr == b.Expr && b.Pattern == plan.NoPattern { // see compareOrNear
+				return e.valueSelectivity(column, distinct, &plan.KeyValues{Exprs: []expr.Expr{b.Expr}})
+			}
+		}
+		sides, outer = sides|side, outer || hasOuterParam(b.Expr)
+		if c != nil && b.Pattern == plan.NoPattern {
+			if x, err := expr.NewOperator(op, c, b.Expr); err == nil {
+				conds = append(conds, x)
+			}
+		}
+	}
+	if selectivity, known := e.sample(conds...); known {
+		return selectivity
+	}
+	switch {
+	case sides == bothSides && (outer || e.stats != nil):
+		return defaultRangeSelectivity
+	case sides == 0 && len(r.Upper) == 0:
+		return 1
+	case sides == 0 && c != nil:
+		return 1 - e.stats.Columns[column].Nulls
+	}
+	return defaultBoundSelectivity
+}
+
+// sample estimates the fraction of rows that satisfy conds. It returns 1 and false if there are no statistics, or if the
+// conditions use values that are unknown.
+func (e *accessEstimator) sample(conds ...expr.Expr) (selectivity float64, known bool) {
+	params := slices.ContainsFunc(conds, expr.HasParams)
+	if e.stats == nil || len(conds) == 0 || params && e.generic {
+		return 1, false
+	}
+	list := make([]condition, len(conds))
+	for i, c := range conds {
+		x, known, err := e.planner.bindToSample(e.stats, 0, c)
+		if err != nil || !known || expr.HasRoutine(x) {
+			return 1, false
+		}
+		list[i].Expr = x
+	}
+	e.peeked = e.peeked || params
+	return e.planner.sampleSelectivity(&logical.Table{Table: e.table}, e.stats, list), true
+}
+
+// hasOuterParam reports whether x, which may be nil, uses a value from an outer row.
+func hasOuterParam(x expr.Expr) bool { return hasOuterParamFrom(x, 0) }
+
+// hasOuterParamFrom is like hasOuterParam, but ignores the parameters whose index is below first.
+func hasOuterParamFrom(x expr.Expr, first int) (found bool) {
+	if x == nil {
+		return false
+	}
+	expr.Walk(x, func(x expr.Expr) bool {
+		p, ok := x.(*expr.Param)
+		found = found || ok && p.Outer && p.Index >= first
+		return !found && expr.HasParams(x)
+	})
+	return found
+}
+
+// reviseLookup compares the lookup that was chosen without statistics, which may be nil, with the choice that the
+// statistics suggest. It returns the latter only if that examines far fewer rows, because statistics are inexact.
+func (e *accessEstimator) reviseLookup(guess *plan.IndexLookup, a *plan.Access, terms []expr.Expr) *plan.IndexLookup {
+	const margin = 2
+	rows := func(l *plan.IndexLookup) float64 {
+		if l == nil {
+			return e.keys(a, nil)
+		}
+		return e.lookup(l)
+	}
+	if best := e.planner.bestLookup(e, a, terms); margin*rows(best) < rows(guess) {
+		return best
+	}
+	return guess
+}
+
+// sameIndexes reports whether two lookups, which may be nil, use the same indexes.
+func sameIndexes(a, b *plan.IndexLookup) bool {
+	if a == nil || b == nil {
+		return a == b
+	}
+	return a.Index == b.Index && slices.EqualFunc(a.Or, b.Or, sameIndexes)
+}

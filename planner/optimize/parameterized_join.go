@@ -1,0 +1,358 @@
+package optimize
+
+import (
+	"fmt"
+	"math"
+	"slices"
+
+	"github.com/ssmr/ssmr/internal/expr"
+	"github.com/ssmr/ssmr/planner/logical"
+	"github.com/ssmr/ssmr/planner/plan"
+)
+
+// A parameterized join passes the values of its outer (left) side to its inner (right) side as parameters. The inner
+// side can be any part of the join tree. It is planned as if the join conditions were its own conditions, so the
+// ordinary pushdown and access paths apply (restriction.go). The planner builds each candidate on trial and estimates
+// the cost of its stages (stage_cost.go).
+//
+// Equalities are looked up for a batch of outer rows at once, by a lookup join. Other conditions need one execution
+// for each outer row, or for a few, by a plan.Apply. Both switch to reading the whole inner side if the estimates turn out wrong.
+
+const (
+	// lookUpBatchRows is the number of outer rows that one execution of a lookup join's inner side serves.
+	lookUpBatchRows = 512
+	// applyBatchRows is the corresponding number for a plan.Apply that repeats its conditions for several outer rows.
+	applyBatchRows = 8
+	// maxBatchCandidates limits the join conditions that are tried for batches.
+	maxBatchCandidates = 4
+)
+
+// parameterizedPath is a way to run a parameterized join. Costs are in scanned rows.
+type parameterizedPath struct {
+	batched int     // index of the join condition that is looked up in batches; -1 if each outer row is looked up alone
+	batch   float64 // outer rows per execution of the inner side
+	perRun  float64 // cost of each execution
+	perRow  float64 // further cost of each outer row
+	hashed  bool    // the join conditions include a key for a hash join
+	whole   stageCost
+}
+
+// cost returns the cost of the join for a number of outer rows. Like wholeCost, it omits the one request that every plan
+// needs.
+func (p *parameterizedPath) cost(outer float64) float64 {
+	return math.Ceil(outer/p.batch)*p.perRun + outer*p.perRow - requestCost
+}
+
+// wholeCost returns the cost of the alternative, which reads the whole inner side once.
+func (p *parameterizedPath) wholeCost(outer, inner float64) float64 {
+	if p.hashed {
+		return p.whole.total() - requestCost
+	}
+	return p.whole.total() - requestCost + outer*inner*probeCost
+}
+
+// cheapestPath returns the best of paths, or nil if it is cheaper to read the whole inner side.
+func (p *Planner) cheapestPath(paths []parameterizedPath, outer, inner float64) (best *parameterizedPath) {
+	const margin = 4 // a batch suffers less if there are more outer rows than estimated
+	for i := range paths {
+		path := &paths[i]
+		if p.preferLookUps(path.cost(outer), path.wholeCost(outer, inner)) && (best == nil || path.cost(outer+margin) < best.cost(outer+margin)) {
+			best = path
+		}
+	}
+	return best
+}
+
+// pathKey identifies the arguments of parameterizedPaths.
+type pathKey struct {
+	inner    joinNode
+	leftOnly bool
+	on       string // ranks of the conditions
+}
+
+// parameterizedPaths returns the ways in which the join conditions can narrow the reads of inner.
+func (j *joinPlanner) parameterizedPaths(kind plan.JoinKind, inner joinNode, on []condition) ([]parameterizedPath, error) {
+	p, table := j.planner, tableOf(inner)
+	switch {
+	case kind == plan.FullJoin, p.Disabled.NestedLoop, table == nil && (p.planningFallback || !p.mayTryPlans()):
+		return nil, nil
+	case !slices.ContainsFunc(on, func(c condition) bool { return j.isParameterizable(c, inner) }), !j.canRescan(inner, inner.relations()):
+		return nil, nil
+	}
+	ranks := make([]int, len(on))
+	for i, c := range on {
+		ranks[i] = c.rank
+	}
+	key := pathKey{inner, kind.LeftOnly(), fmt.Sprint(ranks)}
+	if paths, known := j.paths[key]; known {
+		return paths, nil
+	}
+	paths, err := j.tryPaths(kind, inner, on)
+	if j.paths == nil {
+		j.paths = map[pathKey][]parameterizedPath{}
+	}
+	j.paths[key] = paths
+	return paths, err
+}
+
+// tryPaths implements parameterizedPaths.
+func (j *joinPlanner) tryPaths(kind plan.JoinKind, inner joinNode, on []condition) (paths []parameterizedPath, err error) {
+	own := inner.relations()
+	hashed := slices.ContainsFunc(on, func(c condition) bool {
+		key, _ := j.equalSides(c, c.relations.without(own), own)
+		return key != nil
+	})
+	var candidates []int
+	for i, c := range on {
+		if len(candidates) < maxBatchCandidates && j.restrictByBatch(inner, c) != nil {
+			candidates = append(candidates, i)
+		}
+	}
+	var whole *trial
+	for _, batched := range append(candidates, -1) {
+		if batched < 0 && len(paths) > 0 && len(on) == 1 && hashed && !kind.LeftOnly() { // a batch reads the same rows
+			break
+		}
+		t, err := j.planner.tryPlan(func() (*subplan, error) {
+			_, right, err := j.planRestricted(kind, inner, on, batched)
+			return right, err
+		})
+		if err != nil {
+			return nil, err
+		}
+		if t.keyed == 0 {
+			continue
+		}
+		if whole == nil {
+			all, err := j.planner.tryPlan(func() (*subplan, error) { return j.planWhole(inner) })
+			if err != nil {
+				return nil, err
+			}
+			whole = &all
+		}
+		if whole.largest == nil || !slices.Equal(t.joined, whole.joined) { // both plans share the statement's subqueries
+			continue
+		}
+		path := parameterizedPath{batched: batched, batch: 1, perRun: t.fixed, perRow: t.keyed, hashed: hashed, whole: whole.stageCost}
+		if batched >= 0 {
+			path.batch, path.perRow = lookUpBatchRows, t.keyed/defaultArrayKeys
+		}
+		if batched >= 0 && !hashed { // each outer row is compared with the matches of its whole batch
+			path.batch = plan.MaxUnhashedLookupValues / 2
+			path.perRow += path.batch * t.rows / defaultArrayKeys * probeCost
+		}
+		paths = append(paths, path)
+	}
+	return paths, nil
+}
+
+// planRestricted plans the inner side of a parameterized join. batched is as in parameterizedPath.
+func (j *joinPlanner) planRestricted(kind plan.JoinKind, inner joinNode, on []condition, batched int) (r *restriction, right *subplan, err error) {
+	if batched >= 0 {
+		r = j.restrictByBatch(inner, on[batched])
+	} else if r, err = j.restrictByRow(inner, on); err != nil {
+		return nil, nil, err
+	}
+	right, err = r.planInner(batched < 0 && kind.LeftOnly() && len(r.rest) == 0)
+	return r, right, err
+}
+
+// planRepeated is planRestricted for applyBatchRows outer rows at once, which saves requests. It returns nil if the path
+// is not one by one, if the outer side is too small, or if the repeated conditions would get a worse access path.
+func (j *joinPlanner) planRepeated(kind plan.JoinKind, left *subplan, inner joinNode, on []condition, path *parameterizedPath) (r *restriction, right *subplan, err error) {
+	if path.batched >= 0 || kind.LeftOnly() || left.rows < applyBatchRows || tableOf(inner) == nil {
+		return nil, nil, nil
+	}
+	safe := true
+	build := func() (*subplan, error) {
+		if r, err = j.restrictByRow(inner, on); err != nil {
+			return nil, err
+		}
+		safe = !slices.ContainsFunc(r.conds, func(c condition) bool { return !j.planner.cannotFail(c.Expr, nil) }) // unused parameters are NULL
+		if err := r.repeat(applyBatchRows); err != nil {
+			return nil, err
+		}
+		r.rest = on
+		return r.planInner(false)
+	}
+	t, err := j.planner.tryPlan(build)
+	if err != nil || !safe || t.keyed == 0 || t.total() > applyBatchRows*(path.perRow+path.perRun/2) {
+		return nil, nil, err
+	}
+	right, err = build()
+	return r, right, err
+}
+
+// planWhole plans the inner side of a parameterized join without the join conditions. Nested joins do not get two plans
+// again, because the work would double at each level.
+func (j *joinPlanner) planWhole(inner joinNode) (*subplan, error) {
+	before := j.planner.planningFallback
+	j.planner.planningFallback = true
+	defer func() { j.planner.planningFallback = before }()
+	return (&restriction{joinPlanner: j, inner: inner}).planInner(false)
+}
+
+// parameterizedJoin plans a parameterized join. It returns nil if there is none, or if reading the whole inner side is
+// likely to be cheaper.
+func (j *joinPlanner) parameterizedJoin(kind plan.JoinKind, left *subplan, inner joinNode, on []condition) (*subplan, error) {
+	path, err := j.choosePath(kind, left, inner, on)
+	if path == nil || err != nil {
+		return nil, err
+	}
+	return j.buildParameterizedJoin(kind, left, inner, on, path)
+}
+
+func (j *joinPlanner) choosePath(kind plan.JoinKind, left *subplan, inner joinNode, on []condition) (*parameterizedPath, error) {
+	paths, err := j.parameterizedPaths(kind, inner, on)
+	if len(paths) == 0 || err != nil {
+		return nil, err
+	}
+	j.planner.UsesStatistics = true
+	return j.planner.cheapestPath(paths, left.rows, j.estimateRows(inner)), nil
+}
+
+// improveLookUpJoin returns the lookup join found, unless each of its keys matches many rows and a parameterized join
+// reads far fewer. That join may use further conditions for its lookups, or stop at the first match.
+func (j *joinPlanner) improveLookUpJoin(found *subplan, kind plan.JoinKind, left *subplan, inner joinNode, on []condition) (*subplan, error) {
+	s, ok := found.stage.(*plan.Join)
+	if !ok || len(on) == 1 && !kind.LeftOnly() {
+		return found, nil
+	}
+	perKey := costModel{planner: j.planner}.of(s.Right).keyed / defaultArrayKeys
+	if perKey < 4*indexLookUpCost {
+		return found, nil
+	}
+	path, err := j.choosePath(kind, left, inner, on)
+	if path == nil || err != nil || 2*path.cost(left.rows+1) > (left.rows+1)*perKey {
+		return found, err
+	}
+	p, scan := j.planner, scanBelow(s.Right)
+	p.lookUps = slices.DeleteFunc(p.lookUps, func(l lookUpJoinParams) bool { return l.stage == s })
+	p.Programs = slices.DeleteFunc(p.Programs, func(x *plan.PushdownExpr) bool { return x == &scan.Program })
+	return j.buildParameterizedJoin(kind, left, inner, on, path)
+}
+
+func (j *joinPlanner) buildParameterizedJoin(kind plan.JoinKind, left *subplan, inner joinNode, on []condition, path *parameterizedPath) (*subplan, error) {
+	p := j.planner
+	batchRows := 0
+	r, right, err := j.planRepeated(kind, left, inner, on, path)
+	if r != nil {
+		batchRows = applyBatchRows
+	} else if err == nil {
+		r, right, err = j.planRestricted(kind, inner, on, path.batched)
+	}
+	if err != nil {
+		return nil, err
+	}
+	var fallback *plan.FullScanFallback
+	if t := tableOf(inner); !p.Disabled.HashJoin && (path.batched < 0 || t == nil || t.Lock == nil) {
+		whole, err := j.planWhole(inner)
+		if err != nil {
+			return nil, err
+		}
+		j.alignColumns(right, whole)
+		share := (path.perRow + path.perRun/max(path.batch, float64(batchRows))) / path.whole.total()
+		fallback = &plan.FullScanFallback{Stage: whole.stage, Table: path.whole.largest, KeyCost: int64(math.Ceil(share * p.tableRows(path.whole.largest)))}
+	}
+	values := make([]expr.Expr, len(r.values))
+	for i, v := range r.values {
+		if values[i], err = left.toPositions(v); err != nil {
+			return nil, err
+		}
+	}
+	both := j.combinedSubplan(kind, left, right, on)
+	join, _, err := j.hashJoin(kind, left, right, both, on)
+	if err != nil {
+		return nil, err
+	}
+	if path.batched >= 0 {
+		join.LookupParams, join.LookupValues, join.Fallback = []int{}, values, fallback // NumberOuterParams fills in LookupParams
+		both.stage, p.lookUps = join, append(p.lookUps, lookUpJoinParams{stage: join, arrays: r.params})
+	} else {
+		apply := &plan.Apply{Kind: kind, Left: left.stage, Right: right.stage, BatchRows: batchRows, Fallback: fallback}
+		if apply.Cond, err = both.combineConditions(r.rest); err != nil {
+			return nil, err
+		}
+		for _, v := range values {
+			apply.Bind = append(apply.Bind, plan.ParamBinding{Value: v})
+		}
+		if fallback != nil {
+			join.Left, join.Right = &plan.Values{Columns: left.stage.Width()}, fallback.Stage
+			fallback.Stage = join
+		}
+		both.stage = p.registerApply(apply, r.params)
+	}
+	if kind.LeftOnly() {
+		both.columns, both.positions = left.columns, nil
+	}
+	return both, nil
+}
+
+// alignColumns gives two plans for the same relations the same output columns. Their join orders may differ.
+func (j *joinPlanner) alignColumns(a, b *subplan) {
+	if slices.EqualFunc(a.columns, b.columns, func(x, y *expr.Column) bool { return x.Index == y.Index }) {
+		return
+	}
+	common := slices.DeleteFunc(slices.Clone(a.columns), func(c *expr.Column) bool {
+		return j.needed[c.Index] == nil || b.columns[b.position(c.Index)].Index != c.Index
+	})
+	for _, p := range []*subplan{a, b} {
+		list := make([]expr.Expr, len(common))
+		for i, c := range common {
+			list[i] = j.needed[c.Index].At(p.position(c.Index))
+		}
+		if !isIdentityProjection(list, p.stage.Width()) {
+			p.stage = &plan.Project{Input: p.stage, Exprs: list}
+		}
+		p.columns, p.positions = common, nil
+	}
+}
+
+// parameterizedOption holds the paths that become possible for an item of a join search once certain items are joined.
+type parameterizedOption struct {
+	sources itemSet
+	paths   []parameterizedPath
+}
+
+// addParameterizedPaths lets the search consider parameterized joins with item i of g.
+func (s *joinSearch) addParameterizedPaths(j *joinPlanner, g *innerJoin, i int, sets func(relationSet) itemSet) {
+	inner := g.items[i]
+	if l := lookedUpLeaf(inner, g.conds); l != nil {
+		inner = l
+	}
+	var candidates []itemSet
+	var all itemSet
+	for _, c := range g.conds {
+		if by := sets(c.relations) &^ (1 << i); by != 0 && j.isParameterizable(c, inner) && !slices.Contains(candidates, by) {
+			candidates, all = append(candidates, by), all|by
+		}
+	}
+	if !slices.Contains(candidates, all) && all != 0 {
+		candidates = append(candidates, all)
+	}
+	for _, by := range candidates[:min(len(candidates), maxExhaustiveRelations)] {
+		on := slices.DeleteFunc(slices.Clone(g.conds), func(c condition) bool {
+			of := sets(c.relations)
+			return of&(1<<i) == 0 || of&^(by|1<<i) != 0
+		})
+		if t := tableOf(inner); t != nil && j.equateColumns(t, on) { // see lookUpPaths
+			continue
+		}
+		paths, _ := j.parameterizedPaths(plan.InnerJoin, inner, on) // an error recurs when the join is built
+		if len(paths) == 0 {
+			continue
+		}
+		if s.parameterized[i] == nil && tableOf(g.items[i]) == nil {
+			s.scanCost[i] += paths[0].whole.total()
+		}
+		s.parameterized[i] = append(s.parameterized[i], parameterizedOption{by, paths})
+	}
+}
+
+// equateColumns reports whether each of conds equates a column of t with a value of another relation.
+func (j *joinPlanner) equateColumns(t *logical.Table, conds []condition) bool {
+	return !slices.ContainsFunc(conds, func(c condition) bool {
+		e, ok := j.asColumnEquality(c)
+		return !ok || !(tableOf(e.left) == t && e.leftColumns[0] >= 0 || tableOf(e.right) == t && e.rightColumns[0] >= 0)
+	})
+}
