@@ -42,6 +42,8 @@ type CacheConfig struct {
 	// Silence is how long the update stream may be idle before the cache reconnects. Default: 5 s.
 	Silence time.Duration
 	Logger  *slog.Logger // nil discards log output
+	// Now is the monotonic clock by which blocks of sequence values expire. Default: time.Now.
+	Now func() time.Time
 }
 
 func (c CacheConfig) withDefaults() CacheConfig {
@@ -53,6 +55,9 @@ func (c CacheConfig) withDefaults() CacheConfig {
 	}
 	if c.Silence <= 0 {
 		c.Silence = defaultSilence
+	}
+	if c.Now == nil {
+		c.Now = time.Now
 	}
 	c.Logger = cmp.Or(c.Logger, slog.New(slog.DiscardHandler))
 	return c
@@ -102,7 +107,7 @@ func NewCache(cfg CacheConfig, client *Client) (*Cache, error) {
 	c := &Cache{cfg: cfg.withDefaults(), client: client}
 	c.ctx, c.stop = context.WithCancel(context.Background())
 	c.locations = locationcache.New(c.cfg.Bytes)
-	c.sequences.holder = newHolderID()
+	c.sequences.holder, c.sequences.unused = newHolderID(), make(chan struct{}, 1)
 	c.snapshot.Store(state.InitialCatalog())
 	c.lastContact.Store(monotonicNow())
 	limits := batchLimits{maxItems: maxItemsPerCall, parallel: maxConcurrentCalls, maxQueued: maxQueuedItems}
@@ -120,11 +125,15 @@ func NewCache(cfg CacheConfig, client *Client) (*Cache, error) {
 	c.running.Go(c.subscribe)
 	c.running.Go(c.releases.run)
 	c.running.Go(c.maintainCatalogTxns)
+	c.running.Go(c.returnIdleBlocks)
 	return c, nil
 }
 
-// Close stops the cache's background goroutines and waits for them. It is idempotent.
+// Close returns the unused sequence values, stops the cache's background goroutines and waits for them. It is idempotent.
 func (c *Cache) Close() {
+	ctx, cancel := context.WithTimeout(c.ctx, blockIdleTime)
+	defer cancel()
+	c.returnBlocks(ctx, 0)
 	c.stop()
 	c.running.Wait()
 	c.locateBatcher.close()

@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/binary"
 	"math/rand/v2"
-	"sync"
 	"time"
 
 	"github.com/ssmr/ssmr/internal/backoff"
@@ -14,67 +13,24 @@ import (
 	"github.com/ssmr/ssmr/oracle/state"
 )
 
-const (
-	initialBlockSize = 32   // values in the first block that a node reserves
-	maxBlockSize     = 4096 // maximum number of values that a node prefetches
-	// maxSequences limits the number of sequences for which a node caches blocks.
-	maxSequences = 4096
-	// sequenceLease is how long a node serves values from a block before it checks whether the sequence was reset.
-	// A node that sets or restarts a sequence waits this long if other nodes hold blocks of it.
-	sequenceLease = time.Second
-)
-
-// sequenceCache holds the blocks of sequence values that this node has reserved.
-type sequenceCache struct {
-	holder uint64 // identifies this cache to the oracle
-
-	mu     sync.Mutex
-	blocks map[object.OID]*sequenceBlock // guarded by mu
-}
+// sequenceReturnVersion is the format version that added state.ReturnSequenceValues and reservations without a holder.
+const sequenceReturnVersion = 10
 
 // newHolderID returns a random id that distinguishes this cache from all others.
 func newHolderID() uint64 { return 1 + rand.Uint64N(state.ManyHolders-1) }
 
-// sequenceBlock holds the unused reserved values of one sequence. Its lock is held while the next block is fetched,
-// so that concurrent callers share one call.
-type sequenceBlock struct {
-	lock chan struct{} // holds one token while unlocked
-	catalog.SequenceBlock
-	definition  catalog.Sequence // the sequence definition that produced the values
-	size        int64
-	epoch       uint64
-	leaseExpiry time.Time // when the block must be revalidated with the oracle
-}
-
-func (s *sequenceCache) block(id object.OID) *sequenceBlock {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	b := s.blocks[id]
-	if b == nil {
-		if s.blocks == nil || len(s.blocks) >= maxSequences {
-			s.blocks = make(map[object.OID]*sequenceBlock) // the unused values become gaps
-		}
-		b = &sequenceBlock{lock: make(chan struct{}, 1), size: initialBlockSize}
-		b.lock <- struct{}{}
-		s.blocks[id] = b
+// withBlock is like withSequence, but also locks the sequence's block while fn runs.
+func (c *Cache) withBlock(ctx context.Context, b *sequenceBlock, fn func(*catalog.Definition) (stale bool, err error)) error {
+	if err := b.lock(ctx); err != nil {
+		return err
 	}
-	return b
-}
-
-// withBlock is like withSequence, but also passes the sequence's locked block to fn.
-func (c *Cache) withBlock(ctx context.Context, id object.OID, fn func(*catalog.Definition, *sequenceBlock) (stale bool, err error)) error {
-	b := c.sequences.block(id)
-	select {
-	case <-b.lock:
-	case <-ctx.Done():
-		return ctx.Err()
-	}
-	defer func() { b.lock <- struct{}{} }()
-	return c.withSequence(ctx, id, func(d *catalog.Definition) (bool, error) {
+	defer b.unlock()
+	return c.withSequence(ctx, b.id, func(d *catalog.Definition) (bool, error) {
 		if !b.definition.SameValues(d.Sequence) {
-			b.SequenceBlock, b.definition = catalog.SequenceBlock{}, *d.Sequence
+			c.returnValues(ctx, b)
+			b.SequenceBlock, b.definition, b.usage = catalog.SequenceBlock{}, *d.Sequence, blockUsage{}
 		}
-		return fn(d, b)
+		return fn(d)
 	})
 }
 
@@ -97,99 +53,145 @@ func (c *Cache) withSequence(ctx context.Context, id object.OID, fn func(*catalo
 	return state.ErrDefinitionChanged()
 }
 
-// AllocateSequence reserves up to count values of a sequence exclusively for the caller. Unused values become gaps.
-// The node prefetches blocks of values, which grow with demand. The error is 2200H if the sequence is exhausted.
-func (c *Cache) AllocateSequence(ctx context.Context, id object.OID, count int) (values catalog.SequenceBlock, err error) {
-	if err := checkValueCount(count); err != nil {
-		return values, err
-	}
-	err = c.withBlock(ctx, id, func(d *catalog.Definition, b *sequenceBlock) (stale bool, err error) {
-		if stale, err = c.fillBlock(ctx, d, b, int64(count)); err != nil || stale {
-			return stale, err
-		}
-		values = b.Cut(int64(count))
-		return false, nil
-	})
-	return values, err
+// AllocateSequence reserves up to count values of a sequence exclusively for the caller. Those that the caller does not
+// use become gaps. The values follow all those that any node had returned a second before the call, or at any time before
+// the call if the sequence is ordered. The error is 2200H if the sequence is exhausted.
+func (c *Cache) AllocateSequence(ctx context.Context, id object.OID, count int) (catalog.SequenceBlock, error) {
+	return c.allocate(ctx, id, int64(count), false)
 }
 
-// AllocateOrdered is like AllocateSequence, but takes the values from the oracle instead of the node's block. They
-// follow all values that any node had returned before the call.
-func (c *Cache) AllocateOrdered(ctx context.Context, id object.OID, count int) (values catalog.SequenceBlock, err error) {
-	if err := checkValueCount(count); err != nil {
-		return values, err
+// AllocateOrdered is like AllocateSequence, but treats any sequence as ordered.
+func (c *Cache) AllocateOrdered(ctx context.Context, id object.OID, count int) (catalog.SequenceBlock, error) {
+	return c.allocate(ctx, id, int64(count), true)
+}
+
+// allocate takes values from the node's block, provided that it was requested less than a lease before this call began.
+// For ordered values the lease is 0, so only callers that were already waiting share a request.
+func (c *Cache) allocate(ctx context.Context, id object.OID, count int64, ordered bool) (values catalog.SequenceBlock, err error) {
+	if count <= 0 || count > state.MaxSequenceBlock {
+		return values, pgerror.New(pgerror.ProgramLimitExceeded, "a statement can allocate between 1 and %d sequence values, not %d", state.MaxSequenceBlock, count)
 	}
-	// The block is not locked during the call, so that concurrent callers can share a write to the oracle's log.
-	err = c.withSequence(ctx, id, func(d *catalog.Definition) (stale bool, err error) {
-		answer, err := c.fetchSequenceBlock(ctx, d, int64(count))
-		if err != nil || answer.Stale {
-			return true, err
+	b, began := c.sequences.block(id), c.cfg.Now()
+	b.demand.Add(count)
+	err = c.withBlock(ctx, b, func(d *catalog.Definition) (stale bool, err error) {
+		strict, expiry := ordered || d.Sequence.Ordered, b.asked
+		if !strict {
+			expiry = expiry.Add(b.lease)
 		}
-		if answer.N == 0 {
-			return false, d.Exhausted()
+		if b.N < count || !began.Before(expiry) {
+			if stale, err = c.fillBlock(ctx, d, b, count, strict); err != nil || stale {
+				return stale, err
+			}
 		}
-		values = catalog.SequenceBlock{First: answer.First, N: answer.N, Step: answer.Step}
+		values = b.Cut(count)
+		b.usage.values, b.usage.last = b.usage.values+values.N, began
+		b.demand.Add(-count) // before the next caller gets the lock
 		return false, nil
 	})
 	if err != nil {
-		return values, err
+		b.demand.Add(-count)
 	}
-	// SequencePosition assumes that the values in the node's block follow all those that the node has returned.
-	return values, c.withBlock(ctx, id, func(_ *catalog.Definition, b *sequenceBlock) (bool, error) {
-		b.SequenceBlock = catalog.SequenceBlock{}
-		return false, nil
-	})
+	return values, err
 }
 
-func checkValueCount(count int) error {
-	if count <= 0 || count > state.MaxSequenceBlock {
-		return pgerror.New(pgerror.ProgramLimitExceeded, "a statement can allocate between 1 and %d sequence values, not %d", state.MaxSequenceBlock, count)
-	}
-	return nil
-}
-
-// fillBlock ensures that b has a valid lease and holds n values, or as many as the sequence has left.
-func (c *Cache) fillBlock(ctx context.Context, d *catalog.Definition, b *sequenceBlock, n int64) (stale bool, err error) {
-	if b.N >= n && time.Now().Before(b.leaseExpiry) {
-		return false, nil
-	}
-	size := int64(0) // 0 only checks that the block is still valid
-	if b.N < n {
-		if size = n; d.Sequence.ValueCount() > catalog.SmallSequenceValues {
-			size = max(b.size, n)
+// fillBlock makes b the sequence's latest block, with at least n values or as many as the sequence has left.
+func (c *Cache) fillBlock(ctx context.Context, d *catalog.Definition, b *sequenceBlock, n int64, ordered bool) (stale bool, err error) {
+	if b.N >= n { // a read is enough if no other node has used the sequence since
+		asked := c.cfg.Now()
+		answer, err := c.fetchSequenceBlock(ctx, d, 0, 0)
+		if err != nil || answer.Stale {
+			return true, err
 		}
+		if b.isLatest(answer.SequenceState) {
+			b.asked = asked
+			return false, nil
+		}
+		b.SequenceBlock = catalog.SequenceBlock{}
 	}
-	asked := time.Now()
-	answer, err := c.fetchSequenceBlock(ctx, d, size)
+	demand, prefetch := b.demand.Load(), int64(0)
+	asked := c.cfg.Now()
+	if !ordered {
+		prefetch = b.prefetch(asked)
+	}
+	holder, lease := c.sequences.holder, sequenceLease
+	if prefetch == 0 && c.Catalog().Cluster.Version >= sequenceReturnVersion {
+		holder, lease = 0, 0
+	}
+	answer, err := c.fetchSequenceBlock(ctx, d, min(max(demand, n)+prefetch, state.MaxSequenceBlock), holder)
 	if err != nil || answer.Stale || answer.N > 0 && answer.Step != d.Sequence.Increment {
 		return true, err
 	}
-	if answer.Epoch != b.epoch {
-		b.SequenceBlock = catalog.SequenceBlock{}
-	}
-	b.epoch, b.leaseExpiry = answer.Epoch, asked.Add(sequenceLease)
-	if size == 0 && b.N < n {
-		return c.fillBlock(ctx, d, b, n)
-	}
-	if more := (catalog.SequenceBlock{First: answer.First, N: answer.N, Step: d.Sequence.Increment}); !b.Extend(more) {
-		b.SequenceBlock = more // not contiguous: the rest of the old block becomes a gap
+	more := catalog.SequenceBlock{First: answer.First, N: answer.N, Step: d.Sequence.Increment}
+	if !b.Extend(more) || !b.isLatest(answer.SequenceState) {
+		b.SequenceBlock = more // the rest of the old block becomes a gap
 	}
 	if b.N == 0 {
 		return false, d.Exhausted()
 	}
-	if size > 0 {
-		b.size = min(2*b.size, maxBlockSize)
+	b.state, b.asked, b.lease, b.usage = answer.SequenceState, asked, lease, blockUsage{since: c.cfg.Now()}
+	if b.N > n {
+		select {
+		case c.sequences.unused <- struct{}{}:
+		default:
+		}
 	}
 	return false, nil
 }
 
+// returnIdleBlocks runs until the cache is closed. It returns the values of idle blocks to the oracle, so that a burst
+// of calls leaves no gap.
+func (c *Cache) returnIdleBlocks() {
+	for {
+		select {
+		case <-c.sequences.unused:
+		case <-c.ctx.Done():
+			return
+		}
+		for busy := true; busy && backoff.Sleep(c.ctx, blockIdleTime/2); {
+			busy = c.returnBlocks(c.ctx, blockIdleTime)
+		}
+	}
+}
+
+// returnBlocks returns the values of the blocks that have been unused for the given time. It reports whether other
+// blocks have values.
+func (c *Cache) returnBlocks(ctx context.Context, idle time.Duration) (busy bool) {
+	if c.Catalog().Cluster.Version < sequenceReturnVersion {
+		return false
+	}
+	for _, b := range c.sequences.all() {
+		if b.lock(ctx) != nil {
+			break
+		}
+		if b.N > 0 && c.cfg.Now().Sub(b.usage.last) >= idle {
+			c.returnValues(ctx, b)
+		}
+		busy = busy || b.N > 0
+		b.unlock()
+	}
+	return busy
+}
+
+// returnValues empties a locked block, and offers its values to the oracle. They become a gap if that fails or if later
+// values have been reserved.
+func (c *Cache) returnValues(ctx context.Context, b *sequenceBlock) {
+	unused, snap := b.Cut(b.N), c.Catalog()
+	d := snap.Definitions[b.id]
+	if unused.N == 0 || snap.Cluster.Version < sequenceReturnVersion || d == nil || d.Sequence.State != b.definition.State {
+		return
+	}
+	_, _ = c.client.call(ctx, methodReturnSequenceValues, state.EncodeCommand(&state.ReturnSequenceValues{
+		Sequence: b.id, State: b.definition.State, Epoch: b.state.Epoch, Reserved: b.state.Last, Used: unused.First - unused.Step,
+	}))
+}
+
 // fetchSequenceBlock reserves count values at the oracle and returns them with the sequence's current position. If
-// count is 0, it only reads the position.
-func (c *Cache) fetchSequenceBlock(ctx context.Context, d *catalog.Definition, count int64) (state.SequenceAllocation, error) {
+// count is 0, it only reads the position. holder is 0 if the node will not keep values for later calls.
+func (c *Cache) fetchSequenceBlock(ctx context.Context, d *catalog.Definition, count int64, holder uint64) (state.SequenceAllocation, error) {
 	req := binary.AppendUvarint(nil, uint64(d.OID))
 	req = binary.AppendUvarint(req, uint64(d.Sequence.State))
 	req = binary.AppendUvarint(req, uint64(count))
-	answer, err := c.client.call(ctx, methodSequence, binary.AppendUvarint(req, c.sequences.holder))
+	answer, err := c.client.call(ctx, methodSequence, binary.AppendUvarint(req, holder))
 	if err != nil {
 		return state.SequenceAllocation{}, err
 	}
@@ -198,9 +200,10 @@ func (c *Cache) fetchSequenceBlock(ctx context.Context, d *catalog.Definition, c
 
 // SequencePosition returns the current position of a sequence. Values reserved by other nodes count as used.
 func (c *Cache) SequencePosition(ctx context.Context, id object.OID) (p catalog.SequencePosition, err error) {
-	err = c.withBlock(ctx, id, func(d *catalog.Definition, b *sequenceBlock) (bool, error) {
-		answer, err := c.fetchSequenceBlock(ctx, d, 0)
-		if p = answer.SequencePosition; b.N > 0 && answer.Epoch == b.epoch && answer.Holder == c.sequences.holder {
+	b := c.sequences.block(id)
+	err = c.withBlock(ctx, b, func(d *catalog.Definition) (bool, error) {
+		answer, err := c.fetchSequenceBlock(ctx, d, 0, 0)
+		if p = answer.SequencePosition; b.isLatest(answer.SequenceState) {
 			p.Last = b.First - b.Step
 		}
 		return answer.Stale, err
@@ -211,8 +214,9 @@ func (c *Cache) SequencePosition(ctx context.Context, id object.OID) (p catalog.
 // RestartSequence sets the position of a sequence. After it returns, no node serves a value that was reserved
 // earlier.
 func (c *Cache) RestartSequence(ctx context.Context, id object.OID, to catalog.SequencePosition) error {
-	return c.withBlock(ctx, id, func(d *catalog.Definition, b *sequenceBlock) (bool, error) {
-		b.SequenceBlock = catalog.SequenceBlock{}
+	b := c.sequences.block(id)
+	return c.withBlock(ctx, b, func(d *catalog.Definition) (bool, error) {
+		b.SequenceBlock, b.usage = catalog.SequenceBlock{}, blockUsage{}
 		restart := catalog.SequenceRestart{Sequence: id, State: d.Sequence.State, To: to}
 		reply, err := c.client.schema(ctx, &state.SchemaRequest{Sequence: &restart})
 		if e := pgerror.As(err); e != nil && e.Code == pgerror.SerializationFailure {

@@ -35,9 +35,10 @@ func TestFormatOfMessages(t *testing.T) {
 		"sequence": methodSequence, "schema": methodSchema, "catalog": methodCatalog, "initialise": methodInitialise,
 		"moves": methodMoves, "history": methodHistory, "conclude": methodFinalize, "renew": methodRenew,
 		"await": methodFenceWait, "places": methodPlaces, "cancel moves": methodCancelMoves, "installed": methodInstalled,
-		"explicit placements": methodExplicitPlacements,
-		"backup status":       methodBackupStatus,
-		"swap cluster":        methodSwapCluster,
+		"explicit placements":    methodExplicitPlacements,
+		"backup status":          methodBackupStatus,
+		"swap cluster":           methodSwapCluster,
+		"return sequence values": methodReturnSequenceValues,
 	})
 	g.Constants("frames of the update stream", formattest.Names{
 		"hello": frameHello, "updates": frameUpdates, "catalog": frameCatalog, "heartbeat": frameHeartbeat,
@@ -87,11 +88,10 @@ func TestFormatOfMessages(t *testing.T) {
 	ctx := t.Context()
 	c := &Cache{client: client, ctx: ctx, catalogTxns: new(catalogTxnRegistry)}
 	c.snapshot.Store(&catalog.Snapshot{Version: 300})
-	c.sequences.holder = 4
 	txn := &CatalogTxn{id: object.TransactionID{Node: "a", Incarnation: 1, Sequence: 2}}
 	txn.claimed.Store(true)
 	c.renewCatalogTxns([]*CatalogTxn{txn})
-	_, sequenceErr := c.fetchSequenceBlock(ctx, &catalog.Definition{OID: 1, Sequence: &catalog.Sequence{State: 2}}, 3)
+	_, sequenceErr := c.fetchSequenceBlock(ctx, &catalog.Definition{OID: 1, Sequence: &catalog.Sequence{State: 2}}, 3, 4)
 	invalidated, finalizeErr := c.finalize(ctx, &state.FinalizeCatalogTxn{Txn: txn.id})
 	_, historyErr := c.History(ctx, "object")
 	_, placesErr := c.Places(ctx, []object.ID{"object"})

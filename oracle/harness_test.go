@@ -245,6 +245,11 @@ type oracleUnderTest struct {
 // startOracle starts an oracle with four partitions that have been given their hash slots.
 func startOracle(t testing.TB) *oracleUnderTest {
 	t.Helper()
+	return startOracleOf(t, catalog.Cluster{})
+}
+
+func startOracleOf(t testing.TB, record catalog.Cluster) *oracleUnderTest {
+	t.Helper()
 	o := &oracleUnderTest{t: t, group: newGroup(t), partitions: newPartitions(4), transport: newTransport()}
 	o.startService()
 	var err error
@@ -256,7 +261,7 @@ func startOracle(t testing.TB) *oracleUnderTest {
 	}
 	t.Cleanup(func() { o.cache.Close(); o.service.Close() })
 	ctx := o.ctx()
-	if err := o.client.Initialise(ctx, fourPartitions(), catalog.Cluster{}); err != nil {
+	if err := o.client.Initialise(ctx, fourPartitions(), record); err != nil {
 		t.Fatal(err)
 	}
 	if err := o.cache.Refresh(ctx); err != nil {

@@ -33,6 +33,7 @@ const (
 	methodExplicitPlacements
 	methodBackupStatus
 	methodSwapCluster
+	methodReturnSequenceValues
 )
 
 // streamUpdates names the stream on which nodes receive location and catalog updates.

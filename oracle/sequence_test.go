@@ -169,8 +169,8 @@ func TestSequenceWithOldIncrement(t *testing.T) {
 	next, narrow := *old, *old.Sequence
 	next.Sequence, narrow.Increment = &narrow, 1
 	o.define(next)
-	b := &sequenceBlock{size: initialBlockSize}
-	if stale, err := o.cache.fillBlock(o.ctx(), old, b, 1); err != nil || !stale {
+	b := &sequenceBlock{definition: *old.Sequence}
+	if stale, err := o.cache.fillBlock(o.ctx(), old, b, 1, false); err != nil || !stale {
 		t.Errorf("the node has %+v, %v; the oracle's increment is 1", b.SequenceBlock, err)
 	}
 }

@@ -126,6 +126,7 @@ func (s *Service) handlers() map[uint16]func(context.Context, []byte) ([]byte, e
 		methodHistory: s.handleHistory, methodFinalize: s.handleFinalize, methodRenew: s.handleRenew, methodFenceWait: s.handleFenceWait, methodPlaces: s.handlePlaces,
 		methodCancelMoves: s.handleCancelMoves, methodInstalled: s.handleInstalled, methodExplicitPlacements: s.handleExplicitPlacements,
 		methodBackupStatus: s.handleBackupStatus, methodSwapCluster: s.handleSwapCluster,
+		methodReturnSequenceValues: s.handleReturnSequenceValues,
 	}
 }
 
@@ -290,6 +291,15 @@ func (s *Service) handleSequence(ctx context.Context, req []byte) ([]byte, error
 		return nil, err
 	}
 	return appendSequenceAllocation(nil, result.(state.SequenceAllocation)), nil
+}
+
+func (s *Service) handleReturnSequenceValues(ctx context.Context, req []byte) ([]byte, error) {
+	c, err := state.DecodeCommand(req)
+	if _, ok := c.(*state.ReturnSequenceValues); !ok || err != nil {
+		return nil, codec.ErrMalformed
+	}
+	_, err = s.propose(ctx, c)
+	return nil, err
 }
 
 // askAgain is the reply to a catalog request whose long poll timed out.

@@ -122,7 +122,7 @@
 //	ssmr.show_placement    off omits placement from the options of tables
 //	ssmr.max_staleness     maximum age of a stale read (default 10 s)
 //	ssmr.move_rate         maximum objects per second for MOVE; 0 means no limit
-//	ssmr.ordered_sequences on makes sequence values increase across nodes
+//	ssmr.ordered_sequences on treats every sequence as ordered
 //	ssmr.hint              text that is passed to placement policies
 //	work_mem               memory for one sort, join, DISTINCT or GROUP BY (default 64 MB).
 //	                       Config.MaxWorkMem caps it, and SET warns if the cap applies.

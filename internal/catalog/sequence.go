@@ -22,6 +22,8 @@ type Sequence struct {
 	// LocalToGroup means that an INSERT chooses each value for the placement group of its row, so that the primary
 	// key's index entry is stored in the same partition as the row. See Table.SerialKeyColumns.
 	LocalToGroup bool `json:"local_to_group,omitempty"`
+	// Ordered means that each value follows all values that any node has returned before.
+	Ordered bool `json:"ordered,omitempty"`
 	// Owner is the column that owns the sequence (OWNED BY), or zero if there is none.
 	Owner ColumnRef `json:"owner,omitzero"`
 	// Identity means that the sequence belongs to an identity column and cannot be removed from it.
@@ -30,6 +32,20 @@ type Sequence struct {
 	// discards the position. First is the first value that the sequence returns under the current key.
 	State object.OID `json:"state"`
 	First int64      `json:"first"`
+}
+
+// OrderedOption is the parameter of a sequence that sets Sequence.Ordered.
+const OrderedOption = "ordered"
+
+// Parameter returns the name of the parameter that is set, or "". The parameters exclude each other.
+func (s *Sequence) Parameter() string {
+	switch {
+	case s.Ordered:
+		return OrderedOption
+	case s.LocalToGroup:
+		return LocalToGroupOption
+	}
+	return ""
 }
 
 // NewSequence returns a sequence that counts from 1 to the maximum of type t.

@@ -50,6 +50,7 @@ const (
 	kindAdvanceSlotSplit
 	kindMovePinned
 	kindChangePlacementGroup
+	kindReturnSequenceValues
 )
 
 // RequestID is a random id that makes a schema change safe to retry. The oracle remembers the outcomes of recent
@@ -171,7 +172,15 @@ type RemoveCleanedUpMoves struct {
 type AllocateSequence struct {
 	Sequence, State object.OID // the sequence, and its catalog.Sequence.State
 	Count           uint64
-	Holder          uint64 // id of the cache that reserves the block
+	Holder          uint64 // id of the cache that reserves the block; 0 if it keeps no values for later
+}
+
+// ReturnSequenceValues is the log command that makes the unused end of a block available again. It has no effect if
+// the sequence has been advanced or reset since the block was reserved.
+type ReturnSequenceValues struct {
+	Sequence, State object.OID
+	Epoch           uint64 // SequenceState.Epoch of the block
+	Reserved, Used  int64  // the block's last value, and the last one that was used
 }
 
 type restartSequence struct {
@@ -360,6 +369,12 @@ func (c *AllocateSequence) append(dst []byte) []byte {
 	return binary.AppendUvarint(binary.AppendUvarint(dst, c.Count), c.Holder)
 }
 
+func (c *ReturnSequenceValues) append(dst []byte) []byte {
+	dst = binary.AppendUvarint(append(dst, kindReturnSequenceValues), uint64(c.Sequence))
+	dst = binary.AppendUvarint(binary.AppendUvarint(dst, uint64(c.State)), c.Epoch)
+	return binary.AppendVarint(binary.AppendVarint(dst, c.Reserved), c.Used)
+}
+
 func (c *BackfillDirectory) append(dst []byte) []byte {
 	dst = binary.AppendUvarint(append(dst, kindBackfillDirectory), c.Job)
 	dst = binary.AppendUvarint(dst, uint64(c.Partition))
@@ -479,6 +494,8 @@ func decodeBinary(kind byte, d *codec.Decoder) (Command, error) {
 		return c, nil
 	case kindSequence:
 		return &AllocateSequence{Sequence: object.OID(d.Uvarint32()), State: object.OID(d.Uvarint32()), Count: d.Uvarint(), Holder: d.Uvarint()}, nil
+	case kindReturnSequenceValues:
+		return &ReturnSequenceValues{Sequence: object.OID(d.Uvarint32()), State: object.OID(d.Uvarint32()), Epoch: d.Uvarint(), Reserved: d.Varint(), Used: d.Varint()}, nil
 	case kindBackfillDirectory:
 		return &BackfillDirectory{Job: d.Uvarint(), Partition: object.PartitionID(d.Uvarint32()), IDs: d.IDs()}, nil
 	case kindPurgeDirectory:

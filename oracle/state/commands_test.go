@@ -23,6 +23,7 @@ func sampleCommands() []Command {
 		&FinishBatch{Move: 300, Outcomes: []MoveOutcome{OutcomeDeparted, OutcomeStayed, OutcomeDeferred, OutcomeNextBatch, OutcomeCopying, OutcomeSwitched}, reason: "some", at: 1 << 50},
 		&RemoveCleanedUpMoves{Moves: []object.LocationVersion{1, 2}},
 		&AllocateSequence{Sequence: 16384, State: 16385, Count: 32},
+		&ReturnSequenceValues{Sequence: 16384, State: 16385, Epoch: 2, Reserved: -32, Used: -7},
 		&CreateTable{Request: RequestID{1}, Spec: spec},
 		&alterTable{Request: RequestID{2}, Change: catalog.TableChange{Base: ref, Table: spec.Table, NotNull: []int{1}}},
 		&dropTables{Request: RequestID{3}, Drop: catalog.DropRequest{Tables: []catalog.TableRef{ref}}},

@@ -38,6 +38,7 @@ func TestFormatOfCommands(t *testing.T) {
 		"cancel moves": kindCancelMoves, "swap backup status": kindSwapBackupStatus,
 		"begin slot split": kindBeginSlotSplit, "advance slot split": kindAdvanceSlotSplit, "swap cluster": kindSwapCluster,
 		"move pinned": kindMovePinned, "change placement group": kindChangePlacementGroup,
+		"return sequence values": kindReturnSequenceValues,
 	})
 	g.Constants("results of moving an object", formattest.Names{
 		"stays": OutcomeStayed, "gone": OutcomeDeparted, "deferred": OutcomeDeferred, "follows": OutcomeNextBatch, "copying": OutcomeCopying, "switched": OutcomeSwitched,
@@ -76,6 +77,7 @@ func TestFormatOfCommands(t *testing.T) {
 	binaryCommand[BackfillDirectory](g, "adopt")
 	binaryCommand[PurgeDirectory](g, "clean")
 	binaryCommand[RaiseFloor](g, "raise floor")
+	binaryCommand[ReturnSequenceValues](g, "return sequence values")
 }
 
 func TestFormatOfRecords(t *testing.T) {

@@ -175,6 +175,8 @@ func (t *applyContext) execute(c Command) any {
 		t.removeCleanedUpMoves(c)
 	case *AllocateSequence:
 		return t.allocate(c)
+	case *ReturnSequenceValues:
+		t.returnValues(c)
 	case *CreateTable:
 		return t.createTable(c)
 	case *alterTable:

@@ -16,7 +16,7 @@ import (
 // stored until the sequence is first used.
 type SequenceState struct {
 	catalog.SequencePosition
-	// Epoch counts how often the sequence was reset. Blocks from an earlier epoch are invalid.
+	// Epoch counts how often the sequence was reset or values were returned. Blocks from an earlier epoch are invalid.
 	Epoch uint64
 	// Holder identifies the cache that has reserved blocks, or is ManyHolders if several have.
 	Holder uint64
@@ -95,6 +95,17 @@ func (t *applyContext) allocate(c *AllocateSequence) SequenceAllocation {
 	}
 	answer.SequenceState = s
 	return answer
+}
+
+// returnValues moves a sequence back to its last used value. It starts a new epoch, so that a resent command cannot
+// return the same values after another node has reserved them.
+func (t *applyContext) returnValues(c *ReturnSequenceValues) {
+	d, s := t.sequence(c.Sequence, c.State)
+	if d == nil || s.Epoch != c.Epoch || !s.Called || s.Last != c.Reserved || c.Used < d.Sequence.Min || c.Used > d.Sequence.Max {
+		return
+	}
+	s.Last, s.Epoch = c.Used, s.Epoch+1
+	t.setSequence(c.State, s)
 }
 
 // restartSequence sets the position of a sequence and invalidates the blocks that nodes have reserved.

@@ -93,7 +93,7 @@ func (t *table) findKeys(snap *catalog.Snapshot) {
 	}
 	if key := t.key; len(key) == 1 && t.Columns[key[0]].Serial {
 		d := snap.Definitions.Get(t.Columns[key[0]].Sequence)
-		if d != nil && d.Sequence != nil && d.Schema == t.Schema && d.Sequence.MaySkip(d.Sequence.Start, &t.Columns[key[0]]) {
+		if d != nil && d.Sequence != nil && d.Schema == t.Schema && !d.Sequence.Ordered && d.Sequence.MaySkip(d.Sequence.Start, &t.Columns[key[0]]) {
 			t.sequence = d
 		}
 	}

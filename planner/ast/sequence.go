@@ -39,6 +39,8 @@ type SequenceOptions struct {
 	// BY NONE.
 	Owner []Ident
 	Name  *TableName // the SEQUENCE NAME option of an identity column
+	// Parameters holds the list after WITH.
+	Parameters []Option
 }
 
 func (*CreateSequence) statement() {}

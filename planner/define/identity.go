@@ -43,7 +43,7 @@ func (a *tableAlterer) alterColumnIdentity(x *ast.AlterColumn, i int) error {
 	if x.Identity.Kind == ast.IdentityConstraint && c.Always != x.Identity.Always {
 		c.Always, a.changed = x.Identity.Always, true
 	}
-	if len(x.Identity.Sequence.Values) == 0 {
+	if len(x.Identity.Sequence.Values)+len(x.Identity.Sequence.Parameters) == 0 {
 		return nil
 	}
 	return a.alterIdentitySequence(x, c, &x.Identity.Sequence)

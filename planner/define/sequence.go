@@ -247,7 +247,7 @@ func (b *binder) applySequenceOptions(s *catalog.Sequence, o *ast.SequenceOption
 			return invalid("CACHE (%d) must be greater than zero", n)
 		}
 	}
-	return nil
+	return b.applySequenceParameters(s, o.Parameters, false)
 }
 
 // sequenceValues returns the numeric values of the options, keyed by option name. RESTART without a value has the

@@ -14,22 +14,11 @@ import (
 // copy. It returns a notice if local_to_group is set but has no effect yet.
 func (b *binder) setSequenceParameters(d *catalog.Definition, x *ast.SetOptions) (*plan.Notice, error) {
 	s := *d.Sequence
-	err := eachOption(x.Options, func(o *optionItem) (err error) {
-		if o.Name != catalog.LocalToGroupOption {
-			return o.errUnknown().WithHint("The only parameter of a sequence is %s.", catalog.LocalToGroupOption)
-		}
-		if s.LocalToGroup = false; !x.Reset {
-			s.LocalToGroup, err = o.bool()
-		}
-		return err
-	})
-	if d.Sequence = &s; err != nil || !s.LocalToGroup {
+	d.Sequence = &s
+	if err := b.applySequenceParameters(&s, x.Options, x.Reset); err != nil || !s.LocalToGroup {
 		return nil, err
 	}
 	snap := b.Config.Catalog
-	if err := snap.Cluster.Require(8, catalog.LocalToGroupOption); err != nil {
-		return nil, err
-	}
 	detail := "The option applies to a sequence that generates the primary key of a table with placement groups, if that key does not include the placement group's columns."
 	for _, t := range snap.TablesUsing(d.OID) {
 		for _, c := range slices.DeleteFunc(t.SerialKeyColumns(), func(c int) bool { return t.Columns[c].Sequence != d.OID }) {
@@ -43,4 +32,30 @@ func (b *binder) setSequenceParameters(d *catalog.Definition, x *ast.SetOptions)
 		Code: pgerror.SuccessfulCompletion, Detail: detail,
 		Message: fmt.Sprintf("%s has no effect on sequence %q at present", catalog.LocalToGroupOption, d.Name),
 	}, nil
+}
+
+// applySequenceParameters sets or resets the listed parameters of s.
+func (b *binder) applySequenceParameters(s *catalog.Sequence, list []ast.Option, reset bool) error {
+	err := eachOption(list, func(o *optionItem) (err error) {
+		field, version := &s.Ordered, 10
+		if o.Name == catalog.LocalToGroupOption {
+			field, version = &s.LocalToGroup, 8
+		} else if o.Name != catalog.OrderedOption {
+			return o.errUnknown().WithHint("The parameters of a sequence are %s and %s.", catalog.LocalToGroupOption, catalog.OrderedOption)
+		}
+		if *field = false; !reset {
+			*field, err = o.bool()
+		}
+		if *field {
+			if err := b.Config.Catalog.Cluster.Require(version, o.Name); err != nil {
+				return err
+			}
+		}
+		return err
+	})
+	if err == nil && s.Ordered && s.LocalToGroup {
+		return pgerror.New(pgerror.InvalidParameterValue, "a sequence cannot have both %s and %s", catalog.LocalToGroupOption, catalog.OrderedOption).
+			WithDetail("Each value that %s skips would cost a write to the oracle.", catalog.LocalToGroupOption)
+	}
+	return err
 }

@@ -63,12 +63,13 @@ func (p *parser) securityLabel() (ast.Statement, error) {
 	if err := p.expectWord("is"); err != nil {
 		return nil, err
 	}
-	option := ast.Option{Pos: p.pos(), Name: "local_to_group"}
-	reset := p.acceptWord("null")
-	if !reset {
-		option.Name, err = p.stringLiteral()
+	pos := p.pos()
+	if p.acceptWord("null") {
+		a.Parameters = &ast.SetOptions{Pos: pos, Reset: true, Options: []ast.Option{{Pos: pos, Name: "local_to_group"}, {Pos: pos, Name: "ordered"}}}
+		return a, nil
 	}
-	a.Parameters = &ast.SetOptions{Pos: option.Pos, Reset: reset, Options: []ast.Option{option}}
+	name, err := p.stringLiteral()
+	a.Parameters = &ast.SetOptions{Pos: pos, Options: []ast.Option{{Pos: pos, Name: name}}}
 	return a, err
 }
 
@@ -124,6 +125,11 @@ func (p *parser) sequenceOption(into *ast.SequenceOptions) (ok bool, err error) 
 			return true, nil
 		}
 		into.Owner, err = p.dottedNames()
+		return true, err
+	case p.atWord("with") && p.peek(1).IsSymbol("("):
+		p.i++
+		list, err := p.options()
+		into.Parameters = append(into.Parameters, list...)
 		return true, err
 	case p.acceptWords("sequence", "name"):
 		name, err := p.qualifiedName()

@@ -64,8 +64,8 @@ func pgClass(r *rowEmitter) {
 			r.set("relpages", integer(1))
 			r.set("reltuples", datum.NewFloat(1))
 			r.set("relacl", r.acl(r.entryOf(c).ACL))
-			if c.definition.Sequence.LocalToGroup {
-				r.set("reloptions", datum.NewArray(datum.Text, []datum.Datum{text(catalog.LocalToGroupOption + "=true")}))
+			if name := c.definition.Sequence.Parameter(); name != "" {
+				r.set("reloptions", datum.NewArray(datum.Text, []datum.Datum{text(name + "=true")}))
 			}
 		}
 		if !r.emit() {

@@ -1,7 +1,5 @@
 package pgcatalog
 
-import "github.com/ssmr/ssmr/internal/catalog"
-
 // pgSeclabel computes pg_seclabel. It shows the parameter of a sequence as a security label, because pg_dump keeps the
 // labels of a sequence but not its reloptions.
 func pgSeclabel(r *rowEmitter) { emitSecurityLabels(r, func(*classRow) {}) }
@@ -20,14 +18,14 @@ func emitSecurityLabels(r *rowEmitter, describe func(*classRow)) {
 		return
 	}
 	for _, c := range r.classesOf("objoid") {
-		if c.kind != sequenceKind || !c.definition.Sequence.LocalToGroup {
+		if c.kind != sequenceKind || c.definition.Sequence.Parameter() == "" {
 			continue
 		}
 		r.set("objoid", integer(c.oid))
 		r.set("classoid", integer(classRelation))
 		r.set("objsubid", integer(0))
 		r.set("provider", text("ssmr"))
-		r.set("label", text(catalog.LocalToGroupOption))
+		r.set("label", text(c.definition.Sequence.Parameter()))
 		if describe(c); !r.emit() {
 			return
 		}

@@ -36,6 +36,9 @@ var gatedStatements = map[int][]string{
 		"SELECT * FROM ssmr.rebalancing",
 		"SHOW PLACEMENT ADVICE",
 	},
+	10: {
+		"CREATE SEQUENCE gated_ordered WITH (ordered)",
+	},
 	9: {
 		"CREATE TYPE gated_pair AS (n integer)",
 		"SELECT NULL::ledger",

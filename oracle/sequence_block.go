@@ -1,0 +1,118 @@
+package oracle
+
+import (
+	"context"
+	"maps"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/oracle/state"
+)
+
+const (
+	// sequenceLease is how long a node serves values from a block before it checks that the sequence was not reset and
+	// that no other node has taken later values. A node that sets or restarts a sequence waits this long if other nodes
+	// may hold blocks of it.
+	sequenceLease = time.Second
+	// blockDuration is how long the values that a node prefetches should last at the recent rate of use.
+	blockDuration = sequenceLease / 4
+	// blockIdleTime is how long a block must be unused before the node returns its values to the oracle.
+	blockIdleTime = sequenceLease / 2
+	// maxPrefetch limits the number of values that a node reserves beyond those that callers are waiting for.
+	maxPrefetch = 4096
+	// maxSequences limits the number of sequences for which a node caches blocks.
+	maxSequences = 4096
+)
+
+// sequenceCache holds the blocks of sequence values that this node has reserved.
+type sequenceCache struct {
+	holder uint64        // identifies this cache to the oracle
+	unused chan struct{} // holds a token if a block has gained values that no caller may need
+
+	mu     sync.Mutex
+	blocks map[object.OID]*sequenceBlock // guarded by mu
+}
+
+func (s *sequenceCache) block(id object.OID) *sequenceBlock {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	b := s.blocks[id]
+	if b == nil {
+		if s.blocks == nil || len(s.blocks) >= maxSequences {
+			s.blocks = make(map[object.OID]*sequenceBlock) // the unused values become gaps
+		}
+		b = &sequenceBlock{id: id, token: make(chan struct{}, 1)}
+		b.unlock()
+		s.blocks[id] = b
+	}
+	return b
+}
+
+// all returns a copy of the map of blocks.
+func (s *sequenceCache) all() map[object.OID]*sequenceBlock {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return maps.Clone(s.blocks)
+}
+
+// sequenceBlock holds the unused reserved values of one sequence. Its lock is held while the next block is fetched,
+// so that concurrent callers share one call.
+type sequenceBlock struct {
+	id     object.OID
+	demand atomic.Int64  // number of values that the current callers want
+	token  chan struct{} // holds one token while the fields below are unlocked
+
+	catalog.SequenceBlock
+	definition catalog.Sequence    // the sequence definition that produced the values
+	state      state.SequenceState // from the oracle's latest answer
+	asked      time.Time           // when the node requested that answer
+	// lease is how long after asked the values may be served. It is 0 if the oracle does not know that this node holds
+	// them, because a reset of the sequence would then not wait.
+	lease time.Duration
+	usage blockUsage
+}
+
+func (b *sequenceBlock) lock(ctx context.Context) error {
+	select {
+	case <-b.token:
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+func (b *sequenceBlock) unlock() { b.token <- struct{}{} }
+
+// isLatest reports whether the block has values, and no node has reserved any after them in the given state.
+func (b *sequenceBlock) isLatest(s state.SequenceState) bool {
+	return b.N > 0 && s.Epoch == b.state.Epoch && s.Called && s.Last == b.First+(b.N-1)*b.Step
+}
+
+// prefetch returns how many values to reserve in addition to those that callers are waiting for. Near the end of the
+// sequence it is 0, so that no node fails while another one has values left.
+func (b *sequenceBlock) prefetch(now time.Time) int64 {
+	if _, left, _ := b.definition.Take(b.state.SequencePosition, catalog.SmallSequenceValues); left < catalog.SmallSequenceValues {
+		return 0
+	}
+	return b.usage.forecast(now)
+}
+
+// blockUsage measures how fast a node uses the values of a sequence.
+type blockUsage struct {
+	since  time.Time // when the latest values arrived, so that waiting for the oracle does not lower the rate
+	values int64     // values used since then
+	last   time.Time // the latest use
+}
+
+// forecast returns the number of values that the next blockDuration will need at the measured rate. It is at most twice
+// the number that was measured, which limits the values that a short burst leaves unused. After a pause it is 0.
+func (u *blockUsage) forecast(now time.Time) int64 {
+	if min(now.Sub(u.last), now.Sub(u.since)) > blockDuration {
+		return 0
+	}
+	elapsed := max(now.Sub(u.since), blockDuration/2)
+	return min(u.values*int64(blockDuration)/int64(elapsed), maxPrefetch)
+}
