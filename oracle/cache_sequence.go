@@ -176,7 +176,7 @@ func (c *Cache) returnBlocks(ctx context.Context, idle time.Duration) (busy bool
 // values have been reserved.
 func (c *Cache) returnValues(ctx context.Context, b *sequenceBlock) {
 	unused, snap := b.Cut(b.N), c.Catalog()
-	d := snap.Definitions[b.id]
+	d := snap.Definitions.Get(b.id)
 	if unused.N == 0 || snap.Cluster.Version < sequenceReturnVersion || d == nil || d.Sequence.State != b.definition.State {
 		return
 	}

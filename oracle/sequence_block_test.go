@@ -77,7 +77,7 @@ func TestQuietSequenceSkipsNothing(t *testing.T) {
 		s.wantNext([]*Cache{s.a, s.b}[i%2], i+1)
 		s.pass(blockDuration)
 	}
-	if now := s.group.machine.SequenceStatus(s.id, s.a.Catalog().Definitions[s.id].Sequence.State); now.Holder != 0 {
+	if now := s.group.machine.SequenceStatus(s.id, s.a.Catalog().Definitions.Get(s.id).Sequence.State); now.Holder != 0 {
 		t.Errorf("setval would wait for the holder %d", now.Holder)
 	}
 }
@@ -103,7 +103,7 @@ func TestSequenceBlocksFollowRate(t *testing.T) {
 func TestUnusedSequenceValuesAreReturned(t *testing.T) {
 	s := startSequenceNodes(t, 10, false)
 	s.draw(s.a, 1000)
-	key := s.a.Catalog().Definitions[s.id].Sequence.State
+	key := s.a.Catalog().Definitions.Get(s.id).Sequence.State
 	reserved := s.group.machine.SequenceStatus(s.id, key)
 	if reserved.Last <= 1000 {
 		t.Fatalf("a burst has reserved only %d values", reserved.Last)

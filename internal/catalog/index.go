@@ -360,6 +360,18 @@ func (t *Table) DeclaredKey() []int {
 	return nil
 }
 
+// OrderColumns returns the columns that define the table order, in which rows are returned if a query requests no other.
+// They are those of the declared primary key, or else the hidden key, which increases with each row of a session.
+func (t *Table) OrderColumns() []int {
+	if key := t.DeclaredKey(); key != nil {
+		return key
+	}
+	if last := len(t.PrimaryKey) - 1; last >= 0 && t.Columns[t.PrimaryKey[last]].Hidden {
+		return t.PrimaryKey[last:]
+	}
+	return t.PrimaryKey
+}
+
 // KeyForErrors returns the constraint name and columns that errors show as the table's key. That is the declared
 // primary key if there is one, and otherwise the storage key.
 func (t *Table) KeyForErrors() (constraint string, columns []int) {

@@ -15,6 +15,7 @@ const (
 	readLookup
 	readCheckIndexes
 	readLayout // Read.Layout follows
+	readTrim   // Read.Trim follows
 )
 
 // AppendRead encodes a Read. stop may be nil. If stop reports an error, the result is invalid.
@@ -24,9 +25,12 @@ func AppendRead(stop timeslice.Stopper, dst []byte, q *Read) []byte {
 	dst = appendTargets(dst, q.Targets)
 	dst = appendSpans(dst, q.Spans)
 	flags := flag(q.Reverse, readReverse) | flag(q.Home, readHome) | flag(q.Lookup != nil, readLookup) | flag(q.CheckIndexes, readCheckIndexes)
-	dst = append(dst, flags|flag(q.Layout != 0, readLayout))
+	dst = append(dst, flags|flag(q.Layout != 0, readLayout)|flag(q.Trim != ReadTrim{}, readTrim))
 	if q.Layout != 0 {
 		dst = appendUint(dst, uint64(q.Layout))
+	}
+	if q.Trim != (ReadTrim{}) {
+		dst = appendUint(appendUint(dst, uint64(q.Trim.After)), uint64(q.Trim.Columns))
 	}
 	dst = wire.AppendBytes(dst, q.PushdownExpr)
 	dst = appendContext(stop, dst, &q.Context)
@@ -52,11 +56,14 @@ func DecodeRead(b []byte) (*Read, error) {
 		Spans:   r.spans(),
 	}
 	flags := r.Byte()
-	if flags > readReverse|readHome|readLookup|readCheckIndexes|readLayout {
+	if flags > readReverse|readHome|readLookup|readCheckIndexes|readLayout|readTrim {
 		r.Reject("unknown read flags")
 	}
 	if flags&readLayout != 0 {
 		q.Layout = object.PartitionID(r.Uvarint32())
+	}
+	if flags&readTrim != 0 {
+		q.Trim = ReadTrim{After: r.int(), Columns: r.int()}
 	}
 	q.Reverse, q.Home, q.CheckIndexes = flags&readReverse != 0, flags&readHome != 0, flags&readCheckIndexes != 0
 	q.PushdownExpr = r.Bytes()

@@ -150,7 +150,7 @@ func TestFormatOfOutcomes(t *testing.T) {
 
 func TestFormatOfReads(t *testing.T) {
 	g := openFormats(t, "read")
-	formattest.Skip(g, func(r *Read) []any { return []any{&r.ReceivedBytes} })
+	formattest.Skip(g, func(r *Read) []any { return []any{&r.ReceivedBytes, &r.Trim} })
 	formattest.Skip(g, func(e *EvaluateResult) []any { return []any{&e.KeyBytes, &e.Matches} })
 	formattest.Skip(g, func(c *ReadChunk) []any { return []any{&c.Matches} })
 	formattest.Skip(g, func(v *StateView) []any { return []any{&v.MaxMatches} })
@@ -163,6 +163,7 @@ func TestFormatOfReads(t *testing.T) {
 		clause := TermClause{Min: 2, Terms: []Term{{Key: "a", Prefix: true}, {Key: "b", Sufficient: true}}}
 		*r = Read{Lookup: &IndexLookup{Index: 3, Terms: []TermLookup{{Index: 3, Clauses: []TermClause{clause}}}}}
 	})
+	formattest.Binary(g, "read with trimmed rows", &Read{Trim: ReadTrim{After: 1001, Columns: 2}}, formattest.Appender(uninterrupted(AppendRead)), DecodeRead)
 	message(g, "chunk", AppendChunk, DecodeChunk)
 	message(g, "plain chunk", AppendChunk, DecodeChunk, func(c *ReadChunk) { *c = ReadChunk{Rows: c.Rows} })
 	message(g, "evaluate", uninterrupted(AppendEvaluateRequest), DecodeEvaluateRequest)

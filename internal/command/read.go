@@ -39,11 +39,17 @@ type Read struct {
 	// CheckIndexes requests a consistency check instead of objects. The partition compares all its rows of the
 	// table with the entries of its local indexes. It returns one IndexMismatch per result row, up to Limit.
 	CheckIndexes bool
+	// Trim lets the partition omit columns that the caller needs only in the first rows.
+	Trim ReadTrim
 	// ReceivedBytes is the memory that the request occupies on the serving node if it came from another node. The
 	// serving node must count this memory, because the client's memory account covers only the sender's copy. The
 	// field is not encoded.
 	ReceivedBytes int64
 }
+
+// ReadTrim omits the last Columns columns of PushdownExpr.Project from the rows that follow the first After rows. It
+// does not apply to a read that sorts, aggregates, joins or removes duplicates. A nonzero value needs format version 10.
+type ReadTrim struct{ After, Columns int }
 
 // IndexMismatch is an inconsistency in a local index: either an object lacks its index entry, or an index entry has
 // no matching object.

@@ -60,6 +60,7 @@ func (b *planBuilder) build(p *plan.Plan, clientParams int) error {
 	if err := b.optimizer.Finish(queried); err != nil {
 		return err
 	}
+	optimize.UseTableOrder(queried)
 	queried.SetReadsGlobalIndex()
 	p.LocksRows, p.ReadsGlobalIndex = p.ExecutedPlan().LocksRows, p.ExecutedPlan().ReadsGlobalIndex
 	if len(b.optimizer.Programs) > 0 && b.ctx.Err() != nil { // cancellation may have cut the optimizer's search short
@@ -122,7 +123,8 @@ func (b *planBuilder) preparePushdown(p *plan.PushdownExpr) error {
 
 // encodePushdown serializes p. Its parameters must already have their final numbers.
 func (b *planBuilder) encodePushdown(p *plan.PushdownExpr) error {
-	if encoded := command.EncodePushdownExprContext(b.ctx, &p.PushdownExpr); len(encoded) > 0 {
+	sent := p.Sent()
+	if encoded := command.EncodePushdownExprContext(b.ctx, &sent); len(encoded) > 0 {
 		p.Encoded = encoded
 	}
 	return b.budget.Interrupted()

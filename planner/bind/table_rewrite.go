@@ -2,6 +2,7 @@ package bind
 
 import (
 	"context"
+	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
@@ -74,6 +75,11 @@ func PlanReinsert(ctx context.Context, c Config, t, old *catalog.Table, set []Co
 	for _, s := range set {
 		row[s.Column] = s.Value
 	}
+	if numbersRows(row, set) {
+		for _, c := range old.OrderColumns() {
+			q.Order = append(q.Order, logical.SortKey{Column: c})
+		}
+	}
 	n := &plan.Insert{Table: t, Rows: [][]expr.Expr{row}}
 	b.builder.deferPlanning(&n.Source, q)
 	if err := n.DecodeRules(); err != nil {
@@ -85,6 +91,13 @@ func PlanReinsert(ctx context.Context, c Config, t, old *catalog.Table, set []Co
 	b.builder.registerPushdown(&n.Program)
 	p := &plan.Plan{Tag: "INSERT", Root: n}
 	return p, b.finish(p)
+}
+
+// numbersRows reports whether a reinserted row gets values that may depend on its position: from a sequence, or as a new
+// hidden key.
+func numbersRows(row []expr.Expr, set []ColumnRewrite) bool {
+	return slices.ContainsFunc(set, func(s ColumnRewrite) bool { return s.Value == nil }) ||
+		slices.ContainsFunc(row, func(x expr.Expr) bool { return x != nil && expr.VolatilityOf(x) == expr.Volatile })
 }
 
 // missingValue returns the value of a newly added column in rows that predate it, or nil for NULL. This can differ

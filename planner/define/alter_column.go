@@ -57,6 +57,7 @@ func (a *tableAlterer) fillExistingRows(c *catalog.Column) error {
 	switch {
 	case c.Serial:
 		a.rewriteColumn(i, nil)
+		a.reinsertIfLarge()
 		return nil
 	case c.Generated != nil, value == nil:
 		return nil
@@ -68,7 +69,9 @@ func (a *tableAlterer) fillExistingRows(c *catalog.Column) error {
 	session := a.binder.Config.Session
 	calls := expr.HasRoutine(x) || c.Domain != nil && catalog.CheckRoutines(c.Domain.Checks) != nil // user code cannot run during planning
 	if calls || expr.VolatilityOf(x) == expr.Volatile || session == nil && expr.NeedsSession(x) {
-		a.rewriteColumn(i, x)
+		if a.rewriteColumn(i, x); callsNextval(x) {
+			a.reinsertIfLarge()
+		}
 		return nil
 	}
 	v, err := x.Eval(a.binder.Env())

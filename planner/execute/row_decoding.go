@@ -28,6 +28,11 @@ func (r *encodedRows) Close() { r.rows = nil }
 
 // decodeRow decodes a row from a partition, reusing buf. If inPlace is true, text values alias b.
 func decodeRow(ctx context.Context, b []byte, buf []datum.Datum, width int, inPlace bool) ([]datum.Datum, error) {
+	return decodeTrimmedRow(ctx, b, buf, width, 0, inPlace)
+}
+
+// decodeTrimmedRow is like decodeRow, but the row may lack the given number of columns (see command.ReadTrim).
+func decodeTrimmedRow(ctx context.Context, b []byte, buf []datum.Datum, width, trimmed int, inPlace bool) ([]datum.Datum, error) {
 	decode := datum.DecodeTupleCancelable
 	if inPlace {
 		decode = datum.DecodeTupleInPlace
@@ -36,7 +41,7 @@ func decodeRow(ctx context.Context, b []byte, buf []datum.Datum, width int, inPl
 	if err != nil {
 		return row, interrupt.Cause(ctx, internalError("invalid row from partition: %w", err))
 	}
-	if len(row) != width {
+	if len(row) != width && len(row) != width-trimmed {
 		return row, internalError("row from partition has %d columns, expected %d", len(row), width)
 	}
 	return row, nil

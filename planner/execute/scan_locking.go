@@ -38,6 +38,7 @@ type lockingScan struct {
 	find    []byte          // pushed-down expression for search, without volatile conditions
 	from    *SharedSnapshot // the snapshot to search; nil for the latest state
 	width   int
+	key     int   // position of the primary key in the rows of read
 	first   int64 // number of rows needed; -1 means all
 	memory  operator.Memory
 
@@ -50,7 +51,8 @@ type lockingScan struct {
 func (sc *scanner) openLocking(s *plan.Scan, objects plan.ResolvedKeys, read command.Read, first int64) (operator.Rows, error) {
 	e := sc.e
 	r := &lockingScan{e: e, tx: e.tx, s: s, objects: objects, read: read, first: first, memory: e.run.Memory("FOR UPDATE")}
-	p := s.Program.PushdownExpr
+	p := s.Program.Sent()
+	r.key = len(p.Project)
 	p.Project, r.from = withKey(p.Project, s.Table), sc.snapshotOf(s.Table)
 	if r.requiresUnchanged() {
 		c := &catalog.SystemColumns[catalog.RevisionColumn]
@@ -112,6 +114,9 @@ func (r *lockingScan) Next(ctx context.Context) ([]datum.Datum, bool, error) {
 		if err := r.e.scanner.attempt.check(r.s.Access, int64(len(r.kept.Rows))); err != nil {
 			return nil, false, err
 		}
+		if err := r.sortInTableOrder(); err != nil {
+			return nil, false, err
+		}
 		r.writeSeq = r.tx.readWriteSet.WriteSeq()
 	}
 	for {
@@ -120,7 +125,7 @@ func (r *lockingScan) Next(ctx context.Context) ([]datum.Datum, bool, error) {
 			return nil, false, err
 		}
 		if r.e.checksWrittenRows(r.s.Lock) || !r.tx.readWriteSet.WrittenSince(r.writeSeq, r.ids[r.kept.Returned()-1]) {
-			return row, true, nil
+			return row[:r.s.Columns], true, nil
 		}
 	}
 }
@@ -214,7 +219,7 @@ func (r *lockingScan) lockCandidates(ctx context.Context, list []lockCandidate) 
 	read, batch := r.tx.readWriteSet.Mark(), r.read
 	batch.Context.Reseed(r.lockCalls)
 	r.lockCalls++
-	found, err := r.e.scanner.readLocked(ctx, r.tx, r.s, ids, batch, r.width, r.s.Columns)
+	found, err := r.e.scanner.readLocked(ctx, r.tx, r.s, ids, batch, r.width, r.key)
 	if err != nil {
 		return err
 	}
@@ -321,7 +326,7 @@ func (r *lockingScan) keep(ctx context.Context, id object.ID, row []datum.Datum)
 	if err := r.memory.Reserve(ctx, operator.RowBytes(row)); err != nil {
 		return err
 	}
-	r.kept.Rows, r.ids = append(r.kept.Rows, row[:r.s.Columns]), append(r.ids, id)
+	r.kept.Rows, r.ids = append(r.kept.Rows, row[:r.key]), append(r.ids, id)
 	return nil
 }
 
@@ -437,7 +442,7 @@ func (r *lockingScan) candidate(row []datum.Datum) (lockCandidate, error) {
 		return lockCandidate{}, err
 	}
 	row = operator.Clone(row)
-	id, err := plan.KeyOf(r.s.Table, row[r.s.Columns:])
+	id, err := plan.KeyOf(r.s.Table, row[r.key:])
 	return lockCandidate{id: id, row: row}, err
 }
 

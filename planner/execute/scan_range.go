@@ -33,6 +33,7 @@ type partitionStream struct {
 	inFlight        bool // a chunk is being fetched or is waiting in arrived
 	chunk           *command.ReadChunk
 	at              int
+	peeked          bool                // the merge holds the row before at
 	size            int64               // memory size of chunk
 	large           memory.Reservation  // memory of an oversized prefetched chunk; owned by the fetching goroutine
 	changesReported bool                // the first chunk's change report was passed to the transaction
@@ -51,6 +52,8 @@ type scanRows struct {
 	width   int
 	streams []*partitionStream
 	order   []command.SortKey // merge order; nil to return rows as they arrive
+	// mergeLimit, if positive, is the number of rows to merge. The others are returned as they arrive.
+	mergeLimit int
 	// provisional keeps the scan's reads out of the transaction's read set until addToReadSet is called.
 	provisional      bool
 	provisionalReads *[]provisionalRead // collects the provisional reads; may be nil
@@ -82,6 +85,8 @@ type scanRows struct {
 	current         *partitionStream // the stream whose chunk is being returned
 	row             []datum.Datum
 	merged          operator.Rows       // merges the streams in order; nil until first used
+	mergedRows      int                 // number of rows that merged has returned
+	unfinished      []*partitionStream  // streams whose current chunks may have rows left after endMerge
 	held            *memory.Reservation // the execution's memory
 	size            int64               // bytes that this scan has charged to held
 
@@ -336,10 +341,11 @@ func (r *scanRows) receive(ctx context.Context, s *partitionStream) (*partitionS
 		if err := r.note(ctx, got.s, got.chunk); err != nil {
 			return nil, err
 		}
+		suffices := r.mergeLimit > 0 && got.s.chunk == nil // a limited merge rarely needs more than the first chunks
 		if err := r.setChunk(ctx, got.s, got.chunk); err != nil {
 			return nil, err
 		}
-		if !got.s.cursor.IsZero() {
+		if !got.s.cursor.IsZero() && !suffices {
 			r.fetch(got.s) // prefetch the next chunk while this one is returned
 		}
 		return got.s, nil
@@ -393,6 +399,8 @@ func (r *scanRows) advance(ctx context.Context, s *partitionStream) (bool, error
 			}
 		case s.chunk != nil && s.cursor.IsZero():
 			return false, nil
+		case len(r.streams) > 1:
+			r.fetch(s)
 		default: // this is the scan's only stream
 			chunk, err := r.checkedChunk(ctx, s)
 			if err == nil {
@@ -431,9 +439,19 @@ func (r *scanRows) Next(ctx context.Context) ([]datum.Datum, bool, error) {
 			}
 			r.merged = r.run.Merge(inputs, r.order)
 		}
-		return r.merged.Next(ctx)
+		row, ok, err := r.merged.Next(ctx)
+		if r.mergedRows++; !ok || r.mergeLimit == 0 || r.mergedRows <= r.mergeLimit {
+			return row, ok, err
+		}
+		if err := r.endMerge(ctx); err != nil {
+			return nil, false, err
+		}
 	}
 	for r.current == nil || r.current.at >= len(r.current.chunk.Rows) {
+		if len(r.unfinished) > 0 {
+			r.current, r.unfinished = r.unfinished[0], r.unfinished[1:]
+			continue
+		}
 		if r.inFlight == 0 {
 			return nil, false, nil
 		}
@@ -443,6 +461,29 @@ func (r *scanRows) Next(ctx context.Context) ([]datum.Datum, bool, error) {
 		}
 	}
 	return r.take(ctx)
+}
+
+// endMerge switches to returning rows as they arrive. It puts back the rows that the merge holds, including the one that
+// it has just returned.
+func (r *scanRows) endMerge(ctx context.Context) error {
+	for _, s := range r.streams {
+		if s.peeked {
+			s.at--
+		}
+		if s.inFlight {
+			select {
+			case got := <-s.arrived:
+				r.shared <- got // cannot block: each stream has only one chunk in flight
+			case <-ctx.Done():
+				return context.Cause(ctx)
+			}
+		}
+		if s.arrived = r.shared; !s.inFlight && !s.cursor.IsZero() {
+			r.fetch(s)
+		}
+	}
+	r.order, r.merged, r.unfinished = nil, nil, r.streams
+	return nil
 }
 
 // DecodeInPlace implements operator.InPlaceDecoder.
@@ -457,7 +498,7 @@ func (r *scanRows) take(ctx context.Context) ([]datum.Datum, bool, error) {
 
 // decode decodes the next row of a stream, reusing buf.
 func (r *scanRows) decode(ctx context.Context, s *partitionStream, buf []datum.Datum) ([]datum.Datum, error) {
-	row, err := decodeRow(ctx, s.chunk.Rows[s.at], buf, r.width, r.inPlace)
+	row, err := decodeTrimmedRow(ctx, s.chunk.Rows[s.at], buf, r.width, s.read.Trim.Columns, r.inPlace)
 	s.at++
 	if r.addsPartition {
 		row = append(row, datum.NewInt(int64(s.part)))
@@ -475,10 +516,10 @@ type streamRows struct {
 // Next implements operator.Rows.
 func (r *streamRows) Next(ctx context.Context) ([]datum.Datum, bool, error) {
 	s := r.stream
-	if ok, err := r.scan.advance(ctx, s); !ok {
+	var err error
+	if s.peeked, err = r.scan.advance(ctx, s); !s.peeked {
 		return nil, false, err
 	}
-	var err error
 	r.row, err = r.scan.decode(ctx, s, r.row)
 	return r.row, err == nil, err
 }

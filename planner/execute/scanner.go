@@ -121,14 +121,16 @@ func (sc *scanner) openFirstRows(s *plan.Scan, first int64) (operator.Rows, erro
 	if locks && len(objects.IDs)+len(objects.Spans) > 0 {
 		return sc.openLocking(s, objects, read, first)
 	}
+	width := s.Columns + len(s.Program.OrderKey)
+	read.Limit = sc.limitForTableOrder(s, first)
 	switch {
 	case len(objects.IDs) > 0:
 		r := new(pointReadRows)
 		if err := r.begin(e.env.Interrupt, e.x, e.stats, e.tx, table, objects.IDs); err != nil {
 			return nil, err
 		}
-		r.read, r.width, r.held, r.guessed = read, s.Columns, &e.held, sc.attempt.expects(s.Access)
-		return r, nil
+		r.read, r.width, r.held, r.guessed = read, width, &e.held, sc.attempt.expects(s.Access)
+		return sc.inTableOrder(s, r, len(objects.IDs) == 1), nil
 	case len(objects.Spans) == 0:
 		return operator.EmptyRows{}, nil
 	}
@@ -137,8 +139,9 @@ func (sc *scanner) openFirstRows(s *plan.Scan, first int64) (operator.Rows, erro
 	if !s.Program.KeyOrder {
 		order = nil
 	}
+	read.Trim = sc.trimOf(s)
 	ranges := objects // a copy, so that objects does not escape to the heap for lookups by key
-	scan, err := sc.scanHome(table, read, s.Columns, order, &ranges)
+	scan, err := sc.scanHome(table, read, width, order, &ranges)
 	if err != nil {
 		return nil, err
 	}
@@ -155,7 +158,11 @@ func (sc *scanner) openFirstRows(s *plan.Scan, first int64) (operator.Rows, erro
 	if s.Order != nil && order == nil { // each partition returns its top rows, unsorted
 		return e.run.Sort(scan, s.Order, first), nil
 	}
-	return scan, nil
+	merges := s.TableOrder != nil && s.TableOrder.Stored
+	if merges {
+		scan.order, scan.mergeLimit = s.TableOrder.Keys, plan.TableOrderRows
+	}
+	return sc.inTableOrder(s, scan, merges), nil
 }
 
 // partitions returns the ids of all partitions. It also counts one round of requests to all of them in the execution

@@ -19,6 +19,9 @@
 //
 // A condition that is the same for all rows is evaluated before any of them is read (one_time_filter.go).
 //
+// UseTableOrder is the last step. It makes scans return their first rows in primary key order, if the order is visible
+// in the result and the query requests none (table_order.go).
+//
 // Joins are planned as follows:
 //
 //   - The join order is chosen by cost (join_search.go), using row estimates from planner/statistics (estimate.go,

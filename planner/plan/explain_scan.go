@@ -43,6 +43,9 @@ func (x *explainer) scan(s *Scan) *explainNode {
 		n = parentNode("Limit", nil, n)
 		n.addField("Fetch", "growing batches, on demand")
 	}
+	if x.verbose && s.TableOrder != nil {
+		n.addStructuredField("Table Order", s.tableOrderLabels())
+	}
 	n.stage = s // the measurements are of the rows that partitions return
 	if s.Access.IsPointLookup() || s.Access.SinglePartition() {
 		return n

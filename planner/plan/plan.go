@@ -177,7 +177,9 @@ func (p *Plan) CountTag(rows int64) string {
 // PushdownExpr holds the expressions that a partition evaluates, together with their encoding.
 type PushdownExpr struct {
 	command.PushdownExpr
-	// Encoded is the wire encoding. It is nil if there is nothing to evaluate.
+	// OrderKey holds the columns that Scan.TableOrder needs and Project lacks.
+	OrderKey []expr.Expr
+	// Encoded is the wire encoding of Sent. It is nil if there is nothing to evaluate.
 	Encoded []byte
 	// UsesParams means that the expressions refer to parameters. Otherwise commands need not carry them.
 	UsesParams bool

@@ -33,6 +33,8 @@ type Scan struct {
 	// Order is set if each partition returns its rows sorted by these columns and the coordinator must merge the
 	// streams. It is never set for a point lookup, whose few rows are sorted by a later stage.
 	Order []command.SortKey
+	// TableOrder, if not nil, is the order of the first rows of a scan that has no Order.
+	TableOrder *TableOrder
 	// Limit, if not nil, means that each partition needs to return at most offset + count rows. If Order is nil,
 	// that many rows from all partitions together are enough.
 	Limit *Limit

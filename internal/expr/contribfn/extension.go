@@ -102,11 +102,13 @@ func timeUUID(env *sqlfn.Env, s *sqlfn.Session, _ []datum.Datum) (datum.Datum, e
 }
 
 // orderedUUID returns a version 7 UUID (RFC 9562, 5.7). It starts with the milliseconds since 1970, followed by 12
-// bits for the fraction of a millisecond.
+// bits for the fraction of a millisecond. The results of a session increase even if its clock does not, so the hidden
+// keys of a table are in insertion order.
 func orderedUUID(env *sqlfn.Env, s *sqlfn.Session, _ []datum.Datum) (datum.Datum, error) {
 	u := env.Rand.UUID()
 	micros := uint64(sqlfn.ClockTime(s) + timefn.UnixEpoch*timefn.MicroSecond)
-	binary.BigEndian.PutUint64(u[:], micros/1000<<16|micros%1000<<12/1000)
+	s.LastUUIDTime = max(s.LastUUIDTime+1, micros/1000<<12|micros%1000<<12/1000)
+	binary.BigEndian.PutUint64(u[:], s.LastUUIDTime>>12<<16|s.LastUUIDTime&0xfff)
 	return datum.NewUUID(withUUIDVersion(u, 7)), nil
 }
 

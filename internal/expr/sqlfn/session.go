@@ -61,6 +61,8 @@ type Session struct {
 	ExportSnapshot func() (string, error)
 	// Sleep implements pg_sleep. If it is nil, the call is rejected.
 	Sleep func(seconds float64) error
+	// LastUUIDTime is the timestamp of the latest result of uuid_generate_v7, in 4096ths of a millisecond.
+	LastUUIDTime uint64
 }
 
 // WithSession adapts a function that requires Env.Session. The returned function fails if Env.Session is nil.

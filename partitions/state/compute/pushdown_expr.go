@@ -147,14 +147,36 @@ func decodePushdownExpr(ctx context.Context, b []byte) (*DecodedPushdownExpr, er
 			early[p.SortColumns[i]] = true
 		}
 	} else if columns != nil {
-		p.PlainColumns, p.PassThrough, p.Decoded, p.ProjectsPrefix = columns, p.Needed, datum.ColumnSetOf(early), true
-		for i, c := range columns {
-			p.ProjectsPrefix = p.ProjectsPrefix && i == c
-		}
+		p.sendPlain(columns)
+		p.Decoded = datum.ColumnSetOf(early)
 	}
 	p.Early = datum.ColumnSetOf(early)
 	p.EarlyEnd = p.Early.End()
 	return p, nil
+}
+
+// sendPlain records that the result rows consist of the given table columns.
+func (p *DecodedPushdownExpr) sendPlain(columns []int) {
+	p.PlainColumns, p.PassThrough, p.ProjectsPrefix = columns, p.Needed, true
+	for i, c := range columns {
+		p.ProjectsPrefix = p.ProjectsPrefix && i == c
+	}
+}
+
+// Trimmed returns p without the last n columns of Project, or p itself if command.ReadTrim does not apply.
+func (p *DecodedPushdownExpr) Trimmed(n int) *DecodedPushdownExpr {
+	width := len(p.Project) - n
+	if n <= 0 || width <= 0 || p.aggregated || p.Distinct || len(p.OrderBy)+len(p.Joins) > 0 {
+		return p
+	}
+	out, projection := *p, command.PushdownExpr{Project: p.Project[:width]}
+	out.Project, out.Needed = projection.Project, projection.Reads().Union(p.Early)
+	if out.NeededEnd = out.Needed.End(); p.PlainColumns != nil {
+		out.sendPlain(p.PlainColumns[:width])
+	} else {
+		out.Decoded = out.Needed
+	}
+	return &out
 }
 
 func (p *DecodedPushdownExpr) copies() (n int) {

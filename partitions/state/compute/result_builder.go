@@ -24,6 +24,9 @@ type ResultBuilder struct {
 	seenBytes      int
 	distinctInputs int // rows checked for DISTINCT so far
 
+	untrimmed int // rows to send before trim is called; 0 if there is nothing to trim
+	trim      func() *DecodedPushdownExpr
+
 	topN       *topNHeap
 	aggregator *hashAggregator
 }
@@ -50,6 +53,12 @@ func (g *ResultBuilder) Start(p *DecodedPushdownExpr, w *Evaluator, limit int64,
 	}
 }
 
+// TrimAfter makes the builder call trim once it has the given number of rows. Later rows get the projection that trim
+// returns.
+func (g *ResultBuilder) TrimAfter(rows int, trim func() *DecodedPushdownExpr) {
+	g.untrimmed, g.trim = rows, trim
+}
+
 // Add processes the object in Env.Row.
 func (g *ResultBuilder) Add() error {
 	switch {
@@ -68,6 +77,11 @@ func (g *ResultBuilder) Add() error {
 		}
 	}
 	g.Send(g.evaluator.copyResultRow(row))
+	if g.untrimmed > 0 {
+		if g.untrimmed--; g.untrimmed == 0 {
+			g.prog = g.trim()
+		}
+	}
 	if g.limit > 0 {
 		if g.limit--; g.limit == 0 {
 			g.Finished = true

@@ -42,11 +42,14 @@ func (q *Query) startColumns(presorted int) error {
 	p := q.prog
 	aggregates := len(p.Aggregates)+len(p.GroupBy) > 0
 	first := q.results.FiltersBySortKey()
-	few := 2*p.Needed.Count() <= q.t.Columns || p.Filter != nil && p.Needed.Count() < q.t.Columns
+	few := func() bool {
+		needed := p.Trimmed(q.read.Trim.Columns).Needed.Count()
+		return 2*needed <= q.t.Columns || p.Filter != nil && needed < q.t.Columns
+	}
 	switch {
 	case p.NeededEnd > q.t.Columns || q.joins != nil || !q.isPlainFullScan() || q.m.ObjectCount(q.read.Table) < minColumnarObjects,
 		first && presorted > 0,
-		!first && !aggregates && (q.read.Limit >= 0 && !p.Distinct || !few):
+		!first && !aggregates && (q.read.Limit >= 0 && !p.Distinct || !few()):
 		return nil
 	}
 	touched, err := q.visibleState.Stored().LastTouched(q.read.Table)
@@ -57,16 +60,23 @@ func (q *Query) startColumns(presorted int) error {
 	if reading == nil {
 		return nil
 	}
-	q.columnarScan = &columnarScan{version: touched, reading: reading, wanted: p.Needed, sortKeysOnly: first}
+	q.columnarScan = &columnarScan{version: touched, reading: reading, sortKeysOnly: first}
 	if first {
-		q.wanted = slices.Clone(p.Early).With(q.t.Columns)
+		q.wantColumns(slices.Clone(p.Early).With(q.t.Columns))
+	} else {
+		q.wantColumns(p.Needed)
 	}
+	return nil
+}
+
+// wantColumns sets the columns that the query caches and loads.
+func (q *Query) wantColumns(wanted datum.ColumnSet) {
+	q.wanted, q.loaded = wanted, nil
 	for c := range min(q.wanted.End(), q.t.Columns) {
 		if q.wanted.Has(c) {
 			q.loaded = append(q.loaded, c)
 		}
 	}
-	return nil
 }
 
 // UsesColumnCache reports whether the query reads from the column cache.

@@ -337,6 +337,9 @@ func (q *Query) start(ctx context.Context, chunk *command.ReadChunk) error {
 	if q.results.FiltersBySortKey() {
 		q.results.SetLateDecoder(q.decodeRest)
 	}
+	if q.read.Trim.Columns > 0 {
+		q.results.TrimAfter(q.read.Trim.After, q.trim)
+	}
 	if len(q.prog.Joins) > 0 {
 		if err := q.startJoins(); err != nil || q.rejection != nil {
 			return err
@@ -368,4 +371,12 @@ func (q *Query) start(ctx context.Context, chunk *command.ReadChunk) error {
 		}
 	}
 	return nil
+}
+
+// trim stops reading the columns that command.Read.Trim omits, and returns the remaining expressions.
+func (q *Query) trim() *compute.DecodedPushdownExpr {
+	if q.prog = q.prog.Trimmed(q.read.Trim.Columns); q.columnarScan != nil {
+		q.wantColumns(q.prog.Needed)
+	}
+	return q.prog
 }
