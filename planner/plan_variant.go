@@ -31,7 +31,7 @@ func (pl *statementPlanner) variantFor(ctx context.Context, st *statement, param
 	}
 	p, err := pl.planVariant(ctx, st, params)
 	sameVariable := func(a, b plan.Variable) bool { return a.Slot == b.Slot && slices.Equal(a.Path, b.Path) }
-	if err != nil || !slices.Equal(p.Params, generic.Params) || !slices.EqualFunc(p.Variables, generic.Variables, sameVariable) ||
+	if err != nil || p == generic || !slices.Equal(p.Params, generic.Params) || !slices.EqualFunc(p.Variables, generic.Variables, sameVariable) ||
 		!sameResult(p.Columns, generic.Columns) {
 		return generic, context.Cause(ctx) // the generic plan is correct too
 	}
@@ -45,7 +45,13 @@ func (pl *statementPlanner) planVariant(ctx context.Context, st *statement, para
 	variant := new(*st)
 	switch {
 	case st.literals != nil:
-		variant, err = st.fingerprinted.parseTemplate(ctx, st.text)
+		if variant.fingerprinted == nil { // a prepared statement does not keep its fingerprint
+			pl.sharedPlan(variant, st.snap)
+		}
+		if !variant.sharesPlan() {
+			return st.plan, nil
+		}
+		variant, err = variant.fingerprinted.parseTemplate(ctx, st.text)
 	case st.tree == nil:
 		variant.tree, err = dialect.Parse(ctx, st.text)
 	}
