@@ -80,8 +80,8 @@ func TestPlanExpansionMemoryAccounting(t *testing.T) {
 		"nested subqueries": "SELECT " + numbered(20, "(SELECT left(repeat('x', 2000000 + g + #), length(", "") + "'x'" + strings.Repeat(")))", 20) + " FROM generate_series(1, 1) g",
 		"parameters":        "WITH c0 AS (SELECT 1 AS n), " + numbered(20, "c@ AS MATERIALIZED (SELECT "+strings.Repeat("generate_series(1, ", 30)+"n"+strings.Repeat(")", 30)+" AS n FROM c#)", ",") + " SELECT n FROM c20",
 		"grouping":          "SELECT " + numbered(100, "GROUPING(n)", ",") + " FROM t GROUP BY CUBE (" + numbered(12, "n", ",") + ") LIMIT 0",
-		"indented plan":     "EXPLAIN (FORMAT JSON) SELECT * FROM " + strings.Repeat("(SELECT * FROM ", 200) + "t" + numbered(200, " ORDER BY n LIMIT 999 - #) s", ""),
-		"keys of sorts":     "EXPLAIN SELECT * FROM " + strings.Repeat("(SELECT * FROM ", 100) + "(SELECT v || '" + strings.Repeat("x", 60_000) + "' AS v FROM t) s" + numbered(100, " ORDER BY v LIMIT 999 - #) s", ""),
+		"indented plan":     "EXPLAIN (FORMAT JSON) SELECT * FROM " + strings.Repeat("(SELECT * FROM ", 200) + "t" + numbered(100, " ORDER BY n LIMIT 999 - #) s ORDER BY n DESC LIMIT 999 - #) s", ""),
+		"keys of sorts":     "EXPLAIN SELECT * FROM " + strings.Repeat("(SELECT * FROM ", 100) + "(SELECT v || '" + strings.Repeat("x", 60_000) + "' AS v FROM t) s" + numbered(50, " ORDER BY v LIMIT 999 - #) s ORDER BY v DESC LIMIT 999 - #) s", ""),
 		"subquery value":    "SELECT " + numbered(20, "length((SELECT repeat('x', 2000000 + #)))", ","),
 	} {
 		if err := run(sql); sqlState(err) != pgerror.OutOfMemory {

@@ -52,6 +52,7 @@ func TestFirstPagesStopEarly(t *testing.T) {
 		{"SELECT id FROM author a WHERE NOT EXISTS (SELECT FROM post WHERE author = a.id) ORDER BY id DESC LIMIT 2", "4000,3999"},
 		{"SELECT id FROM author WHERE id IN (SELECT author FROM post) ORDER BY id LIMIT 2", "1,2"},
 		{"SELECT (SELECT max(at) FROM post WHERE author = a.id) FROM author a JOIN tag t ON t.post = a.id ORDER BY a.id LIMIT 3", "2,2,4"},
+		{"SELECT p.id FROM author a JOIN post p ON p.id BETWEEN a.id AND a.id + 1 ORDER BY a.id, p.id DESC LIMIT 3", "2,1,3"},
 		{"SELECT 1 FROM post p JOIN tag t ON t.post = p.id LIMIT 1", "1"},
 		{"SELECT 1 WHERE EXISTS (SELECT FROM post p JOIN author a ON a.id = p.author)", "1"},
 		{"SELECT 1 WHERE EXISTS (SELECT FROM post GROUP BY author HAVING count(*) > 1)", "1"},

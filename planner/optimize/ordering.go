@@ -39,10 +39,12 @@ func orderingOf(stage plan.Stage) *ordering {
 	case *plan.TrimColumns:
 		return orderingOf(s.Input).resize(s.Columns)
 	case *plan.Apply:
-		if s.Fallback != nil { // like any hash join, it may spill
-			return nil
+		if s.Fallback == nil {
+			return applyOrdering(s, orderingOf)
 		}
-		return applyOrdering(s, orderingOf)
+		if join := s.Fallback.Stage.(*plan.Join); join.Order != nil { // otherwise it may spill, like any hash join
+			return orderingOf(s.Left).join(join)
+		}
 	case *plan.Project:
 		return orderingOf(s.Input).project(s.Exprs)
 	case *plan.Sort:

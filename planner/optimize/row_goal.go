@@ -372,7 +372,7 @@ func (j *joinPlanner) providesOrder(l *relationLeaf, order []logical.SortKey, go
 // applyTopN makes a subplan that scans a table read only its first rows. A filter on the coordinator is applied afterwards.
 func (p *subplan) applyTopN(first *topNLimit) {
 	stage := &p.stage
-	if filter, ok := p.stage.(*plan.Filter); ok {
+	for filter, ok := p.stage.(*plan.Filter); ok; filter, ok = filter.Input.(*plan.Filter) {
 		stage = &filter.Input
 	}
 	scan, ok := (*stage).(*plan.Scan)
