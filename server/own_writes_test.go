@@ -102,3 +102,40 @@ func TestOwnWritesAgainstScans(t *testing.T) {
 		s.want("COMMIT; SELECT md5(string_agg(w::text, '' ORDER BY id)) FROM w", want)
 	}
 }
+
+// TestTakingFirstRowsInOneTransaction checks that a read does not pass the stored rows that earlier statements have
+// taken, and that it still notices rollbacks and the changes of other transactions.
+func TestTakingFirstRowsInOneTransaction(t *testing.T) {
+	s := startOwnWritesTest(t, 600)
+	other := s.another()
+	s.exec("UPDATE w SET k = id")
+	for _, level := range isolationLevels {
+		for _, c := range []struct{ order, take, after10, after200 string }{
+			{"id", "DELETE FROM w", "11", "201"},
+			{"id DESC", "UPDATE w SET state = -1", "590", "400"},
+			{"k", "UPDATE w SET k = k + 1000", "11", "201"},
+			{"k DESC", "DELETE FROM w", "590", "400"},
+		} {
+			first := "SELECT id FROM w WHERE state + 0 >= 0 AND k + 0 IS NOT NULL ORDER BY " + c.order + " LIMIT 1"
+			take := func(n int) { s.exec(strings.Repeat(c.take+" WHERE id = ("+first+");", n)) }
+			s.exec("BEGIN ISOLATION LEVEL " + level + "; INSERT INTO w (id, k, state) SELECT g, 300, -1 FROM generate_series(1001, 1020) g")
+			take(10)
+			s.exec("SAVEPOINT s")
+			take(190)
+			s.want(first, c.after200)
+			plan := s.exec("EXPLAIN ANALYZE " + first)
+			if scanned, _ := strconv.Atoi(rowsScanned.FindStringSubmatch(plan)[1]); scanned > 20 {
+				t.Errorf("%s, %s: %s", level, first, plan)
+			}
+			other.exec("UPDATE w SET name = name || 'x' WHERE id = 300") // makes the partition validate the skipped rows
+			s.want(first, c.after200)
+			s.exec("ROLLBACK TO s")
+			s.want(first, c.after10)
+			other.exec("INSERT INTO w (id, k, state) VALUES (-1, -1, 0), (2000, 2000, 0)")
+			if got, _ := s.query(first); level == "SERIALIZABLE" && got != "40001" || level != "SERIALIZABLE" && got != "-1" && got != "2000" {
+				t.Errorf("%s, %s: got %s after a concurrent insert", level, first, got)
+			}
+			s.exec("ROLLBACK; DELETE FROM w WHERE id IN (-1, 2000)")
+		}
+	}
+}

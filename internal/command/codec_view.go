@@ -46,7 +46,7 @@ func appendView(stop timeslice.Stopper, dst []byte, v *StateView) []byte {
 		dst = appendSince(dst, v.Since)
 	}
 	if v.MaxMatches > 0 {
-		dst = appendUint(dst, uint64(v.MaxMatches))
+		dst = appendResume(appendUint(dst, uint64(v.MaxMatches)), v.Resume)
 	}
 	return prefixLength(dst, start)
 }
@@ -83,7 +83,7 @@ func (r *reader) view(v *StateView) {
 		v.Since = in.since()
 	}
 	if flags&viewMatches != 0 {
-		v.MaxMatches = in.int()
+		v.MaxMatches, v.Resume = in.int(), in.resume()
 	}
 	r.closeNested(&in)
 }
@@ -117,7 +117,7 @@ const responseMatches byte = 1 << 7
 func appendReadStatus(dst []byte, rejection *Rejection, err *pgerror.Error, matches *MatchList) []byte {
 	dst = append(dst, responseFlags(rejection, err)|flag(matches.Complete, responseMatches))
 	if dst = appendError(appendRejection(dst, rejection), err); matches.Complete {
-		dst = wire.AppendStrings(dst, matches.Objects)
+		dst = appendResume(wire.AppendStrings(dst, matches.Objects), matches.Resume)
 	}
 	return dst
 }
@@ -125,9 +125,17 @@ func appendReadStatus(dst []byte, rejection *Rejection, err *pgerror.Error, matc
 func (r *reader) readStatus() (rejection *Rejection, err *pgerror.Error, matches MatchList) {
 	flags := r.Byte()
 	if rejection, err = r.statusAfter(flags &^ responseMatches); flags&responseMatches != 0 {
-		matches = MatchList{Complete: true, Objects: r.ids()}
+		matches = MatchList{Complete: true, Objects: r.ids(), Resume: r.resume()}
 	}
 	return rejection, err, matches
+}
+
+func appendResume(dst []byte, p ResumePoint) []byte {
+	return appendFingerprint(wire.AppendBytes(dst, p.Key), p.Fingerprint)
+}
+
+func (r *reader) resume() ResumePoint {
+	return ResumePoint{Key: object.ID(r.Text()), Fingerprint: r.fingerprint()}
 }
 
 // AppendValidateRequest encodes a ValidateRequest. stop is used as in AppendRead.

@@ -153,7 +153,7 @@ func TestFormatOfReads(t *testing.T) {
 	formattest.Skip(g, func(r *Read) []any { return []any{&r.ReceivedBytes, &r.Trim} })
 	formattest.Skip(g, func(e *EvaluateResult) []any { return []any{&e.KeyBytes, &e.Matches} })
 	formattest.Skip(g, func(c *ReadChunk) []any { return []any{&c.Matches} })
-	formattest.Skip(g, func(v *StateView) []any { return []any{&v.MaxMatches} })
+	formattest.Skip(g, func(v *StateView) []any { return []any{&v.MaxMatches, &v.Resume} })
 	message(g, "read", uninterrupted(AppendRead), DecodeRead)
 	message(g, "plain read", uninterrupted(AppendRead), DecodeRead, func(r *Read) { *r = Read{Table: 1, Limit: -1} })
 	// The flags of a StateView show which of its optional parts follow.
@@ -178,8 +178,8 @@ func TestFormatOfReads(t *testing.T) {
 	formattest.Binary(g, "cursor", formattest.Fill[Cursor](g), formattest.Appender(AppendCursor), DecodeCursor)
 	formattest.Binary(g, "index mismatch", formattest.Fill[IndexMismatch](g), func(m IndexMismatch) []byte { return m.Append(nil) }, DecodeMismatch)
 
-	matches := MatchList{Complete: true, Objects: []object.ID{"id"}}
-	message(g, "read with a partial overlay", uninterrupted(AppendRead), DecodeRead, func(r *Read) { *r = Read{View: StateView{MaxMatches: 300}} })
+	matches := MatchList{Complete: true, Objects: []object.ID{"id"}, Resume: ResumePoint{Key: "key", Fingerprint: Fingerprint{Count: 1, Sum: 2, Index: 3}}}
+	message(g, "read with a partial overlay", uninterrupted(AppendRead), DecodeRead, func(r *Read) { *r = Read{View: StateView{MaxMatches: 300, Resume: matches.Resume}} })
 	message(g, "chunk with matches", AppendChunk, DecodeChunk, func(c *ReadChunk) { *c = ReadChunk{Matches: matches} })
 	message(g, "evaluation with matches", AppendEvaluateResult, DecodeEvaluateResult, func(e *EvaluateResult) { *e = EvaluateResult{Matches: matches} })
 

@@ -356,6 +356,9 @@ type StateView struct {
 	// MatchList of at most this many objects, from which the sender learns whether those writes mattered. It needs format
 	// version 10.
 	MaxMatches int
+	// Resume is the MatchList.Resume of an earlier execution of the same Read in this partition, or zero. The sender must
+	// still have all writes that were in the overlays up to then. It needs MaxMatches.
+	Resume ResumePoint
 	// Track makes the read return the revisions and the Fingerprint that the transaction needs for later
 	// validation.
 	Track bool
@@ -377,6 +380,16 @@ type MatchList struct {
 	Complete bool
 	// Objects lists the objects outside the overlay for which the filter was true or raised an error.
 	Objects []object.ID
+	// Resume may be set for a Read with a limit.
+	Resume ResumePoint
+}
+
+// ResumePoint ends a prefix of a Read's span, or of its index span, in which the sender has written every stored object
+// that passes the filter. Only the partition interprets it, and ignores it after the table has changed.
+type ResumePoint struct {
+	Key object.ID // the bound of the rest of the span; empty if there is no resume point
+	// Fingerprint covers those objects. Its Index is the last log entry that had changed the table.
+	Fingerprint Fingerprint
 }
 
 // ChangeQuery asks a partition which objects have changed since an earlier read.

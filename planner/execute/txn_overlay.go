@@ -5,7 +5,6 @@ import (
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
-	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/planner/execute/routing"
 	"github.com/ssmr/ssmr/planner/execute/rwset"
 )
@@ -21,15 +20,6 @@ func (t *Transaction) overlayFor(ctx context.Context, table *catalog.Table, read
 	return t.readWriteSet.OverlayFor(ctx, table, read, t.x.deps.Catalog.Catalog().Cluster.Version >= 10)
 }
 
-// overlayPartition returns the partition to pass to rwset.RangeOverlay.Fill. A home partition is sent all rows,
-// regardless of their presumed location.
-func overlayPartition(p object.PartitionID, home bool) object.PartitionID {
-	if home {
-		return 0
-	}
-	return p
-}
-
 // matchChunkBytes is the chunk size for each object that a read with a partial overlay may list. Such a read must
 // finish in its first chunk.
 const matchChunkBytes = 64
@@ -41,7 +31,9 @@ func (r *scanRows) setView(ctx context.Context, s *partitionStream) (err error) 
 			return err
 		}
 	}
-	s.read.View, err = r.tx.reads.rangeView(ctx, s.part, r.overlay, s.read.Home, s.read.Home)
+	if s.read.View, err = r.tx.reads.rangeView(ctx, s.part, s.read.Home); err == nil {
+		err = r.overlay.Fill(ctx, &s.read.View, s.part, s.read.Home, 1)
+	}
 	s.read.ChunkBytes = max(s.read.ChunkBytes, matchChunkBytes*s.read.View.MaxMatches)
 	return err
 }
@@ -49,8 +41,8 @@ func (r *scanRows) setView(ctx context.Context, s *partitionStream) (err error) 
 // checkOverlay takes the first chunk of a stream. It returns that chunk if the overlay was sufficient, and otherwise
 // reads it again.
 func (r *scanRows) checkOverlay(ctx context.Context, s *partitionStream, chunk *command.ReadChunk) (_ *command.ReadChunk, err error) {
-	for attempt := 1; s.read.View.MaxMatches > 0 && err == nil; attempt++ {
-		if chunk.Rejection != nil || chunk.Conflict != nil || r.overlay.Accepts(&chunk.Matches, attempt) {
+	for attempt := 2; s.read.View.MaxMatches > 0 && err == nil; attempt++ {
+		if chunk.Rejection != nil || chunk.Conflict != nil || r.overlay.Accepts(s.part, &chunk.Matches) {
 			r.releaseSnapshot()
 			break
 		}
@@ -58,7 +50,7 @@ func (r *scanRows) checkOverlay(ctx context.Context, s *partitionStream, chunk *
 			r.x.deps.Partitions.CloseCursor(s.part, s.cursor)
 			s.cursor = command.Cursor{}
 		}
-		if err = r.overlay.Fill(ctx, &s.read.View, overlayPartition(s.part, s.read.Home)); err == nil {
+		if err = r.overlay.Fill(ctx, &s.read.View, s.part, s.read.Home, attempt); err == nil {
 			chunk, err = r.chunk(ctx, s)
 		}
 	}
@@ -83,14 +75,14 @@ func (w *writeOperation) evaluateWithOverlay(ctx context.Context, batches []rout
 			return nil, err
 		}
 	}
-	for attempt := 1; ; attempt++ {
+	for state.overlayAttempt = 1; ; state.overlayAttempt++ {
 		state.partialOverlay = false
 		if answers, err = w.evaluateBatches(ctx, batches); err != nil || !state.partialOverlay {
 			return answers, err
 		}
 		sufficient := true
 		for _, a := range answers {
-			if a.err == nil && a.got.Rejection == nil && a.got.Conflict == nil && !state.overlay.Accepts(&a.got.Matches, attempt) {
+			if a.err == nil && a.got.Rejection == nil && a.got.Conflict == nil && !state.overlay.Accepts(a.batch.Partition, &a.got.Matches) {
 				sufficient = false
 			}
 		}

@@ -44,11 +44,11 @@ func (rv *readView) viewOf(ctx context.Context, batch routing.Batch, targets []c
 	return v, err
 }
 
-// rangeView returns the command.StateView for reading key ranges in partition p: the transaction's own writes and
-// the earlier reads to validate. For home, see overlayPartition. The argument objects must be true if the caller will
-// call noteRead for each object found in the ranges.
-func (rv *readView) rangeView(ctx context.Context, p object.PartitionID, overlay *rwset.RangeOverlay, home, objects bool) (v command.StateView, err error) {
-	if err = overlay.Fill(ctx, &v, overlayPartition(p, home)); err == nil && !rv.tx.opts.ReadCommitted {
+// rangeView returns the command.StateView for reading key ranges in partition p, with the earlier reads to validate but
+// without the overlay. The argument objects must be true if the caller will call noteRead for each object found in the
+// ranges.
+func (rv *readView) rangeView(ctx context.Context, p object.PartitionID, objects bool) (v command.StateView, err error) {
+	if !rv.tx.opts.ReadCommitted {
 		v.Track = true
 		v.Checks, v.Since, err = rv.tx.readWriteSet.ChecksForRanges(ctx, p, objects)
 	}

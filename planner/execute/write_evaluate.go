@@ -37,6 +37,7 @@ type evaluationState struct {
 	// overlay holds the transaction's writes for key ranges. partialOverlay is set if the latest requests lacked some.
 	overlay        *rwset.RangeOverlay
 	partialOverlay bool
+	overlayAttempt int
 
 	// locks is the lock grant that was valid at the time of the read. It is set only if one call both locked and
 	// read the objects.
@@ -324,7 +325,9 @@ func (w *writeOperation) request(ctx context.Context, batch routing.Batch) (*com
 	}
 	e := &command.EvaluateRequest{Write: cmd}
 	if w.cmd.Home || w.ranges.spans != nil {
-		e.View, err = w.tx.reads.rangeView(ctx, batch.Partition, w.evaluation.overlay, w.cmd.Home, true)
+		if e.View, err = w.tx.reads.rangeView(ctx, batch.Partition, true); err == nil {
+			err = w.evaluation.overlay.Fill(ctx, &e.View, batch.Partition, w.cmd.Home, w.evaluation.overlayAttempt)
+		}
 		w.evaluation.partialOverlay = e.View.MaxMatches > 0
 		return e, err
 	}

@@ -24,6 +24,9 @@ func (f *Fingerprint) Add(id []byte, revision object.Revision) {
 	f.sum += xxhash.Sum64(f.Buf)
 }
 
+// Merge adds the objects of another fingerprint.
+func (f *Fingerprint) Merge(p command.Fingerprint) { f.count, f.sum = f.count+p.Count, f.sum+p.Sum }
+
 // Summary returns the fingerprint in its wire form. index is the log index of the state that was read.
 func (f *Fingerprint) Summary(index uint64) command.Fingerprint {
 	return command.Fingerprint{Count: f.count, Sum: f.sum, Index: index}

@@ -29,6 +29,9 @@ func (s *LayeredView) RestrictTo(m datum.WorkMeter, list []IndexMatch) error {
 	return nil
 }
 
+// IsRestricted reports whether RestrictTo is in effect.
+func (s *LayeredView) IsRestricted() bool { return s.restrictMeter != nil }
+
 // ClearRestriction undoes RestrictTo.
 func (s *LayeredView) ClearRestriction() { s.restrictMeter, s.matches = nil, nil }
 

@@ -13,6 +13,8 @@ type matchCollector struct {
 	max, bytes int
 	ids        []object.ID
 	overflowed bool
+	resume     command.ResumePoint
+	skipped    int64 // number of objects that were examined to advance resume
 }
 
 // add records a stored object that has matched and is not in the overlay. It returns false if there are too many, so
@@ -33,5 +35,5 @@ func (c *matchCollector) list() command.MatchList {
 	if c.max == 0 || c.overflowed {
 		return command.MatchList{}
 	}
-	return command.MatchList{Complete: true, Objects: c.ids}
+	return command.MatchList{Complete: true, Objects: c.ids, Resume: c.resume}
 }

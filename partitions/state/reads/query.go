@@ -223,6 +223,7 @@ func (q *Query) withMatches(chunk *command.ReadChunk) *command.ReadChunk {
 	if q.read.View.MaxMatches == 0 || chunk.Rejection != nil || chunk.Conflict != nil || q.queryScope == nil {
 		return chunk
 	}
+	chunk.Scanned += q.matches.skipped
 	if chunk.Matches = q.matches.list(); q.done && chunk.Matches.Complete {
 		return chunk
 	}
@@ -351,10 +352,8 @@ func (q *Query) start(ctx context.Context, chunk *command.ReadChunk) error {
 	if q.spans, err = command.NormalizeSpansLong(ctx, q.read.Spans, q.read.Table); err != nil {
 		return err
 	}
-	if q.read.Lookup != nil {
-		if err := q.applyIndexLookup(); err != nil {
-			return err
-		}
+	if err := q.restrictScan(); err != nil {
+		return err
 	}
 	if err := q.countFromTableSize(); err != nil {
 		return err

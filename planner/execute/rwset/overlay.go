@@ -17,7 +17,8 @@ import (
 // If a read has an index lookup or stops early, the new rows that it can return are found in an index (see
 // candidateSearch). The node does not know the index keys of the replaced rows, so it first sends a partial overlay,
 // and has the partition list the stored rows that matched. The response is right if the transaction has written none
-// of them. Otherwise the read is repeated with those rows hidden, and finally with all written rows hidden.
+// of them. Otherwise the read is repeated with those rows hidden, then with all written rows of the partition hidden,
+// and finally with a complete overlay, which needs no check.
 //
 // The methods accept nil, which stands for a table without writes. The transaction must not write while a RangeOverlay
 // is in use.
@@ -29,15 +30,16 @@ type RangeOverlay struct {
 	// is nil, that is true of every row.
 	selected map[*TrackedObject]bool
 	partial  bool
+	repeated *repeatedRead // nil unless the read has a limit
 }
 
 const (
 	// fewWrites is the number of buffered writes that are cheaper to send than to search.
 	fewWrites = 16
 	// writesPerAttempt is the number of objects that can be hidden for the cost of one more request. A read makes at
-	// most maxPartialAttempts requests with a partial overlay.
-	writesPerAttempt   = 256
-	maxPartialAttempts = 4
+	// most maxNarrowAttempts requests that hide only the objects which it has met.
+	writesPerAttempt  = 256
+	maxNarrowAttempts = 3
 	// A read may list minListedMatches objects, and one more for each written object, up to maxListedMatches. A read
 	// with more matches costs as much as a complete overlay.
 	minListedMatches, maxListedMatches = 256, 1 << 16
@@ -61,7 +63,9 @@ func (f *ReadWriteSet) OverlayFor(ctx context.Context, t *catalog.Table, read *c
 	if errors.Is(err, errNoIndex) {
 		return v, nil
 	}
-	v.selected, v.partial = found, partial
+	if v.selected, v.partial = found, partial && len(found) <= maxListedMatches; v.partial && err == nil && read.Limit > 0 {
+		v.repeated = f.repeatedReadOf(w, read)
+	}
 	return v, err
 }
 
@@ -88,58 +92,79 @@ func keysOfSpan(s command.Span) keyRange {
 	return keyRange{s.Start.Key(), s.End.Key()}
 }
 
-// Fill sets the Overlay and MaxMatches of a request to partition p. An object that is believed to live in p carries
-// its new row. Any other only hides a stored copy. Pass 0 for p to treat all objects as living in the partition being
-// read. If MaxMatches is not 0 afterwards, the response must be checked with Accepts.
-func (v *RangeOverlay) Fill(ctx context.Context, view *command.StateView, p object.PartitionID) error {
-	if view.Overlay, view.MaxMatches = nil, 0; v == nil {
+// Fill sets the overlay of a request to partition p. The first attempt is number 1. If view.MaxMatches is not 0
+// afterwards, the response must be checked with Accepts.
+//
+// An object that is believed to live in p carries its new row. Any other only hides a stored copy. If home is true, all
+// objects are treated as living in p.
+func (v *RangeOverlay) Fill(ctx context.Context, view *command.StateView, p object.PartitionID, home bool, attempt int) error {
+	if view.Overlay, view.MaxMatches, view.Resume = nil, 0, (command.ResumePoint{}); v == nil {
 		return nil
 	}
-	steps := 0
-	add := func(o *TrackedObject) (more bool) {
+	add := func(o *TrackedObject) {
 		if kind, row := v.f.visibleWrite(o); kind != command.EffectNone {
-			shown := (p == 0 || o.Partition == p) && (v.selected == nil || v.selected[o])
+			shown := (home || o.Partition == p) && (v.selected == nil || v.selected[o])
 			view.Overlay = append(view.Overlay, o.overlaid(kind, row, shown))
 		}
-		steps++
-		return !pollCancel(ctx, steps)
 	}
-	if v.partial && len(v.selected) <= maxListedMatches {
+	narrowAttempts := 1 + min(v.table.count/writesPerAttempt, maxNarrowAttempts-1)
+	partial := v.partial && attempt <= narrowAttempts+1
+	if partial {
+		view.MaxMatches = min(minListedMatches+v.table.count, maxListedMatches)
+	}
+	if partial && v.repeated != nil {
+		progress := v.repeated.in[p]
+		view.Resume = v.f.resumePoint(&progress)
+		v.hide(progress.matches)
+	}
+	if partial && attempt <= narrowAttempts {
 		for o := range v.selected {
 			add(o)
 		}
 		sortOverlay(view.Overlay)
-		view.MaxMatches = min(minListedMatches+v.table.count, maxListedMatches)
 		return nil
 	}
+	steps := 0
 	for _, s := range v.spans {
 		for e := range v.table.byID.in(keysOfSpan(s), false) {
-			if !add(e.TrackedObject) {
+			if steps++; pollCancel(ctx, steps) {
 				return context.Cause(ctx)
+			}
+			if !partial || home || e.Partition == p {
+				add(e.TrackedObject)
 			}
 		}
 	}
 	return nil
 }
 
-// Accepts reports whether the response to a request with a partial overlay is right. If it is not, Accepts extends
-// the overlay, and the caller must call Fill and repeat the request. The first attempt is number 1.
-func (v *RangeOverlay) Accepts(matches *command.MatchList, attempt int) bool {
-	right := matches.Complete
-	for _, id := range matches.Objects {
-		if o := v.f.objects[id]; o != nil {
-			if kind, _ := v.f.visibleWrite(o); kind != command.EffectNone {
-				right = false
-				if !v.selected[o] {
-					v.selected[o] = false
-				}
+// hide selects the objects among ids that have a visible write, and reports whether there are any.
+func (v *RangeOverlay) hide(ids []object.ID) (found bool) {
+	for _, id := range ids {
+		o := v.f.objects[id]
+		if o == nil {
+			continue
+		}
+		if kind, _ := v.f.visibleWrite(o); kind != command.EffectNone {
+			if found = true; !v.selected[o] {
+				v.selected[o] = false
 			}
 		}
 	}
-	if !right && (!matches.Complete || attempt >= min(v.table.count/writesPerAttempt, maxPartialAttempts)) {
+	return found
+}
+
+// Accepts reports whether partition p's response to a request with a partial overlay is right. If it is not, the caller
+// must call Fill for the next attempt and repeat the request.
+func (v *RangeOverlay) Accepts(p object.PartitionID, matches *command.MatchList) bool {
+	if !matches.Complete {
 		v.partial = false
+		return false
 	}
-	return right
+	if v.repeated != nil {
+		v.f.recordProgress(v.repeated, p, matches)
+	}
+	return !v.hide(matches.Objects)
 }
 
 // OverlayOf returns the buffered writes that a point read of targets must see instead of the stored state. The

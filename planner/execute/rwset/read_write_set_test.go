@@ -253,7 +253,7 @@ func compare(t *testing.T, f *ReadWriteSet, m *model, when string) {
 	for p := object.PartitionID(1); p <= 3; p++ {
 		var view command.StateView
 		overlay, _ := f.OverlayFor(context.Background(), &catalog.Table{ID: 7}, &command.Read{Spans: all(), Limit: -1}, true)
-		_ = overlay.Fill(context.Background(), &view, p)
+		_ = overlay.Fill(context.Background(), &view, p, p == 0, 1)
 		over := view.Overlay
 		if len(over) != len(m.now) || !slices.IsSortedFunc(over, func(a, b command.OverlayObject) int { return strings.Compare(string(a.ID), string(b.ID)) }) {
 			t.Fatalf("%s: overlay of %d, not %d", when, len(over), len(m.now))

@@ -54,6 +54,9 @@ func (f *ReadWriteSet) RollbackTo(name string) bool {
 	for n := len(f.journal) - 1; n >= at; n-- {
 		u := f.journal[n]
 		f.bytes -= undoBytes + int64(len(u.row))
+		if u.kind == command.EffectNone { // the stored row is visible again
+			f.forgetResumePoints(u.object)
+		}
 		f.set(u.object, u.kind, u.row)
 		u.object.writeSeq = u.writeSeq
 	}

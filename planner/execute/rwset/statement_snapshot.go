@@ -16,8 +16,9 @@ type statementSnapshot struct {
 
 // beforeImages holds the objects that were written since a snapshot began.
 type beforeImages struct {
-	of   map[*TrackedObject]beforeImage
-	puts []*TrackedObject // the objects whose before-image is a buffered row
+	since uint64 // ReadWriteSet.writeSeq when it began
+	of    map[*TrackedObject]beforeImage
+	puts  []*TrackedObject // the objects whose before-image is a buffered row
 }
 
 func (b *beforeImages) find(o *TrackedObject) (image beforeImage, found bool) {
@@ -36,7 +37,7 @@ type beforeImage struct {
 // BeginStatementSnapshot hides subsequent writes from reads until end is called. Snapshots can be nested, and each
 // write is hidden from all of the open ones.
 func (f *ReadWriteSet) BeginStatementSnapshot() (end func()) {
-	return f.pushSnapshot(statementSnapshot{images: new(beforeImages), visible: true})
+	return f.pushSnapshot(statementSnapshot{images: &beforeImages{since: f.writeSeq}, visible: true})
 }
 
 // SuspendStatementSnapshot lets other statements run within the current one until resume is called. They see the

@@ -19,10 +19,11 @@ type writtenTable struct {
 	count    int
 	byID     orderedObjects   // keyed by object.ID.Key
 	unsorted []*TrackedObject // not yet in byID
-	// indexes holds the indexes that reads have used. They and missing belong to one version of the descriptor.
-	indexes []*writeIndex
-	version object.SchemaVersion
-	missing []datum.Datum // values of the columns that an older row lacks
+	// indexes holds the indexes that reads have used. They and the fields below belong to one version of the descriptor.
+	indexes  []*writeIndex
+	repeated []*repeatedRead // the most recently used is last
+	version  object.SchemaVersion
+	missing  []datum.Datum // values of the columns that an older row lacks
 }
 
 // writeIndex orders the rows that the transaction has put, as a partition orders them in a local index. It has the
@@ -79,7 +80,7 @@ func (w *writtenTable) sort(ctx context.Context) error {
 }
 
 // IndexBytes returns the approximate memory of the indexes on buffered writes. Bytes does not include it, because a
-// transaction must not fail for lack of an index. It is at most Max.
+// transaction must not fail for lack of an index. It is limited to about Max.
 func (f *ReadWriteSet) IndexBytes() int64 { return f.indexBytes }
 
 // DisableIndexes frees the indexes on buffered writes, and builds no more. Reads then get slower, but stay correct.
@@ -94,7 +95,10 @@ func (f *ReadWriteSet) dropIndexes(w *writtenTable) {
 	for _, x := range w.indexes {
 		f.indexBytes -= x.bytes
 	}
-	w.indexes, w.missing = nil, nil
+	for _, r := range w.repeated {
+		f.indexBytes -= r.bytes
+	}
+	w.indexes, w.repeated, w.missing = nil, nil, nil
 }
 
 // indexOf returns an up-to-date index on the buffered writes of a table, and builds it on first use. The table must
