@@ -13,6 +13,7 @@
 //	go run ./tests/bench -only tpch -scale 0.1  # TPC-H queries, on one server each
 //	go run ./tests/bench -only plans -rounds 9  # statements of ORMs and job queues, on one server each
 //	go run ./tests/bench -only schema           # creating and dumping 500 tables, and temporary tables, on one server each
+//	go run ./tests/bench -only queue            # a job queue and an import, at their start and at their end
 //	go run ./tests/bench -only backup           # BACKUP and RESTORE of 1 GB, against pg_dump and pg_restore
 //	go run ./tests/bench -only copy             # COPY of 1,000,000 rows of 100 bytes, in and out
 //	go run ./tests/bench -only singlenode -pgbench-scale 50  # pgbench -i, TPC-B and index builds, with default settings
