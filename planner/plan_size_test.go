@@ -74,7 +74,7 @@ func TestPlanExpansionMemoryAccounting(t *testing.T) {
 		"defaults":          "INSERT INTO defaults (a) VALUES " + numbered(500, "(#)", ","),
 		"generated":         "UPDATE generated SET n = " + long("m"),
 		"writes":            "WITH " + numbered(200, "d# AS (DELETE FROM wide)", ",") + " SELECT 1",
-		"planned again":     "WITH c AS NOT MATERIALIZED (SELECT " + long("n") + " FROM t LIMIT 1) SELECT 1 FROM " + numbered(400, "c c#", ","),
+		"planned again":     "WITH c AS NOT MATERIALIZED (SELECT " + long("n") + " FROM t ORDER BY 1 LIMIT 1) SELECT 1 FROM " + numbered(400, "c c#", ","),
 		"constants":         "SELECT 1 FROM (SELECT v || '" + strings.Repeat("x", 100_000) + "' AS x FROM t) s WHERE " + long("x") + " = ''",
 		"row's subqueries":  "SELECT concat(" + numbered(20, "length((SELECT repeat('x', 2000000 + g + #)))", ",") + ") FROM generate_series(1, 1) g",
 		"nested subqueries": "SELECT " + numbered(20, "(SELECT left(repeat('x', 2000000 + g + #), length(", "") + "'x'" + strings.Repeat(")))", 20) + " FROM generate_series(1, 1) g",

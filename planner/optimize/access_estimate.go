@@ -272,6 +272,11 @@ func (e *accessEstimator) sample(conds ...expr.Expr) (selectivity float64, known
 	if e.stats == nil || len(conds) == 0 || params && e.generic {
 		return 1, false
 	}
+	for _, c := range conds {
+		if column, side := boundedColumn(c); side != 0 && e.column(column) != nil {
+			e.planner.assumeRange(&e.stats.Columns[column], c, side)
+		}
+	}
 	list := make([]condition, len(conds))
 	for i, c := range conds {
 		x, known, err := e.planner.bindToSample(e.stats, 0, c)

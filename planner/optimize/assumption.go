@@ -130,6 +130,9 @@ func (p *Planner) decideTerms(x expr.Expr, negated bool) (expr.Expr, error) {
 			return p.decideNotDistinct(x)
 		}
 	}
+	if or := p.caseAsOr(x); or != nil && !negated {
+		return p.decideTerms(or, negated)
+	}
 	switch p.decideTerm(x) {
 	case plan.IsTrue:
 		return expr.NewBool(true), nil
@@ -193,6 +196,43 @@ func (p *Planner) decideNotDistinct(x *expr.IsDistinct) (expr.Expr, error) {
 		return expr.NewOperator("=", x.Left, x.Right)
 	}
 	return x, nil
+}
+
+// caseAsOr returns the OR of the conditions of a CASE that is true if any of them holds and false otherwise, as in
+// "CASE WHEN $1 IS NULL THEN 1 WHEN code = $1 THEN 1 ELSE 0 END = 1". It returns nil for any other expression.
+func (p *Planner) caseAsOr(x expr.Expr) expr.Expr {
+	e, _ := x.(*expr.Case)
+	if call, ok := x.(*expr.Call); ok && call.Op == "=" && len(call.Args) == 2 {
+		if e, ok = call.Args[0].(*expr.Case); !ok {
+			e, _ = call.Args[1].(*expr.Case)
+		}
+	}
+	if e == nil || e.Operand != nil || !expr.HasColumns(e) {
+		return nil
+	}
+	outcome := func(result expr.Expr) plan.Outcome {
+		test, err := expr.Rewrite(x, func(x expr.Expr) (expr.Expr, error) {
+			if x == expr.Expr(e) {
+				return result, nil
+			}
+			return x, nil
+		})
+		if err != nil || expr.HasParams(test) {
+			return plan.Undecided
+		}
+		return p.decide(test)
+	}
+	if otherwise := outcome(e.Else); len(e.Whens) > maxOrBranches || otherwise == plan.IsTrue || otherwise == plan.Undecided {
+		return nil
+	}
+	conds := make([]expr.Expr, len(e.Whens))
+	for i, w := range e.Whens {
+		if conds[i] = w.Cond; outcome(w.Then) != plan.IsTrue || expr.HasSubquery(w.Cond) || !p.cannotFail(w.Cond, nil) { // an OR guards nothing
+			return nil
+		}
+	}
+	or, _ := expr.NewOr(conds...)
+	return or
 }
 
 // chooseBranches replaces each CASE and COALESCE in x that reads columns with the branch that the parameter values select.
@@ -315,12 +355,38 @@ func (p *Planner) assumeMagnitude(x expr.Expr) {
 	}
 }
 
+// assumeRange makes the plan depend on whether cond, which bounds a column on one side, leaves only its extreme values.
+func (p *Planner) assumeRange(c *statistics.Column, cond expr.Expr, side rangeSides) {
+	const tail = 25 // the extreme values are one in this many
+	column, value := comparedColumn(cond)
+	if column == nil || column.Typ.OID != c.Type || len(c.Bounds) <= tail {
+		return
+	}
+	op, at := "<=", len(c.Bounds)/tail
+	if side == lowerSide {
+		op, at = ">=", len(c.Bounds)-1-at
+	}
+	p.decideOperator(value, op, expr.NewConst(c.Bounds[at], column.Typ.WithMod(-1)))
+}
+
+// comparedColumn returns the operands of a binary operator if one is a column and the other has parameters.
+func comparedColumn(x expr.Expr) (column *expr.Column, value expr.Expr) {
+	if call, ok := x.(*expr.Call); ok && len(call.Args) == 2 {
+		for i, side := range call.Args {
+			if column = underlyingColumn(side); column != nil && expr.HasParams(call.Args[1-i]) {
+				return column, call.Args[1-i]
+			}
+		}
+	}
+	return nil, nil
+}
+
 // assumeFrequency makes the plan depend on whether cond compares a column with one of its dominant values, if the
 // frequencies of the column's values differ so much that no single estimate fits them all.
 func (p *Planner) assumeFrequency(c *statistics.Column, cond expr.Expr) {
 	const minShare, minSkew = 0.01, 10
-	call, ok := cond.(*expr.Call)
-	if !ok || !expr.HasParams(call) || len(c.Common) == 0 {
+	column, value := comparedColumn(cond)
+	if column == nil || column.Typ.OID != c.Type || len(c.Common) == 0 {
 		return
 	}
 	highest, lowest := c.Common[0].Share, c.NonCommonFrequency()
@@ -328,13 +394,6 @@ func (p *Planner) assumeFrequency(c *statistics.Column, cond expr.Expr) {
 		lowest = min(c.Common[len(c.Common)-1].Share, 1.0/minSkew/minSkew/minSkew)
 	}
 	if highest < minShare || highest < minSkew*lowest {
-		return
-	}
-	column, value := underlyingColumn(call.Args[0]), call.Args[1]
-	if column == nil {
-		column, value = underlyingColumn(call.Args[1]), call.Args[0]
-	}
-	if column == nil || column.Typ.OID != c.Type {
 		return
 	}
 	var dominant []expr.Expr

@@ -106,7 +106,7 @@ func (p *Planner) pushIntoQuery(q *logical.Select, base logical.ColumnID, cond e
 	}
 	inner, err := p.substitute(cond, func(column int) expr.Expr {
 		x := q.Output[column-base].Expr
-		if len(q.On) > 0 && expr.HasColumns(x) && !slices.ContainsFunc(q.On, func(on expr.Expr) bool { return expr.Same(on, x) }) {
+		if len(q.On) > 0 && expr.HasColumns(x) && !slices.ContainsFunc(q.On, func(on expr.Expr) bool { return groupsLike(on, x) }) {
 			return nil // the condition could change which row DISTINCT ON keeps
 		}
 		return x
@@ -129,6 +129,13 @@ func (p *Planner) pushIntoQuery(q *logical.Select, base logical.ColumnID, cond e
 	}
 	out.Where = inner
 	return &out, err
+}
+
+// groupsLike reports whether a key of DISTINCT ON is x or its sort key. All collations are deterministic, so equal sort
+// keys mean equal strings.
+func groupsLike(key, x expr.Expr) bool {
+	call, ok := key.(*expr.Call)
+	return expr.Same(key, x) || ok && call.Fn.Name == "collation_key" && equivalent(call.Args[0], x)
 }
 
 // beforeGrouping converts a condition on the groups of q into a condition on the rows that are grouped. It returns nil

@@ -30,6 +30,9 @@ func (p *Planner) sampleSelectivity(t *logical.Table, s *statistics.Table, conds
 		if err != nil {
 			continue
 		}
+		if column, side := boundedColumn(x); side != 0 && column >= 0 && column < len(s.Columns) {
+			p.assumeRange(&s.Columns[column], c, side)
+		}
 		if column, values := equalityColumn(x); column >= 0 && column < len(s.Columns) {
 			p.assumeFrequency(&s.Columns[column], c)
 			selectivity *= equalitySelectivity(env, s, column, values, x, known)

@@ -43,6 +43,12 @@ PREPARE optional_h (int) AS UPDATE optional_t SET n = n + 1 WHERE $1 IS NULL OR 
 EXECUTE optional_h (1);
 EXECUTE optional_h (NULL);
 EXECUTE optional_h (3);
+PREPARE optional_i (text) AS SELECT id FROM optional_t WHERE CASE WHEN $1 = '' THEN 1 WHEN code = $1 THEN 1 ELSE 0 END = 1
+  OR NOT CASE WHEN $1 <> 'b' THEN true WHEN n > 1 THEN true ELSE false END ORDER BY id;
+EXECUTE optional_i ('');
+EXECUTE optional_i ('a');
+EXECUTE optional_i ('b');
+EXECUTE optional_i (NULL);
 CREATE FUNCTION optional_count(wanted text) RETURNS bigint LANGUAGE sql AS 'SELECT count(*) FROM optional_t WHERE wanted = '''' OR code = wanted';
 SELECT optional_count(x) FROM (VALUES ('a'), (''), (NULL), ('z'), ('')) v (x);
 DEALLOCATE ALL;
