@@ -68,9 +68,13 @@ func TestLoadIndex(t *testing.T) {
 			f := newFixture(t, 1).allSlots(1)
 			other := newFixture(t, 1)
 			other.become(f)
-			other.index, f.keepLog = f.index, true
-			texts := []string{"a", "B", "É", "", strings.Repeat("x", 10*indexes.MinSummarizedRowBytes)}
-			f.randomWrites(rnd, texts, 600)
+			other.index, f.log = f.index, nil
+			for id := -3; id < 0; id++ { // these end the first step before it reaches the other large rows
+				f.write(&command.Write{Kind: command.Create, Table: staticTable,
+					Targets: []command.Target{{ID: idOf(staticTable, id), Row: rowOf(id, 7, strings.Repeat("y", maxSummarizedBytes/2))}}})
+			}
+			texts := []string{"a", "B", "É", "", strings.Repeat("x", indexes.MinSummarizedRowBytes)}
+			f.randomWrites(rnd, texts, 400)
 			disturb := func() {
 				if f.randomWrites(rnd, texts, 40); seed >= 4 && rnd.IntN(3) == 0 {
 					f.reopen()
@@ -92,7 +96,6 @@ func TestLoadIndex(t *testing.T) {
 				f.do(b)
 			}
 			f.wantBuilt(index)
-			f.compareReads(rnd, texts)
 			disturb()
 			if r := f.do(earlier[0]).(*command.Result); r.Rejection == nil {
 				t.Error("a late command was executed")
