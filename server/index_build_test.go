@@ -129,6 +129,20 @@ func TestForeignKeyValidationByJoin(t *testing.T) {
 	s.wantConsistent("big")
 }
 
+// Rows that fit into memory become a bulk load if they fill an empty table.
+func TestBulkLoadOfFewRows(t *testing.T) {
+	s := startIndexTest(t)
+	s.exec("CREATE TABLE few (id int PRIMARY KEY, code int UNIQUE)")
+	s.want("INSERT INTO few SELECT g, g % 8999 FROM generate_series(1, 9000) g", "23505")
+	const rows = " SELECT g, g FROM t, generate_series(id * 9, id * 9 + 8) g"
+	s.exec("INSERT INTO few" + rows)
+	s.want("INSERT INTO few"+rows, "23505")
+	s.exec("CREATE TABLE copied AS TABLE few")
+	s.exec("ALTER TABLE copied ADD PRIMARY KEY (id)")
+	s.want("SELECT count(*) FROM few JOIN copied USING (id, code)", "9000")
+	s.wantConsistent("few")
+}
+
 // A bulk load into an empty table returns once it has built the indexes.
 func TestBulkLoadBuildsIndexesAfterwards(t *testing.T) {
 	s := startIndexTest(t)

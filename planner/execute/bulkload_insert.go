@@ -67,6 +67,24 @@ func (l *bulkLoader) used() bool {
 	return l != nil && (l.loads != nil || l.in.e.tx.prefersBulkLoad(l.in.n.Table))
 }
 
+// minFillRows is the number of rows from which a bulk load into an empty table is worth its fixed cost.
+const minFillRows = 8192
+
+// fillsEmptyTable reports whether rows that fit into memory should become a bulk load anyway. Partitions write a bulk
+// load into an empty table in place, which is several times cheaper, and such a table rarely has other writers that the
+// range lock would block. A transaction block is left alone, because its next statement may read the rows back.
+func (l *bulkLoader) fillsEmptyTable(ctx context.Context) bool {
+	if l == nil || len(l.in.newRows) < minFillRows {
+		return false
+	}
+	e, t := l.in.e, l.in.n.Table
+	if e.tx != nil && !e.tx.autocommit || t.Grouped() || !t.Placement.Static {
+		return false
+	}
+	sizes, _ := e.x.TableSizes(ctx) // nil if a partition does not answer
+	return sizes != nil && sizes[t.ID].Objects == 0
+}
+
 // defersDuplicateCheck reports whether the INSERT may leave the detection of duplicate keys to l.check. That is
 // allowed once rows have spilled to disk, provided that no placement policy or constraint needs the rows' decoded
 // values.

@@ -211,7 +211,7 @@ func (e *Execution) runInOwnTxn(ctx context.Context) (err error) {
 // or is chosen as the victim of a deadlock, it is restarted, because the client has seen nothing of it yet.
 func (e *Execution) runInOwnReadCommittedTxn(ctx context.Context) error {
 	e.tx = e.x.Begin(TransactionOptions{ReadCommitted: true, Memory: e.settings.Memory, Actor: e.settings.Actor})
-	e.tx.recording.accesses = e.recording
+	e.tx.autocommit, e.tx.recording.accesses = true, e.recording
 	defer e.endOwnTxn()
 	err := e.dispatch(ctx)
 	if err == nil {
@@ -240,7 +240,7 @@ func (e *Execution) commitOwnTxn(ctx context.Context) error {
 func (e *Execution) beginOwnTxn() {
 	e.tx = e.x.Begin(TransactionOptions{Memory: e.settings.Memory, Actor: e.settings.Actor})
 	e.tx.singleStatement, e.tx.locks.timeout = true, e.settings.LockTimeout
-	e.tx.recording.accesses = e.recording
+	e.tx.autocommit, e.tx.recording.accesses = true, e.recording
 }
 
 func (e *Execution) endOwnTxn() {

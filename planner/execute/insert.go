@@ -86,7 +86,7 @@ func (in *insertExecution) insertRows(ctx context.Context) error {
 	if err := in.build(ctx); err != nil {
 		return err
 	}
-	if in.loader.used() {
+	if in.loader.used() || in.loader.fillsEmptyTable(ctx) {
 		return in.loader.finish(ctx)
 	}
 	defer e.readLatest()()

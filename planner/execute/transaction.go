@@ -56,6 +56,8 @@ type Transaction struct {
 	// singleStatement is true if the transaction consists of one statement, so the client has not seen any of its
 	// reads.
 	singleStatement bool
+	// autocommit is true if a statement has started the transaction for itself, at any isolation level.
+	autocommit bool
 
 	reads     readView
 	locks     rowLocks
