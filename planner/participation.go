@@ -64,7 +64,7 @@ func (s *Session) execute(ctx context.Context, p *plan.Plan, params []datum.Datu
 	case part == needsNoTransaction && s.tx.txn != nil && s.tx.txn.ChangesSchema(): // it may read uncommitted catalog changes
 		e, err = x.Start(ctx, p, params, settings, s.tx.txn)
 		return e, false, err
-	case part == needsNoTransaction:
+	case part == needsNoTransaction && (readsCommitted(s.tx.modes.isolation) || !p.ReadsCatalog()):
 		e, err = x.Start(ctx, p, params, settings, nil)
 		return e, false, err
 	}

@@ -26,6 +26,9 @@ type searchPath struct {
 	names   []string          // schema names, without the implicitly added schemas
 	key     string            // schemas encoded for plancache.Settings
 	source  *pgcatalog.Source // cached by nameResolver.source; nil until needed
+	// queried is cached by nameResolver.queriedSource, and queriedFrom is its unfiltered catalog.
+	queried     *pgcatalog.Source
+	queriedFrom *catalog.Snapshot
 }
 
 // nameResolver resolves the names of catalog objects with the session's search path.
@@ -53,6 +56,23 @@ func (r *nameResolver) source() *pgcatalog.Source {
 		r.path.source = r.newSource(snap)
 	}
 	return r.path.source
+}
+
+// queriedSource is like source, but has the state of the catalog that the system relations show to the session's
+// transaction, which may be older.
+func (r *nameResolver) queriedSource() *pgcatalog.Source {
+	latest, txn := r.source(), r.catalog.tx.txn
+	if txn == nil {
+		return latest
+	}
+	pinned := txn.QueriedCatalog()
+	if pinned == nil || pinned == r.catalog.whole {
+		return latest
+	}
+	if r.path.queriedFrom != pinned {
+		r.path.queried, r.path.queriedFrom = r.newSource(pinned.ForDatabase(r.catalog.database)), pinned
+	}
+	return r.path.queried
 }
 
 // snapshot returns the session's current catalog and brings the search path up to date with it.

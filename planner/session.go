@@ -143,7 +143,7 @@ func (s *Session) Close() {
 // refreshSettings recomputes everything that depends on the session's parameters.
 func (s *Session) refreshSettings() {
 	s.settings.derive(catalogNames{&s.names}, &execute.Settings{
-		Session: &s.functions, Actor: s.identity.actor, Catalog: s.names.source, TableRows: s.backend.tableRows,
+		Session: &s.functions, Actor: s.identity.actor, Catalog: s.names.queriedSource, TableRows: s.backend.tableRows,
 		Memory: s.conn.Memory, Reserve: s.frame.reserve, Values: &s.frame.valueMemory, Disk: s.conn.disk, TimeSlices: s.backend.cfg.TimeSlices,
 		Generated: s.sequences.note, Sequences: &s.sequences, BuildProgress: s.conn.activity.SetBuildProgress, Statement: s.startingStatement, Untracked: s.conn.Untracked,
 		Routines: &s.routines, OpenTransition: s.routines.openTransition,

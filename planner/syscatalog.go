@@ -107,7 +107,13 @@ func (s *Session) callCatalog(function string, args []datum.Datum) (datum.Datum,
 	case "txid_current", "txid_current_if_assigned":
 		return datum.NewInt(s.transactionNumber()), nil
 	}
-	return s.names.source().Call(function, args)
+	queried, latest := s.names.queriedSource(), s.names.source()
+	if queried != latest && !strings.HasPrefix(function, "to_reg") { // describe an object as the system relations list it
+		if v, err := queried.Call(function, args); err == nil && !v.IsNull() {
+			return v, nil
+		}
+	}
+	return latest.Call(function, args)
 }
 
 // transactionNumber returns the result of txid_current. The number increases with the transaction's start time and

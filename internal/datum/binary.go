@@ -41,6 +41,9 @@ func AppendBinaryMetered(dst []byte, d Datum, t Type, m WorkMeter) []byte {
 		if t.OID == QuotedChar.OID {
 			return append(dst, quotedCharByte(d.s))
 		}
+		if t.OID == JSONPath.OID {
+			return appendLong(append(dst, 1), d.s, m) // the version of the format
+		}
 		if t.isTextSearchValue() {
 			return appendTextSearchBinary(dst, d.s, t)
 		}
@@ -162,6 +165,9 @@ func appendArrayBinary(dst []byte, a *Array, t Type, m WorkMeter) []byte {
 	dims := a.Dims
 	if len(a.Elems) == 0 {
 		dims = nil
+		if t.OID == Int2Vector.OID || t.OID == OIDVector.OID { // a vector has one dimension even if it is empty
+			dims = []Dim{{}}
+		}
 	}
 	dst = binary.BigEndian.AppendUint32(dst, uint32(len(dims)))
 	dst = binary.BigEndian.AppendUint32(dst, nulls)

@@ -39,6 +39,13 @@ func parseBinary(b []byte, t Type, f *Format) (Datum, error) {
 	if t.isTextSearchValue() {
 		return parseTextSearchBinary(b, t, f)
 	}
+	if t.OID == JSONPath.OID {
+		text, err := cutVersion(b, t)
+		if err != nil {
+			return Datum{}, err
+		}
+		return ParseText(text, t, f)
+	}
 	if t.OID == TID.OID {
 		return parseTIDBinary(b)
 	}
@@ -83,14 +90,10 @@ func parseBinary(b []byte, t Type, f *Format) (Datum, error) {
 		s := string(b)
 		return NewJSON(s), checkJSON(s, f.meter())
 	case KindJSONB:
-		if len(b) == 0 {
-			return Datum{}, shortMessage()
+		s, err := cutVersion(b, t)
+		if err == nil {
+			s, err = normalizeJSON(s, f)
 		}
-		if b[0] != 1 {
-			// PostgreSQL reports XX000 here, but ssmr reserves that code for server bugs.
-			return Datum{}, pgerror.New(pgerror.InvalidBinaryRepresentation, "unsupported jsonb version number %d", b[0])
-		}
-		s, err := normalizeJSON(string(b[1:]), f)
 		return NewJSONB(s), err
 	case KindCIText:
 		s := string(b)
@@ -105,6 +108,18 @@ func parseBinary(b []byte, t Type, f *Format) (Datum, error) {
 		}
 	}
 	return Datum{}, pgerror.NotSupported("binary input of type %s", t)
+}
+
+// cutVersion returns the text of a jsonb or jsonpath value, which follows a version byte.
+func cutVersion(b []byte, t Type) (string, error) {
+	if len(b) == 0 {
+		return "", shortMessage()
+	}
+	if b[0] != 1 {
+		// PostgreSQL reports XX000 here, but ssmr reserves that code for server bugs.
+		return "", pgerror.New(pgerror.InvalidBinaryRepresentation, "unsupported %s version number %d", t.Name(), b[0])
+	}
+	return string(b[1:]), nil
 }
 
 // parseFixed parses a value of a fixed-length type. The caller has checked the length of b.

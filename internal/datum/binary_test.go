@@ -27,6 +27,8 @@ func TestBinaryErrors(t *testing.T) {
 		{JSON, "{", "22P02 invalid input syntax for type json"},
 		{JSONB, "", "08P01 insufficient data left in message"},
 		{JSONB, "\x02{}", "22P03 unsupported jsonb version number 2"},
+		{JSONPath, "", "08P01 insufficient data left in message"},
+		{JSONPath, "$.a", "22P03 unsupported jsonpath version number 36"},
 		{Date, "\x7f\xff\xff\xfe", "22008 date out of range"},
 		{Time, "\x7f\xff\xff\xff\xff\xff\xff\xff", "22008 time out of range"},
 		{Timestamp, "\x80\x00\x00\x00\x00\x00\x00\x01", "22008 timestamp out of range"},
@@ -54,6 +56,30 @@ func TestBinaryErrors(t *testing.T) {
 	}
 	if d, err := ParseBinary([]byte("ab  "), Char, nil); err != nil || d.Text() != "ab" {
 		t.Error(d, err)
+	}
+}
+
+// TestBinaryHeaders checks the bytes that precede the content of some values, in both directions.
+func TestBinaryHeaders(t *testing.T) {
+	paths, _ := JSONPath.Array()
+	const oneDimension = "\x00\x00\x00\x01\x00\x00\x00\x00"
+	for _, c := range []struct {
+		typ          Type
+		text, binary string
+	}{
+		{JSONPath, "$.a", "\x01$.\"a\""},
+		{paths, "{$}", oneDimension + "\x00\x00\x0f\xe8\x00\x00\x00\x01\x00\x00\x00\x01\x00\x00\x00\x02\x01$"},
+		{Int2Vector, "", oneDimension + "\x00\x00\x00\x15\x00\x00\x00\x00\x00\x00\x00\x00"},
+		{OIDVector, "", oneDimension + "\x00\x00\x00\x1a\x00\x00\x00\x00\x00\x00\x00\x00"},
+	} {
+		d, err := ParseText(c.text, c.typ, nil)
+		if got := string(AppendBinary(nil, d, c.typ)); err != nil || got != c.binary {
+			t.Errorf("%s %q is sent as %q (%v)", c.typ, c.text, got, err)
+		}
+		back, err := ParseBinary([]byte(c.binary), c.typ, nil)
+		if got := string(AppendBinary(nil, back, c.typ)); err != nil || got != c.binary {
+			t.Errorf("%s %q comes back as %q (%v)", c.typ, c.text, got, err)
+		}
 	}
 }
 

@@ -327,7 +327,8 @@ func (c *Call) format(p *printer) {
 		p.expr(c.Args[1])
 		p.put(")")
 	case p.definition && c.Fn.Session && len(c.Args) == 1 && c.Fn.Name == "nextval" && isConst(c.Args[0]) && c.Args[0].Type().IsString():
-		p.put("nextval(", textfn.QuoteLiteral(sqlfn.ShortText(nil, c.Args[0].(*Const).Value, datum.Text)), "::regclass)")
+		// The name is resolved by each call. A regclass literal would be resolved when a dump is restored, and fail.
+		p.put("nextval((", textfn.QuoteLiteral(sqlfn.ShortText(nil, c.Args[0].(*Const).Value, datum.Text)), "::text)::regclass)")
 	default:
 		p.put(p.functionName(c.Fn.Name), "(")
 		p.list(c.Args, ", ")

@@ -18,7 +18,7 @@ import (
 
 // catalogNames returns a source for the names of types, routines and operators in messages.
 func (b *binder) catalogNames() *pgcatalog.Source {
-	return &pgcatalog.Source{SnapshotIndex: &pgcatalog.SnapshotIndex{Snapshot: b.Config.Catalog}, Session: pgcatalog.Session{Path: b.Names.SearchPath()}}
+	return &pgcatalog.Source{SnapshotIndex: pgcatalog.NewSnapshotIndex(b.Config.Catalog), Session: pgcatalog.Session{Path: b.Names.SearchPath()}}
 }
 
 // typeNames returns a comma-separated list of type names for a message.

@@ -102,6 +102,7 @@ func (e *Execution) dispatch(ctx context.Context) error {
 			if err := e.tx.reads.takeSnapshot(ctx); err != nil {
 				return err
 			}
+			e.tx.reads.pinCatalog(e.plan.Tables)
 			if !ChangesSchema(e.plan.Root) {
 				if err := e.tx.schema.installDescriptors(ctx, e.plan.Tables); err != nil {
 					return err

@@ -7,90 +7,105 @@ import (
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/expr"
 	"github.com/ssmr/ssmr/planner/execute/operator"
+	"github.com/ssmr/ssmr/planner/pgcatalog"
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
 // catalogRows streams a relation of pg_catalog or information_schema. Rows are computed on demand.
 type catalogRows struct {
 	e     *Execution
-	table *plan.VirtualTable
-	// cond is the condition of the parent filter, or nil. Rows that do not satisfy it may be omitted.
-	cond expr.Expr
-	pull func() ([]datum.Datum, error, bool)
-	stop func()
+	plan  *plan.VirtualScan
+	scan  pgcatalog.Scan
+	begun bool
+
+	buffered operator.BufferedRows // all rows of a lookup that found few
+	pull     func() ([]datum.Datum, error, bool)
+	stop     func()
 }
 
+// maxBufferedCatalogRows is the number of rows up to which a lookup is computed at once. That is much cheaper than
+// starting a coroutine, and a join makes one lookup for each outer row.
+const maxBufferedCatalogRows = 64
+
 func (r *catalogRows) Next(ctx context.Context) ([]datum.Datum, bool, error) {
-	if r.pull == nil {
-		if r.e.settings.Catalog == nil {
-			return nil, false, nil
-		}
-		if r.e.scanner.source == nil {
-			r.e.scanner.source = r.e.settings.Catalog()
-		}
-		r.pull, r.stop = iter.Pull2(r.e.scanner.source.Rows(ctx, r.table, r.equalityConstants()))
-	}
 	if err := operator.CheckCancel(ctx); err != nil {
 		return nil, false, err
 	}
+	if !r.begun {
+		r.begun = true
+		if err := r.begin(ctx); err != nil {
+			return nil, false, err
+		}
+	}
+	if r.pull == nil {
+		return r.buffered.Next(ctx)
+	}
 	row, err, ok := r.pull()
+	r.recordExamined()
 	return row, ok && err == nil, err
 }
 
-// Where implements operator.FilterPushdown.
-func (r *catalogRows) Where(cond expr.Expr) { r.cond = cond }
+func (r *catalogRows) begin(ctx context.Context) error {
+	source, err := r.e.scanner.catalogSource(ctx)
+	if source == nil {
+		return err
+	}
+	r.scan = pgcatalog.Scan{Table: r.plan.Table, AnyOf: r.conditions()}
+	rows := source.Rows(ctx, &r.scan)
+	if r.plan.Lookup != nil {
+		for row, err := range rows {
+			if err != nil {
+				return err
+			}
+			if r.buffered.Rows = append(r.buffered.Rows, operator.Clone(row)); len(r.buffered.Rows) > maxBufferedCatalogRows {
+				break
+			}
+		}
+		if len(r.buffered.Rows) <= maxBufferedCatalogRows {
+			r.recordExamined()
+			return nil
+		}
+		r.buffered.Close()
+	}
+	r.pull, r.stop = iter.Pull2(rows)
+	return nil
+}
+
+// conditions evaluates the values of the scan's lookup.
+func (r *catalogRows) conditions() (anyOf []pgcatalog.Condition) {
+	for _, keys := range r.plan.Lookup {
+		c := make(pgcatalog.Condition, 0, len(keys))
+		for i := range keys {
+			if values, prefix, ok := keys[i].Resolve(&r.e.env); ok {
+				c = append(c, pgcatalog.Key{Column: keys[i].Key.(*expr.Column).Index, Values: values, Prefix: prefix})
+			}
+		}
+		anyOf = append(anyOf, c)
+	}
+	return anyOf
+}
+
+func (r *catalogRows) recordExamined() {
+	r.e.stats.RecordScanned(r.scan.Examined)
+	r.scan.Examined = 0
+}
 
 func (r *catalogRows) Close() {
-	if r.stop != nil {
+	if r.buffered.Close(); r.stop != nil {
 		r.stop()
 	}
 }
 
-// equalityConstants returns, by column name, the integer values that cond requires columns to equal.
-func (r *catalogRows) equalityConstants() map[string]datum.Datum {
-	terms := []expr.Expr{r.cond}
-	if and, ok := r.cond.(*expr.And); ok {
-		terms = and.Args
-	}
-	var equal map[string]datum.Datum
-	for _, term := range terms {
-		call, ok := term.(*expr.Call)
-		if !ok || call.Op != "=" || len(call.Args) != 2 {
-			continue
-		}
-		for i, side := range call.Args {
-			column, ok := stripIntegerCasts(side).(*expr.Column)
-			if !ok || column.Typ.Kind() != datum.KindInt {
-				continue
-			}
-			if v, ok := r.value(call.Args[1-i]); ok {
-				if equal == nil {
-					equal = make(map[string]datum.Datum)
-				}
-				equal[r.table.Columns[column.Index].Name] = v
+// catalogSource returns the state of the catalog from which the statement computes all system relations. It returns nil
+// if there is no session.
+func (sc *scanner) catalogSource(ctx context.Context) (*pgcatalog.Source, error) {
+	if e := sc.e; sc.source == nil && e.settings.Catalog != nil {
+		if e.tx != nil && !e.tx.singleStatement {
+			if err := e.tx.reads.queryCatalog(ctx); err != nil {
+				return nil, err
 			}
 		}
+		sc.source = e.settings.Catalog()
 	}
-	return equal
-}
-
-// stripIntegerCasts removes casts between integer-like types, such as oid and regclass.
-func stripIntegerCasts(x expr.Expr) expr.Expr {
-	for {
-		c, ok := x.(*expr.Cast)
-		if !ok || c.Typ.Kind() != datum.KindInt || c.Arg.Type().Kind() != datum.KindInt {
-			return x
-		}
-		x = c.Arg
-	}
-}
-
-// value evaluates x if it is an integer constant or parameter.
-func (r *catalogRows) value(x expr.Expr) (datum.Datum, bool) {
-	switch stripIntegerCasts(x).(type) {
-	case *expr.Const, *expr.Param:
-		v, err := x.Eval(&r.e.env)
-		return v, err == nil && v.Kind() == datum.KindInt
-	}
-	return datum.Null, false
+	return sc.source, nil
 }

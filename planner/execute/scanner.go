@@ -49,7 +49,7 @@ func (sc *scanner) OpenSource(s plan.Stage) (operator.Rows, error) {
 		return sc.openLockRows(s)
 	case *plan.VirtualScan:
 		if s.Table.Kind == plan.CatalogRelation {
-			return &catalogRows{e: e, table: s.Table}, nil
+			return &catalogRows{e: e, plan: s}, nil
 		}
 		if s.Table.Kind == plan.TransitionRelation {
 			return e.settings.OpenTransition(s.Table.Name)

@@ -22,9 +22,10 @@ import (
 type SharedSnapshot struct {
 	routing.Snapshot
 	parts        []object.PartitionID
-	users        atomic.Int32 // reference count
-	perStatement bool         // true if it belongs to one statement, which can be restarted
-	homeOnly     bool         // true if it has only the presumed partition of one placement group
+	users        atomic.Int32      // reference count
+	perStatement bool              // true if it belongs to one statement, which can be restarted
+	catalog      *catalog.Snapshot // what the system relations show; set by Export
+	homeOnly     bool              // true if it has only the presumed partition of one placement group
 }
 
 // errNotAtHome means that a snapshot with homeOnly set lacks a placement group, or that a localAttempt has failed.
@@ -42,14 +43,22 @@ func (s *SharedSnapshot) unref() {
 // Export returns the transaction's snapshot, taking it first if necessary. It returns nil if the transaction does
 // not read from a snapshot. Other transactions may import the snapshot until this one ends.
 func (t *Transaction) Export(ctx context.Context) (*SharedSnapshot, error) {
-	err := t.reads.takeSnapshot(ctx)
-	return t.reads.snapshot, err
+	rv := &t.reads
+	if err := rv.queryCatalog(ctx); err != nil || rv.snapshot == nil {
+		return nil, err
+	}
+	if rv.snapshot.catalog == nil {
+		rv.snapshot.catalog = rv.catalog
+	}
+	return rv.snapshot, nil
 }
 
 // Import makes a READ ONLY transaction that has not read anything yet use another transaction's snapshot.
 func (t *Transaction) Import(s *SharedSnapshot) {
 	s.users.Add(1)
-	t.reads.snapshot = s
+	if t.reads.snapshot = s; s.catalog != nil {
+		t.reads.catalog, t.reads.catalogQueried = s.catalog, true
+	}
 }
 
 // takeSnapshot takes the transaction's snapshot if the transaction can never write and has not read anything yet.

@@ -27,6 +27,10 @@ type readView struct {
 	// one. An empty read set does not prove that no statement has started, because a cursor may not have read
 	// anything yet.
 	readsNewest bool
+	// catalog is the state that the system relations show, or nil before the first read. It no longer changes once
+	// catalogQueried is true.
+	catalog        *catalog.Snapshot
+	catalogQueried bool
 }
 
 // viewOf returns the View for reading a batch: the transaction's own writes and the earlier reads to validate. All

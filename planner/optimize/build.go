@@ -110,6 +110,10 @@ func (j *joinPlanner) planLeaf(l *relationLeaf, more []condition) (*subplan, err
 	}
 	var err error
 	p.rows = j.estimateRows(l) * defaultSelectivity(more)
+	if catalogOf(l.rel) != nil {
+		return p, j.planCatalogScan(p, l, conds)
+	}
+	correlated, invariant := countCorrelated(conds), true
 	switch r := l.rel.(type) {
 	case *logical.ComputedRows:
 		p.stage = r.Stage
@@ -133,9 +137,14 @@ func (j *joinPlanner) planLeaf(l *relationLeaf, more []condition) (*subplan, err
 		}
 		p.setAllColumns(r.Base, p.stage.Width(), j)
 	case *logical.Windows:
+		var searched []condition // withheld, because the windows would stop early for one outer row
+		if j.hashesWindows(l, r, conds) {
+			conds, searched = splitCorrelated(conds)
+		}
 		if p.stage, conds, err = j.planner.windows(r, conds, l.goalFor(r.Base)); err != nil {
 			return nil, err
 		}
+		conds, invariant = append(conds, searched...), searched != nil
 		p.setAllColumns(r.Base, p.stage.Width(), j)
 	case *logical.CTEReference:
 		if p.stage, err = j.planner.planCTEReference(r); err != nil {
@@ -147,6 +156,11 @@ func (j *joinPlanner) planLeaf(l *relationLeaf, more []condition) (*subplan, err
 	}
 	if len(plan.Inputs(p.stage)) == 0 && scanBelow(p.stage) == nil && j.planner.Estimates != nil {
 		j.planner.recordEstimate(p.stage, j.relationRows(l.rel))
+	}
+	if invariant && countCorrelated(conds) == correlated { // none was pushed into the relation
+		if err := j.materialize(p, l, conds); err != nil {
+			return nil, err
+		}
 	}
 	p.bindConstants()
 	return p, p.filter(conds)

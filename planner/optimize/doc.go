@@ -35,6 +35,8 @@
 //   - A locking join locks the rows that it returns, not every row that it reads (lock.go).
 //   - A correlated subquery that reads one table through equalities becomes a join (decorrelate.go). For min and
 //     max, one row per outer row is read if a key provides the order (minmax_join.go).
+//   - System catalogs are read through their access paths (catalog_scan.go). A computed relation that is searched for
+//     each outer row is hashed once (computed_lookup.go).
 //   - Tables that share placement groups are joined inside the partitions (colocated.go). Such a query also gets a
 //     fallback plan that reads the tables separately.
 //

@@ -1,8 +1,8 @@
 package optimize
 
 import (
+	"cmp"
 	"math"
-
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
@@ -144,6 +144,9 @@ func (j *joinPlanner) estimateRows(n joinNode) float64 {
 }
 
 func (j *joinPlanner) leafRows(l *relationLeaf) float64 {
+	if catalogOf(l.rel) != nil {
+		return j.catalogRows(l)
+	}
 	t, ok := l.rel.(*logical.Table)
 	if !ok {
 		return max(j.relationRows(l.rel)*defaultSelectivity(l.conds), 1)
@@ -200,6 +203,8 @@ func (j *joinPlanner) relationRows(r logical.Relation) float64 {
 // computedRows estimates the number of rows of a VALUES list or of functions in FROM.
 func (p *Planner) computedRows(s plan.Stage) (rows float64) {
 	switch s := s.(type) {
+	case *plan.VirtualScan:
+		return cmp.Or(s.Table.Rows, defaultRelationRows)
 	case *plan.Values:
 		return float64(len(s.Rows))
 	case *plan.Series:
@@ -327,7 +332,7 @@ func (j *joinPlanner) joinSelectivity(on []condition) float64 {
 }
 
 // columnEquality holds equalities between the columns of two relations. The relation with the lower number is on
-// the left. A column index is -1 if the operand is not a stored table column.
+// the left. A column index is -1 if the operand is not a column of a stored table or a system catalog.
 type columnEquality struct {
 	left, right               *relationLeaf
 	leftColumns, rightColumns []int
@@ -350,6 +355,8 @@ func (j *joinPlanner) asColumnEquality(c condition) (e columnEquality, ok bool) 
 			}
 			if t, ok := l.rel.(*logical.Table); ok && column.Index-t.Base < len(t.Table.Columns) {
 				own = column.Index - t.Base
+			} else if catalogOf(l.rel) != nil {
+				own = column.Index - l.rel.(*logical.ComputedRows).Base
 			}
 			return l, own
 		}
@@ -371,6 +378,9 @@ func (j *joinPlanner) asColumnEquality(c condition) (e columnEquality, ok bool) 
 
 // distinctValues estimates the number of distinct value combinations in the given columns of a relation.
 func (j *joinPlanner) distinctValues(l *relationLeaf, columns []int) float64 {
+	if t := catalogOf(l.rel); t != nil {
+		return catalogDistinctValues(t, columns)
+	}
 	t, ok := l.rel.(*logical.Table)
 	if q, sub := l.rel.(*logical.Subquery); sub && q.Query.Grouped {
 		return j.estimateRows(l)

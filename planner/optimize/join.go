@@ -73,6 +73,9 @@ func (j *joinPlanner) tryLookUpJoins(kind plan.JoinKind, left *subplan, n joinNo
 		if found == nil && err == nil {
 			found, err = j.filteredScanJoin(kind, left, n, on)
 		}
+		if found == nil && err == nil {
+			found, err = j.computedLookUpJoin(kind, left, n, on)
+		}
 	case *outerJoin:
 		right := n.right.relations()
 		if kind != plan.InnerJoin || n.kind == plan.FullJoin || slices.ContainsFunc(on, func(c condition) bool { return c.relations.overlaps(right) }) {
@@ -90,7 +93,7 @@ func (j *joinPlanner) joinSubplans(kind plan.JoinKind, left, right *subplan, on 
 	if err != nil {
 		return nil, err
 	}
-	if kind == plan.InnerJoin && len(bind) == 0 && left.rows < right.rows && !j.leads(left.relations) {
+	if kind == plan.InnerJoin && len(bind) == 0 && left.rows < right.rows && !j.leads(left.relations) && !j.listsColumns(left.relations) {
 		left, right = right, left // the right side is held in memory
 	}
 	both := j.combinedSubplan(kind, left, right, on)

@@ -84,6 +84,9 @@ func newJoinSearch(j *joinPlanner, g *innerJoin, shortcuts []transitiveEquality)
 				}
 			}
 		}
+		if l := lookedUpLeaf(item, nil); l != nil && catalogOf(l.rel) != nil {
+			s.scanCost[i] += j.catalogRowsExamined(l)
+		}
 		s.dependencies[i] = sets(j.lateralDependencies(item, g.all))
 	}
 	together := map[itemSet][]condition{}
@@ -115,7 +118,7 @@ func newJoinSearch(j *joinPlanner, g *innerJoin, shortcuts []transitiveEquality)
 					s.preferLookUpsInGroup(i)
 				}
 			} else {
-				s.lookUps[i] = j.minMaxLookUpPaths(l, g, sets)
+				s.lookUps[i] = append(j.minMaxLookUpPaths(l, g, sets), j.computedLookUpPaths(l, g, sets)...)
 			}
 		}
 	}

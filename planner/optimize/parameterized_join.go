@@ -74,7 +74,7 @@ type pathKey struct {
 func (j *joinPlanner) parameterizedPaths(kind plan.JoinKind, inner joinNode, on []condition) ([]parameterizedPath, error) {
 	p, table := j.planner, tableOf(inner)
 	switch {
-	case kind == plan.FullJoin, p.Disabled.NestedLoop, table == nil && (p.planningFallback || !p.mayTryPlans()):
+	case kind == plan.FullJoin, p.Disabled.NestedLoop, isCatalogLeaf(inner), table == nil && (p.planningFallback || !p.mayTryPlans()):
 		return nil, nil
 	case !slices.ContainsFunc(on, func(c condition) bool { return j.isParameterizable(c, inner) }), !j.canRescan(inner, inner.relations()):
 		return nil, nil
@@ -130,7 +130,10 @@ func (j *joinPlanner) tryPaths(kind plan.JoinKind, inner joinNode, on []conditio
 			}
 			whole = &all
 		}
-		if whole.largest == nil || !slices.Equal(t.joined, whole.joined) { // both plans share the statement's subqueries
+		if whole.largest == nil && (batched >= 0 || t.fixed > maxRepeatedCatalogRows) { // system catalogs have no fallback
+			continue
+		}
+		if !slices.Equal(t.joined, whole.joined) { // both plans share the statement's subqueries
 			continue
 		}
 		path := parameterizedPath{batched: batched, batch: 1, perRun: t.fixed, perRow: t.keyed, hashed: hashed, whole: whole.stageCost}
@@ -245,7 +248,7 @@ func (j *joinPlanner) buildParameterizedJoin(kind plan.JoinKind, left *subplan, 
 		return nil, err
 	}
 	var fallback *plan.FullScanFallback
-	if t := tableOf(inner); !p.Disabled.HashJoin && (path.batched < 0 || t == nil || t.Lock == nil) {
+	if t := tableOf(inner); !p.Disabled.HashJoin && path.whole.largest != nil && (path.batched < 0 || t == nil || t.Lock == nil) {
 		whole, err := j.planWhole(inner)
 		if err != nil {
 			return nil, err

@@ -56,6 +56,8 @@ func (p *Planner) relationRepeatable(r logical.Relation) bool {
 		return true
 	case *logical.Table:
 		return r.Lock == nil && (r.RowSecurityFilter == nil || !p.exprMayChange(r.RowSecurityFilter))
+	case *logical.ComputedRows:
+		return catalogOf(r) != nil
 	case *logical.Subquery:
 		return p.Repeatable(r.Query)
 	case *logical.SetOperation:

@@ -329,9 +329,11 @@ func (p *Planner) canRescanRelation(r logical.Relation) bool {
 	return p.relationRepeatable(r)
 }
 
-// isStableSource reports whether s is a VALUES list or a built-in function whose arguments are not volatile.
+// isStableSource reports whether s is a system catalog, a VALUES list or a built-in function whose arguments are not volatile.
 func (p *Planner) isStableSource(s plan.Stage) bool {
 	switch s := s.(type) {
+	case *plan.VirtualScan:
+		return s.Table.Kind == plan.CatalogRelation
 	case *plan.Values:
 		return !slices.ContainsFunc(s.Rows, func(row []expr.Expr) bool { return slices.ContainsFunc(row, p.exprMayChange) })
 	case *plan.Series:

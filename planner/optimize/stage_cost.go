@@ -76,6 +76,10 @@ func (m costModel) of(s plan.Stage) (c stageCost) {
 	switch s := s.(type) {
 	case *plan.Scan:
 		return m.scan(s)
+	case *plan.VirtualScan:
+		c = m.catalogScan(s)
+	case *plan.Materialize:
+		c = m.materialize(s)
 	case *plan.Apply:
 		c = m.repeated(s.Left, s.Right, 1)
 	case *plan.Join:

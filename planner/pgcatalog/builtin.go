@@ -19,8 +19,9 @@ var builtinFiles embed.FS
 
 // builtinRows is the parsed content of one file in builtinFiles.
 type builtinRows struct {
-	rows  [][]datum.Datum
-	byOID map[uint32][]datum.Datum
+	rows   [][]datum.Datum
+	byOID  map[uint32][]datum.Datum
+	byName map[string][][]datum.Datum // by the second column, if it is a name
 }
 
 var builtinCache sync.Map // maps relation names to *builtinRows
@@ -42,7 +43,7 @@ func readBuiltin(name string) *builtinRows {
 	}
 	lines := strings.Split(strings.TrimSuffix(string(text), "\n"), "\n")
 	columns := strings.Split(lines[0], "\t")
-	b := &builtinRows{byOID: make(map[uint32][]datum.Datum, len(lines))}
+	b := &builtinRows{byOID: make(map[uint32][]datum.Datum, len(lines)), byName: make(map[string][][]datum.Datum)}
 	for _, line := range lines[1:] {
 		row := append([]datum.Datum(nil), r.defaultRow...)
 		for i, value := range strings.Split(line, "\t") {
@@ -58,6 +59,9 @@ func readBuiltin(name string) *builtinRows {
 		if row[0].Kind() == datum.KindInt {
 			b.byOID[uint32(row[0].Int())] = row
 		}
+		if r.Columns[1].Type.Is(datum.Name) {
+			b.byName[row[1].Text()] = append(b.byName[row[1].Text()], row)
+		}
 	}
 	return b
 }
@@ -68,7 +72,13 @@ func (r *rowEmitter) emitBuiltin() bool {
 	if oid, ok := r.filterValue("oid"); ok {
 		return b.byOID[oid] == nil || r.emitRow(b.byOID[oid])
 	}
-	for _, row := range b.rows {
+	rows := b.rows
+	if second := r.relation.Columns[1]; second.Type.Is(datum.Name) {
+		if name, ok := r.filter(second.Name); ok {
+			rows = b.byName[name.Text()]
+		}
+	}
+	for _, row := range rows {
 		if !r.emitRow(row) {
 			return false
 		}

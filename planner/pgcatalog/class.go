@@ -23,7 +23,7 @@ const (
 
 // pgClass computes pg_class.
 func pgClass(r *rowEmitter) {
-	for _, c := range r.classesOf("oid") {
+	for _, c := range r.candidates() {
 		r.set("oid", integer(c.oid))
 		r.set("relname", text(c.name))
 		r.set("relnamespace", integer(c.schema))
@@ -234,7 +234,7 @@ func (s *Source) tableColumns(t *catalog.Table) []attribute {
 		}
 		x := plainColumn(i+1, c) // pg_dump requires consecutive attribute numbers
 		x.notNull, x.dropped = c.NotNull, c.Dropped || c.Hidden
-		x.hasDefault, x.missing, x.acl, x.generated = s.defaultOf(t, i) != "", c.Missing != nil, grants[i], c.Generated != nil && !c.Hidden
+		x.hasDefault, x.missing, x.acl, x.generated = hasDefault(c), c.Missing != nil, grants[i], c.Generated != nil && !c.Hidden
 		switch {
 		case x.dropped:
 			x.name, x.typ, x.notNull, x.hasDefault = fmt.Sprintf("........pg.dropped.%d........", i+1), datum.Type{Mod: -1}, false, false
@@ -250,8 +250,11 @@ func (s *Source) tableColumns(t *catalog.Table) []attribute {
 
 // pgAttribute computes pg_attribute.
 func pgAttribute(r *rowEmitter) {
-	for _, c := range r.classesOf("attrelid") {
+	for _, c := range r.candidates() {
 		for _, a := range slices.Concat(r.systemColumnsOf(c), r.columnsOf(c)) {
+			if r.rejects("attnum", integer(a.number)) || r.rejects("attname", text(a.name)) {
+				continue
+			}
 			r.set("attrelid", integer(c.oid))
 			r.set("attname", text(a.name))
 			r.set("atttypid", integer(a.typ.OID))
@@ -302,19 +305,18 @@ func pgAttribute(r *rowEmitter) {
 
 // pgAttrdef computes pg_attrdef.
 func pgAttrdef(r *rowEmitter) {
-	for _, c := range r.classesOf("adrelid") {
+	for _, c := range r.candidates() {
 		if c.kind != tableKind && c.kind != viewKind || c.table == nil {
 			continue
 		}
 		for i := range c.table.Columns {
-			def := r.defaultOf(c.table, i)
-			if def == "" {
+			if !hasDefault(&c.table.Columns[i]) || r.rejects("adnum", integer(i+1)) {
 				continue
 			}
 			r.set("oid", integer(partOID(c.table, firstDefault+subobjectNumber(i))))
 			r.set("adrelid", integer(c.oid))
 			r.set("adnum", integer(i+1))
-			r.set("adbin", text(def))
+			r.set("adbin", text(r.defaultOf(c.table, i)))
 			if !r.emit() {
 				return
 			}
@@ -324,7 +326,7 @@ func pgAttrdef(r *rowEmitter) {
 
 // pgSequence computes pg_sequence.
 func pgSequence(r *rowEmitter) {
-	for _, c := range r.classesOf("seqrelid") {
+	for _, c := range r.candidates() {
 		if c.kind != sequenceKind {
 			continue
 		}

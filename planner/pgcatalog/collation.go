@@ -1,7 +1,6 @@
 package pgcatalog
 
 import (
-	"cmp"
 	"iter"
 	"slices"
 
@@ -20,15 +19,7 @@ const (
 )
 
 // collations returns the collations that CREATE COLLATION has made, in OID order.
-func (s *Source) collations() (list []*catalog.Definition) {
-	for d := range s.Definitions.Values() {
-		if d.Class == catalog.CollationClass && s.SchemaByID(d.Schema) != nil {
-			list = append(list, d)
-		}
-	}
-	slices.SortFunc(list, func(a, b *catalog.Definition) int { return cmp.Compare(a.OID, b.OID) })
-	return list
-}
+func (s *Source) collations() []*catalog.Definition { return s.definitionsOf(catalog.CollationClass) }
 
 // pgCollation computes pg_collation.
 func pgCollation(r *rowEmitter) {
@@ -36,6 +27,9 @@ func pgCollation(r *rowEmitter) {
 		return
 	}
 	wanted, filtered := r.filterValue("oid")
+	if filtered && wanted < firstLocaleCollation {
+		return
+	}
 	for d, owner := range r.definedCollations() {
 		if (!filtered || wanted == uint32(d.OID)) && !r.emitCollation(&d, owner) {
 			return

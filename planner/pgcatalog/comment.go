@@ -1,7 +1,6 @@
 package pgcatalog
 
 import (
-	"cmp"
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
@@ -16,9 +15,48 @@ type comment struct {
 	text          string
 }
 
-// comments returns the comments on the objects in the current database. An extension without a comment gets its
-// built-in description.
-func (s *Source) comments() (list []comment) {
+// comments returns the comments on the objects in the current database.
+func (s *Source) comments() []comment {
+	var commented []object.OID
+	for oid, e := range s.Entries.All() {
+		if len(e.Comments) > 0 {
+			commented = append(commented, oid)
+		}
+	}
+	return append(s.extensionComments(), s.commentsIn(commented)...)
+}
+
+// commentsOn returns a superset of the comments on the objects with the given OID, and on their columns.
+func (s *Source) commentsOn(oid uint32) []comment {
+	owners := []object.OID{object.OID(oid), object.OID(datum.CompositeOID(oid))}
+	if s.table(object.OID(oid)) != nil {
+		return s.commentsIn(owners)
+	}
+	if t := s.tableOfObject(oid); t != nil {
+		owners = append(owners, t.OID)
+	}
+	if d := s.Definitions.Get(object.OID(oid)); d != nil && d.Class == catalog.ExtensionClass || object.OID(oid) == s.Extension("plpgsql").OID {
+		return append(s.extensionComments(), s.commentsIn(owners)...)
+	}
+	return s.commentsIn(owners)
+}
+
+// commentsIn returns the comments that are stored in the entries with the given OIDs.
+func (s *Source) commentsIn(owners []object.OID) (list []comment) {
+	slices.Sort(owners)
+	for _, oid := range slices.Compact(owners) {
+		e := s.Entries.Get(oid)
+		for i := 0; e != nil && i < len(e.Comments); i++ {
+			if x, ok := s.commentOf(e, &e.Comments[i]); ok {
+				list = append(list, x)
+			}
+		}
+	}
+	return list
+}
+
+// extensionComments returns the built-in descriptions of the installed extensions that have no comment.
+func (s *Source) extensionComments() (list []comment) {
 	for _, x := range catalog.Extensions() {
 		d := s.Extension(x.Name)
 		if d == nil {
@@ -26,14 +64,6 @@ func (s *Source) comments() (list []comment) {
 		}
 		if e := s.Entries.Get(d.OID); e == nil || len(e.Comments) == 0 {
 			list = append(list, comment{object: uint32(d.OID), class: extensionRelation, text: x.About})
-		}
-	}
-	byOID := func(a, b *catalog.Entry) int { return cmp.Compare(a.OID, b.OID) }
-	for _, e := range slices.SortedFunc(s.Entries.Values(), byOID) {
-		for _, c := range e.Comments {
-			if x, ok := s.commentOf(e, &c); ok {
-				list = append(list, x)
-			}
 		}
 	}
 	return list
@@ -126,8 +156,15 @@ func (s *Source) constraintNamed(t *catalog.Table, name string) uint32 {
 
 // pgDescription computes pg_description.
 func pgDescription(r *rowEmitter) {
+	var comments []comment
+	builtin := builtins("pg_description").rows
+	if oid, ok := r.filterValue("objoid"); !ok {
+		comments = r.comments()
+	} else if comments = r.commentsOn(oid); builtins("pg_description").byOID[oid] == nil {
+		builtin = nil
+	}
 	given := make(map[uint32]bool)
-	for _, c := range r.comments() {
+	for _, c := range comments {
 		if c.class == databaseRelation {
 			continue
 		}
@@ -140,7 +177,7 @@ func pgDescription(r *rowEmitter) {
 			return
 		}
 	}
-	for _, row := range builtins("pg_description").rows {
+	for _, row := range builtin {
 		if !given[uint32(row[0].Int())] && !r.emitRow(row) {
 			return
 		}
@@ -169,17 +206,7 @@ func pgShdescription(r *rowEmitter) {
 
 // descriptionOf returns the comment on an object, or NULL if it has none.
 func (s *Source) descriptionOf(id uint32, class uint32, column int) datum.Datum {
-	if e := s.Entries.Get(object.OID(id)); e != nil { // fast path for the most common case
-		for i := range e.Comments {
-			if c, ok := s.commentOf(e, &e.Comments[i]); ok && c.object == id && c.column == column && (class == 0 || class == c.class) {
-				return text(c.text)
-			}
-		}
-		if e.Class != catalog.ExtensionClass {
-			return datum.Null
-		}
-	}
-	for _, c := range s.comments() {
+	for _, c := range s.commentsOn(id) {
 		if c.object == id && c.column == column && (class == 0 || class == c.class) {
 			return text(c.text)
 		}

@@ -25,18 +25,21 @@ func (s *Source) roleName(id object.RoleID) string {
 	return ""
 }
 
+// hasDefault reports whether pg_attrdef has a row for a column.
+func hasDefault(c *catalog.Column) bool {
+	return !c.Dropped && !c.Hidden && !c.Identity && (c.Generated != nil || c.Serial || c.Default != nil)
+}
+
 // defaultOf returns the default of a column as a pg_node_tree, or "" if the column has no default.
 func (s *Source) defaultOf(t *catalog.Table, column int) string {
 	c := &t.Columns[column]
 	switch {
-	case c.Dropped || c.Hidden || c.Identity:
+	case !hasDefault(c):
 		return ""
 	case c.Generated != nil:
 		return nodeTree(c.Generated.Expr, "")
 	case c.Serial:
 		return "nextval('" + strings.ReplaceAll(s.className(uint32(c.Sequence)), "'", "''") + "'::regclass)"
-	case c.Default == nil:
-		return ""
 	}
 	return nodeTree(c.Default.Expr, c.Default.Text)
 }
@@ -88,7 +91,7 @@ func (s *Source) encodedExprText(encoded []byte, pretty bool) string {
 
 // pgConstraint computes pg_constraint.
 func pgConstraint(r *rowEmitter) {
-	for _, c := range r.classesOf("conrelid") {
+	for _, c := range r.candidates() {
 		if c.kind != tableKind || c.table == nil {
 			continue
 		}
@@ -115,7 +118,12 @@ func pgConstraint(r *rowEmitter) {
 			return
 		}
 	}
-	r.domainConstraints()
+	if oid, ok := r.filterValue("oid"); ok && oid < firstEnumValueOID {
+		return
+	}
+	if none := integer(0); !r.rejects("conrelid", none) && !r.rejects("confrelid", none) && !r.rejects("conindid", none) {
+		r.domainConstraints()
+	}
 }
 
 // constraintsOf iterates over the OIDs and names of a table's constraints.

@@ -1,11 +1,12 @@
 package pgcatalog
 
 import (
-	"context"
+	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/expr"
+	"github.com/ssmr/ssmr/internal/object"
 )
 
 // The OIDs of the system catalogs, as used in pg_depend.classid and pg_depend.refclassid.
@@ -38,35 +39,66 @@ type dependency struct {
 
 // pgDepend computes pg_depend.
 func pgDepend(r *rowEmitter) {
-	tables := r.dependentTables()
-	if r.err != nil || !r.emitDependencies(r.serverDependencies()) {
+	owners, err := r.dependencyOwners()
+	if r.err = err; err != nil {
 		return
 	}
-	for _, t := range tables {
-		if !r.emitDependencies(r.dependencies(t)) {
+	r.serverOnce.Do(func() { r.server = r.serverDependencies() })
+	if !r.emitDependencies(r.server) {
+		return
+	}
+	slices.Sort(owners)
+	for _, oid := range slices.Compact(owners) {
+		if r.scan.Examined++; !r.emitDependencies(r.dependenciesOf(oid)) {
 			return
 		}
 	}
-	for _, c := range r.classes {
-		if c.kind == sequenceKind && !r.emitDependencies(sequenceDependencies(c.definition)) {
-			return
+}
+
+// dependencyOwners returns the OIDs of the tables and definitions whose dependencies the scan may need. It may include
+// other OIDs and duplicates.
+func (r *rowEmitter) dependencyOwners() (list []object.OID, err error) {
+	if oid, ok := r.filterValue("objid"); ok {
+		list = []object.OID{object.OID(oid), catalog.UserTypeOID(datum.Type{OID: oid, Mod: -1}), object.OID(datum.CompositeOID(oid))}
+		if t := r.tableOfObject(oid); t != nil {
+			list = append(list, t.OID)
+		}
+		if d, _ := r.domainCheck(oid); d != nil {
+			list = append(list, d.OID)
+		}
+		return list, nil
+	}
+	if on, ok := r.filterValue("refobjid"); ok {
+		return r.dependentsOf(r.ctx, on)
+	}
+	for _, schema := range r.Schemas {
+		for _, t := range r.TablesIn(schema.ID) {
+			list = append(list, t.OID)
+		}
+		for _, d := range r.DefinitionsIn(schema.ID) {
+			list = append(list, d.OID)
 		}
 	}
-	for _, d := range r.collations() {
-		if !r.emitDependencies([]dependency{{collationRelation, uint32(d.OID), 0, namespaceRelation, uint32(d.Schema), 0, "n"}}) {
-			return
-		}
+	return list, nil
+}
+
+// dependenciesOf returns the dependencies of the table or definition with the given OID, and those of its parts.
+func (s *Source) dependenciesOf(oid object.OID) []dependency {
+	if t := s.table(oid); t != nil {
+		return s.dependencies(t)
 	}
-	for _, d := range append(r.overloadsOf(catalog.RoutineClass, "objid"), r.overloadsOf(catalog.OperatorClass, "objid")...) {
-		if !r.emitDependencies(r.overloadDependencies(d)) {
-			return
-		}
+	switch d := s.definition(oid); {
+	case d == nil:
+	case d.Sequence != nil:
+		return sequenceDependencies(d)
+	case d.Class == catalog.CollationClass:
+		return []dependency{{collationRelation, uint32(d.OID), 0, namespaceRelation, uint32(d.Schema), 0, "n"}}
+	case d.Class == catalog.RoutineClass, d.Class == catalog.OperatorClass:
+		return s.overloadDependencies(d)
+	case d.Class == catalog.TypeClass:
+		return s.typeDependencies(d)
 	}
-	for _, d := range r.types() {
-		if !r.emitDependencies(r.typeDependencies(d)) {
-			return
-		}
-	}
+	return nil
 }
 
 // typeDependencies returns the dependencies of a user-defined type, of its array type and, for a domain, of its
@@ -131,6 +163,7 @@ func (s *Source) serverDependencies() []dependency {
 	list := []dependency{member(namespaceRelation, uint32(catalog.ServerSchema))}
 	if t := s.Type(datum.CIText); t != nil {
 		list = append(list, dependency{typeRelation, uint32(t.OID), 0, extensionRelation, uint32(s.Extension(t.Name).OID), 0, "e"})
+		list = append(list, s.typeDependencies(t)...)
 	}
 	for _, x := range catalog.Extensions() {
 		if d := s.Extension(x.Name); d != nil && d.Schema != catalog.CatalogSchema {
@@ -146,17 +179,21 @@ func (s *Source) serverDependencies() []dependency {
 	for _, c := range classes {
 		list = append(list, dependency{opclassRelation, c.oid, 0, extensionRelation, uint32(trigrams.OID), 0, "e"})
 	}
-	s.build()
-	for _, c := range s.classes {
-		if c.schema == catalog.ServerSchema {
-			list = append(list, member(classRelation, c.oid))
+	for _, r := range relations().all {
+		if r.class.schema == catalog.ServerSchema {
+			list = append(list, member(classRelation, r.oid))
 		}
 	}
 	return list
 }
 
 func (r *rowEmitter) emitDependencies(list []dependency) bool {
+	dependent, byDependent := r.filterValue("objid")
+	on, byReferenced := r.filterValue("refobjid")
 	for _, d := range list {
+		if byDependent && d.object != dependent || byReferenced && d.on != on {
+			continue
+		}
 		r.set("classid", integer(d.class))
 		r.set("objid", integer(d.object))
 		r.set("objsubid", integer(d.column))
@@ -184,37 +221,9 @@ func sequenceDependencies(d *catalog.Definition) []dependency {
 	return list
 }
 
-// dependentTables returns the tables that can contribute pg_depend rows matching the query's filter, in OID order.
-func (r *rowEmitter) dependentTables() []*catalog.Table {
-	if c := r.class(r.filterOID("objid")); c != nil && c.table != nil {
-		return []*catalog.Table{c.table}
-	}
-	on, ok := r.filterValue("refobjid")
-	if !ok {
-		return r.tablesAndViews()
-	}
-	if known := r.dependents.Load(); known != nil {
-		return (*known)[on]
-	}
-	tables := make(map[uint32][]*catalog.Table)
-	for _, t := range r.tablesAndViews() {
-		if r.err = context.Cause(r.ctx); r.err != nil {
-			return nil
-		}
-		for _, d := range r.dependencies(t) {
-			if have := tables[d.on]; len(have) == 0 || have[len(have)-1] != t {
-				tables[d.on] = append(have, t)
-			}
-		}
-	}
-	r.dependents.Store(&tables)
-	return tables[on]
-}
-
 // tablesAndViews returns the user-defined tables and views, in OID order.
 func (x *SnapshotIndex) tablesAndViews() (list []*catalog.Table) {
-	x.build()
-	for _, c := range x.classes {
+	for _, c := range x.classes() {
 		if c.table != nil && uint32(c.table.OID) == c.oid {
 			list = append(list, c.table)
 		}
@@ -241,7 +250,7 @@ func (s *Source) dependencies(t *catalog.Table) []dependency {
 		if !c.Dropped && c.UserCollation != 0 {
 			list = append(list, dependency{classRelation, table, i + 1, collationRelation, uint32(c.UserCollation), 0, "n"})
 		}
-		if s.defaultOf(t, i) == "" {
+		if !hasDefault(c) {
 			continue
 		}
 		def := partOID(t, firstDefault+subobjectNumber(i))

@@ -14,9 +14,12 @@
 // The rows that are the same in every database (types, operators, ...) come from the files in the builtin
 // directory.
 //
-// Lookups by OID are cheap. If a query compares a column with a single value, the function that computes the rows
-// can get that value from rowEmitter.filterValue and skip the rows that do not match. This is an optional
-// optimization.
+// accessPaths lists the columns by which rows can be looked up, with estimates for the optimizer. A [Scan] with keys on
+// such a column runs the relation's function once for each value. The function asks rowEmitter.candidates for the
+// relations that matter, or rowEmitter.filter for the value. It may compute too many rows, since rowEmitter.emit
+// discards them, but never too few.
+//
+// The cost of a lookup does not depend on the number of tables, even directly after a schema change (see SnapshotIndex).
 //
 // Some objects, such as the index of a primary key, have no OID in ssmr's catalog. Their OIDs are derived from the
 // OID of their table (see partOID).

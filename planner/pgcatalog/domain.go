@@ -25,7 +25,7 @@ func (s *Source) domainRow(d *catalog.Definition, set func(map[string]datum.Datu
 
 // domains returns the user-defined domains.
 func (s *Source) domains() (list []*catalog.Definition) {
-	for _, d := range s.types() {
+	for _, d := range s.definitions()[catalog.TypeClass] {
 		if d.Domain != nil {
 			list = append(list, d)
 		}
@@ -53,6 +53,9 @@ func (r *rowEmitter) domainConstraints() {
 
 // domainCheck finds a domain's CHECK constraint by its OID in pg_constraint.
 func (s *Source) domainCheck(oid uint32) (*catalog.Definition, *catalog.CheckConstraint) {
+	if oid < firstEnumValueOID {
+		return nil, nil
+	}
 	for _, d := range s.domains() {
 		for i := range d.Domain.Checks {
 			if enumValueOID(d, i) == oid {

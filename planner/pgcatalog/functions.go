@@ -368,8 +368,8 @@ type functionIndex struct {
 var functionsIndex = sync.OnceValue(func() *functionIndex {
 	x := &functionIndex{make(map[uint32]*function), make(map[string][]*function)}
 	index := relations().byName["pg_catalog.pg_proc"].index
-	source := &Source{SnapshotIndex: &SnapshotIndex{Snapshot: &catalog.Snapshot{}}}
-	for row := range source.Rows(context.Background(), Lookup("pg_catalog", "pg_proc"), nil) {
+	source := &Source{SnapshotIndex: NewSnapshotIndex(&catalog.Snapshot{})}
+	for row := range source.Rows(context.Background(), &Scan{Table: Lookup("pg_catalog", "pg_proc")}) {
 		f := &function{
 			oid: uint32(row[0].Int()), name: row[1].Text(), result: uint32(row[index["prorettype"]].Int()),
 			variadic: row[index["provariadic"]].Int() != 0, set: row[index["proretset"]].Bool(),

@@ -18,7 +18,7 @@ func TestHBAFileRules(t *testing.T) {
 	}
 	view := Lookup("pg_catalog", "pg_hba_file_rules")
 	var got []string
-	for row, err := range s.Rows(t.Context(), view, nil) {
+	for row, err := range s.Rows(t.Context(), &Scan{Table: view}) {
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -51,27 +51,9 @@ func indexColumns(c *classRow) []attribute {
 	return list
 }
 
-// indexesOf returns the pg_class rows of a table's indexes, starting with the primary key.
-func (s *Source) indexesOf(t *catalog.Table) (list []*classRow) {
-	if !t.HiddenKey() {
-		list = append(list, s.class(partOID(t, keyIndex)))
-	}
-	for i := range t.Indexes {
-		list = append(list, s.class(uint32(t.Indexes[i].OID)))
-	}
-	return list
-}
-
 // pgIndex computes pg_index.
 func pgIndex(r *rowEmitter) {
-	classes := r.classesOf("indexrelid")
-	if oid, ok := r.filterValue("indrelid"); ok {
-		classes = nil
-		if c := r.class(oid); c != nil && c.table != nil && (c.kind == tableKind || c.kind == matviewKind) {
-			classes = r.indexesOf(c.table)
-		}
-	}
-	for _, c := range classes {
+	for _, c := range r.candidates() {
 		if c.kind != indexKind {
 			continue
 		}

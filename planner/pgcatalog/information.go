@@ -68,12 +68,12 @@ func (s *Source) entryOf(c *classRow) *catalog.Entry {
 }
 
 // accessibleRelations returns the relations of the given kinds that the current role owns or has any privilege on.
-// It omits the temporary relations of other sessions.
+// It omits the temporary relations of other sessions, and the views of schema ssmr, which tools would take for the user's.
 func (r *rowEmitter) accessibleRelations(kinds ...byte) (list []*classRow) {
 	own := r.tempSchemaOID()
-	for _, c := range r.classesOf("") {
+	for _, c := range r.candidates() {
 		for _, k := range kinds {
-			if c.kind == k && r.hasAnyPrivilege(c, ^privilege.Set(0), catalog.NoColumn) && (c.schema == own || !r.TemporarySchema(c.schema)) {
+			if c.kind == k && c.schema != catalog.ServerSchema && r.hasAnyPrivilege(c, ^privilege.Set(0), catalog.NoColumn) && (c.schema == own || !r.TemporarySchema(c.schema)) {
 				list = append(list, c)
 			}
 		}
@@ -102,7 +102,7 @@ func infoTables(r *rowEmitter) {
 func infoColumns(r *rowEmitter) {
 	for _, c := range r.accessibleRelations(tableKind, viewKind) {
 		for _, a := range r.columnsOf(c) {
-			if a.dropped || !r.hasAnyPrivilege(c, catalog.ColumnPrivileges, a.number-1) {
+			if a.dropped || r.rejects("column_name", text(a.name)) || !r.hasAnyPrivilege(c, catalog.ColumnPrivileges, a.number-1) {
 				continue
 			}
 			r.setRelationName("table", c)
@@ -208,7 +208,7 @@ type infoConstraint struct {
 	name    string
 	kind    string // "PRIMARY KEY", "UNIQUE", "FOREIGN KEY" or "CHECK"
 	columns []int
-	clause  string // the condition of a CHECK constraint
+	clause  func() string // returns the condition of a CHECK constraint
 	key     *catalog.ForeignKey
 	index   *catalog.Index
 }
@@ -219,29 +219,30 @@ func (r *rowEmitter) constraints() (list []infoConstraint) {
 			continue
 		}
 		if !c.table.HiddenKey() {
-			list = append(list, infoConstraint{c, c.table.KeyName, "PRIMARY KEY", c.table.PrimaryKey, "", nil, nil})
+			list = append(list, infoConstraint{c, c.table.KeyName, "PRIMARY KEY", c.table.PrimaryKey, nil, nil, nil})
 		}
 		for i := range c.table.Indexes {
 			if x := &c.table.Indexes[i]; x.Constraint {
-				list = append(list, infoConstraint{c, x.Name, constraintKind(x), x.Columns(), "", nil, x})
+				list = append(list, infoConstraint{c, x.Name, constraintKind(x), x.Columns(), nil, nil, x})
 			}
 		}
 		for i := range c.table.ForeignKeys {
 			k := &c.table.ForeignKeys[i]
-			list = append(list, infoConstraint{c, k.Name, "FOREIGN KEY", k.Columns, "", k, nil})
+			list = append(list, infoConstraint{c, k.Name, "FOREIGN KEY", k.Columns, nil, k, nil})
 		}
 		for i := range c.table.Checks {
 			check := &c.table.Checks[i]
-			list = append(list, infoConstraint{c, check.Name, "CHECK", expr.StoredColumns(check.Expr), "(" + r.encodedExprText(check.Expr, false) + ")", nil, nil})
+			clause := func() string { return "(" + r.encodedExprText(check.Expr, false) + ")" }
+			list = append(list, infoConstraint{c, check.Name, "CHECK", expr.StoredColumns(check.Expr), clause, nil, nil})
 		}
 		for i := range c.table.Columns {
 			if col := &c.table.Columns[i]; col.NotNull && !col.Dropped && !col.Hidden {
-				name := strconv.Itoa(int(c.schema)) + "_" + strconv.Itoa(int(c.oid)) + "_" + strconv.Itoa(i+1) + "_not_null"
-				list = append(list, infoConstraint{c, name, "CHECK", nil, expr.QuoteIdent(col.Name) + " IS NOT NULL", nil, nil})
+				clause := func() string { return expr.QuoteIdent(col.Name) + " IS NOT NULL" }
+				list = append(list, infoConstraint{c, notNullConstraintName(c.table, i), "CHECK", nil, clause, nil, nil})
 			}
 		}
 	}
-	return list
+	return slices.DeleteFunc(list, func(c infoConstraint) bool { return r.rejects("constraint_name", text(c.name)) })
 }
 
 // infoTableConstraints computes information_schema.table_constraints.
@@ -368,7 +369,7 @@ func infoCheckConstraints(r *rowEmitter) {
 			continue
 		}
 		r.setQualifiedName("constraint", r.SchemaName(con.table.schema), con.name)
-		r.set("check_clause", text(con.clause))
+		r.set("check_clause", text(con.clause()))
 		if !r.emit() {
 			return
 		}
@@ -388,11 +389,11 @@ func infoCheckConstraints(r *rowEmitter) {
 }
 
 // infoSchemata computes information_schema.schemata, which lists the schemas that the current role owns or has a
-// privilege on.
+// privilege on, except for schema ssmr.
 func infoSchemata(r *rowEmitter) {
 	for _, schema := range r.Schemas {
 		e := r.Entry(schema.ID, catalog.SchemaClass)
-		if r.Actor != nil && !r.Actor.Owns(e) && r.Actor.Rights(e)&privilege.Create == 0 && r.Actor.Rights(e)&privilege.Usage == 0 {
+		if schema.ID == catalog.ServerSchema || r.Actor != nil && !r.Actor.Owns(e) && r.Actor.Rights(e)&privilege.Create == 0 && r.Actor.Rights(e)&privilege.Usage == 0 {
 			continue
 		}
 		r.set("catalog_name", text(r.Database))

@@ -132,7 +132,7 @@ func usageGrants(r *rowEmitter) {
 // typeGrants computes information_schema.udt_privileges and role_udt_grants, which list the privileges on the row
 // types of tables and on composite types.
 func typeGrants(r *rowEmitter) {
-	for _, c := range r.classesOf("") {
+	for _, c := range r.candidates() {
 		if c.table == nil && c.kind != compositeKind || c.kind == indexKind {
 			continue
 		}

@@ -11,7 +11,7 @@ import (
 
 // composites returns the relations of the composite types, which every role may use.
 func (r *rowEmitter) composites() []*classRow {
-	return slices.DeleteFunc(slices.Clone(r.classesOf("")), func(c *classRow) bool { return c.kind != compositeKind })
+	return slices.DeleteFunc(slices.Clone(r.candidates()), func(c *classRow) bool { return c.kind != compositeKind })
 }
 
 // infoUserDefinedTypes computes information_schema.user_defined_types, which lists the composite types.

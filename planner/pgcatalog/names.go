@@ -95,7 +95,7 @@ func (s *Source) qualified(schema object.OID, name string, plain bool) string {
 func (s *Source) visible(c *classRow) bool {
 	for _, schema := range s.Path {
 		if found := s.classNamed(catalog.QualifiedName{Schema: schema, Name: c.name}); found != nil {
-			return found == c
+			return found.oid == c.oid
 		}
 	}
 	return false

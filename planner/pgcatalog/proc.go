@@ -17,11 +17,7 @@ func pgProc(r *rowEmitter) {
 	if !r.emitBuiltin() {
 		return
 	}
-	wanted := r.filterOID("oid")
-	for _, f := range slices.Concat(functions(), extensionFunctions()) {
-		if wanted != 0 && f.ID != wanted {
-			continue
-		}
+	for _, f := range r.wantedFunctions() {
 		schema := catalog.CatalogSchema
 		if f.ID >= firstCustomFunctionOID {
 			d := r.Extension(expr.ExtensionOf(f.Name))
@@ -65,6 +61,32 @@ func pgProc(r *rowEmitter) {
 		}
 	}
 	r.userProcs()
+}
+
+// signatureIndex holds the results of functions and extensionFunctions.
+type signatureIndex struct {
+	all    []expr.Signature
+	byOID  map[uint32][]expr.Signature
+	byName map[string][]expr.Signature
+}
+
+var signatures = sync.OnceValue(func() *signatureIndex {
+	x := &signatureIndex{slices.Concat(functions(), extensionFunctions()), make(map[uint32][]expr.Signature), make(map[string][]expr.Signature)}
+	for _, f := range x.all {
+		x.byOID[f.ID], x.byName[f.Name] = append(x.byOID[f.ID], f), append(x.byName[f.Name], f)
+	}
+	return x
+})
+
+// wantedFunctions returns the built-in functions that a scan of pg_proc may need.
+func (r *rowEmitter) wantedFunctions() []expr.Signature {
+	if oid, ok := r.filterValue("oid"); ok {
+		return signatures().byOID[oid]
+	}
+	if name, ok := r.filter("proname"); ok {
+		return signatures().byName[name.Text()]
+	}
+	return signatures().all
 }
 
 // anyType is the pseudo-type "any".

@@ -1,14 +1,14 @@
 package pgcatalog
 
 import (
-	"context"
+	"cmp"
 	_ "embed" // for relations.txt
-	"iter"
 	"slices"
 	"strconv"
 	"strings"
 	"sync"
 
+	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/planner/plan"
 )
@@ -29,16 +29,22 @@ type systemRelation struct {
 	generate func(*rowEmitter) // computes the rows; nil if the relation is always empty
 	// defaultRow holds the value that each column has unless it is set explicitly.
 	defaultRow []datum.Datum
+	paths      map[int]*accessPath // by column index
+	class      classRow
 }
 
 // functionKind is the kind of a set-returning function without arguments. Such a function does not appear in
 // pg_class.
 const functionKind = 'f'
 
-// relationSet holds the system relations, both by qualified name and in OID order.
+// relationSet holds the system relations, with several indexes.
 type relationSet struct {
-	byName map[string]*systemRelation
-	all    []*systemRelation
+	byName  map[string]*systemRelation // by qualified name
+	byTable map[*plan.VirtualTable]*systemRelation
+	// The remaining fields omit the functions.
+	all         []*systemRelation // in OID order
+	byOID       map[uint32]*systemRelation
+	byClassName map[catalog.QualifiedName]*systemRelation
 }
 
 var readRelations struct {
@@ -50,13 +56,16 @@ var readRelations struct {
 func relations() *relationSet {
 	k := &readRelations.relationSet
 	readRelations.Do(func() {
-		k.byName = make(map[string]*systemRelation)
+		k.byName, k.byTable = make(map[string]*systemRelation), make(map[*plan.VirtualTable]*systemRelation)
+		k.byOID, k.byClassName = make(map[uint32]*systemRelation), make(map[catalog.QualifiedName]*systemRelation)
 		lines := strings.Split(strings.TrimSpace(relationsText), "\n")
-		contents := rowGenerators()
+		contents, access := rowGenerators(), accessPaths()
 		for i := 0; i+1 < len(lines); i += 2 {
 			head := strings.Fields(lines[i])
 			if compute, ok := contents[head[0]]; ok {
-				k.add(newRelation(head, strings.Fields(lines[i+1]), compute))
+				r := newRelation(head, strings.Fields(lines[i+1]), compute)
+				r.setAccess(access[r.Name])
+				k.add(r)
 			}
 		}
 		for _, name := range plan.VirtualTables() {
@@ -68,9 +77,27 @@ func relations() *relationSet {
 }
 
 func (k *relationSet) add(r *systemRelation) {
-	k.byName[r.Schema+"."+r.Name] = r
-	if r.kind != functionKind {
-		k.all = append(k.all, r)
+	k.byName[r.Schema+"."+r.Name], k.byTable[&r.VirtualTable] = r, r
+	if r.kind == functionKind {
+		return
+	}
+	schema := (&catalog.Snapshot{Schemas: catalog.SystemSchemas()}).Schema(r.Schema).ID
+	r.class = classRow{oid: r.oid, schema: schema, name: r.Name, kind: r.kind, system: r}
+	k.all, k.byOID[r.oid], k.byClassName[catalog.QualifiedName{Schema: schema, Name: r.Name}] = append(k.all, r), r, r
+}
+
+// setAccess records the access paths of r, and publishes them and the estimates to the optimizer.
+func (r *systemRelation) setAccess(a relationAccess) {
+	if r.Rows, r.ListsColumns = cmp.Or(a.rows, defaultRelationRows), listsColumns(r.Name); r.generate == nil {
+		r.Rows = 1
+	}
+	r.paths = make(map[int]*accessPath, len(a.paths))
+	for _, p := range a.paths {
+		i, ok := r.index[p.column]
+		if !ok {
+			panic("pgcatalog: " + r.Name + " has no column " + p.column)
+		}
+		r.paths[i], r.Columns[i].Matches, r.Columns[i].Narrow = &p, p.matches, !p.schemas
 	}
 }
 
@@ -168,70 +195,6 @@ func Lookup(schema, name string) *plan.VirtualTable {
 		return &r.VirtualTable
 	}
 	return nil
-}
-
-// rowEmitter is passed to the function that computes the rows of a relation. For each row, the function calls set
-// for some columns and then calls emit. A column that is not set is NULL if it is nullable, and otherwise 0, false
-// or empty.
-type rowEmitter struct {
-	*Source
-	ctx      context.Context // cancels slow work before the first row; a cursor may outlive it
-	relation *systemRelation
-	equal    map[string]datum.Datum // equality filters by column name; see filterValue
-	row      []datum.Datum
-	yield    func([]datum.Datum) bool
-	ended    bool
-	err      error // if set, returned to the consumer after the last row
-}
-
-// Rows returns the rows of a relation that Lookup returned. The equal map holds the query's equality filters by
-// column name. It is only a hint, so the result may include rows that do not match. Each row is valid only until the
-// next one is produced. ctx is used only until the first row is produced.
-func (s *Source) Rows(ctx context.Context, t *plan.VirtualTable, equal map[string]datum.Datum) iter.Seq2[[]datum.Datum, error] {
-	r := relations().byName[t.Schema+"."+t.Name]
-	return func(yield func([]datum.Datum, error) bool) {
-		if r == nil || r.generate == nil {
-			return
-		}
-		w := &rowEmitter{Source: s, ctx: ctx, relation: r, equal: equal, row: slices.Clone(r.defaultRow)}
-		w.yield = func(row []datum.Datum) bool { return yield(row, nil) }
-		r.generate(w)
-		if w.err != nil && !w.ended {
-			yield(nil, w.err)
-		}
-	}
-}
-
-// set sets a column of the current row. It panics if the relation has no such column.
-func (r *rowEmitter) set(column string, v datum.Datum) {
-	if i, ok := r.relation.index[column]; ok {
-		r.row[i] = v
-		return
-	}
-	panic("pgcatalog: " + r.relation.Name + " has no column " + column)
-}
-
-// emit yields the current row and resets it to the default values. It returns false if the consumer wants no more
-// rows.
-func (r *rowEmitter) emit() bool {
-	if !r.ended {
-		r.ended = !r.yield(r.row)
-		copy(r.row, r.relation.defaultRow)
-	}
-	return !r.ended
-}
-
-// filterValue returns the value from the query's equality filter on the given column. It returns false if there is
-// no such filter or its value is not an integer.
-func (r *rowEmitter) filterValue(column string) (uint32, bool) {
-	v, ok := r.equal[column]
-	return uint32(v.Int()), ok && v.Kind() == datum.KindInt
-}
-
-// filterOID is like filterValue, but returns 0 if there is no filter.
-func (r *rowEmitter) filterOID(column string) uint32 {
-	n, _ := r.filterValue(column)
-	return n
 }
 
 func text[S ~string](s S) datum.Datum { return datum.NewText(string(s)) }

@@ -21,26 +21,26 @@ const (
 )
 
 // overloads returns the routines or the operators of the current database, in OID order.
-func (s *Source) overloads(class catalog.ObjectClass) (list []*catalog.Definition) {
-	for d := range s.Definitions.Values() {
-		if d.Class == class && s.SchemaByID(d.Schema) != nil {
-			list = append(list, d)
-		}
-	}
-	slices.SortFunc(list, func(a, b *catalog.Definition) int { return cmp.Compare(a.OID, b.OID) })
-	return list
+func (s *Source) overloads(class catalog.ObjectClass) []*catalog.Definition {
+	return s.definitionsOf(class)
 }
 
-// overloadsOf is like overloads, but applies the query's equality filter on a column of OIDs.
-func (r *rowEmitter) overloadsOf(class catalog.ObjectClass, column string) []*catalog.Definition {
-	oid, filtered := r.filterValue(column)
-	if !filtered {
+// overloadsOf is like overloads, but applies the scan's keys on a column of OIDs and on proname.
+func (r *rowEmitter) overloadsOf(class catalog.ObjectClass, column string) (list []*catalog.Definition) {
+	if oid, ok := r.filterValue(column); ok {
+		if d := r.overload(class, oid); d != nil {
+			list = append(list, d)
+		}
+		return list
+	}
+	name, ok := r.filter("proname")
+	if !ok {
 		return r.overloads(class)
 	}
-	if d := r.overload(class, oid); d != nil {
-		return []*catalog.Definition{d}
+	for _, schema := range r.searchedSchemas("pronamespace") {
+		list = append(list, r.Routines(schema.ID, name.Text())...)
 	}
-	return nil
+	return list
 }
 
 // userProcs emits the rows of pg_proc for user-defined routines.

@@ -10,7 +10,7 @@ import (
 
 // pgPolicy computes pg_policy, which lists the row security policies.
 func pgPolicy(r *rowEmitter) {
-	for _, c := range r.classesOf("polrelid") {
+	for _, c := range r.candidates() {
 		if c.kind != tableKind || c.table == nil {
 			continue
 		}
@@ -40,7 +40,7 @@ func pgPolicy(r *rowEmitter) {
 
 // pgPolicies computes the view pg_policies.
 func pgPolicies(r *rowEmitter) {
-	for _, c := range r.classesOf("") {
+	for _, c := range r.candidates() {
 		if c.kind != tableKind || c.table == nil {
 			continue
 		}

@@ -17,7 +17,7 @@ func emitSecurityLabels(r *rowEmitter, describe func(*classRow)) {
 	if r.shownPlacements() == NoPlacements {
 		return
 	}
-	for _, c := range r.classesOf("objoid") {
+	for _, c := range r.candidates() {
 		if c.kind != sequenceKind || c.definition.Sequence.Parameter() == "" {
 			continue
 		}

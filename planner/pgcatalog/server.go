@@ -27,7 +27,7 @@ func timestampOrNull(at int64) datum.Datum {
 
 // pgNamespace computes pg_namespace.
 func pgNamespace(r *rowEmitter) {
-	for _, schema := range r.Schemas {
+	for _, schema := range r.searchedSchemas("oid", "nspname") {
 		e := r.Entry(schema.ID, catalog.SchemaClass)
 		r.set("oid", integer(schema.ID))
 		r.set("nspname", text(schema.Name))

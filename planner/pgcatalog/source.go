@@ -1,10 +1,6 @@
 package pgcatalog
 
 import (
-	"cmp"
-	"slices"
-	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/ssmr/ssmr/internal/advisory"
@@ -73,33 +69,6 @@ type Session struct {
 	Usage *usage.StatementStats
 }
 
-// SnapshotIndex looks up the objects of a catalog snapshot by OID and by name.
-type SnapshotIndex struct {
-	*catalog.Snapshot
-	once         sync.Once
-	classes      []*classRow // in OID order
-	byOID        map[uint32]*classRow
-	byName       map[catalog.QualifiedName]*classRow
-	byPart       map[uint32]*catalog.Table // keyed by partOID(table, 0)
-	byConstraint map[uint32]*catalog.Table
-	// dependents maps the OID of an object to the tables that depend on it, directly or through one of their parts.
-	// It is nil until dependentTables has scanned all tables.
-	dependents atomic.Pointer[map[uint32][]*catalog.Table]
-}
-
-// SnapshotIndexCache caches the SnapshotIndex of the most recently requested snapshot.
-type SnapshotIndexCache struct{ newest atomic.Pointer[SnapshotIndex] }
-
-// Of returns the index for a snapshot.
-func (x *SnapshotIndexCache) Of(s *catalog.Snapshot) *SnapshotIndex {
-	if newest := x.newest.Load(); newest != nil && newest.Snapshot == s {
-		return newest
-	}
-	fresh := &SnapshotIndex{Snapshot: s}
-	x.newest.Store(fresh)
-	return fresh
-}
-
 // classRow is a row of pg_class: a table, view, index, sequence, composite type or system relation.
 type classRow struct {
 	oid        uint32
@@ -156,91 +125,4 @@ func KeyIndexOID(table object.OID) object.OID { return object.OID(keyIndex.of(ui
 // of is like partOID, but takes the OID of the relation.
 func (p subobjectNumber) of(class uint32) uint32 {
 	return 1<<30 | (class<<partBits|uint32(p))&(1<<30-1)
-}
-
-// build builds the index on first use.
-func (x *SnapshotIndex) build() {
-	x.once.Do(func() {
-		for _, r := range relations().all {
-			schema := x.Schema(r.Schema)
-			if schema != nil {
-				x.classes = append(x.classes, &classRow{oid: r.oid, schema: schema.ID, name: r.Name, kind: r.kind, system: r})
-			}
-		}
-		own := make(map[object.OID]bool, len(x.Schemas)) // the schemas of the current database
-		for _, schema := range x.Schemas {
-			own[schema.ID] = true
-		}
-		x.byPart, x.byConstraint = make(map[uint32]*catalog.Table, x.Tables.Len()), make(map[uint32]*catalog.Table)
-		for t := range x.Tables.Values() {
-			if !own[t.Schema] {
-				continue
-			}
-			x.byPart[partOID(t, 0)] = t
-			for oid := range constraintsOf(x.Snapshot, t) {
-				x.byConstraint[oid] = t
-			}
-			kind := map[string]byte{"table": tableKind, "view": viewKind, "materialized view": matviewKind}[t.Kind()]
-			x.classes = append(x.classes, &classRow{oid: uint32(t.OID), schema: t.Schema, name: t.Name, kind: kind, table: t})
-			if !t.HiddenKey() {
-				x.classes = append(x.classes, &classRow{oid: partOID(t, keyIndex), schema: t.Schema, name: t.KeyName, kind: indexKind, table: t})
-			}
-			for i := range t.Indexes {
-				ix := &t.Indexes[i]
-				x.classes = append(x.classes, &classRow{oid: uint32(ix.OID), schema: t.Schema, name: ix.Name, kind: indexKind, table: t, index: ix})
-			}
-		}
-		for d := range x.Definitions.Values() {
-			if d.Composite != nil && own[d.Schema] {
-				x.classes = append(x.classes, &classRow{oid: datum.CatalogNumber(uint32(d.OID)), schema: d.Schema, name: d.Name, kind: compositeKind, definition: d})
-			}
-			if d.Sequence != nil && own[d.Schema] {
-				x.classes = append(x.classes, &classRow{oid: uint32(d.OID), schema: d.Schema, name: d.Name, kind: sequenceKind, definition: d})
-			}
-		}
-		slices.SortFunc(x.classes, func(a, b *classRow) int { return cmp.Compare(a.oid, b.oid) })
-		x.byOID, x.byName = make(map[uint32]*classRow, len(x.classes)), make(map[catalog.QualifiedName]*classRow, len(x.classes))
-		for _, c := range x.classes {
-			x.byOID[c.oid] = c
-			x.byName[catalog.QualifiedName{Schema: c.schema, Name: c.name}] = c
-		}
-	})
-}
-
-// class returns the relation with the given OID, or nil if there is none.
-func (x *SnapshotIndex) class(oid uint32) *classRow {
-	x.build()
-	return x.byOID[oid]
-}
-
-// tableOfPart returns the table that a part OID belongs to, or nil if there is none.
-func (x *SnapshotIndex) tableOfPart(oid uint32) *catalog.Table {
-	x.build()
-	return x.byPart[oid&^(1<<partBits-1)]
-}
-
-// tableOfConstraint returns the table that has the given constraint, or nil if there is none.
-func (x *SnapshotIndex) tableOfConstraint(oid uint32) *catalog.Table {
-	x.build()
-	return x.byConstraint[oid]
-}
-
-// classNamed returns the relation with the given schema and name, or nil if there is none.
-func (x *SnapshotIndex) classNamed(n catalog.QualifiedName) *classRow {
-	x.build()
-	return x.byName[n]
-}
-
-// classesOf returns all relations. If the query has an equality filter on column, it returns only the relation with
-// that OID.
-func (r *rowEmitter) classesOf(column string) []*classRow {
-	r.build()
-	oid, ok := r.filterValue(column)
-	if !ok {
-		return r.classes
-	}
-	if c := r.byOID[oid]; c != nil {
-		return []*classRow{c}
-	}
-	return nil
 }

@@ -7,7 +7,7 @@ import (
 
 // pgStats computes the view pg_stats from this node's statistics, for the columns that the session may read.
 func pgStats(r *rowEmitter) {
-	for _, c := range r.classesOf("") {
+	for _, c := range r.candidates() {
 		if c.table == nil || c.kind != tableKind && c.kind != matviewKind || r.Statistics == nil || !r.Actor.MayRead(c.table) {
 			continue
 		}

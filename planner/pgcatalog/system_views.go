@@ -10,7 +10,7 @@ import (
 
 // tables returns all tables, including system tables, in OID order.
 func (r *rowEmitter) tables() (list []*classRow) {
-	for _, c := range r.classesOf("relid") {
+	for _, c := range r.candidates() {
 		if c.kind == tableKind {
 			list = append(list, c)
 		}
@@ -39,7 +39,7 @@ func pgTables(r *rowEmitter) {
 
 // pgIndexes computes pg_indexes.
 func pgIndexes(r *rowEmitter) {
-	for _, c := range r.classesOf("") {
+	for _, c := range r.candidates() {
 		if c.kind != indexKind {
 			continue
 		}
@@ -60,7 +60,7 @@ func (s *Source) mayReadSequence(c *classRow) bool {
 
 // pgSequences computes pg_sequences.
 func pgSequences(r *rowEmitter) {
-	for _, c := range r.classesOf("") {
+	for _, c := range r.candidates() {
 		if c.kind != sequenceKind {
 			continue
 		}
@@ -92,7 +92,7 @@ func pgSequences(r *rowEmitter) {
 // statTables computes pg_stat_user_tables and the related views. Of their counters, ssmr tracks only the number of
 // rows.
 func statTables(r *rowEmitter) {
-	for _, c := range r.classesOf("relid") {
+	for _, c := range r.candidates() {
 		if c.kind != tableKind && c.kind != matviewKind || !r.statViewIncludes(c) {
 			continue
 		}
@@ -124,7 +124,7 @@ func (r *rowEmitter) statViewIncludes(c *classRow) bool {
 
 // statIndexes computes pg_stat_user_indexes and the related views. ssmr does not track index usage.
 func statIndexes(r *rowEmitter) {
-	for _, c := range r.classesOf("indexrelid") {
+	for _, c := range r.candidates() {
 		if c.kind != indexKind {
 			continue
 		}
@@ -141,7 +141,7 @@ func statIndexes(r *rowEmitter) {
 
 // statSequences computes pg_statio_all_sequences and the related views.
 func statSequences(r *rowEmitter) {
-	for _, c := range r.classesOf("relid") {
+	for _, c := range r.candidates() {
 		if c.kind != sequenceKind {
 			continue
 		}

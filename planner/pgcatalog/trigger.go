@@ -57,7 +57,7 @@ func eachTrigger(relations []*classRow, emit func(*classRow, *catalog.Trigger) b
 
 // pgTrigger computes pg_trigger. Foreign keys are not implemented as triggers, so it has no internal triggers.
 func pgTrigger(r *rowEmitter) {
-	eachTrigger(r.classesOf("tgrelid"), func(c *classRow, g *catalog.Trigger) bool {
+	eachTrigger(r.candidates(), func(c *classRow, g *catalog.Trigger) bool {
 		kind := int(g.Events) | map[catalog.TriggerTiming]int{catalog.BeforeTrigger: 1 << 1, catalog.InsteadOfTrigger: 1 << 6}[g.Timing]
 		if g.Row {
 			kind |= 1

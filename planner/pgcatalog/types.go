@@ -1,7 +1,7 @@
 package pgcatalog
 
 import (
-	"cmp"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -11,18 +11,7 @@ import (
 )
 
 // types returns the user-defined types, in OID order.
-func (s *Source) types() (list []*catalog.Definition) {
-	for d := range s.Definitions.Values() {
-		if d.Class == catalog.TypeClass && s.SchemaByID(d.Schema) != nil {
-			list = append(list, d)
-		}
-	}
-	if d := s.Type(datum.CIText); d != nil {
-		list = append(list, d)
-	}
-	slices.SortFunc(list, func(a, b *catalog.Definition) int { return cmp.Compare(a.OID, b.OID) })
-	return list
-}
+func (s *Source) types() []*catalog.Definition { return s.definitionsOf(catalog.TypeClass) }
 
 // typeName returns the SQL name of a type, or "" if it does not exist.
 func (s *Source) typeName(oid uint32) string {
@@ -51,6 +40,9 @@ func (s *Source) typeVisible(d *catalog.Definition) bool {
 	return false
 }
 
+// arraySuffix matches the ways to turn the name of a type into that of its array type.
+var arraySuffix = regexp.MustCompile(`(?i)((\s+array)?(\s*\[\s*\d*\s*\])+|\s+array)\s*$`)
+
 // typeNamed resolves a type name, such as 'timestamp with time zone', 'int4[]' or 'a.mood', to an OID.
 func (s *Source) typeNamed(name string) (uint32, error) {
 	oid, err := typeNamed(name)
@@ -58,8 +50,8 @@ func (s *Source) typeNamed(name string) (uint32, error) {
 		return oid, nil
 	}
 	bare, array := name, false
-	if n := len(name) - 2; n > 0 && name[n:] == "[]" {
-		bare, array = name[:n], true
+	if at := arraySuffix.FindStringIndex(name); at != nil {
+		bare, array = name[:at[0]], true
 	}
 	parts, malformed := SplitName(bare)
 	if malformed != nil || len(parts) > 2 {
@@ -157,16 +149,60 @@ func (s *Source) typeRow(oid uint32) typeRow {
 
 // pgType computes pg_type.
 func pgType(r *rowEmitter) {
-	if !r.emitBuiltin() {
+	if oid, ok := r.filterValue("oid"); ok {
+		r.emitType(oid)
+		return
+	}
+	if name, ok := r.filter("typname"); ok {
+		if r.emitBuiltin() {
+			r.typesNamed(name.Text())
+		}
+		return
+	}
+	if oid, _ := r.filterValue("typrelid"); oid != 0 {
+		if c := r.class(oid); c != nil {
+			r.emitType(c.rowType())
+		}
+		return
+	}
+	if !r.rejects("typnamespace", integer(catalog.CatalogSchema)) && !r.emitBuiltin() {
 		return
 	}
 	for _, d := range r.types() {
-		array, _ := datum.Type{OID: uint32(d.OID), Mod: -1}.Array()
-		if !r.emitRow(r.typeRow(array.OID)) || !r.emitRow(r.typeRow(uint32(d.OID))) {
+		if !r.rejects("typnamespace", integer(d.Schema)) && (!r.emitType(arrayOID(d)) || !r.emitType(uint32(d.OID))) {
 			return
 		}
 	}
 	r.rowTypes()
+}
+
+// arrayOID returns the OID of the array type of a user-defined type.
+func arrayOID(d *catalog.Definition) uint32 {
+	array, _ := datum.Type{OID: uint32(d.OID), Mod: -1}.Array()
+	return array.OID
+}
+
+// emitType emits the pg_type row of a type if it exists. It returns false if the consumer wants no more rows.
+func (r *rowEmitter) emitType(oid uint32) bool {
+	row := r.typeRow(oid)
+	return row == nil || r.emitRow(row)
+}
+
+// typesNamed emits the pg_type rows with the given name, except those of built-in types.
+func (r *rowEmitter) typesNamed(name string) {
+	for _, schema := range r.searchedSchemas("typnamespace") {
+		if system := relations().byClassName[catalog.QualifiedName{Schema: schema.ID, Name: name}]; system != nil {
+			r.emitType(system.class.rowType())
+		}
+		if d := r.TypeNamed(schema.ID, name); d != nil {
+			r.emitType(uint32(d.OID))
+		}
+		if element, ok := strings.CutPrefix(name, "_"); ok {
+			if d := r.TypeNamed(schema.ID, element); d != nil {
+				r.emitType(arrayOID(d))
+			}
+		}
+	}
 }
 
 // rowType returns the OID of the relation's row type, or 0 if it has none.
@@ -182,15 +218,7 @@ func (c *classRow) rowType() uint32 {
 
 // rowTypes emits the pg_type rows for the row types of tables, views and system relations.
 func (r *rowEmitter) rowTypes() {
-	classes := r.classesOf("typrelid")
-	if oid, ok := r.filterValue("oid"); ok {
-		c := r.class(datum.CatalogNumber(oid))
-		if c == nil {
-			return
-		}
-		classes = []*classRow{c}
-	}
-	for _, c := range classes {
+	for _, c := range r.candidates() {
 		oid := c.rowType()
 		if oid == 0 || c.kind == compositeKind {
 			continue
@@ -217,8 +245,14 @@ func (s *Source) typeDefinition(t datum.Type) (*catalog.Definition, object.RoleI
 
 // pgEnum computes pg_enum.
 func pgEnum(r *rowEmitter) {
-	for _, d := range r.types() {
-		if d.Enum == nil {
+	var types []*catalog.Definition
+	if oid, ok := r.filterValue("enumtypid"); ok {
+		types = append(types, r.definition(object.OID(oid)))
+	} else {
+		types = r.types()
+	}
+	for _, d := range types {
+		if d == nil || d.Enum == nil {
 			continue
 		}
 		for i, v := range d.Enum.Values {
@@ -233,10 +267,12 @@ func pgEnum(r *rowEmitter) {
 	}
 }
 
-// enumValueOID returns the OID of value i of an enum, or of constraint i of a domain. These OIDs are above 2^31, a
-// range that no other object uses.
+// firstEnumValueOID starts the range of enumValueOID, which no other object uses.
+const firstEnumValueOID = 1 << 31
+
+// enumValueOID returns the OID of value i of an enum, or of constraint i of a domain.
 func enumValueOID(d *catalog.Definition, i int) uint32 {
-	return 1<<31 | (uint32(d.OID)<<partBits|uint32(i))&(1<<31-1)
+	return firstEnumValueOID | uint32(d.OID)<<partBits | uint32(i)
 }
 
 // typeIsVisible implements pg_type_is_visible.

@@ -12,7 +12,7 @@ import (
 
 // views returns the user-defined views of the given pg_class.relkind.
 func (r *rowEmitter) views(kind byte) (list []*classRow) {
-	for _, c := range r.classesOf("") {
+	for _, c := range r.candidates() {
 		if c.kind == kind && c.table != nil {
 			list = append(list, c)
 		}
@@ -126,7 +126,7 @@ func pgMatviews(r *rowEmitter) {
 
 // pgRewrite computes pg_rewrite, which has one _RETURN rule for the query of each view.
 func pgRewrite(r *rowEmitter) {
-	for _, c := range r.classesOf("ev_class") {
+	for _, c := range r.candidates() {
 		if c.kind != viewKind && c.kind != matviewKind {
 			continue
 		}

@@ -202,6 +202,13 @@ func (x *explainer) otherStage(s Stage) *explainNode {
 	case *VirtualScan:
 		n.kind, n.on, n.rows = "Seq Scan", s.Table.Name, 100
 		n.addStructuredField("Relation Name", s.Table.Name)
+		if x.applyEstimate(n, s); s.Lookup != nil {
+			n.kind = "Index Scan"
+			n.addField("Index Cond", s.Lookup.String())
+		}
+	case *Materialize:
+		n = parentNode("Materialize", s, x.stage(s.Input))
+		n.addField("Hash Cond", s.Lookup.String())
 	case *PlacementHistory:
 		n.kind, n.on = "Placement History", s.Table.Name
 	case *CopyInput:

@@ -141,6 +141,21 @@ func (p *Plan) ReadsAfterFirstRow() bool {
 	return !p.isLinear(q.Stage) || reads && (scan.Access.IsPointLookup() || scan.Access.Entries != nil) && !scan.Access.IsSingleKey()
 }
 
+// ReadsCatalog reports whether a query reads a relation of pg_catalog or information_schema.
+func (p *Plan) ReadsCatalog() bool {
+	q, ok := p.Root.(*Query)
+	return ok && (readsCatalog(q.Stage) || slices.ContainsFunc(p.Shared, readsCatalog) ||
+		slices.ContainsFunc(p.Subqueries, func(s Subquery) bool { return readsCatalog(s.Stage) }))
+}
+
+func readsCatalog(s Stage) bool {
+	if scan, ok := s.(*VirtualScan); ok {
+		return scan.Table.Kind == CatalogRelation
+	}
+	first, second := inputs(s)
+	return first != nil && readsCatalog(first) || second != nil && readsCatalog(second)
+}
+
 // HasModifyingCTE reports whether the statement executes a data-modifying WITH query.
 func (p *Plan) HasModifyingCTE() bool {
 	if x, ok := p.Root.(*Explain); ok && !x.Analyze {

@@ -161,6 +161,11 @@ type VirtualTable struct {
 	Columns           []VirtualColumn
 	// Sequence is the sequence's OID if Kind is SequenceRelation.
 	Sequence object.OID
+	// Rows is the estimated number of rows if Kind is CatalogRelation.
+	Rows float64
+	// ListsColumns is true if the rows describe the columns of tables or keys, in their order. Clients rely on that
+	// order without ORDER BY.
+	ListsColumns bool
 }
 
 // VirtualColumn is a column of a VirtualTable.
@@ -168,4 +173,9 @@ type VirtualColumn struct {
 	Name   string
 	Type   datum.Type
 	Hidden bool // not in SELECT *
+	// Matches is the estimated number of rows with one value, if a VirtualScan can look rows up by the column.
+	// Otherwise it is 0.
+	Matches float64
+	// Narrow is true if such a lookup finds the rows of about one object, unlike a lookup by schema.
+	Narrow bool
 }

@@ -13,7 +13,7 @@ import (
 
 // Stage is a node in a query's operator tree. *Scan, *VirtualScan, *PlacementHistory, *CopyInput, *Values, *Series,
 // *SharedScan and *WorkingTable are leaves. *ModifyingCTE, *Filter, *Aggregate, *Project, *Distinct, *Sort, *Limit,
-// *TrimColumns, *Window, *LockRows and *Colocated have one input. *Join, *Apply, *SetOperation
+// *TrimColumns, *Window, *Materialize, *LockRows and *Colocated have one input. *Join, *Apply, *SetOperation
 // and *Recursive have two.
 type Stage interface {
 	// Width returns the number of output columns.
@@ -84,6 +84,8 @@ func (l *Lock) SkipsLocked() bool { return l != nil && l.Wait == command.LockSki
 // VirtualScan produces the rows of a VirtualTable.
 type VirtualScan struct {
 	Table *VirtualTable
+	// Lookup, if not nil, selects rows of a CatalogRelation. Each Key is a column.
+	Lookup RowLookup
 }
 
 // Values produces rows of expressions. One row without columns is SELECT
@@ -332,6 +334,8 @@ func inputs(s Stage) (first, second Stage) {
 	case *TrimColumns:
 		return s.Input, nil
 	case *Window:
+		return s.Input, nil
+	case *Materialize:
 		return s.Input, nil
 	case *LockRows:
 		return s.Input, nil

@@ -55,18 +55,7 @@ func (r *cteScanRows) Next(ctx context.Context) ([]datum.Datum, bool, error) {
 	}
 	of := r.of
 	if r.at == of.rows.count {
-		if of.input == nil {
-			return nil, false, nil
-		}
-		row, ok, err := of.input.Next(ctx)
-		if err != nil {
-			return nil, false, err
-		}
-		if !ok {
-			of.end()
-			return nil, false, nil
-		}
-		if err := of.rows.add(ctx, row); err != nil {
+		if ok, err := of.fetch(ctx); !ok {
 			return nil, false, err
 		}
 	}
@@ -77,6 +66,23 @@ func (r *cteScanRows) Next(ctx context.Context) ([]datum.Datum, bool, error) {
 
 // Close implements Rows. The buffered rows remain available to other readers.
 func (r *cteScanRows) Close() {}
+
+// fetch stores the next row of the query. It returns false if there is none.
+func (s *materializedCTE) fetch(ctx context.Context) (bool, error) {
+	if s.input == nil {
+		return false, nil
+	}
+	row, ok, err := s.input.Next(ctx)
+	if err != nil {
+		return false, err
+	}
+	if !ok {
+		s.end()
+		return false, nil
+	}
+	err = s.rows.add(ctx, row)
+	return err == nil, err
+}
 
 func (s *materializedCTE) end() {
 	if s.input != nil {

@@ -4,7 +4,6 @@ import (
 	"context"
 
 	"github.com/ssmr/ssmr/internal/datum"
-	"github.com/ssmr/ssmr/internal/expr"
 )
 
 // Rows is a pull-based stream of rows. It is not safe for concurrent use.
@@ -14,13 +13,6 @@ type Rows interface {
 	Next(ctx context.Context) ([]datum.Datum, bool, error)
 	// Close releases the stream, whether or not it was read to the end. It may be called more than once.
 	Close()
-}
-
-// FilterPushdown is implemented by streams that can skip rows for which a condition is not true. Skipping is
-// optional, so the caller must still filter the rows.
-type FilterPushdown interface {
-	// Where sets the condition. It is called before the first call of Next.
-	Where(cond expr.Expr)
 }
 
 // EmptyRows is a stream without rows.

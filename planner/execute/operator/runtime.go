@@ -39,6 +39,7 @@ type Runtime struct {
 	subqueries []subqueryState
 	filters    map[*expr.Param]datum.Datum // Bloom filters of the open joins
 	shared     []*materializedCTE
+	indexed    map[*plan.Materialize]*indexedRows
 	working    map[int][][]datum.Datum // rows of each WorkingTable stage, by number
 	space      *spill.TempFile         // allocated from Disk; nil until the first spill
 	encoded    []byte                  // buffer that encode reuses
@@ -95,9 +96,6 @@ func (r *Runtime) open(s plan.Stage) (Rows, error) {
 			return &oneTimeFilterRows{run: r, plan: s}, nil
 		}
 		input, err := r.Open(s.Input)
-		if selective, ok := input.(FilterPushdown); ok {
-			selective.Where(s.Cond)
-		}
 		return &filterRows{env: r.Env, values: r.Values, input: input, cond: s.Cond}, err
 	case *plan.Project:
 		return r.openProject(s)
@@ -139,6 +137,8 @@ func (r *Runtime) open(s plan.Stage) (Rows, error) {
 		return r.openSetOperation(s)
 	case *plan.SharedScan:
 		return r.openShared(s)
+	case *plan.Materialize:
+		return r.openMaterialize(s)
 	case *plan.Recursive:
 		return r.openRecursive(s)
 	case *plan.WorkingTable:
@@ -171,6 +171,9 @@ func (r *Runtime) Close() {
 		if s != nil {
 			s.end()
 		}
+	}
+	for _, s := range r.indexed {
+		s.end()
 	}
 	r.space.Close()
 	r.space = nil

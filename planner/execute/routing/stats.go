@@ -204,6 +204,16 @@ func (s *Stats) RecordChunk(c *command.ReadChunk) {
 	s.explain.Scanned += c.Scanned
 }
 
+// RecordScanned records rows that the coordinator has examined itself.
+func (s *Stats) RecordScanned(rows int64) {
+	if !s.explains() {
+		return
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.explain.Scanned += rows
+}
+
 // RecordWrite records a partition's write result. For a write by key, all existing target objects count as scanned.
 // For key ranges, only the number of changed objects is known.
 func (s *Stats) RecordWrite(batch Batch, r *command.Result) {
