@@ -263,6 +263,9 @@ func TestExpressionIndexesAreUsed(t *testing.T) {
 	s.exec("CREATE INDEX partial ON t ((1000 / (id - 1) || name)) WHERE name LIKE '%8f14%'")
 	s.exec("CREATE INDEX upper ON t USING gin (upper(name) gin_trgm_ops)")
 	s.exec("BEGIN; INSERT INTO t (id, name) VALUES (2000, 'own'); CREATE INDEX hashed ON t (md5(name)); COMMIT")
+	for id := 991; id <= 1000; id++ { // a read by key waits until its partition has applied the rewritten rows
+		s.exec(fmt.Sprint(selectIDs, "id = ", id))
+	}
 	s.awaitIndexBuilds()
 	s.wantLookup(selectIDs+"(doc ->> 'n')::int = 7", "7", "n", 1)
 	s.wantLookup(selectIDs+"(doc ->> 'n')::int > 990 ORDER BY (doc ->> 'n')::int DESC LIMIT 1", "1000", "n", 4)
