@@ -93,3 +93,18 @@ func TestParameterizedJoinSwitchesToFullScan(t *testing.T) {
 	s.want("SELECT count(m.id) FROM few f LEFT JOIN many m ON f.id <> 2 AND m.id BETWEEN 8 / (f.id - 2) AND 9", "11")
 	s.want("SELECT count(m.id) FROM generate_series(1, 20) g LEFT JOIN many m ON g <> 5 AND m.id BETWEEN 9 + 0 / (g - 5) AND 9", "19")
 }
+
+func TestSmallTableWithoutStatisticsLooksUpRows(t *testing.T) {
+	s := startParameterizedJoinTest(t)
+	for !strings.Contains(s.exec("EXPLAIN SELECT * FROM few"), "rows=3 ") { // until the partitions report the sizes
+		s.exec("SELECT pg_sleep(0.05)")
+	}
+	s.exec("ANALYZE child")
+	for _, from := range []string{
+		"child c JOIN few f ON c.many = f.id",
+		"few f LEFT JOIN (child c JOIN many m ON m.id = c.many) ON c.many = f.id",
+		"child c WHERE c.many IN (SELECT id FROM few)",
+	} {
+		s.wantFewRows("SELECT count(*) FROM "+from, "6")
+	}
+}

@@ -23,6 +23,8 @@ const (
 	// minTableRows is the minimum assumed row count of a table without statistics. It is high because a cached plan
 	// may still be in use after the table has grown.
 	minTableRows = 10_000
+	// minReportedRows is the corresponding minimum if the table is joined with a large one. See reportedShare.
+	minReportedRows = 10
 	// lookUpCost is the cost of fetching one row by its key, in scanned rows.
 	lookUpCost = 48
 	// indexLookUpCost is the cost of one lookup by index or by key prefix across all partitions, in scanned rows.
@@ -173,7 +175,47 @@ func (j *joinPlanner) leafRows(l *relationLeaf) float64 {
 	if correlated {
 		rows = min(rows, max(e.access(scan.Access), 1))
 	}
+	if share := j.reportedShare(t); share < 1 {
+		rows = min(rows, max(rows*share, minReportedRows))
+	}
 	return rows
+}
+
+// reportedShare returns the reported size of a small table without statistics, as a fraction of the minTableRows that
+// tableRows assumes. Such a table should look up its matches in a large table, although it may grow, because
+// the lookups then give way to a full scan. The result is 1 for other tables, and if the query reads no large table.
+func (j *joinPlanner) reportedShare(t *logical.Table) float64 {
+	p := j.planner
+	if t == nil || p.Rows == nil || len(j.leaves) < 2 || p.statistics(t.Table) != nil {
+		return 1
+	}
+	rows, known := p.Rows(t.Table)
+	if !known || rows == 0 || rows >= minTableRows { // a table that was just loaded may be reported as empty
+		return 1
+	}
+	if !slices.ContainsFunc(j.leaves[:min(len(j.leaves), maxReorderedRelations)], func(l *relationLeaf) bool { return p.readsLargeTable(l.rel) }) {
+		return 1
+	}
+	p.UsesStatistics = true
+	return float64(rows) / minTableRows
+}
+
+// readsLargeTable reports whether r, apart from its WITH queries, reads a table that is known to be large.
+func (p *Planner) readsLargeTable(r logical.Relation) bool {
+	switch r := r.(type) {
+	case *logical.Table:
+		rows, known := p.Rows(r.Table)
+		return known && (rows >= minTableRows || rows >= defaultRelationRows && p.statistics(r.Table) != nil)
+	case *logical.Join:
+		return p.readsLargeTable(r.Left) || p.readsLargeTable(r.Right)
+	case *logical.Subquery:
+		return p.readsLargeTable(r.Query.From)
+	case *logical.Windows:
+		return p.readsLargeTable(r.Query.From)
+	case *logical.SetOperation:
+		return p.readsLargeTable(r.Left.From) || p.readsLargeTable(r.Right.From)
+	}
+	return false
 }
 
 // relationRows estimates the number of rows of a relation that is not a table.

@@ -34,6 +34,7 @@ type parameterizedPath struct {
 	perRun  float64 // cost of each execution
 	perRow  float64 // further cost of each outer row
 	hashed  bool    // the join conditions include a key for a hash join
+	growth  float64 // factor by which the inner side may exceed its estimate; see reportedShare
 	whole   stageCost
 }
 
@@ -48,7 +49,7 @@ func (p *parameterizedPath) wholeCost(outer, inner float64) float64 {
 	if p.hashed {
 		return p.whole.total() - requestCost
 	}
-	return p.whole.total() - requestCost + outer*inner*probeCost
+	return p.whole.total() - requestCost + outer*inner*p.growth*probeCost
 }
 
 // cheapestPath returns the best of paths, or nil if it is cheaper to read the whole inner side.
@@ -137,6 +138,7 @@ func (j *joinPlanner) tryPaths(kind plan.JoinKind, inner joinNode, on []conditio
 			continue
 		}
 		path := parameterizedPath{batched: batched, batch: 1, perRun: t.fixed, perRow: t.keyed, hashed: hashed, whole: whole.stageCost}
+		path.growth = 1 / j.reportedShare(tableOf(inner))
 		if batched >= 0 {
 			path.batch, path.perRow = lookUpBatchRows, t.keyed/defaultArrayKeys
 		}
