@@ -256,6 +256,9 @@ func (j *joinPlanner) batchesOf(l *relationLeaf, tree joinNode, q *logical.Selec
 	if source == byLookups || !unique && (source == noOrder && alone || source != byPrimaryKey && !known) {
 		return nil, 0
 	}
+	if source == noOrder && !alone && (!complete || d.groups != nil) && (q.Having != nil || !j.preservesRows(tree, l)) {
+		return nil, 0 // reports are like this, and their estimates are too poor to risk sorting the table several times
+	}
 	examined := j.rowsExamined(t, l)
 	lazy, whole := batch*batchedRowCost, examined+rows*transferCost
 	if !alone {
