@@ -345,12 +345,13 @@ func (r *lockingScan) search(ctx context.Context) error {
 	}
 }
 
-// firstLimit returns the row limit per partition for the first search.
+// firstLimit returns the row limit per partition for the first search. The extra rows replace those that other
+// workers of a queue have locked.
 func (r *lockingScan) firstLimit() int64 {
 	if r.first < 0 {
 		return -1
 	}
-	return r.first + 64
+	return r.first + 16
 }
 
 // searchOnce runs one search with a row limit per partition, and returns the number of rows that it examined. The

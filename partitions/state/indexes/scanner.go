@@ -219,12 +219,12 @@ func closeAfter(it *storage.Iterator, err error) error {
 	return err
 }
 
-// object returns the record for a match. It uses the row from the index entry if there is one.
+// object returns the stored record for a match, ignoring the layers. It uses the row from the index entry if there is one.
 func (f *Scanner) object(n *objects.IndexMatch) (r objects.Record, found bool, err error) {
 	if n.Row != nil {
 		return objects.Record{Row: n.Row}, true, nil
 	}
-	return f.state.Object(n.ID)
+	return f.state.Store.Object(n.ID)
 }
 
 // MatchesLookup reports whether the row in env has an index entry inside the spans of an Exact lookup, or an entry
