@@ -29,6 +29,7 @@ type columnarScan struct {
 	reading      *columns.TableScan // nil between result chunks, so that evicted columns can be freed
 	wanted       datum.ColumnSet    // columns to cache; the one after the table's last holds the keys
 	loaded       []int              // the table columns in wanted
+	fromKey      []int              // columns that are decoded from the cached keys; see wantProjection
 	sortKeysOnly bool               // wanted has only filter and sort columns; see decodeRest
 	chunk        *columns.Chunk     // the current column chunk
 	row          int                // the current row in chunk
@@ -64,7 +65,41 @@ func (q *Query) startColumns(presorted int) error {
 	if first {
 		q.wantColumns(slices.Clone(p.Early).With(q.t.Columns))
 	} else {
-		q.wantColumns(p.Needed)
+		q.wantProjection()
+	}
+	return nil
+}
+
+// wantProjection caches the columns that the expressions need. A uuid key column that only the first rows need (see
+// command.ReadTrim) is taken from the keys, because vectors cannot hold that type.
+func (q *Query) wantProjection() {
+	lasting, wanted := q.prog.Trimmed(q.read.Trim.Columns).Needed, datum.ColumnSet{}
+	for c := range q.prog.NeededEnd {
+		if at := slices.Index(q.t.Desc.PrimaryKey, c); q.prog.Needed.Has(c) && !lasting.Has(c) && at >= 0 && q.t.KeyTypes[at].Is(datum.UUID) {
+			q.fromKey = append(q.fromKey, c)
+		} else if q.prog.Needed.Has(c) {
+			wanted = wanted.With(c)
+		}
+	}
+	if q.fromKey != nil {
+		wanted = wanted.With(q.t.Columns)
+	}
+	q.wantColumns(wanted)
+}
+
+// loadFromKey sets the columns in q.fromKey for the current row.
+func (q *Query) loadFromKey() error {
+	var key datum.Datum
+	q.chunk.Columns[q.t.Columns].Load(q.row, &key)
+	rest := []byte(object.NewID(q.read.Table, []byte(key.ByteString())).Key())
+	for i, c := range q.t.Desc.PrimaryKey {
+		value, after, err := datum.DecodeKeyPart(rest, q.t.KeyTypes[i])
+		if err != nil {
+			return stored.Corrupt("cached keys of a table")
+		}
+		if rest = after; slices.Contains(q.fromKey, c) {
+			q.evaluator.Row[c] = value
+		}
 	}
 	return nil
 }
@@ -179,6 +214,11 @@ func (q *Query) visitChunk() (enough error) {
 		q.row = int(row)
 		for _, c := range q.loaded {
 			k.Columns[c].Load(q.row, &w.Row[c])
+		}
+		if q.fromKey != nil {
+			if err := q.loadFromKey(); err != nil {
+				return err
+			}
 		}
 		w.NextRow()
 		if err := q.results.Add(); err == compute.ErrStopScan && !q.results.Finished {

@@ -375,6 +375,7 @@ func (q *Query) start(ctx context.Context, chunk *command.ReadChunk) error {
 // trim stops reading the columns that command.Read.Trim omits, and returns the remaining expressions.
 func (q *Query) trim() *compute.DecodedPushdownExpr {
 	if q.prog = q.prog.Trimmed(q.read.Trim.Columns); q.columnarScan != nil {
+		q.fromKey = nil
 		q.wantColumns(q.prog.Needed)
 	}
 	return q.prog

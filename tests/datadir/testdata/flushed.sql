@@ -23,6 +23,7 @@ CREATE DOMAIN positive AS integer NOT NULL DEFAULT 1 CONSTRAINT is_positive CHEC
 CREATE SEQUENCE ticket AS integer START 100 INCREMENT 5 MINVALUE 10 MAXVALUE 100000 CYCLE;
 SELECT setval('ticket', 200);
 ALTER SEQUENCE ticket SET (local_to_group = true);
+CREATE SEQUENCE strict_order WITH (ordered);
 
 -- Every column type, as a value and as a part of a key.
 CREATE TABLE types (
