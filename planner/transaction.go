@@ -110,7 +110,7 @@ func (s *Session) enterBlock(kind blockKind) {
 
 // beginTxn creates an execute.Transaction for the session and publishes its ID.
 func (s *Session) beginTxn(options execute.TransactionOptions) *execute.Transaction {
-	options.Memory, options.Actor = s.conn.Memory, s.identity.actor
+	options.Memory, options.Actor, options.Database = s.conn.Memory, s.identity.actor, s.catalog.database
 	txn := s.backend.deps.Executor.Begin(options)
 	s.advisory.setTransaction(txn.ID())
 	s.conn.activity.SetTransaction(txn.ID())

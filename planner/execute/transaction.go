@@ -33,6 +33,9 @@ type TransactionOptions struct {
 	Memory *memory.Account
 	// Actor is the same as in Settings. Errors include key values only if this role may read them.
 	Actor func() *catalog.Actor
+	// Database is the session's database, as in catalog.Schema. Schema changes in other databases do not delay the
+	// snapshot of a transaction that reads the system relations.
+	Database object.OID
 }
 
 // Transaction is a session's transaction. Pass it to Start with each statement, and end it with Commit or Rollback.

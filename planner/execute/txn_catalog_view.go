@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/persistent"
 	"github.com/ssmr/ssmr/planner/execute/routing"
 )
@@ -53,7 +54,8 @@ func (rv *readView) queryCatalog(ctx context.Context) error {
 const maxCatalogSnapshotAttempts = 32
 
 // takeSnapshotWithCatalog takes the transaction's snapshot, and pins the catalog of the same instant. That is the case if
-// the tables are the same before and after the snapshot. Refresh waits for a schema change whose rows have committed.
+// the database's tables are the same before and after the snapshot. Refresh waits for a schema change whose rows have
+// committed.
 func (rv *readView) takeSnapshotWithCatalog(ctx context.Context) error {
 	x := rv.tx.x
 	for range maxCatalogSnapshotAttempts {
@@ -62,7 +64,7 @@ func (rv *readView) takeSnapshotWithCatalog(ctx context.Context) error {
 			return err
 		}
 		err := x.deps.Catalog.Refresh(ctx)
-		if after := x.deps.Catalog.Catalog(); err == nil && !changesTables(before, after) {
+		if after := x.deps.Catalog.Catalog(); err == nil && !changesTables(before, after, rv.tx.opts.Database) {
 			rv.catalog = after
 			return nil
 		}
@@ -74,10 +76,17 @@ func (rv *readView) takeSnapshotWithCatalog(ctx context.Context) error {
 	return routing.ErrSchemaChanged()
 }
 
-// changesTables reports whether a table that other sessions can read was created, changed or dropped.
-func changesTables(before, after *catalog.Snapshot) bool {
+// changesTables reports whether a permanent table of a database was created, changed or dropped.
+func changesTables(before, after *catalog.Snapshot, database object.OID) bool {
+	counts := func(in *catalog.Snapshot, t *catalog.Table) bool {
+		if t == nil {
+			return false
+		}
+		schema := in.SchemaByID(t.Schema)
+		return schema == nil || schema.Database == database && !in.Temporary(t)
+	}
 	for old, now := range persistent.Diff(before.Tables, after.Tables) {
-		if old == nil && !after.Temporary(now) || old != nil && !before.Temporary(old) && (now == nil || now.Version != old.Version) {
+		if (old == nil || now == nil || now.Version != old.Version) && (counts(before, old) || counts(after, now)) {
 			return true
 		}
 	}
