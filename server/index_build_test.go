@@ -6,6 +6,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"time"
 )
 
 // startBuildTest adds the table big, whose partitions are large enough to build their indexes by sorting.
@@ -73,6 +74,44 @@ func TestIndexBuildsDuringWrites(t *testing.T) {
 	s.wantConsistent("big")
 	s.wantLookup("SELECT id FROM big WHERE code = 7919", "1", "code", 1)
 	s.wantLookup("SELECT id FROM big WHERE tags @> '{t1}'", "1", "tags", 1)
+}
+
+// A transaction writes a row during the scan of a unique index build, and commits after the scan. The build's bulk load
+// cannot see that write, so it must not store an entry that contradicts it.
+func TestBulkLoadedIndexWithOpenTransaction(t *testing.T) {
+	s := startBuildTest(t)
+	builder := s.another()
+	for i, level := range isolationLevels {
+		for _, write := range []string{"DELETE FROM big WHERE id = 1%d", "UPDATE big SET code = -code WHERE id = 2%d", "INSERT INTO big VALUES (-%d, 7919)"} {
+			built := make(chan string, 1)
+			go func() {
+				code, _ := builder.query("CREATE UNIQUE INDEX u ON big (code)")
+				built <- code
+			}()
+			for len(built) == 0 && s.exec("SELECT count(*) FROM pg_class WHERE relname = 'u'") == "0" {
+				time.Sleep(time.Millisecond)
+			}
+			written, _ := s.query("BEGIN ISOLATION LEVEL " + level + ";" + fmt.Sprintf(write, i) + "; SELECT pg_sleep(0.2); COMMIT")
+			s.exec("ROLLBACK")
+			if code := <-built; strings.HasPrefix(write, "INSERT") && (code == "") == (written == "") || code != "" && code != "23505" {
+				t.Errorf("%s, %s: the write returned %q and the build %q", level, write, written, code)
+			}
+			s.wantConsistent("big")
+			s.exec("DROP INDEX IF EXISTS u; DELETE FROM big WHERE id <= 0")
+		}
+	}
+}
+
+// A bulk load finds duplicates by the ids of the entries, which must therefore be equal for all equal keys.
+func TestBulkLoadedIndexFindsEqualKeys(t *testing.T) {
+	s := startBuildTest(t)
+	s.exec(`CREATE TABLE twins (id int PRIMARY KEY, n int, m numeric, z int);
+		INSERT INTO twins SELECT id, id, id, nullif(id, 1) FROM big UNION ALL VALUES (0, 9000, 9000.00, NULL::int)`)
+	for _, key := range []string{"(n) DEFERRABLE", "(n) DEFERRABLE INITIALLY DEFERRED", "(n) INCLUDE (z)", "(m)", "NULLS NOT DISTINCT (z)"} {
+		s.want("ALTER TABLE twins ADD UNIQUE "+key, "23505")
+		s.want("BEGIN; ALTER TABLE twins ADD UNIQUE "+key, "23505")
+		s.exec("ROLLBACK")
+	}
 }
 
 func TestBulkLoadedGlobalIndexes(t *testing.T) {

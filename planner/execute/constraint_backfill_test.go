@@ -20,6 +20,9 @@ func TestBuildReadsUnchangedRowsOnce(t *testing.T) {
 		var mu sync.Mutex // guards steps
 		steps := map[string]int{}
 		b.w.SetHook(func(step string, _ object.PartitionID) error {
+			if step == "read" && len(b.w.Catalog().Relation("public", "a").Indexes) == 0 {
+				step = "probe" // asks for one row, in case the table is empty
+			}
 			mu.Lock()
 			defer mu.Unlock()
 			steps[step]++
@@ -27,7 +30,7 @@ func TestBuildReadsUnchangedRowsOnce(t *testing.T) {
 		})
 		b.must(nil, "CREATE UNIQUE INDEX u ON a (n, id)")
 		b.w.SetHook(nil)
-		if steps["read"] > 2*3 || steps["evaluate"] > 0 { // each partition is first asked for one row, in case the table is empty
+		if steps["probe"] > 3 || steps["read"] != 3 || steps["evaluate"] > 0 {
 			t.Errorf("it took %v", steps)
 		}
 	})
