@@ -38,7 +38,7 @@ const (
 	kindForgetResults
 	kindLoadIndex
 	kindPrepareDefersIndexes // Prepare with DefersIndexes set
-	kindInstallAndBuild // InstallTable with BuildsIfEmpty set
+	kindInstallAndBuild      // InstallTable with BuildsIfEmpty set
 )
 
 // AppendCommand encodes a command.
