@@ -1,6 +1,7 @@
 package storage
 
 import (
+	"errors"
 	"fmt"
 	"maps"
 	"math/rand/v2"
@@ -227,5 +228,91 @@ func TestEmptyRangesUnderConcurrentWrites(t *testing.T) {
 		if n%100 == 0 {
 			q.store.empty.replace(func(emptyRanges) emptyRanges { return nil })
 		}
+	}
+}
+
+// TestEmptyRangesDoNotChangeSnapshots compares iterators that skip ranges with Pebble's own, while other goroutines write,
+// ingest, delete ranges and report tombstones.
+func TestEmptyRangesDoNotChangeSnapshots(t *testing.T) {
+	const size, rounds = 600, 120
+	seed := rand.Uint64()
+	t.Logf("seed %d", seed)
+	q := newQueueSpace(t)
+	q.write(0, size, false)
+	write := func(r *rand.Rand) error {
+		from, b := r.IntN(size), q.NewBatch()
+		defer b.Close()
+		switch action := r.IntN(40); {
+		case action == 0:
+			b.DeleteRange(queueKey(from), queueKey(from+20))
+		case action == 1:
+			f, err := q.store.newTableFile()
+			if err != nil {
+				return err
+			}
+			return errors.Join(f.add(q.current.Load().key(nil, kindUser, nil, queueKey(from)), nil), q.store.ingest(f))
+		case action == 2:
+			for n := range 2 * maxSplits {
+				b.Set(queueKey(from+n), nil)
+			}
+		case action < 20:
+			b.Set(queueKey(from), nil)
+		default:
+			for n := range 200 {
+				b.Delete(queueKey((from + n) % size))
+			}
+		}
+		return b.Commit(NoSync)
+	}
+	compare := func(snap *Snapshot, reverse bool) error {
+		var seen [2][]string
+		for i, clock := range []uint64{snap.clock, noClock} {
+			it, err := newIterator(q.store, snap.snap, clock, snap.prefix, nil, nil, nil)
+			if err != nil {
+				return err
+			}
+			first, next := it.First, it.Next
+			if reverse {
+				first, next = it.Last, it.Prev
+			}
+			for ok := first(); ok; ok = next() {
+				seen[i] = append(seen[i], string(it.Key()))
+			}
+			if err := it.Close(); err != nil {
+				return err
+			}
+		}
+		if !slices.Equal(seen[0], seen[1]) {
+			return fmt.Errorf("got %v, want %v", seen[0], seen[1])
+		}
+		return nil
+	}
+	var writing sync.Mutex // a space has one writer at a time
+	var workers sync.WaitGroup
+	for worker := range uint64(4) {
+		workers.Go(func() {
+			r := rand.New(rand.NewPCG(seed, worker))
+			for range rounds {
+				snap, err := q.Snapshot()
+				if err != nil {
+					t.Error(err)
+					return
+				}
+				for i := 0; i < 3 && err == nil; i++ {
+					writing.Lock()
+					err = write(r)
+					writing.Unlock()
+					err = errors.Join(err, compare(snap, r.IntN(2) == 0))
+				}
+				if err = errors.Join(err, snap.Close()); err != nil {
+					t.Error(err)
+					return
+				}
+			}
+		})
+	}
+	workers.Wait()
+	if q.store.empty.clock.Load() < 10 {
+		t.Error("few ranges were verified")
 	}
 }
