@@ -206,6 +206,9 @@ func (l *indexLoader) await(ctx context.Context) (more bool, err error) {
 	if !ok || result.Rejection != nil {
 		return false, indexes.ErrNotLoading
 	}
+	if result.Err != nil { // the entries were not stored, so the index must not be marked as built
+		return false, result.Err
+	}
 	return len(result.Rest) > 0, nil
 }
 
