@@ -227,6 +227,7 @@ func (l *bulkLoadSet) find(ctx context.Context, t *catalog.Table, columns []int,
 	found, row := make(map[object.ID][]datum.Datum), make([]datum.Datum, len(t.Columns))
 	columns = slices.Concat(t.PrimaryKey, columns)
 	for _, rows := range l.byTable()[t.ID] {
+		before := rows.Memory()
 		err := rows.Find(ctx, ids, func(id object.ID, encoded []byte) error {
 			if _, overwritten := l.tx.readWriteSet.OwnWrite(id); overwritten {
 				return nil
@@ -241,7 +242,7 @@ func (l *bulkLoadSet) find(ctx context.Context, t *catalog.Table, columns []int,
 			found[id] = values
 			return nil
 		})
-		if err != nil {
+		if l.bytes += rows.Memory() - before; err != nil {
 			return nil, err
 		}
 	}

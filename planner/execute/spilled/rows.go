@@ -22,8 +22,9 @@ type Rows struct {
 	runs      []*sortedRun // by descending level
 	span      command.Span
 	count     int64
-	unordered bool   // see Ascending
-	head      []byte // buffer for encoding a row's location and id
+	unordered bool        // see Ascending
+	index     sparseIndex // empty until Find is called
+	head      []byte      // buffer for encoding a row's location and id
 }
 
 // sortedRun is a sequence of rows in id order. Each row takes two records, first its location and id and then its
@@ -108,17 +109,26 @@ func (s *Rows) nextRun(ctx context.Context) error {
 		if n < fanIn || s.runs[n-fanIn].level != s.runs[n-1].level {
 			break
 		}
-		from, to := s.runs[n-fanIn:], &sortedRun{Run: s.space.Run(), level: s.runs[n-1].level + 1}
-		if err := merge(ctx, from, func(rows []Row) error { return s.write(to, rows) }); err != nil {
-			to.Release()
+		if err := s.mergeLast(ctx, fanIn); err != nil {
 			return err
 		}
-		for _, r := range from {
-			r.Release()
-		}
-		s.runs = append(s.runs[:n-fanIn], to)
 	}
 	s.runs = append(s.runs, &sortedRun{Run: s.space.Run()})
+	return nil
+}
+
+// mergeLast replaces the last n runs with one.
+func (s *Rows) mergeLast(ctx context.Context, n int) error {
+	keep, from := s.runs[:len(s.runs)-n], s.runs[len(s.runs)-n:]
+	to := &sortedRun{Run: s.space.Run(), level: from[0].level + 1}
+	if err := merge(ctx, from, func(rows []Row) error { return s.write(to, rows) }); err != nil {
+		to.Release()
+		return err
+	}
+	for _, r := range from {
+		r.Release()
+	}
+	s.runs = append(keep, to)
 	return nil
 }
 
@@ -165,7 +175,7 @@ func (s *Rows) Size() (bytes int64) {
 }
 
 // Memory returns the approximate memory needed to hold and read the set, excluding the current batch.
-func (s *Rows) Memory() int64 { return int64(len(s.runs)+1) * spill.BufferBytes }
+func (s *Rows) Memory() int64 { return int64(len(s.runs)+1)*spill.BufferBytes + s.index.bytes }
 
 // Release discards the rows and frees their disk space.
 func (s *Rows) Release() {

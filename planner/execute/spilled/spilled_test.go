@@ -74,6 +74,47 @@ func TestOrder(t *testing.T) {
 	}
 }
 
+// TestFindReadsFewRows checks the distance between a row and the position from which Find searches for it.
+func TestFindReadsFewRows(t *testing.T) {
+	store, err := spill.Open(spill.Config{Dir: t.TempDir(), Bytes: 1 << 30})
+	if err != nil {
+		t.Fatal(err)
+	}
+	space := store.Account().NewTempFile(nil)
+	defer space.Close()
+	const size, copies = 5000, 3
+	s, id := New(space), func(n int) object.ID { return object.ID(fmt.Sprintf("%06d", n)) }
+	for range copies {
+		var rows []Row
+		for n := range size {
+			rows = append(rows, Row{ID: id(2 * n), Row: []byte(id(2 * n))})
+		}
+		if err := s.Add(t.Context(), rows); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for n := 0; n < 2*size; n += 2 {
+		found := 0
+		err := s.Find(t.Context(), []object.ID{id(n - 1), id(n), id(n + 1)}, func(_ object.ID, row []byte) error {
+			if found++; object.ID(row) != id(n) {
+				return fmt.Errorf("got row %s", row)
+			}
+			return nil
+		})
+		if err != nil || found != copies {
+			t.Fatalf("found %d rows with id %d: %v", found, n, err)
+		}
+	}
+	for i, e := range s.index.entries[1:] {
+		if gap := e.offset - s.index.entries[i].offset; gap > 2<<10 {
+			t.Fatalf("a search may read %d bytes", gap)
+		}
+	}
+	if len(s.index.entries) < 100 || s.index.bytes > s.Size()/16 {
+		t.Errorf("the index has %d entries and %d bytes", len(s.index.entries), s.index.bytes)
+	}
+}
+
 // TestSortRows sorts ids that are prefixes of each other, and ids whose abbreviated keys are equal.
 func TestSortRows(t *testing.T) {
 	var rows []Row
