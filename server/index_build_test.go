@@ -114,6 +114,23 @@ func TestBulkLoadedIndexFindsEqualKeys(t *testing.T) {
 	}
 }
 
+func TestIndexBuildsDuringSplitsAndAfterCancellation(t *testing.T) {
+	s := startBuildTest(t)
+	for _, timeout := range []int{5, 20, 60} {
+		_, _ = s.query(fmt.Sprintf("SET statement_timeout = %d", timeout))
+		_, _ = s.query("CREATE INDEX tags ON big USING gin (tags)") // it may finish in time
+		s = s.another()
+		s.exec("DROP INDEX IF EXISTS tags")
+	}
+	s.exec("ALTER CLUSTER SET (partitions = 3)")
+	s.exec("CREATE INDEX tags ON big USING gin (tags)")
+	s.exec("CREATE INDEX code ON big (code)")
+	s.addPartitions(3)
+	s.wantConsistent("big")
+	s.want("SELECT count(*) FROM generate_series(1, 10006) g, LATERAL (SELECT FROM big WHERE code = g LIMIT 1) b WHERE g % 10 = 0",
+		s.exec("SELECT count(*) FROM big WHERE code % 10 = 0"))
+}
+
 func TestBulkLoadedGlobalIndexes(t *testing.T) {
 	s := startBuildTest(t)
 	s.exec(`CREATE TABLE grouped (parent bigint, id int, code int, PRIMARY KEY (parent, id)) WITH (placement = 'least_loaded', 'placement.group' = 'parent');

@@ -13,9 +13,9 @@ import (
 )
 
 // startIndexTest starts a node with two partitions, and creates a table of 1,000 rows without indexes.
-func startIndexTest(t *testing.T) referenceSession {
+func startIndexTest(t *testing.T, args ...string) referenceSession {
 	t.Parallel()
-	n, err := Start(t.Context(), Config{Config: singleNodeConfig(t, "--partitions", "2"), Logger: slog.New(slog.NewTextHandler(t.Output(), &slog.HandlerOptions{Level: slog.LevelError}))})
+	n, err := Start(t.Context(), Config{Config: singleNodeConfig(t, append(args, "--partitions", "2")...), Logger: slog.New(slog.NewTextHandler(t.Output(), &slog.HandlerOptions{Level: slog.LevelError}))})
 	if err != nil {
 		t.Fatal(err)
 	}

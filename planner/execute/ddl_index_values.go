@@ -65,3 +65,19 @@ func (b *constraintBuilder) fillValueColumns(ctx context.Context, e *Execution, 
 	}
 	return e.tx.chargeMemory(ctx)
 }
+
+// resolveLookup returns the index lookup of an access, or nil if the partitions must scan.
+//
+// If a transaction fills value columns, the stored rows lack the values until it commits. An index on those rows misses
+// some that pass the filter, so the fingerprint of a read would change when the partition finishes building the index.
+func (e *Execution) resolveLookup(a *plan.Access) *command.IndexLookup {
+	if tx := e.tx; a.Lookup != nil && tx.ownedTable(a.Table.ID.Original()) != nil && !tx.opts.ReadCommitted &&
+		tx.readWriteSet.Wrote(a.Table.ID.Original()) && readsValueColumns(a.Lookup) {
+		return nil
+	}
+	return a.Lookup.Resolve(&e.env)
+}
+
+func readsValueColumns(l *plan.IndexLookup) bool {
+	return l.Index != nil && l.Index.ValueColumns() != nil || slices.ContainsFunc(l.Or, readsValueColumns)
+}

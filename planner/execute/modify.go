@@ -68,7 +68,7 @@ func (wr *writer) modifyObjects(ctx context.Context, m *plan.Modify, objects pla
 		return e.scanner.attempt.check(m.Access, 0)
 	}
 	if len(objects.Spans) > 0 {
-		w.cmd.Lookup = m.Access.Lookup.Resolve(&e.env)
+		w.cmd.Lookup = e.resolveLookup(m.Access)
 	}
 	if w.ranges.home = e.scanner.home(ctx, m.Table, &objects); w.ranges.home != 0 {
 		w.cmd.Home = true
@@ -102,7 +102,7 @@ func (wr *writer) matchInSnapshot(ctx context.Context, m *plan.Modify, o plan.Re
 		return found, err
 	}
 	read := command.Read{
-		Table: m.Table.ID, Schema: m.Table.Version, Spans: o.Spans, Lookup: m.Access.Lookup.Resolve(&e.env),
+		Table: m.Table.ID, Schema: m.Table.Version, Spans: o.Spans, Lookup: e.resolveLookup(m.Access),
 		PushdownExpr: command.EncodePushdownExpr(&program), Context: e.context(&m.Program), Limit: -1, ChunkBytes: e.x.cfg.ChunkBytes,
 	}
 	scan, err := e.scanner.scanHome(m.Table, read, len(program.Project), nil, &o)

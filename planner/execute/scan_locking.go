@@ -67,7 +67,7 @@ func (sc *scanner) openLocking(s *plan.Scan, objects plan.ResolvedKeys, read com
 		r.find = command.EncodePushdownExpr(&p)
 	}
 	if objects.Spans != nil {
-		r.read.Lookup = s.Access.Lookup.Resolve(&e.env)
+		r.read.Lookup = e.resolveLookup(s.Access)
 	}
 	return r, nil
 }

@@ -134,7 +134,7 @@ func (sc *scanner) openFirstRows(s *plan.Scan, first int64) (operator.Rows, erro
 	case len(objects.Spans) == 0:
 		return operator.EmptyRows{}, nil
 	}
-	read.Spans, read.Lookup = objects.Spans, s.Access.Lookup.Resolve(&e.env)
+	read.Spans, read.Lookup = objects.Spans, e.resolveLookup(s.Access)
 	order := s.Order
 	if !s.Program.KeyOrder {
 		order = nil

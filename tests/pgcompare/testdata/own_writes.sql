@@ -29,19 +29,15 @@ SELECT count(*) FROM own_item WHERE shelf = 3;
 -- The rows were written before their columns and indexes existed.
 ALTER TABLE own_item ADD grade int DEFAULT 5;
 CREATE INDEX ON own_item (grade);
+CREATE INDEX ON own_item (md5(amount));
 UPDATE own_item SET grade = 6 WHERE id < 4;
 SELECT count(*) FROM own_item WHERE grade = 5;
 SELECT id FROM own_item WHERE grade = 5 ORDER BY id LIMIT 2;
+SELECT id FROM own_item WHERE md5(amount) = md5('7');
 ALTER TABLE own_item ALTER kind TYPE text USING 'k' || kind;
 SELECT id FROM own_item WHERE kind = 'k1' ORDER BY id DESC LIMIT 2;
 COMMIT;
 SELECT count(*), count(shelf), sum(grade) FROM own_item;
-
--- The stored rows lack the hidden column that holds this index key.
-BEGIN ISOLATION LEVEL READ COMMITTED;
-CREATE INDEX ON own_item (md5(amount));
-SELECT id FROM own_item WHERE md5(amount) = md5('7');
-COMMIT;
 
 -- A queue that is filled and partly emptied in one transaction.
 BEGIN;
