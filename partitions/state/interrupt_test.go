@@ -180,16 +180,16 @@ func TestSkippingTombstonesChecksCancellation(t *testing.T) {
 		t.Skip("a long computation on one goroutine")
 	}
 	const many = 20_000
-	f := newIndexed(t)
-	for id := 0; id < many; id += 200 {
-		f.write(createMany(id, id+200))
-	}
-	deleteFirst(f, many)
 	whole := wholeTable(staticTable)
 	for name, run := range map[string]func(context.Context, *fixture) error{
 		"read":   reading(command.Read{Spans: whole}, command.PushdownExpr{}),
 		"delete": deleting(command.Write{Spans: whole}, nil),
 	} {
+		f := newIndexed(t) // only the first scan of a store visits the tombstones
+		for id := 0; id < many; id += 200 {
+			f.write(createMany(id, id+200))
+		}
+		deleteFirst(f, many)
 		ctx := &counting{Context: t.Context()}
 		if err := run(ctx, f); err != nil || ctx.looks < many/2000 {
 			t.Errorf("%s: %d looks, %v", name, ctx.looks, err)

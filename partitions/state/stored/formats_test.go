@@ -19,7 +19,7 @@ func TestFormats(t *testing.T) {
 		"sizes": PrefixSizes, "results": PrefixResults, "markers": PrefixMarkers, "expiries": PrefixExpiries,
 		"moves": PrefixMoves, "outgoing": PrefixOutgoing, "arrivals": PrefixArrivals, "transactions": PrefixTransactions,
 		"locks": PrefixLocks, "staged": PrefixStaged, "queue": PrefixQueue, "aborted": PrefixAborted,
-		"split": PrefixSplit, "split changes": PrefixSplitChanges,
+		"split": PrefixSplit, "split changes": PrefixSplitChanges, "written entries": PrefixWrittenEntries,
 		"aborts": PrefixAbortFloors, "indexes": PrefixIndexes, "entries": PrefixIndexEntries, "heads": PrefixRowSummaries,
 		"copies": PrefixCopies, "rewritten": PrefixRewritten,
 	})
@@ -33,7 +33,9 @@ func TestFormats(t *testing.T) {
 		"stays": outgoingStays, "gone": outgoingGone, "deferred": outgoingDeferred, "row": outgoingRow,
 		"copy": outgoingCopy, "locked": outgoingLocked,
 	})
-	g.Constants("states of a local index", formattest.Names{"built": IndexBuilt, "building": IndexBuilding})
+	g.Constants("states of a local index", formattest.Names{
+		"built": IndexBuilt, "building": IndexBuilding, "summarizing": IndexSummarizing, "loading": IndexLoading,
+	})
 
 	id := formattest.Fill[object.TransactionID](g)
 	g.Bytes("key of an object", objects.AppendKey(nil, "id"))
