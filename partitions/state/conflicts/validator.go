@@ -33,7 +33,6 @@ type Validator struct {
 	// entries. LookupBytes limits the memory of an index lookup.
 	Changes     *ChangeLog
 	Departures  *DepartureTracker
-	Staged      *indexes.StagedIndexes
 	LookupBytes int
 }
 
@@ -141,9 +140,6 @@ func (c *Validator) validateRange(r *command.ReadRange) (same bool, failure *pge
 			return false, nil, err
 		}
 		defer c.VisibleState.ClearRestriction()
-		if err := c.Staged.Restrict(c.env(), &c.VisibleState.LayeredView, t, r.Lookup); err != nil {
-			return false, nil, err
-		}
 	}
 	of := rangeValidation{r: r, t: t, prog: prog, needed: prog.Needed}
 	if r.Lookup != nil && r.Lookup.Exact {

@@ -8,6 +8,4 @@
 // A read that carries an index lookup uses it to restrict its scan:
 //
 //	err := indexes.RestrictScan(env, &view, table, lookup, prog, nil, bytes) // iterators now visit only the matches
-//
-// StagedIndexes extends that restriction to the staged rows of large transactions.
 package indexes

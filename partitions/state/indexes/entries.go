@@ -65,21 +65,6 @@ func (d *Writer) AppendEntries(dst []byte, t *schema.Table, row []byte) []byte {
 	return dst
 }
 
-// keysOf yields the index keys and the INCLUDE columns of each entry that a row has in the only index of t. They are valid
-// until the next call.
-func (d *Writer) keysOf(t *schema.Table, row []byte) iter.Seq2[[]byte, []byte] {
-	return func(yield func(keys, included []byte) bool) {
-		e, _ := cutEntry(d.EntriesOf(t, row))
-		keys, terms := e.keys, []byte(nil)
-		if t.Indexes[0].Inverted() {
-			keys, terms = index.CutTerm(e.keys)
-		}
-		for keys != nil && yield(keys, e.included) {
-			keys, terms = index.CutTerm(terms)
-		}
-	}
-}
-
 // maxElements limits the array elements that are decoded for indexing a row. Changing it would change the result of
 // replaying existing logs.
 const maxElements = 1 << 16

@@ -5,6 +5,7 @@ import (
 	"errors"
 
 	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/index"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/storage"
 	"github.com/ssmr/ssmr/partitions/state/objects"
@@ -56,7 +57,7 @@ func NewLoadSource(snapshot storage.Reader, table object.TableID, id object.OID)
 func (s *LoadSource) Scan(entry func(key, value []byte) error, done func(bytes int) error) error {
 	var w Writer
 	var key, value []byte
-	keyOffset := 1 + len(s.table.ObjectID(nil))
+	keyOffset, inverted := 1+len(s.table.ObjectID(nil)), s.table.Indexes[0].Inverted()
 	lower, upper := stored.TableRange(objects.Prefix, s.table.Desc.ID)
 	return stored.ScanRange(s.snapshot, lower, upper, func(id, encoded []byte) error {
 		record, err := objects.Decode(encoded)
@@ -64,9 +65,14 @@ func (s *LoadSource) Scan(entry func(key, value []byte) error, done func(bytes i
 			return err
 		}
 		primaryKey := id[keyOffset:]
-		for keys, included := range w.keysOf(s.table, record.Row) {
+		e, _ := cutEntry(w.EntriesOf(s.table, record.Row))
+		keys, terms := e.keys, []byte(nil)
+		if inverted {
+			keys, terms = index.CutTerm(e.keys)
+		}
+		value = append(binary.AppendUvarint(value[:0], uint64(len(primaryKey))), e.included...)
+		for ; keys != nil; keys, terms = index.CutTerm(terms) {
 			key = append(append(key[:0], keys...), primaryKey...)
-			value = append(binary.AppendUvarint(value[:0], uint64(len(primaryKey))), included...)
 			if err := entry(key, value); err != nil {
 				return err
 			}

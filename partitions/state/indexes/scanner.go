@@ -19,8 +19,8 @@ import (
 
 // A range read may carry an index lookup that finds its objects. The matching ids are collected first, from the
 // same state. The scan then visits only those objects, in id order as usual. An index therefore affects only
-// performance: every object is still filtered. Staged and outgoing objects are visited as they are without an index,
-// unless StagedIndexes excludes some.
+// performance: staged and outgoing objects are visited as they are without an index, and every object is still
+// filtered.
 
 // One point lookup costs as much as reading lookupCost objects sequentially. A read therefore abandons the index for
 // a full scan if the number of matches exceeds (objects in the table)/lookupCost + minMatchBudget, or exceeds

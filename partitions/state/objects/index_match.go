@@ -25,28 +25,15 @@ func (s *LayeredView) RestrictTo(m datum.WorkMeter, list []IndexMatch) error {
 	} else if err := datum.Sort(m, list, compare); err != nil {
 		return err
 	}
-	s.restrictMeter, s.matches, s.layersMatched = m, slices.CompactFunc(list, func(a, b IndexMatch) bool { return a.ID == b.ID }), false
+	s.restrictMeter, s.matches = m, slices.CompactFunc(list, func(a, b IndexMatch) bool { return a.ID == b.ID })
 	return nil
 }
-
-// RestrictLayersTo may follow RestrictTo. It makes iterators also skip the objects of the layers, except for those that
-// either call has listed.
-func (s *LayeredView) RestrictLayersTo(list []IndexMatch) error {
-	err := s.RestrictTo(s.restrictMeter, append(list, s.matches...))
-	s.layersMatched = err == nil
-	return err
-}
-
-// MatchCount returns the number of objects that the view is restricted to.
-func (s *LayeredView) MatchCount() int { return len(s.matches) }
 
 // IsRestricted reports whether RestrictTo is in effect.
 func (s *LayeredView) IsRestricted() bool { return s.restrictMeter != nil }
 
 // ClearRestriction undoes RestrictTo.
-func (s *LayeredView) ClearRestriction() {
-	s.restrictMeter, s.matches, s.layersMatched = nil, nil, false
-}
+func (s *LayeredView) ClearRestriction() { s.restrictMeter, s.matches = nil, nil }
 
 // matchesIn returns the index matches that lie in span.
 func (s *LayeredView) matchesIn(span command.Span) []IndexMatch {
@@ -60,7 +47,12 @@ func (s *LayeredView) matchesIn(span command.Span) []IndexMatch {
 // already supplies the row.
 func (w *Iterator) moveToNextMatch() bool {
 	for len(w.matches) > 0 {
-		n := w.takeMatch()
+		var n IndexMatch
+		if last := len(w.matches) - 1; w.reverse {
+			n, w.matches = w.matches[last], w.matches[:last]
+		} else {
+			n, w.matches = w.matches[0], w.matches[1:]
+		}
 		if w.hidden.Has(n.ID) {
 			continue
 		}
@@ -78,25 +70,4 @@ func (w *Iterator) moveToNextMatch() bool {
 		}
 	}
 	return false
-}
-
-func (w *Iterator) takeMatch() (n IndexMatch) {
-	if last := len(w.matches) - 1; w.reverse {
-		n, w.matches = w.matches[last], w.matches[:last]
-	} else {
-		n, w.matches = w.matches[0], w.matches[1:]
-	}
-	return n
-}
-
-// lookUpNextMatch advances to the next index match that exists in w.view.
-func (w *Iterator) lookUpNextMatch() (found bool, err error) {
-	for len(w.matches) > 0 && !found && err == nil {
-		id := w.takeMatch().ID
-		w.ID = append(w.ID[:0], id...)
-		if w.Record, found, err = w.view.Object(id); err == nil {
-			err = w.restrictMeter.Spend(command.SeekWork)
-		}
-	}
-	return found && err == nil, err
 }

@@ -23,7 +23,6 @@ type Iterator struct {
 	restrictMeter datum.WorkMeter // if set, only the stored objects in matches are visited
 	meterErr      error           // error returned by restrictMeter
 	matches       []IndexMatch
-	view          *LayeredView // if set, each match is looked up in it
 	hidden        HiddenSpans
 	fromIndex     bool // the current row was built from an index entry
 	seek          []byte
@@ -47,11 +46,6 @@ func (s *LayeredView) Walk(span command.Span, reverse bool) (*Iterator, error) {
 	if s.HasNoLayers() {
 		return w, nil
 	}
-	if s.layersMatched {
-		view := *s // a copy, so that s need not be on the heap
-		w.view = &view
-		return w, nil
-	}
 	w.merging = true
 	err = w.over.start(s.Reader, s.Over, span, reverse)
 	if err == nil {
@@ -68,9 +62,6 @@ func (s *LayeredView) Walk(span command.Span, reverse bool) (*Iterator, error) {
 func (w *Iterator) Next() (bool, error) {
 	if w.merging {
 		return w.nextMerged()
-	}
-	if w.view != nil {
-		return w.lookUpNextMatch()
 	}
 	if !w.move() {
 		return false, w.err()

@@ -84,7 +84,6 @@ type LayeredView struct {
 	// If restrictMeter is set, iterators visit only the stored objects in matches, which is sorted by id.
 	restrictMeter datum.WorkMeter
 	matches       []IndexMatch
-	layersMatched bool // matches also covers the layers
 }
 
 // Layer is a key range that holds objects separately from the main object keys. Each key is Prefix followed by an

@@ -160,9 +160,6 @@ func (q *WriteEvaluation) run(ctx context.Context, w *compute.Evaluator, answer 
 	if err := indexes.RestrictScan(&w.Env, &on.visibleState.LayeredView, t, write.Lookup, o.Prog, nil, q.m.Config.WorkMemBytes); err != nil {
 		return writes.StorageError(err)
 	}
-	if err := q.m.staged.Restrict(&w.Env, &on.visibleState.LayeredView, t, write.Lookup); err != nil {
-		return writes.StorageError(err)
-	}
 	on.o, o.Command, o.Usage.OnLeader = o, scratchCommand, true
 	if err := o.Run(); pgerror.As(err) != nil {
 		answer.Err, answer.Result = pgerror.As(err), &command.Result{Rest: o.Result.Rest}

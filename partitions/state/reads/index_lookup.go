@@ -15,17 +15,6 @@ import (
 
 // applyIndexLookup restricts the read to the objects that its index lookup finds.
 func (q *Query) applyIndexLookup() error {
-	if err := q.restrictStoredObjects(); err != nil {
-		return err
-	}
-	l := q.read.Lookup
-	if q.looked != nil && !q.visibleState.HasNoLayers() { // enough stored objects sort before the rest of the lookup
-		l = &command.IndexLookup{Index: l.Index, Spans: q.looked}
-	}
-	return q.m.staged.Restrict(&q.evaluator.Env, &q.visibleState.LayeredView, q.t, l)
-}
-
-func (q *Query) restrictStoredObjects() error {
 	l, env := q.read.Lookup, &q.evaluator.Env
 	var needed datum.ColumnSet
 	if q.visibleState.HasNoLayers() && !q.read.View.Track && len(q.overlay) == 0 && len(q.prog.Joins) == 0 {
@@ -88,7 +77,7 @@ func (q *Query) judge(id object.ID, r objects.Record) (indexes.Verdict, error) {
 	return indexes.Accepted, nil
 }
 
-// beyondScannedSpans reports whether a tracked read must ignore an object. The scan may visit all objects of the layers, but
+// beyondScannedSpans reports whether a tracked read must ignore an object. The scan visits all objects of the layers, but
 // its fingerprint may cover only those with an index entry in q.looked. Enough other objects sort before the rest.
 func (q *Query) beyondScannedSpans(w *objects.Iterator) (bool, error) {
 	if q.looked == nil || !q.read.View.Track || q.visibleState.HasNoLayers() {

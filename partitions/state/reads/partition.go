@@ -12,7 +12,6 @@ import (
 	"github.com/ssmr/ssmr/partitions/state/columns"
 	"github.com/ssmr/ssmr/partitions/state/compute"
 	"github.com/ssmr/ssmr/partitions/state/conflicts"
-	"github.com/ssmr/ssmr/partitions/state/indexes"
 	"github.com/ssmr/ssmr/partitions/state/locks"
 	"github.com/ssmr/ssmr/partitions/state/objects"
 	"github.com/ssmr/ssmr/partitions/state/schema"
@@ -36,7 +35,6 @@ type Partition struct {
 	ExprCache  *compute.ExprCache
 	Cache      objects.Cache
 	columns    *columns.Cache
-	staged     indexes.StagedIndexes
 	Changes    conflicts.ChangeLog
 	Departures conflicts.DepartureTracker
 	intents    *locks.WriteIntents
@@ -57,7 +55,7 @@ type Partition struct {
 // transactions.
 func (m *Partition) Configure(c Config, intents *locks.WriteIntents) {
 	m.Config, m.intents, m.objectCacheBytes = c, intents, c.ObjectCacheBytes
-	m.ExprCache, m.columns, m.staged.Memory = c.ExprCache, columns.New(c.ColumnCacheBytes), c.Memory
+	m.ExprCache, m.columns = c.ExprCache, columns.New(c.ColumnCacheBytes)
 }
 
 // Reset drops the cached state. Call Start to serve reads from the new state.

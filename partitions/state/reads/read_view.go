@@ -154,7 +154,7 @@ func (c *readView) visibleStateOf(v *command.StateView) (stored.VisibleState, er
 func (c *readView) newValidator(ctx context.Context, s stored.VisibleState, w *compute.Evaluator) conflicts.Validator {
 	return conflicts.Validator{
 		Schema: c.schema, VisibleState: s, Evaluator: w, Ctx: ctx, Touched: s.Stored().LastTouched,
-		ExprCache: c.m.ExprCache, Changes: &c.m.Changes, Departures: &c.m.Departures, Staged: &c.m.staged, LookupBytes: c.m.Config.WorkMemBytes,
+		ExprCache: c.m.ExprCache, Changes: &c.m.Changes, Departures: &c.m.Departures, LookupBytes: c.m.Config.WorkMemBytes,
 	}
 }
 
