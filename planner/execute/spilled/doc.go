@@ -6,6 +6,7 @@
 //	err = spilled.Each(ctx, []*spilled.Rows{rows}, func(batch []spilled.Row) error { ... })
 //
 // It is an external merge sort. Add sorts each batch and writes it as a run; batches that arrive in order extend
-// the same run. Runs are merged as they accumulate, so reading needs only a few megabytes of memory regardless of
-// the number of rows. Duplicate ids are not removed.
+// the same run. Input that interleaves a few sorted sequences is distributed over as many runs, without sorting.
+// Runs are merged as they accumulate, so reading needs only a few megabytes of memory regardless of the number of
+// rows. Duplicate ids are not removed.
 package spilled

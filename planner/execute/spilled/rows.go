@@ -20,6 +20,7 @@ type Row = rwset.CreatedObject
 type Rows struct {
 	space     *spill.TempFile
 	runs      []*sortedRun // by descending level
+	open      int          // number of runs, at the end of runs, that can be extended
 	span      command.Span
 	count     int64
 	unordered bool        // see Ascending
@@ -38,13 +39,20 @@ type sortedRun struct {
 // fanIn is how many runs of one level are merged into one of the next.
 const fanIn = 32
 
+// maxOpenRuns limits the runs that are extended at the same time, because each needs a write buffer.
+const maxOpenRuns = 16
+
 // New returns an empty set that stores its rows in space.
 func New(space *spill.TempFile) *Rows { return &Rows{space: space} }
 
-// Add sorts rows in place and writes them to disk. After an error, only Release may be called.
+// Add writes rows to disk, and may reorder the slice. After an error, only Release may be called.
 func (s *Rows) Add(ctx context.Context, rows []Row) error {
 	if len(rows) == 0 {
 		return nil
+	}
+	s.count += int64(len(rows))
+	if s.unordered && s.canDistribute(rows) { // until then, Ascending depends on the sort to find duplicates
+		return s.distribute(rows)
 	}
 	sortRows(rows)
 	first, last := rows[0].ID, rows[len(rows)-1].ID
@@ -53,13 +61,57 @@ func (s *Rows) Add(ctx context.Context, rows []Row) error {
 		s.unordered = s.unordered || rows[i].ID == rows[i+1].ID
 	}
 	s.span = CoveringSpan(s.span, command.Span{Start: first, End: last + "\x00"})
-	s.count += int64(len(rows))
 	if n := len(s.runs); n == 0 || first < s.runs[n-1].last {
 		if err := s.nextRun(ctx); err != nil {
 			return err
 		}
 	}
 	return s.write(s.runs[len(s.runs)-1], rows)
+}
+
+// canDistribute reports whether distribute can write rows without exceeding maxOpenRuns, or fanIn runs of level 0.
+func (s *Rows) canDistribute(rows []Row) bool {
+	merged := slices.IndexFunc(s.runs, func(r *sortedRun) bool { return r.level == 0 })
+	limit := min(maxOpenRuns, s.open+fanIn-(len(s.runs)-merged))
+	lasts := make([]object.ID, 0, maxOpenRuns)
+	for _, r := range s.runs[len(s.runs)-s.open:] {
+		lasts = append(lasts, r.last)
+	}
+	for i := range rows {
+		id, at := rows[i].ID, 0
+		for at < len(lasts) && id < lasts[at] {
+			at++
+		}
+		if at == limit {
+			return false
+		}
+		lasts = lasts[:max(len(lasts), at+1)]
+		lasts[at] = id
+	}
+	return true
+}
+
+// distribute appends each row to the first open run that stays sorted, or else to a new run, as in patience sorting.
+// Input that interleaves n sorted sequences, such as a scan of n partitions, needs at most n new runs.
+func (s *Rows) distribute(rows []Row) error {
+	first := rows[0].ID
+	for i := range rows {
+		id, at := rows[i].ID, len(s.runs)-s.open
+		for at < len(s.runs) && id < s.runs[at].last {
+			at++
+		}
+		if at == len(s.runs) {
+			s.openRun()
+			first = min(first, id)
+		}
+		if err := s.write(s.runs[at], rows[i:i+1]); err != nil {
+			return err
+		}
+	}
+	for _, r := range s.runs[len(s.runs)-s.open:] {
+		s.span = CoveringSpan(s.span, command.Span{Start: first, End: r.last + "\x00"})
+	}
+	return nil
 }
 
 // sortRows sorts rows by id. It uses abbreviated keys, as PostgreSQL does: the eight bytes after the prefix that
@@ -100,24 +152,28 @@ func sortRows(rows []Row) {
 	}
 }
 
-// nextRun starts a new run. It first merges the preceding runs if fanIn of them have the same level.
+// nextRun finishes the open runs and starts a new one. It first merges the preceding runs if fanIn of them have the
+// same level.
 func (s *Rows) nextRun(ctx context.Context) error {
-	for n := len(s.runs); n > 0; n = len(s.runs) {
-		if err := s.runs[n-1].Finish(); err != nil {
+	for ; s.open > 0; s.open-- {
+		if err := s.runs[len(s.runs)-s.open].Finish(); err != nil {
 			return err
 		}
-		if n < fanIn || s.runs[n-fanIn].level != s.runs[n-1].level {
-			break
-		}
+	}
+	for n := len(s.runs); n >= fanIn && s.runs[n-fanIn].level == s.runs[n-1].level; n = len(s.runs) {
 		if err := s.mergeLast(ctx, fanIn); err != nil {
 			return err
 		}
 	}
-	s.runs = append(s.runs, &sortedRun{Run: s.space.Run()})
+	s.openRun()
 	return nil
 }
 
-// mergeLast replaces the last n runs with one.
+func (s *Rows) openRun() {
+	s.runs, s.open = append(s.runs, &sortedRun{Run: s.space.Run()}), s.open+1
+}
+
+// mergeLast replaces the last n runs with one finished run. They must include all open runs.
 func (s *Rows) mergeLast(ctx context.Context, n int) error {
 	keep, from := s.runs[:len(s.runs)-n], s.runs[len(s.runs)-n:]
 	to := &sortedRun{Run: s.space.Run(), level: from[0].level + 1}
@@ -128,8 +184,8 @@ func (s *Rows) mergeLast(ctx context.Context, n int) error {
 	for _, r := range from {
 		r.Release()
 	}
-	s.runs = append(keep, to)
-	return nil
+	s.runs, s.open = append(keep, to), 0
+	return to.Finish()
 }
 
 func (s *Rows) write(to *sortedRun, rows []Row) error {
@@ -175,7 +231,9 @@ func (s *Rows) Size() (bytes int64) {
 }
 
 // Memory returns the approximate memory needed to hold and read the set, excluding the current batch.
-func (s *Rows) Memory() int64 { return int64(len(s.runs)+1)*spill.BufferBytes + s.index.bytes }
+func (s *Rows) Memory() int64 {
+	return int64(len(s.runs)+max(s.open, 1))*spill.BufferBytes + s.index.bytes
+}
 
 // Release discards the rows and frees their disk space.
 func (s *Rows) Release() {

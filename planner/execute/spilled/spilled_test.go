@@ -115,6 +115,65 @@ func TestFindReadsFewRows(t *testing.T) {
 	}
 }
 
+// TestInterleavedInput checks that a few interleaved sorted sequences need only a few runs, and that the rows and
+// the span stay correct if they alternate with other input.
+func TestInterleavedInput(t *testing.T) {
+	store, err := spill.Open(spill.Config{Dir: t.TempDir(), Bytes: 1 << 30})
+	if err != nil {
+		t.Fatal(err)
+	}
+	space := store.Account().NewTempFile(nil)
+	defer space.Close()
+	for _, c := range []struct{ sequences, shuffleEvery, maxRuns int }{
+		{4, 1000, 8}, {maxOpenRuns, 7, 2 * fanIn}, {3, 2, 2 * fanIn}, {3 * maxOpenRuns, 1000, 2 * fanIn},
+	} {
+		s, next := New(space), make([]int, c.sequences)
+		var want, got []object.ID
+		for batch := 1; batch <= 200; batch++ {
+			var rows []Row
+			for range 300 {
+				n := rand.IntN(c.sequences)
+				next[n] += rand.IntN(2 + n) // the sequences drift apart, and have duplicates
+				id := object.ID(fmt.Sprintf("%06d", next[n]))
+				if batch == 100 && len(rows) == 150 {
+					id = "-" // extends the span downwards
+				}
+				rows, want = append(rows, Row{ID: id, Row: []byte(id)}), append(want, id)
+			}
+			if batch%c.shuffleEvery == 0 {
+				rand.Shuffle(len(rows), reflect.Swapper(rows))
+			}
+			if err := s.Add(t.Context(), rows); err != nil {
+				t.Fatal(err)
+			}
+			if s.open > maxOpenRuns || !slices.IsSortedFunc(s.runs, func(a, b *sortedRun) int { return b.level - a.level }) {
+				t.Fatalf("%+v: %d open runs, or levels that do not descend", c, s.open)
+			}
+		}
+		if len(s.runs) > c.maxRuns || c.maxRuns < fanIn && s.runs[0].level > 0 {
+			t.Errorf("%+v: %d runs, the first of level %d", c, len(s.runs), s.runs[0].level)
+		}
+		err := Each(t.Context(), []*Rows{s}, func(rows []Row) error {
+			for _, r := range rows {
+				got = append(got, object.ID(r.Row))
+			}
+			return nil
+		})
+		if slices.Sort(want); err != nil || !slices.Equal(got, want) || s.Count() != int64(len(want)) || s.Ascending() {
+			t.Errorf("%+v: read %d of %d rows, or in the wrong order: %v", c, len(got), len(want), err)
+		}
+		if span := s.Span(); span.Start != want[0] || span.End != want[len(want)-1]+"\x00" {
+			t.Errorf("%+v: span %q", c, span)
+		}
+		found := 0
+		err = s.Find(t.Context(), slices.Compact(want), func(object.ID, []byte) error { found++; return nil })
+		if err != nil || found != len(got) {
+			t.Errorf("%+v: found %d of %d rows: %v", c, found, len(got), err)
+		}
+		s.Release()
+	}
+}
+
 // TestSortRows sorts ids that are prefixes of each other, and ids whose abbreviated keys are equal.
 func TestSortRows(t *testing.T) {
 	var rows []Row
