@@ -25,6 +25,8 @@ const (
 	applyBatchRows = 8
 	// maxBatchCandidates limits the join conditions that are tried for batches.
 	maxBatchCandidates = 4
+	// maxParameterizedConditions limits the conditions of a parameterized join, because each trial plans all of them.
+	maxParameterizedConditions = 64
 )
 
 // parameterizedPath is a way to run a parameterized join. Costs are in scanned rows.
@@ -76,6 +78,8 @@ func (j *joinPlanner) parameterizedPaths(kind plan.JoinKind, inner joinNode, on 
 	p, table := j.planner, tableOf(inner)
 	switch {
 	case kind == plan.FullJoin, p.Disabled.NestedLoop, isCatalogLeaf(inner), table == nil && (p.planningFallback || !p.mayTryPlans()):
+		return nil, nil
+	case len(on) > maxParameterizedConditions:
 		return nil, nil
 	case !slices.ContainsFunc(on, func(c condition) bool { return j.isParameterizable(c, inner) }), !j.canRescan(inner, inner.relations()):
 		return nil, nil
