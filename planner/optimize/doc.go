@@ -17,7 +17,8 @@
 // If the best plan depends on parameter values, as with "$1 IS NULL OR code = $1", the optimizer records the deciding
 // conditions in Planner.Assumptions. The caller then plans the statement again with Planner.Values (assumption.go).
 //
-// A condition that is the same for all rows is evaluated before any of them is read (one_time_filter.go).
+// A condition that is the same for all rows is evaluated before any of them is read (one_time_filter.go). A join is
+// skipped if an input that it needs is known to be empty, for example because its conditions contradict each other (empty.go).
 //
 // UseTableOrder is the last step. It makes scans return their first rows in primary key order, if the order is visible
 // in the result and the query requests none (table_order.go).

@@ -68,40 +68,58 @@ func isNarrower(l, other *plan.IndexLookup, rows float64) bool {
 	return len(l.Preconditions) == 0 && (len(other.Preconditions) > 0 || l.Index.Where != nil && other.Index.Where == nil)
 }
 
-// appliesSameConditions reports whether lookup l restricts every column that an access path and its lookup restrict. The
-// present lookup may be nil.
+// appliesSameConditions reports whether lookup l restricts every column that an access path and its lookup restrict, and as
+// narrowly. The present lookup may be nil.
 func appliesSameConditions(l *plan.IndexLookup, a *plan.Access, present *plan.IndexLookup) bool {
-	needed := restrictedColumns(a, nil)
+	needed := keyRestrictions(a)
 	if present != nil {
 		if present.Or != nil || present.Terms != nil {
 			return false
 		}
-		needed = append(needed, restrictedColumns(present.Keys, present.Index)...)
+		needed = slices.Concat(needed, keyRestrictions(present.Keys), predicateRestrictions(a.Table, present.Index))
 	}
-	own := restrictedColumns(l.Keys, l.Index)
-	return !slices.ContainsFunc(needed, func(name string) bool { return !slices.Contains(own, name) })
+	own := append(keyRestrictions(l.Keys), predicateRestrictions(a.Table, l.Index)...)
+	return !slices.ContainsFunc(needed, func(n columnRestriction) bool {
+		return !slices.ContainsFunc(own, func(o columnRestriction) bool { return o.name == n.name && (o.listed || !n.listed) })
+	})
 }
 
-// restrictedColumns returns the names of the key columns that an access path restricts, and of the columns in the predicate
-// of its index. The index may be nil.
-func restrictedColumns(a *plan.Access, x *catalog.Index) (names []string) {
-	keys := 0
+// columnRestriction names a column that is restricted, either to listed values or in a weaker way.
+type columnRestriction struct {
+	name   string
+	listed bool
+}
+
+// keyRestrictions returns the key columns that an access path restricts.
+func keyRestrictions(a *plan.Access) (all []columnRestriction) {
+	keys, listed := 0, 0
 	for _, alt := range a.Alternatives {
-		keys = max(keys, len(alt.Prefix)+min(len(alt.Range.Lower)+len(alt.Range.Upper), 1))
+		keys, listed = max(keys, len(alt.Prefix)+min(len(alt.Range.Lower)+len(alt.Range.Upper), 1)), max(listed, len(alt.Prefix))
 	}
-	for _, c := range a.Table.PrimaryKey[:min(keys, len(a.Table.PrimaryKey))] {
-		names = append(names, a.Table.Columns[c].Name)
+	for i, c := range a.Table.PrimaryKey[:min(keys, len(a.Table.PrimaryKey))] {
+		all = append(all, columnRestriction{a.Table.Columns[c].Name, i < listed})
 	}
-	if x != nil && x.Where != nil {
-		if where, err := decodeIndexExpr(x.Where); err == nil {
-			used := map[int]bool{}
-			expr.Columns(where, used)
-			for c := range used {
-				names = append(names, a.Table.Columns[c].Name)
-			}
+	return all
+}
+
+// predicateRestrictions returns the columns in the predicate of an index, which may be nil.
+func predicateRestrictions(t *catalog.Table, x *catalog.Index) (all []columnRestriction) {
+	if x == nil || x.Where == nil {
+		return nil
+	}
+	where, err := decodeIndexExpr(x.Where)
+	if err != nil {
+		return nil
+	}
+	for _, term := range conjuncts(where) {
+		used := map[int]bool{}
+		expr.Columns(term, used)
+		column, _ := equalityColumn(term)
+		for c := range used {
+			all = append(all, columnRestriction{t.Columns[c].Name, column == c || constantColumn(term) != nil})
 		}
 	}
-	return names
+	return all
 }
 
 // preferOrderedIndex reports whether it is clearly cheaper to read in index order, and stop once enough rows have

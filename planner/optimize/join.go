@@ -103,8 +103,12 @@ func (j *joinPlanner) joinSubplans(kind plan.JoinKind, left, right *subplan, on 
 			return nil, err
 		}
 		both.stage = j.planner.registerApply(&plan.Apply{Kind: kind, Left: left.stage, Right: right.stage, Bind: bind, Cond: cond}, params)
-	} else if both.stage, err = j.uncorrelatedJoin(kind, left, right, both, on); err != nil {
-		return nil, err
+	} else {
+		join, err := j.uncorrelatedJoin(kind, left, right, both, on)
+		if err != nil {
+			return nil, err
+		}
+		both.stage, join.RightFirst = join, j.shouldReadRightFirst(join)
 	}
 	if kind.LeftOnly() {
 		both.columns, both.positions = left.columns, nil

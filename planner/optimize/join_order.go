@@ -66,6 +66,7 @@ func (j *joinPlanner) planInnerJoin(g *innerJoin) (*subplan, error) {
 			return nil, err
 		}
 	}
+	current.skipIfEmpty()
 	return current, nil
 }
 

@@ -44,6 +44,9 @@ func (p *Planner) ChooseAccess(to *plan.PushdownExpr, t *catalog.Table, secure, 
 		}
 	}
 	a.Lookup, a.Conditions = p.findLookup(a, all), all
+	if a.All && a.Lookup == nil && a.Entries == nil && p.contradictory(terms) {
+		return p.ChooseAccess(to, t, secure, expr.NewBool(false))
+	}
 	addOneTimeFilters(a, all)
 	guard, filter := make([]expr.Expr, 0, len(guards)), make([]expr.Expr, 0, len(terms))
 	for i, x := range left {

@@ -58,6 +58,16 @@ func (j *joinPlanner) pushDownInner(g *innerJoin) (joinNode, error) {
 			around = append(around, semi)
 		}
 	}
+	if len(j.leaves) <= maxReorderedRelations {
+		for _, c := range g.conds {
+			if err := j.planner.checkCancelled(); err != nil {
+				return nil, err
+			}
+			if expr.VolatilityOf(c.Expr) != expr.Volatile {
+				j.simplifyOuterJoins(g, c)
+			}
+		}
+	}
 	pushed := &innerJoin{}
 	pushed.conds = g.conds
 	for _, item := range g.items {
@@ -112,6 +122,35 @@ func (g *innerJoin) push(j *joinPlanner, c condition) {
 	g.conds = append(g.conds, c)
 }
 
+// simplifyOuterJoins applies simplifyOuterJoin to the joins within n, for a condition that is evaluated above n. It returns
+// the resulting node.
+func (j *joinPlanner) simplifyOuterJoins(n joinNode, c condition) joinNode {
+	if _, leaf := n.(*relationLeaf); leaf || !c.relations.overlaps(n.relations()) {
+		return n
+	}
+	switch n := n.(type) {
+	case *innerJoin:
+		for i, item := range n.items {
+			n.items[i] = j.simplifyOuterJoins(item, c)
+		}
+	case *outerJoin:
+		if j.simplifyOuterJoin(n, c); n.kind == plan.InnerJoin {
+			return j.simplifyOuterJoins(n.asInnerJoin(), c)
+		}
+		if n.kind != plan.FullJoin {
+			n.left = j.simplifyOuterJoins(n.left, c)
+		}
+	}
+	return n
+}
+
+func (n *outerJoin) asInnerJoin() *innerJoin {
+	g := &innerJoin{conds: n.on}
+	g.add(n.left)
+	g.add(n.right)
+	return g
+}
+
 // push adds a filter condition to n and returns the resulting node. It returns nil if the condition must be
 // evaluated above n.
 func (j *joinPlanner) push(n joinNode, c condition) joinNode {
@@ -124,9 +163,7 @@ func (j *joinPlanner) push(n joinNode, c condition) joinNode {
 		return n
 	case *outerJoin:
 		if j.simplifyOuterJoin(n, c); n.kind == plan.InnerJoin {
-			g := &innerJoin{conds: n.on}
-			g.add(n.left)
-			g.add(n.right)
+			g := n.asInnerJoin()
 			g.push(j, c)
 			return g
 		}

@@ -23,6 +23,7 @@ func (p *Planner) Query(q *logical.Select) (plan.Stage, error) {
 	if err != nil {
 		return nil, err
 	}
+	q = withoutConstantSortKeys(q)
 	if q.Limit != nil { // the limit becomes a stage, and q may be planned again
 		own, limit := *q, *q.Limit
 		own.Limit, q = &limit, &own
@@ -56,6 +57,9 @@ func (p *Planner) Query(q *logical.Select) (plan.Stage, error) {
 	if tree, err = j.pushDown(top); err != nil {
 		return nil, err
 	}
+	if err := j.markEmptyLeaves(); err != nil {
+		return nil, err
+	}
 	if len(j.leaves) > 1 {
 		copyOneTimeFilters(tree, nil)
 	}
@@ -63,6 +67,7 @@ func (p *Planner) Query(q *logical.Select) (plan.Stage, error) {
 	if err != nil {
 		return nil, err
 	}
+	q = withoutConstantSortKeys(q)
 	q.Where = nil // its conditions are now in the join tree
 	if tree, q, err = j.decorrelateSubqueries(tree, q, late); err != nil {
 		return nil, err
@@ -102,6 +107,7 @@ func (j *joinPlanner) planJoinQuery(tree joinNode, q *logical.Select) (plan.Stag
 	if err != nil {
 		return nil, err
 	}
+	rows.skipIfEmpty()
 	var locks *pendingRowLocks
 	if len(locked) > 1 || len(locked) == 1 && (q.Limit != nil || !returnsAllLookedUpRows(rows.stage)) {
 		if locks, err = j.lockRows(locked, provisional, rows); err != nil {

@@ -99,6 +99,24 @@ func sortExpr(q *logical.Select, k logical.SortKey) expr.Expr {
 	return k.Expr
 }
 
+// withoutConstantSortKeys returns q without the sort keys that have the same value in all rows.
+func withoutConstantSortKeys(q *logical.Select) *logical.Select {
+	constant := func(k logical.SortKey) bool {
+		switch x := sortExpr(q, k).(type) {
+		case *expr.Const, *expr.Param:
+			return true
+		default: // an output column is still evaluated, and so raises its errors
+			return k.Column >= 0 && isRuntimeConstant(x) && !expr.HasSubquery(x)
+		}
+	}
+	if len(q.On) > 0 || q.Limit != nil && q.Limit.WithTies || !slices.ContainsFunc(q.Order, constant) {
+		return q
+	}
+	out := *q
+	out.Order = slices.DeleteFunc(slices.Clone(q.Order), constant)
+	return &out
+}
+
 // needsDriver reports whether a query over one table has a row goal that the partitions cannot apply as a plain limit.
 func needsDriver(q *logical.Select) bool {
 	if q.Goal == nil && (q.Limit == nil || !q.Limit.WithTies && !q.Grouped && !q.Distinct && len(q.On) == 0) {

@@ -65,6 +65,9 @@ type Join struct {
 	// reads ahead on the left side, and builds the filter only if it reaches the end of that side. At most one of
 	// Filter and RightFilter is set.
 	RightFilter *JoinBloomFilter
+	// RightFirst opens the left side only after the right side has returned rows, as Filter does. The join must be an
+	// inner join or a semi-join.
+	RightFirst bool
 }
 
 // MaxUnhashedLookupValues is the number of values that ends a batch of a lookup join without keys. Such a join compares

@@ -32,7 +32,7 @@ const (
 	workFactor  = 100
 	minRowsRead = 20
 	// maxFlaggedPercent bounds the share of flagged queries. docs/reference/performance.md lists their kinds.
-	maxFlaggedPercent = 5
+	maxFlaggedPercent = 3
 	// maxPostgresCost excludes queries that PostgreSQL expects to read most of a table, or more.
 	maxPostgresCost = largeRows / 40
 	perLargeSchema  = 75

@@ -199,6 +199,8 @@ func (g *ResultBuilder) addToTopN() error {
 			if err := f.insert(values, row); err != nil {
 				return err
 			}
+		} else if f.complete {
+			return cmp.Or(g.Finish(), ErrStopScan)
 		}
 		if f.bytes <= g.workMemBytes {
 			return nil

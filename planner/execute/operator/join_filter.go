@@ -9,11 +9,11 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// bloomFilterProbe starts a join that has a plan.JoinBloomFilter. It reads the right side and builds the Bloom filter
-// before it opens the left side.
-type bloomFilterProbe struct{}
+// rightFirstProbe starts a join that reads its right side, and builds its Bloom filter if it has one, before it opens the
+// left side.
+type rightFirstProbe struct{}
 
-func (bloomFilterProbe) next(ctx context.Context, r *hashJoinRows) ([]datum.Datum, bool, error) {
+func (rightFirstProbe) next(ctx context.Context, r *hashJoinRows) ([]datum.Datum, bool, error) {
 	right, fits, err := r.loadRight(ctx)
 	if err != nil {
 		return nil, false, err
@@ -21,7 +21,7 @@ func (bloomFilterProbe) next(ctx context.Context, r *hashJoinRows) ([]datum.Datu
 	if r.probe = (&streamingProbe{begun: true}); fits && len(r.right.entries) == 0 {
 		return nil, false, nil
 	}
-	if f := r.plan.Filter; fits && len(r.right.entries) <= f.MaxRows {
+	if f := r.plan.Filter; f != nil && fits && len(r.right.entries) <= f.MaxRows {
 		key := func(i int) (datum.Datum, error) {
 			row, err := r.right.row(int32(i))
 			if err != nil {

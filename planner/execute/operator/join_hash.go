@@ -50,8 +50,8 @@ func (r *Runtime) openJoinOver(s *plan.Join, left Rows) (Rows, error) {
 	var err error
 	if left != nil {
 		j.left = left
-	} else if s.Filter != nil {
-		j.probe = bloomFilterProbe{}
+	} else if s.Filter != nil || s.RightFirst {
+		j.probe = rightFirstProbe{}
 	} else if j.left, err = r.openLeft(s); err != nil {
 		return nil, err
 	}

@@ -1,0 +1,153 @@
+package optimize
+
+import (
+	"slices"
+
+	"github.com/ssmr/ssmr/internal/expr"
+	"github.com/ssmr/ssmr/planner/logical"
+	"github.com/ssmr/ssmr/planner/plan"
+)
+
+// A relation is known to be empty if its conditions contradict each other. A join that needs its rows then reads none of
+// its inputs. If a relation only turns out to be empty, the join should find that out before it does expensive work.
+
+// maxComparedTerms is the maximum number of conditions on one relation that are compared with each other.
+const maxComparedTerms = 16
+
+// contradictory reports whether one of the terms restricts a column to a value, or to NULL, that fails another term.
+func (p *Planner) contradictory(terms []expr.Expr) bool {
+	if len(terms) < 2 || len(terms) > maxComparedTerms {
+		return false
+	}
+	for i, term := range terms {
+		column := constantColumn(term)
+		if column == nil {
+			continue
+		}
+		_, null := term.(*expr.IsNull)
+		for k, other := range terms {
+			switch {
+			case k == i || !isSmallExpr(other):
+			case null:
+				if rejectsNulls(other, func(c int) bool { return c == column.Index }) {
+					return true
+				}
+			case !expr.Same(term, other) && p.isRuledOut(valueImplies(term, other)):
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// isRuledOut reports whether cond, which may be nil, is false or NULL for this plan's parameter values.
+func (p *Planner) isRuledOut(cond expr.Expr) bool {
+	if cond == nil {
+		return false
+	}
+	outcome := p.decide(cond)
+	return outcome == plan.IsFalse || outcome == plan.IsNull
+}
+
+// markEmptyLeaves adds the condition false to each relation whose conditions no row can satisfy.
+func (j *joinPlanner) markEmptyLeaves() error {
+	for _, l := range j.leaves {
+		if err := j.planner.checkCancelled(); err != nil {
+			return err
+		}
+		terms := make([]expr.Expr, len(l.conds))
+		for i, c := range l.conds {
+			terms[i] = c.Expr
+		}
+		if j.planner.contradictory(terms) || j.planner.contradictsOutput(l.rel, terms) {
+			l.conds = append(l.conds, j.condition(expr.NewBool(false)))
+		}
+	}
+	return nil
+}
+
+// contradictsOutput reports whether r is a subquery with a LIMIT whose constant output columns fail one of the terms.
+// Other subqueries receive the terms and fold them.
+func (p *Planner) contradictsOutput(r logical.Relation, terms []expr.Expr) bool {
+	sub, ok := r.(*logical.Subquery)
+	if !ok || sub.Query.Limit == nil {
+		return false
+	}
+	constant := func(id int) expr.Expr {
+		if at := id - sub.Base; at >= 0 && at < len(sub.Query.Output) && isDecidable(sub.Query.Output[at].Expr) {
+			return sub.Query.Output[at].Expr
+		}
+		return nil
+	}
+	return slices.ContainsFunc(terms, func(term expr.Expr) bool {
+		if !isSmallExpr(term) {
+			return false
+		}
+		x, err := p.substitute(term, constant)
+		return err == nil && p.isRuledOut(x)
+	})
+}
+
+// isEmpty reports whether a stage is known to return no rows.
+func isEmpty(stage plan.Stage) bool {
+	switch s := stage.(type) {
+	case *plan.Scan:
+		a := s.Access
+		return !a.All && len(a.Alternatives) == 0 && a.Entries == nil && len(s.Program.Aggregates) == 0
+	case *plan.Filter:
+		return neverTrue(s.Cond) || isEmpty(s.Input)
+	case *plan.Project, *plan.TrimColumns, *plan.Sort, *plan.Limit, *plan.Distinct, *plan.Window:
+		return isEmpty(plan.Inputs(s)[0])
+	case *plan.Aggregate:
+		return s.GroupCount > 0 && s.Sets == nil && isEmpty(s.Input)
+	case *plan.Join:
+		return isEmptyJoin(s.Kind, s.Left, s.Right)
+	case *plan.Apply:
+		return isEmptyJoin(s.Kind, s.Left, s.Right)
+	case *plan.SetOperation:
+		if s.Op == plan.Union {
+			return isEmpty(s.Left) && isEmpty(s.Right)
+		}
+		return isEmpty(s.Left) || s.Op == plan.Intersect && isEmpty(s.Right)
+	}
+	return false
+}
+
+func isEmptyJoin(kind plan.JoinKind, left, right plan.Stage) bool {
+	switch kind {
+	case plan.InnerJoin, plan.SemiJoin:
+		return isEmpty(right) || isEmpty(left)
+	case plan.FullJoin:
+		return isEmpty(right) && isEmpty(left)
+	}
+	return isEmpty(left)
+}
+
+// skipIfEmpty prevents a join from running if it is known to return no rows.
+func (p *subplan) skipIfEmpty() {
+	below := p.stage
+	for f, ok := below.(*plan.Filter); ok && !neverTrue(f.Cond); f, ok = below.(*plan.Filter) {
+		below = f.Input
+	}
+	switch below.(type) {
+	case *plan.Join, *plan.Apply:
+		if isEmpty(below) {
+			p.stage = &plan.Filter{Input: p.stage, Cond: expr.NewBool(false), OneTime: true}
+		}
+	}
+}
+
+// shouldReadRightFirst reports whether the left side of a hash join may search a whole table for its first row, although
+// a much cheaper right side may show that no row is needed.
+func (j *joinPlanner) shouldReadRightFirst(s *plan.Join) bool {
+	const margin = 4
+	if s.Kind != plan.InnerJoin && s.Kind != plan.SemiJoin || s.Sorted || s.Filter != nil || s.RightFilter != nil || j.driver != nil {
+		return false
+	}
+	scan := scanBelow(s.Left)
+	if scan == nil || scan.Lock != nil || scan.Program.Filter == nil {
+		return false
+	}
+	costs := costModel{j.planner, outerParamBase}
+	return margin*costs.of(s.Right).total() < costs.of(scan).total()
+}
