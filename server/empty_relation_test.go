@@ -11,6 +11,7 @@ func TestEmptyRelationsSpareReads(t *testing.T) {
 		{"SELECT count(*) FROM live WHERE at IS NULL AND at > 2", "0"},
 		{"SELECT n FROM totals WHERE n IS NULL AND n = 3", ""},
 		{"SELECT count(*) FROM past, totals WHERE n IN (0, 3) AND n = 4", "0"},
+		{"SELECT count(*) FROM live l FULL JOIN past p ON p.at = l.at WHERE p.code IS NULL AND p.code = 'a'", "0"},
 		{"SELECT id FROM page WHERE kind = 3", ""},
 		{"SELECT count(*) FROM past p JOIN live l ON l.at = p.at WHERE p.at = 1001 AND l.at = 1002", "0"},
 		{"SELECT n FROM totals, (SELECT DISTINCT at FROM live WHERE false) e", ""},
@@ -47,6 +48,7 @@ func TestFirstRowsWithUnhelpfulSortKeys(t *testing.T) {
 		{"SELECT v FROM line ORDER BY a, -v LIMIT 2 OFFSET 3", "0,7"},
 		{"SELECT id FROM live WHERE code = 'c7' ORDER BY at DESC LIMIT 2", "7"},
 		{"SELECT 'y' FROM live l LEFT JOIN past p ON p.owner = l.owner ORDER BY 1 LIMIT 2", "y,y"},
+		{"SELECT (SELECT min(id) FROM past) FROM live ORDER BY 1 LIMIT 2", "1001,1001"},
 		{"SELECT id FROM (SELECT 1 AS kind, id FROM live) x ORDER BY kind, id DESC LIMIT 2", "2000,1999"},
 	} {
 		s.wantFewRows(c[0], c[1])

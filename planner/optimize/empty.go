@@ -11,7 +11,7 @@ import (
 // A relation is known to be empty if its conditions contradict each other. A join that needs its rows then reads none of
 // its inputs. If a relation only turns out to be empty, the join should find that out before it does expensive work.
 
-// maxComparedTerms is the maximum number of conditions on one relation that are compared with each other.
+// maxComparedTerms is the maximum number of conditions that are compared with each other.
 const maxComparedTerms = 16
 
 // contradictory reports whether one of the terms restricts a column to a value, or to NULL, that fails another term.
@@ -55,15 +55,19 @@ func (j *joinPlanner) markEmptyLeaves() error {
 		if err := j.planner.checkCancelled(); err != nil {
 			return err
 		}
-		terms := make([]expr.Expr, len(l.conds))
-		for i, c := range l.conds {
-			terms[i] = c.Expr
-		}
-		if j.planner.contradictory(terms) || j.planner.contradictsOutput(l.rel, terms) {
+		if terms := exprsOf(l.conds); j.planner.contradictory(terms) || j.planner.contradictsOutput(l.rel, terms) {
 			l.conds = append(l.conds, j.condition(expr.NewBool(false)))
 		}
 	}
 	return nil
+}
+
+func exprsOf(conds []condition) []expr.Expr {
+	terms := make([]expr.Expr, len(conds))
+	for i, c := range conds {
+		terms[i] = c.Expr
+	}
+	return terms
 }
 
 // contradictsOutput reports whether r is a subquery with a LIMIT whose constant output columns fail one of the terms.

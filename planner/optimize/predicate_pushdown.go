@@ -24,6 +24,9 @@ func (j *joinPlanner) pushDown(n joinNode) (joinNode, error) {
 func (j *joinPlanner) pushDownInner(g *innerJoin) (joinNode, error) {
 	conds := g.conds
 	g.conds = nil
+	if len(j.leaves) > 1 && j.planner.contradictory(exprsOf(conds)) { // some conditions may not reach a relation
+		conds = append(conds[:len(conds):len(conds)], j.condition(expr.NewBool(false)))
+	}
 	var around []*outerJoin
 	for i := 0; i < len(conds); i++ {
 		c := conds[i]

@@ -23,7 +23,7 @@ func (p *Planner) Query(q *logical.Select) (plan.Stage, error) {
 	if err != nil {
 		return nil, err
 	}
-	q = withoutConstantSortKeys(q)
+	q = p.withoutConstantSortKeys(q)
 	if q.Limit != nil { // the limit becomes a stage, and q may be planned again
 		own, limit := *q, *q.Limit
 		own.Limit, q = &limit, &own
@@ -67,7 +67,7 @@ func (p *Planner) Query(q *logical.Select) (plan.Stage, error) {
 	if err != nil {
 		return nil, err
 	}
-	q = withoutConstantSortKeys(q)
+	q = p.withoutConstantSortKeys(q)
 	q.Where = nil // its conditions are now in the join tree
 	if tree, q, err = j.decorrelateSubqueries(tree, q, late); err != nil {
 		return nil, err

@@ -100,13 +100,13 @@ func sortExpr(q *logical.Select, k logical.SortKey) expr.Expr {
 }
 
 // withoutConstantSortKeys returns q without the sort keys that have the same value in all rows.
-func withoutConstantSortKeys(q *logical.Select) *logical.Select {
+func (p *Planner) withoutConstantSortKeys(q *logical.Select) *logical.Select {
 	constant := func(k logical.SortKey) bool {
 		switch x := sortExpr(q, k).(type) {
 		case *expr.Const, *expr.Param:
 			return true
 		default: // an output column is still evaluated, and so raises its errors
-			return k.Column >= 0 && isRuntimeConstant(x) && !expr.HasSubquery(x)
+			return k.Column >= 0 && isRuntimeConstant(x) && p.noVolatileSubquery(x)
 		}
 	}
 	if len(q.On) > 0 || q.Limit != nil && q.Limit.WithTies || !slices.ContainsFunc(q.Order, constant) {
