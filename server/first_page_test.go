@@ -31,6 +31,7 @@ var distinctLevels = []string{"READ COMMITTED", "SERIALIZABLE"}
 func TestFirstPagesStopEarly(t *testing.T) {
 	s := startIndexTest(t)
 	s.exec(`CREATE TABLE author (id int PRIMARY KEY, joined int, name text NOT NULL UNIQUE); CREATE INDEX ON author (joined);
+		CREATE INDEX ON author (upper(name));
 		CREATE TABLE post (id int PRIMARY KEY, author int, at int); CREATE INDEX ON post (author, at);
 		CREATE TABLE tag (post int, no int, PRIMARY KEY (post, no))`)
 	s.exec(`INSERT INTO author SELECT g, nullif(g / 2, 0), 'n' || g FROM generate_series(1, 4000) g;
@@ -39,6 +40,7 @@ func TestFirstPagesStopEarly(t *testing.T) {
 	s.awaitIndexBuilds()
 	s.exec("ANALYZE")
 	const counts = "SELECT a.id || ':' || count(p.id) FROM author a LEFT JOIN post p ON p.author = a.id GROUP BY a.id "
+	const union = "(SELECT id FROM author UNION ALL SELECT id FROM post) u"
 	for _, c := range [][2]string{
 		{counts + "ORDER BY a.id LIMIT 2", "1:2,2:2"},
 		{counts + "ORDER BY a.id DESC LIMIT 2 OFFSET 1", "3999:0,3998:0"},
@@ -53,6 +55,14 @@ func TestFirstPagesStopEarly(t *testing.T) {
 		{"SELECT id FROM author WHERE id IN (SELECT author FROM post) ORDER BY id LIMIT 2", "1,2"},
 		{"SELECT (SELECT max(at) FROM post WHERE author = a.id) FROM author a JOIN tag t ON t.post = a.id ORDER BY a.id LIMIT 3", "2,2,4"},
 		{"SELECT p.id FROM author a JOIN post p ON p.id BETWEEN a.id AND a.id + 1 ORDER BY a.id, p.id DESC LIMIT 3", "2,1,3"},
+		{"SELECT a.id FROM author a JOIN post p ON p.author = a.id ORDER BY upper(a.name), a.id LIMIT 3", "1,1,10"},
+		{"SELECT a.id FROM author a LEFT JOIN post p ON p.author = a.id ORDER BY upper(a.name) DESC LIMIT 3", "999,999,998"},
+		{counts + "ORDER BY upper(a.name) LIMIT 2", "1:2,10:2"},
+		{"SELECT u.id FROM " + union + " JOIN post p ON p.id = u.id ORDER BY u.id LIMIT 4", "1,1,2,2"},
+		{"SELECT max(id) FROM " + union, "7000"},
+		{"SELECT min(at) FROM (SELECT joined AS at FROM author UNION SELECT id + 5 FROM post WHERE id = 1) u", "1"},
+		{"SELECT id FROM post WHERE NOT (id > 2 OR at IS NULL)", "1,2"},
+		{"SELECT id FROM author WHERE id = (SELECT 5) OR name = (SELECT 'n7') ORDER BY 1", "5,7"},
 		{"SELECT 1 FROM post p JOIN tag t ON t.post = p.id LIMIT 1", "1"},
 		{"SELECT 1 WHERE EXISTS (SELECT FROM post p JOIN author a ON a.id = p.author)", "1"},
 		{"SELECT 1 WHERE EXISTS (SELECT FROM post GROUP BY author HAVING count(*) > 1)", "1"},

@@ -97,6 +97,9 @@ func (p *Planner) simplifyCondition(x expr.Expr) (expr.Expr, error) {
 		x, err = p.decideTerms(x, false)
 	}
 	if err == nil {
+		x, err = p.removeNots(x)
+	}
+	if err == nil {
 		x, err = p.expandRowKeys(x)
 	}
 	if err != nil {

@@ -101,7 +101,7 @@ func (j *joinPlanner) planLeaf(l *relationLeaf, more []condition) (*subplan, err
 		p.rows = j.estimateRows(l) * defaultSelectivity(more)
 		err := j.planTable(p, t, conds)
 		if l.topN != nil && err == nil {
-			p.applyTopN(l.topN)
+			err = p.applyTopN(t, l.topN)
 		} else if scan := scanBelow(p.stage); scan != nil && scan.Lock == nil {
 			p.filterable = []filterableScan{{scan, t.Base, -1, l.self, p.rows}}
 		}
@@ -132,7 +132,7 @@ func (j *joinPlanner) planLeaf(l *relationLeaf, more []condition) (*subplan, err
 		if r, conds, err = pushConditions(r, conds, j.planner.pushIntoSetOperation); err != nil {
 			return nil, err
 		}
-		if p.stage, err = j.planner.setOperation(r); err != nil {
+		if p.stage, err = j.planner.setOperation(r, l.goalFor(r.Base)); err != nil {
 			return nil, err
 		}
 		p.setAllColumns(r.Base, p.stage.Width(), j)

@@ -20,8 +20,11 @@ func (p *Planner) planDerivedTable(r *logical.Subquery, conds []condition) (plan
 	return stage, rest, err
 }
 
-// setOperation plans UNION, INTERSECT or EXCEPT.
-func (p *Planner) setOperation(r *logical.SetOperation) (plan.Stage, error) {
+// setOperation plans UNION, INTERSECT or EXCEPT. The goal may be nil.
+func (p *Planner) setOperation(r *logical.SetOperation, goal *logical.Goal) (plan.Stage, error) {
+	if goal != nil && len(goal.Order) > 0 && isMergeable(r) {
+		return p.mergeUnion(r, goal)
+	}
 	left, err := p.Query(r.Left)
 	if err != nil {
 		return nil, err

@@ -45,7 +45,7 @@
 //
 //   - A query with a LIMIT passes a row goal and a desired order down to one table, through joins, grouping, DISTINCT,
 //     windows and subqueries. If that is cheaper, the table is fetched in growing batches and joined first (row_goal.go,
-//     window_goal.go, single_row.go).
+//     window_goal.go, single_row.go). The branches of a UNION ALL are read in the same way and merged (merged_union.go).
 //   - A scan gets its order from the primary key or from a local index, whose keys the primary key extends
 //     (index_order.go).
 //   - Each stage reports the order that it provides, with constants and functional dependencies (ordering.go). Sorts,

@@ -195,11 +195,14 @@ func decodeIndexExpr(e *catalog.StoredExpr) (expr.Expr, error) {
 // predicateImplied reports whether terms imply the predicate of index x, so that the index contains every matching
 // row. The implication may hold only for some parameter values. The first result then lists the conditions that the
 // parameters must satisfy.
-func predicateImplied(x *catalog.Index, terms []expr.Expr) (given []expr.Expr, ok bool) {
+func (p *Planner) predicateImplied(x *catalog.Index, terms []expr.Expr) (given []expr.Expr, ok bool) {
 	if x.Where == nil {
 		return nil, true
 	}
 	where, err := decodeIndexExpr(x.Where)
+	if err == nil {
+		where, err = p.removeNots(where)
+	}
 	if err != nil {
 		return nil, false
 	}
@@ -303,11 +306,16 @@ func IsArbiterIndex(x *catalog.Index, columns []int, values []expr.Expr, where e
 	if slices.Contains(found, false) || slices.ContainsFunc(columns, func(c int) bool { return !isKey(c) }) {
 		return false
 	}
+	p := &Planner{Folder: &expr.ConstantFolder{}}
 	var terms []expr.Expr
 	if where != nil {
-		terms = conjuncts(where)
+		plain, err := p.removeNots(where)
+		if err != nil {
+			return false
+		}
+		terms = conjuncts(plain)
 	}
-	given, ok := predicateImplied(x, terms)
+	given, ok := p.predicateImplied(x, terms)
 	return ok && !slices.ContainsFunc(given, func(e expr.Expr) bool {
 		e, err := expr.Fold(e)
 		c, isConst := e.(*expr.Const)

@@ -11,7 +11,7 @@ import (
 
 // indexCovers is like predicateImplied, but decides the conditions on parameters if their values are known.
 func (p *Planner) indexCovers(x *catalog.Index, terms []expr.Expr) (given []expr.Expr, ok bool) {
-	if given, ok = predicateImplied(x, terms); !ok {
+	if given, ok = p.predicateImplied(x, terms); !ok {
 		return nil, false
 	}
 	given = slices.DeleteFunc(given, func(cond expr.Expr) bool {

@@ -20,6 +20,9 @@ type firstRows struct {
 // pushLimit passes the ORDER BY and LIMIT of q to a subquery or to the branches of a UNION. The relation must supply all
 // sort keys, and each of its rows must reach the result.
 func (j *joinPlanner) pushLimit(tree joinNode, q *logical.Select) error {
+	if _, union := j.leaves[tree.relations().first()].rel.(*logical.SetOperation); union && isSingleRelation(tree) {
+		q = extremeRowQuery(q)
+	}
 	if q.Limit == nil || q.Limit.Count == nil || q.Limit.WithTies || q.Grouped || q.Distinct || len(q.On) > 0 {
 		return nil
 	}
@@ -61,6 +64,20 @@ func (j *joinPlanner) pushLimit(tree joinNode, q *logical.Select) error {
 		l.rel, err = j.planner.unionOfFirstRows(r, first)
 	}
 	return err
+}
+
+// extremeRowQuery returns a query for the only row that q needs, if q computes nothing but one min or max. Otherwise it
+// returns q.
+func extremeRowQuery(q *logical.Select) *logical.Select {
+	if len(q.Groups) > 0 || q.Sets != nil || len(q.Aggregates) != 1 || !isMinOrMax(q.Aggregates[0]) {
+		return q
+	}
+	a := q.Aggregates[0]
+	if t := a.Args[0].Type(); !t.IsNumeric() && !t.IsDateTime() { // strings may have a collation
+		return q
+	}
+	order := []logical.SortKey{{Column: -1, Expr: a.Args[0], Descending: a.Fn.Name == "max"}}
+	return &logical.Select{Order: order, Limit: &plan.Limit{Count: oneRow()}}
 }
 
 func canEvaluateTwice(x expr.Expr) bool {

@@ -1,6 +1,7 @@
 package optimize
 
 import (
+	"maps"
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/command"
@@ -19,6 +20,7 @@ type ordering struct {
 	// ascending lists values that never decrease from one row to the next, such as row numbers.
 	ascending    []int
 	dependencies []dependency
+	expressions  []knownExpr
 	// computed is the last value that newValue returned. The columns of the scanned table are values 0 and up.
 	computed int
 }
@@ -26,6 +28,17 @@ type ordering struct {
 // dependency is a functional dependency: rows that are equal in the values from are also equal in the values to. If from
 // is empty, the values are constant.
 type dependency struct{ from, to []int }
+
+// knownExpr is an expression that the scan computes, over the columns of the table, and the value that it yields.
+type knownExpr struct {
+	expr.Expr
+	value int
+}
+
+// isOrderingExpr reports whether x has the same result whenever its columns are equal.
+func isOrderingExpr(x expr.Expr) bool {
+	return expr.HasColumns(x) && isSmallExpr(x) && expr.VolatilityOf(x) == expr.Immutable && CanPushDown(x) && respectsEquality(x)
+}
 
 // orderingOf returns the order that a stage guarantees, or nil if it guarantees none.
 func orderingOf(stage plan.Stage) *ordering {
@@ -68,6 +81,10 @@ func orderingOf(stage plan.Stage) *ordering {
 		if s.Order != nil {
 			return orderingOf(s.Left).join(s)
 		}
+	case *plan.SetOperation:
+		if s.Order != nil {
+			return new(ordering).resize(s.Width()).sortedBy(s.Order)
+		}
 	case *plan.Window:
 		return orderingOf(s.Input).window(s)
 	}
@@ -109,8 +126,14 @@ func scanOrdering(s *plan.Scan) *ordering {
 	for _, x := range s.Program.Project {
 		if c := underlyingColumn(x); c != nil {
 			o.values = append(o.values, c.Index)
-		} else {
-			o.values = append(o.values, o.newValue())
+			continue
+		}
+		value := o.newValue()
+		if o.values = append(o.values, value); isOrderingExpr(x) {
+			used := map[int]bool{}
+			expr.Columns(x, used)
+			o.dependencies = append(o.dependencies, dependency{slices.Collect(maps.Keys(used)), []int{value}})
+			o.expressions = append(o.expressions, knownExpr{x, value})
 		}
 	}
 	return o.sortedBy(s.Order)
@@ -173,13 +196,25 @@ func (o *ordering) project(exprs []expr.Expr) *ordering {
 func (o *ordering) valuesOf(exprs []expr.Expr) []int {
 	values := make([]int, len(exprs))
 	for i, x := range exprs {
-		if c := underlyingColumn(x); c != nil {
-			values[i] = o.values[c.Index]
-		} else {
-			values[i] = o.newValue()
-		}
+		values[i] = o.valueOf(x)
 	}
 	return values
+}
+
+func (o *ordering) valueOf(x expr.Expr) int {
+	if c := underlyingColumn(x); c != nil {
+		return o.values[c.Index]
+	}
+	if o.expressions != nil && isSmallExpr(x) {
+		if x, err := expr.MapColumns(x, func(column int) int { return o.values[column] }); err == nil {
+			for _, known := range o.expressions {
+				if equivalent(known.Expr, x) {
+					return known.value
+				}
+			}
+		}
+	}
+	return o.newValue()
 }
 
 // sortedBy replaces the sort keys with an order on the output columns.

@@ -209,8 +209,8 @@ func onlyTable(n joinNode) *relationLeaf {
 
 // CanPushDown reports whether a partition can evaluate x. The coordinator computes subqueries and session-dependent
 // values only once, before it sends x. A subquery in x must therefore be uncorrelated, and must not be inside a
-// CASE, COALESCE, AND or OR that might skip it. x must also not need the session or a user-defined function for each
-// row.
+// CASE, COALESCE, AND or OR that might skip it (but see isColumnEquality). x must also not need the session or a
+// user-defined function for each row.
 func CanPushDown(x expr.Expr) bool {
 	ok := !expr.NeedsSessionByRow(x) && !expr.HasVolatileSessionCall(x) && !guardsSessionCall(x)
 	expr.Walk(x, func(e expr.Expr) bool {
@@ -218,13 +218,22 @@ func CanPushDown(x expr.Expr) bool {
 		case *expr.Subquery:
 			ok = ok && len(e.Args) == 0
 			return false
-		case *expr.Case, *expr.Coalesce, *expr.And, *expr.Or:
+		case *expr.Or:
+			ok = ok && (!expr.HasSubquery(e) || !slices.ContainsFunc(e.Args, func(x expr.Expr) bool { return !isColumnEquality(x) }))
+		case *expr.Case, *expr.Coalesce, *expr.And:
 			ok = ok && !expr.HasSubquery(e)
 			return false
 		}
 		return ok && expr.HasSubquery(e)
 	})
 	return ok
+}
+
+// isColumnEquality reports whether x equates a column with a value that is the same for all rows. An OR of such terms can
+// use indexes. Its subqueries then run in advance, as they do for a bitmap scan in PostgreSQL.
+func isColumnEquality(x expr.Expr) bool {
+	call, ok := x.(*expr.Call)
+	return ok && call.Op == "=" && len(call.Args) == 2 && underlyingColumn(call.Args[0]) != nil && isRuntimeConstant(call.Args[1])
 }
 
 // guardsSessionCall reports whether x has a CASE or COALESCE that depends on the row and may skip the call of a session

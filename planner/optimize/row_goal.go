@@ -1,6 +1,7 @@
 package optimize
 
 import (
+	"math"
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/command"
@@ -31,7 +32,8 @@ const (
 // demand is what a query wants from the rows of its FROM clause.
 type demand struct {
 	goal plan.RowGoal
-	// order holds the leading sort keys that are plain columns, each in Expr. If partial is set, further keys follow.
+	// order holds the leading sort keys, each in Expr. All but the first are plain columns. If partial is set, further keys
+	// follow.
 	order   []logical.SortKey
 	partial bool
 	// groups lists the expressions of GROUP BY, DISTINCT or DISTINCT ON. It is nil if the query merges no rows.
@@ -72,24 +74,40 @@ func demandOf(q *logical.Select) *demand {
 		d.goal.Factor /= max(plan.Selectivity(q.Having), 0.1)
 	}
 	for _, k := range order {
-		c := underlyingColumn(sortExpr(q, k))
-		if c != nil && q.Grouped {
-			if c.Index >= len(q.Groups) {
-				c = nil
-			} else {
-				c = underlyingColumn(q.Groups[c.Index])
-			}
-		}
-		if d.partial = c == nil; d.partial {
+		x := beforeAggregates(q, sortExpr(q, k))
+		if c := underlyingColumn(x); c != nil {
+			x = c
+		} else if d.partial = d.order != nil || x == nil || !isOrderingExpr(x); d.partial {
 			break
 		}
-		k.Column, k.Expr = -1, c
+		k.Column, k.Expr = -1, x
 		d.order = append(d.order, k)
 	}
 	if d.partial && d.order == nil {
 		return nil
 	}
 	return d
+}
+
+// beforeAggregates converts an expression over the groups of q, if it has any, into one over the rows of its FROM clause.
+// It returns nil unless x uses only plain columns of GROUP BY.
+func beforeAggregates(q *logical.Select, x expr.Expr) expr.Expr {
+	if !q.Grouped {
+		return x
+	}
+	possible := true
+	x, err := expr.Rewrite(x, func(e expr.Expr) (expr.Expr, error) {
+		if c, ok := e.(*expr.Column); ok {
+			if possible = possible && c.Index < len(q.Groups) && underlyingColumn(q.Groups[c.Index]) != nil; possible {
+				return q.Groups[c.Index], nil
+			}
+		}
+		return e, nil
+	})
+	if err != nil || !possible {
+		return nil
+	}
+	return x
 }
 
 func sortExpr(q *logical.Select, k logical.SortKey) expr.Expr {
@@ -131,7 +149,7 @@ func (p *Planner) goalRows(g *plan.RowGoal) float64 { return g.Scale(p.limitRows
 
 // topNLimit makes a relation provide its first rows in a given order.
 type topNLimit struct {
-	order []logical.SortKey // plain columns of the relation
+	order []logical.SortKey // plain columns of the relation; the first may be the key of an index on an expression
 	// Either limit or goal is set. With a limit, the relation returns no further rows.
 	limit *plan.Limit
 	goal  *plan.RowGoal
@@ -151,8 +169,10 @@ func (j *joinPlanner) chooseDriver(tree joinNode, q *logical.Select) error {
 		return nil
 	}
 	if len(d.order) > 0 {
-		if err := j.bindSingleRow(tree, j.leafOf(d.order[0].Expr.(*expr.Column).Index)); err != nil {
-			return err
+		if c, plain := d.order[0].Expr.(*expr.Column); plain {
+			if err := j.bindSingleRow(tree, j.leafOf(c.Index)); err != nil {
+				return err
+			}
 		}
 	}
 	var best *topNLimit
@@ -177,6 +197,8 @@ func (j *joinPlanner) chooseDriver(tree joinNode, q *logical.Select) error {
 			goal := d.goal
 			goal.Factor /= max(defaultSelectivity(l.conds), 0.01)
 			first = &topNLimit{order: order, goal: &goal, rows: j.planner.goalRows(&d.goal)}
+		case d.groups == nil && complete && len(order) > 0 && isMergeable(l.rel):
+			first, cost = j.unionAsDriver(l, tree, d, order), math.Inf(1) // a table that has the order is better
 		}
 		if first != nil && (best == nil || cost < bestCost) {
 			j.driver, best, bestCost = l, first, cost
@@ -200,7 +222,14 @@ func (j *joinPlanner) leads(relations relationSet) bool {
 // constant keys. complete is true if no other keys follow.
 func (j *joinPlanner) orderOn(l *relationLeaf, tree joinNode, d *demand) (order []logical.SortKey, complete bool) {
 	for _, k := range d.order {
-		c := k.Expr.(*expr.Column)
+		c, plain := k.Expr.(*expr.Column)
+		if !plain { // its index shows that the expression does not fail for rows that the joins would discard
+			order = []logical.SortKey{k}
+			if tableOf(l) == nil || !j.condition(k.Expr).relations.subsetOf(l.self) || j.providesOrder(l, order, &d.goal) != byIndex {
+				return nil, false
+			}
+			continue
+		}
 		if of := j.leafOf(c.Index); of != nil && nonNullableRelations(tree).has(of.number) && isConstantIn(of, c.Index) {
 			continue
 		}
@@ -262,7 +291,7 @@ func (j *joinPlanner) batchesOf(l *relationLeaf, tree joinNode, q *logical.Selec
 	if len(order) > 0 && (!complete || !unique) { // the rows that tie with the last one are needed too
 		var columns []int
 		for _, k := range order {
-			columns = append(columns, storedColumn(t, k.Expr.(*expr.Column)))
+			columns = append(columns, storedColumn(t, k.Expr))
 		}
 		goal.Extra += rowsPerValue(columns)
 	}
@@ -292,10 +321,10 @@ func (j *joinPlanner) batchesOf(l *relationLeaf, tree joinNode, q *logical.Selec
 	return &topNLimit{order: order, goal: goal, rows: batch / batchMargin, presorted: source != noOrder}, lazy
 }
 
-// storedColumn returns the position of a column in its table, or -1 for a system column.
-func storedColumn(t *logical.Table, c *expr.Column) int {
-	if at := c.Index - t.Base; at < len(t.Table.Columns) {
-		return at
+// storedColumn returns the position of a column in its table, or -1 for a system column or any other expression.
+func storedColumn(t *logical.Table, x expr.Expr) int {
+	if c, ok := x.(*expr.Column); ok && c.Index-t.Base < len(t.Table.Columns) {
+		return c.Index - t.Base
 	}
 	return -1
 }
@@ -372,9 +401,10 @@ func (j *joinPlanner) providesOrder(l *relationLeaf, order []logical.SortKey, go
 	}
 	keys := make([]command.SortKey, len(order))
 	for i, k := range order {
-		c := k.Expr.(*expr.Column)
-		scan.Program.Project, scan.Columns = append(scan.Program.Project, c.At(c.Index-t.Base)), i+1
-		keys[i] = command.SortKey{Column: i, Descending: k.Descending, NullsFirst: k.NullsFirst}
+		var err error
+		if keys[i], err = projectSortKey(scan, t, k); err != nil {
+			return byLookups
+		}
 	}
 	switch {
 	case !j.planner.readInBatches(scan, keys, goal):
@@ -390,30 +420,45 @@ func (j *joinPlanner) providesOrder(l *relationLeaf, order []logical.SortKey, go
 	return noOrder
 }
 
-// applyTopN makes a subplan that scans a table read only its first rows. A filter on the coordinator is applied afterwards.
-func (p *subplan) applyTopN(first *topNLimit) {
+// projectSortKey adds a sort key over the columns of t to the output of a scan of t.
+func projectSortKey(scan *plan.Scan, t *logical.Table, k logical.SortKey) (command.SortKey, error) {
+	x, err := expr.MapColumns(k.Expr, func(id logical.ColumnID) int { return id - t.Base })
+	scan.Program.Project, scan.Columns = append(scan.Program.Project, x), scan.Columns+1
+	return command.SortKey{Column: scan.Columns - 1, Descending: k.Descending, NullsFirst: k.NullsFirst}, err
+}
+
+// applyTopN makes a subplan that scans t read only its first rows. A filter on the coordinator is applied afterwards.
+func (p *subplan) applyTopN(t *logical.Table, first *topNLimit) (err error) {
 	stage := &p.stage
 	for filter, ok := p.stage.(*plan.Filter); ok; filter, ok = filter.Input.(*plan.Filter) {
 		stage = &filter.Input
 	}
 	scan, ok := (*stage).(*plan.Scan)
 	if !ok {
-		return
+		return nil
 	}
 	order := make([]command.SortKey, len(first.order))
 	for i, k := range first.order {
-		order[i] = command.SortKey{Column: p.position(k.Expr.(*expr.Column).Index), Descending: k.Descending, NullsFirst: k.NullsFirst}
+		if c, plain := k.Expr.(*expr.Column); plain {
+			order[i] = command.SortKey{Column: p.position(c.Index), Descending: k.Descending, NullsFirst: k.NullsFirst}
+			continue
+		}
+		if order[i], err = projectSortKey(scan, t, k); err != nil {
+			return err
+		}
+		p.columns = append(p.columns, &expr.Column{Index: -1}) // the joins need it to keep the order
 	}
 	if first.goal == nil {
 		line := &pipelineBuilder{planner: p.planner, q: &logical.Select{Limit: first.limit}, scan: scan, stage: scan}
 		line.sort(order)
 		*stage = line.stage
-		return
+		return nil
 	}
 	width := scan.Columns
 	if p.planner.readInBatches(scan, order, first.goal); scan.Columns > width {
 		*stage = &plan.TrimColumns{Input: scan, Columns: width}
 	}
+	return nil
 }
 
 // shareLimit makes an ordered scan with a large limit fetch batches, so that each partition need not return as many rows as

@@ -268,6 +268,10 @@ func (x *explainer) setOperation(s *SetOperation) *explainNode {
 	left, right := x.stage(s.Left), x.stage(s.Right)
 	n := parentNode("Append", s, left, right)
 	n.rows = left.rows + right.rows
+	if s.Order != nil {
+		n.kind = "Merge Append"
+		n.addField("Sort Key", orderKeys(s.Order, s))
+	}
 	if s.Op == Union && s.All {
 		return n
 	}

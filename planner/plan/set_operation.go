@@ -1,5 +1,7 @@
 package plan
 
+import "github.com/ssmr/ssmr/internal/command"
+
 // SetOperator is UNION, INTERSECT or EXCEPT.
 type SetOperator uint8
 
@@ -21,6 +23,8 @@ type SetOperation struct {
 	Op          SetOperator
 	All         bool
 	Left, Right Stage
+	// Order may be set for UNION ALL. Both inputs are then in that order, and are merged.
+	Order []command.SortKey
 }
 
 // SharedScan reads the rows of Plan.Shared[Number]. That query runs once, only as far as it is read, and its rows

@@ -51,6 +51,9 @@ func (r *Runtime) openSetOperation(s *plan.SetOperation) (Rows, error) {
 		e.known = hashTable{run: r, memory: &e.memory, keys: s.Width()}
 		return e, nil
 	}
+	if s.Order != nil {
+		return r.Merge([]Rows{left, right}, s.Order), nil
+	}
 	both := Concat(left, right)
 	if s.All {
 		return both, nil

@@ -1,0 +1,50 @@
+package optimize
+
+import (
+	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/planner/logical"
+	"github.com/ssmr/ssmr/planner/plan"
+)
+
+// If a join or a filter may discard rows of a UNION ALL, its branches cannot get a limit (limit_pushdown.go). They get the
+// row goal instead, and their rows are merged in order.
+
+// isMergeable reports whether r is a UNION ALL that can be read lazily, and whose branches are not already limited.
+func isMergeable(r logical.Relation) bool {
+	set, ok := r.(*logical.SetOperation)
+	return ok && isUnionAll(set) && (set.Left.Limit == nil || set.Right.Limit == nil) && !hasSideEffects(set)
+}
+
+// unionAsDriver returns how to read the union l lazily. It returns nil if the joins are likely to need most of its rows.
+func (j *joinPlanner) unionAsDriver(l *relationLeaf, tree joinNode, d *demand, order []logical.SortKey) *topNLimit {
+	j.planner.UsesStatistics = true
+	rows, goal := j.estimateRows(l), d.goal
+	factor := max(rows/j.estimateRows(tree), 1)
+	goal.Factor, goal.Extra = factor*goal.Factor, factor*goal.Extra+batchSlack
+	needed := j.planner.goalRows(&goal)
+	if factor > maxBlindFactor || needed*lookUpCost > rows {
+		return nil
+	}
+	return &topNLimit{order: order, goal: &goal, rows: needed}
+}
+
+// mergeUnion plans a UNION ALL that returns its rows in the order of the goal, unless both branches would need a full sort.
+func (p *Planner) mergeUnion(r *logical.SetOperation, goal *logical.Goal) (plan.Stage, error) {
+	left, err := p.Query(withGoal(r.Left, goal))
+	if err != nil {
+		return nil, err
+	}
+	right, err := p.Query(withGoal(r.Right, goal))
+	if err != nil {
+		return nil, err
+	}
+	var order []command.SortKey
+	for _, k := range goal.Order {
+		order = append(order, command.SortKey{Column: k.Column, Descending: k.Descending, NullsFirst: k.NullsFirst})
+	}
+	s := &plan.SetOperation{Op: plan.Union, All: true, Left: left, Right: right}
+	if orderingOf(left).presorted(order) > 0 || orderingOf(right).presorted(order) > 0 {
+		s.Left, s.Right, s.Order = sorted(left, order, nil), sorted(right, order, nil), order
+	}
+	return s, nil
+}
