@@ -59,6 +59,8 @@ func TestFirstPagesStopEarly(t *testing.T) {
 		{"SELECT a.id FROM author a LEFT JOIN post p ON p.author = a.id ORDER BY upper(a.name) DESC LIMIT 3", "999,999,998"},
 		{counts + "ORDER BY upper(a.name) LIMIT 2", "1:2,10:2"},
 		{"SELECT u.id FROM " + union + " JOIN post p ON p.id = u.id ORDER BY u.id LIMIT 4", "1,1,2,2"},
+		{"SELECT count(*) FROM (SELECT author FROM post UNION ALL SELECT id FROM author) u GROUP BY author ORDER BY author LIMIT 2", "3,3"},
+		{"SELECT DISTINCT id FROM " + union + " ORDER BY id DESC LIMIT 2", "7000,6999"},
 		{"SELECT max(id) FROM " + union, "7000"},
 		{"SELECT min(at) FROM (SELECT joined AS at FROM author UNION SELECT id + 5 FROM post WHERE id = 1) u", "1"},
 		{"SELECT id FROM post WHERE NOT (id > 2 OR at IS NULL)", "1,2"},

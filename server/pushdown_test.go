@@ -57,6 +57,8 @@ func TestViewsReadOnlyNeededRows(t *testing.T) {
 		{"SELECT * FROM (SELECT id FROM live INTERSECT ALL SELECT id FROM past) x WHERE id IN (7, 1007)", "1007"},
 		{"SELECT * FROM (SELECT id FROM live UNION ALL (SELECT id FROM past ORDER BY id LIMIT 2)) x WHERE id = 1003", "1003"},
 		{"WITH w AS NOT MATERIALIZED (SELECT * FROM either) SELECT b.id FROM w a JOIN w b USING (id) WHERE a.id = 7", "7"},
+		{"SELECT l.at + p.at FROM live l FULL JOIN past p USING (id) WHERE id = 1007", "2014"},
+		{"SELECT id FROM live FULL JOIN past USING (id) FULL JOIN live x USING (id) WHERE id IN (7, 2007) ORDER BY 1", "7,2007"},
 		{"SELECT id FROM latest WHERE owner = 7", "1507"},
 		{`SELECT id FROM (SELECT DISTINCT ON (c) id, code COLLATE "en-US-x-icu" AS c FROM live ORDER BY c, id) x WHERE c = 'c7'`, "7"},
 		{"SELECT id FROM newest LIMIT 2", "2000,1999"},
@@ -69,6 +71,31 @@ func TestViewsReadOnlyNeededRows(t *testing.T) {
 	} {
 		s.wantFewRows(c[0], c[1])
 	}
+}
+
+func TestJoinsLookUpRowsIfEstimatesAreGuesses(t *testing.T) {
+	s := startIndexTest(t)
+	s.exec(`CREATE TABLE parent (id int PRIMARY KEY, code text, kind int); CREATE TABLE child (id int PRIMARY KEY, parent int, day date)`)
+	s.exec("CREATE INDEX ON parent (code); CREATE INDEX ON parent (kind); CREATE INDEX ON child (parent); CREATE INDEX ON child (day)")
+	s.awaitIndexBuilds()
+	for i := range 20 { // the rows of a large transaction may be scanned until its commit has been applied
+		series := " FROM generate_series(" + strconv.Itoa(200*i+1) + ", " + strconv.Itoa(200*i+200) + ") g"
+		s.exec("INSERT INTO parent SELECT g, 'c' || g, 0" + series)
+		s.exec("INSERT INTO child SELECT g, 1 + g % 2000, date '2025-01-01' + g / 4" + series)
+	}
+	const join = "SELECT count(*) FROM child c JOIN parent p ON p.id = c.parent "
+	for _, c := range [][2]string{
+		{join + "WHERE code = 'c7'", "2"},
+		{join + "WHERE code IN ('c7', 'c8')", "4"},
+		{join + "WHERE c.day BETWEEN '2025-02-01' AND '2025-02-02'", "8"},
+		{join + "JOIN parent q ON q.id = c.id WHERE p.id = 7", "2"},
+		{"SELECT count(*) FROM child WHERE parent IN (SELECT id FROM parent WHERE code = 'c7')", "2"},
+		{"SELECT count(c.id) FROM parent p LEFT JOIN child c ON c.parent = p.id WHERE code = 'c7'", "2"},
+		{"SELECT count(*) FROM generate_series(date '2025-02-01', '2025-02-03', '1 day') d JOIN child ON day = d", "12"},
+	} {
+		s.wantFewRows(c[0], c[1])
+	}
+	s.want(join+"WHERE kind = 0", "4000") // the guess is wrong
 }
 
 func TestParameterValuesChooseThePlan(t *testing.T) {

@@ -36,6 +36,8 @@ type accessEstimator struct {
 	// such a value. Equalities need neither, because a plan has variants for frequent and rare values (assumeFrequency).
 	generic, peeked bool
 	candidates      int // number of lookups estimated so far
+	// optimistic assumes, if there are no statistics, that equalities and closed ranges on keys are selective.
+	optimistic bool
 }
 
 // estimator returns an estimator that uses the statistics of t, if there are any.
@@ -129,7 +131,7 @@ func (e *accessEstimator) forAlternatives(count int) *accessEstimator {
 	if count <= maxEstimatedValues {
 		return e
 	}
-	return &accessEstimator{planner: e.planner, table: e.table, rows: e.rows}
+	return &accessEstimator{planner: e.planner, table: e.table, rows: e.rows, optimistic: e.optimistic}
 }
 
 // keyCount returns the number of keys or key prefixes that a condition lists.
@@ -204,7 +206,8 @@ func (e *accessEstimator) valueSelectivity(column int, distinct float64, v *plan
 	switch {
 	case distinct > 0:
 		return 1 / distinct
-	case c == nil && (hasOuterParam(v.Array) || slices.ContainsFunc(v.Exprs, hasOuterParam)):
+	case c == nil && (hasOuterParam(v.Array) || slices.ContainsFunc(v.Exprs, hasOuterParam)),
+		e.optimistic && !v.Null && !v.Type.Is(datum.Bool):
 		return min(defaultRowsPerKey/e.rows, defaultKeySelectivity)
 	case c == nil:
 		return defaultKeySelectivity
@@ -255,7 +258,7 @@ func (e *accessEstimator) rangeSelectivity(column int, distinct float64, r *plan
 		return selectivity
 	}
 	switch {
-	case sides == bothSides && (outer || e.stats != nil):
+	case sides == bothSides && (outer || e.optimistic || e.stats != nil):
 		return defaultRangeSelectivity
 	case sides == 0 && len(r.Upper) == 0:
 		return 1

@@ -20,6 +20,8 @@
 // A condition that is the same for all rows is evaluated before any of them is read (one_time_filter.go). A join is
 // skipped if an input that it needs is known to be empty, for example because its conditions contradict each other (empty.go).
 //
+// A comparison of the USING column of a full join with constants restricts both sides of the join (full_join.go).
+//
 // UseTableOrder is the last step. It makes scans return their first rows in primary key order, if the order is visible
 // in the result and the query requests none (table_order.go).
 //

@@ -20,6 +20,8 @@ const (
 	// defaultArrayRows is the assumed number of elements of an array. If there are many more, a lookup join switches to
 	// a full scan.
 	defaultArrayRows = 100
+	// defaultTimeSeriesRows is the assumed length of a generate_series over timestamps. It is low for the same reason.
+	defaultTimeSeriesRows = 10
 	// minTableRows is the minimum assumed row count of a table without statistics. It is high because a cached plan
 	// may still be in use after the table has grown.
 	minTableRows = 10_000
@@ -170,15 +172,27 @@ func (j *joinPlanner) leafRows(l *relationLeaf) float64 {
 		return defaultRelationRows
 	}
 	if e.stats == nil {
-		rows = j.planner.estimateScanRows(scan)
+		rows, e.optimistic = j.planner.estimateScanRows(scan), j.optimistic
 	}
-	if correlated {
+	if correlated || e.optimistic {
 		rows = min(rows, max(e.access(scan.Access), 1))
 	}
 	if share := j.reportedShare(t); share < 1 {
 		rows = min(rows, max(rows*share, minReportedRows))
 	}
 	return rows
+}
+
+// assumeSelectiveKeys lowers the estimates for tables that have no statistics and are searched by key, so that their rows
+// drive lookups. If that guess is wrong, the lookups switch to a full scan. The opposite mistake would never be corrected.
+// It must follow chooseDriver, for which a high estimate is safer.
+func (j *joinPlanner) assumeSelectiveKeys() {
+	j.optimistic = len(j.leaves) > 1
+	for _, l := range j.leaves {
+		if t := tableOf(l); j.optimistic && (t == nil || j.planner.statistics(t.Table) == nil) {
+			l.rowsStamp = 0
+		}
+	}
 }
 
 // reportedShare returns the reported size of a small table without statistics, as a fraction of the minTableRows that
@@ -255,6 +269,9 @@ func (p *Planner) computedRows(s plan.Stage) (rows float64) {
 				return float64(len(c.Value.Array().Elems))
 			}
 			return defaultArrayRows
+		}
+		if s.Kind == plan.GenerateSeries && s.Type.IsDateTime() {
+			return defaultTimeSeriesRows
 		}
 		if rows, known := p.seriesRows(s); known {
 			return rows

@@ -38,6 +38,7 @@ type outerJoin struct {
 	left, right joinNode
 	on          []condition
 	all         relationSet
+	restricted  []expr.Expr // the conditions that restrictFullJoin has applied
 }
 
 func (l *relationLeaf) relations() relationSet { return l.self }
@@ -66,6 +67,7 @@ type joinPlanner struct {
 	singleRow *relationLeaf
 	// mayStopEarly is true if the query may finish after the first rows of the join.
 	mayStopEarly bool
+	optimistic   bool // see assumeSelectiveKeys
 	// columns and params map the columns and parameters of pulled-up subqueries to their replacement expressions.
 	columns map[logical.ColumnID]expr.Expr
 	params  map[*expr.Param]expr.Expr

@@ -535,15 +535,19 @@ func keyColumn(t *catalog.Table, e expr.Expr) (int, bool) {
 // underlyingColumn returns the column that x refers to, ignoring casts that preserve order and equality. It returns
 // nil if x is not a column.
 func underlyingColumn(x expr.Expr) *expr.Column {
+	column, _ := withoutWidening(x).(*expr.Column)
+	return column
+}
+
+// withoutWidening returns x without the outer casts that preserve order and equality.
+func withoutWidening(x expr.Expr) expr.Expr {
 	for {
 		cast, ok := x.(*expr.Cast)
 		if !ok || !keepsOrder(cast.Arg.Type(), cast.Typ) {
-			break
+			return x
 		}
 		x = cast.Arg
 	}
-	column, _ := x.(*expr.Column)
-	return column
 }
 
 // keepsOrder reports whether a cast never fails and maps distinct values to distinct values in the same order.

@@ -2,6 +2,7 @@ package optimize
 
 import (
 	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/expr"
 	"github.com/ssmr/ssmr/planner/logical"
 	"github.com/ssmr/ssmr/planner/plan"
 )
@@ -20,12 +21,41 @@ func (j *joinPlanner) unionAsDriver(l *relationLeaf, tree joinNode, d *demand, o
 	j.planner.UsesStatistics = true
 	rows, goal := j.estimateRows(l), d.goal
 	factor := max(rows/j.estimateRows(tree), 1)
+	if factor > maxBlindFactor {
+		return nil
+	}
+	if d.groups != nil {
+		r := l.rel.(*logical.SetOperation)
+		factor *= j.rowsPerKeyValue(r, order[0].Expr.(*expr.Column).Index-r.Base)
+	}
 	goal.Factor, goal.Extra = factor*goal.Factor, factor*goal.Extra+batchSlack
 	needed := j.planner.goalRows(&goal)
-	if factor > maxBlindFactor || needed*lookUpCost > rows {
+	if needed*lookUpCost > rows {
 		return nil
 	}
 	return &topNLimit{order: order, goal: &goal, rows: needed}
+}
+
+// rowsPerKeyValue estimates how many rows of r have the same value in a column. A branch counts with all its rows unless
+// the column leads a key of its table.
+func (j *joinPlanner) rowsPerKeyValue(r *logical.SetOperation, column int) (rows float64) {
+	for _, q := range []*logical.Select{r.Left, r.Right} {
+		c := underlyingColumn(q.Output[column].Expr)
+		if c != nil && !q.Grouped {
+			if set, ok := q.From.(*logical.SetOperation); ok {
+				rows += j.rowsPerKeyValue(set, c.Index-set.Base)
+				continue
+			}
+			if t, ok := q.From.(*logical.Table); ok {
+				if l, key := (&relationLeaf{rel: t}), []int{storedColumn(t, c)}; key[0] >= 0 && groupingOrder(l, key) != nil {
+					rows += j.planner.tableRows(t.Table) / j.distinctValues(l, key)
+					continue
+				}
+			}
+		}
+		rows += j.queryRows(q)
+	}
+	return rows
 }
 
 // mergeUnion plans a UNION ALL that returns its rows in the order of the goal, unless both branches would need a full sort.

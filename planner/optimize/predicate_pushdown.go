@@ -170,7 +170,9 @@ func (j *joinPlanner) push(n joinNode, c condition) joinNode {
 			g.push(j, c)
 			return g
 		}
-		if n.kind != plan.FullJoin && c.relations.subsetOf(n.left.relations()) {
+		if n.kind == plan.FullJoin {
+			j.restrictFullJoin(n, c)
+		} else if c.relations.subsetOf(n.left.relations()) {
 			n.left = j.withCondition(n.left, c)
 			return n
 		}

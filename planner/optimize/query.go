@@ -102,6 +102,7 @@ func (p *Planner) Query(q *logical.Select) (plan.Stage, error) {
 
 // planJoinQuery creates the stages of a query over a join tree whose tables are read separately.
 func (j *joinPlanner) planJoinQuery(tree joinNode, q *logical.Select) (plan.Stage, error) {
+	j.assumeSelectiveKeys()
 	locked, provisional := j.tablesLockedAboveJoin(tree, q)
 	rows, err := j.build(tree, q, locked)
 	if err != nil {

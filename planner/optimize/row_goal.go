@@ -197,7 +197,7 @@ func (j *joinPlanner) chooseDriver(tree joinNode, q *logical.Select) error {
 			goal := d.goal
 			goal.Factor /= max(defaultSelectivity(l.conds), 0.01)
 			first = &topNLimit{order: order, goal: &goal, rows: j.planner.goalRows(&d.goal)}
-		case d.groups == nil && complete && len(order) > 0 && isMergeable(l.rel):
+		case complete && len(order) > 0 && isMergeable(l.rel):
 			first, cost = j.unionAsDriver(l, tree, d, order), math.Inf(1) // a table that has the order is better
 		}
 		if first != nil && (best == nil || cost < bestCost) {
