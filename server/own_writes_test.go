@@ -99,7 +99,8 @@ func compareWithScans(s referenceSession, interfere func(level string, n int)) {
 		return "(SELECT * FROM w ORDER BY id + 0 LIMIT 1e6) w WHERE " + where
 	}
 	for _, level := range isolationLevels {
-		s.exec("BEGIN ISOLATION LEVEL " + level + "; UPDATE w SET k = k + 1 WHERE id % 3 > 0; SAVEPOINT s")
+		begin := "BEGIN ISOLATION LEVEL " + level + "; UPDATE w SET k = k + 1 WHERE id % 3 > 0; SAVEPOINT s"
+		s.exec(begin)
 		for range 120 {
 			switch where, from := condition(), r.IntN(size); r.IntN(15) {
 			case 0:
@@ -115,8 +116,15 @@ func compareWithScans(s referenceSession, interfere func(level string, n int)) {
 				want := s.exec("SELECT id FROM " + scanned(where) + " ORDER BY id")
 				s.want("WITH u AS (UPDATE w SET k = k + 1 WHERE id % 9 = 0 RETURNING 1) SELECT id FROM w WHERE (SELECT count(*) FROM u) >= 0 AND "+where+" ORDER BY id", want)
 			case 5:
-				if interfere != nil {
-					interfere(level, from)
+				if interfere == nil {
+					continue
+				}
+				interfere(level, from)
+				// A move conflicts with serializable reads, and the replays that hide such conflicts are limited in time.
+				if code, err := s.query("SELECT count(*) FROM w WHERE id + 0 > 0"); code == "40001" && level == "SERIALIZABLE" {
+					s.exec("ROLLBACK; " + begin)
+				} else if err != nil {
+					s.Fatal(err)
 				}
 			case 6: // the same query is repeated, so it uses its resume point
 				where, order := pick("true", "state = 1", "k > 5"), pick(" ORDER BY id", " ORDER BY id DESC", " ORDER BY k, id", " ORDER BY k DESC, id")+" LIMIT 2"
