@@ -3,6 +3,7 @@ package execute
 import (
 	"context"
 	"encoding/binary"
+	"math/rand/v2"
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
@@ -211,7 +212,16 @@ func (s *tableSampler) run(ctx context.Context, p object.PartitionID, span comma
 	return rows, len(rows) < limit && chunk.Cursor.IsZero(), nil
 }
 
-// startKeys returns count keys between two rows, evenly spaced in the first key column in which the rows differ.
+// runPosition returns the fraction of a key range at which run i of count starts. Each run starts at a pseudorandom point
+// of its own interval, because equal distances would find the same values again and again in periodic data.
+func runPosition(i, count int) float64 {
+	if i == 0 {
+		return 0
+	}
+	return (float64(i) + rand.New(rand.NewPCG(uint64(i), 0)).Float64()) / float64(count)
+}
+
+// startKeys returns count keys between two rows, spread over the first key column in which the rows differ.
 func (s *tableSampler) startKeys(first, last []datum.Datum, count int) ([]object.ID, error) {
 	for n, c := range s.table.PrimaryKey {
 		a, b := first[c], last[c]
@@ -227,7 +237,7 @@ func (s *tableSampler) startKeys(first, last []datum.Datum, count int) ([]object
 		row := slices.Clone(first)
 		out := make([]object.ID, count)
 		for i := range out {
-			row[c] = datum.NewInt(a.Int() + int64((float64(b.Int())-float64(a.Int()))*float64(i)/float64(count)))
+			row[c] = datum.NewInt(a.Int() + int64((float64(b.Int())-float64(a.Int()))*runPosition(i, count)))
 			var err error
 			if out[i], err = part.key(row); err != nil {
 				return nil, err
@@ -261,7 +271,7 @@ func (s *tableSampler) startKeysByBytes(first, last []datum.Datum, count int) ([
 	lo, limit := number(from), number(to)
 	out := []object.ID{from}
 	for i := 1; i < count && limit > lo; i++ {
-		at := lo + uint64(float64(limit-lo)*float64(i)/float64(count))
+		at := lo + uint64(float64(limit-lo)*runPosition(i, count))
 		out = append(out, object.ID(binary.BigEndian.AppendUint64([]byte(from[:same]), at)))
 	}
 	return out, nil

@@ -20,10 +20,12 @@ func TestAnalyze(t *testing.T) {
 	f.run("INSERT INTO gaps SELECT g + g / 2000 * 100000, g FROM generate_series(1, 20000) AS g")
 	f.run("CREATE TABLE tenants (id int, a int, PRIMARY KEY (a, id))")
 	f.run("INSERT INTO tenants SELECT g, g % 10 * 1000 FROM generate_series(1, 20000) AS g")
+	f.run("CREATE TABLE periodic (id int PRIMARY KEY, a int)")
+	f.run("INSERT INTO periodic SELECT g, g % 1200 FROM generate_series(1, 30000) AS g")
 	for _, c := range []struct {
 		table    string
 		rows, as float64
-	}{{"t", 200, 10}, {"large", 20000, 4000}, {"gaps", 20000, 20000}, {"tenants", 20000, 10}} {
+	}{{"t", 200, 10}, {"large", 20000, 4000}, {"gaps", 20000, 20000}, {"tenants", 20000, 10}, {"periodic", 30000, 1200}} {
 		table := f.plan("SELECT * FROM " + c.table).Tables[0]
 		before := f.x.Statistics().Version()
 		if rows, err := f.x.Analyze(context.Background(), table); err != nil || float64(rows) != c.rows {
