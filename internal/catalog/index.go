@@ -229,15 +229,17 @@ func (t *Table) EntryTablesInGroups() (list []*Table) {
 // IndexNamed returns the named index and its table, or two nils if there is none. For the implicit index of a
 // primary key it returns the table and a nil Index.
 func (s *Snapshot) IndexNamed(n QualifiedName) (*Table, *Index) {
-	for _, t := range s.TablesWithIndex(n) {
-		for i := range t.Indexes {
-			if t.Indexes[i].Name == n.Name {
-				return t, &t.Indexes[i]
-			}
-		}
-		return t, nil
+	tables := s.TablesWithIndex(n)
+	if len(tables) == 0 {
+		return nil, nil
 	}
-	return nil, nil
+	t := tables[0]
+	for i := range t.Indexes {
+		if t.Indexes[i].Name == n.Name {
+			return t, &t.Indexes[i]
+		}
+	}
+	return t, nil
 }
 
 // HasIndex reports whether the table has an index with the given name, including the implicit index of its primary

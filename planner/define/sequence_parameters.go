@@ -47,7 +47,7 @@ func (b *binder) applySequenceParameters(s *catalog.Sequence, list []ast.Option,
 			*field, err = o.bool()
 		}
 		if *field {
-			if err := b.Config.Catalog.Cluster.Require(version, o.Name); err != nil {
+			if err := b.Config.Catalog.Cluster.Require(version, "%s", o.Name); err != nil {
 				return err
 			}
 		}

@@ -43,13 +43,13 @@ func (c *fakeCatalog) Changed() <-chan struct{} {
 
 func (c *fakeCatalog) Refresh(context.Context) error { return nil }
 
-// change publishes a new snapshot, modified by f. It clones the tables and partitions, because other goroutines may
+// change publishes a new snapshot, modified by f. It clones the partitions, because other goroutines may
 // still be reading the previous snapshot.
 func (c *fakeCatalog) change(f func(next *catalog.Snapshot)) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.snap.Version++
-	c.snap.Tables, c.snap.Partitions = c.snap.Tables, slices.Clone(c.snap.Partitions)
+	c.snap.Partitions = slices.Clone(c.snap.Partitions)
 	f(&c.snap)
 	close(c.changed)
 	c.changed = make(chan struct{})
