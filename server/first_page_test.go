@@ -2,7 +2,6 @@ package server
 
 import (
 	"fmt"
-	"strconv"
 	"strings"
 	"testing"
 )
@@ -14,21 +13,16 @@ func (s referenceSession) wantFirstPage(level, sql, want string) {
 	begin := "BEGIN ISOLATION LEVEL " + level
 	s.exec(begin)
 	s.want(sql, want)
-	s.exec("ROLLBACK; " + begin)
-	plan, scanned := s.exec("EXPLAIN ANALYZE "+sql), 0
 	s.exec("ROLLBACK")
-	for _, m := range rowsScanned.FindAllStringSubmatch(plan, -1) {
-		n, _ := strconv.Atoi(m[1])
-		scanned += n
-	}
-	if scanned == 0 || scanned > 1500 {
-		s.Errorf("%s: %s: scanned %d rows: %s", level, sql, scanned, plan)
+	if s.wantScanned(begin, sql, 1500) == 0 {
+		s.Errorf("%s: %s: no row was scanned", level, sql)
 	}
 }
 
-var distinctLevels = []string{"READ COMMITTED", "SERIALIZABLE"}
-
 func TestFirstPagesStopEarly(t *testing.T) {
+	if testing.Short() {
+		t.Skip("many plans in one session")
+	}
 	s := startIndexTest(t)
 	s.exec(`CREATE TABLE author (id int PRIMARY KEY, joined int, name text NOT NULL UNIQUE); CREATE INDEX ON author (joined);
 		CREATE INDEX ON author (upper(name));
@@ -85,13 +79,13 @@ func TestFirstPagesStopEarly(t *testing.T) {
 		{"SELECT id FROM author WHERE (joined, id) < (1500, 3001) ORDER BY joined DESC, id DESC LIMIT 2", "3000,2999"},
 		{"SELECT id FROM author WHERE joined < 1500 OR joined = 1500 AND id < 3001 ORDER BY joined DESC, id DESC LIMIT 2", "3000,2999"},
 	} {
-		for _, level := range distinctLevels {
+		for _, level := range isolationLevels {
 			s.wantFirstPage(level, c[0], c[1])
 		}
 	}
 
 	// The first batches are not enough, and the transaction has written rows among them.
-	for _, level := range distinctLevels {
+	for _, level := range isolationLevels {
 		s.exec("BEGIN ISOLATION LEVEL " + level + "; DELETE FROM author WHERE id = 3499; UPDATE author SET joined = 0 WHERE id = 3500")
 		s.want("SELECT a.id FROM author a JOIN post p ON p.author = a.id ORDER BY a.joined DESC NULLS LAST, p.id LIMIT 3", "3498,3498,3496")
 		s.want(counts+"HAVING min(p.id) IN (1, 99, 6995) ORDER BY a.id LIMIT 4", "1:2,50:2,3498:2")
@@ -119,7 +113,7 @@ func TestQueuesSkipTies(t *testing.T) {
 		{"SELECT id FROM job WHERE queue IN (0, 1) AND NOT done ORDER BY priority, run_at, id LIMIT 3", "1,2,3"},
 		{"SELECT id FROM job WHERE queue = ANY ('{1,5}') ORDER BY priority, run_at NULLS FIRST, id DESC LIMIT 1", "5999"},
 	} {
-		for _, level := range distinctLevels {
+		for _, level := range isolationLevels {
 			s.wantFirstPage(level, c[0], c[1])
 			s.wantFirstPage(level, c[0]+" FOR UPDATE SKIP LOCKED", c[1])
 		}
@@ -130,7 +124,7 @@ func TestQueuesSkipTies(t *testing.T) {
 	if taken := worker.exec(fmt.Sprintf(next, 20)); !strings.HasSuffix(taken, ",20") {
 		t.Fatalf("the first worker took %s", taken)
 	}
-	for _, level := range distinctLevels {
+	for _, level := range isolationLevels {
 		one := fmt.Sprintf(next, 1)
 		s.wantFirstPage(level, "UPDATE job SET done = true WHERE id = ("+one+") RETURNING id", "21")
 		s.wantFirstPage(level, "DELETE FROM job WHERE id IN ("+one+") RETURNING id", "21")

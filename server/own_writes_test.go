@@ -10,7 +10,9 @@ import (
 
 // startOwnWritesTest creates a table with indexes of all kinds and the given number of rows.
 func startOwnWritesTest(t *testing.T, rows int) referenceSession {
-	return startIndexTest(t).createOwnWritesTable("", rows)
+	s := startIndexTest(t).createOwnWritesTable("", rows)
+	s.wantScanned("BEGIN", "SELECT id FROM w WHERE k = 7", 1) // waits until the rows are indexed
+	return s
 }
 
 func (s referenceSession) createOwnWritesTable(options string, rows int) referenceSession {
@@ -152,6 +154,9 @@ func compareWithScans(s referenceSession, interfere func(level string, n int)) {
 // TestTakingFirstRowsInOneTransaction checks that a read does not pass the stored rows that earlier statements have
 // taken, and that it still notices rollbacks and the changes of other transactions.
 func TestTakingFirstRowsInOneTransaction(t *testing.T) {
+	if testing.Short() {
+		t.Skip("thousands of statements in one session")
+	}
 	s := startOwnWritesTest(t, 600)
 	other := s.another()
 	s.exec("UPDATE w SET k = id")

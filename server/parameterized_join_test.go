@@ -7,6 +7,9 @@ import (
 
 // startParameterizedJoinTest creates the table few with 3 rows, and the tables many and child with 6,000 rows each.
 func startParameterizedJoinTest(t *testing.T) referenceSession {
+	if testing.Short() {
+		t.Skip("many plans in one session")
+	}
 	s := startIndexTest(t)
 	s.exec(`CREATE EXTENSION citext;
 		CREATE TABLE few (id int PRIMARY KEY, picks int[], word text, since timestamptz, f float8);

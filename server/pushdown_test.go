@@ -8,6 +8,9 @@ import (
 
 // startPlanTest starts a node with two partitions and two tables of 2,000 rows.
 func startPlanTest(t *testing.T) referenceSession {
+	if testing.Short() {
+		t.Skip("many plans in one session")
+	}
 	s := startIndexTest(t)
 	s.exec(`CREATE TABLE live (id int PRIMARY KEY, owner int, at int, code varchar); CREATE INDEX ON live (owner, at); CREATE INDEX ON live (code);
 		CREATE TABLE past (id bigint PRIMARY KEY, owner bigint, at int, code text); CREATE INDEX ON past (owner, at)`)
@@ -24,15 +27,31 @@ func (s referenceSession) wantFewRows(sql, want string) {
 	s.Helper()
 	s.exec("BEGIN")
 	s.want(sql, want)
-	s.exec("ROLLBACK; BEGIN")
-	plan, scanned := s.exec("EXPLAIN ANALYZE "+sql), 0
 	s.exec("ROLLBACK")
-	for _, m := range rowsScanned.FindAllStringSubmatch(plan, -1) {
-		n, _ := strconv.Atoi(m[1])
-		scanned += n
-	}
-	if scanned > 100 {
-		s.Errorf("%s: scanned %d rows: %s", sql, scanned, plan)
+	s.wantScanned("BEGIN", sql, 100)
+}
+
+// wantScanned checks that a statement examines at most limit rows, and returns their number. It runs the statement in a
+// transaction that it rolls back. It tries for ten seconds, because lookups also examine the rows of a large transaction
+// until the partitions have applied its commit.
+func (s referenceSession) wantScanned(begin, sql string, limit int) int {
+	s.Helper()
+	for attempt := 0; ; attempt++ {
+		s.exec(begin)
+		plan, scanned := s.exec("EXPLAIN ANALYZE "+sql), 0
+		s.exec("ROLLBACK")
+		for _, m := range rowsScanned.FindAllStringSubmatch(plan, -1) {
+			n, _ := strconv.Atoi(m[1])
+			scanned += n
+		}
+		if scanned <= limit {
+			return scanned
+		}
+		if attempt == 20 {
+			s.Errorf("%s; %s: scanned %d rows: %s", begin, sql, scanned, plan)
+			return scanned
+		}
+		s.exec("SELECT pg_sleep(0.5)")
 	}
 }
 

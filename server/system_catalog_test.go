@@ -53,6 +53,9 @@ func TestCatalogLookupsMatchScans(t *testing.T) {
 // TestIntrospectionOfOneTable checks that the queries of ORMs and of psql read only the rows of the table that they ask
 // about, and that they list its columns by position.
 func TestIntrospectionOfOneTable(t *testing.T) {
+	if testing.Short() {
+		t.Skip("many plans in one session")
+	}
 	s := startIndexTest(t)
 	s.exec(`DO $$ BEGIN FOR i IN 1..60 LOOP
 		EXECUTE format('CREATE TABLE m%s (id serial PRIMARY KEY, name text UNIQUE, t int REFERENCES t, n int CHECK (n > 0))', i);

@@ -139,6 +139,9 @@ func TestScanAfterMassDelete(t *testing.T) {
 }
 
 func TestEmptyRangesAgainstModel(t *testing.T) {
+	if testing.Short() {
+		t.Skip("a long computation on one goroutine")
+	}
 	seed := rand.Uint64()
 	t.Logf("seed %d", seed)
 	r, q := rand.New(rand.NewPCG(seed, 0)), newQueueSpace(t)
@@ -234,7 +237,11 @@ func TestEmptyRangesUnderConcurrentWrites(t *testing.T) {
 // TestEmptyRangesDoNotChangeSnapshots compares iterators that skip ranges with Pebble's own, while other goroutines write,
 // ingest, delete ranges and report tombstones.
 func TestEmptyRangesDoNotChangeSnapshots(t *testing.T) {
-	const size, rounds = 600, 120
+	const size = 600
+	rounds := 120
+	if testing.Short() {
+		rounds = 30
+	}
 	seed := rand.Uint64()
 	t.Logf("seed %d", seed)
 	q := newQueueSpace(t)
