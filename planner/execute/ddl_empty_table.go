@@ -52,6 +52,12 @@ func (dx *ddlExecutor) completeEmptyReplacement(ctx context.Context, a *plan.Alt
 	if !a.Spec.Rekeyed || old == nil || dx.e.tx.hasUsed(old.ID) || !concernsOnlyOwnRows(a) || waivesChecks(a) {
 		return false, nil
 	}
+	if published := dx.e.x.deps.Catalog.Catalog().Tables.Get(old.ID); published == nil || published.Version != old.Version {
+		// The transaction has altered the table before, and isEmpty does not send its uncommitted descriptors.
+		if err := dx.e.tx.schema.installDescriptors(ctx, []*catalog.Table{old}); err != nil {
+			return false, err
+		}
+	}
 	if empty, err := dx.isEmpty(ctx, old); err != nil || !empty { // the transaction holds the table, so it stays empty
 		return false, err
 	}
