@@ -27,7 +27,7 @@ func rejectsNulls(e expr.Expr, pick func(column int) bool) bool {
 			return true
 		}
 	case *expr.Const:
-		return e.Value.IsNull() || !e.Value.Bool()
+		return neverTrue(e)
 	}
 	return propagatesNull(e, pick)
 }

@@ -97,8 +97,7 @@ func printReferenceWrites(r *reporter, cluster *harness.Cluster, network *harnes
 		for i, w := range writes {
 			var median [2]float64
 			for n, list := range latencies[i] {
-				slices.Sort(list)
-				median[n] = ms(list[len(list)/2])
+				median[n] = ms(medianDuration(list))
 			}
 			fmt.Printf("%-14.0f %-10s %12.1f %13.1f %12.2f\n", ms(roundTrip), w.name, median[0], median[1], median[1]/median[0])
 		}

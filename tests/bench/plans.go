@@ -100,5 +100,5 @@ func geometricMean(list []float64) float64 {
 	for _, x := range list {
 		sum += math.Log(x)
 	}
-	return math.Exp(sum / float64(len(list)))
+	return math.Exp(sum / float64(max(len(list), 1)))
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math"
 	"time"
 
 	"github.com/jackc/pgx/v5/pgconn"
@@ -41,7 +40,7 @@ func runTPCH(r *reporter, o options) {
 	}
 	fmt.Printf("# TPC-H's tables and queries at scale %g, one server each, best of %d\n", o.scale, o.rounds)
 	fmt.Printf("%-6s %12s %12s %8s\n", "query", "postgres ms", "ssmr ms", "ratio")
-	product, answered := 0.0, 0
+	var ratios []float64
 	for i, sql := range data.Queries() {
 		if o.query > 0 && o.query != i+1 {
 			continue
@@ -68,10 +67,9 @@ func runTPCH(r *reporter, o options) {
 		}
 		ratio := float64(best[1]) / float64(best[0])
 		fmt.Printf("%-6d %12.1f %12.1f %8.2f\n", i+1, ms(best[0]), ms(best[1]), ratio)
-		product += math.Log(ratio)
-		answered++
+		ratios = append(ratios, ratio)
 	}
-	fmt.Printf("%-6s %12s %12s %8.2f  geometric mean of ssmr's time relative to PostgreSQL's, over %d queries\n", "all", "", "", math.Exp(product/float64(max(answered, 1))), answered)
+	fmt.Printf("%-6s %12s %12s %8.2f  geometric mean of ssmr's time relative to PostgreSQL's, over %d queries\n", "all", "", "", geometricMean(ratios), len(ratios))
 }
 
 func ms(d time.Duration) float64 { return float64(d) / float64(time.Millisecond) }
