@@ -13,8 +13,8 @@ import (
 // A query with a LIMIT passes a row goal and a desired order down to one relation, the driver. If that is cheaper, the
 // driver is read lazily in that order, and the other relations are joined to it.
 //
-// What is passed down is only a preference. Each stage above finds out from orderingOf which order it receives, and sorts or
-// hashes as far as it must. A wrong choice here therefore costs time, but cannot change a result.
+// The row goal and the order are only preferences. Each later stage asks orderingOf for the actual order of its input, and
+// sorts or hashes if that order is insufficient. A poor choice of driver therefore costs time, but cannot change a result.
 
 const (
 	// typicalPartitions is the assumed number of partitions. Each one has to search for the first rows.
@@ -29,7 +29,7 @@ const (
 	maxBlindFactor = 4
 )
 
-// demand is what a query wants from the rows of its FROM clause.
+// demand describes how many rows a query needs from its FROM clause, and in which order.
 type demand struct {
 	goal plan.RowGoal
 	// order holds the leading sort keys, each in Expr. All but the first are plain columns. If partial is set, further keys

@@ -60,7 +60,7 @@ func (m *orderedObjects) remove(key string) {
 	}
 }
 
-// in yields the entries in a range, in ascending or descending order. The map must not change meanwhile.
+// in yields the entries in a range, in ascending or descending order. The map must not change during the iteration.
 func (m *orderedObjects) in(r keyRange, reverse bool) iter.Seq[keyedObject] {
 	return func(yield func(keyedObject) bool) {
 		switch {
