@@ -11,6 +11,7 @@ import (
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/internal/waits"
 	"github.com/ssmr/ssmr/internal/wire"
 	"github.com/ssmr/ssmr/oracle/locationcache"
 	"github.com/ssmr/ssmr/oracle/state"
@@ -65,6 +66,24 @@ func (c *Cache) Current(ctx context.Context) error {
 // RefreshPlaces is like Refresh, but does not wait for committing transactions that change the catalog. It is for a
 // transaction that is itself committing and needs to locate objects.
 func (c *Cache) RefreshPlaces(ctx context.Context) error { return c.fetchCatalog(ctx, true) }
+
+// tryRefreshTimeout limits how long TryRefresh waits for the oracle.
+const tryRefreshTimeout = 2 * time.Second
+
+// TryRefresh brings Catalog up to date with all schema changes that have been acknowledged to a client, if the oracle is
+// reachable. It is for statements that must also work during an outage. After a call has failed, further calls return
+// immediately until the node hears from the oracle again.
+func (c *Cache) TryRefresh(ctx context.Context) {
+	if c.lastTimeout.Load() > c.lastContact.Load() {
+		return
+	}
+	defer waits.Begin(ctx, waits.Oracle).End()
+	bounded, cancel := context.WithTimeout(ctx, tryRefreshTimeout)
+	defer cancel()
+	if err := c.fetchCatalog(bounded, true); err != nil && ctx.Err() == nil {
+		c.lastTimeout.Store(monotonicNow())
+	}
+}
 
 // AwaitInstalled waits until all partitions have the table descriptors in Catalog. The wait is needed because the
 // oracle publishes a transaction's descriptors before the partitions receive them.

@@ -262,6 +262,26 @@ func TestStaleCatalogIsRefreshed(t *testing.T) {
 	})
 }
 
+// TryRefresh fetches a change that the update stream has not delivered. During an outage, only its first call waits.
+func TestTryRefresh(t *testing.T) {
+	o := startOracle(t)
+	lagging, err := NewCache(CacheConfig{}, o.client)
+	if err != nil {
+		t.Fatal(err)
+	}
+	lagging.Close() // stops the update stream
+	o.createSequence("s")
+	if lagging.TryRefresh(o.ctx()); lagging.Catalog().Version < o.cache.Catalog().Version {
+		t.Errorf("the catalog has version %d, want %d", lagging.Catalog().Version, o.cache.Catalog().Version)
+	}
+	o.group.lose()
+	lagging.TryRefresh(o.ctx())
+	gaveUp := lagging.lastTimeout.Load()
+	if lagging.TryRefresh(o.ctx()); gaveUp == 0 || lagging.lastTimeout.Load() != gaveUp {
+		t.Error("want the first call during the outage to give up, and the second not to ask")
+	}
+}
+
 func TestSequenceValuesAreUnique(t *testing.T) {
 	o := startOracle(t)
 	seq := o.createSequence("s")

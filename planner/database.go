@@ -48,11 +48,13 @@ func (b *Backend) firstDatabase() string { return cmp.Or(b.cfg.Database, catalog
 type catalogView struct {
 	backend *Backend
 	tx      *transaction
+	frame   *statementFrame
 
 	database object.OID // the session's database, or 0 for the cluster's first database
 	// The whole field is the unfiltered catalog from the last call of catalogView.current. The filtered field is the
 	// part of that catalog that belongs to the session's database.
 	whole, filtered *catalog.Snapshot
+	caughtUp        bool // the running statement has called catchUpOnce
 }
 
 // current returns the node's latest catalog, filtered to the session's database. It includes the uncommitted
@@ -87,6 +89,33 @@ func (v *catalogView) refresh(ctx context.Context) error {
 	v.backend.cfg.Logger.Warn("could not fetch the catalog from the oracle", "error", err)
 	return pgerror.New(pgerror.SerializationFailure, "could not reach the oracle").
 		WithDetail("The statement did not take effect.").WithHint("Try again.")
+}
+
+// catchUp fetches the schema changes that other nodes have acknowledged, if the oracle is reachable. It reports whether
+// the session's catalog now differs from used.
+func (v *catalogView) catchUp(ctx context.Context, used *catalog.Snapshot) bool {
+	v.backend.deps.Catalog.TryRefresh(ctx)
+	return v.current() != used
+}
+
+// catchUpOnce is catchUp for functions, which a statement may call for each row. Only the statement's first call asks the
+// oracle.
+func (v *catalogView) catchUpOnce() bool {
+	if v.caughtUp || v.frame.ctx == nil {
+		return false
+	}
+	v.caughtUp = true
+	return v.catchUp(v.frame.ctx, v.current())
+}
+
+// lookUpName runs a function's lookup of a name. If the name is unknown, another node may just have created the object, so
+// lookUpName updates the catalog and tries again.
+func lookUpName[T any](v *catalogView, lookUp func() (T, error)) (T, error) {
+	found, err := lookUp()
+	if dependsOnCatalog(err) && v.catchUpOnce() {
+		return lookUp()
+	}
+	return found, err
 }
 
 // findDatabase resolves the database that the client requested. Unless Config.Database is set, any unknown name

@@ -16,6 +16,7 @@ import (
 	"github.com/ssmr/ssmr/planner/bind"
 	"github.com/ssmr/ssmr/planner/define"
 	"github.com/ssmr/ssmr/planner/dialect"
+	"github.com/ssmr/ssmr/planner/execute"
 	"github.com/ssmr/ssmr/planner/execute/interrupt"
 	"github.com/ssmr/ssmr/planner/plan"
 	"github.com/ssmr/ssmr/planner/plancache"
@@ -164,7 +165,8 @@ func (pl *statementPlanner) bind(ctx context.Context, st *statement) (*plan.Plan
 	if err := pl.temporary.prepare(ctx, st.tree); err != nil {
 		return nil, err
 	}
-	if needsLatestCatalog(st.tree) {
+	refreshed := needsLatestCatalog(st.tree)
+	if refreshed {
 		if err := pl.catalog.refresh(ctx); err != nil {
 			return nil, err
 		}
@@ -175,6 +177,10 @@ func (pl *statementPlanner) bind(ctx context.Context, st *statement) (*plan.Plan
 		st.settings = pl.planSettings()
 		p, err := pl.bindTo(ctx, st, snap)
 		if err == nil {
+			// DDL with IF EXISTS or IF NOT EXISTS may do nothing, so its execution would not detect a stale catalog.
+			if attempt == 0 && !refreshed && execute.ChangesSchema(p.Root) && pl.catalog.catchUp(ctx, snap) {
+				continue
+			}
 			if usesFencedTable(p) {
 				if now := pl.backend.deps.Clock.Now(); firstWait.IsZero() {
 					firstWait = now

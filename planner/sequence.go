@@ -88,7 +88,7 @@ func (sq *sequences) call(function, name string) (int64, error) {
 		sq.countCall(0)
 		return sq.lastVal()
 	}
-	seq, err := sq.names.FindSequence(name)
+	seq, err := sq.find(name)
 	if err != nil {
 		return 0, err
 	}
@@ -120,6 +120,10 @@ func (sq *sequences) call(function, name string) (int64, error) {
 	return 0, pgerror.NotSupported("function %s", function)
 }
 
+func (sq *sequences) find(name string) (*catalog.Definition, error) {
+	return lookUpName(sq.catalog, func() (*catalog.Definition, error) { return sq.names.FindSequence(name) })
+}
+
 // sequenceReadPrivileges are the privileges that allow currval and lastval. Any one of them is enough.
 const sequenceReadPrivileges = privilege.Usage | privilege.Select
 
@@ -137,7 +141,7 @@ func (sq *sequences) lastVal() (int64, error) {
 // setVal implements setval. The taken argument is SQL's is_called. If it is true, the sequence continues after
 // value. Otherwise the sequence's next result is value itself.
 func (sq *sequences) setVal(name string, value int64, taken bool) (int64, error) {
-	seq, err := sq.names.FindSequence(name)
+	seq, err := sq.find(name)
 	if err != nil {
 		return 0, err
 	}

@@ -139,6 +139,7 @@ func (r *statementRun) start(ctx context.Context) error {
 
 func (r *statementRun) startOnce(ctx context.Context) error {
 	s := r.s
+	s.catalog.caughtUp = false
 	if u, ok := r.st.tree.(*ast.Unsupported); ok { // PREPARE TRANSACTION, which ends a failed transaction
 		return r.utility(ctx, &plan.Utility{Statement: u})
 	}

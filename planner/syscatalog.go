@@ -58,7 +58,7 @@ func (n catalogNames) NameOf(t datum.Type, oid uint32) string {
 
 // OIDOf implements datum.CatalogNames.
 func (n catalogNames) OIDOf(t datum.Type, name string) (uint32, error) {
-	return n.names.source().OIDOf(t, name)
+	return lookUpName(n.names.catalog, func() (uint32, error) { return n.names.source().OIDOf(t, name) })
 }
 
 // Stored returns the name resolver for the text of a stored view or row security policy. Privileges on those names
@@ -107,13 +107,14 @@ func (s *Session) callCatalog(function string, args []datum.Datum) (datum.Datum,
 	case "txid_current", "txid_current_if_assigned":
 		return datum.NewInt(s.transactionNumber()), nil
 	}
-	queried, latest := s.names.queriedSource(), s.names.source()
-	if queried != latest && !strings.HasPrefix(function, "to_reg") { // describe an object as the system relations list it
+	if strings.HasPrefix(function, "to_reg") { // applications test with these functions whether an object exists
+		s.catalog.catchUpOnce()
+	} else if queried := s.names.queriedSource(); queried != s.names.source() { // describe an object as the system relations list it
 		if v, err := queried.Call(function, args); err == nil && !v.IsNull() {
 			return v, nil
 		}
 	}
-	return latest.Call(function, args)
+	return lookUpName(&s.catalog, func() (datum.Datum, error) { return s.names.source().Call(function, args) })
 }
 
 // transactionNumber returns the result of txid_current. The number increases with the transaction's start time and
@@ -136,7 +137,6 @@ func (s *Session) newFunctions() sqlfn.Session {
 		Sequence:         s.sequences.call,
 		SetSequence:      s.sequences.setVal,
 		CheckSchemaUsage: s.sequences.checkSchemaUsage,
-		SerialSequence:   s.sequences.serialSequence,
 		Sleep:            s.frame.sleep,
 		CursorKey:        s.portals.cursorKey,
 		Catalog:          s.callCatalog,
@@ -148,8 +148,11 @@ func (s *Session) newFunctions() sqlfn.Session {
 		CheckTable: func(table uint32) ([]string, error) {
 			return b.deps.Executor.CheckTable(s.frame.ctx, object.OID(table), s.settings.derived.execution)
 		},
+		SerialSequence: func(table, column string) (string, error) {
+			return lookUpName(&s.catalog, func() (string, error) { return s.sequences.serialSequence(table, column) })
+		},
 		Privilege: func(function string, args []datum.Datum) (datum.Datum, error) {
-			return privileges.Has(s.names.source(), &s.names, function, args)
+			return lookUpName(&s.catalog, func() (datum.Datum, error) { return privileges.Has(s.names.source(), &s.names, function, args) })
 		},
 	}
 }

@@ -62,6 +62,9 @@ type Catalog interface {
 	// Refresh waits until Catalog is at least as new as the oracle's catalog was when Refresh was called (a
 	// linearizable read).
 	Refresh(ctx context.Context) error
+	// TryRefresh brings Catalog up to date with the schema changes that have been acknowledged. If the oracle is
+	// unreachable, it gives up after a short time.
+	TryRefresh(ctx context.Context)
 	// Current calls Refresh only if the node has not heard from the oracle for a few seconds. A privilege that is
 	// revoked on another node may therefore remain usable on this one for those few seconds.
 	Current(ctx context.Context) error

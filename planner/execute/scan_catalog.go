@@ -104,6 +104,8 @@ func (sc *scanner) catalogSource(ctx context.Context) (*pgcatalog.Source, error)
 			if err := e.tx.reads.queryCatalog(ctx); err != nil {
 				return nil, err
 			}
+		} else {
+			e.x.deps.Catalog.TryRefresh(ctx)
 		}
 		sc.source = e.settings.Catalog()
 	}

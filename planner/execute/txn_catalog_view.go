@@ -33,9 +33,13 @@ func (rv *readView) pinCatalog(tables []*catalog.Table) {
 	}
 }
 
-// queryCatalog is called when a statement is about to read a system relation.
+// queryCatalog is called when a statement is about to read a system relation. Unless the transaction has pinned a
+// catalog, the statement must see the schema changes that other nodes have acknowledged.
 func (rv *readView) queryCatalog(ctx context.Context) error {
 	t := rv.tx
+	if rv.catalog == nil {
+		t.x.deps.Catalog.TryRefresh(ctx)
+	}
 	if t.opts.ReadCommitted {
 		return nil
 	}

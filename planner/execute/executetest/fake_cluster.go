@@ -151,6 +151,9 @@ func (w *FakeCluster) Refresh(ctx context.Context) error {
 // RefreshPlaces is the same as Refresh.
 func (w *FakeCluster) RefreshPlaces(ctx context.Context) error { return w.Refresh(ctx) }
 
+// TryRefresh is the same as Refresh, but ignores errors.
+func (w *FakeCluster) TryRefresh(ctx context.Context) { _ = w.Refresh(ctx) }
+
 // Current does nothing. Tests control the staleness of the node's catalog with SetCatalogLag.
 func (*FakeCluster) Current(context.Context) error { return nil }
 
@@ -180,6 +183,13 @@ func (w *FakeCluster) SetCatalogLag(lag bool) {
 	if !lag {
 		w.nodeCatalog = w.catalog
 	}
+}
+
+// SetNodeCatalog sets the node's copy of the catalog back to an earlier one, as if another node had made the changes since.
+func (w *FakeCluster) SetNodeCatalog(earlier *catalog.Snapshot) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.nodeCatalog = earlier
 }
 
 // Lookup returns an object's location from the node's cache.

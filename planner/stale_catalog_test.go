@@ -1,0 +1,45 @@
+package planner
+
+import "testing"
+
+// TestStatementsSeeAcknowledgedSchemaChanges runs statements on a node that has not yet received a schema change from the
+// oracle's update stream. Their answers must reflect the change, although they contact no partition that would reject the
+// stale catalog.
+func TestStatementsSeeAcknowledgedSchemaChanges(t *testing.T) {
+	const (
+		create = "CREATE TABLE fresh (id serial PRIMARY KEY)"
+		drop   = "DROP TABLE old"
+	)
+	for _, c := range []struct{ change, before, query, want string }{
+		{create, "", "SELECT count(*) FROM pg_class WHERE relname = 'fresh'", "1"},
+		{drop, "", "SELECT count(*) FROM pg_class WHERE relname = 'old'", "0"},
+		{drop, "BEGIN", "SELECT count(*) FROM information_schema.tables WHERE table_name = 'old'", "0"},
+		{drop, "BEGIN ISOLATION LEVEL REPEATABLE READ", "SELECT count(*) FROM pg_tables WHERE tablename = 'old'", "0"},
+		{drop, "BEGIN ISOLATION LEVEL SERIALIZABLE READ ONLY", "SELECT count(*) FROM pg_tables WHERE tablename = 'old'", "0"},
+		{"ALTER TABLE old ADD more int", "", "SELECT count(*) FROM information_schema.columns WHERE table_name = 'old'", "2"},
+		{create, "", "SELECT to_regclass('fresh')::text", "fresh"},
+		{drop, "", "SELECT (to_regclass('old') IS NULL)::int", "1"},
+		{create, "", "SELECT 'fresh'::regclass::text", "fresh"},
+		{create, "", "SELECT name::regclass::text FROM unnest(ARRAY['fresh']) name", "fresh"},
+		{create, "", "SELECT pg_get_serial_sequence('fresh', 'id')", "public.fresh_id_seq"},
+		{create, "", "SELECT nextval(name) FROM unnest(ARRAY['fresh_id_seq']) name", "1"},
+		{create, "", "SELECT has_table_privilege('fresh', 'SELECT')::int", "1"},
+		{create, "DROP TABLE IF EXISTS fresh", "SELECT count(*) FROM pg_class WHERE relname = 'fresh'", "0"},
+		{drop, "CREATE TABLE IF NOT EXISTS old (id int)", "SELECT count(*) FROM pg_class WHERE relname = 'old'", "1"},
+		{"CREATE INDEX made ON old (id)", "DROP INDEX IF EXISTS made", "SELECT count(*) FROM pg_class WHERE relname = 'made'", "0"},
+		{"ALTER TABLE old ADD more int", "ALTER TABLE old DROP IF EXISTS more", "SELECT count(*) FROM information_schema.columns WHERE table_name = 'old'", "1"},
+	} {
+		j := newJobs(t, "READ COMMITTED")
+		changer, reader := j.connect(), j.connect()
+		changer.do(t, "CREATE TABLE old (id int)")
+		stale := j.world.Catalog()
+		changer.do(t, c.change)
+		j.world.SetNodeCatalog(stale)
+		if c.before != "" {
+			reader.do(t, c.before)
+		}
+		if got := reader.value(t, c.query); got != c.want {
+			t.Errorf("after %q and %q, %s returns %s, want %s", c.change, c.before, c.query, got, c.want)
+		}
+	}
+}
