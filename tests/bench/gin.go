@@ -41,7 +41,7 @@ func runGIN(r *reporter, o options) {
 	systems := []system{startPostgres(r, o), startCluster(r, o, o.against)}
 	conns := make([]*pgconn.PgConn, len(systems))
 	run := func(i int, sql string) time.Duration {
-		took, err := timeQuery(conns[i], sql)
+		took, err := timeQuery(conns[i], sql, queryTimeout)
 		if err != nil {
 			r.Fatalf("%s: %s: %v", systems[i].name, sql, err)
 		}

@@ -58,7 +58,7 @@ func runScans(r *reporter, o options) {
 		}
 		defer conns[i].Close(context.Background())
 		for _, sql := range scanTable {
-			if _, err := timeQuery(conns[i], sql); err != nil {
+			if _, err := timeQuery(conns[i], sql, queryTimeout); err != nil {
 				r.Fatalf("%s: %s: %v", s.name, sql, err)
 			}
 		}
@@ -70,7 +70,7 @@ func runScans(r *reporter, o options) {
 		for round := range o.rounds + 1 {
 			for i, s := range systems {
 				run := func(sql string) time.Duration {
-					t, err := timeQuery(conns[i], sql)
+					t, err := timeQuery(conns[i], sql, queryTimeout)
 					if err != nil {
 						r.Fatalf("%s: %s: %v", s.name, sql, err)
 					}

@@ -11,8 +11,9 @@ import (
 	"github.com/ssmr/ssmr/tests/tpch"
 )
 
-// queryTimeout limits one execution of a query.
-const queryTimeout = 2 * time.Minute
+// queryTimeout limits one execution of a query. TPC-H multiplies it by the scale factor, and leaves a query that exceeds it
+// out of the mean.
+const queryTimeout = 100 * time.Second
 
 // runTPCH compares the TPC-H queries on a single ssmr node and a single PostgreSQL server. The tables are analyzed
 // on both. The first execution of each query is a warm-up, and the fastest of the remaining executions is reported.
@@ -49,7 +50,7 @@ func runTPCH(r *reporter, o options) {
 		var failed error
 		for round := range o.rounds + 1 {
 			for at, conn := range conns {
-				took, err := timeQuery(conn, sql)
+				took, err := timeQuery(conn, sql, time.Duration(max(o.scale, 0.1)*float64(queryTimeout)))
 				if err != nil && failed == nil {
 					failed = fmt.Errorf("%s: %w", systems[at].name, err)
 				}
@@ -75,9 +76,9 @@ func runTPCH(r *reporter, o options) {
 func ms(d time.Duration) float64 { return float64(d) / float64(time.Millisecond) }
 
 // timeQuery runs a query and returns the time until its last row arrived.
-func timeQuery(conn *pgconn.PgConn, sql string) (time.Duration, error) {
+func timeQuery(conn *pgconn.PgConn, sql string, timeout time.Duration) (time.Duration, error) {
 	// Use statement_timeout, because an expired context would close the connection.
-	limit := fmt.Sprintf("SET statement_timeout = %d", queryTimeout.Milliseconds())
+	limit := fmt.Sprintf("SET statement_timeout = %d", timeout.Milliseconds())
 	if _, err := conn.Exec(context.Background(), limit).ReadAll(); err != nil {
 		return 0, err
 	}
