@@ -2,6 +2,7 @@ package oracle
 
 import (
 	"context"
+	"maps"
 	"sync"
 	"time"
 
@@ -20,17 +21,18 @@ var errRequesterGone = pgerror.New(pgerror.QueryCanceled, "canceling schema chan
 type livenessTracker[ID comparable] struct {
 	mu       sync.Mutex // guards the fields below
 	lastSeen map[ID]time.Time
+	swept    time.Time // when expired ids were last removed
 }
 
-// recordContact records that id was heard from just now, and removes expired ids.
+// recordContact records that id was heard from just now. It removes expired ids only from time to time, because
+// a migration adds hundreds of ids per second.
 func (s *livenessTracker[ID]) recordContact(id ID) {
 	now := time.Now()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for other, heard := range s.lastSeen {
-		if now.Sub(heard) > 2*requesterTimeout {
-			delete(s.lastSeen, other)
-		}
+	if now.Sub(s.swept) > requesterTimeout {
+		maps.DeleteFunc(s.lastSeen, func(_ ID, heard time.Time) bool { return now.Sub(heard) > 2*requesterTimeout })
+		s.swept = now
 	}
 	if s.lastSeen == nil {
 		s.lastSeen = make(map[ID]time.Time)
