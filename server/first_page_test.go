@@ -132,3 +132,27 @@ func TestQueuesSkipTies(t *testing.T) {
 	}
 	worker.exec("ROLLBACK")
 }
+
+// A search for unlocked rows divides its limit among the partitions. It must return the next rows in order, wherever the
+// locked rows end, and must not miss the last rows.
+func TestSkipLockedKeepsOrder(t *testing.T) {
+	s := startIndexTest(t)
+	s.exec("CREATE TABLE queued (id int PRIMARY KEY, due int, tied int); CREATE INDEX ON queued (due); CREATE INDEX ON queued (tied)")
+	s.exec("INSERT INTO queued SELECT g, -g, g / 40 FROM generate_series(0, 199) g")
+	s.awaitIndexBuilds()
+	for order, want := range map[string]func(int) int{
+		"id FROM queued ORDER BY id":     func(n int) int { return n },
+		"id FROM queued ORDER BY due":    func(n int) int { return 199 - n },
+		"tied FROM queued ORDER BY tied": func(n int) int { return n / 40 },
+		"0 FROM queued":                  func(int) int { return 0 },
+	} {
+		worker := s.another()
+		worker.exec("BEGIN")
+		for locked := range 200 {
+			s.want("SELECT "+order+" LIMIT 1 FOR UPDATE SKIP LOCKED", fmt.Sprint(want(locked)))
+			worker.exec(fmt.Sprintf("ROLLBACK; BEGIN; SELECT %s LIMIT %d FOR UPDATE SKIP LOCKED", order, locked+1))
+		}
+		s.want("SELECT "+order+" LIMIT 1 FOR UPDATE SKIP LOCKED", "")
+		worker.exec("ROLLBACK")
+	}
+}

@@ -40,22 +40,36 @@ type batchedScan struct {
 
 func (sc *scanner) openBatched(s *plan.Scan) (operator.Rows, error) {
 	r := &batchedScan{sc: sc, plan: s, limit: s.Goal.Rows(&sc.e.env), used: map[int64]int64{}}
-	if r.limit > 0 && !s.Access.SinglePartition() && !s.Table.Placement.Replicated && !r.hasOwnWrites() {
-		share := float64(r.limit) / float64(max(len(sc.e.x.deps.Catalog.Catalog().Partitions), 1))
-		r.limit = min(r.limit, int64(share+3*math.Sqrt(share))+2) // three standard deviations, if rows are placed at random
+	if r.limit > 0 {
+		r.limit = shareOf(r.limit, sc.partitionsSharing(s))
 	}
 	return r, r.open()
 }
 
+// partitionsSharing returns the number of partitions among which a scan's limit may be divided.
+func (sc *scanner) partitionsSharing(s *plan.Scan) int64 {
+	if s.Access.SinglePartition() || s.Table.Placement.Replicated || sc.hasOwnWrites(s) {
+		return 1
+	}
+	return int64(max(len(sc.e.x.deps.Catalog.Catalog().Partitions), 1))
+}
+
+// shareOf returns how many of some rows one partition may have. It allows for three standard deviations, if rows are placed
+// at random.
+func shareOf(rows, partitions int64) int64 {
+	mean := float64(rows) / float64(partitions)
+	return min(rows, int64(mean+3*math.Sqrt(mean))+2)
+}
+
 // hasOwnWrites reports whether the transaction has written to the table. A read includes only as many of those rows as
 // its limit, in all partitions together.
-func (r *batchedScan) hasOwnWrites() bool { return r.sc.e.tx != nil && r.sc.e.tx.wrote(r.plan.Table) }
+func (sc *scanner) hasOwnWrites(s *plan.Scan) bool { return sc.e.tx != nil && sc.e.tx.wrote(s.Table) }
 
 func (r *batchedScan) open() error {
 	rows, err := r.sc.openFirstRows(r.plan, r.limit)
 	if err == nil {
 		_, locks := rows.(*lockingScan)
-		r.rows, r.spent, r.shared = rows, false, locks || r.hasOwnWrites()
+		r.rows, r.spent, r.shared = rows, false, locks || r.sc.hasOwnWrites(r.plan)
 	}
 	return err
 }

@@ -334,49 +334,66 @@ func (r *lockingScan) keep(ctx context.Context, id object.ID, row []datum.Datum)
 // appear concurrently.
 func (r *lockingScan) search(ctx context.Context) error {
 	tried := make(map[object.ID]bool)
-	for limit := r.firstLimit(); ; limit *= 8 {
-		found, seen, err := r.searchOnce(ctx, limit, tried)
-		if err != nil {
+	limit, growth := r.firstLimit()
+	for ; ; limit.rows *= growth {
+		truncated, err := r.searchOnce(ctx, limit, tried)
+		if err != nil || r.needed() == 0 || !truncated {
 			return err
 		}
-		if r.needed() == 0 || limit < 0 || !seen || found < limit {
-			return nil
-		}
 	}
 }
 
-// firstLimit returns the row limit per partition for the first search. The extra rows replace those that other
-// workers of a queue have locked.
-func (r *lockingScan) firstLimit() int64 {
-	if r.first < 0 {
-		return -1
-	}
-	return r.first + 16
+// searchLimit is the number of rows that a search requests from each partition, or -1 for all.
+type searchLimit struct {
+	rows int64
+	// divided means that the search can use that many rows of each partition, instead of that many in total.
+	divided bool
 }
 
-// searchOnce runs one search with a row limit per partition, and returns the number of rows that it examined. The
-// boolean result is false if it stopped early because it had locked enough rows.
-func (r *lockingScan) searchOnce(ctx context.Context, limit int64, tried map[object.ID]bool) (found int64, seen bool, err error) {
+// spareRows is the number of extra rows in the first search. They replace those that other workers of a queue have locked.
+const spareRows = 16
+
+// firstLimit returns the limit of the first search, and the factor by which it grows. If another search is cheap because it
+// needs no full scan, the rows are divided among the partitions.
+func (r *lockingScan) firstLimit() (limit searchLimit, growth int64) {
+	partitions := r.e.scanner.partitionsSharing(r.s)
+	switch {
+	case r.first < 0:
+		return searchLimit{rows: -1}, 1
+	case partitions == 1 || r.s.Order != nil && !r.s.Presorted():
+		return searchLimit{rows: r.first + spareRows}, 8
+	}
+	return searchLimit{rows: shareOf(r.first, partitions) + spareRows/partitions + 2, divided: true}, 4
+}
+
+// searchOnce runs one search and locks the rows that are needed. It reports whether the limit may have hidden other rows.
+func (r *lockingScan) searchOnce(ctx context.Context, limit searchLimit, tried map[object.ID]bool) (truncated bool, err error) {
 	input, scan, err := r.open(r.find, limit)
 	if err != nil {
-		return 0, false, err
+		return false, err
 	}
 	defer scan.Close()
 	defer input.Close()
 	var list []lockCandidate
+	used := make(map[int64]int64) // by partition; under 0 if the limit is not divided
+	var last []datum.Datum        // the first row that was the last one within its limit
 	for {
-		var row []datum.Datum
-		ok := false
-		if limit < 0 || found < limit { // beyond the limit, one partition's unread rows may sort before another's
-			if row, ok, err = input.Next(ctx); err != nil {
-				return found, false, r.searchError(ctx, scan, err)
-			}
+		row, ok, err := input.Next(ctx)
+		if err != nil {
+			return false, r.searchError(ctx, scan, err)
 		}
-		if ok {
-			found++
+		// Unread rows may sort before a row that follows last.
+		if ok = ok && (last == nil || r.e.run.Compare(row, last, r.s.Order) <= 0); ok {
 			c, err := r.candidate(row)
 			if err != nil {
-				return found, false, err
+				return false, err
+			}
+			partition := int64(0)
+			if limit.divided {
+				partition = row[r.width].Int()
+			}
+			if used[partition]++; last == nil && used[partition] == limit.rows {
+				last = c.row
 			}
 			if tried[c.id] {
 				continue
@@ -386,21 +403,21 @@ func (r *lockingScan) searchOnce(ctx context.Context, limit int64, tried map[obj
 		}
 		if need := r.needed(); !ok || need > 0 && int64(len(list)) >= need || len(list) >= routing.MaxReadTargets {
 			if err := r.lockCandidates(ctx, list); err != nil {
-				return found, false, err
+				return false, err
 			}
 			list = nil
 		}
 		if !ok || r.needed() == 0 {
-			return found, !ok, nil
+			return last != nil, nil
 		}
 	}
 }
 
-// open starts a search of the key ranges, with a row limit per partition. The scan is provisional: its reads enter
-// the read set only through addToReadSet. The caller must close both results.
-func (r *lockingScan) open(program []byte, limit int64) (operator.Rows, *scanRows, error) {
+// open starts a search of the key ranges. The scan is provisional: its reads enter the read set only through
+// addToReadSet. The caller must close both results.
+func (r *lockingScan) open(program []byte, limit searchLimit) (operator.Rows, *scanRows, error) {
 	read := r.read
-	read.PushdownExpr, read.Spans, read.Limit = program, r.objects.Spans, limit
+	read.PushdownExpr, read.Spans, read.Limit = program, r.objects.Spans, limit.rows
 	order := r.s.Order
 	if !r.s.Program.KeyOrder {
 		order = nil
@@ -414,7 +431,11 @@ func (r *lockingScan) open(program []byte, limit int64) (operator.Rows, *scanRow
 	if r.s.Order == nil || order != nil {
 		return scan, scan, nil
 	}
-	return r.e.run.Sort(noCloseRows{scan}, r.s.Order, limit), scan, nil
+	sorted := limit.rows
+	if limit.divided {
+		sorted = -1
+	}
+	return r.e.run.Sort(noCloseRows{scan}, r.s.Order, sorted), scan, nil
 }
 
 // noCloseRows ignores Close. It wraps the input of a sort, which would close the scan before its reads are added to
@@ -491,7 +512,7 @@ func (r *lockingScan) forget() {
 // searchForUnlocked runs one search, returns the matching objects that are not locked yet, and records their
 // partitions in found. If there are none, the rows of this search are the result.
 func (r *lockingScan) searchForUnlocked(ctx context.Context, found objectPartitions) (missing []object.ID, err error) {
-	input, scan, err := r.open(r.read.PushdownExpr, r.first)
+	input, scan, err := r.open(r.read.PushdownExpr, searchLimit{rows: r.first})
 	if err != nil {
 		return nil, err
 	}
