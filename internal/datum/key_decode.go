@@ -24,6 +24,19 @@ func DecodeKey(b []byte, types []Type) ([]Datum, error) {
 	return values, nil
 }
 
+// LeadingKeyParts returns the prefix of a key that encodes values of the given types. If the key is truncated within those
+// values, it returns the whole key.
+func LeadingKeyParts(key []byte, types []Type) []byte {
+	rest := key
+	for _, t := range types {
+		var err error
+		if _, rest, err = DecodeKeyPart(rest, t); err != nil {
+			return key
+		}
+	}
+	return key[:len(key)-len(rest)]
+}
+
 // DecodeKeyPart decodes the first value of a key and returns the rest.
 func DecodeKeyPart(b []byte, t Type) (d Datum, rest []byte, err error) {
 	if len(b) == 0 {

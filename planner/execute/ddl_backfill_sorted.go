@@ -118,7 +118,7 @@ func (b *constraintBuilder) sortEntries(ctx context.Context, e *Execution, x *ca
 	if err != nil || e.tx.wrote(n.entryTable) {
 		return false, err
 	}
-	if empty, err := e.scanner.isEmpty(ctx, n.entryTable); err != nil || !empty {
+	if empty, err := e.ddl.isEmpty(ctx, n.entryTable); err != nil || !empty {
 		return false, err
 	}
 	held := memory.Reservation{Account: e.settings.Memory}
@@ -190,17 +190,6 @@ func (l *bulkLoad) rejectDuplicates(ctx context.Context, f *datum.Format) error 
 		return errDuplicated(pgerror.As(err))
 	}
 	return err
-}
-
-// isEmpty reports whether a table has no rows.
-func (sc *scanner) isEmpty(ctx context.Context, t *catalog.Table) (bool, error) {
-	rows, err := sc.openScan(scanOfColumns(t, nil))
-	if err != nil {
-		return false, err
-	}
-	defer rows.Close()
-	_, found, err := rows.Next(ctx)
-	return !found, err
 }
 
 // joinParents validates a foreign key by an anti-join. It sorts the distinct values of the key by their parents' ids, and

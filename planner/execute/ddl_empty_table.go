@@ -33,7 +33,7 @@ func (dx *ddlExecutor) alterEmptyTable(ctx context.Context, a *plan.AlterTable) 
 	case !needsBuild(a.Spec.Table) || a.Spec.NeedsValidation() || old.Version != a.Spec.Base.Version || foreignKeysMayUseNewIndex(old, a.Spec.Table):
 		return false, nil
 	}
-	if empty, err := dx.isEmpty(ctx, old); err != nil || !empty {
+	if empty, err := dx.hasNoCommittedRows(ctx, old); err != nil || !empty {
 		return false, err
 	}
 	change := withoutBuilds(a.Spec)
@@ -53,12 +53,12 @@ func (dx *ddlExecutor) completeEmptyReplacement(ctx context.Context, a *plan.Alt
 		return false, nil
 	}
 	if published := dx.e.x.deps.Catalog.Catalog().Tables.Get(old.ID); published == nil || published.Version != old.Version {
-		// The transaction has altered the table before, and isEmpty does not send its uncommitted descriptors.
+		// The transaction has altered the table before, and the scan does not send its uncommitted descriptors.
 		if err := dx.e.tx.schema.installDescriptors(ctx, []*catalog.Table{old}); err != nil {
 			return false, err
 		}
 	}
-	if empty, err := dx.isEmpty(ctx, old); err != nil || !empty { // the transaction holds the table, so it stays empty
+	if empty, err := dx.hasNoCommittedRows(ctx, old); err != nil || !empty { // the transaction holds the table, so it stays empty
 		return false, err
 	}
 	if _, err = a.PlanRewrite(ctx, t, old); err == nil && t.BuildsInProgress() != nil {
@@ -79,12 +79,17 @@ func foreignKeysMayUseNewIndex(old, wanted *catalog.Table) bool {
 	return len(old.ForeignKeys) > 0 && slices.ContainsFunc(wanted.Indexes, func(x catalog.Index) bool { return x.Building })
 }
 
-// isEmpty reports whether t has no committed rows at present. The scan is not part of the transaction.
-func (dx *ddlExecutor) isEmpty(ctx context.Context, t *catalog.Table) (bool, error) {
+// hasNoCommittedRows is like isEmpty, but scans the latest state outside the transaction.
+func (dx *ddlExecutor) hasNoCommittedRows(ctx context.Context, t *catalog.Table) (bool, error) {
 	sub, latest := dx.e.subExecution(ctx, nil), *dx.e.settings
 	defer sub.Close()
 	sub.settings, latest.MaxStaleness = &latest, 0
-	rows, err := sub.ddl.openViolatingRows(t, nil)
+	return sub.ddl.isEmpty(ctx, t)
+}
+
+// isEmpty reports whether the statement sees no rows in t.
+func (dx *ddlExecutor) isEmpty(ctx context.Context, t *catalog.Table) (bool, error) {
+	rows, err := dx.openViolatingRows(t, nil)
 	if err != nil {
 		return false, err
 	}

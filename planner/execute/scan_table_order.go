@@ -1,8 +1,6 @@
 package execute
 
 import (
-	"context"
-
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/object"
@@ -39,28 +37,10 @@ func (sc *scanner) inTableOrder(s *plan.Scan, rows operator.Rows, ordered bool) 
 		rows = sc.e.run.SortFirst(rows, s.TableOrder.Keys, plan.TableOrderRows)
 	}
 	if len(s.Program.OrderKey) > 0 {
-		rows = &withoutOrderKey{Rows: rows, columns: s.Columns}
+		rows = operator.TrimColumns(rows, s.Columns)
 	}
 	return rows
 }
-
-// withoutOrderKey returns the leading columns of a scan's rows.
-type withoutOrderKey struct {
-	operator.Rows
-	columns int
-}
-
-// Next implements operator.Rows.
-func (r *withoutOrderKey) Next(ctx context.Context) ([]datum.Datum, bool, error) {
-	row, ok, err := r.Rows.Next(ctx)
-	if !ok {
-		return nil, false, err
-	}
-	return row[:r.columns], true, nil
-}
-
-// DecodeInPlace implements operator.InPlaceDecoder.
-func (r *withoutOrderKey) DecodeInPlace() { operator.AllowInPlaceDecoding(r.Rows) }
 
 // sortInTableOrder sorts all the locked rows, if the scan has a table order.
 func (r *lockingScan) sortInTableOrder() error {
@@ -76,12 +56,7 @@ func (r *lockingScan) sortInTableOrder() error {
 		rows[i] = keptRow{r.ids[i], r.kept.Rows[i]}
 	}
 	err := datum.Sort(&r.e.env, rows, func(a, b keptRow) int {
-		for _, k := range r.s.TableOrder.Keys {
-			if c := r.e.env.Compare(a.values[k.Column], b.values[k.Column]); c != 0 {
-				return c
-			}
-		}
-		return 0
+		return r.e.run.Compare(a.values, b.values, r.s.TableOrder.Keys)
 	})
 	for i, row := range rows {
 		r.ids[i], r.kept.Rows[i] = row.id, row.values

@@ -244,7 +244,7 @@ func (c *topNCollector) scanRun(s orderedSpan, reverse bool) error {
 	err := c.scanEntries(s.Span, reverse, func(e indexEntry, id object.ID) (bool, error) {
 		entry = append(append(entry[:0], e.keys...), id.Key()...)
 		entry = entry[:min(len(entry), index.MaxBytes)]
-		if sorted := keyPrefixOf(entry, c.types[:s.fixed]); !bytes.Equal(sorted, last) {
+		if sorted := datum.LeadingKeyParts(entry, c.types[:s.fixed]); !bytes.Equal(sorted, last) {
 			if c.left == 0 {
 				return false, nil
 			}
@@ -311,16 +311,4 @@ func (c *topNCollector) visit(e indexEntry, id object.ID) error {
 		}
 	}
 	return err
-}
-
-// keyPrefixOf returns the leading parts of an entry's key. If they are truncated, it returns the whole key.
-func keyPrefixOf(key []byte, types []datum.Type) []byte {
-	rest := key
-	for _, t := range types {
-		var err error
-		if _, rest, err = datum.DecodeKeyPart(rest, t); err != nil {
-			return key
-		}
-	}
-	return key[:len(key)-len(rest)]
 }

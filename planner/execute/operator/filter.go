@@ -169,6 +169,9 @@ func (r *trimRows) Next(ctx context.Context) ([]datum.Datum, bool, error) {
 	return row[:r.columns], true, nil
 }
 
+// DecodeInPlace implements InPlaceDecoder.
+func (r *trimRows) DecodeInPlace() { AllowInPlaceDecoding(r.input) }
+
 func (r *trimRows) Close() { r.input.Close() }
 
 // limitRows implements OFFSET and LIMIT. It closes its input as early as possible.

@@ -225,10 +225,13 @@ func (s *candidateSearch) addFirstByKeys(x *writeIndex, l *command.IndexLookup, 
 	ordered = ordered || d.Columns() == nil && l.Order == len(d.Keys) && len(s.program.OrderBy) == 1 // its only sort key is an expression of the index
 	anyOrder := len(s.program.OrderBy) == 0 && !s.program.KeyOrder
 	ids := keysOfSpan(command.Span{Start: s.spans[0].Start, End: s.spans[len(s.spans)-1].End})
-	lastSortKey := ""
+	lastSortKey, sortTypes := "", make([]datum.Type, min(l.Order, len(d.Keys)))
+	for i := range sortTypes {
+		sortTypes[i] = d.Keys[i].Type
+	}
 	for left := s.limit; s.ctx.Err() == nil; {
 		keys, found := firstKeys(x, r, l.Reverse)
-		sortKey := leadingKeys(keys, d.Keys[:min(l.Order, len(d.Keys))])
+		sortKey := string(datum.LeadingKeyParts([]byte(keys), sortTypes))
 		if !found || left <= 0 && (anyOrder || l.Order > 0 && sortKey != lastSortKey) {
 			return
 		}
@@ -255,18 +258,6 @@ func firstKeys(x *writeIndex, r keyRange, reverse bool) (keys string, found bool
 		return e.key[:len(e.key)-len(e.ID.Key())], true
 	}
 	return "", false
-}
-
-// leadingKeys returns the encoding of the first index keys, or all of keys if they are truncated.
-func leadingKeys(keys string, first []catalog.IndexKey) string {
-	rest := []byte(keys)
-	for _, k := range first {
-		var err error
-		if _, rest, err = datum.DecodeKeyPart(rest, k.Type); err != nil {
-			return keys
-		}
-	}
-	return keys[:len(keys)-len(rest)]
 }
 
 // searchTerms searches an inverted index. It uses only the clause with the fewest entries, which it finds by reading
