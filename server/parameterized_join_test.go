@@ -69,6 +69,11 @@ func TestParameterizedJoinsReadFewRows(t *testing.T) {
 		{`json_to_recordset('[{"a": 1, "b": 2}]') r (a int, b int) JOIN many m ON m.id BETWEEN a AND b`, "2"},
 		{"(WITH RECURSIVE r AS (SELECT 500 AS id UNION ALL SELECT m.id FROM r JOIN many m ON m.parent = r.id) SELECT * FROM r) r", "15"},
 		{"many WHERE kind = 1 AND parent = 7", "1"},
+		{"many WHERE 7 IN (other, parent)", "3"},
+		{"few f JOIN many m ON f.id IN (m.id, m.other, m.parent)", "12"},
+		{"many m WHERE EXISTS (SELECT FROM few f WHERE f.id = 2 AND m.id = ANY (f.picks))", "2"},
+		{"many m WHERE EXISTS (SELECT FROM few f WHERE f.id = 2 AND f.id IN (m.other, m.parent))", "3"},
+		{"many m WHERE EXISTS (SELECT FROM few f WHERE f.id = 9 AND m.other < f.id)", "0"},
 	} {
 		s.wantFewRows("SELECT count(*) FROM "+c.from, c.count)
 	}

@@ -6,7 +6,7 @@ import (
 )
 
 // Between is Arg [NOT] BETWEEN [SYMMETRIC] Low AND High, for operands that are too large to duplicate (see
-// copyable). With small operands, NewBetween builds an AND or OR of comparisons instead.
+// IsCopyable). With small operands, NewBetween builds an AND or OR of comparisons instead.
 type Between struct {
 	Arg, Low, High Expr
 	Not, Symmetric bool
@@ -22,7 +22,7 @@ type rangeComparison struct{ above, below *comparison }
 
 // NewBetween builds x [NOT] BETWEEN [SYMMETRIC] low AND high.
 func NewBetween(x, low, high Expr, not, symmetric bool) (Expr, error) {
-	if copyable(x) && (!symmetric || copyable(low) && copyable(high)) {
+	if IsCopyable(x) && (!symmetric || IsCopyable(low) && IsCopyable(high)) {
 		return expandBetween(x, low, high, not, symmetric)
 	}
 	if err := resolvePair(">=", &x, &low); err != nil {

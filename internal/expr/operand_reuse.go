@@ -13,8 +13,8 @@ import (
 // maxCopyableBytes is the size of the largest literal that may be duplicated.
 const maxCopyableBytes = 64
 
-// copyable reports whether an operand is small enough to be duplicated in the expression tree.
-func copyable(e Expr) bool {
+// IsCopyable reports whether an operand is small enough to be duplicated in the expression tree.
+func IsCopyable(e Expr) bool {
 	if c, ok := e.(*Cast); ok {
 		e = c.Arg
 	}
@@ -29,7 +29,7 @@ func copyable(e Expr) bool {
 
 func allCopyable(list []Expr) bool {
 	for _, e := range list {
-		if !copyable(e) {
+		if !IsCopyable(e) {
 			return false
 		}
 	}

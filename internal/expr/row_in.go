@@ -10,7 +10,7 @@ import (
 	"github.com/ssmr/ssmr/internal/wire"
 )
 
-// RowIn is (a, b, ...) [NOT] IN ((x, y, ...), ...), for a left side that is too large to duplicate (see copyable).
+// RowIn is (a, b, ...) [NOT] IN ((x, y, ...), ...), for a left side that is too large to duplicate (see IsCopyable).
 // With a small left side, NewRowIn builds an OR of ANDs of comparisons instead.
 type RowIn struct {
 	Left  []Expr

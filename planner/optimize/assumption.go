@@ -97,7 +97,7 @@ func (p *Planner) simplifyCondition(x expr.Expr) (expr.Expr, error) {
 		x, err = p.decideTerms(x, false)
 	}
 	if err == nil {
-		x, err = p.removeNots(x)
+		x, err = p.normalize(x)
 	}
 	if err == nil {
 		x, err = p.expandRowKeys(x)

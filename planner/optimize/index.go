@@ -201,7 +201,7 @@ func (p *Planner) predicateImplied(x *catalog.Index, terms []expr.Expr) (given [
 	}
 	where, err := decodeIndexExpr(x.Where)
 	if err == nil {
-		where, err = p.removeNots(where)
+		where, err = p.normalize(where)
 	}
 	if err != nil {
 		return nil, false
@@ -309,7 +309,7 @@ func IsArbiterIndex(x *catalog.Index, columns []int, values []expr.Expr, where e
 	p := &Planner{Folder: &expr.ConstantFolder{}}
 	var terms []expr.Expr
 	if where != nil {
-		plain, err := p.removeNots(where)
+		plain, err := p.normalize(where)
 		if err != nil {
 			return false
 		}

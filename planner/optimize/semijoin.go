@@ -143,24 +143,16 @@ func (g *innerJoin) pushJoin(semi *outerJoin) bool {
 	return false
 }
 
-// reverseSemiJoin plans a semi-join by looking up the left rows with the distinct keys of the right side. It
-// returns nil if reading the left side first is cheaper.
+// reverseSemiJoin plans a semi-join by looking up the left rows with the distinct keys of the right side, or with its
+// only row. It returns nil if reading the left side first is cheaper.
 func (j *joinPlanner) reverseSemiJoin(n *outerJoin) (*subplan, error) {
 	if n.kind != plan.SemiJoin || len(n.on) == 0 {
 		return nil, nil
 	}
-	var keys []*expr.Column
-	for _, c := range n.on {
-		_, right := j.equalSides(c, n.left.relations(), n.right.relations())
-		if tid := expr.DecodedRowKey(right); tid != nil { // distinct tids name distinct rows
-			right = tid
-		}
-		column := underlyingColumn(right)
-		if column == nil {
+	keys, single := j.semiJoinKeys(n), false
+	if keys == nil {
+		if single = j.hasAtMostOneRow(n.right); !single {
 			return nil, nil
-		}
-		if !slices.ContainsFunc(keys, func(k *expr.Column) bool { return k.Index == column.Index }) {
-			keys = append(keys, column)
 		}
 	}
 	s := newJoinSearch(j, &innerJoin{items: []joinNode{n.left, n.right}, conds: n.on, all: n.all}, nil)
@@ -170,6 +162,9 @@ func (j *joinPlanner) reverseSemiJoin(n *outerJoin) (*subplan, error) {
 	right, err := j.planNode(n.right)
 	if err != nil {
 		return nil, err
+	}
+	if single {
+		return j.planJoin(plan.InnerJoin, right, n.left, n.on)
 	}
 	list := make([]expr.Expr, len(keys))
 	for i, k := range keys {
@@ -181,4 +176,23 @@ func (j *joinPlanner) reverseSemiJoin(n *outerJoin) (*subplan, error) {
 	right.stage = &plan.Distinct{Input: right.stage, Columns: len(keys)}
 	right.columns, right.positions = keys, nil
 	return j.planJoin(plan.InnerJoin, right, n.left, n.on)
+}
+
+// semiJoinKeys returns the right side's columns in the conditions of a semi-join, or nil unless all are equalities on such
+// columns. A left row then matches at most one distinct combination of their values.
+func (j *joinPlanner) semiJoinKeys(n *outerJoin) (keys []*expr.Column) {
+	for _, c := range n.on {
+		_, right := j.equalSides(c, n.left.relations(), n.right.relations())
+		if tid := expr.DecodedRowKey(right); tid != nil { // distinct tids name distinct rows
+			right = tid
+		}
+		column := underlyingColumn(right)
+		if column == nil {
+			return nil
+		}
+		if !slices.ContainsFunc(keys, func(k *expr.Column) bool { return k.Index == column.Index }) {
+			keys = append(keys, column)
+		}
+	}
+	return keys
 }

@@ -35,7 +35,7 @@ func (j *joinPlanner) bindSingleRow(tree joinNode, l *relationLeaf) error {
 		if !slices.ContainsFunc(g.conds, bounds) {
 			continue
 		}
-		if scan := j.trialScan(row); scan == nil || !atMostOneRow(scan) {
+		if !j.hasAtMostOneRow(row) {
 			continue
 		}
 		for _, c := range g.conds {
@@ -57,6 +57,16 @@ func (j *joinPlanner) bindSingleRow(tree joinNode, l *relationLeaf) error {
 		return nil
 	}
 	return nil
+}
+
+// hasAtMostOneRow reports whether n is a table whose own conditions select a single key.
+func (j *joinPlanner) hasAtMostOneRow(n joinNode) bool {
+	l, ok := n.(*relationLeaf)
+	if !ok || !isUnlockedTable(l) {
+		return false
+	}
+	scan := j.trialScan(l)
+	return scan != nil && atMostOneRow(scan)
 }
 
 func isUnlockedTable(l *relationLeaf) bool {

@@ -1,6 +1,8 @@
 package optimize
 
 import (
+	"slices"
+
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/expr"
 )
@@ -8,20 +10,38 @@ import (
 // negatedOperators maps each comparison to the one with the opposite result.
 var negatedOperators = map[string]string{"=": "<>", "<>": "=", "<": ">=", ">=": "<", ">": "<=", "<=": ">"}
 
-// removeNots turns terms such as NOT (a > 1 AND b IS NULL) into a <= 1 OR b IS NOT NULL, which keys and indexes can serve.
-// The result has the same value as x.
-func (p *Planner) removeNots(x expr.Expr) (expr.Expr, error) {
+// normalize rewrites the terms of a condition in forms that keys and indexes can serve. For example,
+// NOT (a > 1 AND b IS NULL) becomes a <= 1 OR b IS NOT NULL. The result has the same value as x.
+func (p *Planner) normalize(x expr.Expr) (expr.Expr, error) {
 	switch x := x.(type) {
 	case *expr.And:
-		return p.mapTerms(x, x.Args, p.removeNots, expr.NewAndInterruptible)
+		return p.mapTerms(x, x.Args, p.normalize, expr.NewAndInterruptible)
 	case *expr.Or:
-		return p.mapTerms(x, x.Args, p.removeNots, expr.NewOrInterruptible)
+		return p.mapTerms(x, x.Args, p.normalize, expr.NewOrInterruptible)
 	case *expr.Not:
 		if !expr.HasSubquery(x) && expr.HasColumns(x) {
 			return p.negate(x.Arg)
 		}
+	case *expr.In:
+		return expandColumnList(x)
 	}
 	return x, nil
+}
+
+// expandColumnList turns v IN (a, b) into v = a OR v = b if the list refers to columns, so that their indexes can be used.
+func expandColumnList(x *expr.In) (expr.Expr, error) {
+	if x.Not || len(x.List) > maxFactoredArgs || !slices.ContainsFunc(x.List, expr.HasColumns) || !expr.IsCopyable(x.Left) {
+		return x, nil
+	}
+	terms := make([]expr.Expr, len(x.List))
+	for i, element := range x.List {
+		term, err := expr.NewOperator("=", x.Left, element)
+		if call, ok := term.(*expr.Call); err != nil || !ok || call.Fn != x.Eq {
+			return x, nil
+		}
+		terms[i] = term
+	}
+	return expr.NewOr(terms...)
 }
 
 // negate returns NOT x, with the NOT moved as far inward as possible.
@@ -32,7 +52,7 @@ func (p *Planner) negate(x expr.Expr) (expr.Expr, error) {
 	case *expr.Or:
 		return p.mapTerms(x, x.Args, p.negate, expr.NewAndInterruptible)
 	case *expr.Not:
-		return p.removeNots(x.Arg)
+		return p.normalize(x.Arg)
 	case *expr.IsNull:
 		if x.Arg.Type().Kind() != datum.KindRecord { // a record may be neither NULL nor NOT NULL
 			return expr.NewIsNull(x.Arg, !x.Not)
