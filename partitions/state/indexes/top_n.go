@@ -150,6 +150,7 @@ type topNCollector struct {
 	*Scanner
 	*TopN
 	judge   func(object.ID, objects.Record) (Verdict, error)
+	filters bool  // whether judge needs the records
 	left    int64 // number of objects that are still needed
 	looked  []command.Span
 	stopped bool // some entries of the lookup were not scanned
@@ -159,10 +160,12 @@ type topNCollector struct {
 // CollectTopN collects objects of each span in order, until the callback has accepted as many as the limit. If the index
 // provides only a prefix of the order, it also collects the objects that tie with the last one on that prefix.
 //
+// If filters is false, the callback gets no records. The read then fetches the objects later in id order, which is cheaper.
+//
 // The first result holds the index spans whose objects were collected or rejected, or is nil if that is the entire
 // lookup. The second result is false if the collected objects exceeded the scanner's limits.
-func (f *Scanner) CollectTopN(n *TopN, judge func(object.ID, objects.Record) (Verdict, error)) (looked []command.Span, whole bool, err error) {
-	c := &topNCollector{Scanner: f, TopN: n, judge: judge, left: n.limit}
+func (f *Scanner) CollectTopN(n *TopN, filters bool, judge func(object.ID, objects.Record) (Verdict, error)) (looked []command.Span, whole bool, err error) {
+	c := &topNCollector{Scanner: f, TopN: n, judge: judge, filters: filters, left: n.limit}
 	f.objectsLeft = max(f.objectsLeft, int(min(2*min(n.limit, maxMatches/2), int64(f.tableObjects/2)))) // they spare the read a sort
 	err = f.scanEntries(f.unknownKeySpan(), false, func(e indexEntry, id object.ID) (bool, error) {
 		c.full = !f.add(e, id)
@@ -291,13 +294,16 @@ func (c *topNCollector) scanRun(s orderedSpan, reverse bool) error {
 	return c.collect(&s)
 }
 
-// visit collects the object of an entry. While objects are needed, it reads the object and drops it if it is rejected.
+// visit collects the object of an entry. While objects are needed, it drops the object if the callback rejects it.
 func (c *topNCollector) visit(e indexEntry, id object.ID) error {
 	if c.full = !c.add(e, id); c.full || c.left == 0 {
 		return nil
 	}
 	at, verdict := len(c.Matches)-1, Replaced
-	r, found, err := c.object(&c.Matches[at])
+	r, found, err := objects.Record{}, true, error(nil)
+	if c.filters {
+		r, found, err = c.object(&c.Matches[at])
+	}
 	if found && err == nil {
 		verdict, err = c.judge(id, r)
 	}
@@ -306,7 +312,7 @@ func (c *topNCollector) visit(e indexEntry, id object.ID) error {
 		c.Matches = c.Matches[:at]
 	case Accepted:
 		c.left--
-		if m := &c.Matches[at]; c.keepsRows && m.Row == nil && len(r.Row) < c.bytesLeft/2 { // saves the scan a second lookup
+		if m := &c.Matches[at]; c.filters && c.keepsRows && m.Row == nil && len(r.Row) < c.bytesLeft/2 { // saves the scan a second lookup
 			m.Row, c.bytesLeft = bytes.Clone(r.Row), c.bytesLeft-len(r.Row)
 		}
 	}

@@ -28,7 +28,7 @@ func (q *Query) applyIndexLookup() error {
 	if f == nil || err != nil {
 		return err
 	}
-	looked, whole, err := f.CollectTopN(first, q.judge)
+	looked, whole, err := f.CollectTopN(first, q.prog.Filter != nil, q.judge)
 	if err != nil || !whole {
 		return err
 	}
@@ -59,7 +59,7 @@ func (q *Query) topN() *indexes.TopN {
 	return indexes.NewTopN(q.t, q.read.Lookup, order, q.read.Limit)
 }
 
-// judge decides what an object that the index has found contributes to the read.
+// judge decides what an object that the index has found contributes to the read. It uses r only if there is a filter.
 func (q *Query) judge(id object.ID, r objects.Record) (indexes.Verdict, error) {
 	if !slices.ContainsFunc(q.spans, func(s command.Span) bool { return s.Start <= id && id < s.End }) {
 		return indexes.Rejected, nil
@@ -67,10 +67,12 @@ func (q *Query) judge(id object.ID, r objects.Record) (indexes.Verdict, error) {
 	if overridden, err := q.visibleState.IsOverridden(id); overridden || err != nil {
 		return indexes.Replaced, err // the index entry is outdated, and the scan visits the layer's object anyway
 	}
-	switch accepted, err := q.accepts(r); {
-	case !conflicts.InReadSet(accepted, err):
-		return indexes.Rejected, err
-	case q.overlay.find(id) != nil:
+	if q.prog.Filter != nil {
+		if accepted, err := q.accepts(r); !conflicts.InReadSet(accepted, err) {
+			return indexes.Rejected, err
+		}
+	}
+	if q.overlay.find(id) != nil {
 		return indexes.Replaced, nil
 	}
 	q.matches.add([]byte(id))
