@@ -80,8 +80,12 @@ func (c *Cache) TryRefresh(ctx context.Context) {
 	defer waits.Begin(ctx, waits.Oracle).End()
 	bounded, cancel := context.WithTimeout(ctx, tryRefreshTimeout)
 	defer cancel()
-	if err := c.fetchCatalog(bounded, true); err != nil && ctx.Err() == nil {
-		c.lastTimeout.Store(monotonicNow())
+	if c.fetchCatalog(bounded, true) == nil {
+		return
+	}
+	// A canceled call also counts if the oracle is silent, so that a short statement_timeout does not fail every statement.
+	if now := monotonicNow(); ctx.Err() == nil || time.Duration(now-c.lastContact.Load()) > tryRefreshTimeout {
+		c.lastTimeout.Store(now)
 	}
 }
 

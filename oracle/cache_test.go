@@ -280,6 +280,13 @@ func TestTryRefresh(t *testing.T) {
 	if lagging.TryRefresh(o.ctx()); gaveUp == 0 || lagging.lastTimeout.Load() != gaveUp {
 		t.Error("want the first call during the outage to give up, and the second not to ask")
 	}
+	lagging.lastTimeout.Store(0)
+	lagging.lastContact.Store(0)
+	canceled, cancel := context.WithCancel(o.ctx())
+	cancel()
+	if lagging.TryRefresh(canceled); lagging.lastTimeout.Load() == 0 {
+		t.Error("a canceled call did not notice the outage")
+	}
 }
 
 func TestSequenceValuesAreUnique(t *testing.T) {
