@@ -148,9 +148,8 @@ func (pl *statementPlanner) canReusePlan(p *plan.Plan) bool {
 		!(pl.settings.derived.noRowSecurity && strings.Contains(p.SecurityKey, catalog.KeySecured))
 }
 
-// bind plans a statement against the node's catalog. If it gets an error that a stale catalog could explain, it
-// refreshes the catalog from the oracle and tries once more. If a schema change is in progress, it waits and binds
-// again, within the same limits as a restart.
+// bind plans a statement against the node's catalog. If that fails and the oracle has a newer catalog, it tries once
+// more. If a schema change is in progress, it waits and binds again, within the same limits as a restart.
 func (pl *statementPlanner) bind(ctx context.Context, st *statement) (*plan.Plan, error) {
 	if st.tree == nil {
 		tree, err := dialect.Parse(ctx, st.text)
@@ -199,10 +198,12 @@ func (pl *statementPlanner) bind(ctx context.Context, st *statement) (*plan.Plan
 			st.snap = snap
 			return p, nil
 		}
-		if attempt > 0 || !dependsOnCatalog(err) {
+		if attempt > 0 || ctx.Err() != nil {
 			return nil, err
 		}
-		if err := pl.catalog.refresh(ctx); err != nil {
+		if !dependsOnCatalog(err) { // a stale catalog is unlikely to be the cause, so an outage must not hide the error
+			pl.backend.deps.Catalog.TryRefresh(ctx)
+		} else if err := pl.catalog.refresh(ctx); err != nil {
 			return nil, err
 		}
 		if pl.catalog.current() == snap {
@@ -252,8 +253,7 @@ func (pl *statementPlanner) bindTo(ctx context.Context, st *statement, snap *cat
 	})
 }
 
-// dependsOnCatalog reports whether a stale catalog could have caused the error, so that binding against a newer
-// catalog might succeed.
+// dependsOnCatalog reports whether the error is typical of a stale catalog.
 func dependsOnCatalog(err error) bool {
 	e := pgerror.As(err)
 	if e == nil {

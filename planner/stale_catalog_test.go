@@ -28,18 +28,26 @@ func TestStatementsSeeAcknowledgedSchemaChanges(t *testing.T) {
 		{drop, "CREATE TABLE IF NOT EXISTS old (id int)", "SELECT count(*) FROM pg_class WHERE relname = 'old'", "1"},
 		{"CREATE INDEX made ON old (id)", "DROP INDEX IF EXISTS made", "SELECT count(*) FROM pg_class WHERE relname = 'made'", "0"},
 		{"ALTER TABLE old ADD more int", "ALTER TABLE old DROP IF EXISTS more", "SELECT count(*) FROM information_schema.columns WHERE table_name = 'old'", "1"},
+		{"DROP TYPE mood", "CREATE TYPE mood AS ENUM ('new')", "SELECT 'new'::mood::text", "new"},
+		{"DROP TYPE mood", "CREATE DOMAIN mood AS int", "SELECT 1::mood", "1"},
+		{"ALTER TYPE mood ADD VALUE 'new'", "", "SELECT 'new'::mood::text", "new"},
+		{"ALTER TABLE old DROP CONSTRAINT positive", "ALTER TABLE old ADD CONSTRAINT positive CHECK (id > 1)", "SELECT 1", "1"},
+		{"DROP TABLE old; CREATE VIEW old AS SELECT 1", "DROP VIEW old", "SELECT count(*) FROM pg_class WHERE relname = 'old'", "0"},
+		{"ALTER TABLE old ADD more int", "", "INSERT INTO old VALUES (1, 2) RETURNING 1", "1"},
 	} {
-		j := newJobs(t, "READ COMMITTED")
-		changer, reader := j.connect(), j.connect()
-		changer.do(t, "CREATE TABLE old (id int)")
-		stale := j.world.Catalog()
-		changer.do(t, c.change)
-		j.world.SetNodeCatalog(stale)
-		if c.before != "" {
-			reader.do(t, c.before)
-		}
-		if got := reader.value(t, c.query); got != c.want {
-			t.Errorf("after %q and %q, %s returns %s, want %s", c.change, c.before, c.query, got, c.want)
-		}
+		t.Run("", func(t *testing.T) {
+			j := newJobs(t, "READ COMMITTED")
+			changer, reader := j.connect(), j.connect()
+			changer.do(t, "CREATE TABLE old (id int NOT NULL CONSTRAINT positive CHECK (id > 0)); CREATE TYPE mood AS ENUM ('old')")
+			stale := j.world.Catalog()
+			changer.do(t, c.change)
+			j.world.SetNodeCatalog(stale)
+			if c.before != "" {
+				reader.do(t, c.before)
+			}
+			if got := reader.value(t, c.query); got != c.want {
+				t.Errorf("after %q and %q, %s returns %s, want %s", c.change, c.before, c.query, got, c.want)
+			}
+		})
 	}
 }
