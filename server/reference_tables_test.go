@@ -379,3 +379,20 @@ func TestReferenceTableInNewPartitions(t *testing.T) {
 	s.exec("DELETE FROM status WHERE id > 3")                   // locks the copies by range
 	s.wantEverywhere("SELECT count(*) FROM status", "3")
 }
+
+// A transaction scans the copy in the partition from which it has read a row. The row has moved since, so that partition
+// rejects the validation that accompanies the scan.
+func TestCopyScanAfterMove(t *testing.T) {
+	s := startIndexTest(t)
+	s.exec("CREATE TABLE rate (id int PRIMARY KEY) WITH (placement = 'replicated')")
+	s.exec("CREATE TABLE site (id int PRIMARY KEY) WITH (placement = 'hash', 'placement.group' = 'id')")
+	s.exec("INSERT INTO rate VALUES (1), (2); INSERT INTO site VALUES (1)")
+	mover := s.another()
+	for _, to := range []string{"1", "2", "1"} {
+		s.exec("BEGIN ISOLATION LEVEL SERIALIZABLE")
+		s.exec("SELECT id FROM site WHERE id = 1")
+		mover.exec("MOVE GROUP site WHERE id = 1 TO PARTITION " + to)
+		s.want("SELECT count(*) FROM rate", "2")
+		s.exec("COMMIT")
+	}
+}

@@ -96,6 +96,8 @@ func (r *scanRows) atHome(ctx context.Context) error {
 		if r.pinned, err = r.x.router.Snapshot(ctx, []object.PartitionID{s.part}); err == nil {
 			r.unread.Store(1)
 			chunk, err = r.chunk(ctx, s)
+			r.pinned.Close()
+			r.pinned = nil // a fallback to all partitions takes its own snapshot
 		}
 	}
 	switch {
