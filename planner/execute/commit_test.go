@@ -32,6 +32,36 @@ func TestParentWithLostLock(t *testing.T) {
 	}
 }
 
+// TestSerializableParentWithLostLock checks that a serializable delete of a parent row cannot commit if it lost its lock.
+// A READ COMMITTED transaction has found the parent since, and neither commit would notice the other.
+func TestSerializableParentWithLostLock(t *testing.T) {
+	for _, key := range []string{"", "ON DELETE CASCADE", "ON DELETE SET NULL"} {
+		b := newBank(t, "hash")
+		b.run("CREATE TABLE child (id int PRIMARY KEY, parent int REFERENCES a " + key + ")")
+		deletes, inserts := b.x.Begin(execute.TransactionOptions{}), b.x.Begin(execute.TransactionOptions{ReadCommitted: true})
+		b.must(deletes, "DELETE FROM a WHERE id = 1")
+		b.w.Unlock(deletes.ID())
+		b.must(inserts, "INSERT INTO child VALUES (1, 1)")
+		b.commitFails(deletes, pgerror.SerializationFailure)
+		b.commit(inserts)
+	}
+}
+
+// TestParentIsLockedBeyondLockLimit checks that a serializable transaction locks a parent row that it deletes, although it
+// writes other rows without locks.
+func TestParentIsLockedBeyondLockLimit(t *testing.T) {
+	b := newBank(t, "hash")
+	b.run("CREATE TABLE child (id int PRIMARY KEY, parent int REFERENCES a)")
+	b.run("CREATE TABLE large (id int PRIMARY KEY)")
+	tx := b.x.Begin(execute.TransactionOptions{})
+	defer tx.Rollback()
+	b.must(tx, fmt.Sprintf("INSERT INTO large SELECT generate_series(1, %d)", execute.MaxLocks))
+	for id, where := range map[int]string{1: "id = 1", 2: "id > 1 AND id < 3"} {
+		b.must(tx, "DELETE FROM a WHERE "+where)
+		b.fails(nil, fmt.Sprintf("SELECT n FROM a WHERE id = %d FOR KEY SHARE NOWAIT", id), pgerror.LockNotAvailable)
+	}
+}
+
 // TestParentWithoutLocks is like TestParentWithLostLock, but the transaction releases its own locks. That happens
 // when a session prepares to replay a transaction, and continues with the original after the replay fails.
 func TestParentWithoutLocks(t *testing.T) {

@@ -380,7 +380,7 @@ func (k *removedParentKey) referredBy(parent *catalog.Table, r catalog.Referenci
 func (ce *constraintEnforcer) applyReferentialAction(ctx context.Context, parent *catalog.Table, r catalog.ReferencingKey, action catalog.ReferentialAction, lost removedParentKey) error {
 	e := ce.e
 	defer e.stats.Recording().ForForeignKey(r.Key)()
-	e.tx.locks.foreignKeyRelies = e.tx.locks.foreignKeyRelies || e.tx.opts.ReadCommitted
+	e.tx.locks.foreignKeyRelies = true
 	sub := e.subExecution(ctx, e.tx)
 	defer sub.Close()
 	sub.env.Params = slices.Concat(lost.old, lost.new)

@@ -49,8 +49,8 @@ type rowLocks struct {
 	grants       map[object.PartitionID]command.LockGrant
 	clientRelies bool
 	// foreignKeyRelies is true if a foreign key depends on the locks, so that COMMIT must fail if they were lost.
-	// For example, a READ COMMITTED transaction that deletes a parent row searches for its children only once. The
-	// lock on the parent is all that keeps another transaction from adding a child afterwards.
+	// For example, the lock on a deleted parent row is all that keeps a READ COMMITTED transaction from finding the row
+	// and committing a child later. That holds at any isolation level of the delete, whose validation misses such a child.
 	foreignKeyRelies bool
 	// lost is true if some of the locks in objects may have been lost.
 	lost bool

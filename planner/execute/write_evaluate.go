@@ -216,7 +216,7 @@ func (w *writeOperation) evaluateBatches(ctx context.Context, batches []routing.
 			return nil, err
 		}
 	}
-	if w.ranges.spans == nil && !w.tx.locks.exceedsLimit(len(w.Items)) {
+	if w.ranges.spans == nil && !w.skipsLocks(len(w.Items)) {
 		mode := w.cmd.Kind.WriteLock()
 		if w.isUpdate {
 			mode = command.Update.WriteLock()
@@ -255,6 +255,16 @@ func (w *writeOperation) evaluateBatches(ctx context.Context, batches []routing.
 	}
 	wait.Wait()
 	return slices.Concat(answers...), nil
+}
+
+// skipsLocks reports whether count objects are written without locks because of maxLocks. The delete of a key that foreign
+// keys may refer to always takes its locks (see rowLocks.foreignKeyRelies).
+func (w *writeOperation) skipsLocks(count int) bool {
+	if !w.tx.locks.exceedsLimit(count) {
+		return false
+	}
+	rows := w.tx.Catalog().RowTable(w.Table.ID)
+	return w.cmd.Kind != command.Delete || rows == nil || len(rows.Referrers) == 0
 }
 
 // evaluateAtHome evaluates key ranges against the latest state of their home partition. This avoids a snapshot,
@@ -307,7 +317,7 @@ func (w *writeOperation) lockFound(ctx context.Context, answers []partitionEvalu
 			}
 		}
 	}
-	if len(missing.Items) == 0 || w.tx.locks.exceedsLimit(len(missing.Items)) {
+	if len(missing.Items) == 0 || w.skipsLocks(len(missing.Items)) {
 		return false, nil
 	}
 	batches, err := missing.Batches(ctx, nil, routing.MaxLockTargets)
