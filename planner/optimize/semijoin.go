@@ -149,11 +149,9 @@ func (j *joinPlanner) reverseSemiJoin(n *outerJoin) (*subplan, error) {
 	if n.kind != plan.SemiJoin || len(n.on) == 0 {
 		return nil, nil
 	}
-	keys, single := j.semiJoinKeys(n), false
-	if keys == nil {
-		if single = j.hasAtMostOneRow(n.right); !single {
-			return nil, nil
-		}
+	keys := j.semiJoinKeys(n)
+	if keys == nil && !j.hasAtMostOneRow(n.right) {
+		return nil, nil
 	}
 	s := newJoinSearch(j, &innerJoin{items: []joinNode{n.left, n.right}, conds: n.on, all: n.all}, nil)
 	if len(s.lookUps[0])+len(s.parameterized[0]) == 0 || s.bestOrder()[0] == 0 {
@@ -163,7 +161,7 @@ func (j *joinPlanner) reverseSemiJoin(n *outerJoin) (*subplan, error) {
 	if err != nil {
 		return nil, err
 	}
-	if single {
+	if keys == nil { // a single row cannot duplicate left rows
 		return j.planJoin(plan.InnerJoin, right, n.left, n.on)
 	}
 	list := make([]expr.Expr, len(keys))
